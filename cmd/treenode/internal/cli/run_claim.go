@@ -26,7 +26,7 @@ func ofRun(variable string) bool {
 }
 
 // claimOfRun is what the flags ask for, on this machine unless they say otherwise.
-func (s *session) claimOfRun(o *runOptions) (wire.FindClaim, error) {
+func (s *session) claimOfRun(o *claimFlags) (wire.FindClaim, error) {
 	var claim wire.FindClaim
 	if o.found.find == "" && len(o.found.groups) == 0 {
 		return claim, usage("what the command needs is missing: --find CLASS=AMOUNT")
@@ -60,7 +60,7 @@ func (s *session) claimOfRun(o *runOptions) (wire.FindClaim, error) {
 }
 
 // hold waits for room and claims it.
-func (s *session) hold(ctx context.Context, o runOptions, claim wire.FindClaim) (*client.Held, error) {
+func (s *session) hold(ctx context.Context, o claimFlags, claim wire.FindClaim) (*client.Held, error) {
 	if err := s.spell(ctx, &claim); err != nil {
 		return nil, err
 	}
@@ -87,7 +87,7 @@ func (s *session) hold(ctx context.Context, o runOptions, claim wire.FindClaim) 
 }
 
 // prepare makes the command's environment, and takes the locks of its devices.
-func (s *session) prepare(ctx context.Context, o runOptions, held *client.Held) ([]string, *machine.Locks, error) {
+func (s *session) prepare(ctx context.Context, o claimFlags, held *client.Held) ([]string, *machine.Locks, error) {
 	got, none := held.Chosen(), &machine.Locks{}
 	names := make([]string, len(got.Allocations))
 	for i, a := range got.Allocations {

@@ -8,7 +8,6 @@ import (
 	"sync"
 	"syscall"
 
-	"github.com/treenode/treenode/client"
 	"github.com/treenode/treenode/cmd/treenode/internal/job"
 )
 
@@ -33,8 +32,6 @@ type signals struct {
 type signalled struct{ syscall.Signal }
 
 func (e signalled) Error() string { return "ended by signal: " + e.String() }
-
-var errLost = errors.New("the claim was lost before the command began")
 
 func relay(ctx context.Context) *signals {
 	s := &signals{got: make(chan os.Signal, 16), done: make(chan struct{})}
@@ -84,23 +81,11 @@ func (s *signals) to(j *job.Job) {
 	}
 }
 
-// lose ends the waiting when the hold is lost.
-func (s *signals) lose(held *client.Held) {
-	select {
-	case <-held.Lost():
-		s.end(errLost)
-	case <-s.done:
-	}
-}
-
 // or is the error of waiting that came to nothing.
 func (s *signals) or(err error) error {
 	var by signalled
-	switch cause := context.Cause(s.waiting); {
-	case errors.As(cause, &by):
+	if errors.As(context.Cause(s.waiting), &by) {
 		return &codeError{job.CodeSignal + int(by.Signal), by}
-	case errors.Is(cause, errLost):
-		return &codeError{exitLost, errLost}
 	}
 	return err
 }

@@ -100,6 +100,9 @@ func (l *Locks) Take(ctx context.Context, waiting func(holders string)) error {
 	return nil
 }
 
+// Descriptors returns the descriptors of the locks.
+func (l *Locks) Descriptors() []int { return l.descriptors }
+
 // Close gives up the locks. Commands that have them keep them.
 func (l *Locks) Close() {
 	for _, d := range l.descriptors {
