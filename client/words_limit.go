@@ -37,6 +37,10 @@ type Waiting = wire.Waiting
 // FindClaimWaitMax is the most seconds that a FindClaim may wait.
 const FindClaimWaitMax = wire.FindClaimWaitMax
 
+// TicketNew is the FindClaim.Ticket of a claim that has no place in the queue yet. Such a claim
+// never takes what is reserved for earlier claims, even if it does not wait.
+const TicketNew = wire.TicketNew
+
 // Causes of a Waiting.
 const (
 	WaitingForTurn  = wire.WaitingForTurn

@@ -41,9 +41,14 @@ type FindClaim struct {
 	// before it. The answer comes within seconds all the same: with Result.Waiting, ask again
 	// with that ticket, another request id and what is left of the time.
 	WaitSeconds int64 `json:"wait_seconds,omitempty"`
-	// Ticket is the place of an earlier answer.
+	// Ticket is the place in the queue, from an earlier response. With a ticket and no
+	// WaitSeconds, the claim succeeds only if it is its turn now; see TicketNew.
 	Ticket string `json:"ticket,omitempty"`
 }
+
+// TicketNew is the ticket of a claim that has no place in the queue yet. Without WaitSeconds,
+// such a claim does not wait, but leaves alone what is reserved for the claims that do.
+const TicketNew = "new"
 
 // FindClaimWaitMax is the largest WaitSeconds.
 const FindClaimWaitMax = 366 * 24 * 60 * 60

@@ -1,0 +1,90 @@
+package client
+
+import (
+	"context"
+	"errors"
+	"net/http"
+	"time"
+
+	"github.com/treenode/treenode/transport/wire"
+)
+
+// waitRetryDelay is the delay before a waiting claim retries a cluster that did not respond.
+const waitRetryDelay = time.Second
+
+// ClaimInTurn is like ClaimFound, but waits in the cluster's queue if there is no room: for at
+// most wait or, if wait is negative, until the context ends. Claims for the same resources are
+// served in order of arrival, also after a change of leader, and machines are reserved so that
+// small claims cannot starve a large one. A claim that can never fit is rejected at once.
+//
+// If wait is 0, the claim bypasses the queue and takes what is free, unless f.Ticket is
+// TicketNew.
+//
+// If told is not nil, it is called every few seconds with the reason for the wait. When the wait
+// is over, the error is that of ClaimFound. One call makes at most one claim. If a response is
+// lost and the cluster stays unreachable, the error is of kind unknown and has the request id to
+// retry with.
+func (c *Client) ClaimInTurn(ctx context.Context, f wire.FindClaim, wait time.Duration, told func(wire.Waiting)) (wire.Result, error) {
+	result, _, err := c.claimInTurn(ctx, f, wait, told)
+	return result, err
+}
+
+// claimInTurn implements ClaimInTurn. It also returns when the request id of the result was
+// first sent, by the clock of the holds. The claim cannot have been made before that.
+func (c *Client) claimInTurn(ctx context.Context, f wire.FindClaim, wait time.Duration, progress func(wire.Waiting)) (_ wire.Result, sent time.Duration, _ error) {
+	if wait < 0 {
+		wait = wire.FindClaimWaitMax * time.Second
+	}
+	if progress == nil {
+		progress = func(wire.Waiting) {}
+	}
+	deadline := time.Now().Add(wait)
+	fixedID := settingsOf(ctx).requestID != ""
+	var unknown *Error // the last error of a request that may have been executed
+	sent = c.keeper.now()
+	for {
+		f.WaitSeconds = max(0, int64((time.Until(deadline)+time.Second-1)/time.Second))
+		if wait > 0 && f.WaitSeconds == 0 && f.Ticket == "" {
+			f.Ticket = wire.TicketNew // the last attempt must not bypass the queue either
+		}
+		requestCtx := ctx
+		if unknown != nil {
+			requestCtx = WithRequestID(ctx, unknown.RequestID)
+		} else if !fixedID {
+			sent = c.keeper.now()
+		}
+		result, err := c.mutateAs(requestCtx, request{effect: once, method: http.MethodPost, path: path("claims"), waits: f.WaitSeconds > 0}, wire.ClaimRequest{Find: &f})
+		if err == nil {
+			if result.Waiting == nil {
+				return result, sent, nil
+			}
+			// The cluster never executes a request to which it has given this response.
+			unknown, f.Ticket = nil, result.Waiting.Ticket
+			progress(*result.Waiting)
+			continue
+		}
+		e, ok := errors.AsType[*Error](err)
+		switch {
+		case !ok:
+			return result, sent, err
+		case e.IsUnknown():
+			unknown = e
+		case unknown != nil && (e.IsNotApplied() || e.Status == http.StatusUnauthorized || e.Status == http.StatusForbidden):
+			err = unknown // this error says nothing about the earlier attempt
+		}
+		if !worthRetrying(e) || !time.Now().Before(deadline) || ctx.Err() != nil {
+			return result, sent, err
+		}
+		progress(wire.Waiting{Ticket: f.Ticket, Cause: WaitingForCluster})
+		if !pause(ctx, min(waitRetryDelay, time.Until(deadline))) {
+			return result, sent, err
+		}
+	}
+}
+
+// worthRetrying reports whether a waiting claim can succeed after e. An unknown outcome stays
+// unknown if the cluster rejects the retry, for example because the request id has expired.
+func worthRetrying(e *Error) bool {
+	rejected := e.Status/100 == 4 && e.Status != http.StatusRequestTimeout && e.Status != http.StatusTooManyRequests
+	return e.IsNotApplied() || e.IsUnknown() && !rejected
+}
