@@ -11,9 +11,6 @@ import (
 	"github.com/treenode/treenode/client"
 )
 
-// startCluster stands for a cluster of three nodes that runs somewhere.
-func startCluster() (endpoints []string, stop func()) { return client.StartFake(3) }
-
 // A host with some CPUs, and an instance that takes two of them.
 func Example() {
 	endpoints, stop := startCluster()

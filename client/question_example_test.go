@@ -6,13 +6,12 @@ import (
 	"log"
 
 	"github.com/treenode/treenode/client"
-	"github.com/treenode/treenode/client/clienttest"
 )
 
 // farm is a client of a cluster with two hosts, one of them with GPUs.
 func farm(ctx context.Context) (*client.Client, func()) {
-	store := clienttest.Start()
-	c, err := client.New([]string{store.URL})
+	endpoints, stop := startCluster()
+	c, err := client.New(endpoints)
 	if err != nil {
 		log.Fatal(err)
 	}
@@ -22,7 +21,7 @@ func farm(ctx context.Context) (*client.Client, func()) {
 	); err != nil {
 		log.Fatal(err)
 	}
-	return c, func() { c.Close(); store.Close() }
+	return c, func() { c.Close(); stop() }
 }
 
 // Where are two GPUs and four processors free? What is found can be claimed.

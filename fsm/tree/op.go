@@ -14,7 +14,7 @@ import "strconv"
 //     since older members can't read it;
 //   - its JSON in transport/wire/op.go, transport/api/convert.go and
 //     transport/openapi/openapi.json;
-//   - its name for Go in client/words_op.go, and a line of help with an example in
+//   - its name for Go in client/types_op.go, and a line of help with an example in
 //     cmd/treenode/internal/cli/txn_help.go.
 //
 // The policy, the audit and "treenode inspect" take the rest from here, and /v1/txn,

@@ -241,7 +241,7 @@ var rules = []rule{
 	},
 	{
 		room:       "client",
-		except:     []string{"client/clienttest"},
+		except:     []string{"client/clienttest", "client/internal/exampleserver"},
 		only:       []string{module + "/client", module + "/transport/wire", "github.com/google/uuid", "github.com/segmentio/encoding/json", "golang.org/x/sys/unix"},
 		onlyReason: serverDep,
 	},
@@ -254,6 +254,7 @@ var rules = []rule{
 	},
 	{
 		room:      "",
+		except:    []string{"client/internal/exampleserver"},
 		forbidden: map[string]string{module + "/client/clienttest": "for tests only"},
 	},
 	{

@@ -1,4 +1,4 @@
-package client
+package integration
 
 import (
 	"fmt"
@@ -6,6 +6,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/treenode/treenode/client"
+	"github.com/treenode/treenode/client/internal/testhook"
 	"github.com/treenode/treenode/transport/wire"
 )
 
@@ -13,11 +15,11 @@ import (
 //
 //	host ─┬─ numa0 ── gpu
 //	      └─ numa1
-func grown(t testing.TB) (*fakeCluster, *Client, *Tree) {
+func grown(t testing.TB) (*fakeCluster, *client.Client, *client.Tree) {
 	t.Helper()
 	cluster, c := start(t, 1)
 	vocabulary(t, c)
-	tree := NewTree(c)
+	tree := client.NewTree(c)
 	must(tree.NewRoot("host"))(t)
 	must(tree.NewChild("numa0", "host"))(t)
 	must(tree.NewChild("numa1", "host"))(t)
@@ -30,7 +32,7 @@ func grown(t testing.TB) (*fakeCluster, *Client, *Tree) {
 }
 
 // names are those of all providers, top-down.
-func names(t testing.TB, tree *Tree) string {
+func names(t testing.TB, tree *client.Tree) string {
 	t.Helper()
 	var all []string
 	for _, u := range must(tree.UUIDs(""))(t) {
@@ -42,7 +44,7 @@ func names(t testing.TB, tree *Tree) string {
 func TestTreeRefusals(t *testing.T) {
 	_, _, tree := grown(t)
 	before := snapshot(t, tree)
-	long := strings.Repeat("x", providerNameLenMax+1)
+	long := strings.Repeat("x", 201)
 	populate := func(all ...wire.PopulateProvider) func() error {
 		return func() error { return tree.Populate(all...) }
 	}
@@ -142,7 +144,7 @@ func TestTreeRefusals(t *testing.T) {
 	}
 }
 
-func uuidOf(t testing.TB, tree *Tree, name string) string {
+func uuidOf(t testing.TB, tree *client.Tree, name string) string {
 	t.Helper()
 	return must(tree.Data(name))(t).UUID
 }
@@ -281,7 +283,7 @@ func TestLoad(t *testing.T) {
 	same(t, "after refusals", snapshot(t, whole), before)
 }
 
-func without1(all map[string]ProviderData, name string) map[string]ProviderData {
+func without1(all map[string]client.ProviderData, name string) map[string]client.ProviderData {
 	for u, d := range all {
 		if d.Name == name {
 			delete(all, u)
@@ -329,19 +331,17 @@ func TestLoadSubtree(t *testing.T) {
 	}
 	got := stored(t, c)
 	for _, d := range snapshot(t, tree) {
-		same(t, "committed", map[string]ProviderData{d.UUID: got[d.UUID]}, map[string]ProviderData{d.UUID: d})
+		same(t, "committed", map[string]client.ProviderData{d.UUID: got[d.UUID]}, map[string]client.ProviderData{d.UUID: d})
 	}
 	ok(t, cluster.state().Check())
 }
 
 // ops are the operations of a difference, in short. A provider stands by the
 // name that it was loaded with, or its own if it is new.
-func ops(tree *Tree, opts ...CommitOption) string {
+func ops(tree *client.Tree, opts ...client.CommitOption) string {
 	var uuids []string
-	for _, f := range []*forest{tree.loaded, tree.now} { // the first one found counts
-		for u, r := range f.records {
-			uuids = append(uuids, u, r.name)
-		}
+	for u, name := range testhook.InspectTree(tree).Names {
+		uuids = append(uuids, u, name)
 	}
 	names := strings.NewReplacer(uuids...)
 	var all []string
@@ -366,12 +366,12 @@ func ops(tree *Tree, opts ...CommitOption) string {
 func TestDiff(t *testing.T) {
 	for _, test := range []struct {
 		name   string
-		change func(t *testing.T, tree *Tree)
+		change func(t *testing.T, tree *client.Tree)
 		want   string
-		opts   []CommitOption
+		opts   []client.CommitOption
 	}{
-		{name: "nothing", change: func(*testing.T, *Tree) {}},
-		{name: "back and forth", change: func(t *testing.T, tree *Tree) {
+		{name: "nothing", change: func(*testing.T, *client.Tree) {}},
+		{name: "back and forth", change: func(t *testing.T, tree *client.Tree) {
 			must(tree.NewChild("x", "gpu"))(t)
 			ok(t, tree.Rename("gpu", "y"))
 			ok(t, tree.Move("y", "numa1"))
@@ -383,54 +383,54 @@ func TestDiff(t *testing.T) {
 			ok(t, tree.Rename("y", "gpu"))
 			ok(t, tree.Remove("x"))
 		}},
-		{name: "create top-down", change: func(t *testing.T, tree *Tree) {
+		{name: "create top-down", change: func(t *testing.T, tree *client.Tree) {
 			must(tree.NewRoot("r"))(t)
 			must(tree.NewChild("c", "r"))(t)
 			must(tree.NewChild("d", "c"))(t)
 		}, want: "create r below ; create c below r; create d below c"},
-		{name: "remove bottom-up", change: func(t *testing.T, tree *Tree) {
+		{name: "remove bottom-up", change: func(t *testing.T, tree *client.Tree) {
 			ok(t, tree.Remove("host"))
 		}, want: "remove numa1; remove gpu; remove numa0; remove host"},
-		{name: "swap names", change: func(t *testing.T, tree *Tree) {
+		{name: "swap names", change: func(t *testing.T, tree *client.Tree) {
 			ok(t, tree.Rename("numa0", "x"))
 			ok(t, tree.Rename("numa1", "numa0"))
 			ok(t, tree.Rename("x", "numa1"))
 		}, want: "rename numa0 to renaming-numa0; rename numa1 to numa0; rename numa0 to numa1"},
-		{name: "rotate three names", change: func(t *testing.T, tree *Tree) {
+		{name: "rotate three names", change: func(t *testing.T, tree *client.Tree) {
 			ok(t, tree.Rename("gpu", "x"))
 			ok(t, tree.Rename("numa1", "gpu"))
 			ok(t, tree.Rename("numa0", "numa1"))
 			ok(t, tree.Rename("x", "numa0"))
 		}, want: "rename numa0 to renaming-numa0; rename gpu to numa0; rename numa1 to gpu; rename numa0 to numa1"},
-		{name: "a chain of names", change: func(t *testing.T, tree *Tree) {
+		{name: "a chain of names", change: func(t *testing.T, tree *client.Tree) {
 			ok(t, tree.Rename("gpu", "x"))
 			ok(t, tree.Rename("numa0", "gpu"))
 			ok(t, tree.Rename("host", "numa0"))
 		}, want: "rename gpu to x; rename numa0 to gpu; rename host to numa0"},
-		{name: "parent below its child", change: func(t *testing.T, tree *Tree) {
+		{name: "parent below its child", change: func(t *testing.T, tree *client.Tree) {
 			ok(t, tree.Move("gpu", ""))
 			ok(t, tree.Move("host", "gpu"))
 			ok(t, tree.Move("numa0", "numa1"))
 		}, want: "move gpu below ; move host below gpu; move numa0 below numa1"},
-		{name: "the name of one removed, whose child stays", change: func(t *testing.T, tree *Tree) {
+		{name: "the name of one removed, whose child stays", change: func(t *testing.T, tree *client.Tree) {
 			ok(t, tree.Move("gpu", "numa1"))
 			ok(t, tree.Remove("numa0"))
 			must(tree.NewChild("numa0", "numa1"))(t)
 			ok(t, tree.Move("gpu", "numa0"))
 		}, want: "rename numa0 to renaming-numa0; create numa0 below numa1; move gpu below numa0; remove numa0"},
-		{name: "the name of one removed with all", change: func(t *testing.T, tree *Tree) {
+		{name: "the name of one removed with all", change: func(t *testing.T, tree *client.Tree) {
 			ok(t, tree.Remove("numa0"))
 			ok(t, tree.Rename("numa1", "numa0"))
 		}, want: "remove gpu; remove numa0; rename numa1 to numa0"},
-		{name: "contents, only what differs", change: func(t *testing.T, tree *Tree) {
+		{name: "contents, only what differs", change: func(t *testing.T, tree *client.Tree) {
 			ok(t, tree.SetInventory("numa0", map[string]wire.Inventory{"VCPU": {Total: 8}, "CUSTOM_A": {Total: 1}}))
 			ok(t, tree.SetTraits("gpu", "HW_CPU_X86_AVX"))
 		}, want: `{"put_inventories":{"provider":"numa0","inventories":{"CUSTOM_A":{"total":1,"min_unit":1,"max_unit":2147483647,"step_size":1,"allocation_ratio":1}}}}; ` +
 			`{"remove_traits":{"provider":"gpu","traits":["CUSTOM_T"]}}; {"add_traits":{"provider":"gpu","traits":["HW_CPU_X86_AVX"]}}`},
-		{name: "missing names", change: func(t *testing.T, tree *Tree) {
+		{name: "missing names", change: func(t *testing.T, tree *client.Tree) {
 			ok(t, tree.AddTraits("gpu", "CUSTOM_NEW", "HW_CPU_X86_AVX"))
 			ok(t, tree.SetResources("gpu", map[string][]wire.Device{"CUSTOM_DEV": {{Identifier: "a"}}}))
-		}, opts: []CommitOption{CreateMissing()}, want: `{"create_resource_class":{"name":"CUSTOM_DEV"}}; {"create_trait":{"name":"CUSTOM_NEW"}}; ` +
+		}, opts: []client.CommitOption{client.CreateMissing()}, want: `{"create_resource_class":{"name":"CUSTOM_DEV"}}; {"create_trait":{"name":"CUSTOM_NEW"}}; ` +
 			`{"add_traits":{"provider":"gpu","traits":["CUSTOM_NEW","HW_CPU_X86_AVX"]}}; {"add_resources":{"provider":"gpu","resources":{"CUSTOM_DEV":[{"identifier":"a"}]}}}`},
 	} {
 		t.Run(test.name, func(t *testing.T) {

@@ -1,14 +1,14 @@
-package client
+package integration
 
 import (
 	"net/http"
 	"strconv"
-	"sync"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"github.com/treenode/treenode/client"
 	"github.com/treenode/treenode/transport/wire"
 )
 
@@ -31,28 +31,31 @@ func (c *fakeCluster) after(d time.Duration, then ...fault) roundTripper {
 	}
 }
 
-const never = 1000 * time.Hour
+const (
+	never = 1000 * time.Hour
+	// The client's documented limits for hedged requests.
+	hedgeDelay = 500 * time.Millisecond
+	maxHedges  = 16
+)
 
 // An endpoint that says nothing costs half a second, and the next calls nothing.
 func TestSilentEndpoint(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		cluster := newMemoryCluster()
 		cluster.nodes[0].Node.API = ""
-		c := connect(t, []string{"a:1", "b:1", "c:1"}, WithHTTPClient(&http.Client{Transport: hosts{
-			"a:1": cluster.after(never), "b:1": cluster.after(never), "c:1": cluster.after(0),
-		}}))
-		for i, want := range []time.Duration{2 * silenceMost, 0, 0} {
+		network := &http.Client{Transport: hosts{"a:1": cluster.after(never), "b:1": cluster.after(never), "c:1": cluster.after(0)}}
+		c := connect(t, []string{"a:1", "b:1", "c:1"}, client.WithHTTPClient(network))
+		for i, want := range []time.Duration{2 * hedgeDelay, 0, 0} {
 			began := time.Now()
 			must(c.CreateProvider(t.Context(), root(string(rune('a'+i)))))(t)
 			if took := time.Since(began); took != want {
 				t.Errorf("mutation %d took %v, want %v", i, took, want)
 			}
 		}
-		time.Sleep(restMost) // all have rested
-		c.endpoints.current = c.endpoints.all[0]
+		c = connect(t, []string{"a:1", "b:1", "c:1"}, client.WithHTTPClient(network))
 		began := time.Now()
 		must(c.Provider(t.Context(), "a"))(t)
-		if took := time.Since(began); took != 2*silenceMost {
+		if took := time.Since(began); took != 2*hedgeDelay {
 			t.Errorf("a read took %v", took)
 		}
 	})
@@ -62,8 +65,8 @@ func TestSilentEndpoint(t *testing.T) {
 func TestMutationOfTwoEndpointsHappensOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		cluster := newMemoryCluster()
-		c := connect(t, []string{"a:1", "b:1"}, WithHTTPClient(&http.Client{Transport: hosts{
-			"a:1": cluster.after(2 * silenceMost), "b:1": cluster.after(silenceMost), // both at the same time
+		c := connect(t, []string{"a:1", "b:1"}, client.WithHTTPClient(&http.Client{Transport: hosts{
+			"a:1": cluster.after(2 * hedgeDelay), "b:1": cluster.after(hedgeDelay), // both at the same time
 			"store.test:80": cluster.after(0),
 		}}))
 		result := must(c.CreateProvider(t.Context(), root("a")))(t)
@@ -86,17 +89,17 @@ func TestRefusalBesideAnAttempt(t *testing.T) {
 		"which is refused":        {[]fault{says(wire.CodeForbidden)}, wire.CodeForbidden, wire.Rejected, 2 * time.Second},
 		"which was not applied":   {[]fault{says(wire.CodeNoLeader)}, wire.CodeForbidden, wire.Rejected, 2 * time.Second},
 		"whose answer is lost":    {[]fault{lost}, wire.CodeForbidden, wire.Unknown, 2 * time.Second},
-		"which it speaks for too": {nil, wire.CodeConflict, wire.Rejected, silenceMost},
+		"which it speaks for too": {nil, wire.CodeConflict, wire.Rejected, hedgeDelay},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				cluster := newMemoryCluster()
-				c := connect(t, []string{"a:1", "b:1"}, WithHTTPClient(&http.Client{Transport: hosts{
+				c := connect(t, []string{"a:1", "b:1"}, client.WithHTTPClient(&http.Client{Transport: hosts{
 					"a:1": cluster.after(2*time.Second, test.first...), "b:1": cluster.after(0, says(test.second)),
 				}}))
 				began := time.Now()
 				_, err := c.CreateProvider(t.Context(), root("a"))
-				if KindOf(err) != test.kind || time.Since(began) != test.took {
+				if client.KindOf(err) != test.kind || time.Since(began) != test.took {
 					t.Errorf("%v after %v, want kind %q after %v", err, time.Since(began), test.kind, test.took)
 				}
 			})
@@ -118,7 +121,7 @@ func TestNodeAnswersBeforeTheEnd(t *testing.T) {
 				says(wire.CodeNoLeader)(store, w, r)
 			}
 		})
-		c := connect(t, cluster.endpoints(), WithTimeout(5*time.Second), WithHTTPClient(&http.Client{Transport: cluster}))
+		c := connect(t, cluster.endpoints(), client.WithTimeout(5*time.Second), client.WithHTTPClient(&http.Client{Transport: cluster}))
 		began := time.Now()
 		_, err := c.CreateProvider(t.Context(), root("a"))
 		wantError(t, err, wire.NotApplied, wire.CodeNoLeader)
@@ -141,17 +144,16 @@ func TestSecondAttemptsAreBounded(t *testing.T) {
 			<-r.Context().Done()
 			return nil, r.Context().Err()
 		})
-		c := connect(t, []string{"a:1", "b:1", "c:1"}, WithHTTPClient(&http.Client{Transport: slow}), WithTimeout(10*time.Second))
-		var wg sync.WaitGroup
-		for range callers {
-			wg.Go(func() { _, _ = c.Provider(t.Context(), "a") })
-		}
-		wg.Wait()
-		if n := most.Load(); n != callers+secondsMax {
-			t.Errorf("%d requests at a time, want %d", n, callers+secondsMax)
-		}
-		if n := len(c.seconds); n != 0 {
-			t.Errorf("%d places are still taken", n)
+		c := connect(t, []string{"a:1", "b:1", "c:1"}, client.WithHTTPClient(&http.Client{Transport: slow}), client.WithTimeout(10*time.Second))
+		for round := range 2 { // the second round shows that every slot was released
+			all(callers, func(int) error {
+				_, err := c.Provider(t.Context(), "a")
+				return err
+			})
+			synctest.Wait()
+			if n := most.Swap(0); n != callers+maxHedges {
+				t.Errorf("round %d: %d concurrent requests, want %d", round, n, callers+maxHedges)
+			}
 		}
 	})
 }

@@ -1,15 +1,15 @@
-package client
+package integration
 
 import (
 	"context"
 	"fmt"
-	"math"
 	"net/http"
 	"slices"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/treenode/treenode/client"
 	"github.com/treenode/treenode/transport/wire"
 )
 
@@ -68,20 +68,20 @@ func TestRoutes(t *testing.T) {
 	if len(inventories.Inventories) != 3 || inventories.Inventories["VCPU"].Capacity != 8 {
 		t.Errorf("inventories %+v", inventories)
 	}
-	must(c.RemoveInventories(ctx, "numa0", []string{"MEMORY_MB", "CUSTOM_GPU"}, IfGeneration(inventories.Generation)))(t)
-	_, err := c.PutInventories(ctx, "numa0", vcpu(9), IfGeneration(inventories.Generation))
+	must(c.RemoveInventories(ctx, "numa0", []string{"MEMORY_MB", "CUSTOM_GPU"}, client.IfGeneration(inventories.Generation)))(t)
+	_, err := c.PutInventories(ctx, "numa0", vcpu(9), client.IfGeneration(inventories.Generation))
 	if e := wantError(t, err, wire.Rejected, wire.CodeConflict); len(e.Conflicts) != 1 {
 		t.Errorf("conflicts %v", e.Conflicts)
 	}
 	must(c.SetInventories(ctx, "numa1", vcpu(8)))(t)
-	_, err = c.RemoveAllInventories(ctx, "numa1", IfGeneration(77))
+	_, err = c.RemoveAllInventories(ctx, "numa1", client.IfGeneration(77))
 	wantError(t, err, wire.Rejected, wire.CodeConflict)
 	must(c.RemoveAllInventories(ctx, "numa1"))(t)
 
 	must(c.SetTraits(ctx, "numa0", []string{"HW_CPU_X86_AVX", "CUSTOM_FAST"}))(t)
 	must(c.AddTraits(ctx, "numa0", []string{"MISC_SHARES_VIA_AGGREGATE"}))(t)
 	must(c.RemoveTraits(ctx, "numa0", []string{"HW_CPU_X86_AVX"}))(t)
-	if got := must(c.ProviderTraits(ctx, "numa0"))(t); !slices.Equal(sortedSet(got.Traits), []string{"CUSTOM_FAST", "MISC_SHARES_VIA_AGGREGATE"}) {
+	if got := must(c.ProviderTraits(ctx, "numa0"))(t); !slices.Equal(slices.Sorted(slices.Values(got.Traits)), []string{"CUSTOM_FAST", "MISC_SHARES_VIA_AGGREGATE"}) {
 		t.Errorf("traits %v", got)
 	}
 	must(c.RemoveTraits(ctx, "numa0", nil))(t)
@@ -114,7 +114,7 @@ func TestRoutes(t *testing.T) {
 	must(c.Cordon(ctx, "host", "fan broken"))(t)
 	for outage, err := range c.Outages(ctx) {
 		ok(t, err)
-		if outage.Name != "host" || outage.Cause != OutageCordon || outage.Reason != "fan broken" || outage.Since == nil {
+		if outage.Name != "host" || outage.Cause != client.OutageCordon || outage.Reason != "fan broken" || outage.Since == nil {
 			t.Errorf("outage %+v", outage)
 		}
 	}
@@ -140,8 +140,8 @@ func TestRoutes(t *testing.T) {
 	}
 	for name, all := range map[string]func(func(wire.Consumer, error) bool){
 		"allocations": c.Allocations(ctx, "numa0"), "consumers": c.Consumers(ctx),
-		"consumers of one provider": c.ConsumersOf(ctx, ConsumerFilter{Provider: "numa0", ResourceClass: "VCPU"}),
-		"consumers below one":       c.ConsumersOf(ctx, ConsumerFilter{Below: "host", Project: "unknown", User: "unknown", Type: "INSTANCE"}),
+		"consumers of one provider": c.ConsumersOf(ctx, client.ConsumerFilter{Provider: "numa0", ResourceClass: "VCPU"}),
+		"consumers below one":       c.ConsumersOf(ctx, client.ConsumerFilter{Below: "host", Project: "unknown", User: "unknown", Type: "INSTANCE"}),
 	} {
 		var uuids []string
 		for got, err := range all {
@@ -152,10 +152,10 @@ func TestRoutes(t *testing.T) {
 			t.Errorf("%s %v", name, uuids)
 		}
 	}
-	if page := must(c.ConsumersOfPage(ctx, ConsumerFilter{}, 1, consumer))(t); len(page.Consumers) != 1 || page.Consumers[0].UUID != consumer2 {
+	if page := must(c.ConsumersOfPage(ctx, client.ConsumerFilter{}, 1, consumer))(t); len(page.Consumers) != 1 || page.Consumers[0].UUID != consumer2 {
 		t.Errorf("a page of consumers: %+v", page)
 	}
-	_, err = c.ConsumersOfPage(ctx, ConsumerFilter{Provider: "numa0", Below: "host"}, 0, "")
+	_, err = c.ConsumersOfPage(ctx, client.ConsumerFilter{Provider: "numa0", Below: "host"}, 0, "")
 	wantError(t, err, wire.Rejected, wire.CodeInvalid)
 	release := &wire.Txn{Ops: []wire.Op{{Release: &wire.Release{Consumers: []string{consumer}}}}}
 	for want, change := range map[int64]*wire.Txn{3: nil, 1: release} {
@@ -210,7 +210,7 @@ func TestRoutes(t *testing.T) {
 	if got := must(c.Members(ctx))(t); len(got.Members) != 1 {
 		t.Errorf("members %+v", got)
 	}
-	for _, err := range c.Audit(ctx, AuditFilter{Target: "host", User: "u", Since: time.Now()}) {
+	for _, err := range c.Audit(ctx, client.AuditFilter{Target: "host", User: "u", Since: time.Now()}) {
 		wantError(t, err, wire.Rejected, wire.CodeNotFound) // these nodes keep none
 	}
 	for _, err := range c.History(ctx, "host", time.Now()) {
@@ -230,7 +230,7 @@ func TestPages(t *testing.T) {
 	must(c.SetInventories(t.Context(), "b", vcpu(1)))(t)
 	b := must(c.Provider(t.Context(), "b"))(t)
 
-	list := func(filter ProviderFilter) string {
+	list := func(filter client.ProviderFilter) string {
 		var names []string
 		for p, err := range c.Providers(t.Context(), filter) {
 			ok(t, err)
@@ -239,17 +239,17 @@ func TestPages(t *testing.T) {
 		return strings.Join(names, " ")
 	}
 	for _, test := range []struct {
-		filter ProviderFilter
+		filter client.ProviderFilter
 		want   string
 	}{
-		{ProviderFilter{}, "a b c d e f"},
-		{ProviderFilter{Name: "b"}, "b"},
-		{ProviderFilter{Like: "B"}, "b"},
-		{ProviderFilter{UUID: b.UUID}, "b"},
-		{ProviderFilter{Root: true}, "a b c d e"},
-		{ProviderFilter{InTree: "f"}, "a f"},
-		{ProviderFilter{Traits: []string{"HW_CPU_X86_AVX", "HW_CPU_X86_AVX2"}}, "b"},
-		{ProviderFilter{ResourceClass: "VCPU", MemberOf: aggregate}, "b"},
+		{client.ProviderFilter{}, "a b c d e f"},
+		{client.ProviderFilter{Name: "b"}, "b"},
+		{client.ProviderFilter{Like: "B"}, "b"},
+		{client.ProviderFilter{UUID: b.UUID}, "b"},
+		{client.ProviderFilter{Root: true}, "a b c d e"},
+		{client.ProviderFilter{InTree: "f"}, "a f"},
+		{client.ProviderFilter{Traits: []string{"HW_CPU_X86_AVX", "HW_CPU_X86_AVX2"}}, "b"},
+		{client.ProviderFilter{ResourceClass: "VCPU", MemberOf: aggregate}, "b"},
 	} {
 		if got := list(test.filter); got != test.want {
 			t.Errorf("%+v: %q, want %q", test.filter, got, test.want)
@@ -265,7 +265,7 @@ func TestPages(t *testing.T) {
 	}
 	cluster.nodes[0].failAlways(short)
 	cluster.nodes[0].requests()
-	if got := list(ProviderFilter{}); got != "a b c d e f" {
+	if got := list(client.ProviderFilter{}); got != "a b c d e f" {
 		t.Errorf("pages give %q", got)
 	}
 	if n := len(cluster.nodes[0].requests()); n != 3 {
@@ -284,16 +284,16 @@ func TestPages(t *testing.T) {
 	for _, err := range c.Roots(t.Context()) {
 		count, last = count+1, err
 	}
-	if count != 3 || !IsRejected(last) {
+	if count != 3 || !client.IsRejected(last) {
 		t.Errorf("%d elements, the last with %v: want two and an error", count, last)
 	}
 	cluster.nodes[0].failAlways(nil)
-	page := must(c.ProvidersPage(t.Context(), ProviderFilter{}, 4, ""))(t)
-	rest := must(c.ProvidersPage(t.Context(), ProviderFilter{}, 4, page.Next))(t)
+	page := must(c.ProvidersPage(t.Context(), client.ProviderFilter{}, 4, ""))(t)
+	rest := must(c.ProvidersPage(t.Context(), client.ProviderFilter{}, 4, page.Next))(t)
 	if len(page.Providers) != 4 || len(rest.Providers) != 2 || rest.Next != "" {
 		t.Errorf("pages %d and %d", len(page.Providers), len(rest.Providers))
 	}
-	_, err := c.ProvidersPage(t.Context(), ProviderFilter{}, -1, "")
+	_, err := c.ProvidersPage(t.Context(), client.ProviderFilter{}, -1, "")
 	wantError(t, err, wire.Rejected, wire.CodeInvalid)
 	_, err = c.RootsPage(t.Context(), -1, "")
 	wantError(t, err, wire.Rejected, wire.CodeInvalid)
@@ -306,7 +306,7 @@ func TestPages(t *testing.T) {
 func TestConsistency(t *testing.T) {
 	cluster, c := start(t, 1)
 	n := cluster.nodes[0]
-	query := func(ctx context.Context, c *Client) string {
+	query := func(ctx context.Context, c *client.Client) string {
 		t.Helper()
 		must(c.ResourceClasses(ctx))(t)
 		all := n.requests()
@@ -315,7 +315,7 @@ func TestConsistency(t *testing.T) {
 	if got := query(t.Context(), c); got != "consistency=linearizable" {
 		t.Errorf("default: %q", got)
 	}
-	session := WithConsistency(t.Context(), wire.Session)
+	session := client.WithConsistency(t.Context(), wire.Session)
 	if got := query(session, c); got != "consistency=session&index=0" {
 		t.Errorf("session before anything was seen: %q", got)
 	}
@@ -323,9 +323,9 @@ func TestConsistency(t *testing.T) {
 	if got := query(session, c); got != "consistency=session&index=1" || c.Index() != 1 {
 		t.Errorf("session after a write: %q, index %d", got, c.Index())
 	}
-	other := connect(t, cluster.endpoints(), WithDefaultConsistency(wire.Session))
+	other := connect(t, cluster.endpoints(), client.WithDefaultConsistency(wire.Session))
 	must(other.CreateProvider(t.Context(), root("b")))(t) // index 2
-	if got := query(WithConsistency(t.Context(), wire.Stale), c); got != "consistency=stale" || c.Index() != 2 {
+	if got := query(client.WithConsistency(t.Context(), wire.Stale), c); got != "consistency=stale" || c.Index() != 2 {
 		t.Errorf("stale: %q, index %d", got, c.Index())
 	}
 	if got := query(session, c); got != "consistency=session&index=2" {
@@ -335,7 +335,7 @@ func TestConsistency(t *testing.T) {
 		t.Errorf("session by default: %q", got)
 	}
 	must(c.CreateProvider(t.Context(), root("c")))(t) // index 3
-	if got := query(WithMinIndex(t.Context(), 3), other); got != "consistency=session&index=3" {
+	if got := query(client.WithMinIndex(t.Context(), 3), other); got != "consistency=session&index=3" {
 		t.Errorf("session from another client's index: %q", got)
 	}
 	_, err := c.CreateProvider(t.Context(), root("c"))
@@ -343,33 +343,33 @@ func TestConsistency(t *testing.T) {
 	if c.Index() != 4 {
 		t.Errorf("index %d after a refusal at 4", c.Index())
 	}
-	ctx := WithMinIndex(WithConsistency(within(t, 50*time.Millisecond), wire.Session), 99)
+	ctx := client.WithMinIndex(client.WithConsistency(within(t, 50*time.Millisecond), wire.Session), 99)
 	_, err = c.Provider(ctx, "a")
 	wantError(t, err, wire.NotApplied, wire.CodeDeadline)
-	_, err = c.Provider(WithConsistency(t.Context(), "eventual"), "a")
+	_, err = c.Provider(client.WithConsistency(t.Context(), "eventual"), "a")
 	wantError(t, err, wire.Rejected, wire.CodeInvalid)
 }
 
 func TestWithEndpoint(t *testing.T) {
 	cluster, c := start(t, 3)
 	for i, n := range cluster.nodes {
-		ctx := WithEndpoint(t.Context(), strings.TrimPrefix(n.URL, "http://"))
+		ctx := client.WithEndpoint(t.Context(), strings.TrimPrefix(n.URL, "http://"))
 		if got := must(c.Cluster(ctx))(t); got.NodeID != fmt.Sprint("n", i+1) {
 			t.Errorf("node %s answered for n%d", got.NodeID, i+1)
 		}
 	}
-	_, err := c.Digest(WithEndpoint(within(t, 20*time.Millisecond), unreachable(t)))
-	if !IsNotApplied(err) {
+	_, err := c.Digest(client.WithEndpoint(within(t, 20*time.Millisecond), unreachable(t)))
+	if !client.IsNotApplied(err) {
 		t.Errorf("error %v from where nobody listens", err)
 	}
-	_, err = c.Digest(WithEndpoint(t.Context(), "no endpoint"))
+	_, err = c.Digest(client.WithEndpoint(t.Context(), "no endpoint"))
 	wantError(t, err, wire.Rejected, wire.CodeInvalid)
 }
 
 func TestWithRequestID(t *testing.T) {
 	cluster, c := start(t, 1)
-	id := must(NewRequestID())(t)
-	ctx := WithRequestID(t.Context(), strings.ToUpper(id))
+	id := must(client.NewRequestID())(t)
+	ctx := client.WithRequestID(t.Context(), strings.ToUpper(id))
 	first := must(c.CreateProvider(ctx, root("a")))(t)
 	again := must(c.CreateProvider(ctx, root("a")))(t)
 	if first.RequestID != id || first.Replayed || !again.Replayed || again.Index != first.Index {
@@ -378,7 +378,7 @@ func TestWithRequestID(t *testing.T) {
 	_, err := c.CreateProvider(ctx, root("b"))
 	wantError(t, err, wire.Rejected, wire.CodeRequestIDReused)
 	cluster.nodes[0].requests()
-	_, err = c.CreateProvider(WithRequestID(t.Context(), consumer), root("b"))
+	_, err = c.CreateProvider(client.WithRequestID(t.Context(), consumer), root("b"))
 	if e := wantError(t, err, wire.Rejected, wire.CodeInvalid); e.Field != "request_id" || len(cluster.nodes[0].requests()) != 0 {
 		t.Errorf("field %q", e.Field)
 	}
@@ -391,7 +391,7 @@ func TestWithRequestID(t *testing.T) {
 func TestOptions(t *testing.T) {
 	for name, test := range map[string]struct {
 		endpoints []string
-		opts      []Option
+		opts      []client.Option
 		field     string
 	}{
 		"no endpoint":         {nil, nil, "endpoints"},
@@ -401,16 +401,16 @@ func TestOptions(t *testing.T) {
 		"password, no URL":    {[]string{"u:secret@a"}, nil, "endpoints[0]"},
 		"query":               {[]string{"http://a:1?x=1"}, nil, "endpoints[0]"},
 		"no host":             {[]string{"http://:80"}, nil, "endpoints[0]"},
-		"backoff":             {[]string{"a:1"}, []Option{WithBackoff(2, 1)}, "backoff"},
-		"timeout":             {[]string{"a:1"}, []Option{WithTimeout(-1)}, "timeout"},
-		"attempt timeout":     {[]string{"a:1"}, []Option{WithAttemptTimeout(0)}, "attempt_timeout"},
-		"consistency":         {[]string{"a:1"}, []Option{WithDefaultConsistency("x")}, "consistency"},
-		"nil TLS":             {[]string{"a:1"}, []Option{WithTLS(nil)}, "tls"},
-		"nil client":          {[]string{"a:1"}, []Option{WithHTTPClient(nil)}, "http_client"},
-		"both TLS and client": {[]string{"a:1"}, []Option{WithHTTPClient(http.DefaultClient), WithTLS(tlsOf(t))}, "tls"},
+		"backoff":             {[]string{"a:1"}, []client.Option{client.WithBackoff(2, 1)}, "backoff"},
+		"timeout":             {[]string{"a:1"}, []client.Option{client.WithTimeout(-1)}, "timeout"},
+		"attempt timeout":     {[]string{"a:1"}, []client.Option{client.WithAttemptTimeout(0)}, "attempt_timeout"},
+		"consistency":         {[]string{"a:1"}, []client.Option{client.WithDefaultConsistency("x")}, "consistency"},
+		"nil TLS":             {[]string{"a:1"}, []client.Option{client.WithTLS(nil)}, "tls"},
+		"nil client":          {[]string{"a:1"}, []client.Option{client.WithHTTPClient(nil)}, "http_client"},
+		"both TLS and client": {[]string{"a:1"}, []client.Option{client.WithHTTPClient(http.DefaultClient), client.WithTLS(tlsOf(t))}, "tls"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			_, err := New(test.endpoints, test.opts...)
+			_, err := client.New(test.endpoints, test.opts...)
 			e := wantError(t, err, wire.Rejected, wire.CodeInvalid)
 			if e.Field != test.field || strings.Contains(err.Error(), "secret") {
 				t.Errorf("error %v about %q, want it about %q", err, e.Field, test.field)
@@ -421,7 +421,7 @@ func TestOptions(t *testing.T) {
 	if got, want := c.Endpoints(), []string{"http://a:1", "http://b:2", "https://c/pre/fix", "http://[::1]:3"}; !slices.Equal(got, want) {
 		t.Errorf("endpoints %q, want %q", got, want)
 	}
-	if got := connect(t, []string{"a:1"}, WithTLS(tlsOf(t))).Endpoints()[0]; got != "https://a:1" {
+	if got := connect(t, []string{"a:1"}, client.WithTLS(tlsOf(t))).Endpoints()[0]; got != "https://a:1" {
 		t.Errorf("endpoint %q with TLS", got)
 	}
 }
@@ -431,7 +431,7 @@ func TestPrefixAndUserAgent(t *testing.T) {
 	cluster.nodes[0].failAlways(func(store http.Handler, w http.ResponseWriter, r *http.Request) {
 		http.StripPrefix("/pre", store).ServeHTTP(w, r)
 	})
-	c := connect(t, []string{cluster.nodes[0].URL + "/pre/"}, WithUserAgent("test/1"))
+	c := connect(t, []string{cluster.nodes[0].URL + "/pre/"}, client.WithUserAgent("test/1"))
 	cluster.nodes[0].LoseLeader() // else the leader's URL, without the prefix, is tried too
 	must(c.Cluster(t.Context()))(t)
 	if all := cluster.nodes[0].requests(); all[0].path != "/pre/v1/cluster" || all[0].agent != "test/1" {
@@ -469,49 +469,4 @@ func TestEmptyArguments(t *testing.T) {
 			t.Errorf("%s sent %d requests", name, n)
 		}
 	}
-}
-
-func TestEncode(t *testing.T) {
-	for _, test := range []struct {
-		body any
-		want string
-	}{
-		{nil, ""},
-		{wire.Claim{}, `{"consumers":[]}`},
-		{wire.Claim{Consumers: []wire.ConsumerClaim{{UUID: "u"}}}, `{"consumers":[{"uuid":"u","allocations":[]}]}`},
-		{wire.PopulateProvider{Name: "a"}, `{"name":"a"}`},
-		{wire.PopulateProvider{Name: "a", Traits: []string{}, Resources: map[string][]wire.Device{"X": nil}}, `{"name":"a","traits":[],"resources":{"X":[]}}`},
-		{wire.Txn{Ops: []wire.Op{{SetTraits: &wire.ChangeTraits{Provider: "a"}}}}, `{"ops":[{"set_traits":{"provider":"a","traits":[]}}]}`},
-		{wire.PatchProvider{Parent: wire.Null[string]()}, `{"parent":null}`},
-		{wire.PatchProvider{}, `{}`},
-	} {
-		b, err := encode(test.body)
-		if err != nil || string(b) != test.want {
-			t.Errorf("%+v: %s, %v; want %s", test.body, b, err, test.want)
-		}
-	}
-	// The caller's value stays as it was.
-	claim := wire.Claim{Consumers: []wire.ConsumerClaim{{UUID: "u"}}}
-	must(encode(claim))(t)
-	if claim.Consumers[0].Allocations != nil {
-		t.Error("encode wrote into the caller's list")
-	}
-	for field, test := range map[string]struct {
-		body any
-		code wire.Code
-	}{
-		"ops[0].create_provider.name":       {wire.Txn{Ops: []wire.Op{{CreateProvider: &wire.CreateProvider{Name: "a\xff"}}}}, wire.CodeInvalid},
-		"resources":                         {wire.ResourcesRequest{Resources: map[string][]wire.Device{"\xff": nil}}, wire.CodeInvalid},
-		"inventories.VCPU.allocation_ratio": {wire.InventoriesRequest{Inventories: map[string]wire.Inventory{"VCPU": {AllocationRatio: math.NaN()}}}, wire.CodeInvalid},
-	} {
-		_, err := encode(test.body)
-		if e := wantError(t, err, wire.Rejected, test.code); e.Field != field {
-			t.Errorf("error %v about %q, want %q", err, e.Field, field)
-		}
-	}
-	_, err := encode(wire.TraitsRequest{Traits: []string{strings.Repeat("A", wire.BodyBytesMax)}})
-	wantError(t, err, wire.Rejected, wire.CodeTooLarge)
-	c := connect(t, []string{"a:1"})
-	_, err = c.Txn(t.Context(), wire.Txn{Ops: make([]wire.Op, wire.OpsPerTxnMax+1)})
-	wantError(t, err, wire.Rejected, wire.CodeTooLarge)
 }

@@ -1,4 +1,4 @@
-package client
+package integration
 
 import (
 	"bytes"
@@ -12,6 +12,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/treenode/treenode/client"
+	"github.com/treenode/treenode/client/internal/testhook"
 	"github.com/treenode/treenode/transport/wire"
 )
 
@@ -52,7 +54,7 @@ func (r *renewing) serve(store http.Handler, w http.ResponseWriter, q *http.Requ
 }
 
 func (r *renewing) has(consumer string) bool {
-	c, err := New(r.endpoints(), WithHTTPClient(&http.Client{Transport: r.nodes[0].Store}))
+	c, err := client.New(r.endpoints(), client.WithHTTPClient(&http.Client{Transport: r.nodes[0].Store}))
 	if err != nil {
 		panic(err)
 	}
@@ -73,18 +75,17 @@ func (r *renewing) renewals() int {
 }
 
 // holding runs a test in a bubble, with a farm of three GPUs.
-func holding(t *testing.T, test func(t *testing.T, r *renewing, c *Client)) {
+func holding(t *testing.T, test func(t *testing.T, r *renewing, c *client.Client)) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
 		r := &renewing{fakeCluster: newMemoryCluster()}
-		c := connect(t, r.endpoints(), WithHTTPClient(&http.Client{Transport: r.fakeCluster}))
+		c := connect(t, r.endpoints(), client.WithHTTPClient(&http.Client{Transport: r.fakeCluster}))
 		began := time.Now()
-		c.keeper.boot = 0
-		c.keeper.clock = func() time.Duration {
+		testhook.SetBootClock(c, func() time.Duration {
 			r.mu.Lock()
 			defer r.mu.Unlock()
 			return time.Since(began) + r.slept
-		}
+		})
 		must(c.Populate(t.Context(), wire.PopulateProvider{Name: "host"}))(t)
 		for _, name := range []string{"gpu-1", "gpu-2", "gpu-3"} {
 			must(c.Populate(t.Context(), wire.PopulateProvider{Name: name, Parent: "host", Inventories: map[string]wire.Inventory{"PGPU": {Total: 1}}}))(t)
@@ -98,7 +99,7 @@ func gpus(n int64) wire.FindClaim {
 	return wire.FindClaim{Question: wire.Question{Groups: []wire.Group{{Resources: map[string]int64{"PGPU": n}}}}}
 }
 
-func isLost(h *Held) bool {
+func isLost(h *client.Held) bool {
 	synctest.Wait()
 	select {
 	case <-h.Lost():
@@ -110,10 +111,10 @@ func isLost(h *Held) bool {
 
 // All holds of a client are renewed by one request, three times in a lease.
 func TestHoldsAreRenewedTogether(t *testing.T) {
-	holding(t, func(t *testing.T, r *renewing, c *Client) {
-		var all []*Held
+	holding(t, func(t *testing.T, r *renewing, c *client.Client) {
+		var all []*client.Held
 		for range 3 {
-			all = append(all, must(c.Hold(t.Context(), gpus(1), HoldOptions{}))(t))
+			all = append(all, must(c.Hold(t.Context(), gpus(1), client.HoldOptions{}))(t))
 		}
 		time.Sleep(5 * time.Minute)
 		for _, h := range all {
@@ -141,8 +142,8 @@ func TestHoldsAreRenewedTogether(t *testing.T) {
 // Without an answer the hold is lost a sixth of the lease before its end, counted from when
 // the last good renewal was sent.
 func TestHoldIsLostBySilence(t *testing.T) {
-	holding(t, func(t *testing.T, r *renewing, c *Client) {
-		h := must(c.Hold(t.Context(), gpus(1), HoldOptions{Lease: 30 * time.Second}))(t)
+	holding(t, func(t *testing.T, r *renewing, c *client.Client) {
+		h := must(c.Hold(t.Context(), gpus(1), client.HoldOptions{Lease: 30 * time.Second}))(t)
 		began := time.Now()
 		time.Sleep(3 * time.Second)
 		r.fail(func(store http.Handler, w http.ResponseWriter, q *http.Request) {
@@ -154,7 +155,7 @@ func TestHoldIsLostBySilence(t *testing.T) {
 		if d := time.Since(began); d < 24500*time.Millisecond || d > 25250*time.Millisecond {
 			t.Errorf("lost after %v", d)
 		}
-		if err := h.Err(); !IsNotApplied(err) || !strings.Contains(err.Error(), "no_leader") {
+		if err := h.Err(); !client.IsNotApplied(err) || !strings.Contains(err.Error(), "no_leader") {
 			t.Errorf("%v", err)
 		}
 		r.fail(nil)
@@ -167,8 +168,8 @@ func TestHoldIsLostBySilence(t *testing.T) {
 
 // A machine that slept for a night knows within a quarter of a second.
 func TestHoldOfASleeper(t *testing.T) {
-	holding(t, func(t *testing.T, r *renewing, c *Client) {
-		h := must(c.Hold(t.Context(), gpus(1), HoldOptions{}))(t)
+	holding(t, func(t *testing.T, r *renewing, c *client.Client) {
+		h := must(c.Hold(t.Context(), gpus(1), client.HoldOptions{}))(t)
 		time.Sleep(time.Minute)
 		if isLost(h) {
 			t.Fatal(h.Err())
@@ -176,7 +177,7 @@ func TestHoldOfASleeper(t *testing.T) {
 		r.mu.Lock()
 		r.slept = 8 * time.Hour
 		r.mu.Unlock()
-		time.Sleep(lookEvery)
+		time.Sleep(time.Second / 4)
 		if !isLost(h) {
 			t.Error("it still holds")
 		}
@@ -185,12 +186,12 @@ func TestHoldOfASleeper(t *testing.T) {
 
 // What somebody released is lost at the next renewal, also with locks.
 func TestHoldIsReleasedByAnother(t *testing.T) {
-	holding(t, func(t *testing.T, _ *renewing, c *Client) {
-		h := must(c.Hold(t.Context(), gpus(1), HoldOptions{Fenced: true}))(t)
+	holding(t, func(t *testing.T, _ *renewing, c *client.Client) {
+		h := must(c.Hold(t.Context(), gpus(1), client.HoldOptions{Fenced: true}))(t)
 		must(c.Release(t.Context(), h.Chosen().Consumer))(t)
 		began := time.Now()
 		<-h.Lost()
-		if d := time.Since(began); d > 11*time.Second || !IsRejected(h.Err()) {
+		if d := time.Since(began); d > 11*time.Second || !client.IsRejected(h.Err()) {
 			t.Errorf("after %v: %v", d, h.Err())
 		}
 		ok(t, h.Release(t.Context()))
@@ -200,11 +201,11 @@ func TestHoldIsReleasedByAnother(t *testing.T) {
 // With locks, no silence stops the holder. What the store released meanwhile is claimed again,
 // unless another one has it.
 func TestFencedHold(t *testing.T) {
-	holding(t, func(t *testing.T, r *renewing, c *Client) {
+	holding(t, func(t *testing.T, r *renewing, c *client.Client) {
 		f := gpus(1)
 		f.Name = "job"
-		first := must(c.Hold(t.Context(), f, HoldOptions{Fenced: true}))(t)
-		second := must(c.Hold(t.Context(), gpus(1), HoldOptions{Fenced: true}))(t)
+		first := must(c.Hold(t.Context(), f, client.HoldOptions{Fenced: true}))(t)
+		second := must(c.Hold(t.Context(), gpus(1), client.HoldOptions{Fenced: true}))(t)
 		r.fail(says(wire.CodeNoLeader))
 		time.Sleep(2 * time.Minute)
 		if isLost(first) || isLost(second) {
@@ -217,7 +218,7 @@ func TestFencedHold(t *testing.T) {
 		}}}))(t)
 		r.fail(nil)
 		<-second.Lost()
-		if CodeOf(second.Err()) != wire.CodeCapacityExceeded {
+		if client.CodeOf(second.Err()) != wire.CodeCapacityExceeded {
 			t.Errorf("%v", second.Err())
 		}
 		time.Sleep(time.Minute)
@@ -232,19 +233,19 @@ func TestFencedHold(t *testing.T) {
 }
 
 func TestHoldWaits(t *testing.T) {
-	holding(t, func(t *testing.T, _ *renewing, c *Client) {
-		all := must(c.Hold(t.Context(), gpus(3), HoldOptions{}))(t)
+	holding(t, func(t *testing.T, _ *renewing, c *client.Client) {
+		all := must(c.Hold(t.Context(), gpus(3), client.HoldOptions{}))(t)
 		began := time.Now()
-		_, err := c.Hold(t.Context(), gpus(1), HoldOptions{})
+		_, err := c.Hold(t.Context(), gpus(1), client.HoldOptions{})
 		wantError(t, err, wire.Rejected, wire.CodeNothingFits)
-		_, err = c.Hold(t.Context(), gpus(1), HoldOptions{Wait: time.Minute})
+		_, err = c.Hold(t.Context(), gpus(1), client.HoldOptions{Wait: time.Minute})
 		wantError(t, err, wire.Rejected, wire.CodeNothingFits)
 		if d := time.Since(began); d != time.Minute {
 			t.Errorf("gave up after %v", d)
 		}
 		told := 0
 		time.AfterFunc(10*time.Minute, func() { ok(t, all.Release(context.Background())) })
-		one := must(c.Hold(t.Context(), gpus(1), HoldOptions{Wait: -1, Waiting: func(wire.Waiting) { told++ }}))(t)
+		one := must(c.Hold(t.Context(), gpus(1), client.HoldOptions{Wait: -1, Waiting: func(wire.Waiting) { told++ }}))(t)
 		if d := time.Since(began); d > 11*time.Minute+time.Second || told == 0 {
 			t.Errorf("got it after %v, told %d times to wait", d, told)
 		}
@@ -253,28 +254,28 @@ func TestHoldWaits(t *testing.T) {
 }
 
 func TestHoldRefused(t *testing.T) {
-	holding(t, func(t *testing.T, _ *renewing, c *Client) {
+	holding(t, func(t *testing.T, _ *renewing, c *client.Client) {
 		for _, lease := range []time.Duration{time.Second, time.Hour, 5500 * time.Millisecond} {
-			_, err := c.Hold(t.Context(), gpus(1), HoldOptions{Lease: lease})
+			_, err := c.Hold(t.Context(), gpus(1), client.HoldOptions{Lease: lease})
 			wantError(t, err, wire.Rejected, wire.CodeInvalid)
 		}
 		several := gpus(1)
 		several.Count = 2
-		_, err := c.Hold(t.Context(), several, HoldOptions{})
+		_, err := c.Hold(t.Context(), several, client.HoldOptions{})
 		wantError(t, err, wire.Rejected, wire.CodeInvalid)
 	})
 }
 
 // A claim whose answer was slow counts from when it was sent, as long as no renewal succeeds.
 func TestHoldAfterASlowAnswer(t *testing.T) {
-	holding(t, func(t *testing.T, r *renewing, c *Client) {
+	holding(t, func(t *testing.T, r *renewing, c *client.Client) {
 		r.fail(says(wire.CodeNoLeader))
 		r.nodes[0].Next(func(store http.Handler, w http.ResponseWriter, q *http.Request) {
 			time.Sleep(11 * time.Second)
 			store.ServeHTTP(w, q)
 		})
 		began := time.Now()
-		h := must(c.Hold(t.Context(), gpus(1), HoldOptions{}))(t)
+		h := must(c.Hold(t.Context(), gpus(1), client.HoldOptions{}))(t)
 		<-h.Lost()
 		if d := time.Since(began); d < 24*time.Second || d > 25500*time.Millisecond {
 			t.Errorf("lost after %v", d)

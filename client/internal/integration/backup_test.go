@@ -1,4 +1,4 @@
-package client
+package integration
 
 import (
 	"bytes"
@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/treenode/treenode/client"
 	"github.com/treenode/treenode/cluster/archive"
 	"github.com/treenode/treenode/transport/wire"
 )
@@ -22,7 +23,7 @@ func TestBackup(t *testing.T) {
 	if err != nil || got.Providers != 1 || got.Consistency != "linearizable" {
 		t.Errorf("%+v, %v", got, err)
 	}
-	if err := c.Backup(WithConsistency(t.Context(), "none"), &b); err == nil || b.Len() > 0 {
+	if err := c.Backup(client.WithConsistency(t.Context(), "none"), &b); err == nil || b.Len() > 0 {
 		t.Errorf("%v, %d bytes", err, b.Len())
 	}
 }
@@ -31,7 +32,7 @@ func TestBackup(t *testing.T) {
 // what it sent is with the writer already.
 func TestBackupBreaksOff(t *testing.T) {
 	t.Parallel()
-	cluster, c := start(t, 2, WithAttemptTimeout(time.Second), WithTimeout(20*time.Second))
+	cluster, c := start(t, 2, client.WithAttemptTimeout(time.Second), client.WithTimeout(20*time.Second))
 	must(c.CreateProvider(t.Context(), root("host")))(t)
 	refuse := func(_ http.Handler, w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusBadGateway) }
 	cluster.nodes[0].fail(refuse)

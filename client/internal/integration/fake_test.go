@@ -1,4 +1,4 @@
-package client
+package integration
 
 import (
 	"context"
@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/treenode/treenode/client"
 	"github.com/treenode/treenode/client/clienttest"
 	"github.com/treenode/treenode/fsm/tree"
 	"github.com/treenode/treenode/transport/wire"
@@ -149,16 +150,16 @@ func stranger(status int, body string) fault {
 }
 
 // start starts a fake cluster and a client of it with short pauses.
-func start(t testing.TB, nodes int, opts ...Option) (*fakeCluster, *Client) {
+func start(t testing.TB, nodes int, opts ...client.Option) (*fakeCluster, *client.Client) {
 	t.Helper()
 	cluster := newFakeCluster(nodes)
 	t.Cleanup(cluster.close)
 	return cluster, connect(t, cluster.endpoints(), opts...)
 }
 
-func connect(t testing.TB, endpoints []string, opts ...Option) *Client {
+func connect(t testing.TB, endpoints []string, opts ...client.Option) *client.Client {
 	t.Helper()
-	c, err := New(endpoints, append([]Option{WithBackoff(time.Millisecond, 10*time.Millisecond)}, opts...)...)
+	c, err := client.New(endpoints, append([]client.Option{client.WithBackoff(time.Millisecond, 10*time.Millisecond)}, opts...)...)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -203,9 +204,9 @@ func ok(t testing.TB, err error) {
 }
 
 // wantError checks kind and code.
-func wantError(t testing.TB, err error, kind wire.Kind, code wire.Code) *Error {
+func wantError(t testing.TB, err error, kind wire.Kind, code wire.Code) *client.Error {
 	t.Helper()
-	e, found := errors.AsType[*Error](err)
+	e, found := errors.AsType[*client.Error](err)
 	if !found {
 		t.Fatalf("error %v is not an *Error; want %s (%s)", err, code, kind)
 	}
@@ -221,4 +222,25 @@ func ids(all []seen) []string {
 		found = append(found, s.id)
 	}
 	return found
+}
+
+// all makes n concurrent calls and returns their errors.
+func all(n int, call func(i int) error) []error {
+	errs := make([]error, n)
+	var done sync.WaitGroup
+	for i := range n {
+		done.Go(func() { errs[i] = call(i) })
+	}
+	done.Wait()
+	return errs
+}
+
+// pause waits for d, and reports false if the context ended first.
+func pause(ctx context.Context, d time.Duration) bool {
+	select {
+	case <-time.After(d):
+		return true
+	case <-ctx.Done():
+		return false
+	}
 }

@@ -1,4 +1,4 @@
-package client
+package integration
 
 import (
 	"context"
@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/treenode/treenode/client"
 	"github.com/treenode/treenode/cluster/storetest"
 	"github.com/treenode/treenode/transport/api"
 	"github.com/treenode/treenode/transport/wire"
@@ -20,7 +21,7 @@ import (
 // Calls that were answered soon so far meet a node that takes longer: each goes on as it is, is not
 // sent again, and ends with its context.
 func TestNodeBecomesSlow(t *testing.T) {
-	for name, callers := range map[string]int{"one": 1, "one, by TLS": 1, "many": 2 * aloneMax} {
+	for name, callers := range map[string]int{"one": 1, "one, by TLS": 1, "many": 48} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			var slow atomic.Bool
@@ -33,17 +34,17 @@ func TestNodeBecomesSlow(t *testing.T) {
 					if end := given.Load(); end != nil {
 						(*end)()
 					}
-					time.Sleep(silenceMost + silenceMost/5) // so long a node takes
+					time.Sleep(hedgeDelay + hedgeDelay/5) // so long a node takes
 				}
 				then.ServeHTTP(w, r)
 			}))
 			t.Cleanup(server.Close)
-			var opts []Option
+			var opts []client.Option
 			if name == "one, by TLS" {
 				server.StartTLS()
 				known := x509.NewCertPool()
 				known.AddCert(server.Certificate())
-				opts = append(opts, WithTLS(&tls.Config{RootCAs: known, MinVersion: tls.VersionTLS13}))
+				opts = append(opts, client.WithTLS(&tls.Config{RootCAs: known, MinVersion: tls.VersionTLS13}))
 			} else {
 				server.Start()
 			}
@@ -69,7 +70,7 @@ func TestNodeBecomesSlow(t *testing.T) {
 			given.Store(&cancel)
 			unknown := 0
 			for _, err := range create(ctx, "never") {
-				e, _ := errors.AsType[*Error](err)
+				e, _ := errors.AsType[*client.Error](err)
 				switch {
 				case e == nil:
 					t.Errorf("%v is not an *Error", err)

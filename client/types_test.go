@@ -14,7 +14,7 @@ import (
 	"testing"
 )
 
-var update = flag.Bool("update", false, "write the fields into the comments of words*.go")
+var update = flag.Bool("update", false, "write the fields into the comments of types*.go")
 
 // exported returns the types and constants that Go files declare.
 func exported(t *testing.T, pattern string) map[string]bool {
@@ -63,7 +63,7 @@ func inside(name string) bool {
 }
 
 // A program needs this package only: the words of package wire are here too.
-func TestWireWords(t *testing.T) {
+func TestWireTypesHaveAliases(t *testing.T) {
 	here, seen := exported(t, "*.go"), 0
 	for name, public := range exported(t, "../transport/wire/*.go") {
 		if !public || inside(name) {
@@ -71,7 +71,7 @@ func TestWireWords(t *testing.T) {
 		}
 		seen++
 		if !here[name] {
-			t.Errorf("wire.%s has no client.%s: add it to words.go or codes.go", name, name)
+			t.Errorf("wire.%s has no client.%s: add it to types.go or codes.go", name, name)
 		}
 	}
 	if seen < 80 {
@@ -130,9 +130,9 @@ var (
 
 // "go doc client.Question" shows the fields, as if the type were of this package. With
 // -update they are written into the comments.
-func TestWordsShowFields(t *testing.T) {
+func TestAliasDocsListFields(t *testing.T) {
 	fields, seen := fieldsOf(t), 0
-	paths, err := filepath.Glob("words*.go")
+	paths, err := filepath.Glob("types*.go")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -149,7 +149,7 @@ func TestWordsShowFields(t *testing.T) {
 			seen++
 			about := listed.ReplaceAllString(parts[1], "") + "//\n" + fields[parts[2]]
 			if about != parts[1] && !*update {
-				t.Errorf("%s: the comment of %s lacks its fields: go test ./client -run TestWordsShowFields -update", path, parts[2])
+				t.Errorf("%s: the comment of %s lacks its fields: go test ./client -run TestAliasDocsListFields -update", path, parts[2])
 			}
 			return about + strings.TrimPrefix(word, parts[1])
 		})

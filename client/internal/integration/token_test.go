@@ -1,4 +1,4 @@
-package client
+package integration
 
 import (
 	"context"
@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/treenode/treenode/client"
 	"github.com/treenode/treenode/transport/wire"
 )
 
@@ -47,7 +48,7 @@ func refusing(code wire.Code, headers ...string) func(http.ResponseWriter) {
 
 func TestTokenIsSent(t *testing.T) {
 	url, tokens := tokened(t)
-	c, err := New([]string{url}, WithToken("tn_a_b"))
+	c, err := client.New([]string{url}, client.WithToken("tn_a_b"))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -55,7 +56,7 @@ func TestTokenIsSent(t *testing.T) {
 		t.Error(err)
 	}
 	n := 0
-	c, err = New([]string{url}, WithTokenSource(func(context.Context) (string, error) {
+	c, err = client.New([]string{url}, client.WithTokenSource(func(context.Context) (string, error) {
 		n++
 		return strings.Repeat("x", n), nil
 	}))
@@ -79,15 +80,15 @@ func TestTokenStays(t *testing.T) {
 		"http://10.0.0.1:8778": false, "https://10.0.0.1:8778": true, "http://127.0.0.2:1": true, "http://localhost:1": true,
 		"http://[::1]:1": true, "http://localhost.example:1": false,
 	} {
-		_, err := New([]string{endpoint}, WithToken("secret-token"))
-		if (err == nil) != want || err != nil && (CodeOf(err) != wire.CodeInvalid || strings.Contains(err.Error(), "secret-token")) {
+		_, err := client.New([]string{endpoint}, client.WithToken("secret-token"))
+		if (err == nil) != want || err != nil && (client.CodeOf(err) != wire.CodeInvalid || strings.Contains(err.Error(), "secret-token")) {
 			t.Errorf("%s: %v", endpoint, err)
 		}
-		if _, err := New([]string{endpoint}, WithTokenOverHTTP(), WithToken("secret-token")); err != nil {
+		if _, err := client.New([]string{endpoint}, client.WithTokenOverHTTP(), client.WithToken("secret-token")); err != nil {
 			t.Errorf("%s, though it is wanted: %v", endpoint, err)
 		}
 	}
-	if _, err := New([]string{"http://127.0.0.1:1"}, WithToken("a\nb")); CodeOf(err) != wire.CodeInvalid {
+	if _, err := client.New([]string{"http://127.0.0.1:1"}, client.WithToken("a\nb")); client.CodeOf(err) != wire.CodeInvalid {
 		t.Errorf("a newline: %v", err)
 	}
 	thief, stolen := tokened(t)
@@ -95,7 +96,7 @@ func TestTokenStays(t *testing.T) {
 		w.Header().Set("Location", thief)
 		w.WriteHeader(http.StatusTemporaryRedirect)
 	})
-	c, err := New([]string{url}, WithToken("secret-token"), WithHTTPClient(&http.Client{}))
+	c, err := client.New([]string{url}, client.WithToken("secret-token"), client.WithHTTPClient(&http.Client{}))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -107,7 +108,7 @@ func TestTokenStays(t *testing.T) {
 	}
 	// A leader at an address that must not have the token is not asked.
 	url, _ = tokened(t, refusing(wire.CodeNoLeader, wire.HeaderLeader, "http://192.0.2.1:1"))
-	if c, err = New([]string{url}, WithToken("secret-token"), WithTimeout(20*time.Second)); err != nil {
+	if c, err = client.New([]string{url}, client.WithToken("secret-token"), client.WithTimeout(20*time.Second)); err != nil {
 		t.Fatal(err)
 	}
 	if _, err := c.Traits(t.Context()); err != nil {
@@ -118,20 +119,20 @@ func TestTokenStays(t *testing.T) {
 func TestUnknownCallers(t *testing.T) {
 	for _, code := range []wire.Code{wire.CodeUnauthenticated, wire.CodeForbidden} {
 		url, tokens := tokened(t, refusing(code))
-		c, err := New([]string{url}, WithToken("t"))
+		c, err := client.New([]string{url}, client.WithToken("t"))
 		if err != nil {
 			t.Fatal(err)
 		}
-		if _, err := c.Traits(t.Context()); CodeOf(err) != code || !IsRejected(err) || len(tokens()) != 1 {
+		if _, err := c.Traits(t.Context()); client.CodeOf(err) != code || !client.IsRejected(err) || len(tokens()) != 1 {
 			t.Errorf("%s: %v", code, err)
 		}
 	}
-	c, err := New([]string{"http://127.0.0.1:1"}, WithTimeout(time.Millisecond),
-		WithTokenSource(func(context.Context) (string, error) { return "", errors.New("no luck") }))
+	c, err := client.New([]string{"http://127.0.0.1:1"}, client.WithTimeout(time.Millisecond),
+		client.WithTokenSource(func(context.Context) (string, error) { return "", errors.New("no luck") }))
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, err := c.Traits(t.Context()); CodeOf(err) != wire.CodeAuthUnavailable || !IsNotApplied(err) {
+	if _, err := c.Traits(t.Context()); client.CodeOf(err) != wire.CodeAuthUnavailable || !client.IsNotApplied(err) {
 		t.Errorf("no token: %v", err)
 	}
 }
@@ -140,7 +141,7 @@ func TestUnknownCallers(t *testing.T) {
 func TestRateLimited(t *testing.T) {
 	t.Parallel()
 	url, tokens := tokened(t, refusing(wire.CodeRateLimited, "Retry-After", "1"))
-	c, err := New([]string{url}, WithBackoff(time.Millisecond, 2*time.Millisecond))
+	c, err := client.New([]string{url}, client.WithBackoff(time.Millisecond, 2*time.Millisecond))
 	if err != nil {
 		t.Fatal(err)
 	}

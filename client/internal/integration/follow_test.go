@@ -1,4 +1,4 @@
-package client_test
+package integration
 
 import (
 	"bufio"
@@ -21,7 +21,7 @@ import (
 // consumerOf is the UUID of consumer n.
 func consumerOf(n int) string { return fmt.Sprintf("0a3e3a52-0000-4000-8000-%012d", n) }
 
-func holding(n int, project string, vcpus int64) wire.ConsumerClaim {
+func claimOf(n int, project string, vcpus int64) wire.ConsumerClaim {
 	return wire.ConsumerClaim{UUID: consumerOf(n), Project: project, User: "u", Allocations: []wire.Allocation{
 		{Provider: "host", Resources: map[string]int64{"VCPU": vcpus}},
 	}}
@@ -30,7 +30,7 @@ func holding(n int, project string, vcpus int64) wire.ConsumerClaim {
 // aHost makes a provider to claim from.
 func aHost(t *testing.T, c *client.Client) {
 	t.Helper()
-	result := must[wire.Result](t)
+	result := checked[wire.Result](t)
 	result(c.CreateProvider(t.Context(), wire.CreateProvider{Name: "host"}))
 	result(c.SetInventories(t.Context(), "host", map[string]wire.Inventory{"VCPU": {Total: 100}}))
 }
@@ -39,12 +39,12 @@ func aHost(t *testing.T, c *client.Client) {
 // missed in between.
 func TestFollowConsumers(t *testing.T) {
 	store := clienttest.New(t)
-	c := must[*client.Client](t)(client.New([]string{store.URL}))
+	c := checked[*client.Client](t)(client.New([]string{store.URL}))
 	defer c.Close()
 	aHost(t, c)
-	result := must[wire.Result](t)
-	result(c.Claim(t.Context(), holding(1, "web", 1)))
-	result(c.Claim(t.Context(), holding(2, "web", 2)))
+	result := checked[wire.Result](t)
+	result(c.Claim(t.Context(), claimOf(1, "web", 1)))
+	result(c.Claim(t.Context(), claimOf(2, "web", 2)))
 	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
 	defer cancel()
 	has := func(c wire.Consumer) string {
@@ -59,10 +59,10 @@ func TestFollowConsumers(t *testing.T) {
 		want map[string]string // of each consumer that changed
 	}{
 		{nil, map[string]string{consumerOf(1): "- web1", consumerOf(2): "- web2"}},
-		{func() { result(c.Claim(ctx, holding(1, "web", 5))) }, map[string]string{consumerOf(1): "web1 web5"}},
-		{func() { result(c.Claim(ctx, holding(1, "shop", 5))) }, map[string]string{consumerOf(1): "web5 shop5"}},
+		{func() { result(c.Claim(ctx, claimOf(1, "web", 5))) }, map[string]string{consumerOf(1): "web1 web5"}},
+		{func() { result(c.Claim(ctx, claimOf(1, "shop", 5))) }, map[string]string{consumerOf(1): "web5 shop5"}},
 		{func() { result(c.DeleteConsumer(ctx, consumerOf(2))) }, map[string]string{consumerOf(2): "web2 -"}},
-		{func() { result(c.Claim(ctx, holding(3, "web", 3))) }, map[string]string{consumerOf(3): "- web3"}},
+		{func() { result(c.Claim(ctx, claimOf(3, "web", 3))) }, map[string]string{consumerOf(3): "- web3"}},
 	}
 	for change, err := range c.FollowConsumers(ctx) {
 		if err != nil {
@@ -93,7 +93,7 @@ func TestFollowConsumers(t *testing.T) {
 // talks to dies.
 func TestBillOfTheDocumentation(t *testing.T) {
 	t.Parallel()
-	page, err := os.ReadFile("../docs/changes.md")
+	page, err := os.ReadFile("../../../docs/changes.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -114,10 +114,10 @@ func TestBillOfTheDocumentation(t *testing.T) {
 	first := clienttest.New(t)
 	second := first.Join()
 	defer second.Close()
-	c := must[*client.Client](t)(client.New([]string{second.URL}))
+	c := checked[*client.Client](t)(client.New([]string{second.URL}))
 	defer c.Close()
 	aHost(t, c)
-	result := must[wire.Result](t)
+	result := checked[wire.Result](t)
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 	bill := exec.CommandContext(ctx, binary, first.URL, second.URL)
@@ -156,7 +156,7 @@ func TestBillOfTheDocumentation(t *testing.T) {
 	resize := func(consumer int, project string) func() {
 		return func() {
 			n++
-			result(c.Claim(t.Context(), holding(consumer, project, 1+n%9)))
+			result(c.Claim(t.Context(), claimOf(consumer, project, 1+n%9)))
 		}
 	}
 	told("web", resize(1, "web"))

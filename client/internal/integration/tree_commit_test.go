@@ -1,4 +1,4 @@
-package client
+package integration
 
 import (
 	"context"
@@ -11,6 +11,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/treenode/treenode/client"
 	"github.com/treenode/treenode/transport/wire"
 )
 
@@ -74,24 +75,24 @@ func TestConflicts(t *testing.T) {
 	}
 	for _, test := range []struct {
 		name   string
-		change func(t *testing.T, tree *Tree)
-		others func(t *testing.T, c *Client)
+		change func(t *testing.T, tree *client.Tree)
+		others func(t *testing.T, c *client.Client)
 		want   []string // name, generations wanted and had, reasons
 	}{
 		{
 			name:   "changed",
-			change: func(t *testing.T, tree *Tree) { ok(t, tree.PutInventory("numa0", vcpu(9))) },
-			others: func(t *testing.T, c *Client) { must(c.AddTraits(t.Context(), "numa0", []string{"CUSTOM_T"}))(t) },
+			change: func(t *testing.T, tree *client.Tree) { ok(t, tree.PutInventory("numa0", vcpu(9))) },
+			others: func(t *testing.T, c *client.Client) { must(c.AddTraits(t.Context(), "numa0", []string{"CUSTOM_T"}))(t) },
 			want:   []string{"numa0 1 2 [changed]"},
 		},
 		{
 			name: "two changed",
-			change: func(t *testing.T, tree *Tree) {
+			change: func(t *testing.T, tree *client.Tree) {
 				ok(t, tree.PutInventory("numa0", vcpu(9)))
 				ok(t, tree.SetTraits("gpu"))
 				ok(t, tree.SetTraits("host", "CUSTOM_T"))
 			},
-			others: func(t *testing.T, c *Client) {
+			others: func(t *testing.T, c *client.Client) {
 				must(c.AddTraits(t.Context(), "numa0", []string{"CUSTOM_T"}))(t)
 				must(c.SetTraits(t.Context(), "gpu", []string{"HW_CPU_X86_AVX"}))(t)
 				must(c.SetInventories(t.Context(), "gpu", vcpu(1)))(t)
@@ -100,32 +101,32 @@ func TestConflicts(t *testing.T) {
 		},
 		{
 			name:   "missing",
-			change: func(t *testing.T, tree *Tree) { ok(t, tree.Rename("numa1", "numa2")) },
-			others: func(t *testing.T, c *Client) { must(c.RemoveProvider(t.Context(), "numa1"))(t) },
+			change: func(t *testing.T, tree *client.Tree) { ok(t, tree.Rename("numa1", "numa2")) },
+			others: func(t *testing.T, c *client.Client) { must(c.RemoveProvider(t.Context(), "numa1"))(t) },
 			want:   []string{"numa1 0 - [missing]"},
 		},
 		{
 			name:   "removed by both",
-			change: func(t *testing.T, tree *Tree) { ok(t, tree.Remove("numa0")) },
-			others: func(t *testing.T, c *Client) { must(c.RemoveSubtree(t.Context(), "numa0"))(t) },
+			change: func(t *testing.T, tree *client.Tree) { ok(t, tree.Remove("numa0")) },
+			others: func(t *testing.T, c *client.Client) { must(c.RemoveSubtree(t.Context(), "numa0"))(t) },
 			want:   []string{"numa0 1 - [missing]", "gpu 1 - [missing]"},
 		},
 		{
 			name:   "moved by both",
-			change: func(t *testing.T, tree *Tree) { ok(t, tree.Move("gpu", "numa1")) },
-			others: func(t *testing.T, c *Client) { must(c.MoveProvider(t.Context(), "gpu", "host"))(t) },
+			change: func(t *testing.T, tree *client.Tree) { ok(t, tree.Move("gpu", "numa1")) },
+			others: func(t *testing.T, c *client.Client) { must(c.MoveProvider(t.Context(), "gpu", "host"))(t) },
 			want:   []string{"gpu - - [moved]"},
 		},
 		{
 			name:   "moved out of what is removed",
-			change: func(t *testing.T, tree *Tree) { ok(t, tree.Remove("numa0")) },
-			others: func(t *testing.T, c *Client) { must(c.MoveProvider(t.Context(), "gpu", "host"))(t) },
+			change: func(t *testing.T, tree *client.Tree) { ok(t, tree.Remove("numa0")) },
+			others: func(t *testing.T, c *client.Client) { must(c.MoveProvider(t.Context(), "gpu", "host"))(t) },
 			want:   []string{"gpu - - [moved]"},
 		},
 		{
 			name:   "changed and moved",
-			change: func(t *testing.T, tree *Tree) { ok(t, tree.Move("gpu", "numa1")) },
-			others: func(t *testing.T, c *Client) {
+			change: func(t *testing.T, tree *client.Tree) { ok(t, tree.Move("gpu", "numa1")) },
+			others: func(t *testing.T, c *client.Client) {
 				must(c.SetTraits(t.Context(), "gpu", nil))(t)
 				must(c.MoveProvider(t.Context(), "gpu", "host"))(t)
 			},
@@ -133,28 +134,28 @@ func TestConflicts(t *testing.T) {
 		},
 		{
 			name:   "renamed by both",
-			change: func(t *testing.T, tree *Tree) { ok(t, tree.Rename("gpu", "gpu1")) },
-			others: func(t *testing.T, c *Client) { must(c.RenameProvider(t.Context(), "gpu", "gpu2"))(t) },
+			change: func(t *testing.T, tree *client.Tree) { ok(t, tree.Rename("gpu", "gpu1")) },
+			others: func(t *testing.T, c *client.Client) { must(c.RenameProvider(t.Context(), "gpu", "gpu2"))(t) },
 			want:   []string{"gpu - - [renamed]"},
 		},
 		{
 			name:   "renamed and changed by both",
-			change: func(t *testing.T, tree *Tree) { ok(t, tree.Rename("gpu", "gpu1")) },
-			others: func(t *testing.T, c *Client) { must(c.SetTraits(t.Context(), "gpu", nil))(t) },
+			change: func(t *testing.T, tree *client.Tree) { ok(t, tree.Rename("gpu", "gpu1")) },
+			others: func(t *testing.T, c *client.Client) { must(c.SetTraits(t.Context(), "gpu", nil))(t) },
 			want:   []string{"gpu 1 2 [changed]"},
 		},
 		{
 			name:   "created by both",
-			change: func(t *testing.T, tree *Tree) { must(tree.NewChild("nic", "host"))(t) },
-			others: func(t *testing.T, c *Client) { must(c.CreateProvider(t.Context(), root("nic")))(t) },
+			change: func(t *testing.T, tree *client.Tree) { must(tree.NewChild("nic", "host"))(t) },
+			others: func(t *testing.T, c *client.Client) { must(c.CreateProvider(t.Context(), root("nic")))(t) },
 			want:   []string{"nic - - [exists]"},
 		},
 		{
 			name: "created by both under one UUID",
-			change: func(t *testing.T, tree *Tree) {
+			change: func(t *testing.T, tree *client.Tree) {
 				must(tree.Create(wire.CreateProvider{UUID: consumer, Name: "nic"}))(t)
 			},
-			others: func(t *testing.T, c *Client) {
+			others: func(t *testing.T, c *client.Client) {
 				must(c.CreateProvider(t.Context(), wire.CreateProvider{UUID: consumer, Name: "disk"}))(t)
 			},
 			want: []string{"nic - - [exists]"},
@@ -167,7 +168,7 @@ func TestConflicts(t *testing.T) {
 			before, local := stored(t, c), snapshot(t, tree)
 			_, err := tree.Commit(t.Context())
 			wantError(t, err, wire.Rejected, wire.CodeConflict)
-			conflict, is := errors.AsType[*ConflictError](err)
+			conflict, is := errors.AsType[*client.ConflictError](err)
 			if !is {
 				t.Fatalf("%v is no *ConflictError", err)
 			}
@@ -183,7 +184,7 @@ func TestConflicts(t *testing.T) {
 			}
 			same(t, "the cluster", stored(t, c), before)
 			same(t, "the tree", snapshot(t, tree), local)
-			if _, again := tree.Commit(t.Context()); CodeOf(again) != wire.CodeConflict {
+			if _, again := tree.Commit(t.Context()); client.CodeOf(again) != wire.CodeConflict {
 				t.Errorf("the second commit gives %v", again)
 			}
 		})
@@ -220,7 +221,7 @@ func TestCreateMissing(t *testing.T) {
 	_, err := tree.Commit(t.Context())
 	wantError(t, err, wire.Rejected, wire.CodeClassNotFound)
 	must(c.CreateTrait(t.Context(), "CUSTOM_NEW"))(t) // one exists already
-	must(tree.Commit(t.Context(), CreateMissing()))(t)
+	must(tree.Commit(t.Context(), client.CreateMissing()))(t)
 	same(t, "committed", stored(t, c), snapshot(t, tree))
 }
 
@@ -293,8 +294,8 @@ func TestCommitAfterUnknown(t *testing.T) {
 func TestNotAppliedAfterUnknown(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		cluster := newMemoryCluster()
-		c := connect(t, cluster.endpoints(), WithTimeout(time.Second), WithHTTPClient(&http.Client{Transport: cluster}))
-		tree := NewTree(c)
+		c := connect(t, cluster.endpoints(), client.WithTimeout(time.Second), client.WithHTTPClient(&http.Client{Transport: cluster}))
+		tree := client.NewTree(c)
 		must(tree.NewRoot("a"))(t)
 		cluster.nodes[0].fail(lost)
 		cluster.nodes[0].failAlways(says(wire.CodeNoLeader))
@@ -315,12 +316,12 @@ func TestNotAppliedAfterUnknown(t *testing.T) {
 // What was changed since follows as a second transaction, even if it is back
 // to what was loaded.
 func TestChangeAfterUnknown(t *testing.T) {
-	for name, change := range map[string]func(t *testing.T, tree *Tree){
-		"more": func(t *testing.T, tree *Tree) {
+	for name, change := range map[string]func(t *testing.T, tree *client.Tree){
+		"more": func(t *testing.T, tree *client.Tree) {
 			ok(t, tree.SetTraits("nic", "CUSTOM_T"))
 			ok(t, tree.PutInventory("numa0", vcpu(10)))
 		},
-		"back": func(t *testing.T, tree *Tree) {
+		"back": func(t *testing.T, tree *client.Tree) {
 			ok(t, tree.PutInventory("numa0", vcpu(8)))
 			ok(t, tree.Move("gpu", "numa0"))
 			ok(t, tree.Remove("nic"))
@@ -338,7 +339,7 @@ func TestChangeAfterUnknown(t *testing.T) {
 				n.failAlways(nil)
 				change(t, tree)
 				n.requests()
-				must(tree.Commit(WithRequestID(t.Context(), e.RequestID)))(t)
+				must(tree.Commit(client.WithRequestID(t.Context(), e.RequestID)))(t)
 				if all := ids(n.requests()); len(all) != 2 || all[0] != e.RequestID || all[1] == e.RequestID {
 					t.Errorf("requests %v, want %s and a new one", all, e.RequestID)
 				}
@@ -373,7 +374,7 @@ func TestRefusedAfterUnknown(t *testing.T) {
 	if all := ids(n.requests()); len(all) != 1 || all[0] != e.RequestID {
 		t.Errorf("requests %v, want one under %s", all, e.RequestID)
 	}
-	must(tree.Commit(t.Context(), CreateMissing()))(t)
+	must(tree.Commit(t.Context(), client.CreateMissing()))(t)
 	if all := ids(n.requests()); len(all) != 1 || all[0] == e.RequestID {
 		t.Errorf("requests %v", all)
 	}
@@ -383,9 +384,9 @@ func TestRefusedAfterUnknown(t *testing.T) {
 // The context's request id is that of the transaction.
 func TestCommitWithRequestID(t *testing.T) {
 	_, _, tree := grown(t)
-	id := must(NewRequestID())(t)
+	id := must(client.NewRequestID())(t)
 	ok(t, tree.SetTraits("host", "CUSTOM_T"))
-	if result := must(tree.Commit(WithRequestID(t.Context(), id)))(t); result.RequestID != id {
+	if result := must(tree.Commit(client.WithRequestID(t.Context(), id)))(t); result.RequestID != id {
 		t.Errorf("request id %s, want %s", result.RequestID, id)
 	}
 }

@@ -1,4 +1,4 @@
-package client_test
+package integration
 
 import (
 	"context"
@@ -67,11 +67,11 @@ func (l *line) lose(gone bool, do func()) {
 func TestWatchOutlivesNames(t *testing.T) {
 	for _, gone := range []bool{false, true} {
 		l := &line{}
-		c := must[*client.Client](t)(client.New([]string{clienttest.New(t).URL}, client.WithHTTPClient(&http.Client{Transport: l})))
+		c := checked[*client.Client](t)(client.New([]string{clienttest.New(t).URL}, client.WithHTTPClient(&http.Client{Transport: l})))
 		defer c.Close()
 		ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
 		defer cancel()
-		result := must[wire.Result](t)
+		result := checked[wire.Result](t)
 		result(c.CreateProvider(ctx, wire.CreateProvider{Name: "rack"}))
 		result(c.CreateProvider(ctx, wire.CreateProvider{Name: "host", Parent: "rack"}))
 		m := client.NewMirror(c, "rack")
@@ -110,7 +110,7 @@ func TestWatchOutlivesNames(t *testing.T) {
 
 // Who waits for a copy that can't be made is told why.
 func TestMirrorTellsWhyItEnded(t *testing.T) {
-	c := must[*client.Client](t)(client.New([]string{clienttest.New(t).URL}))
+	c := checked[*client.Client](t)(client.New([]string{clienttest.New(t).URL}))
 	defer c.Close()
 	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
 	defer cancel()
@@ -123,12 +123,12 @@ func TestMirrorTellsWhyItEnded(t *testing.T) {
 
 // A name may look like the UUID of what is followed.
 func TestMirrorOfAUUIDThatIsAlsoAName(t *testing.T) {
-	c := must[*client.Client](t)(client.New([]string{clienttest.New(t).URL}))
+	c := checked[*client.Client](t)(client.New([]string{clienttest.New(t).URL}))
 	defer c.Close()
 	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
 	defer cancel()
 	const rack = "0190b3a4-0000-7000-8000-000000000001"
-	result := must[wire.Result](t)
+	result := checked[wire.Result](t)
 	result(c.CreateProvider(ctx, wire.CreateProvider{UUID: rack, Name: "rack"}))
 	result(c.CreateProvider(ctx, wire.CreateProvider{Name: rack, Parent: "rack"}))
 	m := client.NewMirror(c, rack)

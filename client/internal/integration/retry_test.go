@@ -1,4 +1,4 @@
-package client
+package integration
 
 import (
 	"context"
@@ -17,6 +17,7 @@ import (
 
 	"github.com/google/uuid"
 
+	"github.com/treenode/treenode/client"
 	"github.com/treenode/treenode/transport/wire"
 )
 
@@ -78,7 +79,7 @@ func TestRejectedIsNotRetried(t *testing.T) {
 	}
 	_, err := c.CreateProvider(t.Context(), root("a"))
 	e := wantError(t, err, wire.Rejected, wire.CodeDuplicateName)
-	if e.Attempts != 1 || e.Status != http.StatusConflict || e.Endpoint == "" || !IsRejected(err) || !e.IsRejected() {
+	if e.Attempts != 1 || e.Status != http.StatusConflict || e.Endpoint == "" || !client.IsRejected(err) || !e.IsRejected() {
 		t.Errorf("error %#v", e)
 	}
 	var said *wire.Error
@@ -134,7 +135,7 @@ func TestKindWhenTheContextEnds(t *testing.T) {
 // always falls into a pause or a hanging attempt.
 func endsAs(t *testing.T, faults []fault, write wire.Kind, code wire.Code, read wire.Kind, applied bool) {
 	cluster := newMemoryCluster()
-	c := connect(t, cluster.endpoints(), WithTimeout(time.Second), WithHTTPClient(&http.Client{Transport: cluster}))
+	c := connect(t, cluster.endpoints(), client.WithTimeout(time.Second), client.WithHTTPClient(&http.Client{Transport: cluster}))
 	n := cluster.nodes[0]
 	n.fail(faults[:len(faults)-1]...)
 	n.failAlways(faults[len(faults)-1])
@@ -155,7 +156,7 @@ func endsAs(t *testing.T, faults []fault, write wire.Kind, code wire.Code, read 
 	}
 	if e.Kind == wire.Unknown { // and the id does settle it
 		n.failAlways(nil)
-		result := must(c.CreateProvider(WithRequestID(t.Context(), e.RequestID), root("a")))(t)
+		result := must(c.CreateProvider(client.WithRequestID(t.Context(), e.RequestID), root("a")))(t)
 		if result.Replayed != applied || cluster.state().NumProviders() != 1 {
 			t.Errorf("result %+v, %d providers", result, cluster.state().NumProviders())
 		}
@@ -163,7 +164,7 @@ func endsAs(t *testing.T, faults []fault, write wire.Kind, code wire.Code, read 
 
 	n.fail(faults[:len(faults)-1]...)
 	n.failAlways(faults[len(faults)-1])
-	if _, err = c.Provider(t.Context(), "a"); KindOf(err) != read {
+	if _, err = c.Provider(t.Context(), "a"); client.KindOf(err) != read {
 		t.Errorf("read: %v, want kind %s", err, read)
 	}
 }
@@ -177,10 +178,10 @@ func TestNothingWasSent(t *testing.T) {
 		}
 		return nil, errors.New("connection refused")
 	}}
-	c := connect(t, []string{"a:1", "b:1"}, WithHTTPClient(&http.Client{Transport: transport}))
+	c := connect(t, []string{"a:1", "b:1"}, client.WithHTTPClient(&http.Client{Transport: transport}))
 	_, err := c.CreateProvider(given, root("a"))
 	e := wantError(t, err, wire.NotApplied, wire.CodeNotReady)
-	if e.Attempts != 4 || !IsNotApplied(err) || e.RequestID == "" {
+	if e.Attempts != 4 || !client.IsNotApplied(err) || e.RequestID == "" {
 		t.Errorf("error %v after %d attempts, want 4", err, e.Attempts)
 	}
 
@@ -198,7 +199,7 @@ func TestNothingWasSent(t *testing.T) {
 func TestUntracedTransport(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		fails := roundTripper(func(*http.Request) (*http.Response, error) { return nil, errors.New("no luck") })
-		c := connect(t, []string{"a:1"}, WithHTTPClient(&http.Client{Transport: fails}))
+		c := connect(t, []string{"a:1"}, client.WithHTTPClient(&http.Client{Transport: fails}))
 		_, err := c.CreateProvider(t.Context(), root("a"))
 		wantError(t, err, wire.Unknown, wire.CodeOutcomeUnknown)
 	})
@@ -218,7 +219,7 @@ func TestFailover(t *testing.T) {
 		"no treenode": func(n *fakeNode) { n.failAlways(stranger(404, "")) },
 	} {
 		t.Run(name, func(t *testing.T) {
-			cluster, c := start(t, 3, WithAttemptTimeout(500*time.Millisecond))
+			cluster, c := start(t, 3, client.WithAttemptTimeout(500*time.Millisecond))
 			must(c.CreateProvider(t.Context(), root("a")))(t)
 			down(cluster.nodes[0])
 			cluster.nodes[1].Lead()
@@ -284,61 +285,6 @@ func TestUnreachableLeader(t *testing.T) {
 	}
 }
 
-func TestLeaderOfAnotherScheme(t *testing.T) {
-	s := newEndpoints([]string{"https://a:1"})
-	for _, leader := range []string{"http://b:1", "ftp://b", "https://user:secret@b", "nonsense", "https://"} {
-		if next := s.answered(s.current, leader, time.Now()); next != nil {
-			t.Errorf("leader %q is taken as %q", leader, next.url)
-		}
-	}
-	if next := s.answered(s.current, "https://B:1/", time.Now()); next == nil || next.url != "https://b:1" {
-		t.Errorf("leader is not taken: %v", next)
-	}
-}
-
-func TestDiscoveryIsBounded(t *testing.T) {
-	s := newEndpoints([]string{"http://a:1", "http://b:1", "http://a:1"})
-	for i := range 100 {
-		s.answered(s.all[0], fmt.Sprintf("http://leader%d:1", i), time.Now())
-	}
-	if n := s.len(); n != 2+discoveredMax {
-		t.Errorf("%d endpoints, want %d", n, 2+discoveredMax)
-	}
-	all := s.urls()
-	if all[0] != "http://leader99:1" || !slices.Contains(all, "http://a:1") || !slices.Contains(all, "http://b:1") {
-		t.Errorf("endpoints %v", all)
-	}
-}
-
-// An endpoint rests the longer the more often it fails, and is asked first
-// again when it has rested.
-func TestRest(t *testing.T) {
-	now := time.Now()
-	s := newEndpoints([]string{"http://a:1", "http://b:1"})
-	a, b := s.all[0], s.all[1]
-	for i := range 10 {
-		s.failed(a, now)
-		want := min(restLeast<<i, restMost)
-		if got := a.restUntil.Sub(now); got != want {
-			t.Errorf("rest %d is %v, want %v", i, got, want)
-		}
-	}
-	if got := s.pick(map[*endpoint]bool{}, now); got != b {
-		t.Errorf("picked %s", got.url)
-	}
-	if got := s.pick(map[*endpoint]bool{b: true}, now); got != a {
-		t.Error("what rests must still be asked where nothing else is left")
-	}
-	if got := s.pick(map[*endpoint]bool{}, now.Add(restMost)); got != a {
-		t.Errorf("picked %s", got.url)
-	}
-	s.answered(a, "", now)
-	s.failed(a, now)
-	if got := a.restUntil.Sub(now); got != restLeast {
-		t.Errorf("rest after an answer is %v, want %v", got, restLeast)
-	}
-}
-
 // The pauses double up to the most, and at most half of each is taken off.
 func TestBackoff(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
@@ -347,7 +293,7 @@ func TestBackoff(t *testing.T) {
 			at = append(at, time.Now())
 			return nil, errors.New("no luck")
 		})
-		c, err := New([]string{"a:1"}, WithHTTPClient(&http.Client{Transport: busy}), WithBackoff(100*time.Millisecond, time.Second), WithTimeout(10*time.Second))
+		c, err := client.New([]string{"a:1"}, client.WithHTTPClient(&http.Client{Transport: busy}), client.WithBackoff(100*time.Millisecond, time.Second), client.WithTimeout(10*time.Second))
 		ok(t, err)
 		_, err = c.Provider(t.Context(), "x")
 		wantError(t, err, wire.NotApplied, wire.CodeNotReady)
@@ -366,11 +312,11 @@ func TestBackoff(t *testing.T) {
 func TestDefaultTimeout(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		fails := roundTripper(func(*http.Request) (*http.Response, error) { return nil, errors.New("no luck") })
-		c, err := New([]string{"a:1"}, WithHTTPClient(&http.Client{Transport: fails}))
+		c, err := client.New([]string{"a:1"}, client.WithHTTPClient(&http.Client{Transport: fails}))
 		ok(t, err)
 		began := time.Now()
 		_, err = c.Provider(t.Context(), "x")
-		if waited := time.Since(began); waited != 30*time.Second || !IsNotApplied(err) {
+		if waited := time.Since(began); waited != 30*time.Second || !client.IsNotApplied(err) {
 			t.Errorf("%v after %v, want 30 s", err, waited)
 		}
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
@@ -431,7 +377,7 @@ func TestSlowAnswer(t *testing.T) {
 				}
 				return resp, err
 			})
-			c := connect(t, cluster.endpoints(), WithHTTPClient(&http.Client{Transport: slowly}), WithAttemptTimeout(2*time.Second))
+			c := connect(t, cluster.endpoints(), client.WithHTTPClient(&http.Client{Transport: slowly}), client.WithAttemptTimeout(2*time.Second))
 			must(c.CreateProvider(t.Context(), root("a")))(t)
 			if asked != attempts {
 				t.Errorf("%d attempts at %v a byte, want %d", asked, pause, attempts)
@@ -458,7 +404,7 @@ func TestAnswerTooLarge(t *testing.T) {
 	t.Parallel()
 	huge := func(_ http.Handler, w http.ResponseWriter, _ *http.Request) {
 		piece := []byte(strings.Repeat(" ", 1<<20))
-		for range answerBytesMax>>20 + 1 {
+		for range 65 {
 			if _, err := w.Write(piece); err != nil {
 				return
 			}

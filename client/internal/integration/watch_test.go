@@ -1,4 +1,4 @@
-package client_test
+package integration
 
 import (
 	"context"
@@ -43,7 +43,7 @@ func watched(t *testing.T, c *client.Client, o client.WatchOptions, last string)
 	return nil, ""
 }
 
-func must[T any](t *testing.T) func(T, error) T {
+func checked[T any](t *testing.T) func(T, error) T {
 	return func(v T, err error) T {
 		t.Helper()
 		if err != nil {
@@ -54,10 +54,10 @@ func must[T any](t *testing.T) func(T, error) T {
 }
 
 func TestWatch(t *testing.T) {
-	c := must[*client.Client](t)(client.New([]string{clienttest.New(t).URL}))
+	c := checked[*client.Client](t)(client.New([]string{clienttest.New(t).URL}))
 	defer c.Close()
 	ctx := t.Context()
-	result := must[wire.Result](t)
+	result := checked[wire.Result](t)
 	result(c.CreateProvider(ctx, wire.CreateProvider{Name: "rack"}))
 	first := result(c.CreateProvider(ctx, wire.CreateProvider{Name: "a", Parent: "rack"}))
 	result(c.CreateProvider(ctx, wire.CreateProvider{Name: "b"}))
@@ -85,10 +85,10 @@ func TestWatch(t *testing.T) {
 }
 
 func TestMirror(t *testing.T) {
-	c := must[*client.Client](t)(client.New([]string{clienttest.New(t).URL}))
+	c := checked[*client.Client](t)(client.New([]string{clienttest.New(t).URL}))
 	defer c.Close()
 	ctx, cancel := context.WithCancel(t.Context())
-	result := must[wire.Result](t)
+	result := checked[wire.Result](t)
 	result(c.CreateProvider(ctx, wire.CreateProvider{Name: "rack"}))
 	result(c.CreateProvider(ctx, wire.CreateProvider{Name: "host", Parent: "rack"}))
 	result(c.CreateProvider(ctx, wire.CreateProvider{Name: "other"}))
@@ -153,7 +153,7 @@ func (n *quietNode) RoundTrip(r *http.Request) (*http.Response, error) {
 func TestQuietWatchStays(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := &quietNode{}
-		c := must[*client.Client](t)(client.New([]string{"http://node.test"},
+		c := checked[*client.Client](t)(client.New([]string{"http://node.test"},
 			client.WithHTTPClient(&http.Client{Transport: n}), client.WithAttemptTimeout(time.Second), client.WithTimeout(10*time.Second)))
 		defer c.Close()
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute-time.Second) // between two marks

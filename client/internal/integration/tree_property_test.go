@@ -1,6 +1,7 @@
-package client
+package integration
 
 import (
+	"encoding/json"
 	"flag"
 	"fmt"
 	"maps"
@@ -12,6 +13,8 @@ import (
 
 	"github.com/google/uuid"
 
+	"github.com/treenode/treenode/client"
+	"github.com/treenode/treenode/client/internal/testhook"
 	"github.com/treenode/treenode/transport/wire"
 )
 
@@ -32,8 +35,8 @@ func random(t *testing.T) *rand.Rand {
 // world draws operations over a few names, so that they meet each other.
 type world struct {
 	r     *rand.Rand
-	uuids []string // ever given to a provider
-	tree  *Tree    // the one that is changed
+	uuids []string     // ever given to a provider
+	tree  *client.Tree // the one that is changed
 }
 
 func pick[T any](r *rand.Rand, from ...T) T { return from[r.IntN(len(from))] }
@@ -42,9 +45,9 @@ func (w *world) name() string { return fmt.Sprintf("p%d", w.r.IntN(14)) }
 
 // ref is a name or UUID; sometimes of nobody.
 func (w *world) ref() string {
-	if here := w.tree.now.all(); len(here) > 0 && w.r.IntN(5) > 0 {
-		r := pick(w.r, here...)
-		return pick(w.r, r.name, r.uuid)
+	if here, _ := w.tree.UUIDs(""); len(here) > 0 && w.r.IntN(5) > 0 {
+		d, _ := w.tree.Data(pick(w.r, here...)) // it was just listed
+		return pick(w.r, d.Name, d.UUID)
 	}
 	if len(w.uuids) > 0 && w.r.IntN(3) == 0 {
 		return pick(w.r, w.uuids...)
@@ -134,7 +137,7 @@ func (w *world) populate() []wire.PopulateProvider {
 }
 
 // change draws an operation: as a Tree does it, and as the server does it.
-func (w *world) change() (local func(*Tree) error, op wire.Op) {
+func (w *world) change() (local func(*client.Tree) error, op wire.Op) {
 	p := w.ref()
 	switch w.r.IntN(17) {
 	case 0, 1, 2:
@@ -142,63 +145,63 @@ func (w *world) change() (local func(*Tree) error, op wire.Op) {
 		if w.r.IntN(8) == 0 {
 			c.UUID = pick(w.r, w.uuids...) // perhaps one that is there, or was
 		}
-		return func(t *Tree) error { _, err := t.Create(c); return err }, wire.Op{CreateProvider: &c}
+		return func(t *client.Tree) error { _, err := t.Create(c); return err }, wire.Op{CreateProvider: &c}
 	case 3:
-		return func(t *Tree) error { return t.Remove(p) }, wire.Op{RemoveProvider: &wire.RemoveProvider{Provider: p, Subtree: true}}
+		return func(t *client.Tree) error { return t.Remove(p) }, wire.Op{RemoveProvider: &wire.RemoveProvider{Provider: p, Subtree: true}}
 	case 4, 5:
 		o := wire.RenameProvider{Provider: p, Name: w.name()}
-		return func(t *Tree) error { return t.Rename(p, o.Name) }, wire.Op{RenameProvider: &o}
+		return func(t *client.Tree) error { return t.Rename(p, o.Name) }, wire.Op{RenameProvider: &o}
 	case 6, 7:
 		o := wire.MoveProvider{Provider: p, Parent: w.refOrNone()}
-		return func(t *Tree) error { return t.Move(p, o.Parent) }, wire.Op{MoveProvider: &o}
+		return func(t *client.Tree) error { return t.Move(p, o.Parent) }, wire.Op{MoveProvider: &o}
 	case 8:
 		o := wire.Populate{Providers: w.populate()}
-		return func(t *Tree) error { return t.Populate(o.Providers...) }, wire.Op{Populate: &o}
+		return func(t *client.Tree) error { return t.Populate(o.Providers...) }, wire.Op{Populate: &o}
 	}
 	return w.contents(p)
 }
 
-func (w *world) contents(p string) (local func(*Tree) error, op wire.Op) {
+func (w *world) contents(p string) (local func(*client.Tree) error, op wire.Op) {
 	inventories := &wire.ChangeInventories{Provider: p, Inventories: w.inventories()}
 	traits := &wire.ChangeTraits{Provider: p, Traits: w.traits()}
 	aggregates := &wire.ChangeAggregates{Provider: p, Aggregates: w.aggregates()}
 	resources := &wire.ChangeResources{Provider: p, Resources: w.resources()}
 	switch w.r.IntN(12) {
 	case 0:
-		return func(t *Tree) error { return t.SetInventory(p, inventories.Inventories) }, wire.Op{SetInventories: inventories}
+		return func(t *client.Tree) error { return t.SetInventory(p, inventories.Inventories) }, wire.Op{SetInventories: inventories}
 	case 1:
 		inventories.Inventories["VCPU"] = wire.Inventory{Total: 4} // the server takes no empty put
-		return func(t *Tree) error { return t.PutInventory(p, inventories.Inventories) }, wire.Op{PutInventories: inventories}
+		return func(t *client.Tree) error { return t.PutInventory(p, inventories.Inventories) }, wire.Op{PutInventories: inventories}
 	case 2:
 		classes := slices.Sorted(maps.Keys(map[string]bool{"VCPU": true, pick(w.r, "VCPU", "CUSTOM_A"): true}))
-		return func(t *Tree) error { return t.RemoveInventory(p, classes...) },
+		return func(t *client.Tree) error { return t.RemoveInventory(p, classes...) },
 			wire.Op{RemoveInventories: &wire.RemoveInventories{Provider: p, Classes: classes}}
 	case 3:
-		return func(t *Tree) error { return t.SetTraits(p, traits.Traits...) }, wire.Op{SetTraits: traits}
+		return func(t *client.Tree) error { return t.SetTraits(p, traits.Traits...) }, wire.Op{SetTraits: traits}
 	case 4:
-		return func(t *Tree) error { return t.AddTraits(p, traits.Traits...) }, wire.Op{AddTraits: traits}
+		return func(t *client.Tree) error { return t.AddTraits(p, traits.Traits...) }, wire.Op{AddTraits: traits}
 	case 5:
-		return func(t *Tree) error { return t.RemoveTraits(p, traits.Traits...) }, wire.Op{RemoveTraits: traits}
+		return func(t *client.Tree) error { return t.RemoveTraits(p, traits.Traits...) }, wire.Op{RemoveTraits: traits}
 	case 6:
-		return func(t *Tree) error { return t.SetAggregates(p, aggregates.Aggregates...) }, wire.Op{SetAggregates: aggregates}
+		return func(t *client.Tree) error { return t.SetAggregates(p, aggregates.Aggregates...) }, wire.Op{SetAggregates: aggregates}
 	case 7:
-		return func(t *Tree) error { return t.AddAggregates(p, aggregates.Aggregates...) }, wire.Op{AddAggregates: aggregates}
+		return func(t *client.Tree) error { return t.AddAggregates(p, aggregates.Aggregates...) }, wire.Op{AddAggregates: aggregates}
 	case 8:
-		return func(t *Tree) error { return t.RemoveAggregates(p, aggregates.Aggregates...) }, wire.Op{RemoveAggregates: aggregates}
+		return func(t *client.Tree) error { return t.RemoveAggregates(p, aggregates.Aggregates...) }, wire.Op{RemoveAggregates: aggregates}
 	case 9:
-		return func(t *Tree) error { return t.SetResources(p, resources.Resources) }, wire.Op{SetResources: resources}
+		return func(t *client.Tree) error { return t.SetResources(p, resources.Resources) }, wire.Op{SetResources: resources}
 	case 10:
-		return func(t *Tree) error { return t.AddResources(p, resources.Resources) }, wire.Op{AddResources: resources}
+		return func(t *client.Tree) error { return t.AddResources(p, resources.Resources) }, wire.Op{AddResources: resources}
 	default:
-		return func(t *Tree) error { return t.RemoveResources(p, resources.Resources) }, wire.Op{RemoveResources: resources}
+		return func(t *client.Tree) error { return t.RemoveResources(p, resources.Resources) }, wire.Op{RemoveResources: resources}
 	}
 }
 
 // snapshot is everything a Tree has, but generations, and checks that what
 // follows from the records agrees with them.
-func snapshot(t testing.TB, tree *Tree) map[string]ProviderData {
+func snapshot(t testing.TB, tree *client.Tree) map[string]client.ProviderData {
 	t.Helper()
-	all := map[string]ProviderData{}
+	all := map[string]client.ProviderData{}
 	place := map[string]int{}
 	for i, u := range must(tree.UUIDs(""))(t) {
 		d := must(tree.Data(u))(t)
@@ -212,36 +215,29 @@ func snapshot(t testing.TB, tree *Tree) map[string]ProviderData {
 		d.Generation = 0
 		all[u] = d
 	}
-	if len(place) != len(tree.now.records) || len(tree.now.uuids) != len(tree.now.records) {
-		t.Fatalf("%d listed, %d records, %d names", len(place), len(tree.now.records), len(tree.now.uuids))
-	}
-	for key, list := range tree.now.children {
-		if len(list) == 0 {
-			t.Fatalf("an empty list of children under %q", key)
-		}
+	if s := testhook.InspectTree(tree); len(place) != s.Records || s.NameEntries != s.Records || s.EmptyChildLists > 0 {
+		t.Fatalf("%d providers listed, but the indexes hold %+v", len(place), s)
 	}
 	return all
 }
 
 // stored is what a cluster has, in the form of snapshot.
-func stored(t testing.TB, c *Client) map[string]ProviderData {
+func stored(t testing.TB, c *client.Client) map[string]client.ProviderData {
 	t.Helper()
-	all := map[string]ProviderData{}
-	for p, err := range c.Providers(t.Context(), ProviderFilter{}) {
+	all := map[string]client.ProviderData{}
+	for p, err := range c.Providers(t.Context(), client.ProviderFilter{}) {
 		ok(t, err)
-		r := recordOf(p)
-		all[r.uuid] = ProviderData{
-			UUID: r.uuid, Name: r.name, Parent: r.parent, Root: p.Root, Inventories: r.inventories,
-			Traits: r.traits, Aggregates: r.aggregates, Resources: r.devices.wire(),
+		if p.Parent == "" {
+			maps.Copy(all, snapshot(t, must(c.LoadTree(t.Context(), p.UUID))(t)))
 		}
 	}
 	return all
 }
 
 // same fails unless two snapshots are equal; empty lists are like none.
-func same(t testing.TB, what string, got, want map[string]ProviderData) {
+func same(t testing.TB, what string, got, want map[string]client.ProviderData) {
 	t.Helper()
-	for _, all := range []map[string]ProviderData{got, want} {
+	for _, all := range []map[string]client.ProviderData{got, want} {
 		for u, d := range all {
 			if len(d.Traits) == 0 {
 				d.Traits = nil
@@ -262,7 +258,7 @@ func same(t testing.TB, what string, got, want map[string]ProviderData) {
 	}
 }
 
-func vocabulary(t testing.TB, c *Client) {
+func vocabulary(t testing.TB, c *client.Client) {
 	t.Helper()
 	must(c.CreateResourceClass(t.Context(), "CUSTOM_A"))(t)
 	must(c.CreateTrait(t.Context(), "CUSTOM_T"))(t)
@@ -278,7 +274,7 @@ func TestTreeIsAsTheServer(t *testing.T) {
 	mirrored, b := start(t, 1)
 	vocabulary(t, a)
 	vocabulary(t, b)
-	tree := NewTree(a)
+	tree := client.NewTree(a)
 	w.tree = tree
 	commits, refusals, largest := 0, 0, 0
 	for step := range *stepsFlag {
@@ -286,7 +282,7 @@ func TestTreeIsAsTheServer(t *testing.T) {
 		before := snapshot(t, tree)
 		err := change(tree)
 		_, mirrorErr := b.Txn(t.Context(), wire.Txn{Ops: []wire.Op{op}})
-		if CodeOf(err) != CodeOf(mirrorErr) {
+		if client.CodeOf(err) != client.CodeOf(mirrorErr) {
 			t.Fatalf("step %d: %s: local %v, server %v", step, describe(op), err, mirrorErr)
 		}
 		if err != nil {
@@ -319,9 +315,9 @@ func TestTreeIsAsTheServer(t *testing.T) {
 	}
 }
 
-func generationsOf(t testing.TB, c *Client) map[string]uint64 {
+func generationsOf(t testing.TB, c *client.Client) map[string]uint64 {
 	all := map[string]uint64{}
-	for p, err := range c.Providers(t.Context(), ProviderFilter{}) {
+	for p, err := range c.Providers(t.Context(), client.ProviderFilter{}) {
 		ok(t, err)
 		all[p.UUID] = p.Generation
 	}
@@ -330,7 +326,7 @@ func generationsOf(t testing.TB, c *Client) map[string]uint64 {
 
 // untouched checks that the Tree knows all generations, and that those changed
 // are only those of providers that the transaction guards or creates.
-func untouched(t testing.TB, tree *Tree, txn wire.Txn, before, after map[string]uint64) {
+func untouched(t testing.TB, tree *client.Tree, txn wire.Txn, before, after map[string]uint64) {
 	t.Helper()
 	guarded := map[string]bool{}
 	for _, c := range txn.Preconditions {
@@ -352,7 +348,7 @@ func untouched(t testing.TB, tree *Tree, txn wire.Txn, before, after map[string]
 }
 
 func describe(op wire.Op) string {
-	b, err := encode(op)
+	b, err := json.Marshal(op)
 	if err != nil {
 		return err.Error()
 	}
@@ -360,7 +356,7 @@ func describe(op wire.Op) string {
 }
 
 func describeAll(txn wire.Txn) string {
-	b, err := encode(txn)
+	b, err := json.Marshal(txn)
 	if err != nil {
 		return err.Error()
 	}
@@ -374,14 +370,14 @@ func TestTreeAmongOthers(t *testing.T) {
 	w := &world{r: random(t)}
 	cluster, c := start(t, 1)
 	vocabulary(t, c)
-	seed := NewTree(c)
+	seed := client.NewTree(c)
 	for i := range 10 {
 		must(seed.Create(wire.CreateProvider{UUID: w.newUUID(), Name: fmt.Sprintf("p%d", i), Parent: parentOf(i)}))(t)
 	}
 	must(seed.Commit(t.Context()))(t)
 	conflicts, commits := 0, 0
 	for step := range *stepsFlag / 4 {
-		tree := NewTree(c)
+		tree := client.NewTree(c)
 		for p, err := range c.Roots(t.Context()) {
 			ok(t, err)
 			ok(t, tree.Load(t.Context(), p.UUID))
@@ -407,7 +403,7 @@ func TestTreeAmongOthers(t *testing.T) {
 		}
 		clash := false
 		for u, g := range generationsOf(t, c) {
-			clash = clash || changed[u] && g != tree.generations[u]
+			clash = clash || changed[u] && g != testhook.InspectTree(tree).Generations[u]
 		}
 		want, before := snapshot(t, tree), stored(t, c)
 		_, err := tree.Commit(t.Context())
@@ -420,13 +416,13 @@ func TestTreeAmongOthers(t *testing.T) {
 			got := stored(t, c)
 			for _, u := range touched { // ours and theirs stand side by side
 				if _, here := want[u]; here && !changed[u] {
-					same(t, fmt.Sprint("step ", step), map[string]ProviderData{u: parts(got[u])}, map[string]ProviderData{u: parts(before[u])})
+					same(t, fmt.Sprint("step ", step), map[string]client.ProviderData{u: parts(got[u])}, map[string]client.ProviderData{u: parts(before[u])})
 				}
 				delete(want, u)
 				delete(got, u)
 			}
 			same(t, fmt.Sprint("step ", step), got, want)
-		case CodeOf(err) == wire.CodeConflict:
+		case client.CodeOf(err) == wire.CodeConflict:
 			conflicts++
 			if !clash {
 				t.Fatalf("step %d: %v, although nobody else changed anything of ours", step, err)
@@ -452,7 +448,7 @@ func parentOf(i int) string {
 
 // parts is what a provider has, without its place: the transaction may have
 // moved what is above it.
-func parts(d ProviderData) ProviderData {
+func parts(d client.ProviderData) client.ProviderData {
 	d.Root = ""
 	return d
 }

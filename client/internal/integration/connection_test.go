@@ -1,4 +1,4 @@
-package client
+package integration
 
 import (
 	"crypto/tls"
@@ -8,6 +8,8 @@ import (
 	"net/http/httptest"
 	"sync"
 	"testing"
+
+	"github.com/treenode/treenode/client"
 )
 
 func tlsOf(testing.TB) *tls.Config { return &tls.Config{MinVersion: tls.VersionTLS12} }
@@ -20,7 +22,7 @@ func TestTLS(t *testing.T) {
 	pool.AddCert(secure.Certificate())
 	config := tlsOf(t)
 	config.RootCAs = pool
-	c := connect(t, []string{secure.Listener.Addr().String()}, WithTLS(config))
+	c := connect(t, []string{secure.Listener.Addr().String()}, client.WithTLS(config))
 	must(c.CreateProvider(t.Context(), root("a")))(t)
 	// The leader's URL is plain http: it must not be followed.
 	if got := c.Endpoints(); len(got) != 1 || got[0] != secure.URL {
@@ -93,7 +95,7 @@ func TestConnectionEndsWhileIdle(t *testing.T) {
 	cluster.nodes[0].Lead()
 	c = connect(t, []string{server.URL})
 	for i := range 3 {
-		ctx := WithEndpoint(t.Context(), server.URL)
+		ctx := client.WithEndpoint(t.Context(), server.URL)
 		if got := must(c.CreateProvider(ctx, root(string(rune('a'+i)))))(t); got.Replayed {
 			t.Error("a change was made by a request that was sent before")
 		}

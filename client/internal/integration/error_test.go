@@ -1,0 +1,52 @@
+package integration
+
+import (
+	"net/http"
+	"strings"
+	"testing"
+	"testing/synctest"
+
+	"github.com/treenode/treenode/client"
+	"github.com/treenode/treenode/transport/wire"
+)
+
+// A redirect comes from something that is no treenode, and is not followed.
+func TestRedirect(t *testing.T) {
+	cluster, c := start(t, 1)
+	n := cluster.nodes[0]
+	n.failAlways(func(_ http.Handler, w http.ResponseWriter, r *http.Request) {
+		http.Redirect(w, r, "/elsewhere", http.StatusTemporaryRedirect)
+	})
+	_, err := c.CreateProvider(t.Context(), root("a"))
+	wantError(t, err, wire.Rejected, wire.CodeInvalid)
+	if all := n.requests(); len(all) != 1 {
+		t.Errorf("requests %v", all)
+	}
+}
+
+// Answers of proxies say as much as their status does. On a clock of its own, where no
+// endpoint is so slow that another is asked beside it.
+func TestStrangers(t *testing.T) {
+	for status, code := range map[int]wire.Code{
+		http.StatusForbidden:             wire.CodeInvalid,
+		http.StatusNotFound:              wire.CodeNotFound,
+		http.StatusMethodNotAllowed:      wire.CodeMethodNotAllowed,
+		http.StatusRequestEntityTooLarge: wire.CodeTooLarge,
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			cluster := newMemoryCluster()
+			cluster.nodes[0].Node.API = ""
+			no := cluster.after(0, stranger(status, "<html>no</html>"))
+			proxies := hosts{"a:1": no, "b:1": no}
+			c := connect(t, []string{"a:1", "b:1"}, client.WithHTTPClient(&http.Client{Transport: proxies}))
+			_, err := c.CreateProvider(t.Context(), root("a"))
+			e := wantError(t, err, wire.Rejected, code)
+			if e.Attempts != 2 || e.Status != status || !strings.Contains(err.Error(), "<html>") {
+				t.Errorf("%v after %d attempts: want both endpoints asked", err, e.Attempts)
+			}
+			// One that works is enough.
+			proxies["b:1"] = cluster.after(0)
+			must(c.CreateProvider(t.Context(), root("a")))(t)
+		})
+	}
+}
