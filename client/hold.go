@@ -2,7 +2,6 @@ package client
 
 import (
 	"context"
-	"slices"
 	"sync"
 	"time"
 
@@ -10,49 +9,81 @@ import (
 )
 
 const (
-	leaseLeast   = wire.LeaseSecondsMin * time.Second
-	leaseMost    = wire.LeaseSecondsMax * time.Second
-	leaseDefault = 30 * time.Second
+	minLease     = wire.LeaseSecondsMin * time.Second
+	maxLease     = wire.LeaseSecondsMax * time.Second
+	defaultLease = 30 * time.Second
 )
 
-// HoldOptions say how Client.Hold holds what it claims. The zero value is a lease of 30 s,
-// and an error where there is no room now.
+// HoldOptions configure Client.Hold. The zero value is a lease of 30 s, and an error if nothing
+// fits now.
 type HoldOptions struct {
-	// Lease is how long the store has to hear nothing of the holder before it may give what
-	// was claimed to another one: whole seconds, from 5 s to 10 minutes.
+	// Lease is how long the store waits for a renewal before it may give the resources to
+	// another holder: whole seconds, from 5 s to 10 minutes.
 	Lease time.Duration
-	// Wait is how long to wait in turn while others hold what is asked for. Below 0 it is as
-	// long as the context lasts.
+	// Wait is how long to wait in the queue while others hold the resources. A negative value
+	// waits until the context ends. Even with 0, the claim takes nothing that is reserved for a
+	// waiting one.
 	Wait time.Duration
-	// Waiting, where not nil, hears every few seconds what the claim waits for.
+	// Waiting, if not nil, is called every few seconds with what the claim waits for.
 	Waiting func(wire.Waiting)
-	// Fenced says that something else keeps two holders apart, such as a lock on the one
-	// machine where both would be: see Held.SetFenced.
+	// Fenced declares that something else keeps two holders apart, such as a lock on the one
+	// machine where both would run. See Held.SetFenced.
 	Fenced bool
+	// Persistent is for work that is expensive to interrupt. It changes three things:
+	//
+	//   - A fenced hold whose lease ran out retries its claim until it succeeds, even while
+	//     another consumer has the resources.
+	//   - If the endpoints answer as another cluster, as they do after a restore, the Client
+	//     switches to that cluster, for all of its calls.
+	//   - At the hold's end only Expired closes. Renewals go on until Release, so the holder has
+	//     time to stop.
+	Persistent bool
+	// Unconfirmed, if not nil, is called with the reason when the hold continues although the
+	// store does not confirm it: renewals are rejected, they have failed for a whole lease, or
+	// the claim can't be made again. It is called again if the error's code changes, and with
+	// nil once the store confirms the claim. It must not block.
+	Unconfirmed func(error)
 }
 
 // Held is a claim that ends with its holder. All methods may be called concurrently.
 type Held struct {
-	c     *Client
-	claim wire.FindClaim // as it was asked for
-	lease time.Duration
-	lost  chan struct{}
+	c       *Client
+	opts    HoldOptions
+	owner   wire.ConsumerClaim // project, user and type, for reclaiming
+	watched bool               // made by Client.WatchClaim
+	lost    chan struct{}
+	expired chan struct{}
 
-	// changing is held while the claim is released or made again.
-	changing sync.Mutex
+	// writeMu is held while the claim is released, reclaimed or given a new end.
+	writeMu sync.Mutex
 
-	// What follows is guarded by keeper.mu.
-	chosen  wire.Chosen
-	fenced  bool
-	renewed time.Duration // when the last renewal that succeeded was sent
-	again   bool          // it was claimed again since
-	over    bool          // lost or released
-	err     error
+	// The remaining fields are guarded by renewer.mu. Times are readings of renewer.now.
+	chosen     wire.Chosen
+	lease      time.Duration
+	fenced     bool
+	renewed    time.Duration // when the last successful renewal was sent
+	index      uint64        // log index at which the claim was last seen intact
+	end        time.Duration // when the holder must stop; 0 for never
+	endUnsaved bool          // the store lacks the end, or the lease
+	restored   bool          // the cluster was replaced since the last confirmation
+	unclaimed  bool          // the store has no such claim
+	repairing  bool          // a call of repair is running
+	reported   wire.Code     // of the last error passed to Unconfirmed
+	isExpired  bool
+	done       bool // lost or released
+	err        error
 }
 
-// Hold claims what a question asks for, and keeps it until it is released or its holder
-// ends, however that ends: the store hears of the holder three times in each lease, and gives
-// the claim to others only after a lease of silence.
+func (c *Client) newHeld(o HoldOptions, chosen wire.Chosen, renewed time.Duration, index uint64) *Held {
+	return &Held{
+		c: c, opts: o, lost: make(chan struct{}), expired: make(chan struct{}),
+		chosen: chosen, lease: o.Lease, fenced: o.Fenced, renewed: renewed, index: index,
+	}
+}
+
+// Hold claims what a question asks for, and keeps the claim until it is released or its holder
+// dies. The client renews it three times per lease. The store gives the resources to others only
+// after a whole lease without a renewal.
 //
 //	held, err := c.Hold(ctx, client.FindClaim{Question: q}, client.HoldOptions{Wait: 10 * time.Minute})
 //	if err != nil {
@@ -64,109 +95,180 @@ type Held struct {
 //	case <-work.Done():
 //	}
 //
-// The context is for the claim only; the hold outlives it. Where nothing fits, the error has
-// the code CodeNothingFits, also after HoldOptions.Wait. Nothing is claimed (CodeNotReady)
-// while some member of the cluster runs a version without holds.
+// The context covers only the claim; the hold outlives it. If nothing fits, also after
+// HoldOptions.Wait, the error has the code CodeNothingFits. It has CodeNotReady while a member of
+// the cluster runs a version without holds.
 //
-// A process that is stopped for longer than its lease can't know. When it goes on, it uses
-// what it had for up to a quarter of a second before Lost closes, while another one may have
-// it: see Fence.
+// The lease counts from the first time the request was sent. Hold never returns a hold whose
+// lease may have run out: after a late response it renews first, and claims again if necessary.
+//
+// A process that is suspended for longer than its lease can't notice. After it resumes, it uses
+// the resources for up to a quarter of a second before Lost closes, while another holder may have
+// them. See Fence.
 func (c *Client) Hold(ctx context.Context, f wire.FindClaim, o HoldOptions) (*Held, error) {
 	if o.Lease == 0 {
-		o.Lease = leaseDefault
+		o.Lease = defaultLease
 	}
 	switch {
-	case o.Lease < leaseLeast || o.Lease > leaseMost || o.Lease%time.Second != 0:
-		return nil, refuse(wire.CodeInvalid, "lease", "lease %v is not a number of whole seconds from %v to %v", o.Lease, leaseLeast, leaseMost)
+	case o.Lease < minLease || o.Lease > maxLease || o.Lease%time.Second != 0:
+		return nil, refuse(wire.CodeInvalid, "lease", "lease %v is not a number of whole seconds from %v to %v", o.Lease, minLease, maxLease)
 	case f.Count > 1 || len(f.Consumers) > 1:
 		return nil, refuse(wire.CodeInvalid, "count", "a hold is for one consumer")
 	}
 	f.LeaseSeconds, f.ForSeconds = int64(o.Lease/time.Second), 0
-	for {
-		sent := c.keeper.now()
-		result, err := c.ClaimInTurn(ctx, f, o.Wait, func(w wire.Waiting) {
-			if o.Waiting != nil {
-				o.Waiting(w)
-			}
-			sent = c.keeper.now() // it is asked for anew
-		})
+	for start := c.keeper.now(); ; {
+		wait := o.Wait
+		if wait > 0 {
+			wait = max(0, wait-(c.keeper.now()-start))
+		}
+		if wait == 0 && f.Ticket == "" {
+			f.Ticket = wire.TicketNew // do not take what is reserved for the queue
+		}
+		result, sent, err := c.claimInTurn(ctx, f, wait, o.Waiting)
 		if err != nil {
 			return nil, err
 		}
 		if len(result.Chosen) != 1 {
-			return nil, refuse(wire.CodeInternal, "", "the answer to a claim has %d consumers", len(result.Chosen))
+			return nil, refuse(wire.CodeInternal, "", "the response to a claim has %d consumers", len(result.Chosen))
 		}
-		h := &Held{c: c, claim: f, lease: o.Lease, lost: make(chan struct{}), chosen: result.Chosen[0], fenced: o.Fenced, renewed: sent}
-		if c.keeper.now()-sent >= o.Lease/renewals {
-			// The answer was slow. What is left of the lease may be too little to begin with.
-			if gone := h.renewNow(ctx); gone {
-				continue
-			}
+		h := c.newHeld(o, result.Chosen[0], sent, result.Index)
+		h.owner = wire.ConsumerClaim{Project: f.Project, User: f.User, Type: f.Type}
+		ownID := settingsOf(ctx).requestID != ""
+		if ownID && result.Replayed {
+			h.renewed -= o.Lease // an earlier call sent the request, at an unknown time
 		}
-		c.keeper.keep(c, h)
-		return h, nil
+		switch alive, err := h.confirm(ctx); {
+		case err != nil:
+			return nil, err
+		case alive:
+			c.keeper.add(h)
+			return h, nil
+		case ownID: // claiming again would execute the caller's request twice
+			return nil, refuse(wire.CodeConsumerNotFound, "", "the claim that this request id made has already ended")
+		}
 	}
 }
 
-// renewNow renews a hold that is not kept yet, and reports whether the claim is gone. Without
-// an answer, the hold counts from when it was claimed.
-func (h *Held) renewNow(ctx context.Context) (gone bool) {
-	ctx, cancel := context.WithTimeout(ctx, min(renewalMost, h.lease/margin))
-	defer cancel()
-	sent := h.c.keeper.now()
-	answer, err := h.c.RenewHolds(ctx, []string{h.chosen.Consumer})
-	if err != nil {
-		return false
+// confirm reports whether a new claim still exists. It renews the claim if a renewal is already
+// due. If renewals fail and the lease may have run out, it retries for up to one more lease and
+// then returns the error.
+func (h *Held) confirm(ctx context.Context) (alive bool, err error) {
+	if len(h.chosen.Allocations) == 0 {
+		return false, nil // a replayed response shows the consumer's current allocations
 	}
-	h.renewed = sent
-	return slices.Contains(answer.Gone, h.chosen.Consumer)
+	now := h.c.keeper.now
+	for start := now(); now()-h.renewed >= h.lease/renewalsPerLease; {
+		sent := now()
+		attempt, cancel := context.WithTimeout(ctx, renewTimeout(h.lease))
+		resp, err := h.c.RenewHolds(attempt, []string{h.chosen.Consumer})
+		cancel()
+		switch {
+		case err == nil && len(resp.Gone) > 0:
+			return false, nil
+		case err == nil:
+			h.renewed = sent
+		case now()-h.renewed < h.safeLease():
+			return true, nil
+		case IsRejected(err) || now()-start >= h.lease || !pause(ctx, tickInterval):
+			return false, err
+		}
+	}
+	return true, nil
 }
 
-// Lost is closed when the holder has to stop using what it claimed, or has released it. It
-// closes a sixth of the lease before the store may give it to another one.
+// WatchClaim follows an existing claim that has no lease, as DescribeClaim returned it. The Held
+// checks the claim every second. Lost closes if any part of the claim is taken away, and Expired
+// at its end. An outage does not close Lost, because the store keeps such a claim without
+// renewals. Release only stops the checks, and leaves the claim. Of the options, only Fenced,
+// Persistent and Unconfirmed apply.
+func (c *Client) WatchClaim(claim ClaimDetails, o HoldOptions) *Held {
+	o.Lease = defaultLease
+	hold := claim.Hold
+	chosen := wire.Chosen{Consumer: hold.Consumer, Name: hold.Name, Allocations: hold.Allocations, Fence: hold.Fence}
+	// The first check is due at once: it tells the end by the cluster's time.
+	h := c.newHeld(o, chosen, c.keeper.now()-watchInterval, claim.Index)
+	h.watched, h.owner = true, wire.ConsumerClaim{Project: hold.Project, User: hold.User}
+	c.keeper.add(h)
+	return h
+}
+
+// safeLease is how long after a renewal was sent the holder may use the resources.
+func (h *Held) safeLease() time.Duration { return h.lease - h.lease/leaseMargin }
+
+// Lost is closed when the holder must stop using the resources, or has released them. If
+// renewals fail, it closes a sixth of the lease before the store may reassign the resources. It
+// also closes when a renewal shows that any part of the claim was taken away, and at the hold's
+// end unless HoldOptions.Persistent is set.
 func (h *Held) Lost() <-chan struct{} { return h.lost }
 
-// Err tells why the hold is lost; nil as long as it is not, and after Release. It is of kind
-// rejected where the store said that the claim is gone.
+// Expired is closed at the hold's end, if SetEnd or Client.ExtendHold gave it one.
+func (h *Held) Expired() <-chan struct{} { return h.expired }
+
+// Err returns why the hold was lost. It is nil before that, and after Release. The error is of
+// kind rejected if the store reported that the claim, or a part of it, is gone.
 func (h *Held) Err() error {
 	h.c.keeper.mu.Lock()
 	defer h.c.keeper.mu.Unlock()
 	return h.err
 }
 
-// Chosen is what was claimed, and for which consumer.
+// Chosen returns the consumer and its allocations.
 func (h *Held) Chosen() wire.Chosen {
 	h.c.keeper.mu.Lock()
 	defer h.c.keeper.mu.Unlock()
 	return h.chosen
 }
 
-// Fence is a number that grows with every claim of the cluster: of two holders of one
-// provider, the later one has the greater. A service that keeps the greatest one it has seen,
-// and refuses lower ones, can't be misled by a holder that was stopped and goes on.
+// Fence returns a number that grows with every claim in the cluster: of two holders of one
+// provider, the later has the greater fence. A service that remembers the greatest fence and
+// rejects lower ones is safe from a holder that resumes after its lease.
 func (h *Held) Fence() uint64 { return h.Chosen().Fence }
 
-// SetFenced changes HoldOptions.Fenced, for whoever sees only from the claim whether something
-// else keeps two holders apart. With it, silence is no reason to stop: Lost closes only when
-// the store says that the claim is gone. If it is gone because of the silence, the same is
-// claimed again first, and Lost closes if another one has it.
+// SetFenced changes HoldOptions.Fenced, for callers that can only tell from the claim whether
+// something else keeps two holders apart. A fenced hold survives failed renewals: Lost closes
+// only when the store reports a loss. If the lease ran out, the client first claims the same
+// resources again, and Lost closes if another consumer has them.
 func (h *Held) SetFenced(fenced bool) {
 	h.c.keeper.mu.Lock()
 	defer h.c.keeper.mu.Unlock()
 	h.fenced = fenced
 }
 
-// Release gives back what was claimed, and closes Lost. After an error the lease ends it. It
-// does nothing for a claim that is gone.
+// SetEnd makes the hold end after d, and records that in the store, where Client.ExtendHold can
+// move it. The end applies even if SetEnd returns an error; the client then retries the write
+// after each renewal. The error has the code CodeInvalid if a member of the cluster runs a
+// version that can't store both a lease and an end.
+func (h *Held) SetEnd(ctx context.Context, d time.Duration) error {
+	if d <= 0 || h.watched {
+		return refuse(wire.CodeInvalid, "for", "an end needs a positive duration and a leased claim")
+	}
+	h.writeMu.Lock()
+	defer h.writeMu.Unlock()
+	r := h.c.keeper
+	r.mu.Lock()
+	h.end, h.endUnsaved = r.now()+d, true
+	r.mu.Unlock()
+	return h.saveEnd(ctx)
+}
+
+// Release releases what is left of the claim, and closes Lost. If it fails, the store ends the
+// claim after its lease.
 func (h *Held) Release(ctx context.Context) error {
-	gone := h.c.keeper.forget(h)
-	h.changing.Lock() // it may be on its way to be claimed again
-	defer h.changing.Unlock()
-	if gone {
+	r := h.c.keeper
+	r.mu.Lock()
+	r.finish(h, nil)
+	r.mu.Unlock()
+	h.writeMu.Lock() // wait for a reclaim in flight
+	defer h.writeMu.Unlock()
+	r.mu.Lock()
+	unclaimed, lost := h.unclaimed, h.err != nil
+	r.mu.Unlock()
+	if h.watched || unclaimed && lost {
 		return nil
 	}
 	_, err := h.c.Release(ctx, h.Chosen().Consumer)
-	if CodeOf(err) == wire.CodeConsumerNotFound {
+	// Members of a project get "forbidden" for a claim that does not exist.
+	if code := CodeOf(err); code == wire.CodeConsumerNotFound || code == wire.CodeForbidden && unclaimed {
 		return nil
 	}
 	return err

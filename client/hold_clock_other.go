@@ -4,5 +4,6 @@ package client
 
 import "time"
 
-// sinceBoot is a clock that goes on while the machine sleeps, as Go's own does not.
+// sinceBoot reads a clock that keeps running while the machine is suspended, unlike Go's
+// monotonic clock.
 func sinceBoot() time.Duration { return time.Duration(time.Now().UnixNano()) }

@@ -10,248 +10,232 @@ import (
 )
 
 const (
-	// renewals is how often a hold is renewed within its lease.
-	renewals = 3
-	// margin is the part of a lease that is left when a hold counts as lost: for stopping, and
-	// for clocks that run at different speeds.
-	margin = 6
-	// lookEvery is how often holds are looked at. One timer for the whole lease would not do:
-	// it stands still while the machine sleeps.
-	lookEvery = time.Second / 4
-	// renewalMost is how long one renewal may take, with all its attempts. It counts from when
-	// it was sent, so that it's better to send another one.
-	renewalMost = 5 * time.Second
+	renewalsPerLease = 3
+	// A hold counts as lost when 1/leaseMargin of its lease is left. That leaves time to stop,
+	// and allows for clocks that run at different speeds.
+	leaseMargin = 6
+	// tickInterval is how often holds are checked. One timer for the whole lease would not do,
+	// because timers stop while the machine is suspended.
+	tickInterval = time.Second / 4
+	// watchInterval is how often the store is asked about a watched claim, a claim that must be
+	// made again, or a hold whose renewals are rejected.
+	watchInterval = time.Second
+	// maxRenewTimeout limits one renewal with all its attempts. A lease counts from when the
+	// renewal was sent, so a new renewal is worth more than a late response.
+	maxRenewTimeout = 5 * time.Second
 )
 
-// keeper renews all holds of a Client together.
-type keeper struct {
-	began time.Time
-	boot  time.Duration
-	clock func() time.Duration // that goes on while the machine sleeps
-
-	mu       sync.Mutex
-	all      map[*Held]struct{}
-	idle     chan struct{} // closes when none is left
-	renewing bool
-	stop     context.CancelFunc // ends the renewal that is under way
-	next     time.Duration      // no renewal before
-	failed   error              // what the last renewal failed with; nil after one that did not
+func renewTimeout(lease time.Duration) time.Duration {
+	return max(time.Second, min(maxRenewTimeout, lease/leaseMargin))
 }
 
-func newKeeper() *keeper {
-	return &keeper{began: time.Now(), boot: sinceBoot(), clock: sinceBoot, all: map[*Held]struct{}{}}
+// renewer renews all holds of a Client together.
+type renewer struct {
+	start time.Time
+	boot  time.Duration        // reading of clock at start
+	clock func() time.Duration // keeps running while the machine is suspended
+
+	mu    sync.Mutex
+	holds map[*Held]struct{}
+	stop  context.CancelFunc // ends the renewal loop, which runs while there are holds
 }
 
-// now is the time since the client was made. In a bubble of testing/synctest only Go's clock
-// goes on, on a machine that sleeps only the other.
-func (k *keeper) now() time.Duration { return max(time.Since(k.began), k.clock()-k.boot) }
+type keeper = renewer
 
-// keep begins to renew a hold.
-func (k *keeper) keep(c *Client, h *Held) {
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	k.all[h] = struct{}{}
-	if len(k.all) == 1 {
-		k.idle = make(chan struct{})
-		go k.run(c, k.idle)
+func newKeeper() *renewer {
+	return &renewer{start: time.Now(), boot: sinceBoot(), clock: sinceBoot, holds: map[*Held]struct{}{}}
+}
+
+// now returns the time since the client was created. Only Go's clock advances in a
+// testing/synctest bubble, and only the other one on a suspended machine.
+func (r *renewer) now() time.Duration { return max(time.Since(r.start), r.clock()-r.boot) }
+
+// add starts renewing a hold.
+func (r *renewer) add(h *Held) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.holds[h] = struct{}{}
+	if len(r.holds) == 1 {
+		var ctx context.Context
+		ctx, r.stop = context.WithCancel(context.Background())
+		go r.run(ctx, h.c)
 	}
 }
 
-// run goes on as long as there are holds.
-func (k *keeper) run(c *Client, idle <-chan struct{}) {
-	look := time.NewTicker(lookEvery)
-	defer look.Stop()
+// finish ends a hold, and with the last one the renewal loop. The caller holds r.mu.
+func (r *renewer) finish(h *Held, reason error) {
+	if h.done {
+		return
+	}
+	h.done, h.err = true, reason
+	delete(r.holds, h)
+	close(h.lost)
+	if len(r.holds) == 0 {
+		r.stop()
+	}
+}
+
+// run is the renewal loop. It has at most one renewal in flight. Its backoff is local, so a loop
+// that has ended can't delay the renewals of the next.
+func (r *renewer) run(ctx context.Context, c *Client) {
+	ticker := time.NewTicker(tickInterval)
+	defer ticker.Stop()
+	var (
+		results  = make(chan error, 1)
+		inFlight bool
+		lastErr  error
+		failedAt time.Duration
+	)
 	for {
 		select {
-		case <-look.C:
-			k.look(c)
-		case <-idle:
+		case <-ticker.C:
+			if r.check(lastErr, failedAt) && !inFlight {
+				inFlight = true
+				go func() { results <- r.renew(ctx, c) }()
+			}
+		case lastErr = <-results:
+			inFlight, failedAt = false, r.now()
+		case <-ctx.Done():
 			return
 		}
 	}
 }
 
-// look closes what was lost by silence, and begins a renewal if it's time for one.
-func (k *keeper) look(c *Client) {
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	now, due := k.now(), false
-	for h := range k.all {
-		silent := now - h.renewed
-		if !h.fenced && silent >= h.lease-h.lease/margin {
-			k.end(h, h.unheard(silent, k.failed))
+// check ends the holds whose lease or time is over, and reports whether a renewal is due.
+// lastErr is the result of the last renewal, which returned at failedAt.
+func (r *renewer) check(lastErr error, failedAt time.Duration) (due bool) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	now := r.now()
+	for h := range r.holds {
+		silence := now - h.renewed
+		if !h.fenced && !h.watched && silence >= h.safeLease() {
+			r.finish(h, h.unconfirmedError(silence, lastErr))
 			continue
 		}
-		due = due || silent >= h.lease/renewals
+		if h.end != 0 && now >= h.end {
+			h.expire()
+		}
+		due = due || !h.done && silence >= h.renewInterval(now) && now-failedAt >= h.backoff(silence, lastErr)
 	}
-	if due && !k.renewing && now >= k.next {
-		k.renewing = true
-		var ctx context.Context
-		ctx, k.stop = context.WithCancel(context.Background())
-		go k.renew(ctx, c)
+	return due
+}
+
+// renewInterval returns the time between two renewals. The caller holds renewer.mu.
+func (h *Held) renewInterval(now time.Duration) time.Duration {
+	switch {
+	case h.end != 0 && !h.isExpired && h.end-now <= 2*watchInterval:
+		return 0 // so that a late extension is not missed
+	case h.watched:
+		return watchInterval
+	}
+	return h.lease / renewalsPerLease
+}
+
+// backoff returns the pause after a renewal with the given result. The caller holds renewer.mu.
+func (h *Held) backoff(silence time.Duration, err error) time.Duration {
+	switch {
+	case err == nil && !h.unclaimed:
+		return 0
+	case err == nil || IsRejected(err) || h.watched && silence < h.lease:
+		return watchInterval
+	case silence < h.lease:
+		return 0
+	}
+	// The lease has run out already, and many eager holders would slow the cluster's recovery.
+	return maxRenewTimeout
+}
+
+// expire marks the hold's end. The caller holds renewer.mu.
+func (h *Held) expire() {
+	if h.isExpired {
+		return
+	}
+	h.isExpired = true
+	close(h.expired)
+	if !h.opts.Persistent {
+		h.c.keeper.finish(h, refuse(wire.CodeDeadline, "", "the hold has reached its end"))
 	}
 }
 
-// unheard is why a hold is lost that was not renewed in time.
-func (h *Held) unheard(silent time.Duration, cause error) *Error {
-	e := refuse(wire.CodeDeadline, "", "the store has not confirmed the hold for %v of its lease of %v", silent.Round(time.Second/10), h.lease)
+func (h *Held) unconfirmedError(silence time.Duration, cause error) *Error {
+	e := refuse(wire.CodeDeadline, "", "the store has not confirmed the hold for %v of its lease of %v", silence.Round(time.Second/10), h.lease)
 	e.cause = cause
 	return e
 }
 
-// end ends a hold; the caller has the lock.
-func (k *keeper) end(h *Held, why error) {
-	if !h.over {
-		h.over, h.err = true, why
-		delete(k.all, h)
-		close(h.lost)
-		if len(k.all) == 0 {
-			close(k.idle)
-			if k.renewing {
-				k.stop()
-			}
+// renew renews all holds, with as few requests as possible.
+func (r *renewer) renew(ctx context.Context, c *Client) error {
+	r.mu.Lock()
+	holds := make([]*Held, 0, len(r.holds))
+	lease := maxLease
+	for h := range r.holds {
+		holds = append(holds, h)
+		lease = min(lease, h.lease)
+	}
+	r.mu.Unlock()
+	for batch := range slices.Chunk(holds, wire.RenewMax) {
+		if err := r.renewBatch(ctx, c, batch, renewTimeout(lease)); err != nil {
+			r.renewalFailed(c, holds, err)
+			return err
 		}
 	}
-}
-
-// forget ends a hold that its holder gives up, and reports whether the claim was gone before.
-func (k *keeper) forget(h *Held) (gone bool) {
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	gone = IsRejected(h.err)
-	k.end(h, nil)
-	return gone
-}
-
-// renew renews all holds, with as few requests as they fit into.
-func (k *keeper) renew(ctx context.Context, c *Client) {
-	k.mu.Lock()
-	all := make([]*Held, 0, len(k.all))
-	most := renewalMost
-	for h := range k.all {
-		all = append(all, h)
-		most = min(most, h.lease/margin)
-	}
-	k.mu.Unlock()
-	var failed error
-	for some := range slices.Chunk(all, wire.RenewMax) {
-		if failed = k.renewSome(ctx, c, some, max(most, time.Second)); failed != nil {
-			break
-		}
-	}
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	k.stop()
-	k.renewing, k.failed, k.next = false, failed, 0
-	if failed == nil {
-		return
-	}
-	// Who is still in time tries again at once. The others have nothing to lose by it, and many
-	// of them would keep a cluster from coming back.
-	wait := renewalMost
-	now := k.now()
-	for h := range k.all {
-		if now-h.renewed < h.lease {
-			wait = 0
-		}
-	}
-	if IsRejected(failed) {
-		wait = max(wait, time.Second)
-	}
-	k.next = now + wait
-}
-
-func (k *keeper) renewSome(ctx context.Context, c *Client, some []*Held, most time.Duration) error {
-	ids := make([]string, len(some))
-	k.mu.Lock()
-	for i, h := range some {
-		ids[i] = h.chosen.Consumer
-	}
-	k.mu.Unlock()
-	ctx, cancel := context.WithTimeout(ctx, most)
-	defer cancel()
-	sent := k.now()
-	answer, err := c.RenewHolds(ctx, ids)
-	if err != nil {
-		return err
-	}
-	gone := map[string]bool{}
-	for _, id := range answer.Gone {
-		gone[id] = true
-	}
-	var silent, again []*Held
-	k.mu.Lock()
-	for i, h := range some {
-		switch {
-		case h.over:
-		case !gone[ids[i]]:
-			h.renewed = sent
-			if h.again {
-				again = append(again, h)
-			}
-		case h.fenced && sent-h.renewed >= h.lease:
-			silent = append(silent, h)
-		default:
-			e := refuse(wire.CodeConsumerNotFound, "", "the claim of consumer %s is gone: somebody released it, or the store heard nothing of its holder for %v", ids[i], h.lease)
-			k.end(h, e)
-		}
-	}
-	k.mu.Unlock()
-	for _, h := range again {
-		h.refence(ctx)
-	}
-	var claims sync.WaitGroup
-	for _, h := range silent {
-		claims.Go(h.claimAgain)
-	}
-	claims.Wait()
 	return nil
 }
 
-// claimAgain claims what the store released for want of news. If that succeeds, the next
-// renewal shows it.
-func (h *Held) claimAgain() {
-	h.changing.Lock()
-	defer h.changing.Unlock()
-	k := h.c.keeper
-	k.mu.Lock()
-	over, had := h.over, h.chosen
-	k.mu.Unlock()
-	if over {
-		return
+func (r *renewer) renewBatch(ctx context.Context, c *Client, holds []*Held, timeout time.Duration) error {
+	ids := make([]string, len(holds))
+	for i, h := range holds {
+		ids[i] = h.Chosen().Consumer
 	}
-	claim := wire.ConsumerClaim{UUID: had.Consumer, Project: h.claim.Project, User: h.claim.User, Type: h.claim.Type}
-	for _, a := range had.Allocations {
-		claim.Allocations = append(claim.Allocations, wire.Allocation{Provider: a.Provider, Resources: a.Resources})
-	}
-	ops := []wire.Op{{Claim: &wire.Claim{Consumers: []wire.ConsumerClaim{claim}}}, {Hold: &wire.HoldConsumer{Consumer: had.Consumer, LeaseSeconds: h.claim.LeaseSeconds}}}
-	if had.Name != "" {
-		ops = append(ops, wire.Op{NameConsumer: &wire.NameConsumer{Consumer: had.Consumer, Name: had.Name}})
-	}
-	ctx, cancel := context.WithTimeout(context.Background(), renewalMost)
+	attempt, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	_, err := h.c.Txn(ctx, wire.Txn{Ops: ops})
-	if CodeOf(err) == wire.CodeDuplicateName { // somebody has the name now, and may keep it
-		_, err = h.c.Txn(ctx, wire.Txn{Ops: ops[:2]})
+	sent := r.now()
+	resp, err := c.RenewHolds(attempt, ids)
+	if err != nil {
+		return err
 	}
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	if IsRejected(err) && CodeOf(err) != wire.CodeUnauthenticated { // that is as good as silence
-		e := refuse(CodeOf(err), "", "the store heard nothing of the holder for longer than %v, and the claim can't be made again", h.lease)
-		e.cause = err
-		k.end(h, e)
-		return
+	states := claimStates(resp)
+	for i, h := range holds {
+		h.update(ctx, states(ids[i]), sent)
 	}
-	h.again = true
+	return nil
 }
 
-// refence learns the fence of a claim that was made again.
-func (h *Held) refence(ctx context.Context) {
-	now, err := h.c.Consumer(ctx, h.Chosen().Consumer)
-	if err != nil {
-		return // the next renewal tries again
+// renewalFailed reports a failed renewal to the holders that should know, and follows a restored
+// cluster if any hold asks for that.
+func (r *renewer) renewalFailed(c *Client, holds []*Held, err error) {
+	follow := CodeOf(err) == wire.CodeClusterMismatch && slices.ContainsFunc(holds, func(h *Held) bool { return h.opts.Persistent })
+	if follow {
+		c.stays.Store(nil)
+		c.index.Store(0)
+		c.clock.Store(nil)
 	}
+	for _, h := range holds {
+		r.mu.Lock()
+		if follow {
+			h.restored, h.index = true, 0
+		}
+		var reason error
+		if silence := r.now() - h.renewed; IsRejected(err) {
+			reason = err
+		} else if silence >= h.lease {
+			reason = h.unconfirmedError(silence, err)
+		}
+		r.mu.Unlock()
+		if reason != nil {
+			h.report(reason)
+		}
+	}
+}
+
+// report passes a change of status to HoldOptions.Unconfirmed.
+func (h *Held) report(err error) {
 	h.c.keeper.mu.Lock()
-	defer h.c.keeper.mu.Unlock()
-	h.chosen.Fence, h.again = now.Fence, false
+	changed := !h.done && CodeOf(err) != h.reported
+	h.reported = CodeOf(err)
+	h.c.keeper.mu.Unlock()
+	if changed && h.opts.Unconfirmed != nil {
+		h.opts.Unconfirmed(err)
+	}
 }

@@ -9,14 +9,14 @@ import (
 	"github.com/treenode/treenode/transport/wire"
 )
 
-// HoldQuery chooses claims that end by themselves; what is empty does not restrict.
+// HoldQuery filters claims that end by themselves. An empty field matches all.
 type HoldQuery struct {
 	Project string
 	User    string
 }
 
-// Holds goes through the claims that end by themselves by UUID, page by page. It ends after
-// the first error.
+// Holds iterates over the claims that end by themselves, ordered by UUID, one page at a time.
+// It stops after the first error.
 func (c *Client) Holds(ctx context.Context, query HoldQuery) iter.Seq2[wire.Hold, error] {
 	return pages(func(after string) ([]wire.Hold, string, error) {
 		q := url.Values{}
@@ -29,28 +29,56 @@ func (c *Client) Holds(ctx context.Context, query HoldQuery) iter.Seq2[wire.Hold
 		if err := page(q, 0, after); err != nil {
 			return nil, "", err
 		}
-		var answer wire.HoldsAnswer
-		err := c.get(ctx, path("holds"), q, &answer)
-		return answer.Holds, answer.Next, err
+		var resp wire.HoldsAnswer
+		err := c.get(ctx, path("holds"), q, &resp)
+		return resp.Holds, resp.Next, err
 	})
 }
 
-// HoldOf returns a claim that ends by itself, by the consumer's UUID or name, with the providers
-// that it claims something of: those in the subtree of below, which may be empty for all.
+// HoldOf returns a claim that ends by itself, by the consumer's UUID or name. It also returns the
+// claimed providers in the subtree of below, or all of them if below is empty.
 func (c *Client) HoldOf(ctx context.Context, consumer, below string) (wire.Hold, []wire.Provider, error) {
-	var answer wire.HoldAnswer
-	if err := need("consumer", consumer); err != nil {
-		return answer.Hold, nil, err
+	resp, err := c.getHold(ctx, consumer, below, url.Values{})
+	return resp.Hold, resp.Providers, err
+}
+
+// ClaimDetails is a claim with what a program needs to know in order to use it.
+//
+//	State
+//	Hold         Hold
+//	Providers    []Provider
+//	Machines     map[string]string
+//	OtherUser    bool
+//	TokenExpires time.Time
+type ClaimDetails = wire.HoldAnswer
+
+// DescribeClaim is like HoldOf, but returns more details, and also finds a claim without an end.
+func (c *Client) DescribeClaim(ctx context.Context, consumer, below string) (ClaimDetails, error) {
+	resp, err := c.getHold(ctx, consumer, below, url.Values{})
+	if code := CodeOf(err); code != wire.CodeConsumerNotFound && code != wire.CodeForbidden {
+		return resp, err
 	}
-	q := url.Values{}
+	resp, endlessErr := c.getHold(ctx, consumer, below, url.Values{"endless": {"true"}})
+	if CodeOf(endlessErr) == wire.CodeInvalid { // an older node does not know the parameter
+		return resp, err
+	}
+	return resp, endlessErr
+}
+
+func (c *Client) getHold(ctx context.Context, consumer, below string, q url.Values) (wire.HoldAnswer, error) {
+	var resp wire.HoldAnswer
+	if err := need("consumer", consumer); err != nil {
+		return resp, err
+	}
 	if below != "" {
 		q.Set("below", below)
 	}
-	err := c.get(ctx, path("consumers", consumer, "hold"), q, &answer)
-	return answer.Hold, answer.Providers, err
+	err := c.get(ctx, path("consumers", consumer, "hold"), q, &resp)
+	return resp, err
 }
 
-// ExtendHold gives a claim that ends by itself a new end, which may also be an earlier one.
+// ExtendHold replaces the end of a claim that ends by itself. The new end may be earlier. To move
+// the end of a leased claim and keep its lease, set both fields of end.
 func (c *Client) ExtendHold(ctx context.Context, consumer string, end wire.HoldRequest) (wire.Result, error) {
 	if err := need("consumer", consumer); err != nil {
 		return wire.Result{}, err
@@ -58,14 +86,26 @@ func (c *Client) ExtendHold(ctx context.Context, consumer string, end wire.HoldR
 	return c.mutate(ctx, http.MethodPut, path("consumers", consumer, "hold"), nil, end)
 }
 
-// RenewHolds says that the holders of these claims are there: RenewMax consumers at most, by
-// UUID. Each has its full lease again, except those that the answer tells.
+// HoldLoss is a change that took some or all resources from a claim.
+//
+//	Consumer string
+//	Expired  bool
+//	User     string
+//	Client   string
+type HoldLoss = wire.HoldLoss
+
+// RenewHolds renews the leases of up to RenewMax consumers, given by UUID. Each has its full
+// lease again, except those that the response lists as gone.
 func (c *Client) RenewHolds(ctx context.Context, consumers []string) (wire.RenewedHolds, error) {
-	var answer wire.RenewedHolds
-	body, err := encode(wire.RenewRequest{Consumers: consumers})
+	return c.renewHolds(ctx, wire.RenewRequest{Consumers: consumers})
+}
+
+func (c *Client) renewHolds(ctx context.Context, req wire.RenewRequest) (wire.RenewedHolds, error) {
+	var resp wire.RenewedHolds
+	body, err := encode(req)
 	if err != nil {
-		return answer, err
+		return resp, err
 	}
-	err = c.send(ctx, request{effect: reads, method: http.MethodPost, path: path("holds", "renew"), body: body}, &answer)
-	return answer, err
+	err = c.send(ctx, request{effect: reads, method: http.MethodPost, path: path("holds", "renew"), body: body}, &resp)
+	return resp, err
 }

@@ -771,6 +771,9 @@ type HoldConsumer = wire.HoldConsumer
 
 // RenewedHolds tells which consumers have no claim with a lease any more.
 //
-//	Gone  []string
-//	Index uint64
+//	Gone   []string
+//	Index  uint64
+//	Time   time.Time
+//	Holds  []Hold
+//	Losses []HoldLoss
 type RenewedHolds = wire.RenewedHolds

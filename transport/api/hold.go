@@ -1,11 +1,10 @@
 package api
 
 import (
-	"fmt"
+	"cmp"
 	"net/http"
 	"time"
 
-	"github.com/treenode/treenode/cluster"
 	"github.com/treenode/treenode/fsm/tree"
 	"github.com/treenode/treenode/transport/policy"
 	"github.com/treenode/treenode/transport/wire"
@@ -17,7 +16,7 @@ const second = 1_000_000 // in the state's microseconds
 func holdRoutes() []route {
 	return []route{
 		read("/v1/holds", wire.HoldsAnswer{}, (*call).listHolds, "project", "user", "limit", "after").orHolds(),
-		read("/v1/consumers/{uuid}/hold", wire.HoldAnswer{}, (*call).getHold, "below").orHolds(),
+		read("/v1/consumers/{uuid}/hold", wire.HoldAnswer{}, (*call).getHold, "below", "endless").orHolds(),
 		write(http.MethodPut, "/v1/consumers/{uuid}/hold", wire.HoldRequest{}, (*call).extendHold).orHolds(),
 		{method: http.MethodPost, path: "/v1/holds/renew", body: wire.RenewRequest{}, answer: wire.RenewedHolds{}, serve: (*call).renewHolds, holds: true},
 	}
@@ -39,8 +38,13 @@ func (c *call) extendHold() (answer, error) {
 	return c.do("", nil, wire.Op{Hold: &wire.HoldConsumer{Consumer: u.String(), ForSeconds: body.ForSeconds, LeaseSeconds: body.LeaseSeconds}})
 }
 
-// getHold takes a consumer's name as well.
+// getHold returns a claim by its consumer's UUID or name. It returns a claim without an end only
+// if the query has endless=true.
 func (c *call) getHold() (answer, error) {
+	endless, err := c.flag("endless")
+	if err != nil {
+		return answer{}, err
+	}
 	view, err := c.view()
 	if err != nil {
 		return answer{}, err
@@ -51,12 +55,14 @@ func (c *call) getHold() (answer, error) {
 		u, _ = tree.ParseUUID(ref)
 	}
 	held, there := view.Tree.FindConsumer(u)
-	if there {
+	if there && !endless {
 		_, there = held.Hold()
 	}
-	switch own := c.action != policy.WriteHolds; {
-	case !own && (!there || held.Project() != c.out.identity.Project):
+	switch {
+	case c.action == policy.WriteHolds && (!there || !c.maySeeClaim(held)):
 		return answer{}, forbidden(policy.ReadConsumers)
+	case !there && endless:
+		return answer{}, reject(wire.CodeConsumerNotFound, "uuid", "%s has no claim", excerpt(ref))
 	case !there:
 		return answer{}, reject(wire.CodeConsumerNotFound, "uuid", "%s has no claim that ends by itself", excerpt(ref))
 	}
@@ -68,16 +74,51 @@ func (c *call) getHold() (answer, error) {
 		}
 		among = top.Area().Has
 	}
-	told := wire.HoldAnswer{State: stateOf(view), Hold: showHold(held), Providers: []wire.Provider{}}
+	resp := wire.HoldAnswer{
+		State: stateOf(view), Hold: showHold(held), Providers: []wire.Provider{}, Machines: map[string]string{},
+		OtherUser: c.ofOtherUser(held),
+	}
 	show := showPresent(view.Tree.Service())
-	seen := map[tree.UUID]bool{}
 	for _, a := range held.Allocations() {
-		if u := a.Provider.UUID(); !seen[u] && among(a.Provider) {
-			seen[u] = true
-			told.Providers = append(told.Providers, show(a.Provider))
+		id := a.Provider.UUID().String()
+		if _, seen := resp.Machines[id]; seen {
+			continue
+		}
+		resp.Machines[id] = machineOf(a.Provider).Name()
+		if among(a.Provider) {
+			resp.Providers = append(resp.Providers, show(a.Provider))
 		}
 	}
-	return answer{body: told}, nil
+	return answer{body: resp}, nil
+}
+
+// maySeeClaim reports whether the caller may read a claim. A caller who only has
+// policy.WriteHolds sees the holds of their project, and their own claims without an end.
+func (c *call) maySeeClaim(claim tree.Consumer) bool {
+	if c.action != policy.WriteHolds {
+		return true
+	}
+	_, ends := claim.Hold()
+	return claim.Project() == c.out.identity.Project && (ends || claim.User() == c.out.identity.User)
+}
+
+// ofOtherUser reports whether a claim names a user other than the caller. Without
+// authentication, the caller's name means nothing.
+func (c *call) ofOtherUser(claim tree.Consumer) bool {
+	caller, user := c.out.identity, cmp.Or(claim.User(), ownerUnknown)
+	return caller.Method != "noauth2" && caller.User != "" && user != ownerUnknown && user != caller.User
+}
+
+// machineOf returns the topmost provider at or above p that is marked as a machine, or the root
+// if none is.
+func machineOf(p tree.Provider) tree.Provider {
+	machine := p.Root()
+	for up, ok := p, true; ok; up, ok = up.Parent() {
+		if up.HasTrait("COMPUTE_NODE") || up.HasTrait("CUSTOM_HOST") {
+			machine = up
+		}
+	}
+	return machine
 }
 
 // listHolds tells all that end, and those who may see no others the claims of their project.
@@ -120,56 +161,6 @@ func (c *call) listHolds() (answer, error) {
 		next = found[len(found)-1].Consumer
 	}
 	return list(stateOf(view), "holds", found, func(h wire.Hold) wire.Hold { return h }, next), nil
-}
-
-// renewHolds writes nothing: the leader remembers who was there.
-func (c *call) renewHolds() (answer, error) {
-	var body wire.RenewRequest
-	if err := c.decode(&body); err != nil {
-		return answer{}, err
-	}
-	if len(body.Consumers) > wire.RenewMax {
-		return answer{}, reject(wire.CodeTooLarge, "consumers", "%d consumers; at most %d are taken", len(body.Consumers), wire.RenewMax)
-	}
-	others, err := c.ofOthers()
-	if err != nil {
-		return answer{}, err
-	}
-	told := wire.RenewedHolds{Gone: []string{}}
-	all := make([]tree.UUID, 0, len(body.Consumers))
-	for i, text := range body.Consumers {
-		u, refused := parseUUID(fmt.Sprintf("consumers[%d]", i), text)
-		if refused != nil {
-			return answer{}, refused
-		}
-		if others(u) {
-			told.Gone = append(told.Gone, text)
-			continue
-		}
-		all = append(all, u)
-	}
-	renewed, err := c.s.node.Renew(c.r.Context(), all)
-	if err != nil {
-		return answer{}, err
-	}
-	for _, u := range renewed.Gone {
-		told.Gone = append(told.Gone, u.String())
-	}
-	told.Index = renewed.Index
-	return answer{body: told}, nil
-}
-
-// ofOthers tells which claims are none of those that the caller may change. One that this node
-// does not know yet may be: the leader says whether it is there.
-func (c *call) ofOthers() (func(tree.UUID) bool, error) {
-	if c.action != policy.WriteHolds {
-		return func(tree.UUID) bool { return false }, nil
-	}
-	view, err := c.s.node.Read(c.r.Context(), cluster.Stale, 0)
-	return func(consumer tree.UUID) bool {
-		held, there := view.Tree.FindConsumer(consumer)
-		return there && held.Project() != c.out.identity.Project
-	}, err
 }
 
 func showHold(c tree.Consumer) wire.Hold {

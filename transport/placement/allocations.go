@@ -217,15 +217,30 @@ func (c *call) claim(requests []consumerRequest, unknownClass func(string) *fail
 }
 
 // withoutEnd is an operation that claims for consumers, and what takes the end of their claims
-// away: whoever claims here relies on what it has until it is released.
+// away: whoever claims here relies on what it has until it is released. A leased claim that is
+// written back unchanged keeps its lease, because it still belongs to its running holder.
 func withoutEnd(s *tree.State, claims []tree.ConsumerClaim, op tree.Op) []tree.Op {
 	ops := []tree.Op{op}
 	for i := range claims {
-		if _, ends := s.HoldOf(claims[i].Consumer); ends && len(claims[i].Allocations) > 0 {
+		hold, ends := s.HoldOf(claims[i].Consumer)
+		if ends && len(claims[i].Allocations) > 0 && (hold.Lease == 0 || !unchangedClaim(s, &claims[i])) {
 			ops = append(ops, tree.SetHold{Consumer: claims[i].Consumer})
 		}
 	}
 	return ops
+}
+
+// unchangedClaim reports whether a claim has the project and the allocations that its consumer
+// has already.
+func unchangedClaim(s *tree.State, claim *tree.ConsumerClaim) bool {
+	current, ok := s.FindConsumer(claim.Consumer)
+	if !ok || claim.Project != "" && claim.Project != current.Project() {
+		return false
+	}
+	have := current.Allocations()
+	return len(have) == len(claim.Allocations) && !slices.ContainsFunc(have, func(a tree.Allocation) bool {
+		return !slices.Contains(claim.Allocations, tree.AllocationOf{Provider: tree.ByUUID(a.Provider.UUID()), Class: a.Class, Amount: a.Amount})
+	})
 }
 
 // proposeBeyondLimits proposes a claim that counts for its project, and that no limit refuses:

@@ -39,5 +39,19 @@ func TestClaimsLoseTheirEnd(t *testing.T) {
 			t.Errorf("%s: the claim still ends by itself", name)
 		}
 		propose(t, node, tree.Release{Consumers: []tree.UUID{consumer}})
+
+		// The same request changes nothing for a claim that has two VCPU already.
+		same := tree.Claim{Consumers: []tree.ConsumerClaim{claim.Consumers[0]}}
+		same.Consumers[0].Allocations = []tree.AllocationOf{{Provider: tree.ByUUID(provider), Class: "VCPU", Amount: 2}}
+		propose(t, node, same, tree.SetHold{Consumer: consumer, Lease: 30})
+		host, _ = node.View().Tree.Find(tree.ByUUID(provider))
+		held, _ = node.View().Tree.FindConsumer(consumer)
+		method, path, text = request(host.Generation(), held.Generation())
+		r, body = send(t, method, url+path, "1.39", text)
+		must(t, 204, r, body)
+		if hold, _ := node.View().Tree.HoldOf(consumer); hold.Lease != 30 {
+			t.Errorf("%s: an unchanged claim lost its lease", name)
+		}
+		propose(t, node, tree.Release{Consumers: []tree.UUID{consumer}})
 	}
 }

@@ -2,10 +2,11 @@ package wire
 
 import "time"
 
-// A claim may end by itself, in one of two ways: at a set time, or once its holder has been
-// silent for its lease. All others stay until they are released.
+// A claim may end by itself: at a set time, or once its holder has been silent for its lease.
+// All other claims stay until they are released.
 
-// Hold is a claim that ends by itself. Either Until or LeaseSeconds is set.
+// Hold is a claim that ends by itself. If both Until and LeaseSeconds are set, the holder stops
+// at Until and then releases the claim; the store ends such a claim only after its lease.
 type Hold struct {
 	Consumer string `json:"consumer"` // UUID
 	Name     string `json:"name,omitempty"`
@@ -28,6 +29,12 @@ type HoldAnswer struct {
 	Hold Hold `json:"hold"`
 	// Providers are those that it claims something of, as far as they were asked for.
 	Providers []Provider `json:"providers"`
+	// Machines has the name of the machine of each claimed provider, by the provider's UUID.
+	Machines map[string]string `json:"machines,omitempty"`
+	// OtherUser is set if the claim belongs to a user other than the caller.
+	OtherUser bool `json:"other_user,omitempty"`
+	// TokenExpires is when the caller's token expires, if it does. Renewals fail after that.
+	TokenExpires time.Time `json:"token_expires,omitzero"`
 }
 
 // Limits of what a claim's end may be.
@@ -38,7 +45,7 @@ const (
 )
 
 // HoldRequest is the body of PUT /v1/consumers/{c}/hold: a new end for a claim that has one.
-// Exactly one of its fields is set.
+// It replaces the old end. At least one field is set; see Hold for a claim with both.
 type HoldRequest struct {
 	ForSeconds   int64 `json:"for_seconds,omitempty"`   // from now on
 	LeaseSeconds int64 `json:"lease_seconds,omitempty"` // of silence
@@ -63,6 +70,8 @@ type HoldsAnswer struct {
 // is there.
 type RenewRequest struct {
 	Consumers []string `json:"consumers"`
+	// LossesAfter, if set, requests RenewedHolds.Losses for the changes after this log index.
+	LossesAfter *uint64 `json:"losses_after,omitempty"`
 }
 
 // RenewMax is the largest number of consumers of a RenewRequest.
@@ -74,4 +83,23 @@ type RenewedHolds struct {
 	Gone []string `json:"gone"`
 	// Index is the log index of the state that says so.
 	Index uint64 `json:"index"`
+	// Time is the cluster's time. It is zero if the node can't report Holds, because it runs
+	// an older version or lags behind the leader.
+	Time time.Time `json:"time,omitzero"`
+	// Holds is the current state of each requested claim that exists, including those in Gone
+	// that only lost their lease.
+	Holds []Hold `json:"holds,omitempty"`
+	// Losses is the last change that took resources from each claim, as far as the node
+	// remembers one. See RenewRequest.LossesAfter.
+	Losses []HoldLoss `json:"losses,omitempty"`
+}
+
+// HoldLoss is a change that took some or all resources from a claim.
+type HoldLoss struct {
+	Consumer string `json:"consumer"` // UUID
+	// Expired is set if the store ended the claim, because its lease or its time ran out.
+	Expired bool `json:"expired,omitempty"`
+	// User and Client are the user and the address that requested the change, if known.
+	User   string `json:"user,omitempty"`
+	Client string `json:"client,omitempty"`
 }

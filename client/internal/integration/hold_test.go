@@ -17,7 +17,7 @@ import (
 	"github.com/treenode/treenode/transport/wire"
 )
 
-// renewing is a cluster in memory that counts renewals.
+// renewing is an in-memory cluster that records renewals.
 type renewing struct {
 	*fakeCluster
 	mu    sync.Mutex
@@ -139,7 +139,7 @@ func TestHoldsAreRenewedTogether(t *testing.T) {
 	})
 }
 
-// Without an answer the hold is lost a sixth of the lease before its end, counted from when
+// Without a response the hold is lost a sixth of the lease before its end, counted from when
 // the last good renewal was sent.
 func TestHoldIsLostBySilence(t *testing.T) {
 	holding(t, func(t *testing.T, r *renewing, c *client.Client) {
@@ -166,8 +166,8 @@ func TestHoldIsLostBySilence(t *testing.T) {
 	})
 }
 
-// A machine that slept for a night knows within a quarter of a second.
-func TestHoldOfASleeper(t *testing.T) {
+// A machine that was suspended for a night notices within a quarter of a second.
+func TestHoldAfterSuspend(t *testing.T) {
 	holding(t, func(t *testing.T, r *renewing, c *client.Client) {
 		h := must(c.Hold(t.Context(), gpus(1), client.HoldOptions{}))(t)
 		time.Sleep(time.Minute)
@@ -211,7 +211,7 @@ func TestFencedHold(t *testing.T) {
 		if isLost(first) || isLost(second) {
 			t.Fatalf("%v, %v", first.Err(), second.Err())
 		}
-		must(c.Release(t.Context(), first.Chosen().Consumer, second.Chosen().Consumer))(t)
+		ok(t, r.nodes[0].EndHolds())
 		other := "0190b3a4-0000-7000-8000-000000000001"
 		must(c.Claim(t.Context(), wire.ConsumerClaim{UUID: other, Allocations: []wire.Allocation{{
 			Provider: second.Chosen().Allocations[0].Provider, Resources: map[string]int64{"PGPU": 1},
@@ -253,7 +253,7 @@ func TestHoldWaits(t *testing.T) {
 	})
 }
 
-func TestHoldRefused(t *testing.T) {
+func TestHoldRejectsBadOptions(t *testing.T) {
 	holding(t, func(t *testing.T, _ *renewing, c *client.Client) {
 		for _, lease := range []time.Duration{time.Second, time.Hour, 5500 * time.Millisecond} {
 			_, err := c.Hold(t.Context(), gpus(1), client.HoldOptions{Lease: lease})
@@ -266,8 +266,8 @@ func TestHoldRefused(t *testing.T) {
 	})
 }
 
-// A claim whose answer was slow counts from when it was sent, as long as no renewal succeeds.
-func TestHoldAfterASlowAnswer(t *testing.T) {
+// A claim whose response was slow counts from when it was sent, as long as no renewal succeeds.
+func TestHoldAfterSlowResponse(t *testing.T) {
 	holding(t, func(t *testing.T, r *renewing, c *client.Client) {
 		r.fail(says(wire.CodeNoLeader))
 		r.nodes[0].Next(func(store http.Handler, w http.ResponseWriter, q *http.Request) {
@@ -279,6 +279,160 @@ func TestHoldAfterASlowAnswer(t *testing.T) {
 		<-h.Lost()
 		if d := time.Since(began); d < 24*time.Second || d > 25500*time.Millisecond {
 			t.Errorf("lost after %v", d)
+		}
+	})
+}
+
+// The first response is lost, and the retry gets it again much later. The lease still counts from
+// the first request.
+func TestHoldLeaseCountsFromFirstRequest(t *testing.T) {
+	for name, ended := range map[string]bool{"claim exists": false, "claim has ended": true} {
+		t.Run(name, func(t *testing.T) {
+			holding(t, func(t *testing.T, r *renewing, c *client.Client) {
+				r.nodes[0].Next(lost)
+				r.nodes[0].Always(says(wire.CodeNoLeader))
+				time.AfterFunc(2*time.Minute, func() {
+					if ended {
+						ok(t, r.nodes[0].EndHolds())
+					}
+					r.nodes[0].Always(r.serve)
+				})
+				h := must(c.Hold(t.Context(), gpus(3), client.HoldOptions{Wait: -1}))(t)
+				if !r.has(h.Chosen().Consumer) || len(h.Chosen().Allocations) != 3 {
+					t.Errorf("the hold has no claim: %+v", h.Chosen())
+				}
+				if !ended && r.renewals() != 1 {
+					t.Errorf("%d renewals before Hold returned, want 1", r.renewals())
+				}
+				ok(t, h.Release(t.Context()))
+			})
+		})
+	}
+}
+
+func TestHoldFailsIfLeaseMayHaveRunOut(t *testing.T) {
+	holding(t, func(t *testing.T, r *renewing, c *client.Client) {
+		r.fail(says(wire.CodeNoLeader))
+		r.nodes[0].Next(func(store http.Handler, w http.ResponseWriter, q *http.Request) {
+			store.ServeHTTP(w, q)
+			time.Sleep(6 * time.Second)
+		})
+		if h, err := c.Hold(t.Context(), gpus(1), client.HoldOptions{Lease: 5 * time.Second}); !client.IsNotApplied(err) {
+			t.Errorf("got %v, %v", h, err)
+		}
+	})
+}
+
+// Releasing the last hold cancels its renewal. That must not delay the renewals of the next hold.
+func TestHoldAfterReleaseIsRenewed(t *testing.T) {
+	holding(t, func(t *testing.T, r *renewing, c *client.Client) {
+		short := client.HoldOptions{Lease: 5 * time.Second}
+		first := must(c.Hold(t.Context(), gpus(1), short))(t)
+		r.fail(func(_ http.Handler, _ http.ResponseWriter, q *http.Request) { <-q.Context().Done() })
+		time.Sleep(2 * time.Second)
+		ok(t, first.Release(t.Context()))
+		synctest.Wait()
+		r.fail(nil)
+		second := must(c.Hold(t.Context(), gpus(1), short))(t)
+		time.Sleep(time.Minute)
+		if isLost(second) {
+			t.Fatal(second.Err())
+		}
+		ok(t, second.Release(t.Context()))
+	})
+}
+
+// A renewal that was sent within the lease arrives just after the store has ended the claim.
+func TestFencedHoldSurvivesLateRenewal(t *testing.T) {
+	holding(t, func(t *testing.T, r *renewing, c *client.Client) {
+		h := must(c.Hold(t.Context(), gpus(1), client.HoldOptions{Fenced: true}))(t)
+		fence := h.Fence()
+		r.fail(says(wire.CodeNoLeader))
+		time.Sleep(24 * time.Second)
+		ok(t, r.nodes[0].EndHolds())
+		r.fail(nil)
+		time.Sleep(time.Minute)
+		if isLost(h) || !r.has(h.Chosen().Consumer) || h.Fence() <= fence {
+			t.Errorf("%v, fence %d after %d", h.Err(), h.Fence(), fence)
+		}
+		ok(t, h.Release(t.Context()))
+	})
+}
+
+// A release by an operator stops even a fenced holder that has been cut off since.
+func TestFencedHoldReleasedDuringOutage(t *testing.T) {
+	holding(t, func(t *testing.T, r *renewing, c *client.Client) {
+		h := must(c.Hold(t.Context(), gpus(1), client.HoldOptions{Fenced: true, Persistent: true}))(t)
+		r.fail(says(wire.CodeNoLeader))
+		must(c.Release(t.Context(), h.Chosen().Consumer))(t)
+		time.Sleep(2 * time.Minute)
+		r.fail(nil)
+		time.Sleep(time.Minute)
+		if !isLost(h) || r.has(h.Chosen().Consumer) {
+			t.Error("the holder claimed again")
+		}
+		ok(t, h.Release(t.Context()))
+	})
+}
+
+func TestPersistentHoldRetriesItsClaim(t *testing.T) {
+	holding(t, func(t *testing.T, r *renewing, c *client.Client) {
+		reports := make(chan wire.Code, 100)
+		h := must(c.Hold(t.Context(), gpus(3), client.HoldOptions{Fenced: true, Persistent: true, Unconfirmed: func(err error) { reports <- client.CodeOf(err) }}))(t)
+		expect := func(want wire.Code) {
+			t.Helper()
+			time.Sleep(time.Minute)
+			if len(reports) != 1 || isLost(h) {
+				t.Fatalf("%d reports, want only %q; error %v", len(reports), want, h.Err())
+			}
+			if got := <-reports; got != want {
+				t.Fatalf("reported %q, want %q", got, want)
+			}
+		}
+		r.fail(says(wire.CodeNoLeader))
+		expect(wire.CodeDeadline)
+		r.fail(says(wire.CodeUnauthenticated))
+		expect(wire.CodeUnauthenticated)
+		ok(t, r.nodes[0].EndHolds())
+		other := must(c.ClaimFound(t.Context(), gpus(1)))(t)
+		r.fail(nil)
+		expect(wire.CodeCapacityExceeded)
+		must(c.Release(t.Context(), other.Chosen[0].Consumer))(t)
+		expect("")
+		if !r.has(h.Chosen().Consumer) {
+			t.Error("the claim is not back")
+		}
+		ok(t, h.Release(t.Context()))
+	})
+}
+
+func TestHoldLosesOneProvider(t *testing.T) {
+	holding(t, func(t *testing.T, r *renewing, c *client.Client) {
+		h := must(c.Hold(t.Context(), gpus(2), client.HoldOptions{Fenced: true, Persistent: true}))(t)
+		got := h.Chosen()
+		must(c.Claim(t.Context(), wire.ConsumerClaim{UUID: got.Consumer, Allocations: []wire.Allocation{
+			{Provider: got.Allocations[0].Provider, Resources: got.Allocations[0].Resources},
+		}}))(t)
+		time.Sleep(11 * time.Second)
+		if !isLost(h) || !strings.Contains(h.Err().Error(), " took "+got.Allocations[1].Name+" from") {
+			t.Errorf("%v", h.Err())
+		}
+		if ok(t, h.Release(t.Context())); r.has(got.Consumer) {
+			t.Error("the rest was not released")
+		}
+	})
+}
+
+func TestHoldSurvivesLosingItsLease(t *testing.T) {
+	holding(t, func(t *testing.T, r *renewing, c *client.Client) {
+		h := must(c.Hold(t.Context(), gpus(1), client.HoldOptions{}))(t)
+		must(c.Txn(t.Context(), wire.Txn{Ops: []wire.Op{{Hold: &wire.HoldConsumer{Consumer: h.Chosen().Consumer}}}}))(t)
+		time.Sleep(5 * time.Minute)
+		if isLost(h) {
+			t.Fatal(h.Err())
+		}
+		if ok(t, h.Release(t.Context())); r.has(h.Chosen().Consumer) {
+			t.Error("the claim was not released")
 		}
 	})
 }

@@ -1,0 +1,281 @@
+package client
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/treenode/treenode/transport/wire"
+)
+
+// This file reconciles a Held with what a renewal reports about its claim.
+
+// endTolerance is how far the store's end may differ from the holder's before it counts as moved.
+// The store keeps whole seconds, counted from when it executes the request.
+const endTolerance = 1500 * time.Millisecond
+
+// claimState is what one renewal reports about one claim.
+type claimState struct {
+	index  uint64
+	leased bool
+	// now is the cluster's time. It is zero if the node reported only whether there is a lease.
+	now  time.Time
+	hold *wire.Hold // nil if the claim does not exist, or now is zero
+}
+
+// claimStates indexes a response by consumer.
+func claimStates(resp wire.RenewedHolds) func(consumer string) claimState {
+	gone := make(map[string]bool, len(resp.Gone))
+	for _, id := range resp.Gone {
+		gone[id] = true
+	}
+	holds := make(map[string]*wire.Hold, len(resp.Holds))
+	for i := range resp.Holds {
+		holds[resp.Holds[i].Consumer] = &resp.Holds[i]
+	}
+	return func(id string) claimState {
+		return claimState{index: resp.Index, leased: !gone[id], now: resp.Time, hold: holds[id]}
+	}
+}
+
+// update applies the result of a renewal that was sent at the given time. Anything that needs
+// another request runs in its own goroutine, so that it does not delay other holds' renewals.
+func (h *Held) update(ctx context.Context, s claimState, sent time.Duration) {
+	r := h.c.keeper
+	r.mu.Lock()
+	if h.done || s.index < h.index { // the response predates a reclaim
+		r.mu.Unlock()
+		return
+	}
+	intact := s.hold != nil && len(missingProviders(h.chosen.Allocations, s.hold.Allocations)) == 0
+	confirmed := intact || s.now.IsZero() && (s.leased || h.watched)
+	if confirmed {
+		h.renewed = max(h.renewed, sent)
+	}
+	if intact {
+		h.adopt(s)
+	} else if confirmed {
+		h.unclaimed = false
+	}
+	if !h.repairing && (!confirmed || h.endUnsaved) {
+		h.repairing = true
+		go h.repair(ctx, s, confirmed)
+	}
+	r.mu.Unlock()
+	if confirmed {
+		h.report(nil)
+	}
+}
+
+// adopt takes over the fence, lease and end of an intact claim. The caller holds renewer.mu.
+func (h *Held) adopt(s claimState) {
+	hold, restored := s.hold, h.restored
+	h.index, h.unclaimed, h.restored = s.index, false, false
+	if hold.Fence != 0 {
+		h.chosen.Fence = hold.Fence
+	}
+	if hold.LeaseSeconds != 0 {
+		h.lease = time.Duration(hold.LeaseSeconds) * time.Second
+	}
+	if restored && !h.watched && h.end != 0 {
+		h.endUnsaved = true // the backup may predate an extension
+	}
+	if hold.Until == nil && h.watched {
+		h.end = 0
+	}
+	if hold.Until == nil || h.endUnsaved {
+		return
+	}
+	if end := max(1, h.c.keeper.now()+hold.Until.Sub(s.now)); h.end == 0 || (end-h.end).Abs() > endTolerance {
+		h.end = end
+	}
+	// An end that was set without a lease replaced the lease. Put the lease back, so that the
+	// resources are still freed if this holder dies.
+	h.endUnsaved = hold.LeaseSeconds == 0 && h.opts.Persistent && !h.watched
+}
+
+// missingProviders returns the names of the providers of which have lacks something in want.
+func missingProviders(want, have []wire.ChosenAllocation) []string {
+	var names []string
+	for _, w := range want {
+		i := slices.IndexFunc(have, func(a wire.ChosenAllocation) bool { return a.Provider == w.Provider })
+		for class, amount := range w.Resources {
+			if i < 0 || have[i].Resources[class] < amount {
+				names = append(names, w.Name)
+				break
+			}
+		}
+	}
+	return names
+}
+
+// repair saves the end of a confirmed claim. For any other claim, it ends the hold or claims the
+// resources again.
+func (h *Held) repair(ctx context.Context, s claimState, confirmed bool) {
+	r := h.c.keeper
+	h.writeMu.Lock()
+	defer h.writeMu.Unlock()
+	defer func() {
+		r.mu.Lock()
+		defer r.mu.Unlock()
+		h.repairing = false
+	}()
+	r.mu.Lock()
+	done, unclaimed, unsaved := h.done, h.unclaimed, h.endUnsaved
+	r.mu.Unlock()
+	switch {
+	case done:
+	case confirmed && unsaved:
+		_ = h.saveEnd(ctx) // retried after the next renewal
+	case confirmed:
+	case unclaimed && s.hold == nil || h.judgeLoss(ctx, s):
+		h.reclaim()
+	}
+}
+
+// judgeLoss finds out why a claim is gone or has shrunk. It ends the hold, unless the claim
+// should be made again.
+func (h *Held) judgeLoss(ctx context.Context, s claimState) (reclaim bool) {
+	r := h.c.keeper
+	r.mu.Lock()
+	// The lease may have run out while the renewal was in flight, so measure up to now.
+	mayHaveExpired := !h.watched && r.now()-h.renewed >= h.lease || h.restored
+	consumer, index := h.chosen.Consumer, h.index
+	r.mu.Unlock()
+	var loss *wire.HoldLoss
+	if !s.now.IsZero() {
+		ctx, cancel := context.WithTimeout(ctx, watchInterval)
+		defer cancel()
+		// After an error the cause stays unknown, which must not delay stopping the holder.
+		if resp, err := h.c.renewHolds(ctx, wire.RenewRequest{Consumers: []string{consumer}, LossesAfter: &index}); err == nil && len(resp.Losses) == 1 {
+			loss = &resp.Losses[0]
+		}
+	}
+
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	h.unclaimed = s.hold == nil
+	expired := loss != nil && loss.Expired
+	var reason string
+	switch {
+	case s.hold != nil:
+		reason = fmt.Sprintf("%s took %s from the claim", requesterName(loss), strings.Join(missingProviders(h.chosen.Allocations, s.hold.Allocations), ", "))
+	case expired && h.watched:
+		h.expire()
+		reason = "the claim has reached its end"
+	case h.fenced && (expired || loss == nil && mayHaveExpired):
+		return true
+	case expired:
+		reason = fmt.Sprintf("the store released the claim, because its lease of %v ran out", h.lease)
+	case loss != nil:
+		reason = fmt.Sprintf("the claim of consumer %s is gone: somebody released it (%s)", consumer, requesterName(loss))
+	default:
+		reason = fmt.Sprintf("the claim of consumer %s is gone: somebody released it, or the store got no renewal for %v", consumer, h.lease)
+	}
+	r.finish(h, refuse(wire.CodeConsumerNotFound, "", "%s", reason))
+	return false
+}
+
+// requesterName describes who requested the change that caused a loss.
+func requesterName(loss *wire.HoldLoss) string {
+	name := "an anonymous user"
+	switch {
+	case loss == nil:
+		return "somebody"
+	case loss.User != "":
+		name = "user " + loss.User
+	}
+	if loss.Client != "" {
+		name += " at " + loss.Client
+	}
+	return name
+}
+
+// storedEnd returns the lease and the end that the store should have. The caller holds
+// renewer.mu.
+func (h *Held) storedEnd() wire.HoldRequest {
+	var end wire.HoldRequest
+	if !h.watched {
+		end.LeaseSeconds = int64(h.lease / time.Second)
+	}
+	if h.end != 0 {
+		end.ForSeconds = min(wire.ForSecondsMax, max(1, int64((h.end-h.c.keeper.now()).Round(time.Second)/time.Second)))
+	}
+	return end
+}
+
+// saveEnd writes the lease and the end to the store. The caller holds h.writeMu.
+func (h *Held) saveEnd(ctx context.Context) error {
+	r := h.c.keeper
+	r.mu.Lock()
+	consumer, end, timeout := h.chosen.Consumer, h.storedEnd(), renewTimeout(h.lease)
+	r.mu.Unlock()
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	result, err := h.c.ExtendHold(ctx, consumer, end)
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if err == nil || IsRejected(err) && CodeOf(err) != wire.CodeUnauthenticated {
+		h.endUnsaved, h.index = false, max(h.index, result.Index)
+	}
+	return err
+}
+
+// reclaim claims the same resources again after the store has released them. The caller holds
+// h.writeMu.
+func (h *Held) reclaim() {
+	r := h.c.keeper
+	r.mu.Lock()
+	chosen, end := h.chosen, h.storedEnd()
+	r.mu.Unlock()
+	claim := h.owner
+	claim.UUID = chosen.Consumer
+	for _, a := range chosen.Allocations {
+		claim.Allocations = append(claim.Allocations, wire.Allocation{Provider: a.Provider, Resources: a.Resources})
+	}
+	// Release waits for the outcome and does not cancel the request, or the claim could be made
+	// after the release.
+	ctx, cancel := context.WithTimeout(context.Background(), maxRenewTimeout)
+	defer cancel()
+	sent := r.now()
+	result, err := h.c.Txn(ctx, reclaimTxn(claim, end, chosen.Name))
+	if CodeOf(err) == wire.CodeInvalid && end.LeaseSeconds != 0 && end.ForSeconds != 0 {
+		end.ForSeconds = 0 // a member of the cluster can't store both
+		result, err = h.c.Txn(ctx, reclaimTxn(claim, end, chosen.Name))
+	}
+	if CodeOf(err) == wire.CodeDuplicateName { // another consumer has the name now, and keeps it
+		result, err = h.c.Txn(ctx, reclaimTxn(claim, end, ""))
+	}
+	if err == nil {
+		r.mu.Lock()
+		h.unclaimed, h.restored, h.renewed, h.index, h.chosen.Fence = false, false, sent, result.Index, result.Revision
+		r.mu.Unlock()
+		h.report(nil)
+		return
+	}
+	if !IsRejected(err) {
+		return // the next renewal shows the outcome
+	}
+	e := refuse(CodeOf(err), "", "the store no longer has the claim, and it can't be made again")
+	e.cause = err
+	if h.opts.Persistent || CodeOf(err) == wire.CodeUnauthenticated {
+		h.report(e)
+		return
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.finish(h, e)
+}
+
+func reclaimTxn(claim wire.ConsumerClaim, end wire.HoldRequest, name string) wire.Txn {
+	ops := []wire.Op{{Claim: &wire.Claim{Consumers: []wire.ConsumerClaim{claim}}}}
+	if end != (wire.HoldRequest{}) {
+		ops = append(ops, wire.Op{Hold: &wire.HoldConsumer{Consumer: claim.UUID, ForSeconds: end.ForSeconds, LeaseSeconds: end.LeaseSeconds}})
+	}
+	if name != "" {
+		ops = append(ops, wire.Op{NameConsumer: &wire.NameConsumer{Consumer: claim.UUID, Name: name}})
+	}
+	return wire.Txn{Ops: ops}
+}

@@ -1,0 +1,175 @@
+package api
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"sort"
+	"strings"
+	"time"
+
+	"github.com/treenode/treenode/cluster"
+	"github.com/treenode/treenode/cluster/feed"
+	"github.com/treenode/treenode/fsm"
+	"github.com/treenode/treenode/fsm/tree"
+	"github.com/treenode/treenode/transport/policy"
+	"github.com/treenode/treenode/transport/wire"
+)
+
+// renewReadTimeout is how long a successful renewal waits for this node to catch up with the
+// leader. It is short, so that a lagging follower does not use up the holders' leases.
+const renewReadTimeout = 250 * time.Millisecond
+
+// renewHolds renews leases and reports the current state of the claims. It writes nothing: the
+// leader keeps renewals in memory.
+func (c *call) renewHolds() (answer, error) {
+	var req wire.RenewRequest
+	if err := c.decode(&req); err != nil {
+		return answer{}, err
+	}
+	if len(req.Consumers) > wire.RenewMax {
+		return answer{}, reject(wire.CodeTooLarge, "consumers", "%d consumers; at most %d are taken", len(req.Consumers), wire.RenewMax)
+	}
+	local, err := c.s.node.Read(c.r.Context(), cluster.Stale, 0)
+	if err != nil {
+		return answer{}, err
+	}
+	resp := wire.RenewedHolds{Gone: []string{}}
+	requested := make(map[tree.UUID]bool, len(req.Consumers))
+	allowed := make([]tree.UUID, 0, len(req.Consumers))
+	for i, text := range req.Consumers {
+		id, refused := parseUUID(fmt.Sprintf("consumers[%d]", i), text)
+		if refused != nil {
+			return answer{}, refused
+		}
+		requested[id] = true
+		// A claim that this node has not applied yet is passed on: the leader knows if it exists.
+		if claim, ok := local.Tree.FindConsumer(id); ok && c.ofOtherProject(claim) {
+			resp.Gone = append(resp.Gone, text)
+		} else {
+			allowed = append(allowed, id)
+		}
+	}
+	renewed, err := c.s.node.Renew(c.r.Context(), allowed)
+	if err != nil {
+		return answer{}, err
+	}
+	for _, id := range renewed.Gone {
+		resp.Gone = append(resp.Gone, id.String())
+	}
+	resp.Index = renewed.Index
+
+	// Without the state, a holder could not tell a claim that is gone from one without a lease.
+	ctx, optional := c.r.Context(), len(resp.Gone) == 0 && req.LossesAfter == nil
+	if optional {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, renewReadTimeout)
+		defer cancel()
+	}
+	view, err := c.s.node.Read(ctx, cluster.Session, renewed.Index)
+	if err != nil && optional {
+		return answer{body: resp}, nil
+	} else if err != nil {
+		return answer{}, err
+	}
+	resp.Time = timeOf(c.s.node.Now())
+	for _, id := range allowed {
+		if claim, ok := view.Tree.FindConsumer(id); ok && c.maySeeClaim(claim) {
+			resp.Holds = append(resp.Holds, showHold(claim))
+		}
+	}
+	if req.LossesAfter != nil {
+		resp.Losses, err = c.losses(requested, min(*req.LossesAfter, view.Index), view.Index)
+	}
+	return answer{body: resp}, err
+}
+
+// ofOtherProject reports whether the caller is confined to a project other than the claim's.
+func (c *call) ofOtherProject(claim tree.Consumer) bool {
+	return c.action == policy.WriteHolds && claim.Project() != c.out.identity.Project
+}
+
+// losses returns, for each consumer, the last change between two log indexes that took resources
+// from it. It only finds changes that are still in the node's feed.
+func (c *call) losses(consumers map[tree.UUID]bool, after, through uint64) ([]wire.HoldLoss, error) {
+	// Skip the indexes that the feed has dropped.
+	after += uint64(sort.Search(int(through-after), func(i int) bool { //nolint:gosec // log indexes fit an int
+		_, err := c.s.node.Changes(after + uint64(i)) //nolint:gosec // not negative
+		return !errors.Is(err, feed.ErrGone)
+	}))
+	found := map[tree.UUID]wire.HoldLoss{}
+	for after < through {
+		page, err := c.s.node.Changes(after)
+		if errors.Is(err, feed.ErrGone) {
+			after++ // the feed dropped another entry meanwhile
+			continue
+		} else if err != nil {
+			return nil, err
+		}
+		for i := range page.Entries {
+			if err := c.addLosses(found, consumers, &page.Entries[i]); err != nil {
+				return nil, err
+			}
+		}
+		if after = page.Reached; page.More != nil && after < through {
+			select { // the feed is updated just after the view
+			case <-page.More:
+			case <-c.r.Context().Done():
+				return nil, reject(wire.CodeDeadline, "", "this node has not applied index %d yet", through)
+			}
+		}
+	}
+	return slices.SortedFunc(maps.Values(found), func(a, b wire.HoldLoss) int { return strings.Compare(a.Consumer, b.Consumer) }), nil
+}
+
+// addLosses records what one log entry took from the consumers.
+func (c *call) addLosses(found map[tree.UUID]wire.HoldLoss, consumers map[tree.UUID]bool, e *feed.Entry) error {
+	for i := range e.Results {
+		if e.Results[i].Touched == nil {
+			continue
+		}
+		for before, after := range e.Results[i].Touched.Consumers() {
+			if !before.Exists() || !consumers[before.UUID()] || c.ofOtherProject(before) || !shrunk(before, after) {
+				continue
+			}
+			loss, err := lossOf(e.Data, i)
+			if err != nil {
+				return err
+			}
+			loss.Consumer = before.UUID().String()
+			found[before.UUID()] = loss
+		}
+	}
+	return nil
+}
+
+// shrunk reports whether a change took any resource from a claim, or gave the claim to another
+// project.
+func shrunk(before, after tree.Consumer) bool {
+	if !after.Exists() || after.Project() != before.Project() {
+		return true
+	}
+	left := after.Allocations()
+	return slices.ContainsFunc(before.Allocations(), func(old tree.Allocation) bool {
+		return !slices.ContainsFunc(left, func(a tree.Allocation) bool {
+			return a.Provider.Number() == old.Provider.Number() && a.Class == old.Class && a.Amount >= old.Amount
+		})
+	})
+}
+
+// lossOf describes who requested one command of a log entry.
+func lossOf(data []byte, command int) (wire.HoldLoss, error) {
+	entry, err := fsm.DecodeEntry(data)
+	if err != nil {
+		return wire.HoldLoss{}, err
+	}
+	cmd, err := fsm.DecodeCommand(entry.Commands[command])
+	if err != nil {
+		return wire.HoldLoss{}, err
+	}
+	origin, _, _ := entry.Origin(command) // an origin in a newer format counts as unknown
+	expired := slices.ContainsFunc(cmd.Txn.Ops, func(op tree.Op) bool { _, ok := op.(tree.EndHolds); return ok })
+	return wire.HoldLoss{Expired: expired, User: origin.User, Client: origin.Client}, nil
+}
