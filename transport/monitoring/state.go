@@ -24,6 +24,16 @@ type statsSource interface{ Stats() cluster.Stats }
 // Watch has scrapes read a node.
 func (m *Metrics) Watch(node Source) { m.node.Store(&node) }
 
+// Certificate is a certificate that the node uses.
+//
+// Deprecated: WatchCertificates takes [peer.Certificate], whose Ends field
+// corresponds to Expiry.
+type Certificate struct {
+	// Use is the certificate's purpose, such as "peer" or "api".
+	Use    string
+	Expiry time.Time
+}
+
 // WatchCertificates has scrapes ask when the node's certificates expire. The
 // function must be quick.
 func (m *Metrics) WatchCertificates(f func() []peer.Certificate) { m.certificates.Store(&f) }
