@@ -15,16 +15,17 @@ import (
 // memory-hard one slows the guessing of what people choose, and this is 256 random
 // bits.
 type JoinToken struct {
-	ID   string
-	Hash [sha256.Size]byte
+	ID   string            `json:"ID"`
+	Hash [sha256.Size]byte `json:"Hash"`
 	// Node is the node id that it is bound to; empty for any.
-	Node string
+	Node string `json:"Node"`
 	// By is the user who made it.
-	By            string
-	Made, Expires tree.Time
+	By      string    `json:"By"`
+	Made    tree.Time `json:"Made"`
+	Expires tree.Time `json:"Expires"`
 	// UsedBy is the server (Raft id) that joined with it; empty for none yet.
-	UsedBy string
-	Used   tree.Time
+	UsedBy string    `json:"UsedBy"`
+	Used   tree.Time `json:"Used"`
 }
 
 // Bounds of join tokens.

@@ -1,0 +1,15 @@
+package archive
+
+import (
+	"testing"
+
+	"github.com/treenode/treenode/internal/jsontest"
+)
+
+func TestJSONGolden(t *testing.T) {
+	jsontest.Golden(t, "testdata/json.golden", map[string]any{
+		"header":  Header{},
+		"footer":  Footer{},
+		"content": Content{},
+	})
+}

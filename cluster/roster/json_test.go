@@ -1,0 +1,18 @@
+package roster
+
+import (
+	"testing"
+
+	"github.com/treenode/treenode/cluster/peer"
+	"github.com/treenode/treenode/internal/jsontest"
+)
+
+func TestJSONGolden(t *testing.T) {
+	jsontest.Golden(t, "testdata/json.golden", map[string]any{
+		"result":      verdict{},
+		"admin":       Admin{},
+		"clearance":   seatAnswer{},
+		"hello":       peer.Hello{},
+		"certificate": peer.Certificate{},
+	})
+}

@@ -1,0 +1,13 @@
+package certs
+
+import (
+	"testing"
+
+	"github.com/treenode/treenode/internal/jsontest"
+)
+
+func TestJSONGolden(t *testing.T) {
+	jsontest.Golden(t, "testdata/json.golden", map[string]any{
+		"description": Description{},
+	})
+}
