@@ -1,0 +1,29 @@
+# Shortcuts for everyday work. The checks themselves are defined in .ci/run.
+
+GO ?= go
+# Narrow a test run: make test PKG=./fsm/... TESTFLAGS='-run Claim'
+PKG ?= ./...
+TESTFLAGS ?=
+
+.PHONY: build test test-short lint ci
+
+# Build the binary as dist/treenode.
+build:
+	$(GO) build -o dist/treenode ./cmd/treenode
+
+# Run the tests of the main module.
+test:
+	$(GO) test $(TESTFLAGS) $(PKG)
+
+# Run the tests, skipping those that honour -short.
+test-short:
+	$(GO) test -short $(TESTFLAGS) $(PKG)
+
+# Run the static checks. A check whose tool is missing is skipped; ".ci/run tools" installs them.
+lint:
+	.ci/run gofmt vet shell api lint
+	$(GO) test ./scripts/lint
+
+# Run every check, as CI does. Some steps need root or Docker.
+ci:
+	.ci/run
