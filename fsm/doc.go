@@ -84,7 +84,7 @@
 //	5  with cordons or claims that end, written where there are some; new since 6ad4155
 //
 // Entries of level 5 are in logs of badf218 already, those of level 6 from ab146f6 on.
-// Level 7, and the third rules with it, is new since 6ad4155.
+// Level 7, and the third rules with it, is new since 6ad4155; level 8 since c0e6fce.
 //
 // # Origins
 //

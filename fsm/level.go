@@ -24,8 +24,10 @@ const (
 	LevelRules = 6
 	// LevelCordons adds the third rules, and the operations about cordons and about claims that end.
 	LevelCordons = 7
+	// LevelOwnHolds adds the precondition tree.OwnHolds.
+	LevelOwnHolds = 8
 	// Level is the level of this program.
-	Level = LevelCordons
+	Level = LevelOwnHolds
 )
 
 // levels has the greatest number of each kind, by level. A new kind is a new
@@ -44,6 +46,7 @@ var levels = [...]struct {
 	LevelGenerations: {KindLevel, 20, tree.ProviderParent, tree.RulesFirst},
 	LevelRules:       {KindGiveUp, 22, tree.ProviderParent, tree.RulesSecond},
 	LevelCordons:     {KindGiveUp, 28, tree.BeyondLimits, tree.RulesThird},
+	LevelOwnHolds:    {KindGiveUp, 28, tree.OwnHolds, tree.RulesThird},
 }
 
 // LevelOf returns the level that reading a log entry takes, for a kind that

@@ -257,6 +257,9 @@ func (c *codec) precondition(p *tree.Precondition) {
 		c.uuid(&p.Consumer)
 		c.string(&p.Project)
 	case tree.BeyondLimits:
+	case tree.OwnHolds:
+		c.string(&p.Project)
+		c.string(&p.User)
 	default:
 		c.fail(fmt.Errorf("unknown kind of precondition %d", p.Kind))
 	}

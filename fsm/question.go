@@ -93,6 +93,13 @@ func (v *View) Asked(id tree.UUID, q Question) (answer *Result, next tree.UUID, 
 	}
 }
 
+// Executed reports whether the view remembers that exactly this encoded command was executed
+// under the request id, so that proposing it again only repeats the result.
+func (v *View) Executed(id tree.UUID, encoded []byte) bool {
+	known, _ := v.lookUp(id)
+	return known != nil && known.print == fingerprintOf(encoded)
+}
+
 // lookUp returns the answer of an id whatever its command was, or a refusal, or neither
 // for one that was certainly not executed.
 func (v *View) lookUp(id tree.UUID) (*answer, *tree.Error) {

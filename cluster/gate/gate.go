@@ -180,14 +180,16 @@ func (g *Gate) raise(level int, entry func(tree.Time) []byte, done chan<- struct
 	}
 }
 
+// targets are the levels that a leader brings into the log by itself, the best first. The
+// second is that of the newest rules: a cluster goes by them even while a member reads no more.
+var targets = [...]int{fsm.Level, fsm.LevelCordons}
+
 // KeepNewest brings a note of this program's level into the log as soon as every
 // member reads it, so that the state machine goes by its newest rules.
 func (g *Gate) KeepNewest(ctx context.Context) {
 	told := ""
-	for pause := Pause; g.Level() < fsm.Level && g.Config.Newest == fsm.Level; pause = min(2*pause, PauseMax) {
-		attempt, cancel := context.WithTimeout(ctx, raiseTimeout)
-		_, err := g.Write(attempt, fsm.Level, noteNewest)
-		cancel()
+	for pause := Pause; ; pause = min(2*pause, PauseMax) {
+		err := g.raiseToNewest(ctx)
 		if err == nil || ctx.Err() != nil {
 			return
 		}
@@ -203,6 +205,29 @@ func (g *Gate) KeepNewest(ctx context.Context) {
 	}
 }
 
+// raiseToNewest writes the best target that all members read. The error tells why that is not
+// the best one that this node may use.
+func (g *Gate) raiseToNewest(ctx context.Context) (first error) {
+	for _, level := range targets {
+		if g.Level() >= level {
+			break
+		}
+		if g.Config.Newest < level {
+			continue
+		}
+		attempt, cancel := context.WithTimeout(ctx, raiseTimeout)
+		_, err := g.Write(attempt, level, func(at tree.Time) []byte { return fsm.EncodeLevel(at, level) })
+		cancel()
+		if err == nil {
+			break
+		}
+		if first == nil {
+			first = err
+		}
+	}
+	return first
+}
+
 // BeginByNewest is one attempt of KeepNewest, before anything is changed in a new
 // cluster. The caller leads, but does not say so yet.
 func (g *Gate) BeginByNewest(ctx context.Context) {
@@ -211,15 +236,19 @@ func (g *Gate) BeginByNewest(ctx context.Context) {
 	g.Lock()
 	defer g.Unlock()
 	at, err := g.Stamp()
-	if err != nil || g.Level() >= fsm.Level || g.allRead(ctx, fsm.Level) != nil {
+	for _, level := range targets {
+		if err != nil || g.Level() >= level {
+			return
+		}
+		if g.allRead(ctx, level) != nil {
+			continue
+		}
+		if _, err := g.Append(fsm.EncodeLevel(at, level))(); err != nil {
+			g.Log.Debug("a new cluster begins by the older rules", "reason", err)
+		}
 		return
 	}
-	if _, err := g.Append(noteNewest(at))(); err != nil {
-		g.Log.Debug("a new cluster begins by the older rules", "reason", err)
-	}
 }
-
-func noteNewest(at tree.Time) []byte { return fsm.EncodeLevel(at, fsm.Level) }
 
 // CommandRead returns nil if every member reads the command, which encoded is, for a
 // leader that is about to propose it. Where it is the first of its level, a note of

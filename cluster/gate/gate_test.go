@@ -58,7 +58,7 @@ func TestNobodyJoinsBeforeTheEntry(t *testing.T) {
 	for range 1000 { // or the new one might be slow by chance
 		joined, begun = make(chan struct{}), make(chan struct{})
 		c.did = nil
-		if _, err := g.Write(t.Context(), fsm.Level, noteNewest); err != nil {
+		if _, err := g.Write(t.Context(), fsm.Level, func(at tree.Time) []byte { return fsm.EncodeLevel(at, fsm.Level) }); err != nil {
 			t.Fatal(err)
 		}
 		<-joined

@@ -274,9 +274,13 @@ func (r *flight) land() {
 	}
 }
 
-// proposeChosen has a choice proposed, with its note.
+// proposeChosen has a choice proposed, with its note and its caller's restriction.
 func (pr *Proposer) proposeChosen(a *asking, c *Chosen) (*proposal, *gatherer, error) {
-	command, _, err := pr.encode(c.Command)
+	cmd, err := pr.restrictChosen(c.Command, a)
+	if err != nil {
+		return nil, nil, err
+	}
+	command, _, err := pr.encode(cmd)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -299,7 +303,8 @@ type askedQuestion struct {
 }
 
 // command is what becomes of the question, but for the places: its consumers get nothing yet.
-// What is proposed in the end has these operations and preconditions and no others.
+// What is proposed in the end has these operations, and these preconditions but for the caller's
+// restriction.
 func (q *Question) command() fsm.Command {
 	return fsm.Command{RequestID: q.RequestID, Txn: q.txn(tree.Claim{Consumers: q.Choice.Consumers})}
 }

@@ -169,6 +169,9 @@ func (pr *Proposer) takeForwarded(ctx context.Context, f forwarded, form forward
 	if err := pr.CommandRead(ctx, cmd, f.command); err != nil {
 		return nil, notRead(err)
 	}
+	if f.command, err = pr.restrict(cmd, f.command, from); err != nil {
+		return nil, err
+	}
 	var span Span
 	if len(f.span) > 0 {
 		span = pr.Begin(ctx, SpanPropose, f.span)

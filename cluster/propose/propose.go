@@ -70,6 +70,10 @@ func (pr *Proposer) proposeOnce(ctx context.Context, cmd fsm.Command, command []
 		if err := pr.CommandRead(ctx, cmd, command); err != nil {
 			return fsm.Result{}, err
 		}
+		command, err := pr.restrict(cmd, command, from)
+		if err != nil {
+			return fsm.Result{}, err
+		}
 		return pr.entries.of(command).submit(ctx, command, from)
 	}
 	return pr.forwards.of(command).submit(ctx, command, from)

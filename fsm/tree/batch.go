@@ -24,6 +24,8 @@ type Batch struct {
 	lasts bool
 	// unnamed is set where a release took a name away.
 	unnamed bool
+	// callers are the OwnHolds preconditions of the current transaction.
+	callers []Precondition
 }
 
 // namesAge is for how many revisions of claims and releases a state of names serves.
@@ -80,14 +82,14 @@ func (b *Batch) Touched() *Touched { return b.last }
 // leaves everything as it was. It panics where an operation that has to check
 // first is refused too late: what it has changed by then can't be undone.
 func (b *Batch) Apply(at Time, txn Txn, hook StepHook) (Effect, error) {
-	b.last, b.looked, b.beyond = nil, b.looked[:0], false
+	b.last, b.looked, b.beyond, b.callers = nil, b.looked[:0], false, nil
 	if err := b.checkPreconditions(txn.Preconditions); err != nil {
 		return Effect{}, err
 	}
 	if len(txn.Ops) == 0 {
 		return Effect{}, invalid("ops", "a transaction needs at least one operation")
 	}
-	if hook == nil && len(txn.Ops) == 1 && checksFirst(txn.Ops[0]) {
+	if hook == nil && b.callers == nil && len(txn.Ops) == 1 && checksFirst(txn.Ops[0]) {
 		return b.applyShared(at, txn.Ops[0])
 	}
 	b.disown() // what the draft changes, it copies; b keeps what was there
@@ -97,6 +99,11 @@ func (b *Batch) Apply(at Time, txn Txn, hook StepHook) (Effect, error) {
 		d.op = i
 		if err := op.apply(d); err != nil {
 			return Effect{}, located(err, i)
+		}
+	}
+	for i := range b.callers {
+		if err := d.checkOwnHolds(&b.callers[i]); err != nil {
+			return Effect{}, err
 		}
 	}
 	b.next, b.tables = next, &next.tables

@@ -43,6 +43,8 @@ const (
 	CodeClaimWithoutEnd Code = 27
 	// CodeLimitExceeded refuses a claim by which a project would hold more than its limit.
 	CodeLimitExceeded Code = 28
+	// CodeForbidden refuses a result that the precondition OwnHolds does not allow.
+	CodeForbidden Code = 29
 )
 
 var codeNames = [...]string{
@@ -74,6 +76,7 @@ var codeNames = [...]string{
 	CodeManagedByNova:     "managed_by_nova",
 	CodeClaimWithoutEnd:   "claim_without_end",
 	CodeLimitExceeded:     "limit_exceeded",
+	CodeForbidden:         "forbidden",
 }
 
 // String returns the code's name on the wire.

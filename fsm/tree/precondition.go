@@ -12,8 +12,9 @@ type Precondition struct {
 	Value uint64
 	// Parent is the parent expected by ProviderParent; zero for a root.
 	Parent Ref
-	// Project is whose claim ConsumerHeld expects.
+	// Project is whose claim ConsumerHeld expects. With User, it is the caller of OwnHolds.
 	Project string
+	User    string
 }
 
 // PreconditionKind tells what a Precondition looks at.
@@ -30,6 +31,11 @@ const (
 	ConsumerHeld       PreconditionKind = 7 // Consumer has a claim of Project, with an end
 	// BeyondLimits always holds: the transaction may take projects above their limits.
 	BeyondLimits PreconditionKind = 8
+	// OwnHolds is a condition on the result, checked after the last operation (CodeForbidden).
+	// Every consumer that the transaction changes was absent or a hold of Project, and is absent
+	// or a hold of Project afterwards. If its allocations were written, it belongs to User, and
+	// has gained nothing that an operator has cordoned.
+	OwnHolds PreconditionKind = 9
 )
 
 func (b *Batch) checkPreconditions(conditions []Precondition) error {
@@ -62,6 +68,9 @@ func (b *Batch) holds(c *Precondition) (Conflict, bool) {
 		return b.providerHolds(c)
 	case BeyondLimits:
 		b.beyond = true
+		return Conflict{}, true
+	case OwnHolds:
+		b.callers = append(b.callers, *c)
 		return Conflict{}, true
 	}
 	return Conflict{Want: c.Value, Structural: true}, false // what nobody knows does not hold

@@ -15,8 +15,9 @@ type refusal struct {
 // of refusal was met.
 func TestRefusals(t *testing.T) {
 	met := map[Code]bool{
-		CodeConflict: true, // precondition_test.go
-		CodeFault:    true, // fault_test.go
+		CodeConflict:  true, // precondition_test.go
+		CodeForbidden: true, // ownholds_test.go
+		CodeFault:     true, // fault_test.go
 		// Package fsm gives these.
 		CodeRequestIDReused: true, CodeRequestIDExpired: true, CodeRequestIDInFuture: true, CodeGivenUp: true,
 	}
@@ -81,5 +82,5 @@ func TestCodes(t *testing.T) {
 	}
 	equal(t, "an unknown code", Code(999).String(), "code_999")
 	equal(t, "code zero", Code(0).String(), "code_0")
-	equal(t, "codes", len(seen), 28)
+	equal(t, "codes", len(seen), 29)
 }

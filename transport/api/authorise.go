@@ -48,6 +48,9 @@ func (c *call) allowed(txn *tree.Txn) error {
 		return nil
 	}
 	e := forbidden(action)
+	if c.action == policy.WriteHolds {
+		e = c.notOwnHolds(action)
+	}
 	e.Op = &i
 	return e
 }
@@ -59,9 +62,12 @@ func (c *call) allowed(txn *tree.Txn) error {
 // be one of claims of the own project that end.
 func Denied(p *policy.Policy, id auth.Identity, asked string, txn *tree.Txn) (op int, action string) {
 	if asked == policy.WriteHolds {
-		i, ok := ownHolds(id.Project, txn)
+		i, ok := ownHolds(id, txn)
 		if ok {
 			return 0, ""
+		}
+		if len(txn.Ops) == 0 {
+			return 0, policy.WriteConsumers
 		}
 		return i, tree.Action(txn.Ops[i])
 	}

@@ -23,11 +23,12 @@ const choicesMax = 16
 // findClaim claims what a question asks for. The leader chooses; this node tells what came
 // of it, by its own copy of the state.
 func (c *call) findClaim(f wire.FindClaim) (answer, error) {
-	switch ends := f.ForSeconds != 0 || f.LeaseSeconds != 0; {
-	case c.action == policy.WriteHolds && !ends:
-		return answer{}, forbidden(policy.WriteConsumers)
-	case c.action != policy.WriteHolds && !c.s.policy.Allows(policy.ReadProviders, c.out.identity, ""):
-		return answer{}, forbidden(policy.ReadProviders)
+	who, err := c.claimants(f)
+	if err != nil {
+		return answer{}, below("find", err)
+	}
+	if err := c.allowedToFind(f, who); err != nil {
+		return answer{}, err
 	}
 	dry, err := c.flag(wire.ParamDryRun)
 	if err != nil {
@@ -50,10 +51,6 @@ func (c *call) findClaim(f wire.FindClaim) (answer, error) {
 	}
 	if f.Question.After != nil {
 		return answer{}, reject(wire.CodeInvalid, "find.question.after", "what is claimed has to be there: make the change first")
-	}
-	who, err := c.claimants(f)
-	if err != nil {
-		return answer{}, below("find", err)
 	}
 	for range choicesMax {
 		// Names have to mean what they mean now. Where there are none, the leader's state is
@@ -166,9 +163,7 @@ func (c *call) claimants(f wire.FindClaim) ([]tree.ConsumerClaim, error) {
 			who.Consumer = spot{request: c.requestID}.derive("consumer %d", i)
 		}
 		if c.action == policy.WriteHolds {
-			if own(c.out.identity, &who); who.Project != c.out.identity.Project {
-				return nil, forbidden(policy.WriteConsumers)
-			}
+			own(c.out.identity, &who)
 		}
 		all[i] = who
 	}

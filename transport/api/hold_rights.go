@@ -2,20 +2,27 @@ package api
 
 import (
 	"cmp"
+	"fmt"
+	"maps"
 	"slices"
 
 	"github.com/treenode/treenode/fsm"
+	"github.com/treenode/treenode/fsm/candidates"
 	"github.com/treenode/treenode/fsm/tree"
 	"github.com/treenode/treenode/transport/auth"
 	"github.com/treenode/treenode/transport/policy"
 	"github.com/treenode/treenode/transport/wire"
 )
 
-// Whoever has policy.WriteHolds, but not the right to change all claims, may make, extend and
-// release claims that end, for their own project. What a transaction demands of the state
-// before it says whose claims it changes, so that the log's order decides and not what one
-// node knows. Each node that asks the policy sees the same: the one that took the request adds
-// the demands (pinHolds), the leader checks that they are there (ownHolds).
+// A caller that has policy.WriteHolds, but not the right to change all claims, may make, extend
+// and release claims that end, for its own project and under its own name. Two checks enforce it:
+//
+//   - Without a state, on the node that took the request and again on the leader (ownHolds):
+//     the transaction has only operations on claims, its preconditions fix what each of its
+//     consumers was before (pinHolds adds them), and from there each one ends up absent or a hold
+//     of the caller. This check also works while old members are present.
+//   - On the state that the transaction results in, in the order of the log: the leader adds
+//     tree.OwnHolds (package propose), and a dry run adds it here. Only this check sees cordons.
 
 // orHolds opens a route to those who may change their own project's claims that end.
 func (r route) orHolds() route { r.holds = true; return r }
@@ -73,48 +80,102 @@ func own(id auth.Identity, claim *tree.ConsumerClaim) {
 	claim.Project, claim.User = cmp.Or(claim.Project, id.Project), cmp.Or(claim.User, id.User)
 }
 
-// ownHolds reports whether a transaction does no more than pinHolds leaves of it, and else
-// which operation does.
-func ownHolds(project string, txn *tree.Txn) (op int, ok bool) {
-	if project == "" {
+// ownHolds reports whether a transaction changes only holds of the caller's project and leaves
+// only such holds, whatever state it meets. If not, op is the first operation at fault.
+func ownHolds(id auth.Identity, txn *tree.Txn) (op int, ok bool) {
+	if id.Project == "" {
 		return 0, false
 	}
-	mine, absent := map[tree.UUID]bool{}, map[tree.UUID]bool{}
+	// pinned has the consumers that are known to be absent or holds of the project at the start.
+	// holds has those that are holds at the current operation, and endless those that exist
+	// without an end, with the operation that made them.
+	pinned, holds, endless := map[tree.UUID]bool{}, map[tree.UUID]bool{}, map[tree.UUID]int{}
 	for _, p := range txn.Preconditions {
 		switch {
-		case p.Kind == tree.ConsumerHeld && p.Project == project:
-			mine[p.Consumer] = true
+		case p.Kind == tree.ConsumerHeld && p.Project == id.Project:
+			pinned[p.Consumer], holds[p.Consumer] = true, true
 		case p.Kind == tree.ConsumerAbsent:
-			absent[p.Consumer] = true
+			pinned[p.Consumer] = true
 		}
 	}
-	endless := map[tree.UUID]int{} // new claims, until they get their end
+	release := func(consumer tree.UUID) {
+		delete(holds, consumer)
+		delete(endless, consumer)
+	}
 	for i, op := range txn.Ops {
-		ok := false
+		ok := true
 		switch op := op.(type) {
 		case tree.Claim:
-			ok = !slices.ContainsFunc(op.Consumers, func(c tree.ConsumerClaim) bool {
-				if absent[c.Consumer] {
-					mine[c.Consumer], endless[c.Consumer] = true, i
+			for _, c := range op.Consumers {
+				ok = ok && pinned[c.Consumer] && c.Project == id.Project && c.User == id.User
+				switch {
+				case !holds[c.Consumer]: // even without allocations: a search adds them later
+					endless[c.Consumer] = i
+				case len(c.Allocations) == 0:
+					release(c.Consumer)
 				}
-				return !mine[c.Consumer] || c.Project != project
-			})
+			}
 		case tree.Release:
-			ok = !slices.ContainsFunc(op.Consumers, func(c tree.UUID) bool { return !mine[c] })
+			for _, consumer := range op.Consumers {
+				ok = ok && pinned[consumer]
+				release(consumer)
+			}
 		case tree.SetHold:
-			ok = mine[op.Consumer] && (op.For != 0 || op.Lease != 0)
+			_, made := endless[op.Consumer]
+			ok = (made || holds[op.Consumer]) && (op.For != 0 || op.Lease != 0)
+			holds[op.Consumer] = true
 			delete(endless, op.Consumer)
 		case tree.SetName:
-			ok = op.Of == tree.OfConsumer && mine[op.UUID]
+			ok = op.Of == tree.OfConsumer && pinned[op.UUID]
+		default:
+			ok = false
 		}
 		if !ok {
 			return i, false
 		}
 	}
-	for _, i := range endless {
-		return i, false
+	if len(endless) > 0 {
+		return slices.Min(slices.Collect(maps.Values(endless))), false
 	}
 	return 0, true
+}
+
+// restricted returns a transaction as the leader would propose it for this caller.
+func (c *call) restricted(txn tree.Txn) tree.Txn {
+	if id := c.out.identity; c.action == policy.WriteHolds {
+		txn.Preconditions = append(slices.Clip(txn.Preconditions), tree.Precondition{Kind: tree.OwnHolds, Project: id.Project, User: id.User})
+	}
+	return txn
+}
+
+// allowedToFind checks a find-and-claim as the transaction that the leader will make of it.
+func (c *call) allowedToFind(f wire.FindClaim, who []tree.ConsumerClaim) error {
+	if c.action != policy.WriteHolds {
+		if !c.s.policy.Allows(policy.ReadProviders, c.out.identity, "") {
+			return forbidden(policy.ReadProviders)
+		}
+		return nil
+	}
+	end, refused := endOf(f.ForSeconds, f.LeaseSeconds)
+	if refused != nil {
+		return within("find", refused)
+	}
+	choice := candidates.Choice{For: end.For, Lease: end.Lease}
+	txn := tree.Txn{Ops: choice.Ops(tree.Claim{Consumers: who}, 0)}
+	for _, one := range who {
+		txn.Preconditions = append(txn.Preconditions, tree.Precondition{Kind: tree.ConsumerAbsent, Consumer: one.Consumer})
+	}
+	if _, ok := ownHolds(c.out.identity, &txn); !ok {
+		return c.notOwnHolds(policy.WriteConsumers)
+	}
+	return nil
+}
+
+// notOwnHolds is the rejection of a change that fails ownHolds, and so needs the action.
+func (c *call) notOwnHolds(action string) *wire.Error {
+	e := forbidden(action)
+	e.Message += fmt.Sprintf("; you may make only claims that end, as user %s of project %s", c.out.identity.User, c.out.identity.Project)
+	return e
 }
 
 // notOwn is the refusal of a transaction that was to change a claim which is none of the

@@ -16,6 +16,7 @@ func TestMembersHold(t *testing.T) {
 		"admin":  {User: "a", Project: "admin", Roles: []string{"admin"}},
 		"eva":    {User: "eva", Project: "ml", Roles: []string{"member"}},
 		"max":    {User: "max", Project: "vision", Roles: []string{"member"}},
+		"system": {User: "s", System: true, Roles: []string{"member"}},
 		"reader": {User: "r", Project: "ml", Roles: []string{"reader"}},
 	}
 	node := newNode()
@@ -55,6 +56,22 @@ func TestMembersHold(t *testing.T) {
 		{"eva", "POST", "/v1/txn", txn(claim(placed, "ml"), hold(placed, `, "for_seconds": 60`), `{"create_trait": {"name": "CUSTOM_A"}}`), 403},
 		{"eva", "POST", "/v1/txn", txn(claim(placed, ""), hold(placed, `, "for_seconds": 60`)), 200},
 		{"eva", "POST", "/v1/txn", txn(claim(endless, "ml"), hold(endless, `, "for_seconds": 60`)), 409},
+
+		{"eva", "POST", "/v1/txn", txn(release, claim(timed, "ml")), 403},
+		{"eva", "POST", "/v1/txn?dry_run=true", txn(release, claim(timed, "ml")), 403},
+		{"eva", "POST", "/v1/txn", txn(`{"claim": {"consumers": [{"uuid": "`+uuid(timed)+`", "allocations": []}]}}`, claim(timed, "ml")), 403},
+		{"eva", "POST", "/v1/txn", txn(release, claim(timed, "ml"), hold(timed, `, "for_seconds": 60`)), 200},
+
+		{"eva", "POST", "/v1/claims", `{"find": {` + gpu + `, "for_seconds": 60, "user": "bob"}}`, 403},
+		{"eva", "POST", "/v1/claims", `{"find": {` + gpu + `, "for_seconds": 60, "user": "bob", "wait_seconds": 1}}`, 403},
+		{"eva", "POST", "/v1/claims?dry_run=true", `{"find": {` + gpu + `, "for_seconds": 60, "user": "bob"}}`, 403},
+		{"eva", "POST", "/v1/txn", txn(claim(nobodys, `ml", "user": "bob`), hold(nobodys, `, "for_seconds": 60`)), 403},
+		{"eva", "POST", "/v1/txn", txn(claim(timed, `ml", "user": "bob`)), 403},
+		{"system", "POST", "/v1/claims", `{"find": {` + gpu + `, "for_seconds": 60}}`, 403},
+		{"system", "POST", "/v1/txn", txn(claim(nobodys, ""), hold(nobodys, `, "for_seconds": 60`)), 403},
+
+		{"admin", "PUT", "/v1/providers/host/cordon", "{}", 200},
+		{"eva", "POST", "/v1/txn?dry_run=true", txn(claim(nobodys, ""), hold(nobodys, `, "for_seconds": 60`)), 403},
 
 		{"eva", "PUT", timed + "/hold", `{"for_seconds": 120}`, 200},
 		{"eva", "POST", "/v1/txn", txn(hold(timed, ``)), 403},

@@ -30,7 +30,7 @@ func (c *call) try(txn tree.Txn) (fsm.Result, error) {
 	}
 	result := fsm.Result{Index: view.Index, Revision: view.Tree.Revision()}
 	batch := view.Tree.Batch()
-	effect, err := batch.Apply(c.s.node.Now(), txn, nil)
+	effect, err := batch.Apply(c.s.node.Now(), c.restricted(txn), nil)
 	if err != nil {
 		refused, ok := err.(*tree.Error) //nolint:errorlint // refusals are never wrapped
 		if !ok {

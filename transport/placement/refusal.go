@@ -26,7 +26,8 @@ func refusal(e *tree.Error) *failure {
 	case tree.CodeInventoryInUse:
 		return conflict("update conflict: %s", e.Message).as(codeInventoryInUse)
 	case tree.CodeClassExists, tree.CodeClassInUse, tree.CodeTraitInUse, tree.CodeInventoryExists,
-		tree.CodeCapacityExceeded, tree.CodeAmountInvalid, tree.CodeManagedByNova, tree.CodeClaimWithoutEnd, tree.CodeLimitExceeded:
+		tree.CodeCapacityExceeded, tree.CodeAmountInvalid, tree.CodeManagedByNova, tree.CodeClaimWithoutEnd, tree.CodeLimitExceeded,
+		tree.CodeForbidden:
 		return conflict("%s", e.Message)
 	case tree.CodeConflict:
 		return concurrent(e.Message)

@@ -39,13 +39,21 @@ type text struct {
 
 // Load makes the policy of a mode and of files. Look takes in what changes
 // in them. The error names the file and the rule that can't be read.
-func Load(mode Mode, files Files) (*Policy, error) {
-	p := &Policy{mode: mode, files: files}
+func Load(mode Mode, files Files) (*Policy, error) { return load(defaults{mode: mode}, files) }
+
+// LoadForKeystone is Load for a node whose users are those of a cloud: by default, WriteHolds
+// is not granted to the role member, which every tenant has.
+func LoadForKeystone(mode Mode, files Files) (*Policy, error) {
+	return load(defaults{mode: mode, keystone: true}, files)
+}
+
+func load(d defaults, files Files) (*Policy, error) {
+	p := &Policy{defaults: d, files: files}
 	texts, err := files.read()
 	if err != nil {
 		return nil, err
 	}
-	h, err := hold(mode, texts)
+	h, err := hold(d, texts)
 	if err != nil {
 		return nil, err
 	}
@@ -189,7 +197,7 @@ func (p *Policy) Look(now bool) (taken bool, err error) {
 	p.looks.taken = found
 	var next *held
 	if err == nil {
-		next, err = hold(p.mode, texts)
+		next, err = hold(p.defaults, texts)
 	}
 	if err != nil {
 		trouble := "the policy's files are not taken, and the rules of before stay in force: " + err.Error()

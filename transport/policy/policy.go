@@ -30,10 +30,10 @@ const (
 
 // Policy decides who may do what. It is safe for concurrent use.
 type Policy struct {
-	mode  Mode
-	files Files
-	held  atomic.Pointer[held] // nil allows nothing
-	looks looks
+	defaults defaults
+	files    Files
+	held     atomic.Pointer[held] // nil allows nothing
+	looks    looks
 }
 
 // held is what holds at one time. It is immutable.
@@ -50,16 +50,25 @@ type held struct {
 // of other releases; see Unknown. The error names the line and the rule that can't be
 // read.
 func New(mode Mode, file []byte) (*Policy, error) {
-	p := &Policy{mode: mode}
-	h, err := hold(mode, []text{{content: file}})
+	p := &Policy{defaults: defaults{mode: mode}}
+	h, err := hold(p.defaults, []text{{content: file}})
 	p.held.Store(h)
 	return p, err
 }
 
-// defaults are the rules of a mode.
-func defaults(mode Mode) (map[string]string, error) {
+// defaults selects the rules that hold unless a file overrides them.
+type defaults struct {
+	mode     Mode
+	keystone bool
+}
+
+// rules returns their expressions by name.
+func (d defaults) rules() (map[string]string, error) {
 	texts, named := actions(), aliases
-	switch mode {
+	if d.keystone {
+		maps.Copy(texts, keystoneActions)
+	}
+	switch d.mode {
 	case Secure, "":
 	case Legacy:
 		named = loosened()
@@ -70,15 +79,15 @@ func defaults(mode Mode) (map[string]string, error) {
 			}
 		}
 	default:
-		return nil, fmt.Errorf("policy-mode: %q is not one of secure, legacy, open", mode)
+		return nil, fmt.Errorf("policy-mode: %q is not one of secure, legacy, open", d.mode)
 	}
 	maps.Copy(texts, named)
 	return texts, nil
 }
 
 // hold makes the rules of a mode and of files, of which a later one counts more.
-func hold(mode Mode, files []text) (*held, error) {
-	texts, err := defaults(mode)
+func hold(d defaults, files []text) (*held, error) {
+	texts, err := d.rules()
 	if err != nil {
 		return nil, err
 	}
@@ -169,7 +178,7 @@ func (p *Policy) Unknown() []string {
 // caller's own project and user, but for PlacementUsages, which is about the
 // project given.
 func (p *Policy) Allows(action string, id auth.Identity, project string) bool {
-	if id.Domain != "" {
+	if id.Domain != "" || action == WriteHolds && (id.Project == "" || id.User == "") {
 		return false
 	}
 	if id.System && !strings.HasPrefix(action, "treenode:") { // Placement's rules are of project scope

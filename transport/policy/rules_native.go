@@ -18,7 +18,7 @@ const (
 	ReadConsumers      = "treenode:consumers:read"
 	WriteConsumers     = "treenode:consumers:write"
 	// WriteHolds makes, extends and releases claims of the own project that end by
-	// themselves, and lists them.
+	// themselves, and lists them. It counts only for a caller that has a project.
 	WriteHolds = "treenode:holds:write"
 	Reshape    = "treenode:reshape"
 	Transact   = "treenode:txn"
@@ -61,6 +61,10 @@ var nativeActions = map[string]string{
 	ReadDescription:    "rule:admin_or_service_api or role:reader",
 	WriteStandardNames: "rule:admin_api",
 }
+
+// keystoneActions replace rules of nativeActions in a cloud. Every tenant has the role member
+// there, and must not take capacity past Nova and its quotas.
+var keystoneActions = map[string]string{WriteHolds: writers}
 
 const (
 	writers = "rule:admin_or_service_api"

@@ -108,7 +108,7 @@ func newServe() *cobra.Command {
 			if c.Flavors, err = servedFlavors(cmd, flavorsFile); err != nil {
 				return err
 			}
-			if err := p.apply(&c); err != nil {
+			if err := p.apply(&c, a.mode); err != nil {
 				return err
 			}
 			if err := a.apply(&c, logger); err != nil {

@@ -38,9 +38,13 @@ func (p *placementFlags) add(f *pflag.FlagSet) {
 	f.IntVar(&p.compressFrom, "compress-from", 0, "size in bytes from which Placement answers are compressed for clients that accept gzip; 0 for never")
 }
 
-// apply checks the flags and hands them on.
-func (p *placementFlags) apply(c *server.Config) error {
-	rules, err := policy.Load(policy.Mode(p.policyMode), policy.Files{File: p.policyFile, Dirs: p.policyDirs})
+// apply checks the flags and hands them on. The policy's defaults depend on the mode of --auth.
+func (p *placementFlags) apply(c *server.Config, authMode string) error {
+	load := policy.Load
+	if authMode == authKeystone {
+		load = policy.LoadForKeystone
+	}
+	rules, err := load(policy.Mode(p.policyMode), policy.Files{File: p.policyFile, Dirs: p.policyDirs})
 	if err != nil {
 		return usage("%w", err)
 	}

@@ -1,0 +1,89 @@
+package tree
+
+// WriteHolds is the policy's name for the right to change only claims that end, of the caller's
+// own project. A change that is made by this right gets the precondition OwnHolds.
+const WriteHolds = "treenode:holds:write"
+
+// checkOwnHolds compares each consumer that the transaction wrote with its state before, and
+// refuses the result unless the caller of the OwnHolds precondition may cause it. The order
+// and the number of operations don't matter.
+func (d *draft) checkOwnHolds(caller *Precondition) error {
+	if caller.Project == "" || caller.User == "" {
+		return refuse(CodeForbidden, "a claim needs a user and a project, and the caller lacks one")
+	}
+	var written []UUID
+	for _, t := range d.consumerLog {
+		written = append(written, t.key)
+	}
+	for _, t := range d.holdLog {
+		written = append(written, t.key)
+	}
+	for _, t := range d.nameLog {
+		if t.key.of == OfConsumer {
+			written = append(written, t.key.uuid)
+		}
+	}
+	checked := make(map[UUID]bool, len(written))
+	for _, uuid := range written {
+		if checked[uuid] {
+			continue
+		}
+		checked[uuid] = true
+		if e := d.checkOwnHold(caller, uuid); e != nil {
+			e.Consumer = uuid.String()
+			return e
+		}
+	}
+	return nil
+}
+
+func (d *draft) checkOwnHold(caller *Precondition, uuid UUID) *Error {
+	before, existed := d.was.consumer(uuid)
+	if _, ended := d.was.holds.get(uuid); existed && (!ended || before.owner.project != caller.Project) {
+		return refuse(CodeForbidden, "you may change only claims of your project that end by themselves")
+	}
+	after, exists := d.consumer(uuid)
+	if !exists {
+		return nil
+	}
+	if _, ends := d.holds.get(uuid); !ends {
+		return refuse(CodeForbidden, "you may not leave a claim without an end")
+	}
+	if after == before { // only its end or name changed, which the whole project may do
+		return nil
+	}
+	if after.owner.project != caller.Project || after.owner.user != caller.User {
+		return refuse(CodeForbidden, "you may claim only as user %s of project %s", caller.User, caller.Project)
+	}
+	return d.checkGains(before, after)
+}
+
+// checkGains refuses what a consumer gains on or below a provider that an operator has
+// cordoned. The consumer may keep or reduce what it had there; before is nil for a new one.
+//
+// Agents' cordons and silent hosts refuse nothing: a job that is still running there must be
+// able to claim its devices again after an outage.
+func (d *draft) checkGains(before, after *consumer) *Error {
+	if d.cordoned.len() == 0 {
+		return nil
+	}
+	had := map[pair]int64{}
+	if before != nil {
+		for _, a := range before.allocations {
+			had[pairOf(a.provider, a.class)] = a.amount
+		}
+	}
+	for _, a := range after.allocations {
+		if a.amount <= had[pairOf(a.provider, a.class)] {
+			continue
+		}
+		for number := a.provider; number != 0; {
+			p := d.record(number)
+			if p.cordon != nil && !ofAgent(p.cordon.Reason) {
+				return refuse(CodeForbidden, "provider %s is cordoned; only an operator may claim there", p.name).about(p)
+			}
+			number = p.parent
+		}
+	}
+	return nil
+}
