@@ -4,6 +4,7 @@ import (
 	"net"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/treenode/treenode/client/clienttest"
 )
@@ -17,6 +18,24 @@ func nobody(t *testing.T) string {
 	}
 	defer func() { _ = l.Close() }()
 	return l.Addr().String()
+}
+
+// runUntilTimeout runs a command that no node can serve, and returns its final error
+// message. On a busy machine the timeout can expire while a request is in flight, which
+// correctly yields a different message; the command is then run again with more time.
+func runUntilTimeout(t *testing.T, args []string) (stderr string, code int) {
+	t.Helper()
+	for timeout := 200 * time.Millisecond; timeout < 10*time.Second; timeout *= 2 {
+		_, stderr, code = run(t, "", append(args, "--timeout", timeout.String())...)
+		if code != exitUnknown && !strings.Contains(stderr, "no answer in time") {
+			break
+		}
+	}
+	// A command that has waited for a while prints this notice before the error.
+	if _, rest, found := strings.Cut(stderr, "refuses connections; trying until --timeout\n"); found {
+		stderr = rest
+	}
+	return stderr, code
 }
 
 // A command that got no answer says first why, and then what each node says.
@@ -37,7 +56,7 @@ func TestWhyNobodyAnswers(t *testing.T) {
 		}},
 	} {
 		for _, command := range []string{"tree", "provider create a"} {
-			_, errs, code := run(t, "", append(strings.Fields(command), "--timeout", "200ms", "--endpoint", c.endpoints)...)
+			errs, code := runUntilTimeout(t, append(strings.Fields(command), "--endpoint", c.endpoints))
 			if code != exitNotApplied || !strings.HasPrefix(errs, c.says) {
 				t.Errorf("%s at %s: exit code %d, want %q first:\n%s", command, c.endpoints, code, c.says, errs)
 			}
