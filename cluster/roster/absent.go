@@ -8,16 +8,17 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// behindMost is how many entries a voter may lack and still count: it has them within about a
-// second.
-const behindMost = 10_000
+// maxVoterLag is how many entries a voter may be behind and still count as
+// available. It catches up on that many in about a second.
+const maxVoterLag = 10_000
 
-// Absent asks the voters among some servers, and says for each that could take part in no
-// decision now why: it is silent, does not vote yet, or lacks too much.
+// Absent queries the voters among servers and returns those that cannot take part
+// in a decision now, each with the reason: it is unreachable, is not yet cleared to
+// vote, or lags too far behind index last.
 func (r *Roster) Absent(ctx context.Context, servers []raft.Server, last uint64) map[raft.ServerID]string {
 	voters := slices.DeleteFunc(slices.Clone(servers), func(s raft.Server) bool { return s.Suffrage != raft.Voter })
 	absent := map[raft.ServerID]string{}
-	for i, g := range r.greetEach(ctx, voters) {
+	for i, g := range r.helloEach(ctx, voters) {
 		switch s := voters[i]; {
 		case r.IsSelf(s):
 		case g.err != nil:
@@ -26,7 +27,7 @@ func (r *Roster) Absent(ctx context.Context, servers []raft.Server, last uint64)
 			absent[s.ID] = "server " + g.RaftID + " answers in its place"
 		case g.Unseated:
 			absent[s.ID] = "it does not vote yet"
-		case g.Last+behindMost < last:
+		case g.Last+maxVoterLag < last:
 			absent[s.ID] = fmt.Sprintf("it is %d entries behind", last-g.Last)
 		}
 	}

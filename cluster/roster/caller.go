@@ -9,51 +9,53 @@ import (
 	"github.com/treenode/treenode/cluster/peer"
 )
 
-// Caller asks other nodes over a network. It needs no node: one whose directory is
-// damaged asks with it as well.
+// Caller sends requests to other nodes. It does not need a running node, so a node
+// with a corrupt data directory can use it too.
 type Caller struct {
 	network peer.Network
-	// member is the node id of the member with an address, or empty.
-	member func(addr string) (nodeID string)
-	named  bool // peers prove who they are
+	// memberAt returns the node ID of the member at addr, or "" if there is none.
+	memberAt      func(addr string) (nodeID string)
+	authenticated bool // the network verifies node IDs
 }
 
-// NewCaller makes a Caller of a network. Member is the node id of the member with an address,
-// or empty.
+// NewCaller returns a Caller that uses network. The member function returns the
+// node ID of the member at an address, or "" if there is none.
 func NewCaller(network peer.Network, member func(addr string) (nodeID string)) Caller {
 	return Caller{network, member, peer.AreNamed(network)}
 }
 
-// Call is peer.Network.Call. Where peers prove who they are, a call to the address of
-// a member is meant for that member: a node that took another's address, or its key,
-// does not get its calls.
+// Call wraps peer.Network.Call. If the network authenticates peers, a call to a
+// member's address is delivered only to that member, not to a node that has taken
+// over its address or has another node's key.
 func (a Caller) Call(ctx context.Context, addr string, verb peer.Verb, body []byte) ([]byte, error) {
-	if a.named && peer.AnswererOf(ctx) == nil {
-		if id := a.member(addr); id != "" {
+	if a.authenticated && peer.AnswererOf(ctx) == nil {
+		if id := a.memberAt(addr); id != "" {
 			ctx = peer.WithAnswerer(ctx, &peer.Answerer{Want: id})
 		}
 	}
 	return a.network.Call(ctx, addr, verb, body)
 }
 
-// Greet asks who answers at an address. At a member's, only that member may.
+// Greet requests the Hello of the node at addr. If addr belongs to a member, only
+// that member may respond.
 func (a Caller) Greet(ctx context.Context, addr string) (peer.Hello, error) {
-	return a.GreetNode(ctx, addr, a.member(addr))
+	return a.GreetNode(ctx, addr, a.memberAt(addr))
 }
 
-// GreetNode is Greet where a certain node has to answer; empty for any. What the
-// answer says of the node's id is what the node has proved, if it has to.
+// GreetNode is like Greet but requires a response from nodeID, or from any node if
+// nodeID is empty. If the network authenticates peers, the IDs in the response are
+// checked against the authenticated identity.
 func (a Caller) GreetNode(ctx context.Context, addr, nodeID string) (peer.Hello, error) {
 	ctx, cancel := context.WithTimeout(ctx, peer.HelloTimeout)
 	defer cancel()
 	var h peer.Hello
-	who := peer.Answerer{Want: nodeID}
-	b, err := a.Call(peer.WithAnswerer(ctx, &who), addr, peer.VerbHello, nil)
+	identity := peer.Answerer{Want: nodeID}
+	b, err := a.Call(peer.WithAnswerer(ctx, &identity), addr, peer.VerbHello, nil)
 	if err == nil {
 		err = json.Unmarshal(b, &h)
 	}
-	if err == nil && who.Name != "" && (h.NodeID != who.Name || peer.NodeOf(h.RaftID) != who.Name) {
-		err = errs.New(errs.Invalid, nil, "node %s at %s says that it is server %s of node %s", who.Name, addr, h.RaftID, h.NodeID)
+	if err == nil && identity.Name != "" && (h.NodeID != identity.Name || peer.NodeOf(h.RaftID) != identity.Name) {
+		err = errs.New(errs.Invalid, nil, "node %s at %s says that it is server %s of node %s", identity.Name, addr, h.RaftID, h.NodeID)
 	}
 	if err != nil {
 		return peer.Hello{}, err
@@ -61,8 +63,8 @@ func (a Caller) GreetNode(ctx context.Context, addr, nodeID string) (peer.Hello,
 	return h, nil
 }
 
-// Ask sends a request that Handle answers. The error is an *Error if the peer
-// refused, else what Call returned.
+// Ask sends a JSON request that the peer serves with Handle. It returns an
+// *errs.Error if the peer rejected the request, and otherwise any error from Call.
 func (a Caller) Ask(ctx context.Context, addr string, verb peer.Verb, request any) error {
 	body, err := json.Marshal(request)
 	if err != nil {
@@ -72,7 +74,7 @@ func (a Caller) Ask(ctx context.Context, addr string, verb peer.Verb, request an
 	if err != nil {
 		return err
 	}
-	var v verdict
+	var v callResult
 	if err := json.Unmarshal(b, &v); err != nil {
 		return errs.New(errs.OutcomeUnknown, err, "the peer's answer can't be read")
 	}
@@ -82,42 +84,45 @@ func (a Caller) Ask(ctx context.Context, addr string, verb peer.Verb, request an
 	return nil
 }
 
-// verdict is the answer to a JSON request: an *Error crosses with its code.
-type verdict struct {
+// callResult is the response to a JSON request. It carries an *errs.Error across
+// the network with its code; the zero value means success.
+type callResult struct {
 	Code    errs.Code `json:"code,omitempty"`
 	Message string    `json:"message,omitempty"`
 }
 
-// Handle decodes a JSON request, does it, and answers with the verdict.
-func Handle[T any](body []byte, do func(T) error) ([]byte, error) {
+// Handle decodes a JSON request, passes it to handle and encodes the result for
+// Ask.
+func Handle[T any](body []byte, handle func(T) error) ([]byte, error) {
 	var request T
 	if err := json.Unmarshal(body, &request); err != nil {
 		return nil, &peer.Error{Code: peer.CodeBadRequest, Message: err.Error()}
 	}
-	var v verdict
+	var v callResult
 	var e *errs.Error
-	switch err := do(request); {
+	switch err := handle(request); {
 	case errors.As(err, &e):
-		v = verdict{e.Code, e.Text()}
+		v = callResult{e.Code, e.Text()}
 	case err != nil:
 		return nil, err
 	}
 	return json.Marshal(v)
 }
 
-// Admin asks a member for something that is no claim; others than the leader pass on what is
-// the leader's.
+// Admin is an administrative request to a member. A follower forwards operations
+// that only the leader can perform.
 type Admin struct {
-	Op string `json:"op"` // "remove", "transfer", "spare" and so on
+	Op string `json:"op"` // "remove", "transfer", "spare", ...
 	ID string `json:"id,omitempty"`
-	// Swift, of "room", is whether the disk must not be slow either.
+	// Swift applies to the "room" operation: the disk must also not be slow.
 	Swift bool `json:"swift,omitempty"`
 }
 
-// SpeaksFor refuses a caller that says it is another node than it has proved.
+// SpeaksFor returns an error if the caller is authenticated as a node other than
+// nodeID.
 func SpeaksFor(ctx context.Context, nodeID string) *peer.Error {
-	if proved, ok := peer.Name(ctx); ok && proved != nodeID {
-		return &peer.Error{Code: peer.CodeRefused, Message: "node " + proved + " may not speak for node " + nodeID}
+	if authenticated, ok := peer.Name(ctx); ok && authenticated != nodeID {
+		return &peer.Error{Code: peer.CodeRefused, Message: "node " + authenticated + " may not speak for node " + nodeID}
 	}
 	return nil
 }

@@ -1,7 +1,9 @@
-// Package roster is what the members of a cluster tell each other: who they are and what they
-// read (Hello), what time the cluster has, where each is reached, and what each has on disk,
-// by which a server takes its seat after a start.
+// Package roster exchanges information between the members of a cluster: their
+// identities and supported entry levels (Hello), the cluster time, their addresses,
+// and the state of their disks. A server uses the last to get clearance to vote
+// after a start; the exported names call this clearance a "seat".
 //
-// Answers are out of date when they arrive. Who decides something by them that has to hold,
-// such as which entries all members read, asks again under a lock of its own (AllRead).
+// A response may be out of date by the time it arrives. A caller that needs a
+// lasting result, such as the entry level that all members support, must query
+// again while holding its own lock (see AllRead).
 package roster

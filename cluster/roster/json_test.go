@@ -9,9 +9,9 @@ import (
 
 func TestJSONGolden(t *testing.T) {
 	jsontest.Golden(t, "testdata/json.golden", map[string]any{
-		"result":      verdict{},
+		"result":      callResult{},
 		"admin":       Admin{},
-		"clearance":   seatAnswer{},
+		"clearance":   clearanceResponse{},
 		"hello":       peer.Hello{},
 		"certificate": peer.Certificate{},
 	})

@@ -7,8 +7,8 @@ import (
 	"github.com/treenode/treenode/cluster/peer"
 )
 
-// UntilReplaced returns a context that ends also once this node knows of another
-// leader: the one that was asked may be cut off or hang, and never answer.
+// UntilReplaced returns a context that is also canceled when this node learns of a
+// different leader. The old leader may be partitioned or hung, and never respond.
 func (r *Roster) UntilReplaced(ctx context.Context, leader string) (context.Context, context.CancelFunc) {
 	ctx, cancel := context.WithCancel(ctx)
 	go func() {
@@ -28,10 +28,10 @@ func (r *Roster) UntilReplaced(ctx context.Context, leader string) (context.Cont
 	return ctx, cancel
 }
 
-// leaderAPI is where the API of a server is reached.
+// leaderAPI is the API URL of a leader.
 type leaderAPI struct{ raftID, url string }
 
-// WatchLeaderAPI finds out where the API of each new leader is.
+// WatchLeaderAPI looks up the API URL of each new leader until the node stops.
 func (r *Roster) WatchLeaderAPI() {
 	tick := time.NewTicker(peer.HelloTimeout)
 	defer tick.Stop()
@@ -40,7 +40,7 @@ func (r *Roster) WatchLeaderAPI() {
 		r.findLeaderAPI()
 		select {
 		case <-changed:
-		case <-tick.C: // an inquiry may fail
+		case <-tick.C: // retry a failed lookup
 		case <-r.Stopped():
 			return
 		}
@@ -62,7 +62,7 @@ func (r *Roster) findLeaderAPI() {
 	}
 }
 
-// LeaderAPI is where the API of a server is that leads; empty if that is not known.
+// LeaderAPI returns the API URL of the leader raftID, or "" if it is unknown.
 func (r *Roster) LeaderAPI(raftID string) string {
 	if known := r.leaderAPI.Load(); known != nil && known.raftID == raftID {
 		return known.url

@@ -16,29 +16,30 @@ import (
 	"github.com/treenode/treenode/fsm"
 )
 
-// Member is one server of the configuration.
+// Member describes one server in the Raft configuration.
 type Member struct {
 	RaftID  string
 	NodeID  string
 	Peer    string // host:port of its peer port
 	Voter   bool
 	Leader  bool
-	Healthy bool   // it answered just now
-	API     string // URL of its API, as it told last; empty if it never did
+	Healthy bool   // it responded to this query
+	API     string // the API URL it last reported; empty if it never responded
 	Applied uint64
 	Version string
-	// Trouble is what it says is wrong with it; empty if nothing is.
+	// Trouble is the fault that the member reports, or empty if there is none.
 	Trouble string
-	// ClockOffset is how far its wall clock is ahead of that of the node asked, to
-	// within the time that the answer took; nil if it does not tell.
+	// ClockOffset is how far the member's wall clock is ahead of this node's,
+	// accurate to within the round-trip time. It is nil if the member does not
+	// report its clock.
 	ClockOffset *time.Duration
-	Error       string // why it did not answer
-	// Certificates are those that it uses; none if it does not tell.
+	Error       string // why it did not respond
+	// Certificates lists the certificates that the member uses, if it reports them.
 	Certificates []peer.Certificate
 }
 
-// Members asks every server of the configuration how it is. Servers that do
-// not answer within a second are listed as unhealthy.
+// Members queries the status of every server in the configuration. Servers that do
+// not respond within a second are listed as unhealthy.
 func (r *Roster) Members(ctx context.Context) ([]Member, error) {
 	servers, err := r.Servers()
 	if err != nil {
@@ -52,20 +53,20 @@ func (r *Roster) Members(ctx context.Context) ([]Member, error) {
 			RaftID: string(s.ID), NodeID: peer.NodeOf(string(s.ID)), Peer: string(s.Address),
 			Voter: s.Suffrage == raft.Voter, Leader: s.ID == leaderID,
 		}
-		wg.Go(func() { r.inquire(ctx, &members[i]) })
+		wg.Go(func() { r.fillStatus(ctx, &members[i]) })
 	}
 	wg.Wait()
 	slices.SortFunc(members, func(a, b Member) int { return cmp.Compare(a.RaftID, b.RaftID) })
 	return members, nil
 }
 
-func (r *Roster) inquire(ctx context.Context, m *Member) {
-	begun, asked := r.Config.Clock(), time.Now()
+func (r *Roster) fillStatus(ctx context.Context, m *Member) {
+	start, sentAt := r.Config.Clock(), time.Now()
 	h, err := r.Hello(), error(nil)
 	if m.RaftID != r.Self {
 		h, err = r.Greet(ctx, m.Peer)
 	}
-	took := time.Since(asked)
+	elapsed := time.Since(sentAt)
 	if known, ok := r.apis.Load(m.RaftID); ok {
 		m.API, _ = known.(string)
 	}
@@ -79,38 +80,38 @@ func (r *Roster) inquire(ctx context.Context, m *Member) {
 		m.Certificates = h.Certificates
 		r.apis.Store(m.RaftID, h.API)
 		if h.Clock != 0 {
-			// It looked at its clock some time between; half of it is the best guess.
-			offset := time.UnixMicro(h.Clock).Sub(begun.Round(0)) - took/2
+			// Assume that the member read its clock halfway through the round trip.
+			offset := time.UnixMicro(h.Clock).Sub(start.Round(0)) - elapsed/2
 			m.ClockOffset = &offset
 		}
 	}
 }
 
-// AllRead returns nil if every other member says that it reads entries up to a level. One that
-// does not answer may have an older program by now.
+// AllRead returns nil if every other member reports that it can read entries up to
+// level. An unreachable member is an error, because it may have been downgraded.
 func (r *Roster) AllRead(ctx context.Context, level int) error {
 	servers, err := r.Servers()
 	if err != nil {
 		return err
 	}
-	var told []string // of all, for whoever upgrades them
-	for i, g := range r.greetEach(ctx, servers) {
+	var problems []string // list them all, for the operator who upgrades them
+	for i, g := range r.helloEach(ctx, servers) {
 		switch s := servers[i]; {
 		case r.IsSelf(s):
 		case g.err != nil:
-			told = append(told, fmt.Sprintf("whether member %s reads entries of level %d is not known: %v", s.ID, level, g.err))
+			problems = append(problems, fmt.Sprintf("whether member %s reads entries of level %d is not known: %v", s.ID, level, g.err))
 		case g.RaftID != string(s.ID):
-			told = append(told, fmt.Sprintf("server %s answers at the address of member %s", g.RaftID, s.ID))
+			problems = append(problems, fmt.Sprintf("server %s answers at the address of member %s", g.RaftID, s.ID))
 		case LevelOf(g.Hello) < level:
-			told = append(told, fmt.Sprintf("member %s (version %s) does not read entries of level %d: upgrade it first", s.ID, g.Version, level))
+			problems = append(problems, fmt.Sprintf("member %s (version %s) does not read entries of level %d: upgrade it first", s.ID, g.Version, level))
 		}
 	}
-	if len(told) == 0 {
+	if len(problems) == 0 {
 		return nil
 	}
-	return errs.New(errs.NotReady, nil, "%s", strings.Join(told, "; "))
+	return errs.New(errs.NotReady, nil, "%s", strings.Join(problems, "; "))
 }
 
-// LevelOf is the level that a node says it reads. Programs from before there
-// were levels say nothing.
+// LevelOf returns the newest entry level that a node can read. Versions that
+// predate levels report none, and count as fsm.LevelFirst.
 func LevelOf(h peer.Hello) int { return max(h.Level, fsm.LevelFirst) }

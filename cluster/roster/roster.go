@@ -18,7 +18,7 @@ import (
 	"github.com/treenode/treenode/fsm/tree"
 )
 
-// Replica is this node's copy, as package replica has it.
+// Replica is the part of replica.Replica that a Roster uses.
 type Replica interface {
 	View() *fsm.View
 	NewestTime() tree.Time
@@ -41,37 +41,38 @@ type Replica interface {
 	Stopped() <-chan struct{}
 }
 
-// Config is what a Roster works with.
+// Config holds the dependencies and settings of a Roster.
 type Config struct {
 	Replica
 	Owner   *datadir.Owner
-	Self    string // the server's id
+	Self    string // this server's Raft ID
 	DataDir string
 	Network peer.Network
 	Log     hclog.Logger
 	Observe func(event.Event)
-	// Hello is what this node says of itself.
+	// Hello returns this node's description of itself.
 	Hello func() peer.Hello
-	// APIURL, Join, Clock and LookUpHost are those of cluster.Config.
+	// APIURL, Join, Clock and LookUpHost are as in cluster.Config.
 	APIURL     string
 	Join       []string
 	Clock      func() time.Time
 	LookUpHost func(ctx context.Context, host string) ([]string, error)
 }
 
-// Roster is what a node knows of the others, and asks them.
+// Roster queries the other members and holds what this node knows about them.
 type Roster struct {
 	Config
 	Caller
 	time      clusterTime
-	seat      seat
+	clearance clearance
 	leaderAPI atomic.Pointer[leaderAPI]
-	// apis has the URL of each member's API, by server id, so that one whose peer port is
-	// silent can be asked why.
+	// apis maps each member's Raft ID to its API URL, so that a member whose peer
+	// port is down can still be diagnosed through its API.
 	apis sync.Map
 }
 
-// New makes the Roster of a node. OpenSeat comes next, before anybody hears of the node.
+// New returns the Roster of a node. Call OpenSeat next, before the node
+// communicates with any peer.
 func New(c Config) *Roster {
-	return &Roster{Config: c, Caller: NewCaller(c.Network, c.MemberAt), seat: seat{taken: make(chan struct{})}}
+	return &Roster{Config: c, Caller: NewCaller(c.Network, c.MemberAt), clearance: clearance{granted: make(chan struct{})}}
 }

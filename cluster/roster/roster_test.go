@@ -17,46 +17,47 @@ import (
 	"github.com/treenode/treenode/fsm/tree"
 )
 
-// others are the voters besides this node: what each answers to a greeting; nil for one that
-// never does.
-type others struct {
+// fakeVoters simulates the other voters. Each responds with its entry in hello, or
+// hangs if that is nil.
+type fakeVoters struct {
 	Replica
 	peer.Network
 	hello []*peer.Hello
 }
 
-func (*others) IsSelf(s raft.Server) bool { return s.ID == "n0@a" }
-func (*others) MemberAt(string) string    { return "" }
+func (*fakeVoters) IsSelf(s raft.Server) bool { return s.ID == "n0@a" }
+func (*fakeVoters) MemberAt(string) string    { return "" }
 
-func (*others) Place(s raft.Server) raft.ServerAddress { return s.Address }
+func (*fakeVoters) Place(s raft.Server) raft.ServerAddress { return s.Address }
 
-func (*others) NewestTime() tree.Time  { return 0 }
-func (*others) Raft() raft.StreamLayer { return nil }
+func (*fakeVoters) NewestTime() tree.Time  { return 0 }
+func (*fakeVoters) Raft() raft.StreamLayer { return nil }
 
-func (o *others) Servers() (servers []raft.Server, _ error) {
+func (o *fakeVoters) Servers() (servers []raft.Server, _ error) {
 	for i := range len(o.hello) + 1 {
 		servers = append(servers, raft.Server{ID: raft.ServerID(fmt.Sprintf("n%d@a", i)), Address: raft.ServerAddress(fmt.Sprint(i))})
 	}
 	return servers, nil
 }
 
-func (o *others) Call(ctx context.Context, addr string, _ peer.Verb, _ []byte) ([]byte, error) {
+func (o *fakeVoters) Call(ctx context.Context, addr string, _ peer.Verb, _ []byte) ([]byte, error) {
 	h := o.hello[addr[0]-'1']
 	if h == nil {
 		<-ctx.Done()
 		return nil, errors.New("silent")
 	}
-	answer := *h
-	answer.RaftID = "n" + addr + "@a"
-	return json.Marshal(answer)
+	resp := *h
+	resp.RaftID = "n" + addr + "@a"
+	return json.Marshal(resp)
 }
 
-func among(hello ...*peer.Hello) *Roster {
-	o := &others{hello: hello}
+func newTestRoster(hello ...*peer.Hello) *Roster {
+	o := &fakeVoters{hello: hello}
 	return New(Config{Replica: o, Network: o, Self: "n0@a", Log: hclog.NewNullLogger(), Clock: time.Now, Observe: func(event.Event) {}})
 }
 
-// Entries of a level are written only if every member says now that it reads them.
+// Entries of a level may be written only if every member currently reports that it
+// supports the level.
 func TestAllRead(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct {
@@ -64,9 +65,9 @@ func TestAllRead(t *testing.T) {
 		r    *Roster
 		want string // in the error; empty for none
 	}{
-		{"all do", among(&peer.Hello{Level: 7}, &peer.Hello{Level: 8}), ""},
-		{"one does not", among(&peer.Hello{Level: 7}, &peer.Hello{Level: 6, Version: "0.1"}), "member n2@a (version 0.1) does not read entries of level 7"},
-		{"one is silent", among(&peer.Hello{Level: 7}, nil), "whether member n2@a reads entries of level 7 is not known"},
+		{"all do", newTestRoster(&peer.Hello{Level: 7}, &peer.Hello{Level: 8}), ""},
+		{"one does not", newTestRoster(&peer.Hello{Level: 7}, &peer.Hello{Level: 6, Version: "0.1"}), "member n2@a (version 0.1) does not read entries of level 7"},
+		{"one is silent", newTestRoster(&peer.Hello{Level: 7}, nil), "whether member n2@a reads entries of level 7 is not known"},
 	} {
 		ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
 		err := c.r.AllRead(ctx, 7)
@@ -77,14 +78,14 @@ func TestAllRead(t *testing.T) {
 	}
 }
 
-// A new leader waits for the clocks of a majority, and not for a machine that is off. The time
-// that one of them knows counts for more than any clock.
-func TestUrgentTimeNeedsAMajority(t *testing.T) {
+// A new leader waits for the clocks of a majority, not for a machine that is down.
+// A cluster time that one of them reports takes precedence over any wall clock.
+func TestAgreeOnTimeNeedsMajority(t *testing.T) {
 	t.Parallel()
 	now := time.Now().UnixMicro()
 	const known = 1 << 50
-	r := among(&peer.Hello{Clock: now, Time: known}, nil)
-	if err := r.AgreeOnTime(t.Context(), true); err != nil { // the silent one answers when the context ends, which it does not
+	r := newTestRoster(&peer.Hello{Clock: now, Time: known}, nil)
+	if err := r.AgreeOnTime(t.Context(), true); err != nil { // would hang if it waited for the unreachable voter
 		t.Fatal(err)
 	}
 	if at, ok := r.Time(); !ok || at < known || at > known+tree.Time(time.Hour.Microseconds()) {
@@ -92,7 +93,7 @@ func TestUrgentTimeNeedsAMajority(t *testing.T) {
 	}
 	ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
 	defer cancel()
-	if err := among(nil, nil).AgreeOnTime(ctx, true); err == nil {
+	if err := newTestRoster(nil, nil).AgreeOnTime(ctx, true); err == nil {
 		t.Error("one voter of three knows the time by itself")
 	}
 }

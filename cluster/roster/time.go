@@ -16,39 +16,41 @@ import (
 	"github.com/treenode/treenode/fsm/tree"
 )
 
-// Time in the log never goes back, and request ids that are an hour behind it are
-// refused. So no clock on a wall may set it: one can be hours wrong, and so can all of
-// a site at once. The cluster has a time of its own. It goes on by the monotonic clock of
-// whoever leads, which nobody sets; the others are told it about once a second (seat.go),
-// and go on from there if they lead next.
+// Time in the log never goes backwards, and request IDs more than an hour older
+// than it are rejected. Wall clocks therefore must not set it: one clock, or all
+// clocks of a site, can be hours off. Instead the cluster keeps its own time, which
+// advances with the leader's monotonic clock. Followers receive it about once a
+// second (see clearance.go) and continue from there if they become leader.
 //
-// The clocks of most voters only draw it along, by half a second in a second at most:
-// what they are wrong for seconds changes nothing, and where they are right after all,
-// the two meet. Only when none of the voters that can be asked knows the time any more,
-// after all were restarted, it is set to the later of two: the newest in the log, and
-// what most of their clocks say, the lower middle one of an even number.
+// The median of the voters' wall clocks only slews the cluster time, by at most
+// half a second per second. A brief clock error thus has no real effect, while
+// correct clocks and the cluster time converge. The time is stepped only if no
+// reachable voter knows it, after all have restarted. It is then set to the later
+// of the newest time in the log and the median clock (the lower median, for an even
+// number).
 
-// timeInterval is how often a leader compares clocks.
-const timeInterval = 5 * time.Second
+// clockSyncInterval is how often the leader compares clocks.
+const clockSyncInterval = 5 * time.Second
 
-// clockWrong is how far a clock may be from what most say without a word about it.
-const clockWrong = time.Second
+// maxClockSkew is how far a clock may be from the median before it is reported.
+const maxClockSkew = time.Second
 
-// clusterTime is the cluster's own time as a node knows it.
+// clusterTime is a node's view of the cluster time.
 type clusterTime struct {
-	mu    sync.Mutex
-	known bool
-	at    time.Time     // with a monotonic reading
-	was   tree.Time     // the cluster's time then
-	off   time.Duration // how far most clocks were ahead of it
-	// ahead is by how much each voter that answered is ahead of most clocks, by node id.
-	ahead map[string]time.Duration
+	mu        sync.Mutex
+	known     bool
+	baseLocal time.Time     // local time, with a monotonic reading
+	base      tree.Time     // cluster time at baseLocal
+	offset    time.Duration // how far the median clock was ahead of base
+	// skews maps the node ID of each voter that responded to how far its clock is
+	// ahead of the median.
+	skews map[string]time.Duration
 
-	asking sync.Mutex // the leader, before anything is known
-	asked  time.Time
+	fetchMu   sync.Mutex // serializes fetchTime
+	lastFetch time.Time
 }
 
-// now is the cluster's time; false if it is not known.
+// now returns the cluster time, or false if it is unknown.
 func (c *clusterTime) now() (tree.Time, bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -59,40 +61,40 @@ func (c *clusterTime) now() (tree.Time, bool) {
 }
 
 func (c *clusterTime) nowLocked() tree.Time {
-	passed := time.Since(c.at)
-	return c.was + tree.Time((passed + min(max(c.off, -passed/2), passed/2)).Microseconds())
+	elapsed := time.Since(c.baseLocal)
+	return c.base + tree.Time((elapsed + min(max(c.offset, -elapsed/2), elapsed/2)).Microseconds())
 }
 
-// set makes it another time.
+// set steps the cluster time to now.
 func (c *clusterTime) set(now tree.Time) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.known, c.at, c.was, c.off = true, time.Now(), now, 0
+	c.known, c.baseLocal, c.base, c.offset = true, time.Now(), now, 0
 }
 
-// draw draws it to what most clocks say.
-func (c *clusterTime) draw(clocks time.Time, ahead map[string]time.Duration) {
+// slewTo starts slewing the cluster time towards clocks, the median wall clock.
+func (c *clusterTime) slewTo(clocks time.Time, ahead map[string]time.Duration) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	now := c.nowLocked()
-	c.at, c.was, c.ahead = time.Now(), now, ahead
-	c.off = clocks.Sub(time.UnixMicro(int64(now)))
+	c.baseLocal, c.base, c.skews = time.Now(), now, ahead
+	c.offset = clocks.Sub(time.UnixMicro(int64(now)))
 }
 
-func (c *clusterTime) clocks() map[string]time.Duration {
+func (c *clusterTime) voterSkews() map[string]time.Duration {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.ahead
+	return c.skews
 }
 
-// Time is the cluster's time; false if this node does not know it.
+// Time returns the cluster time, or false if this node does not know it.
 func (r *Roster) Time() (tree.Time, bool) { return r.time.now() }
 
-// Clocks are by how much the voters' clocks are ahead of most, by node id, as this node has
-// compared them last.
-func (r *Roster) Clocks() map[string]time.Duration { return r.time.clocks() }
+// Clocks returns how far each voter's clock was ahead of the median at this node's
+// last comparison, by node ID.
+func (r *Roster) Clocks() map[string]time.Duration { return r.time.voterSkews() }
 
-// Stamp is the time for an entry.
+// Stamp returns the timestamp for a new log entry.
 func (r *Roster) Stamp() (tree.Time, error) {
 	now, ok := r.time.now()
 	if !ok {
@@ -101,12 +103,13 @@ func (r *Roster) Stamp() (tree.Time, error) {
 	return now, nil
 }
 
-// Now is the cluster's time as far as this node knows it. It asks the leader if it was told
-// none yet. One that follows a leader from before it was told has only its log and its clock.
+// Now returns this node's best estimate of the cluster time. If the node has not
+// received the time yet, it queries the leader. If the leader is too old to report
+// one, Now falls back on the log and the local clock.
 func (r *Roster) Now() tree.Time {
 	now, ok := r.time.now()
 	if !ok {
-		now, ok = r.askTime()
+		now, ok = r.fetchTime()
 	}
 	if ok {
 		return now
@@ -114,71 +117,73 @@ func (r *Roster) Now() tree.Time {
 	return max(r.View().LogTime(), tree.Time(r.Config.Clock().UnixMicro()))
 }
 
-// askTime asks the leader, once for all who wait for it, and not more often than it would
-// tell by itself.
-func (r *Roster) askTime() (tree.Time, bool) {
-	r.time.asking.Lock()
-	defer r.time.asking.Unlock()
+// fetchTime queries the leader for the cluster time. Concurrent callers share one
+// request, and at most one is sent per reportInterval.
+func (r *Roster) fetchTime() (tree.Time, bool) {
+	r.time.fetchMu.Lock()
+	defer r.time.fetchMu.Unlock()
 	now, ok := r.time.now()
-	leader, self, led := r.Leader()
-	if ok || !led || self || time.Since(r.time.asked) < tellInterval {
+	leader, self, hasLeader := r.Leader()
+	if ok || !hasLeader || self || time.Since(r.time.lastFetch) < reportInterval {
 		return now, ok
 	}
-	r.time.asked = time.Now()
+	r.time.lastFetch = time.Now()
 	if h, err := r.Greet(context.Background(), leader); err == nil {
-		r.hearTime(h.Time)
+		r.adoptLeaderTime(h.Time)
 	}
 	return r.time.now()
 }
 
-// roughly says how far a clock was off, so that the next comparison says the same.
-func roughly(ahead time.Duration) string {
-	by, way := "seconds", " ahead"
+// formatSkew describes a clock skew coarsely, so that successive comparisons yield
+// the same message.
+func formatSkew(ahead time.Duration) string {
+	amount, direction := "seconds", " ahead"
 	if ahead.Abs() >= time.Minute {
-		by = ahead.Abs().Round(time.Minute).String()
+		amount = ahead.Abs().Round(time.Minute).String()
 	}
 	if ahead < 0 {
-		way = " behind"
+		direction = " behind"
 	}
-	return by + way
+	return amount + direction
 }
 
-// clockAnswer is what a voter said of the time.
-type clockAnswer struct {
+// clockSample holds one voter's wall clock and cluster time.
+type clockSample struct {
 	server raft.ServerID
-	clock  *time.Duration // how far its clock is ahead of this node's, from begun on; nil for no answer
-	now    tree.Time      // the cluster's time by its word; 0 if it does not know
+	offset *time.Duration // how far its clock is ahead of the local start time plus elapsed time; nil if unreachable
+	now    tree.Time      // the cluster time it reported; 0 if unknown
 }
 
-// AgreeOnTime compares the voters' clocks, and finds out the cluster's time where this
-// node does not know it. If it is urgent, a majority's answers do.
+// AgreeOnTime compares the voters' clocks, and initializes the cluster time if this
+// node does not know it. If urgent is set, it waits only for a majority.
 func (r *Roster) AgreeOnTime(ctx context.Context, urgent bool) error {
 	servers, err := r.Servers()
 	if err != nil {
 		return err
 	}
-	begun := time.Now()
-	answers := make(chan clockAnswer, len(servers))
+	start := time.Now()
+	samples := make(chan clockSample, len(servers))
 	voters := 0
 	for _, s := range servers {
 		if s.Suffrage == raft.Voter {
 			voters++
-			go func() { answers <- r.clockOf(ctx, s, begun) }()
+			go func() { samples <- r.sampleClock(ctx, s, start) }()
 		}
 	}
 	_, known := r.time.now()
-	told := tree.Time(0)
+	peerTime := tree.Time(0)
 	var clocks []time.Duration
 	ahead := make(map[string]time.Duration, voters)
 	for range voters {
-		a := <-answers
-		if a.clock != nil {
-			clocks = append(clocks, *a.clock)
-			ahead[peer.NodeOf(string(a.server))] = *a.clock
-			told = max(told, a.now)
+		a := <-samples
+		if a.offset != nil {
+			clocks = append(clocks, *a.offset)
+			ahead[peer.NodeOf(string(a.server))] = *a.offset
+			peerTime = max(peerTime, a.now)
 		}
-		// Where nobody knows the time, whoever is slow to answer might.
-		if urgent && (known || told != 0) && len(clocks) > voters/2 {
+		// If no voter has reported the cluster time so far, a slower one still
+		// might.
+		if urgent && (known || peerTime != 0) && len(clocks) > voters/2 {
 			break
 		}
 	}
@@ -186,28 +191,28 @@ func (r *Roster) AgreeOnTime(ctx context.Context, urgent bool) error {
 		return errs.New(errs.NotReady, nil, "%d of %d voters told the time, that is no majority", len(clocks), voters)
 	}
 	slices.Sort(clocks)
-	most := clocks[(len(clocks)-1)/2]
+	median := clocks[(len(clocks)-1)/2]
 	for server := range ahead {
-		if ahead[server] -= most; ahead[server].Abs() > clockWrong {
-			r.Observe(event.Event{Kind: event.Clock, Err: errors.New("the clock of " + server + " was " + roughly(ahead[server]))})
+		if ahead[server] -= median; ahead[server].Abs() > maxClockSkew {
+			r.Observe(event.Event{Kind: event.Clock, Err: errors.New("the clock of " + server + " was " + formatSkew(ahead[server]))})
 		}
 	}
-	now := begun.Round(0).Add(most + time.Since(begun))
+	now := start.Round(0).Add(median + time.Since(start))
 	switch {
 	case known:
-	case told != 0:
-		r.time.set(told)
+	case peerTime != 0:
+		r.time.set(peerTime)
 	default:
 		r.time.set(max(r.NewestTime(), tree.Time(now.UnixMicro())))
 	}
-	r.time.draw(now, ahead)
+	r.time.slewTo(now, ahead)
 	return nil
 }
 
-// clockOf asks a voter for its clock and for the cluster's time. One from before clocks
-// were told counts as if it had this node's.
-func (r *Roster) clockOf(ctx context.Context, s raft.Server, begun time.Time) clockAnswer {
-	a := clockAnswer{server: s.ID}
+// sampleClock queries a voter for its wall clock and the cluster time. A version
+// that does not report its clock is assumed to have the same clock as this node.
+func (r *Roster) sampleClock(ctx context.Context, s raft.Server, start time.Time) clockSample {
+	a := clockSample{server: s.ID}
 	clock := r.Config.Clock()
 	if !r.IsSelf(s) {
 		h, err := r.Greet(ctx, string(s.Address))
@@ -218,24 +223,25 @@ func (r *Roster) clockOf(ctx context.Context, s raft.Server, begun time.Time) cl
 			clock = time.UnixMicro(h.Clock)
 		}
 	}
-	// Without Round the monotonic readings would be compared.
-	ahead := clock.Round(0).Sub(begun.Round(0)) - time.Since(begun)
-	a.clock = &ahead
+	// Round(0) strips the monotonic readings, so that wall clocks are compared.
+	ahead := clock.Round(0).Sub(start.Round(0)) - time.Since(start)
+	a.offset = &ahead
 	return a
 }
 
-// KeepTime compares clocks again and again, until the context ends with the
-// leadership. Where that fails, the last comparison holds.
+// KeepTime compares clocks periodically until ctx is canceled, which happens when
+// leadership ends. If a comparison fails, the previous result stays in effect.
 func (r *Roster) KeepTime(ctx context.Context) {
-	for range signal.Every(timeInterval, ctx.Done()) {
+	for range signal.Every(clockSyncInterval, ctx.Done()) {
 		if err := r.AgreeOnTime(ctx, false); err != nil && ctx.Err() == nil {
 			r.Log.Debug("the clocks were not compared", "reason", err)
 		}
 	}
 }
 
-// hearTime takes the cluster's time from the leader.
-func (r *Roster) hearTime(now int64) {
+// adoptLeaderTime sets a follower's cluster time to the value that the leader
+// reported.
+func (r *Roster) adoptLeaderTime(now int64) {
 	if now != 0 && r.Leads() == nil {
 		r.time.set(tree.Time(now))
 	}

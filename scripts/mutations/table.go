@@ -136,7 +136,7 @@ func mutations() []mutation {
 			name: "old-copy-votes",
 			bug:  "a server votes at once on a directory that was put back from a copy",
 			edits: []edit{{
-				file: "cluster/roster/seat.go",
+				file: "cluster/roster/clearance.go",
 				old:  "\tif !hasLog {\n",
 				new:  "\tif hasLog || !hasLog {\n",
 			}},

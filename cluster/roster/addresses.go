@@ -14,32 +14,32 @@ import (
 	"github.com/treenode/treenode/cluster/signal"
 )
 
-// Members are known by their ids, wherever they are. The configuration has an address
-// for each, which only a leader can change. Where all of them have moved, nobody could
-// elect one. So a node that misses others looks for them: who answers at the addresses
-// that it was told to join, and says that it is one of them, is reached there.
+// Members are identified by ID, not by address. Only a leader can change the
+// addresses in the configuration, so if all members move, they cannot elect one. A
+// node that cannot reach other members therefore probes its join addresses, and
+// uses any address at which a missing member responds.
 
-// LookInterval is how often missing members are looked for.
+// LookInterval is how often a node searches for unreachable members.
 const LookInterval = 500 * time.Millisecond
 
-// FindMembers looks for members that do not answer, for as long as the node runs.
+// FindMembers searches for unreachable members until the node stops.
 func (r *Roster) FindMembers() {
 	for range signal.Every(LookInterval, r.Stopped()) {
-		if _, _, led := r.Leader(); !led || !r.seat.isTaken() {
+		if _, _, hasLeader := r.Leader(); !hasLeader || !r.clearance.isGranted() {
 			r.findMissing()
 		}
 	}
 }
 
-// findMissing looks for them once. A member that answers where it is supposed to be is
-// not looked for elsewhere: there may be a copy of its directory.
+// findMissing runs one search. It skips members that respond at their expected
+// address, because a node elsewhere may be running on a copy of their directory.
 func (r *Roster) findMissing() {
 	servers, err := r.Configured()
 	if err != nil {
 		return
 	}
-	var missing []raft.Server // as the configuration has them
-	for i, g := range r.greetEach(context.Background(), servers) {
+	var missing []raft.Server // with their configured addresses
+	for i, g := range r.helloEach(context.Background(), servers) {
 		if s := servers[i]; !r.IsSelf(s) && (g.err != nil || g.RaftID != string(s.ID) || g.ClusterID != r.Owner.ClusterID()) {
 			missing = append(missing, s)
 		}
@@ -47,8 +47,8 @@ func (r *Roster) findMissing() {
 	if len(missing) == 0 {
 		return
 	}
-	answers, _ := r.GreetAll(r.Join)
-	for _, h := range answers {
+	responses, _ := r.GreetAll(r.Join)
+	for _, h := range responses {
 		i := slices.IndexFunc(missing, func(s raft.Server) bool { return string(s.ID) == h.RaftID })
 		if i < 0 || h.ClusterID != r.Owner.ClusterID() {
 			continue
@@ -59,15 +59,16 @@ func (r *Roster) findMissing() {
 	}
 }
 
-// greeting is what a member answered.
-type greeting struct {
+// helloResult is the outcome of a Hello request to one member.
+type helloResult struct {
 	peer.Hello
 	err error
 }
 
-// greetEach greets servers where they are reached, all at once but for this one.
-func (r *Roster) greetEach(ctx context.Context, servers []raft.Server) []greeting {
-	all := make([]greeting, len(servers))
+// helloEach concurrently requests the Hello of every server but this one, at its
+// current address.
+func (r *Roster) helloEach(ctx context.Context, servers []raft.Server) []helloResult {
+	all := make([]helloResult, len(servers))
 	var wg sync.WaitGroup
 	for i, s := range servers {
 		if !r.IsSelf(s) {
@@ -78,10 +79,10 @@ func (r *Roster) greetEach(ctx context.Context, servers []raft.Server) []greetin
 	return all
 }
 
-// GreetAll greets whoever is at some addresses, all at once: machines that are off,
-// which refuse nothing, delay it no longer than one of them does. The problems are of those
-// that did not answer, by address.
-func (r *Roster) GreetAll(addresses []string) (answers []peer.Hello, problems map[string]error) {
+// GreetAll requests the Hello of the nodes at addresses. The requests run
+// concurrently, so several powered-off machines cost only one timeout. It returns
+// the responses, and the errors by address.
+func (r *Roster) GreetAll(addresses []string) (responses []peer.Hello, problems map[string]error) {
 	problems = map[string]error{}
 	var mu sync.Mutex
 	var wg sync.WaitGroup
@@ -94,16 +95,16 @@ func (r *Roster) GreetAll(addresses []string) (answers []peer.Hello, problems ma
 				problems[addr] = err
 				return
 			}
-			answers = append(answers, h)
+			responses = append(responses, h)
 		})
 	}
 	wg.Wait()
-	slices.SortFunc(answers, CompareHello)
-	return slices.CompactFunc(answers, func(a, b peer.Hello) bool { return a.RaftID == b.RaftID }), problems
+	slices.SortFunc(responses, CompareHello)
+	return slices.CompactFunc(responses, func(a, b peer.Hello) bool { return a.RaftID == b.RaftID }), problems
 }
 
-// resolve replaces names that stand for several addresses by all of these. One name may
-// be that of all peers.
+// resolve expands each host name that has several IP addresses, so that one name
+// can stand for all peers.
 func (r *Roster) resolve(addresses []string) []string {
 	var all []string
 	for _, addr := range addresses {
@@ -116,7 +117,7 @@ func (r *Roster) resolve(addresses []string) []string {
 		found, err := r.LookUpHost(ctx, host)
 		cancel()
 		if err != nil || len(found) < 2 {
-			all = append(all, addr) // the call says what is wrong with it
+			all = append(all, addr) // the call will report any lookup error
 			continue
 		}
 		for _, ip := range found {
@@ -127,7 +128,7 @@ func (r *Roster) resolve(addresses []string) []string {
 	return slices.Compact(all)
 }
 
-// CompareHello orders nodes by their ids.
+// CompareHello orders nodes by node ID, then by Raft ID.
 func CompareHello(a, b peer.Hello) int {
 	return cmp.Or(cmp.Compare(a.NodeID, b.NodeID), cmp.Compare(a.RaftID, b.RaftID))
 }
