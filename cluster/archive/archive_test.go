@@ -16,8 +16,9 @@ import (
 	"github.com/treenode/treenode/fsm/tree"
 )
 
-// view is a state with a few providers, and an answer that is remembered.
-func view(t testing.TB, providers int) *fsm.View {
+// testView returns a state with the given number of providers, and remembered
+// request results.
+func testView(t testing.TB, providers int) *fsm.View {
 	t.Helper()
 	m := fsm.New(nil)
 	for i := range providers {
@@ -50,11 +51,11 @@ func archiveOf(t testing.TB, v *fsm.View) ([]byte, Header) {
 }
 
 func TestRoundTrip(t *testing.T) {
-	for _, n := range []int{0, 3, 5000} { // the last has several pieces
-		v := view(t, n)
+	for _, n := range []int{0, 3, 5000} { // the last has several chunks
+		v := testView(t, n)
 		b, h := archiveOf(t, v)
 		digest := v.Digest()
-		if n == 5000 && len(b) < 2*pieceBytes {
+		if n == 5000 && len(b) < 2*chunkBytes {
 			t.Fatalf("%d bytes are not two pieces", len(b))
 		}
 		for name, from := range map[string]io.Reader{
@@ -74,40 +75,40 @@ func TestRoundTrip(t *testing.T) {
 	}
 }
 
-// Wherever an archive ends early, whichever byte differs: it is not whole.
-func TestDamage(t *testing.T) {
-	b, _ := archiveOf(t, view(t, 3))
+// Truncation at any length, and a change to any byte, are detected.
+func TestCorruptionDetected(t *testing.T) {
+	b, _ := archiveOf(t, testView(t, 3))
 	tried := 0
-	refused := func(what string, b []byte) {
+	expectRejected := func(what string, b []byte) {
 		t.Helper()
 		if _, err := Verify(bytes.NewReader(b)); !errors.Is(err, ErrDamaged) && !errors.Is(err, ErrVersion) {
 			t.Fatalf("%s: %v", what, err)
 		}
 		tried++
-		if tried%41 != 0 { // it builds the state each time
+		if tried%41 != 0 { // Read builds the state, so run it only now and then
 			return
 		}
 		if _, v, err := Read(bytes.NewReader(b)); v != nil || !errors.Is(err, ErrDamaged) && !errors.Is(err, ErrVersion) {
 			t.Fatalf("%s: %v", what, err)
 		}
 	}
-	some := func(yield func(int) bool) { // all of both ends, and a part of what is between
+	offsets := func(yield func(int) bool) { // every offset near both ends, and a sample in between
 		for n := range b {
 			if (n < 600 || n > len(b)-200 || n%11 == 0) && !yield(n) {
 				return
 			}
 		}
 	}
-	for n := range some {
-		refused(fmt.Sprintf("%d of %d bytes", n, len(b)), b[:n])
+	for n := range offsets {
+		expectRejected(fmt.Sprintf("%d of %d bytes", n, len(b)), b[:n])
 	}
-	for n := range some {
-		harmed := bytes.Clone(b)
-		harmed[n] ^= 1 << (n % 8)
-		refused(fmt.Sprintf("byte %d", n), harmed)
+	for n := range offsets {
+		corrupt := bytes.Clone(b)
+		corrupt[n] ^= 1 << (n % 8)
+		expectRejected(fmt.Sprintf("byte %d", n), corrupt)
 	}
-	refused("one byte more", append(bytes.Clone(b), 0))
-	refused("two archives", append(bytes.Clone(b), b...))
+	expectRejected("one byte more", append(bytes.Clone(b), 0))
+	expectRejected("two archives", append(bytes.Clone(b), b...))
 
 	newer := bytes.Clone(b)
 	newer[len(magic)] = version + 1
@@ -116,9 +117,10 @@ func TestDamage(t *testing.T) {
 	}
 }
 
-// A header that does not describe the state is found, though all sums fit.
-func TestHeaderIsOfTheState(t *testing.T) {
-	v := view(t, 3)
+// A header that does not match the state is detected, although all checksums are
+// valid.
+func TestHeaderMustMatchState(t *testing.T) {
+	v := testView(t, 3)
 	_, h := archiveOf(t, v)
 	for what, change := range map[string]func(*Header){
 		"index":    func(h *Header) { h.Index++ },
@@ -136,9 +138,10 @@ func TestHeaderIsOfTheState(t *testing.T) {
 	}
 }
 
-// So is a footer.
-func TestFooterIsOfTheState(t *testing.T) {
-	v := view(t, 3)
+// A footer that does not match the state is detected, although all checksums are
+// valid.
+func TestFooterMustMatchState(t *testing.T) {
+	v := testView(t, 3)
 	b, _ := archiveOf(t, v)
 	digest := v.Digest()
 	wrong := bytes.Replace(b[:len(b)-sha256.Size], []byte(hex.EncodeToString(digest[:])), bytes.Repeat([]byte("0"), 2*sha256.Size), 1)
@@ -163,8 +166,8 @@ func (d *fullDisk) Write(b []byte) (int, error) {
 	return len(b), nil
 }
 
-func TestErrorsOfOthersAreTheirs(t *testing.T) {
-	v := view(t, 3)
+func TestIOErrorsAreNotCorruption(t *testing.T) {
+	v := testView(t, 3)
 	b, h := archiveOf(t, v)
 	for n := 0; n < len(b); n += 29 {
 		if err := Write(&fullDisk{n}, h, v); !errors.Is(err, errFull) {
@@ -175,33 +178,33 @@ func TestErrorsOfOthersAreTheirs(t *testing.T) {
 			t.Fatalf("reading, %d bytes: %v", n, err)
 		}
 	}
-	h.Program = strings.Repeat("x", recordBytesMax)
+	h.Program = strings.Repeat("x", maxRecordBytes)
 	if err := Write(io.Discard, h, v); err == nil {
 		t.Error("a header over its limit was written")
 	}
 }
 
-// An archive that is changed while its sums are made to fit must not crash the
-// reader, and what it lets pass must be a state that holds.
+// A modified archive with a valid checksum must not crash the reader, and any state
+// that it accepts must satisfy the invariants.
 func FuzzRead(f *testing.F) {
-	b, _ := archiveOf(f, view(f, 2))
+	b, _ := archiveOf(f, testView(f, 2))
 	f.Add(b[:len(b)-sha256.Size])
 	f.Add([]byte(magic + "\x01\x00\x00\x00\x02{}\x00\x00\x00\x00\x00\x00\x00\x02{}"))
 	f.Add([]byte{})
 	f.Fuzz(func(t *testing.T, b []byte) {
 		sum := sha256.Sum256(b)
-		whole := append(bytes.Clone(b), sum[:]...)
-		c, v, err := Read(bytes.NewReader(whole))
+		sealed := append(bytes.Clone(b), sum[:]...)
+		c, v, err := Read(bytes.NewReader(sealed))
 		if err != nil {
 			if v != nil || !errors.Is(err, ErrDamaged) && !errors.Is(err, ErrVersion) {
 				t.Fatal(v, err)
 			}
 			return
 		}
-		if c.Index != v.Index || c.Bytes != int64(len(whole)) || v.Tree.Check() != nil {
+		if c.Index != v.Index || c.Bytes != int64(len(sealed)) || v.Tree.Check() != nil {
 			t.Fatalf("%+v", c)
 		}
-		if _, err := Verify(bytes.NewReader(whole)); err != nil {
+		if _, err := Verify(bytes.NewReader(sealed)); err != nil {
 			t.Fatal(err)
 		}
 	})

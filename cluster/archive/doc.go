@@ -1,28 +1,35 @@
-// Package archive is the form of a backup: one state of a cluster in a file or a
-// stream, with what is needed to tell whether it is whole.
+// Package archive defines the backup format: one state of a cluster in a file or
+// stream, with checksums to verify it.
 //
-// # Form
+// # Format
 //
-// The magic and the format version, a byte. The header: its length, four bytes,
-// and JSON. The snapshot as package fsm writes it, in pieces: the length of each,
-// four bytes, and the piece; the length 0 ends them. The footer: its length, four
-// bytes, and JSON. Last the SHA-256 of every byte before it. Numbers are
-// big-endian. A format version is never changed: what an older program could not
-// read gets a new one, but for fields of header and footer that it may leave out
-// of account.
+// An archive has these parts, with big-endian numbers:
+//
+//   - the magic string and a one-byte format version;
+//   - the header, as a four-byte length and JSON;
+//   - the snapshot as package fsm writes it, in chunks that each have a four-byte
+//     length, ended by a length of 0;
+//   - the footer, as a four-byte length and JSON;
+//   - the SHA-256 of all preceding bytes.
+//
+// A format version never changes. Anything that an older program could not read
+// gets a new version, except for header and footer fields that it may safely
+// ignore.
 //
 // # Guarantees
 //
-//   - An archive that was cut off anywhere, or of which a byte is not what was
-//     written, is never taken for whole: Verify and Read say so.
-//   - What follows the end is an error, so that two archives in one file, or the
-//     remains of a longer one, are seen.
-//   - Read also checks the state: every invariant of it, and that its digest, index
-//     and counts are those that header and footer say.
-//   - Reading allocates no more than what is there, whatever lengths it says.
+//   - Verify and Read detect an archive that is truncated anywhere or has any
+//     modified byte.
+//   - Trailing data is an error, which reveals two archives in one file, or the
+//     remains of a longer one.
+//   - Read also checks all invariants of the state, and that its digest, index and
+//     counts match the header and footer.
+//   - A declared length cannot make the reader allocate more than the data that is
+//     present.
 //
 // # Known limits
 //
-// The sums show damage, not malice: an archive is not signed, and not encrypted.
-// Who may write to where archives are kept can put another state there.
+// The checksums detect corruption, not tampering: an archive is neither signed nor
+// encrypted. Anyone who can write to the archive's location can substitute another
+// state.
 package archive

@@ -15,7 +15,7 @@ import (
 	"github.com/treenode/treenode/fsm"
 )
 
-// Content is what an archive was found to hold.
+// Content describes an archive that has been read.
 type Content struct {
 	Header
 	Footer
@@ -23,28 +23,27 @@ type Content struct {
 	Bytes int64 `json:"bytes"`
 }
 
-// Verify reads an archive to its end and checks its sums and those of the
-// snapshot, without building the state. Its memory does not grow with the
-// archive. Errors about the content wrap ErrDamaged or ErrVersion; any other
-// is the reader's.
+// Verify reads a whole archive and checks its checksums and those of the snapshot,
+// without building the state, in constant memory. An error about the content wraps
+// ErrDamaged or ErrVersion; any other comes from the reader.
 func Verify(from io.Reader) (Content, error) {
 	r := newReader(from)
-	c, err := r.archive(func(snapshot io.Reader) error {
+	c, err := r.readArchive(func(snapshot io.Reader) error {
 		sum := fsm.NewSnapshotSum()
 		if _, err := io.Copy(sum, snapshot); err != nil {
 			return err
 		}
 		return sum.Check()
 	})
-	return c, r.explain(err)
+	return c, r.classify(err)
 }
 
-// Read reads an archive to its end, as Verify does, and returns the state that it
-// holds, after checking every invariant of it and that it is what the header says.
+// Read is like Verify, but also returns the state, after checking its invariants
+// and that it matches the header.
 func Read(from io.Reader) (Content, *fsm.View, error) {
 	r := newReader(from)
 	var v *fsm.View
-	c, err := r.archive(func(snapshot io.Reader) (err error) {
+	c, err := r.readArchive(func(snapshot io.Reader) (err error) {
 		v, err = fsm.ReadSnapshot(snapshot)
 		return err
 	})
@@ -52,42 +51,43 @@ func Read(from io.Reader) (Content, *fsm.View, error) {
 		err = c.check(v)
 	}
 	if err != nil {
-		return c, nil, r.explain(err)
+		return c, nil, r.classify(err)
 	}
 	return c, v, nil
 }
 
-// Is reports whether bytes begin as an archive does.
-func Is(begin []byte) bool { return bytes.HasPrefix(begin, []byte(magic)) }
+// Is reports whether prefix is the start of an archive.
+func Is(prefix []byte) bool { return bytes.HasPrefix(prefix, []byte(magic)) }
 
-// check compares what is said of the state with the state.
+// check verifies the state's invariants, and compares it with the header and
+// footer.
 func (c Content) check(v *fsm.View) error {
 	if err := v.Tree.Check(); err != nil {
 		return err
 	}
-	is := HeaderOf(v)
+	actual := HeaderOf(v)
 	digest := v.Digest()
-	for _, of := range []struct{ what, said, is string }{
-		{"index", fmt.Sprint(c.Index), fmt.Sprint(is.Index)},
-		{"revision", fmt.Sprint(c.Revision), fmt.Sprint(is.Revision)},
-		{"number of providers", fmt.Sprint(c.Providers), fmt.Sprint(is.Providers)},
-		{"number of consumers", fmt.Sprint(c.Consumers), fmt.Sprint(is.Consumers)},
+	for _, f := range []struct{ what, declared, actual string }{
+		{"index", fmt.Sprint(c.Index), fmt.Sprint(actual.Index)},
+		{"revision", fmt.Sprint(c.Revision), fmt.Sprint(actual.Revision)},
+		{"number of providers", fmt.Sprint(c.Providers), fmt.Sprint(actual.Providers)},
+		{"number of consumers", fmt.Sprint(c.Consumers), fmt.Sprint(actual.Consumers)},
 		{"digest", c.Digest, hex.EncodeToString(digest[:])},
 	} {
-		if of.said != of.is {
-			return fmt.Errorf("it says that its state has the %s %s, and that has %s", of.what, of.said, of.is)
+		if f.declared != f.actual {
+			return fmt.Errorf("it says that its state has the %s %s, and that has %s", f.what, f.declared, f.actual)
 		}
 	}
 	return nil
 }
 
-// reader hashes what it reads, and keeps the first failure of the source.
+// reader hashes the data that it reads, and remembers a failure of the source.
 type reader struct {
-	source io.Reader
-	in     *bufio.Reader
-	sum    hash.Hash
-	bytes  int64
-	broken error // of the source
+	source    io.Reader
+	in        *bufio.Reader
+	sum       hash.Hash
+	bytes     int64
+	sourceErr error
 }
 
 func newReader(from io.Reader) *reader {
@@ -96,57 +96,57 @@ func newReader(from io.Reader) *reader {
 	return r
 }
 
-// sourceReader notes why the source ended, if that was not its end.
+// sourceReader records any error of the source other than io.EOF.
 type sourceReader struct{ *reader }
 
 // Read implements io.Reader.
 func (s sourceReader) Read(b []byte) (int, error) {
 	n, err := s.source.Read(b)
 	if err != nil && !errors.Is(err, io.EOF) {
-		s.broken = err
+		s.sourceErr = err
 	}
 	return n, err
 }
 
-// explain tells an archive that is not whole from one that could not be read.
-func (r *reader) explain(err error) error {
+// classify distinguishes a corrupt archive from one that could not be read.
+func (r *reader) classify(err error) error {
 	switch {
 	case err == nil, errors.Is(err, ErrVersion):
 		return err
-	case r.broken != nil:
-		return fmt.Errorf("reading the archive: %w", r.broken)
+	case r.sourceErr != nil:
+		return fmt.Errorf("reading the archive: %w", r.sourceErr)
 	case errors.Is(err, io.EOF), errors.Is(err, io.ErrUnexpectedEOF):
 		return fmt.Errorf("%w: it ends after %d bytes, before its end", ErrDamaged, r.bytes)
 	}
 	return fmt.Errorf("%w: %w", ErrDamaged, err)
 }
 
-func (r *reader) full(b []byte) error {
+func (r *reader) readFull(b []byte) error {
 	n, err := io.ReadFull(r.in, b)
 	r.bytes += int64(n)
 	r.sum.Write(b[:n])
 	return err
 }
 
-func (r *reader) length(what string, most uint32) (uint32, error) {
+func (r *reader) readLength(what string, limit uint32) (uint32, error) {
 	var b [4]byte
-	if err := r.full(b[:]); err != nil {
+	if err := r.readFull(b[:]); err != nil {
 		return 0, err
 	}
 	n := binary.BigEndian.Uint32(b[:])
-	if n > most {
-		return 0, fmt.Errorf("its %s has %d bytes, over the limit of %d", what, n, most)
+	if n > limit {
+		return 0, fmt.Errorf("its %s has %d bytes, over the limit of %d", what, n, limit)
 	}
 	return n, nil
 }
 
-func (r *reader) record(what string, into any) error {
-	n, err := r.length(what, recordBytesMax)
+func (r *reader) readJSON(what string, into any) error {
+	n, err := r.readLength(what, maxRecordBytes)
 	if err != nil {
 		return err
 	}
 	b := make([]byte, n)
-	if err := r.full(b); err != nil {
+	if err := r.readFull(b); err != nil {
 		return err
 	}
 	if err := json.Unmarshal(b, into); err != nil {
@@ -155,33 +155,34 @@ func (r *reader) record(what string, into any) error {
 	return nil
 }
 
-// archive reads all of it. Take reads the snapshot to its end.
-func (r *reader) archive(take func(snapshot io.Reader) error) (Content, error) {
+// readArchive reads the whole archive. readSnapshot must consume the entire
+// snapshot.
+func (r *reader) readArchive(readSnapshot func(snapshot io.Reader) error) (Content, error) {
 	var c Content
-	begin := make([]byte, len(magic)+1)
-	if err := r.full(begin[:len(magic)]); err != nil {
+	prefix := make([]byte, len(magic)+1)
+	if err := r.readFull(prefix[:len(magic)]); err != nil {
 		return c, err
 	}
-	if !Is(begin) {
+	if !Is(prefix) {
 		return c, errors.New("it does not begin as one")
 	}
-	if err := r.full(begin[len(magic):]); err != nil {
+	if err := r.readFull(prefix[len(magic):]); err != nil {
 		return c, err
 	}
-	if v := begin[len(magic)]; v != version {
+	if v := prefix[len(magic)]; v != version {
 		return c, fmt.Errorf("%w: version %d, not %d", ErrVersion, v, version)
 	}
-	if err := r.record("header", &c.Header); err != nil {
+	if err := r.readJSON("header", &c.Header); err != nil {
 		return c, err
 	}
-	p := &pieceReader{r: r}
-	if err := take(p); err != nil {
+	p := &chunkReader{r: r}
+	if err := readSnapshot(p); err != nil {
 		return c, err
 	}
 	if !p.ended {
 		return c, errors.New("bytes follow the snapshot's end")
 	}
-	if err := r.record("footer", &c.Footer); err != nil {
+	if err := r.readJSON("footer", &c.Footer); err != nil {
 		return c, err
 	}
 	if c.SnapshotBytes != p.bytes {
@@ -189,7 +190,7 @@ func (r *reader) archive(take func(snapshot io.Reader) error) (Content, error) {
 	}
 	want := r.sum.Sum(nil)
 	have := make([]byte, sha256.Size)
-	if err := r.full(have); err != nil {
+	if err := r.readFull(have); err != nil {
 		return c, err
 	}
 	if !bytes.Equal(want, have) {
@@ -205,22 +206,22 @@ func (r *reader) archive(take func(snapshot io.Reader) error) (Content, error) {
 	return c, nil
 }
 
-// pieceReader reads the snapshot in an archive.
-type pieceReader struct {
-	r     *reader
-	left  uint32 // of the piece
-	bytes int64
-	ended bool
+// chunkReader reads the snapshot from an archive's chunks.
+type chunkReader struct {
+	r         *reader
+	remaining uint32 // in the current chunk
+	bytes     int64
+	ended     bool
 }
 
-// Read implements io.Reader. Where the archive ends before the snapshot does, the
-// error is io.ErrUnexpectedEOF.
-func (p *pieceReader) Read(b []byte) (int, error) {
+// Read implements io.Reader. It returns io.ErrUnexpectedEOF if the archive ends
+// within the snapshot.
+func (p *chunkReader) Read(b []byte) (int, error) {
 	if p.ended {
 		return 0, io.EOF
 	}
-	if p.left == 0 {
-		n, err := p.r.length("snapshot's piece", pieceBytesMax)
+	if p.remaining == 0 {
+		n, err := p.r.readLength("snapshot's piece", maxChunkBytes)
 		switch {
 		case errors.Is(err, io.EOF):
 			return 0, io.ErrUnexpectedEOF
@@ -230,13 +231,13 @@ func (p *pieceReader) Read(b []byte) (int, error) {
 			p.ended = true
 			return 0, io.EOF
 		}
-		p.left = n
+		p.remaining = n
 	}
-	n, err := p.r.in.Read(b[:min(uint32(min(len(b), pieceBytesMax)), p.left)])
+	n, err := p.r.in.Read(b[:min(uint32(min(len(b), maxChunkBytes)), p.remaining)])
 	p.r.sum.Write(b[:n])
 	p.r.bytes += int64(n)
 	p.bytes += int64(n)
-	p.left -= uint32(n) //nolint:gosec // at most left
+	p.remaining -= uint32(n) //nolint:gosec // at most remaining
 	if errors.Is(err, io.EOF) {
 		err = io.ErrUnexpectedEOF
 	}
