@@ -13,12 +13,12 @@ import (
 	"testing"
 )
 
-// line is a key as it stands in a file, all of whose bytes are b.
-func line(name string, b byte) string {
+// keyLine returns a line of a key file, with every byte of the secret set to b.
+func keyLine(name string, b byte) string {
 	return name + ":" + base64.StdEncoding.EncodeToString(bytes.Repeat([]byte{b}, KeyLen))
 }
 
-func keysOf(t testing.TB, lines ...string) *Keys {
+func parseKeys(t testing.TB, lines ...string) *Keys {
 	t.Helper()
 	k, err := Parse([]byte(strings.Join(lines, "\n")))
 	if err != nil {
@@ -27,8 +27,8 @@ func keysOf(t testing.TB, lines ...string) *Keys {
 	return k
 }
 
-// The vectors of the specification.
-func TestRecordIsXAES(t *testing.T) {
+// The test vectors are from the specification.
+func TestRecordMatchesXAESVectors(t *testing.T) {
 	nonce := []byte("ABCDEFGHIJKLMNOPQRSTUVWX")
 	for _, c := range []struct {
 		key             byte
@@ -41,18 +41,18 @@ func TestRecordIsXAES(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		aead, err := k.of(nonce)
+		aead, err := k.cipherFor(nonce)
 		if err != nil {
 			t.Fatal(err)
 		}
-		if got := hex.EncodeToString(aead.Seal(nil, nonce[12:], []byte("XAES-256-GCM"), []byte(c.context))); got != c.sealed { //nolint:gosec // the vectors have it
+		if got := hex.EncodeToString(aead.Seal(nil, nonce[12:], []byte("XAES-256-GCM"), []byte(c.context))); got != c.sealed { //nolint:gosec // the test vectors fix the nonce
 			t.Errorf("key %d: %s, not %s", c.key, got, c.sealed)
 		}
 	}
 }
 
 func TestRecords(t *testing.T) {
-	keys := keysOf(t, line("new", 1), line("old", 2))
+	keys := parseKeys(t, keyLine("new", 1), keyLine("old", 2))
 	k := keys.Active()
 	for _, text := range []string{"", "x", strings.Repeat("payload", 1000)} {
 		b := append([]byte("head"), make([]byte, Lead)...)
@@ -94,7 +94,7 @@ func TestRecords(t *testing.T) {
 	}
 }
 
-func seal(t testing.TB, k *Key, context string, text []byte, piece int) []byte {
+func seal(t testing.TB, k *Key, context string, text []byte, writeSize int) []byte {
 	t.Helper()
 	var b bytes.Buffer
 	w, err := NewWriter(&b, k, context)
@@ -102,7 +102,7 @@ func seal(t testing.TB, k *Key, context string, text []byte, piece int) []byte {
 		t.Fatal(err)
 	}
 	for len(text) > 0 {
-		n := min(piece, len(text))
+		n := min(writeSize, len(text))
 		if m, err := w.Write(text[:n]); err != nil || m != n {
 			t.Fatal(m, err)
 		}
@@ -135,14 +135,14 @@ func headerLen(t testing.TB, sealed []byte) int {
 }
 
 func TestStreams(t *testing.T) {
-	keys := keysOf(t, line("new", 1), line("old", 2))
+	keys := parseKeys(t, keyLine("new", 1), keyLine("old", 2))
 	for _, size := range []int{0, 1, chunkLen - 1, chunkLen, chunkLen + 1, 3 * chunkLen, 3*chunkLen + 77} {
 		text := make([]byte, size)
 		for i := range text {
 			text[i] = byte(i >> 8)
 		}
-		for _, piece := range []int{100, 70000, 1 << 20} {
-			sealed := seal(t, keys.Active(), "7", text, piece)
+		for _, writeSize := range []int{100, 70000, 1 << 20} {
+			sealed := seal(t, keys.Active(), "7", text, writeSize)
 			if got, err := open(sealed, keys, "7"); err != nil || !bytes.Equal(got, text) {
 				t.Errorf("%d bytes: %d came back: %v", size, len(got), err)
 			}
@@ -157,28 +157,28 @@ func TestStreams(t *testing.T) {
 	}
 }
 
-// A stream of which anything was moved, changed, doubled, left out or cut off is
-// found, and nothing of it that is not authentic is given out.
-func TestStreamsThatWereChanged(t *testing.T) {
-	keys := keysOf(t, line("new", 1))
+// Moved, modified, duplicated, dropped and truncated chunks are detected, and no
+// unauthenticated data is returned.
+func TestTamperedStreams(t *testing.T) {
+	keys := parseKeys(t, keyLine("new", 1))
 	text := bytes.Repeat([]byte("0123456789abcdef"), 3*chunkLen/16+5)
 	sealed := seal(t, keys.Active(), "7", text, chunkLen)
-	head := headerLen(t, sealed)
+	headerSize := headerLen(t, sealed)
 	chunk := func(n int) []byte {
-		return sealed[head+n*(chunkLen+tagLen) : min(len(sealed), head+(n+1)*(chunkLen+tagLen))]
+		return sealed[headerSize+n*(chunkLen+tagLen) : min(len(sealed), headerSize+(n+1)*(chunkLen+tagLen))]
 	}
 	other := seal(t, keys.Active(), "7", text, chunkLen)
 	for name, b := range map[string][][]byte{
-		"exchanged":      {sealed[:head], chunk(1), chunk(0), chunk(2), chunk(3)},
-		"left out":       {sealed[:head], chunk(0), chunk(2), chunk(3)},
-		"doubled":        {sealed[:head], chunk(0), chunk(0), chunk(1), chunk(2), chunk(3)},
-		"last missing":   {sealed[:head], chunk(0), chunk(1), chunk(2)},
+		"exchanged":      {sealed[:headerSize], chunk(1), chunk(0), chunk(2), chunk(3)},
+		"left out":       {sealed[:headerSize], chunk(0), chunk(2), chunk(3)},
+		"doubled":        {sealed[:headerSize], chunk(0), chunk(0), chunk(1), chunk(2), chunk(3)},
+		"last missing":   {sealed[:headerSize], chunk(0), chunk(1), chunk(2)},
 		"cut in a chunk": {sealed[:len(sealed)-7]},
-		"no chunk":       {sealed[:head]},
+		"no chunk":       {sealed[:headerSize]},
 		"more behind":    {sealed, []byte("x")},
 		"chunk behind":   {sealed, chunk(3)},
-		"other's chunk":  {sealed[:head], chunk(0), other[head+chunkLen+tagLen:]},
-		"other's header": {other[:head], sealed[head:]},
+		"other's chunk":  {sealed[:headerSize], chunk(0), other[headerSize+chunkLen+tagLen:]},
+		"other's header": {other[:headerSize], sealed[headerSize:]},
 	} {
 		got, err := open(bytes.Join(b, nil), keys, "7")
 		if !errors.Is(err, ErrForged) {
@@ -192,7 +192,7 @@ func TestStreamsThatWereChanged(t *testing.T) {
 		t.Errorf("another context: %v", err)
 	}
 	var missing *MissingKeyError
-	for at := range head {
+	for at := range headerSize {
 		b := bytes.Clone(sealed)
 		b[at] ^= 1
 		if _, err := open(b, keys, "7"); err == nil || errors.As(err, &missing) {
@@ -202,32 +202,32 @@ func TestStreamsThatWereChanged(t *testing.T) {
 }
 
 func TestMissingKeysAreNamed(t *testing.T) {
-	sealed := seal(t, keysOf(t, line("march", 1)).Active(), "", []byte("x"), 1)
+	sealed := seal(t, parseKeys(t, keyLine("march", 1)).Active(), "", []byte("x"), 1)
 	for name, keys := range map[string]*Keys{
-		"none": nil, "plain": keysOf(t, "plain"), "another": keysOf(t, line("april", 2)), "same name": keysOf(t, line("march", 2)),
+		"none": nil, "plain": parseKeys(t, "plain"), "another": parseKeys(t, keyLine("april", 2)), "same name": parseKeys(t, keyLine("march", 2)),
 	} {
 		var missing *MissingKeyError
 		if _, err := open(sealed, keys, ""); !errors.As(err, &missing) || !strings.Contains(err.Error(), `"march" (`) {
 			t.Errorf("%s: %v", name, err)
 		}
 	}
-	// The name is for people, the fingerprint counts.
-	if got, err := open(sealed, keysOf(t, line("april", 2), line("renamed", 1)), ""); err != nil || string(got) != "x" {
+	// Keys are matched by fingerprint, not by name.
+	if got, err := open(sealed, parseKeys(t, keyLine("april", 2), keyLine("renamed", 1)), ""); err != nil || string(got) != "x" {
 		t.Errorf("under another name: %q, %v", got, err)
 	}
 }
 
 func TestParse(t *testing.T) {
-	good := line("k1", 1)
+	good := keyLine("k1", 1)
 	for name, c := range map[string]struct {
-		text, want string // the names, or what the error says
+		text, want string // the key names, or a substring of the error
 	}{
 		"one":            {good, "k1"},
-		"several":        {"# of spring\n\n" + good + "\r\n  " + line("k2", 2) + "\n", "k1 k2"},
+		"several":        {"# of spring\n\n" + good + "\r\n  " + keyLine("k2", 2) + "\n", "k1 k2"},
 		"with a mark":    {"\ufeff" + good + " \u00a0\n", "k1"},
-		"joined":         {good + "\r\n\ufeff" + line("k2", 2), "k1 k2"},
+		"joined":         {good + "\r\n\ufeff" + keyLine("k2", 2), "k1 k2"},
 		"UTF-16":         {"\xff\xfe" + strings.Join(strings.Split(good, ""), "\x00") + "\x00", "k1"},
-		"commas":         {good + "," + line("k2", 2), "k1 k2"},
+		"commas":         {good + "," + keyLine("k2", 2), "k1 k2"},
 		"plain":          {"plain\n" + good, "plain k1"},
 		"plain alone":    {"plain", "plain"},
 		"nothing":        {"# no\n", "there is no key"},
@@ -235,12 +235,12 @@ func TestParse(t *testing.T) {
 		"no name":        {strings.TrimPrefix(good, "k1"), "line 1: the name"},
 		"no colon":       {"x" + strings.Repeat("A", 43) + "=", "line 1: it is not of the form"},
 		"bad name":       {"a b:" + good, "line 1: the name"},
-		"plain as name":  {line("plain", 1), "line 1: the name"},
+		"plain as name":  {keyLine("plain", 1), "line 1: the name"},
 		"short":          {"k1:" + base64.StdEncoding.EncodeToString(make([]byte, 16)), `line 1: key "k1": a key has 32 bytes, not 16`},
 		"no base64":      {"k1:SecretSecret!", `line 1: key "k1" is not base64`},
 		"swapped":        {"SecretSecretSecretSecretSecretSecretSecretSec:k1", "line 1: key with a long name is not base64"},
-		"twice":          {good + "\n" + line("k1", 2), `line 2: key "k1" is there twice`},
-		"same key":       {good + "\n" + line("k2", 1), `line 2: key "k2" is there twice, or another name for "k1"`},
+		"twice":          {good + "\n" + keyLine("k1", 2), `line 2: key "k1" is there twice`},
+		"same key":       {good + "\n" + keyLine("k2", 1), `line 2: key "k2" is there twice, or another name for "k1"`},
 		"too long":       {strings.Repeat("#", TextLenMax+1), "longer than"},
 		"too many lines": {manyKeys(KeysMax + 1), "more than 32 keys"},
 	} {
@@ -267,18 +267,18 @@ func TestParse(t *testing.T) {
 func manyKeys(n int) string {
 	var b strings.Builder
 	for i := range n {
-		b.WriteString(line(fmt.Sprintf("k%d", i), byte(i)) + "\n")
+		b.WriteString(keyLine(fmt.Sprintf("k%d", i), byte(i)) + "\n")
 	}
 	return b.String()
 }
 
-func TestNothingShowsAKey(t *testing.T) {
+func TestFormattingHidesSecrets(t *testing.T) {
 	secret := bytes.Repeat([]byte("s"), KeyLen)
 	k, err := newKey("k1", secret)
 	if err != nil {
 		t.Fatal(err)
 	}
-	keys := keysOf(t, "k1:"+base64.StdEncoding.EncodeToString(secret))
+	keys := parseKeys(t, "k1:"+base64.StdEncoding.EncodeToString(secret))
 	for _, v := range []any{k, *k, keys, *keys, NewRing(keys)} {
 		for _, verb := range []string{"%v", "%+v", "%#v", "%s", "%x", "%d"} {
 			text := strings.ToLower(fmt.Sprintf(verb, v))
@@ -291,7 +291,7 @@ func TestNothingShowsAKey(t *testing.T) {
 
 func TestReadFile(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "keys")
-	if err := os.WriteFile(path, []byte(line("k1", 1)), 0o600); err != nil {
+	if err := os.WriteFile(path, []byte(keyLine("k1", 1)), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	if k, err := ReadFile(path); err != nil || k.ActiveRef().Name != "k1" {
@@ -311,19 +311,19 @@ func TestReadFile(t *testing.T) {
 }
 
 func TestRing(t *testing.T) {
-	k1, k2, k3 := line("k1", 1), line("k2", 2), line("k3", 3)
-	ring := NewRing(keysOf(t, k1, k3))
+	k1, k2, k3 := keyLine("k1", 1), keyLine("k2", 2), keyLine("k3", 3)
+	ring := NewRing(parseKeys(t, k1, k3))
 	old, used := ring.Keys().Active().Ref(), []Ref{{}}
 	ring.Use("the log", func() []Ref { return used })
-	if err := ring.Replace(keysOf(t, k2)); err == nil || !strings.Contains(err.Error(), `"k1"`) {
+	if err := ring.Replace(parseKeys(t, k2)); err == nil || !strings.Contains(err.Error(), `"k1"`) {
 		t.Errorf("the active key goes: %v", err)
 	}
 	used = []Ref{old}
-	if err := ring.Replace(keysOf(t, k2, k1)); err != nil {
+	if err := ring.Replace(parseKeys(t, k2, k1)); err != nil {
 		t.Fatal(err)
 	}
 	var missing *MissingKeyError
-	if err := ring.Replace(keysOf(t, k2)); !errors.As(err, &missing) || missing.Keys[0] != old {
+	if err := ring.Replace(parseKeys(t, k2)); !errors.As(err, &missing) || missing.Keys[0] != old {
 		t.Errorf("a key in use goes: %v", err)
 	}
 	if got := ring.Keys().ActiveRef().Name; got != "k2" {
@@ -333,31 +333,31 @@ func TestRing(t *testing.T) {
 		t.Errorf("in use: %v", got)
 	}
 	ring.Use("the log", func() []Ref { return nil })
-	if err := ring.Replace(keysOf(t, k2)); err != nil {
+	if err := ring.Replace(parseKeys(t, k2)); err != nil {
 		t.Errorf("nothing needs it any more: %v", err)
 	}
-	if err := ring.Replace(keysOf(t, "plain")); err == nil {
+	if err := ring.Replace(parseKeys(t, "plain")); err == nil {
 		t.Error("the active key goes with the last")
 	}
-	if err := ring.Replace(keysOf(t, "plain", k2)); err != nil || ring.Keys().Active() != nil {
+	if err := ring.Replace(parseKeys(t, "plain", k2)); err != nil || ring.Keys().Active() != nil {
 		t.Error("nothing new should be sealed:", err)
 	}
 }
 
 func FuzzParse(f *testing.F) {
-	f.Add([]byte(line("k1", 1) + "\nplain"))
+	f.Add([]byte(keyLine("k1", 1) + "\nplain"))
 	f.Add([]byte("plain,k:,"))
 	f.Fuzz(func(t *testing.T, text []byte) {
 		k, err := Parse(text)
-		if err == nil && len(k.Refs()) == 0 && !bytes.Contains(text, []byte(plainWord)) {
+		if err == nil && len(k.Refs()) == 0 && !bytes.Contains(text, []byte(plainKeyword)) {
 			t.Error("no keys, and no error")
 		}
 	})
 }
 
-// Whatever is read, it ends, and gives nothing but what was sealed.
+// For any input, the reader terminates and returns only what was sealed.
 func FuzzReader(f *testing.F) {
-	keys := keysOf(f, line("k1", 1))
+	keys := parseKeys(f, keyLine("k1", 1))
 	text := []byte("some text")
 	sealed := seal(f, keys.Active(), "7", text, 3)
 	f.Add(sealed)

@@ -8,8 +8,8 @@ import (
 )
 
 // ReadFile reads a set of keys from a file; see Parse. It must be a regular file
-// that nobody but its owner may read or write.
-// The error names the path and nothing of its content.
+// that only its owner can access. An error names the path but reveals no key
+// material.
 func ReadFile(path string) (_ *Keys, err error) {
 	f, err := os.Open(path)
 	if err != nil {

@@ -12,30 +12,29 @@ import (
 const (
 	// KeyLen is the length of a key in bytes.
 	KeyLen = 32
-	// NameLenMax bounds the name of a key.
+	// NameLenMax is the maximum length of a key's name.
 	NameLenMax = 64
 	// IDLen is the length of an ID.
 	IDLen = 8
 )
 
-// ID is a key's fingerprint. It says nothing of the key. The zero ID stands for
-// no key: what has it is not sealed.
+// ID is a key's fingerprint. It reveals nothing about the key. The zero ID means no
+// key, and so unencrypted data.
 type ID [IDLen]byte
 
-// String is the ID in hexadecimal digits.
+// String returns the ID in hexadecimal.
 func (id ID) String() string { return hex.EncodeToString(id[:]) }
 
-// Ref names a key: by what its owner calls it, and by its fingerprint. The zero
-// Ref stands for no key.
+// Ref identifies a key by its name and fingerprint. The zero Ref means no key.
 type Ref struct {
 	Name string
 	ID   ID
 }
 
-// IsPlain reports whether it stands for no key.
+// IsPlain reports whether r means no key.
 func (r Ref) IsPlain() bool { return r.ID == ID{} }
 
-// String is the name, and the fingerprint in brackets.
+// String returns the name, followed by the fingerprint in parentheses.
 func (r Ref) String() string {
 	if r.IsPlain() {
 		return "no key"
@@ -43,15 +42,15 @@ func (r Ref) String() string {
 	return fmt.Sprintf("%q (%v)", r.Name, r.ID)
 }
 
-// Key is one named key. It is immutable; its methods may be called concurrently.
+// Key is one named key. It is immutable and safe for concurrent use.
 type Key struct {
 	ref Ref
-	// What is secret is in functions only: no formatting shows what they hold.
-	derive func(salt []byte, purpose string, length int) ([]byte, error)
-	record func(nonce []byte) (cipher.AEAD, error)
+	// Secrets are held only in closures, so that no format verb can print them.
+	derive       func(salt []byte, purpose string, length int) ([]byte, error)
+	recordCipher func(nonce []byte) (cipher.AEAD, error)
 }
 
-// newKey makes a key of KeyLen random bytes.
+// newKey creates a key from a secret of KeyLen random bytes.
 func newKey(name string, secret []byte) (*Key, error) {
 	if len(secret) != KeyLen {
 		return nil, fmt.Errorf("a key has %d bytes, not %d", KeyLen, len(secret))
@@ -73,23 +72,23 @@ func newKey(name string, secret []byte) (*Key, error) {
 	if err != nil {
 		return nil, err
 	}
-	k.record = xaes.of
+	k.recordCipher = xaes.cipherFor
 	return k, nil
 }
 
-// Ref names the key.
+// Ref returns the key's name and fingerprint.
 func (k *Key) Ref() Ref { return k.ref }
 
-// String names the key.
+// String returns the key's name and fingerprint.
 func (k *Key) String() string { return k.ref.String() }
 
-// MissingKeyError is something sealed that no key at hand opens. The thing itself
-// is whole.
+// MissingKeyError reports data that is sealed with a key that is not available. The
+// data itself is intact.
 type MissingKeyError struct {
-	// Path is what is sealed; empty where that is not known.
+	// Path is the location of the data, or empty if unknown.
 	Path string
 	Keys []Ref
-	// NoKeys says that no keys were given at all.
+	// NoKeys means that no keys were given at all.
 	NoKeys bool
 }
 
@@ -99,13 +98,13 @@ func (e *MissingKeyError) Error() string {
 	for i, k := range e.Keys {
 		names[i] = k.String()
 	}
-	what := "it"
+	subject := "it"
 	if e.Path != "" {
-		what = e.Path
+		subject = e.Path
 	}
-	s := fmt.Sprintf("%s is encrypted with key %s, which is not among the keys given", what, strings.Join(names, " and "))
+	s := fmt.Sprintf("%s is encrypted with key %s, which is not among the keys given", subject, strings.Join(names, " and "))
 	if e.NoKeys {
-		s = fmt.Sprintf("%s is encrypted with key %s, and no keys are given", what, strings.Join(names, " and "))
+		s = fmt.Sprintf("%s is encrypted with key %s, and no keys are given", subject, strings.Join(names, " and "))
 	}
 	return s + "; it is not damaged"
 }

@@ -15,26 +15,27 @@ import (
 )
 
 const (
-	// KeysMax bounds the keys of a set.
+	// KeysMax is the maximum number of keys in a set.
 	KeysMax = 32
-	// TextLenMax bounds the text of a set, in bytes.
+	// TextLenMax is the maximum size in bytes of the input to Parse.
 	TextLenMax = 64 << 10
-	// plainWord in the place of the first key says that nothing new is sealed.
-	plainWord = "plain"
+	// plainKeyword, in place of the first key, turns off encryption of new data.
+	plainKeyword = "plain"
 )
 
-var nameForm = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._-]{0,63}$`)
+var namePattern = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._-]{0,63}$`)
 
-// Keys is a set of keys. It is immutable. A nil *Keys has none.
+// Keys is an immutable set of keys. A nil *Keys is empty.
 type Keys struct {
-	active *Key // nil: nothing new is sealed
+	active *Key // if nil, new data is not sealed
 	all    []*Key
 }
 
-// Parse reads a set from text: a key on each line, or between commas, as
-// name:base64, of 32 bytes. The first is the active one. Where the first is the
-// word "plain", nothing new is sealed. Empty lines, and those that begin with #,
-// do not count. The error names the line and nothing of what is on it.
+// Parse parses a set of keys, separated by newlines or commas. Each is name:base64,
+// with a secret of 32 bytes. The first key is the active one, unless it is preceded
+// by the word "plain", in which case new data is not sealed. Empty lines and lines
+// that start with # are ignored. An error gives the line number but reveals no key
+// material.
 func Parse(text []byte) (*Keys, error) {
 	if len(text) > TextLenMax {
 		return nil, fmt.Errorf("the keys are longer than %d bytes", TextLenMax)
@@ -54,10 +55,10 @@ func Parse(text []byte) (*Keys, error) {
 		for item := range strings.SplitSeq(lines.Text(), ",") {
 			switch item = input.Trim(item); {
 			case item == "":
-			case item == plainWord && !plain && len(k.all) == 0:
+			case item == plainKeyword && !plain && len(k.all) == 0:
 				plain = true
-			case item == plainWord:
-				return nil, fmt.Errorf("line %d: %q can be the first only", number, plainWord)
+			case item == plainKeyword:
+				return nil, fmt.Errorf("line %d: %q can be the first only", number, plainKeyword)
 			default:
 				if err := k.add(item); err != nil {
 					return nil, fmt.Errorf("line %d: %w", number, err)
@@ -77,30 +78,31 @@ func Parse(text []byte) (*Keys, error) {
 	return k, nil
 }
 
-// secretLenMin is from how many characters on a name in an error may be a secret.
-const secretLenMin = 16
+// minSecretLen is the length from which a name is omitted from errors, because it
+// may be a secret.
+const minSecretLen = 16
 
 func (k *Keys) add(item string) error {
 	name, encoded, found := strings.Cut(item, ":")
 	switch {
 	case !found:
 		return errors.New("it is not of the form name:base64")
-	case !nameForm.MatchString(name) || name == plainWord:
-		return fmt.Errorf("the name of a key has letters, digits, dot, dash and underscore, at most %d, and is not %q", NameLenMax, plainWord)
+	case !namePattern.MatchString(name) || name == plainKeyword:
+		return fmt.Errorf("the name of a key has letters, digits, dot, dash and underscore, at most %d, and is not %q", NameLenMax, plainKeyword)
 	case len(k.all) == KeysMax:
 		return fmt.Errorf("there are more than %d keys", KeysMax)
 	}
 	secret, err := base64.StdEncoding.Strict().DecodeString(strings.TrimSpace(encoded))
-	shown := strconv.Quote(name)
-	if len(name) >= secretLenMin {
-		shown = "with a long name" // which may be the key, where both were swapped
+	displayName := strconv.Quote(name)
+	if len(name) >= minSecretLen {
+		displayName = "with a long name" // name and secret may have been swapped
 	}
 	if err != nil {
-		return fmt.Errorf("key %s is not base64", shown) // what is wrong with it would show a part of it
+		return fmt.Errorf("key %s is not base64", displayName) // the decoder's error could reveal part of the secret
 	}
 	key, err := newKey(name, secret)
 	if err != nil {
-		return fmt.Errorf("key %s: %w", shown, err)
+		return fmt.Errorf("key %s: %w", displayName, err)
 	}
 	for _, other := range k.all {
 		if other.ref.Name == name || other.ref.ID == key.ref.ID {
@@ -111,7 +113,7 @@ func (k *Keys) add(item string) error {
 	return nil
 }
 
-// Active is the key that new things are sealed with, or nil for none.
+// Active returns the key that seals new data, or nil if there is none.
 func (k *Keys) Active() *Key {
 	if k == nil {
 		return nil
@@ -119,7 +121,7 @@ func (k *Keys) Active() *Key {
 	return k.active
 }
 
-// ActiveRef names the active key.
+// ActiveRef returns the Ref of the active key, or the zero Ref.
 func (k *Keys) ActiveRef() Ref {
 	if a := k.Active(); a != nil {
 		return a.ref
@@ -127,7 +129,7 @@ func (k *Keys) ActiveRef() Ref {
 	return Ref{}
 }
 
-// Find returns the key of a fingerprint, or nil.
+// Find returns the key with the given fingerprint, or nil.
 func (k *Keys) Find(id ID) *Key {
 	if k == nil {
 		return nil
@@ -140,7 +142,7 @@ func (k *Keys) Find(id ID) *Key {
 	return nil
 }
 
-// Refs names all keys, the active one first.
+// Refs returns the Refs of all keys, the active one first.
 func (k *Keys) Refs() []Ref {
 	if k == nil {
 		return nil
@@ -152,8 +154,8 @@ func (k *Keys) Refs() []Ref {
 	return refs
 }
 
-// Need returns a *MissingKeyError about path if one of the keys that refs name is
-// not there. Refs to no key do not count.
+// Need returns a *MissingKeyError for path if the set lacks any of refs. It ignores
+// zero Refs.
 func (k *Keys) Need(path string, refs ...Ref) error {
 	var missing []Ref
 	for _, r := range refs {

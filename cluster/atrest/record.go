@@ -7,23 +7,23 @@ import (
 	"errors"
 )
 
-// ErrForged is the cause where something sealed is not what was sealed, although
-// its key is there: it was changed, moved, or cut off.
+// ErrForged reports sealed data that fails authentication although its key is
+// available: it was modified, moved or truncated.
 var ErrForged = errors.New("it is not what was encrypted")
 
 const (
 	tagLen = 16
-	// Lead is how many bytes of a sealed record come before what is sealed: the
-	// key's ID and a nonce of 24 bytes.
+	// Lead is the length of a sealed record's prefix: the key's ID and a 24-byte
+	// nonce.
 	Lead = IDLen + 24
-	// Overhead is by how much a sealed record is longer.
+	// Overhead is how much longer a sealed record is than its plaintext.
 	Overhead = Lead + tagLen
 )
 
-// recordKey is a key of XAES-256-GCM.
+// recordKey is an XAES-256-GCM key.
 type recordKey struct {
 	block cipher.Block
-	k1    [aes.BlockSize]byte // as in CMAC: what whole blocks are mixed with
+	k1    [aes.BlockSize]byte // the CMAC subkey for complete blocks
 }
 
 func newRecordKey(key []byte) (*recordKey, error) {
@@ -41,9 +41,9 @@ func newRecordKey(key []byte) (*recordKey, error) {
 	return r, nil
 }
 
-// of is the cipher of one message, given the first half of its nonce: a key from
-// two blocks of CMAC in counter mode (NIST SP 800-108).
-func (r *recordKey) of(nonce []byte) (cipher.AEAD, error) {
+// cipherFor returns the cipher for one message. It derives the key from the first
+// half of the nonce, with two blocks of CMAC in counter mode (NIST SP 800-108).
+func (r *recordKey) cipherFor(nonce []byte) (cipher.AEAD, error) {
 	var key [KeyLen]byte
 	for i := range 2 {
 		m := key[i*aes.BlockSize : (i+1)*aes.BlockSize]
@@ -61,23 +61,22 @@ func (r *recordKey) of(nonce []byte) (cipher.AEAD, error) {
 	return cipher.NewGCM(block)
 }
 
-// Seal seals b[at+Lead:], bound to context, and returns b with that sealed in its
-// place: b[at:at+Lead], which the caller leaves free, takes the key's ID and a
-// nonce, and a tag is appended. B is overwritten, and not moved where its capacity
-// has room for the tag.
+// Seal encrypts b[at+Lead:] in place, bound to context, and returns the extended
+// slice. It writes the key's ID and a nonce to b[at:at+Lead], which the caller must
+// reserve, and appends a tag. It does not reallocate if b has capacity for the tag.
 func (k *Key) Seal(b []byte, at int, context []byte) ([]byte, error) {
 	copy(b[at:], k.ref.ID[:])
 	nonce := b[at+IDLen : at+Lead]
-	_, _ = rand.Read(nonce) // it ends the process rather than fail
-	aead, err := k.record(nonce)
+	_, _ = rand.Read(nonce) // crashes instead of returning an error
+	aead, err := k.recordCipher(nonce)
 	if err != nil {
 		return nil, err
 	}
 	return aead.Seal(b[:at+Lead], nonce[12:], b[at+Lead:], context), nil
 }
 
-// SealedBy is the ID of the key that a record was sealed with. False where it is
-// too short for one.
+// SealedBy returns the ID of the key that sealed a record, or false if the record
+// is too short.
 func SealedBy(record []byte) (ID, bool) {
 	if len(record) < Overhead {
 		return ID{}, false
@@ -85,14 +84,14 @@ func SealedBy(record []byte) (ID, bool) {
 	return ID(record[:IDLen]), true
 }
 
-// Open returns what was sealed in a record, in memory of its own. An error is
-// ErrForged, also for a record of another key.
+// Open decrypts a record into a new slice. It returns ErrForged if the record is
+// not authentic or was sealed with another key.
 func (k *Key) Open(record, context []byte) ([]byte, error) {
 	if id, ok := SealedBy(record); !ok || id != k.ref.ID {
 		return nil, ErrForged
 	}
 	nonce, sealed := record[IDLen:Lead], record[Lead:]
-	aead, err := k.record(nonce)
+	aead, err := k.recordCipher(nonce)
 	if err != nil {
 		return nil, err
 	}

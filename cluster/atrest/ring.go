@@ -9,16 +9,16 @@ import (
 	"sync/atomic"
 )
 
-// Ring is the keys of a process that runs. All methods may be called concurrently.
-// A nil *Ring has no keys.
+// Ring holds the keys of a running process. It is safe for concurrent use. A nil
+// *Ring has no keys.
 type Ring struct {
 	keys atomic.Pointer[Keys]
 
-	replacing sync.Mutex
-	users     map[string]func() []Ref // by name; guarded by replacing
+	mu    sync.Mutex
+	users map[string]func() []Ref // by name; guarded by mu
 }
 
-// NewRing returns a ring of a set; nil for nil.
+// NewRing returns a Ring that holds keys, or nil if keys is nil.
 func NewRing(keys *Keys) *Ring {
 	if keys == nil {
 		return nil
@@ -28,7 +28,7 @@ func NewRing(keys *Keys) *Ring {
 	return r
 }
 
-// Keys is the set now.
+// Keys returns the current set.
 func (r *Ring) Keys() *Keys {
 	if r == nil {
 		return nil
@@ -36,29 +36,30 @@ func (r *Ring) Keys() *Keys {
 	return r.keys.Load()
 }
 
-// Use registers a function that says which keys something needs: those of all that it
-// has on disk, and the one that it last wrote with. Every Replace calls it. It must not
-// call the ring. A later Use with the same name replaces it.
-func (r *Ring) Use(what string, in func() []Ref) {
+// Use registers a function that returns the keys that a component needs: those of
+// all its data on disk, and the one it last wrote with. Every Replace calls the
+// function, which must not call the Ring. A later Use with the same name replaces
+// it.
+func (r *Ring) Use(user string, keysInUse func() []Ref) {
 	if r == nil {
 		return
 	}
-	r.replacing.Lock()
-	defer r.replacing.Unlock()
-	r.users[what] = in
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.users[user] = keysInUse
 }
 
-// InUse lists the keys that are needed, sorted by name. The zero Ref is among them if
-// something is not encrypted.
+// InUse returns the keys that are needed, sorted by name. It includes the zero Ref
+// if some data is unencrypted.
 func (r *Ring) InUse() []Ref {
 	if r == nil {
 		return nil
 	}
-	r.replacing.Lock()
-	defer r.replacing.Unlock()
+	r.mu.Lock()
+	defer r.mu.Unlock()
 	var refs []Ref
-	for _, in := range r.users {
-		refs = append(refs, in()...)
+	for _, keysInUse := range r.users {
+		refs = append(refs, keysInUse()...)
 	}
 	slices.SortFunc(refs, func(a, b Ref) int {
 		return cmp.Or(cmp.Compare(a.Name, b.Name), bytes.Compare(a.ID[:], b.ID[:]))
@@ -66,18 +67,18 @@ func (r *Ring) InUse() []Ref {
 	return slices.Compact(refs)
 }
 
-// Replace sets the keys. It refuses a set without a key that is in use (with a
-// *MissingKeyError), and one without the key that is active now, since something may just
-// be written with it. To change the key, put the new one before the old one.
+// Replace replaces the set of keys. It rejects a set that lacks a key in use (with
+// a *MissingKeyError), or that lacks the currently active key, with which a write
+// may be in progress. To rotate keys, put the new one before the old one.
 func (r *Ring) Replace(next *Keys) error {
-	r.replacing.Lock()
-	defer r.replacing.Unlock()
-	now := r.keys.Load()
-	if active := now.Active(); active != nil && next.Find(active.ref.ID) == nil {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	current := r.keys.Load()
+	if active := current.Active(); active != nil && next.Find(active.ref.ID) == nil {
 		return fmt.Errorf("the active key %v is missing from the file: to change it, put a new key before it, and keep the old one until nothing needs it", active.ref)
 	}
-	for what, in := range r.users {
-		if err := next.Need(what, in()...); err != nil {
+	for user, keysInUse := range r.users {
+		if err := next.Need(user, keysInUse()...); err != nil {
 			return err
 		}
 	}
