@@ -2,7 +2,7 @@ package audit
 
 import "github.com/treenode/treenode/fsm/tree"
 
-// What was done to something, in the order in which deeds has it.
+// The actions that summarize can return, in the order in which it returns them.
 const (
 	created  = "created"
 	removed  = "removed"
@@ -17,77 +17,78 @@ const (
 	uncordoned = "uncordoned"
 )
 
-// Unknown is what Record.Did has of a thing where the command changed more than its line
-// names: perhaps nothing was done to it.
+// Unknown is the value in Record.Did if the command changed more than its line
+// lists, so that it may or may not have affected the object.
 const Unknown = "unknown"
 
-// deeds says in words for people what values that changed together mean.
-func deeds(values []Value) []string {
-	done := map[string]bool{}
-	whole := map[string]bool{} // providers that came or went: that says it all
-	came, went := map[string]map[string]bool{}, map[string]map[string]bool{}
+// summarize describes the values that one command changed as a list of actions, for
+// display.
+func summarize(values []Value) []string {
+	actions := map[string]bool{}
+	createdOrRemoved := map[string]bool{} // the other values of these providers need no mention
+	gained, lost := map[string]map[string]bool{}, map[string]map[string]bool{}
 	for _, v := range values {
 		switch tree.ChangeKind(v.Kind) {
 		case tree.ChangedProvider, tree.ChangedClassName, tree.ChangedTraitName, tree.ChangedAggregateName:
 			if v.Field == "parent" || v.Field == "generation" {
 				continue
 			}
-			word := named(v)
-			done[word] = true
-			whole[v.Provider] = whole[v.Provider] || word != renamed
+			action := nameAction(v)
+			actions[action] = true
+			createdOrRemoved[v.Provider] = createdOrRemoved[v.Provider] || action != renamed
 		case tree.ChangedAllocation:
 			switch {
 			case v.Before == "":
-				add(came, v.Consumer, v.Provider)
+				addProvider(gained, v.Consumer, v.Provider)
 			case v.After == "":
-				add(went, v.Consumer, v.Provider)
+				addProvider(lost, v.Consumer, v.Provider)
 			default:
-				done[resized] = true
+				actions[resized] = true
 			}
 		default:
 		}
 	}
-	for consumer, to := range came {
-		from := went[consumer]
-		delete(went, consumer)
-		done[change(from, to)] = true
+	for consumer, to := range gained {
+		from := lost[consumer]
+		delete(lost, consumer)
+		actions[allocationAction(from, to)] = true
 	}
-	done[released] = len(went) > 0
+	actions[released] = len(lost) > 0
 	for _, v := range values {
-		if whole[v.Provider] && v.Consumer == "" {
+		if createdOrRemoved[v.Provider] && v.Consumer == "" {
 			continue
 		}
 		switch tree.ChangeKind(v.Kind) {
 		case tree.ChangedProvider:
-			done[moved] = done[moved] || v.Field == "parent"
-			done[changed] = done[changed] || v.Field == "generation"
+			actions[moved] = actions[moved] || v.Field == "parent"
+			actions[changed] = actions[changed] || v.Field == "generation"
 		case tree.ChangedInventory:
-			done[resized] = true
+			actions[resized] = true
 		case tree.ChangedTrait, tree.ChangedAggregate, tree.ChangedDevice, tree.ChangedMetadata:
-			done[changed] = true
+			actions[changed] = true
 		case tree.ChangedCordon:
-			done[cordoned] = done[cordoned] || v.After != ""
-			done[uncordoned] = done[uncordoned] || v.After == ""
-		case tree.ChangedConsumer: // what came or went goes with a claim
+			actions[cordoned] = actions[cordoned] || v.After != ""
+			actions[uncordoned] = actions[uncordoned] || v.After == ""
+		case tree.ChangedConsumer: // a value that appears or disappears is part of a claim or release
 			if v.Field == "name" {
-				done[renamed] = done[renamed] || came[v.Consumer] == nil && went[v.Consumer] == nil
+				actions[renamed] = actions[renamed] || gained[v.Consumer] == nil && lost[v.Consumer] == nil
 				continue
 			}
-			done[changed] = done[changed] || v.Before != "" && v.After != ""
+			actions[changed] = actions[changed] || v.Before != "" && v.After != ""
 		default:
 		}
 	}
 	var all []string
-	for _, word := range [...]string{created, removed, renamed, claimed, released, resized, moved, changed, cordoned, uncordoned} {
-		if done[word] {
-			all = append(all, word)
+	for _, action := range [...]string{created, removed, renamed, claimed, released, resized, moved, changed, cordoned, uncordoned} {
+		if actions[action] {
+			all = append(all, action)
 		}
 	}
 	return all
 }
 
-// named is what became of a name.
-func named(v Value) string {
+// nameAction returns the action that a change of a name implies.
+func nameAction(v Value) string {
 	switch {
 	case v.Before == "":
 		return created
@@ -97,9 +98,9 @@ func named(v Value) string {
 	return renamed
 }
 
-// change is what a consumer did that has other things than before: those of the same
-// providers, or of others.
-func change(from, to map[string]bool) string {
+// allocationAction returns the action for a consumer that lost allocations on the
+// providers in from and gained some on those in to.
+func allocationAction(from, to map[string]bool) string {
 	if len(from) == 0 {
 		return claimed
 	}
@@ -111,7 +112,7 @@ func change(from, to map[string]bool) string {
 	return resized
 }
 
-func add(to map[string]map[string]bool, consumer, provider string) {
+func addProvider(to map[string]map[string]bool, consumer, provider string) {
 	if to[consumer] == nil {
 		to[consumer] = map[string]bool{}
 	}

@@ -16,10 +16,11 @@ import (
 	"github.com/treenode/treenode/fsm/tree"
 )
 
-const patience = 30 * time.Second
+const testTimeout = 30 * time.Second
 
-// made returns an entry with so many commands. Its contents follow from its index.
-func made(t testing.TB, index uint64, commands int) Entry {
+// testEntry returns an entry with the given number of commands. Its content is
+// derived from index.
+func testEntry(t testing.TB, index uint64, commands int) Entry {
 	t.Helper()
 	e := Entry{Index: index, Term: 1 + index/10}
 	var encoded [][]byte
@@ -47,7 +48,7 @@ type testWriter struct {
 func (w testWriter) add(from, to uint64, commands int) {
 	w.t.Helper()
 	for i := from; i <= to; i++ {
-		if err := w.Add(made(w.t, i, commands)); err != nil {
+		if err := w.Add(testEntry(w.t, i, commands)); err != nil {
 			w.t.Fatal(err)
 		}
 	}
@@ -63,7 +64,7 @@ func (w testWriter) close() {
 func open(t testing.TB, dir string, adapt ...func(*Options)) testWriter {
 	t.Helper()
 	o := Options{
-		Node: "n1", Cluster: func() string { return "c1" }, FileBytes: 1 << 20, Files: 100, Stall: patience,
+		Node: "n1", Cluster: func() string { return "c1" }, FileBytes: 1 << 20, Files: 100, Stall: testTimeout,
 		Failed: func(err error) { t.Errorf("the audit failed: %v", err) },
 	}
 	for _, f := range adapt {
@@ -77,10 +78,10 @@ func open(t testing.TB, dir string, adapt ...func(*Options)) testWriter {
 	return testWriter{w, t}
 }
 
-func small(o *Options) { o.FileBytes = 3000 }
+func smallFiles(o *Options) { o.FileBytes = 3000 }
 
-// verified returns the report of a chain that must be whole.
-func verified(t testing.TB, dir string) Report {
+// mustVerify returns the report of a chain, and fails the test if it is broken.
+func mustVerify(t testing.TB, dir string) Report {
 	t.Helper()
 	r, err := Verify(dir)
 	if err != nil || r.Broken != nil {
@@ -89,9 +90,9 @@ func verified(t testing.TB, dir string) Report {
 	return r
 }
 
-// told lists the lines of a chain: of a change its index and command, of others
-// their kind and index.
-func told(t testing.TB, dir string) (all []string) {
+// listLines describes each line of a chain: a change as index.command, and other
+// lines by kind and index.
+func listLines(t testing.TB, dir string) (all []string) {
 	t.Helper()
 	for l, err := range Lines(dir) {
 		if err != nil {
@@ -109,17 +110,17 @@ func told(t testing.TB, dir string) (all []string) {
 	return all
 }
 
-func wantTold(t testing.TB, dir string, want ...string) {
+func wantLines(t testing.TB, dir string, want ...string) {
 	t.Helper()
-	if have := told(t, dir); !slices.Equal(have, want) {
+	if have := listLines(t, dir); !slices.Equal(have, want) {
 		t.Errorf("the audit has %q\nwant %q", have, want)
 	}
 }
 
-func TestLineSaysWhoDidWhat(t *testing.T) {
+func TestRecordFields(t *testing.T) {
 	dir := t.TempDir()
 	w := open(t, dir)
-	e := made(t, 7, 3)
+	e := testEntry(t, 7, 3)
 	e.Results[1] = fsm.Result{Index: 7, Refused: &tree.Error{Code: tree.CodeConflict}}
 	e.Results[2] = fsm.Result{Index: 5, Replayed: true}
 	if err := w.Add(e); err != nil {
@@ -158,8 +159,9 @@ func TestLineSaysWhoDidWhat(t *testing.T) {
 	}
 }
 
-// A change of a join token says who made it for whom, and nothing of its secret.
-func TestJoinTokensAreTold(t *testing.T) {
+// A join token record names the creator and the node, and contains nothing of the
+// secret.
+func TestJoinTokenRecords(t *testing.T) {
 	dir := t.TempDir()
 	w := open(t, dir)
 	token := fsm.JoinToken{ID: "0123", Hash: [32]byte{1: 7}, Node: "n4", By: "ann"}
@@ -173,13 +175,13 @@ func TestJoinTokensAreTold(t *testing.T) {
 		}
 	}
 	w.close()
-	// What is written already is not written again after a restart.
+	// After a restart, existing lines are not written again.
 	w = open(t, dir)
 	if err := w.Add(Entry{Index: 9, Term: 1, Data: fsm.EncodeJoinToken(1_000_000, fsm.JoinTokenChange{Op: fsm.JoinTokenRevoke, Token: token})}); err != nil {
 		t.Fatal(err)
 	}
 	w.close()
-	verified(t, dir)
+	mustVerify(t, dir)
 	var have []string
 	for l, err := range Lines(dir) {
 		if err != nil {
@@ -197,34 +199,32 @@ func TestJoinTokensAreTold(t *testing.T) {
 }
 
 func sameRecord(a, b Record) bool {
-	x, _, errX := appendLine(nil, link{}, &a)
-	y, _, errY := appendLine(nil, link{}, &b)
+	x, _, errX := appendLine(nil, lineHash{}, &a)
+	y, _, errY := appendLine(nil, lineHash{}, &b)
 	return errX == nil && errY == nil && bytes.Equal(x, y)
 }
 
-// Every kind of operation says what it is about, and a large one no more than a
-// line holds.
-// What was asked of a node and is not in the log is in its audit, for whoever looks for the user.
-// To programs that know no such lines it is one that says up to where the audit is.
-func TestRequestsAreTold(t *testing.T) {
+// A request that is not in the Raft log is audited and can be found by user. To
+// older versions, its line looks like a Through.
+func TestRequestRecords(t *testing.T) {
 	dir := t.TempDir()
 	w := open(t, dir)
-	asked := Record{Time: time.Unix(1, 0).UTC(), User: "mallory", Action: "treenode:cluster:write", Ops: []string{"DELETE /v1/cluster/members/n2"}, Outcome: "forbidden"}
-	w.Note(asked)
+	request := Record{Time: time.Unix(1, 0).UTC(), User: "mallory", Action: "treenode:cluster:write", Ops: []string{"DELETE /v1/cluster/members/n2"}, Outcome: "forbidden"}
+	w.Note(request)
 	w.add(1, 2, 2)
-	w.Note(asked)
+	w.Note(request)
 	w.add(3, 3, 2)
 	w.close()
 	w = open(t, dir)
-	w.Note(asked)
+	w.Note(request)
 	w.add(3, 4, 1)
 	w.close()
-	wantTold(t, dir, "begin 0", "request 0", "1.0", "1.1", "2.0", "2.1", "request 2", "3.0", "3.1", "request 3", "4.0")
-	if r := verified(t, dir); r.Changes != 7 || len(r.Gaps) != 0 {
+	wantLines(t, dir, "begin 0", "request 0", "1.0", "1.1", "2.0", "2.1", "request 2", "3.0", "3.1", "request 3", "4.0")
+	if r := mustVerify(t, dir); r.Changes != 7 || len(r.Gaps) != 0 {
 		t.Errorf("%+v", r)
 	}
 	page, err := Search(t.Context(), dir, Query{User: "mallory", Limit: 10})
-	if err != nil || len(page.Records) != 3 || !reflect.DeepEqual(page.Records[0].Ops, asked.Ops) || page.Records[0].Outcome != "forbidden" {
+	if err != nil || len(page.Records) != 3 || !reflect.DeepEqual(page.Records[0].Ops, request.Ops) || page.Records[0].Outcome != "forbidden" {
 		t.Errorf("%+v, %v", page, err)
 	}
 	files, err := filepath.Glob(filepath.Join(dir, "*.jsonl"))
@@ -241,7 +241,7 @@ func TestRequestsAreTold(t *testing.T) {
 func TestTargetsAreBounded(t *testing.T) {
 	for _, op := range fsm.Ops() {
 		var r Record
-		r.about(op) // an empty one
+		r.addTargets(op) // must not panic on a zero operation
 	}
 	var claim tree.Claim
 	for i := range 100 {
@@ -250,22 +250,22 @@ func TestTargetsAreBounded(t *testing.T) {
 		})
 	}
 	var r Record
-	r.about(claim)
-	r.about(tree.RemoveProvider{Provider: tree.ByName(strings.Repeat("x", 1<<20))})
-	line, _, err := appendLine(nil, link{}, &r)
-	if err != nil || len(r.Targets) != targetsMax || r.More != 201-targetsMax || len(line) > lineMax/4 {
+	r.addTargets(claim)
+	r.addTargets(tree.RemoveProvider{Provider: tree.ByName(strings.Repeat("x", 1<<20))})
+	line, _, err := appendLine(nil, lineHash{}, &r)
+	if err != nil || len(r.Targets) != maxTargets || r.More != 201-maxTargets || len(line) > maxLine/4 {
 		t.Errorf("%d targets, %d more, %d bytes, error %v", len(r.Targets), r.More, len(line), err)
 	}
 }
 
-// Entries that are applied again after a start are not written again, wherever
-// between two lines the process ended.
+// Entries that are applied again after a restart are not written twice, after
+// whichever line the crash occurred.
 func TestRestartWritesNothingTwice(t *testing.T) {
 	whole := t.TempDir()
 	w := open(t, whole)
 	w.add(1, 4, 3)
 	w.close()
-	content, err := os.ReadFile(filepath.Join(whole, nameOf(1)))
+	content, err := os.ReadFile(filepath.Join(whole, fileName(1)))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -278,68 +278,68 @@ func TestRestartWritesNothingTwice(t *testing.T) {
 	}
 	for end := 1; end < len(lines); end++ {
 		dir := t.TempDir()
-		if err := os.WriteFile(filepath.Join(dir, nameOf(1)), bytes.Join(lines[:end], nil), 0o600); err != nil {
+		if err := os.WriteFile(filepath.Join(dir, fileName(1)), bytes.Join(lines[:end], nil), 0o600); err != nil {
 			t.Fatal(err)
 		}
 		again := open(t, dir)
 		again.add(1, 6, 3)
 		again.close()
-		wantTold(t, dir, append([]string{"begin 0"}, want...)...)
-		verified(t, dir)
+		wantLines(t, dir, append([]string{"begin 0"}, want...)...)
+		mustVerify(t, dir)
 	}
 }
 
-// Wherever a crash tears the last line, what is left of it is cut off, that is
-// noted, and the line is written again.
+// Wherever a crash tears the last line, the remainder is truncated, the truncation
+// is recorded, and the line is written again.
 func TestTornLine(t *testing.T) {
 	whole := t.TempDir()
 	w := open(t, whole)
 	w.add(1, 3, 2)
 	w.close()
-	content, err := os.ReadFile(filepath.Join(whole, nameOf(1)))
+	content, err := os.ReadFile(filepath.Join(whole, fileName(1)))
 	if err != nil {
 		t.Fatal(err)
 	}
 	last := bytes.LastIndexByte(content[:len(content)-1], '\n') + 1
 	for _, torn := range []int{1, 2, 70, 100, len(content) - last - 1} {
 		dir := t.TempDir()
-		if err := os.WriteFile(filepath.Join(dir, nameOf(1)), content[:last+torn], 0o600); err != nil {
+		if err := os.WriteFile(filepath.Join(dir, fileName(1)), content[:last+torn], 0o600); err != nil {
 			t.Fatal(err)
 		}
-		if r := verified(t, dir); !r.Unfinished || r.Last != 3 {
+		if r := mustVerify(t, dir); !r.Unfinished || r.Last != 3 {
 			t.Errorf("before the start: %+v", r)
 		}
-		open(t, dir).close() // nothing is lost if it ends again
+		open(t, dir).close() // a second restart loses nothing
 		again := open(t, dir)
 		again.add(2, 4, 2)
 		again.close()
-		wantTold(t, dir, "begin 0", "1.0", "1.1", "2.0", "2.1", "3.0", "torn 3", "3.1", "4.0", "4.1")
-		if r := verified(t, dir); r.Torn != 1 || r.Unfinished {
+		wantLines(t, dir, "begin 0", "1.0", "1.1", "2.0", "2.1", "3.0", "torn 3", "3.1", "4.0", "4.1")
+		if r := mustVerify(t, dir); r.Torn != 1 || r.Unfinished {
 			t.Errorf("report %+v", r)
 		}
 	}
-	// The first line of a file.
+	// Tear the first line of a file.
 	begin := bytes.IndexByte(content, '\n')
 	dir := t.TempDir()
-	if err := os.WriteFile(filepath.Join(dir, nameOf(1)), content[:begin], 0o600); err != nil {
+	if err := os.WriteFile(filepath.Join(dir, fileName(1)), content[:begin], 0o600); err != nil {
 		t.Fatal(err)
 	}
 	again := open(t, dir)
 	again.add(1, 1, 1)
 	again.close()
-	wantTold(t, dir, "begin 0", "torn 0", "1.0")
+	wantLines(t, dir, "begin 0", "torn 0", "1.0")
 }
 
-func TestFilesFollowEachOther(t *testing.T) {
+func TestRotation(t *testing.T) {
 	dir := t.TempDir()
 	few := func(o *Options) { o.Files = 3 }
-	w := open(t, dir, small, few)
+	w := open(t, dir, smallFiles, few)
 	w.add(1, 30, 1)
 	w.close()
-	w = open(t, dir, small, few)
+	w = open(t, dir, smallFiles, few)
 	w.add(25, 60, 1)
 	w.close()
-	r := verified(t, dir)
+	r := mustVerify(t, dir)
 	if r.Files != 3 || r.Last != 60 || r.After == "" || r.First < 2 {
 		t.Errorf("report %+v", r)
 	}
@@ -355,19 +355,19 @@ func TestFilesFollowEachOther(t *testing.T) {
 	}
 }
 
-// Nothing about any line can be changed, no line be taken out, doubled or moved, and
-// no file removed, without Verify saying where.
+// Verify locates every modified, removed, duplicated or moved line, and every
+// removed file.
 func TestVerifyFindsTheFirstBrokenLine(t *testing.T) {
 	dir := t.TempDir()
-	w := open(t, dir, small)
+	w := open(t, dir, smallFiles)
 	w.add(1, 20, 1)
 	w.close()
-	r := verified(t, dir)
+	r := mustVerify(t, dir)
 	if r.Files != 3 {
 		t.Fatalf("%d files", r.Files)
 	}
 	for number := 1; number <= r.Files; number++ {
-		path := filepath.Join(dir, nameOf(number))
+		path := filepath.Join(dir, fileName(number))
 		content, err := os.ReadFile(path)
 		if err != nil {
 			t.Fatal(err)
@@ -380,8 +380,8 @@ func TestVerifyFindsTheFirstBrokenLine(t *testing.T) {
 				t.Fatal(err)
 			}
 			have, err := Verify(dir)
-			if err != nil || have.Broken == nil || have.Broken.File != nameOf(file) || have.Broken.Line != line {
-				t.Errorf("%s: broken %+v, error %v; want %s, line %d", what, have.Broken, err, nameOf(file), line)
+			if err != nil || have.Broken == nil || have.Broken.File != fileName(file) || have.Broken.Line != line {
+				t.Errorf("%s: broken %+v, error %v; want %s, line %d", what, have.Broken, err, fileName(file), line)
 			}
 		}
 		for i, line := range lines {
@@ -408,7 +408,7 @@ func TestVerifyFindsTheFirstBrokenLine(t *testing.T) {
 				t.Fatal(err)
 			}
 			have, err := Verify(dir)
-			if err != nil || have.Broken == nil || have.Broken.File != nameOf(3) || have.Broken.Line != 1 {
+			if err != nil || have.Broken == nil || have.Broken.File != fileName(3) || have.Broken.Line != 1 {
 				t.Errorf("without file 2: %+v, %v", have.Broken, err)
 			}
 		}
@@ -416,16 +416,16 @@ func TestVerifyFindsTheFirstBrokenLine(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	verified(t, dir)
+	mustVerify(t, dir)
 }
 
-// A line that was made by hand, with a sum of its own, still does not fit.
+// A forged line with a valid checksum still breaks the chain.
 func TestVerifyFindsAForgedLine(t *testing.T) {
 	dir := t.TempDir()
 	w := open(t, dir)
 	w.add(1, 3, 1)
 	w.close()
-	path := filepath.Join(dir, nameOf(1))
+	path := filepath.Join(dir, fileName(1))
 	content, err := os.ReadFile(path)
 	if err != nil {
 		t.Fatal(err)
@@ -443,10 +443,10 @@ func TestVerifyFindsAForgedLine(t *testing.T) {
 		t.Fatal(err)
 	}
 	report, err := Verify(dir)
-	if err != nil || report.Broken == nil || report.Broken.Line != 4 || report.Broken.Reason != errPrev.Error() {
+	if err != nil || report.Broken == nil || report.Broken.Line != 4 || report.Broken.Reason != errBrokenChain.Error() {
 		t.Errorf("broken %+v, %v", report.Broken, err)
 	}
-	// Another node has what it was before.
+	// If the whole chain is rewritten, comparing with another node reveals it.
 	other := t.TempDir()
 	w = open(t, other)
 	w.add(1, 3, 1)
@@ -460,7 +460,7 @@ func TestVerifyFindsAForgedLine(t *testing.T) {
 	}
 	all[2].User = "somebody-else"
 	var rewritten []byte
-	last := link{}
+	last := lineHash{}
 	for i := range all {
 		if rewritten, last, err = appendLine(rewritten, last, &all[i]); err != nil {
 			t.Fatal(err)
@@ -469,7 +469,7 @@ func TestVerifyFindsAForgedLine(t *testing.T) {
 	if err := os.WriteFile(path, rewritten, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	a, b := verified(t, dir), verified(t, other)
+	a, b := mustVerify(t, dir), mustVerify(t, other)
 	c, err := Compare(a, b)
 	if err != nil || c.Difference == nil || c.Difference.Index != 2 || c.Difference.A.User != "somebody-else" || c.Difference.B.User != "user" {
 		t.Errorf("comparison %+v, %v", c, err)
@@ -485,33 +485,33 @@ func TestGaps(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	must(w.Restored(10)) // it began its audit late
+	must(w.Restored(10)) // auditing started late
 	w.add(11, 12, 1)
 	must(w.Sync(15)) // 13 to 15 are entries without commands
 	must(w.Restored(12))
-	must(w.Restored(15)) // its own snapshot
+	must(w.Restored(15)) // a local snapshot
 	w.add(16, 16, 2)
 	must(w.Sync(16))
 	w.close()
 	w = open(t, dir)
 	must(w.Restored(16))
 	w.add(17, 17, 1)
-	must(w.Restored(30)) // one of the leader's
+	must(w.Restored(30)) // a snapshot from the leader
 	w.add(31, 31, 1)
 	w.close()
-	wantTold(t, dir, "begin 0", "gap 1-10", "11.0", "12.0", "through 15", "16.0", "16.1", "through 16", "17.0", "gap 18-30", "31.0")
-	if r := verified(t, dir); !slices.Equal(r.Gaps, [][2]uint64{{1, 10}, {18, 30}}) {
+	wantLines(t, dir, "begin 0", "gap 1-10", "11.0", "12.0", "through 15", "16.0", "16.1", "through 16", "17.0", "gap 18-30", "31.0")
+	if r := mustVerify(t, dir); !slices.Equal(r.Gaps, [][2]uint64{{1, 10}, {18, 30}}) {
 		t.Errorf("gaps %v", r.Gaps)
 	}
 }
 
-// A log that goes on in another way, after a recovery, is written from there on; so is
-// that of another cluster.
-func TestOtherHistories(t *testing.T) {
+// The audit log continues after a recovery rewinds the Raft log, and after a change
+// of cluster.
+func TestRewoundLogAndNewCluster(t *testing.T) {
 	dir := t.TempDir()
 	w := open(t, dir)
 	w.add(1, 8, 1)
-	e := made(t, 6, 1)
+	e := testEntry(t, 6, 1)
 	e.Term = 9
 	if err := w.Add(e); err != nil {
 		t.Fatal(err)
@@ -520,47 +520,47 @@ func TestOtherHistories(t *testing.T) {
 	w = open(t, dir, func(o *Options) { o.Cluster = func() string { return "c2" } })
 	w.add(1, 2, 1)
 	w.close()
-	wantTold(t, dir, "begin 0", "1.0", "2.0", "3.0", "4.0", "5.0", "6.0", "7.0", "8.0", "rewound 5", "6.0", "begin 0", "1.0", "2.0")
-	if r := verified(t, dir); r.Rewound != 1 || r.Cluster != "c2" || r.from != 1 {
+	wantLines(t, dir, "begin 0", "1.0", "2.0", "3.0", "4.0", "5.0", "6.0", "7.0", "8.0", "rewound 5", "6.0", "begin 0", "1.0", "2.0")
+	if r := mustVerify(t, dir); r.Rewound != 1 || r.Cluster != "c2" || r.from != 1 {
 		t.Errorf("report %+v", r)
 	}
 }
 
-func TestDirectoryOfAnotherNodeIsRefused(t *testing.T) {
+func TestOpenRejectsForeignOrCorruptAudit(t *testing.T) {
 	dir := t.TempDir()
 	w := open(t, dir)
 	w.add(1, 1, 1)
 	w.close()
 	_, err := Open(dir, Options{Node: "n2", Cluster: func() string { return "c1" }})
-	if damage := new(DamageError); !errors.As(err, &damage) {
+	if corruption := new(DamageError); !errors.As(err, &corruption) {
 		t.Errorf("error %v", err)
 	}
-	path := filepath.Join(dir, nameOf(1))
+	path := filepath.Join(dir, fileName(1))
 	content, err := os.ReadFile(path)
 	if err != nil {
 		t.Fatal(err)
 	}
-	content[len(content)-100] ^= 1 // of its last line
+	content[len(content)-100] ^= 1 // in the last line
 	if err := os.WriteFile(path, content, 0o600); err != nil {
 		t.Fatal(err)
 	}
 	_, err = Open(dir, Options{Node: "n1", Cluster: func() string { return "c1" }})
-	if damage := new(DamageError); !errors.As(err, &damage) || damage.Path != path {
+	if corruption := new(DamageError); !errors.As(err, &corruption) || corruption.Path != path {
 		t.Errorf("error %v, want one that names %s", err, path)
 	}
 }
 
-// A disk that takes nothing is told once, and every call returns.
+// A write failure is reported once, and every call returns.
 func TestFailure(t *testing.T) {
 	dir := t.TempDir()
 	failures := make(chan error, 2)
-	w := open(t, dir, small, func(o *Options) { o.Failed = func(err error) { failures <- err } })
-	if err := os.Mkdir(filepath.Join(dir, nameOf(2)), 0o700); err != nil { // in the way
+	w := open(t, dir, smallFiles, func(o *Options) { o.Failed = func(err error) { failures <- err } })
+	if err := os.Mkdir(filepath.Join(dir, fileName(2)), 0o700); err != nil { // blocks the next file
 		t.Fatal(err)
 	}
 	var err error
 	for i := uint64(1); err == nil && i < 1000; i++ {
-		if err = w.Add(made(t, i, 1)); err == nil {
+		if err = w.Add(testEntry(t, i, 1)); err == nil {
 			err = w.Sync(i)
 		}
 	}
@@ -573,7 +573,7 @@ func TestFailure(t *testing.T) {
 	}
 }
 
-func TestHangingDiskEndsTheWait(t *testing.T) {
+func TestStalledDiskTimesOut(t *testing.T) {
 	failures, hang := make(chan error, 1), make(chan struct{})
 	w := open(t, t.TempDir(), func(o *Options) {
 		o.Stall = 20 * time.Millisecond
@@ -581,8 +581,8 @@ func TestHangingDiskEndsTheWait(t *testing.T) {
 		o.Cluster = func() string { <-hang; return "c1" }
 	})
 	var err error
-	for i := uint64(1); err == nil && i < 10*queueMax; i++ {
-		err = w.Add(made(t, i, 1))
+	for i := uint64(1); err == nil && i < 10*maxQueue; i++ {
+		err = w.Add(testEntry(t, i, 1))
 	}
 	if !errors.Is(err, errStalled) || !errors.Is(<-failures, errStalled) {
 		t.Errorf("error %v", err)
@@ -593,14 +593,14 @@ func TestHangingDiskEndsTheWait(t *testing.T) {
 	close(hang)
 }
 
-// FuzzLines gives the readers a file of anything: they end, and what they accept is
-// what they would write.
+// FuzzLines feeds arbitrary files to the readers. They must terminate, and must
+// agree on where a valid chain ends.
 func FuzzLines(f *testing.F) {
 	dir := f.TempDir()
 	w := open(f, dir)
 	w.add(1, 2, 2)
 	w.close()
-	content, err := os.ReadFile(filepath.Join(dir, nameOf(1)))
+	content, err := os.ReadFile(filepath.Join(dir, fileName(1)))
 	if err != nil {
 		f.Fatal(err)
 	}
@@ -608,21 +608,21 @@ func FuzzLines(f *testing.F) {
 	f.Add(bytes.TrimSuffix(content, []byte("\n")))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		walked := walker{dir: "dir"}
-		_, broken := walked.read(nameOf(1), true, bytes.NewReader(b), func(Line) bool { return true })
+		_, broken := walked.read(fileName(1), true, bytes.NewReader(b), func(Line) bool { return true })
 		end, err := parseTail("file", bytes.NewReader(b), int64(len(b)))
 		if broken == nil && err != nil {
 			t.Errorf("a chain that is whole has no end: %v", err)
 		}
-		if broken == nil && walked.begun && (end.size+end.torn != int64(len(b)) || end.last != walked.last) {
+		if broken == nil && walked.started && (end.size+end.torn != int64(len(b)) || end.last != walked.last) {
 			t.Errorf("the end is %+v, the chain's %+v", end, walked)
 		}
 	})
 }
 
-// FuzzLine holds that a line that is read was written by appendLine, but for fields
-// that this program does not know.
+// FuzzLine checks that a parsed line survives a round trip through appendLine,
+// apart from unknown fields.
 func FuzzLine(f *testing.F) {
-	line, _, err := appendLine(nil, link{1}, &Record{Kind: Gap, Index: 7, Gap: &[2]uint64{1, 7}})
+	line, _, err := appendLine(nil, lineHash{1}, &Record{Kind: Gap, Index: 7, Gap: &[2]uint64{1, 7}})
 	if err != nil {
 		f.Fatal(err)
 	}

@@ -6,46 +6,47 @@ import (
 	"time"
 )
 
-// Spare is the audit of a node that goes on without it: where it can't be written, it is
-// tried again, and a gap says which entries are missing. Its methods are those of a
-// Writer, but none returns an error.
+// Spare is a best-effort audit log: the node continues if it cannot be written. It
+// then retries, and records the missing entries as a gap. It has the methods of a
+// Writer, but they never return an error.
 type Spare struct {
 	dir string
 	o   Options
-	// tell is told why nothing is written, and nil once it is again.
-	tell   func(error)
-	writer atomic.Pointer[Writer] // nil while nothing is written
-	// behind is whether entries are missing that no gap tells of yet.
-	behind atomic.Bool
+	// onStatus is called with the error when writing stops, and with nil when it
+	// resumes.
+	onStatus func(error)
+	writer   atomic.Pointer[Writer] // nil while writing has stopped
+	// needsGap is set if entries are missing that no gap line records yet.
+	needsGap atomic.Bool
 
 	closeOnce sync.Once
 	closing   chan struct{}
-	kept      chan struct{} // closed when nobody opens it any more
+	loopDone  chan struct{} // closed when reopenLoop has returned
 }
 
-// How long a Spare waits before it tries again, from the first time on.
+// The range of the backoff with which a Spare reopens its writer.
 const (
-	spareRetry    = time.Second
-	spareRetryMax = time.Minute
+	minReopenDelay = time.Second
+	maxReopenDelay = time.Minute
 )
 
-// OpenSpare continues the audit in a directory, or begins one, as soon as that can be.
-// Options.Failed is not asked for.
-func OpenSpare(dir string, o Options, tell func(error)) *Spare {
-	o.Failed = func(error) {} // keep sees it
-	s := &Spare{dir: dir, o: o, tell: tell, closing: make(chan struct{}), kept: make(chan struct{})}
+// OpenSpare continues or starts the audit log in dir, as soon as that is possible.
+// It ignores Options.Failed.
+func OpenSpare(dir string, o Options, onStatus func(error)) *Spare {
+	o.Failed = func(error) {} // reopenLoop handles failures
+	s := &Spare{dir: dir, o: o, onStatus: onStatus, closing: make(chan struct{}), loopDone: make(chan struct{})}
 	w, err := Open(dir, o)
 	if err == nil {
 		s.writer.Store(w)
 	}
-	go s.keep(w, err)
+	go s.reopenLoop(w, err)
 	return s
 }
 
-// keep opens the audit again whenever it failed, until it closes.
-func (s *Spare) keep(w *Writer, err error) {
-	defer close(s.kept)
-	for pause := spareRetry; ; pause = min(2*pause, spareRetryMax) {
+// reopenLoop reopens the writer after each failure, until Close.
+func (s *Spare) reopenLoop(w *Writer, err error) {
+	defer close(s.loopDone)
+	for pause := minReopenDelay; ; pause = min(2*pause, maxReopenDelay) {
 		if w != nil {
 			select {
 			case <-w.failed:
@@ -54,11 +55,11 @@ func (s *Spare) keep(w *Writer, err error) {
 				return
 			}
 		}
-		s.behind.Store(true)
+		s.needsGap.Store(true)
 		s.writer.Store(nil)
-		s.tell(err)
+		s.onStatus(err)
 		for {
-			if w != nil { // it may hang, and write then
+			if w != nil { // the old writer may be stalled, and could still write
 				select {
 				case <-w.done:
 				case <-s.closing:
@@ -73,63 +74,63 @@ func (s *Spare) keep(w *Writer, err error) {
 			if w, err = Open(s.dir, s.o); err == nil {
 				break
 			}
-			pause = min(2*pause, spareRetryMax)
+			pause = min(2*pause, maxReopenDelay)
 		}
 		s.writer.Store(w)
-		s.tell(nil)
+		s.onStatus(nil)
 	}
 }
 
-// Note has a request written, if that can be.
+// Note queues a request record, if the writer is open.
 func (s *Spare) Note(r Record) {
 	if w := s.writer.Load(); w != nil {
 		w.Note(r)
 	}
 }
 
-// Add has an entry written, if that can be.
+// Add queues an entry, if the writer is open.
 func (s *Spare) Add(e Entry) error {
-	if w := s.caughtUp(e.Index - 1); w == nil || w.Add(e) != nil {
-		s.behind.Store(true)
+	if w := s.writerAfterGap(e.Index - 1); w == nil || w.Add(e) != nil {
+		s.needsGap.Store(true)
 	}
 	return nil
 }
 
-// Restored notes that a snapshot replaced what was before, up to an index.
+// Restored records that a snapshot replaced the state up to index.
 func (s *Spare) Restored(index uint64) error {
-	s.behind.Store(true)
-	s.caughtUp(index)
+	s.needsGap.Store(true)
+	s.writerAfterGap(index)
 	return nil
 }
 
-// caughtUp returns the writer after a gap says what is missing up to an index, nil if
-// there is none.
-func (s *Spare) caughtUp(index uint64) *Writer {
+// writerAfterGap records any missing entries up to index as a gap, and returns the
+// writer. It returns nil if there is no working writer.
+func (s *Spare) writerAfterGap(index uint64) *Writer {
 	w := s.writer.Load()
-	if w != nil && s.behind.Swap(false) && w.Restored(index) != nil {
+	if w != nil && s.needsGap.Swap(false) && w.Restored(index) != nil {
 		return nil
 	}
 	return w
 }
 
-// Sync is Writer.Sync, as far as anything is written.
+// Sync is like Writer.Sync, but does nothing if the writer has failed or is behind.
 func (s *Spare) Sync(index uint64) error {
-	if w := s.writer.Load(); w != nil && !s.behind.Load() {
-		_ = w.Sync(index) // keep sees why
+	if w := s.writer.Load(); w != nil && !s.needsGap.Load() {
+		_ = w.Sync(index) // reopenLoop handles the error
 	}
 	return nil
 }
 
-// Close writes what was added, and waits for it for Options.Stall at most.
+// Close writes the queued entries, waiting at most Options.Stall.
 func (s *Spare) Close() error {
 	s.closeOnce.Do(func() { close(s.closing) })
 	select {
-	case <-s.kept:
-	case <-time.After(s.o.Stall): // the disk hangs
+	case <-s.loopDone:
+	case <-time.After(s.o.Stall): // the disk is stalled
 		return nil
 	}
 	if w := s.writer.Load(); w != nil {
-		_ = w.Close() // what is missing is written by the next start, or a gap
+		_ = w.Close() // the next start writes the missing entries, or a gap
 	}
 	return nil
 }

@@ -7,34 +7,34 @@ import (
 	"time"
 )
 
-// An audit that nobody asked for is written again once that can be, and a gap says what
-// is missing.
+// A best-effort audit log resumes once it can be written again, and records the
+// missing entries as a gap.
 func TestSpare(t *testing.T) {
 	t.Parallel()
 	dir := filepath.Join(t.TempDir(), "audit")
-	if err := os.WriteFile(dir, nil, 0o600); err != nil { // in the way
+	if err := os.WriteFile(dir, nil, 0o600); err != nil { // blocks the directory
 		t.Fatal(err)
 	}
-	told := make(chan error, 100)
-	heard := func(failed bool) {
+	statuses := make(chan error, 100)
+	awaitStatus := func(failed bool) {
 		t.Helper()
 		for {
 			select {
-			case err := <-told:
+			case err := <-statuses:
 				if (err != nil) == failed {
 					return
 				}
-			case <-time.After(patience):
+			case <-time.After(testTimeout):
 				t.Fatal("nothing is told")
 			}
 		}
 	}
-	s := OpenSpare(dir, Options{Node: "n1", Cluster: func() string { return "c1" }, FileBytes: 1, Files: 100, Stall: patience},
-		func(err error) { told <- err })
+	s := OpenSpare(dir, Options{Node: "n1", Cluster: func() string { return "c1" }, FileBytes: 1, Files: 100, Stall: testTimeout},
+		func(err error) { statuses <- err })
 	add := func(from, to uint64) {
 		t.Helper()
 		for i := from; i <= to; i++ {
-			if err := s.Add(made(t, i, 1)); err != nil {
+			if err := s.Add(testEntry(t, i, 1)); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -42,28 +42,28 @@ func TestSpare(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	heard(true)
+	awaitStatus(true)
 	add(1, 5)
 	if err := os.Remove(dir); err != nil {
 		t.Fatal(err)
 	}
-	heard(false)
+	awaitStatus(false)
 	add(6, 7)
-	next := filepath.Join(dir, nameOf(4)) // each entry has a file
+	next := filepath.Join(dir, fileName(4)) // each entry gets its own file
 	if err := os.Mkdir(next, 0o700); err != nil {
 		t.Fatal(err)
 	}
 	add(8, 20)
-	heard(true)
+	awaitStatus(true)
 	if err := os.Remove(next); err != nil {
 		t.Fatal(err)
 	}
-	heard(false)
+	awaitStatus(false)
 	add(21, 22)
 	if err := s.Close(); err != nil {
 		t.Fatal(err)
 	}
-	r := verified(t, dir)
+	r := mustVerify(t, dir)
 	if len(r.Gaps) != 2 || r.Gaps[0] != [2]uint64{1, 5} || r.Gaps[1][1] != 20 || r.Changes != 22-5-int(r.Gaps[1][1]-r.Gaps[1][0]+1) { //nolint:gosec // small
 		t.Errorf("report %+v", r)
 	}

@@ -6,11 +6,11 @@ import (
 	"github.com/treenode/treenode/fsm/tree"
 )
 
-// Value is a value that a command changed; see tree.Change, whose order the values of
-// a line have.
+// Value is a value that a command changed. See tree.Change, which also defines the
+// order of the values in a line.
 type Value struct {
 	Kind string `json:"kind"`
-	// Provider is a UUID, Name that provider's name.
+	// Provider is a UUID, and Name is that provider's name.
 	Provider string `json:"provider,omitempty"`
 	Name     string `json:"name,omitempty"`
 	Consumer string `json:"consumer,omitempty"`
@@ -20,70 +20,70 @@ type Value struct {
 	After    string `json:"after,omitempty"`
 }
 
-// changeBytesMax bounds what the changes take of a line. With all else at its bound the
-// line is within lineMax.
-const changeBytesMax = 32 << 10
+// maxChangeBytes limits the size of the changes in a line, so that the line stays
+// within maxLine even with all other fields at their limits.
+const maxChangeBytes = 32 << 10
 
-// valueOverhead is about what a value takes beside its texts: the names of its fields.
+// valueOverhead is the approximate size of a Value's JSON keys and punctuation.
 const valueOverhead = 100
 
-// changes adds what a command changed. Where that is more than a line has room for, the
-// names of providers come first, of those that came and went above all, and MoreChanges
-// says how many others there are.
+// addChanges records the values that a command changed. If they do not all fit,
+// provider names come first, which covers created and removed providers, and
+// MoreChanges counts the rest.
 //
-// Members that know these rules write the same: all of them do once the log has a note
-// of it, and until then nobody writes any.
-func (r *Record) changes(t *tree.Touched) {
+// All members write the same values: none does until the log has activated
+// tree.RulesSecond, and by then all support it.
+func (r *Record) addChanges(t *tree.Touched) {
 	if t == nil || t.Rules() < tree.RulesSecond {
 		return
 	}
-	if r.take(t, changeBytesMax, func(tree.Change) bool { return true }) == 0 {
+	if r.appendChanges(t, maxChangeBytes, func(tree.Change) bool { return true }) == 0 {
 		return
 	}
 	r.Changes = nil
-	named := func(c tree.Change) bool { return c.Kind == tree.ChangedProvider && c.Field == "name" }
-	left := r.take(t, changeBytesMax, named)
-	room := changeBytesMax
+	isName := func(c tree.Change) bool { return c.Kind == tree.ChangedProvider && c.Field == "name" }
+	omitted := r.appendChanges(t, maxChangeBytes, isName)
+	budget := maxChangeBytes
 	for i := range r.Changes {
-		room -= r.Changes[i].size()
+		budget -= r.Changes[i].size()
 	}
-	r.MoreChanges = left + r.take(t, room, func(c tree.Change) bool { return !named(c) })
+	r.MoreChanges = omitted + r.appendChanges(t, budget, func(c tree.Change) bool { return !isName(c) })
 }
 
-// take adds the wanted changes as long as there is room, and returns how many others are
-// wanted.
-func (r *Record) take(t *tree.Touched, room int, wanted func(tree.Change) bool) (left int) {
+// appendChanges appends the wanted changes that fit in budget bytes, and returns
+// how many more there are.
+func (r *Record) appendChanges(t *tree.Touched, budget int, wanted func(tree.Change) bool) (omitted int) {
 	for c := range t.Changes() {
 		if !wanted(c) {
 			continue
 		}
-		if left == 0 {
+		if omitted == 0 {
 			v := valueOf(c)
-			if room -= v.size(); room >= 0 {
+			if budget -= v.size(); budget >= 0 {
 				r.Changes = append(r.Changes, v)
 				continue
 			}
 		}
-		left++
+		omitted++
 	}
-	return left
+	return omitted
 }
 
 func valueOf(c tree.Change) Value {
 	return Value{
-		Kind: string(c.Kind), Provider: textOf(c.Provider), Name: c.Name, Consumer: textOf(c.Consumer),
+		Kind: string(c.Kind), Provider: uuidString(c.Provider), Name: c.Name, Consumer: uuidString(c.Consumer),
 		Class: c.Class, Field: c.Field, Before: c.Before, After: c.After,
 	}
 }
 
-func textOf(u tree.UUID) string {
+func uuidString(u tree.UUID) string {
 	if u.IsZero() {
 		return ""
 	}
 	return u.String()
 }
 
-// size is how many bytes it takes in a line, or a little more.
+// size returns an upper bound on the encoded size of v.
 func (v *Value) size() int {
 	size := valueOverhead
 	for _, text := range [...]string{v.Provider, v.Name, v.Consumer, v.Class, v.Field, v.Before, v.After} {

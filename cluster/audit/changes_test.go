@@ -10,9 +10,9 @@ import (
 	"github.com/treenode/treenode/fsm/tree"
 )
 
-// applied are the records of one command after the other on a new state machine, by the
-// rules of a level.
-func applied(t testing.TB, level int, ops ...tree.Op) []Record {
+// applyOps applies each operation to a new state machine at the given level, and
+// returns the records.
+func applyOps(t testing.TB, level int, ops ...tree.Op) []Record {
 	t.Helper()
 	m := fsm.New(nil)
 	if _, err := m.Apply(1, fsm.EncodeLevel(1e15, level)); err != nil {
@@ -20,7 +20,7 @@ func applied(t testing.TB, level int, ops ...tree.Op) []Record {
 	}
 	var all []Record
 	for i, op := range ops {
-		id := tree.UUID{0, 0xe8, 0xd4, 0xa5, 0x10, 0, 0x70, byte(i)} // 1e15 µs, by its caller's clock
+		id := tree.UUID{0, 0xe8, 0xd4, 0xa5, 0x10, 0, 0x70, byte(i)} // timestamp 1e15 µs
 		command, err := fsm.Command{RequestID: id, Txn: tree.Txn{Ops: []tree.Op{op}}}.Encode()
 		if err != nil {
 			t.Fatal(err)
@@ -49,9 +49,9 @@ func hosts(n int, name string) tree.Populate {
 	return tree.Populate{Providers: all}
 }
 
-func TestChangesAreTold(t *testing.T) {
+func TestChangedValues(t *testing.T) {
 	ops := []tree.Op{hosts(2, "host"), tree.RemoveProvider{Provider: tree.ByName("host001")}}
-	records := applied(t, fsm.LevelRules, ops...)
+	records := applyOps(t, fsm.LevelRules, ops...)
 	gone := tree.UUID{2, 0, 1}.String()
 	want := []Value{
 		{Kind: "provider", Provider: gone, Name: "host001", Field: "name", Before: "host001"},
@@ -62,24 +62,24 @@ func TestChangesAreTold(t *testing.T) {
 	if have := records[1]; !slices.Equal(have.Changes, want) || have.MoreChanges != 0 {
 		t.Errorf("changes %+v\nwant %+v", have.Changes, want)
 	}
-	// Members that know no changes may still be there.
-	for _, r := range applied(t, fsm.LevelGenerations, ops...) {
+	// At this level, some members may not support changed values.
+	for _, r := range applyOps(t, fsm.LevelGenerations, ops...) {
 		if r.Changes != nil {
 			t.Errorf("by the first rules: %+v", r.Changes)
 		}
 	}
 }
 
-// Of a change that a line has no room for, the names of what came and went are there
-// before anything else, and the rest is counted.
+// If the changes do not fit in a line, the names of created and removed providers
+// come first, and the rest is counted.
 func TestChangesAreBounded(t *testing.T) {
 	long := strings.Repeat("<", 190)
 	for _, c := range []struct {
 		hosts int
 		name  string
-		all   bool // names are there
+		all   bool // all names fit
 	}{{150, "host", true}, {900, "host", false}, {100, long, false}} {
-		records := applied(t, fsm.LevelRules, hosts(c.hosts, c.name), tree.RemoveProvider{Provider: tree.ByName("region"), Subtree: true})
+		records := applyOps(t, fsm.LevelRules, hosts(c.hosts, c.name), tree.RemoveProvider{Provider: tree.ByName("region"), Subtree: true})
 		for i, r := range records {
 			names := 0
 			for _, v := range r.Changes {
@@ -90,15 +90,15 @@ func TestChangesAreBounded(t *testing.T) {
 			if total := len(r.Changes) + r.MoreChanges; total != 1+4*c.hosts || r.MoreChanges == 0 || (names == c.hosts+1) != c.all {
 				t.Errorf("%d hosts: %d changes in all, %d left out, %d names", c.hosts, total, r.MoreChanges, names)
 			}
-			// All else at its bound.
-			for range targetsMax {
-				r.Targets = append(r.Targets, strings.Repeat("<", targetBytesMax))
+			// Set all other fields to their limits.
+			for range maxTargets {
+				r.Targets = append(r.Targets, strings.Repeat("<", maxTargetBytes))
 			}
-			r.Targets = r.Targets[len(r.Targets)-targetsMax:]
+			r.Targets = r.Targets[len(r.Targets)-maxTargets:]
 			r.User, r.Project = strings.Repeat("<", 255), strings.Repeat("<", 255)
 			r.Action, r.APIRequest, r.GlobalRequest = strings.Repeat("<", 128), strings.Repeat("<", 128), strings.Repeat("<", 128)
-			line, _, err := appendLine(nil, link{}, &r)
-			if err != nil || len(line) > lineMax {
+			line, _, err := appendLine(nil, lineHash{}, &r)
+			if err != nil || len(line) > maxLine {
 				t.Errorf("%d hosts, record %d: a line of %d bytes, %v", c.hosts, i, len(line), err)
 			}
 		}

@@ -8,31 +8,31 @@ import (
 	"github.com/treenode/treenode/fsm/tree"
 )
 
-// Bounds of what a line names.
+// Limits on the targets in a line.
 const (
-	targetsMax     = 16
-	targetBytesMax = 256
+	maxTargets     = 16
+	maxTargetBytes = 256
 )
 
-// Entry is an entry of the log that was applied.
+// Entry is an applied entry of the Raft log.
 type Entry struct {
 	Index, Term uint64
-	// Data is the entry, and Results are the answers to its commands. Neither may be
-	// changed.
+	// Data is the encoded entry, and Results are the results of its commands.
+	// Neither may be modified.
 	Data    []byte
 	Results []fsm.Result
-	// Members are the cluster's, each as text, where the entry is a change of them;
-	// then Time is when that was proposed.
+	// Members is set only for a membership change, and describes each member of the
+	// new configuration. Time is then when the change was proposed.
 	Members []string
 	Time    time.Time
 }
 
-// Records are an entry's lines, or what else is told of it.
+// Records returns the audit records of an entry.
 func (e *Entry) Records() ([]Record, error) {
 	if e.Members != nil {
 		r := Record{Kind: Members, Index: e.Index, Term: e.Term, Time: e.Time}
 		for _, m := range e.Members {
-			r.Targets = append(r.Targets, "member:"+shorten(m))
+			r.Targets = append(r.Targets, "member:"+truncateTarget(m))
 		}
 		return []Record{r}, nil
 	}
@@ -41,7 +41,7 @@ func (e *Entry) Records() ([]Record, error) {
 		return nil, err
 	}
 	if entry.Kind == fsm.KindJoinToken {
-		return []Record{e.joinToken(entry)}, nil
+		return []Record{e.joinTokenRecord(entry)}, nil
 	}
 	all := make([]Record, len(entry.Commands))
 	for i, command := range entry.Commands {
@@ -54,14 +54,15 @@ func (e *Entry) Records() ([]Record, error) {
 			Kind: Change, Index: e.Index, Term: e.Term, Command: i, Time: time.UnixMicro(int64(entry.At)).UTC(),
 			RequestID: cmd.RequestID.String(), Outcome: Applied,
 		}
-		// A newer version's entry can't be described here; the log still has it.
+		// An origin from a newer version cannot be decoded here; it remains in the
+		// Raft log.
 		if o, known, err := entry.Origin(i); err == nil && known {
 			r.User, r.Project, r.System, r.Action, r.APIRequest = o.User, o.Project, o.System, o.Action, o.Request
 			r.Client, r.GlobalRequest = o.Client, o.GlobalRequest
 		}
 		result := e.Results[i]
 		switch {
-		case cmd.IsNote(): // it goes with the claim before it
+		case cmd.IsNote(): // a note belongs to the preceding claim
 			r.Ops = []string{fsm.NoteName}
 		case result.Refused != nil:
 			r.Outcome = result.Refused.Code.String()
@@ -73,45 +74,45 @@ func (e *Entry) Records() ([]Record, error) {
 			if kind := op.Kind(); !slices.Contains(r.Ops, kind) {
 				r.Ops = append(r.Ops, kind)
 			}
-			r.about(op)
+			r.addTargets(op)
 		}
-		r.changes(result.Touched)
+		r.addChanges(result.Touched)
 	}
 	return all, nil
 }
 
-// joinToken is the line of a change of a join token. The log has only a hash of
-// its secret, and the line has not even that.
-func (e *Entry) joinToken(entry fsm.Entry) Record {
+// joinTokenRecord returns the record of a join token change. The Raft log holds
+// only a hash of the token's secret, and the record omits even that.
+func (e *Entry) joinTokenRecord(entry fsm.Entry) Record {
 	change := entry.JoinToken
 	r := Record{
 		Kind: JoinToken, Index: e.Index, Term: e.Term, Time: time.UnixMicro(int64(entry.At)).UTC(),
 		Ops: []string{change.Op.String()}, User: change.Token.By,
 	}
-	r.target("token", change.Token.ID)
+	r.addTarget("token", change.Token.ID)
 	for _, about := range []struct{ kind, name string }{{"node", change.Token.Node}, {"member", change.Token.UsedBy}} {
 		if about.name != "" {
-			r.target(about.kind, about.name)
+			r.addTarget(about.kind, about.name)
 		}
 	}
 	return r
 }
 
-func shorten(s string) string { return s[:min(len(s), targetBytesMax)] }
+func truncateTarget(s string) string { return s[:min(len(s), maxTargetBytes)] }
 
-func (r *Record) target(kind, name string) {
-	if len(r.Targets) == targetsMax {
+func (r *Record) addTarget(kind, name string) {
+	if len(r.Targets) == maxTargets {
 		r.More++
 		return
 	}
-	if t := shorten(kind + ":" + name); !slices.Contains(r.Targets, t) {
+	if t := truncateTarget(kind + ":" + name); !slices.Contains(r.Targets, t) {
 		r.Targets = append(r.Targets, t)
 	}
 }
 
-// about adds what an operation is about.
-func (r *Record) about(op tree.Op) {
+// addTargets adds the objects that op refers to.
+func (r *Record) addTargets(op tree.Op) {
 	for t := range tree.Targets(op) {
-		r.target(string(t.Noun), t.Name())
+		r.addTarget(string(t.Noun), t.Name())
 	}
 }

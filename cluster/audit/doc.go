@@ -1,62 +1,66 @@
-// Package audit keeps a node's audit: who changed what, as lines of JSON in files
-// of which each line has the SHA-256 of the line before.
+// Package audit maintains a node's audit log: who changed what, as files of JSON
+// lines in which each line contains the SHA-256 of the previous one.
 //
-// # What is in it
+// # Contents
 //
-// A line for each command of the log that the node has applied, in the log's order:
-// whether it was executed, refused or a repetition, with what the log says of where
-// it comes from (fsm.Origin) and the values that it changed (tree.Touched), and for each
-// change of the members. All of that follows from the log, so every node's lines for the
-// same indexes are the same but for the chain; Compare holds two nodes against each other.
-// The other kinds of lines (see Record) are a node's own.
+// There is one line for each command that the node has applied, in log order. It
+// records whether the command was executed, rejected or a replay, its origin
+// (fsm.Origin), and the values that it changed (tree.Touched). There is also a line
+// for each membership change. All of this is derived from the Raft log, so the
+// lines for an index are the same on every node apart from the hash chain; Compare
+// checks that for two nodes. The other kinds of lines (see Kind) are local to a
+// node.
 //
 // # Guarantees
 //
-//   - A command that was applied is in the audit before a snapshot takes it out of the
-//     log: the writer of a snapshot waits until the audit is on disk up to there
-//     (Writer.Sync). What a crash takes from the files before that is applied again
-//     at the next start, and written then. What is there already is not written twice.
-//   - Where a node did not apply entries because a snapshot of the leader replaced
-//     them, or because it began its audit later, a gap says so.
-//   - Applying waits for a full queue, for Options.Stall at most. A disk that takes
-//     nothing, or not in that time, ends the node (Options.Failed): a node that can't
-//     say what it does does nothing.
-//   - A last line that a crash has torn is cut off, and a line says how much it was.
-//     Any other damage to the end of the chain keeps the node from starting; damage
-//     further back is for Verify to find.
-//   - A Spare is the audit of a node that goes on without one. What it could not write is
-//     a gap.
+//   - An applied command is in the audit log before a snapshot removes it from the
+//     Raft log, because the snapshot waits for Writer.Sync. Lines that a crash
+//     loses before then are written when the next start applies those entries
+//     again. No line is written twice.
+//   - A gap line marks entries that the node did not apply, because it received a
+//     snapshot from the leader or started auditing later.
+//   - If the queue is full, applying blocks for at most Options.Stall. A disk that
+//     fails or stalls for longer stops the node (Options.Failed), so that it makes
+//     no unrecorded changes.
+//   - A last line that a crash has torn is truncated, and a new line records how
+//     many bytes were dropped. Any other corruption at the end of the chain
+//     prevents the node from starting. Verify finds corruption further back.
+//   - A Spare is a best-effort audit log: the node continues if it fails, and what
+//     could not be written becomes a gap.
 //
-// # Versions of the lines
+// # Line format versions
 //
-// The format is 1 since commit badf218. Commands that are executed by the second rules
-// (tree.RulesSecond) have changes besides, and origins a client and a global request: from
-// commit d4457ee on. Only members that write the same are in a cluster by then, and older
-// programs pass over these fields.
+// The format number has been 1 since commit badf218. Since commit d4457ee, commands
+// executed under tree.RulesSecond also record their changed values, and origins
+// include a client address and a global request ID. By the time those rules are
+// active, all members write these fields. Older versions ignore them.
 //
-// What was asked of a node and is not in the log (Request) is a Through with an outcome and
-// more, for which older programs have no use: since commit 75b513e.
+// Since commit 75b513e, a request that is not in the Raft log (Request) is stored
+// as a Through line with an outcome and further fields, which older versions
+// ignore.
 //
-// # Finding a line
+// # Searching
 //
-// A search (Search, History) goes through the files from the newest back. Beside each file
-// is an index of what its lines are about, which spares it the reading of most. An index is
-// made from its file, beside the writer, and is no part of the audit: one that is missing,
-// damaged or of other lines costs time, and never a line. What it does not tell of yet is read.
+// Search and History scan the files from newest to oldest. Each file has an index
+// of the values in its lines, which lets a search skip most of them. An index is
+// built from its file in the background and is not part of the audit log. If it is
+// missing, corrupt or stale, a search takes longer but misses nothing. Lines that
+// are not indexed yet are scanned.
 //
 // # Known limits
 //
-// A line has 16 targets and 32 KiB of values at most. Of a command that changed more, a
-// History says that it may have changed the thing that it is about.
+// A line holds at most 16 targets and 32 KiB of values. For a command that changed
+// more, History reports that it may have changed the object in question.
 //
-// The chain has no key. Whoever may write the files can write all of it anew, or cut
-// off its end, and nobody can tell by these files alone. The other nodes have the
-// same lines: compare them, or copy the last line to where the nodes can't write, from
-// time to time. Nor is anything encrypted; the files are for their owner only (0600).
+// The chain is not keyed. Anyone who can write the files can rewrite or truncate
+// them, and the files alone will not reveal that. To detect it, compare the audit
+// logs of several nodes, or regularly copy the last line to a place that the nodes
+// cannot write. The files are not encrypted; they have mode 0600.
 //
-// A change of the members does not say who asked for it: Raft's configurations have
-// no room for that. The Request on the node that was asked does.
+// A membership change does not record who requested it, because Raft's
+// configuration entries have no field for that. The Request line on the node that
+// received the request does.
 //
-// A command whose origin came while some member could not read origins is here without
-// one.
+// A command has no origin if it was proposed while some member could not read
+// origins.
 package audit

@@ -12,21 +12,22 @@ import (
 	"strconv"
 )
 
-var nameForm = regexp.MustCompile(`^audit-([0-9]{6,12})\.jsonl$`)
+var fileNamePattern = regexp.MustCompile(`^audit-([0-9]{6,12})\.jsonl$`)
 
-func nameOf(number int) string { return fmt.Sprintf("audit-%06d.jsonl", number) }
+func fileName(number int) string { return fmt.Sprintf("audit-%06d.jsonl", number) }
 
-// numbersIn are the numbers of the files in a directory, rising.
-func numbersIn(dir string) ([]int, error) {
+// listFileNumbers returns the numbers of the audit files in dir, in ascending
+// order.
+func listFileNumbers(dir string) ([]int, error) {
 	entries, err := os.ReadDir(dir)
 	if err != nil {
 		return nil, err
 	}
 	var numbers []int
 	for _, e := range entries {
-		if m := nameForm.FindStringSubmatch(e.Name()); m != nil {
+		if m := fileNamePattern.FindStringSubmatch(e.Name()); m != nil {
 			n, err := strconv.Atoi(m[1])
-			if err != nil || nameOf(n) != e.Name() {
+			if err != nil || fileName(n) != e.Name() {
 				return nil, fmt.Errorf("%s is not the name of an audit file", e.Name())
 			}
 			numbers = append(numbers, n)
@@ -36,7 +37,7 @@ func numbersIn(dir string) ([]int, error) {
 	return numbers, nil
 }
 
-// DamageError is an audit that can't be gone on with.
+// DamageError reports an audit log that cannot be continued.
 type DamageError struct {
 	Path   string
 	Reason string
@@ -55,96 +56,97 @@ func (e *DamageError) Error() string {
 // Unwrap returns the cause.
 func (e *DamageError) Unwrap() error { return e.Err }
 
-// tail is the end of a chain.
-type tail struct {
-	number int // of its last file, 0 for none
+// chainTail describes the end of a chain.
+type chainTail struct {
+	number int // of the last file; 0 if there is none
 	size   int64
-	head   Record // that file's first line
-	last   link
-	// at is up to where the audit is, and told what the last line says of that: less,
-	// if it does not say that it is the last one of its entry.
-	at, told position
-	torn     int64 // bytes after the last whole line
+	header Record // that file's first line
+	last   lineHash
+	// pos is how far the audit log has got. recordedPos is what its last line
+	// shows, which is less if that line is not marked as the last of its entry.
+	pos, recordedPos position
+	torn             int64 // bytes after the last complete line
 }
 
-// readTail reads where a chain ends, of which only the first and the last line
-// of the last file are looked at.
-func readTail(dir string) (t tail, err error) {
-	numbers, err := numbersIn(dir)
+// readTail finds the end of the chain. It checks only the first and last lines of
+// the last file.
+func readTail(dir string) (t chainTail, err error) {
+	numbers, err := listFileNumbers(dir)
 	if err != nil {
-		return tail{}, err
+		return chainTail{}, err
 	}
 	for i := len(numbers) - 1; i >= 0; i-- {
-		path := filepath.Join(dir, nameOf(numbers[i]))
+		path := filepath.Join(dir, fileName(numbers[i]))
 		found, err := readFileTail(path)
 		if err != nil {
-			return tail{}, err
+			return chainTail{}, err
 		}
 		found.number = numbers[i]
 		if found.size > 0 {
 			found.torn += t.torn
 			return found, nil
 		}
-		// A crash came before its first line was whole: it is begun again.
+		// A crash tore this file's first line. Remove it, so that it is created
+		// again.
 		t.torn += found.torn
 		if err := os.Remove(path); err != nil {
-			return tail{}, err
+			return chainTail{}, err
 		}
 	}
-	return tail{torn: t.torn}, nil
+	return chainTail{torn: t.torn}, nil
 }
 
-func readFileTail(path string) (tail, error) {
+func readFileTail(path string) (chainTail, error) {
 	f, err := os.Open(path)
 	if err != nil {
-		return tail{}, err
+		return chainTail{}, err
 	}
 	defer f.Close() //nolint:errcheck // opened for reading only
 	info, err := f.Stat()
 	if err != nil {
-		return tail{}, err
+		return chainTail{}, err
 	}
 	return parseTail(path, f, info.Size())
 }
 
-func parseTail(path string, f io.ReaderAt, size int64) (t tail, err error) {
-	head := make([]byte, min(size, lineMax))
-	if _, err := f.ReadAt(head, 0); err != nil && !errors.Is(err, io.EOF) {
-		return tail{}, err
+func parseTail(path string, f io.ReaderAt, size int64) (t chainTail, err error) {
+	header := make([]byte, min(size, maxLine))
+	if _, err := f.ReadAt(header, 0); err != nil && !errors.Is(err, io.EOF) {
+		return chainTail{}, err
 	}
-	first, _, found := bytes.Cut(head, []byte("\n"))
+	first, _, found := bytes.Cut(header, []byte("\n"))
 	if !found {
-		return tail{torn: size}, nil
+		return chainTail{torn: size}, nil
 	}
-	if t.head, _, _, err = parseLine(first); err == nil && t.head.Kind != Begin {
-		err = errForm
+	if t.header, _, _, err = parseLine(first); err == nil && t.header.Kind != Begin {
+		err = errMalformed
 	}
 	if err != nil {
-		return tail{}, &DamageError{Path: path, Reason: "its first line can't be read", Err: err}
+		return chainTail{}, &DamageError{Path: path, Reason: "its first line can't be read", Err: err}
 	}
-	if t.head.Format != format {
-		return tail{}, &DamageError{Path: path, Reason: fmt.Sprintf("its format is %d, this program knows %d", t.head.Format, format)}
+	if t.header.Format != lineFormat {
+		return chainTail{}, &DamageError{Path: path, Reason: fmt.Sprintf("its format is %d, this program knows %d", t.header.Format, lineFormat)}
 	}
-	// Twice a line, and one that is torn: two ends of lines are in it.
-	end := make([]byte, min(size, 3*lineMax))
+	// Read two full lines and a torn one, so that the buffer has two newlines.
+	end := make([]byte, min(size, 3*maxLine))
 	if _, err := f.ReadAt(end, size-int64(len(end))); err != nil && !errors.Is(err, io.EOF) {
-		return tail{}, err
+		return chainTail{}, err
 	}
-	whole := bytes.LastIndexByte(end, '\n') + 1
-	if whole == 0 {
-		return tail{}, &DamageError{Path: path, Reason: "it does not end with a whole line"}
+	completeLen := bytes.LastIndexByte(end, '\n') + 1
+	if completeLen == 0 {
+		return chainTail{}, &DamageError{Path: path, Reason: "it does not end with a whole line"}
 	}
-	t.torn = int64(len(end) - whole)
+	t.torn = int64(len(end) - completeLen)
 	t.size = size - t.torn
-	last := end[bytes.LastIndexByte(end[:whole-1], '\n')+1 : whole-1]
+	last := end[bytes.LastIndexByte(end[:completeLen-1], '\n')+1 : completeLen-1]
 	r, _, _, err := parseLine(last)
 	if err != nil {
-		return tail{}, &DamageError{
+		return chainTail{}, &DamageError{
 			Path: path, Err: err,
 			Reason: "its last line can't be read; see treenode audit verify, and move the directory away to begin a new audit",
 		}
 	}
-	t.last, t.told = sumOf(last), r.position()
-	t.at = t.told
+	t.last, t.recordedPos = hashLine(last), r.position()
+	t.pos = t.recordedPos
 	return t, nil
 }

@@ -14,59 +14,61 @@ import (
 	"github.com/treenode/treenode/fsm/tree"
 )
 
-// HistoryQuery asks what became of something.
+// HistoryQuery selects the history of an object.
 type HistoryQuery struct {
-	// Names are what it is called, each a name or UUID, also as kind:name.
+	// Names identify the object. Each is a name or UUID, optionally as kind:name.
 	Names []string
-	// Called, where not empty, is its name as kind:name, for lines without values: those of
-	// older versions have it by the name or UUID that the command had for it.
+	// Called, if set, is the object's name as kind:name. It matches lines from
+	// older versions, which have no values and identify objects only as the command
+	// did.
 	Called string
-	// Gone says that nothing has one of the Names any more: what had is looked for first, since
-	// not every line about it has its name.
+	// Gone means that no object has any of the Names now. History then first looks
+	// up the UUIDs that had them, because not every line about an object contains
+	// its name.
 	Gone bool
-	// Project is a project's id, where it is about the consumers of one; Consumers are the
-	// UUIDs of those that it has now.
+	// Project, if set, selects the consumers of that project ID. Consumers are the
+	// UUIDs of its current ones.
 	Project   string
 	Consumers []string
 	Since     time.Time
-	// Limit and After are those of a Query.
+	// Limit and After are as in Query.
 	Limit int
 	After string
 }
 
-// leftMax is how many things that are gone are remembered, such as consumers that a project
-// has no more: of others it is told that they came and went, not what else became of them.
-const leftMax = 1 << 16
+// maxFormerUUIDs limits how many objects a query tracks, such as a project's former
+// consumers. For any beyond that, History shows only their creation and removal.
+const maxFormerUUIDs = 1 << 16
 
-// History looks for what was done to something, the newest first: what changed it, and
-// where entries are missing. Of each line it has the values that are about it. The errors
-// are those of Search.
+// History returns the changes to an object, and the gaps in the audit log, newest
+// first. Each record is reduced to the values that concern the object. The errors
+// are as for Search.
 func History(ctx context.Context, dir string, q HistoryQuery) (Page, error) {
-	mine := map[string]bool{}
+	uuids := map[string]bool{}
 	for _, c := range q.Consumers {
-		mine[c] = true
+		uuids[c] = true
 	}
 	if q.Project != "" || q.Gone {
-		if err := q.left(ctx, dir, mine); err != nil {
+		if err := q.addFormerUUIDs(ctx, dir, uuids); err != nil {
 			return Page{}, err
 		}
 	}
 	about := func(v *Value) bool {
-		return mine[v.Consumer] || mine[v.Provider] || q.Project != "" && v.ofProject(q.Project) ||
-			slices.ContainsFunc(q.Names, func(name string) bool { return v.isAbout(name) })
+		return uuids[v.Consumer] || uuids[v.Provider] || q.Project != "" && v.isProjectChange(q.Project) ||
+			slices.ContainsFunc(q.Names, func(name string) bool { return v.mentions(name) })
 	}
-	texts := append([]string{string(Gap), string(Rewound), moreTargets, moreChanges}, q.Names...)
+	terms := append([]string{string(Gap), string(Rewound), moreTargets, moreChanges}, q.Names...)
 	if q.Project != "" {
-		texts = append(texts, q.Project)
+		terms = append(terms, q.Project)
 	}
-	texts = slices.AppendSeq(texts, maps.Keys(mine))
+	terms = slices.AppendSeq(terms, maps.Keys(uuids))
 	if q.Called != "" {
-		texts = append(texts, q.Called)
+		terms = append(terms, q.Called)
 	}
 	named := func(r *Record) bool {
-		return slices.ContainsFunc(q.Names, r.isAbout) || q.Called != "" && len(r.Changes) == 0 && r.isAbout(q.Called)
+		return slices.ContainsFunc(q.Names, r.mentions) || q.Called != "" && len(r.Changes) == 0 && r.mentions(q.Called)
 	}
-	page, err := look(ctx, dir, wanted{after: q.After, since: q.Since, limit: q.Limit, texts: texts, is: func(r *Record) bool {
+	page, err := runSearch(ctx, dir, filter{after: q.After, since: q.Since, limit: q.Limit, terms: terms, match: func(r *Record) bool {
 		switch r.Kind {
 		case Gap, Rewound:
 			return true
@@ -83,49 +85,50 @@ func History(ctx context.Context, dir string, q HistoryQuery) (Page, error) {
 	return page, err
 }
 
-// left adds the UUIDs of consumers that went away from the project, and of what had a name
-// that is gone. With those that it has now they are all that a project ever had in that
-// time: a line about a claim does not say whose it is.
-func (q *HistoryQuery) left(ctx context.Context, dir string, things map[string]bool) error {
-	w := wanted{since: q.Since, limit: 1, is: func(r *Record) bool {
+// addFormerUUIDs adds the UUIDs of the consumers that left the project, and of the
+// objects that once had one of the names. Together with the current consumers, this
+// covers all that the project had in the period. It is needed because a line about
+// a claim does not name the project.
+func (q *HistoryQuery) addFormerUUIDs(ctx context.Context, dir string, uuids map[string]bool) error {
+	w := filter{since: q.Since, limit: 1, match: func(r *Record) bool {
 		for i := range r.Changes {
 			v, uuid := &r.Changes[i], ""
-			if q.Project != "" && v.ofProject(q.Project) && v.Before == q.Project {
+			if q.Project != "" && v.isProjectChange(q.Project) && v.Before == q.Project {
 				uuid = v.Consumer
 			}
 			for _, name := range q.Names {
 				if q.Gone && uuid == "" {
-					uuid = v.thingCalled(name)
+					uuid = v.uuidForName(name)
 				}
 			}
-			if uuid != "" && len(things) < leftMax {
-				things[uuid] = true
+			if uuid != "" && len(uuids) < maxFormerUUIDs {
+				uuids[uuid] = true
 			}
 		}
 		return false
 	}}
 	if q.Project != "" {
-		w.texts = append(w.texts, q.Project)
+		w.terms = append(w.terms, q.Project)
 	}
 	if q.Gone {
-		w.texts = append(w.texts, q.Names...)
+		w.terms = append(w.terms, q.Names...)
 	}
 	for {
-		page, err := look(ctx, dir, w)
+		page, err := runSearch(ctx, dir, w)
 		if w.after = page.Next; err != nil || w.after == "" {
 			return err
 		}
 	}
 }
 
-// ofProject reports whether the value says that a consumer came to a project or left it.
-func (v *Value) ofProject(project string) bool {
+// isProjectChange reports whether v records a consumer joining or leaving project.
+func (v *Value) isProjectChange(project string) bool {
 	return v.Kind == string(tree.ChangedConsumer) && v.Field == "project" && (v.Before == project || v.After == project)
 }
 
-// narrow leaves the values that are about something, with all of a consumer that has one
-// of them, and says what was done. Where there are none, the line names the thing, and
-// what it changed is something else; or it has not all that was changed.
+// narrow keeps only the values that match about, plus all other values of their
+// consumers, and sets Did. If no value matches, then either the line names the
+// object but changed something else, or its list of changes is incomplete.
 func (r *Record) narrow(about func(*Value) bool, named func(*Record) bool) {
 	consumers := map[string]bool{}
 	for i := range r.Changes {
@@ -133,11 +136,11 @@ func (r *Record) narrow(about func(*Value) bool, named func(*Record) bool) {
 			consumers[v.Consumer] = true
 		}
 	}
-	left := slices.DeleteFunc(slices.Clone(r.Changes), func(v Value) bool { return !about(&v) && !consumers[v.Consumer] })
+	matching := slices.DeleteFunc(slices.Clone(r.Changes), func(v Value) bool { return !about(&v) && !consumers[v.Consumer] })
 	switch {
 	case r.Kind != Change:
-	case len(left) > 0:
-		r.Changes, r.Did = left, append(deeds(left), r.whyOver(left)...)
+	case len(matching) > 0:
+		r.Changes, r.Did = matching, append(summarize(matching), r.expiryReasons(matching)...)
 	case named(r):
 		r.Did = r.Ops
 	default:
@@ -145,43 +148,44 @@ func (r *Record) narrow(about func(*Value) bool, named func(*Record) bool) {
 	}
 }
 
-// whyOver says why claims ended that nobody released.
-func (r *Record) whyOver(values []Value) []string {
+// expiryReasons returns why the claims in values ended without being released.
+func (r *Record) expiryReasons(values []Value) []string {
 	if !slices.Contains(r.Ops, tree.EndHolds{}.Kind()) {
 		return nil
 	}
 	var all []string
 	for _, v := range values {
-		why := ""
+		reason := ""
 		switch {
 		case v.Kind != string(tree.ChangedConsumer):
 		case v.Field == "lease_seconds":
-			why = "silent for " + v.Before + "s"
+			reason = "silent for " + v.Before + "s"
 		case v.Field == "until":
-			why = "its time was over"
+			reason = "its time was over"
 		}
-		if why != "" && !slices.Contains(all, why) {
-			all = append(all, why)
+		if reason != "" && !slices.Contains(all, reason) {
+			all = append(all, reason)
 		}
 	}
 	return all
 }
 
-// Known is from when on an audit tells of every change, but for its gaps.
+// Known is the point from which an audit log has every change, apart from its gaps.
 type Known struct {
-	Time  time.Time // of the first change that it has; zero if it has none
+	Time  time.Time // of its first change; zero if it has none
 	Index uint64
 }
 
-// KnownSince reads from when on the audit in a directory knows.
+// KnownSince returns the first change of the current cluster in the audit log in
+// dir.
 func KnownSince(dir string) (Known, error) {
-	numbers, err := numbersIn(dir)
+	numbers, err := listFileNumbers(dir)
 	if err != nil {
 		return Known{}, err
 	}
 	cluster, known := "", Known{}
 	for _, n := range slices.Backward(numbers) {
-		of, first, err := firstChange(filepath.Join(dir, nameOf(n)))
+		fileCluster, first, err := firstChange(filepath.Join(dir, fileName(n)))
 		if errors.Is(err, fs.ErrNotExist) {
 			break
 		}
@@ -189,9 +193,9 @@ func KnownSince(dir string) (Known, error) {
 			return Known{}, err
 		}
 		if cluster == "" {
-			cluster = of
+			cluster = fileCluster
 		}
-		if of != cluster && of != "" {
+		if fileCluster != cluster && fileCluster != "" {
 			break
 		}
 		if first.Index > 0 {
@@ -201,7 +205,7 @@ func KnownSince(dir string) (Known, error) {
 	return known, nil
 }
 
-// firstChange reads whose a file is, and the first change that it has.
+// firstChange returns a file's cluster ID and its first change.
 func firstChange(path string) (cluster string, first Known, err error) {
 	f, err := os.Open(path)
 	if err != nil {

@@ -15,9 +15,9 @@ import (
 	"github.com/treenode/treenode/fsm/tree"
 )
 
-// played has an audit of one command after the other, by today's rules, and a gap behind
-// them. It returns the state in the end.
-func played(t testing.TB, dir string, ops ...tree.Op) *tree.State {
+// writeAudit writes an audit log with one command per operation, followed by a gap.
+// It returns the final state.
+func writeAudit(t testing.TB, dir string, ops ...tree.Op) *tree.State {
 	t.Helper()
 	w := open(t, dir)
 	m := fsm.New(nil)
@@ -26,7 +26,7 @@ func played(t testing.TB, dir string, ops ...tree.Op) *tree.State {
 	}
 	last := uint64(1)
 	for i, op := range ops {
-		id := tree.UUID{0, 0xe8, 0xd4, 0xa5, 0x10, 0, 0x70, byte(i)} // 1e15 µs, by its caller's clock
+		id := tree.UUID{0, 0xe8, 0xd4, 0xa5, 0x10, 0, 0x70, byte(i)} // timestamp 1e15 µs
 		command, err := fsm.Command{RequestID: id, Txn: tree.Txn{Ops: []tree.Op{op}}}.Encode()
 		if err != nil {
 			t.Fatal(err)
@@ -55,7 +55,7 @@ func TestHistory(t *testing.T) {
 		return tree.Claim{Consumers: []tree.ConsumerClaim{{Consumer: tree.UUID{consumer}, Project: project, User: "u", Allocations: vcpu(provider, n)}}}
 	}
 	dir := t.TempDir()
-	played(t, dir,
+	writeAudit(t, dir,
 		hosts(3, "host"),               // 2
 		claim(7, "web", "host000", 1),  // 3
 		claim(7, "", "host000", 2),     // 4
@@ -65,7 +65,7 @@ func TestHistory(t *testing.T) {
 		claim(9, "web", "old", 1),                                                       // 8
 		tree.Release{Consumers: []tree.UUID{{7}}},                                       // 9
 		tree.RemoveProvider{Provider: tree.ByName("host002")},                           // 10
-		tree.RemoveProvider{Provider: tree.ByName("host002")},                           // 11, refused
+		tree.RemoveProvider{Provider: tree.ByName("host002")},                           // 11, rejected
 		tree.MoveProvider{Provider: tree.ByName("old"), Parent: tree.ByName("host001")}, // 12
 		claim(9, "", "old", 3),                                                          // 13
 		tree.SetInventories{Provider: tree.ByName("host001"), Inventories: []tree.InventoryOf{
@@ -93,9 +93,9 @@ func TestHistory(t *testing.T) {
 		for _, c.q.Limit = range []int{1, 100} {
 			for _, indexed := range []bool{false, true} {
 				if dropIndexes(t, dir); indexed {
-					indexWhole(t, dir)
+					buildFullIndexes(t, dir)
 				}
-				if got := did(t, dir, c.q); got != c.want {
+				if got := historySummary(t, dir, c.q); got != c.want {
 					t.Errorf("%s, %d at a time, indexed %t:\n%s\nwant\n%s", c.what, c.q.Limit, indexed, got, c.want)
 				}
 			}
@@ -106,8 +106,8 @@ func TestHistory(t *testing.T) {
 	}
 }
 
-// did lists what a history says, page by page.
-func did(t testing.TB, dir string, q HistoryQuery) string {
+// historySummary returns the indexes and actions from all pages of a history.
+func historySummary(t testing.TB, dir string, q HistoryQuery) string {
 	t.Helper()
 	var all []string
 	for {
@@ -128,44 +128,45 @@ func did(t testing.TB, dir string, q HistoryQuery) string {
 	}
 }
 
-// What is gone is found by its name, also where a line about it has another one or none.
-func TestHistoryOfWhatIsGone(t *testing.T) {
+// A deleted object is found by its name, including in lines that use another name
+// or none.
+func TestHistoryOfDeletedObjects(t *testing.T) {
 	dir, guest := t.TempDir(), tree.UUID{7}
 	claim := func(amount int64) tree.Op {
 		return tree.Claim{Consumers: []tree.ConsumerClaim{{Consumer: guest, Project: "web", User: "u", Allocations: []tree.AllocationOf{
 			{Provider: tree.ByName("host000"), Class: "VCPU", Amount: amount},
 		}}}}
 	}
-	played(t, dir, hosts(2, "host"), claim(1), tree.SetName{Of: tree.OfConsumer, UUID: guest, Name: "train-7"}, claim(2),
+	writeAudit(t, dir, hosts(2, "host"), claim(1), tree.SetName{Of: tree.OfConsumer, UUID: guest, Name: "train-7"}, claim(2),
 		tree.Release{Consumers: []tree.UUID{guest}}, tree.RenameProvider{Provider: tree.ByName("host000"), NewName: "old"}, tree.RemoveProvider{Provider: tree.ByName("old")})
 	for _, indexed := range []bool{false, true} {
 		if indexed {
-			indexWhole(t, dir)
+			buildFullIndexes(t, dir)
 		}
 		for name, want := range map[string]string{
 			"train-7": "gap 6 released 5 resized 4 renamed 3 claimed", "consumer:train-7": "gap 6 released 5 resized 4 renamed 3 claimed",
 			"old": "gap 8 removed 7 renamed 6 released 5 resized 3 claimed 2 created", "host000": "gap 8 removed 7 renamed 6 released 5 resized 3 claimed 2 created",
 			"provider:train-7": "gap",
 		} {
-			if have := did(t, dir, HistoryQuery{Names: []string{name}, Gone: true, Limit: 2}); have != want {
+			if have := historySummary(t, dir, HistoryQuery{Names: []string{name}, Gone: true, Limit: 2}); have != want {
 				t.Errorf("%s, indexed %t: %s, want %s", name, indexed, have, want)
 			}
 		}
 	}
 }
 
-// A command that changed more than its line has room for may have changed anything.
-func TestHistoryOfWhatHadNoRoom(t *testing.T) {
+// A command whose changes did not fit in its line may have changed any object.
+func TestHistoryOfTruncatedRecords(t *testing.T) {
 	dir := t.TempDir()
-	played(t, dir, hosts(1000, "host"), tree.RemoveProvider{Provider: tree.ByName("host900")}, tree.RemoveProvider{Provider: tree.ByName("host001")})
+	writeAudit(t, dir, hosts(1000, "host"), tree.RemoveProvider{Provider: tree.ByName("host900")}, tree.RemoveProvider{Provider: tree.ByName("host001")})
 	for _, indexed := range []bool{false, true} {
 		if indexed {
-			indexWhole(t, dir)
+			buildFullIndexes(t, dir)
 		}
 		for name, want := range map[string]string{
 			"host001": "gap 4 removed 2 created", "host900": "gap 3 removed 2 unknown", "nothing": "gap 2 unknown",
 		} {
-			if have := did(t, dir, HistoryQuery{Names: []string{name}, Limit: 9}); have != want {
+			if have := historySummary(t, dir, HistoryQuery{Names: []string{name}, Limit: 9}); have != want {
 				t.Errorf("%s, indexed %t: %s, want %s", name, indexed, have, want)
 			}
 		}
@@ -179,14 +180,14 @@ func TestHistoryOfWhatHadNoRoom(t *testing.T) {
 	}
 }
 
-// The lines of the first release have no values, and things by the names that commands had
-// for them.
+// Lines from the first release have no values, and name objects only as the
+// commands did.
 func TestHistoryOfReleasedLines(t *testing.T) {
 	dir := firstRelease(t)
 	const claims, consumer = "6 claim", "c0000000-0000-4000-8000-000000000003"
 	for _, indexed := range []bool{false, true} {
 		if indexed {
-			indexWhole(t, dir)
+			buildFullIndexes(t, dir)
 		}
 		for _, c := range []struct {
 			q    HistoryQuery
@@ -197,8 +198,8 @@ func TestHistoryOfReleasedLines(t *testing.T) {
 			{HistoryQuery{Names: []string{tree.UUID{5}.String()}, Called: "provider:host-1"}, claims + " 5 create_resource_class,create_trait,populate,create_provider"},
 			{HistoryQuery{Names: []string{tree.UUID{5}.String()}}, ""},
 		} {
-			if c.q.Limit = 2; did(t, dir, c.q) != c.want {
-				t.Errorf("%+v, indexed %t: %s, want %s", c.q, indexed, did(t, dir, c.q), c.want)
+			if c.q.Limit = 2; historySummary(t, dir, c.q) != c.want {
+				t.Errorf("%+v, indexed %t: %s, want %s", c.q, indexed, historySummary(t, dir, c.q), c.want)
 			}
 		}
 	}
@@ -207,7 +208,7 @@ func TestHistoryOfReleasedLines(t *testing.T) {
 	}
 }
 
-// firstRelease unpacks the audit that the first release wrote.
+// firstRelease unpacks the audit log that the first release wrote.
 func firstRelease(t testing.TB) string {
 	t.Helper()
 	f, err := os.Open("../../cmd/treenode/processes/testdata/released/badf218/audit.tar.gz")
@@ -221,21 +222,21 @@ func firstRelease(t testing.TB) string {
 	}
 	dir := t.TempDir()
 	for files := tar.NewReader(unzipped); ; {
-		head, err := files.Next()
+		header, err := files.Next()
 		if errors.Is(err, io.EOF) {
 			return dir
 		}
 		if err != nil {
 			t.Fatal(err)
 		}
-		if head.Typeflag != tar.TypeReg {
+		if header.Typeflag != tar.TypeReg {
 			continue
 		}
 		content, err := io.ReadAll(files)
 		if err != nil {
 			t.Fatal(err)
 		}
-		if err := os.WriteFile(filepath.Join(dir, filepath.Base(head.Name)), content, 0o600); err != nil {
+		if err := os.WriteFile(filepath.Join(dir, filepath.Base(header.Name)), content, 0o600); err != nil {
 			t.Fatal(err)
 		}
 	}

@@ -11,29 +11,31 @@ import (
 	"time"
 )
 
-// indexer keeps the indexes of a directory, beside the writer and at its own pace.
-// Whatever goes wrong is tried again: without an index, a search reads the file.
+// indexer maintains the indexes of a directory in the background. It retries after
+// any error; until then, searches scan the file.
 type indexer struct {
 	dir   string
-	grown chan struct{} // there is more to index
-	// known is how long the indexes are that were looked at, and up to where they tell.
-	known map[int]covered
+	grown chan struct{} // signals that there is more to index
+	// known holds the progress of each index that has been validated, by file
+	// number.
+	known map[int]indexProgress
 }
 
-// covered is up to where an index tells of its file.
-type covered struct {
+// indexProgress is the length of an index, and the offset in the audit file that it
+// covers up to.
+type indexProgress struct {
 	length, to int64
-	whole      bool // the file does not grow any more, and all of it is told
+	complete   bool // the file is closed and fully indexed
 }
 
-// indexAgain is how often an indexer looks after indexes that somebody removed.
-const indexAgain = time.Minute
+// reindexInterval is how often the indexer checks for deleted indexes.
+const reindexInterval = time.Minute
 
 func newIndexer(dir string) *indexer {
-	return &indexer{dir: dir, grown: make(chan struct{}, 1), known: map[int]covered{}}
+	return &indexer{dir: dir, grown: make(chan struct{}, 1), known: map[int]indexProgress{}}
 }
 
-// wake tells it that the audit has grown. It never waits.
+// wake notifies the indexer that the audit log has grown. It never blocks.
 func (x *indexer) wake() {
 	select {
 	case x.grown <- struct{}{}:
@@ -42,23 +44,23 @@ func (x *indexer) wake() {
 }
 
 func (x *indexer) run(ctx context.Context) {
-	again := time.NewTicker(indexAgain)
-	defer again.Stop()
+	ticker := time.NewTicker(reindexInterval)
+	defer ticker.Stop()
 	for {
-		x.round(ctx)
+		x.updateAll(ctx)
 		select {
 		case <-x.grown:
-		case <-again.C:
+		case <-ticker.C:
 		case <-ctx.Done():
 			return
 		}
 	}
 }
 
-// round brings all indexes up to date, that of the newest file first, and removes those
-// of files that are gone.
-func (x *indexer) round(ctx context.Context) {
-	numbers, err := numbersIn(x.dir)
+// updateAll brings all indexes up to date, newest first, and removes those whose
+// files are gone.
+func (x *indexer) updateAll(ctx context.Context) {
+	numbers, err := listFileNumbers(x.dir)
 	if err != nil {
 		return
 	}
@@ -70,10 +72,10 @@ func (x *indexer) round(ctx context.Context) {
 			return
 		}
 	}
-	x.removeOthers(numbers)
+	x.removeOrphans(numbers)
 }
 
-func (x *indexer) removeOthers(numbers []int) {
+func (x *indexer) removeOrphans(numbers []int) {
 	entries, err := os.ReadDir(x.dir)
 	if err != nil {
 		return
@@ -84,32 +86,32 @@ func (x *indexer) removeOthers(numbers []int) {
 		}
 	}
 	for _, e := range entries {
-		if !indexForm.MatchString(e.Name()) {
+		if !indexNamePattern.MatchString(e.Name()) {
 			continue
 		}
-		if !slices.ContainsFunc(numbers, func(n int) bool { return indexNameOf(n) == e.Name() }) {
-			_ = os.Remove(filepath.Join(x.dir, e.Name())) // the next round tries again
+		if !slices.ContainsFunc(numbers, func(n int) bool { return indexFileName(n) == e.Name() }) {
+			_ = os.Remove(filepath.Join(x.dir, e.Name())) // retried on the next pass
 		}
 	}
 }
 
-// update writes what is missing in the index of a file.
+// update appends the missing sections to the index of a file.
 func (x *indexer) update(ctx context.Context, number int, closed bool) (err error) {
-	path := filepath.Join(x.dir, indexNameOf(number))
-	before, looked := x.known[number]
+	path := filepath.Join(x.dir, indexFileName(number))
+	before, cached := x.known[number]
 	info, err := os.Stat(path)
-	if looked && (err != nil || info.Size() != before.length) {
-		before, looked = covered{}, false // somebody removed it
+	if cached && (err != nil || info.Size() != before.length) {
+		before, cached = indexProgress{}, false // the index was deleted or replaced
 	}
-	if looked && before.whole {
+	if cached && before.complete {
 		return nil
 	}
-	file, err := os.Open(filepath.Join(x.dir, nameOf(number)))
+	file, err := os.Open(filepath.Join(x.dir, fileName(number)))
 	if err != nil {
 		return err
 	}
 	defer file.Close() //nolint:errcheck // opened for reading only
-	if grown, err := file.Stat(); err != nil || !closed && grown.Size()-before.to < sectionBytesMin {
+	if grown, err := file.Stat(); err != nil || !closed && grown.Size()-before.to < minSectionBytes {
 		return err
 	}
 	index, err := os.OpenFile(path, os.O_RDWR|os.O_CREATE, 0o600)
@@ -118,20 +120,20 @@ func (x *indexer) update(ctx context.Context, number int, closed bool) (err erro
 	}
 	defer func() { err = errors.Join(err, index.Close()) }()
 	at := before
-	if !looked {
-		at = checked(index, file)
+	if !cached {
+		at = validPrefix(index, file)
 		if err := index.Truncate(at.length); err != nil {
 			return err
 		}
 	}
 	for ctx.Err() == nil {
-		began := time.Now()
+		start := time.Now()
 		s, err := buildSection(file, at.to, closed)
 		if err != nil {
 			return err
 		}
 		if s == nil {
-			at.whole = closed
+			at.complete = closed
 			break
 		}
 		b := s.encode()
@@ -140,15 +142,15 @@ func (x *indexer) update(ctx context.Context, number int, closed bool) (err erro
 		}
 		at.length, at.to = at.length+int64(len(b)), s.from+int64(s.size)
 		x.known[number] = at
-		idle(ctx, time.Since(began))
+		throttle(ctx, time.Since(start))
 	}
 	x.known[number] = at
 	return nil
 }
 
-// idle leaves the processor to others for as long as it was used: after an update of the
-// program there may be gibibytes to index.
-func idle(ctx context.Context, d time.Duration) {
+// throttle sleeps for d, the time just spent indexing, to leave CPU for other work.
+// After an upgrade there may be gibibytes to index.
+func throttle(ctx context.Context, d time.Duration) {
 	t := time.NewTimer(d)
 	defer t.Stop()
 	select {
@@ -157,10 +159,10 @@ func idle(ctx context.Context, d time.Duration) {
 	}
 }
 
-// checked is up to where an index is what it should be.
-func checked(index, file *os.File) covered {
-	at := covered{}
-	sections, _ := sectionsIn(index) // those before whatever is wrong
+// validPrefix returns how much of an index is valid.
+func validPrefix(index, file *os.File) indexProgress {
+	at := indexProgress{}
+	sections, _ := listSections(index) // on error, the sections before the bad one
 	for _, s := range sections {
 		if _, err := readSection(index, file, s); err != nil {
 			break
@@ -170,44 +172,44 @@ func checked(index, file *os.File) covered {
 	return at
 }
 
-// buildSection makes the section of the lines from an offset on; nil if there are not
-// enough yet. Those of a file that is closed are always enough.
+// buildSection indexes the lines starting at offset from. It returns nil if there
+// are too few for a full section, unless the file is closed.
 func buildSection(file io.ReaderAt, from int64, closed bool) (*section, error) {
 	s := &section{from: from}
-	r := bufio.NewReaderSize(io.NewSectionReader(file, from, 1<<62), 2*lineMax)
-	var keys []uint32 // of the block
+	r := bufio.NewReaderSize(io.NewSectionReader(file, from, 1<<62), 2*maxLine)
+	var keys []uint32 // of the current block
 	var last []byte
-	begun := uint32(0) // where the block begins
-	end := func() {
+	blockStart := uint32(0) // offset of the current block
+	endBlock := func() {
 		slices.Sort(keys)
 		for _, k := range slices.Compact(keys) {
-			s.entries = append(s.entries, k|uint32(len(s.ends))) //nolint:gosec // below blocksMax
+			s.entries = append(s.entries, k|uint32(len(s.ends))) //nolint:gosec // below maxBlocks
 		}
-		s.ends, begun, keys = append(s.ends, s.size), s.size, keys[:0]
+		s.ends, blockStart, keys = append(s.ends, s.size), s.size, keys[:0]
 	}
-	for len(s.ends) < blocksMax {
+	for len(s.ends) < maxBlocks {
 		line, err := r.ReadSlice('\n')
 		if errors.Is(err, io.EOF) {
-			break // what has no end is no line
+			break // ignore an unterminated line
 		}
 		if err != nil {
 			return nil, err
 		}
-		keys = keysIn(keys, line[:len(line)-1])
+		keys = appendLineKeys(keys, line[:len(line)-1])
 		last = append(last[:0], line[:len(line)-1]...)
 		s.last = s.size
-		s.size += uint32(len(line)) //nolint:gosec // within 2*lineMax
-		if s.size-begun >= blockBytes {
-			end()
+		s.size += uint32(len(line)) //nolint:gosec // within 2*maxLine
+		if s.size-blockStart >= blockBytes {
+			endBlock()
 		}
 	}
-	if len(s.ends) < blocksMax && (!closed || s.size == 0) {
+	if len(s.ends) < maxBlocks && (!closed || s.size == 0) {
 		return nil, nil
 	}
-	if s.size > begun {
-		end()
+	if s.size > blockStart {
+		endBlock()
 	}
-	s.link = sumOf(last)
+	s.lastHash = hashLine(last)
 	slices.Sort(s.entries)
 	return s, nil
 }

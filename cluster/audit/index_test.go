@@ -13,14 +13,14 @@ import (
 	"time"
 )
 
-// large has several files with several sections each, and entries of 50 commands.
-func large(o *Options) { o.FileBytes = 5 << 20 }
+// largeFiles makes files large enough for several index sections.
+func largeFiles(o *Options) { o.FileBytes = 5 << 20 }
 
-// grown is an audit that fills more than two such files, without an index.
-func grown(t testing.TB) string {
+// largeAudit writes an audit log of more than two large files, without indexes.
+func largeAudit(t testing.TB) string {
 	t.Helper()
 	dir := t.TempDir()
-	w := open(t, dir, large)
+	w := open(t, dir, largeFiles)
 	for i := uint64(1); i <= 700; i++ {
 		w.add(i, i, 50)
 	}
@@ -47,16 +47,16 @@ func dropIndexes(t testing.TB, dir string) {
 	}
 }
 
-// index makes all indexes of a directory that nobody writes to.
-func index(t testing.TB, dir string) {
+// buildIndexes builds the indexes of a directory that has no writer.
+func buildIndexes(t testing.TB, dir string) {
 	t.Helper()
-	newIndexer(dir).round(t.Context())
+	newIndexer(dir).updateAll(t.Context())
 }
 
-// indexWhole makes all indexes of a directory, that of the newest lines too.
-func indexWhole(t testing.TB, dir string) {
+// buildFullIndexes is like buildIndexes, but also indexes the newest lines.
+func buildFullIndexes(t testing.TB, dir string) {
 	t.Helper()
-	numbers, err := numbersIn(dir)
+	numbers, err := listFileNumbers(dir)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -71,37 +71,37 @@ func indexWhole(t testing.TB, dir string) {
 	}
 }
 
-// foundAll are the answers to some questions of all kinds.
-func foundAll(t testing.TB, dir string) (all []string) {
+// searchSamples returns the results of a variety of queries.
+func searchSamples(t testing.TB, dir string) (all []string) {
 	t.Helper()
 	for _, q := range []Query{
 		{Target: "CUSTOM_17_1"}, {Target: "trait:CUSTOM_199_0"}, {Target: "CUSTOM_700_49"}, {Target: "class:CUSTOM_33_0"}, {Target: "nothing"},
 		{User: "nobody"}, {Target: "CUSTOM_250_3", User: "user"}, {Target: "CUSTOM_250_3", Since: time.Unix(300, 0)}, {User: "user", Since: time.Unix(699, 0)},
 	} {
 		q.Limit = 7
-		all = append(all, fmt.Sprintf("%+v: %v", q, found(t, dir, q)))
+		all = append(all, fmt.Sprintf("%+v: %v", q, searchAll(t, dir, q)))
 	}
 	return all
 }
 
-// A search finds the same with indexes, without, and with any that are wrong: those are
-// removed, and the next round makes them anew.
-func TestIndexIsNeverMissed(t *testing.T) {
+// A search finds the same records with valid, missing and invalid indexes. Invalid
+// ones are deleted and rebuilt.
+func TestSearchResultIndependentOfIndex(t *testing.T) {
 	t.Parallel()
-	dir := grown(t)
-	want := foundAll(t, dir)
-	look := func(what string) {
+	dir := largeAudit(t)
+	want := searchSamples(t, dir)
+	check := func(what string) {
 		t.Helper()
-		if have := foundAll(t, dir); !slices.Equal(have, want) {
+		if have := searchSamples(t, dir); !slices.Equal(have, want) {
 			t.Errorf("%s: found %q\nwant %q", what, have, want)
 		}
 	}
-	index(t, dir)
+	buildIndexes(t, dir)
 	paths := indexesIn(t, dir)
 	if len(paths) < 3 {
 		t.Fatalf("indexes %q", paths)
 	}
-	look("with all indexes")
+	check("with all indexes")
 	good := map[string][]byte{}
 	for _, path := range paths {
 		content, err := os.ReadFile(path)
@@ -123,20 +123,20 @@ func TestIndexIsNeverMissed(t *testing.T) {
 		if err := os.WriteFile(paths[0], content, 0o600); err != nil {
 			t.Fatal(err)
 		}
-		look(what)
-		index(t, dir)
+		check(what)
+		buildIndexes(t, dir)
 		if have, err := os.ReadFile(paths[0]); err != nil || !bytes.Equal(have, first) {
 			t.Errorf("%s: it was not made anew: %v, %d bytes, want %d", what, err, len(have), len(first))
 		}
 	}
 }
 
-// What is not in an index's blocks is not read: a search for a name of one line looks at
-// next to nothing.
-func TestIndexSparesTheFiles(t *testing.T) {
-	dir := grown(t)
-	index(t, dir)
-	keys, marked, blocks := keysOf([]string{"trait:CUSTOM_17_1"}), 0, 0
+// With an index, a search for a name that occurs in one line reads almost no
+// blocks.
+func TestIndexSkipsMostBlocks(t *testing.T) {
+	dir := largeAudit(t)
+	buildIndexes(t, dir)
+	keys, marked, blocks := searchKeys([]string{"trait:CUSTOM_17_1"}), 0, 0
 	for _, path := range indexesIn(t, dir) {
 		index, err := os.Open(path)
 		if err != nil {
@@ -148,7 +148,7 @@ func TestIndexSparesTheFiles(t *testing.T) {
 			t.Fatal(err)
 		}
 		defer file.Close()
-		sections, err := sectionsIn(index)
+		sections, err := listSections(index)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -183,24 +183,24 @@ func fileSize(t testing.TB, f *os.File) int64 {
 	return info.Size()
 }
 
-// The writer has indexes made of what it writes, and those of files go with them.
-func TestIndexesFollowTheFiles(t *testing.T) {
+// The writer indexes its files, and an index is removed along with its file.
+func TestIndexesTrackRotation(t *testing.T) {
 	dir := t.TempDir()
-	w := open(t, dir, small, func(o *Options) { o.Files = 3 })
+	w := open(t, dir, smallFiles, func(o *Options) { o.Files = 3 })
 	w.add(1, 60, 2)
 	wanted := func() bool {
-		numbers, err := numbersIn(dir)
+		numbers, err := listFileNumbers(dir)
 		if err != nil {
 			t.Fatal(err)
 		}
 		var want []string
 		for _, n := range numbers[:max(0, len(numbers)-1)] {
-			want = append(want, filepath.Join(dir, indexNameOf(n)))
+			want = append(want, filepath.Join(dir, indexFileName(n)))
 		}
 		have := indexesIn(t, dir)
 		return len(numbers) == 3 && len(want) == 2 && slices.Equal(have[:min(2, len(have))], want)
 	}
-	for deadline := time.Now().Add(patience); !wanted(); {
+	for deadline := time.Now().Add(testTimeout); !wanted(); {
 		if time.Now().After(deadline) {
 			t.Fatalf("indexes %q", indexesIn(t, dir))
 		}
@@ -208,25 +208,26 @@ func TestIndexesFollowTheFiles(t *testing.T) {
 		time.Sleep(time.Millisecond)
 	}
 	w.close()
-	verified(t, dir) // they are no part of the chain
+	mustVerify(t, dir) // indexes are not part of the chain
 }
 
-// An index of what a crash took from the file, which goes on with other lines, is noticed.
-func TestIndexOfLostLines(t *testing.T) {
+// An index is detected as stale if a crash truncated its file and other lines were
+// written there.
+func TestStaleIndexAfterCrash(t *testing.T) {
 	t.Parallel()
-	dir := grown(t)
-	index(t, dir)
-	numbers, err := numbersIn(dir)
+	dir := largeAudit(t)
+	buildIndexes(t, dir)
+	numbers, err := listFileNumbers(dir)
 	if err != nil {
 		t.Fatal(err)
 	}
-	path := filepath.Join(dir, nameOf(numbers[0]))
+	path := filepath.Join(dir, fileName(numbers[0]))
 	content, err := os.ReadFile(path)
 	if err != nil {
 		t.Fatal(err)
 	}
 	for _, n := range numbers[1:] {
-		if err := os.Remove(filepath.Join(dir, nameOf(n))); err != nil {
+		if err := os.Remove(filepath.Join(dir, fileName(n))); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -238,26 +239,26 @@ func TestIndexOfLostLines(t *testing.T) {
 		w.add(i, i, 50)
 	}
 	w.close()
-	if have := found(t, dir, Query{Target: "CUSTOM_1010_7", Limit: 9}); !slices.Equal(have, []string{"change 1010.7"}) {
+	if have := searchAll(t, dir, Query{Target: "CUSTOM_1010_7", Limit: 9}); !slices.Equal(have, []string{"change 1010.7"}) {
 		t.Errorf("found %q", have)
 	}
 }
 
-// Whatever a line has as a value is found by it, whichever way it is written.
-func TestKeysOfLines(t *testing.T) {
+// Every value in a line can be found through the index, however it is escaped.
+func TestLineKeysMatchSearchKeys(t *testing.T) {
 	for _, name := range []string{
 		"host", `a"b\`, `\\`, "a:b", ":", "a:b:c", "ж<&>\u2028", strings.Repeat("long ", 50), strings.Repeat("ж", 200), "time",
 	} {
 		r := Record{Kind: Change, Time: time.Unix(1, 0), User: "u", Changes: []Value{{Kind: "provider", Name: name, Before: "x"}}}
-		r.target("provider", name)
-		line, _, err := appendLine(nil, link{}, &r)
+		r.addTarget("provider", name)
+		line, _, err := appendLine(nil, lineHash{}, &r)
 		if err != nil {
 			t.Fatal(err)
 		}
-		keys := keysIn(nil, line[:len(line)-1])
-		for _, asked := range []string{name, "provider:" + name, "u", "x"} {
-			if !slices.ContainsFunc(keysOf([]string{asked}), func(k uint32) bool { return slices.Contains(keys, k) }) {
-				t.Errorf("%q is not found by %q", name, asked)
+		keys := appendLineKeys(nil, line[:len(line)-1])
+		for _, term := range []string{name, "provider:" + name, "u", "x"} {
+			if !slices.ContainsFunc(searchKeys([]string{term}), func(k uint32) bool { return slices.Contains(keys, k) }) {
+				t.Errorf("%q is not found by %q", name, term)
 			}
 		}
 	}
@@ -269,24 +270,24 @@ func FuzzIndex(f *testing.F) {
 	w.add(1, 20, 3)
 	w.close()
 	w = open(f, dir, func(o *Options) { o.FileBytes = 1 })
-	w.add(21, 21, 1) // in a file after it
+	w.add(21, 21, 1) // forces a second file
 	w.close()
-	index(f, dir)
-	content, err := os.ReadFile(filepath.Join(dir, indexNameOf(1)))
+	buildIndexes(f, dir)
+	content, err := os.ReadFile(filepath.Join(dir, indexFileName(1)))
 	if err != nil {
 		f.Fatal(err)
 	}
 	f.Add(content)
 	f.Add([]byte(indexMagic))
 	f.Fuzz(func(t *testing.T, b []byte) {
-		if err := os.WriteFile(filepath.Join(dir, indexNameOf(1)), b, 0o600); err != nil {
+		if err := os.WriteFile(filepath.Join(dir, indexFileName(1)), b, 0o600); err != nil {
 			t.Fatal(err)
 		}
-		_ = found(t, dir, Query{Target: "CUSTOM_5_1", Limit: 9}) // it ends, without an error
+		_ = searchAll(t, dir, Query{Target: "CUSTOM_5_1", Limit: 9}) // must return without an error
 	})
 }
 
-// BenchmarkSearch looks for the lines of one name among a million.
+// BenchmarkSearch searches for one name among a million lines.
 func BenchmarkSearch(b *testing.B) {
 	dir := b.TempDir()
 	w := open(b, dir, func(o *Options) { o.FileBytes = 64 << 20 })
@@ -299,14 +300,14 @@ func BenchmarkSearch(b *testing.B) {
 		make func()
 	}{{"without", func() { dropIndexes(b, dir) }}, {"with", func() {
 		x := newIndexer(dir)
-		began := time.Now()
-		x.round(context.Background())
-		b.Logf("indexes made in %v, half of it idle", time.Since(began))
+		start := time.Now()
+		x.updateAll(context.Background())
+		b.Logf("indexes made in %v, half of it idle", time.Since(start))
 	}}} {
 		c.make()
 		b.Run(c.name, func(b *testing.B) {
 			for range b.N {
-				if have := found(b, dir, Query{Target: "CUSTOM_77_3", Limit: 100}); len(have) != 1 {
+				if have := searchAll(b, dir, Query{Target: "CUSTOM_77_3", Limit: 100}); len(have) != 1 {
 					b.Fatalf("found %q", have)
 				}
 			}

@@ -13,20 +13,19 @@ import (
 	"path/filepath"
 )
 
-// Line is a line that was read and is whole.
+// Line is a line that was read and verified.
 type Line struct {
 	File   string
-	Number int // in the file, from 1 on
+	Number int // within the file, starting at 1
 	Record Record
-	// Unfinished is how many bytes there are after it that are no line yet: it is the
-	// last one.
+	// Unfinished is set on the last line: the size of an incomplete line after it.
 	Unfinished int
 
 	sum     string // SHA-256
-	content []byte // what nodes have alike
+	content []byte // the part that is identical on all nodes
 }
 
-// BrokenError is the first line of a chain that is not what was written.
+// BrokenError identifies the first line of a chain that is not as it was written.
 type BrokenError struct {
 	File   string
 	Line   int
@@ -42,50 +41,51 @@ func (e *BrokenError) Error() string {
 func (e *BrokenError) Unwrap() error { return e.Reason }
 
 var (
-	errNoBegin  = errors.New("the file does not begin with the line that every file begins with")
-	errBegins   = errors.New("a line that only begins a file is in the middle of one")
-	errFileName = errors.New("it is the beginning of another file")
-	errMissing  = errors.New("the file that it continues is missing or another one")
-	errCut      = errors.New("the line has no end, and there is a file after this one")
-	errLong     = fmt.Errorf("it is longer than %d bytes", lineMax)
-	errBack     = errors.New("its index is lower than that of the line before, and nothing says why")
+	errNoBeginLine      = errors.New("the file does not begin with the line that every file begins with")
+	errMisplacedBegin   = errors.New("a line that only begins a file is in the middle of one")
+	errFileName         = errors.New("it is the beginning of another file")
+	errMissingFile      = errors.New("the file that it continues is missing or another one")
+	errUnterminatedLine = errors.New("the line has no end, and there is a file after this one")
+	errLineTooLong      = fmt.Errorf("it is longer than %d bytes", maxLine)
+	errIndexDecreased   = errors.New("its index is lower than that of the line before, and nothing says why")
 )
 
-// walker follows a chain.
+// walker verifies a chain line by line.
 type walker struct {
-	dir   string
-	begun bool
-	file  string // before this one
-	last  link
-	at    position
+	dir     string
+	started bool
+	file    string // the file of the previous line
+	last    lineHash
+	pos     position
 }
 
-// Lines reads the chain in a directory, the node may run. It ends with an error: a
-// *BrokenError, or that of reading.
+// Lines iterates over the chain in dir, which a running node may be writing. It
+// stops after an error, which is a *BrokenError or an I/O error.
 func Lines(dir string) iter.Seq2[Line, error] {
 	return func(yield func(Line, error) bool) {
-		numbers, err := numbersIn(dir)
+		numbers, err := listFileNumbers(dir)
 		if err != nil {
 			yield(Line{}, err)
 			return
 		}
 		w := walker{dir: dir}
 		for i, n := range numbers {
-			on, err := w.readFile(nameOf(n), i == len(numbers)-1, func(l Line) bool { return yield(l, nil) })
-			if errors.Is(err, fs.ErrNotExist) && !w.begun {
+			more, err := w.readFile(fileName(n), i == len(numbers)-1, func(l Line) bool { return yield(l, nil) })
+			if errors.Is(err, fs.ErrNotExist) && !w.started {
 				continue // a running node has just removed its oldest file
 			}
 			if err != nil {
 				yield(Line{}, err)
 			}
-			if err != nil || !on {
+			if err != nil || !more {
 				return
 			}
 		}
 	}
 }
 
-// readFile reads one file. It returns false once enough was read.
+// readFile yields the lines of one file. It returns false if the iteration should
+// stop.
 func (w *walker) readFile(name string, newest bool, yield func(Line) bool) (bool, error) {
 	f, err := os.Open(filepath.Join(w.dir, name))
 	if err != nil {
@@ -96,63 +96,63 @@ func (w *walker) readFile(name string, newest bool, yield func(Line) bool) (bool
 }
 
 func (w *walker) read(name string, newest bool, from io.Reader, yield func(Line) bool) (bool, error) {
-	r := bufio.NewReaderSize(from, lineMax)
-	var held *Line // the last one is told with what comes after it
+	r := bufio.NewReaderSize(from, maxLine)
+	var pending *Line // delayed by one line, so that Unfinished can be set on the last
 	for number := 1; ; number++ {
 		b, err := r.ReadSlice('\n')
 		switch {
 		case errors.Is(err, bufio.ErrBufferFull):
-			return false, &BrokenError{name, number, errLong}
+			return false, &BrokenError{name, number, errLineTooLong}
 		case errors.Is(err, io.EOF) && len(b) > 0 && !newest:
-			return false, &BrokenError{name, number, errCut}
+			return false, &BrokenError{name, number, errUnterminatedLine}
 		case errors.Is(err, io.EOF):
-			if held != nil {
-				held.Unfinished = len(b)
-				return yield(*held), nil
+			if pending != nil {
+				pending.Unfinished = len(b)
+				return yield(*pending), nil
 			}
 			return true, nil
 		case err != nil:
 			return false, err
 		}
 		line := Line{File: name, Number: number}
-		reason := w.follow(&line, bytes.TrimSuffix(b, []byte("\n")))
-		if held != nil && !yield(*held) {
+		reason := w.verifyNext(&line, bytes.TrimSuffix(b, []byte("\n")))
+		if pending != nil && !yield(*pending) {
 			return false, nil
 		}
 		if reason != nil {
 			return false, &BrokenError{name, number, reason}
 		}
-		held = &line
+		pending = &line
 	}
 }
 
-// follow reads the next line and checks that it is the one that was written next.
-func (w *walker) follow(l *Line, b []byte) error {
+// verifyNext parses a line into l, and checks that it continues the chain.
+func (w *walker) verifyNext(l *Line, b []byte) error {
 	r, prev, content, err := parseLine(b)
 	switch {
 	case err != nil:
 		return err
 	case (l.Number == 1) != (r.Kind == Begin):
 		if l.Number == 1 {
-			return errNoBegin
+			return errNoBeginLine
 		}
-		return errBegins
+		return errMisplacedBegin
 	case r.Kind == Begin && r.File != l.File:
 		return errFileName
-	case r.Kind == Begin && r.Format != format:
-		return fmt.Errorf("its format is %d, this program knows %d", r.Format, format)
-	case r.Kind == Begin && w.begun && r.Continues != w.file:
-		return errMissing
-	case r.Kind == Begin && !w.begun && r.Continues == "" && prev != link{}:
-		return errPrev
-	case w.begun && prev != w.last:
-		return errPrev
+	case r.Kind == Begin && r.Format != lineFormat:
+		return fmt.Errorf("its format is %d, this program knows %d", r.Format, lineFormat)
+	case r.Kind == Begin && w.started && r.Continues != w.file:
+		return errMissingFile
+	case r.Kind == Begin && !w.started && r.Continues == "" && prev != lineHash{}:
+		return errBrokenChain
+	case w.started && prev != w.last:
+		return errBrokenChain
 	}
 	next := r.position()
-	if r.Kind == Change && w.begun && (next.index < w.at.index || next.index == w.at.index && (w.at.whole || next.commands <= w.at.commands)) {
-		return errBack
+	if r.Kind == Change && w.started && (next.index < w.pos.index || next.index == w.pos.index && (w.pos.complete || next.commands <= w.pos.commands)) {
+		return errIndexDecreased
 	}
-	w.begun, w.file, w.last, w.at = true, l.File, sumOf(b), next
+	w.started, w.file, w.last, w.pos = true, l.File, hashLine(b), next
 	l.sum = hex.EncodeToString(w.last[:])
 	l.Record, l.content = r, bytes.Clone(content)
 	return nil

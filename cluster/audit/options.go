@@ -5,24 +5,25 @@ import (
 	"time"
 )
 
-// Options are a writer's. All must be set.
+// Options configure a Writer. All fields are required.
 type Options struct {
-	// Node is the node's id. A directory is one node's.
+	// Node is the node's ID. A directory belongs to one node.
 	Node string
-	// Cluster returns the id of the node's cluster. It is called once the first entry
-	// is there. Another cluster's log is another history: its indexes begin anew.
+	// Cluster returns the node's cluster ID. It is not called before there is
+	// something to write. A different ID starts a new history, with its own
+	// indexes.
 	Cluster func() string
-	// FileBytes is after how many bytes a new file is begun, and Files how many
-	// are kept.
+	// FileBytes is the size at which a new file is started, and Files is how many
+	// files are retained.
 	FileBytes int64
 	Files     int
-	// Stall bounds how long Add and Sync wait for the disk.
+	// Stall limits how long Add and Sync wait for the disk.
 	Stall time.Duration
-	// Failed is told, once, why nothing is written any more.
+	// Failed is called once, with the error that stopped the writer.
 	Failed func(error)
 }
 
-// WriteError is an audit that can't be written.
+// WriteError reports that the audit log cannot be written.
 type WriteError struct {
 	Path string
 	Err  error

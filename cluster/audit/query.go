@@ -8,30 +8,31 @@ import (
 	"github.com/treenode/treenode/fsm/tree"
 )
 
-// Query says which lines somebody wants. What is left empty is not asked about.
+// Query selects lines. An empty field matches everything.
 type Query struct {
-	// Target is what a line is about, by name or UUID, also as kind:name: what a command
-	// named and what it changed, or the project of a consumer that came or went.
+	// Target is a name or UUID, optionally as kind:name. It matches the objects
+	// that a command named or changed, and the project of a consumer that was
+	// created or removed.
 	Target string
-	// User is the id of who asked for it.
+	// User is the ID of the user who made the request.
 	User  string
 	Since time.Time
-	// Limit is how many lines are wanted at most.
+	// Limit is the maximum number of records in a page.
 	Limit int
-	// After is the Next of the page before.
+	// After is the Next of the previous page.
 	After string
 }
 
-// Page is what was found, the newest first.
+// Page is a page of results, newest first.
 type Page struct {
 	Records []Record
-	// Next is where to go on; empty where there is nothing older. A page may have few
-	// records, or none, and a Next: then the search had looked at enough for one time.
+	// Next is the cursor for the next page, or empty if there is nothing older. A
+	// page may have a Next but few or no records, if the search used up its budget.
 	Next string
 }
 
-// Wants reports whether a line is one of those that the query is about. Lines of the
-// chain alone never are.
+// Wants reports whether a record matches the query. Lines that only maintain the
+// chain never match.
 func (q *Query) Wants(r *Record) bool {
 	switch r.Kind {
 	case Change, JoinToken, Request:
@@ -48,47 +49,47 @@ func (q *Query) Wants(r *Record) bool {
 	if !q.Since.IsZero() && r.Time.Before(q.Since) {
 		return false
 	}
-	return q.Target == "" || r.isAbout(q.Target)
+	return q.Target == "" || r.mentions(q.Target)
 }
 
-// isAbout reports whether the line names something, with its kind or without: what the
-// command named, and what it changed.
-func (r *Record) isAbout(wanted string) bool {
+// mentions reports whether the command named or changed the wanted object, given as
+// a name or kind:name.
+func (r *Record) mentions(wanted string) bool {
 	for _, t := range r.Targets {
 		if _, name, _ := strings.Cut(t, ":"); t == wanted || name == wanted {
 			return true
 		}
 	}
-	return slices.ContainsFunc(r.Changes, func(v Value) bool { return v.isAbout(wanted) })
+	return slices.ContainsFunc(r.Changes, func(v Value) bool { return v.mentions(wanted) })
 }
 
-// isAbout reports whether the value is that of something, by its UUID or a name that it
-// had before or has since.
-func (v *Value) isAbout(wanted string) bool {
-	return v.thingCalled(wanted) != "" || means(wanted, "provider", v.Provider) || means(wanted, "consumer", v.Consumer) ||
-		v.Kind == string(tree.ChangedConsumer) && v.Field == "project" && (means(wanted, "project", v.Before) || means(wanted, "project", v.After))
+// mentions reports whether v concerns the wanted object, by its UUID or by its old
+// or new name.
+func (v *Value) mentions(wanted string) bool {
+	return v.uuidForName(wanted) != "" || matchesName(wanted, "provider", v.Provider) || matchesName(wanted, "consumer", v.Consumer) ||
+		v.Kind == string(tree.ChangedConsumer) && v.Field == "project" && (matchesName(wanted, "project", v.Before) || matchesName(wanted, "project", v.After))
 }
 
-// thingCalled is the UUID of what has a name by the value, or had it before; empty if
-// nothing has.
-func (v *Value) thingCalled(wanted string) string {
+// uuidForName returns the UUID of the object that has or had the wanted name
+// according to v, or "".
+func (v *Value) uuidForName(wanted string) string {
 	switch {
-	case means(wanted, "provider", v.Name), v.Kind == string(tree.ChangedProvider) && v.Field == "name" && means(wanted, "provider", v.Before):
+	case matchesName(wanted, "provider", v.Name), v.Kind == string(tree.ChangedProvider) && v.Field == "name" && matchesName(wanted, "provider", v.Before):
 		return v.Provider
-	case v.Kind == string(tree.ChangedConsumer) && v.Field == "name" && (means(wanted, "consumer", v.Before) || means(wanted, "consumer", v.After)):
+	case v.Kind == string(tree.ChangedConsumer) && v.Field == "name" && (matchesName(wanted, "consumer", v.Before) || matchesName(wanted, "consumer", v.After)):
 		return v.Consumer
 	}
 	return ""
 }
 
-// means reports whether somebody who asks for a thing, with its kind or without, means the
-// one of that kind and name.
-func means(wanted, kind, name string) bool {
+// matchesName reports whether wanted is name or kind:name.
+func matchesName(wanted, kind, name string) bool {
 	return name != "" && strings.HasSuffix(wanted, name) && (len(wanted) == len(name) || wanted == kind+":"+name)
 }
 
-// texts are what each line that is wanted has one of, as a value; nil for any line.
-func (q *Query) texts() []string {
+// terms returns strings of which every matching line contains one as a value, or
+// nil if any line may match.
+func (q *Query) terms() []string {
 	switch {
 	case q.Target != "":
 		return []string{q.Target}

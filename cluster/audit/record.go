@@ -9,85 +9,88 @@ import (
 	"time"
 )
 
-// Kind says what a line is.
+// Kind is the type of a line.
 type Kind string
 
-// The kinds of lines. The first three are the same on every node.
+// The kinds of lines. The first three are identical on every node.
 const (
-	// Change is a command that was applied.
+	// Change is an applied command.
 	Change Kind = "change"
-	// Members is a change of the cluster's members: Targets are all of them then.
+	// Members is a membership change. Targets lists all members after it.
 	Members Kind = "members"
-	// JoinToken is a change of a token with which nodes join: Ops says what became of
-	// it.
+	// JoinToken is a change to a join token. Ops names the operation.
 	JoinToken Kind = "join_token"
-	// Request is what somebody asked this node for that is not in the log: a change that the
-	// policy refused, a change of the members, or all that the cluster holds.
+	// Request is a request to this node that is not in the Raft log: a change that
+	// the policy rejected, a membership operation, or a read of the cluster's
+	// entire state.
 	Request Kind = "request"
 	// Begin is the first line of a file.
 	Begin Kind = "begin"
-	// Gap says that entries were not applied here one by one.
+	// Gap marks entries that this node did not apply individually.
 	Gap Kind = "gap"
-	// Through says that nothing is missing up to Index.
+	// Through records that nothing is missing up to Index.
 	Through Kind = "through"
-	// Torn says that the end of a line was lost, and its beginning cut off.
+	// Torn records that an incomplete last line was truncated.
 	Torn Kind = "torn"
-	// Rewound says that the log goes on after Index in another way than before: it
-	// was restored or recovered.
+	// Rewound records that the entries after Index were replaced, by a restore or a
+	// recovery.
 	Rewound Kind = "rewound"
 )
 
-// Applied is the outcome of a command that was not refused; other outcomes are the
-// codes of refusals.
+// Applied is the outcome of a command that was not rejected. Other outcomes are
+// error codes.
 const Applied = "applied"
 
-// Record is one line, without its place in the chain.
+// Record is the content of a line, without its chain hashes.
 type Record struct {
 	Kind Kind `json:"kind"`
-	// Index and Term are those of the log's entry; for lines without one, up to
-	// where the audit is.
+	// Index and Term identify the Raft log entry. In a line without one, they
+	// record how far the audit log has got.
 	Index uint64 `json:"index"`
 	Term  uint64 `json:"term,omitempty"`
-	// Command is the command's place in its entry, from 0 on; in a Begin or Torn, how
-	// many commands of an entry are there that may have more.
+	// Command is the command's position in its entry, starting at 0. In a Begin or
+	// Torn line, it counts the commands written so far of an entry that may have
+	// more.
 	Command int `json:"command,omitempty"`
-	// Time is the log's, as the leader stamped the entry.
+	// Time is the leader's timestamp on the entry.
 	Time time.Time `json:"time,omitzero"`
-	// Where the change comes from; empty if the log does not say.
+	// The origin of the change; empty if the Raft log has none.
 	User       string `json:"user,omitempty"`
 	Project    string `json:"project,omitempty"`
 	System     bool   `json:"system,omitempty"`
 	Action     string `json:"action,omitempty"`
 	APIRequest string `json:"api_request,omitempty"`
-	// Client is the address that the request came from, GlobalRequest the id that its
-	// sender gave it.
+	// Client is the address that the request came from. GlobalRequest is the
+	// request ID that its sender supplied.
 	Client        string `json:"client,omitempty"`
 	GlobalRequest string `json:"global_request,omitempty"`
-	// RequestID is the command's.
+	// RequestID is the command's request ID.
 	RequestID string `json:"request_id,omitempty"`
-	// Ops are the kinds of operations in it, each once.
+	// Ops are the distinct kinds of operations in the command.
 	Ops []string `json:"ops,omitempty"`
-	// Targets are what it is about, as kind:name, the first few of them; More
-	// is how many others there are.
+	// Targets are the first few objects that the command refers to, as kind:name.
+	// More counts the rest.
 	Targets []string `json:"targets,omitempty"`
 	More    int      `json:"more_targets,omitempty"`
-	// Outcome is Applied or the code of the refusal. Replayed says that it had been
-	// executed before, at index First, and nothing happened again.
+	// Outcome is Applied or the code of the rejection. Replayed means that the
+	// command had already been executed, at index First, and was not executed
+	// again.
 	Outcome  string `json:"outcome,omitempty"`
 	Replayed bool   `json:"replayed,omitempty"`
 	First    uint64 `json:"first_index,omitempty"`
-	// Changes are the values that the command changed; MoreChanges is how many others
-	// there are.
+	// Changes are the values that the command changed. MoreChanges counts those
+	// that did not fit.
 	Changes     []Value `json:"changes,omitempty"`
 	MoreChanges int     `json:"more_changes,omitempty"`
-	// Did is what was done to what a History is about. It is in no line.
+	// Did lists the actions on the object that History was asked about. It is not
+	// stored.
 	Did []string `json:"-"`
-	// Gap is the first and the last index of a gap.
+	// Gap holds the first and last index of a gap.
 	Gap *[2]uint64 `json:"gap,omitempty"`
-	// TornBytes is what was cut off.
+	// TornBytes is the number of bytes that were truncated.
 	TornBytes int64 `json:"torn_bytes,omitempty"`
-	// Of a Begin: the form of the lines, the file's name, that of the file before,
-	// and whose audit it is.
+	// In a Begin line: the format number, the names of this file and the previous
+	// one, and the owning node and cluster.
 	Format    int    `json:"format,omitempty"`
 	File      string `json:"file,omitempty"`
 	Continues string `json:"continues,omitempty"`
@@ -95,52 +98,54 @@ type Record struct {
 	Cluster   string `json:"cluster,omitempty"`
 }
 
-// The fields of a record that has not all that a command is about.
+// The JSON keys that mark a record as incomplete.
 const (
 	moreTargets = "more_targets"
 	moreChanges = "more_changes"
 )
 
-// partial reports whether the command may have changed what the line does not name.
+// partial reports whether the command may have changed objects that the line does
+// not name.
 func (r *Record) partial() bool {
 	return r.MoreChanges > 0 || r.More > 0 && len(r.Changes) == 0
 }
 
-// before reports whether all lines from this one back are from before a time: the log's
-// never goes back.
+// before reports whether this line and all earlier ones are older than since. Log
+// time never goes backwards.
 func (r *Record) before(since time.Time) bool { return r.Kind == Change && r.Time.Before(since) }
 
-// A line is the record's JSON with the chain around it:
+// A line is the record's JSON with two more fields:
 //
-//	{"prev":"SHA-256 of the line before", … ,"sum":"SHA-256 of this line up to here"}
+//	{"prev":"SHA-256 of the previous line", … ,"sum":"SHA-256 of this line up to here"}
 //
-// Prev shows a line that was taken out, put in or moved; sum shows which line was
-// changed, also where it is the last one.
+// prev reveals a line that was removed, inserted or moved. sum identifies a line
+// that was modified, even the last one.
 
 const (
-	format = 1
-	// lineMax bounds a line, in bytes.
-	lineMax = 64 << 10
+	lineFormat = 1
+	// maxLine is the maximum length of a line in bytes.
+	maxLine = 64 << 10
 
-	linePrefix = `{"prev":"`
-	lineMiddle = `",`
-	lineSum    = `,"sum":"`
-	lineSuffix = `"}`
-	hexLen     = 2 * sha256.Size
-	headLen    = len(linePrefix) + hexLen + len(lineMiddle)
-	tailLen    = len(lineSum) + hexLen + len(lineSuffix)
+	linePrefix    = `{"prev":"`
+	lineMiddle    = `",`
+	lineSum       = `,"sum":"`
+	lineSuffix    = `"}`
+	hexLen        = 2 * sha256.Size
+	linePrefixLen = len(linePrefix) + hexLen + len(lineMiddle)
+	lineSuffixLen = len(lineSum) + hexLen + len(lineSuffix)
 )
 
-// link is the SHA-256 of a line, without its end.
-type link [sha256.Size]byte
+// lineHash is the SHA-256 of a line, without its newline.
+type lineHash [sha256.Size]byte
 
-// appendLine writes a record's line, with its end, after the line of which prev is.
-func appendLine(b []byte, prev link, r *Record) ([]byte, link, error) {
-	shown := *r
-	if r.Kind == Request { // older programs know no such line, and pass over a Through
-		shown.Kind = Through
+// appendLine appends the line for r, with its newline, given the previous line's
+// hash. It also returns the new line's hash.
+func appendLine(b []byte, prev lineHash, r *Record) ([]byte, lineHash, error) {
+	stored := *r
+	if r.Kind == Request { // older versions do not know Request, but ignore a Through
+		stored.Kind = Through
 	}
-	text, err := json.Marshal(&shown)
+	text, err := json.Marshal(&stored)
 	if err != nil {
 		return b, prev, err
 	}
@@ -153,79 +158,80 @@ func appendLine(b []byte, prev link, r *Record) ([]byte, link, error) {
 	b = append(b, lineSum...)
 	b = hex.AppendEncode(b, sum[:])
 	b = append(b, lineSuffix...)
-	next := link(sha256.Sum256(b[begin:]))
+	next := lineHash(sha256.Sum256(b[begin:]))
 	return append(b, '\n'), next, nil
 }
 
-// The reasons why a line is not what was written.
+// The ways in which a line can be corrupt.
 var (
-	errForm = errors.New("it is not a line of an audit")
-	errSum  = errors.New("it was changed: it does not have its own checksum")
-	errPrev = errors.New("it does not follow the line before: a line was changed, taken out, put in or moved")
+	errMalformed   = errors.New("it is not a line of an audit")
+	errChecksum    = errors.New("it was changed: it does not have its own checksum")
+	errBrokenChain = errors.New("it does not follow the line before: a line was changed, taken out, put in or moved")
 )
 
-// parseLine reads a line without its end. Content is what nodes have alike.
-func parseLine(b []byte) (r Record, prev link, content []byte, err error) {
-	end := len(b) - tailLen
-	if end < headLen || !bytes.HasPrefix(b, []byte(linePrefix)) || string(b[headLen-len(lineMiddle):headLen]) != lineMiddle ||
+// parseLine parses a line without its newline. content is the part that is
+// identical on all nodes.
+func parseLine(b []byte) (r Record, prev lineHash, content []byte, err error) {
+	end := len(b) - lineSuffixLen
+	if end < linePrefixLen || !bytes.HasPrefix(b, []byte(linePrefix)) || string(b[linePrefixLen-len(lineMiddle):linePrefixLen]) != lineMiddle ||
 		string(b[end:end+len(lineSum)]) != lineSum || !bytes.HasSuffix(b, []byte(lineSuffix)) {
-		return Record{}, link{}, nil, errForm
+		return Record{}, lineHash{}, nil, errMalformed
 	}
 	sum := sha256.Sum256(b[:end])
 	if string(b[end+len(lineSum):end+len(lineSum)+hexLen]) != hex.EncodeToString(sum[:]) {
-		return Record{}, link{}, nil, errSum
+		return Record{}, lineHash{}, nil, errChecksum
 	}
 	if _, err := hex.Decode(prev[:], b[len(linePrefix):len(linePrefix)+hexLen]); err != nil {
-		return Record{}, link{}, nil, errForm
+		return Record{}, lineHash{}, nil, errMalformed
 	}
 	if err := json.Unmarshal(b, &r); err != nil {
-		return Record{}, link{}, nil, errors.Join(errForm, err)
+		return Record{}, lineHash{}, nil, errors.Join(errMalformed, err)
 	}
 	if r.Kind == Through && r.Outcome != "" {
 		r.Kind = Request
 	}
-	return r, prev, b[headLen:end], nil
+	return r, prev, b[linePrefixLen:end], nil
 }
 
-// position is up to where an audit is.
+// position is how far an audit log has got in the Raft log.
 type position struct {
 	index, term uint64
-	// commands is how many of the commands at index are written; whole is whether
-	// that is all of them.
+	// commands is how many commands of the entry at index are written, and complete
+	// is whether that is all of them.
 	commands int
-	whole    bool
+	complete bool
 }
 
-// position is what the record as the last one says.
+// position returns the position of an audit log that ends with r.
 func (r *Record) position() position {
 	p := position{index: r.Index, term: r.Term, commands: r.Command}
 	switch r.Kind {
 	case Change:
 		p.commands++
 	case Begin, Torn:
-		p.whole = r.Command == 0
+		p.complete = r.Command == 0
 	case Members, JoinToken, Gap, Through, Rewound, Request:
-		p.whole = true
+		p.complete = true
 	}
 	return p
 }
 
-// note makes a record say what the position is.
-func (p position) note(r *Record) *Record {
+// stamp stores the position in r, and returns r.
+func (p position) stamp(r *Record) *Record {
 	r.Index, r.Term = p.index, p.term
-	if !p.whole {
+	if !p.complete {
 		r.Command = p.commands
 	}
 	return r
 }
 
-// missing is the first index that is not all there.
-func (p position) missing() uint64 {
-	if p.whole || p.index == 0 {
+// firstMissing returns the first index that is not completely written.
+func (p position) firstMissing() uint64 {
+	if p.complete || p.index == 0 {
 		return p.index + 1
 	}
 	return p.index
 }
 
-// sumOf is what the line after has as prev.
-func sumOf(line []byte) link { return sha256.Sum256(line) }
+// hashLine returns the hash that the next line stores as prev.
+func hashLine(line []byte) lineHash { return sha256.Sum256(line) }

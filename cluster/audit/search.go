@@ -15,37 +15,38 @@ import (
 	"time"
 )
 
-// searchBytesMax is how much a search looks at, at a time, and searchTime for how long;
-// searchBlock is how much it reads at once: a line fits. What it found has foundBytesMax
-// and a line at most.
+// One page of a search reads at most maxSearchBytes, for at most searchTimeLimit,
+// in blocks of readBlockBytes, which is larger than any line. Its results exceed
+// maxFoundBytes by at most one line.
 const (
-	searchBytesMax = 128 << 20
-	searchTime     = 2 * time.Second
-	searchBlock    = 1 << 20
-	foundBytesMax  = 4 << 20
+	maxSearchBytes  = 128 << 20
+	searchTimeLimit = 2 * time.Second
+	readBlockBytes  = 1 << 20
+	maxFoundBytes   = 4 << 20
 )
 
-// place orders the lines of a log, also where it went on in another way: terms rise.
-type place struct {
+// cursor orders the lines of an audit log. It compares terms first, so the order
+// also holds across a rewind.
+type cursor struct {
 	term, index uint64
 	commands    int
 }
 
-func placeOf(r *Record) place {
+func cursorOf(r *Record) cursor {
 	p := r.position()
-	if p.whole {
+	if p.complete {
 		p.commands = math.MaxInt
 	}
-	return place{p.term, p.index, p.commands}
+	return cursor{p.term, p.index, p.commands}
 }
 
-func (p place) compare(o place) int {
+func (p cursor) compare(o cursor) int {
 	return cmp.Or(cmp.Compare(p.term, o.term), cmp.Compare(p.index, o.index), cmp.Compare(p.commands, o.commands))
 }
 
-func (p place) String() string { return fmt.Sprintf("%d.%d.%d", p.term, p.index, p.commands) }
+func (p cursor) String() string { return fmt.Sprintf("%d.%d.%d", p.term, p.index, p.commands) }
 
-// CursorError is an After that is no Next.
+// CursorError reports an After value that is not a valid cursor.
 type CursorError struct{ Text string }
 
 // Error implements error.
@@ -53,64 +54,65 @@ func (e *CursorError) Error() string {
 	return fmt.Sprintf("%q is not the \"next\" of an earlier page", e.Text)
 }
 
-func parsePlace(text string) (p place, err error) {
+func parseCursor(text string) (p cursor, err error) {
 	if _, err := fmt.Sscanf(text, "%d.%d.%d", &p.term, &p.index, &p.commands); err != nil || p.String() != text {
-		return place{}, &CursorError{text[:min(len(text), 80)]}
+		return cursor{}, &CursorError{text[:min(len(text), 80)]}
 	}
 	return p, nil
 }
 
-// Search looks for lines from the newest back, in the audit of one cluster: the last one
-// in the directory. The writer may run. It does not follow the chain, but a line that it
-// tells has its own checksum. The error is a *CursorError, a *BrokenError, that of the
-// context or of reading.
+// Search returns matching records, newest first, from the most recent cluster in
+// dir. It may run concurrently with the writer. It verifies the checksum of each
+// line that it returns, but not the chain. The error is a *CursorError, a
+// *BrokenError, the context's error or an I/O error.
 func Search(ctx context.Context, dir string, q Query) (Page, error) {
-	return look(ctx, dir, wanted{after: q.After, since: q.Since, limit: q.Limit, texts: q.texts(), is: q.Wants})
+	return runSearch(ctx, dir, filter{after: q.After, since: q.Since, limit: q.Limit, terms: q.terms(), match: q.Wants})
 }
 
-// wanted is what a search looks for.
-type wanted struct {
+// filter describes the lines that a search returns.
+type filter struct {
 	after string
 	since time.Time
 	limit int
-	is    func(*Record) bool
-	// texts are what each of the lines has one of, as a value; nil for any line.
-	texts []string
+	match func(*Record) bool
+	// terms are strings of which every matching line contains one as a value; nil
+	// if any line may match.
+	terms []string
 }
 
-// Above hintsMax texts a line is read to see whether it has one; above keysMax an index is
-// of no use.
+// With more than maxHints terms, lines are parsed without a substring check first.
+// With more than maxKeys, the index no longer helps.
 const (
-	hintsMax = 8
-	keysMax  = 1 << 13
+	maxHints = 8
+	maxKeys  = 1 << 13
 )
 
-func look(ctx context.Context, dir string, w wanted) (Page, error) {
-	s := search{ctx: ctx, wanted: w, from: place{math.MaxUint64, math.MaxUint64, math.MaxInt}, room: searchBytesMax, until: time.Now().Add(searchTime)}
-	if len(w.texts) <= hintsMax {
-		for _, t := range w.texts {
-			text := behindKind(written(t))
-			s.hints = append(s.hints, text[:min(len(text), textMax)])
+func runSearch(ctx context.Context, dir string, w filter) (Page, error) {
+	s := search{ctx: ctx, filter: w, from: cursor{math.MaxUint64, math.MaxUint64, math.MaxInt}, bytesLeft: maxSearchBytes, deadline: time.Now().Add(searchTimeLimit)}
+	if len(w.terms) <= maxHints {
+		for _, t := range w.terms {
+			text := stripKind(jsonEscape(t))
+			s.hints = append(s.hints, text[:min(len(text), maxHashedBytes)])
 		}
 	}
-	if len(w.texts) <= keysMax {
-		s.keys = keysOf(w.texts)
+	if len(w.terms) <= maxKeys {
+		s.keys = searchKeys(w.terms)
 	}
 	if w.after != "" {
 		var err error
-		if s.from, err = parsePlace(w.after); err != nil {
+		if s.from, err = parseCursor(w.after); err != nil {
 			return Page{}, err
 		}
 	}
-	numbers, err := numbersIn(dir)
+	numbers, err := listFileNumbers(dir)
 	if err != nil {
 		return Page{}, err
 	}
 	for _, number := range slices.Backward(numbers) {
-		s.file = nameOf(number)
+		s.file = fileName(number)
 		err := s.searchFile(filepath.Join(dir, s.file))
 		if errors.Is(err, fs.ErrNotExist) {
-			break // the writer has just removed it, and those before
+			break // the writer has just pruned this file and all older ones
 		}
 		if err != nil {
 			return Page{}, err
@@ -124,13 +126,13 @@ func look(ctx context.Context, dir string, w wanted) (Page, error) {
 
 type search struct {
 	ctx context.Context
-	wanted
-	hints [][]byte // a line that is wanted has one of them; none: any line may be
-	keys  []uint32 // of the texts, in an index
-	from  place    // what is before this is wanted
-	room  int      // how many bytes may be looked at yet, until when
-	until time.Time
-	size  int // of the lines found
+	filter
+	hints     [][]byte // a matching line contains one of these; if empty, any line may match
+	keys      []uint32 // the index keys of the terms
+	from      cursor   // only lines before this are returned
+	bytesLeft int      // with deadline, the remaining budget of this page
+	deadline  time.Time
+	size      int // total bytes of the lines found
 
 	cluster string // of the newest file
 	file    string
@@ -148,50 +150,50 @@ func (s *search) searchFile(path string) error {
 	if err != nil {
 		return err
 	}
-	head, _, err := lineAt(f, 0, info.Size())
+	header, _, err := lineAt(f, 0, info.Size())
 	if errors.Is(err, io.EOF) {
-		return nil // it was just begun
+		return nil // the file was just created
 	}
 	if err != nil {
-		return s.broken(err)
+		return s.wrapBroken(err)
 	}
 	if s.cluster == "" {
-		s.cluster = head.Cluster
+		s.cluster = header.Cluster
 	}
-	if s.done = head.Cluster != s.cluster; s.done {
+	if s.done = header.Cluster != s.cluster; s.done {
 		return nil
 	}
-	if placeOf(&head).compare(s.from) >= 0 {
-		return nil // all of it was told before
+	if cursorOf(&header).compare(s.from) >= 0 {
+		return nil // earlier pages covered this whole file
 	}
 	end := info.Size()
 	if s.after != "" {
-		if end, err = endOf(f, end, s.from); err != nil {
-			return s.broken(err)
+		if end, err = offsetOfCursor(f, end, s.from); err != nil {
+			return s.wrapBroken(err)
 		}
 	}
 	if len(s.keys) > 0 {
-		return s.byIndex(f, path, end)
+		return s.scanIndexed(f, path, end)
 	}
-	return s.backwards(f, 0, end)
+	return s.scanBackwards(f, 0, end)
 }
 
-func (s *search) broken(err error) error {
-	if errors.Is(err, errForm) || errors.Is(err, errSum) {
+func (s *search) wrapBroken(err error) error {
+	if errors.Is(err, errMalformed) || errors.Is(err, errChecksum) {
 		return &BrokenError{File: s.file, Reason: err}
 	}
 	return err
 }
 
-// lineAt reads the first line that begins at an offset or after it, and says where the
-// next one begins. It returns io.EOF if there is none.
+// lineAt reads the first line that starts at or after offset, and returns the
+// offset of the next one. It returns io.EOF if there is none.
 func lineAt(f io.ReaderAt, offset, size int64) (r Record, next int64, err error) {
-	b := make([]byte, min(2*lineMax+1, size-max(offset-1, 0)))
+	b := make([]byte, min(2*maxLine+1, size-max(offset-1, 0)))
 	if _, err := f.ReadAt(b, max(offset-1, 0)); err != nil && !errors.Is(err, io.EOF) {
 		return r, 0, err
 	}
 	begin := 0
-	if offset > 0 { // a line begins behind the end of another
+	if offset > 0 { // a line starts after a newline
 		if begin = bytes.IndexByte(b, '\n') + 1; begin == 0 {
 			return r, 0, io.EOF
 		}
@@ -204,9 +206,10 @@ func lineAt(f io.ReaderAt, offset, size int64) (r Record, next int64, err error)
 	return r, max(offset-1, 0) + int64(begin+length+1), err
 }
 
-// endOf finds the first line of a file that is not before a place, by halves.
-func endOf(f io.ReaderAt, size int64, from place) (int64, error) {
-	low, high := int64(0), size // what begins below low is before the place
+// offsetOfCursor finds the offset of the first line that is not before from, by
+// binary search.
+func offsetOfCursor(f io.ReaderAt, size int64, from cursor) (int64, error) {
+	low, high := int64(0), size // lines that start below low are before from
 	for low < high {
 		middle := low + (high-low)/2
 		r, next, err := lineAt(f, middle, size)
@@ -215,7 +218,7 @@ func endOf(f io.ReaderAt, size int64, from place) (int64, error) {
 			high = middle
 		case err != nil:
 			return 0, err
-		case placeOf(&r).compare(from) < 0:
+		case cursorOf(&r).compare(from) < 0:
 			low = next
 		default:
 			high = middle
@@ -224,15 +227,14 @@ func endOf(f io.ReaderAt, size int64, from place) (int64, error) {
 	return min(low, size), nil
 }
 
-// backwards looks at the lines of a file between two offsets where lines begin, the last
-// one first.
-func (s *search) backwards(f io.ReaderAt, from, end int64) error {
-	var rest []byte // of a line whose beginning is in the block before
+// scanBackwards scans the lines between two line boundaries, last first.
+func (s *search) scanBackwards(f io.ReaderAt, from, end int64) error {
+	var rest []byte // the end of a line that starts in the preceding block
 	for end > from {
 		if err := s.ctx.Err(); err != nil {
 			return err
 		}
-		size := min(end-from, searchBlock)
+		size := min(end-from, readBlockBytes)
 		end -= size
 		b := make([]byte, int(size), int(size)+len(rest))
 		if _, err := f.ReadAt(b, end); err != nil {
@@ -242,50 +244,51 @@ func (s *search) backwards(f io.ReaderAt, from, end int64) error {
 		begin := 0
 		if end > from {
 			if begin = bytes.IndexByte(b, '\n') + 1; begin == 0 {
-				return &BrokenError{File: s.file, Reason: errLong}
+				return &BrokenError{File: s.file, Reason: errLineTooLong}
 			}
 		}
 		rest = b[:begin]
-		if err := s.lines(b[begin:]); err != nil || s.done {
+		if err := s.scanLines(b[begin:]); err != nil || s.done {
 			return err
 		}
 	}
 	return nil
 }
 
-// enough reports whether a search has looked at as much as it may at a time.
-func (s *search) enough() bool { return s.room <= 0 || time.Now().After(s.until) }
+// exhausted reports whether the search has used up the budget of one page.
+func (s *search) exhausted() bool { return s.bytesLeft <= 0 || time.Now().After(s.deadline) }
 
-// mayBe reports whether a line has one of the texts that are looked for.
-func (s *search) mayBe(line []byte) bool {
+// mayMatch reports whether a line contains one of the search terms.
+func (s *search) mayMatch(line []byte) bool {
 	return len(s.hints) == 0 || slices.ContainsFunc(s.hints, func(h []byte) bool { return bytes.Contains(line, h) })
 }
 
-// lines looks at whole lines, and what may be behind them: one that is being written.
-func (s *search) lines(b []byte) error {
-	s.room -= len(b)
+// scanLines scans the complete lines in b, last first. It ignores a trailing line
+// that is still being written.
+func (s *search) scanLines(b []byte) error {
+	s.bytesLeft -= len(b)
 	b = b[:bytes.LastIndexByte(b, '\n')+1]
 	for len(b) > 0 {
 		begin := bytes.LastIndexByte(b[:len(b)-1], '\n') + 1
 		line := b[begin : len(b)-1]
 		b = b[:begin]
-		oldest := len(b) == 0 // of the block: it tells how far the search is
-		if !oldest && !s.mayBe(line) {
+		oldest := len(b) == 0 // always parse this one, to learn how far the search has got
+		if !oldest && !s.mayMatch(line) {
 			continue
 		}
 		r, _, _, err := parseLine(line)
 		if err != nil {
 			return &BrokenError{File: s.file, Reason: err}
 		}
-		if s.is(&r) {
+		if s.match(&r) {
 			s.page.Records, s.size = append(s.page.Records, r), s.size+len(line)
 		}
 		switch {
 		case r.before(s.since):
 			s.done = true
 			return nil
-		case len(s.page.Records) == s.limit, s.size >= foundBytesMax, oldest && s.enough():
-			s.page.Next, s.done = placeOf(&r).String(), true
+		case len(s.page.Records) == s.limit, s.size >= maxFoundBytes, oldest && s.exhausted():
+			s.page.Next, s.done = cursorOf(&r).String(), true
 			return nil
 		}
 	}

@@ -12,8 +12,8 @@ import (
 	"time"
 )
 
-// found are the places of all that a query finds, page by page.
-func found(t testing.TB, dir string, q Query) (all []string) {
+// searchAll returns the kind and position of each record from all pages of a query.
+func searchAll(t testing.TB, dir string, q Query) (all []string) {
 	t.Helper()
 	for {
 		page, err := Search(t.Context(), dir, q)
@@ -29,20 +29,20 @@ func found(t testing.TB, dir string, q Query) (all []string) {
 	}
 }
 
-// A search finds what a walk through the whole chain finds, the other way round, in pages
-// of any size, over files that follow each other, gaps, restarts and another history.
-func TestSearchFindsWhatAWalkFinds(t *testing.T) {
+// A search returns the same records as a full scan, in reverse order, for any page
+// size and across files, gaps, restarts and rewinds.
+func TestSearchMatchesFullScan(t *testing.T) {
 	dir := t.TempDir()
-	w := open(t, dir, small)
+	w := open(t, dir, smallFiles)
 	w.add(1, 20, 3)
 	if err := w.Restored(25); err != nil {
 		t.Fatal(err)
 	}
 	w.add(26, 30, 2)
 	w.close()
-	w = open(t, dir, small)
+	w = open(t, dir, smallFiles)
 	w.add(29, 40, 1)
-	e := made(t, 33, 2)
+	e := testEntry(t, 33, 2)
 	e.Term = 9
 	if err := w.Add(e); err != nil {
 		t.Fatal(err)
@@ -63,12 +63,12 @@ func TestSearchFindsWhatAWalkFinds(t *testing.T) {
 		}
 		slices.Reverse(want)
 		for _, q.Limit = range []int{1, 2, 7, 1000} {
-			if have := found(t, dir, q); !slices.Equal(have, want) {
+			if have := searchAll(t, dir, q); !slices.Equal(have, want) {
 				t.Errorf("%+v finds %q\nwant %q", q, have, want)
 			}
 		}
 	}
-	if all := found(t, dir, Query{Limit: 5}); len(all) < 60+10+10+2 {
+	if all := searchAll(t, dir, Query{Limit: 5}); len(all) < 60+10+10+2 {
 		t.Errorf("%d lines", len(all))
 	}
 }
@@ -89,16 +89,16 @@ func TestSearchErrors(t *testing.T) {
 	if _, err := Search(ended, dir, Query{Limit: 1}); !errors.Is(err, context.Canceled) {
 		t.Errorf("error %v", err)
 	}
-	path := filepath.Join(dir, nameOf(1))
+	path := filepath.Join(dir, fileName(1))
 	content, err := os.ReadFile(path)
 	if err != nil {
 		t.Fatal(err)
 	}
-	// A line that is being written is none yet.
+	// A partly written line is ignored.
 	if err := os.WriteFile(path, append(slices.Clone(content), content[:100]...), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if have := found(t, dir, Query{Limit: 100}); len(have) != 9 {
+	if have := searchAll(t, dir, Query{Limit: 100}); len(have) != 9 {
 		t.Errorf("%q", have)
 	}
 	changed := strings.Replace(string(content), "CUSTOM_5_0", "CUSTOM_5_9", 1)

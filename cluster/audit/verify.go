@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// Report is what a chain has, as far as it is whole.
+// Report summarizes a chain up to its first broken line.
 type Report struct {
 	Dir     string `json:"dir"`
 	Node    string `json:"node"`
@@ -15,44 +15,44 @@ type Report struct {
 	Files   int    `json:"files"`
 	Lines   int    `json:"lines"`
 	Changes int    `json:"changes"`
-	// Begins is the first file, and After the one before it, which was removed to
-	// make room; empty if the chain is there from its first line on.
+	// Begins is the first file, and After is its predecessor, which was pruned.
+	// After is empty if the chain is complete from its first line.
 	Begins string `json:"begins,omitempty"`
 	After  string `json:"after,omitempty"`
-	// First and Last are the indexes of the first and the last entry, From and To
+	// First and Last are the indexes of the first and last entries. From and To are
 	// their times.
 	First uint64    `json:"first_index,omitempty"`
 	Last  uint64    `json:"last_index,omitempty"`
 	From  time.Time `json:"from,omitzero"`
 	To    time.Time `json:"to,omitzero"`
-	// Gaps are the entries that were not applied one by one.
+	// Gaps are the ranges of entries that were not applied individually.
 	Gaps [][2]uint64 `json:"gaps,omitempty"`
-	// Torn is how often the end of a line was lost; Rewound how often the log went
-	// on in another way.
+	// Torn counts truncated lines, and Rewound counts restores and recoveries.
 	Torn    int `json:"torn,omitempty"`
 	Rewound int `json:"rewound,omitempty"`
-	// Unfinished is whether the last line is being written, or was lost in part.
+	// Unfinished means that the last line is incomplete: it is being written, or
+	// was torn.
 	Unfinished bool `json:"unfinished,omitempty"`
-	// LastLine is the SHA-256 of the last line: kept elsewhere, it shows later that
-	// nothing up to it was changed.
+	// LastLine is the SHA-256 of the last line. Stored elsewhere, it can later
+	// prove that nothing up to that line has changed.
 	LastLine string `json:"last_line,omitempty"`
-	// Broken is the first line that is not what was written; nil if all are.
+	// Broken is the first line that fails verification, or nil.
 	Broken *Broken `json:"broken,omitempty"`
 
-	history int    // the number of the line after which the log's last history begins
-	from    uint64 // the first index of that history which is all there
-	to      uint64 // the last one
+	history int    // number of the line after which the latest history starts
+	from    uint64 // the first complete index of that history
+	to      uint64 // its last index
 }
 
-// Broken is a line that is not what was written.
+// Broken is a line that fails verification.
 type Broken struct {
 	File   string `json:"file"`
 	Line   int    `json:"line"`
 	Reason string `json:"reason"`
 }
 
-// Verify walks a chain. The error is that of reading; what is wrong with the chain is
-// in the report.
+// Verify checks the chain in dir. It returns an error only for I/O failures; the
+// report describes problems with the chain.
 func Verify(dir string) (Report, error) {
 	r := Report{Dir: dir}
 	for line, err := range Lines(dir) {
@@ -105,30 +105,31 @@ func (r *Report) add(l *Line) {
 	r.to = rec.Index
 }
 
-// Difference is the first entry in which two audits differ.
+// Difference is the first entry in which two audit logs differ.
 type Difference struct {
 	Index   uint64 `json:"index"`
 	Command int    `json:"command"`
-	// A and B are what each has; nil if it has nothing.
+	// A and B are the record in each log, or nil if it has none.
 	A *Record `json:"a,omitempty"`
 	B *Record `json:"b,omitempty"`
 }
 
-// Comparison is what two whole chains say of the same entries.
+// Comparison is the result of comparing two valid chains.
 type Comparison struct {
-	// From and To are the indexes that both have; From is over To if there are none.
+	// From and To are the range of indexes that both have. From exceeds To if there
+	// are none.
 	From uint64 `json:"from"`
 	To   uint64 `json:"to"`
-	// Lines is how many were the same.
+	// Lines is the number of identical lines.
 	Lines int `json:"lines"`
-	// Difference is the first one; nil if there is none.
+	// Difference is the first difference, or nil.
 	Difference *Difference `json:"difference,omitempty"`
 }
 
 var errClusters = errors.New("they belong to different clusters")
 
-// Compare holds two audits against each other, from where the log last began anew.
-// Both were verified, by the reports.
+// Compare compares two audit logs, given their reports from Verify. It starts at
+// the most recent rewind or change of cluster.
 func Compare(a, b Report) (Comparison, error) {
 	if a.Broken != nil || b.Broken != nil {
 		return Comparison{}, errors.New("a chain that is broken can't be compared")
@@ -145,9 +146,9 @@ func Compare(a, b Report) (Comparison, error) {
 		}
 		return false
 	}
-	nextA, stopA := iter.Pull2(entriesOf(a, c, inGap))
+	nextA, stopA := iter.Pull2(replicatedLines(a, c, inGap))
 	defer stopA()
-	nextB, stopB := iter.Pull2(entriesOf(b, c, inGap))
+	nextB, stopB := iter.Pull2(replicatedLines(b, c, inGap))
 	defer stopB()
 	for {
 		x, errX, okX := nextA()
@@ -161,7 +162,7 @@ func Compare(a, b Report) (Comparison, error) {
 			c.Lines++
 			continue
 		case (!okX || !okY) && (okX && x.Record.Index == c.To || okY && y.Record.Index == c.To):
-			return c, nil // the rest of the newest entry is on its way
+			return c, nil // the rest of the newest entry is still being written
 		}
 		d := &Difference{}
 		before := func(p, q *Line) bool {
@@ -178,8 +179,8 @@ func Compare(a, b Report) (Comparison, error) {
 	}
 }
 
-// entriesOf are the lines that another node must have too.
-func entriesOf(r Report, c Comparison, inGap func(uint64) bool) iter.Seq2[Line, error] {
+// replicatedLines yields the lines in the compared range that every node must have.
+func replicatedLines(r Report, c Comparison, inGap func(uint64) bool) iter.Seq2[Line, error] {
 	return func(yield func(Line, error) bool) {
 		number := 0
 		for l, err := range Lines(r.Dir) {

@@ -13,28 +13,29 @@ import (
 )
 
 const (
-	// queueMax is how many entries may wait to be written. An entry has half a
-	// mebibyte at most, but is seldom more than a few kibibytes.
-	queueMax = 128
-	// writeMax is how many bytes are gathered for one write.
-	writeMax = 1 << 20
-	// requestsMax bounds the requests that wait for the rest of an entry.
-	requestsMax = 100
-	// flushEvery is how long written lines may wait for the disk.
-	flushEvery = time.Second
+	// maxQueue is how many entries may wait to be written. An entry is at most half
+	// a mebibyte, and rarely more than a few kibibytes.
+	maxQueue = 128
+	// maxWriteBytes is how many bytes are batched into one write.
+	maxWriteBytes = 1 << 20
+	// maxRequests limits the request records that wait for an entry to be
+	// completed.
+	maxRequests = 100
+	// flushInterval is how long written lines may remain unsynced.
+	flushInterval = time.Second
 )
 
-// item is something to write.
+// item is a unit of work for the writing goroutine.
 type item struct {
 	entry    *Entry
-	restored uint64     // a snapshot replaced what was before this index
-	through  uint64     // nothing is missing up to here, and it is to be on disk
-	done     chan error // of through
+	restored uint64     // a snapshot replaced the state up to this index
+	through  uint64     // record that nothing is missing up to this index, and sync
+	done     chan error // receives the result for through
 	request  *Record
 }
 
-// Writer writes the audit of a node. Add and Restored are for one goroutine at a
-// time; the others may be called from any.
+// Writer writes a node's audit log. Add and Restored must be called by one
+// goroutine at a time; the other methods are safe for concurrent use.
 type Writer struct {
 	dir   string
 	o     Options
@@ -44,22 +45,23 @@ type Writer struct {
 	closing   chan struct{}
 	failOnce  sync.Once
 	failed    chan struct{}
-	cause     error         // set before failed closes
-	done      chan struct{} // closed when the goroutine that writes has returned
+	cause     error         // set before failed is closed
+	done      chan struct{} // closed when the writing goroutine has returned
 
-	// Of the goroutine that writes:
+	// Used only by the writing goroutine:
 	file  *os.File // nil until there is something to write
-	tail  tail
+	tail  chainTail
 	buf   []byte
 	dirty bool
-	// requests wait for the rest of an entry of which a crash left a part.
+	// requests are held back while a crash has left an entry partly written.
 	requests []*Record
-	// index makes the indexes; told is how long the file was when it heard of it last.
-	index *indexer
-	told  int64
+	// index builds the indexes. indexedSize is the file's size when it was last
+	// woken.
+	index       *indexer
+	indexedSize int64
 }
 
-// Open continues the audit in a directory, or begins one. The error names the file.
+// Open continues or starts the audit log in dir. An error names the file.
 func Open(dir string, o Options) (*Writer, error) {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return nil, &WriteError{dir, err}
@@ -68,16 +70,16 @@ func Open(dir string, o Options) (*Writer, error) {
 	if err != nil {
 		return nil, err
 	}
-	if end.number > 0 && end.head.Node != o.Node {
-		return nil, &DamageError{Path: dir, Reason: fmt.Sprintf("it is the audit of node %q, this is node %q", end.head.Node, o.Node)}
+	if end.number > 0 && end.header.Node != o.Node {
+		return nil, &DamageError{Path: dir, Reason: fmt.Sprintf("it is the audit of node %q, this is node %q", end.header.Node, o.Node)}
 	}
 	w := &Writer{
-		dir: dir, o: o, tail: end, items: make(chan item, queueMax),
+		dir: dir, o: o, tail: end, items: make(chan item, maxQueue),
 		closing: make(chan struct{}), failed: make(chan struct{}), done: make(chan struct{}),
 		index: newIndexer(dir),
 	}
 	if end.number > 0 {
-		if err := w.mend(); err != nil {
+		if err := w.repairTail(); err != nil {
 			return nil, err
 		}
 	}
@@ -85,8 +87,8 @@ func Open(dir string, o Options) (*Writer, error) {
 	return w, nil
 }
 
-// mend opens the last file and cuts off what is torn.
-func (w *Writer) mend() error {
+// repairTail opens the last file and truncates a torn line.
+func (w *Writer) repairTail() error {
 	path := w.path()
 	f, err := os.OpenFile(path, os.O_WRONLY, 0o600)
 	if err != nil {
@@ -97,7 +99,7 @@ func (w *Writer) mend() error {
 		_, err = f.Seek(w.tail.size, 0)
 	}
 	if err == nil && w.tail.torn > 0 {
-		err = w.append(w.tail.at.note(&Record{Kind: Torn, TornBytes: w.tail.torn}))
+		err = w.append(w.tail.pos.stamp(&Record{Kind: Torn, TornBytes: w.tail.torn}))
 		if err == nil {
 			err = w.write()
 		}
@@ -109,14 +111,14 @@ func (w *Writer) mend() error {
 	return nil
 }
 
-func (w *Writer) path() string { return filepath.Join(w.dir, nameOf(w.tail.number)) }
+func (w *Writer) path() string { return filepath.Join(w.dir, fileName(w.tail.number)) }
 
-// Add has an entry written. The error is why nothing is written any more; Failed is
-// told it too.
+// Add queues an entry. It returns an error if the writer has failed; Options.Failed
+// gets the same error.
 func (w *Writer) Add(e Entry) error { return w.send(item{entry: &e}) }
 
-// Note has a request written that is not in the log. Where as much waits as may, it is dropped:
-// nobody who asks in vain stops the log.
+// Note queues a record of a request that is not in the Raft log. It drops the
+// record if the queue is full, so that failing requests cannot stall the log.
 func (w *Writer) Note(r Record) {
 	r.Kind = Request
 	select {
@@ -125,11 +127,11 @@ func (w *Writer) Note(r Record) {
 	}
 }
 
-// Restored notes that a snapshot replaced what was before, up to an index.
+// Restored records that a snapshot replaced the state up to index.
 func (w *Writer) Restored(index uint64) error { return w.send(item{restored: index}) }
 
-// Sync returns once all that was added is on disk, after which the log need not have
-// what is up to index.
+// Sync blocks until everything added so far is on disk. The Raft log may then drop
+// the entries up to index.
 func (w *Writer) Sync(index uint64) error {
 	i := item{through: index, done: make(chan error, 1)}
 	if err := w.send(i); err != nil {
@@ -171,7 +173,7 @@ func (w *Writer) send(i item) error {
 	}
 }
 
-// fail ends the writing, and returns why.
+// fail stops the writer, and returns the first error that did so.
 func (w *Writer) fail(err error) error {
 	w.failOnce.Do(func() {
 		w.cause = err
@@ -182,7 +184,7 @@ func (w *Writer) fail(err error) error {
 	return w.cause
 }
 
-// Close writes what was added, and waits for it for Options.Stall at most.
+// Close writes the queued entries, waiting at most Options.Stall.
 func (w *Writer) Close() error {
 	w.closeOnce.Do(func() { close(w.closing) })
 	timeout := time.NewTimer(w.o.Stall)
@@ -212,13 +214,13 @@ func (w *Writer) run() {
 		err = errors.Join(err, w.file.Close())
 	}
 	if err != nil {
-		_ = w.fail(&WriteError{w.path(), err}) // told to Failed
+		_ = w.fail(&WriteError{w.path(), err}) // reported through Options.Failed
 	}
 }
 
 // serve writes until the writer closes or fails.
 func (w *Writer) serve() error {
-	tick := time.NewTicker(flushEvery)
+	tick := time.NewTicker(flushInterval)
 	defer tick.Stop()
 	for {
 		var first item
@@ -238,13 +240,13 @@ func (w *Writer) serve() error {
 				return w.flush()
 			}
 		}
-		if err := w.take(first); err != nil {
+		if err := w.process(first); err != nil {
 			return err
 		}
-		for waiting := true; waiting && len(w.buf) < writeMax; {
+		for waiting := true; waiting && len(w.buf) < maxWriteBytes; {
 			select {
 			case next := <-w.items:
-				if err := w.take(next); err != nil {
+				if err := w.process(next); err != nil {
 					return err
 				}
 			default:
@@ -257,48 +259,49 @@ func (w *Writer) serve() error {
 	}
 }
 
-// take makes the lines of an item.
-func (w *Writer) take(i item) error {
+// process appends the lines for an item to the buffer.
+func (w *Writer) process(i item) error {
 	switch {
 	case i.entry != nil:
-		return w.takeEntry(i.entry)
+		return w.appendEntry(i.entry)
 	case i.done != nil:
-		err := w.takeThrough(i.through)
+		err := w.appendThrough(i.through)
 		i.done <- err
 		return err
 	case i.request != nil:
-		if len(w.requests) < requestsMax {
+		if len(w.requests) < maxRequests {
 			w.requests = append(w.requests, i.request)
 		}
-		return w.takeRequests()
+		return w.appendRequests()
 	}
-	if err := w.begin(); err != nil || w.tail.at.missing() > i.restored {
+	if err := w.ensureFile(); err != nil || w.tail.pos.firstMissing() > i.restored {
 		return err
 	}
-	at := w.tail.at
-	return w.append(&Record{Kind: Gap, Index: i.restored, Term: at.term, Gap: &[2]uint64{at.missing(), i.restored}})
+	at := w.tail.pos
+	return w.append(&Record{Kind: Gap, Index: i.restored, Term: at.term, Gap: &[2]uint64{at.firstMissing(), i.restored}})
 }
 
-// takeRequests writes the requests that wait, unless a part of an entry is missing.
-func (w *Writer) takeRequests() error {
-	if err := w.begin(); err != nil || !w.tail.at.whole && w.tail.at.index > 0 {
+// appendRequests appends the pending request records, unless an entry is only
+// partly written.
+func (w *Writer) appendRequests() error {
+	if err := w.ensureFile(); err != nil || !w.tail.pos.complete && w.tail.pos.index > 0 {
 		return err
 	}
 	for _, r := range w.requests {
-		r.Index, r.Term = w.tail.at.index, w.tail.at.term
+		r.Index, r.Term = w.tail.pos.index, w.tail.pos.term
 		if err := w.append(r); err != nil {
 			return err
 		}
 	}
 	w.requests = nil
-	return w.room()
+	return w.rotateIfFull()
 }
 
-func (w *Writer) takeThrough(index uint64) error {
-	if err := w.begin(); err != nil {
+func (w *Writer) appendThrough(index uint64) error {
+	if err := w.ensureFile(); err != nil {
 		return err
 	}
-	if at := w.tail.told; at.missing() <= index {
+	if at := w.tail.recordedPos; at.firstMissing() <= index {
 		if err := w.append(&Record{Kind: Through, Index: index, Term: at.term}); err != nil {
 			return err
 		}
@@ -306,61 +309,61 @@ func (w *Writer) takeThrough(index uint64) error {
 	return w.flush()
 }
 
-func (w *Writer) takeEntry(e *Entry) error {
+func (w *Writer) appendEntry(e *Entry) error {
 	records, err := e.Records()
 	if err != nil || len(records) == 0 {
 		return err
 	}
-	if err := w.begin(); err != nil {
+	if err := w.ensureFile(); err != nil {
 		return err
 	}
-	if at := w.tail.at; e.Index <= at.index && e.Term > at.term {
+	if at := w.tail.pos; e.Index <= at.index && e.Term > at.term {
 		if err := w.append(&Record{Kind: Rewound, Index: e.Index - 1, Term: e.Term}); err != nil {
 			return err
 		}
 	}
-	if w.tail.at.index < e.Index {
-		if err := w.room(); err != nil {
+	if w.tail.pos.index < e.Index {
+		if err := w.rotateIfFull(); err != nil {
 			return err
 		}
 	}
 	for i := range records {
-		if at := w.tail.at; e.Index < at.index || e.Index == at.index && (at.whole || i < at.commands) {
-			continue // from before the start
+		if at := w.tail.pos; e.Index < at.index || e.Index == at.index && (at.complete || i < at.commands) {
+			continue // already written before the restart
 		}
 		if err := w.append(&records[i]); err != nil {
 			return err
 		}
 	}
-	if w.tail.at.index == e.Index {
-		w.tail.at.whole = true
+	if w.tail.pos.index == e.Index {
+		w.tail.pos.complete = true
 	}
 	if len(w.requests) > 0 {
-		return w.takeRequests()
+		return w.appendRequests()
 	}
 	return nil
 }
 
-// begin sees to it that there is a file for the lines of this cluster.
-func (w *Writer) begin() error {
+// ensureFile makes sure that a file for the current cluster is open.
+func (w *Writer) ensureFile() error {
 	cluster := w.o.Cluster()
-	if w.file != nil && w.tail.head.Cluster == cluster {
+	if w.file != nil && w.tail.header.Cluster == cluster {
 		return nil
 	}
-	if w.tail.head.Cluster != cluster {
-		w.tail.at = position{}
+	if w.tail.header.Cluster != cluster {
+		w.tail.pos = position{}
 	}
 	return w.rotate(cluster)
 }
 
-// rotate goes on in a new file.
+// rotate starts a new file.
 func (w *Writer) rotate(cluster string) error {
-	head := Record{
-		Kind: Begin, Format: format, File: nameOf(w.tail.number + 1), Node: w.o.Node, Cluster: cluster,
+	header := Record{
+		Kind: Begin, Format: lineFormat, File: fileName(w.tail.number + 1), Node: w.o.Node, Cluster: cluster,
 	}
-	w.tail.at.note(&head)
+	w.tail.pos.stamp(&header)
 	if w.tail.number > 0 {
-		head.Continues = nameOf(w.tail.number)
+		header.Continues = fileName(w.tail.number)
 	}
 	if w.file != nil {
 		if err := errors.Join(w.flush(), w.file.Close()); err != nil {
@@ -368,16 +371,16 @@ func (w *Writer) rotate(cluster string) error {
 		}
 		w.file = nil
 	}
-	f, err := os.OpenFile(filepath.Join(w.dir, head.File), os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
+	f, err := os.OpenFile(filepath.Join(w.dir, header.File), os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
 	if err != nil {
 		return err
 	}
 	torn := w.tail.torn
 	w.file = f
-	w.tail.number, w.tail.size, w.tail.head, w.tail.torn = w.tail.number+1, 0, head, 0
-	err = w.append(&head)
+	w.tail.number, w.tail.size, w.tail.header, w.tail.torn = w.tail.number+1, 0, header, 0
+	err = w.append(&header)
 	if err == nil && torn > 0 {
-		err = w.append(w.tail.at.note(&Record{Kind: Torn, TornBytes: torn}))
+		err = w.append(w.tail.pos.stamp(&Record{Kind: Torn, TornBytes: torn}))
 	}
 	if err != nil {
 		return err
@@ -390,24 +393,25 @@ func (w *Writer) rotate(cluster string) error {
 
 // prune removes the oldest files.
 func (w *Writer) prune() error {
-	numbers, err := numbersIn(w.dir)
+	numbers, err := listFileNumbers(w.dir)
 	if err != nil {
 		return err
 	}
 	for _, n := range numbers[:max(0, len(numbers)-w.o.Files)] {
-		if err := os.Remove(filepath.Join(w.dir, nameOf(n))); err != nil {
+		if err := os.Remove(filepath.Join(w.dir, fileName(n))); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// room begins a new file if this one is full. The lines of an entry are in one file.
-func (w *Writer) room() error {
+// rotateIfFull starts a new file if the current one is full. It is called between
+// entries, so that an entry's lines stay in one file.
+func (w *Writer) rotateIfFull() error {
 	if w.tail.size < w.o.FileBytes {
 		return nil
 	}
-	return w.rotate(w.tail.head.Cluster)
+	return w.rotate(w.tail.header.Cluster)
 }
 
 func (w *Writer) append(r *Record) error {
@@ -417,26 +421,26 @@ func (w *Writer) append(r *Record) error {
 		return err
 	}
 	w.tail.size += int64(len(w.buf) - before)
-	w.tail.told = r.position()
-	w.tail.at = w.tail.told
+	w.tail.recordedPos = r.position()
+	w.tail.pos = w.tail.recordedPos
 	return nil
 }
 
-// write gives the file what was gathered.
+// write writes the buffer to the file.
 func (w *Writer) write() error {
 	if len(w.buf) == 0 {
 		return nil
 	}
 	_, err := w.file.Write(w.buf)
 	w.buf, w.dirty = w.buf[:0], true
-	if grown := w.tail.size - w.told; grown < 0 || grown >= sectionBytesMin { // it may be a new file
-		w.told = w.tail.size
+	if grown := w.tail.size - w.indexedSize; grown < 0 || grown >= minSectionBytes { // negative after a rotation
+		w.indexedSize = w.tail.size
 		w.index.wake()
 	}
 	return err
 }
 
-// flush has the disk take it.
+// flush writes the buffer and syncs the file.
 func (w *Writer) flush() error {
 	if err := w.write(); err != nil || !w.dirty {
 		return err
