@@ -20,57 +20,58 @@ import (
 )
 
 const (
-	// checkpointLooks is how often a leader sees whether one is due.
-	checkpointLooks = time.Second
-	// checkpointShare bounds what checkpoints cost: the next one begins no
-	// earlier than so many times what the last one took.
-	checkpointShare = 10
-	// collectTimeout bounds how much longer than for its own digest a leader
-	// waits for a majority of them.
+	// dueCheckInterval is how often a leader checks whether a checkpoint is due.
+	dueCheckInterval = time.Second
+	// cooldownFactor limits the cost of checkpoints: the gap before the next one is
+	// at least this many times the duration of the last.
+	cooldownFactor = 10
+	// collectTimeout limits the wait for a majority of digests, in addition to the
+	// time that the leader's own digest took.
 	collectTimeout = 2 * time.Minute
-	// digestRetry is how long a leader waits before it asks a voter again that
-	// it could not reach.
-	digestRetry = 200 * time.Millisecond
-	// haltTries is how often a member is told to halt.
-	haltTries = 3
+	// digestRetryDelay is how long a leader waits before it retries an unreachable
+	// voter.
+	digestRetryDelay = 200 * time.Millisecond
+	// haltAttempts is how many times a halt request to a member is attempted.
+	haltAttempts = 3
 )
 
-// Checkpoint is a state that more than half of the voters have found to be the
-// same.
+// Checkpoint is a state on which a majority of voters agreed.
 type Checkpoint struct {
-	Marked uint64 // the index the digest is of
-	Index  uint64 // of the entry that carries it
+	Marked uint64 // the index at which the digest was computed
+	Index  uint64 // the index of the checkpoint entry
 	Digest Digest
 }
 
-// Replica is this node's copy, as package replica has it.
+// Replica is the part of replica.Replica that a Checker uses.
 type Replica interface {
 	View() *fsm.View
 	Servers() ([]raft.Server, error)
-	// Wait returns once an index is applied.
+	// Wait blocks until index is applied.
 	Wait(ctx context.Context, index uint64) error
 	Stopped() <-chan struct{}
 	Usable() error
-	// Digest takes its time.
+	// Digest computes the digest of v. It is throttled and can be slow.
 	Digest(v *fsm.View) ([32]byte, error)
-	// Diverge halts the machine at once; leave ends the node.
-	Diverge(d *Divergence) (leave func())
+	// Diverge halts the state machine immediately. The returned function stops the
+	// node.
+	Diverge(d *Divergence) (stop func())
 	Halt(index uint64, cause error)
 }
 
-// Config is what a Checker works with.
+// Config holds the dependencies and settings of a Checker.
 type Config struct {
 	Replica
-	Self string // the server's id
+	Self string // this server's Raft ID
 	Log  hclog.Logger
-	// Call asks another node.
+	// Call sends a request to another node.
 	Call func(ctx context.Context, addr string, verb peer.Verb, body []byte) ([]byte, error)
-	// Write puts an entry of a level into the log, and returns its index once it is
-	// applied here.
+	// Write appends an entry of the given level to the log, and returns its index
+	// once it is applied locally.
 	Write   func(ctx context.Context, level int, entry func(tree.Time) []byte) (uint64, error)
 	Observe func(event.Event)
-	// Interval and Entries say when the next checkpoint is due; see cluster.Config. Tie is
-	// how long silent voters may still break one.
+	// Interval and Entries determine when the next checkpoint is due; see
+	// cluster.Config. Tie is how long to wait for the remaining voters to break a
+	// tie.
 	Interval time.Duration
 	Entries  uint64
 	Tie      time.Duration
@@ -79,37 +80,36 @@ type Config struct {
 // Checker compares this node's state with that of the others.
 type Checker struct {
 	Config
-	marks  marks
-	last   atomic.Pointer[Stats] // nil before the first one
-	taking sync.Mutex            // one checkpoint at a time
+	marks marks
+	last  atomic.Pointer[Stats] // nil before the first checkpoint
+	mu    sync.Mutex            // serializes checkpoints
 }
 
-// New makes the Checker of a node.
+// New returns the Checker of a node.
 func New(c Config) *Checker { return &Checker{Config: c} }
 
-// Stats describes a checkpoint. Its Index is 0 where there is none.
+// Stats describes a checkpoint. Index is 0 if there is none.
 type Stats struct {
 	Index uint64
-	At    time.Time // by the log's time
+	At    time.Time // in log time
 }
 
-// Last is the newest checkpoint that this process has applied.
+// Last describes the newest checkpoint that this process has applied.
 func (k *Checker) Last() Stats {
-	if made := k.last.Load(); made != nil {
-		return *made
+	if stats := k.last.Load(); stats != nil {
+		return *stats
 	}
 	return Stats{}
 }
 
-var errOpen = errors.New("too few voters gave a digest")
+var errNoMajority = errors.New("too few voters gave a digest")
 
-// Run takes checkpoints until the context ends with the
-// leadership.
+// Run takes checkpoints until ctx is canceled, which happens when leadership ends.
 func (k *Checker) Run(ctx context.Context) {
 	if k.Interval < 0 {
 		return
 	}
-	tick := time.NewTicker(min(checkpointLooks, k.Interval))
+	tick := time.NewTicker(min(dueCheckInterval, k.Interval))
 	defer tick.Stop()
 	last, took := time.Now(), time.Duration(0)
 	for {
@@ -118,45 +118,46 @@ func (k *Checker) Run(ctx context.Context) {
 			return
 		case <-tick.C:
 		}
-		moved, since := k.View().Index-k.Newest(), time.Since(last)
-		if moved == 0 || since < checkpointShare*took || since < k.Interval && moved < k.Entries {
+		newEntries, since := k.View().Index-k.Newest(), time.Since(last)
+		if newEntries == 0 || since < cooldownFactor*took || since < k.Interval && newEntries < k.Entries {
 			continue
 		}
-		begun := time.Now()
+		start := time.Now()
 		if _, err := k.Checkpoint(ctx); err != nil && ctx.Err() == nil {
 			k.Log.Info("no checkpoint was taken", "reason", err)
 		}
 		last = time.Now()
-		took = last.Sub(begun)
+		took = last.Sub(start)
 	}
 }
 
-// Newest is the index of the newest checkpoint that this process has applied.
+// Newest returns the index of the newest checkpoint that this process has applied.
 func (k *Checker) Newest() uint64 {
 	k.marks.mu.Lock()
 	defer k.marks.mu.Unlock()
 	return k.marks.newest
 }
 
-// Checkpoint compares the voters' states now and puts what most of them have
-// into the log, where every node compares it with its own. This node must lead.
-// The error is an *Error; inside it is a *Divergence if the voters agree on
-// nothing, and this node has halted.
+// Checkpoint compares the voters' states and appends the majority's digest to the
+// log, where every node compares it with its own. This node must be the leader. The
+// error is an *errs.Error. If the digests differ and none has a majority, it wraps
+// a *Divergence and this node has halted.
 func (k *Checker) Checkpoint(ctx context.Context) (Checkpoint, error) {
-	begun := time.Now()
+	start := time.Now()
 	c, differing, err := k.checkpoint(ctx)
-	k.Observe(event.Event{Kind: event.Checkpoint, Took: time.Since(begun), Count: differing, Err: err})
+	k.Observe(event.Event{Kind: event.Checkpoint, Took: time.Since(start), Count: differing, Err: err})
 	return c, err
 }
 
-// checkpoint also returns how many voters have another digest than most.
+// checkpoint implements Checkpoint. It also returns how many voters differ from the
+// majority.
 func (k *Checker) checkpoint(ctx context.Context) (Checkpoint, int, error) {
-	k.taking.Lock()
-	defer k.taking.Unlock()
+	k.mu.Lock()
+	defer k.mu.Unlock()
 	var c Checkpoint
 	var votes map[string]Digest
-	// A second round gives a voter that had nothing to say, because it had
-	// just started, its say.
+	// A second round includes voters that had no digest because they had just
+	// started.
 	for range 2 {
 		if err := k.Usable(); err != nil {
 			return Checkpoint{}, 0, err
@@ -166,27 +167,27 @@ func (k *Checker) checkpoint(ctx context.Context) (Checkpoint, int, error) {
 			return Checkpoint{}, 0, err
 		}
 		c.Marked = marked
-		var silent int
-		c.Digest, votes, silent, err = k.collect(ctx, marked)
+		var missing int
+		c.Digest, votes, missing, err = k.collect(ctx, marked)
 		switch {
 		case err == nil:
 			c.Index, err = k.Write(ctx, fsm.LevelMarks, func(at tree.Time) []byte {
 				return fsm.EncodeCheckpoint(at, c.Marked, c.Digest)
 			})
-			return c, differing(votes, c.Digest), err
+			return c, countDiffering(votes, c.Digest), err
 		case ctx.Err() != nil:
 			return Checkpoint{}, 0, errs.New(errs.Deadline, ctx.Err(), "the digests did not come in time")
 		case !differ(votes):
 			return Checkpoint{}, 0, errs.New(errs.NotReady, err, "no checkpoint at index %d", marked)
-		case silent == 0:
+		case missing == 0:
 			return Checkpoint{}, len(votes), k.haltAll(c.Marked, votes)
 		}
 	}
 	return Checkpoint{}, len(votes), k.haltAll(c.Marked, votes)
 }
 
-// differing counts the votes for another digest.
-func differing(votes map[string]Digest, agreed Digest) int {
+// countDiffering returns the number of votes for a digest other than agreed.
+func countDiffering(votes map[string]Digest, agreed Digest) int {
 	n := 0
 	for _, d := range votes {
 		if d != agreed {
@@ -196,57 +197,57 @@ func differing(votes map[string]Digest, agreed Digest) int {
 	return n
 }
 
-// ballot is one voter's digest; err says that it has none.
-type ballot struct {
+// digestResult is one voter's digest, or the error that explains its absence.
+type digestResult struct {
 	server string
 	digest Digest
 	err    error
 }
 
-// collect asks every voter for its digest of a mark, until more than half have
-// the same. Without that it returns errOpen, what it has, and how many voters
-// gave nothing.
+// collect requests every voter's digest of a mark until a majority agrees. It
+// returns that digest, the votes received and the number of voters without one. If
+// there is no majority, the error is errNoMajority.
 //
-// Members without a vote are not asked: what is committed does not depend on
-// them either. They compare what comes of it like all others.
+// Non-voters are not queried, just as they do not count for commits. They compare
+// the resulting checkpoint like every other node.
 func (k *Checker) collect(ctx context.Context, marked uint64) (Digest, map[string]Digest, int, error) {
 	servers, err := k.Servers()
 	if err != nil {
 		return Digest{}, nil, 0, err
 	}
-	// A leader is a party to what comes of this, so it waits for its own. What
-	// that takes tells how long the others may.
-	begun := time.Now()
+	// The leader is affected by the outcome, so it waits for its own digest. The
+	// time that takes also indicates how long the others may need.
+	start := time.Now()
 	if _, err := k.ownDigest(ctx, marked); err != nil {
 		return Digest{}, nil, len(servers), err
 	}
-	ctx, cancel := context.WithTimeout(ctx, collectTimeout+time.Since(begun))
+	ctx, cancel := context.WithTimeout(ctx, collectTimeout+time.Since(start))
 	defer cancel()
-	ballots := make(chan ballot, len(servers))
+	results := make(chan digestResult, len(servers))
 	voters := 0
 	for _, s := range servers {
 		if s.Suffrage == raft.Voter {
 			voters++
 			go func() {
-				digest, err := k.askDigest(ctx, s, marked)
-				ballots <- ballot{string(s.ID), digest, err}
+				digest, err := k.fetchDigest(ctx, s, marked)
+				results <- digestResult{string(s.ID), digest, err}
 			}()
 		}
 	}
 	votes := map[string]Digest{}
 	var tie <-chan time.Time
-	for asked := voters; asked > 0; asked-- {
+	for pending := voters; pending > 0; pending-- {
 		select {
-		case b := <-ballots:
+		case b := <-results:
 			if b.err != nil {
 				k.Log.Debug("a voter has no digest", "server", b.server, "index", marked, "reason", b.err)
 				continue
 			}
 			votes[b.server] = b.digest
 		case <-tie:
-			return Digest{}, votes, voters - len(votes), errOpen
+			return Digest{}, votes, voters - len(votes), errNoMajority
 		case <-ctx.Done():
-			return Digest{}, votes, voters - len(votes), errOpen
+			return Digest{}, votes, voters - len(votes), errNoMajority
 		}
 		if agreed, ok := majority(votes, voters); ok {
 			return agreed, votes, voters - len(votes), nil
@@ -255,10 +256,10 @@ func (k *Checker) collect(ctx context.Context, marked uint64) (Digest, map[strin
 			tie = time.After(k.Tie)
 		}
 	}
-	return Digest{}, votes, voters - len(votes), errOpen
+	return Digest{}, votes, voters - len(votes), errNoMajority
 }
 
-// majority returns the digest that more than half of the voters have.
+// majority returns the digest that more than half of the voters have, if any.
 func majority(votes map[string]Digest, voters int) (Digest, bool) {
 	counts := map[Digest]int{}
 	for _, d := range votes {
@@ -277,57 +278,57 @@ func differ(votes map[string]Digest) bool {
 	return len(seen) > 1
 }
 
-// askDigest gets one voter's digest of a mark, once it has it. A voter that
-// can't be reached is asked again until the context ends.
-func (k *Checker) askDigest(ctx context.Context, s raft.Server, marked uint64) (Digest, error) {
-	question := digestQuestion{Server: string(s.ID), Marked: marked}
+// fetchDigest waits for one voter's digest of a mark. It retries an unreachable
+// voter until ctx ends.
+func (k *Checker) fetchDigest(ctx context.Context, s raft.Server, marked uint64) (Digest, error) {
+	req := digestRequest{Server: string(s.ID), Marked: marked}
 	for {
 		if string(s.ID) == k.Self {
 			return k.ownDigest(ctx, marked)
 		}
-		a, err := k.inquireDigest(ctx, string(s.Address), question)
-		var refused *peer.Error
+		a, err := k.callDigest(ctx, string(s.Address), req)
+		var rejected *peer.Error
 		switch {
 		case ctx.Err() != nil:
 			return Digest{}, ctx.Err()
-		case errors.As(err, &refused) && refused.Code == peer.CodeRefused:
+		case errors.As(err, &rejected) && rejected.Code == peer.CodeRefused:
 			return Digest{}, err
 		case err == nil && !a.Pending:
 			return a.Digest, nil
 		case err != nil:
 			select {
-			case <-time.After(digestRetry):
+			case <-time.After(digestRetryDelay):
 			case <-ctx.Done():
 			}
 		}
 	}
 }
 
-// haltAll ends every member that has a digest of the mark, this one last. No
-// state has a majority: any answer may be a wrong one.
+// haltAll stops every member that has a digest of the mark, and this node last. No
+// state has a majority, so any response to a client could be wrong.
 func (k *Checker) haltAll(marked uint64, votes map[string]Digest) error {
 	d := &Divergence{Index: marked, Own: votes[k.Self], Voters: votes}
-	leave := k.Diverge(d) // from here on this node answers nothing
+	stop := k.Diverge(d) // from here on, this node serves nothing
 	if servers, err := k.Servers(); err == nil {
 		var wg sync.WaitGroup
 		for _, s := range servers {
 			if string(s.ID) != k.Self {
-				wg.Go(func() { k.tellToHalt(s, marked, votes) })
+				wg.Go(func() { k.sendHalt(s, marked, votes) })
 			}
 		}
 		wg.Wait()
 	}
-	leave()
+	stop()
 	return errs.New(errs.Halted, d, "the node has halted")
 }
 
-// tellToHalt uses no context of the leadership: that may end when the first
-// member halts.
-func (k *Checker) tellToHalt(s raft.Server, marked uint64, votes map[string]Digest) {
+// sendHalt asks a member to halt. It does not use the leadership's context, which
+// may be canceled as soon as the first member halts.
+func (k *Checker) sendHalt(s raft.Server, marked uint64, votes map[string]Digest) {
 	var err error
-	for range haltTries {
+	for range haltAttempts {
 		ctx, cancel := context.WithTimeout(context.Background(), peer.HelloTimeout)
-		_, err = k.inquireDigest(ctx, string(s.Address), digestQuestion{Server: string(s.ID), Marked: marked, Halt: votes})
+		_, err = k.callDigest(ctx, string(s.Address), digestRequest{Server: string(s.ID), Marked: marked, Halt: votes})
 		cancel()
 		if err == nil {
 			return
@@ -336,18 +337,18 @@ func (k *Checker) tellToHalt(s raft.Server, marked uint64, votes map[string]Dige
 	k.Log.Warn("a member could not be told to halt", "server", s.ID, "error", err)
 }
 
-func (k *Checker) inquireDigest(ctx context.Context, addr string, q digestQuestion) (digestAnswer, error) {
-	body, err := json.Marshal(q)
+func (k *Checker) callDigest(ctx context.Context, addr string, req digestRequest) (digestResponse, error) {
+	body, err := json.Marshal(req)
 	if err != nil {
-		return digestAnswer{}, err
+		return digestResponse{}, err
 	}
 	b, err := k.Call(ctx, addr, peer.VerbDigest, body)
 	if err != nil {
-		return digestAnswer{}, err
+		return digestResponse{}, err
 	}
-	var a digestAnswer
+	var a digestResponse
 	if err := json.Unmarshal(b, &a); err != nil {
-		return digestAnswer{}, fmt.Errorf("the answer can't be read: %w", err)
+		return digestResponse{}, fmt.Errorf("the answer can't be read: %w", err)
 	}
 	return a, nil
 }

@@ -18,36 +18,37 @@ import (
 	"github.com/treenode/treenode/fsm/tree"
 )
 
-// voters are copies that share a log in memory, and answer each other. The first leads.
-type voters struct {
+// fakeCluster is a set of voters that share an in-memory log and call each other
+// directly. The first is the leader.
+type fakeCluster struct {
 	mu    sync.Mutex
 	index uint64
-	all   []*voter
+	all   []*fakeVoter
 }
 
-// voter has a state with a digest of its own making.
-type voter struct {
+// fakeVoter is a voter with a fixed digest.
+type fakeVoter struct {
 	*Checker
-	among  *voters
-	digest byte // 0 for a voter that is away
-	view   *fsm.View
-	halted chan *Divergence
+	cluster *fakeCluster
+	digest  byte // 0 if the voter is down
+	view    *fsm.View
+	halted  chan *Divergence
 }
 
-func vote(digests ...byte) *voters {
-	among := &voters{}
+func newFakeCluster(digests ...byte) *fakeCluster {
+	cluster := &fakeCluster{}
 	for i, digest := range digests {
-		v := &voter{among: among, digest: digest, halted: make(chan *Divergence, 1)}
+		v := &fakeVoter{cluster: cluster, digest: digest, halted: make(chan *Divergence, 1)}
 		v.Checker = New(Config{
-			Replica: v, Self: fmt.Sprint(i), Log: hclog.NewNullLogger(), Call: among.call, Write: among.write,
+			Replica: v, Self: fmt.Sprint(i), Log: hclog.NewNullLogger(), Call: cluster.call, Write: cluster.write,
 			Observe: func(event.Event) {}, Tie: 10 * time.Millisecond,
 		})
-		among.all = append(among.all, v)
+		cluster.all = append(cluster.all, v)
 	}
-	return among
+	return cluster
 }
 
-func (a *voters) call(ctx context.Context, addr string, _ peer.Verb, body []byte) ([]byte, error) {
+func (a *fakeCluster) call(ctx context.Context, addr string, _ peer.Verb, body []byte) ([]byte, error) {
 	for _, v := range a.all {
 		if v.Self == addr && v.digest != 0 {
 			return v.Answer(ctx, body)
@@ -56,7 +57,7 @@ func (a *voters) call(ctx context.Context, addr string, _ peer.Verb, body []byte
 	return nil, &peer.CallError{Addr: addr, Err: errors.New("it is away")}
 }
 
-func (a *voters) write(_ context.Context, _ int, entry func(tree.Time) []byte) (uint64, error) {
+func (a *fakeCluster) write(_ context.Context, _ int, entry func(tree.Time) []byte) (uint64, error) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	a.index++
@@ -69,23 +70,23 @@ func (a *voters) write(_ context.Context, _ int, entry func(tree.Time) []byte) (
 	return a.index, nil
 }
 
-func (v *voter) View() *fsm.View { return v.view }
+func (v *fakeVoter) View() *fsm.View { return v.view }
 
-func (v *voter) Servers() (servers []raft.Server, _ error) {
-	for _, s := range v.among.all {
+func (v *fakeVoter) Servers() (servers []raft.Server, _ error) {
+	for _, s := range v.cluster.all {
 		servers = append(servers, raft.Server{ID: raft.ServerID(s.Self), Address: raft.ServerAddress(s.Self)})
 	}
 	return servers, nil
 }
 
-func (*voter) Wait(context.Context, uint64) error   { return nil }
-func (*voter) Stopped() <-chan struct{}             { return nil }
-func (*voter) Usable() error                        { return nil }
-func (v *voter) Digest(*fsm.View) ([32]byte, error) { return [32]byte{v.digest}, nil }
-func (*voter) Halt(index uint64, cause error)       { panic(fmt.Sprint(index, cause)) }
-func (v *voter) Diverge(d *Divergence) func()       { v.halted <- d; return func() {} }
+func (*fakeVoter) Wait(context.Context, uint64) error   { return nil }
+func (*fakeVoter) Stopped() <-chan struct{}             { return nil }
+func (*fakeVoter) Usable() error                        { return nil }
+func (v *fakeVoter) Digest(*fsm.View) ([32]byte, error) { return [32]byte{v.digest}, nil }
+func (*fakeVoter) Halt(index uint64, cause error)       { panic(fmt.Sprint(index, cause)) }
+func (v *fakeVoter) Diverge(d *Divergence) func()       { v.halted <- d; return func() {} }
 
-func TestWhoHalts(t *testing.T) {
+func TestCheckpointHaltsDivergentVoters(t *testing.T) {
 	for _, c := range []struct {
 		name    string
 		digests []byte
@@ -102,13 +103,13 @@ func TestWhoHalts(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			t.Parallel()
-			among := vote(c.digests...)
-			made, err := among.all[0].Checkpoint(t.Context())
+			cluster := newFakeCluster(c.digests...)
+			made, err := cluster.all[0].Checkpoint(t.Context())
 			var d *Divergence
 			if c.agreed == 0 && !errors.As(err, &d) || c.agreed != 0 && (err != nil || made.Digest != Digest{c.agreed}) {
 				t.Errorf("the checkpoint is %+v, %v", made, err)
 			}
-			for i, v := range among.all {
+			for i, v := range cluster.all {
 				if !slices.Contains(c.halt, i) {
 					if len(v.halted) > 0 {
 						t.Errorf("voter %d halts: %+v", i, <-v.halted)

@@ -1,6 +1,7 @@
-// Package checkpoint finds out whether the voters hold the same state. "Checkpoints" in
-// package cluster's doc says what becomes of one that does not.
+// Package checkpoint verifies that the voters hold the same state. The
+// "Checkpoints" section in the documentation of package cluster describes what
+// happens to a voter that does not.
 //
-// It needs to know neither Raft nor the network: it works on an interface of a few methods
-// and two functions.
+// The package does not drive Raft or the network itself; it works through a small
+// interface and two functions.
 package checkpoint

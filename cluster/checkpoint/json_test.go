@@ -8,7 +8,7 @@ import (
 
 func TestJSONGolden(t *testing.T) {
 	jsontest.Golden(t, "testdata/json.golden", map[string]any{
-		"request":  digestQuestion{},
-		"response": digestAnswer{},
+		"request":  digestRequest{},
+		"response": digestResponse{},
 	})
 }

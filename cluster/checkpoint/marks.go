@@ -10,54 +10,53 @@ import (
 	"github.com/treenode/treenode/fsm"
 )
 
-// marksMax bounds the marks whose digests a node remembers. A leader makes one
-// at a time, so more than one is of an earlier leader or of a log that is
-// applied again after a start.
-const marksMax = 4
+// maxMarks limits the marks whose digests a node retains. A leader creates one at a
+// time, so any others come from an earlier leader or from log replay after a start.
+const maxMarks = 4
 
 // Digest is the SHA-256 of a state; see fsm.View.Digest.
 type Digest = datadir.Digest
 
-// Divergence is why a node stopped whose state is not the one that the other
-// nodes have at the same index. It is the cause inside a *fsm.Halt.
+// Divergence is the reason for halting a node whose state differs from that of the
+// other nodes at the same index. It is wrapped in a *fsm.Halt.
 type Divergence = datadir.Divergence
 
-// mark is a state whose digest this node computes.
+// mark is a version of the state whose digest this node computes.
 type mark struct {
 	index uint64
-	view  *fsm.View     // until the digest is known
-	done  chan struct{} // closed when it is known, or never will be
+	view  *fsm.View     // nil once the digest is computed or skipped
+	done  chan struct{} // closed once the digest is computed or skipped
 
 	digest  Digest
-	skipped bool    // there is no digest
-	agreed  *Digest // from a checkpoint that came before the digest was known
+	skipped bool    // no digest will be computed
+	agreed  *Digest // from a checkpoint that was applied before the digest was computed
 }
 
-// marks are those of this node. Its digests are computed one at a
-// time, beside applying; where they lag, marks are skipped.
+// marks holds this node's recent marks. Digests are computed one at a time,
+// concurrently with applying entries. If the computation falls behind, marks are
+// skipped.
 type marks struct {
-	mu      sync.Mutex
-	all     []*mark // by rising index
-	working bool
-	// newest is the index of the newest checkpoint in the log, as far as this
-	// process has applied it.
+	mu            sync.Mutex
+	all           []*mark // in ascending order of index
+	workerRunning bool
+	// newest is the index of the newest checkpoint that this process has applied.
 	newest uint64
 }
 
-// add notes a mark and reports whether a worker has to be started.
-func (c *marks) add(v *fsm.View) (work bool) {
+// add records a mark, and reports whether the caller must start a worker.
+func (c *marks) add(v *fsm.View) (startWorker bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.all = append(c.all, &mark{index: v.Index, view: v, done: make(chan struct{})})
-	if len(c.all) > marksMax {
+	if len(c.all) > maxMarks {
 		c.all[0].skip()
 		c.all = slices.Delete(c.all, 0, 1)
 	}
-	work, c.working = !c.working, true
-	return work
+	startWorker, c.workerRunning = !c.workerRunning, true
+	return startWorker
 }
 
-// skip gives a mark up. The lock must be held.
+// skip abandons a mark. The caller must hold marks.mu.
 func (m *mark) skip() {
 	if m.view != nil {
 		m.view, m.skipped = nil, true
@@ -65,9 +64,9 @@ func (m *mark) skip() {
 	}
 }
 
-// next returns the newest mark without a digest and its state, which the mark
-// itself may lose meanwhile, and skips those before it. Without one it returns
-// nil.
+// next returns the newest mark that still needs a digest, or nil, and skips all
+// older ones. It also returns the mark's view, because the mark may drop it
+// concurrently.
 func (c *marks) next() (*mark, *fsm.View) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -81,15 +80,15 @@ func (c *marks) next() (*mark, *fsm.View) {
 		}
 		newest = m
 	}
-	if c.working = newest != nil; !c.working {
+	if c.workerRunning = newest != nil; !c.workerRunning {
 		return nil, nil
 	}
 	return newest, newest.view
 }
 
-// known sets a mark's digest, and returns the one that a checkpoint has said
-// before.
-func (c *marks) known(m *mark, digest Digest) (agreed *Digest) {
+// setDigest stores a mark's digest. It returns the agreed digest if the checkpoint
+// has already been applied.
+func (c *marks) setDigest(m *mark, digest Digest) (agreed *Digest) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if m.view == nil { // skipped meanwhile
@@ -100,9 +99,9 @@ func (c *marks) known(m *mark, digest Digest) (agreed *Digest) {
 	return m.agreed
 }
 
-// agree notes a checkpoint at index. It returns this node's digest if that is
-// known and another.
-func (c *marks) agree(index, marked uint64, agreed Digest) (own Digest, differs bool) {
+// setAgreed records the checkpoint at index. It reports whether this node's digest
+// is known and differs.
+func (c *marks) setAgreed(index, marked uint64, agreed Digest) (own Digest, differs bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.newest = index
@@ -117,7 +116,7 @@ func (c *marks) agree(index, marked uint64, agreed Digest) (own Digest, differs 
 	return Digest{}, false
 }
 
-// find returns a mark. The lock must be held.
+// find returns the mark at index, or nil. The caller must hold c.mu.
 func (c *marks) find(index uint64) *mark {
 	i, found := slices.BinarySearchFunc(c.all, index, func(m *mark, index uint64) int { return cmp.Compare(m.index, index) })
 	if !found {
@@ -126,8 +125,8 @@ func (c *marks) find(index uint64) *mark {
 	return c.all[i]
 }
 
-// forget drops all marks: a snapshot replaced what they are of.
-func (c *marks) forget() {
+// reset drops all marks, because a snapshot has replaced the state.
+func (c *marks) reset() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for _, m := range c.all {
@@ -136,17 +135,18 @@ func (c *marks) forget() {
 	c.all = nil
 }
 
-// at returns the mark at an index, nil if this node has none.
+// at returns the mark at index, or nil.
 func (c *marks) at(index uint64) *mark {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.find(index)
 }
 
-// Restored is told that a snapshot replaced the state.
-func (k *Checker) Restored() { k.marks.forget() }
+// Restored must be called when a snapshot has replaced the state.
+func (k *Checker) Restored() { k.marks.reset() }
 
-// Applied looks at an entry that the machine has just applied.
+// Applied must be called with each entry right after the state machine has applied
+// it.
 func (k *Checker) Applied(index uint64, entry []byte) {
 	kind := fsm.KindOf(entry)
 	if kind != fsm.KindMark && kind != fsm.KindCheckpoint {
@@ -155,28 +155,28 @@ func (k *Checker) Applied(index uint64, entry []byte) {
 	e, err := fsm.DecodeEntry(entry)
 	switch {
 	case err != nil:
-		k.Halt(index, err) // it was applied: this can't be
+		k.Halt(index, err) // unreachable: the entry was just applied
 	case kind == fsm.KindMark:
 		if k.marks.add(k.View()) {
-			go k.digestMarks()
+			go k.computeDigests()
 		}
 	default:
 		k.last.Store(&Stats{Index: index, At: time.UnixMicro(int64(e.At))})
-		if own, differs := k.marks.agree(index, e.Marked, e.Digest); differs {
+		if own, differs := k.marks.setAgreed(index, e.Marked, e.Digest); differs {
 			k.Diverge(&Divergence{Index: e.Marked, Own: own, Agreed: e.Digest})()
 		}
 	}
 }
 
-// digestMarks computes the digests that are due, and returns.
-func (k *Checker) digestMarks() {
+// computeDigests computes digests until none is pending.
+func (k *Checker) computeDigests() {
 	for m, v := k.marks.next(); m != nil; m, v = k.marks.next() {
 		digest, err := k.Digest(v)
-		if err != nil { // the node stops
-			k.marks.forget()
+		if err != nil { // the node is stopping
+			k.marks.reset()
 			return
 		}
-		if agreed := k.marks.known(m, digest); agreed != nil && *agreed != Digest(digest) {
+		if agreed := k.marks.setDigest(m, digest); agreed != nil && *agreed != Digest(digest) {
 			k.Diverge(&Divergence{Index: m.index, Own: digest, Agreed: *agreed})()
 		}
 	}

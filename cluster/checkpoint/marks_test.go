@@ -44,20 +44,20 @@ func TestMajority(t *testing.T) {
 	}
 }
 
-func at(index uint64) *fsm.View { return &fsm.View{Index: index} }
+func viewAt(index uint64) *fsm.View { return &fsm.View{Index: index} }
 
 func TestMarksAreDigestedOneAtATime(t *testing.T) {
 	var c marks
-	if !c.add(at(1)) {
+	if !c.add(viewAt(1)) {
 		t.Fatal("no worker for the first mark")
 	}
 	first, _ := c.next()
 	for i := uint64(2); i <= 4; i++ {
-		if c.add(at(i)) {
+		if c.add(viewAt(i)) {
 			t.Fatal("a second worker")
 		}
 	}
-	c.known(first, digest(1))
+	c.setDigest(first, digest(1))
 	last, _ := c.next()
 	if last == nil || last.index != 4 {
 		t.Fatalf("the next is %+v, want the newest", last)
@@ -74,11 +74,11 @@ func TestMarksAreDigestedOneAtATime(t *testing.T) {
 			t.Errorf("mark %d was skipped, whoever waits for it is not told", i)
 		}
 	}
-	c.known(last, digest(4))
+	c.setDigest(last, digest(4))
 	if m, _ := c.next(); m != nil {
 		t.Error("a mark is due that was done")
 	}
-	if !c.add(at(9)) {
+	if !c.add(viewAt(9)) {
 		t.Error("no worker after the first has ended")
 	}
 	if c.at(1) != nil {
@@ -86,39 +86,39 @@ func TestMarksAreDigestedOneAtATime(t *testing.T) {
 	}
 }
 
-func TestAgreement(t *testing.T) {
+func TestMarksCompareWithCheckpoint(t *testing.T) {
 	var c marks
-	c.add(at(1))
-	// The checkpoint may come while the digest is being computed.
-	if _, differs := c.agree(5, 1, digest(1)); differs {
+	c.add(viewAt(1))
+	// The checkpoint may arrive while the digest is being computed.
+	if _, differs := c.setAgreed(5, 1, digest(1)); differs {
 		t.Error("a digest that is not known yet differs")
 	}
 	m, _ := c.next()
-	if agreed := c.known(m, digest(2)); agreed == nil || *agreed != digest(1) {
+	if agreed := c.setDigest(m, digest(2)); agreed == nil || *agreed != digest(1) {
 		t.Errorf("the checkpoint from before was forgotten: %v", agreed)
 	}
-	if own, differs := c.agree(6, 1, digest(3)); !differs || own != digest(2) {
+	if own, differs := c.setAgreed(6, 1, digest(3)); !differs || own != digest(2) {
 		t.Errorf("own %v, differs %v", own, differs)
 	}
-	if _, differs := c.agree(7, 1, digest(2)); differs {
+	if _, differs := c.setAgreed(7, 1, digest(2)); differs {
 		t.Error("equal digests differ")
 	}
-	if _, differs := c.agree(8, 77, digest(2)); differs {
+	if _, differs := c.setAgreed(8, 77, digest(2)); differs {
 		t.Error("a mark that this node never had differs")
 	}
 	if c.newest != 8 {
 		t.Errorf("the newest checkpoint is %d", c.newest)
 	}
-	c.add(at(10))
+	c.add(viewAt(10))
 	m, v := c.next()
-	c.forget()
+	c.reset()
 	if v == nil || v.Index != 10 {
 		t.Errorf("the state whose digest is being computed is %v after a snapshot was restored", v)
 	}
-	if agreed := c.known(m, digest(9)); agreed != nil {
+	if agreed := c.setDigest(m, digest(9)); agreed != nil {
 		t.Error("a mark from before a snapshot was compared")
 	}
-	if _, differs := c.agree(11, 10, digest(1)); differs {
+	if _, differs := c.setAgreed(11, 10, digest(1)); differs {
 		t.Error("a mark from before a snapshot was compared")
 	}
 }

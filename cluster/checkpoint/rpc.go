@@ -11,61 +11,63 @@ import (
 	"github.com/treenode/treenode/cluster/replica"
 )
 
-// digestHold is how long a question for a digest is held before it is answered
-// as pending.
-const digestHold = 5 * time.Second
+// digestPollTimeout is how long a digest request waits before it gets a Pending
+// response.
+const digestPollTimeout = 5 * time.Second
 
-// digestQuestion is the body of peer.VerbDigest.
-type digestQuestion struct {
-	Server string `json:"server"` // the one that is meant
+// digestRequest is the body of peer.VerbDigest.
+type digestRequest struct {
+	Server string `json:"server"` // Raft ID of the intended recipient
 	Marked uint64 `json:"marked"`
-	// Halt, if not empty, has the voters' digests, which agree on nothing: the
-	// server is to halt if its own is known and one of them is another.
+	// Halt, if not empty, holds the voters' digests, of which none has a majority.
+	// The recipient must halt if it knows its own digest and any of these differs
+	// from it.
 	Halt map[string]Digest `json:"halt,omitempty"`
 }
 
-type digestAnswer struct {
+type digestResponse struct {
 	Pending bool   `json:"pending,omitempty"`
 	Digest  Digest `json:"digest,omitzero"`
 }
 
 var errNoMark = errors.New("this node has no digest of that index")
 
-// Answer answers peer.VerbDigest.
+// Answer handles peer.VerbDigest.
 func (k *Checker) Answer(ctx context.Context, body []byte) ([]byte, error) {
-	var q digestQuestion
-	if err := json.Unmarshal(body, &q); err != nil {
+	var req digestRequest
+	if err := json.Unmarshal(body, &req); err != nil {
 		return nil, &peer.Error{Code: peer.CodeBadRequest, Message: err.Error()}
 	}
-	if q.Server != k.Self {
-		return nil, &peer.Error{Code: peer.CodeRefused, Message: fmt.Sprintf("this is server %s, not %s", k.Self, q.Server)}
+	if req.Server != k.Self {
+		return nil, &peer.Error{Code: peer.CodeRefused, Message: fmt.Sprintf("this is server %s, not %s", k.Self, req.Server)}
 	}
-	if len(q.Halt) > 0 {
-		return k.haltWith(q)
+	if len(req.Halt) > 0 {
+		return k.handleHalt(req)
 	}
-	ctx, cancel := context.WithTimeout(ctx, digestHold)
+	ctx, cancel := context.WithTimeout(ctx, digestPollTimeout)
 	defer cancel()
-	digest, err := k.ownDigest(ctx, q.Marked)
+	digest, err := k.ownDigest(ctx, req.Marked)
 	switch {
 	case errors.Is(err, errNoMark):
 		return nil, &peer.Error{Code: peer.CodeRefused, Message: err.Error()}
 	case errors.Is(err, replica.ErrStopped):
 		return nil, &peer.Error{Code: peer.CodeNotReady, Message: err.Error()}
 	case err != nil:
-		return json.Marshal(digestAnswer{Pending: true})
+		return json.Marshal(digestResponse{Pending: true})
 	}
-	return json.Marshal(digestAnswer{Digest: digest})
+	return json.Marshal(digestResponse{Digest: digest})
 }
 
-// haltWith ends this node as one of several that differ without a majority.
-func (k *Checker) haltWith(q digestQuestion) ([]byte, error) {
-	m := k.marks.at(q.Marked)
+// handleHalt stops this node, because the voters' digests differ and none has a
+// majority.
+func (k *Checker) handleHalt(req digestRequest) ([]byte, error) {
+	m := k.marks.at(req.Marked)
 	own, known := k.marks.digestOf(m)
 	if !known {
 		return nil, &peer.Error{Code: peer.CodeRefused, Message: errNoMark.Error()}
 	}
 	votes := map[string]Digest{k.Self: own}
-	for server, digest := range q.Halt {
+	for server, digest := range req.Halt {
 		if server != k.Self {
 			votes[server] = digest
 		}
@@ -73,13 +75,13 @@ func (k *Checker) haltWith(q digestQuestion) ([]byte, error) {
 	if !differ(votes) {
 		return nil, &peer.Error{Code: peer.CodeRefused, Message: "no digest is another than this node's"}
 	}
-	d := &Divergence{Index: q.Marked, Own: own, Voters: votes}
-	leave := k.Diverge(d)
-	go leave() // which waits for the calls that are being answered, so for this one
-	return json.Marshal(digestAnswer{Digest: own})
+	d := &Divergence{Index: req.Marked, Own: own, Voters: votes}
+	stop := k.Diverge(d)
+	go stop() // stop waits for calls in progress, including this one
+	return json.Marshal(digestResponse{Digest: own})
 }
 
-// ownDigest waits until the mark is applied here and its digest known.
+// ownDigest waits until the mark is applied locally and its digest is computed.
 func (k *Checker) ownDigest(ctx context.Context, marked uint64) (Digest, error) {
 	if err := k.Wait(ctx, marked); err != nil {
 		return Digest{}, err
