@@ -10,18 +10,18 @@ import (
 	"github.com/treenode/treenode/cluster/logstore"
 )
 
-// DamageError is damage found in what a node keeps on disk. A node that meets it
-// never serves from that directory again; see cluster.Supervise for what becomes of
-// it.
+// DamageError reports corruption in a node's data directory. The node never serves
+// from that data again; see cluster.Supervise for the recovery.
 type DamageError struct {
-	// Path is the damaged file, or the directory of the log.
+	// Path is the corrupt file, or the log's directory.
 	Path string
-	// Index is the damaged entry of the log, or the index of the damaged
-	// snapshot. 0 when the damage is elsewhere.
+	// Index is the index of the corrupt log entry or snapshot, or 0 for other
+	// files.
 	Index  uint64
 	Reason string
-	Err    error // the cause, if there is one
-	// Forgotten is whether the directory is whole, but may be an older copy of itself.
+	Err    error // the underlying error, if any
+	// Forgotten means that the directory is intact but may have been rolled back to
+	// an older copy.
 	Forgotten bool
 }
 
@@ -43,11 +43,11 @@ func (e *DamageError) Error() string {
 // Unwrap returns the cause.
 func (e *DamageError) Unwrap() error { return e.Err }
 
-// DamageIn returns the damage that an error is about, or nil.
+// DamageIn returns the corruption that err reports, or nil if it reports none.
 func DamageIn(err error) *DamageError {
-	var damage *DamageError
-	if errors.As(err, &damage) {
-		return damage
+	var damageErr *DamageError
+	if errors.As(err, &damageErr) {
+		return damageErr
 	}
 	var corrupt *logstore.CorruptError
 	if errors.As(err, &corrupt) {
@@ -60,10 +60,10 @@ func DamageIn(err error) *DamageError {
 	return nil
 }
 
-// Mark is damage.json: what was found, and how far setting the directory aside
-// has come. While it is there, nothing in the directory is used. Damage in the
-// middle of the log would otherwise be forgotten by a restart until the next
-// scrub came by.
+// Mark is the content of damage.json: the corruption that was found, and the
+// progress of its quarantine. While the file exists, no data in the directory is
+// used. Without it, a restart would forget corruption in the middle of the log
+// until the next scrub.
 type Mark struct {
 	Format int       `json:"format"`
 	Path   string    `json:"path"`
@@ -72,18 +72,18 @@ type Mark struct {
 	Found  time.Time `json:"found"`
 	// Forgotten is DamageError.Forgotten.
 	Forgotten bool `json:"forgotten,omitempty"`
-	// Aside is the directory that all is moved to, Instance that of the server
-	// which is to take the place, ClusterID where it belongs. They are empty
-	// until the others have agreed to do without the old one.
+	// Aside is the quarantine directory. Instance and ClusterID identify the
+	// replacement server and its cluster. All are empty until the other members
+	// have agreed to continue without the old server.
 	Aside     string `json:"aside,omitempty"`
 	Instance  string `json:"instance,omitempty"`
 	ClusterID string `json:"cluster_id,omitempty"`
 	Sum       string `json:"sum"`
 }
 
-func (m *Mark) seal() (*int, int, *string) { return &m.Format, 1, &m.Sum }
+func (m *Mark) meta() (*int, int, *string) { return &m.Format, 1, &m.Sum }
 
-// Damage is what was found.
+// Damage returns the recorded corruption as an error.
 func (m Mark) Damage() *DamageError {
 	return &DamageError{Path: m.Path, Index: m.Index, Reason: m.Reason, Forgotten: m.Forgotten}
 }
@@ -91,8 +91,8 @@ func (m Mark) Damage() *DamageError {
 // Save replaces the mark durably.
 func (m Mark) Save(dir string) error { return save(filepath.Join(dir, MarkFile), &m) }
 
-// ReadMark returns the mark of a directory, or nil if there is none. One that
-// is damaged itself is a mark too: it starts from the beginning.
+// ReadMark returns the directory's mark, or nil if there is none. A corrupt mark
+// still counts as a mark, and the quarantine starts over.
 func ReadMark(dir string) (*Mark, error) {
 	path := filepath.Join(dir, MarkFile)
 	m := new(Mark)
@@ -107,7 +107,7 @@ func ReadMark(dir string) (*Mark, error) {
 	return m, nil
 }
 
-// LeaveMark makes the damage known to the next start, if nothing has yet.
+// LeaveMark records corruption for the next start, unless a mark already exists.
 func LeaveMark(dir string, d *DamageError) error {
 	if known, err := ReadMark(dir); err != nil || known != nil {
 		return err

@@ -34,18 +34,18 @@ func (d *Digest) UnmarshalText(text []byte) error {
 	return nil
 }
 
-// Divergence is why a node stopped whose state is not the one that the other
-// nodes have at the same index. It is the cause inside a *fsm.Halt.
+// Divergence is the reason for halting a node whose state differs from that of the
+// other nodes at the same index. It is wrapped in a *fsm.Halt.
 type Divergence struct {
-	// Index is the log index that the digests are of.
+	// Index is the log index at which the digests were computed.
 	Index uint64 `json:"index"`
 	// Own is this node's digest.
 	Own Digest `json:"own"`
-	// Agreed is the digest of more than half of the voters; zero where no
-	// digest has so many, and every node stopped that had one.
+	// Agreed is the digest that a majority of voters share. It is zero if no digest
+	// has a majority, in which case every node that computed one has halted.
 	Agreed Digest `json:"agreed,omitzero"`
-	// Voters has the digest of each voter that gave one, by server id, where
-	// they agreed on none.
+	// Voters maps Raft IDs to the reported digests. It is set only if there is no
+	// majority.
 	Voters map[string]Digest `json:"voters,omitempty"`
 }
 
@@ -64,40 +64,40 @@ func (d *Divergence) Error() string {
 
 const divergedFormat = 1
 
-// divergedNote is diverged.json, which a node that halted for a Divergence leaves in
-// its data directory. While it is there the node does not start: what it holds, or
-// what made it hold that, is wrong, and it would serve it again until the next
-// checkpoint.
-type divergedNote struct {
+// divergedRecord is the content of diverged.json, which a node writes when it halts
+// for a Divergence. The node does not start while the file exists: its state, or
+// whatever produced it, is wrong, and it would serve that state again until the
+// next checkpoint.
+type divergedRecord struct {
 	Format int `json:"format"`
 	Divergence
 }
 
-// Save leaves the note. People remove it.
+// Save writes diverged.json. Only an operator removes the file.
 func (d *Divergence) Save(dir string) error {
-	b, err := json.MarshalIndent(divergedNote{divergedFormat, *d}, "", "  ")
+	b, err := json.MarshalIndent(divergedRecord{divergedFormat, *d}, "", "  ")
 	if err != nil {
 		return err
 	}
 	return wholefile.Write(filepath.Join(dir, DivergedFile), append(b, '\n'))
 }
 
-// ReadDivergence returns what a directory says of its halt, nil if nothing.
+// ReadDivergence returns the divergence recorded in dir, or nil if there is none.
 func ReadDivergence(dir string) (*Divergence, error) {
 	path := filepath.Join(dir, DivergedFile)
 	b, err := os.ReadFile(path)
 	if errors.Is(err, fs.ErrNotExist) {
-		return nil, nil //nolint:nilnil // the absence is the answer
+		return nil, nil //nolint:nilnil // a missing file is not an error
 	}
-	var note divergedNote
+	var rec divergedRecord
 	if err == nil {
-		err = json.Unmarshal(b, &note)
+		err = json.Unmarshal(b, &rec)
 	}
 	switch {
 	case err != nil:
 		return nil, fail(err, "%s can't be read", path)
-	case note.Format != divergedFormat:
-		return nil, fail(nil, "%s has format %d, this program reads %d", path, note.Format, divergedFormat)
+	case rec.Format != divergedFormat:
+		return nil, fail(nil, "%s has format %d, this program reads %d", path, rec.Format, divergedFormat)
 	}
-	return &note.Divergence, nil
+	return &rec.Divergence, nil
 }

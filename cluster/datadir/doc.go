@@ -1,44 +1,48 @@
-// Package datadir is the data directory of a node: who it belongs to, what was found
-// wrong with it, how its last starts went, and where the log and the snapshots are.
+// Package datadir manages a node's data directory: its owner, any corruption found
+// in it, the outcome of recent starts, and the location of the log and the
+// snapshots.
 //
-// # What is in it
+// # Layout
 //
-//	node.json       whose it is, which cluster's, and which instance: identity.go
-//	raft-wal        the log, or raft.db: package logstore
-//	snapshots       package snapstore
-//	peers.json      where the other members were last: peers.go
-//	level.json      which entries the log has had: package gate
-//	seat.json       by what the server can tell that this is an older copy: package roster
-//	heard.json      what the other members have, by their word
-//	starts.json     how the last starts ended: starts.go
-//	lately.json     what the node went through in the last day: lately.go
-//	damage.json     what was found damaged, while it is set aside: damage.go, aside.go
-//	diverged.json   that the state was not the one of most voters: diverged.go
-//	damaged-*       what was set aside
-//	founding        a cluster that is being made: founded.go
-//	founded         one that is being moved to its place
-//	replaced-by-*   what it took the place of
+//	node.json      node ID, cluster ID and instance: identity.go
+//	raft-wal       the log (or raft.db): package logstore
+//	snapshots      package snapstore
+//	peers.json     last known addresses of the other members: peers.go
+//	level.json     highest entry level that the log has held: package gate
+//	seat.json      data for detecting a rollback of this directory: package roster
+//	heard.json     the state that the other members last reported
+//	starts.json    outcome of recent starts: starts.go
+//	lately.json    notable events of the last day: recent_events.go
+//	damage.json    corruption being quarantined: corruption.go, quarantine.go
+//	diverged.json  the state differed from that of most voters: diverged.go
+//	damaged-*      quarantined files
+//	founding       a new cluster's files, being written: founded.go
+//	founded        the same files, being moved into place
+//	replaced-by-*  the files that they replaced
 //
 // # Guarantees
 //
-//   - Every file is replaced whole and flushed (package wholefile), and nobody but its
-//     owner can read it (private.go).
-//   - Each JSON file but diverged.json has a checksum over what it says. No bit of
-//     node.json can change without being noticed.
-//   - A file that only helps (peers, level, starts, heard, lately) is never a reason not to start.
-//   - What takes more than one step is taken up where it ended by the next start.
+//   - Every file is replaced atomically and synced (package wholefile), and is
+//     readable only by its owner (permissions.go).
+//   - Every JSON file except diverged.json has a checksum of its content. Any
+//     flipped bit that changes the meaning of node.json is detected.
+//   - An advisory file (peers, level, starts, heard, lately) never prevents a
+//     start.
+//   - An interrupted multi-step operation is resumed by the next start.
 //
-// # To keep something more
+// # Storing new data
 //
-// The checksum is of the fields that a program knows. One that does not know a field of
-// node.json takes the file for damaged, whatever its format says, and sets the directory
-// aside. So what is new goes into a file of its own: a struct with seal, save and load, its
-// name in places.go, in ownFiles, and in replacedFiles if it is about the server. Where the
-// file only helps, as starts.json does, a new field costs an older program what it says.
+// A checksum covers only the fields that the running version knows. An older
+// version that meets a new field in node.json treats the file as corrupt, whatever
+// its format number, and quarantines the directory. So put new data in a new file:
+// define a struct with a meta method, use save and load, and add the name to
+// layout.go, to ownFiles and, if it describes the server, to replacedFiles. Adding
+// a field to an advisory file such as starts.json only makes older versions ignore
+// that file.
 //
 // # Known limits
 //
-// A whole directory that was replaced by an older copy of itself passes every check here;
-// package witness says how it is noticed.
-// Nothing here keeps two processes apart: the log's lock does.
+// A directory that was entirely replaced by an older copy passes every check here;
+// see package witness for how that is detected. This package does not exclude other
+// processes; the log's lock does.
 package datadir

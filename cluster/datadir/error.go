@@ -2,10 +2,10 @@ package datadir
 
 import "fmt"
 
-// Error is why a data directory can't be used.
+// Error reports that a data directory cannot be used.
 type Error struct {
 	Message string
-	Err     error // the cause, if there is one: a *DamageError, an error of the disk
+	Err     error // the underlying error, if any: a *DamageError or an I/O error
 }
 
 // Error implements error.

@@ -11,28 +11,29 @@ import (
 	"github.com/treenode/treenode/cluster/wholefile"
 )
 
-// A data directory that begins a cluster with a state is made in two steps, so that
-// it is there whole or not at all:
+// The data directory of a new cluster with an initial state is created in two
+// steps, so that the change is atomic:
 //
-//  1. Everything is written below founding. What is left of that by a crash is of
-//     no use, and removed by whoever comes next.
-//  2. founding is renamed to founded. From here on the directory is the new
-//     cluster's, and whoever opens it finishes: what was there before is moved to
-//     replaced-by-INSTANCE, then the new files take their places, the log first
-//     and node.json last, then founded goes.
+//  1. Everything is written under founding. Whatever a crash leaves there is
+//     useless, and the next attempt removes it.
+//  2. founding is renamed to founded. The directory now belongs to the new cluster,
+//     and any process that opens it completes the change: it moves the old files to
+//     replaced-by-INSTANCE, moves the new files into place (the log first,
+//     node.json last) and removes founded.
 //
-// BeginAnew does the same with a server that has nothing yet, so only a node.json.
+// BeginAnew uses the same steps for an empty server, which has only a node.json.
 const (
 	FoundingDir    = "founding"
 	foundedDir     = "founded"
 	replacedPrefix = "replaced-by-"
 )
 
-// BeginAnew makes a data directory that of another server of the node, which has nothing
-// yet and may only join. What is there is kept; it returns where.
+// BeginAnew resets a data directory to a new, empty server of the same node, which
+// may only join an existing cluster. It preserves the old files and returns their
+// new location.
 func BeginAnew(dir, nodeID string) (replaced string, err error) {
 	from := filepath.Join(dir, FoundingDir)
-	if err := errors.Join(os.RemoveAll(from), os.Mkdir(from, privateDir)); err != nil {
+	if err := errors.Join(os.RemoveAll(from), os.Mkdir(from, dirMode)); err != nil {
 		return "", err
 	}
 	instance, err := NewInstance()
@@ -46,10 +47,11 @@ func BeginAnew(dir, nodeID string) (replaced string, err error) {
 	return PlaceFounded(dir)
 }
 
-// replacedFiles are the files of the server that was there before.
-var replacedFiles = append(slices.Clone(ofServer), PeersFile, LevelFile, StartsFile, HeardFile)
+// replacedFiles are the previous server's files, which step 2 moves away.
+var replacedFiles = append(slices.Clone(serverFiles), PeersFile, LevelFile, StartsFile, HeardFile)
 
-// PlaceFounded does step 2, and returns where what was there before is now.
+// PlaceFounded commits the files under FoundingDir (step 2), and returns the new
+// location of the files that they replace.
 func PlaceFounded(dir string) (replaced string, err error) {
 	from := filepath.Join(dir, FoundingDir)
 	if err := errors.Join(wholefile.SyncDir(from), os.Rename(from, filepath.Join(dir, foundedDir)), wholefile.SyncDir(dir)); err != nil {
@@ -58,14 +60,14 @@ func PlaceFounded(dir string) (replaced string, err error) {
 	return FinishFounding(dir)
 }
 
-// HalfFounded reports whether step 2 was interrupted.
+// HalfFounded reports whether PlaceFounded was interrupted.
 func HalfFounded(dir string) bool {
 	_, err := os.Lstat(filepath.Join(dir, foundedDir))
 	return err == nil
 }
 
-// FinishFounding moves what was founded to its place, if there is something. While
-// the new log is not in its place nothing else is, and what is there is old.
+// FinishFounding moves the files under founded into place, if there are any. The
+// log moves first, so as long as it has not moved, all files in dir are old.
 func FinishFounding(dir string) (replaced string, err error) {
 	from := filepath.Join(dir, foundedDir)
 	entries, err := os.ReadDir(from)
@@ -75,17 +77,17 @@ func FinishFounding(dir string) (replaced string, err error) {
 	if err != nil {
 		return "", err
 	}
-	left := map[string]bool{}
+	pending := map[string]bool{}
 	for _, e := range entries {
-		left[e.Name()] = true
+		pending[e.Name()] = true
 	}
-	old := left[WALDir] || left[BoltFile]
-	if !old && left[IdentityFile] {
+	old := pending[WALDir] || pending[BoltFile]
+	if !old && pending[IdentityFile] {
 		id, err := ReadAny(from)
 		if err != nil {
 			return "", err
 		}
-		old = !id.Logged // it never had a log to move (BeginAnew)
+		old = !id.Logged // BeginAnew creates no log
 	}
 	if old {
 		if replaced, err = moveReplaced(dir, from); err != nil {
@@ -93,7 +95,7 @@ func FinishFounding(dir string) (replaced string, err error) {
 		}
 	}
 	for _, name := range []string{WALDir, BoltFile, SnapshotDir, IdentityFile} {
-		if !left[name] {
+		if !pending[name] {
 			continue
 		}
 		if err := os.Rename(filepath.Join(from, name), filepath.Join(dir, name)); err != nil {
@@ -104,7 +106,8 @@ func FinishFounding(dir string) (replaced string, err error) {
 	return replaced, errors.Join(wholefile.SyncDir(dir), os.RemoveAll(from), wholefile.SyncDir(dir))
 }
 
-// moveReplaced moves what was there before aside, and returns where it is.
+// moveReplaced moves the previous server's files to replaced-by-INSTANCE, and
+// returns that path.
 func moveReplaced(dir, from string) (string, error) {
 	id, err := ReadAny(from)
 	if err != nil {
@@ -116,7 +119,7 @@ func moveReplaced(dir, from string) (string, error) {
 		if _, err := os.Lstat(path); errors.Is(err, fs.ErrNotExist) {
 			continue
 		}
-		if err := os.Mkdir(to, privateDir); err != nil && !errors.Is(err, fs.ErrExist) {
+		if err := os.Mkdir(to, dirMode); err != nil && !errors.Is(err, fs.ErrExist) {
 			return "", err
 		}
 		if err := os.Rename(path, filepath.Join(to, name)); err != nil {

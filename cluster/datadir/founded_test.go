@@ -6,9 +6,9 @@ import (
 	"testing"
 )
 
-// A directory that begins anew is whole after each step at which its process may end, and
-// what was in it is kept.
-func TestBeginAnewGoesOnWhereItEnded(t *testing.T) {
+// BeginAnew can be completed after a crash at any step, and the old files are
+// preserved.
+func TestBeginAnewResumesAfterCrash(t *testing.T) {
 	files := []string{BoltFile, SeatFile, LevelFile, PeersFile}
 	for moved := 0; moved <= len(files)+1; moved++ {
 		dir := t.TempDir()
@@ -21,7 +21,7 @@ func TestBeginAnewGoesOnWhereItEnded(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		// What BeginAnew leaves that ended after so many files.
+		// Recreate the state after a crash with this many files moved.
 		next := Identity{NodeID: "n1", Instance: "12345678", Format: FormatPlain, Joining: true}
 		from, to := filepath.Join(dir, foundedDir), filepath.Join(dir, replacedPrefix+next.Instance)
 		for _, d := range []string{from, to} {

@@ -13,14 +13,15 @@ import (
 )
 
 const (
-	// FormatPlain is the format of a directory that holds nothing encrypted.
+	// FormatPlain is the format of a directory without encrypted data.
 	FormatPlain = 1
-	// FormatEncrypted is that of one that may. Programs that know of no keys would
-	// take what is encrypted for damage; this they refuse.
+	// FormatEncrypted is the format of a directory that may hold encrypted data.
+	// Versions without encryption support reject it, instead of mistaking the data
+	// for corruption.
 	FormatEncrypted = 2
 )
 
-// Format is the format of a directory that may hold what is encrypted, or not.
+// Format returns FormatEncrypted if encrypted is set, and otherwise FormatPlain.
 func Format(encrypted bool) int {
 	if encrypted {
 		return FormatEncrypted
@@ -28,36 +29,40 @@ func Format(encrypted bool) int {
 	return FormatPlain
 }
 
-// Identity is what a data directory says about itself, in node.json. See the package's
-// doc before you add a field.
+// Identity is the content of node.json. Read the package documentation before
+// adding a field.
 type Identity struct {
 	Format int `json:"format"`
 	// NodeID is the node the directory belongs to.
 	NodeID string `json:"node_id"`
-	// Instance tells this directory from others of the same node.
+	// Instance distinguishes this directory from other directories of the same
+	// node.
 	Instance string `json:"instance"`
-	// ClusterID is the cluster it belongs to or is pledged to; empty before.
+	// ClusterID is the cluster that the server belongs to or has promised to
+	// bootstrap with. It is empty until then.
 	ClusterID string `json:"cluster_id,omitempty"`
-	// PledgedTo is the peer address of the node that was to bootstrap it.
+	// PledgedTo is the peer address of the node that was to bootstrap the cluster.
 	PledgedTo string `json:"pledged_to,omitempty"`
-	// Joining is whether it is to be taken into that cluster and was never in its
-	// configuration: it forms none, and goes on asking, also once a leader that
-	// takes it for another server has sent it the log.
+	// Joining means that the server wants to join ClusterID and has never been in
+	// its configuration. Such a server does not bootstrap a cluster. It keeps
+	// requesting to join, even after a leader that mistakes it for another server
+	// has sent it the log.
 	Joining bool `json:"joining,omitempty"`
-	// Logged is whether the directory has had a log. Without one it has lost
-	// its votes, and must not vote under the same name again.
+	// Logged means that the directory has had a log. If that log is missing, the
+	// server has lost its votes and must not vote under the same Raft ID again.
 	Logged bool `json:"logged,omitempty"`
-	// Sum is the checksum of the above. Files of the first version have none.
+	// Sum is the checksum of the other fields. Files from the first version have
+	// none.
 	Sum string `json:"sum,omitempty"`
 }
 
-func (id *Identity) seal() (*int, int, *string) { return &id.Format, id.Format, &id.Sum }
+func (id *Identity) meta() (*int, int, *string) { return &id.Format, id.Format, &id.Sum }
 
-// RaftID is the server id in Raft's configuration. A server's vote and log are
-// what its directory remembers, so the directory is part of its name.
+// RaftID returns the server's ID in the Raft configuration. It includes the
+// instance, because a server's votes and log live in one particular directory.
 func (id Identity) RaftID() string { return id.NodeID + "@" + id.Instance }
 
-// Save replaces node.json in one step, durably.
+// Save replaces node.json atomically and durably.
 func (id Identity) Save(dir string) error {
 	if err := save(filepath.Join(dir, IdentityFile), &id); err != nil {
 		return fail(err, "data directory %s can't be written", dir)
@@ -65,37 +70,38 @@ func (id Identity) Save(dir string) error {
 	return nil
 }
 
-var nodeIDForm = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._-]{0,63}$`)
+var nodeIDPattern = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._-]{0,63}$`)
 
-// CheckNodeID returns an error for what can't be a node's id.
+// CheckNodeID returns an error if id is not a valid node ID.
 func CheckNodeID(id string) error {
-	if !nodeIDForm.MatchString(id) {
+	if !nodeIDPattern.MatchString(id) {
 		return fail(nil, "node id %q: letters, digits, dot, dash and underscore, 1 to 64 of them", id)
 	}
 	return nil
 }
 
-// Open makes the directory of a node, or checks that it is the node's.
+// Open creates a node's data directory, or checks that an existing one belongs to
+// the node.
 func Open(dir, nodeID string) (Identity, error) {
-	if err := os.MkdirAll(dir, privateDir); err != nil {
+	if err := os.MkdirAll(dir, dirMode); err != nil {
 		return Identity{}, fail(err, "data directory %s can't be made", dir)
 	}
 	id, err := Read(dir, nodeID)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
-		return begin(dir, nodeID)
+		return initialize(dir, nodeID)
 	case errors.As(err, new(*fs.PathError)):
 		return Identity{}, fail(err, "data directory %s can't be read", dir)
 	case err != nil:
 		return Identity{}, err
 	}
-	// Writing it again shows a read-only or full disk now, with its name,
-	// rather than at the first vote.
+	// Rewrite the file, so that a read-only or full disk is reported now, with the
+	// directory's name, and not at the first vote.
 	return id, id.Save(dir)
 }
 
-// begin makes the description of an empty directory.
-func begin(dir, nodeID string) (Identity, error) {
+// initialize writes the identity of an empty directory.
+func initialize(dir, nodeID string) (Identity, error) {
 	entries, err := os.ReadDir(dir)
 	if err != nil {
 		return Identity{}, fail(err, "data directory %s can't be read", dir)
@@ -113,7 +119,7 @@ func begin(dir, nodeID string) (Identity, error) {
 	return id, id.Save(dir)
 }
 
-// NewInstance names a directory.
+// NewInstance returns a random instance ID.
 func NewInstance() (string, error) {
 	random, err := uuid.NewRandom()
 	if err != nil {
@@ -122,7 +128,7 @@ func NewInstance() (string, error) {
 	return random.String()[:8], nil
 }
 
-// Read reads node.json, checks that it is the node's, and changes nothing.
+// Read reads node.json and checks that it belongs to nodeID. It modifies nothing.
 func Read(dir, nodeID string) (Identity, error) {
 	id, err := ReadAny(dir)
 	if err == nil && id.NodeID != nodeID {
@@ -131,8 +137,9 @@ func Read(dir, nodeID string) (Identity, error) {
 	return id, err
 }
 
-// ReadAny reads node.json, whosever it is. The error is a *fs.PathError if that can't
-// be, and has a *DamageError inside if it is damaged.
+// ReadAny reads node.json without checking its node ID. The error is a
+// *fs.PathError if the file cannot be read, and wraps a *DamageError if it is
+// corrupt.
 func ReadAny(dir string) (Identity, error) {
 	path := filepath.Join(dir, IdentityFile)
 	b, err := os.ReadFile(path)
@@ -146,7 +153,7 @@ func ReadAny(dir string) (Identity, error) {
 	switch {
 	case err != nil || id.Instance == "":
 		return Identity{}, fail(&DamageError{Path: path, Reason: "it is not the description of a data directory", Err: err}, "data directory %s", dir)
-	case sum != "" && sum != sumOf(&id), sum == "" && !hasOnlyKnown(b):
+	case sum != "" && sum != checksum(&id), sum == "" && !hasOnlyKnownFields(b):
 		return Identity{}, fail(&DamageError{Path: path, Reason: "it does not have its checksum"}, "data directory %s", dir)
 	case id.Format != FormatPlain && id.Format != FormatEncrypted:
 		return Identity{}, fail(nil, "%s has format %d, this program reads %d and %d", path, id.Format, FormatPlain, FormatEncrypted)
@@ -154,16 +161,16 @@ func ReadAny(dir string) (Identity, error) {
 	return id, nil
 }
 
-// hasOnlyKnown reports whether a description that has no checksum is one of the
-// first version. Damage may have changed the name of the checksum's field.
-func hasOnlyKnown(b []byte) bool {
+// hasOnlyKnownFields reports whether a node.json without a checksum really comes
+// from the first version. Corruption may instead have changed the checksum's key.
+func hasOnlyKnownFields(b []byte) bool {
 	d := json.NewDecoder(bytes.NewReader(b))
 	d.DisallowUnknownFields()
 	return d.Decode(new(Identity)) == nil
 }
 
-// Check compares node.json with what the node is that has the directory open: it
-// would be missed at the next start only. The error is a *DamageError.
+// Check verifies that node.json still matches the running server; otherwise a
+// problem would go unnoticed until the next start. The error is a *DamageError.
 func Check(dir, nodeID, raftID string) error {
 	path := filepath.Join(dir, IdentityFile)
 	id, err := Read(dir, nodeID)
@@ -171,8 +178,8 @@ func Check(dir, nodeID, raftID string) error {
 	case errors.Is(err, fs.ErrNotExist):
 		return &DamageError{Path: path, Reason: "it is missing"}
 	case err != nil:
-		if damage := DamageIn(err); damage != nil {
-			return damage
+		if corruption := DamageIn(err); corruption != nil {
+			return corruption
 		}
 		return &DamageError{Path: path, Reason: "it can't be read", Err: err}
 	case id.RaftID() != raftID:

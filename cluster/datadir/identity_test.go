@@ -7,9 +7,10 @@ import (
 	"testing"
 )
 
-// No bit of node.json can be another one without that being noticed, also in the
-// name of the checksum. A description of the first version, without one, is read.
-func TestEveryBitOfNodeJSON(t *testing.T) {
+// No flipped bit in node.json changes the identity undetected, even in the
+// checksum's key. A file from the first version, which has no checksum, is
+// accepted.
+func TestIdentityDetectsBitFlips(t *testing.T) {
 	dir := t.TempDir()
 	id := Identity{Format: FormatPlain, NodeID: "n1", Instance: "113bb8ca", ClusterID: "9f984de7", PledgedTo: "10.1.2.3:8779", Logged: true}
 	if err := id.Save(dir); err != nil {
@@ -38,7 +39,7 @@ func TestEveryBitOfNodeJSON(t *testing.T) {
 			}
 		}
 	}
-	// Two places: what is changed, and the name of what would tell.
+	// Corrupt both a value and the checksum's key.
 	both := strings.Replace(strings.Replace(string(good), "9f984de7", "9f984de6", 1), `"sum"`, `"rum"`, 1)
 	if _, err := read([]byte(both)); DamageIn(err) == nil {
 		t.Errorf("%s is read: %v", both, err)

@@ -9,7 +9,7 @@ import (
 func TestJSONGolden(t *testing.T) {
 	jsontest.Golden(t, "testdata/json.golden", map[string]any{
 		"mark":      Mark{},
-		"diverged":  divergedNote{},
+		"diverged":  divergedRecord{},
 		"identity":  Identity{},
 		"lately":    Lately{},
 		"happening": Happening{},

@@ -9,7 +9,7 @@ import (
 	"github.com/treenode/treenode/cluster/logstore"
 )
 
-// What a data directory holds.
+// Names of the files in a data directory.
 const (
 	IdentityFile = "node.json"
 	PeersFile    = "peers.json"
@@ -20,28 +20,28 @@ const (
 	LatelyFile   = "lately.json"
 	MarkFile     = "damage.json"
 	DivergedFile = "diverged.json"
-	BoltFile     = "raft.db"  // the log, of EngineBolt
-	WALDir       = "raft-wal" // the log, of EngineWAL
+	BoltFile     = "raft.db"  // the log, with EngineBolt
+	WALDir       = "raft-wal" // the log, with EngineWAL
 	SnapshotDir  = "snapshots"
 )
 
-// ofServer are the files of a server, which go with it when another one takes its
-// place. Others in the directory stay.
-var ofServer = []string{BoltFile, WALDir, SnapshotDir, SeatFile, IdentityFile + ".new", IdentityFile}
+// serverFiles are the files that are moved away when a server is replaced. Other
+// files in the directory stay.
+var serverFiles = []string{BoltFile, WALDir, SnapshotDir, SeatFile, IdentityFile + ".new", IdentityFile}
 
-// LogAt finds the log of a data directory, or where a new one is to be. An empty
-// engine is the one that the directory has, and EngineWAL in a new one.
+// LogAt returns the path and engine of the log in dir, or of the log to be created
+// there. An empty engine selects the existing log's, or EngineWAL for a new log.
 func LogAt(dir string, engine logstore.Engine) (string, logstore.Engine, error) {
-	for _, kept := range []struct {
+	for _, existing := range []struct {
 		engine logstore.Engine
 		name   string
 	}{{logstore.EngineBolt, BoltFile}, {logstore.EngineWAL, WALDir}} {
-		path := filepath.Join(dir, kept.name)
+		path := filepath.Join(dir, existing.name)
 		switch _, err := os.Lstat(path); {
-		case err == nil && engine != "" && engine != kept.engine:
-			return "", "", fail(nil, "%s is a log of kind %s, not %s; a log is not converted: let the node join with a new data directory", path, kept.engine, engine)
+		case err == nil && engine != "" && engine != existing.engine:
+			return "", "", fail(nil, "%s is a log of kind %s, not %s; a log is not converted: let the node join with a new data directory", path, existing.engine, engine)
 		case err == nil:
-			return path, kept.engine, nil
+			return path, existing.engine, nil
 		case !errors.Is(err, fs.ErrNotExist):
 			return "", "", fail(err, "data directory %s", dir)
 		}

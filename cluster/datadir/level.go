@@ -6,8 +6,8 @@ import (
 	"path/filepath"
 )
 
-// Level is level.json: the highest level of an entry in the log that a directory
-// has, or had before a snapshot.
+// Level is the content of level.json: the highest entry level that the log has
+// held, including entries since replaced by a snapshot.
 type Level struct {
 	Format    int    `json:"format"`
 	ClusterID string `json:"cluster_id"`
@@ -15,12 +15,12 @@ type Level struct {
 	Sum       string `json:"sum"`
 }
 
-func (l *Level) seal() (*int, int, *string) { return &l.Format, 1, &l.Sum }
+func (l *Level) meta() (*int, int, *string) { return &l.Format, 1, &l.Sum }
 
 // Save replaces the file.
 func (l Level) Save(dir string) error { return save(filepath.Join(dir, LevelFile), &l) }
 
-// ReadLevel returns what the file says of the cluster's log; 0 if it says nothing.
+// ReadLevel returns the level recorded for clusterID, or 0 if there is none.
 func ReadLevel(dir, clusterID string) (int, error) {
 	var l Level
 	err := load(filepath.Join(dir, LevelFile), &l)

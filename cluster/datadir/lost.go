@@ -7,8 +7,8 @@ import (
 	"path/filepath"
 )
 
-// LostError is a data directory that was deleted, or whose file system was taken away, while
-// its node ran. Nothing that the node writes there afterwards is kept.
+// LostError reports that a data directory was deleted or unmounted while its node
+// was running. Later writes to it do not persist.
 type LostError struct{ Path string }
 
 // Error implements error.
@@ -16,8 +16,9 @@ func (e *LostError) Error() string {
 	return "data directory " + e.Path + " was deleted or unmounted while the node ran"
 }
 
-// Lost returns a *LostError if nothing of a node's directory is left: node.json, which is only
-// ever replaced in one step, is missing, and so is the log. One of them alone is damage.
+// Lost returns a *LostError if both the log and node.json are missing. The latter
+// is replaced atomically, so it is never missing just briefly. The loss of only one
+// of them counts as corruption instead.
 func Lost(dir string) error {
 	for _, name := range []string{IdentityFile, WALDir, BoltFile} {
 		if _, err := os.Lstat(filepath.Join(dir, name)); !errors.Is(err, fs.ErrNotExist) {

@@ -2,32 +2,32 @@ package datadir
 
 import "sync"
 
-// Owner is the server that a directory belongs to, while it runs: what node.json has, and
-// the only one who writes it. All methods may be called concurrently.
+// Owner holds the identity of a running server, and is the only writer of its
+// node.json. It is safe for concurrent use.
 type Owner struct {
 	dir string
 	mu  sync.Mutex
 	id  Identity
 }
 
-// NewOwner is for a directory that Open has returned the identity of.
+// NewOwner returns the Owner of dir, given the identity that Open returned.
 func NewOwner(dir string, id Identity) *Owner { return &Owner{dir: dir, id: id} }
 
-// Identity is what node.json has now.
+// Identity returns the current content of node.json.
 func (o *Owner) Identity() Identity {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	return o.id
 }
 
-// RaftID never changes while the server runs.
+// RaftID returns the server's Raft ID, which never changes while it runs.
 func (o *Owner) RaftID() string { return o.Identity().RaftID() }
 
-// ClusterID is empty where the server has no cluster yet.
+// ClusterID returns the server's cluster ID, or "" if it has no cluster yet.
 func (o *Owner) ClusterID() string { return o.Identity().ClusterID }
 
-// Change writes node.json with what change makes of it, durably, unless that is the same
-// or an error.
+// Change applies change to the identity and saves the result durably. It saves
+// nothing if change fails or modifies nothing.
 func (o *Owner) Change(change func(*Identity) error) error {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -42,8 +42,8 @@ func (o *Owner) Change(change func(*Identity) error) error {
 	return nil
 }
 
-// Settle notes that the server was taken into its cluster. If that can't be written, it holds
-// all the same, and the next start writes it.
+// Settle records that the server has joined its cluster. If the write fails, the
+// change still takes effect in memory, and the next start writes it.
 func (o *Owner) Settle() error {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -54,7 +54,7 @@ func (o *Owner) Settle() error {
 	return o.id.Save(o.dir)
 }
 
-// Check compares node.json with what this server is.
+// Check verifies that node.json still matches this server.
 func (o *Owner) Check() error {
 	o.mu.Lock()
 	defer o.mu.Unlock()

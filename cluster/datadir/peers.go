@@ -6,9 +6,9 @@ import (
 	"path/filepath"
 )
 
-// Peers is peers.json: where the others were when the configuration changed
-// last. A node whose other files are damaged finds its cluster by it. It is an
-// aid; nothing is decided by it.
+// Peers is the content of peers.json: the members' addresses as of the last
+// configuration change. A node whose other files are corrupt uses it to find its
+// cluster. It is advisory; no decision depends on it.
 type Peers struct {
 	Format    int    `json:"format"`
 	ClusterID string `json:"cluster_id"`
@@ -24,9 +24,10 @@ type Peer struct {
 	Peer   string `json:"peer"` // host:port
 }
 
-func (p *Peers) seal() (*int, int, *string) { return &p.Format, 1, &p.Sum }
+func (p *Peers) meta() (*int, int, *string) { return &p.Format, 1, &p.Sum }
 
-// ReadPeers returns what the file has, and nothing if it is missing or damaged.
+// ReadPeers reads peers.json. It returns the zero value if the file is missing, and
+// an error if it is corrupt.
 func ReadPeers(dir string) (Peers, error) {
 	var p Peers
 	err := load(filepath.Join(dir, PeersFile), &p)
@@ -42,11 +43,12 @@ func ReadPeers(dir string) (Peers, error) {
 // Save replaces the file.
 func (p Peers) Save(dir string) error { return save(filepath.Join(dir, PeersFile), &p) }
 
-// Addresses are the peer addresses of all but one server.
-func (p Peers) Addresses(not string) []string {
+// Addresses returns the peer addresses of all servers but the one with Raft ID
+// except.
+func (p Peers) Addresses(except string) []string {
 	var all []string
 	for _, m := range p.Members {
-		if m.RaftID != not {
+		if m.RaftID != except {
 			all = append(all, m.Peer)
 		}
 	}

@@ -7,51 +7,52 @@ import (
 	"path/filepath"
 )
 
-// What a node keeps is for its own user: directories have mode 0700 and files
-// 0600, whatever the umask is. The library that writes snapshots makes them wider.
+// A node's data is private to its user: directories have mode 0700 and files 0600,
+// regardless of the umask. The snapshot library creates them with wider
+// permissions.
 const (
-	privateDir  = 0o700
-	privateFile = 0o600
-	forOthers   = 0o077
+	dirMode        = 0o700
+	fileMode       = 0o600
+	groupOtherBits = 0o077
 )
 
-// KeepPrivate takes away what others may do to a directory and all below it.
+// KeepPrivate removes group and other permissions from dir and everything under it.
 func KeepPrivate(dir string) error {
 	return filepath.WalkDir(dir, func(path string, e fs.DirEntry, err error) error {
 		if err != nil {
 			return err
 		}
 		info, err := e.Info()
-		if err != nil || info.Mode().Perm()&forOthers == 0 {
+		if err != nil || info.Mode().Perm()&groupOtherBits == 0 {
 			return err
 		}
 		switch {
 		case e.IsDir():
-			return os.Chmod(path, privateDir) //nolint:gosec // below a directory that is ours
+			return os.Chmod(path, dirMode) //nolint:gosec // below a directory that is ours
 		case e.Type().IsRegular():
-			return os.Chmod(path, privateFile) //nolint:gosec // below a directory that is ours
+			return os.Chmod(path, fileMode) //nolint:gosec // below a directory that is ours
 		}
 		return nil
 	})
 }
 
-// ForOthers returns the mode of a data directory that others than its owner can get
-// into, and 0 for any other. It may be somebody's choice, and what is below is the
-// owner's alone: no reason to refuse.
+// ForOthers returns the mode of dir if it grants group or other access, and
+// otherwise 0. Such a mode is not an error: it may be intentional, and the contents
+// are still private.
 func ForOthers(dir string) fs.FileMode {
 	info, err := os.Stat(dir)
-	if err != nil || info.Mode().Perm()&forOthers == 0 {
+	if err != nil || info.Mode().Perm()&groupOtherBits == 0 {
 		return 0
 	}
 	return info.Mode().Perm()
 }
 
-// ownFiles are the files of a node beside its log and its snapshots, which see to
-// themselves.
+// ownFiles are a node's files other than the log and the snapshots, whose stores
+// manage their own permissions.
 var ownFiles = []string{IdentityFile, PeersFile, StartsFile, LevelFile, SeatFile, HeardFile, LatelyFile, MarkFile, DivergedFile, "crash.log", "last-crash.log"}
 
-// KeepOwnPrivate takes away what others may do to a node's own files. Files of
-// somebody else may be beside them.
+// KeepOwnPrivate removes group and other permissions from the node's own files. It
+// leaves unrelated files in dir alone.
 func KeepOwnPrivate(dir string) error {
 	for _, name := range ownFiles {
 		path := filepath.Join(dir, name)
@@ -59,8 +60,8 @@ func KeepOwnPrivate(dir string) error {
 		if errors.Is(err, fs.ErrNotExist) {
 			continue
 		}
-		if err == nil && info.Mode().IsRegular() && info.Mode().Perm()&forOthers != 0 {
-			err = os.Chmod(path, privateFile)
+		if err == nil && info.Mode().IsRegular() && info.Mode().Perm()&groupOtherBits != 0 {
+			err = os.Chmod(path, fileMode)
 		}
 		if err != nil {
 			return err

@@ -18,15 +18,16 @@ import (
 )
 
 const (
-	asidePrefix = "damaged-"
-	// asideKept and asideBytesMax bound what stays of directories that were set
-	// aside, once their node is whole again. The newest always stays.
-	asideKept     = 2
-	asideBytesMax = 8 << 30
+	quarantinePrefix = "damaged-"
+	// maxQuarantinedDirs and maxQuarantinedBytes limit the quarantined data that is
+	// retained after the node has recovered. The newest directory is always
+	// retained.
+	maxQuarantinedDirs  = 2
+	maxQuarantinedBytes = 8 << 30
 )
 
-// CheckLogIsThere returns an error if a directory that had a log has none: a
-// new one would not know the votes of the old.
+// CheckLogIsThere returns an error if the directory once had a log and no longer
+// does. A new log would not contain the old one's votes.
 func CheckLogIsThere(path string, engine logstore.Engine, id Identity) error {
 	if !id.Logged {
 		return nil
@@ -46,24 +47,24 @@ func CheckLogIsThere(path string, engine logstore.Engine, id Identity) error {
 	return nil
 }
 
-// PlanAside notes in the mark where everything goes, and what the new server is
-// called that takes the place in a cluster.
+// PlanAside prepares a quarantine. It sets the mark's target directory, and the
+// instance and cluster of the replacement server.
 func (m *Mark) PlanAside(dir, clusterID string) (err error) {
 	if m.Instance, err = NewInstance(); err != nil {
 		return err
 	}
-	if m.Aside, err = newAside(dir); err != nil {
+	if m.Aside, err = newQuarantineName(dir); err != nil {
 		return err
 	}
 	m.ClusterID = clusterID
 	return nil
 }
 
-// newAside is a directory name that is not taken.
-func newAside(dir string) (string, error) {
+// newQuarantineName returns an unused name for a quarantine directory.
+func newQuarantineName(dir string) (string, error) {
 	now := time.Now().UTC().Format("20060102T150405Z")
 	for n := 1; ; n++ {
-		name := fmt.Sprintf("%s%s-%d", asidePrefix, now, n)
+		name := fmt.Sprintf("%s%s-%d", quarantinePrefix, now, n)
 		switch _, err := os.Lstat(filepath.Join(dir, name)); {
 		case errors.Is(err, fs.ErrNotExist):
 			return name, nil
@@ -73,14 +74,14 @@ func newAside(dir string) (string, error) {
 	}
 }
 
-// MoveAside moves what is left to move, and calls step after each. What the new
-// server has written already stays.
+// MoveAside moves the server's remaining files into quarantine, calling step after
+// each. It leaves the replacement server's node.json in place.
 func (m *Mark) MoveAside(dir string, step func(string) error) error {
 	to := filepath.Join(dir, m.Aside)
-	if err := os.Mkdir(to, privateDir); err != nil && !errors.Is(err, fs.ErrExist) {
+	if err := os.Mkdir(to, dirMode); err != nil && !errors.Is(err, fs.ErrExist) {
 		return err
 	}
-	for _, name := range ofServer {
+	for _, name := range serverFiles {
 		path := filepath.Join(dir, name)
 		if name == IdentityFile && isInstance(path, m.Instance) {
 			continue
@@ -92,14 +93,14 @@ func (m *Mark) MoveAside(dir string, step func(string) error) error {
 			return err
 		}
 	}
-	// What was found goes with it, for whoever looks at it later.
+	// Keep the mark with the files, for later diagnosis.
 	if err := m.Save(to); err != nil {
 		return err
 	}
 	return errors.Join(wholefile.SyncDir(to), wholefile.SyncDir(dir))
 }
 
-// isInstance reports whether a node.json is that of the instance.
+// isInstance reports whether the node.json at path belongs to instance.
 func isInstance(path, instance string) bool {
 	b, err := os.ReadFile(path)
 	if err != nil {
@@ -109,39 +110,39 @@ func isInstance(path, instance string) bool {
 	return json.Unmarshal(b, &id) == nil && id.Instance == instance
 }
 
-// RemoveMark has the directory used again.
+// RemoveMark deletes damage.json, which makes the directory usable again.
 func RemoveMark(dir string) error {
 	return errors.Join(os.Remove(filepath.Join(dir, MarkFile)), wholefile.SyncDir(dir))
 }
 
-// TooMuchAside returns the directories that were set aside long ago, or are too large
-// beside newer ones.
+// TooMuchAside returns the quarantine directories that exceed the retention limits
+// on count or total size.
 func TooMuchAside(dir string) ([]string, error) {
 	entries, err := os.ReadDir(dir)
 	if err != nil {
 		return nil, err
 	}
-	var aside []string
+	var quarantined []string
 	for _, e := range entries {
-		if e.IsDir() && strings.HasPrefix(e.Name(), asidePrefix) {
-			aside = append(aside, filepath.Join(dir, e.Name()))
+		if e.IsDir() && strings.HasPrefix(e.Name(), quarantinePrefix) {
+			quarantined = append(quarantined, filepath.Join(dir, e.Name()))
 		}
 	}
-	slices.Sort(aside)
-	slices.Reverse(aside) // the newest first
+	slices.Sort(quarantined)
+	slices.Reverse(quarantined) // newest first
 	var size int64
 	var old []string
-	for i, path := range aside {
-		size += sizeOf(path)
-		if i > 0 && (i >= asideKept || size > asideBytesMax) {
+	for i, path := range quarantined {
+		size += dirSize(path)
+		if i > 0 && (i >= maxQuarantinedDirs || size > maxQuarantinedBytes) {
 			old = append(old, path)
 		}
 	}
 	return old, nil
 }
 
-// sizeOf adds up the files of a directory, as far as they can be seen.
-func sizeOf(dir string) (size int64) {
+// dirSize returns the total size of the files under dir, ignoring errors.
+func dirSize(dir string) (size int64) {
 	_ = filepath.WalkDir(dir, func(_ string, e fs.DirEntry, err error) error {
 		if err == nil && e.Type().IsRegular() {
 			if info, err := e.Info(); err == nil {

@@ -10,26 +10,27 @@ import (
 	"time"
 )
 
-// Lately is lately.json: what a node went through in the last day, for people who look
-// for what is wrong. It is an aid; nothing is decided by it.
+// Lately is the content of lately.json: the node's notable events of the last day,
+// for troubleshooting. It is advisory; no decision depends on it.
 type Lately struct {
 	Format int         `json:"format"`
 	Events []Happening `json:"events"`
 	Sum    string      `json:"sum"`
 }
 
-// Happening is one thing that a node went through, or several that were alike.
+// Happening is one event, or several identical ones.
 type Happening struct {
 	Kind  string    `json:"kind"`
 	What  string    `json:"what"`
-	First time.Time `json:"first"` // of Count
+	First time.Time `json:"first"` // the first of Count occurrences
 	Last  time.Time `json:"last"`
 	Count int       `json:"count"`
 }
 
-func (l *Lately) seal() (*int, int, *string) { return &l.Format, 1, &l.Sum }
+func (l *Lately) meta() (*int, int, *string) { return &l.Format, 1, &l.Sum }
 
-// ReadLately returns what the file has, and nothing if it is missing or damaged.
+// ReadLately reads lately.json. It returns the zero value if the file is missing,
+// and an error if it is corrupt.
 func ReadLately(dir string) (Lately, error) {
 	var l Lately
 	if err := load(filepath.Join(dir, LatelyFile), &l); err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -41,19 +42,18 @@ func ReadLately(dir string) (Lately, error) {
 // Save replaces the file.
 func (l Lately) Save(dir string) error { return save(filepath.Join(dir, LatelyFile), &l) }
 
-// SetAside returns the names of the damaged directories that lie in a data directory, the
-// oldest first.
+// SetAside returns the names of the quarantine directories in dir, oldest first.
 func SetAside(dir string) ([]string, error) {
 	entries, err := os.ReadDir(dir)
 	if err != nil {
 		return nil, err
 	}
-	var aside []string
+	var quarantined []string
 	for _, e := range entries {
-		if e.IsDir() && strings.HasPrefix(e.Name(), asidePrefix) {
-			aside = append(aside, e.Name())
+		if e.IsDir() && strings.HasPrefix(e.Name(), quarantinePrefix) {
+			quarantined = append(quarantined, e.Name())
 		}
 	}
-	slices.Sort(aside)
-	return aside, nil
+	slices.Sort(quarantined)
+	return quarantined, nil
 }

@@ -9,33 +9,33 @@ import (
 	"github.com/treenode/treenode/cluster/wholefile"
 )
 
-// record is a file of JSON with a format and a checksum.
+// record is the content of a JSON file with a format number and a checksum.
 type record interface {
-	// seal points to the format and to the checksum, and says which format is
-	// written and read.
-	seal() (format *int, is int, sum *string)
+	// meta returns pointers to the format and checksum fields, and the format
+	// number that this version reads and writes.
+	meta() (format *int, want int, sum *string)
 }
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// sumOf is the checksum of a record, taken with its sum empty.
-func sumOf(r record) string {
-	_, _, sum := r.seal()
-	was := *sum
+// checksum returns the checksum of r, computed with its checksum field empty.
+func checksum(r record) string {
+	_, _, sum := r.meta()
+	saved := *sum
 	*sum = ""
 	b, err := json.Marshal(r)
 	if err != nil {
-		panic(err) // the records are plain structs
+		panic(err) // records always encode
 	}
-	*sum = was
+	*sum = saved
 	return fmt.Sprintf("crc32c:%08x", crc32.Checksum(b, castagnoli))
 }
 
-// save replaces a file with a record in one step, durably.
+// save writes r to path atomically and durably.
 func save(path string, r record) error {
-	format, is, sum := r.seal()
-	*format = is
-	*sum = sumOf(r)
+	format, want, sum := r.meta()
+	*format = want
+	*sum = checksum(r)
 	b, err := json.MarshalIndent(r, "", "  ")
 	if err != nil {
 		return err
@@ -43,7 +43,8 @@ func save(path string, r record) error {
 	return wholefile.Write(path, append(b, '\n'))
 }
 
-// load reads what save wrote. A file that is something else is a *DamageError.
+// load reads a file written by save. It returns a *DamageError if the content is
+// invalid.
 func load(path string, r record) error {
 	b, err := os.ReadFile(path)
 	if err != nil {
@@ -52,7 +53,7 @@ func load(path string, r record) error {
 	if err := json.Unmarshal(b, r); err != nil {
 		return &DamageError{Path: path, Reason: "it is not JSON", Err: err}
 	}
-	if format, is, sum := r.seal(); *format != is || *sum != sumOf(r) {
+	if format, want, sum := r.meta(); *format != want || *sum != checksum(r) {
 		return &DamageError{Path: path, Reason: "it does not have its checksum"}
 	}
 	return nil

@@ -8,7 +8,8 @@ import (
 	"time"
 )
 
-// rewrite has a value read from a directory, and saved again where there was no error.
+// rewrite returns a function that reads a value from a directory and saves it
+// again.
 func rewrite[T interface{ Save(string) error }](read func(string) (T, error)) func(string) error {
 	return func(dir string) error {
 		v, err := read(dir)
@@ -19,8 +20,8 @@ func rewrite[T interface{ Save(string) error }](read func(string) (T, error)) fu
 	}
 }
 
-// The files in testdata are those of the first release, and never change: they are
-// read, and what is written has not become something else.
+// The files in testdata come from the first release and never change. They must be
+// readable, and be written back byte for byte.
 func TestReleasedFiles(t *testing.T) {
 	const clusterID = "9a5942e4-bf5c-4730-a810-850bcc501d0c"
 	dir := t.TempDir()
@@ -47,7 +48,7 @@ func TestReleasedFiles(t *testing.T) {
 		if got, err := os.ReadFile(path); err != nil || string(got) != string(old) {
 			t.Errorf("%s is written as %s, %v", name, got, err)
 		}
-		// A byte of its content is another one.
+		// Corrupt one byte.
 		old[len(old)/2] ^= 1
 		if err := os.WriteFile(path, old, 0o600); err != nil {
 			t.Fatal(err)
@@ -58,7 +59,8 @@ func TestReleasedFiles(t *testing.T) {
 	}
 }
 
-// A mark says what was found first, and one that is damaged itself is still a mark.
+// A mark keeps the first corruption found, and a corrupt mark still counts as a
+// mark.
 func TestMark(t *testing.T) {
 	dir := t.TempDir()
 	if m, err := ReadMark(dir); m != nil || err != nil {

@@ -8,34 +8,37 @@ import (
 )
 
 const (
-	// unexplainedFree is how many ends in a row that left no cause go without a
-	// pause: a machine that loses power, an operator who kills.
-	unexplainedFree = 5
-	// restartFactor is how many times the first pause the longest is, and
-	// unexplainedFactor that after ends without a cause.
-	restartFactor     = 30
-	unexplainedFactor = 5
+	// unexplainedWithoutDelay is how many consecutive exits without a recorded
+	// cause, such as a power loss or a kill, are followed by an immediate restart.
+	unexplainedWithoutDelay = 5
+	// maxBackoffFactor is the longest restart delay, as a multiple of the first.
+	// maxUnexplainedBackoffFactor is the same for exits without a recorded cause.
+	maxBackoffFactor            = 30
+	maxUnexplainedBackoffFactor = 5
 )
 
-// Starts is starts.json: how the last starts on this directory ended. With it
-// a node that fails again and again backs off even if another process restarts
-// it each time. It is an aid; where it can't be read or written, none is known.
+// Starts is the content of starts.json: the outcome of recent starts on this
+// directory. It lets a node in a crash loop back off even if another process
+// restarts it. It is advisory; if it cannot be read or written, no failures are
+// assumed.
 type Starts struct {
 	Format int `json:"format"`
-	// Failures in a row, and Cause and At of the last one.
+	// Failures counts consecutive failures. Cause and At describe the last one.
 	Failures int       `json:"failures"`
 	Cause    string    `json:"cause,omitempty"`
 	At       time.Time `json:"at"`
-	// Explained is whether the last one said why.
+	// Explained means that the last failure recorded its cause.
 	Explained bool `json:"explained,omitempty"`
-	// Running is whether a process has the directory and was not steady yet.
+	// Running means that a process has opened the directory and has not yet run
+	// long enough to count as stable.
 	Running bool   `json:"running,omitempty"`
 	Sum     string `json:"sum"`
 }
 
-func (s *Starts) seal() (*int, int, *string) { return &s.Format, 1, &s.Sum }
+func (s *Starts) meta() (*int, int, *string) { return &s.Format, 1, &s.Sum }
 
-// ReadStarts returns what the file has, and nothing if it is missing or damaged.
+// ReadStarts reads starts.json. It returns the zero value if the file is missing,
+// and an error if it is corrupt.
 func ReadStarts(dir string) (Starts, error) {
 	var s Starts
 	err := load(filepath.Join(dir, StartsFile), &s)
@@ -51,16 +54,17 @@ func ReadStarts(dir string) (Starts, error) {
 // Save replaces the file.
 func (s Starts) Save(dir string) error { return save(filepath.Join(dir, StartsFile), &s) }
 
-// Fail counts a failure.
+// Fail records a failure.
 func (s *Starts) Fail(cause string, explained bool, now time.Time) {
 	s.Failures, s.Cause, s.At, s.Explained = s.Failures+1, cause, now.UTC(), explained
 }
 
-// Pause is how long to wait after the last failure.
+// Pause returns how long to wait after the last failure. The delay doubles from
+// first up to a limit.
 func (s *Starts) Pause(first time.Duration) time.Duration {
-	free, factor := 1, restartFactor
+	free, factor := 1, maxBackoffFactor
 	if !s.Explained {
-		free, factor = unexplainedFree, unexplainedFactor
+		free, factor = unexplainedWithoutDelay, maxUnexplainedBackoffFactor
 	}
 	pause, longest := first, time.Duration(factor)*first
 	if s.Failures <= free {
