@@ -14,23 +14,24 @@ import (
 )
 
 const (
-	// reserveMax bounds the default of Disk.Reserve, which is one part in reservePart of the
-	// file system.
-	reserveMax  = 256 << 20
-	reservePart = 20
+	// By default, Disk.Reserve is 1/reserveDivisor of the file system, up to
+	// maxReserve.
+	maxReserve     = 256 << 20
+	reserveDivisor = 20
 )
 
-// Space is what a file system has.
+// Space describes the capacity of a file system.
 type Space struct {
 	Free, Total uint64 // bytes
 	ReadOnly    bool
 }
 
-// Error is a disk that takes no more: it is full, or read-only.
+// Error reports a disk that accepts no more writes, because it is full or
+// read-only.
 type Error struct {
 	Path   string
 	Reason string
-	Err    error // the cause, if there is one
+	Err    error // the underlying error, if any
 }
 
 // Error implements error.
@@ -45,14 +46,14 @@ func (e *Error) Error() string {
 // Unwrap returns the cause.
 func (e *Error) Unwrap() error { return e.Err }
 
-// IsFull reports whether an error is that of a disk that takes no more.
+// IsFull reports whether err means that a disk is full or read-only.
 func IsFull(err error) bool {
 	var disk *Error
 	return errors.As(err, &disk) || errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT) || errors.Is(err, syscall.EROFS)
 }
 
-// IsCause reports whether an error is one of writing: the state in memory is as
-// good as it was.
+// IsCause reports whether err is a failure to write to disk, which leaves the state
+// in memory valid.
 func IsCause(err error) bool {
 	var failed *logstore.WriteError
 	var stalled *logstore.StallError
@@ -61,39 +62,39 @@ func IsCause(err error) bool {
 	return IsFull(err) || errors.As(err, &lost) || errors.As(err, &audited) || errors.As(err, &failed) || errors.As(err, &stalled)
 }
 
-// Disk is a directory on a file system of which a part has to stay free.
+// Disk is a directory on a file system that must keep some space free.
 type Disk struct {
 	Dir string
-	// Reserve is how many bytes have to; 0 takes a default.
+	// Reserve is how many bytes must stay free. 0 selects the default.
 	Reserve uint64
-	// Look is SpaceOf, but in tests.
+	// Look is SpaceOf, except in tests.
 	Look func(dir string) (Space, error)
 }
 
-// reserve is what has to stay free.
+// reserve returns how many bytes must stay free.
 func (d Disk) reserve(s Space) uint64 {
 	if d.Reserve > 0 {
 		return d.Reserve
 	}
-	return min(reserveMax, s.Total/reservePart)
+	return min(maxReserve, s.Total/reserveDivisor)
 }
 
-// lack returns what is wrong with the disk. A disk that had too little
-// must have half as much again before it counts as well.
-func (d Disk) lack(had bool) *Error {
+// checkSpace returns an error if the disk is too full or read-only. A disk that was
+// low on space needs 1.5 times the reserve to count as healthy again.
+func (d Disk) checkSpace(wasLow bool) *Error {
 	space, err := d.Look(d.Dir)
 	if err != nil {
-		return nil // a write will tell
+		return nil // a write will reveal any problem
 	}
-	return d.lackIn(space, had)
+	return d.spaceError(space, wasLow)
 }
 
-func (d Disk) lackIn(space Space, had bool) *Error {
+func (d Disk) spaceError(space Space, wasLow bool) *Error {
 	need := d.reserve(space)
 	switch {
 	case space.ReadOnly:
 		return &Error{Path: d.Dir, Reason: "the file system is read-only"}
-	case had && space.Free < need+need/2:
+	case wasLow && space.Free < need+need/2:
 		return &Error{Path: d.Dir, Reason: fmt.Sprintf("%d MiB are free, %d MiB are needed to go on", space.Free>>20, (need+need/2)>>20)}
 	case space.Free < need:
 		return &Error{Path: d.Dir, Reason: fmt.Sprintf("%d MiB are free, %d MiB must stay free", space.Free>>20, need>>20)}
@@ -101,10 +102,11 @@ func (d Disk) lackIn(space Space, had bool) *Error {
 	return nil
 }
 
-// Try returns nil once a disk that failed takes writes again.
+// Try tests with a write whether a failed disk has recovered, and returns nil if
+// so.
 func (d Disk) Try() error {
-	if lack := d.lack(true); lack != nil {
-		return lack
+	if spaceErr := d.checkSpace(true); spaceErr != nil {
+		return spaceErr
 	}
 	path := filepath.Join(d.Dir, "trial")
 	err := wholefile.Write(path, make([]byte, 64<<10))

@@ -13,74 +13,75 @@ import (
 	"github.com/treenode/treenode/cluster/peer"
 )
 
-// voters are those besides the first, which leads: whether the disk of each has room.
-type voters struct {
+// fakeReplica is a leader. hasSpace has one element for each other voter.
+type fakeReplica struct {
 	Replica
-	room []bool
-	to   raft.ServerID // who was given leadership
+	hasSpace []bool
+	to       raft.ServerID // the target of the leadership transfer
 }
 
-func (*voters) State() raft.RaftState     { return raft.Leader }
-func (*voters) IsSelf(s raft.Server) bool { return s.ID == "0" }
+func (*fakeReplica) State() raft.RaftState     { return raft.Leader }
+func (*fakeReplica) IsSelf(s raft.Server) bool { return s.ID == "0" }
 
-func (v *voters) Servers() (servers []raft.Server, _ error) {
-	for i := range len(v.room) + 1 {
+func (v *fakeReplica) Servers() (servers []raft.Server, _ error) {
+	for i := range len(v.hasSpace) + 1 {
 		id := string(rune('0' + i))
 		servers = append(servers, raft.Server{ID: raft.ServerID(id), Address: raft.ServerAddress(id)})
 	}
 	return servers, nil
 }
 
-func (v *voters) HandTo(_ context.Context, to raft.Server) error {
+func (v *fakeReplica) HandTo(_ context.Context, to raft.Server) error {
 	v.to = to.ID
 	return nil
 }
 
-func (v *voters) ask(_ context.Context, addr string, _ peer.Verb, _ any) error {
-	if v.room[addr[0]-'1'] {
+func (v *fakeReplica) ask(_ context.Context, addr string, _ peer.Verb, _ any) error {
+	if v.hasSpace[addr[0]-'1'] {
 		return nil
 	}
 	return errors.New("no room")
 }
 
-// A leader without room hands over to a voter that has some. Where nobody has, it goes on.
-func TestLeaderWithoutRoomHandsOver(t *testing.T) {
+// A leader with a full disk transfers leadership to a voter with free space, and
+// stays leader if there is none.
+func TestFullLeaderTransfersLeadership(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct {
 		room []bool
 		to   raft.ServerID
 	}{{[]bool{false, true}, "2"}, {[]bool{true, false}, "1"}, {[]bool{false, false}, ""}, {nil, ""}} {
-		v := &voters{room: c.room}
+		v := &fakeReplica{hasSpace: c.room}
 		r := NewRoom(Config{Replica: v, Log: hclog.NewNullLogger(), Ask: v.ask})
-		if r.stepAside(false); v.to != c.to {
+		if r.transferLeadership(false); v.to != c.to {
 			t.Errorf("%v: leadership went to %q, want %q", c.room, v.to, c.to)
 		}
-		r.lack.Store(&Error{Reason: "too little"})
-		if elsewhere, lack := r.Lack(); lack == nil || elsewhere != (c.to != "") {
-			t.Errorf("%v: %v, room elsewhere: %v", c.room, lack, elsewhere)
+		r.spaceErr.Store(&Error{Reason: "too little"})
+		if elsewhere, spaceErr := r.Lack(); spaceErr == nil || elsewhere != (c.to != "") {
+			t.Errorf("%v: %v, room elsewhere: %v", c.room, spaceErr, elsewhere)
 		}
 	}
 }
 
-// A disk that had too little room needs half as much again, so that leadership does not go to
-// and fro.
-func TestRoomComesBackLater(t *testing.T) {
+// A disk that was low on space needs 1.5 times the reserve, so that leadership does
+// not flap.
+func TestFreeSpaceHysteresis(t *testing.T) {
 	t.Parallel()
 	d := Disk{Reserve: 100 << 20}
 	for _, c := range []struct {
-		space     Space
-		had, lack bool
+		space           Space
+		wasLow, wantErr bool
 	}{
 		{Space{Free: 120 << 20}, false, false}, {Space{Free: 120 << 20}, true, true}, {Space{Free: 150 << 20}, true, false},
 		{Space{Free: 99 << 20}, false, true}, {Space{Free: 1 << 40, ReadOnly: true}, false, true},
 	} {
-		if lack := d.lackIn(c.space, c.had); (lack != nil) != c.lack {
-			t.Errorf("%+v: %v", c, lack)
+		if wantErr := d.spaceError(c.space, c.wasLow); (wantErr != nil) != c.wantErr {
+			t.Errorf("%+v: %v", c, wantErr)
 		}
 	}
 }
 
-// One slow write makes no slow disk; most of the last ones do.
+// One slow write does not make a disk slow; a majority of the recent ones does.
 func TestSlowDisk(t *testing.T) {
 	t.Parallel()
 	var f Flushes

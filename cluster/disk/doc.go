@@ -1,3 +1,4 @@
-// Package disk knows whether a node's disk takes what the node has to write, and which errors
-// come from one that does not. A leader without room hands over while it still can.
+// Package disk monitors whether a node's disk can accept writes, and recognizes the
+// errors of one that cannot. A leader that is low on free space ("room") transfers
+// leadership while it still can.
 package disk

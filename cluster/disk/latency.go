@@ -9,42 +9,45 @@ import (
 )
 
 const (
-	// flushSlow is from when on a disk is too slow to lead with: every write waits for the
-	// leader's. One that does not answer at all is given up after Timing.Stall.
-	flushSlow = time.Second
-	// flushesKept are the last writes to the log that this is judged by.
-	flushesKept = 5
+	// slowFlush is the latency at which a disk is too slow for a leader, whose disk
+	// every write waits for. A disk that does not respond at all stops the node
+	// after Timing.Stall.
+	slowFlush = time.Second
+	// flushWindow is how many recent log writes are considered.
+	flushWindow = 5
 )
 
-// Flushes are how long the last writes to the log took.
+// Flushes records the durations of recent log writes.
 type Flushes struct {
 	mu   sync.Mutex
-	last [flushesKept]time.Duration
+	last [flushWindow]time.Duration
 	next int
 }
 
-// Observe takes in a call to the log, and tells whoever else wants to know.
-func (f *Flushes) Observe(and func(logstore.Op, time.Duration)) func(logstore.Op, time.Duration) {
+// Observe returns a log store observer that records write durations, and then calls
+// next if it is not nil.
+func (f *Flushes) Observe(next func(logstore.Op, time.Duration)) func(logstore.Op, time.Duration) {
 	return func(op logstore.Op, took time.Duration) {
 		if op == logstore.OpStoreLogs {
 			f.mu.Lock()
 			f.last[f.next] = took
-			f.next = (f.next + 1) % flushesKept
+			f.next = (f.next + 1) % flushWindow
 			f.mu.Unlock()
 		}
-		if and != nil {
-			and(op, took)
+		if next != nil {
+			next(op, took)
 		}
 	}
 }
 
-// Slow is what most of the last writes took at least, if that is too long; else 0.
+// Slow returns the median duration of recent writes if it is too long, and
+// otherwise 0.
 func (f *Flushes) Slow() time.Duration {
 	f.mu.Lock()
 	last := f.last
 	f.mu.Unlock()
 	slices.Sort(last[:])
-	if median := last[flushesKept/2]; median >= flushSlow {
+	if median := last[flushWindow/2]; median >= slowFlush {
 		return median
 	}
 	return 0

@@ -18,15 +18,15 @@ import (
 )
 
 const (
-	// looks is how often a node looks at what its disk has left.
-	looks = 250 * time.Millisecond
-	// stepAsideEvery is how often a leader without room tries to hand over, slowAsideEvery how
-	// often one with a slow disk does.
-	stepAsideEvery = time.Second
-	slowAsideEvery = 10 * time.Second
+	// pollInterval is how often a node checks its free space.
+	pollInterval = 250 * time.Millisecond
+	// How often a leader tries to transfer leadership if its disk is full, and if
+	// it is slow.
+	fullTransferInterval = time.Second
+	slowTransferInterval = 10 * time.Second
 )
 
-// Replica is this node's copy, as package replica has it.
+// Replica is the part of replica.Replica that a Room uses.
 type Replica interface {
 	State() raft.RaftState
 	Servers() ([]raft.Server, error)
@@ -36,111 +36,112 @@ type Replica interface {
 	Stopped() <-chan struct{}
 }
 
-// Config is what a Room works with.
+// Config holds the dependencies and settings of a Room.
 type Config struct {
 	Disk
 	Replica
 	NodeID string
-	Self   string // the server's id
+	Self   string // this server's Raft ID
 	Log    hclog.Logger
-	// Ask asks another node, as package roster does.
+	// Ask sends a request to another node, like roster.Caller.Ask.
 	Ask func(ctx context.Context, addr string, verb peer.Verb, request any) error
-	// Flushes are told how long writes to the log take.
+	// Flushes tracks the latency of log writes.
 	Flushes *Flushes
 }
 
-// Room is what a node knows of the room on its disk.
+// Room monitors the free space and latency of a node's disk.
 type Room struct {
 	Config
-	lack atomic.Pointer[Error] // nil while there is enough
-	// elsewhere is whether another voter has room, so that commands may wait for
-	// the hand-over.
-	elsewhere atomic.Bool
-	// space is what there was at the last look; nil where that failed.
+	spaceErr atomic.Pointer[Error] // nil while there is enough space
+	// spaceElsewhere means that another voter has free space, so commands may wait
+	// for the leadership transfer.
+	spaceElsewhere atomic.Bool
+	// space is the result of the last poll, or nil if that failed.
 	space atomic.Pointer[Space]
-	// aside is whether leadership is being handed over for a slow disk.
-	aside atomic.Bool
+	// transferring is set during a leadership transfer because of a slow disk.
+	transferring atomic.Bool
 }
 
-var errAside = errors.New("its disk is slow, and it hands leadership over")
+var errTransferring = errors.New("its disk is slow, and it hands leadership over")
 
 // Stats describes the file system of the data directory.
 type Stats struct {
 	Space
-	Known   bool   // it could be looked at
-	Reserve uint64 // bytes that have to stay free
-	Lacking bool   // there is too little room, and nothing is proposed here
+	Known   bool   // the last poll succeeded
+	Reserve uint64 // bytes that must stay free
+	Lacking bool   // space is too low, so this node proposes nothing
 }
 
-// NewRoom makes the Room of a node. Watch looks at the disk.
+// NewRoom returns the Room of a node. Call Watch to start monitoring.
 func NewRoom(c Config) *Room { return &Room{Config: c} }
 
-// Lack is why nothing may be proposed here; nil for nothing. Elsewhere is whether another voter
-// has room.
-func (r *Room) Lack() (elsewhere bool, lack error) {
-	if lack := r.lack.Load(); lack != nil {
-		return r.elsewhere.Load(), lack
+// Lack returns the reason why this node may not propose commands, or nil if it may.
+// elsewhere reports whether another voter has free space.
+func (r *Room) Lack() (elsewhere bool, spaceErr error) {
+	if spaceErr := r.spaceErr.Load(); spaceErr != nil {
+		return r.spaceElsewhere.Load(), spaceErr
 	}
-	if r.aside.Load() {
-		return true, errAside
+	if r.transferring.Load() {
+		return true, errTransferring
 	}
 	return false, nil
 }
 
-// Stats is what there was at the last look.
+// Stats returns the result of the last poll.
 func (r *Room) Stats() Stats {
 	space := r.space.Load()
 	if space == nil {
 		return Stats{}
 	}
-	return Stats{Space: *space, Known: true, Reserve: r.reserve(*space), Lacking: r.lack.Load() != nil}
+	return Stats{Space: *space, Known: true, Reserve: r.reserve(*space), Lacking: r.spaceErr.Load() != nil}
 }
 
-// Watch looks at the disk, and has a leader without room, or whose disk is slow, hand
-// over. A follower goes on with what it has: the reserve is for that. A node whose directory
-// was deleted stops: it would go on in files that nobody finds again.
+// Watch polls the disk until the node stops, and makes a leader with a full or slow
+// disk transfer leadership. A follower keeps running on its reserve. A node whose
+// directory was deleted is stopped, because it would keep writing to unlinked
+// files.
 func (r *Room) Watch() {
-	var tried time.Time
-	for range signal.Every(looks, r.Stopped()) {
+	var lastAttempt time.Time
+	for range signal.Every(pollInterval, r.Stopped()) {
 		if err := datadir.Lost(r.Dir); err != nil {
 			r.Stop(err)
 			return
 		}
-		had := r.lack.Load()
-		lack := r.look(had != nil)
-		r.lack.Store(lack)
+		previous := r.spaceErr.Load()
+		spaceErr := r.poll(previous != nil)
+		r.spaceErr.Store(spaceErr)
 		switch {
-		case lack != nil && had == nil:
-			r.Log.Error("this node takes no writes until there is room on the disk", "cause", lack)
-		case lack == nil && had != nil:
+		case spaceErr != nil && previous == nil:
+			r.Log.Error("this node takes no writes until there is room on the disk", "cause", spaceErr)
+		case spaceErr == nil && previous != nil:
 			r.Log.Info("there is room on the disk again")
 		}
 		if r.State() == raft.Leader {
 			slow := r.Flushes.Slow() > 0
-			if lack != nil && time.Since(tried) >= stepAsideEvery || slow && time.Since(tried) >= slowAsideEvery {
-				r.stepAside(slow && lack == nil)
-				tried = time.Now()
+			if spaceErr != nil && time.Since(lastAttempt) >= fullTransferInterval || slow && time.Since(lastAttempt) >= slowTransferInterval {
+				r.transferLeadership(slow && spaceErr == nil)
+				lastAttempt = time.Now()
 			}
 		}
 	}
 }
 
-// look is Disk.lack, and remembers what it saw.
-func (r *Room) look(had bool) *Error {
+// poll is like Disk.checkSpace, but also stores the result for Stats.
+func (r *Room) poll(wasLow bool) *Error {
 	space, err := r.Look(r.Dir)
 	if err != nil {
 		r.space.Store(nil)
-		return nil // a write will tell
+		return nil // a write will reveal any problem
 	}
 	r.space.Store(&space)
-	return r.lackIn(space, had)
+	return r.spaceError(space, wasLow)
 }
 
-// stepAside hands leadership to a voter that has room. Swift asks for one whose disk is not
-// slow, too.
-func (r *Room) stepAside(swift bool) {
-	to, ok := r.withRoom(swift)
-	if r.elsewhere.Store(ok); !ok && swift {
+// transferLeadership transfers leadership to a voter with free space. If needFast
+// is set, that voter's disk must also not be slow.
+func (r *Room) transferLeadership(needFast bool) {
+	to, ok := r.findVoterWithSpace(needFast)
+	if r.spaceElsewhere.Store(ok); !ok && needFast {
 		r.Log.Warn("this node's disk is slow, and no other voter's is better; it goes on leading")
 		return
 	} else if !ok {
@@ -149,13 +150,13 @@ func (r *Room) stepAside(swift bool) {
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), peer.ChangeTimeout)
 	defer cancel()
-	if swift { // what is on its way to the disk would hold the hand-over up
-		r.aside.Store(true)
-		defer r.aside.Store(false)
+	if needFast { // stop proposing: pending writes would delay the transfer
+		r.transferring.Store(true)
+		defer r.transferring.Store(false)
 	}
 	err := r.HandTo(ctx, to)
-	for err != nil && swift && ctx.Err() == nil && r.State() == raft.Leader {
-		time.Sleep(looks)
+	for err != nil && needFast && ctx.Err() == nil && r.State() == raft.Leader {
+		time.Sleep(pollInterval)
 		err = r.HandTo(ctx, to)
 	}
 	if err != nil {
@@ -163,54 +164,56 @@ func (r *Room) stepAside(swift bool) {
 	}
 }
 
-// withRoom asks the other voters and returns one that has room; see stepAside.
-func (r *Room) withRoom(swift bool) (raft.Server, bool) {
+// findVoterWithSpace queries the other voters, and returns one that can take over;
+// see transferLeadership.
+func (r *Room) findVoterWithSpace(needFast bool) (raft.Server, bool) {
 	servers, err := r.Servers()
 	if err != nil {
 		return raft.Server{}, false
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), peer.HelloTimeout)
 	defer cancel()
-	answers := make(chan raft.Server, len(servers))
-	asked := 0
+	results := make(chan raft.Server, len(servers))
+	pending := 0
 	for _, s := range servers {
 		if s.Suffrage != raft.Voter || r.IsSelf(s) {
 			continue
 		}
-		asked++
+		pending++
 		go func() {
-			if r.Ask(ctx, string(s.Address), peer.VerbAdmin, roster.Admin{Op: "room", ID: string(s.ID), Swift: swift}) != nil {
+			if r.Ask(ctx, string(s.Address), peer.VerbAdmin, roster.Admin{Op: "room", ID: string(s.ID), Swift: needFast}) != nil {
 				s.ID = ""
 			}
-			answers <- s
+			results <- s
 		}()
 	}
-	for ; asked > 0; asked-- {
-		if s := <-answers; s.ID != "" {
+	for ; pending > 0; pending-- {
+		if s := <-results; s.ID != "" {
 			return s, true
 		}
 	}
 	return raft.Server{}, false
 }
 
-// Answer answers a leader that looks for a voter with room.
-func (r *Room) Answer(raftID string, swift bool) error {
+// Answer serves a leader that is looking for a successor. It returns nil if this
+// node has free space and, if needFast is set, its disk is not slow.
+func (r *Room) Answer(raftID string, needFast bool) error {
 	if raftID != r.Self {
 		return errs.New(errs.Invalid, nil, "this is server %s", r.Self)
 	}
-	if lack := r.lack.Load(); lack != nil {
-		return errs.New(errs.NotReady, lack, "node %s takes no writes", r.NodeID)
+	if spaceErr := r.spaceErr.Load(); spaceErr != nil {
+		return errs.New(errs.NotReady, spaceErr, "node %s takes no writes", r.NodeID)
 	}
-	if swift && r.Flushes.Slow() > 0 {
+	if needFast && r.Flushes.Slow() > 0 {
 		return errs.New(errs.NotReady, nil, "the disk of node %s is slow", r.NodeID)
 	}
 	return nil
 }
 
-// Trouble is what is wrong with the disk; empty for nothing.
+// Trouble describes what is wrong with the disk, or returns "" if it is healthy.
 func (r *Room) Trouble() string {
-	if lack := r.lack.Load(); lack != nil {
-		return lack.Error()
+	if spaceErr := r.spaceErr.Load(); spaceErr != nil {
+		return spaceErr.Error()
 	}
 	if took := r.Flushes.Slow(); took > 0 {
 		return fmt.Sprintf("the disk of %s is slow: a flush takes %v", r.Dir, took.Round(100*time.Millisecond))

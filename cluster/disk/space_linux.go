@@ -2,10 +2,11 @@ package disk
 
 import "syscall"
 
-// readOnly is the flag of a file system mounted read-only, ST_RDONLY.
+// readOnly is ST_RDONLY, the flag of a file system that is mounted read-only.
 const readOnly = 1
 
-// SpaceOf is what the file system of a directory has for this user.
+// SpaceOf returns the space that is available to this user on the file system of
+// dir.
 func SpaceOf(dir string) (Space, error) {
 	var s syscall.Statfs_t
 	if err := syscall.Statfs(dir, &s); err != nil {

@@ -4,5 +4,6 @@ package disk
 
 import "errors"
 
-// SpaceOf is not known here; a full disk is noticed by a write that fails.
+// SpaceOf is not supported on this platform. A full disk is detected when a write
+// fails.
 func SpaceOf(string) (Space, error) { return Space{}, errors.ErrUnsupported }
