@@ -8,69 +8,67 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// Ahead lets a leader send its new entries to the followers while its own disk
-// still writes them, instead of one after the other (Ongaro's thesis, section
-// 10.2.1, "Writing to the leader's disk in parallel"). It stands between Raft
-// and a log.
+// Ahead lets a leader replicate new entries while its own disk is still writing
+// them (Ongaro's thesis, section 10.2.1, "Writing to the leader's disk in
+// parallel"). It is a raft.LogStore that wraps another.
 //
-// What StoreLogs took ahead is pending until the log has it. Raft believes that
-// it is on disk, so that two rules keep that belief from doing harm, of which
-// the second is the owner's:
+// StoreLogs may return while its entries are still pending, although Raft assumes
+// that they are on disk. Two rules make that safe; the second is up to the owner:
 //
-//   - Nothing but a leader's own new commands is taken ahead. StoreLogs, and
-//     GetLog on a node that does not lead, wait until nothing is pending: a
-//     follower never tells a leader that it has an entry which is not on its
-//     disk, be it one that it took ahead while it led.
-//   - The owner lets no follower's answer for an entry reach Raft before
-//     Written says that the entry is on this disk
-//     (raftfix.Hooks). As the owner takes ahead only with two voters or more,
-//     no entry is committed without such an answer, hence none that this node
-//     has not on disk.
+//   - Only a leader's own new commands are deferred. Any other StoreLogs, and
+//     GetLog on a node that is not the leader, wait until nothing is pending. So a
+//     follower never acknowledges an entry that is not on its disk, even one that
+//     it deferred while it was the leader.
+//   - The owner holds back each follower's acknowledgement until Written reports
+//     that the entry is on the local disk (raftfix.Hooks). The owner allows
+//     deferring only with two or more voters, so every commit needs such an
+//     acknowledgement, and every committed entry is on this node's disk.
 //
-// All methods may be called concurrently, StoreLogs by one goroutine only.
+// All methods are safe for concurrent use, but only one goroutine may call
+// StoreLogs.
 type Ahead struct {
 	log raft.LogStore
-	// leads reports whether entries may be taken ahead now. It is called from
-	// Raft's own goroutine and those that it reads the log from.
+	// leads reports whether writes may be deferred now. It is called from Raft's
+	// main goroutine and from those that read the log.
 	leads func() bool
 
 	mu      sync.Mutex
-	changed *sync.Cond  // of pending, written, err, closed
-	pending []*raft.Log // in order; the first are being written
-	written uint64      // the last index that went through and is in the log
-	err     error       // of the write that failed: nothing is written after
+	changed *sync.Cond  // signals changes to pending, written, err and closed
+	pending []*raft.Log // in order; the first ones are being written
+	written uint64      // the last deferred index that has reached the log
+	err     error       // from a failed write; nothing is written after it
 	closed  bool
-	wakes   []wake // under mu
+	waiters []waiter // guarded by mu
 
 	taken atomic.Uint64
 	done  chan struct{}
 }
 
-// wake is somebody who waits for an index.
-type wake struct {
+// waiter is a caller of Written that is waiting for an index.
+type waiter struct {
 	index uint64
 	ready chan struct{}
 }
 
-// pendingMax bounds the entries that wait for the disk. The owner has only a
-// few under way at a time; this is against one that has not.
-const pendingMax = 64
+// maxPending limits the entries that wait for the disk. It is only a safeguard: the
+// owner has few in flight at a time.
+const maxPending = 64
 
 var _ raft.MonotonicLogStore = (*Ahead)(nil)
 
-// NewAhead returns an Ahead before a log without gaps. Close ends it, and
-// leaves the log open.
+// NewAhead wraps log, which must have no gaps. Close stops the Ahead but leaves log
+// open.
 func NewAhead(log raft.LogStore, leads func() bool) *Ahead {
 	a := &Ahead{log: log, leads: leads, done: make(chan struct{})}
 	a.changed = sync.NewCond(&a.mu)
-	go a.write()
+	go a.writeLoop()
 	return a
 }
 
 // IsMonotonic implements raft.MonotonicLogStore.
 func (a *Ahead) IsMonotonic() bool { return true }
 
-// Taken returns how many entries were taken ahead so far.
+// Taken returns how many entries have been deferred so far.
 func (a *Ahead) Taken() uint64 { return a.taken.Load() }
 
 // FirstIndex implements raft.LogStore.
@@ -94,7 +92,7 @@ func (a *Ahead) LastIndex() (uint64, error) {
 	return a.log.LastIndex()
 }
 
-// GetLog implements raft.LogStore. Errors are the log's.
+// GetLog implements raft.LogStore. It returns the underlying log's errors.
 func (a *Ahead) GetLog(index uint64, l *raft.Log) error {
 	if p := a.find(index); p != nil {
 		if a.leads() {
@@ -120,12 +118,12 @@ func (a *Ahead) find(index uint64) *raft.Log {
 // StoreLog implements raft.LogStore.
 func (a *Ahead) StoreLog(l *raft.Log) error { return a.StoreLogs([]*raft.Log{l}) }
 
-// StoreLogs implements raft.LogStore. The entries must not be changed after.
-// Errors are the log's: those of this call, or of an earlier one that had
-// returned nil, after which every call fails.
+// StoreLogs implements raft.LogStore. The entries must not be modified afterwards.
+// An error comes from the underlying log, either for this call or for an earlier
+// deferred write, after which every call fails.
 func (a *Ahead) StoreLogs(logs []*raft.Log) error {
-	if a.mayTake(logs) {
-		if taken, err := a.take(logs); taken || err != nil {
+	if a.mayDefer(logs) {
+		if queued, err := a.enqueue(logs); queued || err != nil {
 			return err
 		}
 	}
@@ -135,15 +133,15 @@ func (a *Ahead) StoreLogs(logs []*raft.Log) error {
 	return a.log.StoreLogs(logs)
 }
 
-// take makes the entries pending, if they go on where the log and what is
-// pending end, and there is room.
-func (a *Ahead) take(logs []*raft.Log) (bool, error) {
+// enqueue makes the entries pending, if they continue the log and fit within
+// maxPending.
+func (a *Ahead) enqueue(logs []*raft.Log) (bool, error) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if a.err != nil {
 		return false, a.err
 	}
-	if a.closed || len(a.pending)+len(logs) > pendingMax || !a.follows(logs) {
+	if a.closed || len(a.pending)+len(logs) > maxPending || !a.isContiguous(logs) {
 		return false, nil
 	}
 	a.pending = append(a.pending, logs...)
@@ -152,9 +150,9 @@ func (a *Ahead) take(logs []*raft.Log) (bool, error) {
 	return true, nil
 }
 
-// mayTake reports whether entries can be taken ahead. Changes of the
-// configuration can't: the voters that are counted would be others.
-func (a *Ahead) mayTake(logs []*raft.Log) bool {
+// mayDefer reports whether the entries may be written in the background. A
+// configuration change may not, because it changes which voters count.
+func (a *Ahead) mayDefer(logs []*raft.Log) bool {
 	for _, l := range logs {
 		if l == nil || l.Type == raft.LogConfiguration {
 			return false
@@ -163,9 +161,9 @@ func (a *Ahead) mayTake(logs []*raft.Log) bool {
 	return len(logs) > 0 && a.leads()
 }
 
-// follows reports whether logs are in order behind what is there. What is not
-// is for the log to refuse.
-func (a *Ahead) follows(logs []*raft.Log) bool {
+// isContiguous reports whether logs directly follow the stored and pending entries.
+// If not, the underlying log gets to reject them.
+func (a *Ahead) isContiguous(logs []*raft.Log) bool {
 	last := uint64(0)
 	if n := len(a.pending); n > 0 {
 		last = a.pending[n-1].Index
@@ -191,21 +189,21 @@ func (a *Ahead) DeleteRange(lo, hi uint64) error {
 	return a.log.DeleteRange(lo, hi)
 }
 
-// Written returns nil once the log has the entry at index, and every one before
-// it, if it was taken ahead; an error if it never will, and ErrClosed when gone
-// closes before.
-func (a *Ahead) Written(index uint64, gone <-chan struct{}) error {
+// Written blocks until the entry at index, and all before it, have reached the
+// underlying log. It returns an error if the write failed, and ErrClosed if cancel
+// is closed first.
+func (a *Ahead) Written(index uint64, cancel <-chan struct{}) error {
 	a.mu.Lock()
 	if n := len(a.pending); n == 0 || index < a.pending[0].Index {
 		defer a.mu.Unlock()
-		return nil // not taken ahead, or in the log since
+		return nil // never deferred, or already written
 	}
 	if a.err != nil {
 		defer a.mu.Unlock()
 		return a.err
 	}
-	w := wake{index, make(chan struct{})}
-	a.wakes = append(a.wakes, w)
+	w := waiter{index, make(chan struct{})}
+	a.waiters = append(a.waiters, w)
 	a.mu.Unlock()
 	select {
 	case <-w.ready:
@@ -215,7 +213,7 @@ func (a *Ahead) Written(index uint64, gone <-chan struct{}) error {
 			return a.err
 		}
 		return nil
-	case <-gone:
+	case <-cancel:
 		return ErrClosed
 	}
 }
@@ -230,9 +228,9 @@ func (a *Ahead) drain() error {
 	return a.err
 }
 
-// write brings what is pending to the log: what came while it wrote goes
-// together, with one flush.
-func (a *Ahead) write() {
+// writeLoop writes the pending entries. Those that arrive during a write are
+// batched into the next, with one flush.
+func (a *Ahead) writeLoop() {
 	defer close(a.done)
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -248,13 +246,13 @@ func (a *Ahead) write() {
 		err := a.log.StoreLogs(logs)
 		a.mu.Lock()
 		if err != nil {
-			// Everything stays pending: it must not look as if it were written.
+			// Keep the entries pending, so that they do not appear to be written.
 			a.err = err
 		} else {
 			a.written = logs[len(logs)-1].Index
 			a.pending = slices.Delete(a.pending, 0, len(logs))
 		}
-		a.wakes = slices.DeleteFunc(a.wakes, func(w wake) bool {
+		a.waiters = slices.DeleteFunc(a.waiters, func(w waiter) bool {
 			if err == nil && w.index > a.written {
 				return false
 			}
@@ -268,8 +266,8 @@ func (a *Ahead) write() {
 	}
 }
 
-// Close waits until what is pending is written, or can't be. Nothing is taken
-// ahead after.
+// Close waits until the pending entries are written or the write fails. Later
+// writes are not deferred.
 func (a *Ahead) Close() {
 	a.mu.Lock()
 	a.closed = true

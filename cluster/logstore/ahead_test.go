@@ -12,16 +12,16 @@ import (
 	"github.com/treenode/treenode/cluster/logstore"
 )
 
-// gatedLog is a log whose writes wait for the test.
+// gatedLog is a log whose writes block until the test releases them.
 type gatedLog struct {
 	*raft.InmemStore
-	pass    chan error // each write takes one
-	begun   chan int   // told how many entries a write has
+	pass    chan error // each write receives its result here
+	started chan int   // receives the number of entries of each write
 	deletes atomic.Int64
 }
 
 func (g *gatedLog) StoreLogs(logs []*raft.Log) error {
-	g.begun <- len(logs)
+	g.started <- len(logs)
 	if err := <-g.pass; err != nil {
 		return err
 	}
@@ -40,10 +40,10 @@ type aheadTest struct {
 	leads atomic.Bool
 }
 
-// newAhead returns one of a leader, before a log with the entry 1.
+// newAhead returns a leader's Ahead over a log that contains entry 1.
 func newAhead(t *testing.T) *aheadTest {
 	t.Helper()
-	g := &gatedLog{InmemStore: raft.NewInmemStore(), pass: make(chan error), begun: make(chan int, 16)}
+	g := &gatedLog{InmemStore: raft.NewInmemStore(), pass: make(chan error), started: make(chan int, 16)}
 	if err := g.InmemStore.StoreLogs(commands(1, 1)); err != nil {
 		t.Fatal(err)
 	}
@@ -68,9 +68,9 @@ func (a *aheadTest) store(from, to uint64) {
 	}
 }
 
-// during runs f in the background and returns what waits for its end; it fails
-// the test if f ends before that is called, which only a bug can make happen.
-func (a *aheadTest) during(what string, f func() error) func() error {
+// expectBlocked runs f in the background, and fails the test if it returns right
+// away. It returns a function that waits for f's result.
+func (a *aheadTest) expectBlocked(what string, f func() error) func() error {
 	a.Helper()
 	done := make(chan error, 1)
 	go func() { done <- f() }()
@@ -91,7 +91,7 @@ func (a *aheadTest) during(what string, f func() error) func() error {
 	}
 }
 
-func TestAheadIsSeenByALeader(t *testing.T) {
+func TestAheadLeaderReadsPendingEntries(t *testing.T) {
 	a := newAhead(t)
 	a.store(2, 3)
 	a.store(4, 4)
@@ -108,11 +108,11 @@ func TestAheadIsSeenByALeader(t *testing.T) {
 		t.Fatalf("the log has entry %d already", last)
 	}
 	a.log.pass <- nil
-	if n := <-a.log.begun; n != 2 && n != 3 {
+	if n := <-a.log.started; n != 2 && n != 3 {
 		t.Errorf("first %d entries were written", n)
 	}
 	go func() {
-		for range a.log.begun {
+		for range a.log.started {
 		}
 	}()
 	go func() {
@@ -129,8 +129,7 @@ func TestAheadIsSeenByALeader(t *testing.T) {
 	}
 }
 
-// Whoever is told that an entry is there must find it on the disk, but for the
-// goroutines of a leader.
+// Only a leader may see an entry before it is on disk; every other call waits.
 func TestAheadWaitsForTheDisk(t *testing.T) {
 	for _, c := range []struct {
 		name string
@@ -160,8 +159,8 @@ func TestAheadWaitsForTheDisk(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			a := newAhead(t)
 			a.store(2, 2)
-			<-a.log.begun
-			end := a.during(c.name, func() error { return c.call(a) })
+			<-a.log.started
+			end := a.expectBlocked(c.name, func() error { return c.call(a) })
 			go func() {
 				for {
 					a.log.pass <- nil
@@ -180,11 +179,11 @@ func TestAheadWaitsForTheDisk(t *testing.T) {
 func TestAheadAfterAFailedWrite(t *testing.T) {
 	a := newAhead(t)
 	a.store(2, 2)
-	end := a.during("Written", func() error { return a.Written(2, nil) })
+	end := a.expectBlocked("Written", func() error { return a.Written(2, nil) })
 	broken := errors.New("the disk is broken")
 	a.log.pass <- broken
-	// Before it is known, entries are still taken: the caller of Written learns
-	// of it once it is.
+	// Entries are accepted until the failure is known. Written then returns the
+	// error.
 	if err := end(); !errors.Is(err, broken) {
 		t.Errorf("Written: %v", err)
 	}
@@ -209,12 +208,12 @@ func TestAheadAfterAFailedWrite(t *testing.T) {
 	}
 }
 
-func TestAheadWrittenIsGivenUp(t *testing.T) {
+func TestAheadWrittenCanceled(t *testing.T) {
 	a := newAhead(t)
 	a.store(2, 2)
-	gone := make(chan struct{})
-	end := a.during("Written", func() error { return a.Written(2, gone) })
-	close(gone)
+	cancel := make(chan struct{})
+	end := a.expectBlocked("Written", func() error { return a.Written(2, cancel) })
+	close(cancel)
 	if err := end(); !errors.Is(err, logstore.ErrClosed) {
 		t.Error(err)
 	}
@@ -222,8 +221,8 @@ func TestAheadWrittenIsGivenUp(t *testing.T) {
 	a.Close()
 }
 
-// What is out of order is for the log to refuse.
-func TestAheadKeepsTheOrder(t *testing.T) {
+// Out-of-order entries reach the underlying log, which rejects them.
+func TestAheadRejectsOutOfOrderEntries(t *testing.T) {
 	path := t.TempDir() + "/raft-wal"
 	store, err := logstore.Open(path, logstore.Options{Engine: logstore.EngineWAL})
 	if err != nil {

@@ -15,18 +15,18 @@ import (
 	"github.com/treenode/treenode/cluster/atrest"
 )
 
-// Copy is a store opened on a copy of its files, for reading a log that must
-// not change: opening one repairs what a crash left unfinished. Close removes
+// Copy is a Store opened on a copy of its files. Use it to read a log that must not
+// change, since opening a log repairs what a crash left incomplete. Close removes
 // the copy.
 type Copy struct {
 	*Store
 	dir string
 }
 
-// OpenCopy copies the store at path to the directory for temporary files and
-// opens the copy. No other process may have the store open; one that wants to
-// waits meanwhile. Errors are those of Open, and name the original. Keys may be
-// nil.
+// OpenCopy copies the store at path to the temporary directory and opens the copy.
+// It fails if another process has the store open, and blocks other processes from
+// opening it during the copy. The errors are as for Open, and name the original
+// path. keys may be nil.
 func OpenCopy(path string, engine Engine, keys *atrest.Keys) (_ *Copy, err error) {
 	dir, err := os.MkdirTemp("", "treenode-log-")
 	if err != nil {
@@ -43,11 +43,11 @@ func OpenCopy(path string, engine Engine, keys *atrest.Keys) (_ *Copy, err error
 	}
 	inner, err := openInner(to, engine)
 	if err != nil {
-		return nil, named(openFailure(path, err), to, path)
+		return nil, withOriginalPath(openFailure(path, err), to, path)
 	}
 	s, err := New(path, inner, Options{Engine: engine, Keys: atrest.NewRing(keys)})
 	if err != nil {
-		return nil, errors.Join(named(err, to, path), inner.Close())
+		return nil, errors.Join(withOriginalPath(err, to, path), inner.Close())
 	}
 	return &Copy{s, dir}, nil
 }
@@ -55,8 +55,8 @@ func OpenCopy(path string, engine Engine, keys *atrest.Keys) (_ *Copy, err error
 // Close closes the store and removes the copy.
 func (c *Copy) Close() error { return errors.Join(c.Store.Close(), os.RemoveAll(c.dir)) }
 
-// copyLocked copies a store with the shared lock of its database held: whoever
-// has it open for writing has that to itself.
+// copyLocked copies a store while holding a shared lock on its database. A writer
+// would hold that lock exclusively.
 func copyLocked(path, to string, engine Engine) error {
 	database := path
 	if engine == EngineWAL {
@@ -66,7 +66,7 @@ func copyLocked(path, to string, engine Engine) error {
 		return err
 	}
 	var db *bbolt.DB
-	err := guard(func() (err error) {
+	err := catchPanic(func() (err error) {
 		db, err = bbolt.Open(database, fileMode, &bbolt.Options{ReadOnly: true, Timeout: lockTimeout})
 		return err
 	})
@@ -75,7 +75,7 @@ func copyLocked(path, to string, engine Engine) error {
 		return err
 	case err == nil:
 		defer db.Close() //nolint:errcheck // opened for reading only
-	default: // too damaged for anybody to have it open; opening the copy says how
+	default: // too corrupt to be open elsewhere; opening the copy reports the details
 	}
 	if engine != EngineWAL {
 		return copyFile(path, to)
@@ -112,8 +112,8 @@ func copyFile(from, to string) (err error) {
 	return errors.Join(err, out.Close())
 }
 
-// named makes an error about the copy name the original.
-func named(err error, copied, path string) error {
+// withOriginalPath rewrites the paths in err from the copy to the original.
+func withOriginalPath(err error, copied, path string) error {
 	var corrupt *CorruptError
 	var open *OpenError
 	var file *fs.PathError

@@ -18,8 +18,8 @@ import (
 	"go.etcd.io/bbolt"
 )
 
-// edit changes the closed file at path behind the store's back.
-func edit(t *testing.T, path string, f func(logs, stable *bbolt.Bucket) error) {
+// editBolt modifies the file of a closed store directly.
+func editBolt(t *testing.T, path string, f func(logs, stable *bbolt.Bucket) error) {
 	t.Helper()
 	db, err := bbolt.Open(path, 0o600, &bbolt.Options{NoFreelistSync: true, NoSync: true})
 	if err != nil {
@@ -35,9 +35,8 @@ func edit(t *testing.T, path string, f func(logs, stable *bbolt.Bucket) error) {
 
 func indexKey(index uint64) []byte { return binary.BigEndian.AppendUint64(nil, index) }
 
-// TestEveryByteOfAnEntry damages each byte of a stored entry in each of its
-// bits and in all of them at once, and expects every single one to be noticed.
-func TestEveryByteOfAnEntry(t *testing.T) {
+// Flipping any single bit of a stored entry, or all bits of any byte, is detected.
+func TestEntryBitFlipsDetected(t *testing.T) {
 	samples := map[string]raft.Log{
 		"full":  {Term: 4, Type: raft.LogConfiguration, Data: []byte("some data"), Extensions: []byte("ext"), AppendedAt: time.Unix(1e9, 5)},
 		"plain": {Term: 1, Type: raft.LogCommand, Data: []byte("x")},
@@ -48,8 +47,8 @@ func TestEveryByteOfAnEntry(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			path := dbPath(t)
 			s := mustOpen(t, path, Options{})
-			// One copy of the entry for each change. Their indexes are of the
-			// same encoded length.
+			// Store one copy of the entry for each change, at indexes with the same
+			// encoded length.
 			const first = 1 << 20
 			var logs []*raft.Log
 			for i := range uint64(5000) {
@@ -61,7 +60,7 @@ func TestEveryByteOfAnEntry(t *testing.T) {
 			mustClose(t, s)
 
 			changed, size := uint64(0), 0
-			edit(t, path, func(logs, _ *bbolt.Bucket) error {
+			editBolt(t, path, func(logs, _ *bbolt.Bucket) error {
 				size = len(logs.Get(indexKey(first)))
 				for position := range size {
 					for _, mask := range masks {
@@ -76,8 +75,8 @@ func TestEveryByteOfAnEntry(t *testing.T) {
 				}
 				return nil
 			})
-			var told failures
-			s = mustOpen(t, path, Options{OnFailure: told.add})
+			var reported failures
+			s = mustOpen(t, path, Options{OnFailure: reported.add})
 			for i := range uint64(5000) {
 				l := raft.Log{Term: 77}
 				err := s.GetLog(first+i, &l)
@@ -92,7 +91,7 @@ func TestEveryByteOfAnEntry(t *testing.T) {
 					t.Errorf("byte %d of %d, mask %02x: %v, %+v", i/uint64(len(masks)), size, masks[i%uint64(len(masks))], err, l)
 				}
 			}
-			if got := told.all(); len(got) != 1 || !errors.As(got[0], new(*CorruptError)) {
+			if got := reported.all(); len(got) != 1 || !errors.As(got[0], new(*CorruptError)) {
 				t.Errorf("OnFailure was told %v", got)
 			}
 			t.Logf("%d changes in %d bytes", changed, size)
@@ -100,7 +99,7 @@ func TestEveryByteOfAnEntry(t *testing.T) {
 	}
 }
 
-func TestEveryByteOfAStableValue(t *testing.T) {
+func TestStableValueCorruptionDetected(t *testing.T) {
 	path := dbPath(t)
 	s := mustOpen(t, path, Options{})
 	key := []byte("CurrentTerm")
@@ -110,20 +109,20 @@ func TestEveryByteOfAStableValue(t *testing.T) {
 	mustClose(t, s)
 	for _, of := range [][]byte{key, headerKey} {
 		var good []byte
-		edit(t, path, func(_, stable *bbolt.Bucket) error { good = bytes.Clone(stable.Get(of)); return nil })
+		editBolt(t, path, func(_, stable *bbolt.Bucket) error { good = bytes.Clone(stable.Get(of)); return nil })
 		for position := range good {
-			edit(t, path, func(_, stable *bbolt.Bucket) error {
+			editBolt(t, path, func(_, stable *bbolt.Bucket) error {
 				bad := bytes.Clone(good)
 				bad[position] ^= 0xff
 				return stable.Put(of, bad)
 			})
-			var told failures
-			s, err := Open(path, Options{OnFailure: told.add})
+			var reported failures
+			s, err := Open(path, Options{OnFailure: reported.add})
 			if err == nil {
 				_, err = s.GetUint64(key)
 				mustClose(t, s)
-				if len(told.all()) != 1 {
-					t.Errorf("byte %d of %q: told %v", position, of, told.all())
+				if len(reported.all()) != 1 {
+					t.Errorf("byte %d of %q: told %v", position, of, reported.all())
 				}
 			}
 			var corrupt *CorruptError
@@ -131,7 +130,7 @@ func TestEveryByteOfAStableValue(t *testing.T) {
 				t.Errorf("byte %d of %q: %v", position, of, err)
 			}
 		}
-		edit(t, path, func(_, stable *bbolt.Bucket) error { return stable.Put(of, good) })
+		editBolt(t, path, func(_, stable *bbolt.Bucket) error { return stable.Put(of, good) })
 	}
 }
 
@@ -163,18 +162,18 @@ func TestMovedAndMissing(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			path := dbPath(t)
 			s := mustOpen(t, path, Options{})
-			mustStore(t, s, run(1, 10)...)
+			mustStore(t, s, makeLogs(1, 10)...)
 			if err := errors.Join(s.SetUint64(current, 4), s.SetUint64(vote, 3)); err != nil {
 				t.Fatal(err)
 			}
 			mustClose(t, s)
-			edit(t, path, c.change)
-			var told failures
-			s, err := Open(path, Options{OnFailure: told.add})
+			editBolt(t, path, c.change)
+			var reported failures
+			s, err := Open(path, Options{OnFailure: reported.add})
 			if err == nil {
 				defer s.Close()
-				if err = s.Scrub(t.Context(), nil); len(told.all()) != 1 {
-					t.Errorf("OnFailure was told %v", told.all())
+				if err = s.Scrub(t.Context(), nil); len(reported.all()) != 1 {
+					t.Errorf("OnFailure was told %v", reported.all())
 				}
 			}
 			var corrupt *CorruptError
@@ -188,11 +187,10 @@ func TestMovedAndMissing(t *testing.T) {
 	}
 }
 
-// TestMovedWithItsIndex moves an entry so that its record claims to belong
-// there.
+// A moved entry is detected even if its record claims the new index.
 func TestMovedWithItsIndex(t *testing.T) {
 	s := mustOpen(t, dbPath(t), Options{})
-	mustStore(t, s, run(1, 10)...)
+	mustStore(t, s, makeLogs(1, 10)...)
 	var outer raft.Log
 	if err := s.inner.GetLog(6, &outer); err != nil {
 		t.Fatal(err)
@@ -207,12 +205,12 @@ func TestMovedWithItsIndex(t *testing.T) {
 	}
 }
 
-// TestDamagedMeta: with one damaged meta page the library would go back to the
-// state before the last write.
-func TestDamagedMeta(t *testing.T) {
+// With one corrupt meta page, the library would revert to the state before the last
+// write.
+func TestCorruptMetaPage(t *testing.T) {
 	path := dbPath(t)
 	s := mustOpen(t, path, Options{})
-	mustStore(t, s, run(1, 1)...)
+	mustStore(t, s, makeLogs(1, 1)...)
 	mustClose(t, s)
 	good, err := os.ReadFile(path)
 	if err != nil {
@@ -232,10 +230,10 @@ func TestDamagedMeta(t *testing.T) {
 	}
 }
 
-// TestHoleWhileOpen takes an entry away under a running store.
+// An entry that disappears from an open store is reported as corruption.
 func TestHoleWhileOpen(t *testing.T) {
 	s := mustOpen(t, dbPath(t), Options{})
-	mustStore(t, s, run(1, 10)...)
+	mustStore(t, s, makeLogs(1, 10)...)
 	if err := s.inner.DeleteRange(5, 5); err != nil {
 		t.Fatal(err)
 	}
@@ -245,19 +243,19 @@ func TestHoleWhileOpen(t *testing.T) {
 	}
 }
 
-// TestDamageAnywhereInTheFile flips bytes of the file itself: page headers,
-// tree nodes, meta pages, free pages. Whatever is hit, the store must say so
-// or give back everything it was given; it must not crash.
-func TestDamageAnywhereInTheFile(t *testing.T) {
+// Random bytes of the file are corrupted: page headers, tree nodes, meta pages and
+// free pages. The store must either report corruption or return all its data, and
+// must not crash.
+func TestRandomFileCorruption(t *testing.T) {
 	seed := uint64(time.Now().UnixNano())
 	t.Logf("seed %d", seed)
 	rnd := rand.New(rand.NewPCG(seed, 1))
 	path := dbPath(t)
 	s := mustOpen(t, path, Options{})
-	mustStore(t, s, run(1, 900)...)
+	mustStore(t, s, makeLogs(1, 900)...)
 	big := &raft.Log{Index: 901, Term: 3, Data: bytes.Repeat([]byte("big"), 9000)}
 	mustStore(t, s, big)
-	mustStore(t, s, run(902, 300)...)
+	mustStore(t, s, makeLogs(902, 300)...)
 	if err := errors.Join(s.DeleteRange(1, 200), s.SetUint64([]byte("CurrentTerm"), 3), s.Set([]byte("LastVoteCand"), []byte("a"))); err != nil {
 		t.Fatal(err)
 	}
@@ -267,7 +265,7 @@ func TestDamageAnywhereInTheFile(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	found, harmless := 0, 0
+	detected, harmless := 0, 0
 	pages := len(good) / os.Getpagesize()
 	for i := range 200 {
 		position := rnd.IntN(len(good))
@@ -276,7 +274,8 @@ func TestDamageAnywhereInTheFile(t *testing.T) {
 		}
 		bad := bytes.Clone(good)
 		bad[position] ^= byte(1 + rnd.IntN(255))
-		// A new file each time: one that could not be opened may stay locked.
+		// Use a new file each time, because one that failed to open may stay
+		// locked.
 		path := filepath.Join(t.TempDir(), "raft.db")
 		if err := os.WriteFile(path, bad, 0o600); err != nil {
 			t.Fatal(err)
@@ -286,7 +285,7 @@ func TestDamageAnywhereInTheFile(t *testing.T) {
 			if !errors.As(err, new(*CorruptError)) {
 				t.Fatalf("byte %d: %T %v", position, err, err)
 			}
-			found++
+			detected++
 			continue
 		}
 		err = s.Scrub(t.Context(), nil)
@@ -295,7 +294,7 @@ func TestDamageAnywhereInTheFile(t *testing.T) {
 			if got := contents(t, s); !reflect.DeepEqual(got, want) {
 				t.Errorf("byte %d: the contents changed unnoticed", position)
 			}
-		} else if found++; !errors.As(err, new(*CorruptError)) {
+		} else if detected++; !errors.As(err, new(*CorruptError)) {
 			t.Errorf("byte %d: %v", position, err)
 		}
 		if err := s.Close(); err != nil {
@@ -305,13 +304,13 @@ func TestDamageAnywhereInTheFile(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	t.Logf("%d noticed, %d of no consequence", found, harmless)
-	if found == 0 || harmless == 0 {
+	t.Logf("%d noticed, %d of no consequence", detected, harmless)
+	if detected == 0 || harmless == 0 {
 		t.Error("one of the two outcomes never came up")
 	}
 }
 
-// contents reads all that a store holds.
+// contents reads all entries and stable values of a store.
 func contents(t *testing.T, s *Store) map[any]any {
 	t.Helper()
 	all := map[any]any{}
@@ -333,13 +332,13 @@ func contents(t *testing.T, s *Store) map[any]any {
 	return all
 }
 
-// TestShortenedFile cuts the file under a running store. The pages beyond its
-// end fault when they are read.
+// If the file of an open store is truncated, reading the mapped pages beyond its
+// end faults.
 func TestShortenedFile(t *testing.T) {
 	path := dbPath(t)
-	var told failures
-	s := mustOpen(t, path, Options{OnFailure: told.add})
-	big := run(1, 40)
+	var reported failures
+	s := mustOpen(t, path, Options{OnFailure: reported.add})
+	big := makeLogs(1, 40)
 	for _, l := range big {
 		l.Data = bytes.Repeat([]byte("x"), 20_000)
 	}
@@ -348,8 +347,8 @@ func TestShortenedFile(t *testing.T) {
 		t.Fatal(err)
 	}
 	err := s.Scrub(t.Context(), nil)
-	if !errors.As(err, new(*CorruptError)) || len(told.all()) != 1 {
-		t.Fatalf("%v; told %v", err, told.all())
+	if !errors.As(err, new(*CorruptError)) || len(reported.all()) != 1 {
+		t.Fatalf("%v; told %v", err, reported.all())
 	}
 	t.Log(err)
 }
@@ -380,7 +379,7 @@ func TestScrub(t *testing.T) {
 	if err := s.Scrub(t.Context(), func(uint64) error { return errors.New("an empty log was visited") }); err != nil {
 		t.Fatal(err)
 	}
-	mustStore(t, s, run(10, 100)...)
+	mustStore(t, s, makeLogs(10, 100)...)
 	var visited []uint64
 	if err := s.Scrub(t.Context(), func(index uint64) error { visited = append(visited, index); return nil }); err != nil {
 		t.Fatal(err)
@@ -404,7 +403,7 @@ func TestScrub(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	// The log is compacted past the scrub and truncated before it.
+	// Compact the log past the scrub's position, and truncate its end.
 	visited = nil
 	if err := s.Scrub(t.Context(), func(index uint64) error {
 		visited = append(visited, index)
@@ -420,10 +419,10 @@ func TestScrub(t *testing.T) {
 	}
 }
 
-func TestScrubIsSlow(t *testing.T) {
+func TestScrubRateLimit(t *testing.T) {
 	for _, c := range []struct{ perSecond, entries int }{{1000, 101}, {50, 6}} {
 		s := mustOpen(t, dbPath(t), Options{ScrubPerSecond: c.perSecond})
-		mustStore(t, s, run(1, c.entries)...)
+		mustStore(t, s, makeLogs(1, c.entries)...)
 		start := time.Now()
 		if err := s.Scrub(t.Context(), nil); err != nil {
 			t.Fatal(err)

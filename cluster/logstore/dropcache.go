@@ -7,10 +7,11 @@ import (
 	"path/filepath"
 )
 
-// DropCache has the next reads of stores come from the disk. After a flush has
-// failed, the kernel may hold pages that are marked as written and are not, and
-// a process that reads them back would count on what a power cut takes away.
-// The stores must be closed. A path that does not exist is skipped.
+// DropCache evicts the stores at paths from the page cache, so that the next reads
+// come from the disk. After a failed flush, the kernel may hold pages that are
+// marked clean but were never written, and a process that read them would rely on
+// data that a power failure destroys. The stores must be closed. Paths that do not
+// exist are skipped.
 func DropCache(paths ...string) error {
 	for _, path := range paths {
 		err := filepath.WalkDir(path, func(name string, e fs.DirEntry, err error) error {

@@ -7,11 +7,11 @@ import (
 	"syscall"
 )
 
-// dontNeed is POSIX_FADV_DONTNEED. Pages that are not written yet stay.
-const dontNeed = 4
+// fadviseDontNeed is POSIX_FADV_DONTNEED. It does not evict dirty pages.
+const fadviseDontNeed = 4
 
 func dropPages(f *os.File) error {
-	if _, _, errno := syscall.Syscall6(syscall.SYS_FADVISE64, f.Fd(), 0, 0, dontNeed, 0, 0); errno != 0 {
+	if _, _, errno := syscall.Syscall6(syscall.SYS_FADVISE64, f.Fd(), 0, 0, fadviseDontNeed, 0, 0); errno != 0 {
 		return errno
 	}
 	return nil

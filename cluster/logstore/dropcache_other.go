@@ -4,5 +4,5 @@ package logstore
 
 import "os"
 
-// dropPages does nothing where the system has no such call.
+// dropPages does nothing on this platform.
 func dropPages(*os.File) error { return nil }

@@ -9,12 +9,12 @@ import (
 var (
 	// ErrClosed is returned by every call after Close.
 	ErrClosed = errors.New("log store is closed")
-	// ErrLocked is the cause inside an *OpenError when another process, or
-	// another Store of this one, has the file open.
+	// ErrLocked is wrapped by an *OpenError if another process, or another Store in
+	// this one, has the file open.
 	ErrLocked = errors.New("the file is in use by another process")
 )
 
-// OpenError is a file that could not be opened or created. The file is
+// OpenError reports a file that could not be opened or created. The file is
 // unchanged.
 type OpenError struct {
 	Path string
@@ -27,17 +27,17 @@ func (e *OpenError) Error() string { return fmt.Sprintf("open log store %s: %v",
 // Unwrap returns the cause.
 func (e *OpenError) Unwrap() error { return e.Err }
 
-// CorruptError is damage found on disk: something was written and something
-// else, or nothing, came back.
+// CorruptError reports data on disk that is missing or differs from what was
+// written.
 type CorruptError struct {
 	Path string
-	// Index is the damaged entry. 0 when the damage is elsewhere.
+	// Index is the corrupt entry, or 0 if the corruption is elsewhere.
 	Index uint64
-	// Key is the damaged stable value. Empty when the damage is elsewhere.
+	// Key is the corrupt stable value, or empty if the corruption is elsewhere.
 	Key string
-	// Reason says what does not match.
+	// Reason describes the mismatch.
 	Reason string
-	// Err is the cause, if there is one.
+	// Err is the underlying error, if any.
 	Err error
 }
 
@@ -60,8 +60,8 @@ func (e *CorruptError) Error() string {
 // Unwrap returns the cause.
 func (e *CorruptError) Unwrap() error { return e.Err }
 
-// StallError is a call that has been in flight for too long. The call itself
-// may still come back.
+// StallError reports a call that has been blocked for too long. The call may still
+// return.
 type StallError struct {
 	Path string
 	Op   Op
@@ -74,8 +74,8 @@ func (e *StallError) Error() string {
 	return fmt.Sprintf("log store %s: %s has been in flight for %v", e.Path, e.Op, e.After.Round(time.Millisecond))
 }
 
-// WriteError is the failed write that poisoned the store. Whether the write is
-// on disk is unknown.
+// WriteError reports the failed write that poisoned the store. The write may or may
+// not be on disk.
 type WriteError struct {
 	Path string
 	Op   Op
@@ -90,8 +90,8 @@ func (e *WriteError) Error() string {
 // Unwrap returns the cause.
 func (e *WriteError) Unwrap() error { return e.Err }
 
-// OrderError is a write that would leave a gap in the log. It is a bug of the
-// caller; nothing was written and the store goes on.
+// OrderError reports a write that would leave a gap in the log, which is a bug in
+// the caller. Nothing was written, and the store remains usable.
 type OrderError struct {
 	Path   string
 	Op     Op
@@ -103,8 +103,8 @@ func (e *OrderError) Error() string {
 	return fmt.Sprintf("log store %s: %s refused: %s", e.Path, e.Op, e.Reason)
 }
 
-// KeyError is a stable key that the store does not take. Nothing was written
-// and the store goes on.
+// KeyError reports an invalid stable key. Nothing was written, and the store
+// remains usable.
 type KeyError struct {
 	Path   string
 	Reason string

@@ -8,10 +8,10 @@ import (
 	"time"
 )
 
-// Op names a call of the store, for errors and for Options.Observe.
+// Op names an operation of the store, for errors and for Options.Observe.
 type Op string
 
-// The calls that reach the disk.
+// The operations that access the disk.
 const (
 	OpOpen        Op = "Open"
 	OpGetLog      Op = "GetLog"
@@ -26,80 +26,80 @@ const (
 // changesDisk reports whether the operation writes.
 func (o Op) changesDisk() bool { return o == OpStoreLogs || o == OpDeleteRange || o == OpSet }
 
-// openPatience is how many times longer than a call an Open may take: it reads
-// the structure of the whole log, and nothing waits for it that another node
-// could do.
-const openPatience = 12
+// openTimeoutFactor multiplies the stall timeout for Open. Open reads the structure
+// of the whole log, and delays no work that another node could take over.
+const openTimeoutFactor = 12
 
-// watchdog reports calls that stay in flight for too long, and tells the
-// owner of failures. The zero value is not ready for use.
+// watchdog detects stalled calls, and reports failures to the store's owner. The
+// zero value is not usable.
 type watchdog struct {
-	path    string
-	timeout time.Duration
-	observe func(Op, time.Duration)
-	failure func(error)
-	stalled func(*StallError) // runs before failure; nil: nothing
+	path      string
+	timeout   time.Duration
+	observe   func(Op, time.Duration)
+	onFailure func(error)
+	onStall   func(*StallError) // runs before onFailure; may be nil
 
-	// One per kind of failure. A second failure of a kind waits until the
-	// owner has been told of the first: its error must not reach Raft, which
-	// may panic on it, before the owner had its say.
+	// There is one Once per kind of failure. A second failure of a kind blocks
+	// until onFailure has returned for the first, because Raft may panic on the
+	// error and must not see it before the owner has.
 	stallOnce, writeOnce, corruptOnce sync.Once
 
-	damaged atomic.Bool // a CorruptError was met
+	sawCorruption atomic.Bool // a CorruptError has occurred
 }
 
-// flight is one call in flight.
-type flight struct {
+// inFlightCall is a call that the watchdog is timing.
+type inFlightCall struct {
 	op    Op
 	start time.Time
 	timer *time.Timer
 }
 
-func (w *watchdog) begin(op Op) flight {
+func (w *watchdog) begin(op Op) inFlightCall {
 	start, timeout := time.Now(), w.timeout
 	if op == OpOpen {
-		timeout *= openPatience
+		timeout *= openTimeoutFactor
 	}
-	return flight{op: op, start: start, timer: time.AfterFunc(timeout, func() {
+	return inFlightCall{op: op, start: start, timer: time.AfterFunc(timeout, func() {
 		err := &StallError{Path: w.path, Op: op, After: time.Since(start)}
-		if w.stalled != nil {
-			w.stalled(err)
+		if w.onStall != nil {
+			w.onStall(err)
 		}
-		w.tell(&w.stallOnce, err)
+		w.notifyOnce(&w.stallOnce, err)
 	})}
 }
 
-func (w *watchdog) end(f flight) {
+func (w *watchdog) end(f inFlightCall) {
 	f.timer.Stop()
 	if w.observe != nil {
 		w.observe(f.op, time.Since(f.start))
 	}
 }
 
-func (w *watchdog) tell(once *sync.Once, err error) {
+func (w *watchdog) notifyOnce(once *sync.Once, err error) {
 	once.Do(func() {
-		if w.failure != nil {
-			w.failure(err)
+		if w.onFailure != nil {
+			w.onFailure(err)
 		}
 	})
 }
 
-// corrupt tells the owner of err and returns it.
-func (w *watchdog) corrupt(err *CorruptError) error {
-	w.damaged.Store(true)
-	w.tell(&w.corruptOnce, err)
+// reportCorrupt reports err to the owner and returns it.
+func (w *watchdog) reportCorrupt(err *CorruptError) error {
+	w.sawCorruption.Store(true)
+	w.notifyOnce(&w.corruptOnce, err)
 	return err
 }
 
-// panicError is a panic of the database library, or a memory fault in the file
-// that it maps (the file became shorter, or the medium gave a read error).
+// panicError is a panic in the database library, or a memory fault in its mapped
+// file, caused by truncation or a read error of the medium.
 type panicError struct{ value any }
 
 func (e *panicError) Error() string { return fmt.Sprintf("the database library panicked: %v", e.value) }
 
-// guard runs f and turns a panic and a memory fault into an error. The library
-// trusts the structure of its file; damage there surfaces as either.
-func guard(f func() error) (err error) {
+// catchPanic runs f and converts a panic or a memory fault into an error. The
+// library trusts the structure of its file, so corruption there surfaces as one of
+// the two.
+func catchPanic(f func() error) (err error) {
 	old := debug.SetPanicOnFault(true)
 	defer func() {
 		debug.SetPanicOnFault(old)

@@ -11,7 +11,7 @@ import (
 	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
 )
 
-// faulty is an inner store of which calls can be made to fail or to hang.
+// faulty is an Inner whose calls can be made to fail or hang.
 type faulty struct {
 	Inner
 	mu     sync.Mutex
@@ -111,9 +111,9 @@ func panicOn(which Op) func(Op) error {
 	}
 }
 
-// writes are the three kinds of writes, each of which fits the log 1 to 10.
+// writes are the three kinds of writes, each valid for a log with entries 1 to 10.
 var writes = map[Op]func(*Store) error{
-	OpStoreLogs:   func(s *Store) error { return s.StoreLogs(run(11, 1)) },
+	OpStoreLogs:   func(s *Store) error { return s.StoreLogs(makeLogs(11, 1)) },
 	OpDeleteRange: func(s *Store) error { return s.DeleteRange(1, 3) },
 	OpSet:         func(s *Store) error { return s.SetUint64([]byte("k"), 2) },
 }
@@ -122,9 +122,9 @@ func TestFailedWritePoisons(t *testing.T) {
 	for op, write := range writes {
 		for name, injected := range map[string]func(Op) error{"error": failOn(op), "panic": panicOn(op)} {
 			t.Run(string(op)+" "+name, func(t *testing.T) {
-				var told failures
-				s, inner := newFaulty(t, Options{OnFailure: told.add})
-				mustStore(t, s, run(1, 10)...)
+				var reported failures
+				s, inner := newFaulty(t, Options{OnFailure: reported.add})
+				mustStore(t, s, makeLogs(1, 10)...)
 				if err := s.SetUint64([]byte("k"), 1); err != nil {
 					t.Fatal(err)
 				}
@@ -137,20 +137,20 @@ func TestFailedWritePoisons(t *testing.T) {
 				if name == "error" && !errors.Is(first, errDisk) {
 					t.Fatalf("%v does not have the cause", first)
 				}
-				inner.inject(nil) // the disk is well again, which must not matter
+				inner.inject(nil) // the disk recovers, which must make no difference
 				reached := inner.writes.Load()
 				for other, write := range writes {
-					if err := write(s); err != first { //nolint:errorlint // the very same error is promised
+					if err := write(s); err != first { //nolint:errorlint // it must be the identical error
 						t.Errorf("%s after the failure: %v", other, err)
 					}
 				}
 				if got := inner.writes.Load(); got != reached {
 					t.Errorf("%d writes reached the disk after the failure", got-reached)
 				}
-				if s.Err() != first { //nolint:errorlint // the very same error is promised
+				if s.Err() != first { //nolint:errorlint // it must be the identical error
 					t.Errorf("Err is %v", s.Err())
 				}
-				if got := told.all(); len(got) != 1 || got[0] != first { //nolint:errorlint // the very same error is promised
+				if got := reported.all(); len(got) != 1 || got[0] != first { //nolint:errorlint // it must be the identical error
 					t.Errorf("OnFailure was told %v", got)
 				}
 				if err := s.GetLog(5, &raft.Log{}); err != nil {
@@ -164,10 +164,10 @@ func TestFailedWritePoisons(t *testing.T) {
 	}
 }
 
-// TestNoWriteOvertakesAFailure lets writes queue up behind one that fails.
-func TestNoWriteOvertakesAFailure(t *testing.T) {
+// Writes that are queued behind a failing one fail too.
+func TestQueuedWritesFailAfterFailure(t *testing.T) {
 	s, inner := newFaulty(t, Options{})
-	mustStore(t, s, run(1, 10)...)
+	mustStore(t, s, makeLogs(1, 10)...)
 	reached := inner.writes.Load()
 	started, release := make(chan struct{}), make(chan struct{})
 	var once sync.Once
@@ -182,7 +182,7 @@ func TestNoWriteOvertakesAFailure(t *testing.T) {
 		return errDisk
 	})
 	results := make(chan error)
-	go func() { results <- s.StoreLogs(run(11, 1)) }()
+	go func() { results <- s.StoreLogs(makeLogs(11, 1)) }()
 	<-started
 	for range 5 {
 		go func() { results <- s.SetUint64([]byte("k"), 1) }()
@@ -198,11 +198,11 @@ func TestNoWriteOvertakesAFailure(t *testing.T) {
 	}
 }
 
-// TestUnsureDeletion: a deletion that failed may have happened.
-func TestUnsureDeletion(t *testing.T) {
-	var told failures
-	s, inner := newFaulty(t, Options{OnFailure: told.add})
-	mustStore(t, s, run(1, 10)...)
+// An entry that a failed deletion may have removed is not reported as corruption.
+func TestFailedDeletionMayHaveHappened(t *testing.T) {
+	var reported failures
+	s, inner := newFaulty(t, Options{OnFailure: reported.add})
+	mustStore(t, s, makeLogs(1, 10)...)
 	inner.inject(func(op Op) error {
 		if op != OpDeleteRange {
 			return nil
@@ -215,16 +215,16 @@ func TestUnsureDeletion(t *testing.T) {
 	if err := s.GetLog(2, &raft.Log{}); !errors.Is(err, errDisk) {
 		t.Errorf("an entry that may be deleted: %v", err)
 	}
-	if len(told.all()) != 1 {
-		t.Errorf("OnFailure was told %v", told.all())
+	if len(reported.all()) != 1 {
+		t.Errorf("OnFailure was told %v", reported.all())
 	}
 }
 
 func TestFailedReadIsCorruption(t *testing.T) {
 	for _, injected := range []func(Op) error{failOn(OpGetLog), panicOn(OpGetLog)} {
-		var told failures
-		s, inner := newFaulty(t, Options{OnFailure: told.add})
-		mustStore(t, s, run(1, 10)...)
+		var reported failures
+		s, inner := newFaulty(t, Options{OnFailure: reported.add})
+		mustStore(t, s, makeLogs(1, 10)...)
 		inner.inject(injected)
 		var corrupt *CorruptError
 		for range 3 {
@@ -232,33 +232,33 @@ func TestFailedReadIsCorruption(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		if len(told.all()) != 1 {
-			t.Errorf("OnFailure was told %v", told.all())
+		if len(reported.all()) != 1 {
+			t.Errorf("OnFailure was told %v", reported.all())
 		}
-		if err := s.StoreLogs(run(11, 1)); err != nil {
+		if err := s.StoreLogs(makeLogs(11, 1)); err != nil {
 			t.Errorf("a bad read must not stop writes: %v", err)
 		}
 	}
 }
 
-// TestOwnerIsToldFirst: no caller gets an error before the owner has heard of
-// the damage, not even one that finds it second.
-func TestOwnerIsToldFirst(t *testing.T) {
-	telling, heard := make(chan struct{}), make(chan struct{})
-	s, inner := newFaulty(t, Options{OnFailure: func(error) { close(telling); <-heard }})
-	mustStore(t, s, run(1, 10)...)
+// No caller gets an error before OnFailure has returned, not even one that finds
+// the corruption second.
+func TestOnFailureRunsBeforeCallReturns(t *testing.T) {
+	notifying, release := make(chan struct{}), make(chan struct{})
+	s, inner := newFaulty(t, Options{OnFailure: func(error) { close(notifying); <-release }})
+	mustStore(t, s, makeLogs(1, 10)...)
 	inner.inject(failOn(OpGetLog))
 	results := make(chan error, 2)
 	for range 2 {
 		go func() { results <- s.GetLog(4, &raft.Log{}) }()
 	}
-	<-telling
+	<-notifying
 	select {
 	case err := <-results:
 		t.Fatalf("a caller got %v while the owner was being told", err)
 	case <-time.After(20 * time.Millisecond): // nothing may happen; there is no event to wait for
 	}
-	close(heard)
+	close(release)
 	for range 2 {
 		if err := <-results; !errors.As(err, new(*CorruptError)) {
 			t.Error(err)
@@ -277,12 +277,12 @@ func TestWatchdog(t *testing.T) {
 	for op, call := range calls {
 		t.Run(string(op), func(t *testing.T) {
 			const timeout = 20 * time.Millisecond
-			told := make(chan error, 10)
-			s, inner := newFaulty(t, Options{OnFailure: func(err error) { told <- err }})
-			if err := errors.Join(s.StoreLogs(run(1, 10)), s.SetUint64([]byte("k"), 1)); err != nil {
+			reported := make(chan error, 10)
+			s, inner := newFaulty(t, Options{OnFailure: func(err error) { reported <- err }})
+			if err := errors.Join(s.StoreLogs(makeLogs(1, 10)), s.SetUint64([]byte("k"), 1)); err != nil {
 				t.Fatal(err)
 			}
-			s.watch.timeout = timeout // only now: what went before may have been slow
+			s.watch.timeout = timeout // set only now, because the setup may have been slow
 			release := make(chan struct{})
 			inner.inject(func(o Op) error {
 				if o == op {
@@ -293,7 +293,7 @@ func TestWatchdog(t *testing.T) {
 			result := make(chan error)
 			go func() { result <- call(s) }()
 			var stall *StallError
-			if err := <-told; !errors.As(err, &stall) || stall.Op != op || stall.After < timeout || stall.Path != s.Path() {
+			if err := <-reported; !errors.As(err, &stall) || stall.Op != op || stall.After < timeout || stall.Path != s.Path() {
 				t.Fatalf("told %v", err)
 			}
 			if !op.changesDisk() {
@@ -306,26 +306,26 @@ func TestWatchdog(t *testing.T) {
 				}
 				return
 			}
-			// A write behind the stalled one must not reach the disk, even when
-			// the disk comes back.
+			// A write queued behind the stalled one must not reach the disk, even
+			// after the disk recovers.
 			if !errors.As(s.Err(), &stall) {
 				t.Errorf("Err is %v", s.Err())
 			}
-			behind := make(chan error)
-			go func() { behind <- s.SetUint64([]byte("behind"), 1) }()
+			queuedWrite := make(chan error)
+			go func() { queuedWrite <- s.SetUint64([]byte("behind"), 1) }()
 			reached := inner.writes.Load()
 			close(release)
 			if err := <-result; err != nil {
 				t.Errorf("the stalled write itself: %v", err)
 			}
-			if err := <-behind; !errors.As(err, &stall) {
+			if err := <-queuedWrite; !errors.As(err, &stall) {
 				t.Errorf("the write behind: %v", err)
 			}
 			if got := inner.writes.Load(); got != reached+1 {
 				t.Errorf("%d writes reached the disk, want the stalled one", got-reached)
 			}
 			select {
-			case err := <-told:
+			case err := <-reported:
 				t.Errorf("told again: %v", err)
 			default:
 			}
@@ -338,17 +338,17 @@ func TestStallDuringOpen(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	told := make(chan error, 1)
+	reported := make(chan error, 1)
 	inner := &faulty{Inner: bolt}
 	inner.inject(func(op Op) error {
 		if op == OpSet {
-			if err := <-told; !errors.As(err, new(*StallError)) {
+			if err := <-reported; !errors.As(err, new(*StallError)) {
 				t.Error(err)
 			}
 		}
 		return nil
 	})
-	s, err := New("x", inner, Options{StallTimeout: time.Millisecond, OnFailure: func(err error) { told <- err }})
+	s, err := New("x", inner, Options{StallTimeout: time.Millisecond, OnFailure: func(err error) { reported <- err }})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -9,19 +9,19 @@ import (
 	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
 )
 
-// headerKey is the stable key of the store's own record: the names of all
-// stable values ever set. With it a value that is gone is told from one that
-// never was, so that a damaged key can't make a node forget its vote.
+// headerKey is the stable key of the store's own record, which lists all stable
+// keys ever set. The list distinguishes a lost value from one that was never set,
+// so that a corrupt key cannot make a node forget its vote.
 var headerKey = []byte("treenode/logstore")
 
-// Raft sets three stable keys. The bounds only keep a wrong caller from making
-// the header grow.
+// Raft sets three stable keys. These limits only keep a faulty caller from growing
+// the header.
 const (
-	stableKeysMax   = 64
-	stableKeyLenMax = 255
+	maxStableKeys   = 64
+	maxStableKeyLen = 255
 )
 
-// loadHeader reads the record, or writes it to a store that is new.
+// loadHeader reads the header record, or creates it in a new store.
 func (s *Store) loadHeader() error {
 	sealed, err := s.inner.Get(headerKey)
 	if errors.Is(err, raftboltdb.ErrKeyNotFound) {
@@ -47,9 +47,9 @@ func (s *Store) loadHeader() error {
 }
 
 func encodeKeys(keys []string) []byte {
-	b := binary.BigEndian.AppendUint16(nil, uint16(len(keys))) //nolint:gosec // at most stableKeysMax
+	b := binary.BigEndian.AppendUint16(nil, uint16(len(keys))) //nolint:gosec // at most maxStableKeys
 	for _, k := range keys {
-		b = append(b, byte(len(k))) //nolint:gosec // at most stableKeyLenMax
+		b = append(b, byte(len(k))) //nolint:gosec // at most maxStableKeyLen
 		b = append(b, k...)
 	}
 	return b
@@ -74,18 +74,17 @@ func decodeKeys(b []byte) (keys []string, reason string) {
 	return keys, ""
 }
 
-// checkKey returns an error for a key that can't be set. The write lock must
-// be held.
+// checkKey returns an error if key may not be set. The caller must hold writeMu.
 func (s *Store) checkKey(key []byte) error {
 	reason := ""
 	switch {
 	case len(key) == 0:
 		reason = "it is empty"
-	case len(key) > stableKeyLenMax:
-		reason = fmt.Sprintf("it has %d bytes, more than %d", len(key), stableKeyLenMax)
+	case len(key) > maxStableKeyLen:
+		reason = fmt.Sprintf("it has %d bytes, more than %d", len(key), maxStableKeyLen)
 	case string(key) == string(headerKey), string(key) == string(usageKey):
 		reason = "the store uses it itself"
-	case len(s.keys) >= stableKeysMax && !slices.Contains(s.keys, string(key)):
+	case len(s.keys) >= maxStableKeys && !slices.Contains(s.keys, string(key)):
 		reason = fmt.Sprintf("there are %d keys already", len(s.keys))
 	}
 	if reason != "" {

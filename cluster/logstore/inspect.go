@@ -10,10 +10,9 @@ import (
 	"go.etcd.io/bbolt"
 )
 
-// Pages 0 and 1 of the file each hold a meta record after the page's header,
-// in the machine's byte order: magic(4) version(4) pageSize(4) flags(4)
-// rootPage(8) sequence(8) freelistPage(8) pagesEnd(8) transaction(8)
-// checksum(8).
+// Pages 0 and 1 of a bbolt file each hold a meta record after the page header, in
+// native byte order: magic(4) version(4) pageSize(4) flags(4) rootPage(8)
+// sequence(8) freelistPage(8) pagesEnd(8) transaction(8) checksum(8).
 const (
 	pageHeaderLen   = 16
 	metaLen         = 64
@@ -24,24 +23,23 @@ const (
 	metaPagesEnd    = 40
 	metaTransaction = 48
 	metaChecksum    = 56
-	pageSizeMin     = 512
-	pageSizeMax     = 64 << 10
+	minPageSize     = 512
+	maxPageSize     = 64 << 10
 )
 
-// meta is what inspect needs of a meta record.
+// meta holds the fields of a meta record that inspect needs.
 type meta struct {
 	pageSize, root, pagesEnd, transaction uint64
 }
 
-// inspect checks the structure of an existing file without writing to it. The
-// library does so only in part when it opens a file, and ends the process at
-// some of the damage that it meets; so this reads the file format itself. It
-// does not verify the values: they are verified when they are read.
-func inspect(path string, buckets bucketVisits) error {
-	// The library's shared lock keeps a writer away meanwhile. Opened for
-	// reading it looks at the meta pages only.
+// inspect checks the structure of an existing bbolt file without modifying it. It
+// parses the file itself, because the library checks only part of the structure and
+// crashes on some corruption. Values are verified later, when they are read.
+func inspect(path string, buckets bucketVisitors) error {
+	// Take the library's shared lock to exclude writers. In read-only mode, it
+	// reads only the meta pages.
 	var db *bbolt.DB
-	err := guard(func() (err error) {
+	err := catchPanic(func() (err error) {
 		db, err = bbolt.Open(path, fileMode, &bbolt.Options{ReadOnly: true, Timeout: lockTimeout})
 		return err
 	})
@@ -57,18 +55,18 @@ func inspect(path string, buckets bucketVisits) error {
 	return inspectFile(f, path, buckets)
 }
 
-func inspectFile(f io.ReaderAt, path string, buckets bucketVisits) error {
+func inspectFile(f io.ReaderAt, path string, buckets bucketVisitors) error {
 	m, err := inspectMetas(f, path)
 	if err != nil {
 		return err
 	}
-	w := &walk{f: f, path: path, meta: m, buckets: buckets, seen: map[uint64]bool{}}
+	w := &pageWalker{f: f, path: path, meta: m, buckets: buckets, seen: map[uint64]bool{}}
 	return w.tree(m.root, w.bucket)
 }
 
-// inspectMetas checks that both meta records are whole and returns the newer.
-// The library is content with one, and takes an older state for the newest if
-// that one is the older.
+// inspectMetas checks that both meta records are intact, and returns the newer. The
+// library accepts a single intact record, and so silently reverts to an older state
+// if the newer one is corrupt.
 func inspectMetas(f io.ReaderAt, path string) (meta, error) {
 	zero, err := inspectMeta(f, path, 0, 0)
 	if err != nil {
@@ -99,16 +97,16 @@ func inspectMeta(f io.ReaderAt, path string, page, offset uint64) (meta, error) 
 		transaction: u64(metaTransaction),
 	}
 	if binary.NativeEndian.Uint32(b[:]) != metaMagic || binary.NativeEndian.Uint32(b[4:]) != metaVersion ||
-		u64(metaChecksum) != sum.Sum64() || m.pageSize < pageSizeMin || m.pageSize > pageSizeMax {
+		u64(metaChecksum) != sum.Sum64() || m.pageSize < minPageSize || m.pageSize > maxPageSize {
 		return meta{}, &CorruptError{Path: path, Reason: fmt.Sprintf("meta page %d fails its checksum: the last write may be lost", page)}
 	}
 	return m, nil
 }
 
-// readAt fills b from an offset that may be any number.
+// readAt fills b from offset, which is untrusted and may be out of range.
 func readAt(f io.ReaderAt, b []byte, offset uint64) error {
-	const offsetMax = 1 << 62
-	if offset > offsetMax {
+	const maxOffset = 1 << 62
+	if offset > maxOffset {
 		return io.ErrUnexpectedEOF
 	}
 	n, err := f.ReadAt(b, int64(offset))

@@ -12,26 +12,27 @@ import (
 	"github.com/treenode/treenode/cluster/atrest"
 )
 
-// usageKey is the stable key of which keys the entries are encrypted with. It is
-// set before the first entry of another key, so that whether a key is needed can
-// be told without reading the log. A log that never was encrypted has none.
+// usageKey is the stable key that records which encryption keys the entries use. It
+// is updated before the first entry with a new key, so the needed keys are known
+// without reading the log. A log that was never encrypted has no such record.
 var usageKey = []byte("treenode/keys")
 
-// keyUsage are the keys of a log's entries, one after the other in the order in
-// which they came first.
+// keyUsage lists the encryption keys of a log's entries, in order of first use.
 type keyUsage []keyRange
 
-// keyRange is a key, or none, and between which indexes its entries are; others
-// may be among them. The end of the one in use is math.MaxUint64.
+// keyRange is a key, or none, and the range of indexes that contains its entries.
+// Entries with other keys may lie in between. For the current key, to is
+// math.MaxUint64.
 type keyRange struct {
 	ref      atrest.Ref
 	from, to uint64
 }
 
-// begin is the usage once entries from next on have a key, nil for none, in a log
-// that begins with first, 0 if it is empty. It reports whether that is another one.
-// What the log has no entries of any more is dropped.
-func (u keyUsage) begin(key *atrest.Key, first, next uint64) (keyUsage, bool) {
+// withKey returns the usage after the entries from index next on start using key,
+// which is nil for no encryption. first is the log's first index, or 0 if it is
+// empty. withKey also reports whether the usage changed. It drops the keys of
+// entries that no longer exist.
+func (u keyUsage) withKey(key *atrest.Key, first, next uint64) (keyUsage, bool) {
 	var ref atrest.Ref
 	if key != nil {
 		ref = key.Ref()
@@ -48,7 +49,7 @@ func (u keyUsage) begin(key *atrest.Key, first, next uint64) (keyUsage, bool) {
 	for _, r := range u {
 		r.to = min(r.to, next-1)
 		if r.ref.ID == ref.ID && r.from < next && first != 0 && r.to >= first {
-			from = r.from // and after it others, perhaps
+			from = r.from // the range may now include entries with other keys
 			continue
 		}
 		if r.ref.ID != ref.ID && first != 0 && r.from <= r.to && r.to >= first {
@@ -58,9 +59,9 @@ func (u keyUsage) begin(key *atrest.Key, first, next uint64) (keyUsage, bool) {
 	return append(after, keyRange{ref, from, math.MaxUint64}), true
 }
 
-// within names the keys of the entries from first to last, with the zero Ref for
-// none.
-func (u keyUsage) within(first, last uint64) []atrest.Ref {
+// keysInRange returns the keys of the entries from first to last. The zero Ref
+// stands for unencrypted entries.
+func (u keyUsage) keysInRange(first, last uint64) []atrest.Ref {
 	if last == 0 {
 		return nil
 	}
@@ -76,34 +77,34 @@ func (u keyUsage) within(first, last uint64) []atrest.Ref {
 	return refs
 }
 
-// KeysInUse names the keys that the log's entries are encrypted with, and the one
-// that the last write took. The zero Ref says that some are not encrypted.
+// KeysInUse returns the keys of the log's entries and of the last write. The zero
+// Ref means that some entries are unencrypted.
 func (s *Store) KeysInUse() []atrest.Ref {
 	s.rangeMu.RLock()
 	defer s.rangeMu.RUnlock()
-	refs := s.usage.within(s.first, s.last)
-	if !s.taken.IsPlain() && !slices.Contains(refs, s.taken) {
-		refs = append(refs, s.taken)
+	refs := s.usage.keysInRange(s.first, s.last)
+	if !s.lastWriteKey.IsPlain() && !slices.Contains(refs, s.lastWriteKey) {
+		refs = append(refs, s.lastWriteKey)
 	}
 	return refs
 }
 
-// takeKey returns the key for a write. From then on it counts as in use.
-func (s *Store) takeKey() *atrest.Key {
+// acquireKey returns the key for a write, and marks it as in use.
+func (s *Store) acquireKey() *atrest.Key {
 	if s.opts.Keys == nil {
 		return nil
 	}
 	s.rangeMu.Lock()
 	defer s.rangeMu.Unlock()
 	key := s.opts.Keys.Keys().Active()
-	s.taken = atrest.Ref{}
+	s.lastWriteKey = atrest.Ref{}
 	if key != nil {
-		s.taken = key.Ref()
+		s.lastWriteKey = key.Ref()
 	}
 	return key
 }
 
-// missingKey is the error for a key that is not there.
+// missingKey returns the error for an unavailable key.
 func (s *Store) missingKey(id atrest.ID) error {
 	s.rangeMu.RLock()
 	defer s.rangeMu.RUnlock()
@@ -116,7 +117,7 @@ func (s *Store) missingKey(id atrest.ID) error {
 	return s.opts.Keys.Keys().Need(s.path, ref)
 }
 
-// loadUsage reads the usage, and refuses a log of which a key is missing.
+// loadUsage reads the key usage, and fails if a needed key is missing.
 func (s *Store) loadUsage() error {
 	sealed, err := s.inner.Get(usageKey)
 	switch {
@@ -138,8 +139,9 @@ func (s *Store) loadUsage() error {
 	if err := s.opts.Keys.Keys().Need(s.path, s.KeysInUse()...); err != nil || s.opts.Keys != nil {
 		return err
 	}
-	// No keys, and none is needed: a program that knows of none may go on here.
-	if u, changed := s.usage.begin(nil, s.first, s.last+1); changed {
+	// No keys are configured or needed. Record that, because a version without
+	// encryption support may append next.
+	if u, changed := s.usage.withKey(nil, s.first, s.last+1); changed {
 		if err := s.setUsage(u); err != nil {
 			return &OpenError{Path: s.path, Err: err}
 		}
@@ -147,7 +149,7 @@ func (s *Store) loadUsage() error {
 	return nil
 }
 
-// setUsage stores a usage. The write lock must be held.
+// setUsage stores the key usage. The caller must hold writeMu.
 func (s *Store) setUsage(u keyUsage) error {
 	if err := s.setStable(usageKey, u.encode()); err != nil {
 		return err
@@ -158,7 +160,7 @@ func (s *Store) setUsage(u keyUsage) error {
 	return nil
 }
 
-// encode is for each key from(8) to(8) id(8) nameLen(1) name.
+// encode writes each range as from(8) to(8) id(8) nameLen(1) name.
 func (u keyUsage) encode() []byte {
 	var b []byte
 	for _, r := range u {

@@ -19,9 +19,9 @@ import (
 	"github.com/treenode/treenode/cluster/atrest"
 )
 
-// keys are named keys, the first of them active. The digits at the end of a name
-// are its key.
-func keys(t testing.TB, names ...string) *atrest.Keys {
+// testKeys returns keys with the given names, the first of them active. A name's
+// last character determines its secret.
+func testKeys(t testing.TB, names ...string) *atrest.Keys {
 	t.Helper()
 	var text strings.Builder
 	for _, name := range names {
@@ -39,14 +39,14 @@ func keys(t testing.TB, names ...string) *atrest.Keys {
 	return k
 }
 
-func ring(t testing.TB, names ...string) *atrest.Ring {
+func testRing(t testing.TB, names ...string) *atrest.Ring {
 	t.Helper()
-	return atrest.NewRing(keys(t, names...))
+	return atrest.NewRing(testKeys(t, names...))
 }
 
-// secrets returns n entries that must not be read on a disk.
-func secrets(first uint64, n int) []*raft.Log {
-	logs := run(first, n)
+// secretLogs returns n entries with recognizable content, to search for on disk.
+func secretLogs(first uint64, n int) []*raft.Log {
+	logs := makeLogs(first, n)
 	for _, l := range logs {
 		l.Data = fmt.Appendf(nil, "SECRET-%d", l.Index)
 		l.Extensions = fmt.Appendf(nil, "SECRET-EXT-%d", l.Index)
@@ -55,7 +55,7 @@ func secrets(first uint64, n int) []*raft.Log {
 	return logs
 }
 
-// onDisk reports whether a text is in any file below a path.
+// onDisk reports whether any file under path contains text.
 func onDisk(t *testing.T, path, text string) bool {
 	t.Helper()
 	found := false
@@ -103,15 +103,15 @@ func wantKeys(t *testing.T, s *Store, want ...string) {
 	}
 }
 
-// A log goes from plain to a key, to another and back to plain; what it needs at
-// each step is there or is asked for by name, and never called damage.
-func TestKeysOfALog(t *testing.T) {
+// A log goes from unencrypted to one key, to another and back. At each step, a
+// missing key is reported by name, and never as corruption.
+func TestKeyRotation(t *testing.T) {
 	eachEngine(t, func(t *testing.T, engine Engine) {
 		path := dbPath(t)
 		var all []*raft.Log
 		store := func(s *Store, n int) {
 			t.Helper()
-			more := secrets(uint64(len(all)+1), n)
+			more := secretLogs(uint64(len(all)+1), n)
 			mustStore(t, s, more...)
 			all = append(all, more...)
 		}
@@ -123,7 +123,7 @@ func TestKeysOfALog(t *testing.T) {
 		}
 		mustClose(t, s)
 
-		r := ring(t, "k1")
+		r := testRing(t, "k1")
 		s = mustOpen(t, path, Options{Engine: engine, Keys: r})
 		store(s, 3)
 		wantEntries(t, s, all)
@@ -131,17 +131,17 @@ func TestKeysOfALog(t *testing.T) {
 		if !onDisk(t, filepath.Dir(path), "SECRET-2") || onDisk(t, filepath.Dir(path), "SECRET-5") || onDisk(t, filepath.Dir(path), "SECRET-EXT-5") {
 			t.Error("entry 5 is not encrypted, or entry 2 is")
 		}
-		if err := r.Replace(keys(t, "k2", "k1")); err != nil {
+		if err := r.Replace(testKeys(t, "k2", "k1")); err != nil {
 			t.Fatal(err)
 		}
 		store(s, 3)
 		wantKeys(t, s, "k1", "k2", "plain")
-		if err := r.Replace(keys(t, "k2")); err == nil || !strings.Contains(err.Error(), `the log is encrypted with key "k1"`) {
+		if err := r.Replace(testKeys(t, "k2")); err == nil || !strings.Contains(err.Error(), `the log is encrypted with key "k1"`) {
 			t.Errorf("k1 is dropped: %v", err)
 		}
 		mustClose(t, s)
 
-		for name, r := range map[string]*atrest.Ring{"none": nil, "one": ring(t, "k2"), "wrong": ring(t, "k9", "k1", "k3")} {
+		for name, r := range map[string]*atrest.Ring{"none": nil, "one": testRing(t, "k2"), "wrong": testRing(t, "k9", "k1", "k3")} {
 			var f failures
 			s, err := Open(path, Options{Engine: engine, Keys: r, OnFailure: f.add})
 			if err == nil {
@@ -156,7 +156,7 @@ func TestKeysOfALog(t *testing.T) {
 			}
 		}
 
-		r = ring(t, "plain", "k1", "k2")
+		r = testRing(t, "plain", "k1", "k2")
 		s = mustOpen(t, path, Options{Engine: engine, Keys: r})
 		store(s, 3)
 		wantEntries(t, s, all)
@@ -170,7 +170,7 @@ func TestKeysOfALog(t *testing.T) {
 			t.Fatal(err)
 		}
 		wantKeys(t, s, "k2", "plain")
-		if err := r.Replace(keys(t, "plain", "k2")); err != nil {
+		if err := r.Replace(testKeys(t, "plain", "k2")); err != nil {
 			t.Errorf("nothing needs k1 any more: %v", err)
 		}
 		if err := s.DeleteRange(8, 9); err != nil {
@@ -184,11 +184,11 @@ func TestKeysOfALog(t *testing.T) {
 	})
 }
 
-// An entry that is encrypted opens at its own index, term and type only, although
-// whoever moves it gives it a good checksum.
-func TestEncryptedEntriesDoNotMove(t *testing.T) {
-	k := keys(t, "k1")
-	outer, err := sealLog(secrets(7, 1)[0], k.Active())
+// An encrypted entry decrypts only with its own index, term and type, even if the
+// checksum is recomputed.
+func TestEncryptedEntryBoundToHeader(t *testing.T) {
+	k := testKeys(t, "k1")
+	outer, err := sealLog(secretLogs(7, 1)[0], k.Active())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -222,9 +222,9 @@ func putChecksum(o *raft.Log) {
 	copy(o.Data, []byte{byte(sum >> 24), byte(sum >> 16), byte(sum >> 8), byte(sum)})
 }
 
-// Every byte of an encrypted entry counts, and damage is none of a missing key's.
-func TestEveryByteOfAnEncryptedEntry(t *testing.T) {
-	outer, err := sealLog(secrets(7, 1)[0], keys(t, "k1").Active())
+// A change to any byte of an encrypted entry is detected without the key.
+func TestEncryptedEntryCorruptionDetected(t *testing.T) {
+	outer, err := sealLog(secretLogs(7, 1)[0], testKeys(t, "k1").Active())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -237,13 +237,13 @@ func TestEveryByteOfAnEncryptedEntry(t *testing.T) {
 	}
 }
 
-// Whatever is appended, cut off and compacted with whichever keys, no key is taken
-// for unused that an entry has, and what is said is bounded.
+// For random appends, truncations, compactions and key changes, every key that an
+// entry uses is reported as in use, and the record stays small.
 func TestKeyUsage(t *testing.T) {
 	seed := rand.Uint64()
 	t.Logf("seed %d", seed)
 	rnd := rand.New(rand.NewPCG(seed, 0)) //nolint:gosec // a test
-	set := keys(t, "k1", "k2", "k3")
+	set := testKeys(t, "k1", "k2", "k3")
 	for range 300 {
 		var u keyUsage
 		entries := map[uint64]atrest.Ref{}
@@ -274,8 +274,8 @@ func TestKeyUsage(t *testing.T) {
 				if first == 0 {
 					next = 1 + rnd.Uint64N(50)
 				}
-				u, _ = u.begin(key, first, next)
-				if again, changed := u.begin(key, first, next); changed {
+				u, _ = u.withKey(key, first, next)
+				if again, changed := u.withKey(key, first, next); changed {
 					t.Fatalf("%v: a second time %v", u, again)
 				}
 				if first == 0 {
@@ -286,10 +286,10 @@ func TestKeyUsage(t *testing.T) {
 					entries[last] = ref
 				}
 			}
-			said := u.within(first, last)
+			inUse := u.keysInRange(first, last)
 			for i := first; i <= last && i > 0; i++ {
-				if !slices.Contains(said, entries[i]) {
-					t.Fatalf("entry %d of %d to %d has %v, said is %v: %v", i, first, last, entries[i], said, u)
+				if !slices.Contains(inUse, entries[i]) {
+					t.Fatalf("entry %d of %d to %d has %v, said is %v: %v", i, first, last, entries[i], inUse, u)
 				}
 			}
 			if len(u) > 4 {
@@ -312,16 +312,16 @@ func FuzzDecodeUsage(f *testing.F) {
 }
 
 func FuzzOpenLog(f *testing.F) {
-	k := keys(f, "k1")
+	k := testKeys(f, "k1")
 	for _, key := range []*atrest.Key{nil, k.Active()} {
-		outer, err := sealLog(secrets(7, 1)[0], key)
+		outer, err := sealLog(secretLogs(7, 1)[0], key)
 		if err != nil {
 			f.Fatal(err)
 		}
 		f.Add(outer.Data)
 	}
 	f.Fuzz(func(_ *testing.T, b []byte) {
-		outer, err := sealLog(run(7, 1)[0], nil)
+		outer, err := sealLog(makeLogs(7, 1)[0], nil)
 		if err != nil {
 			return
 		}
@@ -329,7 +329,7 @@ func FuzzOpenLog(f *testing.F) {
 			putChecksum(outer)
 		}
 		if verifyLog(7, outer) == "" {
-			openLog(outer, new(raft.Log), k) // whatever it is, this ends
+			openLog(outer, new(raft.Log), k) // must return for any input
 		}
 	})
 }

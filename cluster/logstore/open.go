@@ -15,23 +15,22 @@ import (
 )
 
 const (
-	// lockTimeout is how long Open waits for another process to let go of the
-	// file.
+	// lockTimeout is how long Open waits for another process to release the file.
 	lockTimeout = time.Second
 	fileMode    = 0o600
 )
 
-// Open opens the store at path, and creates it if there is none: with
-// EngineBolt a file of mode 0600, with EngineWAL a directory of mode 0700. The
-// directory above must exist. It returns an *OpenError (the cause ErrLocked if
-// the store is in use) or a *CorruptError; both name the path.
+// Open opens or creates the store at path: a file of mode 0600 with EngineBolt, or
+// a directory of mode 0700 with EngineWAL. The parent directory must exist. The
+// error is an *OpenError, which wraps ErrLocked if the store is in use, or a
+// *CorruptError. Both name the path.
 func Open(path string, opts Options) (*Store, error) {
 	opts, err := opts.check()
 	if err != nil {
 		return nil, &OpenError{Path: path, Err: err}
 	}
-	// The disk may hang here as well, before there is a Store to watch it.
-	watch := &watchdog{path: path, timeout: opts.StallTimeout, failure: opts.OnFailure}
+	// The disk may already stall here, before the Store and its watchdog exist.
+	watch := &watchdog{path: path, timeout: opts.StallTimeout, onFailure: opts.OnFailure}
 	f := watch.begin(OpOpen)
 	inner, err := openInner(path, opts.Engine)
 	watch.end(f)
@@ -48,12 +47,13 @@ func Open(path string, opts Options) (*Store, error) {
 	return s, nil
 }
 
-// openInner opens what keeps the bytes.
+// openInner opens the storage engine.
 func openInner(path string, engine Engine) (Inner, error) {
 	if engine == EngineWAL {
 		return openWAL(path, walSegmentBytes)
 	}
-	// Not the call itself: a nil *BoltStore would not be a nil Inner.
+	// Do not return the call's result directly: a nil *BoltStore is not a nil
+	// Inner.
 	bolt, err := openFile(path)
 	if err != nil {
 		return nil, err
@@ -80,7 +80,7 @@ func openFile(path string) (*raftboltdb.BoltStore, error) {
 		}
 	}
 	var inner *raftboltdb.BoltStore
-	err = guard(func() (err error) {
+	err = catchPanic(func() (err error) {
 		inner, err = raftboltdb.New(raftboltdb.Options{
 			Path: path,
 			BoltOptions: &bbolt.Options{
@@ -102,7 +102,7 @@ func openFile(path string) (*raftboltdb.BoltStore, error) {
 	return inner, nil
 }
 
-// openFailure gives an error of opening its type.
+// openFailure classifies an error from opening as an *OpenError or a *CorruptError.
 func openFailure(path string, err error) error {
 	var corrupt *CorruptError
 	var open *OpenError

@@ -15,7 +15,7 @@ import (
 	"testing"
 )
 
-// childVar tells this test binary to fill the disk of its working directory.
+// childVar makes this test binary run fullDisk in its working directory.
 const childVar = "LOGSTORE_TEST_FULL_DISK"
 
 func TestMain(m *testing.M) {
@@ -25,8 +25,8 @@ func TestMain(m *testing.M) {
 	os.Exit(m.Run())
 }
 
-// TestFullDisk runs in a child, because a limit on the size of files, which
-// makes the kernel refuse to let them grow, is the process's.
+// TestFullDisk runs in a child process, because the file size limit that simulates
+// a full disk applies to the whole process.
 func TestFullDisk(t *testing.T) {
 	cmd := exec.Command(os.Args[0])
 	cmd.Dir = t.TempDir()
@@ -60,8 +60,8 @@ func fullDisk(path string) int {
 	if err := limit(1 << 40); err != nil {
 		return complain(err)
 	}
-	var told failures
-	s, err := Open(path, Options{OnFailure: told.add})
+	var reported failures
+	s, err := Open(path, Options{OnFailure: reported.add})
 	if err != nil {
 		return complain(err)
 	}
@@ -74,21 +74,21 @@ func fullDisk(path string) int {
 	}
 	stored := uint64(0)
 	for err == nil {
-		l := run(stored+1, 1)
+		l := makeLogs(stored+1, 1)
 		l[0].Data = make([]byte, 10_000)
 		if err = s.StoreLogs(l); err == nil {
 			stored++
 		}
 	}
 	var failed *WriteError
-	if !errors.As(err, &failed) || len(told.all()) != 1 {
+	if !errors.As(err, &failed) || len(reported.all()) != 1 {
 		return complain(err)
 	}
 	fmt.Fprintln(os.Stdout, err)
 	if err := limit(1 << 40); err != nil {
 		return complain(err)
 	}
-	if again := s.StoreLogs(run(stored+1, 1)); again != err { //nolint:errorlint // the very same error is promised
+	if again := s.StoreLogs(makeLogs(stored+1, 1)); again != err { //nolint:errorlint // it must be the identical error
 		return complain(again)
 	}
 	if err := s.Close(); err != nil {
@@ -106,8 +106,8 @@ func fullDisk(path string) int {
 	return 0
 }
 
-// TestNoPermission acts as another user: root may write everywhere. The user
-// of the file system is the thread's, so no other test notices.
+// TestNoPermission runs as another user, because root can write anywhere. The file
+// system user ID is per thread, so other tests are not affected.
 func TestNoPermission(t *testing.T) {
 	dir, err := os.MkdirTemp("", "logstore")
 	if err != nil {
@@ -134,8 +134,8 @@ func TestNoPermission(t *testing.T) {
 	}
 }
 
-// asNobody runs f on a thread whose file accesses are those of an unprivileged
-// user, if this process is privileged.
+// asNobody runs f on a thread with the file permissions of an unprivileged user, if
+// this process is root.
 func asNobody(t *testing.T, f func() error) error {
 	if os.Getuid() != 0 {
 		return f()

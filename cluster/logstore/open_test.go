@@ -29,12 +29,12 @@ func TestMode(t *testing.T) {
 	}
 }
 
-// TestLocked: the lock belongs to the open file, so a second Store in this
-// process meets what another process would.
+// The lock belongs to the open file, so a second Store in this process is blocked
+// just like another process.
 func TestLocked(t *testing.T) {
 	path := dbPath(t)
 	s := mustOpen(t, path, Options{})
-	mustStore(t, s, run(1, 1)...)
+	mustStore(t, s, makeLogs(1, 1)...)
 	start := time.Now()
 	_, err := Open(path, Options{})
 	took := time.Since(start)
@@ -45,7 +45,7 @@ func TestLocked(t *testing.T) {
 	if took > 3*time.Second {
 		t.Errorf("it took %v", took)
 	}
-	mustStore(t, s, run(2, 1)...)
+	mustStore(t, s, makeLogs(2, 1)...)
 	mustClose(t, s)
 	mustClose(t, mustOpen(t, path, Options{}))
 }
@@ -71,13 +71,12 @@ func TestCannotOpen(t *testing.T) {
 	}
 }
 
-// TestEmptyFile: what is left by a process that ended right after it created
-// the file.
+// A crash right after the file was created leaves it empty.
 func TestEmptyFile(t *testing.T) {
 	path := dbPath(t)
 	if err := os.WriteFile(path, nil, 0o600); err != nil {
 		t.Fatal(err)
 	}
 	s := mustOpen(t, path, Options{})
-	mustStore(t, s, run(1, 1)...)
+	mustStore(t, s, makeLogs(1, 1)...)
 }

@@ -9,7 +9,8 @@ import (
 	"github.com/hashicorp/raft-wal/types"
 )
 
-// privateFiles are the library's files, which nobody but their owner may read.
+// privateFiles is the library's file system, changed to create files that only
+// their owner can read.
 type privateFiles struct{ *walfs.FS }
 
 // Create implements types.VFS.
@@ -24,8 +25,8 @@ func (p privateFiles) Create(dir, name string, size uint64) (types.WritableFile,
 	return f, nil
 }
 
-// keepPrivate takes away what others may do to the files of a directory.
-func keepPrivate(dir string) error {
+// restrictPermissions removes group and other permissions from the files in dir.
+func restrictPermissions(dir string) error {
 	files, err := os.ReadDir(dir)
 	if err != nil {
 		return err

@@ -29,7 +29,7 @@ func (c *counter) Apply(l *raft.Log) any {
 func (c *counter) Snapshot() (raft.FSMSnapshot, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return counted(c.n), nil
+	return counterSnapshot(c.n), nil
 }
 
 func (c *counter) Restore(r io.ReadCloser) error {
@@ -40,18 +40,18 @@ func (c *counter) Restore(r io.ReadCloser) error {
 	return err
 }
 
-type counted int
+type counterSnapshot int
 
-func (c counted) Persist(sink raft.SnapshotSink) error {
+func (c counterSnapshot) Persist(sink raft.SnapshotSink) error {
 	if _, err := fmt.Fprint(sink, int(c)); err != nil {
 		return errors.Join(err, sink.Cancel())
 	}
 	return sink.Close()
 }
 
-func (counted) Release() {}
+func (counterSnapshot) Release() {}
 
-// TestRaft runs a node over the store: start, apply, compact, restart.
+// TestRaft runs a Raft node on the store: start, apply, compact, restart.
 func TestRaft(t *testing.T) { eachEngine(t, testRaft) }
 
 func testRaft(t *testing.T, engine Engine) {
@@ -114,8 +114,7 @@ func testRaft(t *testing.T, engine Engine) {
 	}
 }
 
-// TestRaftRecovery: rewriting the membership of a stopped node removes the
-// whole log.
+// Rewriting the membership of a stopped node removes the whole log.
 func TestRaftRecovery(t *testing.T) { eachEngine(t, testRaftRecovery) }
 
 func testRaftRecovery(t *testing.T, engine Engine) {
@@ -138,6 +137,6 @@ func testRaftRecovery(t *testing.T, engine Engine) {
 		t.Fatal(err)
 	}
 	wantRange(t, s, 0, 0)
-	mustStore(t, s, run(3, 4)...)
+	mustStore(t, s, makeLogs(3, 4)...)
 	wantRange(t, s, 3, 6)
 }

@@ -9,25 +9,26 @@ import (
 	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
 )
 
-// scrubPause is how long Scrub rests between two batches of entries.
+// scrubPause is how long Scrub sleeps between batches of entries.
 const scrubPause = 10 * time.Millisecond
 
-// Scrub reads every stable value and every entry once and verifies them, at
-// most Options.ScrubPerSecond entries in a second. After each good entry it
-// calls visit, if that is not nil, with the entry's index; an error from it
-// ends the scrub. Entries that Raft removes or adds meanwhile are no error.
+// Scrub reads and verifies every stable value and every entry, at no more than
+// Options.ScrubPerSecond entries per second. If visit is not nil, Scrub calls it
+// with the index of each valid entry, and stops if it returns an error. Raft may
+// add and remove entries meanwhile.
 //
-// It returns the first *CorruptError (Options.OnFailure has been told), the
-// error of visit, ctx.Err(), ErrClosed, or nil at the end of the log.
+// Scrub returns the first *CorruptError (after calling Options.OnFailure), the
+// error from visit, ctx.Err(), ErrClosed, or nil at the end of the log.
 func (s *Store) Scrub(ctx context.Context, visit func(index uint64) error) error {
-	// First what is read without the library, which does not bear all damage.
+	// Check the structure first, without the library, which crashes on some
+	// corruption.
 	if err := s.scrubStructure(ctx); err != nil {
 		return err
 	}
 	for _, key := range append([]string{string(headerKey)}, s.stableKeys()...) {
 		if _, err := s.get(OpScrub, []byte(key)); err != nil {
-			if errors.Is(err, raftboltdb.ErrKeyNotFound) { // only the header is not among the keys
-				err = s.corruptKey([]byte(key), "it is missing", nil)
+			if errors.Is(err, raftboltdb.ErrKeyNotFound) { // the header is the only key that is not listed
+				err = s.reportCorruptKey([]byte(key), "it is missing", nil)
 			}
 			return err
 		}
@@ -50,7 +51,7 @@ func (s *Store) Scrub(ctx context.Context, visit func(index uint64) error) error
 		}
 		var l raft.Log
 		switch err := s.getLog(OpScrub, index, &l); {
-		case errors.Is(err, raft.ErrLogNotFound): // removed since we looked at the range
+		case errors.Is(err, raft.ErrLogNotFound): // removed since the range was read
 			continue
 		case err != nil:
 			return err
@@ -72,17 +73,17 @@ func (s *Store) Scrub(ctx context.Context, visit func(index uint64) error) error
 	}
 }
 
-// structured is an Inner that can check what its files say of each other, while
-// it is open and no write goes on.
-type structured interface{ inspectOpen() error }
+// structureChecker is an Inner that can check the consistency of its files while it
+// is open and no write is in progress.
+type structureChecker interface{ inspectOpen() error }
 
-// structureTries is how often damage to the structure must be seen to count:
-// the library makes segments on its own time, and a look may meet one half
-// written.
-const structureTries = 4
+// structureCheckAttempts is how many times in a row the structure check must fail
+// to count. The library creates segments in the background, so a check may see one
+// half written.
+const structureCheckAttempts = 4
 
 func (s *Store) scrubStructure(ctx context.Context) error {
-	inner, ok := s.inner.(structured)
+	inner, ok := s.inner.(structureChecker)
 	if !ok {
 		return nil
 	}
@@ -94,11 +95,11 @@ func (s *Store) scrubStructure(ctx context.Context) error {
 			return nil
 		case s.closed.Load():
 			return ErrClosed
-		case try < structureTries:
+		case try < structureCheckAttempts:
 		case errors.As(err, &corrupt):
-			return s.watch.corrupt(corrupt)
+			return s.watch.reportCorrupt(corrupt)
 		default:
-			return s.watch.corrupt(&CorruptError{Path: s.path, Reason: "its structure can't be read", Err: err})
+			return s.watch.reportCorrupt(&CorruptError{Path: s.path, Reason: "its structure can't be read", Err: err})
 		}
 		select {
 		case <-ctx.Done():
@@ -108,13 +109,13 @@ func (s *Store) scrubStructure(ctx context.Context) error {
 	}
 }
 
-func (s *Store) inspectOpen(inner structured) error {
+func (s *Store) inspectOpen(inner structureChecker) error {
 	f := s.watch.begin(OpScrub)
 	defer s.watch.end(f)
-	s.writing.Lock()
-	defer s.writing.Unlock()
+	s.writeMu.Lock()
+	defer s.writeMu.Unlock()
 	if s.closed.Load() {
 		return ErrClosed
 	}
-	return guard(inner.inspectOpen)
+	return catchPanic(inner.inspectOpen)
 }

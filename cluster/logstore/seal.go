@@ -11,24 +11,24 @@ import (
 	"github.com/treenode/treenode/cluster/atrest"
 )
 
-// formatVersion is the version of everything the store writes.
+// formatVersion is the version of everything that the store writes.
 const formatVersion = 1
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// A sealed entry is stored as the Data of an outer raft.Log:
+// Sealing an entry adds a checksum and, optionally, encryption. The result is
+// stored as the Data of an outer raft.Log:
 //
 //	crc32c(4) flags(1) term(8) type(1) seconds(8) nanoseconds(4) extensionsLen(4) extensions data
 //
-// With flagEncrypted, a record of package atrest stands in the place of extensions
-// and data, which are in it one behind the other; the index and the header, but for
-// the checksum, are its context, so that it opens at its own place only.
+// With flagEncrypted, an atrest record that contains the extensions and data takes
+// their place. Its context is the index and the header without the checksum, so it
+// decrypts only at its own position.
 //
-// The checksum covers the index and all that follows it, as it is on disk: damage
-// is found without a key. The other fields of
-// the outer log are constants, none of them the zero value: the inner store
-// writes field names, and a damaged name would otherwise go unnoticed where
-// the field happens to be zero.
+// The checksum covers the index and the rest of the bytes as they are on disk, so
+// corruption is detected without a key. The other fields of the outer log are
+// non-zero constants. The inner store encodes field names, and a corrupt name would
+// go unnoticed if the field's value were zero.
 const (
 	sealFlags      = 4
 	sealTerm       = 5
@@ -47,14 +47,13 @@ const (
 
 var outerAppendedAt = time.Unix(1, 0).UTC()
 
-// sealLog returns the outer log that stands for l on disk, encrypted if there is a
-// key.
+// sealLog returns the outer log that stores l, encrypted if key is not nil.
 func sealLog(l *raft.Log, key *atrest.Key) (*raft.Log, error) {
-	head, size := sealHeaderLen, sealHeaderLen+len(l.Extensions)+len(l.Data)
+	headerLen, size := sealHeaderLen, sealHeaderLen+len(l.Extensions)+len(l.Data)
 	if key != nil {
-		head, size = head+atrest.Lead, size+atrest.Overhead
+		headerLen, size = headerLen+atrest.Lead, size+atrest.Overhead
 	}
-	b := make([]byte, head, size)
+	b := make([]byte, headerLen, size)
 	if !l.AppendedAt.IsZero() {
 		b[sealFlags] |= flagAppendedAt
 		binary.BigEndian.PutUint64(b[sealSeconds:], uint64(l.AppendedAt.Unix()))     //nolint:gosec // the bits are read back as signed
@@ -83,13 +82,13 @@ func sealLog(l *raft.Log, key *atrest.Key) (*raft.Log, error) {
 	}, nil
 }
 
-// sealContext is what an encrypted entry is bound to.
+// sealContext returns the encryption context of an entry.
 func sealContext(index uint64, b []byte) []byte {
 	return append(binary.BigEndian.AppendUint64(nil, index), b[sealFlags:sealHeaderLen]...)
 }
 
-// verifyLog verifies an outer log that was read at index. On a mismatch it returns
-// the reason.
+// verifyLog verifies an outer log that was read at index. It returns the reason for
+// a mismatch, or "".
 func verifyLog(index uint64, outer *raft.Log) (reason string) {
 	switch {
 	case outer.Index != index:
@@ -112,9 +111,9 @@ func verifyLog(index uint64, outer *raft.Log) (reason string) {
 	return ""
 }
 
-// openLog fills l from an outer log that was verified. It may keep a reference to
-// the outer log's data. On a mismatch it returns the reason, or the ID of the key
-// that is missing, and leaves l as it is.
+// openLog decodes a verified outer log into l, which may then alias its data. On
+// failure it leaves l unchanged, and returns the reason or the ID of the missing
+// key.
 func openLog(outer *raft.Log, l *raft.Log, keys *atrest.Keys) (reason string, missing atrest.ID) {
 	b := outer.Data
 	rest := b[sealHeaderLen:]
@@ -182,10 +181,10 @@ func openValue(key, b []byte) (value []byte, reason string) {
 }
 
 func valueChecksum(key, sealed []byte) uint32 {
-	var head [9]byte
-	head[0] = sealed[0]
-	binary.BigEndian.PutUint64(head[1:], uint64(len(key)))
-	sum := crc32.Checksum(head[:], castagnoli)
+	var prefix [9]byte
+	prefix[0] = sealed[0]
+	binary.BigEndian.PutUint64(prefix[1:], uint64(len(key)))
+	sum := crc32.Checksum(prefix[:], castagnoli)
 	sum = crc32.Update(sum, castagnoli, key)
 	return crc32.Update(sum, castagnoli, sealed[valueHeaderLen:])
 }

@@ -11,8 +11,8 @@ import (
 	"github.com/treenode/treenode/cluster/failpoint"
 )
 
-// Set implements raft.StableStore: the value is on disk when it returns nil.
-// A key that is empty, too long or reserved is a *KeyError.
+// Set implements raft.StableStore. The value is on disk when Set returns nil. An
+// empty, overlong or reserved key yields a *KeyError.
 func (s *Store) Set(key, value []byte) error {
 	return s.write(OpSet, func() (func() error, error) {
 		if err := s.checkKey(key); err != nil {
@@ -22,8 +22,8 @@ func (s *Store) Set(key, value []byte) error {
 	})
 }
 
-// setStable stores a value, and lists its key if it is new. The write lock must be
-// held.
+// setStable stores a value, and adds a new key to the header. The caller must hold
+// writeMu.
 func (s *Store) setStable(key, value []byte) error {
 	failpoint.Reach(failpoint.VoteBefore)
 	if err := s.inner.Set(key, sealValue(key, value)); err != nil {
@@ -47,8 +47,8 @@ func (s *Store) SetUint64(key []byte, value uint64) error {
 	return s.Set(key, binary.BigEndian.AppendUint64(nil, value))
 }
 
-// Get implements raft.StableStore. A key that was never set is
-// raftboltdb.ErrKeyNotFound, whose text Raft knows.
+// Get implements raft.StableStore. For a key that was never set, it returns
+// raftboltdb.ErrKeyNotFound, whose text Raft recognizes.
 func (s *Store) Get(key []byte) ([]byte, error) { return s.get(OpGet, key) }
 
 func (s *Store) get(op Op, key []byte) ([]byte, error) {
@@ -60,51 +60,53 @@ func (s *Store) get(op Op, key []byte) ([]byte, error) {
 	sealed, err := s.getInner(key)
 	missing := false
 	if errors.Is(err, raftboltdb.ErrKeyNotFound) {
-		sealed, missing, err = s.getUnset(key)
+		sealed, missing, err = s.recheckMissing(key)
 	}
 	switch {
 	case err == nil:
 		value, reason := openValue(key, sealed)
 		if reason != "" {
-			return nil, s.corruptKey(key, reason, nil)
+			return nil, s.reportCorruptKey(key, reason, nil)
 		}
 		return value, nil
 	case missing:
-		return nil, s.corruptKey(key, "it was set once and is missing", nil)
+		return nil, s.reportCorruptKey(key, "it was set once and is missing", nil)
 	case errors.Is(err, raftboltdb.ErrKeyNotFound):
 		return nil, raftboltdb.ErrKeyNotFound
 	case s.closed.Load():
 		return nil, ErrClosed
 	}
-	return nil, s.corruptKey(key, "the record can't be read", err)
+	return nil, s.reportCorruptKey(key, "the record can't be read", err)
 }
 
-// corruptKey makes damage to a stable value known.
-func (s *Store) corruptKey(key []byte, reason string, err error) error {
+// reportCorruptKey reports a corrupt stable value to the owner, and returns the
+// error.
+func (s *Store) reportCorruptKey(key []byte, reason string, err error) error {
 	path := s.path
 	if inner, ok := s.inner.(interface{ stableFile() string }); ok {
 		path = inner.stableFile()
 	}
-	return s.watch.corrupt(&CorruptError{Path: path, Key: string(key), Reason: reason, Err: err})
+	return s.watch.reportCorrupt(&CorruptError{Path: path, Key: string(key), Reason: reason, Err: err})
 }
 
 func (s *Store) getInner(key []byte) (sealed []byte, err error) {
-	err = guard(func() (err error) { sealed, err = s.inner.Get(key); return err })
+	err = catchPanic(func() (err error) { sealed, err = s.inner.Get(key); return err })
 	return sealed, err
 }
 
-// getUnset looks again for a value that was not found, with writes held off.
-// Values are never deleted, so one whose key is listed is missing.
-func (s *Store) getUnset(key []byte) (sealed []byte, missing bool, err error) {
-	s.writing.Lock()
-	defer s.writing.Unlock()
+// recheckMissing repeats the lookup of a value that was not found, with writes
+// blocked. Values are never deleted, so if its key is in the header, it has been
+// lost.
+func (s *Store) recheckMissing(key []byte) (sealed []byte, missing bool, err error) {
+	s.writeMu.Lock()
+	defer s.writeMu.Unlock()
 	sealed, err = s.getInner(key)
 	return sealed, err != nil && slices.Contains(s.keys, string(key)), err
 }
 
 func (s *Store) stableKeys() []string {
-	s.writing.Lock()
-	defer s.writing.Unlock()
+	s.writeMu.Lock()
+	defer s.writeMu.Unlock()
 	return s.keys
 }
 

@@ -13,44 +13,42 @@ import (
 	"github.com/treenode/treenode/cluster/failpoint"
 )
 
-// DefaultStallTimeout is how long a call may be in flight before it is
-// reported.
+// DefaultStallTimeout is how long a call may take before it is reported as stalled.
 const DefaultStallTimeout = 5 * time.Second
 
-// DefaultScrubPerSecond is how many entries Scrub verifies in a second.
+// DefaultScrubPerSecond is how many entries Scrub verifies per second.
 const DefaultScrubPerSecond = 1000
 
-// Engine names what keeps the bytes below a Store.
+// Engine names the storage engine of a Store.
 type Engine string
 
 // The engines.
 const (
-	// EngineBolt is raft-boltdb: one file, pages written in place.
+	// EngineBolt is raft-boltdb: one file whose pages are written in place.
 	EngineBolt Engine = "bolt"
-	// EngineWAL is raft-wal: a directory of segments that are only appended to.
+	// EngineWAL is raft-wal: a directory of append-only segments.
 	EngineWAL Engine = "wal"
 )
 
-// Options are the choices of a Store. The zero value is usable.
+// Options configure a Store. The zero value is valid.
 type Options struct {
-	// Engine is the engine of a store that is opened. Empty means EngineBolt.
+	// Engine is the engine that Open uses. Empty means EngineBolt.
 	Engine Engine
-	// StallTimeout is how long a call may be in flight. 0 means
-	// DefaultStallTimeout.
+	// StallTimeout is how long a call may take. 0 means DefaultStallTimeout.
 	StallTimeout time.Duration
-	// OnFailure is told of the first failure of each kind: a *StallError,
-	// a *WriteError, a *CorruptError. See the package's doc for what it may do.
+	// OnFailure is called with the first *StallError, the first *WriteError and the
+	// first *CorruptError. See the package documentation for what it may do.
 	OnFailure func(error)
-	// Observe is told how long each call took. It runs on the caller's
-	// goroutine and must be quick. May be nil.
+	// Observe is called with the duration of each operation. It runs on the
+	// caller's goroutine and must be fast. May be nil.
 	Observe func(op Op, d time.Duration)
-	// Wrap is for tests: what Open puts between the store and the disk. May be
+	// Wrap lets tests intercept the calls between the store and its engine. May be
 	// nil.
 	Wrap func(Inner) Inner
-	// ScrubPerSecond bounds the speed of Scrub, in entries. 0 means
+	// ScrubPerSecond limits how many entries Scrub reads per second. 0 means
 	// DefaultScrubPerSecond.
 	ScrubPerSecond int
-	// Keys are what entries are encrypted with, and decrypted. Nil for none.
+	// Keys encrypt and decrypt the entries. Nil means no encryption.
 	Keys *atrest.Ring
 }
 
@@ -72,9 +70,9 @@ func (o Options) check() (Options, error) {
 	return o, nil
 }
 
-// Inner is what a Store wraps. It is the seam for tests that inject failures;
-// Open uses raft-boltdb. A missing key is raftboltdb.ErrKeyNotFound, a missing
-// entry raft.ErrLogNotFound.
+// Inner is the storage engine that a Store wraps. Tests implement it to inject
+// failures. It returns raftboltdb.ErrKeyNotFound for a missing key and
+// raft.ErrLogNotFound for a missing entry.
 type Inner interface {
 	raft.LogStore
 	Get(key []byte) ([]byte, error)
@@ -82,8 +80,8 @@ type Inner interface {
 	Close() error
 }
 
-// Store is a raft.LogStore, a raft.StableStore and a raft.MonotonicLogStore.
-// All methods may be called concurrently.
+// Store implements raft.LogStore, raft.StableStore and raft.MonotonicLogStore. It
+// is safe for concurrent use.
 type Store struct {
 	path   string
 	opts   Options
@@ -94,19 +92,19 @@ type Store struct {
 	// poison is the failure after which no write reaches the disk.
 	poison atomic.Pointer[error]
 
-	// writing is held by the one write in flight, so that no write can start
-	// between another one's failure and its being noticed.
-	writing sync.Mutex
-	keys    []string // the stable keys ever set; under writing
+	// writeMu is held for the whole of a write, so that no write can start between
+	// another's failure and the poisoning of the store.
+	writeMu sync.Mutex
+	keys    []string // all stable keys ever set; guarded by writeMu
 
-	// The indexes that are stored, both inclusive, 0 when there are none. They
-	// change after the disk did, with writing held as well.
+	// rangeMu guards the inclusive range of stored indexes, which is 0 to 0 if the
+	// log is empty. The range is updated after the disk, with writeMu also held.
 	rangeMu     sync.RWMutex
 	first, last uint64
-	// usage is which keys the entries have, and taken the key that the last write
-	// took; as first and last are.
-	usage keyUsage
-	taken atrest.Ref
+	// usage records which keys the entries use, and lastWriteKey is the key of the
+	// last write. Both are guarded like first and last.
+	usage        keyUsage
+	lastWriteKey atrest.Ref
 }
 
 var (
@@ -115,18 +113,18 @@ var (
 	_ raft.MonotonicLogStore = (*Store)(nil)
 )
 
-// New wraps inner, which it closes at Close. The path names the store in
-// errors only. On error inner is left open.
+// New returns a Store that wraps inner and closes it on Close. path is used only in
+// errors. If New fails, inner stays open.
 func New(path string, inner Inner, opts Options) (*Store, error) {
 	opts, err := opts.check()
 	if err != nil {
 		return nil, &OpenError{Path: path, Err: err}
 	}
 	s := &Store{path: path, opts: opts, inner: inner}
-	s.watch = &watchdog{path: path, timeout: opts.StallTimeout, observe: opts.Observe, failure: opts.OnFailure, stalled: s.stall}
+	s.watch = &watchdog{path: path, timeout: opts.StallTimeout, observe: opts.Observe, onFailure: opts.OnFailure, onStall: s.poisonOnStall}
 	f := s.watch.begin(OpOpen)
 	defer s.watch.end(f)
-	if err := guard(s.load); err != nil {
+	if err := catchPanic(s.load); err != nil {
 		return nil, openFailure(path, err)
 	}
 	opts.Keys.Use("the log", s.KeysInUse)
@@ -146,11 +144,10 @@ func (s *Store) load() (err error) {
 	return s.loadUsage()
 }
 
-// Path returns the file's path.
+// Path returns the store's path.
 func (s *Store) Path() string { return s.path }
 
-// Err returns the failure that poisoned the store, or nil: a *WriteError or
-// a *StallError.
+// Err returns the *WriteError or *StallError that poisoned the store, or nil.
 func (s *Store) Err() error {
 	if p := s.poison.Load(); p != nil {
 		return *p
@@ -161,8 +158,7 @@ func (s *Store) Err() error {
 // IsMonotonic implements raft.MonotonicLogStore: the log has no gaps.
 func (s *Store) IsMonotonic() bool { return true }
 
-// Range returns the first and the last index stored, 0 and 0 when there are
-// none.
+// Range returns the first and last stored index, or 0 and 0 if the log is empty.
 func (s *Store) Range() (first, last uint64) {
 	s.rangeMu.RLock()
 	defer s.rangeMu.RUnlock()
@@ -187,9 +183,8 @@ func (s *Store) LastIndex() (uint64, error) {
 	return last, nil
 }
 
-// GetLog implements raft.LogStore. It fills l with the entry at index, or
-// returns raft.ErrLogNotFound, a *CorruptError or ErrClosed and leaves l as it
-// is.
+// GetLog implements raft.LogStore. On failure it leaves l unchanged, and returns
+// raft.ErrLogNotFound, a *CorruptError or ErrClosed.
 func (s *Store) GetLog(index uint64, l *raft.Log) error {
 	return s.getLog(OpGetLog, index, l)
 }
@@ -202,7 +197,7 @@ func (s *Store) getLog(op Op, index uint64, l *raft.Log) error {
 	defer s.watch.end(f)
 	err := s.read(index, l)
 	if err != nil {
-		err = s.readAgain(index, l)
+		err = s.recheckEntry(index, l)
 	}
 	var corrupt *CorruptError
 	switch {
@@ -212,7 +207,7 @@ func (s *Store) getLog(op Op, index uint64, l *raft.Log) error {
 		return raft.ErrLogNotFound // Raft compares with ==
 	case s.closed.Load():
 		return ErrClosed
-	case err == s.Err(): //nolint:errorlint // the very value that readAgain returned
+	case err == s.Err(): //nolint:errorlint // the very value that recheckEntry returned
 		return err
 	case errors.As(err, new(*atrest.MissingKeyError)):
 		return err
@@ -220,18 +215,18 @@ func (s *Store) getLog(op Op, index uint64, l *raft.Log) error {
 	default:
 		corrupt = &CorruptError{Path: s.path, Index: index, Reason: "the record can't be read", Err: err}
 	}
-	if inner, ok := s.inner.(interface{ fileOf(index uint64) string }); ok && corrupt.Path == s.path {
-		if file := inner.fileOf(index); file != "" {
+	if inner, ok := s.inner.(interface{ segmentFor(index uint64) string }); ok && corrupt.Path == s.path {
+		if file := inner.segmentFor(index); file != "" {
 			corrupt.Path = file
 		}
 	}
-	return s.watch.corrupt(corrupt)
+	return s.watch.reportCorrupt(corrupt)
 }
 
 // read reads and verifies an entry.
 func (s *Store) read(index uint64, l *raft.Log) error {
 	var outer raft.Log
-	if err := guard(func() error { return s.inner.GetLog(index, &outer) }); err != nil {
+	if err := catchPanic(func() error { return s.inner.GetLog(index, &outer) }); err != nil {
 		return err
 	}
 	reason := verifyLog(index, &outer)
@@ -248,15 +243,15 @@ func (s *Store) read(index uint64, l *raft.Log) error {
 	return nil
 }
 
-// readAgain looks again for an entry that could not be read, with writes held
-// off: only then can a hole or damage be told from an entry that a write in
-// flight added or removed, with its file perhaps.
-func (s *Store) readAgain(index uint64, l *raft.Log) error {
+// recheckEntry repeats a failed read with writes blocked. Only then can a gap or
+// corruption be distinguished from a concurrent write that added or removed the
+// entry, or its whole file.
+func (s *Store) recheckEntry(index uint64, l *raft.Log) error {
 	if first, last := s.Range(); index < first || index > last || index == 0 {
 		return raft.ErrLogNotFound
 	}
-	s.writing.Lock()
-	defer s.writing.Unlock()
+	s.writeMu.Lock()
+	defer s.writeMu.Unlock()
 	if first, last := s.Range(); index < first || index > last {
 		return raft.ErrLogNotFound
 	}
@@ -274,9 +269,9 @@ func (s *Store) readAgain(index uint64, l *raft.Log) error {
 // StoreLog implements raft.LogStore.
 func (s *Store) StoreLog(l *raft.Log) error { return s.StoreLogs([]*raft.Log{l}) }
 
-// StoreLogs implements raft.LogStore: all entries are on disk when it returns
-// nil. The first index must follow the last one stored, each other one its
-// predecessor; if not, it returns an *OrderError and changes nothing.
+// StoreLogs implements raft.LogStore. All entries are on disk when it returns nil.
+// Their indexes must continue the log without a gap; otherwise it changes nothing
+// and returns an *OrderError.
 func (s *Store) StoreLogs(logs []*raft.Log) error {
 	return s.write(OpStoreLogs, func() (func() error, error) {
 		if len(logs) == 0 {
@@ -284,7 +279,7 @@ func (s *Store) StoreLogs(logs []*raft.Log) error {
 		}
 		first, last := s.Range()
 		next := last
-		key := s.takeKey()
+		key := s.acquireKey()
 		sealed := make([]*raft.Log, len(logs))
 		for i, l := range logs {
 			switch {
@@ -301,9 +296,9 @@ func (s *Store) StoreLogs(logs []*raft.Log) error {
 				return nil, err
 			}
 		}
-		usage, changed := s.usage.begin(key, first, logs[0].Index)
+		usage, changed := s.usage.withKey(key, first, logs[0].Index)
 		return func() error {
-			if changed { // before the entries: they must not outlive the knowledge
+			if changed { // record the key first, so that no stored entry uses an unrecorded one
 				if err := s.setUsage(usage); err != nil {
 					return err
 				}
@@ -322,9 +317,9 @@ func (s *Store) StoreLogs(logs []*raft.Log) error {
 	})
 }
 
-// DeleteRange implements raft.LogStore: it removes the entries from lo to hi,
-// both inclusive. Indexes that are not stored are ignored. A range that would
-// leave entries on both sides is an *OrderError and changes nothing.
+// DeleteRange implements raft.LogStore. It removes the entries from lo to hi
+// inclusive, ignoring indexes that are not stored. If that would leave entries on
+// both sides, it changes nothing and returns an *OrderError.
 func (s *Store) DeleteRange(lo, hi uint64) error {
 	return s.write(OpDeleteRange, func() (func() error, error) {
 		first, last := s.Range()
@@ -361,17 +356,17 @@ func (s *Store) setRange(first, last uint64) {
 	s.first, s.last = first, last
 }
 
-// write runs one write. Its plan is made with the write lock held and yields
-// the change of the disk, or nil if there is nothing to do, or an error that
-// leaves the store as it is.
+// write performs one write. It calls plan with writeMu held. plan returns the
+// function that modifies the disk, nil if there is nothing to do, or an error that
+// does not poison the store.
 func (s *Store) write(op Op, plan func() (func() error, error)) error {
 	if s.closed.Load() {
 		return ErrClosed
 	}
 	f := s.watch.begin(op)
 	defer s.watch.end(f)
-	s.writing.Lock()
-	defer s.writing.Unlock()
+	s.writeMu.Lock()
+	defer s.writeMu.Unlock()
 	if s.closed.Load() {
 		return ErrClosed
 	}
@@ -382,24 +377,24 @@ func (s *Store) write(op Op, plan func() (func() error, error)) error {
 	if err != nil || change == nil {
 		return err
 	}
-	if err := guard(change); err != nil {
+	if err := catchPanic(change); err != nil {
 		failed := &WriteError{Path: s.path, Op: op, Err: err}
 		first := s.fail(failed)
-		s.watch.tell(&s.watch.writeOnce, failed)
+		s.watch.notifyOnce(&s.watch.writeOnce, failed)
 		return first
 	}
 	return nil
 }
 
-// fail poisons the store with err unless it is poisoned already, and returns
-// the first failure.
+// fail poisons the store with err unless it is already poisoned, and returns the
+// first failure.
 func (s *Store) fail(err error) error {
 	s.poison.CompareAndSwap(nil, &err)
 	return s.Err()
 }
 
-// stall poisons the store if the call that hangs is a write.
-func (s *Store) stall(err *StallError) {
+// poisonOnStall poisons the store if the stalled call is a write.
+func (s *Store) poisonOnStall(err *StallError) {
 	if err.Op.changesDisk() {
 		s.poison.CompareAndSwap(nil, ptr[error](err))
 	}
@@ -407,18 +402,18 @@ func (s *Store) stall(err *StallError) {
 
 func ptr[T any](v T) *T { return &v }
 
-// Close waits for the calls in flight and closes the file. Closing again
-// returns nil.
+// Close waits for calls in progress and closes the store. Further calls of Close
+// return nil.
 func (s *Store) Close() error {
 	f := s.watch.begin(OpClose)
 	defer s.watch.end(f)
-	s.writing.Lock()
-	defer s.writing.Unlock()
+	s.writeMu.Lock()
+	defer s.writeMu.Unlock()
 	if s.closed.Swap(true) {
 		return nil
 	}
-	if inner, ok := s.inner.(interface{ closeAsIs() error }); ok && (s.Err() != nil || s.watch.damaged.Load()) {
-		return guard(inner.closeAsIs)
+	if inner, ok := s.inner.(interface{ closeWithoutWriting() error }); ok && (s.Err() != nil || s.watch.sawCorruption.Load()) {
+		return catchPanic(inner.closeWithoutWriting)
 	}
-	return guard(s.inner.Close)
+	return catchPanic(s.inner.Close)
 }

@@ -15,7 +15,7 @@ import (
 	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
 )
 
-// failures collects what OnFailure is told.
+// failures collects the errors passed to OnFailure.
 type failures struct {
 	mu   sync.Mutex
 	errs []error
@@ -57,8 +57,8 @@ func mustStore(t *testing.T, s *Store, logs ...*raft.Log) {
 	}
 }
 
-// run returns n entries from index first on.
-func run(first uint64, n int) []*raft.Log {
+// makeLogs returns n entries, starting at index first.
+func makeLogs(first uint64, n int) []*raft.Log {
 	logs := make([]*raft.Log, n)
 	for i := range logs {
 		index := first + uint64(i)
@@ -67,7 +67,7 @@ func run(first uint64, n int) []*raft.Log {
 	return logs
 }
 
-// eachEngine runs a test of what every engine has to do.
+// eachEngine runs a test once for each engine.
 func eachEngine(t *testing.T, test func(t *testing.T, engine Engine)) {
 	t.Helper()
 	for _, engine := range []Engine{EngineBolt, EngineWAL} {
@@ -146,7 +146,7 @@ func testRoundTripAndReopen(t *testing.T, engine Engine) {
 		}
 		for _, index := range []uint64{0, 6, 14, 1 << 63} {
 			got := raft.Log{Index: 99}
-			if err := s.GetLog(index, &got); err != raft.ErrLogNotFound || got.Index != 99 { //nolint:errorlint // Raft compares so
+			if err := s.GetLog(index, &got); err != raft.ErrLogNotFound || got.Index != 99 { //nolint:errorlint // Raft compares with ==
 				t.Fatalf("entry %d: %v, %+v", index, err, got)
 			}
 		}
@@ -159,7 +159,7 @@ func testRoundTripAndReopen(t *testing.T, engine Engine) {
 		if n, err := s.GetUint64([]byte("n")); err != nil || n != 1<<63+5 {
 			t.Fatalf("%d, %v", n, err)
 		}
-		if _, err := s.GetUint64([]byte("none")); err == nil || err.Error() != "not found" { // Raft compares so
+		if _, err := s.GetUint64([]byte("none")); err == nil || err.Error() != "not found" { // Raft compares the text
 			t.Fatal(err)
 		}
 		var bad *KeyError
@@ -174,9 +174,9 @@ func testRoundTripAndReopen(t *testing.T, engine Engine) {
 	}
 }
 
-func TestCallerKeepsItsEntries(t *testing.T) { eachEngine(t, testCallerKeepsItsEntries) }
+func TestStoreLogsDoesNotAliasEntries(t *testing.T) { eachEngine(t, testStoreLogsDoesNotAliasEntries) }
 
-func testCallerKeepsItsEntries(t *testing.T, engine Engine) {
+func testStoreLogsDoesNotAliasEntries(t *testing.T, engine Engine) {
 	s := mustOpen(t, dbPath(t), Options{Engine: engine})
 	want := sampleLogs()[5]
 	given := sampleLogs()[5]
@@ -199,16 +199,16 @@ func TestOrder(t *testing.T) { eachEngine(t, testOrder) }
 func testOrder(t *testing.T, engine Engine) {
 	s := mustOpen(t, dbPath(t), Options{Engine: engine, OnFailure: func(err error) { t.Error(err) }})
 	mustStore(t, s) // nothing to do
-	mustStore(t, s, run(5, 10)...)
-	refused := map[string]func() error{
-		"a gap":            func() error { return s.StoreLogs(run(16, 1)) },
-		"an overwrite":     func() error { return s.StoreLogs(run(14, 2)) },
-		"a gap in a batch": func() error { return s.StoreLogs(append(run(15, 1), run(17, 1)...)) },
-		"index 0":          func() error { return s.StoreLogs(run(0, 1)) },
+	mustStore(t, s, makeLogs(5, 10)...)
+	rejected := map[string]func() error{
+		"a gap":            func() error { return s.StoreLogs(makeLogs(16, 1)) },
+		"an overwrite":     func() error { return s.StoreLogs(makeLogs(14, 2)) },
+		"a gap in a batch": func() error { return s.StoreLogs(append(makeLogs(15, 1), makeLogs(17, 1)...)) },
+		"index 0":          func() error { return s.StoreLogs(makeLogs(0, 1)) },
 		"a nil entry":      func() error { return s.StoreLogs([]*raft.Log{nil}) },
 		"a hole":           func() error { return s.DeleteRange(6, 13) },
 	}
-	for name, call := range refused {
+	for name, call := range rejected {
 		var order *OrderError
 		if err := call(); !errors.As(err, &order) {
 			t.Errorf("%s: %v", name, err)
@@ -221,14 +221,14 @@ func testOrder(t *testing.T, engine Engine) {
 		}
 		wantRange(t, s, 5, 14)
 	}
-	mustStore(t, s, run(15, 1)...)
+	mustStore(t, s, makeLogs(15, 1)...)
 }
 
 func TestDeleteRange(t *testing.T) { eachEngine(t, testDeleteRange) }
 
 func testDeleteRange(t *testing.T, engine Engine) {
-	// Large enough for many pages, because deleting across pages is where
-	// a cursor may leave some behind.
+	// Use enough entries for many pages, because a cursor that deletes across pages
+	// may skip some.
 	const n = 5000
 	for _, c := range []struct {
 		lo, hi, first, last uint64
@@ -237,7 +237,7 @@ func testDeleteRange(t *testing.T, engine Engine) {
 	} {
 		path := dbPath(t)
 		s := mustOpen(t, path, Options{Engine: engine})
-		mustStore(t, s, run(1, n)...)
+		mustStore(t, s, makeLogs(1, n)...)
 		if err := s.DeleteRange(c.lo, c.hi); err != nil {
 			t.Fatal(err)
 		}
@@ -250,7 +250,7 @@ func testDeleteRange(t *testing.T, engine Engine) {
 			}
 		}
 		next := c.last + 1
-		mustStore(t, s, run(next, 2)...)
+		mustStore(t, s, makeLogs(next, 2)...)
 		mustClose(t, s)
 		s = mustOpen(t, path, Options{Engine: engine})
 		wantRange(t, s, max(c.first, 1), next+1)
@@ -262,18 +262,18 @@ func TestStableKeys(t *testing.T) { eachEngine(t, testStableKeys) }
 
 func testStableKeys(t *testing.T, engine Engine) {
 	s := mustOpen(t, dbPath(t), Options{Engine: engine, OnFailure: func(err error) { t.Error(err) }})
-	var refused *KeyError
-	for _, key := range []string{"", string(headerKey), string(make([]byte, stableKeyLenMax+1))} {
-		if err := s.Set([]byte(key), nil); !errors.As(err, &refused) {
+	var rejected *KeyError
+	for _, key := range []string{"", string(headerKey), string(make([]byte, maxStableKeyLen+1))} {
+		if err := s.Set([]byte(key), nil); !errors.As(err, &rejected) {
 			t.Errorf("key %q: %v", key, err)
 		}
 	}
-	for i := range stableKeysMax {
+	for i := range maxStableKeys {
 		if err := s.SetUint64(fmt.Appendf(nil, "key %d", i), uint64(i)); err != nil {
 			t.Fatal(err)
 		}
 	}
-	if err := s.Set([]byte("one more"), nil); !errors.As(err, &refused) {
+	if err := s.Set([]byte("one more"), nil); !errors.As(err, &rejected) {
 		t.Error(err)
 	}
 	if err := s.SetUint64([]byte("key 5"), 55); err != nil {
@@ -288,7 +288,7 @@ func TestClosed(t *testing.T) { eachEngine(t, testClosed) }
 
 func testClosed(t *testing.T, engine Engine) {
 	s := mustOpen(t, dbPath(t), Options{Engine: engine, OnFailure: func(err error) { t.Error(err) }})
-	mustStore(t, s, run(1, 1)...)
+	mustStore(t, s, makeLogs(1, 1)...)
 	mustClose(t, s)
 	mustClose(t, s)
 	_, firstErr := s.FirstIndex()
@@ -296,7 +296,7 @@ func testClosed(t *testing.T, engine Engine) {
 	_, getErr := s.Get([]byte("k"))
 	for name, err := range map[string]error{
 		"FirstIndex": firstErr, "LastIndex": lastErr, "Get": getErr,
-		"GetLog": s.GetLog(1, &raft.Log{}), "StoreLogs": s.StoreLogs(run(2, 1)),
+		"GetLog": s.GetLog(1, &raft.Log{}), "StoreLogs": s.StoreLogs(makeLogs(2, 1)),
 		"DeleteRange": s.DeleteRange(1, 1), "Set": s.Set([]byte("k"), nil),
 		"Scrub": s.Scrub(t.Context(), nil),
 	} {
@@ -306,13 +306,13 @@ func testClosed(t *testing.T, engine Engine) {
 	}
 }
 
-// TestConcurrentReadersSeeNoHoles compacts, truncates and appends under
-// readers: none of them may take an entry in motion for a missing one.
+// Readers run while the log is compacted, truncated and appended to. None may
+// mistake a concurrent change for a missing entry.
 func TestConcurrentReadersSeeNoHoles(t *testing.T) { eachEngine(t, testConcurrentReadersSeeNoHoles) }
 
 func testConcurrentReadersSeeNoHoles(t *testing.T, engine Engine) {
 	s := mustOpen(t, dbPath(t), Options{Engine: engine, OnFailure: func(err error) { t.Error(err) }})
-	mustStore(t, s, run(1, 50)...)
+	mustStore(t, s, makeLogs(1, 50)...)
 	stop := make(chan struct{})
 	var readers sync.WaitGroup
 	for range 3 {
@@ -346,7 +346,7 @@ func testConcurrentReadersSeeNoHoles(t *testing.T, engine Engine) {
 		if err := s.DeleteRange(last-9, last); err != nil {
 			t.Fatal(err)
 		}
-		mustStore(t, s, run(last-9, 15)...)
+		mustStore(t, s, makeLogs(last-9, 15)...)
 		if i == 20 {
 			if err := s.Set([]byte("k"), []byte("v")); err != nil {
 				t.Fatal(err)
@@ -370,7 +370,7 @@ func testObserve(t *testing.T, engine Engine) {
 		defer mu.Unlock()
 		seen[op]++
 	}})
-	mustStore(t, s, run(1, 2)...)
+	mustStore(t, s, makeLogs(1, 2)...)
 	if err := s.GetLog(1, &raft.Log{}); err != nil {
 		t.Fatal(err)
 	}

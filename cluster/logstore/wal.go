@@ -24,36 +24,36 @@ import (
 
 const (
 	dirMode = 0o700
-	// walSegmentBytes is the size of a segment, which the library reserves when
-	// it makes one: room for some tens of thousands of entries.
+	// walSegmentBytes is the size of a segment, which the library preallocates. It
+	// holds some tens of thousands of entries.
 	walSegmentBytes = 32 << 20
 )
 
-// walInner is raft-wal as an Inner.
+// walInner adapts raft-wal to Inner.
 //
-// The library can't tell entries that were damaged near the end of the log from
-// entries that were never written whole, and forgets both. Three things say
-// when that was wrong: the floor and the end mark, indexes up to which the log
-// is known to have been on disk, the one flushed now and then and the other
-// written always; and the first index of its batch, which each entry has in
-// the place of the outer term, see inspectTail.
+// The library cannot tell corrupt entries near the end of the log from entries that
+// were never completely written, and drops both. Three records reveal when that
+// loses acknowledged entries. The floor and the end mark are indexes up to which
+// the log is known to have been on disk: the floor is synced but updated rarely,
+// and the end mark is updated on every write but not synced. And each entry stores
+// the first index of its batch in the outer term field; see inspectTail.
 type walInner struct {
 	*wal.WAL
 	path  string
-	floor uint64 // as it is stored
+	floor uint64 // as stored
 	end   *endMark
-	// reading holds off the end of the library's file of stable values while one is read.
-	// The library itself does that for entries only.
-	reading sync.RWMutex
+	// stableMu keeps the library's file of stable values from being closed during a
+	// read. The library does that only for entries.
+	stableMu sync.RWMutex
 }
 
-// walBuckets are the buckets of the library's file of stable values.
-var walBuckets = bucketVisits{metadb.MetaBucket: (*walk).stableValue, metadb.StableBucket: (*walk).stableValue}
+// walBuckets are the buckets in the library's file of stable values.
+var walBuckets = bucketVisitors{metadb.MetaBucket: (*pageWalker).stableValue, metadb.StableBucket: (*pageWalker).stableValue}
 
 // floorKey is the stable key of the floor.
 var floorKey = []byte("treenode/floor")
 
-// openWAL opens the log in a directory, or makes one.
+// openWAL opens or creates the log in a directory.
 func openWAL(path string, segmentBytes int) (Inner, error) {
 	info, err := os.Stat(path)
 	switch {
@@ -84,23 +84,23 @@ func openWAL(path string, segmentBytes int) (Inner, error) {
 	case !errors.Is(err, fs.ErrNotExist):
 		return nil, err
 	default:
-		if err := withoutSegments(path); err != nil {
+		if err := checkNoSegments(path); err != nil {
 			return nil, err
 		}
 	}
 	w := &walInner{path: path}
-	if err := guard(func() error { return w.open(segmentBytes) }); err != nil {
-		missing := errors.Is(err, fs.ErrNotExist) || errors.Is(err, fs.ErrExist) // a segment that is listed, or one that is not
+	if err := catchPanic(func() error { return w.open(segmentBytes) }); err != nil {
+		missing := errors.Is(err, fs.ErrNotExist) || errors.Is(err, fs.ErrExist) // a listed segment is missing, or an unlisted one exists
 		if existed && (missing || !errors.As(err, new(*fs.PathError))) {
 			err = &CorruptError{Path: path, Reason: "the log is not readable", Err: err}
 		}
 		return nil, err
 	}
 	if w.end, err = openEndMark(path); err == nil {
-		err = keepPrivate(path)
+		err = restrictPermissions(path)
 	}
 	if err == nil {
-		if err = guard(w.check); err != nil {
+		if err = catchPanic(w.checkEnd); err != nil {
 			err = errors.Join(err, w.end.close())
 		}
 	}
@@ -110,10 +110,10 @@ func openWAL(path string, segmentBytes int) (Inner, error) {
 	return w, nil
 }
 
-// withoutSegments refuses a directory that has a log but nothing that says so:
-// a segment is listed before its file is made.
-func withoutSegments(path string) error {
-	found, err := segments(path)
+// checkNoSegments is called if no segments are listed, and fails if any exist. A
+// segment is always listed before its file is created.
+func checkNoSegments(path string) error {
+	found, err := listSegments(path)
 	if err != nil || found == nil {
 		return err
 	}
@@ -126,8 +126,9 @@ func (w *walInner) open(segmentBytes int) (err error) {
 	return err
 }
 
-// check compares where the log ends with what is known of its end.
-func (w *walInner) check() error {
+// checkEnd verifies the log's last index against the floor, the end mark and the
+// last segment.
+func (w *walInner) checkEnd() error {
 	sealed, err := w.Get(floorKey)
 	switch {
 	case errors.Is(err, raftboltdb.ErrKeyNotFound):
@@ -149,15 +150,15 @@ func (w *walInner) check() error {
 	}
 	if known := max(w.floor, w.end.index); last < known {
 		path := w.path
-		if segment := w.fileOf(last + 1); segment != "" {
-			path = segment // where it was, or the last one left
+		if segment := w.segmentFor(last + 1); segment != "" {
+			path = segment // the segment that held the entry, or the last remaining one
 		}
 		return &CorruptError{Path: path, Index: last + 1, Reason: fmt.Sprintf("the log ends before it, entries up to %d were on disk", known)}
 	}
 	return inspectTail(w.path, last)
 }
 
-// setFloor stores a floor.
+// setFloor durably stores the floor.
 func (w *walInner) setFloor(index uint64) error {
 	if index == w.floor {
 		return nil
@@ -169,7 +170,7 @@ func (w *walInner) setFloor(index uint64) error {
 	return nil
 }
 
-// raiseFloor stores that all there is now is on disk.
+// raiseFloor records that all current entries are on disk.
 func (w *walInner) raiseFloor() error {
 	last, err := w.LastIndex()
 	if err != nil {
@@ -178,8 +179,8 @@ func (w *walInner) raiseFloor() error {
 	return w.setFloor(max(last, w.floor))
 }
 
-// GetLog implements Inner. The library drops whole segments only, and goes on
-// to find entries that were deleted from the start of one.
+// GetLog implements Inner. The library removes only whole segments, and would still
+// return entries that were deleted from the start of one.
 func (w *walInner) GetLog(index uint64, l *raft.Log) error {
 	first, err := w.FirstIndex()
 	if err != nil {
@@ -198,7 +199,8 @@ func (w *walInner) GetLog(index uint64, l *raft.Log) error {
 // StoreLog implements Inner.
 func (w *walInner) StoreLog(l *raft.Log) error { return w.StoreLogs([]*raft.Log{l}) }
 
-// StoreLogs implements Inner. The entries are the store's own copies.
+// StoreLogs implements Inner. It modifies the entries, which are the Store's own
+// copies.
 func (w *walInner) StoreLogs(logs []*raft.Log) error {
 	for _, l := range logs {
 		l.Term = logs[0].Index
@@ -210,19 +212,19 @@ func (w *walInner) StoreLogs(logs []*raft.Log) error {
 	return w.end.set(logs[len(logs)-1].Index)
 }
 
-// Get implements Inner: the library gives nothing for a missing key.
+// Get implements Inner. The library returns nil without an error for a missing key.
 func (w *walInner) Get(key []byte) ([]byte, error) {
-	w.reading.RLock()
+	w.stableMu.RLock()
 	value, err := w.WAL.Get(key)
-	w.reading.RUnlock()
+	w.stableMu.RUnlock()
 	if err == nil && value == nil {
 		return nil, raftboltdb.ErrKeyNotFound
 	}
 	return value, err
 }
 
-// Set implements Inner. Whoever votes has looked at the end of the log, so the
-// floor goes before.
+// Set implements Inner. A vote depends on the end of the log, so the floor is
+// raised first.
 func (w *walInner) Set(key, value []byte) error {
 	if err := w.raiseFloor(); err != nil {
 		return err
@@ -230,8 +232,8 @@ func (w *walInner) Set(key, value []byte) error {
 	return w.WAL.Set(key, value)
 }
 
-// DeleteRange implements Inner. Before entries at the end go, so do the floor
-// and the mark; after entries at the start have gone, it is time to raise it.
+// DeleteRange implements Inner. Before truncating the end of the log, it lowers the
+// floor and the end mark. After compacting the start, it raises the floor.
 func (w *walInner) DeleteRange(lo, hi uint64) error {
 	first, err := w.FirstIndex()
 	if err != nil {
@@ -242,11 +244,11 @@ func (w *walInner) DeleteRange(lo, hi uint64) error {
 		return err
 	}
 	if hi >= last {
-		left := lo - 1
-		if lo <= first { // nothing is left
-			left = 0
+		newLast := lo - 1
+		if lo <= first { // the log becomes empty
+			newLast = 0
 		}
-		if err := errors.Join(w.end.lower(left), w.setFloor(min(w.floor, left))); err != nil {
+		if err := errors.Join(w.end.lower(newLast), w.setFloor(min(w.floor, newLast))); err != nil {
 			return err
 		}
 		failpoint.Reach(failpoint.TrimUnmarked)
@@ -258,7 +260,8 @@ func (w *walInner) DeleteRange(lo, hi uint64) error {
 	return w.raiseFloor()
 }
 
-// inspectOpen implements structured. The file of stable values is small.
+// inspectOpen implements structureChecker. It checks the file of stable values,
+// which is small.
 func (w *walInner) inspectOpen() error {
 	path := w.stableFile()
 	f, err := os.Open(path)
@@ -269,13 +272,13 @@ func (w *walInner) inspectOpen() error {
 	return inspectFile(f, path, walBuckets)
 }
 
-// stableFile names the file of stable values.
+// stableFile returns the path of the file of stable values.
 func (w *walInner) stableFile() string { return filepath.Join(w.path, metadb.FileName) }
 
-// fileOf names the segment that has an entry: the last that begins at it or
-// before.
-func (w *walInner) fileOf(index uint64) string {
-	found, err := segments(w.path)
+// segmentFor returns the path of the segment for an entry: the last one that starts
+// at or before index.
+func (w *walInner) segmentFor(index uint64) string {
+	found, err := listSegments(w.path)
 	if err != nil {
 		return ""
 	}
@@ -292,12 +295,12 @@ func (w *walInner) fileOf(index uint64) string {
 
 // Close implements Inner.
 func (w *walInner) Close() error {
-	return errors.Join(w.raiseFloor(), w.closeAsIs())
+	return errors.Join(w.raiseFloor(), w.closeWithoutWriting())
 }
 
-// closeAsIs is Close for a store that has failed: it writes nothing.
-func (w *walInner) closeAsIs() error {
-	w.reading.Lock()
-	defer w.reading.Unlock()
+// closeWithoutWriting is Close for a store that has failed.
+func (w *walInner) closeWithoutWriting() error {
+	w.stableMu.Lock()
+	defer w.stableMu.Unlock()
 	return errors.Join(w.WAL.Close(), w.end.close())
 }

@@ -18,7 +18,7 @@ import (
 
 const testSegmentBytes = 64 << 10
 
-// openSmallWAL opens a log of small segments.
+// openSmallWAL opens a log with small segments.
 func openSmallWAL(path string, opts Options) (*Store, error) {
 	inner, err := openWAL(path, testSegmentBytes)
 	if err != nil {
@@ -31,9 +31,9 @@ func openSmallWAL(path string, opts Options) (*Store, error) {
 	return s, nil
 }
 
-// sampleWAL makes a log of batches in dir and copies it, as a crash would leave
-// it and as a clean stop does. It returns the first index of the last batch,
-// and the last index.
+// sampleWAL writes batches to a log in dir, and copies it twice: as a crash leaves
+// it, and after a clean shutdown. It also returns the first index of the last
+// batch, and the last index.
 func sampleWAL(t *testing.T, rnd *rand.Rand, dir string, batches int) (crashed, closed string, lastBatch, last uint64) {
 	t.Helper()
 	path := filepath.Join(dir, "log")
@@ -46,7 +46,7 @@ func sampleWAL(t *testing.T, rnd *rand.Rand, dir string, batches int) (crashed, 
 	}
 	for range batches {
 		lastBatch = last + 1
-		logs := run(lastBatch, 1+rnd.IntN(3))
+		logs := makeLogs(lastBatch, 1+rnd.IntN(3))
 		mustStore(t, s, logs...)
 		last += uint64(len(logs))
 	}
@@ -64,14 +64,14 @@ func copyDir(t *testing.T, from, to string) {
 	}
 }
 
-// wholeUpTo opens a log and reads all of it. It returns the last index, or the
-// error of what notices damage.
-func wholeUpTo(path string) (uint64, error) {
+// verifyAndReadAll opens a log and reads all of it. It returns the last index, or
+// the first error.
+func verifyAndReadAll(path string) (uint64, error) {
 	s, err := openSmallWAL(path, Options{ScrubPerSecond: 1e9})
 	if err != nil {
 		return 0, err
 	}
-	defer s.Close() //nolint:errcheck // what was read counts
+	defer s.Close() //nolint:errcheck // only the reads matter
 	if err := s.Scrub(context.Background(), nil); err != nil {
 		return 0, err
 	}
@@ -81,7 +81,7 @@ func wholeUpTo(path string) (uint64, error) {
 		if err := s.GetLog(index, &l); err != nil {
 			return 0, err
 		}
-		if want := run(index, 1)[0]; !reflect.DeepEqual(&l, want) {
+		if want := makeLogs(index, 1)[0]; !reflect.DeepEqual(&l, want) {
 			return 0, fmt.Errorf("entry %d is %+v", index, l)
 		}
 	}
@@ -94,11 +94,11 @@ func wholeUpTo(path string) (uint64, error) {
 	return last, nil
 }
 
-// TestWALNoticesDamage damages bytes of every file, one at a time. After a
-// clean stop and after the end of the process nothing may be lost without
-// a *CorruptError. After a power cut, which may take the end mark along, the
-// last batch may: nobody can tell it from one that was never acknowledged.
-func TestWALNoticesDamage(t *testing.T) {
+// Single bytes of every file are corrupted in turn. After a clean shutdown or a
+// crash of the process, nothing may be lost without a *CorruptError. After a power
+// failure, which may lose the end mark, the last batch may be lost, because it
+// looks like one that was never acknowledged.
+func TestWALDetectsCorruption(t *testing.T) {
 	seed := rand.Uint64()
 	t.Logf("seed %d", seed)
 	rnd := rand.New(rand.NewPCG(seed, 1))
@@ -111,8 +111,8 @@ func TestWALNoticesDamage(t *testing.T) {
 	for _, from := range []string{crashed, cut, closed} {
 		t.Run(filepath.Base(from), func(t *testing.T) {
 			copyDir(t, from, from+".pristine")
-			noticed, harmless, lost := 0, 0, 0
-			for _, name := range files(t, from) {
+			detected, harmless, lost := 0, 0, 0
+			for _, name := range fileNames(t, from) {
 				path := filepath.Join(from, name)
 				good, err := os.ReadFile(path)
 				if err != nil {
@@ -126,11 +126,11 @@ func TestWALNoticesDamage(t *testing.T) {
 					if err := os.WriteFile(path, bad, 0o600); err != nil {
 						t.Fatal(err)
 					}
-					got, err := wholeUpTo(from)
+					got, err := verifyAndReadAll(from)
 					var corrupt *CorruptError
 					switch {
 					case errors.As(err, &corrupt):
-						noticed++
+						detected++
 					case err != nil:
 						t.Errorf("seed %d: %s, byte %d: %v", seed, name, at, err)
 					case got == last:
@@ -140,18 +140,18 @@ func TestWALNoticesDamage(t *testing.T) {
 					default:
 						t.Errorf("seed %d: %s, byte %d: the log ends with %d instead of %d, and nobody noticed", seed, name, at, got, last)
 					}
-					restore(t, from) // opening may have written, too
+					restore(t, from) // opening may have modified the files too
 				}
 			}
-			t.Logf("noticed %d, harmless %d, last batch taken for unfinished %d", noticed, harmless, lost)
-			if noticed == 0 {
+			t.Logf("noticed %d, harmless %d, last batch taken for unfinished %d", detected, harmless, lost)
+			if detected == 0 {
 				t.Error("no damage was noticed")
 			}
 		})
 	}
 }
 
-// restore makes a directory what its pristine copy is.
+// restore resets a directory to its pristine copy.
 func restore(t *testing.T, dir string) {
 	t.Helper()
 	if err := os.RemoveAll(dir); err != nil {
@@ -160,7 +160,7 @@ func restore(t *testing.T, dir string) {
 	copyDir(t, dir+".pristine", dir)
 }
 
-func files(t *testing.T, dir string) []string {
+func fileNames(t *testing.T, dir string) []string {
 	t.Helper()
 	entries, err := os.ReadDir(dir)
 	if err != nil {
@@ -173,9 +173,8 @@ func files(t *testing.T, dir string) []string {
 	return names
 }
 
-// TestWALUnfinishedBatch leaves parts of the last batch out, page by page, as a
-// power cut may, again and again: the log ends before it, takes new entries,
-// and is whole.
+// Random pages of the last batch are lost repeatedly, as in a power failure. Each
+// time, the log ends before that batch, is intact and accepts new entries.
 func TestWALUnfinishedBatch(t *testing.T) {
 	const page = 512
 	seed := rand.Uint64()
@@ -189,7 +188,7 @@ func TestWALUnfinishedBatch(t *testing.T) {
 	if err := s.Set([]byte("vote"), []byte("me")); err != nil {
 		t.Fatal(err)
 	}
-	mustStore(t, s, run(1, 3)...)
+	mustStore(t, s, makeLogs(1, 3)...)
 	last := uint64(3)
 	for round := range 12 {
 		segment, end := slices.Max(segmentsOf(t, path)), filepath.Join(path, endFile)
@@ -201,14 +200,14 @@ func TestWALUnfinishedBatch(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		mustStore(t, s, run(last+1, 5+rnd.IntN(30))...)
+		mustStore(t, s, makeLogs(last+1, 5+rnd.IntN(30))...)
 		after, err := os.ReadFile(segment)
 		if err != nil {
 			t.Fatal(err)
 		}
-		// The process goes, and of the pages that it wrote some are lost: the
-		// last one at least.
-		stop(t, s)
+		// Simulate a crash that loses some of the written pages, including the
+		// last.
+		crash(t, s)
 		lost := false
 		for at := (len(bytes.TrimRight(after, "\x00")) - 1) / page * page; at >= 0; at -= page {
 			if bytes.Equal(before[at:at+page], after[at:at+page]) {
@@ -222,27 +221,27 @@ func TestWALUnfinishedBatch(t *testing.T) {
 		if err := errors.Join(os.WriteFile(segment, after, 0o600), os.WriteFile(end, mark, 0o600)); err != nil {
 			t.Fatal(err)
 		}
-		got, err := wholeUpTo(path)
+		got, err := verifyAndReadAll(path)
 		if err != nil || got != last {
 			t.Fatalf("seed %d, round %d: the log ends with %d (%v), want %d", seed, round, got, err, last)
 		}
 		if s, err = openSmallWAL(path, Options{}); err != nil {
 			t.Fatal(err)
 		}
-		mustStore(t, s, run(last+1, 1)...)
+		mustStore(t, s, makeLogs(last+1, 1)...)
 		last++
 	}
 	mustClose(t, s)
 }
 
-// stop ends a store as a crash does: nothing is written any more.
-func stop(t *testing.T, s *Store) {
+// crash closes a store without writing anything more.
+func crash(t *testing.T, s *Store) {
 	t.Helper()
 	inner, ok := s.inner.(*walInner)
 	if !ok {
 		t.Fatal("not a log of segments")
 	}
-	if err := inner.closeAsIs(); err != nil {
+	if err := inner.closeWithoutWriting(); err != nil {
 		t.Fatal(err)
 	}
 }
@@ -256,9 +255,8 @@ func segmentsOf(t *testing.T, path string) []string {
 	return segments
 }
 
-// TestWALMissingFiles: a file that is gone is noticed, after a clean stop and
-// after the end of the process, but for the end mark, which then has nothing to
-// say.
+// A missing file is detected, both after a clean shutdown and after a crash. Only
+// the end mark may be missing.
 func TestWALMissingFiles(t *testing.T) {
 	seed := rand.Uint64()
 	t.Logf("seed %d", seed)
@@ -267,13 +265,13 @@ func TestWALMissingFiles(t *testing.T) {
 		t.Fatalf("%d segments only", n)
 	}
 	for _, from := range []string{crashed, closed} {
-		for _, name := range files(t, from) {
+		for _, name := range fileNames(t, from) {
 			copied := filepath.Join(t.TempDir(), "log")
 			copyDir(t, from, copied)
 			if err := os.Remove(filepath.Join(copied, name)); err != nil {
 				t.Fatal(err)
 			}
-			got, err := wholeUpTo(copied)
+			got, err := verifyAndReadAll(copied)
 			if name == endFile {
 				if err != nil || got != last {
 					t.Errorf("without %s the log ends with %d: %v", name, got, err)
@@ -285,8 +283,7 @@ func TestWALMissingFiles(t *testing.T) {
 	}
 }
 
-// TestWALCutOff: a log that was cut off after the process ended is noticed,
-// wherever it was cut.
+// A segment that is truncated after a crash is detected, at any length.
 func TestWALCutOff(t *testing.T) {
 	seed := rand.Uint64()
 	t.Logf("seed %d", seed)
@@ -302,38 +299,38 @@ func TestWALCutOff(t *testing.T) {
 		if err := os.Truncate(segment, int64(at)); err != nil {
 			t.Fatal(err)
 		}
-		got, err := wholeUpTo(crashed)
-		if damage := new(CorruptError); !errors.As(err, &damage) {
+		got, err := verifyAndReadAll(crashed)
+		if corruption := new(CorruptError); !errors.As(err, &corruption) {
 			t.Errorf("seed %d: cut off at %d of %d bytes, the log ends with %d: %v", seed, at, used, got, err)
-		} else if damage.Path != segment {
-			t.Errorf("seed %d: cut off at %d of %d bytes, it blames %s", seed, at, used, damage.Path)
+		} else if corruption.Path != segment {
+			t.Errorf("seed %d: cut off at %d of %d bytes, it blames %s", seed, at, used, corruption.Path)
 		}
 		restore(t, crashed)
 	}
 }
 
-// TestWALEmptied: a log of which everything was deleted, as the installation of
-// a snapshot does, opens again after a crash and goes on further ahead.
+// A log that was emptied, as by the installation of a snapshot, reopens after a
+// crash and continues at a higher index.
 func TestWALEmptied(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "log")
 	s, err := openSmallWAL(path, Options{})
 	if err != nil {
 		t.Fatal(err)
 	}
-	mustStore(t, s, run(100, 20)...)
+	mustStore(t, s, makeLogs(100, 20)...)
 	if err := s.Set([]byte("vote"), []byte("me")); err != nil { // raises the floor
 		t.Fatal(err)
 	}
 	if err := s.DeleteRange(100, 119); err != nil {
 		t.Fatal(err)
 	}
-	stop(t, s)
+	crash(t, s)
 	if s, err = openSmallWAL(path, Options{}); err != nil {
 		t.Fatal(err)
 	}
 	wantRange(t, s, 0, 0)
-	mustStore(t, s, run(500, 3)...)
-	stop(t, s)
+	mustStore(t, s, makeLogs(500, 3)...)
+	crash(t, s)
 	if s, err = openSmallWAL(path, Options{}); err != nil {
 		t.Fatal(err)
 	}
@@ -341,7 +338,7 @@ func TestWALEmptied(t *testing.T) {
 	mustClose(t, s)
 }
 
-// TestWALRotates writes over the size of a segment and deletes whole ones.
+// TestWALRotates fills several segments and deletes whole ones.
 func TestWALRotates(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "log")
 	s, err := openSmallWAL(path, Options{OnFailure: func(err error) { t.Error(err) }})
@@ -350,13 +347,13 @@ func TestWALRotates(t *testing.T) {
 	}
 	const n = 4000
 	for first := uint64(1); first <= n; first += 50 {
-		mustStore(t, s, run(first, 50)...)
+		mustStore(t, s, makeLogs(first, 50)...)
 	}
 	many := len(segmentsOf(t, path))
 	if err := s.DeleteRange(1, n-100); err != nil {
 		t.Fatal(err)
 	}
-	deadline := time.Now().Add(10 * time.Second) // the library removes files on its own time
+	deadline := time.Now().Add(10 * time.Second) // the library removes files in the background
 	for len(segmentsOf(t, path)) >= many {
 		if time.Now().After(deadline) {
 			t.Fatalf("%d segments before and after", many)
@@ -368,12 +365,12 @@ func TestWALRotates(t *testing.T) {
 		t.Fatal(err)
 	}
 	wantRange(t, s, n-99, n)
-	mustStore(t, s, run(n+1, 1)...)
+	mustStore(t, s, makeLogs(n+1, 1)...)
 	mustClose(t, s)
 }
 
-// The scrub reads stable values while its node may be closing.
-func TestWALClosesBesideAReader(t *testing.T) {
+// The scrub may read stable values while its node is closing.
+func TestWALCloseDuringRead(t *testing.T) {
 	for range 50 {
 		s, err := openSmallWAL(filepath.Join(t.TempDir(), "log"), Options{OnFailure: func(err error) { t.Error(err) }})
 		if err != nil {

@@ -10,27 +10,27 @@ import (
 	"github.com/treenode/treenode/cluster/wholefile"
 )
 
-// endFile is the name of the file with the end mark.
+// endFile is the name of the file that holds the end mark.
 const endFile = "end"
 
-// endMark is the index of the last entry that was flushed, in a file of its
-// own that is not flushed after each: so it costs a system call and not the
-// time of a disk. It outlives the process and not always a power cut, after
-// which it may be that of an earlier entry; never that of a later one.
+// endMark is the index of the last synced entry. It is stored in its own file,
+// which is not synced after each update, so it costs a system call but no disk
+// latency. It survives a crash of the process. After a power failure it may be too
+// low, but never too high.
 //
-// It is sealed as stable values are.
+// It has the same checksummed format as a stable value.
 type endMark struct {
 	f     *os.File
-	index uint64 // as it is written
+	index uint64 // as last written
 }
 
-// endMarkKey is what the mark's checksum counts in.
+// endMarkKey is the key that the mark's checksum covers.
 var endMarkKey = []byte(endFile)
 
 const endMarkLen = valueHeaderLen + 8
 
-// openEndMark opens the mark of a log, or makes one that says nothing. So does
-// one that can't be read: a power cut may have met it.
+// openEndMark opens or creates the end mark of a log. A new mark is 0, and so is an
+// unreadable one, which a power failure may have torn.
 func openEndMark(dir string) (*endMark, error) {
 	path := filepath.Join(dir, endFile)
 	_, err := os.Lstat(path)
@@ -47,7 +47,7 @@ func openEndMark(dir string) (*endMark, error) {
 	if value, reason := openValue(endMarkKey, b[:]); reason == "" {
 		m.index = binary.BigEndian.Uint64(value)
 	}
-	if created { // its block too: later writes need no room on the disk
+	if created { // also allocate its block, so that later writes need no free space
 		m.index = 1
 		if err := errors.Join(m.lower(0), wholefile.SyncDir(dir)); err != nil {
 			return nil, errors.Join(err, f.Close())
@@ -56,7 +56,7 @@ func openEndMark(dir string) (*endMark, error) {
 	return m, nil
 }
 
-// set says that the log is on disk up to index.
+// set records that the log is on disk up to index.
 func (m *endMark) set(index uint64) error {
 	if index == m.index {
 		return nil
@@ -69,8 +69,8 @@ func (m *endMark) set(index uint64) error {
 	return nil
 }
 
-// lower is set for entries that are about to be deleted: that has to be known
-// before, also after a power cut.
+// lower lowers the mark and syncs it. It must be called before entries are deleted,
+// so that the mark is not too high after a power failure.
 func (m *endMark) lower(index uint64) error {
 	if index >= m.index {
 		return nil

@@ -7,75 +7,77 @@ import (
 	"io"
 )
 
-// A page is id(8) flags(2) count(2) overflow(4), then count elements of 16
-// bytes, then the elements' keys and values without gaps, in order. It spans
-// 1+overflow page sizes. An element of a branch is position(4) keyLen(4)
-// page(8), of a leaf flags(4) position(4) keyLen(4) valueLen(4); the position
-// counts from the element's own start. A bucket is a leaf element of the root
-// tree whose value starts with rootPage(8) sequence(8); with root page 0 the
-// bucket's only page follows right there.
+// A bbolt page is id(8) flags(2) count(2) overflow(4), then count elements of 16
+// bytes, then the elements' keys and values, contiguous and in order. It spans
+// 1+overflow page sizes. A branch element is position(4) keyLen(4) page(8), and a
+// leaf element is flags(4) position(4) keyLen(4) valueLen(4); position is relative
+// to the element's own start. A bucket is a leaf element of the root tree whose
+// value starts with rootPage(8) sequence(8). If rootPage is 0, the bucket's only
+// page follows inline.
 const (
 	elementLen       = 16
 	bucketLen        = 16
 	pageBranch       = 1
 	pageLeaf         = 2
 	elementBucket    = 1
-	treeDepthMax     = 64
+	maxTreeDepth     = 64
 	bucketNameLogs   = "logs"
 	bucketNameStable = "conf"
 )
 
-// walk visits the pages that are in use.
-type walk struct {
+// pageWalker visits and checks the pages that are in use.
+type pageWalker struct {
 	f    io.ReaderAt
 	path string
 	meta meta
-	// buckets are those that the file has, and what is checked of each element.
-	buckets bucketVisits
+	// buckets are the expected buckets, with the check for their elements.
+	buckets bucketVisitors
 	seen    map[uint64]bool
-	last    uint64 // the last index of the log met so far
+	last    uint64 // the last log index seen so far
 }
 
-// bucketVisits maps the names of a file's buckets to what looks at an element.
-type bucketVisits map[string]func(*walk, element) error
+// bucketVisitors maps the names of a file's buckets to the function that checks
+// each element.
+type bucketVisitors map[string]func(*pageWalker, element) error
 
 // boltBuckets are the buckets of raft-boltdb.
-var boltBuckets = bucketVisits{bucketNameLogs: (*walk).logEntry, bucketNameStable: (*walk).stableValue}
+var boltBuckets = bucketVisitors{bucketNameLogs: (*pageWalker).logEntry, bucketNameStable: (*pageWalker).stableValue}
 
-// element is one element of a leaf. Its value is at an offset of the file.
+// element is one element of a leaf page. offset and size locate its value in the
+// file.
 type element struct {
-	key      []byte
-	bucket   bool
-	at, size uint64
+	key          []byte
+	bucket       bool
+	offset, size uint64
 }
 
-// page is one page, its start read.
+// page is a page whose beginning has been read.
 type page struct {
-	id       uint64
-	at, size uint64
-	head     []byte // as much as is read, from at on
+	id           uint64
+	offset, size uint64
+	data         []byte // the bytes read so far, starting at offset
 }
 
-func (w *walk) corrupt(id uint64, format string, args ...any) error {
+func (w *pageWalker) corrupt(id uint64, format string, args ...any) error {
 	return &CorruptError{Path: w.path, Reason: fmt.Sprintf("page %d: ", id) + fmt.Sprintf(format, args...)}
 }
 
 // tree visits every leaf element of the tree with the given root page.
-func (w *walk) tree(root uint64, visit func(element) error) error {
+func (w *pageWalker) tree(root uint64, visit func(element) error) error {
 	return w.page(root, 0, nil, nil, visit)
 }
 
-// page visits a page and those below it. All keys must be at least lo and
-// below hi; nil means no bound.
-func (w *walk) page(id uint64, depth int, lo, hi []byte, visit func(element) error) error {
+// page visits a page and its descendants. All keys must be in the range [lo, hi); a
+// nil bound is open.
+func (w *pageWalker) page(id uint64, depth int, lo, hi []byte, visit func(element) error) error {
 	p, err := w.load(id)
 	if err != nil {
 		return err
 	}
-	if depth > treeDepthMax {
-		return w.corrupt(id, "it is more than %d pages deep", treeDepthMax)
+	if depth > maxTreeDepth {
+		return w.corrupt(id, "it is more than %d pages deep", maxTreeDepth)
 	}
-	if binary.NativeEndian.Uint16(p.head[8:]) == pageLeaf {
+	if binary.NativeEndian.Uint16(p.data[8:]) == pageLeaf {
 		return w.leaf(p, lo, hi, visit)
 	}
 	keys, children, err := w.branch(p)
@@ -97,23 +99,23 @@ func (w *walk) page(id uint64, depth int, lo, hi []byte, visit func(element) err
 	return nil
 }
 
-// load reads the start of a page and notes that it is in use.
-func (w *walk) load(id uint64) (page, error) {
+// load reads the beginning of a page, and marks the page as in use.
+func (w *pageWalker) load(id uint64) (page, error) {
 	if id < 2 || id >= w.meta.pagesEnd {
 		return page{}, w.corrupt(id, "it is outside of the file's %d pages", w.meta.pagesEnd)
 	}
-	head := make([]byte, w.meta.pageSize)
+	data := make([]byte, w.meta.pageSize)
 	at := id * w.meta.pageSize
-	if err := readAt(w.f, head, at); err != nil {
+	if err := readAt(w.f, data, at); err != nil {
 		return page{}, &CorruptError{Path: w.path, Reason: fmt.Sprintf("page %d can't be read", id), Err: err}
 	}
-	if own := binary.NativeEndian.Uint64(head); own != id {
+	if own := binary.NativeEndian.Uint64(data); own != id {
 		return page{}, w.corrupt(id, "it says that it is page %d", own)
 	}
-	if flags := binary.NativeEndian.Uint16(head[8:]); flags != pageBranch && flags != pageLeaf {
+	if flags := binary.NativeEndian.Uint16(data[8:]); flags != pageBranch && flags != pageLeaf {
 		return page{}, w.corrupt(id, "its kind is %#x, neither branch nor leaf", flags)
 	}
-	span := 1 + uint64(binary.NativeEndian.Uint32(head[12:]))
+	span := 1 + uint64(binary.NativeEndian.Uint32(data[12:]))
 	if span > w.meta.pagesEnd-id {
 		return page{}, w.corrupt(id, "it spans %d pages, beyond the file's %d", span, w.meta.pagesEnd)
 	}
@@ -123,32 +125,33 @@ func (w *walk) load(id uint64) (page, error) {
 		}
 		w.seen[id+i] = true
 	}
-	return page{id: id, at: at, size: span * w.meta.pageSize, head: head}, nil
+	return page{id: id, offset: at, size: span * w.meta.pageSize, data: data}, nil
 }
 
-// read returns n bytes of a page.
-func (w *walk) read(p page, offset, n uint64) ([]byte, error) {
+// read returns n bytes at offset within a page.
+func (w *pageWalker) read(p page, offset, n uint64) ([]byte, error) {
 	if offset > p.size || n > p.size-offset {
 		return nil, w.corrupt(p.id, "an element reaches beyond its end")
 	}
-	if offset+n <= uint64(len(p.head)) {
-		return p.head[offset : offset+n], nil
+	if offset+n <= uint64(len(p.data)) {
+		return p.data[offset : offset+n], nil
 	}
 	b := make([]byte, n)
-	if err := readAt(w.f, b, p.at+offset); err != nil {
+	if err := readAt(w.f, b, p.offset+offset); err != nil {
 		return nil, &CorruptError{Path: w.path, Reason: fmt.Sprintf("page %d can't be read", p.id), Err: err}
 	}
 	return b, nil
 }
 
-// elements reads the array of elements. The first key is right behind it.
-func (w *walk) elements(p page) (array []byte, first uint64, err error) {
-	size := uint64(binary.NativeEndian.Uint16(p.head[10:])) * elementLen
+// elements reads a page's array of elements, and returns the offset of the first
+// key, which follows it.
+func (w *pageWalker) elements(p page) (array []byte, first uint64, err error) {
+	size := uint64(binary.NativeEndian.Uint16(p.data[10:])) * elementLen
 	array, err = w.read(p, pageHeaderLen, size)
 	return array, pageHeaderLen + size, err
 }
 
-func (w *walk) branch(p page) (keys [][]byte, children []uint64, err error) {
+func (w *pageWalker) branch(p page) (keys [][]byte, children []uint64, err error) {
 	array, next, err := w.elements(p)
 	if err != nil {
 		return nil, nil, err
@@ -173,7 +176,7 @@ func (w *walk) branch(p page) (keys [][]byte, children []uint64, err error) {
 	return keys, children, nil
 }
 
-func (w *walk) leaf(p page, lo, hi []byte, visit func(element) error) error {
+func (w *pageWalker) leaf(p page, lo, hi []byte, visit func(element) error) error {
 	array, next, err := w.elements(p)
 	if err != nil {
 		return err
@@ -197,7 +200,7 @@ func (w *walk) leaf(p page, lo, hi []byte, visit func(element) error) error {
 			return w.corrupt(p.id, "a value reaches beyond its end")
 		}
 		keys = append(keys, key)
-		found = append(found, element{key: key, bucket: flags == elementBucket, at: p.at + next, size: valueLen})
+		found = append(found, element{key: key, bucket: flags == elementBucket, offset: p.offset + next, size: valueLen})
 		next += valueLen
 	}
 	if err := w.ordered(p, keys, lo, hi); err != nil {
@@ -211,7 +214,7 @@ func (w *walk) leaf(p page, lo, hi []byte, visit func(element) error) error {
 	return nil
 }
 
-func (w *walk) ordered(p page, keys [][]byte, lo, hi []byte) error {
+func (w *pageWalker) ordered(p page, keys [][]byte, lo, hi []byte) error {
 	for i, key := range keys {
 		switch {
 		case len(key) == 0,
@@ -224,20 +227,20 @@ func (w *walk) ordered(p page, keys [][]byte, lo, hi []byte) error {
 	return nil
 }
 
-// bucket visits a bucket, given its element of the root tree.
-func (w *walk) bucket(e element) error {
+// bucket visits a bucket, given its element in the root tree.
+func (w *pageWalker) bucket(e element) error {
 	name := string(e.key)
-	of, known := w.buckets[name]
+	visitor, known := w.buckets[name]
 	switch {
 	case !e.bucket:
 		return &CorruptError{Path: w.path, Reason: fmt.Sprintf("%q is no bucket", name)}
 	case !known:
 		return &CorruptError{Path: w.path, Reason: fmt.Sprintf("there is a bucket %q", name)}
 	}
-	visit := func(e element) error { return of(w, e) }
+	visit := func(e element) error { return visitor(w, e) }
 	var b [bucketLen + pageHeaderLen]byte
 	header := b[:min(uint64(len(b)), e.size)]
-	if err := readAt(w.f, header, e.at); err != nil || len(header) < bucketLen {
+	if err := readAt(w.f, header, e.offset); err != nil || len(header) < bucketLen {
 		return &CorruptError{Path: w.path, Reason: fmt.Sprintf("bucket %q has %d bytes", name, e.size), Err: err}
 	}
 	root := binary.NativeEndian.Uint64(header)
@@ -247,11 +250,11 @@ func (w *walk) bucket(e element) error {
 	if len(header) < len(b) || binary.NativeEndian.Uint16(b[bucketLen+8:]) != pageLeaf {
 		return &CorruptError{Path: w.path, Reason: fmt.Sprintf("bucket %q has no page", name)}
 	}
-	return w.leaf(page{at: e.at + bucketLen, size: e.size - bucketLen, head: b[bucketLen:]}, nil, nil, visit)
+	return w.leaf(page{offset: e.offset + bucketLen, size: e.size - bucketLen, data: b[bucketLen:]}, nil, nil, visit)
 }
 
-// logEntry checks that the log's keys are a run of indexes without gaps.
-func (w *walk) logEntry(e element) error {
+// logEntry checks that the log's keys are consecutive indexes.
+func (w *pageWalker) logEntry(e element) error {
 	if e.bucket || len(e.key) != 8 {
 		return &CorruptError{Path: w.path, Reason: fmt.Sprintf("the log has an index of %d bytes", len(e.key))}
 	}
@@ -263,7 +266,7 @@ func (w *walk) logEntry(e element) error {
 	return nil
 }
 
-func (w *walk) stableValue(e element) error {
+func (w *pageWalker) stableValue(e element) error {
 	if e.bucket {
 		return &CorruptError{Path: w.path, Reason: "the stable values have a bucket among them"}
 	}

@@ -8,15 +8,15 @@ import (
 	"testing"
 )
 
-// FuzzInspect overwrites a part of a good file behind its two meta pages, which
-// have a checksum, and expects a verdict.
+// FuzzInspect overwrites part of a valid file after its two checksummed meta pages.
+// inspect must return nil or a *CorruptError.
 func FuzzInspect(f *testing.F) {
 	path := filepath.Join(f.TempDir(), "raft.db")
 	s, err := Open(path, Options{})
 	if err != nil {
 		f.Fatal(err)
 	}
-	if err := errors.Join(s.StoreLogs(run(1, 600)), s.SetUint64([]byte("k"), 1), s.Close()); err != nil {
+	if err := errors.Join(s.StoreLogs(makeLogs(1, 600)), s.SetUint64([]byte("k"), 1), s.Close()); err != nil {
 		f.Fatal(err)
 	}
 	good, err := os.ReadFile(path)

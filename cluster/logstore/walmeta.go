@@ -10,14 +10,13 @@ import (
 	"github.com/hashicorp/raft-wal/types"
 )
 
-// segmentsKey is the stable key of the checksums of the list of segments.
+// segmentsKey is the stable key for the checksums of the list of segments.
 var segmentsKey = []byte("treenode/segments")
 
-// segmentList is the library's file of stable values and of the list of
-// segments. The library removes segments that are not listed, and the list has
-// no checksum: a damaged one would cost the log. Here it has: before a list is
-// stored, its checksum is, beside that of the list before, so that one of both
-// fits at any time.
+// segmentList wraps the library's file of stable values, and adds a checksum to its
+// list of segments. The library deletes unlisted segments, so a corrupt list would
+// destroy the log. Before a new list is stored, its checksum is stored alongside
+// that of the previous list, so one of the two matches at all times.
 type segmentList struct {
 	metadb.BoltMetaDB
 	path    string
@@ -34,7 +33,7 @@ func (l *segmentList) Load(dir string) (types.PersistentState, error) {
 		return state, err
 	}
 	if len(state.Segments) == 0 {
-		if err := withoutSegments(dir); err != nil {
+		if err := checkNoSegments(dir); err != nil {
 			return state, err
 		}
 	}

@@ -13,10 +13,10 @@ import (
 	wal "github.com/hashicorp/raft-wal"
 )
 
-// A segment is named by its first index. After a header of 32 bytes come
-// frames on multiples of 8 bytes: kind(1) zero(3) length(4), the length's bytes
-// and padding. A batch of entries ends with a frame of kind 3, whose last four
-// bytes are a checksum and not a length. What was not written yet is zero.
+// A segment is named after its first index. A 32-byte header is followed by frames
+// aligned to 8 bytes: kind(1) zero(3) length(4), then the payload and padding. A
+// batch of entries ends with a frame of kind 3, whose last four bytes are a
+// checksum instead of a length. Unwritten space is zero.
 const (
 	segmentSuffix    = ".wal"
 	segmentHeaderLen = 32
@@ -26,30 +26,29 @@ const (
 	frameCommit      = 3
 )
 
-// segments are the paths of a log's segments.
-func segments(dir string) ([]string, error) {
+// listSegments returns the paths of a log's segments.
+func listSegments(dir string) ([]string, error) {
 	return filepath.Glob(filepath.Join(dir, "*"+segmentSuffix))
 }
 
-// inspectTail looks behind the end at which the library took the log up again.
+// inspectTail checks the data after the last entry that the library recovered.
 //
-// Each batch is on disk before the next is written, so only the one that starts
-// right after the end can have been left unfinished. Where there is an entry of
-// a later one, something before it was damaged, and what comes after was
-// acknowledged: that is a *CorruptError. The rest of an unfinished batch is
-// overwritten with zeros, so that it does not pass for a later batch once
-// something else was written before it.
+// Each batch is synced before the next is written, so only the batch that starts
+// right after last can be incomplete. An entry of a later batch means that
+// something before it is corrupt and that acknowledged entries were dropped, which
+// yields a *CorruptError. The remains of an incomplete batch are zeroed, so that
+// they are not mistaken for a later batch after new entries are written.
 func inspectTail(dir string, last uint64) error {
-	found, err := segments(dir)
+	found, err := listSegments(dir)
 	if err != nil || len(found) == 0 {
 		return err
 	}
 	path := slices.Max(found)
-	var base uint64 // of the segment
+	var base uint64 // the segment's first index
 	if _, err := fmt.Sscanf(filepath.Base(path), "%d-", &base); err != nil {
 		return fmt.Errorf("segment %s: %w", path, err)
 	}
-	b, size, err := written(path)
+	b, size, err := readWrittenPart(path)
 	if err != nil {
 		return err
 	}
@@ -58,14 +57,14 @@ func inspectTail(dir string, last uint64) error {
 		return &CorruptError{Path: path, Index: last + 1, Reason: fmt.Sprintf("the log ends before it, and goes on with entry %d", later)}
 	}
 	if !known || len(bytes.TrimLeft(b[end:], "\x00")) == 0 || b[end] == frameIndex {
-		return nil // nothing there, or the segment is full and this is its index
+		return nil // nothing follows, or the segment is full and its index follows
 	}
-	return clearFrom(path, end, size)
+	return zeroRange(path, end, size)
 }
 
-// written reads a segment but for the pages at its end that nothing was written to, which
-// are most of it, most of the time. It also returns the segment's size.
-func written(path string) (b []byte, size int, err error) {
+// readWrittenPart reads a segment without the zero pages at its end, which usually
+// make up most of it. It also returns the segment's full size.
+func readWrittenPart(path string) (b []byte, size int, err error) {
 	f, err := os.Open(path)
 	if err != nil {
 		return nil, 0, err
@@ -91,8 +90,8 @@ func written(path string) (b []byte, size int, err error) {
 	return b, size, err
 }
 
-// laterEntry finds an entry of a batch that starts after the one right after
-// the end; 0 for none.
+// laterEntry returns the index of an entry in b whose batch starts after last+1, or
+// 0 if there is none.
 func laterEntry(b []byte, last uint64) uint64 {
 	for at := 0; at+frameHeaderLen <= len(b); at += frameHeaderLen {
 		if b[at] != frameEntry {
@@ -105,12 +104,11 @@ func laterEntry(b []byte, last uint64) uint64 {
 	return 0
 }
 
-// endOfLog is where the batch of the last entry ends. It is not known where
-// that entry is damaged; then it is where the segment's frames can be read up
-// to.
+// endOfLog returns the offset at which the batch of entry last ends. If that entry
+// is corrupt, known is false and end is where the readable frames stop.
 func endOfLog(b []byte, base, last uint64) (end int, known bool) {
 	at := min(segmentHeaderLen, len(b))
-	known = base > last // the segment has none of the log's entries yet
+	known = base > last // the segment has no entries of the log yet
 	for at+frameHeaderLen <= len(b) {
 		e, ok := entryAt(b[at:])
 		switch {
@@ -125,38 +123,39 @@ func endOfLog(b []byte, base, last uint64) (end int, known bool) {
 	return min(at, len(b)), known
 }
 
-// entry is one entry as it lies in a segment.
-type entry struct {
+// segmentEntry describes an entry as stored in a segment.
+type segmentEntry struct {
 	index uint64
 	batch uint64 // the first index of its batch
 	size  int    // of its frame
 }
 
-// entryAt reads the entry whose frame b starts with; false unless it is whole.
-func entryAt(b []byte) (entry, bool) {
+// entryAt parses the entry whose frame starts b. It returns false unless the entry
+// is intact.
+func entryAt(b []byte) (segmentEntry, bool) {
 	if b[0] != frameEntry || b[1]|b[2]|b[3] != 0 {
-		return entry{}, false
+		return segmentEntry{}, false
 	}
 	length := uint64(binary.LittleEndian.Uint32(b[4:]))
 	if frameHeaderLen+length > uint64(len(b)) {
-		return entry{}, false
+		return segmentEntry{}, false
 	}
 	var outer raft.Log
 	record := b[frameHeaderLen : frameHeaderLen+length]
-	if guard(func() error { return new(wal.BinaryCodec).Decode(record, &outer) }) != nil {
-		return entry{}, false
+	if catchPanic(func() error { return new(wal.BinaryCodec).Decode(record, &outer) }) != nil {
+		return segmentEntry{}, false
 	}
 	batch := outer.Term
 	outer.Term = outerTerm
 	if verifyLog(outer.Index, &outer) != "" {
-		return entry{}, false
+		return segmentEntry{}, false
 	}
 	padded := (length + frameHeaderLen - 1) / frameHeaderLen * frameHeaderLen
-	return entry{outer.Index, batch, frameHeaderLen + int(padded)}, true //nolint:gosec // within b
+	return segmentEntry{outer.Index, batch, frameHeaderLen + int(padded)}, true //nolint:gosec // within b
 }
 
-// clearFrom overwrites the file with zeros from there to its end.
-func clearFrom(path string, from, end int) error {
+// zeroRange overwrites the file with zeros between two offsets, and syncs it.
+func zeroRange(path string, from, end int) error {
 	f, err := os.OpenFile(path, os.O_WRONLY, 0)
 	if err != nil {
 		return err

@@ -96,7 +96,7 @@ func mutations() []mutation {
 				new:  "entryChecksum(index, b[sealFlags:]); false && want != got {",
 			}},
 			faults: []string{"flip-command", "flip-log"},
-			test:   target{"./cluster/logstore", "TestEveryByteOfAnEntry"},
+			test:   target{"./cluster/logstore", "TestEntryBitFlipsDetected"},
 		},
 		{
 			name: "no-end-mark",
