@@ -7,45 +7,45 @@ import (
 	"github.com/treenode/treenode/cluster/roster"
 )
 
-// Admits refuses a caller that has proved to be no member, on the node that leads:
-// its configuration is never behind, so that a node that was removed is nobody at
-// once. Calls that come before membership have rules of their own, and one that was removed
-// may ask what became of it.
+// Admits rejects a call from an authenticated node that is not a member. Only the
+// leader enforces this: its configuration is always current, so a removed node
+// loses access immediately. Calls that precede membership have their own rules, and
+// a removed node may still call peer.VerbSeat to learn of its removal.
 func (m *Membership) Admits(ctx context.Context, verb peer.Verb) *peer.Error {
-	proved, ok := peer.Name(ctx)
+	caller, ok := peer.Name(ctx)
 	if !ok || verb.BeforeMembership() || verb == peer.VerbSeat {
 		return nil
 	}
-	if _, leads, _ := m.Replica.Leader(); !leads || m.Replica.HasMember(proved) {
+	if _, leads, _ := m.Replica.Leader(); !leads || m.Replica.HasMember(caller) {
 		return nil
 	}
-	return &peer.Error{Code: peer.CodeRefused, Message: "node " + proved + " is not a member of this cluster"}
+	return &peer.Error{Code: peer.CodeRefused, Message: "node " + caller + " is not a member of this cluster"}
 }
 
-// admitsJoin refuses a request to join that comes neither from the node that is to
-// join nor from a member, which passes on what it was asked. Whether the node
-// that is to join holds its key is not proved by the request but by the greeting
-// that AddMember sends to its address.
-func (m *Membership) admitsJoin(ctx context.Context, j join) *peer.Error {
-	proved, ok := peer.Name(ctx)
-	if !ok || proved == peer.NodeOf(j.RaftID) || m.Replica.HasMember(proved) {
+// authorizeJoin rejects a join request unless it comes from the joining node or
+// from a member that forwards it. The request does not prove that the joining node
+// holds its key; the Hello request that admit sends to its address does.
+func (m *Membership) authorizeJoin(ctx context.Context, j joinRequest) *peer.Error {
+	caller, ok := peer.Name(ctx)
+	if !ok || caller == peer.NodeOf(j.RaftID) || m.Replica.HasMember(caller) {
 		return nil
 	}
-	return &peer.Error{Code: peer.CodeRefused, Message: "node " + proved + " may not ask for node " + peer.NodeOf(j.RaftID) + " to join"}
+	return &peer.Error{Code: peer.CodeRefused, Message: "node " + caller + " may not ask for node " + peer.NodeOf(j.RaftID) + " to join"}
 }
 
-// admitsPledge refuses a pledge to a node that is not the one that asks, or whose
-// turn to begin a cluster with this node it never is.
-func (m *Membership) admitsPledge(ctx context.Context, p pledge) *peer.Error {
-	proved, ok := peer.Name(ctx)
+// authorizePledge rejects a pledge request that names a node other than the caller,
+// or whose caller does not have a lower ID than this node and so cannot be the one
+// to bootstrap.
+func (m *Membership) authorizePledge(ctx context.Context, p pledgeRequest) *peer.Error {
+	caller, ok := peer.Name(ctx)
 	if !ok {
 		return nil
 	}
-	if refused := roster.SpeaksFor(ctx, p.Node); refused != nil {
-		return refused
+	if rejected := roster.SpeaksFor(ctx, p.Node); rejected != nil {
+		return rejected
 	}
-	if proved >= m.NodeID {
-		return &peer.Error{Code: peer.CodeRefused, Message: "node " + proved + " does not begin a cluster with node " + m.NodeID + ": the lowest id does"}
+	if caller >= m.NodeID {
+		return &peer.Error{Code: peer.CodeRefused, Message: "node " + caller + " does not begin a cluster with node " + m.NodeID + ": the lowest id does"}
 	}
 	return nil
 }

@@ -18,22 +18,24 @@ import (
 	"github.com/treenode/treenode/cluster/signal"
 )
 
-// formInterval is how often a node without a configuration looks around.
-const formInterval = 150 * time.Millisecond
+// discoveryInterval is how often a node without a configuration polls its join
+// addresses.
+const discoveryInterval = 150 * time.Millisecond
 
-// Form brings a node without a configuration into a cluster, and returns once
-// it has one. The same command line serves every start of every node:
+// Form bootstraps or joins a cluster, and returns once the node has a
+// configuration. The same command line works for every start of every node:
 //
-//   - A peer that belongs to a formed cluster is asked to take this node in.
-//   - Otherwise, once as many new nodes as expected see each other, the one
-//     with the lowest id asks each for a pledge to a new cluster id, and only
-//     with all of them bootstraps. A node gives its pledge durably, to one cluster at
-//     a time, so two sets of nodes that overlap can't form two clusters that work.
+//   - If a peer belongs to an existing cluster, this node requests to join it.
+//   - Otherwise, once the expected number of new nodes see each other, the one with
+//     the lowest ID asks each of the others for a pledge, a promise to belong to a
+//     new cluster ID. It bootstraps only with all pledges. A pledge is durable and
+//     is given to one cluster at a time, so two overlapping sets of nodes cannot
+//     form two working clusters.
 //
-// Every step can be done again: by a node that was killed, by one that is at another
-// address since, and by one that lost its directory.
+// Every step can be repeated, even by a node that was killed, has changed its
+// address or has lost its directory.
 func (m *Membership) Form() {
-	tick := time.NewTicker(formInterval)
+	tick := time.NewTicker(discoveryInterval)
 	defer tick.Stop()
 	for !m.Settled() {
 		state := m.formOnce()
@@ -51,14 +53,14 @@ func (m *Membership) Form() {
 	m.forming.Store(&formed)
 }
 
-// formOnce looks around once and says what it found.
+// formOnce makes one attempt to bootstrap or join, and returns a status message.
 func (m *Membership) formOnce() string {
-	peers, problem := m.lookAround()
-	// From here on, so that addresses where nobody answers take none of it.
+	peers, problem := m.discoverPeers()
+	// Start the timeout here, so that unreachable addresses do not use it up.
 	ctx, cancel := context.WithTimeout(context.Background(), 2*peer.HelloTimeout)
 	defer cancel()
 	if p, ok := m.memberToJoin(peers, problem == ""); ok {
-		return m.joinAt(ctx, p)
+		return m.requestJoin(ctx, p)
 	}
 	if m.BootstrapExpect == 0 || m.Joining() {
 		return "no member of a cluster answers at the join addresses" + problem
@@ -95,24 +97,24 @@ func (m *Membership) formOnce() string {
 	return "formed a new cluster"
 }
 
-// memberToJoin returns the member that is to take this node in, if there is one. All is
-// whether everybody has answered who was greeted. A node that waits for a cluster, or is
-// pledged to one, stays with that. Only where no member of it is left it joins another: the
-// one that it asked may have given itself up meanwhile.
-func (m *Membership) memberToJoin(peers []peer.Hello, all bool) (_ peer.Hello, ok bool) {
+// memberToJoin returns the member to send a join request to, if any. A node that is
+// joining or has pledged to a cluster keeps to that cluster. A joining node
+// switches only if all addresses responded and none belongs to that cluster, which
+// may have dissolved.
+func (m *Membership) memberToJoin(peers []peer.Hello, allResponded bool) (_ peer.Hello, ok bool) {
 	own := m.Owner.ClusterID()
 	if i := slices.IndexFunc(peers, func(p peer.Hello) bool { return p.Member && p.ClusterID == own }); own != "" && i >= 0 {
 		return peers[i], true
 	}
-	if i := slices.IndexFunc(peers, func(p peer.Hello) bool { return p.Member && !p.Leaving }); i >= 0 && (own == "" || m.Joining() && all) {
+	if i := slices.IndexFunc(peers, func(p peer.Hello) bool { return p.Member && !p.Leaving }); i >= 0 && (own == "" || m.Joining() && allResponded) {
 		return peers[i], true
 	}
 	return peer.Hello{}, false
 }
 
-// lookAround greets every join address, and where members were known to be if
-// this node is to join them, and returns the other nodes, each once.
-func (m *Membership) lookAround() (peers []peer.Hello, problem string) {
+// discoverPeers queries the join addresses and, if this node is joining, the
+// members' last known addresses. It returns the other nodes without duplicates.
+func (m *Membership) discoverPeers() (peers []peer.Hello, problem string) {
 	addresses := m.Join
 	if m.Joining() {
 		if known, err := datadir.ReadPeers(m.DataDir); err == nil {
@@ -126,28 +128,29 @@ func (m *Membership) lookAround() (peers []peer.Hello, problem string) {
 	return slices.DeleteFunc(peers, func(p peer.Hello) bool { return p.RaftID == m.Self }), problem
 }
 
-// joinAt asks a member to take this node in. The cluster's id is kept first:
-// the leader's stream, which may come before the answer, is refused without.
-func (m *Membership) joinAt(ctx context.Context, p peer.Hello) string {
-	pledgedTo := "" // a pledge to this very cluster stands: it may not have begun
+// requestJoin sends a join request to a member. It saves the cluster ID first: the
+// leader's Raft stream may arrive before the response, and would be rejected
+// without it.
+func (m *Membership) requestJoin(ctx context.Context, p peer.Hello) string {
+	pledgedTo := "" // keep a pledge to the same cluster, which may not have bootstrapped yet
 	if id := m.Owner.Identity(); id.ClusterID == p.ClusterID {
 		pledgedTo = id.PledgedTo
 	}
-	if err := m.enter(p.ClusterID, pledgedTo); err != nil {
+	if err := m.setCluster(p.ClusterID, pledgedTo); err != nil {
 		return err.Error()
 	}
-	if err := m.Roster.Ask(ctx, p.Peer, peer.VerbJoin, join{m.Self, m.Network.Addr(), m.NonVoter, m.Replaces, m.JoinToken}); err != nil {
-		if errs.CodeIn(err) == errs.ClusterMismatch { // it has given itself up: any other will do
-			err = errors.Join(err, m.enter("", ""))
+	if err := m.Roster.Ask(ctx, p.Peer, peer.VerbJoin, joinRequest{m.Self, m.Network.Addr(), m.NonVoter, m.Replaces, m.JoinToken}); err != nil {
+		if errs.CodeIn(err) == errs.ClusterMismatch { // that cluster has dissolved; any other will do
+			err = errors.Join(err, m.setCluster("", ""))
 		}
 		return "asked to join: " + err.Error()
 	}
 	return "joining; waiting for the leader"
 }
 
-// enter makes this node belong to a cluster, durably. A node without a
-// configuration may change its mind.
-func (m *Membership) enter(clusterID, pledgedTo string) error {
+// setCluster durably assigns this node to a cluster. The assignment can change
+// until the node has a configuration.
+func (m *Membership) setCluster(clusterID, pledgedTo string) error {
 	changed := false
 	err := m.Owner.Change(func(id *datadir.Identity) error {
 		if id.ClusterID == clusterID && id.PledgedTo == pledgedTo {
@@ -169,27 +172,28 @@ func (m *Membership) enter(clusterID, pledgedTo string) error {
 	return nil
 }
 
-// Joining reports whether this node waits to be taken into a cluster that
-// exists.
+// Joining reports whether this node is waiting to be added to an existing cluster.
 func (m *Membership) Joining() bool { return m.Owner.Identity().Joining }
 
-// Settled reports whether this node has a configuration, with itself in it if it
-// had to ask for that.
+// Settled reports whether this node has a configuration. For a joining node, the
+// configuration must include the node itself.
 func (m *Membership) Settled() bool {
 	servers, err := m.Replica.Servers()
 	return err == nil && len(servers) > 0 && (!m.Joining() || slices.ContainsFunc(servers, m.Replica.IsSelf))
 }
 
-// Settle notes that this node was taken in. If it can't, the next start does.
+// Settle records that this node has joined. If the write fails, the next start
+// repeats it.
 func (m *Membership) Settle() {
 	if err := m.Owner.Settle(); err != nil {
 		m.Log.Warn("that this node was taken in can't be noted yet", "error", err)
 	}
 }
 
-// pledgeStands reports whether the node that was to begin this node's cluster is still
-// about to. One that has begun counts as a member's: then this node would be one soon.
-func (m *Membership) pledgeStands(id datadir.Identity) bool {
+// pledgeActive reports whether the node that this one pledged to still intends to
+// bootstrap that cluster, or already has, in which case this node will soon be a
+// member.
+func (m *Membership) pledgeActive(id datadir.Identity) bool {
 	if id.PledgedTo == "" || id.PledgedTo == m.Network.Addr() {
 		return false
 	}
@@ -197,27 +201,27 @@ func (m *Membership) pledgeStands(id datadir.Identity) bool {
 	return err == nil && h.RaftID != m.Self && h.ClusterID == id.ClusterID
 }
 
-// takePledge answers peer.VerbPledge: once given, a pledge stands for that cluster only,
-// and for as long as the node is there that is to begin it.
-func (m *Membership) takePledge(p pledge) error {
+// handlePledge grants or rejects a pledge. A pledge binds this node to one cluster
+// for as long as the bootstrapping node is reachable.
+func (m *Membership) handlePledge(p pledgeRequest) error {
 	id := m.Owner.Identity()
 	if p.ClusterID == "" || p.From == "" {
 		return errs.New(errs.Invalid, nil, "a pledge needs a cluster id and a sender")
 	}
-	if id.ClusterID != "" && id.ClusterID != p.ClusterID && id.PledgedTo != p.From && m.pledgeStands(id) {
+	if id.ClusterID != "" && id.ClusterID != p.ClusterID && id.PledgedTo != p.From && m.pledgeActive(id) {
 		return errs.New(errs.ClusterMismatch, nil, "node %s is pledged to the cluster that %s begins", m.NodeID, id.PledgedTo)
 	}
-	return m.enter(p.ClusterID, p.From)
+	return m.setCluster(p.ClusterID, p.From)
 }
 
-// bootstrap collects the pledges and begins the cluster.
+// bootstrap collects the pledges and creates the cluster.
 func (m *Membership) bootstrap(ctx context.Context, group []peer.Hello) error {
 	self := m.Network.Addr()
 	clusterID := m.Owner.ClusterID()
 	for _, p := range group {
 		if clusterID == "" {
-			// The others may be pledged to this node already, by a directory
-			// that was lost since.
+			// The others may already have pledged to this node, before it lost its
+			// directory.
 			clusterID = p.ClusterID
 		}
 	}
@@ -229,16 +233,16 @@ func (m *Membership) bootstrap(ctx context.Context, group []peer.Hello) error {
 		clusterID = random.String()
 	}
 	id := m.Owner.Identity()
-	if m.pledgeStands(id) {
+	if m.pledgeActive(id) {
 		return errs.New(errs.ClusterMismatch, nil, "this node is pledged to the cluster that %s begins", id.PledgedTo)
 	}
-	if err := m.enter(clusterID, self); err != nil {
+	if err := m.setCluster(clusterID, self); err != nil {
 		return err
 	}
 	servers := make([]raft.Server, len(group))
 	for i, p := range group {
 		if p.RaftID != m.Self {
-			if err := m.Roster.Ask(ctx, p.Peer, peer.VerbPledge, pledge{clusterID, self, m.NodeID}); err != nil {
+			if err := m.Roster.Ask(ctx, p.Peer, peer.VerbPledge, pledgeRequest{clusterID, self, m.NodeID}); err != nil {
 				return fmt.Errorf("node %s gives no pledge: %w", p.NodeID, err)
 			}
 		}
@@ -248,44 +252,45 @@ func (m *Membership) bootstrap(ctx context.Context, group []peer.Hello) error {
 	return m.Replica.Bootstrap(servers)
 }
 
-// Announce tells the cluster where this member is now, if that is not where
-// the configuration has it: it was started with another address.
+// Announce reports this member's address to the cluster if it differs from the one
+// in the configuration, because the node was restarted with a new address.
 func (m *Membership) Announce() {
 	select {
-	case <-m.Roster.Seated(): // a copy of this node's directory must not draw its address to itself
+	case <-m.Roster.Seated(): // a copy of this node's directory must not redirect the address to itself
 	case <-m.Replica.Stopped():
 		return
 	}
-	for range signal.Every(formInterval, m.Replica.Stopped()) {
+	for range signal.Every(discoveryInterval, m.Replica.Stopped()) {
 		servers, err := m.Replica.Configured()
-		if err == nil && !slices.ContainsFunc(servers, m.isElsewhere) {
+		if err == nil && !slices.ContainsFunc(servers, m.hasStaleAddress) {
 			return
 		}
-		if err = m.announceTo(); err != nil {
+		if err = m.announceOnce(); err != nil {
 			m.Log.Info("the cluster does not know this node's new address yet", "address", m.Network.Addr(), "reason", err)
 		}
 	}
 }
 
-func (m *Membership) isElsewhere(s raft.Server) bool {
+func (m *Membership) hasStaleAddress(s raft.Server) bool {
 	return string(s.ID) == m.Self && string(s.Address) != m.Network.Addr()
 }
 
-// announceTo asks this node, if it leads, or else every other one in turn that
-// answers a greeting: one that is off would take all the time there is.
-func (m *Membership) announceTo() error {
+// announceOnce updates the address locally if this node is the leader, and
+// otherwise tries each other member in turn. It probes a member with Hello first,
+// because one that is down would use up the whole timeout.
+func (m *Membership) announceOnce() error {
 	servers, err := m.Replica.Servers()
 	if err != nil {
 		return err
 	}
-	tell := func(f func(context.Context) error) error {
+	withTimeout := func(f func(context.Context) error) error {
 		ctx, cancel := context.WithTimeout(context.Background(), peer.ChangeTimeout)
 		defer cancel()
 		return f(ctx)
 	}
-	self := join{RaftID: m.Self, Peer: m.Network.Addr(), NonVoter: m.NonVoter}
+	self := joinRequest{RaftID: m.Self, Peer: m.Network.Addr(), NonVoter: m.NonVoter}
 	if _, leads, _ := m.Replica.Leader(); leads {
-		return tell(func(ctx context.Context) error { return m.AddMember(ctx, self.RaftID, self.Peer, true) })
+		return withTimeout(func(ctx context.Context) error { return m.AddMember(ctx, self.RaftID, self.Peer, true) })
 	}
 	err = errs.New(errs.NoLeader, nil, "no other node is known")
 	for _, s := range servers {
@@ -295,7 +300,7 @@ func (m *Membership) announceTo() error {
 		if _, err = m.Roster.Greet(context.Background(), string(s.Address)); err != nil {
 			continue
 		}
-		err = tell(func(ctx context.Context) error { return m.Roster.Ask(ctx, string(s.Address), peer.VerbJoin, self) })
+		err = withTimeout(func(ctx context.Context) error { return m.Roster.Ask(ctx, string(s.Address), peer.VerbJoin, self) })
 		if err == nil {
 			return nil
 		}
@@ -303,12 +308,13 @@ func (m *Membership) announceTo() error {
 	return err
 }
 
-// BootstrapAlone begins a cluster of this one node.
+// BootstrapAlone creates a single-node cluster.
 func (m *Membership) BootstrapAlone() error {
 	return m.bootstrap(context.Background(), []peer.Hello{m.Hello()})
 }
 
-// Forming is why there is no configuration yet; empty if there is one.
+// Forming returns the reason why the node has no configuration yet, or "" if it has
+// one.
 func (m *Membership) Forming() string {
 	if state := m.forming.Load(); state != nil && *state != "" && !m.Settled() {
 		return *state

@@ -1,6 +1,7 @@
-// Package membership decides who belongs to the cluster: how nodes form one, join it, come back
-// with another directory or at another address, are promoted, removed, and lead.
+// Package membership manages the members of a cluster: bootstrap, joining,
+// rejoining with a new directory or address, promotion, removal and leadership
+// transfer.
 //
-// Whatever changes the members holds the lock of package gate, so that no entry comes into the
-// log that a new member can't read.
+// Every membership change holds the lock of package gate, so that no entry enters
+// the log that a new member cannot read.
 package membership

@@ -19,75 +19,76 @@ import (
 	"github.com/treenode/treenode/fsm/tree"
 )
 
-// A node that was started once without Config.Join has begun a cluster of its own. Told to
-// join others later, it finds another cluster there. Two clusters that have something never
-// become one: each goes on, and says that the other one is there. One that is this node
-// alone and has nothing gives itself up:
+// A node that was once started without Config.Join has bootstrapped its own
+// cluster. If it is later given join addresses, it finds a foreign cluster there.
+// Two clusters with data never merge: each keeps running and reports the other. An
+// empty single-node cluster, however, dissolves ("gives itself up"):
 //
-//  1. An entry in its own log says for which cluster. If the state is still empty at that
-//     entry, every later change is refused, so that no acknowledged one is ever lost.
-//  2. What is in the data directory goes to replaced-by-INSTANCE.
-//  3. The node is another server without a cluster, and joins like any other.
+//  1. It appends an entry that names the other cluster. If the state is still empty
+//     at that entry, all later changes are rejected, so no acknowledged change is
+//     ever lost.
+//  2. The contents of the data directory move to replaced-by-INSTANCE.
+//  3. The node becomes a new server without a cluster, and joins as usual.
 //
-// Whoever opens the directory goes on where that ended.
+// If this is interrupted, the next process to open the directory resumes it.
 //
-// # Who stays
+// # Which cluster survives
 //
-// Clusters that find each other must not all give themselves up. So one that is about to
-// says so (peer.Hello.Leaving) before it asks the other one, and goes on only if that one
-// does not say it, too. Around any ring of clusters, the last one to say it finds the next
-// one leaving. Which one stays is no matter of chance: of those that would all give
-// themselves up for another, the smallest id waits for the others to do it.
+// Clusters that find each other must not all dissolve. So a cluster announces its
+// intent (peer.Hello.Leaving) before it queries the other, and proceeds only if the
+// other is not leaving too. In any cycle of clusters, the last one to announce
+// finds the next one leaving. The survivor is deterministic: among clusters that
+// could all dissolve, the one with the lowest ID waits for the others to do so.
 
 const (
-	// elsewhereInterval is how often a member looks whether its join addresses lead to
-	// another cluster.
-	elsewhereInterval = 10 * time.Second
-	// yieldPatience is how long a cluster with a smaller id waits for the other one to give
-	// itself up, which that does not do if it was not told of this one.
-	yieldPatience = 5 * time.Second
-	// silentPatience is how long one that has nothing waits for join addresses that do not
-	// answer, before it takes another one that has nothing: who is there may have something.
-	silentPatience = 30 * time.Second
+	// foreignCheckInterval is how often a member checks whether its join addresses
+	// lead to another cluster.
+	foreignCheckInterval = 10 * time.Second
+	// yieldTimeout is how long the cluster with the lower ID waits for the other to
+	// dissolve. The other never will if its own join addresses do not lead here.
+	yieldTimeout = 5 * time.Second
+	// unreachableTimeout is how long an empty cluster waits for unreachable join
+	// addresses before it joins another empty cluster. A cluster with data may be
+	// at those addresses.
+	unreachableTimeout = 30 * time.Second
 )
 
-// OtherCluster is a cluster at the addresses that a node was told to join, and not the
-// node's own.
+// OtherCluster is a foreign cluster found at one of the node's join addresses.
 type OtherCluster struct {
 	ClusterID string
-	Peer      string // where a node of it answers
-	NodeID    string // of that node; empty if an older version does not tell it
+	Peer      string // peer address of one of its nodes
+	NodeID    string // that node's ID; empty if it runs an older version
 }
 
-// others is what a node knows of other clusters.
-type others struct {
+// foreignClusters holds what a node knows about other clusters.
+type foreignClusters struct {
 	found atomic.Pointer[[]OtherCluster]
-	// leaving is the leadership in which this node's cluster may give itself up. In the
-	// next one it is known whether it did.
+	// leaving is the leader term in which this cluster may be dissolving. By the
+	// next term, the outcome is known.
 	leaving atomic.Pointer[replica.Term]
-	// held is what keeps it from that although it would; nil for nothing.
-	held atomic.Pointer[string]
+	// blockedReason is what prevents this cluster from dissolving, or nil.
+	blockedReason atomic.Pointer[string]
 
-	// By the goroutine of watchElsewhere:
-	begun  time.Time
-	rivals map[string]time.Time // since when others are seen that would give themselves up
-	told   []OtherCluster       // that the log has
+	// Used only by the WatchElsewhere goroutine:
+	started   time.Time
+	firstSeen map[string]time.Time // when each cluster that could also dissolve was first seen
+	logged    []OtherCluster       // the clusters last written to the log output
 }
 
-// WatchElsewhere looks for other clusters for as long as the node runs.
+// WatchElsewhere checks the join addresses for other clusters until the node stops.
 func (m *Membership) WatchElsewhere() {
-	m.others.begun, m.others.rivals = time.Now(), map[string]time.Time{}
+	m.foreign.started, m.foreign.firstSeen = time.Now(), map[string]time.Time{}
 	for {
-		pause := roster.LookInterval
+		interval := roster.LookInterval
 		if m.Settled() && signal.Closed(m.Roster.Seated()) {
-			others, all := m.lookElsewhere()
-			var held error
+			members, allResponded := m.findForeignMembers()
+			var blocked error
 			if m.StaysFor() == "" {
-				held = m.giveUpFor(others, all)
+				blocked = m.maybeDissolve(members, allResponded)
 			} else if servers, err := m.Replica.Configured(); err == nil && (len(servers) > 1 || !m.Replica.View().Tree.Empty()) {
-				pause = elsewhereInterval // for good
+				interval = foreignCheckInterval // this cluster will never dissolve
 			}
-			m.holdBack(held)
+			m.setBlockedReason(blocked)
 		}
 		if id := m.Replica.View().GivenUpFor(); id != "" {
 			m.Replica.Stop(&errs.GivenUp{ClusterID: id})
@@ -96,75 +97,78 @@ func (m *Membership) WatchElsewhere() {
 		select {
 		case <-m.Replica.Stopped():
 			return
-		case <-time.After(pause):
+		case <-time.After(interval):
 		}
 	}
 }
 
-// lookElsewhere greets the join addresses and returns the members of other clusters. All is
-// whether everybody has answered.
-func (m *Membership) lookElsewhere() (others []peer.Hello, all bool) {
-	answers, problems := m.Roster.GreetAll(m.Join)
-	why := m.StaysFor()
+// findForeignMembers queries the join addresses. It returns the members of other
+// clusters, and whether every address responded.
+func (m *Membership) findForeignMembers() (members []peer.Hello, allResponded bool) {
+	responses, problems := m.Roster.GreetAll(m.Join)
+	reason := m.StaysFor()
 	var found []OtherCluster
-	for _, h := range answers {
+	for _, h := range responses {
 		if !h.Member || h.ClusterID == m.Owner.ClusterID() {
 			continue
 		}
-		others = append(others, h)
-		if why == "" || !h.Yields && !h.Leaving { // else that one gives itself up
+		members = append(members, h)
+		if reason == "" || !h.Yields && !h.Leaving { // otherwise that cluster will dissolve
 			found = append(found, OtherCluster{h.ClusterID, h.Peer, h.NodeID})
 		}
 	}
 	for addr, err := range problems {
-		// Members of before LevelRules do not answer to other clusters, but say which is theirs.
-		var refused *peer.Error
+		// Members that predate LevelRules reject calls from other clusters, but
+		// name their own in the error.
+		var rejected *peer.Error
 		var id string
-		if errors.As(err, &refused) && refused.Code == peer.CodeOtherCluster {
-			if _, err := fmt.Sscanf(refused.Message, "this node belongs to cluster %q", &id); err == nil {
+		if errors.As(err, &rejected) && rejected.Code == peer.CodeOtherCluster {
+			if _, err := fmt.Sscanf(rejected.Message, "this node belongs to cluster %q", &id); err == nil {
 				found = append(found, OtherCluster{ClusterID: id, Peer: addr})
 			}
 		}
 	}
-	for _, o := range m.OtherClusters() { // who is silent belongs where it did
-		if _, silent := problems[o.Peer]; silent && !slices.ContainsFunc(found, func(f OtherCluster) bool { return f.Peer == o.Peer }) {
+	for _, o := range m.OtherClusters() { // assume that an unreachable node has not changed clusters
+		if _, unreachable := problems[o.Peer]; unreachable && !slices.ContainsFunc(found, func(f OtherCluster) bool { return f.Peer == o.Peer }) {
 			found = append(found, o)
 		}
 	}
 	slices.SortFunc(found, func(a, b OtherCluster) int { return cmp.Compare(a.Peer, b.Peer) })
-	m.others.found.Store(&found)
-	if why != "" && !slices.Equal(m.others.told, found) {
-		m.others.told = found
+	m.foreign.found.Store(&found)
+	if reason != "" && !slices.Equal(m.foreign.logged, found) {
+		m.foreign.logged = found
 		if len(found) == 0 {
-			return others, len(problems) == 0
+			return members, len(problems) == 0
 		}
-		m.Log.Warn("the join addresses lead to another cluster; this one goes on by itself", "other", Describe(found), "own", m.Owner.ClusterID(), "reason", why)
+		m.Log.Warn("the join addresses lead to another cluster; this one goes on by itself", "other", Describe(found), "own", m.Owner.ClusterID(), "reason", reason)
 	}
-	return others, len(problems) == 0
+	return members, len(problems) == 0
 }
 
-// holdBack notes why this node's cluster does not give itself up although it would.
-func (m *Membership) holdBack(err error) {
-	was := m.others.held.Load()
+// setBlockedReason records why this cluster cannot dissolve yet. A nil err clears
+// the reason.
+func (m *Membership) setBlockedReason(err error) {
+	previous := m.foreign.blockedReason.Load()
 	if err == nil {
-		m.others.held.Store(nil)
+		m.foreign.blockedReason.Store(nil)
 		return
 	}
-	why := "its own cluster has nothing, and it can't join the other one: " + err.Error()
-	if m.others.held.Store(&why); was == nil || *was != why {
+	reason := "its own cluster has nothing, and it can't join the other one: " + err.Error()
+	if m.foreign.blockedReason.Store(&reason); previous == nil || *previous != reason {
 		m.Log.Info("this node does not join another cluster yet", "reason", err)
 	}
 }
 
-// OtherClusters are those at the join addresses, at the last look.
+// OtherClusters returns the foreign clusters that the last check found at the join
+// addresses.
 func (m *Membership) OtherClusters() []OtherCluster {
-	if found := m.others.found.Load(); found != nil {
+	if found := m.foreign.found.Load(); found != nil {
 		return *found
 	}
 	return nil
 }
 
-// Describe says which clusters are where.
+// Describe formats the clusters and their addresses for a message.
 func Describe(all []OtherCluster) string {
 	var parts []string
 	for _, o := range all {
@@ -177,7 +181,8 @@ func Describe(all []OtherCluster) string {
 	return strings.Join(parts, ", ")
 }
 
-// StaysFor says why this node's cluster does not give itself up; empty if it would.
+// StaysFor returns the reason why this cluster will not dissolve in order to join
+// another, or "" if it is willing to.
 func (m *Membership) StaysFor() string {
 	servers, err := m.Replica.Configured()
 	v := m.Replica.View()
@@ -196,7 +201,8 @@ func (m *Membership) StaysFor() string {
 	return ""
 }
 
-// IsLeaving reports whether nobody may join this node's cluster, or give itself up for it.
+// IsLeaving reports whether this cluster may be dissolving. If so, no node may join
+// it and no cluster may dissolve in its favor.
 func (m *Membership) IsLeaving() bool {
 	if m.Replica.View().GivenUpFor() != "" {
 		return true
@@ -205,18 +211,18 @@ func (m *Membership) IsLeaving() bool {
 	if err != nil || len(servers) != 1 {
 		return false
 	}
-	l := m.Replica.Leads() // without one, the log may have more than the state
-	return l == nil || l == m.others.leaving.Load()
+	l := m.Replica.Leads() // without a leader, the log may be ahead of the state
+	return l == nil || l == m.foreign.leaving.Load()
 }
 
-// giveUpFor gives this node's cluster up for one of the others, if it is not the one to
-// stay. The error is what is in the way. All is whether everybody has answered who might
-// belong to a better one.
-func (m *Membership) giveUpFor(others []peer.Hello, all bool) error {
-	if len(others) == 0 {
+// maybeDissolve dissolves this cluster in favor of the cluster of one of members,
+// unless this one should survive. It returns an error if something prevents that.
+// Unless allResponded is set, a better choice may be at an unreachable address.
+func (m *Membership) maybeDissolve(members []peer.Hello, allResponded bool) error {
+	if len(members) == 0 {
 		return nil
 	}
-	to := slices.MinFunc(others, func(a, b peer.Hello) int {
+	to := slices.MinFunc(members, func(a, b peer.Hello) int {
 		if a.Yields != b.Yields {
 			if b.Yields {
 				return -1
@@ -225,38 +231,38 @@ func (m *Membership) giveUpFor(others []peer.Hello, all bool) error {
 		}
 		return cmp.Compare(a.ClusterID, b.ClusterID)
 	})
-	if to.Yields && !all && time.Since(m.others.begun) < silentPatience {
+	if to.Yields && !allResponded && time.Since(m.foreign.started) < unreachableTimeout {
 		return nil
 	}
 	if to.Yields && to.ClusterID > m.Owner.ClusterID() {
-		since, seen := m.others.rivals[to.ClusterID]
+		since, seen := m.foreign.firstSeen[to.ClusterID]
 		if !seen {
-			m.others.rivals[to.ClusterID] = time.Now()
+			m.foreign.firstSeen[to.ClusterID] = time.Now()
 		}
-		if !seen || time.Since(since) < yieldPatience {
+		if !seen || time.Since(since) < yieldTimeout {
 			return nil
 		}
 	}
-	return m.giveUp(to)
+	return m.dissolve(to)
 }
 
-func (m *Membership) giveUp(to peer.Hello) error {
-	m.Gate.Lock() // nobody is taken in meanwhile
+func (m *Membership) dissolve(to peer.Hello) error {
+	m.Gate.Lock() // block joins meanwhile
 	defer m.Gate.Unlock()
 	l := m.Replica.Leads()
 	if l == nil || m.StaysFor() != "" {
 		return nil
 	}
-	m.others.leaving.Store(l)
-	if err := m.takesIn(to); err != nil {
-		m.others.leaving.Store(nil)
+	m.foreign.leaving.Store(l)
+	if err := m.checkJoinable(to); err != nil {
+		m.foreign.leaving.Store(nil)
 		return err
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), peer.ChangeTimeout)
 	defer cancel()
 	_, err := m.Gate.WriteLocked(ctx, fsm.LevelRules, func(at tree.Time) []byte { return fsm.EncodeGiveUp(at, to.ClusterID) })
 	if errs.CodeIn(err) != errs.OutcomeUnknown && m.Replica.View().GivenUpFor() == "" {
-		m.others.leaving.Store(nil) // something came in before
+		m.foreign.leaving.Store(nil) // another change was committed first
 	}
 	if err == nil && m.Replica.View().GivenUpFor() != "" {
 		m.Log.Info("this node's own cluster has nothing and gives itself up, to join another one", "own", m.Owner.ClusterID(), "other", to.ClusterID, "at", to.Peer)
@@ -264,8 +270,9 @@ func (m *Membership) giveUp(to peer.Hello) error {
 	return err
 }
 
-// takesIn returns nil if another cluster stays, and would take this node in.
-func (m *Membership) takesIn(to peer.Hello) error {
+// checkJoinable returns nil if the other cluster is not dissolving and would accept
+// this node.
+func (m *Membership) checkJoinable(to peer.Hello) error {
 	h, err := m.Roster.GreetNode(context.Background(), to.Peer, "")
 	switch {
 	case err != nil:
@@ -282,11 +289,11 @@ func (m *Membership) takesIn(to peer.Hello) error {
 	return nil
 }
 
-// HeldBack is what keeps this node's cluster from giving itself up although it would; empty for
-// nothing.
+// HeldBack returns what prevents this cluster from dissolving although it is
+// willing to, or "" if nothing does.
 func (m *Membership) HeldBack() string {
-	if why := m.others.held.Load(); why != nil {
-		return *why
+	if reason := m.foreign.blockedReason.Load(); reason != nil {
+		return *reason
 	}
 	return ""
 }

@@ -9,10 +9,10 @@ import (
 	"github.com/treenode/treenode/cluster/retry"
 )
 
-// whenLed has a membership operation done by the leader, whoever that is by then: the
-// code that there is none says that nothing was done. It waits for one as long as the
-// context lasts, and no longer than a proposal would.
-func (m *Membership) whenLed(ctx context.Context, operation func() error) error {
+// retryUntilLeader runs a membership operation, and retries it while it fails with
+// errs.NoLeader, which guarantees that nothing was done. It gives up when ctx ends,
+// or after the timeout of a proposal.
+func (m *Membership) retryUntilLeader(ctx context.Context, operation func() error) error {
 	waiting, cancel := retry.WithDeadline(ctx, m.Timeout)
 	defer cancel()
 	for {
@@ -28,9 +28,9 @@ func (m *Membership) whenLed(ctx context.Context, operation func() error) error 
 	}
 }
 
-// atLeader sends a membership operation to the leader if that is another node.
-// It reports whether it did.
-func (m *Membership) atLeader(ctx context.Context, verb peer.Verb, request any) (bool, error) {
+// forwardToLeader sends a membership operation to the leader. It returns false if
+// this node is the leader and must perform the operation itself.
+func (m *Membership) forwardToLeader(ctx context.Context, verb peer.Verb, request any) (bool, error) {
 	if err := m.Replica.Usable(); err != nil {
 		return true, err
 	}

@@ -11,26 +11,29 @@ import (
 	"github.com/treenode/treenode/fsm"
 )
 
-// A restored or recovered cluster begins with one node. The others come back with empty
-// directories and their usual options, and have no join tokens, as nobody could make any. So a
-// note in the state (fsm.FoundersID) lets in the nodes that the leader was told to form a
-// cluster with, as it would at a first start, until as many are there. After that, and after a
-// removal, they need tokens as everybody does.
+// A restored or recovered cluster starts with one node. The others return with
+// empty directories and their usual options, but without join tokens, because there
+// was no cluster to issue any. So an exemption in the state (fsm.FoundersID) admits
+// the nodes at the leader's join addresses, as on a first start, until the cluster
+// has its expected size. After that, or after any removal, they need tokens like
+// any other node.
 
-// isFounder reports whether a server is one of those that this new cluster waits for.
+// isFounder reports whether raftID is one of the servers that this restored cluster
+// is waiting for.
 func (m *Membership) isFounder(raftID string, members int) bool {
-	if !m.noted(fsm.FoundersID) || members >= m.founders() {
+	if !m.hasExemption(fsm.FoundersID) || members >= m.founderCount() {
 		return false
 	}
 	peers, _ := m.Roster.GreetAll(m.Join)
 	return slices.ContainsFunc(peers, func(p peer.Hello) bool { return p.RaftID == raftID })
 }
 
-// founders is how many nodes this one was told to form a cluster with, itself among them.
-func (m *Membership) founders() int { return max(m.BootstrapExpect, len(m.Join)) }
+// founderCount returns the expected size of the cluster, including this node.
+func (m *Membership) founderCount() int { return max(m.BootstrapExpect, len(m.Join)) }
 
-// endNote takes back that nodes may join without a token. The caller leads and holds the gate.
-func (m *Membership) endNote(ctx context.Context, id string) {
+// revokeExemption removes an exemption from the join token requirement. The caller
+// must be the leader and hold the gate's lock.
+func (m *Membership) revokeExemption(ctx context.Context, id string) {
 	if _, found := m.Replica.View().JoinToken(id); !found {
 		return
 	}
@@ -39,8 +42,8 @@ func (m *Membership) endNote(ctx context.Context, id string) {
 	}
 }
 
-// replaceAbsent removes the member whose place a new one takes, which must be down. The caller
-// leads and holds the gate.
+// replaceAbsent removes the member that a new node replaces. That member must be
+// down. The caller must be the leader and hold the gate's lock.
 func (m *Membership) replaceAbsent(ctx context.Context, replaces, by string, servers []raft.Server) error {
 	for _, s := range servers {
 		if replaces == "" || peer.NodeOf(string(s.ID)) != replaces {

@@ -18,50 +18,51 @@ import (
 	"github.com/treenode/treenode/fsm/tree"
 )
 
-// A node that is new to the cluster needs a token to join, where
-// Config.RequireJoinToken says so: besides a certificate of the peers' CA, which may
-// have been made for another purpose or stolen, somebody has to have wanted one more
-// node now. A token lets one server in. Who it is for, and whether it was used, is
-// decided by the log (fsm.JoinToken), so that two leaders can't both take it.
+// If Config.RequireJoinToken is set, a new node needs a token to join. A
+// certificate from the peer CA is not enough, because it may have been stolen or
+// issued for another purpose; the token shows that an operator wants one more node
+// now. A token admits one server. Its target and its use are recorded in the log
+// (fsm.JoinToken), so two leaders cannot both accept it.
 //
-// A node with the id of a member needs no token: it is that member, which has moved or
-// lost its directory, and has to come back without help. Where peers prove who they
-// are, the id is proved.
+// A node with a member's ID needs no token: it is that member, which has moved or
+// lost its directory and must be able to return unattended. If the network
+// authenticates peers, the ID is verified.
 
-// Bounds of a token's life.
+// Limits on a token's lifetime.
 const (
-	joinTokenLifeShortest = time.Minute
-	joinTokenLifeLongest  = 30 * 24 * time.Hour
+	minJoinTokenTTL = time.Minute
+	maxJoinTokenTTL = 30 * 24 * time.Hour
 )
 
-// JoinToken is a token without its secret, which only its maker was shown.
+// JoinToken describes a token. It omits the secret, which is shown only to the
+// token's creator.
 type JoinToken struct {
 	ID   string
-	Node string // the node id that it is for; empty for any
-	By   string // the user who made it; empty if that is not known
+	Node string // the node ID that may use it; empty for any
+	By   string // the user who created it; empty if unknown
 	Made time.Time
-	// Expires is its end.
+	// Expires is when the token stops being valid.
 	Expires time.Time
-	// UsedBy is the server that joined with it; empty for none yet.
+	// UsedBy is the server that joined with the token, or empty if it is unused.
 	UsedBy string
 	Used   time.Time
 }
 
-// joinTokenForm is how a token is written: its id in 16 hexadecimal digits and its
-// secret, 256 random bits, in 64.
-var joinTokenForm = regexp.MustCompile(`^tnj-([0-9a-f]{16})-([0-9a-f]{64})$`)
+// joinTokenPattern matches a token: an ID of 16 hex digits and a secret of 64 (256
+// random bits).
+var joinTokenPattern = regexp.MustCompile(`^tnj-([0-9a-f]{16})-([0-9a-f]{64})$`)
 
-// parseJoinToken returns a token's id and the hash of its secret.
+// parseJoinToken returns a token's ID and the hash of its secret.
 func parseJoinToken(text string) (id string, hash [sha256.Size]byte, ok bool) {
-	parts := joinTokenForm.FindStringSubmatch(strings.TrimSpace(text))
+	parts := joinTokenPattern.FindStringSubmatch(strings.TrimSpace(text))
 	if parts == nil {
 		return "", hash, false
 	}
 	return parts[1], sha256.Sum256([]byte(parts[2])), true
 }
 
-// CheckJoinToken returns an error if a text is not a join token. The error does not quote
-// the text.
+// CheckJoinToken returns an error if text is not a well-formed join token. The
+// error does not quote text.
 func CheckJoinToken(text string) error {
 	if _, _, ok := parseJoinToken(text); !ok {
 		return errs.New(errs.Invalid, nil, "it is not a join token: those are tnj-, 16 hexadecimal digits, a dash and 64 more")
@@ -69,37 +70,38 @@ func CheckJoinToken(text string) error {
 	return nil
 }
 
-// MakeJoinToken makes a token that lets one node join until its life ends; a node
-// id binds it to that node. The text is what the node is given, and is not kept.
-// The context's origin says who made it.
-func (m *Membership) MakeJoinToken(ctx context.Context, node string, life time.Duration) (token JoinToken, text string, err error) {
+// MakeJoinToken creates a token that lets one node join within ttl. A non-empty
+// node restricts it to that node ID. The returned text is the secret to give to the
+// node, and is not stored. The creator is taken from the origin in ctx.
+func (m *Membership) MakeJoinToken(ctx context.Context, node string, ttl time.Duration) (token JoinToken, text string, err error) {
 	if node != "" && datadir.CheckNodeID(node) != nil {
 		return JoinToken{}, "", errs.New(errs.Invalid, nil, "node: %q is not the id of a node", node)
 	}
-	if life < joinTokenLifeShortest || life > joinTokenLifeLongest {
-		return JoinToken{}, "", errs.New(errs.Invalid, nil, "expires: %v; a join token lives from %v to %v", life, joinTokenLifeShortest, joinTokenLifeLongest)
+	if ttl < minJoinTokenTTL || ttl > maxJoinTokenTTL {
+		return JoinToken{}, "", errs.New(errs.Invalid, nil, "expires: %v; a join token lives from %v to %v", ttl, minJoinTokenTTL, maxJoinTokenTTL)
 	}
 	var random [8 + 32]byte
 	if _, err := rand.Read(random[:]); err != nil {
 		return JoinToken{}, "", errs.New(errs.Internal, err, "no randomness")
 	}
 	id, secret := hex.EncodeToString(random[:8]), hex.EncodeToString(random[8:])
-	made := fsm.JoinToken{ID: id, Hash: sha256.Sum256([]byte(secret)), Node: node, By: m.Asker(ctx)}
-	token, err = m.changeJoinTokenSurely(ctx, joinTokenRequest{Op: fsm.JoinTokenMake, Token: made, Life: life})
+	created := fsm.JoinToken{ID: id, Hash: sha256.Sum256([]byte(secret)), Node: node, By: m.Asker(ctx)}
+	token, err = m.changeJoinTokenWithRetry(ctx, joinTokenRequest{Op: fsm.JoinTokenMake, Token: created, Life: ttl})
 	if err != nil {
 		return JoinToken{}, "", err
 	}
 	return token, "tnj-" + id + "-" + secret, nil
 }
 
-// RevokeJoinToken removes a token. A node that has joined with it stays.
+// RevokeJoinToken deletes a token. A node that has already joined with it remains a
+// member.
 func (m *Membership) RevokeJoinToken(ctx context.Context, id string) error {
-	_, err := m.changeJoinTokenSurely(ctx, joinTokenRequest{Op: fsm.JoinTokenRevoke, Token: fsm.JoinToken{ID: id, By: m.Asker(ctx)}})
+	_, err := m.changeJoinTokenWithRetry(ctx, joinTokenRequest{Op: fsm.JoinTokenRevoke, Token: fsm.JoinToken{ID: id, By: m.Asker(ctx)}})
 	return err
 }
 
-// JoinTokens lists the tokens, the used and the ended included for a week after
-// their end, sorted by id.
+// JoinTokens returns the tokens sorted by ID. Used and expired tokens are included
+// until a week after their expiry.
 func (m *Membership) JoinTokens(ctx context.Context) ([]JoinToken, error) {
 	v, err := m.Read(ctx)
 	if err != nil {
@@ -107,49 +109,50 @@ func (m *Membership) JoinTokens(ctx context.Context) ([]JoinToken, error) {
 	}
 	list := []JoinToken{}
 	for _, t := range v.JoinTokens() {
-		list = append(list, showJoinToken(t))
+		list = append(list, publicJoinToken(t))
 	}
 	return list, nil
 }
 
-func showJoinToken(t fsm.JoinToken) JoinToken {
-	told := JoinToken{ID: t.ID, Node: t.Node, By: t.By, Made: timeOf(t.Made), Expires: timeOf(t.Expires), UsedBy: t.UsedBy}
+func publicJoinToken(t fsm.JoinToken) JoinToken {
+	token := JoinToken{ID: t.ID, Node: t.Node, By: t.By, Made: timeOf(t.Made), Expires: timeOf(t.Expires), UsedBy: t.UsedBy}
 	if t.UsedBy != "" {
-		told.Used = timeOf(t.Used)
+		token.Used = timeOf(t.Used)
 	}
-	return told
+	return token
 }
 
 func timeOf(t tree.Time) time.Time { return time.UnixMicro(int64(t)).UTC() }
 
-// joinTokenRequest asks the leader to change a token. Its end counts from the
-// log's time, which is the leader's to say.
+// joinTokenRequest asks the leader to change a token. Life is relative, because
+// only the leader knows the log time that it counts from.
 type joinTokenRequest struct {
 	Op    fsm.JoinTokenOp `json:"op"`
 	Token fsm.JoinToken   `json:"token"`
 	Life  time.Duration   `json:"life,omitempty"`
 }
 
-// changeJoinTokenSurely tries until what became of the change is known, as long as a proposal
-// would. A token's id makes that safe: it is made once, and what is gone stays gone.
-func (m *Membership) changeJoinTokenSurely(ctx context.Context, r joinTokenRequest) (token JoinToken, err error) {
-	maybe := false // an attempt may have reached a log
+// changeJoinTokenWithRetry retries until the outcome is known, with the same
+// timeout as a proposal. The token's ID makes retries safe: a token is created only
+// once, and a revoked token stays revoked.
+func (m *Membership) changeJoinTokenWithRetry(ctx context.Context, r joinTokenRequest) (token JoinToken, err error) {
+	maybeApplied := false // an earlier attempt may have reached the log
 	_, err = retry.UntilDone(ctx, m.Replica, m.Timeout, func(ctx context.Context) (fsm.Result, error) {
 		var err error
 		token, err = m.changeJoinToken(ctx, r)
 		code := errs.CodeIn(err)
-		if maybe && code == errs.MemberNotFound {
-			err = nil // revoked by that attempt
+		if maybeApplied && code == errs.MemberNotFound {
+			err = nil // that attempt revoked it
 		}
-		maybe = maybe || code == errs.OutcomeUnknown
+		maybeApplied = maybeApplied || code == errs.OutcomeUnknown
 		return fsm.Result{}, err
 	})
 	return token, err
 }
 
-// changeJoinToken has the leader make or revoke a token.
+// changeJoinToken creates or revokes a token on the leader.
 func (m *Membership) changeJoinToken(ctx context.Context, r joinTokenRequest) (JoinToken, error) {
-	if done, err := m.atLeader(ctx, peer.VerbAdmin, admin{Admin: roster.Admin{Op: "join token"}, JoinToken: &r}); done {
+	if forwarded, err := m.forwardToLeader(ctx, peer.VerbAdmin, adminRequest{Admin: roster.Admin{Op: "join token"}, JoinToken: &r}); forwarded {
 		if err != nil || r.Op != fsm.JoinTokenMake {
 			return JoinToken{}, err
 		}
@@ -157,7 +160,7 @@ func (m *Membership) changeJoinToken(ctx context.Context, r joinTokenRequest) (J
 		if err != nil {
 			return JoinToken{}, err
 		}
-		return madeJoinToken(v, r.Token.ID)
+		return createdJoinToken(v, r.Token.ID)
 	}
 	m.Gate.Lock()
 	defer m.Gate.Unlock()
@@ -168,19 +171,19 @@ func (m *Membership) changeJoinToken(ctx context.Context, r joinTokenRequest) (J
 	if err != nil || r.Op != fsm.JoinTokenMake {
 		return JoinToken{}, err
 	}
-	return madeJoinToken(v, r.Token.ID)
+	return createdJoinToken(v, r.Token.ID)
 }
 
-func madeJoinToken(v *fsm.View, id string) (JoinToken, error) {
+func createdJoinToken(v *fsm.View, id string) (JoinToken, error) {
 	t, found := v.JoinToken(id)
 	if !found {
 		return JoinToken{}, errs.New(errs.Invalid, nil, "there are %d join tokens already: revoke some", fsm.JoinTokensMax)
 	}
-	return showJoinToken(t), nil
+	return publicJoinToken(t), nil
 }
 
-// proposeJoinToken puts a change into the log and returns the state after it. The
-// caller holds the gate's lock.
+// proposeJoinToken commits a token change and returns the resulting state. The
+// caller must hold the gate's lock.
 func (m *Membership) proposeJoinToken(ctx context.Context, r joinTokenRequest) (*fsm.View, error) {
 	_, err := m.Gate.WriteLocked(ctx, fsm.LevelJoinTokens, func(at tree.Time) []byte {
 		r.Token.Expires = at + tree.Time(r.Life.Microseconds())
@@ -192,22 +195,22 @@ func (m *Membership) proposeJoinToken(ctx context.Context, r joinTokenRequest) (
 	return m.Replica.View(), nil
 }
 
-// rejoinLife is for how long a member that is being replaced may come back although
-// it is no member meanwhile.
-const rejoinLife = 24 * time.Hour
+// rejoinTTL is how long a member that is being replaced may rejoin without a token.
+const rejoinTTL = 24 * time.Hour
 
-// expectBack notes in the log that a node may join without a token: it is removed and
-// added again, and this leader may end between the two. The caller leads and holds
-// m.changing. If the note can't be made and the leader ends just then, the node needs a token.
-func (m *Membership) expectBack(ctx context.Context, node string) {
-	if !m.RequireJoinToken || m.noted(fsm.ReturnID(node)) {
+// allowRejoin commits an exemption that lets a node join without a token. The node
+// is about to be removed and added again, and leadership may change in between. If
+// that happens and the exemption could not be committed, the node needs a token.
+// The caller must be the leader and hold the gate's lock.
+func (m *Membership) allowRejoin(ctx context.Context, node string) {
+	if !m.RequireJoinToken || m.hasExemption(fsm.ReturnID(node)) {
 		return
 	}
 	var hash [sha256.Size]byte
-	_, err := rand.Read(hash[:]) // nobody has the secret of that
+	_, err := rand.Read(hash[:]) // a hash with no known secret
 	if err == nil {
 		_, err = m.proposeJoinToken(ctx, joinTokenRequest{
-			Op: fsm.JoinTokenMake, Life: rejoinLife, Token: fsm.JoinToken{ID: fsm.ReturnID(node), Hash: hash, Node: node},
+			Op: fsm.JoinTokenMake, Life: rejoinTTL, Token: fsm.JoinToken{ID: fsm.ReturnID(node), Hash: hash, Node: node},
 		})
 	}
 	if err != nil {
@@ -215,15 +218,17 @@ func (m *Membership) expectBack(ctx context.Context, node string) {
 	}
 }
 
-// noted reports whether a note in the state lets nodes join without a token.
-func (m *Membership) noted(id string) bool {
+// hasExemption reports whether the state holds an unexpired exemption from the join
+// token requirement.
+func (m *Membership) hasExemption(id string) bool {
 	t, found := m.Replica.View().JoinToken(id)
 	now, err := m.Roster.Stamp()
 	return found && err == nil && now < t.Expires
 }
 
-// useJoinToken marks a token as used by a server that joins. The caller leads and
-// holds the gate's lock. The error says why the server may not join.
+// useJoinToken validates a joining server's token and marks it as used. The error
+// explains why the server may not join. The caller must be the leader and hold the
+// gate's lock.
 func (m *Membership) useJoinToken(ctx context.Context, raftID, text string) error {
 	node := peer.NodeOf(raftID)
 	if text == "" {

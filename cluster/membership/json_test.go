@@ -10,9 +10,9 @@ import (
 func TestJSONGolden(t *testing.T) {
 	jsontest.Golden(t, "testdata/json.golden", map[string]any{
 		"token":      fsm.JoinToken{},
-		"pledge":     pledge{},
-		"join":       join{},
-		"admin":      admin{},
+		"pledge":     pledgeRequest{},
+		"join":       joinRequest{},
+		"admin":      adminRequest{},
 		"join_token": joinTokenRequest{},
 	})
 }

@@ -13,18 +13,19 @@ import (
 	"github.com/treenode/treenode/cluster/peer"
 )
 
-// A change of the members that leaves no majority of voters that answer can't be taken back: the
-// cluster has no leader then, and needs one for the next change. So it is refused before it is
-// made. Taking the vote of a member that is down is always allowed: that needs no fewer of the
-// others than before.
+// A membership change that leaves no reachable majority of voters cannot be undone:
+// the cluster then has no leader, and needs one for the next change. Such a change
+// is therefore rejected in advance. Demoting or removing a member that is down is
+// always allowed, because it never raises the number of other voters needed.
 
-// voterTendInterval is how often a leader looks for voters that are set not to vote.
-const voterTendInterval = 2 * time.Second
+// demoteInterval is how often the leader checks for voters that are configured as
+// non-voters.
+const demoteInterval = 2 * time.Second
 
-// canSpare returns nil if the cluster has a majority of voters that answer once a voter has lost
-// its vote. The error names those that are down, and the order that works. The caller leads and
-// holds the gate.
-func (m *Membership) canSpare(ctx context.Context, voter raft.Server) error {
+// checkMajorityWithout returns nil if a majority of the remaining voters is
+// reachable without voter. The error names the voters that are down and an order of
+// steps that works. The caller must be the leader and hold the gate's lock.
+func (m *Membership) checkMajorityWithout(ctx context.Context, voter raft.Server) error {
 	servers, err := m.Replica.Servers()
 	if err != nil {
 		return err
@@ -33,13 +34,13 @@ func (m *Membership) canSpare(ctx context.Context, voter raft.Server) error {
 	if _, down := absent[voter.ID]; down {
 		return nil
 	}
-	left := 0
+	remaining := 0
 	for _, s := range servers {
 		if s.Suffrage == raft.Voter && s.ID != voter.ID {
-			left++
+			remaining++
 		}
 	}
-	if left-len(absent) > left/2 {
+	if remaining-len(absent) > remaining/2 {
 		return nil
 	}
 	var down, why []string
@@ -52,30 +53,30 @@ func (m *Membership) canSpare(ctx context.Context, voter raft.Server) error {
 	node := peer.NodeOf(string(voter.ID))
 	return errs.New(errs.LastVoter, nil,
 		"the cluster needs %s while others are down: without it, %d of %d voters would answer, which is no majority. Down: %s. Start %s first. What is lost for good, remove first (treenode cluster remove %s), then %s",
-		node, left-len(absent), left, strings.Join(why, "; "), strings.Join(down, " and "), down[0], node)
+		node, remaining-len(absent), remaining, strings.Join(why, "; "), strings.Join(down, " and "), down[0], node)
 }
 
-// TakeVotes takes the vote of members that are set not to have one, and were started without
-// that once, while this node leads.
+// TakeVotes demotes voters that have been restarted as non-voters. It runs while
+// this node is the leader.
 func (m *Membership) TakeVotes(ctx context.Context) {
-	said := ""
-	m.tend(ctx, voterTendInterval, func(s raft.Server, all []raft.Server) {
+	lastLogged := ""
+	m.pollMembers(ctx, demoteInterval, func(s raft.Server, all []raft.Server) {
 		if s.Suffrage != raft.Voter {
 			return
 		}
-		if err := m.takeVote(ctx, s, all); err != nil && err.Error() != said {
-			said = err.Error()
+		if err := m.demote(ctx, s, all); err != nil && err.Error() != lastLogged {
+			lastLogged = err.Error()
 			m.Log.Warn("a member still votes, although it is started with --nonvoter", "server", s.ID, "reason", err)
 		}
 	})
 }
 
-func (m *Membership) takeVote(ctx context.Context, s raft.Server, servers []raft.Server) error {
+func (m *Membership) demote(ctx context.Context, s raft.Server, servers []raft.Server) error {
 	if m.Replica.IsSelf(s) {
 		if !m.NonVoter {
 			return nil
 		}
-		return m.Replica.HandToAny(ctx, servers) // whoever leads then takes it
+		return m.Replica.HandToAny(ctx, servers) // the next leader demotes this node
 	}
 	h, err := m.Roster.Greet(ctx, string(s.Address))
 	if err != nil || h.RaftID != string(s.ID) || !h.NonVoter {
@@ -83,7 +84,7 @@ func (m *Membership) takeVote(ctx context.Context, s raft.Server, servers []raft
 	}
 	m.Gate.Lock()
 	defer m.Gate.Unlock()
-	if err := m.canSpare(ctx, s); err != nil {
+	if err := m.checkMajorityWithout(ctx, s); err != nil {
 		return err
 	}
 	if err := m.Replica.DemoteVoter(s.ID); err != nil {
@@ -93,7 +94,8 @@ func (m *Membership) takeVote(ctx context.Context, s raft.Server, servers []raft
 	return nil
 }
 
-// StillVotes reports whether this server has a vote that it is set not to have.
+// StillVotes reports whether this server is a voter although it is configured as a
+// non-voter.
 func (m *Membership) StillVotes() bool {
 	if !m.NonVoter {
 		return false

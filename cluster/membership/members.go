@@ -16,49 +16,49 @@ import (
 )
 
 const (
-	// tendInterval is how often a leader looks for members to promote.
-	tendInterval = 200 * time.Millisecond
-	// caughtUpWithin is how many entries a member may lack to be promoted:
-	// what it lacks then costs less than an election.
-	caughtUpWithin = 256
+	// promoteInterval is how often the leader checks for members to promote.
+	promoteInterval = 200 * time.Millisecond
+	// maxPromotionLag is how many entries a member may be behind and still be
+	// promoted. Catching up on that many costs less than an election.
+	maxPromotionLag = 256
 )
 
-// AddMember takes the server that answers at the peer address into the
-// cluster, as a non-voter that is promoted once it has caught up. Adding a
-// member again changes nothing. A server of the same node id whose directory
-// is gone, so that the new one answers at its address, is replaced.
+// AddMember adds the server at addr to the cluster as a non-voter, to be promoted
+// once it has caught up. Adding an existing member has no effect. If a member has
+// the same node ID and address but has lost its directory, the new server replaces
+// it.
 //
-// Whether a member is ever promoted is its own setting (Config.NonVoter);
-// voter false refuses one that is not set to stay a non-voter.
+// The member's own Config.NonVoter decides whether it is ever promoted. If voter is
+// false, a server without that setting is rejected.
 func (m *Membership) AddMember(ctx context.Context, raftID, addr string, voter bool) error {
-	return m.whenLed(ctx, func() error { return m.addMember(ctx, join{RaftID: raftID, Peer: addr, NonVoter: !voter}) })
+	return m.retryUntilLeader(ctx, func() error { return m.addMember(ctx, joinRequest{RaftID: raftID, Peer: addr, NonVoter: !voter}) })
 }
 
-func (m *Membership) addMember(ctx context.Context, j join) error {
-	done, err := m.atLeader(ctx, peer.VerbAdmin, admin{Admin: roster.Admin{Op: "add"}, Join: &j})
+func (m *Membership) addMember(ctx context.Context, j joinRequest) error {
+	forwarded, err := m.forwardToLeader(ctx, peer.VerbAdmin, adminRequest{Admin: roster.Admin{Op: "add"}, Join: &j})
 	var e *errs.Error
-	if done && errors.As(err, &e) && e.Code == errs.Invalid && m.Gate.Level() < fsm.LevelJoinTokens {
-		// A leader from before there were join tokens knows no other way.
-		_, err = m.atLeader(ctx, peer.VerbJoin, j)
+	if forwarded && errors.As(err, &e) && e.Code == errs.Invalid && m.Gate.Level() < fsm.LevelJoinTokens {
+		// A leader that predates join tokens supports only VerbJoin.
+		_, err = m.forwardToLeader(ctx, peer.VerbJoin, j)
 	}
-	if done {
+	if forwarded {
 		return err
 	}
-	return m.takeIn(ctx, j, true)
+	return m.admit(ctx, j, true)
 }
 
-// join does what a request to join asks for, at the leader, which gets it as it
-// is: what is to be checked of it is checked there.
-func (m *Membership) join(ctx context.Context, j join) error {
-	if done, err := m.atLeader(ctx, peer.VerbJoin, j); done {
+// handleJoin serves a join request. A follower forwards it unchanged, so that all
+// checks happen on the leader.
+func (m *Membership) handleJoin(ctx context.Context, j joinRequest) error {
+	if forwarded, err := m.forwardToLeader(ctx, peer.VerbJoin, j); forwarded {
 		return err
 	}
-	return m.takeIn(ctx, j, !m.RequireJoinToken)
+	return m.admit(ctx, j, !m.RequireJoinToken)
 }
 
-// takeIn takes a server in, at the leader. Wanted means that nobody has to show a
-// token for it.
-func (m *Membership) takeIn(ctx context.Context, j join, wanted bool) error {
+// admit adds a server on the leader. If authorized is set, no join token is
+// required.
+func (m *Membership) admit(ctx context.Context, j joinRequest, authorized bool) error {
 	raftID, addr, voter := j.RaftID, j.Peer, !j.NonVoter
 	nodeID := peer.NodeOf(raftID)
 	m.Gate.Lock()
@@ -66,8 +66,8 @@ func (m *Membership) takeIn(ctx context.Context, j join, wanted bool) error {
 	if datadir.CheckNodeID(nodeID) != nil || nodeID == raftID {
 		return errs.New(errs.Invalid, nil, "%q is not the id of a server: node id, @, instance", raftID)
 	}
-	// Where peers prove who they are, this is the proof that the server is the
-	// node's: whoever asked may have passed the request on.
+	// If the network authenticates peers, this proves that the server belongs to
+	// the node. The request itself does not, because it may have been forwarded.
 	h, err := m.Roster.GreetNode(ctx, addr, nodeID)
 	switch {
 	case err != nil:
@@ -89,12 +89,13 @@ func (m *Membership) takeIn(ctx context.Context, j join, wanted bool) error {
 		return err
 	}
 	for _, s := range servers {
-		wanted = wanted || peer.NodeOf(string(s.ID)) == nodeID
+		authorized = authorized || peer.NodeOf(string(s.ID)) == nodeID
 		switch {
 		case string(s.ID) == raftID && string(s.Address) == addr:
 			return nil
 		case string(s.ID) == raftID:
-			// It moved to another address, as it has just proved.
+			// The server has moved, as its response at the new address has just
+			// shown.
 		case peer.NodeOf(string(s.ID)) == nodeID && string(s.Address) == addr:
 			l := m.Replica.Leads()
 			if l == nil {
@@ -103,7 +104,7 @@ func (m *Membership) takeIn(ctx context.Context, j join, wanted bool) error {
 			if err := m.Quorum.Without(ctx, l, servers, string(s.ID)); err != nil {
 				return err
 			}
-			m.expectBack(ctx, nodeID)
+			m.allowRejoin(ctx, nodeID)
 			m.Log.Warn("replacing a server whose data directory is gone", "old", s.ID, "new", raftID)
 			if err := m.Replica.RemoveServer(s.ID); err != nil {
 				return err
@@ -118,9 +119,9 @@ func (m *Membership) takeIn(ctx context.Context, j join, wanted bool) error {
 	if len(servers) >= MembersMax {
 		return errs.New(errs.Invalid, nil, "a cluster has %d members at most", MembersMax)
 	}
-	if !wanted && !m.noted(fsm.ReturnID(nodeID)) && !m.isFounder(raftID, len(servers)) {
+	if !authorized && !m.hasExemption(fsm.ReturnID(nodeID)) && !m.isFounder(raftID, len(servers)) {
 		if err := m.useJoinToken(ctx, raftID, j.Token); err != nil {
-			m.tellRefused(raftID, addr, err)
+			m.logRejectedJoin(raftID, addr, err)
 			return err
 		}
 	}
@@ -131,39 +132,41 @@ func (m *Membership) takeIn(ctx context.Context, j join, wanted bool) error {
 	if err := m.Replica.AddNonvoter(raftID, addr); err != nil {
 		return err
 	}
-	// A member that only moved to another address is counted already.
+	// A member that only changed its address is already counted.
 	isNew := !slices.ContainsFunc(servers, func(s raft.Server) bool { return peer.NodeOf(string(s.ID)) == nodeID })
-	if isNew && len(servers)+1 >= m.founders() {
-		m.endNote(ctx, fsm.FoundersID)
+	if isNew && len(servers)+1 >= m.founderCount() {
+		m.revokeExemption(ctx, fsm.FoundersID)
 	}
 	return nil
 }
 
-// tellRefused logs that a node may not join, now and then: it asks several times a second. The
-// caller holds the gate's lock.
-func (m *Membership) tellRefused(raftID, addr string, why error) {
-	if last, told := m.refused[raftID]; told && time.Since(last) < refusedEvery {
+// logRejectedJoin logs a rejected join. It is rate-limited, because the node
+// retries several times a second. The caller must hold the gate's lock.
+func (m *Membership) logRejectedJoin(raftID, addr string, reason error) {
+	if last, ok := m.rejectionLogged[raftID]; ok && time.Since(last) < rejectionLogInterval {
 		return
 	}
-	if m.refused == nil || len(m.refused) >= MembersMax {
-		m.refused = map[string]time.Time{}
+	if m.rejectionLogged == nil || len(m.rejectionLogged) >= MembersMax {
+		m.rejectionLogged = map[string]time.Time{}
 	}
-	m.refused[raftID] = time.Now()
-	m.Log.Warn("a node may not join", "server", raftID, "peer", addr, "reason", why)
+	m.rejectionLogged[raftID] = time.Now()
+	m.Log.Warn("a node may not join", "server", raftID, "peer", addr, "reason", reason)
 }
 
-// TendMembers promotes non-voters that have caught up, while this node leads.
+// TendMembers promotes non-voters that have caught up. It runs while this node is
+// the leader.
 func (m *Membership) TendMembers(ctx context.Context) {
-	m.tend(ctx, tendInterval, func(s raft.Server, _ []raft.Server) {
+	m.pollMembers(ctx, promoteInterval, func(s raft.Server, _ []raft.Server) {
 		if s.Suffrage == raft.Nonvoter {
 			m.promote(ctx, s)
 		}
 	})
 }
 
-// tend looks after each member, again and again until the context ends with the leadership.
-func (m *Membership) tend(ctx context.Context, every time.Duration, look func(s raft.Server, all []raft.Server)) {
-	tick := time.NewTicker(every)
+// pollMembers periodically calls visit for each member until ctx is canceled, which
+// happens when leadership ends.
+func (m *Membership) pollMembers(ctx context.Context, interval time.Duration, visit func(s raft.Server, all []raft.Server)) {
+	tick := time.NewTicker(interval)
 	defer tick.Stop()
 	for {
 		select {
@@ -176,7 +179,7 @@ func (m *Membership) tend(ctx context.Context, every time.Duration, look func(s 
 			continue
 		}
 		for _, s := range servers {
-			look(s, servers)
+			visit(s, servers)
 		}
 	}
 }
@@ -184,7 +187,7 @@ func (m *Membership) tend(ctx context.Context, every time.Duration, look func(s 
 func (m *Membership) promote(ctx context.Context, s raft.Server) {
 	h, err := m.Roster.Greet(ctx, string(s.Address))
 	if err != nil || h.RaftID != string(s.ID) || h.NonVoter || h.Applied == 0 ||
-		h.Applied+caughtUpWithin < m.Replica.CommitIndex() {
+		h.Applied+maxPromotionLag < m.Replica.CommitIndex() {
 		return
 	}
 	m.Gate.Lock()

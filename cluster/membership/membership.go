@@ -16,13 +16,14 @@ import (
 	"github.com/treenode/treenode/fsm/tree"
 )
 
-// refusedEvery is how often it is logged that the same node may not join.
-const refusedEvery = 10 * time.Minute
+// rejectionLogInterval is the minimum time between log messages about the same
+// rejected node.
+const rejectionLogInterval = 10 * time.Minute
 
-// MembersMax bounds what a configuration may hold.
+// MembersMax is the maximum number of servers in a configuration.
 const MembersMax = 33
 
-// Replica is this node's copy, as package replica has it.
+// Replica is the part of replica.Replica that a Membership uses.
 type Replica interface {
 	quorum.Replica
 	View() *fsm.View
@@ -47,11 +48,11 @@ type Replica interface {
 	HandToAny(ctx context.Context, servers []raft.Server) error
 }
 
-// Others are the other nodes, as package roster asks them.
+// Others is the part of roster.Roster that a Membership uses to query other nodes.
 type Others interface {
 	Greet(ctx context.Context, addr string) (peer.Hello, error)
 	GreetNode(ctx context.Context, addr, nodeID string) (peer.Hello, error)
-	GreetAll(addresses []string) (answers []peer.Hello, problems map[string]error)
+	GreetAll(addresses []string) (responses []peer.Hello, problems map[string]error)
 	Ask(ctx context.Context, addr string, verb peer.Verb, request any) error
 	Absent(ctx context.Context, servers []raft.Server, last uint64) map[raft.ServerID]string
 	TellLast(ctx context.Context)
@@ -59,15 +60,15 @@ type Others interface {
 	Seated() <-chan struct{}
 }
 
-// Config is what a Membership works with. Settings without a word are those of
-// cluster.Config.
+// Config holds the dependencies and settings of a Membership. Undocumented fields
+// are as in cluster.Config.
 type Config struct {
 	Replica Replica
 	Roster  Others
 	Gate    *gate.Gate
 	Quorum  *quorum.Quorum
 	Owner   *datadir.Owner
-	Self    string // the server's id
+	Self    string // this server's Raft ID
 	Log     hclog.Logger
 
 	NodeID, DataDir  string
@@ -79,26 +80,26 @@ type Config struct {
 	RequireJoinToken bool
 	JoinToken        string
 	Level            int
-	Timeout          time.Duration // of a request that has none
+	Timeout          time.Duration // for requests without a deadline
 
-	// Hello is what this node says of itself.
+	// Hello returns this node's description of itself.
 	Hello func() peer.Hello
 	// Read returns a linearizable view.
 	Read func(ctx context.Context) (*fsm.View, error)
-	// Asker is the user whose request a context belongs to; empty if that is not known.
+	// Asker returns the user who made the request in ctx, or "" if unknown.
 	Asker func(ctx context.Context) string
-	// HasRoom answers a leader that looks for a voter whose disk has room, and is not slow if
-	// it has to be swift.
+	// HasRoom returns nil if this node's disk has free space and, if swift is set,
+	// is not slow. A leader uses it to choose a successor.
 	HasRoom func(raftID string, swift bool) error
 }
 
-// Membership is who belongs to the cluster, as far as this node decides it.
+// Membership performs this node's part in membership changes.
 type Membership struct {
 	Config
-	forming atomic.Pointer[string] // why there is no configuration yet
-	others  others
-	refused map[string]time.Time // when that was told of a node last, by its server id
+	forming         atomic.Pointer[string] // why there is no configuration yet
+	foreign         foreignClusters
+	rejectionLogged map[string]time.Time // time of the last log message, by Raft ID
 }
 
-// New makes the Membership of a node.
+// New returns the Membership of a node.
 func New(c Config) *Membership { return &Membership{Config: c} }

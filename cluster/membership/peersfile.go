@@ -8,22 +8,23 @@ import (
 	"github.com/treenode/treenode/cluster/datadir"
 )
 
-// KeepPeers writes peers.json whenever the configuration has changed.
+// KeepPeers rewrites peers.json after every configuration change, until the node
+// stops.
 func (m *Membership) KeepPeers() {
-	kept, err := datadir.ReadPeers(m.DataDir)
+	saved, err := datadir.ReadPeers(m.DataDir)
 	if err != nil {
 		m.Log.Warn("the list of peers is made anew", "error", err)
 	}
 	for {
-		now := datadir.Peers{ClusterID: m.Owner.ClusterID(), RaftID: m.Self}
+		current := datadir.Peers{ClusterID: m.Owner.ClusterID(), RaftID: m.Self}
 		if servers, err := m.Replica.Servers(); err == nil && len(servers) > 0 {
-			now.Members = peersOf(servers)
-			kept.Format, kept.Sum = 0, "" // as in now
-			if !reflect.DeepEqual(now, kept) {
-				if err := now.Save(m.DataDir); err != nil {
+			current.Members = peersOf(servers)
+			saved.Format, saved.Sum = 0, "" // ignore these in the comparison
+			if !reflect.DeepEqual(current, saved) {
+				if err := current.Save(m.DataDir); err != nil {
 					m.Log.Warn("the list of peers could not be kept", "error", err)
 				} else {
-					kept = now
+					saved = current
 				}
 			}
 		}

@@ -15,25 +15,25 @@ import (
 	"github.com/treenode/treenode/fsm"
 )
 
-// removalTimeout bounds how long a removal is asked for again whose answer was
-// lost: others elect a leader within it.
+// removalTimeout limits the retries of a removal whose response was lost. It is
+// long enough for an election.
 const removalTimeout = 2 * peer.ChangeTimeout
 
-// RemoveMember takes a server, by server or node id, out of the cluster and
-// tells it to stop.
+// RemoveMember removes a server, given its Raft ID or node ID, and tells it to
+// stop.
 func (m *Membership) RemoveMember(ctx context.Context, id string) error {
-	return m.whenLed(ctx, func() error { return m.removeSurely(ctx, id) })
+	return m.retryUntilLeader(ctx, func() error { return m.removeWithRetry(ctx, id) })
 }
 
-// removeSurely asks again if the answer was lost.
-func (m *Membership) removeSurely(ctx context.Context, id string) error {
-	s, _, unknown := m.Replica.LookUp(id)
+// removeWithRetry removes a server, and retries if the response was lost.
+func (m *Membership) removeWithRetry(ctx context.Context, id string) error {
+	s, _, lookupErr := m.Replica.LookUp(id)
 	err := m.removeMember(ctx, id)
-	if unknown != nil || errs.CodeIn(err) != errs.OutcomeUnknown {
+	if lookupErr != nil || errs.CodeIn(err) != errs.OutcomeUnknown {
 		return err
 	}
-	// A leader that is removed stops, perhaps before its answer is out. Whoever
-	// leads next has its removal in the log, or is the one to remove it.
+	// A leader that removes itself stops, possibly before it responds. The next
+	// leader either has the removal in its log or performs it on the retry.
 	ctx, cancel := context.WithTimeout(ctx, removalTimeout)
 	defer cancel()
 	for {
@@ -42,20 +42,20 @@ func (m *Membership) removeSurely(ctx context.Context, id string) error {
 			return err
 		case <-m.Replica.Stopped():
 			if m.Replica.IsSelf(s) && errors.Is(m.Replica.Failure(), replica.ErrRemoved) {
-				return nil // it was told of that before the answer came
+				return nil // this node learned of its own removal before the response arrived
 			}
 			return err
-		case <-time.After(tendInterval):
+		case <-time.After(promoteInterval):
 		}
-		again := m.removeMember(ctx, string(s.ID))
-		if again == nil || errs.CodeIn(again) == errs.MemberNotFound {
+		retryErr := m.removeMember(ctx, string(s.ID))
+		if retryErr == nil || errs.CodeIn(retryErr) == errs.MemberNotFound {
 			return nil
 		}
 	}
 }
 
 func (m *Membership) removeMember(ctx context.Context, id string) error {
-	if done, err := m.atLeader(ctx, peer.VerbAdmin, roster.Admin{Op: "remove", ID: id}); done {
+	if forwarded, err := m.forwardToLeader(ctx, peer.VerbAdmin, roster.Admin{Op: "remove", ID: id}); forwarded {
 		return err
 	}
 	m.Gate.Lock()
@@ -68,19 +68,20 @@ func (m *Membership) removeMember(ctx context.Context, id string) error {
 		return errs.New(errs.LastVoter, nil, "%s is the last voter; removing it would end the cluster", s.ID)
 	}
 	if s.Suffrage == raft.Voter {
-		if err := m.canSpare(ctx, s); err != nil {
+		if err := m.checkMajorityWithout(ctx, s); err != nil {
 			return err
 		}
 	}
 	m.Log.Info("removing a member", "server", s.ID)
-	m.endNote(ctx, fsm.FoundersID)
-	m.endNote(ctx, fsm.ReturnID(peer.NodeOf(string(s.ID))))
+	m.revokeExemption(ctx, fsm.FoundersID)
+	m.revokeExemption(ctx, fsm.ReturnID(peer.NodeOf(string(s.ID))))
 	if err := m.Replica.RemoveServer(s.ID); err != nil {
 		return err
 	}
 	if string(s.ID) != m.Self {
-		// It may not learn of its removal from the log. If it can't be told
-		// now, it keeps asking for votes that pre-vote denies it.
+		// The server may never see its removal in the log. If this notification
+		// fails, it keeps campaigning, and pre-vote keeps it from disrupting the
+		// cluster.
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), peer.HelloTimeout)
 		defer cancel()
 		if err := m.Roster.Ask(ctx, string(s.Address), peer.VerbAdmin, roster.Admin{Op: "removed", ID: string(s.ID)}); err != nil {
@@ -90,13 +91,13 @@ func (m *Membership) removeMember(ctx context.Context, id string) error {
 	return nil
 }
 
-// spare answers a node whose directory is damaged: nil if the cluster goes on
-// without what that server has. The leader has every entry that was ever
-// committed, and a majority of all voters, without that one, follows it. So
-// whatever the damaged copy held is with them, and no vote that it gave is
-// needed, or could make another leader that does not have it.
-func (m *Membership) spare(ctx context.Context, id string) error {
-	if done, err := m.atLeader(ctx, peer.VerbAdmin, roster.Admin{Op: "spare", ID: id}); done {
+// confirmDispensable serves a node with a corrupt directory. It returns nil if the
+// cluster can continue without that server's data: the leader has every committed
+// entry, and a majority of all voters, not counting that server, follows it. That
+// majority then holds everything the corrupt copy did, and none of the server's
+// votes is needed or could elect a leader that lacks those entries.
+func (m *Membership) confirmDispensable(ctx context.Context, id string) error {
+	if forwarded, err := m.forwardToLeader(ctx, peer.VerbAdmin, roster.Admin{Op: "spare", ID: id}); forwarded {
 		return err
 	}
 	l := m.Replica.Leads()
@@ -110,7 +111,8 @@ func (m *Membership) spare(ctx context.Context, id string) error {
 	return m.Quorum.Without(ctx, l, servers, id)
 }
 
-// LeftOut reports whether this node knows a configuration that it was taken out of.
+// LeftOut reports whether this node has seen a configuration from which it was
+// removed.
 func (m *Membership) LeftOut() bool {
 	servers, err := m.Replica.Servers()
 	return err == nil && len(servers) > 0 && !m.Joining() && !slices.ContainsFunc(servers, m.Replica.IsSelf)

@@ -8,59 +8,59 @@ import (
 	"github.com/treenode/treenode/cluster/roster"
 )
 
-// pledge asks a new node to belong to the cluster that the sender is about to
-// bootstrap.
-type pledge struct {
+// pledgeRequest asks a new node to promise that it will belong to the cluster that
+// the sender is about to bootstrap.
+type pledgeRequest struct {
 	ClusterID string `json:"cluster_id"`
 	From      string `json:"from"` // the sender's peer address
-	Node      string `json:"node"` // the sender's node id
+	Node      string `json:"node"` // the sender's node ID
 }
 
-// join asks to be taken in.
-type join struct {
+// joinRequest asks the leader to add a server to the cluster.
+type joinRequest struct {
 	RaftID   string `json:"raft_id"`
 	Peer     string `json:"peer"`
 	NonVoter bool   `json:"nonvoter"`
-	Replaces string `json:"replaces,omitempty"` // node id of a member that is down, whose place it takes
+	Replaces string `json:"replaces,omitempty"` // node ID of a member that is down and is to be replaced
 	Token    string `json:"token,omitempty"`    // see jointoken.go; never logged
 }
 
-// admin is a membership operation for the leader.
-type admin struct {
+// adminRequest is a membership operation for the leader.
+type adminRequest struct {
 	roster.Admin
-	Join      *join             `json:"join,omitempty"`       // of "add"
-	JoinToken *joinTokenRequest `json:"join_token,omitempty"` // of "join token"
+	Join      *joinRequest      `json:"join,omitempty"`       // for "add"
+	JoinToken *joinTokenRequest `json:"join_token,omitempty"` // for "join token"
 }
 
-// AnswerPledge answers peer.VerbPledge.
+// AnswerPledge handles peer.VerbPledge.
 func (m *Membership) AnswerPledge(ctx context.Context, body []byte) ([]byte, error) {
-	return roster.Handle(body, func(p pledge) error {
-		if refused := m.admitsPledge(ctx, p); refused != nil {
-			return refused
+	return roster.Handle(body, func(p pledgeRequest) error {
+		if rejected := m.authorizePledge(ctx, p); rejected != nil {
+			return rejected
 		}
-		return m.takePledge(p)
+		return m.handlePledge(p)
 	})
 }
 
-// AnswerJoin answers peer.VerbJoin.
+// AnswerJoin handles peer.VerbJoin.
 func (m *Membership) AnswerJoin(ctx context.Context, body []byte) ([]byte, error) {
-	return roster.Handle(body, func(j join) error {
-		if refused := m.admitsJoin(ctx, j); refused != nil {
-			return refused
+	return roster.Handle(body, func(j joinRequest) error {
+		if rejected := m.authorizeJoin(ctx, j); rejected != nil {
+			return rejected
 		}
-		return m.join(ctx, j)
+		return m.handleJoin(ctx, j)
 	})
 }
 
-// AnswerAdmin answers peer.VerbAdmin.
+// AnswerAdmin handles peer.VerbAdmin.
 func (m *Membership) AnswerAdmin(ctx context.Context, body []byte) ([]byte, error) {
-	return roster.Handle(body, func(a admin) error { return m.administer(ctx, a) })
+	return roster.Handle(body, func(a adminRequest) error { return m.handleAdmin(ctx, a) })
 }
 
-func (m *Membership) administer(ctx context.Context, a admin) error {
+func (m *Membership) handleAdmin(ctx context.Context, a adminRequest) error {
 	switch a.Op {
 	case "remove":
-		return m.removeSurely(ctx, a.ID)
+		return m.removeWithRetry(ctx, a.ID)
 	case "transfer":
 		return m.transfer(ctx, a.ID)
 	case "add":
@@ -73,7 +73,7 @@ func (m *Membership) administer(ctx context.Context, a admin) error {
 			return err
 		}
 	case "spare":
-		return m.spare(ctx, a.ID)
+		return m.confirmDispensable(ctx, a.ID)
 	case "room":
 		return m.HasRoom(a.ID, a.Swift)
 	case "removed":

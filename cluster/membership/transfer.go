@@ -10,9 +10,9 @@ import (
 	"github.com/treenode/treenode/cluster/roster"
 )
 
-// HandOver gives leadership to another voter, if this node leads and there is
-// one. Call it before Close, while requests under way can still go on at the
-// new leader. A hand-over that fails is an error, and no obstacle to Close.
+// HandOver transfers leadership to another voter, if this node is the leader and
+// there is one. Call it before Close, so that in-flight requests can continue on
+// the new leader. Close may be called even if HandOver fails.
 func (m *Membership) HandOver(ctx context.Context) error {
 	m.Roster.TellLast(ctx)
 	servers, err := m.Replica.Servers()
@@ -29,28 +29,29 @@ func (m *Membership) HandOver(ctx context.Context) error {
 	return errs.Wrap("hand leadership over", m.Replica.HandToAny(ctx, servers))
 }
 
-// TransferLeadership hands leadership to a server, by server or node id, or to
-// the most caught-up voter if id is empty. It returns once another leads.
+// TransferLeadership transfers leadership to the server with the given Raft ID or
+// node ID, or to the most up-to-date voter if id is empty. It returns once the
+// transfer is complete.
 func (m *Membership) TransferLeadership(ctx context.Context, id string) error {
-	return m.whenLed(ctx, func() error { return m.transfer(ctx, id) })
+	return m.retryUntilLeader(ctx, func() error { return m.transfer(ctx, id) })
 }
 
 func (m *Membership) transfer(ctx context.Context, id string) error {
-	if done, err := m.atLeader(ctx, peer.VerbAdmin, roster.Admin{Op: "transfer", ID: id}); done {
+	if forwarded, err := m.forwardToLeader(ctx, peer.VerbAdmin, roster.Admin{Op: "transfer", ID: id}); forwarded {
 		return err
 	}
 	var err error
 	if id == "" {
-		servers, unknown := m.Replica.Servers()
-		if unknown != nil {
-			return unknown
+		servers, lookupErr := m.Replica.Servers()
+		if lookupErr != nil {
+			return lookupErr
 		}
 		err = m.Replica.HandToAny(ctx, servers)
 	} else {
-		s, _, unknown := m.Replica.LookUp(id)
+		s, _, lookupErr := m.Replica.LookUp(id)
 		switch {
-		case unknown != nil:
-			return unknown
+		case lookupErr != nil:
+			return lookupErr
 		case string(s.ID) == m.Self:
 			return nil
 		case s.Suffrage != raft.Voter:
