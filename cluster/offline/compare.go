@@ -11,74 +11,76 @@ import (
 	"github.com/treenode/treenode/fsm"
 )
 
-// compareStride is how many entries apart states are kept while two logs are
-// applied, to look between two of them afterwards.
+// compareStride is the number of entries between the states that are retained
+// during replay, to narrow down a difference afterwards.
 const compareStride = 256
 
-// Where two directories part.
+// The ways in which two directories can differ.
 const (
 	PartCluster = "cluster" // they belong to different clusters
 	PartEntry   = "entry"   // an entry differs
 	PartState   = "state"   // the entries are the same, the states are not
 )
 
-// Comparison is what two data directories have in common.
+// Comparison is the result of comparing two data directories.
 type Comparison struct {
 	Same bool `json:"same"`
-	// What parts them first, one of the constants above, and the index.
+	// Part is the kind of the first difference, one of the Part constants, and
+	// Index is where it occurs.
 	Part  string `json:"part,omitempty"`
 	Index uint64 `json:"index,omitempty"`
-	// EntriesFrom and EntriesTo are the entries that both logs have, StatesFrom
-	// and StatesTo where the states of both were compared. 0 for none.
+	// EntriesFrom and EntriesTo are the range of entries that both logs have.
+	// StatesFrom and StatesTo are the range in which the states were compared. Each
+	// is 0 if its range is empty.
 	EntriesFrom uint64 `json:"entries_from"`
 	EntriesTo   uint64 `json:"entries_to"`
 	StatesFrom  uint64 `json:"states_from"`
 	StatesTo    uint64 `json:"states_to"`
-	// Digest is that of both states at StatesTo, if they are the same.
+	// Digest is the digest of both states at StatesTo, if they are equal.
 	Digest datadir.Digest `json:"digest,omitzero"`
 	Sides  [2]CompareSide `json:"sides"`
 	Notes  []string       `json:"notes,omitempty"`
 }
 
-// CompareSide is one of the two directories, at the index where they part.
+// CompareSide describes one of the two directories at the index where they diverge.
 type CompareSide struct {
 	Path   string              `json:"path"`
 	NodeID string              `json:"node_id"`
 	First  uint64              `json:"first"`
 	Last   uint64              `json:"last"`
 	Entry  *LogEntry           `json:"entry,omitempty"`
-	Digest datadir.Digest      `json:"digest,omitzero"` // of the state after it
+	Digest datadir.Digest      `json:"digest,omitzero"` // of the state after Entry
 	Halted *datadir.Divergence `json:"halted,omitempty"`
 }
 
-// CompareDirectories finds the first index at which two directories part. The
-// error is an *Error of cluster.CodeInternal where one of them is damaged.
+// CompareDirectories finds the first index at which two directories diverge. If
+// either is corrupt, the error is a *cluster.Error with CodeInternal.
 func CompareDirectories(a, b *Directory) (Comparison, error) {
 	c := &Comparison{Same: true}
-	both := [2]*Directory{a, b}
-	for i, d := range both {
+	dirs := [2]*Directory{a, b}
+	for i, d := range dirs {
 		c.Sides[i] = CompareSide{Path: d.Path, NodeID: d.identity.NodeID, First: d.first, Last: d.last, Halted: d.diverged}
 	}
 	if a.identity.ClusterID != b.identity.ClusterID {
 		c.Same, c.Part = false, PartCluster
-		c.note("the directories belong to clusters %s and %s", a.identity.ClusterID, b.identity.ClusterID)
+		c.addNote("the directories belong to clusters %s and %s", a.identity.ClusterID, b.identity.ClusterID)
 		return *c, nil
 	}
-	differs, err := c.entries(both)
+	mismatch, err := c.compareEntries(dirs)
 	if err == nil {
-		err = c.states(both, differs)
+		err = c.compareStates(dirs, mismatch)
 	}
 	if err != nil {
 		return *c, err
 	}
-	if c.Part != PartState && differs != 0 {
-		c.Same, c.Part, c.Index = false, PartEntry, differs
-		if err := c.noteCommit(both); err != nil {
+	if c.Part != PartState && mismatch != 0 {
+		c.Same, c.Part, c.Index = false, PartEntry, mismatch
+		if err := c.explainEntryMismatch(dirs); err != nil {
 			return *c, err
 		}
 	}
 	if !c.Same {
-		for i, d := range both {
+		for i, d := range dirs {
 			if c.Index >= d.first && c.Index <= d.last && d.last != 0 {
 				l, err := d.entry(c.Index)
 				if err != nil {
@@ -89,28 +91,29 @@ func CompareDirectories(a, b *Directory) (Comparison, error) {
 			}
 		}
 	}
-	c.noteHalts(both)
+	c.explainHalts(dirs)
 	return *c, nil
 }
 
-func (c *Comparison) note(format string, args ...any) {
+func (c *Comparison) addNote(format string, args ...any) {
 	c.Notes = append(c.Notes, fmt.Sprintf(format, args...))
 }
 
-// entries returns the first index at which the logs differ, 0 if none does.
-func (c *Comparison) entries(both [2]*Directory) (uint64, error) {
-	from, to := max(both[0].first, both[1].first), min(both[0].last, both[1].last)
+// compareEntries returns the first index at which the logs differ, or 0 if there is
+// none.
+func (c *Comparison) compareEntries(dirs [2]*Directory) (uint64, error) {
+	from, to := max(dirs[0].first, dirs[1].first), min(dirs[0].last, dirs[1].last)
 	if to == 0 || from > to {
-		c.note("the logs have no entry in common: only states can be compared")
+		c.addNote("the logs have no entry in common: only states can be compared")
 		return 0, nil
 	}
 	c.EntriesFrom, c.EntriesTo = from, to
 	for index := from; index <= to; index++ {
-		one, err := both[0].entry(index)
+		one, err := dirs[0].entry(index)
 		if err != nil {
 			return 0, err
 		}
-		other, err := both[1].entry(index)
+		other, err := dirs[1].entry(index)
 		if err != nil {
 			return 0, err
 		}
@@ -121,36 +124,37 @@ func (c *Comparison) entries(both [2]*Directory) (uint64, error) {
 	return 0, nil
 }
 
-// pair are the states of both directories at one index.
-type pair struct {
+// statePair holds the states of both directories at one index.
+type statePair struct {
 	index uint64
 	views [2]*fsm.View
 }
 
-func (p pair) differ() bool { return p.views[0].Digest() != p.views[1].Digest() }
+func (p statePair) differ() bool { return p.views[0].Digest() != p.views[1].Digest() }
 
-// states compares the states up to the entry that differs, or to the end.
-func (c *Comparison) states(both [2]*Directory, differs uint64) error {
-	var start [2]pair
-	from, to := uint64(0), min(both[0].end(), both[1].end())
-	if differs != 0 {
-		to = differs - 1
+// compareStates compares the states before index mismatch, or to the end if that is
+// 0.
+func (c *Comparison) compareStates(dirs [2]*Directory, mismatch uint64) error {
+	var start [2]statePair
+	from, to := uint64(0), min(dirs[0].newestIndex(), dirs[1].newestIndex())
+	if mismatch != 0 {
+		to = mismatch - 1
 	}
-	for i, d := range both {
-		index, v, err := d.base()
+	for i, d := range dirs {
+		index, v, err := d.oldestState()
 		if err != nil {
 			return err
 		}
-		start[i] = pair{index, [2]*fsm.View{v, v}}
+		start[i] = statePair{index, [2]*fsm.View{v, v}}
 		from = max(from, index)
 	}
 	if from > to {
-		c.note("there is no index that both directories can show a state of: %d at the earliest, %d at the latest", from, to)
+		c.addNote("there is no index that both directories can show a state of: %d at the earliest, %d at the latest", from, to)
 		return nil
 	}
-	// Both to the first common index, then on together.
-	begin := pair{index: from}
-	for i, d := range both {
+	// Replay each to the first common index, and then both together.
+	begin := statePair{index: from}
+	for i, d := range dirs {
 		v := start[i].views[0]
 		err := d.replay(start[i].index, v, from, func(_ uint64, _ *raft.Log, next *fsm.View) error {
 			v = next
@@ -163,51 +167,51 @@ func (c *Comparison) states(both [2]*Directory, differs uint64) error {
 	}
 	c.StatesFrom = from
 	if begin.differ() {
-		c.part(begin)
+		c.setStateMismatch(begin)
 		if from > 0 {
-			c.note("they may have parted earlier: %d is the first index that both can show the state of", from)
+			c.addNote("they may have parted earlier: %d is the first index that both can show the state of", from)
 		}
 		return nil
 	}
-	kept, err := together(both, begin, to, compareStride)
+	samples, err := replayBoth(dirs, begin, to, compareStride)
 	if err != nil {
 		return err
 	}
-	last := kept[len(kept)-1]
+	last := samples[len(samples)-1]
 	c.StatesTo = last.index
 	if !last.differ() {
 		c.Digest = last.views[0].Digest()
 		return nil
 	}
-	// kept[0] is the same and the last differs.
-	at := sort.Search(len(kept)-1, func(i int) bool { return kept[i].differ() })
-	if kept, err = together(both, kept[at-1], kept[at].index, 1); err != nil {
+	// The first sample is equal and the last differs: search between them.
+	at := sort.Search(len(samples)-1, func(i int) bool { return samples[i].differ() })
+	if samples, err = replayBoth(dirs, samples[at-1], samples[at].index, 1); err != nil {
 		return err
 	}
-	first := kept[sort.Search(len(kept)-1, func(i int) bool { return kept[i].differ() })]
-	c.part(first)
-	for _, d := range both {
-		if s := d.wholeSnapshot(first.index); s != nil {
-			c.note("%s has a snapshot at index %d (%s), which counts there, not what its entries lead to", d.Path, first.index, s.meta.ID)
+	first := samples[sort.Search(len(samples)-1, func(i int) bool { return samples[i].differ() })]
+	c.setStateMismatch(first)
+	for _, d := range dirs {
+		if s := d.validSnapshotAt(first.index); s != nil {
+			c.addNote("%s has a snapshot at index %d (%s), which counts there, not what its entries lead to", d.Path, first.index, s.meta.ID)
 		}
 	}
 	return nil
 }
 
-func (c *Comparison) part(p pair) {
+func (c *Comparison) setStateMismatch(p statePair) {
 	c.Same, c.Part, c.Index = false, PartState, p.index
 	for i, v := range p.views {
 		c.Sides[i].Digest = v.Digest()
 	}
 }
 
-// together replays both directories and keeps the states that both have, the
-// first, the last and some in between.
-func together(both [2]*Directory, from pair, to, stride uint64) ([]pair, error) {
+// replayBoth replays both directories, and returns the pairs of states at the first
+// and last index, every stride entries, and at snapshots.
+func replayBoth(dirs [2]*Directory, from statePair, to, stride uint64) ([]statePair, error) {
 	seen := [2]map[uint64]*fsm.View{{}, {}}
-	for i, d := range both {
+	for i, d := range dirs {
 		err := d.replay(from.index, from.views[i], to, func(index uint64, _ *raft.Log, v *fsm.View) error {
-			if (index-from.index)%stride == 0 || index == to || d.wholeSnapshot(index) != nil {
+			if (index-from.index)%stride == 0 || index == to || d.validSnapshotAt(index) != nil {
 				seen[i][index] = v
 			}
 			return nil
@@ -216,20 +220,21 @@ func together(both [2]*Directory, from pair, to, stride uint64) ([]pair, error) 
 			return nil, err
 		}
 	}
-	kept := []pair{from}
+	samples := []statePair{from}
 	for index := from.index + 1; index <= to; index++ {
 		one, other := seen[0][index], seen[1][index]
 		if one != nil && other != nil {
-			kept = append(kept, pair{index, [2]*fsm.View{one, other}})
+			samples = append(samples, statePair{index, [2]*fsm.View{one, other}})
 		}
 	}
-	return kept, nil
+	return samples, nil
 }
 
-// noteCommit says what an entry that differs means.
-func (c *Comparison) noteCommit(both [2]*Directory) error {
+// explainEntryMismatch adds a note on whether the differing entry was committed,
+// and so indicates a fault.
+func (c *Comparison) explainEntryMismatch(dirs [2]*Directory) error {
 	committed := uint64(0)
-	for _, d := range both {
+	for _, d := range dirs {
 		var r DirectoryReport
 		if err := d.logReport(&r); err != nil {
 			return err
@@ -242,25 +247,26 @@ func (c *Comparison) noteCommit(both [2]*Directory) error {
 		}
 	}
 	if c.Index > committed {
-		c.note("entries up to %d are known to be committed, this one is not: an entry that its leader could not commit "+
+		c.addNote("entries up to %d are known to be committed, this one is not: an entry that its leader could not commit "+
 			"is no fault, and is replaced when the node starts", committed)
 		return nil
 	}
-	c.note("entries up to %d are known to be committed: logs must not differ there", committed)
+	c.addNote("entries up to %d are known to be committed: logs must not differ there", committed)
 	return nil
 }
 
-// noteHalts says what a halt means whose cause is not in the directories.
-func (c *Comparison) noteHalts(both [2]*Directory) {
-	for _, d := range both {
+// explainHalts adds a note for each node that halted, and points out if the
+// directories do not show the cause.
+func (c *Comparison) explainHalts(dirs [2]*Directory) {
+	for _, d := range dirs {
 		h := d.diverged
 		switch {
 		case h == nil:
 		case c.Same || c.Index > h.Index:
-			c.note("%s halted because its state at index %d had digest %v; what is in its directory does not lead there: "+
+			c.addNote("%s halted because its state at index %d had digest %v; what is in its directory does not lead there: "+
 				"the difference was in the memory of that process, or in the program it ran", d.Path, h.Index, h.Own)
 		default:
-			c.note("%s halted because its state at index %d had digest %v", d.Path, h.Index, h.Own)
+			c.addNote("%s halted because its state at index %d had digest %v", d.Path, h.Index, h.Own)
 		}
 	}
 }

@@ -23,10 +23,9 @@ import (
 	"github.com/treenode/treenode/fsm"
 )
 
-// Directory is the data directory of a node that does not run, opened to look
-// at. Nothing in it is changed: the log is read from a copy (see
-// logstore.OpenCopy), which takes its size in the directory for temporary
-// files. Its methods are for one goroutine at a time.
+// Directory is a read-only view of a stopped node's data directory. The log is read
+// from a copy (see logstore.OpenCopy), which needs that much space in the temporary
+// directory. A Directory is not safe for concurrent use.
 type Directory struct {
 	Path     string
 	identity datadir.Identity
@@ -35,35 +34,35 @@ type Directory struct {
 	log      *logstore.Copy
 	first    uint64
 	last     uint64
-	// snapshots by rising index, whole or not.
+	// snapshots is in ascending order of index, and includes corrupt ones.
 	snapshots []*directorySnapshot
 	diverged  *datadir.Divergence
 }
 
-// directorySnapshot is one snapshot of a directory. What Raft keeps of it is in
-// meta.json: the fields of raft.SnapshotMeta and a CRC-64 of the state.
+// directorySnapshot is one snapshot in a directory. Raft's meta.json holds the
+// fields of raft.SnapshotMeta and a CRC-64 of the state.
 type directorySnapshot struct {
 	meta struct {
 		raft.SnapshotMeta
 		CRC []byte
 	}
-	dir  string
-	keys *atrest.Keys
-	key  atrest.Ref // that it is encrypted with
-	err  error      // why it can't be used
-	mem  *fsm.View  // once it was read
+	dir    string
+	keys   *atrest.Keys
+	key    atrest.Ref // the key that it is encrypted with
+	err    error      // why it is unusable
+	cached *fsm.View  // set once it has been read
 }
 
-// fail is an error of this package.
+// fail returns a *cluster.Error with a formatted message.
 func fail(code cluster.Code, err error, format string, args ...any) *cluster.Error {
 	return &cluster.Error{Code: code, Message: fmt.Sprintf(format, args...), Err: err}
 }
 
-// OpenDirectory opens a data directory. Keys are those that it is encrypted with,
-// nil for none. The error is a *cluster.Error: of CodeInvalid if it is none, is in use
-// (logstore.ErrLocked inside) or lacks a key (an *atrest.MissingKeyError inside),
-// or of CodeInternal if it is damaged (a *logstore.CorruptError or a *datadir.DamageError
-// inside).
+// OpenDirectory opens a data directory with the given encryption keys, which may be
+// nil. The error is a *cluster.Error. It has CodeInvalid if path is not a data
+// directory, is in use (wrapping logstore.ErrLocked) or needs a missing key
+// (wrapping *atrest.MissingKeyError). It has CodeInternal if the directory is
+// corrupt (wrapping *logstore.CorruptError or *datadir.DamageError).
 func OpenDirectory(path string, keys *atrest.Keys) (*Directory, error) {
 	d := &Directory{Path: path, keys: keys}
 	if datadir.HalfFounded(path) {
@@ -71,8 +70,8 @@ func OpenDirectory(path string, keys *atrest.Keys) (*Directory, error) {
 	}
 	var err error
 	if d.identity, err = datadir.ReadAny(path); err != nil {
-		if damage := datadir.DamageIn(err); damage != nil {
-			return nil, fail(cluster.CodeInternal, damage, "data directory %s is damaged", path)
+		if corruption := datadir.DamageIn(err); corruption != nil {
+			return nil, fail(cluster.CodeInternal, corruption, "data directory %s is damaged", path)
 		}
 		if errors.As(err, new(*fs.PathError)) {
 			return nil, fail(cluster.CodeInvalid, err, "%s is not a data directory", path)
@@ -113,7 +112,7 @@ func (d *Directory) findSnapshots() error {
 		return err
 	}
 	for _, e := range entries {
-		if !e.IsDir() || filepath.Ext(e.Name()) == ".tmp" { // of a snapshot that was not finished
+		if !e.IsDir() || filepath.Ext(e.Name()) == ".tmp" { // an incomplete snapshot
 			continue
 		}
 		s := &directorySnapshot{keys: d.keys, dir: filepath.Join(d.Path, datadir.SnapshotDir, e.Name())}
@@ -129,7 +128,7 @@ func (d *Directory) findSnapshots() error {
 				}
 			}
 		}
-		if err != nil && snapstore.Outdated(d.Path, e.Name()) { // a crash came while it was being removed
+		if err != nil && snapstore.Outdated(d.Path, e.Name()) { // a crash interrupted its removal
 			continue
 		}
 		s.err = err
@@ -141,12 +140,12 @@ func (d *Directory) findSnapshots() error {
 	return nil
 }
 
-// view reads and verifies the snapshot, once.
+// view reads and verifies the snapshot, and caches the result.
 func (s *directorySnapshot) view() (*fsm.View, error) {
-	if s.err == nil && s.mem == nil {
-		s.mem, s.err = s.read()
+	if s.err == nil && s.cached == nil {
+		s.cached, s.err = s.read()
 	}
-	return s.mem, s.err
+	return s.cached, s.err
 }
 
 func (s *directorySnapshot) read() (*fsm.View, error) {
@@ -165,7 +164,7 @@ func (s *directorySnapshot) read() (*fsm.View, error) {
 	if err != nil {
 		return nil, err
 	}
-	if _, err := io.Copy(io.Discard, raw); err != nil { // whatever is behind counts in the sum
+	if _, err := io.Copy(io.Discard, raw); err != nil { // the CRC covers any trailing bytes too
 		return nil, err
 	}
 	if !bytes.Equal(sum.Sum(nil), s.meta.CRC) {
@@ -177,9 +176,9 @@ func (s *directorySnapshot) read() (*fsm.View, error) {
 	return v, nil
 }
 
-// base is the oldest state that the directory can show: that of a whole
-// snapshot from which the log goes on, or the first of every cluster.
-func (d *Directory) base() (index uint64, v *fsm.View, err error) {
+// oldestState returns the oldest state from which the log can be replayed: a valid
+// snapshot, or the empty initial state.
+func (d *Directory) oldestState() (index uint64, v *fsm.View, err error) {
 	if d.first == 1 || d.first == 0 && len(d.snapshots) == 0 {
 		return 0, fsm.New(nil).View(), nil
 	}
@@ -194,8 +193,9 @@ func (d *Directory) base() (index uint64, v *fsm.View, err error) {
 	return 0, nil, fail(cluster.CodeInternal, nil, "%s: no whole snapshot leads to the log, which begins with entry %d", d.Path, d.first)
 }
 
-// end is the newest index that the directory can show a state of.
-func (d *Directory) end() uint64 {
+// newestIndex returns the highest index for which the directory can produce a
+// state.
+func (d *Directory) newestIndex() uint64 {
 	end := d.last
 	for _, s := range d.snapshots {
 		if s.err == nil {
@@ -213,10 +213,10 @@ func (d *Directory) entry(index uint64) (*raft.Log, error) {
 	return &l, nil
 }
 
-// replay makes the states after index from, which v is of, up to index to, as a
-// node that starts on the directory would have them: where there is a snapshot
-// it counts, whatever the entries lead to. Visit is called with each state; its
-// error ends the replay.
+// replay starts with state v at index from, and computes each state up to index to,
+// as a node that starts on the directory would: a snapshot takes precedence over
+// the result of the entries. It calls visit with each state, and stops if visit
+// returns an error.
 func (d *Directory) replay(from uint64, v *fsm.View, to uint64, visit func(index uint64, l *raft.Log, v *fsm.View) error) error {
 	m := fsm.NewFrom(v)
 	for index := from + 1; index <= to; index++ {
@@ -243,7 +243,7 @@ func (d *Directory) replay(from uint64, v *fsm.View, to uint64, visit func(index
 				m, known = fsm.NewFrom(v), true
 			}
 		}
-		// Between the end of the log and a newer snapshot no state is known.
+		// There are no states between the end of the log and a newer snapshot.
 		if known {
 			if err := visit(index, l, m.View()); err != nil {
 				return err

@@ -9,9 +9,9 @@ import (
 	"github.com/treenode/treenode/cluster/offline"
 )
 
-// Whatever bit of node.json is another one, a node that does not start for it and who
-// looks at the directory are told the same: it is damaged.
-func TestEveryBitOfNodeJSON(t *testing.T) {
+// For every flipped bit in node.json that stops a node from starting, OpenDirectory
+// also reports corruption.
+func TestOpenDirectoryReportsIdentityCorruption(t *testing.T) {
 	dir := t.TempDir()
 	id := datadir.Identity{Format: datadir.FormatPlain, NodeID: "n1", Instance: "113bb8ca", ClusterID: "9f984de7", Logged: true}
 	if err := id.Save(dir); err != nil {
@@ -22,7 +22,7 @@ func TestEveryBitOfNodeJSON(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	damaged := 0
+	corrupt := 0
 	for i := range good {
 		for bit := range 8 {
 			b := []byte(string(good))
@@ -33,13 +33,13 @@ func TestEveryBitOfNodeJSON(t *testing.T) {
 			if _, err := datadir.Read(dir, "n1"); err == nil {
 				continue
 			}
-			damaged++
+			corrupt++
 			if _, err := offline.OpenDirectory(dir, nil); datadir.DamageIn(err) == nil {
 				t.Errorf("bit %d of byte %d: inspected, %s is not damaged but %v", bit, i, b, err)
 			}
 		}
 	}
-	if damaged == 0 {
+	if corrupt == 0 {
 		t.Error("nothing was damaged")
 	}
 }

@@ -1,27 +1,30 @@
-// Package offline works on the data directories of nodes that do not run: it looks into
-// them, compares them, and makes clusters that begin with a state.
+// Package offline operates on the data directories of stopped nodes: it inspects
+// and compares them, and creates new clusters from an existing state.
 //
-// # Looking
+// # Inspecting
 //
-// OpenDirectory opens a directory, and CompareDirectories finds where two part. Neither
-// changes a byte. They show what a node that starts there would have: a state that was
-// wrong in the memory of a process alone leaves no trace but diverged.json.
+// OpenDirectory opens a directory, and CompareDirectories finds where two diverge.
+// Neither modifies anything. They show the state that a node would have after
+// starting there, so a state that was wrong only in a process's memory leaves no
+// trace other than diverged.json.
 //
-// # A cluster that begins with a state
+// # Creating a cluster from a state
 //
-// Restore makes the data directory of a new cluster of one node from the state of an
-// archive (package cluster/archive), Directory.Recover from that of a member whose
-// cluster lost its majority for good. Both give it an id of its own, so that nobody of the
-// other cluster mixes with it, a log that is empty behind a snapshot (found.go), and higher
-// numbers, so that what clients know of the other cluster means nothing here. The directory
-// is there whole or as it was before: the last step is package datadir's, and the next start
-// of a node finishes it if it was interrupted.
+// Restore creates the data directory of a new single-node cluster from the state in
+// an archive (package cluster/archive). Directory.Recover does the same from a
+// member whose cluster has permanently lost its majority. The new cluster gets its
+// own ID, so that nodes of the old one cannot mix with it; a snapshot followed by
+// an empty log (new_cluster.go); and higher generations and indexes, so that values
+// that clients saw in the old cluster match nothing. The change is atomic: package
+// datadir performs the last step, and the next start of a node completes it if it
+// was interrupted.
 //
 // # Known limits
 //
-// Numbers go up by a bound that no provider or consumer comes to in practice, not one
-// that none can come to: a client that knew one which changed more than a thousand
-// times a second ever since could overwrite. A provider that was made after the state
-// was taken, and is made again after, begins with generation 0 as it did before. And
-// nothing keeps a majority of the old members, if it comes back, from being a cluster.
+// The numbers are raised by a practical margin, not a guaranteed one. If a provider
+// or consumer changed more than a thousand times a second ever since the state was
+// taken, a client of the old cluster could overwrite it. A provider that was
+// created after the state was taken, and is created again, starts at generation 0
+// as before. And nothing prevents a majority of the old members from running the
+// old cluster if they return.
 package offline

@@ -11,21 +11,21 @@ import (
 	"github.com/treenode/treenode/fsm/tree"
 )
 
-// LogEntry describes one entry of a log for people.
+// LogEntry describes one log entry for display.
 type LogEntry struct {
 	Index uint64 `json:"index"`
 	Term  uint64 `json:"term"`
-	// Kind is that of a command entry (see fsm.EntryKind), or Raft's name for
-	// its own.
+	// Kind is the fsm.EntryKind of a command entry, or the type of one of Raft's
+	// own entries.
 	Kind  string `json:"kind"`
 	Bytes int    `json:"bytes"`
-	// Time is when it was proposed, by the clock of the leader.
+	// Time is when the entry was proposed, according to the leader.
 	Time     time.Time         `json:"time,omitzero"`
 	Commands []LogCommand      `json:"commands,omitempty"`
 	Marked   uint64            `json:"marked,omitempty"`
 	Digest   datadir.Digest    `json:"digest,omitzero"`
 	Members  []DirectoryMember `json:"members,omitempty"`
-	// Unreadable says why this program can't read it.
+	// Unreadable is the reason why this version cannot decode the entry.
 	Unreadable string `json:"unreadable,omitempty"`
 }
 
@@ -34,11 +34,11 @@ type LogCommand struct {
 	RequestID     string   `json:"request_id"`
 	Preconditions int      `json:"preconditions,omitempty"`
 	Ops           []string `json:"ops"`
-	// Origin is where it comes from; nil if the log does not say.
+	// Origin is nil if the log does not record one.
 	Origin *LogOrigin `json:"origin,omitempty"`
 }
 
-// LogOrigin is where a command comes from; see Origin.
+// LogOrigin describes who sent a command; see fsm.Origin.
 type LogOrigin struct {
 	User    string `json:"user,omitempty"`
 	Project string `json:"project,omitempty"`
@@ -46,7 +46,7 @@ type LogOrigin struct {
 	Action  string `json:"action,omitempty"`
 	Request string `json:"api_request,omitempty"`
 	Client  string `json:"client,omitempty"`
-	// GlobalRequest is the id that the sender of the request gave it.
+	// GlobalRequest is the request ID that the sender supplied.
 	GlobalRequest string `json:"global_request,omitempty"`
 }
 
@@ -57,8 +57,8 @@ type DirectoryMember struct {
 	Voter  bool   `json:"voter"`
 }
 
-// Entries calls visit with the entries from one index to another, both
-// inclusive, as far as the log has them.
+// Entries calls visit for each entry in the inclusive range from..to that the log
+// contains.
 func (d *Directory) Entries(from, to uint64, visit func(LogEntry) error) error {
 	if d.last == 0 {
 		return nil

@@ -21,24 +21,24 @@ import (
 	"github.com/treenode/treenode/fsm/tree"
 )
 
-// founding is a cluster of one node that begins with a state.
-type founding struct {
+// newCluster describes a single-node cluster to be created with an initial state.
+type newCluster struct {
 	dataDir, nodeID string
 	advertise       string
 	engine          logstore.Engine
 	view            *fsm.View
 	term            uint64
-	progress        func(bytes int64) // nil for none
-	keys            *atrest.Keys      // that it is encrypted with; nil for none
-	members         []string          // of the cluster before, as far as they are known
+	progress        func(bytes int64) // may be nil
+	keys            *atrest.Keys      // nil for no encryption
+	members         []string          // node IDs of the old cluster, if known
 }
 
-// returnLife is for how long the other nodes of a new cluster may join it without a token.
-const returnLife = 7 * 24 * time.Hour
+// rejoinTTL is how long the other nodes may join a new cluster without a token.
+const rejoinTTL = 7 * 24 * time.Hour
 
-// expecting notes in the state that the other nodes will come: they have no join tokens, as
-// nobody could make any.
-func (f founding) expecting() (*fsm.View, error) {
+// withJoinExemptions returns the state with exemptions that let the other nodes
+// join. They have no join tokens, because there was no cluster to issue any.
+func (f newCluster) withJoinExemptions() (*fsm.View, error) {
 	at := max(f.view.LogTime(), tree.Time(time.Now().UnixMicro()))
 	tokens := []fsm.JoinToken{{ID: fsm.FoundersID}}
 	for _, node := range f.members {
@@ -47,44 +47,44 @@ func (f founding) expecting() (*fsm.View, error) {
 		}
 	}
 	for i := range tokens {
-		tokens[i].Expires = at + tree.Time(returnLife.Microseconds())
-		if _, err := rand.Read(tokens[i].Hash[:]); err != nil { // nobody has the secret of that
+		tokens[i].Expires = at + tree.Time(rejoinTTL.Microseconds())
+		if _, err := rand.Read(tokens[i].Hash[:]); err != nil { // a hash with no known secret
 			return nil, err
 		}
 	}
 	return f.view.WithJoinTokens(at, tokens...), nil
 }
 
-// Founded is a cluster that was made in a data directory.
+// Founded describes a cluster that was created in a data directory.
 type Founded struct {
 	DataDir   string `json:"data_dir"`
 	ClusterID string `json:"cluster_id"`
 	NodeID    string `json:"node_id"`
 	RaftID    string `json:"raft_id"`
 	RaftLog   string `json:"raft_log"`
-	// Index and the others are of the state that the cluster begins with.
+	// Index and the following fields describe the cluster's initial state.
 	Index     uint64         `json:"index"`
 	Term      uint64         `json:"term"`
 	Revision  uint64         `json:"revision"`
 	Digest    datadir.Digest `json:"digest"`
 	Providers int            `json:"providers"`
 	Consumers int            `json:"consumers"`
-	// RaisedBy is how much higher its numbers are than those of the state that it
-	// was made of.
+	// RaisedBy is how much the numbers were raised above those of the source state.
 	RaisedBy Raised `json:"raised_by"`
-	// Replaced is where what was in the directory before is now; empty for nothing.
+	// Replaced is where the directory's previous contents were moved, or empty if
+	// there were none.
 	Replaced string `json:"replaced,omitempty"`
 }
 
-// Raised is a fsm.Raise.
+// Raised is the JSON form of an fsm.Raise.
 type Raised struct {
 	Generations uint64 `json:"generations"`
 	Index       uint64 `json:"index"`
 	Revision    uint64 `json:"revision"`
 }
 
-// write writes everything below datadir.FoundingDir.
-func (f founding) write() (_ Founded, err error) {
+// write writes the new cluster's files under datadir.FoundingDir.
+func (f newCluster) write() (_ Founded, err error) {
 	if err := os.MkdirAll(f.dataDir, 0o700); err != nil {
 		return Founded{}, err
 	}
@@ -126,8 +126,8 @@ func (f founding) write() (_ Founded, err error) {
 	}, nil
 }
 
-// writeLog makes a log without entries that begins after the snapshot, in its term.
-func (f founding) writeLog(dir string) error {
+// writeLog creates an empty log with the snapshot's term.
+func (f newCluster) writeLog(dir string) error {
 	name := datadir.WALDir
 	if f.engine == logstore.EngineBolt {
 		name = datadir.BoltFile
@@ -139,38 +139,38 @@ func (f founding) writeLog(dir string) error {
 	return errors.Join(log.SetUint64([]byte(raftfix.KeyTerm), f.term), log.Close())
 }
 
-// writeSnapshot writes the state as the snapshot of a configuration of one server.
-func (f founding) writeSnapshot(dir, raftID string) (datadir.Digest, error) {
-	var damage error
-	snaps, err := snapstore.Open(dir, hclog.NewNullLogger(), atrest.NewRing(f.keys), func(err error) { damage = err })
+// writeSnapshot writes the state as a snapshot whose configuration has one server.
+func (f newCluster) writeSnapshot(dir, raftID string) (datadir.Digest, error) {
+	var corruption error
+	snaps, err := snapstore.Open(dir, hclog.NewNullLogger(), atrest.NewRing(f.keys), func(err error) { corruption = err })
 	if err != nil {
 		return datadir.Digest{}, err
 	}
-	// Raft wants a transport for a form of the members that nobody reads any more.
-	_, nowhere := raft.NewInmemTransport(raft.ServerAddress(f.advertise))
+	// Raft needs a transport only to encode a deprecated form of the configuration.
+	_, dummyTransport := raft.NewInmemTransport(raft.ServerAddress(f.advertise))
 	members := raft.Configuration{Servers: []raft.Server{{ID: raft.ServerID(raftID), Address: raft.ServerAddress(f.advertise)}}}
-	sink, err := snaps.Create(raft.SnapshotVersionMax, f.view.Index, f.term, members, f.view.Index, nowhere)
+	sink, err := snaps.Create(raft.SnapshotVersionMax, f.view.Index, f.term, members, f.view.Index, dummyTransport)
 	if err != nil {
 		return datadir.Digest{}, err
 	}
-	digest, err := f.view.WriteSnapshotDigest(counted{sink, f.progress})
+	digest, err := f.view.WriteSnapshotDigest(progressWriter{sink, f.progress})
 	if err != nil {
 		return datadir.Digest{}, errors.Join(err, sink.Cancel())
 	}
-	return digest, errors.Join(sink.Close(), damage)
+	return digest, errors.Join(sink.Close(), corruption)
 }
 
-// counted tells how much was written.
-type counted struct {
-	to   io.Writer
-	tell func(bytes int64)
+// progressWriter reports the size of each write.
+type progressWriter struct {
+	w        io.Writer
+	progress func(bytes int64)
 }
 
 // Write implements io.Writer.
-func (c counted) Write(b []byte) (int, error) {
-	n, err := c.to.Write(b)
-	if c.tell != nil {
-		c.tell(int64(n))
+func (c progressWriter) Write(b []byte) (int, error) {
+	n, err := c.w.Write(b)
+	if c.progress != nil {
+		c.progress(int64(n))
 	}
 	return n, err
 }

@@ -15,46 +15,45 @@ import (
 	"github.com/treenode/treenode/fsm"
 )
 
-// Recovery describes how a member that survived becomes a cluster of its own.
+// Recovery holds the options for turning a surviving member into a new cluster.
 type Recovery struct {
-	// Advertise and Progress are those of a Restoration.
+	// Advertise and Progress are as in Restoration.
 	Advertise string
 	Progress  func(bytes int64)
-	// Raise is how much higher numbers become. The zero value is that of
-	// RaiseSince for the newest entry.
+	// Raise is how much the numbers are raised. The zero value selects RaiseSince
+	// the newest entry.
 	Raise fsm.Raise
-	// Now is when it is done.
+	// Now is the current time.
 	Now time.Time
 }
 
-// LastTime is when the newest entry of a state was made, by the time of the log.
+// LastTime returns the log time of the newest entry in a state.
 func LastTime(v *fsm.View) time.Time { return time.UnixMicro(int64(v.LogTime())).UTC() }
 
-// Last returns the newest state that the directory leads to: all entries applied,
-// also those of which it is not known that they were committed, since they may have
-// been acknowledged.
+// Last returns the newest state of the directory. It applies all entries, even
+// those not known to be committed, because they may have been acknowledged.
 func (d *Directory) Last() (*fsm.View, error) {
-	index, v, err := d.base()
+	index, v, err := d.oldestState()
 	if err != nil {
 		return nil, err
 	}
-	err = d.replay(index, v, d.end(), func(_ uint64, _ *raft.Log, next *fsm.View) error {
+	err = d.replay(index, v, d.newestIndex(), func(_ uint64, _ *raft.Log, next *fsm.View) error {
 		v = next
 		return nil
 	})
 	return v, err
 }
 
-// Recover makes a cluster of its own of the directory of a member whose cluster has
-// lost its majority for good. It begins with the newest state that the directory
-// leads to, see Last, with raised numbers and a new id, see Restore. What was
-// acknowledged by members that are lost and is not here is lost with them.
+// Recover turns the directory of a member whose cluster has permanently lost its
+// majority into a new single-node cluster. The cluster starts with the state from
+// Last, with raised numbers and a new ID as for Restore. Changes that only the lost
+// members had are lost, even if they were acknowledged.
 //
-// What was encrypted is encrypted again, with the keys that the Directory was opened
-// with. What was in the directory stays beside it (Founded.Replaced). The Directory shows
-// what was there before, and is to be closed. The error is a *cluster.Error; an older state
-// than the log's end, or one of which the directory says itself that it is wrong,
-// is refused.
+// The new files are encrypted with the keys that the Directory was opened with. The
+// old files are preserved (Founded.Replaced). Afterwards, d still shows the old
+// contents and should be closed. The error is a *cluster.Error. Recover fails if it
+// cannot reach the end of the log, or if the directory shows that its state is
+// wrong.
 func (d *Directory) Recover(r Recovery) (_ Founded, err error) {
 	report := d.Report()
 	switch {
@@ -76,30 +75,30 @@ func (d *Directory) Recover(r Recovery) (_ Founded, err error) {
 		r.Raise = RaiseSince(LastTime(v), r.Now)
 	}
 	if r.Advertise == "" {
-		r.Advertise = advertiseDefault
+		r.Advertise = defaultAdvertise
 		for _, m := range report.Members {
 			if m.RaftID == d.identity.RaftID() {
 				r.Advertise = m.Peer
 			}
 		}
 	}
-	// Nobody else may open the log until all of it is moved away.
+	// Hold the log's lock until all old files have been moved.
 	path, engine, err := datadir.LogAt(d.Path, "")
 	if err != nil {
 		return Founded{}, cluster.OfDirectory(err)
 	}
-	held, err := logstore.Open(path, logstore.Options{Engine: engine, Keys: atrest.NewRing(d.keys)})
+	locked, err := logstore.Open(path, logstore.Options{Engine: engine, Keys: atrest.NewRing(d.keys)})
 	if err != nil {
 		return Founded{}, fail(cluster.CodeInvalid, err, "data directory %s", d.Path)
 	}
-	defer func() { err = errors.Join(err, held.Close()) }()
+	defer func() { err = errors.Join(err, locked.Close()) }()
 	var members []string
 	for _, m := range report.Members {
 		members = append(members, peer.NodeOf(m.RaftID))
 	}
-	f := founding{
+	f := newCluster{
 		dataDir: d.Path, nodeID: d.identity.NodeID, advertise: r.Advertise, engine: d.engine,
 		view: v, term: max(report.Term, report.LastTerm), progress: r.Progress, keys: d.keys, members: members,
 	}
-	return f.found(r.Raise)
+	return f.create(r.Raise)
 }

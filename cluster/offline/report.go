@@ -17,44 +17,45 @@ import (
 	"github.com/treenode/treenode/fsm"
 )
 
-// DirectoryReport is what a data directory holds.
+// DirectoryReport describes the contents of a data directory.
 type DirectoryReport struct {
 	Path      string `json:"path"`
 	NodeID    string `json:"node_id"`
 	RaftID    string `json:"raft_id"`
 	ClusterID string `json:"cluster_id,omitempty"`
 	RaftLog   string `json:"raft_log"`
-	// Keys are those that the log and the snapshots are encrypted with. Plain is
-	// whether some of both is not.
+	// Keys are the keys that the log and the snapshots are encrypted with. Plain
+	// means that some of that data is unencrypted.
 	Keys  []DirectoryKey `json:"keys,omitempty"`
 	Plain bool           `json:"plain"`
-	// Members are the newest configuration, MembersIndex where it is from. It
-	// may not be committed.
+	// Members is the newest configuration, which may be uncommitted, and
+	// MembersIndex is its index.
 	Members      []DirectoryMember `json:"members"`
 	MembersIndex uint64            `json:"members_index"`
 	Term         uint64            `json:"term"`
 	VoteTerm     uint64            `json:"vote_term,omitempty"`
 	Vote         string            `json:"vote,omitempty"` // the server voted for in VoteTerm
-	// First and Last are the log's, 0 where it is empty.
+	// First and Last are the log's first and last index, or 0 if it is empty.
 	First    uint64 `json:"first"`
 	Last     uint64 `json:"last"`
 	LastTerm uint64 `json:"last_term"`
-	// Committed is an index that was certainly committed. Raft keeps no other
-	// record of that: entries after it may be, or not.
+	// Committed is an index that is known to be committed. Raft does not store its
+	// commit index, so later entries may or may not be.
 	Committed   uint64                `json:"committed_at_least"`
 	Snapshots   []DirectorySnapshot   `json:"snapshots"`
 	Checkpoints []DirectoryCheckpoint `json:"checkpoints"`
 	State       *DirectoryState       `json:"state,omitempty"`
-	// Diverged is why the node halted, if it did so for its state.
+	// Diverged is set if the node halted because its state differed from the
+	// others'.
 	Diverged *datadir.Divergence `json:"diverged,omitempty"`
-	// Contradictions are what the directory says against itself: a snapshot
-	// or a checkpoint that the entries before it don't lead to.
+	// Contradictions lists snapshots and checkpoints that do not match the result
+	// of the preceding entries.
 	Contradictions []string `json:"contradictions,omitempty"`
-	// Damage is what could not be read.
+	// Damage lists what could not be read.
 	Damage []string `json:"damage,omitempty"`
 }
 
-// DirectoryKey names a key.
+// DirectoryKey identifies an encryption key.
 type DirectoryKey struct {
 	Name        string `json:"name"`
 	Fingerprint string `json:"fingerprint"`
@@ -67,7 +68,8 @@ type DirectorySnapshot struct {
 	Term   uint64         `json:"term"`
 	Bytes  int64          `json:"bytes"`
 	Digest datadir.Digest `json:"digest,omitzero"` // of its state
-	// Error says why it can't be used: a sum that does not match, most often.
+	// Error is the reason why the snapshot is unusable, usually a checksum
+	// mismatch.
 	Error string `json:"error,omitempty"`
 }
 
@@ -76,13 +78,14 @@ type DirectoryCheckpoint struct {
 	Index  uint64         `json:"index"`
 	Marked uint64         `json:"marked"`
 	Digest datadir.Digest `json:"digest"`
-	// Own is what the directory's entries lead to at the mark. Zero if that
-	// was not computed, since it can't be or a later one fits.
+	// Own is the digest that the directory's entries produce at the mark. It is
+	// zero if it could not be computed, or was skipped because a later checkpoint
+	// matches.
 	Own datadir.Digest `json:"own,omitzero"`
 }
 
-// DirectoryState is the state after the last entry that can be applied, or that of
-// an archive.
+// DirectoryState summarizes the state after the last entry that can be applied, or
+// the state in an archive.
 type DirectoryState struct {
 	Index           uint64         `json:"index"`
 	Digest          datadir.Digest `json:"digest"`
@@ -95,33 +98,32 @@ type DirectoryState struct {
 	Allocations     int            `json:"allocations"`
 	ResourceClasses int            `json:"resource_classes"`
 	Traits          int            `json:"traits"`
-	// Violation is an invariant that does not hold.
+	// Violation describes an invariant that does not hold.
 	Violation string `json:"violation,omitempty"`
 }
 
-// Report reads everything in the directory. What can't be read is in the
-// report, too.
+// Report reads everything in the directory. Read errors are included in the report.
 func (d *Directory) Report() DirectoryReport {
 	r := DirectoryReport{
 		Path: d.Path, NodeID: d.identity.NodeID, RaftID: d.identity.RaftID(), ClusterID: d.identity.ClusterID,
 		RaftLog: string(d.engine), First: d.first, Last: d.last, Diverged: d.diverged,
 	}
-	damaged := func(err error) {
+	recordError := func(err error) {
 		if err != nil {
 			r.Damage = append(r.Damage, err.Error())
 		}
 	}
 	d.keysReport(&r)
-	damaged(d.votes(&r))
+	recordError(d.readVotes(&r))
 	for _, s := range d.snapshots {
-		r.Snapshots = append(r.Snapshots, d.snapshotReport(s, &r, damaged))
+		r.Snapshots = append(r.Snapshots, d.snapshotReport(s, &r, recordError))
 	}
-	damaged(d.logReport(&r))
-	damaged(d.stateReport(&r))
+	recordError(d.logReport(&r))
+	recordError(d.stateReport(&r))
 	return r
 }
 
-// keysReport names what is needed to read the directory.
+// keysReport lists the keys that are needed to read the directory.
 func (d *Directory) keysReport(r *DirectoryReport) {
 	refs := d.log.KeysInUse()
 	for _, s := range d.snapshots {
@@ -140,8 +142,8 @@ func (d *Directory) keysReport(r *DirectoryReport) {
 	}
 }
 
-// votes reads what Raft keeps beside the log, under its names.
-func (d *Directory) votes(r *DirectoryReport) error {
+// readVotes reads the term and the last vote from Raft's stable store.
+func (d *Directory) readVotes(r *DirectoryReport) error {
 	number := func(key string) (uint64, error) {
 		v, err := d.log.GetUint64([]byte(key))
 		if errors.Is(err, raftboltdb.ErrKeyNotFound) {
@@ -156,7 +158,7 @@ func (d *Directory) votes(r *DirectoryReport) error {
 	if r.VoteTerm, err = number("LastVoteTerm"); err != nil {
 		return err
 	}
-	// Raft keeps the address, or the id, of whom it voted for.
+	// Raft stores the address or ID of the candidate that it voted for.
 	vote, err := d.log.Get([]byte("LastVoteCand"))
 	if err != nil && !errors.Is(err, raftboltdb.ErrKeyNotFound) {
 		return err
@@ -165,23 +167,23 @@ func (d *Directory) votes(r *DirectoryReport) error {
 	return nil
 }
 
-func (d *Directory) snapshotReport(s *directorySnapshot, r *DirectoryReport, damaged func(error)) DirectorySnapshot {
-	have := DirectorySnapshot{ID: s.meta.ID, Index: s.meta.Index, Term: s.meta.Term}
+func (d *Directory) snapshotReport(s *directorySnapshot, r *DirectoryReport, recordError func(error)) DirectorySnapshot {
+	snap := DirectorySnapshot{ID: s.meta.ID, Index: s.meta.Index, Term: s.meta.Term}
 	if info, err := os.Stat(filepath.Join(s.dir, snapstore.StateFile)); err == nil {
-		have.Bytes = info.Size()
+		snap.Bytes = info.Size()
 	}
 	v, err := s.view()
 	if err != nil {
-		have.Error = err.Error()
-		damaged(fmt.Errorf("snapshot %s: %w", s.meta.ID, err))
-		return have
+		snap.Error = err.Error()
+		recordError(fmt.Errorf("snapshot %s: %w", s.meta.ID, err))
+		return snap
 	}
-	have.Digest = v.Digest()
+	snap.Digest = v.Digest()
 	r.Committed = max(r.Committed, s.meta.Index)
 	if s.meta.ConfigurationIndex >= r.MembersIndex {
 		r.Members, r.MembersIndex = membersOf(s.meta.Configuration), s.meta.ConfigurationIndex
 	}
-	return have
+	return snap
 }
 
 // logReport reads every entry.
@@ -208,10 +210,10 @@ func (d *Directory) logReport(r *DirectoryReport) error {
 	return nil
 }
 
-// stateReport applies the entries, and compares what comes of it with the
-// newer snapshots and the checkpoints.
+// stateReport applies the entries, and compares the results with the later
+// snapshots and checkpoints.
 func (d *Directory) stateReport(r *DirectoryReport) error {
-	index, v, err := d.base()
+	index, v, err := d.oldestState()
 	if err != nil {
 		return err
 	}
@@ -219,12 +221,12 @@ func (d *Directory) stateReport(r *DirectoryReport) error {
 	for _, c := range r.Checkpoints {
 		marked[c.Marked] = nil
 	}
-	before := v // the state that the entries lead to
-	err = d.replay(index, v, d.end(), func(i uint64, l *raft.Log, next *fsm.View) error {
-		if s := d.wholeSnapshot(i); s != nil && l != nil {
-			if led := d.step(before, l); led != nil && led.Digest() != next.Digest() {
+	before := v // the state before the current entry
+	err = d.replay(index, v, d.newestIndex(), func(i uint64, l *raft.Log, next *fsm.View) error {
+		if s := d.validSnapshotAt(i); s != nil && l != nil {
+			if replayed := d.applyOne(before, l); replayed != nil && replayed.Digest() != next.Digest() {
 				r.Contradictions = append(r.Contradictions, fmt.Sprintf(
-					"snapshot %s (index %d) has digest %v, but the entries before it lead to %v", s.meta.ID, i, datadir.Digest(next.Digest()), datadir.Digest(led.Digest())))
+					"snapshot %s (index %d) has digest %v, but the entries before it lead to %v", s.meta.ID, i, datadir.Digest(next.Digest()), datadir.Digest(replayed.Digest())))
 			}
 		}
 		if _, wanted := marked[i]; wanted {
@@ -238,19 +240,19 @@ func (d *Directory) stateReport(r *DirectoryReport) error {
 	return err
 }
 
-// step applies one entry to a view.
-func (d *Directory) step(v *fsm.View, l *raft.Log) *fsm.View {
+// applyOne returns the state after applying l to v.
+func (d *Directory) applyOne(v *fsm.View, l *raft.Log) *fsm.View {
 	m := fsm.NewFrom(v)
 	if l.Type != raft.LogCommand {
 		return v
 	}
 	if _, err := m.Apply(l.Index, l.Data); err != nil {
-		return nil // replay says so
+		return nil // replay reports this error
 	}
 	return m.View()
 }
 
-func (d *Directory) wholeSnapshot(index uint64) *directorySnapshot {
+func (d *Directory) validSnapshotAt(index uint64) *directorySnapshot {
 	for _, s := range d.snapshots {
 		if s.meta.Index == index && s.err == nil {
 			return s
@@ -259,8 +261,9 @@ func (d *Directory) wholeSnapshot(index uint64) *directorySnapshot {
 	return nil
 }
 
-// compareCheckpoints looks for the first checkpoint that the entries don't lead
-// to, if the last one is such. Digests walk everything, so not all are computed.
+// compareCheckpoints reports the first checkpoint that does not match the replayed
+// state, provided that the last one does not. It uses a binary search, because each
+// digest walks the whole state.
 func (d *Directory) compareCheckpoints(r *DirectoryReport, marked map[uint64]*fsm.View) {
 	var known []*DirectoryCheckpoint
 	for i := range r.Checkpoints {
@@ -282,7 +285,7 @@ func (d *Directory) compareCheckpoints(r *DirectoryReport, marked map[uint64]*fs
 		"the checkpoint at index %d says that the state at %d has digest %v, but the entries lead to %v", c.Index, c.Marked, c.Digest, c.Own))
 }
 
-// StateOf describes a state, and checks every invariant of it.
+// StateOf summarizes a state and checks all its invariants.
 func StateOf(v *fsm.View) *DirectoryState { return stateOf(v.Index, v) }
 
 func stateOf(index uint64, v *fsm.View) *DirectoryState {

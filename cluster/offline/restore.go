@@ -15,72 +15,75 @@ import (
 	"github.com/treenode/treenode/fsm"
 )
 
-// How far numbers are raised in a cluster that begins with an earlier state of
-// another: beyond what the other may have come to since. The first bound is for
-// clocks that are wrong. What grows with time also keeps two clusters apart that
-// begin with the same archive: their clients may be the same.
+// A cluster that starts from an earlier state of another raises its numbers beyond
+// anything that the old cluster may have reached since. The fixed minimum allows
+// for wrong clocks. The part that grows with time also separates two clusters
+// restored from the same archive, which may have the same clients.
 const (
-	// RaiseLeast and RaisePerSecond are for generations, of which each is one
-	// provider's or consumer's.
+	// RaiseLeast and RaisePerSecond apply to generations, each of which counts the
+	// changes to one provider or consumer.
 	RaiseLeast     = 1_000_000
 	RaisePerSecond = 1000
-	// RaiseIndexFactor is how many times as far indexes and revisions go, which
-	// count what happens to all of them.
+	// RaiseIndexFactor is how many times further indexes and revisions are raised,
+	// since they count the changes to all objects.
 	RaiseIndexFactor = 100
 )
 
-// RaiseSince is how far the numbers of a state are raised that was taken at a time.
+// RaiseSince returns the raise for a state that was taken at the given time.
 func RaiseSince(taken, now time.Time) fsm.Raise {
 	seconds := max(0, int64(now.Sub(taken)/time.Second))
 	return RaiseBy(RaiseLeast + RaisePerSecond*uint64(seconds))
 }
 
-// RaiseBy is how far the numbers of a state are raised for a step of the
-// generations.
+// RaiseBy returns the raise that increases generations by the given amount.
 func RaiseBy(generations uint64) fsm.Raise {
 	return fsm.Raise{Generations: generations, Index: RaiseIndexFactor * generations}
 }
 
-// Restoration describes a cluster that is to begin with the state of an archive.
+// Restoration holds the options for creating a cluster from the state in an
+// archive.
 type Restoration struct {
-	// DataDir must not be there, or be empty. It is made with mode 0700.
+	// DataDir must be absent or empty. It is created with mode 0700.
 	DataDir string
-	// NodeID is the only member's, as Config has it.
+	// NodeID is the ID of the only member, as in cluster.Config.
 	NodeID string
-	// Advertise is host:port at which the other nodes reach it. The node tells the
-	// cluster if it is another one once it is started. Empty means loopback.
+	// Advertise is the host:port at which other nodes reach this one. If the node
+	// starts with a different address, it updates the configuration. Empty means
+	// loopback.
 	Advertise string
-	// RaftLog is what keeps the log on disk. Empty means EngineWAL.
+	// RaftLog is the log's storage engine. Empty means EngineWAL.
 	RaftLog logstore.Engine
-	// View is the state, and Term the newest term that its cluster had.
+	// View is the state, and Term is the newest term of its cluster.
 	View *fsm.View
 	Term uint64
-	// Raise is how much higher its numbers become.
+	// Raise is how much the state's numbers are raised.
 	Raise fsm.Raise
-	// Keys are what the directory is encrypted with. Nil for nothing.
+	// Keys encrypt the directory. Nil means no encryption.
 	Keys *atrest.Keys
-	// Progress is told how many bytes were written each time. Optional.
+	// Progress is called with the size of each write. Optional.
 	Progress func(bytes int64)
 }
 
-// advertiseDefault is where the only member of a new cluster is until it says more.
-const advertiseDefault = "127.0.0.1:8779"
+// defaultAdvertise is the address of a new cluster's only member until it announces
+// another.
+const defaultAdvertise = "127.0.0.1:8779"
 
-// Restore makes the data directory of a new cluster, which has one member and begins
-// with a state: whole, or not at all. A node that is opened on it leads at once, and
-// takes others in. The cluster has an id that no other one has: nodes of the one
-// that the state is from can't mix with it.
+// Restore atomically creates the data directory of a new single-node cluster with
+// an initial state. A node that opens it becomes leader immediately and accepts new
+// members. The cluster gets a new ID, so nodes of the source cluster cannot mix
+// with it.
 //
-// Numbers are raised, so that a client that goes by what it knew of the old cluster
-// gets a conflict rather than overwrite what others did. Request ids stay remembered:
-// one that was executed before the archive was taken gets its answer again, one
-// that was executed after it, which is lost, is executed.
+// Generations and indexes are raised, so that a client with values from the old
+// cluster gets a conflict instead of overwriting others' changes. Request IDs are
+// preserved: a request that was executed before the archive was taken gets its
+// original response, while one that was executed later, and is therefore lost, is
+// executed again.
 //
-// The error is a *cluster.Error, of CodeInvalid where an argument or the directory is at
-// fault.
+// The error is a *cluster.Error, with CodeInvalid if an argument or the directory
+// is at fault.
 func Restore(r Restoration) (Founded, error) {
 	if r.Advertise == "" {
-		r.Advertise = advertiseDefault
+		r.Advertise = defaultAdvertise
 	}
 	if r.RaftLog == "" {
 		r.RaftLog = logstore.EngineWAL
@@ -97,26 +100,26 @@ func Restore(r Restoration) (Founded, error) {
 	case err != nil:
 		return Founded{}, fail(cluster.CodeInvalid, nil, "advertise: %q is not host:port", r.Advertise)
 	}
-	made, err := checkEmpty(r.DataDir)
+	created, err := checkEmpty(r.DataDir)
 	if err != nil {
 		return Founded{}, err
 	}
-	f := founding{dataDir: r.DataDir, nodeID: r.NodeID, advertise: r.Advertise, engine: r.RaftLog, view: r.View, term: r.Term, progress: r.Progress, keys: r.Keys}
-	founded, err := f.found(r.Raise)
-	if err != nil && made {
-		// Only what is empty goes.
-		err = errors.Join(err, ignoreNotThere(os.Remove(r.DataDir)))
+	f := newCluster{dataDir: r.DataDir, nodeID: r.NodeID, advertise: r.Advertise, engine: r.RaftLog, view: r.View, term: r.Term, progress: r.Progress, keys: r.Keys}
+	founded, err := f.create(r.Raise)
+	if err != nil && created {
+		// Remove deletes the directory only if it is empty.
+		err = errors.Join(err, ignoreNotExist(os.Remove(r.DataDir)))
 	}
 	return founded, err
 }
 
-// found does both steps.
-func (f founding) found(raise fsm.Raise) (Founded, error) {
+// create writes the new cluster's files and moves them into place.
+func (f newCluster) create(raise fsm.Raise) (Founded, error) {
 	var err error
 	if f.view, err = f.view.Raised(raise); err != nil {
 		return Founded{}, fail(cluster.CodeInvalid, err, "the state can't be raised")
 	}
-	if f.view, err = f.expecting(); err != nil {
+	if f.view, err = f.withJoinExemptions(); err != nil {
 		return Founded{}, fail(cluster.CodeInternal, err, "no randomness")
 	}
 	f.term = max(f.term, 1)
@@ -131,9 +134,8 @@ func (f founding) found(raise fsm.Raise) (Founded, error) {
 	return founded, nil
 }
 
-// checkEmpty reports whether a data directory is still to be made, and refuses one
-// that holds anything but what file systems put at their root and what is left of a
-// restore that was interrupted.
+// checkEmpty reports whether dir does not exist yet. It returns an error if dir
+// contains anything but lost+found and the remains of an interrupted restore.
 func checkEmpty(dir string) (missing bool, err error) {
 	entries, err := os.ReadDir(dir)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -150,7 +152,7 @@ func checkEmpty(dir string) (missing bool, err error) {
 	return false, nil
 }
 
-func ignoreNotThere(err error) error {
+func ignoreNotExist(err error) error {
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}

@@ -5,24 +5,24 @@ import (
 	"github.com/treenode/treenode/cluster/datadir"
 )
 
-// Trusted is a data directory that counts as it is.
+// Trusted is the result of TrustDirectory.
 type Trusted struct {
 	DataDir string `json:"data_dir"`
 	RaftID  string `json:"raft_id"`
-	// Reason is why it did not; empty if nothing is known against it.
+	// Reason is why the directory had been rejected, or empty if it had not.
 	Reason string `json:"reason,omitempty"`
 }
 
-// TrustDirectory lets the server of a stopped node vote again, with what its directory
-// has, though that was copied or put back (package witness). What the server had confirmed and
-// the directory lacks may be lost for the whole cluster. A directory that is damaged
-// stays so.
+// TrustDirectory lets a stopped node vote again with its current data, although its
+// directory was copied or rolled back (see package witness). Entries that the
+// server had acknowledged and that the directory lacks may be lost to the whole
+// cluster. A corrupt directory cannot be trusted.
 func TrustDirectory(dir string) (Trusted, error) {
 	id, err := datadir.ReadAny(dir)
 	if err != nil {
 		return Trusted{}, cluster.OfDirectory(err)
 	}
-	told := Trusted{DataDir: dir, RaftID: id.RaftID()}
+	result := Trusted{DataDir: dir, RaftID: id.RaftID()}
 	mark, err := datadir.ReadMark(dir)
 	switch {
 	case err != nil:
@@ -30,7 +30,7 @@ func TrustDirectory(dir string) (Trusted, error) {
 	case mark != nil && (!mark.Forgotten || mark.Aside != ""):
 		return Trusted{}, fail(cluster.CodeInvalid, mark.Damage(), "data directory %s", dir)
 	case mark != nil:
-		told.Reason = mark.Reason
+		result.Reason = mark.Reason
 	}
 	record, err := datadir.ReadSeat(dir)
 	if err != nil {
@@ -44,5 +44,5 @@ func TrustDirectory(dir string) (Trusted, error) {
 	if err != nil {
 		return Trusted{}, fail(cluster.CodeInvalid, err, "data directory %s can't be written", dir)
 	}
-	return told, nil
+	return result, nil
 }
