@@ -12,47 +12,47 @@ import (
 	"github.com/treenode/treenode/cluster/peer"
 )
 
-// acceptors are the accepting half of a transport whose streams have names: what
-// comes over a stream counts only if it says that it is from the node that has
-// proved itself there. Raft's transport does not tell which stream a message came
-// by, so each peer has a transport of its own to come in by, for as long as it
-// has a stream open.
+// peerMux is the receiving side of a transport with authenticated streams. It
+// passes a message to Raft only if the sender that it names is the node that
+// authenticated the stream. Raft's transport does not expose which stream a message
+// arrived on, so each peer gets its own inbound transport for as long as it has a
+// stream open.
 //
-// It is the stream layer of the transport that dials, and takes its Accept for
-// itself.
-type acceptors struct {
+// peerMux is also the stream layer of the outbound transport, and intercepts that
+// transport's Accept.
+type peerMux struct {
 	raft.StreamLayer
-	timeout time.Duration
-	log     hclog.Logger
-	rpcs    chan raft.RPC // to Raft
-	done    chan struct{}
-	closing sync.Once
+	timeout   time.Duration
+	log       hclog.Logger
+	rpcs      chan raft.RPC // to Raft
+	done      chan struct{}
+	closeOnce sync.Once
 
 	mu    sync.Mutex
-	peers map[string]*acceptor // by node id
+	peers map[string]*peerLayer // by node ID
 }
 
-// acceptor is the stream layer by which one peer comes in.
-type acceptor struct {
-	all     *acceptors
-	name    string
-	streams int // open; under all.mu
-	arrived chan net.Conn
-	done    chan struct{}
-	closing sync.Once
-	inner   *raft.NetworkTransport
+// peerLayer is the stream layer of one peer's inbound transport.
+type peerLayer struct {
+	mux         *peerMux
+	name        string
+	fakeNetwork int // open streams; guarded by mux.mu
+	incoming    chan net.Conn
+	done        chan struct{}
+	closeOnce   sync.Once
+	inner       *raft.NetworkTransport
 }
 
-func newAcceptors(layer raft.StreamLayer, timeout time.Duration, log hclog.Logger) *acceptors {
-	return &acceptors{
+func newPeerMux(layer raft.StreamLayer, timeout time.Duration, log hclog.Logger) *peerMux {
+	return &peerMux{
 		StreamLayer: layer, timeout: timeout, log: log, rpcs: make(chan raft.RPC),
-		done: make(chan struct{}), peers: map[string]*acceptor{},
+		done: make(chan struct{}), peers: map[string]*peerLayer{},
 	}
 }
 
-// Accept implements net.Listener. It returns only when the layer is closed, or
-// fails: every stream goes to its peer's acceptor.
-func (a *acceptors) Accept() (net.Conn, error) {
+// Accept implements net.Listener. It hands every stream to its peer's layer, and
+// returns only when the underlying layer is closed or fails.
+func (a *peerMux) Accept() (net.Conn, error) {
 	for {
 		conn, err := a.StreamLayer.Accept()
 		if err != nil {
@@ -62,50 +62,51 @@ func (a *acceptors) Accept() (net.Conn, error) {
 		if !ok {
 			return nil, errors.Join(errors.New("a stream without a name was accepted"), conn.Close())
 		}
-		p := a.enter(named.PeerName())
+		p := a.acquire(named.PeerName())
 		select {
-		case p.arrived <- &namedConn{Conn: conn, peer: p}:
+		case p.incoming <- &namedConn{Conn: conn, peer: p}:
 		case <-a.done:
 			return nil, errors.Join(net.ErrClosed, conn.Close())
 		}
 	}
 }
 
-// enter counts a stream, and makes its peer's transport if it has none.
-func (a *acceptors) enter(name string) *acceptor {
+// acquire counts a new stream, and creates the peer's transport if necessary.
+func (a *peerMux) acquire(name string) *peerLayer {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	p := a.peers[name]
 	if p == nil {
-		p = &acceptor{all: a, name: name, arrived: make(chan net.Conn), done: make(chan struct{})}
+		p = &peerLayer{mux: a, name: name, incoming: make(chan net.Conn), done: make(chan struct{})}
 		p.inner = raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{Stream: p, Timeout: a.timeout, Logger: a.log})
 		a.peers[name] = p
-		go p.pass()
+		go p.forward()
 	}
-	p.streams++
+	p.fakeNetwork++
 	return p
 }
 
-// leave counts a stream that has closed; the last one takes the transport along.
-func (p *acceptor) leave() {
-	p.all.mu.Lock()
-	p.streams--
-	last := p.streams == 0
+// release counts a closed stream, and closes the peer's transport after the last
+// one.
+func (p *peerLayer) release() {
+	p.mux.mu.Lock()
+	p.fakeNetwork--
+	last := p.fakeNetwork == 0
 	if last {
-		delete(p.all.peers, p.name)
+		delete(p.mux.peers, p.name)
 	}
-	p.all.mu.Unlock()
+	p.mux.mu.Unlock()
 	if last {
 		_ = p.inner.Close() // never fails
 	}
 }
 
 // Close implements net.Listener.
-func (a *acceptors) Close() error {
-	a.closing.Do(func() { close(a.done) })
+func (a *peerMux) Close() error {
+	a.closeOnce.Do(func() { close(a.done) })
 	err := a.StreamLayer.Close()
 	a.mu.Lock()
-	var open []*acceptor
+	var open []*peerLayer
 	for _, p := range a.peers {
 		open = append(open, p)
 	}
@@ -116,8 +117,9 @@ func (a *acceptors) Close() error {
 	return err
 }
 
-// pass hands on to Raft what is from the peer, until the peer's transport closes.
-func (p *acceptor) pass() {
+// forward verifies the peer's messages and passes them to Raft, until the peer's
+// transport closes.
+func (p *peerLayer) forward() {
 	for {
 		var rpc raft.RPC
 		select {
@@ -126,21 +128,22 @@ func (p *acceptor) pass() {
 			return
 		}
 		if sender := senderOf(rpc); sender != p.name {
-			p.all.log.Warn("a peer's message was refused: it claims to be another's", "peer", p.name, "claimed", sender)
+			p.mux.log.Warn("a peer's message was refused: it claims to be another's", "peer", p.name, "claimed", sender)
 			rpc.Respond(nil, errors.New("node "+p.name+" may not speak for node "+sender))
 			continue
 		}
 		select {
-		case p.all.rpcs <- rpc:
+		case p.mux.rpcs <- rpc:
 		case <-p.done:
 			return
-		case <-p.all.done:
+		case <-p.mux.done:
 			return
 		}
 	}
 }
 
-// senderOf is the node that a message says it is from; empty if it says nothing.
+// senderOf returns the node ID that a message names as its sender, or "" if it
+// names none.
 func senderOf(rpc raft.RPC) string {
 	with, ok := rpc.Command.(raft.WithRPCHeader)
 	if !ok {
@@ -150,9 +153,9 @@ func senderOf(rpc raft.RPC) string {
 }
 
 // Accept implements net.Listener.
-func (p *acceptor) Accept() (net.Conn, error) {
+func (p *peerLayer) Accept() (net.Conn, error) {
 	select {
-	case conn := <-p.arrived:
+	case conn := <-p.incoming:
 		return conn, nil
 	case <-p.done:
 		return nil, net.ErrClosed
@@ -160,29 +163,29 @@ func (p *acceptor) Accept() (net.Conn, error) {
 }
 
 // Close implements net.Listener.
-func (p *acceptor) Close() error {
-	p.closing.Do(func() { close(p.done) })
+func (p *peerLayer) Close() error {
+	p.closeOnce.Do(func() { close(p.done) })
 	return nil
 }
 
 // Addr implements net.Listener.
-func (p *acceptor) Addr() net.Addr { return p.all.Addr() }
+func (p *peerLayer) Addr() net.Addr { return p.mux.Addr() }
 
-// Dial implements raft.StreamLayer. Nothing is ever dialed by it.
-func (p *acceptor) Dial(raft.ServerAddress, time.Duration) (net.Conn, error) {
+// Dial implements raft.StreamLayer. An inbound transport never dials.
+func (p *peerLayer) Dial(raft.ServerAddress, time.Duration) (net.Conn, error) {
 	return nil, net.ErrClosed
 }
 
-// namedConn leaves its acceptor when it is closed.
+// namedConn releases its peerLayer when it is closed.
 type namedConn struct {
 	net.Conn
-	peer *acceptor
+	peer *peerLayer
 	once sync.Once
 }
 
 // Close implements net.Conn.
 func (c *namedConn) Close() error {
 	err := c.Conn.Close()
-	c.once.Do(c.peer.leave)
+	c.once.Do(c.peer.release)
 	return err
 }

@@ -2,19 +2,21 @@ package raftfix
 
 import "github.com/hashicorp/raft"
 
-// entriesBytesMax is how many bytes of entries one message has, if it has several.
-const entriesBytesMax = 2 << 20
+// maxMessageBytes limits the total size of the entries in a message that has more
+// than one.
+const maxMessageBytes = 2 << 20
 
-// shorten leaves out the last entries of a message that has too many bytes. Raft counts
-// entries, not bytes, and heartbeats wait behind a message until the follower has it on
-// disk: the entries of a follower that returns could keep them for longer than a lease.
+// limitMessageSize drops entries from the end of an oversized message. Raft limits
+// only the number of entries, and heartbeats queue behind a message until the
+// follower has synced it. Catching up a follower could thus delay heartbeats for
+// longer than the lease.
 //
-// Raft looks at the message after it was sent for how far the follower is, and sends
-// what is missing with the next.
-func shorten(args *raft.AppendEntriesRequest) {
+// Raft derives the follower's progress from the message after it is sent, so the
+// dropped entries go into the next one.
+func limitMessageSize(args *raft.AppendEntriesRequest) {
 	bytes := 0
 	for i, l := range args.Entries {
-		if bytes += len(l.Data); bytes > entriesBytesMax && i > 0 {
+		if bytes += len(l.Data); bytes > maxMessageBytes && i > 0 {
 			args.Entries = args.Entries[:i]
 			return
 		}

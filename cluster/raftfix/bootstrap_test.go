@@ -6,9 +6,9 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// A process that ended between the two writes of a bootstrap can do it again; a server
-// that has voted, or has an entry, keeps its term.
-func TestBootstrapBeginsAgain(t *testing.T) {
+// A bootstrap that was interrupted between its two writes can be repeated. A server
+// that has voted or has an entry keeps its term.
+func TestInterruptedBootstrapIsReset(t *testing.T) {
 	for _, c := range []struct {
 		name     string
 		before   func(*raft.InmemStore) error

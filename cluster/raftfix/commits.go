@@ -2,73 +2,81 @@ package raftfix
 
 import "github.com/hashicorp/raft"
 
-// TellCommitted tells those followers of a leader's term that the log is committed up to an
-// index who have it all and have not heard so. Raft does it with the next entry, or after its
-// CommitTimeout: until then, who reads at a follower waits. It waits for no answer.
+// TellCommitted sends the commit index to the followers that have all entries up to
+// index but do not know yet that they are committed. Raft itself does so only with
+// the next entry or after its CommitTimeout, and readers on a follower wait until
+// then. TellCommitted does not wait for responses.
 //
-// What is sent is a message as Raft would send it, without entries. It begins with the last
-// entry that the follower has confirmed, and is as safe as any other, whenever it arrives.
+// The notice is an ordinary AppendEntries request without entries. It refers to the
+// last entry that the follower acknowledged, so it is safe whenever it arrives.
 func (t Transport) TellCommitted(f *Followers, servers []raft.Server, term, index uint64) {
 	for _, s := range servers {
-		if args := f.begin(s.ID, term, index); args != nil {
-			go t.tell(f, s, args)
+		if args := f.beginNotice(s.ID, term, index); args != nil {
+			go t.sendCommitNotices(f, s, args)
 		}
 	}
 }
 
-func (t Transport) tell(f *Followers, s raft.Server, args *raft.AppendEntriesRequest) {
-	for ; args != nil; args = f.next(s.ID, args.Term) {
+func (t Transport) sendCommitNotices(f *Followers, s raft.Server, args *raft.AppendEntriesRequest) {
+	for ; args != nil; args = f.nextNotice(s.ID, args.Term) {
 		var resp raft.AppendEntriesResponse
-		// Raft says it again soon, and finds out by itself what is wrong with a follower.
+		// Ignore errors: Raft soon repeats the commit index, and detects a failed
+		// follower itself.
 		if t.NetworkTransport.AppendEntries(s.ID, t.hooks.target(s.ID, s.Address), args, &resp) == nil {
 			f.Answered(s.ID, args, &resp)
 		}
 	}
 }
 
-// begin is what tells a follower that the log is committed up to an index. It is nil if
-// there is nothing to tell, or if it is just being told something: this comes next.
-func (f *Followers) begin(id raft.ServerID, term, index uint64) *raft.AppendEntriesRequest {
+// beginNotice returns the request that tells a follower the commit index. It
+// returns nil if there is nothing to send, or if a notice is in flight, in which
+// case this one follows it.
+func (f *Followers) beginNotice(id raft.ServerID, term, index uint64) *raft.AppendEntriesRequest {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	known, ok := f.by[id]
+	known, ok := f.byID[id]
 	if !ok || f.term != term {
 		return nil
 	}
-	known.due = max(known.due, index)
-	f.by[id] = known
-	if known.telling {
+	known.pendingCommit = max(known.pendingCommit, index)
+	f.byID[id] = known
+	if known.notifying {
 		return nil
 	}
-	return f.untold(id)
+	return f.noticeLocked(id)
 }
 
-// next is what is to be told after an answer, or none.
-func (f *Followers) next(id raft.ServerID, term uint64) *raft.AppendEntriesRequest {
+// nextNotice returns the request to send after the previous notice has completed,
+// or nil.
+func (f *Followers) nextNotice(id raft.ServerID, term uint64) *raft.AppendEntriesRequest {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if f.term != term {
 		return nil
 	}
-	return f.untold(id)
+	return f.noticeLocked(id)
 }
 
-// untold needs the lock. What is due is sent once.
-func (f *Followers) untold(id raft.ServerID) *raft.AppendEntriesRequest {
-	known := f.by[id]
-	index := known.due
-	if known.telling = known.isDue(); known.telling {
-		known.due = 0
+// noticeLocked builds the pending notice, if any, so that it is sent only once. The
+// caller must hold f.mu.
+func (f *Followers) noticeLocked(id raft.ServerID) *raft.AppendEntriesRequest {
+	known := f.byID[id]
+	index := known.pendingCommit
+	if known.notifying = known.needsNotice(); known.notifying {
+		known.pendingCommit = 0
 	}
-	f.by[id] = known
-	if !known.telling {
+	f.byID[id] = known
+	if !known.notifying {
 		return nil
 	}
 	return &raft.AppendEntriesRequest{
-		RPCHeader: known.from, Term: f.term,
-		PrevLogEntry: known.Match, PrevLogTerm: known.matched, LeaderCommitIndex: index,
+		RPCHeader: known.header, Term: f.term,
+		PrevLogEntry: known.Match, PrevLogTerm: known.matchTerm, LeaderCommitIndex: index,
 	}
 }
 
-// isDue reports whether a follower has something to be told that it has the entries for.
-func (f Follower) isDue() bool { return f.due > f.told && f.due <= f.Match }
+// needsNotice reports whether a commit index is pending for which the follower has
+// all entries.
+func (f Follower) needsNotice() bool {
+	return f.pendingCommit > f.knownCommit && f.pendingCommit <= f.Match
+}

@@ -1,61 +1,77 @@
-// Package raftfix is hashicorp/raft with repairs: a transport, a log and snapshots that
-// stand between the library and what it is given, and keep from it what it would do
-// wrong. It knows no node and no state machine; what it has to ask is handed in.
+// Package raftfix works around bugs and gaps in hashicorp/raft. It wraps the
+// transport, the log and the snapshot store that the library uses. It depends on no
+// node and no state machine; what it needs is passed in as hooks.
 //
-//	the library's fault                          our repair                      shown by
-//	A heartbeat raises the term beside Raft's    none has a fast path:           TestHeartbeatsTakeTheirTurn
-//	loop, where a deposed leader still           Transport.SetHeartbeatHandler
-//	appends (its issue 695).
-//	A follower commits up to the end of its      boundCommit                     TestNoMoreIsCommittedThanWasCompared
-//	log, of which the rest may be another
-//	leader's.
-//	Connections belong to an address: what is    peer.StreamTarget               TestConnectionsAreKeptByServer
-//	meant for a server that is gone reaches
-//	the one in its place.
-//	A follower that returns gets no entries      Transport.AppendEntries tries   TestEntriesWaitForTheFollower
-//	for up to ten seconds.                       again by itself
-//	Followers hear what is committed with the    TellCommitted                   cluster's
-//	next entry, or tens of milliseconds later.                                   TestLoneChangeIsKnownEverywhere
-//	The sender of a pipeline may wait for ever   writtenPipeline closes with     TestSendingEndsWithTheAnswers
-//	for an answer to be taken.                   the last answer
-//	A message counts as from whom it says.       acceptors                       cluster's TestStolenKey
-//	Futures in its queues never end after a      EndWith                         TestFuturesCanBeEnded, cluster's
-//	shutdown.                                                                    TestCloseAnswersWhatRaftForgets
-//	Its messages are bounded in entries, not in  shorten                         TestMessagesAreBoundedInBytes
-//	bytes, and heartbeats wait behind them.
-//	A leader takes no commands for as long as    Transport.TimeoutNow            cluster/simulation's
-//	one does not answer that is to take over.    is bounded                      TestHandOverToWhoIsGone
-//	A snapshot of the leader removes entries     store.DeleteRange               TestSnapshotKeepsWhatFollowsIt,
-//	behind it that were acknowledged.                                            TestSnapshotReplacesAnotherLog
-//	After a snapshot it does not know the        store.GetLog                    TestEntriesBehindASnapshotComeTwice
-//	entry before its log, and gets the
-//	snapshot again.
-//	An old snapshot of a leader leaves a hole    snapshots.Create                TestSnapshotBeforeTheLogIsRefused
-//	before the log.
-//	A snapshot of its own may take it back       own.Close                       TestOvertakenSnapshotIsDropped
-//	behind one that came meanwhile.
-//	A bootstrap that ended half-way can't be     BeginAgain                      TestBootstrapBeginsAgain
-//	done again.
-//	It panics when the log fails.                store.end ends its goroutine    cluster's TestDamageIsRebuilt
-//	It logs as errors what it mends by itself.   Quiet                           TestOnlyWhatPeopleActOnIsAnError
-//	A leader keeps to itself how far its         Followers                       cluster's TestLagOfASilentFollower
-//	followers are.
+// # Workarounds
 //
-// Two rules are ours and not the library's. A follower's answer reaches Raft only once
-// this node has the entries on its own disk (Hooks.Written), which logstore.Ahead needs;
-// cluster's TestNothingIsCommittedBeforeTheLeadersDiskHasIt shows it. And a server that was in no configuration yet casts no votes (Storage.MayVote): the
-// one whose place it takes may have voted in the same term.
+// Each item gives the library's behavior, the workaround and the test that covers
+// it.
+//
+//   - A heartbeat raises the term concurrently with Raft's main loop, where a
+//     deposed leader may still be appending (its issue 695).
+//     Transport.SetHeartbeatHandler disables the fast path.
+//     TestHeartbeatFastPathDisabled.
+//   - A follower commits up to the end of its log, whose tail may come from another
+//     leader. See clampCommit. TestClampCommit.
+//   - Connections are pooled by address, so messages for a removed server reach its
+//     replacement. See peer.StreamTarget. TestConnectionsPooledPerServer.
+//   - A follower that returns gets no entries for up to ten seconds.
+//     Transport.AppendEntries retries by itself.
+//     TestAppendEntriesRetriesUntilFollowerReturns.
+//   - Followers learn the commit index only with the next entry, or tens of
+//     milliseconds later. See Transport.TellCommitted.
+//     TestLoneChangeIsKnownEverywhere in package cluster.
+//   - A pipeline's sender can block forever on a response that is never consumed.
+//     durablePipeline closes after the final response.
+//     TestPipelineClosesAfterFinalResponse.
+//   - The sender that a message names is not verified. See peerMux. TestStolenKey
+//     in package cluster.
+//   - Queued futures never complete after a shutdown. See EndWith.
+//     TestFuturesHaveShutdownChannel, and TestCloseAnswersWhatRaftForgets in
+//     package cluster.
+//   - Messages are limited in entries but not in bytes, and heartbeats queue behind
+//     them. See limitMessageSize. TestLimitMessageSize.
+//   - A leader accepts no commands for as long as the target of a leadership
+//     transfer does not respond. Transport.TimeoutNow has a timeout.
+//     TestHandOverToWhoIsGone in package cluster/simulation.
+//   - Installing the leader's snapshot deletes acknowledged entries that follow it.
+//     See store.DeleteRange. TestSnapshotKeepsLaterEntries,
+//     TestSnapshotReplacesConflictingLog.
+//   - After a snapshot, a follower cannot match the entry that precedes its log,
+//     and is sent the snapshot again. See store.GetLog.
+//     TestEntriesAfterSnapshotCanBeResent.
+//   - An old snapshot from a leader leaves a gap before the log. See
+//     snapshotStore.Create. TestSnapshotBeforeLogIsRejected.
+//   - A slow local snapshot can supersede a newer one that was installed meanwhile.
+//     See localSink.Close. TestOvertakenSnapshotIsDropped.
+//   - An interrupted bootstrap cannot be repeated. See BeginAgain.
+//     TestInterruptedBootstrapIsReset.
+//   - Raft panics when the log fails. store.abort exits the goroutine instead.
+//     TestDamageIsRebuilt in package cluster.
+//   - Raft logs errors that it recovers from by itself. See Quiet.
+//     TestQuietLogLevels.
+//   - A leader does not expose its followers' progress. See Followers.
+//     TestLagOfASilentFollower in package cluster.
+//
+// Two further rules are specific to treenode. First, a follower's response reaches
+// Raft only once this node has the entries on its own disk (Hooks.Written).
+// logstore.Ahead requires that, and TestNothingIsCommittedBeforeTheLeadersDiskHasIt
+// in package cluster covers it. Second, a server that has never been in a
+// configuration does not vote (Storage.MayVote), because the server that it
+// replaces may have voted in the same term.
 //
 // # Known limits
 //
-// Where a connection to a follower breaks while its address changes, the library may garble
-// that address in a line of the log. The race detector is told so (.ci/race-known).
+// If a connection to a follower breaks while its address is changing, the library
+// may garble that address in a log message. The race detector is configured to
+// ignore this (.ci/race-known).
 //
-// Some repairs go by names inside the library: functions of it on the stack (caller),
-// and a field of its futures (EndWith). A version that renames them is noticed by the
-// tests above, not by the compiler.
+// Some workarounds depend on the library's internal names: functions on the call
+// stack (caller) and a field of its futures (EndWith). If a new version renames
+// them, the tests above fail, but the code still compiles.
 //
-// A hand-over of leadership that hangs (issue 696) is watched by package cluster, which
-// ends the node. It also hands over to nobody who may still have the last one in a queue:
-// Raft would wait for that queue, and take no commands meanwhile.
+// Package replica watches for a leadership transfer that hangs (issue 696) and
+// stops the node. It also avoids a transfer to a follower that may still have the
+// previous one queued, because Raft would block on that queue and accept no
+// commands meanwhile.
 package raftfix

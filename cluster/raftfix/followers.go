@@ -7,62 +7,63 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// Followers is what a leader has heard of its followers. hashicorp/raft keeps that
-// to itself, so it is read off the answers that pass through the transport:
-// Answered is for Hooks. Its zero value is ready.
+// Followers tracks the progress of a leader's followers. hashicorp/raft does not
+// expose it, so it is derived from the responses that pass through the transport;
+// call Answered from Hooks.Answered. The zero value is ready to use.
 type Followers struct {
 	mu   sync.Mutex
 	term uint64
-	by   map[raft.ServerID]Follower
+	byID map[raft.ServerID]Follower
 }
 
-// Follower is what a leader has heard of one.
+// Follower is a leader's view of one follower.
 type Follower struct {
-	Match   uint64    // the last entry that it is known to have as the leader has it
-	Contact time.Time // of its last answer
-	matched uint64    // the term of that entry
-	told    uint64    // up to where it knows that the log is committed
-	due     uint64    // up to where it is to know so
-	telling bool      // it is just being told, see TellCommitted
-	from    raft.RPCHeader
+	Match         uint64    // the last entry known to match the leader's log
+	Contact       time.Time // time of its last response
+	matchTerm     uint64    // the term of entry Match
+	knownCommit   uint64    // the commit index that it has received
+	pendingCommit uint64    // the commit index to send to it
+	notifying     bool      // a notice is in flight; see TellCommitted
+	header        raft.RPCHeader
 }
 
-// Answered notes a follower's answer. What is of an older term is of no use. It reports
-// whether the follower has now what TellCommitted was to tell it of.
-func (f *Followers) Answered(id raft.ServerID, args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) (isDue bool) {
+// Answered records a follower's response, ignoring those of older terms. It reports
+// whether the follower now has the entries for a pending commit notice.
+func (f *Followers) Answered(id raft.ServerID, args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) (needsNotice bool) {
 	now := time.Now()
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if args.Term < f.term {
 		return false
 	}
-	if args.Term > f.term || f.by == nil {
-		f.term, f.by = args.Term, make(map[raft.ServerID]Follower)
+	if args.Term > f.term || f.byID == nil {
+		f.term, f.byID = args.Term, make(map[raft.ServerID]Follower)
 	}
-	known := f.by[id]
-	known.Contact, known.from = now, args.RPCHeader
+	known := f.byID[id]
+	known.Contact, known.header = now, args.RPCHeader
 	if resp.Success {
-		known.told = max(known.told, args.LeaderCommitIndex)
-		if last, term := lastOf(args); last > known.Match {
-			known.Match, known.matched = last, term
+		known.knownCommit = max(known.knownCommit, args.LeaderCommitIndex)
+		if last, term := lastEntry(args); last > known.Match {
+			known.Match, known.matchTerm = last, term
 		}
 	}
-	f.by[id] = known
-	return known.isDue() && !known.telling
+	f.byID[id] = known
+	return known.needsNotice() && !known.notifying
 }
 
-// lastOf is the last entry that a follower has once it took a request, and its term.
-func lastOf(args *raft.AppendEntriesRequest) (index, term uint64) {
+// lastEntry returns the index and term of the last entry that a follower has after
+// accepting args.
+func lastEntry(args *raft.AppendEntriesRequest) (index, term uint64) {
 	if n := len(args.Entries); n > 0 {
 		return args.Entries[n-1].Index, args.Entries[n-1].Term
 	}
 	return args.PrevLogEntry, args.PrevLogTerm
 }
 
-// Of returns what is known of a follower in a term.
+// Of returns a follower's progress in the given term.
 func (f *Followers) Of(term uint64, id raft.ServerID) (Follower, bool) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	known, ok := f.by[id]
+	known, ok := f.byID[id]
 	return known, ok && f.term == term
 }

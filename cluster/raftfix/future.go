@@ -6,26 +6,25 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// EndWith makes a future of hashicorp/raft end once a channel closes, with
-// raft.ErrRaftShutdown. It must be called before anyone waits for the future.
+// EndWith makes a hashicorp/raft future fail with raft.ErrRaftShutdown once end is
+// closed. It must be called before any goroutine waits for the future.
 //
-// At its shutdown the library forgets what lies in its queues for the leader's
-// loop and for the state machine (applyCh, fsmMutateCh, leadershipTransferCh):
-// those futures never end, and neither does a goroutine that waits. Every future
-// has a field for a channel that ends it, but the library sets that for its own
-// only, and exports neither the types nor a way to set it; so reflection does.
-// TestFuturesCanBeEnded notices a version of the library without the field.
+// At shutdown, the library abandons the futures in its queues for the leader loop
+// and the state machine (applyCh, fsmMutateCh, leadershipTransferCh), so goroutines
+// that wait for them block forever. Every future has a field for a shutdown
+// channel, but the library sets it only for internal futures, and exports neither
+// the types nor a setter. EndWith therefore uses reflection.
+// TestFuturesHaveShutdownChannel fails if a new version drops the field.
 //
-// Nothing is lost by it if the channel closes after Raft's goroutines have ended:
-// no answer can come any more.
+// No result is lost as long as end is closed after Raft's goroutines have exited.
 func EndWith[F raft.Future](future F, end chan struct{}) F {
-	setEnd(future, end)
+	setShutdownCh(future, end)
 	return future
 }
 
-// setEnd reports whether the future has the field, or is one that the library
-// made with its answer in it.
-func setEnd(future raft.Future, end chan struct{}) bool {
+// setShutdownCh sets the future's shutdown channel. It returns false if the future
+// has no such field, unless it was created already completed.
+func setShutdownCh(future raft.Future, end chan struct{}) bool {
 	v := reflect.ValueOf(future)
 	if v.Kind() != reflect.Pointer { // errorFuture
 		return true

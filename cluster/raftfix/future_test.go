@@ -8,9 +8,9 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// A version of hashicorp/raft whose futures can't be ended would leave callers
-// waiting when a node closes, and nothing else would say so.
-func TestFuturesCanBeEnded(t *testing.T) {
+// If a new version of hashicorp/raft drops the shutdown channel from its futures,
+// callers hang when a node closes. No other test would explain why.
+func TestFuturesHaveShutdownChannel(t *testing.T) {
 	config := raft.DefaultConfig()
 	config.LocalID, config.Logger = "a", hclog.NewNullLogger()
 	config.BatchApplyCh = true
@@ -29,7 +29,7 @@ func TestFuturesCanBeEnded(t *testing.T) {
 		"LeadershipTransferToServer": r.LeadershipTransferToServer("b", addr),
 		"BootstrapCluster":           r.BootstrapCluster(raft.Configuration{}),
 	} {
-		if !setEnd(future, end) {
+		if !setShutdownCh(future, end) {
 			t.Errorf("the future of %s (%T) has no field ShutdownCh any more", name, future)
 		}
 		if err := future.Error(); err == nil || errors.Is(err, raft.ErrRaftShutdown) {
@@ -41,8 +41,8 @@ func TestFuturesCanBeEnded(t *testing.T) {
 		t.Fatal(err)
 	}
 	close(end)
-	// Either it was refused before the shutdown or it was forgotten: what counts is
-	// that this returns.
+	// The entry was either rejected before the shutdown or abandoned. What matters
+	// is that this returns.
 	if err := EndWith(future, end).Error(); err == nil {
 		t.Error("a server alone has applied an entry without a leader")
 	}

@@ -7,18 +7,19 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// awaited is a stream layer that accepts nothing before this server has its seat.
-type awaited struct {
+// gatedLayer is a stream layer that accepts no connections until this server is
+// cleared to vote.
+type gatedLayer struct {
 	raft.StreamLayer
-	seated  <-chan struct{}
-	closing sync.Once
-	closed  chan struct{}
+	cleared   <-chan struct{}
+	closeOnce sync.Once
+	closed    chan struct{}
 }
 
 // Accept implements net.Listener.
-func (a *awaited) Accept() (net.Conn, error) {
+func (a *gatedLayer) Accept() (net.Conn, error) {
 	select {
-	case <-a.seated:
+	case <-a.cleared:
 		return a.StreamLayer.Accept()
 	case <-a.closed:
 		return nil, net.ErrClosed
@@ -26,7 +27,7 @@ func (a *awaited) Accept() (net.Conn, error) {
 }
 
 // Close implements net.Listener.
-func (a *awaited) Close() error {
-	a.closing.Do(func() { close(a.closed) })
+func (a *gatedLayer) Close() error {
+	a.closeOnce.Do(func() { close(a.closed) })
 	return a.StreamLayer.Close()
 }

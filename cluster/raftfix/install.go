@@ -9,43 +9,43 @@ import (
 	"github.com/treenode/treenode/cluster/failpoint"
 )
 
-// position is an entry of the log, known to be committed.
+// position identifies a log entry that is known to be committed.
 type position struct{ index, term uint64 }
 
-// A snapshot that a leader sends may meet a log that reaches further: the leader
-// did not hear of what its follower has taken. Raft's paper (figure 13, steps 6
-// and 7) keeps the entries behind a snapshot that the log agrees with; they may
-// be acknowledged, and this copy the one that makes a majority. hashicorp/raft
-// drops all of a log that may have no gaps (raft.MonotonicLogStore), but still
-// believes that it ends where it ended: it would append behind the hole, and
-// panic once it applies it.
+// A follower may receive a snapshot although its log extends beyond it, if the
+// leader missed its acknowledgements. The Raft paper (figure 13, steps 6 and 7)
+// keeps the entries after a snapshot that matches the log: they may have been
+// acknowledged, and this copy may be the one that completes their majority. If the
+// log allows no gaps (raft.MonotonicLogStore), hashicorp/raft deletes all of it but
+// keeps its cached last index. It would then append after the gap, and panic when
+// it applies the missing entries.
 //
-// It also does not know any more what it has in common with the leader when
-// nothing is left of the log but what follows the snapshot, and would be sent
-// the snapshot again.
+// Also, if only the entries after the snapshot remain, the library cannot match the
+// leader's previous entry, and would be sent the snapshot again.
 
 var (
-	// errOldSnapshot is the answer to a leader whose snapshot is of no use here.
+	// errOldSnapshot rejects a leader's snapshot that would leave a gap before the
+	// log.
 	errOldSnapshot = errors.New("the snapshot ends before the log of this server begins")
-	// ErrLogReplaced stops a node whose log was another leader's in part. Raft
-	// must begin anew to see where it ends now.
+	// ErrLogReplaced stops a node whose log conflicted with the leader's snapshot
+	// and was deleted. Raft must restart to see the log's new end.
 	ErrLogReplaced = errors.New("a snapshot of the leader has replaced a log that differed from it")
 )
 
-// snapshots are the snapshots as Raft gets them.
-type snapshots struct {
+// snapshotStore wraps the snapshot store that Raft uses.
+type snapshotStore struct {
 	raft.SnapshotStore
 	log *store
 }
 
 // Create implements raft.SnapshotStore.
-func (s snapshots) Create(version raft.SnapshotVersion, index, term uint64, c raft.Configuration, configIndex uint64, t raft.Transport) (raft.SnapshotSink, error) {
+func (s snapshotStore) Create(version raft.SnapshotVersion, index, term uint64, c raft.Configuration, configIndex uint64, t raft.Transport) (raft.SnapshotSink, error) {
 	if caller(raftInstall) == "" {
 		inner, err := s.SnapshotStore.Create(version, index, term, c, configIndex, t)
 		if err != nil {
 			return nil, err
 		}
-		return own{inner, s.log, index}, nil
+		return localSink{inner, s.log, index}, nil
 	}
 	first, err := s.log.FirstIndex()
 	if err != nil {
@@ -58,18 +58,18 @@ func (s snapshots) Create(version raft.SnapshotVersion, index, term uint64, c ra
 	if err != nil {
 		return nil, err
 	}
-	return installed{inner, s.log, position{index, term}}, nil
+	return receivedSink{inner, s.log, position{index, term}}, nil
 }
 
-// installed is a snapshot that comes from the leader.
-type installed struct {
+// receivedSink writes a snapshot that was sent by the leader.
+type receivedSink struct {
 	raft.SnapshotSink
 	log *store
 	at  position
 }
 
 // Close implements io.Closer.
-func (i installed) Close() error {
+func (i receivedSink) Close() error {
 	err := i.SnapshotSink.Close()
 	if err == nil {
 		i.log.base.Store(&i.at)
@@ -77,28 +77,29 @@ func (i installed) Close() error {
 	return err
 }
 
-// own is a snapshot of this server's state. One from the leader may overtake it:
-// Raft would go back to it then, and vote as if it had less than it has.
-type own struct {
+// localSink writes a snapshot of this server's own state. It is discarded if a
+// newer one from the leader is installed first; otherwise Raft would fall back on
+// the older index and vote as if it had fewer entries than it does.
+type localSink struct {
 	raft.SnapshotSink
 	log   *store
 	index uint64
 }
 
 // Close implements io.Closer.
-func (o own) Close() error {
+func (o localSink) Close() error {
 	if base := o.log.base.Load().index; base > o.index {
 		return errors.Join(fmt.Errorf("the snapshot at %d is older than the one at %d that came meanwhile", o.index, base), o.Cancel())
 	}
 	return o.SnapshotSink.Close()
 }
 
-// startFrom looks up the snapshot that Raft will start from.
-func (s *store) startFrom(snaps raft.SnapshotStore) error {
-	kept, err := snaps.List()
+// initBase records the position of the snapshot that Raft will start from.
+func (s *store) initBase(snaps raft.SnapshotStore) error {
+	list, err := snaps.List()
 	s.base.Store(&position{})
-	if err == nil && len(kept) > 0 {
-		s.base.Store(&position{kept[0].Index, kept[0].Term})
+	if err == nil && len(list) > 0 {
+		s.base.Store(&position{list[0].Index, list[0].Term})
 	}
 	return err
 }
@@ -118,13 +119,13 @@ func (s *store) DeleteRange(lo, hi uint64) error {
 	case err == nil && l.Term == base.term, errors.Is(err, raft.ErrLogNotFound) && lo == base.index+1:
 		return nil
 	case err != nil:
-		s.end(err)
+		s.abort(err)
 		return err
 	}
 	err := s.LogStore.DeleteRange(lo, hi)
 	if err == nil {
 		err = ErrLogReplaced
 	}
-	s.end(err)
+	s.abort(err)
 	return err
 }

@@ -16,7 +16,7 @@ import (
 	"github.com/treenode/treenode/cluster/logstore"
 )
 
-// recorder is a state machine that notes what is applied.
+// recorder is a state machine that records the applied indexes.
 type recorder struct {
 	mu      sync.Mutex
 	applied []uint64
@@ -38,21 +38,21 @@ func (r *recorder) seen() []uint64 {
 	return slices.Clone(r.applied)
 }
 
-// lone is a server that follows a leader which is this test.
-type lone struct {
+// testFollower is a Raft follower for which the test acts as the leader.
+type testFollower struct {
 	t       *testing.T
 	machine recorder
 	store   *logstore.Store
-	snaps   raft.SnapshotStore // as Raft has them
+	snaps   raft.SnapshotStore // the wrapped store that Raft uses
 	addr    raft.ServerAddress
 	leader  *raft.InmemTransport
 	failed  chan error
 }
 
-func follow(t *testing.T) *lone {
+func startFollower(t *testing.T) *testFollower {
 	t.Helper()
 	dir := t.TempDir()
-	f := &lone{t: t, failed: make(chan error, 8)}
+	f := &testFollower{t: t, failed: make(chan error, 8)}
 	fail := func(err error) { f.failed <- err }
 	var err error
 	if f.store, err = logstore.Open(filepath.Join(dir, "log"), logstore.Options{OnFailure: fail}); err != nil {
@@ -70,8 +70,8 @@ func follow(t *testing.T) *lone {
 	config := raft.DefaultConfig()
 	config.LocalID, config.Logger = "f", hclog.NewNullLogger()
 	config.HeartbeatTimeout, config.ElectionTimeout, config.LeaderLeaseTimeout = time.Hour, time.Hour, time.Hour
-	logs := &store{LogStore: f.store, stable: f.store, failed: fail, votes: func() bool { return true }}
-	f.snaps = snapshots{snaps, logs}
+	logs := &store{LogStore: f.store, stable: f.store, failed: fail, mayVote: func() bool { return true }}
+	f.snaps = snapshotStore{snaps, logs}
 	r, err := start(config, &f.machine, logs, snaps, own)
 	if err != nil {
 		t.Fatal(err)
@@ -84,49 +84,49 @@ func header() raft.RPCHeader {
 	return raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte("leader"), Addr: []byte("leader")}
 }
 
-// send sends the entries from first to last, all of one term, behind an entry of
-// another one, and says how far is committed.
-func (f *lone) send(term, prevTerm, first, last, commit uint64) bool {
+// send appends entries first to last of the given term after an entry of prevTerm,
+// with the given commit index. It reports whether the follower accepted them.
+func (f *testFollower) send(term, prevTerm, first, last, commit uint64) bool {
 	f.t.Helper()
 	request := &raft.AppendEntriesRequest{RPCHeader: header(), Term: 9, PrevLogEntry: first - 1, PrevLogTerm: prevTerm, LeaderCommitIndex: commit}
 	for i := first; i <= last; i++ {
 		request.Entries = append(request.Entries, &raft.Log{Index: i, Term: term, Data: []byte{byte(i)}})
 	}
-	var answer raft.AppendEntriesResponse
-	if err := f.leader.AppendEntries("f", f.addr, request, &answer); err != nil {
+	var resp raft.AppendEntriesResponse
+	if err := f.leader.AppendEntries("f", f.addr, request, &resp); err != nil {
 		f.t.Fatal(err)
 	}
-	return answer.Success
+	return resp.Success
 }
 
-// state is what snapshots have here; the machine does not look.
-const state = "a state"
+// snapshotData is the content of test snapshots. The state machine ignores it.
+const snapshotData = "a state"
 
-func (f *lone) install(index, term uint64) error {
+func (f *testFollower) install(index, term uint64) error {
 	f.t.Helper()
 	request := &raft.InstallSnapshotRequest{
 		RPCHeader: header(), SnapshotVersion: raft.SnapshotVersionMax, Term: 9, LastLogIndex: index, LastLogTerm: term,
-		ConfigurationIndex: 1, Size: int64(len(state)),
+		ConfigurationIndex: 1, Size: int64(len(snapshotData)),
 		Configuration: raft.EncodeConfiguration(raft.Configuration{Servers: []raft.Server{
 			{ID: "f", Address: f.addr}, {ID: "leader", Address: "leader"},
 		}}),
 	}
-	var answer raft.InstallSnapshotResponse
-	err := f.leader.InstallSnapshot("f", f.addr, request, &answer, strings.NewReader(state))
-	if err == nil && !answer.Success {
+	var resp raft.InstallSnapshotResponse
+	err := f.leader.InstallSnapshot("f", f.addr, request, &resp, strings.NewReader(snapshotData))
+	if err == nil && !resp.Success {
 		err = errors.New("refused")
 	}
 	return err
 }
 
-func (f *lone) wantLog(first, last uint64) {
+func (f *testFollower) wantLog(first, last uint64) {
 	f.t.Helper()
 	if a, b := f.store.Range(); a != first || b != last {
 		f.t.Errorf("the log has %d to %d, want %d to %d", a, b, first, last)
 	}
 }
 
-func (f *lone) wantApplied(want ...uint64) {
+func (f *testFollower) wantApplied(want ...uint64) {
 	f.t.Helper()
 	for range 1000 {
 		if slices.Equal(f.machine.seen(), want) {
@@ -137,10 +137,10 @@ func (f *lone) wantApplied(want ...uint64) {
 	f.t.Errorf("applied %v, want %v", f.machine.seen(), want)
 }
 
-// What a follower has acknowledged stays when a snapshot of an earlier state
-// comes, and is applied once it is committed.
-func TestSnapshotKeepsWhatFollowsIt(t *testing.T) {
-	f := follow(t)
+// Acknowledged entries survive the installation of an earlier snapshot, and are
+// applied once committed.
+func TestSnapshotKeepsLaterEntries(t *testing.T) {
+	f := startFollower(t)
 	if !f.send(1, 0, 1, 8, 3) {
 		t.Fatal("refused")
 	}
@@ -155,10 +155,10 @@ func TestSnapshotKeepsWhatFollowsIt(t *testing.T) {
 	f.wantApplied(1, 2, 3, 6, 7, 8, 9)
 }
 
-// A leader that did not hear of the entries behind a snapshot sends them again,
-// not the snapshot.
-func TestEntriesBehindASnapshotComeTwice(t *testing.T) {
-	f := follow(t)
+// If the leader missed the acknowledgement of the entries after a snapshot, it can
+// resend them without resending the snapshot.
+func TestEntriesAfterSnapshotCanBeResent(t *testing.T) {
+	f := startFollower(t)
 	if err := f.install(5, 1); err != nil {
 		t.Fatal(err)
 	}
@@ -167,7 +167,7 @@ func TestEntriesBehindASnapshotComeTwice(t *testing.T) {
 			t.Fatal("refused")
 		}
 	}
-	if err := f.install(5, 1); err != nil { // the answer to the first was lost
+	if err := f.install(5, 1); err != nil { // as if the first response was lost
 		t.Fatal(err)
 	}
 	f.wantLog(6, 8)
@@ -180,9 +180,9 @@ func TestEntriesBehindASnapshotComeTwice(t *testing.T) {
 	}
 }
 
-// A log that differs from the snapshot goes, and Raft begins anew.
-func TestSnapshotReplacesAnotherLog(t *testing.T) {
-	f := follow(t)
+// A log that conflicts with the snapshot is deleted, and Raft must restart.
+func TestSnapshotReplacesConflictingLog(t *testing.T) {
+	f := startFollower(t)
 	if !f.send(1, 0, 1, 8, 3) {
 		t.Fatal("refused")
 	}
@@ -195,9 +195,9 @@ func TestSnapshotReplacesAnotherLog(t *testing.T) {
 	f.wantLog(0, 0)
 }
 
-// A snapshot that would leave a hole before the log is refused.
-func TestSnapshotBeforeTheLogIsRefused(t *testing.T) {
-	f := follow(t)
+// A snapshot that would leave a gap before the log is rejected.
+func TestSnapshotBeforeLogIsRejected(t *testing.T) {
+	f := startFollower(t)
 	if err := f.install(8, 1); err != nil {
 		t.Fatal(err)
 	}
@@ -214,16 +214,16 @@ func TestSnapshotBeforeTheLogIsRefused(t *testing.T) {
 	f.wantApplied(9, 10, 11)
 }
 
-// A snapshot of this server's own that one from the leader overtook is not kept.
+// A local snapshot is discarded if a newer one from the leader is installed first.
 func TestOvertakenSnapshotIsDropped(t *testing.T) {
-	f := follow(t)
+	f := startFollower(t)
 	var own []raft.SnapshotSink
 	for _, index := range []uint64{4, 6} {
 		sink, err := f.snaps.Create(raft.SnapshotVersionMax, index, 1, raft.Configuration{}, 1, f.leader)
 		if err != nil {
 			t.Fatal(err)
 		}
-		if _, err := io.WriteString(sink, state); err != nil {
+		if _, err := io.WriteString(sink, snapshotData); err != nil {
 			t.Fatal(err)
 		}
 		own = append(own, sink)
@@ -237,20 +237,20 @@ func TestOvertakenSnapshotIsDropped(t *testing.T) {
 	if err := own[1].Close(); err != nil {
 		t.Error(err)
 	}
-	kept, err := f.snaps.List()
-	if err != nil || len(kept) != 2 || kept[0].Index != 6 || kept[1].Index != 5 {
-		t.Errorf("kept are %v, %v", kept, err)
+	list, err := f.snaps.List()
+	if err != nil || len(list) != 2 || list[0].Index != 6 || list[1].Index != 5 {
+		t.Errorf("kept are %v, %v", list, err)
 	}
 }
 
-// A follower commits what the request shows to be the leader's, not the rest of
-// its log.
-func TestNoMoreIsCommittedThanWasCompared(t *testing.T) {
+// A follower commits only the entries that the request proves to match, not the
+// rest of its log.
+func TestClampCommit(t *testing.T) {
 	for _, c := range []struct{ prev, entries, commit, want uint64 }{
 		{10, 0, 50, 10}, {10, 5, 50, 15}, {10, 5, 12, 12}, {0, 0, 0, 0},
 	} {
 		args := &raft.AppendEntriesRequest{PrevLogEntry: c.prev, Entries: make([]*raft.Log, c.entries), LeaderCommitIndex: c.commit}
-		if boundCommit(args); args.LeaderCommitIndex != c.want {
+		if clampCommit(args); args.LeaderCommitIndex != c.want {
 			t.Errorf("%+v: %d", c, args.LeaderCommitIndex)
 		}
 	}

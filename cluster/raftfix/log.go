@@ -9,21 +9,22 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// logger logs at level error only what a person has to act on. The library does so with
-// all that fails, also where it tries again by itself: a peer that does not answer, a
-// snapshot that has to wait, and everything that comes of a node's stop.
-type logger struct {
+// quietLogger reserves the error level for messages that an operator must act on.
+// The library logs every failure as an error, including those that it retries by
+// itself: an unreachable peer, a deferred snapshot, and anything caused by the node
+// stopping.
+type quietLogger struct {
 	hclog.Logger
 	stopped <-chan struct{}
 }
 
-// Quiet makes the logger for hashicorp/raft and its transport of a node that stops when the
-// channel closes.
-func Quiet(log hclog.Logger, stopped <-chan struct{}) hclog.Logger { return logger{log, stopped} }
+// Quiet wraps log for use by hashicorp/raft and its transport, lowering the level
+// of errors that need no action. stopped is closed when the node stops.
+func Quiet(log hclog.Logger, stopped <-chan struct{}) hclog.Logger { return quietLogger{log, stopped} }
 
-// ofPeers are messages about calls to and from other nodes. Whether these are there is said
-// by the node's status.
-var ofPeers = []string{
+// peerMessages concern calls to and from other nodes, whose availability is already
+// shown in the node's status.
+var peerMessages = []string{
 	"failed to heartbeat to",
 	"failed to appendEntries to",
 	"failed to pipeline appendEntries",
@@ -38,14 +39,14 @@ var ofPeers = []string{
 	"failed to flush response",
 }
 
-// ofElections are messages about what every election brings along.
-var ofElections = []string{"peer has newer term, stopping replication"}
+// electionMessages are a normal part of every election.
+var electionMessages = []string{"peer has newer term, stopping replication"}
 
-// waits is how the error begins of a snapshot that is tried again.
-const waits = "cannot take snapshot now"
+// snapshotDeferredPrefix starts the error for a snapshot that Raft will retry.
+const snapshotDeferredPrefix = "cannot take snapshot now"
 
-// levelOf is at which level an error of the library is logged.
-func (l logger) levelOf(msg string, args []any) hclog.Level {
+// levelOf returns the level at which to log an error from the library.
+func (l quietLogger) levelOf(msg string, args []any) hclog.Level {
 	select {
 	case <-l.stopped:
 		return hclog.Debug
@@ -53,16 +54,16 @@ func (l logger) levelOf(msg string, args []any) hclog.Level {
 	}
 	for _, arg := range args {
 		err, ok := arg.(error)
-		if ok && (errors.Is(err, net.ErrClosed) || errors.Is(err, raft.ErrLogNotFound) || errors.Is(err, raft.ErrRaftShutdown) || strings.HasPrefix(err.Error(), waits)) {
-			return hclog.Debug // a follower without that entry gets a snapshot
+		if ok && (errors.Is(err, net.ErrClosed) || errors.Is(err, raft.ErrLogNotFound) || errors.Is(err, raft.ErrRaftShutdown) || strings.HasPrefix(err.Error(), snapshotDeferredPrefix)) {
+			return hclog.Debug // ErrLogNotFound only means that a follower gets a snapshot
 		}
 	}
-	for _, known := range ofElections {
+	for _, known := range electionMessages {
 		if strings.HasPrefix(msg, known) {
 			return hclog.Info
 		}
 	}
-	for _, known := range ofPeers {
+	for _, known := range peerMessages {
 		if strings.HasPrefix(msg, known) {
 			return hclog.Warn
 		}
@@ -71,10 +72,10 @@ func (l logger) levelOf(msg string, args []any) hclog.Level {
 }
 
 // Error implements hclog.Logger.
-func (l logger) Error(msg string, args ...any) { l.Log(hclog.Error, msg, args...) }
+func (l quietLogger) Error(msg string, args ...any) { l.Log(hclog.Error, msg, args...) }
 
 // Log implements hclog.Logger.
-func (l logger) Log(level hclog.Level, msg string, args ...any) {
+func (l quietLogger) Log(level hclog.Level, msg string, args ...any) {
 	if level == hclog.Error {
 		level = l.levelOf(msg, args)
 	}
@@ -82,12 +83,16 @@ func (l logger) Log(level hclog.Level, msg string, args ...any) {
 }
 
 // With implements hclog.Logger.
-func (l logger) With(args ...any) hclog.Logger { return logger{l.Logger.With(args...), l.stopped} }
+func (l quietLogger) With(args ...any) hclog.Logger {
+	return quietLogger{l.Logger.With(args...), l.stopped}
+}
 
 // Named implements hclog.Logger.
-func (l logger) Named(name string) hclog.Logger { return logger{l.Logger.Named(name), l.stopped} }
+func (l quietLogger) Named(name string) hclog.Logger {
+	return quietLogger{l.Logger.Named(name), l.stopped}
+}
 
 // ResetNamed implements hclog.Logger.
-func (l logger) ResetNamed(name string) hclog.Logger {
-	return logger{l.Logger.ResetNamed(name), l.stopped}
+func (l quietLogger) ResetNamed(name string) hclog.Logger {
+	return quietLogger{l.Logger.ResetNamed(name), l.stopped}
 }

@@ -15,7 +15,7 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-func TestOnlyWhatPeopleActOnIsAnError(t *testing.T) {
+func TestQuietLogLevels(t *testing.T) {
 	var out bytes.Buffer
 	stopped := make(chan struct{})
 	log := Quiet(hclog.New(&hclog.LoggerOptions{Output: &out, Level: hclog.Debug}), stopped).Named("raft").With("node", "n1")
@@ -46,8 +46,8 @@ func TestOnlyWhatPeopleActOnIsAnError(t *testing.T) {
 	}
 }
 
-// The library's texts are no promise: a new version may have others.
-func TestTheLibraryLogsWhatIsKnown(t *testing.T) {
+// The library's messages are not a stable API, so check that they still exist.
+func TestLibraryMessagesExist(t *testing.T) {
 	dir, err := exec.Command("go", "list", "-f", "{{.Dir}}", "github.com/hashicorp/raft").Output()
 	if err != nil {
 		t.Fatal(err)
@@ -64,7 +64,7 @@ func TestTheLibraryLogsWhatIsKnown(t *testing.T) {
 		}
 		source.Write(b)
 	}
-	for _, text := range append(append([]string{waits}, ofPeers...), ofElections...) {
+	for _, text := range append(append([]string{snapshotDeferredPrefix}, peerMessages...), electionMessages...) {
 		if !strings.Contains(source.String(), `"`+text) {
 			t.Errorf("hashicorp/raft has no text %q", text)
 		}

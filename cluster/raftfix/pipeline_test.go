@@ -10,15 +10,15 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// Raft takes no more answers from a pipeline after the first that is not a
-// success, and goes on sending if it was about to. It must not wait for ever then:
-// it would send that follower nothing any more, and not shut down either.
-func TestSendingEndsWithTheAnswers(t *testing.T) {
+// Raft stops reading from a pipeline after the first failure, but may still be
+// sending. The sender must not block forever, or that follower would get no more
+// entries and Raft could not shut down.
+func TestPipelineClosesAfterFinalResponse(t *testing.T) {
 	for _, c := range []struct {
-		name    string
-		answer  raft.AppendEntriesResponse
-		written error
-		told    bool
+		name      string
+		resp      raft.AppendEntriesResponse
+		written   error
+		delivered bool
 	}{
 		{"refused", raft.AppendEntriesResponse{Term: 1}, nil, true},
 		{"a later term", raft.AppendEntriesResponse{Term: 2, Success: true}, nil, true},
@@ -31,7 +31,7 @@ func TestSendingEndsWithTheAnswers(t *testing.T) {
 					t.Fatal(err)
 				}
 				written := func(uint64, <-chan struct{}) error { return c.written }
-				p := NewTransport(streams{raft: layer{Listener: l}}, time.Minute, hclog.NewNullLogger(), Hooks{Written: written})
+				p := NewTransport(fakeNetwork{raft: tcpLayer{Listener: l}}, time.Minute, hclog.NewNullLogger(), Hooks{Written: written})
 				t.Cleanup(func() { _ = p.Close() })
 				return p
 			}
@@ -42,7 +42,7 @@ func TestSendingEndsWithTheAnswers(t *testing.T) {
 				for {
 					select {
 					case r := <-follower.Consumer():
-						r.Respond(&c.answer, nil)
+						r.Respond(&c.resp, nil)
 					case <-done:
 						return
 					}
@@ -66,9 +66,9 @@ func TestSendingEndsWithTheAnswers(t *testing.T) {
 					}
 				}
 			}()
-			if c.told {
+			if c.delivered {
 				f := <-pipeline.Consumer()
-				if f.Error() != nil || f.Response().Term != c.answer.Term {
+				if f.Error() != nil || f.Response().Term != c.resp.Term {
 					t.Errorf("the answer is %+v, %v", f.Response(), f.Error())
 				}
 			}

@@ -7,25 +7,26 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// Storage is what a server keeps on disk, as hashicorp/raft wants it.
+// Storage is a server's durable state, in the form that hashicorp/raft requires.
 type Storage struct {
 	Log       raft.LogStore
 	Stable    raft.StableStore
 	Snapshots raft.SnapshotStore
-	// Failed is told why the server can't go on, and has to stop it. It may be told
-	// more than once, and of one failure by several goroutines.
+	// Failed is called when the server cannot continue, and must stop it. It may be
+	// called more than once, even for one failure and from several goroutines.
 	Failed func(error)
-	// MayVote reports whether the server may cast a vote now. It may wait.
+	// MayVote reports whether the server may vote now. It may block.
 	MayVote func() bool
 }
 
-// ErrNoStart is a failure of hashicorp/raft to start.
+// ErrNoStart reports that hashicorp/raft failed to start.
 var ErrNoStart = errors.New("raft does not start")
 
-// Start is raft.NewRaft on such a storage.
-func Start(c *raft.Config, machine raft.FSM, on Storage, t raft.Transport) (*raft.Raft, error) {
-	s := &store{LogStore: on.Log, stable: on.Stable, failed: on.Failed, votes: on.MayVote}
-	return start(c, machine, s, on.Snapshots, t)
+// Start is like raft.NewRaft, but wraps the storage with this package's
+// workarounds.
+func Start(c *raft.Config, machine raft.FSM, storage Storage, t raft.Transport) (*raft.Raft, error) {
+	s := &store{LogStore: storage.Log, stable: storage.Stable, failed: storage.Failed, mayVote: storage.MayVote}
+	return start(c, machine, s, storage.Snapshots, t)
 }
 
 func start(c *raft.Config, machine raft.FSM, s *store, snaps raft.SnapshotStore, t raft.Transport) (*raft.Raft, error) {
@@ -33,13 +34,13 @@ func start(c *raft.Config, machine raft.FSM, s *store, snaps raft.SnapshotStore,
 		raft *raft.Raft
 		err  error
 	}
-	if err := s.startFrom(snaps); err != nil {
+	if err := s.initBase(snaps); err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrNoStart, err)
 	}
 	done := make(chan outcome, 1)
 	go func() {
 		defer close(done)
-		r, err := raft.NewRaft(c, machine, s, s, snapshots{snaps, s}, t)
+		r, err := raft.NewRaft(c, machine, s, s, snapshotStore{snaps, s}, t)
 		done <- outcome{r, err}
 	}()
 	o, ok := <-done
@@ -52,24 +53,24 @@ func start(c *raft.Config, machine raft.FSM, s *store, snaps raft.SnapshotStore,
 	return o.raft, nil
 }
 
-// BeginAgain takes back a bootstrap that ended between its two writes: the library sets
-// the term and then writes the configuration, and refuses to begin where it finds a
-// term. A server that has neither an entry nor a snapshot, and never voted, has promised
-// nothing in any term.
-func BeginAgain(on Storage) error {
-	last, err := on.Log.LastIndex()
+// BeginAgain undoes a bootstrap that was interrupted between its two writes. The
+// library sets the term and then writes the configuration, and will not bootstrap
+// if it finds a term. Resetting the term is safe, because a server with no entry,
+// no snapshot and no vote has promised nothing.
+func BeginAgain(storage Storage) error {
+	last, err := storage.Log.LastIndex()
 	if err != nil || last > 0 {
 		return err
 	}
-	kept, err := on.Snapshots.List()
-	if err != nil || len(kept) > 0 {
+	list, err := storage.Snapshots.List()
+	if err != nil || len(list) > 0 {
 		return err
 	}
-	if voted, err := on.Stable.GetUint64([]byte(keyLastVoteTerm)); err == nil && voted > 0 {
+	if voted, err := storage.Stable.GetUint64([]byte(keyLastVoteTerm)); err == nil && voted > 0 {
 		return nil
 	}
-	if term, err := on.Stable.GetUint64([]byte(KeyTerm)); err != nil || term == 0 {
-		return nil //nolint:nilerr // there is none; the store tells of its failures by itself
+	if term, err := storage.Stable.GetUint64([]byte(KeyTerm)); err != nil || term == 0 {
+		return nil //nolint:nilerr // no term is set; the store reports its own failures
 	}
-	return on.Stable.SetUint64([]byte(KeyTerm), 0)
+	return storage.Stable.SetUint64([]byte(KeyTerm), 0)
 }

@@ -10,30 +10,33 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// errNotSeated is the answer to Raft when it would cast a vote it must not.
-var errNotSeated = errors.New("this server is in no configuration yet, it casts no votes")
+// errMayNotVote is returned to Raft when it tries to record a vote that it must not
+// cast.
+var errMayNotVote = errors.New("this server is in no configuration yet, it casts no votes")
 
-// store is the log and the stable values as Raft gets them, in a process
-// that outlives Raft: where Raft would panic on a failure that the node has been
-// stopped for, its goroutine ends instead, with its deferred calls.
+// store wraps the log and stable store that Raft uses. The process must outlive
+// Raft, so if Raft would panic on a storage failure, store stops the node and exits
+// the calling goroutine instead, running its deferred calls.
 //
-// It also keeps a server that was never in a configuration from voting: the one
-// whose place it takes may have voted in the same term. Streams that are meant
-// for that one do not reach it (Network.SetServer); this is a second bar.
+// It also prevents a server that has never been in a configuration from voting,
+// because the server that it replaces may have voted in the same term. Streams
+// addressed to that server are already rejected (Network.SetServer); this is a
+// second safeguard.
 //
-// And it has two rules of the paper that hashicorp/raft has not; see install.go.
+// Finally, it implements two rules of the Raft paper that hashicorp/raft lacks; see
+// install.go.
 type store struct {
 	raft.LogStore
-	stable raft.StableStore
-	failed func(error)
-	votes  func() bool
-	base   atomic.Pointer[position] // of the snapshot that the state came from; never nil once Raft runs
+	stable  raft.StableStore
+	failed  func(error)
+	mayVote func() bool
+	base    atomic.Pointer[position] // the snapshot that the state was restored from; never nil once Raft runs
 }
 
-// The stable values of hashicorp/raft.
+// keyLastVoteTerm is the stable store key for the term of Raft's last vote.
 const keyLastVoteTerm = "LastVoteTerm"
 
-// KeyTerm is where hashicorp/raft keeps its term.
+// KeyTerm is the stable store key for Raft's current term.
 const KeyTerm = "CurrentTerm"
 
 // IsMonotonic implements raft.MonotonicLogStore.
@@ -42,18 +45,18 @@ func (s *store) IsMonotonic() bool {
 	return ok && m.IsMonotonic()
 }
 
-// end stops the node, and ends the goroutine if it is one that would panic: that
-// of Raft's loop, or of its start. Those that replicate take errors well, and
-// have others that wait for them.
-func (s *store) end(err error) {
+// abort stops the node. It also exits the calling goroutine if that would otherwise
+// panic, which applies to Raft's main loop and NewRaft. Replication goroutines
+// handle errors properly, and must return normally because others wait for them.
+func (s *store) abort(err error) {
 	s.failed(err)
 	if caller(raftLoop, raftStart) != "" {
 		runtime.Goexit()
 	}
 }
 
-// The functions of hashicorp/raft that are told apart: the two in which it panics
-// on failures of the log, and three that want different things of it.
+// Functions of hashicorp/raft that are looked up on the call stack: the two that
+// panic if the log fails, and three that need different behavior from the log.
 const (
 	raftLoop    = "github.com/hashicorp/raft.(*Raft).run"
 	raftStart   = "github.com/hashicorp/raft.NewRaft"
@@ -62,8 +65,8 @@ const (
 	raftInstall = "github.com/hashicorp/raft.(*Raft).installSnapshot"
 )
 
-// caller returns the innermost of some functions that this goroutine is in, ""
-// if it is in none.
+// caller returns the innermost of the given functions on this goroutine's call
+// stack, or "" if there is none.
 func caller(functions ...string) string {
 	var callers [64]uintptr
 	frames := runtime.CallersFrames(callers[:runtime.Callers(1, callers[:])])
@@ -85,12 +88,12 @@ func (s *store) GetLog(index uint64, l *raft.Log) error {
 		return nil
 	}
 	if !errors.Is(err, raft.ErrLogNotFound) {
-		s.end(err)
+		s.abort(err)
 		return err
 	}
 	switch caller(raftAppend, raftApply, raftStart) {
-	case raftApply, raftStart: // it is committed, or follows the snapshot that was taken
-		s.end(fmt.Errorf("entry %d is not in the log", index))
+	case raftApply, raftStart: // the entry is committed or follows the snapshot, so it must exist
+		s.abort(fmt.Errorf("entry %d is not in the log", index))
 	case raftAppend:
 		if base := s.base.Load(); index == base.index {
 			*l = raft.Log{Index: base.index, Term: base.term, Type: raft.LogNoop}
@@ -104,7 +107,7 @@ func (s *store) GetLog(index uint64, l *raft.Log) error {
 func (s *store) Set(key, value []byte) error {
 	err := s.stable.Set(key, value)
 	if err != nil {
-		s.end(err)
+		s.abort(err)
 	}
 	return err
 }
@@ -114,12 +117,12 @@ func (s *store) Get(key []byte) ([]byte, error) { return s.stable.Get(key) }
 
 // SetUint64 implements raft.StableStore.
 func (s *store) SetUint64(key []byte, value uint64) error {
-	if string(key) == keyLastVoteTerm && !s.votes() {
-		return errNotSeated
+	if string(key) == keyLastVoteTerm && !s.mayVote() {
+		return errMayNotVote
 	}
 	err := s.stable.SetUint64(key, value)
 	if err != nil {
-		s.end(err)
+		s.abort(err)
 	}
 	return err
 }

@@ -12,60 +12,60 @@ import (
 	"github.com/treenode/treenode/cluster/peer"
 )
 
-// Transport is a network transport with five differences, four of them for safety.
+// Transport wraps raft.NetworkTransport with five changes, the first four for
+// safety.
 //
-// It has no fast path for heartbeats. On that path a heartbeat raises the term
-// from the transport's goroutine while the leader's loop still appends:
-// a deposed leader then stamps entries with a term it never won (hashicorp/raft
-// issue 695). Without it, heartbeats take their turn in Raft's own loop.
+// It has no fast path for heartbeats. On that path, a heartbeat raises the term
+// from the transport's goroutine while the leader loop is still appending, so a
+// deposed leader stamps entries with a term it never won (hashicorp/raft issue
+// 695). Without it, Raft's main loop handles heartbeats in order.
 //
-// A follower's answer for entries reaches Raft only once this node has them on
-// its own disk: see logstore.Ahead, which needs that.
+// A follower's acknowledgement reaches Raft only once this node has the entries on
+// its own disk, as logstore.Ahead requires.
 //
-// A connection belongs to a server, not to an address. Raft goes on for a while
-// to send to a server that was removed; where its node is another server by now,
-// that one must not take what it gets for its own: a snapshot would cut off
-// entries that it has acknowledged.
+// Connections are pooled per server, not per address. Raft keeps sending to a
+// removed server for a while. A new server at that address must not accept those
+// messages, because a snapshot would truncate entries that it has acknowledged.
 //
-// And no follower commits more than it was shown to have in common with the
-// leader (Raft paper, figure 2: min(leaderCommit, index of last new entry)).
-// hashicorp/raft commits up to the end of the follower's log, of which the rest
-// may be another leader's.
+// A follower commits only entries that are known to match the leader's (Raft paper,
+// figure 2: min(leaderCommit, index of last new entry)). hashicorp/raft commits up
+// to the end of the follower's log, whose tail may come from another leader.
 //
-// The fifth is for a follower that returns. Raft pauses after each failure to send
-// it entries, twice as long as the time before, up to ten seconds, whatever the
-// heartbeats find out meanwhile. A failure is not told to Raft here while the call
-// still makes sense: it is made again.
+// A follower that returns gets entries immediately. After each failed
+// AppendEntries, Raft doubles its backoff, up to ten seconds, even if heartbeats
+// succeed meanwhile. So Transport retries the call itself for as long as it is
+// still relevant.
 //
-// Where peers prove who they are, what one sends counts only as its own; see
-// acceptors.
+// If the network authenticates peers, Transport also verifies the sender of each
+// message; see peerMux.
 type Transport struct {
 	*raft.NetworkTransport
-	hooks    Hooks
-	accepted *acceptors // nil where streams have no names
+	hooks Hooks
+	mux   *peerMux // nil if streams are not authenticated
 }
 
-// Hooks are what a transport asks its node.
+// Hooks connect a Transport to its node.
 type Hooks struct {
-	// Written waits until this node has an entry on disk; see logstore.Ahead.
-	Written func(index uint64, gone <-chan struct{}) error
-	// Sends reports whether this node leads in a term, and a server is a member
-	// and has that address.
+	// Written blocks until this node has the entry at index on disk; see
+	// logstore.Ahead.
+	Written func(index uint64, cancel <-chan struct{}) error
+	// Sends reports whether this node is the leader of term and has the server id
+	// configured at addr.
 	Sends   func(term uint64, id raft.ServerID, addr raft.ServerAddress) bool
 	Stopped <-chan struct{}
-	// Seated is closed once this server may vote and take entries. Before, it accepts no
-	// streams and wins no election. Optional: without it, it may at once.
+	// Seated is closed once this server may vote and accept entries. Until then, it
+	// accepts no streams and wins no election. If it is nil, there is no such wait.
 	Seated <-chan struct{}
-	// Place is where a server is that the configuration has at an address. Optional.
+	// Place returns a server's actual address, given its configured one. Optional.
 	Place func(id raft.ServerID, configured raft.ServerAddress) raft.ServerAddress
-	// HandOver is how long a follower has to answer that it takes over. Optional: without
-	// it, as long as for everything else.
+	// HandOver is the timeout for a follower to acknowledge a leadership transfer.
+	// If it is zero, the transport's general timeout applies.
 	HandOver time.Duration
-	// Answered is told of every answer of a follower. Optional.
+	// Answered is called with every AppendEntries response. Optional.
 	Answered func(raft.ServerID, *raft.AppendEntriesRequest, *raft.AppendEntriesResponse)
 }
 
-// target is what a stream to a server is opened to.
+// target returns the dial target for a stream to a server.
 func (h Hooks) target(id raft.ServerID, configured raft.ServerAddress) raft.ServerAddress {
 	if h.Place != nil {
 		configured = h.Place(id, configured)
@@ -73,7 +73,7 @@ func (h Hooks) target(id raft.ServerID, configured raft.ServerAddress) raft.Serv
 	return peer.StreamTarget(id, configured)
 }
 
-func (h Hooks) isSeated() bool {
+func (h Hooks) isCleared() bool {
 	if h.Seated == nil {
 		return true
 	}
@@ -85,69 +85,70 @@ func (h Hooks) isSeated() bool {
 	}
 }
 
-func (h Hooks) tell(id raft.ServerID, args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) {
+func (h Hooks) observeResponse(id raft.ServerID, args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) {
 	if h.Answered != nil {
 		h.Answered(id, args, resp)
 	}
 }
 
-// resendPause is the time before a call is made again.
-const resendPause = 100 * time.Millisecond
+// resendDelay is the delay before a failed AppendEntries is retried.
+const resendDelay = 100 * time.Millisecond
 
-// peersPooled is how many idle connections are kept to each peer.
-const peersPooled = 3
+// maxIdleConnsPerPeer is the size of the connection pool for each peer.
+const maxIdleConnsPerPeer = 3
 
-// NewTransport makes the transport of a node that has that port, with the timeout of
+// NewTransport returns a transport over the peer network n. The timeout is as in
 // raft.NetworkTransportConfig.
 func NewTransport(n peer.Network, timeout time.Duration, log hclog.Logger, h Hooks) Transport {
 	log = Quiet(log.Named("transport"), h.Stopped)
-	stream, accepted := n.Raft(), (*acceptors)(nil)
+	stream, mux := n.Raft(), (*peerMux)(nil)
 	if h.Seated != nil {
-		stream = &awaited{StreamLayer: stream, seated: h.Seated, closed: make(chan struct{})}
+		stream = &gatedLayer{StreamLayer: stream, cleared: h.Seated, closed: make(chan struct{})}
 	}
 	if peer.AreNamed(n) {
-		accepted = newAcceptors(stream, timeout, log)
-		stream = accepted
+		mux = newPeerMux(stream, timeout, log)
+		stream = mux
 	}
 	return Transport{raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
 		Stream:  stream,
-		MaxPool: peersPooled,
+		MaxPool: maxIdleConnsPerPeer,
 		Timeout: timeout,
 		Logger:  log,
-	}), h, accepted}
+	}), h, mux}
 }
 
 // Consumer implements raft.Transport.
 func (t Transport) Consumer() <-chan raft.RPC {
-	if t.accepted != nil {
-		return t.accepted.rpcs
+	if t.mux != nil {
+		return t.mux.rpcs
 	}
 	return t.NetworkTransport.Consumer()
 }
 
-// SetHeartbeatHandler ignores the handler, which is what turns the path off.
+// SetHeartbeatHandler ignores the handler, which disables the heartbeat fast path.
 func (Transport) SetHeartbeatHandler(func(raft.RPC)) {}
 
-// boundCommit bounds what a follower commits on a request.
-func boundCommit(args *raft.AppendEntriesRequest) {
+// clampCommit limits the request's commit index to the last entry that the request
+// proves to match.
+func clampCommit(args *raft.AppendEntriesRequest) {
 	args.LeaderCommitIndex = min(args.LeaderCommitIndex, args.PrevLogEntry+uint64(len(args.Entries)))
 }
 
 // AppendEntries implements raft.Transport.
 func (t Transport) AppendEntries(id raft.ServerID, target raft.ServerAddress, args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
-	shorten(args)
-	boundCommit(args)
+	limitMessageSize(args)
+	clampCommit(args)
 	for {
 		err := t.NetworkTransport.AppendEntries(id, t.hooks.target(id, target), args, resp)
 		switch {
 		case err == nil:
-			t.hooks.tell(id, args, resp)
-			return t.await(args, resp, t.hooks.Stopped)
+			t.hooks.observeResponse(id, args, resp)
+			return t.awaitLocalWrite(args, resp, t.hooks.Stopped)
 		case isHeartbeat(args):
 			return err
 		}
 		select {
-		case <-time.After(resendPause):
+		case <-time.After(resendDelay):
 		case <-t.hooks.Stopped:
 			return err
 		}
@@ -157,8 +158,8 @@ func (t Transport) AppendEntries(id raft.ServerID, target raft.ServerAddress, ar
 	}
 }
 
-// isHeartbeat reports whether a request is one of those that Raft sends beside
-// entries, at its own pace.
+// isHeartbeat reports whether args is one of the heartbeats that Raft sends
+// independently of replication.
 func isHeartbeat(args *raft.AppendEntriesRequest) bool {
 	return args.PrevLogEntry == 0 && len(args.Entries) == 0 && args.LeaderCommitIndex == 0
 }
@@ -168,10 +169,10 @@ func (t Transport) RequestVote(id raft.ServerID, target raft.ServerAddress, args
 	return t.NetworkTransport.RequestVote(id, t.hooks.target(id, target), args, resp)
 }
 
-// RequestPreVote implements raft.WithPreVote. Without its seat a server wins none, so
-// that its term stays what its disk had.
+// RequestPreVote implements raft.WithPreVote. Until the server is cleared to vote,
+// every pre-vote fails, so that its term stays as it was on disk.
 func (t Transport) RequestPreVote(id raft.ServerID, target raft.ServerAddress, args *raft.RequestPreVoteRequest, resp *raft.RequestPreVoteResponse) error {
-	if !t.hooks.isSeated() {
+	if !t.hooks.isCleared() {
 		resp.Term = args.Term
 		return nil
 	}
@@ -183,32 +184,34 @@ func (t Transport) InstallSnapshot(id raft.ServerID, target raft.ServerAddress, 
 	return t.NetworkTransport.InstallSnapshot(id, t.hooks.target(id, target), args, resp, data)
 }
 
-var errNoTakeOver = errors.New("the follower does not answer that it takes over")
+var errTimeoutNowExpired = errors.New("the follower does not answer that it takes over")
 
-// TimeoutNow implements raft.Transport. Until it returns, Raft takes no commands, although
-// it has given the hand-over up.
+// TimeoutNow implements raft.Transport, with the timeout Hooks.HandOver. Raft
+// accepts no commands until this call returns, even after it has abandoned the
+// transfer.
 func (t Transport) TimeoutNow(id raft.ServerID, target raft.ServerAddress, args *raft.TimeoutNowRequest, resp *raft.TimeoutNowResponse) error {
 	if t.hooks.HandOver <= 0 {
 		return t.NetworkTransport.TimeoutNow(id, t.hooks.target(id, target), args, resp)
 	}
-	late := time.NewTimer(t.hooks.HandOver)
-	defer late.Stop()
-	var answer raft.TimeoutNowResponse // resp is the caller's once this has returned
+	timer := time.NewTimer(t.hooks.HandOver)
+	defer timer.Stop()
+	var result raft.TimeoutNowResponse // the call may outlive this function, so it must not write to resp
 	done := make(chan error, 1)
-	go func() { done <- t.NetworkTransport.TimeoutNow(id, t.hooks.target(id, target), args, &answer) }()
+	go func() { done <- t.NetworkTransport.TimeoutNow(id, t.hooks.target(id, target), args, &result) }()
 	select {
 	case err := <-done:
-		*resp = answer
+		*resp = result
 		return err
-	case <-late.C:
-		return errNoTakeOver
+	case <-timer.C:
+		return errTimeoutNowExpired
 	}
 }
 
-// await waits until this node has written what the answer says a follower has.
-func (t Transport) await(args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse, gone <-chan struct{}) error {
+// awaitLocalWrite blocks until this node has written the entries that a follower
+// has acknowledged.
+func (t Transport) awaitLocalWrite(args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse, cancel <-chan struct{}) error {
 	if n := len(args.Entries); n > 0 && resp.Success {
-		return t.hooks.Written(args.Entries[n-1].Index, gone)
+		return t.hooks.Written(args.Entries[n-1].Index, cancel)
 	}
 	return nil
 }
@@ -219,35 +222,35 @@ func (t Transport) AppendEntriesPipeline(id raft.ServerID, target raft.ServerAdd
 	if err != nil {
 		return nil, err
 	}
-	p := &writtenPipeline{AppendPipeline: inner, to: id, answers: make(chan raft.AppendFuture), closed: make(chan struct{})}
+	p := &durablePipeline{AppendPipeline: inner, to: id, responses: make(chan raft.AppendFuture), closed: make(chan struct{})}
 	go p.run(t)
 	return p, nil
 }
 
-// writtenPipeline holds back each answer until this node has its entries on
-// disk.
+// durablePipeline delays each response until this node has the corresponding
+// entries on disk.
 //
-// It closes by itself with the last answer that Raft takes. Raft's two goroutines
-// for a pipeline are not told of each other's end at once: the one that sends could
-// wait in AppendEntries for an answer to be taken that the other one never takes.
-// That follower would get nothing from this leader any more, and Raft's shutdown
-// would not end.
-type writtenPipeline struct {
+// It closes itself after the last response that Raft will consume. Raft runs two
+// goroutines per pipeline, and neither notices immediately that the other has
+// exited. The sender could thus block in AppendEntries on a response that is never
+// consumed. The follower would then get nothing more from this leader, and Raft's
+// shutdown would hang.
+type durablePipeline struct {
 	raft.AppendPipeline
-	to      raft.ServerID
-	answers chan raft.AppendFuture
-	closing sync.Once
-	closed  chan struct{}
+	to        raft.ServerID
+	responses chan raft.AppendFuture
+	closeOnce sync.Once
+	closed    chan struct{}
 }
 
 // AppendEntries implements raft.AppendPipeline.
-func (p *writtenPipeline) AppendEntries(args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) (raft.AppendFuture, error) {
-	shorten(args)
-	boundCommit(args)
+func (p *durablePipeline) AppendEntries(args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) (raft.AppendFuture, error) {
+	limitMessageSize(args)
+	clampCommit(args)
 	return p.AppendPipeline.AppendEntries(args, resp)
 }
 
-func (p *writtenPipeline) run(t Transport) {
+func (p *durablePipeline) run(t Transport) {
 	for {
 		var f raft.AppendFuture
 		select {
@@ -256,35 +259,35 @@ func (p *writtenPipeline) run(t Transport) {
 			return
 		}
 		if f.Error() == nil {
-			t.hooks.tell(p.to, f.Request(), f.Response())
+			t.hooks.observeResponse(p.to, f.Request(), f.Response())
 		}
-		if f.Error() == nil && t.await(f.Request(), f.Response(), p.closed) != nil {
-			_ = p.Close() // never told: this node is about to stop, or the pipeline closed
+		if f.Error() == nil && t.awaitLocalWrite(f.Request(), f.Response(), p.closed) != nil {
+			_ = p.Close() // drop the response: the node is stopping or the pipeline is closed
 			return
 		}
-		last := isLastAnswer(f)
+		last := isFinalResponse(f)
 		select {
-		case p.answers <- f:
+		case p.responses <- f:
 		case <-p.closed:
 			return
 		}
 		if last {
-			_ = p.Close() // a connection of which nobody reads any more
+			_ = p.Close() // Raft reads no further responses
 			return
 		}
 	}
 }
 
-// isLastAnswer reports whether Raft takes no other from the pipeline after it.
-func isLastAnswer(f raft.AppendFuture) bool {
+// isFinalResponse reports whether Raft stops reading from the pipeline after f.
+func isFinalResponse(f raft.AppendFuture) bool {
 	return f.Error() != nil || !f.Response().Success || f.Response().Term > f.Request().Term
 }
 
 // Consumer implements raft.AppendPipeline.
-func (p *writtenPipeline) Consumer() <-chan raft.AppendFuture { return p.answers }
+func (p *durablePipeline) Consumer() <-chan raft.AppendFuture { return p.responses }
 
 // Close implements raft.AppendPipeline.
-func (p *writtenPipeline) Close() error {
-	p.closing.Do(func() { close(p.closed) })
+func (p *durablePipeline) Close() error {
+	p.closeOnce.Do(func() { close(p.closed) })
 	return p.AppendPipeline.Close()
 }

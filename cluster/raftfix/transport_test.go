@@ -14,20 +14,20 @@ import (
 	"github.com/treenode/treenode/cluster/peer"
 )
 
-// streams is a Network for Raft alone.
-type streams struct {
+// fakeNetwork is a peer.Network that provides only the Raft stream layer.
+type fakeNetwork struct {
 	peer.Network
-	raft layer
+	raft tcpLayer
 }
 
-func (s streams) Raft() raft.StreamLayer { return s.raft }
+func (s fakeNetwork) Raft() raft.StreamLayer { return s.raft }
 
-type layer struct {
+type tcpLayer struct {
 	net.Listener
-	dialed chan<- string // the servers, if anybody wants to know
+	dialed chan<- string // if not nil, receives the ID of each server dialed
 }
 
-func (l layer) Dial(target raft.ServerAddress, timeout time.Duration) (net.Conn, error) {
+func (l tcpLayer) Dial(target raft.ServerAddress, timeout time.Duration) (net.Conn, error) {
 	addr, server := peer.SplitStreamTarget(target)
 	if l.dialed != nil {
 		l.dialed <- server
@@ -35,22 +35,22 @@ func (l layer) Dial(target raft.ServerAddress, timeout time.Duration) (net.Conn,
 	return net.DialTimeout("tcp", addr, timeout)
 }
 
-// A heartbeat comes out where Raft's own loop reads, like everything else, and
-// not at the handler beside it.
-func TestHeartbeatsTakeTheirTurn(t *testing.T) {
+// A heartbeat is delivered to Raft's main loop like any other message, not to the
+// fast-path handler.
+func TestHeartbeatFastPathDisabled(t *testing.T) {
 	open := func() Transport {
 		l, err := net.Listen("tcp", "127.0.0.1:0")
 		if err != nil {
 			t.Fatal(err)
 		}
-		p := NewTransport(streams{raft: layer{Listener: l}}, 10*time.Second, hclog.NewNullLogger(), Hooks{})
+		p := NewTransport(fakeNetwork{raft: tcpLayer{Listener: l}}, 10*time.Second, hclog.NewNullLogger(), Hooks{})
 		t.Cleanup(func() { _ = p.Close() })
 		return p
 	}
 	follower, leader := open(), open()
-	beside := make(chan raft.RPC, 1)
+	fastPath := make(chan raft.RPC, 1)
 	follower.SetHeartbeatHandler(func(r raft.RPC) {
-		beside <- r
+		fastPath <- r
 		r.Respond(&raft.AppendEntriesResponse{}, nil)
 	})
 	heartbeat := &raft.AppendEntriesRequest{Term: 1, RPCHeader: raft.RPCHeader{
@@ -63,7 +63,7 @@ func TestHeartbeatsTakeTheirTurn(t *testing.T) {
 	select {
 	case r := <-follower.Consumer():
 		r.Respond(&raft.AppendEntriesResponse{}, nil)
-	case r := <-beside:
+	case r := <-fastPath:
 		t.Errorf("the handler got %+v", r.Command)
 	}
 	if err := <-sent; err != nil {
@@ -71,15 +71,16 @@ func TestHeartbeatsTakeTheirTurn(t *testing.T) {
 	}
 }
 
-// A connection to a server is not used for another one at its address, which a
-// node without its old directory is: what is meant for the old one would reach it.
-func TestConnectionsAreKeptByServer(t *testing.T) {
+// A connection to one server is not reused for another at the same address, such as
+// a node that lost its directory. Otherwise messages for the old server would reach
+// the new one.
+func TestConnectionsPooledPerServer(t *testing.T) {
 	open := func(dialed chan<- string) Transport {
 		l, err := net.Listen("tcp", "127.0.0.1:0")
 		if err != nil {
 			t.Fatal(err)
 		}
-		p := NewTransport(streams{raft: layer{l, dialed}}, 10*time.Second, hclog.NewNullLogger(), Hooks{})
+		p := NewTransport(fakeNetwork{raft: tcpLayer{l, dialed}}, 10*time.Second, hclog.NewNullLogger(), Hooks{})
 		t.Cleanup(func() { _ = p.Close() })
 		return p
 	}
@@ -99,14 +100,14 @@ func TestConnectionsAreKeptByServer(t *testing.T) {
 			}
 		}
 	}()
-	head := raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte("leader"), Addr: []byte(leader.LocalAddr())}
+	hdr := raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte("leader"), Addr: []byte(leader.LocalAddr())}
 	at := follower.LocalAddr()
 	for _, id := range []raft.ServerID{"n2@1", "n2@2"} {
 		err := errors.Join(
-			leader.AppendEntries(id, at, &raft.AppendEntriesRequest{RPCHeader: head}, &raft.AppendEntriesResponse{}),
-			leader.RequestVote(id, at, &raft.RequestVoteRequest{RPCHeader: head}, &raft.RequestVoteResponse{}),
-			leader.InstallSnapshot(id, at, &raft.InstallSnapshotRequest{RPCHeader: head}, &raft.InstallSnapshotResponse{}, strings.NewReader("")),
-			leader.TimeoutNow(id, at, &raft.TimeoutNowRequest{RPCHeader: head}, &raft.TimeoutNowResponse{}),
+			leader.AppendEntries(id, at, &raft.AppendEntriesRequest{RPCHeader: hdr}, &raft.AppendEntriesResponse{}),
+			leader.RequestVote(id, at, &raft.RequestVoteRequest{RPCHeader: hdr}, &raft.RequestVoteResponse{}),
+			leader.InstallSnapshot(id, at, &raft.InstallSnapshotRequest{RPCHeader: hdr}, &raft.InstallSnapshotResponse{}, strings.NewReader("")),
+			leader.TimeoutNow(id, at, &raft.TimeoutNowRequest{RPCHeader: hdr}, &raft.TimeoutNowResponse{}),
 		)
 		if err != nil {
 			t.Fatal(err)
@@ -122,26 +123,26 @@ func TestConnectionsAreKeptByServer(t *testing.T) {
 	}
 }
 
-// A follower that was away gets entries as soon as it is back, however long it was
-// away; a leader that is none any more, and heartbeats, do not wait for it.
-func TestEntriesWaitForTheFollower(t *testing.T) {
+// A follower gets entries as soon as it returns, however long it was down.
+// Heartbeats, and calls of a deposed leader, are not retried.
+func TestAppendEntriesRetriesUntilFollowerReturns(t *testing.T) {
 	addr := clustertest.FreeAddr(t)
-	leads := make(chan bool) // one for each time that it is asked
+	leads := make(chan bool) // one value per call of Sends
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
-	leader := NewTransport(streams{raft: layer{Listener: l}}, 10*time.Second, hclog.NewNullLogger(), Hooks{
+	leader := NewTransport(fakeNetwork{raft: tcpLayer{Listener: l}}, 10*time.Second, hclog.NewNullLogger(), Hooks{
 		Written: func(uint64, <-chan struct{}) error { return nil },
 		Sends:   func(uint64, raft.ServerID, raft.ServerAddress) bool { return <-leads },
 	})
 	t.Cleanup(func() { _ = leader.Close() })
-	head := raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte("leader"), Addr: []byte(leader.LocalAddr())}
+	hdr := raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte("leader"), Addr: []byte(leader.LocalAddr())}
 	send := func(entries ...*raft.Log) <-chan error {
 		sent := make(chan error, 1)
 		go func() {
 			sent <- leader.AppendEntries("f", raft.ServerAddress(addr),
-				&raft.AppendEntriesRequest{RPCHeader: head, Term: 1, Entries: entries}, &raft.AppendEntriesResponse{})
+				&raft.AppendEntriesRequest{RPCHeader: hdr, Term: 1, Entries: entries}, &raft.AppendEntriesResponse{})
 		}()
 		return sent
 	}
@@ -160,11 +161,11 @@ func TestEntriesWaitForTheFollower(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	follower := NewTransport(streams{raft: layer{Listener: back}}, 10*time.Second, hclog.NewNullLogger(), Hooks{})
+	follower := NewTransport(fakeNetwork{raft: tcpLayer{Listener: back}}, 10*time.Second, hclog.NewNullLogger(), Hooks{})
 	t.Cleanup(func() { _ = follower.Close() })
 	for {
 		select {
-		case leads <- true: // it was about to try when the follower came back
+		case leads <- true: // a retry was already under way when the follower returned
 		case r := <-follower.Consumer():
 			r.Respond(&raft.AppendEntriesResponse{Success: true}, nil)
 		case err := <-sent:

@@ -12,7 +12,7 @@ func mutations() []mutation {
 				new:  "func (t Transport) SetHeartbeatHandler(h func(raft.RPC)) { t.NetworkTransport.SetHeartbeatHandler(h) }",
 			}},
 			faults: []string{"pause-leader", "partition-flap"},
-			test:   target{"./cluster/raftfix", "TestHeartbeatsTakeTheirTurn"},
+			test:   target{"./cluster/raftfix", "TestHeartbeatFastPathDisabled"},
 		},
 		{
 			name: "verify-leader",
@@ -64,7 +64,7 @@ func mutations() []mutation {
 				new:  "if hi < base.index || hi > 0 {",
 			}},
 			blind: "the snapshot has to fall between what a follower has and what its leader knows of it, two requests at most",
-			test:  target{"./cluster/raftfix", "TestSnapshotKeepsWhatFollowsIt"},
+			test:  target{"./cluster/raftfix", "TestSnapshotKeepsLaterEntries"},
 		},
 		{
 			name: "no-fsync",
