@@ -7,51 +7,53 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// Members are known by their ids, wherever they are: the configuration has an address for
-// each, which only a leader can change.
-
-// places are where members were found that are not where the configuration has them. Each
-// holds for as long as the configuration has that address: the next one is newer.
-type places struct {
-	mu    sync.Mutex
-	found map[raft.Server]raft.ServerAddress // by id and configured address
+// addressOverrides records members that were found at an address other than the
+// configured one, which only a leader can change. An override applies only as long
+// as the configured address stays the same, because a changed configuration is more
+// recent.
+type addressOverrides struct {
+	mu     sync.Mutex
+	actual map[raft.Server]raft.ServerAddress // by ID and configured address
 }
 
-func placeKey(id raft.ServerID, configured raft.ServerAddress) raft.Server {
+func overrideKey(id raft.ServerID, configured raft.ServerAddress) raft.Server {
 	return raft.Server{ID: id, Address: configured}
 }
 
-// of is where a server is that the configuration has at an address.
-func (p *places) of(id raft.ServerID, configured raft.ServerAddress) raft.ServerAddress {
+// resolve returns the actual address of a server, given its configured one.
+func (p *addressOverrides) resolve(id raft.ServerID, configured raft.ServerAddress) raft.ServerAddress {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if addr, ok := p.found[placeKey(id, configured)]; ok {
+	if addr, ok := p.actual[overrideKey(id, configured)]; ok {
 		return addr
 	}
 	return configured
 }
 
-// set reports whether that is news. Only the newest place of a server is kept.
-func (p *places) set(id raft.ServerID, configured, addr raft.ServerAddress) bool {
+// set records a server's actual address, replacing any earlier override, and
+// reports whether it changed.
+func (p *addressOverrides) set(id raft.ServerID, configured, addr raft.ServerAddress) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	key := placeKey(id, configured)
-	if p.found[key] == addr {
+	key := overrideKey(id, configured)
+	if p.actual[key] == addr {
 		return false
 	}
-	maps.DeleteFunc(p.found, func(s raft.Server, _ raft.ServerAddress) bool { return s.ID == id })
-	if p.found == nil {
-		p.found = map[raft.Server]raft.ServerAddress{}
+	maps.DeleteFunc(p.actual, func(s raft.Server, _ raft.ServerAddress) bool { return s.ID == id })
+	if p.actual == nil {
+		p.actual = map[raft.Server]raft.ServerAddress{}
 	}
-	p.found[key] = addr
+	p.actual[key] = addr
 	return true
 }
 
-// Place is where a server of the configuration is reached.
-func (r *Replica) Place(s raft.Server) raft.ServerAddress { return r.places.of(s.ID, s.Address) }
+// Place returns the actual address of a server in the configuration.
+func (r *Replica) Place(s raft.Server) raft.ServerAddress {
+	return r.addresses.resolve(s.ID, s.Address)
+}
 
-// Found notes where a server is that the configuration has at another address, and reports
-// whether that is news.
+// Found records that s was found at addr instead of its configured address, and
+// reports whether that is a change.
 func (r *Replica) Found(s raft.Server, addr string) bool {
-	return r.places.set(s.ID, s.Address, raft.ServerAddress(addr))
+	return r.addresses.set(s.ID, s.Address, raft.ServerAddress(addr))
 }

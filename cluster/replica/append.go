@@ -11,17 +11,18 @@ import (
 	"github.com/treenode/treenode/cluster/raftfix"
 )
 
-// enqueueTimeout bounds how long an entry waits for Raft's leader loop.
+// enqueueTimeout limits how long an entry waits for Raft's leader loop.
 const enqueueTimeout = 2 * time.Second
 
-// changeTimeout bounds how long a change of the members waits for it.
-const changeTimeout = peer.ChangeTimeout
+// configChangeTimeout limits how long a membership change waits for that loop.
+const configChangeTimeout = peer.ChangeTimeout
 
-// Append hands an entry to Raft, which has it in order once this returns. Only a leader's
-// takes it. What it returns waits until the entry is applied here; the error is an
-// *errs.Error. Whoever waits gets an answer for certain; see raftfix.EndWith.
+// Append submits an entry to Raft, and its order in the log is fixed when Append
+// returns. Only a leader accepts entries. The returned function waits until the
+// entry is applied locally, or fails with an *errs.Error. It always returns, even
+// after a shutdown; see raftfix.EndWith.
 func (r *Replica) Append(entry []byte) (wait func() (Applied, error)) {
-	future := raftfix.EndWith(r.raft.Apply(entry, enqueueTimeout), r.raftEnded)
+	future := raftfix.EndWith(r.raft.Apply(entry, enqueueTimeout), r.raftDone)
 	return func() (Applied, error) {
 		if err := future.Error(); err != nil {
 			return Applied{}, raftError(err)
@@ -37,42 +38,44 @@ func (r *Replica) Append(entry []byte) (wait func() (Applied, error)) {
 	}
 }
 
-// changed waits for a change of the members, as Append's does for an entry.
-func (r *Replica) changed(future raft.IndexFuture) error {
-	if err := raftfix.EndWith(future, r.raftEnded).Error(); err != nil {
+// awaitConfigChange waits for a membership change, with the same guarantees as
+// Append's wait function.
+func (r *Replica) awaitConfigChange(future raft.IndexFuture) error {
+	if err := raftfix.EndWith(future, r.raftDone).Error(); err != nil {
 		return raftError(err)
 	}
 	return nil
 }
 
-// AddNonvoter adds a server, or gives it another address.
+// AddNonvoter adds a server, or updates its address.
 func (r *Replica) AddNonvoter(id, addr string) error {
-	return r.changed(r.raft.AddNonvoter(raft.ServerID(id), raft.ServerAddress(addr), 0, changeTimeout))
+	return r.awaitConfigChange(r.raft.AddNonvoter(raft.ServerID(id), raft.ServerAddress(addr), 0, configChangeTimeout))
 }
 
-// AddVoter gives a server its vote.
+// AddVoter makes a server a voter.
 func (r *Replica) AddVoter(s raft.Server) error {
-	return r.changed(r.raft.AddVoter(s.ID, s.Address, 0, changeTimeout))
+	return r.awaitConfigChange(r.raft.AddVoter(s.ID, s.Address, 0, configChangeTimeout))
 }
 
-// DemoteVoter takes a server's vote; it stays a member.
+// DemoteVoter makes a voter a non-voter.
 func (r *Replica) DemoteVoter(id raft.ServerID) error {
-	return r.changed(r.raft.DemoteVoter(id, 0, changeTimeout))
+	return r.awaitConfigChange(r.raft.DemoteVoter(id, 0, configChangeTimeout))
 }
 
-// RemoveServer takes a server out of the configuration.
+// RemoveServer removes a server from the configuration.
 func (r *Replica) RemoveServer(id raft.ServerID) error {
-	return r.changed(r.raft.RemoveServer(id, 0, changeTimeout))
+	return r.awaitConfigChange(r.raft.RemoveServer(id, 0, configChangeTimeout))
 }
 
-// Bootstrap begins a log with these servers.
+// Bootstrap creates a new log whose configuration has the given servers.
 func (r *Replica) Bootstrap(servers []raft.Server) error {
-	// Raft's loop ends without an answer where the disk fails it (package raftfix).
+	// If the disk fails, Raft's loop exits without responding (see package
+	// raftfix).
 	return raftfix.EndWith(r.raft.BootstrapCluster(raft.Configuration{Servers: servers}), r.stopped).Error()
 }
 
-// raftError says what a failed Apply means for the caller: whether the entry
-// is certainly not in the log.
+// raftError maps an error from Raft to a code that tells the caller whether the
+// entry is certainly not in the log.
 func raftError(err error) *errs.Error {
 	switch {
 	case errors.Is(err, raft.ErrNotLeader):
@@ -82,6 +85,7 @@ func raftError(err error) *errs.Error {
 	case errors.Is(err, raft.ErrEnqueueTimeout):
 		return errs.New(errs.Busy, err, "the leader is busy")
 	}
-	// Leadership lost, shutdown, storage: the entry may be in some log.
+	// After lost leadership, a shutdown or a storage error, the entry may be in
+	// some log.
 	return errs.New(errs.OutcomeUnknown, err, "the outcome is unknown")
 }

@@ -12,8 +12,8 @@ type appliedIndex struct {
 	waiters map[chan struct{}]uint64
 }
 
-// reach notes that everything up to index is applied and visible.
-func (p *appliedIndex) reach(index uint64) {
+// advance records that everything up to index is applied and visible.
+func (p *appliedIndex) advance(index uint64) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if index <= p.index {
@@ -28,17 +28,16 @@ func (p *appliedIndex) reach(index uint64) {
 	}
 }
 
-// restart notes that a snapshot replaced everything: what is visible now is
-// index, which may be less than before.
-func (p *appliedIndex) restart(index uint64) {
+// reset records that a snapshot replaced the state. The new index may be lower than
+// the old one.
+func (p *appliedIndex) reset(index uint64) {
 	p.mu.Lock()
 	p.index = 0
 	p.mu.Unlock()
-	p.reach(index)
+	p.advance(index)
 }
 
-// wait returns once index is applied, or with the context's error, or when
-// stopped closes.
+// wait blocks until index is applied, ctx ends or stopped is closed.
 func (p *appliedIndex) wait(ctx context.Context, index uint64, stopped <-chan struct{}) error {
 	p.mu.Lock()
 	if p.index >= index {

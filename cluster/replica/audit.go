@@ -19,8 +19,9 @@ type auditLog interface {
 	Note(r audit.Record)
 }
 
-// openAudit opens the node's audit, if it keeps one. An audit that can't be written
-// ends the node, unless it is a spare one: what it would do could not be told.
+// openAudit opens the audit log, if one is configured. A write failure stops the
+// node, because its changes would go unrecorded, unless the audit log is
+// best-effort (AuditSpare).
 func (r *Replica) openAudit() error {
 	if r.config.AuditDir == "" {
 		return nil
@@ -54,15 +55,15 @@ func (r *Replica) closeAudit() error {
 	return r.audit.Close()
 }
 
-// auditEntry has an entry written that was applied. The audit's errors here are told
-// to the node by its Failed.
+// auditEntry queues an applied entry for the audit log. Errors reach the node
+// through audit.Options.Failed.
 func (r *Replica) auditEntry(l *raft.Log, results []fsm.Result) {
 	if r.audit != nil && (len(results) > 0 || fsm.KindOf(l.Data) == fsm.KindJoinToken) {
 		_ = r.audit.Add(audit.Entry{Index: l.Index, Term: l.Term, Data: l.Data, Results: results})
 	}
 }
 
-// auditMembers has a change of the members written.
+// auditMembers queues a membership change for the audit log.
 func (r *Replica) auditMembers(l *raft.Log) {
 	if r.audit == nil || l.Type != raft.LogConfiguration {
 		return
@@ -78,35 +79,35 @@ func (r *Replica) auditMembers(l *raft.Log) {
 	_ = r.audit.Add(e)
 }
 
-// requestsPerSecond bounds how many requests are noted in the long run, and requestsAtOnce at one
-// time: who asks in vain all the time does not fill the audit.
+// These limit the rate of audited requests, so that a client that keeps failing
+// cannot fill the audit log.
 const (
-	requestsPerSecond = 10
-	requestsAtOnce    = 100
-	// requestBytesMax bounds what one says of its path.
-	requestBytesMax = 256
+	auditRequestRate  = 10
+	auditRequestBurst = 100
+	// maxAuditRequestBytes limits the length of a request's description.
+	maxAuditRequestBytes = 256
 )
 
-// NoteRequest has the audit say what somebody asked this node for that is not in the log.
+// NoteRequest audits a request to this node that does not appear in the Raft log.
 func (r *Replica) NoteRequest(o fsm.Origin, what, outcome string) {
-	if r.audit == nil || !r.requests.Allow() {
+	if r.audit == nil || !r.auditLimiter.Allow() {
 		return
 	}
 	r.audit.Note(audit.Record{
 		Time: time.Now().UTC(), User: o.User, Project: o.Project, System: o.System, Action: o.Action, APIRequest: o.Request,
-		Client: o.Client, GlobalRequest: o.GlobalRequest, Ops: []string{what[:min(len(what), requestBytesMax)]}, Outcome: outcome,
+		Client: o.Client, GlobalRequest: o.GlobalRequest, Ops: []string{what[:min(len(what), maxAuditRequestBytes)]}, Outcome: outcome,
 	})
 }
 
-// auditRestored notes that a snapshot replaced the state.
+// auditRestored records that a snapshot replaced the state.
 func (r *Replica) auditRestored(index uint64) {
 	if r.audit != nil {
 		_ = r.audit.Restored(index)
 	}
 }
 
-// auditThrough returns once all up to an index is in the audit, on disk.
-func (r *Replica) auditThrough(index uint64) error {
+// syncAudit blocks until the audit log is durable up to index.
+func (r *Replica) syncAudit(index uint64) error {
 	if r.audit == nil {
 		return nil
 	}

@@ -9,23 +9,25 @@ import (
 	"github.com/treenode/treenode/cluster/signal"
 )
 
-// CommitRest is how long a leader waits for the next entry, which tells followers what is
-// committed, before it tells them by itself: longer than clients take to come again.
+// CommitRest is how long a leader waits for another entry to carry the commit index
+// to the followers, before it sends the index on its own. It is longer than a busy
+// client takes to send its next request.
 const CommitRest = 4 * time.Millisecond
 
-// tellCommits has the followers know soon what this leader has committed, until the context
-// ends with its term: those who read or watch at one would wait for the next entry.
-func (r *Replica) tellCommits(ctx context.Context, term uint64) {
-	rest := time.NewTimer(0)
-	defer rest.Stop()
+// notifyCommits sends the commit index to the followers promptly, until ctx is
+// canceled at the end of the term. Otherwise readers and watchers on a follower
+// would have to wait for the next entry.
+func (r *Replica) notifyCommits(ctx context.Context, term uint64) {
+	delay := time.NewTimer(0)
+	defer delay.Stop()
 	for {
 		select {
 		case <-r.committed:
-			rest.Reset(CommitRest)
+			delay.Reset(CommitRest)
 			select {
-			case <-rest.C:
+			case <-delay.C:
 				if r.raft.LastIndex() > r.raft.CommitIndex() {
-					continue // an entry is on its way
+					continue // an entry in flight will trigger the next round
 				}
 			case <-r.commitAwaited:
 			case <-ctx.Done():
@@ -41,9 +43,9 @@ func (r *Replica) tellCommits(ctx context.Context, term uint64) {
 	}
 }
 
-// answered is told of a follower's answers.
-func (r *Replica) answered(id raft.ServerID, args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) {
+// observeResponse records a follower's response to AppendEntries.
+func (r *Replica) observeResponse(id raft.ServerID, args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) {
 	if r.followers.Answered(id, args, resp) {
-		signal.Wake(r.commitAwaited) // the commit did not wait for this one
+		signal.Wake(r.commitAwaited) // this follower got the entry after it was committed
 	}
 }

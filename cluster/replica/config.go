@@ -7,48 +7,50 @@ import (
 )
 
 const (
-	// appendEntriesMax is how many entries one message to a follower has.
-	appendEntriesMax = 64
-	// logCacheEntries is how many of the newest entries stay in memory, so that
-	// followers and the state machine seldom read the disk: twice what one message has.
-	logCacheEntries = 2 * appendEntriesMax
-	// SnapshotThreshold is how many entries of the log a snapshot is worth, and
-	// snapshotLook how often that is looked at.
-	SnapshotThreshold = 16384
-	snapshotLook      = 30 * time.Second
+	// maxAppendEntries is the maximum number of entries in one message to a
+	// follower.
+	maxAppendEntries = 64
+	// logCacheEntries is how many recent entries are cached in memory, so that
+	// replication and the state machine rarely read the disk.
+	logCacheEntries = 2 * maxAppendEntries
+	// SnapshotThreshold is the default number of new entries that triggers a
+	// snapshot. snapshotCheckInterval is how often the count is checked.
+	SnapshotThreshold     = 16384
+	snapshotCheckInterval = 30 * time.Second
 )
 
-// Timing are the times that decide how soon a node notices what.
+// Timing holds the timeouts and intervals of a node.
 type Timing struct {
-	// Heartbeat is how long a follower hears nothing before it campaigns (up
-	// to twice that, by chance), Election how long a campaign lasts, Lease how
-	// long a leader that hears of no majority stays one.
+	// Heartbeat is how long a follower waits for the leader before it campaigns,
+	// randomized up to twice that. Election is how long a campaign lasts. Lease is
+	// how long a leader stays in office without contact with a majority.
 	Heartbeat, Election, Lease time.Duration
-	// Commit is how often a leader repeats to quiet followers what is committed. They hear
-	// it sooner the first time; see tellCommits.
+	// Commit is how often a leader repeats the commit index to idle followers. The
+	// first notification is sent sooner; see CommitRest.
 	Commit time.Duration
-	// Stall bounds one call to the log store. A leader whose disk hangs leads
-	// for that long; the election comes after.
+	// Stall limits one call to the log store. A leader whose disk hangs stays
+	// leader for that long before an election starts.
 	Stall time.Duration
-	// Scrub is how often all that is on disk is read, to find damage while the
-	// other copies are good.
+	// Scrub is how often all data on disk is read, to find corruption while the
+	// other copies are still good.
 	Scrub time.Duration
-	// Restart is the first pause of Supervise before it opens a failed node
-	// again; each failure doubles it, up to 30 times as long.
+	// Restart is how long Supervise waits before it reopens a failed node. Each
+	// further failure doubles the delay, up to 30 times this value.
 	Restart time.Duration
-	// Request bounds a request whose context has no deadline.
+	// Request is the timeout for a request whose context has no deadline.
 	Request time.Duration
-	// Close bounds the hand-over and drain of Close.
+	// Close limits the leadership transfer and the draining of requests in Close.
 	Close time.Duration
-	// Tie is how long voters that are silent may still break a tie, once two
-	// digests were seen to differ.
+	// Tie is how long to wait for the remaining voters to break a tie, once two
+	// checkpoint digests differ.
 	Tie time.Duration
 }
 
-// DefaultTiming suits a local network. The lease is as long as the heartbeat
-// time-out because heartbeats wait behind a follower's disk flush. A leader's end
-// shows when the last follower of a majority has noticed it, each after one to two
-// time-outs: with two followers after five thirds of one on average.
+// DefaultTiming returns values that suit a local network. The lease equals the
+// heartbeat timeout, because heartbeats queue behind a follower's disk flush. An
+// election succeeds once a majority has noticed the leader's failure. Each follower
+// does so after one to two timeouts, so with two followers it takes 5/3 of a
+// timeout on average.
 func DefaultTiming() Timing {
 	return Timing{
 		Heartbeat: 400 * time.Millisecond, Election: 400 * time.Millisecond, Lease: 400 * time.Millisecond,
@@ -56,22 +58,22 @@ func DefaultTiming() Timing {
 	}
 }
 
-func (c *Config) raft(id string, notify chan<- bool) *raft.Config {
+func (c *Config) raftConfig(id string, notify chan<- bool) *raft.Config {
 	r := raft.DefaultConfig()
 	r.LocalID = raft.ServerID(id)
 	r.HeartbeatTimeout = c.Timing.Heartbeat
 	r.ElectionTimeout = c.Timing.Election
 	r.LeaderLeaseTimeout = c.Timing.Lease
 	r.CommitTimeout = c.Timing.Commit
-	r.MaxAppendEntries = appendEntriesMax
+	r.MaxAppendEntries = maxAppendEntries
 	r.BatchApplyCh = true
-	// A leader that is removed becomes a follower, and the node stops then as any
-	// other that is removed. Raft's own shutdown could not be waited for.
+	// A removed leader becomes a follower, and then stops like any other removed
+	// node. If Raft shut itself down, there would be no way to wait for that.
 	r.ShutdownOnRemove = false
 	r.SnapshotThreshold = c.SnapshotThreshold
-	// Raft looks that often whether a snapshot is due: a small threshold would
-	// say little if it were looked at seldom.
-	r.SnapshotInterval = max(time.Second, min(snapshotLook, snapshotLook*time.Duration(c.SnapshotThreshold)/SnapshotThreshold)) //nolint:gosec // bounded by check
+	// Scale the check interval with the threshold; a small threshold would have
+	// little effect if it were rarely checked.
+	r.SnapshotInterval = max(time.Second, min(snapshotCheckInterval, snapshotCheckInterval*time.Duration(c.SnapshotThreshold)/SnapshotThreshold)) //nolint:gosec // bounded by check
 	r.TrailingLogs = c.TrailingLogs
 	r.NotifyCh = notify
 	r.Logger = c.Logger.Named("raft")

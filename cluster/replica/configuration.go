@@ -10,20 +10,21 @@ import (
 	"github.com/treenode/treenode/cluster/signal"
 )
 
-// Servers are those of the configuration, each where it is reached (see places). The
-// error is an *Error.
+// Servers returns the servers in the configuration, each with its actual address
+// (see addressOverrides). The error is an *errs.Error.
 func (r *Replica) Servers() ([]raft.Server, error) {
 	servers, err := r.Configured()
 	if err != nil {
 		return nil, err
 	}
 	for i, s := range servers {
-		servers[i].Address = r.places.of(s.ID, s.Address)
+		servers[i].Address = r.addresses.resolve(s.ID, s.Address)
 	}
 	return servers, nil
 }
 
-// Configured are the servers as the configuration has them.
+// Configured returns the servers in the configuration, with their configured
+// addresses.
 func (r *Replica) Configured() ([]raft.Server, error) {
 	future := r.raft.GetConfiguration()
 	if err := future.Error(); err != nil {
@@ -38,7 +39,8 @@ func (r *Replica) IsMember() bool {
 	return err == nil && len(servers) > 0
 }
 
-// Leader returns the leader's peer address, and whether it is this node.
+// Leader returns the leader's peer address, whether this node is the leader, and
+// whether a leader is known.
 func (r *Replica) Leader() (addr string, self, ok bool) {
 	address, id := r.raft.LeaderWithID()
 	if id == "" {
@@ -47,13 +49,13 @@ func (r *Replica) Leader() (addr string, self, ok bool) {
 	return string(address), string(id) == r.id, true
 }
 
-// LeaderID is the server that leads; empty while that is not known.
+// LeaderID returns the leader's Raft ID, or "" if it is unknown.
 func (r *Replica) LeaderID() raft.ServerID {
 	_, id := r.raft.LeaderWithID()
 	return id
 }
 
-// IsSelf reports whether a server is this one.
+// IsSelf reports whether s is this server.
 func (r *Replica) IsSelf(s raft.Server) bool { return string(s.ID) == r.id }
 
 // HasMember reports whether a node is in the configuration.
@@ -62,12 +64,12 @@ func (r *Replica) HasMember(nodeID string) bool {
 	return err == nil && slices.ContainsFunc(servers, func(s raft.Server) bool { return peer.NodeOf(string(s.ID)) == nodeID })
 }
 
-// MemberAt is the node id of the member with an address, or empty.
+// MemberAt returns the node ID of the member at addr, or "" if there is none.
 func (r *Replica) MemberAt(addr string) string {
 	if !signal.Closed(r.opened) {
 		return ""
 	}
-	servers, _ := r.Servers() // none where that fails
+	servers, _ := r.Servers() // nil on error
 	for _, s := range servers {
 		if string(s.Address) == addr {
 			return peer.NodeOf(string(s.ID))
@@ -76,7 +78,7 @@ func (r *Replica) MemberAt(addr string) string {
 	return ""
 }
 
-// LookUp finds a member by server or node id, and counts the voters.
+// LookUp finds a member by Raft ID or node ID, and counts the voters.
 func (r *Replica) LookUp(id string) (found raft.Server, voters int, err error) {
 	servers, err := r.Servers()
 	if err != nil {
@@ -96,7 +98,7 @@ func (r *Replica) LookUp(id string) (found raft.Server, voters int, err error) {
 	return found, voters, nil
 }
 
-// configurationApplied notices when this server is no longer a member.
+// configurationApplied stops the node if it has been removed from the cluster.
 func (r *Replica) configurationApplied(c raft.Configuration) {
 	signal.Wake(r.membersChanged)
 	if slices.ContainsFunc(c.Servers, r.IsSelf) {
@@ -104,11 +106,11 @@ func (r *Replica) configurationApplied(c raft.Configuration) {
 		return
 	}
 	if !r.member.Load() {
-		return // from before it joined
+		return // this configuration predates the join
 	}
 	go func() {
 		<-r.opened
-		if servers, err := r.Servers(); err != nil || !slices.ContainsFunc(servers, r.IsSelf) { // else it was taken in again
+		if servers, err := r.Servers(); err != nil || !slices.ContainsFunc(servers, r.IsSelf) { // otherwise it has been added again
 			r.Stop(ErrRemoved)
 		}
 	}()

@@ -1,14 +1,16 @@
-// Package replica is this server's copy of the state: its log, its snapshots, the machine
-// that applies them, and hashicorp/raft, which nobody else calls.
+// Package replica is this server's copy of the state: its log, its snapshots, the
+// state machine, and hashicorp/raft, which no other package drives.
 //
-// New makes it, Open opens what is on disk, Start starts Raft. Raft restores the state and
-// applies entries before Start returns, so all that the hooks need has to exist by then, and
-// the peer port may serve only afterwards.
+// Call New, then Open to open the files on disk, then Start to start Raft. Raft
+// restores the state and applies entries before Start returns. So everything that
+// the hooks need must exist before Start, and the peer port may serve only after
+// it.
 //
-// An index counts as applied once the audit, the feed and the hooks have it: whoever waited
-// for it finds all that it changed.
+// An index counts as applied once the audit log, the feed and the hooks have
+// received it, so a caller that waited for the index sees all its effects.
 //
-// Stop closes the peer port first, so that others can lead however slow this disk is. It
-// notes damage before Failed closes, since whoever opens the directory again looks for the
-// note. Close waits for all who write into the directory before it gives it free.
+// Stop closes the peer port first, so that another node can become leader however
+// slow this disk is. It records corruption before it closes Failed, because the
+// next process to open the directory checks for that record. Close waits for all
+// writers to the directory before it releases the directory.
 package replica

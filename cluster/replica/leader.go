@@ -11,28 +11,29 @@ import (
 	"github.com/treenode/treenode/cluster/signal"
 )
 
-// Term is a term that this node leads and has committed an entry in.
-// From then on its commit index covers everything acknowledged by leaders
-// before it (Raft dissertation, section 6.4), and every later index of the
-// term reaches the state machine.
+// Term is a term in which this node is the leader and has committed an entry. From
+// then on, its commit index covers everything that earlier leaders acknowledged
+// (Raft dissertation, section 6.4), and every later index of the term reaches the
+// state machine.
 type Term struct{ Number uint64 }
 
-// ErrNotLeader is said where a term is needed that this node leads.
+// ErrNotLeader is returned by operations that require confirmed leadership.
 var ErrNotLeader = errors.New("this node does not lead, or not yet surely")
 
-// Leads is the term that this node leads, nil unless it surely does.
-func (r *Replica) Leads() *Term { return r.leads.Load() }
+// Leads returns the current term if this node's leadership is confirmed, and
+// otherwise nil.
+func (r *Replica) Leads() *Term { return r.leaderTerm.Load() }
 
-// watchLeadership follows Raft's notices of winning and losing. They must be
-// taken at once: Raft waits for it.
-func (r *Replica) watchLeadership(notices <-chan bool) {
+// watchLeadership handles Raft's notifications of gaining and losing leadership. It
+// must receive them promptly, because Raft blocks on the channel.
+func (r *Replica) watchLeadership(notifyCh <-chan bool) {
 	cancel := func() {}
 	defer func() { cancel() }()
 	for {
 		select {
-		case leads := <-notices:
+		case leads := <-notifyCh:
 			cancel()
-			r.leads.Store(nil)
+			r.leaderTerm.Store(nil)
 			if leads {
 				ctx, end := context.WithCancel(context.Background())
 				cancel = end
@@ -44,25 +45,26 @@ func (r *Replica) watchLeadership(notices <-chan bool) {
 	}
 }
 
-// Confirm is told that the first entry of a term is committed, with the context that Lead
-// got. It returns nil where this node leads no more, or another term.
+// Confirm records that the first entry of term is committed. ctx must be the
+// context that was passed to Hooks.Lead. Confirm returns nil if this node is no
+// longer the leader of that term.
 func (r *Replica) Confirm(ctx context.Context, term uint64) *Term {
 	if r.raft.State() != raft.Leader || r.raft.CurrentTerm() != term {
 		return nil
 	}
 	l := &Term{term}
-	r.leads.Store(l)
-	if ctx.Err() != nil { // lost meanwhile: watchLeadership cleared it before
-		r.leads.CompareAndSwap(l, nil)
+	r.leaderTerm.Store(l)
+	if ctx.Err() != nil { // leadership was lost before the Store above
+		r.leaderTerm.CompareAndSwap(l, nil)
 		return nil
 	}
 	r.leaderChanged.Send()
-	go r.tellCommits(ctx, term)
+	go r.notifyCommits(ctx, term)
 	return l
 }
 
-// LeaderChanged returns a channel that closes at the next change of who leads, or of what
-// this node knows of it. Take it before you look.
+// LeaderChanged returns a channel that is closed when the leader, or this node's
+// knowledge of it, next changes. Get the channel before checking the leader.
 func (r *Replica) LeaderChanged() <-chan struct{} { return r.leaderChanged.Wait() }
 
 // observeLeader wakes waiters at every change of leader.
@@ -70,7 +72,7 @@ func (r *Replica) observeLeader() {
 	changes := make(chan raft.Observation, 16)
 	observer := raft.NewObserver(changes, false, func(o *raft.Observation) bool {
 		now, ok := o.Data.(raft.LeaderObservation)
-		if ok && now.LeaderID != "" { // here, where none is dropped
+		if ok && now.LeaderID != "" { // count here, because the channel may drop observations
 			r.observe(event.Event{Kind: event.Leader})
 		}
 		return ok
@@ -89,24 +91,24 @@ func (r *Replica) observeLeader() {
 	}()
 }
 
-// sendsTo reports whether this node leads in a term, and replicates to a server at
-// an address.
-func (r *Replica) sendsTo(term uint64, id raft.ServerID, addr raft.ServerAddress) bool {
+// replicatesTo reports whether this node is the leader of term and has the server
+// id configured at addr.
+func (r *Replica) replicatesTo(term uint64, id raft.ServerID, addr raft.ServerAddress) bool {
 	if !signal.Closed(r.opened) {
-		return false // r.raft is not there yet
+		return false // r.raft is not set yet
 	}
 	servers, err := r.Configured()
 	return err == nil && r.raft.State() == raft.Leader && r.raft.CurrentTerm() == term &&
 		slices.ContainsFunc(servers, func(s raft.Server) bool { return s.ID == id && s.Address == addr })
 }
 
-// leadsOthers reports whether this node leads and commits nothing alone, as
-// Raft has it at this moment: then it may send entries on while its own disk
-// writes them (see logstore.Ahead). A change of the voters is itself an entry
-// that is not sent ahead, so that the answer can't be out of date.
-func (r *Replica) leadsOthers() bool {
+// leadsOtherVoters reports whether this node is currently the leader and cannot
+// commit on its own. If so, it may replicate entries while its own disk is still
+// writing them (see logstore.Ahead). The result cannot be stale, because a change
+// of voters is itself an entry, and is never sent ahead.
+func (r *Replica) leadsOtherVoters() bool {
 	if !signal.Closed(r.opened) {
-		return false // r.raft is not there yet
+		return false // r.raft is not set yet
 	}
 	if r.raft.State() != raft.Leader {
 		return false
@@ -121,10 +123,11 @@ func (r *Replica) leadsOthers() bool {
 	return err == nil && voters > 1
 }
 
-// mayVote reports whether Raft may cast a vote: this server was in a
-// configuration, or is pledged to one that is about to begin, and has its seat. From then on its
-// log has the removal of the server whose place it takes, and it votes for
-// nobody whose log has not.
+// mayVote reports whether Raft may cast a vote. The server must be cleared to vote,
+// and must be in the configuration or pledged to a cluster that is about to
+// bootstrap. Once it is in the configuration, its log contains the removal of any
+// server that it replaces, so it never votes for a candidate whose log lacks that
+// removal.
 func (r *Replica) mayVote() bool {
 	select {
 	case <-r.opened:

@@ -16,30 +16,31 @@ import (
 	"github.com/treenode/treenode/fsm"
 )
 
-// A snapshot of a large state takes seconds of one processor and hundreds of
-// megabytes of disk. It is written in pieces: after each the disk has it, so
-// that no flush of the log ever waits behind more than a piece, and the writer rests,
-// so that requests have most of the processor.
+// A snapshot of a large state takes seconds of CPU time and hundreds of megabytes
+// of disk, so it is written in chunks. Each chunk is synced, so that a log flush
+// never waits for more than one chunk. The writer then pauses, to leave most of the
+// CPU to requests.
 const (
-	persistPiece = 256 << 10
-	// persistRest is how long a rest takes, in times of the piece before it. On
-	// a busy machine a piece takes longer, and so does its rest.
-	persistRest    = 3
-	persistRestMax = 500 * time.Millisecond
+	persistChunkBytes = 256 << 10
+	// persistPauseFactor is the length of a pause, as a multiple of the time that
+	// the preceding chunk took. Pauses thus grow on a busy machine.
+	persistPauseFactor = 3
+	maxPersistPause    = 500 * time.Millisecond
 )
 
-// Raft counts entries, but one entry may hold a thousand commands or providers.
-// What a restart has to apply again is bounded by bytes as well: so many take
-// some seconds, whatever they are.
+// Raft's snapshot threshold counts entries, but one entry may hold a thousand
+// commands or providers. So the replay after a restart is also limited in bytes, to
+// an amount that takes a few seconds regardless of content.
 const (
-	snapshotBytes = 32 << 20
-	snapshotLooks = time.Second
+	snapshotThresholdBytes = 32 << 20
+	sizeCheckInterval      = time.Second
 )
 
-// snapshotBySize takes a snapshot after every snapshotBytes of the log.
+// snapshotBySize takes a snapshot whenever the log has grown by
+// snapshotThresholdBytes.
 func (r *Replica) snapshotBySize() {
-	for range signal.Every(snapshotLooks, r.stopped) {
-		if r.logged.Load()-r.captured.Load() < snapshotBytes {
+	for range signal.Every(sizeCheckInterval, r.stopped) {
+		if r.logged.Load()-r.loggedAtSnapshotStart.Load() < snapshotThresholdBytes {
 			continue
 		}
 		if err := r.Snapshot(); err != nil && r.Usable() == nil {
@@ -48,27 +49,27 @@ func (r *Replica) snapshotBySize() {
 	}
 }
 
-// To execute entries again takes about as long as to write startShare times their bytes
-// as a snapshot.
+// Replaying entries takes about as long as writing a snapshot of replayCostFactor
+// times their size.
 const (
-	startShare = 32
-	startBytes = 1 << 20 // fewer are executed at once
+	replayCostFactor = 32
+	minReplayBytes   = 1 << 20 // less than this replays almost instantly
 )
 
-// ShortenStart writes a snapshot, without rests, if the next start would otherwise spend
-// more time on executing the log again. Call it before Close, once others lead. Where it
-// fails, or the context ends, the next start only takes longer.
+// ShortenStart writes an unthrottled snapshot if that takes less time than
+// replaying the log at the next start would. Call it before Close, after handing
+// over leadership. If it fails or ctx ends, the next start just takes longer.
 func (r *Replica) ShortenStart(ctx context.Context) {
-	late := func() bool {
-		behind := r.logged.Load() - r.kept.Load()
-		return behind > startBytes && behind*startShare > uint64(max(r.snapshots.Newest().Bytes, 0))
+	worthwhile := func() bool {
+		replayBytes := r.logged.Load() - r.loggedAtLastSnapshot.Load()
+		return replayBytes > minReplayBytes && replayBytes*replayCostFactor > uint64(max(r.snapshots.Newest().Bytes, 0))
 	}
-	if r.Usable() != nil || !late() {
+	if r.Usable() != nil || !worthwhile() {
 		return
 	}
-	r.hurry.Do(func() { close(r.hurried) })
+	r.unthrottleOnce.Do(func() { close(r.unthrottled) })
 	done := make(chan error, 1)
-	go func() { done <- r.Snapshot() }() // after the one that is being written
+	go func() { done <- r.Snapshot() }() // runs after any snapshot in progress
 	var err error
 	select {
 	case err = <-done:
@@ -80,87 +81,89 @@ func (r *Replica) ShortenStart(ctx context.Context) {
 	}
 }
 
-// captured is one version of the state, to be written.
-type captured struct {
+// fsmSnapshot is a version of the state that is to be written as a snapshot.
+type fsmSnapshot struct {
 	view   *fsm.View
 	r      *Replica
-	logged uint64 // when it was captured
+	logged uint64 // Replica.logged at the time of capture
 }
 
 // Persist implements raft.FSMSnapshot.
-func (c captured) Persist(sink raft.SnapshotSink) error {
-	begun := time.Now()
+func (c fsmSnapshot) Persist(sink raft.SnapshotSink) error {
+	start := time.Now()
 	bytes, err := c.persist(sink)
-	c.r.observe(event.Event{Kind: event.Snapshot, Took: time.Since(begun), Count: bytes, Err: err})
+	c.r.observe(event.Event{Kind: event.Snapshot, Took: time.Since(start), Count: bytes, Err: err})
 	return err
 }
 
-func (c captured) persist(sink raft.SnapshotSink) (bytes int, err error) {
-	// Raft may drop the entries that the snapshot covers.
-	if err := c.r.auditThrough(c.view.Index); err != nil {
+func (c fsmSnapshot) persist(sink raft.SnapshotSink) (bytes int, err error) {
+	// Raft may drop the entries that the snapshot covers, so audit them first.
+	if err := c.r.syncAudit(c.view.Index); err != nil {
 		return 0, errors.Join(err, sink.Cancel())
 	}
-	// Raft does not hand its file out. Any descriptor of a file flushes it.
+	// Raft does not expose its file, but syncing any descriptor of a file flushes
+	// it.
 	file, err := os.OpenFile(snapstore.Unfinished(c.r.config.DataDir, sink.ID()), os.O_WRONLY, 0)
 	if err != nil {
 		return 0, errors.Join(err, sink.Cancel())
 	}
-	p := &paced{to: sink, stopped: c.r.stopped, hurried: c.r.hurried, began: time.Now(), flush: file.Sync}
+	p := &throttledWriter{w: sink, stopped: c.r.stopped, unthrottled: c.r.unthrottled, chunkStart: time.Now(), flush: file.Sync}
 	if err := errors.Join(c.view.WriteSnapshot(p), file.Close()); err != nil {
 		return 0, errors.Join(err, sink.Cancel())
 	}
 	if err := sink.Close(); err != nil {
 		return p.total, err
 	}
-	c.r.kept.Store(c.logged)
+	c.r.loggedAtLastSnapshot.Store(c.logged)
 	return p.total, nil
 }
 
 // Release implements raft.FSMSnapshot.
-func (captured) Release() {}
+func (fsmSnapshot) Release() {}
 
-// paced writes in pieces, and ends early when the node stops.
-type paced struct {
-	to      io.Writer
-	flush   func() error
-	stopped <-chan struct{}
-	hurried <-chan struct{} // closed when there are no rests any more
-	size    int             // of the piece
-	total   int
-	began   time.Time
+// throttledWriter flushes and pauses after each chunk. It fails once the node
+// stops.
+type throttledWriter struct {
+	w           io.Writer
+	flush       func() error
+	stopped     <-chan struct{}
+	unthrottled <-chan struct{} // closed to disable the pauses
+	chunkBytes  int             // written since the last flush
+	total       int
+	chunkStart  time.Time
 }
 
-func (p *paced) Write(b []byte) (int, error) {
-	n, err := p.to.Write(b)
+func (p *throttledWriter) Write(b []byte) (int, error) {
+	n, err := p.w.Write(b)
 	p.total += n
-	if p.size += n; err != nil || p.size < persistPiece {
+	if p.chunkBytes += n; err != nil || p.chunkBytes < persistChunkBytes {
 		return n, err
 	}
 	if err := p.flush(); err != nil {
 		return n, err
 	}
-	rest := time.NewTimer(min(persistRest*time.Since(p.began), persistRestMax))
-	defer rest.Stop()
+	pause := time.NewTimer(min(persistPauseFactor*time.Since(p.chunkStart), maxPersistPause))
+	defer pause.Stop()
 	select {
-	case <-rest.C:
-	case <-p.hurried:
+	case <-pause.C:
+	case <-p.unthrottled:
 	case <-p.stopped:
 	}
 	if signal.Closed(p.stopped) {
 		return n, ErrClosed
 	}
-	p.size, p.began = 0, time.Now()
+	p.chunkBytes, p.chunkStart = 0, time.Now()
 	return n, nil
 }
 
-// Digest is the SHA-256 of a state in its canonical form. It walks everything, and rests in
-// between as the writer of a snapshot does. The error says that the node stops.
+// Digest returns the SHA-256 of a state in its canonical form. It walks the whole
+// state, throttled like a snapshot. It fails only if the node stops.
 func (r *Replica) Digest(v *fsm.View) ([32]byte, error) {
-	return v.DigestThrough(&paced{to: io.Discard, flush: func() error { return nil }, stopped: r.stopped, began: time.Now()})
+	return v.DigestThrough(&throttledWriter{w: io.Discard, flush: func() error { return nil }, stopped: r.stopped, chunkStart: time.Now()})
 }
 
-// Snapshot writes a snapshot now and drops the log entries it covers but for
-// the trailing ones. It returns nil if there is nothing new to write.
+// Snapshot writes a snapshot now, and drops the log entries that it covers except
+// for the trailing ones. It returns nil if there is nothing new to write.
 func (r *Replica) Snapshot() error {
 	if err := r.raft.Snapshot().Error(); err != nil && !errors.Is(err, raft.ErrNothingNewToSnapshot) {
 		return errs.New(errs.Internal, err, "no snapshot was written")

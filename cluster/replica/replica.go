@@ -25,8 +25,8 @@ import (
 	"github.com/treenode/treenode/fsm/tree"
 )
 
-// Config is what a replica needs of cluster.Config, where the fields are described. None
-// is optional but those that are nil for nothing.
+// Config is the part of cluster.Config that a replica needs; see there for the
+// fields. All are required, except those for which nil means none.
 type Config struct {
 	NodeID, DataDir string
 	Network         peer.Network
@@ -47,78 +47,79 @@ type Config struct {
 	AuditSpare     bool
 }
 
-// Hooks are what a replica tells its owner, and asks. Applied and Restored are called
-// from the goroutine that applies, also before Start has returned.
+// Hooks connect a replica to its owner. Applied and Restored are called from the
+// goroutine that applies entries, possibly before Start has returned.
 type Hooks struct {
-	// Applied is told of each entry that changed the state, before anybody who waits for
-	// its index.
+	// Applied is called for each entry that changed the state, before any waiter
+	// for its index is woken.
 	Applied func(index uint64, entry []byte)
 	// Restored is called when a snapshot has replaced the state.
 	Restored func()
-	// Lead is called, on a goroutine of its own, when this node has won an election. The
-	// context ends with the leadership. It commits the term's first entry and then calls
-	// Confirm.
+	// Lead is called in its own goroutine when this node wins an election. The
+	// context is canceled when leadership ends. Lead must commit the term's first
+	// entry and then call Confirm.
 	Lead func(context.Context)
-	// Seated is closed once this server may vote and take entries.
+	// Seated is closed once this server may vote and accept entries.
 	Seated <-chan struct{}
 }
 
-// Replica is this server's copy of the state. All methods may be called concurrently,
-// those that touch Raft once Start has returned.
+// Replica is this server's copy of the state. It is safe for concurrent use.
+// Methods that use Raft may be called only after Start has returned.
 type Replica struct {
 	config Config
 	hooks  Hooks
 	owner  *datadir.Owner
-	id     string // in Raft's configuration
+	id     string // Raft ID
 	log    hclog.Logger
 
 	machine *fsm.Machine
-	audit   auditLog // nil if none is kept
-	// requests bounds what the audit says of requests.
-	requests *rate.Limiter
-	feed     *feed.Feed
-	raft     *raft.Raft
-	store    *logstore.Store
-	ahead    *logstore.Ahead
-	applied  appliedIndex
+	audit   auditLog // nil if auditing is off
+	// auditLimiter limits the rate of NoteRequest.
+	auditLimiter *rate.Limiter
+	feed         *feed.Feed
+	raft         *raft.Raft
+	store        *logstore.Store
+	ahead        *logstore.Ahead
+	applied      appliedIndex
 
-	followers raftfix.Followers
-	transport raftfix.Transport
-	places    places
-	unhanded  unhanded
-	snapshots *snapstore.Store
-	// committed has an element after an entry was applied, commitAwaited while somebody
-	// at a follower waits to read what this node has committed.
+	followers       raftfix.Followers
+	transport       raftfix.Transport
+	addresses       addressOverrides
+	failedTransfers failedTransfers
+	snapshots       *snapstore.Store
+	// committed is signaled after an entry is applied. commitAwaited is signaled
+	// when a reader on a follower is waiting for this node's commit index.
 	committed, commitAwaited chan struct{}
 	membersChanged           chan struct{}
 
-	leads         atomic.Pointer[Term]
+	leaderTerm    atomic.Pointer[Term]
 	leaderChanged signal.Broadcast
 
-	// logged counts the bytes of applied entries; captured is what it was when
-	// the newest snapshot was begun, and kept when the newest that is there was.
-	logged, captured, kept atomic.Uint64
-	hurried                chan struct{} // closed when snapshots take no rests any more
-	hurry                  sync.Once
+	// logged counts the bytes of applied entries. The other two hold its value at
+	// the capture of the most recently started and most recently completed
+	// snapshot.
+	logged, loggedAtSnapshotStart, loggedAtLastSnapshot atomic.Uint64
+	unthrottled                                         chan struct{} // closed to stop throttling snapshots
+	unthrottleOnce                                      sync.Once
 
-	opened    chan struct{} // closed once raft is set
-	member    atomic.Bool   // seen in an applied configuration
-	stopOnce  sync.Once
-	stopped   chan struct{}
-	failed    chan struct{}
-	cause     error         // of stopped; set before it closes
-	raftEnded chan struct{} // closed once no goroutine of Raft is left
+	opened   chan struct{} // closed once raft is set
+	member   atomic.Bool   // this server has appeared in an applied configuration
+	stopOnce sync.Once
+	stopped  chan struct{}
+	failed   chan struct{}
+	cause    error         // why the node stopped; set before stopped is closed
+	raftDone chan struct{} // closed once all of Raft's goroutines have exited
 }
 
-// New makes the replica of a directory's owner. It does nothing yet.
+// New returns the replica for owner's data directory. It opens and starts nothing.
 func New(config Config, owner *datadir.Owner) *Replica {
 	return &Replica{
 		config: config, owner: owner, id: owner.RaftID(),
 		log:     config.Logger.With("node", config.NodeID),
-		machine: fsm.New(config.StepHook), requests: rate.NewLimiter(requestsPerSecond, requestsAtOnce),
+		machine: fsm.New(config.StepHook), auditLimiter: rate.NewLimiter(auditRequestRate, auditRequestBurst),
 		feed:   feed.New(0),
 		opened: make(chan struct{}), stopped: make(chan struct{}), failed: make(chan struct{}),
-		raftEnded: make(chan struct{}), hurried: make(chan struct{}),
+		raftDone: make(chan struct{}), unthrottled: make(chan struct{}),
 		membersChanged: make(chan struct{}, 1), committed: make(chan struct{}, 1), commitAwaited: make(chan struct{}, 1),
 	}
 }
@@ -129,8 +130,8 @@ func (r *Replica) observe(e event.Event) {
 	}
 }
 
-// Open opens what is on disk, and reports whether the server has had a log. Close ends it,
-// also after an error.
+// Open opens the files on disk, and reports whether the server has existing Raft
+// state. Call Close afterwards, even if Open fails.
 func (r *Replica) Open() (hasLog bool, err error) {
 	dir := r.config.DataDir
 	path, engine, err := datadir.LogAt(dir, r.config.RaftLog)
@@ -165,7 +166,7 @@ func (r *Replica) Open() (hasLog bool, err error) {
 	if err != nil {
 		return false, errs.New(errs.Internal, err, "log cache")
 	}
-	r.ahead = logstore.NewAhead(cached, r.leadsOthers)
+	r.ahead = logstore.NewAhead(cached, r.leadsOtherVoters)
 	if err := raftfix.BeginAgain(raftfix.Storage{Log: r.store, Stable: r.store, Snapshots: r.snapshots}); err != nil {
 		return false, errs.New(errs.Invalid, err, "data directory %s", dir)
 	}
@@ -180,23 +181,24 @@ func (r *Replica) Open() (hasLog bool, err error) {
 func (r *Replica) Start(hooks Hooks) error {
 	r.hooks = hooks
 	r.config.Network.SetServer(r.id)
-	// The store and the snapshots tell the node of damage by themselves.
+	// The log and snapshot stores report corruption to the node themselves.
 	storage := raftfix.Storage{Log: r.ahead, Stable: r.store, Snapshots: r.snapshots, Failed: r.Stop, MayVote: r.mayVote}
 	r.transport = raftfix.NewTransport(r.config.Network, r.config.Timing.Stall, r.log, raftfix.Hooks{
-		Written: r.ahead.Written, Sends: r.sendsTo, Stopped: r.stopped, Seated: hooks.Seated, Place: r.places.of, Answered: r.answered,
+		Written: r.ahead.Written, Sends: r.replicatesTo, Stopped: r.stopped, Seated: hooks.Seated, Place: r.addresses.resolve, Answered: r.observeResponse,
 		HandOver: r.config.Timing.Election,
 	})
-	// Raft closes it only if it starts, and ends: one that met damage may hang for ever.
+	// Raft closes the transport only after a successful start and shutdown, and it
+	// may hang forever after corruption.
 	go func() {
 		<-r.stopped
 		_ = r.transport.Close() // never fails
 	}()
-	notices := make(chan bool, 16)
-	library := r.config.raft(r.id, notices)
-	library.Logger = raftfix.Quiet(library.Logger, r.stopped)
-	started, err := raftfix.Start(library, adapter{r}, storage, r.transport)
+	notifyCh := make(chan bool, 16)
+	raftConfig := r.config.raftConfig(r.id, notifyCh)
+	raftConfig.Logger = raftfix.Quiet(raftConfig.Logger, r.stopped)
+	started, err := raftfix.Start(raftConfig, fsmAdapter{r}, storage, r.transport)
 	r.raft = started
-	if err == nil && r.Failure() != nil { // Raft took an older snapshot instead
+	if err == nil && r.Failure() != nil { // Raft fell back on an older snapshot
 		err = raftfix.ErrNoStart
 	}
 	if err != nil {
@@ -204,14 +206,14 @@ func (r *Replica) Start(hooks Hooks) error {
 	}
 	close(r.opened)
 	r.observeLeader()
-	go r.watchLeadership(notices)
+	go r.watchLeadership(notifyCh)
 	go r.scrub()
 	go r.snapshotBySize()
 	return nil
 }
 
-// openFailure is why the node does not open: what it was stopped for meanwhile,
-// if it was.
+// openFailure returns the error for a failed Open or Start. If the node was stopped
+// meanwhile, that cause takes precedence over err.
 func (r *Replica) openFailure(err error) error {
 	if cause := r.Failure(); cause != nil {
 		err = cause
@@ -223,11 +225,11 @@ func (r *Replica) openFailure(err error) error {
 	return errs.New(code, err, "data directory %s", r.config.DataDir)
 }
 
-// Close ends Raft, waits for others who write into the directory, and closes what Open has
-// opened. It is called once, after Stop.
-func (r *Replica) Close(others func()) error {
-	err := r.endRaft()
-	others()
+// Close shuts Raft down, calls waitForWriters to wait for other writers to the
+// directory, and closes what Open opened. Call it once, after Stop.
+func (r *Replica) Close(waitForWriters func()) error {
+	err := r.shutdownRaft()
+	waitForWriters()
 	if r.ahead != nil {
 		r.ahead.Close()
 	}

@@ -13,8 +13,9 @@ import (
 	"github.com/treenode/treenode/transport/raftnet"
 )
 
-// alone starts the only server of a cluster. The context is that of its term.
-func alone(t *testing.T) (*Replica, context.Context) {
+// startSingleNode starts a one-server cluster. It returns the context of the
+// leader's term.
+func startSingleNode(t *testing.T) (*Replica, context.Context) {
 	t.Helper()
 	network, err := raftnet.Listen(raftnet.Config{Listen: clustertest.FreeAddr(t), Logger: hclog.NewNullLogger()})
 	if err != nil {
@@ -31,7 +32,7 @@ func alone(t *testing.T) (*Replica, context.Context) {
 	}, datadir.NewOwner(dir, id))
 	t.Cleanup(func() {
 		r.Stop(ErrClosed)
-		err := r.Close(func() { // others may write until here, and nobody else has the directory yet
+		err := r.Close(func() { // the log must still be open and locked, and Raft already shut down
 			if _, err := r.store.LastIndex(); err != nil || r.State() != raft.Shutdown {
 				t.Errorf("Raft is %s, the log says %v", r.State(), err)
 			}
@@ -57,9 +58,10 @@ func alone(t *testing.T) (*Replica, context.Context) {
 	return r, <-leads
 }
 
-// An entry has its place in the log when Append returns, whoever waits for it first.
-func TestAppendKeepsTheOrder(t *testing.T) {
-	r, _ := alone(t)
+// An entry's position in the log is fixed when Append returns, regardless of the
+// order of waiting.
+func TestAppendPreservesOrder(t *testing.T) {
+	r, _ := startSingleNode(t)
 	var waits []func() (Applied, error)
 	for range 20 {
 		waits = append(waits, r.Append(fsm.EncodeBatch(1, nil)))
@@ -74,9 +76,9 @@ func TestAppendKeepsTheOrder(t *testing.T) {
 	}
 }
 
-// A term that ended while its first entry was committed is led by nobody here.
-func TestEndedTermIsNotLed(t *testing.T) {
-	r, ctx := alone(t)
+// A term that ended while its first entry was being committed is not confirmed.
+func TestConfirmRejectsEndedTerm(t *testing.T) {
+	r, ctx := startSingleNode(t)
 	term := r.CurrentTerm()
 	ended, end := context.WithCancel(ctx)
 	end()

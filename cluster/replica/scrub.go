@@ -7,8 +7,8 @@ import (
 	"github.com/treenode/treenode/cluster/event"
 )
 
-// scrub reads node.json, the whole log and the snapshots once in a while, so that damage
-// is found while the other copies are good.
+// scrub periodically reads node.json, the whole log and the snapshots, so that
+// corruption is found while the other copies are still good.
 func (r *Replica) scrub() {
 	ctx, cancel := context.WithCancel(context.Background())
 	go func() {
@@ -16,7 +16,7 @@ func (r *Replica) scrub() {
 		cancel()
 	}()
 	for ctx.Err() == nil {
-		begun := time.Now()
+		start := time.Now()
 		err := r.owner.Check()
 		if err == nil {
 			err = r.store.Scrub(ctx, func(uint64) error { return nil })
@@ -25,7 +25,7 @@ func (r *Replica) scrub() {
 			err = r.snapshots.Scrub(ctx)
 		}
 		if ctx.Err() == nil {
-			r.observe(event.Event{Kind: event.Scrub, Took: time.Since(begun), Err: err})
+			r.observe(event.Event{Kind: event.Scrub, Took: time.Since(start), Err: err})
 		}
 		if err != nil && ctx.Err() == nil {
 			r.Stop(err)

@@ -17,55 +17,61 @@ import (
 	"github.com/treenode/treenode/fsm/tree"
 )
 
-// What a server knows of its own copy without asking anybody.
+// The methods in this file report local state, without contacting other nodes.
 
-// View is the state as it is now.
+// View returns the current state.
 func (r *Replica) View() *fsm.View { return r.machine.View() }
 
-// Feed has the newest changes.
+// Feed returns the feed of recent changes.
 func (r *Replica) Feed() *feed.Feed { return r.feed }
 
-// State is Raft's.
+// State returns the server's Raft role.
 func (r *Replica) State() raft.RaftState { return r.raft.State() }
 
-// CurrentTerm is Raft's.
+// CurrentTerm returns Raft's current term.
 func (r *Replica) CurrentTerm() uint64 { return r.raft.CurrentTerm() }
 
-// CommitIndex is Raft's.
+// CommitIndex returns Raft's commit index.
 func (r *Replica) CommitIndex() uint64 { return r.raft.CommitIndex() }
 
-// LastIndex is that of the newest entry, which may be on its way to the disk.
+// LastIndex returns the index of the newest entry, which may not be on disk yet.
 func (r *Replica) LastIndex() uint64 { return r.raft.LastIndex() }
 
-// FirstIndex is that of the oldest entry that the log has; 0 for none.
+// FirstIndex returns the index of the oldest entry in the log, or 0 if the log is
+// empty.
 func (r *Replica) FirstIndex() uint64 {
 	first, _ := r.store.Range()
 	return first
 }
 
-// NewestSnapshot is the newest that this process has written or found.
+// NewestSnapshot describes the newest snapshot that this process has written or
+// found.
 func (r *Replica) NewestSnapshot() snapstore.Stats { return r.snapshots.Newest() }
 
-// Follower is what this node has heard of one while it led in a term.
+// Follower returns a follower's progress, as this node observed it as the leader of
+// term.
 func (r *Replica) Follower(term uint64, id raft.ServerID) (raftfix.Follower, bool) {
 	return r.followers.Of(term, id)
 }
 
-// AwaitCommits has the followers told soon what is committed: somebody there waits for it.
+// AwaitCommits sends the commit index to the followers without delay, because a
+// reader there is waiting for it.
 func (r *Replica) AwaitCommits() { signal.Wake(r.commitAwaited) }
 
-// MembersChanged has an element after a configuration was applied. One goroutine listens.
+// MembersChanged returns a channel that is signaled after a configuration is
+// applied. Only one goroutine may receive from it.
 func (r *Replica) MembersChanged() <-chan struct{} { return r.membersChanged }
 
-// ErrStopped is the answer to whoever waits when the node stops.
+// ErrStopped is returned to waiters when the node stops.
 var ErrStopped = errors.New("the node is stopping")
 
-// Wait returns once an index is applied here, or with ErrStopped or the context's error.
+// Wait blocks until index is applied locally. It fails with ErrStopped or the
+// context's error.
 func (r *Replica) Wait(ctx context.Context, index uint64) error {
 	return r.applied.wait(ctx, index, r.stopped)
 }
 
-// CaughtUp waits until an index is applied, and returns a view that shows it.
+// CaughtUp waits until index is applied, and returns a view that includes it.
 func (r *Replica) CaughtUp(ctx context.Context, index uint64) (*fsm.View, error) {
 	for {
 		if err := r.applied.wait(ctx, index, r.stopped); err != nil {
@@ -77,22 +83,22 @@ func (r *Replica) CaughtUp(ctx context.Context, index uint64) (*fsm.View, error)
 		if err := r.Usable(); err != nil { // it may have halted while we waited
 			return nil, err
 		}
-		// A snapshot that came in between may show less, for a moment.
+		// A snapshot restored meanwhile may briefly lower the index.
 		if v := r.machine.View(); v.Index >= index {
 			return v, nil
 		}
 	}
 }
 
-// NewestTime is that of the newest entry that this node has. After a start there may be
-// some that are not applied yet.
+// NewestTime returns the time of this node's newest entry, including entries that
+// are not yet applied after a start.
 func (r *Replica) NewestTime() tree.Time {
 	newest := r.machine.View().LogTime()
 	first, last := r.store.Range()
 	for index := last; index >= first && index > 0; index-- {
 		var l raft.Log
 		if r.store.GetLog(index, &l) != nil {
-			break // it tells of its failures by itself
+			break // the store reports its own failures
 		}
 		if e, err := fsm.DecodeEntry(l.Data); l.Type == raft.LogCommand && err == nil {
 			return max(newest, e.At)
@@ -101,8 +107,9 @@ func (r *Replica) NewestTime() tree.Time {
 	return newest
 }
 
-// RemembersNow is Remembers for a node that runs. It does not wait for a log that failed
-// with a lock held: the node could not end.
+// RemembersNow is like Remembers, for a running node. It returns when the node
+// stops, even if the log has failed with a lock held; otherwise the node could not
+// shut down.
 func (r *Replica) RemembersNow(c *witness.Claim) error {
 	type outcome struct {
 		claim witness.Claim
@@ -122,7 +129,7 @@ func (r *Replica) RemembersNow(c *witness.Claim) error {
 	}
 }
 
-// Remembers fills in what is on this server's disk.
+// Remembers fills in the term and last entry of c from this server's disk.
 func (r *Replica) Remembers(c *witness.Claim) (err error) {
 	if c.Term, err = r.store.GetUint64([]byte(raftfix.KeyTerm)); err != nil && !errors.Is(err, raftboltdb.ErrKeyNotFound) {
 		return err
@@ -137,16 +144,16 @@ func (r *Replica) Remembers(c *witness.Claim) (err error) {
 		switch err := r.store.GetLog(last, &l); {
 		case err == nil:
 			c.LastIndex, c.LastTerm = l.Index, l.Term
-		case !errors.Is(err, raft.ErrLogNotFound): // cut off meanwhile
+		case !errors.Is(err, raft.ErrLogNotFound): // not found means truncated meanwhile
 			return err
 		}
 	}
 	if r.snapshots.Newest().Index <= c.LastIndex {
 		return nil
 	}
-	kept, err := r.snapshots.List() // reads them: only where the log ends before one
-	if err == nil && len(kept) > 0 && kept[0].Index > c.LastIndex {
-		c.LastIndex, c.LastTerm = kept[0].Index, kept[0].Term
+	snapshots, err := r.snapshots.List() // reads the disk, so only if a snapshot is ahead of the log
+	if err == nil && len(snapshots) > 0 && snapshots[0].Index > c.LastIndex {
+		c.LastIndex, c.LastTerm = snapshots[0].Index, snapshots[0].Term
 	}
 	return err
 }

@@ -12,7 +12,7 @@ import (
 	"github.com/treenode/treenode/fsm"
 )
 
-// Why a node ends, beside what fails it.
+// Reasons for a node to stop, other than a failure of one of its components.
 var (
 	ErrRemoved = errors.New("this node was removed from the cluster")
 	ErrClosed  = errors.New("the node was closed")
@@ -20,8 +20,8 @@ var (
 	errTransferHangs = errors.New("a hand-over of leadership hangs")
 )
 
-// Stop ends the node for a cause. The peer port closes first: a node that
-// can't go on must not hold on to leadership.
+// Stop stops the node with the given cause. It closes the peer port first, because
+// a node that cannot continue must not hold on to leadership.
 func (r *Replica) Stop(cause error) {
 	r.stopOnce.Do(func() {
 		r.cause = cause
@@ -38,7 +38,7 @@ func (r *Replica) Stop(cause error) {
 			switch {
 			case errs.IsGivenUp(cause):
 				level = hclog.Info
-			case errors.Is(cause, ErrRemoved): // somebody did that
+			case errors.Is(cause, ErrRemoved): // an operator's action
 				level = hclog.Warn
 			}
 			r.log.Log(level, "the node has stopped", "cause", cause)
@@ -49,15 +49,16 @@ func (r *Replica) Stop(cause error) {
 	})
 }
 
-// Stopped is closed when the node ends, for whatever cause.
+// Stopped returns a channel that is closed when the node stops for any reason.
 func (r *Replica) Stopped() <-chan struct{} { return r.stopped }
 
-// Failed is closed when the node can't go on; see Failure. Close does not
-// close it.
+// Failed returns a channel that is closed when the node cannot continue; see
+// Failure. A normal shutdown does not close it.
 func (r *Replica) Failed() <-chan struct{} { return r.failed }
 
-// Failure is why the node stopped: a *fsm.Halt, an error of package logstore,
-// a removal, a *errs.GivenUp. It is nil while it runs and after Close.
+// Failure returns the reason why the node stopped: a *fsm.Halt, an error from
+// package logstore, ErrRemoved or an *errs.GivenUp. It returns nil while the node
+// runs and after a normal shutdown.
 func (r *Replica) Failure() error {
 	select {
 	case <-r.failed:
@@ -67,7 +68,8 @@ func (r *Replica) Failure() error {
 	}
 }
 
-// Usable returns why the node serves nothing, or nil.
+// Usable returns nil if the node can serve requests, and otherwise the reason why
+// not.
 func (r *Replica) Usable() error {
 	if h := r.machine.Halted(); h != nil {
 		return errs.New(errs.Halted, h, "the node has halted")
@@ -87,8 +89,8 @@ func (r *Replica) stoppedError() *errs.Error {
 	return errs.New(errs.Stopping, nil, "the node is stopping")
 }
 
-// codeOfFailure tells a node that must not go on from one that comes back, also
-// after damage, from the other copies.
+// codeOfFailure distinguishes a node that must stay halted from one that will come
+// back, if necessary by recovering corrupt data from the other copies.
 func codeOfFailure(cause error) errs.Code {
 	if halt := new(fsm.Halt); errors.As(cause, &halt) {
 		return errs.Halted
@@ -96,44 +98,46 @@ func codeOfFailure(cause error) errs.Code {
 	return errs.NotReady
 }
 
-// endRaft shuts Raft down, waits for its goroutines, and has the futures that it
-// forgot end. It is called once: a second shutdown would not wait.
-func (r *Replica) endRaft() error {
-	defer close(r.raftEnded)
-	if r.raft == nil { // it did not start
+// shutdownRaft shuts Raft down, waits for its goroutines, and fails the futures
+// that it abandoned. Call it only once: a second shutdown would not wait.
+func (r *Replica) shutdownRaft() error {
+	defer close(r.raftDone)
+	if r.raft == nil { // Raft never started
 		return nil
 	}
 	return r.raft.Shutdown().Error()
 }
 
-// halted ends a node whose machine takes no more. Whoever found a Divergence
-// does that after it was noted.
-func (r *Replica) halted(err error) {
+// handleHalt stops a node whose state machine has halted. For a Divergence,
+// stopDiverged does so instead, after recording it.
+func (r *Replica) handleHalt(err error) {
 	if d := new(datadir.Divergence); !errors.As(err, &d) {
 		r.Stop(err)
 	}
 }
 
-// Diverge halts the machine: nothing is applied or read from here on. Leave ends the node.
-func (r *Replica) Diverge(d *datadir.Divergence) (leave func()) {
+// Diverge halts the state machine, so that nothing more is applied or read. The
+// returned function stops the node.
+func (r *Replica) Diverge(d *datadir.Divergence) (stop func()) {
 	halt := r.machine.Stop(d.Index, d)
-	return func() { r.leave(halt, d) }
+	return func() { r.stopDiverged(halt, d) }
 }
 
-// Halt ends the node for a fault that was found in an entry.
+// Halt stops the node because of a fault in the entry at index.
 func (r *Replica) Halt(index uint64, cause error) { r.Stop(r.machine.Stop(index, cause)) }
 
-// leave ends this node for a divergence that has halted its machine. The note
-// comes before Failed, upon which the process may end.
-func (r *Replica) leave(halt *fsm.Halt, d *datadir.Divergence) {
+// stopDiverged stops this node after a divergence has halted its state machine. It
+// records the divergence before Failed is closed, because the process may then
+// exit.
+func (r *Replica) stopDiverged(halt *fsm.Halt, d *datadir.Divergence) {
 	r.observe(event.Event{Kind: event.Divergence, Err: d})
 	if err := r.config.Network.Close(); err != nil {
 		r.log.Warn("closing the peer port", "error", err)
 	}
-	noted := make(chan error, 1)
-	go func() { noted <- d.Save(r.config.DataDir) }()
+	saved := make(chan error, 1)
+	go func() { saved <- d.Save(r.config.DataDir) }()
 	select {
-	case err := <-noted:
+	case err := <-saved:
 		if err != nil {
 			r.log.Error("the divergence could not be noted in the data directory", "error", err)
 		}

@@ -11,8 +11,8 @@ import (
 	"github.com/treenode/treenode/fsm"
 )
 
-// Callers go to another node where this one comes back by itself; only a node that
-// stays down for an invariant says that something is broken.
+// Callers retry on another node if this one will recover by itself. Only a node
+// that stays down for a violated invariant reports that it has halted.
 func TestCodeOfFailure(t *testing.T) {
 	for cause, want := range map[error]errs.Code{
 		&datadir.DamageError{Path: "raft-wal", Reason: "flipped"}:                                         errs.NotReady,

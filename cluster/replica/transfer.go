@@ -11,48 +11,50 @@ import (
 	"github.com/treenode/treenode/cluster/raftfix"
 )
 
-// unhanded is to whom leadership could not be handed over in a term, with the end that the
-// log had then.
+// failedTransfers records the followers to which a leadership transfer failed in a
+// term, with the log's last index at the time.
 //
-// Raft may have left a note for that follower in a queue of one, which is taken when the
-// follower gets entries again. The next hand-over to it would wait for the queue, and for
-// ever if this leadership ended meanwhile: Raft then takes itself to be handing over for
-// good, and refuses all commands when it leads again. So there is no next one before the
-// follower has what the log had.
-type unhanded struct {
-	mu   sync.Mutex
-	term uint64
-	ends map[raft.ServerID]uint64
+// Raft may have left a request for that follower in a queue of size one, which is
+// drained only when the follower receives entries again. Another transfer to it
+// would block on the queue, and would block forever if leadership ended meanwhile.
+// Raft would then consider a transfer to be permanently in progress, and reject all
+// commands whenever it is leader again. So no new transfer is attempted until the
+// follower has reached the recorded index.
+type failedTransfers struct {
+	mu        sync.Mutex
+	term      uint64
+	lastIndex map[raft.ServerID]uint64
 }
 
-func (u *unhanded) note(term uint64, id raft.ServerID, end uint64) {
+func (u *failedTransfers) record(term uint64, id raft.ServerID, end uint64) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
-	if u.term != term || u.ends == nil {
-		u.term, u.ends = term, map[raft.ServerID]uint64{}
+	if u.term != term || u.lastIndex == nil {
+		u.term, u.lastIndex = term, map[raft.ServerID]uint64{}
 	}
-	u.ends[id] = end
+	u.lastIndex[id] = end
 }
 
-// end is what a follower must have before leadership is handed to it.
-func (u *unhanded) end(term uint64, id raft.ServerID) uint64 {
+// requiredIndex returns the index that a follower must have before leadership is
+// transferred to it.
+func (u *failedTransfers) requiredIndex(term uint64, id raft.ServerID) uint64 {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	if u.term != term {
 		return 0
 	}
-	return u.ends[id]
+	return u.lastIndex[id]
 }
 
-// HandToAny hands leadership to the voter that has most of the log.
+// HandToAny transfers leadership to the most up-to-date voter.
 func (r *Replica) HandToAny(ctx context.Context, servers []raft.Server) error {
 	term := r.raft.CurrentTerm()
 	var best *raft.Server
-	var most uint64
+	var bestMatch uint64
 	for i, s := range servers {
 		known, _ := r.followers.Of(term, s.ID)
-		if s.Suffrage == raft.Voter && !r.IsSelf(s) && known.Match >= r.unhanded.end(term, s.ID) && (best == nil || known.Match > most) {
-			best, most = &servers[i], known.Match
+		if s.Suffrage == raft.Voter && !r.IsSelf(s) && known.Match >= r.failedTransfers.requiredIndex(term, s.ID) && (best == nil || known.Match > bestMatch) {
+			best, bestMatch = &servers[i], known.Match
 		}
 	}
 	if best == nil {
@@ -61,25 +63,25 @@ func (r *Replica) HandToAny(ctx context.Context, servers []raft.Server) error {
 	return r.HandTo(ctx, *best)
 }
 
-// HandTo hands leadership to a voter.
+// HandTo transfers leadership to a voter.
 func (r *Replica) HandTo(ctx context.Context, to raft.Server) error {
 	term := r.raft.CurrentTerm()
-	if known, _ := r.followers.Of(term, to.ID); known.Match < r.unhanded.end(term, to.ID) {
+	if known, _ := r.followers.Of(term, to.ID); known.Match < r.failedTransfers.requiredIndex(term, to.ID) {
 		return errs.New(errs.Busy, nil, "server %s does not have all of the log, and did not take over before", to.ID)
 	}
 	err := r.awaitTransfer(ctx, r.raft.LeadershipTransferToServer(to.ID, to.Address))
 	if err != nil {
-		r.unhanded.note(term, to.ID, r.raft.LastIndex())
+		r.failedTransfers.record(term, to.ID, r.raft.LastIndex())
 	}
 	return err
 }
 
-// awaitTransfer waits for a hand-over of leadership. One that hangs leaves the
-// leader refusing everything and leading all the same (hashicorp/raft issue
-// 696); past twice the election time-out only an end of the node helps.
+// awaitTransfer waits for a leadership transfer. A transfer that hangs leaves the
+// leader in office but rejecting everything (hashicorp/raft issue 696). After twice
+// the election timeout, the only remedy is to stop the node.
 func (r *Replica) awaitTransfer(ctx context.Context, future raft.Future) error {
 	done := make(chan error, 1)
-	go func() { done <- raftfix.EndWith(future, r.raftEnded).Error() }()
+	go func() { done <- raftfix.EndWith(future, r.raftDone).Error() }()
 	select {
 	case err := <-done:
 		return err

@@ -26,8 +26,8 @@ func mutations() []mutation {
 				},
 				{
 					file: "cluster/replica/state.go",
-					old:  "// CommitIndex is Raft's.\n",
-					new:  "func (r *Replica) VerifyLeader() error { return r.raft.VerifyLeader().Error() }\n\n// CommitIndex is Raft's.\n",
+					old:  "// CommitIndex returns Raft's commit index.\n",
+					new:  "func (r *Replica) VerifyLeader() error { return r.raft.VerifyLeader().Error() }\n\n// CommitIndex returns Raft's commit index.\n",
 				},
 			},
 			faults: []string{"late-answers", "pause-leader"},
