@@ -19,74 +19,76 @@ import (
 	"github.com/treenode/treenode/fsm"
 )
 
-// checkMeta compares meta.json with its seal, and seals it if it has none: a
-// crash came between, or an older version wrote it.
-func (s *Store) checkMeta(id string, seal bool) error {
+// checkMeta verifies meta.json against its checksum file. That file is absent after
+// a crash or if an older version wrote the snapshot; if writeMissing is set,
+// checkMeta creates it.
+func (s *Store) checkMeta(id string, writeMissing bool) error {
 	b, err := os.ReadFile(s.path(id, metaFile))
 	if err != nil {
-		return s.damage(id, metaFile, "it can't be read", err)
+		return s.corruptionError(id, metaFile, "it can't be read", err)
 	}
 	var meta raft.SnapshotMeta
 	if err := json.Unmarshal(b, &meta); err != nil || meta.ID != id {
-		return s.damage(id, metaFile, "it does not describe its snapshot", err)
+		return s.corruptionError(id, metaFile, "it does not describe its snapshot", err)
 	}
 	sum := sha256.Sum256(b)
 	want := hex.EncodeToString(sum[:]) + "\n"
-	got, err := os.ReadFile(s.path(id, sealFile))
+	got, err := os.ReadFile(s.path(id, metaSumFile))
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
-		if seal {
-			return wholefile.Write(s.path(id, sealFile), []byte(want))
+		if writeMissing {
+			return wholefile.Write(s.path(id, metaSumFile), []byte(want))
 		}
 		return nil
 	case err != nil:
-		return s.damage(id, sealFile, "it can't be read", err)
+		return s.corruptionError(id, metaSumFile, "it can't be read", err)
 	case string(got) != want:
-		return s.damage(id, metaFile, "its SHA-256 is not the one of its seal", nil)
+		return s.corruptionError(id, metaFile, "its SHA-256 is not the one of its seal", nil)
 	}
 	return nil
 }
 
-// checkState reads the whole of a snapshot, at a bounded speed.
+// checkState reads and verifies a snapshot's entire state, at a limited rate.
 func (s *Store) checkState(ctx context.Context, id string) error {
 	f, err := openState(s.path(id, StateFile), id, s.keys.Keys())
 	switch {
 	case errors.As(err, new(*atrest.MissingKeyError)):
 		return err
 	case err != nil:
-		return s.damage(id, StateFile, "it can't be read", err)
+		return s.corruptionError(id, StateFile, "it can't be read", err)
 	}
 	defer f.Close() //nolint:errcheck // opened for reading only
-	sum, piece := fsm.NewSnapshotSum(), make([]byte, scrubPiece)
-	pause := time.NewTicker(scrubPiece * time.Second / scrubRate)
-	defer pause.Stop()
+	sum, chunk := fsm.NewSnapshotSum(), make([]byte, scrubChunkBytes)
+	throttle := time.NewTicker(scrubChunkBytes * time.Second / scrubBytesPerSecond)
+	defer throttle.Stop()
 	for {
-		n, err := io.ReadFull(f, piece)
-		_, _ = sum.Write(piece[:n]) // never fails
+		n, err := io.ReadFull(f, chunk)
+		_, _ = sum.Write(chunk[:n]) // never fails
 		switch {
 		case errors.Is(err, io.EOF), errors.Is(err, io.ErrUnexpectedEOF):
 			if err := sum.Check(); err != nil {
-				return s.damage(id, StateFile, "its content is not what was written", err)
+				return s.corruptionError(id, StateFile, "its content is not what was written", err)
 			}
 			return nil
 		case err != nil:
-			return s.damage(id, StateFile, "it can't be read", err)
+			return s.corruptionError(id, StateFile, "it can't be read", err)
 		}
 		select {
-		case <-pause.C:
+		case <-throttle.C:
 		case <-ctx.Done():
 			return ctx.Err()
 		}
 	}
 }
 
-// Scrub checks every snapshot once. A snapshot that goes meanwhile is no error.
+// Scrub verifies every snapshot once. It ignores snapshots that are removed
+// meanwhile.
 func (s *Store) Scrub(ctx context.Context) error {
-	kept, err := s.kept(false)
+	list, err := s.listIDs(false)
 	if err != nil {
 		return err
 	}
-	for _, id := range kept {
+	for _, id := range list {
 		err := s.checkMeta(id, false)
 		if err == nil {
 			err = s.checkState(ctx, id)

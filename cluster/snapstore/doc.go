@@ -1,22 +1,23 @@
-// Package snapstore keeps the snapshots of a node. It wraps hashicorp/raft's store of
-// files with what a consensus log needs beside storage.
+// Package snapstore stores a node's snapshots. It wraps the file snapshot store of
+// hashicorp/raft, and adds integrity checks and encryption.
 //
 // # Guarantees
 //
-//   - A snapshot is there whole or not at all, and flushed. It must end with the
-//     SHA-256 that package fsm gave its state.
-//   - Damage is told to the owner. Raft's own store falls back to an older snapshot
-//     without a word, and computes its checksum anew at every receiver.
-//   - meta.json, which has the index, the term and the configuration, has a seal: a file
-//     with its SHA-256.
-//   - Scrub reads all snapshots, at a bounded speed.
-//   - With a key the state is encrypted on this disk and nowhere else (sealed.go): Raft's
-//     checksum and the seal are of what is on disk, so that damage is found without a key.
-//     A key that is missing is an *atrest.MissingKeyError, and no damage.
+//   - A snapshot is either complete and synced, or absent. It must end with the
+//     SHA-256 that package fsm computed for its state.
+//   - Corruption is reported to the owner. Raft's own store silently falls back on
+//     an older snapshot, and every receiver recomputes its checksum.
+//   - meta.json, which holds the index, the term and the configuration, is
+//     protected by a file named seal that holds its SHA-256.
+//   - Scrub reads all snapshots at a limited rate.
+//   - If a key is configured, the state is encrypted on this disk only
+//     (encryption.go). Raft's checksum and the seal cover the bytes on disk, so
+//     corruption is detected without the key. A missing key is an
+//     *atrest.MissingKeyError, not corruption.
 //   - Directories have mode 0700 and files 0600.
 //
 // # Known limits
 //
-// A crash right after a snapshot took its place leaves it without a seal; the next start
-// seals it as it is. The two newest snapshots are kept.
+// A crash right after a snapshot is moved into place leaves it without a seal, and
+// the next start seals it as it is. The two newest snapshots are retained.
 package snapstore

@@ -12,37 +12,40 @@ import (
 	"github.com/treenode/treenode/fsm"
 )
 
-// An encrypted snapshot has a stream of package atrest in the place of its state.
-// What is outside stays as it is: Raft's CRC-64 and the seal are of what is on
-// disk, so that damage is found without a key, and the state's own SHA-256 is in
-// what is encrypted. Whoever gets a snapshot from this node gets the plain state.
+// In an encrypted snapshot, the state file holds an atrest stream. The other files
+// are unchanged. Raft's CRC-64 and the seal cover the bytes on disk, so corruption
+// is detected without the key, while the state's own SHA-256 is inside the
+// encrypted data. A node that receives a snapshot from this one gets the decrypted
+// state.
 
-// StateContext binds an encrypted state to its snapshot: to its term and index.
+// StateContext returns the encryption context that binds a state file to its
+// snapshot ID, and thus to its term and index.
 func StateContext(id string) string { return "snapshot " + id }
 
-// StateKey names the key of a snapshot's state.
+// StateKey returns a reference to the key with which the state file at path is
+// encrypted.
 func StateKey(path string) (atrest.Ref, error) {
 	f, err := os.Open(path)
 	if err != nil {
 		return atrest.Ref{}, err
 	}
 	defer f.Close() //nolint:errcheck // opened for reading only
-	head := make([]byte, atrest.StreamHeadMax)
-	n, err := io.ReadFull(f, head)
+	header := make([]byte, atrest.StreamHeadMax)
+	n, err := io.ReadFull(f, header)
 	if err != nil && !errors.Is(err, io.EOF) && !errors.Is(err, io.ErrUnexpectedEOF) {
 		return atrest.Ref{}, err
 	}
-	ref, _, _, err := atrest.StreamHead(head[:n])
+	ref, _, _, err := atrest.StreamHead(header[:n])
 	return ref, err
 }
 
-// plainState is a snapshot's state as it was written.
-type plainState struct {
+// stateReader reads a snapshot's decrypted state.
+type stateReader struct {
 	io.Reader
 	io.Closer
 }
 
-// openState opens the state of a snapshot.
+// openState opens a snapshot's state file, decrypting it if necessary.
 func openState(path, id string, keys *atrest.Keys) (io.ReadCloser, error) {
 	f, err := os.Open(path)
 	if err != nil {
@@ -52,34 +55,35 @@ func openState(path, id string, keys *atrest.Keys) (io.ReadCloser, error) {
 	if err != nil {
 		return nil, errors.Join(err, f.Close())
 	}
-	return plainState{r, f}, nil
+	return stateReader{r, f}, nil
 }
 
-// checkKey returns an error if the key of a snapshot is missing, or can't be told.
+// checkKey returns an error if a snapshot's key is missing or cannot be determined.
 func (s *Store) checkKey(id string) error {
 	path := s.path(id, StateFile)
 	ref, err := StateKey(path)
 	if err != nil {
-		return s.damage(id, StateFile, "it can't be read", err)
+		return s.corruptionError(id, StateFile, "it can't be read", err)
 	}
 	return s.keys.Keys().Need(path, ref)
 }
 
-// opened is a snapshot that Raft's store has opened, as its state was written.
-func (s *Store) opened(meta *raft.SnapshotMeta, r io.ReadCloser) (*raft.SnapshotMeta, io.ReadCloser, error) {
+// decrypt wraps a snapshot that Raft's store has opened so that it yields the
+// decrypted state, and adjusts its size to match.
+func (s *Store) decrypt(meta *raft.SnapshotMeta, r io.ReadCloser) (*raft.SnapshotMeta, io.ReadCloser, error) {
 	path := s.path(meta.ID, StateFile)
 	info, err := os.Stat(path)
 	var state io.Reader
 	if err == nil {
 		state, err = atrest.Open(r, s.keys.Keys(), StateContext(meta.ID))
 	}
-	if sealed, ok := state.(*atrest.Reader); err == nil && ok {
-		if meta.Size, ok = sealed.PlainSize(info.Size()); !ok {
-			err = s.damage(meta.ID, StateFile, "it is cut off", nil)
+	if decrypter, ok := state.(*atrest.Reader); err == nil && ok {
+		if meta.Size, ok = decrypter.PlainSize(info.Size()); !ok {
+			err = s.corruptionError(meta.ID, StateFile, "it is cut off", nil)
 		}
 	}
 	if err == nil {
-		return meta, plainState{state, r}, nil
+		return meta, stateReader{state, r}, nil
 	}
 	missing := new(atrest.MissingKeyError)
 	switch {
@@ -88,30 +92,31 @@ func (s *Store) opened(meta *raft.SnapshotMeta, r io.ReadCloser) (*raft.Snapshot
 	case errors.Is(err, fs.ErrNotExist) && s.outdated(meta.ID):
 		return nil, nil, errors.Join(err, r.Close())
 	default:
-		err = s.damage(meta.ID, StateFile, "it can't be opened", err)
+		err = s.corruptionError(meta.ID, StateFile, "it can't be opened", err)
 	}
 	s.failed(err)
 	return nil, nil, errors.Join(err, r.Close())
 }
 
-// newSink is what a snapshot is written to: encrypted, if there is a key.
+// newSink wraps inner, with encryption if there is an active key.
 func (s *Store) newSink(inner raft.SnapshotSink, index uint64) (*sink, error) {
-	k := &sink{SnapshotSink: inner, of: s, sum: fsm.NewSnapshotSum(), index: index}
-	key := s.takeKey()
+	k := &sink{SnapshotSink: inner, store: s, sum: fsm.NewSnapshotSum(), index: index}
+	key := s.acquireKey()
 	if key == nil {
 		return k, nil
 	}
 	k.key = key.Ref()
 	var err error
-	if k.sealed, err = atrest.NewWriter(inner, key, StateContext(inner.ID())); err != nil {
-		k.end()
+	if k.encrypter, err = atrest.NewWriter(inner, key, StateContext(inner.ID())); err != nil {
+		k.releaseKey()
 		return nil, err
 	}
 	return k, nil
 }
 
-// takeKey returns the key for a snapshot. It is in use until the sink ends.
-func (s *Store) takeKey() *atrest.Key {
+// acquireKey returns the key for a new snapshot, and marks it as in use until
+// releaseKey.
+func (s *Store) acquireKey() *atrest.Key {
 	s.writingMu.Lock()
 	defer s.writingMu.Unlock()
 	key := s.keys.Keys().Active()
@@ -121,8 +126,8 @@ func (s *Store) takeKey() *atrest.Key {
 	return key
 }
 
-// end is called once a snapshot is on disk, or is not going to be.
-func (k *sink) end() {
+// releaseKey is called once the snapshot is on disk or has been abandoned.
+func (k *sink) releaseKey() {
 	if k.done {
 		return
 	}
@@ -130,14 +135,14 @@ func (k *sink) end() {
 	if k.key.IsPlain() {
 		return
 	}
-	k.of.writingMu.Lock()
-	defer k.of.writingMu.Unlock()
-	if k.of.writing[k.key]--; k.of.writing[k.key] == 0 {
-		delete(k.of.writing, k.key)
+	k.store.writingMu.Lock()
+	defer k.store.writingMu.Unlock()
+	if k.store.writing[k.key]--; k.store.writing[k.key] == 0 {
+		delete(k.store.writing, k.key)
 	}
 }
 
-// keysInUse names the keys of the snapshots that there are, and are being written.
+// keysInUse returns the keys of all snapshots, including those being written.
 func (s *Store) keysInUse() []atrest.Ref {
 	var refs []atrest.Ref
 	s.writingMu.Lock()
@@ -145,11 +150,11 @@ func (s *Store) keysInUse() []atrest.Ref {
 		refs = append(refs, ref)
 	}
 	s.writingMu.Unlock()
-	kept, err := s.kept(false)
+	list, err := s.listIDs(false)
 	if err != nil {
-		return refs // there are none, or the scrub finds out
+		return refs // no snapshots exist, or the scrub will report the error
 	}
-	for _, id := range kept {
+	for _, id := range list {
 		if ref, err := StateKey(s.path(id, StateFile)); err == nil {
 			refs = append(refs, ref)
 		}

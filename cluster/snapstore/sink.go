@@ -14,11 +14,11 @@ import (
 // sink is a snapshot that is being written.
 type sink struct {
 	raft.SnapshotSink
-	of     *Store
-	sum    *fsm.SnapshotSum
-	key    atrest.Ref
-	sealed *atrest.Writer // nil where it is not encrypted
-	done   bool
+	store     *Store
+	sum       *fsm.SnapshotSum
+	key       atrest.Ref
+	encrypter *atrest.Writer // nil without encryption
+	done      bool
 
 	index uint64
 	bytes int64
@@ -26,8 +26,8 @@ type sink struct {
 
 // Write implements io.Writer.
 func (k *sink) Write(b []byte) (n int, err error) {
-	if k.sealed != nil {
-		n, err = k.sealed.Write(b)
+	if k.encrypter != nil {
+		n, err = k.encrypter.Write(b)
 	} else {
 		n, err = k.SnapshotSink.Write(b)
 	}
@@ -36,34 +36,34 @@ func (k *sink) Write(b []byte) (n int, err error) {
 	return n, err
 }
 
-// Close implements io.Closer: the snapshot is there and whole, or not at all.
+// Close implements io.Closer. It stores the snapshot completely or not at all.
 func (k *sink) Close() error {
 	if k.done {
 		return nil
 	}
 	err := k.sum.Check()
-	if err == nil && k.sealed != nil {
-		err = k.sealed.Close()
+	if err == nil && k.encrypter != nil {
+		err = k.encrypter.Close()
 	}
 	if err != nil {
 		return errors.Join(err, k.Cancel())
 	}
-	defer k.end()
+	defer k.releaseKey()
 	failpoint.Reach(failpoint.SnapshotWritten)
 	if err := k.SnapshotSink.Close(); err != nil {
 		return err
 	}
 	failpoint.Reach(failpoint.SnapshotUnsealed)
-	if err := k.of.checkMeta(k.ID(), true); err != nil {
+	if err := k.store.checkMeta(k.ID(), true); err != nil {
 		return err
 	}
 	failpoint.Reach(failpoint.SnapshotPlaced)
-	k.of.newest.Store(&Stats{Index: k.index, Bytes: k.bytes, At: time.Now()})
+	k.store.newest.Store(&Stats{Index: k.index, Bytes: k.bytes, At: time.Now()})
 	return nil
 }
 
 // Cancel implements raft.SnapshotSink.
 func (k *sink) Cancel() error {
-	defer k.end()
+	defer k.releaseKey()
 	return k.SnapshotSink.Cancel()
 }

@@ -20,43 +20,44 @@ import (
 )
 
 const (
-	// StateFile is the state of a snapshot, in its directory.
+	// StateFile is the name of the state file in a snapshot's directory.
 	StateFile = "state.bin"
 	metaFile  = "meta.json"
-	// sealFile holds the SHA-256 of meta.json, which has no checksum of its
-	// own: the index, the term and the configuration are in it.
-	sealFile   = "seal"
-	unfinished = ".tmp"
+	// metaSumFile holds the SHA-256 of meta.json, which contains the index, the
+	// term and the configuration but has no checksum of its own.
+	metaSumFile = "seal"
+	tempSuffix  = ".tmp"
 
-	scrubPiece = 256 << 10
-	// scrubRate is how many bytes of snapshots are read in a second.
-	scrubRate = 16 << 20
+	scrubChunkBytes = 256 << 10
+	// scrubBytesPerSecond limits the rate at which Scrub reads.
+	scrubBytesPerSecond = 16 << 20
 
-	// retained and the trailing logs reach back over a bad newest snapshot.
-	retained = 2
+	// retainCount is how many snapshots are retained. With the trailing log
+	// entries, it allows falling back past a bad newest snapshot.
+	retainCount = 2
 )
 
-// Store are the snapshots on disk. Raft's own store falls back to an older
-// one without a word, and computes its checksum anew at every receiver. Here
-// any damage is told to failed, a snapshot that does not end with the SHA-256
-// its writer gave it is not kept, and meta.json has a seal.
+// Store holds the snapshots on disk. Unlike Raft's own store, it reports all
+// corruption instead of silently falling back on an older snapshot, discards a
+// snapshot that does not end with its writer's SHA-256, and checksums meta.json.
 type Store struct {
 	*raft.FileSnapshotStore
 	dir string
-	// failed is told of damage, and of a snapshot that can't be opened.
+	// failed is called on corruption, and if a snapshot cannot be opened.
 	failed func(error)
-	newest atomic.Pointer[Stats] // nil while there is none
+	newest atomic.Pointer[Stats] // nil if there is no snapshot
 	keys   *atrest.Ring
-	// writing counts the snapshots that are being written, by their key.
+	// writingMu guards writing, which counts the snapshots being written with each
+	// key.
 	writingMu sync.Mutex
 	writing   map[atrest.Ref]int
 }
 
-// Open opens the snapshots of a data directory and checks what is
-// small of each. Contents are checked when they are read; see Scrub. It refuses
-// those that none of the keys opens.
+// Open opens the snapshots of a data directory and verifies their metadata. The
+// state is verified when it is read; see Scrub. Open fails if a snapshot's key is
+// missing.
 func Open(dataDir string, log hclog.Logger, keys *atrest.Ring, failed func(error)) (*Store, error) {
-	inner, err := raft.NewFileSnapshotStoreWithLogger(dataDir, retained, log)
+	inner, err := raft.NewFileSnapshotStoreWithLogger(dataDir, retainCount, log)
 	if err != nil {
 		return nil, err
 	}
@@ -64,19 +65,19 @@ func Open(dataDir string, log hclog.Logger, keys *atrest.Ring, failed func(error
 		FileSnapshotStore: inner, dir: filepath.Join(dataDir, datadir.SnapshotDir), failed: failed,
 		keys: keys, writing: map[atrest.Ref]int{},
 	}
-	kept, err := s.kept(true)
+	list, err := s.listIDs(true)
 	if err == nil {
 		err = datadir.KeepPrivate(s.dir)
 	}
 	if err != nil {
 		return nil, err
 	}
-	for _, id := range kept {
+	for _, id := range list {
 		err := s.checkMeta(id, true)
 		if err == nil {
 			err = s.checkKey(id)
 		}
-		if err != nil && s.outdated(id) { // a crash came while it was being removed
+		if err != nil && s.outdated(id) { // a crash interrupted its removal
 			err = os.RemoveAll(filepath.Join(s.dir, id))
 		}
 		if err != nil {
@@ -90,9 +91,9 @@ func Open(dataDir string, log hclog.Logger, keys *atrest.Ring, failed func(error
 	return s, nil
 }
 
-// kept are the ids of the snapshots. Ones that were not finished are removed
-// if asked to: a crash left them, and Raft never cleans them up.
-func (s *Store) kept(clean bool) ([]string, error) {
+// listIDs returns the IDs of the complete snapshots. If clean is set, it removes
+// incomplete ones, which crashes leave behind and Raft never cleans up.
+func (s *Store) listIDs(clean bool) ([]string, error) {
 	entries, err := os.ReadDir(s.dir)
 	if err != nil {
 		return nil, err
@@ -101,7 +102,7 @@ func (s *Store) kept(clean bool) ([]string, error) {
 	for _, e := range entries {
 		switch {
 		case !e.IsDir():
-		case !strings.HasSuffix(e.Name(), unfinished):
+		case !strings.HasSuffix(e.Name(), tempSuffix):
 			ids = append(ids, e.Name())
 		case clean:
 			if err := os.RemoveAll(filepath.Join(s.dir, e.Name())); err != nil {
@@ -112,58 +113,62 @@ func (s *Store) kept(clean bool) ([]string, error) {
 	return ids, nil
 }
 
-// outdated reports whether there are as many newer snapshots as are kept. Such a one is
-// removed, file by file: what can't be read of it is no damage.
+// outdated reports whether at least retainCount newer snapshots exist. Raft deletes
+// such a snapshot file by file, so an error reading it is not corruption.
 func (s *Store) outdated(id string) bool {
-	kept, err := s.kept(false)
+	list, err := s.listIDs(false)
 	if err != nil {
 		return false
 	}
 	newer := 0
-	for _, other := range kept {
-		if slices.Compare(ageOf(id), ageOf(other)) < 0 {
+	for _, other := range list {
+		if slices.Compare(sortKey(id), sortKey(other)) < 0 {
 			newer++
 		}
 	}
-	return newer >= retained
+	return newer >= retainCount
 }
 
-// Outdated is the same for a snapshot of a data directory that no node uses.
+// Outdated reports whether a snapshot in the data directory of a stopped node has
+// been superseded, and so may be partly deleted.
 func Outdated(dataDir, id string) bool {
 	return (&Store{dir: filepath.Join(dataDir, datadir.SnapshotDir)}).outdated(id)
 }
 
-// ageOf is what Raft orders snapshots by: the term, the index and the time in an id.
-func ageOf(id string) []uint64 {
-	age := make([]uint64, 3)
-	_, _ = fmt.Sscanf(id, "%d-%d-%d", &age[0], &age[1], &age[2]) // no other names are there
-	return age
+// sortKey returns the term, index and time in a snapshot ID, by which Raft orders
+// snapshots.
+func sortKey(id string) []uint64 {
+	key := make([]uint64, 3)
+	_, _ = fmt.Sscanf(id, "%d-%d-%d", &key[0], &key[1], &key[2]) // all IDs have this form
+	return key
 }
 
-// Stats describes a snapshot. Its Index is 0 where there is none.
+// Stats describes a snapshot. Index is 0 if there is none.
 type Stats struct {
 	Index uint64
 	Bytes int64
-	At    time.Time // zero for one from before this process
+	At    time.Time // zero if an earlier process wrote it
 }
 
 // Newest describes the newest snapshot that this process has written or found.
 func (s *Store) Newest() Stats {
-	if kept := s.newest.Load(); kept != nil {
-		return *kept
+	if stats := s.newest.Load(); stats != nil {
+		return *stats
 	}
 	return Stats{}
 }
 
-// Unfinished is where the state of a snapshot is that is being written.
+// Unfinished returns the path of the state file of a snapshot that is being
+// written.
 func Unfinished(dataDir, id string) string {
-	return filepath.Join(dataDir, datadir.SnapshotDir, id+unfinished, StateFile)
+	return filepath.Join(dataDir, datadir.SnapshotDir, id+tempSuffix, StateFile)
 }
 
 func (s *Store) path(id, file string) string { return filepath.Join(s.dir, id, file) }
 
-// damage is damage to a snapshot. The index is in its id.
-func (s *Store) damage(id, file, reason string, err error) *datadir.DamageError {
+// corruptionError returns the error for a corrupt file of snapshot id. It takes the
+// index from the ID.
+func (s *Store) corruptionError(id, file, reason string, err error) *datadir.DamageError {
 	d := &datadir.DamageError{Path: s.path(id, file), Reason: reason, Err: err}
 	var term uint64
 	if _, err := fmt.Sscanf(id, "%d-%d-", &term, &d.Index); err != nil {
@@ -172,14 +177,14 @@ func (s *Store) damage(id, file, reason string, err error) *datadir.DamageError 
 	return d
 }
 
-// report makes damage known, and returns it.
+// report passes d to the failure callback and returns it.
 func (s *Store) report(d *datadir.DamageError) *datadir.DamageError {
 	s.failed(d)
 	return d
 }
 
-// reportUnlessOutdated makes damage known, unless the snapshot made room for newer ones
-// after it was listed.
+// reportUnlessOutdated reports corruption, unless the snapshot was superseded after
+// it was listed.
 func (s *Store) reportUnlessOutdated(id string, err error) error {
 	if s.outdated(id) {
 		return fmt.Errorf("snapshot %s was removed for newer ones", id)
@@ -191,17 +196,17 @@ func (s *Store) reportUnlessOutdated(id string, err error) error {
 	return err
 }
 
-// Open implements raft.SnapshotStore. What it reads is checked once here, by
-// Raft's checksum, and again by whoever restores it.
+// Open implements raft.SnapshotStore. The data is verified here against Raft's
+// checksum, and again when it is restored.
 func (s *Store) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, error) {
 	if err := s.checkMeta(id, false); err != nil {
 		return nil, nil, s.reportUnlessOutdated(id, err)
 	}
 	meta, r, err := s.FileSnapshotStore.Open(id)
 	if err != nil {
-		return nil, nil, s.reportUnlessOutdated(id, s.damage(id, StateFile, "it can't be opened", err))
+		return nil, nil, s.reportUnlessOutdated(id, s.corruptionError(id, StateFile, "it can't be opened", err))
 	}
-	return s.opened(meta, r)
+	return s.decrypt(meta, r)
 }
 
 // Create implements raft.SnapshotStore.
@@ -210,7 +215,7 @@ func (s *Store) Create(version raft.SnapshotVersion, index, term uint64, c raft.
 	if err != nil {
 		return nil, err
 	}
-	err = datadir.KeepPrivate(filepath.Join(s.dir, inner.ID()+unfinished))
+	err = datadir.KeepPrivate(filepath.Join(s.dir, inner.ID()+tempSuffix))
 	if err != nil {
 		return nil, errors.Join(err, inner.Cancel())
 	}
@@ -221,18 +226,18 @@ func (s *Store) Create(version raft.SnapshotVersion, index, term uint64, c raft.
 	return k, nil
 }
 
-// Cover returns an error if entries are missing between the newest snapshot and
-// the start of the log.
+// Cover returns an error if there is a gap between the newest snapshot and the
+// start of the log.
 func (s *Store) Cover(log raft.LogStore) error {
 	first, err := log.FirstIndex()
 	if err != nil || first <= 1 {
 		return err
 	}
-	kept, err := s.List()
+	list, err := s.List()
 	if err != nil {
 		return err
 	}
-	if len(kept) == 0 || kept[0].Index+1 < first {
+	if len(list) == 0 || list[0].Index+1 < first {
 		return &datadir.DamageError{Path: s.dir, Index: first - 1, Reason: fmt.Sprintf("no snapshot reaches up to the log, which begins at %d", first)}
 	}
 	return nil

@@ -13,13 +13,14 @@ import (
 	"github.com/treenode/treenode/cluster/datadir"
 )
 
-// Raft removes a snapshot file by file once there are two newer ones, while others read it
-// or a crash comes: what is missing then is no damage. Of the others it is.
-func TestRemovalIsNoDamage(t *testing.T) {
+// Raft deletes a snapshot file by file once two newer ones exist, possibly during a
+// read or before a crash. Missing files of such a snapshot are not corruption;
+// those of other snapshots are.
+func TestRemovedSnapshotIsNotCorruption(t *testing.T) {
 	dir := t.TempDir()
-	var told []error
+	var reported []error
 	open := func() (*Store, error) {
-		return Open(dir, hclog.NewNullLogger(), atrest.NewRing(nil), func(err error) { told = append(told, err) })
+		return Open(dir, hclog.NewNullLogger(), atrest.NewRing(nil), func(err error) { reported = append(reported, err) })
 	}
 	s, err := open()
 	if err != nil {
@@ -36,28 +37,28 @@ func TestRemovalIsNoDamage(t *testing.T) {
 		}
 		return sink.ID()
 	}
-	old := add(9) // before 10 as a number, not as text
+	old := add(9) // sorts before 10 as a number, but not as a string
 	add(10)
 	newest := add(11)
-	if kept, err := s.kept(false); err != nil || slices.Contains(kept, old) || len(kept) != retained {
-		t.Fatalf("snapshots %v, %v", kept, err)
+	if list, err := s.listIDs(false); err != nil || slices.Contains(list, old) || len(list) != retainCount {
+		t.Fatalf("snapshots %v, %v", list, err)
 	}
 
-	var damage *datadir.DamageError
-	half := func() {
+	var corruption *datadir.DamageError
+	leavePartial := func() {
 		t.Helper()
 		if err := os.MkdirAll(s.path(old, ""), 0o700); err != nil {
 			t.Fatal(err)
 		}
 	}
-	if _, _, err := s.Open(old); err == nil || errors.As(err, &damage) {
+	if _, _, err := s.Open(old); err == nil || errors.As(err, &corruption) {
 		t.Errorf("a removed snapshot: %v", err)
 	}
-	half()
-	if _, _, err := s.Open(old); err == nil || errors.As(err, &damage) {
+	leavePartial()
+	if _, _, err := s.Open(old); err == nil || errors.As(err, &corruption) {
 		t.Errorf("one that is being removed: %v", err)
 	}
-	if err := s.Scrub(t.Context()); errors.As(err, &damage) && damage.Index == 9 {
+	if err := s.Scrub(t.Context()); errors.As(err, &corruption) && corruption.Index == 9 {
 		t.Errorf("the search for damage: %v", err)
 	}
 	if _, err := open(); err != nil {
@@ -67,14 +68,14 @@ func TestRemovalIsNoDamage(t *testing.T) {
 		t.Errorf("the next start leaves what was being removed: %v", err)
 	}
 
-	told = nil
+	reported = nil
 	if err := os.Remove(s.path(newest, metaFile)); err != nil {
 		t.Fatal(err)
 	}
-	if _, _, err := s.Open(newest); !errors.As(err, &damage) || len(told) != 1 {
-		t.Errorf("the newest without a file: %v, told %v", err, told)
+	if _, _, err := s.Open(newest); !errors.As(err, &corruption) || len(reported) != 1 {
+		t.Errorf("the newest without a file: %v, told %v", err, reported)
 	}
-	if _, err := open(); !errors.As(err, &damage) || damage.Index != 11 {
+	if _, err := open(); !errors.As(err, &corruption) || corruption.Index != 11 {
 		t.Errorf("the next start: %v", err)
 	}
 }
