@@ -1,11 +1,12 @@
-// Package wholefile writes files so that they are there whole, or as they were
-// before, also after a power cut.
+// Package wholefile writes files atomically: even after a power failure, a file has
+// either its complete new content or its old content.
 //
-// Guarantees: a file that replaces another is flushed before it takes the name,
-// and the name is flushed before the call returns. Each is made with mode 0600.
+// Guarantees: a replacement file is synced before it is renamed into place, and its
+// directory is synced before the call returns. All files are created with mode
+// 0600.
 //
 // # Known limits
 //
-// Of a file made by Create, which is new, a crash can leave a part: no file that
-// somebody else made meanwhile is ever overwritten by it.
+// A crash during Create can leave a partial file. In return, Create never
+// overwrites a file that another process has created meanwhile.
 package wholefile

@@ -7,16 +7,16 @@ import (
 	"path/filepath"
 )
 
-const mode = 0o600
+const fileMode = 0o600
 
-// File is a file beside the one whose place it takes once it is whole.
+// File is a temporary file that replaces its target once it is complete.
 type File struct {
 	*os.File
-	path  string // that it is going to have
-	ended bool
+	path string // the target
+	done bool
 }
 
-// Begin begins a file that is to have a path, under a name that nobody uses.
+// Begin creates a temporary file with a unique name in the directory of path.
 func Begin(path string) (*File, error) {
 	f, err := os.CreateTemp(filepath.Dir(path), "."+filepath.Base(path)+".unfinished-*") // with mode 0600
 	if err != nil {
@@ -25,8 +25,8 @@ func Begin(path string) (*File, error) {
 	return &File{File: f, path: path}, nil
 }
 
-// Place flushes the file and gives it its path. If it can't, what was there stays,
-// and Drop is still to be called.
+// Place syncs the file and renames it to its target. If that fails, the target is
+// unchanged and the caller must still call Drop.
 func (f *File) Place() error {
 	if err := f.Sync(); err != nil {
 		return err
@@ -34,23 +34,24 @@ func (f *File) Place() error {
 	if err := os.Rename(f.Name(), f.path); err != nil {
 		return err
 	}
-	f.ended = true
+	f.done = true
 	return errors.Join(f.Close(), SyncDir(filepath.Dir(f.path)))
 }
 
-// Drop removes a file that did not take its place, and does nothing to one that did.
+// Drop removes the temporary file. It does nothing after a successful Place.
 func (f *File) Drop() error {
-	if f.ended {
+	if f.done {
 		return nil
 	}
-	f.ended = true
+	f.done = true
 	return errors.Join(f.Close(), os.Remove(f.Name()))
 }
 
-// Write replaces a file, or makes one. Until then the content is in path.new, where
-// no file but of such a write may be: what a crash leaves there the next one takes.
+// Write atomically creates or replaces a file. It uses path.new as its temporary
+// file, so that name must not be used for anything else. The next Write overwrites
+// one that a crash left behind.
 func Write(path string, content []byte) (err error) {
-	inner, err := os.OpenFile(path+".new", os.O_WRONLY|os.O_CREATE|os.O_TRUNC, mode)
+	inner, err := os.OpenFile(path+".new", os.O_WRONLY|os.O_CREATE|os.O_TRUNC, fileMode)
 	if err != nil {
 		return err
 	}
@@ -61,9 +62,9 @@ func Write(path string, content []byte) (err error) {
 	return errors.Join(err, f.Drop())
 }
 
-// Create makes a file that must not be there yet.
+// Create creates and syncs a file. It fails if the file exists.
 func Create(path string, content []byte) error {
-	f, err := os.OpenFile(path, os.O_CREATE|os.O_EXCL|os.O_WRONLY, mode)
+	f, err := os.OpenFile(path, os.O_CREATE|os.O_EXCL|os.O_WRONLY, fileMode)
 	if err != nil {
 		return err
 	}
@@ -76,7 +77,7 @@ func Create(path string, content []byte) error {
 	return SyncDir(filepath.Dir(path))
 }
 
-// SyncDir makes the names in a directory durable.
+// SyncDir makes the entries of a directory durable.
 func SyncDir(path string) error {
 	dir, err := os.Open(path)
 	if err != nil {

@@ -10,8 +10,9 @@ import (
 	"github.com/treenode/treenode/cluster/wholefile"
 )
 
-// has compares a file, and everything else in its directory with nothing.
-func has(t *testing.T, path, want string) {
+// wantOnlyFile checks a file's content and mode, and that its directory has no
+// other files.
+func wantOnlyFile(t *testing.T, path, want string) {
 	t.Helper()
 	got, err := os.ReadFile(path)
 	if err != nil || string(got) != want {
@@ -36,11 +37,11 @@ func TestWrite(t *testing.T) {
 		if err := wholefile.Write(path, []byte(content)); err != nil {
 			t.Fatal(err)
 		}
-		has(t, path, content)
+		wantOnlyFile(t, path, content)
 	}
 }
 
-// A file that can't take its place leaves nothing, and what is there as it was.
+// A failed write leaves no temporary file, and does not change the target.
 func TestWriteFails(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "taken")
 	if err := os.Mkdir(path, 0o700); err != nil {
@@ -65,7 +66,7 @@ func TestCreate(t *testing.T) {
 	if err := wholefile.Create(path, []byte("two")); !errors.Is(err, fs.ErrExist) {
 		t.Errorf("a second time: %v", err)
 	}
-	has(t, path, "one")
+	wantOnlyFile(t, path, "one")
 }
 
 func TestBegin(t *testing.T) {
@@ -84,6 +85,6 @@ func TestBegin(t *testing.T) {
 		if err := errors.Join(err, f.Drop(), f.Drop()); err != nil {
 			t.Fatal(err)
 		}
-		has(t, path, "placed")
+		wantOnlyFile(t, path, "placed")
 	}
 }
