@@ -5,45 +5,48 @@ import (
 	"fmt"
 )
 
-// Claim is what a server says that it remembers.
+// Claim is a server's report of its own durable state. It is unrelated to resource
+// claims.
 type Claim struct {
-	// Server is its id in Raft's configuration.
+	// Server is the server's Raft ID.
 	Server string `json:"server"`
-	// Starts counts how often its directory was started on, this start included, and
-	// Nonce tells this start from one on a copy of the directory.
+	// Starts counts the starts on this directory, including the current one. Nonce
+	// distinguishes this start from a start on a copy of the directory.
 	Starts uint64 `json:"starts"`
 	Nonce  string `json:"nonce"`
-	// Peer is the address that others reach it at.
+	// Peer is the server's peer address.
 	Peer string `json:"peer"`
-	// Term is the newest that it has seen, LastTerm and LastIndex are of the last
-	// entry on its disk.
+	// Term is the newest term the server has seen. LastTerm and LastIndex identify
+	// the last entry on its disk.
 	Term      uint64 `json:"term"`
 	LastTerm  uint64 `json:"last_term"`
 	LastIndex uint64 `json:"last_index"`
-	// Trusted is whether somebody has decided that its directory counts as it is,
-	// whatever is known of it.
+	// Trusted means that an operator has accepted the directory as it is,
+	// regardless of other members' records.
 	Trusted bool `json:"trusted,omitempty"`
 }
 
-// Forgotten says what a server has forgotten.
+// Forgotten is the error for a rollback: a server reported less than it had
+// reported earlier.
 type Forgotten struct {
 	Known, Claimed Claim
 }
 
 // Error implements error.
 func (f *Forgotten) Error() string {
-	if !f.Known.isStartOf(f.Claimed) && f.Claimed.Starts <= f.Known.Starts {
+	if !f.Known.sameStart(f.Claimed) && f.Claimed.Starts <= f.Known.Starts {
 		return fmt.Sprintf("server %s was started %d times, and its directory knows of %d", f.Known.Server, f.Known.Starts, f.Claimed.Starts-1)
 	}
 	return fmt.Sprintf("server %s had entry %d of term %d, in term %d, and its directory ends with entry %d of term %d, in term %d", f.Known.Server,
 		f.Known.LastIndex, f.Known.LastTerm, f.Known.Term, f.Claimed.LastIndex, f.Claimed.LastTerm, f.Claimed.Term)
 }
 
-// Compare finds what a server has forgotten of what was known of it; nil for nothing.
-// A log gets shorter only where a later term replaces its end.
+// Compare checks a server's new report against its previous one, and returns nil
+// unless it shows a rollback. A log may shrink only if a later term replaces its
+// tail.
 func Compare(known, claimed Claim) *Forgotten {
 	switch {
-	case !known.isStartOf(claimed) && claimed.Starts <= known.Starts,
+	case !known.sameStart(claimed) && claimed.Starts <= known.Starts,
 		claimed.Term < known.Term,
 		claimed.Term == known.Term && cmp.Or(cmp.Compare(claimed.LastTerm, known.LastTerm), cmp.Compare(claimed.LastIndex, known.LastIndex)) < 0:
 		return &Forgotten{Known: known, Claimed: claimed}
@@ -51,5 +54,5 @@ func Compare(known, claimed Claim) *Forgotten {
 	return nil
 }
 
-// isStartOf reports whether both are of the same start.
-func (c Claim) isStartOf(other Claim) bool { return c.Starts == other.Starts && c.Nonce == other.Nonce }
+// sameStart reports whether both reports come from the same start of the server.
+func (c Claim) sameStart(other Claim) bool { return c.Starts == other.Starts && c.Nonce == other.Nonce }

@@ -1,31 +1,32 @@
-// Package witness notices a server whose data directory is whole and old: a disk
-// that was put back from a copy, as a virtual machine's snapshot does.
+// Package witness detects rollback: a data directory that is intact but out of
+// date, such as a disk restored from a virtual machine snapshot. It is unrelated to
+// Raft witnesses, which are voters without data.
 //
-// Raft rests on what its servers remember: the votes that they gave, the entries
-// that they acknowledged. A server that has forgotten some makes, with one that was
-// behind, a majority that never saw them. Nothing in its own directory can tell,
-// since all of that is as old. So two other sources are asked before a server
-// votes or acknowledges anything after a start:
+// Raft relies on servers remembering their votes and the entries they acknowledged.
+// A server that has lost some can form a majority with a lagging server, and that
+// majority has never seen those entries. The directory itself cannot reveal a
+// rollback, because all its files are equally old. So after a start, two other
+// sources are checked before a server votes or acknowledges anything:
 //
-//   - The others. Each member keeps durably what it has heard of each other one
-//     (Records): how often it had started, its term, its last entry. A server that
-//     comes with less has forgotten. That is a proof.
-//   - Traces (Traces). A directory that was copied has other inodes and other times
-//     of birth than the server wrote down. That proves nothing, since a directory may
-//     also be moved as it is; it makes a server suspect.
+//   - The other members. Each durably records what every other member last reported
+//     (Records): its number of starts, its term and its last entry. A server that
+//     reports less has provably been rolled back.
+//   - File identities (Traces). The files of a copied directory have different
+//     inodes and birth times from those the server recorded. This is no proof,
+//     because the directory may simply have been moved, but it makes the server
+//     suspect.
 //
 // # Guarantees
 //
-//   - Compare finds every server that was put back to before its last start, and one
-//     that was put back to an earlier moment of that start as far as the others had
-//     heard more of it. They hear of each other about once a second.
-//   - A server that has lost nothing is never taken for one that has forgotten: a
-//     record is of what was on its disk when it said so, and of a count that it had
-//     written before it told anybody.
+//   - Compare detects every rollback to before the server's last start. It detects
+//     a rollback within the current run if the others have a later report. Members
+//     report to each other about once a second.
+//   - There are no false positives: a server reports only what is already on its
+//     disk, including the start counter.
 //
 // # Known limits
 //
-// A copy of a whole disk, block by block, has the same inodes and times of birth. If
-// it is put back while none of those who know better is up, nobody can tell. Nor can
-// anybody where all members are put back together.
+// A block-level copy of a disk preserves inodes and birth times. Restoring such a
+// copy goes undetected if no member with a later record is running, or if all
+// members are rolled back together.
 package witness

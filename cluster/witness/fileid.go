@@ -8,23 +8,23 @@ import (
 	"slices"
 )
 
-// Traces are what a directory is known by on its disk: of each of some files what
-// changes when it is copied.
+// Traces maps file names to their identity on disk, which changes when a file is
+// copied.
 type Traces map[string]Trace
 
-// Trace is of a file. Born is when it was made, in nanoseconds since 1970; 0 where
-// the file system does not tell.
+// Trace identifies one file. Born is its creation time in Unix nanoseconds, or 0 if
+// the file system does not record one.
 type Trace struct {
 	Inode uint64 `json:"inode"`
 	Born  int64  `json:"born,omitempty"`
 }
 
-// Look takes the traces of files of a directory; "." is the directory itself. Files
-// that are not there have none.
+// Look returns the identities of the named files in dir; "." is dir itself. Missing
+// files are omitted.
 func Look(dir string, names ...string) (Traces, error) {
 	all := Traces{}
 	for _, name := range names {
-		t, err := look(filepath.Join(dir, name))
+		t, err := statTrace(filepath.Join(dir, name))
 		switch {
 		case errors.Is(err, fs.ErrNotExist):
 		case err != nil:
@@ -36,17 +36,17 @@ func Look(dir string, names ...string) (Traces, error) {
 	return all, nil
 }
 
-// Moved returns the names of what was copied, or put back, since the traces were
-// taken: what both know and has changed.
+// Moved returns the names of the files that were copied or restored since t was
+// taken: those that are in both t and now with different identities.
 func (t Traces) Moved(now Traces) []string {
 	var moved []string
 	for _, name := range slices.Sorted(maps.Keys(t)) {
-		was := t[name]
-		is, ok := now[name]
+		before := t[name]
+		after, ok := now[name]
 		switch {
-		case !ok, was == is:
-		case was.Born != 0 && is.Born != 0 && was.Born != is.Born,
-			(was.Born == 0 || is.Born == 0) && was.Inode != is.Inode:
+		case !ok, before == after:
+		case before.Born != 0 && after.Born != 0 && before.Born != after.Born,
+			(before.Born == 0 || after.Born == 0) && before.Inode != after.Inode:
 			moved = append(moved, name)
 		}
 	}

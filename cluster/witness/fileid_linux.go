@@ -6,7 +6,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-func look(path string) (Trace, error) {
+func statTrace(path string) (Trace, error) {
 	var s unix.Statx_t
 	if err := unix.Statx(unix.AT_FDCWD, path, unix.AT_SYMLINK_NOFOLLOW, unix.STATX_INO|unix.STATX_BTIME, &s); err != nil {
 		return Trace{}, &fs.PathError{Op: "statx", Path: path, Err: err}

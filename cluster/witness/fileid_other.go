@@ -4,8 +4,9 @@ package witness
 
 import "os"
 
-// look knows no inodes here: a directory that was copied is not noticed by them.
-func look(path string) (Trace, error) {
+// statTrace returns no identity on this platform, so it cannot detect a copied
+// directory.
+func statTrace(path string) (Trace, error) {
 	_, err := os.Lstat(path)
 	return Trace{}, err
 }

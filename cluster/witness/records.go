@@ -7,28 +7,28 @@ import (
 	"sync"
 )
 
-// Records are what a server has heard of the others, kept on its disk. The zero value
-// knows nothing and keeps nothing.
+// Records durably stores the latest report of each other server. The zero value is
+// empty and does not persist anything.
 type Records struct {
-	// Save replaces what is kept, durably.
+	// Save durably replaces the stored reports.
 	Save func([]Claim) error
 
-	mu     sync.Mutex
-	known  map[string]Claim // by server
-	behind bool             // what is kept is older
+	mu    sync.Mutex
+	known map[string]Claim // by Raft ID
+	dirty bool             // known has unsaved changes
 }
 
-// Load takes what was kept.
-func (r *Records) Load(kept []Claim) {
+// Load initializes the records from previously saved reports.
+func (r *Records) Load(saved []Claim) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.known = make(map[string]Claim, len(kept))
-	for _, c := range kept {
+	r.known = make(map[string]Claim, len(saved))
+	for _, c := range saved {
 		r.known[c.Server] = c
 	}
 }
 
-// Of returns what is known of a server.
+// Of returns the latest report of a server.
 func (r *Records) Of(server string) (Claim, bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -36,30 +36,30 @@ func (r *Records) Of(server string) (Claim, bool) {
 	return c, ok
 }
 
-// Tell takes what a server says of itself, and returns what it has forgotten by what
-// was known of it, if it has. That a server has started is on disk here before Tell
-// returns; how far its log has come since is after Keep.
+// Tell records a server's report, or returns a *Forgotten if the report shows a
+// rollback. A new start is saved before Tell returns; later progress of the log is
+// saved by Keep.
 func (r *Records) Tell(c Claim) (*Forgotten, error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	known, ok := r.known[c.Server]
 	if ok && !c.Trusted {
-		if forgotten := Compare(known, c); forgotten != nil {
-			return forgotten, nil
+		if rollback := Compare(known, c); rollback != nil {
+			return rollback, nil
 		}
 	}
-	if known == c && !r.behind {
+	if known == c && !r.dirty {
 		return nil, nil
 	}
 	if r.known == nil {
 		r.known = map[string]Claim{}
 	}
-	r.known[c.Server], r.behind = c, true
-	if ok && known.isStartOf(c) {
+	r.known[c.Server], r.dirty = c, true
+	if ok && known.sameStart(c) {
 		return nil, nil
 	}
 	err := r.save()
-	if err != nil { // so that it is written down when the server asks again
+	if err != nil { // undo, so that a retry saves the start
 		delete(r.known, c.Server)
 		if ok {
 			r.known[c.Server] = known
@@ -68,14 +68,14 @@ func (r *Records) Tell(c Claim) (*Forgotten, error) {
 	return nil, err
 }
 
-// Keep writes down what was told since the last time, if anything was, and forgets
-// servers that are no longer members.
+// Keep drops servers that are not in members, and saves the records if they have
+// changed.
 func (r *Records) Keep(members []string) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	before := len(r.known)
 	maps.DeleteFunc(r.known, func(server string, _ Claim) bool { return !slices.Contains(members, server) })
-	if !r.behind && len(r.known) == before {
+	if !r.dirty && len(r.known) == before {
 		return nil
 	}
 	return r.save()
@@ -86,6 +86,6 @@ func (r *Records) save() error {
 	if r.Save != nil {
 		err = r.Save(slices.SortedFunc(maps.Values(r.known), func(a, b Claim) int { return strings.Compare(a.Server, b.Server) }))
 	}
-	r.behind = err != nil
+	r.dirty = err != nil
 	return err
 }

@@ -37,42 +37,42 @@ func TestCompare(t *testing.T) {
 }
 
 func TestRecords(t *testing.T) {
-	var kept []Claim
+	var stored []Claim
 	saves, fails := 0, false
 	r := &Records{Save: func(all []Claim) error {
 		if fails {
 			return errors.New("the disk is full")
 		}
-		saves, kept = saves+1, slices.Clone(all)
+		saves, stored = saves+1, slices.Clone(all)
 		return nil
 	}}
-	tell := func(c Claim, forgot bool, saved int) {
+	report := func(c Claim, rolledBack bool, saved int) {
 		t.Helper()
 		forgotten, err := r.Tell(c)
-		if err != nil || (forgotten != nil) != forgot || saves != saved {
+		if err != nil || (forgotten != nil) != rolledBack || saves != saved {
 			t.Fatalf("told %+v: %v, %v, saved %d times, want %d", c, forgotten, err, saves, saved)
 		}
 	}
 	first := Claim{Server: "n1@a", Starts: 1, Nonce: "x", Term: 1, LastTerm: 1, LastIndex: 5}
-	tell(first, false, 1) // a start is on disk at once
+	report(first, false, 1) // a new start is saved immediately
 	later := first
 	later.LastIndex = 50
-	tell(later, false, 1)
-	if err := r.Keep([]string{"n1@a"}); err != nil || saves != 2 || kept[0] != later {
-		t.Fatalf("kept %+v, saved %d times: %v", kept, saves, err)
+	report(later, false, 1)
+	if err := r.Keep([]string{"n1@a"}); err != nil || saves != 2 || stored[0] != later {
+		t.Fatalf("kept %+v, saved %d times: %v", stored, saves, err)
 	}
 	if err := r.Keep([]string{"n1@a"}); err != nil || saves != 2 {
 		t.Fatalf("nothing new was saved again: %d, %v", saves, err)
 	}
-	// The next process has what was kept.
+	// The records survive a restart.
 	next := &Records{Save: r.Save}
-	next.Load(kept)
+	next.Load(stored)
 	r = next
 	old := first
 	old.Starts, old.Nonce = 2, "y"
-	tell(old, true, 2)
+	report(old, true, 2)
 	old.Trusted = true
-	tell(old, false, 3)
+	report(old, false, 3)
 	fails = true
 	again := old
 	again.Starts, again.Nonce = 3, "z"
@@ -80,9 +80,9 @@ func TestRecords(t *testing.T) {
 		t.Fatal("a start that could not be written down was let in")
 	}
 	fails = false
-	tell(again, false, 4) // asked again, it is written down
-	if err := r.Keep(nil); err != nil || len(kept) != 0 {
-		t.Fatalf("a server that is no member is remembered: %+v, %v", kept, err)
+	report(again, false, 4) // the retry saves it
+	if err := r.Keep(nil); err != nil || len(stored) != 0 {
+		t.Fatalf("a server that is no member is remembered: %+v, %v", stored, err)
 	}
 }
 
@@ -94,7 +94,7 @@ func TestTraces(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	look := func(dir string) Traces {
+	traces := func(dir string) Traces {
 		t.Helper()
 		now, err := Look(dir, ".", "log", "not there")
 		if err != nil {
@@ -103,9 +103,9 @@ func TestTraces(t *testing.T) {
 		return now
 	}
 	write(dir)
-	was := look(dir)
-	if len(was) != 2 {
-		t.Fatalf("traces %v, want those of the directory and the log", was)
+	before := traces(dir)
+	if len(before) != 2 {
+		t.Fatalf("traces %v, want those of the directory and the log", before)
 	}
 	f, err := os.OpenFile(filepath.Join(dir, "log"), os.O_WRONLY|os.O_APPEND, 0)
 	if err != nil {
@@ -115,11 +115,11 @@ func TestTraces(t *testing.T) {
 	if err := errors.Join(err, f.Close(), os.Chmod(dir, 0o750), os.Rename(dir, dir+".moved")); err != nil {
 		t.Fatal(err)
 	}
-	if moved := was.Moved(look(dir + ".moved")); len(moved) > 0 {
+	if moved := before.Moved(traces(dir + ".moved")); len(moved) > 0 {
 		t.Errorf("written to, and renamed: %v has changed", moved)
 	}
-	write(dir) // both are there at once, so that no inode can be used again
-	if moved := was.Moved(look(dir)); !slices.Equal(moved, []string{".", "log"}) {
+	write(dir) // both exist at once, so no inode is reused
+	if moved := before.Moved(traces(dir)); !slices.Equal(moved, []string{".", "log"}) {
 		t.Errorf("copied: %v has changed, want all", moved)
 	}
 	if moved := (Traces{"a": {Inode: 1}}).Moved(Traces{"a": {Inode: 2}}); len(moved) != 1 {
