@@ -49,11 +49,11 @@ func mutations() []mutation {
 			bug:  "a Raft stream is taken by whichever server has the address now",
 			edits: []edit{{
 				file: "transport/raftnet/accept.go",
-				old:  "if own := n.server.Load(); refused == nil &&",
-				new:  "if own := n.server.Load(); false && refused == nil &&",
+				old:  "if own := n.server.Load(); rejected == nil &&",
+				new:  "if own := n.server.Load(); false && rejected == nil &&",
 			}},
 			blind: "a server in no configuration casts no vote, and a late snapshot leaves its entries: two more bars, and both hold",
-			test:  target{"./transport/raftnet", "TestStreamsReachTheServerTheyAreMeantFor"},
+			test:  target{"./transport/raftnet", "TestStreamRejectedForOtherServer"},
 		},
 		{
 			name: "snapshot-cuts-log",

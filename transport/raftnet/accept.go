@@ -9,31 +9,31 @@ import (
 	"github.com/treenode/treenode/cluster/peer"
 )
 
-// accept takes connections until the port is closed.
+// accept accepts connections until the port is closed.
 func (n *Net) accept() {
 	defer n.running.Done()
-	pause := time.Duration(0)
+	delay := time.Duration(0)
 	for {
 		conn, err := n.listener.Accept()
 		if err != nil {
 			if errors.Is(err, net.ErrClosed) {
 				return
 			}
-			pause = min(max(2*pause, acceptPauseFirst), acceptPauseLongest)
-			n.refusals.say(refusedAccept, "peer connections can't be accepted", "error", err)
+			delay = min(max(2*delay, minAcceptDelay), maxAcceptDelay)
+			n.rejections.warn(rejectAcceptError, "peer connections can't be accepted", "error", err)
 			select {
 			case <-n.ctx.Done():
 				return
-			case <-time.After(pause):
+			case <-time.After(delay):
 			}
 			continue
 		}
-		pause = 0
+		delay = 0
 		l := n.track(conn)
 		if l == nil {
 			return
 		}
-		// A burst of peers may be larger than the limit: the rest waits in the
+		// If a burst exceeds the limit, the remaining connections wait in the
 		// kernel's queue.
 		select {
 		case n.handshakes <- struct{}{}:
@@ -41,16 +41,16 @@ func (n *Net) accept() {
 			return
 		}
 		n.running.Add(1)
-		go n.receive(l)
+		go n.handleConn(l)
 	}
 }
 
-// receive does the acceptor's part of the handshake and hands the connection
-// on.
-func (n *Net) receive(l *link) {
+// handleConn performs the handshake on an accepted connection, and then passes it
+// to Raft or serves its calls.
+func (n *Net) handleConn(l *trackedConn) {
 	defer n.running.Done()
-	p, ok := n.shakeHands(l)
-	n.handshakes.leave()
+	p, ok := n.serverHandshake(l)
+	n.handshakes.release()
 	switch {
 	case !ok:
 		l.abort()
@@ -61,80 +61,83 @@ func (n *Net) receive(l *link) {
 	}
 }
 
-// shakeHands returns what the dialer said, and whether it was let in.
-func (n *Net) shakeHands(l *link) (preamble, bool) {
+// serverHandshake returns the dialer's preamble, and whether the connection was
+// admitted.
+func (n *Net) serverHandshake(l *trackedConn) (preamble, bool) {
 	if err := l.SetDeadline(time.Now().Add(n.limits.HandshakeTimeout)); err != nil {
 		return preamble{}, false
 	}
 	if n.config.ServerTLS != nil {
-		secured := tls.Server(l.raw, n.config.ServerTLS)
-		err := secured.HandshakeContext(n.ctx)
+		tlsConn := tls.Server(l.raw, n.config.ServerTLS)
+		err := tlsConn.HandshakeContext(n.ctx)
 		if err == nil {
-			err = n.secured(l, secured, "")
+			err = n.adoptTLS(l, tlsConn, "")
 		}
 		if err != nil {
-			n.failed(l, err)
+			n.handshakeFailed(l, err)
 			return preamble{}, false
 		}
 	}
 	p, err := readPreamble(l)
-	var refused *peer.Error
-	if err != nil && !errors.As(err, &refused) {
-		n.failed(l, err)
+	var rejected *peer.Error
+	if err != nil && !errors.As(err, &rejected) {
+		n.handshakeFailed(l, err)
 		return p, false
 	}
 	own := *n.clusterID.Load()
-	if refused == nil {
-		refused = admit(own, p.clusterID, p.kind, 0)
+	if rejected == nil {
+		rejected = admit(own, p.clusterID, p.kind, 0)
 	}
-	if own := n.server.Load(); refused == nil && p.kind == kindRaft && own != nil && p.server != *own {
-		refused = refusal(peer.CodeRefused, "this is server %q, not %q", *own, p.server)
+	if own := n.server.Load(); rejected == nil && p.kind == kindRaft && own != nil && p.server != *own {
+		rejected = rejection(peer.CodeRefused, "this is server %q, not %q", *own, p.server)
 	}
-	if refused == nil && p.kind == kindRaft && n.streams.stopped() {
-		refused = refusal(peer.CodeNotReady, "Raft has stopped on this node")
+	if rejected == nil && p.kind == kindRaft && n.streams.stopped() {
+		rejected = rejection(peer.CodeNotReady, "Raft has stopped on this node")
 	}
-	if refused == nil && !n.takePlace(l, p.kind) {
-		refused = refusal(peer.CodeBusy, "this node has too many connections")
+	if rejected == nil && !n.acquireConnSlot(l, p.kind) {
+		rejected = rejection(peer.CodeBusy, "this node has too many connections")
 	}
-	l.greeted(p.kind, p.clusterID)
-	if refused != nil {
-		reason := refusedOther
-		switch refused.Code {
+	l.setHandshakeInfo(p.kind, p.clusterID)
+	if rejected != nil {
+		reason := rejectOther
+		switch rejected.Code {
 		case peer.CodeOtherCluster:
-			reason = refusedCluster
+			reason = rejectOtherCluster
 		case peer.CodeBusy:
-			reason = refusedFull
+			reason = rejectFull
 		default:
 		}
-		n.refused(reason, l, refused.Message)
+		n.logRejection(reason, l, rejected.Message)
 	}
-	if _, err := l.Write(appendWelcome(nil, refused)); err != nil {
-		n.failed(l, err)
+	if _, err := l.Write(appendHandshakeReply(nil, rejected)); err != nil {
+		n.handshakeFailed(l, err)
 		return p, false
 	}
-	// The id may have changed before the link was known as one of the old id's.
-	if refused != nil || admit(*n.clusterID.Load(), p.clusterID, p.kind, 0) != nil {
+	// Check again: the cluster ID may have changed before setHandshakeInfo made
+	// this connection visible to SetClusterID.
+	if rejected != nil || admit(*n.clusterID.Load(), p.clusterID, p.kind, 0) != nil {
 		return p, false
 	}
 	return p, l.SetDeadline(time.Time{}) == nil
 }
 
-// takePlace takes the place that an accepted connection needs.
-func (n *Net) takePlace(l *link, k kind) bool {
+// acquireConnSlot counts an accepted connection against the limit for its kind, and
+// reports whether a slot was free.
+func (n *Net) acquireConnSlot(l *trackedConn, k kind) bool {
 	p := n.callConns
 	if k == kindRaft {
 		p = n.raftStreams
 	}
-	return l.occupy(p)
+	return l.holdSlot(p)
 }
 
-// failed counts a handshake that came to nothing.
-func (n *Net) failed(l *link, err error) {
+// handshakeFailed logs and counts a failed handshake.
+func (n *Net) handshakeFailed(l *trackedConn, err error) {
 	switch {
-	case errors.Is(err, errSilent), n.isClosed():
-	case errors.Is(err, errGarbage):
-		n.refused(refusedGarbage, l, "it does not speak the peer protocol")
+	case errors.Is(err, errNoData), n.isClosed():
+	case errors.Is(err, errNotProtocol):
+		n.logRejection(rejectNotProtocol, l, "it does not speak the peer protocol")
 	default:
-		n.refused(refusedHandshake, l, oneLine(err.Error()))
+		n.logRejection(rejectHandshake, l, oneLine(err.Error()))
 	}
 }

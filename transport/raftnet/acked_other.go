@@ -7,5 +7,5 @@ import (
 	"time"
 )
 
-// confirmed is not known here, so that deadlines are not put off.
-func confirmed(net.Conn) (bytes uint64, ago time.Duration, known bool) { return 0, 0, false }
+// bytesAcked is not available on this platform, so deadlines are never extended.
+func bytesAcked(net.Conn) (bytes uint64, ago time.Duration, known bool) { return 0, 0, false }

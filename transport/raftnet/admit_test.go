@@ -11,8 +11,8 @@ import (
 	"github.com/treenode/treenode/cluster/peer"
 )
 
-// TestWhoMayCallWhat goes through every pair of cluster ids and every verb.
-func TestWhoMayCallWhat(t *testing.T) {
+// Every pair of cluster IDs is tried with every verb.
+func TestAdmissionByClusterAndVerb(t *testing.T) {
 	noLeaks(t)
 	for _, own := range []string{"", "c", "d"} {
 		for _, theirs := range []string{"", "c", "d"} {
@@ -20,7 +20,7 @@ func TestWhoMayCallWhat(t *testing.T) {
 				a, b := listen(t, theirs), listen(t, own)
 				b.Serve(handlerFunc(echo))
 				other := own != "" && theirs != "" && own != theirs
-				for verb := peer.VerbHello; verb <= peer.VerbChoose+1; verb++ { // the last one is none
+				for verb := peer.VerbHello; verb <= peer.VerbChoose+1; verb++ { // the last is not a valid verb
 					early := verb == peer.VerbHello || verb == peer.VerbPledge || verb == peer.VerbJoin
 					var want peer.Code
 					switch {
@@ -32,7 +32,7 @@ func TestWhoMayCallWhat(t *testing.T) {
 					case theirs == "":
 						want = peer.CodeRefused
 					}
-					_, err := a.Call(soon(t), b.Addr(), verb, []byte("x"))
+					_, err := a.Call(testContext(t), b.Addr(), verb, []byte("x"))
 					if want != 0 {
 						wantPeerError(t, err, want)
 					} else if err != nil {
@@ -48,7 +48,7 @@ func TestWhoMayCallWhat(t *testing.T) {
 				case theirs == "":
 					want = peer.CodeRefused
 				}
-				conn, err := a.raftDial(b.Addr(), patience)
+				conn, err := a.raftDial(b.Addr(), testTimeout)
 				if want != 0 {
 					wantPeerError(t, err, want)
 				} else if err != nil {
@@ -64,13 +64,13 @@ func TestWhoMayCallWhat(t *testing.T) {
 	}
 }
 
-func TestOtherClusterNamesBoth(t *testing.T) {
+func TestOtherClusterErrorNamesBothIDs(t *testing.T) {
 	noLeaks(t)
 	var log buffer
 	a, b := listen(t, "green"), listen(t, "blue", log.logger)
 	b.Serve(handlerFunc(echo))
 	for range 5 {
-		_, err := a.Call(soon(t), b.Addr(), peer.VerbJoin, nil)
+		_, err := a.Call(testContext(t), b.Addr(), peer.VerbJoin, nil)
 		if m := wantPeerError(t, err, peer.CodeOtherCluster).Message; !strings.Contains(m, `"green"`) || !strings.Contains(m, `"blue"`) {
 			t.Errorf("%q", m)
 		}
@@ -81,13 +81,13 @@ func TestOtherClusterNamesBoth(t *testing.T) {
 	}
 }
 
-// TestIdsAreSetLater: what connections that exist already may do.
-func TestIdsAreSetLater(t *testing.T) {
+// Setting a cluster ID changes what existing connections may do.
+func TestClusterIDSetAfterConnect(t *testing.T) {
 	noLeaks(t)
 	a, b := listen(t, ""), listen(t, "")
 	b.Serve(handlerFunc(echo))
 	call := func(verb peer.Verb) error {
-		_, err := a.Call(soon(t), b.Addr(), verb, nil)
+		_, err := a.Call(testContext(t), b.Addr(), verb, nil)
 		return err
 	}
 	if err := call(peer.VerbPledge); err != nil {
@@ -102,14 +102,15 @@ func TestIdsAreSetLater(t *testing.T) {
 	if got := a.Stats().Dialed; got != 1 {
 		t.Errorf("%d connections", got)
 	}
-	a.SetClusterID("c") // the connection of the time without an id is not used any more
+	a.SetClusterID("c") // the connection opened without an ID is dropped
 	if err := call(peer.VerbForward); err != nil {
 		t.Fatal(err)
 	}
 	if got := a.Stats().Dialed; got != 2 {
 		t.Errorf("%d connections", got)
 	}
-	// The peer moves on, on its own: the connection is good, the call is not.
+	// Only the peer changes its cluster: the connection survives, but the call is
+	// rejected.
 	b.SetClusterID("d")
 	wantPeerError(t, call(peer.VerbJoin), peer.CodeOtherCluster)
 	if got := a.Stats().Dialed; got != 2 {
@@ -121,30 +122,29 @@ func TestIdsAreSetLater(t *testing.T) {
 	}
 }
 
-func TestChangingTheClusterEndsStreams(t *testing.T) {
+func TestClusterIDChangeClosesStreams(t *testing.T) {
 	noLeaks(t)
 	a, b := listen(t, "c"), listen(t, "c")
-	near, far := mustDial(t, a, b)
+	client, server := mustDial(t, a, b)
 	b.SetClusterID("c") // no change
-	go near.Write([]byte("x"))
-	if _, err := far.Read(make([]byte, 1)); err != nil {
+	go client.Write([]byte("x"))
+	if _, err := server.Read(make([]byte, 1)); err != nil {
 		t.Fatal(err)
 	}
 	b.SetClusterID("d")
-	wantEnded(t, near, far)
-	near, far = mustDial(t, listen(t, "d"), b)
+	wantEnded(t, client, server)
+	client, server = mustDial(t, listen(t, "d"), b)
 	b.SetClusterID("e")
-	wantEnded(t, near, far)
+	wantEnded(t, client, server)
 }
 
-// TestSetInsideACall: a pledge sets the id while the call that asked for it is
-// being answered.
-func TestSetInsideACall(t *testing.T) {
+// A pledge sets the cluster ID while its own call is being served.
+func TestClusterIDSetDuringCall(t *testing.T) {
 	noLeaks(t)
 	a, b := listen(t, "c"), listen(t, "")
 	b.Serve(echoAnd(func() { b.SetClusterID("c") }))
 	for _, verb := range []peer.Verb{peer.VerbPledge, peer.VerbForward} {
-		if _, err := a.Call(soon(t), b.Addr(), verb, nil); err != nil {
+		if _, err := a.Call(testContext(t), b.Addr(), verb, nil); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -155,17 +155,17 @@ func TestSetInsideACall(t *testing.T) {
 
 func TestLongClusterID(t *testing.T) {
 	noLeaks(t)
-	long := strings.Repeat("x", clusterIDLenMax)
+	long := strings.Repeat("x", maxClusterIDLen)
 	a, b := listen(t, long), listen(t, long+"cut off")
 	b.Serve(handlerFunc(echo))
-	if _, err := a.Call(soon(t), b.Addr(), peer.VerbForward, nil); err != nil {
+	if _, err := a.Call(testContext(t), b.Addr(), peer.VerbForward, nil); err != nil {
 		t.Fatal(err)
 	}
 }
 
-// A node without its old directory has the address of the server it was, and
-// must not be taken for it.
-func TestStreamsReachTheServerTheyAreMeantFor(t *testing.T) {
+// A node that lost its directory has its former server's address, and must not be
+// mistaken for that server.
+func TestStreamRejectedForOtherServer(t *testing.T) {
 	a, b := listen(t, "c"), listen(t, "c")
 	a.SetServer("a@1")
 	b.SetServer("b@2")

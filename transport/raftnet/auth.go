@@ -8,21 +8,22 @@ import (
 	"strings"
 )
 
-// errNameless is a peer whose certificate is of no node.
-var errNameless = errors.New("the certificate is not a peer's")
+// errNotPeerCert reports a certificate that does not name a node.
+var errNotPeerCert = errors.New("the certificate is not a peer's")
 
-// secured makes a link talk TLS, once the handshake is over. Where peers have to
-// prove who they are, it notes who it is, and refuses another than the one wanted.
-func (n *Net) secured(l *link, conn *tls.Conn, want string) error {
+// adoptTLS switches a connection to TLS after the TLS handshake. If peers are
+// authenticated, it records the peer's node ID, and fails if want is set and
+// differs.
+func (n *Net) adoptTLS(l *trackedConn, conn *tls.Conn, want string) error {
 	var peer string
 	var chain []*x509.Certificate
 	if n.config.PeerName != nil {
 		if chain = conn.ConnectionState().PeerCertificates; len(chain) == 0 {
-			return errNameless
+			return errNotPeerCert
 		}
 		ok := false
 		if peer, ok = n.config.PeerName(chain[0]); !ok || peer == "" {
-			return errNameless
+			return errNotPeerCert
 		}
 		if want != "" && peer != want {
 			return fmt.Errorf("node %q answers there, not %q", peer, want)
@@ -34,16 +35,15 @@ func (n *Net) secured(l *link, conn *tls.Conn, want string) error {
 	return nil
 }
 
-// Recheck closes the connections of peers that are not trusted any more, by the
-// certificates that they were let in with.
+// Recheck closes the connections whose certificate chains are no longer trusted.
 func (n *Net) Recheck(trusted func(chain []*x509.Certificate) error) {
-	n.closeLinks(func(l *link) bool { return l.chain != nil && trusted(l.chain) != nil })
+	n.closeConns(func(l *trackedConn) bool { return l.chain != nil && trusted(l.chain) != nil })
 }
 
-// oneLine makes the text of an error, in which there may be a stranger's words, fit
-// for a line of the log.
+// oneLine makes an error message, which may contain untrusted text, safe for a
+// single log line.
 func oneLine(text string) string {
-	return shorten(strings.Map(func(r rune) rune {
+	return truncateMessage(strings.Map(func(r rune) rune {
 		if r == '\n' || r == '\t' {
 			return ' '
 		}

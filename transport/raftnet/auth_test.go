@@ -20,14 +20,14 @@ import (
 	"github.com/treenode/treenode/transport/certs"
 )
 
-// notary issues certificates of one CA for a test.
-type notary struct {
+// testCA issues certificates for a test.
+type testCA struct {
 	t  *testing.T
 	ca certs.Pair
 	*certs.Authority
 }
 
-func newNotary(t *testing.T) *notary {
+func newTestCA(t *testing.T) *testCA {
 	t.Helper()
 	ca, err := certs.NewAuthority("peers of a test", time.Now().Add(time.Hour))
 	if err != nil {
@@ -37,10 +37,10 @@ func newNotary(t *testing.T) *notary {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return &notary{t, ca, a}
+	return &testCA{t, ca, a}
 }
 
-func (o *notary) pair(p certs.Pair, err error) tls.Certificate {
+func (o *testCA) pair(p certs.Pair, err error) tls.Certificate {
 	o.t.Helper()
 	if err != nil {
 		o.t.Fatal(err)
@@ -52,8 +52,8 @@ func (o *notary) pair(p certs.Pair, err error) tls.Certificate {
 	return pair
 }
 
-// peer loads what a node has.
-func (o *notary) peer(id string) *certs.Peer {
+// peer issues and loads a node's certificate.
+func (o *testCA) peer(id string) *certs.Peer {
 	o.t.Helper()
 	pair, err := o.NewPeer(id, time.Now().Add(time.Hour))
 	if err != nil {
@@ -73,47 +73,46 @@ func (o *notary) peer(id string) *certs.Peer {
 	return p
 }
 
-// as makes a port that of a node with a certificate.
-func (o *notary) as(id string) func(*Config) {
+// configFor returns an option that gives a port the certificate of node id.
+func (o *testCA) configFor(id string) func(*Config) {
 	o.t.Helper()
 	p := o.peer(id)
 	return func(c *Config) { c.ServerTLS, c.ClientTLS, c.PeerName = p.ServerTLS(), p.ClientTLS(), certs.PeerName }
 }
 
-// sayCaller answers who calls.
-func sayCaller(ctx context.Context, _ peer.Verb, _ []byte) ([]byte, error) {
+// echoCaller responds with the caller's authenticated name.
+func echoCaller(ctx context.Context, _ peer.Verb, _ []byte) ([]byte, error) {
 	name, ok := peer.Name(ctx)
 	return fmt.Appendf(nil, "%s %v", name, ok), nil
 }
 
-func TestHandlersKnowTheCaller(t *testing.T) {
+func TestHandlerSeesCallerIdentity(t *testing.T) {
 	noLeaks(t)
-	o := newNotary(t)
-	a, b := listen(t, "c", o.as("n1")), listen(t, "c", o.as("n2"))
-	b.Serve(handlerFunc(sayCaller))
-	for range 2 { // by a new connection, and by the one that was kept
-		who := peer.Answerer{}
-		answer, err := a.Call(peer.WithAnswerer(soon(t), &who), b.Addr(), peer.VerbHello, nil)
-		if err != nil || string(answer) != "n1 true" || who.Name != "n2" {
-			t.Errorf("%q, %v, answered by %q", answer, err, who.Name)
+	o := newTestCA(t)
+	a, b := listen(t, "c", o.configFor("n1")), listen(t, "c", o.configFor("n2"))
+	b.Serve(handlerFunc(echoCaller))
+	for range 2 { // on a new connection, then on the pooled one
+		identity := peer.Answerer{}
+		resp, err := a.Call(peer.WithAnswerer(testContext(t), &identity), b.Addr(), peer.VerbHello, nil)
+		if err != nil || string(resp) != "n1 true" || identity.Name != "n2" {
+			t.Errorf("%q, %v, answered by %q", resp, err, identity.Name)
 		}
 	}
 	plain, other := listen(t, "c"), listen(t, "c")
-	other.Serve(handlerFunc(sayCaller))
-	who := peer.Answerer{Want: "n9"} // nobody proves anything
-	answer, err := plain.Call(peer.WithAnswerer(soon(t), &who), other.Addr(), peer.VerbHello, nil)
-	if err != nil || string(answer) != " false" || who.Name != "" {
-		t.Errorf("%q, %v, answered by %q", answer, err, who.Name)
+	other.Serve(handlerFunc(echoCaller))
+	identity := peer.Answerer{Want: "n9"} // ignored without authentication
+	resp, err := plain.Call(peer.WithAnswerer(testContext(t), &identity), other.Addr(), peer.VerbHello, nil)
+	if err != nil || string(resp) != " false" || identity.Name != "" {
+		t.Errorf("%q, %v, answered by %q", resp, err, identity.Name)
 	}
 }
 
-// TestAnotherNodeAnswers: what is meant for one node is not told to another that
-// took its address.
-func TestAnotherNodeAnswers(t *testing.T) {
+// Traffic for one node is not delivered to another that has taken over its address.
+func TestWrongNodeAtAddress(t *testing.T) {
 	noLeaks(t)
-	o := newNotary(t)
-	a, b := listen(t, "c", o.as("n1")), listen(t, "c", o.as("n2"))
-	b.SetServer("n3@1") // it would let the stream in
+	o := newTestCA(t)
+	a, b := listen(t, "c", o.configFor("n1")), listen(t, "c", o.configFor("n2"))
+	b.SetServer("n3@1") // so that the acceptor would admit the stream
 	b.Serve(handlerFunc(func(_ context.Context, verb peer.Verb, _ []byte) ([]byte, error) {
 		if verb == peer.VerbForward {
 			t.Error("the call has arrived")
@@ -121,22 +120,22 @@ func TestAnotherNodeAnswers(t *testing.T) {
 		return nil, nil
 	}))
 	call := func(verb peer.Verb, want string) error {
-		_, err := a.Call(peer.WithAnswerer(soon(t), &peer.Answerer{Want: want}), b.Addr(), verb, nil)
+		_, err := a.Call(peer.WithAnswerer(testContext(t), &peer.Answerer{Want: want}), b.Addr(), verb, nil)
 		return err
 	}
-	for range 2 { // before there is a connection, and over the one that is kept
+	for range 2 { // without a pooled connection, then with one
 		wantCallError(t, call(peer.VerbForward, "n3"), false)
 		if err := call(peer.VerbHello, "n2"); err != nil {
 			t.Error(err)
 		}
 	}
 	target := peer.StreamTarget("n3@1", raft.ServerAddress(b.Addr()))
-	_, err := a.Raft().Dial(target, patience)
+	_, err := a.Raft().Dial(target, testTimeout)
 	if failed := wantCallError(t, err, false); !strings.Contains(failed.Error(), `node "n2" answers there, not "n3"`) {
 		t.Error(failed)
 	}
 	b.SetServer("n2@1")
-	conn, err := a.Raft().Dial(peer.StreamTarget("n2@1", raft.ServerAddress(b.Addr())), patience)
+	conn, err := a.Raft().Dial(peer.StreamTarget("n2@1", raft.ServerAddress(b.Addr())), testTimeout)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -154,20 +153,21 @@ func TestAnotherNodeAnswers(t *testing.T) {
 	accepted.Close()
 }
 
-// TestStrangers: none of them gets a word of the protocol, each is counted and
-// logged, and the port goes on.
-func TestStrangers(t *testing.T) {
+// An untrusted client receives no protocol data, is counted and logged, and does
+// not disturb the port.
+func TestUntrustedPeersRejected(t *testing.T) {
 	noLeaks(t)
-	o, other := newNotary(t), newNotary(t)
+	o, other := newTestCA(t), newTestCA(t)
 	var log buffer
 	port := func(handshake time.Duration) *Net {
-		return listen(t, "c", o.as("n2"), log.logger, func(c *Config) {
+		return listen(t, "c", o.configFor("n2"), log.logger, func(c *Config) {
 			c.Limits.LogInterval, c.Limits.HandshakeTimeout = time.Nanosecond, handshake
 		})
 	}
-	// Whoever says something is refused for that, however slowly both sides get to it.
-	b, hasty := port(patience), port(300*time.Millisecond)
-	b.Serve(handlerFunc(sayCaller))
+	// Use a long timeout for clients that send something, so that they are rejected
+	// for that even on a slow machine.
+	b, shortTimeout := port(testTimeout), port(300*time.Millisecond)
+	b.Serve(handlerFunc(echoCaller))
 	hour := time.Now().Add(time.Hour)
 	for name, c := range map[string]struct {
 		config *tls.Config
@@ -186,14 +186,14 @@ func TestStrangers(t *testing.T) {
 	} {
 		port := b
 		if name == "silent" {
-			port = hasty
+			port = shortTimeout
 		}
 		before := port.Stats().Handshakes
 		conn, err := net.Dial("tcp", port.Addr())
 		if err != nil {
 			t.Fatal(err)
 		}
-		if err := conn.SetDeadline(time.Now().Add(patience)); err != nil {
+		if err := conn.SetDeadline(time.Now().Add(testTimeout)); err != nil {
 			t.Fatal(err)
 		}
 		talk := conn
@@ -207,9 +207,9 @@ func TestStrangers(t *testing.T) {
 			talk = tls.Client(conn, c.config)
 			talk.Write(appendPreamble(nil, preamble{kind: kindCall, clusterID: "c"}))
 		}
-		said, err := io.ReadAll(talk)
-		if strings.Contains(string(said), magic) {
-			t.Errorf("%s: answered %q, %v", name, said, err)
+		received, err := io.ReadAll(talk)
+		if strings.Contains(string(received), magic) {
+			t.Errorf("%s: answered %q, %v", name, received, err)
 		}
 		conn.Close()
 		eventually(t, name+" is counted", func() bool { return port.Stats().Handshakes == before+1 })
@@ -217,15 +217,15 @@ func TestStrangers(t *testing.T) {
 			t.Errorf("%s: the log does not say %q:\n%s", name, c.want, log.String())
 		}
 	}
-	a := listen(t, "c", o.as("n1"))
-	if answer, err := a.Call(soon(t), b.Addr(), peer.VerbHello, nil); err != nil || string(answer) != "n1 true" {
-		t.Errorf("%q, %v", answer, err)
+	a := listen(t, "c", o.configFor("n1"))
+	if resp, err := a.Call(testContext(t), b.Addr(), peer.VerbHello, nil); err != nil || string(resp) != "n1 true" {
+		t.Errorf("%q, %v", resp, err)
 	}
-	// A dialer notices too: an API, a node of another CA, and one without TLS.
-	c := listen(t, "c", other.as("n2"))
+	// The dialer also rejects a node of another CA, and one without TLS.
+	c := listen(t, "c", other.configFor("n2"))
 	plain := listen(t, "c", func(c *Config) { c.Limits.HandshakeTimeout = 300 * time.Millisecond })
 	for name, n := range map[string]*Net{"another CA": c, "without TLS": plain} {
-		_, err := a.Call(soon(t), n.Addr(), peer.VerbHello, nil)
+		_, err := a.Call(testContext(t), n.Addr(), peer.VerbHello, nil)
 		wantCallError(t, err, false)
 		if name == "another CA" && !strings.Contains(err.Error(), "unknown authority") {
 			t.Error(err)
@@ -236,16 +236,16 @@ func TestStrangers(t *testing.T) {
 	}
 }
 
-// TestRecheck: a peer that is trusted no more loses the connections that it has.
+// A peer that is no longer trusted loses its open connections.
 func TestRecheck(t *testing.T) {
 	noLeaks(t)
-	o := newNotary(t)
-	b := listen(t, "c", o.as("n2"))
-	b.Serve(handlerFunc(sayCaller))
+	o := newTestCA(t)
+	b := listen(t, "c", o.configFor("n2"))
+	b.Serve(handlerFunc(echoCaller))
 	var ports []*Net
 	for _, id := range []string{"n1", "n3"} {
-		n := listen(t, "c", o.as(id))
-		if _, err := n.Call(soon(t), b.Addr(), peer.VerbHello, nil); err != nil {
+		n := listen(t, "c", o.configFor(id))
+		if _, err := n.Call(testContext(t), b.Addr(), peer.VerbHello, nil); err != nil {
 			t.Fatal(err)
 		}
 		ports = append(ports, n)
@@ -253,7 +253,7 @@ func TestRecheck(t *testing.T) {
 	open := func(n *Net) int {
 		n.mu.Lock()
 		defer n.mu.Unlock()
-		return len(n.links)
+		return len(n.conns)
 	}
 	if open(b) != 2 {
 		t.Fatalf("%d connections", open(b))
@@ -270,8 +270,8 @@ func TestRecheck(t *testing.T) {
 	eventually(t, "n3 sees that its connection is closed", func() bool {
 		ports[1].mu.Lock()
 		defer ports[1].mu.Unlock()
-		for l := range ports[1].links {
-			return !quiet(l.raw)
+		for l := range ports[1].conns {
+			return !isIdleAndOpen(l.raw)
 		}
 		return true
 	})

@@ -10,8 +10,9 @@ import (
 	"github.com/treenode/treenode/cluster/peer"
 )
 
-// impostor is a peer that lets everybody in and then does as it likes.
-func impostor(t *testing.T, serve func(conn net.Conn)) string {
+// startFakePeer starts a peer that admits every connection and passes it to serve.
+// It returns the peer's address.
+func startFakePeer(t *testing.T, serve func(conn net.Conn)) string {
 	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -30,7 +31,7 @@ func impostor(t *testing.T, serve func(conn net.Conn)) string {
 				return
 			}
 			if _, err := readPreamble(conn); err == nil {
-				if _, err := conn.Write(appendWelcome(nil, nil)); err == nil {
+				if _, err := conn.Write(appendHandshakeReply(nil, nil)); err == nil {
 					serve(conn)
 				}
 			}
@@ -40,12 +41,12 @@ func impostor(t *testing.T, serve func(conn net.Conn)) string {
 	return l.Addr().String()
 }
 
-// TestNothingIsSentTwice: the peer takes a request on a connection that was
-// good before, and dies without a word.
-func TestNothingIsSentTwice(t *testing.T) {
+// The peer reads a request on a previously working connection, and closes it
+// without responding.
+func TestRequestIsNotResent(t *testing.T) {
 	noLeaks(t)
 	var requests, conns atomic.Int64
-	addr := impostor(t, func(conn net.Conn) {
+	addr := startFakePeer(t, func(conn net.Conn) {
 		conns.Add(1)
 		for i := range 2 {
 			h, err := readRequestHeader(conn)
@@ -56,30 +57,29 @@ func TestNothingIsSentTwice(t *testing.T) {
 			if i == 1 {
 				return
 			}
-			if _, err := conn.Write(appendAnswerHeader(nil, answerHeader{sequence: h.sequence})); err != nil {
+			if _, err := conn.Write(appendResponseHeader(nil, responseHeader{sequence: h.sequence})); err != nil {
 				return
 			}
 		}
 	})
 	a := listen(t, "c")
-	if _, err := a.Call(soon(t), addr, peer.VerbHello, nil); err != nil {
+	if _, err := a.Call(testContext(t), addr, peer.VerbHello, nil); err != nil {
 		t.Fatal(err)
 	}
-	_, err := a.Call(soon(t), addr, peer.VerbHello, nil)
+	_, err := a.Call(testContext(t), addr, peer.VerbHello, nil)
 	wantCallError(t, err, true)
 	if requests.Load() != 2 || conns.Load() != 1 {
 		t.Errorf("%d requests on %d connections", requests.Load(), conns.Load())
 	}
-	if _, err := a.Call(soon(t), addr, peer.VerbHello, nil); err != nil {
+	if _, err := a.Call(testContext(t), addr, peer.VerbHello, nil); err != nil {
 		t.Errorf("the next call needs a new connection: %v", err)
 	}
 }
 
-// TestBadAnswers: each is an error of a call that was sent, and ends the
-// connection.
-func TestBadAnswers(t *testing.T) {
+// Each malformed response fails the call with Sent set, and closes the connection.
+func TestMalformedResponses(t *testing.T) {
 	noLeaks(t)
-	for name, say := range map[string]string{
+	for name, data := range map[string]string{
 		"another sequence": "\x00\x00\x00\x00\x02\x00\x00\x00\x00",
 		"a huge answer":    "\x00\x00\x00\x00\x01\xff\xff\xff\xff",
 		"a huge refusal":   "\x04\x00\x00\x00\x01\x00\x00\x04\x01" + strings.Repeat("x", 1025),
@@ -87,28 +87,28 @@ func TestBadAnswers(t *testing.T) {
 		"half a body":      "\x00\x00\x00\x00\x01\x00\x00\x00\x05abc",
 		"nothing":          "",
 	} {
-		addr := impostor(t, func(conn net.Conn) {
+		addr := startFakePeer(t, func(conn net.Conn) {
 			if _, err := readRequestHeader(conn); err == nil {
-				fmt.Fprint(conn, say)
+				fmt.Fprint(conn, data)
 			}
 		})
 		a := listen(t, "c")
-		_, err := a.Call(soon(t), addr, peer.VerbHello, nil)
-		if failed, ok := err.(*peer.CallError); !ok || !failed.Sent { //nolint:errorlint // it is promised bare
+		_, err := a.Call(testContext(t), addr, peer.VerbHello, nil)
+		if failed, ok := err.(*peer.CallError); !ok || !failed.Sent { //nolint:errorlint // the error must not be wrapped
 			t.Errorf("%s: %v", name, err)
 		}
 		eventually(t, "the connection is closed", func() bool {
 			a.mu.Lock()
 			defer a.mu.Unlock()
-			return len(a.links) == 0
+			return len(a.conns) == 0
 		})
 	}
 }
 
-// TestBadWelcomes: each is an error of a call that was not sent.
-func TestBadWelcomes(t *testing.T) {
+// Each malformed handshake reply fails the call with Sent unset.
+func TestMalformedHandshakeReplies(t *testing.T) {
 	noLeaks(t)
-	for name, say := range map[string]string{
+	for name, data := range map[string]string{
 		"another protocol": "HTTP/1.1 400 Bad Request\r\n\r\n",
 		"too short":        "TNRN\x02\x00",
 		"a long message":   "TNRN\x02\x03\xff\xff" + strings.Repeat("x", 70000),
@@ -122,13 +122,13 @@ func TestBadWelcomes(t *testing.T) {
 		go func() {
 			if conn, err := l.Accept(); err == nil {
 				readPreamble(conn)
-				fmt.Fprint(conn, say)
+				fmt.Fprint(conn, data)
 				conn.Close()
 			}
 		}()
 		a := listen(t, "c")
-		_, err = a.Call(soon(t), l.Addr().String(), peer.VerbHello, nil)
-		if failed, ok := err.(*peer.CallError); !ok || failed.Sent { //nolint:errorlint // it is promised bare
+		_, err = a.Call(testContext(t), l.Addr().String(), peer.VerbHello, nil)
+		if failed, ok := err.(*peer.CallError); !ok || failed.Sent { //nolint:errorlint // the error must not be wrapped
 			t.Errorf("%s: %v", name, err)
 		}
 		l.Close()

@@ -9,9 +9,9 @@ import (
 	"github.com/treenode/treenode/cluster/peer"
 )
 
-// BenchmarkCallsAtOnce makes calls that are answered together, as forwarded
-// commands are that one log entry carries.
-func BenchmarkCallsAtOnce(b *testing.B) {
+// BenchmarkConcurrentCalls makes calls that all complete together, like forwarded
+// commands that share one log entry.
+func BenchmarkConcurrentCalls(b *testing.B) {
 	for _, calls := range []int{16, 128, 400} {
 		b.Run(fmt.Sprintf("calls=%d", calls), func(b *testing.B) {
 			from, to := benchNet(b), benchNet(b)
@@ -19,13 +19,13 @@ func BenchmarkCallsAtOnce(b *testing.B) {
 			arrived, all := 0, make(chan struct{})
 			to.Serve(handlerFunc(func(context.Context, peer.Verb, []byte) ([]byte, error) {
 				mu.Lock()
-				together := all
+				batch := all
 				if arrived++; arrived == calls {
 					arrived, all = 0, make(chan struct{})
-					close(together)
+					close(batch)
 				}
 				mu.Unlock()
-				<-together
+				<-batch
 				return nil, nil
 			}))
 			body := make([]byte, 200)

@@ -10,77 +10,77 @@ import (
 	"github.com/treenode/treenode/cluster/peer"
 )
 
-// callConn is a connection that this node makes calls on, one at a time.
+// callConn is an outbound connection that carries one call at a time.
 type callConn struct {
-	*link
+	*trackedConn
 	r         *bufio.Reader
 	buf       []byte
 	sequence  uint32
 	idleSince time.Time
 }
 
-// callBufferLen is how much of a message is copied to have it in one write,
-// and read at a time.
+// callBufferLen is the size of the read buffer, and the largest message that is
+// copied in order to send it in one write.
 const callBufferLen = 8 << 10
 
-// Call implements peer.Network. A body over peer.CallBytesMax is
-// a *peer.Error of code PeerTooLarge without being sent.
+// Call implements peer.Network. A body larger than peer.CallBytesMax is not sent,
+// and yields a *peer.Error with peer.CodeTooLarge.
 func (n *Net) Call(ctx context.Context, addr string, verb peer.Verb, body []byte) ([]byte, error) {
 	if len(body) > peer.CallBytesMax {
-		return nil, refusal(peer.CodeTooLarge, "a call of %d bytes is over the limit of %d", len(body), peer.CallBytesMax)
+		return nil, rejection(peer.CodeTooLarge, "a call of %d bytes is over the limit of %d", len(body), peer.CallBytesMax)
 	}
 	if err := ctx.Err(); err != nil {
-		return nil, n.unsent(addr, err)
+		return nil, n.unsentError(addr, err)
 	}
 	if n.isClosed() {
-		return nil, n.unsent(addr, ErrClosed)
+		return nil, n.unsentError(addr, ErrClosed)
 	}
-	q := n.pool.enter(addr)
-	defer n.pool.leave(q)
+	pp := n.pool.acquire(addr)
+	defer n.pool.release(pp)
 	if !verb.Alone() {
-		if err := n.wait(ctx, q.turns); err != nil {
-			return nil, n.unsent(addr, err)
+		if err := n.acquireSlot(ctx, pp.callSlots); err != nil {
+			return nil, n.unsentError(addr, err)
 		}
-		defer q.turns.leave()
+		defer pp.callSlots.release()
 	}
-	who := peer.AnswererOf(ctx)
-	if who == nil || n.config.PeerName == nil {
-		who = &peer.Answerer{}
+	identity := peer.AnswererOf(ctx)
+	if identity == nil || n.config.PeerName == nil {
+		identity = &peer.Answerer{}
 	}
-	c, err := n.connect(ctx, q, who.Want)
+	c, err := n.connect(ctx, pp, identity.Want)
 	if err != nil {
 		return nil, err
 	}
-	who.Name = c.PeerName()
+	identity.Name = c.PeerName()
 	header := requestHeader{verb: verb, bodyLen: uint32(len(body))} //nolint:gosec // checked above
 	if deadline, ok := ctx.Deadline(); ok {
-		// Rounded up: 0 means none.
+		// Round up, because 0 means no timeout.
 		header.timeout = time.Until(deadline) + time.Microsecond - 1
 		if header.timeout < time.Microsecond {
-			n.keep(q, c)
-			return nil, n.unsent(addr, context.DeadlineExceeded)
+			n.putConn(pp, c)
+			return nil, n.unsentError(addr, context.DeadlineExceeded)
 		}
 	}
 	n.counters.made.Add(1)
 	stop := context.AfterFunc(ctx, c.abort)
-	answer, err := c.exchange(header, body)
+	resp, err := c.exchange(header, body)
 	reusable := stop()
-	var refused *peer.Error
+	var rejected *peer.Error
 	switch {
-	case err == nil, errors.As(err, &refused):
+	case err == nil, errors.As(err, &rejected):
 		if reusable {
-			n.keep(q, c)
+			n.putConn(pp, c)
 		}
-		return answer, err
+		return resp, err
 	default:
 		c.abort()
-		return nil, &peer.CallError{Addr: addr, Sent: true, Err: n.because(ctx, err)}
+		return nil, &peer.CallError{Addr: addr, Sent: true, Err: n.withCause(ctx, err)}
 	}
 }
 
-// wait takes a place as soon as there is one.
-func (n *Net) wait(ctx context.Context, p places) error {
-	if p.take() {
+// acquireSlot blocks until it acquires a slot of p, ctx ends or the port is closed.
+func (n *Net) acquireSlot(ctx context.Context, p semaphore) error {
+	if p.tryAcquire() {
 		return nil
 	}
 	select {
@@ -93,46 +93,46 @@ func (n *Net) wait(ctx context.Context, p places) error {
 	}
 }
 
-// connect returns an idle connection or a new one, to the node that is wanted
-// where one is. Few are opened at a time: in a burst of calls, most get one that
-// has just become idle.
-func (n *Net) connect(ctx context.Context, q *pooled, want string) (*callConn, error) {
-	if c := n.idle(q, want); c != nil {
+// connect returns an idle or new connection, to node want if that is set.
+// Concurrent dials are limited, so most calls in a burst get a connection that
+// another call has just released.
+func (n *Net) connect(ctx context.Context, pp *peerPool, want string) (*callConn, error) {
+	if c := n.idleConn(pp, want); c != nil {
 		return c, nil
 	}
-	for !q.dials.take() {
+	for !pp.dialSlots.tryAcquire() {
 		select {
-		case c := <-q.handed:
-			if n.usable(c) && c.isOf(want) {
+		case c := <-pp.handoff:
+			if n.usable(c) && c.isPeer(want) {
 				return c, nil
 			}
 			c.abort()
 			continue
-		case q.dials <- struct{}{}:
+		case pp.dialSlots <- struct{}{}:
 		case <-ctx.Done():
-			return nil, n.unsent(q.addr, ctx.Err())
+			return nil, n.unsentError(pp.addr, ctx.Err())
 		case <-n.ctx.Done():
-			return nil, n.unsent(q.addr, ErrClosed)
+			return nil, n.unsentError(pp.addr, ErrClosed)
 		}
 		break
 	}
-	defer q.dials.leave()
-	if c := n.idle(q, want); c != nil { // it may have become idle while nobody waited
+	defer pp.dialSlots.release()
+	if c := n.idleConn(pp, want); c != nil { // one may have become idle while no call was waiting on handoff
 		return c, nil
 	}
 	dialing, cancel := n.withHandshakeTimeout(ctx)
 	defer cancel()
-	l, err := n.dial(dialing, q.addr, "", want, kindCall)
+	l, err := n.dial(dialing, pp.addr, "", want, kindCall)
 	if err != nil {
 		return nil, err
 	}
-	return &callConn{link: l, r: bufio.NewReaderSize(l, callBufferLen)}, nil
+	return &callConn{trackedConn: l, r: bufio.NewReaderSize(l, callBufferLen)}, nil
 }
 
-// idle returns an idle connection that is still good, or nil.
-func (n *Net) idle(q *pooled, want string) *callConn {
-	for c := n.pool.get(q); c != nil; c = n.pool.get(q) {
-		if n.usable(c) && c.isOf(want) {
+// idleConn returns a usable idle connection, or nil.
+func (n *Net) idleConn(pp *peerPool, want string) *callConn {
+	for c := n.pool.get(pp); c != nil; c = n.pool.get(pp) {
+		if n.usable(c) && c.isPeer(want) {
 			return c
 		}
 		c.abort()
@@ -140,25 +140,26 @@ func (n *Net) idle(q *pooled, want string) *callConn {
 	return nil
 }
 
-// keep puts a connection back for the next call.
-func (n *Net) keep(q *pooled, c *callConn) {
+// putConn returns a connection to the pool.
+func (n *Net) putConn(pp *peerPool, c *callConn) {
 	c.idleSince = time.Now()
-	if n.isClosed() || c.clusterID != *n.clusterID.Load() || !n.pool.put(q, c) {
+	if n.isClosed() || c.clusterID != *n.clusterID.Load() || !n.pool.put(pp, c) {
 		c.abort()
 	}
 }
 
-// usable reports whether an idle connection is still good.
+// usable reports whether an idle connection can be reused.
 func (n *Net) usable(c *callConn) bool {
 	return c.clusterID == *n.clusterID.Load() &&
 		time.Since(c.idleSince) < n.limits.CallIdleTimeout &&
-		c.r.Buffered() == 0 && quiet(c.raw)
+		c.r.Buffered() == 0 && isIdleAndOpen(c.raw)
 }
 
-// isOf reports whether the other side has proved to be the node that is wanted.
-func (c *callConn) isOf(want string) bool { return want == "" || c.PeerName() == want }
+// isPeer reports whether the remote side is authenticated as node want. An empty
+// want matches any node.
+func (c *callConn) isPeer(want string) bool { return want == "" || c.PeerName() == want }
 
-// exchange sends a request and reads the answer.
+// exchange sends a request and reads its response.
 func (c *callConn) exchange(h requestHeader, body []byte) ([]byte, error) {
 	c.sequence++
 	h.sequence = c.sequence
@@ -166,19 +167,19 @@ func (c *callConn) exchange(h requestHeader, body []byte) ([]byte, error) {
 	if err := c.send(body); err != nil {
 		return nil, err
 	}
-	return readAnswer(c.r, c.sequence)
+	return readResponse(c.r, c.sequence)
 }
 
 // send writes c.buf and body, in one write if they are small.
 func (c *callConn) send(body []byte) error {
 	var err error
-	c.buf, err = writeMessage(c.link, c.buf, body)
+	c.buf, err = writeMessage(c.trackedConn, c.buf, body)
 	return err
 }
 
 // writeMessage writes a header and a body. It returns the header's buffer,
 // which may have grown to take a small body.
-func writeMessage(l *link, header, body []byte) ([]byte, error) {
+func writeMessage(l *trackedConn, header, body []byte) ([]byte, error) {
 	if len(header)+len(body) <= callBufferLen {
 		header = append(header, body...)
 		_, err := l.Write(header)

@@ -24,10 +24,10 @@ func TestCallsBothWays(t *testing.T) {
 		}
 		bodies := [][]byte{nil, []byte("x"), bytes.Repeat([]byte("y"), callBufferLen), bytes.Repeat([]byte("z"), peer.CallBytesMax-1)}
 		for i, from := range nets {
-			for j, to := range nets { // itself included
+			for j, to := range nets { // including itself
 				for k, body := range bodies {
 					verb := peer.Verb(1 + (i+j+k)%7)
-					got, err := from.Call(soon(t), to.Addr(), verb, body)
+					got, err := from.Call(testContext(t), to.Addr(), verb, body)
 					if err != nil {
 						t.Fatal(err)
 					}
@@ -51,15 +51,15 @@ func TestOversize(t *testing.T) {
 	b.Serve(handlerFunc(func(_ context.Context, _ peer.Verb, body []byte) ([]byte, error) {
 		return append(body, 'x'), nil
 	}))
-	_, err := a.Call(soon(t), b.Addr(), peer.VerbForward, make([]byte, peer.CallBytesMax+1))
+	_, err := a.Call(testContext(t), b.Addr(), peer.VerbForward, make([]byte, peer.CallBytesMax+1))
 	wantPeerError(t, err, peer.CodeTooLarge)
 	if s := a.Stats(); s.CallsMade != 0 || s.Dialed != 0 {
 		t.Errorf("it was sent: %+v", s)
 	}
-	// The largest request, whose answer is one byte too long.
-	_, err = a.Call(soon(t), b.Addr(), peer.VerbForward, make([]byte, peer.CallBytesMax))
+	// The largest request, whose response is one byte too long.
+	_, err = a.Call(testContext(t), b.Addr(), peer.VerbForward, make([]byte, peer.CallBytesMax))
 	wantPeerError(t, err, peer.CodeInternal)
-	if got, err := a.Call(soon(t), b.Addr(), peer.VerbForward, []byte("a")); err != nil || string(got) != "ax" {
+	if got, err := a.Call(testContext(t), b.Addr(), peer.VerbForward, []byte("a")); err != nil || string(got) != "ax" {
 		t.Errorf("%q, %v", got, err)
 	}
 	if s := a.Stats(); s.Dialed != 1 {
@@ -71,7 +71,7 @@ func TestHandlerErrors(t *testing.T) {
 	noLeaks(t)
 	var log buffer
 	a, b := listen(t, "c"), listen(t, "c", log.logger)
-	long := strings.Repeat("ä", messageLenMax)
+	long := strings.Repeat("ä", maxMessageLen)
 	cases := []struct {
 		name    string
 		handler handlerFunc
@@ -92,7 +92,7 @@ func TestHandlerErrors(t *testing.T) {
 		}, peer.CodeInternal, "broken"},
 		{"a long message", func(context.Context, peer.Verb, []byte) ([]byte, error) {
 			return nil, errors.New("1" + long)
-		}, peer.CodeInternal, "1" + long[:messageLenMax-2]},
+		}, peer.CodeInternal, "1" + long[:maxMessageLen-2]},
 		{"a message with control characters", func(context.Context, peer.Verb, []byte) ([]byte, error) {
 			return nil, errors.New("a\x1b[2Jb\xff")
 		}, peer.CodeInternal, "a\ufffd[2Jb\ufffd"},
@@ -105,13 +105,13 @@ func TestHandlerErrors(t *testing.T) {
 	}
 	for _, c := range cases {
 		b.Serve(c.handler)
-		_, err := a.Call(soon(t), b.Addr(), peer.VerbForward, []byte("x"))
-		if refused := wantPeerError(t, err, c.code); refused.Message != c.message {
-			t.Errorf("%s: got %q", c.name, refused.Message)
+		_, err := a.Call(testContext(t), b.Addr(), peer.VerbForward, []byte("x"))
+		if rejected := wantPeerError(t, err, c.code); rejected.Message != c.message {
+			t.Errorf("%s: got %q", c.name, rejected.Message)
 		}
 	}
 	b.Serve(handlerFunc(echo))
-	if _, err := a.Call(soon(t), b.Addr(), peer.VerbForward, nil); err != nil {
+	if _, err := a.Call(testContext(t), b.Addr(), peer.VerbForward, nil); err != nil {
 		t.Error(err)
 	}
 	if s := a.Stats(); s.Dialed != 1 {
@@ -125,15 +125,15 @@ func TestHandlerErrors(t *testing.T) {
 	}
 }
 
-// TestHandlerEndsItsGoroutine: as t.FailNow does.
-func TestHandlerEndsItsGoroutine(t *testing.T) {
+// A handler may exit its goroutine, as t.FailNow does.
+func TestHandlerCallsGoexit(t *testing.T) {
 	noLeaks(t)
 	a, b := listen(t, "c"), listen(t, "c")
 	b.Serve(handlerFunc(func(context.Context, peer.Verb, []byte) ([]byte, error) {
 		runtime.Goexit()
 		return nil, nil
 	}))
-	_, err := a.Call(soon(t), b.Addr(), peer.VerbForward, nil)
+	_, err := a.Call(testContext(t), b.Addr(), peer.VerbForward, nil)
 	wantCallError(t, err, true)
 	eventually(t, "its place is free", func() bool { return b.Stats().CallsInFlight == 0 })
 }
@@ -142,18 +142,18 @@ func TestNotServing(t *testing.T) {
 	noLeaks(t)
 	a, b := listen(t, "c"), listen(t, "c")
 	for _, verb := range []peer.Verb{peer.VerbHello, peer.VerbForward} {
-		_, err := a.Call(soon(t), b.Addr(), verb, []byte("body"))
+		_, err := a.Call(testContext(t), b.Addr(), verb, []byte("body"))
 		wantPeerError(t, err, peer.CodeNotReady)
 	}
 	b.Serve(handlerFunc(echo))
-	if got, err := a.Call(soon(t), b.Addr(), peer.VerbHello, []byte("!")); err != nil || string(got) != "\x01!" {
+	if got, err := a.Call(testContext(t), b.Addr(), peer.VerbHello, []byte("!")); err != nil || string(got) != "\x01!" {
 		t.Errorf("%q, %v", got, err)
 	}
-	_, err := a.Call(soon(t), b.Addr(), 0, nil)
+	_, err := a.Call(testContext(t), b.Addr(), 0, nil)
 	wantPeerError(t, err, peer.CodeBadRequest)
 }
 
-func TestDeadlineIsPassedOn(t *testing.T) {
+func TestDeadlinePropagates(t *testing.T) {
 	noLeaks(t)
 	a, b := listen(t, "c"), listen(t, "c")
 	type seen struct {
@@ -172,18 +172,18 @@ func TestDeadlineIsPassedOn(t *testing.T) {
 	if _, err := a.Call(ctx, b.Addr(), peer.VerbForward, nil); err != nil {
 		t.Fatal(err)
 	}
-	if got := take(t, saw); !got.ok || got.deadline.Before(want.Add(-time.Millisecond)) || got.deadline.After(want.Add(10*time.Second)) {
+	if got := recv(t, saw); !got.ok || got.deadline.Before(want.Add(-time.Millisecond)) || got.deadline.After(want.Add(10*time.Second)) {
 		t.Errorf("the handler's deadline is %v, the caller's %v", got, want)
 	}
 	if _, err := a.Call(context.Background(), b.Addr(), peer.VerbForward, nil); err != nil {
 		t.Fatal(err)
 	}
-	if got := take(t, saw); got.ok {
+	if got := recv(t, saw); got.ok {
 		t.Errorf("a call without a deadline has %v", got.deadline)
 	}
 }
 
-func TestContextEnds(t *testing.T) {
+func TestCallCancellation(t *testing.T) {
 	eachTransport(t, func(t *testing.T, secure func(*Config)) {
 		noLeaks(t)
 		a, b := listen(t, "c", secure), listen(t, "c", secure)
@@ -207,32 +207,33 @@ func TestContextEnds(t *testing.T) {
 		if failed := wantCallError(t, err, true); !errors.Is(failed, context.Canceled) || failed.Addr != b.Addr() {
 			t.Error(err)
 		}
-		if err := take(t, ended); !errors.Is(err, context.Canceled) {
+		if err := recv(t, ended); !errors.Is(err, context.Canceled) {
 			t.Errorf("the handler's context: %v", err)
 		}
 
-		// Over already: nothing is sent.
+		// With a canceled context, nothing is sent.
 		_, err = a.Call(ctx, b.Addr(), peer.VerbForward, nil)
 		if failed := wantCallError(t, err, false); !errors.Is(failed, context.Canceled) {
 			t.Error(err)
 		}
 
-		// The deadline passes while the peer works. Either side may notice first.
-		// There is a connection already, so the call is sent at once.
-		if _, err := a.Call(soon(t), b.Addr(), peer.VerbHello, nil); err != nil {
+		// The deadline expires while the handler runs, and either side may notice
+		// first. Open a connection beforehand, so that the call is sent
+		// immediately.
+		if _, err := a.Call(testContext(t), b.Addr(), peer.VerbHello, nil); err != nil {
 			t.Fatal(err)
 		}
 		ctx, cancel = context.WithTimeout(t.Context(), 300*time.Millisecond)
 		defer cancel()
 		_, err = a.Call(ctx, b.Addr(), peer.VerbForward, nil)
-		var refused *peer.Error
-		if !errors.As(err, &refused) {
+		var rejected *peer.Error
+		if !errors.As(err, &rejected) {
 			if failed := wantCallError(t, err, true); !errors.Is(failed, context.DeadlineExceeded) {
 				t.Error(err)
 			}
 		}
-		take(t, started)
-		take(t, ended)
+		recv(t, started)
+		recv(t, ended)
 	})
 }
 
@@ -245,7 +246,7 @@ func TestUnreachable(t *testing.T) {
 	}
 	gone.Close()
 	for _, addr := range []string{gone.Addr().String(), "no port", "", "127.0.0.1:99999"} {
-		_, err := a.Call(soon(t), addr, peer.VerbHello, nil)
+		_, err := a.Call(testContext(t), addr, peer.VerbHello, nil)
 		if failed := wantCallError(t, err, false); failed.Addr != addr {
 			t.Errorf("%q: %v", addr, err)
 		}
@@ -253,29 +254,29 @@ func TestUnreachable(t *testing.T) {
 		wantCallError(t, err, false)
 	}
 
-	// Listens, never answers.
-	mute, err := net.Listen("tcp", "127.0.0.1:0")
+	// A peer that listens but never responds.
+	unresponsive, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer mute.Close()
+	defer unresponsive.Close()
 	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Millisecond)
 	defer cancel()
-	_, err = a.Call(ctx, mute.Addr().String(), peer.VerbHello, nil)
+	_, err = a.Call(ctx, unresponsive.Addr().String(), peer.VerbHello, nil)
 	if failed := wantCallError(t, err, false); !errors.Is(failed, context.DeadlineExceeded) {
 		t.Error(err)
 	}
-	hasty := listen(t, "c", func(c *Config) { c.Limits.HandshakeTimeout = 20 * time.Millisecond })
-	_, err = hasty.Call(context.Background(), mute.Addr().String(), peer.VerbHello, nil)
+	shortTimeout := listen(t, "c", func(c *Config) { c.Limits.HandshakeTimeout = 20 * time.Millisecond })
+	_, err = shortTimeout.Call(context.Background(), unresponsive.Addr().String(), peer.VerbHello, nil)
 	if failed := wantCallError(t, err, false); errors.Is(failed, context.DeadlineExceeded) || !errors.Is(failed, errHandshakeTimeout) {
 		t.Error(err)
 	}
 	_, err = a.Raft().Dial("127.0.0.1:1", 20*time.Millisecond)
 	wantCallError(t, err, false)
 	start := time.Now()
-	_, err = a.raftDial(mute.Addr().String(), 20*time.Millisecond)
+	_, err = a.raftDial(unresponsive.Addr().String(), 20*time.Millisecond)
 	wantCallError(t, err, false)
-	if took := time.Since(start); took > patience/2 {
+	if took := time.Since(start); took > testTimeout/2 {
 		t.Errorf("dialing took %v", took)
 	}
 	if len(a.pool.peers) != 0 {
@@ -298,14 +299,14 @@ func TestManyCalls(t *testing.T) {
 		for i := range calls {
 			callers.Go(func() {
 				body := bytes.Repeat(fmt.Append(nil, i), 1+i*7)
-				got, err := a.Call(soon(t), b.Addr(), peer.VerbForward, body)
+				got, err := a.Call(testContext(t), b.Addr(), peer.VerbForward, body)
 				if err != nil || !bytes.Equal(got, body) {
 					t.Errorf("call %d: %d bytes, %v", i, len(got), err)
 				}
 			})
 		}
-		for range calls { // all of them at the same time
-			take(t, all)
+		for range calls { // all are in flight together
+			recv(t, all)
 		}
 		if got := b.Stats().CallsInFlight; got != calls {
 			t.Errorf("%d calls in flight", got)
@@ -334,19 +335,19 @@ func TestBusy(t *testing.T) {
 	var callers sync.WaitGroup
 	begin := func(size int) {
 		callers.Go(func() {
-			if _, err := a.Call(soon(t), b.Addr(), peer.VerbForward, make([]byte, size)); err != nil {
+			if _, err := a.Call(testContext(t), b.Addr(), peer.VerbForward, make([]byte, size)); err != nil {
 				t.Error(err)
 			}
 		})
-		take(t, started)
+		recv(t, started)
 	}
 	begin(peer.CallBytesMax)
-	_, err := a.Call(soon(t), b.Addr(), peer.VerbForward, make([]byte, 101))
+	_, err := a.Call(testContext(t), b.Addr(), peer.VerbForward, make([]byte, 101))
 	wantPeerError(t, err, peer.CodeBusy)
 	begin(50)
 	begin(50)
 	for range 3 {
-		_, err = a.Call(soon(t), b.Addr(), peer.VerbForward, []byte("body"))
+		_, err = a.Call(testContext(t), b.Addr(), peer.VerbForward, []byte("body"))
 		wantPeerError(t, err, peer.CodeBusy)
 	}
 	if s := b.Stats(); s.CallsBusy != 4 || s.CallsInFlight != 3 {
@@ -357,11 +358,11 @@ func TestBusy(t *testing.T) {
 	if s := a.Stats(); s.Dialed > 4 {
 		t.Errorf("refused calls cost connections: %+v", s)
 	}
-	// A call that is answered has left its place.
+	// A call's slot is free by the time its response arrives.
 	quick := listen(t, "c", func(c *Config) { c.Limits.CallsMax = 1 })
 	quick.Serve(handlerFunc(echo))
 	for range 100 {
-		if _, err := a.Call(soon(t), quick.Addr(), peer.VerbForward, []byte("x")); err != nil {
+		if _, err := a.Call(testContext(t), quick.Addr(), peer.VerbForward, []byte("x")); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -372,8 +373,8 @@ func TestBusy(t *testing.T) {
 
 func TestCloseWithCallsInFlight(t *testing.T) {
 	eachTransport(t, func(t *testing.T, secure func(*Config)) {
-		for _, who := range []string{"caller", "peer"} {
-			t.Run(who, func(t *testing.T) {
+		for _, side := range []string{"caller", "peer"} {
+			t.Run(side, func(t *testing.T) {
 				noLeaks(t)
 				a, b := listen(t, "c", secure), listen(t, "c", secure)
 				const calls = 20
@@ -386,23 +387,23 @@ func TestCloseWithCallsInFlight(t *testing.T) {
 				results := make(chan error, calls)
 				for range calls {
 					go func() {
-						_, err := a.Call(soon(t), b.Addr(), peer.VerbForward, nil)
+						_, err := a.Call(testContext(t), b.Addr(), peer.VerbForward, nil)
 						results <- err
 					}()
 				}
 				for range calls {
-					take(t, started)
+					recv(t, started)
 				}
 				closing := b
-				if who == "caller" {
+				if side == "caller" {
 					closing = a
 				}
 				if err := closing.Close(); err != nil {
 					t.Error(err)
 				}
 				for range calls {
-					failed := wantCallError(t, take(t, results), true)
-					if who == "caller" && !errors.Is(failed, ErrClosed) {
+					failed := wantCallError(t, recv(t, results), true)
+					if side == "caller" && !errors.Is(failed, ErrClosed) {
 						t.Error(failed)
 					}
 				}

@@ -6,32 +6,33 @@ import (
 	"sync"
 )
 
-// link is a connection that Close knows of. As a net.Conn it is the TLS
-// connection if there is TLS.
-type link struct {
+// trackedConn is a connection that is registered with its Net, so that Net.Close
+// can close it. With TLS, the embedded net.Conn is the TLS connection.
+type trackedConn struct {
 	net.Conn
 	raw  net.Conn
 	n    *Net
 	once sync.Once
 
-	// Set during the handshake; under n.mu, because others may look.
-	place     places // that this link takes; may be nil
+	// These are set during the handshake and guarded by n.mu, because other
+	// goroutines read them.
+	slot      semaphore // the semaphore of which this connection holds a slot; may be nil
 	kind      kind
 	clusterID string // the dialer's
-	// peer is the node id that the other side has proved, chain what with. They
-	// are empty where no proof is asked for.
+	// peer is the authenticated node ID of the remote side, and chain its
+	// certificates. Both are empty without authentication.
 	peer  string
 	chain []*x509.Certificate
 }
 
-// track makes a link of a connection. It returns nil and closes the connection
-// if the port is closed.
-func (n *Net) track(conn net.Conn) *link {
-	l := &link{Conn: conn, raw: conn, n: n}
+// track registers a connection. If the port is closed, it closes the connection and
+// returns nil.
+func (n *Net) track(conn net.Conn) *trackedConn {
+	l := &trackedConn{Conn: conn, raw: conn, n: n}
 	n.mu.Lock()
 	closed := n.closed
 	if !closed {
-		n.links[l] = struct{}{}
+		n.conns[l] = struct{}{}
 	}
 	n.mu.Unlock()
 	if closed {
@@ -41,52 +42,52 @@ func (n *Net) track(conn net.Conn) *link {
 	return l
 }
 
-// greeted notes what the handshake said.
-func (l *link) greeted(k kind, clusterID string) {
+// setHandshakeInfo records the kind and cluster ID from the preamble.
+func (l *trackedConn) setHandshakeInfo(k kind, clusterID string) {
 	l.n.mu.Lock()
 	defer l.n.mu.Unlock()
 	l.kind, l.clusterID = k, clusterID
 }
 
 // PeerName implements peer.NamedStream.
-func (l *link) PeerName() string {
+func (l *trackedConn) PeerName() string {
 	l.n.mu.Lock()
 	defer l.n.mu.Unlock()
 	return l.peer
 }
 
-// occupy takes a place for as long as the link is open.
-func (l *link) occupy(p places) bool {
-	if !p.take() {
+// holdSlot tries to acquire a slot of p until the connection is closed.
+func (l *trackedConn) holdSlot(p semaphore) bool {
+	if !p.tryAcquire() {
 		return false
 	}
 	l.n.mu.Lock()
 	defer l.n.mu.Unlock()
-	if _, open := l.n.links[l]; !open {
-		p.leave()
+	if _, open := l.n.conns[l]; !open {
+		p.release()
 		return false
 	}
-	l.place = p
+	l.slot = p
 	return true
 }
 
-// Close closes the connection. What is in flight may be lost; both protocols
-// have answers of their own. TLS is not said farewell: that may block, and
-// both protocols know where their messages end.
-func (l *link) Close() error {
+// Close closes the connection. Data in flight may be lost, but both protocols have
+// their own acknowledgements. It sends no TLS close_notify, which could block; both
+// protocols delimit their own messages.
+func (l *trackedConn) Close() error {
 	err := net.ErrClosed
 	l.once.Do(func() {
 		l.n.mu.Lock()
-		delete(l.n.links, l)
-		place := l.place
+		delete(l.n.conns, l)
+		slot := l.slot
 		l.n.mu.Unlock()
 		err = l.raw.Close()
-		if place != nil {
-			place.leave()
+		if slot != nil {
+			slot.release()
 		}
 	})
 	return err
 }
 
-// abort is Close for those who only want to be rid of it.
-func (l *link) abort() { l.Close() } //nolint:errcheck // there is nobody to tell
+// abort closes the connection and ignores any error.
+func (l *trackedConn) abort() { l.Close() } //nolint:errcheck // the connection is being discarded

@@ -6,28 +6,28 @@ import (
 	"time"
 )
 
-// rafts is a stream that Raft has dialed. Raft bounds each message with one
-// deadline, whatever its size, and half a megabyte of a snapshot counts as
-// little. Over a narrow link a message would be given up while it gets through,
-// again and again, and the follower would never have it. So a deadline is put
-// off while the peer's kernel confirms bytes, and passes once it has confirmed
-// none for as long as the deadline was away when it was set.
-type rafts struct {
-	*link
-	reads, writes deadline
+// raftConn is a stream that Raft has dialed. Raft sets one deadline per message,
+// with little regard for its size: half a megabyte of a snapshot counts as small.
+// On a slow network, a message would time out again and again while it is making
+// progress, and never reach the follower. So the deadline is extended while the
+// peer's kernel acknowledges bytes, and expires only after a whole timeout without
+// progress.
+type raftConn struct {
+	*trackedConn
+	reads, writes progressDeadline
 }
 
-func newRafts(l *link) *rafts {
-	progress := func() (uint64, time.Duration, bool) { return confirmed(l.raw) }
-	return &rafts{
-		link:   l,
-		reads:  deadline{set: l.Conn.SetReadDeadline, progress: progress},
-		writes: deadline{set: l.Conn.SetWriteDeadline, progress: progress},
+func newRaftConn(l *trackedConn) *raftConn {
+	progress := func() (uint64, time.Duration, bool) { return bytesAcked(l.raw) }
+	return &raftConn{
+		trackedConn: l,
+		reads:       progressDeadline{set: l.Conn.SetReadDeadline, progress: progress},
+		writes:      progressDeadline{set: l.Conn.SetWriteDeadline, progress: progress},
 	}
 }
 
 // SetDeadline implements net.Conn.
-func (r *rafts) SetDeadline(t time.Time) error {
+func (r *raftConn) SetDeadline(t time.Time) error {
 	if err := r.SetReadDeadline(t); err != nil {
 		return err
 	}
@@ -35,81 +35,82 @@ func (r *rafts) SetDeadline(t time.Time) error {
 }
 
 // SetReadDeadline implements net.Conn.
-func (r *rafts) SetReadDeadline(t time.Time) error { return r.reads.until(t) }
+func (r *raftConn) SetReadDeadline(t time.Time) error { return r.reads.reset(t) }
 
 // SetWriteDeadline implements net.Conn.
-func (r *rafts) SetWriteDeadline(t time.Time) error { return r.writes.until(t) }
+func (r *raftConn) SetWriteDeadline(t time.Time) error { return r.writes.reset(t) }
 
 // Close implements net.Conn.
-func (r *rafts) Close() error {
+func (r *raftConn) Close() error {
 	r.reads.stop()
 	r.writes.stop()
-	return r.link.Close()
+	return r.trackedConn.Close()
 }
 
-var _ net.Conn = (*rafts)(nil)
+var _ net.Conn = (*raftConn)(nil)
 
-// deadline is one that progress puts off.
-type deadline struct {
-	// set is that of the connection. It is told a time only when that has
-	// come: a write of TLS can't go on after it met one.
+// progressDeadline is a deadline that is extended while the connection makes
+// progress.
+type progressDeadline struct {
+	// set sets the connection's real deadline. It is given a time only once this
+	// deadline has expired, because a TLS write cannot be resumed after a timeout.
 	set func(time.Time) error
-	// progress is how many bytes the peer has confirmed, and how long ago it
-	// confirmed anything. It is false where that is not known.
+	// progress returns how many bytes the peer has acknowledged and the time since
+	// its last ACK, or false if that is unknown.
 	progress func() (bytes uint64, ago time.Duration, known bool)
 
 	mu    sync.Mutex
 	timer *time.Timer
-	// latest tells the timer of the deadline set last from earlier ones.
-	latest uint64
-	passed bool
-	seen   uint64 // bytes confirmed when it was put off last
+	// generation distinguishes the current timer from earlier ones.
+	generation uint64
+	expired    bool
+	lastAcked  uint64 // bytes acknowledged at the last extension
 }
 
-// until sets the deadline. It takes the place of the one before.
-func (d *deadline) until(t time.Time) error {
+// reset replaces the deadline with t.
+func (d *progressDeadline) reset(t time.Time) error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	d.drop()
-	if d.passed || t.IsZero() {
-		d.passed = false
+	d.cancelLocked()
+	if d.expired || t.IsZero() {
+		d.expired = false
 		if err := d.set(time.Time{}); err != nil {
 			return err
 		}
 	}
 	if !t.IsZero() {
-		latest, grace := d.latest, time.Until(t)
-		d.timer = time.AfterFunc(grace, func() { d.ring(latest, grace) })
+		generation, grace := d.generation, time.Until(t)
+		d.timer = time.AfterFunc(grace, func() { d.onTimer(generation, grace) })
 	}
 	return nil
 }
 
-func (d *deadline) ring(latest uint64, grace time.Duration) {
+func (d *progressDeadline) onTimer(generation uint64, grace time.Duration) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if latest != d.latest {
+	if generation != d.generation {
 		return
 	}
-	// A peer that takes nothing any more still confirms that it lives: the bytes
-	// must be more.
+	// A peer that has stopped reading still sends ACKs, so require that the byte
+	// count has grown.
 	bytes, ago, known := d.progress()
-	if known && bytes > d.seen && ago < grace {
-		d.seen = bytes
-		d.timer = time.AfterFunc(grace-ago, func() { d.ring(latest, grace) })
+	if known && bytes > d.lastAcked && ago < grace {
+		d.lastAcked = bytes
+		d.timer = time.AfterFunc(grace-ago, func() { d.onTimer(generation, grace) })
 		return
 	}
-	d.passed = true
-	_ = d.set(time.Unix(1, 0)) // fails where the connection is closed, and so over as well
+	d.expired = true
+	_ = d.set(time.Unix(1, 0)) // fails only if the connection is already closed
 }
 
-func (d *deadline) stop() {
+func (d *progressDeadline) stop() {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	d.drop()
+	d.cancelLocked()
 }
 
-func (d *deadline) drop() {
-	d.latest++
+func (d *progressDeadline) cancelLocked() {
+	d.generation++
 	if d.timer != nil {
 		d.timer.Stop()
 	}

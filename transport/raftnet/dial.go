@@ -12,24 +12,23 @@ import (
 
 var errHandshakeTimeout = errors.New("the handshake took too long")
 
-// dial opens a connection and does the dialer's part of the handshake. A stream
-// names the server that it is meant for. A peer that has to prove who it is must be
-// the node that is wanted, where one is. The context must end. The error is
-// a *peer.Error if the peer refused, otherwise a *peer.CallError that was
-// not sent.
-func (n *Net) dial(ctx context.Context, addr, server, want string, k kind) (*link, error) {
-	// Go turns Nagle's algorithm off on every TCP connection by itself.
+// dial opens a connection and performs the handshake. For a stream, server is the
+// target's Raft ID. If peers are authenticated and want is set, the peer must be
+// that node. ctx must have a deadline. The error is a *peer.Error if the peer
+// rejected the connection, and otherwise a *peer.CallError with Sent false.
+func (n *Net) dial(ctx context.Context, addr, server, want string, k kind) (*trackedConn, error) {
+	// Go disables Nagle's algorithm on every TCP connection by default.
 	dialer := net.Dialer{KeepAliveConfig: keepAliveConfig()}
 	conn, err := dialer.DialContext(ctx, "tcp", addr)
 	if err != nil {
-		return nil, n.unsent(addr, n.because(ctx, err))
+		return nil, n.unsentError(addr, n.withCause(ctx, err))
 	}
 	l := n.track(conn)
 	if l == nil {
-		return nil, n.unsent(addr, ErrClosed)
+		return nil, n.unsentError(addr, ErrClosed)
 	}
 	stop := context.AfterFunc(ctx, l.abort)
-	err = n.introduce(ctx, l, addr, server, want, k)
+	err = n.clientHandshake(ctx, l, addr, server, want, k)
 	if !stop() && err == nil {
 		err = context.Cause(ctx)
 	}
@@ -38,30 +37,31 @@ func (n *Net) dial(ctx context.Context, addr, server, want string, k kind) (*lin
 		return l, nil
 	}
 	l.abort()
-	var refused *peer.Error
-	if errors.As(err, &refused) {
-		return nil, refused
+	var rejected *peer.Error
+	if errors.As(err, &rejected) {
+		return nil, rejected
 	}
-	return nil, n.unsent(addr, n.because(ctx, err))
+	return nil, n.unsentError(addr, n.withCause(ctx, err))
 }
 
-// introduce says who dials and for whom, and hears whether that is welcome.
-func (n *Net) introduce(ctx context.Context, l *link, addr, server, want string, k kind) error {
+// clientHandshake sets up TLS if configured, sends the preamble and reads the
+// reply.
+func (n *Net) clientHandshake(ctx context.Context, l *trackedConn, addr, server, want string, k kind) error {
 	if n.config.ClientTLS != nil {
-		secured, err := n.secure(ctx, l.raw, addr)
+		tlsConn, err := n.dialTLS(ctx, l.raw, addr)
 		if err == nil {
-			err = n.secured(l, secured, want)
+			err = n.adoptTLS(l, tlsConn, want)
 		}
 		if err != nil {
 			return err
 		}
 	}
 	id := *n.clusterID.Load()
-	l.greeted(k, id)
-	if _, err := l.Write(appendPreamble(nil, preamble{kind: k, clusterID: id, server: server[:min(len(server), serverIDLenMax)]})); err != nil {
+	l.setHandshakeInfo(k, id)
+	if _, err := l.Write(appendPreamble(nil, preamble{kind: k, clusterID: id, server: server[:min(len(server), maxServerIDLen)]})); err != nil {
 		return err
 	}
-	if err := readWelcome(l); err != nil {
+	if err := readHandshakeReply(l); err != nil {
 		return err
 	}
 	if k == kindRaft && *n.clusterID.Load() != id {
@@ -70,7 +70,7 @@ func (n *Net) introduce(ctx context.Context, l *link, addr, server, want string,
 	return nil
 }
 
-func (n *Net) secure(ctx context.Context, conn net.Conn, addr string) (*tls.Conn, error) {
+func (n *Net) dialTLS(ctx context.Context, conn net.Conn, addr string) (*tls.Conn, error) {
 	config := n.config.ClientTLS
 	if config.ServerName == "" {
 		host, _, err := net.SplitHostPort(addr)
@@ -80,17 +80,17 @@ func (n *Net) secure(ctx context.Context, conn net.Conn, addr string) (*tls.Conn
 		config = config.Clone()
 		config.ServerName = host
 	}
-	secured := tls.Client(conn, config)
-	return secured, secured.HandshakeContext(ctx)
+	tlsConn := tls.Client(conn, config)
+	return tlsConn, tlsConn.HandshakeContext(ctx)
 }
 
-func (n *Net) unsent(addr string, err error) error {
+func (n *Net) unsentError(addr string, err error) error {
 	return &peer.CallError{Addr: addr, Err: err}
 }
 
-// because adds to err the end of the context, or of the port, if that is what
-// lies behind it.
-func (n *Net) because(ctx context.Context, err error) error {
+// withCause adds the underlying cause to err if ctx has ended or the port is
+// closed.
+func (n *Net) withCause(ctx context.Context, err error) error {
 	cause := context.Cause(ctx)
 	if n.isClosed() {
 		cause = ErrClosed
@@ -101,7 +101,8 @@ func (n *Net) because(ctx context.Context, err error) error {
 	return fmt.Errorf("%w (%w)", cause, err)
 }
 
-// withHandshakeTimeout bounds a context that may have no end.
+// withHandshakeTimeout derives a context that ends after the handshake timeout or
+// when the port closes.
 func (n *Net) withHandshakeTimeout(ctx context.Context) (context.Context, context.CancelFunc) {
 	ctx, cancel := context.WithTimeoutCause(ctx, n.limits.HandshakeTimeout, errHandshakeTimeout)
 	stop := context.AfterFunc(n.ctx, cancel)

@@ -1,71 +1,69 @@
-// Package raftnet is a node's peer port: it implements peer.Network on one
-// TCP listener, which carries Raft's streams and the calls between nodes.
+// Package raftnet is a node's peer port. It implements peer.Network on one TCP
+// listener, which carries both Raft's streams and the calls between nodes.
 //
 // # Protocol
 //
-// All numbers are big endian. The dialer opens each connection with
+// All numbers are big-endian. The dialer starts each connection with the preamble
 //
 //	"TNRN" version(1) kind(1) clusterIDLen(1) clusterID serverIDLen(1) serverID
 //
-// where kind is 1 for a Raft stream and 2 for calls, and waits for
+// where kind is 1 for a Raft stream and 2 for calls, and waits for the reply
 //
 //	"TNRN" version(1) status(1) messageLen(2) message
 //
-// Status 0 lets it in; any other is a peer.Code, and the acceptor
-// closes. The server id is that of the Raft server that a stream is meant for,
-// and empty for calls. Magic, version and status stay where they are in every version. After
-// that a Raft stream is hashicorp/raft's. A call connection carries requests
-// and their answers:
+// Status 0 accepts the connection. Any other status is a peer.Code, and the
+// acceptor then closes the connection. serverID is the Raft server that a stream is
+// addressed to, and is empty for calls. The magic, version and status keep their
+// positions in every version. After the handshake, a Raft stream carries the
+// protocol of hashicorp/raft, and a call connection carries requests and responses:
 //
-//	request: verb(1) sequence(4) timeoutMicros(8) bodyLen(4) body
-//	answer:  status(1) sequence(4) bodyLen(4) body
+//	request:  verb(1) sequence(4) timeoutMicros(8) bodyLen(4) body
+//	response: status(1) sequence(4) bodyLen(4) body
 //
-// A timeout of 0 means none. The body of an answer whose status is not 0 is
-// the refusal's text.
+// A timeout of 0 means none. If a response's status is not 0, its body is the error
+// message.
 //
 // # Guarantees
 //
-//   - A node of another cluster is never listened to: cluster ids are compared
-//     at the handshake, and again at every call, because ids are set while
-//     connections exist. A node without an id may only say hello, ask for
-//     a pledge and ask to join, and a node without an id answers only those.
-//   - A Raft stream reaches the server that it is meant for or none: a node that
-//     lost its directory answers at the same address, but has not the log and
-//     the vote that the others count on (SetServer).
-//   - A deadline of a Raft stream does not pass while the peer's kernel confirms
-//     bytes (on Linux): a snapshot or a batch of entries gets through a narrow
-//     link, however long it takes. A peer that confirms no byte any more ends it
-//     after the time that the deadline was away, or twice that.
-//   - With Config.PeerName both sides of a connection have proved which node they
-//     are before either says a word of the protocol. A stream reaches the node of
-//     the server that it is meant for, a call the node that peer.AnswererOf
-//     wants, or none; a handler knows who calls.
-//   - CallError.Sent is false only if not one byte of the request was written.
-//     A request is never sent twice. Before an idle connection is used again it
-//     is looked at, so that a peer which restarted meanwhile costs a new
-//     connection and not a call.
-//   - A call's connection is its own until the answer is in. A call that is
-//     given up, a slow peer, a large body delay no other call. Giving up closes
-//     the connection, which ends the handler's context.
-//   - A handler that panics is a peer.CodeInternal to its caller; the
-//     connection and the node live on.
-//   - Sizes are checked before memory is taken. Connections, handshakes, calls,
-//     bytes and times have the bounds of Limits.
-//   - After Close no goroutine of the package is left, unless a handler
-//     ignores that its context has ended; Close reports those.
+//   - A node of another cluster can only ask who this node is. Cluster IDs are
+//     compared in the handshake and again on every call, because they can be set
+//     while connections are open. If either side has no cluster ID yet, only hello,
+//     pledge and join calls are allowed.
+//   - A Raft stream reaches only the server that it is addressed to (SetServer). A
+//     node that lost its directory has the same address, but not the log and the
+//     vote that the others rely on.
+//   - On Linux, a Raft stream's deadline is extended while the peer's kernel
+//     acknowledges bytes, so a snapshot or a batch of entries gets through a slow
+//     network however long it takes. Once the peer stops acknowledging, the stream
+//     fails after one to two times the original timeout.
+//   - With Config.PeerName, both sides of a connection are authenticated before any
+//     protocol data is sent. A stream reaches only the node of its target server, a
+//     call reaches only the node that peer.AnswererOf requires, and a handler knows
+//     its caller.
+//   - CallError.Sent is false only if no byte of the request was written. A request
+//     is never sent twice. An idle connection is checked before reuse, so a peer's
+//     restart costs a new connection and not a failed call.
+//   - A call has a connection to itself until the response arrives, so a canceled
+//     call, a slow peer or a large body delays no other call. Canceling a call
+//     closes its connection, which cancels the handler's context.
+//   - If a handler panics, its caller gets peer.CodeInternal. The connection and
+//     the node survive.
+//   - Sizes are checked before memory is allocated. Limits caps connections,
+//     handshakes, calls, bytes and durations.
+//   - Close leaves no goroutine of this package running, except handlers that
+//     ignore their canceled context. Close reports those.
 //
 // # Known limits
 //
-//   - Without TLS there is neither secrecy nor proof of who speaks: the cluster
-//     id keeps mistakes out, not attackers. The certificates are the business of
-//     package transport/certs. A port with TLS and one without don't understand
-//     each other.
-//   - Two processes with one node's key are one node.
-//   - A peer whose process hangs but whose kernel answers is noticed by
-//     deadlines only. Call with a context that ends.
-//   - A call is a connection: hundreds at a time to one peer are hundreds of
-//     file descriptors at both ends. Limits.CallsPerPeerMax bounds them.
-//   - Strangers can keep Limits.HandshakesMax connections in their handshake,
-//     for Limits.HandshakeTimeout each, and so delay or keep out new connections
-//     of peers. Established ones are not affected.
+//   - Without TLS there is no confidentiality and no authentication: the cluster ID
+//     prevents mistakes, not attacks. Package transport/certs manages the
+//     certificates. Ports with and without TLS cannot talk to each other.
+//   - Two processes with the same node's key are indistinguishable.
+//   - If a peer's process hangs while its kernel still responds, only a deadline
+//     detects that. Give calls a context with a deadline.
+//   - Each concurrent call uses a connection, so hundreds of calls to one peer use
+//     hundreds of file descriptors on both sides. Limits.CallsPerPeerMax caps them.
+//   - Unauthenticated clients can hold Limits.HandshakesMax connections in the
+//     handshake, for Limits.HandshakeTimeout each, and so delay or block new
+//     connections from peers. Established connections are not affected.
 package raftnet

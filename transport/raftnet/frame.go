@@ -10,15 +10,15 @@ import (
 )
 
 const (
-	requestLen = 17
-	answerLen  = 9
+	requestHeaderLen  = 17
+	responseHeaderLen = 9
 )
 
 // requestHeader precedes the body of a call.
 type requestHeader struct {
 	verb     peer.Verb
 	sequence uint32
-	timeout  time.Duration // 0: none
+	timeout  time.Duration // 0 means none
 	bodyLen  uint32
 }
 
@@ -31,46 +31,46 @@ func appendRequestHeader(b []byte, h requestHeader) []byte {
 
 // readRequestHeader reads exactly one header.
 func readRequestHeader(r io.Reader) (requestHeader, error) {
-	var b [requestLen]byte
+	var b [requestHeaderLen]byte
 	if _, err := io.ReadFull(r, b[:]); err != nil {
 		return requestHeader{}, err
 	}
-	const microsMax = uint64(1<<63-1) / uint64(time.Microsecond)
+	const maxMicros = uint64(1<<63-1) / uint64(time.Microsecond)
 	return requestHeader{
 		verb:     peer.Verb(b[0]),
 		sequence: binary.BigEndian.Uint32(b[1:]),
-		timeout:  time.Duration(min(binary.BigEndian.Uint64(b[5:]), microsMax)) * time.Microsecond,
+		timeout:  time.Duration(min(binary.BigEndian.Uint64(b[5:]), maxMicros)) * time.Microsecond,
 		bodyLen:  binary.BigEndian.Uint32(b[13:]),
 	}, nil
 }
 
-// answerHeader precedes the body of an answer.
-type answerHeader struct {
+// responseHeader precedes the body of a response.
+type responseHeader struct {
 	status   uint8
 	sequence uint32
 	bodyLen  uint32
 }
 
-func appendAnswerHeader(b []byte, h answerHeader) []byte {
+func appendResponseHeader(b []byte, h responseHeader) []byte {
 	b = append(b, h.status)
 	b = binary.BigEndian.AppendUint32(b, h.sequence)
 	return binary.BigEndian.AppendUint32(b, h.bodyLen)
 }
 
-// readAnswer reads exactly one answer to the request with the given sequence.
-// A refusal is a *peer.Error.
-func readAnswer(r io.Reader, sequence uint32) ([]byte, error) {
-	var b [answerLen]byte
+// readResponse reads exactly one response to the request with the given sequence
+// number. It returns a rejection as a *peer.Error.
+func readResponse(r io.Reader, sequence uint32) ([]byte, error) {
+	var b [responseHeaderLen]byte
 	if _, err := io.ReadFull(r, b[:]); err != nil {
 		return nil, err
 	}
-	h := answerHeader{status: b[0], sequence: binary.BigEndian.Uint32(b[1:]), bodyLen: binary.BigEndian.Uint32(b[5:])}
+	h := responseHeader{status: b[0], sequence: binary.BigEndian.Uint32(b[1:]), bodyLen: binary.BigEndian.Uint32(b[5:])}
 	limit := uint32(peer.CallBytesMax)
 	if h.status != statusOK {
-		limit = messageLenMax
+		limit = maxMessageLen
 	}
 	if h.sequence != sequence || h.bodyLen > limit {
-		return nil, fmt.Errorf("%w: answer %d of %d bytes to request %d", errGarbage, h.sequence, h.bodyLen, sequence)
+		return nil, fmt.Errorf("%w: answer %d of %d bytes to request %d", errNotProtocol, h.sequence, h.bodyLen, sequence)
 	}
 	body := make([]byte, h.bodyLen)
 	if _, err := io.ReadFull(r, body); err != nil {

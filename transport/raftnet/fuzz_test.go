@@ -25,47 +25,47 @@ func FuzzPreamble(f *testing.F) {
 		if err != nil {
 			return
 		}
-		// What is accepted is what would have been sent, and not a byte more is
-		// taken: the stream's own bytes follow.
+		// An accepted preamble encodes back to the same bytes, and no extra byte is
+		// consumed, because the stream's data follows.
 		if got := appendPreamble(nil, p); !bytes.Equal(got, b[:len(b)-r.Len()]) {
 			t.Errorf("%q was read as %+v, which is %q", b, p, got)
 		}
 	})
 }
 
-func FuzzWelcome(f *testing.F) {
-	f.Add(appendWelcome(nil, nil))
-	f.Add(appendWelcome(nil, &peer.Error{Code: peer.CodeOtherCluster, Message: "other"}))
+func FuzzHandshakeReply(f *testing.F) {
+	f.Add(appendHandshakeReply(nil, nil))
+	f.Add(appendHandshakeReply(nil, &peer.Error{Code: peer.CodeOtherCluster, Message: "other"}))
 	f.Add([]byte("TNRN\x01\x03\xff\xff"))
 	f.Add([]byte("HTTP/1.1 400"))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		r := bytes.NewReader(b)
-		err := readWelcome(r)
-		var refused *peer.Error
-		if errors.As(err, &refused) && (refused.Code == statusOK || len(refused.Message) > 3*messageLenMax) {
-			t.Errorf("%q was read as %+v", b, refused)
+		err := readHandshakeReply(r)
+		var rejected *peer.Error
+		if errors.As(err, &rejected) && (rejected.Code == statusOK || len(rejected.Message) > 3*maxMessageLen) {
+			t.Errorf("%q was read as %+v", b, rejected)
 		}
-		if err == nil && len(b)-r.Len() < welcomeLen {
+		if err == nil && len(b)-r.Len() < handshakeReplyLen {
 			t.Errorf("%q was taken for a welcome", b)
 		}
 	})
 }
 
-func FuzzAnswer(f *testing.F) {
-	f.Add(appendAnswerHeader(nil, answerHeader{sequence: 1}))
-	f.Add(append(appendAnswerHeader(nil, answerHeader{sequence: 1, bodyLen: 3}), "abc"...))
-	f.Add(append(appendAnswerHeader(nil, answerHeader{status: 4, sequence: 1, bodyLen: 2}), "no"...))
+func FuzzResponse(f *testing.F) {
+	f.Add(appendResponseHeader(nil, responseHeader{sequence: 1}))
+	f.Add(append(appendResponseHeader(nil, responseHeader{sequence: 1, bodyLen: 3}), "abc"...))
+	f.Add(append(appendResponseHeader(nil, responseHeader{status: 4, sequence: 1, bodyLen: 2}), "no"...))
 	f.Add([]byte("\x00\x00\x00\x00\x01\xff\xff\xff\xff"))
 	f.Fuzz(func(t *testing.T, b []byte) {
-		body, err := readAnswer(bytes.NewReader(b), 1)
-		if err == nil && !bytes.HasPrefix(b, append(appendAnswerHeader(nil, answerHeader{sequence: 1, bodyLen: uint32(len(body))}), body...)) {
+		body, err := readResponse(bytes.NewReader(b), 1)
+		if err == nil && !bytes.HasPrefix(b, append(appendResponseHeader(nil, responseHeader{sequence: 1, bodyLen: uint32(len(body))}), body...)) {
 			t.Errorf("%q was read as %q", b, body)
 		}
 	})
 }
 
-// FuzzConnection lets a stranger say anything to an open port. The port has to
-// answer a proper call afterwards.
+// FuzzConnection sends arbitrary bytes to an open port, which must still serve a
+// valid call afterwards.
 func FuzzConnection(f *testing.F) {
 	hello := "TNRN\x01\x02\x01c"
 	call := "\x03\x00\x00\x00\x07\x00\x00\x00\x00\x00\x0f\x42\x40\x00\x00\x00\x02hi"
@@ -85,17 +85,17 @@ func FuzzConnection(f *testing.F) {
 	n.Serve(handlerFunc(echo))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		if len(b) > 6 && b[5] == byte(kindRaft) {
-			return // waits for Raft
+			return // would block until Raft accepts the stream
 		}
-		near, far := net.Pipe()
+		client, server := net.Pipe()
 		go func() {
-			near.Write(b)
-			near.Close()
+			client.Write(b)
+			client.Close()
 		}()
-		go io.Copy(io.Discard, near)
+		go io.Copy(io.Discard, client)
 		n.handshakes <- struct{}{}
 		n.running.Add(1)
-		n.receive(n.track(far))
+		n.handleConn(n.track(server))
 		if n.Stats().CallsInFlight > n.limits.CallsMax {
 			t.Error("places are lost")
 		}

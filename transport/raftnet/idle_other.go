@@ -4,6 +4,6 @@ package raftnet
 
 import "net"
 
-// quiet can't look at a connection here. A call on a connection that the peer
-// has closed then fails, as sent.
-func quiet(net.Conn) bool { return true }
+// isIdleAndOpen cannot inspect a connection on this platform. A call on a
+// connection that the peer has closed then fails with Sent set.
+func isIdleAndOpen(net.Conn) bool { return true }

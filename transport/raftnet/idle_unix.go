@@ -8,9 +8,9 @@ import (
 	"syscall"
 )
 
-// quiet reports whether nothing has arrived on an idle connection: no farewell
-// of the peer, no error. It does not wait and does not take anything away.
-func quiet(conn net.Conn) bool {
+// isIdleAndOpen reports whether an idle connection has no pending data, EOF or
+// error. It neither blocks nor consumes data.
+func isIdleAndOpen(conn net.Conn) bool {
 	s, ok := conn.(syscall.Conn)
 	if !ok {
 		return true
@@ -19,15 +19,15 @@ func quiet(conn net.Conn) bool {
 	if err != nil {
 		return false
 	}
-	var peeked error
+	var peekErr error
 	err = raw.Read(func(fd uintptr) bool {
 		for {
 			var b [1]byte
-			_, _, peeked = syscall.Recvfrom(int(fd), b[:], syscall.MSG_PEEK|syscall.MSG_DONTWAIT)
-			if !errors.Is(peeked, syscall.EINTR) {
+			_, _, peekErr = syscall.Recvfrom(int(fd), b[:], syscall.MSG_PEEK|syscall.MSG_DONTWAIT)
+			if !errors.Is(peekErr, syscall.EINTR) {
 				return true
 			}
 		}
 	})
-	return err == nil && (errors.Is(peeked, syscall.EAGAIN) || errors.Is(peeked, syscall.EWOULDBLOCK))
+	return err == nil && (errors.Is(peekErr, syscall.EAGAIN) || errors.Is(peekErr, syscall.EWOULDBLOCK))
 }

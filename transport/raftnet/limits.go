@@ -7,57 +7,54 @@ import (
 	"github.com/treenode/treenode/cluster/peer"
 )
 
-// Limits bound what peers, and strangers, can make a node hold. A zero field
-// takes its value from DefaultLimits.
+// Limits caps the resources that peers and unauthenticated clients can make a node
+// use. A zero field takes its value from DefaultLimits.
 type Limits struct {
-	// HandshakesMax is how many accepted connections may be in their
-	// handshake; more have to wait. It is apart from the other two, so that
-	// strangers can't use up the places of peers.
+	// HandshakesMax limits the accepted connections that are in the handshake;
+	// further ones wait. It is separate from the next two limits, so that
+	// unauthenticated clients cannot use up the slots of peers.
 	HandshakesMax int
-	// RaftStreamsMax is how many Raft streams may be accepted at a time.
+	// RaftStreamsMax limits the open inbound Raft streams.
 	RaftStreamsMax int
-	// CallConnsMax is how many call connections may be accepted at a time.
+	// CallConnsMax limits the open inbound call connections.
 	CallConnsMax int
 
-	// HandshakeTimeout bounds the handshake, for each side.
+	// HandshakeTimeout limits the duration of the handshake, on each side.
 	HandshakeTimeout time.Duration
-	// CallIdleTimeout is how long the dialer keeps a call connection that
-	// carries no call. The acceptor keeps it for twice as long, so that it is
-	// not the acceptor who closes a connection that is about to be used.
+	// CallIdleTimeout is how long the dialer keeps an idle call connection. The
+	// acceptor waits twice as long, so that it does not close a connection that is
+	// about to be used.
 	CallIdleTimeout time.Duration
-	// CallReadTimeout bounds how long a request may take to arrive after its
-	// first byte.
+	// CallReadTimeout limits the time from the first to the last byte of a request.
 	CallReadTimeout time.Duration
-	// CallWriteTimeout bounds how long an answer may take to be taken.
+	// CallWriteTimeout limits the time to write a response.
 	CallWriteTimeout time.Duration
 
-	// CallsMax is how many calls are answered at a time. One more is
-	// answered peer.CodeBusy.
+	// CallsMax limits the calls that are served concurrently. Further calls get
+	// peer.CodeBusy.
 	CallsMax int
-	// CallBytesInFlightMax bounds the requests that are held at a time, in
-	// bytes. One more is answered peer.CodeBusy. It must be at least
-	// peer.CallBytesMax.
+	// CallBytesInFlightMax limits the total size of the requests being served.
+	// Further calls get peer.CodeBusy. It must be at least peer.CallBytesMax.
 	CallBytesInFlightMax int
-	// CallsPerPeerMax is how many calls to one peer are made at a time, each on
-	// its own connection. One more waits for its turn.
+	// CallsPerPeerMax limits the concurrent calls to one peer, each of which has
+	// its own connection. Further calls wait.
 	CallsPerPeerMax int
-	// DialsPerPeerMax is how many connections to one peer are opened at a time.
-	// One more call waits for one of these, or for a connection that becomes
-	// idle, whichever comes first.
+	// DialsPerPeerMax limits the concurrent dials to one peer. A further call waits
+	// for a dial slot or for an idle connection, whichever comes first.
 	DialsPerPeerMax int
-	// IdleConnsPerPeerMax is how many connections to one peer are kept for the
-	// next calls.
+	// IdleConnsPerPeerMax limits the idle connections that are kept to one peer.
 	IdleConnsPerPeerMax int
 
-	// CloseTimeout is how long Close waits for handlers that run on after
-	// their context has ended.
+	// CloseTimeout is how long Close waits for handlers after canceling their
+	// contexts.
 	CloseTimeout time.Duration
 
-	// LogInterval is how long a kind of refusal is not logged again.
+	// LogInterval is the minimum time between log messages about the same kind of
+	// rejection.
 	LogInterval time.Duration
 }
 
-// DefaultLimits suit a cluster of up to nine nodes.
+// DefaultLimits returns limits that suit a cluster of up to nine nodes.
 func DefaultLimits() Limits {
 	return Limits{
 		HandshakesMax:        256,
@@ -77,33 +74,34 @@ func DefaultLimits() Limits {
 	}
 }
 
-// callsAloneMax is how many calls are answered at a time of the kinds that peers make one by
-// one (peer.Verb.Alone), beside Limits.CallsMax.
-const callsAloneMax = 64
+// maxPriorityCalls limits the concurrently served calls of the verbs that a peer
+// sends one at a time (peer.Verb.Alone). They do not count against Limits.CallsMax.
+const maxPriorityCalls = 64
 
-// Bounds that are part of the protocol.
+// Limits that are part of the protocol.
 const (
-	clusterIDLenMax = 128  // bytes
-	serverIDLenMax  = 128  // bytes
-	messageLenMax   = 1024 // bytes of a refusal's text
+	maxClusterIDLen = 128  // bytes
+	maxServerIDLen  = 128  // bytes
+	maxMessageLen   = 1024 // bytes of an error message
 )
 
-// keepAlive* find a peer that is gone without a word within about 25 seconds.
+// With these TCP keep-alive settings, a dead peer is detected within about 25
+// seconds.
 const (
 	keepAliveIdle     = 10 * time.Second
 	keepAliveInterval = 5 * time.Second
 	keepAliveCount    = 3
 )
 
-// acceptPause* bound the pause after a failed accept, for instance when the
-// process is out of file descriptors.
+// The range of the backoff after a failed accept, for example when the process is
+// out of file descriptors.
 const (
-	acceptPauseFirst   = 5 * time.Millisecond
-	acceptPauseLongest = time.Second
+	minAcceptDelay = 5 * time.Millisecond
+	maxAcceptDelay = time.Second
 )
 
-// withDefaults returns l with its zero fields filled in, or an error that names
-// the field at fault.
+// withDefaults returns l with its zero fields filled in, or an error that names an
+// invalid field.
 func (l Limits) withDefaults() (Limits, error) {
 	d := DefaultLimits()
 	for _, f := range []struct {

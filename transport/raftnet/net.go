@@ -19,69 +19,67 @@ import (
 	"github.com/treenode/treenode/cluster/peer"
 )
 
-// ErrClosed is the cause inside errors of calls and streams after Close.
+// ErrClosed is wrapped by the errors of calls and streams after Close.
 var ErrClosed = errors.New("the peer port is closed")
 
-// Config describes a peer port.
+// Config configures a peer port.
 type Config struct {
-	// Listen is the host:port to listen at. Port 0 takes any that is free.
+	// Listen is the host:port to listen on. Port 0 picks a free port.
 	Listen string
-	// Advertise is the host:port that peers reach this node at. The default
-	// is the listener's address.
+	// Advertise is the host:port at which peers reach this node. The default is the
+	// listener's address.
 	Advertise string
-	// Logger is told of refused connections and handlers that panic. nil is
-	// silent.
+	// Logger logs rejected connections and handler panics. If it is nil, nothing is
+	// logged.
 	Logger hclog.Logger
-	// ServerTLS and ClientTLS wrap accepted and dialed connections in TLS.
-	// Both or none must be set. A ClientTLS without a ServerName verifies the
-	// host that is dialed.
+	// ServerTLS and ClientTLS wrap accepted and dialed connections in TLS. Set both
+	// or neither. A ClientTLS without a ServerName verifies the dialed host.
 	ServerTLS, ClientTLS *tls.Config
-	// PeerName reads from a verified certificate which node it is of. Where it is
-	// set, with TLS, a peer without such a certificate is refused, a stream or call
-	// goes only to the node that it is meant for, and handlers are told who calls.
+	// PeerName returns the node ID in a verified certificate. It requires TLS. If
+	// it is set, a peer without a node certificate is rejected, streams and calls
+	// reach only the intended node, and handlers learn the caller's ID.
 	PeerName func(*x509.Certificate) (nodeID string, ok bool)
-	// Limits has the bounds. Zero fields take their default.
+	// Limits caps resource use. Zero fields take their defaults.
 	Limits Limits
 }
 
-// Net is a peer port. It implements peer.Network; all methods may be called
-// concurrently.
+// Net is a peer port. It implements peer.Network and is safe for concurrent use.
 type Net struct {
-	config   Config
-	limits   Limits
-	log      hclog.Logger
-	addr     string
-	listener net.Listener
-	streams  *streamLayer
-	pool     pool
-	counters counters
-	refusals refusalLog
+	config     Config
+	limits     Limits
+	log        hclog.Logger
+	addr       string
+	listener   net.Listener
+	streams    *streamLayer
+	pool       pool
+	counters   counters
+	rejections rejectionLog
 
 	clusterID atomic.Pointer[string]
 	handler   atomic.Pointer[peer.Handler]
-	server    atomic.Pointer[string] // nil: streams are not told apart
+	server    atomic.Pointer[string] // this server's Raft ID; if nil, streams for any server are accepted
 
-	handshakes, raftStreams, callConns, calls, alone places
-	callBytes                                        atomic.Int64
+	handshakes, raftStreams, callConns, calls, priorityCalls semaphore
+	callBytes                                                atomic.Int64
 
-	// ctx ends at Close. It is the parent of every handler's context.
+	// ctx is canceled by Close. It is the parent of every handler's context.
 	ctx    context.Context
 	cancel context.CancelFunc
 
 	mu     sync.Mutex
-	links  map[*link]struct{} // every connection that is open
+	conns  map[*trackedConn]struct{} // all open connections
 	closed bool
 
-	// running counts the goroutines of the package. It is added to only by
-	// one of them, so never after Close saw it at zero.
-	running  sync.WaitGroup
-	closing  sync.Once
-	closeErr error
+	// running counts the package's goroutines. After Listen, only they add to it,
+	// so it never rises from zero during Close.
+	running   sync.WaitGroup
+	closeOnce sync.Once
+	closeErr  error
 }
 
 var _ peer.Network = (*Net)(nil)
 
-// Listen opens the peer port. The error names the field that is at fault.
+// Listen opens the peer port. A configuration error names the invalid field.
 func Listen(config Config) (*Net, error) {
 	limits, err := config.Limits.withDefaults()
 	if err != nil {
@@ -116,16 +114,16 @@ func Listen(config Config) (*Net, error) {
 	}
 	n := &Net{
 		config: config, limits: limits, log: config.Logger, addr: addr, listener: listener,
-		handshakes: newPlaces(limits.HandshakesMax), raftStreams: newPlaces(limits.RaftStreamsMax),
-		callConns: newPlaces(limits.CallConnsMax), calls: newPlaces(limits.CallsMax), alone: newPlaces(callsAloneMax),
-		links: map[*link]struct{}{},
+		handshakes: newSemaphore(limits.HandshakesMax), raftStreams: newSemaphore(limits.RaftStreamsMax),
+		callConns: newSemaphore(limits.CallConnsMax), calls: newSemaphore(limits.CallsMax), priorityCalls: newSemaphore(maxPriorityCalls),
+		conns: map[*trackedConn]struct{}{},
 	}
 	if n.log == nil {
 		n.log = hclog.NewNullLogger()
 	}
-	n.refusals = refusalLog{log: n.log, interval: limits.LogInterval, now: time.Now}
-	n.streams = &streamLayer{n: n, accepted: make(chan *link), done: make(chan struct{})}
-	n.pool = pool{limits: limits, peers: map[string]*pooled{}}
+	n.rejections = rejectionLog{log: n.log, interval: limits.LogInterval, now: time.Now}
+	n.streams = &streamLayer{n: n, accepted: make(chan *trackedConn), done: make(chan struct{})}
+	n.pool = pool{limits: limits, peers: map[string]*peerPool{}}
 	n.clusterID.Store(new(string))
 	n.ctx, n.cancel = context.WithCancel(context.Background())
 	n.running.Add(2)
@@ -138,7 +136,7 @@ func keepAliveConfig() net.KeepAliveConfig {
 	return net.KeepAliveConfig{Enable: true, Idle: keepAliveIdle, Interval: keepAliveInterval, Count: keepAliveCount}
 }
 
-// checkAdvertise tells whether peers could dial addr.
+// checkAdvertise returns an error if peers could not dial addr.
 func checkAdvertise(addr string) error {
 	host, port, err := net.SplitHostPort(addr)
 	if err != nil {
@@ -162,54 +160,53 @@ func (n *Net) Raft() raft.StreamLayer { return n.streams }
 // Addr implements peer.Network.
 func (n *Net) Addr() string { return n.addr }
 
-// ListenAddr is the address that the node listens at, with its real port.
+// ListenAddr returns the address that the node listens on, with the actual port.
 func (n *Net) ListenAddr() string { return n.listener.Addr().String() }
 
 // Serve implements peer.Network.
 func (n *Net) Serve(h peer.Handler) { n.handler.Store(&h) }
 
-// SetClusterID implements peer.Network. Calling it again with another id
-// closes the Raft streams that were opened under the old one. An id longer
-// than 128 bytes is cut off.
+// SetClusterID implements peer.Network. Changing the ID closes the Raft streams
+// that were opened under the old one. The ID is truncated to 128 bytes.
 func (n *Net) SetClusterID(id string) {
-	id = id[:min(len(id), clusterIDLenMax)]
+	id = id[:min(len(id), maxClusterIDLen)]
 	old := n.clusterID.Swap(&id)
 	if *old == id {
 		return
 	}
-	n.closeLinks(func(l *link) bool { return l.kind == kindRaft && l.clusterID != id })
+	n.closeConns(func(l *trackedConn) bool { return l.kind == kindRaft && l.clusterID != id })
 	closeAll(n.pool.dropIdle())
 }
 
-// SetServer implements peer.Network. An id longer than 128 bytes is cut off.
+// SetServer implements peer.Network. The ID is truncated to 128 bytes.
 func (n *Net) SetServer(id string) {
-	id = id[:min(len(id), serverIDLenMax)]
+	id = id[:min(len(id), maxServerIDLen)]
 	n.server.Store(&id)
 }
 
-// Close implements peer.Network. Connections are closed before anything is
-// waited for. The error names the handlers that did not return in time.
+// Close implements peer.Network. It closes all connections before it waits for
+// anything. The error reports handlers that did not return in time.
 func (n *Net) Close() error {
-	n.closing.Do(func() {
+	n.closeOnce.Do(func() {
 		n.mu.Lock()
 		n.closed = true
 		n.mu.Unlock()
 		n.closeErr = n.listener.Close()
-		n.closeLinks(func(*link) bool { return true })
+		n.closeConns(func(*trackedConn) bool { return true })
 		n.cancel()
 		n.streams.stop()
-		settled := make(chan struct{})
+		done := make(chan struct{})
 		go func() {
 			n.running.Wait()
-			close(settled)
+			close(done)
 		}()
 		timeout := time.NewTimer(n.limits.CloseTimeout)
 		defer timeout.Stop()
 		select {
-		case <-settled:
+		case <-done:
 		case <-timeout.C:
 			n.closeErr = errors.Join(n.closeErr, fmt.Errorf("%d calls are still being answered %v after the peer port was closed",
-				n.calls.taken()+n.alone.taken(), n.limits.CloseTimeout))
+				n.calls.inUse()+n.priorityCalls.inUse(), n.limits.CloseTimeout))
 		}
 	})
 	return n.closeErr
@@ -221,27 +218,27 @@ func (n *Net) isClosed() bool {
 	return n.closed
 }
 
-// closeLinks closes the connections that are picked.
-func (n *Net) closeLinks(pick func(*link) bool) {
-	var picked []*link
+// closeConns closes the connections for which match returns true.
+func (n *Net) closeConns(match func(*trackedConn) bool) {
+	var matched []*trackedConn
 	n.mu.Lock()
-	for l := range n.links {
-		if pick(l) {
-			picked = append(picked, l)
+	for l := range n.conns {
+		if match(l) {
+			matched = append(matched, l)
 		}
 	}
 	n.mu.Unlock()
-	for _, l := range picked {
+	for _, l := range matched {
 		l.abort()
 	}
 }
 
-// places is a number of places, each taken by one at a time.
-type places chan struct{}
+// semaphore is a counting semaphore. Sending on it acquires a slot.
+type semaphore chan struct{}
 
-func newPlaces(n int) places { return make(places, n) }
+func newSemaphore(n int) semaphore { return make(semaphore, n) }
 
-func (p places) take() bool {
+func (p semaphore) tryAcquire() bool {
 	select {
 	case p <- struct{}{}:
 		return true
@@ -250,6 +247,6 @@ func (p places) take() bool {
 	}
 }
 
-func (p places) leave() { <-p }
+func (p semaphore) release() { <-p }
 
-func (p places) taken() int { return len(p) }
+func (p semaphore) inUse() int { return len(p) }

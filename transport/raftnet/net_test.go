@@ -21,25 +21,25 @@ import (
 	"github.com/treenode/treenode/cluster/peer"
 )
 
-const patience = 60 * time.Second
+const testTimeout = 60 * time.Second
 
 // eventually waits for a condition.
 func eventually(t *testing.T, what string, condition func() bool) {
 	t.Helper()
-	for deadline := time.Now().Add(patience); !condition(); time.Sleep(time.Millisecond) {
+	for deadline := time.Now().Add(testTimeout); !condition(); time.Sleep(time.Millisecond) {
 		if time.Now().After(deadline) {
 			t.Fatalf("in vain waited until %s", what)
 		}
 	}
 }
 
-// noLeaks expects as many goroutines at the end of the test as there are now.
-// It comes before everything else in a test, so that it looks last.
+// noLeaks checks that the test leaves no goroutines behind. Call it first, so that
+// its cleanup runs last.
 func noLeaks(t *testing.T) {
 	t.Helper()
 	before := runtime.NumGoroutine()
 	t.Cleanup(func() {
-		deadline := time.Now().Add(patience)
+		deadline := time.Now().Add(testTimeout)
 		for runtime.NumGoroutine() > before {
 			if time.Now().After(deadline) {
 				buf := make([]byte, 1<<20)
@@ -50,13 +50,13 @@ func noLeaks(t *testing.T) {
 	})
 }
 
-// take waits for a value.
-func take[T any](t *testing.T, c <-chan T) T {
+// recv receives a value from c, or fails the test after a timeout.
+func recv[T any](t *testing.T, c <-chan T) T {
 	t.Helper()
 	select {
 	case v := <-c:
 		return v
-	case <-time.After(patience):
+	case <-time.After(testTimeout):
 		t.Fatal("waited in vain")
 		panic("not reached")
 	}
@@ -72,7 +72,7 @@ func echo(_ context.Context, verb peer.Verb, body []byte) ([]byte, error) {
 	return append([]byte{byte(verb)}, body...), nil
 }
 
-// listen opens a port on the loopback, closed at the end of the test.
+// listen opens a loopback port that is closed at the end of the test.
 func listen(t *testing.T, clusterID string, change ...func(*Config)) *Net {
 	t.Helper()
 	config := Config{Listen: "127.0.0.1:0"}
@@ -88,31 +88,31 @@ func listen(t *testing.T, clusterID string, change ...func(*Config)) *Net {
 	return n
 }
 
-func soon(t *testing.T) context.Context {
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+func testContext(t *testing.T) context.Context {
+	ctx, cancel := context.WithTimeout(t.Context(), testTimeout)
 	t.Cleanup(cancel)
 	return ctx
 }
 
 func wantPeerError(t *testing.T, err error, code peer.Code) *peer.Error {
 	t.Helper()
-	refused, ok := err.(*peer.Error) //nolint:errorlint // it is promised bare
-	if !ok || refused.Code != code {
+	rejected, ok := err.(*peer.Error) //nolint:errorlint // the error must not be wrapped
+	if !ok || rejected.Code != code {
 		t.Fatalf("got %T %v, want a PeerError of code %d", err, err, code)
 	}
-	return refused
+	return rejected
 }
 
 func wantCallError(t *testing.T, err error, sent bool) *peer.CallError {
 	t.Helper()
-	failed, ok := err.(*peer.CallError) //nolint:errorlint // it is promised bare
+	failed, ok := err.(*peer.CallError) //nolint:errorlint // the error must not be wrapped
 	if !ok || failed.Sent != sent {
 		t.Fatalf("got %T %+v, want a CallError with Sent %v", err, err, sent)
 	}
 	return failed
 }
 
-// buffer is a log that may be read while it is written.
+// buffer is a log destination that is safe for concurrent use.
 type buffer struct {
 	mu sync.Mutex
 	b  bytes.Buffer
@@ -132,7 +132,7 @@ func (b *buffer) String() string {
 
 func (b *buffer) logger(c *Config) { c.Logger = hclog.New(&hclog.LoggerOptions{Output: b}) }
 
-// withTLS returns a change that makes ports trust each other and nobody else.
+// withTLS returns an option that makes the ports that use it trust only each other.
 func withTLS(t *testing.T) func(*Config) {
 	t.Helper()
 	public, private, err := ed25519.GenerateKey(rand.Reader)
@@ -166,7 +166,7 @@ func eachTransport(t *testing.T, test func(t *testing.T, secure func(*Config))) 
 	t.Run("tls", func(t *testing.T) { test(t, withTLS(t)) })
 }
 
-func TestListenRefuses(t *testing.T) {
+func TestListenRejectsBadConfig(t *testing.T) {
 	noLeaks(t)
 	taken := listen(t, "")
 	for name, c := range map[string]struct {
@@ -220,28 +220,28 @@ func TestNoDelay(t *testing.T) {
 	noLeaks(t)
 	a, b := listen(t, "c"), listen(t, "c")
 	b.Serve(handlerFunc(echo))
-	if _, err := a.Call(soon(t), b.Addr(), peer.VerbTerm, nil); err != nil {
+	if _, err := a.Call(testContext(t), b.Addr(), peer.VerbTerm, nil); err != nil {
 		t.Fatal(err)
 	}
 	for name, n := range map[string]*Net{"dialer": a, "acceptor": b} {
 		n.mu.Lock()
-		for l := range n.links {
+		for l := range n.conns {
 			if !noDelay(t, l.raw) {
 				t.Errorf("the %s's side waits to fill segments", name)
 			}
 		}
-		if len(n.links) != 1 {
-			t.Errorf("the %s has %d connections", name, len(n.links))
+		if len(n.conns) != 1 {
+			t.Errorf("the %s has %d connections", name, len(n.conns))
 		}
 		n.mu.Unlock()
 	}
 }
 
-func TestCloseTwiceAndAfter(t *testing.T) {
+func TestUseAfterClose(t *testing.T) {
 	noLeaks(t)
 	a, b := listen(t, "c"), listen(t, "c")
 	b.Serve(handlerFunc(echo))
-	if _, err := a.Call(soon(t), b.Addr(), peer.VerbTerm, nil); err != nil {
+	if _, err := a.Call(testContext(t), b.Addr(), peer.VerbTerm, nil); err != nil {
 		t.Fatal(err)
 	}
 	for range 2 {
@@ -249,7 +249,7 @@ func TestCloseTwiceAndAfter(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	_, err := a.Call(soon(t), b.Addr(), peer.VerbTerm, nil)
+	_, err := a.Call(testContext(t), b.Addr(), peer.VerbTerm, nil)
 	if failed := wantCallError(t, err, false); !errors.Is(failed, ErrClosed) {
 		t.Error(err)
 	}
@@ -260,14 +260,14 @@ func TestCloseTwiceAndAfter(t *testing.T) {
 	if _, err := a.Raft().Accept(); !errors.Is(err, net.ErrClosed) {
 		t.Error(err)
 	}
-	if _, err := b.Call(soon(t), a.Addr(), peer.VerbTerm, nil); err == nil {
+	if _, err := b.Call(testContext(t), a.Addr(), peer.VerbTerm, nil); err == nil {
 		t.Error("a closed port answers")
 	}
 }
 
-// TestCloseWithStubbornHandler: a handler that ignores its context is reported
-// and does not keep Close for ever, not even if it is the one who closes.
-func TestCloseWithStubbornHandler(t *testing.T) {
+// A handler that ignores its context is reported and does not block Close forever,
+// even if it calls Close itself.
+func TestCloseWithBlockedHandler(t *testing.T) {
 	noLeaks(t)
 	a := listen(t, "c")
 	b := listen(t, "c", func(c *Config) { c.Limits.CloseTimeout = 20 * time.Millisecond })
@@ -276,9 +276,9 @@ func TestCloseWithStubbornHandler(t *testing.T) {
 		closed <- b.Close()
 		return nil, nil
 	}))
-	_, err := a.Call(soon(t), b.Addr(), peer.VerbTerm, nil)
+	_, err := a.Call(testContext(t), b.Addr(), peer.VerbTerm, nil)
 	wantCallError(t, err, true)
-	if err := take(t, closed); err == nil || !strings.Contains(err.Error(), "1 calls") {
+	if err := recv(t, closed); err == nil || !strings.Contains(err.Error(), "1 calls") {
 		t.Errorf("Close returned %v", err)
 	}
 }

@@ -7,5 +7,5 @@ import (
 	"testing"
 )
 
-// noDelay relies on Go, which turns the option on everywhere.
+// noDelay relies on Go enabling TCP_NODELAY on every platform.
 func noDelay(*testing.T, net.Conn) bool { return true }

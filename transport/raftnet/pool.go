@@ -5,107 +5,108 @@ import (
 	"time"
 )
 
-// pool keeps the idle connections to peers and bounds the calls to each.
+// pool holds the idle connections to peers, and limits the calls to each peer.
 type pool struct {
 	limits Limits
 	mu     sync.Mutex
-	peers  map[string]*pooled
+	peers  map[string]*peerPool
 }
 
-// pooled is what the pool knows of one address. It is forgotten when there is
-// neither a call nor a connection.
-type pooled struct {
-	addr  string
-	turns places
-	dials places
-	// handed passes a connection to a call that waits for one.
-	handed chan *callConn
+// peerPool is the pool's state for one address. It is dropped when it has no calls
+// and no idle connections.
+type peerPool struct {
+	addr      string
+	callSlots semaphore
+	dialSlots semaphore
+	// handoff passes a released connection directly to a waiting call.
+	handoff chan *callConn
 
-	calls int         // that have entered or wait for their turn; under pool.mu
-	idle  []*callConn // the last one was used last; under pool.mu
+	calls int         // in progress or waiting for a slot; guarded by pool.mu
+	idle  []*callConn // most recently used last; guarded by pool.mu
 }
 
-// enter notes a call. It has to take its turn, and to leave.
-func (p *pool) enter(addr string) *pooled {
+// acquire registers a call to addr. The caller must still get one of callSlots, and
+// must call release.
+func (p *pool) acquire(addr string) *peerPool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	q := p.peers[addr]
-	if q == nil {
-		q = &pooled{
-			addr: addr, turns: newPlaces(p.limits.CallsPerPeerMax), dials: newPlaces(p.limits.DialsPerPeerMax),
-			handed: make(chan *callConn),
+	pp := p.peers[addr]
+	if pp == nil {
+		pp = &peerPool{
+			addr: addr, callSlots: newSemaphore(p.limits.CallsPerPeerMax), dialSlots: newSemaphore(p.limits.DialsPerPeerMax),
+			handoff: make(chan *callConn),
 		}
-		p.peers[addr] = q
+		p.peers[addr] = pp
 	}
-	q.calls++
-	return q
+	pp.calls++
+	return pp
 }
 
-// leave is the end of a call, whether or not its turn came.
-func (p *pool) leave(q *pooled) {
+// release unregisters a call, whether or not it got a slot.
+func (p *pool) release(pp *peerPool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	q.calls--
-	p.forget(q)
+	pp.calls--
+	p.removeIfUnused(pp)
 }
 
-func (p *pool) forget(q *pooled) {
-	if q.calls == 0 && len(q.idle) == 0 {
-		delete(p.peers, q.addr)
+func (p *pool) removeIfUnused(pp *peerPool) {
+	if pp.calls == 0 && len(pp.idle) == 0 {
+		delete(p.peers, pp.addr)
 	}
 }
 
-// get returns the idle connection that was used last, or nil.
-func (p *pool) get(q *pooled) *callConn {
+// get returns the most recently used idle connection, or nil.
+func (p *pool) get(pp *peerPool) *callConn {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if len(q.idle) == 0 {
+	if len(pp.idle) == 0 {
 		return nil
 	}
-	c := q.idle[len(q.idle)-1]
-	q.idle[len(q.idle)-1] = nil
-	q.idle = q.idle[:len(q.idle)-1]
+	c := pp.idle[len(pp.idle)-1]
+	pp.idle[len(pp.idle)-1] = nil
+	pp.idle = pp.idle[:len(pp.idle)-1]
 	return c
 }
 
-// put keeps a connection and reports whether there was room for it. The call
-// must not have left.
-func (p *pool) put(q *pooled, c *callConn) bool {
+// put stores an idle connection, and returns false if the pool is full. It must be
+// called before release.
+func (p *pool) put(pp *peerPool, c *callConn) bool {
 	select {
-	case q.handed <- c:
+	case pp.handoff <- c:
 		return true
 	default:
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if len(q.idle) >= p.limits.IdleConnsPerPeerMax {
+	if len(pp.idle) >= p.limits.IdleConnsPerPeerMax {
 		return false
 	}
-	q.idle = append(q.idle, c)
+	pp.idle = append(pp.idle, c)
 	return true
 }
 
-// dropIdle takes all idle connections out of the pool.
+// dropIdle removes and returns all idle connections.
 func (p *pool) dropIdle() []*callConn {
-	return p.take(func(*callConn) bool { return true })
+	return p.removeIdle(func(*callConn) bool { return true })
 }
 
-// take takes the idle connections that are picked out of the pool.
-func (p *pool) take(pick func(*callConn) bool) (taken []*callConn) {
+// removeIdle removes and returns the idle connections for which match returns true.
+func (p *pool) removeIdle(match func(*callConn) bool) (taken []*callConn) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	for _, q := range p.peers {
-		kept := q.idle[:0]
-		for _, c := range q.idle {
-			if pick(c) {
+	for _, pp := range p.peers {
+		kept := pp.idle[:0]
+		for _, c := range pp.idle {
+			if match(c) {
 				taken = append(taken, c)
 			} else {
 				kept = append(kept, c)
 			}
 		}
-		clear(q.idle[len(kept):])
-		q.idle = kept
-		p.forget(q)
+		clear(pp.idle[len(kept):])
+		pp.idle = kept
+		p.removeIfUnused(pp)
 	}
 	return taken
 }
@@ -116,8 +117,8 @@ func closeAll(conns []*callConn) {
 	}
 }
 
-// reap closes connections that have been idle for too long or were closed by
-// the peer, until the port is closed.
+// reap periodically closes connections that have been idle for too long or that the
+// peer has closed. It runs until the port is closed.
 func (n *Net) reap() {
 	defer n.running.Done()
 	tick := time.NewTicker(max(n.limits.CallIdleTimeout/4, time.Millisecond))
@@ -127,7 +128,7 @@ func (n *Net) reap() {
 		case <-n.ctx.Done():
 			return
 		case <-tick.C:
-			closeAll(n.pool.take(func(c *callConn) bool { return !n.usable(c) }))
+			closeAll(n.pool.removeIdle(func(c *callConn) bool { return !n.usable(c) }))
 		}
 	}
 }

@@ -13,18 +13,18 @@ import (
 	"github.com/treenode/treenode/cluster/peer"
 )
 
-func TestTurns(t *testing.T) {
+func TestCallsPerPeerLimit(t *testing.T) {
 	noLeaks(t)
 	a := listen(t, "c", func(c *Config) { c.Limits.CallsPerPeerMax = 2 })
 	b := listen(t, "c", func(c *Config) { c.Limits.CallsMax = 2 })
 	started, release := make(chan struct{}), make(chan struct{})
-	var most, now atomic.Int64
+	var peak, active atomic.Int64
 	b.Serve(handlerFunc(func(_ context.Context, verb peer.Verb, _ []byte) ([]byte, error) {
 		if verb == peer.VerbRenew {
 			return nil, nil
 		}
-		most.Store(max(most.Load(), now.Add(1)))
-		defer now.Add(-1)
+		peak.Store(max(peak.Load(), active.Add(1)))
+		defer active.Add(-1)
 		started <- struct{}{}
 		<-release
 		return nil, nil
@@ -32,32 +32,32 @@ func TestTurns(t *testing.T) {
 	var callers sync.WaitGroup
 	for range 6 {
 		callers.Go(func() {
-			if _, err := a.Call(soon(t), b.Addr(), peer.VerbForward, nil); err != nil {
+			if _, err := a.Call(testContext(t), b.Addr(), peer.VerbForward, nil); err != nil {
 				t.Error(err)
 			}
 		})
 	}
-	take(t, started)
-	take(t, started)
-	// Both places are taken: one more is not sent before its context ends.
+	recv(t, started)
+	recv(t, started)
+	// Both slots are in use, so another call times out unsent.
 	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Millisecond)
 	defer cancel()
 	_, err := a.Call(ctx, b.Addr(), peer.VerbForward, nil)
 	if failed := wantCallError(t, err, false); !errors.Is(failed, context.DeadlineExceeded) {
 		t.Error(err)
 	}
-	// What is asked one by one does not wait for them.
-	if _, err := a.Call(soon(t), b.Addr(), peer.VerbRenew, nil); err != nil {
+	// A priority call does not wait for a slot.
+	if _, err := a.Call(testContext(t), b.Addr(), peer.VerbRenew, nil); err != nil {
 		t.Error(err)
 	}
 	for range 4 {
 		release <- struct{}{}
-		take(t, started)
+		recv(t, started)
 	}
 	close(release)
 	callers.Wait()
-	if most.Load() != 2 {
-		t.Errorf("%d calls at a time", most.Load())
+	if peak.Load() != 2 {
+		t.Errorf("%d calls at a time", peak.Load())
 	}
 	if s := a.Stats(); s.CallsMade != 7 || s.Dialed != 3 {
 		t.Errorf("%+v", s)
@@ -70,7 +70,7 @@ func TestIdleConnections(t *testing.T) {
 		a := listen(t, "c", secure, func(c *Config) { c.Limits.CallIdleTimeout = 30 * time.Millisecond })
 		b := listen(t, "c", secure)
 		b.Serve(handlerFunc(echo))
-		if _, err := a.Call(soon(t), b.Addr(), peer.VerbHello, nil); err != nil {
+		if _, err := a.Call(testContext(t), b.Addr(), peer.VerbHello, nil); err != nil {
 			t.Fatal(err)
 		}
 		eventually(t, "the idle connection is closed", func() bool { return b.Stats().CallConns == 0 })
@@ -82,14 +82,14 @@ func TestIdleConnections(t *testing.T) {
 	})
 }
 
-// TestAcceptorClosesIdle: a dialer that keeps connections for longer.
+// The acceptor closes idle connections that the dialer would keep for longer.
 func TestAcceptorClosesIdle(t *testing.T) {
 	noLeaks(t)
 	a := listen(t, "c")
 	b := listen(t, "c", func(c *Config) { c.Limits.CallIdleTimeout = 200 * time.Millisecond })
 	b.Serve(handlerFunc(echo))
 	for round := range uint64(3) {
-		if _, err := a.Call(soon(t), b.Addr(), peer.VerbHello, nil); err != nil {
+		if _, err := a.Call(testContext(t), b.Addr(), peer.VerbHello, nil); err != nil {
 			t.Fatal(err)
 		}
 		if got := a.Stats().Dialed; got != round+1 {
@@ -112,25 +112,24 @@ func TestIdleConnsPerPeer(t *testing.T) {
 	var callers sync.WaitGroup
 	for range 5 {
 		callers.Go(func() {
-			if _, err := a.Call(soon(t), b.Addr(), peer.VerbHello, nil); err != nil {
+			if _, err := a.Call(testContext(t), b.Addr(), peer.VerbHello, nil); err != nil {
 				t.Error(err)
 			}
 		})
-		take(t, started)
+		recv(t, started)
 	}
 	close(release)
 	callers.Wait()
 	eventually(t, "two connections are left", func() bool { return b.Stats().CallConns == 2 })
 }
 
-// TestBurst: calls of a burst wait for each other's connections, and do not
-// open one each.
+// The calls of a burst reuse each other's connections instead of opening one each.
 func TestBurst(t *testing.T) {
 	noLeaks(t)
 	const calls = 300
 	a := listen(t, "c", func(c *Config) { c.Limits.DialsPerPeerMax, c.Limits.IdleConnsPerPeerMax = 2, calls })
 	b := listen(t, "c")
-	// The peer answers the first call only when all the others are waiting.
+	// The peer responds to the first call only when all the others are waiting.
 	var entered sync.WaitGroup
 	entered.Add(calls)
 	b.Serve(handlerFunc(func(_ context.Context, _ peer.Verb, body []byte) ([]byte, error) {
@@ -142,7 +141,7 @@ func TestBurst(t *testing.T) {
 		callers.Go(func() {
 			entered.Done()
 			body := fmt.Append(nil, i)
-			if got, err := a.Call(soon(t), b.Addr(), peer.VerbForward, body); err != nil || !bytes.Equal(got, body) {
+			if got, err := a.Call(testContext(t), b.Addr(), peer.VerbForward, body); err != nil || !bytes.Equal(got, body) {
 				t.Errorf("%q, %v", got, err)
 			}
 		})
@@ -153,12 +152,12 @@ func TestBurst(t *testing.T) {
 	}
 	a.pool.mu.Lock()
 	defer a.pool.mu.Unlock()
-	if q := a.pool.peers[b.Addr()]; q == nil || q.calls != 0 || q.turns.taken() != 0 || q.dials.taken() != 0 || len(q.idle) != int(a.Stats().Dialed) {
+	if q := a.pool.peers[b.Addr()]; q == nil || q.calls != 0 || q.callSlots.inUse() != 0 || q.dialSlots.inUse() != 0 || len(q.idle) != int(a.Stats().Dialed) {
 		t.Errorf("%+v", q)
 	}
 }
 
-// TestPeerRestarts: connections to the old process are not used for a call.
+// Connections to a peer's previous process are not reused.
 func TestPeerRestarts(t *testing.T) {
 	eachTransport(t, func(t *testing.T, secure func(*Config)) {
 		noLeaks(t)
@@ -166,7 +165,7 @@ func TestPeerRestarts(t *testing.T) {
 		addr := b.Addr()
 		for range 5 {
 			b.Serve(handlerFunc(echo))
-			if _, err := a.Call(soon(t), addr, peer.VerbForward, nil); err != nil {
+			if _, err := a.Call(testContext(t), addr, peer.VerbForward, nil); err != nil {
 				t.Fatal(err)
 			}
 			if err := b.Close(); err != nil {

@@ -17,11 +17,11 @@ const (
 	magic           = "TNRN"
 	protocolVersion = 2
 
-	preambleLen = len(magic) + 3
-	welcomeLen  = len(magic) + 4
+	preambleLen       = len(magic) + 3
+	handshakeReplyLen = len(magic) + 4
 )
 
-// kind is what a connection is for.
+// kind is the purpose of a connection.
 type kind uint8
 
 const (
@@ -29,72 +29,73 @@ const (
 	kindCall kind = 2
 )
 
-// statusOK is the status of a connection that is let in, and of an answer
-// that is no refusal. Every other status is a peer.Code.
+// statusOK is the status of an admitted connection and of a successful response.
+// Every other status is a peer.Code.
 const statusOK = 0
 
-// preamble is what a dialer says first.
+// preamble is the dialer's first message.
 type preamble struct {
 	kind      kind
 	clusterID string
-	// server is the Raft server that a stream is meant for. Another one that
-	// has its address, such as the same node without its old directory, must
-	// not answer for it: it has neither its log nor its vote.
+	// server is the Raft ID that a stream is addressed to. Another server at the
+	// same address, such as the same node with a new directory, must not accept the
+	// stream: it has neither that server's log nor its vote.
 	server string
 }
 
 var (
-	// errGarbage is a first message that is not this protocol.
-	errGarbage = errors.New("not the peer protocol")
-	// errSilent is a connection that was closed before it said anything, as
+	// errNotProtocol reports data that does not follow the peer protocol.
+	errNotProtocol = errors.New("not the peer protocol")
+	// errNoData reports a connection that was closed before it sent anything, as
 	// health checks do.
-	errSilent = errors.New("nothing was sent")
+	errNoData = errors.New("nothing was sent")
 )
 
-// appendPreamble encodes p, whose ids have at most clusterIDLenMax and
-// serverIDLenMax bytes.
+// appendPreamble encodes p. Its IDs must not exceed maxClusterIDLen and
+// maxServerIDLen.
 func appendPreamble(b []byte, p preamble) []byte {
 	b = append(b, magic...)
-	b = append(b, protocolVersion, byte(p.kind), byte(len(p.clusterID))) //nolint:gosec // at most clusterIDLenMax
+	b = append(b, protocolVersion, byte(p.kind), byte(len(p.clusterID))) //nolint:gosec // at most maxClusterIDLen
 	b = append(b, p.clusterID...)
-	b = append(b, byte(len(p.server))) //nolint:gosec // at most serverIDLenMax
+	b = append(b, byte(len(p.server))) //nolint:gosec // at most maxServerIDLen
 	return append(b, p.server...)
 }
 
-// readPreamble reads exactly one preamble. It returns errGarbage, errSilent, a
-// *peer.Error that should be answered, or the error of r.
+// readPreamble reads exactly one preamble. The error is errNotProtocol, errNoData,
+// a *peer.Error to send to the dialer, or an error from r.
 func readPreamble(r io.Reader) (preamble, error) {
-	var b [preambleLen + clusterIDLenMax + 1 + serverIDLenMax]byte
-	// The magic alone first: a stranger may say less than a preamble and wait.
+	var b [preambleLen + maxClusterIDLen + 1 + maxServerIDLen]byte
+	// Read the magic on its own: a client of another protocol may send less than a
+	// preamble and then wait.
 	if n, err := io.ReadFull(r, b[:len(magic)]); err != nil {
 		switch {
 		case n > 0 && !strings.HasPrefix(magic, string(b[:n])):
-			return preamble{}, errGarbage
+			return preamble{}, errNotProtocol
 		case n == 0 && (errors.Is(err, io.EOF) || errors.Is(err, syscall.ECONNRESET)):
-			return preamble{}, errSilent
+			return preamble{}, errNoData
 		}
 		return preamble{}, err
 	}
 	if string(b[:len(magic)]) != magic {
-		return preamble{}, errGarbage
+		return preamble{}, errNotProtocol
 	}
 	if _, err := io.ReadFull(r, b[len(magic):preambleLen]); err != nil {
 		return preamble{}, err
 	}
 	version, k, idLen := b[len(magic)], kind(b[len(magic)+1]), int(b[len(magic)+2])
 	if version != protocolVersion {
-		return preamble{}, refusal(peer.CodeBadRequest, "peer protocol version %d is not spoken here, only %d", version, protocolVersion)
+		return preamble{}, rejection(peer.CodeBadRequest, "peer protocol version %d is not spoken here, only %d", version, protocolVersion)
 	}
-	if k != kindRaft && k != kindCall || idLen > clusterIDLenMax {
-		return preamble{}, errGarbage
+	if k != kindRaft && k != kindCall || idLen > maxClusterIDLen {
+		return preamble{}, errNotProtocol
 	}
 	rest := b[preambleLen : preambleLen+idLen+1]
 	if _, err := io.ReadFull(r, rest); err != nil {
 		return preamble{}, err
 	}
 	serverLen := int(rest[idLen])
-	if serverLen > serverIDLenMax {
-		return preamble{}, errGarbage
+	if serverLen > maxServerIDLen {
+		return preamble{}, errNotProtocol
 	}
 	server := b[preambleLen+idLen+1:][:serverLen]
 	if _, err := io.ReadFull(r, server); err != nil {
@@ -103,31 +104,32 @@ func readPreamble(r io.Reader) (preamble, error) {
 	return preamble{kind: k, clusterID: string(rest[:idLen]), server: string(server)}, nil
 }
 
-// appendWelcome encodes the answer to a preamble; nil lets the dialer in.
-func appendWelcome(b []byte, refused *peer.Error) []byte {
+// appendHandshakeReply encodes the reply to a preamble. A nil error admits the
+// dialer.
+func appendHandshakeReply(b []byte, rejected *peer.Error) []byte {
 	b = append(b, magic...)
-	if refused == nil {
+	if rejected == nil {
 		return append(b, protocolVersion, statusOK, 0, 0)
 	}
-	message := shorten(refused.Message)
-	b = append(b, protocolVersion, byte(refused.Code))
-	b = binary.BigEndian.AppendUint16(b, uint16(len(message))) //nolint:gosec // at most messageLenMax
+	message := truncateMessage(rejected.Message)
+	b = append(b, protocolVersion, byte(rejected.Code))
+	b = binary.BigEndian.AppendUint16(b, uint16(len(message))) //nolint:gosec // at most maxMessageLen
 	return append(b, message...)
 }
 
-// readWelcome reads exactly one answer to a preamble. A refusal is
-// a *peer.Error.
-func readWelcome(r io.Reader) error {
-	var head [welcomeLen]byte
-	if _, err := io.ReadFull(r, head[:]); err != nil {
+// readHandshakeReply reads exactly one reply to a preamble. It returns a rejection
+// as a *peer.Error.
+func readHandshakeReply(r io.Reader) error {
+	var header [handshakeReplyLen]byte
+	if _, err := io.ReadFull(r, header[:]); err != nil {
 		return fmt.Errorf("no answer to the greeting: %w", err)
 	}
-	if !bytes.Equal(head[:len(magic)], []byte(magic)) {
-		return fmt.Errorf("the answer to the greeting is %w", errGarbage)
+	if !bytes.Equal(header[:len(magic)], []byte(magic)) {
+		return fmt.Errorf("the answer to the greeting is %w", errNotProtocol)
 	}
-	status, messageLen := head[len(magic)+1], int(binary.BigEndian.Uint16(head[len(magic)+2:]))
-	if messageLen > messageLenMax {
-		return fmt.Errorf("the answer to the greeting has a message of %d bytes: %w", messageLen, errGarbage)
+	status, messageLen := header[len(magic)+1], int(binary.BigEndian.Uint16(header[len(magic)+2:]))
+	if messageLen > maxMessageLen {
+		return fmt.Errorf("the answer to the greeting has a message of %d bytes: %w", messageLen, errNotProtocol)
 	}
 	message := make([]byte, messageLen)
 	if _, err := io.ReadFull(r, message); err != nil {
@@ -139,44 +141,45 @@ func readWelcome(r io.Reader) error {
 	return nil
 }
 
-// admit decides whether a node of cluster own serves a dialer of cluster
-// theirs; verb is 0 at a call connection's handshake. Nodes of two clusters may ask each
-// other who they are, and nothing else.
+// admit decides whether a node of cluster own serves a dialer of cluster theirs.
+// The verb is 0 during the handshake of a call connection. Nodes of different
+// clusters may only query each other's identity.
 func admit(own, theirs string, k kind, verb peer.Verb) *peer.Error {
 	switch {
 	case own != "" && theirs != "" && own != theirs && (k == kindRaft || verb != 0 && !verb.AcrossClusters()):
-		return refusal(peer.CodeOtherCluster, "this node belongs to cluster %q, the caller to %q", own, theirs)
+		return rejection(peer.CodeOtherCluster, "this node belongs to cluster %q, the caller to %q", own, theirs)
 	case k == kindRaft && own == "":
-		return refusal(peer.CodeNotReady, "this node does not belong to a cluster yet")
+		return rejection(peer.CodeNotReady, "this node does not belong to a cluster yet")
 	case k == kindRaft && theirs == "":
-		return refusal(peer.CodeRefused, "a Raft stream has to name its cluster")
+		return rejection(peer.CodeRefused, "a Raft stream has to name its cluster")
 	case k == kindRaft, verb == 0, verb.BeforeMembership():
 		return nil
 	case own == "":
-		return refusal(peer.CodeNotReady, "this node does not belong to a cluster yet")
+		return rejection(peer.CodeNotReady, "this node does not belong to a cluster yet")
 	case theirs == "":
-		return refusal(peer.CodeRefused, "the caller does not belong to a cluster yet: it may not make call %d", verb)
+		return rejection(peer.CodeRefused, "the caller does not belong to a cluster yet: it may not make call %d", verb)
 	}
 	return nil
 }
 
-func refusal(code peer.Code, format string, args ...any) *peer.Error {
+func rejection(code peer.Code, format string, args ...any) *peer.Error {
 	return &peer.Error{Code: code, Message: fmt.Sprintf(format, args...)}
 }
 
-// shorten cuts a message to messageLenMax bytes, between two characters.
-func shorten(message string) string {
-	if len(message) <= messageLenMax {
+// truncateMessage cuts a message to maxMessageLen bytes, at a character boundary.
+func truncateMessage(message string) string {
+	if len(message) <= maxMessageLen {
 		return message
 	}
-	end := messageLenMax
+	end := maxMessageLen
 	for end > 0 && !utf8.RuneStart(message[end]) {
 		end--
 	}
 	return message[:end]
 }
 
-// printable makes a peer's text fit for a log.
+// printable replaces control characters and invalid UTF-8, so that a peer's text is
+// safe to log.
 func printable(b []byte) string {
 	return strings.Map(func(r rune) rune {
 		if r < ' ' && r != '\n' && r != '\t' || r == 0x7f {

@@ -13,60 +13,61 @@ import (
 	"github.com/treenode/treenode/cluster/peer"
 )
 
-// session answers the calls of one connection.
+// session serves the calls of one inbound connection.
 type session struct {
 	n      *Net
-	link   *link
+	link   *trackedConn
 	r      *bufio.Reader
-	caller string // its cluster id at the handshake
+	caller string // the caller's cluster ID at the handshake
 
-	// ctx ends with the connection. It is the parent of the handlers' contexts.
+	// ctx is canceled when the connection closes. It is the parent of the handlers'
+	// contexts.
 	ctx    context.Context
 	cancel context.CancelFunc
 
-	mu     sync.Mutex // for writing, and for:
+	mu     sync.Mutex // serializes writes, and guards the fields below
 	buf    []byte
-	active int // requests that have begun to arrive and are not answered
+	active int // requests that have started to arrive and have no response yet
 }
 
-// request is a call that has arrived.
+// request is a received call.
 type request struct {
 	requestHeader
 	body []byte
 }
 
-// serve answers calls until the connection ends. It returns when the first one
-// has arrived and is answered; see next.
-func (n *Net) serve(l *link, caller string) {
+// serve starts serving a connection's calls. It returns after the first call, and
+// other goroutines serve the rest; see serveNext.
+func (n *Net) serve(l *trackedConn, caller string) {
 	s := &session{n: n, link: l, r: bufio.NewReaderSize(l, callBufferLen), caller: caller}
 	s.ctx, s.cancel = context.WithCancel(n.ctx)
 	if n.config.PeerName != nil {
 		s.ctx = peer.WithName(s.ctx, l.PeerName())
 	}
-	s.idle()
-	s.next()
+	s.setIdleDeadline()
+	s.serveNext()
 }
 
-// next reads one request, leaves reading on to a new goroutine, and answers
-// it. So a request is answered by the goroutine that was woken by it, and the
-// end of the connection is noticed while a handler runs. The caller's
-// goroutine must be counted in n.running.
-func (s *session) next() {
+// serveNext reads one request, starts a new goroutine to read the next, and then
+// handles the request. Each request is thus handled by the goroutine that it woke,
+// and a disconnect is noticed while the handler runs. The calling goroutine must be
+// counted in n.running.
+func (s *session) serveNext() {
 	for {
-		q, refused, err := s.read()
+		req, rejected, err := s.read()
 		if err != nil {
 			s.close()
 			return
 		}
-		if refused != nil {
-			if !s.answer(q.sequence, nil, refused) {
+		if rejected != nil {
+			if !s.respond(req.sequence, nil, rejected) {
 				s.close()
 				return
 			}
 			continue
 		}
-		s.n.running.Go(s.next)
-		s.handle(q)
+		s.n.running.Go(s.serveNext)
+		s.handle(req)
 		return
 	}
 }
@@ -76,106 +77,109 @@ func (s *session) close() {
 	s.cancel()
 }
 
-// idle sets the time until which the next request must begin to arrive.
-func (s *session) idle() {
+// setIdleDeadline sets the time by which the next request must start to arrive.
+func (s *session) setIdleDeadline() {
 	s.link.SetReadDeadline(time.Now().Add(2 * s.n.limits.CallIdleTimeout)) //nolint:errcheck // the read that follows fails as well
 }
 
-// read takes the next request off the connection. If it is refused, its body
-// is not kept; the error means that the connection is of no more use.
-func (s *session) read() (q request, refused *peer.Error, err error) {
+// read reads the next request. It discards the body of a rejected request. An error
+// means that the connection is unusable.
+func (s *session) read() (req request, rejected *peer.Error, err error) {
 	if _, err := s.r.Peek(1); err != nil {
-		return q, nil, err
+		return req, nil, err
 	}
 	s.mu.Lock()
 	s.active++
 	s.mu.Unlock()
 	if err := s.link.SetReadDeadline(time.Now().Add(s.n.limits.CallReadTimeout)); err != nil {
-		return q, nil, err
+		return req, nil, err
 	}
-	if q.requestHeader, err = readRequestHeader(s.r); err != nil {
-		return q, nil, err
+	if req.requestHeader, err = readRequestHeader(s.r); err != nil {
+		return req, nil, err
 	}
-	s.n.counters.answered.Add(1)
-	if q.bodyLen > peer.CallBytesMax {
-		// The rest can't be skipped: the connection ends with this answer.
-		s.answer(q.sequence, nil, refusal(peer.CodeTooLarge, "a call of %d bytes is over the limit of %d", q.bodyLen, peer.CallBytesMax))
-		return q, nil, errGarbage
+	s.n.counters.received.Add(1)
+	if req.bodyLen > peer.CallBytesMax {
+		// The body is too large to skip, so close the connection after this
+		// response.
+		s.respond(req.sequence, nil, rejection(peer.CodeTooLarge, "a call of %d bytes is over the limit of %d", req.bodyLen, peer.CallBytesMax))
+		return req, nil, errNotProtocol
 	}
-	if refused = s.takePlace(q.requestHeader); refused != nil {
-		_, err = s.r.Discard(int(q.bodyLen))
+	if rejected = s.acquireSlot(req.requestHeader); rejected != nil {
+		_, err = s.r.Discard(int(req.bodyLen))
 	} else {
-		q.body = make([]byte, q.bodyLen)
-		if _, err = io.ReadFull(s.r, q.body); err != nil {
-			s.leavePlace(q.requestHeader)
+		req.body = make([]byte, req.bodyLen)
+		if _, err = io.ReadFull(s.r, req.body); err != nil {
+			s.releaseSlot(req.requestHeader)
 		}
 	}
 	if err == nil {
 		err = s.link.SetReadDeadline(time.Time{})
 	}
-	return q, refused, err
+	return req, rejected, err
 }
 
-// takePlace takes what a call needs before its body is read, or says why it
-// is refused.
-func (s *session) takePlace(h requestHeader) *peer.Error {
-	if refused := admit(*s.n.clusterID.Load(), s.caller, kindCall, h.verb); refused != nil {
-		if refused.Code == peer.CodeOtherCluster {
-			s.n.refused(refusedCluster, s.link, refused.Message)
+// acquireSlot admits a call and reserves its resources before its body is read, or
+// returns the reason for rejecting it.
+func (s *session) acquireSlot(h requestHeader) *peer.Error {
+	if rejected := admit(*s.n.clusterID.Load(), s.caller, kindCall, h.verb); rejected != nil {
+		if rejected.Code == peer.CodeOtherCluster {
+			s.n.logRejection(rejectOtherCluster, s.link, rejected.Message)
 		}
-		return refused
+		return rejected
 	}
 	if h.verb == 0 {
-		return refusal(peer.CodeBadRequest, "there is no call 0")
+		return rejection(peer.CodeBadRequest, "there is no call 0")
 	}
 	if s.n.handler.Load() == nil {
-		return refusal(peer.CodeNotReady, "this node does not serve yet")
+		return rejection(peer.CodeNotReady, "this node does not serve yet")
 	}
-	if !s.n.placesFor(h.verb).take() {
+	if !s.n.slotsFor(h.verb).tryAcquire() {
 		s.n.counters.busy.Add(1)
-		return refusal(peer.CodeBusy, "this node is answering %d calls already", s.n.limits.CallsMax)
+		return rejection(peer.CodeBusy, "this node is answering %d calls already", s.n.limits.CallsMax)
 	}
 	if s.n.callBytes.Add(int64(h.bodyLen)) > int64(s.n.limits.CallBytesInFlightMax) {
-		s.leavePlace(h)
+		s.releaseSlot(h)
 		s.n.counters.busy.Add(1)
-		return refusal(peer.CodeBusy, "the calls that this node is answering have %d bytes already", s.n.limits.CallBytesInFlightMax)
+		return rejection(peer.CodeBusy, "the calls that this node is answering have %d bytes already", s.n.limits.CallBytesInFlightMax)
 	}
 	return nil
 }
 
-// placesFor has those that a call of a verb needs one of: however many claims and searches are
-// on their way, whether a leader leads can be asked, and holders can say that they are there.
-func (n *Net) placesFor(v peer.Verb) places {
+// slotsFor returns the semaphore for calls of a verb. Priority verbs have their
+// own, so that leadership checks and lease renewals get through however many claims
+// and searches are in flight.
+func (n *Net) slotsFor(v peer.Verb) semaphore {
 	if v.Alone() {
-		return n.alone
+		return n.priorityCalls
 	}
 	return n.calls
 }
 
-func (s *session) leavePlace(h requestHeader) {
+func (s *session) releaseSlot(h requestHeader) {
 	s.n.callBytes.Add(-int64(h.bodyLen))
-	s.n.placesFor(h.verb).leave()
+	s.n.slotsFor(h.verb).release()
 }
 
-// handle answers one request.
-func (s *session) handle(q request) {
-	good := false // stays so if the handler ends its goroutine
+// handle serves one request.
+func (s *session) handle(req request) {
+	ok := false // stays false if the handler calls runtime.Goexit
 	defer func() {
-		if !good {
+		if !ok {
 			s.close()
 		}
 	}()
-	body, refused := s.invoke(q)
-	good = s.answer(q.sequence, body, refused)
+	body, rejected := s.invoke(req)
+	ok = s.respond(req.sequence, body, rejected)
 }
 
 // invoke calls the handler.
-func (s *session) invoke(q request) (body []byte, refused *peer.Error) {
-	// Left before the answer is out: the caller's next call finds it free.
-	defer s.leavePlace(q.requestHeader)
+func (s *session) invoke(req request) (body []byte, rejected *peer.Error) {
+	// Release before responding, so that the caller's next call finds the slot
+	// free.
+	defer s.releaseSlot(req.requestHeader)
 	ctx, cancel := s.ctx, context.CancelFunc(nil)
-	if q.timeout > 0 {
-		ctx, cancel = context.WithTimeout(ctx, q.timeout)
+	if req.timeout > 0 {
+		ctx, cancel = context.WithTimeout(ctx, req.timeout)
 	} else {
 		ctx, cancel = context.WithCancel(ctx)
 	}
@@ -183,39 +187,39 @@ func (s *session) invoke(q request) (body []byte, refused *peer.Error) {
 	defer func() {
 		if p := recover(); p != nil {
 			s.n.counters.panicked.Add(1)
-			s.n.log.Error("a peer's call panicked", "call", q.verb, "from", s.link.RemoteAddr().String(), "panic", fmt.Sprint(p), "stack", string(debug.Stack()))
-			body, refused = nil, refusal(peer.CodeInternal, "call %d panicked: %v", q.verb, p)
+			s.n.log.Error("a peer's call panicked", "call", req.verb, "from", s.link.RemoteAddr().String(), "panic", fmt.Sprint(p), "stack", string(debug.Stack()))
+			body, rejected = nil, rejection(peer.CodeInternal, "call %d panicked: %v", req.verb, p)
 		}
 	}()
-	body, err := (*s.n.handler.Load()).HandlePeer(ctx, q.verb, q.body)
+	body, err := (*s.n.handler.Load()).HandlePeer(ctx, req.verb, req.body)
 	switch {
 	case err == nil && len(body) > peer.CallBytesMax:
-		return nil, refusal(peer.CodeInternal, "the answer of %d bytes is over the limit of %d", len(body), peer.CallBytesMax)
+		return nil, rejection(peer.CodeInternal, "the answer of %d bytes is over the limit of %d", len(body), peer.CallBytesMax)
 	case err == nil:
 		return body, nil
-	case errors.As(err, &refused) && refused.Code != statusOK:
-		return nil, refused
+	case errors.As(err, &rejected) && rejected.Code != statusOK:
+		return nil, rejected
 	}
-	return nil, refusal(peer.CodeInternal, "%v", err)
+	return nil, rejection(peer.CodeInternal, "%v", err)
 }
 
-// answer writes an answer and reports whether the connection is still good.
-func (s *session) answer(sequence uint32, body []byte, refused *peer.Error) bool {
-	h := answerHeader{sequence: sequence}
-	if refused != nil {
-		h.status = byte(refused.Code)
-		body = []byte(shorten(refused.Message))
+// respond writes a response, and reports whether the connection is still usable.
+func (s *session) respond(sequence uint32, body []byte, rejected *peer.Error) bool {
+	h := responseHeader{sequence: sequence}
+	if rejected != nil {
+		h.status = byte(rejected.Code)
+		body = []byte(truncateMessage(rejected.Message))
 	}
 	h.bodyLen = uint32(len(body)) //nolint:gosec // checked by invoke, or shortened
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.active--; s.active == 0 {
-		s.idle() // before the answer is out, which makes the next request come
+		s.setIdleDeadline() // before the response, which triggers the next request
 	}
 	if err := s.link.SetWriteDeadline(time.Now().Add(s.n.limits.CallWriteTimeout)); err != nil {
 		return false
 	}
 	var err error
-	s.buf, err = writeMessage(s.link, appendAnswerHeader(s.buf[:0], h), body)
+	s.buf, err = writeMessage(s.link, appendResponseHeader(s.buf[:0], h), body)
 	return err == nil
 }

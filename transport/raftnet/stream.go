@@ -11,16 +11,16 @@ import (
 	"github.com/treenode/treenode/cluster/peer"
 )
 
-// streamLayer is Raft's part of the port.
+// streamLayer is the raft.StreamLayer of the port.
 type streamLayer struct {
 	n        *Net
-	accepted chan *link
+	accepted chan *trackedConn
 	done     chan struct{}
 	once     sync.Once
 }
 
-// deliver waits for Raft to take the stream.
-func (s *streamLayer) deliver(l *link) {
+// deliver waits for Raft to accept the stream.
+func (s *streamLayer) deliver(l *trackedConn) {
 	timeout := time.NewTimer(s.n.limits.HandshakeTimeout)
 	defer timeout.Stop()
 	select {
@@ -29,11 +29,11 @@ func (s *streamLayer) deliver(l *link) {
 		l.abort()
 	case <-timeout.C:
 		l.abort()
-		s.n.refused(refusedOther, l, "Raft does not take streams")
+		s.n.logRejection(rejectOther, l, "Raft does not take streams")
 	}
 }
 
-// Accept implements net.Listener. After Close it returns an error at once.
+// Accept implements net.Listener. After Close, it fails immediately.
 func (s *streamLayer) Accept() (net.Conn, error) {
 	select {
 	case l := <-s.accepted:
@@ -43,11 +43,11 @@ func (s *streamLayer) Accept() (net.Conn, error) {
 	}
 }
 
-// Close implements net.Listener: it closes Raft's streams, and no more are
-// taken. Calls go on.
+// Close implements net.Listener. It closes Raft's streams and rejects new ones.
+// Calls are not affected.
 func (s *streamLayer) Close() error {
 	s.stop()
-	s.n.closeLinks(func(l *link) bool { return l.kind == kindRaft })
+	s.n.closeConns(func(l *trackedConn) bool { return l.kind == kindRaft })
 	return nil
 }
 
@@ -65,20 +65,20 @@ func (s *streamLayer) stopped() bool {
 // NamesPeers implements peer.NamesPeers.
 func (s *streamLayer) NamesPeers() bool { return s.n.config.PeerName != nil }
 
-// Addr implements net.Listener: the address that peers use.
+// Addr implements net.Listener. It returns the advertised address.
 func (s *streamLayer) Addr() net.Addr { return peerAddr(s.n.addr) }
 
 // Dial implements raft.StreamLayer. The timeout covers connecting and the
-// handshake; if it is not positive, Limits.HandshakeTimeout takes its place.
-// The error is a *peer.Error if the peer refused, a *peer.CallError
-// if it could not be reached.
+// handshake; if it is not positive, Limits.HandshakeTimeout is used. The error is a
+// *peer.Error if the peer rejected the stream, and a *peer.CallError if it was
+// unreachable.
 func (s *streamLayer) Dial(address raft.ServerAddress, timeout time.Duration) (net.Conn, error) {
 	if timeout <= 0 {
 		timeout = s.n.limits.HandshakeTimeout
 	}
 	addr, server := peer.SplitStreamTarget(address)
 	if s.stopped() {
-		return nil, s.n.unsent(addr, ErrClosed)
+		return nil, s.n.unsentError(addr, ErrClosed)
 	}
 	ctx, cancel := context.WithTimeoutCause(s.n.ctx, timeout, errHandshakeTimeout)
 	defer cancel()
@@ -86,10 +86,10 @@ func (s *streamLayer) Dial(address raft.ServerAddress, timeout time.Duration) (n
 	if err != nil {
 		return nil, err
 	}
-	return newRafts(l), nil
+	return newRaftConn(l), nil
 }
 
-// peerAddr is an advertised address, which may have a host name.
+// peerAddr is an advertised address, which may contain a host name.
 type peerAddr string
 
 // Network implements net.Addr.

@@ -22,7 +22,7 @@ func (n *Net) raftDial(addr string, timeout time.Duration) (net.Conn, error) {
 func newTransport(t *testing.T, n *Net) *raft.NetworkTransport {
 	t.Helper()
 	transport := raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
-		Stream: n.Raft(), MaxPool: 3, Timeout: patience, Logger: hclog.NewNullLogger(),
+		Stream: n.Raft(), MaxPool: 3, Timeout: testTimeout, Logger: hclog.NewNullLogger(),
 	})
 	t.Cleanup(func() { transport.Close() })
 	return transport
@@ -52,7 +52,7 @@ func TestRaftTransport(t *testing.T) {
 				case *raft.InstallSnapshotRequest:
 					got, err := io.ReadAll(rpc.Reader)
 					rpc.Respond(&raft.InstallSnapshotResponse{Term: c.Term, Success: bytes.Equal(got, snapshot)}, err)
-					return // the last of the test
+					return // the test's last RPC
 				default:
 					rpc.Respond(nil, errors.New("unexpected"))
 				}
@@ -94,7 +94,7 @@ func TestRaftTransport(t *testing.T) {
 		if err := from.InstallSnapshot("b", target, request, &response, bytes.NewReader(snapshot)); err != nil || !response.Success {
 			t.Fatal(err, response)
 		}
-		take(t, done)
+		recv(t, done)
 		if s := a.Stats(); s.Dialed < 2 || s.CallsMade != 0 {
 			t.Errorf("%+v", s)
 		}
@@ -104,27 +104,27 @@ func TestRaftTransport(t *testing.T) {
 	})
 }
 
-func mustDial(t *testing.T, from, to *Net) (near, far net.Conn) {
+func mustDial(t *testing.T, from, to *Net) (client, server net.Conn) {
 	t.Helper()
-	near, err := from.raftDial(to.Addr(), patience)
-	for errors.Is(err, errHandshakeTimeout) { // the test's is short, and the machine busy
-		near, err = from.raftDial(to.Addr(), patience)
+	client, err := from.raftDial(to.Addr(), testTimeout)
+	for errors.Is(err, errHandshakeTimeout) { // the test's timeout is short, and the machine may be busy
+		client, err = from.raftDial(to.Addr(), testTimeout)
 	}
 	if err != nil {
 		t.Fatal(err)
 	}
-	far, err = to.Raft().Accept()
+	server, err = to.Raft().Accept()
 	if err != nil {
 		t.Fatal(err)
 	}
-	return near, far
+	return client, server
 }
 
 func wantEnded(t *testing.T, conns ...net.Conn) {
 	t.Helper()
 	for _, c := range conns {
-		// A connection that this side closed refuses the deadline.
-		if err := c.SetReadDeadline(time.Now().Add(patience)); err != nil && !errors.Is(err, net.ErrClosed) {
+		// Setting a deadline fails on a connection that this side has closed.
+		if err := c.SetReadDeadline(time.Now().Add(testTimeout)); err != nil && !errors.Is(err, net.ErrClosed) {
 			t.Error(err)
 		}
 		_, err := c.Read(make([]byte, 1))
@@ -141,9 +141,9 @@ func TestStream(t *testing.T) {
 		const handshake = 500 * time.Millisecond
 		short := func(c *Config) { c.Limits.HandshakeTimeout = handshake }
 		a, b := listen(t, "c", secure, short), listen(t, "c", secure, short)
-		near, far := mustDial(t, a, b)
+		client, server := mustDial(t, a, b)
 		exchange := func() {
-			for _, ends := range [][2]net.Conn{{near, far}, {far, near}} {
+			for _, ends := range [][2]net.Conn{{client, server}, {server, client}} {
 				go ends[0].Write([]byte("hello"))
 				got := make([]byte, 5)
 				if _, err := io.ReadFull(ends[1], got); err != nil || string(got) != "hello" {
@@ -152,23 +152,23 @@ func TestStream(t *testing.T) {
 			}
 		}
 		exchange()
-		// Once the handshake's time is over, no deadline of it must be left.
-		if err := near.SetReadDeadline(time.Now().Add(handshake)); err != nil {
+		// No handshake deadline may remain after the handshake timeout has passed.
+		if err := client.SetReadDeadline(time.Now().Add(handshake)); err != nil {
 			t.Fatal(err)
 		}
 		var timeout net.Error
-		if _, err := near.Read(make([]byte, 1)); !errors.As(err, &timeout) || !timeout.Timeout() {
+		if _, err := client.Read(make([]byte, 1)); !errors.As(err, &timeout) || !timeout.Timeout() {
 			t.Error(err)
 		}
-		if err := near.SetReadDeadline(time.Time{}); err != nil {
+		if err := client.SetReadDeadline(time.Time{}); err != nil {
 			t.Fatal(err)
 		}
 		exchange()
-		if err := near.Close(); err != nil {
+		if err := client.Close(); err != nil {
 			t.Error(err)
 		}
-		wantEnded(t, far)
-		if err := far.Close(); err != nil {
+		wantEnded(t, server)
+		if err := server.Close(); err != nil {
 			t.Error(err)
 		}
 		if s := b.Stats(); s.RaftStreams != 0 {
@@ -181,7 +181,7 @@ func TestStreamLayerClose(t *testing.T) {
 	noLeaks(t)
 	a, b := listen(t, "c"), listen(t, "c")
 	b.Serve(handlerFunc(echo))
-	near, far := mustDial(t, a, b)
+	client, server := mustDial(t, a, b)
 	accepting := make(chan error)
 	go func() {
 		_, err := b.Raft().Accept()
@@ -195,23 +195,23 @@ func TestStreamLayerClose(t *testing.T) {
 	if err := <-accepting; !errors.Is(err, net.ErrClosed) {
 		t.Error(err)
 	}
-	wantEnded(t, near, far)
-	_, err := a.raftDial(b.Addr(), patience)
+	wantEnded(t, client, server)
+	_, err := a.raftDial(b.Addr(), testTimeout)
 	wantPeerError(t, err, peer.CodeNotReady)
-	_, err = b.raftDial(a.Addr(), patience)
+	_, err = b.raftDial(a.Addr(), testTimeout)
 	if failed := wantCallError(t, err, false); !errors.Is(failed, ErrClosed) {
 		t.Error(err)
 	}
-	if _, err := a.Call(soon(t), b.Addr(), peer.VerbHello, nil); err != nil {
+	if _, err := a.Call(testContext(t), b.Addr(), peer.VerbHello, nil); err != nil {
 		t.Errorf("calls must go on: %v", err)
 	}
 }
 
-func TestStreamNobodyTakes(t *testing.T) {
+func TestStreamNeverAccepted(t *testing.T) {
 	noLeaks(t)
 	a := listen(t, "c")
 	b := listen(t, "c", func(c *Config) { c.Limits.HandshakeTimeout = 300 * time.Millisecond })
-	conn, err := a.raftDial(b.Addr(), patience)
+	conn, err := a.raftDial(b.Addr(), testTimeout)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -222,16 +222,16 @@ func TestStreamNobodyTakes(t *testing.T) {
 func TestCloseEndsStreams(t *testing.T) {
 	noLeaks(t)
 	a, b := listen(t, "c"), listen(t, "c")
-	near, far := mustDial(t, a, b)
+	client, server := mustDial(t, a, b)
 	back, forth := mustDial(t, b, a)
-	waiting, err := a.raftDial(b.Addr(), patience) // never accepted
+	waiting, err := a.raftDial(b.Addr(), testTimeout) // never accepted
 	if err != nil {
 		t.Fatal(err)
 	}
 	if err := b.Close(); err != nil {
 		t.Fatal(err)
 	}
-	wantEnded(t, near, far, back, forth, waiting)
+	wantEnded(t, client, server, back, forth, waiting)
 }
 
 func TestRaftStreamsMax(t *testing.T) {
@@ -239,21 +239,21 @@ func TestRaftStreamsMax(t *testing.T) {
 	a := listen(t, "c")
 	b := listen(t, "c", func(c *Config) { c.Limits.RaftStreamsMax, c.Limits.CallConnsMax = 2, 1 })
 	b.Serve(handlerFunc(echo))
-	near, _ := mustDial(t, a, b)
+	client, _ := mustDial(t, a, b)
 	mustDial(t, a, b)
-	_, err := a.raftDial(b.Addr(), patience)
+	_, err := a.raftDial(b.Addr(), testTimeout)
 	wantPeerError(t, err, peer.CodeBusy)
-	if _, err := a.Call(soon(t), b.Addr(), peer.VerbHello, nil); err != nil {
+	if _, err := a.Call(testContext(t), b.Addr(), peer.VerbHello, nil); err != nil {
 		t.Errorf("streams must not take the places of calls: %v", err)
 	}
 	other := listen(t, "c")
-	_, err = other.Call(soon(t), b.Addr(), peer.VerbHello, nil)
+	_, err = other.Call(testContext(t), b.Addr(), peer.VerbHello, nil)
 	wantPeerError(t, err, peer.CodeBusy)
 	if s := b.Stats(); s.Full != 2 || s.RaftStreams != 2 || s.CallConns != 1 {
 		t.Errorf("%+v", s)
 	}
-	near.Close()
-	// The far end notices when Raft reads; here it is closed by hand.
-	b.closeLinks(func(l *link) bool { return l.kind == kindRaft })
+	client.Close()
+	// Normally Raft's read notices the close; here, close the other end by hand.
+	b.closeConns(func(l *trackedConn) bool { return l.kind == kindRaft })
 	mustDial(t, a, b)
 }
