@@ -14,49 +14,49 @@ import (
 	"github.com/treenode/treenode/cluster/input"
 )
 
-// The flags that name the files; errors begin with them.
+// The flags that name the files. Errors start with them.
 const (
 	flagTLSCert     = "tls-cert"
 	flagTLSKey      = "tls-key"
 	flagTLSClientCA = "tls-client-ca"
 )
 
-// APIFiles are the PEM files of the API's listener. Without ClientCA no client is
+// APIFiles are the PEM files of the API listener. Without ClientCA, clients are not
 // asked for a certificate.
 type APIFiles struct{ Cert, Key, ClientCA string }
 
-// Given reports whether there is to be TLS.
+// Given reports whether any file is set, and so whether TLS is wanted.
 func (f APIFiles) Given() bool { return f != APIFiles{} }
 
-// suites are those of TLS 1.2 that encrypt and authenticate in one, with keys
-// that are of no use afterwards. TLS 1.3 has no others.
-var suites = []uint16{
+// cipherSuites are the TLS 1.2 suites with authenticated encryption and forward
+// secrecy. All TLS 1.3 suites have both.
+var cipherSuites = []uint16{
 	tls.TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256, tls.TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256,
 	tls.TLS_ECDHE_ECDSA_WITH_AES_256_GCM_SHA384, tls.TLS_ECDHE_RSA_WITH_AES_256_GCM_SHA384,
 	tls.TLS_ECDHE_ECDSA_WITH_CHACHA20_POLY1305_SHA256, tls.TLS_ECDHE_RSA_WITH_CHACHA20_POLY1305_SHA256,
 }
 
-// API is the API listener's side of TLS. All methods may be called concurrently,
-// Watch by one goroutine.
-type API struct{ files *watched[apiState] }
+// API is the TLS configuration of the API listener. It is safe for concurrent use,
+// but only one goroutine may call Watch.
+type API struct{ files *reloader[apiState] }
 
 type apiState struct {
 	pair   *tls.Certificate
 	config *tls.Config
 }
 
-func (s apiState) own() *tls.Certificate { return s.pair }
+func (s apiState) certificate() *tls.Certificate { return s.pair }
 
-// OpenAPI loads the files. The error begins with the flag that is at fault.
+// OpenAPI loads the files. An error starts with the name of the flag at fault.
 func OpenAPI(f APIFiles, log hclog.Logger) (*API, error) {
 	cert, key := file{flagTLSCert, f.Cert}, file{flagTLSKey, f.Key}
-	if err := together(cert, key); err != nil {
+	if err := requireAllOrNone(cert, key); err != nil {
 		return nil, err
 	}
 	if f.Cert == "" {
 		return nil, errors.New(flagTLSCert + ": it is needed where " + flagTLSClientCA + " is given")
 	}
-	files, err := open([]file{cert, key, {flagTLSClientCA, f.ClientCA}}, log, func(c contents) (apiState, error) { return loadAPI(f, c) })
+	files, err := newReloader([]file{cert, key, {flagTLSClientCA, f.ClientCA}}, log, func(c contents) (apiState, error) { return loadAPI(f, c) })
 	if err != nil {
 		return nil, err
 	}
@@ -75,12 +75,12 @@ func loadAPI(f APIFiles, c contents) (apiState, error) {
 		return apiState{}, fmt.Errorf("%s: %s is not a server's certificate by its key usages", flagTLSCert, f.Cert)
 	}
 	config := &tls.Config{
-		MinVersion: tls.VersionTLS12, CipherSuites: suites, Certificates: []tls.Certificate{*pair},
-		// HTTP/2 is left out: a connection is one request at a time, so that the
-		// limit on connections is one on requests.
+		MinVersion: tls.VersionTLS12, CipherSuites: cipherSuites, Certificates: []tls.Certificate{*pair},
+		// Disable HTTP/2. With one request at a time per connection, the limit on
+		// connections also limits requests.
 		NextProtos:             []string{"http/1.1"},
 		SessionTicketsDisabled: true,
-		VerifyConnection:       refusePeers,
+		VerifyConnection:       rejectPeerCerts,
 	}
 	if f.ClientCA != "" {
 		authorities, err := parseAuthorities(f.ClientCA, c[2])
@@ -92,11 +92,11 @@ func loadAPI(f APIFiles, c contents) (apiState, error) {
 	return apiState{pair, config}, nil
 }
 
-// errPeerAtAPI refuses a node's key as a client's: who takes it from a node must
-// not get the rights of a client by it.
+// errPeerAtAPI rejects a peer certificate that is used as a client certificate, so
+// that stealing a node's key does not grant a client's rights.
 var errPeerAtAPI = errors.New("a peer certificate is not good for the API")
 
-func refusePeers(s tls.ConnectionState) error {
+func rejectPeerCerts(s tls.ConnectionState) error {
 	for _, c := range s.PeerCertificates[:min(1, len(s.PeerCertificates))] {
 		if _, peer := PeerName(c); peer {
 			return errPeerAtAPI
@@ -105,7 +105,8 @@ func refusePeers(s tls.ConnectionState) error {
 	return nil
 }
 
-// ServerTLS is the listener's configuration. It always has what is current.
+// ServerTLS returns the listener's configuration, which always uses the current
+// files.
 func (a *API) ServerTLS() *tls.Config {
 	return &tls.Config{
 		MinVersion:             tls.VersionTLS12,
@@ -114,15 +115,15 @@ func (a *API) ServerTLS() *tls.Config {
 	}
 }
 
-// Watch takes changes of the files in until the context ends, looking at them that
-// often: PollInterval but for tests.
+// Watch reloads changed files at the given interval until ctx ends. Outside tests,
+// pass PollInterval.
 func (a *API) Watch(ctx context.Context, every time.Duration) { a.files.watch(ctx, every) }
 
-// Covers is nil if the certificate is good for a host name or an address.
+// Covers returns nil if the certificate is valid for a host name or address.
 func (a *API) Covers(host string) error { return a.files.value().pair.Leaf.VerifyHostname(host) }
 
-// Hosts are the names and addresses that the certificate is good for.
+// Hosts returns the names and addresses that the certificate is valid for.
 func (a *API) Hosts() []string { return namesOf(a.files.value().pair.Leaf) }
 
-// Ends is when the certificate in use does.
+// Ends returns the expiry time of the current certificate.
 func (a *API) Ends() time.Time { return a.files.value().pair.Leaf.NotAfter }

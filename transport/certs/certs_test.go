@@ -22,7 +22,7 @@ import (
 	"github.com/treenode/treenode/cluster/input"
 )
 
-const patience = 60 * time.Second
+const testTimeout = 60 * time.Second
 
 func inAnHour() time.Time { return time.Now().Add(time.Hour) }
 
@@ -106,9 +106,9 @@ func parse(t *testing.T, p Pair) *x509.Certificate {
 	return pair.Leaf
 }
 
-// shake does a handshake and an exchange of a byte in each direction. It returns
-// what each side thinks of it.
-func shake(t *testing.T, server, client *tls.Config) (serverErr, clientErr error) {
+// handshake performs a TLS handshake and sends one byte each way. It returns each
+// side's error.
+func handshake(t *testing.T, server, client *tls.Config) (serverErr, clientErr error) {
 	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -123,7 +123,7 @@ func shake(t *testing.T, server, client *tls.Config) (serverErr, clientErr error
 	if err != nil {
 		t.Fatal(err)
 	}
-	deadline := time.Now().Add(patience)
+	deadline := time.Now().Add(testTimeout)
 	if err := errors.Join(a.SetDeadline(deadline), b.SetDeadline(deadline)); err != nil {
 		t.Fatal(err)
 	}
@@ -166,7 +166,7 @@ func TestPeerName(t *testing.T) {
 		{[]string{"treenode://peer/n%31"}, "", true},
 		{[]string{"treenode://u@peer/n1"}, "", true},
 		{[]string{"treenode://PEER/n1"}, "", true},
-		{[]string{"TREENODE://peer/n1"}, "n1", true}, // a scheme has no case
+		{[]string{"TREENODE://peer/n1"}, "n1", true}, // schemes are case-insensitive
 		{[]string{"treenode://peer/n1\u00e4"}, "", true},
 		{[]string{"treenode://peer/-n1"}, "", true},
 		{[]string{"treenode://peer/" + strings.Repeat("n", 65)}, "", true},
@@ -185,11 +185,10 @@ func TestPeerName(t *testing.T) {
 	}
 }
 
-// TestPeersRefuse: who has not the right certificate is refused by the acceptor
-// and by the dialer alike.
-func TestPeersRefuse(t *testing.T) {
+// The acceptor and the dialer reject the same bad certificates.
+func TestPeerRejectsBadCertificates(t *testing.T) {
 	ca, caPair := authority(t, "peers")
-	stranger, _ := authority(t, "peers") // of the same name
+	untrustedCA, _ := authority(t, "peers") // of the same name
 	good := must(t)(ca.NewPeer("n1", inAnHour()))
 	other := must(t)(ca.NewPeer("n2", inAnHour()))
 	files := peerFiles(t, caPair.Cert, good)
@@ -200,7 +199,7 @@ func TestPeersRefuse(t *testing.T) {
 	}
 	files.CRL = write(t, files.CA+".crl", list)
 	n1 := openPeer(t, "n1", files)
-	half := func(usages ...x509.ExtKeyUsage) Pair {
+	withUsages := func(usages ...x509.ExtKeyUsage) Pair {
 		c := &x509.Certificate{NotAfter: inAnHour(), ExtKeyUsage: usages, URIs: []*url.URL{PeerURI("n2")}}
 		return must(t)(sign(c, ca))
 	}
@@ -209,43 +208,42 @@ func TestPeersRefuse(t *testing.T) {
 		want string
 	}{
 		"good":              {other, ""},
-		"another CA":        {must(t)(stranger.NewPeer("n2", inAnHour())), "x509"},
+		"another CA":        {must(t)(untrustedCA.NewPeer("n2", inAnHour())), "x509"},
 		"expired":           {must(t)(ca.NewPeer("n2", time.Now().Add(-time.Minute))), "expired"},
 		"a client's":        {must(t)(ca.NewClient("n2", nil, inAnHour())), "not a peer's"},
 		"a server's":        {must(t)(ca.NewServer("n2", []string{"n2"}, inAnHour())), "not a peer's"},
-		"for dialing only":  {half(x509.ExtKeyUsageClientAuth), "usages"},
-		"for serving only":  {half(x509.ExtKeyUsageServerAuth), "usages"},
-		"for anything":      {half(x509.ExtKeyUsageAny), "usages"},
-		"without any usage": {half(), "usages"},
+		"for dialing only":  {withUsages(x509.ExtKeyUsageClientAuth), "usages"},
+		"for serving only":  {withUsages(x509.ExtKeyUsageServerAuth), "usages"},
+		"for anything":      {withUsages(x509.ExtKeyUsageAny), "usages"},
+		"without any usage": {withUsages(), "usages"},
 		"revoked":           {revoked, "revoked"},
 	} {
 		pair := loadPair(t, c.pair)
-		serverErr, _ := shake(t, n1.ServerTLS(), &tls.Config{Certificates: []tls.Certificate{pair}, InsecureSkipVerify: true})
-		_, clientErr := shake(t, &tls.Config{Certificates: []tls.Certificate{pair}}, n1.ClientTLS())
+		serverErr, _ := handshake(t, n1.ServerTLS(), &tls.Config{Certificates: []tls.Certificate{pair}, InsecureSkipVerify: true})
+		_, clientErr := handshake(t, &tls.Config{Certificates: []tls.Certificate{pair}}, n1.ClientTLS())
 		for side, err := range map[string]error{"acceptor": serverErr, "dialer": clientErr} {
 			if (err == nil) != (c.want == "") || err != nil && !strings.Contains(err.Error(), c.want) {
 				t.Errorf("%s, at the %s: %v, want %q", name, side, err, c.want)
 			}
 		}
 	}
-	// None at all, and an old version of TLS.
-	if err, _ := shake(t, n1.ServerTLS(), &tls.Config{InsecureSkipVerify: true}); err == nil {
+	// No certificate, and an old TLS version.
+	if err, _ := handshake(t, n1.ServerTLS(), &tls.Config{InsecureSkipVerify: true}); err == nil {
 		t.Error("a peer without a certificate is let in")
 	}
 	old := &tls.Config{Certificates: []tls.Certificate{loadPair(t, other)}, InsecureSkipVerify: true, MaxVersion: tls.VersionTLS12}
-	if err, _ := shake(t, n1.ServerTLS(), old); err == nil {
+	if err, _ := handshake(t, n1.ServerTLS(), old); err == nil {
 		t.Error("TLS 1.2 is spoken between peers")
 	}
 }
 
-// TestAPIRefuses: clients without a certificate are let in, those with a bad one
-// are not.
-func TestAPIRefuses(t *testing.T) {
+// Clients without a certificate are accepted; those with a bad one are not.
+func TestAPIRejectsBadClientCertificates(t *testing.T) {
 	peers, peersPair := authority(t, "peers")
 	ca, caPair := authority(t, "clients")
-	stranger, _ := authority(t, "clients")
+	untrustedCA, _ := authority(t, "clients")
 	server := must(t)(ca.NewServer("api", []string{"api.example", "127.0.0.1"}, inAnHour()))
-	// Even where one bundle has both CAs.
+	// Peer certificates are rejected even if the bundle has both CAs.
 	a, err := OpenAPI(apiFiles(t, server, append(bytes.Clone(caPair.Cert), peersPair.Cert...)), nil)
 	if err != nil {
 		t.Fatal(err)
@@ -266,7 +264,7 @@ func TestAPIRefuses(t *testing.T) {
 		"none":       {&tls.Config{RootCAs: trusted, ServerName: "api.example"}, ""},
 		"TLS 1.2":    {&tls.Config{RootCAs: trusted, ServerName: "127.0.0.1", MaxVersion: tls.VersionTLS12}, ""},
 		"good":       {client(own), ""},
-		"another CA": {client(must(t)(stranger.NewClient("ops", nil, inAnHour()))), "x509"},
+		"another CA": {client(must(t)(untrustedCA.NewClient("ops", nil, inAnHour()))), "x509"},
 		"expired":    {client(must(t)(ca.NewClient("ops", nil, time.Now().Add(-time.Minute)))), "expired"},
 		"a peer's":   {client(must(t)(peers.NewPeer("n1", inAnHour()))), "not good for the API"},
 		"a server's": {client(server), "x509"},
@@ -276,32 +274,31 @@ func TestAPIRefuses(t *testing.T) {
 			CipherSuites: []uint16{tls.TLS_ECDHE_ECDSA_WITH_AES_128_CBC_SHA},
 		}, "cipher suite"},
 	} {
-		err, _ := shake(t, a.ServerTLS(), c.config)
+		err, _ := handshake(t, a.ServerTLS(), c.config)
 		if (err == nil) != (c.want == "") || err != nil && !strings.Contains(err.Error(), c.want) {
 			t.Errorf("%s: %v, want %q", name, err, c.want)
 		}
 	}
-	// The client's side: another host, another CA.
-	if _, err := shake(t, a.ServerTLS(), &tls.Config{RootCAs: trusted, ServerName: "other.example"}); err == nil {
+	// The client rejects the certificate for another host.
+	if _, err := handshake(t, a.ServerTLS(), &tls.Config{RootCAs: trusted, ServerName: "other.example"}); err == nil {
 		t.Error("the certificate is good for another host")
 	}
-	// Without a CA for clients nobody is asked.
-	asked := false
+	// Without a client CA, no certificate is requested.
+	requested := false
 	config := &tls.Config{RootCAs: trusted, ServerName: "api.example", GetClientCertificate: func(*tls.CertificateRequestInfo) (*tls.Certificate, error) {
-		asked = true
+		requested = true
 		return new(tls.Certificate), nil
 	}}
-	if s, c := shake(t, without.ServerTLS(), config); s != nil || c != nil || asked {
-		t.Errorf("%v, %v, asked for a certificate: %v", s, c, asked)
+	if s, c := handshake(t, without.ServerTLS(), config); s != nil || c != nil || requested {
+		t.Errorf("%v, %v, asked for a certificate: %v", s, c, requested)
 	}
 	if a.Covers("api.example") != nil || a.Covers("127.0.0.1") != nil || a.Covers("other.example") == nil {
 		t.Error("Covers is wrong")
 	}
 }
 
-// TestPeerIsNoAPIServer: what is taken from a node's peer port does not pose as an
-// API, even where the CA is the same.
-func TestPeerIsNoAPIServer(t *testing.T) {
+// A peer certificate cannot impersonate the API, even if the CA is the same.
+func TestPeerCertificateCannotServeAPI(t *testing.T) {
 	ca, caPair := authority(t, "all")
 	pair := must(t)(ca.NewPeer("n1", inAnHour()))
 	if _, err := OpenAPI(apiFiles(t, pair, nil), nil); err == nil || !strings.Contains(err.Error(), "tls-cert") {
@@ -309,15 +306,14 @@ func TestPeerIsNoAPIServer(t *testing.T) {
 	}
 	trusted := poolOf([]*x509.Certificate{parse(t, caPair)})
 	for _, host := range []string{"n1", "127.0.0.1", "peer"} {
-		if _, err := shake(t, &tls.Config{Certificates: []tls.Certificate{loadPair(t, pair)}}, &tls.Config{RootCAs: trusted, ServerName: host}); err == nil {
+		if _, err := handshake(t, &tls.Config{Certificates: []tls.Certificate{loadPair(t, pair)}}, &tls.Config{RootCAs: trusted, ServerName: host}); err == nil {
 			t.Errorf("a client takes it for %s", host)
 		}
 	}
 }
 
-// TestOpenRefuses: the error begins with the flag at fault, names the file, and
-// shows no key.
-func TestOpenRefuses(t *testing.T) {
+// An error starts with the flag at fault, names the file and reveals no key.
+func TestOpenErrors(t *testing.T) {
 	ca, caPair := authority(t, "peers")
 	other, otherPair := authority(t, "others")
 	n1 := must(t)(ca.NewPeer("n1", inAnHour()))
@@ -350,7 +346,7 @@ func TestOpenRefuses(t *testing.T) {
 		"another node's":   {peerFiles(t, caPair.Cert, must(t)(ca.NewPeer("n2", inAnHour()))), []string{"peer-cert: ", `"n2"`, `"n1"`}},
 		"a foreign CRL":    {with(func(f *PeerFiles) { f.CRL = put(list) }), []string{"peer-crl: ", "the-file", "none of the CAs"}},
 		"a CRL that isn't": {with(func(f *PeerFiles) { f.CRL = put([]byte("x")) }), []string{"peer-crl: "}},
-		"too large":        {with(func(f *PeerFiles) { f.CA = put(make([]byte, fileBytesMax+1)) }), []string{"peer-ca: ", "bytes"}},
+		"too large":        {with(func(f *PeerFiles) { f.CA = put(make([]byte, maxFileBytes+1)) }), []string{"peer-ca: ", "bytes"}},
 	} {
 		_, err := OpenPeer("n1", c.files, nil)
 		if err == nil {
@@ -379,7 +375,7 @@ func TestOpenRefuses(t *testing.T) {
 			t.Errorf("%s: %v, want %q", name, err, c.want)
 		}
 	}
-	// Out of time is no reason not to start.
+	// An expired certificate does not prevent a start.
 	old := peerFiles(t, caPair.Cert, must(t)(ca.NewPeer("n1", time.Now().Add(-time.Minute))))
 	var log buffer
 	if _, err := OpenPeer("n1", old, log.logger()); err != nil || !strings.Contains(log.String(), "has ended") {
@@ -387,7 +383,7 @@ func TestOpenRefuses(t *testing.T) {
 	}
 }
 
-// buffer is a log that may be read while it is written.
+// buffer is a log destination that is safe for concurrent use.
 type buffer struct {
 	mu sync.Mutex
 	b  bytes.Buffer
@@ -409,8 +405,8 @@ func (b *buffer) logger() hclog.Logger {
 	return hclog.New(&hclog.LoggerOptions{Output: b, Level: hclog.Trace})
 }
 
-// TestRotation replaces the CA of two peers step by step, as the documentation
-// says; at every step they understand each other.
+// TestRotation replaces the CA of two peers in the documented steps. They can
+// connect to each other at every step.
 func TestRotation(t *testing.T) {
 	oldCA, oldPair := authority(t, "old")
 	newCA, newPair := authority(t, "new")
@@ -427,37 +423,37 @@ func TestRotation(t *testing.T) {
 	}
 	changes := 0
 	peers[0].OnChange(func() { changes++ })
-	understood := func(step string, want bool) {
+	checkHandshake := func(step string, want bool) {
 		t.Helper()
 		for i := range peers {
-			s, c := shake(t, peers[i].ServerTLS(), peers[1-i].ClientTLS())
+			s, c := handshake(t, peers[i].ServerTLS(), peers[1-i].ClientTLS())
 			if (s == nil && c == nil) != want {
 				t.Errorf("%s: %v, %v", step, s, c)
 			}
 		}
 	}
-	understood("at first", true)
+	checkHandshake("at first", true)
 	for i := range peers {
 		write(t, files[i].CA, both)
-		peers[i].files.look()
-		understood("the new CA is added", true)
+		peers[i].files.reload()
+		checkHandshake("the new CA is added", true)
 	}
 	for i, id := range []string{"n1", "n2"} {
 		pair := must(t)(newCA.NewPeer(id, inAnHour()))
 		write(t, files[i].Cert, pair.Cert)
-		peers[i].files.look() // does not fit its key yet
-		understood("half a pair", true)
+		peers[i].files.reload() // does not match its key yet
+		checkHandshake("half a pair", true)
 		write(t, files[i].Key, pair.Key)
-		peers[i].files.look()
-		understood("a new pair", true)
+		peers[i].files.reload()
+		checkHandshake("a new pair", true)
 	}
 	if strings.Contains(log.String(), "not used") {
 		t.Errorf("what was only under way is complained about:\n%s", log.String())
 	}
 	for i := range peers {
 		write(t, files[i].CA, newPair.Cert)
-		peers[i].files.look()
-		understood("the old CA is gone", true)
+		peers[i].files.reload()
+		checkHandshake("the old CA is gone", true)
 	}
 	if changes != 3 {
 		t.Errorf("told of %d changes", changes)
@@ -466,12 +462,13 @@ func TestRotation(t *testing.T) {
 	if err := peers[0].Trusted([]*x509.Certificate{parse(t, old)}); err == nil {
 		t.Error("the old CA is trusted still")
 	}
-	// Without its own CA a node would be alone: that is not taken in.
+	// A CA file without the node's own CA would isolate the node, and is not
+	// loaded.
 	write(t, files[0].CA, oldPair.Cert)
 	for range 3 {
-		peers[0].files.look()
+		peers[0].files.reload()
 	}
-	understood("a CA that is not its own", true)
+	checkHandshake("a CA that is not its own", true)
 	if n := strings.Count(log.String(), "not used"); n != 1 || !strings.Contains(log.String(), files[0].Cert) {
 		t.Errorf("complained %d times:\n%s", n, log.String())
 	}
@@ -479,9 +476,9 @@ func TestRotation(t *testing.T) {
 		t.Fatal(err)
 	}
 	for range 3 {
-		peers[1].files.look()
+		peers[1].files.reload()
 	}
-	understood("no key", true)
+	checkHandshake("no key", true)
 	if n := strings.Count(log.String(), "not used"); n != 2 || !strings.Contains(log.String(), files[1].Key) {
 		t.Errorf("complained %d times:\n%s", n, log.String())
 	}
@@ -490,7 +487,7 @@ func TestRotation(t *testing.T) {
 	}
 }
 
-// TestWatch: a change is found without being told.
+// Polling picks up changed files.
 func TestWatch(t *testing.T) {
 	ca, caPair := authority(t, "c")
 	files := apiFiles(t, must(t)(ca.NewServer("first", []string{"first"}, inAnHour())), nil)
@@ -508,8 +505,8 @@ func TestWatch(t *testing.T) {
 	write(t, files.Key, second.Key)
 	write(t, files.Cert, second.Cert)
 	trusted := poolOf([]*x509.Certificate{parse(t, caPair)})
-	for deadline := time.Now().Add(patience); ; {
-		s, c := shake(t, a.ServerTLS(), &tls.Config{RootCAs: trusted, ServerName: "second"})
+	for deadline := time.Now().Add(testTimeout); ; {
+		s, c := handshake(t, a.ServerTLS(), &tls.Config{RootCAs: trusted, ServerName: "second"})
 		if s == nil && c == nil {
 			break
 		}
@@ -522,7 +519,7 @@ func TestWatch(t *testing.T) {
 	}
 }
 
-func TestRevokeAddsUp(t *testing.T) {
+func TestRevokeAccumulates(t *testing.T) {
 	ca, caPair := authority(t, "c")
 	other, _ := authority(t, "c")
 	var list []byte
@@ -542,7 +539,7 @@ func TestRevokeAddsUp(t *testing.T) {
 	block, _ := pem.Decode(list)
 	for _, form := range [][]byte{list, block.Bytes} {
 		revoked, err := parseRevoked("crl", form, authorities)
-		if err != nil || len(revoked) != 3 || !revoked[serialOf(all[0])] {
+		if err != nil || len(revoked) != 3 || !revoked[certIDOf(all[0])] {
 			t.Errorf("%v, %v", revoked, err)
 		}
 	}
@@ -554,9 +551,9 @@ func TestRevokeAddsUp(t *testing.T) {
 	}
 }
 
-// Lists that were joined count all, with a mark of an editor's between them too, and
-// are added to whole. One that can't be read lets nobody in.
-func TestJoinedLists(t *testing.T) {
+// All lists in a concatenated file apply, even with a byte order mark between them,
+// and Revoke preserves them all. An unreadable list is an error.
+func TestConcatenatedCRLs(t *testing.T) {
 	ca, caPair := authority(t, "c")
 	first, second := must(t)(ca.NewPeer("n1", inAnHour())), must(t)(ca.NewPeer("n2", inAnHour()))
 	revoke := func(old []byte, p Pair) []byte {
@@ -625,7 +622,7 @@ func TestIssue(t *testing.T) {
 	}
 }
 
-// FuzzRead: no file makes a node end.
+// FuzzRead checks that no file content causes a panic.
 func FuzzRead(f *testing.F) {
 	ca, err := NewAuthority("c", inAnHour())
 	if err != nil {

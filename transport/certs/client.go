@@ -7,25 +7,27 @@ import (
 	"github.com/treenode/treenode/cluster/input"
 )
 
-// Client is the TLS of a client: ca, where not empty, is a file with the CAs that
-// are trusted in place of the system's; cert and key are the files of its own
-// certificate, both or none. They are read again for each connection. The error
-// begins with the flag at fault: cacert, cert or key.
+// Client returns the TLS configuration of a client. If ca is set, the CAs in that
+// file are trusted instead of the system's. cert and key are the files of the
+// client's own certificate; set both or neither. They are reread for each
+// connection. An error starts with the name of the flag at fault: cacert, cert or
+// key.
 func Client(ca, cert, key string) (*tls.Config, error) {
-	config := &tls.Config{MinVersion: tls.VersionTLS12, CipherSuites: suites}
+	config := &tls.Config{MinVersion: tls.VersionTLS12, CipherSuites: cipherSuites}
 	if ca != "" {
 		b, err := readFile(ca)
 		if err != nil {
 			return nil, fmt.Errorf("cacert: %w", err)
 		}
-		// One that is its own issuer need not be a CA here.
+		// Unlike parseAuthorities, accept a self-signed certificate that is not a
+		// CA.
 		trusted, err := input.Certificates(ca, b)
 		if err != nil {
 			return nil, fmt.Errorf("cacert: %w", err)
 		}
 		config.RootCAs = poolOf(trusted)
 	}
-	if err := together(file{"cert", cert}, file{"key", key}); err != nil {
+	if err := requireAllOrNone(file{"cert", cert}, file{"key", key}); err != nil {
 		return nil, err
 	}
 	if cert == "" {

@@ -12,12 +12,13 @@ import (
 	"github.com/treenode/treenode/cluster/input"
 )
 
-// Description says what a block of a PEM file is. Of a key it says that it is one.
+// Description describes one block of a PEM file. For a private key, only Kind is
+// set.
 type Description struct {
-	// Kind is ca, peer, server, client, server and client, certificate, key,
-	// revocation list, or other.
+	// Kind is "ca", "peer", "server", "client", "server and client", "certificate",
+	// "key", "revocation list" or "other".
 	Kind string `json:"kind"`
-	// Node is the node of a peer certificate.
+	// Node is the node ID in a peer certificate.
 	Node        string    `json:"node,omitempty"`
 	Subject     string    `json:"subject,omitempty"`
 	Issuer      string    `json:"issuer,omitempty"`
@@ -31,7 +32,7 @@ type Description struct {
 	Problem     string    `json:"problem,omitempty"`
 }
 
-// Describe says what a PEM file holds.
+// Describe returns a description of each block in a PEM file.
 func Describe(b []byte) ([]Description, error) {
 	blocks, err := input.PEM("", b)
 	if err != nil {
@@ -73,7 +74,7 @@ func describe(block *pem.Block) Description {
 	}
 	id, peer := PeerName(c)
 	if d.Node = id; peer && id == "" {
-		d.Problem = errNoNode.Error()
+		d.Problem = errNoNodeID.Error()
 	}
 	return d
 }

@@ -1,36 +1,35 @@
-// Package certs has the certificates of treenode: it makes them for a first
-// cluster, loads them for the two ports of a node and for clients, takes
-// changes of their files in, and decides who is let in.
+// Package certs manages treenode's certificates. It issues them for a new cluster,
+// loads them for a node's two ports and for clients, reloads them when their files
+// change, and verifies the remote side.
 //
 // # Names
 //
-// A peer certificate names its node by exactly one URI, treenode://peer/<node
-// id>, among its subject alternative names. PeerName reads it. It needs both
-// extended key usages, because every node dials and is dialed. One that was made
-// here has no host name and no address, so that it is good for no other
-// server.
+// A peer certificate names its node with exactly one URI, treenode://peer/<node
+// id>, among its subject alternative names; see PeerName. It needs both the server
+// and the client extended key usage, because every node both dials and accepts. The
+// peer certificates issued here have no host name or address, so they cannot be
+// used for any other server.
 //
 // # Guarantees
 //
-//   - On the peer port a certificate counts only if it comes from the peers' CA,
-//     is in time, is not in the revocation list, has both key usages and names one
-//     node; in both directions. Which node it has to be is for the caller to say:
-//     transport/raftnet compares the name with the server that it dials.
-//   - On the API's port a client without a certificate is let in as far as TLS is
-//     concerned; one with a certificate only if that comes from the CA for
-//     clients, and never with a peer's. What a certificate allows is the
-//     business of who authenticates.
-//   - No connection outlives what it was let in by in a session ticket: there are
-//     none.
-//   - Files are taken together or not at all. Where the new ones don't fit each
-//     other, or can't be read, the old ones stay in use, and the log names the file.
-//     A CA file may hold several CAs, which is how one is replaced by another.
-//   - A key appears in no error and no log.
+//   - On the peer port, in both directions, a certificate is accepted only if it
+//     chains to the peer CA, is currently valid, is not revoked, has both key
+//     usages and names one node. The caller checks which node that is:
+//     transport/raftnet compares it with the server that it dials.
+//   - On the API port, TLS accepts a client without a certificate. A client's
+//     certificate must chain to the client CA, and a peer certificate is never
+//     accepted. What a certificate allows is up to the authenticator.
+//   - Session tickets are disabled, so no session can be resumed after its
+//     certificate has become invalid.
+//   - A set of files is reloaded as a whole. If the new files do not match each
+//     other or cannot be read, the old ones stay in use and the log names the file.
+//     A CA file may hold several CAs, which allows rotating them.
+//   - Private keys never appear in an error or a log.
 //
 // # Known limits
 //
-//   - Changes are found by reading the files every PollInterval.
-//   - A certificate that is out of time is no error when it is loaded, because a
-//     clock may be wrong at boot; it is logged, and the other side refuses it.
-//   - There is no OCSP. A revocation list is for peers only.
+//   - Changes are detected by reading the files every PollInterval.
+//   - Loading a certificate outside its validity period is not an error, because
+//     the clock may be wrong at boot. It is logged, and the remote side rejects it.
+//   - There is no OCSP. Revocation lists apply only to peers.
 package certs

@@ -18,19 +18,21 @@ import (
 	"github.com/treenode/treenode/cluster/input"
 )
 
-// beforeNow is how long before its making a certificate begins: clocks differ.
-const beforeNow = 5 * time.Minute
+// backdate is how long before its creation a certificate becomes valid, to allow
+// for clock skew.
+const backdate = 5 * time.Minute
 
-// Pair is a certificate and its key, as PEM.
+// Pair is a PEM-encoded certificate and its key.
 type Pair struct{ Cert, Key []byte }
 
-// Authority is a CA that can sign.
+// Authority is a CA with its private key.
 type Authority struct {
 	cert *x509.Certificate
 	key  crypto.Signer
 }
 
-// NewAuthority makes a CA that signs no other CAs, good until a time.
+// NewAuthority creates a CA that is valid until the given time and cannot sign
+// other CAs.
 func NewAuthority(name string, until time.Time) (Pair, error) {
 	template := &x509.Certificate{
 		Subject: pkix.Name{CommonName: name}, NotAfter: until,
@@ -40,7 +42,7 @@ func NewAuthority(name string, until time.Time) (Pair, error) {
 	return sign(template, nil)
 }
 
-// LoadAuthority reads a CA made by NewAuthority, or elsewhere.
+// LoadAuthority parses a CA, which need not come from NewAuthority.
 func LoadAuthority(p Pair) (*Authority, error) {
 	pair, err := input.KeyPair("certificate", p.Cert, "key", p.Key)
 	if err != nil {
@@ -53,12 +55,12 @@ func LoadAuthority(p Pair) (*Authority, error) {
 	return &Authority{pair.Leaf, key}, nil
 }
 
-// Ends is when the CA does, and with it all that it signed.
+// Ends returns the CA's expiry time, after which nothing that it signed is valid.
 func (a *Authority) Ends() time.Time { return a.cert.NotAfter }
 
-// NewPeer makes the certificate of a node's peer port.
+// NewPeer issues the certificate for a node's peer port.
 func (a *Authority) NewPeer(nodeID string, until time.Time) (Pair, error) {
-	if !nodeIDForm.MatchString(nodeID) {
+	if !nodeIDPattern.MatchString(nodeID) {
 		return Pair{}, fmt.Errorf("node id %q: letters, digits, dot, dash and underscore, 1 to 64 of them", nodeID)
 	}
 	template := &x509.Certificate{
@@ -69,7 +71,8 @@ func (a *Authority) NewPeer(nodeID string, until time.Time) (Pair, error) {
 	return sign(template, a)
 }
 
-// NewServer makes the certificate of an API, good for host names and addresses.
+// NewServer issues an API server certificate for the given host names and
+// addresses.
 func (a *Authority) NewServer(name string, hosts []string, until time.Time) (Pair, error) {
 	template := &x509.Certificate{
 		Subject: pkix.Name{CommonName: name}, NotAfter: until,
@@ -91,8 +94,8 @@ func (a *Authority) NewServer(name string, hosts []string, until time.Time) (Pai
 	return sign(template, a)
 }
 
-// NewClient makes the certificate of a client of the API. Organizations become
-// those of its subject.
+// NewClient issues an API client certificate, with the given organizations in its
+// subject.
 func (a *Authority) NewClient(name string, organizations []string, until time.Time) (Pair, error) {
 	if name == "" || len(name) > 64 {
 		return Pair{}, fmt.Errorf("a client's name has 1 to 64 characters, %q has %d", name, len(name))
@@ -103,9 +106,9 @@ func (a *Authority) NewClient(name string, organizations []string, until time.Ti
 	}, a)
 }
 
-// sign makes a key, and a certificate of the template; one without an authority
-// signs itself. No certificate ends after the one that signed it.
-func sign(template *x509.Certificate, by *Authority) (Pair, error) {
+// sign generates a key and a certificate from template, which is self-signed if
+// issuer is nil. No certificate expires later than its issuer.
+func sign(template *x509.Certificate, issuer *Authority) (Pair, error) {
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
 		return Pair{}, err
@@ -113,10 +116,10 @@ func sign(template *x509.Certificate, by *Authority) (Pair, error) {
 	if template.SerialNumber, err = rand.Int(rand.Reader, new(big.Int).Lsh(big.NewInt(1), 120)); err != nil {
 		return Pair{}, err
 	}
-	template.NotBefore = beginOf(time.Now().Add(-beforeNow), template.NotAfter)
+	template.NotBefore = notBefore(time.Now().Add(-backdate), template.NotAfter)
 	parent, signer := template, crypto.Signer(key)
-	if by != nil {
-		parent, signer = by.cert, by.key
+	if issuer != nil {
+		parent, signer = issuer.cert, issuer.key
 		if template.NotAfter.After(parent.NotAfter) {
 			template.NotAfter = parent.NotAfter
 		}
@@ -137,21 +140,21 @@ func sign(template *x509.Certificate, by *Authority) (Pair, error) {
 	}, nil
 }
 
-// beginOf is begin, or a little before the end where that is in the past.
-func beginOf(begin, end time.Time) time.Time {
+// notBefore returns begin, or a time shortly before end if end is not after begin.
+func notBefore(begin, end time.Time) time.Time {
 	if begin.Before(end) {
 		return begin
 	}
-	return end.Add(-beforeNow)
+	return end.Add(-backdate)
 }
 
-// Revoke returns a revocation list, as PEM, of what old had, which may be nil, and
-// of the certificates. It is to be renewed before a time.
+// Revoke returns a PEM-encoded revocation list with certs and the entries of old,
+// which may be nil. until is the time of its next update.
 func (a *Authority) Revoke(old []byte, certs []*x509.Certificate, until time.Time) ([]byte, error) {
 	now := time.Now()
-	list := &x509.RevocationList{Number: big.NewInt(now.UnixNano()), ThisUpdate: now.Add(-beforeNow), NextUpdate: until}
+	list := &x509.RevocationList{Number: big.NewInt(now.UnixNano()), ThisUpdate: now.Add(-backdate), NextUpdate: until}
 	if old != nil {
-		lists, err := parseLists("the old revocation list", old)
+		lists, err := parseCRLs("the old revocation list", old)
 		if err != nil {
 			return nil, err
 		}

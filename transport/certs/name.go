@@ -12,16 +12,16 @@ const (
 	peerHost   = "peer"
 )
 
-var nodeIDForm = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._-]{0,63}$`)
+var nodeIDPattern = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._-]{0,63}$`)
 
-// PeerURI is the name that a node's peer certificate has.
+// PeerURI returns the URI that identifies a node in its peer certificate.
 func PeerURI(nodeID string) *url.URL {
 	return &url.URL{Scheme: peerScheme, Host: peerHost, Path: "/" + nodeID}
 }
 
-// PeerName reports whether a certificate is a peer's, and of which node. One that
-// claims to be a peer's but names no node, or several, has an empty id and is
-// good for nothing.
+// PeerName reports whether cert is a peer certificate, and returns its node ID. The
+// ID is empty, and the certificate unusable, if its peer URI is malformed or it has
+// several.
 func PeerName(cert *x509.Certificate) (id string, ok bool) {
 	names := 0
 	for _, u := range cert.URIs {
@@ -30,7 +30,7 @@ func PeerName(cert *x509.Certificate) (id string, ok bool) {
 		}
 		names++
 		id = strings.TrimPrefix(u.Path, "/")
-		if u.String() != PeerURI(id).String() || !nodeIDForm.MatchString(id) {
+		if u.String() != PeerURI(id).String() || !nodeIDPattern.MatchString(id) {
 			id = ""
 		}
 	}

@@ -24,35 +24,37 @@ const (
 // PeerFiles are the PEM files of the peer port. CRL is optional.
 type PeerFiles struct{ CA, Cert, Key, CRL string }
 
-// Given reports whether there is to be TLS.
+// Given reports whether any file is set, and so whether TLS is wanted.
 func (f PeerFiles) Given() bool { return f != PeerFiles{} }
 
-// Peer is a node's side of the mutual TLS between nodes. All methods may be called
-// concurrently, Watch by one goroutine, and OnChange before it.
-type Peer struct{ files *watched[peerState] }
+// Peer is a node's configuration for mutual TLS with other nodes. It is safe for
+// concurrent use, but only one goroutine may call Watch, and OnChange must be
+// called before that.
+type Peer struct{ files *reloader[peerState] }
 
 type peerState struct {
 	pair        *tls.Certificate
 	authorities *x509.CertPool
-	revoked     map[serial]bool
+	revoked     map[certID]bool
 	server      *tls.Config
-	ends        time.Time
+	expiry      time.Time
 }
 
-func (s peerState) own() *tls.Certificate { return s.pair }
+func (s peerState) certificate() *tls.Certificate { return s.pair }
 
-// OpenPeer loads the files of the node with that id. The error begins with the
-// flag that is at fault. The certificate has to be that node's and, time aside,
-// good for its own CAs: what the others would refuse is refused here.
+// OpenPeer loads a node's files. The certificate must name nodeID and, apart from
+// its validity period, verify against the node's own CAs, so that a certificate
+// that peers would reject fails early. An error starts with the name of the flag at
+// fault.
 func OpenPeer(nodeID string, f PeerFiles, log hclog.Logger) (*Peer, error) {
 	all := []file{{flagPeerCert, f.Cert}, {flagPeerKey, f.Key}, {flagPeerCA, f.CA}}
-	if err := together(all...); err != nil {
+	if err := requireAllOrNone(all...); err != nil {
 		return nil, err
 	}
 	if f.Cert == "" {
 		return nil, errors.New(flagPeerCert + ": it is needed where " + flagPeerCRL + " is given")
 	}
-	files, err := open(append(all, file{flagPeerCRL, f.CRL}), log, func(c contents) (peerState, error) { return loadPeer(nodeID, f, c) })
+	files, err := newReloader(append(all, file{flagPeerCRL, f.CRL}), log, func(c contents) (peerState, error) { return loadPeer(nodeID, f, c) })
 	if err != nil {
 		return nil, err
 	}
@@ -76,32 +78,32 @@ func loadPeer(nodeID string, f PeerFiles, c contents) (peerState, error) {
 	}
 	chain := []*x509.Certificate{pair.Leaf}
 	for _, der := range pair.Certificate[1:] {
-		between, err := x509.ParseCertificate(der)
+		intermediate, err := x509.ParseCertificate(der)
 		if err != nil {
 			return peerState{}, fmt.Errorf("%s: %s: %w", flagPeerCert, f.Cert, err)
 		}
-		chain = append(chain, between)
+		chain = append(chain, intermediate)
 	}
-	id, err := s.verify(chain, within(pair.Leaf, time.Now()))
+	id, err := s.verify(chain, clampToValidity(pair.Leaf, time.Now()))
 	if err == nil && id != nodeID {
 		err = fmt.Errorf("it is node %q's, and this is node %q", id, nodeID)
 	}
 	if err != nil {
 		return peerState{}, fmt.Errorf("%s: %s: %w", flagPeerCert, f.Cert, err)
 	}
-	s.ends = s.goodUntil(chain)
+	s.expiry = s.chainExpiry(chain)
 	s.server = &tls.Config{
 		MinVersion: tls.VersionTLS13, Certificates: []tls.Certificate{*pair},
-		// The chain is verified by verify alone, which knows the node and the
-		// revocation list; the CAs here only help the dialer choose.
+		// Only verify checks the chain, because it knows about node IDs and
+		// revocation. ClientCAs just helps the dialer choose a certificate.
 		ClientAuth: tls.RequireAnyClientCert, ClientCAs: s.authorities,
 		SessionTicketsDisabled: true, VerifyConnection: s.verifyConnection,
 	}
 	return s, nil
 }
 
-// within is a time at which a certificate is good: now, or the nearest to it.
-func within(c *x509.Certificate, now time.Time) time.Time {
+// clampToValidity returns the time closest to now at which c is valid.
+func clampToValidity(c *x509.Certificate, now time.Time) time.Time {
 	switch {
 	case now.Before(c.NotBefore):
 		return c.NotBefore
@@ -112,53 +114,54 @@ func within(c *x509.Certificate, now time.Time) time.Time {
 }
 
 var (
-	errNoPeer    = errors.New("the certificate is not a peer's: it has no URI " + peerScheme + "://" + peerHost + "/<node id>")
-	errNoNode    = errors.New("the peer certificate does not name one node")
-	errUsages    = errors.New("a peer certificate needs the key usages of a server and of a client")
-	errNoneGiven = errors.New("the peer has given no certificate")
+	errNotPeerCert   = errors.New("the certificate is not a peer's: it has no URI " + peerScheme + "://" + peerHost + "/<node id>")
+	errNoNodeID      = errors.New("the peer certificate does not name one node")
+	errUsages        = errors.New("a peer certificate needs the key usages of a server and of a client")
+	errNoCertificate = errors.New("the peer has given no certificate")
 )
 
-// verify returns the node that a chain of certificates proves, the node's own
-// first.
+// verify checks a certificate chain, leaf first, and returns the node ID that it
+// proves.
 func (s *peerState) verify(chain []*x509.Certificate, now time.Time) (string, error) {
 	if len(chain) == 0 {
-		return "", errNoneGiven
+		return "", errNoCertificate
 	}
-	leaf, between := chain[0], x509.NewCertPool()
+	leaf, intermediates := chain[0], x509.NewCertPool()
 	for _, c := range chain[1:] {
-		between.AddCert(c)
+		intermediates.AddCert(c)
 	}
 	id, peer := PeerName(leaf)
 	switch {
 	case !peer:
-		return "", errNoPeer
+		return "", errNotPeerCert
 	case id == "":
-		return "", errNoNode
+		return "", errNoNodeID
 	case !slices.Contains(leaf.ExtKeyUsage, x509.ExtKeyUsageServerAuth), !slices.Contains(leaf.ExtKeyUsage, x509.ExtKeyUsageClientAuth):
 		return "", errUsages
 	}
 	found, err := leaf.Verify(x509.VerifyOptions{
-		Roots: s.authorities, Intermediates: between, CurrentTime: now, KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageAny},
+		Roots: s.authorities, Intermediates: intermediates, CurrentTime: now, KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageAny},
 	})
 	if err != nil {
 		return "", fmt.Errorf("certificate of node %q: %w", id, err)
 	}
 	for _, path := range found {
-		if !slices.ContainsFunc(path, func(c *x509.Certificate) bool { return s.revoked[serialOf(c)] }) {
+		if !slices.ContainsFunc(path, func(c *x509.Certificate) bool { return s.revoked[certIDOf(c)] }) {
 			return id, nil
 		}
 	}
 	return "", fmt.Errorf("certificate %s of node %q is revoked", leaf.SerialNumber, id)
 }
 
-// goodUntil is when the first certificate on the best way to a CA ends, the CA's among them.
-func (s *peerState) goodUntil(chain []*x509.Certificate) (end time.Time) {
-	between := x509.NewCertPool()
+// chainExpiry returns when the longest-lived path from the leaf to a CA expires,
+// counting the CA itself.
+func (s *peerState) chainExpiry(chain []*x509.Certificate) (end time.Time) {
+	intermediates := x509.NewCertPool()
 	for _, c := range chain[1:] {
-		between.AddCert(c)
+		intermediates.AddCert(c)
 	}
 	paths, err := chain[0].Verify(x509.VerifyOptions{
-		Roots: s.authorities, Intermediates: between, CurrentTime: within(chain[0], time.Now()), KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageAny},
+		Roots: s.authorities, Intermediates: intermediates, CurrentTime: clampToValidity(chain[0], time.Now()), KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageAny},
 	})
 	if err != nil {
 		return chain[0].NotAfter
@@ -177,8 +180,8 @@ func (s *peerState) verifyConnection(c tls.ConnectionState) error {
 	return err
 }
 
-// ServerTLS is the acceptor's configuration, ClientTLS the dialer's. Both always
-// have what is current, and verify all but which node it is.
+// ServerTLS returns the acceptor's configuration. Like ClientTLS, it always uses
+// the current files, and verifies everything except which node the peer is.
 func (p *Peer) ServerTLS() *tls.Config {
 	return &tls.Config{
 		MinVersion:             tls.VersionTLS13,
@@ -187,11 +190,12 @@ func (p *Peer) ServerTLS() *tls.Config {
 	}
 }
 
-// ClientTLS is the dialer's configuration; see ServerTLS.
+// ClientTLS returns the dialer's configuration; see ServerTLS.
 func (p *Peer) ClientTLS() *tls.Config {
 	return &tls.Config{
 		MinVersion: tls.VersionTLS13,
-		// Peers have no host names: verifyConnection does what this leaves out.
+		// Peer certificates have no host names. verifyConnection replaces the
+		// default verification.
 		InsecureSkipVerify: true, //nolint:gosec // see above
 		GetClientCertificate: func(*tls.CertificateRequestInfo) (*tls.Certificate, error) {
 			return p.files.value().pair, nil
@@ -203,24 +207,24 @@ func (p *Peer) ClientTLS() *tls.Config {
 	}
 }
 
-// Trusted is nil as long as what a peer was let in by is still good, its age
-// aside: a connection that stands is not cut for that.
+// Trusted returns nil if the chain of a connected peer is still trusted. It ignores
+// expiry, which is no reason to close an established connection.
 func (p *Peer) Trusted(chain []*x509.Certificate) error {
 	if len(chain) == 0 {
-		return errNoneGiven
+		return errNoCertificate
 	}
 	s := p.files.value()
-	_, err := s.verify(chain, within(chain[0], time.Now()))
+	_, err := s.verify(chain, clampToValidity(chain[0], time.Now()))
 	return err
 }
 
-// OnChange has f called after each change that Watch takes in.
-func (p *Peer) OnChange(f func()) { p.files.changed = f }
+// OnChange registers f to be called after each reload by Watch.
+func (p *Peer) OnChange(f func()) { p.files.onChange = f }
 
-// Watch takes changes of the files in until the context ends, looking at them that
-// often: PollInterval but for tests.
+// Watch reloads changed files at the given interval until ctx ends. Outside tests,
+// pass PollInterval.
 func (p *Peer) Watch(ctx context.Context, every time.Duration) { p.files.watch(ctx, every) }
 
-// Ends is when the others stop taking the certificate in use: its own end, or that of a CA
-// above it.
-func (p *Peer) Ends() time.Time { return p.files.value().ends }
+// Ends returns when peers will stop accepting the current certificate: its own
+// expiry or that of a CA above it.
+func (p *Peer) Ends() time.Time { return p.files.value().expiry }

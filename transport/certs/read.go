@@ -10,8 +10,8 @@ import (
 	"github.com/treenode/treenode/cluster/input"
 )
 
-// fileBytesMax bounds a file with certificates.
-const fileBytesMax = 1 << 20
+// maxFileBytes limits the size of a certificate file.
+const maxFileBytes = 1 << 20
 
 const (
 	blockCertificate = "CERTIFICATE"
@@ -19,24 +19,24 @@ const (
 	blockCRL         = "X509 CRL"
 )
 
-// readFile reads a whole file of bounded size.
+// readFile reads a file of at most maxFileBytes.
 func readFile(path string) ([]byte, error) {
 	f, err := os.Open(path)
 	if err != nil {
 		return nil, err
 	}
 	defer f.Close() //nolint:errcheck // opened for reading only
-	b, err := io.ReadAll(io.LimitReader(f, fileBytesMax+1))
+	b, err := io.ReadAll(io.LimitReader(f, maxFileBytes+1))
 	switch {
 	case err != nil:
 		return nil, err
-	case len(b) > fileBytesMax:
-		return nil, fmt.Errorf("%s: it has more than %d bytes", path, fileBytesMax)
+	case len(b) > maxFileBytes:
+		return nil, fmt.Errorf("%s: it has more than %d bytes", path, maxFileBytes)
 	}
 	return b, nil
 }
 
-// parseAuthorities reads a bundle of CAs, of which there must be one.
+// parseAuthorities parses a bundle of one or more CAs.
 func parseAuthorities(path string, b []byte) ([]*x509.Certificate, error) {
 	all, err := input.Certificates(path, b)
 	if err != nil {
@@ -58,33 +58,34 @@ func poolOf(all []*x509.Certificate) *x509.CertPool {
 	return pool
 }
 
-// serial tells a certificate by who issued it and its number.
-type serial struct{ issuer, number string }
+// certID identifies a certificate by its issuer and serial number.
+type certID struct{ issuer, number string }
 
-func serialOf(c *x509.Certificate) serial {
-	return serial{string(c.RawIssuer), c.SerialNumber.String()}
+func certIDOf(c *x509.Certificate) certID {
+	return certID{string(c.RawIssuer), c.SerialNumber.String()}
 }
 
-// parseRevoked reads revocation lists, PEM or DER, each of one of the CAs.
-func parseRevoked(path string, b []byte, authorities []*x509.Certificate) (map[serial]bool, error) {
-	lists, err := parseLists(path, b)
+// parseRevoked parses revocation lists in PEM or DER form. Each must be signed by
+// one of the CAs.
+func parseRevoked(path string, b []byte, authorities []*x509.Certificate) (map[certID]bool, error) {
+	lists, err := parseCRLs(path, b)
 	if err != nil {
 		return nil, err
 	}
-	revoked := map[serial]bool{}
+	revoked := map[certID]bool{}
 	for _, list := range lists {
-		if !signedByOne(list, authorities) {
+		if !signedByAny(list, authorities) {
 			return nil, fmt.Errorf("%s: the list of %q is signed by none of the CAs", path, list.Issuer)
 		}
 		for _, e := range list.RevokedCertificateEntries {
-			revoked[serial{string(list.RawIssuer), e.SerialNumber.String()}] = true
+			revoked[certID{string(list.RawIssuer), e.SerialNumber.String()}] = true
 		}
 	}
 	return revoked, nil
 }
 
-// parseLists reads a file of revocation lists, of which there must be one.
-func parseLists(path string, b []byte) ([]*x509.RevocationList, error) {
+// parseCRLs parses a file of one or more revocation lists.
+func parseCRLs(path string, b []byte) ([]*x509.RevocationList, error) {
 	if list, err := x509.ParseRevocationList(b); err == nil {
 		return []*x509.RevocationList{list}, nil // DER
 	}
@@ -104,7 +105,7 @@ func parseLists(path string, b []byte) ([]*x509.RevocationList, error) {
 	return lists, nil
 }
 
-func signedByOne(list *x509.RevocationList, authorities []*x509.Certificate) bool {
+func signedByAny(list *x509.RevocationList, authorities []*x509.Certificate) bool {
 	for _, a := range authorities {
 		if bytes.Equal(a.RawSubject, list.RawIssuer) && list.CheckSignatureFrom(a) == nil {
 			return true

@@ -15,45 +15,45 @@ import (
 )
 
 const (
-	// PollInterval is how often the files are looked at.
+	// PollInterval is how often the files are checked for changes.
 	PollInterval = 2 * time.Second
-	// endsSoon is how long before its end a certificate is complained about, and
-	// complainEvery how often.
-	endsSoon      = 14 * 24 * time.Hour
-	complainEvery = 24 * time.Hour
+	// expiryWarning is how long before its expiry a certificate causes a warning,
+	// and warnInterval is how often the warning is repeated.
+	expiryWarning = 14 * 24 * time.Hour
+	warnInterval  = 24 * time.Hour
 )
 
-// file is one of the files that belong together.
+// file is one file of a set, with the flag that names it.
 type file struct{ flag, path string }
 
-// contents are those of the files, in their order; nil for one without a path.
+// contents holds the content of each file in a set, or nil for one without a path.
 type contents [][]byte
 
 func (c contents) equal(d contents) bool { return slices.EqualFunc(c, d, bytes.Equal) }
 
-// loaded is what files come to.
-type loaded interface{ own() *tls.Certificate }
+// certHolder is the parsed form of a set of files.
+type certHolder interface{ certificate() *tls.Certificate }
 
-// watched is what a set of files comes to, and the newest that was good. One
-// goroutine at a time may look; anybody may read what is current.
-type watched[T loaded] struct {
+// reloader holds the most recent valid parse of a set of files. Only one goroutine
+// at a time may reload, but any may read the current value.
+type reloader[T certHolder] struct {
 	files []file
 	parse func(contents) (T, error)
 	log   hclog.Logger
-	// changed is told of each change, after the first load. May be nil.
-	changed func()
+	// onChange is called after each reload, but not the initial load. May be nil.
+	onChange func()
 
-	current atomic.Pointer[T]
-	seen    contents // that current was made of
-	bad     contents // that failed last
-	badErr  string   // of a file that can't be read
-	said    bool     // about bad
-	due     time.Time
+	current     atomic.Pointer[T]
+	seen        contents // the source of current
+	bad         contents // the contents that last failed to parse
+	badErr      string   // the last error, to recognize a repeated read failure
+	badLogged   bool     // the failure has been logged
+	nextWarning time.Time
 }
 
-// open reads the files for the first time.
-func open[T loaded](files []file, log hclog.Logger, parse func(contents) (T, error)) (*watched[T], error) {
-	w := &watched[T]{files: files, parse: parse, log: log}
+// newReloader loads the files for the first time.
+func newReloader[T certHolder](files []file, log hclog.Logger, parse func(contents) (T, error)) (*reloader[T], error) {
+	w := &reloader[T]{files: files, parse: parse, log: log}
 	if w.log == nil {
 		w.log = hclog.NewNullLogger()
 	}
@@ -67,15 +67,15 @@ func open[T loaded](files []file, log hclog.Logger, parse func(contents) (T, err
 	}
 	w.current.Store(&value)
 	w.seen = c
-	w.warnOfMode()
-	w.complain(time.Now())
+	w.warnAboutKeyMode()
+	w.warnAboutValidity(time.Now())
 	return w, nil
 }
 
-func (w *watched[T]) value() T { return *w.current.Load() }
+func (w *reloader[T]) value() T { return *w.current.Load() }
 
-// read reads all files. The error names the one at fault.
-func (w *watched[T]) read() (contents, error) {
+// read reads all files. An error names the flag of the one at fault.
+func (w *reloader[T]) read() (contents, error) {
 	c := make(contents, len(w.files))
 	for i, f := range w.files {
 		if f.path == "" {
@@ -90,8 +90,8 @@ func (w *watched[T]) read() (contents, error) {
 	return c, nil
 }
 
-// watch looks at the files until the context ends.
-func (w *watched[T]) watch(ctx context.Context, interval time.Duration) {
+// watch polls the files until ctx ends.
+func (w *reloader[T]) watch(ctx context.Context, interval time.Duration) {
 	tick := time.NewTicker(interval)
 	defer tick.Stop()
 	for {
@@ -99,18 +99,18 @@ func (w *watched[T]) watch(ctx context.Context, interval time.Duration) {
 		case <-ctx.Done():
 			return
 		case now := <-tick.C:
-			w.look()
-			w.complain(now)
+			w.reload()
+			w.warnAboutValidity(now)
 		}
 	}
 }
 
-// look takes in what has changed. Files are replaced one after the other: what
-// does not fit together is complained about only when it is found again.
-func (w *watched[T]) look() {
+// reload loads the files if they have changed. They are replaced one at a time, so
+// a failure is logged only if the next poll sees the same one.
+func (w *reloader[T]) reload() {
 	c, err := w.read()
 	if err == nil && c.equal(w.seen) {
-		w.bad, w.badErr, w.said = nil, "", false
+		w.bad, w.badErr, w.badLogged = nil, "", false
 		return
 	}
 	var value T
@@ -118,49 +118,50 @@ func (w *watched[T]) look() {
 		value, err = w.parse(c)
 	}
 	if err != nil {
-		again := w.bad != nil && c.equal(w.bad) || c == nil && w.badErr == err.Error()
-		if again && !w.said {
+		repeated := w.bad != nil && c.equal(w.bad) || c == nil && w.badErr == err.Error()
+		if repeated && !w.badLogged {
 			w.log.Error("changed certificate files are not used, the old ones are", "error", err)
-			w.said = true
-		} else if !again {
-			w.said = false
+			w.badLogged = true
+		} else if !repeated {
+			w.badLogged = false
 		}
 		w.bad, w.badErr = c, err.Error()
 		return
 	}
-	w.seen, w.bad, w.badErr, w.said = c, nil, "", false
+	w.seen, w.bad, w.badErr, w.badLogged = c, nil, "", false
 	w.current.Store(&value)
-	w.warnOfMode()
-	if own := value.own(); own != nil {
-		w.log.Info("certificate files were read again", "file", w.files[0].path, "certificate", own.Leaf.Subject.String(), "ends", own.Leaf.NotAfter)
-		w.due = time.Time{}
+	w.warnAboutKeyMode()
+	if cert := value.certificate(); cert != nil {
+		w.log.Info("certificate files were read again", "file", w.files[0].path, "certificate", cert.Leaf.Subject.String(), "ends", cert.Leaf.NotAfter)
+		w.nextWarning = time.Time{}
 	}
-	if w.changed != nil {
-		w.changed()
+	if w.onChange != nil {
+		w.onChange()
 	}
 }
 
-// complain says that a certificate is out of time, or soon will be.
-func (w *watched[T]) complain(now time.Time) {
-	own := w.value().own()
-	if own == nil || now.Before(w.due) {
+// warnAboutValidity logs if the certificate is expired, not yet valid or about to
+// expire.
+func (w *reloader[T]) warnAboutValidity(now time.Time) {
+	cert := w.value().certificate()
+	if cert == nil || now.Before(w.nextWarning) {
 		return
 	}
 	switch path := w.files[0].path; {
-	case now.After(own.Leaf.NotAfter):
-		w.log.Error("the certificate has ended", "file", path, "ended", own.Leaf.NotAfter)
-	case now.Before(own.Leaf.NotBefore):
-		w.log.Error("the certificate has not begun", "file", path, "begins", own.Leaf.NotBefore)
-	case own.Leaf.NotAfter.Sub(now) < endsSoon:
-		w.log.Warn("the certificate ends soon", "file", path, "ends", own.Leaf.NotAfter)
+	case now.After(cert.Leaf.NotAfter):
+		w.log.Error("the certificate has ended", "file", path, "ended", cert.Leaf.NotAfter)
+	case now.Before(cert.Leaf.NotBefore):
+		w.log.Error("the certificate has not begun", "file", path, "begins", cert.Leaf.NotBefore)
+	case cert.Leaf.NotAfter.Sub(now) < expiryWarning:
+		w.log.Warn("the certificate ends soon", "file", path, "ends", cert.Leaf.NotAfter)
 	default:
 		return
 	}
-	w.due = now.Add(complainEvery)
+	w.nextWarning = now.Add(warnInterval)
 }
 
-// warnOfMode says that everybody on this machine can read a key.
-func (w *watched[T]) warnOfMode() {
+// warnAboutKeyMode logs if a private key is accessible to all users.
+func (w *reloader[T]) warnAboutKeyMode() {
 	for _, f := range w.files {
 		if f.flag != flagTLSKey && f.flag != flagPeerKey || f.path == "" {
 			continue
@@ -171,15 +172,15 @@ func (w *watched[T]) warnOfMode() {
 	}
 }
 
-// together refuses files of which some are missing.
-func together(files ...file) error {
+// requireAllOrNone returns an error if only some of the files have a path.
+func requireAllOrNone(files ...file) error {
 	given := 0
 	var missing []error
 	for _, f := range files {
 		if f.path != "" {
 			given++
 		} else {
-			missing = append(missing, fmt.Errorf("%s: it is needed where %s is given", f.flag, others(f.flag, files)))
+			missing = append(missing, fmt.Errorf("%s: it is needed where %s is given", f.flag, otherGivenFlag(f.flag, files)))
 		}
 	}
 	if given == 0 {
@@ -188,7 +189,7 @@ func together(files ...file) error {
 	return errors.Join(missing...)
 }
 
-func others(flag string, files []file) string {
+func otherGivenFlag(flag string, files []file) string {
 	for _, f := range files {
 		if f.flag != flag && f.path != "" {
 			return f.flag
