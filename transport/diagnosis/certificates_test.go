@@ -21,15 +21,16 @@ func TestCertificates(t *testing.T) {
 		if len(f) != 2 || f[0].Verdict != c.want || f[1].Verdict != wire.FindingOK {
 			t.Errorf("%v left: %+v", c.left, f)
 		}
-		// The new one has to be good for all that clients call the node.
+		// The new certificate must cover all names that clients use for the node.
 		if c.want != wire.FindingOK && !strings.Contains(f[0].Fix, "`treenode cert node n2 --host 10.0.0.2,treenode.example --out new/") {
 			t.Errorf("advice: %s", f[0].Fix)
 		}
 	}
 }
 
-// Whoever can't connect for a certificate has lost nothing, and must not be told to recover.
-func TestMajorityWithoutCertificates(t *testing.T) {
+// If certificates prevent a quorum, no data is lost, and the advice must not be to
+// recover.
+func TestQuorumLostToCertificates(t *testing.T) {
 	member := func(id string, healthy bool) wire.Member {
 		m := wire.Member{ID: id, Role: "voter", Healthy: healthy, Peer: id + ":8779"}
 		if !healthy {

@@ -7,19 +7,20 @@ import (
 	"github.com/treenode/treenode/transport/wire"
 )
 
-// clockWarn and clockFail are how far a member's clock may be from what most say. The log's time
-// is that of most voters; a clock beyond the second bound refuses the request ids that it makes
-// itself (package cluster).
-const clockWarn, clockFail = time.Second, time.Minute
+// skewWarning and skewFailure are how far a member's clock may be from the median.
+// The log's time follows the median, and a node beyond the second limit generates
+// request IDs that the cluster rejects (see package cluster).
+const skewWarning, skewFailure = time.Second, time.Minute
 
-// clocks judges those of the members by what most of them say, so that the one that is wrong is
-// named whichever node was asked. Of two that differ it is the one ahead.
-func clocks(asked string, members []wire.Member, f *Findings) {
-	var offsets []int64 // from the clock of the node asked
+// checkClocks compares each member's clock with the median, so that the same clock
+// is blamed whichever node was queried. Of two clocks that differ, it blames the
+// one that is ahead.
+func checkClocks(queriedID string, members []wire.Member, f *Findings) {
+	var offsets []int64 // relative to the queried node's clock
 	for _, m := range members {
 		if m.ClockOffsetMillis != nil {
 			offsets = append(offsets, *m.ClockOffsetMillis)
-		} else if m.ID == asked {
+		} else if m.ID == queriedID {
 			offsets = append(offsets, 0)
 		}
 	}
@@ -34,9 +35,9 @@ func clocks(asked string, members []wire.Member, f *Findings) {
 			found = offset.Abs().String() + " behind most clocks"
 		}
 		switch {
-		case offset.Abs() > clockFail:
+		case offset.Abs() > skewFailure:
 			f.Bad(wire.FindingFail, "clock", m.ID, found, "set it: run chrony or systemd-timesyncd on all nodes")
-		case offset.Abs() > clockWarn:
+		case offset.Abs() > skewWarning:
 			f.Bad(wire.FindingWarn, "clock", m.ID, found, "run chrony or systemd-timesyncd on all nodes")
 		default:
 			f.OK("clock", m.ID, "%v from most clocks", offset.Abs())

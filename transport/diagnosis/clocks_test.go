@@ -8,11 +8,12 @@ import (
 	"github.com/treenode/treenode/transport/wire"
 )
 
-// The clock that is wrong is named, whichever node was asked: offsets are from that one's clock.
+// The wrong clock is identified whichever node was queried, although offsets are
+// relative to that node.
 func TestClocks(t *testing.T) {
 	for _, c := range []struct {
 		name   string
-		clocks []time.Duration // of n1, n2 and so on
+		clocks []time.Duration // of n1, n2, ...
 		wrong  string
 		want   string
 	}{
@@ -22,14 +23,14 @@ func TestClocks(t *testing.T) {
 		{"two differ", []time.Duration{0, time.Hour}, "n2", "1h0m0s ahead of most clocks"},
 		{"one has no other", []time.Duration{time.Hour}, "", ""},
 	} {
-		for asked := range c.clocks {
+		for queried := range c.clocks {
 			var members []wire.Member
 			for i, clock := range c.clocks {
-				offset := (clock - c.clocks[asked]).Milliseconds()
+				offset := (clock - c.clocks[queried]).Milliseconds()
 				members = append(members, wire.Member{ID: "n" + string(rune('1'+i)), ClockOffsetMillis: &offset})
 			}
 			var f Findings
-			clocks(members[asked].ID, append(members, wire.Member{ID: "silent"}), &f)
+			checkClocks(members[queried].ID, append(members, wire.Member{ID: "silent"}), &f)
 			wrong, found := "", ""
 			for _, one := range f {
 				if one.Verdict != wire.FindingOK {
@@ -37,34 +38,35 @@ func TestClocks(t *testing.T) {
 				}
 			}
 			if wrong != c.wrong || found != c.want || len(f) != len(c.clocks) {
-				t.Errorf("%s, and n%d is asked: %+v", c.name, asked+1, f)
+				t.Errorf("%s, and n%d is asked: %+v", c.name, queried+1, f)
 			}
 		}
 	}
 }
 
-// Many hosts that are silent together are no reason to release anything; a few are not offered.
+// If many hosts fall silent together, they stay in service. If only a few do, they
+// are not offered.
 func TestSilentHosts(t *testing.T) {
 	since := time.Date(2026, 5, 1, 3, 4, 0, 0, time.UTC)
 	for _, c := range []struct {
-		told *wire.SilentHosts
-		want []string
+		status *wire.SilentHosts
+		want   []string
 	}{
 		{nil, nil},
 		{&wire.SilentHosts{Count: 12, Of: 30, Since: since, InService: true}, []string{"12 of 30 hosts silent since 2026-05-01 03:04 UTC", "the network", "keep their claims"}},
 		{&wire.SilentHosts{Count: 1, Of: 1, Since: since}, []string{"1 of 1 host silent since", "nothing there is offered", "claims stay"}},
 	} {
 		var f Findings
-		Lately("n1", wire.Cluster{SilentHosts: c.told}, &f)
-		if c.told == nil && len(f) == 0 {
+		Lately("n1", wire.Cluster{SilentHosts: c.status}, &f)
+		if c.status == nil && len(f) == 0 {
 			continue
 		}
 		if len(f) != 1 || f[0].Check != "hosts" || f[0].Verdict != wire.FindingWarn || f[0].Fix == "" {
-			t.Fatalf("%+v: %+v", c.told, f)
+			t.Fatalf("%+v: %+v", c.status, f)
 		}
 		for _, want := range c.want {
 			if !strings.Contains(f[0].Found, want) {
-				t.Errorf("%+v: %q lacks %q", c.told, f[0].Found, want)
+				t.Errorf("%+v: %q lacks %q", c.status, f[0].Found, want)
 			}
 		}
 	}

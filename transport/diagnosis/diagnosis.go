@@ -9,33 +9,33 @@ import (
 	"github.com/treenode/treenode/transport/wire"
 )
 
-// Bounds of what is taken for healthy.
+// Thresholds for a healthy cluster.
 const (
-	// lagMax is how many entries a member may be behind: that many are applied in
+	// maxLag is how many entries a member may be behind. It applies that many in
 	// about a second.
-	lagMax = 10_000
-	// electionsMany is how many elections a day are more than restarts and upgrades bring.
-	electionsMany = 20
+	maxLag = 10_000
+	// maxElectionsPerDay is the most that restarts and upgrades can explain.
+	maxElectionsPerDay = 20
 )
 
-// Findings are put together by one check after the other.
+// Findings accumulates the results of checks.
 type Findings []wire.Finding
 
-// OK adds that something is well.
+// OK adds the result of a check that passed.
 func (f *Findings) OK(check, about, format string, args ...any) {
 	*f = append(*f, wire.Finding{Check: check, About: about, Verdict: wire.FindingOK, Found: fmt.Sprintf(format, args...)})
 }
 
-// Bad adds what is wrong, and what mends it.
+// Bad adds a problem and its fix.
 func (f *Findings) Bad(verdict, check, about, found, fix string) {
 	*f = append(*f, wire.Finding{Check: check, About: about, Verdict: verdict, Found: found, Fix: fix})
 }
 
-// Of judges all that one node tells when it asked every member.
+// Of runs all checks on the status from one node, which has queried every member.
 func Of(c wire.Cluster, now time.Time) Findings {
 	var f Findings
 	Cluster(c, &f)
-	own := c.Trouble // has more than the other members are told
+	own := c.Trouble // more detailed than what the node reports to its peers
 	for _, m := range c.Members {
 		Member(m, c.Commit, &f)
 		Certificates(m, now, &f)
@@ -53,20 +53,20 @@ func Of(c wire.Cluster, now time.Time) Findings {
 	return f
 }
 
-// Cluster judges whether there is a leader, how many more may fail, and the versions.
+// Cluster checks the leader, the quorum, and the members' versions and clocks.
 func Cluster(c wire.Cluster, f *Findings) {
-	if len(c.Members) == 0 { // a node that has not joined: its trouble says more
+	if len(c.Members) == 0 { // the node has not joined; its Trouble field explains why
 		f.Bad(wire.FindingFail, "leader", c.NodeID, "this node belongs to no cluster yet", "see what it says itself; ask a node of the cluster with --endpoint")
 		return
 	}
-	leader(c, f)
-	quorum(c.Members, f)
-	mixture(c.Members, f)
-	clocks(c.NodeID, c.Members, f)
+	checkLeader(c, f)
+	checkQuorum(c.Members, f)
+	checkVersions(c.Members, f)
+	checkClocks(c.NodeID, c.Members, f)
 }
 
-// leader judges whether there is one.
-func leader(c wire.Cluster, f *Findings) {
+// checkLeader checks that there is a leader.
+func checkLeader(c wire.Cluster, f *Findings) {
 	if c.LeaderID == "" {
 		f.Bad(wire.FindingFail, "leader", "", "no leader is known: nothing is written, and reads that must be new wait",
 			"more than half of the voters have to run and reach each other's peer ports: see what is said of each")
@@ -75,10 +75,10 @@ func leader(c wire.Cluster, f *Findings) {
 	f.OK("leader", c.LeaderID, "leads in term %d", c.Term)
 }
 
-// quorum judges how many more may fail.
-func quorum(members []wire.Member, f *Findings) {
-	voters, healthy, refused := 0, 0, false
-	var silent []string
+// checkQuorum checks how many more voters may fail.
+func checkQuorum(members []wire.Member, f *Findings) {
+	voters, healthy, certError := 0, 0, false
+	var unreachable []string
 	for _, m := range members {
 		if m.Role != "voter" {
 			continue
@@ -87,32 +87,32 @@ func quorum(members []wire.Member, f *Findings) {
 		if m.Healthy {
 			healthy++
 		} else {
-			silent = append(silent, m.ID)
+			unreachable = append(unreachable, m.ID)
 		}
-		refused = refused || byCertificate(m)
+		certError = certError || hasCertificateError(m)
 	}
 	majority := voters/2 + 1
 	found := fmt.Sprintf("%d of %d voters answer, a majority is %d", healthy, voters, majority)
 	switch {
-	case healthy < majority && refused:
+	case healthy < majority && certError:
 		f.Bad(wire.FindingFail, "quorum", "", found, "renew the certificates, as is said of each node: nothing is lost")
 	case healthy < majority:
 		f.Bad(wire.FindingFail, "quorum", "", found,
-			"bring back "+strings.Join(silent, ", ")+", as is said of each: nothing is lost. Only if their disks are lost for good, see docs/backup.md, \"Most nodes are lost for good\"")
+			"bring back "+strings.Join(unreachable, ", ")+", as is said of each: nothing is lost. Only if their disks are lost for good, see docs/backup.md, \"Most nodes are lost for good\"")
 	case voters == 1:
 		f.Bad(wire.FindingWarn, "quorum", "", "one voter: the cluster is as safe as its disk", "start two more nodes with --join")
 	case voters%2 == 0 && healthy == voters:
 		f.Bad(wire.FindingWarn, "quorum", "", fmt.Sprintf("%d voters survive as many failures as %d", voters, voters-1), "add a voter or remove one")
 	case healthy == majority:
 		f.Bad(wire.FindingWarn, "quorum", "", found+": none more may fail",
-			"bring back "+strings.Join(silent, ", ")+", as is said of it. If its machine is lost, see docs/operations.md, \"Replace a node\"")
+			"bring back "+strings.Join(unreachable, ", ")+", as is said of it. If its machine is lost, see docs/operations.md, \"Replace a node\"")
 	default:
 		f.OK("quorum", "", "%s: %d may fail", found, healthy-majority)
 	}
 }
 
-// mixture judges whether an upgrade is under way.
-func mixture(members []wire.Member, f *Findings) {
+// checkVersions warns if the members run different versions.
+func checkVersions(members []wire.Member, f *Findings) {
 	var versions []string
 	for _, m := range members {
 		if m.Version != "" {
@@ -129,22 +129,22 @@ func mixture(members []wire.Member, f *Findings) {
 	}
 }
 
-// Member judges what the node asked says of a member.
+// Member checks that a member is reachable and keeps up with the commit index.
 func Member(m wire.Member, commit uint64, f *Findings) {
-	if byCertificate(m) {
-		f.Bad(wire.FindingFail, "member", m.ID, "no connection to "+m.Peer+": "+m.Error, renewal(m))
+	if hasCertificateError(m) {
+		f.Bad(wire.FindingFail, "member", m.ID, "no connection to "+m.Peer+": "+m.Error, renewalAdvice(m))
 		return
 	}
 	if !m.Healthy {
 		start := "start it there: `systemctl start treenode`"
-		if !strings.Contains(m.Error, "refused") { // its machine does not say that nothing runs
+		if !strings.Contains(m.Error, "refused") { // the process may be hung and not stopped
 			start = "if its machine is up, start it again there: `systemctl restart treenode`"
 		}
 		f.Bad(wire.FindingFail, "member", m.ID, "no answer from "+m.Peer+": "+m.Error,
 			start+". If that does not help, see what it says itself, here or in its log (journalctl -u treenode), and look at the network to "+m.Peer)
 		return
 	}
-	if m.Applied+lagMax < commit {
+	if m.Applied+maxLag < commit {
 		f.Bad(wire.FindingWarn, "lag", m.ID, fmt.Sprintf("%d entries behind", commit-m.Applied),
 			"if it does not shrink, its disk, its processor or its network is slower than the others': run `treenode doctor --data-dir /var/lib/treenode` there")
 	} else {
@@ -152,9 +152,10 @@ func Member(m wire.Member, commit uint64, f *Findings) {
 	}
 }
 
-// Lately judges what a node went through in the last day, what it left, and what only it knows.
+// Lately checks a node's events of the last day, its quarantined data, and what
+// only that node knows: silent hosts and foreign clusters.
 func Lately(node string, c wire.Cluster, f *Findings) {
-	hosts(c.SilentHosts, f)
+	checkHosts(c.SilentHosts, f)
 	for _, o := range c.OtherClusters {
 		f.Bad(wire.FindingFail, "clusters", node, "it was told to join cluster "+o.ClusterID+" at "+o.Peer+", and serves its own, "+c.ClusterID+": what is claimed there is not claimed here",
 			"find out which of the two your services use, and stop the nodes of the other (see docs/trouble.md, \"Two clusters\")")
@@ -181,33 +182,34 @@ func Lately(node string, c wire.Cluster, f *Findings) {
 			f.Bad(wire.FindingWarn, "lately", node, h.What+" ("+when+")", "it was opened again by itself. So that this does not come back: "+RemedyFor(h.What))
 		case "damage":
 			f.Bad(wire.FindingWarn, "lately", node, h.What+" ("+when+")", RemedyFor(h.What))
-		case "silence": // jobs die: that is no fault of the cluster's
+		case "silence": // a job that died is not a fault of the cluster
 			if time.Since(h.Last) < time.Hour {
-				f.OK("holds", node, "%s ended since %s because nobody renewed them", counted(h.Count, "claim"), h.First.UTC().Format("15:04 UTC"))
+				f.OK("holds", node, "%s ended since %s because nobody renewed them", pluralize(h.Count, "claim"), h.First.UTC().Format("15:04 UTC"))
 			}
 		case "clock":
 			f.Bad(wire.FindingWarn, "lately", node, h.What+" ("+when+")", "run chrony or systemd-timesyncd on all nodes")
 		}
 	}
-	if elections := counts["election"]; elections > electionsMany {
-		f.Bad(wire.FindingWarn, "lately", node, counted(elections, "election")+" within a day", "look for a disk or a link that is slow now and then: treenode top, treenode doctor --data-dir")
+	if elections := counts["election"]; elections > maxElectionsPerDay {
+		f.Bad(wire.FindingWarn, "lately", node, pluralize(elections, "election")+" within a day", "look for a disk or a link that is slow now and then: treenode top, treenode doctor --data-dir")
 	} else if c.Lately != nil {
-		f.OK("lately", node, "%s, %s within a day", counted(counts["start"], "start"), counted(elections, "election"))
+		f.OK("lately", node, "%s, %s within a day", pluralize(counts["start"], "start"), pluralize(elections, "election"))
 	}
 }
 
-// Aside tells of the directories that a node has set aside, by what it said of the causes. An
-// old copy that was put back is no fault of the disk.
+// Aside returns the finding and the fix for a node's quarantined directories, given
+// the causes that it recorded. It does not blame the disk for a rollback to an old
+// copy.
 func Aside(directories, causes []string) (found, fix string) {
-	outdated := slices.ContainsFunc(causes, isOutdated)
-	damaged := slices.ContainsFunc(causes, func(cause string) bool { return !isOutdated(cause) })
+	rolledBack := slices.ContainsFunc(causes, isRollback)
+	corrupt := slices.ContainsFunc(causes, func(cause string) bool { return !isRollback(cause) })
 	names := strings.Join(directories, ", ")
 	const remove = "remove these directories when you don't need them"
 	switch {
-	case damaged:
+	case corrupt:
 		return "damaged data lies in its data directory: " + names,
 			"the others have filled the node again; look at its disk (SMART, the kernel's log), then " + remove
-	case outdated:
+	case rolledBack:
 		return "an old copy of its data was put back, and lies in its data directory: " + names,
 			"the others have filled the node again, and its disk is fine; " + remove
 	}

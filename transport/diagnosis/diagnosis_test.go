@@ -14,27 +14,27 @@ func TestLag(t *testing.T) {
 	for _, c := range []struct {
 		applied uint64
 		want    string
-	}{{lagMax, wire.FindingOK}, {0, wire.FindingWarn}} {
+	}{{maxLag, wire.FindingOK}, {0, wire.FindingWarn}} {
 		var f Findings
-		Member(wire.Member{ID: "n2", Healthy: true, Applied: c.applied}, lagMax+1, &f)
+		Member(wire.Member{ID: "n2", Healthy: true, Applied: c.applied}, maxLag+1, &f)
 		if f[0].Verdict != c.want {
 			t.Errorf("applied %d: %+v", c.applied, f[0])
 		}
 	}
 }
 
-// What a node went through is told with what to do about it, or as fine.
-func TestLastDay(t *testing.T) {
+// Each recent event is reported either as fine or with advice.
+func TestLately(t *testing.T) {
 	at := time.Date(2026, 5, 1, 3, 0, 0, 0, time.UTC)
 	quiet := []wire.Happening{{Kind: "start", What: "started", Count: 1, Last: at}, {Kind: "election", What: "a leader was elected", Count: 2, Last: at}}
 	for _, c := range []struct {
-		name string
-		told wire.Cluster
-		want map[string]string
+		name   string
+		status wire.Cluster
+		want   map[string]string
 	}{
 		{"an older version", wire.Cluster{}, map[string]string{}},
 		{"a quiet day", wire.Cluster{Lately: quiet}, map[string]string{"lately": wire.FindingOK}},
-		{"many elections", wire.Cluster{Lately: []wire.Happening{{Kind: "election", Count: electionsMany + 1}}}, map[string]string{"lately": wire.FindingWarn}},
+		{"many elections", wire.Cluster{Lately: []wire.Happening{{Kind: "election", Count: maxElectionsPerDay + 1}}}, map[string]string{"lately": wire.FindingWarn}},
 		{"a failure", wire.Cluster{Lately: append(quiet, wire.Happening{Kind: "failure", What: "the disk is full", Count: 3, Last: at})}, map[string]string{"lately": wire.FindingWarn}},
 		{"damage", wire.Cluster{SetAside: []string{"damaged-20260501T030000Z-1"}}, map[string]string{"damage": wire.FindingWarn}},
 		{"an old copy was put back", wire.Cluster{SetAside: []string{"damaged-20260501T030000Z-1"}, Lately: []wire.Happening{{
@@ -43,7 +43,7 @@ func TestLastDay(t *testing.T) {
 		{"two clusters", wire.Cluster{ClusterID: "a", OtherClusters: []wire.OtherCluster{{ClusterID: "b", Peer: "10.0.0.1:8779"}}}, map[string]string{"clusters": wire.FindingFail}},
 	} {
 		var f Findings
-		Lately("n1", c.told, &f)
+		Lately("n1", c.status, &f)
 		worst := map[string]string{}
 		for _, one := range f {
 			if worst[one.Check] == "" || one.Verdict != wire.FindingOK {
@@ -62,14 +62,14 @@ func TestLastDay(t *testing.T) {
 	}
 }
 
-// Whatever is not well comes with what to do about it, and the worst is told as such.
+// Every problem comes with advice, and serious ones are reported as failures.
 func TestOf(t *testing.T) {
 	member := func(id string, healthy bool) wire.Member {
 		return wire.Member{ID: id, Role: "voter", Healthy: healthy, Applied: 7, Version: "1.0.0", Peer: id + ":8779", Error: map[bool]string{false: "refused"}[healthy]}
 	}
 	for _, c := range []struct {
 		name   string
-		told   wire.Cluster
+		status wire.Cluster
 		failed []string
 	}{
 		{"well", wire.Cluster{LeaderID: "n1", Commit: 7, Members: []wire.Member{member("n1", true), member("n2", true), member("n3", true)}}, nil},
@@ -78,7 +78,7 @@ func TestOf(t *testing.T) {
 			[]string{"leader ", "quorum ", "member n2", "member n3"}},
 	} {
 		var failed []string
-		for _, f := range Of(c.told, time.Now()) {
+		for _, f := range Of(c.status, time.Now()) {
 			if f.Verdict != wire.FindingOK && f.Fix == "" {
 				t.Errorf("%s: nothing to do about %+v", c.name, f)
 			}

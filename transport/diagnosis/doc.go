@@ -1,6 +1,8 @@
-// Package diagnosis says what is wrong with a cluster, and what to do about it, from what
-// its nodes tell. The API, the page and "treenode doctor" say the same.
+// Package diagnosis turns the status that nodes report into findings: what is wrong
+// with a cluster, and how to fix it. The API, the web page and "treenode doctor"
+// all use it, so they give the same advice.
 //
-// It judges what it is told and asks nobody: whether certificates end, states differ or a
-// disk is slow, only who asks every node can say.
+// It evaluates the status that it is given and sends no requests. Checks that need
+// a query to every node, such as for differing states or slow disks, are up to the
+// caller.
 package diagnosis

@@ -6,12 +6,13 @@ import (
 	"github.com/treenode/treenode/transport/wire"
 )
 
-// hosts judges whether their agents call. Only the node that leads knows.
-func hosts(s *wire.SilentHosts, f *Findings) {
+// checkHosts reports hosts whose agents have stopped sending heartbeats. Only the
+// leader knows about them.
+func checkHosts(s *wire.SilentHosts, f *Findings) {
 	if s == nil {
 		return
 	}
-	found := fmt.Sprintf("%d of %s silent since %s", s.Count, counted(s.Of, "host"), s.Since.UTC().Format("2006-01-02 15:04 UTC"))
+	found := fmt.Sprintf("%d of %s silent since %s", s.Count, pluralize(s.Of, "host"), s.Since.UTC().Format("2006-01-02 15:04 UTC"))
 	if s.InService {
 		f.Bad(wire.FindingWarn, "hosts", "", found+": so many at once point to the network. They are offered as before and keep their claims; only claims with a lease end if nobody renews them",
 			"check the network, the balancer and the tokens between the hosts and the nodes' API ports. If the hosts are off, cordon them (see docs/hosts.md, \"When a host falls silent\")")
@@ -21,10 +22,10 @@ func hosts(s *wire.SilentHosts, f *Findings) {
 		"start the host, or its agent there: `systemctl start treenode-agent`. `treenode tree` shows which are silent (see docs/hosts.md, \"When a host falls silent\")")
 }
 
-// counted is a number with what it counts.
-func counted(n int, what string) string {
+// pluralize formats n followed by noun, in the plural unless n is 1.
+func pluralize(n int, noun string) string {
 	if n != 1 {
-		what += "s"
+		noun += "s"
 	}
-	return fmt.Sprintf("%d %s", n, what)
+	return fmt.Sprintf("%d %s", n, noun)
 }

@@ -7,17 +7,17 @@ import (
 	"github.com/treenode/treenode/transport/wire"
 )
 
-// A node tells its trouble in words, of which those of older versions are the only thing
-// that others know. So the advice goes by phrases of them; a test sees to it that these are
-// still said.
+// A node reports its fault as a message, and older versions report nothing more
+// structured. So advice is selected by phrases in that message. A test checks that
+// the code still contains each phrase.
 
-// remedy is what mends a kind of trouble.
+// remedy is the fix for one kind of fault.
 type remedy struct {
-	phrases []string // one of them is in what the node says
+	phrases []string // the remedy applies if the message contains any of these
 	fix     string
 }
 
-// remedies has the first that applies before others that may.
+// remedies is in order of priority: the first match wins.
 var remedies = []remedy{
 	{[]string{"audit: "},
 		"mend what it names, or make room there: without a record it may not act, and it starts again by itself (see docs/audit.md, \"When it can't be written\")"},
@@ -29,7 +29,7 @@ var remedies = []remedy{
 		"mount it, if it was unmounted. Then `systemctl restart treenode`: the others fill an empty directory (see docs/disks.md, \"A directory that was deleted\")"},
 	{[]string{"is slow: a flush takes"},
 		"look at dmesg, smartctl and what else writes to that disk; another node leads meanwhile. If it stays slow, replace it and start the node with an empty data directory (see docs/disks.md, \"Full and read-only disks\")"},
-	{[]string{outdated},
+	{[]string{rollbackPhrase},
 		"nothing is wrong with its disk: an old copy was put back. Keep the other nodes running: they fill this one by themselves (see docs/disks.md, \"Directories that were copied\")"},
 	{[]string{"unknown level ", "unknown kind of ", "this program reads up to "},
 		"the cluster's log needs a newer program than runs there: install that again, then `systemctl restart treenode`. Its data is whole (see docs/upgrades.md, \"The way back\")"},
@@ -46,9 +46,9 @@ var remedies = []remedy{
 	{[]string{"(a certificate is not taken)"},
 		"renew the certificates of the silent nodes: nothing is lost (see docs/certificates.md, \"Renew a certificate\")"},
 	{[]string{"all voters have to answer"},
-		"start the silent nodes. " + trust},
+		"start the silent nodes. " + trustAdvice},
 	{[]string{"for a majority of the others to have a leader"},
-		"start the other nodes, or mend the network between their peer ports: they fill this one then. " + trust},
+		"start the other nodes, or mend the network between their peer ports: they fill this one then. " + trustAdvice},
 	{[]string{"of the other voters whether its directory is up to date"},
 		"start the silent nodes, or mend the network to their peer ports: it votes by itself then. If they are lost for good, see docs/backup.md, \"Most nodes are lost for good\""},
 	{[]string{"has no join token", "valid join token", "join token "},
@@ -83,24 +83,26 @@ var remedies = []remedy{
 		"give the data directory to the user that the node runs as (ls -l, chown -R): it starts by itself (see docs/install.md)"},
 }
 
-// trust is the way out for copied directories when too few of the others are left. All that
-// wait have to vote then: one alone is no majority.
-const trust = "Only if they are lost for good, run this on each node that waits: `systemctl stop treenode`, " +
+// trustAdvice is the last resort for copied directories when too few other members
+// remain. It must be followed on every waiting node, because one alone is not a
+// majority.
+const trustAdvice = "Only if they are lost for good, run this on each node that waits: `systemctl stop treenode`, " +
 	"`treenode trust --data-dir /var/lib/treenode --accept-data-loss`, `systemctl start treenode` (see docs/disks.md, \"Directories that were copied\")"
 
-// ownCluster is in what a node says whose own cluster has nothing, or had nothing.
-const ownCluster = "its own cluster ha"
+// emptyClusterPhrase occurs in the message of a node whose own cluster is or was
+// empty.
+const emptyClusterPhrase = "its own cluster ha"
 
-// HasNothing reports whether a node says that its own cluster is empty, and that it is on its way
-// to another one: then nothing is claimed there.
-func HasNothing(trouble string) bool { return strings.Contains(trouble, ownCluster) }
+// HasNothing reports whether a node's message means that its own cluster is empty
+// and that it is trying to join another. Such a node holds no claims.
+func HasNothing(trouble string) bool { return strings.Contains(trouble, emptyClusterPhrase) }
 
-// outdated is in what a node says of an old copy of its directory.
-const outdated = "may not be used"
+// rollbackPhrase occurs in the message about a data directory that was rolled back.
+const rollbackPhrase = "may not be used"
 
-func isOutdated(cause string) bool { return strings.Contains(cause, outdated) }
+func isRollback(cause string) bool { return strings.Contains(cause, rollbackPhrase) }
 
-// RemedyFor says what to do about what a node tells of itself.
+// RemedyFor returns advice for the fault that a node reports.
 func RemedyFor(trouble string) string {
 	for _, r := range remedies {
 		for _, phrase := range r.phrases {
@@ -112,11 +114,11 @@ func RemedyFor(trouble string) string {
 	return "its log says more (journalctl -u treenode); docs/trouble.md has what commonly breaks"
 }
 
-// Trouble passes on what a node itself says is wrong with it, with what mends that. It is told
-// once, however often the node was asked.
+// Trouble adds the fault that a node reports, with advice. It adds no duplicate if
+// the node was queried more than once.
 func Trouble(node, trouble string, f *Findings) {
-	told := wire.Finding{Check: "trouble", About: node, Verdict: wire.FindingWarn, Found: trouble, Fix: RemedyFor(trouble)}
-	if !slices.Contains(*f, told) {
-		*f = append(*f, told)
+	finding := wire.Finding{Check: "trouble", About: node, Verdict: wire.FindingWarn, Found: trouble, Fix: RemedyFor(trouble)}
+	if !slices.Contains(*f, finding) {
+		*f = append(*f, finding)
 	}
 }

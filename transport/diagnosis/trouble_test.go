@@ -19,14 +19,14 @@ import (
 	"github.com/treenode/treenode/transport/wire"
 )
 
-// Whoever is woken by a node's trouble reads what mends this one.
-func TestTroubleHasItsRemedy(t *testing.T) {
+// Each fault gets the advice that fixes it.
+func TestTroubleRemedies(t *testing.T) {
 	failed := func(err error) error {
 		return &logstore.WriteError{Path: "/data/wal", Op: logstore.OpStoreLogs, Err: err}
 	}
 	for _, c := range []struct {
 		cause error
-		want  string // of the advice
+		want  string // a substring of the advice
 	}{
 		{&cluster.DiskError{Path: "/data", Reason: "20 MiB are free, 256 MiB must stay free"}, "make room"},
 		{&cluster.DiskError{Path: "/data", Reason: "the file system is read-only"}, "fsck"},
@@ -58,58 +58,60 @@ func TestTroubleHasItsRemedy(t *testing.T) {
 	}
 }
 
-// unplayed are phrases of advice that no test of processes follows, and why.
-var unplayed = map[string]string{
+// untestedPhrases lists the remedies that no process test exercises, with the
+// reason.
+var untestedPhrases = map[string]string{
 	"unknown level ": "it takes an older program",
 }
 
-// Each piece of advice is followed by a test that causes the fault.
-func TestRemediesArePlayed(t *testing.T) {
-	plays, err := filepath.Glob(filepath.Join("..", "..", "cmd", "treenode", "processes", "advice_*_test.go"))
+// Each remedy has a test that causes the fault and follows the advice.
+func TestRemediesHaveProcessTests(t *testing.T) {
+	paths, err := filepath.Glob(filepath.Join("..", "..", "cmd", "treenode", "processes", "advice_*_test.go"))
 	if err != nil {
 		t.Fatal(err)
 	}
-	var played strings.Builder
-	for _, path := range append(plays, filepath.Join(filepath.Dir(plays[0]), "advice_test.go")) {
+	var source strings.Builder
+	for _, path := range append(paths, filepath.Join(filepath.Dir(paths[0]), "advice_test.go")) {
 		text, err := os.ReadFile(path) //nolint:gosec // this repository's sources
 		if err != nil {
 			t.Fatal(err)
 		}
-		played.Write(text)
+		source.Write(text)
 	}
 	for _, r := range remedies {
 		if !slices.ContainsFunc(r.phrases, func(phrase string) bool {
-			return unplayed[phrase] != "" || strings.Contains(played.String(), `"`+phrase)
+			return untestedPhrases[phrase] != "" || strings.Contains(source.String(), `"`+phrase)
 		}) {
 			t.Errorf("no test causes %q and does what is advised", r.phrases)
 		}
 	}
 }
 
-// What the advice goes by is still said, and the pages and sections that it names are there.
+// The source still contains each remedy's phrases, and the pages and sections that
+// it cites exist.
 func TestRemediesAreUpToDate(t *testing.T) {
 	root := filepath.Join("..", "..")
 	system := []string{"no space left on device", "disk quota exceeded", "read-only file system", "address already in use", "permission denied", "panic: ", "fatal error: ", "SIGSEGV: ", "SIGBUS: ", "SIGABRT: "}
-	var said strings.Builder
+	var source strings.Builder
 	for _, dir := range []string{"cluster", "fsm", "transport/policy"} {
 		err := filepath.WalkDir(filepath.Join(root, dir), func(path string, _ fs.DirEntry, err error) error {
 			if err != nil || !strings.HasSuffix(path, ".go") || strings.HasSuffix(path, "_test.go") {
 				return err
 			}
 			text, err := os.ReadFile(path) //nolint:gosec // this repository's sources
-			said.Write(text)
+			source.Write(text)
 			return err
 		})
 		if err != nil {
 			t.Fatal(err)
 		}
 	}
-	if !strings.Contains(said.String(), ownCluster+"d nothing") || !strings.Contains(said.String(), ownCluster+"s nothing") {
-		t.Errorf("no node says %q any more", ownCluster)
+	if !strings.Contains(source.String(), emptyClusterPhrase+"d nothing") || !strings.Contains(source.String(), emptyClusterPhrase+"s nothing") {
+		t.Errorf("no node says %q any more", emptyClusterPhrase)
 	}
 	for _, r := range remedies {
 		for _, phrase := range r.phrases {
-			if !strings.Contains(said.String()+strings.Join(system, "\n"), phrase) {
+			if !strings.Contains(source.String()+strings.Join(system, "\n"), phrase) {
 				t.Errorf("no node says %q any more", phrase)
 			}
 		}
