@@ -8,50 +8,51 @@ import (
 )
 
 const (
-	// classesMax bounds the resource classes that have series of their own. Those
-	// created first have them, the standard ones before all: which ones these are
-	// does not change while a class exists. What is left adds up to "other".
-	classesMax = 64
+	// maxClasses limits the resource classes that get their own series. The
+	// earliest created get them, standard classes first, so a class keeps its
+	// series for as long as it exists. The rest are summed as "other".
+	maxClasses = 64
 	labelOther = "other"
-	// capacityEvery is the least time between two walks over all providers, and
-	// capacityShare how many times as long as a walk took.
-	capacityEvery = 15 * time.Second
-	capacityShare = 100
-	// capacityWait is how long a scrape waits for a walk that it has caused: a small
-	// state is walked by then.
+	// The time between two walks over all providers is at least
+	// minCapacityInterval, and at least capacityCooldownFactor times the duration
+	// of the last walk.
+	minCapacityInterval    = 15 * time.Second
+	capacityCooldownFactor = 100
+	// capacityWait is how long a scrape waits for a walk in progress. That is
+	// enough for a small state.
 	capacityWait = 100 * time.Millisecond
 )
 
-// classSum is about one resource class of all providers together.
+// classSum holds the totals of one resource class over all providers.
 type classSum struct {
 	class                    string
 	capacity, used, reserved float64
 }
 
-// classSums are the newest sums, made beside the scrapes. The zero value with a
-// clock is ready.
+// classSums caches the sums, and recomputes them in the background. Only the now
+// field must be set.
 type classSums struct {
 	now func() time.Time
 
 	mu       sync.Mutex
 	sums     []classSum
 	revision uint64
-	asOf     time.Time     // when the state was as summed; zero before the first sums
+	asOf     time.Time     // when the sums last matched the state; zero before the first walk
 	took     time.Duration // of the last walk
-	walking  chan struct{} // closed when the walk under way ends; nil if there is none
+	walking  chan struct{} // closed when the current walk ends; nil if there is none
 }
 
-// of returns sums and how old they are, false if there are none yet. It has new
-// ones made if the state is another one and the last walk was long enough ago.
-func (c *classSums) of(s *tree.State) ([]classSum, time.Duration, bool) {
+// get returns the sums and their age, or false if there are none yet. It starts a
+// new walk if the state has changed and the last walk was long enough ago.
+func (c *classSums) get(s *tree.State) ([]classSum, time.Duration, bool) {
 	c.mu.Lock()
 	now := c.now()
 	switch {
 	case !c.asOf.IsZero() && c.revision == s.Revision():
 		c.asOf = now
-	case c.walking == nil && (c.asOf.IsZero() || now.Sub(c.asOf) >= max(capacityEvery, capacityShare*c.took)):
+	case c.walking == nil && (c.asOf.IsZero() || now.Sub(c.asOf) >= max(minCapacityInterval, capacityCooldownFactor*c.took)):
 		c.walking = make(chan struct{})
-		go c.walk(s, now)
+		go c.recompute(s, now)
 	}
 	walking := c.walking
 	c.mu.Unlock()
@@ -68,17 +69,17 @@ func (c *classSums) of(s *tree.State) ([]classSum, time.Duration, bool) {
 	return c.sums, max(0, c.now().Sub(c.asOf)), !c.asOf.IsZero()
 }
 
-func (c *classSums) walk(s *tree.State, asOf time.Time) {
-	begun := time.Now()
+func (c *classSums) recompute(s *tree.State, asOf time.Time) {
+	start := time.Now()
 	sums := sumClasses(s)
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.sums, c.revision, c.asOf, c.took = sums, s.Revision(), asOf, time.Since(begun)
+	c.sums, c.revision, c.asOf, c.took = sums, s.Revision(), asOf, time.Since(start)
 	close(c.walking)
 	c.walking = nil
 }
 
-// sumClasses walks all providers.
+// sumClasses sums the inventories of all providers by resource class.
 func sumClasses(s *tree.State) []classSum {
 	byNumber := map[uint32]*classSum{}
 	for p := range s.ProviderRecords() {
@@ -95,11 +96,11 @@ func sumClasses(s *tree.State) []classSum {
 	}
 	var sums []classSum
 	other := classSum{class: labelOther}
-	for class := range s.ClassRecords() { // by number, the order of creation
+	for class := range s.ClassRecords() { // in order of creation
 		sum := byNumber[class.Number]
 		switch {
 		case sum == nil:
-		case len(sums) < classesMax:
+		case len(sums) < maxClasses:
 			sum.class = class.Name
 			sums = append(sums, *sum)
 		default:

@@ -1,33 +1,33 @@
-// Package monitoring is what machines watch a node by: whether it lives, whether
-// it can serve, and its metrics.
+// Package monitoring serves a node's liveness probe, readiness probe and metrics.
 //
-//   - Live (/healthz) answers 200 as long as the process serves HTTP at all. It
-//     says nothing of the cluster: a node without a leader must not be killed.
-//   - Ready (/readyz) answers 200 while the node knows a leader and has caught
-//     up, and 503 with the reason otherwise; within a second also where there is no
-//     leader to ask.
-//   - Metrics (/metrics) counts requests and errors and what the node says that it
-//     does (cluster.Event), and reads the rest from the node's state whenever it is
-//     scraped.
+//   - Live (/healthz) responds with 200 as long as the process serves HTTP. It
+//     ignores the cluster, because a node without a leader must not be killed.
+//   - Ready (/readyz) responds with 200 while the node knows a leader and has
+//     caught up, and otherwise with 503 and the reason. It responds within a
+//     second, even if there is no leader.
+//   - Metrics (/metrics) counts requests, errors and the node's events
+//     (cluster.Event), and reads everything else from the node's state on each
+//     scrape.
 //
-// Every metric is in docs/monitoring/metrics.md, which a test compares with this
-// package both ways. Names follow Prometheus' conventions: base units, _total for
-// counters, _timestamp_seconds for instants.
+// Every metric is listed in docs/monitoring/metrics.md, which a test compares with
+// this package in both directions. Names follow Prometheus conventions: base units,
+// _total for counters and _timestamp_seconds for points in time.
 //
 // The number of time series is bounded: routes by the APIs' tables, codes and
-// reasons by their lists, members by the size of a cluster, resource classes by
-// classesMax.
+// reasons by fixed lists, members by the size of the cluster, and resource classes
+// by maxClasses.
 //
-// A scrape costs the same however large the state is, but for the sums by resource
-// class: those walk all providers. They are made beside the scrape, when the state
-// has changed, at most every capacityEvery and at most for a hundredth of the time;
-// until they are there the ones before show, and their age.
+// The cost of a scrape does not depend on the size of the state, except for the
+// sums by resource class, which walk all providers. Those are computed in the
+// background after the state has changed, at most once per minCapacityInterval and
+// for at most 1% of the time. Until then, a scrape shows the previous sums and
+// their age.
 //
-// The registry is the caller's: collectors for the Go runtime and the process
-// are registered there.
+// The caller owns the registry, and registers the collectors for the Go runtime and
+// the process there.
 //
 // # Known limits
 //
-// A scrape reads this node's own state (a stale read); nodes that lag show
-// older sizes.
+// A scrape reads this node's local state (a stale read), so a lagging node shows
+// older values.
 package monitoring

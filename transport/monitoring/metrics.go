@@ -14,11 +14,11 @@ import (
 	"github.com/treenode/treenode/transport/wire"
 )
 
-// scrapeTimeout bounds one scrape, so that scrapers can't pile up.
+// scrapeTimeout limits one scrape, so that scrapes cannot pile up.
 const scrapeTimeout = 10 * time.Second
 
-// Buckets, in seconds: of what people wait for, of what a disk does, and of what
-// walks the whole state.
+// Histogram buckets: in seconds for requests, disk operations and walks of the
+// whole state, and as counts for batch sizes and search results.
 var (
 	requestBuckets = []float64{.0005, .001, .0025, .005, .01, .025, .05, .1, .25, .5, 1, 2.5, 5, 10}
 	diskBuckets    = []float64{.00025, .0005, .001, .002, .004, .008, .016, .032, .064, .128, .256, .512, 1, 2, 4, 8}
@@ -27,8 +27,8 @@ var (
 	foundBuckets   = []float64{0, 1, 10, 100, 1000, 10_000, 100_000, 1_000_000}
 )
 
-// Metrics counts requests and errors, and what the node does. Its methods may be
-// called concurrently.
+// Metrics counts a node's requests, errors and events. It is safe for concurrent
+// use.
 type Metrics struct {
 	families families
 
@@ -47,13 +47,13 @@ type Metrics struct {
 	build  *prometheus.GaugeVec
 
 	events eventMetrics
-	// What a scrape reads from, each nil until it is there.
+	// The sources that a scrape reads. Each is nil until it is set.
 	node         atomic.Pointer[Source]
 	certificates atomic.Pointer[func() []peer.Certificate]
 }
 
-// NewMetrics registers the metrics of a node, which may be nil; see Watch. The
-// error says that the registry holds a metric of the same name already.
+// NewMetrics registers the metrics of a node, which may be nil; see Watch. It fails
+// if the registry already has a metric with one of the names.
 func NewMetrics(registry *prometheus.Registry, node Source) (*Metrics, error) {
 	m := &Metrics{families: families{registry: registry}}
 	f := &m.families
@@ -61,19 +61,19 @@ func NewMetrics(registry *prometheus.Registry, node Source) (*Metrics, error) {
 	m.latency = f.histogram("treenode_http_request_duration_seconds", "Time from a request's header to the end of its answer, by route.", requestBuckets, "route")
 	m.errors = f.counter("treenode_errors_total", "Requests that failed or were refused, by error code.", "code")
 	m.denied = f.counter("treenode_auth_failures_total", "Requests turned away for who sent them, by reason: unauthenticated (nobody knows who), forbidden (the policy), unavailable (nobody could be asked).", "reason")
-	ready(m.denied, deniedUnknown, deniedForbidden, deniedUnavailable)
+	initSeries(m.denied, deniedUnknown, deniedForbidden, deniedUnavailable)
 	m.searches = f.counter("treenode_candidates_searches_total",
 		"Searches for allocation candidates, by how they ended: complete, limit (as many as were asked for), steps (cut off: too much work), time (cut off), refused.", "outcome")
-	ready(m.searches, string(SearchComplete), string(SearchLimit), string(SearchSteps), string(SearchTime), string(SearchRefused))
+	initSeries(m.searches, string(SearchComplete), string(SearchLimit), string(SearchSteps), string(SearchTime), string(SearchRefused))
 	m.searchTime = f.histogram("treenode_candidates_search_duration_seconds", "Time that a search for allocation candidates took.", requestBuckets)
 	m.found = f.histogram("treenode_candidates_returned", "Allocation candidates that a search returned.", foundBuckets)
 	m.unmet = f.counter("treenode_candidates_unmet_total",
 		"Questions of the Placement API for allocation candidates that had no answer, by the condition that left nothing: capacity, class (nobody has any), traits and others, together (each can be had, not all at once), unexplained.", "condition")
-	ready(m.unmet, "capacity", "traits", "together")
-	m.flavors = f.gaugeOf("treenode_flavor_fits",
+	initSeries(m.unmet, "capacity", "traits", "together")
+	m.flavors = f.gaugeVec("treenode_flavor_fits",
 		"How many more fit of a flavor of --flavors-file, if nothing else is claimed; at least so many, where the exact number is hard to tell.", "flavor")
 	m.backup = f.gauge("treenode_backup_last_success_timestamp_seconds", "When this process last gave out a whole backup, since 1970; 0 for never.")
-	m.build = f.gaugeOf("treenode_build_info", "1, with the program's version and Go's.", "version", "go_version")
+	m.build = f.gaugeVec("treenode_build_info", "1, with the program's version and Go's.", "version", "go_version")
 	m.events = newEventMetrics(f)
 	f.register(newStateCollector(f, m))
 	if f.err != nil {
@@ -85,14 +85,14 @@ func NewMetrics(registry *prometheus.Registry, node Source) (*Metrics, error) {
 	return m, nil
 }
 
-// Request counts a request. The route is a pattern, never a path: every label
-// value is a time series that stays.
+// Request counts a request. route must be a pattern and not a path, because every
+// label value creates a permanent time series.
 func (m *Metrics) Request(route string, status int, took time.Duration) {
 	m.requests.WithLabelValues(route, strconv.Itoa(status)).Inc()
 	m.latency.WithLabelValues(route).Observe(took.Seconds())
 }
 
-// Error counts a request that failed, by a code out of a list.
+// Error counts a failed request. code must come from a fixed list.
 func (m *Metrics) Error(code wire.Code) {
 	m.errors.WithLabelValues(string(code)).Inc()
 	if reason, ok := denials[code]; ok {
@@ -100,8 +100,8 @@ func (m *Metrics) Error(code wire.Code) {
 	}
 }
 
-// denials are the codes, of both APIs, of requests that are turned away for who sent
-// them, with the reason that they are counted by.
+// denials maps the authentication and authorization error codes of both APIs to the
+// reason label that they are counted under.
 var denials = map[wire.Code]string{
 	wire.CodeUnauthenticated: deniedUnknown, "placement.http_401": deniedUnknown,
 	wire.CodeForbidden: deniedForbidden, "placement.http_403": deniedForbidden,
@@ -114,10 +114,10 @@ const (
 	deniedUnavailable = "unavailable"
 )
 
-// BackupDone notes that a whole backup was given out at a time.
-func (m *Metrics) BackupDone(at time.Time) { m.backup.Set(seconds(at)) }
+// BackupDone records the time at which a complete backup was served.
+func (m *Metrics) BackupDone(at time.Time) { m.backup.Set(unixSeconds(at)) }
 
-// Build tells which version runs.
+// Build records the running version.
 func (m *Metrics) Build(version string) { m.build.WithLabelValues(version, runtime.Version()).Set(1) }
 
 // Outcome is how a search for candidates ended.
@@ -139,26 +139,26 @@ func (m *Metrics) Search(outcome Outcome, found int, took time.Duration) {
 	m.found.WithLabelValues().Observe(float64(found))
 }
 
-// Unmet counts a question for candidates without an answer.
+// Unmet counts a query for candidates that found none.
 func (m *Metrics) Unmet(condition string) { m.unmet.WithLabelValues(condition).Inc() }
 
-// FlavorFits tells how many more of a flavor fit. Flavors come from a file, so that their
-// number is bounded.
+// FlavorFits records how many more instances of a flavor fit. Flavors come from a
+// file, so their number is bounded.
 func (m *Metrics) FlavorFits(flavor string, times int64) {
 	m.flavors.WithLabelValues(flavor).Set(float64(times))
 }
 
-// FlavorGone forgets a flavor that is not in the file any more.
+// FlavorGone removes the series of a flavor that is no longer in the file.
 func (m *Metrics) FlavorGone(flavor string) { m.flavors.DeleteLabelValues(flavor) }
 
 // Handler serves the registry in the formats that Prometheus reads.
 func (m *Metrics) Handler() http.Handler {
 	return promhttp.HandlerFor(m.families.registry, promhttp.HandlerOpts{
 		Registry: m.families.registry, MaxRequestsInFlight: 4, Timeout: scrapeTimeout,
-		// A metric that is wrong is counted and left out; the others are worth having.
+		// Count and omit an invalid metric, but still serve the others.
 		ErrorHandling: promhttp.ContinueOnError,
 	})
 }
 
-// seconds is an instant in Prometheus' form.
-func seconds(t time.Time) float64 { return float64(t.UnixMicro()) / 1e6 }
+// unixSeconds returns t as a Prometheus timestamp.
+func unixSeconds(t time.Time) float64 { return float64(t.UnixMicro()) / 1e6 }

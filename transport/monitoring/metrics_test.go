@@ -24,8 +24,8 @@ var rewrite = flag.Bool("rewrite", false, "write the table of docs/monitoring/me
 
 const document = "../../docs/monitoring/metrics.md"
 
-// rows is the document's table as it has to be.
-func rows(all []family) string {
+// tableRows returns the expected rows of the document's table.
+func tableRows(all []family) string {
 	slices.SortFunc(all, func(a, b family) int { return strings.Compare(a.name, b.name) })
 	var b strings.Builder
 	for _, f := range all {
@@ -38,8 +38,9 @@ func rows(all []family) string {
 	return b.String()
 }
 
-// The document has every metric, with its type, labels and meaning, and no other.
-// "go test ./transport/monitoring -run TestDocument -rewrite" brings it up to date.
+// The document lists exactly the existing metrics, with their types, labels and
+// help. To update it, run "go test ./transport/monitoring -run TestDocument
+// -rewrite".
 func TestDocument(t *testing.T) {
 	m, err := NewMetrics(prometheus.NewRegistry(), nil)
 	if err != nil {
@@ -49,18 +50,18 @@ func TestDocument(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	const head = "| metric | type | labels | what it tells |\n|---|---|---|---|\n"
-	before, rest, found := strings.Cut(string(b), head)
+	const tableHeader = "| metric | type | labels | what it tells |\n|---|---|---|---|\n"
+	before, rest, found := strings.Cut(string(b), tableHeader)
 	if !found {
-		t.Fatalf("%s has no table that begins with %q", document, head)
+		t.Fatalf("%s has no table that begins with %q", document, tableHeader)
 	}
 	table, after := rest, ""
 	if i := strings.Index(rest, "\n\n"); i >= 0 {
 		table, after = rest[:i+1], rest[i+1:]
 	}
-	want := rows(m.families.all)
+	want := tableRows(m.families.all)
 	if *rewrite {
-		if err := os.WriteFile(document, []byte(before+head+want+after), 0o644); err != nil { //nolint:gosec // a document
+		if err := os.WriteFile(document, []byte(before+tableHeader+want+after), 0o644); err != nil { //nolint:gosec // a document
 			t.Fatal(err)
 		}
 		return
@@ -78,16 +79,16 @@ func TestDocument(t *testing.T) {
 	}
 }
 
-// full is a node that has something to say of everything.
-type full struct{ source }
+// fullSource is a node that reports every statistic.
+type fullSource struct{ fakeSource }
 
-func (f full) Stats() cluster.Stats {
+func (f fullSource) Stats() cluster.Stats {
 	return cluster.Stats{
 		Status: f.status,
 		Voters: 2, NonVoters: 1, FirstLog: 3, LastLog: 44, Proposing: 5, Queued: 1, Forwarding: 2, QueueMax: 100,
 		Followers: []cluster.Follower{
 			{NodeID: "n2", Heard: true, Match: 40, Lag: 4, Silent: time.Second},
-			{NodeID: "n2", Lag: 44}, // the server whose place it takes
+			{NodeID: "n2", Lag: 44}, // the server that it replaces
 			{NodeID: "n3", Lag: 44},
 		},
 		Snapshot:   cluster.SnapshotStats{Index: 30, Bytes: 99, At: time.Unix(1000, 0)},
@@ -97,7 +98,7 @@ func (f full) Stats() cluster.Stats {
 	}
 }
 
-func furnished(t *testing.T, ops ...tree.Op) *tree.State {
+func stateWith(t *testing.T, ops ...tree.Op) *tree.State {
 	t.Helper()
 	s, _, err := tree.New().Apply(1, tree.Txn{Ops: ops}, nil)
 	if err != nil {
@@ -112,14 +113,14 @@ func inventory(class string, total, reserved int64, ratio float64) tree.Inventor
 	}}
 }
 
-// Whatever is counted and read shows in a scrape, under names, types and labels that
-// are documented; and of what is documented nothing is missing.
-func TestEverySeries(t *testing.T) {
-	state := furnished(t,
+// A scrape contains exactly the documented metrics, with the documented types and
+// labels.
+func TestAllDocumentedSeriesExported(t *testing.T) {
+	state := stateWith(t,
 		tree.CreateProvider{UUID: tree.UUID{1}, Name: "a"},
 		tree.SetInventories{Provider: tree.Ref{Name: "a"}, Inventories: []tree.InventoryOf{inventory("VCPU", 10, 2, 2)}})
 	registry := prometheus.NewRegistry()
-	m, err := NewMetrics(registry, &full{source{status: cluster.Status{State: "leader", LeaderID: "n1"}, view: &fsm.View{Index: 43, Tree: state}}})
+	m, err := NewMetrics(registry, &fullSource{fakeSource{status: cluster.Status{State: "leader", LeaderID: "n1"}, view: &fsm.View{Index: 43, Tree: state}}})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -173,7 +174,7 @@ func TestEverySeries(t *testing.T) {
 	for name := range documented {
 		t.Errorf("%s is documented, and not there", name)
 	}
-	status, body := ask(m.Handler())
+	status, body := get(m.Handler())
 	if status != 200 {
 		t.Fatalf("status %d: %s", status, body)
 	}
@@ -195,13 +196,13 @@ func TestEverySeries(t *testing.T) {
 	}
 }
 
-// What is down tells why, and shows no numbers of a node that is not there.
-func TestDownShows(t *testing.T) {
-	m, err := NewMetrics(prometheus.NewRegistry(), &down{source{status: cluster.Status{State: "down", Failures: 3}, err: errors.New("down")}})
+// A node that is down reports the cause, and omits the metrics of a running node.
+func TestMetricsOfDownNode(t *testing.T) {
+	m, err := NewMetrics(prometheus.NewRegistry(), &downSource{fakeSource{status: cluster.Status{State: "down", Failures: 3}, err: errors.New("down")}})
 	if err != nil {
 		t.Fatal(err)
 	}
-	_, body := ask(m.Handler())
+	_, body := get(m.Handler())
 	for _, line := range []string{`treenode_node_down{cause="damage"} 1`, `treenode_node_down{cause="disk"} 0`, `treenode_node_consecutive_failures 3`, `treenode_raft_state{state="down"} 1`} {
 		if !strings.Contains(body, line+"\n") {
 			t.Errorf("no line %s", line)
@@ -212,36 +213,36 @@ func TestDownShows(t *testing.T) {
 	}
 }
 
-type down struct{ source }
+type downSource struct{ fakeSource }
 
-func (d down) Stats() cluster.Stats { return cluster.Stats{Status: d.status, Down: "damage"} }
+func (d downSource) Stats() cluster.Stats { return cluster.Stats{Status: d.status, Down: "damage"} }
 
-// Classes beyond the bound add up to one series, the newest ones.
+// The newest classes beyond the limit are summed into one series.
 func TestClassesAreBounded(t *testing.T) {
 	ops := []tree.Op{tree.CreateProvider{UUID: tree.UUID{1}, Name: "a"}}
 	var inventories []tree.InventoryOf
-	for i := range classesMax + 5 {
+	for i := range maxClasses + 5 {
 		name := fmt.Sprintf("CUSTOM_%03d", i)
 		ops = append(ops, tree.CreateResourceClass{Class: name})
 		inventories = append(inventories, inventory(name, 3, 1, 1))
 	}
-	s := furnished(t, append(ops, tree.SetInventories{Provider: tree.Ref{Name: "a"}, Inventories: inventories})...)
+	s := stateWith(t, append(ops, tree.SetInventories{Provider: tree.Ref{Name: "a"}, Inventories: inventories})...)
 	sums := sumClasses(s)
-	if len(sums) != classesMax+1 || sums[0].class != "CUSTOM_000" || sums[classesMax-1].class != fmt.Sprintf("CUSTOM_%03d", classesMax-1) {
+	if len(sums) != maxClasses+1 || sums[0].class != "CUSTOM_000" || sums[maxClasses-1].class != fmt.Sprintf("CUSTOM_%03d", maxClasses-1) {
 		t.Fatalf("%d sums: %+v", len(sums), sums)
 	}
-	if last := sums[classesMax]; last != (classSum{"other", 10, 0, 5}) {
+	if last := sums[maxClasses]; last != (classSum{"other", 10, 0, 5}) {
 		t.Errorf("other is %+v", last)
 	}
 }
 
-// The sums are made anew for another state only, and not before their time; until
-// then the old ones show with their age.
-func TestSumsRest(t *testing.T) {
+// The sums are recomputed only if the state has changed and the interval has
+// passed. Until then, the old sums are reported with their age.
+func TestClassSumsAreThrottled(t *testing.T) {
 	now := time.Unix(1000, 0)
 	c := classSums{now: func() time.Time { return now }}
 	state := func(total int64) *tree.State {
-		return furnished(t, tree.CreateProvider{UUID: tree.UUID{1}, Name: "a"},
+		return stateWith(t, tree.CreateProvider{UUID: tree.UUID{1}, Name: "a"},
 			tree.SetInventories{Provider: tree.Ref{Name: "a"}, Inventories: []tree.InventoryOf{inventory("VCPU", total, 0, 1)}})
 	}
 	first := state(1)
@@ -254,7 +255,7 @@ func TestSumsRest(t *testing.T) {
 	expect := func(s *tree.State, capacity float64, age time.Duration) {
 		t.Helper()
 		for deadline := time.Now().Add(30 * time.Second); ; {
-			sums, old, ok := c.of(s)
+			sums, old, ok := c.get(s)
 			if ok && len(sums) == 1 && sums[0].capacity == capacity && old == age {
 				return
 			}
@@ -265,12 +266,12 @@ func TestSumsRest(t *testing.T) {
 	}
 	expect(first, 1, 0)
 	now = now.Add(time.Hour)
-	expect(first, 1, 0) // it is still so
-	now = now.Add(capacityEvery / 2)
-	expect(second, 1, capacityEvery/2)
-	now = now.Add(capacityEvery)
+	expect(first, 1, 0) // the state is unchanged, so the age is 0
+	now = now.Add(minCapacityInterval / 2)
+	expect(second, 1, minCapacityInterval/2)
+	now = now.Add(minCapacityInterval)
 	expect(second, 2, 0)
 	c.took = time.Minute
-	now = now.Add(capacityShare * time.Minute / 2)
-	expect(first, 2, capacityShare*time.Minute/2) // a walk that takes long is made seldom
+	now = now.Add(capacityCooldownFactor * time.Minute / 2)
+	expect(first, 2, capacityCooldownFactor*time.Minute/2) // a slow walk runs less often
 }

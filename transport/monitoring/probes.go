@@ -9,33 +9,33 @@ import (
 	"github.com/treenode/treenode/transport/wire"
 )
 
-// Live answers that the process is alive.
+// Live returns the handler of the liveness probe, which always responds with 200.
 func Live() http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		respond(w, http.StatusOK, wire.Ready{Status: "ok"})
 	})
 }
 
-// readyMost is how long a node may take to find out whether it is ready. Probes wait for
-// a second, unless they are told otherwise.
-const readyMost = 800 * time.Millisecond
+// readyTimeout limits the readiness check. Probes time out after one second by
+// default.
+const readyTimeout = 800 * time.Millisecond
 
-// Ready answers 200 while check returns nil and 503 with its error otherwise, within a
-// second if check heeds its context. A node that is ready may still have something to
-// say: note, empty for nothing or nil.
+// Ready returns the handler of the readiness probe. It responds with 200 if check
+// returns nil, and otherwise with 503 and the error; within a second, if check
+// honors its context. If note is not nil, a 200 response includes its result.
 func Ready(check func(context.Context) error, note func() string) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		ctx, cancel := context.WithTimeout(r.Context(), readyMost)
+		ctx, cancel := context.WithTimeout(r.Context(), readyTimeout)
 		defer cancel()
 		if err := check(ctx); err != nil {
 			respond(w, http.StatusServiceUnavailable, wire.Ready{Status: "unavailable", Reason: err.Error()})
 			return
 		}
-		told := wire.Ready{Status: "ok"}
+		ready := wire.Ready{Status: "ok"}
 		if note != nil {
-			told.Reason = note()
+			ready.Reason = note()
 		}
-		respond(w, http.StatusOK, told)
+		respond(w, http.StatusOK, ready)
 	})
 }
 
@@ -43,6 +43,6 @@ func respond(w http.ResponseWriter, status int, body wire.Ready) {
 	w.Header().Set("Content-Type", "application/json")
 	w.Header().Set("Cache-Control", "no-store")
 	w.WriteHeader(status)
-	// An error here means that the prober has gone.
+	// An error here means that the client has disconnected.
 	_ = json.NewEncoder(w).Encode(body)
 }

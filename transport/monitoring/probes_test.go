@@ -20,23 +20,23 @@ import (
 	"github.com/treenode/treenode/transport/wire"
 )
 
-// source is a node that tells what it is given.
-type source struct {
+// fakeSource is a node that returns fixed values.
+type fakeSource struct {
 	status cluster.Status
 	view   *fsm.View
 	err    error
 }
 
-func (s *source) Status() cluster.Status { return s.status }
+func (s *fakeSource) Status() cluster.Status { return s.status }
 
-func (s *source) Read(_ context.Context, level cluster.Level, _ uint64) (*fsm.View, error) {
+func (s *fakeSource) Read(_ context.Context, level cluster.Level, _ uint64) (*fsm.View, error) {
 	if level != cluster.Stale {
 		return nil, errors.New("a scrape must not wait for the cluster")
 	}
 	return s.view, s.err
 }
 
-func ask(h http.Handler) (int, string) {
+func get(h http.Handler) (int, string) {
 	w := httptest.NewRecorder()
 	h.ServeHTTP(w, httptest.NewRequest("GET", "/", nil))
 	body, _ := io.ReadAll(w.Body)
@@ -56,7 +56,7 @@ func TestProbes(t *testing.T) {
 		{"ready, with a note", Ready(func(context.Context) error { return nil }, func() string { return "another cluster" }), 200, wire.Ready{Status: "ok", Reason: "another cluster"}},
 		{"not ready", Ready(func(context.Context) error { return errors.New("no leader") }, silent), 503, wire.Ready{Status: "unavailable", Reason: "no leader"}},
 	} {
-		status, body := ask(c.handler)
+		status, body := get(c.handler)
 		var got wire.Ready
 		if err := json.Unmarshal([]byte(body), &got); err != nil || status != c.status || got != c.want {
 			t.Errorf("%s: %d %s, %v", c.name, status, body, err)
@@ -75,15 +75,16 @@ func TestReadyGetsTheRequestsContext(t *testing.T) {
 	}
 }
 
-// Probes that give up after a second hear why a node is not ready.
+// A probe with a timeout of one second still gets the reason why a node is not
+// ready.
 func TestReadyWithoutALeader(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		began := time.Now()
-		status, body := ask(Ready(func(ctx context.Context) error {
+		start := time.Now()
+		status, body := get(Ready(func(ctx context.Context) error {
 			<-ctx.Done()
 			return errors.New("no leader")
 		}, nil))
-		if took := time.Since(began); status != 503 || !strings.Contains(body, "no leader") || took >= time.Second {
+		if took := time.Since(start); status != 503 || !strings.Contains(body, "no leader") || took >= time.Second {
 			t.Errorf("%d %s after %v", status, body, took)
 		}
 	})
@@ -96,7 +97,7 @@ func TestMetricsFollowTheNode(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	node := &source{
+	node := &fakeSource{
 		status: cluster.Status{State: "follower", LeaderID: "n2@b", Term: 5, Commit: 44, Applied: 43},
 		view:   &fsm.View{Index: 43, Tree: first},
 	}
@@ -113,7 +114,7 @@ func TestMetricsFollowTheNode(t *testing.T) {
 	m.Error(wire.CodeBusy)
 	expect := func(lines []string, not []string) {
 		t.Helper()
-		status, body := ask(m.Handler())
+		status, body := get(m.Handler())
 		if status != 200 {
 			t.Fatalf("status %d: %s", status, body)
 		}
