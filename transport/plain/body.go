@@ -9,33 +9,33 @@ import (
 	"time"
 )
 
-// body is what a request brings besides its head.
+// body is the body of a request.
 type body struct {
-	c      *conn
-	rest   int // bytes that the handler has not read
-	late   bool
-	cancel context.CancelFunc
+	c           *conn
+	remaining   int // bytes that the handler has not read yet
+	deadlineSet bool
+	cancel      context.CancelFunc
 }
 
 // Read implements io.Reader.
 func (b *body) Read(p []byte) (int, error) {
-	if b.rest == 0 {
+	if b.remaining == 0 {
 		return 0, io.EOF
 	}
-	p = p[:min(len(p), b.rest)]
-	if have := b.c.read; len(have) > 0 {
-		n := copy(p, have)
-		b.c.read, b.rest = have[n:], b.rest-n
+	p = p[:min(len(p), b.remaining)]
+	if buffered := b.c.unread; len(buffered) > 0 {
+		n := copy(p, buffered)
+		b.c.unread, b.remaining = buffered[n:], b.remaining-n
 		return n, nil
 	}
-	if !b.late {
-		b.late = true
+	if !b.deadlineSet {
+		b.deadlineSet = true
 		if err := b.c.SetReadDeadline(deadline(time.Now(), b.c.l.server.ReadTimeout)); err != nil {
 			return 0, err
 		}
 	}
 	n, err := b.c.Conn.Read(p)
-	if b.rest -= n; b.rest == 0 {
+	if b.remaining -= n; b.remaining == 0 {
 		b.c.watch.arm(b.cancel)
 		return n, nil
 	}
@@ -45,40 +45,41 @@ func (b *body) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// Came reports whether all of it is there, so that reading it takes no time.
-func (b *body) Came() bool { return b.rest <= len(b.c.read) }
+// Came reports whether the whole body has arrived, so that reading it will not
+// block.
+func (b *body) Came() bool { return b.remaining <= len(b.c.unread) }
 
 // Close implements io.Closer.
 func (b *body) Close() error { return nil }
 
-// discard reads what the handler left, and reports whether all has come.
+// discard reads the rest of the body, and reports whether it was complete.
 func (b *body) discard() bool {
 	_, err := io.Copy(io.Discard, b)
-	return err == nil && b.rest == 0
+	return err == nil && b.remaining == 0
 }
 
-// watch notices that a client goes while its request takes long. For all others, nobody
-// waits.
-type watch struct {
+// disconnectWatch detects a client that disconnects during a slow request. Fast
+// requests need no extra goroutine.
+type disconnectWatch struct {
 	mu     sync.Mutex
-	cancel context.CancelFunc // of the request under way, once all of it has come; nil for none
-	serial int                // of that request
-	seen   int                // the serial when look was called last
-	done   chan struct{}      // of who reads; nil for nobody
-	next   []byte             // what came instead of the end
+	cancel context.CancelFunc // cancels the current request once it has fully arrived; otherwise nil
+	serial int                // number of that request
+	seen   int                // serial at the previous poll
+	done   chan struct{}      // closed when the reading goroutine exits; nil if there is none
+	next   []byte             // the start of the next request, if the goroutine read that instead of EOF
 }
 
-// arm is called when a request has come whole.
-func (w *watch) arm(cancel context.CancelFunc) {
+// arm is called once a request has fully arrived.
+func (w *disconnectWatch) arm(cancel context.CancelFunc) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.cancel = cancel
 	w.serial++
 }
 
-// look begins to wait for the end of the connection where it was called before during
-// the same request.
-func (w *watch) look(c *conn) {
+// poll starts watching for a disconnect if the same request was already in progress
+// at the previous poll.
+func (w *disconnectWatch) poll(c *conn) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	switch {
@@ -91,7 +92,7 @@ func (w *watch) look(c *conn) {
 	}
 }
 
-func (w *watch) read(c *conn, cancel context.CancelFunc, done chan<- struct{}) {
+func (w *disconnectWatch) read(c *conn, cancel context.CancelFunc, done chan<- struct{}) {
 	defer close(done)
 	var b [1]byte
 	n, err := c.Conn.Read(b[:])
@@ -101,9 +102,9 @@ func (w *watch) read(c *conn, cancel context.CancelFunc, done chan<- struct{}) {
 	}
 }
 
-// disarm is called when the request is answered. It reports whether the connection can
-// be read from.
-func (w *watch) disarm(c *conn) bool {
+// disarm is called after the response is sent. It reports whether the connection is
+// still readable.
+func (w *disconnectWatch) disarm(c *conn) bool {
 	w.mu.Lock()
 	done := w.done
 	w.cancel, w.done = nil, nil
@@ -111,11 +112,11 @@ func (w *watch) disarm(c *conn) bool {
 	if done == nil {
 		return true
 	}
-	if c.SetReadDeadline(time.Unix(1, 0)) != nil { // now
+	if c.SetReadDeadline(time.Unix(1, 0)) != nil { // interrupt the read
 		return false
 	}
 	<-done
-	c.read = append(c.read, w.next...)
+	c.unread = append(c.unread, w.next...)
 	w.next = nil
 	return c.SetReadDeadline(deadline(time.Now(), c.l.server.IdleTimeout)) == nil
 }

@@ -14,123 +14,126 @@ import (
 )
 
 const (
-	// bufferBytes is what is read at a time, and so the longest head of a plain request.
-	bufferBytes = 4 << 10
-	// bodyBytesMax is the longest body of a plain request.
-	bodyBytesMax = 64 << 10
+	// readBufferBytes is the size of one read, and thus the longest header of a
+	// plain request.
+	readBufferBytes = 4 << 10
+	// maxBodyBytes is the longest body of a plain request.
+	maxBodyBytes = 64 << 10
 )
 
-// conn is a connection with the one goroutine that serves it.
+// conn is a connection, served by one goroutine.
 type conn struct {
 	net.Conn
 	l      *Listener
-	ctx    context.Context // of all its requests
+	ctx    context.Context // parent of its requests' contexts
 	remote string
 
-	buf  []byte
-	read []byte // what came and belongs to no request yet; a part of buf
-	// used is when the connection was opened, or its last request answered.
-	used   time.Time
-	begun  bool // it had a request
-	answer answer
-	watch  watch
+	buf    []byte
+	unread []byte // bytes received but not yet consumed; a slice of buf
+	// lastUsed is when the connection was opened or its last response was sent.
+	lastUsed time.Time
+	reused   bool // it has served a request
+	resp     response
+	watch    disconnectWatch
 
-	// phase is even while the connection is idle, odd while it has a request, and ended
-	// once it was closed for being idle.
+	// phase is even while the connection is idle and odd during a request. It is
+	// phaseClosed once closeIfIdle has closed the connection.
 	phase atomic.Uint64
 }
 
-const ended = 1 << 63
+const phaseClosed = 1 << 63
 
 func newConn(l *Listener, c net.Conn) *conn {
-	of := &conn{Conn: c, l: l, ctx: context.Background(), remote: c.RemoteAddr().String(), used: time.Now()}
+	pc := &conn{Conn: c, l: l, ctx: context.Background(), remote: c.RemoteAddr().String(), lastUsed: time.Now()}
 	if l.server.ConnContext != nil {
-		of.ctx = l.server.ConnContext(of.ctx, c)
+		pc.ctx = l.server.ConnContext(pc.ctx, c)
 	}
-	of.answer.c, of.answer.header = of, http.Header{}
-	return of
+	pc.resp.c, pc.resp.header = pc, http.Header{}
+	return pc
 }
 
-// endIfIdle closes the connection unless a request is under way.
-func (c *conn) endIfIdle() {
-	if p := c.phase.Load(); p&1 == 0 && c.phase.CompareAndSwap(p, ended) {
-		_ = c.Conn.Close() // nobody waits for an answer
+// closeIfIdle closes the connection unless a request is in progress.
+func (c *conn) closeIfIdle() {
+	if p := c.phase.Load(); p&1 == 0 && c.phase.CompareAndSwap(p, phaseClosed) {
+		_ = c.Conn.Close() // no response is pending
 	}
 }
 
-// begin is the start of a request. It fails if the connection was closed before.
-func (c *conn) begin() bool {
+// beginRequest marks the start of a request. It returns false if the connection was
+// already closed.
+func (c *conn) beginRequest() bool {
 	p := c.phase.Load()
-	return p != ended && c.phase.CompareAndSwap(p, p+1)
+	return p != phaseClosed && c.phase.CompareAndSwap(p, p+1)
 }
 
-// serve answers requests until the connection ends or has one for net/http.
+// serve handles requests until the connection closes or is handed to net/http.
 func (c *conn) serve() {
-	defer c.l.forget(c)
-	kept := false
+	defer c.l.untrack(c)
+	handedOff := false
 	defer func() {
-		if !kept { // also where a handler ends its goroutine
+		if !handedOff { // also if a handler calls runtime.Goexit
 			_ = c.Conn.Close()
 		}
 	}()
-	for c.wait() {
-		ctx, cancel := c.context()
-		r := c.request(ctx)
+	for c.awaitRequest() {
+		ctx, cancel := c.newContext()
+		r := c.readRequest(ctx)
 		if r == nil {
 			cancel()
-			kept = true
-			c.leave()
+			handedOff = true
+			c.handOff()
 			return
 		}
 		if !c.handle(r, cancel) {
 			return
 		}
-		c.used, c.begun = time.Now(), true
+		c.lastUsed, c.reused = time.Now(), true
 		c.phase.Add(1)
-		if c.l.isClosed() { // whoever closed it may have seen the request
+		if c.l.isClosed() { // Close may have skipped this connection because it was busy
 			return
 		}
 	}
 }
 
-// wait waits for a request, and reports whether one has begun to arrive.
-func (c *conn) wait() bool {
-	most := c.l.server.IdleTimeout
-	if !c.begun {
-		most = c.l.server.ReadHeaderTimeout
-		if c.SetReadDeadline(deadline(c.used, most)) != nil {
+// awaitRequest waits for the first bytes of a request, and reports whether they
+// arrived.
+func (c *conn) awaitRequest() bool {
+	timeout := c.l.server.IdleTimeout
+	if !c.reused {
+		timeout = c.l.server.ReadHeaderTimeout
+		if c.SetReadDeadline(deadline(c.lastUsed, timeout)) != nil {
 			return false
 		}
 	}
-	for c.read = c.skipLines(c.read); len(c.read) == 0; {
+	for c.unread = c.skipEmptyLines(c.unread); len(c.unread) == 0; {
 		if c.buf == nil {
-			c.buf = make([]byte, bufferBytes)
+			c.buf = make([]byte, readBufferBytes)
 		}
 		n, err := c.Conn.Read(c.buf)
-		c.read = c.skipLines(c.buf[:n])
+		c.unread = c.skipEmptyLines(c.buf[:n])
 		if n > 0 || err == nil {
 			continue
 		}
-		// The deadline may be that of an earlier request: it is set where it has passed, and
-		// not for each.
-		until := deadline(c.used, most)
+		// The deadline may be left over from an earlier request: it is renewed when
+		// it expires, not for every request.
+		until := deadline(c.lastUsed, timeout)
 		if !errors.Is(err, os.ErrDeadlineExceeded) || !until.IsZero() && !time.Now().Before(until) || c.SetReadDeadline(until) != nil {
 			return false
 		}
 	}
-	return c.begin()
+	return c.beginRequest()
 }
 
-// skipLines drops empty lines after a request (RFC 9112, 2.2): some clients end a body
-// with one, which may come by itself.
-func (c *conn) skipLines(text []byte) []byte {
-	if !c.begun {
-		return text
+// skipEmptyLines drops empty lines after a request (RFC 9112, 2.2). Some clients
+// send one after a body, possibly in a separate packet.
+func (c *conn) skipEmptyLines(b []byte) []byte {
+	if !c.reused {
+		return b
 	}
-	return bytes.TrimLeft(text, "\r\n")
+	return bytes.TrimLeft(b, "\r\n")
 }
 
-// deadline is none where there is no time-out.
+// deadline returns from plus timeout, or the zero time if there is no timeout.
 func deadline(from time.Time, timeout time.Duration) time.Time {
 	if timeout <= 0 {
 		return time.Time{}
@@ -138,85 +141,86 @@ func deadline(from time.Time, timeout time.Duration) time.Time {
 	return from.Add(timeout)
 }
 
-// context is that of the next request.
-func (c *conn) context() (context.Context, context.CancelFunc) {
-	if c.l.within > 0 {
-		return context.WithTimeout(c.ctx, c.l.within)
+// newContext returns the context for the next request.
+func (c *conn) newContext() (context.Context, context.CancelFunc) {
+	if c.l.requestTimeout > 0 {
+		return context.WithTimeout(c.ctx, c.l.requestTimeout)
 	}
 	return context.WithCancel(c.ctx)
 }
 
-// request takes the next request off the connection; nil for one that is net/http's,
-// which stays where it is.
-func (c *conn) request(ctx context.Context) *http.Request {
-	text := c.read
-	end := bytes.Index(text, []byte("\r\n\r\n"))
+// readRequest consumes the next request's header. If net/http must handle the
+// request, it consumes nothing and returns nil.
+func (c *conn) readRequest(ctx context.Context) *http.Request {
+	buf := c.unread
+	end := bytes.Index(buf, []byte("\r\n\r\n"))
 	if end < 0 {
 		return nil
 	}
-	r := parse(ctx, text[:end+2])
-	if r == nil || !c.l.takes(r) {
+	r := parse(ctx, buf[:end+2])
+	if r == nil || !c.l.accepts(r) {
 		return nil
 	}
 	r.RemoteAddr = c.remote
-	c.read = text[end+4:]
+	c.unread = buf[end+4:]
 	return r
 }
 
-// leave gives the connection to net/http, which sets its own deadlines.
-func (c *conn) leave() {
+// handOff passes the connection to net/http, which sets its own deadlines.
+func (c *conn) handOff() {
 	if c.SetDeadline(time.Time{}) != nil {
-		_ = c.Conn.Close() // it is closed already
+		_ = c.Conn.Close() // already closed
 		return
 	}
-	c.l.leave(&resumed{Conn: c.Conn, first: c.read})
+	c.l.handOff(&prefixedConn{Conn: c.Conn, prefix: c.unread})
 }
 
-// resumed is a connection of which something was read already.
-type resumed struct {
+// prefixedConn is a connection that first returns bytes that were already read from
+// it.
+type prefixedConn struct {
 	net.Conn
-	first []byte
+	prefix []byte
 }
 
 // Read implements net.Conn.
-func (r *resumed) Read(p []byte) (int, error) {
-	if len(r.first) == 0 {
+func (r *prefixedConn) Read(p []byte) (int, error) {
+	if len(r.prefix) == 0 {
 		return r.Conn.Read(p)
 	}
-	n := copy(p, r.first)
-	if r.first = r.first[n:]; len(r.first) == 0 {
-		r.first = nil
+	n := copy(p, r.prefix)
+	if r.prefix = r.prefix[n:]; len(r.prefix) == 0 {
+		r.prefix = nil
 	}
 	return n, nil
 }
 
-// NetConn is the connection below, as with tls.Conn.
-func (r *resumed) NetConn() net.Conn { return r.Conn }
+// NetConn returns the underlying connection, like tls.Conn.NetConn.
+func (r *prefixedConn) NetConn() net.Conn { return r.Conn }
 
-// handle has a request answered, ends its context, and reports whether the connection is
-// good for another.
-func (c *conn) handle(r *http.Request, cancel context.CancelFunc) (good bool) {
+// handle serves a request, cancels its context, and reports whether the connection
+// can be reused.
+func (c *conn) handle(r *http.Request, cancel context.CancelFunc) (reusable bool) {
 	defer cancel()
-	in := &body{c: c, rest: int(r.ContentLength), cancel: cancel}
+	reqBody := &body{c: c, remaining: int(r.ContentLength), cancel: cancel}
 	if r.Body = http.NoBody; r.ContentLength > 0 {
-		r.Body = in
+		r.Body = reqBody
 	}
-	if in.rest <= len(c.read) {
+	if reqBody.remaining <= len(c.unread) {
 		c.watch.arm(cancel)
 	}
 	defer func() {
-		if caught := recover(); caught != nil {
-			good = false
-			if caught != http.ErrAbortHandler { //nolint:errorlint // a panic's value, never wrapped
-				c.logf("http: panic serving %v: %v\n%s", c.remote, caught, debug.Stack())
+		if p := recover(); p != nil {
+			reusable = false
+			if p != http.ErrAbortHandler { //nolint:errorlint // a panic's value, never wrapped
+				c.logf("http: panic serving %v: %v\n%s", c.remote, p, debug.Stack())
 			}
 		}
-		good = c.watch.disarm(c) && good
+		reusable = c.watch.disarm(c) && reusable
 	}()
-	c.answer.begin()
-	c.l.server.Handler.ServeHTTP(&c.answer, r)
-	whole := in.discard() // before the answer is out, which makes the next request come
-	return c.answer.end() && whole
+	c.resp.reset()
+	c.l.server.Handler.ServeHTTP(&c.resp, r)
+	bodyComplete := reqBody.discard() // before the response, which triggers the next request
+	return c.resp.finish() && bodyComplete
 }
 
 func (c *conn) logf(format string, args ...any) {

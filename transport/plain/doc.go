@@ -1,20 +1,22 @@
-// Package plain serves what nearly all requests are, and leaves the others to
-// net/http: a request of HTTP/1.1 that comes with its whole head at once, has a body
-// of a known length or none, and asks for nothing special. net/http spends more on
-// such a request than its handler does, on a second goroutine that waits for the
-// client to go, on deadlines, and on system calls for both.
+// Package plain is a fast path for ordinary HTTP requests; it hands all others to
+// net/http. A request is "plain" if it uses HTTP/1.1, its header arrives in one
+// read, its body has a known length or is absent, and it uses no special feature.
+// On such a request, net/http spends more time than the handler does: on a second
+// goroutine that watches for a disconnect, on deadlines, and on the system calls
+// for both.
 //
-// A connection begins here. With its first request that is not plain, or that
-// Config.Takes does not want, it goes to net/http, which gets that request whole and
-// keeps the connection. So all that is unusual, and all that is wrong, is answered by
-// net/http as ever.
+// Every connection starts in this package. At its first request that is not plain,
+// or that the filter passed to Listen declines, net/http takes over the connection
+// for good, including that whole request. So net/http handles everything unusual or
+// invalid, as it always does.
 //
-// Guarantees: a handler sees the request that net/http would show it, and what it
-// writes reaches the client as net/http would send it. Its context ends with it, and
-// when the client goes while the request takes longer than goneInterval. The time-outs
-// of the http.Server hold. Close lets requests under way finish; Drain waits for them.
+// Guarantees: a handler sees the same request as under net/http, and the client
+// receives the same response. The request's context is canceled when the handler
+// returns, and when the client disconnects during a request that takes longer than
+// disconnectPollInterval. The timeouts of the http.Server apply. Close lets
+// in-flight requests finish, and Drain waits for them.
 //
-// Known limits: a ResponseWriter has no Flush and no deadlines of its own, so that
-// handlers which need them must not be wanted. A small answer may have an
-// eighth less time than http.Server.WriteTimeout.
+// Known limits: the ResponseWriter supports neither Flush nor its own deadlines, so
+// the filter must decline requests whose handlers need them. A small response may
+// get up to an eighth less time than http.Server.WriteTimeout.
 package plain

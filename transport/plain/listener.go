@@ -10,40 +10,43 @@ import (
 	"time"
 )
 
-// Listener takes connections off another listener, serves them, and gives those to
-// net/http that it leaves to it.
+// Listener accepts connections from another listener and serves their plain
+// requests. Its Accept returns the connections that net/http must take over.
 type Listener struct {
 	net.Listener
-	server *http.Server
-	takes  func(*http.Request) bool
-	within time.Duration
-	// left are connections for net/http, and failures to accept one.
-	left chan accepted
-	// retired is set when clients are to go elsewhere, closed is closed once no further
-	// connection is taken.
+	server         *http.Server
+	accepts        func(*http.Request) bool
+	requestTimeout time.Duration
+	// fallback carries connections, and accept errors, to net/http.
+	fallback chan acceptResult
+	// retired is set when clients should go elsewhere. closed is closed once no
+	// more connections are accepted.
 	retired atomic.Bool
 	closed  chan struct{}
 	once    sync.Once
 
-	running sync.WaitGroup // the goroutines of connections, and that which begins them
+	running sync.WaitGroup // the accept loop and the connections' goroutines
 	mu      sync.Mutex
 	open    map[*conn]struct{}
-	used    bool // there was a connection
+	used    bool // a connection has been accepted
 }
 
-type accepted struct {
+type acceptResult struct {
 	conn net.Conn
 	err  error
 }
 
-// Listen begins to serve what comes to l by the handler of s, as far as takes, which
-// sees no body, says true. The rest is for s.Serve, with the listener that it returns.
-// The fields of s must not change from here on. A request's context ends after the time
-// within, if that is not 0: a handler that bounds each request needs no context of its own.
-func Listen(s *http.Server, l net.Listener, within time.Duration, takes func(*http.Request) bool) *Listener {
+// Listen starts serving the plain requests that arrive on l with the handler of s,
+// if accepts returns true for them; accepts cannot read the body. Pass the returned
+// listener to s.Serve, which serves the rest. The fields of s must not change
+// afterwards.
+//
+// If requestTimeout is not 0, each request's context expires after that time, which
+// saves the handler from creating its own.
+func Listen(s *http.Server, l net.Listener, requestTimeout time.Duration, accepts func(*http.Request) bool) *Listener {
 	p := &Listener{
-		Listener: l, server: s, within: within, takes: takes,
-		left: make(chan accepted), closed: make(chan struct{}), open: map[*conn]struct{}{},
+		Listener: l, server: s, requestTimeout: requestTimeout, accepts: accepts,
+		fallback: make(chan acceptResult), closed: make(chan struct{}), open: map[*conn]struct{}{},
 	}
 	next := s.Handler
 	s.Handler = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -53,16 +56,18 @@ func Listen(s *http.Server, l net.Listener, within time.Duration, takes func(*ht
 		next.ServeHTTP(w, r)
 	})
 	p.running.Go(p.accept)
-	go p.lookForGone()
+	go p.pollDisconnects()
 	return p
 }
 
-// goodbye is how long clients are told to leave before their connections end.
-const goodbye = 250 * time.Millisecond
+// retireGrace is how long responses tell clients to disconnect before their
+// connections are closed.
+const retireGrace = 250 * time.Millisecond
 
-// Retire has each answer say that its connection ends, also those of net/http. A client that
-// keeps a connection busy so learns of it from an answer, not from a request that gets
-// none. It returns when the connections that remain are idle, or the context ends.
+// Retire adds "Connection: close" to every later response, including those of
+// net/http. A client with a busy connection thus learns of the shutdown from a
+// response, not from a failed request. Retire returns after a short grace period,
+// by which time the remaining connections are idle, or when ctx ends.
 func (l *Listener) Retire(ctx context.Context) {
 	l.retired.Store(true)
 	l.mu.Lock()
@@ -71,7 +76,7 @@ func (l *Listener) Retire(ctx context.Context) {
 	if unused {
 		return
 	}
-	timer := time.NewTimer(goodbye)
+	timer := time.NewTimer(retireGrace)
 	defer timer.Stop()
 	select {
 	case <-timer.C:
@@ -84,22 +89,22 @@ func (l *Listener) accept() {
 		c, err := l.Listener.Accept()
 		if err != nil {
 			select {
-			case l.left <- accepted{err: err}: // net/http knows how long to wait, and comes back then
+			case l.fallback <- acceptResult{err: err}: // net/http backs off before it calls Accept again
 				continue
 			case <-l.closed:
 				return
 			}
 		}
 		served := newConn(l, c)
-		if !l.keep(served) {
-			_ = c.Close() // nothing was said on it
+		if !l.track(served) {
+			_ = c.Close() // nothing was sent on it
 			return
 		}
 		l.running.Go(served.serve)
 	}
 }
 
-func (l *Listener) keep(c *conn) bool {
+func (l *Listener) track(c *conn) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.isClosed() {
@@ -109,25 +114,25 @@ func (l *Listener) keep(c *conn) bool {
 	return true
 }
 
-func (l *Listener) forget(c *conn) {
+func (l *Listener) untrack(c *conn) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	delete(l.open, c)
 }
 
-// leave gives a connection to net/http.
-func (l *Listener) leave(c net.Conn) {
+// handOff passes a connection to net/http.
+func (l *Listener) handOff(c net.Conn) {
 	select {
-	case l.left <- accepted{conn: c}:
+	case l.fallback <- acceptResult{conn: c}:
 	case <-l.closed:
-		_ = c.Close() // its request has not begun
+		_ = c.Close() // its request has not been handled
 	}
 }
 
 // Accept implements net.Listener, for net/http.
 func (l *Listener) Accept() (net.Conn, error) {
 	select {
-	case a := <-l.left:
+	case a := <-l.fallback:
 		return a.conn, a.err
 	case <-l.closed:
 		return nil, net.ErrClosed
@@ -143,8 +148,8 @@ func (l *Listener) isClosed() bool {
 	}
 }
 
-// Close implements net.Listener. Idle connections end; those with a request end when it
-// is answered.
+// Close implements net.Listener. It closes idle connections now, and busy ones
+// after their response.
 func (l *Listener) Close() error {
 	err := l.Listener.Close()
 	l.once.Do(func() {
@@ -152,14 +157,14 @@ func (l *Listener) Close() error {
 		defer l.mu.Unlock()
 		close(l.closed)
 		for c := range l.open {
-			c.endIfIdle()
+			c.closeIfIdle()
 		}
 	})
 	return err
 }
 
-// Drain waits until all requests are answered. If the context ends before, it cuts them
-// off. The listener must be closed.
+// Drain waits for all in-flight requests to finish. If ctx ends first, it closes
+// their connections. Call it after Close.
 func (l *Listener) Drain(ctx context.Context) error {
 	done := make(chan struct{})
 	go func() {
@@ -177,19 +182,19 @@ func (l *Listener) Drain(ctx context.Context) error {
 		return nil
 	}
 	for c := range l.open {
-		_ = c.Conn.Close() // whoever uses it hears of it
+		_ = c.Conn.Close() // its goroutine sees the error
 	}
 	return fmt.Errorf("%d requests were not answered: %w", len(l.open), ctx.Err())
 }
 
-// goneInterval is how often it is looked for requests that take long, whose clients may
-// have gone meanwhile.
-const goneInterval = 250 * time.Millisecond
+// disconnectPollInterval is how often connections are checked for slow requests,
+// whose clients may have disconnected.
+const disconnectPollInterval = 250 * time.Millisecond
 
-// lookForGone begins to wait for the end of connections whose request is under way for
-// goneInterval or longer.
-func (l *Listener) lookForGone() {
-	tick := time.NewTicker(goneInterval)
+// pollDisconnects starts watching connections whose request has been running for at
+// least disconnectPollInterval.
+func (l *Listener) pollDisconnects() {
+	tick := time.NewTicker(disconnectPollInterval)
 	defer tick.Stop()
 	for {
 		select {
@@ -199,7 +204,7 @@ func (l *Listener) lookForGone() {
 		}
 		l.mu.Lock()
 		for c := range l.open {
-			c.watch.look(c)
+			c.watch.poll(c)
 		}
 		l.mu.Unlock()
 	}

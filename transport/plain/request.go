@@ -9,29 +9,29 @@ import (
 	"strings"
 )
 
-// methods are those of plain requests.
+// methods are the methods that a plain request may have.
 var methods = map[string]string{
 	http.MethodGet: http.MethodGet, http.MethodPut: http.MethodPut, http.MethodPost: http.MethodPost,
 	http.MethodDelete: http.MethodDelete, http.MethodPatch: http.MethodPatch,
 }
 
-// parse reads a head without the empty line at its end. It returns nil for one that is
-// not plain: whoever knows more has to read it, and say what is wrong with it.
-func parse(ctx context.Context, head []byte) *http.Request {
-	first, rest, _ := strings.Cut(string(head), "\r\n")
+// parse parses a request header without its final empty line. It returns nil if the
+// request is not plain; net/http then parses it and reports any error.
+func parse(ctx context.Context, header []byte) *http.Request {
+	first, rest, _ := strings.Cut(string(header), "\r\n")
 	name, line, _ := strings.Cut(first, " ")
 	target, version, _ := strings.Cut(line, " ")
 	method := methods[name]
 	if method == "" || version != "HTTP/1.1" || !strings.HasPrefix(target, "/") {
 		return nil
 	}
-	target = strings.Clone(target) // what is kept of it must not keep the whole head
-	at, err := url.ParseRequestURI(target)
+	target = strings.Clone(target) // so that retaining the URL does not retain the whole header
+	u, err := url.ParseRequestURI(target)
 	if err != nil {
 		return nil
 	}
 	r := (&http.Request{
-		Method: method, URL: at, RequestURI: target, Proto: version, ProtoMajor: 1, ProtoMinor: 1,
+		Method: method, URL: u, RequestURI: target, Proto: version, ProtoMajor: 1, ProtoMinor: 1,
 	}).WithContext(ctx)
 	if !readHeaders(r, rest) {
 		return nil
@@ -39,16 +39,16 @@ func parse(ctx context.Context, head []byte) *http.Request {
 	return r
 }
 
-// readHeaders reports whether all headers are plain.
-func readHeaders(r *http.Request, text string) bool {
-	count := strings.Count(text, "\n")
+// readHeaders parses the header fields into r, and reports whether all are plain.
+func readHeaders(r *http.Request, s string) bool {
+	count := strings.Count(s, "\n")
 	r.Header = make(http.Header, count)
-	values := make([]string, count) // of all headers, as most have one
-	for text != "" {
+	values := make([]string, count) // one backing array for all fields, since most have one value
+	for s != "" {
 		var line string
-		line, text, _ = strings.Cut(text, "\r\n")
+		line, s, _ = strings.Cut(s, "\r\n")
 		name, value, found := strings.Cut(line, ":")
-		if !found || !isName(name) || !isValue(value) {
+		if !found || !isHeaderName(name) || !isHeaderValue(value) {
 			return false
 		}
 		name, value = textproto.CanonicalMIMEHeaderKey(name), textproto.TrimString(value)
@@ -61,10 +61,10 @@ func readHeaders(r *http.Request, text string) bool {
 			continue
 		case "Content-Length":
 			n, err := strconv.ParseUint(value, 10, 31)
-			if err != nil || n > bodyBytesMax || r.Header[name] != nil {
+			if err != nil || n > maxBodyBytes || r.Header[name] != nil {
 				return false
 			}
-			r.ContentLength = int64(n) // it has 31 bits
+			r.ContentLength = int64(n) // parsed as 31 bits
 		case "Connection":
 			if !strings.EqualFold(value, "keep-alive") {
 				return false
@@ -82,30 +82,31 @@ func readHeaders(r *http.Request, text string) bool {
 	return r.Host != ""
 }
 
-// isName and the others are stricter than HTTP: what they refuse is left to net/http.
-func isName(text string) bool {
-	for i := range len(text) {
-		if c := text[i]; c != '-' && c != '_' && (c < '0' || c > '9') && (c|0x20 < 'a' || c|0x20 > 'z') {
+// isHeaderName, isHeaderValue and isHost are stricter than HTTP; net/http handles
+// whatever they reject.
+func isHeaderName(s string) bool {
+	for i := range len(s) {
+		if c := s[i]; c != '-' && c != '_' && (c < '0' || c > '9') && (c|0x20 < 'a' || c|0x20 > 'z') {
 			return false
 		}
 	}
-	return text != ""
+	return s != ""
 }
 
-func isValue(text string) bool {
-	for i := range len(text) {
-		if c := text[i]; c < ' ' && c != '\t' || c >= 0x7f {
+func isHeaderValue(s string) bool {
+	for i := range len(s) {
+		if c := s[i]; c < ' ' && c != '\t' || c >= 0x7f {
 			return false
 		}
 	}
 	return true
 }
 
-func isHost(text string) bool {
-	for i := range len(text) {
-		if c := text[i]; c != '-' && c != '.' && c != ':' && c != '[' && c != ']' && (c < '0' || c > '9') && (c|0x20 < 'a' || c|0x20 > 'z') {
+func isHost(s string) bool {
+	for i := range len(s) {
+		if c := s[i]; c != '-' && c != '.' && c != ':' && c != '[' && c != ']' && (c < '0' || c > '9') && (c|0x20 < 'a' || c|0x20 > 'z') {
 			return false
 		}
 	}
-	return text != ""
+	return s != ""
 }

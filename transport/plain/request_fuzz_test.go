@@ -9,10 +9,10 @@ import (
 	"testing"
 )
 
-// What counts as plain is understood as net/http understands it: where one of them saw the
-// end of a request elsewhere, a client's text could pass for a request of its own.
+// A plain request is parsed exactly as net/http parses it. If the two disagreed on
+// where a request ends, body data could be mistaken for a separate request.
 func FuzzParse(f *testing.F) {
-	for _, head := range []string{
+	for _, header := range []string{
 		"GET /resource_providers?name=a%20b HTTP/1.1\r\nHost: h:80\r\nAccept: */*\r\n\r\n",
 		"PUT /allocations/1 HTTP/1.1\r\nhost: h\r\ncontent-length: 3\r\nX-A: 1\r\nx-a: 2\r\n\r\nabc",
 		"POST //a HTTP/1.1\r\nHost: [::1]:80\r\nConnection: keep-alive\r\nContent-Length: 0\r\n\r\n",
@@ -20,18 +20,18 @@ func FuzzParse(f *testing.F) {
 		"GET /a HTTP/1.1\r\nHost: h\r\nContent-Length: 1\r\nContent-Length: 1\r\n\r\na",
 		"GET /a HTTP/1.1\nHost: h\r\nA: b\r\n c\r\n\r\n",
 	} {
-		f.Add([]byte(head))
+		f.Add([]byte(header))
 	}
-	f.Fuzz(func(t *testing.T, text []byte) {
-		end := bytes.Index(text, []byte("\r\n\r\n"))
+	f.Fuzz(func(t *testing.T, data []byte) {
+		end := bytes.Index(data, []byte("\r\n\r\n"))
 		if end < 0 {
 			return
 		}
-		got := parse(t.Context(), text[:end+2])
+		got := parse(t.Context(), data[:end+2])
 		if got == nil {
 			return
 		}
-		rest := bufio.NewReaderSize(bytes.NewReader(text), 2*len(text)+16)
+		rest := bufio.NewReaderSize(bytes.NewReader(data), 2*len(data)+16)
 		want, err := http.ReadRequest(rest)
 		if err != nil {
 			t.Fatalf("net/http refuses it: %v", err)
@@ -42,7 +42,7 @@ func FuzzParse(f *testing.F) {
 			t.Fatalf("it is read as\n%+v\nby net/http as\n%+v", got, want)
 		}
 		body, err := io.ReadAll(io.LimitReader(want.Body, 1<<20))
-		left := text[end+4:]
+		left := data[end+4:]
 		if whole := int64(len(left)) >= got.ContentLength; whole != (err == nil) || whole && !bytes.Equal(body, left[:got.ContentLength]) {
 			t.Fatalf("a body of %d of the %d bytes that follow is read by net/http as %q, %v", got.ContentLength, len(left), body, err)
 		}

@@ -9,60 +9,63 @@ import (
 )
 
 const (
-	// heldBytes is up to which length an answer is held until its handler is done, so that
-	// its length is known.
-	heldBytes = 2 << 10
-	// joinedBytes is up to which length a part of an answer is copied behind the head, to
-	// have both in one write.
-	joinedBytes = 64 << 10
-	// outBytesKept is the memory for answers that an idle connection keeps.
-	outBytesKept = 8 << 10
-	// writeSlack is the part of http.Server.WriteTimeout that a small answer may lack, so
-	// that one deadline is good for many.
-	writeSlack = 8
+	// maxBufferedBytes is the largest body that is buffered until the handler
+	// returns, so that it can be sent with a Content-Length.
+	maxBufferedBytes = 2 << 10
+	// maxCoalescedBytes is the largest piece of a body that is copied after the
+	// header, to send both in one write.
+	maxCoalescedBytes = 64 << 10
+	// maxIdleBufferBytes is the largest output buffer that an idle connection
+	// retains.
+	maxIdleBufferBytes = 8 << 10
+	// A small response may reuse an earlier write deadline that is short by up to
+	// 1/writeSlackDivisor of http.Server.WriteTimeout, which saves setting one each
+	// time.
+	writeSlackDivisor = 8
 )
 
-// framing is how a client knows where an answer ends.
+// framing is how the end of a response body is signaled to the client.
 type framing int
 
 const (
-	undecided framing = iota
-	bodiless
-	counted // by its length
-	chunked
+	framingUnknown framing = iota
+	framingNoBody
+	framingLength // Content-Length
+	framingChunked
 )
 
-// answer is the http.ResponseWriter of a connection, for one request after the other.
-type answer struct {
-	c      *conn
-	header http.Header
-	began  time.Time
-	until  time.Time // the deadline for writing
-	status int       // 0 before WriteHeader
-	framed framing
-	length int64 // of a body that is counted
-	body   int64 // written by the handler
-	headed bool  // the head is in out, or sent
-	held   []byte
-	out    []byte // to be written to the connection
-	last   bool   // the connection ends with this answer
-	err    error  // of writing
+// response is the http.ResponseWriter of a connection. It is reused for each
+// request.
+type response struct {
+	c             *conn
+	header        http.Header
+	start         time.Time
+	writeDeadline time.Time // as last set on the connection
+	status        int       // 0 before WriteHeader
+	framing       framing
+	length        int64 // Content-Length, with framingLength
+	written       int64 // body bytes that the handler has written
+	headerDone    bool  // the header is complete in out, or already sent
+	buffered      []byte
+	out           []byte // pending output
+	closeAfter    bool   // close the connection after this response
+	err           error  // first write error
 
-	second int64 // that date is of
-	date   []byte
+	dateSecond int64 // the Unix time that date was formatted for
+	date       []byte
 }
 
-// begin makes the answer that to another request.
-func (a *answer) begin() {
+// reset prepares the response for the next request.
+func (a *response) reset() {
 	clear(a.header)
-	*a = answer{c: a.c, header: a.header, until: a.until, held: a.held[:0], out: a.out[:0], second: a.second, date: a.date, began: time.Now()}
+	*a = response{c: a.c, header: a.header, writeDeadline: a.writeDeadline, buffered: a.buffered[:0], out: a.out[:0], dateSecond: a.dateSecond, date: a.date, start: time.Now()}
 }
 
 // Header implements http.ResponseWriter.
-func (a *answer) Header() http.Header { return a.header }
+func (a *response) Header() http.Header { return a.header }
 
 // WriteHeader implements http.ResponseWriter.
-func (a *answer) WriteHeader(status int) {
+func (a *response) WriteHeader(status int) {
 	if a.status != 0 || status < http.StatusOK {
 		return
 	}
@@ -70,8 +73,8 @@ func (a *answer) WriteHeader(status int) {
 	a.out = append(a.out, "HTTP/1.1 "...)
 	a.out = strconv.AppendInt(a.out, int64(status), 10)
 	a.out = append(append(append(a.out, ' '), http.StatusText(status)...), "\r\n"...)
-	var few [16]string
-	names := few[:0]
+	var stack [16]string
+	names := stack[:0]
 	for name := range a.header {
 		names = append(names, name)
 	}
@@ -79,29 +82,29 @@ func (a *answer) WriteHeader(status int) {
 	for _, name := range names {
 		a.addHeader(name, a.header[name])
 	}
-	if a.c.l.isClosed() && !a.last {
-		a.last = true
+	if a.c.l.isClosed() && !a.closeAfter {
+		a.closeAfter = true
 		a.out = append(a.out, "Connection: close\r\n"...)
 	}
 	if a.header["Date"] == nil {
 		a.addDate()
 	}
 	if status == http.StatusNoContent || status == http.StatusNotModified {
-		a.framed = bodiless
+		a.framing = framingNoBody
 	}
 }
 
-func (a *answer) addHeader(name string, values []string) {
+func (a *response) addHeader(name string, values []string) {
 	for _, value := range values {
 		switch name {
 		case "Connection":
-			a.last = a.last || strings.EqualFold(value, "close")
+			a.closeAfter = a.closeAfter || strings.EqualFold(value, "close")
 		case "Content-Length":
 			n, err := strconv.ParseInt(value, 10, 64)
 			if err != nil || n < 0 {
-				continue // as if it were not there
+				continue // omit an invalid header
 			}
-			a.framed, a.length = counted, n
+			a.framing, a.length = framingLength, n
 		case "Transfer-Encoding":
 			continue
 		}
@@ -113,103 +116,103 @@ func (a *answer) addHeader(name string, values []string) {
 	}
 }
 
-func (a *answer) addDate() {
-	if now := a.began.Unix(); a.second != now || a.date == nil {
-		a.second = now
-		a.date = append(a.began.UTC().AppendFormat(append(a.date[:0], "Date: "...), http.TimeFormat), "\r\n"...)
+func (a *response) addDate() {
+	if now := a.start.Unix(); a.dateSecond != now || a.date == nil {
+		a.dateSecond = now
+		a.date = append(a.start.UTC().AppendFormat(append(a.date[:0], "Date: "...), http.TimeFormat), "\r\n"...)
 	}
 	a.out = append(a.out, a.date...)
 }
 
-// endHead ends the head, once the first bytes of the body are known, and how long it is
-// or that this is not known yet.
-func (a *answer) endHead(first []byte, length int64) {
-	if a.headed {
+// finishHeader completes the header, given the first bytes of the body and its
+// length, which is negative if unknown.
+func (a *response) finishHeader(first []byte, length int64) {
+	if a.headerDone {
 		return
 	}
-	a.headed = true
-	if a.framed == undecided {
-		if a.framed, a.length = counted, length; length < 0 {
-			a.framed = chunked
+	a.headerDone = true
+	if a.framing == framingUnknown {
+		if a.framing, a.length = framingLength, length; length < 0 {
+			a.framing = framingChunked
 			a.out = append(a.out, "Transfer-Encoding: chunked\r\n"...)
 		} else {
 			a.out = append(strconv.AppendInt(append(a.out, "Content-Length: "...), length, 10), "\r\n"...)
 		}
 	}
-	if _, typed := a.header["Content-Type"]; !typed && len(first) > 0 && a.header["Content-Encoding"] == nil {
+	if _, hasType := a.header["Content-Type"]; !hasType && len(first) > 0 && a.header["Content-Encoding"] == nil {
 		a.out = append(append(append(a.out, "Content-Type: "...), http.DetectContentType(first)...), "\r\n"...)
 	}
 	a.out = append(a.out, "\r\n"...)
 }
 
 // Write implements http.ResponseWriter.
-func (a *answer) Write(p []byte) (int, error) {
+func (a *response) Write(p []byte) (int, error) {
 	if a.status == 0 {
 		a.WriteHeader(http.StatusOK)
 	}
 	if len(p) == 0 {
 		return 0, nil
 	}
-	a.body += int64(len(p)) // also what is refused, so that no answer follows this one
+	a.written += int64(len(p)) // count rejected bytes too, so that the connection is not reused
 	switch {
-	case a.framed == bodiless:
+	case a.framing == framingNoBody:
 		return 0, http.ErrBodyNotAllowed
-	case a.framed == counted && a.body > a.length:
+	case a.framing == framingLength && a.written > a.length:
 		return 0, http.ErrContentLength
 	case a.err != nil:
 		return 0, a.err
 	}
-	if len(a.held)+len(p) <= heldBytes {
-		a.held = append(a.held, p...)
+	if len(a.buffered)+len(p) <= maxBufferedBytes {
+		a.buffered = append(a.buffered, p...)
 		return len(p), nil
 	}
-	if len(a.held) > 0 {
-		a.endHead(a.held, -1)
-		a.add(a.held)
-		a.held = a.held[:0]
+	if len(a.buffered) > 0 {
+		a.finishHeader(a.buffered, -1)
+		a.appendBody(a.buffered)
+		a.buffered = a.buffered[:0]
 	}
-	a.endHead(p, -1)
-	a.add(p)
-	if len(a.out) >= outBytesKept {
+	a.finishHeader(p, -1)
+	a.appendBody(p)
+	if len(a.out) >= maxIdleBufferBytes {
 		a.flush()
 	}
 	return len(p), a.err
 }
 
-// add puts a piece of the body behind what is to be written, or writes both where it is
-// long.
-func (a *answer) add(p []byte) {
-	if a.framed == chunked {
+// appendBody adds a piece of the body to the pending output. A large piece is
+// written directly, after that output.
+func (a *response) appendBody(p []byte) {
+	if a.framing == framingChunked {
 		a.out = append(strconv.AppendInt(a.out, int64(len(p)), 16), "\r\n"...)
 	}
-	if len(p) > joinedBytes {
+	if len(p) > maxCoalescedBytes {
 		a.flush()
 		a.send(p)
 	} else {
 		a.out = append(a.out, p...)
 	}
-	if a.framed == chunked {
+	if a.framing == framingChunked {
 		a.out = append(a.out, "\r\n"...)
 	}
 }
 
-func (a *answer) flush() {
+func (a *response) flush() {
 	a.send(a.out)
 	a.out = a.out[:0]
 }
 
-func (a *answer) send(p []byte) {
+func (a *response) send(p []byte) {
 	if a.err != nil || len(p) == 0 {
 		return
 	}
-	if most := a.c.l.server.WriteTimeout; most > 0 {
-		due := a.began.Add(most)
-		least := due
-		if len(p) <= joinedBytes {
-			least = due.Add(-most / writeSlack)
+	if timeout := a.c.l.server.WriteTimeout; timeout > 0 {
+		due := a.start.Add(timeout)
+		earliest := due
+		if len(p) <= maxCoalescedBytes {
+			earliest = due.Add(-timeout / writeSlackDivisor)
 		}
-		if a.until.Before(least) {
-			a.until = due
+		if a.writeDeadline.Before(earliest) {
+			a.writeDeadline = due
 			if a.err = a.c.SetWriteDeadline(due); a.err != nil {
 				return
 			}
@@ -218,21 +221,22 @@ func (a *answer) send(p []byte) {
 	_, a.err = a.c.Conn.Write(p)
 }
 
-// end sends what is left, and reports whether another answer may follow.
-func (a *answer) end() bool {
+// finish sends the rest of the response, and reports whether the connection can be
+// reused.
+func (a *response) finish() bool {
 	if a.status == 0 {
 		a.WriteHeader(http.StatusOK)
 	}
-	a.endHead(a.held, int64(len(a.held)))
-	if len(a.held) > 0 {
-		a.add(a.held)
+	a.finishHeader(a.buffered, int64(len(a.buffered)))
+	if len(a.buffered) > 0 {
+		a.appendBody(a.buffered)
 	}
-	if a.framed == chunked {
+	if a.framing == framingChunked {
 		a.out = append(a.out, "0\r\n\r\n"...)
 	}
 	a.flush()
-	if cap(a.out) > outBytesKept {
+	if cap(a.out) > maxIdleBufferBytes {
 		a.out = nil
 	}
-	return a.err == nil && !a.last && (a.framed != counted || a.body == a.length)
+	return a.err == nil && !a.closeAfter && (a.framing != framingLength || a.written == a.length)
 }

@@ -10,8 +10,8 @@ import (
 	"time"
 )
 
-// The context of a request ends after the time that it is given.
-func TestWithin(t *testing.T) {
+// A request's context expires after the configured timeout.
+func TestRequestTimeout(t *testing.T) {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
