@@ -11,11 +11,15 @@ import (
 
 	"github.com/treenode/treenode/client/clienttest"
 	"github.com/treenode/treenode/cluster/clustertest"
+	"github.com/treenode/treenode/cmd/treenode/internal/job"
 )
 
 var update = flag.Bool("update", false, "rewrite the golden files")
 
 func TestMain(m *testing.M) {
+	if job.IsSupervisor() {
+		os.Exit(Main(os.Args[1:], os.Stdin, os.Stdout, os.Stderr))
+	}
 	// What agents tell their machine stays with the tests.
 	dir, err := os.MkdirTemp("", "run")
 	if err == nil {
@@ -33,7 +37,11 @@ func TestMain(m *testing.M) {
 func run(t *testing.T, in string, args ...string) (stdout, stderr string, code int) {
 	t.Helper()
 	var out, errs bytes.Buffer
-	code = Main(args, strings.NewReader(in), &out, &errs)
+	if len(args) > 0 && args[0] == "run" {
+		code = runJob(t, &out, &errs, args...)
+	} else {
+		code = Main(args, strings.NewReader(in), &out, &errs)
+	}
 	return out.String(), errs.String(), code
 }
 

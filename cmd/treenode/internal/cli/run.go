@@ -1,10 +1,11 @@
 package cli
 
 import (
+	"context"
 	"errors"
 	"fmt"
-	"io"
 	"os"
+	"os/exec"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -17,9 +18,9 @@ import (
 // can't be started are job's.
 const (
 	exitNoRoom  = 122
-	exitLost    = 123
-	exitTimeOut = 124 // as that of timeout
-	exitRun     = 125 // anything else
+	exitLost    = job.CodeLost
+	exitTimeOut = job.CodeExpired
+	exitRun     = job.CodeFailed // anything else
 )
 
 // defaultGrace is the time between SIGTERM and SIGKILL.
@@ -32,25 +33,29 @@ func (e *commandEnded) Error() string { return fmt.Sprintf("the command ended wi
 
 func newRun() *cobra.Command {
 	var o claimFlags
+	var grace time.Duration
 	cmd := &cobra.Command{
 		Use:   "run [flags] -- COMMAND [ARGUMENT]...",
 		Short: "Wait for GPUs, run a command with them, and release them",
 		Long: claimHelp + "\n\n" +
+			"Signals, the terminal and job control work as without \"treenode run\". The job is the command and all its\n" +
+			"descendants: when the command ends or is stopped, the rest get SIGTERM, and SIGKILL after --grace. The claim\n" +
+			"lasts until the last one has exited.\n\n" +
 			"Exit codes: that of the command, or 128 and the number of the signal that ended it; 122 no room in time,\n" +
 			"123 the claim was lost, 124 --for was over, 125 anything else, 126 the command can't be run, 127 there is\n" +
 			"no such command.",
 		Example: runExamples,
 		Args:    cobra.MinimumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			s, err := connect(cmd)
-			if err != nil {
-				return err
+			if !job.IsSupervisor() {
+				// Package job does this at start-up, unless flags come before "run".
+				return &commandEnded{job.Front(os.Args[1:])}
 			}
-			defer s.Close()
-			return s.run(o, args)
+			return supervise(cmd, o, job.Command{Args: args, Grace: grace})
 		},
 	}
 	o.add(cmd)
+	cmd.Flags().DurationVar(&grace, "grace", defaultGrace, "time between SIGTERM and SIGKILL when the job is stopped; a lost claim allows at most a twelfth of --lease")
 	cmd.Flags().SetInterspersed(false) // what follows the command is the command's
 	return clientFlags(cmd)
 }
@@ -72,84 +77,57 @@ func (s *session) say(format string, args ...any) {
 	fmt.Fprintln(s.cmd.ErrOrStderr(), "treenode:", draw.Printable(fmt.Sprintf(format, args...)))
 }
 
-// run claims, runs the command, and releases.
-func (s *session) run(o claimFlags, args []string) error {
-	signals := relay(s.cmd.Context())
-	defer signals.close()
-	claim, err := s.acquire(signals.waiting, o)
+// supervise claims, runs the job, and releases. It runs in the supervisor process.
+func supervise(cmd *cobra.Command, flags claimFlags, command job.Command) error {
+	if command.Grace < 0 {
+		return usage("--grace: %v is below 0", command.Grace)
+	}
+	supervisor, waiting := job.Supervise(cmd.Context())
+	defer supervisor.Close()
+	cmd.SetContext(waiting)
+	cmd.SetErr(supervisor.Stderr())
+	s, err := connect(cmd)
 	if err != nil {
-		return signals.or(err)
+		return startFailure(waiting, err)
+	}
+	defer s.Close()
+	claim, err := s.acquire(waiting, flags)
+	if err != nil {
+		return startFailure(waiting, err)
 	}
 	defer claim.Release()
 
-	in, _ := s.cmd.InOrStdin().(*os.File)
-	out, outEnd, err := fileFor(s.cmd.OutOrStdout())
-	if err != nil {
-		return err
+	command.Env = (&exec.Cmd{Env: claim.Env()}).Environ() // the last value of a variable counts
+	result, err := supervisor.Run(command, printableClaim{claim})
+	switch {
+	case err != nil:
+		return startFailure(waiting, err)
+	case result.Cause == job.Lost:
+		return &codeError{result.Code, errors.New("the claim was lost, and the command was stopped")}
+	case result.Cause == job.Expired:
+		return &codeError{result.Code, errors.New("the command was stopped when its time was over")}
 	}
-	defer outEnd()
-	errs, own := out, s.cmd.ErrOrStderr()
-	if own != s.cmd.OutOrStdout() {
-		var errsEnd func()
-		if errs, errsEnd, err = fileFor(own); err != nil {
-			return err
-		}
-		defer errsEnd()
-	}
-	s.cmd.SetErr(errs) // one way for what both say
-	defer s.cmd.SetErr(own)
-	j, err := job.Start(args, claim.Env(), in, out, errs)
-	var not *job.StartError
-	if errors.As(err, &not) {
-		return &codeError{not.Code, err}
-	} else if err != nil {
-		return err
-	}
-	signals.to(j)
-	claim.Started()
-	return s.watchOver(j, claim)
+	return &commandEnded{result.Code}
 }
 
-// watchOver returns when the command has ended, by itself or not.
-func (s *session) watchOver(j *job.Job, claim *jobClaim) error {
-	select {
-	case <-j.Done():
-	case <-claim.Lost():
-		select {
-		case <-j.Done(): // both at once: it has ended by itself
-		default:
-			s.say("stopping the command: %s", claim.LostReason())
-			j.Stop(claim.LostGrace())
-			return &codeError{exitLost, errors.New("the claim was lost, and the command was stopped")}
-		}
-	case <-claim.Expired():
-		s.say("stopping the command: %s", claim.ExpiredReason())
-		j.Stop(defaultGrace)
-		return &codeError{exitTimeOut, errors.New("the command was stopped when its time was over")}
+// startFailure returns the error, with its exit code, for a command that was not started.
+func startFailure(waiting context.Context, err error) error {
+	var signaled *job.SignalError
+	var notStarted *job.StartError
+	switch cause := context.Cause(waiting); {
+	case errors.As(cause, &signaled):
+		return &codeError{job.CodeSignal + int(signaled.Signal), signaled}
+	case cause != nil:
+		return cause
+	case errors.As(err, &notStarted):
+		return &codeError{notStarted.Code, err}
 	}
-	if j.Code() == 0 {
-		return nil
-	}
-	return &commandEnded{j.Code()}
+	return err
 }
 
-// fileFor is a file for the command's output, and what ends it.
-func fileFor(w io.Writer) (*os.File, func(), error) {
-	if f, ok := beneath(w).(*os.File); ok {
-		return f, func() {}, nil
-	}
-	r, f, err := os.Pipe()
-	if err != nil {
-		return nil, nil, err
-	}
-	copied := make(chan struct{})
-	go func() {
-		defer close(copied)
-		_, _ = io.Copy(w, r) // of a program that runs this one in itself
-	}()
-	return f, func() {
-		_ = f.Close()
-		<-copied
-		_ = r.Close()
-	}, nil
-}
+// printableClaim escapes a claim's reasons, which can quote other users.
+type printableClaim struct{ *jobClaim }
+
+func (c printableClaim) LostReason() string { return draw.Printable(c.jobClaim.LostReason()) }
+
+func (c printableClaim) ExpiredReason() string { return draw.Printable(c.jobClaim.ExpiredReason()) }

@@ -1,10 +1,34 @@
-// Package job runs one command that must not outlive its permission.
+// Package job runs the command of "treenode run". It follows two rules:
 //
-// Guarantees: the command has a process group of its own, and the terminal, if this process
-// has it. It's killed when this process ends, however that ends. Stop ends the whole group:
-// SIGTERM, then SIGKILL. What the command leaves behind is reaped where this process is the
-// first of a container.
+//  1. A shell line behaves the same with and without "treenode run".
+//  2. A job is all its descendants. It is over only when the last one has exited.
 //
-// Known limits: a process that the command moved to another group gets no signals, and goes
-// on.
+// If they conflict, the second wins: a daemon that the command starts ends with the job.
+//
+// # Processes
+//
+//	front       The process that the caller started. It stands in for the command: it forwards
+//	│           signals, stops when the command stops, and exits with the command's status.
+//	├ sentinel  Reports the signals that it receives. A signal to the process group has already
+//	│           reached the command, and one to the front alone has not. Go cannot tell them
+//	│           apart, but only the first kind reaches the sentinel.
+//	└ supervisor  Runs the command line: claims, starts the command, reaps, and releases.
+//	  └ command
+//
+// All start in the caller's process group, and nobody changes the terminal's foreground group.
+// The supervisor moves to a session of its own once the command has started, so nothing aimed at
+// the shell's job stops its renewals. A group of its own would not do: it would keep the job's
+// group from being orphaned, and a suspended job would outlive its shell.
+//
+// The sentinel and the supervisor are re-executions of the program. Each has a socket pair to the
+// front, on which end of file means that the other side has died. The front and the supervisor
+// are both child subreapers and both hold the locks, so either can end the job without the other.
+//
+// # Start-up
+//
+// The front and the sentinel branch off in this package's init function and never reach main. Go
+// initializes a package as soon as its imports are ready, so this one imports only packages that
+// are ready early: not fmt, strings, os/exec or golang.org/x/sys/unix. A test checks the order.
+//
+// Only Linux has what the package needs. docs/run.md lists what a job can escape.
 package job

@@ -1,0 +1,80 @@
+package job
+
+import (
+	"bytes"
+	"errors"
+	"os"
+	"syscall"
+)
+
+const (
+	// defaultPath is searched if PATH is not set.
+	defaultPath = "/usr/local/bin:/usr/bin:/bin"
+	// scriptProbeBytes is how much of a file is read to tell a script from a foreign binary.
+	scriptProbeBytes = 80
+)
+
+var errNotFound = errors.New("executable file not found in $PATH")
+
+// startCommand starts a command as a shell would, and returns its PID. Unlike os/exec, it runs
+// scripts without "#!" and programs that PATH finds in the current directory. The command
+// inherits every descriptor without close-on-exec, and is killed if the calling thread exits.
+func startCommand(args, env []string) (int, error) {
+	path, found := lookPath(args[0])
+	if !found {
+		return 0, &StartError{CodeNotFound, args[0], errNotFound}
+	}
+	attr := &syscall.ProcAttr{Env: env, Files: []uintptr{0, 1, 2}, Sys: &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}}
+	pid, err := syscall.ForkExec(path, args, attr)
+	if errors.Is(err, syscall.ENOEXEC) && isScript(path) {
+		pid, err = syscall.ForkExec("/bin/sh", append([]string{"sh", "--", path}, args[1:]...), attr)
+	}
+	switch {
+	case errors.Is(err, syscall.ENOENT):
+		return 0, &StartError{CodeNotFound, args[0], err}
+	case err != nil:
+		return 0, &StartError{CodeNotRunnable, args[0], err}
+	}
+	return pid, nil
+}
+
+// lookPath returns the first executable file of that name in PATH or, failing that, the first file.
+func lookPath(name string) (path string, found bool) {
+	if bytes.ContainsRune([]byte(name), '/') {
+		return name, true
+	}
+	dirs, set := os.LookupEnv("PATH")
+	if !set {
+		dirs = defaultPath
+	}
+	const executable = 1 // X_OK
+	for dir := range bytes.SplitSeq([]byte(dirs), []byte(":")) {
+		candidate := string(dir) + "/" + name
+		if len(dir) == 0 {
+			candidate = "./" + name
+		}
+		if info, err := os.Stat(candidate); err != nil || info.IsDir() { //nolint:gosec // the user's own PATH
+			continue
+		}
+		if syscall.Access(candidate, executable) == nil {
+			return candidate, true
+		}
+		if path == "" {
+			path = candidate
+		}
+	}
+	return path, path != ""
+}
+
+// isScript reports whether the first line of a file is text.
+func isScript(path string) bool {
+	f, err := os.Open(path) //nolint:gosec // the command that the user named
+	if err != nil {
+		return false
+	}
+	defer f.Close() //nolint:errcheck // it was only read
+	head := make([]byte, scriptProbeBytes)
+	n, _ := f.Read(head) // an empty file is a script
+	line, _, _ := bytes.Cut(head[:n], []byte("\n"))
+	return bytes.IndexByte(line, 0) < 0
+}

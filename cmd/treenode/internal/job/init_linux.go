@@ -1,0 +1,77 @@
+package job
+
+import (
+	"os"
+	"strconv"
+	"syscall"
+)
+
+// Names of the helper processes, as ps shows them. They do not contain "treenode", so that
+// "pkill treenode" reaches only the front: the sentinel would take its signal for one to the
+// group, and the supervisor must survive to end the job.
+const (
+	supervisorName = "tn-supervisor"
+	sentinelName   = "tn-sentinel"
+)
+
+// frontLink is the link to the front if this process is a supervisor.
+var frontLink *link
+
+// IsSupervisor reports whether this process is the supervisor of a job. If so, os.Args holds the
+// front's arguments.
+func IsSupervisor() bool { return frontLink != nil }
+
+func init() {
+	recordIgnoredSignals()
+	if len(os.Args) < 2 {
+		return
+	}
+	switch name := os.Args[0]; {
+	case name == sentinelName:
+		runSentinel(becomeHelper(name, os.Args[1]))
+		syscall.Exit(0)
+	case name == supervisorName:
+		frontLink = becomeHelper(name, os.Args[1])
+		args, err := frontLink.receiveArgs()
+		if err != nil {
+			syscall.Exit(CodeFailed) // the front has died
+		}
+		os.Args = append(os.Args[:1], args...)
+	case os.Args[1] == "run":
+		syscall.Exit(Front(os.Args[1:]))
+	}
+}
+
+// startHelper re-executes the program under a name, and returns its PID and the link to it.
+func startHelper(name string) (int, *link, error) {
+	pair, err := syscall.Socketpair(syscall.AF_UNIX, syscall.SOCK_STREAM|syscall.SOCK_CLOEXEC, 0)
+	if err != nil {
+		return 0, nil, os.NewSyscallError("socketpair", err)
+	}
+	// The socket keeps its number: a fixed one could be a descriptor that the caller passes to
+	// the command, as make does for its jobserver.
+	defer closeDescriptor(pair[1])
+	if _, _, errno := syscall.RawSyscall(syscall.SYS_FCNTL, uintptr(pair[1]), syscall.F_SETFD, 0); errno != 0 {
+		closeDescriptor(pair[0])
+		return 0, nil, os.NewSyscallError("fcntl", errno)
+	}
+	const self = "/proc/self/exe" // still this program after an upgrade has replaced its file
+	pid, err := syscall.ForkExec(self, []string{name, strconv.Itoa(pair[1])},
+		&syscall.ProcAttr{Env: os.Environ(), Files: []uintptr{0, 1, 2}})
+	if err != nil {
+		closeDescriptor(pair[0])
+		return 0, nil, &os.PathError{Op: "exec", Path: self, Err: err}
+	}
+	return pid, &link{fd: pair[0]}, nil
+}
+
+// becomeHelper names this process and returns its link to the front.
+func becomeHelper(name, descriptor string) *link {
+	fd, err := strconv.Atoi(descriptor)
+	if err != nil {
+		syscall.Exit(CodeFailed)
+	}
+	syscall.CloseOnExec(fd)
+	setProcessName(name)
+	return &link{fd: fd}
+}

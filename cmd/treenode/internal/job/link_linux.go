@@ -1,0 +1,159 @@
+package job
+
+import (
+	"bytes"
+	"errors"
+	"io"
+	"slices"
+	"syscall"
+)
+
+// kind is the type of a message.
+type kind byte
+
+const (
+	// From the front to the supervisor.
+	msgArgs        kind = iota + 1 // the value is the length of the arguments, which follow
+	msgProceed                     // the response to msgStarting
+	msgSignal                      // a signal that the command has not received
+	msgGroupSignal                 // a signal that the front's process group has received
+	msgResumed                     // the response to msgStopped: the front is running
+
+	// From the supervisor to the front.
+	msgLocks       // carries lock descriptors
+	msgStarting    // the value is the grace period if the supervisor dies, in nanoseconds
+	msgStarted     // the value is the command's PID
+	msgStopped     // the value is the signal that stopped the command
+	msgInterrupted // SIGINT ended the job
+	msgOver        // the job's last process has exited
+	msgDetach      // the job cannot be killed; the value is the code to exit with now
+
+	// From the sentinel to the front.
+	msgReady
+	msgReceived // the value is a signal
+)
+
+const (
+	// messageBytes is the size of a message: its kind, then its value in little-endian order.
+	messageBytes = 9
+	// maxMessageDescriptors is below the kernel's limit of 253.
+	maxMessageDescriptors = 128
+)
+
+type message struct {
+	kind  kind
+	value int64
+}
+
+func (m message) signal() syscall.Signal { return syscall.Signal(m.value) }
+
+// link is one end of a socket pair. One goroutine may send while another receives.
+type link struct{ fd int }
+
+// send sends a message. It reports no error: a send fails only if the peer has died, and the
+// receiving side learns that from end of file.
+func (l *link) send(k kind, value int64) { l.write(encode(k, value), nil) }
+
+// sendLocks gives the peer copies of descriptors. It keeps them open until it exits.
+func (l *link) sendLocks(descriptors []int) {
+	for chunk := range slices.Chunk(descriptors, maxMessageDescriptors) {
+		l.write(encode(msgLocks, 0), syscall.UnixRights(chunk...))
+	}
+}
+
+// sendArgs sends the command line. It is not among the supervisor's own arguments, so that
+// "pkill -f train.py" spares the supervisor.
+func (l *link) sendArgs(args []string) {
+	var all []byte
+	for _, arg := range args {
+		all = append(append(all, arg...), 0)
+	}
+	l.write(append(encode(msgArgs, int64(len(all))), all...), nil)
+}
+
+func (l *link) receiveArgs() ([]string, error) {
+	m, err := l.receive()
+	if err != nil {
+		return nil, err
+	}
+	if m.kind != msgArgs {
+		return nil, syscall.EPROTO
+	}
+	all := make([]byte, m.value)
+	if err := l.read(all); err != nil {
+		return nil, err
+	}
+	var args []string
+	for len(all) > 0 {
+		var arg []byte
+		arg, all, _ = bytes.Cut(all, []byte{0})
+		args = append(args, string(arg))
+	}
+	return args, nil
+}
+
+// messages returns a channel of all further messages, which is closed when the peer has died.
+func (l *link) messages() <-chan message {
+	all := make(chan message, signalBuffer)
+	go func() {
+		defer close(all)
+		for {
+			m, err := l.receive()
+			if err != nil {
+				return
+			}
+			all <- m
+		}
+	}()
+	return all
+}
+
+func encode(k kind, value int64) []byte {
+	b := []byte{byte(k)}
+	for i := range messageBytes - 1 {
+		b = append(b, byte(value>>(8*i))) //nolint:gosec // one byte at a time
+	}
+	return b
+}
+
+func (l *link) receive() (message, error) {
+	var b [messageBytes]byte
+	if err := l.read(b[:]); err != nil {
+		return message{}, err
+	}
+	m := message{kind: kind(b[0])}
+	for i, part := range b[1:] {
+		m.value |= int64(part) << (8 * i)
+	}
+	return m, nil
+}
+
+func (l *link) write(b, rights []byte) {
+	for len(b) > 0 {
+		n, err := syscall.SendmsgN(l.fd, b, rights, nil, syscall.MSG_NOSIGNAL)
+		if errors.Is(err, syscall.EINTR) {
+			continue
+		} else if err != nil {
+			return
+		}
+		b, rights = b[n:], nil
+	}
+}
+
+// read fills b. Descriptors that arrive with it stay open.
+func (l *link) read(b []byte) error {
+	rights := make([]byte, syscall.CmsgSpace(4*maxMessageDescriptors))
+	for len(b) > 0 {
+		n, _, _, _, err := syscall.Recvmsg(l.fd, b, rights, syscall.MSG_CMSG_CLOEXEC)
+		switch {
+		case errors.Is(err, syscall.EINTR):
+		case err != nil:
+			return err
+		case n == 0:
+			return io.EOF
+		default:
+			b = b[n:]
+		}
+	}
+	return nil
+}

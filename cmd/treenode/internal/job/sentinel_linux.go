@@ -1,0 +1,124 @@
+package job
+
+import (
+	"os"
+	"os/signal"
+	"slices"
+	"syscall"
+	"time"
+)
+
+const (
+	// markerSignal is a real-time signal that the front sends to the sentinel. Once the sentinel
+	// has reported it, it has almost always reported all earlier signals.
+	markerSignal = syscall.Signal(40)
+	// markerTimeout limits the wait for a sentinel that does not run.
+	markerTimeout = 2 * time.Second
+	// overtakeWindow is how much longer to wait, because the marker can overtake a signal that
+	// another thread of the sentinel handles.
+	overtakeWindow = 50 * time.Millisecond
+	// mergeWindow is how long one report also explains further signals of its kind: pending signals
+	// merge, so the sentinel may count fewer than the front.
+	mergeWindow = 100 * time.Millisecond
+	// reportLifetime is how long a report waits for the front to see the same signal.
+	reportLifetime = time.Second
+)
+
+// runSentinel reports every signal to the front, until the front has died.
+func runSentinel(front *link) {
+	signals := make(chan os.Signal, signalBuffer)
+	keepIgnoredSignals()
+	catch(signals, slices.Concat(endSignals, otherSignals, stopSignals)...)
+	signal.Notify(signals, markerSignal)
+	front.send(msgReady, 0)
+	closeInherited(false)
+	go func() {
+		for sig := range signals {
+			front.send(msgReceived, int64(number(sig)))
+		}
+	}()
+	_, _ = front.receive() // the front sends nothing
+}
+
+// sentinel is the front's view of the sentinel process.
+type sentinel struct {
+	pid     int            // 0 once it has been reaped
+	reports <-chan message // nil once it has died
+	ready   bool
+	// unmatched holds the time of each report for which the front has not seen a signal yet, and
+	// matched the time of the last match.
+	unmatched, matched map[syscall.Signal]time.Time
+}
+
+func startSentinel() (*sentinel, error) {
+	pid, l, err := startHelper(sentinelName)
+	if err != nil {
+		return nil, err
+	}
+	return &sentinel{pid: pid, reports: l.messages(), unmatched: map[syscall.Signal]time.Time{}, matched: map[syscall.Signal]time.Time{}}, nil
+}
+
+// record handles the result of a receive from reports.
+func (s *sentinel) record(m message, open bool) {
+	switch {
+	case !open:
+		s.reports = nil
+	case m.kind == msgReady:
+		s.ready = true
+	case m.signal() != markerSignal:
+		s.unmatched[m.signal()] = time.Now()
+	}
+}
+
+// readUntil records reports until one satisfies done, or the timeout has passed.
+func (s *sentinel) readUntil(timeout time.Duration, done func(message) bool) {
+	timer := time.NewTimer(timeout)
+	defer timer.Stop()
+	for s.reports != nil {
+		select {
+		case m, open := <-s.reports:
+			if s.record(m, open); done(m) {
+				return
+			}
+		case <-timer.C:
+			return
+		}
+	}
+}
+
+// awaitReady returns once the sentinel catches signals.
+func (s *sentinel) awaitReady() {
+	if !s.ready {
+		s.readUntil(markerTimeout, func(message) bool { return s.ready })
+	}
+}
+
+// classify calls forward for each signal that the front has received, in order, and reports
+// whether the whole process group received it. Without a sentinel, no signal counts as such: a
+// signal that arrives twice does less harm than one that is lost.
+func (s *sentinel) classify(signals []syscall.Signal, forward func(sig syscall.Signal, group bool)) {
+	began, waited := time.Now(), false
+	s.signal(markerSignal)
+	s.readUntil(markerTimeout, func(m message) bool { return m.signal() == markerSignal })
+	for _, sig := range signals {
+		reported := func(message) bool { return began.Sub(s.unmatched[sig]) < reportLifetime }
+		if !reported(message{}) && !waited {
+			s.readUntil(overtakeWindow, reported)
+			waited = !reported(message{})
+		}
+		if reported(message{}) {
+			delete(s.unmatched, sig)
+			s.matched[sig] = time.Now()
+		}
+		forward(sig, began.Sub(s.matched[sig]) < mergeWindow)
+	}
+}
+
+// discount leaves the time for which the front was suspended out of the age of reports.
+func (s *sentinel) discount(suspended time.Duration) {
+	for sig, at := range s.unmatched {
+		s.unmatched[sig] = at.Add(suspended)
+	}
+}
+
+func (s *sentinel) signal(sig syscall.Signal) { signalChild(s.pid, sig) }

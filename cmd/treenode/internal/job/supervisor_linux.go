@@ -1,0 +1,283 @@
+package job
+
+import (
+	"context"
+	"errors"
+	"io"
+	"os"
+	"os/signal"
+	"runtime"
+	"slices"
+	"syscall"
+	"time"
+)
+
+const (
+	// leftoverDelay is how long other processes may run on after the command has ended. A reader
+	// such as "exec > >(tee log)" needs a moment to finish.
+	leftoverDelay = time.Second
+	// wakeInterval is how often a suspended front is continued until it responds. One signal is
+	// not enough, because it can arrive just before the front stops.
+	wakeInterval = 20 * time.Millisecond
+)
+
+var errFrontDied = errors.New("run was killed before the command started")
+
+// Supervisor runs one job. Its methods must be called from one goroutine.
+type Supervisor struct {
+	out      *messageWriter
+	front    int
+	messages <-chan message // nil once the front has died
+	signals  chan os.Signal
+	// waiting is canceled if the job must not start. The goroutine that cancels it reads messages
+	// until the front lets the command start, and then closes watched.
+	waiting context.Context
+	watched chan struct{}
+
+	command int // 0 once it has been reaped
+	// leader is the front's process group if the front leads it, as under a shell with job control.
+	leader int
+	result Result
+	term   terminator
+	delay  <-chan time.Time // fires when leftoverDelay is over
+
+	stoppedBy syscall.Signal // 0 while the command runs
+	// following is set from msgStopped until msgResumed, and stale if the command's state has
+	// changed meanwhile.
+	following, stale bool
+}
+
+// Supervise takes over the signals of this process, which must be a supervisor. The returned
+// context is canceled if a signal (the cause is then a *SignalError) or the death of the front
+// ends the job before its command starts.
+func Supervise(ctx context.Context) (*Supervisor, context.Context) {
+	s := &Supervisor{
+		out: &messageWriter{out: os.Stderr}, front: os.Getppid(), messages: frontLink.messages(),
+		signals: make(chan os.Signal, signalBuffer), watched: make(chan struct{}),
+	}
+	s.term.out = s.out
+	keepIgnoredSignals()
+	catch(s.signals, endSignals...)
+	catch(s.signals, syscall.SIGPIPE) // nobody reads the messages, which is no reason to die
+	waiting, cancel := context.WithCancelCause(context.WithoutCancel(ctx))
+	s.waiting = waiting
+	go func() {
+		defer close(s.watched)
+		if err := s.watchWait(); err != nil {
+			cancel(err)
+		}
+	}()
+	return s, waiting
+}
+
+// watchWait returns nil when the command may start, or the reason why it must not.
+func (s *Supervisor) watchWait() error {
+	for {
+		var sig syscall.Signal
+		select {
+		case got := <-s.signals:
+			sig = number(got)
+		case m, open := <-s.messages:
+			if !open {
+				return errFrontDied
+			} else if m.kind == msgProceed {
+				return nil
+			}
+			sig = m.signal()
+		}
+		if slices.Contains(endSignals, sig) {
+			return &SignalError{sig}
+		}
+	}
+}
+
+// Stderr returns the writer for messages. Once the command has started, writes do not block.
+func (s *Supervisor) Stderr() io.Writer { return s.out }
+
+// Run starts the command, and returns when it and all its descendants have exited. The error is a
+// *StartError, or the cause of the context from Supervise. Run reaps every child of this process.
+func (s *Supervisor) Run(c Command, claim Claim) (Result, error) {
+	// The command gets its parent-death signal when the thread that started it exits.
+	runtime.LockOSThread()
+	defer runtime.UnlockOSThread()
+	lostGrace := min(c.Grace, claim.LostGrace())
+	frontLink.sendLocks(claim.LockDescriptors())
+	frontLink.send(msgStarting, int64(lostGrace))
+	defer frontLink.send(msgOver, 0)
+	children := make(chan os.Signal, 1)
+	signal.Notify(children, syscall.SIGCHLD)
+	if err := s.start(c); err != nil {
+		return Result{}, err
+	}
+	claim.Started()
+
+	lost, expired := claim.Lost(), claim.Expired()
+	for reap(s.reaped) {
+		select {
+		case <-children:
+		case m, open := <-s.messages:
+			s.handle(m, open)
+		case <-s.wakeDue():
+			s.wakeFront()
+		case <-lost:
+			lost = nil
+			s.stop(Result{Lost, CodeLost}, claim.LostReason(), lostGrace)
+		case <-expired:
+			expired = nil
+			s.stop(Result{Expired, CodeExpired}, claim.ExpiredReason(), c.Grace)
+		case <-s.delay:
+			s.term.terminate(c.Grace)
+		case <-s.term.due():
+			if refused := s.term.kill(); refused && s.result.Cause != 0 {
+				s.detach()
+			}
+		}
+	}
+	return s.result, nil
+}
+
+func (s *Supervisor) start(c Command) (err error) {
+	if err := becomeSubreaper(); err != nil {
+		return &StartError{CodeFailed, c.Args[0], err}
+	}
+	if syscall.Getpgrp() == s.front {
+		s.leader = s.front
+	}
+	catch(s.signals, stopSignals...)
+	<-s.watched
+	if err := context.Cause(s.waiting); err != nil {
+		return err
+	}
+	if s.command, err = startCommand(c.Args, c.Env); err != nil {
+		return err
+	}
+	// Only now, because the command had to inherit the session. It cannot fail: this process
+	// leads no group.
+	_, _ = syscall.Setsid()
+	frontLink.send(msgStarted, int64(s.command))
+	s.out.unblock()
+	closeInherited(true)
+	return nil
+}
+
+// reaped records a change in the state of a child.
+func (s *Supervisor) reaped(pid int, status syscall.WaitStatus) {
+	if pid != s.command {
+		return
+	}
+	s.stoppedBy, s.stale = 0, true
+	switch {
+	case status.Stopped():
+		s.stoppedBy = status.StopSignal()
+		s.suspendFront()
+		return
+	case status.Continued():
+		return
+	}
+	s.command, s.delay = 0, time.After(leftoverDelay)
+	if s.result.Cause != 0 {
+		return
+	}
+	s.result = Result{Exited, status.ExitStatus()}
+	if status.Signaled() {
+		s.result.Code = CodeSignal + int(status.Signal())
+		if status.Signal() == syscall.SIGINT {
+			frontLink.send(msgInterrupted, 0)
+		}
+	}
+}
+
+func (s *Supervisor) handle(m message, open bool) {
+	switch {
+	case !open:
+		// Whoever killed the front meant to kill the command.
+		s.messages, s.following = nil, false
+		signalChild(s.command, syscall.SIGKILL)
+	case m.kind == msgSignal:
+		signalChild(s.command, m.signal())
+	case m.kind == msgGroupSignal:
+		s.signalOwnGroup(m.signal())
+	case m.kind == msgResumed:
+		reap(s.reaped) // the command may have been continued too, and even have stopped again
+		s.following = false
+		if s.stoppedBy != 0 && s.stale {
+			s.suspendFront()
+		} else if s.stoppedBy != 0 && !s.signalOwnGroup(syscall.SIGCONT) {
+			signalChild(s.command, syscall.SIGCONT)
+		}
+	}
+}
+
+// signalOwnGroup signals the process group that the command has made, as timeout(1) does, and
+// reports whether it did. In place of the front, the command would have led the caller's group
+// already, and would not have left it.
+func (s *Supervisor) signalOwnGroup(sig syscall.Signal) bool {
+	if s.leader == 0 || s.command == 0 {
+		return false
+	}
+	group, err := syscall.Getpgid(s.command)
+	return err == nil && group == s.command && syscall.Kill(-group, sig) == nil
+}
+
+// stop terminates the job. If it is already ending, only the grace period can change.
+func (s *Supervisor) stop(result Result, reason string, grace time.Duration) {
+	if !reap(s.reaped) {
+		return // it has just ended by itself
+	}
+	if s.result.Cause == 0 {
+		s.result = result
+	}
+	s.out.say("stopping the command: " + reason)
+	s.term.terminate(grace)
+}
+
+// detach lets the front exit while this process keeps the claim for processes that it cannot kill.
+func (s *Supervisor) detach() {
+	if s.messages != nil {
+		s.wakeFront()
+		frontLink.send(msgDetach, int64(s.result.Code))
+	}
+}
+
+// suspendFront has the front stop like the command, so that the shell sees it.
+func (s *Supervisor) suspendFront() {
+	if !s.following && s.messages != nil {
+		s.following, s.stale = true, false
+		frontLink.send(msgStopped, int64(s.stoppedBy))
+	}
+}
+
+// frontSuspended reports whether the front may be stopped. PID 1 never is.
+func (s *Supervisor) frontSuspended() bool { return s.following && s.front != 1 }
+
+// wakeDue returns a channel that fires if the front may be stopped although the command is not.
+func (s *Supervisor) wakeDue() <-chan time.Time {
+	if s.frontSuspended() && s.stoppedBy == 0 {
+		return time.After(wakeInterval)
+	}
+	return nil
+}
+
+func (s *Supervisor) wakeFront() {
+	if os.Getppid() == s.front { // otherwise the PID may be another process's
+		_ = syscall.Kill(s.front, syscall.SIGCONT)
+	}
+}
+
+// Close prepares for the exit of this process: it makes sure that the front runs, and writes the
+// remaining messages. It can block on the reader of those, so release the claim first.
+func (s *Supervisor) Close() {
+	var by *SignalError
+	if errors.As(context.Cause(s.waiting), &by) && by.Signal == syscall.SIGINT {
+		frontLink.send(msgInterrupted, 0)
+	}
+	for s.frontSuspended() {
+		select {
+		case m, open := <-s.messages:
+			s.handle(m, open)
+		case <-time.After(wakeInterval):
+			s.wakeFront()
+		}
+	}
+	s.out.flush()
+}
