@@ -117,3 +117,33 @@ func TestMembersHold(t *testing.T) {
 		t.Errorf("%d claims with an end are left", n)
 	}
 }
+
+// Renewals pass while the caller's other requests are over the rate limit. A batch is no way to
+// the budget of renewals, and takes none.
+func TestRenewalsPassTheRateLimit(t *testing.T) {
+	limited, err := auth.NewLimited(named(callers), 0.001, 2)
+	if err != nil {
+		t.Fatal(err)
+	}
+	served := httptest.NewServer(newTestServer(t, newNode(), Config{Auth: limited}))
+	defer served.Close()
+	const renewal = `{"consumers": ["c0000000-0000-4000-8000-000000000001"]}`
+	batch := `{"calls": [{"method": "POST", "path": "/v1/holds/renew", "body": ` + renewal + `}]}`
+	for _, c := range []struct {
+		method, path, body string
+		status             int
+		has                string
+	}{
+		{"POST", "/v1/together", batch, 200, `"status":400`},
+		{"GET", "/v1/holds", "", 200, ""},
+		{"GET", "/v1/holds", "", 429, ""},
+		{"POST", "/v1/together", batch, 429, ""},
+		{"POST", "/v1/holds/renew", renewal, 200, "gone"},
+	} {
+		q := request(t, c.method, served.URL+c.path, strings.NewReader(c.body))
+		q.Header.Set(auth.TokenHeader, "member")
+		if resp, body := send(t, q); resp.StatusCode != c.status || !strings.Contains(string(body), c.has) {
+			t.Errorf("%s %s: %d %s, want %d", c.method, c.path, resp.StatusCode, body, c.status)
+		}
+	}
+}

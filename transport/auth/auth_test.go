@@ -204,7 +204,33 @@ func TestLimited(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if n := l.principals.Len(); n > principalsMax {
+	if n := l.requests.principals.Len(); n > principalsMax {
 		t.Errorf("%d principals are remembered", n)
+	}
+}
+
+// A principal's polling does not use up its renewals, and its renewals have a bound too.
+func TestRenewalsHaveTheirOwnBudget(t *testing.T) {
+	l, err := NewLimited(NoAuth{}, 1, 1)
+	if err != nil {
+		t.Fatal(err)
+	}
+	l.now = func() time.Time { return time.Unix(0, 0) }
+	allowed := func(token, method, path string) (n int) {
+		r := request(TokenHeader, token)
+		r.Method, r.URL.Path = method, path
+		for range 3 * RenewalsPerSecond {
+			if _, err := l.Authenticate(r); err == nil {
+				n++
+			}
+		}
+		return n
+	}
+	got := [...]int{
+		allowed("eva:ml", "GET", "/v1/holds"), allowed("eva:ml", "POST", "/v1/holds/renew"),
+		allowed("bob:ml", "POST", "/v1/holds/renew"), allowed("bob:ml", "GET", "/v1/holds/renew"),
+	}
+	if want := [...]int{1, 2 * RenewalsPerSecond, 2 * RenewalsPerSecond, 1}; got != want {
+		t.Errorf("%v requests were allowed, want %v", got, want)
 	}
 }
