@@ -75,6 +75,7 @@ func TestNobodyMayDoNothing(t *testing.T) {
 		for name, headers := range map[string]map[string]string{
 			"no token":  {},
 			"no roles":  {"X-Auth-Token": "jane:demo"},
+			"a tenant":  {"X-Auth-Token": "jane:demo", "X-Roles": "member"},
 			"no scope":  {"X-Auth-Token": "jane:demo", "X-Roles": ""},
 			"of system": {"X-Auth-Token": "admin", "Openstack-System-Scope": "all"},
 		} {
