@@ -24,7 +24,7 @@ func (s *session) undo(result *wire.Result) string {
 	if first.Kind == "cordon" {
 		return undoCordons(result.Changes)
 	}
-	if line := releasedBefore(result.Changes); line != "" {
+	if line := releasedBefore(result.Changes, time.Now()); line != "" {
 		return "To undo it:\n  " + line + "\n"
 	}
 	for i := range result.Changes {
@@ -98,7 +98,7 @@ func (s *session) claimBefore(ctx context.Context, changes []wire.Change) string
 	case lasts < 0:
 		return ""
 	case lasts > 0:
-		flags = append(flags, "--for", durationText(lasts))
+		flags = append(flags, "--for", exactDuration(lasts))
 	}
 	what := []string{id}
 	for _, name := range slices.Sorted(maps.Keys(had)) {
@@ -107,6 +107,23 @@ func (s *session) claimBefore(ctx context.Context, changes []wire.Change) string
 		}
 	}
 	return command("treenode claim replace", what, flags...)
+}
+
+// exactDuration is durationText to the second: that rounds a long duration by up to half an hour.
+func exactDuration(d time.Duration) string {
+	const day = 24 * time.Hour
+	d = d.Round(time.Second)
+	text := ""
+	for _, part := range []struct {
+		unit time.Duration
+		name string
+	}{{day, "d"}, {time.Hour, "h"}, {time.Minute, "m"}, {time.Second, "s"}} {
+		if d >= part.unit {
+			text += number(int64(d/part.unit)) + part.name
+		}
+		d %= part.unit
+	}
+	return text
 }
 
 // inventoriesBefore puts the inventories that were changed or removed as they were.

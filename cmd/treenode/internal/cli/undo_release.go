@@ -4,20 +4,23 @@ import (
 	"bytes"
 	"encoding/json"
 	"strconv"
+	"time"
 
 	"github.com/treenode/treenode/transport/wire"
 )
 
-// releasedBefore is the command that claims again what several consumers held; empty where the
-// changes are anything else.
-func releasedBefore(changes []wire.Change) string {
+// releasedBefore is the command that claims again what several consumers held, each for as long
+// as it had left; empty if the changes are anything else.
+func releasedBefore(changes []wire.Change, now time.Time) string {
 	var order []string
+	of := map[string][]wire.Change{} // by consumer
 	had, names := map[string]*wire.ConsumerClaim{}, map[string]string{}
 	for i := range changes {
 		c := &changes[i]
 		if c.Kind != "allocation" && c.Kind != "consumer" || c.After != "" {
 			return ""
 		}
+		of[c.Consumer] = append(of[c.Consumer], *c)
 		claim := had[c.Consumer]
 		if claim == nil {
 			claim = &wire.ConsumerClaim{UUID: c.Consumer}
@@ -45,10 +48,20 @@ func releasedBefore(changes []wire.Change) string {
 	}
 	txn := wire.Txn{Ops: []wire.Op{{Claim: &wire.Claim{}}}}
 	for _, id := range order {
+		lasts := endBefore(of[id], now)
+		if lasts < 0 {
+			continue // its time is over
+		}
 		txn.Ops[0].Claim.Consumers = append(txn.Ops[0].Claim.Consumers, *merged(had[id]))
+		if lasts > 0 {
+			txn.Ops = append(txn.Ops, wire.Op{Hold: &wire.HoldConsumer{Consumer: id, ForSeconds: int64(lasts.Round(time.Second) / time.Second)}})
+		}
 		if names[id] != "" {
 			txn.Ops = append(txn.Ops, wire.Op{NameConsumer: &wire.NameConsumer{Consumer: id, Name: names[id]}})
 		}
+	}
+	if len(txn.Ops[0].Claim.Consumers) == 0 {
+		return ""
 	}
 	var b bytes.Buffer
 	e := json.NewEncoder(&b)

@@ -1,0 +1,41 @@
+package cli
+
+import (
+	"os/exec"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/treenode/treenode/fsm/tree"
+)
+
+// The printed undo gives each claim the time that it had left, and no end to one that had none.
+func TestUndoRestoresEnds(t *testing.T) {
+	for _, released := range [][]string{{"short", "long", "endless"}, {"long"}} {
+		n := furnished(t)
+		succeed(t, n, "claim", "new", "node1_NUMA0:VCPU=1", "--name", "short", "--for", "10m")
+		succeed(t, n, "claim", "new", "node1_NUMA0:VCPU=1", "--name", "long", "--for", "49h25m")
+		succeed(t, n, "claim", "new", "node1_NUMA0:VCPU=1", "--name", "endless")
+		before, start := n.Node.View().Tree, time.Now()
+		_, line, _ := strings.Cut(succeed(t, n, append([]string{"claim", "release"}, released...)...), "To undo it:\n  ")
+		line, _, _ = strings.Cut(line, "\n")
+		if printf, piped := strings.CutSuffix(line, " | treenode txn -f -"); piped {
+			text, err := exec.CommandContext(t.Context(), "sh", "-c", printf).Output()
+			if err != nil {
+				t.Fatal(err)
+			}
+			succeed(t, n, "txn", "-f", applied(t, string(text)))
+		} else {
+			succeed(t, n, strings.Fields(strings.TrimPrefix(line, "treenode "))...)
+		}
+		after := n.Node.View().Tree
+		for _, name := range released {
+			id, there := after.Named(tree.OfConsumer, name)
+			was, _ := before.HoldOf(id)
+			is, _ := after.HoldOf(id)
+			if moved := time.Duration(is.Until-was.Until) * time.Microsecond; !there || moved.Abs() > time.Since(start)+2*time.Second {
+				t.Errorf("%s: exists %v, its end moved by %v", name, there, moved)
+			}
+		}
+	}
+}
