@@ -76,6 +76,7 @@ type Providers = wire.Providers
 //	Generation   uint64
 //	Allocations  []Allocation
 //	Until        *time.Time
+//	GraceUntil   *time.Time
 //	LeaseSeconds int64
 //	Fence        uint64
 //	CreatedAt    time.Time
@@ -751,6 +752,7 @@ type OverviewOutage = wire.OverviewOutage
 //	Project      string
 //	User         string
 //	Until        *time.Time
+//	GraceUntil   *time.Time
 //	LeaseSeconds int64
 //	Fence        uint64
 //	Allocations  []ChosenAllocation

@@ -59,6 +59,16 @@ func (n *Node) writeOwn(op tree.Op) error {
 	return err
 }
 
+// writeHeartbeat is writeOwn for an empty entry.
+func (n *Node) writeHeartbeat() error {
+	at, err := n.roster.Stamp()
+	if err != nil {
+		return err
+	}
+	_, err = n.replica.Append(fsm.EncodeBatch(at, nil))()
+	return err
+}
+
 // proposeOwn proposes an operation of the node itself. A refusal is an error.
 func (n *Node) proposeOwn(ctx context.Context, op tree.Op) error {
 	id, err := n.RequestID()

@@ -113,7 +113,7 @@ func open(config Config) (_ *Node, err error) {
 		Observe: config.observe, Authorize: config.Authorize, Tracer: config.Tracer, Lack: n.disk.Lack,
 	})
 	n.holds = holds.New(holds.Config{
-		Replica: n.replica, Others: n.roster, Confirm: n.quorum.Confirm, Write: n.writeOwn,
+		Replica: n.replica, Others: n.roster, Confirm: n.quorum.Confirm, Write: n.writeOwn, Heartbeat: n.writeHeartbeat,
 		Log: n.log, Observe: config.observe, Timeout: config.Timing.Request,
 	})
 	n.membership = membership.New(membership.Config{

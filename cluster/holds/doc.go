@@ -24,8 +24,9 @@
 //
 // # Claims with a time
 //
-// They end by the cluster's time (package roster), and not before a leader has led for five
-// minutes: while nobody led, nobody could extend them.
+// They end by the cluster's time (package roster), within a second. After an outage, in which
+// nobody could extend them, they get as much extra time as it lasted, and five minutes at most:
+// see fsm.View.GraceUntil.
 //
 // # Renewals
 //

@@ -2,6 +2,7 @@ package holds
 
 import (
 	"context"
+	"encoding/binary"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -22,18 +23,21 @@ const begun tree.Time = 1_700_000_000_000_000
 
 // world is a cluster whose nodes share one state.
 type world struct {
-	t       testing.TB
-	changed signal.Broadcast
-	start   time.Time
+	t        testing.TB
+	changed  signal.Broadcast
+	start    time.Time
+	requests atomic.Uint64
 
-	mu     sync.Mutex
-	view   *fsm.View
-	leader *node // that a majority follows
-	silent int
+	mu      sync.Mutex
+	machine *fsm.Machine
+	view    *fsm.View
+	leader  *node // that a majority follows
+	silent  int
 }
 
 func newWorld(t testing.TB) *world {
-	w := &world{t: t, start: time.Now(), view: fsm.New(nil).View()}
+	w := &world{t: t, start: time.Now(), machine: fsm.New(nil)}
+	w.append(fsm.EncodeLevel(w.now(), fsm.Level))
 	w.apply(
 		tree.CreateProvider{UUID: tree.UUID{1}, Name: "farm"},
 		tree.SetInventories{Provider: tree.ByName("farm"), Inventories: []tree.InventoryOf{{
@@ -47,13 +51,25 @@ func (w *world) now() tree.Time { return begun + tree.Time(time.Since(w.start).M
 
 func (w *world) apply(ops ...tree.Op) {
 	w.t.Helper()
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	next, _, err := w.view.Tree.Apply(w.now(), tree.Txn{Ops: ops}, nil)
+	var id tree.UUID // of version 8, by the cluster's time
+	binary.BigEndian.PutUint64(id[:], uint64(w.now()/1000)<<16|0x8000)
+	binary.BigEndian.PutUint64(id[8:], 1<<63|w.requests.Add(1))
+	command, err := fsm.Command{RequestID: id, Txn: tree.Txn{Ops: ops}}.Encode()
 	if err != nil {
 		w.t.Fatal(err)
 	}
-	w.view = &fsm.View{Index: w.view.Index + 1, Tree: next}
+	w.append(fsm.EncodeBatch(w.now(), [][]byte{command}))
+}
+
+func (w *world) append(entry []byte) {
+	w.t.Helper()
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	results, err := w.machine.Apply(w.machine.View().Index+1, entry)
+	if err != nil || len(results) > 0 && results[0].Refused != nil {
+		w.t.Fatal(results, err)
+	}
+	w.view = w.machine.View()
 }
 
 // hold claims for a new consumer that the operation ends.
@@ -109,7 +125,7 @@ func (n *node) thaw() {
 func (w *world) join(name string) *node {
 	n := &node{world: w, name: name, depose: func() {}}
 	n.Keeper = New(Config{
-		Replica: n, Others: n, Log: hclog.NewNullLogger(), Timeout: 10 * time.Second, Confirm: n.confirm, Write: n.write,
+		Replica: n, Others: n, Log: hclog.NewNullLogger(), Timeout: 10 * time.Second, Confirm: n.confirm, Write: n.write, Heartbeat: n.heartbeat,
 		Observe: func(e event.Event) { w.mu.Lock(); w.silent += e.Count; w.mu.Unlock() },
 	})
 	return n
@@ -120,6 +136,7 @@ func (n *node) lead() {
 	ctx, cancel := context.WithCancel(context.Background())
 	n.depose = cancel
 	n.t.Cleanup(cancel)
+	n.append(fsm.EncodeBatch(n.now(), nil))
 	go n.Keep(ctx)
 }
 
@@ -169,6 +186,14 @@ func (n *node) confirm(ctx context.Context) error {
 	if _, self, _ := n.Leader(); !self {
 		return errs.New(errs.NoLeader, nil, "others follow another")
 	}
+	return nil
+}
+
+func (n *node) heartbeat() error {
+	if _, self, _ := n.Leader(); !self {
+		return errs.New(errs.NoLeader, nil, "this node does not lead")
+	}
+	n.append(fsm.EncodeBatch(n.now(), nil))
 	return nil
 }
 

@@ -94,13 +94,13 @@ func TestNewEndsAreSigns(t *testing.T) {
 	})
 }
 
-// Every leader grants the full lease. Claims with a time stay for five minutes at least.
+// Every leader grants the full lease.
 func TestNewLeaders(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)
 		a, b := w.join("a"), w.join("b")
 		w.elect(a)
-		c, timed := w.hold(leased(1, 30)), w.hold(lasts(2, time.Minute))
+		c := w.hold(leased(1, 30))
 		for i := range 6 {
 			time.Sleep(25 * time.Second)
 			a.depose()
@@ -116,10 +116,6 @@ func TestNewLeaders(t *testing.T) {
 		w.wantHeld("after an hour without a leader", c, true)
 		time.Sleep(3 * time.Second)
 		w.wantHeld("after the lease that the next one granted", c, false)
-		time.Sleep(4 * time.Minute)
-		w.wantHeld("while it could not be extended", timed, true)
-		time.Sleep(time.Minute)
-		w.wantHeld("after five minutes", timed, false)
 		b.depose()
 	})
 }
@@ -157,18 +153,18 @@ func TestFrozenClock(t *testing.T) {
 		term := newTerm(t.Context())
 		for range 10 {
 			time.Sleep(time.Minute)
-			if o := term.walk(w.view.Tree, w.now()); len(o.ended) > 0 {
+			if o := term.walk(w.view, w.now()); len(o.ended) > 0 {
 				t.Fatalf("%v are over for a node that listened to nobody", o.ended)
 			}
 		}
 		for range 5 {
 			time.Sleep(time.Second)
-			if o := term.walk(w.view.Tree, w.now()); len(o.ended) > 0 {
+			if o := term.walk(w.view, w.now()); len(o.ended) > 0 {
 				t.Fatalf("%v are over within their lease", o.ended)
 			}
 		}
 		time.Sleep(time.Second)
-		if o := term.walk(w.view.Tree, w.now()); len(o.ended) != 1 || o.ended[0].Consumer != id(2) {
+		if o := term.walk(w.view, w.now()); len(o.ended) != 1 || o.ended[0].Consumer != id(2) {
 			t.Errorf("after 6 s that count %v are over", o.ended)
 		}
 	})
@@ -301,7 +297,7 @@ func BenchmarkWalk(b *testing.B) {
 	w, _ := benchmarked(b)
 	t := newTerm(b.Context())
 	for b.Loop() {
-		if o := t.walk(w.view.Tree, w.now()); len(o.ended) > 0 {
+		if o := t.walk(w.view, w.now()); len(o.ended) > 0 {
 			b.Fatal("some are over")
 		}
 	}

@@ -17,8 +17,6 @@ import (
 const (
 	// walkInterval is how often a leader looks which claims are over.
 	walkInterval = time.Second
-	// timedAfter is how long a node must have led before it ends claims at their time.
-	timedAfter = 5 * time.Minute
 	// endedTogether is how many claims one entry ends.
 	endedTogether = 1000
 	// unknownPause is how long a leader waits before it tries again to learn what became of
@@ -50,9 +48,12 @@ type Config struct {
 	Confirm func(context.Context) error
 	// Write has this node, as the leader, put an operation into its log, or not at all, and
 	// returns once that is applied here. The error is an *errs.Error.
-	Write   func(tree.Op) error
-	Log     hclog.Logger
-	Observe func(event.Event)
+	Write func(tree.Op) error
+	// Heartbeat is Write for an empty entry, which shows that the cluster works (see
+	// fsm.View.NeedsHeartbeat). Without it, idle time counts as an outage.
+	Heartbeat func() error
+	Log       hclog.Logger
+	Observe   func(event.Event)
 	// Timeout bounds a renewal whose context has no end.
 	Timeout time.Duration
 }
@@ -113,7 +114,7 @@ func (k *Keeper) Keep(ctx context.Context) {
 		return
 	}
 	k.term = mine
-	k.walk(ctx, mine) // nothing is over yet: all leases begin
+	k.walk(ctx, mine) // all leases begin
 	k.unlock()
 	tick := time.NewTicker(walkInterval)
 	defer tick.Stop()
@@ -137,7 +138,13 @@ func (k *Keeper) walk(ctx context.Context, t *term) {
 	if err != nil {
 		now = 0 // no claim is over by a time that nobody knows
 	}
-	k.endWhatIsOver(ctx, t.walk(k.View().Tree, now))
+	timed := now
+	if k.Heartbeat != nil && k.View().NeedsHeartbeat(now) {
+		if err := k.Heartbeat(); err != nil {
+			timed = 0 // this may be an outage; the next walk tries again
+		}
+	}
+	k.endWhatIsOver(ctx, t.walk(k.View(), timed))
 	if err == nil && ctx.Err() == nil {
 		k.noteHosts(t, now)
 	}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/treenode/treenode/fsm"
 	"github.com/treenode/treenode/fsm/tree"
 )
 
@@ -37,15 +38,15 @@ type over struct {
 }
 
 // walk looks at all claims that end, at a time of the cluster.
-func (t *term) walk(s *tree.State, at tree.Time) over {
+func (t *term) walk(v *fsm.View, at tree.Time) over {
 	now, listened := t.clock.look()
 	t.listened = listened
 	t.walks++
 	var o over
 	leased := 0
-	for consumer, h := range s.Holds(tree.UUID{}) {
+	for consumer, h := range v.Tree.Holds(tree.UUID{}) {
 		if h.Lease == 0 {
-			if h.Until < at && now > timedAfter {
+			if max(h.Until, v.GraceUntil(h)) < at {
 				o.ended = append(o.ended, tree.EndedHold{Consumer: consumer, Revision: h.Revision})
 				o.timed++
 			}

@@ -71,7 +71,7 @@ func (c *call) pageOfConsumers(view *fsm.View, chosen *tree.Choice) (answer, err
 	if chosen.In != nil {
 		there = chosen.In.Has
 	}
-	show := func(one tree.Consumer) wire.Consumer { return showConsumer(one, there) }
+	show := func(one tree.Consumer) wire.Consumer { return showConsumerIn(view, one, there) }
 	return list(stateOf(view), "consumers", found, show, next), nil
 }
 
@@ -129,7 +129,7 @@ func (c *call) getConsumer() (answer, error) {
 		err.Consumer = u.String()
 		return answer{}, err
 	}
-	return answer{body: wire.ConsumerAnswer{State: stateOf(view), Consumer: showConsumer(found, anyProvider)}}, nil
+	return answer{body: wire.ConsumerAnswer{State: stateOf(view), Consumer: showConsumerIn(view, found, anyProvider)}}, nil
 }
 
 func (c *call) putConsumer() (answer, error) {

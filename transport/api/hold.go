@@ -75,7 +75,7 @@ func (c *call) getHold() (answer, error) {
 		among = top.Area().Has
 	}
 	resp := wire.HoldAnswer{
-		State: stateOf(view), Hold: showHold(held), Providers: []wire.Provider{}, Machines: map[string]string{},
+		State: stateOf(view), Hold: showHoldIn(view, held), Providers: []wire.Provider{}, Machines: map[string]string{},
 		OtherUser: c.ofOtherUser(held),
 	}
 	show := showPresent(view.Tree.Service())
@@ -145,7 +145,7 @@ func (c *call) listHolds() (answer, error) {
 	all := func(yield func(wire.Hold) bool) {
 		for consumer := range view.Tree.Holds(after) {
 			held, there := view.Tree.FindConsumer(consumer)
-			if there && !yield(showHold(held)) {
+			if there && !yield(showHoldIn(view, held)) {
 				return
 			}
 		}

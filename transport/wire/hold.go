@@ -14,6 +14,9 @@ type Hold struct {
 	User     string `json:"user"`
 	// Until is when it ends, by the cluster's time.
 	Until *time.Time `json:"until,omitempty"`
+	// GraceUntil is set if the claim gets extra time after an outage of the cluster, in which it
+	// could not be extended. It then ends at this later time.
+	GraceUntil *time.Time `json:"grace_until,omitempty"`
 	// LeaseSeconds is how long its holder may be silent.
 	LeaseSeconds int64 `json:"lease_seconds,omitempty"`
 	// Fence is the revision at which it was claimed: of two that held the same, the later

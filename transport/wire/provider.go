@@ -85,9 +85,10 @@ type Consumer struct {
 	Unset       []string     `json:"unset,omitempty"`
 	Generation  uint64       `json:"generation"`
 	Allocations []Allocation `json:"allocations"`
-	// Until, LeaseSeconds and Fence are those of a Hold; absent where the claim stays until it
-	// is released.
+	// Until, GraceUntil, LeaseSeconds and Fence are those of a Hold; absent if the claim stays
+	// until it is released.
 	Until        *time.Time `json:"until,omitempty"`
+	GraceUntil   *time.Time `json:"grace_until,omitempty"`
 	LeaseSeconds int64      `json:"lease_seconds,omitempty"`
 	Fence        uint64     `json:"fence,omitempty"`
 	CreatedAt    time.Time  `json:"created_at"`

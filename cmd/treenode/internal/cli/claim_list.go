@@ -137,7 +137,11 @@ func printClaims(out io.Writer, list []wire.Consumer, names book, filter client.
 			wide = append(wide, column)
 		}
 	}
-	return printTable(out, []string{"consumer", "uuid", "project", "user", "type", "ends", "claims"}, rows, wide...)
+	err := printTable(out, []string{"consumer", "uuid", "project", "user", "type", "ends", "claims"}, rows, wide...)
+	if err == nil && slices.ContainsFunc(list, func(c wire.Consumer) bool { return c.GraceUntil != nil }) {
+		_, err = io.WriteString(out, "\ngrace: extra time after an outage, in which the claim could not be extended.\n")
+	}
+	return err
 }
 
 // shownType is a consumer's type as the Placement API has it: a claim may have come without one.

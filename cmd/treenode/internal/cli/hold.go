@@ -91,7 +91,7 @@ func (s *session) consumerOf(ctx context.Context, ref string) (wire.Consumer, bo
 func consumerWithHold(h wire.Hold) wire.Consumer {
 	c := wire.Consumer{
 		UUID: h.Consumer, Name: h.Name, Project: h.Project, User: h.User, Allocations: []wire.Allocation{},
-		Until: h.Until, LeaseSeconds: h.LeaseSeconds, Fence: h.Fence,
+		Until: h.Until, GraceUntil: h.GraceUntil, LeaseSeconds: h.LeaseSeconds, Fence: h.Fence,
 	}
 	for _, a := range h.Allocations {
 		c.Allocations = append(c.Allocations, wire.Allocation{Provider: a.Provider, Resources: a.Resources})
@@ -120,6 +120,9 @@ func (s *session) ownHolds(ctx context.Context, filter client.ConsumerFilter, re
 
 // endText says when a claim ends: "in 3h10m", "with its holder", or nothing.
 func endText(c *wire.Consumer, now time.Time) string {
+	if c.GraceUntil != nil {
+		return endText(&wire.Consumer{Until: c.GraceUntil}, now) + " (grace)"
+	}
 	switch {
 	case c.LeaseSeconds != 0:
 		return "with its holder"
