@@ -112,6 +112,6 @@ func TestDamageOfAllCopies(t *testing.T) {
 func decided(ctx context.Context, r *run) bool {
 	writing, cancel := context.WithTimeout(ctx, stage.AskTimeout)
 	defer cancel()
-	_, _, err := load.Prepare(writing, r.fleet.Endpoints())
+	_, _, err := load.Prepare(writing, r.fleet.Endpoints(), false)
 	return err == nil || client.IsRejected(err)
 }

@@ -39,6 +39,16 @@ func (r *run) finals(ctx context.Context) error {
 	return nil
 }
 
+// serveWaiters checks that the queue serves every waiter after the faults.
+func (r *run) serveWaiters(ctx context.Context) error {
+	if !r.waiters {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, stage.Patience)
+	defer cancel()
+	return load.ServeWaiters(ctx, r.loadConfig())
+}
+
 // digests compares what all members have at one index.
 func (r *run) digests(ctx context.Context) (err error) {
 	r.shown, err = r.fleet.Digest(ctx)
@@ -56,6 +66,7 @@ func (r *run) judge(ctx context.Context) (*report, error) {
 			look func(context.Context) error
 		}{
 			{"cluster does not settle", func(ctx context.Context) error { return r.fleet.Well(ctx, stage.Patience) }},
+			{"waiter starves", r.serveWaiters},
 			{"node does not answer", r.finals},
 			{"nodes differ", r.digests},
 			{"watcher falls behind", r.watched},
@@ -71,6 +82,14 @@ func (r *run) judge(ctx context.Context) (*report, error) {
 	}
 	h := &check.History{Initial: r.initial, Ops: r.rec.Ops()}
 	p.History = check.Check(h, r.checkTimeout)
+	for _, o := range h.Ops {
+		if o.Kind == check.Wait && o.Outcome == check.OK {
+			p.Served++
+		}
+		if o.Code == string(client.CodeLimitExceeded) {
+			p.Limited++
+		}
+	}
 	spans := r.watchers.told()
 	p.Findings = append(p.Findings, check.Watched(h.Ops, spans)...)
 	for _, s := range spans {

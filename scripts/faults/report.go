@@ -34,6 +34,10 @@ type report struct {
 	// to list again.
 	Told        int `json:"told"`
 	ListedAgain int `json:"listed_again"`
+	// Served counts the claims that went through the queue, Limited those that named their
+	// provider and were rejected for their project's limit.
+	Served  int `json:"served"`
+	Limited int `json:"limited"`
 	// Internal has answers by which a node calls itself damaged.
 	Internal []string `json:"internal,omitempty"`
 	// Unread is damage of the run's own that no node has noticed, since it has
@@ -173,6 +177,9 @@ func (p *report) text(to io.Writer) error {
 	fmt.Fprintf(out, "  %d operations checked in %v, %d open for ever, %d not applied; a second: %.0f before, %.0f during, %.0f after\n",
 		p.History.Operations, seconds(p.History.Took), p.History.Unknown, p.NotApplied, p.RateBefore, p.RateDuring, p.RateAfter)
 	fmt.Fprintf(out, "  %d watchers were told of %d changes, and %d times to list again\n", watchersPerRun, p.Told, p.ListedAgain)
+	if p.Served+p.Limited > 0 {
+		fmt.Fprintf(out, "  the queue served %d claims, and a project's limit rejected %d\n", p.Served, p.Limited)
+	}
 	for _, b := range p.Bands {
 		fmt.Fprintf(out, "  %6.2fs %-18s %-40s %5.2fs long, no write for %5.2fs, well %5.2fs after\n", float64(b.Begin)/1e9, b.Fault, b.What,
 			float64(b.Healed-b.Begin)/1e9, b.Gap.Seconds(), b.wellIn().Seconds())

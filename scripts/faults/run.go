@@ -70,6 +70,9 @@ type run struct {
 	// older tells which nodes are, or were last, started from the previous
 	// program.
 	older map[int]bool
+	// waiters is set if the load has waiting clients and a project limit. A run with a
+	// previous version has neither: that version may not know them.
+	waiters bool
 	// forGood is set once the nodes need no way back to it.
 	forGood bool
 	// still is locked while the clients pause.
@@ -194,8 +197,9 @@ func (r *run) form(ctx context.Context) error {
 		return fmt.Errorf("the cluster does not form: %w", err)
 	}
 	var err error
-	r.initial, r.since, err = load.Prepare(ctx, r.fleet.Endpoints())
-	r.initial.GoesOn = !slices.Contains(slices.Collect(maps.Values(r.older)), true)
+	r.waiters = !slices.Contains(slices.Collect(maps.Values(r.older)), true)
+	r.initial, r.since, err = load.Prepare(ctx, r.fleet.Endpoints(), r.waiters)
+	r.initial.GoesOn = r.waiters
 	return err
 }
 
@@ -207,10 +211,6 @@ func (r *run) work(ctx context.Context) error {
 	defer stopWatch()
 	loading, stopLoad := context.WithCancel(ctx)
 	defer stopLoad()
-	stuff := false
-	for _, name := range r.Faults {
-		stuff = stuff || faultNamed(name).stuff
-	}
 	var wait sync.WaitGroup
 	var loadErr error
 	if err := r.beginWatching(ctx); err != nil {
@@ -222,9 +222,7 @@ func (r *run) work(ctx context.Context) error {
 	loaded := make(chan struct{})
 	go func() {
 		defer close(loaded)
-		loadErr = load.Run(loading, load.Config{
-			Endpoints: r.fleet.Endpoints(), Clients: r.clients(), Rate: r.Rate, Seed: r.Seed, Stuff: stuff, Since: r.since, Recorder: r.rec, Running: r.fleet.Running, Still: &r.still,
-		})
+		loadErr = load.Run(loading, r.loadConfig())
 	}()
 	err := r.schedule(ctx)
 	var unwell *notWell
@@ -238,6 +236,14 @@ func (r *run) work(ctx context.Context) error {
 	stopWatch()
 	wait.Wait()
 	return errors.Join(err, loadErr)
+}
+
+func (r *run) loadConfig() load.Config {
+	return load.Config{
+		Endpoints: r.fleet.Endpoints(), Clients: r.clients(), Rate: r.Rate, Seed: r.Seed, Since: r.since,
+		Stuff:   slices.ContainsFunc(r.Faults, func(name string) bool { return faultNamed(name).stuff }),
+		Waiters: r.waiters, Recorder: r.rec, Running: r.fleet.Running, Still: &r.still,
+	}
 }
 
 // save writes a value as JSON beside the logs.

@@ -345,9 +345,9 @@ func randomHistory(seed uint64, n int) *History {
 		host := int8(FixedHost + r.IntN(PairRoot-FixedHost))
 		switch r.IntN(10) {
 		case 0, 1, 2, 3:
-			o.Kind, o.Args = Claim, claimOf(int8(r.IntN(Consumers)), host, int8(1+r.IntN(4)))
+			o.Kind, o.Args = Claim, claimOf(int8(r.IntN(SharedConsumers)), host, int8(1+r.IntN(4)))
 		case 4, 5:
-			o.Kind, o.Args = Release, Args{Claims: []ConsumerClaim{{Consumer: int8(r.IntN(Consumers))}}}
+			o.Kind, o.Args = Release, Args{Claims: []ConsumerClaim{{Consumer: int8(r.IntN(SharedConsumers))}}}
 		case 6:
 			o.Kind, o.Args = WritePair, Args{Total: int32(i + 10)}
 		case 7:

@@ -15,6 +15,9 @@
 //     constant inventory is seen over its capacity, and of a transaction that
 //     writes a pair nobody sees one half. These are looked for directly too,
 //     because such a finding says more than "not linearizable".
+//   - A claim that waited in the queue is a write like any other: one call makes at
+//     most one claim, within the pool's capacity and its project's limit. The order in
+//     which waiters are served is not checked.
 //
 // # How the search stays short
 //

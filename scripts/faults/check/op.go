@@ -17,6 +17,7 @@ const (
 	Move          Kind = "move"           // a host below another parent
 	SetInventory  Kind = "set-inventory"  // of a host
 	Claim         Kind = "claim"          // replaces what consumers hold
+	Wait          Kind = "wait"           // a claim of the pool for a new consumer, which waits in the queue; may be several requests
 	Release       Kind = "release"        // of consumers
 	Reshape       Kind = "reshape"        // inventories and claims together
 	WritePair     Kind = "write-pair"     // both halves of the pair, perhaps with a precondition

@@ -34,11 +34,13 @@ const (
 	codeCapacityExceeded  = "capacity_exceeded"
 	codeConsumerNotFound  = "consumer_not_found"
 	codeConflict          = "conflict"
+	codeLimitExceeded     = "limit_exceeded"
 )
 
 var foreseen = map[string]bool{
 	codeProviderNotFound: true, codeProviderExists: true, codeHasChildren: true, codeInUse: true, codeLoop: true,
 	codeInventoryNotFound: true, codeCapacityExceeded: true, codeConsumerNotFound: true, codeConflict: true,
+	codeLimitExceeded: true,
 }
 
 // Apply executes a write. A refusal returns its code and leaves the state as
@@ -54,8 +56,13 @@ func (s *State) Apply(kind Kind, a *Args) (refusal string) {
 		refusal = next.move(a.Provider, a.Parent)
 	case SetInventory:
 		refusal = next.setInventory(a.Provider, a.Total)
-	case Claim:
-		refusal = next.claim(a.Claims, true)
+	case Claim, Wait:
+		if kind == Wait && s.Consumers[a.Claims[0].Consumer].Exists() {
+			return codeConflict
+		}
+		if refusal = next.claim(a.Claims, true); refusal == "" && next.limited() > ProjectLimit {
+			refusal = codeLimitExceeded
+		}
 	case Release:
 		refusal = next.release(a.Claims)
 	case Reshape:
@@ -110,6 +117,16 @@ func (s *State) Leads(kind Kind, a *Args, is func(*State) bool) bool {
 		}
 	}
 	return false
+}
+
+// limited returns how much LimitedProject holds.
+func (s *State) limited() (sum int) {
+	for c := int8(SharedConsumers); c < Consumers; c++ {
+		if ProjectOf(c) == LimitedProject {
+			sum += int(s.Consumers[c].Held[0].Amount)
+		}
+	}
+	return sum
 }
 
 func (s *State) exists(p int8) bool { return s.Providers[p].Exists }

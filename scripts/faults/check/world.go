@@ -26,9 +26,18 @@ const (
 	PairRight
 	// Stuff is a root that big writes go to, which leave nothing behind.
 	Stuff
+	// Pool is a root with a constant inventory of PoolTotal, on which the waiters take turns.
+	Pool
 
-	Providers = Stuff + 1
-	Consumers = 20
+	Providers = Pool + 1
+	// SharedConsumers are those that all clients write. After them, each waiter has one.
+	SharedConsumers = 20
+	Waiters         = 6
+	Consumers       = SharedConsumers + Waiters
+	PoolTotal       = 4
+	// LimitedProject, to which half of the waiters belong, may hold ProjectLimit.
+	LimitedProject = "limited"
+	ProjectLimit   = 2
 	// NoParent is the parent of a root.
 	NoParent = -1
 	// FixedTotal is the inventory of a fixed host.
@@ -44,7 +53,7 @@ func ProviderUUID(p int) string { return fmt.Sprintf("0fa00000-0000-4000-8000-00
 func ConsumerUUID(c int) string { return fmt.Sprintf("0fc00000-0000-4000-8000-0000000000%02x", c) }
 
 var providerNames = [Providers]string{
-	"rack-a", "rack-b", "fixed-0", "fixed-1", "fixed-2", "varied-0", "varied-1", "varied-2", "pair", "pair-left", "pair-right", "stuff",
+	"rack-a", "rack-b", "fixed-0", "fixed-1", "fixed-2", "varied-0", "varied-1", "varied-2", "pair", "pair-left", "pair-right", "stuff", "pool",
 }
 
 // ProviderName is the name of a provider of the world.
@@ -78,3 +87,14 @@ func IsHalf(p int) bool { return p == PairLeft || p == PairRight }
 
 // IsFixed reports whether the provider's inventory is constant.
 func IsFixed(p int) bool { return p >= FixedHost && p < VariedHost }
+
+// ProjectOf returns the project of a consumer; empty for those that share the hosts.
+func ProjectOf(consumer int8) string {
+	switch {
+	case consumer < SharedConsumers:
+		return ""
+	case (consumer-SharedConsumers)%2 == 0:
+		return LimitedProject
+	}
+	return "unlimited"
+}

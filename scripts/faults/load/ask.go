@@ -51,6 +51,8 @@ func write(ctx context.Context, c *client.Client, o *check.Op) (wire.Result, err
 		return c.SetInventories(ctx, provider, inventory(a.Total))
 	case check.Claim:
 		return c.Claim(ctx, claims(a.Claims)...)
+	case check.Wait:
+		return waitInQueue(ctx, c, a.Claims[0])
 	case check.Release:
 		var consumers []string
 		for _, claim := range a.Claims {
@@ -114,7 +116,7 @@ func inventory(total int32) map[string]wire.Inventory {
 func claims(given []check.ConsumerClaim) []wire.ConsumerClaim {
 	var all []wire.ConsumerClaim
 	for _, g := range given {
-		c := wire.ConsumerClaim{UUID: check.ConsumerUUID(int(g.Consumer)), Allocations: []wire.Allocation{}}
+		c := wire.ConsumerClaim{UUID: check.ConsumerUUID(int(g.Consumer)), Project: check.ProjectOf(g.Consumer), Allocations: []wire.Allocation{}}
 		for _, a := range g.Amounts {
 			c.Allocations = append(c.Allocations, wire.Allocation{
 				Provider: check.ProviderUUID(int(a.Provider)), Resources: map[string]int64{check.Class: int64(a.Amount)},

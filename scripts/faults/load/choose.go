@@ -24,7 +24,7 @@ func (c *chooser) varied() int8 {
 	return int8(check.VariedHost + c.r.IntN(check.PairRoot-check.VariedHost)) //nolint:gosec // small
 }
 
-func (c *chooser) consumer() int8 { return int8(c.r.IntN(check.Consumers)) } //nolint:gosec // small
+func (c *chooser) consumer() int8 { return int8(c.r.IntN(check.SharedConsumers)) } //nolint:gosec // small
 
 func (c *chooser) parent() int8 {
 	switch c.r.IntN(10) {

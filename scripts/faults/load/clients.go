@@ -36,6 +36,8 @@ type Config struct {
 	Seed uint64
 	// Stuff adds a client that writes several megabytes a second.
 	Stuff bool
+	// Waiters adds the clients that wait in the queue. Prepare must have set their limit.
+	Waiters bool
 	// Since is the index at which the history begins. All session reads ask
 	// for it, or for more.
 	Since    uint64
@@ -48,8 +50,8 @@ type Config struct {
 }
 
 // Prepare makes the world, and returns it as the state that a history begins
-// with, and its index.
-func Prepare(ctx context.Context, endpoints []string) (s check.State, since uint64, err error) {
+// with, and its index. The limit of the waiters' project needs nodes that know limits.
+func Prepare(ctx context.Context, endpoints []string, withLimit bool) (s check.State, since uint64, err error) {
 	c, err := client.New(endpoints)
 	if err != nil {
 		return s, 0, err
@@ -69,12 +71,19 @@ func Prepare(ctx context.Context, endpoints []string) (s check.State, since uint
 			add(p, check.RackA, check.FixedTotal)
 		case check.IsHalf(p):
 			add(p, check.PairRoot, 1)
+		case p == check.Pool:
+			add(p, check.NoParent, check.PoolTotal)
 		default:
 			add(p, check.NoParent, 0)
 		}
 	}
 	if _, err := c.Txn(ctx, t); err != nil {
 		return s, 0, fmt.Errorf("make the world: %w", err)
+	}
+	if withLimit {
+		if _, err := c.SetLimit(ctx, check.LimitedProject, check.Class, check.ProjectLimit); err != nil {
+			return s, 0, fmt.Errorf("set the limit: %w", err)
+		}
 	}
 	o := &check.Op{Kind: check.ReadProviders, Level: check.Linearizable}
 	if err := ask(ctx, c, o); err != nil {
@@ -107,8 +116,12 @@ func Run(ctx context.Context, c Config) error {
 		w.interval = stuffInterval
 		wait.Go(func() { w.work(ctx, w.stuff) })
 	}
+	var err error
+	if c.Waiters {
+		err = runWaiters(ctx, c)
+	}
 	wait.Wait()
-	return nil
+	return err
 }
 
 // worker is one client.
@@ -243,6 +256,8 @@ func Record(ctx context.Context, c *client.Client, r *Recorder, o *check.Op) {
 		// A node that was started just now knows nothing yet, not even the
 		// roots, and a stale read may show that.
 		r.skip()
+		return
+	case notServed(o, err):
 		return
 	case errors.As(err, &strange), o.Kind.Reads() && o.Kind != check.ReadConsumer && client.IsRejected(err):
 		r.keep(&r.strange, fmt.Sprintf("%s: %v", o, err))

@@ -1,0 +1,153 @@
+package load
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"sync"
+	"time"
+
+	"github.com/treenode/treenode/client"
+	"github.com/treenode/treenode/scripts/faults/check"
+	"github.com/treenode/treenode/transport/wire"
+)
+
+// Times of a waiting client.
+const (
+	// waitFor is how long one call waits in the queue, and waitTimeout limits the whole call.
+	waitFor     = 2 * time.Second
+	waitTimeout = waitFor + callTimeout
+	// holdMax is the longest time between a claim and its release, and pauseMax between a
+	// release and the next claim. The pool is in demand most of the time.
+	holdMax  = 200 * time.Millisecond
+	pauseMax = 200 * time.Millisecond
+	// claimSeconds gives a waiter's claim an end, so that the queue reserves what it holds. No
+	// run reaches it, whatever the clocks do: an end would be a change that no client made.
+	claimSeconds = 5 * 365 * 24 * 60 * 60
+	// directPercent is how many of a waiter's claims name the pool instead of waiting. Their
+	// rejections are exact, so the model verifies that the limit refuses no more than it must.
+	directPercent = 20
+)
+
+// waiter is a client that takes turns on the pool with its own consumer.
+type waiter struct {
+	number   int
+	consumer int8
+	config   Config
+	client   *client.Client
+	r        *rand.Rand
+}
+
+// eachWaiter runs work for all waiters at once, and returns their errors.
+func eachWaiter(c Config, work func(*waiter) error) error {
+	var wait sync.WaitGroup
+	errs := make([]error, check.Waiters)
+	for i := range check.Waiters {
+		at := i % len(c.Endpoints)
+		conn, err := client.New(append(append([]string{}, c.Endpoints[at:]...), c.Endpoints[:at]...),
+			client.WithTimeout(waitTimeout), client.WithAttemptTimeout(waitTimeout), client.WithBackoff(20*time.Millisecond, 250*time.Millisecond))
+		if err != nil {
+			errs[i] = err
+			break
+		}
+		w := &waiter{
+			number: c.Clients + 1 + i, consumer: int8(check.SharedConsumers + i), config: c, client: conn, //nolint:gosec // small
+			r: rand.New(rand.NewPCG(c.Seed, uint64(2<<32+i))), //nolint:gosec // repeatable, not secret
+		}
+		wait.Go(func() {
+			defer conn.Close()
+			errs[i] = work(w)
+		})
+	}
+	wait.Wait()
+	return errors.Join(errs...)
+}
+
+// runWaiters lets the waiters claim and release until the context ends.
+func runWaiters(ctx context.Context, c Config) error {
+	return eachWaiter(c, func(w *waiter) error {
+		for w.sleep(ctx, pauseMax) {
+			kind := check.Wait
+			if w.r.IntN(100) < directPercent {
+				kind = check.Claim
+			}
+			w.turn(ctx, kind)
+		}
+		return nil
+	})
+}
+
+// ServeWaiters has all waiters wait at once, each until it was served. The error names those
+// that were not served before the context ended. The cluster must be healthy.
+func ServeWaiters(ctx context.Context, c Config) error {
+	return eachWaiter(c, func(w *waiter) error {
+		w.release(ctx) // what the end of the load has left
+		for w.sleep(ctx, pauseMax) {
+			if w.turn(ctx, check.Wait) {
+				return nil
+			}
+		}
+		return fmt.Errorf("the waiter of consumer %d was not served", w.consumer)
+	})
+}
+
+// turn claims a part of the pool, holds it for a moment and releases it. It reports whether the
+// claim was acknowledged.
+func (w *waiter) turn(ctx context.Context, kind check.Kind) bool {
+	amount := int8(1 + w.r.IntN(check.ProjectLimit)) //nolint:gosec // small
+	o := w.call(kind, check.Amount{Provider: check.Pool, Amount: amount})
+	if o.Outcome == check.OK {
+		w.sleep(ctx, holdMax)
+	}
+	w.release(ctx) // whatever the outcome: an earlier unknown one may have left a claim
+	return o.Outcome == check.OK
+}
+
+// release tries until the consumer is known to be gone, or the context ends.
+func (w *waiter) release(ctx context.Context) {
+	for !w.call(check.Release).Written() && w.sleep(ctx, pauseMax) {
+		continue
+	}
+}
+
+// call makes and records one call. Its bound is its own: one that is cut off tells nothing.
+func (w *waiter) call(kind check.Kind, amounts ...check.Amount) *check.Op {
+	w.config.Still.RLock()
+	defer w.config.Still.RUnlock()
+	ctx, cancel := context.WithTimeout(context.Background(), waitTimeout)
+	defer cancel()
+	o := &check.Op{Client: w.number, Kind: kind, Args: check.Args{Claims: []check.ConsumerClaim{{Consumer: w.consumer, Amounts: amounts}}}}
+	Record(ctx, w.client, w.config.Recorder, o)
+	return o
+}
+
+// sleep waits for a random time below limit, and reports whether the context is still live.
+func (w *waiter) sleep(ctx context.Context, limit time.Duration) bool {
+	select {
+	case <-ctx.Done():
+	case <-time.After(time.Duration(w.r.Int64N(int64(limit)))):
+	}
+	return ctx.Err() == nil
+}
+
+// waitInQueue makes the request of a check.Wait. Only the pool can serve it, so the model knows
+// where the claim is.
+func waitInQueue(ctx context.Context, c *client.Client, claim check.ConsumerClaim) (wire.Result, error) {
+	return c.ClaimInTurn(ctx, wire.FindClaim{
+		Question: wire.Question{
+			Below:  check.ProviderUUID(check.Pool),
+			Groups: []wire.Group{{Resources: map[string]int64{check.Class: int64(claim.Amounts[0].Amount)}}},
+		},
+		Consumers: []string{check.ConsumerUUID(int(claim.Consumer))}, Project: check.ProjectOf(claim.Consumer), ForSeconds: claimSeconds,
+	}, waitFor, nil)
+}
+
+// notServed reports whether a wait ended without a claim. The queue decides that, not the log,
+// so no state has to explain it. As with a call that was not applied, a claim that is made all
+// the same shows as a change by nobody.
+func notServed(o *check.Op, err error) bool {
+	code := client.CodeOf(err)
+	return o.Kind == check.Wait && client.IsRejected(err) &&
+		(code == wire.CodeNothingFits || code == wire.CodeLimitExceeded || code == wire.CodeConflict)
+}
