@@ -51,6 +51,7 @@ var rules = []rule{
 		forbidden: map[string]string{
 			"C":                           "the binary is static: no cgo",
 			"github.com/pb33f/libopenapi": "for tests only",
+			"github.com/santhosh-tekuri":  "for tests only: it compiles schemas at the start of every command",
 			"io/ioutil":                   "deprecated",
 		},
 	},
@@ -316,7 +317,7 @@ func importFindings(room, imported string) []string {
 				found = append(found, fmt.Sprintf("%s imports %s: %s", room, imported, reason))
 			}
 		}
-		if r.only != nil && !standardLibrary(imported) && !withinAny(imported, r.only) {
+		if r.only != nil && !standardLibrary(imported) && imported != lazyRegexp && !withinAny(imported, r.only) {
 			found = append(found, fmt.Sprintf("%s imports %s: %s", room, imported, r.onlyReason))
 		}
 	}

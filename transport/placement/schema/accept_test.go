@@ -33,33 +33,7 @@ var queries = []*Schema{
 func TestAllCompile(t *testing.T) {
 	for _, s := range slices.AppendSeq(queries, maps.Values(bodies)) {
 		if s.Check(json.Number("1")) == "" {
-			t.Errorf("a number meets %v", s.doc)
-		}
-	}
-}
-
-// Every keyword in use is known to the acceptors: the quick way is open.
-func TestAcceptorsAreSure(t *testing.T) {
-	var sure func(a *acceptor) bool
-	sure = func(a *acceptor) bool {
-		if a == nil {
-			return true
-		}
-		ok := !a.unsure && sure(a.items) && sure(a.others)
-		for _, of := range a.properties {
-			ok = ok && sure(of)
-		}
-		for _, of := range a.patterns {
-			ok = ok && sure(of.of)
-		}
-		for _, of := range a.anyOf {
-			ok = ok && sure(of)
-		}
-		return ok
-	}
-	for name, s := range bodies {
-		if !sure(s.quick) {
-			t.Errorf("%s has a keyword that its acceptor does not know", name)
+			t.Errorf("a number meets %v", s.root().doc)
 		}
 	}
 }
@@ -93,16 +67,17 @@ func TestAcceptsTheUsual(t *testing.T) {
 	}
 }
 
-// agree fails if an acceptor accepts what the library refuses.
+// agree fails if Accepts accepts what Check refuses.
 func agree(t *testing.T, text []byte) {
 	t.Helper()
 	v, err := jsontext.Parse(text)
 	if err != nil {
 		return
 	}
+	plain := jsontext.Plain(v)
 	for name, s := range bodies {
 		if s.Accepts(v) {
-			if refusal := s.Check(jsontext.Plain(v)); refusal != "" {
+			if refusal := s.Check(plain); refusal != "" {
 				t.Errorf("%s is accepted by %s: %s", text, name, refusal)
 			}
 		}

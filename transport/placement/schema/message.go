@@ -8,55 +8,38 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-
-	"github.com/santhosh-tekuri/jsonschema/v6"
-	"github.com/santhosh-tekuri/jsonschema/v6/kind"
 )
 
-// message says in one sentence what a value gets wrong, and the keyword.
-func message(k jsonschema.ErrorKind, value, of any) (string, string) {
-	schema, _ := of.(map[string]any)
-	v := literal(value)
-	switch k := k.(type) {
-	case *kind.Type:
-		names, several := schema["type"].([]any) // in the schema's order
-		if !several {
-			names = []any{schema["type"]}
-		}
-		want := make([]string, len(names))
-		for i, name := range names {
-			want[i] = literal(name)
-		}
-		return v + " is not of type " + strings.Join(want, ", "), "type"
-	case *kind.Required:
-		return Quoted(k.Missing[0]) + " is a required property", "required"
-	case *kind.AdditionalProperties:
-		return strangers(k.Properties, schema), "additionalProperties"
-	case *kind.Format:
-		return v + " is not a " + Quoted(k.Want), "format"
-	case *kind.Minimum:
-		return v + " is less than the minimum of " + literal(schema["minimum"]), "minimum"
-	case *kind.Maximum:
-		return v + " is greater than the maximum of " + literal(schema["maximum"]), "maximum"
-	case *kind.Pattern:
-		return v + " does not match " + Quoted(k.Want), "pattern"
-	case *kind.MinLength:
-		return v + " is too short", "minLength"
-	case *kind.MaxLength:
-		return v + " is too long", "maxLength"
-	case *kind.MinItems:
-		return v + " is too short", "minItems"
-	case *kind.UniqueItems:
-		return v + " has non-unique elements", "uniqueItems"
-	case *kind.MinProperties:
-		return v + " does not have enough properties", "minProperties"
-	case *kind.Enum:
-		return v + " is not one of " + literal(schema["enum"]), "enum"
-	case *kind.AnyOf:
-		return v + " is not valid under any of the given schemas", "anyOf"
+// message says in one sentence what a value gets wrong.
+func message(p problem) string {
+	v, want := literal(p.value), literal(p.schema.doc[p.keyword])
+	switch p.keyword {
+	case "type":
+		return v + " is not of type " + strings.Trim(want, "[]")
+	case "required":
+		return Quoted(p.members[0]) + " is a required property"
+	case "additionalProperties":
+		return strangers(p.members, p.schema.doc)
+	case "format":
+		return v + " is not a " + want
+	case "minimum":
+		return v + " is less than the minimum of " + want
+	case "maximum":
+		return v + " is greater than the maximum of " + want
+	case "pattern":
+		return v + " does not match " + want
+	case "minLength", "minItems":
+		return v + " is too short"
+	case "maxLength":
+		return v + " is too long"
+	case "uniqueItems":
+		return v + " has non-unique elements"
+	case "minProperties":
+		return v + " does not have enough properties"
+	case "enum":
+		return v + " is not one of " + want
 	}
-	keyword := strings.Join(k.KeywordPath(), ".")
-	return fmt.Sprintf("%s does not satisfy %s", v, keyword), keyword
+	return v + " is not valid under any of the given schemas"
 }
 
 func strangers(names []string, schema map[string]any) string {

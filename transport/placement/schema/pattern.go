@@ -5,22 +5,21 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/santhosh-tekuri/jsonschema/v6"
+	"github.com/treenode/treenode/internal/lazyregexp"
 )
+
+// matcher is a compiled pattern.
+type matcher interface{ MatchString(s string) bool }
 
 // run is a pattern of one set of ASCII characters, repeated: what nearly all
 // patterns of this API are. It looks at each byte once, where the general
 // matcher is most of what checking a claim costs.
 type run struct {
-	text      string
 	in        [256]bool
 	least, to int // to is -1 for no bound
 }
 
-// String implements jsonschema.Regexp.
-func (r *run) String() string { return r.text }
-
-// MatchString implements jsonschema.Regexp.
+// MatchString implements matcher.
 func (r *run) MatchString(s string) bool {
 	if len(s) < r.least || r.to >= 0 && len(s) > r.to {
 		return false
@@ -33,15 +32,14 @@ func (r *run) MatchString(s string) bool {
 	return true
 }
 
-var runForm = regexp.MustCompile(`^\^\[([A-Za-z0-9_-]+)\](\+|\{[0-9]+(?:,[0-9]+)?\})\$$`)
+var runForm = lazyregexp.New(`^\^\[([A-Za-z0-9_-]+)\](\+|\{[0-9]+(?:,[0-9]+)?\})\$$`)
 
-// compilePattern is a jsonschema.RegexpEngine.
-func compilePattern(text string) (jsonschema.Regexp, error) {
+func compilePattern(text string) (matcher, error) {
 	form := runForm.FindStringSubmatch(text)
 	if form == nil {
 		return regexp.Compile(text)
 	}
-	r := &run{text: text, least: 1, to: -1}
+	r := &run{least: 1, to: -1}
 	for set := form[1]; set != ""; {
 		from, to := set[0], set[0]
 		if len(set) >= 3 && set[1] == '-' {

@@ -2,19 +2,23 @@ package schema
 
 // The queries: every value is a text.
 var (
-	ListProviders0  = compile(providers(0), false)
-	ListProviders3  = compile(providers(3), false)
-	ListProviders4  = compile(providers(4), false)
-	ListProviders14 = compile(providers(14), false)
-	ListProviders18 = compile(providers(18), false)
+	ListProviders0  = define(func() shape { return providers(0) }, false)
+	ListProviders3  = define(func() shape { return providers(3) }, false)
+	ListProviders4  = define(func() shape { return providers(4) }, false)
+	ListProviders14 = define(func() shape { return providers(14) }, false)
+	ListProviders18 = define(func() shape { return providers(18) }, false)
 
-	ListTraits = compile(object(shape{"name": anyText(), "associated": anyText()}), false)
+	ListTraits = define(func() shape { return object(shape{"name": anyText(), "associated": anyText()}) }, false)
 
-	Usages9  = compile(object(shape{"project_id": owner(), "user_id": owner()}, "project_id"), false)
-	Usages38 = compile(object(shape{
-		"project_id": owner(), "user_id": owner(),
-		"consumer_type": shape{"type": "string", "minLength": num("1"), "maxLength": num("255"), "pattern": "^[A-Z0-9_]+$|^all|^unknown$"},
-	}, "project_id"), false)
+	Usages9 = define(func() shape {
+		return object(shape{"project_id": owner(), "user_id": owner()}, "project_id")
+	}, false)
+	Usages38 = define(func() shape {
+		return object(shape{
+			"project_id": owner(), "user_id": owner(),
+			"consumer_type": shape{"type": "string", "minLength": num("1"), "maxLength": num("255"), "pattern": "^[A-Z0-9_]+$|^all|^unknown$"},
+		}, "project_id")
+	}, false)
 )
 
 func providers(version int) shape {
@@ -36,15 +40,15 @@ func providers(version int) shape {
 
 // The queries of allocation candidates, by the microversion that brought them.
 var (
-	Candidates10 = compile(oneGroup(10), false)
-	Candidates16 = compile(oneGroup(16), false)
-	Candidates17 = compile(oneGroup(17), false)
-	Candidates21 = compile(oneGroup(21), false)
-	Candidates25 = compile(groups(25), false)
-	Candidates31 = compile(groups(31), false)
-	Candidates33 = compile(groups(33), false)
-	Candidates35 = compile(groups(35), false)
-	Candidates36 = compile(groups(36), false)
+	Candidates10 = define(func() shape { return oneGroup(10) }, false)
+	Candidates16 = define(func() shape { return oneGroup(16) }, false)
+	Candidates17 = define(func() shape { return oneGroup(17) }, false)
+	Candidates21 = define(func() shape { return oneGroup(21) }, false)
+	Candidates25 = define(func() shape { return groups(25) }, false)
+	Candidates31 = define(func() shape { return groups(31) }, false)
+	Candidates33 = define(func() shape { return groups(33) }, false)
+	Candidates35 = define(func() shape { return groups(35) }, false)
+	Candidates36 = define(func() shape { return groups(36) }, false)
 )
 
 func limit() shape {

@@ -2,22 +2,32 @@ package schema
 
 // The bodies of resource classes and providers.
 var (
-	ResourceClass = compile(object(shape{"name": customName()}, "name"), false)
+	ResourceClass = define(func() shape { return object(shape{"name": customName()}, "name") }, false)
 
-	PostProvider   = compile(object(shape{"name": providerName(), "uuid": anyUUID()}, "name"), false)
-	PostProvider14 = compile(object(shape{"name": providerName(), "uuid": anyUUID(), "parent_provider_uuid": parent()}, "name"), false)
-	PutProvider    = compile(object(shape{"name": providerName()}, "name"), false)
-	PutProvider14  = compile(object(shape{"name": providerName(), "parent_provider_uuid": parent()}, "name"), false)
+	PostProvider = define(func() shape {
+		return object(shape{"name": providerName(), "uuid": anyUUID()}, "name")
+	}, false)
+	PostProvider14 = define(func() shape {
+		return object(shape{"name": providerName(), "uuid": anyUUID(), "parent_provider_uuid": parent()}, "name")
+	}, false)
+	PutProvider   = define(func() shape { return object(shape{"name": providerName()}, "name") }, false)
+	PutProvider14 = define(func() shape {
+		return object(shape{"name": providerName(), "parent_provider_uuid": parent()}, "name")
+	}, false)
 
-	Aggregates   = compile(aggregates(), false)
-	Aggregates19 = compile(object(shape{
-		"aggregates": aggregates(), "resource_provider_generation": integer(),
-	}, "aggregates", "resource_provider_generation"), false)
+	Aggregates   = define(func() shape { return aggregates() }, false)
+	Aggregates19 = define(func() shape {
+		return object(shape{
+			"aggregates": aggregates(), "resource_provider_generation": integer(),
+		}, "aggregates", "resource_provider_generation")
+	}, false)
 
-	ProviderTraits = compile(object(shape{
-		"traits":                       shape{"type": "array", "items": shape{"type": "string", "minLength": num("1"), "maxLength": num("255")}},
-		"resource_provider_generation": integer(),
-	}, "traits", "resource_provider_generation"), false)
+	ProviderTraits = define(func() shape {
+		return object(shape{
+			"traits":                       shape{"type": "array", "items": shape{"type": "string", "minLength": num("1"), "maxLength": num("255")}},
+			"resource_provider_generation": integer(),
+		}, "traits", "resource_provider_generation")
+	}, false)
 )
 
 func customName() shape {
@@ -34,13 +44,19 @@ func aggregates() shape {
 
 // The bodies of inventories.
 var (
-	PostInventory = compile(object(with(inventoryFields(), shape{
-		"resource_class": shape{"type": "string", "pattern": classKey},
-	}), "total", "resource_class"), false)
-	PutInventory   = compile(object(inventoryFields(), "total", "resource_provider_generation"), false)
-	PutInventories = compile(object(shape{
-		"resource_provider_generation": integer(), "inventories": inventories(),
-	}, "resource_provider_generation", "inventories"), false)
+	PostInventory = define(func() shape {
+		return object(with(inventoryFields(), shape{
+			"resource_class": shape{"type": "string", "pattern": classKey},
+		}), "total", "resource_class")
+	}, false)
+	PutInventory = define(func() shape {
+		return object(inventoryFields(), "total", "resource_provider_generation")
+	}, false)
+	PutInventories = define(func() shape {
+		return object(shape{
+			"resource_provider_generation": integer(), "inventories": inventories(),
+		}, "resource_provider_generation", "inventories")
+	}, false)
 )
 
 func inventoryFields() shape {
@@ -62,21 +78,25 @@ func inventories() shape {
 
 // The bodies of allocations, by the microversion that brought them.
 var (
-	PutAllocations0  = compile(object(shape{"allocations": allocationList()}, "allocations"), true).below(allocatedFrom)
-	PutAllocations8  = compile(object(shape{"allocations": allocationList(), "project_id": owner(), "user_id": owner()}, "allocations", "project_id", "user_id"), true).below(allocatedFrom)
-	PutAllocations12 = compile(consumer("1", 12), true)
-	PutAllocations28 = compile(consumer("0", 28), true)
-	PutAllocations34 = compile(consumer("0", 34), true)
-	PutAllocations38 = compile(consumer("0", 38), true)
+	PutAllocations0 = define(func() shape {
+		return object(shape{"allocations": allocationList()}, "allocations")
+	}, true).below(allocatedFrom)
+	PutAllocations8 = define(func() shape {
+		return object(shape{"allocations": allocationList(), "project_id": owner(), "user_id": owner()}, "allocations", "project_id", "user_id")
+	}, true).below(allocatedFrom)
+	PutAllocations12 = define(func() shape { return consumer("1", 12) }, true)
+	PutAllocations28 = define(func() shape { return consumer("0", 28) }, true)
+	PutAllocations34 = define(func() shape { return consumer("0", 34) }, true)
+	PutAllocations38 = define(func() shape { return consumer("0", 38) }, true)
 
-	PostAllocations13 = compile(consumers("1", 12), true)
-	PostAllocations28 = compile(consumers("1", 28), true)
-	PostAllocations34 = compile(consumers("1", 34), true)
-	PostAllocations38 = compile(consumers("1", 38), true)
+	PostAllocations13 = define(func() shape { return consumers("1", 12) }, true)
+	PostAllocations28 = define(func() shape { return consumers("1", 28) }, true)
+	PostAllocations34 = define(func() shape { return consumers("1", 34) }, true)
+	PostAllocations38 = define(func() shape { return consumers("1", 38) }, true)
 
-	Reshaper30 = compile(reshaper(28), true).below("/properties/allocations/")
-	Reshaper34 = compile(reshaper(34), true).below("/properties/allocations/")
-	Reshaper38 = compile(reshaper(38), true).below("/properties/allocations/")
+	Reshaper30 = define(func() shape { return reshaper(28) }, true).below("/properties/allocations/")
+	Reshaper34 = define(func() shape { return reshaper(34) }, true).below("/properties/allocations/")
+	Reshaper38 = define(func() shape { return reshaper(38) }, true).below("/properties/allocations/")
 )
 
 // allocatedFrom is where the list form names a provider.

@@ -1,0 +1,164 @@
+package schema
+
+import (
+	"encoding/json"
+	"fmt"
+	"math/big"
+	"slices"
+	"strconv"
+)
+
+// node is a compiled JSON Schema, or a part of one. It has only the keywords of draft 7 that the
+// Placement API uses. A general library would compile its meta-schemas at the start of every
+// command; the tests compare this package with one.
+type node struct {
+	doc      shape
+	location []string // of doc within the whole schema
+
+	types []string
+	enum  []string
+	anyOf []*node
+
+	properties    map[string]*node
+	patterns      []patternNode
+	others        *node // for members that neither of those describes
+	closed        bool  // no such members are allowed
+	required      []string
+	minProperties int
+
+	items    *node
+	minItems int
+	unique   bool
+
+	minimum, maximum *bound
+
+	minLength int
+	maxLength int // -1 for any
+	pattern   matcher
+	uuid      bool
+}
+
+type patternNode struct {
+	name matcher
+	of   *node
+}
+
+type bound struct {
+	exact       *big.Rat
+	approximate float64
+}
+
+func (n *node) is(name string) bool { return n.types == nil || slices.Contains(n.types, name) }
+
+// mustCompile panics on a bad schema or an unknown keyword, like regexp.MustCompile: all schemas
+// are variables of this package, and a test compiles each.
+func mustCompile(doc shape, location []string) *node {
+	n := &node{doc: doc, location: location, maxLength: -1}
+	for keyword, value := range doc {
+		if !n.takeStructure(keyword, value) {
+			n.takeConstraint(keyword, value)
+		}
+	}
+	return n
+}
+
+// takeStructure reads a keyword that holds other schemas, and reports false for any other.
+func (n *node) takeStructure(keyword string, value any) bool {
+	child := func(doc any, steps ...string) *node {
+		return mustCompile(as[shape](doc), slices.Concat(n.location, []string{keyword}, steps))
+	}
+	switch keyword {
+	case "properties":
+		n.properties = map[string]*node{}
+		for name, doc := range as[shape](value) {
+			n.properties[name] = child(doc, name)
+		}
+	case "patternProperties":
+		for pattern, doc := range as[shape](value) {
+			n.patterns = append(n.patterns, patternNode{must(compilePattern(pattern)), child(doc, pattern)})
+		}
+	case "additionalProperties":
+		if allowed, ok := value.(bool); ok {
+			n.closed = !allowed
+		} else {
+			n.others = child(value)
+		}
+	case "items":
+		n.items = child(value)
+	case "anyOf":
+		for i, doc := range as[[]any](value) {
+			n.anyOf = append(n.anyOf, child(doc, strconv.Itoa(i)))
+		}
+	default:
+		return false
+	}
+	return true
+}
+
+func (n *node) takeConstraint(keyword string, value any) {
+	switch keyword {
+	case "type":
+		n.types = texts(value)
+	case "enum":
+		n.enum = texts(value)
+	case "required":
+		n.required = texts(value)
+	case "minProperties":
+		n.minProperties = count(value)
+	case "minItems":
+		n.minItems = count(value)
+	case "uniqueItems":
+		n.unique = as[bool](value)
+	case "minimum":
+		n.minimum = boundOf(value)
+	case "maximum":
+		n.maximum = boundOf(value)
+	case "minLength":
+		n.minLength = count(value)
+	case "maxLength":
+		n.maxLength = count(value)
+	case "pattern":
+		n.pattern = must(compilePattern(as[string](value)))
+	case "format":
+		if n.uuid = value == "uuid"; !n.uuid {
+			panic(fmt.Sprintf("schema: unknown format %v", value))
+		}
+	default:
+		panic("schema: unknown keyword " + keyword)
+	}
+}
+
+// texts reads a string, or a list of strings.
+func texts(v any) []string {
+	if one, ok := v.(string); ok {
+		return []string{one}
+	}
+	var all []string
+	for _, e := range as[[]any](v) {
+		all = append(all, as[string](e))
+	}
+	return all
+}
+
+func count(v any) int { return must(strconv.Atoi(as[json.Number](v).String())) }
+
+func boundOf(v any) *bound {
+	text := as[json.Number](v)
+	exact, _ := new(big.Rat).SetString(text.String()) // Float64 fails for the same texts
+	return &bound{exact, must(text.Float64())}
+}
+
+func as[T any](v any) T {
+	t, ok := v.(T)
+	if !ok {
+		panic(fmt.Sprintf("schema: %v is no %T", v, t))
+	}
+	return t
+}
+
+func must[T any](v T, err error) T {
+	if err != nil {
+		panic(err)
+	}
+	return v
+}

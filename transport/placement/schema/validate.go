@@ -1,0 +1,201 @@
+package schema
+
+import (
+	"encoding/json"
+	"maps"
+	"math/big"
+	"slices"
+	"strconv"
+	"strings"
+	"unicode/utf8"
+)
+
+// problem is one keyword that one value violates.
+type problem struct {
+	keyword  string
+	schema   *node
+	value    any
+	location []string // of the value
+	// members are the missing or unexpected members.
+	members []string
+	// alternatives are the problems that the schemas of anyOf found.
+	alternatives []problem
+}
+
+// validate appends the problems of the value at a location to found.
+func (n *node) validate(v any, location []string, found []problem) []problem {
+	c := checker{n, v, location, found}
+	text, isText := v.(string)
+	// After one of these three, the other keywords say nothing of use.
+	switch {
+	case !n.hasType(v):
+		c.failIf(true, "type")
+	case n.enum != nil && (!isText || !slices.Contains(n.enum, text)):
+		c.failIf(true, "enum")
+	case n.uuid && isText && !isUUID(text):
+		c.failIf(true, "format")
+	default:
+		c.constraints()
+		c.anyOf()
+	}
+	return c.found
+}
+
+func (n *node) hasType(v any) bool {
+	switch v := v.(type) {
+	case map[string]any:
+		return n.is("object")
+	case []any:
+		return n.is("array")
+	case string:
+		return n.is("string")
+	case bool:
+		return n.is("boolean")
+	case json.Number:
+		if n.is("number") {
+			return true
+		}
+		exact, ok := new(big.Rat).SetString(v.String())
+		return n.is("integer") && ok && exact.IsInt()
+	}
+	return v == nil && n.is("null")
+}
+
+func isUUID(text string) bool {
+	_, ok := UUID(text)
+	return ok
+}
+
+// checker collects the problems of one value.
+type checker struct {
+	schema   *node
+	value    any
+	location []string
+	found    []problem
+}
+
+func (c *checker) failIf(violated bool, keyword string, members ...string) {
+	if violated {
+		c.found = append(c.found, problem{keyword: keyword, schema: c.schema, value: c.value, location: slices.Clone(c.location), members: members})
+	}
+}
+
+func (c *checker) descend(schema *node, step string, v any) {
+	c.found = schema.validate(v, append(c.location, step), c.found)
+}
+
+func (c *checker) constraints() {
+	n := c.schema
+	switch v := c.value.(type) {
+	case map[string]any:
+		c.object(v)
+	case []any:
+		c.failIf(len(v) < n.minItems, "minItems")
+		c.failIf(n.unique && hasDuplicates(v), "uniqueItems")
+		for i := 0; n.items != nil && i < len(v); i++ {
+			c.descend(n.items, strconv.Itoa(i), v[i])
+		}
+	case string:
+		length := utf8.RuneCountInString(v)
+		c.failIf(length < n.minLength, "minLength")
+		c.failIf(n.maxLength >= 0 && length > n.maxLength, "maxLength")
+		c.failIf(n.pattern != nil && !n.pattern.MatchString(v), "pattern")
+	case json.Number:
+		c.failIf(n.minimum != nil && n.minimum.compare(v) > 0, "minimum")
+		c.failIf(n.maximum != nil && n.maximum.compare(v) < 0, "maximum")
+	}
+}
+
+func (c *checker) object(members map[string]any) {
+	n := c.schema
+	c.failIf(len(members) < n.minProperties, "minProperties")
+	var missing, unexpected []string
+	for _, name := range n.required {
+		if _, ok := members[name]; !ok {
+			missing = append(missing, name)
+		}
+	}
+	c.failIf(missing != nil, "required", missing...)
+	for name, v := range members {
+		of, described := n.properties[name]
+		if described {
+			c.descend(of, name, v)
+		}
+		for _, p := range n.patterns {
+			if p.name.MatchString(name) {
+				described = true
+				c.descend(p.of, name, v)
+			}
+		}
+		if !described && n.closed {
+			unexpected = append(unexpected, name)
+		} else if !described && n.others != nil {
+			c.descend(n.others, name, v)
+		}
+	}
+	c.failIf(unexpected != nil, "additionalProperties", unexpected...)
+}
+
+func (c *checker) anyOf() {
+	var all []problem
+	for _, alternative := range c.schema.anyOf {
+		before := len(all)
+		if all = alternative.validate(c.value, c.location, all); len(all) == before {
+			return
+		}
+	}
+	if c.failIf(all != nil, "anyOf"); all != nil {
+		c.found[len(c.found)-1].alternatives = all
+	}
+}
+
+// compare returns -1, 0 or 1 if the bound is below, at or above the number.
+func (b *bound) compare(v json.Number) int {
+	if exact, ok := new(big.Rat).SetString(v.String()); ok {
+		return b.exact.Cmp(exact)
+	}
+	f, _ := v.Float64() // an exponent too large for big.Rat gives an infinity or 0
+	return big.NewFloat(b.approximate).Cmp(big.NewFloat(f))
+}
+
+func hasDuplicates(list []any) bool {
+	seen := make(map[string]bool, len(list))
+	for _, v := range list {
+		var key strings.Builder
+		writeKey(&key, v)
+		if seen[key.String()] {
+			return true
+		}
+		seen[key.String()] = true
+	}
+	return false
+}
+
+// writeKey writes a text that two values share only if they are equal, as 1 and 1.0 are.
+func writeKey(key *strings.Builder, v any) {
+	switch v := v.(type) {
+	case map[string]any:
+		key.WriteByte('{')
+		for _, name := range slices.Sorted(maps.Keys(v)) {
+			writeKey(key, name)
+			writeKey(key, v[name])
+		}
+		key.WriteByte('}')
+	case []any:
+		key.WriteByte('[')
+		for _, e := range v {
+			writeKey(key, e)
+		}
+		key.WriteByte(']')
+	case string:
+		key.WriteString(strconv.Quote(v))
+	case json.Number:
+		// Numbers count as equal at the precision of a float64: the exact value of "1e999999" is
+		// long, and no schema allows numbers in such a list anyway.
+		f, _ := v.Float64()
+		key.WriteString(strconv.FormatFloat(f+0, 'g', -1, 64)) // adding 0 turns -0 into 0
+	default:
+		key.WriteString(literal(v))
+	}
+	key.WriteByte(',')
+}
