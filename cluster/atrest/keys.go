@@ -6,12 +6,12 @@ import (
 	"encoding/base64"
 	"errors"
 	"fmt"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 
 	"github.com/treenode/treenode/cluster/input"
+	"github.com/treenode/treenode/internal/lazyregexp"
 )
 
 const (
@@ -23,7 +23,7 @@ const (
 	plainKeyword = "plain"
 )
 
-var namePattern = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._-]{0,63}$`)
+var namePattern = lazyregexp.New(`^[A-Za-z0-9][A-Za-z0-9._-]{0,63}$`)
 
 // Keys is an immutable set of keys. A nil *Keys is empty.
 type Keys struct {

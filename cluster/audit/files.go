@@ -7,12 +7,13 @@ import (
 	"io"
 	"os"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strconv"
+
+	"github.com/treenode/treenode/internal/lazyregexp"
 )
 
-var fileNamePattern = regexp.MustCompile(`^audit-([0-9]{6,12})\.jsonl$`)
+var fileNamePattern = lazyregexp.New(`^audit-([0-9]{6,12})\.jsonl$`)
 
 func fileName(number int) string { return fmt.Sprintf("audit-%06d.jsonl", number) }
 

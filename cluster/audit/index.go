@@ -10,9 +10,10 @@ import (
 	"io"
 	"iter"
 	"os"
-	"regexp"
 	"slices"
 	"sort"
+
+	"github.com/treenode/treenode/internal/lazyregexp"
 )
 
 // An index maps the string values in an audit file to the blocks of lines that
@@ -46,7 +47,7 @@ const (
 )
 
 var (
-	indexNamePattern = regexp.MustCompile(`^audit-[0-9]{6,12}\.index$`)
+	indexNamePattern = lazyregexp.New(`^audit-[0-9]{6,12}\.index$`)
 	castagnoli       = crc32.MakeTable(crc32.Castagnoli)
 
 	errBadIndex = errors.New("it is no index of this file")

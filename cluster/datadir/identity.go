@@ -7,9 +7,10 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"regexp"
 
 	"github.com/google/uuid"
+
+	"github.com/treenode/treenode/internal/lazyregexp"
 )
 
 const (
@@ -70,7 +71,7 @@ func (id Identity) Save(dir string) error {
 	return nil
 }
 
-var nodeIDPattern = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._-]{0,63}$`)
+var nodeIDPattern = lazyregexp.New(`^[A-Za-z0-9][A-Za-z0-9._-]{0,63}$`)
 
 // CheckNodeID returns an error if id is not a valid node ID.
 func CheckNodeID(id string) error {

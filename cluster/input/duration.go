@@ -3,9 +3,10 @@ package input
 import (
 	"fmt"
 	"math/big"
-	"regexp"
 	"strings"
 	"time"
+
+	"github.com/treenode/treenode/internal/lazyregexp"
 )
 
 const (
@@ -25,7 +26,7 @@ var durations = map[string]time.Duration{
 }
 
 // durationPart is a number and its unit.
-var durationPart = regexp.MustCompile(`^\s*([0-9][0-9.,_]*|\.[0-9]+)\s*(\pL+)\s*`)
+var durationPart = lazyregexp.New(`^\s*([0-9][0-9.,_]*|\.[0-9]+)\s*(\pL+)\s*`)
 
 // Duration reads how long something takes: 30s, 1h30m, 7d, 2 weeks. A day has 24 hours and
 // a year 365 days.

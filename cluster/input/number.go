@@ -4,9 +4,10 @@ import (
 	"errors"
 	"fmt"
 	"math/big"
-	"regexp"
 	"strconv"
 	"strings"
+
+	"github.com/treenode/treenode/internal/lazyregexp"
 )
 
 // Number is a number as people write it, exactly, with the unit behind it.
@@ -32,11 +33,11 @@ const (
 )
 
 var (
-	decimalForm = regexp.MustCompile(`^([0-9]{1,3}(?:[` + groupSigns + `][0-9]{3})+|[0-9]+(?:_[0-9]+)*|)(?:\.([0-9]*))?(?:[eE]([+-]?[0-9]{1,2}))?` + unitForm + `$`)
+	decimalForm = lazyregexp.New(`^([0-9]{1,3}(?:[` + groupSigns + `][0-9]{3})+|[0-9]+(?:_[0-9]+)*|)(?:\.([0-9]*))?(?:[eE]([+-]?[0-9]{1,2}))?` + unitForm + `$`)
 	// basedForm is a whole number of another base, as programmers write it.
-	basedForm = regexp.MustCompile(`^0([xX][0-9a-fA-F]+|[oO][0-7]+|[bB][01]+)$`)
+	basedForm = lazyregexp.New(`^0([xX][0-9a-fA-F]+|[oO][0-7]+|[bB][01]+)$`)
 	// commaForm has a comma where a point belongs.
-	commaForm = regexp.MustCompile(`^([0-9]+),([0-9]+)` + unitForm + `$`)
+	commaForm = lazyregexp.New(`^([0-9]+),([0-9]+)` + unitForm + `$`)
 )
 
 // ParseNumber reads an amount, a count or a limit: 010 is ten, 16,384 has its thousands

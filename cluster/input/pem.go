@@ -4,8 +4,9 @@ import (
 	"bytes"
 	"encoding/pem"
 	"fmt"
-	"regexp"
 	"strings"
+
+	"github.com/treenode/treenode/internal/lazyregexp"
 )
 
 // Block is a block of a PEM file.
@@ -26,12 +27,12 @@ const label = `\s*[A-Z0-9 ]*(?:CERTIFICATE|CRL|KEY|PKCS7|CMS)`
 
 var (
 	// boundary is a line that begins or ends a block.
-	boundary = regexp.MustCompile(`^-----(BEGIN|END) ([^-]+(?:-[^-]+)*)-----$`)
+	boundary = lazyregexp.New(`^-----(BEGIN|END) ([^-]+(?:-[^-]+)*)-----$`)
 	// nearly is a line that was one. The words alone are no sign: people write them
 	// above what they explain.
-	nearly = regexp.MustCompile(`(?i)\p{Pd}\s*\p{Pd}\s*(?:BEGIN|END)` + label + `\b|\b(?:BEGIN|END)` + label + `\s*\p{Pd}\s*\p{Pd}`)
+	nearly = lazyregexp.New(`(?i)\p{Pd}\s*\p{Pd}\s*(?:BEGIN|END)` + label + `\b|\b(?:BEGIN|END)` + label + `\s*\p{Pd}\s*\p{Pd}`)
 	// unbroken is where files were joined of which the first had no last newline.
-	unbroken = regexp.MustCompile(`(-----END [^-\n]+-----)[ \t]*(-----BEGIN )`)
+	unbroken = lazyregexp.New(`(-----END [^-\n]+-----)[ \t]*(-----BEGIN )`)
 )
 
 // PEM is all blocks of a PEM file, of which there must be one. Text between them is

@@ -5,7 +5,6 @@ import (
 	"crypto/rand"
 	"crypto/sha256"
 	"encoding/hex"
-	"regexp"
 	"strings"
 	"time"
 
@@ -16,6 +15,7 @@ import (
 	"github.com/treenode/treenode/cluster/roster"
 	"github.com/treenode/treenode/fsm"
 	"github.com/treenode/treenode/fsm/tree"
+	"github.com/treenode/treenode/internal/lazyregexp"
 )
 
 // If Config.RequireJoinToken is set, a new node needs a token to join. A
@@ -50,7 +50,7 @@ type JoinToken struct {
 
 // joinTokenPattern matches a token: an ID of 16 hex digits and a secret of 64 (256
 // random bits).
-var joinTokenPattern = regexp.MustCompile(`^tnj-([0-9a-f]{16})-([0-9a-f]{64})$`)
+var joinTokenPattern = lazyregexp.New(`^tnj-([0-9a-f]{16})-([0-9a-f]{64})$`)
 
 // parseJoinToken returns a token's ID and the hash of its secret.
 func parseJoinToken(text string) (id string, hash [sha256.Size]byte, ok bool) {

@@ -2,10 +2,10 @@ package api
 
 import (
 	"fmt"
-	"regexp"
 	"strconv"
 	"strings"
 
+	"github.com/treenode/treenode/internal/lazyregexp"
 	"github.com/treenode/treenode/transport/wire"
 )
 
@@ -30,7 +30,7 @@ func locate(e *wire.Error, t wire.Txn) {
 	_ = within(fmt.Sprintf("ops[%d].%s", *e.Op, kind), e) // it is e itself
 }
 
-var allocationPath = regexp.MustCompile(`^consumers\[(\d+)\]\.allocations\[(\d+)\]`)
+var allocationPath = lazyregexp.New(`^consumers\[(\d+)\]\.allocations\[(\d+)\]`)
 
 // locateAllocation undoes what claimsOf does to the indexes of allocations.
 func locateAllocation(field string, claims []wire.ConsumerClaim) string {
@@ -46,7 +46,7 @@ func locateAllocation(field string, claims []wire.ConsumerClaim) string {
 	return fmt.Sprintf("consumers[%d].allocations[%d]%s", i, wireAllocation(claims[i], j), field[len(found[0]):])
 }
 
-var opPath = regexp.MustCompile(`^ops\[\d+\]\.[a-z_]+\.?`)
+var opPath = lazyregexp.New(`^ops\[\d+\]\.[a-z_]+\.?`)
 
 // bare rewrites a transaction's path for a route whose body is the operation.
 func bare(e *wire.Error) *wire.Error {

@@ -3,8 +3,9 @@ package certs
 import (
 	"crypto/x509"
 	"net/url"
-	"regexp"
 	"strings"
+
+	"github.com/treenode/treenode/internal/lazyregexp"
 )
 
 const (
@@ -12,7 +13,7 @@ const (
 	peerHost   = "peer"
 )
 
-var nodeIDPattern = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._-]{0,63}$`)
+var nodeIDPattern = lazyregexp.New(`^[A-Za-z0-9][A-Za-z0-9._-]{0,63}$`)
 
 // PeerURI returns the URI that identifies a node in its peer certificate.
 func PeerURI(nodeID string) *url.URL {

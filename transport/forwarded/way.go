@@ -5,8 +5,9 @@ import (
 	"net/http"
 	"net/netip"
 	"net/url"
-	"regexp"
 	"strings"
+
+	"github.com/treenode/treenode/internal/lazyregexp"
 )
 
 const (
@@ -64,7 +65,7 @@ func (w way) checked(r *http.Request) way {
 	return w
 }
 
-var hostName = regexp.MustCompile(`^(?:[A-Za-z0-9._-]+|\[([0-9A-Fa-f:.]+)\])(?::[0-9]{1,5})?$`)
+var hostName = lazyregexp.New(`^(?:[A-Za-z0-9._-]+|\[([0-9A-Fa-f:.]+)\])(?::[0-9]{1,5})?$`)
 
 // isHost tells what can stand in a link: a name or an address, with a port or without.
 func isHost(text string) bool {

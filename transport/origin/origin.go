@@ -3,9 +3,9 @@ package origin
 import (
 	"net/http"
 	"net/netip"
-	"regexp"
 
 	"github.com/treenode/treenode/cluster"
+	"github.com/treenode/treenode/internal/lazyregexp"
 	"github.com/treenode/treenode/transport/auth"
 )
 
@@ -30,7 +30,7 @@ func Client(r *http.Request) string {
 
 // globalRequest is the form of an id that services of OpenStack take from each other;
 // oslo.middleware passes over any other.
-var globalRequest = regexp.MustCompile(`^req-[a-f0-9]{8}(-[a-f0-9]{4}){3}-[a-f0-9]{12}$`)
+var globalRequest = lazyregexp.New(`^req-[a-f0-9]{8}(-[a-f0-9]{4}){3}-[a-f0-9]{12}$`)
 
 // GlobalRequest is the id that a service of OpenStack gives all requests that one of its
 // own leads to; empty where there is none.

@@ -2,9 +2,10 @@ package placement
 
 import (
 	"net/http"
-	"regexp"
 	"strconv"
 	"strings"
+
+	"github.com/treenode/treenode/internal/lazyregexp"
 )
 
 const (
@@ -25,10 +26,10 @@ type mediaRange struct {
 type accepted []mediaRange
 
 var (
-	mediaName  = regexp.MustCompile("^[!#$%&'*+.^_`|~0-9A-Za-z-]+/[!#$%&'*+.^_`|~0-9A-Za-z-]+$")
-	mediaParam = regexp.MustCompile("^[!#$%&'*+.^_`|~0-9A-Za-z-]+[ \t]*=[ \t]*" +
+	mediaName  = lazyregexp.New("^[!#$%&'*+.^_`|~0-9A-Za-z-]+/[!#$%&'*+.^_`|~0-9A-Za-z-]+$")
+	mediaParam = lazyregexp.New("^[!#$%&'*+.^_`|~0-9A-Za-z-]+[ \t]*=[ \t]*" +
 		"(?:[!#$%&'*+.^_`|~0-9A-Za-z-]+|\"(?:[^\"\\\\]|\\\\.)*\")$")
-	qualityValue = regexp.MustCompile(`^(?:0(?:\.[0-9]{0,3})?|1(?:\.0{0,3})?)$`)
+	qualityValue = lazyregexp.New(`^(?:0(?:\.[0-9]{0,3})?|1(?:\.0{0,3})?)$`)
 )
 
 // accepts reads the Accept headers. Those that break the grammar anywhere are

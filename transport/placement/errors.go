@@ -4,13 +4,13 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
-	"regexp"
 	"strconv"
 	"strings"
 	"time"
 	"unicode/utf8"
 
 	"github.com/treenode/treenode/cluster"
+	"github.com/treenode/treenode/internal/lazyregexp"
 	"github.com/treenode/treenode/transport/auth"
 	"github.com/treenode/treenode/transport/placement/jsontext"
 	"github.com/treenode/treenode/transport/wire"
@@ -163,8 +163,8 @@ func (f *failure) markup(wanted string, quote func(string) string) string {
 }
 
 var (
-	breakTag = regexp.MustCompile(`(?is)<br.*?>`)
-	anyTag   = regexp.MustCompile(`(?s)<.*?>`)
+	breakTag = lazyregexp.New(`(?is)<br.*?>`)
+	anyTag   = lazyregexp.New(`(?s)<.*?>`)
 )
 
 // stripped is markup as one paragraph of text.

@@ -3,10 +3,10 @@ package placement
 import (
 	"fmt"
 	"net/http"
-	"regexp"
 	"strconv"
 	"strings"
 
+	"github.com/treenode/treenode/internal/lazyregexp"
 	"github.com/treenode/treenode/transport/placement/schema"
 )
 
@@ -108,7 +108,7 @@ func parseVersion(text string) (major, minor int, err error) {
 	return major, minor, err
 }
 
-var versionNumber = regexp.MustCompile(`^[+-]?[0-9]+(?:_[0-9]+)*$`)
+var versionNumber = lazyregexp.New(`^[+-]?[0-9]+(?:_[0-9]+)*$`)
 
 // parseInt reads an integer with a sign and underscores between its digits, as
 // clients may write it. One that is too large is still one.

@@ -4,12 +4,12 @@ import (
 	"errors"
 	"fmt"
 	"net/url"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 
 	"github.com/treenode/treenode/fsm/tree"
+	"github.com/treenode/treenode/internal/lazyregexp"
 	"github.com/treenode/treenode/transport/placement/jsontext"
 	"github.com/treenode/treenode/transport/placement/schema"
 )
@@ -248,7 +248,7 @@ func (n need) holds(p tree.Provider) bool {
 }
 
 // grouped is a number whose digits are set in groups.
-var grouped = regexp.MustCompile(`^[+-]?[0-9]+(?:_[0-9]+)+$`)
+var grouped = lazyregexp.New(`^[+-]?[0-9]+(?:_[0-9]+)+$`)
 
 func parseResources(text string) ([]need, *failure) {
 	malformed := func(got string) *failure {

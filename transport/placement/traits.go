@@ -2,16 +2,16 @@ package placement
 
 import (
 	"net/http"
-	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/treenode/treenode/fsm/tree"
+	"github.com/treenode/treenode/internal/lazyregexp"
 	"github.com/treenode/treenode/transport/placement/jsontext"
 	"github.com/treenode/treenode/transport/placement/schema"
 )
 
-var customWord = regexp.MustCompile(`^CUSTOM_[A-Z0-9_]+$`)
+var customWord = lazyregexp.New(`^CUSTOM_[A-Z0-9_]+$`)
 
 const wordLenMax = 255
 

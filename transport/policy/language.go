@@ -3,11 +3,11 @@ package policy
 import (
 	"cmp"
 	"fmt"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 
+	"github.com/treenode/treenode/internal/lazyregexp"
 	"github.com/treenode/treenode/transport/auth"
 )
 
@@ -132,7 +132,7 @@ func (c comparison) allows(_ rules, id auth.Identity, t target, _ int) bool {
 	return false
 }
 
-var placeholder = regexp.MustCompile(`%\(([^)]*)\)s`)
+var placeholder = lazyregexp.New(`%\(([^)]*)\)s`)
 
 // fill puts in the target's values; it fails where there is no such value.
 func (text template) fill(t target) (string, bool) {
@@ -186,7 +186,7 @@ func readCheck(value any) (check, error) {
 	return nil, fmt.Errorf("%v is neither a text nor a list; \"@\" allows everyone and \"!\" no one", value)
 }
 
-var policyToken = regexp.MustCompile(`\s*(\(|\)|(?:[^\s()%]|%\([^\s()]+\)s)+)`)
+var policyToken = lazyregexp.New(`\s*(\(|\)|(?:[^\s()%]|%\([^\s()]+\)s)+)`)
 
 // parseCheck reads an expression: @, !, kind:value, not, and, or, parentheses.
 // The empty text allows everyone.

@@ -4,17 +4,17 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
-	"regexp"
 	"strings"
 	"unicode"
 
 	"github.com/treenode/treenode/cluster/input"
 	"github.com/treenode/treenode/cluster/input/document"
+	"github.com/treenode/treenode/internal/lazyregexp"
 )
 
 // bare is a ! without quotes for a value. Who writes it means nobody, and an empty rule
 // allows everybody.
-var bare = regexp.MustCompile(`(?m)^[^#\n]*[:-][ \t]+![ \t\r]*(?:[ \t]#.*)?$`)
+var bare = lazyregexp.New(`(?m)^[^#\n]*[:-][ \t]+![ \t\r]*(?:[ \t]#.*)?$`)
 
 // given is a rule that a file has.
 type given struct {

@@ -6,8 +6,9 @@ import (
 	"encoding/hex"
 	"io/fs"
 	"net/http"
-	"regexp"
 	"strings"
+
+	"github.com/treenode/treenode/internal/lazyregexp"
 )
 
 //go:embed page
@@ -104,7 +105,7 @@ func Wanted(r *http.Request) bool {
 }
 
 // unwanted finds a quality of 0, by which a client says what it does not take.
-var unwanted = regexp.MustCompile(`(?i)(?:^|;)\s*q\s*=\s*0(?:\.0*)?\s*(?:;|$)`)
+var unwanted = lazyregexp.New(`(?i)(?:^|;)\s*q\s*=\s*0(?:\.0*)?\s*(?:;|$)`)
 
 // Redirect leads to the page.
 func Redirect(w http.ResponseWriter) {

@@ -4,7 +4,8 @@ import (
 	"bytes"
 	"encoding/json"
 	"errors"
-	"regexp"
+
+	"github.com/treenode/treenode/internal/lazyregexp"
 )
 
 // searchMax is how many bytes are read again, all attempts together, to find the line of an
@@ -13,7 +14,7 @@ const searchMax = 32 << 20
 
 // entryForm is how an entry begins at the left edge. What follows can be read without what stands
 // before, but for anchors.
-var entryForm = regexp.MustCompile(`^(- |[\w-]+:(\s|$))`)
+var entryForm = lazyregexp.New(`^(- |[\w-]+:(\s|$))`)
 
 // lineOf finds the line where an error of the library begins: the first one up to which the text
 // has it. It is 0 where that takes too long.

@@ -6,12 +6,12 @@ import (
 	"fmt"
 	"io"
 	"reflect"
-	"regexp"
 	"strings"
 
 	"go.yaml.in/yaml/v3"
 
 	"github.com/treenode/treenode/cluster/input"
+	"github.com/treenode/treenode/internal/lazyregexp"
 )
 
 // valuesMax bounds what anchors may multiply a file to.
@@ -99,7 +99,7 @@ func (d *document) refuse(line int, entry, format string, args ...any) error {
 	return &input.Error{File: d.name, Line: line, Entry: entry, Err: fmt.Errorf(format, args...)}
 }
 
-var libraryLine = regexp.MustCompile(`^yaml: (line \d+: )?`)
+var libraryLine = lazyregexp.New(`^yaml: (line \d+: )?`)
 
 // causes are the library's words that people can do little with, in others.
 var causes = map[string]string{
@@ -113,10 +113,10 @@ var causes = map[string]string{
 const tabbed = "a tab: YAML is indented with spaces only"
 
 // iniForm is a line of an INI file, which many services have their settings in.
-var iniForm = regexp.MustCompile(`(?m)^(\[[\w.:-]+\][ \t]*$|[\w-]+[ \t]*=[ \t]*\S)`)
+var iniForm = lazyregexp.New(`(?m)^(\[[\w.:-]+\][ \t]*$|[\w-]+[ \t]*=[ \t]*\S)`)
 
 // columnsForm is a line of a spreadsheet, or of a table as commands draw them.
-var columnsForm = regexp.MustCompile(`^(\+-+[-+]*\+|("[^"]*"|[\w .:-]+)([,;\t]("[^"]*"|[\w .:-]*))+)(\s|$)`)
+var columnsForm = lazyregexp.New(`^(\+-+[-+]*\+|("[^"]*"|[\w .:-]+)([,;\t]("[^"]*"|[\w .:-]*))+)(\s|$)`)
 
 const columnsWords = "these are columns, as spreadsheets and tables have them: YAML or JSON is needed, which many commands write with \"-f json\" or \"-o json\""
 
@@ -124,14 +124,14 @@ const iniWords = "this is the form of an INI file: write \"key: value\" in place
 
 // slips are what a line has that no YAML may have, and that the library has no words for.
 var slips = []struct {
-	form  *regexp.Regexp
+	form  *lazyregexp.Regexp
 	words string
 }{
-	{regexp.MustCompile(`^ *\t`), tabbed},
-	{regexp.MustCompile("^ *(```|~~~)"), "the fence around the text was copied with it: leave it out"},
-	{regexp.MustCompile(`^"[^"]*"[,;\t]"`), columnsWords},
-	{regexp.MustCompile(`^\s*(//|/\*)`), "a comment begins with #, and in JSON there are none"},
-	{regexp.MustCompile(`^ *(- *)?([\w-]+:)?[\x{a0}\x{2000}-\x{200b}\x{202f}\x{3000}]`), "a space in it is a word processor's (U+00A0 or the like), and has to be an ordinary one"},
+	{lazyregexp.New(`^ *\t`), tabbed},
+	{lazyregexp.New("^ *(```|~~~)"), "the fence around the text was copied with it: leave it out"},
+	{lazyregexp.New(`^"[^"]*"[,;\t]"`), columnsWords},
+	{lazyregexp.New(`^\s*(//|/\*)`), "a comment begins with #, and in JSON there are none"},
+	{lazyregexp.New(`^ *(- *)?([\w-]+:)?[\x{a0}\x{2000}-\x{200b}\x{202f}\x{3000}]`), "a space in it is a word processor's (U+00A0 or the like), and has to be an ordinary one"},
 }
 
 // slipIn are the words for what is wrong with a line, if it is one of the slips.

@@ -3,10 +3,11 @@ package document
 import (
 	"fmt"
 	"iter"
-	"regexp"
 	"strings"
 
 	"go.yaml.in/yaml/v3"
+
+	"github.com/treenode/treenode/internal/lazyregexp"
 )
 
 // Value is a part of a document. Files whose keys are not known beforehand are read by
@@ -151,7 +152,7 @@ func (v Value) parted(before *yaml.Node) error {
 }
 
 // unspaced is a key and a value with nothing between.
-var unspaced = regexp.MustCompile(`^\w+[:=]\S`)
+var unspaced = lazyregexp.New(`^\w+[:=]\S`)
 
 // insteadOfKeys says what stands where keys belong. It never quotes it.
 func (v Value) insteadOfKeys() string {

@@ -1,25 +1,25 @@
 package agent
 
 import (
-	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/google/uuid"
 
 	"github.com/treenode/treenode/cmd/treenode/internal/host"
+	"github.com/treenode/treenode/internal/lazyregexp"
 )
 
 var (
 	ownedClasses = []string{"VCPU", "PCPU", "MEMORY_MB", "DISK_GB", "PGPU", "VGPU", "FPGA", "PCI_DEVICE", "SRIOV_NET_VF"}
-	hugePages    = regexp.MustCompile(`^CUSTOM_HUGEPAGES_[0-9]+KB$`)
+	hugePages    = lazyregexp.New(`^CUSTOM_HUGEPAGES_[0-9]+KB$`)
 
 	ownedTraits = []string{
 		"HW_NUMA_ROOT", "HW_NIC_SRIOV", "HW_NIC_OFFLOAD_RDMA", "STORAGE_DISK_SSD", "STORAGE_DISK_HDD",
 	}
-	pciModel = regexp.MustCompile(`^CUSTOM_PCI_[0-9A-F]{4}_[0-9A-F]{4}$`)
+	pciModel = lazyregexp.New(`^CUSTOM_PCI_[0-9A-F]{4}_[0-9A-F]{4}$`)
 
-	part = regexp.MustCompile(`^(NUMA[0-9]+|pci_[0-9a-f]+_[0-9a-f]{2}_[0-9a-f]{2}_[0-7]|disk_.+)(_gone_[0-9a-f]{8})?$`)
+	part = lazyregexp.New(`^(NUMA[0-9]+|pci_[0-9a-f]+_[0-9a-f]{2}_[0-9a-f]{2}_[0-7]|disk_.+)(_gone_[0-9a-f]{8})?$`)
 )
 
 // goneMark parts the place of a thing that is gone from the start of its UUID,

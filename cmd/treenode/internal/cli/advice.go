@@ -3,12 +3,12 @@ package cli
 import (
 	"cmp"
 	"context"
-	"regexp"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/treenode/treenode/client"
+	"github.com/treenode/treenode/internal/lazyregexp"
 	"github.com/treenode/treenode/transport/wire"
 )
 
@@ -16,7 +16,7 @@ import (
 const adviceTimeout = 2 * time.Second
 
 // inQuotes is a name in an error of the server.
-var inQuotes = regexp.MustCompile(`"([^"]+)"`)
+var inQuotes = lazyregexp.New(`"([^"]+)"`)
 
 // otherClasses are what resource classes are called in talk.
 var otherClasses = map[string]string{
@@ -152,7 +152,7 @@ func (s *session) meantOrNew(word string, ask names, what string, changes bool) 
 	return "If it is a new one, create it first: treenode " + what + " create " + customName(word)
 }
 
-var notInNames = regexp.MustCompile(`[^A-Z0-9_]+`)
+var notInNames = lazyregexp.New(`[^A-Z0-9_]+`)
 
 // customName is a name as one that users make has to be.
 func customName(name string) string {

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"maps"
-	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -13,6 +12,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/treenode/treenode/client"
+	"github.com/treenode/treenode/internal/lazyregexp"
 	"github.com/treenode/treenode/transport/wire"
 )
 
@@ -63,7 +63,7 @@ func flagCompletions() map[string]cobra.CompletionFunc {
 }
 
 // aFile is what the form of a command calls a file or directory.
-var aFile = regexp.MustCompile(`FILE|DIR|ARCHIVE|DATA|PATH`)
+var aFile = lazyregexp.New(`FILE|DIR|ARCHIVE|DATA|PATH`)
 
 // fileFlags are flags whose values are files, beside those whose name says so.
 var fileFlags = []string{"cacert", "cert", "key", "config", "out", "save", "compare", "cpu-profile", "root", "audit"}

@@ -6,12 +6,12 @@ import (
 	"crypto/tls"
 	"net"
 	"net/url"
-	"regexp"
 	"slices"
 	"strconv"
 	"time"
 
 	"github.com/treenode/treenode/client"
+	"github.com/treenode/treenode/internal/lazyregexp"
 	"github.com/treenode/treenode/transport/diagnosis"
 	"github.com/treenode/treenode/transport/wire"
 )
@@ -118,7 +118,7 @@ func (s *session) examineCertificates(ctx context.Context, m wire.Member, f *fin
 }
 
 // expiry is the metric that says when a certificate ends.
-var expiry = regexp.MustCompile(`(?m)^treenode_certificate_expiry_timestamp_seconds\{use="([a-z]+)"\} (\S+)$`)
+var expiry = lazyregexp.New(`(?m)^treenode_certificate_expiry_timestamp_seconds\{use="([a-z]+)"\} (\S+)$`)
 
 // examineDigests compares the states of the members at one index.
 func (s *session) examineDigests(ctx context.Context, members []memberDigest, f *findings) {

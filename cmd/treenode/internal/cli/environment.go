@@ -2,7 +2,6 @@ package cli
 
 import (
 	"os"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -10,13 +9,14 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"github.com/treenode/treenode/internal/lazyregexp"
 	"github.com/treenode/treenode/transport/auth/keystone"
 )
 
 // ofKubernetes are the settings that pods get for each service; those of one whose name
 // begins with treenode begin as ours do. A port is a URL there, and so is told from one
 // that an operator has set.
-var ofKubernetes = regexp.MustCompile(`^TREENODE_(SERVICE_|.*_SERVICE_(HOST|PORT)|(.*_)?PORT(=[a-z]+://|_\d+_(TCP|UDP|SCTP)))`)
+var ofKubernetes = lazyregexp.New(`^TREENODE_(SERVICE_|.*_SERVICE_(HOST|PORT)|(.*_)?PORT(=[a-z]+://|_\d+_(TCP|UDP|SCTP)))`)
 
 // warnOfVariables names the variables that look like ours and do nothing: an option
 // that is misspelt there is missed by nobody else.

@@ -3,11 +3,11 @@ package cli
 import (
 	"errors"
 	"fmt"
-	"regexp"
 	"strings"
 
 	"github.com/treenode/treenode/client"
 	"github.com/treenode/treenode/cluster/input"
+	"github.com/treenode/treenode/internal/lazyregexp"
 	"github.com/treenode/treenode/transport/wire"
 )
 
@@ -32,7 +32,7 @@ func (f *farm) refuse(p *plant, err error) error {
 }
 
 // ofClass is the class that the field of an error is about.
-var ofClass = regexp.MustCompile(`^inventories\.([A-Z0-9_]+)`)
+var ofClass = lazyregexp.New(`^inventories\.([A-Z0-9_]+)`)
 
 // where is the place in the file of a provider, by its UUID.
 func (f *farm) where(id string) string {

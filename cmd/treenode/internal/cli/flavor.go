@@ -4,13 +4,13 @@ import (
 	"fmt"
 	"maps"
 	"net/url"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 
 	"github.com/treenode/treenode/cluster/input"
 	"github.com/treenode/treenode/cluster/input/document"
+	"github.com/treenode/treenode/internal/lazyregexp"
 	"github.com/treenode/treenode/transport/wire"
 )
 
@@ -22,10 +22,10 @@ type novaFlavor struct {
 }
 
 // specKey is an extra spec that names a class or a trait, perhaps of a group.
-var specKey = regexp.MustCompile(`^(resources|trait)([a-zA-Z0-9_-]{1,64})?:(.+)$`)
+var specKey = lazyregexp.New(`^(resources|trait)([a-zA-Z0-9_-]{1,64})?:(.+)$`)
 
 // specPair is the first of key='value', key='value'; some clients leave out the quotes.
-var specPair = regexp.MustCompile(`^\s*([^\s,=][^,=]*)=(?:'([^']*)'|"([^"]*)"|([^'",=]*))\s*(?:,|$)`)
+var specPair = lazyregexp.New(`^\s*([^\s,=][^,=]*)=(?:'([^']*)'|"([^"]*)"|([^'",=]*))\s*(?:,|$)`)
 
 // question is what Nova asks the Placement API for a server of the flavor that boots from
 // an image without properties: what its extra specs say of classes, traits and groups

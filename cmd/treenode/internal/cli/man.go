@@ -3,11 +3,12 @@ package cli
 import (
 	"fmt"
 	"os"
-	"regexp"
 	"time"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/cobra/doc"
+
+	"github.com/treenode/treenode/internal/lazyregexp"
 )
 
 // newMan makes the manual pages that packages install. The pages carry the date
@@ -41,7 +42,7 @@ func newMan() *cobra.Command {
 }
 
 // indentedLine is a line that --help shows as it stands, such as one of YAML.
-var indentedLine = regexp.MustCompile(`(?m)^  `)
+var indentedLine = lazyregexp.New(`(?m)^  `)
 
 // asManual indents such lines as Markdown wants them, of which the pages are made.
 func asManual(cmd *cobra.Command) {

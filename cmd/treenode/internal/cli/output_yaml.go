@@ -4,11 +4,11 @@ import (
 	"bytes"
 	"errors"
 	"io"
-	"regexp"
 
 	"go.yaml.in/yaml/v3"
 
 	"github.com/treenode/treenode/cluster/input/document"
+	"github.com/treenode/treenode/internal/lazyregexp"
 )
 
 // printYAML prints what printJSON prints, in the same order. Whatever is a text there is one
@@ -37,7 +37,7 @@ func writeYAML(out io.Writer, doc *yaml.Node) error {
 
 // notText is what readers of YAML 1.1, such as Python's, take for a number or for true, and
 // the library does not: 0000:18:00.0 is 1080 to them.
-var notText = regexp.MustCompile(`^([-+]?[0-9][0-9_]*(:[0-5]?[0-9])+(\.[0-9_]*)?|[-+]?[0-9][0-9_]*(\.[0-9_]*)?([eE][-+]?[0-9]+)?|[-+]?\.[0-9_]+([eE][-+]?[0-9]+)?|` +
+var notText = lazyregexp.New(`^([-+]?[0-9][0-9_]*(:[0-5]?[0-9])+(\.[0-9_]*)?|[-+]?[0-9][0-9_]*(\.[0-9_]*)?([eE][-+]?[0-9]+)?|[-+]?\.[0-9_]+([eE][-+]?[0-9]+)?|` +
 	`[-+]?0(b[01_]+|x[0-9a-fA-F_]+)|(?i:y|n|yes|no|on|off|true|false|null)|=|<<)$`)
 
 // block takes the style of JSON from a document, but for the quotes that are needed.

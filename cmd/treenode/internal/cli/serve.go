@@ -7,7 +7,6 @@ import (
 	"net"
 	"os"
 	"os/signal"
-	"regexp"
 	"strings"
 	"syscall"
 	"time"
@@ -20,6 +19,7 @@ import (
 	"github.com/treenode/treenode/cluster/datadir"
 	"github.com/treenode/treenode/cmd/treenode/internal/loglevel"
 	"github.com/treenode/treenode/cmd/treenode/internal/server"
+	"github.com/treenode/treenode/internal/lazyregexp"
 	"github.com/treenode/treenode/transport/forwarded"
 )
 
@@ -269,7 +269,7 @@ func newLogger(cmd *cobra.Command, level, format string) (hclog.Logger, *logleve
 	return logger, levels, nil
 }
 
-var notInNodeID = regexp.MustCompile(`[^A-Za-z0-9._-]+`)
+var notInNodeID = lazyregexp.New(`[^A-Za-z0-9._-]+`)
 
 // defaultNodeID is the name that the node in the directory has or, where there is none yet,
 // the machine's: that may change.

@@ -4,7 +4,6 @@ import (
 	"context"
 	"iter"
 	"reflect"
-	"regexp"
 	"slices"
 	"strings"
 	"unicode"
@@ -14,6 +13,7 @@ import (
 	"github.com/treenode/treenode/client"
 	"github.com/treenode/treenode/cluster/input"
 	"github.com/treenode/treenode/fsm/tree"
+	"github.com/treenode/treenode/internal/lazyregexp"
 	"github.com/treenode/treenode/transport/wire"
 )
 
@@ -75,7 +75,7 @@ func (s *session) termsMeant(ctx context.Context, kind string, words []string) [
 	return meant
 }
 
-var termForm = regexp.MustCompile(`^[A-Z0-9_]+$`)
+var termForm = lazyregexp.New(`^[A-Z0-9_]+$`)
 
 func (t *terms) learn(ctx context.Context, s *session, w string) {
 	if t.found == nil {

@@ -6,8 +6,8 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
-	"regexp"
 
+	"github.com/treenode/treenode/internal/lazyregexp"
 	"github.com/treenode/treenode/transport/auth"
 	"github.com/treenode/treenode/transport/auth/statictoken"
 )
@@ -16,7 +16,7 @@ import (
 const tokensFileMax = 8 << 20
 
 // firstEntry is the begin of a list's first entry, with what it is indented by.
-var firstEntry = regexp.MustCompile(`(?m)^\x{feff}?( *)- `)
+var firstEntry = lazyregexp.New(`(?m)^\x{feff}?( *)- `)
 
 // appendEntry puts an entry at the end of a file of tokens. What is there already stays
 // as it is, byte for byte. The file is read again afterwards: where it would not do, it

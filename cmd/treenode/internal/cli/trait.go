@@ -4,13 +4,13 @@ import (
 	"context"
 	"fmt"
 	"io"
-	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
 
 	"github.com/treenode/treenode/client"
+	"github.com/treenode/treenode/internal/lazyregexp"
 	"github.com/treenode/treenode/transport/wire"
 )
 
@@ -59,7 +59,7 @@ func traitAddition() *cobra.Command {
 	return cmd
 }
 
-var isTraitName = regexp.MustCompile(`^[A-Z0-9_]+$`)
+var isTraitName = lazyregexp.New(`^[A-Z0-9_]+$`)
 
 func traitListing() *cobra.Command {
 	var custom bool

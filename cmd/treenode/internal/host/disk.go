@@ -2,9 +2,10 @@ package host
 
 import (
 	"path"
-	"regexp"
 	"slices"
 	"strings"
+
+	"github.com/treenode/treenode/internal/lazyregexp"
 )
 
 // Disk is a local disk.
@@ -40,11 +41,11 @@ var (
 	// notDisks are block devices that are no disk of their own though they
 	// sit on hardware: optical and floppy drives, and the boot and replay
 	// protected areas of an MMC.
-	notDisks = regexp.MustCompile(`^(sr|fd)\d+$|^mmcblk\d+(boot\d+|rpmb)$`)
+	notDisks = lazyregexp.New(`^(sr|fd)\d+$|^mmcblk\d+(boot\d+|rpmb)$`)
 	// remote is in the path of disks reached over iSCSI, Fibre Channel or USB.
-	remote   = regexp.MustCompile(`/(session|rport-|usb)\d`)
-	diskName = regexp.MustCompile(`^[A-Za-z0-9!._-]{1,32}$`)
-	nvmeCtrl = regexp.MustCompile(`^nvme\d+$`)
+	remote   = lazyregexp.New(`/(session|rport-|usb)\d`)
+	diskName = lazyregexp.New(`^[A-Za-z0-9!._-]{1,32}$`)
+	nvmeCtrl = lazyregexp.New(`^nvme\d+$`)
 )
 
 func (r *reading) readDisks() {

@@ -3,8 +3,9 @@ package host
 import (
 	"fmt"
 	"path"
-	"regexp"
 	"slices"
+
+	"github.com/treenode/treenode/internal/lazyregexp"
 )
 
 // PCIKind is what a PCI device is offered as.
@@ -51,7 +52,7 @@ const (
 	vfsMax = 1<<16 - 1
 )
 
-var pciAddress = regexp.MustCompile(`^[0-9a-f]{4,8}:[0-9a-f]{2}:[0-1][0-9a-f]\.[0-7]$`)
+var pciAddress = lazyregexp.New(`^[0-9a-f]{4,8}:[0-9a-f]{2}:[0-1][0-9a-f]\.[0-7]$`)
 
 func (r *reading) readPCI() {
 	names, err := r.root.list(pciDir)

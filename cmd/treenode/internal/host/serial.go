@@ -2,13 +2,13 @@ package host
 
 import (
 	"path"
-	"regexp"
 	"slices"
 	"strings"
 	"unicode"
 
 	"github.com/google/uuid"
 
+	"github.com/treenode/treenode/internal/lazyregexp"
 	"github.com/treenode/treenode/transport/wire"
 )
 
@@ -29,7 +29,7 @@ const (
 )
 
 // hasUUID is how drivers tell one device from all others, such as GPU-5ca1ab1e-….
-var hasUUID = regexp.MustCompile(`(?i)[0-9a-f]{8}-([0-9a-f]{4}-){3}[0-9a-f]{12}`)
+var hasUUID = lazyregexp.New(`(?i)[0-9a-f]{8}-([0-9a-f]{4}-){3}[0-9a-f]{12}`)
 
 // IsUnique reports whether only one thing anywhere has this identifier: unlike an address on a
 // bus, and unlike serial numbers, which some makers repeat.
@@ -47,7 +47,7 @@ const idLenMax = 200
 const dmiDir = "/sys/class/dmi/id"
 
 // meaningless are serial numbers that nobody filled in.
-var meaningless = regexp.MustCompile(`(?i)^[0fx ._:-]*$|\?|^(0x)?(none|null|default string|to be filled.*|not specified|system serial number|0?123456789)$`)
+var meaningless = lazyregexp.New(`(?i)^[0fx ._:-]*$|\?|^(0x)?(none|null|default string|to be filled.*|not specified|system serial number|0?123456789)$`)
 
 // identifier reads one from a file, or nothing: most machines lack most of
 // these files, and some are for root alone.

@@ -4,10 +4,10 @@ import (
 	"encoding/json"
 	"fmt"
 	"maps"
-	"regexp"
 	"slices"
 	"strings"
 
+	"github.com/treenode/treenode/internal/lazyregexp"
 	"github.com/treenode/treenode/transport/wire"
 )
 
@@ -148,7 +148,7 @@ func (p *planner) index() {
 }
 
 // standardName is what a standard class or trait may be called.
-var standardName = regexp.MustCompile(`^[A-Z0-9_]{1,255}$`)
+var standardName = lazyregexp.New(`^[A-Z0-9_]{1,255}$`)
 
 // newerNames are the standard names that the source's providers use and the target does
 // not know: those of a newer release.
