@@ -195,7 +195,7 @@ func (n *Node) EndHolds() error {
 	if txn.Ops == nil {
 		return nil
 	}
-	id, err := cluster.RequestIDAt(n.now(fsm.Command{}), n.machine.View().Tree.Rules())
+	id, err := cluster.RequestIDAt(max(n.now(fsm.Command{}), n.machine.View().LogTime()), n.machine.View().Tree.Rules())
 	if err != nil {
 		return err
 	}
