@@ -10,7 +10,7 @@ import (
 	"github.com/treenode/treenode/transport/wire"
 )
 
-// AuditFilter narrows what Audit lists; its zero value takes everything.
+// AuditFilter selects the records that Audit returns. The zero value selects all.
 type AuditFilter struct {
 	// Target is a provider or a consumer, by name or UUID, or anything else that a change
 	// names, also as kind:name.
@@ -20,9 +20,9 @@ type AuditFilter struct {
 	Since time.Time
 }
 
-// Audit lists who changed what, the newest first, page by page, from the audit of the node
-// asked; WithEndpoint chooses the node. One that keeps none refuses with not_found. It
-// takes the rights of an administrator. It ends after the first error.
+// Audit iterates over the audit log of one node, newest first; WithEndpoint selects
+// the node. It requires administrator rights. A node without an audit log returns
+// not_found. Iteration stops after the first error.
 func (c *Client) Audit(ctx context.Context, filter AuditFilter) iter.Seq2[wire.AuditRecord, error] {
 	return pages(func(after string) ([]wire.AuditRecord, string, error) {
 		page, err := c.AuditPage(ctx, filter, 0, after)
@@ -30,11 +30,12 @@ func (c *Client) Audit(ctx context.Context, filter AuditFilter) iter.Seq2[wire.A
 	})
 }
 
-// AuditPage returns at most limit lines of an audit (0: as many as the server gives), from
-// the one after "after" on: the Next of the page before, empty for the first. A page may
-// be empty and have a Next: a node looks at a part of its audit at a time.
+// AuditPage returns at most limit audit records (0 means the server's default). Set
+// after to the previous page's Next, or leave it empty for the first page. A page can
+// be empty and still have a Next, because a node scans only part of its log per
+// request.
 func (c *Client) AuditPage(ctx context.Context, filter AuditFilter, limit int, after string) (wire.Audit, error) {
-	var answer wire.Audit
+	var resp wire.Audit
 	query := url.Values{}
 	for name, value := range map[string]string{"target": filter.Target, "user": filter.User} {
 		if value != "" {
@@ -45,16 +46,17 @@ func (c *Client) AuditPage(ctx context.Context, filter AuditFilter, limit int, a
 		query.Set("since", filter.Since.UTC().Format(time.RFC3339Nano))
 	}
 	if err := page(query, limit, after); err != nil {
-		return answer, err
+		return resp, err
 	}
-	err := c.send(ctx, request{effect: reads, method: http.MethodGet, path: path("audit"), query: query}, &answer)
-	return answer, err
+	err := c.send(ctx, request{effect: reads, method: http.MethodGet, path: path("audit"), query: query}, &resp)
+	return resp, err
 }
 
-// History lists what became of a provider or a consumer, by name or UUID, or of the
-// consumers of a project, by its id, the newest first; since, where not zero, is how far
-// back. What was renamed or is gone is found by the name that it had, too. It is from the
-// audit of the node asked, as Audit is. It ends after the first error.
+// History iterates over the changes to a provider or consumer (by name or UUID), or to
+// the consumers of a project (by ID), newest first. A non-zero since limits how far
+// back it goes. Objects that were renamed or removed are also found by their former
+// names. Like Audit, it reads the audit log of one node. Iteration stops after the
+// first error.
 func (c *Client) History(ctx context.Context, of string, since time.Time) iter.Seq2[wire.AuditRecord, error] {
 	return pages(func(after string) ([]wire.AuditRecord, string, error) {
 		page, err := c.HistoryPage(ctx, of, since, 0, after)
@@ -62,17 +64,17 @@ func (c *Client) History(ctx context.Context, of string, since time.Time) iter.S
 	})
 }
 
-// HistoryPage returns at most limit records of a history (0: as many as the server gives),
-// as AuditPage does, and from when on the node knows.
+// HistoryPage returns one page of History, in the same way as AuditPage. The page also
+// reports how far back the node's records go.
 func (c *Client) HistoryPage(ctx context.Context, of string, since time.Time, limit int, after string) (wire.History, error) {
-	var answer wire.History
+	var resp wire.History
 	query := url.Values{"of": {of}}
 	if !since.IsZero() {
 		query.Set("since", since.UTC().Format(time.RFC3339Nano))
 	}
 	if err := page(query, limit, after); err != nil {
-		return answer, err
+		return resp, err
 	}
-	err := c.send(ctx, request{effect: reads, method: http.MethodGet, path: path("history"), query: query}, &answer)
-	return answer, err
+	err := c.send(ctx, request{effect: reads, method: http.MethodGet, path: path("history"), query: query}, &resp)
+	return resp, err
 }

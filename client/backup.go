@@ -8,33 +8,33 @@ import (
 	"time"
 )
 
-// errTooLate is why a call ends whose time was over.
-var errTooLate = errors.New("the call took too long")
+// errCallTimeout is the cause when a stream does not start within the client's
+// timeout.
+var errCallTimeout = errors.New("the call took too long")
 
-// Backup writes an archive of the whole state, at one index and while writes go on,
-// as the node asked has it; see WithConsistency and WithEndpoint. It asks other
-// endpoints until one begins to answer, which the client's timeout bounds; then it
-// takes as long as it takes, while bytes come.
+// Backup writes an archive of the whole state to w. The archive is a snapshot of one
+// node at one index, and writes continue meanwhile; see WithConsistency and
+// WithEndpoint. The client's timeout limits the search for an endpoint that responds.
+// The transfer itself has no time limit as long as data keeps arriving.
 //
-// An error after the first byte means that what was written is not whole. Without
-// one, all that the node sent was written: that it is whole, the archive says
-// itself, to whoever reads it to its end. An error of the writer is inside the
-// one that Backup returns.
-func (c *Client) Backup(ctx context.Context, to io.Writer) error {
+// If Backup fails after the first byte, the output is incomplete. If it succeeds,
+// everything that the node sent was written; reading the archive to its end verifies
+// that it is complete. The returned error wraps any error from w.
+func (c *Client) Backup(ctx context.Context, w io.Writer) error {
 	r := request{method: http.MethodGet, path: path("backup")}
-	if err := c.atLevel(ctx, &r); err != nil {
+	if err := c.setConsistency(ctx, &r); err != nil {
 		return err
 	}
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	begun := func() bool { return true }
+	stopTimer := func() bool { return true }
 	if c.timeout > 0 {
-		begun = time.AfterFunc(c.timeout, func() { cancel(errTooLate) }).Stop
-		defer begun()
+		stopTimer = time.AfterFunc(c.timeout, func() { cancel(errCallTimeout) }).Stop
+		defer stopTimer()
 	}
 	r.stream = func(body io.Reader) error {
-		begun()
-		_, err := io.Copy(to, body)
+		stopTimer()
+		_, err := io.Copy(w, body)
 		return err
 	}
 	return c.sendUntil(ctx, r, nil)

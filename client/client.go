@@ -9,49 +9,55 @@ import (
 	"github.com/treenode/treenode/transport/wire"
 )
 
-// Client talks to one cluster: that of its first answer. Endpoints that belong to
-// another one are left out, and do nothing for it. Make one with New and share it: all methods may
-// be called concurrently. Every error is, or wraps, an *Error.
+// Client is a client of one cluster: the one that sends its first successful
+// response. It skips endpoints that belong to another cluster, and they execute
+// none of its requests.
+//
+// Create a Client with New and share it. All methods are safe for concurrent use.
+// Every error is, or wraps, an *Error.
 type Client struct {
-	endpoints   *endpoints
-	http        *http.Client
-	direct      *direct // nil where an HTTP client is given
-	tls         *tls.Config
-	tlsSource   TLSSource // nil where tls stays
-	timeout     time.Duration
-	backoffMin  time.Duration
-	backoffMax  time.Duration
-	consistency wire.Consistency
-	userAgent   string
+	endpoints *endpoints
 
-	token         TokenSource // nil for none
-	tokenStays    bool        // it is the same always
+	customHTTP     *http.Client // from WithHTTPClient, or nil
+	tls            *tls.Config
+	tlsSource      TLSSource // nil if tls never changes
+	timeout        time.Duration
+	attemptTimeout time.Duration
+	minBackoff     time.Duration
+	maxBackoff     time.Duration
+	consistency    wire.Consistency
+	userAgent      string
+	batching       bool
+	batchingSet    bool // by WithBatching
+
+	staticToken   string
+	tokenSource   TokenSource
 	tokenOverHTTP bool
 
-	attemptTimeout time.Duration
-	seconds        chan struct{} // one for each attempt beside the first of its call
+	hedges chan struct{} // a semaphore for hedged attempts
 
-	stays atomic.Pointer[string] // the cluster that it stays with; nil before its first answer
+	stays atomic.Pointer[string] // the pinned cluster ID; nil before the first response
 	index atomic.Uint64
-	clock atomic.Pointer[clusterClock] // nil while this machine's does
+	clock atomic.Pointer[clusterClock] // nil while the local clock is good enough
 
-	keeper *keeper // of holds
-	alarms alarms
+	keeper *keeper // renews holds
 }
 
-// New makes a client of the cluster that the endpoints belong to. Each is
-// "host:port" (http, or https with WithTLS) or a URL "http(s)://host:port",
-// with a path before /v1 if need be. It sends nothing yet. The error, of kind
-// rejected, names what is wrong with an endpoint or option.
+// New returns a client for the cluster at the given endpoints. An endpoint is
+// either "host:port", which uses http (https with WithTLS), or a URL
+// "http(s)://host:port" with an optional path prefix before /v1.
+//
+// New sends no request. An invalid endpoint or option causes an error of kind
+// rejected that names it.
 func New(endpoints []string, opts ...Option) (*Client, error) {
 	c := &Client{
-		timeout:        timeoutDefault,
-		attemptTimeout: attemptTimeoutDefault,
-		backoffMin:     backoffMinDefault,
-		backoffMax:     backoffMaxDefault,
+		timeout:        defaultTimeout,
+		attemptTimeout: defaultAttemptTimeout,
+		minBackoff:     defaultMinBackoff,
+		maxBackoff:     defaultMaxBackoff,
 		consistency:    wire.Linearizable,
-		userAgent:      userAgentDefault,
-		seconds:        make(chan struct{}, secondsMax),
+		userAgent:      defaultUserAgent,
+		hedges:         make(chan struct{}, maxHedges),
 		keeper:         newKeeper(),
 	}
 	for _, o := range opts {
@@ -60,7 +66,7 @@ func New(endpoints []string, opts ...Option) (*Client, error) {
 		}
 	}
 	switch {
-	case c.http != nil && c.tls != nil:
+	case c.customHTTP != nil && c.tls != nil:
 		return nil, refuse(wire.CodeInvalid, "tls", "a TLS configuration and an HTTP client were given: configure TLS in the HTTP client")
 	case len(endpoints) == 0:
 		return nil, refuse(wire.CodeInvalid, "endpoints", "at least one endpoint is needed")
@@ -68,28 +74,27 @@ func New(endpoints []string, opts ...Option) (*Client, error) {
 	urls := make([]string, len(endpoints))
 	for i, s := range endpoints {
 		u, err := parseEndpoint(s, c.scheme())
-		if err != nil {
-			err.Field = indexed("endpoints", i)
-			return nil, err
+		if err == nil {
+			err = c.checkTokenTarget(u)
 		}
-		if !c.mayHaveToken(u) {
-			err := refuseToken(u)
+		if err != nil {
 			err.Field = indexed("endpoints", i)
 			return nil, err
 		}
 		urls[i] = u
 	}
-	c.endpoints = newEndpoints(urls)
-	if c.http == nil {
-		c.direct = newDirect(newTransport(c.tls, c.tlsSource))
-		// No route redirects: an answer that does comes from something else.
-		c.http = &http.Client{Transport: c.direct.Transport, CheckRedirect: dontFollow}
+	if !c.batchingSet {
+		c.batching = c.customHTTP == nil
 	}
-	c.http = c.keepTokens(c.http)
+	if c.customHTTP != nil && c.hasToken() { // a redirect must not take the token elsewhere
+		c.customHTTP = new(*c.customHTTP)
+		c.customHTTP.CheckRedirect = noRedirects
+	}
+	c.endpoints = newEndpoints(urls, c.newConnPool)
 	return c, nil
 }
 
-// scheme is that of endpoints that name none.
+// scheme returns the scheme for endpoints that have none.
 func (c *Client) scheme() string {
 	if c.tls != nil {
 		return "https"
@@ -97,23 +102,23 @@ func (c *Client) scheme() string {
 	return "http"
 }
 
-// Close closes idle connections, unless the HTTP client came from
-// WithHTTPClient. The client may be used on; it then connects anew.
+// Close closes idle connections, unless the HTTP client came from WithHTTPClient.
+// The client remains usable and reconnects when needed.
 func (c *Client) Close() {
-	if c.direct != nil {
-		c.direct.close()
+	if c.customHTTP == nil {
+		c.endpoints.closeIdleConnections()
 	}
 }
 
-// Index is the highest log index seen in an answer: what session reads show at
-// least.
+// Index returns the highest log index seen in any response. Session reads reflect
+// at least this index.
 func (c *Client) Index() uint64 { return c.index.Load() }
 
-// Endpoints lists the URLs that may be asked, the preferred one first: those
-// given to New and those that nodes named as leader.
+// Endpoints returns the URLs that the client may use, the preferred one first:
+// those given to New and those that nodes reported as the leader's.
 func (c *Client) Endpoints() []string { return c.endpoints.urls() }
 
-// observe remembers the index if it is the highest.
+// observe raises the client's index to at least index.
 func (c *Client) observe(index uint64) {
 	for {
 		old := c.index.Load()

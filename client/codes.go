@@ -2,24 +2,24 @@ package client
 
 import "github.com/treenode/treenode/transport/wire"
 
-// Kind says what became of a request that failed.
+// Kind classifies the outcome of a failed request.
 type Kind = wire.Kind
 
 // The four kinds of error.
 const (
-	Rejected   = wire.Rejected   // refused for good: change the request
-	NotApplied = wire.NotApplied // it certainly did not happen: try again
-	Unknown    = wire.Unknown    // it may have happened: try again with the same request id
-	Internal   = wire.Internal   // a node has a bug or is damaged
+	Rejected   = wire.Rejected   // rejected permanently: change the request
+	NotApplied = wire.NotApplied // certainly not executed: retry
+	Unknown    = wire.Unknown    // possibly executed: retry with the same request ID
+	Internal   = wire.Internal   // a node has a bug or corrupt data
 )
 
-// Code names the reason of a failure.
+// Code identifies the cause of a failure.
 type Code = wire.Code
 
 // Codes of kind Rejected.
 const (
 	CodeInvalid           = wire.CodeInvalid          // a field's value is not allowed; Field names it
-	CodeMalformed         = wire.CodeMalformed        // the body is not the JSON expected
+	CodeMalformed         = wire.CodeMalformed        // the body is not the expected JSON
 	CodeTooLarge          = wire.CodeTooLarge         // body, command or list over its limit
 	CodeNotFound          = wire.CodeNotFound         // no such route
 	CodeMethodNotAllowed  = wire.CodeMethodNotAllowed // the route has other methods
@@ -27,10 +27,10 @@ const (
 	CodeProviderNotFound  = wire.CodeProviderNotFound
 	CodeProviderExists    = wire.CodeProviderExists   // UUID taken
 	CodeDuplicateName     = wire.CodeDuplicateName    // another provider has the name
-	CodeProviderHasChild  = wire.CodeProviderHasChild // remove without subtree
-	CodeProviderInUse     = wire.CodeProviderInUse    // it holds allocations
-	CodeLoop              = wire.CodeLoop             // a provider below itself
-	CodeOrphan            = wire.CodeOrphan           // populate names a parent that is nowhere
+	CodeProviderHasChild  = wire.CodeProviderHasChild // removal of a parent without its subtree
+	CodeProviderInUse     = wire.CodeProviderInUse    // the provider has allocations
+	CodeLoop              = wire.CodeLoop             // a provider would be its own ancestor
+	CodeOrphan            = wire.CodeOrphan           // Populate names a parent that does not exist
 	CodeClassNotFound     = wire.CodeClassNotFound
 	CodeClassExists       = wire.CodeClassExists
 	CodeClassInUse        = wire.CodeClassInUse
@@ -41,23 +41,23 @@ const (
 	CodeInventoryExists   = wire.CodeInventoryExists
 	CodeInventoryInUse    = wire.CodeInventoryInUse
 	CodeCapacityExceeded  = wire.CodeCapacityExceeded // used + amount > capacity
-	CodeAmountInvalid     = wire.CodeAmountInvalid    // against min_unit, max_unit, step_size
+	CodeAmountInvalid     = wire.CodeAmountInvalid    // violates min_unit, max_unit or step_size
 	CodeConsumerNotFound  = wire.CodeConsumerNotFound
 	CodeConflict          = wire.CodeConflict          // a precondition did not hold
-	CodeRequestIDReused   = wire.CodeRequestIDReused   // same id, other body
-	CodeRequestIDExpired  = wire.CodeRequestIDExpired  // older than the memory of answers
-	CodeRequestIDInFuture = wire.CodeRequestIDInFuture // the id's clock runs far ahead of the leader's
-	CodeManagedByNova     = wire.CodeManagedByNova     // Nova says what is in service there, and looks at no cordon
-	CodeClaimWithoutEnd   = wire.CodeClaimWithoutEnd   // whoever made the claim relies on its having no end
-	CodeLimitExceeded     = wire.CodeLimitExceeded     // a project would hold more than it may; Limit says what
-	CodeNothingFits       = wire.CodeNothingFits       // no room for what is to be found and claimed; Explanation says why
-	CodeChangesGone       = wire.CodeChangesGone       // a watch can't go on from there: list again
+	CodeRequestIDReused   = wire.CodeRequestIDReused   // same ID, different body
+	CodeRequestIDExpired  = wire.CodeRequestIDExpired  // the cluster no longer stores results this old
+	CodeRequestIDInFuture = wire.CodeRequestIDInFuture // the ID's timestamp is far ahead of the leader's clock
+	CodeManagedByNova     = wire.CodeManagedByNova     // Nova manages the provider and ignores cordons
+	CodeClaimWithoutEnd   = wire.CodeClaimWithoutEnd   // the claim's owner relies on it never expiring
+	CodeLimitExceeded     = wire.CodeLimitExceeded     // a project would exceed a limit; see Limit
+	CodeNothingFits       = wire.CodeNothingFits       // no capacity matches the query; see Explanation
+	CodeChangesGone       = wire.CodeChangesGone       // a watch cannot resume from its cursor: list again
 	CodeMemberNotFound    = wire.CodeMemberNotFound
 	CodeMemberExists      = wire.CodeMemberExists
 	CodeClusterMismatch   = wire.CodeClusterMismatch // the peer belongs to another cluster
-	CodeLastVoter         = wire.CodeLastVoter       // removing it would end the cluster
-	CodeUnauthenticated   = wire.CodeUnauthenticated // nobody is known to send it
-	CodeForbidden         = wire.CodeForbidden       // the policy does not allow it to who sends it
+	CodeLastVoter         = wire.CodeLastVoter       // the cluster's last voter cannot be removed
+	CodeUnauthenticated   = wire.CodeUnauthenticated // the caller could not be authenticated
+	CodeForbidden         = wire.CodeForbidden       // the policy denies the request to this caller
 )
 
 // Codes of kind NotApplied.
@@ -65,11 +65,11 @@ const (
 	CodeNoLeader        = wire.CodeNoLeader
 	CodeNotReady        = wire.CodeNotReady        // started, but not caught up or not yet a member
 	CodeBusy            = wire.CodeBusy            // a queue is full
-	CodeDeadline        = wire.CodeDeadline        // ran out of time before it was proposed
+	CodeDeadline        = wire.CodeDeadline        // timed out before it was proposed
 	CodeStopping        = wire.CodeStopping        // the node is shutting down
-	CodeRateLimited     = wire.CodeRateLimited     // its sender asks too often; Retry-After says when to come back
-	CodeAuthUnavailable = wire.CodeAuthUnavailable // nobody can tell now who sends it
-	CodeClusterGivenUp  = wire.CodeClusterGivenUp  // its node joins another cluster, see the message
+	CodeRateLimited     = wire.CodeRateLimited     // too many requests; see Retry-After
+	CodeAuthUnavailable = wire.CodeAuthUnavailable // authentication is temporarily unavailable
+	CodeClusterGivenUp  = wire.CodeClusterGivenUp  // the node is joining another cluster; see the message
 )
 
 // Codes of kind Unknown.
@@ -79,47 +79,47 @@ const (
 
 // Codes of kind Internal.
 const (
-	CodeHalted   = wire.CodeHalted   // the state machine met an invariant break
+	CodeHalted   = wire.CodeHalted   // the state machine detected a broken invariant
 	CodeInternal = wire.CodeInternal // a bug in the serving code
 )
 
 // Conflict is a precondition that did not hold.
 type Conflict = wire.Conflict
 
-// Consistency is how fresh a read is.
+// Consistency selects how up to date a read must be.
 type Consistency = wire.Consistency
 
 // The read levels.
 const (
-	Stale        = wire.Stale        // what the node asked has
+	Stale        = wire.Stale        // whatever the node has
 	Session      = wire.Session      // at least what this client wrote or has read
 	Linearizable = wire.Linearizable // everything acknowledged before the read began
 )
 
 // Limits of the API.
 const (
-	BodyBytesMax     = wire.BodyBytesMax     // of a request's body
+	BodyBytesMax     = wire.BodyBytesMax     // bytes in a request body
 	PageProvidersMax = wire.PageProvidersMax // providers in one page
 	PageConsumersMax = wire.PageConsumersMax // consumers in one page
-	PageAuditMax     = wire.PageAuditMax     // lines of an audit in one page
+	PageAuditMax     = wire.PageAuditMax     // audit records in one page
 	OpsPerTxnMax     = wire.OpsPerTxnMax     // operations in one transaction
 	// PreconditionsPerTxnMax bounds the preconditions of one transaction.
 	PreconditionsPerTxnMax = wire.PreconditionsPerTxnMax
-	CandidatesMax          = wire.CandidatesMax   // answers to a Question
-	FitQuestionsMax        = wire.FitQuestionsMax // questions of a Fit
+	CandidatesMax          = wire.CandidatesMax   // candidates for a Question
+	FitQuestionsMax        = wire.FitQuestionsMax // Questions in a Fit
 	FindClaimMax           = wire.FindClaimMax    // consumers of a FindClaim
 	RenewMax               = wire.RenewMax        // consumers of one RenewHolds
-	LeaseSecondsMin        = wire.LeaseSecondsMin // of a claim that ends with its holder
+	LeaseSecondsMin        = wire.LeaseSecondsMin // for a claim with a lease
 	LeaseSecondsMax        = wire.LeaseSecondsMax
-	ForSecondsMax          = wire.ForSecondsMax // of a claim that ends at a set time
+	ForSecondsMax          = wire.ForSecondsMax // for a claim with a fixed end
 	UsagesMax              = wire.UsagesMax     // sums of a UsageQuery
-	OverviewMax            = wire.OverviewMax   // providers that an Overview tells apart
-	OverviewOfMax          = wire.OverviewOfMax // providers whose Devices are told at once
+	OverviewMax            = wire.OverviewMax   // providers listed individually in an Overview
+	OverviewOfMax          = wire.OverviewOfMax // providers in one call of Devices
 	// OverviewDevicesMax is how many devices a provider has at most whose Devices are told.
 	OverviewDevicesMax = wire.OverviewDevicesMax
 )
 
-// What a UsageQuery tells apart.
+// The dimensions by which a UsageQuery can group.
 const (
 	ByProject = wire.ByProject
 	ByUser    = wire.ByUser
@@ -134,7 +134,7 @@ const (
 	UnsetType    = wire.UnsetType
 )
 
-// The verdicts on machines without an answer: see Miss.
+// The verdicts for machines that do not match a query; see Miss.
 const (
 	VerdictTaken        = wire.VerdictTaken
 	VerdictOutOfService = wire.VerdictOutOfService
@@ -144,19 +144,20 @@ const (
 // The verdicts of findings.
 const (
 	FindingOK   = wire.FindingOK
-	FindingWarn = wire.FindingWarn // works, and will not for ever
+	FindingWarn = wire.FindingWarn // works now, but needs attention
 	FindingFail = wire.FindingFail // does not work, or not safely
 )
 
-// AgentReason begins the reason of a cordon that a host's agent made, and lifts by itself.
+// AgentReason is the prefix of the reason of a cordon that a host's agent created. The
+// agent removes such a cordon itself.
 const AgentReason = wire.AgentReason
 
-// The causes of an Outage. New ones may come.
+// The causes of an Outage. Later versions may add more.
 const (
 	OutageCordon   = wire.OutageCordon
 	OutageDisabled = wire.OutageDisabled // by Nova
-	OutageSilent   = wire.OutageSilent   // its agent does not call any more
+	OutageSilent   = wire.OutageSilent   // the agent has stopped sending heartbeats
 )
 
-// HeartbeatSecondsMax is the longest time between two calls of a host's agent.
+// HeartbeatSecondsMax is the longest allowed interval between a host's heartbeats.
 const HeartbeatSecondsMax = wire.HeartbeatSecondsMax

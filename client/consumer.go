@@ -9,20 +9,19 @@ import (
 	"github.com/treenode/treenode/transport/wire"
 )
 
-// Consumer returns a consumer and what it holds. One without allocations does
-// not exist (wire.CodeConsumerNotFound).
+// Consumer returns a consumer and its allocations. A consumer without allocations does
+// not exist (CodeConsumerNotFound).
 func (c *Client) Consumer(ctx context.Context, consumer string) (wire.Consumer, error) {
-	var answer wire.ConsumerAnswer
+	var resp wire.ConsumerAnswer
 	if err := need("consumer", consumer); err != nil {
-		return answer.Consumer, err
+		return resp.Consumer, err
 	}
-	err := c.object(ctx, path("consumers", consumer), &answer)
-	return answer.Consumer, err
+	err := c.getObject(ctx, path("consumers", consumer), &resp)
+	return resp.Consumer, err
 }
 
-// Allocations goes through the consumers with allocations on the provider,
-// each with its allocations there only, page by page. It ends after the first
-// error.
+// Allocations iterates over the consumers that have allocations on the provider. Each
+// consumer lists only its allocations there. Iteration stops after the first error.
 func (c *Client) Allocations(ctx context.Context, provider string) iter.Seq2[wire.Consumer, error] {
 	return pages(func(after string) ([]wire.Consumer, string, error) {
 		page, err := c.AllocationsPage(ctx, provider, 0, after)
@@ -30,23 +29,23 @@ func (c *Client) Allocations(ctx context.Context, provider string) iter.Seq2[wir
 	})
 }
 
-// AllocationsPage returns one page of Allocations: at most limit consumers (0:
-// as many as the server gives), from the one after "after" on.
+// AllocationsPage returns one page of Allocations: at most limit consumers (0 means
+// the server's default), starting after the cursor after.
 func (c *Client) AllocationsPage(ctx context.Context, provider string, limit int, after string) (wire.Consumers, error) {
-	var answer wire.Consumers
+	var resp wire.Consumers
 	if err := need("provider", provider); err != nil {
-		return answer, err
+		return resp, err
 	}
 	q := url.Values{}
 	if err := page(q, limit, after); err != nil {
-		return answer, err
+		return resp, err
 	}
-	err := c.get(ctx, path("providers", provider, "allocations"), q, &answer)
-	return answer, err
+	err := c.get(ctx, path("providers", provider, "allocations"), q, &resp)
+	return resp, err
 }
 
-// Consumers goes through all consumers by UUID, page by page. It ends after
-// the first error.
+// Consumers iterates over all consumers in UUID order. Iteration stops after the first
+// error.
 func (c *Client) Consumers(ctx context.Context) iter.Seq2[wire.Consumer, error] {
 	return pages(func(after string) ([]wire.Consumer, string, error) {
 		page, err := c.ConsumersPage(ctx, 0, after)
@@ -54,30 +53,31 @@ func (c *Client) Consumers(ctx context.Context) iter.Seq2[wire.Consumer, error] 
 	})
 }
 
-// ConsumersPage returns one page of Consumers: at most limit (0: as many as
-// the server gives), from the one after "after" on.
+// ConsumersPage returns one page of Consumers: at most limit consumers (0 means the
+// server's default), starting after the cursor after.
 func (c *Client) ConsumersPage(ctx context.Context, limit int, after string) (wire.Consumers, error) {
-	var answer wire.Consumers
+	var resp wire.Consumers
 	q := url.Values{}
 	if err := page(q, limit, after); err != nil {
-		return answer, err
+		return resp, err
 	}
-	err := c.get(ctx, path("consumers"), q, &answer)
-	return answer, err
+	err := c.get(ctx, path("consumers"), q, &resp)
+	return resp, err
 }
 
-// ConsumerFilter chooses consumers; what is empty does not restrict.
+// ConsumerFilter selects consumers. Empty fields match everything.
 type ConsumerFilter struct {
 	Project       string
 	User          string
 	Type          string
-	ResourceClass string // with some of the class
-	Provider      string // with allocations on this provider; only those are told
-	Below         string // the same for the provider and all below it; not together with Provider
+	ResourceClass string // has an allocation of this class
+	Provider      string // has allocations on this provider; only these are returned
+	Below         string // like Provider, for a whole subtree; cannot be combined with it
 }
 
-// ConsumersOf goes through the consumers chosen by UUID, page by page. It ends after the
-// first error. Clusters of the first release refuse a filter with more than Provider.
+// ConsumersOf iterates over the matching consumers in UUID order. Iteration stops
+// after the first error. Clusters of the first release support only the Provider
+// filter.
 func (c *Client) ConsumersOf(ctx context.Context, filter ConsumerFilter) iter.Seq2[wire.Consumer, error] {
 	return pages(func(after string) ([]wire.Consumer, string, error) {
 		page, err := c.ConsumersOfPage(ctx, filter, 0, after)
@@ -85,12 +85,12 @@ func (c *Client) ConsumersOf(ctx context.Context, filter ConsumerFilter) iter.Se
 	})
 }
 
-// ConsumersOfPage returns one page of ConsumersOf: at most limit (0: as many as the server
-// gives), from the one after "after" on.
+// ConsumersOfPage returns one page of ConsumersOf: at most limit consumers (0 means
+// the server's default), starting after the cursor after.
 func (c *Client) ConsumersOfPage(ctx context.Context, filter ConsumerFilter, limit int, after string) (wire.Consumers, error) {
-	var answer wire.Consumers
+	var resp wire.Consumers
 	if filter.Provider != "" && filter.Below != "" {
-		return answer, refuse(wire.CodeInvalid, "below", "below can't stand beside a provider")
+		return resp, refuse(wire.CodeInvalid, "below", "below can't stand beside a provider")
 	}
 	q := url.Values{}
 	for key, value := range map[string]string{
@@ -101,18 +101,18 @@ func (c *Client) ConsumersOfPage(ctx context.Context, filter ConsumerFilter, lim
 		}
 	}
 	if err := page(q, limit, after); err != nil {
-		return answer, err
+		return resp, err
 	}
 	route := path("consumers")
 	if filter.Provider != "" {
 		route = path("providers", filter.Provider, "allocations")
 	}
-	err := c.get(ctx, route, q, &answer)
-	return answer, err
+	err := c.get(ctx, route, q, &resp)
+	return resp, err
 }
 
-// PutConsumer replaces the allocations of one consumer; without any, it is
-// released.
+// PutConsumer replaces the allocations of one consumer. An empty list releases the
+// consumer.
 func (c *Client) PutConsumer(ctx context.Context, consumer string, claim wire.PutConsumer) (wire.Result, error) {
 	if err := need("consumer", consumer); err != nil {
 		return wire.Result{}, err
@@ -120,8 +120,7 @@ func (c *Client) PutConsumer(ctx context.Context, consumer string, claim wire.Pu
 	return c.mutate(ctx, http.MethodPut, path("consumers", consumer), nil, claim)
 }
 
-// DeleteConsumer removes all allocations of one consumer, and the consumer
-// with them.
+// DeleteConsumer removes a consumer and all its allocations.
 func (c *Client) DeleteConsumer(ctx context.Context, consumer string) (wire.Result, error) {
 	if err := need("consumer", consumer); err != nil {
 		return wire.Result{}, err
@@ -129,15 +128,17 @@ func (c *Client) DeleteConsumer(ctx context.Context, consumer string) (wire.Resu
 	return c.mutate(ctx, http.MethodDelete, path("consumers", consumer), nil, nil)
 }
 
-// Claim replaces the allocations of each consumer given: all of them or none.
+// Claim atomically replaces the allocations of the given consumers.
 func (c *Client) Claim(ctx context.Context, claims ...wire.ConsumerClaim) (wire.Result, error) {
 	return c.mutate(ctx, http.MethodPost, path("claims"), nil, wire.Claim{Consumers: claims})
 }
 
-// ClaimFound claims what a question asks for wherever there is room, for all consumers or
-// for none. Result.Chosen tells what each has got. Without room the error has the code
-// CodeNothingFits and an Explanation. If another consumer has FindClaim.Name, it has the code
-// CodeDuplicateName, and that consumer's UUID.
+// ClaimFound finds capacity that matches a query and claims it atomically for all
+// requested consumers. Result.Chosen lists each consumer's allocations.
+//
+// If nothing fits, the error has the code CodeNothingFits and an Explanation. If
+// FindClaim.Name is taken, the error has the code CodeDuplicateName and the UUID of
+// the consumer with that name.
 //
 //	got, err := c.ClaimFound(ctx, client.FindClaim{
 //		Question: client.Question{Groups: []client.Group{{Resources: map[string]int64{"VCPU": 2}}}},
@@ -148,7 +149,7 @@ func (c *Client) ClaimFound(ctx context.Context, f wire.FindClaim) (wire.Result,
 	return c.mutateAs(ctx, request{effect: once, method: http.MethodPost, path: path("claims")}, wire.ClaimRequest{Find: &f})
 }
 
-// Release removes all allocations of the consumers: of all or none.
+// Release atomically removes all allocations of the given consumers.
 func (c *Client) Release(ctx context.Context, consumers ...string) (wire.Result, error) {
 	return c.Txn(ctx, wire.Txn{Ops: []wire.Op{{Release: &wire.Release{Consumers: consumers}}}})
 }

@@ -10,7 +10,7 @@ import (
 	"github.com/treenode/treenode/transport/wire"
 )
 
-// settings are what the With functions below put into a context.
+// settings holds the per-call options that the With functions store in a context.
 type settings struct {
 	requestID   string
 	consistency wire.Consistency
@@ -28,64 +28,64 @@ func settingsOf(ctx context.Context) settings {
 	return s
 }
 
-func with(ctx context.Context, change func(*settings)) context.Context {
+func with(ctx context.Context, update func(*settings)) context.Context {
 	s := settingsOf(ctx)
-	change(&s)
+	update(&s)
 	return context.WithValue(ctx, settingsKey{}, s)
 }
 
-// WithRequestID makes the mutation called with the context use that request
-// id: a UUID of version 7 or 8, such as the one of an *Error of kind unknown. It names
-// one mutation: the cluster refuses the id under another body
-// (wire.CodeRequestIDReused).
+// WithRequestID sets the request ID for a write made with the returned context. The ID
+// must be a UUID of version 7 or 8, such as that of an *Error of kind unknown. It
+// identifies one write: the cluster rejects the same ID with a different body
+// (CodeRequestIDReused).
 //
-// When the call ends as not applied, that speaks of its own attempts: what an
-// earlier call under the same id did stays as unknown as it was.
+// An error of kind not applied covers only the attempts of that call. It says nothing
+// about an earlier call with the same ID.
 func WithRequestID(ctx context.Context, id string) context.Context {
 	return with(ctx, func(s *settings) { s.requestID = id })
 }
 
-// WithConsistency makes reads called with the context use that consistency.
+// WithConsistency sets the consistency level for reads made with the returned context.
 func WithConsistency(ctx context.Context, level wire.Consistency) context.Context {
 	return with(ctx, func(s *settings) { s.consistency = level })
 }
 
-// WithMinIndex makes session reads called with the context show at least that
-// log index, even if this client has not seen it yet: for causality between
-// clients, hand on Client.Index.
+// WithMinIndex makes session reads reflect at least the given log index, even if this
+// client has not seen it yet. Pass another client's Index to read that client's
+// writes.
 func WithMinIndex(ctx context.Context, index uint64) context.Context {
 	return with(ctx, func(s *settings) { s.minIndex = index })
 }
 
-// WithDryRun makes changes called with the context do nothing: their result is what would
-// come of them now, with Result.Changes, or the error that they would be refused with.
-// Clusters of the first release refuse it.
+// WithDryRun makes writes change nothing. Each returns the result that it would have
+// now, including Result.Changes, or the error that it would fail with. Clusters of the
+// first release reject dry runs.
 func WithDryRun(ctx context.Context) context.Context {
 	return with(ctx, func(s *settings) { s.dryRun = true })
 }
 
-// WithChanges has the results of changes called with the context tell each value that was
-// changed, in Result.Changes. Nodes of the first release leave it out.
+// WithChanges makes writes list each changed value in Result.Changes. Nodes of the
+// first release omit the list.
 func WithChanges(ctx context.Context) context.Context {
 	return with(ctx, func(s *settings) { s.changes = true })
 }
 
-// WithDistinctNames has changes called with the context refused if they give a name that
-// people can't tell from another one: letters composed otherwise, a blank at the end, the
-// quotes of a word processor. Nodes of the first releases take such names.
+// WithDistinctNames rejects writes that introduce a name that looks like an existing
+// one, for example because of different Unicode composition, trailing whitespace or
+// typographic quotes. Nodes of the first releases accept such names.
 func WithDistinctNames(ctx context.Context) context.Context {
 	return with(ctx, func(s *settings) { s.distinct = true })
 }
 
-// WithEndpoint sends every attempt of calls with the context to one endpoint,
-// in the forms of New, whether New was given it or not: to ask a certain node
-// for its Digest or its view of the Cluster.
+// WithEndpoint sends every attempt to one endpoint, in a form that New accepts, even
+// if it was not given to New. Use it to query a specific node, for example with Digest
+// or Cluster.
 func WithEndpoint(ctx context.Context, endpoint string) context.Context {
 	return with(ctx, func(s *settings) { s.endpoint = endpoint })
 }
 
-// NewRequestID makes a request id for WithRequestID. The error is that of the
-// system's source of randomness.
+// NewRequestID returns a new request ID for WithRequestID. It fails only if the
+// system's random source does.
 func NewRequestID() (string, error) {
 	id, err := uuid.NewV7()
 	if err != nil {
@@ -96,14 +96,14 @@ func NewRequestID() (string, error) {
 	return id.String(), nil
 }
 
-// clusterClock is the time of a cluster that refused an id for its own: this machine's
-// clock, or the cluster's, is wrong.
+// clusterClock is the time that the cluster reported when it rejected a request ID's
+// timestamp, which means that one of the two clocks is wrong.
 type clusterClock struct {
 	at     time.Time // with a monotonic reading
 	millis int64
 }
 
-// newRequestID is NewRequestID, or an id by the cluster's time once that was told.
+// newRequestID is like NewRequestID, but uses the cluster's time if that is known.
 func (c *Client) newRequestID() (string, error) {
 	clock := c.clock.Load()
 	if clock == nil {
@@ -122,7 +122,8 @@ func (c *Client) newRequestID() (string, error) {
 	return id.String(), nil
 }
 
-// requestIDFor is the context's request id, or a new one. Given reports which.
+// requestIDFor returns the context's request ID, with given set to true, or else a new
+// ID.
 func (c *Client) requestIDFor(s settings) (id string, given bool, err error) {
 	if s.requestID == "" {
 		id, err = c.newRequestID()
@@ -143,7 +144,7 @@ func checkConsistency(level wire.Consistency) *Error {
 	return refuse(wire.CodeInvalid, wire.ParamConsistency, "consistency %q is not one of %s, %s, %s", level, wire.Stale, wire.Session, wire.Linearizable)
 }
 
-// pause waits for d or the end of the context, and reports whether it was d.
+// pause waits for d, and reports false if the context ended first.
 func pause(ctx context.Context, d time.Duration) bool {
 	timer := time.NewTimer(d)
 	defer timer.Stop()

@@ -9,34 +9,34 @@ import (
 	"github.com/treenode/treenode/transport/wire"
 )
 
-// Cordon takes a provider, by UUID or name, out of service with all below it: Find, Fit and
-// ClaimFound pass over it. Who holds something there keeps it, and Claim still succeeds, so
-// that it can be tried. The reason is for people; without one, a cordon that is there stays
-// as it is.
+// Cordon takes a provider, given by UUID or name, and its descendants out of service:
+// Find, Fit and ClaimFound skip them. Existing allocations remain, and Claim still
+// succeeds, so that the provider can be tested. The reason is free text. If it is
+// empty, an existing cordon is left unchanged.
 //
-// What Nova manages is refused (CodeManagedByNova). Nothing is applied (CodeNotReady) while
-// some member of the cluster runs a version without cordons.
+// Providers that Nova manages are rejected (CodeManagedByNova). The call is not
+// applied (CodeNotReady) while any member runs a version without cordons.
 func (c *Client) Cordon(ctx context.Context, provider, reason string) (wire.Result, error) {
 	return c.change(ctx, http.MethodPut, provider, "cordon", wire.CordonRequest{Reason: reason})
 }
 
-// Uncordon removes a provider's own cordon, if there is one. The provider stays out of
-// service as long as one above it is: see Provider's OutOfService.
+// Uncordon removes a provider's own cordon, if it has one. The provider remains out of
+// service while any ancestor is; see Provider.OutOfService.
 func (c *Client) Uncordon(ctx context.Context, provider string) (wire.Result, error) {
 	return c.change(ctx, http.MethodDelete, provider, "cordon", nil)
 }
 
-// Outages goes through what was taken out of service, in order of creation, page by page:
-// providers with a cordon, and those that Nova has disabled. What is below them is out of
-// service too, and not told. It ends after the first error.
+// Outages iterates over the providers that are cordoned or disabled by Nova, in order
+// of creation. Their descendants are also out of service, but are not listed.
+// Iteration stops after the first error.
 func (c *Client) Outages(ctx context.Context) iter.Seq2[wire.Outage, error] {
 	return pages(func(after string) ([]wire.Outage, string, error) {
 		q := url.Values{}
 		if err := page(q, 0, after); err != nil {
 			return nil, "", err
 		}
-		var answer wire.OutagesAnswer
-		err := c.get(ctx, path("outages"), q, &answer)
-		return answer.Outages, answer.Next, err
+		var resp wire.OutagesAnswer
+		err := c.get(ctx, path("outages"), q, &resp)
+		return resp.Outages, resp.Next, err
 	})
 }

@@ -1,76 +1,88 @@
-// Package client talks to a treenode cluster: one method for each route of the
-// native API, transactions of many operations, and Tree, a local copy of a
-// provider tree that is edited at leisure and committed at once.
+// Package client is the Go client for a treenode cluster. It has one method for
+// each route of the native API, transactions, and Tree, a local copy of a provider
+// tree that is edited and then committed atomically.
 //
-// This package has all words that its methods take and return: Provider, Inventory,
-// Claim, CodeConflict. They are those of package transport/wire.
+// The types and constants that the methods use, such as Provider, Claim and
+// CodeConflict, are aliases of those in package transport/wire.
 //
-// A change that must happen, and only once, is sent in a loop: a new request id, a
-// deadline for each try, and again while the outcome is unknown. The example of
-// IsUnknown has it.
+// To make a change exactly once, create a request ID, give each try a deadline, and
+// retry with that ID while the outcome is unknown. See the example for IsUnknown.
 //
 // # Guarantees
 //
-//   - A Client may be used from any number of goroutines. It finds the leader
-//     by itself, and fails over when an endpoint stops answering. Where one says
-//     nothing for half a second, reads and mutations go to the next one as well,
-//     and the first good answer counts.
-//   - Every mutation carries a request id, a UUID version 7 made once per call
-//     (or given with WithRequestID) and repeated with every attempt. The
-//     cluster executes an id once, so that a mutation happens once however
-//     often it had to be sent.
-//   - Every error is, or wraps, an *Error, whose kind says what became of the
-//     request. Rejected: it did not happen and will not; never retried. Not
-//     applied: no attempt of this call happened; trying again is safe. Unknown:
-//     it may have happened, or may yet; try again only with the same request
-//     id, which the error has. Internal: a node has a bug or is damaged.
-//   - Nodes are told how long the client waits, so that one without a leader says
-//     in time that nothing happened.
-//   - Not applied, unknown and broken connections are retried, with jittered
-//     exponential backoff, until the context ends (or, without a deadline,
-//     until the timeout of WithTimeout). If by then any attempt could have
-//     been applied, the error is of kind unknown; else it is not applied.
-//   - The client remembers the highest log index it has seen in any answer. A
-//     read of consistency session shows at least that: what this client wrote
-//     or has read before. WithConsistency and WithMinIndex choose per call.
-//   - Answers over 64 MiB are not read; request bodies over BodyBytesMax
-//     are refused before they are sent.
+//   - A Client is safe for concurrent use. It finds the leader and fails over
+//     between endpoints. If an endpoint has not responded after half a second, the
+//     request also goes to the next one, and the first success wins.
+//   - Every mutation has a request ID, a version 7 UUID that is generated once per
+//     call (or set by WithRequestID) and sent with every attempt. The cluster
+//     executes each ID once, however often it is sent.
+//   - Every error is, or wraps, an *Error, whose kind gives the outcome. Rejected:
+//     the request was not executed and is not retried. Not applied: no attempt of
+//     this call was executed, so a retry is safe. Unknown: it may have been or may
+//     still be executed; retry only with the request ID in the error. Internal: a
+//     node has a bug or corrupt data.
+//   - Requests carry their timeout, so that a node without a leader can report in
+//     time that nothing was applied.
+//   - Errors of kind not applied or unknown, and broken connections, are retried
+//     with jittered exponential backoff until the context ends or, if it has no
+//     deadline, until WithTimeout expires. The error is then of kind unknown if any
+//     attempt may have been executed, and otherwise of kind not applied.
+//   - The client tracks the highest log index in any response. Session reads
+//     reflect at least that index, and thus everything that this client has written
+//     or read. WithConsistency and WithMinIndex override this per call.
+//   - A call never returns the response to another request, and after a timeout the
+//     client replaces its idle connections to that endpoint.
+//   - Responses are limited to 64 MiB. A request body over BodyBytesMax is rejected
+//     before it is sent.
+//
+// # Requests and batching
+//
+// Every call takes one path: the retry loop, an optional batch, and net/http. Hooks
+// from net/http/httptrace work, and so does HTTP/2; see WithTLS and WithHTTPClient.
+//
+// If more than four similar calls are in flight, further ones share a request; see
+// WithBatching. Calls are similar if they have the same token and about the same
+// timeout, and are all writes or all single-object reads at one consistency level. A
+// call waits at most 20 ms for an earlier batch. Lists, searches, waiting claims,
+// renewals and heartbeats are never batched.
 //
 // # Tree
 //
-// A Tree is loaded, changed locally and committed as one transaction. Each
-// local operation is all or nothing: one that fails changes nothing. Commit
-// sends only the difference, guarded by the generation of every provider that
-// it changes or removes, by the place of those it moves or removes, and by the
-// absence of those it creates. When somebody else was there before, nothing
-// happens and the *ConflictError lists every provider concerned.
+// A Tree is loaded, changed locally and committed as one transaction. A local
+// operation that fails changes nothing. Commit sends only the difference. Its
+// preconditions check the generation of each provider that it changes or removes,
+// the parent of each that it moves or removes, and the absence of each that it
+// creates. If one fails, nothing is applied, and the *ConflictError lists every
+// affected provider.
 //
 // # Known limits
 //
-//   - Backup and changes of cluster members ask one endpoint at a time: one that
-//     hangs costs them the time of WithAttemptTimeout.
-//   - Changes of cluster members have no request id. They are retried only
-//     while they certainly did not happen; an unknown outcome is returned at
-//     once, and Members shows what became of it.
-//   - The leader is known by the URL that nodes tell (the header Treenode-Leader). It is
-//     used in place of the configured endpoints while it can be reached, and
-//     only with the scheme of the endpoint that told it. A custom http.Client
-//     that adds credentials sends them there too.
-//   - The client stays with its cluster for its lifetime. One that was restored from a
-//     backup is another: its nodes are refused (CodeClusterMismatch). Make a new
-//     client then.
-//   - A list of several pages is one read per page: providers that come or go
-//     between pages may be missed. With consistency stale, a later page may
-//     show an older state when the client failed over.
-//   - Renaming a provider does not count a generation. A rename by somebody
-//     else goes unnoticed by Commit, except on providers that the transaction
-//     renames too.
-//   - The cluster remembers the answers to request ids for an hour at most. A
-//     Commit of unknown outcome that is repeated later stays unknown for good:
+//   - Backup and membership changes use one endpoint at a time, so an endpoint that
+//     hangs delays them by WithAttemptTimeout.
+//   - Membership changes have no request ID. They are retried only while they are
+//     certainly not applied. An unknown outcome is returned at once; call Members
+//     to see what happened.
+//   - A write that is canceled after its batch was formed has an unknown outcome.
+//   - Nodes of earlier releases do not return the Treenode-Echo header. If a faulty
+//     proxy in front of them repeats the response to a read or a batch after the
+//     next request was sent, the client cannot detect it.
+//   - Nodes report the leader's URL in the Treenode-Leader header. The client
+//     prefers that URL to the configured endpoints while it is reachable and has
+//     the same scheme as the endpoint that reported it. A custom http.Client that
+//     adds credentials sends them there too.
+//   - A client is pinned to one cluster. A cluster restored from a backup has a new
+//     ID, so its nodes are rejected (CodeClusterMismatch). Create a new client.
+//   - Each page of a list is a separate read, so providers that are created or
+//     removed in between may be missed. With stale reads, a later page may reflect
+//     an older state after a failover.
+//   - Renaming a provider does not increment its generation. Commit detects another
+//     client's rename only if the transaction renames the same provider.
+//   - The cluster stores the result of a request ID for at most an hour. If a Commit
+//     with an unknown outcome is repeated after that, the outcome stays unknown:
 //     load a new Tree.
-//   - A transaction's body is limited to BodyBytesMax, so that one Commit
-//     removes about 3000 providers at most; larger changes take several.
-//   - An inventory with an allocation ratio of exactly 0 reads as ratio 1,
-//     because 0 means "default" in the native API. Tree does not write
-//     inventories that were not changed, so it is kept unless it is set.
+//   - A transaction's body is limited to BodyBytesMax, so one Commit can remove
+//     about 3000 providers. Split larger changes.
+//   - An allocation ratio of exactly 0 is read as 1, because 0 means "default" in
+//     the native API. Tree does not write unchanged inventories, so the stored
+//     ratio is kept unless the inventory is set.
 package client

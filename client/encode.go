@@ -13,30 +13,29 @@ import (
 	"github.com/treenode/treenode/transport/wire"
 )
 
-// encode makes a request body; nil of nil.
+// encode returns body as JSON, or nil if body is nil.
 //
-// Go does not tell an empty list from none, but the server takes no null: what
-// must be there is sent empty. Text that is not UTF-8, which JSON would change
-// silently, is refused.
+// Unlike encoding/json, it encodes nil slices and maps as empty ones, because the
+// server rejects null. It also rejects invalid UTF-8 instead of replacing it.
 func encode(body any) ([]byte, error) {
 	if body == nil {
 		return nil, nil
 	}
-	b, refused := appendValue(make([]byte, 0, bodyBytesUsual), reflect.ValueOf(body))
+	b, err := appendValue(make([]byte, 0, typicalBodyBytes), reflect.ValueOf(body))
 	switch {
-	case refused != nil:
-		return nil, refused
+	case err != nil:
+		return nil, err
 	case len(b) > wire.BodyBytesMax:
 		return nil, refuse(wire.CodeTooLarge, "", "the request has %d bytes; at most %d are taken", len(b), wire.BodyBytesMax)
 	}
 	return b, nil
 }
 
-// bodyBytesUsual is what a claim has.
-const bodyBytesUsual = 512
+// typicalBodyBytes is enough for a typical claim.
+const typicalBodyBytes = 512
 
-// appendValue appends a value as encoding/json writes it, but for lists and maps that are nil.
-// Where it fails, the error's field leads from the value to the place.
+// appendValue appends v as encoding/json would, except for nil slices and maps. On
+// failure, the error's Field is the path from v to the invalid value.
 func appendValue(b []byte, v reflect.Value) ([]byte, *Error) {
 	switch v.Kind() {
 	case reflect.String:
@@ -67,8 +66,8 @@ func appendValue(b []byte, v reflect.Value) ([]byte, *Error) {
 	default:
 	}
 	text, err := json.Marshal(v.Interface())
-	if err != nil { // a float that is no number
-		e := refuse(wire.CodeInvalid, "", "the request can't be written as JSON")
+	if err != nil { // NaN or infinity
+		e := refuse(wire.CodeInvalid, "", "the request cannot be encoded as JSON")
 		e.cause = err
 		return b, e
 	}
@@ -76,11 +75,11 @@ func appendValue(b []byte, v reflect.Value) ([]byte, *Error) {
 }
 
 func appendString(b []byte, s string) ([]byte, *Error) {
-	plain := true
+	unescaped := true
 	for i := range len(s) {
-		plain = plain && s[i] >= ' ' && s[i] < utf8.RuneSelf && s[i] != '"' && s[i] != '\\'
+		unescaped = unescaped && s[i] >= ' ' && s[i] < utf8.RuneSelf && s[i] != '"' && s[i] != '\\'
 	}
-	if plain {
+	if unescaped {
 		return append(append(append(b, '"'), s...), '"'), nil
 	}
 	if !utf8.ValidString(s) {
@@ -144,7 +143,7 @@ func appendStruct(b []byte, v reflect.Value) ([]byte, *Error) {
 	return append(b, '}'), nil
 }
 
-// jsonField is a struct's field as JSON has it.
+// jsonField describes how a struct field is encoded.
 type jsonField struct {
 	name                string
 	index               int
@@ -176,7 +175,7 @@ func jsonFields(t reflect.Type) []jsonField {
 	return fields
 }
 
-// under puts the field of an error below another one.
+// under prefixes the error's field path with name.
 func (e *Error) under(name string) *Error {
 	if e.Field != "" && e.Field[0] != '[' {
 		name += "."

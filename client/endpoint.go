@@ -12,42 +12,39 @@ import (
 )
 
 const (
-	// How long an endpoint that failed is asked last: from restLeast, doubling
-	// with every failure. Addresses that only a node told may be ones that
-	// this client can never reach, so they may rest longer.
-	restLeast          = time.Second
-	restMost           = 15 * time.Second
-	restMostDiscovered = 5 * time.Minute
-	// discoveredMax bounds the endpoints that nodes told.
-	discoveredMax = 16
+	// An endpoint that failed is tried last during a cooldown, which doubles with
+	// each failure. A discovered address may never be reachable from this client,
+	// so its cooldown can grow longer.
+	minCooldown           = time.Second
+	maxCooldown           = 15 * time.Second
+	maxDiscoveredCooldown = 5 * time.Minute
+	// maxDiscovered limits the endpoints learned from responses.
+	maxDiscovered = 16
 )
 
-// endpoint is one API that may be asked. Fields after url belong to endpoints.
+// endpoint is the address of a node, or of a proxy in front of nodes.
 type endpoint struct {
-	url        string // scheme, host and prefix; no slash at the end
+	url        string // scheme, host and path prefix, without a trailing slash
 	discovered bool
-	failures   int
-	restUntil  time.Time
-	company    company // has a lock of its own
+	pool       *connPool
+	batcher    batcher
 
-	once sync.Once
-	at   *place
+	// Guarded by endpoints.mu.
+	failures      int
+	cooldownUntil time.Time
 }
 
-// place is where direct finds the endpoint; nil if it does not serve it.
-func (e *endpoint) place(d *direct) *place {
-	e.once.Do(func() { e.at = d.placeOf(e.url) })
-	return e.at
-}
-
-// endpoints chooses whom to ask. Safe for concurrent use.
+// endpoints chooses the endpoint for each attempt. It is safe for concurrent use.
 type endpoints struct {
+	newPool   func() *connPool
+	otherPool *connPool // for addresses from WithEndpoint that are not in all
+
 	mu      sync.Mutex
-	all     []*endpoint // those configured, then those discovered
+	all     []*endpoint // configured ones first, then discovered ones
 	current *endpoint
 }
 
-// parseEndpoint reads an endpoint in the forms that New takes.
+// parseEndpoint normalizes an endpoint in one of the forms that New accepts.
 func parseEndpoint(s, scheme string) (string, *Error) {
 	bad := func(format string, args ...any) (string, *Error) {
 		e := refuse(wire.CodeInvalid, "endpoint", format, args...)
@@ -60,7 +57,7 @@ func parseEndpoint(s, scheme string) (string, *Error) {
 		}
 		s = scheme + "://" + s
 	}
-	// The text may hold a password, so errors don't repeat it.
+	// The string may contain a password, so errors do not repeat it.
 	u, err := url.Parse(s)
 	switch {
 	case err != nil:
@@ -77,108 +74,129 @@ func parseEndpoint(s, scheme string) (string, *Error) {
 	return u.Scheme + "://" + strings.ToLower(u.Host) + strings.TrimRight(u.EscapedPath(), "/"), nil
 }
 
-func newEndpoints(urls []string) *endpoints {
-	s := &endpoints{}
+func newEndpoints(urls []string, newPool func() *connPool) *endpoints {
+	s := &endpoints{newPool: newPool, otherPool: newPool()}
 	for _, u := range urls {
-		if !slices.ContainsFunc(s.all, func(e *endpoint) bool { return e.url == u }) {
-			s.all = append(s.all, &endpoint{url: u})
+		if s.lookup(u) == nil {
+			s.all = append(s.all, &endpoint{url: u, pool: newPool()})
 		}
 	}
 	s.current = s.all[0]
 	return s
 }
 
-// pick returns the best endpoint that was not tried: the current one, then
-// those that don't rest in order after it, then the one that rests least. Nil
-// when all were tried.
-func (s *endpoints) pick(tried map[*endpoint]bool, now time.Time) *endpoint {
+// lookup returns the endpoint with the given URL, or nil. The caller holds s.mu.
+func (s *endpoints) lookup(u string) *endpoint {
+	if i := slices.IndexFunc(s.all, func(e *endpoint) bool { return e.url == u }); i >= 0 {
+		return s.all[i]
+	}
+	return nil
+}
+
+// pin returns an endpoint for one call with WithEndpoint. The call's results do
+// not affect which endpoint other calls prefer.
+func (s *endpoints) pin(u string) *endpoint {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	var resting *endpoint
+	if e := s.lookup(u); e != nil {
+		return &endpoint{url: u, pool: e.pool}
+	}
+	return &endpoint{url: u, pool: s.otherPool}
+}
+
+func (s *endpoints) closeIdleConnections() {
+	s.mu.Lock()
+	all := slices.Clone(s.all)
+	s.mu.Unlock()
+	s.otherPool.client.Load().CloseIdleConnections()
+	for _, e := range all {
+		e.pool.client.Load().CloseIdleConnections()
+	}
+}
+
+// pick returns the best endpoint that is not in tried, or nil if there is none.
+// Starting at the current endpoint, it prefers the first without a cooldown, and
+// then the one whose cooldown ends first.
+func (s *endpoints) pick(tried []*endpoint, now time.Time) *endpoint {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	var soonest *endpoint
 	at := slices.Index(s.all, s.current)
 	for i := range s.all {
 		e := s.all[(at+i)%len(s.all)]
 		switch {
-		case tried[e]:
-		case !e.restUntil.After(now):
+		case slices.Contains(tried, e):
+		case !e.cooldownUntil.After(now):
 			return e
-		case resting == nil || e.restUntil.Before(resting.restUntil):
-			resting = e
+		case soonest == nil || e.cooldownUntil.Before(soonest.cooldownUntil):
+			soonest = e
 		}
 	}
-	return resting
+	return soonest
 }
 
-// answered notes that e answered, and who leads by its word. It returns the
-// leader's endpoint if that is another one that may be asked now.
-func (s *endpoints) answered(e *endpoint, leader string, now time.Time) *endpoint {
+// markHealthy records a response from e that named leader. It returns the leader's
+// endpoint if that differs from e and has no cooldown.
+func (s *endpoints) markHealthy(e *endpoint, leader string, now time.Time) *endpoint {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	e.failures, e.restUntil = 0, time.Time{}
-	if !slices.Contains(s.all, e) { // given by WithEndpoint, or forgotten since
+	e.failures, e.cooldownUntil = 0, time.Time{}
+	if !slices.Contains(s.all, e) { // pinned by WithEndpoint, or evicted
 		return nil
 	}
 	s.current = e
 	l := e
 	if leader != e.url {
-		l = s.find(e, leader)
+		l = s.discover(e, leader)
 	}
-	if l == nil || l == e || l.restUntil.After(now) {
+	if l == nil || l == e || l.cooldownUntil.After(now) {
 		return nil
 	}
 	s.current = l
 	return l
 }
 
-// hinted is answered for an endpoint that answered without being able to
-// serve: whatever it knows of the leader counts, but it rests.
-func (s *endpoints) hinted(e *endpoint, leader string, now time.Time) *endpoint {
-	l := s.answered(e, leader, now)
-	s.failed(e, now)
-	return l
-}
-
-// failed lets an endpoint rest.
-func (s *endpoints) failed(e *endpoint, now time.Time) {
+// markFailed starts or extends the cooldown of e.
+func (s *endpoints) markFailed(e *endpoint, now time.Time) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	most := restMost
+	limit := maxCooldown
 	if e.discovered {
-		most = restMostDiscovered
+		limit = maxDiscoveredCooldown
 	}
-	e.restUntil = now.Add(min(restLeast<<min(e.failures, 16), most))
+	e.cooldownUntil = now.Add(min(minCooldown<<min(e.failures, 16), limit))
 	e.failures++
 }
 
-// find returns the endpoint with the leader's URL, and takes it in if it is
-// new; nil if there is no URL that could be used. A scheme other than that of
-// the teller is not: it could lead from TLS to plain text.
-func (s *endpoints) find(teller *endpoint, leader string) *endpoint {
+// discover returns the endpoint for the leader URL that source reported, and adds
+// it if it is new. It returns nil if the URL is invalid, or if its scheme differs
+// from that of source, which could downgrade TLS to plain text.
+func (s *endpoints) discover(source *endpoint, leader string) *endpoint {
 	if leader == "" {
 		return nil
 	}
-	scheme, _, _ := strings.Cut(teller.url, "://")
+	scheme, _, _ := strings.Cut(source.url, "://")
 	u, err := parseEndpoint(leader, scheme)
 	if err != nil || !strings.HasPrefix(u, scheme+"://") {
 		return nil
 	}
-	if i := slices.IndexFunc(s.all, func(e *endpoint) bool { return e.url == u }); i >= 0 {
-		return s.all[i]
+	if e := s.lookup(u); e != nil {
+		return e
 	}
-	known := slices.IndexFunc(s.all, func(e *endpoint) bool { return e.discovered })
-	if known >= 0 && len(s.all)-known >= discoveredMax {
-		oldest := known
+	firstDiscovered := slices.IndexFunc(s.all, func(e *endpoint) bool { return e.discovered })
+	if firstDiscovered >= 0 && len(s.all)-firstDiscovered >= maxDiscovered {
+		oldest := firstDiscovered
 		if s.all[oldest] == s.current {
 			oldest++
 		}
 		s.all = slices.Delete(s.all, oldest, oldest+1)
 	}
-	e := &endpoint{url: u, discovered: true}
+	e := &endpoint{url: u, discovered: true, pool: s.newPool()}
 	s.all = append(s.all, e)
 	return e
 }
 
-// urls lists the endpoints, the current one first.
+// urls returns the endpoint URLs, the current one first.
 func (s *endpoints) urls() []string {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -8,24 +8,24 @@ import (
 )
 
 func TestLeaderOfAnotherScheme(t *testing.T) {
-	s := newEndpoints([]string{"https://a:1"})
+	s := newEndpoints([]string{"https://a:1"}, noPool)
 	for _, leader := range []string{"http://b:1", "ftp://b", "https://user:secret@b", "nonsense", "https://"} {
-		if next := s.answered(s.current, leader, time.Now()); next != nil {
+		if next := s.markHealthy(s.current, leader, time.Now()); next != nil {
 			t.Errorf("leader %q is taken as %q", leader, next.url)
 		}
 	}
-	if next := s.answered(s.current, "https://B:1/", time.Now()); next == nil || next.url != "https://b:1" {
+	if next := s.markHealthy(s.current, "https://B:1/", time.Now()); next == nil || next.url != "https://b:1" {
 		t.Errorf("leader is not taken: %v", next)
 	}
 }
 
 func TestDiscoveryIsBounded(t *testing.T) {
-	s := newEndpoints([]string{"http://a:1", "http://b:1", "http://a:1"})
+	s := newEndpoints([]string{"http://a:1", "http://b:1", "http://a:1"}, noPool)
 	for i := range 100 {
-		s.answered(s.all[0], fmt.Sprintf("http://leader%d:1", i), time.Now())
+		s.markHealthy(s.all[0], fmt.Sprintf("http://leader%d:1", i), time.Now())
 	}
-	if n := s.len(); n != 2+discoveredMax {
-		t.Errorf("%d endpoints, want %d", n, 2+discoveredMax)
+	if n := s.len(); n != 2+maxDiscovered {
+		t.Errorf("%d endpoints, want %d", n, 2+maxDiscovered)
 	}
 	all := s.urls()
 	if all[0] != "http://leader99:1" || !slices.Contains(all, "http://a:1") || !slices.Contains(all, "http://b:1") {
@@ -33,31 +33,32 @@ func TestDiscoveryIsBounded(t *testing.T) {
 	}
 }
 
-// An endpoint rests the longer the more often it fails, and is asked first
-// again when it has rested.
-func TestRest(t *testing.T) {
+// The cooldown grows with each failure. When it is over, the endpoint is preferred again.
+func TestEndpointCooldown(t *testing.T) {
 	now := time.Now()
-	s := newEndpoints([]string{"http://a:1", "http://b:1"})
+	s := newEndpoints([]string{"http://a:1", "http://b:1"}, noPool)
 	a, b := s.all[0], s.all[1]
 	for i := range 10 {
-		s.failed(a, now)
-		want := min(restLeast<<i, restMost)
-		if got := a.restUntil.Sub(now); got != want {
-			t.Errorf("rest %d is %v, want %v", i, got, want)
+		s.markFailed(a, now)
+		want := min(minCooldown<<i, maxCooldown)
+		if got := a.cooldownUntil.Sub(now); got != want {
+			t.Errorf("cooldown %d is %v, want %v", i, got, want)
 		}
 	}
-	if got := s.pick(map[*endpoint]bool{}, now); got != b {
+	if got := s.pick(nil, now); got != b {
 		t.Errorf("picked %s", got.url)
 	}
-	if got := s.pick(map[*endpoint]bool{b: true}, now); got != a {
-		t.Error("what rests must still be asked where nothing else is left")
+	if got := s.pick([]*endpoint{b}, now); got != a {
+		t.Error("an endpoint in cooldown must be used if no other is left")
 	}
-	if got := s.pick(map[*endpoint]bool{}, now.Add(restMost)); got != a {
+	if got := s.pick(nil, now.Add(maxCooldown)); got != a {
 		t.Errorf("picked %s", got.url)
 	}
-	s.answered(a, "", now)
-	s.failed(a, now)
-	if got := a.restUntil.Sub(now); got != restLeast {
-		t.Errorf("rest after an answer is %v, want %v", got, restLeast)
+	s.markHealthy(a, "", now)
+	s.markFailed(a, now)
+	if got := a.cooldownUntil.Sub(now); got != minCooldown {
+		t.Errorf("cooldown after an answer is %v, want %v", got, minCooldown)
 	}
 }
+
+func noPool() *connPool { return nil }

@@ -8,22 +8,22 @@ import (
 	"github.com/treenode/treenode/transport/wire"
 )
 
-// WireError is what an *Error holds: the kind, the code, the message and what
-// they are about.
+// WireError holds the kind, code and message of an *Error, and the objects that it
+// concerns.
 type WireError = wire.Error
 
-// Error is every error that this package returns, alone or inside of
-// a *ConflictError. Its kind, code and message are those of the WireError: what
-// the server said, or what the client says in the same terms where no server
-// did. RequestID, for a mutation, is the id to retry it with by WithRequestID.
+// Error is the type of every error that this package returns, directly or wrapped in a
+// *ConflictError. The embedded WireError comes from the server, or from the client if
+// no server reported one. For a write, RequestID is the ID to pass to WithRequestID
+// for a retry.
 //
-// It wraps the *WireError and, where there is one, the cause beneath: a broken
-// connection, the end of the context.
+// Error wraps the *WireError and the underlying cause, if any, such as a network error
+// or the context's error.
 type Error struct {
 	*WireError // never nil
-	// Status is the HTTP status of the last answer; 0 if there was none.
+	// Status is the HTTP status of the last response, or 0 if there was none.
 	Status int
-	// Endpoint is the URL of the last endpoint asked; empty if none was.
+	// Endpoint is the URL of the last endpoint tried, if any.
 	Endpoint string
 	// Attempts counts the requests sent.
 	Attempts int
@@ -31,8 +31,8 @@ type Error struct {
 	cause error
 }
 
-// Error implements error. It says each thing once, though the message may have the
-// cause and the endpoint already.
+// Error implements error. It omits the cause and the endpoint if the message already
+// contains them.
 func (e *Error) Error() string {
 	s := "treenode: " + e.WireError.Error()
 	if e.cause != nil && !strings.Contains(s, e.cause.Error()) {
@@ -55,17 +55,17 @@ func (e *Error) Unwrap() []error {
 	return []error{e.WireError, e.cause}
 }
 
-// IsRejected reports whether the request was refused for good.
+// IsRejected reports whether the request was rejected permanently.
 func (e *Error) IsRejected() bool { return e.Kind == wire.Rejected }
 
-// IsNotApplied reports whether the request certainly did not happen, though it
-// might if tried again.
+// IsNotApplied reports whether the request was certainly not executed. A retry may
+// succeed.
 func (e *Error) IsNotApplied() bool { return e.Kind == wire.NotApplied }
 
-// IsUnknown reports whether the request may have happened or not.
+// IsUnknown reports whether the request may or may not have been executed.
 func (e *Error) IsUnknown() bool { return e.Kind == wire.Unknown }
 
-// IsInternal reports whether a node has a bug or is damaged.
+// IsInternal reports whether a node has a bug or corrupt data.
 func (e *Error) IsInternal() bool { return e.Kind == wire.Internal }
 
 // IsRejected reports whether err is an *Error of kind rejected.
@@ -80,7 +80,7 @@ func IsUnknown(err error) bool { return KindOf(err) == wire.Unknown }
 // IsInternal reports whether err is an *Error of kind internal.
 func IsInternal(err error) bool { return KindOf(err) == wire.Internal }
 
-// KindOf returns the kind of the *Error in err; empty if there is none.
+// KindOf returns the kind of the *Error in err's chain, or "" if there is none.
 func KindOf(err error) wire.Kind {
 	if e, ok := errors.AsType[*Error](err); ok {
 		return e.Kind
@@ -88,7 +88,7 @@ func KindOf(err error) wire.Kind {
 	return ""
 }
 
-// CodeOf returns the code of the *Error in err; empty if there is none.
+// CodeOf returns the code of the *Error in err's chain, or "" if there is none.
 func CodeOf(err error) wire.Code {
 	if e, ok := errors.AsType[*Error](err); ok {
 		return e.Code
@@ -96,14 +96,14 @@ func CodeOf(err error) wire.Code {
 	return ""
 }
 
-// refuse is a refusal that the client makes itself, before anything is sent.
+// refuse returns an error for a request that the client rejects before sending it.
 func refuse(code wire.Code, field, format string, args ...any) *Error {
 	return &Error{WireError: &wire.Error{
 		Kind: wire.KindOf(code), Code: code, Field: field, Message: fmt.Sprintf(format, args...),
 	}}
 }
 
-// about names the provider that the refusal is about.
+// about sets the provider that the error concerns.
 func (e *Error) about(provider string) *Error {
 	e.Provider = provider
 	return e

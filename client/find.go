@@ -11,45 +11,45 @@ import (
 	"github.com/treenode/treenode/transport/wire"
 )
 
-// Find returns the ways to get what the question asks for; none where nothing fits.
-// Candidate.Claim makes a claim of one:
+// Find returns the candidates that satisfy a query, which may be none. Use
+// Candidate.Claim to claim one:
 //
 //	found, err := c.Find(ctx, wire.Question{Groups: []wire.Group{{Resources: map[string]int64{"VCPU": 2}}}})
 //	…
 //	_, err = c.Claim(ctx, found.Candidates[0].Claim(consumer))
 //
-// Somebody may have been faster then: the claim is refused with
-// wire.CodeCapacityExceeded, and the next candidate may do.
+// If another client claims the resources first, the claim is rejected with
+// CodeCapacityExceeded; try the next candidate.
 func (c *Client) Find(ctx context.Context, q wire.Question) (wire.Candidates, error) {
-	var answer wire.Candidates
-	err := c.ask(ctx, "candidates", q, &answer)
-	return answer, err
+	var resp wire.Candidates
+	err := c.postQuery(ctx, "candidates", q, &resp)
+	return resp, err
 }
 
-// ask sends a question to a route of its own.
-func (c *Client) ask(ctx context.Context, route string, q, answer any) error {
+// postQuery sends a query as the body of a read.
+func (c *Client) postQuery(ctx context.Context, route string, q, resp any) error {
 	body, err := encode(q)
 	if err != nil {
 		return err
 	}
-	return c.read(ctx, request{method: http.MethodPost, path: path(route), body: body}, answer)
+	return c.read(ctx, request{method: http.MethodPost, path: path(route), body: body}, resp)
 }
 
-// Explain tells what is in the way of a question: condition by condition, which single
-// change would help, and who lacks least.
+// Explain reports why a query has no candidates: the effect of each condition, which
+// single change would help, and which providers come closest.
 func (c *Client) Explain(ctx context.Context, q wire.Question) (wire.Explanation, error) {
-	var answer wire.Explanation
-	err := c.ask(ctx, "explain", q, &answer)
-	return answer, err
+	var resp wire.Explanation
+	err := c.postQuery(ctx, "explain", q, &resp)
+	return resp, err
 }
 
-// unmetTimeout is how long one node may take to tell what it keeps.
+// unmetTimeout limits the request to each node in Unmet.
 const unmetTimeout = 5 * time.Second
 
-// Unmet asks all nodes for questions that their Placement API had no answer to: those of
-// a request, by its id or the one that it came with, or all for an empty one. The last
-// one comes first. The error tells which nodes could not be asked; what the others keep
-// is there all the same.
+// Unmet collects, from all nodes, the Placement API queries that found no candidates,
+// newest first. It returns those of one request, given by its own ID or its global
+// request ID, or all if request is empty. If some nodes cannot be reached, it returns
+// the results of the others together with an error that names them.
 func (c *Client) Unmet(ctx context.Context, request string) ([]wire.UnmetQuestion, error) {
 	told, err := c.Members(ctx)
 	if err != nil {
@@ -66,45 +66,47 @@ func (c *Client) Unmet(ctx context.Context, request string) ([]wire.UnmetQuestio
 			failed = append(failed, refuse(wire.CodeNotReady, "", "node %s does not tell where its API is: %s", m.ID, m.Error))
 			continue
 		}
-		var answer wire.Unmet
-		if err := c.unmetAt(ctx, m.API, q, &answer); err != nil {
+		var resp wire.Unmet
+		if err := c.unmetAt(ctx, m.API, q, &resp); err != nil {
 			failed = append(failed, err)
 		}
-		found = append(found, answer.Questions...)
+		found = append(found, resp.Questions...)
 	}
 	slices.SortStableFunc(found, func(a, b wire.UnmetQuestion) int { return b.At.Compare(a.At) })
 	return found, errors.Join(failed...)
 }
 
-func (c *Client) unmetAt(ctx context.Context, endpoint string, q url.Values, answer *wire.Unmet) error {
+func (c *Client) unmetAt(ctx context.Context, endpoint string, q url.Values, resp *wire.Unmet) error {
 	ctx, cancel := context.WithTimeout(WithEndpoint(ctx, endpoint), unmetTimeout)
 	defer cancel()
-	return c.send(ctx, request{effect: reads, method: http.MethodGet, path: path("unmet"), query: q}, answer)
+	return c.send(ctx, request{effect: reads, method: http.MethodGet, path: path("unmet"), query: q}, resp)
 }
 
-// Fit tells how often each question can be met, if nothing else is claimed.
+// Fit reports how many times each query could be satisfied if nothing else were
+// claimed.
 func (c *Client) Fit(ctx context.Context, questions ...wire.Question) (wire.Fittings, error) {
 	return c.FitAfter(ctx, nil, questions...)
 }
 
-// FitAfter is Fit as it would be after a change that nobody makes; nil for none.
+// FitAfter is like Fit, but assumes a hypothetical change, which may be nil.
 func (c *Client) FitAfter(ctx context.Context, change *wire.Txn, questions ...wire.Question) (wire.Fittings, error) {
-	var answer wire.Fittings
-	err := c.ask(ctx, "fit", wire.Fit{Questions: questions, After: change}, &answer)
-	return answer, err
+	var resp wire.Fittings
+	err := c.postQuery(ctx, "fit", wire.Fit{Questions: questions, After: change}, &resp)
+	return resp, err
 }
 
-// FlavorFits tells how many more fit of the flavors that the node which answers was given.
+// FlavorFits reports how many more instances fit of each flavor that is configured on
+// the responding node.
 func (c *Client) FlavorFits(ctx context.Context) (wire.FlavorFittings, error) {
-	var answer wire.FlavorFittings
-	err := c.send(ctx, request{effect: reads, method: http.MethodGet, path: path("fit")}, &answer)
-	return answer, err
+	var resp wire.FlavorFittings
+	err := c.send(ctx, request{effect: reads, method: http.MethodGet, path: path("fit")}, &resp)
+	return resp, err
 }
 
-// Usage tells who holds how much. It costs the cluster by the number of projects, users and
-// types; below a provider by that of the consumers there.
+// Usage returns allocation totals. Its cost grows with the number of projects, users
+// and types or, if it is restricted to a subtree, with the number of consumers there.
 func (c *Client) Usage(ctx context.Context, q wire.UsageQuery) (wire.Usages, error) {
-	var answer wire.Usages
-	err := c.ask(ctx, "usage", q, &answer)
-	return answer, err
+	var resp wire.Usages
+	err := c.postQuery(ctx, "usage", q, &resp)
+	return resp, err
 }

@@ -10,22 +10,22 @@ import (
 	"github.com/treenode/treenode/transport/wire"
 )
 
-// ConsumerChange is what a consumer held, and what it holds since. Before is empty where it
-// held nothing, After where it holds nothing any more.
+// ConsumerChange holds a consumer's state before and after a change. Before is empty
+// if the consumer is new, and After is empty if it was released.
 type ConsumerChange struct {
 	Consumer      string // its UUID
 	Before, After wire.Consumer
 	At            time.Time
 }
 
-// FollowConsumers goes through all consumers, and then through what becomes of them as it
-// happens: each change once and in order, also across lost connections and changes of the
-// leader. Before.UpdatedAt says since when a consumer held what it did: bills, dashboards
-// and caches need no state of their own.
+// FollowConsumers yields all existing consumers, and then their changes as they
+// happen. Each change is yielded once and in order, even across lost connections and
+// leader changes. Before.UpdatedAt is the time of the previous change, so billing,
+// dashboards and caches need no state of their own.
 //
-// Where changes were missed it lists again by itself, and tells what is different. Of a
-// consumer that went meanwhile nobody knows when: At is the time of the list then. It
-// remembers all consumers, and ends with the context or after an error.
+// If changes were missed, it lists the consumers again and yields the differences. For
+// a consumer that was released during the gap, At is the time of the new listing. It
+// keeps all consumers in memory, and stops when the context ends or after an error.
 func (c *Client) FollowConsumers(ctx context.Context) iter.Seq2[ConsumerChange, error] {
 	return func(yield func(ConsumerChange, error) bool) {
 		f := &follower{c: c, yield: yield, known: map[string]wire.Consumer{}}
@@ -42,15 +42,15 @@ func (c *Client) FollowConsumers(ctx context.Context) iter.Seq2[ConsumerChange, 
 	}
 }
 
-// follower is a FollowConsumers on its way.
+// follower holds the state of FollowConsumers.
 type follower struct {
 	c      *Client
 	yield  func(ConsumerChange, error) bool
 	enough bool
-	known  map[string]wire.Consumer // as it was told
+	known  map[string]wire.Consumer // as last yielded
 }
 
-// follow lists all consumers and watches them until changes are missing.
+// follow lists all consumers, and watches them until changes are missed.
 func (f *follower) follow(ctx context.Context) error {
 	// Pages come one after the other: what changed meanwhile is told again by the watch,
 	// and the list is that of one moment once the watch is where the last page was.
@@ -84,7 +84,7 @@ func (f *follower) follow(ctx context.Context) error {
 					listed[e.Consumers[i].UUID] = e.Consumers[i]
 				}
 			}
-			if !late && reached(e.Cursor) < to {
+			if !late && cursorIndex(e.Cursor) < to {
 				continue
 			}
 			f.compare(listed)
@@ -93,10 +93,10 @@ func (f *follower) follow(ctx context.Context) error {
 			}
 		}
 		for i := range e.Consumers {
-			f.tell(e.Consumers[i].UUID, e.Consumers[i], e.Change.Time)
+			f.emit(e.Consumers[i].UUID, e.Consumers[i], e.Change.Time)
 		}
 		for _, u := range e.RemovedConsumers {
-			f.tell(u, wire.Consumer{}, e.Change.Time)
+			f.emit(u, wire.Consumer{}, e.Change.Time)
 		}
 		if f.enough {
 			return nil
@@ -105,21 +105,21 @@ func (f *follower) follow(ctx context.Context) error {
 	return context.Cause(ctx)
 }
 
-// compare tells what is different from what was told.
+// compare yields the differences between listed and the known consumers.
 func (f *follower) compare(listed map[string]wire.Consumer) {
 	for u := range f.known {
 		if _, there := listed[u]; !there {
-			f.tell(u, wire.Consumer{}, time.Now())
+			f.emit(u, wire.Consumer{}, time.Now())
 		}
 	}
 	for u, is := range listed {
 		if was, there := f.known[u]; !there || was.Generation != is.Generation || !was.UpdatedAt.Equal(is.UpdatedAt) {
-			f.tell(u, is, is.UpdatedAt)
+			f.emit(u, is, is.UpdatedAt)
 		}
 	}
 }
 
-func (f *follower) tell(uuid string, after wire.Consumer, at time.Time) {
+func (f *follower) emit(uuid string, after wire.Consumer, at time.Time) {
 	before := f.known[uuid]
 	if f.known[uuid] = after; after.UUID == "" {
 		delete(f.known, uuid)
@@ -127,8 +127,8 @@ func (f *follower) tell(uuid string, after wire.Consumer, at time.Time) {
 	f.enough = f.enough || !f.yield(ConsumerChange{Consumer: uuid, Before: before, After: after, At: at}, nil)
 }
 
-// reached is the index of a cursor; 0 for none.
-func reached(cursor string) uint64 {
+// cursorIndex returns the log index of a cursor, or 0 if it has none.
+func cursorIndex(cursor string) uint64 {
 	_, number, _ := strings.Cut(cursor, ":")
 	index, err := strconv.ParseUint(number, 10, 64)
 	if err != nil {

@@ -8,18 +8,19 @@ import (
 	"github.com/treenode/treenode/transport/wire"
 )
 
-// Heartbeat says that the agent of a host is there and calls again after that time, in whole
-// seconds. A host that misses three calls is silent: it is out of service, with all below it,
-// until a minute after its next one. Zero is for an agent that ends: nobody waits for it then.
+// Heartbeat reports that a host's agent is alive and will call again within every,
+// rounded up to whole seconds. A host that misses three heartbeats goes out of
+// service, with its descendants, until a minute after its next one. An agent that is
+// shutting down passes zero, which stops the monitoring.
 func (c *Client) Heartbeat(ctx context.Context, provider string, every time.Duration) (HeartbeatAnswer, error) {
-	var answer HeartbeatAnswer
+	var resp HeartbeatAnswer
 	if err := need("provider", provider); err != nil {
-		return answer, err
+		return resp, err
 	}
 	body, err := encode(wire.Heartbeat{EverySeconds: int64((every + time.Second - 1) / time.Second)})
 	if err != nil {
-		return answer, err
+		return resp, err
 	}
-	err = c.send(ctx, request{effect: reads, method: http.MethodPut, path: path("providers", provider, "heartbeat"), body: body}, &answer)
-	return answer, err
+	err = c.send(ctx, request{effect: reads, method: http.MethodPut, path: path("providers", provider, "heartbeat"), body: body}, &resp)
+	return resp, err
 }

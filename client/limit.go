@@ -9,18 +9,18 @@ import (
 	"github.com/treenode/treenode/transport/wire"
 )
 
-// SetLimit limits how much of a resource class the consumers of a project may hold together.
-// It takes nothing away. A claim by which they would hold more than before, and more than that,
-// is refused: CodeLimitExceeded, with Limit in the error. What is claimed through the Placement
-// API counts, and is never refused.
+// SetLimit limits how much of a resource class a project's consumers may hold in
+// total. Existing allocations remain. A claim that would increase the total beyond the
+// limit is rejected with CodeLimitExceeded, and the error's Limit has the details.
+// Claims through the Placement API count toward the limit, but are never rejected.
 //
-// Nothing is applied (CodeNotReady) while some member of the cluster runs a version without
+// The call is not applied (CodeNotReady) while any member runs a version without
 // limits.
 func (c *Client) SetLimit(ctx context.Context, project, resourceClass string, limit int64) (wire.Result, error) {
 	return c.changeLimit(ctx, http.MethodPut, project, resourceClass, wire.LimitRequest{Limit: limit})
 }
 
-// RemoveLimit takes a limit away, if there is one.
+// RemoveLimit removes a limit, if it exists.
 func (c *Client) RemoveLimit(ctx context.Context, project, resourceClass string) (wire.Result, error) {
 	return c.changeLimit(ctx, http.MethodDelete, project, resourceClass, nil)
 }
@@ -35,8 +35,8 @@ func (c *Client) changeLimit(ctx context.Context, method, project, class string,
 	return c.mutate(ctx, method, path("limits", project, class), nil, body)
 }
 
-// Limits goes through what projects may hold, and what they do, page by page: of one project,
-// or of all for an empty one. It ends after the first error.
+// Limits iterates over the limits and current usage of one project, or of all projects
+// if project is empty. Iteration stops after the first error.
 func (c *Client) Limits(ctx context.Context, project string) iter.Seq2[wire.Limit, error] {
 	return pages(func(after string) ([]wire.Limit, string, error) {
 		q := url.Values{}
@@ -46,8 +46,8 @@ func (c *Client) Limits(ctx context.Context, project string) iter.Seq2[wire.Limi
 		if err := page(q, 0, after); err != nil {
 			return nil, "", err
 		}
-		var answer wire.LimitsAnswer
-		err := c.get(ctx, path("limits"), q, &answer)
-		return answer.Limits, answer.Next, err
+		var resp wire.LimitsAnswer
+		err := c.get(ctx, path("limits"), q, &resp)
+		return resp.Limits, resp.Next, err
 	})
 }

@@ -12,15 +12,15 @@ import (
 	"github.com/treenode/treenode/transport/wire"
 )
 
-// Mirror is a local copy of providers that follows the cluster, for programs that ask a
-// thousand times a second. It is safe for concurrent use; Run keeps it up to date.
+// Mirror is a local copy of providers for programs that read them very often. Run
+// keeps it up to date. It is safe for concurrent use.
 //
-// What it shows has been true, all providers at about the same time, and is behind the
-// cluster by as long as news travel. So it is good for finding candidates, and a claim
-// tells whether they still hold.
+// A Mirror shows a past state of the cluster, nearly the same one for all providers,
+// and lags by the time that changes take to arrive. Use it to find candidates; a claim
+// then verifies them.
 type Mirror struct {
 	c     *Client
-	below string // its UUID, once it was listed
+	below string // a UUID after the first listing
 
 	mu        sync.RWMutex
 	providers map[string]wire.Provider // by UUID
@@ -32,29 +32,29 @@ type Mirror struct {
 	changed chan struct{} // closed at each change
 }
 
-// NewMirror returns an empty copy of a provider and all below it; of all providers where
-// below is empty. It follows that provider whatever it is called later, and is empty once it
-// is removed: another one that gets its name is not followed.
+// NewMirror returns an empty mirror of a provider's subtree, or of all providers if
+// below is empty. The mirror follows that provider through renames and becomes empty
+// if it is removed. It does not follow another provider that takes the name.
 func NewMirror(c *Client, below string) *Mirror {
 	return &Mirror{c: c, below: below, changed: make(chan struct{})}
 }
 
-// Run reads the providers, and follows their changes until the context ends. It lists
-// again by itself where changes were missed. The error is the context's, or one that
-// trying again does not heal.
+// Run lists the providers and then applies their changes until the context ends. If
+// changes were missed, it lists them again. It returns the context's error, or an
+// error that retrying cannot fix.
 func (m *Mirror) Run(ctx context.Context) error {
-	m.ended(nil)
+	m.setErr(nil)
 	err := m.run(ctx)
-	m.ended(err)
+	m.setErr(err)
 	return err
 }
 
-// ended tells those who wait why nothing more comes; nil says that something does.
-func (m *Mirror) ended(err error) {
+// setErr records why Run ended, or nil when it starts, and wakes the waiters.
+func (m *Mirror) setErr(err error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.failed = err
-	m.wake()
+	m.notify()
 }
 
 func (m *Mirror) run(ctx context.Context) error {
@@ -69,26 +69,26 @@ func (m *Mirror) run(ctx context.Context) error {
 			if err != nil {
 				return err
 			}
-			m.take(e)
+			m.apply(e)
 		}
 	}
 }
 
-// list reads everything anew.
+// list replaces the mirror's contents with a new listing.
 func (m *Mirror) list(ctx context.Context) error {
 	providers, seen, index := map[string]wire.Provider{}, map[string]uint64{}, uint64(0)
-	take := func(page wire.Providers) {
+	apply := func(page wire.Providers) {
 		if index == 0 {
-			index = page.Index // later pages are newer: the watch tells what came between
+			index = page.Index // later pages are newer; the watch supplies the changes in between
 		}
 		for _, p := range page.Providers {
-			p.OutOfService = nil // changes of those above would not reach it: Cordon tells of each
+			p.OutOfService = nil // changes to ancestors would not update it; use Cordon instead
 			providers[p.UUID], seen[p.UUID] = p, page.Index
 		}
 	}
 	if m.below != "" {
 		page, err := m.c.Subtree(ctx, m.below)
-		if CodeOf(err) == wire.CodeProviderNotFound && m.Index() > 0 { // it was there, and is gone
+		if CodeOf(err) == wire.CodeProviderNotFound && m.Index() > 0 { // the provider has been removed
 			page, err = m.c.ProvidersPage(ctx, ProviderFilter{}, 1, "")
 			page.Providers = nil
 		}
@@ -96,16 +96,16 @@ func (m *Mirror) list(ctx context.Context) error {
 			return err
 		}
 		if len(page.Providers) > 0 {
-			m.below = page.Providers[0].UUID // itself, by whatever it was called
+			m.below = page.Providers[0].UUID // follow it through renames
 		}
-		take(page)
+		apply(page)
 	} else {
 		for after := ""; ; {
 			page, err := m.c.ProvidersPage(ctx, ProviderFilter{}, 0, after)
 			if err != nil {
 				return err
 			}
-			take(page)
+			apply(page)
 			if after = page.Next; after == "" {
 				break
 			}
@@ -117,22 +117,22 @@ func (m *Mirror) list(ctx context.Context) error {
 	for u, p := range providers {
 		m.names[p.Name] = u
 	}
-	m.wake()
+	m.notify()
 	return nil
 }
 
-// take notes an event.
-func (m *Mirror) take(e wire.Event) {
+// apply updates the mirror with an event.
+func (m *Mirror) apply(e wire.Event) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	index := m.index
 	if e.Change != nil {
 		index = e.Change.Index
 	} else {
-		index = max(index, reached(e.Cursor))
+		index = max(index, cursorIndex(e.Cursor))
 	}
 	for _, p := range e.Providers {
-		if m.seen[p.UUID] <= index { // a list may have told a newer one
+		if m.seen[p.UUID] <= index { // a listing may have returned a newer version
 			m.drop(p.UUID)
 			m.providers[p.UUID], m.names[p.Name], m.seen[p.UUID] = p, p.UUID, index
 		}
@@ -143,7 +143,7 @@ func (m *Mirror) take(e wire.Event) {
 		}
 	}
 	if m.index = index; e.Cursor != "" || e.Change != nil {
-		m.wake()
+		m.notify()
 	}
 }
 
@@ -157,20 +157,21 @@ func (m *Mirror) drop(u string) {
 	}
 }
 
-func (m *Mirror) wake() {
+func (m *Mirror) notify() {
 	close(m.changed)
 	m.changed = make(chan struct{})
 }
 
-// Index is the index of the log that the copy has reached; 0 before the first list.
+// Index returns the log index that the mirror has reached, or 0 before the first
+// listing.
 func (m *Mirror) Index() uint64 {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
 	return m.index
 }
 
-// Wait returns once the copy has reached an index, such as that of a Result; with 0, once it
-// has the first list. Where Run has ended before that, it returns the error of Run.
+// Wait blocks until the mirror has reached index, for example that of a Result. With
+// 0, it waits for the first listing. If Run ends first, Wait returns its error.
 func (m *Mirror) Wait(ctx context.Context, index uint64) error {
 	for {
 		m.mu.RLock()
@@ -190,7 +191,8 @@ func (m *Mirror) Wait(ctx context.Context, index uint64) error {
 	}
 }
 
-// Provider returns a provider by its UUID or name. What it holds must not be changed.
+// Provider returns a provider by UUID or name. The caller must not modify its maps and
+// slices.
 func (m *Mirror) Provider(provider string) (wire.Provider, bool) {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
@@ -201,7 +203,8 @@ func (m *Mirror) Provider(provider string) (wire.Provider, bool) {
 	return p, ok
 }
 
-// Providers returns all providers, by name. What they hold must not be changed.
+// Providers returns all providers, sorted by name. The caller must not modify their
+// maps and slices.
 func (m *Mirror) Providers() []wire.Provider {
 	m.mu.RLock()
 	defer m.mu.RUnlock()

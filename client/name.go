@@ -8,22 +8,23 @@ import (
 	"github.com/treenode/treenode/transport/wire"
 )
 
-// NameAggregate gives an aggregate, a UUID, a name that no other has; an empty one takes
-// its name away. It is not applied (wire.CodeNotReady) while some member of the cluster
-// runs a version without names.
+// NameAggregate gives an aggregate, identified by UUID, a unique name. An empty name
+// removes it. The call is not applied (CodeNotReady) while any member runs a version
+// without names.
 func (c *Client) NameAggregate(ctx context.Context, aggregate, name string) (wire.Result, error) {
 	return c.Txn(ctx, wire.Txn{Ops: []wire.Op{{NameAggregate: &wire.NameAggregate{Aggregate: aggregate, Name: name}}}})
 }
 
-// NameConsumer gives a consumer, which must hold something, a name that no other has; an
-// empty one takes its name away. The name goes with the last claim. Consumer then finds
-// it by name too; changes want the UUID, so that a repeated one means the same consumer.
+// NameConsumer gives a consumer that has allocations a unique name. An empty name
+// removes it, as does releasing the consumer. Consumer accepts the name, but writes
+// require the UUID, so that a retry always refers to the same consumer.
 func (c *Client) NameConsumer(ctx context.Context, consumer, name string) (wire.Result, error) {
 	return c.Txn(ctx, wire.Txn{Ops: []wire.Op{{NameConsumer: &wire.NameConsumer{Consumer: consumer, Name: name}}}})
 }
 
-// Aggregates goes through the aggregates that have a name or providers, by UUID, page
-// by page. With a name, there is one at most. It ends after the first error.
+// Aggregates iterates, in UUID order, over the aggregates that have a name or
+// providers. If name is not empty, it yields at most one. Iteration stops after the
+// first error.
 func (c *Client) Aggregates(ctx context.Context, name string) iter.Seq2[wire.Aggregate, error] {
 	return pages(func(after string) ([]wire.Aggregate, string, error) {
 		q := url.Values{}
@@ -33,8 +34,8 @@ func (c *Client) Aggregates(ctx context.Context, name string) iter.Seq2[wire.Agg
 		if err := page(q, 0, after); err != nil {
 			return nil, "", err
 		}
-		var answer wire.Aggregates
-		err := c.get(ctx, path("aggregates"), q, &answer)
-		return answer.Aggregates, answer.Next, err
+		var resp wire.Aggregates
+		err := c.get(ctx, path("aggregates"), q, &resp)
+		return resp.Aggregates, resp.Next, err
 	})
 }

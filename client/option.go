@@ -1,54 +1,60 @@
 package client
 
 import (
-	"context"
 	"crypto/tls"
-	"net"
 	"net/http"
 	"time"
 
 	"github.com/treenode/treenode/transport/wire"
 )
 
-// Defaults and limits of a Client.
 const (
-	timeoutDefault = 30 * time.Second
-	// A node answers within 10 s, if only that it knows no leader: that must be heard.
-	attemptTimeoutDefault = 12 * time.Second
-	backoffMinDefault     = 50 * time.Millisecond
-	backoffMaxDefault     = 2 * time.Second
-	userAgentDefault      = "treenode-client-go"
-
-	dialTimeout         = 3 * time.Second
-	tlsHandshakeTimeout = 5 * time.Second
-	idleTimeout         = 90 * time.Second
-	// Enough that 256 concurrent callers keep their connections to a leader.
-	idleConnectionsPerHost = 256
-
-	answerBytesMax = 64 << 20
-	// retryAfterMax bounds how long an answer can have its sender wait.
-	retryAfterMax = time.Minute
+	defaultTimeout = 30 * time.Second
+	// A node responds within 10 s, if only to report that it has no leader. An
+	// attempt must last long enough to receive that response.
+	defaultAttemptTimeout = 12 * time.Second
+	defaultMinBackoff     = 50 * time.Millisecond
+	defaultMaxBackoff     = 2 * time.Second
+	defaultUserAgent      = "treenode-client-go"
 )
 
-// Option changes what New makes. The error it gives New names what is wrong.
+// Option configures a Client. New returns the error of an invalid option.
 type Option func(*Client) *Error
 
-// WithHTTPClient sends requests through h instead of a client made for the
-// purpose. Its Timeout, if set, bounds each attempt. It should keep enough idle
-// connections for its callers, and must not follow redirects to other hosts if
-// it adds credentials. It cannot be combined with WithTLS.
+// WithBatching turns batching on or off. With batching, concurrent writes, and
+// concurrent reads of single objects, share requests to POST /v1/together. Each
+// call keeps its own result, deadline and cancellation.
+//
+// Batching is on by default, except with WithHTTPClient. Turn it off if a proxy
+// filters or routes by path. Turn it on with WithHTTPClient unless that client's
+// transport must see every call: it sees one request per batch, with the context
+// values of the first call, so it must not take credentials from the context.
+func WithBatching(on bool) Option {
+	return func(c *Client) *Error {
+		c.batching, c.batchingSet = on, true
+		return nil
+	}
+}
+
+// WithHTTPClient sends requests through h, and turns batching off unless
+// WithBatching turns it on. It cannot be combined with WithTLS.
+//
+// The Timeout of h, if set, limits each attempt. h should keep enough idle
+// connections for its callers, and must not follow redirects to other hosts if it
+// adds credentials. After a timeout the client calls h.CloseIdleConnections, so a
+// transport that wraps another should forward that method.
 func WithHTTPClient(h *http.Client) Option {
 	return func(c *Client) *Error {
 		if h == nil {
 			return refuse(wire.CodeInvalid, "http_client", "the HTTP client is nil")
 		}
-		c.http = h
+		c.customHTTP = h
 		return nil
 	}
 }
 
-// WithTLS uses a copy of config for connections, and makes https the scheme of
-// endpoints that name none.
+// WithTLS uses a copy of config for connections, and makes https the default
+// scheme. The client uses HTTP/1.1 unless config.NextProtos includes "h2".
 func WithTLS(config *tls.Config) Option {
 	return func(c *Client) *Error {
 		if config == nil {
@@ -59,16 +65,17 @@ func WithTLS(config *tls.Config) Option {
 	}
 }
 
-// TLSSource gives the TLS configuration of the next connection, which nobody changes any
-// more; it may be called concurrently.
+// TLSSource returns the TLS configuration for the next connection. It may be
+// called concurrently, and must not modify a configuration after returning it.
 type TLSSource func() (*tls.Config, error)
 
-// WithTLSSource is WithTLS for certificates that change, the CAs among them: each new
-// connection asks for its configuration. One through a proxy has the first.
+// WithTLSSource is like WithTLS, for certificates or CAs that change. It calls
+// source for each new connection. Connections through an HTTP proxy use the first
+// configuration.
 func WithTLSSource(source TLSSource) Option {
 	return func(c *Client) *Error {
 		if source == nil {
-			return refuse(wire.CodeInvalid, "tls", "the source of TLS configurations is nil")
+			return refuse(wire.CodeInvalid, "tls", "the TLS source is nil")
 		}
 		config, err := source()
 		if err != nil {
@@ -79,15 +86,14 @@ func WithTLSSource(source TLSSource) Option {
 	}
 }
 
-// WithBackoff sets the bounds of the pause between attempts: it starts at
-// least, doubles up to most, and a random half of it is taken off. The default
-// is 50 ms to 2 s.
-func WithBackoff(least, most time.Duration) Option {
+// WithBackoff sets the delay between attempts. It starts at minDelay and doubles
+// up to maxDelay, less a random jitter of up to half. The default is 50 ms to 2 s.
+func WithBackoff(minDelay, maxDelay time.Duration) Option {
 	return func(c *Client) *Error {
-		if least <= 0 || most < least {
-			return refuse(wire.CodeInvalid, "backoff", "backoff from %v to %v: the least must be above 0, the most not below it", least, most)
+		if minDelay <= 0 || maxDelay < minDelay {
+			return refuse(wire.CodeInvalid, "backoff", "backoff from %v to %v: the minimum must be positive and not above the maximum", minDelay, maxDelay)
 		}
-		c.backoffMin, c.backoffMax = least, most
+		c.minBackoff, c.maxBackoff = minDelay, maxDelay
 		return nil
 	}
 }
@@ -104,8 +110,8 @@ func WithDefaultConsistency(level wire.Consistency) Option {
 	}
 }
 
-// WithTimeout bounds a call, with all its attempts, whose context has no
-// deadline. The default is 30 s; 0 means no bound.
+// WithTimeout limits a call, including all retries, if its context has no
+// deadline. The default is 30 s; 0 means no limit.
 func WithTimeout(d time.Duration) Option {
 	return func(c *Client) *Error {
 		if d < 0 {
@@ -116,9 +122,9 @@ func WithTimeout(d time.Duration) Option {
 	}
 }
 
-// WithAttemptTimeout bounds the time in which an endpoint must begin, and then
-// go on, to answer before its attempt counts as failed. Others are asked before that,
-// where that does no harm. The default is 12 s.
+// WithAttemptTimeout limits how long an attempt waits for the response to start,
+// and then for each further part of it. If it is safe, the client tries other
+// endpoints before this timeout expires. The default is 12 s.
 func WithAttemptTimeout(d time.Duration) Option {
 	return func(c *Client) *Error {
 		if d <= 0 {
@@ -137,32 +143,3 @@ func WithUserAgent(agent string) Option {
 		return nil
 	}
 }
-
-// newTransport is what connects the client unless WithHTTPClient gives another.
-func newTransport(config *tls.Config, source TLSSource) *http.Transport {
-	dialer := &net.Dialer{Timeout: dialTimeout}
-	transport := &http.Transport{
-		// As everywhere in net/http, loopback is never proxied.
-		Proxy:               http.ProxyFromEnvironment,
-		DialContext:         dialer.DialContext,
-		TLSClientConfig:     config,
-		TLSHandshakeTimeout: tlsHandshakeTimeout,
-		MaxIdleConnsPerHost: idleConnectionsPerHost,
-		IdleConnTimeout:     idleTimeout,
-	}
-	transport.DialTLSContext = func(ctx context.Context, network, addr string) (net.Conn, error) {
-		config := config
-		if source != nil {
-			var err error
-			if config, err = source(); err != nil {
-				return nil, err
-			}
-		}
-		ctx, cancel := context.WithTimeout(ctx, dialTimeout+tlsHandshakeTimeout)
-		defer cancel()
-		return (&tls.Dialer{NetDialer: dialer, Config: config}).DialContext(ctx, network, addr)
-	}
-	return transport
-}
-
-func dontFollow(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }

@@ -10,18 +10,18 @@ import (
 	"github.com/treenode/treenode/transport/wire"
 )
 
-// Wherever a method takes a provider, its UUID or its name serves.
+// Every method that takes a provider accepts its UUID or its name.
 
-// ProviderFilter chooses providers; what is empty does not restrict.
+// ProviderFilter selects providers. Empty fields match everything.
 type ProviderFilter struct {
-	Name          string   // the one with that name
-	Like          string   // with that in their names, in whatever case; older servers refuse to look for it
-	UUID          string   // the one with that UUID
+	Name          string   // exact name
+	Like          string   // case-insensitive substring of the name; older servers reject it
+	UUID          string   // exact UUID
 	Root          bool     // roots only
-	InTree        string   // of the tree that this provider belongs to
+	InTree        string   // in the same tree as this provider
 	Traits        []string // with all of these traits
 	ResourceClass string   // with an inventory or device of the class
-	Device        string   // with a named device of this identifier; older servers refuse to look for it
+	Device        string   // has a named device with this identifier; older servers reject it
 	MemberOf      string   // in the aggregate
 }
 
@@ -43,19 +43,18 @@ func (f ProviderFilter) query() url.Values {
 	return q
 }
 
-// Provider returns everything about one provider.
+// Provider returns one provider.
 func (c *Client) Provider(ctx context.Context, provider string) (wire.Provider, error) {
-	var answer wire.ProviderAnswer
+	var resp wire.ProviderAnswer
 	if err := need("provider", provider); err != nil {
-		return answer.Provider, err
+		return resp.Provider, err
 	}
-	err := c.object(ctx, path("providers", provider), &answer)
-	return answer.Provider, err
+	err := c.getObject(ctx, path("providers", provider), &resp)
+	return resp.Provider, err
 }
 
-// Providers goes through the providers chosen, in order of creation, page by
-// page. It ends after the first error. It may be ranged over again, and then
-// asks again.
+// Providers iterates over the matching providers in order of creation. Iteration stops
+// after the first error. Each new iteration sends new requests.
 func (c *Client) Providers(ctx context.Context, filter ProviderFilter) iter.Seq2[wire.Provider, error] {
 	return pages(func(after string) ([]wire.Provider, string, error) {
 		page, err := c.ProvidersPage(ctx, filter, 0, after)
@@ -63,40 +62,41 @@ func (c *Client) Providers(ctx context.Context, filter ProviderFilter) iter.Seq2
 	})
 }
 
-// ProvidersPage returns at most limit of the providers chosen (0: as many as
-// the server gives), from the one after "after" on: the Next of the page
-// before, empty for the first.
+// ProvidersPage returns at most limit matching providers (0 means the server's
+// default). Set after to the previous page's Next, or leave it empty for the first
+// page.
 func (c *Client) ProvidersPage(ctx context.Context, filter ProviderFilter, limit int, after string) (wire.Providers, error) {
-	var answer wire.Providers
+	var resp wire.Providers
 	q := filter.query()
 	if err := page(q, limit, after); err != nil {
-		return answer, err
+		return resp, err
 	}
-	err := c.get(ctx, path("providers"), q, &answer)
-	return answer, err
+	err := c.get(ctx, path("providers"), q, &resp)
+	return resp, err
 }
 
-// Overview tells how full the trees are or, where below names a provider, what hangs
-// directly below that, each with all that hangs below it in turn.
+// Overview reports the utilization of each tree or, if below names a provider, of the
+// subtree of each of its children.
 func (c *Client) Overview(ctx context.Context, below string) (wire.Overview, error) {
-	var answer wire.Overview
+	var resp wire.Overview
 	q := url.Values{}
 	if below != "" {
 		q.Set("below", below)
 	}
-	err := c.get(ctx, path("overview"), q, &answer)
-	return answer, err
+	err := c.get(ctx, path("overview"), q, &resp)
+	return resp, err
 }
 
-// Devices tells what some providers and those below them have of a class, device by device, and who
-// holds it. Of a provider with more than OverviewDevicesMax devices it tells none.
+// Devices lists the devices of one class in the given providers' subtrees, with the
+// consumers that hold them. It lists none for a provider with more than
+// OverviewDevicesMax devices.
 func (c *Client) Devices(ctx context.Context, class string, of ...string) (wire.OverviewDevices, error) {
-	var answer wire.OverviewDevices
-	err := c.ask(ctx, "overview", wire.OverviewQuery{Of: of, Class: class}, &answer)
-	return answer, err
+	var resp wire.OverviewDevices
+	err := c.postQuery(ctx, "overview", wire.OverviewQuery{Of: of, Class: class}, &resp)
+	return resp, err
 }
 
-// Roots goes through the roots of all trees, as Providers does.
+// Roots iterates over the roots of all trees, like Providers.
 func (c *Client) Roots(ctx context.Context) iter.Seq2[wire.Provider, error] {
 	return pages(func(after string) ([]wire.Provider, string, error) {
 		page, err := c.RootsPage(ctx, 0, after)
@@ -104,40 +104,40 @@ func (c *Client) Roots(ctx context.Context) iter.Seq2[wire.Provider, error] {
 	})
 }
 
-// RootsPage returns one page of the roots, as ProvidersPage does.
+// RootsPage returns one page of Roots, like ProvidersPage.
 func (c *Client) RootsPage(ctx context.Context, limit int, after string) (wire.Providers, error) {
-	var answer wire.Providers
+	var resp wire.Providers
 	q := url.Values{}
 	if err := page(q, limit, after); err != nil {
-		return answer, err
+		return resp, err
 	}
-	err := c.get(ctx, path("trees"), q, &answer)
-	return answer, err
+	err := c.get(ctx, path("trees"), q, &resp)
+	return resp, err
 }
 
-// Tree returns the whole tree that the provider belongs to, parents before
-// children, as one state has it.
+// Tree returns a consistent snapshot of the whole tree that contains the provider,
+// parents before children.
 func (c *Client) Tree(ctx context.Context, provider string) (wire.Providers, error) {
 	return c.treeOf(ctx, provider, "tree")
 }
 
-// Subtree returns the provider and all its descendants, parents before
-// children, as one state has them.
+// Subtree returns a consistent snapshot of the provider and its descendants, parents
+// before children.
 func (c *Client) Subtree(ctx context.Context, provider string) (wire.Providers, error) {
 	return c.treeOf(ctx, provider, "subtree")
 }
 
 func (c *Client) treeOf(ctx context.Context, provider, which string) (wire.Providers, error) {
-	var answer wire.Providers
+	var resp wire.Providers
 	if err := need("provider", provider); err != nil {
-		return answer, err
+		return resp, err
 	}
-	err := c.get(ctx, path("providers", provider, which), nil, &answer)
-	return answer, err
+	err := c.get(ctx, path("providers", provider, which), nil, &resp)
+	return resp, err
 }
 
-// CreateProvider adds a root, or a child where Parent is set. Without a UUID
-// the server makes one, which Result.Created tells.
+// CreateProvider adds a root, or a child if Parent is set. If UUID is empty, the
+// server generates one and returns it in Result.Created.
 func (c *Client) CreateProvider(ctx context.Context, p wire.CreateProvider) (wire.Result, error) {
 	return c.mutate(ctx, http.MethodPost, path("providers"), nil, p)
 }
@@ -155,8 +155,8 @@ func (c *Client) RenameProvider(ctx context.Context, provider, name string) (wir
 	return c.UpdateProvider(ctx, provider, wire.PatchProvider{Name: &name})
 }
 
-// MoveProvider hangs a provider and its subtree below parent, or makes it
-// a root where parent is empty.
+// MoveProvider moves a provider and its subtree under parent, or makes it a root if
+// parent is empty.
 func (c *Client) MoveProvider(ctx context.Context, provider, parent string) (wire.Result, error) {
 	change := wire.PatchProvider{Parent: wire.Null[string]()}
 	if parent != "" {
@@ -183,35 +183,35 @@ func (c *Client) removeProvider(ctx context.Context, provider string, q url.Valu
 	return c.mutate(ctx, http.MethodDelete, path("providers", provider), q, nil)
 }
 
-// Changed asks whether parts of a provider differ from the ones given.
+// Changed reports whether parts of a provider differ from the given values.
 func (c *Client) Changed(ctx context.Context, provider string, q wire.ChangedQuery) (wire.ChangedAnswer, error) {
-	var answer wire.ChangedAnswer
+	var resp wire.ChangedAnswer
 	if err := need("provider", provider); err != nil {
-		return answer, err
+		return resp, err
 	}
 	body, err := encode(q)
 	if err != nil {
-		return answer, err
+		return resp, err
 	}
-	err = c.read(ctx, request{method: http.MethodPost, path: path("providers", provider, "changed"), body: body}, &answer)
-	return answer, err
+	err = c.read(ctx, request{method: http.MethodPost, path: path("providers", provider, "changed"), body: body}, &resp)
+	return resp, err
 }
 
-// HasSharingProvider reports whether the tree of the provider has one that
+// HasSharingProvider reports whether the provider's tree contains a provider that
 // shares its inventory of the class through aggregates.
 func (c *Client) HasSharingProvider(ctx context.Context, provider, class string) (bool, error) {
-	var answer wire.SharingAnswer
+	var resp wire.SharingAnswer
 	if err := need("provider", provider); err != nil {
 		return false, err
 	}
 	if err := need("resource_class", class); err != nil {
 		return false, err
 	}
-	err := c.get(ctx, path("providers", provider, "sharing"), url.Values{"resource_class": {class}}, &answer)
-	return answer.Sharing, err
+	err := c.get(ctx, path("providers", provider, "sharing"), url.Values{"resource_class": {class}}, &resp)
+	return resp.Sharing, err
 }
 
-// page adds the parameters of a page to q.
+// page adds the pagination parameters to q.
 func page(q url.Values, limit int, after string) error {
 	if limit < 0 {
 		return refuse(wire.CodeInvalid, "limit", "limit %d is negative", limit)
@@ -225,7 +225,7 @@ func page(q url.Values, limit int, after string) error {
 	return nil
 }
 
-// pages goes through the elements of all pages.
+// pages iterates over the elements of all pages.
 func pages[T any](next func(after string) ([]T, string, error)) iter.Seq2[T, error] {
 	return func(yield func(T, error) bool) {
 		after := ""

@@ -7,13 +7,13 @@ import (
 	"github.com/treenode/treenode/transport/wire"
 )
 
-// WriteOption is a condition on a change of what a provider has.
+// WriteOption is a condition on a change to a provider.
 type WriteOption func(*condition)
 
 type condition struct{ generation *uint64 }
 
-// IfGeneration makes a change happen only while the provider has that
-// generation; else it is rejected with wire.CodeConflict.
+// IfGeneration applies a change only if the provider has the given generation.
+// Otherwise the change is rejected with CodeConflict.
 func IfGeneration(generation uint64) WriteOption {
 	return func(c *condition) { c.generation = &generation }
 }
@@ -26,11 +26,11 @@ func generationIn(opts []WriteOption) *uint64 {
 	return c.generation
 }
 
-func (c *Client) part(ctx context.Context, provider, part string, answer any) error {
+func (c *Client) part(ctx context.Context, provider, part string, resp any) error {
 	if err := need("provider", provider); err != nil {
 		return err
 	}
-	return c.object(ctx, path("providers", provider, part), answer)
+	return c.getObject(ctx, path("providers", provider, part), resp)
 }
 
 func (c *Client) change(ctx context.Context, method, provider, part string, body any) (wire.Result, error) {
@@ -40,27 +40,26 @@ func (c *Client) change(ctx context.Context, method, provider, part string, body
 	return c.mutate(ctx, method, path("providers", provider, part), nil, body)
 }
 
-// ProviderInventories returns the inventories of a provider, by class, with
-// what is used of them.
+// ProviderInventories returns a provider's inventories and their usage, by class.
 func (c *Client) ProviderInventories(ctx context.Context, provider string) (wire.InventoriesAnswer, error) {
-	var answer wire.InventoriesAnswer
-	err := c.part(ctx, provider, "inventories", &answer)
-	return answer, err
+	var resp wire.InventoriesAnswer
+	err := c.part(ctx, provider, "inventories", &resp)
+	return resp, err
 }
 
-// SetInventories replaces all inventories of a provider, by class. One that is
-// in use cannot go.
+// SetInventories replaces all inventories of a provider, by class. It cannot remove an
+// inventory that is in use.
 func (c *Client) SetInventories(ctx context.Context, provider string, inventories map[string]wire.Inventory, opts ...WriteOption) (wire.Result, error) {
 	return c.change(ctx, http.MethodPut, provider, "inventories", wire.InventoriesRequest{Inventories: inventories, Generation: generationIn(opts)})
 }
 
-// PutInventories adds or updates the inventories given, and leaves the others.
+// PutInventories adds or updates the given inventories, and keeps the others.
 func (c *Client) PutInventories(ctx context.Context, provider string, inventories map[string]wire.Inventory, opts ...WriteOption) (wire.Result, error) {
 	return c.change(ctx, http.MethodPatch, provider, "inventories", wire.InventoriesRequest{Inventories: inventories, Generation: generationIn(opts)})
 }
 
-// RemoveInventories removes the inventories of the classes named; each must
-// exist and be unused.
+// RemoveInventories removes the inventories of the given classes. Each must exist and
+// be unused.
 func (c *Client) RemoveInventories(ctx context.Context, provider string, classes []string, opts ...WriteOption) (wire.Result, error) {
 	if err := need("provider", provider); err != nil {
 		return wire.Result{}, err
@@ -92,9 +91,9 @@ func (c *Client) RemoveAllInventories(ctx context.Context, provider string, opts
 
 // ProviderTraits returns the traits of a provider.
 func (c *Client) ProviderTraits(ctx context.Context, provider string) (wire.TraitsAnswer, error) {
-	var answer wire.TraitsAnswer
-	err := c.part(ctx, provider, "traits", &answer)
-	return answer, err
+	var resp wire.TraitsAnswer
+	err := c.part(ctx, provider, "traits", &resp)
+	return resp, err
 }
 
 // SetTraits replaces all traits of a provider.
@@ -102,25 +101,25 @@ func (c *Client) SetTraits(ctx context.Context, provider string, traits []string
 	return c.change(ctx, http.MethodPut, provider, "traits", wire.TraitsRequest{Traits: traits, Generation: generationIn(opts)})
 }
 
-// AddTraits adds traits to those that a provider has.
+// AddTraits adds traits to a provider.
 func (c *Client) AddTraits(ctx context.Context, provider string, traits []string, opts ...WriteOption) (wire.Result, error) {
 	return c.change(ctx, http.MethodPost, provider, "traits", wire.TraitsRequest{Traits: traits, Generation: generationIn(opts)})
 }
 
-// RemoveTraits removes traits of a provider; those it does not have are
-// ignored.
+// RemoveTraits removes traits from a provider, and ignores those that it does not
+// have.
 func (c *Client) RemoveTraits(ctx context.Context, provider string, traits []string, opts ...WriteOption) (wire.Result, error) {
 	return c.change(ctx, http.MethodDelete, provider, "traits", wire.TraitsRequest{Traits: traits, Generation: generationIn(opts)})
 }
 
 // ProviderAggregates returns the aggregates that a provider is in.
 func (c *Client) ProviderAggregates(ctx context.Context, provider string) (wire.AggregatesAnswer, error) {
-	var answer wire.AggregatesAnswer
-	err := c.part(ctx, provider, "aggregates", &answer)
-	return answer, err
+	var resp wire.AggregatesAnswer
+	err := c.part(ctx, provider, "aggregates", &resp)
+	return resp, err
 }
 
-// SetAggregates replaces the aggregates, UUIDs, that a provider is in.
+// SetAggregates replaces the aggregates, given as UUIDs, that a provider belongs to.
 func (c *Client) SetAggregates(ctx context.Context, provider string, aggregates []string, opts ...WriteOption) (wire.Result, error) {
 	return c.change(ctx, http.MethodPut, provider, "aggregates", wire.AggregatesRequest{Aggregates: aggregates, Generation: generationIn(opts)})
 }
@@ -130,17 +129,17 @@ func (c *Client) AddAggregates(ctx context.Context, provider string, aggregates 
 	return c.change(ctx, http.MethodPost, provider, "aggregates", wire.AggregatesRequest{Aggregates: aggregates, Generation: generationIn(opts)})
 }
 
-// RemoveAggregates takes a provider out of aggregates; those it is not in are
-// ignored.
+// RemoveAggregates removes a provider from aggregates, and ignores those that it does
+// not belong to.
 func (c *Client) RemoveAggregates(ctx context.Context, provider string, aggregates []string, opts ...WriteOption) (wire.Result, error) {
 	return c.change(ctx, http.MethodDelete, provider, "aggregates", wire.AggregatesRequest{Aggregates: aggregates, Generation: generationIn(opts)})
 }
 
 // ProviderResources returns the named devices of a provider, by class.
 func (c *Client) ProviderResources(ctx context.Context, provider string) (wire.ResourcesAnswer, error) {
-	var answer wire.ResourcesAnswer
-	err := c.part(ctx, provider, "resources", &answer)
-	return answer, err
+	var resp wire.ResourcesAnswer
+	err := c.part(ctx, provider, "resources", &resp)
+	return resp, err
 }
 
 // SetResources replaces all named devices of a provider, by class.
@@ -148,14 +147,13 @@ func (c *Client) SetResources(ctx context.Context, provider string, resources ma
 	return c.change(ctx, http.MethodPut, provider, "resources", wire.ResourcesRequest{Resources: resources, Generation: generationIn(opts)})
 }
 
-// AddResources adds named devices; the metadata of one that is there is
-// replaced.
+// AddResources adds named devices. If a device exists, its metadata is replaced.
 func (c *Client) AddResources(ctx context.Context, provider string, resources map[string][]wire.Device, opts ...WriteOption) (wire.Result, error) {
 	return c.change(ctx, http.MethodPost, provider, "resources", wire.ResourcesRequest{Resources: resources, Generation: generationIn(opts)})
 }
 
-// RemoveResources removes named devices, whatever their metadata; those that
-// are not there are ignored.
+// RemoveResources removes named devices regardless of their metadata, and ignores
+// those that do not exist.
 func (c *Client) RemoveResources(ctx context.Context, provider string, resources map[string][]wire.Device, opts ...WriteOption) (wire.Result, error) {
 	return c.change(ctx, http.MethodDelete, provider, "resources", wire.ResourcesRequest{Resources: resources, Generation: generationIn(opts)})
 }

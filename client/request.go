@@ -14,60 +14,47 @@ import (
 	"github.com/treenode/treenode/transport/wire"
 )
 
-// effect says what sending a request twice does, and with it what may be
-// retried.
+// effect describes what happens if a request is sent twice, which decides when it
+// may be retried.
 type effect int
 
 const (
-	reads  effect = iota // nothing: always retried
-	once                 // nothing more, by its request id: always retried
-	varies               // anything: retried only while it did not happen
+	reads  effect = iota // repeating it is harmless: always retried
+	once                 // deduplicated by request ID: always retried
+	varies               // may be executed twice: retried only if certainly not applied
 )
 
-// request is one call before it is sent.
+// request describes an API call.
 type request struct {
-	effect effect
-	method string
-	path   string // escaped, from /v1 on
-	query  url.Values
-	body   []byte // JSON; nil for none
-
-	// stream, where not nil, takes the body of a successful answer instead of
-	// decoding it.
-	stream func(io.Reader) error
-	// silence is how long nothing may come of a stream that is well.
-	silence time.Duration
-
-	// distinct asks for names that people can tell from others.
-	distinct bool
-	// waits is whether a node that is well may say nothing for a while: another one is asked
-	// only after it.
-	waits bool
-
-	// joins allows the request to go with others as one; see company.
-	joins bool
-
-	// anyCluster is whether nodes of other clusters may answer, too.
-	anyCluster bool
-
-	// on is where the request is already; nil if it was not sent.
-	on *begun
+	effect   effect
+	method   string
+	path     string // escaped, starting with /v1
+	query    url.Values
+	rawQuery string // the encoded query; set by call.run
+	body     []byte // JSON, or nil
 
 	requestID string
-	// retried is true when an earlier call may have sent the request id.
-	retried bool
+	// reusedID is true if an earlier call may have sent the request ID.
+	reusedID bool
+
+	// stream, if not nil, consumes the body of a successful response.
+	stream func(io.Reader) error
+	// streamIdleTimeout is how long a healthy stream may send nothing.
+	streamIdleTimeout time.Duration
+
+	// waits marks a long poll. A healthy node may respond late, so it is not hedged.
+	waits bool
+	// batchable allows the request to share a batch. It must be false for requests
+	// that can take much longer than a plain read or write.
+	batchable bool
+	// distinctNames asks the node to reject confusable names.
+	distinctNames bool
+	// anyCluster accepts responses from nodes of other clusters.
+	anyCluster bool
 }
 
-// target is the path with the query.
-func (r *request) target() string {
-	if len(r.query) == 0 {
-		return r.path
-	}
-	return r.path + "?" + r.query.Encode()
-}
-
-// path joins the escaped segments below /v1. An empty one is the caller's
-// mistake and must be refused before.
+// path escapes the segments and batchable them below /v1. The caller must have
+// rejected empty segments.
 func path(segments ...string) string {
 	var s strings.Builder
 	s.WriteString("/v1")
@@ -85,7 +72,7 @@ func path(segments ...string) string {
 
 func indexed(field string, i int) string { return field + "[" + strconv.Itoa(i) + "]" }
 
-// need refuses an empty argument that would make another route of the path.
+// need rejects an empty argument, which would turn the path into another route.
 func need(field, value string) error {
 	if value == "" {
 		return refuse(wire.CodeInvalid, field, "%s is needed", field)
@@ -93,25 +80,25 @@ func need(field, value string) error {
 	return nil
 }
 
-// get reads a route into answer at the context's consistency.
-func (c *Client) get(ctx context.Context, route string, query url.Values, answer any) error {
-	return c.read(ctx, request{method: http.MethodGet, path: route, query: query}, answer)
+// get reads a route into out at the context's consistency level.
+func (c *Client) get(ctx context.Context, route string, query url.Values, out any) error {
+	return c.read(ctx, request{method: http.MethodGet, path: route, query: query}, out)
 }
 
-// object is get for what one object has: with others, where much is asked at a time.
-func (c *Client) object(ctx context.Context, route string, answer any) error {
-	return c.read(ctx, request{method: http.MethodGet, path: route, joins: true}, answer)
+// getObject is like get, for a small response that may share a batch.
+func (c *Client) getObject(ctx context.Context, route string, out any) error {
+	return c.read(ctx, request{method: http.MethodGet, path: route, batchable: true}, out)
 }
 
-func (c *Client) read(ctx context.Context, r request, answer any) error {
-	if err := c.atLevel(ctx, &r); err != nil {
+func (c *Client) read(ctx context.Context, r request, out any) error {
+	if err := c.setConsistency(ctx, &r); err != nil {
 		return err
 	}
-	return c.send(ctx, r, answer)
+	return c.send(ctx, r, out)
 }
 
-// atLevel makes a request a read at the context's consistency.
-func (c *Client) atLevel(ctx context.Context, r *request) error {
+// setConsistency makes r a read at the context's consistency level.
+func (c *Client) setConsistency(ctx context.Context, r *request) error {
 	s := settingsOf(ctx)
 	level := s.consistency
 	if level == "" {
@@ -125,34 +112,34 @@ func (c *Client) atLevel(ctx context.Context, r *request) error {
 	r.query.Set(wire.ParamConsistency, string(level))
 	if level == wire.Session {
 		r.query.Set(wire.ParamIndex, strconv.FormatUint(max(c.Index(), s.minIndex), 10))
-		r.joins = r.joins && s.minIndex <= c.Index() // nobody else waits for what another client saw
 	}
 	r.effect = reads
 	return nil
 }
 
-// mutate sends a mutation under the context's request id or a new one.
+// mutate sends a write that may share a batch.
 func (c *Client) mutate(ctx context.Context, method, route string, query url.Values, body any) (wire.Result, error) {
-	return c.mutateAs(ctx, request{effect: once, method: method, path: route, query: query, joins: true}, body)
+	return c.mutateAs(ctx, request{effect: once, method: method, path: route, query: query, batchable: true}, body)
 }
 
-// mutateAs is mutate for a request that lacks its body and its id.
+// mutateAs sends r as a write with the given body. It uses the context's request
+// ID or a new one.
 func (c *Client) mutateAs(ctx context.Context, r request, body any) (wire.Result, error) {
 	var result wire.Result
-	id, given, err := c.requestIDFor(settingsOf(ctx))
+	id, reused, err := c.requestIDFor(settingsOf(ctx))
 	if err != nil {
 		return result, err
 	}
 	if r.body, err = encode(body); err != nil {
 		return result, err
 	}
-	r.requestID, r.retried = id, given
-	err = c.sendTold(ctx, r, &result)
-	if refused, ok := errors.AsType[*Error](err); ok && !given && refused.WireError.Kind == wire.Rejected && refused.WireError.ClusterTime != 0 {
-		// It was certainly not executed, and only because of its time.
-		c.clock.Store(&clusterClock{time.Now(), refused.WireError.ClusterTime})
+	r.requestID, r.reusedID = id, reused
+	err = c.sendWrite(ctx, r, &result)
+	if rejected, ok := errors.AsType[*Error](err); ok && !reused && rejected.WireError.Kind == wire.Rejected && rejected.WireError.ClusterTime != 0 {
+		// The cluster rejected the ID's timestamp and executed nothing.
+		c.clock.Store(&clusterClock{time.Now(), rejected.WireError.ClusterTime})
 		if r.requestID, err = c.newRequestID(); err == nil {
-			err = c.sendTold(ctx, r, &result)
+			err = c.sendWrite(ctx, r, &result)
 		}
 	}
 	if err != nil {
@@ -161,14 +148,14 @@ func (c *Client) mutateAs(ctx context.Context, r request, body any) (wire.Result
 	return result, nil
 }
 
-// sendTold sends a change with what the context says of its answer.
-func (c *Client) sendTold(ctx context.Context, r request, result *wire.Result) error {
-	s, bare := settingsOf(ctx), r.query
-	r.distinct = s.distinct
+// sendWrite sends a write with the options in the context.
+func (c *Client) sendWrite(ctx context.Context, r request, result *wire.Result) error {
+	s, baseQuery := settingsOf(ctx), r.query
+	r.distinctNames = s.distinct
 	if !s.dryRun && !s.changes {
 		return c.send(ctx, r, result)
 	}
-	r.query = maps.Clone(bare)
+	r.query = maps.Clone(baseQuery)
 	if r.query == nil {
 		r.query = url.Values{}
 	}
@@ -177,32 +164,13 @@ func (c *Client) sendTold(ctx context.Context, r request, result *wire.Result) e
 	}
 	if s.dryRun {
 		r.query.Set(wire.ParamDryRun, "true")
+		r.batchable = false // it does not wait for a commit, as other writes do
 	}
 	err := c.send(ctx, r, result)
-	if refused, ok := errors.AsType[*Error](err); ok && !s.dryRun && refused.Code == wire.CodeInvalid && refused.Field == wire.ParamChanges {
-		// A node that does not know the parameter says so before it does anything.
-		r.query = bare
+	if rejected, ok := errors.AsType[*Error](err); ok && !s.dryRun && rejected.Code == wire.CodeInvalid && rejected.Field == wire.ParamChanges {
+		// An older node rejects the unknown parameter before it executes anything.
+		r.query = baseQuery
 		return c.send(ctx, r, result)
 	}
 	return err
-}
-
-// send makes attempts until one settles the matter or the context ends.
-func (c *Client) send(ctx context.Context, r request, answer any) error {
-	began := time.Now()
-	if c.quick(ctx, &r, answer, began) {
-		return nil
-	}
-	ctx, cancel := c.bound(ctx, began)
-	defer cancel()
-	return c.sendUntil(ctx, r, answer)
-}
-
-// sendUntil is send with no other bound than the context's.
-func (c *Client) sendUntil(ctx context.Context, r request, answer any) error {
-	k, err := c.newCalling(ctx, r)
-	if err != nil {
-		return err
-	}
-	return k.run(ctx, answer)
 }

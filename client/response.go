@@ -1,195 +1,260 @@
 package client
 
 import (
-	"bytes"
+	"cmp"
+	"context"
+	"errors"
 	"fmt"
-	"io"
 	"net/http"
+	"net/url"
+	"reflect"
 	"strconv"
+	"strings"
+	"time"
 
 	"github.com/segmentio/encoding/json"
 
 	"github.com/treenode/treenode/transport/wire"
 )
 
-// decode reads an answer's body. encoding/json would need a quarter of the time that the client
-// spends on a read.
-func decode(text []byte, into any) error { return json.Unmarshal(text, into) }
+const (
+	// maxRetryAfter caps the delay that a Retry-After header can impose.
+	maxRetryAfter = time.Minute
+	// maxExcerptBytes limits how much of an unexpected response an error quotes.
+	maxExcerptBytes = 200
+)
 
-// reply is a whole answer.
-type reply struct {
-	told
-	body []byte
+// failure describes a failed attempt to the retry loop.
+type failure struct {
+	err      *wire.Error
+	status   int
+	endpoint string
+	cause    error
+
+	retryAfter time.Duration // the minimum delay before a retry
+	leader     *endpoint     // another endpoint that the response named as leader
+
+	maybeApplied  bool // the request may have been executed
+	final         bool // no retry can change the result
+	authoritative bool // the result is final and also holds for earlier attempts
+	failover      bool // another endpoint can be tried without delay
+	permanent     bool // retrying this endpoint will not help
 }
 
-// told is what the head of an answer says.
-type told struct {
-	status          int
-	index           uint64 // 0 for none
-	leader, cluster string
-	retryAfter      string
-}
-
-func toldBy(r *http.Response) told {
-	index, _ := strconv.ParseUint(r.Header.Get(wire.HeaderIndex), 10, 64) // none is 0
-	return told{
-		status: r.StatusCode, index: index, leader: r.Header.Get(wire.HeaderLeader), cluster: r.Header.Get(wire.HeaderCluster),
-		retryAfter: r.Header.Get("Retry-After"),
+// summary describes the failure in one line, without its kind.
+func (f *failure) summary() string {
+	s := f.err.Message + " from " + f.endpoint
+	cause := f.cause
+	if urlErr, ok := errors.AsType[*url.Error](cause); ok {
+		cause = urlErr.Err // the rest repeats the endpoint
 	}
+	if cause != nil && !strings.Contains(s, cause.Error()) {
+		s += ": " + cause.Error()
+	}
+	return s
 }
 
-// wholeMax is up to how many bytes an answer is read at once.
-const wholeMax = 64 << 10
-
-// answer reads an answer from a connection. Stays is whether the connection can be used on.
-func (l *link) answer(r request, going func()) (got reply, stays bool, err error) {
-	head, length, ok := l.brief()
-	if !ok {
-		return l.anyAnswer(r, going, hintsMax)
+// classify interprets the result of an attempt and updates the endpoint's health.
+// On success, it decodes the body into out and returns nil.
+func (c *Client) classify(ctx context.Context, e *endpoint, r *request, res *result, out any) *failure {
+	var f *failure
+	if res.err != nil {
+		f = c.transportFailure(ctx, e, r, res)
+	} else if own := c.acceptCluster(r, res); own != "" {
+		c.endpoints.markFailed(e, time.Now())
+		f = &failure{status: res.status, failover: true, permanent: true, err: &wire.Error{
+			Kind: wire.Rejected, Code: wire.CodeClusterMismatch,
+			Message: fmt.Sprintf("the endpoint belongs to cluster %s, this client stays with cluster %s", res.cluster, own),
+		}}
+	} else if res.status/100 != 2 {
+		f = c.errorResponse(e, r, res)
+	} else if err := decodeInto(res.body, out); err != nil {
+		c.endpoints.markFailed(e, time.Now())
+		f = malformedResponse(r, res, err)
+	} else {
+		c.observeResponse(res.index, out)
+		c.endpoints.markHealthy(e, res.leader, time.Now())
+		return nil
 	}
-	l.last, got.told = head, head
-	if length > wholeMax {
-		got.body, err = readAnswer(io.LimitReader(l.reader, int64(length)), int64(length), going)
-		if err == nil && len(got.body) < length {
-			err = io.ErrUnexpectedEOF
-		}
-		return got, true, err
-	}
-	got.body = make([]byte, length)
-	_, err = io.ReadFull(l.reader, got.body)
-	return got, true, err
+	f.endpoint = e.url
+	f.maybeApplied = (f.maybeApplied || res.replayed) && r.effect != reads
+	return f
 }
 
-// hintsMax is how many answers of the kind "more is to come" may be before one.
-const hintsMax = 5
+// decode parses a response body. With encoding/json, this would take a quarter of
+// the client's CPU time for a read.
+func decode(body []byte, out any) error { return json.Unmarshal(body, out) }
 
-// anyAnswer reads an answer of any form that HTTP knows.
-func (l *link) anyAnswer(r request, going func(), hints int) (got reply, stays bool, err error) {
-	resp, err := http.ReadResponse(l.reader, &http.Request{Method: r.method})
+// decodeInto replaces *out with the decoded body, or with zero if the body is
+// malformed. A *[]byte receives the body itself, and nil discards it.
+func decodeInto(body []byte, out any) error {
+	switch out := out.(type) {
+	case nil:
+		return nil
+	case *[]byte:
+		*out = body
+		return nil
+	}
+	target := reflect.ValueOf(out).Elem()
+	target.SetZero()
+	err := decode(body, out)
 	if err != nil {
-		return got, false, err
+		target.SetZero()
 	}
-	defer resp.Body.Close() //nolint:errcheck // all that is wanted of it was read
-	if resp.StatusCode < http.StatusOK && hints > 0 {
-		return l.anyAnswer(r, going, hints-1)
-	}
-	got.told = toldBy(resp)
-	got.body, err = readAnswer(resp.Body, resp.ContentLength, going)
-	return got, !resp.Close && resp.StatusCode >= http.StatusOK, err
+	return err
 }
 
-// brief reads the head of an answer such as nodes give. Of any other it reads nothing, and ok is
-// false.
-func (l *link) brief() (head told, length int, ok bool) {
-	head, begin, length, ok := l.glance()
-	if !ok {
-		return head, 0, false
-	}
-	_, err := l.reader.Discard(begin)
-	return head, length, err == nil
-}
-
-// glance looks at the head of an answer such as nodes give: in HTTP/1.1, with a length, and all of
-// it there. It reads nothing. The body begins at begin.
-func (l *link) glance() (head told, begin, length int, ok bool) {
-	all, _ := l.reader.Peek(l.reader.Buffered()) // so much is there
-	end := bytes.Index(all, []byte("\r\n\r\n"))
-	const status = len("HTTP/1.1 200")
-	if end < status || string(all[:status-3]) != "HTTP/1.1 " {
-		return head, 0, 0, false
-	}
-	length = -1
-	var err error
-	if head.status, err = strconv.Atoi(string(all[status-3 : status])); err != nil || head.status < http.StatusOK {
-		return head, 0, 0, false
-	}
-	_, lines, _ := bytes.Cut(all[:end], []byte("\r\n"))
-	for len(lines) > 0 {
-		var line []byte
-		line, lines, _ = bytes.Cut(lines, []byte("\r\n"))
-		name, value, _ := bytes.Cut(line, []byte(": "))
-		switch string(name) {
-		case "Content-Length":
-			if n, err := strconv.Atoi(string(value)); err == nil && n >= 0 && length < 0 {
-				length = n
-				continue
-			}
-			return head, 0, 0, false
-		case wire.HeaderIndex:
-			head.index, _ = strconv.ParseUint(string(value), 10, 64) // none is 0
-		case wire.HeaderLeader:
-			head.leader = reuse(l.last.leader, value)
-		case wire.HeaderCluster:
-			head.cluster = reuse(l.last.cluster, value)
-		case "Cache-Control", "Content-Type", "Date", "Location", "X-Content-Type-Options", wire.HeaderRequestID:
-		default: // it may be of those above, written otherwise, or say more about the connection
-			return head, 0, 0, false
+// transportFailure classifies an attempt that has no complete response.
+func (c *Client) transportFailure(ctx context.Context, e *endpoint, r *request, res *result) *failure {
+	switch err := res.err.(type) { //nolint:errorlint // these types are never wrapped
+	case tokenError:
+		if rejected, ok := errors.AsType[*Error](err.error); ok { // this endpoint must not see the token
+			c.endpoints.markFailed(e, time.Now())
+			return &failure{err: rejected.WireError, failover: true, permanent: true}
 		}
+		return &failure{cause: err.error, err: &wire.Error{Kind: wire.NotApplied, Code: wire.CodeAuthUnavailable, Message: "there is no token"}}
+	case requestError:
+		return &failure{cause: err.error, final: true, err: &wire.Error{Kind: wire.Internal, Code: wire.CodeInternal, Message: "cannot build the request"}}
+	case streamError: // the caller has consumed part of the body, so a retry would repeat it
+		return &failure{cause: err.error, status: res.status, final: true, err: &wire.Error{
+			Kind: wire.NotApplied, Code: wire.CodeNotReady, Message: "the answer broke off",
+		}}
 	}
-	if length < 0 || head.status == http.StatusNoContent || head.status == http.StatusNotModified {
-		return head, 0, 0, false
+	if errors.Is(res.err, errResponseTooLarge) {
+		return &failure{status: res.status, final: true, maybeApplied: true, err: &wire.Error{
+			Kind: wire.Rejected, Code: wire.CodeTooLarge, Message: res.err.Error() + "; request less at a time",
+		}}
 	}
-	return head, end + len("\r\n\r\n"), length, true
+
+	if !errors.Is(context.Cause(ctx), context.Canceled) { // a cancellation is not the endpoint's fault
+		c.endpoints.markFailed(e, time.Now())
+	}
+	f := &failure{cause: res.err, failover: true, err: &wire.Error{Kind: wire.NotApplied, Code: wire.CodeNotReady, Message: "no response"}}
+	if res.maybeSent && r.effect != reads {
+		f.maybeApplied, f.err.Kind, f.err.Code = true, wire.Unknown, wire.CodeOutcomeUnknown
+	} else if ctx.Err() != nil && !errors.Is(res.err, errAttemptTimeout) {
+		f.err.Code = wire.CodeDeadline
+	}
+	return f
 }
 
-// reuse is the text as a string: the former one where it did not change.
-func reuse(former string, text []byte) string {
-	if former == string(text) {
-		return former
+// malformedResponse classifies a success status with a body that cannot be decoded.
+func malformedResponse(r *request, res *result, cause error) *failure {
+	e := &wire.Error{Kind: wire.Unknown, Code: wire.CodeOutcomeUnknown}
+	if r.effect == reads {
+		e.Kind, e.Code = wire.Internal, wire.CodeInternal
 	}
-	return string(text)
+	e.Message = fmt.Sprintf("the response%s is not the expected JSON: %q", redirectNote(res), excerpt(res.body))
+	return &failure{err: e, status: res.status, cause: cause, maybeApplied: true, failover: true, permanent: true}
 }
 
-var errAnswerTooLarge = fmt.Errorf("the answer is larger than %d bytes", answerBytesMax)
+// errorResponse classifies a response with an error status.
+func (c *Client) errorResponse(e *endpoint, r *request, res *result) *failure {
+	var f *failure
+	var body wire.ErrorBody
+	if decode(res.body, &body) != nil || body.Error == nil || body.Error.Kind == "" {
+		f = foreignError(r, res)
+	} else {
+		f = nodeError(body.Error)
+	}
+	f.status = res.status
+	if s, err := strconv.Atoi(res.retryAfter); err == nil && s > 0 && res.status == http.StatusTooManyRequests {
+		f.retryAfter = min(time.Duration(s)*time.Second, maxRetryAfter)
+	}
+	if f.err.Code == wire.CodeClusterGivenUp {
+		c.stays.Store(nil) // the cluster is gone, and its nodes are joining another one
+	}
+	c.observe(res.index)
 
-// readAnswer reads a whole body, calling progress as it comes. The length is what was
-// said of it, negative where nothing was: a page of a list has megabytes, which should
-// not be copied each time that there is no room for the rest.
-func readAnswer(body io.Reader, length int64, progress func()) ([]byte, error) {
-	if length > answerBytesMax {
-		return nil, errAnswerTooLarge
+	leader, now := cmp.Or(f.err.Leader, res.leader), time.Now()
+	switch {
+	case f.final, f.err.Code == wire.CodeBusy, f.err.Code == wire.CodeRateLimited:
+		f.leader = c.endpoints.markHealthy(e, leader, now)
+	case f.permanent:
+		c.endpoints.markFailed(e, now)
+	default: // the node cannot serve requests, but it may know the leader
+		f.leader = c.endpoints.markHealthy(e, leader, now)
+		c.endpoints.markFailed(e, now)
 	}
-	from := io.LimitReader(progressReader{body, progress}, answerBytesMax+1)
-	if length < 0 {
-		length = unknownBytes
+	return f
+}
+
+// nodeError classifies an error that a node reported.
+func nodeError(err *wire.Error) *failure {
+	f := &failure{err: err}
+	switch err.Kind {
+	case wire.Rejected:
+		f.final, f.authoritative = true, isAuthoritative(err.Code)
+	case wire.NotApplied:
+	case wire.Unknown:
+		f.maybeApplied = true
+	default: // wire.Internal, or a kind that a newer server added
+		err.Kind = wire.Internal
+		f.maybeApplied, f.failover, f.permanent = true, true, true
 	}
-	b := make([]byte, 0, length+1) // the byte behind it shows the end
-	for {
-		n, err := from.Read(b[len(b):cap(b)])
-		b = b[:len(b)+n]
-		switch {
-		case len(b) > answerBytesMax:
-			return nil, errAnswerTooLarge
-		case err == io.EOF:
-			return b, nil
-		case err != nil:
-			return nil, err
-		case len(b) == cap(b):
-			b = append(make([]byte, 0, min(2*len(b), answerBytesMax+1)), b...)
-		}
+	return f
+}
+
+// isAuthoritative reports whether a rejection comes from the state machine, which
+// stores it under the request ID. No earlier attempt with that ID was or will be
+// executed. Other rejections happen before the state machine is reached, and say
+// nothing about earlier attempts.
+func isAuthoritative(code wire.Code) bool {
+	switch code {
+	case wire.CodeMalformed, wire.CodeTooLarge, wire.CodeNotFound, wire.CodeMethodNotAllowed, wire.CodeUnsupportedMedia,
+		wire.CodeUnauthenticated, wire.CodeForbidden,
+		wire.CodeRequestIDExpired, wire.CodeRequestIDInFuture:
+		return false
+	default:
+		return true
 	}
 }
 
-// unknownBytes is how much room an answer of unknown length gets at first.
-const unknownBytes = 4 << 10
-
-type progressReader struct {
-	r        io.Reader
-	progress func()
-}
-
-func (p progressReader) Read(b []byte) (int, error) {
-	n, err := p.r.Read(b)
-	if n > 0 {
-		p.progress()
+// foreignError classifies an error response from a proxy or another service. A
+// status below 500 means that the request was not forwarded.
+func foreignError(r *request, res *result) *failure {
+	f := &failure{failover: true, permanent: true, err: &wire.Error{
+		Message: fmt.Sprintf("status %d%s without an error of treenode's: %q", res.status, redirectNote(res), excerpt(res.body)),
+	}}
+	switch {
+	case res.status/100 == 3 && res.location != "":
+		f.err.Code = wire.CodeInvalid
+		f.err.Message = fmt.Sprintf("redirect (status %d) to %q, which the client does not follow", res.status, excerpt([]byte(res.location)))
+	case res.status == http.StatusRequestTimeout, res.status == http.StatusTooManyRequests:
+		f.err.Code, f.permanent = wire.CodeBusy, false
+	case res.status == http.StatusNotFound:
+		f.err.Code = wire.CodeNotFound
+	case res.status == http.StatusMethodNotAllowed:
+		f.err.Code = wire.CodeMethodNotAllowed
+	case res.status == http.StatusRequestEntityTooLarge:
+		f.err.Code = wire.CodeTooLarge
+	case res.status < 500:
+		f.err.Code = wire.CodeInvalid
+	case r.effect == reads:
+		f.err.Code, f.permanent = wire.CodeNotReady, false
+	default:
+		f.err.Code, f.permanent, f.maybeApplied = wire.CodeOutcomeUnknown, false, true
 	}
-	return n, err
+	f.err.Kind = wire.KindOf(f.err.Code)
+	return f
 }
 
-// observeAnswer remembers the index that an answer shows, from its head or its body.
-func (c *Client) observeAnswer(index uint64, answer any) {
+// redirectNote names the redirect that led to a response, if there was one.
+func redirectNote(res *result) string {
+	if res.location == "" {
+		return ""
+	}
+	return fmt.Sprintf(" (after a redirect to %q)", excerpt([]byte(res.location)))
+}
+
+func excerpt(b []byte) string {
+	return strings.ToValidUTF8(string(b[:min(len(b), maxExcerptBytes)]), "?")
+}
+
+// observeResponse records the log index from a response's header and body.
+func (c *Client) observeResponse(index uint64, out any) {
 	c.observe(index)
-	switch a := answer.(type) {
+	switch a := out.(type) {
 	case *wire.Result:
 		c.observe(a.Index)
 	case *wire.Providers:

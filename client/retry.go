@@ -2,257 +2,239 @@ package client
 
 import (
 	"context"
-	"fmt"
 	"math/rand/v2"
-	"reflect"
 	"slices"
+	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/treenode/treenode/transport/wire"
 )
 
+// This file holds the retry loop. Each attempt goes through the batcher
+// (batch.go) to net/http (transport.go), and response.go classifies its result.
+
 const (
-	// silenceMost is how long an endpoint may say nothing before the next one is asked
-	// as well. An election takes about as long, an answer far less.
-	silenceMost = 500 * time.Millisecond
-	// secondsMax bounds the attempts of a client that are made beside others of the same
-	// call, so that a cluster that is slow for its load does not get twice as much of it.
-	secondsMax = 16
-	// tooLate is how long before the end of a call a mutation is not tried again that
-	// certainly did not happen: it could, and nobody would hear of it.
-	tooLate = 100 * time.Millisecond
+	// maxHedgeDelay is how long a call waits for one endpoint before it also tries
+	// the next. An election takes about this long, and a response far less.
+	maxHedgeDelay = 500 * time.Millisecond
+	// maxHedges limits the hedged attempts of a client, so that hedging does not
+	// double the load on a cluster that is already overloaded.
+	maxHedges = 16
+	// minRetryTime is the time that must be left to retry a write that is known
+	// not to be applied. A later retry could turn that certainty into "unknown".
+	minRetryTime = 100 * time.Millisecond
 )
 
-// calling is a call on its way: what its attempts have shown so far.
-type calling struct {
-	c       *Client
+// send retries r until it succeeds, fails for good or times out, and decodes the
+// response into out. The client's timeout applies if ctx has no deadline.
+func (c *Client) send(ctx context.Context, r request, out any) error {
+	if _, ok := ctx.Deadline(); ok || c.timeout == 0 {
+		return c.sendUntil(ctx, r, out)
+	}
+	ctx, cancel := context.WithTimeout(ctx, c.timeout)
+	return (&call{client: c, request: r, out: out}).run(ctx, cancel)
+}
+
+// sendUntil is like send, but only ctx limits the call.
+func (c *Client) sendUntil(ctx context.Context, r request, out any) error {
+	ctx, cancel := context.WithCancel(ctx)
+	return (&call{client: c, request: r, out: out}).run(ctx, cancel)
+}
+
+// call is the state of the retry loop for one request. One goroutine at a time
+// uses it; concurrent attempts only read client and request.
+type call struct {
+	client  *Client
 	request request
-	pinned  *endpoint
-	// alone is true where one endpoint is asked at a time.
-	alone bool
+	out     any
+	pinned  *endpoint // set by WithEndpoint
+	hedging bool      // several attempts may run at once
 
-	running  map[*endpoint]*attempt
-	seconds  int // of c.seconds, those that this call has
-	outcomes chan outcome
-	over     chan struct{} // closes when nobody waits for outcomes any more
+	running  []*attempt
+	hedges   int           // slots held in client.hedges
+	finished chan *attempt // has room for every running attempt
 
-	tried    map[*endpoint]bool // in this pass over the endpoints
+	tried    []*endpoint // in the current pass over the endpoints
 	attempts int
-	pauses   int
-	// uncertain is true once an attempt could have been applied.
-	uncertain bool
-	// hopeless is true while every endpoint of this pass answered in a way
-	// that time does not heal.
-	hopeless bool
+	backoffs int
+	// retryable is true if a failure in the current pass may go away with time.
+	retryable bool
+	// maybeApplied is true once any attempt may have been executed.
+	maybeApplied bool
+
 	last     *failure
-	said     []*failure // the last one of each endpoint
-	another  *failure   // the last one of an endpoint of another cluster
-	// refusal is final for its own attempt, and waits for what becomes of the others.
-	refusal *failure
+	failures []*failure // the latest of each endpoint
+	mismatch *failure   // the latest from a node of another cluster
+	// rejection ends the call once the attempts that are still running have failed.
+	rejection *failure
 }
 
-// attempt is one endpoint being asked.
+// attempt is one try at one endpoint.
 type attempt struct {
-	endpoint  *endpoint
-	began     time.Time
-	blamed    bool        // it rests for its silence
-	answering atomic.Bool // the head of an answer is there
-	on        *begun      // where the request is already; nil if it is still to be sent
+	endpoint   *endpoint
+	start      time.Time
+	penalized  bool        // the endpoint was marked as failed for being slow
+	responding atomic.Bool // the response header has arrived
+	result     result
 }
 
-// outcome is how an attempt ended.
-type outcome struct {
-	of      *attempt
-	answer  reflect.Value // a pointer to what was answered
-	failure *failure      // nil for success
-	next    *endpoint     // the leader, where the answer named another one
-}
-
-// tell fills the caller's answer.
-func (o *outcome) tell(answer any) {
-	if answer != nil {
-		reflect.ValueOf(answer).Elem().Set(o.answer.Elem())
-	}
-}
-
-func (c *Client) newCalling(ctx context.Context, r request) (*calling, error) {
-	k := &calling{
-		c: c, request: r, tried: map[*endpoint]bool{}, hopeless: true,
-		running: map[*endpoint]*attempt{}, outcomes: make(chan outcome, 1), over: make(chan struct{}),
-	}
-	if given := settingsOf(ctx).endpoint; given != "" {
-		u, err := parseEndpoint(given, c.scheme())
+// run executes the call, and calls cancel to stop any attempts that remain.
+//
+// If an endpoint is slow, the request also goes to the next one and the first
+// success wins. The request ID ensures that a write is executed only once.
+func (k *call) run(ctx context.Context, cancel context.CancelFunc) error {
+	defer cancel()
+	defer k.holdHedges(0)
+	c, r := k.client, &k.request
+	if address := settingsOf(ctx).endpoint; address != "" {
+		u, err := parseEndpoint(address, c.scheme())
 		if err != nil {
-			return nil, err
+			return err
 		}
-		k.pinned = &endpoint{url: u}
+		k.pinned, r.batchable = c.endpoints.pin(u), false
 	}
-	k.alone = k.pinned != nil || r.effect == varies || r.stream != nil || r.waits || c.endpoints.len() == 1
-	return k, nil
-}
+	if ctx.Err() != nil {
+		return k.contextError(context.Cause(ctx))
+	}
+	r.rawQuery = r.query.Encode()
+	k.finished = make(chan *attempt, 1+maxHedges)
+	k.hedging = k.pinned == nil && r.effect != varies && r.stream == nil && !r.waits && c.endpoints.len() > 1
+	if !k.hedging {
+		k.startAttempt(ctx)
+		return k.loop(ctx)
+	}
 
-// run asks endpoints until one settles the matter or the context ends. One that says
-// nothing is asked on, and the next one as well: the first good answer counts. A mutation
-// that two have been sent is executed once, by its request id.
-func (k *calling) run(ctx context.Context, answer any) error {
-	trying, giveUp := context.WithCancel(ctx)
-	defer giveUp()
-	defer func() { k.keepSeconds(0) }()
-	if ctx.Err() != nil && k.request.on == nil {
-		return k.ended(context.Cause(ctx))
-	}
-	if k.alone {
-		return k.goOn(ctx, trying, answer, k.ask(trying, answer))
-	}
-	// The first attempt is made here: a goroutine for each takes longer to wake than a node to
-	// answer. Where it says nothing, another one goes on meanwhile.
-	a := k.begin()
-	over := make(chan error, 1)
-	silent := k.c.alarms.after(k.c.silence()-time.Since(a.began), func() {
-		over <- k.goOn(ctx, trying, answer, 0)
-		giveUp()
+	// The first attempt runs on the caller's goroutine, which saves two goroutine
+	// switches per call. If it is slow, the timer's goroutine takes over the loop.
+	first := k.newAttempt()
+	var (
+		looping sync.WaitGroup
+		err     error
+	)
+	looping.Add(1)
+	hedge := time.AfterFunc(c.hedgeDelay(), func() {
+		defer looping.Done()
+		defer cancel()
+		err = k.loop(ctx)
 	})
-	o := k.attempt(trying, a, answer)
-	if !silent.stop() {
-		select {
-		case k.outcomes <- o:
-		case <-k.over:
-		}
-		return <-over
+	k.execute(ctx, first)
+	if hedge.Stop() {
+		return k.loop(ctx)
 	}
-	if o.failure == nil {
-		o.tell(answer)
-		return nil
-	}
-	k.outcomes <- o
-	return k.goOn(ctx, trying, answer, k.c.silence())
+	looping.Wait()
+	return err
 }
 
-// goOn goes on until the call is over, and asks the next endpoint after a while.
-func (k *calling) goOn(ctx, trying context.Context, answer any, next time.Duration) error {
-	defer close(k.over)
-	due := time.NewTimer(next)
-	defer due.Stop()
-	ended := ctx.Done()
+// loop handles finished attempts and starts new ones until the call is over.
+func (k *call) loop(ctx context.Context) error {
+	var delay time.Duration // until the next attempt
 	for {
-		select {
-		case o := <-k.outcomes:
-			delete(k.running, o.of.endpoint)
-			k.keepSeconds(len(k.running) - 1)
-			if o.failure == nil {
-				o.tell(answer)
+		a := k.wait(ctx, delay)
+		switch {
+		case a != nil:
+			k.running = slices.DeleteFunc(k.running, func(other *attempt) bool { return other == a })
+			k.holdHedges(len(k.running) - 1)
+			f := k.client.classify(ctx, a.endpoint, &k.request, &a.result, k.out)
+			if f == nil {
 				return nil
 			}
-			if err := k.failed(ctx, o.failure); err != nil {
+			if err := k.recordFailure(ctx, f); err != nil {
 				return err
 			}
-			due.Reset(k.pause(o.next))
-		case <-due.C:
-			if ctx.Err() == nil && k.refusal == nil {
-				due.Reset(k.ask(trying, answer))
-			}
-		case <-ended:
-			ended = nil // the attempts end now, and say whether they were sent
+			delay = k.backoff(f.leader)
+		case ctx.Err() == nil:
+			delay = k.startAttempt(ctx)
 		}
 		if ctx.Err() != nil && len(k.running) == 0 {
-			return k.ended(context.Cause(ctx))
+			return k.contextError(context.Cause(ctx))
 		}
 	}
 }
 
-// ask asks one more endpoint if it is time for it, and returns when to come back.
-func (k *calling) ask(ctx context.Context, answer any) time.Duration {
-	silence := k.c.silence()
-	if end, has := ctx.Deadline(); has && k.request.effect == once && k.attempts > 0 && !k.uncertain && time.Until(end) < tooLate {
-		return tooLate
+// wait returns the next finished attempt, or nil after delay or when ctx ends.
+// Once ctx has ended, it waits for the canceled attempts: only they know whether
+// the request was sent.
+func (k *call) wait(ctx context.Context, delay time.Duration) *attempt {
+	if len(k.finished) > 0 || ctx.Err() != nil && len(k.running) > 0 {
+		return <-k.finished
 	}
-	if len(k.running) > 0 {
-		if k.alone || k.answered() {
-			return silence
-		}
-		if !k.keepSeconds(k.seconds + 1) {
-			return silence / 10
-		}
+	timer := time.NewTimer(delay)
+	defer timer.Stop()
+	select {
+	case a := <-k.finished:
+		return a
+	case <-timer.C:
+	case <-ctx.Done():
 	}
-	a := k.begin()
-	if a == nil { // all are being asked
-		k.keepSeconds(len(k.running) - 1)
-		return silence
-	}
-	if k.alone {
-		k.outcomes <- k.attempt(ctx, a, answer)
-		return silence
-	}
-	go func() {
-		select {
-		case k.outcomes <- k.attempt(ctx, a, answer):
-		case <-k.over:
-		}
-	}()
-	return silence
+	return nil
 }
 
-// silence is how long an endpoint may say nothing before another one is asked.
-func (c *Client) silence() time.Duration { return min(silenceMost, c.attemptTimeout/2) }
+// startAttempt starts another attempt if one is allowed now, and returns the
+// delay before the next try.
+func (k *call) startAttempt(ctx context.Context) time.Duration {
+	delay := k.client.hedgeDelay()
+	if deadline, ok := ctx.Deadline(); ok && k.request.effect == once && k.attempts > 0 && !k.maybeApplied && time.Until(deadline) < minRetryTime {
+		return minRetryTime
+	}
+	if k.rejection != nil || slices.ContainsFunc(k.running, func(a *attempt) bool { return a.responding.Load() }) {
+		return delay
+	}
+	if !k.holdHedges(len(k.running)) {
+		return delay / 10
+	}
+	switch a := k.newAttempt(); {
+	case a == nil:
+		k.holdHedges(len(k.running) - 1)
+	case k.hedging:
+		go k.execute(ctx, a)
+	default:
+		k.execute(ctx, a)
+	}
+	return delay
+}
 
-// begin chooses whom to ask next; nil if all are being asked.
-func (k *calling) begin() *attempt {
-	e := k.pick()
+func (c *Client) hedgeDelay() time.Duration { return min(maxHedgeDelay, c.attemptTimeout/2) }
+
+// newAttempt registers an attempt at the next endpoint. It returns nil if every
+// endpoint already has a running attempt.
+func (k *call) newAttempt() *attempt {
+	now := time.Now()
+	e := k.nextEndpoint(now)
 	if e == nil {
 		return nil
 	}
-	now := time.Now()
 	for _, a := range k.running {
-		if !a.blamed && now.Sub(a.began) >= k.c.silence() {
-			a.blamed = true
-			k.c.endpoints.failed(a.endpoint, now) // until it answers, others are asked first
+		if !a.penalized && now.Sub(a.start) >= k.client.hedgeDelay() {
+			a.penalized = true
+			k.client.endpoints.markFailed(a.endpoint, now)
 		}
 	}
-	a := &attempt{endpoint: e, began: now}
-	if k.request.on != nil {
-		a.on, k.request.on = k.request.on, nil
-		a.began = a.on.since
-	}
-	k.running[e] = a
+	a := &attempt{endpoint: e, start: now}
+	k.running, k.tried = append(k.running, a), append(k.tried, e)
 	k.attempts++
-	k.tried[e] = true
 	return a
 }
 
-// attempt makes an attempt, with an answer of its own.
-func (k *calling) attempt(ctx context.Context, a *attempt, answer any) outcome {
-	o := outcome{of: a}
-	var into any
-	if answer != nil {
-		o.answer = reflect.New(reflect.TypeOf(answer).Elem())
-		into = o.answer.Interface()
+// execute performs an attempt and reports it on k.finished.
+func (k *call) execute(ctx context.Context, a *attempt) {
+	if token, err := k.client.tokenFor(ctx, a.endpoint.url); err != nil {
+		a.result = result{err: tokenError{err}}
+	} else {
+		a.result = k.client.batchOrSend(ctx, a, &k.request, token)
 	}
-	r := k.request
-	r.on = a.on
-	o.failure, o.next = k.c.attempt(ctx, a, r, into)
-	return o
+	k.finished <- a
 }
 
-// answered reports whether an answer has begun to come.
-func (k *calling) answered() bool {
-	for _, a := range k.running {
-		if a.answering.Load() {
-			return true
-		}
+// holdHedges acquires or releases slots until the call holds n of them. It
+// reports false if no slot is free.
+func (k *call) holdHedges(n int) bool {
+	for ; k.hedges > max(n, 0); k.hedges-- {
+		<-k.client.hedges
 	}
-	return false
-}
-
-// keepSeconds takes or returns places for attempts beside the first. It reports false if
-// there is none.
-func (k *calling) keepSeconds(n int) bool {
-	for ; k.seconds > max(n, 0); k.seconds-- {
-		<-k.c.seconds
-	}
-	for ; k.seconds < n; k.seconds++ {
+	for ; k.hedges < n; k.hedges++ {
 		select {
-		case k.c.seconds <- struct{}{}:
+		case k.client.hedges <- struct{}{}:
 		default:
 			return false
 		}
@@ -260,99 +242,87 @@ func (k *calling) keepSeconds(n int) bool {
 	return true
 }
 
-// pick returns whom to ask next, nil if all that may be asked are being asked.
-func (k *calling) pick() *endpoint {
+// nextEndpoint returns the best untried endpoint, and starts a new pass if all
+// were tried. It never returns an endpoint that has a running attempt.
+func (k *call) nextEndpoint(now time.Time) *endpoint {
 	if k.pinned != nil {
 		return k.pinned
 	}
-	if k.request.on != nil {
-		return k.request.on.endpoint
-	}
-	now := time.Now()
-	e := k.c.endpoints.pick(k.tried, now)
-	if e != nil {
+	if e := k.client.endpoints.pick(k.tried, now); e != nil {
 		return e
 	}
-	clear(k.tried)
-	for running := range k.running {
-		k.tried[running] = true
+	k.tried = k.tried[:0]
+	for _, a := range k.running {
+		k.tried = append(k.tried, a.endpoint)
 	}
-	if e = k.c.endpoints.pick(k.tried, now); e != nil {
-		k.hopeless = true
+	e := k.client.endpoints.pick(k.tried, now)
+	if e != nil {
+		k.retryable = false
 	}
 	return e
 }
 
-// failed notes a failed attempt, and returns the call's error if it leaves nothing to try.
-func (k *calling) failed(ctx context.Context, f *failure) error {
-	if k.last == nil || f.status != 0 || ctx.Err() == nil {
-		k.last = f // an attempt that was only cut short tells less than the one before
-		k.said = append(slices.DeleteFunc(k.said, func(old *failure) bool { return old.endpoint == f.endpoint }), f)
-	}
-	if f.applied {
-		k.uncertain = true
-	}
-	if f.err.Code == wire.CodeClusterMismatch {
-		k.another = f
-	}
-	if k.request.effect == once && f.final && !f.decides {
-		k.refusal = f
-	}
-	if k.refusal != nil && !f.decides {
-		if len(k.running) > 0 {
-			return nil // these may have been executed
-		}
-		f, k.last = k.refusal, k.refusal
-	}
-	return k.settled(f)
+// triedAll reports whether the current pass has tried every endpoint.
+func (k *call) triedAll() bool {
+	return k.pinned != nil || k.client.endpoints.pick(k.tried, time.Now()) == nil
 }
 
-// settled returns the call's error if its last attempt leaves nothing to try.
-func (k *calling) settled(f *failure) error {
+// recordFailure records a failed attempt. It returns the call's error, or nil if
+// the call should continue.
+func (k *call) recordFailure(ctx context.Context, f *failure) error {
+	// An attempt that was merely canceled explains less than the one before it.
+	if k.last == nil || f.status != 0 || ctx.Err() == nil {
+		k.last = f
+		k.failures = append(slices.DeleteFunc(k.failures, func(old *failure) bool { return old.endpoint == f.endpoint }), f)
+	}
+	k.maybeApplied = k.maybeApplied || f.maybeApplied
+	if f.err.Code == wire.CodeClusterMismatch {
+		k.mismatch = f
+	}
+	if k.request.effect == once && f.final && !f.authoritative {
+		k.rejection = f
+	}
+	if k.rejection != nil && !f.authoritative {
+		if len(k.running) > 0 {
+			return nil // these attempts may still be executed
+		}
+		f, k.last = k.rejection, k.rejection
+	}
+
 	switch {
-	case k.request.effect == varies && k.uncertain:
-		return k.unknown(f.cause)
-	case f.final && k.uncertain && !f.decides:
-		return k.unknown(f.cause)
-	case f.final && f.err.Code == wire.CodeRequestIDExpired && k.request.retried:
-		return k.unknown(f.cause)
+	case k.request.effect == varies && k.maybeApplied,
+		f.final && k.maybeApplied && !f.authoritative,
+		f.final && f.err.Code == wire.CodeRequestIDExpired && k.request.reusedID:
+		return k.unknownError(f.cause)
 	case f.final:
-		return k.fail(f.err, f.cause)
+		return k.newError(f.err, f.cause)
 	}
-	if !f.hopeless {
-		k.hopeless = false
-	}
-	if k.hopeless && !k.uncertain && len(k.running) == 0 && k.passed() {
-		return k.fail(f.err, f.cause)
+	k.retryable = k.retryable || !f.permanent
+	if !k.retryable && !k.maybeApplied && len(k.running) == 0 && k.triedAll() {
+		return k.newError(f.err, f.cause)
 	}
 	return nil
 }
 
-// passed reports whether every endpoint was tried in this pass.
-func (k *calling) passed() bool {
-	return k.pinned != nil || k.c.endpoints.pick(k.tried, time.Now()) == nil
-}
-
-// pause is how long to wait after a failure. Another endpoint is asked at once when this
-// one could not be, or named the leader; where a node had nothing better to say than to
-// wait, or all endpoints were tried, there is a pause.
-func (k *calling) pause(next *endpoint) time.Duration {
-	if k.pinned == nil && (next != nil && !k.tried[next] || k.last.elsewhere && !k.passed()) {
+// backoff returns the delay after a failure. There is none if the response named
+// an untried leader, or if the endpoint was at fault and another one is untried.
+func (k *call) backoff(leader *endpoint) time.Duration {
+	if k.pinned == nil && (leader != nil && !slices.Contains(k.tried, leader) || k.last.failover && !k.triedAll()) {
 		return 0
 	}
-	d := k.c.backoffMax
-	if k.pauses < 30 {
-		d = min(k.c.backoffMin<<k.pauses, k.c.backoffMax)
+	d := k.client.maxBackoff
+	if k.backoffs < 30 {
+		d = min(k.client.minBackoff<<k.backoffs, d)
 	}
-	k.pauses++
-	d -= rand.N(d/2 + 1) //nolint:gosec // spreads callers; nobody gains by guessing it
-	return max(d, k.last.after)
+	k.backoffs++
+	d -= rand.N(d/2 + 1) //nolint:gosec // jitter need not be unpredictable
+	return max(d, k.last.retryAfter)
 }
 
-// telling is the failure that says most of why a call got no answer: what a node says of
-// the cluster, or else the last one.
-func (k *calling) telling() *failure {
-	for _, f := range slices.Backward(k.said) {
+// mostInformative returns the failure that best explains why the call failed: a
+// node's report about the cluster if there is one, or else the last failure.
+func (k *call) mostInformative() *failure {
+	for _, f := range slices.Backward(k.failures) {
 		if f.status != 0 && f.err.Kind == wire.NotApplied {
 			return f
 		}
@@ -360,40 +330,44 @@ func (k *calling) telling() *failure {
 	return k.last
 }
 
-// ended is the error of a call whose context ended.
-func (k *calling) ended(cause error) error {
-	if k.uncertain {
-		return k.unknown(cause)
+// contextError returns the error of a call whose context ended.
+func (k *call) contextError(cause error) error {
+	if k.maybeApplied {
+		return k.unknownError(cause)
 	}
-	e := &wire.Error{Kind: wire.NotApplied, Code: wire.CodeDeadline, Message: "the context ended before the request could be sent"}
-	if f := k.telling(); f != nil {
-		e.Message = f.text() + "; then the context ended"
-		if k.another != nil && k.another != f {
-			e.Message += "; left out: " + k.another.text()
+	e := &wire.Error{
+		Kind: wire.NotApplied, Code: wire.CodeDeadline, RequestID: k.request.requestID,
+		Message: "the context ended before the request could be sent",
+	}
+	if f := k.mostInformative(); f != nil {
+		e.Message = f.summary() + "; then the context ended"
+		if k.mismatch != nil && k.mismatch != f {
+			e.Message += "; left out: " + k.mismatch.summary()
 		}
 		if f.err.Kind == wire.NotApplied {
 			e.Code, e.Leader = f.err.Code, f.err.Leader
 		}
 	}
-	e.RequestID = k.request.requestID
-	return k.fail(e, cause)
+	return k.newError(e, cause)
 }
 
-// unknown is the error of a call that may have happened.
-func (k *calling) unknown(cause error) error {
-	e := &wire.Error{Kind: wire.Unknown, Code: wire.CodeOutcomeUnknown, RequestID: k.request.requestID}
-	retry := "retry with the same request id"
+// unknownError returns the error of a call that may have been executed.
+func (k *call) unknownError(cause error) error {
+	advice := "retry with the same request id"
 	if k.request.effect == varies {
-		retry = "ask for the members before trying again"
+		advice = "list the members before trying again"
 	}
-	e.Message = fmt.Sprintf("the request may have been executed; %s", retry)
-	if f := k.telling(); f != nil {
-		e.Message += fmt.Sprintf("; an attempt ended as %s: %s", f.err.Code, f.text())
+	e := &wire.Error{
+		Kind: wire.Unknown, Code: wire.CodeOutcomeUnknown, RequestID: k.request.requestID,
+		Message: "the request may have been executed; " + advice,
 	}
-	return k.fail(e, cause)
+	if f := k.mostInformative(); f != nil {
+		e.Message += "; an attempt ended as " + string(f.err.Code) + ": " + f.summary()
+	}
+	return k.newError(e, cause)
 }
 
-func (k *calling) fail(e *wire.Error, cause error) error {
+func (k *call) newError(e *wire.Error, cause error) error {
 	err := &Error{WireError: e, Attempts: k.attempts, cause: cause}
 	if k.last != nil {
 		err.Status, err.Endpoint = k.last.status, k.last.endpoint

@@ -2,46 +2,47 @@ package client
 
 import (
 	"context"
+	"errors"
 	"net"
-	"net/http"
 	"net/url"
 	"strings"
 
 	"github.com/treenode/treenode/transport/wire"
 )
 
-// headerToken carries the token.
-const headerToken = "X-Auth-Token" //nolint:gosec // a name
+const headerToken = "X-Auth-Token" //nolint:gosec // a header name
 
-// TokenSource gives the token of the next request; it may be called concurrently.
-// It should keep the token while it is good: it is asked for each attempt.
+var errTokenControlCharacter = errors.New("the token source returned a token with a control character")
+
+// TokenSource returns the token for the next request. It is called for each
+// attempt, possibly concurrently, so it should cache a token while it is valid.
 type TokenSource func(ctx context.Context) (string, error)
 
-// WithToken sends a token with every request, over https or to this machine only;
-// see WithTokenOverHTTP.
+// WithToken sends a token with every request. The token is sent only over https
+// or to a loopback address; see WithTokenOverHTTP.
 func WithToken(token string) Option {
 	return func(c *Client) *Error {
 		if token == "" || strings.ContainsFunc(token, func(r rune) bool { return r <= ' ' || r > '~' }) {
-			return refuse(wire.CodeInvalid, "token", "the token is empty, or holds what no token does")
+			return refuse(wire.CodeInvalid, "token", "the token is empty or contains invalid characters")
 		}
-		c.token, c.tokenStays = func(context.Context) (string, error) { return token, nil }, true
+		c.staticToken, c.tokenSource = token, nil
 		return nil
 	}
 }
 
-// WithTokenSource is WithToken for tokens that change.
+// WithTokenSource is like WithToken, for tokens that change.
 func WithTokenSource(source TokenSource) Option {
 	return func(c *Client) *Error {
 		if source == nil {
-			return refuse(wire.CodeInvalid, "token", "the source of tokens is nil")
+			return refuse(wire.CodeInvalid, "token", "the token source is nil")
 		}
-		c.token, c.tokenStays = source, false
+		c.staticToken, c.tokenSource = "", source
 		return nil
 	}
 }
 
-// WithTokenOverHTTP sends tokens unencrypted to other machines too: whoever is on
-// the way can take them.
+// WithTokenOverHTTP allows sending tokens unencrypted to other machines. Anyone
+// on the network path can then read them.
 func WithTokenOverHTTP() Option {
 	return func(c *Client) *Error {
 		c.tokenOverHTTP = true
@@ -49,41 +50,32 @@ func WithTokenOverHTTP() Option {
 	}
 }
 
-// mayHaveToken reports whether a token may go to an endpoint.
-func (c *Client) mayHaveToken(endpoint string) bool {
-	if c.token == nil || c.tokenOverHTTP {
-		return true
-	}
-	u, err := url.Parse(endpoint)
-	if err != nil {
-		return false
-	}
-	ip := net.ParseIP(u.Hostname())
-	return u.Scheme == "https" || u.Hostname() == "localhost" || ip != nil && ip.IsLoopback()
-}
+func (c *Client) hasToken() bool { return c.staticToken != "" || c.tokenSource != nil }
 
-// refuseToken is the refusal to send a token in the clear.
-func refuseToken(endpoint string) *Error {
+// checkTokenTarget returns an error if the token must not be sent to endpoint.
+func (c *Client) checkTokenTarget(endpoint string) *Error {
+	if !c.hasToken() || c.tokenOverHTTP || strings.HasPrefix(endpoint, "https://") {
+		return nil
+	}
+	if u, err := url.Parse(endpoint); err == nil && (u.Hostname() == "localhost" || net.ParseIP(u.Hostname()).IsLoopback()) {
+		return nil
+	}
 	return refuse(wire.CodeInvalid, "endpoint", "the token would go to %s unencrypted: use https, or allow it", endpoint)
 }
 
-// tokenFor returns the token for an attempt at an endpoint; none where the client has none.
+// tokenFor returns the token for an attempt at endpoint, or "" if the client has none.
 func (c *Client) tokenFor(ctx context.Context, endpoint string) (string, error) {
-	if c.token == nil {
-		return "", nil
+	if err := c.checkTokenTarget(endpoint); err != nil {
+		return "", err
 	}
-	if !c.mayHaveToken(endpoint) {
-		return "", refuseToken(endpoint)
+	if c.tokenSource == nil {
+		return c.staticToken, nil
 	}
-	return c.token(ctx)
-}
-
-// keepTokens is the HTTP client with which no redirect takes a token elsewhere.
-func (c *Client) keepTokens(given *http.Client) *http.Client {
-	if c.token == nil {
-		return given
+	ctx, cancel := context.WithTimeoutCause(ctx, c.attemptTimeout, errAttemptTimeout)
+	defer cancel()
+	token, err := c.tokenSource(ctx)
+	if err == nil && strings.ContainsFunc(token, func(r rune) bool { return r < ' ' || r == 0x7f }) {
+		return "", errTokenControlCharacter
 	}
-	kept := *given
-	kept.CheckRedirect = dontFollow
-	return &kept
+	return token, err
 }

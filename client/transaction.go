@@ -7,9 +7,9 @@ import (
 	"github.com/treenode/treenode/transport/wire"
 )
 
-// Txn executes the operations in their order if all preconditions hold: all of
-// them or none. A precondition that does not hold rejects the transaction with
-// wire.CodeConflict, and Error.Conflicts lists every one that did not.
+// Txn atomically executes the operations in order if all preconditions hold. Otherwise
+// the transaction is rejected with CodeConflict, and Error.Conflicts lists every
+// failed precondition.
 func (c *Client) Txn(ctx context.Context, txn wire.Txn) (wire.Result, error) {
 	if len(txn.Ops) > wire.OpsPerTxnMax {
 		return wire.Result{}, refuse(wire.CodeTooLarge, "ops", "the transaction has %d operations; at most %d are taken", len(txn.Ops), wire.OpsPerTxnMax)
@@ -17,15 +17,15 @@ func (c *Client) Txn(ctx context.Context, txn wire.Txn) (wire.Result, error) {
 	return c.mutate(ctx, http.MethodPost, path("txn"), nil, txn)
 }
 
-// Reshape replaces inventories of some providers and allocations of some
-// consumers together, so that inventory in use can move between providers.
+// Reshape atomically replaces the inventories of some providers and the allocations of
+// some consumers, so that inventory in use can move between providers.
 func (c *Client) Reshape(ctx context.Context, r wire.Reshape) (wire.Result, error) {
 	return c.mutate(ctx, http.MethodPost, path("reshape"), nil, r)
 }
 
-// Populate adds or replaces providers, in any order. Descendants of a given
-// provider that are not given themselves are removed. A parent must exist or
-// be given; the error names those that have none (wire.CodeOrphan).
+// Populate adds or replaces providers, which may be given in any order. It removes
+// those descendants of the given providers that are not given themselves. Each parent
+// must exist or be given; otherwise the error (CodeOrphan) names the orphans.
 func (c *Client) Populate(ctx context.Context, providers ...wire.PopulateProvider) (wire.Result, error) {
 	return c.mutate(ctx, http.MethodPost, path("populate"), nil, wire.Populate{Providers: providers})
 }

@@ -12,20 +12,20 @@ import (
 // an aggregate with it.
 const sharingTrait = "MISC_SHARES_VIA_AGGREGATE"
 
-// Tree is a local copy of provider trees: loaded, changed locally, and
-// committed as one transaction. Wherever a method takes a provider, its UUID
-// or its name as it is now serves.
+// Tree is a local copy of provider trees. Load it, change it locally, and commit the
+// changes as one transaction. Every method that takes a provider accepts its UUID or
+// its current name.
 //
 // A local operation that fails changes nothing. Its error is an *Error of kind
-// rejected, with the code that the server would give. What only the server
-// knows shows at Commit: names of providers that were not loaded, allocations,
-// and which resource classes and traits exist.
+// rejected, with the code that the server would return. Checks that need the server's
+// state happen at Commit: names of providers that were not loaded, allocations, and
+// the existence of resource classes and traits.
 //
-// A Tree is not safe for concurrent use. The Client it came from is.
+// A Tree is not safe for concurrent use, although its Client is.
 type Tree struct {
 	client *Client
-	// now is the local state; loaded is the one that the server had when it
-	// was loaded or committed, and generations belong to it.
+	// now is the local state. loaded is the server's state as of the last load or
+	// commit, and generations belongs to it.
 	now         *forest
 	loaded      *forest
 	generations map[string]uint64
@@ -48,8 +48,8 @@ func (c *Client) LoadTree(ctx context.Context, provider string) (*Tree, error) {
 	return t, nil
 }
 
-// LoadSubtree returns a Tree with the provider and its descendants only. The
-// parent above, if any, is known as such, but is not in the Tree.
+// LoadSubtree returns a Tree with only the provider and its descendants. The
+// provider's parent, if any, is known by UUID but is not in the Tree.
 func (c *Client) LoadSubtree(ctx context.Context, provider string) (*Tree, error) {
 	t := NewTree(c)
 	if err := t.LoadSubtree(ctx, provider); err != nil {
@@ -58,76 +58,76 @@ func (c *Client) LoadSubtree(ctx context.Context, provider string) (*Tree, error
 	return t, nil
 }
 
-// Load adds the whole tree that the provider belongs to, so that providers can
-// move between trees. It is refused where providers of it are loaded already,
-// or have a name that the Tree gave to another provider, and while the outcome
-// of a Commit is not known.
+// Load adds the whole tree that contains the provider, so that providers can move
+// between trees. It fails if any of these providers is already loaded, if one has a
+// name that the Tree uses for another provider, or while the outcome of a Commit is
+// unknown.
 func (t *Tree) Load(ctx context.Context, provider string) error {
-	if err := t.settledOnly(); err != nil {
+	if err := t.checkNoPendingCommit(); err != nil {
 		return err
 	}
-	answer, err := t.client.Tree(ctx, provider)
+	resp, err := t.client.Tree(ctx, provider)
 	if err != nil {
 		return err
 	}
-	return t.take(answer)
+	return t.addLoaded(resp)
 }
 
-// LoadSubtree is Load for a provider and its descendants only.
+// LoadSubtree is like Load, for only a provider and its descendants.
 func (t *Tree) LoadSubtree(ctx context.Context, provider string) error {
-	if err := t.settledOnly(); err != nil {
+	if err := t.checkNoPendingCommit(); err != nil {
 		return err
 	}
-	answer, err := t.client.Subtree(ctx, provider)
+	resp, err := t.client.Subtree(ctx, provider)
 	if err != nil {
 		return err
 	}
-	return t.take(answer)
+	return t.addLoaded(resp)
 }
 
-func (t *Tree) settledOnly() error {
+func (t *Tree) checkNoPendingCommit() error {
 	if t.pending != nil {
 		return refuse(wire.CodeInvalid, "provider", "the outcome of a commit is not known: commit again before loading more")
 	}
 	return nil
 }
 
-// take adds loaded providers, all or none.
-func (t *Tree) take(answer wire.Providers) error {
-	if answer.Next != "" {
-		return refuse(wire.CodeTooLarge, "provider", "the tree has more providers than one answer holds; load a subtree")
+// addLoaded adds all providers in resp, or none if it fails.
+func (t *Tree) addLoaded(resp wire.Providers) error {
+	if resp.Next != "" {
+		return refuse(wire.CodeTooLarge, "provider", "the tree has more providers than fit in one response; load a subtree")
 	}
-	records := make([]*record, len(answer.Providers))
-	here, named := map[string]bool{}, map[string]bool{}
-	for i, p := range answer.Providers {
+	records := make([]*record, len(resp.Providers))
+	seen, named := map[string]bool{}, map[string]bool{}
+	for i, p := range resp.Providers {
 		r := recordOf(p)
 		_, known := t.now.outside[r.uuid]
-		if known || here[r.uuid] || t.now.records[r.uuid] != nil || t.loaded.records[r.uuid] != nil {
+		if known || seen[r.uuid] || t.now.records[r.uuid] != nil || t.loaded.records[r.uuid] != nil {
 			return refuse(wire.CodeProviderExists, "provider", "provider %s is in this tree already", r.name).about(r.uuid)
 		}
 		if err := t.now.freeName("provider", r.name); err != nil {
 			return err
 		}
-		if _, ok := t.now.records[r.parent]; !ok && i > 0 && !here[r.parent] && r.parent != "" || named[r.name] {
+		if _, ok := t.now.records[r.parent]; !ok && i > 0 && !seen[r.parent] && r.parent != "" || named[r.name] {
 			return &Error{WireError: &wire.Error{
 				Kind: wire.Internal, Code: wire.CodeInternal, Provider: r.uuid,
 				Message: "the server listed a provider before its parent, or a name twice",
 			}}
 		}
-		here[r.uuid], named[r.name], records[i] = true, true, r
+		seen[r.uuid], named[r.name], records[i] = true, true, r
 	}
 	for i, r := range records {
 		if _, ok := t.now.records[r.parent]; !ok && r.parent != "" {
-			t.now.outside[r.parent], t.loaded.outside[r.parent] = answer.Providers[i].Root, answer.Providers[i].Root
+			t.now.outside[r.parent], t.loaded.outside[r.parent] = resp.Providers[i].Root, resp.Providers[i].Root
 		}
 		t.now.put(r)
 		t.loaded.put(r)
-		t.generations[r.uuid] = answer.Providers[i].Generation
+		t.generations[r.uuid] = resp.Providers[i].Generation
 	}
 	return nil
 }
 
-// recordOf takes what a server told as it is.
+// recordOf converts a provider from the server without validating it.
 func recordOf(p wire.Provider) *record {
 	r := &record{
 		uuid: p.UUID, name: p.Name, parent: p.Parent,
@@ -136,7 +136,7 @@ func recordOf(p wire.Provider) *record {
 		devices: devices{}, cordon: p.Cordon,
 	}
 	for class, i := range p.Inventories {
-		i.NoRatio = i.AllocationRatio == 0 // servers that don't know the field don't say it
+		i.NoRatio = i.AllocationRatio == 0 // older servers omit the field
 		r.inventories[class] = withDefaults(i.Inventory)
 	}
 	for class, list := range p.Resources {
@@ -147,19 +147,19 @@ func recordOf(p wire.Provider) *record {
 	return r
 }
 
-// ProviderData is what a Tree has of one provider: a copy, free to change.
+// ProviderData is a copy of one provider in a Tree. The caller may modify it.
 type ProviderData struct {
 	UUID   string
 	Name   string
 	Parent string // UUID; empty for a root
 	Root   string // UUID; its own for a root
-	// Generation is the one loaded or committed last; 0 for a new provider.
+	// Generation is the generation last loaded or committed, or 0 for a new provider.
 	Generation  uint64
 	Inventories map[string]wire.Inventory // by class, with defaults set
 	Traits      []string                  // sorted
 	Aggregates  []string                  // sorted
 	Resources   map[string][]wire.Device  // by class, sorted by identifier
-	// Cordon is the provider's own, as it was loaded: a Tree changes none.
+	// Cordon is the provider's own cordon as loaded. A Tree cannot change it.
 	Cordon *wire.Cordon
 }
 
@@ -182,8 +182,8 @@ func (t *Tree) Data(provider string) (ProviderData, error) {
 	}, nil
 }
 
-// UUIDs lists a provider and its descendants, parents before children; all
-// providers of the Tree where provider is empty.
+// UUIDs lists a provider and its descendants, parents before children. If provider is
+// empty, it lists all providers in the Tree.
 func (t *Tree) UUIDs(provider string) ([]string, error) {
 	if provider == "" {
 		return uuidsOf(t.now.all()), nil
@@ -224,7 +224,7 @@ func (t *Tree) HasSharingProvider(class string) bool {
 	return false
 }
 
-// replace puts a changed record in place.
+// replace stores a changed record.
 func (t *Tree) replace(r *record) {
 	t.now.put(r)
 	t.version++

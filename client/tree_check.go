@@ -13,20 +13,20 @@ import (
 	"github.com/treenode/treenode/transport/wire"
 )
 
-// Limits that the server refuses to pass. A Tree checks them at once, so that
-// the mistake is told where it is made.
+// The server's limits. A Tree checks them locally, so that the faulty operation
+// reports the error.
 const (
-	providerNameLenMax     = 200
-	vocabularyNameLenMax   = 255
-	amountMax              = math.MaxInt32
-	deviceIdentifierLenMax = 255
-	deviceMetadataLenMax   = 4096
+	maxProviderNameBytes     = 200
+	maxTermBytes             = 255
+	maxAmount                = math.MaxInt32
+	maxDeviceIdentifierBytes = 255
+	maxDeviceMetadataBytes   = 4096
 )
 
 const customPrefix = "CUSTOM_"
 
-// canonicalUUID returns a UUID, given with dashes or without, as the server
-// writes it; false for anything else.
+// canonicalUUID returns the server's form of a UUID given with or without dashes. It
+// reports false if s is not a UUID.
 func canonicalUUID(s string) (string, bool) {
 	if len(s) != 36 && len(s) != 32 {
 		return "", false
@@ -38,11 +38,11 @@ func canonicalUUID(s string) (string, bool) {
 	return u.String(), true
 }
 
-// checkUUID returns the canonical form of a UUID other than zero.
+// checkUUID returns the canonical form of a non-zero UUID.
 func checkUUID(field, s string) (string, *Error) {
 	u, ok := canonicalUUID(s)
 	if !ok || u == uuid.Nil.String() {
-		return "", refuse(wire.CodeInvalid, field, "%q is not a UUID other than zero", s)
+		return "", refuse(wire.CodeInvalid, field, "%q is not a non-zero UUID", s)
 	}
 	return u, nil
 }
@@ -51,20 +51,20 @@ func checkName(field, name string) *Error {
 	switch {
 	case name == "":
 		return refuse(wire.CodeInvalid, field, "a name is needed")
-	case len(name) > providerNameLenMax:
-		return refuse(wire.CodeInvalid, field, "name is longer than %d bytes", providerNameLenMax)
+	case len(name) > maxProviderNameBytes:
+		return refuse(wire.CodeInvalid, field, "name is longer than %d bytes", maxProviderNameBytes)
 	case !utf8.ValidString(name) || strings.ContainsRune(name, 0):
 		return refuse(wire.CodeInvalid, field, "name is not valid UTF-8 without NUL")
 	}
 	return nil
 }
 
-// checkTerm checks the form of a resource class's or trait's name; whether it
-// exists is for the server to say.
+// checkTerm checks the syntax of a resource class or trait name. Only the server can
+// check that it exists.
 func checkTerm(field, name string) *Error {
 	bad := func(r rune) bool { return r != '_' && (r < 'A' || r > 'Z') && (r < '0' || r > '9') }
-	if name == "" || len(name) > vocabularyNameLenMax || strings.ContainsFunc(name, bad) {
-		return refuse(wire.CodeInvalid, field, "%q is no valid name: it may have A-Z, 0-9 and _, at most %d of them", name, vocabularyNameLenMax)
+	if name == "" || len(name) > maxTermBytes || strings.ContainsFunc(name, bad) {
+		return refuse(wire.CodeInvalid, field, "%q is no valid name: it may have A-Z, 0-9 and _, at most %d of them", name, maxTermBytes)
 	}
 	return nil
 }
@@ -83,11 +83,11 @@ func checkInventories(prefix string, given map[string]wire.Inventory) (map[strin
 			value    int64
 			min, max int64
 		}{
-			{"total", i.Total, 1, amountMax},
+			{"total", i.Total, 1, maxAmount},
 			{"reserved", i.Reserved, 0, i.Total},
-			{"min_unit", i.MinUnit, 1, amountMax},
-			{"max_unit", i.MaxUnit, 1, amountMax},
-			{"step_size", i.StepSize, 1, amountMax},
+			{"min_unit", i.MinUnit, 1, maxAmount},
+			{"max_unit", i.MaxUnit, 1, maxAmount},
+			{"step_size", i.StepSize, 1, maxAmount},
 		} {
 			if f.value < f.min || f.value > f.max {
 				return nil, refuse(wire.CodeInvalid, field+"."+f.name, "%s is %d; it must be from %d to %d", f.name, f.value, f.min, f.max)
@@ -101,10 +101,10 @@ func checkInventories(prefix string, given map[string]wire.Inventory) (map[strin
 	return checked, nil
 }
 
-// withDefaults sets what a request leaves out, as the server does.
+// withDefaults fills in omitted fields as the server does.
 func withDefaults(i wire.Inventory) wire.Inventory {
 	i.MinUnit = cmp.Or(i.MinUnit, 1)
-	i.MaxUnit = cmp.Or(i.MaxUnit, amountMax)
+	i.MaxUnit = cmp.Or(i.MaxUnit, maxAmount)
 	i.StepSize = cmp.Or(i.StepSize, 1)
 	if i.NoRatio {
 		i.AllocationRatio = 0
@@ -114,7 +114,7 @@ func withDefaults(i wire.Inventory) wire.Inventory {
 	return i
 }
 
-// checkTerms returns the names sorted, each once.
+// checkTerms returns the names, sorted and deduplicated.
 func checkTerms(field string, given []string) ([]string, *Error) {
 	for _, name := range given {
 		if err := checkTerm(field, name); err != nil {
@@ -124,7 +124,7 @@ func checkTerms(field string, given []string) ([]string, *Error) {
 	return sortedSet(given), nil
 }
 
-// checkAggregates returns the UUIDs in canonical form, sorted, each once.
+// checkAggregates returns the UUIDs in canonical form, sorted and deduplicated.
 func checkAggregates(field string, given []string) ([]string, *Error) {
 	checked := make([]string, len(given))
 	for i, s := range given {
@@ -137,8 +137,8 @@ func checkAggregates(field string, given []string) ([]string, *Error) {
 	return sortedSet(checked), nil
 }
 
-// devices are the named devices of a provider: metadata by class and
-// identifier, which is what tells devices apart.
+// devices maps a provider's named devices, identified by class and identifier, to
+// their metadata.
 type devices map[device]string
 
 type device struct{ class, identifier string }
@@ -153,15 +153,15 @@ func checkResources(prefix string, given map[string][]wire.Device) (devices, *Er
 		for i, d := range given[class] {
 			at := indexed(field, i)
 			key := device{class, d.Identifier}
-			_, twice := checked[key]
+			_, duplicate := checked[key]
 			switch {
-			case d.Identifier == "" || len(d.Identifier) > deviceIdentifierLenMax:
-				return nil, refuse(wire.CodeInvalid, at+".identifier", "identifier must have 1 to %d bytes", deviceIdentifierLenMax)
-			case len(d.Metadata) > deviceMetadataLenMax:
-				return nil, refuse(wire.CodeInvalid, at+".metadata", "metadata is longer than %d bytes", deviceMetadataLenMax)
+			case d.Identifier == "" || len(d.Identifier) > maxDeviceIdentifierBytes:
+				return nil, refuse(wire.CodeInvalid, at+".identifier", "identifier must have 1 to %d bytes", maxDeviceIdentifierBytes)
+			case len(d.Metadata) > maxDeviceMetadataBytes:
+				return nil, refuse(wire.CodeInvalid, at+".metadata", "metadata is longer than %d bytes", maxDeviceMetadataBytes)
 			case !utf8.ValidString(d.Identifier) || !utf8.ValidString(d.Metadata):
 				return nil, refuse(wire.CodeInvalid, at, "identifier and metadata must be valid UTF-8")
-			case twice:
+			case duplicate:
 				return nil, refuse(wire.CodeInvalid, at+".identifier", "device %q is given twice", d.Identifier)
 			}
 			checked[key] = d.Metadata
@@ -170,7 +170,7 @@ func checkResources(prefix string, given map[string][]wire.Device) (devices, *Er
 	return checked, nil
 }
 
-// wire returns the devices as the API has them, sorted.
+// wire returns the devices in the API's form, sorted.
 func (d devices) wire() map[string][]wire.Device {
 	all := map[string][]wire.Device{}
 	for key, metadata := range d {

@@ -13,34 +13,33 @@ import (
 type pending struct {
 	plan      *plan
 	requestID string
-	version   uint64 // of the Tree when it was sent first
+	version   uint64 // of the Tree when the commit was first sent
 }
 
-// Commit sends the difference to what was loaded as one transaction: all of it
-// happens or nothing. Without a difference nothing is sent, and the result is
-// zero. Afterwards the Tree goes on from what was committed.
+// Commit sends the local changes as one atomic transaction. If there are none, it
+// sends nothing and returns a zero result. Afterwards, the committed state is the base
+// for further changes.
 //
-// If somebody else changed or removed what the transaction changes, moved what
-// it moves, or created what it creates, the error is a *ConflictError: the Tree
-// stays as it is, to be compared with one that is loaded anew.
+// Commit returns a *ConflictError if another client has changed or removed a provider
+// that the transaction changes, moved one that it moves, or created one that it
+// creates. The Tree is then unchanged, and can be compared with a newly loaded one.
 //
-// After an error of kind unknown the Tree remembers the transaction and its
-// request id. The next Commit first sends these again, which shows what became
-// of them and never executes them twice. If the Tree was changed in between,
-// and they did happen, what has changed since follows as a second transaction.
-// To give up instead, drop the Tree and load another.
+// After an error of kind unknown, the Tree keeps the transaction and its request ID.
+// The next Commit first sends it again, which reveals its outcome and never executes
+// it twice. If it was executed and the Tree has changed since, those changes follow in
+// a second transaction. To give up instead, discard the Tree and load a new one.
 func (t *Tree) Commit(ctx context.Context, opts ...CommitOption) (wire.Result, error) {
 	var result wire.Result
-	settled := ""
+	pendingID := ""
 	if p := t.pending; p != nil {
-		settled = p.requestID
+		pendingID = p.requestID
 		var err error
-		result, err = t.settle(ctx, p)
+		result, err = t.resolvePending(ctx, p)
 		if err != nil && (t.pending != nil || p.version == t.version) {
 			return wire.Result{}, err
 		}
-		// It is known by now that the earlier transaction did not happen, or
-		// that it did; the Tree has changed since, or has no difference left.
+		// The outcome of the earlier transaction is now known. Commit any remaining
+		// difference.
 	}
 	next := t.diff(opts)
 	if len(next.txn.Ops) == 0 {
@@ -50,7 +49,7 @@ func (t *Tree) Commit(ctx context.Context, opts ...CommitOption) (wire.Result, e
 	if err != nil {
 		return wire.Result{}, err
 	}
-	if given && id == settled { // it has served the transaction before this one
+	if given && id == pendingID { // the previous transaction has used this ID
 		if id, err = t.client.newRequestID(); err != nil {
 			return wire.Result{}, err
 		}
@@ -61,15 +60,15 @@ func (t *Tree) Commit(ctx context.Context, opts ...CommitOption) (wire.Result, e
 		t.pending = p
 	}
 	if err != nil {
-		return wire.Result{}, next.explain(err)
+		return wire.Result{}, next.toConflictError(err)
 	}
 	t.committed(next, result)
 	return result, nil
 }
 
-// settle sends a transaction of unknown outcome again. It stays pending unless
-// the outcome is known now.
-func (t *Tree) settle(ctx context.Context, p *pending) (wire.Result, error) {
+// resolvePending resends a transaction with an unknown outcome. The transaction
+// remains pending unless its outcome is now known.
+func (t *Tree) resolvePending(ctx context.Context, p *pending) (wire.Result, error) {
 	result, err := t.client.Txn(WithRequestID(ctx, p.requestID), p.plan.txn)
 	switch {
 	case err == nil:
@@ -78,28 +77,27 @@ func (t *Tree) settle(ctx context.Context, p *pending) (wire.Result, error) {
 		return result, nil
 	case IsRejected(err):
 		t.pending = nil
-		return wire.Result{}, p.plan.explain(err)
+		return wire.Result{}, p.plan.toConflictError(err)
 	}
-	// This call may say that it did nothing, but the earlier one still may have.
+	// Even if this call was not applied, the earlier one may have been.
 	if e, ok := errors.AsType[*Error](err); ok && !e.IsUnknown() {
-		said := *e.WireError
-		said.Message = fmt.Sprintf("an earlier commit may have been executed, and this one could not find out: %s: %s", said.Code, said.Message)
-		said.Kind, said.Code, said.RequestID = wire.Unknown, wire.CodeOutcomeUnknown, p.requestID
+		wireErr := *e.WireError
+		wireErr.Message = fmt.Sprintf("an earlier commit may have been executed, and this one could not find out: %s: %s", wireErr.Code, wireErr.Message)
+		wireErr.Kind, wireErr.Code, wireErr.RequestID = wire.Unknown, wire.CodeOutcomeUnknown, p.requestID
 		unknown := *e
-		unknown.WireError = &said
+		unknown.WireError = &wireErr
 		return wire.Result{}, &unknown
 	}
 	return wire.Result{}, err
 }
 
-// committed makes the state that the transaction made the loaded one. Of the
-// generations that the server tells, only those of providers that the
-// transaction guarded or created are taken: another one's may count changes
-// that this Tree has not seen.
+// committed makes the transaction's result the loaded state. It takes generations only
+// for providers that the transaction guarded or created, because other generations may
+// include changes that this Tree has not seen.
 func (t *Tree) committed(p *plan, result wire.Result) {
-	told := make(map[string]uint64, len(result.Providers))
+	reported := make(map[string]uint64, len(result.Providers))
 	for _, g := range result.Providers {
-		told[g.UUID] = g.Generation
+		reported[g.UUID] = g.Generation
 	}
 	generations := maps.Clone(t.generations)
 	for u := range generations {
@@ -108,7 +106,7 @@ func (t *Tree) committed(p *plan, result wire.Result) {
 		}
 	}
 	for _, u := range p.touched {
-		if g, ok := told[u]; ok {
+		if g, ok := reported[u]; ok {
 			generations[u] = g
 		}
 	}

@@ -8,32 +8,32 @@ import (
 	"github.com/treenode/treenode/transport/wire"
 )
 
-// ConflictReason says in which way a provider is not as it was loaded.
+// ConflictReason describes how a provider differs from its loaded state.
 type ConflictReason string
 
 // The reasons of a conflict.
 const (
-	ConflictChanged ConflictReason = "changed" // its generation is another
-	ConflictMissing ConflictReason = "missing" // it does not exist any more
+	ConflictChanged ConflictReason = "changed" // its generation differs
+	ConflictMissing ConflictReason = "missing" // it no longer exists
 	ConflictMoved   ConflictReason = "moved"   // it has another parent
 	ConflictRenamed ConflictReason = "renamed" // it has another name
-	ConflictExists  ConflictReason = "exists"  // one with the UUID or name of a new one exists
+	ConflictExists  ConflictReason = "exists"  // the UUID or name of a new provider is taken
 )
 
-// ProviderConflict is a provider that is not as the transaction needs it.
+// ProviderConflict describes a provider that failed a precondition.
 type ProviderConflict struct {
-	Name string // as it was loaded; of a new provider, its own
+	Name string // as loaded, or the name of a new provider
 	UUID string
-	// Want and Have are the generation loaded and the one found; nil where no
-	// generations were compared, Have also where the provider is missing.
+	// Want is the loaded generation, and Have is the current one. Both are nil if no
+	// generations were compared. Have is also nil if the provider is missing.
 	Want *uint64
 	Have *uint64
 	// Reasons has at least one element.
 	Reasons []ConflictReason
 }
 
-// ConflictError is a commit that was rejected because somebody else was there
-// before. Nothing happened. It wraps the *Error, of code conflict.
+// ConflictError reports a commit that was rejected because of another client's
+// changes. Nothing was applied. It wraps an *Error with the code conflict.
 type ConflictError struct {
 	// Conflicts has one element for each provider concerned.
 	Conflicts []ProviderConflict
@@ -65,8 +65,8 @@ func (e *ConflictError) Error() string {
 // Unwrap returns the *Error.
 func (e *ConflictError) Unwrap() error { return e.err }
 
-// guard adds the preconditions: that what changes, moves or goes is as it was
-// loaded, and that what is new is not there.
+// guard adds the preconditions: changed, moved and removed providers must be as they
+// were loaded, and new providers must not exist.
 func (d *differ) guard(moved, renamed, created []*record) {
 	add := func(g guard, c wire.Precondition) {
 		d.plan.txn.Preconditions = append(d.plan.txn.Preconditions, c)
@@ -79,16 +79,17 @@ func (d *differ) guard(moved, renamed, created []*record) {
 		add(guard{old.uuid, old.name, ConflictChanged}, wire.Precondition{
 			ProviderGeneration: &wire.ProviderGeneration{Provider: old.uuid, Generation: d.generations[old.uuid]},
 		})
-		if _, here := d.now.records[old.uuid]; !here {
-			d.guardPlace(add, old)
+		if _, exists := d.now.records[old.uuid]; !exists {
+			d.guardParent(add, old)
 		} else {
 			d.plan.touched = append(d.plan.touched, old.uuid)
 		}
 	}
 	for _, r := range moved {
-		d.guardPlace(add, d.old.records[r.uuid])
+		d.guardParent(add, d.old.records[r.uuid])
 	}
-	// A rename counts no generation: look the provider up by its old name.
+	// A rename does not increment the generation, so look the provider up by its old
+	// name.
 	for _, r := range renamed {
 		old := d.old.records[r.uuid]
 		if _, isUUID := canonicalUUID(old.name); !isUUID {
@@ -101,21 +102,22 @@ func (d *differ) guard(moved, renamed, created []*record) {
 		d.plan.touched = append(d.plan.touched, r.uuid)
 		byUUID, byName := r.uuid, r.name // the caller may write through pointers
 		add(guard{r.uuid, r.name, ConflictExists}, wire.Precondition{ProviderAbsent: &byUUID})
-		// A name that a loaded provider gives up is guarded with that one.
+		// If a loaded provider had the name, that provider's guard covers it.
 		if _, isUUID := canonicalUUID(r.name); !isUUID && d.old.uuids[r.name] == "" {
 			add(guard{r.uuid, r.name, ConflictExists}, wire.Precondition{ProviderAbsent: &byName})
 		}
 	}
 }
 
-func (d *differ) guardPlace(add func(guard, wire.Precondition), old *record) {
+func (d *differ) guardParent(add func(guard, wire.Precondition), old *record) {
 	add(guard{old.uuid, old.name, ConflictMoved}, wire.Precondition{
 		ProviderParent: &wire.ProviderParent{Provider: old.uuid, Parent: old.parent},
 	})
 }
 
-// explain turns a conflict into a *ConflictError; other errors stay.
-func (p *plan) explain(err error) error {
+// toConflictError converts a conflict to a *ConflictError, and returns other errors
+// unchanged.
+func (p *plan) toConflictError(err error) error {
 	e, ok := errors.AsType[*Error](err)
 	if !ok || e.Code != wire.CodeConflict {
 		return err
@@ -124,7 +126,7 @@ func (p *plan) explain(err error) error {
 	at := map[string]int{} // index in found.Conflicts by UUID
 	for _, c := range e.Conflicts {
 		if c.Precondition < 0 || c.Precondition >= len(p.guards) {
-			return err // not an answer to these preconditions
+			return err // the error is not about these preconditions
 		}
 		g := p.guards[c.Precondition]
 		i, seen := at[g.uuid]
@@ -141,8 +143,7 @@ func (p *plan) explain(err error) error {
 	return found
 }
 
-// add notes one precondition that did not hold. A provider that is missing is
-// only that.
+// add records one failed precondition. A missing provider gets no further reasons.
 func (p *ProviderConflict) add(reason ConflictReason, c wire.Conflict) {
 	if len(p.Reasons) > 0 && (p.Reasons[0] == ConflictMissing || p.Reasons[len(p.Reasons)-1] == reason) {
 		return
@@ -154,7 +155,7 @@ func (p *ProviderConflict) add(reason ConflictReason, c wire.Conflict) {
 		}
 	}
 	if reason == ConflictRenamed && c.Have != nil && p.Want != nil {
-		return // by its name it has the other generation too: known already
+		return // the generation conflict is already recorded
 	}
 	p.Reasons = append(p.Reasons, reason)
 }

@@ -7,8 +7,8 @@ import (
 	"github.com/treenode/treenode/transport/wire"
 )
 
-// HasInventory reports whether a provider has inventories of all the classes,
-// or any inventory at all where none is named.
+// HasInventory reports whether a provider has inventories of all the classes or, if
+// none are given, any inventory.
 func (t *Tree) HasInventory(provider string, classes ...string) (bool, error) {
 	r, err := t.now.need("provider", provider)
 	if err != nil {
@@ -22,8 +22,8 @@ func (t *Tree) HasInventory(provider string, classes ...string) (bool, error) {
 	return len(r.inventories) > 0, nil
 }
 
-// InventoryChanged reports whether the inventories given differ from those of
-// the provider, defaults considered.
+// InventoryChanged reports whether the given inventories, with defaults applied,
+// differ from the provider's.
 func (t *Tree) InventoryChanged(provider string, inventories map[string]wire.Inventory) (bool, error) {
 	r, err := t.now.need("provider", provider)
 	if err != nil {
@@ -41,7 +41,7 @@ func (t *Tree) SetInventory(provider string, inventories map[string]wire.Invento
 	return t.changeInventory(provider, inventories, func(_, given map[string]wire.Inventory) map[string]wire.Inventory { return given })
 }
 
-// PutInventory adds or updates the inventories given, and leaves the others.
+// PutInventory adds or updates the given inventories, and keeps the others.
 func (t *Tree) PutInventory(provider string, inventories map[string]wire.Inventory) error {
 	return t.changeInventory(provider, inventories, func(have, given map[string]wire.Inventory) map[string]wire.Inventory {
 		merged := maps.Clone(have)
@@ -65,8 +65,7 @@ func (t *Tree) changeInventory(provider string, inventories map[string]wire.Inve
 	return nil
 }
 
-// RemoveInventory removes the inventories of the classes named; each must
-// exist.
+// RemoveInventory removes the inventories of the given classes. Each must exist.
 func (t *Tree) RemoveInventory(provider string, classes ...string) error {
 	r, err := t.now.need("provider", provider)
 	if err != nil {
@@ -84,8 +83,8 @@ func (t *Tree) RemoveInventory(provider string, classes ...string) error {
 	return nil
 }
 
-// HasTraits reports whether a provider has all the traits, or any trait at all
-// where none is named.
+// HasTraits reports whether a provider has all the traits or, if none are given, any
+// trait.
 func (t *Tree) HasTraits(provider string, traits ...string) (bool, error) {
 	r, err := t.now.need("provider", provider)
 	if err != nil {
@@ -94,8 +93,7 @@ func (t *Tree) HasTraits(provider string, traits ...string) (bool, error) {
 	return hasAll(r.traits, traits), nil
 }
 
-// TraitsChanged reports whether the traits given differ from those of the
-// provider.
+// TraitsChanged reports whether the given traits differ from the provider's.
 func (t *Tree) TraitsChanged(provider string, traits []string) (bool, error) {
 	r, given, err := t.traits(provider, traits)
 	if err != nil {
@@ -109,13 +107,13 @@ func (t *Tree) SetTraits(provider string, traits ...string) error {
 	return t.changeTraits(provider, traits, func(_, given []string) []string { return given })
 }
 
-// AddTraits adds traits to those of a provider.
+// AddTraits adds traits to a provider.
 func (t *Tree) AddTraits(provider string, traits ...string) error {
 	return t.changeTraits(provider, traits, union)
 }
 
-// RemoveTraits removes traits of a provider; those it does not have are
-// ignored.
+// RemoveTraits removes traits from a provider, and ignores those that it does not
+// have.
 func (t *Tree) RemoveTraits(provider string, traits ...string) error {
 	return t.changeTraits(provider, traits, without)
 }
@@ -140,8 +138,8 @@ func (t *Tree) changeTraits(provider string, traits []string, combine func(have,
 	return nil
 }
 
-// HasAggregates reports whether a provider is in all the aggregates, or in any
-// at all where none is named.
+// HasAggregates reports whether a provider belongs to all the aggregates or, if none
+// are given, to any aggregate.
 func (t *Tree) HasAggregates(provider string, aggregates ...string) (bool, error) {
 	r, given, err := t.aggregates(provider, aggregates)
 	if err != nil {
@@ -150,8 +148,7 @@ func (t *Tree) HasAggregates(provider string, aggregates ...string) (bool, error
 	return hasAll(r.aggregates, given), nil
 }
 
-// AggregatesChanged reports whether the aggregates given differ from those of
-// the provider.
+// AggregatesChanged reports whether the given aggregates differ from the provider's.
 func (t *Tree) AggregatesChanged(provider string, aggregates []string) (bool, error) {
 	r, given, err := t.aggregates(provider, aggregates)
 	if err != nil {
@@ -160,7 +157,7 @@ func (t *Tree) AggregatesChanged(provider string, aggregates []string) (bool, er
 	return !slices.Equal(r.aggregates, given), nil
 }
 
-// SetAggregates replaces the aggregates, UUIDs, that a provider is in.
+// SetAggregates replaces the aggregates, given as UUIDs, that a provider belongs to.
 func (t *Tree) SetAggregates(provider string, aggregates ...string) error {
 	return t.changeAggregates(provider, aggregates, func(_, given []string) []string { return given })
 }
@@ -170,8 +167,8 @@ func (t *Tree) AddAggregates(provider string, aggregates ...string) error {
 	return t.changeAggregates(provider, aggregates, union)
 }
 
-// RemoveAggregates takes a provider out of aggregates; those it is not in are
-// ignored.
+// RemoveAggregates removes a provider from aggregates, and ignores those that it does
+// not belong to.
 func (t *Tree) RemoveAggregates(provider string, aggregates ...string) error {
 	return t.changeAggregates(provider, aggregates, without)
 }
@@ -196,8 +193,8 @@ func (t *Tree) changeAggregates(provider string, aggregates []string, combine fu
 	return nil
 }
 
-// HasResources reports whether a provider has named devices of all the
-// classes, or any device at all where none is named.
+// HasResources reports whether a provider has named devices of all the classes or, if
+// none are given, any named device.
 func (t *Tree) HasResources(provider string, classes ...string) (bool, error) {
 	r, err := t.now.need("provider", provider)
 	if err != nil {
@@ -212,8 +209,8 @@ func (t *Tree) HasResources(provider string, classes ...string) (bool, error) {
 	return len(have) > 0, nil
 }
 
-// ResourcesChanged reports whether the devices given, metadata included,
-// differ from those of the provider.
+// ResourcesChanged reports whether the given devices or their metadata differ from the
+// provider's.
 func (t *Tree) ResourcesChanged(provider string, resources map[string][]wire.Device) (bool, error) {
 	r, given, err := t.resources(provider, resources)
 	if err != nil {
@@ -227,8 +224,7 @@ func (t *Tree) SetResources(provider string, resources map[string][]wire.Device)
 	return t.changeResources(provider, resources, func(_, given devices) devices { return given })
 }
 
-// AddResources adds named devices; the metadata of one that is there is
-// replaced.
+// AddResources adds named devices. If a device exists, its metadata is replaced.
 func (t *Tree) AddResources(provider string, resources map[string][]wire.Device) error {
 	return t.changeResources(provider, resources, func(have, given devices) devices {
 		merged := maps.Clone(have)
@@ -237,14 +233,14 @@ func (t *Tree) AddResources(provider string, resources map[string][]wire.Device)
 	})
 }
 
-// RemoveResources removes named devices, whatever their metadata; those that
-// are not there are ignored.
+// RemoveResources removes named devices regardless of their metadata, and ignores
+// those that do not exist.
 func (t *Tree) RemoveResources(provider string, resources map[string][]wire.Device) error {
 	return t.changeResources(provider, resources, func(have, given devices) devices {
 		left := maps.Clone(have)
 		maps.DeleteFunc(left, func(d device, _ string) bool {
-			_, gone := given[d]
-			return gone
+			_, removed := given[d]
+			return removed
 		})
 		return left
 	})

@@ -13,33 +13,32 @@ type CommitOption func(*commitOptions)
 
 type commitOptions struct{ createMissing bool }
 
-// CreateMissing makes the transaction create the custom resource classes and
-// traits (CUSTOM_...) that it begins to use. Those that exist are left as they
-// are, so there is no need to know.
+// CreateMissing makes the transaction create the custom resource classes and traits
+// (CUSTOM_...) that it starts to use. Existing ones are left unchanged.
 func CreateMissing() CommitOption {
 	return func(o *commitOptions) { o.createMissing = true }
 }
 
-// Diff returns the transaction that Commit would send: the operations that
-// make what was loaded into what is there now, in an order in which each one
-// is valid, and the preconditions that what they change is as it was loaded.
-// Without a difference there are no operations.
+// Diff returns the transaction that Commit would send. Its operations turn the loaded
+// state into the current one, in a valid order. Its preconditions check that the
+// affected providers are still as they were loaded. If nothing has changed, there are
+// no operations.
 func (t *Tree) Diff(opts ...CommitOption) wire.Txn { return t.diff(opts).txn }
 
-// plan is a transaction and what the Tree must know of it afterwards.
+// plan is a transaction and the data needed to interpret its result.
 type plan struct {
 	txn wire.Txn
-	// guards has, for each precondition, what it is about.
+	// guards describes each precondition.
 	guards []guard
-	// touched are the providers, still there, whose generation the answer
-	// tells: those changed, which were guarded, and those created.
+	// touched lists the remaining providers whose generations are taken from the
+	// result: those that were changed, and thus guarded, and those that were created.
 	touched []string
-	after   *forest // the state that the transaction makes
+	after   *forest // the state after the transaction
 }
 
 type guard struct {
 	uuid   string
-	name   string // as it was loaded; for a new provider, its own
+	name   string // as loaded, or the name of a new provider
 	reason ConflictReason
 }
 
@@ -81,32 +80,31 @@ func (t *Tree) diff(opts []CommitOption) *plan {
 			moved = append(moved, r)
 		}
 	}
-	whole, parted := d.removed()
+	entire, partial := d.removed()
 
-	// Whole subtrees go first: that frees their names and needs nothing. A
-	// provider that goes while descendants stay has to wait for their moves;
-	// if its name is wanted, it gives it up before.
+	// Remove entire subtrees first, which frees their names and depends on nothing. A
+	// provider with surviving descendants can be removed only after they have moved.
+	// If its name is needed, rename it now.
 	d.createTerms()
-	d.remove(whole)
-	for _, r := range parted {
+	d.remove(entire)
+	for _, r := range partial {
 		if d.wanted[r.name] {
-			d.op(wire.Op{RenameProvider: &wire.RenameProvider{Provider: r.uuid, Name: d.spareName(r)}})
+			d.op(wire.Op{RenameProvider: &wire.RenameProvider{Provider: r.uuid, Name: d.temporaryName(r)}})
 		}
 	}
-	// Now every name is free or leads to another rename. With all names in
-	// place, new providers can come, parents first; their parents exist,
-	// wherever they hang. Then all that is needed for moves is there.
+	// Every name is now free or will be freed by another rename. After the renames,
+	// create the new providers, parents first. Then all targets of moves exist.
 	d.rename(renamed)
 	for _, r := range created {
 		d.op(wire.Op{CreateProvider: &wire.CreateProvider{UUID: r.uuid, Name: r.name, Parent: r.parent}})
 	}
-	// From the top down: all above the new parent is in its final place when
-	// a provider is moved, so it can't be below the provider.
+	// Move from the top down. The new parent's ancestors are then in their final
+	// positions, so no move creates a cycle.
 	for _, r := range moved {
 		d.op(wire.Op{MoveProvider: &wire.MoveProvider{Provider: r.uuid, Parent: r.parent}})
 		d.changed[r.uuid] = true
 	}
-	d.remove(parted)
+	d.remove(partial)
 	for _, r := range d.now.all() {
 		d.contents(r)
 	}
@@ -116,54 +114,54 @@ func (t *Tree) diff(opts []CommitOption) *plan {
 
 func (d *differ) op(op wire.Op) { d.plan.txn.Ops = append(d.plan.txn.Ops, op) }
 
-// removed lists the providers that are gone, children before parents: those
-// whose loaded descendants are all gone too, and the others.
-func (d *differ) removed() (whole, parted []*record) {
-	stays := map[string]bool{} // providers with a descendant that is not gone, or not gone themselves
+// removed lists the removed providers, children before parents. entire has those whose
+// loaded descendants were all removed too, and partial has the rest.
+func (d *differ) removed() (entire, partial []*record) {
+	survives := map[string]bool{} // providers that remain or have a remaining descendant
 	for _, r := range slices.Backward(d.old.all()) {
-		_, here := d.now.records[r.uuid]
+		_, exists := d.now.records[r.uuid]
 		switch {
-		case here:
-		case stays[r.uuid]:
-			parted = append(parted, r)
+		case exists:
+		case survives[r.uuid]:
+			partial = append(partial, r)
 		default:
-			whole = append(whole, r)
+			entire = append(entire, r)
 			continue
 		}
-		stays[r.uuid] = true
-		stays[r.parent] = true
+		survives[r.uuid] = true
+		survives[r.parent] = true
 	}
-	return whole, parted
+	return entire, partial
 }
 
-// remove removes each provider alone, although the server could take subtrees
-// at once: a child that somebody else has added meanwhile then refuses the
-// transaction, where it would else vanish unseen.
-func (d *differ) remove(gone []*record) {
-	for _, r := range gone {
+// remove removes each provider individually rather than by subtree. If another client
+// has added a child, the transaction then fails instead of silently removing it.
+func (d *differ) remove(removed []*record) {
+	for _, r := range removed {
 		d.op(wire.Op{RemoveProvider: &wire.RemoveProvider{Provider: r.uuid}})
 		d.changed[r.uuid] = true
 	}
 }
 
-// rename orders renames so that each name is free when it is taken. A cycle is
-// opened by a spare name.
+// rename orders renames so that each name is free when it is taken. A temporary name
+// breaks each cycle.
 func (d *differ) rename(renamed []*record) {
-	holders := map[string]*record{} // by the name given up
+	holders := map[string]*record{} // by old name
 	for _, r := range renamed {
 		holders[d.old.records[r.uuid].name] = r
 		d.changed[r.uuid] = true
 	}
 	done := map[*record]bool{}
 	for _, r := range renamed {
-		// Follow whoever is in the way, up to a free name or back to r.
+		// Follow the holders of the wanted names until a name is free or the chain
+		// returns to r.
 		var chain []*record
 		for at := r; at != nil && !done[at]; at = holders[at.name] {
 			done[at] = true
 			chain = append(chain, at)
 		}
 		if len(chain) > 0 && holders[chain[len(chain)-1].name] == r {
-			d.op(wire.Op{RenameProvider: &wire.RenameProvider{Provider: r.uuid, Name: d.spareName(r)}})
+			d.op(wire.Op{RenameProvider: &wire.RenameProvider{Provider: r.uuid, Name: d.temporaryName(r)}})
 		}
 		for _, at := range slices.Backward(chain) {
 			d.op(wire.Op{RenameProvider: &wire.RenameProvider{Provider: at.uuid, Name: at.name}})
@@ -171,8 +169,8 @@ func (d *differ) rename(renamed []*record) {
 	}
 }
 
-// spareName is a name that nobody has, before or after.
-func (d *differ) spareName(r *record) string {
+// temporaryName returns a name that is unused both before and after the transaction.
+func (d *differ) temporaryName(r *record) string {
 	name := "renaming-" + r.uuid
 	for d.old.uuids[name] != "" || d.now.uuids[name] != "" {
 		name += "-"
@@ -180,7 +178,8 @@ func (d *differ) spareName(r *record) string {
 	return name
 }
 
-// contents changes what a provider has, by the difference only.
+// contents adds operations for the changes to a provider's inventories, traits,
+// aggregates and devices.
 func (d *differ) contents(r *record) {
 	old, had := d.old.records[r.uuid]
 	if !had {
@@ -189,9 +188,9 @@ func (d *differ) contents(r *record) {
 		return
 	}
 	before := len(d.plan.txn.Ops)
-	gone := without(slices.Sorted(maps.Keys(old.inventories)), slices.Sorted(maps.Keys(r.inventories)))
-	if len(gone) > 0 {
-		d.op(wire.Op{RemoveInventories: &wire.RemoveInventories{Provider: r.uuid, Classes: gone}})
+	removed := without(slices.Sorted(maps.Keys(old.inventories)), slices.Sorted(maps.Keys(r.inventories)))
+	if len(removed) > 0 {
+		d.op(wire.Op{RemoveInventories: &wire.RemoveInventories{Provider: r.uuid, Classes: removed}})
 	}
 	put := map[string]wire.Inventory{}
 	for class, i := range r.inventories {
@@ -202,14 +201,14 @@ func (d *differ) contents(r *record) {
 	if len(put) > 0 {
 		d.op(wire.Op{PutInventories: &wire.ChangeInventories{Provider: r.uuid, Inventories: put}})
 	}
-	if gone := without(old.traits, r.traits); len(gone) > 0 {
-		d.op(wire.Op{RemoveTraits: &wire.ChangeTraits{Provider: r.uuid, Traits: gone}})
+	if removed := without(old.traits, r.traits); len(removed) > 0 {
+		d.op(wire.Op{RemoveTraits: &wire.ChangeTraits{Provider: r.uuid, Traits: removed}})
 	}
 	if added := without(r.traits, old.traits); len(added) > 0 {
 		d.op(wire.Op{AddTraits: &wire.ChangeTraits{Provider: r.uuid, Traits: added}})
 	}
-	if gone := without(old.aggregates, r.aggregates); len(gone) > 0 {
-		d.op(wire.Op{RemoveAggregates: &wire.ChangeAggregates{Provider: r.uuid, Aggregates: gone}})
+	if removed := without(old.aggregates, r.aggregates); len(removed) > 0 {
+		d.op(wire.Op{RemoveAggregates: &wire.ChangeAggregates{Provider: r.uuid, Aggregates: removed}})
 	}
 	if added := without(r.aggregates, old.aggregates); len(added) > 0 {
 		d.op(wire.Op{AddAggregates: &wire.ChangeAggregates{Provider: r.uuid, Aggregates: added}})
@@ -221,10 +220,10 @@ func (d *differ) contents(r *record) {
 }
 
 func (d *differ) devices(old, r *record) {
-	gone, added := devices{}, devices{}
+	removed, added := devices{}, devices{}
 	for key := range old.devices {
 		if _, ok := r.devices[key]; !ok {
-			gone[key] = ""
+			removed[key] = ""
 		}
 	}
 	for key, metadata := range r.devices {
@@ -232,16 +231,16 @@ func (d *differ) devices(old, r *record) {
 			added[key] = metadata
 		}
 	}
-	if len(gone) > 0 {
-		d.op(wire.Op{RemoveResources: &wire.ChangeResources{Provider: r.uuid, Resources: gone.wire()}})
+	if len(removed) > 0 {
+		d.op(wire.Op{RemoveResources: &wire.ChangeResources{Provider: r.uuid, Resources: removed.wire()}})
 	}
 	if len(added) > 0 {
 		d.op(wire.Op{AddResources: &wire.ChangeResources{Provider: r.uuid, Resources: added.wire()}})
 	}
 }
 
-// createTerms creates the custom classes and traits that providers have now
-// and none of the loaded ones had.
+// createTerms creates the custom classes and traits that are in use now but were not
+// used by any loaded provider.
 func (d *differ) createTerms() {
 	if !d.options.createMissing {
 		return

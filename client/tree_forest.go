@@ -9,8 +9,8 @@ import (
 	"github.com/treenode/treenode/transport/wire"
 )
 
-// record is one provider of a forest, immutable: a change is made on a copy of
-// it, and replaces what it changes rather than write into it.
+// record is one provider of a forest. It is immutable: a change copies the record and
+// replaces the affected maps and slices.
 type record struct {
 	uuid        string
 	name        string
@@ -19,16 +19,16 @@ type record struct {
 	traits      []string // sorted
 	aggregates  []string // sorted
 	devices     devices
-	cordon      *wire.Cordon // as it was loaded; a Tree does not change it
+	cordon      *wire.Cordon // as loaded; a Tree does not change it
 }
 
-// forest is a set of providers with their places. The roots, and those whose
-// parent was not loaded, stand at the top.
+// forest is a set of providers and their hierarchy. Roots, and providers whose parent
+// was not loaded, are at the top level.
 type forest struct {
 	records  map[string]*record // by UUID
 	uuids    map[string]string  // by name
 	children map[string][]string
-	// outside has the root of each parent that was not loaded.
+	// outside maps each parent that was not loaded to its root.
 	outside map[string]string
 }
 
@@ -39,7 +39,7 @@ func newForest() *forest {
 	}
 }
 
-// clone returns a forest that can be changed while f stays.
+// clone returns a copy that can be changed independently of f.
 func (f *forest) clone() *forest {
 	c := &forest{
 		records: maps.Clone(f.records), uuids: maps.Clone(f.uuids),
@@ -51,8 +51,8 @@ func (f *forest) clone() *forest {
 	return c
 }
 
-// find resolves a UUID or name as the server does: a text that is a UUID is
-// looked up as one first.
+// find resolves a UUID or name as the server does: a string that parses as a UUID is
+// first looked up as one.
 func (f *forest) find(ref string) (*record, bool) {
 	if u, ok := canonicalUUID(ref); ok {
 		if r, ok := f.records[u]; ok {
@@ -74,7 +74,7 @@ func (f *forest) need(field, ref string) (*record, *Error) {
 	return r, nil
 }
 
-// above is the key of children that the record is listed under.
+// above returns the key under which r is listed in children.
 func (f *forest) above(r *record) string {
 	if _, ok := f.records[r.parent]; ok {
 		return r.parent
@@ -82,9 +82,9 @@ func (f *forest) above(r *record) string {
 	return ""
 }
 
-// put adds a record or replaces the one with its UUID, with all that follows
-// from name and place. Names may be swapped in several puts: one that another
-// record has taken meanwhile stays with that one.
+// put adds a record or replaces the one with its UUID, and updates the indexes. Names
+// can be swapped over several calls: an old name that another record has already taken
+// is left with that record.
 func (f *forest) put(r *record) {
 	old, had := f.records[r.uuid]
 	f.records[r.uuid] = r
@@ -94,27 +94,27 @@ func (f *forest) put(r *record) {
 	f.uuids[r.name] = r.uuid
 	switch {
 	case !had:
-		f.hang(r)
+		f.attach(r)
 	case old.parent != r.parent:
-		f.unhang(old)
-		f.hang(r)
+		f.detach(old)
+		f.attach(r)
 	}
 }
 
 func (f *forest) drop(r *record) {
-	f.unhang(r)
+	f.detach(r)
 	delete(f.records, r.uuid)
 	if f.uuids[r.name] == r.uuid {
 		delete(f.uuids, r.name)
 	}
 }
 
-func (f *forest) hang(r *record) {
+func (f *forest) attach(r *record) {
 	key := f.above(r)
 	f.children[key] = append(f.children[key], r.uuid)
 }
 
-func (f *forest) unhang(r *record) {
+func (f *forest) detach(r *record) {
 	key := f.above(r)
 	list := f.children[key]
 	if i := slices.Index(list, r.uuid); i >= 0 {
@@ -127,7 +127,7 @@ func (f *forest) unhang(r *record) {
 	f.children[key] = list
 }
 
-// top returns the topmost loaded provider above the record, or itself.
+// top returns the topmost loaded ancestor of r, or r itself.
 func (f *forest) top(r *record) *record {
 	for {
 		up, ok := f.records[r.parent]
@@ -180,7 +180,7 @@ func (f *forest) all() []*record {
 	return found
 }
 
-// newUUID makes the UUID of a new provider or checks the one given.
+// newUUID validates the given UUID for a new provider, or generates one.
 func (f *forest) newUUID(field, given string) (string, *Error) {
 	if given == "" {
 		u, err := uuid.NewRandom()
@@ -201,7 +201,7 @@ func (f *forest) newUUID(field, given string) (string, *Error) {
 	return u, nil
 }
 
-// freeName refuses a name that another provider has.
+// freeName returns an error if name is invalid or taken.
 func (f *forest) freeName(field, name string) *Error {
 	if err := checkName(field, name); err != nil {
 		return err

@@ -6,12 +6,12 @@ import (
 	"github.com/treenode/treenode/transport/wire"
 )
 
-// NewRoot adds a root and returns the UUID made for it.
+// NewRoot adds a root and returns its generated UUID.
 func (t *Tree) NewRoot(name string) (string, error) {
 	return t.Create(wire.CreateProvider{Name: name})
 }
 
-// NewChild adds a provider below parent and returns the UUID made for it.
+// NewChild adds a provider under parent and returns its generated UUID.
 func (t *Tree) NewChild(name, parent string) (string, error) {
 	if parent == "" {
 		return "", refuse(wire.CodeInvalid, "parent", "a parent is needed: its UUID or its name")
@@ -19,8 +19,8 @@ func (t *Tree) NewChild(name, parent string) (string, error) {
 	return t.Create(wire.CreateProvider{Name: name, Parent: parent})
 }
 
-// Create adds a provider, a root where p.Parent is empty, and returns its
-// UUID: p.UUID, or one made for it where that is empty.
+// Create adds a provider, which is a root if p.Parent is empty. It returns p.UUID, or
+// a generated UUID if that is empty.
 func (t *Tree) Create(p wire.CreateProvider) (string, error) {
 	r := &record{name: p.Name, inventories: map[string]wire.Inventory{}, devices: devices{}}
 	if p.Parent != "" {
@@ -47,15 +47,15 @@ func (t *Tree) Remove(provider string) error {
 	if err != nil {
 		return err
 	}
-	for _, gone := range slices.Backward(t.now.subtree(r.uuid)) {
-		t.now.drop(gone)
+	for _, descendant := range slices.Backward(t.now.subtree(r.uuid)) {
+		t.now.drop(descendant)
 	}
 	t.version++
 	return nil
 }
 
-// Move hangs a provider and its subtree below parent, or makes it a root where
-// parent is empty.
+// Move moves a provider and its subtree under parent, or makes it a root if parent is
+// empty.
 func (t *Tree) Move(provider, parent string) error {
 	r, err := t.now.need("provider", provider)
 	if err != nil {
@@ -64,14 +64,14 @@ func (t *Tree) Move(provider, parent string) error {
 	next := *r
 	next.parent = ""
 	if parent != "" {
-		above, err := t.now.need("parent", parent)
+		newParent, err := t.now.need("parent", parent)
 		if err != nil {
 			return err
 		}
-		if t.now.within(above, r.uuid) {
-			return refuse(wire.CodeLoop, "parent", "provider %s cannot hang below %s, which is itself or below it", r.name, above.name).about(r.uuid)
+		if t.now.within(newParent, r.uuid) {
+			return refuse(wire.CodeLoop, "parent", "provider %s cannot be moved under %s, which is in its own subtree", r.name, newParent.name).about(r.uuid)
 		}
-		next.parent = above.uuid
+		next.parent = newParent.uuid
 	}
 	if next.parent != r.parent {
 		t.replace(&next)
@@ -79,8 +79,8 @@ func (t *Tree) Move(provider, parent string) error {
 	return nil
 }
 
-// Rename gives a provider a new name. To swap names, rename one of the two to
-// a third name in between: Commit sends the outcome only.
+// Rename gives a provider a new name. To swap two names, use a temporary third name;
+// Commit sends only the net change.
 func (t *Tree) Rename(provider, name string) error {
 	r, err := t.now.need("provider", provider)
 	if err != nil {

@@ -7,54 +7,54 @@ import (
 	"github.com/treenode/treenode/transport/wire"
 )
 
-// Populate adds the providers given, in any order, or replaces them where they
-// exist: by UUID or, without one, by name. A part that is nil stays as it is;
-// one that is there, even if empty, replaces what was. Descendants of a given
-// provider that are not given themselves are removed. A parent must be given
-// or be in the Tree; the error of code orphan names every provider without.
+// Populate adds or replaces the given providers, which may be in any order. It matches
+// existing providers by UUID or, if there is none, by name. A nil field is left
+// unchanged; a non-nil field replaces the old value, even if it is empty. It removes
+// those descendants of the given providers that are not given themselves. Each parent
+// must be given or be in the Tree; otherwise the error (CodeOrphan) names the orphans.
 func (t *Tree) Populate(providers ...wire.PopulateProvider) error {
 	if len(providers) == 0 {
 		return refuse(wire.CodeInvalid, "providers", "at least one provider is needed")
 	}
-	p := &populating{
-		f: t.now.clone(), given: providers, byUUID: map[string]int{}, byName: map[string]int{}, doomed: map[string]*record{},
+	p := &populator{
+		f: t.now.clone(), given: providers, byUUID: map[string]int{}, byName: map[string]int{}, obsolete: map[string]*record{},
 	}
-	for _, step := range []func() *Error{p.identify, p.doom, p.findParents, p.checkLoops, p.checkNames, p.fill} {
+	for _, step := range []func() *Error{p.identify, p.findObsolete, p.findParents, p.checkLoops, p.checkNames, p.fill} {
 		if err := step(); err != nil {
 			return err
 		}
 	}
-	p.removeDoomed()
-	p.place()
+	p.removeObsolete()
+	p.insert()
 	t.now = p.f
 	t.version++
 	return nil
 }
 
-// populating is a Populate on its way, on a copy of the forest. All checks are
-// made before that copy is changed.
-type populating struct {
-	f       *forest
-	given   []wire.PopulateProvider
-	records []*record // what becomes of each one given
-	byUUID  map[string]int
-	byName  map[string]int
-	doomed  map[string]*record // descendants that are not given
+// populator runs Populate on a copy of the forest. All checks happen before the copy
+// is changed.
+type populator struct {
+	f        *forest
+	given    []wire.PopulateProvider
+	records  []*record // the new record of each given provider
+	byUUID   map[string]int
+	byName   map[string]int
+	obsolete map[string]*record // descendants that are not given
 }
 
 func field(i int, name string) string { return indexed("providers", i) + "." + name }
 
-// identify finds out who each provider is.
-func (p *populating) identify() *Error {
+// identify matches each given provider to an existing or new record.
+func (p *populator) identify() *Error {
 	for i, g := range p.given {
 		if err := checkName(field(i, "name"), g.Name); err != nil {
 			return err
 		}
-		if _, twice := p.byName[g.Name]; twice {
+		if _, duplicate := p.byName[g.Name]; duplicate {
 			return refuse(wire.CodeDuplicateName, field(i, "name"), "provider name %q is given twice", g.Name)
 		}
 		p.byName[g.Name] = i
-		old, err := p.known(i, g)
+		old, err := p.existing(i, g)
 		if err != nil {
 			return err
 		}
@@ -65,7 +65,7 @@ func (p *populating) identify() *Error {
 			return err
 		}
 		next.name = g.Name
-		if _, twice := p.byUUID[next.uuid]; twice {
+		if _, duplicate := p.byUUID[next.uuid]; duplicate {
 			return refuse(wire.CodeProviderExists, field(i, "uuid"), "provider %s is given twice", next.uuid)
 		}
 		p.byUUID[next.uuid] = i
@@ -74,7 +74,7 @@ func (p *populating) identify() *Error {
 	return nil
 }
 
-func (p *populating) known(i int, g wire.PopulateProvider) (*record, *Error) {
+func (p *populator) existing(i int, g wire.PopulateProvider) (*record, *Error) {
 	if g.UUID == "" {
 		return p.f.records[p.f.uuids[g.Name]], nil
 	}
@@ -85,24 +85,24 @@ func (p *populating) known(i int, g wire.PopulateProvider) (*record, *Error) {
 	return p.f.records[u], nil
 }
 
-// doom finds the descendants that are not given.
-func (p *populating) doom() *Error {
+// findObsolete finds the descendants that are not given.
+func (p *populator) findObsolete() *Error {
 	for u := range p.byUUID {
 		if _, ok := p.f.records[u]; !ok {
 			continue
 		}
 		for _, r := range p.f.subtree(u) {
-			if _, stays := p.byUUID[r.uuid]; !stays {
-				p.doomed[r.uuid] = r
+			if _, given := p.byUUID[r.uuid]; !given {
+				p.obsolete[r.uuid] = r
 			}
 		}
 	}
 	return nil
 }
 
-// findParents resolves the parents in the tree as it will be: by the new names
-// of those given and the names of others that stay.
-func (p *populating) findParents() *Error {
+// findParents resolves parents against the resulting tree: by the new names of the
+// given providers and the names of the others that remain.
+func (p *populator) findParents() *Error {
 	var orphans []string
 	first := 0
 	for i, g := range p.given {
@@ -125,11 +125,11 @@ func (p *populating) findParents() *Error {
 	return nil
 }
 
-// resolve finds a parent. One outside of the Tree is known only as the parent
-// that the provider has.
-func (p *populating) resolve(ref, have string) (string, bool) {
+// resolve finds a parent. A parent outside the Tree is accepted only if it is the
+// provider's current one.
+func (p *populator) resolve(ref, have string) (string, bool) {
 	if u, ok := canonicalUUID(ref); ok {
-		if _, given := p.byUUID[u]; given || p.f.records[u] != nil && p.doomed[u] == nil {
+		if _, given := p.byUUID[u]; given || p.f.records[u] != nil && p.obsolete[u] == nil {
 			return u, true
 		}
 		if _, outside := p.f.outside[u]; outside && u == have {
@@ -141,47 +141,47 @@ func (p *populating) resolve(ref, have string) (string, bool) {
 	}
 	// The old name of a provider that gets a new one does not count.
 	u, ok := p.f.uuids[ref]
-	if _, given := p.byUUID[u]; !ok || given || p.doomed[u] != nil {
+	if _, given := p.byUUID[u]; !ok || given || p.obsolete[u] != nil {
 		return "", false
 	}
 	return u, true
 }
 
-// checkLoops refuses providers that would hang below themselves. A walk up
-// that meets an earlier one ends well, and so does one that meets a provider
-// which is not given: nothing above that is given, or it would be doomed.
-func (p *populating) checkLoops() *Error {
+// checkLoops rejects cycles. A walk toward the root can stop when it meets an earlier
+// walk, or a provider that is not given: none of that provider's ancestors is given,
+// or it would be obsolete.
+func (p *populator) checkLoops() *Error {
 	walked := map[string]int{}
 	for i, r := range p.records {
 		for at := r; ; {
-			walk, met := walked[at.uuid]
-			if met && walk == i {
-				return refuse(wire.CodeLoop, field(i, "parent"), "provider %q would hang below itself", r.name).about(r.uuid)
+			walk, visited := walked[at.uuid]
+			if visited && walk == i {
+				return refuse(wire.CodeLoop, field(i, "parent"), "provider %q would be its own ancestor", r.name).about(r.uuid)
 			}
 			walked[at.uuid] = i
-			above, given := p.byUUID[at.parent]
-			if met || !given {
+			parent, given := p.byUUID[at.parent]
+			if visited || !given {
 				break
 			}
-			at = p.records[above]
+			at = p.records[parent]
 		}
 	}
 	return nil
 }
 
-// checkNames refuses names that others keep.
-func (p *populating) checkNames() *Error {
+// checkNames rejects names that other providers still use.
+func (p *populator) checkNames() *Error {
 	for i, r := range p.records {
 		holder := p.f.uuids[r.name]
-		if _, given := p.byUUID[holder]; holder != "" && !given && p.doomed[holder] == nil {
+		if _, given := p.byUUID[holder]; holder != "" && !given && p.obsolete[holder] == nil {
 			return refuse(wire.CodeDuplicateName, field(i, "name"), "provider name %q is taken", r.name).about(holder)
 		}
 	}
 	return nil
 }
 
-// fill puts in the parts given.
-func (p *populating) fill() *Error {
+// fill validates and sets the given fields.
+func (p *populator) fill() *Error {
 	var err *Error
 	for i, g := range p.given {
 		r := p.records[i]
@@ -209,30 +209,30 @@ func (p *populating) fill() *Error {
 	return nil
 }
 
-// removeDoomed drops the doomed. Those given that hang below one are in no
-// list of children until they are put in place.
-func (p *populating) removeDoomed() {
-	for _, r := range p.doomed {
+// removeObsolete removes the obsolete providers. Their given children are in no child
+// list until insert runs.
+func (p *populator) removeObsolete() {
+	for _, r := range p.obsolete {
 		delete(p.f.children, r.uuid)
 		delete(p.f.records, r.uuid)
 		delete(p.f.uuids, r.name)
 	}
 	for key, list := range p.f.children {
-		left := slices.DeleteFunc(list, func(u string) bool { return p.doomed[u] != nil })
+		left := slices.DeleteFunc(list, func(u string) bool { return p.obsolete[u] != nil })
 		if p.f.children[key] = left; len(left) == 0 {
 			delete(p.f.children, key)
 		}
 	}
 }
 
-// place puts everyone given in place: new ones first at the top, so that none
-// is put below one that is not there yet.
-func (p *populating) place() {
+// insert stores the given providers. New ones are first added as roots, so that every
+// parent exists before its children are attached.
+func (p *populator) insert() {
 	for _, r := range p.records {
-		if _, known := p.f.records[r.uuid]; !known {
-			bare := *r
-			bare.parent = ""
-			p.f.put(&bare)
+		if _, existing := p.f.records[r.uuid]; !existing {
+			detached := *r
+			detached.parent = ""
+			p.f.put(&detached)
 		}
 	}
 	for _, r := range p.records {

@@ -2,12 +2,12 @@ package client
 
 import "github.com/treenode/treenode/transport/wire"
 
-// The words of package wire, which this package's methods take and return. They are
-// the same types under another name: a program needs one import only.
+// Aliases for the types of package wire that this package's methods use, so that a
+// program needs only one import.
 
-// Inventory is what a provider has of one resource class. In requests zero (or
-// an absent field) means the default: reserved 0, min_unit 1, max_unit
-// 2147483647, step_size 1, allocation_ratio 1.
+// Inventory is a provider's supply of one resource class. In a request, a zero or
+// absent field means the default: reserved 0, min_unit 1, max_unit 2147483647,
+// step_size 1, allocation_ratio 1.
 //
 //	Total           int64
 //	Reserved        int64
@@ -18,8 +18,8 @@ import "github.com/treenode/treenode/transport/wire"
 //	NoRatio         bool
 type Inventory = wire.Inventory
 
-// InventoryUsage is an inventory as the server tells it: with the amount that
-// is claimed and the capacity int((total-reserved)*allocation_ratio).
+// InventoryUsage is an inventory with its claimed amount and its capacity,
+// int((total-reserved)*allocation_ratio).
 //
 //	Inventory
 //	Used     int64
@@ -32,7 +32,7 @@ type InventoryUsage = wire.InventoryUsage
 //	Metadata   string
 type Device = wire.Device
 
-// Provider is everything about one provider.
+// Provider is the complete state of one provider.
 //
 //	UUID           string
 //	Name           string
@@ -50,15 +50,15 @@ type Device = wire.Device
 //	UpdatedAt      time.Time
 type Provider = wire.Provider
 
-// State tells which state an answer shows. Index is the Raft log index applied
-// (give it back with consistency=session), Revision counts accepted mutations.
+// State identifies the state that a response reflects. Index is the applied Raft log
+// index, for use with session reads. Revision counts accepted mutations.
 //
 //	Index    uint64
 //	Revision uint64
 type State = wire.State
 
-// Providers is a list of providers; where it shows a tree, parents come before
-// their children. Next is set when there are more: pass it as "after".
+// Providers is a page of providers. In a tree, parents come before their children. If
+// there are more, Next is the cursor to pass as "after".
 //
 //	State
 //	Providers []Provider
@@ -97,8 +97,8 @@ type Consumers = wire.Consumers
 //	Names []string
 type Names = wire.Names
 
-// ChangedQuery asks whether parts of a provider differ from the ones given; a
-// part that is absent is not looked at.
+// ChangedQuery compares parts of a provider with the given values. Absent parts are
+// ignored.
 //
 //	Inventories map[string]Inventory
 //	Traits      []string
@@ -115,7 +115,7 @@ type ChangedQuery = wire.ChangedQuery
 //	Consumers int
 type Digest = wire.Digest
 
-// Result is the answer to a mutation.
+// Result is the response to a mutation.
 //
 //	State
 //	RequestID    string
@@ -138,7 +138,7 @@ type Result = wire.Result
 //	Generation uint64
 type Generation = wire.Generation
 
-// Member is one node of the cluster as the leader's configuration has it.
+// Member is one node in the leader's cluster configuration.
 //
 //	ID                string
 //	RaftID            string
@@ -155,7 +155,7 @@ type Generation = wire.Generation
 //	Certificates      []Certificate
 type Member = wire.Member
 
-// Certificate is one that a node uses.
+// Certificate describes a certificate that a node uses.
 //
 //	Use   string
 //	Ends  time.Time
@@ -183,43 +183,42 @@ type Certificate = wire.Certificate
 //	Findings      []Finding
 type Cluster = wire.Cluster
 
-// Encryption is what the node that answers encrypts in its data directory.
+// Encryption describes what the responding node encrypts in its data directory.
 //
 //	Active string
 //	InUse  []string
 //	Plain  bool
 type Encryption = wire.Encryption
 
-// AddMember asks the leader to take a node in, first as a non-voter; it is
-// promoted once it has caught up, unless NonVoter.
+// AddMember asks the leader to add a node as a non-voter. Unless NonVoter is set, the
+// node is promoted once it has caught up.
 //
 //	RaftID   string
 //	Peer     string
 //	NonVoter bool
 type AddMember = wire.AddMember
 
-// Transfer asks the leader to hand leadership to a member, or to the most
-// caught-up voter where To is empty.
+// Transfer asks the leader to transfer leadership to a member or, if To is empty, to
+// the most up-to-date voter.
 //
 //	To string
 type Transfer = wire.Transfer
 
-// LogLevels are the levels at which one node logs, until its process ends: trace,
-// debug, info, warn or error.
+// LogLevels are one node's current log levels: trace, debug, info, warn or error. They
+// last until the process exits.
 //
 //	Level      string
 //	Subsystems map[string]string
 type LogLevels = wire.LogLevels
 
-// SetLogLevel changes the level of one subsystem or, where Subsystem is empty, of
-// all.
+// SetLogLevel changes the level of one subsystem, or of all if Subsystem is empty.
 //
 //	Subsystem string
 //	Level     string
 type SetLogLevel = wire.SetLogLevel
 
-// JoinToken lets one new node join, until it expires. Its secret is told once, to
-// whoever makes it.
+// JoinToken lets one new node join until it expires. Its secret is returned only when
+// it is created.
 //
 //	ID      string
 //	Node    string
@@ -230,19 +229,20 @@ type SetLogLevel = wire.SetLogLevel
 //	Used    *time.Time
 type JoinToken = wire.JoinToken
 
-// JoinTokens lists tokens, also used and expired ones for a week, sorted by id.
+// JoinTokens lists tokens, sorted by ID. Used and expired tokens are listed for a
+// week.
 //
 //	Tokens []JoinToken
 type JoinTokens = wire.JoinTokens
 
-// MakeJoinToken asks for a token.
+// MakeJoinToken is a request for a join token.
 //
 //	Node        string
 //	LifeSeconds int64
 type MakeJoinToken = wire.MakeJoinToken
 
-// MadeJoinToken is a token with its text, which the node is started with. It is
-// nowhere kept.
+// MadeJoinToken is a new token with its secret, which the joining node needs. The
+// cluster does not store the secret.
 //
 //	JoinToken
 //	Token string
@@ -274,9 +274,9 @@ type NameAggregate = wire.NameAggregate
 //	Name     string
 type NameConsumer = wire.NameConsumer
 
-// Question is what somebody looks for: resources that one tree of providers has free,
-// under conditions. Find answers with the ways to get them, Explain with what is in
-// the way.
+// Question is a scheduling query: resources that must be free in one provider tree,
+// and further conditions. Find returns its candidates, and Explain reports why there
+// are none.
 //
 //	Groups        []Group
 //	Query         string
@@ -292,8 +292,8 @@ type NameConsumer = wire.NameConsumer
 //	After         *Txn
 type Question = wire.Question
 
-// Group is what one provider has to have. Of the group without a name, each class may
-// come from another provider of the tree.
+// Group lists the requirements that one provider must meet. In the unnamed group, each
+// class may come from a different provider of the tree.
 //
 //	Name          string
 //	Resources     map[string]int64
@@ -306,7 +306,7 @@ type Question = wire.Question
 //	InTree        string
 type Group = wire.Group
 
-// Candidates are the ways to get what a question asks for.
+// Candidates lists the ways to satisfy a Question.
 //
 //	State
 //	Candidates []Candidate
@@ -314,7 +314,7 @@ type Group = wire.Group
 //	Exceeds    *LimitExceeded
 type Candidates = wire.Candidates
 
-// Candidate is one way to get all that is asked for.
+// Candidate is one set of allocations that satisfies a Question.
 //
 //	Allocations []CandidateAllocation
 //	Groups      map[string][]string
@@ -322,23 +322,23 @@ type Candidates = wire.Candidates
 //	Untaken     []Untaken
 type Candidate = wire.Candidate
 
-// Apart are the names of branches directly below a provider. The trait COMPUTE_NODE on each
-// tells that they are machines; on the provider, that it is one.
+// Apart names the branches directly under a provider. The trait COMPUTE_NODE on each
+// branch marks them as separate machines; on the provider, it marks them as one.
 //
 //	In       string
 //	Branches []string
 type Apart = wire.Apart
 
-// Untaken is a trait, or several of which one is asked for, with the name of a provider that
-// has it, and a class that this one has.
+// Untaken is a requested trait, or set of alternatives, with the name of a provider
+// that has it and one of that provider's classes.
 //
 //	Traits   string
 //	Provider string
 //	Class    string
 type Untaken = wire.Untaken
 
-// CandidateAllocation is what a candidate takes of one provider, and what that has
-// free before.
+// CandidateAllocation is what a candidate takes from one provider, and what that
+// provider has free beforehand.
 //
 //	Provider  string
 //	Name      string
@@ -346,14 +346,14 @@ type Untaken = wire.Untaken
 //	Free      map[string]int64
 type CandidateAllocation = wire.CandidateAllocation
 
-// Audit is a page of what a node's audit says, the newest first.
+// Audit is a page of a node's audit log, newest first.
 //
 //	Node    string
 //	Records []AuditRecord
 //	Next    string
 type Audit = wire.Audit
 
-// History is a page of what became of something, the newest first.
+// History is a page of an object's changes, newest first.
 //
 //	Node       string
 //	Of         *HistoryOf
@@ -363,14 +363,14 @@ type Audit = wire.Audit
 //	Next       string
 type History = wire.History
 
-// HistoryOf is what a history is about.
+// HistoryOf selects the subject of a History.
 //
 //	Kind string
 //	UUID string
 //	Name string
 type HistoryOf = wire.HistoryOf
 
-// AuditRecord is a line of an audit: a change, or why some are missing.
+// AuditRecord is an entry of the audit log: a change, or the reason for a gap.
 //
 //	Kind          string
 //	Index         uint64
@@ -397,8 +397,8 @@ type HistoryOf = wire.HistoryOf
 //	Gap           []uint64
 type AuditRecord = wire.AuditRecord
 
-// Change is a value that was changed. Before is missing where there was none, After where
-// there is none.
+// Change is one changed value. Before is absent if the value is new, and After is
+// absent if it was removed.
 //
 //	Kind     string
 //	Provider string
@@ -410,14 +410,15 @@ type AuditRecord = wire.AuditRecord
 //	After    string
 type Change = wire.Change
 
-// OtherCluster is a cluster that a node was told to join while it has one of its own.
+// OtherCluster is a cluster that a node was told to join although it already belongs
+// to one.
 //
 //	ClusterID string
 //	Peer      string
 //	NodeID    string
 type OtherCluster = wire.OtherCluster
 
-// SilentHosts are hosts whose agents have missed their calls.
+// SilentHosts are hosts whose agents have missed their heartbeats.
 //
 //	Count     int
 //	Of        int
@@ -425,7 +426,7 @@ type OtherCluster = wire.OtherCluster
 //	InService bool
 type SilentHosts = wire.SilentHosts
 
-// Happening is one thing that a node went through, or several that were alike.
+// Happening is a recent event on a node, or a group of similar events.
 //
 //	Kind  string
 //	What  string
@@ -434,13 +435,13 @@ type SilentHosts = wire.SilentHosts
 //	Last  time.Time
 type Happening = wire.Happening
 
-// Null is a field that is present and null.
+// Null returns a field that is present and null.
 func Null[T any]() Nullable[T] { return wire.Null[T]() }
 
-// Value is a field with a value.
+// Value returns a field that is present and has a value.
 func Value[T any](v T) Nullable[T] { return wire.Value(v) }
 
-// Event is what Client.Watch tells: a change, or how far the cluster is.
+// Event is an item from Client.Watch: a change or a progress report.
 //
 //	Cursor           string
 //	Change           *AuditRecord
@@ -451,7 +452,7 @@ func Value[T any](v T) Nullable[T] { return wire.Value(v) }
 //	Error            *Error
 type Event = wire.Event
 
-// Explanation tells what is in the way of a question.
+// Explanation reports why a Question has no candidates.
 //
 //	State
 //	Trees        int64
@@ -468,7 +469,7 @@ type Event = wire.Event
 //	Exceeds      *LimitExceeded
 type Explanation = wire.Explanation
 
-// Condition is one part of a question, with what it leaves.
+// Condition is one condition of a Question, with what remains after applying it.
 //
 //	Kind       string
 //	Group      string
@@ -481,7 +482,7 @@ type Explanation = wire.Explanation
 //	LowerTrees int64
 type Condition = wire.Condition
 
-// Miss is a tree without an answer.
+// Miss is a tree that does not satisfy a Question.
 //
 //	Provider string
 //	Name     string
@@ -489,7 +490,7 @@ type Condition = wire.Condition
 //	Lacks    []Lack
 type Miss = wire.Miss
 
-// Lack is what one provider lacks to do its part.
+// Lack is one provider's shortfall.
 //
 //	Provider    string
 //	Name        string
@@ -502,7 +503,7 @@ type Miss = wire.Miss
 //	MoreHolders int64
 type Lack = wire.Lack
 
-// Holder is a consumer with what it claims of one class of one provider.
+// Holder is a consumer and its allocation of one class on one provider.
 //
 //	Consumer string
 //	Name     string
@@ -511,12 +512,12 @@ type Lack = wire.Lack
 //	Since    time.Time
 type Holder = wire.Holder
 
-// Unmet are questions that the Placement API of one node found no answer to.
+// Unmet lists the Placement API queries for which one node found no candidates.
 //
 //	Questions []UnmetQuestion
 type Unmet = wire.Unmet
 
-// UnmetQuestion is one of them, with what was in the way at that time.
+// UnmetQuestion is a query without candidates, with the explanation at that time.
 //
 //	At          time.Time
 //	Request     string
@@ -525,19 +526,19 @@ type Unmet = wire.Unmet
 //	Explanation *Explanation
 type UnmetQuestion = wire.UnmetQuestion
 
-// Fit asks how often each of several questions can be met.
+// Fit asks how many times each of several queries can be satisfied.
 //
 //	Questions []Question
 //	After     *Txn
 type Fit = wire.Fit
 
-// Fittings are the answers, in the order of the questions.
+// Fittings holds the results of a Fit, in the order of its queries.
 //
 //	State
 //	Fittings []Fitting
 type Fittings = wire.Fittings
 
-// Fitting is how often one question can be met.
+// Fitting is the number of times that one query can be satisfied.
 //
 //	Times   int64
 //	Exact   bool
@@ -547,15 +548,15 @@ type Fittings = wire.Fittings
 //	Problem string
 type Fitting = wire.Fitting
 
-// StandardNames are resource classes and traits that a newer release of OpenStack has as
-// standard ones.
+// StandardNames are resource classes and traits that are standard in a newer release
+// of OpenStack.
 //
 //	ResourceClasses []string
 //	Traits          []string
 type StandardNames = wire.StandardNames
 
-// FindClaim claims what a question asks for, once for each of several new consumers: for
-// all or for none.
+// FindClaim finds and claims resources that satisfy a Question, once for each of
+// several new consumers. It is atomic.
 //
 //	Question     Question
 //	Count        int64
@@ -572,7 +573,7 @@ type StandardNames = wire.StandardNames
 //	Ticket       string
 type FindClaim = wire.FindClaim
 
-// Chosen is what a consumer has got.
+// Chosen lists the allocations that FindClaim made for one consumer.
 //
 //	Consumer    string
 //	Name        string
@@ -581,14 +582,14 @@ type FindClaim = wire.FindClaim
 //	Fence       uint64
 type Chosen = wire.Chosen
 
-// ChosenAllocation is what it has got of one provider.
+// ChosenAllocation is a consumer's allocation on one provider.
 //
 //	Provider  string
 //	Name      string
 //	Resources map[string]int64
 type ChosenAllocation = wire.ChosenAllocation
 
-// UsageQuery asks who holds how much.
+// UsageQuery selects and groups allocation totals.
 //
 //	By            []string
 //	Project       string
@@ -600,15 +601,15 @@ type ChosenAllocation = wire.ChosenAllocation
 //	After         *Txn
 type UsageQuery = wire.UsageQuery
 
-// Usages are what consumers hold, those first that hold most.
+// Usages lists allocation totals, largest first.
 //
 //	State
 //	Usages   []Usage
 //	Complete bool
 type Usages = wire.Usages
 
-// Usage is what the consumers of one project, user, type and class hold together, as far
-// as these were to be told apart.
+// Usage is the total of one group of allocations: by project, user, type and class, as
+// far as the query groups by them.
 //
 //	Project   string
 //	User      string
@@ -619,7 +620,7 @@ type Usages = wire.Usages
 //	Capacity  int64
 type Usage = wire.Usage
 
-// Overview tells how full providers are that stand side by side.
+// Overview reports the utilization of sibling providers.
 //
 //	State
 //	Names      []string
@@ -632,14 +633,14 @@ type Usage = wire.Usage
 //	Omitted    int64
 type Overview = wire.Overview
 
-// OverviewClass is a column of an Overview: how much the providers have of a class.
+// OverviewClass is a column of an Overview: the providers' total of one class.
 //
 //	Class    string
 //	Capacity []int64
 //	Used     []int64
 type OverviewClass = wire.OverviewClass
 
-// OverviewPlace is a provider of an Overview that only holds others together.
+// OverviewPlace is a provider in an Overview that only groups other providers.
 //
 //	Name string
 //	In   int64
@@ -664,7 +665,8 @@ type OverviewQuery = wire.OverviewQuery
 //	Devices []OverviewDevice
 type OverviewDevices = wire.OverviewDevices
 
-// OverviewDevice is a provider that has some of a class, with those who hold it.
+// OverviewDevice is a provider with inventory of a class, and the consumers that hold
+// it.
 //
 //	Name         string
 //	In           int64
@@ -674,20 +676,21 @@ type OverviewDevices = wire.OverviewDevices
 //	Holders      []Holder
 type OverviewDevice = wire.OverviewDevice
 
-// FlavorFittings are how many more fit of the flavors that a node was given.
+// FlavorFittings reports how many more instances fit of each flavor configured on a
+// node.
 //
 //	State
 //	Flavors []FlavorFitting
 type FlavorFittings = wire.FlavorFittings
 
-// FlavorFitting is how many more fit of one flavor.
+// FlavorFitting reports how many more instances of one flavor fit.
 //
 //	Flavor   string
 //	Question string
 //	Fitting
 type FlavorFitting = wire.FlavorFitting
 
-// Finding is what one check of the cluster found.
+// Finding is the result of one health check of the cluster.
 //
 //	Check   string
 //	About   string
@@ -696,14 +699,14 @@ type FlavorFitting = wire.FlavorFitting
 //	Fix     string
 type Finding = wire.Finding
 
-// Cordon takes a provider, with all below it, out of service.
+// Cordon takes a provider and its descendants out of service.
 //
 //	By     string
 //	Since  time.Time
 //	Reason string
 type Cordon = wire.Cordon
 
-// CordonProvider is Cordon in a transaction.
+// CordonProvider cordons a provider in a transaction.
 //
 //	Provider string
 //	Reason   string
@@ -716,7 +719,7 @@ type CordonProvider = wire.CordonProvider
 //	Provider string
 type UncordonProvider = wire.UncordonProvider
 
-// Outage tells that a provider is out of service, and why.
+// Outage reports that a provider is out of service, and why.
 //
 //	Cause    string
 //	Provider string
@@ -726,18 +729,19 @@ type UncordonProvider = wire.UncordonProvider
 //	Reason   string
 type Outage = wire.Outage
 
-// Heartbeat says that the agent of a host is there.
+// Heartbeat reports that a host's agent is alive.
 //
 //	EverySeconds int64
 type Heartbeat = wire.Heartbeat
 
-// HeartbeatAnswer tells whether a host whose agent calls is out of service.
+// HeartbeatAnswer is the response to a Heartbeat. It reports whether the host is out
+// of service.
 //
 //	State
 //	OutOfService *Outage
 type HeartbeatAnswer = wire.HeartbeatAnswer
 
-// OverviewOutage tells what is out of service of an Overview.
+// OverviewOutage reports what is out of service in an Overview.
 //
 //	At        int64
 //	Providers int64

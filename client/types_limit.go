@@ -2,7 +2,7 @@ package client
 
 import "github.com/treenode/treenode/transport/wire"
 
-// Limit is how much of a resource class a project may hold, and what it holds.
+// Limit is how much of a resource class a project may hold, and how much it holds.
 //
 //	Project       string
 //	ResourceClass string
@@ -10,14 +10,14 @@ import "github.com/treenode/treenode/transport/wire"
 //	Used          int64
 type Limit = wire.Limit
 
-// SetLimit gives a project a limit in a transaction, or takes it away.
+// SetLimit sets or removes a project's limit in a transaction.
 //
 //	Project       string
 //	ResourceClass string
 //	Limit         *int64
 type SetLimit = wire.SetLimit
 
-// LimitExceeded tells which limit a claim would exceed.
+// LimitExceeded identifies the limit that a claim would exceed.
 //
 //	Limit
 //	More        int64

@@ -2,17 +2,17 @@ package client
 
 import "github.com/treenode/treenode/transport/wire"
 
-// What a transaction is made of, of package wire as the other words.
+// Aliases for the types of package wire that make up a transaction.
 
-// Txn is the body of POST /v1/txn: an ordered list of operations that happen
-// all or not at all, in one log entry.
+// Txn is the body of POST /v1/txn: an ordered list of operations that are applied
+// atomically, in one log entry.
 //
 //	Preconditions []Precondition
 //	Ops           []Op
 type Txn = wire.Txn
 
-// Op is one operation: exactly one of its fields is set. Wherever an operation
-// names a provider, its UUID or its name serves.
+// Op is one operation. Exactly one of its fields is set. An operation can refer to a
+// provider by UUID or by name.
 //
 //	CreateProvider      *CreateProvider
 //	RemoveProvider      *RemoveProvider
@@ -49,9 +49,9 @@ type Txn = wire.Txn
 //	SetLimit            *SetLimit
 type Op = wire.Op
 
-// Precondition is a condition on the state before the transaction: exactly one
-// of its fields is set. If one does not hold, nothing happens and the answer
-// is CodeConflict.
+// Precondition is a condition on the state before the transaction. Exactly one of its
+// fields is set. If a precondition fails, nothing is applied and the error is
+// CodeConflict.
 //
 //	ProviderGeneration *ProviderGeneration
 //	ProviderAbsent     *string
@@ -67,8 +67,8 @@ type Precondition = wire.Precondition
 //	Generation uint64
 type ProviderGeneration = wire.ProviderGeneration
 
-// ProviderParent holds while the provider exists directly below Parent, or is
-// a root where Parent is empty.
+// ProviderParent holds if the provider is a child of Parent, or is a root and Parent
+// is empty.
 //
 //	Provider string
 //	Parent   string
@@ -100,8 +100,8 @@ type RemoveProvider = wire.RemoveProvider
 //	Name     string
 type RenameProvider = wire.RenameProvider
 
-// MoveProvider hangs a provider and its subtree below Parent, or makes it a
-// root where Parent is empty.
+// MoveProvider moves a provider and its subtree under Parent, or makes it a root if
+// Parent is empty.
 //
 //	Provider string
 //	Parent   string
@@ -113,8 +113,8 @@ type MoveProvider = wire.MoveProvider
 //	Providers []PopulateProvider
 type Populate = wire.Populate
 
-// PopulateProvider is one provider of a Populate. A part that is absent (nil)
-// stays as it is; one that is present, even if empty, replaces what was there.
+// PopulateProvider is one provider of a Populate. A nil field is left unchanged; a
+// non-nil field replaces the old value, even if it is empty.
 //
 //	UUID        string
 //	Name        string
@@ -206,9 +206,9 @@ type ResourceClassNames = wire.ResourceClassNames
 //	Name string
 type TraitName = wire.TraitName
 
-// RaiseGenerations gives providers and consumers, which must exist, at least the
-// generations given; a higher one stays. It is for administrators who bring what
-// another service held, so that what its clients remember stays true.
+// RaiseGenerations raises the generations of existing providers and consumers to at
+// least the given values. Administrators use it when they import data from another
+// service, so that the generations that its clients have cached stay valid.
 //
 //	Providers []Generation
 //	Consumers []Generation

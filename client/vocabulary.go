@@ -13,8 +13,8 @@ func (c *Client) ResourceClasses(ctx context.Context) ([]string, error) {
 	return c.names(ctx, "resource-classes")
 }
 
-// CreateResourceClass adds a custom resource class, whose name starts with
-// CUSTOM_. One that exists is left as it is.
+// CreateResourceClass adds a custom resource class, whose name must start with
+// CUSTOM_. It does nothing if the class exists.
 func (c *Client) CreateResourceClass(ctx context.Context, name string) (wire.Result, error) {
 	return c.name(ctx, http.MethodPut, "resource-classes", name)
 }
@@ -29,8 +29,8 @@ func (c *Client) Traits(ctx context.Context) ([]string, error) {
 	return c.names(ctx, "traits")
 }
 
-// CreateTrait adds a custom trait, whose name starts with CUSTOM_. One that
-// exists is left as it is.
+// CreateTrait adds a custom trait, whose name must start with CUSTOM_. It does nothing
+// if the trait exists.
 func (c *Client) CreateTrait(ctx context.Context, name string) (wire.Result, error) {
 	return c.name(ctx, http.MethodPut, "traits", name)
 }
@@ -41,9 +41,9 @@ func (c *Client) RemoveTrait(ctx context.Context, name string) (wire.Result, err
 }
 
 func (c *Client) names(ctx context.Context, which string) ([]string, error) {
-	var answer wire.Names
-	err := c.get(ctx, path(which), nil, &answer)
-	return answer.Names, err
+	var resp wire.Names
+	err := c.get(ctx, path(which), nil, &resp)
+	return resp.Names, err
 }
 
 func (c *Client) name(ctx context.Context, method, which, name string) (wire.Result, error) {

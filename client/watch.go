@@ -14,34 +14,36 @@ import (
 	"github.com/treenode/treenode/transport/wire"
 )
 
-// WatchOptions say what a watch is about. The zero value is about everything, from now on.
+// WatchOptions selects the changes to watch. The zero value selects all future
+// changes.
 type WatchOptions struct {
-	// After is the cursor of an event that was seen, or the index of an answer as text: the
-	// watch begins behind it.
+	// After is the cursor of an event, or the index of a response in decimal. The
+	// watch starts after it.
 	After string
-	// Below is a provider, by UUID or name: only that and what hangs below it, whatever it
-	// is called later. Project and Consumer name whose claims are wanted.
+	// Below restricts the watch to the subtree of a provider, given by UUID or name,
+	// and follows it through renames. Project and Consumer restrict it to their
+	// claims.
 	Below, Project, Consumer string
-	// Kinds are the kinds of values that are wanted, such as inventory or allocation; all
-	// where there are none. A change without any of them is not told.
+	// Kinds restricts the watch to changes that affect these kinds of values, such as
+	// inventory or allocation. If it is empty, all kinds match.
 	Kinds []string
-	// Objects has the events tell whole providers and consumers, too.
+	// Objects includes the complete providers and consumers in each event.
 	Objects bool
 }
 
-// Watch goes through the changes as they happen: each once and in order, across lost
-// connections and changes of the leader. Between them come events without a Change, which
-// say by their Cursor how far the cluster is.
+// Watch yields changes as they happen. Each is yielded once and in order, even across
+// lost connections and leader changes. Events without a Change report the cluster's
+// progress in their Cursor.
 //
-// It ends with the context, or after an error. One of code wire.CodeChangesGone says that
-// changes are missing: list again, and watch from the index of that answer.
+// Iteration stops when the context ends or after an error. CodeChangesGone means that
+// changes were missed: list again, and watch from the index of that response.
 func (c *Client) Watch(ctx context.Context, o WatchOptions) iter.Seq2[wire.Event, error] {
 	return func(yield func(wire.Event, error) bool) {
 		w := &watch{c: c, o: o, yield: yield}
 		for {
-			err := w.connection(ctx)
+			err := w.follow(ctx)
 			switch {
-			case w.enough:
+			case w.stopped:
 				return
 			case ctx.Err() != nil:
 				yield(wire.Event{}, context.Cause(ctx))
@@ -49,7 +51,7 @@ func (c *Client) Watch(ctx context.Context, o WatchOptions) iter.Seq2[wire.Event
 			case err != nil && !IsNotApplied(err):
 				yield(wire.Event{}, err)
 				return
-			case !pause(ctx, watchAgain):
+			case !pause(ctx, watchRetryDelay):
 				yield(wire.Event{}, context.Cause(ctx))
 				return
 			}
@@ -57,38 +59,38 @@ func (c *Client) Watch(ctx context.Context, o WatchOptions) iter.Seq2[wire.Event
 	}
 }
 
-// watchAgain is the pause before a watch asks again after its connection was lost.
-const watchAgain = 100 * time.Millisecond
+// watchRetryDelay is the delay before a watch reconnects.
+const watchRetryDelay = 100 * time.Millisecond
 
-// watchSilence is how long a node may say nothing to those who watch, however short other
-// attempts are: one that is well says every three seconds how far it is.
-const watchSilence = 6 * time.Second
+// watchIdleTimeout is how long a watch may receive nothing, even if the attempt
+// timeout is shorter. A healthy node reports its progress every three seconds.
+const watchIdleTimeout = 6 * time.Second
 
-// watch is a Watch on its way.
+// watch holds the state of Watch.
 type watch struct {
-	c      *Client
-	o      WatchOptions
-	yield  func(wire.Event, error) bool
-	enough bool
-	// index and command are the last change that was seen. After a lost connection those
-	// of an entry that was told half-way come again.
+	c       *Client
+	o       WatchOptions
+	yield   func(wire.Event, error) bool
+	stopped bool
+	// index and command identify the last change yielded. After a reconnect, the
+	// server repeats all changes of a log entry that was only partly received.
 	index   uint64
 	command int
 }
 
-// errEnough ends a stream that nobody wants any more.
-var errEnough = errors.New("enough was seen")
+// errWatchStopped ends a stream after the caller has stopped iterating.
+var errWatchStopped = errors.New("the caller stopped the watch")
 
-// connection follows the changes until the connection is lost.
-func (w *watch) connection(ctx context.Context) error {
+// follow yields changes until the connection is lost.
+func (w *watch) follow(ctx context.Context) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	begun := func() bool { return true }
+	stopTimer := func() bool { return true }
 	if w.c.timeout > 0 {
-		begun = time.AfterFunc(w.c.timeout, func() { cancel(errTooLate) }).Stop
-		defer begun()
+		stopTimer = time.AfterFunc(w.c.timeout, func() { cancel(errCallTimeout) }).Stop
+		defer stopTimer()
 	}
-	if err := w.identify(ctx); err != nil {
+	if err := w.resolveNames(ctx); err != nil {
 		return err
 	}
 	q := url.Values{}
@@ -102,25 +104,26 @@ func (w *watch) connection(ctx context.Context) error {
 	if w.o.Objects {
 		q.Set("objects", "true")
 	}
-	var ended error
-	r := request{method: http.MethodGet, path: path("watch"), query: q, effect: reads, silence: watchSilence, stream: func(body io.Reader) error {
-		begun()
-		ended = w.read(body)
-		return nil // what was told so far counts, however the connection ends
+	var readErr error
+	r := request{method: http.MethodGet, path: path("watch"), query: q, effect: reads, streamIdleTimeout: watchIdleTimeout, stream: func(body io.Reader) error {
+		stopTimer()
+		readErr = w.read(body)
+		return nil // the events so far are valid, however the connection ended
 	}}
 	if err := w.c.sendUntil(ctx, r, nil); err != nil {
 		return err
 	}
-	// A token may have come to its end: whether there is another one shows at the next try.
-	if e, ok := errors.AsType[*Error](ended); ok && e.Code != wire.CodeUnauthenticated {
+	// The token may have expired. The next attempt shows whether there is a new one.
+	if e, ok := errors.AsType[*Error](readErr); ok && e.Code != wire.CodeUnauthenticated {
 		return e
 	}
 	return nil
 }
 
-// identify puts UUIDs in the place of names: when the connection is lost, what had them may
-// have others, or be gone. What nobody has is for the watch itself to refuse.
-func (w *watch) identify(ctx context.Context) error {
+// resolveNames replaces names with UUIDs, because the objects may have been renamed or
+// removed by the time the watch reconnects. Unknown names are left for the server to
+// reject.
+func (w *watch) resolveNames(ctx context.Context) error {
 	if _, isUUID := canonicalUUID(w.o.Below); w.o.Below != "" && !isUUID {
 		p, err := w.c.Provider(ctx, w.o.Below)
 		if err == nil {
@@ -141,7 +144,7 @@ func (w *watch) identify(ctx context.Context) error {
 }
 
 func (w *watch) read(body io.Reader) error {
-	d := json.NewDecoder(body) // which has a buffer, as the connection has
+	d := json.NewDecoder(body) // it buffers its input
 	for {
 		var e wire.Event
 		if err := d.Decode(&e); err != nil {
@@ -160,8 +163,8 @@ func (w *watch) read(body io.Reader) error {
 			w.o.After = e.Cursor
 		}
 		if !w.yield(e, nil) {
-			w.enough = true
-			return errEnough
+			w.stopped = true
+			return errWatchStopped
 		}
 	}
 }

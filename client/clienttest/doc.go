@@ -1,6 +1,6 @@
-// Package clienttest lets a program that uses package client be tested without a
-// cluster. A Store is a treenode in the test's own process, as strict as a real one,
-// that fails when it is told to:
+// Package clienttest tests programs that use package client, without a cluster. A
+// Store is a treenode in the test's own process. It validates requests like a real
+// one, and can inject faults:
 //
 //	func TestReserve(t *testing.T) {
 //		store := clienttest.New(t)
@@ -10,7 +10,7 @@
 //		}
 //		defer c.Close()
 //
-//		store.Next(clienttest.LostAnswer) // the change is made; nobody hears of it
+//		store.Next(clienttest.LostAnswer) // the change is made, but the response is lost
 //		if err := reserve(t.Context(), c, "host-1"); err != nil {
 //			t.Fatal(err)
 //		}
@@ -18,29 +18,26 @@
 //
 // # Guarantees
 //
-//   - Both APIs, /v1 and Placement's, are served by the handlers and the state
-//     machine of a real node: what is refused, and with which code, is what a cluster
-//     would say.
-//   - Nothing waits for a clock. NotApplied, LostRequest and LostAnswer are what can
-//     become of a request; Hold keeps one waiting until the test goes on; LoseLeader
-//     leaves the cluster without a leader until Lead.
-//   - All methods may be called concurrently, and every test may have its own Store.
+//   - The handlers and state machine of a real node serve both /v1 and the
+//     Placement API, so errors and their codes match those of a cluster.
+//   - Nothing depends on a clock. NotApplied, LostRequest and LostAnswer fail a
+//     request. Hold blocks one until the test releases it. LoseLeader leaves the
+//     cluster without a leader until Lead is called.
+//   - All methods are safe for concurrent use, and each test can have its own Store.
 //
-// The client tries again what failed, so that a program notices a single fault by
-// nothing but the time. To see what it does about an error, have the fault last
-// (Store.Always) until the call's context ends. InMemory makes that take no time,
-// in a bubble of testing/synctest.
+// The client retries failed requests, so a single fault only delays a call. To test
+// how a program handles an error, use Store.Always, which keeps the fault until the
+// call's context ends. With InMemory in a testing/synctest bubble, this takes no time.
 //
 // # Known limits
 //
-//   - There is no log and no disk: a Store begins empty and ends with the test. Changes
-//     of members and join tokens are answered, and change nothing.
-//   - Who asks is believed: a token is the name of a user, and admin may do everything.
-//     Without a token /v1 takes everybody for admin; the Placement API wants one.
-//   - Claims that end by themselves do so when the test says: Store.EndHolds.
-//   - Calls that come at the same time come one by one, and not as one request: a fault is
-//     that of one call.
-//   - A request id from the future is taken, where a cluster would refuse it.
-//   - It brings the server's packages into the test binary. Package client does not
-//     import it, and no program should.
+//   - There is no log and no disk: a Store starts empty and ends with the test.
+//     Requests that change members or join tokens succeed but have no effect.
+//   - Tokens are not verified: a token is a user name, and admin may do everything.
+//     Without a token, /v1 treats the caller as admin; the Placement API requires one.
+//   - Timed and leased claims end only when the test calls Store.EndHolds.
+//   - A Store does not accept batches, so that each fault applies to one call.
+//   - A request ID with a future timestamp is accepted, although a cluster rejects it.
+//   - This package links the server into the test binary. Package client does not
+//     import it, and neither should production code.
 package clienttest

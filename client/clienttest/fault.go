@@ -10,8 +10,8 @@ import (
 	"github.com/treenode/treenode/transport/wire"
 )
 
-// Fault serves a request in place of the store, which it may hand it to. Besides
-// those of this package a test may have its own, such as one for some requests only:
+// Fault handles a request in place of the store, and may pass it on. A test can define
+// its own, for example one that affects only some requests:
 //
 //	store.Always(func(store http.Handler, w http.ResponseWriter, r *http.Request) {
 //		if r.Method == http.MethodGet {
@@ -22,22 +22,22 @@ import (
 //	})
 type Fault func(store http.Handler, w http.ResponseWriter, r *http.Request)
 
-// Next has the next requests meet the faults, one each, after those that were given
-// before. What a client tries again is one more request.
+// Next queues faults for the following requests, one fault per request. Each retry by
+// the client counts as a request.
 func (s *Store) Next(faults ...Fault) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.next = append(s.next, faults...)
 }
 
-// Always has every request meet the fault that meets none of Next's. Nil ends that.
+// Always applies f to every request that gets no fault from Next. Nil removes it.
 func (s *Store) Always(f Fault) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.always = f
 }
 
-// fault is what the next request meets, nil for nothing.
+// fault returns the fault for the next request, or nil.
 func (s *Store) fault() Fault {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -49,32 +49,33 @@ func (s *Store) fault() Fault {
 	return f
 }
 
-// NotApplied refuses a request because there is no leader: nothing happened, and the
-// client knows.
+// NotApplied fails a request because there is no leader. Nothing is executed, and the
+// client knows that.
 func NotApplied(store http.Handler, w http.ResponseWriter, r *http.Request) {
 	Refuse(wire.CodeNoLeader)(store, w, r)
 }
 
-// LostRequest breaks the connection before the store has seen the request: nothing
-// happened, and the client can't know.
+// LostRequest breaks the connection before the store sees the request. Nothing is
+// executed, but the client cannot know that.
 func LostRequest(http.Handler, http.ResponseWriter, *http.Request) { panic(http.ErrAbortHandler) }
 
-// LostAnswer has the store execute the request, and breaks the connection before it is
-// answered: the change is made, and the client can't know.
+// LostAnswer executes the request and breaks the connection before the response. The
+// change is made, but the client cannot know that.
 func LostAnswer(store http.Handler, _ http.ResponseWriter, r *http.Request) {
 	store.ServeHTTP(httptest.NewRecorder(), r)
 	panic(http.ErrAbortHandler)
 }
 
-// Refuse answers with an error of /v1 that has the code, and does nothing. What the
-// store refuses by itself, such as a claim that does not fit, needs no fault.
+// Refuse responds with a /v1 error that has the given code, and executes nothing.
+// Errors that the store produces itself, such as for a claim that does not fit, need
+// no fault.
 func Refuse(code wire.Code) Fault {
 	return func(_ http.Handler, w http.ResponseWriter, r *http.Request) {
 		body, err := json.Marshal(wire.ErrorBody{Error: &wire.Error{
 			Kind: wire.KindOf(code), Code: code, Message: "as the test wants it", RequestID: r.Header.Get(wire.HeaderRequestID),
 		}})
 		if err != nil {
-			panic(err) // an error of strings
+			panic(err) // the body has only strings
 		}
 		w.Header().Set("Content-Type", "application/json")
 		w.WriteHeader(wire.StatusOf(code))
@@ -82,24 +83,24 @@ func Refuse(code wire.Code) Fault {
 	}
 }
 
-// Hold keeps the next request waiting. Arrived is closed once the store has it, and
-// release, which may be called once, lets the store answer. A client that gives up
-// before has changed nothing.
+// Hold blocks the next request. arrived is closed when the store has received it.
+// release, which may be called once, lets the store handle it. If the client gives up
+// first, nothing is executed.
 func (s *Store) Hold() (arrived <-chan struct{}, release func()) {
-	came, goOn := make(chan struct{}), make(chan struct{})
+	received, released := make(chan struct{}), make(chan struct{})
 	s.Next(func(store http.Handler, w http.ResponseWriter, r *http.Request) {
-		// Only once the body is read does a server notice that its client has gone.
+		// A server notices a closed connection only after the body has been read.
 		body, err := io.ReadAll(http.MaxBytesReader(w, r.Body, wire.BodyBytesMax+1))
 		if err != nil {
 			panic(http.ErrAbortHandler)
 		}
 		r.Body = io.NopCloser(bytes.NewReader(body))
-		close(came)
+		close(received)
 		select {
-		case <-goOn:
+		case <-released:
 			store.ServeHTTP(w, r)
 		case <-r.Context().Done():
 		}
 	})
-	return came, func() { close(goOn) }
+	return received, func() { close(released) }
 }

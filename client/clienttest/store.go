@@ -15,12 +15,13 @@ import (
 	"github.com/treenode/treenode/transport/unmet"
 )
 
-// Store is a treenode for a test: a cluster of one, unless others join it.
+// Store is an in-process treenode for tests. It is a one-node cluster unless Join adds
+// more.
 type Store struct {
-	// URL is the endpoint to give to client.New.
+	// URL is the endpoint to pass to client.New.
 	URL string
-	// Node is what is behind the handlers, for what the methods of Store can't do. It
-	// may change with any version.
+	// Node is the node behind the handlers, for anything that Store's methods do not
+	// cover. It may change in any version.
 	Node *storetest.Node
 
 	native, placement http.Handler
@@ -39,21 +40,22 @@ func New(t testing.TB) *Store {
 	return s
 }
 
-// Start starts a store on loopback, for examples and TestMain. Its owner closes it.
+// Start starts a store on loopback, for examples and TestMain. The caller must close
+// it.
 func Start() *Store { return listen(storetest.New()) }
 
-// InMemory makes a store that does not listen. It is an http.RoundTripper, to be
-// given to client.New with client.WithHTTPClient, and works in a bubble of
-// testing/synctest, where waiting takes no time. It need not be closed.
+// InMemory returns a store that does not listen on the network. Use it as the
+// http.RoundTripper of the client given to client.WithHTTPClient. It works in a
+// testing/synctest bubble, and need not be closed.
 func InMemory() *Store {
 	s := serve(storetest.New())
 	s.setURL("http://store.test:80")
 	return s
 }
 
-// Join starts one more node of the same cluster, for programs that know several
-// endpoints. It follows until it is told to Lead, and has faults of its own. Its owner
-// closes it.
+// Join starts another node of the same cluster, for programs that use several
+// endpoints. The node is a follower until Lead is called, and has its own faults. The
+// caller must close it.
 func (s *Store) Join() *Store { return listen(s.Node.Join()) }
 
 func listen(n *storetest.Node) *Store {
@@ -67,14 +69,15 @@ func serve(n *storetest.Node) *Store {
 	questions := &unmet.Log{}
 	p, err := placement.New(n, placement.Config{Prefix: "/placement", Unmet: questions})
 	if err != nil {
-		panic(err) // it refuses only configurations, and this one is ours
+		panic(err) // only an invalid configuration fails
 	}
 	return &Store{Node: n, native: api.New(n, api.Config{Unmet: questions}), placement: p}
 }
 
 func (s *Store) setURL(url string) { s.URL, s.Node.API = url, url }
 
-// Close breaks the connections and stops listening. Other nodes of the cluster go on.
+// Close closes the connections and stops listening. Other nodes of the cluster keep
+// running.
 func (s *Store) Close() {
 	if s.server != nil {
 		s.server.CloseClientConnections()
@@ -82,31 +85,31 @@ func (s *Store) Close() {
 	}
 }
 
-// LoseLeader leaves the cluster without a leader: writes and linearizable reads are
-// refused as not applied, until a node is told to Lead.
+// LoseLeader leaves the cluster without a leader. Writes and linearizable reads fail
+// as not applied until Lead is called on a node.
 func (s *Store) LoseLeader() { s.Node.LoseLeader() }
 
 // Lead makes this node the cluster's leader.
 func (s *Store) Lead() { s.Node.Lead() }
 
-// EndHolds ends all claims that end by themselves, as if their time was over and their holders
-// had been silent. Nothing else ends them: no silence is too long for a Store.
+// EndHolds ends all timed and leased claims, as if they had expired. They never expire
+// otherwise in a Store.
 func (s *Store) EndHolds() error { return s.Node.EndHolds() }
 
-// ServeHTTP serves a request as the store, or as the fault that it meets.
+// ServeHTTP passes a request to the next fault, or else to the store.
 func (s *Store) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if r.URL.Path == "/v1/together" {
-		http.NotFound(w, r) // a fault is for one call: the client makes each by itself then
+		http.NotFound(w, r) // a fault applies to one call, so make the client send calls individually
 		return
 	}
 	if f := s.fault(); f != nil {
-		f(http.HandlerFunc(s.answer), w, r)
+		f(http.HandlerFunc(s.route), w, r)
 		return
 	}
-	s.answer(w, r)
+	s.route(w, r)
 }
 
-func (s *Store) answer(w http.ResponseWriter, r *http.Request) {
+func (s *Store) route(w http.ResponseWriter, r *http.Request) {
 	if api.Serves(r.URL.Path) {
 		s.native.ServeHTTP(w, r)
 		return
@@ -114,14 +117,14 @@ func (s *Store) answer(w http.ResponseWriter, r *http.Request) {
 	s.placement.ServeHTTP(w, r)
 }
 
-// RoundTrip has the store serve a request without a network. A handler that aborts
-// breaks the connection, as it does in a server.
+// RoundTrip serves a request without a network. A handler that aborts breaks the
+// connection, as it does in a server.
 func (s *Store) RoundTrip(r *http.Request) (*http.Response, error) {
 	served := r.Clone(r.Context())
 	if served.Body == nil {
 		served.Body = http.NoBody
 	}
-	defer served.Body.Close() //nolint:errcheck // it was read, or nobody wants it
+	defer served.Body.Close() //nolint:errcheck // the body has been read or is not needed
 	if "http://"+r.URL.Host != s.URL {
 		return nil, errors.New("no such host")
 	}
@@ -133,11 +136,11 @@ func (s *Store) RoundTrip(r *http.Request) (*http.Response, error) {
 	if aborted && w.Body.Len() == 0 {
 		return nil, io.ErrUnexpectedEOF
 	}
-	answer := w.Result()
+	resp := w.Result()
 	if aborted {
-		answer.Body = io.NopCloser(io.MultiReader(w.Body, iotest.ErrReader(io.ErrUnexpectedEOF)))
+		resp.Body = io.NopCloser(io.MultiReader(w.Body, iotest.ErrReader(io.ErrUnexpectedEOF)))
 	}
-	return answer, nil
+	return resp, nil
 }
 
 // aborts serves a request and reports whether the handler broke the connection.

@@ -165,10 +165,16 @@ func newServer(node Node, c Config) *server {
 	return s
 }
 
+// maxEchoBytes limits the value of wire.HeaderEcho. A longer one is ignored.
+const maxEchoBytes = 64
+
 // ServeHTTP implements http.Handler. No panic of a handler gets past it, but
 // for the one that tells net/http to cut the connection: when a part of the
 // answer is out, nothing else says that the rest won't come.
 func (s *server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	if echo := r.Header[wire.HeaderEcho]; len(echo) == 1 && len(echo[0]) <= maxEchoBytes {
+		w.Header()[wire.HeaderEcho] = echo
+	}
 	life := r.Context().Done()
 	most := s.patience(r.Header.Get(wire.HeaderTimeout))
 	if end, bounded := r.Context().Deadline(); !bounded || time.Until(end) > most {

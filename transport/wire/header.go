@@ -8,6 +8,10 @@ const (
 	// request without one gets one from the server, and cannot be retried
 	// safely after an unknown outcome.
 	HeaderRequestID = "Treenode-Request-Id"
+	// HeaderEcho is a value of up to 64 bytes that the node copies from the request to
+	// its response. With a new value for each request, a client can detect a response
+	// that belongs to another request.
+	HeaderEcho = "Treenode-Echo"
 	// HeaderIndex on answers is the log index the answer shows.
 	HeaderIndex = "Treenode-Index"
 	// HeaderLeader on answers is the URL of the leader's API, if known.

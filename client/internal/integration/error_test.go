@@ -19,6 +19,9 @@ func TestRedirect(t *testing.T) {
 	})
 	_, err := c.CreateProvider(t.Context(), root("a"))
 	wantError(t, err, wire.Rejected, wire.CodeInvalid)
+	if !strings.Contains(err.Error(), n.URL+"/elsewhere") {
+		t.Errorf("%v does not name the redirect's target", err)
+	}
 	if all := n.requests(); len(all) != 1 {
 		t.Errorf("requests %v", all)
 	}

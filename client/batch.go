@@ -1,0 +1,356 @@
+package client
+
+import (
+	"context"
+	"fmt"
+	"math/bits"
+	"net/http"
+	"net/http/httptrace"
+	"runtime"
+	"slices"
+	"strconv"
+	"sync"
+	"time"
+
+	"github.com/segmentio/encoding/json"
+
+	"github.com/treenode/treenode/transport/wire"
+)
+
+const (
+	batchPath = "/v1/together"
+
+	// maxUnbatched is how many similar calls may be in flight before batching starts.
+	maxUnbatched = 4
+	// callsPerSender is how many concurrent calls share one batch in flight.
+	callsPerSender = 200
+	// maxQueueDelay limits how long a call waits for an earlier batch to complete.
+	maxQueueDelay = 20 * time.Millisecond
+	// minBatchTimeout is the shortest timeout that leaves time for maxQueueDelay.
+	minBatchTimeout = 5 * maxQueueDelay
+	// maxIdleYields is how often a sender yields in vain before it stops waiting
+	// for more calls.
+	maxIdleYields = 100
+
+	// maxBatchBytes limits a batch. Nodes accept larger bodies, but more slowly.
+	maxBatchBytes = 60 << 10
+	// maxBatchedBodyBytes is the largest request body that is batched.
+	maxBatchedBodyBytes = 8 << 10
+	// callOverheadBytes estimates the size of a call without its path and body.
+	callOverheadBytes = 150
+
+	// batchRetryInterval is how long batching stays off for an endpoint that does
+	// not support it.
+	batchRetryInterval = time.Minute
+)
+
+// batchKey identifies calls that may share a batch. A batch has one response, so
+// its calls must complete together: a stale read must not wait for a write that
+// lacks a majority, nor a call with a short deadline for one with a long deadline.
+type batchKey struct {
+	token string
+	// readQuery holds a read's consistency and session index. It is empty for writes.
+	readQuery string
+	// timeoutScale is equal for timeouts that differ by less than a factor of two.
+	timeoutScale int
+}
+
+// batcher combines concurrent calls to one endpoint into requests to batchPath.
+// Each call keeps its own request ID, response and error.
+type batcher struct {
+	mu            sync.Mutex
+	queues        map[batchKey]*batchQueue // only those with calls or senders
+	disabledUntil time.Time
+}
+
+// batchQueue holds the calls with one key. batcher.mu guards its fields.
+type batchQueue struct {
+	key       batchKey
+	waiting   []*batchedCall
+	unbatched int         // calls in flight as requests of their own
+	batched   int         // calls in flight in batches
+	senders   int         // goroutines in sendBatches
+	overdue   *time.Timer // adds a sender after maxQueueDelay; nil if no call waits
+}
+
+type batchedCall struct {
+	ctx     context.Context
+	request *request
+	batch   *batch // nil while the call is waiting; guarded by batcher.mu
+
+	done     chan struct{} // closed after the fields below are set
+	result   result
+	fallback bool // the endpoint rejected the batch as a whole
+}
+
+// batch is a request in flight.
+type batch struct {
+	calls   []*batchedCall
+	callers int // those that still wait for it; guarded by batcher.mu
+	ctx     context.Context
+	cancel  context.CancelCauseFunc
+}
+
+// batchOrSend sends r, as part of a batch if many similar calls are in flight.
+func (c *Client) batchOrSend(ctx context.Context, a *attempt, r *request, token string) result {
+	e, b := a.endpoint, &a.endpoint.batcher
+	timeout := c.serverTimeout(ctx)
+	if !c.batching || !r.batchable || len(r.body) > maxBatchedBodyBytes || timeout < minBatchTimeout {
+		return c.roundTrip(ctx, a, r, token, timeout)
+	}
+	key := batchKey{token: token, timeoutScale: bits.Len64(uint64(timeout))}
+	if r.effect == reads {
+		key.readQuery = r.rawQuery
+	}
+
+	b.mu.Lock()
+	q := b.queue(key)
+	if q.senders == 0 && q.unbatched < maxUnbatched || a.start.Before(b.disabledUntil) {
+		q.unbatched++
+		b.mu.Unlock()
+		defer b.finishUnbatched(q)
+		return c.roundTrip(ctx, a, r, token, timeout)
+	}
+	call := &batchedCall{ctx: ctx, request: r, done: make(chan struct{})}
+	q.waiting = append(q.waiting, call)
+	c.schedule(e, q)
+	b.mu.Unlock()
+
+	select {
+	case <-call.done:
+	case <-ctx.Done():
+		return result{err: context.Cause(ctx), maybeSent: b.abandon(q, call)}
+	}
+	if !call.fallback {
+		return call.result
+	}
+	res := c.roundTrip(ctx, a, r, token, c.serverTimeout(ctx))
+	res.replayed = res.replayed || call.result.replayed
+	return res
+}
+
+// queue returns the queue for key. The caller holds b.mu.
+func (b *batcher) queue(key batchKey) *batchQueue {
+	q := b.queues[key]
+	if q == nil {
+		if b.queues == nil {
+			b.queues = map[batchKey]*batchQueue{}
+		}
+		q = &batchQueue{key: key}
+		b.queues[key] = q
+	}
+	return q
+}
+
+// removeIfIdle deletes an unused queue. The caller holds b.mu.
+func (b *batcher) removeIfIdle(q *batchQueue) {
+	if q.unbatched == 0 && q.senders == 0 {
+		delete(b.queues, q.key)
+	}
+}
+
+func (b *batcher) finishUnbatched(q *batchQueue) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	q.unbatched--
+	b.removeIfIdle(q)
+}
+
+// abandon withdraws a call whose context has ended, and reports whether the call
+// may still be sent. A batch is canceled when its last caller has left.
+func (b *batcher) abandon(q *batchQueue, call *batchedCall) (maybeSent bool) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if call.batch == nil {
+		q.waiting = slices.DeleteFunc(q.waiting, func(other *batchedCall) bool { return other == call })
+		return false
+	}
+	if call.batch.callers--; call.batch.callers == 0 {
+		call.batch.cancel(context.Cause(call.ctx))
+	}
+	return true
+}
+
+func (q *batchQueue) maxSenders() int { return 1 + (q.batched+len(q.waiting))/callsPerSender }
+
+// schedule ensures that the waiting calls are sent within maxQueueDelay. The
+// caller holds the batcher's lock.
+func (c *Client) schedule(e *endpoint, q *batchQueue) {
+	if q.senders < q.maxSenders() {
+		q.senders++
+		go c.sendBatches(e, q)
+	}
+	if q.overdue != nil {
+		return
+	}
+	q.overdue = time.AfterFunc(maxQueueDelay, func() {
+		e.batcher.mu.Lock()
+		q.overdue = nil
+		stalled := len(q.waiting) > 0
+		if stalled {
+			q.senders++
+		}
+		e.batcher.mu.Unlock()
+		if stalled {
+			c.sendBatches(e, q)
+		}
+	})
+}
+
+// sendBatches sends one batch after another, until no call is waiting or the
+// queue has more senders than it needs. The caller has counted it in q.senders.
+func (c *Client) sendBatches(e *endpoint, q *batchQueue) {
+	b := &e.batcher
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	for {
+		next := q.takeBatch()
+		if len(q.waiting) > 0 {
+			c.schedule(e, q)
+		}
+		if next == nil {
+			break
+		}
+		b.mu.Unlock()
+		c.sendBatch(e, next, q.key.token)
+		b.mu.Lock()
+
+		// Callers often call again at once. Waiting for them keeps batches large.
+		want := min(len(q.waiting)+len(next.calls), callsPerSender)
+		surplus := q.senders > q.maxSenders()
+		q.batched -= len(next.calls)
+		for _, call := range next.calls {
+			close(call.done)
+		}
+		if surplus {
+			break
+		}
+		if want > maxUnbatched {
+			b.awaitCalls(q, want)
+		}
+	}
+	q.senders--
+	b.removeIfIdle(q)
+}
+
+// awaitCalls yields to other goroutines until n calls are waiting or no more
+// arrive. It does not sleep, because a timer can take longer than a request. The
+// caller holds b.mu.
+func (b *batcher) awaitCalls(q *batchQueue, n int) {
+	for idle := 0; len(q.waiting) < n && idle < maxIdleYields; idle++ {
+		before := len(q.waiting)
+		b.mu.Unlock()
+		runtime.Gosched()
+		b.mu.Lock()
+		if len(q.waiting) > before {
+			idle = 0
+		}
+	}
+}
+
+// takeBatch removes as many waiting calls as fit into one request. It returns nil
+// if there are none.
+func (q *batchQueue) takeBatch() *batch {
+	if q.overdue != nil {
+		q.overdue.Stop()
+		q.overdue = nil
+	}
+	q.waiting = slices.DeleteFunc(q.waiting, func(call *batchedCall) bool { return call.ctx.Err() != nil })
+	if len(q.waiting) == 0 {
+		return nil
+	}
+	n, size := 1, q.waiting[0].request.size()
+	for ; n < min(len(q.waiting), wire.TogetherMax); n++ {
+		if size += q.waiting[n].request.size(); size > maxBatchBytes {
+			break
+		}
+	}
+	next := &batch{calls: slices.Clone(q.waiting[:n]), callers: n}
+	// The request has the context values of the first call, but outlives that call.
+	next.ctx, next.cancel = context.WithCancelCause(context.WithoutCancel(next.calls[0].ctx))
+	for _, call := range next.calls {
+		call.batch = next
+	}
+	q.waiting = slices.Delete(q.waiting, 0, n)
+	q.batched += n
+	return next
+}
+
+// sendBatch sends a batch and sets the result of each call.
+func (c *Client) sendBatch(e *endpoint, b *batch, token string) {
+	defer b.cancel(nil)
+	// The node must respond in time for the most urgent call.
+	ctx, timeout, size := b.ctx, c.attemptTimeout, 0
+	for i, call := range b.calls {
+		timeout = min(timeout, max(c.serverTimeout(call.ctx), minBatchTimeout/2))
+		size += call.request.size()
+		if trace := httptrace.ContextClientTrace(call.ctx); trace != nil && i > 0 {
+			ctx = httptrace.WithClientTrace(ctx, new(*trace))
+		}
+	}
+	body := append(make([]byte, 0, size), `{"calls":[`...)
+	for i, call := range b.calls {
+		if i > 0 {
+			body = append(body, ',')
+		}
+		body = appendCall(body, call.request)
+	}
+	r := &request{effect: once, method: http.MethodPost, path: batchPath, body: append(body, "]}"...)}
+	res := c.roundTrip(ctx, &attempt{endpoint: e}, r, token, timeout)
+
+	var parts wire.TogetherAnswers
+	fallback := false
+	switch {
+	case res.err != nil:
+	case res.status == http.StatusOK:
+		parts.Answers = make([]wire.TogetherAnswer, 0, len(b.calls))
+		if _, err := json.Parse(res.body, &parts, json.DontCopyRawMessage); err != nil || len(parts.Answers) != len(b.calls) {
+			res.err = fmt.Errorf("the response to a batch of %d calls is malformed: %q", len(b.calls), excerpt(res.body))
+		}
+	case res.status == http.StatusUnauthorized, res.status == http.StatusTooManyRequests, res.status == http.StatusRequestTimeout:
+		// These apply to each call.
+	case res.status/100 == 4:
+		// Older nodes and proxies that filter by path reject batches in many ways.
+		// A node's own 403 is about this token only.
+		fallback = true
+		if res.status != http.StatusForbidden || res.cluster == "" {
+			e.batcher.mu.Lock()
+			e.batcher.disabledUntil = time.Now().Add(batchRetryInterval)
+			e.batcher.mu.Unlock()
+		}
+	}
+	for i, call := range b.calls {
+		call.result, call.fallback = res, fallback
+		if res.err == nil && res.status == http.StatusOK {
+			part := &parts.Answers[i]
+			call.result.status, call.result.body = part.Status, part.Body
+			if part.RetryAfter > 0 {
+				call.result.retryAfter = strconv.FormatUint(part.RetryAfter, 10)
+			}
+		}
+	}
+}
+
+// size estimates the number of bytes that r adds to a batch.
+func (r *request) size() int { return len(r.path) + len(r.rawQuery) + len(r.body) + callOverheadBytes }
+
+// appendCall appends r as the JSON of a wire.TogetherCall. No string needs
+// escaping: the target is URL-encoded and the request ID is a UUID.
+func appendCall(b []byte, r *request) []byte {
+	b = append(append(b, `{"method":"`...), r.method...)
+	b = append(append(b, `","path":"`...), r.path...)
+	if r.rawQuery != "" {
+		b = append(append(b, '?'), r.rawQuery...)
+	}
+	if r.requestID != "" {
+		b = append(append(b, `","request_id":"`...), r.requestID...)
+	}
+	if r.distinctNames {
+		b = append(append(b, `","names":"`...), wire.NamesDistinct...)
+	}
+	b = append(b, '"')
+	if r.body != nil {
+		b = append(append(b, `,"body":`...), r.body...)
+	}
+	return append(b, '}')
+}

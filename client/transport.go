@@ -1,0 +1,360 @@
+package client
+
+import (
+	"bytes"
+	"context"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"io"
+	"math/rand/v2"
+	"net"
+	"net/http"
+	"net/http/httptrace"
+	"strconv"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/treenode/treenode/transport/wire"
+)
+
+const (
+	dialTimeout         = 3 * time.Second
+	tlsHandshakeTimeout = 5 * time.Second
+	idleConnTimeout     = 90 * time.Second
+	// maxIdleConnsPerHost lets 256 concurrent callers keep their connections.
+	maxIdleConnsPerHost = 256
+	// http2PingInterval is how long an HTTP/2 connection may be silent before it is probed.
+	http2PingInterval = 30 * time.Second
+
+	maxResponseBytes = 64 << 20
+	// initialBodyBytes is the first buffer size for a body of unknown length.
+	initialBodyBytes = 4 << 10
+)
+
+var (
+	errAttemptTimeout   = errors.New("the endpoint took too long to respond")
+	errResponseTooLarge = fmt.Errorf("the response is larger than %d bytes", maxResponseBytes)
+	errWrongResponse    = errors.New("the peer sent the response to another request")
+	errReplay           = errors.New("the HTTP/2 stream was reset")
+)
+
+// These types mark errors that are not the network's.
+type (
+	tokenError   struct{ error } // no token may or can be sent
+	requestError struct{ error } // the HTTP request could not be built
+	streamError  struct{ error } // request.stream failed
+)
+
+// result is the outcome of one HTTP request, or of one call in a batch.
+type result struct {
+	status int // 0 if no response header arrived
+	body   []byte
+
+	// From the response header.
+	index           uint64
+	leader, cluster string
+	retryAfter      string
+	location        string // the target of a redirect
+
+	// err is set if there is no complete response.
+	err error
+	// maybeSent is false only if the request certainly did not reach the peer.
+	maybeSent bool
+	// replayed is true if net/http sent the request again by itself. The response
+	// then says nothing about the first copy.
+	replayed bool
+}
+
+// roundTrip sends one HTTP request and reads the response. It asks the node to
+// respond within serverTimeout.
+func (c *Client) roundTrip(ctx context.Context, a *attempt, r *request, token string, serverTimeout time.Duration) (res result) {
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	timer := time.AfterFunc(c.attemptTimeout, func() { cancel(errAttemptTimeout) })
+	defer timer.Stop()
+
+	tracker := &connTracker{traced: c.customHTTP == nil}
+	if r.effect == varies {
+		tracker.abort = cancel
+	}
+	req, err := c.newHTTPRequest(tracker.attach(ctx), a.endpoint, r, token, serverTimeout)
+	if err != nil {
+		return result{err: requestError{err}}
+	}
+	pool := a.endpoint.pool
+	httpClient := pool.client.Load()
+	req.Close = pool.retireNext.Swap(false)
+	start, responses := time.Now(), pool.responses.Load()
+	resp, err := httpClient.Do(req)
+	conn, conns, traced := tracker.state()
+	if err != nil {
+		if cause := context.Cause(ctx); cause != nil {
+			err = cause
+			// An attempt that loses to a hedged one is canceled. That counts as a
+			// timeout unless other responses show that the endpoint is merely slow.
+			timedOut := errors.Is(cause, errAttemptTimeout) || errors.Is(cause, context.DeadlineExceeded) ||
+				!r.waits && time.Since(start) >= c.hedgeDelay() && pool.responses.Load() == responses
+			if timedOut && conns > 0 {
+				c.dropConnections(pool, httpClient)
+			}
+		}
+		return result{err: err, maybeSent: conns > 0 || !traced}
+	}
+	defer resp.Body.Close() //nolint:errcheck // the body has been read or is not needed
+
+	if isForAnotherRequest(req, resp) {
+		if conn != nil {
+			_ = conn.Close() // every later response on it would be off by one
+		}
+		return result{err: errWrongResponse, maybeSent: true}
+	}
+	a.responding.Store(true)
+	pool.responses.Add(1)
+	res = parseHeader(resp)
+	res.maybeSent, res.replayed = true, conns > 1
+
+	// The timeout limits each pause in the body, not the whole transfer.
+	idleTimeout := max(c.attemptTimeout, r.streamIdleTimeout)
+	timer.Reset(idleTimeout)
+	body := &progressReader{resp.Body, timer, idleTimeout}
+	if r.stream == nil || res.status/100 != 2 {
+		res.body, res.err = readBody(body, resp.ContentLength)
+	} else if c.acceptCluster(r, &res) == "" {
+		if err := r.stream(body); err != nil {
+			res.err = streamError{causeOr(ctx, err)}
+		}
+		return res
+	}
+	if res.err != nil {
+		res.err = causeOr(ctx, res.err)
+	}
+	return res
+}
+
+// causeOr returns why ctx ended, or err if it has not.
+func causeOr(ctx context.Context, err error) error {
+	if cause := context.Cause(ctx); cause != nil {
+		return cause
+	}
+	return err
+}
+
+// serverTimeout returns the time in which a node should respond. It reserves a
+// tenth of the remaining time for the network.
+func (c *Client) serverTimeout(ctx context.Context) time.Duration {
+	d := c.attemptTimeout
+	if deadline, ok := ctx.Deadline(); ok {
+		d = min(d, time.Until(deadline))
+	}
+	return d - d/10
+}
+
+func (c *Client) newHTTPRequest(ctx context.Context, e *endpoint, r *request, token string, serverTimeout time.Duration) (*http.Request, error) {
+	var body io.Reader
+	if r.body != nil {
+		body = bytes.NewReader(r.body)
+	}
+	req, err := http.NewRequestWithContext(ctx, r.method, e.url+r.path, body)
+	if err != nil {
+		return nil, err
+	}
+	req.URL.RawQuery = r.rawQuery
+	h := req.Header
+	h.Set("Accept", "application/json")
+	h.Set(wire.HeaderEcho, strconv.FormatUint(rand.Uint64(), 36)) //nolint:gosec // unique, not secret
+	if c.userAgent != "" {
+		h.Set("User-Agent", c.userAgent)
+	}
+	if r.body != nil {
+		h.Set("Content-Type", "application/json")
+	}
+	if id := c.stays.Load(); id != nil && !r.anyCluster {
+		h.Set(wire.HeaderCluster, *id)
+	}
+	if r.requestID != "" {
+		h.Set(wire.HeaderRequestID, r.requestID)
+	}
+	if r.distinctNames {
+		h.Set(wire.HeaderNames, wire.NamesDistinct)
+	}
+	if ms := serverTimeout.Milliseconds(); ms > 0 && r.stream == nil {
+		h.Set(wire.HeaderTimeout, strconv.FormatInt(ms, 10))
+	}
+	if token != "" {
+		h.Set(headerToken, token)
+	}
+	return req, nil
+}
+
+// isForAnotherRequest reports whether resp carries the ID of a request other than
+// req. HTTP/1.1 matches responses by order, and net/http notices an extra response
+// only if it arrives while the connection is idle. Older nodes do not return
+// HeaderEcho, but they do return the request ID of a write.
+func isForAnotherRequest(req *http.Request, resp *http.Response) bool {
+	if echo := resp.Header.Get(wire.HeaderEcho); echo != "" {
+		return echo != req.Header.Get(wire.HeaderEcho)
+	}
+	got, want := resp.Header.Get(wire.HeaderRequestID), req.Header.Get(wire.HeaderRequestID)
+	return got != "" && got != want && (want != "" || req.Method == http.MethodGet)
+}
+
+func parseHeader(resp *http.Response) result {
+	h := resp.Header
+	res := result{
+		status: resp.StatusCode, leader: h.Get(wire.HeaderLeader), cluster: h.Get(wire.HeaderCluster),
+		retryAfter: h.Get("Retry-After"),
+	}
+	if index := h.Get(wire.HeaderIndex); index != "" {
+		res.index, _ = strconv.ParseUint(index, 10, 64) // a malformed index counts as none
+	}
+	if res.status/100 == 3 {
+		if target, err := resp.Location(); err == nil {
+			res.location = target.Redacted()
+		}
+	} else if resp.Request != nil && resp.Request.Response != nil { // a custom client followed a redirect
+		res.location = resp.Request.URL.Redacted()
+	}
+	return res
+}
+
+// readBody reads a body of the given length, which is negative if unknown. A page
+// of a list can have megabytes, so the buffer is allocated once if possible.
+func readBody(body io.Reader, length int64) ([]byte, error) {
+	if length > maxResponseBytes {
+		return nil, errResponseTooLarge
+	}
+	if length < 0 {
+		length = initialBodyBytes
+	}
+	buf := bytes.NewBuffer(make([]byte, 0, length+bytes.MinRead))
+	if _, err := buf.ReadFrom(io.LimitReader(body, maxResponseBytes+1)); err != nil {
+		return nil, err
+	}
+	if buf.Len() > maxResponseBytes {
+		return nil, errResponseTooLarge
+	}
+	return buf.Bytes(), nil
+}
+
+// progressReader restarts a timer whenever data arrives.
+type progressReader struct {
+	r       io.Reader
+	timer   *time.Timer
+	timeout time.Duration
+}
+
+func (p *progressReader) Read(b []byte) (int, error) {
+	n, err := p.r.Read(b)
+	if n > 0 && err == nil {
+		p.timer.Reset(p.timeout)
+	}
+	return n, err
+}
+
+// connTracker records the connections that net/http uses for a request.
+//
+// A request was certainly not sent only if the transport reports its connections
+// and never obtained one. Hooks for writes cannot prove more: with HTTP/2 they may
+// run after Do has returned.
+type connTracker struct {
+	// abort, if set, cancels a request that HTTP/2 is about to replay. HTTP/1.1
+	// replays a write only if none of it was sent, but HTTP/2 also does so after a
+	// protocol error, when the peer may have executed it.
+	abort context.CancelCauseFunc
+
+	mu     sync.Mutex
+	traced bool     // the transport is known to call httptrace hooks
+	conns  int      // more than one if the request was replayed
+	conn   net.Conn // the latest
+}
+
+func (t *connTracker) attach(ctx context.Context) context.Context {
+	return httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{GetConn: t.getConn, GotConn: t.gotConn})
+}
+
+func (t *connTracker) getConn(string) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.traced = true
+	if conn, ok := t.conn.(*tls.Conn); ok && t.abort != nil && conn.ConnectionState().NegotiatedProtocol == "h2" {
+		t.abort(errReplay)
+	}
+}
+
+func (t *connTracker) gotConn(info httptrace.GotConnInfo) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.conns++
+	t.conn = info.Conn
+}
+
+func (t *connTracker) state() (conn net.Conn, conns int, traced bool) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.conn, t.conns, t.traced
+}
+
+// connPool holds the connections to one endpoint.
+type connPool struct {
+	client    atomic.Pointer[http.Client]
+	responses atomic.Uint64 // received so far
+	// retireNext makes the next request the last one on its connection.
+	retireNext atomic.Bool
+}
+
+func (c *Client) newConnPool() *connPool {
+	p := &connPool{}
+	p.client.Store(c.newHTTPClient())
+	return p
+}
+
+// dropConnections makes later requests dial again after a request on used timed
+// out. A balancer or firewall may have dropped all idle connections silently, and
+// each would otherwise cost one timeout. Requests in flight are not disturbed.
+func (c *Client) dropConnections(p *connPool, used *http.Client) {
+	// An HTTP/2 connection with open streams is not idle, so closing idle
+	// connections is not enough.
+	if c.customHTTP != nil {
+		p.retireNext.Store(true)
+	} else {
+		p.client.CompareAndSwap(used, c.newHTTPClient())
+	}
+	used.CloseIdleConnections()
+}
+
+// newHTTPClient returns the caller's HTTP client, or else a new one.
+func (c *Client) newHTTPClient() *http.Client {
+	if c.customHTTP != nil {
+		return c.customHTTP
+	}
+	dialer := &net.Dialer{Timeout: dialTimeout}
+	transport := &http.Transport{
+		Proxy:       http.ProxyFromEnvironment, // never applies to loopback
+		DialContext: dialer.DialContext,
+		DialTLSContext: func(ctx context.Context, network, addr string) (conn net.Conn, err error) {
+			config := c.tls
+			if c.tlsSource != nil {
+				if config, err = c.tlsSource(); err != nil {
+					return nil, err
+				}
+			}
+			ctx, cancel := context.WithTimeout(ctx, dialTimeout+tlsHandshakeTimeout)
+			defer cancel()
+			return (&tls.Dialer{NetDialer: dialer, Config: config}).DialContext(ctx, network, addr)
+		},
+		TLSClientConfig:     c.tls.Clone(), // for connections through a proxy; net/http modifies it
+		TLSHandshakeTimeout: tlsHandshakeTimeout,
+		// DialTLSContext offers HTTP/2 only if the TLS configuration lists "h2".
+		ForceAttemptHTTP2:   true,
+		HTTP2:               &http.HTTP2Config{SendPingTimeout: http2PingInterval},
+		DisableCompression:  true,
+		MaxIdleConnsPerHost: maxIdleConnsPerHost,
+		IdleConnTimeout:     idleConnTimeout,
+	}
+	return &http.Client{Transport: transport, CheckRedirect: noRedirects}
+}
+
+// noRedirects returns a redirect as the response. No route of the API redirects.
+func noRedirects(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
