@@ -1,0 +1,64 @@
+package cluster_test
+
+import (
+	"context"
+	"errors"
+	"testing"
+	"time"
+
+	"github.com/treenode/treenode/cluster"
+	"github.com/treenode/treenode/fsm/tree"
+)
+
+// timedHold claims a processor for a new consumer, for so long.
+func timedHold(t *testing.T, n *testNode, d time.Duration) tree.UUID {
+	t.Helper()
+	q := anywhere(t, 1, 1)
+	q.Choice.For = d.Microseconds()
+	if r := n.choose(q); r.Refused != nil {
+		t.Fatal(r.Refused)
+	}
+	return q.Choice.Consumers[0].Consumer
+}
+
+func awaitEnd(t *testing.T, n *testNode, consumer tree.UUID) {
+	t.Helper()
+	await(t, "the claim ends", func(context.Context) error {
+		if _, there := n.read(cluster.Linearizable, 0).Tree.FindConsumer(consumer); there {
+			return errors.New("it is still there")
+		}
+		return nil
+	})
+}
+
+// A leader that has just begun ends claims too.
+func TestTimedHoldEndsUnderNewLeader(t *testing.T) {
+	t.Parallel()
+	nodes := start(t, 3, nil)
+	farm(t, nodes[0], 1, 1)
+	consumer := timedHold(t, nodes[0], 2*time.Second)
+	handOver(leaderOf(t, nodes), "")
+	awaitEnd(t, nodes[0], consumer)
+}
+
+// A cluster whose only node was down measures the outage by its log.
+func TestTimedHoldGetsGraceAfterRestart(t *testing.T) {
+	t.Parallel()
+	const lasts, outage = 15 * time.Second, 12 * time.Second
+	n := start(t, 1, nil)[0]
+	farm(t, n, 1, 1)
+	consumer := timedHold(t, n, lasts)
+	made := n.read(cluster.Linearizable, 0).LogTime()
+	if err := n.Close(); err != nil {
+		t.Fatal(err)
+	}
+	time.Sleep(outage)
+	n.open()
+	n.awaitReady()
+	view := n.read(cluster.Linearizable, 0)
+	hold, there := view.Tree.HoldOf(consumer)
+	back := view.LogTime() // not before the outage's end
+	if until := view.GraceUntil(hold); !there || until == 0 || until-back > back-made {
+		t.Errorf("made at %d, back at %d: the hold %+v has extra time until %d", made, back, hold, until)
+	}
+}
