@@ -1,6 +1,7 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -88,7 +89,7 @@ func (h *Held) adopt(s claimState) {
 	if hold.Until == nil || h.endUnsaved {
 		return
 	}
-	if end := max(1, h.c.keeper.now()+hold.Until.Sub(s.now)); h.end == 0 || (end-h.end).Abs() > endTolerance {
+	if end := max(1, h.c.keeper.now()+cmp.Or(hold.GraceUntil, hold.Until).Sub(s.now)); h.end == 0 || (end-h.end).Abs() > endTolerance {
 		h.end = end
 	}
 	// An end that was set without a lease replaced the lease. Put the lease back, so that the

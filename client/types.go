@@ -287,6 +287,7 @@ type NameConsumer = wire.NameConsumer
 //	Below         string
 //	InOne         string
 //	Prefer        string
+//	Avoid         []string
 //	Project       string
 //	Limit         int64
 //	After         *Txn

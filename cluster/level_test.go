@@ -109,7 +109,7 @@ func TestLevelComesWithASnapshot(t *testing.T) {
 		t.Fatal(err)
 	}
 	n.open()
-	if l := n.LevelReached(); l != n.read(cluster.Stale, 0).Level() || l < fsm.LevelCordons {
+	if l := n.LevelReached(); l != fsm.Level {
 		t.Errorf("after a start from a snapshot level %d is reached", l)
 	}
 }

@@ -24,7 +24,7 @@ const (
 	LevelRules = 6
 	// LevelCordons adds the third rules, and the operations about cordons and about claims that end.
 	LevelCordons = 7
-	// LevelOwnHolds adds the precondition tree.OwnHolds.
+	// LevelOwnHolds adds the fourth rules, and the precondition tree.OwnHolds.
 	LevelOwnHolds = 8
 	// Level is the level of this program.
 	Level = LevelOwnHolds
@@ -46,7 +46,7 @@ var levels = [...]struct {
 	LevelGenerations: {KindLevel, 20, tree.ProviderParent, tree.RulesFirst},
 	LevelRules:       {KindGiveUp, 22, tree.ProviderParent, tree.RulesSecond},
 	LevelCordons:     {KindGiveUp, 28, tree.BeyondLimits, tree.RulesThird},
-	LevelOwnHolds:    {KindGiveUp, 28, tree.OwnHolds, tree.RulesThird},
+	LevelOwnHolds:    {KindGiveUp, 28, tree.OwnHolds, tree.RulesFourth},
 }
 
 // LevelOf returns the level that reading a log entry takes, for a kind that

@@ -111,7 +111,7 @@ func TestMarksChangeNothing(t *testing.T) {
 
 // From a note of its level on, and through snapshots, the state goes by new rules.
 func TestSwitchOfRules(t *testing.T) {
-	for level, rules := range map[int]tree.Rules{LevelRules: tree.RulesSecond, LevelCordons: tree.RulesThird} {
+	for level, rules := range map[int]tree.Rules{LevelRules: tree.RulesSecond, LevelCordons: tree.RulesThird, LevelOwnHolds: tree.RulesFourth} {
 		j := newJournal(t, nil)
 		j.do(tree.CreateTrait{Trait: "CUSTOM_BEFORE"})
 		before := j.m.View()

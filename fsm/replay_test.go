@@ -62,7 +62,7 @@ func withoutIndex(results []Result) []string {
 // snapshots at random points, in other batches. Digests and answers must be
 // the same.
 func TestReplay(t *testing.T) {
-	for name, level := range map[string]int{"first rules": LevelGenerations, "second rules": LevelRules, "third rules": LevelCordons} {
+	for name, level := range map[string]int{"first rules": LevelGenerations, "second rules": LevelRules, "third rules": LevelCordons, "fourth rules": LevelOwnHolds} {
 		t.Run(name, func(t *testing.T) { testReplay(t, level) })
 	}
 }

@@ -181,7 +181,7 @@ func (g *Gate) raise(level int, entry func(tree.Time) []byte, done chan<- struct
 }
 
 // targets are the levels that a leader brings into the log by itself, the best first. The
-// second is that of the newest rules: a cluster goes by them even while a member reads no more.
+// second has the third rules: a cluster uses them even while a member reads nothing newer.
 var targets = [...]int{fsm.Level, fsm.LevelCordons}
 
 // KeepNewest brings a note of this program's level into the log as soon as every

@@ -117,7 +117,7 @@ func (n *Node) led() error {
 }
 
 // Propose applies a command.
-func (n *Node) Propose(_ context.Context, c fsm.Command) (fsm.Result, error) {
+func (n *Node) Propose(ctx context.Context, c fsm.Command) (fsm.Result, error) {
 	n.mu.Lock()
 	before := n.before
 	n.before = nil
@@ -130,7 +130,11 @@ func (n *Node) Propose(_ context.Context, c fsm.Command) (fsm.Result, error) {
 	if err := n.led(); err != nil {
 		return fsm.Result{}, err
 	}
-	return n.apply(c, func([]byte) []byte { return nil })
+	var origin *fsm.Origin
+	if o, ok := cluster.OriginOf(ctx); ok {
+		origin = new(o.Logged())
+	}
+	return n.apply(c, origin, func([]byte) []byte { return nil })
 }
 
 // Choose answers a question.
@@ -148,7 +152,7 @@ func (n *Node) Choose(_ context.Context, q cluster.Question) (fsm.Result, error)
 	if chosen.Answer != nil {
 		return *chosen.Answer, nil
 	}
-	return n.apply(chosen.Command, func(encoded []byte) []byte { return q.Note(&chosen, encoded) })
+	return n.apply(chosen.Command, nil, func(encoded []byte) []byte { return q.Note(&chosen, encoded) })
 }
 
 // Renew tells which claims are gone. No silence ends the others: EndHolds does.
@@ -199,7 +203,7 @@ func (n *Node) EndHolds() error {
 	if err != nil {
 		return err
 	}
-	_, err = n.apply(fsm.Command{RequestID: id, Txn: txn}, func([]byte) []byte { return nil })
+	_, err = n.apply(fsm.Command{RequestID: id, Txn: txn}, nil, func([]byte) []byte { return nil })
 	return err
 }
 
@@ -227,7 +231,7 @@ const (
 )
 
 // apply needs the lock. A command's note goes into the same entry.
-func (n *Node) apply(c fsm.Command, note func([]byte) []byte) (fsm.Result, error) {
+func (n *Node) apply(c fsm.Command, origin *fsm.Origin, note func([]byte) []byte) (fsm.Result, error) {
 	command, err := c.Encode()
 	if err != nil {
 		return fsm.Result{}, &cluster.Error{Code: cluster.CodeInvalid, Message: err.Error()}
@@ -241,6 +245,9 @@ func (n *Node) apply(c fsm.Command, note func([]byte) []byte) (fsm.Result, error
 	}
 	n.index++
 	entry := fsm.EncodeBatch(n.now(c), commands)
+	if origin != nil {
+		entry = fsm.EncodeOrigins(n.now(c), commands, slices.Repeat([]*fsm.Origin{origin}, len(commands)))
+	}
 	results, err := n.machine.Apply(n.index, entry)
 	if err != nil {
 		return fsm.Result{}, &cluster.Error{Code: cluster.CodeHalted, Message: "halted", Err: err}

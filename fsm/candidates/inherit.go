@@ -70,9 +70,13 @@ type serviceFilter struct {
 	tree.Service
 	// cordonsOnly is set where the request itself says what it thinks of Nova's trait.
 	cordonsOnly bool
+	avoid       []tree.UUID // Request.Avoid
 }
 
 func (f *serviceFilter) Check(p tree.Provider) bool {
+	if len(f.avoid) > 0 && slices.Contains(f.avoid, p.UUID()) {
+		return false
+	}
 	if f.cordonsOnly {
 		return p.Cordon() == nil
 	}
@@ -83,9 +87,9 @@ func (f *serviceFilter) Rejects() (Stage, string) { return StageService, "" }
 
 // serving leaves out what is out of service; nil if nothing is.
 func (p *plan) serving() filter {
-	if v := p.state.Service(); p.service == nil && !v.Full() {
-		f := &serviceFilter{v, p.request.names(tree.DisabledTrait)}
-		if !f.cordonsOnly || p.state.NumCordons() > 0 {
+	if v := p.state.Service(); p.service == nil && (!v.Full() || len(p.request.Avoid) > 0) {
+		f := &serviceFilter{v, p.request.names(tree.DisabledTrait), p.request.Avoid}
+		if !f.cordonsOnly || p.state.NumCordons() > 0 || len(f.avoid) > 0 {
 			p.service = &inherited{f, true}
 		}
 	}

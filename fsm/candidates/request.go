@@ -31,6 +31,8 @@ type Request struct {
 	// below it, as if it were a whole tree. Of several above each other the topmost counts.
 	// With Rules for machines it may be Machine, which is the same as empty, or Tree.
 	InOne string `json:",omitzero"`
+	// Avoid lists providers that count as out of service for this request, under all Rules.
+	Avoid []tree.UUID `json:",omitzero"`
 	// Rules say which providers serve the request together.
 	Rules Rules `json:",omitzero"`
 	// Nested lets a candidate use several providers of one tree.

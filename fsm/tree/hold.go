@@ -9,7 +9,9 @@ import (
 // Claims without one are for whoever releases them. The state only says which it is:
 // whether a holder is silent is for the leader to know, who ends holds by EndHolds.
 type Hold struct {
-	// Until is when a timed hold ends, by the time of the log; zero for a leased one.
+	// Until is when the hold ends, by the time of the log; zero if no time is set. If the hold
+	// also has a lease, Until tells the holder when to stop, and only the lease ends the claim:
+	// the holder keeps its resources while it shuts down.
 	Until Time
 	// Lease is for how many seconds the holder of a leased hold may be silent; zero for a
 	// timed one.
@@ -35,7 +37,8 @@ const (
 // so: whoever made it relies on it.
 type SetHold struct {
 	Consumer UUID
-	// For is in microseconds and Lease in seconds: one of them, or none for no end.
+	// For is in microseconds and Lease in seconds: one of them, or none for no end. From
+	// RulesFourth on, both may be set.
 	For   int64
 	Lease uint32
 }
@@ -49,6 +52,8 @@ func (o SetHold) targets(visit visitor) { visit.consumer(o.Consumer) }
 
 func (o SetHold) summary() string {
 	switch {
+	case o.Lease != 0 && o.For != 0:
+		return fmt.Sprintf("%s for %d s, or until silent for %d s", o.Consumer, o.For/second, o.Lease)
 	case o.Lease != 0:
 		return fmt.Sprintf("%s, until silent for %d s", o.Consumer, o.Lease)
 	case o.For != 0:
@@ -57,11 +62,11 @@ func (o SetHold) summary() string {
 	return o.Consumer.String() + " without end"
 }
 
-func (o SetHold) check() *Error {
+func (o SetHold) check(rules Rules) *Error {
 	switch {
 	case o.Consumer.IsZero():
 		return invalid("consumer", "a UUID other than zero is needed")
-	case o.For != 0 && o.Lease != 0:
+	case o.For != 0 && o.Lease != 0 && rules < RulesFourth:
 		return invalid("lease_seconds", "a claim ends at a time, or with its holder: not both")
 	case o.For < 0 || o.For > holdMax || o.For != 0 && o.For < second:
 		return invalid("for_seconds", "a claim may last from 1 second to 10 years")
@@ -72,7 +77,7 @@ func (o SetHold) check() *Error {
 }
 
 func (o SetHold) apply(d *draft) error {
-	if err := o.check(); err != nil {
+	if err := o.check(d.rules); err != nil {
 		return err
 	}
 	if _, there := d.consumer(o.Consumer); !there {
@@ -144,8 +149,8 @@ func (d *draft) renewFences(consumers []consumerPlan) error {
 	return nil
 }
 
-// EndHolds releases claims that are over: each whose hold is of that revision and, if its
-// end is a time, is past it by the time of the log. The others stay, and it is never
+// EndHolds releases claims that are over: each whose hold is of that revision and, if it
+// has no lease, is past its end by the time of the log. The others stay, and it is never
 // refused: what happened to them meanwhile was faster. Only leaders make it.
 type EndHolds struct {
 	Holds []EndedHold
@@ -179,7 +184,7 @@ func (o EndHolds) apply(d *draft) error {
 	over := make([]ConsumerClaim, 0, len(o.Holds))
 	for _, h := range o.Holds {
 		hold, known := d.holds.get(h.Consumer)
-		if !known || hold.Revision != h.Revision || hold.Until > d.at {
+		if !known || hold.Revision != h.Revision || hold.Lease == 0 && hold.Until > d.at {
 			continue
 		}
 		if err := d.dropHold(h.Consumer); err != nil { // given twice, it is not found again
@@ -239,7 +244,8 @@ func (s *State) checkHolds() error {
 		if _, there := s.consumers.Get(consumer); !there {
 			return fmt.Errorf("consumer %s, which is not there, has a hold", consumer)
 		}
-		if (h.Until == 0) == (h.Lease == 0) || h.Until < 0 || h.Lease > leaseMax || h.Fence == 0 || h.Fence > h.Revision || h.Revision > s.revision {
+		neither, both := h.Until == 0 && h.Lease == 0, h.Until != 0 && h.Lease != 0
+		if neither || both && s.rules < RulesFourth || h.Until < 0 || h.Lease > leaseMax || h.Fence == 0 || h.Fence > h.Revision || h.Revision > s.revision {
 			return fmt.Errorf("consumer %s has a hold that can't be: %+v", consumer, h)
 		}
 	}

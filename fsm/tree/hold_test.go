@@ -132,3 +132,12 @@ func TestTimesInWords(t *testing.T) {
 		}
 	}
 }
+
+// From the fourth rules on, a hold may have both a lease and a time. Its lease ends it.
+func TestHoldWithLeaseAndTime(t *testing.T) {
+	ops := []Op{take(absent, of("numa1", "VCPU", 2)), SetHold{num(absent), 60 * second, 30}}
+	equal(t, "code by the third rules", refused(t, sample(t).WithRules(RulesThird), ops...).Code, CodeInvalid)
+	s := grow(t, sample(t).WithRules(RulesFourth), ops...)
+	equal(t, "hold", holdOf(t, s, absent), Hold{Until: now + 60*second, Lease: 30, Fence: 2, Revision: 2})
+	equal(t, "holds after the lease", grow(t, s, EndHolds{[]EndedHold{{num(absent), 2}}}).NumHolds(), 0)
+}

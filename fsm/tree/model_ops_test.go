@@ -127,7 +127,7 @@ func (m *model) cordon(p *modelProvider, o CordonProvider) Code {
 
 func (m *model) setHold(o SetHold) Code {
 	lasts, leased := o.For != 0, o.Lease != 0
-	if o.Consumer.IsZero() || lasts && leased || lasts && (o.For < second || o.For > holdMax) || leased && (o.Lease < 5 || o.Lease > 600) {
+	if o.Consumer.IsZero() || lasts && leased && m.rules < RulesFourth || lasts && (o.For < second || o.For > holdMax) || leased && (o.Lease < 5 || o.Lease > 600) {
 		return CodeInvalid
 	}
 	if m.consumers[o.Consumer] == nil {
@@ -153,7 +153,7 @@ func (m *model) setHold(o SetHold) Code {
 
 func (m *model) endHolds(o EndHolds) Code {
 	for _, e := range o.Holds {
-		if h, ok := m.ends[e.Consumer]; ok && h.Revision == e.Revision && h.Until <= m.at {
+		if h, ok := m.ends[e.Consumer]; ok && h.Revision == e.Revision && (h.Lease != 0 || h.Until <= m.at) {
 			m.release([]UUID{e.Consumer})
 			delete(m.ends, e.Consumer)
 		}

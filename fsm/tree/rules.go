@@ -17,8 +17,10 @@ const (
 	// one that its UUID never had. They check the units of a reshape's claims against
 	// the inventories that it gives, also where use does not grow.
 	RulesThird Rules = 2
+	// RulesFourth let a hold have both a lease and an end time.
+	RulesFourth Rules = 3
 	// RulesNewest are the newest ones that this program knows.
-	RulesNewest = RulesThird
+	RulesNewest = RulesFourth
 )
 
 // Rules are those that operations on the state are executed by.

@@ -76,7 +76,7 @@ func (c *call) getHold() (answer, error) {
 	}
 	resp := wire.HoldAnswer{
 		State: stateOf(view), Hold: showHoldIn(view, held), Providers: []wire.Provider{}, Machines: map[string]string{},
-		OtherUser: c.ofOtherUser(held),
+		OtherUser: c.ofOtherUser(held), TokenExpires: c.out.identity.Expires,
 	}
 	show := showPresent(view.Tree.Service())
 	for _, a := range held.Allocations() {
@@ -172,7 +172,7 @@ func showHold(c tree.Consumer) wire.Hold {
 	return shown
 }
 
-// untilOf is when a hold ends; nil for one that ends with its holder.
+// untilOf is when a hold ends; nil if no time is set.
 func untilOf(h tree.Hold) *time.Time {
 	if h.Until == 0 {
 		return nil
@@ -182,7 +182,7 @@ func untilOf(h tree.Hold) *time.Time {
 }
 
 func convertHold(o wire.HoldConsumer) (tree.Op, *wire.Error) {
-	made, err := endOf(o.ForSeconds, o.LeaseSeconds)
+	made, err := holdEnd(o.ForSeconds, o.LeaseSeconds)
 	if err != nil {
 		return nil, err
 	}
@@ -190,11 +190,18 @@ func convertHold(o wire.HoldConsumer) (tree.Op, *wire.Error) {
 	return made, err
 }
 
-// endOf is the end of a claim in the state's units; with neither it has none.
+// endOf is holdEnd for a claim whose providers the store chooses. Such a claim can't have both a
+// lease and a time: it may wait in the queue, and a holder's time counts from when it starts.
 func endOf(forSeconds, leaseSeconds int64) (tree.SetHold, *wire.Error) {
-	switch {
-	case forSeconds != 0 && leaseSeconds != 0:
+	if forSeconds != 0 && leaseSeconds != 0 {
 		return tree.SetHold{}, reject(wire.CodeInvalid, "lease_seconds", "a claim ends at a time, or with its holder: not both")
+	}
+	return holdEnd(forSeconds, leaseSeconds)
+}
+
+// holdEnd converts the end of a claim to the state's units. With neither value, it has no end.
+func holdEnd(forSeconds, leaseSeconds int64) (tree.SetHold, *wire.Error) {
+	switch {
 	case forSeconds < 0 || forSeconds > wire.ForSecondsMax:
 		return tree.SetHold{}, reject(wire.CodeInvalid, "for_seconds", "%d; a claim may last from 1 second to 10 years", forSeconds)
 	case leaseSeconds < 0 || leaseSeconds != 0 && leaseSeconds < wire.LeaseSecondsMin || leaseSeconds > wire.LeaseSecondsMax:

@@ -41,6 +41,7 @@ func asPlacement(q wire.Question) (wire.Question, error) {
 		return q, err
 	}
 	asked.Query, asked.Below, asked.InOne, asked.Prefer, asked.After = q.Query, q.Below, q.InOne, q.Prefer, q.After
+	asked.Avoid = q.Avoid
 	if q.Limit != 0 {
 		asked.Limit = q.Limit
 	}
@@ -71,6 +72,9 @@ func requestOf(s *tree.State, q wire.Question) (*candidates.Request, error) {
 	if r.Below, err = providerUUID(s, "below", q.Below); err != nil {
 		return nil, err
 	}
+	if r.Avoid, err = avoidedProviders(s, q.Avoid); err != nil {
+		return nil, err
+	}
 	for i, g := range q.Groups {
 		group, err := groupOf(s, g)
 		if err != nil {
@@ -83,6 +87,28 @@ func requestOf(s *tree.State, q wire.Question) (*candidates.Request, error) {
 		r.Groups = append(r.Groups, group)
 	}
 	return r, nil
+}
+
+// maxAvoid limits the providers that one question avoids.
+const maxAvoid = 256
+
+// avoidedProviders looks up the providers that a question avoids.
+func avoidedProviders(s *tree.State, names []string) ([]tree.UUID, error) {
+	switch {
+	case len(names) > maxAvoid:
+		return nil, reject(wire.CodeTooLarge, "avoid", "%d providers; at most %d can be avoided", len(names), maxAvoid)
+	case len(names) > 0 && s.Rules() < tree.RulesFourth: // an older leader would reject the question
+		return nil, reject(wire.CodeInvalid, "avoid", "providers can be avoided once all members of the cluster are upgraded")
+	}
+	var ids []tree.UUID
+	for i, name := range names {
+		id, err := providerUUID(s, fmt.Sprintf("avoid[%d]", i), name)
+		if err != nil {
+			return nil, err
+		}
+		ids = append(ids, id)
+	}
+	return ids, nil
 }
 
 // rulesOf tells by which rules a question is answered, and where all of it has to be.

@@ -3,6 +3,7 @@ package auth
 import (
 	"slices"
 	"strings"
+	"time"
 )
 
 // Identity is who sends a request.
@@ -23,6 +24,8 @@ type Identity struct {
 	// Method says how the identity was proved, for logs: noauth2, keystone,
 	// token or certificate.
 	Method string
+	// Expires is when the caller's token expires; zero if it never does, or that is unknown.
+	Expires time.Time
 }
 
 // HasRole reports whether the identity has the role, in any case.

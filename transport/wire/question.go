@@ -30,6 +30,9 @@ type Question struct {
 	// Prefer is pack, for the machines first that have least left of the scarcest class, or
 	// spread, for those that have most. Of each comes the best candidate first, then the others.
 	Prefer string `json:"prefer,omitempty"`
+	// Avoid lists providers, by UUID or name, that count as out of service for this question,
+	// with everything below them: at most 256.
+	Avoid []string `json:"avoid,omitempty"`
 	// Project is whose claim it would be: its limits count. Of a FindClaim, that is the one
 	// beside the question.
 	Project string `json:"project,omitempty"`

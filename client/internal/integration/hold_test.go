@@ -13,7 +13,9 @@ import (
 	"time"
 
 	"github.com/treenode/treenode/client"
+	"github.com/treenode/treenode/client/clienttest"
 	"github.com/treenode/treenode/client/internal/testhook"
+	"github.com/treenode/treenode/fsm/tree"
 	"github.com/treenode/treenode/transport/wire"
 )
 
@@ -79,6 +81,8 @@ func holding(t *testing.T, test func(t *testing.T, r *renewing, c *client.Client
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
 		r := &renewing{fakeCluster: newMemoryCluster()}
+		// By default, the store's time would stand still until it reaches that of earlier tests.
+		r.nodes[0].Node.Clock = func(uint64) tree.Time { return tree.Time(time.Now().UnixMicro()) }
 		c := connect(t, r.endpoints(), client.WithHTTPClient(&http.Client{Transport: r.fakeCluster}))
 		began := time.Now()
 		testhook.SetBootClock(c, func() time.Duration {
@@ -434,5 +438,50 @@ func TestHoldSurvivesLosingItsLease(t *testing.T) {
 		if ok(t, h.Release(t.Context())); r.has(h.Chosen().Consumer) {
 			t.Error("the claim was not released")
 		}
+	})
+}
+
+func TestHoldEnd(t *testing.T) {
+	holding(t, func(t *testing.T, r *renewing, c *client.Client) {
+		plain := must(c.Hold(t.Context(), gpus(1), client.HoldOptions{}))(t)
+		persistent := must(c.Hold(t.Context(), gpus(1), client.HoldOptions{Persistent: true}))(t)
+		start := time.Now()
+		for _, h := range []*client.Held{plain, persistent} {
+			ok(t, h.SetEnd(t.Context(), time.Hour))
+		}
+		time.Sleep(time.Hour - time.Second) // after the last regular renewal
+		must(c.ExtendHold(t.Context(), persistent.Chosen().Consumer, wire.HoldRequest{ForSeconds: 3601, LeaseSeconds: 30}))(t)
+		<-plain.Lost()
+		if d := time.Since(start); d.Round(time.Second) != time.Hour {
+			t.Errorf("lost after %v", d)
+		}
+		<-persistent.Expired()
+		if d := time.Since(start); d.Round(time.Second) != 2*time.Hour {
+			t.Errorf("the extended hold expired after %v", d)
+		}
+		before := r.renewals()
+		if time.Sleep(time.Minute); isLost(persistent) || r.renewals() == before {
+			t.Errorf("not renewed after its end: %v", persistent.Err())
+		}
+		ok(t, persistent.Release(t.Context()))
+	})
+}
+
+// The cluster is restored from a backup that has the provider, but not the claim.
+func TestPersistentHoldFollowsRestore(t *testing.T) {
+	holding(t, func(t *testing.T, r *renewing, c *client.Client) {
+		reports := make(chan wire.Code, 100)
+		h := must(c.Hold(t.Context(), gpus(1), client.HoldOptions{Fenced: true, Persistent: true, Unconfirmed: func(err error) { reports <- client.CodeOf(err) }}))(t)
+		restored := clienttest.InMemory()
+		restored.Node.Cluster = "restored"
+		admin := connect(t, []string{restored.URL}, client.WithHTTPClient(&http.Client{Transport: restored}))
+		must(admin.Populate(t.Context(), wire.PopulateProvider{UUID: h.Chosen().Allocations[0].Provider, Name: "gpu", Inventories: map[string]wire.Inventory{"PGPU": {Total: 1}}}))(t)
+		r.nodes[0].Always(func(_ http.Handler, w http.ResponseWriter, q *http.Request) { restored.ServeHTTP(w, q) })
+		time.Sleep(15 * time.Second)
+		if len(reports) != 2 || <-reports != wire.CodeClusterMismatch || <-reports != "" || isLost(h) {
+			t.Fatalf("%d more reports; %v", len(reports), h.Err())
+		}
+		must(admin.Consumer(t.Context(), h.Chosen().Consumer))(t)
+		ok(t, h.Release(t.Context()))
 	})
 }

@@ -76,7 +76,7 @@ func decodeToken(body []byte) (*token, error) {
 	}
 	t := &token{expires: expires, identity: auth.Identity{
 		User: a.Token.User.id(), Project: a.Token.Project.id(),
-		Domain: a.Token.Domain.id(), System: a.Token.System["all"], Method: "keystone",
+		Domain: a.Token.Domain.id(), System: a.Token.System["all"], Method: "keystone", Expires: expires,
 	}}
 	t.identity = t.identity.With(auth.UserDomain, a.Token.User.domain()).With(auth.ProjectDomain, a.Token.Project.domain())
 	if is := a.Token.AdminProject; is != nil && !*is {

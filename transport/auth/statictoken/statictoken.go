@@ -156,7 +156,9 @@ func (a *Authenticator) Authenticate(r *http.Request) (auth.Identity, error) {
 	case err != nil:
 		return auth.Identity{}, err
 	}
-	return e.identity, nil
+	id := e.identity
+	id.Expires = e.expires
+	return id, nil
 }
 
 func (a *Authenticator) entryOf(r *http.Request) (*entry, error) {

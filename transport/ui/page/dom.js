@@ -89,8 +89,7 @@ export function ago(time) {
 
 // ends tells when a claim ends by itself; nothing for one that does not.
 export function ends({ until, lease_seconds: lease }) {
-  if (lease) return 'with its holder';
-  if (!until) return '';
+  if (!until) return lease ? 'with its holder' : '';
   const then = new Date(until);
   return h('time', { class: 'end', datetime: then.toISOString(), title: then.toLocaleString() }, left(then));
 }

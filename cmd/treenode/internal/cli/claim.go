@@ -11,6 +11,7 @@ import (
 	"github.com/google/uuid"
 	"github.com/spf13/cobra"
 
+	"github.com/treenode/treenode/cmd/treenode/internal/machine"
 	"github.com/treenode/treenode/cmd/treenode/internal/quantity"
 	"github.com/treenode/treenode/transport/wire"
 )
@@ -47,7 +48,8 @@ func claimNew() *cobra.Command {
 		Use:   "new [PROVIDER:CLASS=AMOUNT[,CLASS=AMOUNT]...]",
 		Short: "Claim resources for a new consumer, or for many wherever there is room",
 		Long: "Claim resources for a new consumer, and print its new UUID. With --name, you can also use that name while\n" +
-			"the consumer holds something. With --for, the claim ends by itself; \"treenode claim extend\" changes when.\n\n" +
+			"the consumer holds something. With --for, the claim ends by itself; \"treenode claim extend\" changes when.\n" +
+			"To run a command on the claim's GPUs, use \"treenode run --claim\" on their machine.\n\n" +
 			claimSyntax + "\n\n" +
 			"With --find, treenode chooses the places, for all --count consumers or for none. The flags are those of\n" +
 			"\"treenode find\". If there is no room, the command explains why, as \"treenode why\" does. With --wait, it\n" +
@@ -154,6 +156,12 @@ func (s *session) claim(ctx context.Context, claim wire.ConsumerClaim, name stri
 	s.quiet()
 	if err := printNames(s.cmd.OutOrStdout(), []string{"consumer " + claim.UUID}); err != nil {
 		return err
+	}
+	hasGPU := slices.ContainsFunc(claim.Allocations, func(a wire.Allocation) bool { return machine.HasGPU(a.Resources) })
+	if hasGPU && s.cmd.Name() == "new" && !result.DryRun {
+		if err := s.printRunHints(ctx, s.cmd.OutOrStdout(), []string{claim.UUID}); err != nil {
+			return err
+		}
 	}
 	return s.done(result, nil)
 }

@@ -108,6 +108,15 @@ func (s *session) claimFound(ctx context.Context, q *findClaimFlags, of wire.Con
 	if err := printChosen(s.cmd.OutOrStdout(), result.Chosen); err != nil {
 		return err
 	}
+	var withGPUs []string
+	for _, c := range result.Chosen {
+		if len(gpusOf(c.Allocations)) > 0 {
+			withGPUs = append(withGPUs, c.Consumer)
+		}
+	}
+	if err := s.printRunHints(ctx, s.cmd.OutOrStdout(), withGPUs); err != nil {
+		return err
+	}
 	result.Changes, result.MoreChanges = nil, 0 // the table says the same
 	return s.done(result, nil)
 }

@@ -3,7 +3,6 @@ package cli
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"io"
 	"slices"
@@ -59,7 +58,8 @@ func newDrain() *cobra.Command {
 			"their programs: stop them, or wait until they end. Ctrl-C ends the waiting, and the provider stays\n" +
 			"cordoned.\n\n" +
 			"If programs ended without releasing their claims, add --release: the command asks you, waits for --wait,\n" +
-			"and releases what is left. Claims made after the question stay.",
+			"and releases what is left. Claims made after the question stay. That stops jobs under \"treenode run\":\n" +
+			"the command then waits until they have stopped or their leases have run out.",
 		Example: "  treenode drain host-1 --reason upgrade\n  treenode drain rack-1 --wait 1h\n" +
 			"  treenode drain gpu-0 --release --wait 10m",
 		Args:              cobra.ExactArgs(1),
@@ -162,14 +162,22 @@ func (d *drain) empty(ctx context.Context, first []wire.Consumer, done *drained)
 		return err
 	}
 	if d.release {
+		var stopping []stoppingHolder
 		for _, c := range left {
 			if !slices.ContainsFunc(first, func(f wire.Consumer) bool { return f.UUID == c.UUID }) {
 				continue // nobody was asked about it
 			}
-			if err := d.releaseOf(ctx, c.UUID); err != nil {
+			before, hasRest, err := d.releaseOf(ctx, c.UUID)
+			if err != nil {
 				return err
 			}
+			if h, ok := newStoppingHolder(before, hasRest); ok {
+				stopping = append(stopping, h)
+			}
 			done.Released = append(done.Released, c.UUID)
+		}
+		if err := d.awaitStopped(ctx, stopping); err != nil {
+			return err
 		}
 		if left, err = d.holders(ctx); err != nil || len(left) == 0 {
 			return err
@@ -238,30 +246,29 @@ func stillHold(left []wire.Consumer) string {
 }
 
 // releaseOf takes away what a consumer holds of the provider and below it, and leaves what it
-// holds elsewhere. It begins anew if the consumer changes meanwhile.
-func (d *drain) releaseOf(ctx context.Context, uuid string) error {
+// holds elsewhere. It returns the consumer as it was, and whether anything is left. It retries if
+// the consumer changes meanwhile.
+func (d *drain) releaseOf(ctx context.Context, uuid string) (before wire.Consumer, hasRest bool, _ error) {
 	for {
 		below, err := d.s.Subtree(ctx, d.id)
 		if err != nil {
-			return err
+			return before, false, err
 		}
 		c, err := d.s.Consumer(ctx, uuid)
-		if refused, ok := errors.AsType[*client.Error](err); ok && refused.Code == wire.CodeConsumerNotFound {
-			return nil
+		if client.CodeOf(err) == wire.CodeConsumerNotFound {
+			return before, false, nil
+		} else if err != nil {
+			return before, false, err
 		}
-		if err != nil {
-			return err
-		}
-		keep := slices.DeleteFunc(c.Allocations, func(a wire.Allocation) bool {
+		keep := slices.DeleteFunc(slices.Clone(c.Allocations), func(a wire.Allocation) bool {
 			return slices.ContainsFunc(below.Providers, func(p wire.Provider) bool { return p.UUID == a.Provider })
 		})
 		_, err = d.s.Txn(ctx, wire.Txn{
 			Preconditions: []wire.Precondition{{ConsumerGeneration: &wire.ConsumerGeneration{Consumer: uuid, Generation: c.Generation}}},
 			Ops:           []wire.Op{{Claim: &wire.Claim{Consumers: []wire.ConsumerClaim{{UUID: uuid, Allocations: keep}}}}},
 		})
-		if refused, ok := errors.AsType[*client.Error](err); ok && refused.Code == wire.CodeConflict {
-			continue
+		if client.CodeOf(err) != wire.CodeConflict {
+			return c, len(keep) > 0, err
 		}
-		return err
 	}
 }

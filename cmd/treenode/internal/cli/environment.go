@@ -23,7 +23,7 @@ var ofKubernetes = lazyregexp.New(`^TREENODE_(SERVICE_|.*_SERVICE_(HOST|PORT)|(.
 func warnOfVariables(cmd *cobra.Command, log hclog.Logger) {
 	known := map[string]bool{
 		keysVariable: true, tokenVariable: true, endpointsVariable: true, keystone.PasswordVariable: true,
-		providersVariable: true, consumerVariable: true, fenceVariable: true,
+		providersVariable: true, consumerVariable: true, fenceVariable: true, outerVariable: true,
 		"TREENODE_FAILPOINT_FILE": true, "TREENODE_CLOCK_FILE": true, // of builds for tests
 	}
 	knowFlags(cmd.Root(), known)

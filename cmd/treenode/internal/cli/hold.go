@@ -2,6 +2,7 @@ package cli
 
 import (
 	"context"
+	"errors"
 	"strings"
 	"time"
 
@@ -35,6 +36,7 @@ func claimExtend() *cobra.Command {
 		Use:   "extend CONSUMER --for 2h",
 		Short: "Change when a claim ends by itself",
 		Long: "Change when a claim ends by itself. The new end counts from now on, and may be earlier than the old one.\n" +
+			"For the claim of a job under \"treenode run\", this sets when the job is stopped.\n" +
 			"A claim without an end gets none: somebody relies on it.",
 		Example: "  treenode claim extend eva-notebook --for 2h",
 		Args:    cobra.ExactArgs(1),
@@ -51,7 +53,16 @@ func claimExtend() *cobra.Command {
 				return err
 			}
 			s.again = []string{"treenode", "claim", "extend", consumer, "--for", durationText(end)}
-			return s.done(s.ExtendHold(ctx, consumer, wire.HoldRequest{ForSeconds: seconds}))
+			// A running job keeps its lease. If the store rejects the read, the write says why.
+			hold, _, err := s.HoldOf(ctx, consumer, "")
+			if err != nil && !client.IsRejected(err) {
+				return err
+			}
+			result, err := s.ExtendHold(ctx, consumer, wire.HoldRequest{ForSeconds: seconds, LeaseSeconds: hold.LeaseSeconds})
+			if refused, ok := errors.AsType[*client.Error](err); ok && refused.Code == wire.CodeInvalid && hold.LeaseSeconds != 0 {
+				refused.Field, refused.Message = "", "the end of a running job can be moved once all members of the cluster are upgraded"
+			}
+			return s.done(result, err)
 		}),
 	}
 	forFlag(cmd, &end, "it is needed")
@@ -124,6 +135,8 @@ func endText(c *wire.Consumer, now time.Time) string {
 		return endText(&wire.Consumer{Until: c.GraceUntil}, now) + " (grace)"
 	}
 	switch {
+	case c.LeaseSeconds != 0 && c.Until != nil:
+		return "in " + durationText(max(0, c.Until.Sub(now))) + ", or with its holder"
 	case c.LeaseSeconds != 0:
 		return "with its holder"
 	case c.Until == nil:

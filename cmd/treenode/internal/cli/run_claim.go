@@ -5,149 +5,321 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"slices"
 	"strings"
+	"time"
+
+	"github.com/google/uuid"
 
 	"github.com/treenode/treenode/client"
 	"github.com/treenode/treenode/cmd/treenode/internal/machine"
 	"github.com/treenode/treenode/transport/wire"
 )
 
+// This file gets a job its claim and its locks.
+
+const (
+	// lockTimeout is how long a job keeps a new claim while a lock is busy. It only has to
+	// outlast another job's probe of the lock.
+	lockTimeout = 200 * time.Millisecond
+	// lockProbeInterval is how often a waiting job checks the locks that it found busy.
+	lockProbeInterval = 100 * time.Millisecond
+)
+
+var (
+	errLost     = errors.New("the claim was lost before the command began")
+	errLockFree = errors.New("a lock has become free")
+)
+
+// acquire waits for room, claims it and takes the locks. It holds nothing if it fails. The
+// context limits only the wait: the claim lasts until Release.
+func (s *session) acquire(ctx context.Context, o claimFlags) (*jobClaim, error) {
+	if err := o.resolve(s.cmd); err != nil {
+		return nil, err
+	}
+	c := &jobClaim{session: s, flags: o, locks: &machine.Locks{}}
+	claim := c.claimNew
+	if o.existing != "" {
+		claim = c.useExisting
+	}
+	if err := claim(ctx); err != nil {
+		c.Release()
+		return nil, err
+	}
+	c.held.SetFenced(c.place.fenced())
+	if o.existing == "" && o.most > 0 {
+		// The end applies even if this fails, and the client retries the write.
+		_ = c.held.SetEnd(ctx, o.most)
+	}
+	select {
+	case <-c.held.Lost():
+		err := &codeError{exitLost, fmt.Errorf("%w: %s", errLost, c.LostReason())}
+		c.Release()
+		return nil, err
+	default:
+	}
+	c.warnAtStart()
+	s.say("got %s", strings.Join(allocationNames(c.held.Chosen().Allocations), " "))
+	return c, nil
+}
+
+// claimNew makes a leased claim and takes its locks.
+//
+// A busy lock means that a process uses a device that the store takes for free: usually a job
+// whose lease ran out during an outage. That job must be able to claim the device again, so
+// claimNew never keeps a claim while it waits for a lock. It releases the claim and asks again,
+// for other devices, until the lock is free.
+func (c *jobClaim) claimNew(ctx context.Context) error {
+	request, err := c.flags.request()
+	if err != nil {
+		return err
+	}
+	if err := c.session.spell(ctx, &request); err != nil {
+		return err
+	}
+	if err := c.refuseNestedWait(ctx, request); err != nil {
+		return err
+	}
+	w := &roomWait{job: c, request: request}
+	for {
+		if c.held, err = w.hold(ctx); err != nil {
+			return err
+		}
+		if err := c.locate(ctx, c.held.Chosen().Consumer); err != nil {
+			return err
+		}
+		attempt, cancel := context.WithTimeout(ctx, lockTimeout)
+		busy, err := c.locks.Lock(attempt)
+		cancel()
+		if err != nil || len(busy) == 0 {
+			return err
+		}
+		c.Release()
+		c.held = nil
+		w.exclude(busy)
+	}
+}
+
+// useExisting takes the locks of the claim that --claim names.
+func (c *jobClaim) useExisting(ctx context.Context) error {
+	name := c.flags.existing
+	if err := c.locate(ctx, name); err != nil {
+		return err
+	}
+	details := c.place.details
+	switch {
+	case details.OtherUser:
+		return fmt.Errorf("the claim %s belongs to user %s, not to you", name, details.Hold.User)
+	case details.Hold.LeaseSeconds != 0:
+		return fmt.Errorf("the claim %s belongs to a running job, and ends with it. Make one with \"treenode claim new\"", name)
+	}
+	c.held = c.session.WatchClaim(details, client.HoldOptions{Persistent: true, Unconfirmed: c.reportUnconfirmed})
+
+	attempt, cancel := context.WithTimeout(ctx, lockTimeout)
+	defer cancel()
+	busy, err := c.locks.Lock(attempt)
+	if err != nil || len(busy) == 0 {
+		return err
+	}
+	if err := c.refuseNestedLock(ctx, busy); err != nil {
+		return err
+	}
+	c.session.say("%s; waiting", c.place.describeBusy(busy))
+	wait, cancel := c.flags.waitContext(ctx)
+	defer cancel()
+	go func() {
+		select {
+		case <-c.held.Lost():
+		case <-c.held.Expired():
+		case <-wait.Done():
+		}
+		cancel()
+	}()
+	switch busy, err = c.locks.Lock(wait); {
+	case err != nil || len(busy) == 0:
+		return err
+	case ctx.Err() != nil:
+		return context.Cause(ctx)
+	case c.flags.remainingWait() == 0:
+		return &codeError{exitNoRoom, errors.New(c.place.describeBusy(busy))}
+	}
+	return &codeError{exitLost, errLost}
+}
+
+// roomWait is a job's wait for room, across the claims that it gives up because of busy locks.
+type roomWait struct {
+	job     *jobClaim
+	request wire.FindClaim
+	// locked are the devices that the store handed out although their locks are busy, and
+	// lockedText says who uses them.
+	locked     []machine.Device
+	lockedText string
+	lastText   string
+	suggested  bool
+}
+
+// exclude leaves devices out of the next requests, until their locks are free.
+func (w *roomWait) exclude(busy []machine.Device) {
+	w.locked = append(w.locked, busy...)
+	w.lockedText = w.job.place.describeBusy(busy)
+	w.job.session.say("%s; looking for another device", w.lockedText)
+	// From now on a request may be cancelled. A fixed consumer reveals whether it made a claim.
+	w.request.Consumers = []string{uuid.NewString()}
+}
+
+// hold waits for room and claims it.
+func (w *roomWait) hold(ctx context.Context) (*client.Held, error) {
+	s := w.job.session
+	for {
+		var err error
+		if len(w.locked) > 0 {
+			if w.locked, err = machine.Dir(w.job.flags.dir).Busy(w.locked); err != nil {
+				return nil, err
+			}
+		}
+		held, retry, err := w.holdUntilUnlocked(ctx)
+		switch {
+		case err == nil:
+			return held, nil
+		case ctx.Err() != nil:
+			return nil, s.explain(err)
+		case retry:
+		case client.CodeOf(err) == wire.CodeConflict && len(w.request.Consumers) > 0:
+			// A cancelled request did make the claim.
+			if _, err := s.Release(ctx, w.request.Consumers...); err != nil {
+				return nil, s.explain(err)
+			}
+		default:
+			return nil, w.explain(ctx, err)
+		}
+	}
+}
+
+// holdUntilUnlocked requests a claim that avoids the locked devices. It gives up, and asks for a
+// retry, as soon as one of their locks is free.
+func (w *roomWait) holdUntilUnlocked(ctx context.Context) (_ *client.Held, retry bool, _ error) {
+	o, request := &w.job.flags, w.request
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	for _, device := range w.locked {
+		request.Question.Avoid = append(request.Question.Avoid, device.Provider)
+	}
+	if len(w.locked) > 0 {
+		go cancelWhenUnlocked(ctx, cancel, machine.Dir(o.dir), w.locked)
+	}
+	held, err := w.job.session.Hold(ctx, request, client.HoldOptions{
+		Lease: o.lease, Wait: o.remainingWait(), Persistent: true, Unconfirmed: w.job.reportUnconfirmed,
+		Waiting: func(status wire.Waiting) { w.progress(ctx, status) },
+	})
+	if len(w.locked) > 0 && client.CodeOf(err) == wire.CodeInvalid {
+		// A member of the cluster is too old to avoid providers, so wait for the locks here.
+		wait, stop := o.waitContext(ctx)
+		defer stop()
+		<-wait.Done()
+		err = &codeError{exitNoRoom, errors.New(w.lockedText)}
+	}
+	return held, errors.Is(context.Cause(ctx), errLockFree), err
+}
+
+func cancelWhenUnlocked(ctx context.Context, cancel context.CancelCauseFunc, dir machine.Dir, locked []machine.Device) {
+	ticker := time.NewTicker(lockProbeInterval)
+	defer ticker.Stop()
+	for {
+		select {
+		case <-ticker.C:
+		case <-ctx.Done():
+			return
+		}
+		// After an error, the retry probes again and reports it.
+		if busy, err := dir.Busy(locked); err != nil || len(busy) < len(locked) {
+			cancel(errLockFree)
+			return
+		}
+	}
+}
+
+// progress reports what the job waits for.
+func (w *roomWait) progress(ctx context.Context, status wire.Waiting) {
+	if status.Ticket != "" {
+		w.request.Ticket = status.Ticket // a retry keeps the place in the queue
+	}
+	if text := waitingText(status); text != w.lastText {
+		w.lastText = text
+		w.job.session.say("%s", text)
+	}
+	if status.Cause == wire.WaitingForRoom {
+		w.suggestMachines(ctx)
+	}
+}
+
+// explain turns the error of a claim into that of "treenode run".
+func (w *roomWait) explain(ctx context.Context, err error) error {
+	s := w.job.session
+	refused, ok := errors.AsType[*client.Error](err)
+	switch {
+	case !ok:
+		return err
+	case refused.Code != wire.CodeNothingFits && refused.Code != wire.CodeLimitExceeded:
+		return s.explain(err)
+	case refused.Code == wire.CodeNothingFits && len(w.locked) > 0:
+		err = fmt.Errorf("%s, and nothing else is free", w.lockedText)
+	default:
+		if refused.Explanation != nil && s.format == "table" {
+			if err := printExplanation(s.cmd.ErrOrStderr(), *refused.Explanation, placeOf(w.request.Question)); err != nil {
+				return err
+			}
+		}
+		err = s.explain(err)
+	}
+	if refused.Code == wire.CodeNothingFits {
+		w.suggestMachines(ctx)
+	}
+	return &codeError{exitNoRoom, err}
+}
+
+// suggestMachines names other machines that have room, once.
+func (w *roomWait) suggestMachines(ctx context.Context) {
+	if w.suggested || w.job.flags.anywhere || w.job.session.format != "table" {
+		return
+	}
+	w.suggested = true
+	if names := w.job.session.machinesWithRoom(ctx, w.request.Question); len(names) > 0 {
+		w.job.session.say("other machines have room now: %s", strings.Join(names, ", "))
+	}
+}
+
+func allocationNames(allocations []wire.ChosenAllocation) []string {
+	names := make([]string, len(allocations))
+	for i, a := range allocations {
+		names[i] = a.Name
+	}
+	return names
+}
+
 // Variables of the command's environment.
 const (
 	providersVariable = envPrefix + "PROVIDERS"
 	consumerVariable  = envPrefix + "CONSUMER"
 	fenceVariable     = envPrefix + "FENCE"
+	// outerVariable lists the consumers of the jobs around a nested job, separated by commas.
+	outerVariable = envPrefix + "OUTER_CONSUMERS"
 )
 
-// ofRun reports whether a variable was set by "treenode run", and says what a command has: it is
-// no setting for the commands that it runs.
+// ofRun reports whether a variable was set by "treenode run" to describe a job. Such a variable
+// is not a setting for the treenode commands that the job runs.
 func ofRun(variable string) bool {
 	return variable == consumerVariable && os.Getenv(fenceVariable) != ""
 }
 
-// claimOfRun is what the flags ask for, on this machine unless they say otherwise.
-func (s *session) claimOfRun(o *claimFlags) (wire.FindClaim, error) {
-	var claim wire.FindClaim
-	if o.found.find == "" && len(o.found.groups) == 0 {
-		return claim, usage("what the command needs is missing: --find CLASS=AMOUNT")
+// jobEnvironment adds the variables that describe a claim to env.
+func jobEnvironment(env []string, claim wire.Chosen) []string {
+	env = slices.DeleteFunc(slices.Clone(env), func(setting string) bool {
+		name, _, _ := strings.Cut(setting, "=")
+		return name == providersVariable || name == consumerVariable || name == fenceVariable || name == outerVariable
+	})
+	if outer := outerConsumers(); len(outer) > 0 {
+		env = append(env, outerVariable+"="+strings.Join(outer, ","))
 	}
-	if o.found.count != 1 || o.found.spread != "" || o.found.together != "" {
-		return claim, usage("a command has one claim: --count, --spread and --together are for several")
-	}
-	if o.anywhere && o.found.below != "" {
-		return claim, usage("--anywhere and --below: give one of them")
-	}
-	if o.found.below == "" && !o.anywhere {
-		own, err := machine.Dir(o.dir).Host()
-		if err != nil {
-			return claim, err
-		}
-		if own == "" {
-			return claim, usage("nothing says which provider this machine is: %s has no file \"host\". Start \"treenode agent\" on it, name the provider with --below, or claim --anywhere", o.dir)
-		}
-		o.found.below = own
-	}
-	var amounts []string
-	if o.found.find != "" {
-		amounts = []string{o.found.find}
-	}
-	asked, err := o.found.question(amounts)
-	if err != nil {
-		return claim, err
-	}
-	asked.Prefer = o.found.prefer
-	return wire.FindClaim{Question: asked, Name: o.name, Project: o.owner.Project, User: o.owner.User, Type: o.owner.Type}, nil
-}
-
-// hold waits for room and claims it.
-func (s *session) hold(ctx context.Context, o claimFlags, claim wire.FindClaim) (*client.Held, error) {
-	if err := s.spell(ctx, &claim); err != nil {
-		return nil, err
-	}
-	said := ""
-	held, err := s.Hold(ctx, claim, client.HoldOptions{Lease: o.lease, Wait: o.wait, Waiting: func(w wire.Waiting) {
-		if text := waitingText(w); text != said {
-			said = text
-			s.say("%s", text)
-		}
-	}})
-	var refused *client.Error
-	if !errors.As(err, &refused) {
-		return held, err
-	}
-	if refused.Code != wire.CodeNothingFits && refused.Code != wire.CodeLimitExceeded {
-		return nil, s.explain(err)
-	}
-	if refused.Explanation != nil && s.format == "table" {
-		if err := printExplanation(s.cmd.ErrOrStderr(), *refused.Explanation, placeOf(claim.Question)); err != nil {
-			return nil, err
-		}
-	}
-	return nil, &codeError{exitNoRoom, s.explain(err)}
-}
-
-// prepare makes the command's environment, and takes the locks of its devices.
-func (s *session) prepare(ctx context.Context, o claimFlags, held *client.Held) ([]string, *machine.Locks, error) {
-	got, none := held.Chosen(), &machine.Locks{}
-	names := make([]string, len(got.Allocations))
-	for i, a := range got.Allocations {
-		names[i] = a.Name
-	}
-	environment := append(os.Environ(), providersVariable+"="+strings.Join(names, ","), consumerVariable+"="+got.Consumer,
-		fmt.Sprintf("%s=%d", fenceVariable, got.Fence))
-	if o.anywhere {
-		s.say("got %s", strings.Join(names, " "))
-		return environment, none, nil
-	}
-	claimed, elsewhere, err := s.claimedHere(ctx, o.found.below, got)
-	if err != nil {
-		return nil, nil, err
-	}
-	if environment, err = machine.GPUs(claimed, environment); err != nil {
-		return nil, nil, fmt.Errorf("the command could not tell its GPUs from others: %w. With --anywhere it sees all of them", err)
-	}
-	var devices []string
-	for _, c := range claimed {
-		if c.Lockable() {
-			devices = append(devices, c.UUID)
-		}
-	}
-	locks, err := machine.Dir(o.dir).Locks(devices)
-	if errors.Is(err, machine.ErrNoLocks) {
-		s.say("got %s", strings.Join(names, " "))
-		return environment, none, nil
-	} else if err != nil {
-		return nil, nil, err
-	}
-	// With the locks, this machine's kernel keeps two holders of a device apart. What is not of
-	// this machine can be used elsewhere.
-	held.SetFenced(!elsewhere)
-	if err := locks.Take(ctx, func(holders string) {
-		s.say("got %s, and wait for %s to end", strings.Join(names, " "), holders)
-	}); err != nil {
-		locks.Close()
-		return nil, nil, err
-	}
-	s.say("got %s", strings.Join(names, " "))
-	return environment, locks, nil
-}
-
-// claimedHere is what was claimed of this machine. Elsewhere tells that there is more.
-func (s *session) claimedHere(ctx context.Context, host string, got wire.Chosen) (claimed []machine.Claimed, elsewhere bool, err error) {
-	_, providers, err := s.HoldOf(ctx, got.Consumer, host)
-	if err != nil {
-		return nil, false, s.explain(err)
-	}
-	here := map[string]wire.Provider{}
-	for _, p := range providers {
-		here[p.UUID] = p
-	}
-	for _, a := range got.Allocations {
-		if p, is := here[a.Provider]; is {
-			claimed = append(claimed, machine.Claimed{Provider: p, Amounts: a.Resources})
-		} else {
-			elsewhere = true
-		}
-	}
-	return claimed, elsewhere, nil
+	return append(env, providersVariable+"="+strings.Join(allocationNames(claim.Allocations), ","),
+		consumerVariable+"="+claim.Consumer, fmt.Sprintf("%s=%d", fenceVariable, claim.Fence))
 }

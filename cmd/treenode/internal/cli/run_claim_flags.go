@@ -1,9 +1,12 @@
 package cli
 
 import (
+	"cmp"
+	"context"
 	"time"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
 	"github.com/treenode/treenode/cmd/treenode/internal/machine"
 	"github.com/treenode/treenode/transport/wire"
@@ -11,15 +14,17 @@ import (
 
 // claimHelp is the part of the help of "treenode run" that describes the claim.
 const claimHelp = "Wait for room on this machine, claim it, run the command, and release everything when the command ends,\n" +
-	"however it ends. If this machine dies, the store releases it after --lease.\n\n" +
+	"however it ends. If this machine dies, the store releases it after --lease. With --claim, use a claim\n" +
+	"that you made with \"treenode claim new\", and keep it afterwards.\n\n" +
 	"The command finds its GPUs, and no others, by CUDA_VISIBLE_DEVICES or ROCR_VISIBLE_DEVICES. It also gets\n" +
-	"TREENODE_PROVIDERS (names, with commas), TREENODE_CONSUMER and TREENODE_FENCE. If the claim is lost, because\n" +
-	"somebody released it, the command gets SIGTERM and soon after SIGKILL.\n\n" +
-	"\"treenode agent\" has to run on this machine: it tells which provider the machine is. Without it, name the\n" +
-	"provider with --below, or claim --anywhere."
+	"TREENODE_PROVIDERS (names, with commas), TREENODE_CONSUMER and TREENODE_FENCE. If somebody takes any part of\n" +
+	"the claim away, the command gets SIGTERM and soon after SIGKILL. \"treenode claim extend\" moves its end.\n\n" +
+	"\"treenode agent\" has to run on this machine: it tells which provider the machine is. Without it, name\n" +
+	"this machine's provider with --below."
 
 const runExamples = "  treenode run --find PGPU=2 -- python train.py\n" +
 	"  treenode run --find PGPU=1,VCPU=8 --wait 10m --for 4h --name eva -- jupyter lab\n" +
+	"  treenode run --claim eva-notebook -- python evaluate.py\n" +
 	"  treenode run --anywhere --find CUSTOM_LICENCE=1 -- make synthesis"
 
 // claimFlags are the flags of "treenode run" that describe the claim.
@@ -27,10 +32,15 @@ type claimFlags struct {
 	found      findClaimFlags
 	owner      wire.ConsumerClaim
 	name       string
+	existing   string
 	lease      time.Duration
 	most, wait time.Duration
 	anywhere   bool
 	dir        string
+
+	// Set by resolve.
+	host     string    // this machine's provider; empty if unknown
+	deadline time.Time // of the wait, unless wait is negative
 }
 
 func (o *claimFlags) add(cmd *cobra.Command) {
@@ -41,13 +51,90 @@ func (o *claimFlags) add(cmd *cobra.Command) {
 		f.Lookup(name).Hidden = true // they are about several consumers
 	}
 	f.Lookup("find").Usage = "what the command needs: CLASS=AMOUNT[,CLASS=AMOUNT]..."
+	f.StringVar(&o.existing, "claim", "", "in place of --find: use this claim of yours on this machine, and do not release it")
 	f.StringVar(&o.name, "name", "", "a name for the claim that no other has")
 	f.DurationVar(&o.lease, "lease", 30*time.Second, "how long the store may hear nothing of this machine before others get what was claimed")
 	f.DurationVar(&o.most, "for", 0, "stop the command after that time (default: never)")
-	f.DurationVar(&o.wait, "wait", 0, "how long to wait for room; 0 not at all (default: as long as it takes)")
-	f.BoolVar(&o.anywhere, "anywhere", false, "claim wherever there is room, also on other machines")
+	f.DurationVar(&o.wait, "wait", 0, "how long to wait for room and for locks; 0 not at all (default: as long as it takes)")
+	f.BoolVar(&o.anywhere, "anywhere", false, "claim wherever there is room, without locks: for licences and the like, not for GPUs")
 	f.StringVar(&o.dir, "run-dir", machine.Default, "directory where the agent tells which provider this machine is")
 	for _, name := range []string{"for", "wait"} {
 		f.Lookup(name).DefValue = "" // the text says what it is
 	}
+}
+
+// resolve checks the flags, finds out which provider this machine is, and starts the wait.
+func (o *claimFlags) resolve(cmd *cobra.Command) error {
+	switch {
+	case o.existing != "":
+		if err := rejectNewClaimFlags(cmd); err != nil {
+			return err
+		}
+	case o.found.find == "" && len(o.found.groups) == 0:
+		return usage("what the command needs is missing: --find CLASS=AMOUNT, or --claim NAME")
+	case o.found.count != 1 || o.found.spread != "" || o.found.together != "":
+		return usage("a command has one claim. For several machines, use \"treenode claim new --count\", and \"treenode run --claim\" on each")
+	case o.anywhere && o.found.below != "":
+		return usage("--anywhere and --below: give one of them")
+	}
+	own, err := machine.Dir(o.dir).Host()
+	if o.found.below == "" && !o.anywhere {
+		if err != nil {
+			return err
+		}
+		if own == "" {
+			return usage("nothing says which provider this machine is: %s has no file \"host\". Start \"treenode agent\" on it, or name its provider with --below", o.dir)
+		}
+		o.found.below = own
+	}
+	o.host = cmp.Or(own, o.found.below)
+	if !cmd.Flags().Changed("wait") {
+		o.wait = -1
+	}
+	o.deadline = time.Now().Add(o.wait)
+	return nil
+}
+
+// rejectNewClaimFlags returns an error if a flag that describes a new claim is given with --claim.
+func rejectNewClaimFlags(cmd *cobra.Command) (err error) {
+	all := new(cobra.Command)
+	new(claimFlags).add(all)
+	all.Flags().VisitAll(func(flag *pflag.Flag) {
+		switch flag.Name {
+		case "claim", "below", "for", "wait", "run-dir":
+		case "project", "user", "type", "lease": // often set for all commands by a variable
+		default:
+			if err == nil && cmd.Flags().Changed(flag.Name) {
+				err = usage("--%s describes a new claim, and can't be combined with --claim", flag.Name)
+			}
+		}
+	})
+	return err
+}
+
+// request returns the new claim that the flags describe.
+func (o *claimFlags) request() (wire.FindClaim, error) {
+	var amounts []string
+	if o.found.find != "" {
+		amounts = []string{o.found.find}
+	}
+	q, err := o.found.question(amounts)
+	q.Prefer = o.found.prefer
+	return wire.FindClaim{Question: q, Name: o.name, Project: o.owner.Project, User: o.owner.User, Type: o.owner.Type}, err
+}
+
+// remainingWait returns what is left of --wait. It is negative if there is no limit.
+func (o *claimFlags) remainingWait() time.Duration {
+	if o.wait < 0 {
+		return -1
+	}
+	return max(0, time.Until(o.deadline))
+}
+
+// waitContext returns a context that ends with --wait.
+func (o *claimFlags) waitContext(ctx context.Context) (context.Context, context.CancelFunc) {
+	if o.wait < 0 {
+		return context.WithCancel(ctx)
+	}
+	return context.WithDeadline(ctx, o.deadline)
 }

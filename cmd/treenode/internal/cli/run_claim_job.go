@@ -2,13 +2,13 @@ package cli
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"strings"
 	"time"
 
 	"github.com/treenode/treenode/client"
 	"github.com/treenode/treenode/cmd/treenode/internal/machine"
+	"github.com/treenode/treenode/transport/wire"
 )
 
 const (
@@ -17,102 +17,138 @@ const (
 	lostGraceDivisor = 12
 	// releaseTimeout limits the attempt to release the claim. After that, the lease ends it.
 	releaseTimeout = 10 * time.Second
+	// assumedJobLength stands in for the length of a job without an end, in the warning about
+	// the token's expiry.
+	assumedJobLength = 7 * 24 * time.Hour
 )
-
-var errLost = errors.New("the claim was lost before the command began")
 
 // jobClaim is the claim and the device locks of one job.
 type jobClaim struct {
 	session *session
 	flags   claimFlags
 	held    *client.Held
+	place   claimPlace
 	locks   *machine.Locks
 	env     []string
+	// expired replaces held.Expired if --for limits a job on an existing claim.
 	expired chan struct{}
-	timer   *time.Timer
-}
-
-// acquire waits for room, claims it and takes the locks. It holds nothing if it fails. The
-// context limits only the wait: the claim lasts until Release.
-func (s *session) acquire(ctx context.Context, o claimFlags) (*jobClaim, error) {
-	if !s.cmd.Flags().Changed("wait") {
-		o.wait = -1
-	}
-	request, err := s.claimOfRun(&o)
-	if err != nil {
-		return nil, err
-	}
-	held, err := s.hold(ctx, o, request)
-	if err != nil {
-		return nil, err
-	}
-	c := &jobClaim{session: s, flags: o, held: held, locks: &machine.Locks{}, expired: make(chan struct{})}
-	ctx, cancel := context.WithCancelCause(ctx)
-	defer cancel(nil)
-	go func() {
-		select {
-		case <-held.Lost():
-			cancel(errLost)
-		case <-ctx.Done():
-		}
-	}()
-	env, locks, err := s.prepare(ctx, o, held)
-	if err != nil {
-		if errors.Is(context.Cause(ctx), errLost) {
-			err = &codeError{exitLost, errLost}
-		}
-		c.Release()
-		return nil, err
-	}
-	c.env, c.locks = env, locks
-	return c, nil
 }
 
 // Env returns the command's whole environment.
-func (c *jobClaim) Env() []string { return c.env }
+func (c *jobClaim) Env() []string { return jobEnvironment(c.env, c.held.Chosen()) }
 
 // LockDescriptors returns the descriptors of the device locks. The command inherits them.
 func (c *jobClaim) LockDescriptors() []int { return c.locks.Descriptors() }
 
-// Started records that the command has started: --for counts from now.
+// Started records that the command has started. Call it before Expired.
 func (c *jobClaim) Started() {
-	if c.flags.most > 0 {
-		c.timer = time.AfterFunc(c.flags.most, func() { close(c.expired) })
+	if c.flags.existing == "" || c.flags.most <= 0 {
+		return
 	}
+	c.expired = make(chan struct{})
+	go func() {
+		select {
+		case <-time.After(c.flags.most):
+		case <-c.held.Expired():
+		case <-c.held.Lost():
+			return
+		}
+		close(c.expired)
+	}()
 }
 
 // Lost is closed when the job must stop because it no longer has its claim.
 func (c *jobClaim) Lost() <-chan struct{} { return c.held.Lost() }
 
 // LostReason describes why Lost was closed.
-func (c *jobClaim) LostReason() string {
-	err := c.held.Err()
-	var failed *client.Error
-	if errors.As(err, &failed) {
-		return strings.TrimPrefix(failed.Error(), "treenode: ")
-	}
-	return err.Error()
+func (c *jobClaim) LostReason() string { return errorText(c.held.Err()) }
+
+// errorText formats an error of the client for use inside a message.
+func errorText(err error) string {
+	text := strings.TrimPrefix(fmt.Sprint(err), "treenode: ")
+	return strings.TrimPrefix(text, fmt.Sprintf("%s (%s): ", client.CodeOf(err), client.KindOf(err)))
 }
 
 // LostGrace returns the longest time between SIGTERM and SIGKILL once the claim is lost.
 func (c *jobClaim) LostGrace() time.Duration { return c.flags.lease / lostGraceDivisor }
 
-// Expired is closed when the job's time is over. The claim lasts until Release all the same.
-func (c *jobClaim) Expired() <-chan struct{} { return c.expired }
+// Expired is closed when the job's time is over. A leased claim lasts until Release all the same.
+func (c *jobClaim) Expired() <-chan struct{} {
+	if c.expired != nil {
+		return c.expired
+	}
+	return c.held.Expired()
+}
 
 // ExpiredReason describes why Expired was closed.
-func (c *jobClaim) ExpiredReason() string { return fmt.Sprintf("its %v are over", c.flags.most) }
+func (c *jobClaim) ExpiredReason() string { return "its time is over" }
 
-// Release unlocks the devices and releases the claim. Call it only after the job's last process
-// has exited. If the store does not respond, the lease ends the claim.
+// Release unlocks the devices and releases the claim, unless --claim named it. Call it only after
+// the job's last process has exited. If the store does not respond, the lease ends the claim.
 func (c *jobClaim) Release() {
-	if c.timer != nil {
-		c.timer.Stop()
-	}
+	c.locks.Unlock()
 	c.locks.Close()
+	if c.held == nil {
+		return
+	}
 	ctx, cancel := context.WithTimeout(context.Background(), min(c.flags.lease, releaseTimeout))
 	defer cancel()
-	if err := c.held.Release(ctx); err != nil {
+	switch err := c.held.Release(ctx); {
+	case err == nil:
+	case client.IsRejected(err):
+		c.session.say("the claim was not released: %s", errorText(err))
+	default:
 		c.session.say("the store does not answer: it releases the claim in %v", c.flags.lease)
+	}
+}
+
+// warnAtStart reports what could surprise the user later.
+func (c *jobClaim) warnAtStart() {
+	s, o, p := c.session, &c.flags, &c.place
+	switch remote := p.remoteGPUs(); {
+	case len(remote) > 0 && o.host == "":
+		s.say("warning: the GPUs are on %s; if that is not this machine, the command can't use them", machinesOf(p.details, remote))
+	case len(remote) > 0:
+		s.say("warning: the GPUs are on %s, not on this machine: a command that runs here can't use them", machinesOf(p.details, remote))
+	case p.locked && !p.fenced() && o.existing == "":
+		s.say("warning: no lock protects %s, so an outage of the cluster will stop the command after %v",
+			strings.Join(allocationNames(p.elsewhere), ", "), (o.lease - o.lease/6).Round(time.Second))
+	}
+
+	length := assumedJobLength
+	if until := p.details.Hold.Until; o.existing != "" && until != nil {
+		length = time.Until(*until)
+		if o.most > 0 {
+			length = min(length, o.most)
+		}
+	} else if o.most > 0 {
+		length = o.most
+	}
+	if expires := p.details.TokenExpires; !expires.IsZero() && time.Until(expires) < length {
+		s.say("warning: your token expires in %s; if the command still runs then, its claim can't be renewed. %s", durationText(time.Until(expires)), c.tokenAdvice())
+	}
+}
+
+func (c *jobClaim) tokenAdvice() string {
+	if path, _ := c.session.cmd.Flags().GetString("token-file"); path != "" {
+		return "Put a new token into " + path
+	}
+	return "With --token-file, you can replace the token while a command runs"
+}
+
+// reportUnconfirmed tells the user that the job runs without a confirmed claim, or has one again.
+func (c *jobClaim) reportUnconfirmed(err error) {
+	s := c.session
+	switch code := client.CodeOf(err); {
+	case err == nil:
+		s.say("the cluster has confirmed the claim again")
+	case code == wire.CodeUnauthenticated:
+		s.say("warning: the cluster rejects your token, which may have expired; still trying to keep the claim. %s", c.tokenAdvice())
+	case code == wire.CodeClusterMismatch:
+		s.say("warning: the cluster was restored or replaced; trying to get the claim back")
+	case code == wire.CodeDeadline:
+		s.say("warning: the cluster has not confirmed the claim for %v; the command goes on, and treenode keeps trying", c.flags.lease)
+	default:
+		s.say("warning: %s; the command goes on, and treenode keeps trying", errorText(err))
 	}
 }

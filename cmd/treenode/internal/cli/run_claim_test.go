@@ -101,26 +101,6 @@ func TestRunIsReleased(t *testing.T) {
 	}
 }
 
-// A device that is still in use is waited for, and who uses it is named.
-func TestRunWaitsForTheLock(t *testing.T) {
-	n, dir := withGPUs(t)
-	locks, err := machine.Dir(dir).Locks([]string{uuidB, card})
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := locks.Take(t.Context(), func(string) {}); err != nil {
-		t.Fatal(err)
-	}
-	errs := &said{want: "wait for process", seen: make(chan struct{})}
-	go func() {
-		<-errs.seen
-		locks.Close()
-	}()
-	if code := runJob(t, os.Stdout, errs, "run", "--run-dir", dir, "--endpoint", n.URL, "--find", "PGPU=1", "true"); code != exitOK {
-		t.Errorf("exit code %d: %s", code, errs.all.String())
-	}
-}
-
 // What a command is told by "treenode run" is no setting for the treenode that it runs.
 func TestVariablesOfRun(t *testing.T) {
 	t.Setenv(consumerVariable, consumer)

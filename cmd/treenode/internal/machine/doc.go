@@ -1,13 +1,15 @@
-// Package machine is what the programs of one machine tell each other without the store:
-// which provider the machine is, and who uses which of its devices now.
+// Package machine holds what the programs of one machine share without the store: which
+// provider the machine is, and who uses which of its devices.
 //
-// A directory has the file "host", with the UUID of the machine's provider, and "locks", with
-// a file for each provider of the machine, by its UUID. "treenode agent" makes them. Who uses
-// a device has an exclusive flock on its file, and so have all processes that inherited it.
+// The directory has a file "host" with the UUID of the machine's provider, and a directory
+// "locks" with one file per provider, named by its UUID. "treenode agent" creates them. A job
+// holds an exclusive flock on the file of each of its devices, and so does every process that
+// inherits the descriptor. If an allocation ratio lets N jobs share a device, each holds a shared
+// flock and one of N slots.
 //
-// Guarantees: at any time, one holder has a device's lock, whatever the store says meanwhile,
-// and whatever became of the process that took it. Files are never removed, because a new file
-// would be a second lock.
+// Guarantees: a device's lock never has more holders than the device's capacity, whatever the
+// store says, and whatever became of the process that took the lock. Files are never removed,
+// because a new file would be a second lock.
 //
-// Known limits: locks are a convention. They keep nobody out who takes none.
+// Known limits: locks are a convention. They do not stop a program that takes none.
 package machine

@@ -2,6 +2,7 @@ package machine
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -26,15 +27,20 @@ type Claimed struct {
 	Amounts map[string]int64 // by class
 }
 
-// Lockable reports whether nobody else can have claimed of the provider what is claimed here:
-// it is one device.
-func (c Claimed) Lockable() bool {
-	for class := range c.Amounts {
-		if c.Inventories[class].Total == 1 {
-			return true
+// Device returns the share that was claimed of the provider, if the provider is a single device
+// and so has a lock.
+func (c Claimed) Device() (Device, bool) {
+	for _, class := range slices.Sorted(maps.Keys(c.Amounts)) {
+		if inventory := c.Inventories[class]; inventory.Total == 1 {
+			return Device{Provider: c.UUID, Amount: c.Amounts[class], Capacity: inventory.Capacity}, true
 		}
 	}
-	return false
+	return Device{}, false
+}
+
+// HasGPU reports whether amounts, by class, include a graphics processor.
+func HasGPU(amounts map[string]int64) bool {
+	return slices.ContainsFunc(gpuClasses, func(class string) bool { return amounts[class] > 0 })
 }
 
 // GPUs sets the variables by which programs find their graphics processors, so that a command

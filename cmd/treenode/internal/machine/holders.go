@@ -9,12 +9,12 @@ import (
 	"strings"
 )
 
-// holdersMost is how many processes are named.
-const holdersMost = 5
+// maxHolders is how many processes are named.
+const maxHolders = 5
 
-// holders names the processes that have the lock of a provider, as far as this user may see
+// Holders names the processes that have the lock of a provider, as far as this user may see
 // them.
-func holders(provider string) string {
+func Holders(provider string) string {
 	var found []string
 	all, _ := filepath.Glob("/proc/[0-9]*") // the pattern is right
 	for _, dir := range all {
@@ -32,8 +32,8 @@ func holders(provider string) string {
 		return "a process of another user"
 	case n == 1:
 		return "process " + found[0]
-	case n > holdersMost:
-		return fmt.Sprintf("processes %s and %d more", strings.Join(found[:holdersMost], ", "), n-holdersMost)
+	case n > maxHolders:
+		return fmt.Sprintf("processes %s and %d more", strings.Join(found[:maxHolders], ", "), n-maxHolders)
 	default:
 		return "processes " + strings.Join(found, ", ")
 	}

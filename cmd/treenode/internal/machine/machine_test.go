@@ -51,50 +51,83 @@ func TestHostOfAnother(t *testing.T) {
 	}
 }
 
-// A lock lasts until the last process that inherited it is gone, and those are named.
-func TestLockOfAChild(t *testing.T) {
-	t.Parallel()
-	d := published(t)
-	first, err := d.Locks([]string{card})
+var whole = []Device{{Provider: card, Amount: 1, Capacity: 1}}
+
+// open opens the locks of devices and tries to take them.
+func open(t *testing.T, d Dir, devices []Device) (l *Locks, locked bool) {
+	t.Helper()
+	l, err := d.Locks(devices)
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := first.Take(t.Context(), func(string) { t.Error("the lock is free") }); err != nil {
+	t.Cleanup(l.Close)
+	busy, err := l.TryLock()
+	if err != nil {
 		t.Fatal(err)
 	}
+	return l, len(busy) == 0
+}
+
+// A lock lasts until the last process that inherited it is gone, and those processes are named.
+// The test is not parallel, because the child would inherit other tests' locks.
+func TestInheritedLock(t *testing.T) {
+	d := published(t)
+	first, _ := open(t, d, whole)
 	child := exec.Command("sleep", "1000")
 	if err := child.Start(); err != nil {
 		t.Fatal(err)
 	}
 	first.Close()
-	second, err := d.Locks([]string{card})
-	if err != nil {
-		t.Fatal(err)
+	second, locked := open(t, d, whole)
+	if who := Holders(card); locked || !strings.Contains(who, "(sleep)") || strings.Contains(who, "machine.test") {
+		t.Errorf("locked: %v; %q is named", locked, who)
 	}
-	defer second.Close()
-	var who string
-	if err := second.Take(t.Context(), func(holders string) {
-		who = holders
-		if err := child.Process.Kill(); err != nil {
-			t.Error(err)
+	ended, cancel := context.WithCancel(t.Context())
+	cancel()
+	if busy, err := second.Lock(ended); len(busy) != 1 || err != nil {
+		t.Errorf("with an ended context: %v, %v", busy, err)
+	}
+	if err := child.Process.Kill(); err != nil {
+		t.Error(err)
+	}
+	_ = child.Wait() // it was killed
+	if busy, err := second.Lock(t.Context()); len(busy) != 0 || err != nil {
+		t.Errorf("%v, %v", busy, err)
+	}
+}
+
+func TestTryLockTakesAllOrNone(t *testing.T) {
+	t.Parallel()
+	d := published(t)
+	open(t, d, whole)
+	other := []Device{{Provider: box, Amount: 1, Capacity: 1}}
+	if _, locked := open(t, d, append(other, whole...)); locked {
+		t.Fatal("a lock has two holders")
+	}
+	if busy, err := d.Busy(other); len(busy) != 0 || err != nil {
+		t.Errorf("the free lock was kept: %v, %v", busy, err)
+	}
+}
+
+func TestSharedDevice(t *testing.T) {
+	t.Parallel()
+	d := published(t)
+	try := func(amount int64, want bool) *Locks {
+		t.Helper()
+		l, locked := open(t, d, []Device{{Provider: card, Amount: amount, Capacity: 4}})
+		if locked != want {
+			t.Fatalf("%d of 4: locked is %v", amount, locked)
 		}
-		_ = child.Wait() // it was killed
-	}); err != nil {
-		t.Fatal(err)
+		return l
 	}
-	if !strings.Contains(who, "(sleep)") || strings.Contains(who, "machine.test") {
-		t.Errorf("%q is named", who)
-	}
-	third, err := d.Locks([]string{card})
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer third.Close()
-	gone := errors.New("gone")
-	ctx, cancel := context.WithCancelCause(t.Context())
-	if err := third.Take(ctx, func(string) { cancel(gone) }); !errors.Is(err, gone) {
-		t.Errorf("%v", err)
-	}
+	first := try(1, true)
+	try(2, true)
+	try(4, false)
+	try(2, false)
+	try(1, true)
+	try(1, false)
+	first.Unlock()
+	try(1, true)
 }
 
 // Where others use the devices as well, there are no locks; those that are held stay.
@@ -104,7 +137,7 @@ func TestNoLocks(t *testing.T) {
 	if err := d.Publish(box, []string{card}, false); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := d.Locks([]string{card}); !errors.Is(err, ErrNoLocks) {
+	if _, err := d.Locks(whole); !errors.Is(err, ErrNoLocks) {
 		t.Errorf("%v", err)
 	}
 	if _, err := os.Stat(d.path(locksDir, card)); err != nil {
@@ -113,7 +146,7 @@ func TestNoLocks(t *testing.T) {
 	if err := d.Publish(box, []string{card}, true); err != nil {
 		t.Fatal(err)
 	}
-	l, err := d.Locks([]string{card})
+	l, err := d.Locks(whole)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -151,13 +184,14 @@ func TestGPUs(t *testing.T) {
 			t.Errorf("%s: %q, %v; want %q", c.name, text, err, c.want)
 		}
 	}
-	if !gpu(1, "").Lockable() || cpu.Lockable() || gpu(2, "").Lockable() {
+	hasLock := func(c Claimed) bool { _, ok := c.Device(); return ok }
+	if !hasLock(gpu(1, "")) || hasLock(cpu) || hasLock(gpu(2, "")) {
 		t.Error("one device has a lock, and no others")
 	}
 }
 
 func TestHoldersOfAnother(t *testing.T) {
-	if got := holders("no-such-file"); got != "a process of another user" {
+	if got := Holders("no-such-file"); got != "a process of another user" {
 		t.Errorf("%q", got)
 	}
 }

@@ -33,6 +33,8 @@ type Known struct {
 	ResourceClasses, Traits []string
 	// Second says that there is something that only version 2 of the stream has.
 	Second bool
+	// Third says the same of version 3.
+	Third bool
 	// Limits are those of projects.
 	Limits []Limit
 }
@@ -140,8 +142,8 @@ func (r *clusterReader) read(ctx context.Context) error {
 	if known.Traits, err = r.c.Traits(ctx); err != nil {
 		return err
 	}
-	if known.Second, err = r.cordons(ctx); err == nil && !known.Second {
-		known.Second, err = r.holds(ctx)
+	if known.Second, known.Third, err = r.holds(ctx); err == nil && !known.Second {
+		known.Second, err = r.cordons(ctx)
 	}
 	if err != nil {
 		return err
@@ -179,15 +181,21 @@ func (r *clusterReader) cordons(ctx context.Context) (bool, error) {
 	return false, nil
 }
 
-// holds reports whether a claim ends by itself: an older cluster knows no such claims.
-func (r *clusterReader) holds(ctx context.Context) (bool, error) {
-	for _, err := range r.c.Holds(ctx, client.HoldQuery{}) {
-		if refused, ok := errors.AsType[*client.Error](err); ok && refused.Code == wire.CodeNotFound {
-			return false, nil
+// holds reports whether any claim ends by itself, and whether one has both a lease and a time. A
+// cluster that does not know the route has neither.
+func (r *clusterReader) holds(ctx context.Context) (some, both bool, _ error) {
+	for h, err := range r.c.Holds(ctx, client.HoldQuery{}) {
+		switch {
+		case client.CodeOf(err) == wire.CodeNotFound:
+			return false, false, nil
+		case err != nil:
+			return false, false, err
+		case h.Until != nil && h.LeaseSeconds != 0:
+			return true, true, nil
 		}
-		return err == nil, err
+		some = true
 	}
-	return false, nil
+	return some, false, nil
 }
 
 func (r *clusterReader) providers(ctx context.Context) error {

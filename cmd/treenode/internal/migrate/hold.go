@@ -9,8 +9,9 @@ import (
 // endOf has a claim that comes along end when that of the source does. One that ends with its
 // holder comes without an end, and is listed: the holder can't follow, but may still use what it
 // has. A claim that stays can be seen and released; what was given out twice can't be taken back.
+// A claim with both a lease and a time keeps the time, because its holder stops then.
 func (p *planner) endOf(c *Consumer) []wire.Op {
-	if c.LeaseSeconds != 0 {
+	if c.LeaseSeconds != 0 && c.Until == nil {
 		p.plan.Summary.WithoutEnd = append(p.plan.Summary.WithoutEnd, c.UUID)
 	}
 	if c.Until == nil {

@@ -336,12 +336,16 @@ func TestEndsComeAlong(t *testing.T) {
 		consumers = append(consumers, got.Chosen[0].Consumer)
 	}
 	for _, hours := range []int{1, 3} {
-		if _, err := from.ExtendHold(t.Context(), consumers[1], wire.HoldRequest{ForSeconds: int64(hours) * 3600}); err != nil {
+		end, version := wire.HoldRequest{ForSeconds: int64(hours) * 3600}, `"version":2,`
+		if hours == 3 { // the claim of a job with an end
+			end.LeaseSeconds, version = 30, `"version":3,`
+		}
+		if _, err := from.ExtendHold(t.Context(), consumers[1], end); err != nil {
 			t.Fatal(err)
 		}
 		text := export(t, from)
 		source, _, err := migrate.ReadStream(strings.NewReader(text))
-		if err != nil || !strings.Contains(text, `"version":2,`) {
+		if err != nil || !strings.Contains(text, version) {
 			t.Fatalf("%v: %s", err, text)
 		}
 		target, known, _, err := migrate.ReadCluster(t.Context(), to, quiet)

@@ -11,6 +11,8 @@ const (
 	formatVersion = 1
 	// formatSecond is the version of streams that have cordons, limits, or claims that end by themselves.
 	formatSecond = 2
+	// formatThird is the version of streams that have a claim with both a lease and a time.
+	formatThird = 3
 
 	// lineBytesMax bounds a line: a provider with very many named devices.
 	lineBytesMax = 16 << 20

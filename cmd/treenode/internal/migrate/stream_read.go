@@ -157,8 +157,8 @@ func checkFormat(text []byte) error {
 	if err := json.Unmarshal(text, &l); err != nil || l.Header == nil || l.Header.Format != formatName {
 		return fmt.Errorf("this is no export of treenode: the first line should be a header of format %q", formatName)
 	}
-	if l.Header.Version < formatVersion || l.Header.Version > formatSecond {
-		return fmt.Errorf("the export has version %d of its format, this program reads version %d to %d", l.Header.Version, formatVersion, formatSecond)
+	if l.Header.Version < formatVersion || l.Header.Version > formatThird {
+		return fmt.Errorf("the export has version %d of its format, this program reads version %d to %d", l.Header.Version, formatVersion, formatThird)
 	}
 	return nil
 }
@@ -250,7 +250,7 @@ func (r *streamReader) consumer(c Consumer) error {
 	if c.ends() && r.version < formatSecond {
 		return fmt.Errorf("the claim of consumer %s ends by itself, which version %d of the format does not have", c.UUID, r.version)
 	}
-	if c.Until != nil && c.LeaseSeconds != 0 || c.LeaseSeconds < 0 || c.LeaseSeconds > wire.LeaseSecondsMax {
+	if c.Until != nil && c.LeaseSeconds != 0 && r.version < formatThird || c.LeaseSeconds < 0 || c.LeaseSeconds > wire.LeaseSecondsMax {
 		return fmt.Errorf("consumer %s has an end that can't be", c.UUID)
 	}
 	of := map[string]bool{}

@@ -162,7 +162,7 @@ func TestStreamIsRefused(t *testing.T) {
 	}{
 		"empty":              {"", 1, "breaks off"},
 		"another file":       {"hello\n", 1, "no export of treenode"},
-		"newer":              {edit(1, `"version":1`, `"version":3,"more":{}`), 1, "version 3 of its format"},
+		"newer":              {edit(1, `"version":1`, `"version":4,"more":{}`), 1, "version 4 of its format"},
 		"a cordon too early": {edit(6, `"generation"`, `"cordon":{"since":"2026-05-04T13:02:00Z"},"generation"`), 6, "has a cordon"},
 		"no header":          {without(1), 1, "no export of treenode"},
 		"cut":                {text[:len(text)-20], last, "breaks off"},

@@ -62,6 +62,9 @@ func (e *exporter) begin(of wire.Digest, known Known) error {
 	if known.Second {
 		version = formatSecond
 	}
+	if known.Third {
+		version = formatThird
+	}
 	return e.head(version, atOf(of), customOnly(known.ResourceClasses), customOnly(known.Traits))
 }
 
