@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+	"golang.org/x/sync/singleflight"
 
 	"github.com/treenode/treenode/cluster/errs"
 	"github.com/treenode/treenode/cluster/event"
@@ -46,7 +47,7 @@ type clusterTime struct {
 	// ahead of the median.
 	skews map[string]time.Duration
 
-	fetchMu   sync.Mutex // serializes fetchTime
+	fetch     singleflight.Group // of fetchTime
 	lastFetch time.Time
 }
 
@@ -120,17 +121,18 @@ func (r *Roster) Now() tree.Time {
 // fetchTime queries the leader for the cluster time. Concurrent callers share one
 // request, and at most one is sent per reportInterval.
 func (r *Roster) fetchTime() (tree.Time, bool) {
-	r.time.fetchMu.Lock()
-	defer r.time.fetchMu.Unlock()
-	now, ok := r.time.now()
-	leader, self, hasLeader := r.Leader()
-	if ok || !hasLeader || self || time.Since(r.time.lastFetch) < reportInterval {
-		return now, ok
-	}
-	r.time.lastFetch = time.Now()
-	if h, err := r.Greet(context.Background(), leader); err == nil {
-		r.adoptLeaderTime(h.Time)
-	}
+	<-r.time.fetch.DoChan("", func() (_ any, _ error) {
+		_, known := r.time.now()
+		leader, self, hasLeader := r.Leader()
+		if known || !hasLeader || self || time.Since(r.time.lastFetch) < reportInterval {
+			return
+		}
+		r.time.lastFetch = time.Now()
+		if h, err := r.Greet(context.Background(), leader); err == nil {
+			r.adoptLeaderTime(h.Time)
+		}
+		return
+	})
 	return r.time.now()
 }
 
