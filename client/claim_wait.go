@@ -1,6 +1,7 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"net/http"
@@ -9,8 +10,13 @@ import (
 	"github.com/treenode/treenode/transport/wire"
 )
 
-// waitRetryDelay is the delay before a waiting claim retries a cluster that did not respond.
-const waitRetryDelay = time.Second
+const (
+	// waitRetryDelay is the delay before a waiting claim retries a cluster that did not respond.
+	waitRetryDelay = time.Second
+	// keepIDFor is how long a waiting claim keeps a request id that was not applied. The same id
+	// keeps its place in the queue, but an old one may expire.
+	keepIDFor = time.Minute
+)
 
 // ClaimInTurn is like ClaimFound, but waits in the cluster's queue if there is no room: for at
 // most wait or, if wait is negative, until the context ends. Claims for the same resources are
@@ -41,6 +47,7 @@ func (c *Client) claimInTurn(ctx context.Context, f wire.FindClaim, wait time.Du
 	deadline := time.Now().Add(wait)
 	fixedID := settingsOf(ctx).requestID != ""
 	var unknown *Error // the last error of a request that may have been executed
+	retryID := ""
 	sent = c.keeper.now()
 	for {
 		f.WaitSeconds = max(0, int64((time.Until(deadline)+time.Second-1)/time.Second))
@@ -48,10 +55,10 @@ func (c *Client) claimInTurn(ctx context.Context, f wire.FindClaim, wait time.Du
 			f.Ticket = wire.TicketNew // the last attempt must not bypass the queue either
 		}
 		requestCtx := ctx
-		if unknown != nil {
-			requestCtx = WithRequestID(ctx, unknown.RequestID)
+		if retryID != "" && (unknown != nil || c.keeper.now()-sent < keepIDFor) {
+			requestCtx = WithRequestID(ctx, retryID)
 		} else if !fixedID {
-			sent = c.keeper.now()
+			retryID, sent = "", c.keeper.now()
 		}
 		result, err := c.mutateAs(requestCtx, request{effect: once, method: http.MethodPost, path: path("claims"), waits: f.WaitSeconds > 0}, wire.ClaimRequest{Find: &f})
 		if err == nil {
@@ -59,7 +66,7 @@ func (c *Client) claimInTurn(ctx context.Context, f wire.FindClaim, wait time.Du
 				return result, sent, nil
 			}
 			// The cluster never executes a request to which it has given this response.
-			unknown, f.Ticket = nil, result.Waiting.Ticket
+			unknown, retryID, f.Ticket = nil, "", result.Waiting.Ticket
 			progress(*result.Waiting)
 			continue
 		}
@@ -75,6 +82,7 @@ func (c *Client) claimInTurn(ctx context.Context, f wire.FindClaim, wait time.Du
 		if !worthRetrying(e) || !time.Now().Before(deadline) || ctx.Err() != nil {
 			return result, sent, err
 		}
+		retryID = cmp.Or(retryID, e.RequestID)
 		progress(wire.Waiting{Ticket: f.Ticket, Cause: WaitingForCluster})
 		if !pause(ctx, min(waitRetryDelay, time.Until(deadline))) {
 			return result, sent, err
