@@ -1,9 +1,9 @@
 package cluster
 
 import (
+	"github.com/treenode/treenode/cluster/internal/waitqueue"
 	"github.com/treenode/treenode/cluster/membership"
 	"github.com/treenode/treenode/cluster/propose"
-	"github.com/treenode/treenode/cluster/queue"
 )
 
 // Limits are the bounds of a node that nobody can change, for documents and tests.
@@ -15,8 +15,8 @@ type Limits struct {
 	// HeldLargeBytes all such on their way.
 	PackedBytes, HeldLargeBytes int
 	Members                     int
-	// Waiting is how many claims may wait for room.
-	Waiting int
+	// Waiting is how many claims may wait for room, and WaitingPerProject how many of one project.
+	Waiting, WaitingPerProject int
 }
 
 // LimitsOf returns the limits that this program has.
@@ -24,6 +24,7 @@ func LimitsOf() Limits {
 	return Limits{
 		Queue: propose.QueueMax, QueueBytes: propose.QueueBytesMax, HeldBytes: propose.HeldBytesMax,
 		CommandBytes: propose.CommandBytesMax, EntryBytes: propose.EntryBytesMax, Members: membership.MembersMax,
-		PackedBytes: propose.PackedBytesMax, HeldLargeBytes: propose.HeldLargeBytesMax, Waiting: queue.Max,
+		PackedBytes: propose.PackedBytesMax, HeldLargeBytes: propose.HeldLargeBytesMax,
+		Waiting: waitqueue.MaxTotal, WaitingPerProject: waitqueue.MaxPerProject,
 	}
 }

@@ -111,6 +111,7 @@ func open(config Config) (_ *Node, err error) {
 	n.proposer = propose.New(propose.Config{
 		Replica: n.replica, Gate: n.gate, Others: n.roster, NodeID: config.NodeID, Newest: config.Level, Timeout: config.Timing.Request,
 		Observe: config.observe, Authorize: config.Authorize, Tracer: config.Tracer, Lack: n.disk.Lack,
+		WaitApplied: n.replica.Wait, ReadIndex: n.quorum.Index,
 	})
 	n.holds = holds.New(holds.Config{
 		Replica: n.replica, Others: n.roster, Confirm: n.quorum.Confirm, Write: n.writeOwn, Heartbeat: n.writeHeartbeat,

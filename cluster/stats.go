@@ -37,6 +37,8 @@ type Stats struct {
 	ProposingBytes, QueuedBytes, ForwardingBytes, QueueBytesMax int64
 	// Waiting are the claims that wait for their turn, as the leader knows them; 0 on others.
 	Waiting int
+	// WaitingBytes is the approximate memory of the waiting requests here and, on a leader, of the queue.
+	WaitingBytes int64
 	// Snapshot is the newest snapshot that this process has written or found.
 	Snapshot SnapshotStats
 	// Checkpoint is the newest one that this process has applied.
@@ -76,8 +78,8 @@ func (n *Node) Stats() Stats {
 		Status: n.Status(), LastLog: n.replica.LastIndex(), FirstLog: n.replica.FirstIndex(),
 		Proposing: way.Proposing, Queued: way.Queued, Forwarding: way.Forwarding, QueueMax: propose.QueueMax,
 		ProposingBytes: way.ProposingBytes, QueuedBytes: way.QueuedBytes, ForwardingBytes: way.ForwardingBytes, QueueBytesMax: propose.QueueBytesMax,
-		Waiting: way.Waiting,
-		Disk:    n.disk.Stats(),
+		Waiting: way.Waiting, WaitingBytes: way.WaitingBytes,
+		Disk: n.disk.Stats(),
 	}
 	s.Snapshot = n.replica.NewestSnapshot()
 	s.Checkpoint = n.checkpoints.Last()

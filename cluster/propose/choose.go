@@ -59,11 +59,6 @@ func (a *asking) end(result fsm.Result, err error) { a.done <- proposed{result: 
 // the leader's state, with tree.CodeCapacityExceeded for a lack of room; a search on a
 // linearizable view tells the reasons. It was not remembered.
 func (pr *Proposer) Choose(ctx context.Context, q Question) (fsm.Result, error) {
-	return pr.choose(ctx, &q, func() {})
-}
-
-// choose calls before at the beginning of each attempt.
-func (pr *Proposer) choose(ctx context.Context, q *Question, before func()) (fsm.Result, error) {
 	weight := consumerBytes * len(q.Choice.Consumers)
 	if !pr.held.take(weight) {
 		return fsm.Result{}, errs.New(errs.Busy, nil, "the commands on their way have %d bytes, the limit is %d", pr.held.held.Load(), pr.held.most)
@@ -75,8 +70,7 @@ func (pr *Proposer) choose(ctx context.Context, q *Question, before func()) (fsm
 	}
 	return pr.observed(ctx, func(Span) (fsm.Result, error) {
 		return retry.UntilDone(ctx, pr, pr.Timeout, func(ctx context.Context) (fsm.Result, error) {
-			before()
-			return pr.chooseOnce(ctx, q, from)
+			return pr.chooseOnce(ctx, &q, from)
 		})
 	})
 }
@@ -293,13 +287,13 @@ func (pr *Proposer) proposeChosen(a *asking, c *Chosen) (*proposal, *gatherer, e
 // one command of VerbOrigins.
 type askedQuestion struct {
 	// Claim is Question.command: what a leader does not know of it, it refuses.
-	Claim    []byte
-	Print    []byte
-	Request  candidates.Request
-	Level    string `json:",omitzero"`
-	Together bool   `json:",omitzero"`
-	Source   []byte // that of appendSource
-	Turn     *turn  `json:",omitzero"`
+	Claim    []byte             `json:"Claim"`
+	Print    []byte             `json:"Print"`
+	Request  candidates.Request `json:"Request"`
+	Level    string             `json:"Level,omitzero"`
+	Together bool               `json:"Together,omitzero"`
+	Source   []byte             `json:"Source"` // that of appendSource
+	Turn     *turn              `json:"Turn,omitzero"`
 }
 
 // command is what becomes of the question, but for the places: its consumers get nothing yet.
@@ -382,7 +376,7 @@ func (pr *Proposer) askLeader(ctx context.Context, leader string, q *Question, f
 	if err != nil {
 		return fsm.Result{}, retry.CallError(err)
 	}
-	if waiting, err := readWaiting(answer); waiting != nil && err == nil {
+	if waiting, err := decodeWaiting(answer); waiting != nil && err == nil {
 		return fsm.Result{}, waiting
 	}
 	results, err := decodeForwarded(answer, 1)
@@ -411,9 +405,9 @@ func (pr *Proposer) AnswerChoose(ctx context.Context, body []byte) ([]byte, erro
 		return appendForwarded(nil, fsm.Result{}, notRead(err)), nil
 	}
 	result, err := pr.chooseHere(ctx, q, from)
-	var waiting *notYet
+	var waiting *stillWaiting
 	if errors.As(err, &waiting) {
-		return appendWaiting(waiting)
+		return encodeWaiting(waiting)
 	}
 	return appendForwarded(nil, result, err), nil
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/treenode/treenode/cluster/event"
+	"github.com/treenode/treenode/cluster/internal/waitqueue"
 	"github.com/treenode/treenode/cluster/peer"
 	"github.com/treenode/treenode/cluster/replica"
 	"github.com/treenode/treenode/fsm"
@@ -57,6 +58,11 @@ type Config struct {
 	// Lack is why this node's disk takes no more; nil for nothing. Elsewhere is whether
 	// another voter's does.
 	Lack func() (elsewhere bool, lack error)
+	// WaitApplied blocks until a log index is applied here. Without it, the wait queue polls.
+	WaitApplied func(ctx context.Context, index uint64) error
+	// ReadIndex confirms the leader with a majority. Without it, a deposed leader may tell a
+	// client that its claim still waits.
+	ReadIndex func(context.Context) (uint64, error)
 }
 
 // Proposer brings commands into the log, here or at whichever node leads.
@@ -68,15 +74,18 @@ type Proposer struct {
 	// entries are on their way into the log here, forwards to the leader.
 	entries, forwards lanes
 	questions         chan *asking // for this node, where it leads
-	turns             chan *queued // for its queue
-	waiting           atomic.Int64 // that are in there
 	leaderLevel       atomic.Pointer[leaderLevel]
+
+	// Waiting claims have budgets of their own, so that they cannot make changes busy.
+	heldWaiting, forwardedWaits allowance
+	queue                       atomic.Pointer[waitqueue.Queue] // nil unless this node leads
 }
 
 // New makes the Proposer of a node. It works until the node stops.
 func New(c Config) *Proposer {
-	pr := &Proposer{Config: c, questions: make(chan *asking, questionsMax), turns: make(chan *queued)}
+	pr := &Proposer{Config: c, questions: make(chan *asking, questionsMax)}
 	pr.held.most, pr.heldLarge.most = HeldBytesMax, HeldLargeBytesMax
+	pr.heldWaiting.most, pr.forwardedWaits.most = 2*waitqueue.MaxBytes, maxForwardedWaits
 	pr.entries = gatherLanes(batchesInFlight, c.Stopped(), pr.proposeEntry)
 	pr.forwards = gatherLanes(forwardsInFlight, c.Stopped(), pr.forward)
 	hard := make(chan *asking, questionsMax)
@@ -91,14 +100,20 @@ type Stats struct {
 	ProposingBytes, QueuedBytes, ForwardingBytes int64
 	// Waiting are the claims that wait for their turn, on a leader.
 	Waiting int
+	// WaitingBytes is the approximate memory of the waiting requests here and, on a leader, of the queue.
+	WaitingBytes int64
 }
 
 // Stats returns them as they are now.
 func (pr *Proposer) Stats() Stats {
+	waiting, waitingBytes := 0, pr.heldWaiting.held.Load()
+	if q := pr.queue.Load(); q != nil {
+		waiting, waitingBytes = q.Len(), waitingBytes+q.Bytes()
+	}
 	return Stats{
 		Proposing: int(pr.proposing.Load()), Queued: len(pr.entries.usual.queue), Forwarding: len(pr.forwards.usual.queue),
 		ProposingBytes: pr.held.held.Load() + pr.heldLarge.held.Load(),
 		QueuedBytes:    pr.entries.usual.waiting.held.Load(), ForwardingBytes: pr.forwards.usual.waiting.held.Load(),
-		Waiting: int(pr.waiting.Load()),
+		Waiting: waiting, WaitingBytes: waitingBytes,
 	}
 }

@@ -1,21 +1,14 @@
 // Package queue decides whose turn it is among claims that wait for room.
 //
-// A leader has one Queue, in memory: who waits has no claim yet, so nothing of it is in the
-// log. Each client keeps its own place by a Ticket, which says when it came, and asks again
-// with it every few seconds. So a new leader learns the order from the clients, and begins to
-// serve once all have had time to come back.
+// It exposes the scheduler of a node's wait queue to callers that drive one themselves; a node
+// does not use this package. A Queue has no goroutine, no clock and no lock.
 //
-// # What is guaranteed
+// # Guarantees
 //
-//   - Claims that want the same are served in the order of their tickets.
-//   - A large claim is not passed by for ever: for the first one that finds no room, one machine
-//     is set aside where all that is missing is held by claims that end. Later ones go around it.
-//     It is kept until the claim is served or gives up.
-//   - What could never be served is refused at once.
-//   - A claim that only its project's limit stops has nothing set aside, and delays nobody.
-//
-// Claims that don't wait are no business of the queue: they take what is free at that moment,
-// also what is set aside.
-//
-// A Queue has no goroutine, no clock and no lock. Package propose drives it.
+//   - Claims for the same resources are served in the order of their tickets.
+//   - The first claim of each kind that finds no room reserves the machines that it needs, if the
+//     claims in its way end by themselves.
+//   - Within a project, a later claim cannot use the part of a limit that an earlier one needs.
+//     A claim that its limit blocks reserves no machine.
+//   - A claim that can never be served is rejected at once.
 package queue

@@ -1,220 +1,178 @@
 package queue
 
 import (
-	"encoding/json"
 	"errors"
-	"slices"
 	"time"
 
+	"github.com/treenode/treenode/cluster/internal/waitqueue"
 	"github.com/treenode/treenode/fsm/candidates"
 	"github.com/treenode/treenode/fsm/tree"
 )
 
 const (
-	// Max is how many claims may wait.
-	Max = 4096
-	// AskAgain is how long a client is kept waiting for an answer at most.
-	AskAgain = 5 * time.Second
-	// ForgetAfter is how long the place of a client is kept that does not ask again.
-	ForgetAfter = 10 * time.Second
-	// GatherFor is how long a new leader serves nobody, so that all can come back to their
-	// places first.
-	GatherFor = 6 * time.Second
+	// Max is the number of claims that one project may queue.
+	Max = waitqueue.MaxPerProject
+	// AskAgain is the longest time for which one request of a waiting client stays open.
+	AskAgain = waitqueue.PollTimeout
+	// ForgetAfter is how long the place of a client is kept after its last request.
+	ForgetAfter = waitqueue.ExpireAfter
+	// GatherFor is how long a new queue serves nobody, so that clients can return to their places.
+	GatherFor = waitqueue.RebuildFor
 )
 
-// ErrFull says that Max claims wait already.
+// ErrFull is the error of Join if the queue, or the project's share of it, is full.
 var ErrFull = errors.New("as many claims are waiting as may")
 
-// Claim is what waits.
+type (
+	// Ticket is a place in the queue. The earlier ticket is served first.
+	Ticket = waitqueue.Ticket
+	// Cause is what a claim waits for.
+	Cause = waitqueue.Cause
+	// Waiting is the response to a request whose claim still waits.
+	Waiting = waitqueue.Waiting
+)
+
+// The causes.
+const (
+	ForTurn  = waitqueue.ForTurn  // the claim has not been evaluated yet, or is about to be served
+	ForRoom  = waitqueue.ForRoom  // other claims have to end
+	ForLimit = waitqueue.ForLimit // the project has to hold less, or get a higher limit
+)
+
+// ParseTicket parses the result of Ticket.String.
+func ParseTicket(text string) (Ticket, error) { return waitqueue.ParseTicket(text) }
+
+// Claim is what a client waits for.
 type Claim interface {
-	// Choice is what it asks for.
+	// Choice returns what the claim requests.
 	Choice() *candidates.Choice
-	// On chooses on a state. Next has the choice. Refused has CodeCapacityExceeded where there
-	// is no room, CodeLimitExceeded where its project has too much; any other is final, as is
-	// an error.
+	// On places the claim on a state, and returns the state with it. The rejection has
+	// CodeCapacityExceeded if there is no room, and CodeLimitExceeded if the project holds too
+	// much. Any other rejection is final, as is an error.
 	On(s *tree.State) (next *tree.State, refused *tree.Error, err error)
 }
 
-// Place is that of one client.
+// Place is one client's place in a Queue.
 type Place struct {
 	Ticket
-	claim Claim
-	key   string    // what it wants: equal ones find the same
-	here  bool      // its client waits for an answer
-	busy  bool      // its choice is on its way into the log
-	last  time.Time // when its client was here
-
-	why     Cause
-	limit   *tree.BeyondLimit
-	machine tree.UUID // that is set aside; zero for none
-	looked  time.Time // when one was looked for in vain
-	sure    bool      // whether it could ever be served
+	entry    *waitqueue.Entry
+	claim    Claim
+	present  bool
+	lastSeen time.Time
 }
 
-// Queue is that of one leader.
+// Busy reports whether the place's choice is proposed and has no result yet.
+func (p *Place) Busy() bool { return p.entry != nil && p.entry.Skip }
+
+// Queue is the queue of one leader.
 type Queue struct {
-	begun time.Time
-	ends  func(*tree.State, tree.UUID) bool
-	order []*Place // by ticket
+	start, now time.Time
+	scheduler  *waitqueue.Scheduler
+	byTicket   map[Ticket]*Place
+	byEntry    map[*waitqueue.Entry]*Place
 }
 
-// New is the queue of a leader whose term begins now. Ends tells whether a consumer's claim
-// ends by itself.
+// New returns the queue of a leader whose term starts now. The function ends reports whether a
+// consumer's claim ends by itself.
 func New(now time.Time, ends func(s *tree.State, consumer tree.UUID) bool) *Queue {
-	return &Queue{begun: now, ends: ends}
+	q := &Queue{start: now, now: now, byTicket: map[Ticket]*Place{}, byEntry: map[*waitqueue.Entry]*Place{}}
+	q.scheduler = waitqueue.NewScheduler(func() time.Time { return q.now }, ends)
+	return q
 }
 
-// Len is how many wait.
-func (q *Queue) Len() int { return len(q.order) }
-
-func (q *Queue) find(t Ticket) (int, bool) {
-	return slices.BinarySearchFunc(q.order, t, func(p *Place, t Ticket) int { return p.compare(t) })
-}
+// Len returns the number of waiting claims.
+func (q *Queue) Len() int { return len(q.byTicket) }
 
 // Join gives a client the place of its ticket, which it may have had before. The client is
-// there until Leave.
+// present until Leave.
 func (q *Queue) Join(t Ticket, c Claim, now time.Time) (*Place, error) {
-	at, known := q.find(t)
-	if !known {
-		if len(q.order) >= Max {
-			return nil, ErrFull
+	q.now = now
+	p, claim := q.byTicket[t], waitqueue.NewClaim(c.Choice())
+	if p == nil {
+		entry, err := q.scheduler.Add(t, claim)
+		if err != nil {
+			q.expire()
+			if entry, err = q.scheduler.Add(t, claim); err != nil {
+				return nil, ErrFull
+			}
 		}
-		q.order = slices.Insert(q.order, at, &Place{Ticket: t})
+		p = &Place{Ticket: t, entry: entry}
+		q.byTicket[t], q.byEntry[entry] = p, p
+	} else if q.scheduler.Replace(p.entry, claim) != nil {
+		return nil, ErrFull
 	}
-	p := q.order[at]
-	p.claim, p.key, p.here, p.last = c, keyOf(c.Choice()), true, now
+	p.claim, p.present, p.lastSeen = c, true, now
 	return p, nil
 }
 
-// Leave notes that a client was told to ask again.
-func (q *Queue) Leave(p *Place, now time.Time) { p.here, p.last = false, now }
+// Leave records that a client's request has ended. The place is kept for ForgetAfter.
+func (q *Queue) Leave(p *Place, now time.Time) { p.present, p.lastSeen = false, now }
 
-// Remove gives a place up: that of a client that was served, was refused or has enough.
+// Remove gives up a place.
 func (q *Queue) Remove(p *Place) {
-	if at, known := q.find(p.Ticket); known && q.order[at] == p {
-		q.order = slices.Delete(q.order, at, at+1)
+	if q.byTicket[p.Ticket] == p {
+		q.scheduler.Remove(p.entry)
+		delete(q.byTicket, p.Ticket)
+		delete(q.byEntry, p.entry)
 	}
 }
 
-// Busy reports whether the place's choice is on its way.
-func (p *Place) Busy() bool { return p.busy }
-
-// Landed notes that a choice, for which Serve said that it was the claim's turn, has an
-// outcome. The claim keeps its place until Remove.
-func (q *Queue) Landed(p *Place) { p.busy = false }
-
-// keyOf is the same for claims that find room or none together.
-func keyOf(c *candidates.Choice) string {
-	key, err := json.Marshal(struct {
-		Request  candidates.Request
-		Level    string
-		Together bool
-		Project  string
-		Count    int
-	}{c.Request, c.Level, c.Together, c.Consumers[0].Project, len(c.Consumers)})
-	if err != nil {
-		panic(err) // numbers and texts only
+func (q *Queue) expire() {
+	for _, p := range q.byTicket {
+		if !p.present && !p.Busy() && q.now.Sub(p.lastSeen) > ForgetAfter {
+			q.Remove(p)
+		}
 	}
-	return string(key)
 }
 
-// Turn is a claim whose turn it is to be proposed, as its last On chose, or to be refused.
+// Landed records that a choice which Serve returned has its result. The claim keeps its place
+// until Remove.
+func (q *Queue) Landed(p *Place) { p.entry.Skip = false }
+
+// Waiting returns what a place waits for.
+func (q *Queue) Waiting(p *Place) Waiting { return q.scheduler.Status(p.entry) }
+
+// Turn is a claim to propose, with the choice of its last On, or to reject.
 type Turn struct {
 	*Place
 	Refused *tree.Error
 	Err     error
 }
 
-// Serve goes through all in order, each on the state with the choices before it, and returns
-// whose turn it is. The state has the choices that are on their way. Changes are made at the
-// time given, which is the cluster's.
+// Serve evaluates the claims in order and returns those whose turn it is. The state must include
+// the choices that have no result yet, and at is the cluster's time.
 func (q *Queue) Serve(s *tree.State, at tree.Time, now time.Time) []Turn {
-	q.order = slices.DeleteFunc(q.order, func(p *Place) bool { return !p.here && !p.busy && now.Sub(p.last) > ForgetAfter })
-	if now.Sub(q.begun) < GatherFor {
+	q.now = now
+	q.expire()
+	if now.Sub(q.start) < GatherFor {
 		return nil
 	}
-	var turns []Turn
-	r := round{q: q, base: s, state: s, at: at, now: now, without: map[string]*Place{}}
-	for _, p := range q.order {
-		if p.busy {
-			continue
-		}
-		if same := r.without[p.key]; same != nil { // what was taken since is no room
-			p.why, p.limit, p.machine, p.sure = same.why, same.limit, tree.UUID{}, same.sure
-			continue
-		}
-		next, refused, err := p.claim.On(r.state)
-		switch {
-		case err == nil && refused == nil:
-			r.state = next // nobody else gets it, also while its client is on its way back
-			if p.here {
-				p.busy = true
-				turns = append(turns, Turn{Place: p})
-			}
-		case err == nil && r.waits(p, refused):
-			r.without[p.key] = p
-		case p.here:
-			turns = append(turns, Turn{Place: p, Refused: refused, Err: err})
-		}
-	}
-	return turns
+	h := &handler{places: q.byEntry}
+	q.scheduler.Round(s, at, h)
+	return h.turns
 }
 
-// Cause is what a claim waits for.
-type Cause string
-
-// The causes.
-const (
-	ForTurn  Cause = "turn"  // it has not been looked at yet, or is about to be served
-	ForRoom  Cause = "room"  // somebody has to give something back
-	ForLimit Cause = "limit" // its project has to hold less, or may hold more
-)
-
-// Waiting is what a client is told that waits.
-type Waiting struct {
-	Ticket string
-	// Ahead is how many come first that may want the same.
-	Ahead int
-	Cause Cause
-	// Machine is the provider that is set aside for it; zero for none.
-	Machine tree.UUID
-	// Limit is that of its project, for ForLimit.
-	Limit *tree.BeyondLimit
+// handler collects the turns of one round.
+type handler struct {
+	places map[*waitqueue.Entry]*Place
+	turns  []Turn
 }
 
-// Waiting tells what a place waits for.
-func (q *Queue) Waiting(p *Place) Waiting {
-	w := Waiting{Ticket: p.String(), Cause: p.why, Machine: p.machine, Limit: p.limit}
-	if w.Cause == "" {
-		w.Cause = ForTurn
-	}
-	for _, o := range q.order {
-		if o == p {
-			break
-		}
-		if o.why != ForLimit && meet(o.claim.Choice(), p.claim.Choice()) {
-			w.Ahead++
-		}
-	}
-	return w
+// Choose implements waitqueue.Handler.
+func (h *handler) Choose(e *waitqueue.Entry, s *tree.State, _ int) (*tree.State, *tree.Error, error) {
+	return h.places[e].claim.On(s)
 }
 
-// meet reports whether two claims may want the same: some class, not in different places.
-func meet(a, b *candidates.Choice) bool {
-	if !a.Request.Below.IsZero() && !b.Request.Below.IsZero() && a.Request.Below != b.Request.Below {
-		return false
+// Accept implements waitqueue.Handler.
+func (h *handler) Accept(e *waitqueue.Entry) {
+	if p := h.places[e]; p.present {
+		e.Skip, h.turns = true, append(h.turns, Turn{Place: p})
 	}
-	wanted := classesOf(&a.Request)
-	return slices.ContainsFunc(classesOf(&b.Request), func(class string) bool { return slices.Contains(wanted, class) })
 }
 
-func classesOf(r *candidates.Request) (all []string) {
-	for _, g := range r.Groups {
-		for _, res := range g.Resources {
-			if !slices.Contains(all, res.Class) {
-				all = append(all, res.Class)
-			}
-		}
+// Reject implements waitqueue.Handler.
+func (h *handler) Reject(e *waitqueue.Entry, rejected *tree.Error, err error) {
+	if p := h.places[e]; p.present {
+		h.turns = append(h.turns, Turn{Place: p, Refused: rejected, Err: err})
 	}
-	return all
 }

@@ -9,36 +9,36 @@ import (
 )
 
 // Request says what is looked for. The zero value of every field but Groups
-// and Nested is what a caller without a wish passes.
+// and Nested is what a caller without a wish passes. Its JSON is part of the peer protocol.
 type Request struct {
 	// Groups has at most one with the empty suffix, the one whose resources may
 	// be spread over several providers.
-	Groups []Group
+	Groups []Group `json:"Groups"`
 	// Policy tells whether groups with a suffix may share a provider.
-	Policy Policy `json:",omitzero"`
+	Policy Policy `json:"Policy,omitzero"`
 	// SameSubtree lists sets of suffixes: of the providers that meet the groups
 	// of a set, one is ancestor of, or the same as, each of the others.
-	SameSubtree [][]string `json:",omitzero"`
+	SameSubtree [][]string `json:"SameSubtree,omitzero"`
 	// RootRequired and RootForbidden are traits of the root of the tree in
 	// which the candidate lies.
-	RootRequired  []string `json:",omitzero"`
-	RootForbidden []string `json:",omitzero"`
+	RootRequired  []string `json:"RootRequired,omitzero"`
+	RootForbidden []string `json:"RootForbidden,omitzero"`
 	// Below, unless zero, is a provider: it and what hangs below it are looked at as
 	// if they were the whole tree, and no other tree is.
-	Below tree.UUID `json:",omitzero"`
+	Below tree.UUID `json:"Below,omitzero"`
 	// InOne, unless empty, is a trait that marks the providers of one level of the trees,
 	// such as hosts, with or without its CUSTOM_. Each of them is looked at, with what hangs
 	// below it, as if it were a whole tree. Of several above each other the topmost counts.
 	// With Rules for machines it may be Machine, which is the same as empty, or Tree.
-	InOne string `json:",omitzero"`
+	InOne string `json:"InOne,omitzero"`
 	// Avoid lists providers that count as out of service for this request, under all Rules.
-	Avoid []tree.UUID `json:",omitzero"`
+	Avoid []tree.UUID `json:"Avoid,omitzero"`
 	// Rules say which providers serve the request together.
-	Rules Rules `json:",omitzero"`
+	Rules Rules `json:"Rules,omitzero"`
 	// Nested lets a candidate use several providers of one tree.
-	Nested bool `json:",omitzero"`
+	Nested bool `json:"Nested,omitzero"`
 	// Limit is the most candidates to return; 0 for all.
-	Limit int `json:",omitzero"`
+	Limit int `json:"Limit,omitzero"`
 
 	Options
 }
@@ -47,17 +47,17 @@ type Request struct {
 type Options struct {
 	// MaxGenerated is the most candidates to look at before Limit; 0 for no
 	// bound.
-	MaxGenerated int `json:",omitzero"`
+	MaxGenerated int `json:"MaxGenerated,omitzero"`
 	// MaxSteps bounds the work, as Stats.Steps counts it; 0 for no bound. A
 	// search that meets it ends early, see Search.GaveUp.
-	MaxSteps int   `json:",omitzero"`
-	Order    Order `json:",omitzero"`
+	MaxSteps int   `json:"MaxSteps,omitzero"`
+	Order    Order `json:"Order,omitzero"`
 	// Prefer has the best candidates come first; Order and Random have no say then.
-	Prefer Prefer `json:",omitzero"`
+	Prefer Prefer `json:"Prefer,omitzero"`
 	// Random mixes the candidates by Seed before Limit. Equal seeds give equal
 	// results. See the package's documentation for what is mixed.
-	Random bool   `json:",omitzero"`
-	Seed   uint64 `json:",omitzero"`
+	Random bool   `json:"Random,omitzero"`
+	Seed   uint64 `json:"Seed,omitzero"`
 }
 
 // Policy tells whether groups with a suffix may share a provider.
@@ -80,24 +80,24 @@ const (
 
 // Group is what one provider has to offer, or several for the empty suffix.
 type Group struct {
-	Suffix string `json:",omitzero"`
+	Suffix string `json:"Suffix,omitzero"`
 	// Resources name each class once. Only a group with a suffix that is in a
 	// set of SameSubtree may have none.
-	Resources []Resource `json:",omitzero"`
+	Resources []Resource `json:"Resources,omitzero"`
 	// Required is a list of choices: of each, one trait is needed.
-	Required  [][]string `json:",omitzero"`
-	Forbidden []string   `json:",omitzero"`
+	Required  [][]string `json:"Required,omitzero"`
+	Forbidden []string   `json:"Forbidden,omitzero"`
 	// MemberOf is a list of choices: of each, one aggregate is needed.
-	MemberOf  [][]tree.UUID `json:",omitzero"`
-	NotMember []tree.UUID   `json:",omitzero"`
+	MemberOf  [][]tree.UUID `json:"MemberOf,omitzero"`
+	NotMember []tree.UUID   `json:"NotMember,omitzero"`
 	// InTree, unless zero, is a provider; only its tree is looked at.
-	InTree tree.UUID `json:",omitzero"`
+	InTree tree.UUID `json:"InTree,omitzero"`
 }
 
 // Resource is an amount of a class.
 type Resource struct {
-	Class  string
-	Amount int64
+	Class  string `json:"Class"`
+	Amount int64  `json:"Amount"`
 }
 
 // Code is the kind of an Error.

@@ -243,9 +243,12 @@ func (d *draft) beyondLimit(plan *claimPlan, project string, c classQuota, more 
 
 // BeyondLimit tells which limit a claim would exceed (CodeLimitExceeded).
 type BeyondLimit struct {
-	Project, Class string
+	Project string `json:"Project"`
+	Class   string `json:"Class"`
+	Limit   int64  `json:"Limit"`
 	// Used is what the project held, and More what the claim would have added.
-	Limit, Used, More int64
+	Used int64 `json:"Used"`
+	More int64 `json:"More"`
 }
 
 func (b *BeyondLimit) refusal() *Error {

@@ -269,7 +269,7 @@ var rules = []rule{
 // of the lines before its own.
 var nodeRooms = [][]string{
 	{"cluster/signal", "cluster/errs", "cluster/event"},
-	{"cluster/retry"},
+	{"cluster/retry", "cluster/internal/waitqueue"},
 	{"cluster/replica"},
 	{"cluster/checkpoint", "cluster/quorum", "cluster/roster"},
 	{"cluster/disk", "cluster/gate"},

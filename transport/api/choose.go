@@ -75,14 +75,14 @@ func (c *call) findClaim(f wire.FindClaim) (answer, error) {
 			result, err = *answered, nil
 		case dry:
 			result, err = c.tryChoice(view, choice)
-		case f.WaitSeconds > 0:
+		case f.WaitSeconds > 0 || f.Ticket != "":
 			var waiting *cluster.Waiting
-			result, waiting, err = c.s.node.ChooseInTurn(c.from(), cluster.Question{RequestID: c.requestID, Print: print, Choice: *choice}, cluster.Turn{Ticket: f.Ticket, For: max(0, until.Sub(c.s.now()))})
-			if err == nil && waiting != nil {
-				if c.s.now().Before(until) {
-					return c.waits(waiting)
-				}
-				result = fsm.Result{Index: view.Index, Refused: &tree.Error{Code: tree.CodeCapacityExceeded, Op: -1}} // whyNot tells
+			result, waiting, err = c.s.node.ChooseInTurn(c.from(), cluster.Question{RequestID: c.requestID, Print: print, Choice: *choice}, turnOf(f, until.Sub(c.s.now())))
+			if waiting != nil && c.s.now().Before(until) {
+				return c.waitingResponse(waiting)
+			}
+			if waiting != nil {
+				result, err = c.endWait(f, print, choice, waiting)
 			}
 		default:
 			result, err = c.s.node.Choose(c.from(), cluster.Question{RequestID: c.requestID, Print: print, Choice: *choice})

@@ -1,25 +1,66 @@
 package api
 
 import (
+	"errors"
+	"fmt"
+	"time"
+
 	"github.com/treenode/treenode/cluster"
+	"github.com/treenode/treenode/fsm"
+	"github.com/treenode/treenode/fsm/candidates"
 	"github.com/treenode/treenode/fsm/tree"
 	"github.com/treenode/treenode/transport/wire"
 )
 
-// waits tells what a claim waits for whose turn it is not yet.
-func (c *call) waits(w *cluster.Waiting) (answer, error) {
+// turnOf returns how a claim waits in the queue, given the time that is left.
+func turnOf(f wire.FindClaim, left time.Duration) cluster.Turn {
+	t := cluster.Turn{Ticket: f.Ticket, For: max(0, left)}
+	if t.Ticket == wire.TicketNew {
+		t.Ticket = ""
+	}
+	return t
+}
+
+// waitingResponse reports what a claim waits for.
+func (c *call) waitingResponse(w *cluster.Waiting) (answer, error) {
 	view, err := c.s.node.Read(c.r.Context(), cluster.Stale, 0)
 	if err != nil {
 		return answer{}, err
 	}
-	told := &wire.Waiting{Ticket: w.Ticket, Ahead: int64(w.Ahead), Cause: string(w.Cause)}
-	if machine, there := view.Tree.Find(tree.ByUUID(w.Machine)); there {
-		told.Machine = machine.Name()
+	resp := &wire.Waiting{Ticket: w.Ticket, Ahead: int64(w.Ahead), Cause: string(w.Cause)}
+	if machine, ok := view.Tree.Find(tree.ByUUID(w.Machine)); ok {
+		resp.Machine = machine.Name()
 	}
 	if w.Limit != nil {
-		refused := fromTree(&tree.Error{Code: tree.CodeLimitExceeded, Limit: w.Limit})
-		c.tellHolders(refused)
-		told.Exceeds = refused.Limit
+		rejected := fromTree(&tree.Error{Code: tree.CodeLimitExceeded, Limit: w.Limit})
+		c.tellHolders(rejected)
+		resp.Exceeds = rejected.Limit
 	}
-	return answer{body: wire.Result{State: stateOf(view), RequestID: c.requestID.String(), Waiting: told}}, nil
+	return answer{body: wire.Result{State: stateOf(view), RequestID: c.requestID.String(), Waiting: resp}}, nil
+}
+
+// endWait returns the rejection of a claim whose wait is over, or its result if a duplicate of
+// the request was executed. The rejection has an explanation if one can be had: a busy node must
+// not turn the end of a wait into an error that invites a retry.
+func (c *call) endWait(f wire.FindClaim, print fsm.Question, choice *candidates.Choice, w *cluster.Waiting) (fsm.Result, error) {
+	explained := c.whyNot(f, print, choice)
+	if e, ok := errors.AsType[*wire.Error](explained); ok && e.Kind == wire.Rejected {
+		return fsm.Result{}, e
+	}
+	view, err := c.s.node.Read(c.r.Context(), cluster.Stale, 0)
+	if err != nil {
+		return fsm.Result{}, err
+	}
+	if result, _, err := view.Asked(c.requestID, print); err == nil && result != nil && result.Refused == nil {
+		return *result, nil
+	}
+	reason := "there was no room in time"
+	switch {
+	case explained != nil:
+	case w.Limit != nil:
+		reason = fmt.Sprintf("earlier claims of project %s wait for what is left of its limit on %s", excerpt(w.Limit.Project), w.Limit.Class)
+	case w.Ahead > 0:
+		reason = fmt.Sprintf("what is free is reserved for earlier claims (%d waiting)", w.Ahead)
+	}
+	return fsm.Result{}, reject(wire.CodeNothingFits, "find", "%s", reason)
 }

@@ -1,4 +1,4 @@
-package queue
+package waitqueue
 
 import (
 	"fmt"
@@ -65,11 +65,6 @@ func TestFarmIsFair(t *testing.T) {
 			served++
 			longest[gpus] = max(longest[gpus], f.now.Sub(came[name]))
 			holding = append(holding, held{name, f.now.Add(time.Duration(1+r.IntN(30)) * time.Minute)})
-		}
-		for p := range f.names {
-			if p.here { // its client asks again all the time
-				p.last = f.now
-			}
 		}
 	}
 	t.Logf("the longest wait was %v for a whole machine, %v for one GPU", longest[8], longest[1])

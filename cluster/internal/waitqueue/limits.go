@@ -1,0 +1,48 @@
+package waitqueue
+
+import "time"
+
+const (
+	// MaxPerProject is the number of claims that one project may queue.
+	MaxPerProject = 4096
+	// MaxTotal is the number of claims in the queue. Each waiting client holds a connection, so
+	// this stays well below the API's limit on connections.
+	MaxTotal = 3 * MaxPerProject
+	// maxBytesPerProject and MaxBytes limit the memory of the queued claims, by [Claim.Size].
+	maxBytesPerProject = 16 << 20
+	MaxBytes           = 3 * maxBytesPerProject
+
+	// PollTimeout is the longest time for which one request stays open.
+	PollTimeout = 5 * time.Second
+	// ExpireAfter is how long a place is kept after the client's last request has ended.
+	ExpireAfter = 10 * time.Second
+	// reconnectGrace is how long room is kept for a client whose request was cut off. The client
+	// was probably interrupted, so the next one should not have to wait for ExpireAfter.
+	reconnectGrace = 2 * time.Second
+	// RebuildFor is how long a new leader lets clients return to their places before it serves
+	// the queue.
+	RebuildFor = 6 * time.Second
+	// trustFor is how long a new leader accepts the arrival times of tickets that it did not
+	// issue. It covers the time that the Go client takes to give up on a frozen leader.
+	trustFor = 12 * time.Second
+
+	// quickSteps limits a search that may run in every round, to about 10 ms.
+	quickSteps = 200_000
+	// planSteps limits each search for a reservation.
+	planSteps = 10 * quickSteps
+	// replanAfter is the shortest time between two checks of a reservation.
+	replanAfter = time.Second
+)
+
+// A throttle limits some work to a fifth of the time, after a burst of about 200 ms.
+type throttle struct{ next time.Time }
+
+func (t *throttle) ready(now time.Time) bool { return !now.Before(t.next) }
+
+// charge records work that ran from start to end.
+func (t *throttle) charge(start, end time.Time) {
+	if earliest := start.Add(-time.Second); t.next.Before(earliest) {
+		t.next = earliest
+	}
+	t.next = t.next.Add(5 * end.Sub(start))
+}

@@ -1,0 +1,170 @@
+package waitqueue
+
+import (
+	"context"
+	"sync/atomic"
+	"time"
+
+	"github.com/treenode/treenode/cluster/errs"
+	"github.com/treenode/treenode/fsm"
+	"github.com/treenode/treenode/fsm/tree"
+)
+
+const (
+	// sweepInterval is how often the queue expires places and retries throttled work.
+	sweepInterval = 500 * time.Millisecond
+	// maxEventsPerRound keeps a stream of requests from postponing a round.
+	maxEventsPerRound = 1024
+)
+
+// Config is what a Queue needs of its node.
+type Config struct {
+	// View returns the applied state.
+	View func() *fsm.View
+	// WaitApplied blocks until a log index is applied. If it is nil, the queue notices changes
+	// only twice a second.
+	WaitApplied func(ctx context.Context, index uint64) error
+	// Now returns the cluster's time.
+	Now func() tree.Time
+}
+
+// Queue is the wait queue of one leader's term. Its methods are safe for concurrent use.
+type Queue struct {
+	config        Config
+	events        chan func() // unbuffered, so that no event is lost when the queue stops
+	stopped       chan struct{}
+	length, bytes atomic.Int64
+
+	// The remaining fields belong to the goroutine of Run.
+	scheduler *Scheduler
+	waiters   map[*Entry]*waiter
+	byTicket  map[tree.UUID]*waiter // by the id of the issued ticket, and by waiter.origin
+	byRequest map[tree.UUID]*waiter // by the id of the open request
+	proposed  []*waiter             // in the order of their proposals
+	due       []*call               // timed out, and waiting for their first round
+	// spent holds the request ids that got a Waiting response, and served tickets.
+	spent idSet
+
+	start       time.Time
+	startedAt   tree.Time
+	firstTerm   bool // no earlier leader can have had a queue
+	lastArrival tree.Time
+
+	dirty    bool // a round may decide something
+	rounds   uint64
+	throttle throttle
+	watching bool   // a goroutine waits for a change of the state
+	watched  uint64 // the index that it waits for
+}
+
+// New returns the queue of a term that starts now. The caller must call Run.
+func New(c Config) *Queue {
+	now := c.Now()
+	q := &Queue{
+		config: c, events: make(chan func()), stopped: make(chan struct{}),
+		scheduler: NewScheduler(time.Now, hasHold),
+		waiters:   map[*Entry]*waiter{}, byTicket: map[tree.UUID]*waiter{}, byRequest: map[tree.UUID]*waiter{},
+		spent: idSet{started: now}, start: time.Now(), startedAt: now, firstTerm: c.View().Tree.Revision() == 0,
+	}
+	if !q.firstTerm {
+		q.spent.horizon = now
+	}
+	return q
+}
+
+func hasHold(s *tree.State, consumer tree.UUID) bool {
+	_, ok := s.HoldOf(consumer)
+	return ok
+}
+
+// Len returns the number of waiting claims.
+func (q *Queue) Len() int { return int(q.length.Load()) }
+
+// Bytes returns the approximate memory of the queue. It is 0 two minutes after the last request.
+func (q *Queue) Bytes() int64 { return q.bytes.Load() }
+
+// Run serves the queue until ctx ends, and then fails all open requests.
+func (q *Queue) Run(ctx context.Context) {
+	defer q.stop()
+	sweep := time.NewTicker(sweepInterval)
+	defer sweep.Stop()
+	for {
+		var unthrottled <-chan time.Time
+		if q.dirty {
+			unthrottled = time.After(time.Until(q.throttle.next))
+		}
+		select {
+		case event := <-q.events:
+			event()
+			q.drain()
+		case <-sweep.C:
+			q.sweep()
+		case <-unthrottled:
+		case <-ctx.Done():
+			return
+		}
+		if start := time.Now(); q.dirty && q.throttle.ready(start) {
+			q.serve(ctx)
+			q.throttle.charge(start, time.Now())
+		}
+		ids := len(q.byTicket) + len(q.byRequest) + len(q.spent.current) + len(q.spent.previous)
+		q.bytes.Store(int64(q.scheduler.total.bytes + ids*len(tree.UUID{})))
+		q.length.Store(int64(len(q.waiters)))
+	}
+}
+
+// drain handles the events that are ready, so that they share a round.
+func (q *Queue) drain() {
+	for range maxEventsPerRound {
+		select {
+		case event := <-q.events:
+			event()
+		default:
+			return
+		}
+	}
+}
+
+// watch schedules a round for when the state has changed from view.
+func (q *Queue) watch(ctx context.Context, view *fsm.View) {
+	if q.watching || len(q.waiters) == 0 || q.config.WaitApplied == nil {
+		return
+	}
+	q.watching, q.watched = true, max(q.watched, view.Index)+1
+	go func(index uint64) {
+		if q.config.WaitApplied(ctx, index) == nil { // otherwise the term is over
+			q.send(func() { q.watching, q.dirty = false, true })
+		}
+	}(q.watched)
+}
+
+// sweep expires the places of clients that have not come back.
+func (q *Queue) sweep() {
+	now := time.Now()
+	for _, w := range q.waiters {
+		if len(w.calls) > 0 || w.inFlight {
+			continue
+		}
+		if now.After(w.expires) {
+			q.remove(w)
+		} else {
+			w.updateSkip(now)
+		}
+	}
+	q.spent.expire(q.config.Now())
+	q.dirty = q.dirty || len(q.waiters) > 0
+}
+
+func (q *Queue) stop() {
+	for _, w := range q.waiters {
+		code := errs.NoLeader
+		if w.inFlight {
+			code = errs.OutcomeUnknown
+		}
+		q.respond(w, response{err: errs.New(code, nil, "this node is no longer the leader")})
+	}
+	close(q.stopped)
+}
+
+// rebuilding reports whether clients of an earlier leader may still be on their way.
+func (q *Queue) rebuilding() bool { return !q.firstTerm && time.Since(q.start) < RebuildFor }

@@ -1,0 +1,104 @@
+package waitqueue
+
+import (
+	"context"
+	"time"
+
+	"github.com/treenode/treenode/cluster/errs"
+	"github.com/treenode/treenode/fsm"
+	"github.com/treenode/treenode/fsm/candidates"
+	"github.com/treenode/treenode/fsm/tree"
+)
+
+// Request is one poll of a waiting client.
+type Request struct {
+	// ID and Fingerprint identify the request. A duplicate has the same of both.
+	ID          tree.UUID
+	Fingerprint fsm.Question
+	Claim       *Claim
+	// Ticket is from an earlier response. In a first request it has the request's id.
+	Ticket Ticket
+	// Timeout is how long the request stays open. It is evaluated at least once.
+	Timeout time.Duration
+	// Last means that the client gives up its place after Timeout.
+	Last bool
+	// NoWait means that the client does not poll again, whatever the response. It implies Last.
+	NoWait bool
+	// Choose places the claim. It is called on the queue's goroutine.
+	Choose func(Input) (Decision, error)
+}
+
+// Input is what a choice is made on.
+type Input struct {
+	// View is the leader's applied state, which knows the executed requests.
+	View *fsm.View
+	// State is the view's tree with earlier choices and reservations.
+	State    *tree.State
+	At       tree.Time
+	MaxSteps int // 0 leaves the request's own limit
+	Chooser  *candidates.Chooser
+}
+
+// Decision is the outcome of a choice.
+type Decision struct {
+	// Result is set if there is nothing to propose: the request is rejected, or was executed.
+	Result *fsm.Result
+	// Txn makes the claim, and Next is the input state after it.
+	Txn  tree.Txn
+	Next *tree.State
+	// Propose submits Txn without blocking. The returned function waits for the result.
+	Propose func() (wait func(context.Context) (fsm.Result, error), err error)
+}
+
+// A call is a Request inside [Queue.Wait]. It gets exactly one response.
+type call struct {
+	Request
+	done chan response // buffered
+
+	// These belong to the queue's goroutine.
+	waiter *waiter // nil before the call is attached, and after its response
+	round  uint64  // the number of rounds before it was attached
+	due    bool    // Timeout has passed
+}
+
+type response struct {
+	result  fsm.Result
+	waiting *Waiting
+	err     error
+}
+
+// Wait queues a request. It returns the claim's result, or what the claim still waits for, or an
+// *errs.Error that says whether the claim may have been made.
+func (q *Queue) Wait(ctx context.Context, req Request) (fsm.Result, *Waiting, error) {
+	c := &call{Request: req, done: make(chan response, 1)}
+	select {
+	case q.events <- func() { q.join(c) }:
+	case <-q.stopped:
+		return fsm.Result{}, nil, errs.New(errs.NoLeader, nil, "this node is no longer the leader")
+	case <-ctx.Done():
+		return fsm.Result{}, nil, errs.New(errs.Deadline, ctx.Err(), "the request was not queued in time")
+	}
+	// From here on the queue responds, at the latest when it stops.
+	timer := time.NewTimer(req.Timeout)
+	defer timer.Stop()
+	for {
+		select {
+		case r := <-c.done:
+			return r.result, r.waiting, r.err
+		case <-timer.C:
+			q.send(func() { q.timeOut(c) })
+		case <-ctx.Done():
+			q.send(func() { q.cancel(c, ctx.Err()) })
+			r := <-c.done
+			return r.result, r.waiting, r.err
+		}
+	}
+}
+
+// send runs f on the queue's goroutine, unless the queue has stopped.
+func (q *Queue) send(f func()) {
+	select {
+	case q.events <- f:
+	case <-q.stopped:
+	}
+}

@@ -1,0 +1,281 @@
+package waitqueue
+
+import (
+	"errors"
+	"iter"
+	"maps"
+	"math"
+	"slices"
+
+	"github.com/treenode/treenode/fsm/candidates"
+	"github.com/treenode/treenode/fsm/tree"
+)
+
+// A reservation is where a claim will fit once the claims in its way have ended. It exists only
+// in the state of a round, where it hides free resources from later entries.
+type reservation struct {
+	machine tree.UUID // the first machine that lacked room
+	parts   []*part
+}
+
+// A part is what a reservation needs of one class on one machine, or in one shared pool.
+type part struct {
+	machine tree.UUID
+	class   string
+	amounts map[tree.UUID]int64 // by provider
+	// usable are all providers there that could supply the class. While the amounts are not
+	// free, all of them are reserved, since any may become free first.
+	usable []tree.UUID
+}
+
+// reserve hides from later entries what e needs. An entry keeps its reservation for as long as
+// that is valid: one that moved from machine to machine might never be fulfilled.
+func (r *round) reserve(e *Entry) {
+	sh := e.group.shape
+	isNew := sh.owner != e
+	if isNew || !r.now().Before(sh.nextPlan) {
+		t := &r.replans
+		if isNew {
+			t, sh.reserved = &r.firstPlans, nil
+		}
+		took, ran := r.throttled(t, func() {
+			if sh.reserved == nil || !r.valid(sh.reserved) {
+				sh.reserved = r.plan(e.claim)
+			}
+		})
+		if ran {
+			sh.owner, sh.nextPlan = e, r.now().Add(max(replanAfter, 100*took))
+		}
+	}
+	if sh.reserved == nil {
+		return
+	}
+	sh.feasible = true
+	for _, p := range sh.reserved.parts {
+		r.state = apply(r.state, r.at, p.hide(r.state)...)
+	}
+}
+
+// plan returns a reservation for a claim that has no room, or nil if the claim would not fit
+// even after all claims that end by themselves have ended. It prefers the machines that lack least.
+func (r *round) plan(c *Claim) *reservation {
+	choice := c.search()
+	choice.Request.Prefer = 0 // any place will do, and ranking them is slow
+	_, _, err := candidates.Choose(r.state, r.at, choice)
+	noRoom, ok := errors.AsType[*candidates.NoRoom](err)
+	if !ok {
+		return nil
+	}
+	explained, err := candidates.Explain(noRoom.State, &noRoom.Request)
+	if err != nil {
+		return nil
+	}
+	later, tried := r.state, 0
+	for _, miss := range explained.Nearest {
+		if miss.Verdict == candidates.OutOfService || miss.Verdict == candidates.Never {
+			continue
+		}
+		tried++
+		providers := miss.Top.Subtree()
+		for _, lack := range miss.Lacks {
+			providers = append(providers, lack.Among...)
+		}
+		later = r.release(later, consumersOf(providers))
+		if placed, _, err := candidates.Choose(later, r.at, choice); err == nil {
+			return r.newReservation(c, placed)
+		} else if errors.Is(err, candidates.ErrTooHard) {
+			return nil
+		}
+	}
+	if choice.Request.Rules == candidates.OneMachine && len(choice.Consumers) == 1 && choice.Level == "" && tried >= explained.Taken {
+		return nil // no other machine could have room
+	}
+	later = r.release(later, func(yield func(tree.UUID) bool) {
+		for consumer := range r.state.Holds(tree.UUID{}) {
+			if !yield(consumer) {
+				return
+			}
+		}
+	})
+	placed, _, err := candidates.Choose(later, r.at, choice)
+	if err != nil {
+		return nil
+	}
+	return r.newReservation(c, placed)
+}
+
+func consumersOf(providers []tree.Provider) iter.Seq[tree.UUID] {
+	set := map[tree.UUID]bool{}
+	for _, p := range providers {
+		for c := range p.Claims(tree.UUID{}) {
+			set[c.UUID()] = true
+		}
+	}
+	return maps.Keys(set)
+}
+
+// release returns s without those of the consumers whose claims end by themselves.
+func (r *round) release(s *tree.State, consumers iter.Seq[tree.UUID]) *tree.State {
+	const perRelease = 1000 // below the limit of one operation
+	var ending []tree.UUID
+	for consumer := range consumers {
+		if _, ok := s.FindConsumer(consumer); ok && r.ends(s, consumer) {
+			ending = append(ending, consumer)
+		}
+	}
+	for chunk := range slices.Chunk(ending, perRelease) {
+		s = apply(s, r.at, tree.Release{Consumers: chunk})
+	}
+	return s
+}
+
+func (r *round) newReservation(c *Claim, placed tree.Claim) *reservation {
+	type key struct {
+		machine tree.UUID
+		class   string
+	}
+	res, parts := &reservation{}, map[key]*part{}
+	request := &c.choice.Request
+	for _, consumer := range placed.Consumers {
+		for _, a := range consumer.Allocations {
+			provider, _ := r.state.Find(a.Provider)
+			machine, scope := machineOf(provider, request.Below)
+			p := parts[key{machine.UUID(), a.Class}]
+			if p == nil {
+				p = &part{machine: machine.UUID(), class: a.Class, amounts: map[tree.UUID]int64{}}
+				parts[key{p.machine, p.class}], res.parts = p, append(res.parts, p)
+			}
+			p.amounts[provider.UUID()] += a.Amount
+			if slices.Contains(p.usable, provider.UUID()) {
+				continue
+			}
+			for _, other := range scope.Subtree() {
+				if other.HasClass(a.Class) && interchangeable(provider, other, request) && !slices.Contains(p.usable, other.UUID()) {
+					p.usable = append(p.usable, other.UUID())
+				}
+			}
+		}
+	}
+	if i := slices.IndexFunc(res.parts, func(p *part) bool { return !p.free(r.state) }); i >= 0 {
+		res.machine = res.parts[i].machine
+	}
+	return res
+}
+
+// machineOf returns the machine of a provider: the topmost provider above it that is marked as
+// one, or else its root. A pool that stands above machines, or beside them, counts as its own
+// machine. The scope is the machine, or the provider below if that is only a part of it.
+func machineOf(p tree.Provider, below tree.UUID) (machine, scope tree.Provider) {
+	for at, ok := p, true; ok; at, ok = at.Parent() {
+		if at.UUID() == below {
+			scope = at
+		}
+		if isMachine(at) {
+			machine = at
+		}
+	}
+	if !machine.Exists() {
+		machine = p
+		for at, ok := p.Parent(); ok && !slices.ContainsFunc(at.Subtree(), isMachine); at, ok = at.Parent() {
+			machine = at
+		}
+	}
+	for at, ok := scope, scope.Exists(); ok; at, ok = at.Parent() {
+		if at.UUID() == machine.UUID() {
+			return machine, scope
+		}
+	}
+	return machine, machine
+}
+
+func isMachine(p tree.Provider) bool { return p.HasTrait("COMPUTE_NODE") || p.HasTrait("CUSTOM_HOST") }
+
+// interchangeable reports whether a request can use b in place of a: they agree in every trait and
+// aggregate that it names. So a claim for one model of GPU does not reserve a machine's other models.
+func interchangeable(a, b tree.Provider, request *candidates.Request) bool {
+	traitDiffers := func(trait string) bool { return a.HasTrait(trait) != b.HasTrait(trait) }
+	aggregateDiffers := func(aggregate tree.UUID) bool { return a.InAggregate(aggregate) != b.InAggregate(aggregate) }
+	return !slices.Contains(request.Avoid, b.UUID()) && !slices.ContainsFunc(request.Groups, func(g candidates.Group) bool {
+		return slices.ContainsFunc(slices.Concat(g.Required...), traitDiffers) || slices.ContainsFunc(g.Forbidden, traitDiffers) ||
+			slices.ContainsFunc(slices.Concat(g.MemberOf...), aggregateDiffers) || slices.ContainsFunc(g.NotMember, aggregateDiffers)
+	})
+}
+
+// valid reports whether a reservation will still be fulfilled by waiting. One whose parts are
+// all free is not valid: the claim does not fit there, or it would have been served.
+func (r *round) valid(res *reservation) bool {
+	service, waits := r.state.Service(), false
+	for _, p := range res.parts {
+		for id, amount := range p.amounts {
+			provider, ok := r.state.Find(tree.ByUUID(id))
+			if !ok || service.Out(provider) {
+				return false
+			}
+			inventory, _ := provider.Inventory(p.class)
+			missing := amount - (inventory.Capacity() - inventory.Used)
+			if missing <= 0 {
+				continue
+			}
+			if waits = true; !r.willFree(provider, p.class, missing) {
+				return false
+			}
+		}
+	}
+	return waits
+}
+
+// willFree reports whether claims that end by themselves hold at least an amount of a provider.
+func (r *round) willFree(p tree.Provider, class string, amount int64) bool {
+	for c := range p.Claims(tree.UUID{}) {
+		if !r.ends(r.state, c.UUID()) {
+			continue
+		}
+		for _, a := range c.Allocations() {
+			if a.Class == class && a.Provider.UUID() == p.UUID() {
+				amount -= a.Amount
+			}
+		}
+		if amount <= 0 {
+			return true
+		}
+	}
+	return false
+}
+
+// free reports whether all amounts of the part could be claimed now.
+func (p *part) free(s *tree.State) bool {
+	for id, amount := range p.amounts {
+		provider, ok := s.Find(tree.ByUUID(id))
+		if !ok {
+			return false
+		}
+		if inventory, _ := provider.Inventory(p.class); inventory.Capacity()-inventory.Used < amount {
+			return false
+		}
+	}
+	return true
+}
+
+// hide returns the operations that make the part unavailable in s. They lower the capacity, so
+// that the part stays hidden when a later plan supposes that claims have ended.
+func (p *part) hide(s *tree.State) (ops []tree.Op) {
+	free := p.free(s)
+	for _, id := range p.usable {
+		provider, ok := s.Find(tree.ByUUID(id))
+		if !ok || free && p.amounts[id] == 0 {
+			continue
+		}
+		usage, ok := provider.Inventory(p.class)
+		if !ok || usage.Capacity() == 0 {
+			continue
+		}
+		inventory := usage.Inventory
+		inventory.Reserved = inventory.Total
+		if free {
+			units := int64(math.Ceil(float64(p.amounts[id]) / usage.Ratio.Float64()))
+			inventory.Reserved = min(usage.Reserved+units, usage.Total)
+		}
+		ops = append(ops, tree.PutInventories{Provider: tree.ByUUID(id), Mode: tree.UpdateOnly, Inventories: []tree.InventoryOf{{Class: p.class, Inventory: inventory}}})
+	}
+	return ops
+}

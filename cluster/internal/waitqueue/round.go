@@ -1,0 +1,215 @@
+package waitqueue
+
+import (
+	"container/heap"
+	"errors"
+	"time"
+
+	"github.com/treenode/treenode/fsm/candidates"
+	"github.com/treenode/treenode/fsm/tree"
+)
+
+// Handler makes the choices of one round, and learns its decisions.
+type Handler interface {
+	// Choose places an entry's claim on a state, and returns the state with that claim. The
+	// rejection has CodeCapacityExceeded if there is no room. If maxSteps is not 0 and the search
+	// needs more, the error is candidates.ErrTooHard.
+	Choose(e *Entry, s *tree.State, maxSteps int) (next *tree.State, rejected *tree.Error, err error)
+	// Accept reports that it is the entry's turn, with the choice just made. Later entries of
+	// this round cannot get the same resources.
+	Accept(e *Entry)
+	// Reject reports that waiting cannot help the entry, with a rejection or an error.
+	Reject(e *Entry, rejected *tree.Error, err error)
+}
+
+// round is one pass over the queue.
+type round struct {
+	*Scheduler
+	handler Handler
+	at      tree.Time
+	base    *tree.State // at the start of the round
+	state   *tree.State // with the earlier entries' choices and reservations
+	// needed is what earlier entries that still wait need of their projects' limits.
+	needed map[projectClass]int64
+}
+
+type projectClass struct{ project, class string }
+
+// Round evaluates the entries in ticket order. The state must include the choices that are
+// proposed but not yet applied, and at is the cluster's time.
+func (s *Scheduler) Round(state *tree.State, at tree.Time, h Handler) {
+	s.rounds++
+	r := round{Scheduler: s, handler: h, at: at, base: state, state: state, needed: map[projectClass]int64{}}
+	pending := make(cursors, 0, len(s.groups))
+	for _, g := range s.groups {
+		if c := skip(g.entries); len(c) > 0 {
+			pending = append(pending, c)
+		}
+	}
+	heap.Init(&pending)
+	for len(pending) > 0 {
+		var rest []*Entry
+		if r.evaluate(pending[0]) {
+			rest = skip(pending[0][1:])
+		}
+		if len(rest) > 0 {
+			pending[0] = rest
+			heap.Fix(&pending, 0)
+		} else {
+			heap.Pop(&pending)
+		}
+	}
+}
+
+// evaluate decides on entries[0], which the remaining entries of its group follow. It reports
+// whether the round should go on to those.
+func (r *round) evaluate(entries []*Entry) bool {
+	e := entries[0]
+	g, sh := e.group, e.group.shape
+	g.cause, g.limit = ForTurn, nil
+	if rejected := r.aboveLimit(e.claim); rejected != nil {
+		r.rejectAll(entries, rejected)
+		return false
+	}
+	if g.limit = r.blockedByLimit(e.claim); g.limit != nil {
+		g.cause = ForLimit
+		r.chargeLimits(e.claim)
+	} else {
+		if sh.blockedIn != r.rounds {
+			if r.try(e) {
+				return true
+			}
+			sh.blockedIn = r.rounds
+			r.reserve(e)
+		}
+		if !sh.undecided {
+			g.cause = ForRoom
+		}
+		// Without a reservation the claim may wait for long, for example for a machine that is
+		// out of service, and must not stop the rest of its project.
+		if sh.reserved != nil {
+			r.chargeLimits(e.claim)
+		}
+	}
+	if r.neverFits(e) {
+		r.rejectAll(entries, &tree.Error{Code: tree.CodeCapacityExceeded, Op: -1, Message: "the claim would not fit even on idle machines"})
+	}
+	return false
+}
+
+// try accepts or rejects an entry, or returns false if the entry has to wait for room.
+func (r *round) try(e *Entry) bool {
+	sh := e.group.shape
+	next, rejected, err := r.handler.Choose(e, r.state, quickSteps)
+	sh.undecided = false
+	if errors.Is(err, candidates.ErrTooHard) {
+		start := r.now()
+		if sh.undecided = start.Before(sh.nextSearch) || !r.searches.ready(start); sh.undecided {
+			return false
+		}
+		next, rejected, err = r.handler.Choose(e, r.state, 0)
+		end := r.now()
+		r.searches.charge(start, end)
+		if next == nil {
+			sh.nextSearch = end.Add(10 * end.Sub(start))
+		}
+	}
+	switch {
+	case err != nil:
+		r.handler.Reject(e, nil, err)
+	case rejected == nil:
+		r.state, sh.feasible = next, true
+		r.handler.Accept(e)
+	case rejected.Code == tree.CodeCapacityExceeded || rejected.Code == tree.CodeLimitExceeded:
+		return false
+	case r.state == r.base:
+		r.handler.Reject(e, rejected, nil)
+	default:
+		// The conflict, such as a name that is taken, may be with a choice that is never made.
+		if _, again, _ := r.handler.Choose(e, r.base, quickSteps); again != nil && again.Code == rejected.Code {
+			r.handler.Reject(e, again, nil)
+		}
+	}
+	return true
+}
+
+func (r *round) rejectAll(entries []*Entry, rejected *tree.Error) {
+	for _, e := range entries {
+		if !e.Skip {
+			r.handler.Reject(e, rejected, nil)
+		}
+	}
+}
+
+// aboveLimit returns the rejection of a claim that exceeds a limit all by itself.
+func (r *round) aboveLimit(c *Claim) *tree.Error {
+	for _, res := range c.amounts {
+		if rejected := r.base.Beyond(c.project, res.Class, res.Amount); rejected != nil && res.Amount > rejected.Limit.Limit {
+			return rejected
+		}
+	}
+	return nil
+}
+
+// blockedByLimit returns the limit that leaves no room for a claim after the earlier ones.
+func (r *round) blockedByLimit(c *Claim) *tree.BeyondLimit {
+	for _, res := range c.amounts {
+		if rejected := r.state.Beyond(c.project, res.Class, res.Amount+r.needed[projectClass{c.project, res.Class}]); rejected != nil {
+			return rejected.Limit
+		}
+	}
+	return nil
+}
+
+func (r *round) chargeLimits(c *Claim) {
+	if r.state.NumLimits() == 0 {
+		return
+	}
+	for _, res := range c.amounts {
+		r.needed[projectClass{c.project, res.Class}] += res.Amount
+	}
+}
+
+// throttled runs work if t allows it, and returns how long it took.
+func (r *round) throttled(t *throttle, work func()) (took time.Duration, ran bool) {
+	start := r.now()
+	if !t.ready(start) {
+		return 0, false
+	}
+	work()
+	end := r.now()
+	t.charge(start, end)
+	return end.Sub(start), true
+}
+
+// skip drops the leading entries that rounds ignore.
+func skip(entries []*Entry) []*Entry {
+	for len(entries) > 0 && entries[0].Skip {
+		entries = entries[1:]
+	}
+	return entries
+}
+
+// cursors is a heap of the remaining entries of each group, ordered by their first ticket.
+type cursors [][]*Entry
+
+// Len implements heap.Interface.
+func (c cursors) Len() int { return len(c) }
+
+// Less implements heap.Interface.
+func (c cursors) Less(i, j int) bool { return c[i][0].ticket.compare(c[j][0].ticket) < 0 }
+
+// Swap implements heap.Interface.
+func (c cursors) Swap(i, j int) { c[i], c[j] = c[j], c[i] }
+
+// Push implements heap.Interface.
+func (c *cursors) Push(x any) {
+	entries, _ := x.([]*Entry)
+	*c = append(*c, entries)
+}
+
+// Pop implements heap.Interface. Rounds have no use for the value.
+func (c *cursors) Pop() any {
+	*c = (*c)[:len(*c)-1]
+	return nil
+}

@@ -1,0 +1,257 @@
+package waitqueue
+
+import (
+	"slices"
+	"time"
+
+	"github.com/google/uuid"
+
+	"github.com/treenode/treenode/cluster/errs"
+	"github.com/treenode/treenode/fsm/tree"
+)
+
+const (
+	// maxDuplicates limits the open copies of one request.
+	maxDuplicates = 16
+	// maxClockSkew is how far, in microseconds, a request id may be ahead of the cluster's time
+	// and still count as evidence of the request's age.
+	maxClockSkew tree.Time = 1e6
+)
+
+// A waiter is one client's place in the queue, across its requests.
+type waiter struct {
+	entry   *Entry
+	origin  tree.UUID // the id of the ticket that the client arrived with
+	firstID tree.UUID // the request id that the client arrived with
+
+	// request is the latest executable request. While the client is between two requests, its
+	// choice keeps room for the client.
+	request Request
+	calls   []*call // the open copies of request
+
+	decision  Decision // of the latest choice
+	inFlight  bool     // decision is proposed and has no result yet
+	conflicts int      // how often other changes have overtaken a choice of request
+
+	// These apply while there are no calls.
+	keepRoomUntil, expires time.Time
+}
+
+func (w *waiter) updateSkip(now time.Time) {
+	w.entry.Skip = w.inFlight || len(w.calls) == 0 && !now.Before(w.keepRoomUntil)
+}
+
+// join attaches a new call to its waiter, or responds to it.
+func (q *Queue) join(c *call) {
+	w, r := q.admit(c)
+	if r != nil {
+		c.done <- *r
+		return
+	}
+	if len(w.calls) == 0 && !w.inFlight {
+		w.request, w.conflicts = c.Request, 0
+	}
+	c.waiter, c.round, w.calls = w, q.rounds, append(w.calls, c)
+	q.byRequest[c.ID] = w
+	w.updateSkip(time.Now())
+	q.dirty = true
+}
+
+// admit returns the waiter to which a call can be attached, or else the response to the call.
+func (q *Queue) admit(c *call) (*waiter, *response) {
+	result, _, err := q.config.View().Asked(c.ID, c.Fingerprint)
+	switch {
+	case err != nil:
+		return nil, &response{err: errs.New(errs.Internal, err, "the request's earlier result cannot be read")}
+	case result != nil:
+		if w := q.byTicket[c.Ticket.ID]; w != nil && result.Refused == nil && w.request.ID == c.ID && !w.inFlight {
+			q.finish(w, response{result: *result}) // the proposal's outcome was unknown
+		}
+		return nil, &response{result: *result}
+	}
+	if w := q.byRequest[c.ID]; w != nil {
+		switch {
+		case w.request.Fingerprint != c.Fingerprint || w.entry.claim.project != c.Claim.project:
+			return nil, &response{result: q.rejection(&tree.Error{Code: tree.CodeRequestIDReused, Op: -1, Message: "request id " + c.ID.String() + " is in use by another request"})}
+		case len(w.calls) >= maxDuplicates:
+			return nil, &response{err: errs.New(errs.OutcomeUnknown, nil, "%d copies of this request are waiting already", maxDuplicates)}
+		}
+		return w, nil
+	}
+	w := q.byTicket[c.Ticket.ID]
+	if w == nil || w.entry.claim.project != c.Claim.project {
+		if w, err = q.add(c); err != nil {
+			return nil, &response{err: errs.New(errs.Busy, nil, "%v", err)}
+		}
+	}
+	switch {
+	case !q.executable(c, w):
+		w.expires = time.Now().Add(ExpireAfter)
+		return nil, q.waitingResponse(w, c.ID)
+	case w.inFlight:
+		return nil, &response{err: errs.New(errs.Busy, nil, "an earlier request with this ticket is being served")}
+	case len(w.calls) > 0: // the client has given up on its earlier request
+		q.respondWaiting(w)
+	}
+	if err := q.scheduler.Replace(w.entry, c.Claim); err != nil {
+		return nil, &response{err: errs.New(errs.Busy, nil, "%v", err)}
+	}
+	return w, nil
+}
+
+// executable reports whether a call may lead to a claim. It may not if it could be a duplicate of
+// a request that got a Waiting response: the client has gone on under another id, and would get
+// two claims. Such a call gets that response again. A client that is still there follows up at
+// once, so doubt costs one round trip.
+func (q *Queue) executable(c *call, w *waiter) bool {
+	issuedHere := c.Ticket.ID == w.entry.ticket.ID
+	switch {
+	case issuedHere && c.ID == w.firstID:
+		return true // the client uses one id throughout, which the state machine executes once
+	case q.spent.has(c.ID):
+		return false
+	case issuedHere || c.NoWait:
+		return true
+	}
+	if q.rebuilding() || !q.firstTerm && c.Ticket.ID != c.ID {
+		return false // an earlier leader may have seen it
+	}
+	// A first request is not delayed if its id is too new for an earlier leader, or a forgotten
+	// generation of spent, to have seen it.
+	made := timeOf(c.ID)
+	return made >= q.spent.horizon && made <= q.config.Now()+maxClockSkew
+}
+
+// add creates the waiter of a call whose ticket has no place. Only a new leader takes the
+// client's word for when it arrived.
+func (q *Queue) add(c *call) (*waiter, error) {
+	id, err := uuid.NewRandom()
+	if err != nil {
+		return nil, err
+	}
+	q.lastArrival = max(q.config.Now(), q.lastArrival+1)
+	ticket := Ticket{Since: q.lastArrival, ID: tree.UUID(id)}
+	if q.trustsTickets() && c.Ticket.Since < q.startedAt && !q.spent.has(c.Ticket.ID) {
+		ticket.Since = c.Ticket.Since
+	}
+	entry, err := q.scheduler.Add(ticket, c.Claim)
+	if err != nil {
+		return nil, err
+	}
+	entry.Skip = true // until a call is attached
+	w := &waiter{entry: entry, origin: c.Ticket.ID, firstID: c.ID}
+	q.waiters[entry], q.byTicket[ticket.ID] = w, w
+	if q.byTicket[w.origin] == nil {
+		q.byTicket[w.origin] = w
+	}
+	return w, nil
+}
+
+func (q *Queue) trustsTickets() bool { return !q.firstTerm && time.Since(q.start) < trustFor }
+
+// remove gives up the place of a waiter that has no calls and no proposal.
+func (q *Queue) remove(w *waiter) {
+	q.dirty = q.dirty || !w.entry.Skip // what it kept is free for others
+	q.scheduler.Remove(w.entry)
+	delete(q.waiters, w.entry)
+	delete(q.byTicket, w.entry.ticket.ID)
+	if q.byTicket[w.origin] == w {
+		delete(q.byTicket, w.origin)
+	}
+}
+
+// finish ends a wait with its final response, and voids its tickets.
+func (q *Queue) finish(w *waiter, r response) {
+	q.respond(w, r)
+	q.remove(w)
+	if q.trustsTickets() {
+		q.spent.add(w.entry.ticket.ID)
+		if w.origin != w.firstID { // a request id may be retried
+			q.spent.add(w.origin)
+		}
+	}
+}
+
+// respond gives all calls of a waiter the same response.
+func (q *Queue) respond(w *waiter, r response) {
+	for _, c := range w.calls {
+		c.waiter = nil
+		c.done <- r
+	}
+	w.calls = nil
+	if q.byRequest[w.request.ID] == w {
+		delete(q.byRequest, w.request.ID)
+	}
+}
+
+func (q *Queue) waitingResponse(w *waiter, requestID tree.UUID) *response {
+	q.spent.add(requestID)
+	status := q.scheduler.Status(w.entry)
+	return &response{waiting: &status}
+}
+
+// respondWaiting ends a waiter's calls, and keeps its place and its room for the next request.
+func (q *Queue) respondWaiting(w *waiter) {
+	q.respond(w, *q.waitingResponse(w, w.request.ID))
+	q.await(w, ExpireAfter)
+}
+
+// await keeps the place of a waiter without calls for ExpireAfter, and its room for keepRoom.
+func (q *Queue) await(w *waiter, keepRoom time.Duration) {
+	now := time.Now()
+	w.keepRoomUntil, w.expires = now.Add(keepRoom), now.Add(ExpireAfter)
+	w.updateSkip(now)
+}
+
+// timeOut handles the end of a call's Timeout. A call that no round has evaluated gets one first.
+// So does the last call of a wait, which a new leader serves without waiting for the rebuild.
+func (q *Queue) timeOut(c *call) {
+	w := c.waiter
+	if w == nil {
+		return
+	}
+	c.due = true
+	if w.inFlight || c.round == q.rounds || c.Last {
+		q.due, q.dirty = append(q.due, c), true
+		return
+	}
+	q.respondWaiting(w)
+}
+
+// respondDue responds to the calls that have timed out, after a round that did not serve them.
+func (q *Queue) respondDue() {
+	q.due = slices.DeleteFunc(q.due, func(c *call) bool {
+		switch w := c.waiter; {
+		case w == nil:
+		case w.inFlight:
+			return false
+		case c.NoWait && w.entry.group.cause == ForTurn:
+			q.finish(w, response{err: errs.New(errs.Busy, nil, "the queue could not evaluate the claim yet")})
+		case c.Last:
+			q.finish(w, *q.waitingResponse(w, c.ID))
+		default:
+			q.respondWaiting(w)
+		}
+		return true
+	})
+}
+
+// cancel responds to a call whose context has ended.
+func (q *Queue) cancel(c *call, cause error) {
+	w := c.waiter
+	if w == nil {
+		return
+	}
+	c.waiter, w.calls = nil, slices.DeleteFunc(w.calls, func(o *call) bool { return o == c })
+	if w.inFlight || len(w.calls) > 0 {
+		c.done <- response{err: errs.New(errs.OutcomeUnknown, cause, "the claim may still be made")}
+		return
+	}
+	c.done <- response{err: errs.New(errs.Deadline, cause, "the claim was still waiting")}
+	if c.NoWait {
+		q.finish(w, response{})
+		return
+	}
+	q.respond(w, response{}) // there are no calls left; this closes the request
+	q.await(w, reconnectGrace)
+}

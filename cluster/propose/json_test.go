@@ -1,0 +1,16 @@
+package propose
+
+import (
+	"testing"
+
+	"github.com/treenode/treenode/fsm/candidates"
+	"github.com/treenode/treenode/fsm/tree"
+	"github.com/treenode/treenode/internal/jsontest"
+)
+
+func TestPeerJSON(t *testing.T) {
+	jsontest.Golden(t, "testdata/json.golden", map[string]any{
+		"askedQuestion": askedQuestion{}, "turn": turn{}, "Waiting": Waiting{}, "BeyondLimit": tree.BeyondLimit{},
+		"Request": candidates.Request{}, "Group": candidates.Group{}, "Resource": candidates.Resource{},
+	})
+}
