@@ -37,6 +37,18 @@
 //
 // TestLoneClusters begins with clusters of one node each, which are told of each other.
 //
+// # Waiting clients
+//
+// TestWaitingClients adds the HTTP API and the real client, whose ClaimInTurn and Hold compete
+// for a small farm. Requests are duplicated up to 20 s late, responses are lost, clients leave,
+// and some present served or made-up tickets. It checks that:
+//
+//   - no node panics, and no call fails unless its client gives up;
+//   - each call makes at most one claim;
+//   - no two live holders have the same GPU, and none uses a claim that has ended;
+//   - in a healthy cluster every claim is served within three minutes, while others keep arriving;
+//   - once the clients are gone, the queue holds no memory and no goroutine.
+//
 // # Known limits
 //
 // A seed repeats the plan of a history, not each step: hashicorp/raft draws its
