@@ -65,7 +65,9 @@ func (h *Held) update(ctx context.Context, s claimState, sent time.Duration) {
 		go h.repair(ctx, s, confirmed)
 	}
 	r.mu.Unlock()
-	if confirmed {
+	if h.watched && s.now.IsZero() && !s.leased {
+		h.report(refuse(wire.CodeNotReady, "", "the node runs a version that can't report the state of the claim"))
+	} else if confirmed {
 		h.report(nil)
 	}
 }

@@ -153,6 +153,12 @@ func (r *Record) expiryReasons(values []Value) []string {
 	if !slices.Contains(r.Ops, tree.EndHolds{}.Kind()) {
 		return nil
 	}
+	leased := map[string]bool{} // only its lease ends a claim that also has a time
+	for _, v := range values {
+		if v.Field == "lease_seconds" {
+			leased[v.Consumer] = true
+		}
+	}
 	var all []string
 	for _, v := range values {
 		reason := ""
@@ -160,7 +166,7 @@ func (r *Record) expiryReasons(values []Value) []string {
 		case v.Kind != string(tree.ChangedConsumer):
 		case v.Field == "lease_seconds":
 			reason = "silent for " + v.Before + "s"
-		case v.Field == "until":
+		case v.Field == "until" && !leased[v.Consumer]:
 			reason = "its time was over"
 		}
 		if reason != "" && !slices.Contains(all, reason) {

@@ -18,7 +18,7 @@ func forFlag(cmd *cobra.Command, end *time.Duration, otherwise string) {
 	cmd.Flags().DurationVar(end, "for", 0, "when the claim ends by itself, from now on: 4h, 90m, 7d (default: "+otherwise+")")
 }
 
-// secondsOf is what --for says; 0 where it was not given.
+// secondsOf returns --for in whole seconds, or 0 if it was not given.
 func secondsOf(cmd *cobra.Command, end time.Duration) (int64, error) {
 	if !cmd.Flags().Changed("for") {
 		return 0, nil
@@ -135,9 +135,7 @@ func endText(c *wire.Consumer, now time.Time) string {
 		return endText(&wire.Consumer{Until: c.GraceUntil}, now) + " (grace)"
 	}
 	switch {
-	case c.LeaseSeconds != 0 && c.Until != nil:
-		return "in " + durationText(max(0, c.Until.Sub(now))) + ", or with its holder"
-	case c.LeaseSeconds != 0:
+	case c.LeaseSeconds != 0 && c.Until == nil:
 		return "with its holder"
 	case c.Until == nil:
 		return ""

@@ -108,6 +108,8 @@ func (c *jobClaim) useExisting(ctx context.Context) error {
 	}
 	details := c.place.details
 	switch {
+	case len(details.Machines) == 0: // such a node would not report the loss of the claim either
+		return errors.New("the cluster runs a version without \"run --claim\": upgrade it first")
 	case details.OtherUser:
 		return fmt.Errorf("the claim %s belongs to user %s, not to you", name, details.Hold.User)
 	case details.Hold.LeaseSeconds != 0:
@@ -165,6 +167,7 @@ func (w *roomWait) exclude(busy []machine.Device) {
 	w.job.session.say("%s; looking for another device", w.lockedText)
 	// From now on a request may be cancelled. A fixed consumer reveals whether it made a claim.
 	w.request.Consumers = []string{uuid.NewString()}
+	w.request.Ticket = "" // it was served
 }
 
 // hold waits for room and claims it.

@@ -277,7 +277,7 @@ func TestExtendMovesEndOfJob(t *testing.T) {
 	t.Parallel()
 	b := newGPUBox(t)
 	j := b.start("--find PGPU=1 --lease 5s --for 4h --name job").awaitStart()
-	if list := b.do("claim list"); !strings.Contains(list, "in 4h, or with its holder") {
+	if list := b.do("claim list"); !strings.Contains(list, "in 4h") {
 		t.Errorf("the store does not know the end:\n%s", list)
 	}
 	b.do("claim extend job --for 8h")

@@ -87,7 +87,9 @@ func (c *jobClaim) locate(ctx context.Context, consumer string) error {
 		o.host = o.found.below // the agent's file is from another cluster, and the flags do not need it
 		details, err = s.DescribeClaim(ctx, consumer, o.host)
 	}
-	if err != nil {
+	if o.existing != "" && client.CodeOf(err) == wire.CodeForbidden {
+		return fmt.Errorf("you have no claim %s. \"treenode claim list\" shows your claims", o.existing)
+	} else if err != nil {
 		return s.explain(err)
 	}
 	if o.host == "" {
