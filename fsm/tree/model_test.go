@@ -187,7 +187,7 @@ func (m *model) holds(c Precondition) bool {
 	case ConsumerHeld:
 		_, ends := m.ends[c.Consumer]
 		return k != nil && ends && k.project == c.Project
-	case BeyondLimits:
+	case BeyondLimits, OwnHolds: // no conditions on the state before
 		return true
 	case ProviderParent:
 		if p == nil || c.Parent.IsZero() {

@@ -52,7 +52,7 @@ func eachWaiter(c Config, work func(*waiter) error) error {
 			break
 		}
 		w := &waiter{
-			number: c.Clients + 1 + i, consumer: int8(check.SharedConsumers + i), config: c, client: conn, //nolint:gosec // small
+			number: c.Clients + 1 + i, consumer: int8(check.SharedConsumers + i), config: c, client: conn,
 			r: rand.New(rand.NewPCG(c.Seed, uint64(2<<32+i))), //nolint:gosec // repeatable, not secret
 		}
 		wait.Go(func() {
