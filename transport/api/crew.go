@@ -7,8 +7,9 @@ type crew struct {
 	idle chan struct{} // a place for each that waits
 }
 
-// crewIdleMax is how many goroutines wait for work.
-const crewIdleMax = 256
+// crewIdleMax is how many goroutines wait for work. One log entry can complete several batches
+// at once, and their goroutines should all survive for the next ones.
+const crewIdleMax = 1024
 
 func newCrew() *crew { return &crew{work: make(chan func()), idle: make(chan struct{}, crewIdleMax)} }
 
