@@ -54,7 +54,7 @@ const (
 )
 
 const usage = `Measures three etcd members and three treenode nodes in turn, on this machine,
-and prints how many times better treenode is. Five minutes by default.
+and prints how many times better treenode is. Six minutes by default.
 
 Usage: scripts/side-by-side-etcd [FLAG...]
 
@@ -80,7 +80,7 @@ func parse(args []string, out io.Writer) (options, error) {
 		flags.PrintDefaults()
 	}
 	flags.StringVar(&writers, "writers", "1,16,64,256,1000", "`numbers` of clients that write, or none")
-	flags.StringVar(&readers, "readers", "1,256", "`numbers` of clients that read, 1 or 256, or none")
+	flags.StringVar(&readers, "readers", "1,16,64,256,1000", "`numbers` of clients that read, out of the default ones, or none")
 	flags.IntVar(&o.Rounds, "rounds", 3, "`how often` each side is measured")
 	flags.DurationVar(&o.Duration, "duration", 3*time.Second, "`time` of each row in a round")
 	flags.DurationVar(&o.WarmUp, "warm-up", time.Second, "`time` before each row")
@@ -101,8 +101,8 @@ func parse(args []string, out io.Writer) (options, error) {
 		return o, fmt.Errorf("readers: %w", err)
 	}
 	for _, n := range o.Readers {
-		if n != 1 && n != 256 {
-			return o, fmt.Errorf("readers: %d is neither 1 nor 256, for which \"treenode bench\" has rows: %w", n, errWrong)
+		if !slices.Contains([]int{1, 16, 64, 256, 1000}, n) {
+			return o, fmt.Errorf("readers: %d is not 1, 16, 64, 256 or 1000, for which \"treenode bench\" has rows: %w", n, errWrong)
 		}
 	}
 	switch {

@@ -33,7 +33,7 @@ var clientReads = workload{
 	name: "client-reads", about: "inventories of hosts at random, linearizable, by goroutines that share one Go client", lay: hosts, shares: true, inGo: true,
 	rows: func(w *world, _ Options) []row {
 		var all []row
-		for _, n := range []int{1, 256} {
+		for _, n := range []int{1, 16, 64, 256, 1000} {
 			all = append(all, row{name: named("client-reads", n), clients: n, unit: "reads", do: func(c *caller) (int, error) {
 				p := w.providers[c.random.IntN(len(w.providers))]
 				found, err := w.target.Client.ProviderInventories(c.ctx, p.uuid)
