@@ -48,7 +48,7 @@ func (c *Client) AuditPage(ctx context.Context, filter AuditFilter, limit int, a
 	if err := page(query, limit, after); err != nil {
 		return resp, err
 	}
-	err := c.send(ctx, request{effect: reads, method: http.MethodGet, path: path("audit"), query: query}, &resp)
+	err := c.send(ctx, request{effect: repeatable, method: http.MethodGet, path: path("audit"), query: query}, &resp)
 	return resp, err
 }
 
@@ -75,6 +75,6 @@ func (c *Client) HistoryPage(ctx context.Context, of string, since time.Time, li
 	if err := page(query, limit, after); err != nil {
 		return resp, err
 	}
-	err := c.send(ctx, request{effect: reads, method: http.MethodGet, path: path("history"), query: query}, &resp)
+	err := c.send(ctx, request{effect: repeatable, method: http.MethodGet, path: path("history"), query: query}, &resp)
 	return resp, err
 }

@@ -37,7 +37,7 @@ const (
 	// maxBatchedBodyBytes is the largest request body that is batched.
 	maxBatchedBodyBytes = 8 << 10
 	// callOverheadBytes estimates the size of a call without its path and body.
-	callOverheadBytes = 150
+	callOverheadBytes = 120
 
 	// batchRetryInterval is how long batching stays off for an endpoint that does
 	// not support it.
@@ -99,7 +99,7 @@ func (c *Client) batchOrSend(ctx context.Context, a *attempt, r *request, token 
 		return c.roundTrip(ctx, a, r, token, timeout)
 	}
 	key := batchKey{token: token, timeoutScale: bits.Len64(uint64(timeout))}
-	if r.effect == reads {
+	if r.effect == repeatable {
 		key.readQuery = r.rawQuery
 	}
 
@@ -295,7 +295,7 @@ func (c *Client) sendBatch(e *endpoint, b *batch, token string) {
 		}
 		body = appendCall(body, call.request)
 	}
-	r := &request{effect: once, method: http.MethodPost, path: batchPath, body: append(body, "]}"...)}
+	r := &request{effect: deduplicated, method: http.MethodPost, path: batchPath, body: append(body, "]}"...)}
 	res := c.roundTrip(ctx, &attempt{endpoint: e}, r, token, timeout)
 
 	var parts wire.TogetherAnswers

@@ -48,19 +48,19 @@ func (c *Client) claimInTurn(ctx context.Context, f wire.FindClaim, wait time.Du
 	fixedID := settingsOf(ctx).requestID != ""
 	var unknown *Error // the last error of a request that may have been executed
 	retryID := ""
-	sent = c.keeper.now()
+	sent = c.renewer.now()
 	for {
 		f.WaitSeconds = max(0, int64((time.Until(deadline)+time.Second-1)/time.Second))
 		if wait > 0 && f.WaitSeconds == 0 && f.Ticket == "" {
 			f.Ticket = wire.TicketNew // the last attempt must not bypass the queue either
 		}
 		requestCtx := ctx
-		if retryID != "" && (unknown != nil || c.keeper.now()-sent < keepIDFor) {
+		if retryID != "" && (unknown != nil || c.renewer.now()-sent < keepIDFor) {
 			requestCtx = WithRequestID(ctx, retryID)
 		} else if !fixedID {
-			retryID, sent = "", c.keeper.now()
+			retryID, sent = "", c.renewer.now()
 		}
-		result, err := c.mutateAs(requestCtx, request{effect: once, method: http.MethodPost, path: path("claims"), waits: f.WaitSeconds > 0}, wire.ClaimRequest{Find: &f})
+		result, err := c.mutateAs(requestCtx, request{effect: deduplicated, method: http.MethodPost, path: path("claims"), longPoll: f.WaitSeconds > 0}, wire.ClaimRequest{Find: &f})
 		if err == nil {
 			if result.Waiting == nil {
 				return result, sent, nil

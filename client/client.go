@@ -36,11 +36,11 @@ type Client struct {
 
 	hedges chan struct{} // a semaphore for hedged attempts
 
-	stays atomic.Pointer[string] // the pinned cluster ID; nil before the first response
-	index atomic.Uint64
-	clock atomic.Pointer[clusterClock] // nil while the local clock is good enough
+	clusterID atomic.Pointer[string] // the pinned cluster ID; nil before the first response
+	index     atomic.Uint64
+	clock     atomic.Pointer[clusterClock] // nil while the local clock is good enough
 
-	keeper *keeper // renews holds
+	renewer *renewer
 }
 
 // New returns a client for the cluster at the given endpoints. An endpoint is
@@ -58,7 +58,7 @@ func New(endpoints []string, opts ...Option) (*Client, error) {
 		consistency:    wire.Linearizable,
 		userAgent:      defaultUserAgent,
 		hedges:         make(chan struct{}, maxHedges),
-		keeper:         newKeeper(),
+		renewer:        newRenewer(),
 	}
 	for _, o := range opts {
 		if err := o(c); err != nil {
@@ -67,9 +67,9 @@ func New(endpoints []string, opts ...Option) (*Client, error) {
 	}
 	switch {
 	case c.customHTTP != nil && c.tls != nil:
-		return nil, refuse(wire.CodeInvalid, "tls", "a TLS configuration and an HTTP client were given: configure TLS in the HTTP client")
+		return nil, errorf(wire.CodeInvalid, "tls", "a TLS configuration and an HTTP client were given: configure TLS in the HTTP client")
 	case len(endpoints) == 0:
-		return nil, refuse(wire.CodeInvalid, "endpoints", "at least one endpoint is needed")
+		return nil, errorf(wire.CodeInvalid, "endpoints", "at least one endpoint is needed")
 	}
 	urls := make([]string, len(endpoints))
 	for i, s := range endpoints {

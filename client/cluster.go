@@ -32,7 +32,7 @@ func (c *Client) Members(ctx context.Context) (wire.Cluster, error) {
 func (c *Client) cluster(ctx context.Context, q url.Values) (wire.Cluster, error) {
 	var resp wire.Cluster
 	err := c.send(ctx, request{
-		effect: reads, method: http.MethodGet, path: path("cluster"), query: q, anyCluster: settingsOf(ctx).endpoint != "",
+		effect: repeatable, method: http.MethodGet, path: path("cluster"), query: q, anyCluster: settingsOf(ctx).endpoint != "",
 	}, &resp)
 	return resp, err
 }
@@ -41,7 +41,7 @@ func (c *Client) cluster(ctx context.Context, q url.Values) (wire.Cluster, error
 // selects the node.
 func (c *Client) Metrics(ctx context.Context) ([]byte, error) {
 	var text []byte
-	err := c.send(ctx, request{effect: reads, method: http.MethodGet, path: "/metrics"}, &text)
+	err := c.send(ctx, request{effect: repeatable, method: http.MethodGet, path: "/metrics"}, &text)
 	return text, err
 }
 
@@ -70,7 +70,7 @@ func (c *Client) TransferLeadership(ctx context.Context, to string) error {
 // LogLevels returns one node's log levels; WithEndpoint selects the node.
 func (c *Client) LogLevels(ctx context.Context) (wire.LogLevels, error) {
 	var resp wire.LogLevels
-	err := c.send(ctx, request{effect: reads, method: http.MethodGet, path: path("node", "log-level")}, &resp)
+	err := c.send(ctx, request{effect: repeatable, method: http.MethodGet, path: path("node", "log-level")}, &resp)
 	return resp, err
 }
 
@@ -82,7 +82,7 @@ func (c *Client) SetLogLevel(ctx context.Context, l wire.SetLogLevel) (wire.LogL
 	if err != nil {
 		return resp, err
 	}
-	err = c.send(ctx, request{effect: varies, method: http.MethodPut, path: path("node", "log-level"), body: b}, &resp)
+	err = c.send(ctx, request{effect: unrepeatable, method: http.MethodPut, path: path("node", "log-level"), body: b}, &resp)
 	return resp, err
 }
 
@@ -95,14 +95,14 @@ func (c *Client) MakeJoinToken(ctx context.Context, node string, life time.Durat
 	if err != nil {
 		return made, err
 	}
-	err = c.send(ctx, request{effect: varies, method: http.MethodPost, path: path("cluster", "join-tokens"), body: body}, &made)
+	err = c.send(ctx, request{effect: unrepeatable, method: http.MethodPost, path: path("cluster", "join-tokens"), body: body}, &made)
 	return made, err
 }
 
 // JoinTokens lists the join tokens. Used and expired tokens are listed for a week.
 func (c *Client) JoinTokens(ctx context.Context) (wire.JoinTokens, error) {
 	var resp wire.JoinTokens
-	err := c.send(ctx, request{effect: reads, method: http.MethodGet, path: path("cluster", "join-tokens")}, &resp)
+	err := c.send(ctx, request{effect: repeatable, method: http.MethodGet, path: path("cluster", "join-tokens")}, &resp)
 	return resp, err
 }
 
@@ -120,5 +120,5 @@ func (c *Client) changeMembers(ctx context.Context, method, route string, body a
 	if err != nil {
 		return err
 	}
-	return c.send(ctx, request{effect: varies, method: method, path: route, body: b}, nil)
+	return c.send(ctx, request{effect: unrepeatable, method: method, path: route, body: b}, nil)
 }

@@ -8,10 +8,10 @@ func (c *Client) acceptCluster(r *request, res *result) (pinned string) {
 		return ""
 	}
 	// An error does not pin, because a node that has yet to join may report any ID.
-	if c.stays.Load() == nil && res.status/100 == 2 {
-		c.stays.CompareAndSwap(nil, new(res.cluster))
+	if c.clusterID.Load() == nil && res.status/100 == 2 {
+		c.clusterID.CompareAndSwap(nil, new(res.cluster))
 	}
-	if id := c.stays.Load(); id != nil && *id != res.cluster {
+	if id := c.clusterID.Load(); id != nil && *id != res.cluster {
 		return *id
 	}
 	return ""

@@ -90,7 +90,7 @@ func (c *Client) ConsumersOf(ctx context.Context, filter ConsumerFilter) iter.Se
 func (c *Client) ConsumersOfPage(ctx context.Context, filter ConsumerFilter, limit int, after string) (wire.Consumers, error) {
 	var resp wire.Consumers
 	if filter.Provider != "" && filter.Below != "" {
-		return resp, refuse(wire.CodeInvalid, "below", "below can't stand beside a provider")
+		return resp, errorf(wire.CodeInvalid, "below", "below can't stand beside a provider")
 	}
 	q := url.Values{}
 	for key, value := range map[string]string{
@@ -146,7 +146,7 @@ func (c *Client) Claim(ctx context.Context, claims ...wire.ConsumerClaim) (wire.
 //	})
 func (c *Client) ClaimFound(ctx context.Context, f wire.FindClaim) (wire.Result, error) {
 	// A search takes its time: nobody else waits for it.
-	return c.mutateAs(ctx, request{effect: once, method: http.MethodPost, path: path("claims")}, wire.ClaimRequest{Find: &f})
+	return c.mutateAs(ctx, request{effect: deduplicated, method: http.MethodPost, path: path("claims")}, wire.ClaimRequest{Find: &f})
 }
 
 // Release atomically removes all allocations of the given consumers.

@@ -131,7 +131,7 @@ func (c *Client) requestIDFor(s settings) (id string, given bool, err error) {
 	}
 	parsed, ok := canonicalUUID(s.requestID)
 	if !ok || !slices.Contains([]uuid.Version{7, 8}, uuid.MustParse(parsed).Version()) {
-		return "", true, refuse(wire.CodeInvalid, "request_id", "request id %q is not a UUID of version 7 or 8", s.requestID)
+		return "", true, errorf(wire.CodeInvalid, "request_id", "request id %q is not a UUID of version 7 or 8", s.requestID)
 	}
 	return parsed, true, nil
 }
@@ -141,7 +141,7 @@ func checkConsistency(level wire.Consistency) *Error {
 	case wire.Stale, wire.Session, wire.Linearizable:
 		return nil
 	}
-	return refuse(wire.CodeInvalid, wire.ParamConsistency, "consistency %q is not one of %s, %s, %s", level, wire.Stale, wire.Session, wire.Linearizable)
+	return errorf(wire.CodeInvalid, wire.ParamConsistency, "consistency %q is not one of %s, %s, %s", level, wire.Stale, wire.Session, wire.Linearizable)
 }
 
 // pause waits for d, and reports false if the context ended first.

@@ -26,7 +26,7 @@ func encode(body any) ([]byte, error) {
 	case err != nil:
 		return nil, err
 	case len(b) > wire.BodyBytesMax:
-		return nil, refuse(wire.CodeTooLarge, "", "the request has %d bytes; at most %d are taken", len(b), wire.BodyBytesMax)
+		return nil, errorf(wire.CodeTooLarge, "", "the request has %d bytes; at most %d are taken", len(b), wire.BodyBytesMax)
 	}
 	return b, nil
 }
@@ -67,7 +67,7 @@ func appendValue(b []byte, v reflect.Value) ([]byte, *Error) {
 	}
 	text, err := json.Marshal(v.Interface())
 	if err != nil { // NaN or infinity
-		e := refuse(wire.CodeInvalid, "", "the request cannot be encoded as JSON")
+		e := errorf(wire.CodeInvalid, "", "the request cannot be encoded as JSON")
 		e.cause = err
 		return b, e
 	}
@@ -83,7 +83,7 @@ func appendString(b []byte, s string) ([]byte, *Error) {
 		return append(append(append(b, '"'), s...), '"'), nil
 	}
 	if !utf8.ValidString(s) {
-		return b, refuse(wire.CodeInvalid, "", "%q is not valid UTF-8", s)
+		return b, errorf(wire.CodeInvalid, "", "%q is not valid UTF-8", s)
 	}
 	text, _ := json.Marshal(s) // a string
 	return append(b, text...), nil

@@ -47,7 +47,7 @@ type endpoints struct {
 // parseEndpoint normalizes an endpoint in one of the forms that New accepts.
 func parseEndpoint(s, scheme string) (string, *Error) {
 	bad := func(format string, args ...any) (string, *Error) {
-		e := refuse(wire.CodeInvalid, "endpoint", format, args...)
+		e := errorf(wire.CodeInvalid, "endpoint", format, args...)
 		return "", e
 	}
 	if !strings.Contains(s, "://") {

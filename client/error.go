@@ -96,8 +96,8 @@ func CodeOf(err error) wire.Code {
 	return ""
 }
 
-// refuse returns an error for a request that the client rejects before sending it.
-func refuse(code wire.Code, field, format string, args ...any) *Error {
+// errorf returns an error that the client reports itself, with the kind of code.
+func errorf(code wire.Code, field, format string, args ...any) *Error {
 	return &Error{WireError: &wire.Error{
 		Kind: wire.KindOf(code), Code: code, Field: field, Message: fmt.Sprintf(format, args...),
 	}}

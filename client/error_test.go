@@ -18,7 +18,7 @@ func TestKinds(t *testing.T) {
 		wire.Internal:   {IsInternal, func(err error) bool { e, _ := errors.AsType[*Error](err); return e.IsInternal() }},
 	}
 	for _, code := range wire.Codes() {
-		err := fmt.Errorf("wrapped: %w", &ConflictError{err: refuse(code, "field", "said so")})
+		err := fmt.Errorf("wrapped: %w", &ConflictError{err: errorf(code, "field", "said so")})
 		if CodeOf(err) != code || KindOf(err) != wire.KindOf(code) {
 			t.Errorf("%s is read as %s (%s)", code, CodeOf(err), KindOf(err))
 		}

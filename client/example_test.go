@@ -11,7 +11,7 @@ import (
 	"github.com/treenode/treenode/client"
 )
 
-// A host with some CPUs, and an instance that takes two of them.
+// This example creates a host and claims two of its CPUs for an instance.
 func Example() {
 	endpoints, stop := startCluster()
 	defer stop()
@@ -60,7 +60,7 @@ func Example() {
 	// true capacity_exceeded
 }
 
-// Ranging over a list asks for page after page.
+// The iterator fetches one page at a time.
 func ExampleClient_Providers() {
 	endpoints, stop := startCluster()
 	defer stop()
@@ -88,7 +88,7 @@ func ExampleClient_Providers() {
 	// numa-1
 }
 
-// A transaction happens as a whole, and only while its preconditions hold.
+// A transaction is atomic, and is applied only if its preconditions hold.
 func ExampleClient_Txn() {
 	endpoints, stop := startCluster()
 	defer stop()
@@ -121,7 +121,7 @@ func ExampleClient_Txn() {
 	}
 	fmt.Println("created:", len(result.Created))
 
-	// By now the host has another generation.
+	// The host's generation has changed since.
 	_, err = c.Txn(ctx, txn)
 	var failed *client.Error
 	if errors.As(err, &failed) && failed.Code == client.CodeConflict {
@@ -133,8 +133,8 @@ func ExampleClient_Txn() {
 	// conflict: generation 1, not 0
 }
 
-// The loop that a change needs which must happen, and only once: an id made before
-// the first try, a deadline for each, and again while nobody knows the outcome.
+// To make a change exactly once, create the request ID before the first try, give each
+// try a deadline, and retry while the outcome is unknown.
 func ExampleIsUnknown() {
 	endpoints, stop := startCluster()
 	defer stop()
@@ -147,7 +147,7 @@ func ExampleIsUnknown() {
 		log.Fatal(err)
 	}
 
-	resize := func(ctx context.Context) error { // ctx is the program's: it ends when that is told to stop
+	resize := func(ctx context.Context) error { // ctx ends when the program is asked to stop
 		id, err := client.NewRequestID()
 		if err != nil {
 			return err
@@ -157,7 +157,7 @@ func ExampleIsUnknown() {
 			_, err := c.SetInventories(try, "host-1", map[string]client.Inventory{"VCPU": {Total: 8}})
 			cancel()
 			if !client.IsUnknown(err) || ctx.Err() != nil {
-				return err // it happened, or certainly not, or the program is told to stop
+				return err // the outcome is known, or the program is stopping
 			}
 		}
 	}
@@ -166,8 +166,8 @@ func ExampleIsUnknown() {
 	// <nil>
 }
 
-// A caller that keeps the request id may repeat a mutation, even from another
-// process, without doing it twice.
+// A caller that stores the request ID can repeat a mutation, even from another
+// process, without executing it twice.
 func ExampleWithRequestID() {
 	endpoints, stop := startCluster()
 	defer stop()
@@ -175,7 +175,7 @@ func ExampleWithRequestID() {
 	if err != nil {
 		log.Fatal(err)
 	}
-	id, err := client.NewRequestID() // to be stored before the first try
+	id, err := client.NewRequestID() // store it before the first try
 	if err != nil {
 		log.Fatal(err)
 	}
@@ -197,8 +197,8 @@ func ExampleWithRequestID() {
 	// created: 1 replayed: true
 }
 
-// An agent brings what it found on its host into the cluster: local changes,
-// one transaction.
+// An agent publishes its host's hardware by making local changes and committing them
+// in one transaction.
 func ExampleTree() {
 	endpoints, stop := startCluster()
 	defer stop()
@@ -227,12 +227,12 @@ func ExampleTree() {
 			log.Fatal(err)
 		}
 	}
-	// Nothing was sent yet. The custom trait is created on the way.
+	// Nothing has been sent yet. Commit also creates the custom trait.
 	if _, err := tree.Commit(ctx, client.CreateMissing()); err != nil {
 		log.Fatal(err)
 	}
 
-	// The next time there may be nothing to do: then Commit sends nothing.
+	// If nothing has changed, Commit sends nothing.
 	if changed, err := tree.InventoryChanged("numa-0", found); err != nil || changed {
 		log.Fatal(changed, err)
 	}
@@ -252,8 +252,8 @@ func ExampleTree() {
 	// numa-1 8 [CUSTOM_NUMA]
 }
 
-// When somebody else was there before, nothing happens, and the error says
-// where.
+// If another client changed a provider first, nothing is applied and the error names
+// the provider.
 func ExampleConflictError() {
 	endpoints, stop := startCluster()
 	defer stop()
@@ -284,7 +284,7 @@ func ExampleConflictError() {
 			fmt.Println(p.Name, p.Reasons, "generation", *p.Want, "is", *p.Have)
 		}
 	}
-	// Load again, look at what changed, and decide anew.
+	// Reload the tree, inspect the changes and decide again.
 	if tree, err = c.LoadTree(ctx, "host-1"); err != nil {
 		log.Fatal(err)
 	}
@@ -298,7 +298,7 @@ func ExampleConflictError() {
 	// <nil>
 }
 
-// What would be sent can be looked at before.
+// Diff shows what Commit would send.
 func ExampleTree_Diff() {
 	endpoints, stop := startCluster()
 	defer stop()

@@ -63,7 +63,7 @@ func (c *Client) Unmet(ctx context.Context, request string) ([]wire.UnmetQuestio
 	var failed []error
 	for _, m := range told.Members {
 		if m.API == "" {
-			failed = append(failed, refuse(wire.CodeNotReady, "", "node %s does not tell where its API is: %s", m.ID, m.Error))
+			failed = append(failed, errorf(wire.CodeNotReady, "", "node %s does not tell where its API is: %s", m.ID, m.Error))
 			continue
 		}
 		var resp wire.Unmet
@@ -79,7 +79,7 @@ func (c *Client) Unmet(ctx context.Context, request string) ([]wire.UnmetQuestio
 func (c *Client) unmetAt(ctx context.Context, endpoint string, q url.Values, resp *wire.Unmet) error {
 	ctx, cancel := context.WithTimeout(WithEndpoint(ctx, endpoint), unmetTimeout)
 	defer cancel()
-	return c.send(ctx, request{effect: reads, method: http.MethodGet, path: path("unmet"), query: q}, resp)
+	return c.send(ctx, request{effect: repeatable, method: http.MethodGet, path: path("unmet"), query: q}, resp)
 }
 
 // Fit reports how many times each query could be satisfied if nothing else were
@@ -99,7 +99,7 @@ func (c *Client) FitAfter(ctx context.Context, change *wire.Txn, questions ...wi
 // the responding node.
 func (c *Client) FlavorFits(ctx context.Context) (wire.FlavorFittings, error) {
 	var resp wire.FlavorFittings
-	err := c.send(ctx, request{effect: reads, method: http.MethodGet, path: path("fit")}, &resp)
+	err := c.send(ctx, request{effect: repeatable, method: http.MethodGet, path: path("fit")}, &resp)
 	return resp, err
 }
 

@@ -21,6 +21,6 @@ func (c *Client) Heartbeat(ctx context.Context, provider string, every time.Dura
 	if err != nil {
 		return resp, err
 	}
-	err = c.send(ctx, request{effect: reads, method: http.MethodPut, path: path("providers", provider, "heartbeat"), body: body}, &resp)
+	err = c.send(ctx, request{effect: repeatable, method: http.MethodPut, path: path("providers", provider, "heartbeat"), body: body}, &resp)
 	return resp, err
 }

@@ -111,15 +111,15 @@ func (c *Client) Hold(ctx context.Context, f wire.FindClaim, o HoldOptions) (*He
 	}
 	switch {
 	case o.Lease < minLease || o.Lease > maxLease || o.Lease%time.Second != 0:
-		return nil, refuse(wire.CodeInvalid, "lease", "lease %v is not a number of whole seconds from %v to %v", o.Lease, minLease, maxLease)
+		return nil, errorf(wire.CodeInvalid, "lease", "lease %v is not a number of whole seconds from %v to %v", o.Lease, minLease, maxLease)
 	case f.Count > 1 || len(f.Consumers) > 1:
-		return nil, refuse(wire.CodeInvalid, "count", "a hold is for one consumer")
+		return nil, errorf(wire.CodeInvalid, "count", "a hold is for one consumer")
 	}
 	f.LeaseSeconds, f.ForSeconds = int64(o.Lease/time.Second), 0
-	for start := c.keeper.now(); ; {
+	for start := c.renewer.now(); ; {
 		wait := o.Wait
 		if wait > 0 {
-			wait = max(0, wait-(c.keeper.now()-start))
+			wait = max(0, wait-(c.renewer.now()-start))
 		}
 		if wait == 0 && f.Ticket == "" {
 			f.Ticket = wire.TicketNew // do not take what is reserved for the queue
@@ -129,7 +129,7 @@ func (c *Client) Hold(ctx context.Context, f wire.FindClaim, o HoldOptions) (*He
 			return nil, err
 		}
 		if len(result.Chosen) != 1 {
-			return nil, refuse(wire.CodeInternal, "", "the response to a claim has %d consumers", len(result.Chosen))
+			return nil, errorf(wire.CodeInternal, "", "the response to a claim has %d consumers", len(result.Chosen))
 		}
 		h := c.newHeld(o, result.Chosen[0], sent, result.Index)
 		h.owner = wire.ConsumerClaim{Project: f.Project, User: f.User, Type: f.Type}
@@ -141,10 +141,10 @@ func (c *Client) Hold(ctx context.Context, f wire.FindClaim, o HoldOptions) (*He
 		case err != nil:
 			return nil, err
 		case alive:
-			c.keeper.add(h)
+			c.renewer.add(h)
 			return h, nil
 		case ownID: // claiming again would execute the caller's request twice
-			return nil, refuse(wire.CodeConsumerNotFound, "", "the claim that this request id made has already ended")
+			return nil, errorf(wire.CodeConsumerNotFound, "", "the claim that this request id made has already ended")
 		}
 	}
 }
@@ -156,7 +156,7 @@ func (h *Held) confirm(ctx context.Context) (alive bool, err error) {
 	if len(h.chosen.Allocations) == 0 {
 		return false, nil // a replayed response shows the consumer's current allocations
 	}
-	now := h.c.keeper.now
+	now := h.c.renewer.now
 	for start := now(); now()-h.renewed >= h.lease/renewalsPerLease; {
 		sent := now()
 		attempt, cancel := context.WithTimeout(ctx, renewTimeout(h.lease))
@@ -186,9 +186,9 @@ func (c *Client) WatchClaim(claim ClaimDetails, o HoldOptions) *Held {
 	hold := claim.Hold
 	chosen := wire.Chosen{Consumer: hold.Consumer, Name: hold.Name, Allocations: hold.Allocations, Fence: hold.Fence}
 	// The first check is due at once: it tells the end by the cluster's time.
-	h := c.newHeld(o, chosen, c.keeper.now()-watchInterval, claim.Index)
+	h := c.newHeld(o, chosen, c.renewer.now()-watchInterval, claim.Index)
 	h.watched, h.owner = true, wire.ConsumerClaim{Project: hold.Project, User: hold.User}
-	c.keeper.add(h)
+	c.renewer.add(h)
 	return h
 }
 
@@ -207,15 +207,15 @@ func (h *Held) Expired() <-chan struct{} { return h.expired }
 // Err returns why the hold was lost. It is nil before that, and after Release. The error is of
 // kind rejected if the store reported that the claim, or a part of it, is gone.
 func (h *Held) Err() error {
-	h.c.keeper.mu.Lock()
-	defer h.c.keeper.mu.Unlock()
+	h.c.renewer.mu.Lock()
+	defer h.c.renewer.mu.Unlock()
 	return h.err
 }
 
 // Chosen returns the consumer and its allocations.
 func (h *Held) Chosen() wire.Chosen {
-	h.c.keeper.mu.Lock()
-	defer h.c.keeper.mu.Unlock()
+	h.c.renewer.mu.Lock()
+	defer h.c.renewer.mu.Unlock()
 	return h.chosen
 }
 
@@ -229,8 +229,8 @@ func (h *Held) Fence() uint64 { return h.Chosen().Fence }
 // only when the store reports a loss. If the lease ran out, the client first claims the same
 // resources again, and Lost closes if another consumer has them.
 func (h *Held) SetFenced(fenced bool) {
-	h.c.keeper.mu.Lock()
-	defer h.c.keeper.mu.Unlock()
+	h.c.renewer.mu.Lock()
+	defer h.c.renewer.mu.Unlock()
 	h.fenced = fenced
 }
 
@@ -240,11 +240,11 @@ func (h *Held) SetFenced(fenced bool) {
 // version that can't store both a lease and an end.
 func (h *Held) SetEnd(ctx context.Context, d time.Duration) error {
 	if d <= 0 || h.watched {
-		return refuse(wire.CodeInvalid, "for", "an end needs a positive duration and a leased claim")
+		return errorf(wire.CodeInvalid, "for", "an end needs a positive duration and a leased claim")
 	}
 	h.writeMu.Lock()
 	defer h.writeMu.Unlock()
-	r := h.c.keeper
+	r := h.c.renewer
 	r.mu.Lock()
 	h.end, h.endUnsaved = r.now()+d, true
 	r.mu.Unlock()
@@ -254,7 +254,7 @@ func (h *Held) SetEnd(ctx context.Context, d time.Duration) error {
 // Release releases what is left of the claim, and closes Lost. If it fails, the store ends the
 // claim after its lease.
 func (h *Held) Release(ctx context.Context) error {
-	r := h.c.keeper
+	r := h.c.renewer
 	r.mu.Lock()
 	r.finish(h, nil)
 	r.mu.Unlock()

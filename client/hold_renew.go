@@ -40,9 +40,7 @@ type renewer struct {
 	stop  context.CancelFunc // ends the renewal loop, which runs while there are holds
 }
 
-type keeper = renewer
-
-func newKeeper() *renewer {
+func newRenewer() *renewer {
 	return &renewer{start: time.Now(), boot: sinceBoot(), clock: sinceBoot, holds: map[*Held]struct{}{}}
 }
 
@@ -154,12 +152,12 @@ func (h *Held) expire() {
 	h.isExpired = true
 	close(h.expired)
 	if !h.opts.Persistent {
-		h.c.keeper.finish(h, refuse(wire.CodeDeadline, "", "the hold has reached its end"))
+		h.c.renewer.finish(h, errorf(wire.CodeDeadline, "", "the hold has reached its end"))
 	}
 }
 
 func (h *Held) unconfirmedError(silence time.Duration, cause error) *Error {
-	e := refuse(wire.CodeDeadline, "", "the store has not confirmed the hold for %v of its lease of %v", silence.Round(time.Second/10), h.lease)
+	e := errorf(wire.CodeDeadline, "", "the store has not confirmed the hold for %v of its lease of %v", silence.Round(time.Second/10), h.lease)
 	e.cause = cause
 	return e
 }
@@ -207,7 +205,7 @@ func (r *renewer) renewBatch(ctx context.Context, c *Client, holds []*Held, time
 func (r *renewer) renewalFailed(c *Client, holds []*Held, err error) {
 	follow := CodeOf(err) == wire.CodeClusterMismatch && slices.ContainsFunc(holds, func(h *Held) bool { return h.opts.Persistent })
 	if follow {
-		c.stays.Store(nil)
+		c.clusterID.Store(nil)
 		c.index.Store(0)
 		c.clock.Store(nil)
 	}
@@ -231,10 +229,10 @@ func (r *renewer) renewalFailed(c *Client, holds []*Held, err error) {
 
 // report passes a change of status to HoldOptions.Unconfirmed.
 func (h *Held) report(err error) {
-	h.c.keeper.mu.Lock()
+	h.c.renewer.mu.Lock()
 	changed := !h.done && CodeOf(err) != h.reported
 	h.reported = CodeOf(err)
-	h.c.keeper.mu.Unlock()
+	h.c.renewer.mu.Unlock()
 	if changed && h.opts.Unconfirmed != nil {
 		h.opts.Unconfirmed(err)
 	}

@@ -44,7 +44,7 @@ func claimStates(resp wire.RenewedHolds) func(consumer string) claimState {
 // update applies the result of a renewal that was sent at the given time. Anything that needs
 // another request runs in its own goroutine, so that it does not delay other holds' renewals.
 func (h *Held) update(ctx context.Context, s claimState, sent time.Duration) {
-	r := h.c.keeper
+	r := h.c.renewer
 	r.mu.Lock()
 	if h.done || s.index < h.index { // the response predates a reclaim
 		r.mu.Unlock()
@@ -66,7 +66,7 @@ func (h *Held) update(ctx context.Context, s claimState, sent time.Duration) {
 	}
 	r.mu.Unlock()
 	if h.watched && s.now.IsZero() && !s.leased {
-		h.report(refuse(wire.CodeNotReady, "", "the node runs a version that can't report the state of the claim"))
+		h.report(errorf(wire.CodeNotReady, "", "the node runs a version that can't report the state of the claim"))
 	} else if confirmed {
 		h.report(nil)
 	}
@@ -91,7 +91,7 @@ func (h *Held) adopt(s claimState) {
 	if hold.Until == nil || h.endUnsaved {
 		return
 	}
-	if end := max(1, h.c.keeper.now()+cmp.Or(hold.GraceUntil, hold.Until).Sub(s.now)); h.end == 0 || (end-h.end).Abs() > endTolerance {
+	if end := max(1, h.c.renewer.now()+cmp.Or(hold.GraceUntil, hold.Until).Sub(s.now)); h.end == 0 || (end-h.end).Abs() > endTolerance {
 		h.end = end
 	}
 	// An end that was set without a lease replaced the lease. Put the lease back, so that the
@@ -117,7 +117,7 @@ func missingProviders(want, have []wire.ChosenAllocation) []string {
 // repair saves the end of a confirmed claim. For any other claim, it ends the hold or claims the
 // resources again.
 func (h *Held) repair(ctx context.Context, s claimState, confirmed bool) {
-	r := h.c.keeper
+	r := h.c.renewer
 	h.writeMu.Lock()
 	defer h.writeMu.Unlock()
 	defer func() {
@@ -141,7 +141,7 @@ func (h *Held) repair(ctx context.Context, s claimState, confirmed bool) {
 // judgeLoss finds out why a claim is gone or has shrunk. It ends the hold, unless the claim
 // should be made again.
 func (h *Held) judgeLoss(ctx context.Context, s claimState) (reclaim bool) {
-	r := h.c.keeper
+	r := h.c.renewer
 	r.mu.Lock()
 	// The lease may have run out while the renewal was in flight, so measure up to now.
 	mayHaveExpired := !h.watched && r.now()-h.renewed >= h.lease || h.restored
@@ -177,7 +177,7 @@ func (h *Held) judgeLoss(ctx context.Context, s claimState) (reclaim bool) {
 	default:
 		reason = fmt.Sprintf("the claim of consumer %s is gone: somebody released it, or the store got no renewal for %v", consumer, h.lease)
 	}
-	r.finish(h, refuse(wire.CodeConsumerNotFound, "", "%s", reason))
+	r.finish(h, errorf(wire.CodeConsumerNotFound, "", "%s", reason))
 	return false
 }
 
@@ -204,14 +204,14 @@ func (h *Held) storedEnd() wire.HoldRequest {
 		end.LeaseSeconds = int64(h.lease / time.Second)
 	}
 	if h.end != 0 {
-		end.ForSeconds = min(wire.ForSecondsMax, max(1, int64((h.end-h.c.keeper.now()).Round(time.Second)/time.Second)))
+		end.ForSeconds = min(wire.ForSecondsMax, max(1, int64((h.end-h.c.renewer.now()).Round(time.Second)/time.Second)))
 	}
 	return end
 }
 
 // saveEnd writes the lease and the end to the store. The caller holds h.writeMu.
 func (h *Held) saveEnd(ctx context.Context) error {
-	r := h.c.keeper
+	r := h.c.renewer
 	r.mu.Lock()
 	consumer, end, timeout := h.chosen.Consumer, h.storedEnd(), renewTimeout(h.lease)
 	r.mu.Unlock()
@@ -229,7 +229,7 @@ func (h *Held) saveEnd(ctx context.Context) error {
 // reclaim claims the same resources again after the store has released them. The caller holds
 // h.writeMu.
 func (h *Held) reclaim() {
-	r := h.c.keeper
+	r := h.c.renewer
 	r.mu.Lock()
 	chosen, end := h.chosen, h.storedEnd()
 	r.mu.Unlock()
@@ -261,7 +261,7 @@ func (h *Held) reclaim() {
 	if !IsRejected(err) {
 		return // the next renewal shows the outcome
 	}
-	e := refuse(CodeOf(err), "", "the store no longer has the claim, and it can't be made again")
+	e := errorf(CodeOf(err), "", "the store no longer has the claim, and it can't be made again")
 	e.cause = err
 	if h.opts.Persistent || CodeOf(err) == wire.CodeUnauthenticated {
 		h.report(e)

@@ -106,6 +106,6 @@ func (c *Client) renewHolds(ctx context.Context, req wire.RenewRequest) (wire.Re
 	if err != nil {
 		return resp, err
 	}
-	err = c.send(ctx, request{effect: reads, method: http.MethodPost, path: path("holds", "renew"), body: body}, &resp)
+	err = c.send(ctx, request{effect: repeatable, method: http.MethodPost, path: path("holds", "renew"), body: body}, &resp)
 	return resp, err
 }

@@ -46,7 +46,7 @@ func WithBatching(on bool) Option {
 func WithHTTPClient(h *http.Client) Option {
 	return func(c *Client) *Error {
 		if h == nil {
-			return refuse(wire.CodeInvalid, "http_client", "the HTTP client is nil")
+			return errorf(wire.CodeInvalid, "http_client", "the HTTP client is nil")
 		}
 		c.customHTTP = h
 		return nil
@@ -58,7 +58,7 @@ func WithHTTPClient(h *http.Client) Option {
 func WithTLS(config *tls.Config) Option {
 	return func(c *Client) *Error {
 		if config == nil {
-			return refuse(wire.CodeInvalid, "tls", "the TLS configuration is nil")
+			return errorf(wire.CodeInvalid, "tls", "the TLS configuration is nil")
 		}
 		c.tls = config.Clone()
 		return nil
@@ -75,11 +75,11 @@ type TLSSource func() (*tls.Config, error)
 func WithTLSSource(source TLSSource) Option {
 	return func(c *Client) *Error {
 		if source == nil {
-			return refuse(wire.CodeInvalid, "tls", "the TLS source is nil")
+			return errorf(wire.CodeInvalid, "tls", "the TLS source is nil")
 		}
 		config, err := source()
 		if err != nil {
-			return refuse(wire.CodeInvalid, "tls", "%v", err)
+			return errorf(wire.CodeInvalid, "tls", "%v", err)
 		}
 		c.tls, c.tlsSource = config, source
 		return nil
@@ -91,7 +91,7 @@ func WithTLSSource(source TLSSource) Option {
 func WithBackoff(minDelay, maxDelay time.Duration) Option {
 	return func(c *Client) *Error {
 		if minDelay <= 0 || maxDelay < minDelay {
-			return refuse(wire.CodeInvalid, "backoff", "backoff from %v to %v: the minimum must be positive and not above the maximum", minDelay, maxDelay)
+			return errorf(wire.CodeInvalid, "backoff", "backoff from %v to %v: the minimum must be positive and not above the maximum", minDelay, maxDelay)
 		}
 		c.minBackoff, c.maxBackoff = minDelay, maxDelay
 		return nil
@@ -115,7 +115,7 @@ func WithDefaultConsistency(level wire.Consistency) Option {
 func WithTimeout(d time.Duration) Option {
 	return func(c *Client) *Error {
 		if d < 0 {
-			return refuse(wire.CodeInvalid, "timeout", "timeout %v is negative", d)
+			return errorf(wire.CodeInvalid, "timeout", "timeout %v is negative", d)
 		}
 		c.timeout = d
 		return nil
@@ -128,7 +128,7 @@ func WithTimeout(d time.Duration) Option {
 func WithAttemptTimeout(d time.Duration) Option {
 	return func(c *Client) *Error {
 		if d <= 0 {
-			return refuse(wire.CodeInvalid, "attempt_timeout", "attempt timeout %v is not above 0", d)
+			return errorf(wire.CodeInvalid, "attempt_timeout", "attempt timeout %v is not above 0", d)
 		}
 		c.attemptTimeout = d
 		return nil

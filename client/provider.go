@@ -214,7 +214,7 @@ func (c *Client) HasSharingProvider(ctx context.Context, provider, class string)
 // page adds the pagination parameters to q.
 func page(q url.Values, limit int, after string) error {
 	if limit < 0 {
-		return refuse(wire.CodeInvalid, "limit", "limit %d is negative", limit)
+		return errorf(wire.CodeInvalid, "limit", "limit %d is negative", limit)
 	}
 	if limit > 0 {
 		q.Set("limit", strconv.Itoa(limit))

@@ -8,7 +8,7 @@ import (
 	"github.com/treenode/treenode/client"
 )
 
-// farm is a client of a cluster with two hosts, one of them with GPUs.
+// farm returns a client of a cluster with two hosts, one of them with GPUs.
 func farm(ctx context.Context) (*client.Client, func()) {
 	endpoints, stop := startCluster()
 	c, err := client.New(endpoints)
@@ -24,7 +24,7 @@ func farm(ctx context.Context) (*client.Client, func()) {
 	return c, func() { c.Close(); stop() }
 }
 
-// Where are two GPUs and four processors free? What is found can be claimed.
+// This example finds two GPUs and four CPUs on one host, and claims them.
 func ExampleClient_Find() {
 	ctx := context.Background()
 	c, stop := farm(ctx)
@@ -49,7 +49,8 @@ func ExampleClient_Find() {
 	// <nil>
 }
 
-// Three jobs get two processors each, wherever there is room: all of them or none.
+// This example atomically claims two CPUs for each of three jobs, on any hosts with
+// free capacity.
 func ExampleClient_ClaimFound() {
 	ctx := context.Background()
 	c, stop := farm(ctx)

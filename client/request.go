@@ -19,9 +19,9 @@ import (
 type effect int
 
 const (
-	reads  effect = iota // repeating it is harmless: always retried
-	once                 // deduplicated by request ID: always retried
-	varies               // may be executed twice: retried only if certainly not applied
+	repeatable   effect = iota // repeating it is harmless: always retried
+	deduplicated               // executed once per request ID: always retried
+	unrepeatable               // may be executed twice: retried only if certainly not applied
 )
 
 // request describes an API call.
@@ -30,7 +30,7 @@ type request struct {
 	method   string
 	path     string // escaped, starting with /v1
 	query    url.Values
-	rawQuery string // the encoded query; set by call.run
+	rawQuery string // encoded parameters; call.run appends query to them
 	body     []byte // JSON, or nil
 
 	requestID string
@@ -42,8 +42,8 @@ type request struct {
 	// streamIdleTimeout is how long a healthy stream may send nothing.
 	streamIdleTimeout time.Duration
 
-	// waits marks a long poll. A healthy node may respond late, so it is not hedged.
-	waits bool
+	// longPoll is true if a healthy node may respond late. Such a request is not hedged.
+	longPoll bool
 	// batchable allows the request to share a batch. It must be false for requests
 	// that can take much longer than a plain read or write.
 	batchable bool
@@ -75,7 +75,7 @@ func indexed(field string, i int) string { return field + "[" + strconv.Itoa(i) 
 // need rejects an empty argument, which would turn the path into another route.
 func need(field, value string) error {
 	if value == "" {
-		return refuse(wire.CodeInvalid, field, "%s is needed", field)
+		return errorf(wire.CodeInvalid, field, "%s is needed", field)
 	}
 	return nil
 }
@@ -106,20 +106,17 @@ func (c *Client) setConsistency(ctx context.Context, r *request) error {
 	} else if err := checkConsistency(level); err != nil {
 		return err
 	}
-	if r.query == nil {
-		r.query = url.Values{}
-	}
-	r.query.Set(wire.ParamConsistency, string(level))
+	r.rawQuery = wire.ParamConsistency + "=" + string(level)
 	if level == wire.Session {
-		r.query.Set(wire.ParamIndex, strconv.FormatUint(max(c.Index(), s.minIndex), 10))
+		r.rawQuery += "&" + wire.ParamIndex + "=" + strconv.FormatUint(max(c.Index(), s.minIndex), 10)
 	}
-	r.effect = reads
+	r.effect = repeatable
 	return nil
 }
 
 // mutate sends a write that may share a batch.
 func (c *Client) mutate(ctx context.Context, method, route string, query url.Values, body any) (wire.Result, error) {
-	return c.mutateAs(ctx, request{effect: once, method: method, path: route, query: query, batchable: true}, body)
+	return c.mutateAs(ctx, request{effect: deduplicated, method: method, path: route, query: query, batchable: true}, body)
 }
 
 // mutateAs sends r as a write with the given body. It uses the context's request

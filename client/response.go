@@ -77,7 +77,7 @@ func (c *Client) classify(ctx context.Context, e *endpoint, r *request, res *res
 		return nil
 	}
 	f.endpoint = e.url
-	f.maybeApplied = (f.maybeApplied || res.replayed) && r.effect != reads
+	f.maybeApplied = (f.maybeApplied || res.replayed) && r.effect != repeatable
 	return f
 }
 
@@ -130,7 +130,7 @@ func (c *Client) transportFailure(ctx context.Context, e *endpoint, r *request, 
 		c.endpoints.markFailed(e, time.Now())
 	}
 	f := &failure{cause: res.err, failover: true, err: &wire.Error{Kind: wire.NotApplied, Code: wire.CodeNotReady, Message: "no response"}}
-	if res.maybeSent && r.effect != reads {
+	if res.maybeSent && r.effect != repeatable {
 		f.maybeApplied, f.err.Kind, f.err.Code = true, wire.Unknown, wire.CodeOutcomeUnknown
 	} else if ctx.Err() != nil && !errors.Is(res.err, errAttemptTimeout) {
 		f.err.Code = wire.CodeDeadline
@@ -141,7 +141,7 @@ func (c *Client) transportFailure(ctx context.Context, e *endpoint, r *request, 
 // malformedResponse classifies a success status with a body that cannot be decoded.
 func malformedResponse(r *request, res *result, cause error) *failure {
 	e := &wire.Error{Kind: wire.Unknown, Code: wire.CodeOutcomeUnknown}
-	if r.effect == reads {
+	if r.effect == repeatable {
 		e.Kind, e.Code = wire.Internal, wire.CodeInternal
 	}
 	e.Message = fmt.Sprintf("the response%s is not the expected JSON: %q", redirectNote(res), excerpt(res.body))
@@ -162,7 +162,7 @@ func (c *Client) errorResponse(e *endpoint, r *request, res *result) *failure {
 		f.retryAfter = min(time.Duration(s)*time.Second, maxRetryAfter)
 	}
 	if f.err.Code == wire.CodeClusterGivenUp {
-		c.stays.Store(nil) // the cluster is gone, and its nodes are joining another one
+		c.clusterID.Store(nil) // the cluster is gone, and its nodes are joining another one
 	}
 	c.observe(res.index)
 
@@ -230,7 +230,7 @@ func foreignError(r *request, res *result) *failure {
 		f.err.Code = wire.CodeTooLarge
 	case res.status < 500:
 		f.err.Code = wire.CodeInvalid
-	case r.effect == reads:
+	case r.effect == repeatable:
 		f.err.Code, f.permanent = wire.CodeNotReady, false
 	default:
 		f.err.Code, f.permanent, f.maybeApplied = wire.CodeOutcomeUnknown, false, true

@@ -11,7 +11,7 @@ import (
 	"github.com/treenode/treenode/transport/wire"
 )
 
-// Answers are read as encoding/json reads them, whatever is in them.
+// decode must agree with encoding/json on arbitrary responses.
 func TestDecode(t *testing.T) {
 	seed := rand.Uint64()
 	t.Logf("seed %d", seed)
@@ -43,7 +43,7 @@ func TestDecode(t *testing.T) {
 	}
 }
 
-// fill sets a value to anything that it can be.
+// fill sets v to a random value.
 func fill(random *rand.Rand, v reflect.Value, depth int) {
 	switch v.Kind() {
 	case reflect.Pointer:
@@ -64,7 +64,7 @@ func fill(random *rand.Rand, v reflect.Value, depth int) {
 			v.SetBytes([]byte(`{"any":["thing",null]}`))
 			return
 		}
-		v.Set(reflect.MakeSlice(v.Type(), 0, 0)) // no list of an answer is null
+		v.Set(reflect.MakeSlice(v.Type(), 0, 0)) // responses never contain null lists
 		for range random.IntN(3) {
 			if depth > 0 {
 				element := reflect.New(v.Type().Elem()).Elem()

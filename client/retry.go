@@ -4,6 +4,7 @@ import (
 	"context"
 	"math/rand/v2"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -97,33 +98,35 @@ func (k *call) run(ctx context.Context, cancel context.CancelFunc) error {
 	if ctx.Err() != nil {
 		return k.contextError(context.Cause(ctx))
 	}
-	r.rawQuery = r.query.Encode()
-	k.finished = make(chan *attempt, 1+maxHedges)
-	k.hedging = k.pinned == nil && r.effect != varies && r.stream == nil && !r.waits && c.endpoints.len() > 1
-	if !k.hedging {
-		k.startAttempt(ctx)
-		return k.loop(ctx)
+	if len(r.query) > 0 {
+		r.rawQuery = strings.TrimPrefix(r.rawQuery+"&"+r.query.Encode(), "&")
 	}
+	k.hedging = k.pinned == nil && r.effect != unrepeatable && r.stream == nil && !r.longPoll && c.endpoints.len() > 1
 
 	// The first attempt runs on the caller's goroutine, which saves two goroutine
 	// switches per call. If it is slow, the timer's goroutine takes over the loop.
+	k.finished = make(chan *attempt, 1+maxHedges)
 	first := k.newAttempt()
-	var (
-		looping sync.WaitGroup
-		err     error
-	)
-	looping.Add(1)
-	hedge := time.AfterFunc(c.hedgeDelay(), func() {
-		defer looping.Done()
-		defer cancel()
-		err = k.loop(ctx)
-	})
-	k.execute(ctx, first)
-	if hedge.Stop() {
+	if !k.hedging {
+		k.execute(ctx, first)
 		return k.loop(ctx)
 	}
-	looping.Wait()
-	return err
+	var hedged struct {
+		sync.WaitGroup
+		err error
+	}
+	hedged.Add(1)
+	timer := time.AfterFunc(c.hedgeDelay(), func() {
+		defer hedged.Done()
+		defer cancel()
+		hedged.err = k.loop(ctx)
+	})
+	k.execute(ctx, first)
+	if timer.Stop() {
+		return k.loop(ctx)
+	}
+	hedged.Wait()
+	return hedged.err
 }
 
 // loop handles finished attempts and starts new ones until the call is over.
@@ -174,7 +177,7 @@ func (k *call) wait(ctx context.Context, delay time.Duration) *attempt {
 // delay before the next try.
 func (k *call) startAttempt(ctx context.Context) time.Duration {
 	delay := k.client.hedgeDelay()
-	if deadline, ok := ctx.Deadline(); ok && k.request.effect == once && k.attempts > 0 && !k.maybeApplied && time.Until(deadline) < minRetryTime {
+	if deadline, ok := ctx.Deadline(); ok && k.request.effect == deduplicated && k.attempts > 0 && !k.maybeApplied && time.Until(deadline) < minRetryTime {
 		return minRetryTime
 	}
 	if k.rejection != nil || slices.ContainsFunc(k.running, func(a *attempt) bool { return a.responding.Load() }) {
@@ -279,7 +282,7 @@ func (k *call) recordFailure(ctx context.Context, f *failure) error {
 	if f.err.Code == wire.CodeClusterMismatch {
 		k.mismatch = f
 	}
-	if k.request.effect == once && f.final && !f.authoritative {
+	if k.request.effect == deduplicated && f.final && !f.authoritative {
 		k.rejection = f
 	}
 	if k.rejection != nil && !f.authoritative {
@@ -290,7 +293,7 @@ func (k *call) recordFailure(ctx context.Context, f *failure) error {
 	}
 
 	switch {
-	case k.request.effect == varies && k.maybeApplied,
+	case k.request.effect == unrepeatable && k.maybeApplied,
 		f.final && k.maybeApplied && !f.authoritative,
 		f.final && f.err.Code == wire.CodeRequestIDExpired && k.request.reusedID:
 		return k.unknownError(f.cause)
@@ -354,7 +357,7 @@ func (k *call) contextError(cause error) error {
 // unknownError returns the error of a call that may have been executed.
 func (k *call) unknownError(cause error) error {
 	advice := "retry with the same request id"
-	if k.request.effect == varies {
+	if k.request.effect == unrepeatable {
 		advice = "list the members before trying again"
 	}
 	e := &wire.Error{

@@ -23,7 +23,7 @@ type TokenSource func(ctx context.Context) (string, error)
 func WithToken(token string) Option {
 	return func(c *Client) *Error {
 		if token == "" || strings.ContainsFunc(token, func(r rune) bool { return r <= ' ' || r > '~' }) {
-			return refuse(wire.CodeInvalid, "token", "the token is empty or contains invalid characters")
+			return errorf(wire.CodeInvalid, "token", "the token is empty or contains invalid characters")
 		}
 		c.staticToken, c.tokenSource = token, nil
 		return nil
@@ -34,7 +34,7 @@ func WithToken(token string) Option {
 func WithTokenSource(source TokenSource) Option {
 	return func(c *Client) *Error {
 		if source == nil {
-			return refuse(wire.CodeInvalid, "token", "the token source is nil")
+			return errorf(wire.CodeInvalid, "token", "the token source is nil")
 		}
 		c.staticToken, c.tokenSource = "", source
 		return nil
@@ -60,7 +60,7 @@ func (c *Client) checkTokenTarget(endpoint string) *Error {
 	if u, err := url.Parse(endpoint); err == nil && (u.Hostname() == "localhost" || net.ParseIP(u.Hostname()).IsLoopback()) {
 		return nil
 	}
-	return refuse(wire.CodeInvalid, "endpoint", "the token would go to %s unencrypted: use https, or allow it", endpoint)
+	return errorf(wire.CodeInvalid, "endpoint", "the token would go to %s unencrypted: use https, or allow it", endpoint)
 }
 
 // tokenFor returns the token for an attempt at endpoint, or "" if the client has none.

@@ -12,7 +12,7 @@ import (
 // failed precondition.
 func (c *Client) Txn(ctx context.Context, txn wire.Txn) (wire.Result, error) {
 	if len(txn.Ops) > wire.OpsPerTxnMax {
-		return wire.Result{}, refuse(wire.CodeTooLarge, "ops", "the transaction has %d operations; at most %d are taken", len(txn.Ops), wire.OpsPerTxnMax)
+		return wire.Result{}, errorf(wire.CodeTooLarge, "ops", "the transaction has %d operations; at most %d are taken", len(txn.Ops), wire.OpsPerTxnMax)
 	}
 	return c.mutate(ctx, http.MethodPost, path("txn"), nil, txn)
 }

@@ -76,7 +76,7 @@ func (c *Client) roundTrip(ctx context.Context, a *attempt, r *request, token st
 	defer timer.Stop()
 
 	tracker := &connTracker{traced: c.customHTTP == nil}
-	if r.effect == varies {
+	if r.effect == unrepeatable {
 		tracker.abort = cancel
 	}
 	req, err := c.newHTTPRequest(tracker.attach(ctx), a.endpoint, r, token, serverTimeout)
@@ -95,7 +95,7 @@ func (c *Client) roundTrip(ctx context.Context, a *attempt, r *request, token st
 			// An attempt that loses to a hedged one is canceled. That counts as a
 			// timeout unless other responses show that the endpoint is merely slow.
 			timedOut := errors.Is(cause, errAttemptTimeout) || errors.Is(cause, context.DeadlineExceeded) ||
-				!r.waits && time.Since(start) >= c.hedgeDelay() && pool.responses.Load() == responses
+				!r.longPoll && time.Since(start) >= c.hedgeDelay() && pool.responses.Load() == responses
 			if timedOut && conns > 0 {
 				c.dropConnections(pool, httpClient)
 			}
@@ -170,7 +170,7 @@ func (c *Client) newHTTPRequest(ctx context.Context, e *endpoint, r *request, to
 	if r.body != nil {
 		h.Set("Content-Type", "application/json")
 	}
-	if id := c.stays.Load(); id != nil && !r.anyCluster {
+	if id := c.clusterID.Load(); id != nil && !r.anyCluster {
 		h.Set(wire.HeaderCluster, *id)
 	}
 	if r.requestID != "" {

@@ -87,7 +87,7 @@ func (t *Tree) LoadSubtree(ctx context.Context, provider string) error {
 
 func (t *Tree) checkNoPendingCommit() error {
 	if t.pending != nil {
-		return refuse(wire.CodeInvalid, "provider", "the outcome of a commit is not known: commit again before loading more")
+		return errorf(wire.CodeInvalid, "provider", "the outcome of a commit is not known: commit again before loading more")
 	}
 	return nil
 }
@@ -95,7 +95,7 @@ func (t *Tree) checkNoPendingCommit() error {
 // addLoaded adds all providers in resp, or none if it fails.
 func (t *Tree) addLoaded(resp wire.Providers) error {
 	if resp.Next != "" {
-		return refuse(wire.CodeTooLarge, "provider", "the tree has more providers than fit in one response; load a subtree")
+		return errorf(wire.CodeTooLarge, "provider", "the tree has more providers than fit in one response; load a subtree")
 	}
 	records := make([]*record, len(resp.Providers))
 	seen, named := map[string]bool{}, map[string]bool{}
@@ -103,7 +103,7 @@ func (t *Tree) addLoaded(resp wire.Providers) error {
 		r := recordOf(p)
 		_, known := t.now.outside[r.uuid]
 		if known || seen[r.uuid] || t.now.records[r.uuid] != nil || t.loaded.records[r.uuid] != nil {
-			return refuse(wire.CodeProviderExists, "provider", "provider %s is in this tree already", r.name).about(r.uuid)
+			return errorf(wire.CodeProviderExists, "provider", "provider %s is in this tree already", r.name).about(r.uuid)
 		}
 		if err := t.now.freeName("provider", r.name); err != nil {
 			return err

@@ -42,7 +42,7 @@ func canonicalUUID(s string) (string, bool) {
 func checkUUID(field, s string) (string, *Error) {
 	u, ok := canonicalUUID(s)
 	if !ok || u == uuid.Nil.String() {
-		return "", refuse(wire.CodeInvalid, field, "%q is not a non-zero UUID", s)
+		return "", errorf(wire.CodeInvalid, field, "%q is not a non-zero UUID", s)
 	}
 	return u, nil
 }
@@ -50,11 +50,11 @@ func checkUUID(field, s string) (string, *Error) {
 func checkName(field, name string) *Error {
 	switch {
 	case name == "":
-		return refuse(wire.CodeInvalid, field, "a name is needed")
+		return errorf(wire.CodeInvalid, field, "a name is needed")
 	case len(name) > maxProviderNameBytes:
-		return refuse(wire.CodeInvalid, field, "name is longer than %d bytes", maxProviderNameBytes)
+		return errorf(wire.CodeInvalid, field, "name is longer than %d bytes", maxProviderNameBytes)
 	case !utf8.ValidString(name) || strings.ContainsRune(name, 0):
-		return refuse(wire.CodeInvalid, field, "name is not valid UTF-8 without NUL")
+		return errorf(wire.CodeInvalid, field, "name is not valid UTF-8 without NUL")
 	}
 	return nil
 }
@@ -64,7 +64,7 @@ func checkName(field, name string) *Error {
 func checkTerm(field, name string) *Error {
 	bad := func(r rune) bool { return r != '_' && (r < 'A' || r > 'Z') && (r < '0' || r > '9') }
 	if name == "" || len(name) > maxTermBytes || strings.ContainsFunc(name, bad) {
-		return refuse(wire.CodeInvalid, field, "%q is no valid name: it may have A-Z, 0-9 and _, at most %d of them", name, maxTermBytes)
+		return errorf(wire.CodeInvalid, field, "%q is no valid name: it may have A-Z, 0-9 and _, at most %d of them", name, maxTermBytes)
 	}
 	return nil
 }
@@ -90,11 +90,11 @@ func checkInventories(prefix string, given map[string]wire.Inventory) (map[strin
 			{"step_size", i.StepSize, 1, maxAmount},
 		} {
 			if f.value < f.min || f.value > f.max {
-				return nil, refuse(wire.CodeInvalid, field+"."+f.name, "%s is %d; it must be from %d to %d", f.name, f.value, f.min, f.max)
+				return nil, errorf(wire.CodeInvalid, field+"."+f.name, "%s is %d; it must be from %d to %d", f.name, f.value, f.min, f.max)
 			}
 		}
 		if math.IsNaN(i.AllocationRatio) || math.IsInf(i.AllocationRatio, 0) || i.AllocationRatio < 0 {
-			return nil, refuse(wire.CodeInvalid, field+".allocation_ratio", "allocation_ratio must be a finite number, not negative")
+			return nil, errorf(wire.CodeInvalid, field+".allocation_ratio", "allocation_ratio must be a finite number, not negative")
 		}
 		checked[class] = i
 	}
@@ -156,13 +156,13 @@ func checkResources(prefix string, given map[string][]wire.Device) (devices, *Er
 			_, duplicate := checked[key]
 			switch {
 			case d.Identifier == "" || len(d.Identifier) > maxDeviceIdentifierBytes:
-				return nil, refuse(wire.CodeInvalid, at+".identifier", "identifier must have 1 to %d bytes", maxDeviceIdentifierBytes)
+				return nil, errorf(wire.CodeInvalid, at+".identifier", "identifier must have 1 to %d bytes", maxDeviceIdentifierBytes)
 			case len(d.Metadata) > maxDeviceMetadataBytes:
-				return nil, refuse(wire.CodeInvalid, at+".metadata", "metadata is longer than %d bytes", maxDeviceMetadataBytes)
+				return nil, errorf(wire.CodeInvalid, at+".metadata", "metadata is longer than %d bytes", maxDeviceMetadataBytes)
 			case !utf8.ValidString(d.Identifier) || !utf8.ValidString(d.Metadata):
-				return nil, refuse(wire.CodeInvalid, at, "identifier and metadata must be valid UTF-8")
+				return nil, errorf(wire.CodeInvalid, at, "identifier and metadata must be valid UTF-8")
 			case duplicate:
-				return nil, refuse(wire.CodeInvalid, at+".identifier", "device %q is given twice", d.Identifier)
+				return nil, errorf(wire.CodeInvalid, at+".identifier", "device %q is given twice", d.Identifier)
 			}
 			checked[key] = d.Metadata
 		}

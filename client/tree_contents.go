@@ -75,7 +75,7 @@ func (t *Tree) RemoveInventory(provider string, classes ...string) error {
 	next.inventories = maps.Clone(r.inventories)
 	for _, class := range classes {
 		if _, ok := next.inventories[class]; !ok {
-			return refuse(wire.CodeInventoryNotFound, "classes", "provider %s has no inventory of %s", r.name, class).about(r.uuid)
+			return errorf(wire.CodeInventoryNotFound, "classes", "provider %s has no inventory of %s", r.name, class).about(r.uuid)
 		}
 		delete(next.inventories, class)
 	}

@@ -65,11 +65,11 @@ func (f *forest) find(ref string) (*record, bool) {
 
 func (f *forest) need(field, ref string) (*record, *Error) {
 	if ref == "" {
-		return nil, refuse(wire.CodeInvalid, field, "a provider is needed: its UUID or its name")
+		return nil, errorf(wire.CodeInvalid, field, "a provider is needed: its UUID or its name")
 	}
 	r, ok := f.find(ref)
 	if !ok {
-		return nil, refuse(wire.CodeProviderNotFound, field, "no provider %s in this tree", ref).about(ref)
+		return nil, errorf(wire.CodeProviderNotFound, field, "no provider %s in this tree", ref).about(ref)
 	}
 	return r, nil
 }
@@ -196,7 +196,7 @@ func (f *forest) newUUID(field, given string) (string, *Error) {
 		return "", err
 	}
 	if _, ok := f.outside[u]; ok || f.records[u] != nil {
-		return "", refuse(wire.CodeProviderExists, field, "a provider with UUID %s exists", u).about(u)
+		return "", errorf(wire.CodeProviderExists, field, "a provider with UUID %s exists", u).about(u)
 	}
 	return u, nil
 }
@@ -207,7 +207,7 @@ func (f *forest) freeName(field, name string) *Error {
 		return err
 	}
 	if holder, taken := f.uuids[name]; taken {
-		return refuse(wire.CodeDuplicateName, field, "provider name %q is taken", name).about(holder)
+		return errorf(wire.CodeDuplicateName, field, "provider name %q is taken", name).about(holder)
 	}
 	return nil
 }

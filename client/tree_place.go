@@ -14,7 +14,7 @@ func (t *Tree) NewRoot(name string) (string, error) {
 // NewChild adds a provider under parent and returns its generated UUID.
 func (t *Tree) NewChild(name, parent string) (string, error) {
 	if parent == "" {
-		return "", refuse(wire.CodeInvalid, "parent", "a parent is needed: its UUID or its name")
+		return "", errorf(wire.CodeInvalid, "parent", "a parent is needed: its UUID or its name")
 	}
 	return t.Create(wire.CreateProvider{Name: name, Parent: parent})
 }
@@ -69,7 +69,7 @@ func (t *Tree) Move(provider, parent string) error {
 			return err
 		}
 		if t.now.within(newParent, r.uuid) {
-			return refuse(wire.CodeLoop, "parent", "provider %s cannot be moved under %s, which is in its own subtree", r.name, newParent.name).about(r.uuid)
+			return errorf(wire.CodeLoop, "parent", "provider %s cannot be moved under %s, which is in its own subtree", r.name, newParent.name).about(r.uuid)
 		}
 		next.parent = newParent.uuid
 	}

@@ -14,7 +14,7 @@ import (
 // must be given or be in the Tree; otherwise the error (CodeOrphan) names the orphans.
 func (t *Tree) Populate(providers ...wire.PopulateProvider) error {
 	if len(providers) == 0 {
-		return refuse(wire.CodeInvalid, "providers", "at least one provider is needed")
+		return errorf(wire.CodeInvalid, "providers", "at least one provider is needed")
 	}
 	p := &populator{
 		f: t.now.clone(), given: providers, byUUID: map[string]int{}, byName: map[string]int{}, obsolete: map[string]*record{},
@@ -51,7 +51,7 @@ func (p *populator) identify() *Error {
 			return err
 		}
 		if _, duplicate := p.byName[g.Name]; duplicate {
-			return refuse(wire.CodeDuplicateName, field(i, "name"), "provider name %q is given twice", g.Name)
+			return errorf(wire.CodeDuplicateName, field(i, "name"), "provider name %q is given twice", g.Name)
 		}
 		p.byName[g.Name] = i
 		old, err := p.existing(i, g)
@@ -66,7 +66,7 @@ func (p *populator) identify() *Error {
 		}
 		next.name = g.Name
 		if _, duplicate := p.byUUID[next.uuid]; duplicate {
-			return refuse(wire.CodeProviderExists, field(i, "uuid"), "provider %s is given twice", next.uuid)
+			return errorf(wire.CodeProviderExists, field(i, "uuid"), "provider %s is given twice", next.uuid)
 		}
 		p.byUUID[next.uuid] = i
 		p.records = append(p.records, next)
@@ -119,7 +119,7 @@ func (p *populator) findParents() *Error {
 		p.records[i].parent = parent
 	}
 	if len(orphans) > 0 {
-		return refuse(wire.CodeOrphan, field(first, "parent"), "no parent among the given or existing providers for: %s",
+		return errorf(wire.CodeOrphan, field(first, "parent"), "no parent among the given or existing providers for: %s",
 			strings.Join(orphans, ", ")).about(p.given[first].Name)
 	}
 	return nil
@@ -156,7 +156,7 @@ func (p *populator) checkLoops() *Error {
 		for at := r; ; {
 			walk, visited := walked[at.uuid]
 			if visited && walk == i {
-				return refuse(wire.CodeLoop, field(i, "parent"), "provider %q would be its own ancestor", r.name).about(r.uuid)
+				return errorf(wire.CodeLoop, field(i, "parent"), "provider %q would be its own ancestor", r.name).about(r.uuid)
 			}
 			walked[at.uuid] = i
 			parent, given := p.byUUID[at.parent]
@@ -174,7 +174,7 @@ func (p *populator) checkNames() *Error {
 	for i, r := range p.records {
 		holder := p.f.uuids[r.name]
 		if _, given := p.byUUID[holder]; holder != "" && !given && p.obsolete[holder] == nil {
-			return refuse(wire.CodeDuplicateName, field(i, "name"), "provider name %q is taken", r.name).about(holder)
+			return errorf(wire.CodeDuplicateName, field(i, "name"), "provider name %q is taken", r.name).about(holder)
 		}
 	}
 	return nil

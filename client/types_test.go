@@ -52,8 +52,9 @@ func exported(t *testing.T, pattern string) map[string]bool {
 	return names
 }
 
-// inside are words of the wire that only this package and the servers need.
-func inside(name string) bool {
+// isInternal reports whether only this package and the server need a name of package
+// wire.
+func isInternal(name string) bool {
 	switch name {
 	case "Error", "ErrorBody", "PatchProvider", "Ready", "NamesDistinct": // Error is WireError here; the last is the value of a header
 		return true
@@ -62,11 +63,12 @@ func inside(name string) bool {
 		strings.HasSuffix(name, "Answer") || strings.HasSuffix(name, "Request")
 }
 
-// A program needs this package only: the words of package wire are here too.
+// Every public name of package wire has an alias, so that a program needs only this
+// package.
 func TestWireTypesHaveAliases(t *testing.T) {
 	here, seen := exported(t, "*.go"), 0
 	for name, public := range exported(t, "../transport/wire/*.go") {
-		if !public || inside(name) {
+		if !public || isInternal(name) {
 			continue
 		}
 		seen++
@@ -79,7 +81,8 @@ func TestWireTypesHaveAliases(t *testing.T) {
 	}
 }
 
-// fieldsOf has the fields of each struct of package wire, as lines of a comment.
+// fieldsOf returns the fields of each struct of package wire, formatted as comment
+// lines.
 func fieldsOf(t *testing.T) map[string]string {
 	t.Helper()
 	paths, err := filepath.Glob("../transport/wire/*.go")
@@ -124,12 +127,12 @@ func fieldsOf(t *testing.T) map[string]string {
 }
 
 var (
-	wordDoc = regexp.MustCompile(`(?m)^((?://.*\n)+)type \w+ = wire\.(\w+)\n`)
-	listed  = regexp.MustCompile(`//\n(//\t.*\n)+$`)
+	aliasDoc = regexp.MustCompile(`(?m)^((?://.*\n)+)type \w+ = wire\.(\w+)\n`)
+	listed   = regexp.MustCompile(`//\n(//\t.*\n)+$`)
 )
 
-// "go doc client.Question" shows the fields, as if the type were of this package. With
-// -update they are written into the comments.
+// "go doc client.Question" must show the fields of the aliased type. With -update, the
+// test writes them into the comments.
 func TestAliasDocsListFields(t *testing.T) {
 	fields, seen := fieldsOf(t), 0
 	paths, err := filepath.Glob("types*.go")
@@ -141,17 +144,17 @@ func TestAliasDocsListFields(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		whole := wordDoc.ReplaceAllStringFunc(string(text), func(word string) string {
-			parts := wordDoc.FindStringSubmatch(word)
+		whole := aliasDoc.ReplaceAllStringFunc(string(text), func(alias string) string {
+			parts := aliasDoc.FindStringSubmatch(alias)
 			if fields[parts[2]] == "" {
-				return word
+				return alias
 			}
 			seen++
 			about := listed.ReplaceAllString(parts[1], "") + "//\n" + fields[parts[2]]
 			if about != parts[1] && !*update {
 				t.Errorf("%s: the comment of %s lacks its fields: go test ./client -run TestAliasDocsListFields -update", path, parts[2])
 			}
-			return about + strings.TrimPrefix(word, parts[1])
+			return about + strings.TrimPrefix(alias, parts[1])
 		})
 		if *update && whole != string(text) {
 			if err := os.WriteFile(path, []byte(whole), 0o644); err != nil { //nolint:gosec // a source, for everybody to read

@@ -105,7 +105,7 @@ func (w *watch) follow(ctx context.Context) error {
 		q.Set("objects", "true")
 	}
 	var readErr error
-	r := request{method: http.MethodGet, path: path("watch"), query: q, effect: reads, streamIdleTimeout: watchIdleTimeout, stream: func(body io.Reader) error {
+	r := request{method: http.MethodGet, path: path("watch"), query: q, effect: repeatable, streamIdleTimeout: watchIdleTimeout, stream: func(body io.Reader) error {
 		stopTimer()
 		readErr = w.read(body)
 		return nil // the events so far are valid, however the connection ended

@@ -9,8 +9,8 @@ import (
 	"github.com/treenode/treenode/client"
 )
 
-// A program that hears of every change of inventories, also of those that happened while it
-// did not run.
+// This example receives every change to inventories, including those made while the
+// program was not running.
 func ExampleClient_Watch() {
 	ctx := context.Background()
 	c, stop := farm(ctx)
@@ -20,7 +20,7 @@ func ExampleClient_Watch() {
 	if err != nil {
 		log.Fatal(err)
 	}
-	kept := strconv.FormatUint(host.Index, 10) // begin with the index of an answer, go on with a cursor
+	kept := strconv.FormatUint(host.Index, 10) // start at a response's index, and resume with a cursor
 	if _, err := c.PutInventories(ctx, "host-1", map[string]client.Inventory{"VCPU": {Total: 16}}); err != nil {
 		log.Fatal(err)
 	}
@@ -36,14 +36,14 @@ func ExampleClient_Watch() {
 			for _, v := range e.Change.Changes {
 				fmt.Println(v.Name, v.Class, v.Field, v.Before, v.After)
 			}
-			break // a program goes on, and writes down e.Cursor: it can begin there again
+			break // a real program continues, and stores e.Cursor to resume from
 		}
 	}
 	// Output:
 	// host-1 VCPU total 12 16
 }
 
-// A scheduler that looks at a local copy of a rack, and claims from the cluster.
+// A scheduler reads a local copy of a rack, and sends its claims to the cluster.
 func ExampleMirror() {
 	c, err := client.New([]string{"10.0.0.1:8778", "10.0.0.2:8778", "10.0.0.3:8778"})
 	if err != nil {
@@ -54,7 +54,7 @@ func ExampleMirror() {
 	defer cancel()
 	m := client.NewMirror(c, "rack-3") // "" for all providers
 	go func() { log.Print(m.Run(ctx)) }()
-	if err := m.Wait(ctx, 0); err != nil { // until it has the first list
+	if err := m.Wait(ctx, 0); err != nil { // wait for the first listing
 		log.Panic(err)
 	}
 	for _, p := range m.Providers() {

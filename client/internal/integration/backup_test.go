@@ -28,9 +28,9 @@ func TestBackup(t *testing.T) {
 	}
 }
 
-// A node that can't begin is passed over. One that breaks off in the middle is not:
-// what it sent is with the writer already.
-func TestBackupBreaksOff(t *testing.T) {
+// A node that cannot start a backup is skipped. An interrupted backup is not retried,
+// because the writer already has part of it.
+func TestBackupInterrupted(t *testing.T) {
 	t.Parallel()
 	cluster, c := start(t, 2, client.WithAttemptTimeout(time.Second), client.WithTimeout(20*time.Second))
 	must(c.CreateProvider(t.Context(), root("host")))(t)

@@ -13,9 +13,9 @@ import (
 	"github.com/treenode/treenode/transport/wire"
 )
 
-// A cluster that refuses an id for its time tells its own. The client goes by that from
-// then on, and the caller does not notice.
-func TestIDsByTheClustersTime(t *testing.T) {
+// A cluster that rejects an ID's timestamp reports its own time. The client then uses
+// that time without the caller noticing.
+func TestRequestIDsUseClusterTime(t *testing.T) {
 	store := clienttest.New(t)
 	c, err := client.New([]string{store.URL})
 	if err != nil {
@@ -26,7 +26,7 @@ func TestIDsByTheClustersTime(t *testing.T) {
 	store.Always(func(to http.Handler, w http.ResponseWriter, r *http.Request) {
 		id := uuid.MustParse(r.Header.Get(wire.HeaderRequestID))
 		if seen = append(seen, id); id.Version() == 8 {
-			r.Header.Set(wire.HeaderRequestID, uuid.Must(uuid.NewV7()).String()) // this store's time is ours
+			r.Header.Set(wire.HeaderRequestID, uuid.Must(uuid.NewV7()).String()) // the store uses the local clock
 			to.ServeHTTP(w, r)
 			return
 		}
@@ -52,7 +52,7 @@ func TestIDsByTheClustersTime(t *testing.T) {
 			t.Errorf("id %v is of %d ms after the cluster's time", id, late)
 		}
 	}
-	// An id that the caller gave is not replaced: it may stand for what was done before.
+	// An ID from the caller is not replaced, because it may identify an earlier write.
 	given, err := client.NewRequestID()
 	if err != nil {
 		t.Fatal(err)

@@ -9,9 +9,9 @@ import (
 	"github.com/treenode/treenode/transport/wire"
 )
 
-// Two clusters run at the endpoints of one client, as after a restore beside the old
-// nodes. All that it does is done in the one that answered first.
-func TestStaysWithOneCluster(t *testing.T) {
+// The endpoints belong to two clusters, as after a restore while the old nodes still
+// run. The client uses only the cluster that responded first.
+func TestClientIsPinnedToOneCluster(t *testing.T) {
 	t.Parallel()
 	first, other := clienttest.New(t), clienttest.New(t)
 	first.Node.Cluster, other.Node.Cluster = "first", "other"
@@ -36,13 +36,13 @@ func TestStaysWithOneCluster(t *testing.T) {
 	if n := first.Node.View().Tree.NumProviders(); n != 2 {
 		t.Errorf("the first cluster has %d providers, want 2", n)
 	}
-	// A node that is asked by name may belong to any.
+	// A node selected with WithEndpoint may belong to any cluster.
 	seen, err := c.Cluster(client.WithEndpoint(t.Context(), other.URL))
 	if err != nil || seen.ClusterID != "other" {
 		t.Errorf("the other node says %+v, %v", seen, err)
 	}
 
-	// Nobody of its cluster is left: every endpoint answers for the other one.
+	// No node of the pinned cluster remains.
 	first.Node.Cluster = "other"
 	err = create("three")
 	if client.CodeOf(err) != wire.CodeClusterMismatch || !client.IsRejected(err) ||

@@ -30,8 +30,8 @@ func TestTLS(t *testing.T) {
 	}
 }
 
-// Callers at the same time keep their connections for the next time.
-func TestConnectionsAreKept(t *testing.T) {
+// Concurrent callers reuse their connections.
+func TestConnectionsAreReused(t *testing.T) {
 	const callers, rounds = 256, 5
 	cluster, _ := start(t, 1)
 	cluster.nodes[0].LoseLeader() // else the leader's own URL is preferred
@@ -55,8 +55,8 @@ func TestConnectionsAreKept(t *testing.T) {
 	for range rounds {
 		round()
 	}
-	// net/http may dial for a request that is then served by a connection that
-	// came free, so there can be some more than callers.
+	// net/http may dial for a request that then gets a freed connection, so there can
+	// be more connections than callers.
 	if n := made.now(); n > 2*callers {
 		t.Errorf("%d connections for %d callers in %d rounds", n, callers, rounds)
 	}
@@ -81,8 +81,8 @@ func (c *counter) now() int {
 	return c.n
 }
 
-// A connection that the server ended while it was idle costs nobody an error.
-func TestConnectionEndsWhileIdle(t *testing.T) {
+// An idle connection that the server closed causes no error.
+func TestServerClosesIdleConnection(t *testing.T) {
 	cluster, _ := start(t, 1)
 	cluster.nodes[0].LoseLeader() // else the leader's own URL is preferred
 	server := httptest.NewServer(cluster.nodes[0])

@@ -10,7 +10,7 @@ import (
 	"github.com/treenode/treenode/transport/wire"
 )
 
-// A redirect comes from something that is no treenode, and is not followed.
+// Nodes never redirect, so the client reports a redirect instead of following it.
 func TestRedirect(t *testing.T) {
 	cluster, c := start(t, 1)
 	n := cluster.nodes[0]
@@ -27,9 +27,8 @@ func TestRedirect(t *testing.T) {
 	}
 }
 
-// Answers of proxies say as much as their status does. On a clock of its own, where no
-// endpoint is so slow that another is asked beside it.
-func TestStrangers(t *testing.T) {
+// A proxy's error is classified by its status. The fake clock prevents hedging.
+func TestProxyErrors(t *testing.T) {
 	for status, code := range map[int]wire.Code{
 		http.StatusForbidden:             wire.CodeInvalid,
 		http.StatusNotFound:              wire.CodeNotFound,
@@ -47,7 +46,7 @@ func TestStrangers(t *testing.T) {
 			if e.Attempts != 2 || e.Status != status || !strings.Contains(err.Error(), "<html>") {
 				t.Errorf("%v after %d attempts: want both endpoints asked", err, e.Attempts)
 			}
-			// One that works is enough.
+			// One working endpoint is enough.
 			proxies["b:1"] = cluster.after(0)
 			must(c.CreateProvider(t.Context(), root("a")))(t)
 		})

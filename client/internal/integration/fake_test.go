@@ -17,15 +17,15 @@ import (
 	"github.com/treenode/treenode/transport/wire"
 )
 
-// What requests meet.
+// fault is injected into a request.
 type fault = clienttest.Fault
 
 var lost, broken, says = clienttest.LostAnswer, clienttest.LostRequest, clienttest.Refuse
 
-// fakeCluster is the nodes of a cluster without Raft.
+// fakeCluster is a cluster without Raft.
 type fakeCluster struct{ nodes []*fakeNode }
 
-// fakeNode remembers what it was asked.
+// fakeNode records the requests that it receives.
 type fakeNode struct {
 	*clienttest.Store
 	mu   sync.Mutex
@@ -45,8 +45,8 @@ func newFakeCluster(nodes int) *fakeCluster {
 	return c
 }
 
-// newMemoryCluster makes a node that is reached through RoundTrip alone, so that
-// tests may run on a clock of their own.
+// newMemoryCluster returns a node that is reached only through RoundTrip, for tests in
+// a synctest bubble.
 func newMemoryCluster() *fakeCluster {
 	c := &fakeCluster{}
 	c.add(clienttest.InMemory())
@@ -78,10 +78,10 @@ func (c *fakeCluster) endpoints() []string {
 	return all
 }
 
-// state is what the cluster has now.
+// state returns the cluster's current state.
 func (c *fakeCluster) state() *tree.State { return c.nodes[0].Node.View().Tree }
 
-// noted remembers a request before it meets the fault, or the store.
+// noted records a request and then passes it to f, or to the store if f is nil.
 func (n *fakeNode) noted(f fault) fault {
 	return func(store http.Handler, w http.ResponseWriter, r *http.Request) {
 		n.mu.Lock()
@@ -103,7 +103,7 @@ func (n *fakeNode) fail(faults ...fault) {
 
 func (n *fakeNode) failAlways(f fault) { n.Always(n.noted(f)) }
 
-// requests returns what has reached the node since it was asked last.
+// requests returns the requests received since the last call.
 func (n *fakeNode) requests() []seen {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -112,7 +112,7 @@ func (n *fakeNode) requests() []seen {
 	return all
 }
 
-// halved breaks the connection in the middle of the answer.
+// halved breaks the connection in the middle of the response.
 func halved(store http.Handler, w http.ResponseWriter, r *http.Request) {
 	answer := httptest.NewRecorder()
 	store.ServeHTTP(answer, r)
@@ -122,7 +122,7 @@ func halved(store http.Handler, w http.ResponseWriter, r *http.Request) {
 	panic(http.ErrAbortHandler)
 }
 
-// hangs answers only once the client has gone.
+// hangs blocks until the client disconnects.
 func hangs(_ http.Handler, _ http.ResponseWriter, r *http.Request) {
 	buffer := make([]byte, 1<<10)
 	for { // the server notices that the client has gone once the body is read
@@ -133,7 +133,7 @@ func hangs(_ http.Handler, _ http.ResponseWriter, r *http.Request) {
 	<-r.Context().Done()
 }
 
-// saysButDoes executes the request and answers with an error all the same.
+// saysButDoes executes the request but responds with an error.
 func saysButDoes(code wire.Code) fault {
 	return func(store http.Handler, w http.ResponseWriter, r *http.Request) {
 		store.ServeHTTP(httptest.NewRecorder(), r)
@@ -141,7 +141,7 @@ func saysButDoes(code wire.Code) fault {
 	}
 }
 
-// stranger answers as something that is no treenode.
+// stranger responds like a proxy or another service.
 func stranger(status int, body string) fault {
 	return func(_ http.Handler, w http.ResponseWriter, _ *http.Request) {
 		w.WriteHeader(status)
@@ -149,7 +149,7 @@ func stranger(status int, body string) fault {
 	}
 }
 
-// start starts a fake cluster and a client of it with short pauses.
+// start starts a fake cluster and a client with a short backoff.
 func start(t testing.TB, nodes int, opts ...client.Option) (*fakeCluster, *client.Client) {
 	t.Helper()
 	cluster := newFakeCluster(nodes)
@@ -167,14 +167,14 @@ func connect(t testing.TB, endpoints []string, opts ...client.Option) *client.Cl
 	return c
 }
 
-// within is a context that ends after d.
+// within returns a context that times out after d.
 func within(t testing.TB, d time.Duration) context.Context {
 	ctx, cancel := context.WithTimeout(t.Context(), d)
 	t.Cleanup(cancel)
 	return ctx
 }
 
-// unreachable is an endpoint that nothing listens at.
+// unreachable returns an address on which nothing listens.
 func unreachable(t testing.TB) string {
 	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")

@@ -27,21 +27,21 @@ func claimOf(n int, project string, vcpus int64) wire.ConsumerClaim {
 	}}
 }
 
-// aHost makes a provider to claim from.
-func aHost(t *testing.T, c *client.Client) {
+// createHost makes a provider to claim from.
+func createHost(t *testing.T, c *client.Client) {
 	t.Helper()
 	result := checked[wire.Result](t)
 	result(c.CreateProvider(t.Context(), wire.CreateProvider{Name: "host"}))
 	result(c.SetInventories(t.Context(), "host", map[string]wire.Inventory{"VCPU": {Total: 100}}))
 }
 
-// Whoever follows consumers knows of each what it held and holds, also when changes were
-// missed in between.
+// FollowConsumers reports each consumer's old and new state, even after missed
+// changes.
 func TestFollowConsumers(t *testing.T) {
 	store := clienttest.New(t)
 	c := checked[*client.Client](t)(client.New([]string{store.URL}))
 	defer c.Close()
-	aHost(t, c)
+	createHost(t, c)
 	result := checked[wire.Result](t)
 	result(c.Claim(t.Context(), claimOf(1, "web", 1)))
 	result(c.Claim(t.Context(), claimOf(2, "web", 2)))
@@ -89,9 +89,9 @@ func TestFollowConsumers(t *testing.T) {
 	}
 }
 
-// The program in the documentation has 50 lines at most, and goes on when the node that it
-// talks to dies.
-func TestBillOfTheDocumentation(t *testing.T) {
+// The program in the documentation has at most 50 lines, and survives the loss of its
+// node.
+func TestDocumentedBillingProgram(t *testing.T) {
 	t.Parallel()
 	page, err := os.ReadFile("../../../docs/changes.md")
 	if err != nil {
@@ -116,7 +116,7 @@ func TestBillOfTheDocumentation(t *testing.T) {
 	defer second.Close()
 	c := checked[*client.Client](t)(client.New([]string{second.URL}))
 	defer c.Close()
-	aHost(t, c)
+	createHost(t, c)
 	result := checked[wire.Result](t)
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()

@@ -12,13 +12,12 @@ import (
 	"github.com/treenode/treenode/transport/wire"
 )
 
-// hosts is a network without one: what answers at each host.
+// hosts is an in-memory network that maps each host to its handler.
 type hosts map[string]roundTripper
 
 func (h hosts) RoundTrip(r *http.Request) (*http.Response, error) { return h[r.URL.Host](r) }
 
-// after has the cluster answer a request once some time has gone by, unless its client
-// gave up.
+// after returns a handler that responds after d, unless the request is canceled first.
 func (c *fakeCluster) after(d time.Duration, then ...fault) roundTripper {
 	return func(r *http.Request) (*http.Response, error) {
 		if !pause(r.Context(), d) {
@@ -38,8 +37,9 @@ const (
 	maxHedges  = 16
 )
 
-// An endpoint that says nothing costs half a second, and the next calls nothing.
-func TestSilentEndpoint(t *testing.T) {
+// An unresponsive endpoint delays the first call by half a second, and later calls not
+// at all.
+func TestUnresponsiveEndpoint(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		cluster := newMemoryCluster()
 		cluster.nodes[0].Node.API = ""
@@ -61,8 +61,8 @@ func TestSilentEndpoint(t *testing.T) {
 	})
 }
 
-// Two endpoints have the same mutation, and both pass it on.
-func TestMutationOfTwoEndpointsHappensOnce(t *testing.T) {
+// Two endpoints receive the same write, and both forward it.
+func TestHedgedWriteIsAppliedOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		cluster := newMemoryCluster()
 		c := connect(t, []string{"a:1", "b:1"}, client.WithHTTPClient(&http.Client{Transport: hosts{
@@ -77,10 +77,10 @@ func TestMutationOfTwoEndpointsHappensOnce(t *testing.T) {
 	})
 }
 
-// A refusal that says nothing of the other attempts waits for them.
-func TestRefusalBesideAnAttempt(t *testing.T) {
+// A rejection that is not authoritative waits for the other attempts.
+func TestRejectionDuringHedgedAttempt(t *testing.T) {
 	for name, test := range map[string]struct {
-		first  []fault // what the attempt meets that was made first and ends last
+		first  []fault // the faults of the attempt that starts first and ends last
 		second wire.Code
 		kind   wire.Kind // empty for success
 		took   time.Duration
@@ -107,9 +107,9 @@ func TestRefusalBesideAnAttempt(t *testing.T) {
 	}
 }
 
-// A node without a leader waits for one as long as its client does, and then says that
-// nothing happened.
-func TestNodeAnswersBeforeTheEnd(t *testing.T) {
+// A node without a leader waits almost until the call's deadline, and then reports
+// that nothing was applied.
+func TestNodeRespondsBeforeDeadline(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		cluster := newMemoryCluster()
 		cluster.nodes[0].failAlways(func(store http.Handler, w http.ResponseWriter, r *http.Request) {
@@ -131,8 +131,8 @@ func TestNodeAnswersBeforeTheEnd(t *testing.T) {
 	})
 }
 
-// A cluster that is slow for its load does not get twice as much of it.
-func TestSecondAttemptsAreBounded(t *testing.T) {
+// Hedging must not double the load on an overloaded cluster.
+func TestHedgesAreLimited(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const callers = 100
 		var now, most atomic.Int32

@@ -95,10 +95,10 @@ func TestRejectedIsNotRetried(t *testing.T) {
 	}
 }
 
-// When the context ends, the error says the worst that can be true.
+// When the context ends, the error reports the worst possible outcome.
 func TestKindWhenTheContextEnds(t *testing.T) {
 	for name, test := range map[string]struct {
-		faults  []fault // the last one for ever
+		faults  []fault // the last one repeats
 		write   wire.Kind
 		code    wire.Code
 		read    wire.Kind // of a read
@@ -130,9 +130,9 @@ func TestKindWhenTheContextEnds(t *testing.T) {
 	}
 }
 
-// endsAs makes a write and a read that meet the faults until their context
-// ends. The clock is the bubble's: attempts take no time, so that the end
-// always falls into a pause or a hanging attempt.
+// endsAs makes a write and a read that hit the faults until their context ends.
+// Attempts take no time in the bubble, so the deadline always falls in a backoff or a
+// hanging attempt.
 func endsAs(t *testing.T, faults []fault, write wire.Kind, code wire.Code, read wire.Kind, applied bool) {
 	cluster := newMemoryCluster()
 	c := connect(t, cluster.endpoints(), client.WithTimeout(time.Second), client.WithHTTPClient(&http.Client{Transport: cluster}))
@@ -154,7 +154,7 @@ func endsAs(t *testing.T, faults []fault, write wire.Kind, code wire.Code, read 
 	if got := cluster.state().NumProviders() == 1; got != applied {
 		t.Errorf("applied: %v, want %v", got, applied)
 	}
-	if e.Kind == wire.Unknown { // and the id does settle it
+	if e.Kind == wire.Unknown { // a retry with the ID resolves it
 		n.failAlways(nil)
 		result := must(c.CreateProvider(client.WithRequestID(t.Context(), e.RequestID), root("a")))(t)
 		if result.Replayed != applied || cluster.state().NumProviders() != 1 {
@@ -195,7 +195,7 @@ func TestNothingWasSent(t *testing.T) {
 	}
 }
 
-// A transport that does not say whether it connected may have sent anything.
+// A transport without httptrace hooks may have sent the request.
 func TestUntracedTransport(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		fails := roundTripper(func(*http.Request) (*http.Response, error) { return nil, errors.New("no luck") })
@@ -268,7 +268,7 @@ func TestDiscoversTheLeader(t *testing.T) {
 	}
 }
 
-// Where the leader's URL can't be reached from here, what works goes on.
+// If the leader's URL is unreachable, the client keeps using the working endpoint.
 func TestUnreachableLeader(t *testing.T) {
 	cluster, c := start(t, 1)
 	gone := cluster.nodes[0].Join()
@@ -285,7 +285,7 @@ func TestUnreachableLeader(t *testing.T) {
 	}
 }
 
-// The pauses double up to the most, and at most half of each is taken off.
+// The backoff doubles up to the maximum, less a jitter of at most half.
 func TestBackoff(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var at []time.Time
@@ -329,8 +329,7 @@ func TestDefaultTimeout(t *testing.T) {
 	})
 }
 
-// An endpoint that rests is not asked first by the next call, but a caller who
-// gives up is no reason for it to rest.
+// A canceled call does not put its endpoint into cooldown.
 func TestCancelDoesNotBlameTheEndpoint(t *testing.T) {
 	cluster, c := start(t, 2)
 	entered := make(chan struct{})
@@ -354,8 +353,8 @@ func TestCancelDoesNotBlameTheEndpoint(t *testing.T) {
 	}
 }
 
-// Nothing of an answer that could not be read gets into the one that could.
-func TestAnswersAreNotMixed(t *testing.T) {
+// No data from a malformed response leaks into the result of the retry.
+func TestMalformedResponseLeavesNoData(t *testing.T) {
 	cluster, c := start(t, 1)
 	must(c.CreateProvider(t.Context(), root("a")))(t)
 	cluster.nodes[0].fail(stranger(200, `{"created":["x"],"replayed":true,"index":"no number"}`))
@@ -364,8 +363,8 @@ func TestAnswersAreNotMixed(t *testing.T) {
 	}
 }
 
-// An answer may take as long as it likes while more of it keeps coming.
-func TestSlowAnswer(t *testing.T) {
+// A response may take any time as long as data keeps arriving.
+func TestSlowResponseBody(t *testing.T) {
 	for pause, attempts := range map[time.Duration]int{time.Second: 1, 3 * time.Second: 2} {
 		synctest.Test(t, func(t *testing.T) {
 			cluster := newMemoryCluster()
@@ -386,7 +385,7 @@ func TestSlowAnswer(t *testing.T) {
 	}
 }
 
-// slowReader gives a few bytes after each pause.
+// slowReader returns a few bytes after each pause.
 type slowReader struct {
 	ctx   context.Context
 	r     io.Reader
@@ -400,7 +399,7 @@ func (s slowReader) Read(b []byte) (int, error) {
 	return s.r.Read(b[:min(len(b), 16)])
 }
 
-func TestAnswerTooLarge(t *testing.T) {
+func TestResponseTooLarge(t *testing.T) {
 	t.Parallel()
 	huge := func(_ http.Handler, w http.ResponseWriter, _ *http.Request) {
 		piece := []byte(strings.Repeat(" ", 1<<20))

@@ -211,7 +211,7 @@ func TestRoutes(t *testing.T) {
 		t.Errorf("members %+v", got)
 	}
 	for _, err := range c.Audit(ctx, client.AuditFilter{Target: "host", User: "u", Since: time.Now()}) {
-		wantError(t, err, wire.Rejected, wire.CodeNotFound) // these nodes keep none
+		wantError(t, err, wire.Rejected, wire.CodeNotFound) // these nodes have no audit log
 	}
 	for _, err := range c.History(ctx, "host", time.Now()) {
 		wantError(t, err, wire.Rejected, wire.CodeNotFound)
@@ -256,7 +256,7 @@ func TestPages(t *testing.T) {
 		}
 	}
 
-	// Pages of two, by a server that gives no more.
+	// The server returns at most two items per page.
 	short := func(store http.Handler, w http.ResponseWriter, r *http.Request) {
 		q := r.URL.Query()
 		q.Set("limit", "2")
@@ -382,7 +382,7 @@ func TestWithRequestID(t *testing.T) {
 	if e := wantError(t, err, wire.Rejected, wire.CodeInvalid); e.Field != "request_id" || len(cluster.nodes[0].requests()) != 0 {
 		t.Errorf("field %q", e.Field)
 	}
-	// Whether an id that was used before is gone for good is for nobody to know.
+	// An expired ID may have been executed by an earlier call.
 	cluster.nodes[0].fail(says(wire.CodeRequestIDExpired))
 	_, err = c.CreateProvider(ctx, root("a"))
 	wantError(t, err, wire.Unknown, wire.CodeOutcomeUnknown)

@@ -18,15 +18,15 @@ import (
 	"github.com/treenode/treenode/transport/wire"
 )
 
-// Calls that were answered soon so far meet a node that takes longer: each goes on as it is, is not
-// sent again, and ends with its context.
+// A node becomes slow. Its calls keep waiting, are not sent again, and end with their
+// context.
 func TestNodeBecomesSlow(t *testing.T) {
 	for name, callers := range map[string]int{"one": 1, "one, by TLS": 1, "many": 48} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			var slow atomic.Bool
 			var came atomic.Int64
-			var given atomic.Pointer[context.CancelFunc] // called once a request is there
+			var given atomic.Pointer[context.CancelFunc] // called when a request arrives
 			then := api.New(storetest.New(), api.Config{})
 			server := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 				if slow.Load() {
@@ -34,7 +34,7 @@ func TestNodeBecomesSlow(t *testing.T) {
 					if end := given.Load(); end != nil {
 						(*end)()
 					}
-					time.Sleep(hedgeDelay + hedgeDelay/5) // so long a node takes
+					time.Sleep(hedgeDelay + hedgeDelay/5) // the node's latency
 				}
 				then.ServeHTTP(w, r)
 			}))
@@ -76,7 +76,7 @@ func TestNodeBecomesSlow(t *testing.T) {
 					t.Errorf("%v is not an *Error", err)
 				case e.Kind == wire.Unknown:
 					unknown++
-				case callers == 1 || e.Kind != wire.NotApplied: // of many, some may not have left yet
+				case callers == 1 || e.Kind != wire.NotApplied: // a queued call may not have been sent
 					t.Error(err)
 				}
 			}

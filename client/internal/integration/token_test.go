@@ -14,8 +14,9 @@ import (
 	"github.com/treenode/treenode/transport/wire"
 )
 
-// tokened is a server that answers each request in turn, and keeps their tokens.
-func tokened(t *testing.T, answers ...func(http.ResponseWriter)) (url string, tokens func() []string) {
+// tokenServer starts a server that sends the given responses in order and records the
+// tokens.
+func tokenServer(t *testing.T, answers ...func(http.ResponseWriter)) (url string, tokens func() []string) {
 	t.Helper()
 	seen := make(chan string, 100)
 	n := atomic.Int64{}
@@ -47,7 +48,7 @@ func refusing(code wire.Code, headers ...string) func(http.ResponseWriter) {
 }
 
 func TestTokenIsSent(t *testing.T) {
-	url, tokens := tokened(t)
+	url, tokens := tokenServer(t)
 	c, err := client.New([]string{url}, client.WithToken("tn_a_b"))
 	if err != nil {
 		t.Fatal(err)
@@ -73,9 +74,9 @@ func TestTokenIsSent(t *testing.T) {
 	}
 }
 
-// A token does not leave this machine unencrypted, unless that is wanted; nor does
-// it follow a redirect.
-func TestTokenStays(t *testing.T) {
+// A token does not leave this machine unencrypted unless that is allowed, and never
+// follows a redirect.
+func TestTokenIsNotLeaked(t *testing.T) {
 	for endpoint, want := range map[string]bool{
 		"http://10.0.0.1:8778": false, "https://10.0.0.1:8778": true, "http://127.0.0.2:1": true, "http://localhost:1": true,
 		"http://[::1]:1": true, "http://localhost.example:1": false,
@@ -91,8 +92,8 @@ func TestTokenStays(t *testing.T) {
 	if _, err := client.New([]string{"http://127.0.0.1:1"}, client.WithToken("a\nb")); client.CodeOf(err) != wire.CodeInvalid {
 		t.Errorf("a newline: %v", err)
 	}
-	thief, stolen := tokened(t)
-	url, _ := tokened(t, func(w http.ResponseWriter) {
+	thief, stolen := tokenServer(t)
+	url, _ := tokenServer(t, func(w http.ResponseWriter) {
 		w.Header().Set("Location", thief)
 		w.WriteHeader(http.StatusTemporaryRedirect)
 	})
@@ -106,8 +107,8 @@ func TestTokenStays(t *testing.T) {
 	if got := stolen(); len(got) > 0 {
 		t.Errorf("redirected with %q", got)
 	}
-	// A leader at an address that must not have the token is not asked.
-	url, _ = tokened(t, refusing(wire.CodeNoLeader, wire.HeaderLeader, "http://192.0.2.1:1"))
+	// A leader whose address must not receive the token is skipped.
+	url, _ = tokenServer(t, refusing(wire.CodeNoLeader, wire.HeaderLeader, "http://192.0.2.1:1"))
 	if c, err = client.New([]string{url}, client.WithToken("secret-token"), client.WithTimeout(20*time.Second)); err != nil {
 		t.Fatal(err)
 	}
@@ -116,9 +117,9 @@ func TestTokenStays(t *testing.T) {
 	}
 }
 
-func TestUnknownCallers(t *testing.T) {
+func TestAuthErrorMapping(t *testing.T) {
 	for _, code := range []wire.Code{wire.CodeUnauthenticated, wire.CodeForbidden} {
-		url, tokens := tokened(t, refusing(code))
+		url, tokens := tokenServer(t, refusing(code))
 		c, err := client.New([]string{url}, client.WithToken("t"))
 		if err != nil {
 			t.Fatal(err)
@@ -137,10 +138,10 @@ func TestUnknownCallers(t *testing.T) {
 	}
 }
 
-// Who asks too often comes back when the answer says, and not before.
+// A rate-limited call waits for Retry-After.
 func TestRateLimited(t *testing.T) {
 	t.Parallel()
-	url, tokens := tokened(t, refusing(wire.CodeRateLimited, "Retry-After", "1"))
+	url, tokens := tokenServer(t, refusing(wire.CodeRateLimited, "Retry-After", "1"))
 	c, err := client.New([]string{url}, client.WithBackoff(time.Millisecond, 2*time.Millisecond))
 	if err != nil {
 		t.Fatal(err)

@@ -29,8 +29,8 @@ func TestCommitOfNothing(t *testing.T) {
 	}
 }
 
-// A Tree goes on from what it committed: one request each, no reading between.
-func TestCommitGoesOn(t *testing.T) {
+// Consecutive commits take one request each, without reloading.
+func TestConsecutiveCommits(t *testing.T) {
 	cluster, c, tree := grown(t)
 	for i := range 5 {
 		ok(t, tree.PutInventory("numa0", vcpu(int64(10+i))))
@@ -44,8 +44,8 @@ func TestCommitGoesOn(t *testing.T) {
 	same(t, "in the end", stored(t, c), snapshot(t, tree))
 }
 
-// A UUID may come back after its provider was removed; its generation does not.
-func TestUUIDComesBack(t *testing.T) {
+// A removed provider's UUID can be reused, with a new generation.
+func TestUUIDIsReused(t *testing.T) {
 	_, c, tree := grown(t)
 	gpu := uuidOf(t, tree, "gpu")
 	ok(t, tree.Remove("gpu"))
@@ -64,8 +64,8 @@ func TestUUIDComesBack(t *testing.T) {
 	same(t, "committed", stored(t, c), snapshot(t, tree))
 }
 
-// Whatever somebody else did to a provider that the transaction changes comes
-// back as a conflict that names it, and nothing happens.
+// Any concurrent change to an affected provider causes a conflict that names it, and
+// nothing is applied.
 func TestConflicts(t *testing.T) {
 	number := func(n *uint64) string {
 		if n == nil {
@@ -191,7 +191,7 @@ func TestConflicts(t *testing.T) {
 	}
 }
 
-// What somebody else added below a provider that goes is not swept away.
+// A child that another client added is not removed with its parent.
 func TestRemoveKeepsWhatOthersAdded(t *testing.T) {
 	_, c, tree := grown(t)
 	ok(t, tree.Remove("numa0"))
@@ -202,8 +202,8 @@ func TestRemoveKeepsWhatOthersAdded(t *testing.T) {
 	same(t, "the cluster", stored(t, c), before)
 }
 
-// Generations that the answer tells of providers that the transaction did not
-// guard are not believed: they may count what this Tree has not seen.
+// Generations of unguarded providers are ignored, because they may include changes
+// that this Tree has not seen.
 func TestUnguardedGenerationsAreNotTaken(t *testing.T) {
 	_, c, tree := grown(t)
 	ok(t, tree.Move("numa0", "")) // gpu gets another root
@@ -225,8 +225,8 @@ func TestCreateMissing(t *testing.T) {
 	same(t, "committed", stored(t, c), snapshot(t, tree))
 }
 
-// meeting is a context that ends when the node has met two requests with the
-// fault; it goes on with it until it is told otherwise.
+// meeting returns a context that ends after two requests have hit the fault. The fault
+// remains in place.
 func meeting(t *testing.T, n *fakeNode, f fault) context.Context {
 	ctx, cancel := context.WithCancel(t.Context())
 	t.Cleanup(cancel)
@@ -242,7 +242,7 @@ func meeting(t *testing.T, n *fakeNode, f fault) context.Context {
 	return ctx
 }
 
-// While nothing is known and nothing was changed, the same request is sent.
+// While the outcome is unknown and the Tree is unchanged, the same request is sent.
 func TestCommitAfterUnknown(t *testing.T) {
 	for name, test := range map[string]struct {
 		fault   fault
@@ -262,7 +262,8 @@ func TestCommitAfterUnknown(t *testing.T) {
 			e := wantError(t, err, wire.Unknown, wire.CodeOutcomeUnknown)
 			wantError(t, tree.Load(t.Context(), "host"), wire.Rejected, wire.CodeInvalid)
 
-			// Not even "not applied" settles it: an earlier attempt may have been.
+			// "Not applied" does not resolve it, because an earlier attempt may have
+			// been applied.
 			_, err = tree.Commit(meeting(t, n, says(wire.CodeNoLeader)))
 			if again := wantError(t, err, wire.Unknown, wire.CodeOutcomeUnknown); again.RequestID != e.RequestID {
 				t.Errorf("request id %s, then %s", e.RequestID, again.RequestID)
@@ -313,8 +314,7 @@ func TestNotAppliedAfterUnknown(t *testing.T) {
 	})
 }
 
-// What was changed since follows as a second transaction, even if it is back
-// to what was loaded.
+// Later changes follow in a second transaction, even if they restore the loaded state.
 func TestChangeAfterUnknown(t *testing.T) {
 	for name, change := range map[string]func(t *testing.T, tree *client.Tree){
 		"more": func(t *testing.T, tree *client.Tree) {
@@ -349,9 +349,9 @@ func TestChangeAfterUnknown(t *testing.T) {
 	}
 }
 
-// A pending transaction that turns out to be refused gives way to what the
-// Tree has become.
-func TestRefusedAfterUnknown(t *testing.T) {
+// If the pending transaction is rejected, the Tree's current difference is committed
+// instead.
+func TestRejectedAfterUnknown(t *testing.T) {
 	cluster, c, tree := grown(t)
 	n := cluster.nodes[0]
 	ok(t, tree.AddTraits("gpu", "CUSTOM_UNHEARD_OF"))
@@ -363,7 +363,8 @@ func TestRefusedAfterUnknown(t *testing.T) {
 	must(tree.Commit(t.Context()))(t)
 	same(t, "committed", stored(t, c), snapshot(t, tree))
 
-	// Unchanged, the refusal is the answer, and the next commit is a new one.
+	// If the Tree is unchanged, Commit returns the rejection, and the next commit
+	// starts afresh.
 	ok(t, tree.AddTraits("gpu", "CUSTOM_UNHEARD_OF"))
 	_, err = tree.Commit(meeting(t, n, broken))
 	e := wantError(t, err, wire.Unknown, wire.CodeOutcomeUnknown)
@@ -391,8 +392,8 @@ func TestCommitWithRequestID(t *testing.T) {
 	}
 }
 
-// A difference over the limit of a body is refused before it is sent, and
-// leaves the Tree as it is.
+// A difference that exceeds the body limit is rejected before it is sent, and leaves
+// the Tree unchanged.
 func TestCommitTooLarge(t *testing.T) {
 	cluster, _, tree := grown(t)
 	long := strings.Repeat("a long name ", 16)

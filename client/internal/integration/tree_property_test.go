@@ -32,7 +32,7 @@ func random(t *testing.T) *rand.Rand {
 	return rand.New(rand.NewPCG(seed, 1))
 }
 
-// world draws operations over a few names, so that they meet each other.
+// world generates random operations on a few names, so that they collide.
 type world struct {
 	r     *rand.Rand
 	uuids []string     // ever given to a provider
@@ -43,7 +43,7 @@ func pick[T any](r *rand.Rand, from ...T) T { return from[r.IntN(len(from))] }
 
 func (w *world) name() string { return fmt.Sprintf("p%d", w.r.IntN(14)) }
 
-// ref is a name or UUID; sometimes of nobody.
+// ref returns a name or UUID, sometimes one that does not exist.
 func (w *world) ref() string {
 	if here, _ := w.tree.UUIDs(""); len(here) > 0 && w.r.IntN(5) > 0 {
 		d, _ := w.tree.Data(pick(w.r, here...)) // it was just listed
@@ -136,7 +136,7 @@ func (w *world) populate() []wire.PopulateProvider {
 	return all
 }
 
-// change draws an operation: as a Tree does it, and as the server does it.
+// change returns a random operation, both as a Tree method and as a server operation.
 func (w *world) change() (local func(*client.Tree) error, op wire.Op) {
 	p := w.ref()
 	switch w.r.IntN(17) {
@@ -197,8 +197,8 @@ func (w *world) contents(p string) (local func(*client.Tree) error, op wire.Op) 
 	}
 }
 
-// snapshot is everything a Tree has, but generations, and checks that what
-// follows from the records agrees with them.
+// snapshot returns a Tree's contents without generations, and checks its indexes
+// against its records.
 func snapshot(t testing.TB, tree *client.Tree) map[string]client.ProviderData {
 	t.Helper()
 	all := map[string]client.ProviderData{}
@@ -221,7 +221,7 @@ func snapshot(t testing.TB, tree *client.Tree) map[string]client.ProviderData {
 	return all
 }
 
-// stored is what a cluster has, in the form of snapshot.
+// stored returns the cluster's contents in the form of snapshot.
 func stored(t testing.TB, c *client.Client) map[string]client.ProviderData {
 	t.Helper()
 	all := map[string]client.ProviderData{}
@@ -264,10 +264,10 @@ func vocabulary(t testing.TB, c *client.Client) {
 	must(c.CreateTrait(t.Context(), "CUSTOM_T"))(t)
 }
 
-// Every local operation does what the server's operation does, or is refused
-// with the same code and changes nothing. The difference that Diff finds makes
-// the cluster equal to the Tree, and it is no larger than it has to be.
-func TestTreeIsAsTheServer(t *testing.T) {
+// Every local operation matches the server's, or is rejected with the same code and
+// changes nothing. Diff yields a minimal transaction that makes the cluster equal to
+// the Tree.
+func TestTreeMatchesServer(t *testing.T) {
 	t.Parallel()
 	w := &world{r: random(t)}
 	committed, a := start(t, 1)
@@ -363,9 +363,9 @@ func describeAll(txn wire.Txn) string {
 	return string(b)
 }
 
-// A Tree may be committed while others write. What is refused changes nothing,
-// and a fresh Tree then works; no change of anybody is lost.
-func TestTreeAmongOthers(t *testing.T) {
+// A Tree can be committed while others write. A rejected commit changes nothing, a
+// reloaded Tree then succeeds, and no change is lost.
+func TestTreeWithConcurrentWriters(t *testing.T) {
 	t.Parallel()
 	w := &world{r: random(t)}
 	cluster, c := start(t, 1)
@@ -446,8 +446,8 @@ func parentOf(i int) string {
 	return fmt.Sprintf("p%d", i-1)
 }
 
-// parts is what a provider has, without its place: the transaction may have
-// moved what is above it.
+// parts returns a provider's contents without its position, because the transaction
+// may have moved an ancestor.
 func parts(d client.ProviderData) client.ProviderData {
 	d.Root = ""
 	return d

@@ -11,7 +11,7 @@ import (
 	"github.com/treenode/treenode/transport/wire"
 )
 
-// grown is a Tree of one host with two NUMA nodes and a device, committed.
+// grown returns a committed Tree of one host with two NUMA nodes and a device.
 //
 //	host ─┬─ numa0 ── gpu
 //	      └─ numa1
@@ -31,7 +31,7 @@ func grown(t testing.TB) (*fakeCluster, *client.Client, *client.Tree) {
 	return cluster, c, tree
 }
 
-// names are those of all providers, top-down.
+// names returns the names of all providers, top-down.
 func names(t testing.TB, tree *client.Tree) string {
 	t.Helper()
 	var all []string
@@ -41,7 +41,7 @@ func names(t testing.TB, tree *client.Tree) string {
 	return strings.Join(all, " ")
 }
 
-func TestTreeRefusals(t *testing.T) {
+func TestTreeRejections(t *testing.T) {
 	_, _, tree := grown(t)
 	before := snapshot(t, tree)
 	long := strings.Repeat("x", 201)
@@ -292,7 +292,7 @@ func without1(all map[string]client.ProviderData, name string) map[string]client
 	return all
 }
 
-// What is above a subtree is known, but can't be changed or taken.
+// The parent of a loaded subtree is known, but cannot be changed or reused.
 func TestLoadSubtree(t *testing.T) {
 	cluster, c, whole := grown(t)
 	host := uuidOf(t, whole, "host")
@@ -336,8 +336,8 @@ func TestLoadSubtree(t *testing.T) {
 	ok(t, cluster.state().Check())
 }
 
-// ops are the operations of a difference, in short. A provider stands by the
-// name that it was loaded with, or its own if it is new.
+// ops summarizes the operations of a difference. It shows each provider by its loaded
+// name, or by its current name if it is new.
 func ops(tree *client.Tree, opts ...client.CommitOption) string {
 	var uuids []string
 	for u, name := range testhook.InspectTree(tree).Names {
@@ -362,7 +362,7 @@ func ops(tree *client.Tree, opts ...client.CommitOption) string {
 	return names.Replace(strings.Join(all, "; "))
 }
 
-// Each difference is what it has to be, and does what it should.
+// Each difference has the expected operations and the expected effect.
 func TestDiff(t *testing.T) {
 	for _, test := range []struct {
 		name   string
@@ -449,8 +449,8 @@ func TestDiff(t *testing.T) {
 	}
 }
 
-// A name that is taken by a spare one makes no trouble.
-func TestSpareName(t *testing.T) {
+// A provider may already have the temporary name.
+func TestTemporaryNameCollision(t *testing.T) {
 	_, c, tree := grown(t)
 	must(tree.NewRoot(fmt.Sprintf("renaming-%s", uuidOf(t, tree, "numa0"))))(t)
 	ok(t, tree.Rename("numa0", "x"))
@@ -460,8 +460,7 @@ func TestSpareName(t *testing.T) {
 	same(t, "committed", stored(t, c), snapshot(t, tree))
 }
 
-// Those given stay, wherever they hung; what is below a given one and is not
-// given itself goes.
+// Given providers remain. Their descendants that are not given are removed.
 func TestPopulate(t *testing.T) {
 	cluster, c, tree := grown(t)
 	gpu, traits := uuidOf(t, tree, "gpu"), must(tree.Data("gpu"))(t).Traits

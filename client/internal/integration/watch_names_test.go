@@ -16,11 +16,11 @@ import (
 	"github.com/treenode/treenode/transport/wire"
 )
 
-// line carries requests, and loses watches when it is told to.
+// line forwards requests, and can cut watches.
 type line struct {
 	mu    sync.Mutex
 	cut   bool // no watch comes through
-	gone  bool // the next watch is told that changes are missing
+	gone  bool // the next watch fails with changes_gone
 	lines []io.Closer
 }
 
@@ -47,7 +47,7 @@ func (l *line) RoundTrip(r *http.Request) (*http.Response, error) {
 	return answer, err
 }
 
-// lose cuts all watches, does something, and lets them come back.
+// lose cuts all watches, calls do, and lets them reconnect.
 func (l *line) lose(gone bool, do func()) {
 	l.mu.Lock()
 	l.cut, l.gone = true, gone
@@ -62,8 +62,8 @@ func (l *line) lose(gone bool, do func()) {
 	l.mu.Unlock()
 }
 
-// A copy follows its provider and a watch its consumer, also when they have other names, or
-// are gone, at the time when the connection comes back.
+// A mirror follows its provider, and a watch its consumer, even if these were renamed
+// or removed while the connection was down.
 func TestWatchOutlivesNames(t *testing.T) {
 	for _, gone := range []bool{false, true} {
 		l := &line{}
@@ -108,8 +108,8 @@ func TestWatchOutlivesNames(t *testing.T) {
 	}
 }
 
-// Who waits for a copy that can't be made is told why.
-func TestMirrorTellsWhyItEnded(t *testing.T) {
+// Wait returns the error that ended Run.
+func TestMirrorWaitReturnsRunError(t *testing.T) {
 	c := checked[*client.Client](t)(client.New([]string{clienttest.New(t).URL}))
 	defer c.Close()
 	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)

@@ -16,8 +16,8 @@ import (
 	"github.com/treenode/treenode/transport/wire"
 )
 
-// watched follows a watch until it has seen a provider of that name come, and returns the
-// names of all that came.
+// watched returns the names of the providers that a watch reports, up to the one named
+// last.
 func watched(t *testing.T, c *client.Client, o client.WatchOptions, last string) (names []string, cursor string) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
@@ -117,7 +117,8 @@ func TestMirror(t *testing.T) {
 	if p, ok := m.Provider("host"); !ok || p.Inventories["VCPU"].Total != 8 {
 		t.Errorf("%+v", p)
 	}
-	// What comes in with a move comes whole, and goes so.
+	// A subtree that moves in is added completely, and removed completely when it
+	// moves out.
 	result(c.CreateProvider(ctx, wire.CreateProvider{Name: "leaf", Parent: "other"}))
 	holds(result(c.MoveProvider(ctx, "other", "host")).Index, "host", "leaf", "other", "rack")
 	holds(result(c.MoveProvider(ctx, "other", "")).Index, "host", "rack")
@@ -128,7 +129,7 @@ func TestMirror(t *testing.T) {
 	}
 }
 
-// quietNode is a node where nothing changes: it only says every three seconds how far it is.
+// quietNode is an idle node that only reports its progress every three seconds.
 type quietNode struct{ asked atomic.Int64 }
 
 func (n *quietNode) RoundTrip(r *http.Request) (*http.Response, error) {
@@ -149,8 +150,8 @@ func (n *quietNode) RoundTrip(r *http.Request) (*http.Response, error) {
 	return &http.Response{StatusCode: http.StatusOK, Header: http.Header{}, Body: body, Request: r}, nil
 }
 
-// Who gives each attempt little time still keeps a quiet watch.
-func TestQuietWatchStays(t *testing.T) {
+// A short attempt timeout does not end an idle watch.
+func TestIdleWatchStaysConnected(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := &quietNode{}
 		c := checked[*client.Client](t)(client.New([]string{"http://node.test"},
