@@ -248,6 +248,11 @@ func TestHoldWaits(t *testing.T) {
 			t.Errorf("gave up after %v", d)
 		}
 		told := 0
+		// After earlier tests, the client's request IDs use the cluster's time. A search
+		// accepts those only within five minutes of the last log entry.
+		for _, d := range []time.Duration{3 * time.Minute, 7 * time.Minute} {
+			time.AfterFunc(d, func() { must(c.CreateTrait(context.Background(), "CUSTOM_TICK"))(t) })
+		}
 		time.AfterFunc(10*time.Minute, func() { ok(t, all.Release(context.Background())) })
 		one := must(c.Hold(t.Context(), gpus(1), client.HoldOptions{Wait: -1, Waiting: func(wire.Waiting) { told++ }}))(t)
 		if d := time.Since(began); d > 11*time.Minute+time.Second || told == 0 {
