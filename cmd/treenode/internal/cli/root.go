@@ -15,7 +15,7 @@ import (
 func Main(args []string, in io.Reader, out, errs io.Writer) int {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
-	root := newRoot()
+	root := rootFor(args)
 	root.SetArgs(args)
 	root.SetIn(in)
 	root.SetOut(out)
@@ -32,7 +32,21 @@ func Main(args []string, in io.Reader, out, errs io.Writer) int {
 	return exitCode(err)
 }
 
-func newRoot() *cobra.Command {
+// rootFor returns a root that has at least the command that args name. Building all commands takes
+// longer than the rest of start-up, so those that scripts call most often are built alone.
+func rootFor(args []string) *cobra.Command {
+	alone := map[string]func() *cobra.Command{"run": newRun, "version": newVersion}
+	if len(args) == 0 || alone[args[0]] == nil {
+		return newRoot()
+	}
+	root := newEmptyRoot()
+	root.AddCommand(alone[args[0]]())
+	refuseAsUsage(root)
+	readAsTyped(root)
+	return root
+}
+
+func newEmptyRoot() *cobra.Command {
 	root := &cobra.Command{
 		Use:   "treenode",
 		Short: "A replicated store of resource provider trees",
@@ -60,6 +74,12 @@ func newRoot() *cobra.Command {
 		_, err := io.WriteString(cmd.OutOrStderr(), usageText(cmd, widthDefault, false))
 		return err
 	})
+	return root
+}
+
+// newRoot returns the root with all commands.
+func newRoot() *cobra.Command {
+	root := newEmptyRoot()
 	root.AddCommand(newServe(), newCert(), newDev(), newBench(), newInspect(), newRestore(), newRecover(), newTrust(), newVersion(), newMan())
 	root.AddCommand(newAudit(), newToken(), newConnection())
 	root.AddCommand(clientCommands()...)
