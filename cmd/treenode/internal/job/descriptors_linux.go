@@ -6,15 +6,16 @@ import (
 )
 
 // closeInherited closes the descriptors that this process inherited, because copies would keep the
-// command's pipes from reaching end of file. Regular files stay open: locks are among them.
-func closeInherited(keepStderr bool) {
+// command's pipes from reaching end of file. Standard error stays open, and so do regular
+// files: locks are among them.
+func closeInherited() {
 	null, err := syscall.Open(os.DevNull, syscall.O_RDWR|syscall.O_CLOEXEC, 0)
 	if err == nil {
 		defer closeDescriptor(null)
 	}
 	for _, fd := range numberedEntries("/proc/self/fd") {
 		switch {
-		case fd == syscall.Stderr && keepStderr || !isInheritedStream(fd):
+		case fd == syscall.Stderr || !isInheritedStream(fd):
 		case fd > syscall.Stderr:
 			closeDescriptor(fd)
 		case err == nil:

@@ -20,13 +20,13 @@
 // the shell's job stops its renewals. A group of its own would not do: it would keep the job's
 // group from being orphaned, and a suspended job would outlive its shell.
 //
-// The sentinel and the supervisor are re-executions of the program. Each has a socket pair to the
-// front, on which end of file means that the other side has died. The front and the supervisor
-// are both child subreapers and both hold the locks, so either can end the job without the other.
+// The supervisor is a re-execution of the program, and the sentinel a fork of the front. Each has a
+// socket pair to the front, on which end of file means that the other side has died. The front and
+// the supervisor are both child subreapers and both hold the locks, so either can end the job alone.
 //
 // # Start-up
 //
-// The front and the sentinel branch off in this package's init function and never reach main. Go
+// The front branches off in this package's init function and never reaches main. Go
 // initializes a package as soon as its imports are ready, so this one imports only packages that
 // are ready early: not fmt, strings, os/exec or golang.org/x/sys/unix. A test checks the order.
 //

@@ -3,6 +3,7 @@ package job
 import (
 	"os"
 	"os/signal"
+	"runtime"
 	"slices"
 	"syscall"
 	"time"
@@ -30,6 +31,7 @@ type front struct {
 // takes over the signals, descriptors and children of the process, which must exit with the
 // returned code. If SIGINT ended the job, the process dies of SIGINT instead.
 func Front(args []string) int {
+	runtime.LockOSThread() // the sentinel dies with the thread that forked it
 	f := &front{signals: make(chan os.Signal, signalBuffer), children: make(chan os.Signal, 1)}
 	if err := f.start(args); err != nil {
 		_, _ = os.Stderr.WriteString(messagePrefix + "cannot start the job's supervisor: " + err.Error() + "\n")
@@ -53,7 +55,7 @@ func (f *front) start(args []string) (err error) {
 	if err := becomeSubreaper(); err != nil {
 		return err
 	}
-	if f.supervisor, f.link, err = startHelper(supervisorName); err != nil {
+	if f.supervisor, f.link, err = startSupervisor(); err != nil {
 		return err
 	}
 	f.link.sendArgs(args)
@@ -63,7 +65,7 @@ func (f *front) start(args []string) (err error) {
 	catch(f.signals, slices.Concat(endSignals, otherSignals)...)
 	signal.Notify(f.children, syscall.SIGCHLD)
 	f.messages = f.link.messages()
-	closeInherited(true)
+	closeInherited()
 	return nil
 }
 
@@ -110,7 +112,6 @@ func (f *front) handle(m message, open bool) {
 	switch m.kind {
 	case msgStarting:
 		f.active, f.lostGrace = true, time.Duration(m.value)
-		f.sentinel.awaitReady()
 		f.link.send(msgProceed, 0)
 	case msgStarted:
 		f.command = int(m.value)

@@ -26,12 +26,9 @@ func init() {
 	if len(os.Args) < 2 {
 		return
 	}
-	switch name := os.Args[0]; {
-	case name == sentinelName:
-		runSentinel(becomeHelper(name, os.Args[1]))
-		syscall.Exit(0)
-	case name == supervisorName:
-		frontLink = becomeHelper(name, os.Args[1])
+	switch {
+	case os.Args[0] == supervisorName:
+		frontLink = becomeSupervisor(os.Args[1])
 		args, err := frontLink.receiveArgs()
 		if err != nil {
 			syscall.Exit(CodeFailed) // the front has died
@@ -42,11 +39,11 @@ func init() {
 	}
 }
 
-// startHelper re-executes the program under a name, and returns its PID and the link to it.
-func startHelper(name string) (int, *link, error) {
-	pair, err := syscall.Socketpair(syscall.AF_UNIX, syscall.SOCK_STREAM|syscall.SOCK_CLOEXEC, 0)
+// startSupervisor re-executes the program, and returns its PID and the link to it.
+func startSupervisor() (int, *link, error) {
+	pair, err := socketPair()
 	if err != nil {
-		return 0, nil, os.NewSyscallError("socketpair", err)
+		return 0, nil, err
 	}
 	// The socket keeps its number: a fixed one could be a descriptor that the caller passes to
 	// the command, as make does for its jobserver.
@@ -56,7 +53,7 @@ func startHelper(name string) (int, *link, error) {
 		return 0, nil, os.NewSyscallError("fcntl", errno)
 	}
 	const self = "/proc/self/exe" // still this program after an upgrade has replaced its file
-	pid, err := syscall.ForkExec(self, []string{name, strconv.Itoa(pair[1])},
+	pid, err := syscall.ForkExec(self, []string{supervisorName, strconv.Itoa(pair[1])},
 		&syscall.ProcAttr{Env: os.Environ(), Files: []uintptr{0, 1, 2}})
 	if err != nil {
 		closeDescriptor(pair[0])
@@ -65,13 +62,13 @@ func startHelper(name string) (int, *link, error) {
 	return pid, &link{fd: pair[0]}, nil
 }
 
-// becomeHelper names this process and returns its link to the front.
-func becomeHelper(name, descriptor string) *link {
+// becomeSupervisor names this process and returns its link to the front.
+func becomeSupervisor(descriptor string) *link {
 	fd, err := strconv.Atoi(descriptor)
 	if err != nil {
 		syscall.Exit(CodeFailed)
 	}
 	syscall.CloseOnExec(fd)
-	setProcessName(name)
+	setProcessName(&append([]byte(supervisorName), 0)[0])
 	return &link{fd: fd}
 }

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"io"
+	"os"
 	"slices"
 	"syscall"
 )
@@ -29,7 +30,6 @@ const (
 	msgDetach      // the job cannot be killed; the value is the code to exit with now
 
 	// From the sentinel to the front.
-	msgReady
 	msgReceived // the value is a signal
 )
 
@@ -48,7 +48,15 @@ type message struct {
 func (m message) signal() syscall.Signal { return syscall.Signal(m.value) }
 
 // link is one end of a socket pair. One goroutine may send while another receives.
-type link struct{ fd int }
+type link struct {
+	fd     int
+	rights []byte // receives descriptors
+}
+
+func socketPair() ([2]int, error) {
+	pair, err := syscall.Socketpair(syscall.AF_UNIX, syscall.SOCK_STREAM|syscall.SOCK_CLOEXEC, 0)
+	return pair, os.NewSyscallError("socketpair", err)
+}
 
 // send sends a message. It reports no error: a send fails only if the peer has died, and the
 // receiving side learns that from end of file.
@@ -142,9 +150,11 @@ func (l *link) write(b, rights []byte) {
 
 // read fills b. Descriptors that arrive with it stay open.
 func (l *link) read(b []byte) error {
-	rights := make([]byte, syscall.CmsgSpace(4*maxMessageDescriptors))
+	if l.rights == nil {
+		l.rights = make([]byte, syscall.CmsgSpace(4*maxMessageDescriptors))
+	}
 	for len(b) > 0 {
-		n, _, _, _, err := syscall.Recvmsg(l.fd, b, rights, syscall.MSG_CMSG_CLOEXEC)
+		n, _, _, _, err := syscall.Recvmsg(l.fd, b, l.rights, syscall.MSG_CMSG_CLOEXEC)
 		switch {
 		case errors.Is(err, syscall.EINTR):
 		case err != nil:

@@ -190,8 +190,10 @@ func becomeSubreaper() error {
 	return nil
 }
 
-// setProcessName replaces "exe" as the name in ps. It must be called on the main thread.
-func setProcessName(name string) {
-	b := append([]byte(name), 0)
-	_, _, _ = syscall.RawSyscall(syscall.SYS_PRCTL, syscall.PR_SET_NAME, uintptr(unsafe.Pointer(&b[0])), 0) //nolint:gosec // the kernel copies the name
+// setProcessName sets the name in ps to a C string. It must be called on the main thread.
+//
+//go:nosplit
+//go:norace
+func setProcessName(name *byte) {
+	_, _, _ = syscall.RawSyscall(syscall.SYS_PRCTL, syscall.PR_SET_NAME, uintptr(unsafe.Pointer(name)), 0) //nolint:gosec // the kernel copies the name
 }

@@ -1,21 +1,18 @@
 package job
 
 import (
-	"os"
-	"os/signal"
-	"slices"
 	"syscall"
 	"time"
 )
 
 const (
 	// markerSignal is a real-time signal that the front sends to the sentinel. Once the sentinel
-	// has reported it, it has almost always reported all earlier signals.
+	// has reported it, it has reported all earlier signals.
 	markerSignal = syscall.Signal(40)
 	// markerTimeout limits the wait for a sentinel that does not run.
 	markerTimeout = 2 * time.Second
-	// overtakeWindow is how much longer to wait, because the marker can overtake a signal that
-	// another thread of the sentinel handles.
+	// overtakeWindow is how much longer to wait for a signal to the group. The kernel signals its
+	// members one by one, and timeout(1) signals its child just before the whole group.
 	overtakeWindow = 50 * time.Millisecond
 	// mergeWindow is how long one report also explains further signals of its kind: pending signals
 	// merge, so the sentinel may count fewer than the front.
@@ -24,34 +21,17 @@ const (
 	reportLifetime = time.Second
 )
 
-// runSentinel reports every signal to the front, until the front has died.
-func runSentinel(front *link) {
-	signals := make(chan os.Signal, signalBuffer)
-	keepIgnoredSignals()
-	catch(signals, slices.Concat(endSignals, otherSignals, stopSignals)...)
-	signal.Notify(signals, markerSignal)
-	front.send(msgReady, 0)
-	closeInherited(false)
-	go func() {
-		for sig := range signals {
-			front.send(msgReceived, int64(number(sig)))
-		}
-	}()
-	_, _ = front.receive() // the front sends nothing
-}
-
 // sentinel is the front's view of the sentinel process.
 type sentinel struct {
 	pid     int            // 0 once it has been reaped
 	reports <-chan message // nil once it has died
-	ready   bool
 	// unmatched holds the time of each report for which the front has not seen a signal yet, and
 	// matched the time of the last match.
 	unmatched, matched map[syscall.Signal]time.Time
 }
 
 func startSentinel() (*sentinel, error) {
-	pid, l, err := startHelper(sentinelName)
+	pid, l, err := forkSentinel()
 	if err != nil {
 		return nil, err
 	}
@@ -63,8 +43,6 @@ func (s *sentinel) record(m message, open bool) {
 	switch {
 	case !open:
 		s.reports = nil
-	case m.kind == msgReady:
-		s.ready = true
 	case m.signal() != markerSignal:
 		s.unmatched[m.signal()] = time.Now()
 	}
@@ -83,13 +61,6 @@ func (s *sentinel) readUntil(timeout time.Duration, done func(message) bool) {
 		case <-timer.C:
 			return
 		}
-	}
-}
-
-// awaitReady returns once the sentinel catches signals.
-func (s *sentinel) awaitReady() {
-	if !s.ready {
-		s.readUntil(markerTimeout, func(message) bool { return s.ready })
 	}
 }
 

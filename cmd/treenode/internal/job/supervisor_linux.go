@@ -156,7 +156,7 @@ func (s *Supervisor) start(c Command) (err error) {
 	_, _ = syscall.Setsid()
 	frontLink.send(msgStarted, int64(s.command))
 	s.out.unblock()
-	closeInherited(true)
+	closeInherited()
 	return nil
 }
 
