@@ -1,0 +1,111 @@
+package job_test
+
+import (
+	"fmt"
+	"os"
+	"strings"
+	"syscall"
+	"testing"
+)
+
+// launcher returns a job whose worker has left the command's session, and reacts to SIGTERM as told.
+func launcher(onTerm string) string {
+	return `cat >worker <<'END'
+trap '` + onTerm + `' TERM
+echo $$ >worker.pid
+while :; do sleep 0.05; done
+END
+exec $RUN sh -c 'echo $PPID >supervisor.pid; echo $$ >command.pid; setsid sh worker & exec sleep 600'`
+}
+
+func TestWorkersEndBeforeRelease(t *testing.T) {
+	t.Parallel()
+	const saves, ignores = "sleep 0.2; echo yes >saved; exit", ""
+	kill := func(pid func(s *shell) int) func(s *shell) {
+		return func(s *shell) { s.check(syscall.Kill(pid(s), syscall.SIGKILL)) }
+	}
+	killCommand := kill(func(s *shell) int { return s.pid("command") })
+	for _, c := range []struct {
+		name, setup, onTerm string
+		end                 func(s *shell)
+		status              string
+	}{
+		{"the command is killed", "", saves, killCommand, "exit status 137"},
+		{"run is killed", "", saves, kill(func(s *shell) int { return s.cmd.Process.Pid }), "signal: killed"},
+		{"the group is killed", "", saves, kill(func(s *shell) int { return -s.cmd.Process.Pid }), "signal: killed"},
+		{"the time is over", "", saves, func(s *shell) { s.touch("expired") }, "exit status 124"},
+		{"the grace period is over", "export GRACE=100ms;", ignores, killCommand, "exit status 137"},
+		{"the claim is lost", "", ignores, func(s *shell) { s.touch("lost") }, "exit status 123"},
+		{"a lost claim shortens the grace period", "", ignores, func(s *shell) {
+			s.touch("expired")
+			s.expect("SIGTERM")
+			s.touch("lost")
+		}, "exit status 124"},
+		{"the claim of a suspended job is lost", "", ignores, func(s *shell) {
+			s.check(syscall.Kill(s.pid("command"), syscall.SIGSTOP))
+			s.awaitState(s.cmd.Process.Pid, "stopped")
+			s.touch("lost")
+		}, "exit status 123"},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			t.Parallel()
+			s := script(t, true, c.setup+launcher(c.onTerm))
+			worker := s.pid("worker")
+			s.awaitSupervised()
+			c.end(s)
+			if got := s.line("released"); got != "worker alive: false" {
+				t.Errorf("at the release: %s", got)
+			}
+			if got := s.status(); got != c.status {
+				t.Errorf("%s, want %s", got, c.status)
+			}
+			if c.onTerm == saves {
+				s.line("saved")
+			}
+			if !strings.Contains(s.text(), fmt.Sprintf("%d (sh)", worker)) {
+				t.Errorf("the worker %d is not named:\n%s", worker, s.text())
+			}
+		})
+	}
+}
+
+func TestFrontEndsJobOfDeadSupervisor(t *testing.T) {
+	t.Parallel()
+	s := script(t, true, "sleep 600 &>/dev/null & echo $! >earlier.pid\n"+launcher(""))
+	worker := s.pid("worker")
+	s.check(syscall.Kill(s.pid("supervisor"), syscall.SIGKILL))
+	if got := s.status(); got != "exit status 125" {
+		t.Errorf("%s, want exit status 125", got)
+	}
+	if err := syscall.Kill(worker, 0); err == nil {
+		t.Error("the worker has outlived run")
+	}
+	s.awaitState(s.pid("earlier"), "running")
+}
+
+func TestBlockedMessagesDoNotDelayTheEnd(t *testing.T) {
+	t.Parallel()
+	// The job fills the pipe that is its standard error, and nobody reads it.
+	s := script(t, true, `mkfifo full; exec 3<>full; dd if=/dev/zero of=full oflag=nonblock 2>/dev/null; exec $RUN `+sleeper+` 2>full`)
+	command := s.pid("command")
+	s.touch("lost")
+	s.line("released")
+	s.awaitState(command, "gone")
+}
+
+// "pkill -f" for the command must hit neither the supervisor nor the sentinel.
+func TestHelpersDoNotShowTheCommand(t *testing.T) {
+	t.Parallel()
+	s := script(t, true, `exec $RUN `+sleeper)
+	s.pid("command")
+	s.await("both helpers to have their names", func() bool {
+		named := 0
+		for _, pid := range s.processes() {
+			line, _ := os.ReadFile(fmt.Sprint("/proc/", pid, "/cmdline"))
+			if strings.HasPrefix(string(line), "tn-") && !strings.Contains(string(line), "sleep") {
+				named++
+			}
+		}
+		return named == 2
+	})
+}

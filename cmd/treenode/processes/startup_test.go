@@ -1,0 +1,20 @@
+package processes
+
+import (
+	"os"
+	"os/exec"
+	"strings"
+	"testing"
+)
+
+// "treenode run" starts its supervisor from the init function of package job. An import that is
+// initialized late would make every job wait for the rest of the program twice.
+func TestJobIsInitializedEarly(t *testing.T) {
+	cmd := exec.CommandContext(t.Context(), self(t), "version")
+	cmd.Env = append(os.Environ(), asTreenode+"=1", "GODEBUG=inittrace=1")
+	trace, err := cmd.CombinedOutput()
+	before, _, found := strings.Cut(string(trace), "init github.com/treenode/treenode/cmd/treenode/internal/job ")
+	if err != nil || !found || strings.Contains(before, "init net ") || strings.Contains(before, "init encoding/gob ") {
+		t.Errorf("error %v; initialized before package job:\n%s", err, before)
+	}
+}
