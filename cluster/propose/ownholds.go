@@ -56,7 +56,7 @@ func (pr *Proposer) restrictChosen(cmd fsm.Command, a *asking) (fsm.Command, err
 	if pr.Level() < fsm.LevelOwnHolds {
 		return cmd, pr.checkOwnHolds(restricted)
 	}
-	if a.question.Choice.Request.Rules == candidates.PerClass { // ignores cordons: it would choose the same again
+	if r := &a.question.Choice.Request; r.Rules == candidates.PerClass && !r.InService { // ignores cordons: it would choose the same again
 		return restricted, pr.checkOwnHolds(restricted)
 	}
 	return restricted, nil

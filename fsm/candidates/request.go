@@ -33,6 +33,8 @@ type Request struct {
 	InOne string `json:"InOne,omitzero"`
 	// Avoid lists providers that count as out of service for this request, under all Rules.
 	Avoid []tree.UUID `json:"Avoid,omitzero"`
+	// InService leaves out what is out of service under PerClass too, as the other Rules do.
+	InService bool `json:"InService,omitzero"`
 	// Rules say which providers serve the request together.
 	Rules Rules `json:"Rules,omitzero"`
 	// Nested lets a candidate use several providers of one tree.

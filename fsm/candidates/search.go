@@ -82,7 +82,7 @@ func New(s *tree.State, r *Request, o Observer) (*Search, error) {
 	if err != nil {
 		return nil, err
 	}
-	if serving || len(r.Avoid) > 0 {
+	if serving || r.InService || len(r.Avoid) > 0 {
 		p.onlyServing()
 	}
 	found := p.roots()

@@ -64,7 +64,7 @@ func (c *call) findClaim(f wire.FindClaim) (answer, error) {
 			return answer{}, err
 		}
 		var result fsm.Result
-		choice, err := choiceOf(view.Tree, f, who)
+		choice, err := c.restrictedChoice(view.Tree, f, who)
 		switch {
 		case err != nil:
 			// What it names may have gone since it was answered.

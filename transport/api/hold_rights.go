@@ -171,6 +171,16 @@ func (c *call) allowedToFind(f wire.FindClaim, who []tree.ConsumerClaim) error {
 	return nil
 }
 
+// restrictedChoice is choiceOf, but keeps a member's search away from cordons, which a pasted
+// Placement query otherwise ignores. An older leader would reject that request.
+func (c *call) restrictedChoice(s *tree.State, f wire.FindClaim, who []tree.ConsumerClaim) (*candidates.Choice, error) {
+	choice, err := choiceOf(s, f, who)
+	if err == nil && c.action == policy.WriteHolds && choice.Request.Rules == candidates.PerClass {
+		choice.Request.InService = s.Rules() >= tree.RulesFourth
+	}
+	return choice, err
+}
+
 // notOwnHolds is the rejection of a change that fails ownHolds, and so needs the action.
 func (c *call) notOwnHolds(action string) *wire.Error {
 	e := forbidden(action)

@@ -73,6 +73,10 @@ func TestMembersHold(t *testing.T) {
 		{"admin", "PUT", "/v1/providers/host/cordon", "{}", 200},
 		{"eva", "POST", "/v1/txn?dry_run=true", txn(claim(nobodys, ""), hold(nobodys, `, "for_seconds": 60`)), 403},
 
+		{"eva", "POST", "/v1/claims", `{"find": {"question": {"query": "resources=PGPU:1"}, "for_seconds": 60}}`, 409},
+		{"admin", "POST", "/v1/populate", `{"providers": [{"name": "spare", "inventories": {"PGPU": {"total": 1}}}]}`, 200},
+		{"eva", "POST", "/v1/claims?dry_run=true", `{"find": {"question": {"query": "resources=PGPU:1"}, "for_seconds": 60}}`, 200},
+
 		{"eva", "PUT", timed + "/hold", `{"for_seconds": 120}`, 200},
 		{"eva", "POST", "/v1/txn", txn(hold(timed, ``)), 403},
 		{"eva", "PUT", endless + "/hold", `{"for_seconds": 120}`, 403},
