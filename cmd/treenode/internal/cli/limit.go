@@ -135,6 +135,9 @@ func waitingText(w wire.Waiting) string {
 		text = "waiting for the cluster"
 	case w.Exceeds != nil:
 		text = "waiting: " + exceedsText(w.Exceeds)
+		if w.Ahead > 0 {
+			text += fmt.Sprintf("; %d before you", w.Ahead)
+		}
 	case w.Machine != "":
 		text += "; " + w.Machine + " is set aside for you until enough is free there"
 	}
