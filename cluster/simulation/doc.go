@@ -46,7 +46,7 @@
 //   - no node panics, and no call fails unless its client gives up;
 //   - each call makes at most one claim;
 //   - no two live holders have the same GPU, and none uses a claim that has ended;
-//   - in a healthy cluster every claim is served within three minutes, while others keep arriving;
+//   - in a healthy cluster every claim is served within 100 s, while others keep arriving;
 //   - once the clients are gone, the queue holds no memory and no goroutine.
 //
 // # Known limits

@@ -25,7 +25,7 @@ import (
 const (
 	// serviceBound is how long a feasible claim may wait while the cluster is healthy. Other
 	// claims keep arriving for longer than that, so one that starves exceeds it.
-	serviceBound = 3 * time.Minute
+	serviceBound = 100 * time.Second
 	// maxReplayDelay is how late a duplicate of a request arrives.
 	maxReplayDelay = 20 * time.Second
 	waiterLease    = 12 * time.Second

@@ -2,7 +2,7 @@ package main
 
 // mutations are the known bugs, those of the log and of elections first.
 func mutations() []mutation {
-	return []mutation{
+	return append([]mutation{
 		{
 			name: "heartbeat-fast-path",
 			bug:  "a heartbeat raises the term beside Raft's loop, where a deposed leader still appends",
@@ -261,5 +261,5 @@ func mutations() []mutation {
 			faults: []string{"transfer-leader"},
 			test:   target{"./fsm/tree", "TestClaimGenerations"},
 		},
-	}
+	}, queueMutations()...)
 }

@@ -1,0 +1,97 @@
+package main
+
+// queueMutations are known bugs of the wait queue and of holds.
+func queueMutations() []mutation {
+	const blindToQueue = "its waiters are few and honest, and its network neither repeats requests nor loses single responses"
+	simulation := target{"./cluster/simulation", "TestWaitingClients"}
+	return []mutation{
+		{
+			name: "duplicate-replaces-waiter",
+			bug:  "a repeated waiting request takes the place of the original, which gets no response",
+			edits: []edit{{
+				file: "cluster/internal/waitqueue/waiter.go",
+				old:  "w, q.rounds, append(w.calls, c)",
+				new:  "w, q.rounds, []*call{c}",
+			}},
+			blind: blindToQueue,
+			test:  simulation,
+		},
+		{
+			name: "request-id-dropped",
+			bug:  "a waiting claim takes a new request id when a retry after a lost response is not applied",
+			edits: []edit{{
+				file: "client/claim_wait.go",
+				old:  "\t\tretryID = cmp.Or(retryID, e.RequestID)\n",
+				new:  "\t\tif retryID = cmp.Or(retryID, e.RequestID); e.IsNotApplied() {\n\t\t\tretryID = \"\"\n\t\t}\n",
+			}},
+			blind: blindToQueue,
+			test:  simulation,
+		},
+		{
+			name: "late-duplicate-served",
+			bug:  "a request that was told to wait is served when a duplicate of it arrives",
+			edits: []edit{{
+				file: "cluster/internal/waitqueue/waiter.go",
+				old:  "\tcase !q.executable(c, w):",
+				new:  "\tcase false:",
+			}},
+			blind: blindToQueue,
+			test:  simulation,
+		},
+		{
+			name: "lease-from-retry",
+			bug:  "a lease counts from the retry of its request",
+			edits: []edit{{
+				file: "client/claim_wait.go",
+				old:  "\t\t\t\treturn result, sent, nil\n",
+				new:  "\t\t\t\treturn result, c.keeper.now(), nil\n",
+			}},
+			blind: blindToQueue,
+			test:  simulation,
+		},
+		{
+			name: "places-never-expire",
+			bug:  "abandoned places stay in the queue",
+			edits: []edit{{
+				file: "cluster/internal/waitqueue/queue.go",
+				old:  "\t\tif now.After(w.expires) {",
+				new:  "\t\tif false {",
+			}},
+			blind: blindToQueue,
+			test:  simulation,
+		},
+		{
+			name: "one-machine-reserved",
+			bug:  "a claim for several machines reserves one",
+			edits: []edit{{
+				file: "cluster/internal/waitqueue/reservation.go",
+				old:  "\tfor _, consumer := range placed.Consumers {",
+				new:  "\tfor _, consumer := range placed.Consumers[:1] {",
+			}},
+			blind: blindToQueue,
+			test:  simulation,
+		},
+		{
+			name: "limit-ignores-order",
+			bug:  "later claims of a project use the limit that an earlier one waits for",
+			edits: []edit{{
+				file: "cluster/internal/waitqueue/round.go",
+				old:  "\t\tr.needed[projectClass{c.project, res.Class}] += res.Amount",
+				new:  "\t\tr.needed[projectClass{c.project, res.Class}] += 0",
+			}},
+			blind: blindToQueue,
+			test:  simulation,
+		},
+		{
+			name: "any-ticket-trusted",
+			bug:  "a served or made-up ticket goes first",
+			edits: []edit{{
+				file: "cluster/internal/waitqueue/waiter.go",
+				old:  "\tif q.trustsTickets() && c.Ticket.Since < q.startedAt && !q.spent.has(c.Ticket.ID) {",
+				new:  "\tif c.Ticket.Since < ticket.Since {",
+			}},
+			blind: blindToQueue,
+			test:  simulation,
+		},
+	}
+}
