@@ -2,6 +2,7 @@
 // nodes to be killed, restarted and joined.
 //
 //	go run ./scripts/measure failover    kill -9 of the leader to the next acknowledged write
+//	go run ./scripts/measure handover    how long a GPU is idle between two jobs; needs etcd and etcdctl in PATH
 //	go run ./scripts/measure wide        changes of 10,000 and 20,000 consumers at once, and what others wait
 //	go run ./scripts/measure watchers    1,000 watchers: when all have seen a change, and what others wait
 //	go run ./scripts/measure distance    nodes in different sites: what clients wait for

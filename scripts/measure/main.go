@@ -47,14 +47,14 @@ func run() error {
 	flag.StringVar(&w.binary, "program", "", "a treenode to measure (default: that of this tree)")
 	flag.StringVar(&w.target, "target", "", "endpoints of a cluster that runs, for wide; it is written to")
 	flag.Parse()
-	steps := map[string]func(context.Context, workload) error{"failover": failover, "large": large, "wide": wide, "watchers": watchers, "distance": distance}
+	steps := map[string]func(context.Context, workload) error{"failover": failover, "large": large, "wide": wide, "watchers": watchers, "distance": distance, "handover": handover}
 	names := flag.Args()
 	if len(names) == 0 {
 		names = []string{"failover"}
 	}
 	for _, name := range names {
 		if steps[name] == nil {
-			return fmt.Errorf("no workload %q: distance, failover, large, watchers or wide", name)
+			return fmt.Errorf("no workload %q: distance, failover, handover, large, watchers or wide", name)
 		}
 	}
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt)
