@@ -10,32 +10,33 @@ import (
 )
 
 const (
-	headBytesMax = 16 << 10
-	// keptBytesMax is the memory for heads that an idle connection keeps.
-	keptBytesMax = 1 << 10
-	// bareBytesMax is more than any bare answer has.
-	bareBytesMax = 1 << 10
-	// What a client still sends while it is refused is read for a while: a
-	// connection closed over unread bytes loses the answer on its way.
-	drainBytesMax = 16 << 20
-	drainTimeMax  = 5 * time.Second
+	maxHeaderBytes = 16 << 10
+	// maxIdleBufferBytes is the largest header buffer that an idle connection
+	// retains.
+	maxIdleBufferBytes = 1 << 10
+	// maxBareResponseBytes is larger than any bare response.
+	maxBareResponseBytes = 1 << 10
+	// Limits on draining a rejected client that is still sending. Closing a
+	// connection with unread data can discard the response in flight.
+	maxDrainBytes = 16 << 20
+	drainTimeout  = 5 * time.Second
 )
 
-// Answerer chooses the handler that refuses a request. Nil leaves the bare
-// answer.
+// Answerer returns the handler that rejects a request, or nil to send the bare
+// response.
 type Answerer func(r *http.Request) http.Handler
 
-// Install makes a server answer through a; the server has to serve the
-// listener that it returns. It is to be called before the server starts, and
-// keeps the server's ConnState.
+// Install makes s reject invalid requests with the handlers that a returns. Call it
+// before s starts, and serve the returned listener. An existing ConnState hook of s
+// is still called.
 func Install(s *http.Server, l net.Listener, a Answerer) net.Listener {
-	before := s.ConnState
+	previous := s.ConnState
 	s.ConnState = func(c net.Conn, state http.ConnState) {
-		if of, ok := c.(*conn); ok && state == http.StateIdle {
-			of.next()
+		if wrapped, ok := c.(*conn); ok && state == http.StateIdle {
+			wrapped.nextRequest()
 		}
-		if before != nil {
-			before(c, state)
+		if previous != nil {
+			previous(c, state)
 		}
 	}
 	return listener{l, a}
@@ -54,33 +55,34 @@ func (l listener) Accept() (net.Conn, error) {
 	return &conn{Conn: c, answerer: l.answerer, recording: true}, nil
 }
 
-// conn remembers the head of the request that is being read.
+// conn records the header of the request that is being read.
 type conn struct {
 	net.Conn
 	answerer Answerer
 
 	mu        sync.Mutex // net/http reads in the background while it writes
-	head      []byte
+	header    []byte
 	recording bool
-	// ahead is a byte of the next request: net/http waits for one while a
-	// handler runs, and gets it where the client is quick.
-	ahead  []byte
-	drains bool // before it closes
+	// readAhead is the first byte of the next request. net/http waits for one byte
+	// while a handler runs, and receives it if the client is fast.
+	readAhead    []byte
+	drainOnClose bool // discard pending input before closing
 }
 
-// NetConn is the connection below, as with tls.Conn.
+// NetConn returns the underlying connection, like tls.Conn.NetConn.
 func (c *conn) NetConn() net.Conn { return c.Conn }
 
-// next is called once a request is answered and its body is read.
-func (c *conn) next() {
+// nextRequest starts recording the next request. It is called after a response has
+// been sent and the request's body has been read.
+func (c *conn) nextRequest() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.recording = true; cap(c.head) > keptBytesMax {
-		c.head = nil
+	if c.recording = true; cap(c.header) > maxIdleBufferBytes {
+		c.header = nil
 	}
-	c.head = c.head[:0]
-	c.record(c.ahead)
-	c.ahead = c.ahead[:0]
+	c.header = c.header[:0]
+	c.record(c.readAhead)
+	c.readAhead = c.readAhead[:0]
 }
 
 // Read implements net.Conn.
@@ -93,36 +95,36 @@ func (c *conn) Read(p []byte) (int, error) {
 	case c.recording:
 		c.record(p[:n])
 	case len(p) == 1:
-		c.ahead = append(c.ahead[:0], p[0])
-	default: // of a body
-		c.ahead = c.ahead[:0]
+		c.readAhead = append(c.readAhead[:0], p[0])
+	default: // body bytes
+		c.readAhead = c.readAhead[:0]
 	}
 	return n, err
 }
 
 func (c *conn) record(p []byte) {
-	if len(c.head) == 0 {
-		p = bytes.TrimLeft(p, "\r\n") // some clients end a body with a line of its own
+	if len(c.header) == 0 {
+		p = bytes.TrimLeft(p, "\r\n") // some clients send an extra CRLF after a body
 	}
-	begin := max(0, len(c.head)-3)
-	c.head = append(c.head, p...)
-	if end := headEnd(c.head[begin:]); end >= 0 {
-		c.head, c.recording = c.head[:begin+end], false
+	start := max(0, len(c.header)-3)
+	c.header = append(c.header, p...)
+	if end := headerEnd(c.header[start:]); end >= 0 {
+		c.header, c.recording = c.header[:start+end], false
 	}
-	if len(c.head) > headBytesMax {
-		c.head, c.recording = nil, false
+	if len(c.header) > maxHeaderBytes {
+		c.header, c.recording = nil, false
 	}
 }
 
-// headEnd is the offset behind the first empty line, -1 for none.
-func headEnd(text []byte) int {
+// headerEnd returns the offset after the first empty line, or -1 if there is none.
+func headerEnd(b []byte) int {
 	for i := 0; ; {
-		at := bytes.IndexByte(text[i:], '\n')
-		if at < 0 {
+		newline := bytes.IndexByte(b[i:], '\n')
+		if newline < 0 {
 			return -1
 		}
-		i += at + 1
-		switch rest := text[i:]; {
+		i += newline + 1
+		switch rest := b[i:]; {
 		case bytes.HasPrefix(rest, []byte("\r\n")):
 			return i + 2
 		case bytes.HasPrefix(rest, []byte("\n")):
@@ -133,46 +135,47 @@ func headEnd(text []byte) int {
 
 // Write implements net.Conn.
 func (c *conn) Write(p []byte) (int, error) {
-	if len(p) > bareBytesMax {
+	if len(p) > maxBareResponseBytes {
 		return c.Conn.Write(p)
 	}
-	text, ok := measured(p)
+	resp, ok := withContentLength(p)
 	if !ok {
 		return c.Conn.Write(p)
 	}
-	c.drain()
-	if string(p) == bare {
-		if of := c.answer(); of != nil {
-			text = of
+	c.markForDrain()
+	if string(p) == bareBadRequest {
+		if custom := c.handlerResponse(); custom != nil {
+			resp = custom
 		}
 	}
-	if _, err := c.Conn.Write(text); err != nil {
+	if _, err := c.Conn.Write(resp); err != nil {
 		return 0, err
 	}
 	return len(p), nil
 }
 
-func (c *conn) drain() {
+func (c *conn) markForDrain() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.drains = true
+	c.drainOnClose = true
 }
 
-// CloseWrite is called by net/http where it has answered a client that still sends, and
-// will close the connection. Nothing is closed yet: the answer has its length.
+// CloseWrite is called by net/http before it closes the connection of a client that
+// is still sending. It closes nothing yet: the response has a Content-Length, so
+// the client does not need EOF.
 func (c *conn) CloseWrite() error {
-	c.drain()
+	c.markForDrain()
 	return nil
 }
 
 // Close implements net.Conn.
 func (c *conn) Close() error {
 	c.mu.Lock()
-	drain := c.drains
-	c.drains = false
+	drain := c.drainOnClose
+	c.drainOnClose = false
 	c.mu.Unlock()
-	if drain && c.SetReadDeadline(time.Now().Add(drainTimeMax)) == nil {
-		_, _ = io.CopyN(io.Discard, c.Conn, drainBytesMax) // whatever comes of it, the connection closes
+	if drain && c.SetReadDeadline(time.Now().Add(drainTimeout)) == nil {
+		_, _ = io.CopyN(io.Discard, c.Conn, maxDrainBytes) // the connection is closed regardless
 	}
 	return c.Conn.Close()
 }
