@@ -1,17 +1,19 @@
-// Package forwarded finds out where a request comes from, and how its sender
-// reached the service, when proxies stand in front.
+// Package forwarded determines the client's address, and the URL that the client
+// used, for requests that arrive through proxies.
 //
-// Guarantees: only what trusted proxies say counts, by their addresses. Each names
-// who came to it, in Forwarded (RFC 7239) or X-Forwarded-For; read from the right,
-// the first that is not trusted is the client, whatever it wrote itself further
-// left. Behind Proxies.Client the request looks as if there was no proxy: its
-// RemoteAddr and Host are what the client has and used, and Scheme and Prefix say
-// the rest of the address.
+// Guarantees: headers are believed only if they come from a trusted proxy,
+// identified by its address. Each proxy appends its peer's address to Forwarded
+// (RFC 7239) or X-Forwarded-For. Reading from the right, the first untrusted
+// address is the client; anything that the client wrote further left is ignored.
+// Proxies.Client returns the request as it would look without proxies: RemoteAddr
+// is the client's address, Host is the host that it used, and Scheme and Prefix
+// return the rest of the URL.
 //
-// A client that a proxy calls unknown or hides behind a name of its own counts as
-// that proxy, as does one for which the two kinds of header tell different stories:
-// then one is the client's own work.
+// If a proxy reports the client as "unknown" or by an obfuscated name, the proxy
+// counts as the client. The same applies if the two headers disagree, because the
+// client has then forged one of them.
 //
-// Known limits: of Host, protocol and prefix a proxy has to set or remove the header;
-// one that it passes on from its client is believed. The PROXY protocol is not read.
+// Known limits: a proxy must set or remove the host, protocol and prefix headers;
+// values that it passes on from its client are believed. The PROXY protocol is not
+// supported.
 package forwarded

@@ -7,8 +7,9 @@ import (
 	"testing"
 )
 
-// ask is a request from an address, with headers given as "Name: value".
-func ask(from string, headers ...string) *http.Request {
+// newRequest returns a request from the given address, with headers given as "Name:
+// value".
+func newRequest(from string, headers ...string) *http.Request {
 	r := httptest.NewRequest(http.MethodGet, "/resource_providers", nil)
 	r.Host, r.RemoteAddr = "node:8778", from
 	for _, h := range headers {
@@ -18,7 +19,7 @@ func ask(from string, headers ...string) *http.Request {
 	return r
 }
 
-func TestWhoAsksAndHow(t *testing.T) {
+func TestClientAddressAndURL(t *testing.T) {
 	proxies, err := Trust("10.0.0.0/24", "192.0.2.9", "fd00:1::/64", "::1")
 	if err != nil {
 		t.Fatal(err)
@@ -67,7 +68,7 @@ func TestWhoAsksAndHow(t *testing.T) {
 		{"one is the client's own", "10.0.0.7:1", []string{`Forwarded: for=9.9.9.9`, "X-Forwarded-For: 1.1.1.1"}, "10.0.0.7:1", node},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			r := proxies.Client(ask(c.peer, c.headers...))
+			r := proxies.Client(newRequest(c.peer, c.headers...))
 			if got := Scheme(r) + "://" + r.Host + Prefix(r); r.RemoteAddr != c.client || got != c.url {
 				t.Errorf("%s by %s, want %s by %s", r.RemoteAddr, got, c.client, c.url)
 			}
@@ -76,7 +77,7 @@ func TestWhoAsksAndHow(t *testing.T) {
 			}
 		})
 	}
-	if r := ask("10.0.0.7:1", "X-Forwarded-For: 1.1.1.1"); (Proxies{}).Client(r) != r {
+	if r := newRequest("10.0.0.7:1", "X-Forwarded-For: 1.1.1.1"); (Proxies{}).Client(r) != r {
 		t.Error("without proxies a header counts")
 	}
 }
@@ -89,7 +90,7 @@ func TestTrust(t *testing.T) {
 	}
 }
 
-// Whatever a header says, the client is an address, and links stay links.
+// For any header, the resulting scheme, host and prefix form a valid URL.
 func FuzzClient(f *testing.F) {
 	f.Add(`for="[::1]:_x";proto=https, for=unknown;;host="a\"`, "1.1.1.1, [::1", "/a//b")
 	f.Add(`;=,for==`, "]:[", "%2f")
@@ -99,7 +100,7 @@ func FuzzClient(f *testing.F) {
 		f.Fatal(err)
 	}
 	f.Fuzz(func(t *testing.T, forwarded, other, prefix string) {
-		r := ask("10.0.0.7:1")
+		r := newRequest("10.0.0.7:1")
 		r.Header = http.Header{"Forwarded": {forwarded}, "X-Forwarded-For": {other}, "X-Forwarded-Prefix": {prefix}, "X-Forwarded-Host": {other}}
 		r = proxies.Client(r)
 		if u, err := r.URL.Parse(Scheme(r) + "://" + r.Host + Prefix(r) + "/x"); err != nil || u.Host != r.Host || !strings.HasSuffix(u.Path, "/x") {

@@ -7,30 +7,31 @@ import (
 	"strings"
 )
 
-// listOf is a header whose values are separated by commas, over all of its lines.
-func listOf(h http.Header, name string) []string {
+// headerList returns the comma-separated values of a header, from all its lines.
+func headerList(h http.Header, name string) []string {
 	var list []string
 	for _, line := range h[name] {
-		for text := range strings.SplitSeq(line, ",") {
-			list = append(list, strings.TrimSpace(text))
+		for value := range strings.SplitSeq(line, ",") {
+			list = append(list, strings.TrimSpace(value))
 		}
 	}
 	return list
 }
 
-// nth is the value so far from the right, or the leftmost: a proxy may set one value
-// for all. "" where there is none.
-func nth(list []string, fromRight int) string {
+// nthFromRight returns the value at the given distance from the right, or "" if the
+// list is empty. If the list is too short, it returns the leftmost value, because a
+// proxy may set one value for all hops.
+func nthFromRight(list []string, fromRight int) string {
 	if len(list) == 0 {
 		return ""
 	}
 	return list[max(len(list)-1-fromRight, 0)]
 }
 
-// elementsOf reads the lines of Forwarded. A line that is not in its form is one
-// element without a word: who wrote it can't hide what the next proxy adds in a line
-// of its own.
-func elementsOf(lines []string) []map[string]string {
+// forwardedElements parses the lines of a Forwarded header. A malformed line
+// becomes a single "unknown" element, so that its sender cannot hide a line that
+// the next proxy adds.
+func forwardedElements(lines []string) []map[string]string {
 	var all []map[string]string
 	for _, line := range lines {
 		elements, ok := parseForwarded(line)
@@ -42,54 +43,55 @@ func elementsOf(lines []string) []map[string]string {
 	return all
 }
 
-// parseForwarded reads elements such as for="[2001:db8::1]:47";proto=https, by RFC
-// 7239: pairs between semicolons, elements between commas.
-func parseForwarded(text string) ([]map[string]string, bool) {
+// parseForwarded parses RFC 7239 elements such as
+// for="[2001:db8::1]:47";proto=https. Semicolons separate pairs, and commas
+// separate elements.
+func parseForwarded(s string) ([]map[string]string, bool) {
 	all := []map[string]string{{}}
 	for {
-		text = strings.TrimLeft(text, " \t")
-		if text != "" && text[0] != ',' && text[0] != ';' {
-			name, rest, ok := strings.Cut(text, "=")
+		s = strings.TrimLeft(s, " \t")
+		if s != "" && s[0] != ',' && s[0] != ';' {
+			name, rest, ok := strings.Cut(s, "=")
 			name = strings.ToLower(name)
 			if !ok || strings.ContainsAny(name, " \t\",;") {
 				return nil, false
 			}
 			value, after, ok := parseValue(rest)
-			if _, twice := all[len(all)-1][name]; !ok || twice {
+			if _, duplicate := all[len(all)-1][name]; !ok || duplicate {
 				return nil, false
 			}
 			all[len(all)-1][name] = value
-			text = strings.TrimLeft(after, " \t")
+			s = strings.TrimLeft(after, " \t")
 		}
 		switch {
-		case text == "":
+		case s == "":
 			return all, true
-		case text[0] == ',':
+		case s[0] == ',':
 			all = append(all, map[string]string{})
-		case text[0] != ';':
+		case s[0] != ';':
 			return nil, false
 		}
-		text = text[1:]
+		s = s[1:]
 	}
 }
 
-// parseValue reads a token or a quoted string.
-func parseValue(text string) (value, rest string, ok bool) {
-	if !strings.HasPrefix(text, `"`) {
-		end := strings.IndexAny(text, " \t,;")
+// parseValue parses a token or a quoted string at the start of s.
+func parseValue(s string) (value, rest string, ok bool) {
+	if !strings.HasPrefix(s, `"`) {
+		end := strings.IndexAny(s, " \t,;")
 		if end < 0 {
-			end = len(text)
+			end = len(s)
 		}
-		return text[:end], text[end:], !strings.Contains(text[:end], `"`)
+		return s[:end], s[end:], !strings.Contains(s[:end], `"`)
 	}
 	var b strings.Builder
-	for i := 1; i < len(text); i++ {
-		switch c := text[i]; {
+	for i := 1; i < len(s); i++ {
+		switch c := s[i]; {
 		case c == '"':
-			return b.String(), text[i+1:], true
-		case c == '\\' && i+1 < len(text):
+			return b.String(), s[i+1:], true
+		case c == '\\' && i+1 < len(s):
 			i++
-			b.WriteByte(text[i])
+			b.WriteByte(s[i])
 		default:
 			b.WriteByte(c)
 		}
@@ -97,15 +99,15 @@ func parseValue(text string) (value, rest string, ok bool) {
 	return "", "", false
 }
 
-// parseNode reads an address with or without a port, which may be hidden. IPv6 may
-// have brackets, and needs them before a port. False is for unknown and for names that
-// a proxy makes up.
-func parseNode(text string) (netip.AddrPort, bool) {
-	host, port := text, ""
-	if inside, rest, ok := strings.Cut(strings.TrimPrefix(text, "["), "]"); ok && text[0] == '[' {
+// parseNode parses an address with an optional, possibly obfuscated port. An IPv6
+// address may be in brackets, and must be if a port follows. It returns false for
+// "unknown" and for obfuscated names.
+func parseNode(s string) (netip.AddrPort, bool) {
+	host, port := s, ""
+	if inside, rest, ok := strings.Cut(strings.TrimPrefix(s, "["), "]"); ok && s[0] == '[' {
 		host, port = inside, strings.TrimPrefix(rest, ":")
-	} else if strings.Count(text, ":") == 1 {
-		host, port, _ = strings.Cut(text, ":")
+	} else if strings.Count(s, ":") == 1 {
+		host, port, _ = strings.Cut(s, ":")
 	}
 	addr, err := netip.ParseAddr(host)
 	if err != nil {

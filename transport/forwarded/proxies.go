@@ -7,33 +7,33 @@ import (
 	"strings"
 )
 
-// Proxies are those whose word counts. The zero value trusts nobody. Immutable.
+// Proxies is an immutable set of trusted proxies. The zero value is empty.
 type Proxies struct{ trusted []netip.Prefix }
 
-// Trust reads addresses and prefixes, such as 10.0.0.7 and fd00:1::/64. The error
-// names the one that is neither.
+// Trust parses addresses and prefixes, such as 10.0.0.7 and fd00:1::/64. The error
+// names the first invalid entry.
 func Trust(list ...string) (Proxies, error) {
 	var p Proxies
-	for _, text := range list {
-		text = strings.TrimSpace(text)
-		if addr, err := netip.ParseAddr(text); err == nil {
+	for _, s := range list {
+		s = strings.TrimSpace(s)
+		if addr, err := netip.ParseAddr(s); err == nil {
 			addr = addr.Unmap().WithZone("")
 			p.trusted = append(p.trusted, netip.PrefixFrom(addr, addr.BitLen()))
 			continue
 		}
-		prefix, err := netip.ParsePrefix(text)
+		prefix, err := netip.ParsePrefix(s)
 		switch {
 		case err != nil:
-			return Proxies{}, fmt.Errorf("%q is neither an address nor a prefix such as 10.0.0.0/24", text)
+			return Proxies{}, fmt.Errorf("%q is neither an address nor a prefix such as 10.0.0.0/24", s)
 		case prefix != prefix.Masked():
-			return Proxies{}, fmt.Errorf("%q has bits beyond its length: %s or %s", text, prefix.Masked(), prefix.Addr())
+			return Proxies{}, fmt.Errorf("%q has bits beyond its length: %s or %s", s, prefix.Masked(), prefix.Addr())
 		}
 		p.trusted = append(p.trusted, prefix)
 	}
 	return p, nil
 }
 
-// Trusts reports whether an address is a trusted proxy's.
+// Trusts reports whether addr belongs to a trusted proxy.
 func (p Proxies) Trusts(addr netip.Addr) bool {
 	addr = addr.Unmap().WithZone("")
 	for _, prefix := range p.trusted {
@@ -44,8 +44,8 @@ func (p Proxies) Trusts(addr netip.Addr) bool {
 	return false
 }
 
-// Client returns the request as its client sent it: the same one, unless a trusted
-// proxy passed it on.
+// Client returns the request as its client sent it. That is r itself, unless a
+// trusted proxy forwarded r.
 func (p Proxies) Client(r *http.Request) *http.Request {
 	if len(p.trusted) == 0 {
 		return r
@@ -54,55 +54,56 @@ func (p Proxies) Client(r *http.Request) *http.Request {
 	if err != nil || !p.Trusts(peer.Addr()) {
 		return r
 	}
-	client, way := p.trace(peer, r)
-	r = r.WithContext(withWay(r.Context(), way))
+	client, u := p.resolve(peer, r)
+	r = r.WithContext(withClientURL(r.Context(), u))
 	r.RemoteAddr = client.String()
-	if way.host != "" {
-		r.Host = way.host
+	if u.host != "" {
+		r.Host = u.host
 	}
 	return r
 }
 
-// trace finds the client and how it reached the first proxy.
-func (p Proxies) trace(peer netip.AddrPort, r *http.Request) (netip.AddrPort, way) {
-	elements, others := elementsOf(r.Header["Forwarded"]), listOf(r.Header, "X-Forwarded-For")
-	said := make([]string, len(elements))
+// resolve returns the client's address and the URL at which it reached the first
+// proxy.
+func (p Proxies) resolve(peer netip.AddrPort, r *http.Request) (netip.AddrPort, clientURL) {
+	elements, xffHops := forwardedElements(r.Header["Forwarded"]), headerList(r.Header, "X-Forwarded-For")
+	hops := make([]string, len(elements))
 	for i, e := range elements {
-		said[i] = e["for"]
+		hops[i] = e["for"]
 	}
-	client, at := p.walk(peer, said)
-	second, depth := p.walk(peer, others)
+	client, forwardedDepth := p.firstUntrusted(peer, hops)
+	xffClient, depth := p.firstUntrusted(peer, xffHops)
 	switch {
-	case len(said) == 0 || said[len(said)-1] == "": // no word about clients
-		client = second
-	case len(others) > 0 && second.Addr() != client.Addr():
+	case len(hops) == 0 || hops[len(hops)-1] == "": // Forwarded names no client
+		client = xffClient
+	case len(xffHops) > 0 && xffClient.Addr() != client.Addr():
 		client = peer
 	}
-	w := way{
-		scheme: nth(listOf(r.Header, "X-Forwarded-Proto"), depth), prefix: nth(listOf(r.Header, "X-Forwarded-Prefix"), depth),
-		host: withPort(nth(listOf(r.Header, "X-Forwarded-Host"), depth), nth(listOf(r.Header, "X-Forwarded-Port"), depth)),
+	u := clientURL{
+		scheme: nthFromRight(headerList(r.Header, "X-Forwarded-Proto"), depth), prefix: nthFromRight(headerList(r.Header, "X-Forwarded-Prefix"), depth),
+		host: withPort(nthFromRight(headerList(r.Header, "X-Forwarded-Host"), depth), nthFromRight(headerList(r.Header, "X-Forwarded-Port"), depth)),
 	}
 	if len(elements) > 0 {
-		e := elements[len(elements)-1-at]
+		e := elements[len(elements)-1-forwardedDepth]
 		if e["proto"] != "" {
-			w.scheme = e["proto"]
+			u.scheme = e["proto"]
 		}
 		if e["host"] != "" {
-			w.host = e["host"]
+			u.host = e["host"]
 		}
 	}
-	return client, w.checked(r)
+	return client, u.sanitized(r)
 }
 
-// walk follows what proxies say of who came to them, from the right to the first that
-// is not trusted. Depth is which from the right names that one.
-func (p Proxies) walk(peer netip.AddrPort, said []string) (client netip.AddrPort, depth int) {
+// firstUntrusted follows the hops from right to left and returns the first address
+// that is not trusted. depth is that hop's distance from the right.
+func (p Proxies) firstUntrusted(peer netip.AddrPort, hops []string) (client netip.AddrPort, depth int) {
 	client = peer
-	for i := len(said) - 1; i >= 0 && p.Trusts(client.Addr()); i-- {
-		depth = len(said) - 1 - i
-		next, ok := parseNode(said[i])
+	for i := len(hops) - 1; i >= 0 && p.Trusts(client.Addr()); i-- {
+		depth = len(hops) - 1 - i
+		next, ok := parseNode(hops[i])
 		if !ok {
-			break // hidden: the proxy that says so is the last that is known
+			break // obfuscated: the proxy that wrote this hop is the last known address
 		}
 		client = next
 	}
