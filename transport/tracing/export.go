@@ -18,34 +18,35 @@ import (
 )
 
 const (
-	exportTimeout   = 10 * time.Second
-	answerBytesMax  = 64 << 10
-	tracesPath      = "/v1/traces"
-	mediaProtobuf   = "application/x-protobuf"
-	idleConnections = 2
-	// A batch is sent again while the collector is away, after a pause that doubles from
-	// least to most. The sender of batches gives up after 30 s.
-	pauseLeast = time.Second
-	pauseMost  = 8 * time.Second
+	exportTimeout    = 10 * time.Second
+	maxResponseBytes = 64 << 10
+	tracesPath       = "/v1/traces"
+	mediaProtobuf    = "application/x-protobuf"
+	maxIdleConns     = 2
+	// While the collector is unavailable, a batch is retried with exponential
+	// backoff between these limits. The batch processor gives up after 30 s.
+	minBackoff = time.Second
+	maxBackoff = 8 * time.Second
 )
 
-// collector is an otlptrace.Client: OTLP over HTTP. The library's own,
-// otlptracehttp, brings gRPC into the program; the request is one message, and one
-// that has the same form without (opentelemetry-proto's TracesData).
+// collector is an otlptrace.Client for OTLP over HTTP. The library's client,
+// otlptracehttp, would link gRPC into the binary. The request is a single message,
+// and opentelemetry-proto's TracesData has the same encoding without that
+// dependency.
 type collector struct {
-	url     string
-	headers http.Header
-	gzip    bool
-	client  *http.Client
-	pause   time.Duration
+	url            string
+	headers        http.Header
+	gzip           bool
+	client         *http.Client
+	initialBackoff time.Duration
 }
 
-// endpoint checks the URL of a collector. One without a path is given OTLP's, unless it is
-// to be taken as it is.
-func endpoint(text string, asIs bool) (string, error) {
-	u, err := url.Parse(text)
+// parseEndpoint validates a collector's URL. Unless asIs is set, it adds the
+// default OTLP path to a URL that has no path.
+func parseEndpoint(rawURL string, asIs bool) (string, error) {
+	u, err := url.Parse(rawURL)
 	if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Host == "" || u.RawQuery != "" || u.Fragment != "" {
-		return "", fmt.Errorf("%q is not http://host:port or https://host:port", text)
+		return "", fmt.Errorf("%q is not http://host:port or https://host:port", rawURL)
 	}
 	if !asIs && (u.Path == "" || u.Path == "/") {
 		u.Path = tracesPath
@@ -57,12 +58,12 @@ func newCollector(url string, c Config) *collector {
 	return &collector{url, c.Headers, c.Gzip, &http.Client{
 		Timeout: max(cmp.Or(c.Timeout, exportTimeout), 0),
 		Transport: &http.Transport{
-			Proxy: http.ProxyFromEnvironment, MaxIdleConns: idleConnections, IdleConnTimeout: time.Minute, TLSClientConfig: c.TLS,
+			Proxy: http.ProxyFromEnvironment, MaxIdleConns: maxIdleConns, IdleConnTimeout: time.Minute, TLSClientConfig: c.TLS,
 		},
 		CheckRedirect: func(*http.Request, []*http.Request) error {
-			return http.ErrUseLastResponse // what is told to one is not for another
+			return http.ErrUseLastResponse // do not send headers or spans to another server
 		},
-	}, pauseLeast}
+	}, minBackoff}
 }
 
 // Start implements otlptrace.Client.
@@ -81,23 +82,23 @@ func (c *collector) UploadTraces(ctx context.Context, spans []*tracepb.ResourceS
 		return err
 	}
 	if c.gzip {
-		var packed bytes.Buffer
-		w := gzip.NewWriter(&packed)
+		var compressed bytes.Buffer
+		w := gzip.NewWriter(&compressed)
 		if _, err := w.Write(body); err != nil {
 			return err
 		}
 		if err := w.Close(); err != nil {
 			return err
 		}
-		body = packed.Bytes()
+		body = compressed.Bytes()
 	}
-	for pause := c.pause; ; pause = min(2*pause, pauseMost) {
-		again, err := c.post(ctx, body)
-		if err == nil || !again {
+	for backoff := c.initialBackoff; ; backoff = min(2*backoff, maxBackoff) {
+		retry, err := c.post(ctx, body)
+		if err == nil || !retry {
 			return err
 		}
-		// Several nodes lost the same collector.
-		timer := time.NewTimer(pause/2 + rand.N(pause)) //nolint:gosec // not secret
+		// Add jitter, because several nodes may be retrying the same collector.
+		timer := time.NewTimer(backoff/2 + rand.N(backoff)) //nolint:gosec // not secret
 		select {
 		case <-timer.C:
 		case <-ctx.Done():
@@ -107,8 +108,9 @@ func (c *collector) UploadTraces(ctx context.Context, spans []*tracepb.ResourceS
 	}
 }
 
-// post sends a batch once. It reports whether OTLP's specification has it sent again.
-func (c *collector) post(ctx context.Context, body []byte) (again bool, err error) {
+// post sends a batch once, and reports whether the OTLP specification calls for a
+// retry.
+func (c *collector) post(ctx context.Context, body []byte) (retry bool, err error) {
 	request, err := http.NewRequestWithContext(ctx, http.MethodPost, c.url, bytes.NewReader(body))
 	if err != nil {
 		return false, err
@@ -118,19 +120,19 @@ func (c *collector) post(ctx context.Context, body []byte) (again bool, err erro
 	if c.gzip {
 		request.Header.Set("Content-Encoding", "gzip")
 	}
-	answer, err := c.client.Do(request)
+	resp, err := c.client.Do(request)
 	if err != nil {
 		return true, err
 	}
-	defer answer.Body.Close()                                                                     //nolint:errcheck // read, or not wanted
-	if _, err := io.CopyN(io.Discard, answer.Body, answerBytesMax); err != nil && err != io.EOF { //nolint:errorlint // CopyN returns it as it is
+	defer resp.Body.Close()                                                                       //nolint:errcheck // read, or not wanted
+	if _, err := io.CopyN(io.Discard, resp.Body, maxResponseBytes); err != nil && err != io.EOF { //nolint:errorlint // CopyN returns it as it is
 		return true, err
 	}
-	switch status := answer.StatusCode; {
+	switch status := resp.StatusCode; {
 	case status/100 == 2:
 		return false, nil
 	case status == http.StatusTooManyRequests || status >= http.StatusBadGateway && status <= http.StatusGatewayTimeout:
-		again = true
+		retry = true
 	}
-	return again, fmt.Errorf("the collector at %s answers %s", c.url, answer.Status)
+	return retry, fmt.Errorf("the collector at %s answers %s", c.url, resp.Status)
 }

@@ -10,17 +10,17 @@ import (
 	"go.opentelemetry.io/otel/trace"
 )
 
-// Handler draws the requests that a handler serves; see Route.
+// Handler traces the requests that next serves. See also Route.
 func (t *Tracing) Handler(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		ctx := t.w3c.Extract(r.Context(), propagation.HeaderCarrier(r.Header))
+		ctx := t.propagator.Extract(r.Context(), propagation.HeaderCarrier(r.Header))
 		ctx, s := t.tracer.Start(ctx, r.Method, trace.WithSpanKind(trace.SpanKindServer))
 		if !s.IsRecording() {
 			next.ServeHTTP(w, r)
 			return
 		}
 		s.SetAttributes(attribute.String("http.request.method", r.Method))
-		defer s.End() // also where a handler panics
+		defer s.End() // even if the handler panics
 		out := &statusWriter{ResponseWriter: w}
 		next.ServeHTTP(out, r.WithContext(ctx))
 		s.SetAttributes(attribute.Int("http.response.status_code", out.status))
@@ -30,8 +30,8 @@ func (t *Tracing) Handler(next http.Handler) http.Handler {
 	})
 }
 
-// Route names the span of a request after its route, such as "GET /v1/providers",
-// and notes the API's id of the request. It does nothing for one that is not drawn.
+// Route names a request's span after its route, such as "GET /v1/providers", and
+// records the request ID. It does nothing if the request is not sampled.
 func Route(ctx context.Context, route, requestID string) {
 	s := trace.SpanFromContext(ctx)
 	if !s.IsRecording() {
@@ -44,7 +44,7 @@ func Route(ctx context.Context, route, requestID string) {
 	}
 }
 
-// statusWriter notes the status of an answer.
+// statusWriter records the status code of a response.
 type statusWriter struct {
 	http.ResponseWriter
 	status int

@@ -20,49 +20,54 @@ import (
 	"github.com/treenode/treenode/cluster"
 )
 
-// Config describes a Tracing.
+// Config configures a Tracing.
 type Config struct {
-	// Endpoint is the collector's URL; without a path it gets OTLP's, unless AsIs.
+	// Endpoint is the collector's URL. If it has no path, the default OTLP path is
+	// added, unless AsIs is set.
 	Endpoint string
 	AsIs     bool
-	// Headers are sent along, for collectors that want to know who asks.
+	// Headers are sent with every batch, for collectors that require
+	// authentication.
 	Headers http.Header
-	// Timeout bounds the sending of a batch; 0 takes 10 s, a negative one is none.
+	// Timeout limits the time to send a batch. Zero means 10 s, and a negative
+	// value means no limit.
 	Timeout time.Duration
-	// TLS is for collectors with https; nil trusts the system's CAs.
+	// TLS configures https connections. If nil, the system's CAs are trusted.
 	TLS *tls.Config
-	// Gzip has batches compressed.
+	// Gzip enables compression of batches.
 	Gzip bool
-	// Sample is the share of the requests without a traceparent that are drawn, from
-	// 0 to 1. With SampleFromEnvironment OTEL_TRACES_SAMPLER decides instead.
+	// Sample is the fraction, from 0 to 1, of requests without a traceparent that
+	// are traced. If SampleFromEnvironment is set, OTEL_TRACES_SAMPLER decides
+	// instead.
 	Sample                float64
 	SampleFromEnvironment bool
-	// NodeID and Version are told with every span.
+	// NodeID and Version are attached to every span.
 	NodeID, Version string
-	// Logger is told of spans that can't be sent. Nil for nobody.
+	// Logger receives a warning if spans cannot be sent. It may be nil.
 	Logger hclog.Logger
-	// Processor is for tests: what spans go to instead of the collector.
+	// Processor, if set, receives the spans instead of the collector. It is for
+	// tests.
 	Processor sdktrace.SpanProcessor
 }
 
-// Tracing draws requests. All methods may be called concurrently.
+// Tracing traces requests. It is safe for concurrent use.
 type Tracing struct {
-	provider *sdktrace.TracerProvider
-	tracer   trace.Tracer
-	w3c      propagation.TraceContext
+	provider   *sdktrace.TracerProvider
+	tracer     trace.Tracer
+	propagator propagation.TraceContext
 }
 
 var _ cluster.Tracer = (*Tracing)(nil)
 
-// New starts sending spans. It does not ask the collector whether it is there. The
-// error names the field that is wrong.
+// New starts exporting spans. It does not check that the collector is reachable.
+// The error names the invalid setting.
 func New(c Config) (*Tracing, error) {
 	if !(c.Sample >= 0 && c.Sample <= 1) {
 		return nil, fmt.Errorf("trace-sample: %v is not from 0 to 1", c.Sample)
 	}
 	processor := c.Processor
 	if processor == nil {
-		url, err := endpoint(c.Endpoint, c.AsIs)
+		url, err := parseEndpoint(c.Endpoint, c.AsIs)
 		if err != nil {
 			return nil, fmt.Errorf("otlp-endpoint: %w", err)
 		}
@@ -73,17 +78,18 @@ func New(c Config) (*Tracing, error) {
 	}
 	options := []sdktrace.TracerProviderOption{
 		sdktrace.WithSpanProcessor(processor),
-		sdktrace.WithResource(resource.NewSchemaless(c.attributes()...)), // with those of the environment
+		sdktrace.WithResource(resource.NewSchemaless(c.attributes()...)), // merged with the attributes from the environment
 	}
-	if !c.SampleFromEnvironment { // which is the library's default
+	if !c.SampleFromEnvironment { // by default, the library reads the environment
 		options = append(options, sdktrace.WithSampler(sdktrace.ParentBased(sdktrace.TraceIDRatioBased(c.Sample))))
 	}
 	provider := sdktrace.NewTracerProvider(options...)
 	return &Tracing{provider: provider, tracer: provider.Tracer("github.com/treenode/treenode")}, nil
 }
 
-// attributes are told with every span: which node it is, and the service's name unless
-// OTEL_SERVICE_NAME or OTEL_RESOURCE_ATTRIBUTES give another.
+// attributes returns the resource attributes of every span: the node's ID and
+// version, and the service name unless OTEL_SERVICE_NAME or
+// OTEL_RESOURCE_ATTRIBUTES sets one.
 func (c *Config) attributes() []attribute.KeyValue {
 	all := []attribute.KeyValue{attribute.String("service.version", c.Version), attribute.String("service.instance.id", c.NodeID)}
 	if _, named := resource.Environment().Set().Value("service.name"); !named {
@@ -92,18 +98,19 @@ func (c *Config) attributes() []attribute.KeyValue {
 	return all
 }
 
-// Close sends what waits, while the context allows.
+// Close flushes pending spans, until ctx is done.
 func (t *Tracing) Close(ctx context.Context) error { return t.provider.Shutdown(ctx) }
 
-// headerTraceparent is the header of W3C Trace Context; between nodes its value is
-// what is carried.
+// headerTraceparent is the W3C Trace Context header. Nodes pass its value to each
+// other to propagate a span.
 const headerTraceparent = "traceparent"
 
-// Begin implements cluster.Tracer: below the context's span, or the carried one.
-// Nothing is drawn that belongs to no request.
+// Begin implements cluster.Tracer. The parent is the span encoded in carried, if
+// any, or else the span in ctx. It returns nil if there is no sampled parent, so
+// work outside a request is never traced.
 func (t *Tracing) Begin(ctx context.Context, name string, carried []byte) cluster.Span {
 	if len(carried) > 0 {
-		ctx = t.w3c.Extract(ctx, propagation.MapCarrier{headerTraceparent: string(carried)})
+		ctx = t.propagator.Extract(ctx, propagation.MapCarrier{headerTraceparent: string(carried)})
 	}
 	if !trace.SpanContextFromContext(ctx).IsSampled() {
 		return nil
@@ -112,23 +119,23 @@ func (t *Tracing) Begin(ctx context.Context, name string, carried []byte) cluste
 	return &span{t, ctx, s}
 }
 
-// span is a cluster.Span.
+// span implements cluster.Span.
 type span struct {
-	of   *Tracing
-	ctx  context.Context //nolint:containedctx // the span is in it
-	span trace.Span
+	tracing *Tracing
+	ctx     context.Context //nolint:containedctx // the span is in it
+	span    trace.Span
 }
 
 // Carry implements cluster.Span.
 func (s *span) Carry() []byte {
 	carrier := propagation.MapCarrier{}
-	s.of.w3c.Inject(s.ctx, carrier)
+	s.tracing.propagator.Inject(s.ctx, carrier)
 	return []byte(carrier[headerTraceparent])
 }
 
 // Part implements cluster.Span.
-func (s *span) Part(name string, begin, end time.Time) {
-	_, part := s.of.tracer.Start(s.ctx, name, trace.WithTimestamp(begin))
+func (s *span) Part(name string, start, end time.Time) {
+	_, part := s.tracing.tracer.Start(s.ctx, name, trace.WithTimestamp(start))
 	part.End(trace.WithTimestamp(end))
 }
 

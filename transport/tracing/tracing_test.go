@@ -24,16 +24,16 @@ import (
 	"github.com/treenode/treenode/transport/tracing"
 )
 
-const patience = 30 * time.Second
+const testTimeout = 30 * time.Second
 
-// member is one node with its API, whose spans go where all others' go.
+// member is a node and its API handler. All members export to the same place.
 type member struct {
 	*cluster.Node
 	id  string
 	api http.Handler
 }
 
-func start(t *testing.T, n int, spans *tracetest.InMemoryExporter) []*member {
+func startCluster(t *testing.T, n int, spans *tracetest.InMemoryExporter) []*member {
 	t.Helper()
 	var addrs []string
 	for range n {
@@ -42,7 +42,7 @@ func start(t *testing.T, n int, spans *tracetest.InMemoryExporter) []*member {
 	members := make([]*member, n)
 	for i := range members {
 		id := fmt.Sprint("n", i+1)
-		drawn, err := tracing.New(tracing.Config{NodeID: id, Processor: sdktrace.NewSimpleSpanProcessor(spans)})
+		tracer, err := tracing.New(tracing.Config{NodeID: id, Processor: sdktrace.NewSimpleSpanProcessor(spans)})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -52,16 +52,16 @@ func start(t *testing.T, n int, spans *tracetest.InMemoryExporter) []*member {
 		}
 		node, err := cluster.Open(cluster.Config{
 			NodeID: id, DataDir: filepath.Join(t.TempDir(), id), Network: network, BootstrapExpect: n, Join: addrs,
-			APIURL: "http://api.invalid/" + id, Tracer: drawn, CheckpointInterval: -1,
+			APIURL: "http://api.invalid/" + id, Tracer: tracer, CheckpointInterval: -1,
 		})
 		if err != nil {
 			t.Fatal(err)
 		}
 		t.Cleanup(func() { _ = node.Close() })
-		members[i] = &member{node, id, drawn.Handler(api.New(node, api.Config{}))}
+		members[i] = &member{node, id, tracer.Handler(api.New(node, api.Config{}))}
 	}
 	for _, m := range members {
-		for deadline := time.Now().Add(patience); ; {
+		for deadline := time.Now().Add(testTimeout); ; {
 			ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 			err := m.Ready(ctx)
 			cancel()
@@ -81,7 +81,7 @@ const (
 	traceparent = "00-" + parentTrace + "-00f067aa0ba902b7-01"
 )
 
-func (m *member) ask(t *testing.T, method, path, body, parent string) {
+func (m *member) request(t *testing.T, method, path, body, parent string) {
 	t.Helper()
 	r := httptest.NewRequest(method, path, strings.NewReader(body))
 	if body != "" {
@@ -97,19 +97,20 @@ func (m *member) ask(t *testing.T, method, path, body, parent string) {
 	}
 }
 
-// tree is the spans of a trace, each with the node that drew it, below their parents.
-func tree(spans tracetest.SpanStubs) string {
+// formatSpanTree renders a trace as an indented tree, with the node that recorded
+// each span.
+func formatSpanTree(spans tracetest.SpanStubs) string {
 	var b strings.Builder
-	var draw func(parent, indent string)
-	draw = func(parent, indent string) {
-		var below tracetest.SpanStubs
+	var render func(parent, indent string)
+	render = func(parent, indent string) {
+		var children tracetest.SpanStubs
 		for _, s := range spans {
 			if s.Parent.SpanID().String() == parent {
-				below = append(below, s)
+				children = append(children, s)
 			}
 		}
-		slices.SortFunc(below, func(a, b tracetest.SpanStub) int { return a.StartTime.Compare(b.StartTime) })
-		for _, s := range below {
+		slices.SortFunc(children, func(a, b tracetest.SpanStub) int { return a.StartTime.Compare(b.StartTime) })
+		for _, s := range children {
 			node := ""
 			for _, a := range s.Resource.Attributes() {
 				if a.Key == "service.instance.id" {
@@ -117,17 +118,17 @@ func tree(spans tracetest.SpanStubs) string {
 				}
 			}
 			fmt.Fprintf(&b, "%s%s of %s\n", indent, s.Name, node)
-			draw(s.SpanContext.SpanID().String(), indent+"  ")
+			render(s.SpanContext.SpanID().String(), indent+"  ")
 		}
 	}
-	draw("00f067aa0ba902b7", "")
+	render("00f067aa0ba902b7", "")
 	return b.String()
 }
 
-// One write to a follower is one tree of spans, with those of the leader in it.
-func TestSpansOfAForwardedWrite(t *testing.T) {
+// A write to a follower produces one tree of spans, which includes the leader's.
+func TestForwardedWriteSpans(t *testing.T) {
 	spans := tracetest.NewInMemoryExporter()
-	members := start(t, 3, spans)
+	members := startCluster(t, 3, spans)
 	var leader, follower *member
 	for _, m := range members {
 		if m.Status().State == "leader" {
@@ -139,11 +140,11 @@ func TestSpansOfAForwardedWrite(t *testing.T) {
 	if leader == nil {
 		t.Fatal("nobody leads")
 	}
-	follower.ask(t, "POST", "/v1/providers", `{"name":"undrawn"}`, "") // Sample is 0
+	follower.request(t, "POST", "/v1/providers", `{"name":"undrawn"}`, "") // Sample is 0
 	if got := spans.GetSpans(); len(got) != 0 {
 		t.Fatalf("%d spans of a request that is not to be drawn", len(got))
 	}
-	follower.ask(t, "POST", "/v1/providers", `{"name":"host"}`, traceparent)
+	follower.request(t, "POST", "/v1/providers", `{"name":"host"}`, traceparent)
 	want := strings.NewReplacer("FOLLOWER", follower.id, "LEADER", leader.id).Replace(`POST /v1/providers of FOLLOWER
   treenode.propose of FOLLOWER
     treenode.queue of FOLLOWER
@@ -154,7 +155,7 @@ func TestSpansOfAForwardedWrite(t *testing.T) {
       treenode.apply of LEADER
 `)
 	all := spans.GetSpans()
-	if got := tree(all); got != want {
+	if got := formatSpanTree(all); got != want {
 		t.Errorf("spans\n%s\nwant\n%s", got, want)
 	}
 	attributes := map[string]string{}
@@ -175,18 +176,18 @@ func TestSpansOfAForwardedWrite(t *testing.T) {
 		}
 	}
 	spans.Reset()
-	leader.ask(t, "GET", "/v1/providers", "", traceparent)
+	leader.request(t, "GET", "/v1/providers", "", traceparent)
 	want = strings.ReplaceAll(`GET /v1/providers of LEADER
   treenode.read of LEADER
     treenode.read_index of LEADER
     treenode.catch_up of LEADER
 `, "LEADER", leader.id)
-	if got := tree(spans.GetSpans()); got != want {
+	if got := formatSpanTree(spans.GetSpans()); got != want {
 		t.Errorf("spans of a read\n%s\nwant\n%s", got, want)
 	}
 }
 
-func TestNewRefuses(t *testing.T) {
+func TestNewRejectsInvalidConfig(t *testing.T) {
 	for _, c := range []struct {
 		config tracing.Config
 		want   string
@@ -203,7 +204,7 @@ func TestNewRefuses(t *testing.T) {
 	}
 }
 
-// Spans reach a collector as OTLP over HTTP has it, before Close returns.
+// Spans reach the collector as valid OTLP over HTTP before Close returns.
 func TestExport(t *testing.T) {
 	got := make(chan *tracepb.TracesData, 1)
 	collector := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -218,18 +219,18 @@ func TestExport(t *testing.T) {
 		got <- &data
 	}))
 	defer collector.Close()
-	drawn, err := tracing.New(tracing.Config{Endpoint: collector.URL, Sample: 1, NodeID: "n1", Version: "1.2.3"})
+	tracer, err := tracing.New(tracing.Config{Endpoint: collector.URL, Sample: 1, NodeID: "n1", Version: "1.2.3"})
 	if err != nil {
 		t.Fatal(err)
 	}
-	h := drawn.Handler(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	h := tracer.Handler(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		tracing.Route(r.Context(), "GET /x", "req-1")
 		w.WriteHeader(http.StatusServiceUnavailable)
 	}))
 	h.ServeHTTP(httptest.NewRecorder(), httptest.NewRequest("GET", "/x", nil))
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	ctx, cancel := context.WithTimeout(context.Background(), testTimeout)
 	defer cancel()
-	if err := drawn.Close(ctx); err != nil {
+	if err := tracer.Close(ctx); err != nil {
 		t.Fatal(err)
 	}
 	select {
@@ -243,15 +244,15 @@ func TestExport(t *testing.T) {
 	}
 }
 
-// A request that is not drawn costs nothing where a node asks for a span.
-func TestNothingIsDrawnForNothing(t *testing.T) {
-	drawn, err := tracing.New(tracing.Config{Processor: sdktrace.NewSimpleSpanProcessor(tracetest.NewInMemoryExporter())})
+// Starting a span for an unsampled request allocates nothing.
+func TestUnsampledRequestDoesNotAllocate(t *testing.T) {
+	tracer, err := tracing.New(tracing.Config{Processor: sdktrace.NewSimpleSpanProcessor(tracetest.NewInMemoryExporter())})
 	if err != nil {
 		t.Fatal(err)
 	}
 	ctx := context.Background()
 	if n := testing.AllocsPerRun(100, func() {
-		if drawn.Begin(ctx, cluster.SpanPropose, nil) != nil {
+		if tracer.Begin(ctx, cluster.SpanPropose, nil) != nil {
 			t.Fatal("a span of nothing")
 		}
 		tracing.Route(ctx, "GET /x", "")
@@ -263,12 +264,12 @@ func TestNothingIsDrawnForNothing(t *testing.T) {
 func FuzzCarried(f *testing.F) {
 	f.Add([]byte(traceparent))
 	f.Add([]byte("00-0-0-0"))
-	drawn, err := tracing.New(tracing.Config{Processor: sdktrace.NewSimpleSpanProcessor(tracetest.NewNoopExporter())})
+	tracer, err := tracing.New(tracing.Config{Processor: sdktrace.NewSimpleSpanProcessor(tracetest.NewNoopExporter())})
 	if err != nil {
 		f.Fatal(err)
 	}
 	f.Fuzz(func(t *testing.T, carried []byte) {
-		s := drawn.Begin(context.Background(), cluster.SpanPropose, carried)
+		s := tracer.Begin(context.Background(), cluster.SpanPropose, carried)
 		if s == nil {
 			return
 		}
