@@ -1,11 +1,12 @@
-// Package ui is a page for people, in the program itself: how full is it, what is where,
-// who has it, why does this not fit, is the cluster well.
+// Package ui serves the embedded web interface. It shows how full the store is,
+// where resources are, who holds them, why a request does not fit, and whether the
+// cluster is healthy.
 //
-// The page has no rights and no session. It asks the native API as every other client does,
-// with the token that its reader gives it, and changes nothing. Nothing comes from elsewhere:
-// browsers are told to load from this node alone. Text from the store is put into the page as
-// text, never as markup.
+// The page has no privileges and no session. It calls the native API like any other
+// client, with the token that the user enters, and is read-only. Its
+// Content-Security-Policy lets browsers load resources only from this node. Data
+// from the store is inserted as text, never as markup.
 //
-// Its files are plain HTML, CSS and ES modules, so that "go build" is all that there is to
-// building it.
+// The files are plain HTML, CSS and ES modules, so "go build" is the only build
+// step.
 package ui

@@ -14,20 +14,22 @@ import (
 //go:embed page
 var files embed.FS
 
-// Path is where the page is, and what begins with it is its files.
+// Path is the URL path of the page, and the prefix of its files.
 const Path = "/ui/"
 
-// security is what browsers may do for the page: load its own files and ask its own node.
-const security = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self'; " +
+// contentSecurityPolicy allows the page to load only its own files and to call only
+// its own node.
+const contentSecurityPolicy = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self'; " +
 	"base-uri 'none'; form-action 'none'; frame-ancestors 'none'"
 
-// Handler serves the page's files to everybody: there is nothing of the store in them.
+// Handler serves the page's files without authentication, since they contain no
+// data from the store.
 func Handler() http.Handler {
 	page, err := fs.Sub(files, "page")
-	if err != nil { // the name is the one above
+	if err != nil { // unreachable: the name matches the embed directive
 		panic(err)
 	}
-	edition := `"` + editionOf(page) + `"`
+	etag := `"` + contentHash(page) + `"`
 	serve := http.StripPrefix(strings.TrimSuffix(Path, "/"), http.FileServerFS(page))
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.Method != http.MethodGet && r.Method != http.MethodHead {
@@ -40,20 +42,21 @@ func Handler() http.Handler {
 			redirect(w)
 			return
 		}
-		h.Set("Content-Security-Policy", security)
+		h.Set("Content-Security-Policy", contentSecurityPolicy)
 		h.Set("X-Content-Type-Options", "nosniff")
 		h.Set("Referrer-Policy", "no-referrer")
 		h.Set("Cross-Origin-Opener-Policy", "same-origin")
-		// Files in a program have no times. Another version has other files, and the same
-		// one is not sent twice.
+		// Embedded files have no modification time. The ETag makes browsers reload
+		// them after an upgrade, and only then.
 		h.Set("Cache-Control", "no-cache")
-		h.Set("ETag", edition)
+		h.Set("ETag", etag)
 		serve.ServeHTTP(w, r)
 	})
 }
 
-// editionOf tells files from those of another version.
-func editionOf(page fs.FS) string {
+// contentHash returns a hash of the files, which distinguishes versions of the
+// page.
+func contentHash(page fs.FS) string {
 	sum := sha256.New()
 	err := fs.WalkDir(page, ".", func(name string, entry fs.DirEntry, err error) error {
 		if err != nil || entry.IsDir() {
@@ -63,19 +66,19 @@ func editionOf(page fs.FS) string {
 		sum.Write(content)
 		return err
 	})
-	if err != nil { // they are in the program
+	if err != nil { // unreachable: the files are embedded
 		panic(err)
 	}
 	return hex.EncodeToString(sum.Sum(nil)[:8])
 }
 
-// apiHeaders are sent by clients of an API, and by no browser that somebody types an
-// address into. The spelling is that of net/http.
+// apiHeaders are sent by API clients, but never by a browser that opens a URL. The
+// names are in net/http's canonical form.
 var apiHeaders = [...]string{"Openstack-Api-Version", "X-Auth-Token", "X-Service-Token"}
 
-// Wanted reports whether a request for the root comes from a browser. Everybody else gets
-// Placement's answer there: whoever takes JSON, or anything; and whoever sends a
-// microversion or a token, whatever it accepts.
+// Wanted reports whether r is a browser's request for the root path. Other clients
+// get Placement's response there: those that accept JSON or only */*, and those
+// that send a microversion or a token, regardless of what they accept.
 func Wanted(r *http.Request) bool {
 	if r.URL.Path != "/" || r.Method != http.MethodGet {
 		return false
@@ -91,30 +94,30 @@ func Wanted(r *http.Request) bool {
 	html := false
 	for accepted := range strings.SplitSeq(strings.Join(r.Header.Values("Accept"), ","), ",") {
 		media, parameters, _ := strings.Cut(accepted, ";")
-		refused := unwanted.MatchString(parameters)
+		excluded := zeroQualityPattern.MatchString(parameters)
 		switch strings.ToLower(strings.TrimSpace(media)) {
 		case "application/json":
-			if !refused {
+			if !excluded {
 				return false
 			}
 		case "text/html":
-			html = !refused
+			html = !excluded
 		}
 	}
 	return html
 }
 
-// unwanted finds a quality of 0, by which a client says what it does not take.
-var unwanted = lazyregexp.New(`(?i)(?:^|;)\s*q\s*=\s*0(?:\.0*)?\s*(?:;|$)`)
+// zeroQualityPattern matches q=0, which marks a media type as not acceptable.
+var zeroQualityPattern = lazyregexp.New(`(?i)(?:^|;)\s*q\s*=\s*0(?:\.0*)?\s*(?:;|$)`)
 
-// Redirect leads to the page.
+// Redirect redirects the client to the page.
 func Redirect(w http.ResponseWriter) {
 	w.Header().Set("Vary", "Accept, Authorization, "+strings.Join(apiHeaders[:], ", "))
 	redirect(w)
 }
 
-// redirect names the page from where its reader is: a proxy may have put the node below a
-// path of its own.
+// redirect uses a relative URL, because a proxy may serve the node under a path
+// prefix.
 func redirect(w http.ResponseWriter) {
 	w.Header().Set("Location", "ui/")
 	w.WriteHeader(http.StatusSeeOther)

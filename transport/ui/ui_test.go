@@ -40,13 +40,13 @@ func TestPageIsServed(t *testing.T) {
 	}
 }
 
-// What scripts and styles need is in the program, browsers take it for what it is, and
-// nothing of it makes markup of text.
-func TestFilesBelongTogether(t *testing.T) {
-	named := regexp.MustCompile(`(?:src|href)="([^"#]+)"|from '\./([^']+)'|import\('\./([^']+)'\)`)
-	kinds := map[string]string{"js": "text/javascript", "css": "text/css", "html": "text/html", "svg": "image/svg+xml"}
+// Every referenced file is embedded, every embedded file is referenced and has the
+// right media type, and no script turns text into markup.
+func TestEmbeddedFiles(t *testing.T) {
+	referencePattern := regexp.MustCompile(`(?:src|href)="([^"#]+)"|from '\./([^']+)'|import\('\./([^']+)'\)`)
+	mediaTypes := map[string]string{"js": "text/javascript", "css": "text/css", "html": "text/html", "svg": "image/svg+xml"}
 	var size int
-	reached := map[string]bool{"page/index.html": true}
+	referenced := map[string]bool{"page/index.html": true}
 	err := fs.WalkDir(files, "page", func(name string, entry fs.DirEntry, err error) error {
 		if err != nil || entry.IsDir() {
 			return err
@@ -56,9 +56,9 @@ func TestFilesBelongTogether(t *testing.T) {
 			return err
 		}
 		size += len(content)
-		for _, found := range named.FindAllStringSubmatch(string(content), -1) {
+		for _, found := range referencePattern.FindAllStringSubmatch(string(content), -1) {
 			other := "page/" + found[1] + found[2] + found[3]
-			reached[other] = true
+			referenced[other] = true
 			if _, err := fs.Stat(files, other); err != nil {
 				t.Errorf("%s wants %s: %v", name, other, err)
 			}
@@ -69,9 +69,9 @@ func TestFilesBelongTogether(t *testing.T) {
 			}
 		}
 		served := get(t, Path+strings.TrimPrefix(name, "page/"), http.Header{})
-		kind := kinds[name[strings.LastIndex(name, ".")+1:]]
-		if got := served.Header().Get("Content-Type"); name != "page/index.html" && (kind == "" || !strings.HasPrefix(got, kind)) {
-			t.Errorf("%s is served as %q, want %q", name, got, kind)
+		mediaType := mediaTypes[name[strings.LastIndex(name, ".")+1:]]
+		if got := served.Header().Get("Content-Type"); name != "page/index.html" && (mediaType == "" || !strings.HasPrefix(got, mediaType)) {
+			t.Errorf("%s is served as %q, want %q", name, got, mediaType)
 		}
 		return nil
 	})
@@ -79,7 +79,7 @@ func TestFilesBelongTogether(t *testing.T) {
 		t.Fatal(err)
 	}
 	err = fs.WalkDir(files, "page", func(name string, entry fs.DirEntry, err error) error {
-		if err == nil && !entry.IsDir() && !reached[name] {
+		if err == nil && !entry.IsDir() && !referenced[name] {
 			t.Errorf("nothing wants %s", name)
 		}
 		return err
