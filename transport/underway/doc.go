@@ -1,11 +1,12 @@
-// Package underway bounds the memory of what comes in and goes out slowly: large
-// bodies of requests, and long answers that nobody reads.
+// Package underway limits the memory held by slow transfers: large request bodies,
+// and long responses that the client does not read.
 //
-// Guarantees: all together never hold more than the bound, and what one caller holds
-// leaves half of it to others, unless a single answer is larger. What is refused holds
-// nothing, and may be asked again once something has ended. A caller is an address, as
-// Request.RemoteAddr has it; all of an IPv6 network leave a quarter to others.
+// Guarantees: the total never exceeds the limit. One caller can hold at most half
+// of it, unless a single response is larger than that. A rejected request holds
+// nothing, and can be retried after another one has finished. A caller is
+// identified by the address in Request.RemoteAddr. All callers in one IPv6 /64
+// network together can hold at most three quarters.
 //
-// Known limits: small bodies and answers are not counted; the number of connections
-// bounds them.
+// Known limits: small bodies and responses are not counted; the connection limit
+// caps their memory.
 package underway

@@ -7,86 +7,89 @@ import (
 )
 
 const (
-	// MemoryMax is the bound for a node that has no other.
+	// MemoryMax is the default limit, in bytes.
 	MemoryMax = 512 << 20
-	// Uncounted is up to which size a body or an answer needs no place: about what a
-	// connection takes anyway.
+	// Uncounted is the largest size that needs no reservation. It is about what a
+	// connection uses anyway.
 	Uncounted = 64 << 10
-	// perBodyByte is what a byte of a request's body costs until the request is
-	// answered: the text, what it is read into, and the command that becomes of it.
-	perBodyByte = 8
+	// bodyMemoryFactor is the memory that each byte of a request body costs until
+	// the response is sent: the raw body, its decoded form, and the resulting
+	// command.
+	bodyMemoryFactor = 8
 )
 
-// Memory is what may be held. Make one with New. Safe for concurrent use.
+// Memory is a memory budget. Create one with New. It is safe for concurrent use.
 type Memory struct {
 	max int
 
-	mu   sync.Mutex
-	used int
-	by   map[netip.Prefix]int
+	mu     sync.Mutex
+	used   int
+	usedBy map[netip.Prefix]int
 }
 
-// New returns a memory of so many bytes; 0 means MemoryMax.
+// New returns a budget of the given size. Zero means MemoryMax.
 func New(bytes int) *Memory {
 	if bytes <= 0 {
 		bytes = MemoryMax
 	}
-	return &Memory{max: bytes, by: map[netip.Prefix]int{}}
+	return &Memory{max: bytes, usedBy: map[netip.Prefix]int{}}
 }
 
-// share is what some may hold of the whole: an address half, an IPv6 network, in which
-// a host may have all addresses, three quarters.
-type share struct {
-	of  netip.Prefix
-	max int
+// quota is the part of the budget that the callers in a prefix may hold: half for
+// one address, and three quarters for an IPv6 /64, since a single host may own all
+// its addresses.
+type quota struct {
+	prefix netip.Prefix
+	max    int
 }
 
-func (m *Memory) sharesOf(r *http.Request) []share {
-	at, err := netip.ParseAddrPort(r.RemoteAddr)
+func (m *Memory) quotasFor(r *http.Request) []quota {
+	remote, err := netip.ParseAddrPort(r.RemoteAddr)
 	if err != nil {
-		return []share{{max: m.max / 2}} // all that have none are one
+		return []quota{{max: m.max / 2}} // callers without an address share one quota
 	}
-	addr := at.Addr().Unmap().WithZone("")
-	shares := []share{{netip.PrefixFrom(addr, addr.BitLen()), m.max / 2}}
+	addr := remote.Addr().Unmap().WithZone("")
+	quotas := []quota{{netip.PrefixFrom(addr, addr.BitLen()), m.max / 2}}
 	if addr.Is6() {
-		shares = append(shares, share{netip.PrefixFrom(addr, 64).Masked(), m.max / 4 * 3})
+		quotas = append(quotas, quota{netip.PrefixFrom(addr, 64).Masked(), m.max / 4 * 3})
 	}
-	return shares
+	return quotas
 }
 
-// TakeBody holds what a body of so many bytes comes to, as Take does.
-func (m *Memory) TakeBody(r *http.Request, bytes int) (give func(), ok bool) {
-	return m.Take(r, perBodyByte*bytes)
+// TakeBody is like Take, but reserves the memory needed to process a request body
+// of the given size.
+func (m *Memory) TakeBody(r *http.Request, bytes int) (release func(), ok bool) {
+	return m.Take(r, bodyMemoryFactor*bytes)
 }
 
-// Take holds bytes for the request's caller until give is called, once. False means
-// that there is no room for them now.
-func (m *Memory) Take(r *http.Request, bytes int) (give func(), ok bool) {
+// Take reserves bytes for the request's caller until release is called, which must
+// happen exactly once. It returns false if the memory is not available now.
+func (m *Memory) Take(r *http.Request, bytes int) (release func(), ok bool) {
 	if bytes <= Uncounted {
 		return func() {}, true
 	}
-	shares := m.sharesOf(r)
+	quotas := m.quotasFor(r)
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if m.used+bytes > m.max {
 		return nil, false
 	}
-	for _, s := range shares {
-		if held := m.by[s.of]; held > 0 && held+bytes > s.max { // a single one may be larger
+	for _, q := range quotas {
+		if held := m.usedBy[q.prefix]; held > 0 && held+bytes > q.max { // a single reservation may exceed the quota
 			return nil, false
 		}
 	}
 	m.used += bytes
-	for _, s := range shares {
-		m.by[s.of] += bytes
+	for _, q := range quotas {
+		m.usedBy[q.prefix] += bytes
 	}
 	return func() {
 		m.mu.Lock()
 		defer m.mu.Unlock()
 		m.used -= bytes
-		for _, s := range shares {
-			if m.by[s.of] -= bytes; m.by[s.of] == 0 {
-				delete(m.by, s.of)
+		for _, q := range quotas {
+			if m.usedBy[q.prefix] -= bytes; m.usedBy[q.prefix] == 0 {
+				delete(m.usedBy, q.prefix)
 			}
 		}
 	}, true
