@@ -1,18 +1,19 @@
-// Package unmet tells why a question for resources has no answer, in the wire's form,
-// and keeps the last ones that the Placement API had: what was in the way at that time,
-// for whoever asks an hour later why a server did not start.
+// Package unmet explains, in wire format, why a resource query has no candidates.
+// It also retains the Placement API's most recent such queries, with what blocked
+// them at the time, so that an operator can find out an hour later why a server did
+// not start.
 //
 // # Guarantees
 //
-//   - The answer to the question waits for no explanation: one is worked out at a time,
-//     on the state that had no answer.
-//   - A Log keeps questionsMax questions of this process, and waitingMax that still wait
-//     for their explanation. Beyond that, a question is kept without.
+//   - The response to a query never waits for its explanation. Explanations are
+//     computed one at a time, against the state in which the query failed.
+//   - A Log retains the last maxQueries queries of this process. At most maxPending
+//     of them wait for an explanation; further queries are recorded without one.
 //
 // # Known limits
 //
-// Explanations take one processor as long as questions without an answer come.
+// Explanations can occupy one CPU for as long as unmet queries keep arriving.
 //
-// Nothing of it outlives the process. A client that asks the same again and again pushes
-// out what others asked.
+// The log does not survive a restart. A client that repeats a query evicts the
+// queries of others.
 package unmet

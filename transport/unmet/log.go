@@ -12,100 +12,103 @@ import (
 )
 
 const (
-	questionsMax = 300
-	// waitingMax bounds the states that are kept for explanations.
-	waitingMax = 32
-	queryMax   = 4096 // bytes of a question's text
+	maxQueries = 300
+	// maxPending limits how many states are retained for explanations.
+	maxPending    = 32
+	maxQueryBytes = 4096 // longer query strings are truncated
 )
 
-// Log keeps the last questions without an answer. The zero value is ready, and may be
-// used from any number of goroutines.
+// Log retains the most recent queries that had no candidates. The zero value is
+// ready to use, and is safe for concurrent use.
 type Log struct {
-	// Failed, where not nil, is told of explanations that failed: each is a bug.
+	// Failed, if not nil, is called when an explanation fails, which is always a
+	// bug.
 	Failed func(error)
 
-	mu      sync.Mutex
-	all     []*wire.UnmetQuestion // the last one last; each is replaced, never changed
-	waiting []waiting
-	working bool
+	mu            sync.Mutex
+	queries       []*wire.UnmetQuestion // oldest first; entries are replaced, never modified
+	pending       []pendingQuery
+	workerRunning bool
 }
 
-type waiting struct {
-	question *wire.UnmetQuestion
-	state    *tree.State
-	request  *candidates.Request
-	then     func(emptied string)
+type pendingQuery struct {
+	query   *wire.UnmetQuestion
+	state   *tree.State
+	request *candidates.Request
+	done    func(emptied string)
 }
 
-// Add keeps a question that had no answer, and has it explained. Then is called with the
-// kind of the condition that left nothing, "unexplained" where too many wait.
-func (l *Log) Add(q wire.UnmetQuestion, s *tree.State, r *candidates.Request, then func(emptied string)) {
-	q.Query = q.Query[:min(len(q.Query), queryMax)]
+// Add records a query that had no candidates, and explains it in the background. It
+// calls done with the kind of the condition that eliminated the last tree, or with
+// "unexplained" if too many queries are pending or the explanation fails.
+func (l *Log) Add(q wire.UnmetQuestion, s *tree.State, r *candidates.Request, done func(emptied string)) {
+	q.Query = q.Query[:min(len(q.Query), maxQueryBytes)]
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if len(l.all) == questionsMax {
-		l.all = slices.Delete(l.all, 0, 1)
+	if len(l.queries) == maxQueries {
+		l.queries = slices.Delete(l.queries, 0, 1)
 	}
-	l.all = append(l.all, &q)
-	if len(l.waiting) == waitingMax {
-		then("unexplained")
+	l.queries = append(l.queries, &q)
+	if len(l.pending) == maxPending {
+		done("unexplained")
 		return
 	}
-	l.waiting = append(l.waiting, waiting{&q, s, r, then})
-	if !l.working {
-		l.working = true
-		go l.explain()
+	l.pending = append(l.pending, pendingQuery{&q, s, r, done})
+	if !l.workerRunning {
+		l.workerRunning = true
+		go l.explainPending()
 	}
 }
 
-// explain works until nothing waits.
-func (l *Log) explain() {
+// explainPending explains queries until none is pending.
+func (l *Log) explainPending() {
 	for {
 		l.mu.Lock()
-		if len(l.waiting) == 0 {
-			l.working, l.waiting = false, nil
+		if len(l.pending) == 0 {
+			l.workerRunning, l.pending = false, nil
 			l.mu.Unlock()
 			return
 		}
-		next := l.waiting[0]
-		l.waiting = slices.Delete(l.waiting, 0, 1)
+		next := l.pending[0]
+		l.pending = slices.Delete(l.pending, 0, 1)
 		l.mu.Unlock()
-		told, err := next.explain()
+		explanation, err := next.explain()
 		if err != nil {
 			if l.Failed != nil {
 				l.Failed(err)
 			}
-			next.then("unexplained")
+			next.done("unexplained")
 			continue
 		}
-		next.then(Emptied(told))
-		full := *next.question
-		full.Explanation = told
+		next.done(Emptied(explanation))
+		explained := *next.query
+		explained.Explanation = explanation
 		l.mu.Lock()
-		if i := slices.Index(l.all, next.question); i >= 0 {
-			l.all[i] = &full
+		if i := slices.Index(l.queries, next.query); i >= 0 {
+			l.queries[i] = &explained
 		}
 		l.mu.Unlock()
 	}
 }
 
-// explain is Explain where nobody else would catch a panic.
-func (w waiting) explain() (told *wire.Explanation, err error) {
+// explain calls Explain and converts a panic into an error, because nothing else on
+// this goroutine would recover it.
+func (w pendingQuery) explain() (explanation *wire.Explanation, err error) {
 	defer func() {
-		if caught := recover(); caught != nil {
-			err = fmt.Errorf("panic: %v\n%s", caught, debug.Stack())
+		if p := recover(); p != nil {
+			err = fmt.Errorf("panic: %v\n%s", p, debug.Stack())
 		}
 	}()
 	return Explain(w.state, w.request, nil)
 }
 
-// Of lists the questions of a request, by its own id or that it came with; all for an
-// empty one. The last one is the first.
+// Of returns the queries with the given request ID or global request ID, newest
+// first. If request is empty, it returns all queries.
 func (l *Log) Of(request string) []wire.UnmetQuestion {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	found := []wire.UnmetQuestion{}
-	for _, q := range slices.Backward(l.all) {
+	for _, q := range slices.Backward(l.queries) {
 		if request == "" || q.Request == request || q.Global == request {
 			found = append(found, *q)
 		}
