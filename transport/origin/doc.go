@@ -1,6 +1,6 @@
-// Package origin says of a request where the changes come from that it leads to, alike
-// for both APIs: what every node's log and audit have of it.
+// Package origin derives from an HTTP request the origin of the changes that it
+// causes, which every node records in its log and audit trail. Both APIs use it.
 //
-// The client's address is that of the request, so that whoever serves behind proxies
-// puts package forwarded before the APIs.
+// The client's address is taken from the request, so a server behind proxies must
+// apply package forwarded before the APIs.
 package origin

@@ -9,33 +9,34 @@ import (
 	"github.com/treenode/treenode/transport/auth"
 )
 
-// Of is the origin of a request that the policy allows by an action, and that the API
-// calls by an id of its own.
-func Of(r *http.Request, id auth.Identity, action, request string) cluster.Origin {
+// Of returns the origin of a request, given the caller's identity, the policy
+// action that allowed the request, and the ID that the API assigned to it.
+func Of(r *http.Request, id auth.Identity, action, requestID string) cluster.Origin {
 	return cluster.Origin{
 		User: id.User, Project: id.Project, Roles: id.Roles, System: id.System, Attributes: id.Attributes,
-		Action: action, Request: request, Client: Client(r), GlobalRequest: GlobalRequest(r),
+		Action: action, Request: requestID, Client: Client(r), GlobalRequest: GlobalRequest(r),
 	}
 }
 
-// Client is the address that a request came from, without its port; empty where it came
-// over something else than IP.
+// Client returns the request's remote address without the port, or "" if it is not
+// an IP address.
 func Client(r *http.Request) string {
-	from, err := netip.ParseAddrPort(r.RemoteAddr)
+	addr, err := netip.ParseAddrPort(r.RemoteAddr)
 	if err != nil {
 		return ""
 	}
-	return from.Addr().Unmap().WithZone("").String()
+	return addr.Addr().Unmap().WithZone("").String()
 }
 
-// globalRequest is the form of an id that services of OpenStack take from each other;
-// oslo.middleware passes over any other.
-var globalRequest = lazyregexp.New(`^req-[a-f0-9]{8}(-[a-f0-9]{4}){3}-[a-f0-9]{12}$`)
+// globalRequestPattern matches the request IDs that OpenStack services accept from
+// each other. oslo.middleware ignores any other format.
+var globalRequestPattern = lazyregexp.New(`^req-[a-f0-9]{8}(-[a-f0-9]{4}){3}-[a-f0-9]{12}$`)
 
-// GlobalRequest is the id that a service of OpenStack gives all requests that one of its
-// own leads to; empty where there is none.
+// GlobalRequest returns the global request ID, which an OpenStack service attaches
+// to all calls that it makes on behalf of one request. It returns "" if there is no
+// valid one.
 func GlobalRequest(r *http.Request) string {
-	if id := r.Header.Get("X-Openstack-Request-Id"); globalRequest.MatchString(id) {
+	if id := r.Header.Get("X-Openstack-Request-Id"); globalRequestPattern.MatchString(id) {
 		return id
 	}
 	return ""
