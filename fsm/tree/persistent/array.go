@@ -2,30 +2,29 @@ package persistent
 
 import "sync/atomic"
 
-// Array maps numbers to records, for numbers that are given out one after the other. What
-// it holds is found without a comparison, and a write copies less than that of a Map. The
-// zero value is empty.
+// Array maps sequentially assigned numbers to records. Lookups need no comparisons,
+// and a write copies less than in a Map. The zero value is empty.
 //
-// A number whose neighbours are gone costs as much memory as all of them.
+// A record whose neighbours have been deleted uses as much memory as a full leaf.
 //
-// N is what a reader notes of records that lie together; see EachNote.
+// N is the type of the summary that readers cache for each leaf; see EachNote.
 type Array[V, N any] struct {
-	tops []*branch[V, N]
-	edit *Edit // whose tops are
-	len  int
+	branches []*branch[V, N]
+	edit     *Edit // the edit that may modify branches in place
+	len      int
 }
 
-// A leaf has 16 records, and each tier above it 64 of what is below.
+// A leaf has 16 records, and each node above it has 64 children.
 const (
 	leafBits = 4
 	tierBits = 6
 )
 
-// tier has nil where nothing is below.
+// tier is a node at any level of an Array. Empty subtrees are nil.
 type tier[Kids comparable, N any] struct {
-	edit *Edit
-	kids Kids
-	note atomic.Pointer[N] // of a leaf: follows from its kids
+	edit     *Edit
+	children Kids
+	summary  atomic.Pointer[N] // leaves only: cached by EachNote
 }
 
 type (
@@ -34,101 +33,103 @@ type (
 	branch[V, N any] = tier[[1 << tierBits]*twig[V, N], N]
 )
 
-// own returns the tier, or a copy of it, that the edit may change; a new one for nil.
-func (t *tier[Kids, N]) own(e *Edit) *tier[Kids, N] {
+// mutable returns a node that e may modify: t if e owns it, a new node if t is nil,
+// and otherwise a copy.
+func (t *tier[Kids, N]) mutable(e *Edit) *tier[Kids, N] {
 	switch {
 	case t == nil:
 		return &tier[Kids, N]{edit: e}
 	case t.edit == e:
 		return t
 	}
-	return &tier[Kids, N]{edit: e, kids: t.kids}
+	return &tier[Kids, N]{edit: e, children: t.children}
 }
 
-// unlessEmpty is nil in place of a tier that has nothing below.
-func (t *tier[Kids, N]) unlessEmpty() *tier[Kids, N] {
-	if t.kids == *new(Kids) {
+// nilIfEmpty returns t, or nil if t has no children.
+func (t *tier[Kids, N]) nilIfEmpty() *tier[Kids, N] {
+	if t.children == *new(Kids) {
 		return nil
 	}
 	return t
 }
 
-// places are where a number is in each tier, from the top on.
-func places(i uint32) (top, upper, lower, at uint32) {
+// splitIndex returns the position of record i at each level, from the top down.
+func splitIndex(i uint32) (top, upper, lower, slot uint32) {
 	return i >> (2*tierBits + leafBits), i >> (tierBits + leafBits) % (1 << tierBits), i >> leafBits % (1 << tierBits), i % (1 << leafBits)
 }
 
-// Len is the number of records.
+// Len returns the number of records.
 func (a *Array[V, N]) Len() int { return a.len }
 
-// Get returns the number's record, nil for none.
+// Get returns record i, or nil if there is none.
 func (a *Array[V, N]) Get(i uint32) *V {
-	top, upper, lower, at := places(i)
-	if int(top) >= len(a.tops) || a.tops[top] == nil {
+	top, upper, lower, slot := splitIndex(i)
+	if int(top) >= len(a.branches) || a.branches[top] == nil {
 		return nil
 	}
-	u := a.tops[top].kids[upper]
+	u := a.branches[top].children[upper]
 	if u == nil {
 		return nil
 	}
-	l := u.kids[lower]
+	l := u.children[lower]
 	if l == nil {
 		return nil
 	}
-	return l.kids[at]
+	return l.children[slot]
 }
 
-// Set gives the number a record; nil takes it away.
+// Set stores v as record i. A nil v deletes the record.
 func (a *Array[V, N]) Set(e *Edit, i uint32, v *V) {
 	old := a.Get(i)
 	if old == nil && v == nil {
 		return
 	}
-	top, upper, lower, at := places(i)
-	if a.edit != e || int(top) >= len(a.tops) {
-		tops := make([]*branch[V, N], max(len(a.tops), int(top)+1))
-		copy(tops, a.tops)
-		a.tops, a.edit = tops, e
+	top, upper, lower, slot := splitIndex(i)
+	if a.edit != e || int(top) >= len(a.branches) {
+		branches := make([]*branch[V, N], max(len(a.branches), int(top)+1))
+		copy(branches, a.branches)
+		a.branches, a.edit = branches, e
 	}
-	t := a.tops[top].own(e)
-	u := t.kids[upper].own(e)
-	l := u.kids[lower].own(e)
-	a.tops[top], t.kids[upper], u.kids[lower], l.kids[at] = t, u, l, v
-	if l.note.Load() != nil {
-		l.note.Store(nil)
+	t := a.branches[top].mutable(e)
+	u := t.children[upper].mutable(e)
+	l := u.children[lower].mutable(e)
+	a.branches[top], t.children[upper], u.children[lower], l.children[slot] = t, u, l, v
+	if l.summary.Load() != nil {
+		l.summary.Store(nil)
 	}
 	switch {
 	case old == nil:
 		a.len++
 	case v == nil:
 		a.len--
-		u.kids[lower] = l.unlessEmpty()
-		t.kids[upper] = u.unlessEmpty()
-		a.tops[top] = t.unlessEmpty()
+		u.children[lower] = l.nilIfEmpty()
+		t.children[upper] = u.nilIfEmpty()
+		a.branches[top] = t.nilIfEmpty()
 	}
 }
 
-// Ascend calls f for every record from the number on, in order, until f returns false.
+// Ascend calls f for every record numbered from or higher, in order, until f
+// returns false.
 func (a *Array[V, N]) Ascend(from uint32, f func(uint32, *V) bool) {
-	top, upper, lower, at := places(from)
-	for ; int(top) < len(a.tops); top, upper, lower, at = top+1, 0, 0, 0 {
-		t := a.tops[top]
+	top, upper, lower, slot := splitIndex(from)
+	for ; int(top) < len(a.branches); top, upper, lower, slot = top+1, 0, 0, 0 {
+		t := a.branches[top]
 		if t == nil {
 			continue
 		}
-		for ; upper < 1<<tierBits; upper, lower, at = upper+1, 0, 0 {
-			u := t.kids[upper]
+		for ; upper < 1<<tierBits; upper, lower, slot = upper+1, 0, 0 {
+			u := t.children[upper]
 			if u == nil {
 				continue
 			}
-			for ; lower < 1<<tierBits; lower, at = lower+1, 0 {
-				l := u.kids[lower]
+			for ; lower < 1<<tierBits; lower, slot = lower+1, 0 {
+				l := u.children[lower]
 				if l == nil {
 					continue
 				}
-				before := ((top<<tierBits|upper)<<tierBits | lower) << leafBits
-				for ; at < 1<<leafBits; at++ {
-					if v := l.kids[at]; v != nil && !f(before|at, v) {
+				base := ((top<<tierBits|upper)<<tierBits | lower) << leafBits
+				for ; slot < 1<<leafBits; slot++ {
+					if v := l.children[slot]; v != nil && !f(base|slot, v) {
 						return
 					}
 				}
@@ -137,26 +138,27 @@ func (a *Array[V, N]) Ascend(from uint32, f func(uint32, *V) bool) {
 	}
 }
 
-// EachNote calls f with what is noted of each few records that lie together, in order. That
-// is worked out of them, with nil for numbers without a record, by the first reader who asks,
-// and stays with them for versions that have the same.
-func (a *Array[V, N]) EachNote(work func(records []*V) *N, f func(*N)) {
-	for _, t := range a.tops {
+// EachNote calls f with the summary of each leaf, in order. The first reader to
+// need a summary computes it by calling summarize with the leaf's records, which
+// are nil for unused numbers. The result is cached for all versions that share the
+// leaf.
+func (a *Array[V, N]) EachNote(summarize func(records []*V) *N, f func(*N)) {
+	for _, t := range a.branches {
 		if t == nil {
 			continue
 		}
-		for _, u := range t.kids {
+		for _, u := range t.children {
 			if u == nil {
 				continue
 			}
-			for _, l := range u.kids {
+			for _, l := range u.children {
 				if l == nil {
 					continue
 				}
-				n := l.note.Load()
+				n := l.summary.Load()
 				if n == nil {
-					n = work(l.kids[:])
-					l.note.Store(n)
+					n = summarize(l.children[:])
+					l.summary.Store(n)
 				}
 				f(n)
 			}

@@ -23,35 +23,35 @@ func checkArray(t *testing.T, a *Array[int, int], want map[uint32]*int, r *rand.
 			t.Fatalf("Get(%d) = %p, want %p", from, v, want[from])
 		}
 		at, _ := slices.BinarySearch(numbers, from)
-		most := r.IntN(50)
+		limit := r.IntN(50)
 		a.Ascend(from, func(n uint32, v *int) bool {
 			if at == len(numbers) || numbers[at] != n || want[n] != v {
 				t.Fatalf("from %d comes %d", from, n)
 			}
-			at, most = at+1, most-1
-			return most > 0
+			at, limit = at+1, limit-1
+			return limit > 0
 		})
-		if most > 0 && at < len(numbers) {
+		if limit > 0 && at < len(numbers) {
 			t.Fatalf("from %d nothing comes after %d numbers of %d", from, at, len(numbers))
 		}
 	}
-	met := 0
+	visited := 0
 	a.Ascend(0, func(n uint32, v *int) bool {
 		if want[n] != v {
 			t.Fatalf("%d has %p, want %p", n, v, want[n])
 		}
-		met++
+		visited++
 		return true
 	})
-	if met != len(numbers) {
-		t.Fatalf("%d records, want %d", met, len(numbers))
+	if visited != len(numbers) {
+		t.Fatalf("%d records, want %d", visited, len(numbers))
 	}
 }
 
-// Each version of a history stays as it was, also where some were thrown away and where two
-// go on from one.
+// Every version stays unchanged, even if other versions are discarded or the
+// history forks.
 func TestArrayVersions(t *testing.T) {
-	r := random(t)
+	r := newRand(t)
 	type version struct {
 		a    Array[int, int]
 		want map[uint32]*int
@@ -94,33 +94,33 @@ func TestArrayVersions(t *testing.T) {
 		for n := range last.want {
 			a.Set(e, n, nil)
 		}
-		if a.Len() > 0 || slices.ContainsFunc(a.tops, func(t *branch[int, int]) bool { return t != nil }) {
+		if a.Len() > 0 || slices.ContainsFunc(a.branches, func(t *branch[int, int]) bool { return t != nil }) {
 			t.Error("something is left")
 		}
 		checkArray(t, &last.a, last.want, r)
 	}
 }
 
-// The greatest number is one like others.
-func TestArrayEnds(t *testing.T) {
+// The largest index behaves like any other.
+func TestArrayMaxIndex(t *testing.T) {
 	var a Array[int, int]
 	v, last := new(int), ^uint32(0)
 	a.Set(&Edit{}, last, v)
 	if a.Get(last) != v || a.Get(last-1) != nil || a.Get(0) != nil {
 		t.Error("the greatest number is not where it was put")
 	}
-	met := 0
+	visited := 0
 	a.Ascend(0, func(n uint32, _ *int) bool {
-		met++
+		visited++
 		return n == last
 	})
-	if met != 1 {
-		t.Errorf("%d records, want 1", met)
+	if visited != 1 {
+		t.Errorf("%d records, want 1", visited)
 	}
 }
 
-// Readers of a version see it whole, whatever is written meanwhile.
-func TestArrayReadersBesideWriter(t *testing.T) {
+// Readers see a consistent version during concurrent writes.
+func TestArrayConcurrentReaders(t *testing.T) {
 	var a Array[int, int]
 	const n = 2000
 	var readers sync.WaitGroup
@@ -132,12 +132,12 @@ func TestArrayReadersBesideWriter(t *testing.T) {
 			next.Set(e, i, v)
 		}
 		a = next
-		shown := a
+		snapshot := a
 		readers.Go(func() {
 			seen := 0
-			shown.Ascend(0, func(i uint32, have *int) bool {
-				if have != v || shown.Get(i) != v {
-					t.Errorf("%d has %d, want %d", i, *have, version)
+			snapshot.Ascend(0, func(i uint32, got *int) bool {
+				if got != v || snapshot.Get(i) != v {
+					t.Errorf("%d has %d, want %d", i, *got, version)
 				}
 				seen++
 				return !t.Failed()

@@ -2,25 +2,27 @@ package persistent
 
 import "sync/atomic"
 
-// Edit marks what belongs to one writer, who may change it in place until it hands its
-// Map or Ledger out. Each writer has one of its own and drops it then.
+// Edit identifies the nodes that belong to one writer, which may modify them in
+// place until it publishes its Map or Ledger. Each writer has its own Edit, and
+// must not use it after publishing.
 type Edit struct {
-	version uint64 // of the notes that it writes; 0 for one that writes none
+	version uint64 // tags the deltas that the edit writes; 0 if it writes none
 }
 
-// Line is where a history of versions stands. Its copies are for those who may go on from
-// there, of whom the first does: see Next.
+// Line is a position in a linear history of versions. It may be copied, but only
+// the first copy to call Next continues the history.
 type Line struct {
 	newest  *atomic.Uint64
 	version uint64
 }
 
-// NewLine begins a history.
+// NewLine starts a history.
 func NewLine() Line { return Line{newest: &atomic.Uint64{}} }
 
-// Next is the edit of the next version, which writes notes into Ledgers. What it writes
-// has to stay: others would read notes of a version that was thrown away. Where somebody
-// has gone on from here already, it is an edit that writes none.
+// Next returns the Edit for the next version, which writes deltas to Ledgers. Its
+// writes must not be discarded, or later versions would read the deltas of an
+// abandoned one. If another copy of l has already advanced, Next returns an Edit
+// that writes no deltas.
 func (l *Line) Next() *Edit {
 	if !l.newest.CompareAndSwap(l.version, l.version+1) {
 		return &Edit{}

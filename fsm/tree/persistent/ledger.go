@@ -3,40 +3,42 @@ package persistent
 import "slices"
 
 const (
-	// pageMax is how many elements a page has at most.
-	pageMax = 64
-	// pageSmall is below which a page that is written anew takes in its neighbour.
-	pageSmall = pageMax / 4
+	// maxPageItems is the maximum number of elements in a page.
+	maxPageItems = 64
+	// A rewritten page with fewer than pageMergeThreshold elements absorbs the next
+	// page if that fits.
+	pageMergeThreshold = maxPageItems / 4
 )
 
-// Ledger is a sorted map for writes that go anywhere in it. Its elements lie in pages, and
-// a write is a note beside the page that it is about, which earlier versions of the Ledger
-// don't read. The page is written anew, and the way to it copied, when there is no room for
-// more notes.
+// Ledger is a sorted map optimised for scattered writes. Its elements are stored in
+// pages. A write appends a delta to the affected page, which earlier versions of
+// the Ledger ignore. Only when the page has no space for more deltas is it
+// rewritten and the path to it copied.
 //
 // The zero value is not usable; see NewLedger.
 type Ledger[K comparable, V any] struct {
-	search Search[K, V]
-	pages  Map[K, *page[K, V]] // each by a key that it has nothing below, but for the first
-	len    int
-	at     uint64 // the version: notes of later ones are not in it
+	search  Search[K, V]
+	pages   Map[K, *page[K, V]] // keyed by a lower bound of their keys, except for the first page
+	len     int
+	version uint64 // deltas of later versions are invisible
 }
 
-// NewLedger returns an empty one: search orders its elements, and pages by the same keys.
+// NewLedger returns an empty Ledger. search orders its elements, and pages orders
+// its pages by the same keys.
 func NewLedger[K comparable, V any](search Search[K, V], pages Search[K, *page[K, V]]) Ledger[K, V] {
 	return Ledger[K, V]{search: search, pages: New(pages)}
 }
 
-// Len is the number of elements.
+// Len returns the number of elements.
 func (l *Ledger[K, V]) Len() int { return l.len }
 
-// Get returns the value of the key.
+// Get returns the value for k, and whether it exists.
 func (l *Ledger[K, V]) Get(k K) (V, bool) {
-	at, ok := l.pages.floor(k)
+	entry, ok := l.pages.floor(k)
 	if !ok {
 		return *new(V), false
 	}
-	return at.Value.get(l.search, k, l.at)
+	return entry.Value.get(l.search, k, l.version)
 }
 
 // Min returns the first element.
@@ -50,65 +52,66 @@ func (l *Ledger[K, V]) Min() (first Item[K, V], found bool) {
 
 // All calls f for every element in order, until f returns false.
 func (l *Ledger[K, V]) All(f func(K, V) bool) {
-	l.pages.All(func(_ K, p *page[K, V]) bool { return p.each(l.search, nil, l.at, f) })
+	l.pages.All(func(_ K, p *page[K, V]) bool { return p.each(l.search, nil, l.version, f) })
 }
 
-// Ascend calls f for every element from the key on, in order, until f returns false.
+// Ascend calls f for every element whose key is at least from, in order, until f
+// returns false.
 func (l *Ledger[K, V]) Ascend(from K, f func(K, V) bool) {
 	first, ok := l.pages.floor(from)
-	if !ok || !first.Value.each(l.search, &from, l.at, f) {
+	if !ok || !first.Value.each(l.search, &from, l.version, f) {
 		return
 	}
 	l.pages.Ascend(first.Key, func(_ K, p *page[K, V]) bool {
-		return p == first.Value || p.each(l.search, nil, l.at, f)
+		return p == first.Value || p.each(l.search, nil, l.version, f)
 	})
 }
 
-// Set gives the key a value.
+// Set sets the value for k.
 func (l *Ledger[K, V]) Set(e *Edit, k K, v V) {
-	at, ok := l.pages.floor(k)
+	entry, ok := l.pages.floor(k)
 	if ok {
-		if _, known := at.Value.get(l.search, k, l.at); known {
+		if _, exists := entry.Value.get(l.search, k, l.version); exists {
 			l.len--
 		}
 	}
-	l.add(e, at, Item[K, V]{v, k})
+	l.add(e, entry, Item[K, V]{v, k})
 }
 
-// Add is Set for a key that is not there, which it does not look for.
+// Add is like Set, but skips the lookup. The key must not exist.
 func (l *Ledger[K, V]) Add(e *Edit, k K, v V) {
-	at, _ := l.pages.floor(k)
-	l.add(e, at, Item[K, V]{v, k})
+	entry, _ := l.pages.floor(k)
+	l.add(e, entry, Item[K, V]{v, k})
 }
 
-func (l *Ledger[K, V]) add(e *Edit, at Item[K, *page[K, V]], it Item[K, V]) {
+func (l *Ledger[K, V]) add(e *Edit, entry Item[K, *page[K, V]], it Item[K, V]) {
 	l.len++
-	if at.Value == nil {
+	if entry.Value == nil {
 		l.pages.Set(e, it.Key, &page[K, V]{edit: e, items: []Item[K, V]{it}})
 		return
 	}
-	if l.note(e, at.Value, it, false) {
+	if l.tryAppendDelta(e, entry.Value, it, false) {
 		return
 	}
-	if at.Value.lenMax() >= pageMax {
-		l.divide(e, at, it)
+	if entry.Value.maxLen() >= maxPageItems {
+		l.splitPage(e, entry, it)
 		return
 	}
-	p := at.Value.own(l.search, e, l.at)
+	p := entry.Value.mutable(l.search, e, l.version)
 	p.set(l.search, it)
-	l.put(e, at, p)
+	l.replacePage(e, entry, p)
 }
 
-// divide writes a page anew as two, with one element more.
-func (l *Ledger[K, V]) divide(e *Edit, at Item[K, *page[K, V]], it Item[K, V]) {
-	n := at.Value.lenMax()
+// splitPage rewrites a page as two pages, and inserts the new element.
+func (l *Ledger[K, V]) splitPage(e *Edit, entry Item[K, *page[K, V]], it Item[K, V]) {
+	n := entry.Value.maxLen()
 	left, right := &page[K, V]{edit: e}, &page[K, V]{edit: e}
 	half := n / 2
-	if i, _ := l.search(at.Value.items, it.Key); i == len(at.Value.items) { // keys that come in order fill every page
-		half = pageMax - 1
+	if i, _ := l.search(entry.Value.items, it.Key); i == len(entry.Value.items) { // sequential keys fill every page
+		half = maxPageItems - 1
 	}
 	left.items, right.items = make([]Item[K, V], 0, half+1), make([]Item[K, V], 0, n-half+1)
-	at.Value.runs(l.search, nil, l.at, func(items []Item[K, V]) bool {
+	entry.Value.eachRun(l.search, nil, l.version, func(items []Item[K, V]) bool {
 		fits := min(half-len(left.items), len(items))
 		left.items = append(left.items, items[:fits]...)
 		right.items = append(right.items, items[fits:]...)
@@ -121,70 +124,72 @@ func (l *Ledger[K, V]) divide(e *Edit, at Item[K, *page[K, V]], it Item[K, V]) {
 		}
 	}
 	p.set(l.search, it)
-	l.put(e, at, left)
+	l.replacePage(e, entry, left)
 	if len(right.items) > 0 {
 		l.pages.Set(e, right.items[0].Key, right)
 	}
 }
 
-// Delete removes the key if it is there.
+// Delete removes k if it exists.
 func (l *Ledger[K, V]) Delete(e *Edit, k K) {
-	at, ok := l.pages.floor(k)
+	entry, ok := l.pages.floor(k)
 	if !ok {
 		return
 	}
-	if _, known := at.Value.get(l.search, k, l.at); !known {
+	if _, exists := entry.Value.get(l.search, k, l.version); !exists {
 		return
 	}
 	l.len--
-	// Notes alone never take all that a page has: none is left behind empty.
-	if len(at.Value.items) > notesMax && l.note(e, at.Value, Item[K, V]{Key: k}, true) {
+	// Use a delta only if deltas cannot empty the page, so that no empty page
+	// remains.
+	if len(entry.Value.items) > maxDeltas && l.tryAppendDelta(e, entry.Value, Item[K, V]{Key: k}, true) {
 		return
 	}
-	p := at.Value.own(l.search, e, l.at)
+	p := entry.Value.mutable(l.search, e, l.version)
 	i, _ := l.search(p.items, k)
 	p.items = slices.Delete(p.items, i, i+1)
-	if n := len(p.items); n > 0 && n < pageSmall {
-		l.join(e, at.Key, p)
+	if n := len(p.items); n > 0 && n < pageMergeThreshold {
+		l.mergeNextPage(e, entry.Key, p)
 	}
-	l.put(e, at, p)
+	l.replacePage(e, entry, p)
 }
 
-// note writes a note, if the edit may and there is room.
-func (l *Ledger[K, V]) note(e *Edit, p *page[K, V], it Item[K, V], gone bool) bool {
-	if e.version == 0 || p.edit == e || !p.note(e.version, it, gone) {
+// tryAppendDelta records a write as a delta if e may write deltas and p has space,
+// and reports whether it did.
+func (l *Ledger[K, V]) tryAppendDelta(e *Edit, p *page[K, V], it Item[K, V], deleted bool) bool {
+	if e.version == 0 || p.edit == e || !p.appendDelta(e.version, it, deleted) {
 		return false
 	}
-	l.at = e.version
+	l.version = e.version
 	return true
 }
 
-// put has a page take the place of what was there.
-func (l *Ledger[K, V]) put(e *Edit, at Item[K, *page[K, V]], p *page[K, V]) {
+// replacePage replaces the page in entry with p, or removes it if p is empty.
+func (l *Ledger[K, V]) replacePage(e *Edit, entry Item[K, *page[K, V]], p *page[K, V]) {
 	if len(p.items) == 0 {
-		l.pages.Delete(e, at.Key)
+		l.pages.Delete(e, entry.Key)
 		return
 	}
-	if below, _ := l.search(p.items[:1], at.Key); below == 1 { // only the first page has such
-		l.pages.Delete(e, at.Key)
-		at = Item[K, *page[K, V]]{Key: p.items[0].Key}
+	if below, _ := l.search(p.items[:1], entry.Key); below == 1 { // only the first page can have keys below its own key
+		l.pages.Delete(e, entry.Key)
+		entry = Item[K, *page[K, V]]{Key: p.items[0].Key}
 	}
-	if at.Value != p {
-		l.pages.Set(e, at.Key, p)
+	if entry.Value != p {
+		l.pages.Set(e, entry.Key, p)
 	}
 }
 
-// join moves what the next page has into p, if both are small.
-func (l *Ledger[K, V]) join(e *Edit, key K, p *page[K, V]) {
+// mergeNextPage moves the elements of the next page into p, if they fit.
+func (l *Ledger[K, V]) mergeNextPage(e *Edit, key K, p *page[K, V]) {
 	next, seen := Item[K, *page[K, V]]{}, 0
 	l.pages.Ascend(key, func(k K, p *page[K, V]) bool {
 		next, seen = Item[K, *page[K, V]]{p, k}, seen+1
 		return seen < 2
 	})
-	if seen < 2 || next.Value.lenMax()+len(p.items) > pageMax {
+	if seen < 2 || next.Value.maxLen()+len(p.items) > maxPageItems {
 		return
 	}
-	next.Value.runs(l.search, nil, l.at, func(items []Item[K, V]) bool {
+	next.Value.eachRun(l.search, nil, l.version, func(items []Item[K, V]) bool {
 		p.items = append(p.items, items...)
 		return true
 	})

@@ -10,21 +10,21 @@ import (
 
 func newLedger() Ledger[int, int] { return NewLedger[int, int](searchInt, searchInt) }
 
-// checkLedger compares a ledger with what it should hold. Of some keys it looks for what
-// is around them.
+// checkLedger compares a ledger with want, and checks Get and Ascend around random
+// keys.
 func checkLedger(t *testing.T, l *Ledger[int, int], want map[int]int, r *rand.Rand) {
 	t.Helper()
 	keys := slices.Sorted(maps.Keys(want))
-	var have []int
+	var got []int
 	l.All(func(k, v int) bool {
 		if v != want[k] {
 			t.Fatalf("%d has %d, want %d", k, v, want[k])
 		}
-		have = append(have, k)
+		got = append(got, k)
 		return true
 	})
-	if !slices.Equal(have, keys) || l.Len() != len(keys) {
-		t.Fatalf("%d keys (Len %d), want %d", len(have), l.Len(), len(keys))
+	if !slices.Equal(got, keys) || l.Len() != len(keys) {
+		t.Fatalf("%d keys (Len %d), want %d", len(got), l.Len(), len(keys))
 	}
 	if first, ok := l.Min(); ok != (len(keys) > 0) || ok && first.Key != keys[0] {
 		t.Fatalf("Min() = %d, %v", first.Key, ok)
@@ -35,25 +35,25 @@ func checkLedger(t *testing.T, l *Ledger[int, int], want map[int]int, r *rand.Ra
 			from = keys[r.IntN(len(keys))] + r.IntN(3) - 1
 		}
 		v, ok := l.Get(from)
-		if w, known := want[from]; ok != known || v != w {
-			t.Fatalf("Get(%d) = %d, %v, want %d, %v", from, v, ok, w, known)
+		if w, exists := want[from]; ok != exists || v != w {
+			t.Fatalf("Get(%d) = %d, %v, want %d, %v", from, v, ok, w, exists)
 		}
-		have = have[:0]
+		got = got[:0]
 		l.Ascend(from, func(k, _ int) bool {
-			have = append(have, k)
-			return len(have) < 5
+			got = append(got, k)
+			return len(got) < 5
 		})
 		i, _ := slices.BinarySearch(keys, from)
-		if some := keys[i:min(i+5, len(keys))]; !slices.Equal(have, some) {
-			t.Fatalf("from %d: %v, want %v", from, have, some)
+		if some := keys[i:min(i+5, len(keys))]; !slices.Equal(got, some) {
+			t.Fatalf("from %d: %v, want %v", from, got, some)
 		}
 	}
 }
 
-// Each version of a history stays as it was, also where some were thrown away and where two
-// go on from one.
+// Every version stays unchanged, even if other versions are discarded or the
+// history forks.
 func TestLedgerVersions(t *testing.T) {
-	r := random(t)
+	r := newRand(t)
 	for _, keys := range []int{5, 200, 3000, 30_000} {
 		type version struct {
 			l    Ledger[int, int]
@@ -64,14 +64,14 @@ func TestLedgerVersions(t *testing.T) {
 		next := 0
 		for range 150 {
 			from := versions[len(versions)-1]
-			branch := r.IntN(5) == 0
-			if branch {
+			fork := r.IntN(5) == 0
+			if fork {
 				from = versions[r.IntN(len(versions))]
 			}
 			l, line, want := from.l, from.line, maps.Clone(from.want)
-			e, thrown := &Edit{}, r.IntN(8) == 0
-			if !thrown && !branch || r.IntN(4) == 0 {
-				thrown = false
+			e, discarded := &Edit{}, r.IntN(8) == 0
+			if !discarded && !fork || r.IntN(4) == 0 {
+				discarded = false
 				e = line.Next()
 			}
 			deletions, inOrder := r.IntN(11), r.IntN(4) == 0
@@ -81,12 +81,12 @@ func TestLedgerVersions(t *testing.T) {
 					next++
 					k = next % keys
 				}
-				_, known := want[k]
+				_, exists := want[k]
 				switch v := r.Int(); {
 				case r.IntN(10) < deletions:
 					l.Delete(e, k)
 					delete(want, k)
-				case known:
+				case exists:
 					l.Set(e, k, v)
 					want[k] = v
 				default:
@@ -95,7 +95,7 @@ func TestLedgerVersions(t *testing.T) {
 				}
 			}
 			checkLedger(t, &l, want, r)
-			if !thrown {
+			if !discarded {
 				versions = append(versions, version{l, line, want})
 			}
 		}
@@ -105,8 +105,8 @@ func TestLedgerVersions(t *testing.T) {
 	}
 }
 
-// Readers of a version see it whole, whatever is noted meanwhile.
-func TestLedgerReadersBesideWriter(t *testing.T) {
+// Readers see a consistent version while deltas are appended.
+func TestLedgerConcurrentReaders(t *testing.T) {
 	l, line := newLedger(), NewLine()
 	e := line.Next()
 	const n = 2000
@@ -116,11 +116,11 @@ func TestLedgerReadersBesideWriter(t *testing.T) {
 	var readers sync.WaitGroup
 	defer readers.Wait()
 	for version := 1; version < 100; version++ {
-		shown, want := l, version-1
+		snapshot, want := l, version-1
 		readers.Go(func() {
 			seen := 0
-			shown.All(func(k, v int) bool {
-				if got, ok := shown.Get(k); v != want || !ok || got != want {
+			snapshot.All(func(k, v int) bool {
+				if got, ok := snapshot.Get(k); v != want || !ok || got != want {
 					t.Errorf("%d has %d and %d, want %d", k, v, got, want)
 				}
 				seen++
@@ -137,7 +137,7 @@ func TestLedgerReadersBesideWriter(t *testing.T) {
 	}
 }
 
-// Only one goes on from a version by notes.
+// Only one successor of a version may write deltas.
 func TestLineHasOneSuccessor(t *testing.T) {
 	line := NewLine()
 	other := line
@@ -152,20 +152,20 @@ func TestLineHasOneSuccessor(t *testing.T) {
 	}
 }
 
-// Most writes copy nothing, and keys that come in order fill the pages.
-func TestLedgerNotes(t *testing.T) {
+// Most writes copy nothing, and sequential keys fill the pages.
+func TestLedgerDeltas(t *testing.T) {
 	l, line := newLedger(), NewLine()
-	const n = 200 * pageMax
+	const n = 200 * maxPageItems
 	for i := range n {
 		l.Add(line.Next(), i, i)
 	}
 	pages := l.pages.Len()
-	if most := n/pageMax + n/pageMax/8; pages > most {
-		t.Errorf("%d pages for %d keys, want %d at most", pages, n, most)
+	if limit := n/maxPageItems + n/maxPageItems/8; pages > limit {
+		t.Errorf("%d pages for %d keys, want %d at most", pages, n, limit)
 	}
 	root := l.pages.root
 	for i := range 10 {
-		l.Set(line.Next(), i*pageMax, 0)
+		l.Set(line.Next(), i*maxPageItems, 0)
 	}
 	if l.pages.root != root {
 		t.Error("notes copied nodes")
@@ -178,10 +178,10 @@ func TestLedgerNotes(t *testing.T) {
 	}
 }
 
-// What is loaded is as if it had been set, also for those who write to it.
+// A bulk-loaded Ledger behaves like one built with Set, including for later writes.
 func TestLedgerLoader(t *testing.T) {
-	r := random(t)
-	for _, n := range []int{0, 1, 2, pageLoadMax, pageLoadMax + 1, 100_000} {
+	r := newRand(t)
+	for _, n := range []int{0, 1, 2, loadedPageSize, loadedPageSize + 1, 100_000} {
 		want := map[int]int{}
 		loader := NewLedgerLoader[int, int](&Edit{})
 		for i := range n {

@@ -13,7 +13,7 @@ import (
 
 var seedFlag = flag.Uint64("seed", 0, "seed of the randomised tests; 0 takes the clock")
 
-func random(t *testing.T) *rand.Rand {
+func newRand(t *testing.T) *rand.Rand {
 	t.Helper()
 	seed := *seedFlag
 	if seed == 0 {
@@ -28,20 +28,20 @@ func searchInt[V any](items []Item[int, V], k int) (int, bool) {
 	return i, i < len(items) && items[i].Key == k
 }
 
-// check compares a map with what it should hold and looks at its shape.
-func check(t *testing.T, m *Map[int, int], want map[int]int) {
+// checkMap compares a map with want, and checks its structure.
+func checkMap(t *testing.T, m *Map[int, int], want map[int]int) {
 	t.Helper()
 	keys := slices.Sorted(maps.Keys(want))
-	var have []int
+	var got []int
 	m.All(func(k, v int) bool {
 		if v != want[k] {
 			t.Fatalf("%d has %d, want %d", k, v, want[k])
 		}
-		have = append(have, k)
+		got = append(got, k)
 		return true
 	})
-	if !slices.Equal(have, keys) || m.Len() != len(keys) {
-		t.Fatalf("%d keys (Len %d), want %d", len(have), m.Len(), len(keys))
+	if !slices.Equal(got, keys) || m.Len() != len(keys) {
+		t.Fatalf("%d keys (Len %d), want %d", len(got), m.Len(), len(keys))
 	}
 	for i, k := range keys {
 		if v, ok := m.Get(k); !ok || v != want[k] {
@@ -52,48 +52,48 @@ func check(t *testing.T, m *Map[int, int], want map[int]int) {
 		}
 	}
 	if m.root != nil {
-		shape(t, m.root, 0)
+		checkShape(t, m.root, 0)
 	}
 }
 
-// shape returns the depth of a node after looking at every size and count below it.
-func shape(t *testing.T, n *node[int, int], level int) int {
+// checkShape checks the sizes and counts in a subtree, and returns its depth.
+func checkShape(t *testing.T, n *node[int, int], level int) int {
 	t.Helper()
-	if n.size() == 0 || n.size() > nodeMax {
+	if n.size() == 0 || n.size() > maxNodeSize {
 		t.Fatalf("a node of %d", n.size())
 	}
-	if n.kids == nil {
+	if n.children == nil {
 		return 0
 	}
-	if len(n.items) != len(n.kids)-1 || level == 0 && len(n.kids) < 2 {
-		t.Fatalf("%d items between %d kids", len(n.items), len(n.kids))
+	if len(n.items) != len(n.children)-1 || level == 0 && len(n.children) < 2 {
+		t.Fatalf("%d items between %d kids", len(n.items), len(n.children))
 	}
-	if has := count(n.kids); n.below != has {
-		t.Fatalf("a node counts %d elements and has %d", n.below, has)
+	if has := count(n.children); n.subtreeLen != has {
+		t.Fatalf("a node counts %d elements and has %d", n.subtreeLen, has)
 	}
-	depth := shape(t, n.kids[0], level+1)
-	for _, kid := range n.kids[1:] {
-		if shape(t, kid, level+1) != depth {
+	depth := checkShape(t, n.children[0], level+1)
+	for _, child := range n.children[1:] {
+		if checkShape(t, child, level+1) != depth {
 			t.Fatal("leaves of different depth")
 		}
 	}
 	return depth + 1
 }
 
-// Each version of a long history stays as it was.
-func TestVersions(t *testing.T) {
-	r := random(t)
+// Every version in a long history stays unchanged.
+func TestMapVersions(t *testing.T) {
+	r := newRand(t)
 	for _, keys := range []int{5, 200, 3000, 100_000} {
 		t.Run(fmt.Sprint(keys), func(t *testing.T) {
 			type version struct {
 				m    Map[int, int]
 				want map[int]int
 			}
-			now := version{New(searchInt[int]), map[int]int{}}
+			current := version{New(searchInt[int]), map[int]int{}}
 			var versions []version
 			next := 0
 			for range 60 {
-				m, want, e := now.m, maps.Clone(now.want), &Edit{}
+				m, want, e := current.m, maps.Clone(current.want), &Edit{}
 				deletions, inOrder, block := r.IntN(10), r.IntN(4) == 0, r.IntN(keys)
 				for range r.IntN(1 + min(keys, 2000)) {
 					k := r.IntN(keys)
@@ -115,27 +115,27 @@ func TestVersions(t *testing.T) {
 						want[k] = v
 					}
 				}
-				check(t, &m, want)
-				if r.IntN(4) > 0 { // else the version is thrown away
-					now = version{m, want}
-					versions = append(versions, now)
+				checkMap(t, &m, want)
+				if r.IntN(4) > 0 { // otherwise discard the version
+					current = version{m, want}
+					versions = append(versions, current)
 				}
 			}
 			for _, v := range versions {
-				check(t, &v.m, v.want)
+				checkMap(t, &v.m, v.want)
 			}
-			m, want, e := now.m, maps.Clone(now.want), &Edit{}
+			m, want, e := current.m, maps.Clone(current.want), &Edit{}
 			for _, k := range r.Perm(keys) {
 				m.Delete(e, k)
 				delete(want, k)
 				if len(want)%997 == 0 {
-					check(t, &m, want)
+					checkMap(t, &m, want)
 				}
 			}
 			if m.root != nil || m.Len() != 0 {
 				t.Error("something is left")
 			}
-			check(t, &now.m, now.want)
+			checkMap(t, &current.m, current.want)
 		})
 	}
 }
@@ -151,45 +151,45 @@ func TestAscend(t *testing.T) {
 		m.Set(e, 2*i, i)
 	}
 	for from := -3; from < 2*n+3; from++ {
-		var have []int
+		var got []int
 		m.Ascend(from, func(k, _ int) bool {
-			have = append(have, k)
-			return len(have) < 40
+			got = append(got, k)
+			return len(got) < 40
 		})
 		var want []int
 		for k := max(0, from+from&1); k < 2*n && len(want) < 40; k += 2 {
 			want = append(want, k)
 		}
-		if !slices.Equal(have, want) {
-			t.Fatalf("from %d: %v, want %v", from, have, want)
+		if !slices.Equal(got, want) {
+			t.Fatalf("from %d: %v, want %v", from, got, want)
 		}
 	}
 }
 
-// Keys that come in order fill the leaves, whoever writes them.
-func TestOrderFillsLeaves(t *testing.T) {
+// Sequential keys fill the leaves, even if each has its own Edit.
+func TestSequentialKeysFillLeaves(t *testing.T) {
 	m := New(searchInt[int])
-	const n = 100 * nodeMax
+	const n = 100 * maxNodeSize
 	for i := range n {
 		m.Set(&Edit{}, i, i)
 	}
 	leaves := 0
 	var count func(*node[int, int])
 	count = func(n *node[int, int]) {
-		if n.kids == nil {
+		if n.children == nil {
 			leaves++
 		}
-		for _, kid := range n.kids {
-			count(kid)
+		for _, child := range n.children {
+			count(child)
 		}
 	}
 	count(m.root)
-	if leaves != n/nodeMax {
-		t.Errorf("%d leaves of %d for %d keys", leaves, nodeMax, n)
+	if leaves != n/maxNodeSize {
+		t.Errorf("%d leaves of %d for %d keys", leaves, maxNodeSize, n)
 	}
 }
 
-// An edit copies what is on its paths, once.
+// An edit copies only the nodes on its paths, and each only once.
 func TestEditCopiesOnce(t *testing.T) {
 	m, e := New(searchInt[int]), &Edit{}
 	for i := range 10_000 {
@@ -203,15 +203,15 @@ func TestEditCopiesOnce(t *testing.T) {
 	}
 	old := m.root
 	m.Set(&Edit{}, 5, 8)
-	if m.root == old || m.root.kids[1] != old.kids[1] {
+	if m.root == old || m.root.children[1] != old.children[1] {
 		t.Error("more or less than the path was copied")
 	}
 }
 
-// What is loaded is as if it had been set, also for those who write to it.
+// A bulk-loaded Map behaves like one built with Set, including for later writes.
 func TestLoader(t *testing.T) {
-	r := random(t)
-	for _, n := range []int{0, 1, 2, loadMax, loadMax + 1, loadMax * loadMax, loadMax*loadMax + 1, 100_000} {
+	r := newRand(t)
+	for _, n := range []int{0, 1, 2, loadedNodeSize, loadedNodeSize + 1, loadedNodeSize * loadedNodeSize, loadedNodeSize*loadedNodeSize + 1, 100_000} {
 		e, want := &Edit{}, map[int]int{}
 		l := NewLoader[int, int](e)
 		for i := range n {
@@ -219,7 +219,7 @@ func TestLoader(t *testing.T) {
 			want[2*i] = i
 		}
 		m := l.Map(searchInt[int])
-		check(t, &m, want)
+		checkMap(t, &m, want)
 		loaded, loadedWant := m, maps.Clone(want)
 		next := &Edit{}
 		for range n {
@@ -232,7 +232,7 @@ func TestLoader(t *testing.T) {
 				want[k] = k
 			}
 		}
-		check(t, &m, want)
-		check(t, &loaded, loadedWant)
+		checkMap(t, &m, want)
+		checkMap(t, &loaded, loadedWant)
 	}
 }
