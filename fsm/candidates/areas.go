@@ -6,36 +6,38 @@ import (
 	"github.com/treenode/treenode/fsm/tree"
 )
 
-// areas are what a search looks at, each as a whole: whole trees, or with Request.Below
-// and Request.InOne the parts of trees that hang below some providers, their tops.
-type areas struct {
-	below   tree.Provider // only it and what hangs below it, if isBelow
-	isBelow bool
-	level   uint32 // the trait of the tops, if isLevel
-	isLevel bool
+// areaSelector defines the areas that a search treats as units. An area is a whole
+// tree or, with Request.Below and Request.InOne, a subtree. Its highest provider is
+// called its top.
+type areaSelector struct {
+	below    tree.Provider // if hasBelow, only this provider's subtree is searched
+	hasBelow bool
+	level    uint32 // if hasLevel, the trait that marks the tops
+	hasLevel bool
 }
 
-// areParts reports whether areas are not just whole trees.
-func (a *areas) areParts() bool { return a.isBelow || a.isLevel }
+// selectsSubtrees reports whether areas may be smaller than whole trees.
+func (a *areaSelector) selectsSubtrees() bool { return a.hasBelow || a.hasLevel }
 
-// topOf is the top of the area that has a provider, or all that counts of the area; false
-// if none has it.
-func (a *areas) topOf(provider tree.Provider) (tree.Provider, bool) {
+// topOf returns the top of the area that contains provider, narrowed to a.below if
+// that lies inside the area. It returns false if there is no such area.
+func (a *areaSelector) topOf(provider tree.Provider) (tree.Provider, bool) {
 	top := provider.Root()
-	if a.isLevel {
+	if a.hasLevel {
 		var ok bool
-		if top, ok = topmost(provider, a.level); !ok {
+		if top, ok = topmostWithTrait(provider, a.level); !ok {
 			return top, false
 		}
 	}
-	if !a.isBelow || isWithin(top, a.below) {
+	if !a.hasBelow || isWithin(top, a.below) {
 		return top, true
 	}
 	return a.below, isWithin(a.below, top)
 }
 
-// topmost is the highest provider with a trait, from one upwards; false if there is none.
-func topmost(provider tree.Provider, trait uint32) (top tree.Provider, ok bool) {
+// topmostWithTrait returns the highest among provider and its ancestors that has
+// the trait, or false if none has it.
+func topmostWithTrait(provider tree.Provider, trait uint32) (top tree.Provider, ok bool) {
 	for up, more := provider, true; more; up, more = up.Parent() {
 		if up.HasTraitNumber(trait) {
 			top, ok = up, true
@@ -53,7 +55,7 @@ func isWithin(p, top tree.Provider) bool {
 	return false
 }
 
-// levelTrait finds a trait by its name or, for one's own, by what follows CUSTOM_.
+// levelTrait looks up a trait by name. The CUSTOM_ prefix may be omitted.
 func levelTrait(s *tree.State, name string) (uint32, bool) {
 	if number, ok := s.TraitNumber(name); ok {
 		return number, true

@@ -12,55 +12,56 @@ import (
 	"github.com/treenode/treenode/fsm/tree"
 )
 
-// brute lists the candidates by trying every provider for every slot in every
+// bruteForce lists the candidates by trying every provider for every slot in every
 // tree. It shares no code with the search.
-func brute(w world, r *Request) []string {
+func bruteForce(w world, r *Request) []string {
 	found := map[string]bool{}
 	for _, top := range w.tops(r) {
-		maps.Copy(found, bruteFrom(w, r, top))
+		maps.Copy(found, bruteForceFrom(w, r, top))
 	}
 	return slices.Sorted(maps.Keys(found))
 }
 
-// tops are the providers of which each, with what hangs below it, is looked at as a whole.
-func (w world) tops(r *Request) []*thing {
+// tops returns the top of each area of a request.
+func (w world) tops(r *Request) []*testProvider {
 	switch {
 	case r.InOne != "":
 		return w.areasOf(r.InOne, r.Below)
 	case !r.Below.IsZero():
-		return []*thing{w.named(r.Below)}
+		return []*testProvider{w.byUUID(r.Below)}
 	}
-	return slices.DeleteFunc(slices.Clone(w), func(p *thing) bool { return p.parent != "" })
+	return slices.DeleteFunc(slices.Clone(w), func(p *testProvider) bool { return p.parent != "" })
 }
 
-// bruteFrom is brute for what hangs below one provider, with what that reaches.
-func bruteFrom(w world, r *Request, top *thing) map[string]bool {
+// bruteForceFrom is bruteForce for one subtree and the sharing providers that it
+// can use.
+func bruteForceFrom(w world, r *Request, top *testProvider) map[string]bool {
 	root := w.root(top)
 	if !hasAll(root, r.RootRequired) || hasAny(root, r.RootForbidden) {
 		return nil
 	}
-	var reach []*thing
+	var reach []*testProvider
 	for _, p := range w {
-		if w.within(top, p) || slices.Contains(p.traits, sharingTrait) && w.linked(top, p) {
+		if w.within(top, p) || slices.Contains(p.traits, sharingTrait) && w.sharesAggregate(top, p) {
 			reach = append(reach, p)
 		}
 	}
-	b := &attempt{w: w, r: r, reach: reach, found: map[string]bool{}}
+	b := &bruteSearch{w: w, r: r, reach: reach, found: map[string]bool{}}
 	for i := range r.Groups {
 		if g := &r.Groups[i]; g.Suffix == "" {
 			for _, res := range g.Resources {
-				b.wants = append(b.wants, want{g, []Resource{res}})
+				b.wants = append(b.wants, bruteSlot{g, []Resource{res}})
 			}
 		} else {
-			b.wants = append(b.wants, want{g, g.Resources})
+			b.wants = append(b.wants, bruteSlot{g, g.Resources})
 		}
 	}
 	b.try(nil)
 	return b.found
 }
 
-// named is the provider of a UUID.
-func (w world) named(u tree.UUID) *thing {
+// byUUID returns the provider with the given UUID.
+func (w world) byUUID(u tree.UUID) *testProvider {
 	for _, p := range w {
 		if w.uuid(p.name) == u {
 			return p
@@ -69,8 +70,9 @@ func (w world) named(u tree.UUID) *thing {
 	return nil
 }
 
-// linked reports whether a provider shares an aggregate with any from top down.
-func (w world) linked(top, p *thing) bool {
+// sharesAggregate reports whether p shares an aggregate with any provider in top's
+// subtree.
+func (w world) sharesAggregate(top, p *testProvider) bool {
 	for _, q := range w {
 		if w.within(top, q) && slices.ContainsFunc(q.aggregates, func(a int) bool { return slices.Contains(p.aggregates, a) }) {
 			return true
@@ -79,56 +81,56 @@ func (w world) linked(top, p *thing) bool {
 	return false
 }
 
-func hasAll(p *thing, traits []string) bool {
+func hasAll(p *testProvider, traits []string) bool {
 	return !slices.ContainsFunc(traits, func(t string) bool { return !slices.Contains(p.traits, t) })
 }
 
-func hasAny(p *thing, traits []string) bool {
+func hasAny(p *testProvider, traits []string) bool {
 	return slices.ContainsFunc(traits, func(t string) bool { return slices.Contains(p.traits, t) })
 }
 
-type want struct {
+type bruteSlot struct {
 	group     *Group
 	resources []Resource
 }
 
-type attempt struct {
+type bruteSearch struct {
 	w     world
 	r     *Request
-	reach []*thing
-	wants []want
+	reach []*testProvider
+	wants []bruteSlot
 	found map[string]bool
 }
 
-func (b *attempt) try(chosen []*thing) {
+func (b *bruteSearch) try(chosen []*testProvider) {
 	if len(chosen) == len(b.wants) {
-		if b.holds(chosen) {
+		if b.validTogether(chosen) {
 			b.found[b.text(chosen)] = true
 		}
 		return
 	}
 	for _, p := range b.reach {
-		if b.alone(b.wants[len(chosen)], p) {
+		if b.validAlone(b.wants[len(chosen)], p) {
 			b.try(append(slices.Clone(chosen), p))
 		}
 	}
 }
 
-// alone checks what a provider must be by itself.
-func (b *attempt) alone(x want, p *thing) bool {
+// validAlone checks the conditions on a single provider.
+func (b *bruteSearch) validAlone(x bruteSlot, p *testProvider) bool {
 	g := x.group
 	for _, res := range x.resources {
-		s := p.stock(res.Class)
-		if s == nil || res.Amount < cmpOr(s.least, 1) || s.most != 0 && res.Amount > s.most || res.Amount%cmpOr(s.step, 1) != 0 {
+		s := p.inventory(res.Class)
+		if s == nil || res.Amount < cmpOr(s.minUnit, 1) || s.maxUnit != 0 && res.Amount > s.maxUnit || res.Amount%cmpOr(s.step, 1) != 0 {
 			return false
 		}
 	}
 	if hasAny(p, g.Forbidden) {
 		return false
 	}
-	member := func(p *thing, choices [][]tree.UUID) bool {
+	member := func(p *testProvider, choices [][]tree.UUID) bool {
 		for _, choice := range choices {
-			if !slices.ContainsFunc(p.aggregates, func(a int) bool { return slices.Contains(choice, num(1000+a)) }) {
+			if !slices.ContainsFunc(p.aggregates, func(a int) bool { return slices.Contains(choice, testUUID(1000+a)) }) {
 				return false
 			}
 		}
@@ -149,24 +151,24 @@ func (b *attempt) alone(x want, p *thing) bool {
 	if g.NotMember != nil && (member(p, [][]tree.UUID{g.NotMember}) || member(root, [][]tree.UUID{g.NotMember})) {
 		return false
 	}
-	return g.InTree.IsZero() || slices.ContainsFunc(b.w, func(q *thing) bool {
+	return g.InTree.IsZero() || slices.ContainsFunc(b.w, func(q *testProvider) bool {
 		return b.w.uuid(q.name) == g.InTree && b.w.root(q) == b.w.root(p)
 	})
 }
 
-// holds checks what the providers must be together.
-func (b *attempt) holds(chosen []*thing) bool {
-	taken := map[*stock]int64{}
-	bySuffix := map[string]*thing{}
-	var loose, apart []*thing
+// validTogether checks the conditions that span providers.
+func (b *bruteSearch) validTogether(chosen []*testProvider) bool {
+	taken := map[*testInventory]int64{}
+	bySuffix := map[string]*testProvider{}
+	var unsuffixed, apart []*testProvider
 	var wanted [][]string
-	byRoot := map[*thing]*thing{}
+	byRoot := map[*testProvider]*testProvider{}
 	for i, p := range chosen {
 		for _, res := range b.wants[i].resources {
-			taken[p.stock(res.Class)] += res.Amount
+			taken[p.inventory(res.Class)] += res.Amount
 		}
 		if g := b.wants[i].group; g.Suffix == "" {
-			loose, wanted = append(loose, p), g.Required
+			unsuffixed, wanted = append(unsuffixed, p), g.Required
 		} else {
 			if b.r.Policy == Isolate && slices.Contains(apart, p) {
 				return false
@@ -181,12 +183,12 @@ func (b *attempt) holds(chosen []*thing) bool {
 		byRoot[root] = p
 	}
 	for s, amount := range taken {
-		if s.used+amount > s.total-s.reserved || s.most != 0 && amount > s.most {
+		if s.used+amount > s.total-s.reserved || s.maxUnit != 0 && amount > s.maxUnit {
 			return false
 		}
 	}
 	for _, choice := range wanted {
-		if !slices.ContainsFunc(loose, func(p *thing) bool { return hasAny(p, choice) }) {
+		if !slices.ContainsFunc(unsuffixed, func(p *testProvider) bool { return hasAny(p, choice) }) {
 			return false
 		}
 	}
@@ -201,7 +203,7 @@ func (b *attempt) holds(chosen []*thing) bool {
 	return true
 }
 
-func (b *attempt) text(chosen []*thing) string {
+func (b *bruteSearch) text(chosen []*testProvider) string {
 	amounts := map[string]int64{}
 	names := map[string][]string{}
 	for i, p := range chosen {
@@ -231,9 +233,10 @@ var (
 	roundFlag = flag.Int("rounds", 6000, "number of random worlds and requests")
 )
 
-// TestBrute compares the search with trying everything: the same candidates,
-// none twice, whatever the order, and with a limit the first of them.
-func TestBrute(t *testing.T) {
+// TestMatchesBruteForce checks that the search finds the same candidates as brute
+// force, without duplicates and in every order, and that a limit returns a prefix
+// of them.
+func TestMatchesBruteForce(t *testing.T) {
 	rounds := *roundFlag
 	if testing.Short() {
 		rounds = min(rounds, 1000)
@@ -251,10 +254,10 @@ func TestBrute(t *testing.T) {
 			w, r = randomNodes(rng)
 		}
 		s := w.state(t)
-		want := brute(w, r)
+		want := bruteForce(w, r)
 		for _, o := range []Options{{}, {Order: BreadthFirst}, {Random: true, Seed: rng.Uint64()}} {
 			r.Options = o
-			all, _ := texts(t, s, r)
+			all, _ := searchAll(t, s, r)
 			got := slices.Sorted(slices.Values(all))
 			if !slices.Equal(got, want) {
 				t.Fatalf("seed %d round %d\n%v%+v\ngot\n  %s\nwant\n  %s", *seedFlag, round, w, r,
@@ -263,7 +266,7 @@ func TestBrute(t *testing.T) {
 			if len(all) > 1 {
 				limited := *r
 				limited.Limit = 1 + rng.IntN(len(all))
-				if some, _ := texts(t, s, &limited); !slices.Equal(some, all[:limited.Limit]) {
+				if some, _ := searchAll(t, s, &limited); !slices.Equal(some, all[:limited.Limit]) {
 					t.Fatalf("seed %d round %d: limit %d gives\n%v\nwant\n%v", *seedFlag, round, limited.Limit, some, all[:limited.Limit])
 				}
 			}

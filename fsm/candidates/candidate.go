@@ -7,55 +7,56 @@ import (
 	"github.com/treenode/treenode/fsm/tree"
 )
 
-// Candidate is one way to meet a request. It shares nothing with the search
+// Candidate is one way to satisfy a request. It shares no memory with the search
 // that found it.
 type Candidate struct {
-	// Allocations has every provider and class once, the amounts of all groups
-	// summed; by provider in order of creation, then in order of the request.
+	// Allocations lists each provider and class once, with the amounts of all
+	// groups summed. It is ordered by the providers' creation, then as in the
+	// request.
 	Allocations []Allocation
-	// Mappings has every group in order of the request, with the providers
-	// that meet it in order of creation.
+	// Mappings lists the groups in request order, each with its providers in order
+	// of creation.
 	Mappings []Mapping
-	// Remarks are on an answer of a machine; nil if there are none.
+	// Remarks are set only under machine rules, and are nil if there are none.
 	Remarks *Remarks
 
-	met []tree.Provider // what the mappings share
+	mappingBuf []tree.Provider // backing array of the Mappings' providers
 }
 
-// Allocation is what a candidate takes of one class of one provider.
+// Allocation is the amount of one class that a candidate takes from one provider.
 type Allocation struct {
 	Provider tree.Provider
 	Class    string
 	Amount   int64
 }
 
-// Mapping tells which providers meet a group.
+// Mapping lists the providers that satisfy a group.
 type Mapping struct {
 	Suffix    string
 	Providers []tree.Provider
 }
 
-// candidate fills in the answer that gives each slot its place, into the memory
-// that c has.
-func (t *site) candidate(c *Candidate, assigned []int32) {
-	p := t.plan
-	c.Allocations = slices.Grow(c.Allocations[:0], p.needs)
-	for _, at := range t.group(assigned) {
+// buildCandidate converts an assignment of slots to targets into a candidate,
+// reusing c's memory.
+func (sp *searchSpace) buildCandidate(c *Candidate, assigned []int32) {
+	p := sp.plan
+	c.Allocations = slices.Grow(c.Allocations[:0], p.numNeeds)
+	for _, targetIdx := range sp.groupByTarget(assigned) {
 		from := len(c.Allocations)
-		for s := t.head[at]; s >= 0; s = t.next[s] {
+		for s := sp.head[targetIdx]; s >= 0; s = sp.next[s] {
 			for _, n := range p.slots[s].needs {
-				c.add(from, Allocation{t.places[at].provider, p.classes[n.class].name, n.amount})
+				c.add(from, Allocation{sp.targets[targetIdx].provider, p.classes[n.class].name, n.amount})
 			}
 		}
 	}
 	c.Mappings = slices.Grow(c.Mappings[:0], len(p.groups))[:len(p.groups)]
-	c.met = slices.Grow(c.met[:0], len(p.slots))[:len(p.slots)]
-	for i := 0; i < len(p.slots); { // the slots of a group are neighbours
+	c.mappingBuf = slices.Grow(c.mappingBuf[:0], len(p.slots))[:len(p.slots)]
+	for i := 0; i < len(p.slots); { // the slots of a group are adjacent
 		group, from := p.slots[i].group, i
 		for ; i < len(p.slots) && p.slots[i].group == group; i++ {
-			c.met[i] = t.places[assigned[i]].provider
+			c.mappingBuf[i] = sp.targets[assigned[i]].provider
 		}
-		providers := c.met[from:i:i]
+		providers := c.mappingBuf[from:i:i]
 		if len(providers) > 1 {
 			slices.SortFunc(providers, func(a, b tree.Provider) int { return cmp.Compare(a.Number(), b.Number()) })
 			providers = slices.Compact(providers)
@@ -64,32 +65,33 @@ func (t *site) candidate(c *Candidate, assigned []int32) {
 	}
 }
 
-// group lists the slots of each place, in their order, from head on. It
-// returns all places in order of creation.
-func (t *site) group(assigned []int32) []int32 {
-	n := len(t.places)
-	if len(t.sorted) != n {
-		t.sorted = t.sorted[:0]
-		for at := range t.places {
-			t.sorted = append(t.sorted, int32(at))
+// groupByTarget builds a linked list of the slots at each target, in slot order, in
+// head and next. It returns all targets in order of creation.
+func (sp *searchSpace) groupByTarget(assigned []int32) []int32 {
+	n := len(sp.targets)
+	if len(sp.sorted) != n {
+		sp.sorted = sp.sorted[:0]
+		for targetIdx := range sp.targets {
+			sp.sorted = append(sp.sorted, int32(targetIdx))
 		}
-		slices.SortFunc(t.sorted, func(a, b int32) int {
-			return cmp.Compare(t.places[a].provider.Number(), t.places[b].provider.Number())
+		slices.SortFunc(sp.sorted, func(a, b int32) int {
+			return cmp.Compare(sp.targets[a].provider.Number(), sp.targets[b].provider.Number())
 		})
-		t.head = slices.Grow(t.head[:0], n)[:n]
+		sp.head = slices.Grow(sp.head[:0], n)[:n]
 	}
-	for at := range t.head {
-		t.head[at] = -1
+	for targetIdx := range sp.head {
+		sp.head[targetIdx] = -1
 	}
-	t.next = slices.Grow(t.next[:0], len(assigned))[:len(assigned)]
+	sp.next = slices.Grow(sp.next[:0], len(assigned))[:len(assigned)]
 	for s := len(assigned) - 1; s >= 0; s-- {
-		at := assigned[s]
-		t.next[s], t.head[at] = t.head[at], int32(s) //nolint:gosec // few slots
+		targetIdx := assigned[s]
+		sp.next[s], sp.head[targetIdx] = sp.head[targetIdx], int32(s) //nolint:gosec // few slots
 	}
-	return t.sorted
+	return sp.sorted
 }
 
-// add sums the allocation with one of its class from that index on.
+// add merges a into an allocation of the same class at index from or later, or
+// appends it.
 func (c *Candidate) add(from int, a Allocation) {
 	for i := from; i < len(c.Allocations); i++ {
 		if c.Allocations[i].Class == a.Class {
@@ -100,9 +102,9 @@ func (c *Candidate) add(from int, a Allocation) {
 	c.Allocations = append(c.Allocations, a)
 }
 
-// Summary collects the providers that a summary of candidates is about: all of
-// each tree from which something is allocated if nested, else those from which
-// something is. The zero value is an empty one of the latter kind.
+// Summary collects the providers to include in a summary of candidates. If Nested
+// is set, these are all providers of every tree that is allocated from; otherwise
+// only the providers allocated from. The zero value is empty and not nested.
 type Summary struct {
 	Nested bool
 
@@ -111,7 +113,7 @@ type Summary struct {
 	all  []tree.Provider
 }
 
-// Add takes the providers of a candidate.
+// Add adds the providers of a candidate.
 func (s *Summary) Add(c *Candidate) {
 	if s.seen == nil {
 		s.seen = make(map[uint32]struct{})
@@ -138,6 +140,6 @@ func (s *Summary) Add(c *Candidate) {
 	}
 }
 
-// Providers are those of the candidates so far, in their order, trees from the
-// root down, each once. The slice is the summary's own.
+// Providers returns each provider added so far once, in candidate order, with trees
+// listed from the root down. The Summary owns the slice.
 func (s *Summary) Providers() []tree.Provider { return s.all }

@@ -9,26 +9,30 @@ import (
 	"github.com/treenode/treenode/fsm/tree"
 )
 
-// Choice is a request that several consumers make, each for itself.
+// Choice is a request that each of several consumers makes separately.
 type Choice struct {
-	// Request is what each of them wants. Its MaxSteps bounds the work for all.
+	// Request is what each consumer needs. Its MaxSteps limits the work for all of
+	// them together.
 	Request Request
-	// Consumers are who claims; what they claim is chosen. They must not hold anything.
+	// Consumers are the claimants; Choose selects their allocations. They must not
+	// hold anything yet.
 	Consumers []tree.ConsumerClaim
-	// Names are what the consumers will be called, in their order; none for none of them.
+	// Names are the consumers' names, in the same order. It may be empty.
 	Names []string
-	// For and Lease are when each claim ends, as in a tree.SetHold; neither for claims without
-	// an end.
+	// For and Lease determine when each claim expires, as in tree.SetHold. If both
+	// are zero, the claims do not expire.
 	For   int64
 	Lease uint32
-	// Level, unless empty, is a trait that marks the providers of one level of the trees,
-	// such as racks, with or without its CUSTOM_. Each consumer gets what is below one of
-	// them, as evenly as there is room; with Together, all get what is below the same one.
+	// Level, if not empty, is a trait that marks one level of the trees, such as
+	// racks. The CUSTOM_ prefix may be omitted. Each consumer is placed below one
+	// marked provider, as evenly as capacity allows. With Together, all are placed
+	// below the same one.
 	Level    string
 	Together bool
 }
 
-// Ops are a claim of consumers from the given one on, and what ends and names them.
+// Ops returns the claim, followed by the operations that set its consumers' holds
+// and names. from is the index in c.Consumers of the claim's first consumer.
 func (c *Choice) Ops(claim tree.Claim, from int) []tree.Op {
 	ops := []tree.Op{claim}
 	for i := range claim.Consumers {
@@ -42,20 +46,21 @@ func (c *Choice) Ops(claim tree.Claim, from int) []tree.Op {
 	return ops
 }
 
-// ConsumersMax bounds the consumers of a choice.
+// ConsumersMax is the maximum number of consumers in a Choice.
 const ConsumersMax = 1000
 
-// claimSteps is what a claim counts for in the steps of a choice.
+// claimSteps is the number of steps charged for each claim of a Choice.
 const claimSteps = 16
 
-// ErrTooHard says that Request.MaxSteps ended the work: there may be a choice.
+// ErrTooHard means that the search reached Request.MaxSteps. A solution may still
+// exist.
 var ErrTooHard = errors.New("the search was given up")
 
-// NoRoom says that there is no choice, though the request makes sense.
+// NoRoom is the error for a valid Choice that does not fit.
 type NoRoom struct {
-	// Chosen is how many consumers there was room for, with Together the most below one
-	// provider. State has their claims, and Request no answer in it, unless one that is
-	// not on the level asked for.
+	// Chosen is the number of consumers that fit; with Together, the largest number
+	// below one provider. State includes their claims. Request has no candidate in
+	// State, except possibly outside the requested level.
 	Chosen  int
 	State   *tree.State
 	Request Request
@@ -64,46 +69,46 @@ type NoRoom struct {
 // Error implements error.
 func (e *NoRoom) Error() string { return fmt.Sprintf("there is room for %d", e.Chosen) }
 
-// Choose makes a claim for all consumers, one after the other, each where there is room
-// after those before it. The next state is s with that claim, made at a time. The error is
-// an *Error for a choice that makes no sense, a *tree.Error for consumers that can't be,
-// can't have their names or are of a project that would have too much, a *NoRoom, or ErrTooHard.
+// Choose builds one claim for all consumers, placing each in the capacity that the
+// earlier ones leave. next is s with that claim applied at the given time. The
+// error is an *Error for an invalid choice; a *tree.Error for invalid consumers,
+// unavailable names or an exceeded project limit; a *NoRoom; or ErrTooHard.
 //
-// Consumers are never moved to make room for the next: where a request may be met by
-// several providers of a tree, another distribution might have had room for more.
+// Consumers are never moved to make space for later ones. If several providers of a
+// tree can satisfy the request, another distribution might have fitted more.
 func Choose(s *tree.State, at tree.Time, c *Choice) (claim tree.Claim, next *tree.State, err error) {
 	return new(Chooser).Choose(s, at, c)
 }
 
-// Chooser makes choices one after the other. One that asks for the same as the last one, of
-// the state that this led to, goes on with what that found.
+// Chooser makes a series of choices. If a choice repeats the previous request in
+// the state that the previous choice produced, it resumes from the previous result.
 type Chooser struct {
-	after   *tree.State
-	request Request
-	found   []tree.AllocationOf
+	lastState       *tree.State
+	lastRequest     Request
+	lastAllocations []tree.AllocationOf
 }
 
-// Choose is the function of that name.
+// Choose is like the package-level Choose.
 func (m *Chooser) Choose(s *tree.State, at tree.Time, c *Choice) (claim tree.Claim, next *tree.State, err error) {
 	if err := c.check(s); err != nil {
 		return claim, nil, err
 	}
-	p := &placing{choice: c, at: at, state: s, steps: c.Request.MaxSteps}
-	if c.Level == "" && s == m.after && reflect.DeepEqual(c.Request, m.request) {
-		p.again, p.of = m.found, &c.Request
+	p := &choiceBuilder{choice: c, at: at, state: s, stepsLeft: c.Request.MaxSteps}
+	if c.Level == "" && s == m.lastState && reflect.DeepEqual(c.Request, m.lastRequest) {
+		p.lastAllocations, p.lastRequest = m.lastAllocations, &c.Request
 	}
 	switch {
 	case c.Level == "":
-		for p.left() > 0 {
-			if ok, err := p.place(&c.Request); err != nil || !ok {
-				return claim, nil, p.refused(err, &c.Request)
+		for p.remaining() > 0 {
+			if ok, err := p.placeNext(&c.Request); err != nil || !ok {
+				return claim, nil, p.noRoomError(err, &c.Request)
 			}
 		}
-		m.after, m.request, m.found = p.state, c.Request, p.again
+		m.lastState, m.lastRequest, m.lastAllocations = p.state, c.Request, p.lastAllocations
 	case c.Together:
-		err = p.together()
+		err = p.placeTogether()
 	default:
-		err = p.evenly()
+		err = p.placeEvenly()
 	}
 	if err != nil {
 		return claim, nil, err
@@ -125,52 +130,54 @@ func (c *Choice) check(s *tree.State) error {
 		if i >= len(c.Names) {
 			continue
 		}
-		if refused := s.Refuses(tree.SetName{Of: tree.OfConsumer, UUID: c.Consumers[i].Consumer, Name: c.Names[i]}); refused != nil {
-			return refused
+		if rejected := s.Refuses(tree.SetName{Of: tree.OfConsumer, UUID: c.Consumers[i].Consumer, Name: c.Names[i]}); rejected != nil {
+			return rejected
 		}
 	}
-	// Also where there is no room: to look for some would be in vain.
-	refused := Beyond(s, c.Consumers[0].Project, &c.Request, int64(len(c.Consumers)))
-	if refused == nil {
+	// Check the project's limit even if nothing fits, since searching would be
+	// pointless.
+	rejected := Beyond(s, c.Consumers[0].Project, &c.Request, int64(len(c.Consumers)))
+	if rejected == nil {
 		return nil
 	}
-	return refused
+	return rejected
 }
 
-// placing is a choice that is being made.
-type placing struct {
-	choice *Choice
-	at     tree.Time
-	state  *tree.State // with the claims so far
-	claim  tree.Claim
-	steps  int // that are left; 0 for no bound
+// choiceBuilder holds the state of a Choice in progress.
+type choiceBuilder struct {
+	choice    *Choice
+	at        tree.Time
+	state     *tree.State // includes the claims so far
+	claim     tree.Claim
+	stepsLeft int // 0 for no limit
 
-	// again is what the last consumer got, for the request of.
-	again []tree.AllocationOf
-	of    *Request
+	// lastAllocations is what the previous consumer received for lastRequest.
+	lastAllocations []tree.AllocationOf
+	lastRequest     *Request
 }
 
-func (p *placing) left() int { return len(p.choice.Consumers) - len(p.claim.Consumers) }
+func (p *choiceBuilder) remaining() int { return len(p.choice.Consumers) - len(p.claim.Consumers) }
 
-// refused is the error where no more consumers find a place for a request.
-func (p *placing) refused(err error, r *Request) error {
+// noRoomError returns err if it is not nil, and otherwise a *NoRoom for the
+// consumers placed so far.
+func (p *choiceBuilder) noRoomError(err error, r *Request) error {
 	if err != nil {
 		return err
 	}
 	return &NoRoom{len(p.claim.Consumers), p.state, *r}
 }
 
-// place finds a place for the next consumer, and reports whether there is one.
-func (p *placing) place(r *Request) (bool, error) {
-	if p.of == r && r.Prefer != Spread {
-		// A search would find the same again: what came before it has not become room, and
-		// to pack, it has only become better.
-		if ok, err := p.take(p.again); ok || err != nil {
+// placeNext places the next consumer, and reports whether it fit.
+func (p *choiceBuilder) placeNext(r *Request) (bool, error) {
+	if p.lastRequest == r && r.Prefer != Spread {
+		// A search would return the same candidate: no earlier candidate has gained
+		// capacity, and for Pack this one has only become better.
+		if ok, err := p.tryClaim(p.lastAllocations); ok || err != nil {
 			return ok, err
 		}
 	}
 	one := *r
-	one.Limit, one.MaxSteps = 1, p.steps
+	one.Limit, one.MaxSteps = 1, p.stepsLeft
 	search, err := New(p.state, &one, nil)
 	if err != nil {
 		return false, err
@@ -187,54 +194,55 @@ func (p *placing) place(r *Request) (bool, error) {
 	for i, a := range found.Allocations {
 		allocations[i] = tree.AllocationOf{Provider: tree.ByUUID(a.Provider.UUID()), Class: a.Class, Amount: a.Amount}
 	}
-	if ok, err = p.take(allocations); err == nil && !ok {
+	if ok, err = p.tryClaim(allocations); err == nil && !ok {
 		err = fmt.Errorf("%v can't be claimed, though it was found", allocations)
 	}
-	p.again, p.of = allocations, r
+	p.lastAllocations, p.lastRequest = allocations, r
 	return ok, err
 }
 
-// take claims for the next consumer, and reports whether there is room.
-func (p *placing) take(allocations []tree.AllocationOf) (bool, error) {
-	who := p.choice.Consumers[len(p.claim.Consumers)]
-	who.Allocations = allocations
-	ops := p.choice.Ops(tree.Claim{Consumers: []tree.ConsumerClaim{who}}, len(p.claim.Consumers))
+// tryClaim claims the allocations for the next consumer, and reports whether they
+// fit.
+func (p *choiceBuilder) tryClaim(allocations []tree.AllocationOf) (bool, error) {
+	consumer := p.choice.Consumers[len(p.claim.Consumers)]
+	consumer.Allocations = allocations
+	ops := p.choice.Ops(tree.Claim{Consumers: []tree.ConsumerClaim{consumer}}, len(p.claim.Consumers))
 	next, _, err := p.state.Apply(p.at, tree.Txn{Ops: ops}, nil)
 	if err != nil {
-		refused, ok := err.(*tree.Error) //nolint:errorlint // refusals are never wrapped
-		if ok && refused.Code == tree.CodeCapacityExceeded {
+		rejected, ok := err.(*tree.Error) //nolint:errorlint // refusals are never wrapped
+		if ok && rejected.Code == tree.CodeCapacityExceeded {
 			return false, nil
 		}
 		return false, err
 	}
-	p.state, p.claim.Consumers = next, append(p.claim.Consumers, who)
+	p.state, p.claim.Consumers = next, append(p.claim.Consumers, consumer)
 	return true, p.spend(claimSteps)
 }
 
-func (p *placing) spend(steps int) error {
+func (p *choiceBuilder) spend(steps int) error {
 	if p.choice.Request.MaxSteps == 0 {
 		return nil
 	}
-	if p.steps -= steps; p.steps <= 0 {
+	if p.stepsLeft -= steps; p.stepsLeft <= 0 {
 		return ErrTooHard
 	}
 	return nil
 }
 
-// evenly goes around the providers of the level, until nobody is left or there is no more
-// room below any.
-func (p *placing) evenly() error {
-	areas, err := p.areas("spread")
+// placeEvenly visits the level's providers round-robin, until all consumers are
+// placed or nothing more fits below any provider.
+func (p *choiceBuilder) placeEvenly() error {
+	areas, err := p.areaRequests("spread")
 	if err != nil {
 		return err
 	}
-	for len(areas) > 0 && p.left() > 0 {
+	for len(areas) > 0 && p.remaining() > 0 {
 		kept := areas[:0]
 		for _, r := range areas {
-			if p.left() == 0 {
+			if p.remaining() == 0 {
 				return nil
 			}
-			ok, err := p.place(r)
+			ok, err := p.placeNext(r)
 			if err != nil {
 				return err
 			}
@@ -244,25 +252,26 @@ func (p *placing) evenly() error {
 		}
 		areas = kept
 	}
-	if p.left() > 0 {
-		return p.refused(nil, &p.choice.Request)
+	if p.remaining() > 0 {
+		return p.noRoomError(nil, &p.choice.Request)
 	}
 	return nil
 }
 
-// together looks for the first provider of the level with room for all.
-func (p *placing) together() error {
-	areas, err := p.areas("together")
+// placeTogether places all consumers below the first provider of the level that has
+// capacity for them.
+func (p *choiceBuilder) placeTogether() error {
+	areas, err := p.areaRequests("together")
 	if err != nil {
 		return err
 	}
-	most := p.refused(nil, &p.choice.Request)
+	bestErr := p.noRoomError(nil, &p.choice.Request)
 	chosen := -1
 	for _, r := range areas {
-		try := placing{choice: p.choice, at: p.at, state: p.state, steps: p.steps}
+		try := choiceBuilder{choice: p.choice, at: p.at, state: p.state, stepsLeft: p.stepsLeft}
 		ok := true
-		for ok && try.left() > 0 {
-			if ok, err = try.place(r); err != nil {
+		for ok && try.remaining() > 0 {
+			if ok, err = try.placeNext(r); err != nil {
 				return err
 			}
 		}
@@ -270,31 +279,31 @@ func (p *placing) together() error {
 			*p = try
 			return nil
 		}
-		p.steps = try.steps
+		p.stepsLeft = try.stepsLeft
 		if n := len(try.claim.Consumers); n > chosen {
-			chosen, most = n, try.refused(nil, r)
+			chosen, bestErr = n, try.noRoomError(nil, r)
 		}
 	}
-	return most
+	return bestErr
 }
 
-// areas are requests for what is below each provider of the level. Of several above each
-// other only the topmost counts. Which comes first depends on the first consumer, so that
-// single claims don't all go to the same one.
-func (p *placing) areas(field string) ([]*Request, error) {
+// areaRequests returns one request for the subtree of each provider of the level.
+// Of nested providers, only the topmost counts. The starting point depends on the
+// first consumer's UUID, so that single claims do not all go to the same provider.
+func (p *choiceBuilder) areaRequests(field string) ([]*Request, error) {
 	s, c := p.state, p.choice
 	trait, ok := levelTrait(s, c.Level)
 	if !ok {
 		return nil, &Error{Code: CodeUnknownTrait, Field: field, Value: c.Level, Message: fmt.Sprintf("no trait %q", c.Level)}
 	}
-	level := plan{state: s, areas: areas{level: trait, isLevel: true}}
+	level := plan{state: s, areaSelector: areaSelector{level: trait, hasLevel: true}}
 	if !c.Request.Below.IsZero() {
-		if level.below, level.isBelow = s.Find(tree.ByUUID(c.Request.Below)); !level.isBelow {
+		if level.below, level.hasBelow = s.Find(tree.ByUUID(c.Request.Below)); !level.hasBelow {
 			return nil, invalid("below", "no provider %s", c.Request.Below)
 		}
 	}
 	var all []*Request
-	tops := level.everywhere()
+	tops := level.allAreas()
 	for top, ok := tops.next(); ok; top, ok = tops.next() {
 		r := c.Request
 		r.Below = top.UUID()

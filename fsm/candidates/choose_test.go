@@ -12,7 +12,7 @@ import (
 	"github.com/treenode/treenode/fsm/tree"
 )
 
-// clone is a copy whose usages may change.
+// clone returns a copy whose usages can be changed.
 func (w world) clone() world {
 	copied := make(world, len(w))
 	for i, p := range w {
@@ -23,9 +23,10 @@ func (w world) clone() world {
 	return copied
 }
 
-// areasOf are the topmost providers with the trait, each with what is to be searched below it.
-func (w world) areasOf(trait string, below tree.UUID) []*thing {
-	var areas []*thing
+// areasOf returns the topmost providers with the trait, narrowed to the subtree of
+// below.
+func (w world) areasOf(trait string, below tree.UUID) []*testProvider {
+	var areas []*testProvider
 	for _, p := range w {
 		if !slices.Contains(p.traits, trait) {
 			continue
@@ -34,7 +35,7 @@ func (w world) areasOf(trait string, below tree.UUID) []*thing {
 		for up := w.find(p.parent); up != nil; up = w.find(up.parent) {
 			topmost = topmost && !slices.Contains(up.traits, trait)
 		}
-		if within := w.named(below); topmost && within != nil {
+		if within := w.byUUID(below); topmost && within != nil {
 			switch {
 			case w.within(within, p):
 			case w.within(p, within):
@@ -50,27 +51,27 @@ func (w world) areasOf(trait string, below tree.UUID) []*thing {
 	return areas
 }
 
-// takenText is the part of brute's texts that says what is taken, of a claim.
+// takenText formats a claim like the allocations in bruteForce's results.
 func takenText(w world, allocations []tree.AllocationOf) string {
 	var taken []string
 	for _, a := range allocations {
-		taken = append(taken, fmt.Sprintf("%s:%s=%d", w.named(a.Provider.UUID).name, a.Class, a.Amount))
+		taken = append(taken, fmt.Sprintf("%s:%s=%d", w.byUUID(a.Provider.UUID).name, a.Class, a.Amount))
 	}
 	slices.Sort(taken)
 	return strings.Join(taken, " ") + " |"
 }
 
-func offers(w world, r Request, area *thing, text string) bool {
+func hasCandidateWithPrefix(w world, r Request, area *testProvider, text string) bool {
 	if area != nil {
 		r.Below = w.uuid(area.name)
 	}
-	return slices.ContainsFunc(brute(w, &r), func(c string) bool { return strings.HasPrefix(c, text) })
+	return slices.ContainsFunc(bruteForce(w, &r), func(c string) bool { return strings.HasPrefix(c, text) })
 }
 
-// chosenIn are the claims that a choice made in a state, in their order.
+// chosenIn returns the claims of a choice's consumers in a state, in order.
 func chosenIn(s *tree.State, c *Choice) (claims [][]tree.AllocationOf) {
-	for _, who := range c.Consumers {
-		held, ok := s.FindConsumer(who.Consumer)
+	for _, consumer := range c.Consumers {
+		held, ok := s.FindConsumer(consumer.Consumer)
 		if !ok {
 			return claims
 		}
@@ -83,13 +84,13 @@ func chosenIn(s *tree.State, c *Choice) (claims [][]tree.AllocationOf) {
 	return claims
 }
 
-// TestChoose compares choices with trying everything: each consumer gets what was free
-// after those before it, evenly or together where that is wanted, and who gets nothing
-// could not have got anything.
+// TestChoose checks choices against brute force: each consumer gets what the
+// earlier ones left free, spread evenly or together as requested, and a consumer is
+// rejected only if nothing fits.
 func TestChoose(t *testing.T) {
 	rounds := min(*roundFlag, 3000)
 	t.Logf("seed %d, %d rounds", *seedFlag, rounds)
-	made, refused := map[int]int{}, map[int]int{}
+	made, rejected := map[int]int{}, map[int]int{}
 	for round := range rounds {
 		rng := rand.New(rand.NewPCG(*seedFlag, uint64(round)))
 		w := randomWorld(rng, 8)
@@ -110,7 +111,7 @@ func TestChoose(t *testing.T) {
 		}
 		claim, next, err := Choose(s, 2, c)
 		var noRoom *NoRoom
-		var senseless *Error
+		var invalidErr *Error
 		switch {
 		case err == nil:
 			made[mode]++
@@ -119,32 +120,32 @@ func TestChoose(t *testing.T) {
 				fatal("the claim is refused: %v", err)
 			}
 		case errors.As(err, &noRoom):
-			refused[mode]++
+			rejected[mode]++
 			next = noRoom.State
-		case errors.As(err, &senseless) && mode > 0 && len(areas) == 0:
+		case errors.As(err, &invalidErr) && mode > 0 && len(areas) == 0:
 			continue
 		default:
 			fatal("%v", err)
 		}
-		claims, now, got := chosenIn(next, c), w.clone(), map[*thing]int{}
+		claims, failsNow, got := chosenIn(next, c), w.clone(), map[*testProvider]int{}
 		if noRoom != nil && len(claims) != noRoom.Chosen || noRoom == nil && len(claims) != len(c.Consumers) {
 			fatal("%d claims, error %v", len(claims), err)
 		}
-		known := true // where each claim belongs: sharing providers may serve several areas
+		known := true // each claim's area is unambiguous; sharing providers may serve several
 		for i, one := range claims {
 			text := takenText(w, one)
-			var at []*thing
+			var at []*testProvider
 			for _, area := range areas {
-				if offers(now, c.Request, area, text) {
+				if hasCandidateWithPrefix(failsNow, c.Request, area, text) {
 					at = append(at, area)
 				}
 			}
 			switch {
-			case mode == 0 && !offers(now, c.Request, nil, text), mode > 0 && len(at) == 0:
+			case mode == 0 && !hasCandidateWithPrefix(failsNow, c.Request, nil, text), mode > 0 && len(at) == 0:
 				fatal("claim %d takes %s, which is not free", i, text)
 			case mode > 0 && len(at) == 1:
 				for _, other := range areas {
-					if mode == 1 && known && got[other] < got[at[0]] && offers(now, c.Request, other, "") {
+					if mode == 1 && known && got[other] < got[at[0]] && hasCandidateWithPrefix(failsNow, c.Request, other, "") {
 						fatal("claim %d goes below %s, which has %d, and %s has %d", i, at[0].name, got[at[0]], other.name, got[other])
 					}
 				}
@@ -156,7 +157,7 @@ func TestChoose(t *testing.T) {
 				known = false
 			}
 			for _, a := range one {
-				now.named(a.Provider.UUID).stock(a.Class).used += a.Amount
+				failsNow.byUUID(a.Provider.UUID).inventory(a.Class).used += a.Amount
 			}
 		}
 		if noRoom == nil {
@@ -164,38 +165,38 @@ func TestChoose(t *testing.T) {
 		}
 		if mode == 1 {
 			for _, area := range areas {
-				if offers(now, c.Request, area, "") {
+				if hasCandidateWithPrefix(failsNow, c.Request, area, "") {
 					fatal("there is room below %s", area.name)
 				}
 			}
-		} else if offers(now, noRoom.Request, nil, "") {
+		} else if hasCandidateWithPrefix(failsNow, noRoom.Request, nil, "") {
 			fatal("there is room")
 		}
 	}
-	t.Logf("made %v, refused %v", made, refused)
+	t.Logf("made %v, refused %v", made, rejected)
 	for mode := range 3 {
-		if made[mode] < rounds/100 || refused[mode] < rounds/100 {
+		if made[mode] < rounds/100 || rejected[mode] < rounds/100 {
 			t.Errorf("mode %d was hardly tried", mode)
 		}
 	}
 }
 
-// A choice does not go on for ever, takes no consumer twice, and tells unknown levels.
-func TestChoiceIsChecked(t *testing.T) {
-	w := world{{name: "p0", inventories: []stock{{class: "VCPU", total: 1000}}}}
+// Choose rejects invalid consumers and unknown levels, and stops at MaxSteps.
+func TestChooseValidation(t *testing.T) {
+	w := world{{name: "p0", inventories: []testInventory{{class: "VCPU", total: 1000}}}}
 	s := w.state(t)
 	one := Request{Groups: []Group{{Resources: []Resource{{"VCPU", 1}}}}, Nested: true}
-	who := func(n int) (all []tree.ConsumerClaim) {
+	consumer := func(n int) (all []tree.ConsumerClaim) {
 		for i := range n {
-			all = append(all, tree.ConsumerClaim{Consumer: num(5000 + i)})
+			all = append(all, tree.ConsumerClaim{Consumer: testUUID(5000 + i)})
 		}
 		return all
 	}
 	for name, c := range map[string]Choice{
 		"none":       {Request: one},
-		"many":       {Request: one, Consumers: who(ConsumersMax + 1)},
-		"no trait":   {Request: one, Consumers: who(1), Level: "nothing"},
-		"no level":   {Request: one, Consumers: who(1), Level: "CUSTOM_A"},
+		"many":       {Request: one, Consumers: consumer(ConsumersMax + 1)},
+		"no trait":   {Request: one, Consumers: consumer(1), Level: "nothing"},
+		"no level":   {Request: one, Consumers: consumer(1), Level: "CUSTOM_A"},
 		"has claims": {Request: one, Consumers: []tree.ConsumerClaim{{Consumer: holder}}},
 	} {
 		if name == "has claims" {
@@ -206,20 +207,20 @@ func TestChoiceIsChecked(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		var senseless *Error
-		if _, _, err := Choose(s, 3, &c); !errors.As(err, &senseless) {
+		var invalidErr *Error
+		if _, _, err := Choose(s, 3, &c); !errors.As(err, &invalidErr) {
 			t.Errorf("%s: %v", name, err)
 		}
 	}
-	hard := Choice{Request: one, Consumers: who(500)}
+	hard := Choice{Request: one, Consumers: consumer(500)}
 	hard.Request.MaxSteps = 1000
 	if _, _, err := Choose(s, 3, &hard); !errors.Is(err, ErrTooHard) {
 		t.Errorf("500 consumers in 1000 steps: %v", err)
 	}
 }
 
-// Choices that one chooser makes for one consumer after the other are those of one choice
-// for all, which TestChoose compares with trying everything.
+// A Chooser that places consumers one at a time gives the same result as one choice
+// for all, which TestChoose checks against brute force.
 func TestChooser(t *testing.T) {
 	made := 0
 	for round := range 500 {
@@ -228,7 +229,7 @@ func TestChooser(t *testing.T) {
 		all := Choice{Request: *randomRequest(rng, w)}
 		all.Request.Prefer = Prefer(rng.IntN(3))
 		for i := range 4 {
-			all.Consumers = append(all.Consumers, tree.ConsumerClaim{Consumer: num(5000 + i)})
+			all.Consumers = append(all.Consumers, tree.ConsumerClaim{Consumer: testUUID(5000 + i)})
 		}
 		s := w.state(t)
 		_, next, err := Choose(s, 2, &all)

@@ -1,127 +1,136 @@
-// Package candidates finds the ways to meet a request for resources: the
-// allocation candidates of one state. It is a pure function of a *tree.State
-// and a Request, and no part of applying commands.
+// Package candidates finds the allocation candidates for a resource request. The
+// search is a pure function of a *tree.State and a Request, and plays no part in
+// applying commands.
 //
 // # What a candidate is
 //
-// A candidate lies in one tree, together with sharing providers that are in an
-// aggregate with any provider of that tree. The group without suffix is spread
-// over these, one provider a class; a group with a suffix is met by exactly
-// one. Candidates that differ only in which group is met where are counted
-// apart. What consists of sharing providers only is found from several trees
-// and counts once. testdata has the rules as scripts.
+// A candidate uses providers of one tree, plus sharing providers that are in an
+// aggregate with any provider of that tree. The unsuffixed group is spread over
+// these, with one provider per class. A suffixed group is satisfied by exactly one
+// provider. Candidates that differ only in which group maps to which provider are
+// distinct. A candidate made only of sharing providers can be reached from several
+// trees, and counts once. The scripts in testdata illustrate the rules.
 //
-// Without Request.Nested a candidate has no two providers of one tree. Such a
-// provider need not be a root: this is what the Placement service does below
+// Without Request.Nested, a candidate never uses two providers of one tree, though
+// the one that it uses need not be a root. This matches the Placement service below
 // microversion 1.29.
 //
 // # Guarantees
 //
-//   - Lazy: a candidate is worked out when Next is called, and trees are
-//     entered one by one. A limit ends the work, whatever is left.
+//   - Lazy: a candidate is computed when Next is called, and trees are examined one
+//     at a time. The work stops when the limit is reached.
 //   - Deterministic: equal states and requests give equal candidates in equal
 //     order, on every machine.
-//   - No dead ends within a tree once its conditions are split: every decision
-//     is made only if there is an answer that has it. A request without an
-//     answer is refuted by bounds and by one matching for each tree, not by
-//     trying. TestSteps counts the steps of such requests.
-//   - Trees are chosen by the shortest index that every tree with an answer
-//     must be found in: a class, a required trait, an aggregate, in_tree, a
-//     trait of the root.
-//   - Every condition has a stage that tells an Observer what it turned away.
+//   - No dead ends within a tree once its constraints are split into cases: a
+//     decision is made only if some candidate includes it. An unsatisfiable request
+//     is refuted by bounds and one matching per tree, not by enumeration. TestSteps
+//     counts the steps of such requests.
+//   - Trees are taken from the shortest index that must contain every matching
+//     tree: that of a class, a required trait, an aggregate, in_tree, or a root
+//     trait.
+//   - Every condition has a Stage, under which an Observer is notified of what the
+//     condition rejected.
 //
-// # How it works
+// # Placement rules (placement_*.go)
 //
-// A slot is what one provider has to meet: a group with a suffix, or one class
-// of the group without (plan.go). Entering a tree gives each slot its domain
-// (site.go). Conditions on several slots at once are split into cases that
-// exclude each other and speak of domains only (split.go). What is left, that
-// amounts fit and groups are apart, is solved in one of three ways:
+// A slot is what a single provider must supply: a suffixed group, or one class of
+// the unsuffixed group (plan.go). A target is a provider that fits some slot, and a
+// slot's domain is the set of its targets in one tree (placement_space.go).
+// Constraints that span several slots are split into mutually exclusive cases that
+// only restrict domains (placement_split.go). What remains is to make the amounts
+// fit and to keep isolated groups on different providers. There are three solvers
+// for that:
 //
-//   - nothing is scarce: each slot goes where it likes;
-//   - at each place only the number of slots matters (bins.go): a matching is
-//     held all the time, and a decision that it does not have asks for one
-//     augmenting path (matching.go);
-//   - amounts of one class differ, or classes overlap (packing.go): what is
-//     left is remembered by the rooms left, like places counted as one, after
-//     bounds by class and by isolation.
+//   - If nothing is scarce, each slot can take any target in its domain.
+//   - If only the number of slots at each target matters (placement_bins.go), the
+//     solver maintains a complete matching, and a decision that differs from it
+//     costs one augmenting path (placement_matching.go).
+//   - If the amounts of a class differ, or classes overlap, the solver backtracks
+//     (placement_packing.go). It checks bounds per class and for isolation first,
+//     and memoises results by remaining capacity, treating interchangeable targets
+//     as one.
 //
-// # Machines
+// # Machine rules (machine_*.go)
 //
-// Request.Rules choose between the rules of the Placement service, which all of the above is
-// about, and those for machines (rules.go). By these, a machine gives everything, with what
-// stands above it and what is shared with it, and several of its providers supply a class
-// together. Traits, aggregates and service of a provider are those of all below it
-// (inherit.go).
+// Request.Rules selects either the Placement rules above or the machine rules
+// (rules.go). Under machine rules, everything comes from one machine, its ancestors
+// and the providers shared with it, and several of the machine's providers may
+// supply a class together. Providers inherit traits, aggregates and being out of
+// service from their ancestors (inherit.go).
 //
-// The search for that is greedy and goes through each machine a few times, however many ways
-// there are (listing.go, ground.go):
+// A demand is the amount of one class in the unsuffixed group. A requirement is a
+// trait or aggregate that this group needs as a whole. The search is greedy, and
+// makes a few passes over each machine however many solutions exist
+// (machine_search.go, machine_view.go):
 //
-//   - It goes down as long as a part of the machine can do it all, into the part that is fullest
-//     afterwards (part.go).
-//   - There it takes the fewest providers for each class, from the fewest branches (fill.go).
-//     Only where claims have a least amount or steps is the sum searched for (exactly.go).
-//   - A trait that is wanted is tried on one class after the other.
-//   - Named groups are placed first, in ways that go on until the rest fits (whole.go).
+//   - It descends while a subtree of the machine can satisfy the whole request,
+//     choosing the subtree that ends up fullest (machine_subtree.go).
+//   - There it takes the fewest providers for each class, from the fewest branches
+//     (machine_fill.go). It searches for an exact sum only if inventories have a
+//     minimum unit or step size (machine_subset_sum.go).
+//   - Each requirement is tried on each demand in turn.
+//   - Suffixed groups are placed first, and their placements are enumerated until
+//     the rest fits (machine_groups.go).
 //
-// After some machines without an answer, trees that have too little free are left out: a full farm
-// is not searched machine by machine (narrow).
+// After several machines without a candidate, trees with too little free capacity
+// are skipped, so a full farm is not searched machine by machine (pruneFullTrees).
 //
-// Then the other answers are listed, in which one provider gives all of a class: they are those
-// of a Placement search on the machine. TestMachines compares all that with trying everything.
+// After the best candidate of each machine come the alternatives in which one
+// provider supplies all of a class. They are the results of a Placement search on
+// the machine. TestMachines checks all of this against brute force.
 //
 // # Random choice
 //
-// With Options.Random and MaxGenerated, so many candidates are generated from
-// trees in random order and Limit of them are drawn. Without MaxGenerated a
-// draw among all would cost all of them, which may be more than anyone can
-// wait for; trees in random order, with their places mixed, take turns
-// instead. Mixing needs the list of all trees that may have an answer.
+// With Options.Random and MaxGenerated, that many candidates are generated from
+// trees in random order, and Limit of them are sampled. Without MaxGenerated,
+// sampling would require generating every candidate, which may take too long.
+// Instead, the trees and their targets are shuffled, and the trees are visited
+// round-robin. Shuffling needs the list of all trees that may match.
 //
-// # The best first
+// # Best first
 //
-// With Options.Prefer, candidates are compared by the scarcest of what they take. All
-// trees that may have an answer are looked at, whatever the limit. Of a tree with very many
-// candidates, the best of the first thousand count.
+// With Options.Prefer, candidates are ranked by the scarcest inventory that they
+// use. All trees that may match are examined, regardless of the limit. In a tree
+// with very many candidates, only the first thousand are ranked.
 //
-// # Why not, and how many more
+// # Why nothing fits, and how much more does
 //
-// Machines looks at single machines: as they are, and as if nothing was held or out of service.
+// Explain examines every tree once. For each condition, it reports how many trees
+// remain and how many more would match without it. It searches where single
+// conditions cannot decide that. Under machine rules, it examines each machine as
+// it is, and as if nothing were claimed or out of service. Fit counts how many
+// times a request fits in a state.
 //
-// Explain looks at every tree once, and finds for each condition what it leaves and which
-// trees would have an answer without it; what can't be told from single conditions is
-// searched. Fit fills a state with one request and counts.
+// # Claims for many consumers
 //
-// # Claims for many
-//
-// Choose finds places for several consumers, one after the other on the state with those
-// before. Its result is an ordinary claim.
+// Choose places several consumers in turn, each in the state that includes the
+// earlier ones. The result is an ordinary claim.
 //
 // # Known limits
 //
-// Packing is as hard as it is known to be: many amounts that all differ, in
-// rooms that all differ, may take steps without number. Several sets of
-// same_subtree that each are possible, but not together, and for reasons that
-// no single class tells, are found out by trying tops; cases that differ only
-// in which of like sets is where are tried once. Options.MaxSteps bounds both.
+// Bin packing is NP-hard: many different amounts in many different capacities can
+// take practically unlimited steps. If several same_subtree sets are possible
+// separately but not together, and no single class shows why, the search finds out
+// by trying subtree tops; cases that only permute identical sets are tried once.
+// Options.MaxSteps limits both.
 //
-// Trees found from sharing providers alone are entered even where all they
-// reach was found before.
+// A tree found only through sharing providers is examined even if all its
+// candidates were found before.
 //
-// # Where this differs from the Placement service
+// # Differences from the Placement service
 //
-// Seen in comparing answers to random requests:
+// These were found by comparing responses to random requests:
 //
-//   - The service sometimes answers with amounts that sum up to more than was
-//     asked for, where a group without suffix and one with a suffix meet on
-//     shared classes, and then leaves out candidates that are right; here
-//     amounts are those of the request, and all are found.
-//   - Where a tree is nested, and one sharing provider meets the whole group
-//     without suffix among several groups, the service does not find it from
-//     other trees; here it does.
-//   - A group without resources that has only in_tree, forbidden traits or
-//     forbidden aggregates finds nothing there, and its in_tree is ignored
-//     beside a required trait; here each condition holds by itself.
-//   - Some requests with root_required or member_of and nested sharing
-//     providers fail there with an internal error; here they have an answer.
+//   - If the unsuffixed group and a suffixed group overlap in shared classes, the
+//     service sometimes returns amounts that add up to more than was requested, and
+//     then omits valid candidates. Here, amounts equal the request, and all
+//     candidates are found.
+//   - If a tree is nested, and one sharing provider satisfies the whole unsuffixed
+//     group in a request with several groups, the service does not find it from
+//     other trees. Here it is found.
+//   - In the service, a group without resources that has only in_tree, forbidden
+//     traits or forbidden aggregates matches nothing, and its in_tree is ignored if
+//     it also has a required trait. Here each condition applies independently.
+//   - Some requests with root_required or member_of and nested sharing providers
+//     fail in the service with an internal error. Here they succeed.
 package candidates

@@ -8,97 +8,101 @@ import (
 	"github.com/treenode/treenode/fsm/tree"
 )
 
-// Explanation tells what is in the way of a request's answers.
+// Explanation describes what prevents a request from having candidates.
 type Explanation struct {
-	// Trees and Providers were looked at: all, or those below Request.Below. With
-	// Request.InOne, what hangs below each provider of that level counts as a tree, and by
-	// the rules for machines each machine does.
+	// Trees and Providers count what was examined: everything, or the subtree of
+	// Request.Below. With Request.InOne, each subtree of that level counts as a
+	// tree. Under machine rules, each machine does.
 	Trees, Providers int
-	// Found is how many of the trees have an answer.
+	// Found is the number of trees that have a candidate.
 	Found int
-	// Elsewhere is how many trees have an answer without Request.Below, if none has one
-	// with it.
+	// Elsewhere is the number of trees that match without Request.Below. It is set
+	// only if Found is 0.
 	Elsewhere int
-	// Apart is how many have one without Request.InOne, if none has one with it. By the
-	// rules for machines it counts the trees that have one on several machines.
+	// Apart is the number of trees that match without Request.InOne. It is set only
+	// if Found is 0. Under machine rules, it counts the trees that match across
+	// several machines.
 	Apart int
-	// Taken, OutOfService and Never count the machines without an answer by their verdicts.
+	// Taken, OutOfService and Never count the machines without a candidate, by
+	// Verdict.
 	Taken, OutOfService, Never int
-	// Conditions are the request's, in the order in which they are looked at. The last
-	// one, of StageTogether, is that all of it can be had at once.
+	// Conditions are the request's conditions, in the order in which they are
+	// checked. The last one, StageTogether, is that all can be met at once.
 	Conditions []Condition
-	// Nearest are the trees that lack least, the nearest first: by the rules for machines
-	// those that are taken, then those that are out of service.
+	// Nearest are the trees that come closest to matching, closest first. Under
+	// machine rules, taken machines come first, then those out of service.
 	Nearest []Miss
-	// GaveUp is whether Request.MaxSteps ended the work: numbers are too low then.
+	// GaveUp reports that Request.MaxSteps was reached, so the counts may be too
+	// low.
 	GaveUp bool
 }
 
-// Condition is one part of a request, with what it leaves.
+// Condition is one part of a request, with counts of what passes it.
 type Condition struct {
-	// Stage is StageCapacity for amounts, or StageClass where no provider has any of
-	// the class.
+	// Stage is StageCapacity for an amount, or StageClass if no provider has the
+	// class.
 	Stage  Stage
-	Suffix string // of its group; that of the first one of groups that are alike
+	Suffix string // of its group, or of the first of several equivalent groups
 	Detail string // class, traits, aggregates or provider
 	Amount int64  // of a class
-	Not    bool   // of the root's traits: it must not be there
+	Not    bool   // the root must not have the trait
 
-	// Trees and Providers are left by this condition and those before it.
+	// Trees and Providers count what passes this condition and all earlier ones.
 	Trees, Providers int
-	// Without is how many more trees have an answer if only this is left out.
+	// Without is the number of additional trees that match if only this condition
+	// is removed.
 	Without int
-	// Lower is the largest amount below Amount with which more trees have an answer,
-	// all else as it is, and LowerTrees how many more; 0 for none. Where amounts of
-	// several groups add up, it may not be the largest.
+	// Lower is the largest amount below Amount for which more trees match, all else
+	// being equal, and LowerTrees is how many more. Both are 0 if there is no such
+	// amount. If the amounts of several groups add up, Lower may not be the
+	// largest.
 	Lower      int64
 	LowerTrees int
 }
 
 const (
-	missesMax = 10
-	lowersMax = 16 // amounts that are tried where amounts of several groups add up
+	maxMisses       = 10
+	maxLowerAmounts = 16 // amounts to try if the amounts of several groups add up
 )
 
-// explainer looks at every tree once.
+// explainer explains a request under Placement rules, examining every tree once.
 type explainer struct {
-	state   *tree.State
-	request *Request
-	plan    *plan
-	aspects []aspect
-	kinds   []kindAspects
-	choices uint64 // aspects that are wanted of the group without suffix as a whole
-	simple  bool   // what each slot finds alone, all find together
-	site    *site
-	work    work
-	out     *Explanation
-	passed  []int // trees, by the first aspect that they fail
+	state           *tree.State
+	request         *Request
+	plan            *plan
+	criteria        []criterion
+	kinds           []kindCriteria
+	requirementMask uint64 // criteria that are requirements of the unsuffixed group
+	independent     bool   // slots do not compete, so each can be checked alone
+	space           *searchSpace
+	work            stepBudget
+	out             *Explanation
+	byFirstFailure  []int // number of trees, by the first criterion that they fail
 
-	shared   []reach
+	shared   []providerCheck
 	sharedBy map[tree.UUID][]int32
 
-	// What follows is about the tree at hand.
-	members []tree.Provider
-	seen    []reach
-	near    []int32
-	rooms   []room
+	// The following fields describe the current tree.
+	members       []tree.Provider
+	examined      []providerCheck
+	sharedInReach []int32
+	rooms         []room
 
-	unsure  [][]uint32 // by aspect: trees that may have an answer without it
-	lower   [][]lowered
-	nearest []near
+	unverified [][]uint32 // by criterion: trees that may match without it
+	lowerable  [][]reducedAmount
+	nearest    []nearMiss
 }
 
-// reach is a provider that a tree can use, with the aspects that it fails for each
-// kind, and the choices of traits that it does not have.
-type reach struct {
-	provider tree.Provider
-	fails    []uint64
-	lacks    uint64
+// providerCheck is a provider that a tree can use, with a mask of the criteria that
+// it fails for each kind, and a mask of the requirements that it does not meet.
+type providerCheck struct {
+	provider          tree.Provider
+	fails             []uint64
+	unmetRequirements uint64
 }
 
-// Explain tells what is in the way of a request, tree by tree and condition by
-// condition. Limit and the operator's choices of order have no say. The error is an
-// *Error.
+// Explain reports what prevents a request from matching, by tree and by condition.
+// Limit and the ordering options are ignored. The error is an *Error.
 func Explain(s *tree.State, r *Request) (*Explanation, error) {
 	if r.Rules != PerClass {
 		return explainMachines(s, r)
@@ -107,48 +111,49 @@ func Explain(s *tree.State, r *Request) (*Explanation, error) {
 	if err != nil {
 		return nil, err
 	}
-	all := e.plan.everywhere()
-	for top, ok := all.next(); ok && !e.work.over; top, ok = all.next() {
-		e.look(top)
+	all := e.plan.allAreas()
+	for top, ok := all.next(); ok && !e.work.exhausted; top, ok = all.next() {
+		e.examineTree(top)
 	}
 	e.finish()
-	if e.plan.isBelow && e.out.Found == 0 {
+	if e.plan.hasBelow && e.out.Found == 0 {
 		anywhere := *r
 		anywhere.Below = tree.UUID{}
-		e.out.Elsewhere = e.answering(&anywhere)
+		e.out.Elsewhere = e.countMatching(&anywhere)
 	}
-	if e.plan.isLevel && e.out.Found == 0 {
+	if e.plan.hasLevel && e.out.Found == 0 {
 		apart := *r
 		apart.InOne = ""
-		e.out.Apart = e.answering(&apart)
+		e.out.Apart = e.countMatching(&apart)
 	}
-	e.out.GaveUp = e.work.over
+	e.out.GaveUp = e.work.exhausted
 	return e.out, nil
 }
 
 func newExplainer(s *tree.State, r *Request) (*explainer, error) {
-	p, err := planOf(s, r)
+	p, err := compileWithSharing(s, r)
 	if err != nil {
 		return nil, err
 	}
-	e := &explainer{state: s, request: r, plan: p, work: work{most: r.MaxSteps}, out: &Explanation{}, site: p.newSite(), rooms: make([]room, len(p.classes))}
-	if e.aspects, e.kinds, err = p.aspects(); err != nil {
+	e := &explainer{state: s, request: r, plan: p, work: stepBudget{maxSteps: r.MaxSteps}, out: &Explanation{}, space: p.newSearchSpace(), rooms: make([]room, len(p.classes))}
+	if e.criteria, e.kinds, err = p.criteria(); err != nil {
 		return nil, err
 	}
-	for i := range e.aspects {
-		if a := &e.aspects[i]; a.Stage == StageTraits && a.Suffix == "" {
-			e.choices |= 1 << i
+	for i := range e.criteria {
+		if crit := &e.criteria[i]; crit.Stage == StageTraits && crit.Suffix == "" {
+			e.requirementMask |= 1 << i
 		}
 	}
-	n := len(e.aspects)
-	e.passed, e.unsure, e.lower = make([]int, n+2), make([][]uint32, n), make([][]lowered, n)
-	e.simple = p.simple()
+	n := len(e.criteria)
+	e.byFirstFailure, e.unverified, e.lowerable = make([]int, n+2), make([][]uint32, n), make([][]reducedAmount, n)
+	e.independent = p.slotsIndependent()
 	e.findShared()
 	return e, nil
 }
 
-// planOf is a plan that finds sharing providers from every tree that they serve.
-func planOf(s *tree.State, r *Request) (*plan, *Error) {
+// compileWithSharing compiles a plan that always finds sharing providers from every
+// tree that they serve.
+func compileWithSharing(s *tree.State, r *Request) (*plan, *Error) {
 	p, err := compile(s, r, nil)
 	if err == nil && p.sharing == nil {
 		p.findSharing()
@@ -156,8 +161,8 @@ func planOf(s *tree.State, r *Request) (*plan, *Error) {
 	return p, err
 }
 
-// simple reports whether no two slots can be in each other's way.
-func (p *plan) simple() bool {
+// slotsIndependent reports whether no two slots can conflict.
+func (p *plan) slotsIndependent() bool {
 	classes := make([]bool, len(p.classes))
 	suffixed := 0
 	for _, s := range p.slots {
@@ -182,7 +187,7 @@ func (e *explainer) findShared() {
 	e.state.IndexOfTrait(trait).Each(0, func(number uint32) bool {
 		provider, _ := e.state.ByNumber(number)
 		index := int32(len(e.shared)) //nolint:gosec // provider numbers have 32 bits
-		e.shared = append(e.shared, e.examine(provider, reach{}))
+		e.shared = append(e.shared, e.examine(provider, providerCheck{}))
 		provider.EachAggregate(func(a tree.UUID) bool {
 			if e.sharedBy == nil {
 				e.sharedBy = map[tree.UUID][]int32{}
@@ -194,15 +199,15 @@ func (e *explainer) findShared() {
 	})
 }
 
-// examine finds what a provider fails, into the memory of an earlier one.
-func (e *explainer) examine(provider tree.Provider, into reach) reach {
+// examine determines which criteria a provider fails, reusing the memory of into.
+func (e *explainer) examine(provider tree.Provider, into providerCheck) providerCheck {
 	p := e.plan
-	into.provider, into.fails, into.lacks = provider, into.fails[:0], 0
-	p.look(provider, e.rooms)
+	into.provider, into.fails, into.unmetRequirements = provider, into.fails[:0], 0
+	p.loadRooms(provider, e.rooms)
 	for k := range p.kinds {
 		fails := uint64(0)
 		for i, n := range p.kinds[k].needs {
-			if room := &e.rooms[n.class]; !room.there || !room.Fits(n.amount) {
+			if room := &e.rooms[n.class]; !room.present || !room.Fits(n.amount) {
 				fails |= 1 << e.kinds[k].needs[i]
 			}
 		}
@@ -213,106 +218,110 @@ func (e *explainer) examine(provider tree.Provider, into reach) reach {
 		}
 		into.fails = append(into.fails, fails)
 	}
-	for left := e.choices; left != 0; left &= left - 1 {
+	for left := e.requirementMask; left != 0; left &= left - 1 {
 		i := bits.TrailingZeros64(left)
-		if !p.choices[e.aspects[i].index].Check(provider) {
-			into.lacks |= 1 << i
+		if !p.requirements[e.criteria[i].index].Check(provider) {
+			into.unmetRequirements |= 1 << i
 		}
 	}
 	return into
 }
 
-// look examines one tree, or the part of one below a provider, and counts it.
-func (e *explainer) look(top tree.Provider) {
+// examineTree examines one tree or subtree, and adds it to the counts.
+func (e *explainer) examineTree(top tree.Provider) {
 	if !e.work.step() {
 		return
 	}
 	e.members = top.AppendSubtree(e.members[:0])
 	e.out.Trees++
 	e.out.Providers += len(e.members)
-	e.reachable()
+	e.examineReachable()
 	rootFails := uint64(0)
 	for i, f := range e.plan.rootFilters {
 		if !f.Check(top.Root()) {
-			rootFails |= 1 << i // they are the first aspects
+			rootFails |= 1 << i // root traits are the first criteria
 		}
 	}
 	first := e.firstFailed(rootFails)
-	e.count(first)
-	if first == len(e.aspects) && e.answers(top, e.simple && e.alone(), e.site) {
-		e.passed[first+1]++
+	e.countProviders(first)
+	if first == len(e.criteria) && e.hasCandidate(top, e.independent && e.requirementsTrivial(), e.space) {
+		e.byFirstFailure[first+1]++
 		e.out.Found++
 		return
 	}
-	e.passed[first]++
-	e.remedies(top, rootFails)
-	e.remember(top, rootFails)
+	e.byFirstFailure[first]++
+	e.recordRelaxations(top, rootFails)
+	e.recordMiss(top, rootFails)
 }
 
-// alone reports whether all is on one provider, or traits of several make no
-// difference.
-func (e *explainer) alone() bool { return len(e.plan.choices) == 0 || len(e.seen) == 1 }
+// requirementsTrivial reports whether there are no requirements or only one
+// provider, so that it does not matter which provider meets which.
+func (e *explainer) requirementsTrivial() bool {
+	return len(e.plan.requirements) == 0 || len(e.examined) == 1
+}
 
-// reachable lists what the tree can use.
-func (e *explainer) reachable() {
-	old := e.seen[:cap(e.seen)]
-	e.seen = e.seen[:0]
+// examineReachable examines the tree's members and the sharing providers that it
+// can use.
+func (e *explainer) examineReachable() {
+	old := e.examined[:cap(e.examined)]
+	e.examined = e.examined[:0]
 	for i, m := range e.members {
-		var into reach
+		var into providerCheck
 		if i < len(old) {
 			into.fails = old[i].fails
 		}
-		e.seen = append(e.seen, e.examine(m, into))
+		e.examined = append(e.examined, e.examine(m, into))
 	}
 	if e.shared == nil {
 		return
 	}
-	e.near = e.near[:0]
+	e.sharedInReach = e.sharedInReach[:0]
 	for _, m := range e.members {
 		m.EachAggregate(func(a tree.UUID) bool {
-			e.near = append(e.near, e.sharedBy[a]...)
+			e.sharedInReach = append(e.sharedInReach, e.sharedBy[a]...)
 			return true
 		})
 	}
-	slices.Sort(e.near)
-	for _, i := range slices.Compact(e.near) {
+	slices.Sort(e.sharedInReach)
+	for _, i := range slices.Compact(e.sharedInReach) {
 		number := e.shared[i].provider.Number()
 		if !slices.ContainsFunc(e.members, func(m tree.Provider) bool { return m.Number() == number }) {
 			s := e.shared[i]
-			s.fails = slices.Clone(s.fails) // the memory of the list is used again
-			e.seen = append(e.seen, s)
+			s.fails = slices.Clone(s.fails) // the next tree overwrites this slice
+			e.examined = append(e.examined, s)
 		}
 	}
 }
 
-// firstFailed is the first aspect that the tree can't meet together with those before
-// it; the number of aspects if there is none.
+// firstFailed returns the first criterion that the tree cannot meet together with
+// all earlier ones, or the number of criteria if there is none.
 func (e *explainer) firstFailed(rootFails uint64) int {
-	first := min(bits.TrailingZeros64(rootFails), len(e.aspects))
+	first := min(bits.TrailingZeros64(rootFails), len(e.criteria))
 	for k := range e.kinds {
 		best := 0
-		for i := range e.seen {
-			best = max(best, bits.TrailingZeros64(e.seen[i].fails[k]))
+		for i := range e.examined {
+			best = max(best, bits.TrailingZeros64(e.examined[i].fails[k]))
 		}
 		first = min(first, best)
 	}
-	for left := e.choices; left != 0; left &= left - 1 {
-		if i := bits.TrailingZeros64(left); i < first && !e.chosen(i, 0, nil) {
+	for left := e.requirementMask; left != 0; left &= left - 1 {
+		if i := bits.TrailingZeros64(left); i < first && !e.meetsRequirement(i, 0, nil) {
 			return i
 		}
 	}
 	return first
 }
 
-// chosen reports whether a provider that contributes to the group without suffix has
-// the traits of a choice, some aspects left out, and perhaps some kinds.
-func (e *explainer) chosen(choice int, left uint64, gone []bool) bool {
+// meetsRequirement reports whether a provider that can contribute to the unsuffixed
+// group meets the requirement with the given bit. The criteria in ignored and the
+// kinds in droppedKinds are disregarded.
+func (e *explainer) meetsRequirement(bit int, ignored uint64, droppedKinds []bool) bool {
 	for k := range e.kinds {
-		if e.plan.kinds[k].group.Suffix != "" || gone != nil && gone[k] {
+		if e.plan.kinds[k].group.Suffix != "" || droppedKinds != nil && droppedKinds[k] {
 			continue
 		}
-		for i := range e.seen {
-			if e.seen[i].fails[k]&^left == 0 && e.seen[i].lacks&(1<<choice) == 0 {
+		for i := range e.examined {
+			if e.examined[i].fails[k]&^ignored == 0 && e.examined[i].unmetRequirements&(1<<bit) == 0 {
 				return true
 			}
 		}
@@ -320,57 +329,59 @@ func (e *explainer) chosen(choice int, left uint64, gone []bool) bool {
 	return false
 }
 
-// count adds the providers that are left by each aspect up to the first that fails.
-func (e *explainer) count(first int) {
-	until := uint64(1)<<first - 1
-	for i := range e.members { // others are counted in their own tree
+// countProviders adds, to each criterion before first, the providers that pass it.
+func (e *explainer) countProviders(first int) {
+	beforeFirst := uint64(1)<<first - 1
+	for i := range e.members { // sharing providers are counted in their own tree
 		var passes uint64
 		for k := range e.kinds {
-			fails := e.seen[i].fails[k]
-			passes |= e.kinds[k].all & (fails&-fails - 1) // below the first that it fails, if any
+			fails := e.examined[i].fails[k]
+			passes |= e.kinds[k].all & (fails&-fails - 1) // the bits below the lowest failure; all if fails is 0
 			if fails == 0 && e.plan.kinds[k].group.Suffix == "" {
-				passes |= e.choices &^ e.seen[i].lacks
+				passes |= e.requirementMask &^ e.examined[i].unmetRequirements
 			}
 		}
 		passes |= uint64(1)<<len(e.plan.rootFilters) - 1
-		for passes &= until; passes != 0; passes &= passes - 1 {
-			e.aspects[bits.TrailingZeros64(passes)].Providers++
+		for passes &= beforeFirst; passes != 0; passes &= passes - 1 {
+			e.criteria[bits.TrailingZeros64(passes)].Providers++
 		}
 	}
 }
 
-// answers reports whether a tree where each slot has a place has an answer.
-func (e *explainer) answers(top tree.Provider, sure bool, t *site) bool {
-	return sure || t.enter(top) && t.start(&e.work).next() != nil
+// hasCandidate reports whether a tree in which each slot has a target has a
+// candidate. It skips the search if certain is set.
+func (e *explainer) hasCandidate(top tree.Provider, certain bool, sp *searchSpace) bool {
+	return certain || sp.enter(top) && sp.start(&e.work).next() != nil
 }
 
-// finish checks what was not sure and puts the answer together.
+// finish checks the unverified trees and completes the Explanation.
 func (e *explainer) finish() {
-	for i := range e.aspects {
-		a := &e.aspects[i]
-		a.Without += e.answered(a.without, e.unsure[i])
-		a.Lower, a.LowerTrees = lowest(e.lower[i], func(amount int64, trees []uint32) int {
-			if e.simple && len(e.plan.choices) == 0 {
+	for i := range e.criteria {
+		crit := &e.criteria[i]
+		crit.Without += e.countMatchingAmong(crit.without, e.unverified[i])
+		crit.Lower, crit.LowerTrees = bestLowerAmount(e.lowerable[i], func(amount int64, trees []uint32) int {
+			if e.independent && len(e.plan.requirements) == 0 {
 				return len(trees)
 			}
-			return e.answered(func(r *Request) *Request { return a.changed(r, amount) }, trees)
+			return e.countMatchingAmong(func(r *Request) *Request { return crit.withAmount(r, amount) }, trees)
 		})
 	}
-	e.out.conclude(e.state, e.aspects, e.passed)
+	e.out.setConditions(e.state, e.criteria, e.byFirstFailure)
 	for _, n := range e.nearest {
-		e.out.Nearest = append(e.out.Nearest, e.miss(n.top))
+		e.out.Nearest = append(e.out.Nearest, e.describeMiss(n.top))
 	}
 }
 
-// conclude lists the conditions, with how many trees each of them leaves.
-func (out *Explanation) conclude(s *tree.State, aspects []aspect, passed []int) {
+// setConditions lists the conditions, with the number of trees that remain after
+// each.
+func (out *Explanation) setConditions(s *tree.State, criteria []criterion, byFirstFailure []int) {
 	left := out.Trees
-	for i := range aspects {
-		c := aspects[i].Condition
+	for i := range criteria {
+		c := criteria[i].Condition
 		if number, ok := s.ClassNumber(c.Detail); c.Stage == StageCapacity && ok && s.IndexOfClass(number).Len() == 0 {
 			c.Stage = StageClass
 		}
-		left -= passed[i]
+		left -= byFirstFailure[i]
 		c.Trees = left
 		out.Conditions = append(out.Conditions, c)
 	}

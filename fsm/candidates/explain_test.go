@@ -8,19 +8,20 @@ import (
 	"github.com/treenode/treenode/fsm/tree"
 )
 
-// answering are the tops of the trees, or parts of trees, from which trying everything finds an answer.
-func answering(w world, r *Request) map[string]bool {
+// matchingTops returns the tops of the areas in which brute force finds a
+// candidate.
+func matchingTops(w world, r *Request) map[string]bool {
 	all := map[string]bool{}
 	for _, top := range w.tops(r) {
-		if len(bruteFrom(w, r, top)) > 0 {
+		if len(bruteForceFrom(w, r, top)) > 0 {
 			all[top.name] = true
 		}
 	}
 	return all
 }
 
-// more counts the trees of a that b does not have.
-func more(a, b map[string]bool) int {
+// countExtra counts the trees that are in a but not in b.
+func countExtra(a, b map[string]bool) int {
 	n := 0
 	for name := range a {
 		if !b[name] {
@@ -30,8 +31,8 @@ func more(a, b map[string]bool) int {
 	return n
 }
 
-// TestExplain compares each number with what trying everything finds for the request
-// that the number is about.
+// TestExplain checks each number in an Explanation by running brute force on the
+// corresponding request.
 func TestExplain(t *testing.T) {
 	rounds := min(*roundFlag, 3000)
 	t.Logf("seed %d, %d rounds", *seedFlag, rounds)
@@ -45,69 +46,69 @@ func TestExplain(t *testing.T) {
 			w, r = randomBoxes(rng)
 		}
 		s := w.state(t)
-		told, err := Explain(s, r)
+		result, err := Explain(s, r)
 		if err != nil {
 			t.Fatalf("round %d: %v\n%+v", round, err, r)
 		}
 		fail := func(format string, args ...any) {
 			t.Helper()
-			t.Fatalf("seed %d round %d\n%v%+v\n%+v\n"+format, append([]any{*seedFlag, round, w, r, told}, args...)...)
+			t.Fatalf("seed %d round %d\n%v%+v\n%+v\n"+format, append([]any{*seedFlag, round, w, r, result}, args...)...)
 		}
-		now := answering(w, r)
-		if told.Found != len(now) {
-			fail("%d trees found, want %d", told.Found, len(now))
+		failsNow := matchingTops(w, r)
+		if result.Found != len(failsNow) {
+			fail("%d trees found, want %d", result.Found, len(failsNow))
 		}
-		if !r.Below.IsZero() && len(now) == 0 {
+		if !r.Below.IsZero() && len(failsNow) == 0 {
 			anywhere := *r
 			anywhere.Below = tree.UUID{}
-			if want := len(answering(w, &anywhere)); told.Elsewhere != want {
-				fail("%d trees elsewhere, want %d", told.Elsewhere, want)
+			if want := len(matchingTops(w, &anywhere)); result.Elsewhere != want {
+				fail("%d trees elsewhere, want %d", result.Elsewhere, want)
 			}
 		}
-		if r.InOne != "" && len(now) == 0 {
+		if r.InOne != "" && len(failsNow) == 0 {
 			apart := *r
 			apart.InOne = ""
-			if want := len(answering(w, &apart)); told.Apart != want {
-				fail("%d trees apart, want %d", told.Apart, want)
+			if want := len(matchingTops(w, &apart)); result.Apart != want {
+				fail("%d trees apart, want %d", result.Apart, want)
 			}
 		}
 		e, err := newExplainer(s, r)
 		if err != nil {
 			t.Fatal(err)
 		}
-		left := told.Trees
-		for i, c := range told.Conditions[:len(e.aspects)] {
+		left := result.Trees
+		for i, c := range result.Conditions[:len(e.criteria)] {
 			if c.Trees > left || c.Trees > 0 && c.Providers == 0 && r.Below.IsZero() && len(e.shared) == 0 {
 				fail("condition %d leaves %d trees and %d providers of %d trees", i, c.Trees, c.Providers, left)
 			}
 			left = c.Trees
-			a := &e.aspects[i]
-			if !a.stays {
-				if want := more(answering(w, a.without(r)), now); c.Without != want {
+			a := &e.criteria[i]
+			if !a.essential {
+				if want := countExtra(matchingTops(w, a.without(r)), failsNow); c.Without != want {
 					fail("without condition %d %d more trees, want %d", i, c.Without, want)
 				}
 				without += c.Without
 			}
 			if c.Lower > 0 {
-				if want := more(answering(w, a.changed(r, c.Lower)), now); c.LowerTrees != want {
+				if want := countExtra(matchingTops(w, a.withAmount(r, c.Lower)), failsNow); c.LowerTrees != want {
 					fail("condition %d lowered to %d: %d more trees, want %d", i, c.Lower, c.LowerTrees, want)
 				}
 				lower++
 			}
-			for amount := c.Amount - 1; e.simple && amount > c.Lower; amount-- {
-				if n := more(answering(w, a.changed(r, amount)), now); n > 0 {
+			for amount := c.Amount - 1; e.independent && amount > c.Lower; amount-- {
+				if n := countExtra(matchingTops(w, a.withAmount(r, amount)), failsNow); n > 0 {
 					fail("condition %d lowered to %d gives %d more trees, but %d is told", i, amount, n, c.Lower)
 				}
 			}
 		}
-		if last := told.Conditions[len(e.aspects)]; last.Stage != StageTogether || last.Trees != told.Found || left < last.Trees {
+		if last := result.Conditions[len(e.criteria)]; last.Stage != StageTogether || last.Trees != result.Found || left < last.Trees {
 			fail("the last condition is %+v", last)
 		}
-		if want := min(told.Trees-told.Found, missesMax); len(told.Nearest) != want {
-			fail("%d misses, want %d", len(told.Nearest), want)
+		if want := min(result.Trees-result.Found, maxMisses); len(result.Nearest) != want {
+			fail("%d misses, want %d", len(result.Nearest), want)
 		}
-		for _, m := range told.Nearest {
-			if now[m.Top.Name()] || len(m.Lacks) == 0 {
+		for _, m := range result.Nearest {
+			if failsNow[m.Top.Name()] || len(m.Lacks) == 0 {
 				fail("%s is a miss with %d lacks", m.Top.Name(), len(m.Lacks))
 			}
 		}
@@ -117,7 +118,7 @@ func TestExplain(t *testing.T) {
 	}
 }
 
-// BenchmarkExplain is a request that no host of a large cloud has a place for.
+// BenchmarkExplain explains a request that fits on no host of a large cloud.
 func BenchmarkExplain(b *testing.B) {
 	s := flat(100_000).state(b)
 	for _, rules := range []Rules{PerClass, OneMachine} {
@@ -128,8 +129,8 @@ func BenchmarkExplain(b *testing.B) {
 				r.Groups[0].Resources[1].Amount = 1 << 19
 				r.Groups[0].Required = traits
 				for b.Loop() {
-					if told, err := Explain(s, r); err != nil || told.Found > 0 {
-						b.Fatal(told, err)
+					if result, err := Explain(s, r); err != nil || result.Found > 0 {
+						b.Fatal(result, err)
 					}
 				}
 			})

@@ -4,27 +4,27 @@ import (
 	"github.com/treenode/treenode/fsm/tree"
 )
 
-// Stage is a step of the search that turns providers, trees or partial answers
-// away.
+// Stage is a step of the search that rejects providers, trees or partial
+// candidates.
 type Stage uint8
 
-// The stages, in the order they are passed.
+// The stages, in the order in which they apply.
 const (
-	StageRootTraits    Stage = iota + 1 // the tree's root lacks or has a trait
+	StageRootTraits    Stage = iota + 1 // the root lacks a required trait or has a forbidden one
 	StageInTree                         // not in the tree that the group names
 	StageClass                          // no inventory of a class
 	StageAmount                         // min_unit, max_unit or step_size
-	StageCapacity                       // not enough left
+	StageCapacity                       // not enough free capacity
 	StageTraits                         // a required trait is missing
-	StageForbidden                      // a forbidden trait is there
-	StageAggregates                     // not a member
-	StageNotAggregates                  // a member of a forbidden aggregate
+	StageForbidden                      // a forbidden trait is present
+	StageAggregates                     // not in a required aggregate
+	StageNotAggregates                  // in a forbidden aggregate
 	StageDomain                         // the tree has no provider for a group
-	StageTogether                       // each group has a provider, not all have together
+	StageTogether                       // each group has a provider, but not all at once
 	StageService                        // out of service
 )
 
-// String is the stage's name.
+// String returns the stage's name.
 func (s Stage) String() string {
 	names := [...]string{
 		"", "root_traits", "in_tree", "class", "amount", "capacity", "traits",
@@ -36,23 +36,24 @@ func (s Stage) String() string {
 	return ""
 }
 
-// Rejection tells what a stage turned away.
+// Rejection describes something that a stage rejected.
 type Rejection struct {
 	Stage Stage
-	// Provider is the one turned away; for StageRootTraits, StageDomain and
-	// StageTogether the root of a tree that was, as for StageTraits where the
-	// trait is wanted of the group without suffix as a whole.
+	// Provider is the rejected provider. It is the root of the rejected tree for
+	// StageRootTraits, StageDomain and StageTogether, and for StageTraits if the
+	// unsuffixed group needs the trait as a whole.
 	Provider tree.Provider
-	// Suffix is the group it was looked at for; empty too where the tree was
-	// looked at as a whole. Like groups are looked at once: it is the first.
+	// Suffix names the group that was being checked; it is also empty if the tree
+	// was checked as a whole. Equivalent groups are checked once, under the first
+	// one's suffix.
 	Suffix string
-	// Detail is the class, trait or aggregate it is about, if it is about one.
+	// Detail is the class, trait or aggregate concerned, if any.
 	Detail string
 }
 
-// Observer is told what a search turns away. With one, the search enters every
-// tree, so that each provider that is turned away is told about. It must not
-// keep the search from being deterministic.
+// Observer is notified of what a search rejects. A search with an Observer examines
+// every tree, so that every rejected provider is reported. An Observer must not
+// make the search nondeterministic.
 type Observer interface {
 	Rejected(Rejection)
 }
@@ -61,52 +62,52 @@ type Observer interface {
 type filter interface {
 	// Check reports whether the provider passes.
 	Check(p tree.Provider) bool
-	// Rejects tells the stage, and the detail, of what does not pass.
+	// Rejects returns the stage and detail to report for a provider that fails.
 	Rejects() (Stage, string)
 }
 
-// traitFilter wants one of the traits, or none of them.
+// traitFilter requires one of the traits or, if negated, none of them.
 type traitFilter struct {
-	traits []uint32
-	names  string
-	none   bool
+	traits  []uint32
+	names   string
+	negated bool
 }
 
 func (f *traitFilter) Check(p tree.Provider) bool {
 	for _, t := range f.traits {
 		if p.HasTraitNumber(t) {
-			return !f.none
+			return !f.negated
 		}
 	}
-	return f.none
+	return f.negated
 }
 
 func (f *traitFilter) Rejects() (Stage, string) {
-	if f.none {
+	if f.negated {
 		return StageForbidden, f.names
 	}
 	return StageTraits, f.names
 }
 
-// memberFilter wants membership in one aggregate of every choice and in none
-// of those forbidden. Where the root counts too, its choices are met as a
-// whole by the provider or as a whole by the root.
+// memberFilter requires membership in one aggregate of each list in anyOf, and in
+// none of forbidden. With includeRoot, either the provider or its root must satisfy
+// all of anyOf, and neither may be in a forbidden aggregate.
 type memberFilter struct {
-	choices  [][]tree.UUID
-	none     []tree.UUID
-	rootToo  bool
-	rejected Stage // one of the two lists is empty
+	anyOf       [][]tree.UUID
+	forbidden   []tree.UUID
+	includeRoot bool
+	stage       Stage // only one of anyOf and forbidden is set
 }
 
 func (f *memberFilter) Check(p tree.Provider) bool {
-	if len(f.none) > 0 {
-		return !inAny(p, f.none) && !(f.rootToo && !p.IsRoot() && inAny(p.Root(), f.none))
+	if len(f.forbidden) > 0 {
+		return !inAny(p, f.forbidden) && !(f.includeRoot && !p.IsRoot() && inAny(p.Root(), f.forbidden))
 	}
-	return f.all(p) || f.rootToo && !p.IsRoot() && f.all(p.Root())
+	return f.inAll(p) || f.includeRoot && !p.IsRoot() && f.inAll(p.Root())
 }
 
-func (f *memberFilter) all(p tree.Provider) bool {
-	for _, choice := range f.choices {
+func (f *memberFilter) inAll(p tree.Provider) bool {
+	for _, choice := range f.anyOf {
 		if !inAny(p, choice) {
 			return false
 		}
@@ -114,7 +115,7 @@ func (f *memberFilter) all(p tree.Provider) bool {
 	return true
 }
 
-func (f *memberFilter) Rejects() (Stage, string) { return f.rejected, "" }
+func (f *memberFilter) Rejects() (Stage, string) { return f.stage, "" }
 
 func inAny(p tree.Provider, aggregates []tree.UUID) bool {
 	for _, a := range aggregates {
@@ -125,9 +126,9 @@ func inAny(p tree.Provider, aggregates []tree.UUID) bool {
 	return false
 }
 
-// treeFilter wants a provider of one tree.
+// treeFilter requires a provider to be in a given tree.
 type treeFilter struct {
-	root uint32 // 0 if the provider that names it does not exist
+	root uint32 // 0 if the named provider does not exist
 	name string
 }
 

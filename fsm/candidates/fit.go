@@ -7,20 +7,21 @@ import (
 	"github.com/treenode/treenode/fsm/tree"
 )
 
-// Fitting tells how often a request can be met, if nothing else is claimed.
+// Fitting reports how many times a request fits if nothing else is claimed.
 type Fitting struct {
 	Times int64
-	// Exact is false where more may fit with luck: groups that want the same class, and
-	// providers that serve several trees, can be filled in better and worse ways.
+	// Exact is false if a better arrangement might fit more. That is possible if
+	// groups request the same class, or if providers serve several trees.
 	Exact bool
-	Trees int // in which at least one fits; those of Explanation
-	// Ends is the class that ends first: nothing of it is left, or not enough, in most
-	// trees; empty where none does.
+	Trees int // trees, as defined for Explanation, in which it fits at least once
+	// Ends is the class that runs out first in the most trees, or empty if none
+	// does.
 	Ends string
 }
 
-// Fit fills a state with a request, tree by tree, until nothing fits. Limit and the
-// operator's choices of order have no say. Trees whose root is out of service don't count. The error is an *Error.
+// Fit counts how many times a request fits, filling the state tree by tree. Limit
+// and the ordering options are ignored, as are trees whose root is out of service.
+// The error is an *Error.
 func Fit(s *tree.State, r *Request) (*Fitting, error) {
 	if r.Rules != PerClass {
 		return fitMachines(s, r)
@@ -30,9 +31,9 @@ func Fit(s *tree.State, r *Request) (*Fitting, error) {
 		return nil, err
 	}
 	p.taken = map[uint32][]int64{}
-	out := &Fitting{Exact: p.simple() && len(p.sharing) == 0}
-	f := &filling{plan: p, site: p.newSite(), work: work{most: r.MaxSteps}, ended: make([]int, len(p.classes))}
-	found, service := p.roots(), p.serving()
+	out := &Fitting{Exact: p.slotsIndependent() && len(p.sharing) == 0}
+	f := &treeFiller{plan: p, space: p.newSearchSpace(), work: stepBudget{maxSteps: r.MaxSteps}, exhaustedBy: make([]int, len(p.classes))}
+	found, service := p.roots(), p.inServiceFilter()
 	for top, ok := found.next(); ok; top, ok = found.next() {
 		if service != nil && !service.Check(top.Root()) {
 			continue
@@ -42,39 +43,40 @@ func Fit(s *tree.State, r *Request) (*Fitting, error) {
 		if times > 0 {
 			out.Trees++
 		}
-		if f.work.over {
+		if f.work.exhausted {
 			break
 		}
-		f.ends()
-		if len(p.choices) > 0 && len(f.site.members) > 1 {
+		f.countExhausted()
+		if len(p.requirements) > 0 && len(f.space.members) > 1 {
 			out.Exact = false
 		}
 	}
-	out.Exact = out.Exact && !f.work.over
-	most := 0
-	for c, trees := range f.ended {
-		if trees > most {
-			most, out.Ends = trees, p.classes[c].name
+	out.Exact = out.Exact && !f.work.exhausted
+	maxTrees := 0
+	for c, trees := range f.exhaustedBy {
+		if trees > maxTrees {
+			maxTrees, out.Ends = trees, p.classes[c].name
 		}
 	}
 	return out, nil
 }
 
-// filling claims without a state: what it took is in the plan.
-type filling struct {
-	plan  *plan
-	site  *site
-	work  work
-	sums  []int64
-	ended []int // trees, by class
+// treeFiller simulates claims without building new states; it records them in
+// plan.taken.
+type treeFiller struct {
+	plan        *plan
+	space       *searchSpace
+	work        stepBudget
+	sums        []int64
+	exhaustedBy []int // by class: trees in which it runs out
 }
 
-// fill takes what a request takes from one tree until nothing is found. What was found
-// is taken as often as it fits at once.
-func (f *filling) fill(top tree.Provider) int64 {
+// fill claims candidates in one tree until none is left, each as many times as it
+// fits, and returns the total.
+func (f *treeFiller) fill(top tree.Provider) int64 {
 	var all int64
-	for f.work.step() && f.site.enter(top) {
-		assigned := f.site.start(&f.work).next()
+	for f.work.step() && f.space.enter(top) {
+		assigned := f.space.start(&f.work).next()
 		if assigned == nil {
 			break
 		}
@@ -86,52 +88,52 @@ func (f *filling) fill(top tree.Provider) int64 {
 	return all
 }
 
-// take takes an answer as often as it fits, and reports how often that is.
-func (f *filling) take(assigned []int32) int64 {
-	p, t := f.plan, f.site
+// take claims an assignment as many times as it fits, and returns that number.
+func (f *treeFiller) take(assigned []int32) int64 {
+	p, g := f.plan, f.space
 	width := len(p.classes)
-	f.sums = slices.Grow(f.sums[:0], len(t.places)*width)[:len(t.places)*width]
+	f.sums = slices.Grow(f.sums[:0], len(g.targets)*width)[:len(g.targets)*width]
 	clear(f.sums)
-	for s, at := range assigned {
+	for s, targetIdx := range assigned {
 		for _, n := range p.slots[s].needs {
-			f.sums[int(at)*width+int(n.class)] += n.amount
+			f.sums[int(targetIdx)*width+int(n.class)] += n.amount
 		}
 	}
 	times := int64(math.MaxInt32)
-	for at := range t.places {
-		sums := f.sums[at*width : (at+1)*width]
+	for targetIdx := range g.targets {
+		sums := f.sums[targetIdx*width : (targetIdx+1)*width]
 		if slices.Max(sums) == 0 {
 			continue
 		}
-		p.look(t.places[at].provider, t.rooms)
+		p.loadRooms(g.targets[targetIdx].provider, g.rooms)
 		for c, sum := range sums {
 			if sum > 0 {
-				times = min(times, t.rooms[c].Free/sum)
+				times = min(times, g.rooms[c].Free/sum)
 			}
 		}
 	}
-	for at := range t.places {
-		sums := f.sums[at*width : (at+1)*width]
+	for targetIdx := range g.targets {
+		sums := f.sums[targetIdx*width : (targetIdx+1)*width]
 		if slices.Max(sums) == 0 {
 			continue
 		}
-		number := t.places[at].provider.Number()
+		number := g.targets[targetIdx].provider.Number()
 		if p.taken[number] == nil {
 			p.taken[number] = make([]int64, width)
 		}
 		for c, sum := range sums {
 			p.taken[number][c] += sum * times
 		}
-		p.refit(t.places[at].provider, t.rooms)
+		p.refreshSharing(g.targets[targetIdx].provider, g.rooms)
 	}
 	return times
 }
 
-// refit looks anew at what a sharing provider fits.
-func (p *plan) refit(provider tree.Provider, rooms []room) {
+// refreshSharing recomputes which kinds a sharing provider fits.
+func (p *plan) refreshSharing(provider tree.Provider, rooms []room) {
 	for i := range p.sharing {
 		if s := &p.sharing[i]; s.provider.Number() == provider.Number() {
-			p.look(provider, rooms)
+			p.loadRooms(provider, rooms)
 			for k := range s.fits {
 				s.fits[k] = p.fits(k, provider, rooms, nil)
 			}
@@ -139,20 +141,20 @@ func (p *plan) refit(provider tree.Provider, rooms []room) {
 	}
 }
 
-// ends counts the tree at hand for each class that it has, and not enough of for one
-// more.
-func (f *filling) ends() {
-	p, t := f.plan, f.site // without members if its root does not do
+// countExhausted counts the current tree for each class that it has, but no longer
+// enough of for another claim.
+func (f *treeFiller) countExhausted() {
+	p, sp := f.plan, f.space // no members if the root was rejected
 	for k := range p.kinds {
 		for _, n := range p.kinds[k].needs {
 			has, enough := false, false
-			for _, m := range t.members {
-				p.look(m, t.rooms)
-				has = has || t.rooms[n.class].there
-				enough = enough || t.rooms[n.class].there && t.rooms[n.class].Free >= n.amount
+			for _, m := range sp.members {
+				p.loadRooms(m, sp.rooms)
+				has = has || sp.rooms[n.class].present
+				enough = enough || sp.rooms[n.class].present && sp.rooms[n.class].Free >= n.amount
 			}
 			if has && !enough {
-				f.ended[n.class]++
+				f.exhaustedBy[n.class]++
 			}
 		}
 	}

@@ -9,8 +9,9 @@ import (
 	"github.com/treenode/treenode/fsm/tree"
 )
 
-// claimed claims the first candidate there is, again and again, until nothing fits.
-func claimed(t *testing.T, s *tree.State, r *Request) int64 {
+// claimUntilFull claims the first candidate until nothing fits, and returns the
+// number of claims.
+func claimUntilFull(t *testing.T, s *tree.State, r *Request) int64 {
 	t.Helper()
 	one := *r
 	one.Limit = 1
@@ -23,7 +24,7 @@ func claimed(t *testing.T, s *tree.State, r *Request) int64 {
 		if !ok {
 			return n
 		}
-		claim := tree.ConsumerClaim{Consumer: num(1<<22 + int(n))}
+		claim := tree.ConsumerClaim{Consumer: testUUID(1<<22 + int(n))}
 		for _, a := range c.Allocations {
 			claim.Allocations = append(claim.Allocations, tree.AllocationOf{Provider: tree.ByUUID(a.Provider.UUID()), Class: a.Class, Amount: a.Amount})
 		}
@@ -35,8 +36,9 @@ func claimed(t *testing.T, s *tree.State, r *Request) int64 {
 	}
 }
 
-// TestFit compares with claims until nothing fits. Where the answer is not exact, it is
-// at least possible: no class is used up more than there is, and one fits if one does.
+// TestFit compares Fit with claiming until nothing fits. An inexact result must
+// still be plausible: it uses no more of a class than is free, and is positive if
+// one claim fits.
 func TestFit(t *testing.T) {
 	rounds := min(*roundFlag, 1500)
 	t.Logf("seed %d, %d rounds", *seedFlag, rounds)
@@ -60,15 +62,15 @@ func TestFit(t *testing.T) {
 			continue
 		}
 		s := w.state(t)
-		told, err := Fit(s, r)
+		result, err := Fit(s, r)
 		if err != nil {
 			t.Fatal(err)
 		}
-		want := claimed(t, s, r)
+		want := claimUntilFull(t, s, r)
 		switch {
-		case told.Exact && told.Times != want, (told.Times > 0) != (want > 0), (told.Trees > 0) != (want > 0):
-			t.Fatalf("seed %d round %d\n%v%+v\ngot %+v, claimed %d", *seedFlag, round, w, r, told, want)
-		case told.Exact && want > 0:
+		case result.Exact && result.Times != want, (result.Times > 0) != (want > 0), (result.Trees > 0) != (want > 0):
+			t.Fatalf("seed %d round %d\n%v%+v\ngot %+v, claimed %d", *seedFlag, round, w, r, result, want)
+		case result.Exact && want > 0:
 			exact++
 		}
 		for _, class := range someClasses {
@@ -81,12 +83,12 @@ func TestFit(t *testing.T) {
 				}
 			}
 			for _, p := range w {
-				if i := p.stock(class); i != nil {
+				if i := p.inventory(class); i != nil {
 					free += max(0, i.total-i.reserved-i.used)
 				}
 			}
-			if wanted*told.Times > free {
-				t.Fatalf("seed %d round %d: %d times %d of %s, but %d are free", *seedFlag, round, told.Times, wanted, class, free)
+			if wanted*result.Times > free {
+				t.Fatalf("seed %d round %d: %d times %d of %s, but %d are free", *seedFlag, round, result.Times, wanted, class, free)
 			}
 		}
 	}
@@ -95,20 +97,20 @@ func TestFit(t *testing.T) {
 	}
 }
 
-// TestFitEnds tells the class that is used up first.
+// Fit reports the class that runs out first.
 func TestFitEnds(t *testing.T) {
 	s := flat(3).state(t)
-	told, err := Fit(s, flatRequest())
+	result, err := Fit(s, flatRequest())
 	if err != nil {
 		t.Fatal(err)
 	}
-	if *told != (Fitting{Times: 96, Exact: true, Trees: 3, Ends: "VCPU"}) {
-		t.Errorf("%+v", told)
+	if *result != (Fitting{Times: 96, Exact: true, Trees: 3, Ends: "VCPU"}) {
+		t.Errorf("%+v", result)
 	}
-	// A machine with too little of it tells that, too.
-	few := &Request{Nested: true, Rules: OneMachine, Groups: []Group{wish("", Resource{"PGPU", 3}, Resource{"VCPU", 2})}}
-	if told, err = Fit(numa(3).state(t), few); err != nil || *told != (Fitting{Exact: true, Ends: "PGPU"}) {
-		t.Errorf("%+v %v", told, err)
+	// It also does so for a machine on which nothing fits.
+	few := &Request{Nested: true, Rules: OneMachine, Groups: []Group{newGroup("", Resource{"PGPU", 3}, Resource{"VCPU", 2})}}
+	if result, err = Fit(numa(3).state(t), few); err != nil || *result != (Fitting{Exact: true, Ends: "PGPU"}) {
+		t.Errorf("%+v %v", result, err)
 	}
 }
 
@@ -119,8 +121,8 @@ func BenchmarkFit(b *testing.B) {
 		for i := range int64(50) {
 			r := flatRequest()
 			r.Groups[0].Resources[0].Amount = 1 + i
-			if told, err := Fit(s, r); err != nil || told.Times == 0 {
-				b.Fatal(fmt.Sprint(told, err))
+			if result, err := Fit(s, r); err != nil || result.Times == 0 {
+				b.Fatal(fmt.Sprint(result, err))
 			}
 		}
 	}

@@ -6,69 +6,71 @@ import (
 	"github.com/treenode/treenode/fsm/tree"
 )
 
-// inherited is a condition that applies to a provider and to all below it: one of these has
-// what is wanted, or none of them has what is not.
-type inherited struct {
+// inheritedFilter applies a filter to a provider and its ancestors: one of them
+// must have what is required or, if negated, none may have what is forbidden.
+type inheritedFilter struct {
 	filter
-	none bool
+	negated bool
 }
 
-func (f *inherited) Check(p tree.Provider) bool {
+func (f *inheritedFilter) Check(p tree.Provider) bool {
 	for up, ok := p, true; ok; up, ok = up.Parent() {
-		if f.filter.Check(up) != f.none {
-			return !f.none
+		if f.filter.Check(up) != f.negated {
+			return !f.negated
 		}
 	}
-	return f.none
+	return f.negated
 }
 
-// own is the condition on a provider alone.
-func own(f filter) filter {
-	if i, ok := f.(*inherited); ok {
+// unwrapInherited returns the filter that applies to a provider without its
+// ancestors.
+func unwrapInherited(f filter) filter {
+	if i, ok := f.(*inheritedFilter); ok {
 		return i.filter
 	}
 	return f
 }
 
-// inherit makes inherited ones of a group's filters. What is wanted of the group without
-// suffix goes into the choices, where its traits are already.
-func (p *plan) inherit(filters []filter, loose bool) []filter {
+// inherit converts a group's filters to inherited ones. The aggregates that the
+// unsuffixed group requires are added to p.requirements, which already has its
+// traits.
+func (p *plan) inherit(filters []filter, unsuffixed bool) []filter {
 	var all []filter
-	if loose {
-		for i, choice := range p.choices {
-			p.choices[i] = &inherited{filter: choice}
+	if unsuffixed {
+		for i, choice := range p.requirements {
+			p.requirements[i] = &inheritedFilter{filter: choice}
 		}
 	}
 	for _, f := range filters {
 		switch f := f.(type) {
 		case *traitFilter:
-			all = append(all, &inherited{f, f.none})
+			all = append(all, &inheritedFilter{f, f.negated})
 		case *memberFilter:
-			if f.none != nil {
-				all = append(all, &inherited{&memberFilter{none: f.none, rejected: f.rejected}, true})
+			if f.forbidden != nil {
+				all = append(all, &inheritedFilter{&memberFilter{forbidden: f.forbidden, stage: f.stage}, true})
 			}
-			for _, choice := range f.choices {
-				one := &inherited{filter: &memberFilter{choices: [][]tree.UUID{choice}, rejected: f.rejected}}
-				if loose {
-					p.choices = append(p.choices, one)
+			for _, choice := range f.anyOf {
+				one := &inheritedFilter{filter: &memberFilter{anyOf: [][]tree.UUID{choice}, stage: f.stage}}
+				if unsuffixed {
+					p.requirements = append(p.requirements, one)
 				} else {
 					all = append(all, one)
 				}
 			}
 		default:
-			all = append(all, &inherited{filter: f})
+			all = append(all, &inheritedFilter{filter: f})
 		}
 	}
-	if f := p.serving(); f != nil {
+	if f := p.inServiceFilter(); f != nil {
 		all = append(all, f)
 	}
 	return all
 }
 
-// serviceFilter turns away what was taken out of service itself.
+// serviceFilter rejects providers that were themselves taken out of service.
 type serviceFilter struct {
 	tree.Service
-	// cordonsOnly is set where the request itself says what it thinks of Nova's trait.
+	// cordonsOnly is set if the request itself mentions Nova's disabled trait.
 	cordonsOnly bool
 	avoid       []tree.UUID // Request.Avoid
 }
@@ -85,12 +87,13 @@ func (f *serviceFilter) Check(p tree.Provider) bool {
 
 func (f *serviceFilter) Rejects() (Stage, string) { return StageService, "" }
 
-// serving leaves out what is out of service; nil if nothing is.
-func (p *plan) serving() filter {
+// inServiceFilter returns the filter that rejects providers that are out of
+// service, or nil if there are none.
+func (p *plan) inServiceFilter() filter {
 	if v := p.state.Service(); p.service == nil && (!v.Full() || len(p.request.Avoid) > 0) {
-		f := &serviceFilter{v, p.request.names(tree.DisabledTrait), p.request.Avoid}
+		f := &serviceFilter{v, p.request.mentionsTrait(tree.DisabledTrait), p.request.Avoid}
 		if !f.cordonsOnly || p.state.NumCordons() > 0 || len(f.avoid) > 0 {
-			p.service = &inherited{f, true}
+			p.service = &inheritedFilter{f, true}
 		}
 	}
 	if p.service == nil {
@@ -99,9 +102,9 @@ func (p *plan) serving() filter {
 	return p.service
 }
 
-// onlyServing adds that to all kinds of a plan by the rules of the Placement service.
-func (p *plan) onlyServing() {
-	f := p.serving()
+// requireInService adds that filter to every kind of a plan under Placement rules.
+func (p *plan) requireInService() {
+	f := p.inServiceFilter()
 	for k := range p.kinds {
 		if f != nil {
 			p.kinds[k].filters = append(slices.Clone(p.kinds[k].filters), f)

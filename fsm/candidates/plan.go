@@ -8,36 +8,36 @@ import (
 	"github.com/treenode/treenode/fsm/tree"
 )
 
-// plan is a request with its names looked up in one state, and what is the
-// same for every tree. A slot is what one provider has to meet: a group with a
-// suffix is one slot, the group without has one for each class.
+// plan is a request with its names resolved in one state, and the data that is the
+// same for every tree. A slot is what a single provider must supply: a suffixed
+// group is one slot, and the unsuffixed group has one slot per class.
 type plan struct {
 	state    *tree.State
 	request  *Request
 	observer Observer
 	isolate  bool
 
-	classes []class
-	groups  []group
-	slots   []slot // those of a group are neighbours
-	kinds   []kind // like slots share a kind
-	needs   int    // of all slots
+	classes  []class
+	groups   []group
+	slots    []slot // the slots of a group are adjacent
+	kinds    []kind // equivalent slots share a kind
+	numNeeds int    // over all slots
 
-	all      []int32   // the slots' numbers
-	loose    []int32   // the slots of the group without suffix
-	choices  []filter  // each wanted of any provider of the loose slots
-	subtrees [][]int32 // slots
+	allSlotIndexes []int32   // 0 to len(slots)-1
+	unsuffixed     []int32   // the slots of the unsuffixed group
+	requirements   []filter  // each must be met by some provider of the unsuffixed group
+	subtrees       [][]int32 // the slots of each same_subtree set
 
 	rootFilters []*traitFilter
-	areas
+	areaSelector
 
 	sharingTrait uint32
-	sharing      []share
-	sharedBy     map[tree.UUID][]int32 // aggregate: members among sharing
+	sharing      []sharingProvider
+	sharedBy     map[tree.UUID][]int32 // by aggregate: indexes into sharing
 
-	service *inherited // leaves out what is out of service; nil if nothing is
+	service *inheritedFilter // rejects providers that are out of service; nil if there are none
 
-	taken map[uint32][]int64 // by provider and class: what Fit has claimed already
+	taken map[uint32][]int64 // by provider and class: what Fit has claimed so far
 }
 
 type class struct {
@@ -61,16 +61,16 @@ type need struct {
 	amount int64
 }
 
-// kind is what slots that accept the same providers have in common.
+// kind is shared by the slots that accept the same providers.
 type kind struct {
 	group   *Group
 	needs   []need
 	filters []filter
-	shared  []int32 // members of plan.sharing that fit
+	shared  []int32 // indexes of the providers in plan.sharing that fit
 }
 
-// share is a sharing provider that fits some kind.
-type share struct {
+// sharingProvider is a sharing provider that fits some kind.
+type sharingProvider struct {
 	provider tree.Provider
 	fits     []bool // by kind
 }
@@ -86,8 +86,8 @@ func compile(s *tree.State, r *Request, o Observer) (*plan, *Error) {
 		}
 	}
 	for i := range p.slots {
-		p.all = append(p.all, int32(i))
-		p.needs += len(p.slots[i].needs)
+		p.allSlotIndexes = append(p.allSlotIndexes, int32(i))
+		p.numNeeds += len(p.slots[i].needs)
 	}
 	for i, names := range [2][]string{r.RootRequired, r.RootForbidden} {
 		for j, name := range names {
@@ -115,17 +115,17 @@ func compile(s *tree.State, r *Request, o Observer) (*plan, *Error) {
 		if p.below, ok = s.Find(tree.ByUUID(r.Below)); !ok {
 			return nil, invalid("below", "no provider %s", r.Below)
 		}
-		p.isBelow = true
+		p.hasBelow = true
 	}
 	if r.hasLevel() {
-		marks := r.marks(s, r.InOne)
+		marks := r.levelTraits(s, r.InOne)
 		if len(marks) == 0 {
 			return nil, &Error{CodeUnknownTrait, "in_one", r.InOne, fmt.Sprintf("no trait %q", r.InOne)}
 		}
-		p.level, p.isLevel = marks[0], true
+		p.level, p.hasLevel = marks[0], true
 	}
-	// With one slot, a sharing provider is found in its own tree.
-	if len(p.slots) > 1 || len(p.rootFilters) > 0 || p.areParts() || r.Rules != PerClass && len(p.choices) > 0 {
+	// With a single slot, a sharing provider is found through its own tree.
+	if len(p.slots) > 1 || len(p.rootFilters) > 0 || p.selectsSubtrees() || r.Rules != PerClass && len(p.requirements) > 0 {
 		p.findSharing()
 	}
 	return p, nil
@@ -134,10 +134,10 @@ func compile(s *tree.State, r *Request, o Observer) (*plan, *Error) {
 func (p *plan) addGroup(i int) *Error {
 	g := &p.request.Groups[i]
 	number := int32(len(p.groups)) //nolint:gosec // bounded by check
-	loose := g.Suffix == ""
-	if !loose {
+	unsuffixed := g.Suffix == ""
+	if !unsuffixed {
 		for k := range p.kinds {
-			if alike(p.kinds[k].group, g) {
+			if equivalentGroups(p.kinds[k].group, g) {
 				p.groups = append(p.groups, group{g.Suffix, int32(k)})
 				p.slots = append(p.slots, slot{number, int32(k), true, p.kinds[k].needs})
 				return nil
@@ -157,15 +157,15 @@ func (p *plan) addGroup(i int) *Error {
 		return err
 	}
 	if p.request.Rules != PerClass {
-		filters = p.inherit(filters, loose)
+		filters = p.inherit(filters, unsuffixed)
 	}
 	p.groups = append(p.groups, group{suffix: g.Suffix, kind: int32(len(p.kinds))}) //nolint:gosec // as above
-	if !loose {
+	if !unsuffixed {
 		p.addSlot(number, g, needs, filters)
 		return nil
 	}
 	for j := range needs {
-		p.loose = append(p.loose, int32(len(p.slots))) //nolint:gosec // bounded by check
+		p.unsuffixed = append(p.unsuffixed, int32(len(p.slots))) //nolint:gosec // bounded by check
 		p.addSlot(number, g, needs[j:j+1:j+1], filters)
 	}
 	return nil
@@ -176,9 +176,9 @@ func (p *plan) addSlot(group int32, g *Group, needs []need, filters []filter) {
 	p.kinds = append(p.kinds, kind{group: g, needs: needs, filters: filters})
 }
 
-// alike reports whether two groups with suffixes accept the same providers and
-// take the same of them.
-func alike(a, b *Group) bool {
+// equivalentGroups reports whether two suffixed groups accept the same providers
+// and request the same amounts.
+func equivalentGroups(a, b *Group) bool {
 	return a.Suffix != "" && a.InTree == b.InTree &&
 		slices.Equal(a.Resources, b.Resources) &&
 		slices.Equal(a.Forbidden, b.Forbidden) &&
@@ -201,8 +201,8 @@ func (p *plan) class(field, name string) (int32, *Error) {
 	return int32(len(p.classes) - 1), nil //nolint:gosec // bounded by check
 }
 
-func (p *plan) traitFilter(field string, names []string, none bool) (*traitFilter, *Error) {
-	f := &traitFilter{names: strings.Join(names, ","), none: none}
+func (p *plan) traitFilter(field string, names []string, negated bool) (*traitFilter, *Error) {
+	f := &traitFilter{names: strings.Join(names, ","), negated: negated}
 	for _, name := range names {
 		number, ok := p.state.TraitNumber(name)
 		if !ok {
@@ -213,8 +213,8 @@ func (p *plan) traitFilter(field string, names []string, none bool) (*traitFilte
 	return f, nil
 }
 
-// filters are the conditions of a group on each provider alone. Traits wanted
-// by the group without suffix are not among them, they go into choices.
+// filters returns a group's conditions on each single provider. The traits that the
+// unsuffixed group requires are added to p.requirements instead.
 func (p *plan) filters(i int, g *Group) ([]filter, *Error) {
 	var all []filter
 	if !g.InTree.IsZero() {
@@ -224,14 +224,14 @@ func (p *plan) filters(i int, g *Group) ([]filter, *Error) {
 		}
 		all = append(all, f)
 	}
-	loose := g.Suffix == ""
+	unsuffixed := g.Suffix == ""
 	for j, choice := range g.Required {
 		f, err := p.traitFilter(fmt.Sprintf("groups[%d].required[%d]", i, j), choice, false)
 		if err != nil {
 			return nil, err
 		}
-		if loose {
-			p.choices = append(p.choices, f)
+		if unsuffixed {
+			p.requirements = append(p.requirements, f)
 		} else {
 			all = append(all, f)
 		}
@@ -244,10 +244,10 @@ func (p *plan) filters(i int, g *Group) ([]filter, *Error) {
 		all = append(all, f)
 	}
 	if len(g.MemberOf) > 0 {
-		all = append(all, &memberFilter{choices: g.MemberOf, rootToo: loose, rejected: StageAggregates})
+		all = append(all, &memberFilter{anyOf: g.MemberOf, includeRoot: unsuffixed, stage: StageAggregates})
 	}
 	if len(g.NotMember) > 0 {
-		all = append(all, &memberFilter{none: g.NotMember, rootToo: loose, rejected: StageNotAggregates})
+		all = append(all, &memberFilter{forbidden: g.NotMember, includeRoot: unsuffixed, stage: StageNotAggregates})
 	}
 	return all, nil
 }
@@ -266,24 +266,24 @@ func (p *plan) findSharing() {
 	p.state.IndexOfTrait(trait).Each(0, func(number uint32) bool {
 		provider, _ := p.state.ByNumber(number)
 		index := int32(len(p.sharing)) //nolint:gosec // provider numbers have 32 bits
-		p.look(provider, rooms)
-		s := share{provider: provider, fits: make([]bool, len(p.kinds))}
-		any := false
+		p.loadRooms(provider, rooms)
+		s := sharingProvider{provider: provider, fits: make([]bool, len(p.kinds))}
+		fitsAny := false
 		for k := range p.kinds {
 			if p.fits(k, provider, rooms, nil) {
-				s.fits[k], any = true, true
+				s.fits[k], fitsAny = true, true
 				p.kinds[k].shared = append(p.kinds[k].shared, index)
 			}
 		}
-		if any {
-			p.share(s)
+		if fitsAny {
+			p.addSharing(s)
 		}
 		return true
 	})
 }
 
-// share adds a provider that serves what is in an aggregate with it.
-func (p *plan) share(s share) {
+// addSharing registers a provider that serves the members of its aggregates.
+func (p *plan) addSharing(s sharingProvider) {
 	index := int32(len(p.sharing)) //nolint:gosec // provider numbers have 32 bits
 	p.sharing = append(p.sharing, s)
 	if p.sharedBy == nil {
@@ -295,16 +295,16 @@ func (p *plan) share(s share) {
 	})
 }
 
-// room is the room of one class on a provider, if it has the class.
+// room is a provider's capacity for one class, if it has the class.
 type room struct {
 	tree.Room
-	there bool
+	present bool
 }
 
-// look gets a provider's rooms of all classes.
-func (p *plan) look(provider tree.Provider, rooms []room) {
+// loadRooms stores a provider's capacity for each requested class in rooms.
+func (p *plan) loadRooms(provider tree.Provider, rooms []room) {
 	for i := range rooms {
-		rooms[i].Room, rooms[i].there = provider.RoomOf(p.classes[i].number)
+		rooms[i].Room, rooms[i].present = provider.RoomOf(p.classes[i].number)
 	}
 	if p.taken != nil {
 		for i, amount := range p.taken[provider.Number()] {
@@ -313,19 +313,18 @@ func (p *plan) look(provider tree.Provider, rooms []room) {
 	}
 }
 
-// fits reports whether the provider, which has the rooms, alone can meet the
-// kind.
+// fits reports whether a provider with the given rooms can satisfy kind k alone.
 func (p *plan) fits(k int, provider tree.Provider, rooms []room, o Observer) bool {
 	kind := &p.kinds[k]
 	for _, n := range kind.needs {
 		room := &rooms[n.class]
-		if room.there && room.Fits(n.amount) {
+		if room.present && room.Fits(n.amount) {
 			continue
 		}
 		if o != nil {
 			stage := StageCapacity
 			switch {
-			case !room.there:
+			case !room.present:
 				stage = StageClass
 			case room.Free >= n.amount:
 				stage = StageAmount

@@ -1,6 +1,7 @@
 package candidates
 
-// random is the splitmix64 generator: small, and the same everywhere.
+// random is the splitmix64 generator, which is small and gives the same sequence
+// everywhere.
 type random struct{ state uint64 }
 
 func (r *random) next() uint64 {
@@ -11,16 +12,16 @@ func (r *random) next() uint64 {
 	return z ^ z>>31
 }
 
-// below is a number from 0 to n-1. The bias for lists far shorter than 2^64 is
-// of no account.
-func (r *random) below(n int) int {
+// intN returns a number in [0, n). The modulo bias is negligible for n far below
+// 2^64.
+func (r *random) intN(n int) int {
 	return int(r.next() % uint64(n)) //nolint:gosec // lengths are positive
 }
 
-// mix puts the list in a random order.
-func mix[T any](r *random, list []T) {
+// shuffle puts the list in random order.
+func shuffle[T any](r *random, list []T) {
 	for i := len(list) - 1; i > 0; i-- {
-		j := r.below(i + 1)
+		j := r.intN(i + 1)
 		list[i], list[j] = list[j], list[i]
 	}
 }

@@ -6,49 +6,50 @@ import (
 	"github.com/treenode/treenode/fsm/tree"
 )
 
-// Remarks are what people should know of an answer. Each may be zero.
+// Remarks are caveats about a candidate that users should see. Each may be zero.
 type Remarks struct {
 	Apart   Apart
 	Untaken []Untaken
 }
 
-// Apart are branches of which an answer takes several, though they may be machines of their
-// own: nobody has marked any there.
+// Apart reports that a candidate spans several branches below In, which may be
+// separate machines, since no provider there is marked as a machine.
 type Apart struct {
 	In       tree.Provider
 	Branches []tree.Provider
 }
 
-// Untaken is a trait that is asked for and that a machine has on a provider of which nothing
+// Untaken is a required trait that the machine has on a provider from which nothing
 // is taken.
 type Untaken struct {
 	Traits   string
 	Provider tree.Provider
-	Class    string // that it could give
+	Class    string // a class that the provider could supply
 }
 
-// hostClasses are those of a host itself: whoever has one is no rack.
+// hostClasses are classes that only a host has, so a provider with one of them is
+// not a rack.
 var hostClasses = []string{"VCPU", "PCPU", "MEMORY_MB"}
 
-// remark adds what people should know of an answer of the machine that was entered.
-func (g *ground) remark(c *Candidate) {
+// remark sets the Remarks of a candidate on the current machine.
+func (v *machineView) remark(c *Candidate) {
 	var r Remarks
-	top := g.spots[g.from].provider
-	if g.bare && len(c.Allocations) > 1 && !g.isMarked(top) {
+	top := v.nodes[v.from].provider
+	if v.useUnmarked && len(c.Allocations) > 1 && !v.isMarked(top) {
 		all := make([]tree.Provider, len(c.Allocations))
 		for i := range all {
 			all[i] = c.Allocations[i].Provider
 		}
 		r.Apart = apartOf(top, all)
 	}
-	for i, test := range g.ofChoice {
-		if slices.Contains(g.open, int32(i)) {
+	for i, test := range v.requirementTests {
+		if slices.Contains(v.openRequirements, int32(i)) {
 			continue
 		}
-		for at := g.from; at < g.to; at++ {
-			if has := g.spots[at].provider.Inventories(); g.passed(at, test) && len(has) > 0 {
-				_, names := g.choices[i].Rejects()
-				r.Untaken = append(r.Untaken, Untaken{names, g.spots[at].provider, has[0].Class})
+		for nodeIdx := v.from; nodeIdx < v.to; nodeIdx++ {
+			if has := v.nodes[nodeIdx].provider.Inventories(); v.passed(nodeIdx, test) && len(has) > 0 {
+				_, names := v.requirements[i].Rejects()
+				r.Untaken = append(r.Untaken, Untaken{names, v.nodes[nodeIdx].provider, has[0].Class})
 				break
 			}
 		}
@@ -58,7 +59,8 @@ func (g *ground) remark(c *Candidate) {
 	}
 }
 
-// ApartOf is that remark on what a consumer holds of one machine.
+// ApartOf returns the Apart remark for the providers that a consumer holds on one
+// machine.
 func ApartOf(s *tree.State, held []tree.Provider) Apart {
 	if len(held) < 2 {
 		return Apart{}
@@ -67,7 +69,7 @@ func ApartOf(s *tree.State, held []tree.Provider) Apart {
 	if found.Branches == nil {
 		return found
 	}
-	marks := traitNumbers(s, computeNode, customHost)
+	marks := traitNumbers(s, computeNodeTrait, customHostTrait)
 	isMarked := func(p tree.Provider) bool { return slices.ContainsFunc(marks, p.HasTraitNumber) }
 	for up, ok := found.In, true; ok; up, ok = up.Parent() {
 		if isMarked(up) {
@@ -80,9 +82,10 @@ func ApartOf(s *tree.State, held []tree.Provider) Apart {
 	return found
 }
 
-// apartOf finds the lowest provider that has all of an answer below it, and which of its
-// branches these are in. There is nothing to say if it is a host: it or one above it has
-// processors or memory, or the branches are NUMA nodes.
+// apartOf finds the lowest common ancestor of the providers, and the branches of it
+// that they are in. It returns the zero value if that ancestor is evidently a host
+// or part of one: it or one of its ancestors has CPUs or memory, or the branches
+// are NUMA nodes.
 func apartOf(top tree.Provider, all []tree.Provider) Apart {
 	var common []tree.Provider // from the top down
 	var paths [][]tree.Provider

@@ -8,70 +8,73 @@ import (
 	"github.com/treenode/treenode/fsm/tree"
 )
 
-// Request says what is looked for. The zero value of every field but Groups
-// and Nested is what a caller without a wish passes. Its JSON is part of the peer protocol.
+// Request describes the resources to find. Except for Groups and Nested, the zero
+// value of each field is a suitable default. Its JSON is part of the peer protocol.
 type Request struct {
-	// Groups has at most one with the empty suffix, the one whose resources may
-	// be spread over several providers.
+	// Groups may contain one group with an empty suffix, whose resources may be
+	// spread over several providers.
 	Groups []Group `json:"Groups"`
-	// Policy tells whether groups with a suffix may share a provider.
+	// Policy determines whether suffixed groups may share a provider.
 	Policy Policy `json:"Policy,omitzero"`
-	// SameSubtree lists sets of suffixes: of the providers that meet the groups
-	// of a set, one is ancestor of, or the same as, each of the others.
+	// SameSubtree lists sets of suffixes. Among the providers that satisfy the
+	// groups of a set, one must be an ancestor of, or the same as, each of the
+	// others.
 	SameSubtree [][]string `json:"SameSubtree,omitzero"`
-	// RootRequired and RootForbidden are traits of the root of the tree in
-	// which the candidate lies.
+	// RootRequired and RootForbidden are traits that the root of a candidate's tree
+	// must or must not have.
 	RootRequired  []string `json:"RootRequired,omitzero"`
 	RootForbidden []string `json:"RootForbidden,omitzero"`
-	// Below, unless zero, is a provider: it and what hangs below it are looked at as
-	// if they were the whole tree, and no other tree is.
+	// Below, if not zero, restricts the search to this provider's subtree, which is
+	// treated as a whole tree.
 	Below tree.UUID `json:"Below,omitzero"`
-	// InOne, unless empty, is a trait that marks the providers of one level of the trees,
-	// such as hosts, with or without its CUSTOM_. Each of them is looked at, with what hangs
-	// below it, as if it were a whole tree. Of several above each other the topmost counts.
-	// With Rules for machines it may be Machine, which is the same as empty, or Tree.
+	// InOne, if not empty, is a trait that marks one level of the trees, such as
+	// hosts. The CUSTOM_ prefix may be omitted. The subtree of each marked provider
+	// is treated as a whole tree; of nested ones, the topmost counts. Under machine
+	// rules, InOne may also be Machine, which is the same as empty, or Tree.
 	InOne string `json:"InOne,omitzero"`
 	// Avoid lists providers that count as out of service for this request, under all Rules.
 	Avoid []tree.UUID `json:"Avoid,omitzero"`
-	// InService leaves out what is out of service under PerClass too, as the other Rules do.
+	// InService skips providers that are out of service under PerClass, as the other Rules do.
 	InService bool `json:"InService,omitzero"`
-	// Rules say which providers serve the request together.
+	// Rules determines which providers may serve the request together.
 	Rules Rules `json:"Rules,omitzero"`
 	// Nested lets a candidate use several providers of one tree.
 	Nested bool `json:"Nested,omitzero"`
-	// Limit is the most candidates to return; 0 for all.
+	// Limit is the maximum number of candidates to return; 0 means all.
 	Limit int `json:"Limit,omitzero"`
 
 	Options
 }
 
-// Options are an operator's choices, the same for all requests.
+// Options are the operator's settings, which are the same for all requests.
 type Options struct {
-	// MaxGenerated is the most candidates to look at before Limit; 0 for no
-	// bound.
+	// MaxGenerated is the maximum number of candidates to generate before Limit is
+	// applied; 0 means no limit.
 	MaxGenerated int `json:"MaxGenerated,omitzero"`
-	// MaxSteps bounds the work, as Stats.Steps counts it; 0 for no bound. A
-	// search that meets it ends early, see Search.GaveUp.
+	// MaxSteps limits the work, as counted by Stats.Steps; 0 means no limit. A
+	// search that reaches it ends early; see Search.GaveUp.
 	MaxSteps int   `json:"MaxSteps,omitzero"`
 	Order    Order `json:"Order,omitzero"`
-	// Prefer has the best candidates come first; Order and Random have no say then.
+	// Prefer returns the best candidates first. If it is set, Order and Random are
+	// ignored.
 	Prefer Prefer `json:"Prefer,omitzero"`
-	// Random mixes the candidates by Seed before Limit. Equal seeds give equal
-	// results. See the package's documentation for what is mixed.
+	// Random shuffles the candidates, using Seed, before Limit is applied. Equal
+	// seeds give equal results. The package documentation describes what is
+	// shuffled.
 	Random bool   `json:"Random,omitzero"`
 	Seed   uint64 `json:"Seed,omitzero"`
 }
 
-// Policy tells whether groups with a suffix may share a provider.
+// Policy determines whether suffixed groups may share a provider.
 type Policy uint8
 
 // The policies.
 const (
-	None    Policy = iota // they may
-	Isolate               // each is met by a provider of its own
+	None    Policy = iota // groups may share a provider
+	Isolate               // each group gets its own provider
 )
 
-// Order tells how the candidates of several trees follow each other.
+// Order determines how the candidates of different trees are interleaved.
 type Order uint8
 
 // The orders.
@@ -80,19 +83,20 @@ const (
 	BreadthFirst              // one of each tree, then the second of each
 )
 
-// Group is what one provider has to offer, or several for the empty suffix.
+// Group is a set of resources that one provider must supply, or several providers
+// if Suffix is empty.
 type Group struct {
 	Suffix string `json:"Suffix,omitzero"`
-	// Resources name each class once. Only a group with a suffix that is in a
-	// set of SameSubtree may have none.
+	// Resources lists each class at most once. It may be empty only for a suffixed
+	// group that is in a SameSubtree set.
 	Resources []Resource `json:"Resources,omitzero"`
-	// Required is a list of choices: of each, one trait is needed.
+	// Required lists sets of traits. One trait of each set is needed.
 	Required  [][]string `json:"Required,omitzero"`
 	Forbidden []string   `json:"Forbidden,omitzero"`
-	// MemberOf is a list of choices: of each, one aggregate is needed.
+	// MemberOf lists sets of aggregates. One aggregate of each set is needed.
 	MemberOf  [][]tree.UUID `json:"MemberOf,omitzero"`
 	NotMember []tree.UUID   `json:"NotMember,omitzero"`
-	// InTree, unless zero, is a provider; only its tree is looked at.
+	// InTree, if not zero, restricts the group to this provider's tree.
 	InTree tree.UUID `json:"InTree,omitzero"`
 }
 
@@ -110,16 +114,17 @@ const (
 	CodeInvalid      Code = "invalid"
 	CodeUnknownClass Code = "unknown_resource_class"
 	CodeUnknownTrait Code = "unknown_trait"
-	// CodeConsumerExists is about a Choice: the consumer in Value has claims already.
+	// CodeConsumerExists means that the consumer in Value, which is part of a
+	// Choice, already has claims.
 	CodeConsumerExists Code = "consumer_exists"
 )
 
-// Error says why a request makes no sense. No search was done.
+// Error describes an invalid request. No search was performed.
 type Error struct {
 	Code Code
 	// Field is the part of the Request, such as groups[1].resources[0].class.
 	Field string
-	// Value is the class or trait that is not known, or the consumer that is.
+	// Value is the unknown class or trait, or the existing consumer.
 	Value   string
 	Message string
 }
@@ -133,18 +138,18 @@ func invalid(field, format string, args ...any) *Error {
 
 // Limits of a request.
 const (
-	groupsMax    = 1000
-	resourcesMax = 1000
-	amountMax    = math.MaxInt32
+	maxGroups    = 1000
+	maxResources = 1000
+	maxAmount    = math.MaxInt32
 )
 
-// check looks at the request's form; names are looked up later.
+// check validates the request's structure. Names are resolved later.
 func (r *Request) check() *Error {
 	switch {
 	case len(r.Groups) == 0:
 		return invalid("groups", "at least one group is needed")
-	case len(r.Groups) > groupsMax:
-		return invalid("groups", "more than %d groups", groupsMax)
+	case len(r.Groups) > maxGroups:
+		return invalid("groups", "more than %d groups", maxGroups)
 	case r.Limit < 0:
 		return invalid("limit", "the limit must not be negative")
 	case r.MaxGenerated < 0:
@@ -174,13 +179,13 @@ func (r *Request) check() *Error {
 }
 
 func (g *Group) check(i int) *Error {
-	if len(g.Resources) > resourcesMax {
-		return invalid(fmt.Sprintf("groups[%d].resources", i), "more than %d resources", resourcesMax)
+	if len(g.Resources) > maxResources {
+		return invalid(fmt.Sprintf("groups[%d].resources", i), "more than %d resources", maxResources)
 	}
 	for j, res := range g.Resources {
 		field := fmt.Sprintf("groups[%d].resources[%d]", i, j)
-		if res.Amount < 1 || res.Amount > amountMax {
-			return invalid(field+".amount", "amount must be from 1 to %d", amountMax)
+		if res.Amount < 1 || res.Amount > maxAmount {
+			return invalid(field+".amount", "amount must be from 1 to %d", maxAmount)
 		}
 		if slices.ContainsFunc(g.Resources[:j], func(o Resource) bool { return o.Class == res.Class }) {
 			return invalid(field+".class", "class %s is given twice", res.Class)

@@ -7,63 +7,64 @@ import (
 	"github.com/treenode/treenode/fsm/tree"
 )
 
-// source is a set of providers of which every tree with an answer has one.
-type source struct {
+// treeSource is a set of providers that includes at least one provider of every
+// matching tree.
+type treeSource struct {
 	parts []tree.Index
 	size  int
-	// labels says that it comes from traits or aggregates.
-	labels bool
-	// above says that its provider may be above the area that has the answer.
-	above bool
+	// selective means that the set comes from traits or aggregates, rather than
+	// from a class.
+	selective bool
+	// mayBeAbove means that the provider may be an ancestor of the matching area.
+	mayBeAbove bool
 }
 
-// Intersecting sources is worth its walk where they are short, and of similar
-// length.
+// Intersecting sources pays off only if they are short and of similar length.
 const (
-	intersectMax    = 8192
-	intersectFactor = 4
-	batchMax        = 512
-	// unintersected is how many trees are handed out before sources longer than
-	// that are intersected: where most of them have an answer, a search with a
-	// limit has ended by then.
-	unintersected = 256
+	maxIntersectSize = 8192
+	intersectFactor  = 4
+	maxBatchSize     = 512
+	// deferIntersection is the number of trees to return before intersecting
+	// sources that are longer than this. If most trees match, a search with a limit
+	// has finished by then.
+	deferIntersection = 256
 )
 
-// sources lists what the request tells about the trees that may have answers.
-func (p *plan) sources() []source {
+// sources returns every treeSource that the request implies.
+func (p *plan) sources() []treeSource {
 	s := p.state
-	var all []source
-	add := func(labels bool, slots []int32, parts ...tree.Index) {
-		for _, i := range slots { // or else the tree reaches a sharing provider
-			parts = append(parts, p.reached(p.slots[i].kind)...)
+	var all []treeSource
+	add := func(selective bool, slots []int32, parts ...tree.Index) {
+		for _, i := range slots { // or the tree may use a sharing provider
+			parts = append(parts, p.sharingIndexes(p.slots[i].kind)...)
 		}
 		size := 0
 		for _, part := range parts {
 			size += part.Len()
 		}
-		all = append(all, source{parts: parts, size: size, labels: labels})
+		all = append(all, treeSource{parts: parts, size: size, selective: selective})
 	}
 	above := func(slots []int32, parts ...tree.Index) {
 		add(true, slots, parts...)
-		all[len(all)-1].above = p.isLevel
+		all[len(all)-1].mayBeAbove = p.hasLevel
 	}
-	if p.isLevel {
+	if p.hasLevel {
 		add(true, nil, s.IndexOfTrait(p.level))
 	}
-	if p.isBelow {
+	if p.hasBelow {
 		above(nil, s.IndexOfOne(p.below))
 	}
 	for _, f := range p.rootFilters {
-		if !f.none {
+		if !f.negated {
 			above(nil, s.IndexOfTrait(f.traits[0]))
 		}
 	}
-	for _, choice := range p.choices {
-		switch f := own(choice).(type) {
+	for _, choice := range p.requirements {
+		switch f := unwrapInherited(choice).(type) {
 		case *traitFilter:
-			add(true, p.loose, indexes(f.traits, s.IndexOfTrait)...)
+			add(true, p.unsuffixed, indexes(f.traits, s.IndexOfTrait)...)
 		case *memberFilter:
-			add(true, p.loose, indexes(f.choices[0], s.IndexOfAggregate)...)
+			add(true, p.unsuffixed, indexes(f.anyOf[0], s.IndexOfAggregate)...)
 		}
 	}
 	done := make([]bool, len(p.kinds))
@@ -78,14 +79,14 @@ func (p *plan) sources() []source {
 			add(false, slots, s.IndexOfClass(p.classes[n.class].number))
 		}
 		for _, f := range p.kinds[k].filters {
-			switch f := own(f).(type) {
+			switch f := unwrapInherited(f).(type) {
 			case *traitFilter:
-				if !f.none {
+				if !f.negated {
 					add(true, slots, indexes(f.traits, s.IndexOfTrait)...)
 				}
 			case *memberFilter:
-				for _, choice := range f.choices {
-					above(slots, indexes(choice, s.IndexOfAggregate)...) // the root's may count
+				for _, choice := range f.anyOf {
+					above(slots, indexes(choice, s.IndexOfAggregate)...) // the root's aggregates may count
 				}
 			case *treeFilter:
 				if root, ok := s.ByNumber(f.root); ok {
@@ -107,9 +108,9 @@ func indexes[T any](keys []T, index func(T) tree.Index) []tree.Index {
 	return all
 }
 
-// reached are the aggregates through which a sharing provider that fits the
-// kind can be reached.
-func (p *plan) reached(k int32) []tree.Index {
+// sharingIndexes returns the indexes of the aggregates that lead to a sharing
+// provider that fits kind k.
+func (p *plan) sharingIndexes(k int32) []tree.Index {
 	var aggregates []tree.UUID
 	for _, i := range p.kinds[k].shared {
 		p.sharing[i].provider.EachAggregate(func(a tree.UUID) bool {
@@ -122,41 +123,41 @@ func (p *plan) reached(k int32) []tree.Index {
 	return indexes(aggregates, p.state.IndexOfAggregate)
 }
 
-// roots lists the trees that may have answers, each once, a batch at a time; where areas
-// are parts of trees, their tops.
-type roots struct {
-	plan   *plan
-	size   int // of the source that they come from, unless they are all
-	parts  []tree.Index
-	after  uint32
-	batch  []uint32
-	at     int
-	seen   bitset
-	handed int
-	later  []source // to be intersected with, once so many are handed out
-	within []bitset
+// rootIter yields the top of each area that may match, once. It reads the indexes
+// in batches.
+type rootIter struct {
+	plan     *plan
+	size     int // of the source; 0 when listing all areas
+	parts    []tree.Index
+	after    uint32
+	batch    []uint32
+	at       int
+	seen     bitset
+	returned int
+	deferred []treeSource // intersected after deferIntersection trees
+	allowed  []bitset
 }
 
-func (p *plan) roots() *roots {
+func (p *plan) roots() *rootIter {
 	if p.observer != nil {
-		return p.everywhere()
+		return p.allAreas()
 	}
-	r := &roots{plan: p}
+	r := &rootIter{plan: p}
 	all := p.sources()
-	best := 0 // it is not above: with a level, that comes first
+	best := 0 // never mayBeAbove: if there is a level, its source is first
 	for i := range all {
-		if all[i].size < all[best].size && !all[i].above {
+		if all[i].size < all[best].size && !all[i].mayBeAbove {
 			best = i
 		}
 	}
 	r.parts, r.size = all[best].parts, all[best].size
 	for i := range all {
 		size := all[i].size
-		if i == best || !all[i].labels || size > intersectMax || size > intersectFactor*all[best].size {
+		if i == best || !all[i].selective || size > maxIntersectSize || size > intersectFactor*all[best].size {
 			continue
 		}
-		if size > unintersected {
-			r.later = append(r.later, all[i])
+		if size > deferIntersection {
+			r.deferred = append(r.deferred, all[i])
 			continue
 		}
 		r.intersect(all[i])
@@ -164,19 +165,19 @@ func (p *plan) roots() *roots {
 	return r
 }
 
-// everywhere lists all areas.
-func (p *plan) everywhere() *roots {
+// allAreas returns an iterator over all areas.
+func (p *plan) allAreas() *rootIter {
 	index := p.state.IndexOfRoots()
-	if p.isLevel {
+	if p.hasLevel {
 		index = p.state.IndexOfTrait(p.level)
-	} else if p.isBelow {
+	} else if p.hasBelow {
 		index = p.state.IndexOfOne(p.below)
 	}
-	return &roots{plan: p, parts: []tree.Index{index}}
+	return &rootIter{plan: p, parts: []tree.Index{index}}
 }
 
-// intersect leaves out the trees that the other source does not have.
-func (r *roots) intersect(other source) {
+// intersect skips the trees that are not in the other source.
+func (r *rootIter) intersect(other treeSource) {
 	var in bitset
 	for _, part := range other.parts {
 		part.Each(0, func(number uint32) bool {
@@ -185,20 +186,22 @@ func (r *roots) intersect(other source) {
 			return true
 		})
 	}
-	r.within = append(r.within, in)
+	r.allowed = append(r.allowed, in)
 }
 
-// firstsMax is up to how many trees are looked up one by one in the source that they come from.
-const firstsMax = 256
+// maxDirectLookups is the largest number of trees that restrictTo looks up
+// individually in the source.
+const maxDirectLookups = 256
 
-// only leaves out the trees that are not in a list of roots. The others stay in their order.
-func (r *roots) only(list []uint32) {
-	if len(list) > firstsMax || len(r.parts) != 1 {
+// restrictTo skips the trees whose roots are not in list. The order of the others
+// is unchanged.
+func (r *rootIter) restrictTo(list []uint32) {
+	if len(list) > maxDirectLookups || len(r.parts) != 1 {
 		var in bitset
 		for _, root := range list {
 			in.add(root)
 		}
-		r.within = append(r.within, in)
+		r.allowed = append(r.allowed, in)
 		return
 	}
 	var members []tree.Provider
@@ -221,17 +224,17 @@ func (r *roots) only(list []uint32) {
 }
 
 // next returns the next top, or false after the last.
-func (r *roots) next() (tree.Provider, bool) {
+func (r *rootIter) next() (tree.Provider, bool) {
 	for {
 		for r.at < len(r.batch) {
 			number := r.batch[r.at]
 			r.at++
 			top, _ := r.plan.state.ByNumber(number)
 			area := top.RootNumber()
-			if !r.wanted(area) {
+			if !r.isAllowed(area) {
 				continue
 			}
-			if r.plan.areParts() {
+			if r.plan.selectsSubtrees() {
 				var ok bool
 				if top, ok = r.plan.topOf(top); !ok {
 					continue
@@ -241,8 +244,8 @@ func (r *roots) next() (tree.Provider, bool) {
 			if !r.seen.add(area) {
 				continue
 			}
-			if r.handed++; r.handed == unintersected {
-				for _, other := range r.later {
+			if r.returned++; r.returned == deferIntersection {
+				for _, other := range r.deferred {
 					r.intersect(other)
 				}
 			}
@@ -258,8 +261,8 @@ func (r *roots) next() (tree.Provider, bool) {
 	}
 }
 
-func (r *roots) wanted(root uint32) bool {
-	for _, in := range r.within {
+func (r *rootIter) isAllowed(root uint32) bool {
+	for _, in := range r.allowed {
 		if !in.has(root) {
 			return false
 		}
@@ -267,10 +270,10 @@ func (r *roots) wanted(root uint32) bool {
 	return true
 }
 
-// fill gets the next batch; each is larger than the one before, so that a
-// small limit costs little.
-func (r *roots) fill() {
-	size := min(max(16, 2*cap(r.batch)), batchMax)
+// fill reads the next batch. Batches start small and grow, so that a small limit
+// costs little.
+func (r *rootIter) fill() {
+	size := min(max(16, 2*cap(r.batch)), maxBatchSize)
 	if cap(r.batch) < size {
 		r.batch = make([]uint32, 0, size)
 	}
@@ -293,7 +296,7 @@ func (b bitset) has(n uint32) bool {
 	return int(n>>6) < len(b) && b[n>>6]&(1<<(n&63)) != 0
 }
 
-// add reports whether the number is new.
+// add adds n, and reports whether it was absent.
 func (b *bitset) add(n uint32) bool {
 	if word := int(n >> 6); word >= len(*b) {
 		*b = append(*b, make([]uint64, max(word+1-len(*b), len(*b)))...)

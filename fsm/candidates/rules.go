@@ -7,36 +7,38 @@ import (
 	"github.com/treenode/treenode/fsm/tree"
 )
 
-// Rules say which providers serve a request together.
+// Rules determine which providers may serve a request together.
 type Rules uint8
 
 // The rules.
 const (
-	// PerClass are those of the Placement service: each class comes from one provider, and
-	// these may be anywhere in a tree.
+	// PerClass are the Placement service's rules: each class comes from one
+	// provider, and the providers may be anywhere in a tree.
 	PerClass Rules = iota
-	// OneMachine takes everything from one machine, from what stands above it and from what
-	// is shared with it. Several providers of the machine may supply a class together.
+	// OneMachine takes everything from one machine, its ancestors and the providers
+	// shared with it. Several providers of the machine may supply a class together.
 	OneMachine
-	// OneMachineFirst is for requests of named groups only: after all answers of OneMachine
-	// follow those that lie on several machines of a tree.
+	// OneMachineFirst is for requests with only suffixed groups. It returns all
+	// candidates of OneMachine, followed by those that span several machines of a
+	// tree.
 	OneMachineFirst
 )
 
-// What Request.InOne may be besides a trait.
+// Values of Request.InOne that are not traits.
 const (
 	Machine = "machine"
 	Tree    = "tree"
 )
 
-// Either of two traits marks a machine: Nova gives its hosts the first one, and the second
-// one is what this project's documents taught.
+// Either of two traits marks a machine: Nova sets the first on its hosts, and this
+// project's documentation used to recommend the second.
 const (
-	computeNode = "COMPUTE_NODE"
-	customHost  = "CUSTOM_HOST"
+	computeNodeTrait = "COMPUTE_NODE"
+	customHostTrait  = "CUSTOM_HOST"
 )
 
-// PerClass is the request by the rules of that name, for programs that know no others.
+// PerClass returns the request under PerClass rules, for versions that support no
+// others.
 func (r Request) PerClass() Request {
 	if !r.hasLevel() {
 		r.InOne = ""
@@ -45,10 +47,10 @@ func (r Request) PerClass() Request {
 	return r
 }
 
-// rootsSuffice reports whether each provider is a machine, and none serves others. Then all
-// rules have the same answers, but for what is out of service, and those of the Placement
-// service are the quickest to search by.
-func (r *Request) rootsSuffice(s *tree.State) bool {
+// isFlat reports whether every provider is a root and none is a sharing provider.
+// All rules then give the same candidates, apart from providers that are out of
+// service, and the Placement search is the fastest.
+func (r *Request) isFlat(s *tree.State) bool {
 	if r.hasLevel() || s.IndexOfRoots().Len() < s.NumProviders() {
 		return false
 	}
@@ -61,8 +63,9 @@ func (r *Request) hasLevel() bool {
 	return r.InOne != "" && (r.Rules == PerClass || r.InOne != Machine && r.InOne != Tree)
 }
 
-// marks are the traits that mark a level of the trees; none if the state knows no such trait.
-func (r *Request) marks(s *tree.State, level string) []uint32 {
+// levelTraits returns the traits that mark a level of the trees, or nil if the
+// state has no such trait.
+func (r *Request) levelTraits(s *tree.State, level string) []uint32 {
 	if r.Rules == PerClass {
 		if trait, ok := levelTrait(s, level); ok {
 			return []uint32{trait}
@@ -70,8 +73,8 @@ func (r *Request) marks(s *tree.State, level string) []uint32 {
 		return nil
 	}
 	names := []string{level, "CUSTOM_" + strings.ToUpper(strings.ReplaceAll(level, "-", "_"))}
-	if names[1] == customHost {
-		names = append(names, computeNode)
+	if names[1] == customHostTrait {
+		names = append(names, computeNodeTrait)
 	}
 	return traitNumbers(s, names...)
 }
@@ -86,8 +89,8 @@ func traitNumbers(s *tree.State, names ...string) []uint32 {
 	return all
 }
 
-// names reports whether the request itself says something about a trait.
-func (r *Request) names(trait string) bool {
+// mentionsTrait reports whether the request requires or forbids a trait.
+func (r *Request) mentionsTrait(trait string) bool {
 	is := func(name string) bool { return name == trait }
 	if slices.ContainsFunc(r.RootRequired, is) || slices.ContainsFunc(r.RootForbidden, is) {
 		return true

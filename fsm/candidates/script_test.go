@@ -15,13 +15,13 @@ import (
 
 var rewrite = flag.Bool("rewrite", false, "write what the scripts in testdata answer into them")
 
-// TestScripts plays the scripts in testdata. A line "provider" adds one: its
-// inventories as CLASS=total and, after a comma each, used=, reserved=, min=,
-// max=, step=; then parent=, traits=, aggregates=. "others" forgets them. A block
-// "ask" holds a request, one part a line, and after "----" the answer. With "in_one"
-// it is one by the rules for machines, with "released" one of a program that knows
-// none; "held" and "traits" are about one provider
-// and this request only, and "fit" has it counted.
+// TestScripts runs the scripts in testdata. A "provider" line adds a provider. Its
+// inventories are written CLASS=total, optionally followed by comma-separated
+// used=, reserved=, min=, max= and step=; then come parent=, traits= and
+// aggregates=. "others" removes all providers. An "ask" block holds a request, one
+// part per line, and the expected result after "----". "in_one" selects machine
+// rules, and "released" the rules for a client that predates them. "held" and
+// "traits" change one provider for this request only, and "fit" runs Fit.
 func TestScripts(t *testing.T) {
 	paths, err := filepath.Glob("testdata/*.txt")
 	if err != nil || len(paths) == 0 {
@@ -33,7 +33,7 @@ func TestScripts(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			played := play(t, string(old))
+			played := runScript(t, string(old))
 			if *rewrite {
 				if err := os.WriteFile(path, []byte(played), 0o600); err != nil {
 					t.Fatal(err)
@@ -45,8 +45,8 @@ func TestScripts(t *testing.T) {
 	}
 }
 
-// play returns the script with the answers there are.
-func play(t *testing.T, script string) string {
+// runScript returns the script with the actual results.
+func runScript(t *testing.T, script string) string {
 	var w world
 	var out strings.Builder
 	lines := strings.Split(strings.TrimRight(script, "\n"), "\n")
@@ -59,7 +59,7 @@ func play(t *testing.T, script string) string {
 		case fields[0] == "others":
 			w = nil
 		case fields[0] == "provider":
-			w = append(w, parseThing(t, fields[1:]))
+			w = append(w, parseProvider(t, fields[1:]))
 		case fields[0] == "ask":
 			end := slices.Index(lines, "----")
 			if end < 0 {
@@ -68,7 +68,7 @@ func play(t *testing.T, script string) string {
 			for _, l := range lines[:end+1] {
 				out.WriteString(l + "\n")
 			}
-			out.WriteString(answer(t, w, lines[:end]))
+			out.WriteString(runQuery(t, w, lines[:end]))
 			lines = lines[end+1:]
 			for len(lines) > 0 && lines[0] != "" {
 				lines = lines[1:]
@@ -80,8 +80,8 @@ func play(t *testing.T, script string) string {
 	return out.String()
 }
 
-func parseThing(t *testing.T, fields []string) *thing {
-	p := &thing{name: fields[0]}
+func parseProvider(t *testing.T, fields []string) *testProvider {
+	p := &testProvider{name: fields[0]}
 	for _, f := range fields[1:] {
 		key, value, _ := strings.Cut(f, "=")
 		switch key {
@@ -94,14 +94,14 @@ func parseThing(t *testing.T, fields []string) *thing {
 				p.aggregates = append(p.aggregates, int(integer(t, a)))
 			}
 		default:
-			p.inventories = append(p.inventories, parseStock(t, key, value))
+			p.inventories = append(p.inventories, parseInventory(t, key, value))
 		}
 	}
 	return p
 }
 
-func parseStock(t *testing.T, class, text string) stock {
-	s := stock{class: class}
+func parseInventory(t *testing.T, class, text string) testInventory {
+	s := testInventory{class: class}
 	for i, part := range strings.Split(text, ",") {
 		key, value, named := strings.Cut(part, "=")
 		switch {
@@ -112,9 +112,9 @@ func parseStock(t *testing.T, class, text string) stock {
 		case named && key == "reserved":
 			s.reserved = integer(t, value)
 		case named && key == "min":
-			s.least = integer(t, value)
+			s.minUnit = integer(t, value)
 		case named && key == "max":
-			s.most = integer(t, value)
+			s.maxUnit = integer(t, value)
 		case named && key == "step":
 			s.step = integer(t, value)
 		default:
@@ -132,19 +132,19 @@ func integer(t *testing.T, text string) int64 {
 	return n
 }
 
-// told keeps what it is told, as text.
-type told struct{ lines []string }
+// recordingObserver records rejections as strings.
+type recordingObserver struct{ lines []string }
 
-func (o *told) Rejected(r Rejection) {
+func (o *recordingObserver) Rejected(r Rejection) {
 	o.lines = append(o.lines, strings.TrimSpace(fmt.Sprintf("%q %s: %v %s", r.Suffix, r.Provider.Name(), r.Stage, r.Detail)))
 }
 
-func answer(t *testing.T, w world, lines []string) string {
+func runQuery(t *testing.T, w world, lines []string) string {
 	r := &Request{Nested: true}
 	w = w.clone()
 	fit := false
 	var observer Observer
-	why := &told{}
+	why := &recordingObserver{}
 	for _, line := range lines {
 		fields := strings.Fields(line)
 		switch args := fields[1:]; fields[0] {
@@ -172,7 +172,7 @@ func answer(t *testing.T, w world, lines []string) string {
 			r.Rules = OneMachineFirst
 		case "held":
 			class, amount, _ := strings.Cut(args[1], "=")
-			w.find(args[0]).stock(class).used = integer(t, amount)
+			w.find(args[0]).inventory(class).used = integer(t, amount)
 		case "traits":
 			w.find(args[0]).traits = slices.Concat(w.find(args[0]).traits, args[1:])
 		case "fit":
@@ -182,8 +182,8 @@ func answer(t *testing.T, w world, lines []string) string {
 		}
 	}
 	if fit {
-		told, err := Fit(w.state(t), r)
-		return fmt.Sprintf("%+v %v\n", *told, err)
+		result, err := Fit(w.state(t), r)
+		return fmt.Sprintf("%+v %v\n", *result, err)
 	}
 	f, err := New(w.state(t), r, observer)
 	if err != nil {
@@ -219,7 +219,7 @@ func parseGroup(t *testing.T, w world, args []string) Group {
 	aggregates := func(text string) []tree.UUID {
 		var all []tree.UUID
 		for _, a := range strings.Split(text, "|") {
-			all = append(all, num(1000+int(integer(t, a))))
+			all = append(all, testUUID(1000+int(integer(t, a))))
 		}
 		return all
 	}

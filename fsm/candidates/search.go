@@ -9,121 +9,123 @@ import (
 
 // Stats counts the work of a search so far.
 type Stats struct {
-	// Trees counts those that were entered, Generated the candidates found.
+	// Trees counts the trees examined, and Generated the candidates found.
 	Trees, Generated int
 	// Steps counts decisions, moves along augmenting paths, and cases.
 	Steps int
 }
 
-// work counts the steps, and ends them where the request bounds them.
-type work struct {
+// stepBudget counts steps and enforces Request.MaxSteps.
+type stepBudget struct {
 	Stats
-	most int
-	over bool
+	maxSteps  int
+	exhausted bool
 }
 
-// step reports whether another step may be taken. After a no, what a solver
-// denies is not to be trusted; what it found is.
-func (w *work) step() bool {
-	if w.most > 0 && w.Steps >= w.most {
-		w.over = true
+// step reports whether another step may be taken. Once it has returned false, a
+// solver's negative results are unreliable, but its solutions are still valid.
+func (w *stepBudget) step() bool {
+	if w.maxSteps > 0 && w.Steps >= w.maxSteps {
+		w.exhausted = true
 		return false
 	}
 	w.Steps++
 	return true
 }
 
-// look counts a look at so many providers; step says whether that was too much.
-func (w *work) look(providers int) { w.Steps += providers / looksPerStep }
+// chargeVisits charges for visiting a number of providers. The next call to step
+// detects an overrun.
+func (w *stepBudget) chargeVisits(providers int) { w.Steps += providers / visitsPerStep }
 
-// looksPerStep is how many providers can be looked at in the time of a step.
-const looksPerStep = 8
+// visitsPerStep is the number of providers that can be visited in the time of one
+// step.
+const visitsPerStep = 8
 
-// Search finds the candidates for a request one after the other; no work is
-// done for those that nobody asks for. It is for one goroutine.
+// Search finds the candidates for a request lazily, one at a time. It is not safe
+// for concurrent use.
 type Search struct {
-	plan *plan
-	work work
-	left int // how many more may be returned; -1 for all
+	plan      *plan
+	work      stepBudget
+	remaining int // candidates that may still be returned; -1 for no limit
 
-	source func() (tree.Provider, bool)
-	wide   int // how many providers that comes from
-	random *random
+	source     func() (tree.Provider, bool)
+	sourceSize int // number of providers behind source
+	random     *random
 
-	current *walk // depth first
-	spare   *site // of the tree before
-	ring    []*walk
-	turn    int
-	entered bool // all trees are in the ring or done
-	breadth bool
+	current      *solutionIter // for depth-first order
+	spare        *searchSpace  // reused from the previous tree
+	ring         []*solutionIter
+	ringPos      int
+	allEntered   bool // every tree is in the ring or finished
+	breadthFirst bool
 
-	// seen has what consists of sharing providers only, which several trees may
-	// reach.
+	// seen has the candidates made only of sharing providers, which several trees
+	// may reach.
 	seen map[string]struct{}
 	key  []byte
 
-	drawn []Candidate // chosen before the limit, at random or as the best
-	isSet bool
+	preselected    []Candidate // shuffled or ranked before the limit is applied
+	hasPreselected bool
 
-	machines *listing // in place of all that, by the rules for machines
+	machines *machineSearch // replaces the fields above under machine rules
 }
 
 // New prepares a search. The error is a *Error. The observer may be nil.
 func New(s *tree.State, r *Request, o Observer) (*Search, error) {
-	serving := r.Rules != PerClass
-	if serving {
-		if !r.rootsSuffice(s) {
-			return newOfMachines(s, r)
+	machineRules := r.Rules != PerClass
+	if machineRules {
+		if !r.isFlat(s) {
+			return newByMachineRules(s, r)
 		}
-		plain := r.PerClass()
-		r = &plain
+		perClass := r.PerClass()
+		r = &perClass
 	}
 	p, err := compile(s, r, o)
 	if err != nil {
 		return nil, err
 	}
-	if serving || r.InService || len(r.Avoid) > 0 {
-		p.onlyServing()
+	if machineRules || r.InService || len(r.Avoid) > 0 {
+		p.requireInService()
 	}
 	found := p.roots()
-	f := &Search{plan: p, work: work{most: r.MaxSteps}, left: -1, source: found.next, wide: found.size, breadth: r.Order == BreadthFirst}
+	search := &Search{plan: p, work: stepBudget{maxSteps: r.MaxSteps}, remaining: -1, source: found.next, sourceSize: found.size, breadthFirst: r.Order == BreadthFirst}
 	if r.Limit > 0 {
-		f.left = r.Limit
+		search.remaining = r.Limit
 	}
 	if r.Random && r.Prefer == Any {
-		f.random = &random{r.Seed}
-		f.mixRoots(found)
-		// Without a bound, a choice among all is not to be had at the price of
-		// its answer: the mixed trees take turns instead.
-		f.breadth = f.breadth || r.MaxGenerated == 0
+		search.random = &random{r.Seed}
+		search.shuffleRoots(found)
+		// Without MaxGenerated, sampling from all candidates would cost far more
+		// than the result. Visit the shuffled trees round-robin instead.
+		search.breadthFirst = search.breadthFirst || r.MaxGenerated == 0
 	}
-	return f, nil
+	return search, nil
 }
 
-// newOfMachines is New by the rules for machines. The operator's choices of order but Prefer
-// have no say there.
-func newOfMachines(s *tree.State, r *Request) (*Search, error) {
-	f := &Search{work: work{most: r.MaxSteps}, left: -1}
+// newByMachineRules implements New under machine rules, which ignore all ordering
+// options except Prefer.
+func newByMachineRules(s *tree.State, r *Request) (*Search, error) {
+	search := &Search{work: stepBudget{maxSteps: r.MaxSteps}, remaining: -1}
 	if r.Limit > 0 {
-		f.left = r.Limit
+		search.remaining = r.Limit
 	}
 	var err *Error
-	if f.machines, err = newListing(s, r, &f.work); err != nil {
+	if search.machines, err = newMachineSearch(s, r, &search.work); err != nil {
 		return nil, err
 	}
-	return f, nil
+	return search, nil
 }
 
-func (f *Search) mixRoots(found *roots) {
+func (search *Search) shuffleRoots(found *rootIter) {
 	var all []tree.Provider
 	for top, ok := found.next(); ok; top, ok = found.next() {
 		all = append(all, top)
 	}
-	f.source = func() (tree.Provider, bool) {
+	search.source = func() (tree.Provider, bool) {
 		if len(all) == 0 {
 			return tree.Provider{}, false
 		}
-		i, last := f.random.below(len(all)), len(all)-1
+		i, last := search.random.intN(len(all)), len(all)-1
 		top := all[i]
 		all[i] = all[last]
 		all = all[:last]
@@ -131,17 +133,17 @@ func (f *Search) mixRoots(found *roots) {
 	}
 }
 
-// Stats tells the work done so far.
-func (f *Search) Stats() Stats { return f.work.Stats }
+// Stats returns the work done so far.
+func (search *Search) Stats() Stats { return search.work.Stats }
 
 // GaveUp reports whether the search ended because of MaxSteps: there may be
 // more candidates than it returned.
-func (f *Search) GaveUp() bool { return f.work.over }
+func (search *Search) GaveUp() bool { return search.work.exhausted }
 
-// All are the candidates from the next on.
-func (f *Search) All() iter.Seq[Candidate] {
+// All returns an iterator over the remaining candidates.
+func (search *Search) All() iter.Seq[Candidate] {
 	return func(yield func(Candidate) bool) {
-		for c, ok := f.Next(); ok; c, ok = f.Next() {
+		for c, ok := search.Next(); ok; c, ok = search.Next() {
 			if !yield(c) {
 				return
 			}
@@ -150,127 +152,127 @@ func (f *Search) All() iter.Seq[Candidate] {
 }
 
 // Next returns the next candidate, or false after the last.
-func (f *Search) Next() (c Candidate, ok bool) {
-	ok = f.Into(&c)
+func (search *Search) Next() (c Candidate, ok bool) {
+	ok = search.Into(&c)
 	return c, ok
 }
 
-// Into is Next into the memory of a candidate that is no longer needed.
-func (f *Search) Into(c *Candidate) bool {
-	if f.left == 0 || !f.chosen(c) {
+// Into is like Next, but stores the candidate in c and reuses c's memory.
+func (search *Search) Into(c *Candidate) bool {
+	if search.remaining == 0 || !search.nextUnlimited(c) {
 		return false
 	}
-	if f.left > 0 {
-		f.left--
+	if search.remaining > 0 {
+		search.remaining--
 	}
 	return true
 }
 
-// chosen gets the next one, drawn at random where the request bounds the number
-// to draw from.
-func (f *Search) chosen(c *Candidate) bool {
-	if f.machines != nil {
-		return f.machines.next(c)
+// nextUnlimited produces the next candidate, regardless of Limit. With Random and
+// MaxGenerated, it samples from the generated candidates.
+func (search *Search) nextUnlimited(c *Candidate) bool {
+	if search.machines != nil {
+		return search.machines.next(c)
 	}
-	if f.plan.request.Prefer != Any {
-		if !f.isSet {
-			f.isSet, f.drawn = true, f.preferred()
+	if search.plan.request.Prefer != Any {
+		if !search.hasPreselected {
+			search.hasPreselected, search.preselected = true, search.preferred()
 		}
-		return f.draw(c)
+		return search.nextPreselected(c)
 	}
-	if f.random == nil || f.plan.request.MaxGenerated == 0 || f.left < 0 && !f.isSet {
-		return f.generate(c)
+	if search.random == nil || search.plan.request.MaxGenerated == 0 || search.remaining < 0 && !search.hasPreselected {
+		return search.generate(c)
 	}
-	if !f.isSet {
-		f.isSet = true
+	if !search.hasPreselected {
+		search.hasPreselected = true
 		for {
 			var one Candidate
-			if !f.generate(&one) {
+			if !search.generate(&one) {
 				break
 			}
-			f.drawn = append(f.drawn, one)
+			search.preselected = append(search.preselected, one)
 		}
-		mix(f.random, f.drawn)
+		shuffle(search.random, search.preselected)
 	}
-	return f.draw(c)
+	return search.nextPreselected(c)
 }
 
-// draw hands out the next of those that were chosen.
-func (f *Search) draw(c *Candidate) bool {
-	if len(f.drawn) == 0 {
+// nextPreselected removes the first preselected candidate and stores it in c.
+func (search *Search) nextPreselected(c *Candidate) bool {
+	if len(search.preselected) == 0 {
 		return false
 	}
-	*c = f.drawn[0]
-	f.drawn = f.drawn[1:]
+	*c = search.preselected[0]
+	search.preselected = search.preselected[1:]
 	return true
 }
 
-func (f *Search) generate(c *Candidate) bool {
-	if most := f.plan.request.MaxGenerated; most > 0 && f.work.Generated >= most {
+func (search *Search) generate(c *Candidate) bool {
+	if limit := search.plan.request.MaxGenerated; limit > 0 && search.work.Generated >= limit {
 		return false
 	}
 	for {
-		t, assigned := f.step()
+		sp, assigned := search.nextAssignment()
 		if assigned == nil {
 			return false
 		}
-		if f.repeated(t, assigned) {
+		if search.isDuplicate(sp, assigned) {
 			continue
 		}
-		f.work.Generated++
-		t.candidate(c, assigned)
+		search.work.Generated++
+		sp.buildCandidate(c, assigned)
 		return true
 	}
 }
 
-// step returns the next answer of the tree whose turn it is.
-func (f *Search) step() (*site, []int32) {
-	if f.breadth {
-		return f.stepAround()
+// nextAssignment returns the next solution, from the tree that the order selects.
+func (search *Search) nextAssignment() (*searchSpace, []int32) {
+	if search.breadthFirst {
+		return search.nextBreadthFirst()
 	}
-	if f.current != nil {
-		if assigned := f.current.next(); assigned != nil {
-			return f.current.site, assigned
+	if search.current != nil {
+		if assigned := search.current.next(); assigned != nil {
+			return search.current.space, assigned
 		}
-		f.spare, f.current = f.current.site, nil
+		search.spare, search.current = search.current.space, nil
 	}
-	w, assigned := f.enter()
+	w, assigned := search.enterNextTree()
 	if w == nil {
 		return nil, nil
 	}
-	f.current = w
-	return w.site, assigned
+	search.current = w
+	return w.space, assigned
 }
 
-// stepAround goes from tree to tree: first through all, as they are found,
-// then around those that have more.
-func (f *Search) stepAround() (*site, []int32) {
-	if !f.entered {
-		if w, assigned := f.enter(); w != nil {
-			f.ring = append(f.ring, w)
-			return w.site, assigned
+// nextBreadthFirst visits the trees round-robin: first every tree as it is found,
+// then repeatedly those that have more solutions.
+func (search *Search) nextBreadthFirst() (*searchSpace, []int32) {
+	if !search.allEntered {
+		if w, assigned := search.enterNextTree(); w != nil {
+			search.ring = append(search.ring, w)
+			return w.space, assigned
 		}
-		f.entered = true
+		search.allEntered = true
 	}
-	for len(f.ring) > 0 {
-		if f.turn >= len(f.ring) {
-			f.turn = 0
-			f.ring = compact(f.ring)
+	for len(search.ring) > 0 {
+		if search.ringPos >= len(search.ring) {
+			search.ringPos = 0
+			search.ring = compact(search.ring)
 			continue
 		}
-		w := f.ring[f.turn]
+		w := search.ring[search.ringPos]
 		if assigned := w.next(); assigned != nil {
-			f.turn++
-			return w.site, assigned
+			search.ringPos++
+			return w.space, assigned
 		}
-		f.ring[f.turn] = nil
-		f.turn++
+		search.ring[search.ringPos] = nil
+		search.ringPos++
 	}
 	return nil, nil
 }
 
-// compact leaves out the trees that are done; the order stays.
-func compact(ring []*walk) []*walk {
+// compact removes finished trees, preserving the order.
+func compact(ring []*solutionIter) []*solutionIter {
 	kept := ring[:0]
 	for _, w := range ring {
 		if w != nil {
@@ -281,59 +283,60 @@ func compact(ring []*walk) []*walk {
 	return kept
 }
 
-// enter finds the next tree with an answer, and its first.
-func (f *Search) enter() (*walk, []int32) {
+// enterNextTree finds the next tree that has a solution, and returns its iterator
+// and first solution.
+func (search *Search) enterNextTree() (*solutionIter, []int32) {
 	for {
-		if !f.work.step() {
+		if !search.work.step() {
 			return nil, nil
 		}
-		top, ok := f.source()
+		top, ok := search.source()
 		if !ok {
 			return nil, nil
 		}
-		f.work.Trees++
-		t := f.spare
-		if f.spare = nil; t == nil {
-			t = f.plan.newSite()
+		search.work.Trees++
+		sp := search.spare
+		if search.spare = nil; sp == nil {
+			sp = search.plan.newSearchSpace()
 		}
-		if !t.enter(top) {
-			f.spare = t
+		if !sp.enter(top) {
+			search.spare = sp
 			continue
 		}
-		if f.random != nil {
-			for k := range t.domains {
-				mix(f.random, t.domains[k])
+		if search.random != nil {
+			for k := range sp.domains {
+				shuffle(search.random, sp.domains[k])
 			}
 		}
-		w := t.start(&f.work)
+		w := sp.start(&search.work)
 		if assigned := w.next(); assigned != nil {
 			return w, assigned
 		}
-		if o := f.plan.observer; o != nil && !f.work.over {
+		if o := search.plan.observer; o != nil && !search.work.exhausted {
 			o.Rejected(Rejection{Stage: StageTogether, Provider: top.Root()})
 		}
-		f.spare = t
+		search.spare = sp
 	}
 }
 
-// repeated reports whether the answer came from another tree before.
-func (f *Search) repeated(t *site, assigned []int32) bool {
-	if len(f.plan.sharing) == 0 {
+// isDuplicate reports whether the solution was already found from another tree.
+func (search *Search) isDuplicate(sp *searchSpace, assigned []int32) bool {
+	if len(search.plan.sharing) == 0 {
 		return false
 	}
-	f.key = f.key[:0]
-	for _, at := range assigned {
-		if !t.places[at].sharing {
+	search.key = search.key[:0]
+	for _, targetIdx := range assigned {
+		if !sp.targets[targetIdx].sharing {
 			return false
 		}
-		f.key = binary.BigEndian.AppendUint32(f.key, t.places[at].provider.Number())
+		search.key = binary.BigEndian.AppendUint32(search.key, sp.targets[targetIdx].provider.Number())
 	}
-	if _, ok := f.seen[string(f.key)]; ok {
+	if _, ok := search.seen[string(search.key)]; ok {
 		return true
 	}
-	if f.seen == nil {
-		f.seen = make(map[string]struct{})
+	if search.seen == nil {
+		search.seen = make(map[string]struct{})
 	}
-	f.seen[string(f.key)] = struct{}{}
+	search.seen[string(search.key)] = struct{}{}
 	return false
 }

@@ -12,31 +12,30 @@ import (
 
 func collect(t *testing.T, s *tree.State, r *Request) []string {
 	t.Helper()
-	all, _ := texts(t, s, r)
+	all, _ := searchAll(t, s, r)
 	return all
 }
 
-// TestLazy shows that a limit ends the work: trees past it are not entered.
+// A limit ends the work: no further trees are examined.
 func TestLazy(t *testing.T) {
 	s := flat(1000).state(t)
 	r := flatRequest()
 	r.Limit = 7
-	all, stats := texts(t, s, r)
+	all, stats := searchAll(t, s, r)
 	if len(all) != 7 || stats.Trees != 7 || stats.Generated != 7 {
 		t.Errorf("%d candidates, %+v", len(all), stats)
 	}
 }
 
-// TestPruning shows that trees without what is rare are not entered, whichever
-// index tells.
+// Trees that lack something rare are skipped, for every kind of index.
 func TestPruning(t *testing.T) {
 	w := numa(200)
 	w.find("h7.1.gpu").traits = []string{"CUSTOM_A"}
 	w.find("h8").traits = []string{"CUSTOM_B"}
 	w.find("h9.0.gpu").aggregates = []int{1}
-	w = append(w, &thing{name: "rare", inventories: []stock{{class: "VGPU", total: 1}}})
+	w = append(w, &testProvider{name: "rare", inventories: []testInventory{{class: "VGPU", total: 1}}})
 	s := w.state(t)
-	gpu := wish("g", Resource{"PGPU", 1})
+	gpu := newGroup("g", Resource{"PGPU", 1})
 	change := func(f func(r *Request, g *Group)) *Request {
 		r := &Request{Nested: true, Groups: []Group{gpu}}
 		f(r, &r.Groups[0])
@@ -53,17 +52,17 @@ func TestPruning(t *testing.T) {
 			g.Suffix = ""
 			g.Required = [][]string{{"CUSTOM_A"}}
 		}), 1, 1},
-		"aggregate":     {change(func(_ *Request, g *Group) { g.MemberOf = [][]tree.UUID{{num(1001)}} }), 1, 1},
-		"no aggregate":  {change(func(_ *Request, g *Group) { g.MemberOf = [][]tree.UUID{{num(1002)}} }), 0, 0},
+		"aggregate":     {change(func(_ *Request, g *Group) { g.MemberOf = [][]tree.UUID{{testUUID(1001)}} }), 1, 1},
+		"no aggregate":  {change(func(_ *Request, g *Group) { g.MemberOf = [][]tree.UUID{{testUUID(1002)}} }), 0, 0},
 		"in tree":       {change(func(_ *Request, g *Group) { g.InTree = w.uuid("h3.0") }), 1, 2},
 		"in no tree":    {change(func(_ *Request, g *Group) { g.InTree = w.uuid("nobody") }), 0, 0},
 		"root required": {change(func(r *Request, _ *Group) { r.RootRequired = []string{"CUSTOM_B"} }), 1, 2},
 		"two that never meet": {change(func(r *Request, g *Group) {
 			g.Required = [][]string{{"CUSTOM_A"}}
-			r.Groups = append(r.Groups, Group{Suffix: "b", Resources: gpu.Resources, MemberOf: [][]tree.UUID{{num(1001)}}})
+			r.Groups = append(r.Groups, Group{Suffix: "b", Resources: gpu.Resources, MemberOf: [][]tree.UUID{{testUUID(1001)}}})
 		}), 0, 0},
 	} {
-		all, stats := texts(t, s, c.r)
+		all, stats := searchAll(t, s, c.r)
 		if stats.Trees != c.trees || len(all) != c.found {
 			t.Errorf("%s: %d trees entered, want %d; %d candidates, want %d", name, stats.Trees, c.trees, len(all), c.found)
 		}
@@ -72,7 +71,7 @@ func TestPruning(t *testing.T) {
 
 func TestOrder(t *testing.T) {
 	s := devices(3, 2).state(t)
-	r := &Request{Nested: true, Groups: like(1, Resource{"VGPU", 1})}
+	r := &Request{Nested: true, Groups: identicalGroups(1, Resource{"VGPU", 1})}
 	hosts := func(all []string) string {
 		var b strings.Builder
 		for _, text := range all {
@@ -89,10 +88,10 @@ func TestOrder(t *testing.T) {
 	}
 }
 
-// TestMaxGenerated shows that it bounds what Limit chooses from.
+// MaxGenerated limits the candidates that Limit selects from.
 func TestMaxGenerated(t *testing.T) {
 	s := devices(3, 4).state(t)
-	r := &Request{Nested: true, Groups: like(1, Resource{"VGPU", 1})}
+	r := &Request{Nested: true, Groups: identicalGroups(1, Resource{"VGPU", 1})}
 	all := collect(t, s, r)
 	r.MaxGenerated = 5
 	if got := collect(t, s, r); !slices.Equal(got, all[:5]) {
@@ -108,43 +107,43 @@ func TestMaxGenerated(t *testing.T) {
 	}
 }
 
-// TestRandom shows that a seed decides, that seeds differ, and that every
-// candidate has its turn.
+// The seed determines the result, different seeds give different results, and every
+// candidate can be chosen.
 func TestRandom(t *testing.T) {
 	s := devices(3, 4).state(t)
-	all := collect(t, s, &Request{Nested: true, Groups: like(1, Resource{"VGPU", 1})})
-	for _, most := range []int{0, 6, 100} {
+	all := collect(t, s, &Request{Nested: true, Groups: identicalGroups(1, Resource{"VGPU", 1})})
+	for _, limit := range []int{0, 6, 100} {
 		seen := map[string]bool{}
 		for seed := range uint64(200) {
-			r := &Request{Nested: true, Groups: like(1, Resource{"VGPU", 1}), Limit: 3,
-				Options: Options{Random: true, Seed: seed, MaxGenerated: most}}
+			r := &Request{Nested: true, Groups: identicalGroups(1, Resource{"VGPU", 1}), Limit: 3,
+				Options: Options{Random: true, Seed: seed, MaxGenerated: limit}}
 			got := collect(t, s, r)
 			if len(got) != 3 || got[0] == got[1] || got[1] == got[2] || got[0] == got[2] {
-				t.Fatalf("bound %d seed %d: %v", most, seed, got)
+				t.Fatalf("bound %d seed %d: %v", limit, seed, got)
 			}
 			if again := collect(t, s, r); !slices.Equal(got, again) {
-				t.Fatalf("bound %d seed %d: %v, then %v", most, seed, got, again)
+				t.Fatalf("bound %d seed %d: %v, then %v", limit, seed, got, again)
 			}
 			for _, text := range got {
 				seen[text] = true
 			}
 		}
 		if len(seen) != len(all) {
-			t.Errorf("bound %d: %d of %d candidates were ever chosen", most, len(seen), len(all))
+			t.Errorf("bound %d: %d of %d candidates were ever chosen", limit, len(seen), len(all))
 		}
 	}
-	r := &Request{Nested: true, Groups: like(1, Resource{"VGPU", 1}), Options: Options{Random: true, MaxGenerated: 6}}
+	r := &Request{Nested: true, Groups: identicalGroups(1, Resource{"VGPU", 1}), Options: Options{Random: true, MaxGenerated: 6}}
 	if got := collect(t, s, r); len(got) != 6 {
 		t.Errorf("without a limit %d candidates, want 6", len(got))
 	}
 }
 
-// TestGaveUp shows that MaxSteps ends a search, says so, and that what it
-// found before is right.
+// MaxSteps ends a search, GaveUp reports it, and the candidates found until then
+// are valid.
 func TestGaveUp(t *testing.T) {
 	const seed = 11
 	t.Logf("seed %d", seed)
-	gave := 0
+	gaveUp := 0
 	for round := range 500 {
 		rng := rand.New(rand.NewPCG(seed, uint64(round)))
 		w := randomWorld(rng, 8)
@@ -167,18 +166,17 @@ func TestGaveUp(t *testing.T) {
 			t.Fatalf("round %d: %d steps, bound %d", round, f.Stats().Steps, r.MaxSteps)
 		}
 		if f.GaveUp() {
-			gave++
+			gaveUp++
 		} else if n != len(want) {
 			t.Fatalf("round %d: %d of %d candidates, and no word of giving up", round, n, len(want))
 		}
 	}
-	if gave == 0 {
+	if gaveUp == 0 {
 		t.Error("no search gave up: nothing was shown")
 	}
 }
 
-// TestObserverChangesNothing compares searches that are watched with those
-// that are not.
+// A search returns the same candidates with and without an Observer.
 func TestObserverChangesNothing(t *testing.T) {
 	const seed = 12
 	t.Logf("seed %d", seed)
@@ -188,7 +186,7 @@ func TestObserverChangesNothing(t *testing.T) {
 		r := randomRequest(rng, w)
 		s := w.state(t)
 		want := slices.Sorted(slices.Values(collect(t, s, r)))
-		why := &told{}
+		why := &recordingObserver{}
 		f, err := New(s, r, why)
 		if err != nil {
 			t.Fatal(err)
@@ -206,8 +204,8 @@ func TestObserverChangesNothing(t *testing.T) {
 	}
 }
 
-// TestCandidatesStayApart changes what one answer holds and looks at others.
-func TestCandidatesStayApart(t *testing.T) {
+// Modifying one candidate affects no other.
+func TestCandidatesShareNoMemory(t *testing.T) {
 	w := numa(2)
 	f, err := New(w.state(t), numaRequest(), nil)
 	if err != nil {
@@ -229,7 +227,7 @@ func TestCandidatesStayApart(t *testing.T) {
 	}
 }
 
-func TestRefusals(t *testing.T) {
+func TestInvalidRequests(t *testing.T) {
 	s := flat(1).state(t)
 	vcpu := []Resource{{"VCPU", 1}}
 	for _, c := range []struct {
@@ -238,7 +236,7 @@ func TestRefusals(t *testing.T) {
 		field string
 	}{
 		{Request{}, CodeInvalid, "groups"},
-		{Request{Groups: make([]Group, groupsMax+1)}, CodeInvalid, "groups"},
+		{Request{Groups: make([]Group, maxGroups+1)}, CodeInvalid, "groups"},
 		{Request{Groups: []Group{{Resources: vcpu}}, Limit: -1}, CodeInvalid, "limit"},
 		{Request{Groups: []Group{{Resources: vcpu}}, Options: Options{MaxGenerated: -1}}, CodeInvalid, "max_generated"},
 		{Request{Groups: []Group{{Resources: vcpu}}, Options: Options{MaxSteps: -1}}, CodeInvalid, "max_steps"},
@@ -246,9 +244,9 @@ func TestRefusals(t *testing.T) {
 		{Request{Groups: []Group{{Suffix: "a"}}, SameSubtree: [][]string{{"a"}}}, CodeInvalid, "groups"},
 		{Request{Groups: []Group{{Resources: vcpu}, {Suffix: "a"}}}, CodeInvalid, "groups[1].resources"},
 		{Request{Groups: []Group{{Resources: vcpu}}, SameSubtree: [][]string{{""}}}, CodeInvalid, "same_subtree[0][0]"},
-		{Request{Groups: []Group{{Resources: make([]Resource, resourcesMax+1)}}}, CodeInvalid, "groups[0].resources"},
+		{Request{Groups: []Group{{Resources: make([]Resource, maxResources+1)}}}, CodeInvalid, "groups[0].resources"},
 		{Request{Groups: []Group{{Resources: []Resource{{"VCPU", 0}}}}}, CodeInvalid, "groups[0].resources[0].amount"},
-		{Request{Groups: []Group{{Resources: []Resource{{"VCPU", amountMax + 1}}}}}, CodeInvalid, "groups[0].resources[0].amount"},
+		{Request{Groups: []Group{{Resources: []Resource{{"VCPU", maxAmount + 1}}}}}, CodeInvalid, "groups[0].resources[0].amount"},
 		{Request{Groups: []Group{{Resources: []Resource{{"VCPU", 1}, {"VCPU", 2}}}}}, CodeInvalid, "groups[0].resources[1].class"},
 		{Request{Groups: []Group{{Resources: vcpu, Required: [][]string{{}}}}}, CodeInvalid, "groups[0].required[0]"},
 		{Request{Groups: []Group{{Resources: vcpu, MemberOf: [][]tree.UUID{{}}}}}, CodeInvalid, "groups[0].member_of[0]"},

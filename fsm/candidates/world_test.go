@@ -10,25 +10,25 @@ import (
 	"github.com/treenode/treenode/fsm/tree"
 )
 
-// world is a plain description of providers, from which tests make a state.
-// Names stand for what they name: provider 3 is "p3", aggregate 2 is num(2).
-type world []*thing
+// world is a simple description of providers, from which tests build a state. Names
+// are derived from numbers: provider 3 is "p3", and aggregate 2 is testUUID(1002).
+type world []*testProvider
 
-type thing struct {
+type testProvider struct {
 	name        string
 	parent      string
-	inventories []stock
+	inventories []testInventory
 	traits      []string
 	aggregates  []int
 	cordoned    bool
 }
 
-type stock struct {
-	class                                    string
-	total, reserved, least, most, step, used int64
+type testInventory struct {
+	class                                         string
+	total, reserved, minUnit, maxUnit, step, used int64
 }
 
-func (w world) find(name string) *thing {
+func (w world) find(name string) *testProvider {
 	for _, p := range w {
 		if p.name == name {
 			return p
@@ -37,7 +37,7 @@ func (w world) find(name string) *thing {
 	return nil
 }
 
-func (w world) root(p *thing) *thing {
+func (w world) root(p *testProvider) *testProvider {
 	for p.parent != "" {
 		p = w.find(p.parent)
 	}
@@ -45,7 +45,7 @@ func (w world) root(p *thing) *thing {
 }
 
 // within reports whether p is top or below it.
-func (w world) within(top, p *thing) bool {
+func (w world) within(top, p *testProvider) bool {
 	for ; p != nil; p = w.find(p.parent) {
 		if p == top {
 			return true
@@ -54,7 +54,7 @@ func (w world) within(top, p *thing) bool {
 	return false
 }
 
-func (p *thing) stock(class string) *stock {
+func (p *testProvider) inventory(class string) *testInventory {
 	for i := range p.inventories {
 		if p.inventories[i].class == class {
 			return &p.inventories[i]
@@ -63,20 +63,20 @@ func (p *thing) stock(class string) *stock {
 	return nil
 }
 
-func num(n int) tree.UUID {
+func testUUID(n int) tree.UUID {
 	return tree.UUID{0: 1, 13: byte(n >> 16), 14: byte(n >> 8), 15: byte(n)}
 }
 
-// holder is the consumer of all that is used.
-var holder = num(1 << 20)
+// holder is the consumer that holds all used capacity.
+var holder = testUUID(1 << 20)
 
 func (w world) uuid(name string) tree.UUID {
 	for i, p := range w {
 		if p.name == name {
-			return num(i + 1)
+			return testUUID(i + 1)
 		}
 	}
-	return num(1 << 21) // nobody
+	return testUUID(1 << 21) // matches no provider
 }
 
 func (w world) state(t testing.TB) *tree.State {
@@ -87,7 +87,7 @@ func (w world) state(t testing.TB) *tree.State {
 		ops = append(ops, tree.CreateTrait{Trait: name})
 	}
 	for i, p := range w {
-		ops = append(ops, tree.CreateProvider{UUID: num(i + 1), Name: p.name, Parent: tree.ByName(p.parent)})
+		ops = append(ops, tree.CreateProvider{UUID: testUUID(i + 1), Name: p.name, Parent: tree.ByName(p.parent)})
 	}
 	for _, p := range w {
 		ref := tree.ByName(p.name)
@@ -95,7 +95,7 @@ func (w world) state(t testing.TB) *tree.State {
 		for _, i := range p.inventories {
 			ops = append(ops, classOp(i.class)...)
 			list = append(list, tree.InventoryOf{Class: i.class, Inventory: tree.Inventory{
-				Total: i.total, Reserved: i.reserved, MinUnit: max(1, i.least), MaxUnit: cmpOr(i.most, amountMax), StepSize: max(1, i.step), Ratio: tree.One,
+				Total: i.total, Reserved: i.reserved, MinUnit: max(1, i.minUnit), MaxUnit: cmpOr(i.maxUnit, maxAmount), StepSize: max(1, i.step), Ratio: tree.One,
 			}})
 			if i.used > 0 {
 				held = append(held, tree.AllocationOf{Provider: ref, Class: i.class, Amount: i.used})
@@ -112,7 +112,7 @@ func (w world) state(t testing.TB) *tree.State {
 		}
 		var aggregates []tree.UUID
 		for _, a := range p.aggregates {
-			aggregates = append(aggregates, num(1000+a))
+			aggregates = append(aggregates, testUUID(1000+a))
 		}
 		if aggregates != nil {
 			ops = append(ops, tree.ChangeAggregates{Provider: ref, Aggregates: aggregates})
@@ -145,7 +145,7 @@ func cmpOr(a, b int64) int64 {
 	return b
 }
 
-// The names random worlds are made of.
+// The names used in random worlds.
 var (
 	someClasses = []string{"VCPU", "DISK_GB", "VGPU"}
 	someTraits  = []string{"CUSTOM_A", "CUSTOM_B", "CUSTOM_C"}
@@ -153,11 +153,12 @@ var (
 
 const someAggregates = 3
 
-// randomWorld has up to most providers in a few trees, some of them sharing.
-func randomWorld(rng *rand.Rand, most int) world {
+// randomWorld returns up to limit providers in a few trees, including some sharing
+// providers.
+func randomWorld(rng *rand.Rand, limit int) world {
 	var w world
-	for i := range 1 + rng.IntN(most) {
-		p := &thing{name: fmt.Sprintf("p%d", i)}
+	for i := range 1 + rng.IntN(limit) {
+		p := &testProvider{name: fmt.Sprintf("p%d", i)}
 		if i > 0 && rng.IntN(3) > 0 {
 			p.parent = w[rng.IntN(len(w))].name
 		}
@@ -165,21 +166,21 @@ func randomWorld(rng *rand.Rand, most int) world {
 			if rng.IntN(5) < 2 {
 				continue
 			}
-			s := stock{class: class, total: 1 + rng.Int64N(5)}
+			s := testInventory{class: class, total: 1 + rng.Int64N(5)}
 			if rng.IntN(4) == 0 {
 				s.reserved = rng.Int64N(s.total + 1)
 			}
 			if rng.IntN(4) == 0 {
-				s.most = 1 + rng.Int64N(3)
+				s.maxUnit = 1 + rng.Int64N(3)
 			}
 			if rng.IntN(6) == 0 {
-				s.least = 2
+				s.minUnit = 2
 			}
 			if rng.IntN(6) == 0 {
 				s.step = 2
 			}
-			if least := cmpOr(s.least, 1); rng.IntN(4) == 0 && s.step == 0 && least <= s.total-s.reserved && (s.most == 0 || least <= s.most) {
-				s.used = least
+			if minimum := cmpOr(s.minUnit, 1); rng.IntN(4) == 0 && s.step == 0 && minimum <= s.total-s.reserved && (s.maxUnit == 0 || minimum <= s.maxUnit) {
+				s.used = minimum
 			}
 			p.inventories = append(p.inventories, s)
 		}
@@ -201,7 +202,7 @@ func randomWorld(rng *rand.Rand, most int) world {
 	return w
 }
 
-// randomRequest asks for something of a random world.
+// randomRequest returns a random request for a random world.
 func randomRequest(rng *rand.Rand, w world) *Request {
 	r := &Request{Nested: rng.IntN(4) > 0, Policy: Policy(rng.IntN(2))}
 	groups := 1 + rng.IntN(4)
@@ -233,20 +234,20 @@ func randomRequest(rng *rand.Rand, w world) *Request {
 		}
 		if rng.IntN(6) == 0 {
 			for range 1 + rng.IntN(2) {
-				choice := []tree.UUID{num(1000 + rng.IntN(someAggregates))}
+				choice := []tree.UUID{testUUID(1000 + rng.IntN(someAggregates))}
 				if rng.IntN(2) == 0 {
-					choice = append(choice, num(1000+rng.IntN(someAggregates)))
+					choice = append(choice, testUUID(1000+rng.IntN(someAggregates)))
 				}
 				g.MemberOf = append(g.MemberOf, choice)
 			}
 		}
 		if rng.IntN(8) == 0 {
-			g.NotMember = []tree.UUID{num(1000 + rng.IntN(someAggregates))}
+			g.NotMember = []tree.UUID{testUUID(1000 + rng.IntN(someAggregates))}
 		}
 		if rng.IntN(10) == 0 && len(g.Resources) > 0 {
 			g.InTree = w.uuid(w[rng.IntN(len(w))].name)
 		}
-		if i > 0 && rng.IntN(2) == 0 { // like groups are common
+		if i > 0 && rng.IntN(2) == 0 { // equivalent groups are common
 			like := r.Groups[i-1]
 			if like.Suffix != "" && len(like.Resources) > 0 {
 				like.Suffix = g.Suffix
@@ -288,8 +289,8 @@ func randomRequest(rng *rand.Rand, w world) *Request {
 	return r
 }
 
-// pairUp makes the request one of pairs, each within a subtree. The pairs are
-// like or not, and some requests have sets across pairs.
+// pairUp replaces the request's groups with pairs, each within one subtree. The
+// pairs may be identical, and some same_subtree sets span pairs.
 func pairUp(rng *rand.Rand, r *Request) {
 	r.Groups, r.SameSubtree = nil, nil
 	var above, below Group
@@ -313,13 +314,13 @@ func pairUp(rng *rand.Rand, r *Request) {
 	}
 }
 
-// randomBoxes asks for amounts that differ, of rooms that differ.
+// randomBoxes returns a bin-packing problem, with differing amounts and capacities.
 func randomBoxes(rng *rand.Rand) (world, *Request) {
 	w := world{{name: "p0"}}
 	for i := range 2 + rng.IntN(3) {
-		p := &thing{name: fmt.Sprintf("p%d", i+1), parent: "p0", inventories: []stock{{class: "VGPU", total: 2 + rng.Int64N(4)}}}
+		p := &testProvider{name: fmt.Sprintf("p%d", i+1), parent: "p0", inventories: []testInventory{{class: "VGPU", total: 2 + rng.Int64N(4)}}}
 		if rng.IntN(3) == 0 {
-			p.inventories = append(p.inventories, stock{class: "VCPU", total: 1 + rng.Int64N(3)})
+			p.inventories = append(p.inventories, testInventory{class: "VCPU", total: 1 + rng.Int64N(3)})
 		}
 		if rng.IntN(2) == 0 {
 			p.traits = []string{"CUSTOM_A"}
@@ -343,21 +344,22 @@ func randomBoxes(rng *rand.Rand) (world, *Request) {
 	return w, r
 }
 
-// randomNodes asks for sets below nodes that have little each.
+// randomNodes returns same_subtree sets that compete for nodes with little
+// capacity.
 func randomNodes(rng *rand.Rand) (world, *Request) {
 	w := world{{name: "p0"}}
 	for i := range 2 + rng.IntN(2) {
-		node := &thing{name: fmt.Sprintf("n%d", i), parent: "p0", traits: []string{"CUSTOM_A"}}
+		node := &testProvider{name: fmt.Sprintf("n%d", i), parent: "p0", traits: []string{"CUSTOM_A"}}
 		w = append(w, node)
-		if rng.IntN(3) == 0 { // one device for both
-			w = append(w, &thing{name: node.name + "x", parent: node.name, inventories: []stock{
+		if rng.IntN(3) == 0 { // one device with both classes
+			w = append(w, &testProvider{name: node.name + "x", parent: node.name, inventories: []testInventory{
 				{class: "VGPU", total: 1 + rng.Int64N(2)}, {class: "DISK_GB", total: 1 + rng.Int64N(2)},
 			}})
 			continue
 		}
 		for _, class := range []string{"VGPU", "DISK_GB"} {
 			if rng.IntN(4) > 0 {
-				w = append(w, &thing{name: node.name + class, parent: node.name, inventories: []stock{{class: class, total: 1 + rng.Int64N(2)}}})
+				w = append(w, &testProvider{name: node.name + class, parent: node.name, inventories: []testInventory{{class: class, total: 1 + rng.Int64N(2)}}})
 			}
 		}
 	}
@@ -365,7 +367,7 @@ func randomNodes(rng *rand.Rand) (world, *Request) {
 	for i := range 3 {
 		above, below := fmt.Sprintf("_a%d", i), fmt.Sprintf("_b%d", i)
 		class := []string{"VGPU", "DISK_GB"}[rng.IntN(2)]
-		r.Groups = append(r.Groups, Group{Suffix: above, Required: [][]string{{"CUSTOM_A"}}}, wish(below, Resource{class, 1}))
+		r.Groups = append(r.Groups, Group{Suffix: above, Required: [][]string{{"CUSTOM_A"}}}, newGroup(below, Resource{class, 1}))
 		r.SameSubtree = append(r.SameSubtree, []string{above, below})
 	}
 	if rng.IntN(2) == 0 {
@@ -377,11 +379,11 @@ func randomNodes(rng *rand.Rand) (world, *Request) {
 	return w, r
 }
 
-// text is a candidate for comparison: what is taken, then who meets what.
+// text formats a candidate for comparison: its allocations, then its mappings.
 func (c Candidate) text() string {
 	var taken, met []string
-	for _, a := range c.Allocations {
-		taken = append(taken, fmt.Sprintf("%s:%s=%d", a.Provider.Name(), a.Class, a.Amount))
+	for _, aggregate := range c.Allocations {
+		taken = append(taken, fmt.Sprintf("%s:%s=%d", aggregate.Provider.Name(), aggregate.Class, aggregate.Amount))
 	}
 	for _, m := range c.Mappings {
 		var names []string
@@ -396,8 +398,8 @@ func (c Candidate) text() string {
 	return strings.Join(taken, " ") + " | " + strings.Join(met, " ")
 }
 
-// texts runs a search to its end.
-func texts(t testing.TB, s *tree.State, r *Request) ([]string, Stats) {
+// searchAll runs a search to the end, and returns the formatted candidates.
+func searchAll(t testing.TB, s *tree.State, r *Request) ([]string, Stats) {
 	t.Helper()
 	f, err := New(s, r, nil)
 	if err != nil {

@@ -9,21 +9,22 @@ import (
 	"github.com/treenode/treenode/fsm/tree"
 )
 
-// machinesWith are the machines of which brute force finds an answer.
+// machinesWith returns the machines on which brute force finds a candidate.
 func machinesWith(w world, r *Request, idle bool) map[string]bool {
 	all := map[string]bool{}
 	o := newOracle(w, r)
-	o.out = o.out || idle
+	o.includeDisabled = o.includeDisabled || idle
 	for _, top := range o.tops() {
-		if len(o.ways(top, top)) > 0 {
+		if len(o.selections(top, top)) > 0 {
 			all[top.name] = true
 		}
 	}
 	return all
 }
 
-// cordoned is the state where cordons take the place of Nova's trait.
-func (w world) cordoned(t *testing.T) *tree.State {
+// stateWithCordons returns the world's state with cordons in place of Nova's
+// disabled trait.
+func (w world) stateWithCordons(t *testing.T) *tree.State {
 	t.Helper()
 	plain := w.clone()
 	var ops []tree.Op
@@ -43,8 +44,9 @@ func (w world) cordoned(t *testing.T) *tree.State {
 	return s
 }
 
-// TestVerdicts compares what is told of each machine, and of each single change of a request,
-// with brute force on farms where nobody holds anything, or nothing is out of service.
+// TestVerdicts checks each machine's verdict, and the effect of each single change
+// to the request, against brute force on farms with nothing claimed or nothing out
+// of service.
 func TestVerdicts(t *testing.T) {
 	counts := map[Verdict]int{}
 	without, lower := 0, 0
@@ -53,25 +55,25 @@ func TestVerdicts(t *testing.T) {
 		rng := rand.New(rand.NewPCG(seed, 2))
 		w := randomFarm(rng)
 		for _, p := range w {
-			p.cordoned = false // see below
+			p.cordoned = false // stateWithCordons adds cordons below
 			for i := range p.inventories {
 				if s := &p.inventories[i]; s.step < 2 && rng.IntN(2) == 0 {
-					s.used = rng.Int64N(min(s.total, cmpOr(s.most, s.total)) + 1)
+					s.used = rng.Int64N(min(s.total, cmpOr(s.maxUnit, s.total)) + 1)
 				}
 			}
 		}
-		r := randomWish(rng, w)
+		r := randomFarmRequest(rng, w)
 		s := w.state(t)
-		if i%2 == 0 && !newOracle(w, r).out {
-			s = w.cordoned(t)
+		if i%2 == 0 && !newOracle(w, r).includeDisabled {
+			s = w.stateWithCordons(t)
 		}
-		told, err := Explain(s, r)
+		result, err := Explain(s, r)
 		if err != nil {
-			continue // TestMachines looks at these
+			continue // covered by TestMachines
 		}
 		fail := func(format string, args ...any) {
 			t.Helper()
-			t.Fatalf("-seed %d\n%s%+v\n%+v\n"+format, append([]any{seed, w.text(), *r, *told}, args...)...)
+			t.Fatalf("-seed %d\n%s%+v\n%+v\n"+format, append([]any{seed, w.text(), *r, *result}, args...)...)
 		}
 		free := w.clone()
 		for _, p := range free {
@@ -79,7 +81,7 @@ func TestVerdicts(t *testing.T) {
 				p.inventories[i].used = 0
 			}
 		}
-		now := machinesWith(w, r, false)
+		failsNow := machinesWith(w, r, false)
 		want := map[string]Verdict{}
 		for _, top := range newOracle(w, r).tops() {
 			want[top.name] = Never
@@ -90,27 +92,27 @@ func TestVerdicts(t *testing.T) {
 		for name := range machinesWith(free, r, false) {
 			want[name] = Taken
 		}
-		for name := range now {
+		for name := range failsNow {
 			delete(want, name)
 		}
 		if f, err := New(s, r, nil); err == nil {
-			if _, found := f.Next(); found != (told.Found > 0) {
+			if _, found := f.Next(); found != (result.Found > 0) {
 				fail("find and why contradict each other: found %v", found)
 			}
 		}
-		if told.Found != len(now) || told.Trees != len(now)+len(want) {
-			fail("%d of %d machines, want %v", told.Found, told.Trees, slicesSorted(now))
+		if result.Found != len(failsNow) || result.Trees != len(failsNow)+len(want) {
+			fail("%d of %d machines, want %v", result.Found, result.Trees, slicesSorted(failsNow))
 		}
 		judged := map[Verdict]int{}
 		for _, v := range want {
 			judged[v]++
 			counts[v]++
 		}
-		if told.Taken != judged[Taken] || told.OutOfService != judged[OutOfService] || told.Never != judged[Never] {
+		if result.Taken != judged[Taken] || result.OutOfService != judged[OutOfService] || result.Never != judged[Never] {
 			fail("want %v", want)
 		}
 		last := Taken
-		for _, m := range told.Nearest {
+		for _, m := range result.Nearest {
 			if m.Verdict != want[m.Top.Name()] || m.Verdict < last || len(m.Lacks) == 0 {
 				fail("%s is %v after %v with %d lacks, want %v", m.Top.Name(), m.Verdict, last, len(m.Lacks), want[m.Top.Name()])
 			}
@@ -121,20 +123,20 @@ func TestVerdicts(t *testing.T) {
 				}
 			}
 		}
-		j, err := newJudge(s, r)
+		j, err := newMachineExplainer(s, r)
 		if err != nil {
 			t.Fatal(err)
 		}
-		for i := range j.aspects {
-			a, c := &j.aspects[i], told.Conditions[i]
-			if !a.stays {
-				if want := more(machinesWith(w, a.without(r), false), now); c.Without != want {
+		for i := range j.criteria {
+			a, c := &j.criteria[i], result.Conditions[i]
+			if !a.essential {
+				if want := countExtra(machinesWith(w, a.without(r), false), failsNow); c.Without != want {
 					fail("without condition %d %d more machines, want %d", i, c.Without, want)
 				}
 				without += c.Without
 			}
 			if c.Lower > 0 {
-				if want := more(machinesWith(w, a.changed(r, c.Lower), false), now); c.LowerTrees != want {
+				if want := countExtra(machinesWith(w, a.withAmount(r, c.Lower), false), failsNow); c.LowerTrees != want {
 					fail("condition %d lowered to %d: %d more machines, want %d", i, c.Lower, c.LowerTrees, want)
 				}
 				lower++

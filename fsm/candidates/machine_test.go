@@ -13,8 +13,8 @@ import (
 
 var farms = flag.Int("farms", 400, "how many random farms TestMachines asks")
 
-// randomFarm is a rack of hosts with processors, memory and devices, and a host that stands
-// alone, as people and "treenode agent" describe them.
+// randomFarm returns hosts with CPUs, memory and devices, in a rack or standalone,
+// as users and "treenode agent" describe them.
 func randomFarm(rng *rand.Rand) world {
 	some := func(share float64, names ...string) (all []string) {
 		for _, name := range names {
@@ -24,55 +24,55 @@ func randomFarm(rng *rand.Rand) world {
 		}
 		return all
 	}
-	w := world{{name: "rack", inventories: []stock{{class: "CUSTOM_KW", total: 5}}, traits: some(0.7, "CUSTOM_RACK")}}
+	w := world{{name: "rack", inventories: []testInventory{{class: "CUSTOM_KW", total: 5}}, traits: some(0.7, "CUSTOM_RACK")}}
 	sizes := [][]int64{{1}, {1}, {2}, {1, 2, 3}}[rng.IntN(4)]
 	odd, alone := rng.IntN(4) == 0, rng.IntN(10) == 0
 	for h := range 2 {
-		host := &thing{name: fmt.Sprintf("h%d", h), parent: "rack", inventories: []stock{{class: "MEMORY_MB", total: 8}}}
+		host := &testProvider{name: fmt.Sprintf("h%d", h), parent: "rack", inventories: []testInventory{{class: "MEMORY_MB", total: 8}}}
 		host.traits = append(some(0.8, "COMPUTE_NODE"), append(some(0.2, "CUSTOM_A"), some(0.05, "COMPUTE_STATUS_DISABLED")...)...)
 		if rng.IntN(6) == 0 {
 			host.parent = ""
 		}
 		w = append(w, host)
-		if alone { // or all are roots
+		if alone { // hosts without children, so that all providers may be roots
 			host.parent = ""
-			host.inventories = append(host.inventories, stock{class: "VCPU", total: 2 << rng.IntN(3)}, stock{class: "PGPU", total: 2})
+			host.inventories = append(host.inventories, testInventory{class: "VCPU", total: 2 << rng.IntN(3)}, testInventory{class: "PGPU", total: 2})
 			continue
 		}
 		for n := range 1 + rng.IntN(2) {
-			node := &thing{name: fmt.Sprintf("h%dn%d", h, n), parent: host.name, traits: append(some(0.1, "CUSTOM_B"), "HW_NUMA_ROOT")}
-			node.inventories = []stock{{class: "VCPU", total: 2 << rng.IntN(3), most: rng.Int64N(2) * 4}, {class: "DISK_GB", total: 1 + rng.Int64N(4)}}
+			node := &testProvider{name: fmt.Sprintf("h%dn%d", h, n), parent: host.name, traits: append(some(0.1, "CUSTOM_B"), "HW_NUMA_ROOT")}
+			node.inventories = []testInventory{{class: "VCPU", total: 2 << rng.IntN(3), maxUnit: rng.Int64N(2) * 4}, {class: "DISK_GB", total: 1 + rng.Int64N(4)}}
 			if rng.IntN(4) == 0 {
 				node.aggregates = []int{rng.IntN(2)}
 			}
 			w = append(w, node)
 			for g := range rng.IntN(4) {
-				gpu := &thing{name: fmt.Sprintf("%sg%d", node.name, g), parent: node.name, traits: append(some(0.4, "CUSTOM_A", "CUSTOM_B"), some(0.05, "COMPUTE_STATUS_DISABLED")...)}
-				s := stock{class: "PGPU", total: sizes[rng.IntN(len(sizes))]}
+				gpu := &testProvider{name: fmt.Sprintf("%sg%d", node.name, g), parent: node.name, traits: append(some(0.4, "CUSTOM_A", "CUSTOM_B"), some(0.05, "COMPUTE_STATUS_DISABLED")...)}
+				s := testInventory{class: "PGPU", total: sizes[rng.IntN(len(sizes))]}
 				if odd && rng.IntN(5) == 0 {
-					s.least, s.step, s.total = 2, 2, max(2, s.total)
+					s.minUnit, s.step, s.total = 2, 2, max(2, s.total)
 				} else if rng.IntN(3) == 0 {
 					s.used = 1
 				}
-				gpu.inventories = []stock{s}
+				gpu.inventories = []testInventory{s}
 				w = append(w, gpu)
 			}
 		}
 	}
-	// What Nova manages has no cordon.
-	if !slices.ContainsFunc(w, func(p *thing) bool { return slices.Contains(p.traits, tree.DisabledTrait) }) && rng.IntN(4) == 0 {
+	// A farm managed by Nova has no cordons.
+	if !slices.ContainsFunc(w, func(p *testProvider) bool { return slices.Contains(p.traits, tree.DisabledTrait) }) && rng.IntN(4) == 0 {
 		w[rng.IntN(len(w))].cordoned = true
 	}
 	return w
 }
 
-// randomWish asks for something of such a farm.
-func randomWish(rng *rand.Rand, w world) *Request {
+// randomFarmRequest returns a random request for such a farm.
+func randomFarmRequest(rng *rand.Rand, w world) *Request {
 	r := &Request{Nested: true, Rules: OneMachine, InOne: []string{"", "", "", Machine, Tree, "host", "rack", "HW_NUMA_ROOT"}[rng.IntN(8)]}
-	loose := Group{}
+	unsuffixed := Group{}
 	for _, res := range []Resource{{"VCPU", []int64{1, 4, 6, 9}[rng.IntN(4)]}, {"PGPU", 1 + rng.Int64N(5)}, {"MEMORY_MB", 3}, {"CUSTOM_KW", 2}, {"DISK_GB", 2}} {
 		if rng.IntN(2) == 0 {
-			loose.Resources = append(loose.Resources, res)
+			unsuffixed.Resources = append(unsuffixed.Resources, res)
 		}
 	}
 	groups := 0
@@ -93,17 +93,17 @@ func randomWish(rng *rand.Rand, w world) *Request {
 		}
 		switch rng.IntN(12) {
 		case 0:
-			g.MemberOf = [][]tree.UUID{{num(1000 + rng.IntN(2))}}
+			g.MemberOf = [][]tree.UUID{{testUUID(1000 + rng.IntN(2))}}
 		case 1:
-			g.NotMember = []tree.UUID{num(1000 + rng.IntN(2))}
+			g.NotMember = []tree.UUID{testUUID(1000 + rng.IntN(2))}
 		}
 	}
-	if len(loose.Resources) == 0 && groups == 0 {
-		loose.Resources = []Resource{{"PGPU", 2}}
+	if len(unsuffixed.Resources) == 0 && groups == 0 {
+		unsuffixed.Resources = []Resource{{"PGPU", 2}}
 	}
-	if len(loose.Resources) > 0 {
-		condition(&loose)
-		r.Groups = append(r.Groups, loose)
+	if len(unsuffixed.Resources) > 0 {
+		condition(&unsuffixed)
+		r.Groups = append(r.Groups, unsuffixed)
 	}
 	for i := range groups {
 		g := Group{Suffix: fmt.Sprintf("_%d", i), Resources: []Resource{{"PGPU", 1 + rng.Int64N(2)}}}
@@ -120,12 +120,13 @@ func randomWish(rng *rand.Rand, w world) *Request {
 	return r
 }
 
-// TestMachines compares answers to random requests with the rules: what is allowed, which
-// machines have an answer, and which answer of each comes first.
+// TestMachines checks random requests against the oracle: which candidates are
+// allowed, which machines have one, and which candidate of each machine comes
+// first.
 func TestMachines(t *testing.T) {
 	fit := 0
 	for i := range uint64(*farms) {
-		fit += askFarm(t, *seedFlag+i)
+		fit += checkRandomFarm(t, *seedFlag+i)
 	}
 	if fit < *farms/3 {
 		t.Errorf("-seed %d: only %d machines had an answer", *seedFlag, fit)
@@ -134,39 +135,40 @@ func TestMachines(t *testing.T) {
 
 func FuzzMachines(f *testing.F) {
 	f.Add(uint64(0))
-	f.Fuzz(func(t *testing.T, seed uint64) { askFarm(t, seed) })
+	f.Fuzz(func(t *testing.T, seed uint64) { checkRandomFarm(t, seed) })
 }
 
-// askFarm checks the answers to one random request, and counts the machines that have one.
-func askFarm(t *testing.T, seed uint64) (fit int) {
+// checkRandomFarm checks the candidates of one random request, and returns the
+// number of machines that match.
+func checkRandomFarm(t *testing.T, seed uint64) (fit int) {
 	rng := rand.New(rand.NewPCG(seed, 0))
 	w := randomFarm(rng)
-	r := randomWish(rng, w)
+	r := randomFarmRequest(rng, w)
 	s := w.state(t)
 	o := newOracle(w, r)
 	fail := func(format string, args ...any) {
 		t.Helper()
 		t.Fatalf("-seed %d: %+v\n%s\n%s", seed, *r, w.text(), fmt.Sprintf(format, args...))
 	}
-	ways := map[string][]*thing{} // the machines that have it
-	able := map[*thing]bool{}
+	ways := map[string][]*testProvider{} // the machines that allow each selection
+	able := map[*testProvider]bool{}
 	for _, top := range o.tops() {
-		for _, x := range o.ways(top, top) {
+		for _, x := range o.selections(top, top) {
 			ways[x.text()] = append(ways[x.text()], top)
 			able[top] = true
 		}
 	}
-	met := map[*thing]bool{}
+	met := map[*testProvider]bool{}
 	f, err := New(s, r, nil)
 	if err != nil {
 		if hasAny(w[0], []string{"CUSTOM_RACK"}) || r.InOne != "rack" {
 			fail("%v", err)
 		}
-		return 0 // nobody knows the trait
+		return 0 // the trait does not exist
 	}
 	seen := map[string]bool{}
 	for c := range f.All() {
-		x := o.wayOf(t, &c).text()
+		x := o.selectionOf(t, &c).text()
 		if seen[c.text()] {
 			fail("twice: %s", c.text())
 		}
@@ -175,7 +177,7 @@ func askFarm(t *testing.T, seed uint64) (fit int) {
 		if len(tops) == 0 {
 			fail("not allowed: %s", c.text())
 		}
-		if _, _, err := s.Apply(2, tree.Txn{Ops: []tree.Op{tree.Claim{Consumers: []tree.ConsumerClaim{c.claim(num(1 << 22))}}}}, nil); err != nil {
+		if _, _, err := s.Apply(2, tree.Txn{Ops: []tree.Op{tree.Claim{Consumers: []tree.ConsumerClaim{c.claim(testUUID(1 << 22))}}}}, nil); err != nil {
 			fail("can't be claimed: %s: %v", c.text(), err)
 		}
 		if len(tops) == 1 && !met[tops[0]] && !slices.Contains(o.best(tops[0]), x) {
@@ -194,17 +196,17 @@ func askFarm(t *testing.T, seed uint64) (fit int) {
 	return fit
 }
 
-// TestFitMachines compares Fit with claiming one answer after the other.
+// TestFitMachines compares Fit with claiming one candidate at a time.
 func TestFitMachines(t *testing.T) {
 	exact, fit := 0, 0
 	for i := range uint64(*farms) {
 		rng := rand.New(rand.NewPCG(*seedFlag+i, 1))
 		w := randomFarm(rng)
-		r := randomWish(rng, w)
+		r := randomFarmRequest(rng, w)
 		s := w.state(t)
-		told, err := Fit(s, r)
+		result, err := Fit(s, r)
 		if err != nil {
-			continue // TestMachines looks at these
+			continue // covered by TestMachines
 		}
 		r.Limit = 1
 		times := int64(0)
@@ -217,7 +219,7 @@ func TestFitMachines(t *testing.T) {
 			if !ok {
 				break
 			}
-			claim := tree.Claim{Consumers: []tree.ConsumerClaim{c.claim(num(1<<22 + int(times)))}}
+			claim := tree.Claim{Consumers: []tree.ConsumerClaim{c.claim(testUUID(1<<22 + int(times)))}}
 			if s, _, err = s.Apply(2, tree.Txn{Ops: []tree.Op{claim}}, nil); err != nil {
 				t.Fatal(err)
 			}
@@ -225,11 +227,11 @@ func TestFitMachines(t *testing.T) {
 		if times > 0 {
 			fit++
 		}
-		if told.Exact {
+		if result.Exact {
 			exact++
 		}
-		if told.Times != times {
-			t.Errorf("-seed %d: %+v, but %d claims found room\n%+v\n%s", *seedFlag+i, *told, times, *r, w.text())
+		if result.Times != times {
+			t.Errorf("-seed %d: %+v, but %d claims found room\n%+v\n%s", *seedFlag+i, *result, times, *r, w.text())
 		}
 	}
 	if fit < *farms/5 || exact < *farms/2 {
@@ -237,7 +239,7 @@ func TestFitMachines(t *testing.T) {
 	}
 }
 
-// text is a farm for people.
+// text formats a farm for failure messages.
 func (w world) text() string {
 	var out strings.Builder
 	for _, p := range w {
@@ -246,7 +248,7 @@ func (w world) text() string {
 	return out.String()
 }
 
-// claim is the candidate as a consumer's claim.
+// claim converts the candidate to a consumer's claim.
 func (c *Candidate) claim(consumer tree.UUID) tree.ConsumerClaim {
 	one := tree.ConsumerClaim{Consumer: consumer, Project: "p", User: "u"}
 	for _, a := range c.Allocations {
@@ -255,17 +257,18 @@ func (c *Candidate) claim(consumer tree.UUID) tree.ConsumerClaim {
 	return one
 }
 
-// agents are machines with 8 GPUs in 2 NUMA nodes, as "treenode agent" publishes them.
+// agents returns machines with 8 GPUs in 2 NUMA nodes, as "treenode agent"
+// publishes them.
 func agents(n int) world {
 	var w world
 	for i := range n {
 		host := fmt.Sprintf("node-%d", i)
-		w = append(w, &thing{name: host, traits: []string{computeNode}})
+		w = append(w, &testProvider{name: host, traits: []string{computeNodeTrait}})
 		for j := range 2 {
 			node := fmt.Sprintf("%s-numa-%d", host, j)
-			w = append(w, &thing{name: node, parent: host, traits: []string{"HW_NUMA_ROOT"}, inventories: []stock{{class: "VCPU", total: 32}, {class: "MEMORY_MB", total: 1 << 18}}})
+			w = append(w, &testProvider{name: node, parent: host, traits: []string{"HW_NUMA_ROOT"}, inventories: []testInventory{{class: "VCPU", total: 32}, {class: "MEMORY_MB", total: 1 << 18}}})
 			for k := range 4 {
-				w = append(w, &thing{name: fmt.Sprintf("%s-gpu-%d", host, 4*j+k), parent: node, inventories: []stock{{class: "PGPU", total: 1, used: int64((i + k) % 5 / 4)}}})
+				w = append(w, &testProvider{name: fmt.Sprintf("%s-gpu-%d", host, 4*j+k), parent: node, inventories: []testInventory{{class: "PGPU", total: 1, used: int64((i + k) % 5 / 4)}}})
 			}
 		}
 	}
@@ -287,22 +290,22 @@ func BenchmarkMachines(b *testing.B) {
 				r := *c.request
 				r.Limit, r.Prefer = 100, prefer
 				for b.Loop() {
-					benchmarked(b, s, &r, 100)
+					drainSearch(b, s, &r, 100)
 				}
 			})
 		}
 		b.Run(c.name+"/fit", func(b *testing.B) {
 			for b.Loop() {
-				if told, err := Fit(s, c.request); err != nil || told.Times == 0 {
-					b.Fatal(told, err)
+				if result, err := Fit(s, c.request); err != nil || result.Times == 0 {
+					b.Fatal(result, err)
 				}
 			}
 		})
 	}
 }
 
-// TestLargeMachines looks for answers where nothing is marked and all is one machine, and where
-// providers hang below each other without end.
+// TestLargeMachines searches an unmarked rack, which counts as one machine, and a
+// very deep chain of providers.
 func TestLargeMachines(t *testing.T) {
 	rack := world{{name: "rack"}}
 	for _, p := range agents(1000) {
@@ -314,14 +317,14 @@ func TestLargeMachines(t *testing.T) {
 	}
 	chain := world{{name: "p0"}}
 	for i := range 3000 {
-		chain = append(chain, &thing{name: fmt.Sprintf("p%d", i+1), parent: chain[i].name, inventories: []stock{{class: "PGPU", total: 1}}})
+		chain = append(chain, &testProvider{name: fmt.Sprintf("p%d", i+1), parent: chain[i].name, inventories: []testInventory{{class: "PGPU", total: 1}}})
 	}
 	for _, c := range []struct {
 		name         string
 		world        world
 		gpus         int64
 		answers, fit int
-		steps        int // about as many providers are looked at, by looksPerStep
+		steps        int // roughly the providers visited, divided by visitsPerStep
 	}{
 		{"rack", rack, 1, 100, 6400, 10_000},
 		{"rack", rack, 2, 1, 3200, 10_000},
@@ -332,12 +335,12 @@ func TestLargeMachines(t *testing.T) {
 	} {
 		s := c.world.state(t)
 		r := &Request{Nested: true, Rules: OneMachine, Limit: 100, Groups: []Group{{Resources: []Resource{{"PGPU", c.gpus}}}}}
-		all, stats := texts(t, s, r)
+		all, stats := searchAll(t, s, r)
 		if len(all) != c.answers || stats.Steps > c.steps {
 			t.Errorf("%s, %d GPUs: %d answers after %d steps", c.name, c.gpus, len(all), stats.Steps)
 		}
-		if told, err := Fit(s, r); err != nil || told.Times != int64(c.fit) || !told.Exact {
-			t.Errorf("%s, %d GPUs: %+v, %v", c.name, c.gpus, told, err)
+		if result, err := Fit(s, r); err != nil || result.Times != int64(c.fit) || !result.Exact {
+			t.Errorf("%s, %d GPUs: %+v, %v", c.name, c.gpus, result, err)
 		}
 	}
 }

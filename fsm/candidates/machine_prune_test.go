@@ -7,9 +7,9 @@ import (
 	"testing"
 )
 
-// TestNarrow compares searches that leave out trees without room from the first machine on that
-// has no answer with searches that look at every machine.
-func TestNarrow(t *testing.T) {
+// TestPruneFullTrees compares searches that prune after the first miss with
+// searches that never prune.
+func TestPruneFullTrees(t *testing.T) {
 	narrowed := 0
 	for i := range uint64(400) {
 		seed := *seedFlag + i
@@ -24,7 +24,7 @@ func TestNarrow(t *testing.T) {
 		if rng.IntN(2) == 0 && r.InOne == "" {
 			r.Rules = OneMachineFirst
 		}
-		search := func(vain int) (all []string, trees int) {
+		search := func(misses int) (all []string, trees int) {
 			f, err := New(s, r, nil)
 			if err != nil {
 				t.Fatalf("-seed %d: %v", seed, err)
@@ -32,14 +32,14 @@ func TestNarrow(t *testing.T) {
 			if f.machines == nil {
 				return nil, 0
 			}
-			f.machines.vain = vain
+			f.machines.misses = misses
 			for c := range f.All() {
 				all = append(all, c.text())
 			}
 			return all, f.Stats().Trees
 		}
 		all, trees := search(math.MinInt)
-		some, fewer := search(vainMax - 1)
+		some, fewer := search(missesBeforePruning - 1)
 		if !slices.Equal(all, some) {
 			t.Fatalf("-seed %d: %+v\n%s\n%q\nnot %q", seed, *r, w, some, all)
 		}
@@ -52,19 +52,19 @@ func TestNarrow(t *testing.T) {
 	}
 }
 
-// BenchmarkFullFarm looks for the first answer where only the last of ten thousand machines has
-// what is wanted.
+// BenchmarkFullFarm finds the first candidate when only the last of ten thousand
+// machines has capacity.
 func BenchmarkFullFarm(b *testing.B) {
 	w := numa(10_000)
 	for _, p := range w[:len(w)-6] {
-		if p.stock("PGPU") != nil {
+		if p.inventory("PGPU") != nil {
 			p.inventories[0].used = 1
 		}
 	}
 	s := w.state(b)
-	r := &Request{Nested: true, Rules: OneMachine, Limit: 1, Groups: []Group{wish("", Resource{"PGPU", 2}, Resource{"VCPU", 8})}}
+	r := &Request{Nested: true, Rules: OneMachine, Limit: 1, Groups: []Group{newGroup("", Resource{"PGPU", 2}, Resource{"VCPU", 8})}}
 	b.ReportAllocs()
 	for b.Loop() {
-		benchmarked(b, s, r, 1)
+		drainSearch(b, s, r, 1)
 	}
 }

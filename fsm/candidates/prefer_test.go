@@ -9,10 +9,10 @@ import (
 	"testing"
 )
 
-// worth is what a candidate is compared by, from the description of the world.
-func (w world) worth(c *Candidate) (share *big.Rat, uuid string) {
+// score computes a candidate's score independently, from the world's description.
+func (w world) score(c *Candidate) (share *big.Rat, uuid string) {
 	for _, a := range c.Allocations {
-		s := w.find(a.Provider.Name()).stock(a.Class)
+		s := w.find(a.Provider.Name()).inventory(a.Class)
 		capacity := s.total - s.reserved
 		one := new(big.Rat)
 		if capacity > 0 {
@@ -26,11 +26,12 @@ func (w world) worth(c *Candidate) (share *big.Rat, uuid string) {
 	return share, uuid
 }
 
-// TestBest compares the order with that of all candidates, sorted here.
-func TestBest(t *testing.T) {
+// TestPreferOrder compares the preferred order with an independent sort of all
+// candidates.
+func TestPreferOrder(t *testing.T) {
 	rounds := min(*roundFlag, 3000)
 	t.Logf("seed %d, %d rounds", *seedFlag, rounds)
-	type valued struct {
+	type ranked struct {
 		root, uuid string
 		share      *big.Rat
 	}
@@ -40,7 +41,7 @@ func TestBest(t *testing.T) {
 		w := randomWorld(rng, 12)
 		r := randomRequest(rng, w)
 		r.Prefer = Prefer(1 + rng.IntN(2))
-		order := func(a, b valued) int {
+		order := func(a, b ranked) int {
 			c := a.share.Cmp(b.share)
 			if r.Prefer == Spread {
 				c = -c
@@ -55,28 +56,28 @@ func TestBest(t *testing.T) {
 			t.Fatal(err)
 		}
 		tops := w.tops(r)
-		byTree := map[string][]valued{}
+		byTree := map[string][]ranked{}
 		sharedOnly := false
 		for c := range f.All() {
 			root := ""
 			for _, a := range c.Allocations {
 				if !a.Provider.HasTrait(sharingTrait) {
-					root = tops[slices.IndexFunc(tops, func(top *thing) bool { return w.within(top, w.find(a.Provider.Name())) })].name
+					root = tops[slices.IndexFunc(tops, func(top *testProvider) bool { return w.within(top, w.find(a.Provider.Name())) })].name
 				}
 			}
 			sharedOnly = sharedOnly || root == ""
-			share, uuid := w.worth(&c)
-			byTree[root] = append(byTree[root], valued{root, uuid, share})
+			share, uuid := w.score(&c)
+			byTree[root] = append(byTree[root], ranked{root, uuid, share})
 		}
 		if sharedOnly {
-			continue // several trees have it: which one counts is open
+			continue // several trees reach it, and it is unspecified which one counts
 		}
-		var groups [][]valued
+		var groups [][]ranked
 		for _, list := range byTree {
 			slices.SortFunc(list, order)
 			groups = append(groups, list)
 		}
-		slices.SortFunc(groups, func(a, b []valued) int { return order(a[0], b[0]) })
+		slices.SortFunc(groups, func(a, b []ranked) int { return order(a[0], b[0]) })
 		var want []string
 		for turn := 0; ; turn++ {
 			before := len(want)
@@ -97,7 +98,7 @@ func TestBest(t *testing.T) {
 			}
 			var got []string
 			for c := range f.All() {
-				share, uuid := w.worth(&c)
+				share, uuid := w.score(&c)
 				got = append(got, fmt.Sprint(share, " ", uuid))
 			}
 			expected := want
@@ -115,7 +116,8 @@ func TestBest(t *testing.T) {
 	}
 }
 
-// BenchmarkBest is the best hundred of a large cloud, whose hosts differ.
+// BenchmarkBest finds the best hundred candidates in a large cloud of differing
+// hosts.
 func BenchmarkBest(b *testing.B) {
 	w := flat(100_000)
 	rng := rand.New(rand.NewPCG(1, 1))

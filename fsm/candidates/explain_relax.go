@@ -1,0 +1,140 @@
+package candidates
+
+import (
+	"cmp"
+	"math/bits"
+	"slices"
+
+	"github.com/treenode/treenode/fsm/tree"
+)
+
+type reducedAmount struct {
+	top    uint32
+	amount int64
+}
+
+// recordRelaxations records the criteria without which, or with a lower amount of
+// which, the tree may match.
+func (e *explainer) recordRelaxations(top tree.Provider, rootFails uint64) {
+	for i := range e.criteria {
+		crit := &e.criteria[i]
+		if crit.essential && crit.Amount <= 1 || rootFails&^crit.dropMask != 0 || !e.possibleWithout(crit) {
+			continue
+		}
+		if !crit.essential {
+			if e.independent && e.requirementsTrivial() {
+				crit.Without++
+			} else {
+				e.unverified[i] = append(e.unverified[i], top.Number())
+			}
+		}
+		if crit.Amount > 1 {
+			if amount := e.largestLowerAmount(i); amount > 0 {
+				e.lowerable[i] = append(e.lowerable[i], reducedAmount{top.Number(), amount})
+			}
+		}
+	}
+}
+
+// possibleWithout reports whether each kind has a provider if a criterion is
+// dropped.
+func (e *explainer) possibleWithout(crit *criterion) bool {
+	for k := range e.kinds {
+		if crit.dropsKind[k] {
+			continue
+		}
+		if !slices.ContainsFunc(e.examined, func(s providerCheck) bool { return s.fails[k]&^crit.dropMask == 0 }) {
+			return false
+		}
+	}
+	for left := e.requirementMask &^ crit.dropMask; left != 0; left &= left - 1 {
+		if !e.meetsRequirement(bits.TrailingZeros64(left), crit.dropMask, crit.dropsKind) {
+			return false
+		}
+	}
+	return true
+}
+
+// largestLowerAmount returns the largest amount below that of criterion i that a
+// provider failing nothing else could supply, or 0 if there is none.
+func (e *explainer) largestLowerAmount(i int) int64 {
+	wanted := e.criteria[i].Amount
+	var largest int64
+	for k := range e.kinds {
+		at := slices.Index(e.kinds[k].needs, uint8(i)) //nolint:gosec // bounded by maxCriteria
+		if at < 0 {
+			continue
+		}
+		class := e.plan.classes[e.plan.kinds[k].needs[at].class].number
+		for j := range e.examined {
+			if e.examined[j].fails[k]&^(1<<i) != 0 {
+				continue
+			}
+			room, ok := e.examined[j].provider.RoomOf(class)
+			if !ok {
+				continue
+			}
+			amount := min(room.Free, room.MaxUnit, wanted-1)
+			if amount -= amount % room.StepSize; amount >= room.MinUnit {
+				largest = max(largest, amount)
+			}
+		}
+	}
+	return largest
+}
+
+// countMatching counts the trees that match a request with fewer location
+// constraints.
+func (e *explainer) countMatching(r *Request) int {
+	p, err := compileWithSharing(e.state, r)
+	if err != nil {
+		return 0 // unreachable: relaxing a valid request leaves it valid
+	}
+	trees, sp, found := p.roots(), p.newSearchSpace(), 0
+	for top, ok := trees.next(); ok && e.work.step(); top, ok = trees.next() {
+		if e.hasCandidate(top, false, sp) {
+			found++
+		}
+	}
+	return found
+}
+
+// countMatchingAmong counts the given trees that match the request after change is
+// applied.
+func (e *explainer) countMatchingAmong(change func(*Request) *Request, trees []uint32) int {
+	if len(trees) == 0 {
+		return 0
+	}
+	p, err := compileWithSharing(e.state, change(e.request))
+	if err != nil {
+		return 0 // the relaxed request is empty
+	}
+	sp, found := p.newSearchSpace(), 0
+	for _, number := range trees {
+		top, _ := e.state.ByNumber(number)
+		if e.work.step() && e.hasCandidate(top, false, sp) {
+			found++
+		}
+	}
+	return found
+}
+
+// bestLowerAmount returns the largest reduced amount for which some trees in list
+// match, and the number of those trees.
+func bestLowerAmount(list []reducedAmount, countMatching func(amount int64, trees []uint32) int) (amount int64, found int) {
+	slices.SortFunc(list, func(a, b reducedAmount) int {
+		return cmp.Or(cmp.Compare(b.amount, a.amount), cmp.Compare(a.top, b.top))
+	})
+	var trees []uint32
+	tried := 0
+	for at := 0; at < len(list) && tried < maxLowerAmounts; tried++ {
+		amount := list[at].amount
+		for ; at < len(list) && list[at].amount == amount; at++ {
+			trees = append(trees, list[at].top)
+		}
+		if n := countMatching(amount, trees); n > 0 {
+			return amount, n
+		}
+	}
+	return 0, 0
+}

@@ -1,0 +1,154 @@
+package candidates
+
+import (
+	"math"
+	"slices"
+
+	"github.com/treenode/treenode/fsm/tree"
+)
+
+// fitMachines implements Fit under machine rules.
+func fitMachines(s *tree.State, r *Request) (*Fitting, error) {
+	m, err := newMachinePlan(s, r)
+	if err != nil {
+		return nil, err
+	}
+	m.taken = map[uint32][]int64{}
+	f := &machineFiller{work: stepBudget{maxSteps: r.MaxSteps}, exhaustedBy: make([]int, len(m.classes)), Fitting: Fitting{Exact: true}}
+	f.view = newMachineView(m, &f.work)
+	f.fill(m.machines().next)
+	if m.allowsCrossMachine() {
+		f.view = newMachineView(m.treeWide(), &f.work)
+		f.fill(m.machines().nextTree)
+	}
+	f.Exact = f.Exact && !f.work.exhausted
+	if c := slices.Index(f.exhaustedBy, slices.Max(f.exhaustedBy)); f.exhaustedBy[c] > 0 {
+		f.Ends = m.classes[c].name
+	}
+	return &f.Fitting, nil
+}
+
+// machineFiller counts how many times a request fits on machines.
+type machineFiller struct {
+	Fitting
+	view        *machineView
+	work        stepBudget
+	exhaustedBy []int // by class: machines on which it runs out first
+	c           Candidate
+}
+
+func (f *machineFiller) fill(next func() (tree.Provider, bool)) {
+	v := f.view
+	for top, ok := next(); ok && f.work.step(); top, ok = next() {
+		if !v.enter(top) {
+			continue
+		}
+		bounds, simple := v.upperBounds()
+		times := slices.Min(bounds)
+		if !simple {
+			exact := times
+			times = f.fillOneByOne(top)
+			f.Exact = f.Exact && (times == 0 || times == exact)
+		}
+		f.Times += times
+		if times > 0 {
+			f.Trees++
+		}
+		for c, n := range bounds {
+			if n == times && v.anyNode(func(nodeIdx int32) bool { return v.supplyOf(nodeIdx, int32(c)).present }) { //nolint:gosec // bounded by check
+				f.exhaustedBy[c]++
+			}
+		}
+	}
+}
+
+// fillOneByOne claims candidates on a machine until none is left, each as many
+// times as it fits, and returns the total.
+func (f *machineFiller) fillOneByOne(top tree.Provider) int64 {
+	v := f.view
+	var all int64
+	for all < math.MaxInt32 && f.work.step() && v.enter(top) && v.bestCandidate(&f.c) {
+		times := int64(math.MaxInt32)
+		for _, a := range f.c.Allocations {
+			v.loadRooms(a.Provider, v.rooms)
+			times = min(times, v.rooms[v.classOf(a.Class)].Free/a.Amount)
+		}
+		for _, a := range f.c.Allocations {
+			number := a.Provider.Number()
+			if v.taken[number] == nil {
+				v.taken[number] = make([]int64, len(v.classes))
+			}
+			v.taken[number][v.classOf(a.Class)] += times * a.Amount
+		}
+		all += times
+	}
+	return all
+}
+
+func (v *machineView) classOf(name string) int {
+	return slices.IndexFunc(v.classes, func(c class) bool { return c.name == name })
+}
+
+// upperBounds returns, for each class, how many times the request can fit at most,
+// considering only that class. simple means that the smallest bound is exact.
+func (v *machineView) upperBounds() (bounds []int64, simple bool) {
+	bounds = make([]int64, len(v.classes))
+	for i := range v.nodes {
+		v.loadRooms(v.nodes[i].provider, v.rooms)
+		for c := range bounds {
+			bounds[c] += max(0, v.rooms[c].Free)
+		}
+	}
+	for c, wanted := range v.wanted {
+		bounds[c] = min(bounds[c]/wanted, math.MaxInt32)
+	}
+	simple = v.suffixedPlan == nil && v.assignForcedRequirements()
+	for i := range v.slots {
+		s := &v.slots[i]
+		w := int32(slices.IndexFunc(v.demands, func(w demand) bool { return w.slot == int32(i) })) //nolint:gosec // bounded by check
+		for _, n := range s.needs {
+			var sum int64
+			for nodeIdx := range int32(len(v.nodes)) { //nolint:gosec // provider numbers have 32 bits
+				supply := v.supplyOf(nodeIdx, n.class)
+				if supply.maxAmount < supply.minAmount || !v.passesAll(nodeIdx, s.kind) || w >= 0 && !v.canSupply(nodeIdx, w) {
+					continue
+				}
+				v.loadRooms(v.nodes[nodeIdx].provider, v.rooms)
+				free, inside := v.rooms[n.class].Free, v.within(v.from, nodeIdx)
+				simple = simple && inside && supply.minAmount == 1 && supply.step == 1 && free == supply.maxAmount
+				if w < 0 || v.demands[w].indivisible || !inside { // each claim must come from a single provider
+					free -= free % n.amount
+				}
+				sum += free
+			}
+			bounds[n.class] = min(bounds[n.class], sum/n.amount)
+		}
+	}
+	v.requirementOwners = v.requirementOwners[:0]
+	return bounds, simple
+}
+
+// assignForcedRequirements assigns each open requirement to the only demand that
+// can meet it. It returns false if a requirement has no such demand, or several.
+func (v *machineView) assignForcedRequirements() bool {
+	v.requirementOwners = v.requirementOwners[:0]
+	for _, i := range v.openRequirements {
+		sole := int32(-1)
+		for w := range int32(len(v.demands)) { //nolint:gosec // bounded by check
+			if !v.anyNode(func(nodeIdx int32) bool { return v.passed(nodeIdx, v.requirementTests[i]) && v.canSupply(nodeIdx, w) }) {
+				continue
+			}
+			if sole >= 0 {
+				sole = -1
+				break
+			}
+			sole = w
+		}
+		if sole < 0 {
+			v.requirementOwners = v.requirementOwners[:0]
+			return false
+		}
+		v.requirementOwners = append(v.requirementOwners, sole)
+	}
+	return true
+}

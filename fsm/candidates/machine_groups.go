@@ -1,0 +1,137 @@
+package candidates
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/treenode/treenode/fsm/tree"
+)
+
+// This file handles slots that a single provider satisfies each. It uses the
+// Placement search to enumerate their assignments.
+
+// findTargets finds the nodes that can satisfy each slot alone, unless they are
+// already known.
+func (v *machineView) findTargets() {
+	if v.targetsValid {
+		return
+	}
+	v.targetsValid = true
+	sp := v.allSlots
+	sp.top, sp.targets, sp.sorted, v.nodeOf = v.nodes[v.from].provider, sp.targets[:0], sp.sorted[:0], v.nodeOf[:0]
+	sp.requirements = sp.requirements[:0]
+	for _, i := range v.openRequirements {
+		sp.requirements = append(sp.requirements, v.requirements[i])
+	}
+	for k := range sp.domains {
+		sp.domains[k] = sp.domains[k][:0]
+	}
+	for at := range int32(len(v.nodes)) { //nolint:gosec // provider numbers have 32 bits
+		index := int32(-1)
+		for k := range v.kinds {
+			if !v.fitsKind(at, int32(k)) {
+				continue
+			}
+			if index < 0 {
+				v.loadAssumedRooms(v.nodes[at].provider, sp.rooms)
+				index = sp.addTarget(v.nodes[at].provider)
+				v.nodeOf = append(v.nodeOf, at)
+			}
+			sp.domains[k] = append(sp.domains[k], index)
+		}
+	}
+}
+
+// fitsKind reports whether a node can satisfy a kind alone.
+func (v *machineView) fitsKind(at, kind int32) bool {
+	for _, n := range v.kinds[kind].needs {
+		if !v.supplyOf(at, n.class).allows(n.amount) {
+			return false
+		}
+	}
+	return v.passesAll(at, kind)
+}
+
+// suffixedSpace returns the search space of the suffixed groups in a subtree, its
+// ancestors and sharing providers. It returns nil if a group has no target.
+func (v *machineView) suffixedSpace(subtree int32) *searchSpace {
+	v.findTargets()
+	sp := v.suffixedSlots
+	sp.top, sp.targets, sp.sorted = v.allSlots.top, v.allSlots.targets, sp.sorted[:0]
+	for i := range v.suffixedPlan.slots {
+		k := v.suffixedPlan.slots[i].kind
+		sp.domains[k] = sp.domains[k][:0]
+		for _, at := range v.allSlots.domains[k] {
+			if spot := v.nodeOf[at]; v.within(subtree, spot) || spot >= v.to || v.within(spot, subtree) {
+				sp.domains[k] = append(sp.domains[k], at)
+			}
+		}
+		if len(sp.domains[k]) == 0 {
+			return nil
+		}
+	}
+	return sp
+}
+
+// reserve subtracts the suffixed groups' amounts from the supplies. A sign of -1
+// restores them.
+func (v *machineView) reserve(assigned []int32, sign int64) {
+	for s, at := range assigned {
+		for _, n := range v.suffixedPlan.slots[s].needs {
+			v.supplyOf(v.nodeOf[at], n.class).maxAmount -= sign * n.amount
+		}
+	}
+}
+
+// buildCandidate builds c from the suffixed groups' targets and the demands'
+// grants.
+func (v *machineView) buildCandidate(c *Candidate, assigned []int32) {
+	c.Allocations, c.Mappings, c.mappingBuf = c.Allocations[:0], make([]Mapping, len(v.machinePlan.plan.groups)), nil
+	for i, grp := range v.machinePlan.plan.groups {
+		c.Mappings[i].Suffix = grp.suffix
+	}
+	take := func(slot *slot, at int32, n need) {
+		p := v.nodes[at].provider
+		c.Allocations = append(c.Allocations, Allocation{p, v.classes[n.class].name, n.amount})
+		m := &c.Mappings[slot.group]
+		m.Providers = append(m.Providers, p)
+	}
+	for _, t := range v.chosen {
+		if v.demands != nil {
+			slot := &v.slots[v.demands[t.demand].slot]
+			take(slot, t.nodeIdx, need{v.demands[t.demand].class, t.amount})
+		}
+	}
+	for s, at := range assigned {
+		slot := &v.suffixedPlan.slots[s]
+		for _, n := range slot.needs {
+			take(slot, v.nodeOf[at], n)
+		}
+	}
+	c.normalize()
+}
+
+// normalize sorts the allocations and mappings, and merges allocations of the same
+// provider and class.
+func (c *Candidate) normalize() {
+	slices.SortStableFunc(c.Allocations, func(a, b Allocation) int { return cmp.Compare(a.Provider.Number(), b.Provider.Number()) })
+	n, from := 0, 0
+	for _, a := range c.Allocations {
+		if n > 0 && c.Allocations[n-1].Provider.Number() != a.Provider.Number() {
+			from = n
+		}
+		i := from + slices.IndexFunc(c.Allocations[from:n], func(o Allocation) bool { return o.Class == a.Class })
+		if i >= from {
+			c.Allocations[i].Amount += a.Amount
+			continue
+		}
+		c.Allocations[n] = a
+		n++
+	}
+	c.Allocations = c.Allocations[:n]
+	for i := range c.Mappings {
+		m := &c.Mappings[i]
+		slices.SortFunc(m.Providers, func(a, b tree.Provider) int { return cmp.Compare(a.Number(), b.Number()) })
+		m.Providers = slices.Compact(m.Providers)
+	}
+}

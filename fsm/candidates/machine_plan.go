@@ -1,0 +1,256 @@
+package candidates
+
+import (
+	"slices"
+
+	"github.com/treenode/treenode/fsm/tree"
+)
+
+// machinePlan is a plan under machine rules, with the data that is the same for all
+// machines. Request.InOne defines what counts as a machine.
+type machinePlan struct {
+	*plan
+	markerTraits []uint32
+	// useUnmarked makes a maximal subtree count as a machine if neither it nor its
+	// ancestors contain a marked provider.
+	useUnmarked bool
+	// wholeTrees makes each tree count as a machine.
+	wholeTrees bool
+
+	// tests lists each distinct filter of all groups. kindTests and
+	// requirementTests index into it.
+	tests            []*inheritedFilter
+	kindTests        [][]int32
+	requirementTests []int32
+	demands          []demand
+	suffixedPlan     *plan // only the suffixed groups; nil if there are none
+	// sharedClass means that the unsuffixed group and a suffixed group request the
+	// same class.
+	sharedClass bool
+	// wanted is the total requested, by class.
+	wanted []int64
+}
+
+// demand is an amount that several providers may supply together.
+type demand struct {
+	slot, kind, class int32
+	amount            int64
+	indivisible       bool // one provider must supply all of it
+}
+
+// indivisibleClass is never combined from several providers, because a file cannot
+// span two disks.
+const indivisibleClass = "DISK_GB"
+
+func newMachinePlan(s *tree.State, r *Request) (*machinePlan, *Error) {
+	p, err := compile(s, r, nil)
+	if err != nil {
+		return nil, err
+	}
+	m := &machinePlan{plan: p, wholeTrees: r.InOne == Tree, wanted: make([]int64, len(p.classes))}
+	if r.hasLevel() {
+		m.markerTraits = r.levelTraits(s, r.InOne)
+	} else if !m.wholeTrees {
+		m.markerTraits, m.useUnmarked = traitNumbers(s, computeNodeTrait, customHostTrait), true
+	}
+	for k := range p.kinds {
+		var tests []int32
+		for _, f := range p.kinds[k].filters {
+			tests = append(tests, m.testIndex(f))
+		}
+		m.kindTests = append(m.kindTests, tests)
+	}
+	for _, f := range p.requirements {
+		m.requirementTests = append(m.requirementTests, m.testIndex(f))
+	}
+	m.suffixedPlan = p.suffixedOnly()
+	for i := range p.slots {
+		s := &p.slots[i]
+		for _, n := range s.needs {
+			m.wanted[n.class] += n.amount
+			if !s.suffixed {
+				m.sharedClass = m.sharedClass || m.wanted[n.class] > n.amount
+				m.demands = append(m.demands, demand{int32(i), s.kind, n.class, n.amount, p.classes[n.class].name == indivisibleClass})
+			}
+		}
+	}
+	for _, w := range m.demands {
+		m.sharedClass = m.sharedClass || m.wanted[w.class] > w.amount
+	}
+	return m, nil
+}
+
+// allowsCrossMachine reports whether candidates that span machines follow those on
+// a single machine.
+func (m *machinePlan) allowsCrossMachine() bool {
+	return m.request.Rules == OneMachineFirst && !m.wholeTrees
+}
+
+// treeWide returns the same plan with whole trees as machines.
+func (m *machinePlan) treeWide() *machinePlan {
+	w := *m
+	w.wholeTrees, w.markerTraits, w.useUnmarked = true, nil, false
+	return &w
+}
+
+// testIndex returns the index of f in m.tests, adding it if needed.
+func (m *machinePlan) testIndex(f filter) int32 {
+	one, ok := f.(*inheritedFilter)
+	if !ok {
+		one = &inheritedFilter{filter: f}
+	}
+	i := slices.Index(m.tests, one)
+	if i < 0 {
+		i, m.tests = len(m.tests), append(m.tests, one)
+	}
+	return int32(i) //nolint:gosec // bounded by check
+}
+
+// suffixedOnly returns the plan without the unsuffixed group, or nil if there are
+// no other groups.
+func (p *plan) suffixedOnly() *plan {
+	if len(p.unsuffixed) == len(p.slots) {
+		return nil
+	}
+	n := *p
+	n.slots, n.allSlotIndexes, n.unsuffixed, n.requirements, n.subtrees = nil, nil, nil, nil, nil
+	moved := make([]int32, len(p.slots))
+	for i := range p.slots {
+		if p.slots[i].suffixed {
+			moved[i] = int32(len(n.slots)) //nolint:gosec // bounded by check
+			n.slots, n.allSlotIndexes = append(n.slots, p.slots[i]), append(n.allSlotIndexes, moved[i])
+		}
+	}
+	for _, set := range p.subtrees {
+		slots := make([]int32, len(set))
+		for i, s := range set {
+			slots[i] = moved[s]
+		}
+		n.subtrees = append(n.subtrees, slots)
+	}
+	return &n
+}
+
+// machineIter yields each machine that may match a request once.
+type machineIter struct {
+	plan        *machinePlan
+	trees       *rootIter
+	found       []tree.Provider
+	at          int
+	seen        []branch
+	childWalker tree.Kin
+	below       []tree.Provider
+}
+
+// branch is a provider visited in the search for marked providers.
+type branch struct {
+	tree.Provider
+	parent              int32
+	marked, markedBelow bool
+}
+
+func (m *machinePlan) machines() *machineIter {
+	whole := *m.plan
+	whole.areaSelector = areaSelector{}
+	l := &machineIter{plan: m}
+	if m.hasBelow {
+		l.trees = &rootIter{plan: &whole, parts: []tree.Index{m.state.IndexOfOne(m.below)}}
+	} else {
+		l.trees = whole.roots()
+	}
+	return l
+}
+
+// next returns the top of the next machine, or false after the last.
+func (l *machineIter) next() (tree.Provider, bool) {
+	for l.at == len(l.found) {
+		root, ok := l.trees.next()
+		if !ok {
+			return root, false
+		}
+		l.found, l.at = l.found[:0], 0
+		l.findMachines(root)
+	}
+	l.at++
+	return l.found[l.at-1], true
+}
+
+// pruneFullTrees skips the trees whose providers together have too little free of
+// some class. It costs about as much as examining a few dozen machines.
+func (l *machineIter) pruneFullTrees() {
+	m := l.plan
+	if m.hasBelow {
+		return // there is only one tree
+	}
+	var minFree []tree.ClassAmount
+	for c, wanted := range m.wanted {
+		for i := range m.sharing { // they may be in other trees
+			room, _ := m.sharing[i].provider.RoomOf(m.classes[c].number)
+			wanted -= max(0, room.Free)
+		}
+		if wanted > 0 {
+			minFree = append(minFree, tree.ClassAmount{Class: m.classes[c].number, Amount: wanted})
+		}
+	}
+	if minFree != nil {
+		l.trees.restrictTo(m.state.TreesWith(minFree))
+	}
+}
+
+// nextTree returns the root (or Request.Below) of the next tree that has several
+// machines, or false after the last.
+func (l *machineIter) nextTree() (tree.Provider, bool) {
+	for {
+		root, ok := l.trees.next()
+		if !ok {
+			return root, false
+		}
+		if l.plan.hasBelow {
+			root = l.plan.below
+		}
+		l.found = l.found[:0]
+		if l.findMachines(root); len(l.found) > 1 {
+			return root, true
+		}
+	}
+}
+
+// findMachines finds the machines in a tree or below Request.Below. If that
+// provider is inside a machine, it takes the machine's place.
+func (l *machineIter) findMachines(top tree.Provider) {
+	m := l.plan
+	if m.hasBelow {
+		top = m.below
+	}
+	for up, ok := top, true; ok; up, ok = up.Parent() {
+		if m.markerTraits == nil && m.wholeTrees || m.isMarked(up) {
+			l.found = append(l.found, top)
+			return
+		}
+	}
+	all := append(l.seen[:0], branch{Provider: top, parent: -1})
+	for i := 0; i < len(all); i++ {
+		if all[i].marked {
+			continue
+		}
+		l.below = l.childWalker.AppendChildren(all[i].Provider, l.below[:0])
+		for _, child := range l.below {
+			all = append(all, branch{child, int32(i), m.isMarked(child), false})
+		}
+	}
+	for i := len(all) - 1; i > 0; i-- {
+		if all[i].marked || all[i].markedBelow {
+			all[all[i].parent].markedBelow = true
+		}
+	}
+	for _, b := range all {
+		if b.marked || m.useUnmarked && !b.markedBelow && (b.parent < 0 || all[b.parent].markedBelow) {
+			l.found = append(l.found, b.Provider)
+		}
+	}
+	l.seen = all
+}
+
+func (m *machinePlan) isMarked(p tree.Provider) bool {
+	return slices.ContainsFunc(m.markerTraits, p.HasTraitNumber)
+}

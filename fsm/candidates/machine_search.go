@@ -1,0 +1,225 @@
+package candidates
+
+import (
+	"cmp"
+	"encoding/binary"
+	"slices"
+
+	"github.com/treenode/treenode/fsm/tree"
+)
+
+// machineSearch lists candidates under machine rules: first the best candidate of
+// each machine, then each machine's alternatives, in which one provider supplies
+// all of a class.
+type machineSearch struct {
+	plan        *machinePlan
+	work        *stepBudget
+	view        *machineView
+	nextMachine func() (tree.Provider, bool) // nil after the last machine
+	trees       *machineIter
+	misses      int // machines without a candidate so far
+
+	found         []tree.Provider // machines with a candidate
+	foundIdx      int
+	bestCandidate Candidate // of the machine whose alternatives are being listed
+	alternatives  *solutionIter
+
+	// seen has the candidates that might be found again: those that use no provider
+	// of their machine and, under OneMachineFirst, all of them.
+	seen map[string]struct{}
+	key  []byte
+	// crossMachine lists the candidates that span several machines.
+	crossMachine *machineSearch
+}
+
+// missesBeforePruning is the number of machines without a candidate after which it
+// pays to find out which trees have enough free capacity.
+const missesBeforePruning = 16
+
+func newMachineSearch(s *tree.State, r *Request, w *stepBudget) (*machineSearch, *Error) {
+	m, err := newMachinePlan(s, r)
+	if err != nil {
+		return nil, err
+	}
+	l := &machineSearch{plan: m, work: w, view: newMachineView(m, w), trees: m.machines()}
+	l.nextMachine = l.trees.next
+	if r.Prefer != Any {
+		l.nextMachine = l.ranked()
+	}
+	return l, nil
+}
+
+// next stores the next candidate in c, and reports whether there is one.
+func (l *machineSearch) next(c *Candidate) bool {
+	for l.generate(c) {
+		if !l.isDuplicate(c) {
+			l.work.Generated++
+			return true
+		}
+	}
+	return false
+}
+
+func (l *machineSearch) generate(c *Candidate) bool {
+	for l.nextMachine != nil {
+		top, ok := l.nextMachine()
+		if !ok {
+			l.nextMachine = nil
+			break
+		}
+		if !l.work.step() {
+			return false
+		}
+		l.work.Trees++
+		if l.view.enter(top) && l.view.bestCandidate(c) {
+			l.view.remark(c)
+			l.found = append(l.found, top)
+			return true
+		}
+		l.recordMiss()
+	}
+	for !l.work.exhausted {
+		if l.alternatives == nil {
+			if l.foundIdx == len(l.found) {
+				return l.nextCrossMachine(c)
+			}
+			l.view.enter(l.found[l.foundIdx])
+			l.view.bestCandidate(&l.bestCandidate)
+			l.foundIdx++
+			if l.view.findTargets(); slices.ContainsFunc(l.view.allSlots.domains, func(d []int32) bool { return len(d) == 0 }) {
+				continue
+			}
+			l.alternatives = l.view.allSlots.start(l.work)
+		}
+		assigned := l.alternatives.next()
+		if assigned == nil {
+			l.alternatives = nil
+			continue
+		}
+		if l.view.allSlots.buildCandidate(c, assigned); !l.bestCandidate.equal(c) {
+			l.view.remark(c)
+			return true
+		}
+	}
+	return false
+}
+
+// recordMiss counts a machine without a candidate, and prunes full trees after
+// enough misses.
+func (l *machineSearch) recordMiss() {
+	if l.misses++; l.misses == missesBeforePruning {
+		l.trees.pruneFullTrees()
+	}
+}
+
+// nextCrossMachine continues with candidates that span several machines of a tree,
+// if the rules allow them.
+func (l *machineSearch) nextCrossMachine(c *Candidate) bool {
+	if !l.plan.allowsCrossMachine() {
+		return false
+	}
+	if l.crossMachine == nil {
+		wide := l.plan.treeWide()
+		l.crossMachine = &machineSearch{plan: wide, work: l.work, view: newMachineView(wide, l.work), trees: l.plan.machines()}
+		l.crossMachine.nextMachine = l.crossMachine.trees.nextTree
+	}
+	return l.crossMachine.generate(c)
+}
+
+// isDuplicate reports whether a candidate was returned before.
+func (l *machineSearch) isDuplicate(c *Candidate) bool {
+	v := l.view
+	if l.plan.request.Rules != OneMachineFirst {
+		if v.from == 0 && int(v.to) == len(v.nodes) {
+			return false // no provider serves several machines
+		}
+		for _, a := range c.Allocations {
+			if slices.ContainsFunc(v.members, func(m tree.Provider) bool { return m == a.Provider }) {
+				return false
+			}
+		}
+	}
+	l.key = l.key[:0]
+	for _, m := range c.Mappings {
+		for _, p := range m.Providers {
+			l.key = binary.BigEndian.AppendUint32(l.key, p.Number())
+		}
+		l.key = append(l.key, 0, 0, 0, 0)
+	}
+	for _, a := range c.Allocations {
+		l.key = binary.BigEndian.AppendUint64(l.key, uint64(a.Amount)) //nolint:gosec // not negative
+	}
+	if _, ok := l.seen[string(l.key)]; ok {
+		return true
+	}
+	if l.seen == nil {
+		l.seen = make(map[string]struct{})
+	}
+	l.seen[string(l.key)] = struct{}{}
+	return false
+}
+
+// equal reports whether two candidates have the same allocations and mappings.
+func (c *Candidate) equal(o *Candidate) bool {
+	return slices.Equal(c.Allocations, o.Allocations) && slices.EqualFunc(c.Mappings, o.Mappings, func(a, b Mapping) bool {
+		return a.Suffix == b.Suffix && slices.Equal(a.Providers, b.Providers)
+	})
+}
+
+// rankedMachine is a machine with the fraction of its scarcest class that would
+// remain free.
+type rankedMachine struct {
+	remaining fraction
+	top       tree.Provider
+}
+
+// ranked returns an iterator over the preferred machines: those that would be
+// fullest or emptiest after the claim. Each class is summed over the whole machine.
+func (l *machineSearch) ranked() func() (tree.Provider, bool) {
+	r, v := l.plan.request, l.view
+	order := func(a, b rankedMachine) int {
+		c := compareFractions(a.remaining, b.remaining)
+		if r.Prefer == Spread {
+			c = -c
+		}
+		return cmp.Or(c, compareUUID(a.top.UUID(), b.top.UUID()))
+	}
+	var all []rankedMachine
+	var last *rankedMachine // the worst machine within the limit
+	trim := func() {
+		slices.SortFunc(all, order)
+		if r.Limit > 0 && len(all) >= r.Limit {
+			all = all[:r.Limit]
+			worst := all[r.Limit-1]
+			last = &worst
+		}
+	}
+	var one Candidate
+	for top, ok := l.trees.next(); ok && l.work.step(); top, ok = l.trees.next() {
+		if !v.enter(top) {
+			l.recordMiss()
+			continue
+		}
+		v.computePrefixSums()
+		entry := rankedMachine{v.remainingShare(v.from), top}
+		if last != nil && order(entry, *last) > 0 {
+			continue
+		}
+		if !v.bestCandidate(&one) {
+			l.recordMiss()
+			continue
+		}
+		if all = append(all, entry); r.Limit > 0 && len(all) >= 2*r.Limit {
+			trim()
+		}
+	}
+	trim()
+	return func() (tree.Provider, bool) {
+		if len(all) == 0 {
+			return tree.Provider{}, false
+		}
+		top := all[0].top
+		all = all[1:]
+		return top, true
+	}
+}

@@ -1,0 +1,156 @@
+package candidates
+
+import (
+	"cmp"
+	"math/bits"
+	"slices"
+)
+
+// bestCandidate stores the best candidate of the current machine in c, and reports
+// whether there is one. It descends while a subtree, together with its ancestors,
+// can satisfy the whole request. Among several such subtrees, it picks the one that
+// ends up fullest.
+func (v *machineView) bestCandidate(c *Candidate) bool {
+	subtree := v.from
+	if !v.hasEnoughInTotal() || !v.satisfy(subtree, true, nil) {
+		return false
+	}
+	for {
+		next := int32(-1)
+		for nodeIdx := subtree + 1; nodeIdx < v.nodes[subtree].end; nodeIdx = v.nodes[nodeIdx].end {
+			if (next < 0 || v.fuller(nodeIdx, next)) && v.satisfy(nodeIdx, true, nil) {
+				next = nodeIdx
+			}
+		}
+		if next < 0 {
+			break
+		}
+		subtree = next
+	}
+	return v.satisfy(subtree, false, c)
+}
+
+// satisfy reports whether a subtree, its ancestors and sharing providers can
+// satisfy the request. Unless checkOnly is set, it stores the candidate in c.
+func (v *machineView) satisfy(subtree int32, checkOnly bool, c *Candidate) bool {
+	isMachine := subtree == v.from
+	if v.suffixedPlan == nil {
+		if !v.fill(subtree, isMachine, checkOnly) {
+			return false
+		}
+		if !checkOnly {
+			v.buildCandidate(c, nil)
+		}
+		return true
+	}
+	sp := v.suffixedSpace(subtree)
+	if sp == nil {
+		return false
+	}
+	w := sp.start(v.work)
+	for assigned := w.next(); assigned != nil; assigned = w.next() {
+		subtreeUsed := isMachine || slices.ContainsFunc(assigned, func(nodeIdx int32) bool { return v.within(subtree, v.nodeOf[nodeIdx]) })
+		if v.demands == nil {
+			if !subtreeUsed {
+				continue
+			}
+			if !checkOnly {
+				v.buildCandidate(c, assigned)
+			}
+			return true
+		}
+		v.reserve(assigned, 1)
+		found := v.fill(subtree, subtreeUsed, checkOnly)
+		if found && !checkOnly {
+			v.buildCandidate(c, assigned)
+		}
+		v.reserve(assigned, -1)
+		if found {
+			return true
+		}
+		if !v.sharedClass && subtreeUsed {
+			return false // moving the suffixed groups cannot help
+		}
+	}
+	return false
+}
+
+func (v *machineView) within(subtree, nodeIdx int32) bool {
+	return nodeIdx >= subtree && nodeIdx < v.nodes[subtree].end
+}
+
+// classTotals is the sum of one class over all nodes before a given one.
+type classTotals struct{ free, capacity, present int64 }
+
+// fuller reports whether subtree a would be fuller than subtree b after the claim,
+// that is, have a smaller fraction of its scarcest class free.
+func (v *machineView) fuller(a, b int32) bool {
+	v.computePrefixSums()
+	x, y := v.remainingShare(a), v.remainingShare(b)
+	return compareFractions(x, y) < 0
+}
+
+// computePrefixSums fills v.prefixSums for the current machine, unless they are
+// still valid.
+func (v *machineView) computePrefixSums() {
+	if v.sumsValid {
+		return
+	}
+	v.sumsValid = true
+	nc := len(v.classes)
+	n := int(v.to-v.from+1) * nc
+	v.prefixSums = slices.Grow(v.prefixSums[:0], n)[:n]
+	clear(v.prefixSums[:nc])
+	for nodeIdx := v.from; nodeIdx < v.to; nodeIdx++ {
+		for c := range nc {
+			i := int(nodeIdx-v.from)*nc + c
+			v.prefixSums[i+nc] = v.prefixSums[i]
+			if free, capacity, ok := v.nodes[nodeIdx].provider.FreeOf(v.classes[c].number); ok {
+				if taken := v.taken[v.nodes[nodeIdx].provider.Number()]; taken != nil {
+					free -= taken[c]
+				}
+				s := &v.prefixSums[i+nc]
+				s.free, s.capacity, s.present = s.free+free, s.capacity+capacity, s.present+1
+			}
+		}
+	}
+}
+
+// fraction has a positive denominator.
+type fraction struct{ num, den int64 }
+
+// remainingShare returns the fraction of a subtree's scarcest class that would
+// remain free after the claim.
+func (v *machineView) remainingShare(subtree int32) fraction {
+	nc := len(v.classes)
+	from, to := int(subtree-v.from)*nc, int(v.nodes[subtree].end-v.from)*nc
+	smallest, first := fraction{0, 1}, true
+	for c, wanted := range v.wanted {
+		a, b := &v.prefixSums[from+c], &v.prefixSums[to+c]
+		if a.present == b.present {
+			continue
+		}
+		f := fraction{b.free - a.free - wanted, max(1, b.capacity-a.capacity)}
+		if first || compareFractions(f, smallest) < 0 {
+			smallest, first = f, false
+		}
+	}
+	return smallest
+}
+
+func compareFractions(a, b fraction) int {
+	if a.num < 0 && b.num < 0 {
+		return -compareProducts(-a.num, b.den, -b.num, a.den)
+	}
+	if a.num < 0 || b.num < 0 {
+		return cmp.Compare(a.num, b.num)
+	}
+	return compareProducts(a.num, b.den, b.num, a.den)
+}
+
+// compareProducts compares a*b with c*d. No argument may be negative.
+func compareProducts(a, b, c, d int64) int {
+	h1, l1 := bits.Mul64(uint64(a), uint64(b)) //nolint:gosec // not negative
+	h2, l2 := bits.Mul64(uint64(c), uint64(d)) //nolint:gosec // not negative
+	return cmp.Or(cmp.Compare(h1, h2), cmp.Compare(l1, l2))
+}

@@ -1,0 +1,304 @@
+package candidates
+
+import (
+	"slices"
+
+	"github.com/treenode/treenode/fsm/tree"
+)
+
+// machineView is one machine, with all the providers that can serve it.
+type machineView struct {
+	*machinePlan
+	work       *stepBudget
+	assumption Suppose
+
+	// nodes lists the machine's ancestors from the root down, then the machine's
+	// subtree in preorder, then the providers shared with any of these.
+	nodes    []node
+	from, to int32    // the range of the machine's subtree in nodes
+	passes   []bool   // by node and test
+	supplies []supply // by node and class
+	// openRequirements are the requirements that some demand must meet, and
+	// requirementOwners has the demand assigned to each.
+	openRequirements, requirementOwners []int32
+
+	// The following fields are scratch space, reused for the next machine.
+	childWalker   tree.Kin
+	members       []tree.Provider
+	layout        []nodeLayout
+	rooms         []room
+	sharedInReach []int32
+	prefixSums    []classTotals
+	sumsValid     bool
+	offers        []offer
+	trial         []grant
+	chosen        []grant
+
+	// allSlots is the search space for candidates with one provider per class, and
+	// suffixedSlots is the one for the suffixed groups alone.
+	allSlots, suffixedSlots *searchSpace
+	nodeOf                  []int32 // by target of allSlots
+	targetsValid            bool
+}
+
+type node struct {
+	provider tree.Provider
+	parent   int32 // -1 for none
+	end      int32 // the first node after this node's subtree
+}
+
+// supply is what one claim can take of one class from one provider: from minAmount
+// to maxAmount, in multiples of step.
+type supply struct {
+	minAmount, maxAmount, step int64
+	maxIfReleased              int64 // maxAmount if nothing were claimed
+	present                    bool  // the provider has the class, even if it is used up
+}
+
+// allows reports whether a claim can take exactly amount.
+func (s *supply) allows(amount int64) bool {
+	return amount >= s.minAmount && amount <= s.maxAmount && (s.step == 1 || amount%s.step == 0)
+}
+
+func newSupply(r tree.Room, present bool) supply {
+	if !present {
+		return supply{minAmount: 1, step: 1}
+	}
+	s := supply{max(1, r.MinUnit), min(r.MaxUnit, r.Free), max(1, r.StepSize), min(r.MaxUnit, r.Capacity), true}
+	if s.step > 1 {
+		s.minAmount = (s.minAmount + s.step - 1) / s.step * s.step
+		s.maxAmount = max(0, s.maxAmount) / s.step * s.step
+		s.maxIfReleased = max(0, s.maxIfReleased) / s.step * s.step
+	}
+	return s
+}
+
+// nodeLayout is scratch data for sorting a machine's providers into preorder.
+type nodeLayout struct{ parent, size, index, next int32 }
+
+func newMachineView(m *machinePlan, w *stepBudget) *machineView {
+	v := &machineView{machinePlan: m, work: w, rooms: make([]room, len(m.classes))}
+	v.allSlots = m.newSearchSpace()
+	if m.suffixedPlan != nil {
+		v.suffixedSlots = m.suffixedPlan.newSearchSpace()
+	}
+	return v
+}
+
+// enter loads a machine, and reports whether it may have a candidate.
+func (v *machineView) enter(top tree.Provider) bool {
+	for _, f := range v.rootFilters {
+		if !f.Check(top.Root()) {
+			return false
+		}
+	}
+	v.targetsValid, v.sumsValid = false, false
+	v.loadNodes(top)
+	v.work.chargeVisits(len(v.nodes))
+	v.examine()
+	return v.findOpenRequirements()
+}
+
+// loadNodes fills v.nodes.
+func (v *machineView) loadNodes(top tree.Provider) {
+	v.nodes = v.nodes[:0]
+	for up, ok := top.Parent(); ok; up, ok = up.Parent() {
+		v.nodes = append(v.nodes, node{provider: up})
+	}
+	slices.Reverse(v.nodes)
+	v.from = int32(len(v.nodes)) //nolint:gosec // provider numbers have 32 bits
+	for i := range v.nodes {
+		v.nodes[i].parent = int32(i) - 1
+	}
+	v.members = v.childWalker.AppendSubtree(top, v.members[:0])
+	n := len(v.members)
+	v.to = v.from + int32(n) //nolint:gosec // as above
+	v.nodes = slices.Grow(v.nodes, n)[:v.to]
+	v.layout = slices.Grow(v.layout[:0], n)[:n]
+	parent := int32(0)
+	for i, m := range v.members {
+		for i > 0 && v.members[parent].Number() != m.ParentNumber() {
+			parent++
+		}
+		v.layout[i] = nodeLayout{parent: parent, size: 1}
+	}
+	for i := n - 1; i > 0; i-- {
+		v.layout[v.layout[i].parent].size += v.layout[i].size
+	}
+	for i, m := range v.members {
+		o := &v.layout[i]
+		nodeIdx, up := v.from, v.from-1
+		if i > 0 {
+			over := &v.layout[o.parent]
+			nodeIdx, up = over.next, over.index
+			over.next += o.size
+		}
+		o.index, o.next = nodeIdx, nodeIdx+1
+		v.nodes[nodeIdx] = node{m, up, nodeIdx + o.size}
+	}
+	for i := range v.from {
+		v.nodes[i].end = v.to
+	}
+	if len(v.sharing) > 0 {
+		v.loadSharing()
+	}
+}
+
+func (v *machineView) loadSharing() {
+	v.sharedInReach = v.sharedInReach[:0]
+	for i := range v.nodes {
+		v.nodes[i].provider.EachAggregate(func(a tree.UUID) bool {
+			v.sharedInReach = append(v.sharedInReach, v.sharedBy[a]...)
+			return true
+		})
+	}
+	slices.Sort(v.sharedInReach)
+	for _, i := range slices.Compact(v.sharedInReach) {
+		p := v.sharing[i].provider
+		if !slices.ContainsFunc(v.nodes[:v.to], func(s node) bool { return s.provider.Number() == p.Number() }) {
+			v.nodes = append(v.nodes, node{p, -1, int32(len(v.nodes)) + 1}) //nolint:gosec // provider numbers have 32 bits
+		}
+	}
+}
+
+// examine computes which tests each node passes, including by inheritance, and what
+// it can currently supply.
+func (v *machineView) examine() {
+	nt, nc := len(v.tests), len(v.classes)
+	v.passes = slices.Grow(v.passes[:0], len(v.nodes)*nt)[:len(v.nodes)*nt]
+	v.supplies = slices.Grow(v.supplies[:0], len(v.nodes)*nc)[:len(v.nodes)*nc]
+	for i := range v.nodes {
+		s := &v.nodes[i]
+		passes := v.passes[i*nt : (i+1)*nt]
+		for t, f := range v.tests {
+			switch {
+			case i >= int(v.to):
+				passes[t] = f.Check(s.provider)
+			case s.parent < 0:
+				passes[t] = f.filter.Check(s.provider)
+			case v.passes[int(s.parent)*nt+t] == f.negated:
+				passes[t] = f.filter.Check(s.provider)
+			default:
+				passes[t] = !f.negated
+			}
+		}
+		taken := v.taken[s.provider.Number()]
+		for c := range nc {
+			r, present := s.provider.RoomOf(v.classes[c].number)
+			if taken != nil {
+				r.Free -= taken[c]
+			}
+			v.supplies[i*nc+c] = newSupply(r, present)
+		}
+	}
+}
+
+// assume adjusts the results of examine to an assumption, in addition to earlier
+// assumptions.
+func (v *machineView) assume(with Suppose) {
+	v.assumption, v.targetsValid = with, false
+	for i := range v.supplies {
+		v.supplies[i].maxAmount = v.supplies[i].maxIfReleased
+	}
+	if with == InService && v.service != nil {
+		nt := len(v.tests)
+		for i := slices.Index(v.tests, v.service); i < len(v.passes); i += nt {
+			v.passes[i] = true
+		}
+	}
+}
+
+// loadAssumedRooms is loadRooms under the current assumption.
+func (v *machineView) loadAssumedRooms(p tree.Provider, rooms []room) {
+	v.loadRooms(p, rooms)
+	if v.assumption == AsIs {
+		return
+	}
+	for c := range rooms {
+		rooms[c].Free = rooms[c].Capacity
+	}
+}
+
+func (v *machineView) passed(nodeIdx, test int32) bool {
+	return v.passes[int(nodeIdx)*len(v.tests)+int(test)]
+}
+
+func (v *machineView) supplyOf(nodeIdx, class int32) *supply {
+	return &v.supplies[int(nodeIdx)*len(v.classes)+int(class)]
+}
+
+// hasEnoughInTotal reports whether the nodes together have the requested total of
+// each class. If not, there is no need to search.
+func (v *machineView) hasEnoughInTotal() bool {
+	for c, wanted := range v.wanted {
+		for i := c; i < len(v.supplies) && wanted > 0; i += len(v.classes) {
+			wanted -= max(0, v.supplies[i].maxAmount)
+		}
+		if wanted > 0 {
+			return false
+		}
+	}
+	return true
+}
+
+// findOpenRequirements lists the requirements that a demand must meet. A
+// requirement is not open if the machine meets it only on nodes that have none of
+// the requested classes. It returns false if no node meets some requirement.
+func (v *machineView) findOpenRequirements() bool {
+	v.openRequirements = v.openRequirements[:0]
+	for i, test := range v.requirementTests {
+		has, relevant := false, false
+		for nodeIdx := v.from; nodeIdx < v.to && !relevant; nodeIdx++ {
+			if v.passed(nodeIdx, test) {
+				has, relevant = true, v.hasRequestedClass(nodeIdx)
+			}
+		}
+		if has && !relevant {
+			continue
+		}
+		for nodeIdx := int32(0); nodeIdx < int32(len(v.nodes)) && !has; nodeIdx++ { //nolint:gosec // provider numbers have 32 bits
+			has = v.passed(nodeIdx, test)
+		}
+		if !has {
+			return false
+		}
+		v.openRequirements = append(v.openRequirements, int32(i))
+	}
+	return true
+}
+
+// hasRequestedClass reports whether a node has any of the requested classes.
+func (v *machineView) hasRequestedClass(nodeIdx int32) bool {
+	for c := range v.classes {
+		if v.supplyOf(nodeIdx, int32(c)).present {
+			return true
+		}
+	}
+	return false
+}
+
+// canSupply reports whether a node can supply part of a demand.
+func (v *machineView) canSupply(nodeIdx, demandIdx int32) bool {
+	d := &v.demands[demandIdx]
+	if s := v.supplyOf(nodeIdx, d.class); s.maxAmount < s.minAmount {
+		return false
+	}
+	if !v.passesAll(nodeIdx, d.kind) {
+		return false
+	}
+	for i, owner := range v.requirementOwners {
+		if owner == demandIdx && !v.passed(nodeIdx, v.requirementTests[v.openRequirements[i]]) {
+			return false
+		}
+	}
+	return true
+}
+
+func (v *machineView) passesAll(nodeIdx, kind int32) bool {
+	for _, test := range v.kindTests[kind] {
+		if !v.passed(nodeIdx, test) {
+			return false
+		}
+	}
+	return true
+}

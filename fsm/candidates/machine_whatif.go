@@ -1,0 +1,79 @@
+package candidates
+
+import (
+	"iter"
+
+	"github.com/treenode/treenode/fsm/tree"
+)
+
+// Suppose is an assumption under which a machine is examined.
+type Suppose uint8
+
+// The assumptions. Each includes the previous ones.
+const (
+	AsIs      Suppose = iota
+	Released          // nothing is claimed
+	InService         // nothing is out of service
+)
+
+// machineChecker checks single machines against a request under machine rules. It
+// is not safe for concurrent use.
+type machineChecker struct {
+	view *machineView
+	work stepBudget
+}
+
+// newMachineChecker returns a checker for r. Limit and Prefer are ignored. The
+// error is an *Error.
+func newMachineChecker(s *tree.State, r *Request) (*machineChecker, error) {
+	mp, err := newMachinePlan(s, r)
+	if err != nil {
+		return nil, err
+	}
+	mp.includeAllSharing()
+	m := &machineChecker{work: stepBudget{maxSteps: r.MaxSteps}}
+	m.view = newMachineView(mp, &m.work)
+	return m, nil
+}
+
+// includeAllSharing registers all sharing providers, including those with no free
+// capacity.
+func (p *plan) includeAllSharing() {
+	p.sharing, p.sharedBy = nil, nil
+	if trait, ok := p.state.TraitNumber(sharingTrait); ok {
+		p.state.IndexOfTrait(trait).Each(0, func(number uint32) bool {
+			provider, _ := p.state.ByNumber(number)
+			p.addSharing(sharingProvider{provider: provider})
+			return true
+		})
+	}
+}
+
+// all returns the machines in the request's scope, whether or not they match.
+func (m *machineChecker) all() iter.Seq[tree.Provider] {
+	return func(yield func(tree.Provider) bool) {
+		all := m.view.machines()
+		if !m.view.hasBelow {
+			all.trees = all.trees.plan.allAreas()
+		}
+		for top, ok := all.next(); ok && yield(top); top, ok = all.next() {
+			continue
+		}
+	}
+}
+
+// hasCandidate reports whether a machine has a candidate now.
+func (m *machineChecker) hasCandidate(top tree.Provider) bool {
+	v := m.view
+	v.assumption = AsIs
+	return v.enter(top) && v.satisfy(v.from, true, nil)
+}
+
+func (v *machineView) anyNode(passes func(nodeIdx int32) bool) bool {
+	for nodeIdx := range int32(len(v.nodes)) { //nolint:gosec // provider numbers have 32 bits
+		if passes(nodeIdx) {
+			return true
+		}
+	}
+	return false
+}
