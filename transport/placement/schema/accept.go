@@ -9,37 +9,37 @@ import (
 	"github.com/treenode/treenode/transport/placement/jsontext"
 )
 
-// uniqueMax is up to how many elements are compared with each other.
-const uniqueMax = 64
+// maxUniqueCheckItems limits the quadratic uniqueness check of the fast path.
+const maxUniqueCheckItems = 64
 
-// Accepts reports whether the value, as package jsontext gives it, certainly meets the schema. It
-// is the fast path, which allocates nothing: a value that it does not accept may still be right,
-// and Check decides.
+// Accepts reports whether a value from package jsontext certainly satisfies the
+// schema. It is the fast path, and allocates nothing. A value that it does not
+// accept may still be valid; Check decides.
 func (s *Schema) Accepts(v any) bool { return s.root().accepts(v) }
 
 func (n *node) accepts(v any) bool {
 	if n.enum != nil {
 		return false
 	}
-	if n.anyOf != nil && !slices.ContainsFunc(n.anyOf, func(of *node) bool { return of.accepts(v) }) {
+	if n.anyOf != nil && !slices.ContainsFunc(n.anyOf, func(schema *node) bool { return schema.accepts(v) }) {
 		return false
 	}
 	switch v := v.(type) {
 	case *jsontext.Object:
-		return n.is("object") && n.object(v)
+		return n.allowsType("object") && n.acceptsObject(v)
 	case []any:
-		return n.is("array") && n.array(v)
+		return n.allowsType("array") && n.acceptsArray(v)
 	case string:
-		return n.is("string") && n.text(v)
+		return n.allowsType("string") && n.acceptsString(v)
 	case json.Number:
-		return n.number(v)
+		return n.acceptsNumber(v)
 	case nil:
-		return n.is("null")
+		return n.allowsType("null")
 	}
-	return false // a boolean: nothing here takes one
+	return false // a boolean, which no schema allows
 }
 
-func (n *node) object(o *jsontext.Object) bool {
+func (n *node) acceptsObject(o *jsontext.Object) bool {
 	if o.Len() < n.minProperties {
 		return false
 	}
@@ -49,27 +49,27 @@ func (n *node) object(o *jsontext.Object) bool {
 		}
 	}
 	for name, value := range o.All() {
-		of, described := n.properties[name]
-		if described && !of.accepts(value) {
+		schema, described := n.properties[name]
+		if described && !schema.accepts(value) {
 			return false
 		}
 		for i := range n.patterns {
 			if n.patterns[i].name.MatchString(name) {
 				described = true
-				if !n.patterns[i].of.accepts(value) {
+				if !n.patterns[i].schema.accepts(value) {
 					return false
 				}
 			}
 		}
-		if !described && (n.closed || n.others != nil && !n.others.accepts(value)) {
+		if !described && (n.closed || n.additional != nil && !n.additional.accepts(value)) {
 			return false
 		}
 	}
 	return true
 }
 
-func (n *node) array(list []any) bool {
-	if len(list) < n.minItems || n.unique && len(list) > uniqueMax {
+func (n *node) acceptsArray(list []any) bool {
+	if len(list) < n.minItems || n.unique && len(list) > maxUniqueCheckItems {
 		return false
 	}
 	for i, v := range list {
@@ -86,7 +86,7 @@ func (n *node) array(list []any) bool {
 	return true
 }
 
-func (n *node) text(s string) bool {
+func (n *node) acceptsString(s string) bool {
 	length := len(s)
 	if n.maxLength >= 0 || n.minLength > 0 {
 		length = utf8.RuneCountInString(s)
@@ -101,10 +101,11 @@ func (n *node) text(s string) bool {
 	return true
 }
 
-// number accepts an integer as long as it is written as one.
-func (n *node) number(v json.Number) bool {
+// acceptsNumber accepts an integer only if it is written without a fraction or
+// exponent.
+func (n *node) acceptsNumber(v json.Number) bool {
 	_, err := strconv.ParseInt(v.String(), 10, 64)
-	if !n.is("number") && (err != nil || !n.is("integer")) {
+	if !n.allowsType("number") && (err != nil || !n.allowsType("integer")) {
 		return false
 	}
 	f, err := v.Float64()

@@ -12,7 +12,7 @@ import (
 	"github.com/treenode/treenode/transport/placement/jsontext"
 )
 
-// bodies are all schemas of bodies.
+// bodies lists the schemas of all request bodies.
 var bodies = map[string]*Schema{
 	"ResourceClass": ResourceClass, "PostProvider": PostProvider, "PostProvider14": PostProvider14,
 	"PutProvider": PutProvider, "PutProvider14": PutProvider14, "Aggregates": Aggregates, "Aggregates19": Aggregates19,
@@ -23,13 +23,13 @@ var bodies = map[string]*Schema{
 	"PostAllocations38": PostAllocations38, "Reshaper30": Reshaper30, "Reshaper34": Reshaper34, "Reshaper38": Reshaper38,
 }
 
-// queries are all other schemas.
+// queries lists all other schemas.
 var queries = []*Schema{
 	ListProviders0, ListProviders3, ListProviders4, ListProviders14, ListProviders18, ListTraits, Usages9, Usages38,
 	Candidates10, Candidates16, Candidates17, Candidates21, Candidates25, Candidates31, Candidates33, Candidates35, Candidates36,
 }
 
-// No schema is so wrong that the first request which needs it would find out.
+// Every schema compiles, so none panics on the first request that needs it.
 func TestAllCompile(t *testing.T) {
 	for _, s := range slices.AppendSeq(queries, maps.Values(bodies)) {
 		if s.Check(json.Number("1")) == "" {
@@ -43,8 +43,8 @@ const (
 	oneClaim = `{"allocations":{"` + bodyUUID + `":{"resources":{"VCPU":1}}},"project_id":"p","user_id":"u","consumer_generation":null,"consumer_type":"INSTANCE"}`
 )
 
-// What clients send all day is accepted the quick way.
-func TestAcceptsTheUsual(t *testing.T) {
+// The fast path accepts typical bodies.
+func TestAcceptsTypicalBodies(t *testing.T) {
 	for _, c := range []struct {
 		s    *Schema
 		body string
@@ -67,8 +67,8 @@ func TestAcceptsTheUsual(t *testing.T) {
 	}
 }
 
-// agree fails if Accepts accepts what Check refuses.
-func agree(t *testing.T, text []byte) {
+// checkAcceptsAgrees fails if Accepts accepts a value that Check rejects.
+func checkAcceptsAgrees(t *testing.T, text []byte) {
 	t.Helper()
 	v, err := jsontext.Parse(text)
 	if err != nil {
@@ -77,8 +77,8 @@ func agree(t *testing.T, text []byte) {
 	plain := jsontext.Plain(v)
 	for name, s := range bodies {
 		if s.Accepts(v) {
-			if refusal := s.Check(plain); refusal != "" {
-				t.Errorf("%s is accepted by %s: %s", text, name, refusal)
+			if problem := s.Check(plain); problem != "" {
+				t.Errorf("%s is accepted by %s: %s", text, name, problem)
 			}
 		}
 	}
@@ -88,11 +88,11 @@ func FuzzAccepts(f *testing.F) {
 	f.Add([]byte(oneClaim))
 	f.Add([]byte(`{"resource_provider_generation":1.0,"inventories":{"VCPU":{"total":1e3,"allocation_ratio":1e39}}}`))
 	f.Add([]byte(`["` + bodyUUID + `","` + bodyUUID + `"]`))
-	f.Fuzz(func(t *testing.T, text []byte) { agree(t, text) })
+	f.Fuzz(func(t *testing.T, text []byte) { checkAcceptsAgrees(t, text) })
 }
 
-// TestAcceptsNothingWrong changes good bodies at random.
-func TestAcceptsNothingWrong(t *testing.T) {
+// TestAcceptsImpliesValid compares Accepts with Check on random bodies.
+func TestAcceptsImpliesValid(t *testing.T) {
 	seed := rand.Uint64()
 	t.Logf("seed %d", seed)
 	rnd := rand.New(rand.NewPCG(seed, 1))
@@ -121,14 +121,14 @@ func TestAcceptsNothingWrong(t *testing.T) {
 		return text + "}"
 	}
 	for range 20_000 {
-		agree(t, []byte(grow(4)))
+		checkAcceptsAgrees(t, []byte(grow(4)))
 		if t.Failed() {
 			t.Fatalf("seed %d", seed)
 		}
 	}
 }
 
-// The lists above have all schemas of bodies that there are.
+// The list of body schemas has no duplicates and is not implausibly short.
 func TestAllBodies(t *testing.T) {
 	seen := map[*Schema]bool{}
 	for _, s := range bodies {

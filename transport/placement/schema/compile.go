@@ -21,7 +21,7 @@ type node struct {
 
 	properties    map[string]*node
 	patterns      []patternNode
-	others        *node // for members that neither of those describes
+	additional    *node // for members that match neither properties nor patterns
 	closed        bool  // no such members are allowed
 	required      []string
 	minProperties int
@@ -33,14 +33,14 @@ type node struct {
 	minimum, maximum *bound
 
 	minLength int
-	maxLength int // -1 for any
+	maxLength int // -1 for no limit
 	pattern   matcher
 	uuid      bool
 }
 
 type patternNode struct {
-	name matcher
-	of   *node
+	name   matcher
+	schema *node
 }
 
 type bound struct {
@@ -48,22 +48,23 @@ type bound struct {
 	approximate float64
 }
 
-func (n *node) is(name string) bool { return n.types == nil || slices.Contains(n.types, name) }
+func (n *node) allowsType(name string) bool { return n.types == nil || slices.Contains(n.types, name) }
 
 // mustCompile panics on a bad schema or an unknown keyword, like regexp.MustCompile: all schemas
 // are variables of this package, and a test compiles each.
 func mustCompile(doc shape, location []string) *node {
 	n := &node{doc: doc, location: location, maxLength: -1}
 	for keyword, value := range doc {
-		if !n.takeStructure(keyword, value) {
-			n.takeConstraint(keyword, value)
+		if !n.compileSubschemas(keyword, value) {
+			n.compileConstraint(keyword, value)
 		}
 	}
 	return n
 }
 
-// takeStructure reads a keyword that holds other schemas, and reports false for any other.
-func (n *node) takeStructure(keyword string, value any) bool {
+// compileSubschemas compiles a keyword that contains other schemas. It returns
+// false for any other keyword.
+func (n *node) compileSubschemas(keyword string, value any) bool {
 	child := func(doc any, steps ...string) *node {
 		return mustCompile(as[shape](doc), slices.Concat(n.location, []string{keyword}, steps))
 	}
@@ -81,7 +82,7 @@ func (n *node) takeStructure(keyword string, value any) bool {
 		if allowed, ok := value.(bool); ok {
 			n.closed = !allowed
 		} else {
-			n.others = child(value)
+			n.additional = child(value)
 		}
 	case "items":
 		n.items = child(value)
@@ -95,18 +96,18 @@ func (n *node) takeStructure(keyword string, value any) bool {
 	return true
 }
 
-func (n *node) takeConstraint(keyword string, value any) {
+func (n *node) compileConstraint(keyword string, value any) {
 	switch keyword {
 	case "type":
-		n.types = texts(value)
+		n.types = toStrings(value)
 	case "enum":
-		n.enum = texts(value)
+		n.enum = toStrings(value)
 	case "required":
-		n.required = texts(value)
+		n.required = toStrings(value)
 	case "minProperties":
-		n.minProperties = count(value)
+		n.minProperties = toInt(value)
 	case "minItems":
-		n.minItems = count(value)
+		n.minItems = toInt(value)
 	case "uniqueItems":
 		n.unique = as[bool](value)
 	case "minimum":
@@ -114,9 +115,9 @@ func (n *node) takeConstraint(keyword string, value any) {
 	case "maximum":
 		n.maximum = boundOf(value)
 	case "minLength":
-		n.minLength = count(value)
+		n.minLength = toInt(value)
 	case "maxLength":
-		n.maxLength = count(value)
+		n.maxLength = toInt(value)
 	case "pattern":
 		n.pattern = must(compilePattern(as[string](value)))
 	case "format":
@@ -128,8 +129,8 @@ func (n *node) takeConstraint(keyword string, value any) {
 	}
 }
 
-// texts reads a string, or a list of strings.
-func texts(v any) []string {
+// toStrings converts a string or a list of strings.
+func toStrings(v any) []string {
 	if one, ok := v.(string); ok {
 		return []string{one}
 	}
@@ -140,11 +141,11 @@ func texts(v any) []string {
 	return all
 }
 
-func count(v any) int { return must(strconv.Atoi(as[json.Number](v).String())) }
+func toInt(v any) int { return must(strconv.Atoi(as[json.Number](v).String())) }
 
 func boundOf(v any) *bound {
 	text := as[json.Number](v)
-	exact, _ := new(big.Rat).SetString(text.String()) // Float64 fails for the same texts
+	exact, _ := new(big.Rat).SetString(text.String()) // fails only if Float64 does
 	return &bound{exact, must(text.Float64())}
 }
 

@@ -1,4 +1,4 @@
-// Package schema has the schemas of the Placement API's requests and says what
-// a request gets wrong in the words that clients of that API know: the first
-// problem, nearest to the root.
+// Package schema validates requests to the Placement API. It reports the first
+// problem, nearest to the root, in the wording of OpenStack's Placement service
+// ("the original"), which clients expect.
 package schema

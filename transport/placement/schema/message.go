@@ -10,7 +10,7 @@ import (
 	"strings"
 )
 
-// message says in one sentence what a value gets wrong.
+// message describes a problem in one sentence.
 func message(p problem) string {
 	v, want := literal(p.value), literal(p.schema.doc[p.keyword])
 	switch p.keyword {
@@ -19,7 +19,7 @@ func message(p problem) string {
 	case "required":
 		return Quoted(p.members[0]) + " is a required property"
 	case "additionalProperties":
-		return strangers(p.members, p.schema.doc)
+		return unexpectedMembersMessage(p.members, p.schema.doc)
 	case "format":
 		return v + " is not a " + want
 	case "minimum":
@@ -42,7 +42,7 @@ func message(p problem) string {
 	return v + " is not valid under any of the given schemas"
 }
 
-func strangers(names []string, schema map[string]any) string {
+func unexpectedMembersMessage(names []string, schema map[string]any) string {
 	names = slices.Sorted(slices.Values(names))
 	for i, name := range names {
 		names[i] = Quoted(name)
@@ -61,10 +61,10 @@ func strangers(names []string, schema map[string]any) string {
 	return fmt.Sprintf("Additional properties are not allowed (%s %s unexpected)", list, verb)
 }
 
-// Literal writes texts as clients know a list of them: ['a', 'b'].
+// Literal formats strings as a Python list: ['a', 'b'].
 func Literal(texts []string) string { return literal(list(texts...)) }
 
-// literal writes a value as clients know it: True, None, 'text'.
+// literal formats a value as Python does: True, None, 'text'.
 func literal(v any) string {
 	switch v := v.(type) {
 	case nil:
@@ -77,7 +77,7 @@ func literal(v any) string {
 	case string:
 		return Quoted(v)
 	case json.Number:
-		return number(v)
+		return formatNumber(v)
 	case []any:
 		parts := make([]string, len(v))
 		for i := range v {
@@ -94,9 +94,10 @@ func literal(v any) string {
 	return fmt.Sprint(v)
 }
 
-// number writes an integer as it is, and what has a point or an exponent as the
-// shortest text of its value that has one too.
-func number(n json.Number) string {
+// formatNumber formats a number as Python does. An integer is unchanged. A number
+// with a point or exponent becomes the shortest form of its value that also has
+// one.
+func formatNumber(n json.Number) string {
 	text := n.String()
 	if !strings.ContainsAny(text, ".eE") {
 		if strings.Trim(text, "-0") == "" {
@@ -120,17 +121,17 @@ func number(n json.Number) string {
 	return text
 }
 
-// Number writes a number as clients know it.
+// Number formats a number as Python does.
 func Number(v any) string {
 	n, ok := v.(json.Number)
 	if !ok {
 		return literal(v)
 	}
-	return number(n)
+	return formatNumber(n)
 }
 
-// Quoted puts a text between single quotes, or double ones where it has single
-// ones only.
+// Quoted quotes s as Python does: in single quotes, or in double quotes if s
+// contains single quotes but no double ones.
 func Quoted(s string) string {
 	quote := "'"
 	if strings.Contains(s, "'") && !strings.Contains(s, `"`) {

@@ -11,56 +11,56 @@ import (
 // matcher is a compiled pattern.
 type matcher interface{ MatchString(s string) bool }
 
-// run is a pattern of one set of ASCII characters, repeated: what nearly all
-// patterns of this API are. It looks at each byte once, where the general
-// matcher is most of what checking a claim costs.
-type run struct {
-	in        [256]bool
-	least, to int // to is -1 for no bound
+// charClassMatcher matches a repeated class of ASCII characters, the form of nearly
+// all patterns in this API. It reads each byte once; with package regexp, matching
+// was most of the cost of validating a claim.
+type charClassMatcher struct {
+	allowed        [256]bool
+	minLen, maxLen int // maxLen is -1 for no limit
 }
 
 // MatchString implements matcher.
-func (r *run) MatchString(s string) bool {
-	if len(s) < r.least || r.to >= 0 && len(s) > r.to {
+func (r *charClassMatcher) MatchString(s string) bool {
+	if len(s) < r.minLen || r.maxLen >= 0 && len(s) > r.maxLen {
 		return false
 	}
 	for i := range len(s) {
-		if !r.in[s[i]] {
+		if !r.allowed[s[i]] {
 			return false
 		}
 	}
 	return true
 }
 
-var runForm = lazyregexp.New(`^\^\[([A-Za-z0-9_-]+)\](\+|\{[0-9]+(?:,[0-9]+)?\})\$$`)
+var charClassPattern = lazyregexp.New(`^\^\[([A-Za-z0-9_-]+)\](\+|\{[0-9]+(?:,[0-9]+)?\})\$$`)
 
 func compilePattern(text string) (matcher, error) {
-	form := runForm.FindStringSubmatch(text)
+	form := charClassPattern.FindStringSubmatch(text)
 	if form == nil {
 		return regexp.Compile(text)
 	}
-	r := &run{least: 1, to: -1}
+	r := &charClassMatcher{minLen: 1, maxLen: -1}
 	for set := form[1]; set != ""; {
 		from, to := set[0], set[0]
 		if len(set) >= 3 && set[1] == '-' {
 			to, set = set[2], set[2:]
 		}
 		for c := int(from); c <= int(to); c++ {
-			r.in[c] = true
+			r.allowed[c] = true
 		}
 		set = set[1:]
 	}
 	if form[2] == "+" {
 		return r, nil
 	}
-	least, to, several := strings.Cut(strings.Trim(form[2], "{}"), ",")
+	minText, to, isRange := strings.Cut(strings.Trim(form[2], "{}"), ",")
 	var err error
-	if r.least, err = strconv.Atoi(least); err != nil {
+	if r.minLen, err = strconv.Atoi(minText); err != nil {
 		return nil, err
 	}
-	r.to = r.least
-	if several {
-		r.to, err = strconv.Atoi(to)
+	r.maxLen = r.minLen
+	if isRange {
+		r.maxLen, err = strconv.Atoi(to)
 	}
 	return r, err
 }

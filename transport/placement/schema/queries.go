@@ -1,6 +1,6 @@
 package schema
 
-// The queries: every value is a text.
+// Schemas of query strings, in which every value is a string.
 var (
 	ListProviders0  = define(func() shape { return providers(0) }, false)
 	ListProviders3  = define(func() shape { return providers(3) }, false)
@@ -8,37 +8,38 @@ var (
 	ListProviders14 = define(func() shape { return providers(14) }, false)
 	ListProviders18 = define(func() shape { return providers(18) }, false)
 
-	ListTraits = define(func() shape { return object(shape{"name": anyText(), "associated": anyText()}) }, false)
+	ListTraits = define(func() shape { return object(shape{"name": anyString(), "associated": anyString()}) }, false)
 
 	Usages9 = define(func() shape {
-		return object(shape{"project_id": owner(), "user_id": owner()}, "project_id")
+		return object(shape{"project_id": ownerID(), "user_id": ownerID()}, "project_id")
 	}, false)
 	Usages38 = define(func() shape {
 		return object(shape{
-			"project_id": owner(), "user_id": owner(),
+			"project_id": ownerID(), "user_id": ownerID(),
 			"consumer_type": shape{"type": "string", "minLength": num("1"), "maxLength": num("255"), "pattern": "^[A-Z0-9_]+$|^all|^unknown$"},
 		}, "project_id")
 	}, false)
 )
 
 func providers(version int) shape {
-	properties := shape{"name": anyText(), "uuid": anyUUID()}
+	properties := shape{"name": anyString(), "uuid": anyUUID()}
 	if version >= 3 {
-		properties["member_of"] = anyText()
+		properties["member_of"] = anyString()
 	}
 	if version >= 4 {
-		properties["resources"] = anyText()
+		properties["resources"] = anyString()
 	}
 	if version >= 14 {
 		properties["in_tree"] = anyUUID()
 	}
 	if version >= 18 {
-		properties["required"] = anyText()
+		properties["required"] = anyString()
 	}
 	return object(properties)
 }
 
-// The queries of allocation candidates, by the microversion that brought them.
+// Schemas of allocation candidate queries, by the microversion that introduced
+// them.
 var (
 	Candidates10 = define(func() shape { return oneGroup(10) }, false)
 	Candidates16 = define(func() shape { return oneGroup(16) }, false)
@@ -55,17 +56,17 @@ func limit() shape {
 	return shape{"type": list("integer", "string"), "pattern": "^[1-9][0-9]*$", "minimum": num("1"), "minLength": num("1")}
 }
 
-// oneGroup is what there was before groups had suffixes.
+// oneGroup returns the schema of the versions before groups had suffixes.
 func oneGroup(version int) shape {
-	properties := shape{"resources": anyText()}
+	properties := shape{"resources": anyString()}
 	if version >= 16 {
 		properties["limit"] = limit()
 	}
 	if version >= 17 {
-		properties["required"] = anyText()
+		properties["required"] = anyString()
 	}
 	if version >= 21 {
-		properties["member_of"] = anyText()
+		properties["member_of"] = anyString()
 	}
 	return object(properties, "resources")
 }
@@ -77,17 +78,17 @@ func groups(version int) shape {
 	}
 	patterns := shape{}
 	for _, key := range []string{"resources", "required", "member_of"} {
-		patterns["^"+key+suffix] = anyText()
+		patterns["^"+key+suffix] = anyString()
 	}
 	if version >= 31 {
-		patterns["^in_tree"+suffix] = anyText()
+		patterns["^in_tree"+suffix] = anyString()
 	}
 	properties := shape{"group_policy": shape{"type": "string", "enum": list("none", "isolate")}, "limit": limit()}
 	if version >= 35 {
-		properties["root_required"] = anyText()
+		properties["root_required"] = anyString()
 	}
 	if version >= 36 {
-		properties["same_subtree"] = anyText()
+		properties["same_subtree"] = anyString()
 	}
 	return with(object(properties), shape{"patternProperties": patterns})
 }

@@ -1,6 +1,6 @@
 package schema
 
-// The bodies of resource classes and providers.
+// Schemas of the bodies for resource classes and providers.
 var (
 	ResourceClass = define(func() shape { return object(shape{"name": customName()}, "name") }, false)
 
@@ -42,7 +42,7 @@ func aggregates() shape {
 	return shape{"type": "array", "items": anyUUID(), "uniqueItems": true}
 }
 
-// The bodies of inventories.
+// Schemas of the bodies for inventories.
 var (
 	PostInventory = define(func() shape {
 		return object(with(inventoryFields(), shape{
@@ -68,7 +68,7 @@ func inventoryFields() shape {
 	}
 }
 
-// inventories may have any names: an unknown class is told as such.
+// inventories allows any member name, so that an unknown class gets its own error.
 func inventories() shape {
 	return shape{
 		"type": "object", "patternProperties": shape{classKey: object(inventoryFields(), "total")},
@@ -76,14 +76,14 @@ func inventories() shape {
 	}
 }
 
-// The bodies of allocations, by the microversion that brought them.
+// Schemas of the bodies for allocations, by the microversion that introduced them.
 var (
 	PutAllocations0 = define(func() shape {
 		return object(shape{"allocations": allocationList()}, "allocations")
-	}, true).below(allocatedFrom)
+	}, true).onlyWithin(listProviderPointer)
 	PutAllocations8 = define(func() shape {
-		return object(shape{"allocations": allocationList(), "project_id": owner(), "user_id": owner()}, "allocations", "project_id", "user_id")
-	}, true).below(allocatedFrom)
+		return object(shape{"allocations": allocationList(), "project_id": ownerID(), "user_id": ownerID()}, "allocations", "project_id", "user_id")
+	}, true).onlyWithin(listProviderPointer)
 	PutAllocations12 = define(func() shape { return consumer("1", 12) }, true)
 	PutAllocations28 = define(func() shape { return consumer("0", 28) }, true)
 	PutAllocations34 = define(func() shape { return consumer("0", 34) }, true)
@@ -94,13 +94,13 @@ var (
 	PostAllocations34 = define(func() shape { return consumers("1", 34) }, true)
 	PostAllocations38 = define(func() shape { return consumers("1", 38) }, true)
 
-	Reshaper30 = define(func() shape { return reshaper(28) }, true).below("/properties/allocations/")
-	Reshaper34 = define(func() shape { return reshaper(34) }, true).below("/properties/allocations/")
-	Reshaper38 = define(func() shape { return reshaper(38) }, true).below("/properties/allocations/")
+	Reshaper30 = define(func() shape { return reshaper(28) }, true).onlyWithin("/properties/allocations/")
+	Reshaper34 = define(func() shape { return reshaper(34) }, true).onlyWithin("/properties/allocations/")
+	Reshaper38 = define(func() shape { return reshaper(38) }, true).onlyWithin("/properties/allocations/")
 )
 
-// allocatedFrom is where the list form names a provider.
-const allocatedFrom = "/properties/allocations/items/properties/resource_provider"
+// listProviderPointer locates the provider in the schema of the list format.
+const listProviderPointer = "/properties/allocations/items/properties/resource_provider"
 
 func resources() shape {
 	return mapping(classKey, shape{"type": "integer", "minimum": num("1")}, "1")
@@ -112,11 +112,11 @@ func allocationList() shape {
 	}, "resource_provider", "resources")}
 }
 
-// consumer is what one consumer asks for.
-func consumer(least string, version int) shape {
+// consumer returns the schema of one consumer's request.
+func consumer(minProviders string, version int) shape {
 	properties := shape{
-		"allocations": mapping(uuidKey, object(shape{"resources": resources(), "generation": integer()}, "resources"), least),
-		"project_id":  owner(), "user_id": owner(),
+		"allocations": mapping(uuidKey, object(shape{"resources": resources(), "generation": integer()}, "resources"), minProviders),
+		"project_id":  ownerID(), "user_id": ownerID(),
 	}
 	required := []string{"allocations", "project_id", "user_id"}
 	if version >= 28 {
@@ -135,9 +135,10 @@ func consumer(least string, version int) shape {
 	return object(properties, required...)
 }
 
-// consumers maps consumers to what they ask for, which may be nothing.
-func consumers(least string, version int) shape {
-	return mapping(uuidKey, consumer("0", version), least)
+// consumers returns the schema that maps consumers to their requests, which may be
+// empty.
+func consumers(minConsumers string, version int) shape {
+	return mapping(uuidKey, consumer("0", version), minConsumers)
 }
 
 func reshaper(version int) shape {

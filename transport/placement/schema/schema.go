@@ -9,25 +9,25 @@ import (
 	"sync"
 )
 
-// Schema is a schema that is built when it is first needed: most commands of the program need
+// Schema is a JSON Schema that is compiled on first use, since most commands need
 // none. It is safe for concurrent use.
 type Schema struct {
 	root func() *node
-	// strangersFirst: unknown members are reported before missing ones, below the
-	// pointer within.
-	strangersFirst bool
-	within         string
+	// unexpectedFirst reports unexpected members before missing ones, in the part
+	// of the schema under the JSON pointer within.
+	unexpectedFirst bool
+	within          string
 }
 
-func define(doc func() shape, strangersFirst bool) *Schema {
-	return &Schema{root: sync.OnceValue(func() *node { return mustCompile(doc(), nil) }), strangersFirst: strangersFirst}
+func define(doc func() shape, unexpectedFirst bool) *Schema {
+	return &Schema{root: sync.OnceValue(func() *node { return mustCompile(doc(), nil) }), unexpectedFirst: unexpectedFirst}
 }
 
-// below limits strangersFirst to a part of the schema.
-func (s *Schema) below(pointer string) *Schema { s.within = pointer; return s }
+// onlyWithin restricts unexpectedFirst to a part of the schema.
+func (s *Schema) onlyWithin(pointer string) *Schema { s.within = pointer; return s }
 
-// Check compares a value, as encoding/json gives it with UseNumber, with the
-// schema. It returns what is wrong, or "".
+// Check validates a value, as decoded by encoding/json with UseNumber. It returns
+// the error message, or "" if the value is valid.
 func (s *Schema) Check(v any) string {
 	problems := s.root().validate(v, nil, nil)
 	if len(problems) == 0 {
@@ -41,12 +41,12 @@ func (s *Schema) Check(v any) string {
 			cmp.Compare(s.rank(a), s.rank(b)),
 		)
 	})
-	// If just one alternative has the right type, its problem says more.
+	// If only one alternative has the right type, its problem is more informative.
 	inner := slices.DeleteFunc(best.alternatives, func(p problem) bool { return p.keyword == "type" })
 	if len(inner) == 1 {
-		return text(inner[0], "[0]", "")
+		return formatProblem(inner[0], "[0]", "")
 	}
-	return text(best, path(best.schema.location), path(best.location))
+	return formatProblem(best, formatPath(best.schema.location), formatPath(best.location))
 }
 
 // precedence orders problems at the same depth: a wrong type comes first, and a value that fits
@@ -61,41 +61,41 @@ func precedence(p problem) int {
 	return 1
 }
 
-// memberOrder is the order in which clients know members to be looked at.
+// memberOrder is the order in which the original validates members.
 var memberOrder = []string{
 	"resource_provider_generation", "inventories", "allocations", "total", "reserved", "min_unit", "max_unit", "step_size", "allocation_ratio",
 	"project_id", "user_id", "consumer_generation", "mappings", "consumer_type",
 }
 
 func compareMembers(a, b string) int {
-	place := func(name string) int {
+	position := func(name string) int {
 		if i := slices.Index(memberOrder, name); i >= 0 {
 			return i
 		}
 		return len(memberOrder)
 	}
-	return cmp.Or(cmp.Compare(place(a), place(b)), cmp.Compare(a, b))
+	return cmp.Or(cmp.Compare(position(a), position(b)), cmp.Compare(a, b))
 }
 
-// rank orders the problems of one value as clients know them.
+// rank orders the problems of one value as the original does.
 func (s *Schema) rank(p problem) int {
 	switch p.keyword {
 	case "additionalProperties":
-		// In what is asked of one provider, missing members always come first.
+		// In the request for one provider, missing members always come first.
 		_, ofProvider := p.schema.properties["resources"]
-		if s.strangersFirst && !ofProvider && strings.HasPrefix("/"+strings.Join(p.schema.location, "/"), s.within) {
+		if s.unexpectedFirst && !ofProvider && strings.HasPrefix("/"+strings.Join(p.schema.location, "/"), s.within) {
 			return 1
 		}
 		return 3
 	case "required":
 		return 2
-	case "minLength": // a pattern says more
+	case "minLength": // a pattern error is more informative
 		return 5
 	}
 	return 4
 }
 
-func path(steps []string) string {
+func formatPath(steps []string) string {
 	var b strings.Builder
 	for _, step := range steps {
 		if _, err := strconv.Atoi(step); err == nil {
@@ -107,8 +107,8 @@ func path(steps []string) string {
 	return b.String()
 }
 
-// text is the whole refusal.
-func text(p problem, schemaPath, valuePath string) string {
+// formatProblem returns the complete error message.
+func formatProblem(p problem, schemaPath, valuePath string) string {
 	return fmt.Sprintf("%s\n\nFailed validating '%s' in schema%s:\n    %s\n\nOn instance%s:\n    %s",
 		message(p), p.keyword, schemaPath, literal(p.schema.doc), valuePath, literal(p.value))
 }

@@ -15,7 +15,7 @@ func list(names ...string) []any {
 	return all
 }
 
-// object is closed: it has these members and no others.
+// object returns the schema of an object that allows only the given members.
 func object(properties shape, required ...string) shape {
 	s := shape{"type": "object", "additionalProperties": false, "properties": properties}
 	if len(required) > 0 {
@@ -24,11 +24,11 @@ func object(properties shape, required ...string) shape {
 	return s
 }
 
-// mapping has members whose names match a pattern.
-func mapping(pattern string, of shape, least string) shape {
-	s := shape{"type": "object", "additionalProperties": false, "patternProperties": shape{pattern: of}}
-	if least != "" {
-		s["minProperties"] = num(least)
+// mapping returns the schema of an object whose member names match a pattern.
+func mapping(pattern string, schema shape, minProperties string) shape {
+	s := shape{"type": "object", "additionalProperties": false, "patternProperties": shape{pattern: schema}}
+	if minProperties != "" {
+		s["minProperties"] = num(minProperties)
 	}
 	return s
 }
@@ -52,14 +52,14 @@ const (
 
 func anyUUID() shape { return shape{"type": "string", "format": "uuid"} }
 
-func anyText() shape { return shape{"type": "string"} }
+func anyString() shape { return shape{"type": "string"} }
 
 func integer() shape { return shape{"type": "integer"} }
 
-func owner() shape {
+func ownerID() shape {
 	return shape{"type": "string", "minLength": num("1"), "maxLength": num("255")}
 }
 
-func amount(least string) shape {
-	return shape{"type": "integer", "minimum": num(least), "maximum": num("2147483647")}
+func amount(minimum string) shape {
+	return shape{"type": "integer", "minimum": num(minimum), "maximum": num("2147483647")}
 }

@@ -6,14 +6,14 @@ import (
 	"github.com/treenode/treenode/fsm/tree"
 )
 
-// UUID reads a UUID in any form that clients write: dashes anywhere or
-// nowhere, either case, in braces, as a URN.
+// UUID parses a UUID in any form that clients use: with dashes anywhere or none, in
+// either case, in braces, or as a URN.
 func UUID(text string) (tree.UUID, bool) {
 	if u, ok := tree.ParseUUID(text); ok {
 		return u, true
 	}
-	const longest = 100
-	if len(text) > longest {
+	const maxLen = 100
+	if len(text) > maxLen {
 		return tree.UUID{}, false
 	}
 	text = strings.NewReplacer("urn:", "", "uuid:", "").Replace(text)

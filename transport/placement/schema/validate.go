@@ -25,14 +25,14 @@ type problem struct {
 // validate appends the problems of the value at a location to found.
 func (n *node) validate(v any, location []string, found []problem) []problem {
 	c := checker{n, v, location, found}
-	text, isText := v.(string)
-	// After one of these three, the other keywords say nothing of use.
+	text, isString := v.(string)
+	// If one of these three fails, the other keywords add nothing useful.
 	switch {
 	case !n.hasType(v):
 		c.failIf(true, "type")
-	case n.enum != nil && (!isText || !slices.Contains(n.enum, text)):
+	case n.enum != nil && (!isString || !slices.Contains(n.enum, text)):
 		c.failIf(true, "enum")
-	case n.uuid && isText && !isUUID(text):
+	case n.uuid && isString && !isUUID(text):
 		c.failIf(true, "format")
 	default:
 		c.constraints()
@@ -44,21 +44,21 @@ func (n *node) validate(v any, location []string, found []problem) []problem {
 func (n *node) hasType(v any) bool {
 	switch v := v.(type) {
 	case map[string]any:
-		return n.is("object")
+		return n.allowsType("object")
 	case []any:
-		return n.is("array")
+		return n.allowsType("array")
 	case string:
-		return n.is("string")
+		return n.allowsType("string")
 	case bool:
-		return n.is("boolean")
+		return n.allowsType("boolean")
 	case json.Number:
-		if n.is("number") {
+		if n.allowsType("number") {
 			return true
 		}
 		exact, ok := new(big.Rat).SetString(v.String())
-		return n.is("integer") && ok && exact.IsInt()
+		return n.allowsType("integer") && ok && exact.IsInt()
 	}
-	return v == nil && n.is("null")
+	return v == nil && n.allowsType("null")
 }
 
 func isUUID(text string) bool {
@@ -117,20 +117,20 @@ func (c *checker) object(members map[string]any) {
 	}
 	c.failIf(missing != nil, "required", missing...)
 	for name, v := range members {
-		of, described := n.properties[name]
+		schema, described := n.properties[name]
 		if described {
-			c.descend(of, name, v)
+			c.descend(schema, name, v)
 		}
 		for _, p := range n.patterns {
 			if p.name.MatchString(name) {
 				described = true
-				c.descend(p.of, name, v)
+				c.descend(p.schema, name, v)
 			}
 		}
 		if !described && n.closed {
 			unexpected = append(unexpected, name)
-		} else if !described && n.others != nil {
-			c.descend(n.others, name, v)
+		} else if !described && n.additional != nil {
+			c.descend(n.additional, name, v)
 		}
 	}
 	c.failIf(unexpected != nil, "additionalProperties", unexpected...)
@@ -171,7 +171,8 @@ func hasDuplicates(list []any) bool {
 	return false
 }
 
-// writeKey writes a text that two values share only if they are equal, as 1 and 1.0 are.
+// writeKey writes a key that two values share only if they are equal, as 1 and 1.0
+// are.
 func writeKey(key *strings.Builder, v any) {
 	switch v := v.(type) {
 	case map[string]any:

@@ -30,7 +30,7 @@ var librarySchemas = sync.OnceValue(func() map[*Schema]*jsonschema.Schema {
 		c := jsonschema.NewCompiler()
 		c.DefaultDraft(jsonschema.Draft7)
 		c.RegisterFormat(&jsonschema.Format{Name: "uuid", Validate: func(v any) error {
-			if text, ok := v.(string); ok && !isUUID(text) {
+			if formatProblem, ok := v.(string); ok && !isUUID(formatProblem) {
 				return errors.New("not a UUID")
 			}
 			return nil
@@ -54,8 +54,8 @@ func libraryProblems(e *jsonschema.ValidationError, found []string) []string {
 	return append(found, fmt.Sprintf("%s %q", e.ErrorKind.KeywordPath()[0], e.InstanceLocation))
 }
 
-// sameProblems fails unless both find the same keywords violated at the same places. It returns
-// the keywords.
+// sameProblems fails unless this package and the library find the same violated
+// keywords at the same locations. It returns the keywords.
 func sameProblems(t *testing.T, s *Schema, v any) (keywords []string) {
 	t.Helper()
 	var got, want []string
@@ -83,7 +83,7 @@ func randomValue(rnd *rand.Rand, n *node) any {
 	}
 	switch {
 	case n == nil || rnd.IntN(10) == 0:
-	case n.is("object") && n.types != nil:
+	case n.allowsType("object") && n.types != nil:
 		members := shape{}
 		for _, name := range slices.Sorted(maps.Keys(n.properties)) {
 			if rnd.IntN(8) > 0 {
@@ -92,7 +92,7 @@ func randomValue(rnd *rand.Rand, n *node) any {
 		}
 		for _, name := range []string{bodyUUID, "VCPU", "resources1", "foo"} {
 			if i := slices.IndexFunc(n.patterns, func(p patternNode) bool { return p.name.MatchString(name) }); i >= 0 && rnd.IntN(4) > 0 {
-				members[name] = randomValue(rnd, n.patterns[i].of)
+				members[name] = randomValue(rnd, n.patterns[i].schema)
 			} else if rnd.IntN(30) == 0 {
 				members[name] = randomValue(rnd, nil)
 			}
