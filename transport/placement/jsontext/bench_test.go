@@ -7,7 +7,7 @@ import (
 	"github.com/treenode/treenode/transport/placement/jsontext"
 )
 
-// claim is the body of a usual PUT /allocations.
+// claim is the body of a typical PUT /allocations.
 const claim = `{"allocations": {"4e061c03-611e-4caa-bf26-999dcff4284e": {"resources": {"VCPU": 1, "MEMORY_MB": 1024, "DISK_GB": 20}}},` +
 	` "project_id": "6b6a9f0e", "user_id": "0d4e3c", "consumer_generation": null, "consumer_type": "INSTANCE"}`
 
@@ -20,7 +20,7 @@ func BenchmarkParse(b *testing.B) {
 	}
 }
 
-// BenchmarkMarshal makes and writes the answer to a usual GET of inventories.
+// BenchmarkMarshal builds and encodes the response to a typical GET of inventories.
 func BenchmarkMarshal(b *testing.B) {
 	b.ReportAllocs()
 	for b.Loop() {

@@ -1,6 +1,6 @@
-// Package jsontext reads JSON the way clients of the Placement API are used to
-// being corrected: members keep their order, the last of repeated names wins,
-// and a syntax error says what was expected at which line and column. Depth is
-// limited; text must be valid UTF-8. It writes JSON in the spacing and ASCII
-// form that clients know which compare raw text.
+// Package jsontext reads and writes JSON as OpenStack's Placement service does.
+// When parsing, members keep their order, the last of duplicate names wins, and a
+// syntax error states what was expected at which line and column. Nesting is
+// limited, and the input must be valid UTF-8. Output has that service's spacing and
+// is ASCII, for clients that compare raw text.
 package jsontext

@@ -10,7 +10,7 @@ import (
 	"unicode/utf8"
 )
 
-// SyntaxError says what is wrong with a text and where.
+// SyntaxError describes a syntax error and its position.
 type SyntaxError struct {
 	Problem string
 	Line    int // from 1
@@ -23,11 +23,11 @@ func (e *SyntaxError) Error() string {
 	return fmt.Sprintf("%s: line %d column %d (char %d)", e.Problem, e.Line, e.Column, e.Char)
 }
 
-// depthMax bounds nesting, so that a body can't exhaust the stack.
-const depthMax = 100
+// maxDepth limits nesting, so that a body cannot exhaust the stack.
+const maxDepth = 100
 
-// Parse reads one value: *Object, []any, string, json.Number, bool or nil. The
-// error is a *SyntaxError, unless the text is no UTF-8.
+// Parse parses one value: *Object, []any, string, json.Number, bool or nil. The
+// error is a *SyntaxError, unless the input is not valid UTF-8.
 func Parse(text []byte) (any, error) {
 	p := &parser{text: string(text)}
 	if strings.HasPrefix(p.text, "\ufeff") {
@@ -36,113 +36,113 @@ func Parse(text []byte) (any, error) {
 	if problem := InvalidUTF8(p.text); problem != "" {
 		return nil, errors.New(problem)
 	}
-	p.space()
+	p.skipSpace()
 	v, err := p.value(0)
 	if err != nil {
 		return nil, err
 	}
-	p.space()
-	if p.at < len(p.text) {
-		return nil, p.fail(p.at, "Extra data")
+	p.skipSpace()
+	if p.pos < len(p.text) {
+		return nil, p.fail(p.pos, "Extra data")
 	}
 	return v, nil
 }
 
 type parser struct {
 	text string
-	at   int
+	pos  int
 }
 
-func (p *parser) fail(at int, problem string) error {
-	before := p.text[:min(at, len(p.text))]
+func (p *parser) fail(pos int, problem string) error {
+	before := p.text[:min(pos, len(p.text))]
 	line := strings.Count(before, "\n")
 	column := utf8.RuneCountInString(before[strings.LastIndexByte(before, '\n')+1:])
 	return &SyntaxError{Problem: problem, Line: line + 1, Column: column + 1, Char: utf8.RuneCountInString(before)}
 }
 
-func (p *parser) space() {
-	for p.at < len(p.text) && strings.IndexByte(" \t\r\n", p.text[p.at]) >= 0 {
-		p.at++
+func (p *parser) skipSpace() {
+	for p.pos < len(p.text) && strings.IndexByte(" \t\r\n", p.text[p.pos]) >= 0 {
+		p.pos++
 	}
 }
 
-// next reports whether the next character is c, and takes it.
-func (p *parser) next(c byte) bool {
-	if p.at < len(p.text) && p.text[p.at] == c {
-		p.at++
+// consume consumes c if it is next, and reports whether it was.
+func (p *parser) consume(c byte) bool {
+	if p.pos < len(p.text) && p.text[p.pos] == c {
+		p.pos++
 		return true
 	}
 	return false
 }
 
 func (p *parser) value(depth int) (any, error) {
-	if depth > depthMax {
-		return nil, p.fail(p.at, "Nesting is too deep")
+	if depth > maxDepth {
+		return nil, p.fail(p.pos, "Nesting is too deep")
 	}
-	begin := p.at
+	start := p.pos
 	switch {
-	case p.next('"'):
-		return p.str(begin)
-	case p.next('{'):
+	case p.consume('"'):
+		return p.str(start)
+	case p.consume('{'):
 		return p.object(depth)
-	case p.next('['):
+	case p.consume('['):
 		return p.array(depth)
 	}
-	for _, w := range words {
-		if strings.HasPrefix(p.text[p.at:], w.text) {
-			p.at += len(w.text)
+	for _, w := range literals {
+		if strings.HasPrefix(p.text[p.pos:], w.text) {
+			p.pos += len(w.text)
 			return w.value, nil
 		}
 	}
 	return p.number()
 }
 
-// words are the values that are neither numbers, strings, objects nor arrays.
-var words = [...]struct {
+// literals are the values that are neither numbers, strings, objects nor arrays.
+var literals = [...]struct {
 	text  string
 	value any
 }{{"true", true}, {"false", false}, {"null", nil}}
 
 func (p *parser) object(depth int) (any, error) {
 	o := NewObject()
-	p.space()
-	if p.next('}') {
+	p.skipSpace()
+	if p.consume('}') {
 		return o, nil
 	}
 	for {
-		begin := p.at
-		if !p.next('"') {
-			return nil, p.fail(p.at, "Expecting property name enclosed in double quotes")
+		start := p.pos
+		if !p.consume('"') {
+			return nil, p.fail(p.pos, "Expecting property name enclosed in double quotes")
 		}
-		name, err := p.str(begin)
+		name, err := p.str(start)
 		if err != nil {
 			return nil, err
 		}
-		p.space()
-		if !p.next(':') {
-			return nil, p.fail(p.at, "Expecting ':' delimiter")
+		p.skipSpace()
+		if !p.consume(':') {
+			return nil, p.fail(p.pos, "Expecting ':' delimiter")
 		}
-		p.space()
+		p.skipSpace()
 		v, err := p.value(depth + 1)
 		if err != nil {
 			return nil, err
 		}
 		o.Set(name, v)
-		p.space()
-		if p.next('}') {
+		p.skipSpace()
+		if p.consume('}') {
 			return o, nil
 		}
-		if !p.next(',') {
-			return nil, p.fail(p.at, "Expecting ',' delimiter")
+		if !p.consume(',') {
+			return nil, p.fail(p.pos, "Expecting ',' delimiter")
 		}
-		p.space()
+		p.skipSpace()
 	}
 }
 
 func (p *parser) array(depth int) (any, error) {
 	list := []any{}
-	p.space()
-	if p.next(']') {
+	p.skipSpace()
+	if p.consume(']') {
 		return list, nil
 	}
 	for {
@@ -151,116 +151,116 @@ func (p *parser) array(depth int) (any, error) {
 			return nil, err
 		}
 		list = append(list, v)
-		p.space()
-		if p.next(']') {
+		p.skipSpace()
+		if p.consume(']') {
 			return list, nil
 		}
-		if !p.next(',') {
-			return nil, p.fail(p.at, "Expecting ',' delimiter")
+		if !p.consume(',') {
+			return nil, p.fail(p.pos, "Expecting ',' delimiter")
 		}
-		p.space()
+		p.skipSpace()
 	}
 }
 
 func (p *parser) number() (any, error) {
-	begin := p.at
-	if !p.takeNumber() {
-		return nil, p.fail(begin, "Expecting value")
+	start := p.pos
+	if !p.scanNumber() {
+		return nil, p.fail(start, "Expecting value")
 	}
-	return json.Number(p.text[begin:p.at]), nil
+	return json.Number(p.text[start:p.pos]), nil
 }
 
-// takeNumber reports whether a number is next, and takes it.
-func (p *parser) takeNumber() bool {
-	at := p.at
+// scanNumber consumes a number if one is next, and reports whether it did.
+func (p *parser) scanNumber() bool {
+	pos := p.pos
 	digits := func() bool {
-		from := at
-		for at < len(p.text) && p.text[at] >= '0' && p.text[at] <= '9' {
-			at++
+		from := pos
+		for pos < len(p.text) && p.text[pos] >= '0' && p.text[pos] <= '9' {
+			pos++
 		}
-		return at > from
+		return pos > from
 	}
-	if at < len(p.text) && p.text[at] == '-' {
-		at++
+	if pos < len(p.text) && p.text[pos] == '-' {
+		pos++
 	}
-	if at < len(p.text) && p.text[at] == '0' {
-		at++
+	if pos < len(p.text) && p.text[pos] == '0' {
+		pos++
 	} else if !digits() {
 		return false
 	}
-	end := at
-	if at < len(p.text) && p.text[at] == '.' {
-		at++
+	end := pos
+	if pos < len(p.text) && p.text[pos] == '.' {
+		pos++
 		if digits() {
-			end = at
+			end = pos
 		}
 	}
-	if at = end; at < len(p.text) && (p.text[at] == 'e' || p.text[at] == 'E') {
-		at++
-		if at < len(p.text) && (p.text[at] == '+' || p.text[at] == '-') {
-			at++
+	if pos = end; pos < len(p.text) && (p.text[pos] == 'e' || p.text[pos] == 'E') {
+		pos++
+		if pos < len(p.text) && (p.text[pos] == '+' || p.text[pos] == '-') {
+			pos++
 		}
 		if digits() {
-			end = at
+			end = pos
 		}
 	}
-	p.at = end
+	p.pos = end
 	return true
 }
 
-// str reads a string whose opening quote, at begin, has been taken.
-// One without escapes shares the text's memory.
-func (p *parser) str(begin int) (string, error) {
-	for at := p.at; at < len(p.text) && p.text[at] >= ' ' && p.text[at] != '\\'; at++ {
-		if p.text[at] == '"' {
-			s := p.text[p.at:at]
-			p.at = at + 1
+// str parses a string whose opening quote, at start, has been consumed. A string
+// without escapes shares the input's memory.
+func (p *parser) str(start int) (string, error) {
+	for pos := p.pos; pos < len(p.text) && p.text[pos] >= ' ' && p.text[pos] != '\\'; pos++ {
+		if p.text[pos] == '"' {
+			s := p.text[p.pos:pos]
+			p.pos = pos + 1
 			return s, nil
 		}
 	}
 	var b strings.Builder
-	for p.at < len(p.text) {
-		c := p.text[p.at]
+	for p.pos < len(p.text) {
+		c := p.text[p.pos]
 		switch {
 		case c == '"':
-			p.at++
+			p.pos++
 			return b.String(), nil
 		case c < ' ':
-			return "", p.fail(p.at, "Invalid control character at")
+			return "", p.fail(p.pos, "Invalid control character at")
 		case c == '\\':
-			if err := p.escape(&b, begin); err != nil {
+			if err := p.escape(&b, start); err != nil {
 				return "", err
 			}
 		default:
 			b.WriteByte(c)
-			p.at++
+			p.pos++
 		}
 	}
-	return "", p.fail(begin, "Unterminated string starting at")
+	return "", p.fail(start, "Unterminated string starting at")
 }
 
-func (p *parser) escape(b *strings.Builder, begin int) error {
-	if p.at+1 >= len(p.text) {
-		return p.fail(begin, "Unterminated string starting at")
+func (p *parser) escape(b *strings.Builder, start int) error {
+	if p.pos+1 >= len(p.text) {
+		return p.fail(start, "Unterminated string starting at")
 	}
-	if i := strings.IndexByte(`"\/bfnrt`, p.text[p.at+1]); i >= 0 {
+	if i := strings.IndexByte(`"\/bfnrt`, p.text[p.pos+1]); i >= 0 {
 		b.WriteByte("\"\\/\b\f\n\r\t"[i])
-		p.at += 2
+		p.pos += 2
 		return nil
 	}
-	if p.text[p.at+1] != 'u' {
-		return p.fail(p.at, `Invalid \escape`)
+	if p.text[p.pos+1] != 'u' {
+		return p.fail(p.pos, `Invalid \escape`)
 	}
-	r, ok := p.unit(p.at)
+	r, ok := p.codeUnit(p.pos)
 	if !ok {
-		return p.fail(p.at+1, `Invalid \uXXXX escape`)
+		return p.fail(p.pos+1, `Invalid \uXXXX escape`)
 	}
-	p.at += 6
+	p.pos += 6
 	if utf16.IsSurrogate(r) {
-		if low, ok := p.unit(p.at); ok {
+		if low, ok := p.codeUnit(p.pos); ok {
 			if both := utf16.DecodeRune(r, low); both != utf8.RuneError {
 				r = both
-				p.at += 6
+				p.pos += 6
 			}
 		}
 	}
@@ -268,11 +268,11 @@ func (p *parser) escape(b *strings.Builder, begin int) error {
 	return nil
 }
 
-// unit reads the \uXXXX at a place.
-func (p *parser) unit(at int) (rune, bool) {
-	if at+6 > len(p.text) || p.text[at:at+2] != `\u` {
+// codeUnit parses the \uXXXX escape at pos.
+func (p *parser) codeUnit(pos int) (rune, bool) {
+	if pos+6 > len(p.text) || p.text[pos:pos+2] != `\u` {
 		return 0, false
 	}
-	n, err := strconv.ParseUint(p.text[at+2:at+6], 16, 16)
+	n, err := strconv.ParseUint(p.text[pos+2:pos+6], 16, 16)
 	return rune(n), err == nil
 }

@@ -5,24 +5,24 @@ import (
 	"unicode/utf8"
 )
 
-// InvalidUTF8 says where a text is not UTF-8, in the words that clients know;
-// "" where it is.
+// InvalidUTF8 describes the first invalid UTF-8 in s, in Python's wording. It
+// returns "" if s is valid.
 func InvalidUTF8(s string) string {
-	at := 0
-	for at < len(s) {
-		r, n := utf8.DecodeRuneInString(s[at:])
+	pos := 0
+	for pos < len(s) {
+		r, n := utf8.DecodeRuneInString(s[pos:])
 		if r == utf8.RuneError && n == 1 {
 			break
 		}
-		at += n
+		pos += n
 	}
-	if at == len(s) {
+	if pos == len(s) {
 		return ""
 	}
-	reason, end := "invalid start byte", at+1
-	if want := continued(s[at]); want > 0 {
-		// As much of a character as is there.
-		for end < len(s) && end-at <= want && partOfRune(s[at:end+1]) {
+	reason, end := "invalid start byte", pos+1
+	if want := continuationBytes(s[pos]); want > 0 {
+		// Include the valid prefix of the character.
+		for end < len(s) && end-pos <= want && isRunePrefix(s[pos:end+1]) {
 			end++
 		}
 		reason = "invalid continuation byte"
@@ -30,14 +30,15 @@ func InvalidUTF8(s string) string {
 			reason = "unexpected end of data"
 		}
 	}
-	if end == at+1 {
-		return fmt.Sprintf("'utf-8' codec can't decode byte 0x%02x in position %d: %s", s[at], at, reason)
+	if end == pos+1 {
+		return fmt.Sprintf("'utf-8' codec can't decode byte 0x%02x in position %d: %s", s[pos], pos, reason)
 	}
-	return fmt.Sprintf("'utf-8' codec can't decode bytes in position %d-%d: %s", at, end-1, reason)
+	return fmt.Sprintf("'utf-8' codec can't decode bytes in position %d-%d: %s", pos, end-1, reason)
 }
 
-// continued is how many bytes follow a first byte; 0 where it cannot be first.
-func continued(first byte) int {
+// continuationBytes returns how many bytes follow the first byte of a multi-byte
+// character, or 0 if first cannot start one.
+func continuationBytes(first byte) int {
 	switch {
 	case first >= 0xc2 && first < 0xe0:
 		return 1
@@ -49,5 +50,5 @@ func continued(first byte) int {
 	return 0
 }
 
-// partOfRune reports whether some character begins so, and is longer.
-func partOfRune(s string) bool { return !utf8.FullRuneInString(s) }
+// isRunePrefix reports whether s is a proper prefix of a valid character.
+func isRunePrefix(s string) bool { return !utf8.FullRuneInString(s) }

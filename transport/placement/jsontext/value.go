@@ -2,11 +2,12 @@ package jsontext
 
 import "iter"
 
-// Object is a JSON object whose members keep the order of their first mention.
+// Object is a JSON object whose members stay in the order in which they were first
+// set.
 type Object struct {
 	members []member
-	// at finds members by name where there are too many to look through.
-	at map[string]int
+	// index maps names to positions, once there are too many for a linear search.
+	index map[string]int
 }
 
 type member struct {
@@ -14,16 +15,17 @@ type member struct {
 	value any
 }
 
-// lookedThrough is how many members are found without an index.
-const lookedThrough = 8
+// maxLinearSearch is the largest number of members that is searched without an
+// index.
+const maxLinearSearch = 8
 
 // NewObject returns an empty object.
 func NewObject() *Object { return &Object{} }
 
-// find returns where a member is, or -1.
+// find returns a member's position, or -1.
 func (o *Object) find(name string) int {
-	if o.at != nil {
-		if i, ok := o.at[name]; ok {
+	if o.index != nil {
+		if i, ok := o.index[name]; ok {
 			return i
 		}
 		return -1
@@ -44,18 +46,18 @@ func (o *Object) Set(name string, value any) *Object {
 	}
 	o.members = append(o.members, member{name, value})
 	switch n := len(o.members); {
-	case o.at != nil:
-		o.at[name] = n - 1
-	case n > lookedThrough:
-		o.at = make(map[string]int, 2*n)
+	case o.index != nil:
+		o.index[name] = n - 1
+	case n > maxLinearSearch:
+		o.index = make(map[string]int, 2*n)
 		for i := range o.members {
-			o.at[o.members[i].name] = i
+			o.index[o.members[i].name] = i
 		}
 	}
 	return o
 }
 
-// Get returns a member's value, nil where there is none.
+// Get returns a member's value, or nil if it is absent.
 func (o *Object) Get(name string) any {
 	if i := o.find(name); i >= 0 {
 		return o.members[i].value
@@ -77,7 +79,7 @@ func (o *Object) All() iter.Seq2[string, any] {
 	}
 }
 
-// Names are the members' names in order.
+// Names returns the members' names in order.
 func (o *Object) Names() []string {
 	names := make([]string, len(o.members))
 	for i := range o.members {
@@ -86,10 +88,10 @@ func (o *Object) Names() []string {
 	return names
 }
 
-// Len counts the members.
+// Len returns the number of members.
 func (o *Object) Len() int { return len(o.members) }
 
-// Object returns a member that is an object, else an empty one.
+// Object returns the member if it is an object, and otherwise an empty object.
 func (o *Object) Object(name string) *Object {
 	if v, ok := o.Get(name).(*Object); ok {
 		return v
@@ -97,10 +99,10 @@ func (o *Object) Object(name string) *Object {
 	return NewObject()
 }
 
-// String returns a member that is a string, else "".
+// String returns the member if it is a string, and otherwise "".
 func (o *Object) String(name string) string { s, _ := o.Get(name).(string); return s }
 
-// Array returns a member that is an array, else nil.
+// Array returns the member if it is an array, and otherwise nil.
 func (o *Object) Array(name string) []any { a, _ := o.Get(name).([]any); return a }
 
 // Plain converts a value of this package to what encoding/json would give with
@@ -109,8 +111,8 @@ func Plain(v any) any {
 	switch v := v.(type) {
 	case *Object:
 		m := make(map[string]any, len(v.members))
-		for _, one := range v.members {
-			m[one.name] = Plain(one.value)
+		for _, mem := range v.members {
+			m[mem.name] = Plain(mem.value)
 		}
 		return m
 	case []any:

@@ -8,14 +8,14 @@ import (
 	"testing"
 )
 
-// An object keeps order and values, whether or not its members need an index.
+// An Object preserves order and values, with and without an index.
 func TestObjectAgainstMap(t *testing.T) {
 	seed := rand.Uint64()
 	random := rand.New(rand.NewPCG(seed, 0))
 	for range 200 {
 		o, values, names := NewObject(), map[string]any{}, []string{}
-		for i := range random.IntN(3 * lookedThrough) {
-			name := fmt.Sprint(random.IntN(2 * lookedThrough))
+		for i := range random.IntN(3 * maxLinearSearch) {
+			name := fmt.Sprint(random.IntN(2 * maxLinearSearch))
 			if _, known := values[name]; !known {
 				names = append(names, name)
 			}
@@ -24,7 +24,7 @@ func TestObjectAgainstMap(t *testing.T) {
 			if !slices.Equal(o.Names(), names) || o.Len() != len(names) {
 				t.Fatalf("seed %d: names %q, want %q", seed, o.Names(), names)
 			}
-			for probe := range 2 * lookedThrough {
+			for probe := range 2 * maxLinearSearch {
 				name := fmt.Sprint(probe)
 				if want, ok := values[name]; o.Has(name) != ok || o.Get(name) != want {
 					t.Fatalf("seed %d: %s is %v, %v; want %v, %v", seed, name, o.Get(name), o.Has(name), want, ok)
@@ -43,8 +43,8 @@ func TestObjectAgainstMap(t *testing.T) {
 	}
 }
 
-// What is written without encoding/json reads as it writes it.
-func TestNumbersAsEncodingJSON(t *testing.T) {
+// Numbers are encoded exactly as encoding/json encodes them.
+func TestNumbersMatchEncodingJSON(t *testing.T) {
 	for _, v := range []any{
 		0, -1, int64(-1 << 63), uint64(1<<64 - 1), json.Number("1.0"), json.Number("-0.5e+10"), json.Number(""), json.Number("01"), json.Number("1x"),
 	} {

@@ -11,10 +11,10 @@ import (
 // MarshalJSON implements json.Marshaler.
 func (o *Object) MarshalJSON() ([]byte, error) { return Marshal(o) }
 
-// Marshal encodes a value on one line, in the form that clients who compare
-// raw text know: a space after each colon and comma, ASCII only, and markup as
-// it is. Objects and []any may hold each other, and whatever encoding/json
-// takes, which is encoded in its compact form.
+// Marshal encodes a value on one line, in the form expected by clients that compare
+// raw text: a space after each colon and comma, ASCII only, and no HTML escaping.
+// Objects and []any may be nested. Other values are encoded by encoding/json, in
+// its compact form.
 func Marshal(v any) ([]byte, error) {
 	var b bytes.Buffer
 	if err := write(&b, v); err != nil {
@@ -52,8 +52,8 @@ func write(b *bytes.Buffer, v any) error {
 		b.Write(strconv.AppendUint(b.AvailableBuffer(), v, 10))
 	case json.Number:
 		p := parser{text: string(v)}
-		if !p.takeNumber() || p.at < len(v) {
-			return encode(b, v) // which has the words for what is wrong
+		if !p.scanNumber() || p.pos < len(v) {
+			return encode(b, v) // let encoding/json report the error
 		}
 		b.WriteString(p.text)
 	default:
@@ -72,13 +72,13 @@ func encode(b *bytes.Buffer, v any) error {
 	return nil
 }
 
-func writeList[T any](b *bytes.Buffer, list []T, one func(*bytes.Buffer, T) error) error {
+func writeList[T any](b *bytes.Buffer, list []T, writeItem func(*bytes.Buffer, T) error) error {
 	b.WriteByte('[')
 	for i := range list {
 		if i > 0 {
 			b.WriteString(", ")
 		}
-		if err := one(b, list[i]); err != nil {
+		if err := writeItem(b, list[i]); err != nil {
 			return err
 		}
 	}
@@ -93,30 +93,30 @@ var escapes = map[rune]string{
 // WriteString writes a string as Marshal does.
 func WriteString(b *bytes.Buffer, s string) {
 	b.WriteByte('"')
-	begin := 0
+	start := 0
 	for i, r := range s {
 		if r >= ' ' && r < utf8.RuneSelf && r != '"' && r != '\\' {
 			continue
 		}
-		b.WriteString(s[begin:i])
-		_, size := utf8.DecodeRuneInString(s[i:]) // one byte for what is no UTF-8
-		begin = i + size
+		b.WriteString(s[start:i])
+		_, size := utf8.DecodeRuneInString(s[i:]) // 1 for invalid UTF-8
+		start = i + size
 		switch short, ok := escapes[r]; {
 		case ok:
 			b.WriteString(short)
 		case r > 0xffff:
 			high, low := utf16.EncodeRune(r)
-			writeUnit(b, high)
-			writeUnit(b, low)
+			writeCodeUnit(b, high)
+			writeCodeUnit(b, low)
 		default:
-			writeUnit(b, r)
+			writeCodeUnit(b, r)
 		}
 	}
-	b.WriteString(s[begin:])
+	b.WriteString(s[start:])
 	b.WriteByte('"')
 }
 
-func writeUnit(b *bytes.Buffer, unit rune) {
+func writeCodeUnit(b *bytes.Buffer, unit rune) {
 	const digits = "0123456789abcdef"
 	b.Write([]byte{'\\', 'u', digits[unit>>12&15], digits[unit>>8&15], digits[unit>>4&15], digits[unit&15]})
 }

@@ -27,7 +27,7 @@ func TestMarshal(t *testing.T) {
 	}
 }
 
-// Whatever is written reads back.
+// Every string survives a round trip.
 func FuzzMarshalString(f *testing.F) {
 	for _, s := range []string{"", "a", "\x00\"\\", "é😀\u2028\ufffd", "\xff\xfe", "\xf0\x9f"} {
 		f.Add(s)
