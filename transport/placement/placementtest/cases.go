@@ -5,21 +5,21 @@ import (
 	"strings"
 )
 
-// Case is one exchange of a case file.
+// Case is one request and response in a case file.
 type Case struct {
 	Title string
-	// Text is the request as the file has it.
+	// Text is the request as written in the file.
 	Text    string
 	Request Request
-	// Want is the answer as the file has it.
+	// Want is the expected response as written in the file.
 	Want string
 }
 
-// ParseCases reads a case file. A case begins with "=== " and a title; then
-// come the request (method, path, microversion or -; headers; body) and, after
-// a line "---", the answer. The head is what comes before the first case.
-func ParseCases(text string) (head string, cases []Case, err error) {
-	head, rest, _ := strings.Cut(text, "=== ")
+// ParseCases parses a case file. A case starts with "=== " and a title, followed by
+// the request (method, path, and microversion or "-"; headers; body), a line "---",
+// and the response. preamble is the text before the first case.
+func ParseCases(text string) (preamble string, cases []Case, err error) {
+	preamble, rest, _ := strings.Cut(text, "=== ")
 	for _, part := range strings.Split(rest, "\n=== ") {
 		var c Case
 		var exchange string
@@ -30,13 +30,13 @@ func ParseCases(text string) (head string, cases []Case, err error) {
 		}
 		cases = append(cases, c)
 	}
-	return head, cases, nil
+	return preamble, cases, nil
 }
 
-// FormatCases writes what ParseCases reads.
-func FormatCases(head string, cases []Case) string {
+// FormatCases is the inverse of ParseCases.
+func FormatCases(preamble string, cases []Case) string {
 	var b strings.Builder
-	b.WriteString(head)
+	b.WriteString(preamble)
 	for _, c := range cases {
 		b.WriteString("=== " + c.Title + "\n" + strings.TrimRight(c.Text, "\n") + "\n---\n" + c.Want + "\n")
 	}

@@ -1,4 +1,4 @@
-// Package placementtest has what tests of the Placement API need: files of cases,
-// and answers in a form that can be compared with those of another server. It is for
-// tests only.
+// Package placementtest supports tests of the Placement API. It reads case files,
+// and normalises responses so that they can be compared with another server's. It
+// is for tests only.
 package placementtest

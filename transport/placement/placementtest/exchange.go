@@ -12,33 +12,33 @@ import (
 	"strings"
 )
 
-// Request is a request as a test writes it. A user admin and JSON are implied
-// where the headers say nothing else.
+// Request is a test request. It is sent as user admin and with a JSON body, unless
+// Headers overrides that.
 type Request struct {
 	Method, Path, Version string
 	Headers               map[string]string
 	Body                  string
 }
 
-// Answer is an answer in the form that is compared: without request ids and
-// times, lists in a fixed order, JSON with sorted names.
+// Answer is a response normalised for comparison: request IDs and times are masked,
+// and lists and JSON members are sorted.
 type Answer struct {
 	Status  int
 	Headers map[string]string
 	Body    string
 }
 
-// compared are the headers that take part.
-var compared = []string{"allow", "cache-control", "content-type", "last-modified", "location", "openstack-api-version"}
+// comparedHeaders are the headers that are always compared.
+var comparedHeaders = []string{"allow", "cache-control", "content-type", "last-modified", "location", "openstack-api-version"}
 
-// Send plays a request to the server at the base URL. More headers than usual
-// take part in the comparison where they are named.
-func Send(client *http.Client, base string, r Request, more ...string) (Answer, error) {
+// Send sends a request to the server at the base URL. The response includes
+// extraHeaders in addition to those that are always compared.
+func Send(client *http.Client, base string, r Request, extraHeaders ...string) (Answer, error) {
 	request, err := http.NewRequest(r.Method, base+r.Path, strings.NewReader(r.Body))
 	if err != nil {
 		return Answer{}, err
 	}
-	request.Close = true // a server may close without a word; a POST cannot be repeated
+	request.Close = true // a server may close an idle connection, and a POST cannot be retried
 	request.Header.Set("X-Auth-Token", "admin")
 	if r.Version != "" {
 		request.Header.Set("OpenStack-API-Version", "placement "+r.Version)
@@ -61,7 +61,7 @@ func Send(client *http.Client, base string, r Request, more ...string) (Answer, 
 		return Answer{}, err
 	}
 	a := Answer{Status: response.StatusCode, Headers: map[string]string{}}
-	for _, name := range slices.Concat(compared, more) {
+	for _, name := range slices.Concat(comparedHeaders, extraHeaders) {
 		if value := response.Header.Get(name); value != "" {
 			a.Headers[name] = strings.ReplaceAll(value, base, "{base}")
 		}
@@ -73,21 +73,21 @@ func Send(client *http.Client, base string, r Request, more ...string) (Answer, 
 	return a, nil
 }
 
-// schemaText is the part of a refusal that repeats the schema and the value;
-// unknown and badGroups are lists of names in any order, and noTraits those that
-// may be made of anything.
+// schemaTextPattern matches the part of a validation error that repeats the schema
+// and the value. The others match lists of names whose order is unspecified; in
+// noSuchTraitPattern, the names may contain any character.
 var (
-	schemaText = regexp.MustCompile(`(?s)( |\n)+Failed validating (?:'|&#x27;)([a-zA-Z]+)(?:'|&#x27;) in schema((?:\[.*?\])*):.*$`)
-	badGroups  = regexp.MustCompile(`(bad group\(s\) - \[|Real suffixes should be specified in .same_subtree.: \[)('[^\]]*')\]`)
-	noTraits   = regexp.MustCompile(`(?s)(\n\n No such trait )(.*?)(  )$`)
-	unknown    = regexp.MustCompile(`[A-Z][A-Z0-9_]+(?:, [A-Z][A-Z0-9_]+)+|[0-9a-f-]{36}(?:, [0-9a-f-]{36})+`)
+	schemaTextPattern  = regexp.MustCompile(`(?s)( |\n)+Failed validating (?:'|&#x27;)([a-zA-Z]+)(?:'|&#x27;) in schema((?:\[.*?\])*):.*$`)
+	badGroupsPattern   = regexp.MustCompile(`(bad group\(s\) - \[|Real suffixes should be specified in .same_subtree.: \[)('[^\]]*')\]`)
+	noSuchTraitPattern = regexp.MustCompile(`(?s)(\n\n No such trait )(.*?)(  )$`)
+	nameListPattern    = regexp.MustCompile(`[A-Z][A-Z0-9_]+(?:, [A-Z][A-Z0-9_]+)+|[0-9a-f-]{36}(?:, [0-9a-f-]{36})+`)
 )
 
-// Normal is a body in the form that is compared.
+// Normal returns a body normalised for comparison.
 func Normal(body, media string) string {
 	if media != "application/json" {
-		body = unknown.ReplaceAllStringFunc(body, sortNames)
-		return schemaText.ReplaceAllString(body, " Failed validating '$2' in schema$3")
+		body = nameListPattern.ReplaceAllStringFunc(body, sortNames)
+		return schemaTextPattern.ReplaceAllString(body, " Failed validating '$2' in schema$3")
 	}
 	var v any
 	d := json.NewDecoder(strings.NewReader(body))
@@ -95,24 +95,24 @@ func Normal(body, media string) string {
 	if err := d.Decode(&v); err != nil {
 		return "not JSON: " + body
 	}
-	text, err := json.Marshal(tidy("", v))
+	text, err := json.Marshal(normalize("", v))
 	if err != nil {
 		return err.Error()
 	}
 	return string(text)
 }
 
-func tidy(name string, v any) any {
+func normalize(name string, v any) any {
 	switch v := v.(type) {
 	case map[string]any:
 		for key := range v {
-			v[key] = tidy(key, v[key])
+			v[key] = normalize(key, v[key])
 		}
 		return v
 	case []any:
 		texts := map[string]any{}
 		for i := range v {
-			v[i] = tidy("", v[i])
+			v[i] = normalize("", v[i])
 			text, _ := json.Marshal(v[i])
 			texts[fmt.Sprint(string(text), i)] = v[i]
 		}
@@ -130,28 +130,28 @@ func tidy(name string, v any) any {
 		case "request_id":
 			return "{request-id}"
 		case "detail":
-			v = noTraits.ReplaceAllStringFunc(v, func(text string) string {
-				parts := noTraits.FindStringSubmatch(text)
+			v = noSuchTraitPattern.ReplaceAllStringFunc(v, func(text string) string {
+				parts := noSuchTraitPattern.FindStringSubmatch(text)
 				return parts[1] + sortNames(parts[2]) + parts[3]
 			})
-			v = unknown.ReplaceAllStringFunc(v, sortNames)
-			if m := badGroups.FindStringSubmatch(v); m != nil {
+			v = nameListPattern.ReplaceAllStringFunc(v, sortNames)
+			if m := badGroupsPattern.FindStringSubmatch(v); m != nil {
 				v = strings.Replace(v, m[0], m[1]+sortNames(m[2])+"]", 1)
 			}
-			return schemaText.ReplaceAllString(v, " Failed validating '$2' in schema$3")
+			return schemaTextPattern.ReplaceAllString(v, " Failed validating '$2' in schema$3")
 		}
 	}
 	return v
 }
 
-// sortNames puts a list of names, which comes in any order, in a fixed one.
+// sortNames sorts a comma-separated list of names.
 func sortNames(text string) string {
 	names := strings.Split(text, ", ")
 	slices.Sort(names)
 	return strings.Join(names, ", ")
 }
 
-// String writes an answer as the case files have it.
+// String formats a response as in the case files.
 func (a Answer) String() string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "%d\n", a.Status)
