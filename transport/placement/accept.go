@@ -17,35 +17,37 @@ const (
 // mediaRange is one entry of an Accept header.
 type mediaRange struct {
 	name string // in lower case
-	// narrow: it has parameters of its own, which none of our types has.
-	narrow  bool
-	quality float64
+	// hasParams means that the range has parameters, so it matches none of our
+	// media types.
+	hasParams bool
+	quality   float64
 }
 
-// accepted is what a client accepts. Nil, unlike an empty list, is everything.
-type accepted []mediaRange
+// acceptList is a parsed Accept header. A nil list, unlike an empty one, accepts
+// everything.
+type acceptList []mediaRange
 
 var (
-	mediaName  = lazyregexp.New("^[!#$%&'*+.^_`|~0-9A-Za-z-]+/[!#$%&'*+.^_`|~0-9A-Za-z-]+$")
-	mediaParam = lazyregexp.New("^[!#$%&'*+.^_`|~0-9A-Za-z-]+[ \t]*=[ \t]*" +
+	mediaNamePattern  = lazyregexp.New("^[!#$%&'*+.^_`|~0-9A-Za-z-]+/[!#$%&'*+.^_`|~0-9A-Za-z-]+$")
+	mediaParamPattern = lazyregexp.New("^[!#$%&'*+.^_`|~0-9A-Za-z-]+[ \t]*=[ \t]*" +
 		"(?:[!#$%&'*+.^_`|~0-9A-Za-z-]+|\"(?:[^\"\\\\]|\\\\.)*\")$")
-	qualityValue = lazyregexp.New(`^(?:0(?:\.[0-9]{0,3})?|1(?:\.0{0,3})?)$`)
+	qualityPattern = lazyregexp.New(`^(?:0(?:\.[0-9]{0,3})?|1(?:\.0{0,3})?)$`)
 )
 
-// accepts reads the Accept headers. Those that break the grammar anywhere are
-// as if they were absent.
-func accepts(h http.Header) accepted {
-	text := acceptText(h)
+// parseAccept parses the Accept headers. If any part is malformed, it treats them
+// as absent.
+func parseAccept(h http.Header) acceptList {
+	text := acceptHeader(h)
 	if text == "" {
 		return nil
 	}
-	list := accepted{}
-	for _, entry := range outsideQuotes(text, ',') {
+	list := acceptList{}
+	for _, entry := range splitOutsideQuotes(text, ',') {
 		if entry == "" {
 			continue
 		}
-		parts := outsideQuotes(entry, ';')
-		if !mediaName.MatchString(parts[0]) {
+		parts := splitOutsideQuotes(entry, ';')
+		if !mediaNamePattern.MatchString(parts[0]) {
 			return nil
 		}
 		m := mediaRange{name: strings.ToLower(parts[0]), quality: 1}
@@ -53,32 +55,32 @@ func accepts(h http.Header) accepted {
 			name, value, _ := strings.Cut(p, "=")
 			if strings.EqualFold(strings.TrimSpace(name), "q") {
 				value = strings.TrimSpace(value)
-				if !qualityValue.MatchString(value) {
+				if !qualityPattern.MatchString(value) {
 					return nil
 				}
-				m.quality, _ = strconv.ParseFloat(value, 64) // what matches is a number
-				break                                        // what follows extends the entry, not the media type
+				m.quality, _ = strconv.ParseFloat(value, 64) // the pattern guarantees a number
+				break                                        // later parameters extend the entry, not the media type
 			}
-			if !mediaParam.MatchString(p) {
+			if !mediaParamPattern.MatchString(p) {
 				return nil
 			}
-			m.narrow = true
+			m.hasParams = true
 		}
 		list = append(list, m)
 	}
 	return list
 }
 
-// acceptText is the Accept headers as one, "" for none.
-func acceptText(h http.Header) string {
+// acceptHeader joins the Accept headers, and returns "" if there are none.
+func acceptHeader(h http.Header) string {
 	return strings.TrimSpace(strings.Join(h.Values("Accept"), ", "))
 }
 
-// outsideQuotes cuts at a separator that is not part of a quoted string, and
+// splitOutsideQuotes splits at separators that are outside quoted strings, and
 // trims the pieces.
-func outsideQuotes(text string, separator byte) []string {
+func splitOutsideQuotes(text string, separator byte) []string {
 	var pieces []string
-	begin, quoted := 0, false
+	start, quoted := 0, false
 	for i := 0; i < len(text); i++ {
 		switch c := text[i]; {
 		case c == '"':
@@ -86,21 +88,21 @@ func outsideQuotes(text string, separator byte) []string {
 		case c == '\\' && quoted:
 			i++
 		case c == separator && !quoted:
-			pieces = append(pieces, strings.TrimSpace(text[begin:i]))
-			begin = i + 1
+			pieces = append(pieces, strings.TrimSpace(text[start:i]))
+			start = i + 1
 		}
 	}
-	return append(pieces, strings.TrimSpace(text[begin:]))
+	return append(pieces, strings.TrimSpace(text[start:]))
 }
 
-// quality is how much the client wants a media type, from 0 (not at all) to 1.
-// A more specific range counts before a wider one.
-func (a accepted) quality(media string) float64 {
+// quality returns the client's preference for a media type, from 0 (not acceptable)
+// to 1. The most specific matching range decides.
+func (a acceptList) quality(media string) float64 {
 	if a == nil {
 		return 1
 	}
 	kind, _, _ := strings.Cut(media, "/")
-	best, specific := 0.0, -1
+	best, bestRank := 0.0, -1
 	for _, m := range a {
 		rank := -1
 		switch m.name {
@@ -111,28 +113,28 @@ func (a accepted) quality(media string) float64 {
 		case "*/*":
 			rank = 0
 		}
-		if !m.narrow && rank > specific {
-			best, specific = m.quality, rank
+		if !m.hasParams && rank > bestRank {
+			best, bestRank = m.quality, rank
 		}
 	}
 	return best
 }
 
 func acceptsJSON(h http.Header) bool {
-	switch acceptText(h) {
-	case mediaJSON, "*/*", "": // what clients send, known without the grammar
+	switch acceptHeader(h) {
+	case mediaJSON, "*/*", "": // the common values need no parsing
 		return true
 	}
-	return accepts(h).quality(mediaJSON) > 0
+	return parseAccept(h).quality(mediaJSON) > 0
 }
 
-// errorMedia chooses the form of an error. A client that takes anything gets
-// JSON.
-func errorMedia(h http.Header) string {
-	if text := acceptText(h); text == "" || text == "*/*" {
+// errorMediaType selects the media type of an error. A client that accepts anything
+// gets JSON.
+func errorMediaType(h http.Header) string {
+	if text := acceptHeader(h); text == "" || text == "*/*" {
 		return mediaJSON
 	}
-	a := accepts(h)
+	a := parseAccept(h)
 	asJSON, asHTML := a.quality(mediaJSON), a.quality(mediaHTML)
 	switch {
 	case asHTML > 0 && asHTML >= asJSON:

@@ -8,7 +8,7 @@ import (
 	"github.com/treenode/treenode/transport/placement/schema"
 )
 
-func listAggregates(c *call) *failure {
+func listAggregates(c *call) *apiError {
 	_, p, f := c.provider()
 	if f != nil {
 		return f
@@ -20,16 +20,16 @@ func listAggregates(c *call) *failure {
 	return c.replyAggregates(list, p.Generation())
 }
 
-func (c *call) replyAggregates(list []any, generation uint64) *failure {
+func (c *call) replyAggregates(list []any, generation uint64) *apiError {
 	o := jsontext.NewObject().Set("aggregates", list)
 	if c.version >= 19 {
 		o.Set("resource_provider_generation", generation)
 	}
-	c.modified(0)
-	return c.reply(http.StatusOK, o)
+	c.setCacheHeaders(0)
+	return c.replyJSON(http.StatusOK, o)
 }
 
-func setAggregates(c *call) *failure {
+func setAggregates(c *call) *apiError {
 	_, p, f := c.provider()
 	if f != nil {
 		return f
@@ -38,7 +38,7 @@ func setAggregates(c *call) *failure {
 	if c.version >= 19 {
 		s, member = schema.Aggregates19, "aggregates"
 	}
-	body, f := c.body(s)
+	body, f := c.parseBody(s)
 	if f != nil {
 		return f
 	}
@@ -51,10 +51,10 @@ func setAggregates(c *call) *failure {
 	}
 	txn := tree.Txn{Ops: []tree.Op{op}}
 	if c.version >= 19 {
-		if whole(body.Get("resource_provider_generation")) != int64(p.Generation()) { //nolint:gosec // counts writes
-			return concurrent(generationChanged)
+		if toInt64(body.Get("resource_provider_generation")) != int64(p.Generation()) { //nolint:gosec // counts writes
+			return concurrentUpdate(generationChanged)
 		}
-		txn.Preconditions = append(txn.Preconditions, generation(p))
+		txn.Preconditions = append(txn.Preconditions, generationPrecondition(p))
 	}
 	result, f := c.propose(txn)
 	if f != nil {
@@ -63,11 +63,11 @@ func setAggregates(c *call) *failure {
 	if e := result.Refused; e != nil {
 		switch e.Code {
 		case tree.CodeConflict:
-			return concurrent(generationChanged)
+			return concurrentUpdate(generationChanged)
 		case tree.CodeProviderNotFound:
 			return notFound("No resource provider with uuid %s found", p.UUID())
 		default:
-			return refusal(e)
+			return rejectionError(e)
 		}
 	}
 	return c.replyAggregates(given, newGeneration(p, result))

@@ -12,8 +12,8 @@ import (
 	"github.com/treenode/treenode/transport/placement/schema"
 )
 
-// consumerOf finds a consumer by the text of its UUID.
-func consumerOf(s *tree.State, text string) (tree.Consumer, bool) {
+// findConsumer finds a consumer by its UUID string.
+func findConsumer(s *tree.State, text string) (tree.Consumer, bool) {
 	u, ok := tree.ParseUUID(text)
 	if !ok {
 		return tree.Consumer{}, false
@@ -21,17 +21,17 @@ func consumerOf(s *tree.State, text string) (tree.Consumer, bool) {
 	return s.FindConsumer(u)
 }
 
-func showAllocations(c *call) *failure {
+func showAllocations(c *call) *apiError {
 	s, f := c.view()
 	if f != nil {
 		return f
 	}
 	allocations := jsontext.NewObject()
 	body := jsontext.NewObject().Set("allocations", allocations)
-	consumer, ok := consumerOf(s, c.variables.of("consumer"))
+	consumer, ok := findConsumer(s, c.params.get("consumer"))
 	if !ok {
-		c.modified(0)
-		return c.reply(http.StatusOK, body)
+		c.setCacheHeaders(0)
+		return c.replyJSON(http.StatusOK, body)
 	}
 	for _, a := range consumer.Allocations() {
 		key := a.Provider.UUID().String()
@@ -48,24 +48,24 @@ func showAllocations(c *call) *failure {
 		body.Set("consumer_generation", consumer.Generation())
 	}
 	if c.version >= 38 {
-		body.Set("consumer_type", typeOf(consumer.Type()))
+		body.Set("consumer_type", consumerTypeName(consumer.Type()))
 	}
-	c.modified(consumer.UpdatedAt())
-	return c.reply(http.StatusOK, body)
+	c.setCacheHeaders(consumer.UpdatedAt())
+	return c.replyJSON(http.StatusOK, body)
 }
 
-func providerAllocations(c *call) *failure {
+func providerAllocations(c *call) *apiError {
 	_, p, f := c.provider()
 	if f != nil {
 		if f.status == http.StatusNotFound {
-			f.message = "Resource provider '" + c.variables.of("uuid") + "' not found: " + f.message
+			f.message = "Resource provider '" + c.params.get("uuid") + "' not found: " + f.message
 		}
 		return f
 	}
-	c.modified(0)
-	answer := c.stream(0)
-	defer answer.free()
-	answer.text(`{"allocations": {`)
+	c.setCacheHeaders(0)
+	resp := c.newStream(0)
+	defer resp.release()
+	resp.writeRaw(`{"allocations": {`)
 	first := true
 	for consumer := range p.Claims(tree.UUID{}) {
 		resources := jsontext.NewObject()
@@ -79,49 +79,50 @@ func providerAllocations(c *call) *failure {
 			one.Set("consumer_generation", consumer.Generation())
 		}
 		if !first {
-			answer.text(", ")
+			resp.writeRaw(", ")
 		}
 		first = false
-		answer.text(`"` + consumer.UUID().String() + `": `)
-		if !answer.value(one) {
+		resp.writeRaw(`"` + consumer.UUID().String() + `": `)
+		if !resp.writeValue(one) {
 			break
 		}
 	}
-	answer.text(`}, "resource_provider_generation": ` + strconv.FormatUint(p.Generation(), 10) + "}")
-	return answer.end()
+	resp.writeRaw(`}, "resource_provider_generation": ` + strconv.FormatUint(p.Generation(), 10) + "}")
+	return resp.finish()
 }
 
-func putAllocations(c *call) *failure {
-	text := c.variables.of("consumer")
+func putAllocations(c *call) *apiError {
+	text := c.params.get("consumer")
 	u, ok := tree.ParseUUID(text)
 	if !ok {
 		return badRequest("Malformed consumer_uuid: %s", text)
 	}
-	one, f := c.oneRequest(u)
+	one, f := c.parseConsumerRequest(u)
 	if f != nil {
 		return f
 	}
-	return c.claim([]consumerRequest{one}, func(class string) *failure {
-		return badRequest("Unable to allocate inventory for consumer %s: %s", text, noClass(class))
+	return c.claim([]consumerRequest{one}, func(class string) *apiError {
+		return badRequest("Unable to allocate inventory for consumer %s: %s", text, noSuchClassMessage(class))
 	})
 }
 
-// oneRequest reads the body of a PUT.
-func (c *call) oneRequest(u tree.UUID) (consumerRequest, *failure) {
-	if f := c.read(); f != nil {
+// parseConsumerRequest parses the body of a PUT, trying the fast path first.
+func (c *call) parseConsumerRequest(u tree.UUID) (consumerRequest, *apiError) {
+	if f := c.readBody(); f != nil {
 		return consumerRequest{}, f
 	}
 	if c.version >= 12 {
-		if one, ok := newClaimText(c).one(u); ok {
+		if one, ok := newClaimParser(c).parseOne(u); ok {
 			return one, nil
 		}
 	}
-	return c.oneRequestByParts(u)
+	return c.parseConsumerRequestSlow(u)
 }
 
-// oneRequestByParts is the general way: parse, check, walk.
-func (c *call) oneRequestByParts(u tree.UUID) (consumerRequest, *failure) {
-	body, f := c.body(c.putAllocationsSchema())
+// parseConsumerRequestSlow is the general path: parse the JSON, validate it, and
+// extract the values.
+func (c *call) parseConsumerRequestSlow(u tree.UUID) (consumerRequest, *apiError) {
+	body, f := c.parseBody(c.putAllocationsSchema())
 	if f != nil {
 		return consumerRequest{}, f
 	}
@@ -144,29 +145,29 @@ func (c *call) putAllocationsSchema() *schema.Schema {
 	return schema.PutAllocations0
 }
 
-func postAllocations(c *call) *failure {
-	requests, f := c.manyRequests()
+func postAllocations(c *call) *apiError {
+	requests, f := c.parseConsumerRequests()
 	if f != nil {
 		return f
 	}
-	return c.claim(requests, func(class string) *failure {
-		return badRequest("Unable to allocate inventory %s", noClass(class))
+	return c.claim(requests, func(class string) *apiError {
+		return badRequest("Unable to allocate inventory %s", noSuchClassMessage(class))
 	})
 }
 
-// manyRequests reads the body of a POST.
-func (c *call) manyRequests() ([]consumerRequest, *failure) {
-	if f := c.read(); f != nil {
+// parseConsumerRequests parses the body of a POST, trying the fast path first.
+func (c *call) parseConsumerRequests() ([]consumerRequest, *apiError) {
+	if f := c.readBody(); f != nil {
 		return nil, f
 	}
-	if requests, ok := newClaimText(c).many(); ok {
+	if requests, ok := newClaimParser(c).parseMany(); ok {
 		return requests, nil
 	}
-	return c.manyRequestsByParts()
+	return c.parseConsumerRequestsSlow()
 }
 
-// manyRequestsByParts is the general way.
-func (c *call) manyRequestsByParts() ([]consumerRequest, *failure) {
+// parseConsumerRequestsSlow is the general path for a POST.
+func (c *call) parseConsumerRequestsSlow() ([]consumerRequest, *apiError) {
 	s := schema.PostAllocations13
 	switch {
 	case c.version >= 38:
@@ -176,15 +177,15 @@ func (c *call) manyRequestsByParts() ([]consumerRequest, *failure) {
 	case c.version >= 28:
 		s = schema.PostAllocations28
 	}
-	body, f := c.body(s)
+	body, f := c.parseBody(s)
 	if f != nil {
 		return nil, f
 	}
 	return c.consumerRequests(body)
 }
 
-// claim writes the allocations of consumers, all or none.
-func (c *call) claim(requests []consumerRequest, unknownClass func(string) *failure) *failure {
+// claim writes the allocations of several consumers atomically.
+func (c *call) claim(requests []consumerRequest, unknownClass func(string) *apiError) *apiError {
 	s, f := c.view()
 	if f != nil {
 		return f
@@ -193,45 +194,47 @@ func (c *call) claim(requests []consumerRequest, unknownClass func(string) *fail
 	if f != nil {
 		return f
 	}
-	// Early on nothing is told but whether it may be proposed.
-	if c.attempt != early || plan.tight {
+	// An optimistic attempt reports no errors, so skip these checks if the claim
+	// clearly fits.
+	if c.attempt != attemptOptimistic || plan.mayNotFit {
 		if f := checkClasses(s, plan.claims, unknownClass); f != nil {
 			return f
 		}
-		if f := checkClaims(s, plan.claims, capacityOf, func(holding) bool { return false }); f != nil {
+		if f := checkClaims(s, plan.claims, currentInventory, func(providerClass) bool { return false }); f != nil {
 			return f
 		}
 	}
 	if len(plan.claims) == 0 {
-		return c.done(http.StatusNoContent)
+		return c.replyEmpty(http.StatusNoContent)
 	}
-	txn := tree.Txn{Preconditions: plan.conditions, Ops: withoutEnd(s, plan.claims, tree.Claim{Consumers: plan.claims})}
+	txn := tree.Txn{Preconditions: plan.conditions, Ops: withHoldsCleared(s, plan.claims, tree.Claim{Consumers: plan.claims})}
 	result, f := c.proposeBeyondLimits(txn, s.NumLimits() > 0)
 	if f != nil {
 		return f
 	}
 	if result.Refused != nil {
-		return refusedClaim(result.Refused)
+		return claimRejectionError(result.Refused)
 	}
-	return c.done(http.StatusNoContent)
+	return c.replyEmpty(http.StatusNoContent)
 }
 
-// withoutEnd is an operation that claims for consumers, and what takes the end of their claims
-// away: whoever claims here relies on what it has until it is released. A leased claim that is
-// written back unchanged keeps its lease, because it still belongs to its running holder.
-func withoutEnd(s *tree.State, claims []tree.ConsumerClaim, op tree.Op) []tree.Op {
+// withHoldsCleared returns op, followed by operations that remove the expiry of the
+// claims: Placement clients rely on their allocations until they release them. A
+// leased claim that is written back unchanged keeps its lease, because it still
+// belongs to its running holder.
+func withHoldsCleared(s *tree.State, claims []tree.ConsumerClaim, op tree.Op) []tree.Op {
 	ops := []tree.Op{op}
 	for i := range claims {
-		hold, ends := s.HoldOf(claims[i].Consumer)
-		if ends && len(claims[i].Allocations) > 0 && (hold.Lease == 0 || !unchangedClaim(s, &claims[i])) {
+		hold, hasHold := s.HoldOf(claims[i].Consumer)
+		if hasHold && len(claims[i].Allocations) > 0 && (hold.Lease == 0 || !unchangedClaim(s, &claims[i])) {
 			ops = append(ops, tree.SetHold{Consumer: claims[i].Consumer})
 		}
 	}
 	return ops
 }
 
-// unchangedClaim reports whether a claim has the project and the allocations that its consumer
-// has already.
+// unchangedClaim reports whether a claim has the same project and allocations as
+// its consumer has now.
 func unchangedClaim(s *tree.State, claim *tree.ConsumerClaim) bool {
 	current, ok := s.FindConsumer(claim.Consumer)
 	if !ok || claim.Project != "" && claim.Project != current.Project() {
@@ -243,29 +246,30 @@ func unchangedClaim(s *tree.State, claim *tree.ConsumerClaim) bool {
 	})
 }
 
-// proposeBeyondLimits proposes a claim that counts for its project, and that no limit refuses:
-// while Nova moves a server away from a host that died, the server has its resources twice. A
-// claim says so only where there are limits, which programs without them can't read.
-func (c *call) proposeBeyondLimits(txn tree.Txn, limits bool) (fsm.Result, *failure) {
+// proposeBeyondLimits proposes a claim that counts towards its project's usage but
+// is exempt from the limits: while Nova evacuates a server from a failed host, the
+// server holds its resources twice. The exemption is added only if limits exist,
+// because versions without limits cannot decode it.
+func (c *call) proposeBeyondLimits(txn tree.Txn, limits bool) (fsm.Result, *apiError) {
 	beyond := txn
 	beyond.Preconditions = append(slices.Clip(txn.Preconditions), tree.Precondition{Kind: tree.BeyondLimits})
 	if limits {
 		return c.propose(beyond)
 	}
 	result, f := c.propose(txn)
-	if f == nil && result.Refused != nil && result.Refused.Code == tree.CodeLimitExceeded { // there is one since
+	if f == nil && result.Refused != nil && result.Refused.Code == tree.CodeLimitExceeded { // a limit was set after our view
 		return c.propose(beyond)
 	}
 	return result, f
 }
 
-func unableToAllocate(class, provider, would string) *failure {
+func unableToAllocate(class, provider, would string) *apiError {
 	return conflict("Unable to allocate inventory: Unable to create allocation for '%s' on resource provider '%s'. The requested amount would %s.",
 		class, provider, would)
 }
 
-// refusedClaim is a refusal that the state seen before did not predict.
-func refusedClaim(e *tree.Error) *failure {
+// claimRejectionError maps a rejection that the earlier validation did not predict.
+func claimRejectionError(e *tree.Error) *apiError {
 	_, class, _ := strings.Cut(e.Field, ".resources.")
 	switch e.Code {
 	case tree.CodeCapacityExceeded:
@@ -277,18 +281,18 @@ func refusedClaim(e *tree.Error) *failure {
 	case tree.CodeProviderNotFound:
 		return badRequest("Allocation for resource provider '%s' that does not exist.", e.Provider)
 	default:
-		return refusal(e)
+		return rejectionError(e)
 	}
 }
 
-func deleteAllocations(c *call) *failure {
-	text := c.variables.of("consumer")
+func deleteAllocations(c *call) *apiError {
+	text := c.params.get("consumer")
 	missing := notFound("No allocations for consumer '%s'", text)
 	s, f := c.view()
 	if f != nil {
 		return f
 	}
-	consumer, ok := consumerOf(s, text)
+	consumer, ok := findConsumer(s, text)
 	if !ok {
 		return missing
 	}
@@ -300,7 +304,7 @@ func deleteAllocations(c *call) *failure {
 		if e.Code == tree.CodeConsumerNotFound {
 			return missing
 		}
-		return refusal(e) // the allocations are there still
+		return rejectionError(e) // the allocations still exist
 	}
-	return c.done(http.StatusNoContent)
+	return c.replyEmpty(http.StatusNoContent)
 }

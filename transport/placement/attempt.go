@@ -10,32 +10,34 @@ import (
 	"github.com/treenode/treenode/transport/origin"
 )
 
-// attempt tells what a route looks at.
+// attempt determines which state a route's handler reads.
 type attempt uint8
 
 const (
-	// latest: the state as of now, which the leader is asked for.
-	latest attempt = iota
-	// early: what this node has. Nothing is answered from it.
-	early
-	// settled: an early attempt was executed, or nobody knows; this is the answer.
-	settled
+	// attemptLinearizable reads the current state, confirmed by the leader.
+	attemptLinearizable attempt = iota
+	// attemptOptimistic reads this node's possibly stale state. No response is
+	// based on it.
+	attemptOptimistic
+	// attemptFinal follows an optimistic attempt whose write was applied or has an
+	// unknown outcome. Its result is the response.
+	attemptFinal
 )
 
-// run serves the route.
+// run calls the route's handler.
 //
-// A write all of whose checks are made again when it is applied, by its
-// preconditions or its operation, is tried on what this node has first: that
-// asks nobody, and if it is executed, it holds on the newest state. Whatever
-// else comes of it may come of an old state and is forgotten; the route is then
-// served on the state as of now.
-func (c *call) run(r *route) *failure {
+// If all checks of a write are repeated when it is applied, by its preconditions or
+// its operation, the write is first attempted on this node's local state. That
+// needs no round trip to the leader, and if the write is applied, it was valid in
+// the current state. Any other result may be due to stale state, so it is discarded
+// and the handler runs again on a linearizable view.
+func (c *call) run(r *route) *apiError {
 	if r.rechecked {
-		c.attempt = early
-		if f := r.serve(c); c.attempt == settled {
+		c.attempt = attemptOptimistic
+		if f := r.serve(c); c.attempt == attemptFinal {
 			return f
 		}
-		c.attempt = latest
+		c.attempt = attemptLinearizable
 		for _, name := range []string{"Location", "Last-Modified", "Cache-Control"} {
 			c.w.Header().Del(name)
 		}
@@ -43,26 +45,27 @@ func (c *call) run(r *route) *failure {
 	return r.serve(c)
 }
 
-// view is the state that the attempt looks at.
-func (c *call) view() (*tree.State, *failure) {
+// view returns the state for the current attempt.
+func (c *call) view() (*tree.State, *apiError) {
 	level := cluster.Linearizable
-	if c.attempt == early {
+	if c.attempt == attemptOptimistic {
 		level = cluster.Stale
 	}
 	v, err := c.node.Read(c.ctx, level, 0)
 	if err != nil {
-		return nil, unavailable(err)
+		return nil, clusterError(err)
 	}
 	return v.Tree, nil
 }
 
-// from is the request's context with where its changes come from.
-func (c *call) from() context.Context {
+// originContext returns the request's context, with the origin of its changes
+// attached.
+func (c *call) originContext() context.Context {
 	return cluster.WithOrigin(c.ctx, origin.Of(c.r, c.identity, c.action, c.requestID))
 }
 
-// newGeneration is what a transaction made of the provider's generation. That is not
-// always the next number: see tree.RulesThird.
+// newGeneration returns the provider's generation after a transaction. That is not
+// always the next number; see tree.RulesThird.
 func newGeneration(p tree.Provider, r fsm.Result) uint64 {
 	for _, g := range r.Effect.Providers {
 		if g.UUID == p.UUID() {
@@ -72,19 +75,19 @@ func newGeneration(p tree.Provider, r fsm.Result) uint64 {
 	return p.Generation()
 }
 
-// propose executes a transaction as one command. Its request id is made once,
-// so that it happens once however often it is sent on.
-func (c *call) propose(txn tree.Txn) (fsm.Result, *failure) {
+// propose executes a transaction as one command. The request ID is generated once,
+// so the command is applied once however often it is forwarded.
+func (c *call) propose(txn tree.Txn) (fsm.Result, *apiError) {
 	id, err := c.node.RequestID()
 	if err != nil {
-		return fsm.Result{}, fail(http.StatusInternalServerError, "no request id: %v", err)
+		return fsm.Result{}, newAPIError(http.StatusInternalServerError, "no request id: %v", err)
 	}
-	result, err := c.node.Propose(c.from(), fsm.Command{RequestID: id, Txn: txn})
-	if c.attempt == early && (err != nil || result.Refused == nil) {
-		c.attempt = settled
+	result, err := c.node.Propose(c.originContext(), fsm.Command{RequestID: id, Txn: txn})
+	if c.attempt == attemptOptimistic && (err != nil || result.Refused == nil) {
+		c.attempt = attemptFinal
 	}
 	if err != nil {
-		return fsm.Result{}, unavailable(err)
+		return fsm.Result{}, clusterError(err)
 	}
 	return result, nil
 }

@@ -15,8 +15,8 @@ import (
 	"github.com/treenode/treenode/fsm/tree"
 )
 
-// benchWorld has 1,000 flat hosts in one aggregate each, or 1,000 trees of a
-// host with two NUMA nodes, each with a device, and two more devices.
+// benchWorld returns a handler for 1,000 flat hosts, or for 1,000 trees of a host
+// with two NUMA nodes, each with a device, and two more devices.
 func benchWorld(b testing.TB, nested bool) http.Handler {
 	b.Helper()
 	h, _ := benchNode(b, nested)
@@ -68,7 +68,7 @@ func benchNode(b testing.TB, nested bool) (http.Handler, *storetest.Node) {
 	return h, node
 }
 
-// BenchmarkCandidates answers searches as a node does, but for the network.
+// BenchmarkCandidates measures serving a search, without the network.
 func BenchmarkCandidates(b *testing.B) {
 	for _, c := range []struct {
 		name, query string
@@ -86,7 +86,7 @@ func BenchmarkCandidates(b *testing.B) {
 				r := httptest.NewRequest(http.MethodGet, "/allocation_candidates?"+c.query, nil)
 				r.Header.Set("X-Auth-Token", "admin")
 				r.Header.Set("OpenStack-API-Version", "placement 1.39")
-				w := &counted{header: http.Header{}}
+				w := &countingWriter{header: http.Header{}}
 				h.ServeHTTP(w, r)
 				b.SetBytes(int64(w.bytes))
 				if w.mappings != c.candidates {
@@ -97,27 +97,26 @@ func BenchmarkCandidates(b *testing.B) {
 	}
 }
 
-// An answer with many candidates takes memory for what it says once, and next
-// to none for each of them.
-func TestMemoryOfCandidates(t *testing.T) {
+// A response with many candidates needs almost no allocations per candidate.
+func TestCandidateAllocations(t *testing.T) {
 	h := benchWorld(t, false)
-	answer := func(limit int) float64 {
+	allocs := func(limit int) float64 {
 		r := httptest.NewRequest(http.MethodGet, fmt.Sprintf("/allocation_candidates?resources=VCPU:1,MEMORY_MB:1&limit=%d", limit), nil)
 		r.Header.Set("X-Auth-Token", "admin")
 		r.Header.Set("OpenStack-API-Version", "placement 1.39")
 		return testing.AllocsPerRun(20, func() {
-			w := &counted{header: http.Header{}}
+			w := &countingWriter{header: http.Header{}}
 			if h.ServeHTTP(w, r); w.mappings != limit {
 				t.Fatalf("%d candidates, want %d", w.mappings, limit)
 			}
 		})
 	}
-	few, many := answer(100), answer(1000)
+	few, many := allocs(100), allocs(1000)
 	if each := (many - few) / 900; each > 3 {
 		t.Errorf("%.1f allocations for each candidate (%v for 100, %v for 1000)", each, few, many)
 	}
 	if n := testing.AllocsPerRun(100, func() {
-		if match("/resource_providers/{uuid}/inventories/{class}", "/resource_providers/a/usages/b") {
+		if matchPath("/resource_providers/{uuid}/inventories/{class}", "/resource_providers/a/usages/b") {
 			t.Fatal("a match")
 		}
 	}); n > 0 {
@@ -125,22 +124,22 @@ func TestMemoryOfCandidates(t *testing.T) {
 	}
 }
 
-// counted is an answer of which only the size is kept.
-type counted struct {
+// countingWriter is an http.ResponseWriter that records only the response's size.
+type countingWriter struct {
 	header          http.Header
 	status          int
 	bytes, mappings int
 }
 
-func (c *counted) Header() http.Header { return c.header }
-func (c *counted) WriteHeader(n int)   { c.status = n }
-func (c *counted) Write(b []byte) (int, error) {
+func (c *countingWriter) Header() http.Header { return c.header }
+func (c *countingWriter) WriteHeader(n int)   { c.status = n }
+func (c *countingWriter) Write(b []byte) (int, error) {
 	c.bytes += len(b)
 	c.mappings += bytes.Count(b, []byte(`"mappings"`))
 	return len(b), nil
 }
 
-// BenchmarkProviders lists 1,000 providers as a node does, but for the network.
+// BenchmarkProviders measures listing 1,000 providers, without the network.
 func BenchmarkProviders(b *testing.B) {
 	h := benchWorld(b, false)
 	b.ReportAllocs()
@@ -148,7 +147,7 @@ func BenchmarkProviders(b *testing.B) {
 		r := httptest.NewRequest(http.MethodGet, "/resource_providers", nil)
 		r.Header.Set("X-Auth-Token", "admin")
 		r.Header.Set("OpenStack-API-Version", "placement 1.39")
-		w := &counted{header: http.Header{}}
+		w := &countingWriter{header: http.Header{}}
 		h.ServeHTTP(w, r)
 		if b.SetBytes(int64(w.bytes)); w.bytes < 700_000 {
 			b.Fatalf("%d bytes", w.bytes)

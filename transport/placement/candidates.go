@@ -13,17 +13,17 @@ import (
 	"github.com/treenode/treenode/transport/wire"
 )
 
-// Limits of an answer.
+// Limits on a search for candidates and on its response.
 const (
-	candidatesMax      = 1_000_000
-	candidateBytesMax  = 256 << 20
-	candidatesPerCheck = 256 // candidates between two looks at the clock
-	searchWaitMax      = 2 * time.Second
-	searchRetryAfter   = time.Second
+	maxCandidates           = 1_000_000
+	maxCandidateBytes       = 256 << 20
+	deadlineCheckCandidates = 256 // candidates between deadline checks
+	searchQueueTimeout      = 2 * time.Second
+	searchRetryAfter        = time.Second
 )
 
-func listCandidates(c *call) *failure {
-	q, f := c.candidateQuery()
+func listCandidates(c *call) *apiError {
+	q, f := c.parseCandidateQuery()
 	if f != nil {
 		return f
 	}
@@ -31,29 +31,29 @@ func listCandidates(c *call) *failure {
 	if f != nil {
 		return f
 	}
-	if f := q.unknownNames(s); f != nil {
+	if f := q.checkNames(s); f != nil {
 		return f
 	}
-	answer := newCandidateAnswer(s, c.version, q)
-	defer answer.free()
-	if f := c.search(s, q, answer); f != nil {
+	resp := newCandidateResponse(s, c.version, q)
+	defer resp.release()
+	if f := c.search(s, q, resp); f != nil {
 		return f
 	}
-	c.modified(0)
-	c.send(http.StatusOK, mediaJSON, answer.finish())
+	c.setCacheHeaders(0)
+	c.writeResponse(http.StatusOK, mediaJSON, resp.finish())
 	return nil
 }
 
-// beginSearch waits until a search may run. Searches are what a request can cost
-// most: beyond what the processors do at a time they only take each other's time and
-// memory, and that of everything else.
-func (c *call) beginSearch() *failure {
+// acquireSearchSlot waits until a search may run. Searches are the most expensive
+// requests. Running more than the CPUs can handle only takes time and memory from
+// the other searches and from everything else.
+func (c *call) acquireSearchSlot() *apiError {
 	select {
 	case c.config.searches <- struct{}{}:
 		return nil
 	default:
 	}
-	wait := time.NewTimer(searchWaitMax)
+	wait := time.NewTimer(searchQueueTimeout)
 	defer wait.Stop()
 	select {
 	case c.config.searches <- struct{}{}:
@@ -61,17 +61,17 @@ func (c *call) beginSearch() *failure {
 	case <-c.ctx.Done():
 	case <-wait.C:
 	}
-	f := fail(http.StatusServiceUnavailable, "%d searches for allocation candidates are running already. Try again.", cap(c.config.searches))
+	f := newAPIError(http.StatusServiceUnavailable, "%d searches for allocation candidates are running already. Try again.", cap(c.config.searches))
 	f.retryAfter = searchRetryAfter
 	return f
 }
 
-// endSearch lets the next search run, though somebody may take long to read the
-// answer.
-func (c *call) endSearch() { <-c.config.searches }
+// releaseSearchSlot lets the next search run, even if the client is slow to read
+// the response.
+func (c *call) releaseSearchSlot() { <-c.config.searches }
 
-// search adds all candidates to the answer.
-func (c *call) search(s *tree.State, q *candidateQuery, answer *candidateAnswer) *failure {
+// search adds all candidates to the response.
+func (c *call) search(s *tree.State, q *candidateQuery, resp *candidateResponse) *apiError {
 	o := c.config.Candidates
 	if o.Random {
 		o.Seed = rand.Uint64() //nolint:gosec // a choice among equals
@@ -80,50 +80,51 @@ func (c *call) search(s *tree.State, q *candidateQuery, answer *candidateAnswer)
 	if !possible {
 		return nil
 	}
-	if f := c.beginSearch(); f != nil {
+	if f := c.acquireSearchSlot(); f != nil {
 		return f
 	}
-	defer c.endSearch()
-	began := c.now()
+	defer c.releaseSearchSlot()
+	start := c.now()
 	search, err := candidates.New(s, r, nil)
 	if err != nil {
-		c.searched(monitoring.SearchRefused, 0, began)
+		c.recordSearchMetrics(monitoring.SearchRefused, 0, start)
 		var e *candidates.Error
 		if errors.As(err, &e) {
 			return badRequest("%s", e.Error())
 		}
-		return fail(http.StatusInternalServerError, "%v", err)
+		return newAPIError(http.StatusInternalServerError, "%v", err)
 	}
 	var found candidates.Candidate
 	for search.Into(&found) {
-		answer.add(&found)
+		resp.add(&found)
 		switch {
-		case answer.count%candidatesPerCheck != 0:
+		case resp.count%deadlineCheckCandidates != 0:
 		case c.ctx.Err() != nil:
-			c.searched(monitoring.SearchTime, answer.count, began)
-			return unfinished(c.ctx, answer.count)
-		case answer.count >= candidatesMax || len(answer.body) > candidateBytesMax:
-			c.searched(monitoring.SearchRefused, answer.count, began)
-			return badRequest("More than %d allocation candidates were found. Ask for fewer with the limit parameter.", answer.count)
+			c.recordSearchMetrics(monitoring.SearchTime, resp.count, start)
+			return searchTimeoutError(c.ctx, resp.count)
+		case resp.count >= maxCandidates || len(resp.body) > maxCandidateBytes:
+			c.recordSearchMetrics(monitoring.SearchRefused, resp.count, start)
+			return badRequest("More than %d allocation candidates were found. Ask for fewer with the limit parameter.", resp.count)
 		}
 	}
-	c.searched(outcomeOf(search, r.Limit, answer.count), answer.count, began)
-	if answer.count == 0 {
-		c.remember(s, r)
+	c.recordSearchMetrics(outcomeOf(search, r.Limit, resp.count), resp.count, start)
+	if resp.count == 0 {
+		c.recordUnmet(s, r)
 	}
-	if search.GaveUp() && answer.count == 0 {
-		return fail(http.StatusServiceUnavailable, "The search was given up after %d steps, and had found no candidate.", search.Stats().Steps)
+	if search.GaveUp() && resp.count == 0 {
+		return newAPIError(http.StatusServiceUnavailable, "The search was given up after %d steps, and had found no candidate.", search.Stats().Steps)
 	}
 	return nil
 }
 
-// remember keeps a question without an answer, and counts it by what was in the way.
-func (c *call) remember(s *tree.State, r *candidates.Request) {
+// recordUnmet records a query that had no candidates, and counts it by the
+// condition that blocked it.
+func (c *call) recordUnmet(s *tree.State, r *candidates.Request) {
 	if c.config.Unmet == nil {
 		return
 	}
 	c.config.Unmet.Add(wire.UnmetQuestion{
-		At: c.now().UTC(), Request: c.requestID, Global: excerpt(c.r.Header.Get(requestIDHeader)), Query: c.r.URL.RawQuery,
+		At: c.now().UTC(), Request: c.requestID, Global: truncateRequestID(c.r.Header.Get(requestIDHeader)), Query: c.r.URL.RawQuery,
 	}, s, r, func(condition string) {
 		if c.config.Metrics != nil {
 			c.config.Metrics.Unmet(condition)
@@ -131,8 +132,8 @@ func (c *call) remember(s *tree.State, r *candidates.Request) {
 	})
 }
 
-// excerpt bounds what a client says of itself.
-func excerpt(text string) string { return text[:min(len(text), 100)] }
+// truncateRequestID limits the length of a client-supplied request ID.
+func truncateRequestID(text string) string { return text[:min(len(text), 100)] }
 
 func outcomeOf(search *candidates.Search, limit, found int) monitoring.Outcome {
 	switch {
@@ -144,13 +145,13 @@ func outcomeOf(search *candidates.Search, limit, found int) monitoring.Outcome {
 	return monitoring.SearchComplete
 }
 
-// searched counts a search.
-func (c *call) searched(outcome monitoring.Outcome, found int, began time.Time) {
+// recordSearchMetrics records the outcome, result size and duration of a search.
+func (c *call) recordSearchMetrics(outcome monitoring.Outcome, found int, start time.Time) {
 	if c.config.Metrics != nil {
-		c.config.Metrics.Search(outcome, found, c.now().Sub(began))
+		c.config.Metrics.Search(outcome, found, c.now().Sub(start))
 	}
 }
 
-func unfinished(ctx context.Context, count int) *failure {
-	return fail(http.StatusServiceUnavailable, "The search did not end in time (%v) and had found %d candidates. Ask for fewer with the limit parameter.", ctx.Err(), count)
+func searchTimeoutError(ctx context.Context, count int) *apiError {
+	return newAPIError(http.StatusServiceUnavailable, "The search did not end in time (%v) and had found %d candidates. Ask for fewer with the limit parameter.", ctx.Err(), count)
 }

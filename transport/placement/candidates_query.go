@@ -13,24 +13,24 @@ import (
 	"github.com/treenode/treenode/transport/placement/schema"
 )
 
-// candidateQuery is what GET /allocation_candidates asks for, before names are
-// looked up.
+// candidateQuery is the parsed query of GET /allocation_candidates, before
+// names are resolved.
 type candidateQuery struct {
-	groups      []*groupQuery // in the order of their first mention
-	root        wanted
+	groups      []*groupQuery // in order of first appearance
+	root        traitFilter
 	sameSubtree [][]string
 	policy      string
 	limit       int
 }
 
-// groupQuery is the part of a query that has one suffix.
+// groupQuery holds the parameters that have one suffix.
 type groupQuery struct {
-	suffix  string
-	needs   []need
-	traits  wanted
-	members []members
-	inTree  tree.UUID // zero where it is not given
-	nowhere bool      // in_tree is not written as we write UUIDs: nobody has it
+	suffix         string
+	needs          []need
+	traits         traitFilter
+	members        []aggregateFilter
+	inTree         tree.UUID // zero if absent
+	matchesNothing bool      // in_tree is not a canonical UUID, so no provider has it
 }
 
 func (c *call) candidatesSchema() *schema.Schema {
@@ -55,29 +55,29 @@ func (c *call) candidatesSchema() *schema.Schema {
 	return schema.Candidates10
 }
 
-// candidateQuery reads the query, with the checks in the order that clients
-// can observe: traits of the root, sets of same_subtree, each group by itself,
-// groups without resources, traits that exclude each other, the policy.
-func (c *call) candidateQuery() (*candidateQuery, *failure) {
+// parseCandidateQuery parses the query. Clients can observe the order of the
+// checks: root traits, same_subtree sets, each group, groups without resources,
+// conflicting traits, and the group policy.
+func (c *call) parseCandidateQuery() (*candidateQuery, *apiError) {
 	parameters, f := c.parameters(c.candidatesSchema())
 	if f != nil {
 		return nil, f
 	}
 	values := valuesOf(parameters)
 	q := &candidateQuery{}
-	if f := c.rootTraits(q, values["root_required"]); f != nil {
+	if f := c.parseRootTraits(q, values["root_required"]); f != nil {
 		return nil, f
 	}
-	if f := q.subtrees(values["same_subtree"]); f != nil {
+	if f := q.parseSameSubtree(values["same_subtree"]); f != nil {
 		return nil, f
 	}
-	if f := c.groups(q, parameters, values); f != nil {
+	if f := c.parseGroups(q, parameters, values); f != nil {
 		return nil, f
 	}
-	if f := c.emptyGroups(q); f != nil {
+	if f := c.checkEmptyGroups(q); f != nil {
 		return nil, f
 	}
-	if f := q.contradictions(); f != nil {
+	if f := q.checkTraitConflicts(); f != nil {
 		return nil, f
 	}
 	suffixed := 0
@@ -95,7 +95,7 @@ func (c *call) candidateQuery() (*candidateQuery, *failure) {
 		switch {
 		case errors.Is(err, strconv.ErrRange):
 			n = math.MaxInt
-		case err != nil: // the schema saw the last of several, and the first counts
+		case err != nil: // the schema validated the last value, but the first one counts
 			return nil, badRequest("Invalid query string parameters: %s is not a number", schema.Quoted(text))
 		}
 		q.limit = n
@@ -103,9 +103,9 @@ func (c *call) candidateQuery() (*candidateQuery, *failure) {
 	return q, nil
 }
 
-func (c *call) rootTraits(q *candidateQuery, values []string) *failure {
+func (c *call) parseRootTraits(q *candidateQuery, values []string) *apiError {
 	if len(values) > 1 {
-		return badRequest("Query parameter 'root_required' may be specified only once.").as(codeQueryDuplicateKey)
+		return badRequest("Query parameter 'root_required' may be specified only once.").withCode(codeQueryDuplicateKey)
 	}
 	if len(values) == 0 {
 		return nil
@@ -123,18 +123,18 @@ func (c *call) rootTraits(q *candidateQuery, values []string) *failure {
 	}
 	if both != nil {
 		slices.Sort(both)
-		return badRequest("Conflicting required and forbidden traits found in root_required: %s", strings.Join(both, ", ")).as(codeQueryBadValue)
+		return badRequest("Conflicting required and forbidden traits found in root_required: %s", strings.Join(both, ", ")).withCode(codeQueryBadValue)
 	}
 	return nil
 }
 
-func (q *candidateQuery) subtrees(values []string) *failure {
+func (q *candidateQuery) parseSameSubtree(values []string) *apiError {
 	for _, value := range values {
 		var set []string
 		for _, suffix := range strings.Split(value, ",") {
 			suffix = strings.TrimSpace(suffix)
 			if suffix == "" {
-				return badRequest("Empty string (unsuffixed group) can not be specified in `same_subtree` ").as(codeQueryBadValue)
+				return badRequest("Empty string (unsuffixed group) can not be specified in `same_subtree` ").withCode(codeQueryBadValue)
 			}
 			if !slices.Contains(set, suffix) {
 				set = append(set, suffix)
@@ -148,14 +148,14 @@ func (q *candidateQuery) subtrees(values []string) *failure {
 // groupKeys are the parameters that take a suffix.
 var groupKeys = []string{"resources", "required", "member_of", "in_tree"}
 
-// groups reads the parameters of all groups.
-func (c *call) groups(q *candidateQuery, parameters []parameter, values url.Values) *failure {
+// parseGroups parses the parameters of all groups.
+func (c *call) parseGroups(q *candidateQuery, parameters []parameter, values url.Values) *apiError {
 	bySuffix := map[string]*groupQuery{}
 	done := map[string]bool{}
 	for _, p := range parameters {
 		key, suffix := "", ""
 		for _, k := range groupKeys {
-			// The schema let only suffixes through that are well formed.
+			// The schema has already validated the suffix.
 			if rest, ok := strings.CutPrefix(p.name, k); ok {
 				key, suffix = k, rest
 			}
@@ -163,7 +163,7 @@ func (c *call) groups(q *candidateQuery, parameters []parameter, values url.Valu
 		if key == "" || done[p.name] {
 			continue
 		}
-		done[p.name] = key == "required" || key == "member_of" // all their values at once
+		done[p.name] = key == "required" || key == "member_of" // these parse all their values at once
 		g := bySuffix[suffix]
 		if g == nil {
 			g = &groupQuery{suffix: suffix}
@@ -174,14 +174,14 @@ func (c *call) groups(q *candidateQuery, parameters []parameter, values url.Valu
 		if done[p.name] {
 			given = values[p.name]
 		}
-		if f := c.groupParameter(g, key, p.name, given); f != nil {
+		if f := c.parseGroupParameter(g, key, p.name, given); f != nil {
 			return f
 		}
 	}
 	return nil
 }
 
-func (c *call) groupParameter(g *groupQuery, key, name string, values []string) (f *failure) {
+func (c *call) parseGroupParameter(g *groupQuery, key, name string, values []string) (f *apiError) {
 	switch key {
 	case "resources":
 		for _, value := range values {
@@ -200,17 +200,17 @@ func (c *call) groupParameter(g *groupQuery, key, name string, values []string) 
 			if !ok {
 				return badRequest("Invalid query string parameters: Expected 'in_tree' parameter to be a format of uuid. Got: %s", value)
 			}
-			g.inTree, g.nowhere = u, u.String() != text
+			g.inTree, g.matchesNothing = u, u.String() != text
 		}
 	}
 	return f
 }
 
-// emptyGroups refuses groups without resources: below 1.36 all, from then on
-// those that are in no set of same_subtree.
-func (c *call) emptyGroups(q *candidateQuery) *failure {
+// checkEmptyGroups rejects groups without resources: all of them below 1.36, and
+// from 1.36 those that are in no same_subtree set.
+func (c *call) checkEmptyGroups(q *candidateQuery) *apiError {
 	if c.version >= 36 {
-		return q.unanchored()
+		return q.checkResourcelessGroups()
 	}
 	if len(q.groups) == 0 {
 		return badRequest("At least one request group (`resources` or `resources{$S}`) is required.")
@@ -222,7 +222,7 @@ func (c *call) emptyGroups(q *candidateQuery) *failure {
 			continue
 		}
 		empty = true
-		if len(g.traits.required) > 0 { // not for forbidden ones alone
+		if len(g.traits.required) > 0 { // forbidden traits alone do not count
 			traits = append(traits, "required"+g.suffix)
 		}
 		if len(g.members) > 0 {
@@ -240,9 +240,9 @@ func (c *call) emptyGroups(q *candidateQuery) *failure {
 	return nil
 }
 
-func (q *candidateQuery) unanchored() *failure {
+func (q *candidateQuery) checkResourcelessGroups() *apiError {
 	if !slices.ContainsFunc(q.groups, func(g *groupQuery) bool { return len(g.needs) > 0 }) {
-		return badRequest("There must be at least one resources or resources[$S] parameter.").as(codeQueryMissingValue)
+		return badRequest("There must be at least one resources or resources[$S] parameter.").withCode(codeQueryMissingValue)
 	}
 	var named, suffixes, bad []string
 	for _, set := range q.sameSubtree {
@@ -255,7 +255,7 @@ func (q *candidateQuery) unanchored() *failure {
 		}
 	}
 	if bad != nil {
-		return badRequest("Resourceless suffixed group request should be specified in `same_subtree` query param: bad group(s) - %s.", schema.Literal(bad)).as(codeQueryBadValue)
+		return badRequest("Resourceless suffixed group request should be specified in `same_subtree` query param: bad group(s) - %s.", schema.Literal(bad)).withCode(codeQueryBadValue)
 	}
 	var missing []string
 	for _, suffix := range named {
@@ -265,14 +265,14 @@ func (q *candidateQuery) unanchored() *failure {
 	}
 	if missing != nil {
 		slices.Sort(missing)
-		return badRequest("Real suffixes should be specified in `same_subtree`: %s not found in %s.", schema.Literal(missing), schema.Literal(suffixes)).as(codeQueryBadValue)
+		return badRequest("Real suffixes should be specified in `same_subtree`: %s not found in %s.", schema.Literal(missing), schema.Literal(suffixes)).withCode(codeQueryBadValue)
 	}
 	return nil
 }
 
-// contradictions refuses groups that want one of a set of traits, all of which
-// they forbid.
-func (q *candidateQuery) contradictions() *failure {
+// checkTraitConflicts rejects groups that require one of a set of traits but forbid
+// all of them.
+func (q *candidateQuery) checkTraitConflicts() *apiError {
 	var found []string
 	for _, g := range q.groups {
 		for _, set := range g.traits.required {
@@ -291,28 +291,28 @@ func (q *candidateQuery) contradictions() *failure {
 	return badRequest("Conflicting required and forbidden traits found in the following traits keys: %s", strings.Join(found, ", "))
 }
 
-// unknownNames refuses classes and traits that nobody defined: those of the
-// root first, then group by group.
-func (q *candidateQuery) unknownNames(s *tree.State) *failure {
-	if f := q.root.undefined(s, true); f != nil {
+// checkNames rejects undefined classes and traits: first the root's, then those of
+// each group.
+func (q *candidateQuery) checkNames(s *tree.State) *apiError {
+	if f := q.root.checkDefined(s, true); f != nil {
 		return f
 	}
 	for _, g := range q.groups {
 		for _, n := range g.needs {
 			if !s.HasResourceClass(n.class) {
-				return badRequest("Invalid resource class in resources parameter: %s", noClass(n.class))
+				return badRequest("Invalid resource class in resources parameter: %s", noSuchClassMessage(n.class))
 			}
 		}
-		if f := g.traits.undefined(s, false); f != nil {
+		if f := g.traits.checkDefined(s, false); f != nil {
 			return f
 		}
 	}
 	return nil
 }
 
-// undefined refuses the first trait that nobody defined, in order of the
-// request or of names.
-func (w wanted) undefined(s *tree.State, sorted bool) *failure {
+// checkDefined rejects the first undefined trait, in alphabetical order if sorted
+// is set and otherwise in request order.
+func (w traitFilter) checkDefined(s *tree.State, sorted bool) *apiError {
 	var names []string
 	for _, set := range w.required {
 		names = append(names, set...)
@@ -325,15 +325,16 @@ func (w wanted) undefined(s *tree.State, sorted bool) *failure {
 	}
 	for _, name := range names {
 		if !s.HasTrait(name) {
-			return notDefined(name)
+			return noSuchTraitError(name)
 		}
 	}
 	return nil
 }
 
-func notDefined(trait string) *failure { return badRequest("No such trait(s): %s.", trait) }
+func noSuchTraitError(trait string) *apiError { return badRequest("No such trait(s): %s.", trait) }
 
-// request is the search for it; false where no provider can be large enough.
+// request converts the query to a search request. It returns false if no provider
+// can possibly match.
 func (q *candidateQuery) request(nested bool, o candidates.Options) (*candidates.Request, bool) {
 	r := &candidates.Request{SameSubtree: q.sameSubtree, Nested: nested, Limit: q.limit, Options: o}
 	if q.policy == "isolate" {
@@ -344,14 +345,14 @@ func (q *candidateQuery) request(nested bool, o candidates.Options) (*candidates
 	}
 	r.RootForbidden = q.root.forbidden
 	for _, g := range q.groups {
-		if g.nowhere {
+		if g.matchesNothing {
 			return nil, false
 		}
 		group := candidates.Group{
 			Suffix: g.suffix, Required: g.traits.required, Forbidden: g.traits.forbidden, InTree: g.inTree,
 		}
 		for _, n := range g.needs {
-			if n.amount > amountMax {
+			if n.amount > maxAmount {
 				return nil, false
 			}
 			group.Resources = append(group.Resources, candidates.Resource{Class: n.class, Amount: n.amount})

@@ -15,8 +15,8 @@ import (
 	"github.com/treenode/treenode/transport/policy"
 )
 
-// record makes the files of cases say what another server answers: a fresh
-// one, such as scripts/placement-oracle starts.
+// record rewrites the case files with the responses of another, empty server, such
+// as the one that scripts/placement-oracle starts.
 var record = flag.String("record", "", "the `URL` of a server whose answers the case files shall have")
 
 func serve(t *testing.T, node Node, c Config) string {
@@ -30,8 +30,8 @@ func serve(t *testing.T, node Node, c Config) string {
 	return server.URL
 }
 
-// legacy is the policy of the service that the case files were recorded with.
-func legacy(t *testing.T) *policy.Policy {
+// legacyPolicy returns the policy with which the case files were recorded.
+func legacyPolicy(t *testing.T) *policy.Policy {
 	t.Helper()
 	p, err := policy.New(policy.Legacy, nil)
 	if err != nil {
@@ -53,7 +53,7 @@ func eachCaseFile(t *testing.T, run func(t *testing.T, path string)) {
 	}
 }
 
-func cases(t *testing.T, path string) (head string, all []placementtest.Case) {
+func readCases(t *testing.T, path string) (head string, all []placementtest.Case) {
 	t.Helper()
 	text, err := os.ReadFile(path)
 	if err != nil {
@@ -65,7 +65,7 @@ func cases(t *testing.T, path string) (head string, all []placementtest.Case) {
 	return head, all
 }
 
-func answer(t *testing.T, base string, c placementtest.Case) string {
+func sendCase(t *testing.T, base string, c placementtest.Case) string {
 	t.Helper()
 	got, err := placementtest.Send(http.DefaultClient, base, c.Request)
 	if err != nil {
@@ -74,29 +74,30 @@ func answer(t *testing.T, base string, c placementtest.Case) string {
 	return got.String()
 }
 
-// play plays a file to an empty store. URL tells where to send case i of n.
-func play(t *testing.T, path string, url func(i, n int) string) {
+// replay replays a case file against an empty store. url returns the server for
+// case i of n.
+func replay(t *testing.T, path string, url func(i, n int) string) {
 	t.Helper()
-	_, all := cases(t, path)
+	_, all := readCases(t, path)
 	for i, c := range all {
 		base := url(i, len(all))
-		if got := answer(t, base, c); strings.TrimSpace(c.Want) != strings.TrimSpace(got) {
+		if got := sendCase(t, base, c); strings.TrimSpace(c.Want) != strings.TrimSpace(got) {
 			t.Errorf("case %d of %d: %s\n%s\ngot\n%s\nwant\n%s", i+1, len(all), c.Title, c.Text, got, c.Want)
 		}
 	}
 }
 
-// TestCases plays every file to a store without Raft.
+// TestCases replays every case file against a store without Raft.
 func TestCases(t *testing.T) {
 	eachCaseFile(t, func(t *testing.T, path string) {
 		if *record == "" {
-			url := serve(t, storetest.New(), Config{Policy: legacy(t)})
-			play(t, path, func(int, int) string { return url })
+			url := serve(t, storetest.New(), Config{Policy: legacyPolicy(t)})
+			replay(t, path, func(int, int) string { return url })
 			return
 		}
-		head, all := cases(t, path)
+		head, all := readCases(t, path)
 		for i := range all {
-			all[i].Want = answer(t, *record, all[i])
+			all[i].Want = sendCase(t, *record, all[i])
 		}
 		if err := os.WriteFile(path, []byte(placementtest.FormatCases(head, all)), 0o600); err != nil {
 			t.Fatal(err)
@@ -104,16 +105,16 @@ func TestCases(t *testing.T) {
 	})
 }
 
-// TestCasesBehind plays every file to a node that is some commands behind the
-// cluster: no answer comes from what it has.
-func TestCasesBehind(t *testing.T) {
+// TestCasesOnLaggingNode replays every case file against a node that is several
+// commands behind the cluster. No response may come from its stale state.
+func TestCasesOnLaggingNode(t *testing.T) {
 	for _, behind := range []int{1, 3, 1000} {
 		t.Run(strconv.Itoa(behind), func(t *testing.T) {
 			eachCaseFile(t, func(t *testing.T, path string) {
 				node := storetest.New()
 				node.Behind = behind
-				url := serve(t, node, Config{Policy: legacy(t)})
-				play(t, path, func(int, int) string { return url })
+				url := serve(t, node, Config{Policy: legacyPolicy(t)})
+				replay(t, path, func(int, int) string { return url })
 			})
 		})
 	}

@@ -12,16 +12,19 @@ import (
 	"github.com/treenode/treenode/fsm"
 )
 
-// accepting reads from a store and executes nothing: what is left of a write is
-// what this package does.
-type accepting struct{ *storetest.Node }
+// noopProposer reads from a store but applies nothing, so that a write costs only
+// this package's work.
+type noopProposer struct{ *storetest.Node }
 
-func (accepting) Propose(context.Context, fsm.Command) (fsm.Result, error) { return fsm.Result{}, nil }
+func (noopProposer) Propose(context.Context, fsm.Command) (fsm.Result, error) {
+	return fsm.Result{}, nil
+}
 
-// BenchmarkClaims claims as clients do, but for the network and the execution.
+// BenchmarkClaims measures serving claims, without the network and the state
+// machine.
 func BenchmarkClaims(b *testing.B) {
 	_, node := benchNode(b, false)
-	h, err := New(accepting{node}, Config{})
+	h, err := New(noopProposer{node}, Config{})
 	if err != nil {
 		b.Fatal(err)
 	}
@@ -75,9 +78,9 @@ func BenchmarkClaims(b *testing.B) {
 			i := 0
 			for b.Loop() {
 				r := requests[i%prepared]
-				r.Body = &text{strings.NewReader(bodies[i%prepared])}
+				r.Body = &stringBody{strings.NewReader(bodies[i%prepared])}
 				i++
-				w := &counted{header: http.Header{}}
+				w := &countingWriter{header: http.Header{}}
 				if h.ServeHTTP(w, r); w.status != http.StatusNoContent {
 					b.Fatal(w.status)
 				}
@@ -87,7 +90,7 @@ func BenchmarkClaims(b *testing.B) {
 	}
 }
 
-// text is a body.
-type text struct{ *strings.Reader }
+// stringBody is a request body.
+type stringBody struct{ *strings.Reader }
 
-func (*text) Close() error { return nil }
+func (*stringBody) Close() error { return nil }

@@ -17,14 +17,15 @@ import (
 
 func TestMain(m *testing.M) { os.Exit(clustertest.Main(m)) }
 
-// patience bounds every wait for a condition; nothing is judged by time below
-// it. electionTimeout is short, and an election at any time changes no answer.
+// waitTimeout limits every wait for a condition; no assertion depends on a shorter
+// time. electionTimeout is short, because an election at any time must not change
+// any response.
 const (
-	patience        = 60 * time.Second
+	waitTimeout     = 60 * time.Second
 	electionTimeout = 200 * time.Millisecond
 )
 
-// member is a node of a cluster over real TCP, and where it serves.
+// member is a cluster node on real TCP, and the URL of its API.
 type member struct {
 	*cluster.Node
 	url string
@@ -49,7 +50,7 @@ func startMembers(t *testing.T, n int) []member {
 			NodeID: fmt.Sprintf("n%d", i+1), DataDir: filepath.Join(dir, fmt.Sprintf("n%d", i+1)), Network: network,
 			APIURL: fmt.Sprintf("http://n%d.invalid", i+1), Version: "test",
 			Timing: cluster.Timing{
-				Request: patience, Heartbeat: electionTimeout, Election: electionTimeout, Lease: electionTimeout,
+				Request: waitTimeout, Heartbeat: electionTimeout, Election: electionTimeout, Lease: electionTimeout,
 			},
 		}
 		if n > 1 {
@@ -64,7 +65,7 @@ func startMembers(t *testing.T, n int) []member {
 				t.Error(err)
 			}
 		})
-		members[i] = member{node, serve(t, node, Config{Policy: legacy(t), RequestTimeout: patience})}
+		members[i] = member{node, serve(t, node, Config{Policy: legacyPolicy(t), RequestTimeout: waitTimeout})}
 	}
 	for _, m := range members {
 		awaitReady(t, m)
@@ -77,7 +78,7 @@ func startMembers(t *testing.T, n int) []member {
 // await calls f until it returns nil.
 func await(t *testing.T, what string, f func(context.Context) error) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	ctx, cancel := context.WithTimeout(context.Background(), waitTimeout)
 	defer cancel()
 	for {
 		err := f(ctx)
@@ -100,7 +101,7 @@ func awaitReady(t *testing.T, m member) {
 	})
 }
 
-// leaderOf waits until one leads and returns which.
+// leaderOf waits for a leader and returns its index.
 func leaderOf(t *testing.T, members []member) int {
 	t.Helper()
 	leader := 0
@@ -116,9 +117,9 @@ func leaderOf(t *testing.T, members []member) int {
 	return leader
 }
 
-// sameDigest compares what all members hold once they have all applied what
-// any of them has.
-func sameDigest(t *testing.T, members []member) {
+// checkSameDigest waits until all members have applied the same index, and compares
+// their digests.
+func checkSameDigest(t *testing.T, members []member) {
 	t.Helper()
 	var index uint64
 	for _, m := range members {
@@ -126,7 +127,7 @@ func sameDigest(t *testing.T, members []member) {
 	}
 	var first [32]byte
 	for i, m := range members {
-		ctx, cancel := context.WithTimeout(context.Background(), patience)
+		ctx, cancel := context.WithTimeout(context.Background(), waitTimeout)
 		v, err := m.Read(ctx, cluster.Session, index)
 		cancel()
 		if err != nil {
@@ -142,39 +143,39 @@ func sameDigest(t *testing.T, members []member) {
 	}
 }
 
-// TestCasesOnClusters plays every file to real nodes: whichever answers, the
-// answers are the same.
+// TestCasesOnClusters replays every case file against real nodes. The responses
+// must be the same from every node.
 func TestCasesOnClusters(t *testing.T) {
-	inTurn := func(members []member) func(i, n int) string {
+	roundRobin := func(members []member) func(i, n int) string {
 		return func(i, _ int) string { return members[i%len(members)].url }
 	}
 	for _, c := range []struct {
 		name string
 		size int
-		// play plays the file and returns the members that are left.
+		// play replays the file and returns the members that are still running.
 		play func(t *testing.T, path string, members []member) []member
 	}{
 		{"one node", 1, func(t *testing.T, path string, members []member) []member {
 			t.Helper()
-			play(t, path, inTurn(members))
+			replay(t, path, roundRobin(members))
 			return members
 		}},
 		{"a follower of three", 3, func(t *testing.T, path string, members []member) []member {
 			t.Helper()
-			play(t, path, inTurn(members[1:2]))
+			replay(t, path, roundRobin(members[1:2]))
 			return members
 		}},
 		{"three in turn", 3, func(t *testing.T, path string, members []member) []member {
 			t.Helper()
-			play(t, path, inTurn(members))
+			replay(t, path, roundRobin(members))
 			return members
 		}},
 		{"three in turn, the leader fails half way", 3, func(t *testing.T, path string, members []member) []member {
 			t.Helper()
 			left, term := members, uint64(0)
-			play(t, path, func(i, n int) string {
+			replay(t, path, func(i, n int) string {
 				if i == n/2 {
-					// It falls silent without handing over.
+					// Stop the leader without transferring leadership.
 					leader := leaderOf(t, members)
 					term = members[leader].Status().Term
 					if err := members[leader].Close(); err != nil {
@@ -193,8 +194,8 @@ func TestCasesOnClusters(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			t.Parallel()
 			eachCaseFile(t, func(t *testing.T, path string) {
-				t.Parallel() // most of it is waiting for elections
-				sameDigest(t, c.play(t, path, startMembers(t, c.size)))
+				t.Parallel() // most of the time is spent waiting for elections
+				checkSameDigest(t, c.play(t, path, startMembers(t, c.size)))
 			})
 		})
 	}

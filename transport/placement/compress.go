@@ -9,19 +9,19 @@ import (
 	"sync"
 )
 
-// compressors are of the fastest level: what crosses a network of one data
-// center is soon there, and the processor is what searches need.
-var compressors = sync.Pool{New: func() any {
-	w, _ := gzip.NewWriterLevel(nil, gzip.BestSpeed) // a level that there is
+// gzipPool uses the fastest level, because a data center's network is fast and
+// searches need the CPU.
+var gzipPool = sync.Pool{New: func() any {
+	w, _ := gzip.NewWriterLevel(nil, gzip.BestSpeed) // the level is valid
 	return w
 }}
 
-// compressorBytes is about what one of them has.
-const compressorBytes = 1 << 20
+// gzipWriterBytes is the approximate memory of one gzip.Writer.
+const gzipWriterBytes = 1 << 20
 
-// compressed returns the body as the client is to get it, and tells the client
-// in the headers. Most clients of this API accept gzip without wanting it, so
-// it is for large bodies only, and only where the operator asked for it.
+// compressed returns the body to send, compressed if appropriate, and sets the
+// matching headers. Most clients of this API accept gzip only by default, so it is
+// used only for large bodies, and only if the operator enabled it.
 func (c *call) compressed(body []byte) []byte {
 	if c.config.CompressFrom <= 0 {
 		return body
@@ -30,11 +30,11 @@ func (c *call) compressed(body []byte) []byte {
 	if len(body) < c.config.CompressFrom || !acceptsGzip(c.r.Header) {
 		return body
 	}
-	w, ok := compressors.Get().(*gzip.Writer)
+	w, ok := gzipPool.Get().(*gzip.Writer)
 	if !ok {
 		return body
 	}
-	defer compressors.Put(w)
+	defer gzipPool.Put(w)
 	var out bytes.Buffer
 	w.Reset(&out)
 	if _, err := w.Write(body); err != nil {
@@ -47,7 +47,8 @@ func (c *call) compressed(body []byte) []byte {
 	return out.Bytes()
 }
 
-// acceptsGzip reads Accept-Encoding: gzip or * with a weight that is not zero.
+// acceptsGzip reports whether Accept-Encoding lists gzip or * with a non-zero
+// weight.
 func acceptsGzip(h http.Header) bool {
 	accepted := false
 	for _, entry := range strings.Split(strings.Join(h.Values("Accept-Encoding"), ","), ",") {

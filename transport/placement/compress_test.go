@@ -11,8 +11,8 @@ import (
 	"github.com/treenode/treenode/cluster/storetest"
 )
 
-// A client that accepts gzip gets large answers compressed where that is on,
-// and every other client gets what it always got.
+// If compression is enabled, large responses are compressed for clients that accept
+// gzip. Other clients are unaffected.
 func TestCompression(t *testing.T) {
 	client := &http.Client{Transport: &http.Transport{DisableCompression: true}}
 	for _, c := range []struct {

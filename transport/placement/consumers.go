@@ -10,15 +10,15 @@ import (
 	"github.com/treenode/treenode/transport/placement/schema"
 )
 
-// consumerRequest is what a body asks for one consumer.
+// consumerRequest is the part of a request body that concerns one consumer.
 type consumerRequest struct {
-	uuid                tree.UUID
-	project, user, kind string
-	// generation is the one the client expects; nil for a consumer that must
-	// not be there yet. Meaningless below 1.28.
-	generation  *int64
-	given       string // the generation as clients know it
-	allocations []allocationRequest
+	uuid                        tree.UUID
+	project, user, consumerType string
+	// generation is what the client expects; nil means that the consumer must not
+	// exist yet. It is unused below 1.28.
+	generation     *int64
+	generationText string // for error messages, formatted as in the original
+	allocations    []allocationRequest
 }
 
 type allocationRequest struct {
@@ -27,8 +27,8 @@ type allocationRequest struct {
 	amount   int64
 }
 
-// consumerRequests reads a body that maps consumers to what they ask for.
-func (c *call) consumerRequests(body *jsontext.Object) ([]consumerRequest, *failure) {
+// consumerRequests converts a body that maps consumers to their requests.
+func (c *call) consumerRequests(body *jsontext.Object) ([]consumerRequest, *apiError) {
 	var all []consumerRequest
 	seen := map[tree.UUID]bool{}
 	for _, name := range body.Names() {
@@ -44,16 +44,16 @@ func (c *call) consumerRequests(body *jsontext.Object) ([]consumerRequest, *fail
 
 func (c *call) consumerRequest(u tree.UUID, body *jsontext.Object) consumerRequest {
 	r := consumerRequest{
-		uuid: u, project: body.String("project_id"), user: body.String("user_id"), kind: body.String("consumer_type"),
+		uuid: u, project: body.String("project_id"), user: body.String("user_id"), consumerType: body.String("consumer_type"),
 	}
 	if c.version < 8 {
 		r.project, r.user = c.config.IncompleteProject, c.config.IncompleteUser
 	}
 	if g := body.Get("consumer_generation"); g != nil {
-		n := whole(g)
-		r.generation, r.given = &n, schema.Number(g)
+		n := toInt64(g)
+		r.generation, r.generationText = &n, schema.Number(g)
 	}
-	for _, entry := range body.Array("allocations") { // the list form below 1.12
+	for _, entry := range body.Array("allocations") { // the list format used below 1.12
 		if o, ok := entry.(*jsontext.Object); ok {
 			r.add(o.Object("resource_provider").String("uuid"), o.Object("resources"))
 		}
@@ -65,8 +65,8 @@ func (c *call) consumerRequest(u tree.UUID, body *jsontext.Object) consumerReque
 	return r
 }
 
-// add takes what is asked of one provider; of two mentions, the last counts, in
-// the place of the first.
+// add records the resources requested from one provider. If a provider appears
+// twice, the last entry replaces the first, in the first one's position.
 func (r *consumerRequest) add(provider string, resources *jsontext.Object) {
 	same := func(a allocationRequest) bool { return a.provider == provider }
 	at := slices.IndexFunc(r.allocations, same)
@@ -74,25 +74,26 @@ func (r *consumerRequest) add(provider string, resources *jsontext.Object) {
 		at = len(r.allocations)
 	}
 	r.allocations = slices.DeleteFunc(r.allocations, same)
-	var asked []allocationRequest
+	var added []allocationRequest
 	for _, class := range resources.Names() {
-		asked = append(asked, allocationRequest{provider, class, whole(resources.Get(class))})
+		added = append(added, allocationRequest{provider, class, toInt64(resources.Get(class))})
 	}
-	r.allocations = slices.Insert(r.allocations, at, asked...)
+	r.allocations = slices.Insert(r.allocations, at, added...)
 }
 
-// claimPlan is what requests come to on the state they were checked on, and
-// what has to hold still when it is applied.
+// claimPlan is the result of validating requests against a state: the claims, and
+// the preconditions that must still hold when they are applied.
 type claimPlan struct {
 	claims     []tree.ConsumerClaim
 	conditions []tree.Precondition
-	// tight: something asked for does not fit into what is left of it. Where a
-	// consumer gives something back, it may fit all the same.
-	tight bool
+	// mayNotFit means that some amount exceeds the free capacity. It may still fit
+	// if a consumer releases something.
+	mayNotFit bool
 }
 
-// plan checks consumers first, then providers. Classes are the next to check.
-func (c *call) plan(s *tree.State, requests []consumerRequest) (claimPlan, *failure) {
+// plan validates the consumers and then the providers. The caller must check the
+// classes next.
+func (c *call) plan(s *tree.State, requests []consumerRequest) (claimPlan, *apiError) {
 	var plan claimPlan
 	if c.version >= 28 {
 		plan.conditions = make([]tree.Precondition, 0, len(requests))
@@ -108,28 +109,28 @@ func (c *call) plan(s *tree.State, requests []consumerRequest) (claimPlan, *fail
 	for i := range requests {
 		n += len(requests[i].allocations)
 	}
-	all := make([]tree.AllocationOf, 0, n) // of all claims; each has a part
+	all := make([]tree.AllocationOf, 0, n) // backing array for all claims
 	plan.claims = make([]tree.ConsumerClaim, 0, len(requests))
 	for i := range requests {
 		r := &requests[i]
-		begin := len(all)
+		start := len(all)
 		var p tree.Provider
 		for j, a := range r.allocations {
 			if j == 0 || a.provider != r.allocations[j-1].provider {
 				var ok bool
-				if p, ok = lookup(s, a.provider); !ok {
+				if p, ok = findProvider(s, a.provider); !ok {
 					return plan, badRequest("Allocation for resource provider '%s' that does not exist.", a.provider)
 				}
 			}
 			class, known := s.ClassNumber(a.class)
 			room, supplied := p.RoomOf(class)
-			plan.tight = plan.tight || !known || !supplied || !room.Fits(a.amount)
+			plan.mayNotFit = plan.mayNotFit || !known || !supplied || !room.Fits(a.amount)
 			all = append(all, tree.AllocationOf{Provider: tree.ByUUID(p.UUID()), Class: a.class, Amount: a.amount})
 		}
 		if len(r.allocations) == 0 {
 			if _, known := s.FindConsumer(r.uuid); !known {
-				// Nothing to take from a consumer that has nothing, if that holds
-				// still; from 1.28 on there is such a condition already.
+				// There is nothing to release, provided that the consumer still
+				// does not exist. From 1.28 on, that precondition was added above.
 				if c.version < 28 {
 					plan.conditions = append(plan.conditions, tree.Precondition{Kind: tree.ConsumerAbsent, Consumer: r.uuid})
 				}
@@ -137,14 +138,14 @@ func (c *call) plan(s *tree.State, requests []consumerRequest) (claimPlan, *fail
 			}
 		}
 		plan.claims = append(plan.claims, tree.ConsumerClaim{
-			Consumer: r.uuid, Project: r.project, User: r.user, Type: r.kind, Allocations: all[begin:len(all):len(all)],
+			Consumer: r.uuid, Project: r.project, User: r.user, Type: r.consumerType, Allocations: all[start:len(all):len(all)],
 		})
 	}
 	return plan, nil
 }
 
-// checkClasses refuses claims of classes that there are not.
-func checkClasses(s *tree.State, claims []tree.ConsumerClaim, unknown func(string) *failure) *failure {
+// checkClasses rejects claims of undefined classes.
+func checkClasses(s *tree.State, claims []tree.ConsumerClaim, unknown func(string) *apiError) *apiError {
 	for _, claim := range claims {
 		for _, a := range claim.Allocations {
 			if !s.HasResourceClass(a.Class) {
@@ -155,9 +156,10 @@ func checkClasses(s *tree.State, claims []tree.ConsumerClaim, unknown func(strin
 	return nil
 }
 
-// consumerCondition compares the generation that the client expects. From 1.28
-// on a consumer is named with its generation, or with null as a new one.
-func consumerCondition(s *tree.State, r *consumerRequest) (tree.Precondition, *failure) {
+// consumerCondition checks the generation that the client expects, and returns it
+// as a precondition. From 1.28 on, a request gives the consumer's generation, or
+// null for a new consumer.
+func consumerCondition(s *tree.State, r *consumerRequest) (tree.Precondition, *apiError) {
 	consumer, known := s.FindConsumer(r.uuid)
 	switch {
 	case !known && r.generation == nil:
@@ -167,36 +169,39 @@ func consumerCondition(s *tree.State, r *consumerRequest) (tree.Precondition, *f
 	}
 	given, expected := "None", "null"
 	if r.generation != nil {
-		given = r.given
+		given = r.generationText
 	}
 	if known {
 		expected = strconv.FormatUint(consumer.Generation(), 10)
 	}
-	return tree.Precondition{}, concurrent("consumer generation conflict - expected " + expected + " but got " + given)
+	return tree.Precondition{}, concurrentUpdate("consumer generation conflict - expected " + expected + " but got " + given)
 }
 
-// holding is one class of one provider.
-type holding struct {
+// providerClass identifies one inventory.
+type providerClass struct {
 	provider tree.UUID
 	class    string
 }
 
-// inventoryLookup finds what a provider has of a class.
+// inventoryLookup returns a provider's inventory of a class.
 type inventoryLookup func(p tree.Provider, class string) (tree.InventoryUsage, bool)
 
-func capacityOf(p tree.Provider, class string) (tree.InventoryUsage, bool) { return p.Inventory(class) }
+func currentInventory(p tree.Provider, class string) (tree.InventoryUsage, bool) {
+	return p.Inventory(class)
+}
 
-// checkClaims says why claims would be refused, in the words that clients
-// know. What a consumer had before is free for what it asks for. Units count where use
-// grows, and where the request sets the inventory itself.
-func checkClaims(s *tree.State, claims []tree.ConsumerClaim, find inventoryLookup, sets func(holding) bool) *failure {
+// checkClaims returns the error, in the original's wording, with which the claims
+// would be rejected. A consumer's previous allocations count as free. Unit
+// constraints are checked if usage grows, or if the request also sets the
+// inventory.
+func checkClaims(s *tree.State, claims []tree.ConsumerClaim, find inventoryLookup, setsInventory func(providerClass) bool) *apiError {
 	if f := checkSupplied(s, claims, find); f != nil {
 		return f
 	}
-	// In the end, and as far as the claims were looked at: the first that is too
-	// much is told.
-	delta, soFar := usedAfter(s, claims), freed(s, claims)
-	everywhere := s.Rules() < tree.RulesSecond // units are checked also where use does not grow
+	// delta is the final change in usage, and soFar is the change up to the current
+	// allocation, so that the first one to exceed the capacity is reported.
+	delta, soFar := usageDelta(s, claims), releasedUsage(s, claims)
+	alwaysCheckUnits := s.Rules() < tree.RulesSecond // even if usage does not grow
 	for _, claim := range claims {
 		for _, a := range claim.Allocations {
 			p, ok := s.Find(a.Provider)
@@ -204,14 +209,14 @@ func checkClaims(s *tree.State, claims []tree.ConsumerClaim, find inventoryLooku
 				return badRequest("Allocation for resource provider '%s' that does not exist.", a.Provider)
 			}
 			inv, ok := find(p, a.Class)
-			where := holding{a.Provider.UUID, a.Class}
-			soFar[where] += a.Amount
+			key := providerClass{a.Provider.UUID, a.Class}
+			soFar[key] += a.Amount
 			switch {
 			case !ok:
 				return conflict("Unable to allocate inventory: Inventory for '%s' on resource provider '%s' invalid.", a.Class, p.UUID())
-			case (everywhere || delta[where] > 0 || sets(where)) && (a.Amount < inv.MinUnit || a.Amount > inv.MaxUnit || a.Amount%inv.StepSize != 0):
+			case (alwaysCheckUnits || delta[key] > 0 || setsInventory(key)) && (a.Amount < inv.MinUnit || a.Amount > inv.MaxUnit || a.Amount%inv.StepSize != 0):
 				return unableToAllocate(a.Class, p.UUID().String(), "violate inventory constraints")
-			case delta[where] > 0 && inv.Used+soFar[where] > inv.Capacity():
+			case delta[key] > 0 && inv.Used+soFar[key] > inv.Capacity():
 				return unableToAllocate(a.Class, p.UUID().String(), "exceed the capacity")
 			}
 		}
@@ -219,10 +224,10 @@ func checkClaims(s *tree.State, claims []tree.ConsumerClaim, find inventoryLooku
 	return nil
 }
 
-// checkSupplied refuses claims on providers that have none of the classes that
-// are claimed of anyone, all of them in one message.
-func checkSupplied(s *tree.State, claims []tree.ConsumerClaim, find inventoryLookup) *failure {
-	var classes, bare []string
+// checkSupplied rejects claims on providers that have none of the classes in the
+// whole request. It lists all such providers in one message.
+func checkSupplied(s *tree.State, claims []tree.ConsumerClaim, find inventoryLookup) *apiError {
+	var classes, lacking []string
 	for _, claim := range claims {
 		for _, a := range claim.Allocations {
 			if !slices.Contains(classes, a.Class) {
@@ -234,36 +239,36 @@ func checkSupplied(s *tree.State, claims []tree.ConsumerClaim, find inventoryLoo
 		for _, a := range claim.Allocations {
 			p, ok := s.Find(a.Provider)
 			supplied := ok && slices.ContainsFunc(classes, func(class string) bool { _, has := find(p, class); return has })
-			if u := a.Provider.UUID.String(); !supplied && !slices.Contains(bare, u) {
-				bare = append(bare, u)
+			if u := a.Provider.UUID.String(); !supplied && !slices.Contains(lacking, u) {
+				lacking = append(lacking, u)
 			}
 		}
 	}
-	if bare == nil {
+	if lacking == nil {
 		return nil
 	}
 	return conflict("Unable to allocate inventory: Inventory for '%s' on resource provider '%s' invalid.",
-		strings.Join(classes, ", "), strings.Join(bare, ", "))
+		strings.Join(classes, ", "), strings.Join(lacking, ", "))
 }
 
-// usedAfter is by how much claims change what is used.
-func usedAfter(s *tree.State, claims []tree.ConsumerClaim) map[holding]int64 {
-	delta := freed(s, claims)
+// usageDelta returns how the claims change the usage of each inventory.
+func usageDelta(s *tree.State, claims []tree.ConsumerClaim) map[providerClass]int64 {
+	delta := releasedUsage(s, claims)
 	for _, claim := range claims {
 		for _, a := range claim.Allocations {
-			delta[holding{a.Provider.UUID, a.Class}] += a.Amount
+			delta[providerClass{a.Provider.UUID, a.Class}] += a.Amount
 		}
 	}
 	return delta
 }
 
-// freed is what the consumers of claims had before.
-func freed(s *tree.State, claims []tree.ConsumerClaim) map[holding]int64 {
-	delta := map[holding]int64{}
+// releasedUsage returns the consumers' previous allocations, as negative amounts.
+func releasedUsage(s *tree.State, claims []tree.ConsumerClaim) map[providerClass]int64 {
+	delta := map[providerClass]int64{}
 	for _, claim := range claims {
 		if old, ok := s.FindConsumer(claim.Consumer); ok {
 			for _, a := range old.Allocations() {
-				delta[holding{a.Provider.UUID(), a.Class}] -= a.Amount
+				delta[providerClass{a.Provider.UUID(), a.Class}] -= a.Amount
 			}
 		}
 	}

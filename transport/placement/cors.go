@@ -6,9 +6,9 @@ import (
 	"strings"
 )
 
-// crossOrigin lets scripts of the allowed origins read answers; "*" allows
-// every origin. Without origins it does nothing at all.
-type crossOrigin struct{ origins []string }
+// corsPolicy lets scripts from the listed origins read responses; "*" allows every
+// origin. It does nothing if the list is empty.
+type corsPolicy struct{ origins []string }
 
 const corsExposed = "X-Auth-Token,X-Openstack-Request-Id,X-Subject-Token,X-Service-Token,OpenStack-API-Version"
 
@@ -21,20 +21,20 @@ var (
 	}
 )
 
-// preflight answers a browser's question before the request proper, and
-// reports whether it was one. Every OPTIONS request counts as one, on any path
-// and without a token: a refusal is an answer that allows nothing.
-func (o crossOrigin) preflight(c *call) bool {
+// preflight responds to a CORS preflight request, and reports whether the request
+// was one. Every OPTIONS request counts, on any path and without a token. A denial
+// is a response that allows nothing.
+func (o corsPolicy) preflight(c *call) bool {
 	if len(o.origins) == 0 || c.r.Method != http.MethodOptions {
 		return false
 	}
 	o.allowPreflight(c)
-	c.send(http.StatusOK, "", nil)
+	c.writeResponse(http.StatusOK, "", nil)
 	return true
 }
 
-func (o crossOrigin) allowPreflight(c *call) {
-	origin, ok := o.allows(c.r.Header)
+func (o corsPolicy) allowPreflight(c *call) {
+	origin, ok := o.allowedOrigin(c.r.Header)
 	method := strings.Join(c.r.Header.Values("Access-Control-Request-Method"), ",")
 	if !ok || !slices.Contains(corsMethods, method) {
 		return
@@ -58,24 +58,24 @@ func (o crossOrigin) allowPreflight(c *call) {
 	}
 }
 
-// decorate lets the origin's scripts read the answer.
-func (o crossOrigin) decorate(c *call) {
-	if origin, ok := o.allows(c.r.Header); ok {
+// addHeaders lets scripts from an allowed origin read the response.
+func (o corsPolicy) addHeaders(c *call) {
+	if origin, ok := o.allowedOrigin(c.r.Header); ok {
 		o.allow(c, origin)
 		c.w.Header().Set("Access-Control-Expose-Headers", corsExposed)
 	}
 }
 
-func (o crossOrigin) allow(c *call, origin string) {
+func (o corsPolicy) allow(c *call, origin string) {
 	h := c.w.Header()
 	h.Set("Access-Control-Allow-Origin", origin)
 	h.Set("Access-Control-Allow-Credentials", "true")
 	c.vary = append(c.vary, "Origin")
 }
 
-// allows returns what the answer shall name as allowed origin, if anything.
-// Several origins are none.
-func (o crossOrigin) allows(h http.Header) (string, bool) {
+// allowedOrigin returns the value for Access-Control-Allow-Origin, if any. A
+// request with several origins matches no listed origin.
+func (o corsPolicy) allowedOrigin(h http.Header) (string, bool) {
 	if len(o.origins) == 0 {
 		return "", false
 	}

@@ -13,9 +13,9 @@ const (
 	invalid = "http://invalid.example.com"
 )
 
-// As the real service answers; "-" is a header that must be absent.
+// The expected headers are the original's; "-" marks a header that must be absent.
 func TestCrossOrigin(t *testing.T) {
-	url := serve(t, storetest.New(), Config{Policy: legacy(t), Origins: []string{valid}})
+	url := serve(t, storetest.New(), Config{Policy: legacyPolicy(t), Origins: []string{valid}})
 	exposed := "X-Auth-Token,X-Openstack-Request-Id,X-Subject-Token,X-Service-Token,OpenStack-API-Version"
 	for _, c := range []struct {
 		name, method, path string
@@ -76,7 +76,7 @@ func TestCrossOrigin(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			r, body := send(t, c.method, url+c.path, "1.0", "", c.send...)
-			must(t, c.status, r, body)
+			wantStatus(t, c.status, r, body)
 			if c.method == http.MethodOptions && body != "" {
 				t.Errorf("a preflight has the body %q", body)
 			}
@@ -106,11 +106,11 @@ func TestOrigins(t *testing.T) {
 	} {
 		url := serve(t, storetest.New(), Config{Origins: c.origins})
 		r, body := send(t, "GET", url+"/", "1.0", "", "Origin", c.origin)
-		must(t, 200, r, body)
+		wantStatus(t, 200, r, body)
 		if got := r.Header.Get("Access-Control-Allow-Origin"); got != c.want {
 			t.Errorf("%v: %q may read as %q, want %q", c.origins, c.origin, got, c.want)
 		}
 		r, body = send(t, "OPTIONS", url+"/", "1.0", "", "Origin", c.origin)
-		must(t, c.options, r, body)
+		wantStatus(t, c.options, r, body)
 	}
 }

@@ -1,25 +1,31 @@
-// Package placement serves the OpenStack Placement HTTP API, microversions 1.0
-// to 1.39, on a node of the cluster.
+// Package placement serves the OpenStack Placement HTTP API, microversions 1.0 to
+// 1.39, on a node of the cluster. "The original" below and in this package's
+// comments is OpenStack's own Placement service.
 //
-// Guarantees: every read is linearizable. Every write is one command of the
-// log: it is validated on a linearizable view, as clients expect to be told,
-// and carries the preconditions under which that validation holds; where they
-// no longer hold when the command is applied, the answer is 409 with code
-// placement.concurrent_update. Whatever is refused leaves nothing behind.
+// Guarantees: every read is linearizable. Every write is one command in the log. It
+// is validated against a linearizable view, so that clients get the errors they
+// expect, and carries the preconditions on which that validation depends. If they
+// no longer hold when the command is applied, the response is 409 with code
+// placement.concurrent_update. A rejected request changes nothing.
 //
-// Candidates are searched on one view, without a write, and written while they
-// are found; a request's time bounds the search, as do the steps that
-// Config.Candidates allows. Which candidates a limit leaves is free.
+// Candidates are searched in one view, without a write, and encoded as they are
+// found. The request's timeout and the step limit in Config.Candidates limit the
+// search. Which candidates a limit selects is unspecified.
 //
-// Known limits: consumers exist as long as they have allocations. UUIDs are
-// kept in their canonical form, so that consumers and aggregates written with
-// capitals or without dashes read back in lower case with dashes. The text of a
-// refusal by a schema ends with the schema's path and value on one line each.
-// Every answer to a request of a known version says vary, also the errors that
-// the service this API comes from leaves without; a negative or empty
-// Content-Length is refused, where that service executes the request; the media
-// type of a body may have capitals; the octets of a path are UTF-8. Rules of a
-// policy file that can't be read keep the node from starting, rather than deny.
-// An answer has a million candidates at most; more are refused with a hint to
-// use limit.
+// Known limits and differences from the original:
+//
+//   - Consumers exist only while they have allocations.
+//   - UUIDs are stored in canonical form, so consumers and aggregates written in
+//     upper case or without dashes read back in lower case with dashes.
+//   - A schema validation error ends with the schema and the value, each on one
+//     line.
+//   - Every response to a request with a known microversion has a Vary header,
+//     including the errors for which the original omits it.
+//   - A negative or empty Content-Length is rejected, whereas the original executes
+//     the request.
+//   - A body's media type is case-insensitive, and paths are decoded as UTF-8.
+//   - Invalid rules in a policy file prevent the node from starting, rather than
+//     deny access.
+//   - A response has at most a million candidates. A larger result is rejected with
+//     a hint to use limit.
 package placement

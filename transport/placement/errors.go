@@ -30,100 +30,101 @@ const (
 	codeQueryMissingValue  = "placement.query.missing_value"
 )
 
-// failure is an answer that refuses a request.
-type failure struct {
+// apiError is an error response.
+type apiError struct {
 	status  int
 	message string
 	code    string
 	// allow lists the route's methods, for 405.
 	allow string
 	// versions adds the range of microversions.
-	versions bool
-	// challenge is the answer's WWW-Authenticate, and retryAfter its header of that
-	// name, where it is above 0.
+	withVersionRange bool
+	// challenge is the WWW-Authenticate header. retryAfter is the Retry-After
+	// header, if positive.
 	challenge  string
 	retryAfter time.Duration
-	// about fills the stock sentence of 405 (the method) and 415 (the type).
-	about string
+	// subject is inserted into the standard text: the method for 405, and the media
+	// type for 415.
+	subject string
 }
 
 // Error implements error.
-func (f *failure) Error() string { return http.StatusText(f.status) + ": " + f.message }
+func (f *apiError) Error() string { return http.StatusText(f.status) + ": " + f.message }
 
-func fail(status int, format string, args ...any) *failure {
-	return &failure{status: status, message: fmt.Sprintf(format, args...), code: codeUndefined}
+func newAPIError(status int, format string, args ...any) *apiError {
+	return &apiError{status: status, message: fmt.Sprintf(format, args...), code: codeUndefined}
 }
 
-// metricCode is the code that a failure is counted by; the status says more than
-// the code for most.
-func (f *failure) metricCode() wire.Code {
+// metricCode returns the code under which an error is counted. Most errors have no
+// specific code, so their status is used.
+func (f *apiError) metricCode() wire.Code {
 	if f.code == codeUndefined {
 		return wire.Code("placement.http_" + strconv.Itoa(f.status))
 	}
 	return wire.Code(f.code)
 }
 
-func (f *failure) as(code string) *failure { f.code = code; return f }
+func (f *apiError) withCode(code string) *apiError { f.code = code; return f }
 
-func badRequest(format string, args ...any) *failure {
-	return fail(http.StatusBadRequest, format, args...)
+func badRequest(format string, args ...any) *apiError {
+	return newAPIError(http.StatusBadRequest, format, args...)
 }
 
-func notFound(format string, args ...any) *failure {
-	return fail(http.StatusNotFound, format, args...)
+func notFound(format string, args ...any) *apiError {
+	return newAPIError(http.StatusNotFound, format, args...)
 }
 
-func conflict(format string, args ...any) *failure {
-	return fail(http.StatusConflict, format, args...)
+func conflict(format string, args ...any) *apiError {
+	return newAPIError(http.StatusConflict, format, args...)
 }
 
-func notAcceptable(format string, args ...any) *failure {
-	return fail(http.StatusNotAcceptable, format, args...)
+func notAcceptable(format string, args ...any) *apiError {
+	return newAPIError(http.StatusNotAcceptable, format, args...)
 }
 
-// unavailable is a failure of the cluster: the request may be sent again, and the
-// answer says when.
-func unavailable(err error) *failure {
-	var of *cluster.Error
-	if errors.As(err, &of) {
-		switch of.Code {
+// clusterError maps an error from the cluster. Unless the error is permanent, the
+// response is 503 with Retry-After.
+func clusterError(err error) *apiError {
+	var clusterErr *cluster.Error
+	if errors.As(err, &clusterErr) {
+		switch clusterErr.Code {
 		case cluster.CodeTooLarge:
-			return fail(http.StatusRequestEntityTooLarge, "%s", of.Message)
+			return newAPIError(http.StatusRequestEntityTooLarge, "%s", clusterErr.Message)
 		case cluster.CodeForbidden:
-			return fail(http.StatusForbidden, "%v", err)
+			return newAPIError(http.StatusForbidden, "%v", err)
 		case cluster.CodeInvalid:
 			return badRequest("%v", err)
 		case cluster.CodeInternal:
-			return fail(http.StatusInternalServerError, "%v", err)
+			return newAPIError(http.StatusInternalServerError, "%v", err)
 		default:
 		}
 	}
-	f := fail(http.StatusServiceUnavailable, "The cluster cannot answer now: %v", err)
+	f := newAPIError(http.StatusServiceUnavailable, "The cluster cannot answer now: %v", err)
 	f.retryAfter = clusterRetryAfter
 	return f
 }
 
-// clusterRetryAfter is when to come back after a failure of the cluster: an election
+// clusterRetryAfter is the delay to suggest after a cluster failure. An election
 // takes about a second.
 const clusterRetryAfter = time.Second
 
-// unidentified is the answer to a request that nobody is known to send.
-func unidentified(err error) *failure {
-	var told *auth.Error
-	if !errors.As(err, &told) {
-		return fail(http.StatusInternalServerError, "internal error")
+// authError maps a failure to authenticate the caller.
+func authError(err error) *apiError {
+	var authErr *auth.Error
+	if !errors.As(err, &authErr) {
+		return newAPIError(http.StatusInternalServerError, "internal error")
 	}
-	f := fail(told.Status, "%s", told.Message)
-	if told.Status == http.StatusUnauthorized && told.Challenge == "" {
-		f.message = "" // clients compare it
+	f := newAPIError(authErr.Status, "%s", authErr.Message)
+	if authErr.Status == http.StatusUnauthorized && authErr.Challenge == "" {
+		f.message = "" // as in the original; clients compare it
 	}
-	f.challenge, f.retryAfter = told.Challenge, told.RetryAfter
+	f.challenge, f.retryAfter = authErr.Challenge, authErr.RetryAfter
 	return f
 }
 
-// stock is the sentence that a status's message follows, as markup, and
-// whether room is left after the message. Wanted is what the client accepts.
-func (f *failure) stock(wanted string) (string, bool) {
+// standardText returns the sentence that precedes the message for this status, and
+// whether blank lines follow the message. accept is the client's Accept header.
+func (f *apiError) standardText(accept string) (string, bool) {
 	switch f.status {
 	case http.StatusBadRequest:
 		return "The server could not comply with the request since it is either malformed or otherwise incorrect.", true
@@ -138,11 +139,11 @@ func (f *failure) stock(wanted string) (string, bool) {
 	case http.StatusConflict:
 		return "There was a conflict when trying to complete your request.", true
 	case http.StatusMethodNotAllowed:
-		return "The method " + f.about + " is not allowed for this resource. ", false
+		return "The method " + f.subject + " is not allowed for this resource. ", false
 	case http.StatusNotAcceptable:
-		return "The resource could not be generated that was acceptable to your browser\n(content of type " + wanted + ". ", false
+		return "The resource could not be generated that was acceptable to your browser\n(content of type " + accept + ". ", false
 	case http.StatusUnsupportedMediaType:
-		return "The request media type " + f.about + " is not supported by this server.\n", false
+		return "The request media type " + f.subject + " is not supported by this server.\n", false
 	case http.StatusServiceUnavailable:
 		return "The server is currently unavailable. Please try again at a later time.", true
 	case http.StatusTooManyRequests:
@@ -153,29 +154,30 @@ func (f *failure) stock(wanted string) (string, bool) {
 	return "The server has either erred or is incapable of performing the requested operation.", true
 }
 
-func (f *failure) markup(wanted string, quote func(string) string) string {
-	sentence, room := f.stock(quote(wanted))
+func (f *apiError) markup(accept string, quote func(string) string) string {
+	sentence, padded := f.standardText(quote(accept))
 	body := sentence + "<br /><br />\n" + quote(f.message)
-	if room {
+	if padded {
 		body += "\n\n"
 	}
 	return body
 }
 
 var (
-	breakTag = lazyregexp.New(`(?is)<br.*?>`)
-	anyTag   = lazyregexp.New(`(?s)<.*?>`)
+	breakTagPattern = lazyregexp.New(`(?is)<br.*?>`)
+	anyTagPattern   = lazyregexp.New(`(?s)<.*?>`)
 )
 
-// stripped is markup as one paragraph of text.
-func stripped(markup string) string {
+// stripTags converts markup to plain text.
+func stripTags(markup string) string {
 	markup = strings.ReplaceAll(markup, "\n", " ")
-	return anyTag.ReplaceAllString(breakTag.ReplaceAllString(markup, "\n"), "")
+	return anyTagPattern.ReplaceAllString(breakTagPattern.ReplaceAllString(markup, "\n"), "")
 }
 
 var htmlSpecial = strings.NewReplacer("&", "&amp;", "<", "&lt;", ">", "&gt;", `"`, "&quot;", "'", "&#x27;")
 
-// htmlQuote escapes as clients that compare pages know it: pages are ASCII.
+// htmlQuote escapes s as the original does, for clients that compare pages: the
+// result is ASCII.
 func htmlQuote(s string) string {
 	s = htmlSpecial.Replace(s)
 	var b strings.Builder
@@ -191,8 +193,8 @@ func htmlQuote(s string) string {
 
 func verbatim(s string) string { return s }
 
-// refuse answers with the failure in the form that the client accepts.
-func (c *call) refuse(f *failure) {
+// writeError sends an error in a media type that the client accepts.
+func (c *call) writeError(f *apiError) {
 	h := c.w.Header()
 	if f.allow != "" {
 		h.Set("Allow", f.allow)
@@ -205,65 +207,65 @@ func (c *call) refuse(f *failure) {
 	}
 	title := http.StatusText(f.status)
 	if f.status == http.StatusUnauthorized && f.challenge != "" {
-		c.send(f.status, mediaJSON, []byte(challengeJSON(f, title)))
+		c.writeResponse(f.status, mediaJSON, []byte(challengeJSON(f, title)))
 		return
 	}
 	status := strconv.Itoa(f.status) + " " + title
-	wanted := acceptText(c.r.Header)
-	if wanted == "" || wanted == "*/*" {
-		wanted = mediaJSON
+	accept := acceptHeader(c.r.Header)
+	if accept == "" || accept == "*/*" {
+		accept = mediaJSON
 	}
-	media := errorMedia(c.r.Header)
+	media := errorMediaType(c.r.Header)
 	if c.r.Method == http.MethodHead {
-		media = mediaHTML // as clients are used to, and without a body anyway
+		media = mediaHTML // as in the original; the body is not sent anyway
 	}
 	var body string
 	switch media {
 	case mediaJSON:
-		body = c.errorJSON(f, title, wanted)
+		body = c.errorJSON(f, title, accept)
 	case mediaHTML:
 		body = "<html>\n <head>\n  <title>" + status + "</title>\n </head>\n <body>\n  <h1>" + status + "</h1>\n  " +
-			f.markup(wanted, htmlQuote) + "\n </body>\n</html>"
+			f.markup(accept, htmlQuote) + "\n </body>\n</html>"
 	default:
-		body = status + "\n\n" + stripped(f.markup(wanted, verbatim))
+		body = status + "\n\n" + stripTags(f.markup(accept, verbatim))
 	}
 	if media != mediaJSON {
 		media += "; charset=UTF-8"
 	}
-	c.send(f.status, media, []byte(body))
+	c.writeResponse(f.status, media, []byte(body))
 }
 
-// challengeJSON says who is asked for a token in the form of Keystone, which is the one
-// that OpenStack's services have for this, whatever their clients accept.
-func challengeJSON(f *failure, title string) string {
+// challengeJSON formats an authentication challenge as Keystone does. OpenStack
+// services use this format regardless of what the client accepts.
+func challengeJSON(f *apiError, title string) string {
 	text, err := jsontext.Marshal(jsontext.NewObject().Set("error",
 		jsontext.NewObject().Set("code", f.status).Set("title", title).Set("message", f.message)))
 	if err != nil {
-		return "{}" // strings and numbers only: it can't be
+		return "{}" // unreachable: only strings and numbers
 	}
 	return string(text)
 }
 
-func (c *call) errorJSON(f *failure, title, wanted string) string {
+func (c *call) errorJSON(f *apiError, title, accept string) string {
 	body := jsontext.NewObject()
 	if f.status == http.StatusUnauthorized {
-		body.Set("message", f.markup(wanted, verbatim)).
+		body.Set("message", f.markup(accept, verbatim)).
 			Set("code", fmt.Sprint(f.status, " ", title)).Set("title", title)
 	} else {
 		e := jsontext.NewObject().Set("status", f.status).Set("title", title).
-			Set("detail", stripped(f.markup(wanted, verbatim)))
+			Set("detail", stripTags(f.markup(accept, verbatim)))
 		if c.version >= 23 {
 			e.Set("code", f.code)
 		}
 		e.Set("request_id", c.requestID)
-		if f.versions {
-			e.Set("max_version", microversionMax.String()).Set("min_version", microversion(0).String())
+		if f.withVersionRange {
+			e.Set("max_version", maxMicroversion.String()).Set("min_version", microversion(0).String())
 		}
 		body.Set("errors", []any{e})
 	}
 	text, err := jsontext.Marshal(body)
 	if err != nil {
-		return "{}" // strings and numbers only: it can't be
+		return "{}" // unreachable: only strings and numbers
 	}
 	return string(text)
 }

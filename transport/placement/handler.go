@@ -29,63 +29,64 @@ import (
 	"github.com/treenode/treenode/transport/wire"
 )
 
-// Config describes the API. The zero value serves with the defaults.
+// Config configures the API. The zero value uses the defaults.
 type Config struct {
-	// RequestTimeout bounds a request. 0 means 10 seconds.
+	// RequestTimeout limits the duration of a request. 0 means 10 seconds.
 	RequestTimeout time.Duration
-	// Auth tells who calls. Nil means auth.NoAuth.
+	// Auth identifies callers. Nil means auth.NoAuth.
 	Auth auth.Authenticator
-	// Policy decides who may do what. Nil means that of mode secure.
+	// Policy authorises requests. Nil means the default policy of mode secure.
 	Policy *policy.Policy
-	// Origins are those whose scripts browsers let read answers.
+	// Origins lists the origins that CORS allows to read responses.
 	Origins []string
-	// Prefix is where the API is mounted besides the root, such as
-	// "/placement"; answers to requests below it carry it in links and
+	// Prefix is a path, such as "/placement", at which the API is mounted in
+	// addition to the root. Responses to requests under it include it in links and
 	// locations.
 	Prefix string
 	// IncompleteProject and IncompleteUser own the consumers that old
 	// microversions write. Empty means the zero UUID.
 	IncompleteProject, IncompleteUser string
-	// Candidates are the operator's choices for every search. MaxSteps 0 means
-	// a bound that no sensible request meets.
+	// Candidates are the operator's options for every search. A MaxSteps of 0 means
+	// a default that no reasonable request reaches.
 	Candidates candidates.Options
-	// SearchesMax is how many searches for candidates run at a time. One more waits
-	// for searchWaitMax, and is then refused as 503. 0 means twice the processors.
+	// SearchesMax limits concurrent searches for candidates. A further search waits
+	// for up to searchQueueTimeout, and is then rejected with 503. 0 means twice
+	// GOMAXPROCS.
 	SearchesMax int
-	// CompressFrom is the size in bytes from which an answer is compressed for
-	// clients that accept gzip. 0 means that none is.
+	// CompressFrom is the size in bytes from which responses are compressed for
+	// clients that accept gzip. 0 disables compression.
 	CompressFrom int
-	// Metrics counts requests. Nil means that nobody does.
+	// Metrics records requests. It may be nil.
 	Metrics *monitoring.Metrics
-	// Logger gets internal errors. Nil means none.
+	// Logger receives internal errors. It may be nil.
 	Logger hclog.Logger
 
-	// Memory bounds what large bodies and long answers hold. Nil means one of the API's
-	// own.
+	// Memory limits the memory held by large bodies and long responses. Nil gives
+	// the API its own budget.
 	Memory *underway.Memory
 
-	// Unmet keeps the questions for candidates that had no answer. Nil means that nobody
-	// does.
+	// Unmet records the queries that had no candidates. It may be nil.
 	Unmet *unmet.Log
 
-	searches chan struct{} // has an element for each search that runs
+	searches chan struct{} // semaphore: one element per running search
 }
 
 const (
-	requestTimeoutDefault = 10 * time.Second
-	bodyBytesMax          = 8 << 20
-	// bodyBytesTrusted is up to which length a body gets its memory before it
-	// has come.
-	bodyBytesTrusted = 128 << 10
-	// searchStepsMax bounds a search for candidates: some seconds of one core.
-	searchStepsMax = 20_000_000
+	defaultRequestTimeout = 10 * time.Second
+	maxBodyBytes          = 8 << 20
+	// maxPreallocatedBodyBytes is the largest body for which memory is allocated
+	// before it arrives.
+	maxPreallocatedBodyBytes = 128 << 10
+	// maxSearchSteps limits a search for candidates to a few seconds of one CPU.
+	maxSearchSteps = 20_000_000
 )
 
-// New returns the handler of the API. Its owner bounds the listener: header
-// bytes, header and write time. The error names what Config gets wrong.
+// New returns the API's handler. The caller must set the server's limits: header
+// size, header timeout and write timeout. The error names the invalid part of
+// Config.
 func New(node Node, c Config) (http.Handler, error) {
 	if c.RequestTimeout <= 0 {
-		c.RequestTimeout = requestTimeoutDefault
+		c.RequestTimeout = defaultRequestTimeout
 	}
 	if c.Auth == nil {
 		c.Auth = auth.NoAuth{}
@@ -108,7 +109,7 @@ func New(node Node, c Config) (http.Handler, error) {
 		c.Logger = hclog.NewNullLogger()
 	}
 	if c.Candidates.MaxSteps == 0 {
-		c.Candidates.MaxSteps = searchStepsMax
+		c.Candidates.MaxSteps = maxSearchSteps
 	}
 	zero := tree.UUID{}.String()
 	if c.IncompleteProject == "" {
@@ -117,68 +118,68 @@ func New(node Node, c Config) (http.Handler, error) {
 	if c.IncompleteUser == "" {
 		c.IncompleteUser = zero
 	}
-	return &handler{node: node, config: c, cors: crossOrigin{c.Origins}, now: time.Now}, nil
+	return &handler{node: node, config: c, cors: corsPolicy{c.Origins}, now: time.Now}, nil
 }
 
 type handler struct {
 	node   Node
 	config Config
-	cors   crossOrigin
+	cors   corsPolicy
 	now    func() time.Time
 }
 
-// call is one request on its way.
+// call is the state of one request in flight.
 type call struct {
 	*handler
-	w         http.ResponseWriter
-	r         *http.Request
-	ctx       context.Context // the request's, with its time bounded
-	requestID string
-	answerID  [1]string // the same as a header's values
-	version   microversion
-	identity  auth.Identity
-	variables variables
-	prefix    string // of links: what a proxy took away, and the mount point that the client used
-	route     string // the pattern, once it is known
-	action    string // the policy's rule about it
-	vary      []string
-	status    int // of the answer, once it has begun
-	begun     bool
-	text      []byte   // the request's body, once it was read
-	unread    *failure // why it could not be
-	attempt   attempt
-	give      func() // gives back what a large body holds; nil for others
+	w               http.ResponseWriter
+	r               *http.Request
+	ctx             context.Context // the request's context, with a timeout
+	requestID       string
+	requestIDValue  [1]string // requestID as a header value
+	version         microversion
+	identity        auth.Identity
+	params          pathParams
+	prefix          string // for links: a proxy's prefix, and the mount point that the client used
+	route           string // the pattern, once it is known
+	action          string // the route's policy action
+	vary            []string
+	status          int // of the response, once it has started
+	responseStarted bool
+	rawBody         []byte    // the request's body, once read
+	readErr         *apiError // the error from reading the body
+	attempt         attempt
+	releaseBody     func() // releases the memory reserved for a large body; otherwise nil
 }
 
-// ServeHTTP implements http.Handler. No panic of a handler gets past it.
+// ServeHTTP implements http.Handler. It recovers from panics in route handlers.
 func (h *handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	ctx, cancel := h.bounded(r.Context())
+	ctx, cancel := h.withTimeout(r.Context())
 	defer cancel()
 	c := &call{handler: h, w: w, r: r, ctx: ctx, requestID: newRequestID(), route: "unmatched"}
-	c.answerID[0] = c.requestID
-	w.Header()[requestIDHeader] = c.answerID[:]
+	c.requestIDValue[0] = c.requestID
+	w.Header()[requestIDHeader] = c.requestIDValue[:]
 	defer func() {
-		if c.give != nil {
-			c.give()
+		if c.releaseBody != nil {
+			c.releaseBody()
 		}
 	}()
-	began := h.now()
+	start := h.now()
 	defer func() {
-		caught := recover()
-		defer c.measure(began)
-		if caught == nil {
+		p := recover()
+		defer c.recordMetrics(start)
+		if p == nil {
 			return
 		}
-		if caught == http.ErrAbortHandler || c.begun { //nolint:errorlint // a panic's value, never wrapped
+		if p == http.ErrAbortHandler || c.responseStarted { //nolint:errorlint // a panic's value, never wrapped
 			panic(http.ErrAbortHandler)
 		}
-		h.config.Logger.Error("panic in a handler", "request_id", c.requestID, "global_request_id", origin.GlobalRequest(r), "panic", caught, "stack", string(debug.Stack()))
-		c.refuse(fail(http.StatusInternalServerError, "internal error"))
+		h.config.Logger.Error("panic in a handler", "request_id", c.requestID, "global_request_id", origin.GlobalRequest(r), "panic", p, "stack", string(debug.Stack()))
+		c.writeError(newAPIError(http.StatusInternalServerError, "internal error"))
 	}()
 	if h.cors.preflight(c) {
 		return
 	}
-	h.cors.decorate(c)
+	h.cors.addHeaders(c)
 	if f := c.serve(); f != nil {
 		if f.status >= 500 {
 			h.config.Logger.Error("request failed", "request_id", c.requestID, "global_request_id", origin.GlobalRequest(r), "error", f)
@@ -186,12 +187,13 @@ func (h *handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		if c.config.Metrics != nil {
 			c.config.Metrics.Error(f.metricCode())
 		}
-		c.refuse(f)
+		c.writeError(f)
 	}
 }
 
-// bounded is a request's context with an end, which whoever serves may have given it.
-func (h *handler) bounded(ctx context.Context) (context.Context, context.CancelFunc) {
+// withTimeout applies the request timeout, unless the server has already set a
+// deadline at least as early.
+func (h *handler) withTimeout(ctx context.Context) (context.Context, context.CancelFunc) {
 	if end, ok := ctx.Deadline(); ok && time.Until(end) <= h.config.RequestTimeout {
 		return ctx, func() {}
 	}
@@ -204,26 +206,26 @@ func newRequestID() string {
 	return string(tree.UUID(uuid.New()).Append(append(b[:0], prefix...)))
 }
 
-// measure counts the request, by the route's pattern.
-func (c *call) measure(began time.Time) {
+// recordMetrics records the request under its route's pattern.
+func (c *call) recordMetrics(start time.Time) {
 	tracing.Route(c.ctx, c.route, c.requestID)
-	if c.config.Metrics != nil && c.begun {
-		c.config.Metrics.Request(c.route, c.status, c.now().Sub(began))
+	if c.config.Metrics != nil && c.responseStarted {
+		c.config.Metrics.Request(c.route, c.status, c.now().Sub(start))
 	}
 }
 
-// serve makes the checks in the order that clients can observe, then runs the
-// route.
-func (c *call) serve() *failure {
+// serve performs the common checks, in an order that clients can observe, and then
+// runs the route.
+func (c *call) serve() *apiError {
 	path := c.path()
 	if path == "/" {
-		// Services ask this first, and then some fork: workers that share a connection
-		// would read each other's answers.
+		// Services request this first, and some then fork. Workers that shared the
+		// connection would read each other's responses.
 		c.w.Header().Set("Connection", "close")
 	} else {
 		id, err := c.config.Auth.Authenticate(c.r)
 		if err != nil {
-			return unidentified(err)
+			return authError(err)
 		}
 		c.identity = id
 		if cluster := c.node.ClusterID(); cluster != "" {
@@ -235,42 +237,42 @@ func (c *call) serve() *failure {
 		return f
 	}
 	c.version = version
-	c.w.Header()[versionHeader] = version.answered()
-	c.vary = append(onlyVersion[:1:1], c.vary...)
-	if !integerLength(c.r.Header) {
+	c.w.Header()[versionHeader] = version.headerValue()
+	c.vary = append(varyByVersion[:1:1], c.vary...)
+	if !validContentLength(c.r.Header) {
 		return badRequest("content-length header must be an integer")
 	}
 	if c.r.ContentLength > 0 && c.r.Header.Get("Content-Type") == "" {
 		return badRequest("content-type header required when content-length > 0")
 	}
-	r, variables, f := find(c.r.Method, path)
+	r, params, f := findRoute(c.r.Method, path)
 	if f != nil {
 		return f
 	}
-	c.variables, c.route, c.action = variables, r.name, r.policy
-	media := c.mediaTypes(r)
+	c.params, c.route, c.action = params, r.name, r.policy
+	media := c.checkMediaTypes(r)
 	switch {
 	case r.mediaFirst && media != nil:
 		return media
-	case c.version < r.since && r.lateMethod:
+	case c.version < r.since && r.methodAddedLater:
 		return methodNotAllowed(c.r.Method)
 	case c.version < r.since:
 		return notFound("")
 	case media != nil:
 		return media
 	case r.policy != "" && !c.allowed(r.policy):
-		c.adviseReshaper()
+		c.warnIfAdminCannotReshape()
 		if c.r.Method != http.MethodGet {
 			c.node.NoteRequest(origin.Of(c.r, c.identity, c.action, c.requestID), c.r.Method+" "+c.r.URL.EscapedPath(), string(wire.CodeForbidden))
 		}
-		return fail(http.StatusForbidden, "Policy does not allow %s to be performed.", r.policy)
+		return newAPIError(http.StatusForbidden, "Policy does not allow %s to be performed.", r.policy)
 	}
 	return c.run(r)
 }
 
-// adviseReshaper tells the log when an administrator may not reshape: Nova's user is
-// often no more than that, and nova-compute ends over it.
-func (c *call) adviseReshaper() {
+// warnIfAdminCannotReshape logs a warning if an administrator is denied a reshape.
+// Nova's user often has only that role, and nova-compute exits on this error.
+func (c *call) warnIfAdminCannotReshape() {
 	if c.action == policy.PlacementReshape && c.identity.HasRole("admin") {
 		c.config.Logger.Warn("an administrator may not reshape, which takes the role service; if this is Nova's user, nova-compute ends over it",
 			"mend", "openstack role add --project "+c.identity.Project+" --user "+c.identity.User+" service")
@@ -279,16 +281,16 @@ func (c *call) adviseReshaper() {
 
 func (c *call) allowed(action string) bool {
 	project := ""
-	if action == policy.PlacementUsages { // the only one that is about a project of the query's
+	if action == policy.PlacementUsages { // the only action that concerns a project named in the query
 		project = c.r.URL.Query().Get("project_id")
 	}
 	return c.config.Policy.Allows(action, c.identity, project)
 }
 
-// integerLength reports whether the length of the body, where it is given, is
-// a number. A server that refuses such requests itself, as net/http does, has
-// to hand them on without a body; see package bareanswer.
-func integerLength(h http.Header) bool {
+// validContentLength reports whether Content-Length is absent or a number. A server
+// that rejects other values itself, as net/http does, must pass those requests on
+// without a body; see package bareanswer.
+func validContentLength(h http.Header) bool {
 	for _, text := range h.Values("Content-Length") {
 		if _, err := strconv.ParseUint(text, 10, 63); err != nil {
 			return false
@@ -297,8 +299,8 @@ func integerLength(h http.Header) bool {
 	return true
 }
 
-// path is the request's path below the prefix, which is remembered where the
-// client used it; "/" for none.
+// path returns the request's path without the mount prefix, or "/" if nothing
+// remains. It records in c.prefix the prefix that the client used.
 func (c *call) path() string {
 	path := c.r.URL.Path
 	if below, ok := strings.CutPrefix(path, c.config.Prefix); ok && (below == "" || below[0] == '/') {
@@ -311,8 +313,8 @@ func (c *call) path() string {
 	return path
 }
 
-func (c *call) mediaTypes(r *route) *failure {
-	if r.body != nil && r.body(c.version) {
+func (c *call) checkMediaTypes(r *route) *apiError {
+	if r.requiresJSONBody != nil && r.requiresJSONBody(c.version) {
 		given := strings.Join(c.r.Header.Values("Content-Type"), ", ")
 		media, _, _ := strings.Cut(given, ";")
 		if media = strings.TrimSpace(media); !strings.EqualFold(media, mediaJSON) {
@@ -322,71 +324,71 @@ func (c *call) mediaTypes(r *route) *failure {
 			if media == "" {
 				media = "None"
 			}
-			f := fail(http.StatusUnsupportedMediaType, "The media type %s is not supported, use application/json", media)
-			f.about = given
+			f := newAPIError(http.StatusUnsupportedMediaType, "The media type %s is not supported, use application/json", media)
+			f.subject = given
 			return f
 		}
 	}
-	if r.json && !acceptsJSON(c.r.Header) {
+	if r.returnsJSON && !acceptsJSON(c.r.Header) {
 		return notAcceptable("Only application/json is provided")
 	}
 	return nil
 }
 
-// read reads the request's body, once: a second attempt finds what came of the
+// readBody reads the request's body once. A second attempt gets the result of the
 // first.
-func (c *call) read() *failure {
-	if c.text == nil && c.unread == nil {
-		c.unread = c.readOnce()
+func (c *call) readBody() *apiError {
+	if c.rawBody == nil && c.readErr == nil {
+		c.readErr = c.readBodyOnce()
 	}
-	return c.unread
+	return c.readErr
 }
 
-func (c *call) readOnce() *failure {
+func (c *call) readBodyOnce() *apiError {
 	var err error
-	if n := c.r.ContentLength; n > 0 && n <= bodyBytesTrusted {
-		c.text = make([]byte, n)
-		_, err = io.ReadFull(c.r.Body, c.text)
+	if n := c.r.ContentLength; n > 0 && n <= maxPreallocatedBodyBytes {
+		c.rawBody = make([]byte, n)
+		_, err = io.ReadFull(c.r.Body, c.rawBody)
 	} else {
-		body := http.MaxBytesReader(c.w, c.r.Body, bodyBytesMax)
-		if c.text, err = io.ReadAll(io.LimitReader(body, bodyBytesTrusted)); err == nil && len(c.text) == bodyBytesTrusted {
-			if n < 0 || n > bodyBytesMax {
-				n = bodyBytesMax
+		body := http.MaxBytesReader(c.w, c.r.Body, maxBodyBytes)
+		if c.rawBody, err = io.ReadAll(io.LimitReader(body, maxPreallocatedBodyBytes)); err == nil && len(c.rawBody) == maxPreallocatedBodyBytes {
+			if n < 0 || n > maxBodyBytes {
+				n = maxBodyBytes
 			}
 			var ok bool
-			if c.give, ok = c.config.Memory.TakeBody(c.r, int(n)); !ok {
-				return crowded()
+			if c.releaseBody, ok = c.config.Memory.TakeBody(c.r, int(n)); !ok {
+				return outOfMemoryError()
 			}
 			var rest []byte
 			rest, err = io.ReadAll(body)
-			c.text = append(c.text, rest...)
+			c.rawBody = append(c.rawBody, rest...)
 		}
 	}
-	var large *http.MaxBytesError
+	var tooLarge *http.MaxBytesError
 	switch {
-	case errors.As(err, &large):
+	case errors.As(err, &tooLarge):
 		if n := c.r.ContentLength; n > 0 {
-			return fail(http.StatusRequestEntityTooLarge, "A body has at most %d bytes; this one has %d.", large.Limit, n)
+			return newAPIError(http.StatusRequestEntityTooLarge, "A body has at most %d bytes; this one has %d.", tooLarge.Limit, n)
 		}
-		return fail(http.StatusRequestEntityTooLarge, "A body has at most %d bytes.", large.Limit)
+		return newAPIError(http.StatusRequestEntityTooLarge, "A body has at most %d bytes.", tooLarge.Limit)
 	case err != nil:
 		return badRequest("The body broke off: %v", err)
 	}
 	return nil
 }
 
-// body reads the request's body and compares it with a schema.
-func (c *call) body(s *schema.Schema) (*jsontext.Object, *failure) {
-	if f := c.read(); f != nil {
+// parseBody parses the request's body and validates it against a schema.
+func (c *call) parseBody(s *schema.Schema) (*jsontext.Object, *apiError) {
+	if f := c.readBody(); f != nil {
 		return nil, f
 	}
-	value, err := jsontext.Parse(c.text)
+	value, err := jsontext.Parse(c.rawBody)
 	if err != nil {
 		return nil, badRequest("Malformed JSON: %v", err)
 	}
 	if !s.Accepts(value) {
-		if refusal := s.Check(jsontext.Plain(value)); refusal != "" {
-			return nil, badRequest("JSON does not validate: %s", refusal)
+		if problem := s.Check(jsontext.Plain(value)); problem != "" {
+			return nil, badRequest("JSON does not validate: %s", problem)
 		}
 	}
 	object, ok := value.(*jsontext.Object)
@@ -396,23 +398,23 @@ func (c *call) body(s *schema.Schema) (*jsontext.Object, *failure) {
 	return object, nil
 }
 
-func (c *call) send(status int, media string, body []byte) {
-	if c.attempt == early {
-		return // no answer yet
+func (c *call) writeResponse(status int, media string, body []byte) {
+	if c.attempt == attemptOptimistic {
+		return // the response comes from a later attempt
 	}
 	h := c.w.Header()
 	if media != "" {
 		h.Set("Content-Type", media)
 	} else {
-		h["Content-Type"] = nil // none, instead of a guess
+		h["Content-Type"] = nil // prevent content sniffing
 	}
 	if status == http.StatusOK {
-		give, ok := c.config.Memory.Take(c.r, len(body))
+		release, ok := c.config.Memory.Take(c.r, len(body))
 		if !ok {
-			c.refuse(crowded())
+			c.writeError(outOfMemoryError())
 			return
 		}
-		defer give()
+		defer release()
 		body = c.compressed(body)
 	}
 	switch len(c.vary) {
@@ -425,26 +427,26 @@ func (c *call) send(status int, media string, body []byte) {
 	if status != http.StatusNoContent {
 		h.Set("Content-Length", strconv.Itoa(len(body)))
 	}
-	c.begun, c.status = true, status
+	c.responseStarted, c.status = true, status
 	c.w.WriteHeader(status)
 	if c.r.Method == http.MethodHead {
 		return
 	}
-	_, _ = c.w.Write(body) // a client that has gone can't be told
+	_, _ = c.w.Write(body) // the client has disconnected if this fails
 }
 
-// reply sends a JSON body.
-func (c *call) reply(status int, body any) *failure {
+// replyJSON sends a JSON response.
+func (c *call) replyJSON(status int, body any) *apiError {
 	text, err := jsontext.Marshal(body)
 	if err != nil {
-		return fail(http.StatusInternalServerError, "the answer can't be written: %v", err)
+		return newAPIError(http.StatusInternalServerError, "the answer can't be written: %v", err)
 	}
-	c.send(status, mediaJSON, text)
+	c.writeResponse(status, mediaJSON, text)
 	return nil
 }
 
-// done sends an answer without a body.
-func (c *call) done(status int) *failure {
-	c.send(status, "", nil)
+// replyEmpty sends a response without a body.
+func (c *call) replyEmpty(status int) *apiError {
+	c.writeResponse(status, "", nil)
 	return nil
 }

@@ -18,7 +18,7 @@ import (
 	"github.com/treenode/treenode/transport/forwarded"
 )
 
-// send is Send with a plain answer: nothing normalised.
+// send is like placementtest.Send, but returns the response without normalising it.
 func send(t *testing.T, method, url, version, body string, headers ...string) (*http.Response, string) {
 	t.Helper()
 	r, err := http.NewRequest(method, url, strings.NewReader(body))
@@ -45,7 +45,7 @@ func send(t *testing.T, method, url, version, body string, headers ...string) (*
 	return response, string(text)
 }
 
-func must(t *testing.T, status int, response *http.Response, body string) {
+func wantStatus(t *testing.T, status int, response *http.Response, body string) {
 	t.Helper()
 	if response.StatusCode != status {
 		t.Fatalf("%s %s: %d, want %d: %s", response.Request.Method, response.Request.URL, response.StatusCode, status, body)
@@ -53,36 +53,36 @@ func must(t *testing.T, status int, response *http.Response, body string) {
 }
 
 const (
-	one   = "00000000-0000-4000-8000-000000000001"
-	two   = "00000000-0000-4000-8000-000000000002"
-	three = "00000000-0000-4000-8000-000000000003"
+	uuid1 = "00000000-0000-4000-8000-000000000001"
+	uuid2 = "00000000-0000-4000-8000-000000000002"
+	uuid3 = "00000000-0000-4000-8000-000000000003"
 )
 
 func TestPrefix(t *testing.T) {
 	url := serve(t, storetest.New(), Config{Prefix: "/placement"})
-	r, body := send(t, "POST", url+"/placement/resource_providers", "1.20", `{"name":"a","uuid":"`+one+`"}`)
-	must(t, 200, r, body)
-	if got, want := r.Header.Get("Location"), url+"/placement/resource_providers/"+one; got != want {
+	r, body := send(t, "POST", url+"/placement/resource_providers", "1.20", `{"name":"a","uuid":"`+uuid1+`"}`)
+	wantStatus(t, 200, r, body)
+	if got, want := r.Header.Get("Location"), url+"/placement/resource_providers/"+uuid1; got != want {
 		t.Errorf("location %q, want %q", got, want)
 	}
-	if !strings.Contains(body, `"href": "/placement/resource_providers/`+one+`/traits"`) {
+	if !strings.Contains(body, `"href": "/placement/resource_providers/`+uuid1+`/traits"`) {
 		t.Errorf("links without the prefix: %s", body)
 	}
-	r, body = send(t, "GET", url+"/resource_providers/"+one, "1.20", "")
-	must(t, 200, r, body)
+	r, body = send(t, "GET", url+"/resource_providers/"+uuid1, "1.20", "")
+	wantStatus(t, 200, r, body)
 	if strings.Contains(body, "/placement") {
 		t.Errorf("links with a prefix that was not used: %s", body)
 	}
 	r, body = send(t, "GET", url+"/placementx", "1.20", "")
-	must(t, 404, r, body)
+	wantStatus(t, 404, r, body)
 	for _, path := range []string{"/placement", "/placement/"} {
 		r, body = send(t, "GET", url+path, "1.0", "")
-		must(t, 200, r, body)
+		wantStatus(t, 200, r, body)
 	}
 }
 
-// A proxy that speaks TLS and has a path of its own is what links lead to.
-func TestLinksLeadThroughTheProxy(t *testing.T) {
+// Links use the scheme, host and path prefix of a TLS-terminating proxy.
+func TestLinksBehindProxy(t *testing.T) {
 	proxies, err := forwarded.Trust("127.0.0.1")
 	if err != nil {
 		t.Fatal(err)
@@ -97,10 +97,10 @@ func TestLinksLeadThroughTheProxy(t *testing.T) {
 		{"/placement", "", "/placement"}, {"/placement", "/placement", "/placement"},
 		{"", "/placement", "/placement"}, {"", "/cloud/", "/cloud"}, {"/placement", "/cloud", "/cloud/placement"},
 	} {
-		u := one[:35] + strconv.Itoa(i)
+		u := uuid1[:35] + strconv.Itoa(i)
 		r, body := send(t, "POST", server.URL+c.path+"/resource_providers", "1.20", `{"name":"`+u+`","uuid":"`+u+`"}`,
 			"X-Forwarded-Proto", "https", "X-Forwarded-Host", "cloud.example:8780", "X-Forwarded-Prefix", c.prefix)
-		must(t, 200, r, body)
+		wantStatus(t, 200, r, body)
 		if got, want := r.Header.Get("Location"), "https://cloud.example:8780"+c.want+"/resource_providers/"+u; got != want {
 			t.Errorf("%+v: location %q, want %q", c, got, want)
 		}
@@ -110,12 +110,12 @@ func TestLinksLeadThroughTheProxy(t *testing.T) {
 	}
 }
 
-// Nova's scheduler asks for the versions and then forks: no connection must be left that
-// its workers would share.
-func TestVersionsEndTheConnection(t *testing.T) {
+// Nova's scheduler requests the versions and then forks, so no connection may stay
+// open for its workers to share.
+func TestVersionsClosesConnection(t *testing.T) {
 	url := serve(t, storetest.New(), Config{Prefix: "/placement"})
 	for path, closes := range map[string]bool{"/": true, "/placement": true, "/placement/": true, "/resource_providers": false} {
-		for _, version := range []string{"1.0", "7.7"} { // refusals too
+		for _, version := range []string{"1.0", "7.7"} { // including error responses
 			if r, _ := send(t, "GET", url+path, version, ""); r.Close != closes {
 				t.Errorf("%s at %s: the connection closes: %v", path, version, r.Close)
 			}
@@ -123,32 +123,32 @@ func TestVersionsEndTheConnection(t *testing.T) {
 	}
 }
 
-func TestOrders(t *testing.T) {
+func TestResponseOrder(t *testing.T) {
 	url := serve(t, storetest.New(), Config{})
-	for i, u := range []string{one, two} {
+	for i, u := range []string{uuid1, uuid2} {
 		r, body := send(t, "POST", url+"/resource_providers", "1.39", `{"name":"`+string(rune('a'+i))+`","uuid":"`+u+`"}`)
-		must(t, 200, r, body)
+		wantStatus(t, 200, r, body)
 		r, body = send(t, "PUT", url+"/resource_providers/"+u+"/inventories", "1.39",
 			`{"resource_provider_generation":0,"inventories":{"VCPU":{"total":4},"DISK_GB":{"total":4}}}`)
-		must(t, 200, r, body)
+		wantStatus(t, 200, r, body)
 	}
-	r, body := send(t, "PUT", url+"/resource_providers/"+one+"/aggregates", "1.19",
-		`{"resource_provider_generation":1,"aggregates":["`+three+`","`+two+`","`+one+`"]}`)
-	must(t, 200, r, body)
+	r, body := send(t, "PUT", url+"/resource_providers/"+uuid1+"/aggregates", "1.19",
+		`{"resource_provider_generation":1,"aggregates":["`+uuid3+`","`+uuid2+`","`+uuid1+`"]}`)
+	wantStatus(t, 200, r, body)
 	var aggregates struct{ Aggregates []string }
-	if err := json.Unmarshal([]byte(body), &aggregates); err != nil || !slices.Equal(aggregates.Aggregates, []string{three, two, one}) {
+	if err := json.Unmarshal([]byte(body), &aggregates); err != nil || !slices.Equal(aggregates.Aggregates, []string{uuid3, uuid2, uuid1}) {
 		t.Errorf("aggregates do not echo the order: %s (%v)", body, err)
 	}
-	r, body = send(t, "PUT", url+"/allocations/"+three, "1.28", `{"allocations":{"`+two+`":{"resources":{"DISK_GB":1,"VCPU":1}},"`+
-		one+`":{"resources":{"VCPU":1}}},"project_id":"p","user_id":"u","consumer_generation":null}`)
-	must(t, 204, r, body)
-	_, body = send(t, "GET", url+"/allocations/"+three, "1.28", "")
-	if strings.Index(body, two) > strings.Index(body, one) || strings.Index(body, "DISK_GB") > strings.Index(body, "VCPU") {
+	r, body = send(t, "PUT", url+"/allocations/"+uuid3, "1.28", `{"allocations":{"`+uuid2+`":{"resources":{"DISK_GB":1,"VCPU":1}},"`+
+		uuid1+`":{"resources":{"VCPU":1}}},"project_id":"p","user_id":"u","consumer_generation":null}`)
+	wantStatus(t, 204, r, body)
+	_, body = send(t, "GET", url+"/allocations/"+uuid3, "1.28", "")
+	if strings.Index(body, uuid2) > strings.Index(body, uuid1) || strings.Index(body, "DISK_GB") > strings.Index(body, "VCPU") {
 		t.Errorf("allocations do not keep the order: %s", body)
 	}
 }
 
-// Whatever was seen before a write may have changed when it is applied.
+// The state may change between validating a write and applying it.
 func TestConflictsAtApply(t *testing.T) {
 	bump := func(p string) tree.Op {
 		u, _ := tree.ParseUUID(p)
@@ -156,8 +156,8 @@ func TestConflictsAtApply(t *testing.T) {
 			Class: "VCPU", Inventory: tree.Inventory{Total: 4, MinUnit: 1, MaxUnit: 4, StepSize: 1, Ratio: tree.One},
 		}}}
 	}
-	consumer, _ := tree.ParseUUID(three)
-	provider, _ := tree.ParseUUID(one)
+	consumer, _ := tree.ParseUUID(uuid3)
+	provider, _ := tree.ParseUUID(uuid1)
 	claim := tree.Claim{Consumers: []tree.ConsumerClaim{{Consumer: consumer, Project: "q", User: "v", Allocations: []tree.AllocationOf{
 		{Provider: tree.ByUUID(provider), Class: "VCPU", Amount: 1},
 	}}}}
@@ -165,20 +165,20 @@ func TestConflictsAtApply(t *testing.T) {
 		name, method, path, body string
 		meanwhile                tree.Op
 	}{
-		{"inventories", "PUT", "/resource_providers/" + one + "/inventories", `{"resource_provider_generation":1,"inventories":{}}`, bump(one)},
-		{"inventory", "PUT", "/resource_providers/" + one + "/inventories/VCPU", `{"resource_provider_generation":1,"total":2}`, bump(one)},
-		{"traits", "PUT", "/resource_providers/" + one + "/traits", `{"resource_provider_generation":1,"traits":["HW_CPU_X86_VMX"]}`, bump(one)},
-		{"aggregates", "PUT", "/resource_providers/" + one + "/aggregates", `{"resource_provider_generation":1,"aggregates":["` + two + `"]}`, bump(one)},
-		{"allocations", "PUT", "/allocations/" + three, `{"allocations":{"` + one + `":{"resources":{"VCPU":1}}},"project_id":"p","user_id":"u","consumer_generation":null,"consumer_type":"T"}`, claim},
-		{"reshaper", "POST", "/reshaper", `{"inventories":{"` + one + `":{"resource_provider_generation":1,"inventories":{}}},"allocations":{}}`, bump(one)},
+		{"inventories", "PUT", "/resource_providers/" + uuid1 + "/inventories", `{"resource_provider_generation":1,"inventories":{}}`, bump(uuid1)},
+		{"inventory", "PUT", "/resource_providers/" + uuid1 + "/inventories/VCPU", `{"resource_provider_generation":1,"total":2}`, bump(uuid1)},
+		{"traits", "PUT", "/resource_providers/" + uuid1 + "/traits", `{"resource_provider_generation":1,"traits":["HW_CPU_X86_VMX"]}`, bump(uuid1)},
+		{"aggregates", "PUT", "/resource_providers/" + uuid1 + "/aggregates", `{"resource_provider_generation":1,"aggregates":["` + uuid2 + `"]}`, bump(uuid1)},
+		{"allocations", "PUT", "/allocations/" + uuid3, `{"allocations":{"` + uuid1 + `":{"resources":{"VCPU":1}}},"project_id":"p","user_id":"u","consumer_generation":null,"consumer_type":"T"}`, claim},
+		{"reshaper", "POST", "/reshaper", `{"inventories":{"` + uuid1 + `":{"resource_provider_generation":1,"inventories":{}}},"allocations":{}}`, bump(uuid1)},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			node := storetest.New()
-			url := serve(t, node, Config{Policy: legacy(t)})
-			r, body := send(t, "POST", url+"/resource_providers", "1.39", `{"name":"a","uuid":"`+one+`"}`)
-			must(t, 200, r, body)
-			r, body = send(t, "PUT", url+"/resource_providers/"+one+"/inventories", "1.39", `{"resource_provider_generation":0,"inventories":{"VCPU":{"total":4}}}`)
-			must(t, 200, r, body)
+			url := serve(t, node, Config{Policy: legacyPolicy(t)})
+			r, body := send(t, "POST", url+"/resource_providers", "1.39", `{"name":"a","uuid":"`+uuid1+`"}`)
+			wantStatus(t, 200, r, body)
+			r, body = send(t, "PUT", url+"/resource_providers/"+uuid1+"/inventories", "1.39", `{"resource_provider_generation":0,"inventories":{"VCPU":{"total":4}}}`)
+			wantStatus(t, 200, r, body)
 			node.BeforeNext(func(cmd fsm.Command) {
 				other := fsm.Command{RequestID: cmd.RequestID, Txn: tree.Txn{Ops: []tree.Op{c.meanwhile}}}
 				other.RequestID[15] ^= 1
@@ -187,7 +187,7 @@ func TestConflictsAtApply(t *testing.T) {
 				}
 			})
 			before, body := send(t, c.method, url+c.path, "1.39", c.body)
-			must(t, 409, before, body)
+			wantStatus(t, 409, before, body)
 			if !strings.Contains(body, codeConcurrentUpdate) {
 				t.Errorf("not a concurrent update: %s", body)
 			}
@@ -195,16 +195,16 @@ func TestConflictsAtApply(t *testing.T) {
 	}
 }
 
-// A claim that no longer fits reads as one that never did.
-func TestCapacityTakenMeanwhile(t *testing.T) {
+// A claim that loses a race for capacity gets the same error as one that never fit.
+func TestCapacityTakenConcurrently(t *testing.T) {
 	node := storetest.New()
 	url := serve(t, node, Config{})
-	r, body := send(t, "POST", url+"/resource_providers", "1.39", `{"name":"a","uuid":"`+one+`"}`)
-	must(t, 200, r, body)
-	r, body = send(t, "PUT", url+"/resource_providers/"+one+"/inventories", "1.39", `{"resource_provider_generation":0,"inventories":{"VCPU":{"total":4}}}`)
-	must(t, 200, r, body)
-	provider, _ := tree.ParseUUID(one)
-	other, _ := tree.ParseUUID(two)
+	r, body := send(t, "POST", url+"/resource_providers", "1.39", `{"name":"a","uuid":"`+uuid1+`"}`)
+	wantStatus(t, 200, r, body)
+	r, body = send(t, "PUT", url+"/resource_providers/"+uuid1+"/inventories", "1.39", `{"resource_provider_generation":0,"inventories":{"VCPU":{"total":4}}}`)
+	wantStatus(t, 200, r, body)
+	provider, _ := tree.ParseUUID(uuid1)
+	other, _ := tree.ParseUUID(uuid2)
 	node.BeforeNext(func(cmd fsm.Command) {
 		cmd.RequestID[15] ^= 1
 		cmd.Txn = tree.Txn{Ops: []tree.Op{tree.Claim{Consumers: []tree.ConsumerClaim{{Consumer: other, Allocations: []tree.AllocationOf{
@@ -214,11 +214,11 @@ func TestCapacityTakenMeanwhile(t *testing.T) {
 			t.Errorf("meanwhile: %v %v", result.Refused, err)
 		}
 	})
-	claim := `{"allocations":{"` + one + `":{"resources":{"VCPU":2}}},"project_id":"p","user_id":"u","consumer_generation":null}`
-	r, late := send(t, "PUT", url+"/allocations/"+three, "1.28", claim)
-	must(t, 409, r, late)
-	r, plain := send(t, "PUT", url+"/allocations/"+three, "1.28", claim)
-	must(t, 409, r, plain)
+	claim := `{"allocations":{"` + uuid1 + `":{"resources":{"VCPU":2}}},"project_id":"p","user_id":"u","consumer_generation":null}`
+	r, late := send(t, "PUT", url+"/allocations/"+uuid3, "1.28", claim)
+	wantStatus(t, 409, r, late)
+	r, plain := send(t, "PUT", url+"/allocations/"+uuid3, "1.28", claim)
+	wantStatus(t, 409, r, plain)
 	strip := func(s string) string { s, _, _ = strings.Cut(s, "request_id"); return s }
 	if strip(late) != strip(plain) {
 		t.Errorf("%s\nis not\n%s", late, plain)
@@ -231,26 +231,27 @@ func TestClusterFailures(t *testing.T) {
 	url := serve(t, node, Config{})
 	for _, path := range []string{"/", "/resource_providers"} {
 		r, body := send(t, "GET", url+path, "1.39", "")
-		must(t, 503, r, body)
+		wantStatus(t, 503, r, body)
 	}
 	node.Fail(cluster.CodeBusy, "a queue is full")
 	r, body := send(t, "POST", url+"/resource_providers", "1.39", `{"name":"a"}`)
-	must(t, 503, r, body)
+	wantStatus(t, 503, r, body)
 	if after := r.Header.Get("Retry-After"); after != "1" {
 		t.Errorf("Retry-After of a busy cluster is %q", after)
 	}
 	node.Fail(cluster.CodeForbidden, "the leader does not allow it")
 	r, body = send(t, "POST", url+"/resource_providers", "1.39", `{"name":"a"}`)
-	must(t, 403, r, body)
+	wantStatus(t, 403, r, body)
 }
 
-// What is wrong with a body is told, also where a route is tried twice.
-func TestUnreadBody(t *testing.T) {
+// An error from reading the body is reported even on routes that are attempted
+// twice.
+func TestBodyTooLarge(t *testing.T) {
 	url := serve(t, storetest.New(), Config{})
 	for _, c := range []struct{ method, path string }{
-		{"POST", "/resource_providers"}, {"PUT", "/allocations/" + one}, {"POST", "/allocations"},
+		{"POST", "/resource_providers"}, {"PUT", "/allocations/" + uuid1}, {"POST", "/allocations"},
 	} {
-		r, body := send(t, c.method, url+c.path, "1.39", `{"`+strings.Repeat("x", bodyBytesMax))
-		must(t, http.StatusRequestEntityTooLarge, r, body)
+		r, body := send(t, c.method, url+c.path, "1.39", `{"`+strings.Repeat("x", maxBodyBytes))
+		wantStatus(t, http.StatusRequestEntityTooLarge, r, body)
 	}
 }

@@ -8,12 +8,12 @@ import (
 	"github.com/treenode/treenode/fsm/tree"
 )
 
-// Services that claim here know of no ends, and rely on what they have.
-func TestClaimsLoseTheirEnd(t *testing.T) {
+// Placement clients do not know about expiry, so their writes remove it.
+func TestWritesClearHolds(t *testing.T) {
 	node := storetest.New()
-	url := serve(t, node, Config{Policy: legacy(t)})
-	provider, _ := tree.ParseUUID(one)
-	consumer, _ := tree.ParseUUID(three)
+	url := serve(t, node, Config{Policy: legacyPolicy(t)})
+	provider, _ := tree.ParseUUID(uuid1)
+	consumer, _ := tree.ParseUUID(uuid3)
 	inventory := []tree.InventoryOf{{Class: "VCPU", Inventory: tree.Inventory{Total: 4, MinUnit: 1, MaxUnit: 4, StepSize: 1, Ratio: tree.One}}}
 	claim := tree.Claim{Consumers: []tree.ConsumerClaim{{Consumer: consumer, Project: "p", User: "u", Allocations: []tree.AllocationOf{
 		{Provider: tree.ByUUID(provider), Class: "VCPU", Amount: 1},
@@ -21,12 +21,12 @@ func TestClaimsLoseTheirEnd(t *testing.T) {
 	propose(t, node, tree.Populate{Providers: []tree.PopulateProvider{{NewUUID: provider, Name: "a", Inventories: &inventory}}})
 	for name, request := range map[string]func(host, consumer uint64) (method, path, body string){
 		"claim": func(_, consumer uint64) (string, string, string) {
-			return "PUT", "/allocations/" + three,
-				fmt.Sprintf(`{"allocations":{"`+one+`":{"resources":{"VCPU":2}}},"project_id":"p","user_id":"u","consumer_generation":%d,"consumer_type":"T"}`, consumer)
+			return "PUT", "/allocations/" + uuid3,
+				fmt.Sprintf(`{"allocations":{"`+uuid1+`":{"resources":{"VCPU":2}}},"project_id":"p","user_id":"u","consumer_generation":%d,"consumer_type":"T"}`, consumer)
 		},
 		"reshape": func(host, consumer uint64) (string, string, string) {
-			return "POST", "/reshaper", fmt.Sprintf(`{"inventories":{"`+one+`":{"resource_provider_generation":%d,"inventories":{"VCPU":{"total":8}}}},"allocations":{"`+three+
-				`":{"allocations":{"`+one+`":{"resources":{"VCPU":2}}},"project_id":"p","user_id":"u","consumer_generation":%d,"consumer_type":"T"}}}`, host, consumer)
+			return "POST", "/reshaper", fmt.Sprintf(`{"inventories":{"`+uuid1+`":{"resource_provider_generation":%d,"inventories":{"VCPU":{"total":8}}}},"allocations":{"`+uuid3+
+				`":{"allocations":{"`+uuid1+`":{"resources":{"VCPU":2}}},"project_id":"p","user_id":"u","consumer_generation":%d,"consumer_type":"T"}}}`, host, consumer)
 		},
 	} {
 		propose(t, node, claim, tree.SetHold{Consumer: consumer, Lease: 30})
@@ -34,7 +34,7 @@ func TestClaimsLoseTheirEnd(t *testing.T) {
 		held, _ := node.View().Tree.FindConsumer(consumer)
 		method, path, text := request(host.Generation(), held.Generation())
 		r, body := send(t, method, url+path, "1.39", text)
-		must(t, 204, r, body)
+		wantStatus(t, 204, r, body)
 		if _, ends := node.View().Tree.HoldOf(consumer); ends {
 			t.Errorf("%s: the claim still ends by itself", name)
 		}
@@ -48,7 +48,7 @@ func TestClaimsLoseTheirEnd(t *testing.T) {
 		held, _ = node.View().Tree.FindConsumer(consumer)
 		method, path, text = request(host.Generation(), held.Generation())
 		r, body = send(t, method, url+path, "1.39", text)
-		must(t, 204, r, body)
+		wantStatus(t, 204, r, body)
 		if hold, _ := node.View().Tree.HoldOf(consumer); hold.Lease != 30 {
 			t.Errorf("%s: an unchanged claim lost its lease", name)
 		}

@@ -13,10 +13,11 @@ import (
 	"github.com/treenode/treenode/transport/placement/schema"
 )
 
-const amountMax = 1<<31 - 1
+const maxAmount = 1<<31 - 1
 
-// whole reads a number that a schema found to be an integer: also 2.0 and 1e3.
-func whole(v any) int64 {
+// toInt64 converts a number that a schema has validated as an integer, including
+// forms such as 2.0 and 1e3.
+func toInt64(v any) int64 {
 	n, _ := v.(json.Number)
 	if i, err := n.Int64(); err == nil {
 		return i
@@ -28,8 +29,8 @@ func whole(v any) int64 {
 	return int64(f)
 }
 
-// wholeText writes what whole reads, however large it is.
-func wholeText(v any) string {
+// formatInteger formats such a number as an integer, however large it is.
+func formatInteger(v any) string {
 	n, _ := v.(json.Number)
 	if strings.ContainsAny(n.String(), ".eE") {
 		if f, err := n.Float64(); err == nil {
@@ -39,17 +40,18 @@ func wholeText(v any) string {
 	return n.String()
 }
 
-// inventoryFrom reads an inventory's fields; those not given have defaults.
+// inventoryFrom converts an inventory's fields, with defaults for those that are
+// absent.
 func inventoryFrom(o *jsontext.Object) tree.Inventory {
-	field := func(name string, otherwise int64) int64 {
+	field := func(name string, fallback int64) int64 {
 		if o.Has(name) {
-			return whole(o.Get(name))
+			return toInt64(o.Get(name))
 		}
-		return otherwise
+		return fallback
 	}
 	inv := tree.Inventory{
 		Total: field("total", 0), Reserved: field("reserved", 0), MinUnit: field("min_unit", 1),
-		MaxUnit: field("max_unit", amountMax), StepSize: field("step_size", 1), Ratio: tree.One,
+		MaxUnit: field("max_unit", maxAmount), StepSize: field("step_size", 1), Ratio: tree.One,
 	}
 	if n, ok := o.Get("allocation_ratio").(json.Number); ok {
 		if ratio, err := n.Float64(); err == nil {
@@ -59,8 +61,8 @@ func inventoryFrom(o *jsontext.Object) tree.Inventory {
 	return inv
 }
 
-// checkCapacity refuses an inventory that could hold nothing: below 1.26 not
-// even one whose capacity is zero.
+// checkCapacity returns an error message if an inventory's capacity is negative or,
+// below 1.26, zero. Otherwise it returns "".
 func (c *call) checkCapacity(u tree.UUID, class string, i tree.Inventory) string {
 	capacity := math.Trunc(float64(i.Total-i.Reserved) * i.Ratio.Float64())
 	reason := ""
@@ -75,8 +77,9 @@ func (c *call) checkCapacity(u tree.UUID, class string, i tree.Inventory) string
 	return "Invalid inventory for '" + class + "' on resource provider '" + u.String() + "'. " + reason
 }
 
-// float keeps a decimal point, so that a ratio reads as the number it is.
-func float(r tree.Ratio) json.Number {
+// formatRatio formats a ratio with a decimal point, so that clients decode it as a
+// float.
+func formatRatio(r tree.Ratio) json.Number {
 	f := r.Float64()
 	if f == math.Trunc(f) && math.Abs(f) < 1e15 {
 		return json.Number(strconv.FormatFloat(f, 'f', 1, 64))
@@ -84,16 +87,16 @@ func float(r tree.Ratio) json.Number {
 	return json.Number(strconv.FormatFloat(f, 'g', -1, 64))
 }
 
-func presentInventory(i tree.Inventory) *jsontext.Object {
+func inventoryJSON(i tree.Inventory) *jsontext.Object {
 	return jsontext.NewObject().Set("total", i.Total).Set("reserved", i.Reserved).Set("min_unit", i.MinUnit).
-		Set("max_unit", i.MaxUnit).Set("step_size", i.StepSize).Set("allocation_ratio", float(i.Ratio))
+		Set("max_unit", i.MaxUnit).Set("step_size", i.StepSize).Set("allocation_ratio", formatRatio(i.Ratio))
 }
 
-// inventoriesText is all that a provider has, as JSON. Clients ask for it more than for
-// anything else, so it makes nothing but the text.
-func inventoriesText(generation uint64, all []tree.InventoryUsage) []byte {
-	const each = 160 // bytes, about
-	b := bytes.NewBuffer(make([]byte, 0, each*(len(all)+1)))
+// encodeInventories encodes a provider's inventories as JSON. This is the most
+// frequent request, so it builds no intermediate values.
+func encodeInventories(generation uint64, all []tree.InventoryUsage) []byte {
+	const bytesPerInventory = 160 // approximately
+	b := bytes.NewBuffer(make([]byte, 0, bytesPerInventory*(len(all)+1)))
 	number := func(before string, n int64) {
 		b.WriteString(before)
 		b.Write(strconv.AppendInt(b.AvailableBuffer(), n, 10))
@@ -112,14 +115,14 @@ func inventoriesText(generation uint64, all []tree.InventoryUsage) []byte {
 		number(`, "max_unit": `, i.MaxUnit)
 		number(`, "step_size": `, i.StepSize)
 		b.WriteString(`, "allocation_ratio": `)
-		b.WriteString(float(i.Ratio).String())
+		b.WriteString(formatRatio(i.Ratio).String())
 		b.WriteByte('}')
 	}
 	b.WriteString("}}")
 	return b.Bytes()
 }
 
-func listInventories(c *call) *failure {
+func listInventories(c *call) *apiError {
 	_, p, f := c.provider()
 	if f != nil {
 		if f.status == http.StatusNotFound {
@@ -128,14 +131,14 @@ func listInventories(c *call) *failure {
 		return f
 	}
 	all := p.Inventories()
-	if c.modified(p.UpdatedAt()); len(all) == 0 { // nothing was ever modified
+	if c.setCacheHeaders(p.UpdatedAt()); len(all) == 0 { // no inventory, so no modification time
 		c.w.Header().Del("Last-Modified")
 	}
-	c.send(http.StatusOK, mediaJSON, inventoriesText(p.Generation(), all))
+	c.writeResponse(http.StatusOK, mediaJSON, encodeInventories(p.Generation(), all))
 	return nil
 }
 
-func showInventory(c *call) *failure {
+func showInventory(c *call) *apiError {
 	_, p, f := c.provider()
 	if f != nil {
 		if f.status == http.StatusNotFound {
@@ -143,53 +146,53 @@ func showInventory(c *call) *failure {
 		}
 		return f
 	}
-	inv, ok := p.Inventory(c.variables.of("class"))
+	inv, ok := p.Inventory(c.params.get("class"))
 	if !ok {
-		return notFound("No inventory of class %s for %s", c.variables.of("class"), p.UUID())
+		return notFound("No inventory of class %s for %s", c.params.get("class"), p.UUID())
 	}
-	c.modified(p.UpdatedAt())
-	return c.reply(http.StatusOK, presentInventory(inv.Inventory).Set("resource_provider_generation", p.Generation()))
+	c.setCacheHeaders(p.UpdatedAt())
+	return c.replyJSON(http.StatusOK, inventoryJSON(inv.Inventory).Set("resource_provider_generation", p.Generation()))
 }
 
-// writeInventories executes one operation on the inventories of a provider that
-// has to be as it was seen, and returns its new generation.
-func (c *call) writeInventories(p tree.Provider, op tree.Op) (uint64, *failure) {
-	result, f := c.propose(tree.Txn{Preconditions: []tree.Precondition{generation(p)}, Ops: []tree.Op{op}})
+// writeInventories applies one operation to a provider's inventories, provided that
+// its generation is unchanged, and returns the new generation.
+func (c *call) writeInventories(p tree.Provider, op tree.Op) (uint64, *apiError) {
+	result, f := c.propose(tree.Txn{Preconditions: []tree.Precondition{generationPrecondition(p)}, Ops: []tree.Op{op}})
 	if f != nil {
 		return 0, f
 	}
 	if e := result.Refused; e != nil {
 		switch e.Code {
 		case tree.CodeConflict:
-			return 0, concurrent("resource provider generation conflict")
+			return 0, concurrentUpdate("resource provider generation conflict")
 		case tree.CodeInvalid:
 			return 0, badRequest("Unable to update inventory for resource provider %s: %s", p.UUID(), e.Message)
 		default:
-			return 0, refusal(e)
+			return 0, rejectionError(e)
 		}
 	}
 	return newGeneration(p, result), nil
 }
 
-func createInventory(c *call) *failure {
+func createInventory(c *call) *apiError {
 	s, p, f := c.provider()
 	if f != nil {
 		return f
 	}
-	body, f := c.body(schema.PostInventory)
+	body, f := c.parseBody(schema.PostInventory)
 	if f != nil {
 		return f
 	}
 	class, inv := body.String("resource_class"), inventoryFrom(body)
 	problem := c.checkCapacity(p.UUID(), class, inv)
 	if problem == "" && !s.HasResourceClass(class) {
-		problem = noClass(class)
+		problem = noSuchClassMessage(class)
 	}
 	if problem != "" {
 		return badRequest("Unable to create inventory for resource provider %s: %s", p.UUID(), problem)
 	}
 	if _, has := p.Inventory(class); has {
-		return concurrent("Update conflict: there is an inventory of " + class + " on resource provider " + p.UUID().String())
+		return concurrentUpdate("Update conflict: there is an inventory of " + class + " on resource provider " + p.UUID().String())
 	}
 	next, f := c.writeInventories(p, tree.PutInventories{
 		Provider: tree.ByUUID(p.UUID()), Inventories: []tree.InventoryOf{{Class: class, Inventory: inv}}, Mode: tree.AddOnly,
@@ -197,29 +200,29 @@ func createInventory(c *call) *failure {
 	if f != nil {
 		return f
 	}
-	c.locate("/resource_providers/" + p.UUID().String() + "/inventories/" + class)
-	c.modified(0)
-	return c.reply(http.StatusCreated, presentInventory(inv).Set("resource_provider_generation", next))
+	c.setLocation("/resource_providers/" + p.UUID().String() + "/inventories/" + class)
+	c.setCacheHeaders(0)
+	return c.replyJSON(http.StatusCreated, inventoryJSON(inv).Set("resource_provider_generation", next))
 }
 
-func updateInventory(c *call) *failure {
+func updateInventory(c *call) *apiError {
 	s, p, f := c.provider()
 	if f != nil {
 		return f
 	}
-	body, f := c.body(schema.PutInventory)
+	body, f := c.parseBody(schema.PutInventory)
 	if f != nil {
 		return f
 	}
-	if whole(body.Get("resource_provider_generation")) != int64(p.Generation()) { //nolint:gosec // counts writes
-		return concurrent("resource provider generation conflict")
+	if toInt64(body.Get("resource_provider_generation")) != int64(p.Generation()) { //nolint:gosec // counts writes
+		return concurrentUpdate("resource provider generation conflict")
 	}
-	class, inv := c.variables.of("class"), inventoryFrom(body)
+	class, inv := c.params.get("class"), inventoryFrom(body)
 	if problem := c.checkCapacity(p.UUID(), class, inv); problem != "" {
 		return badRequest("Unable to update inventory for resource provider %s: %s", p.UUID(), problem)
 	}
 	if !s.HasResourceClass(class) {
-		return notFound("%s", noClass(class))
+		return notFound("%s", noSuchClassMessage(class))
 	}
 	if _, ok := p.Inventory(class); !ok {
 		return badRequest("No inventory record with resource class for resource provider %s: No inventory of class %s found.", p.UUID(), class)
@@ -230,99 +233,100 @@ func updateInventory(c *call) *failure {
 	if f != nil {
 		return f
 	}
-	c.modified(0)
-	return c.reply(http.StatusOK, presentInventory(inv).Set("resource_provider_generation", next))
+	c.setCacheHeaders(0)
+	return c.replyJSON(http.StatusOK, inventoryJSON(inv).Set("resource_provider_generation", next))
 }
 
-func setInventories(c *call) *failure {
+func setInventories(c *call) *apiError {
 	s, p, f := c.provider()
 	if f != nil {
 		return f
 	}
-	body, f := c.body(schema.PutInventories)
+	body, f := c.parseBody(schema.PutInventories)
 	if f != nil {
 		return f
 	}
-	if whole(body.Get("resource_provider_generation")) != int64(p.Generation()) { //nolint:gosec // counts writes
-		return concurrent("resource provider generation conflict")
+	if toInt64(body.Get("resource_provider_generation")) != int64(p.Generation()) { //nolint:gosec // counts writes
+		return concurrentUpdate("resource provider generation conflict")
 	}
 	given := body.Object("inventories")
 	op := tree.SetInventories{Provider: tree.ByUUID(p.UUID())}
-	shown := jsontext.NewObject()
+	out := jsontext.NewObject()
 	for _, class := range given.Names() {
 		inv := inventoryFrom(given.Object(class))
 		if problem := c.checkCapacity(p.UUID(), class, inv); problem != "" {
 			return badRequest("Unable to update inventory for resource provider %s: %s", p.UUID(), problem)
 		}
 		op.Inventories = append(op.Inventories, tree.InventoryOf{Class: class, Inventory: inv})
-		shown.Set(class, presentInventory(inv))
+		out.Set(class, inventoryJSON(inv))
 	}
 	for _, class := range given.Names() {
 		if !s.HasResourceClass(class) {
-			return badRequest("Unknown resource class in inventory for resource provider %s: %s", p.UUID(), noClass(class))
+			return badRequest("Unknown resource class in inventory for resource provider %s: %s", p.UUID(), noSuchClassMessage(class))
 		}
 	}
 	if used := usedClasses(p, nil, given.Has); used != "" {
-		return conflict("update conflict: %s", inUse(used, p)).as(codeInventoryInUse)
+		return conflict("update conflict: %s", inUseMessage(used, p)).withCode(codeInventoryInUse)
 	}
 	next, f := c.writeInventories(p, op)
 	if f != nil {
 		return f
 	}
-	c.modified(0)
-	if shown.Len() == 0 {
+	c.setCacheHeaders(0)
+	if out.Len() == 0 {
 		c.w.Header().Del("Last-Modified")
 	}
-	return c.reply(http.StatusOK, jsontext.NewObject().Set("resource_provider_generation", next).Set("inventories", shown))
+	return c.replyJSON(http.StatusOK, jsontext.NewObject().Set("resource_provider_generation", next).Set("inventories", out))
 }
 
-// usedClasses lists the classes in use, after changes, that are not kept.
-func usedClasses(p tree.Provider, changes map[holding]int64, kept func(class string) bool) string {
+// usedClasses lists the classes that are not kept but would still be in use after
+// changes.
+func usedClasses(p tree.Provider, changes map[providerClass]int64, kept func(class string) bool) string {
 	var used []string
 	for _, i := range p.Inventories() {
-		if !kept(i.Class) && i.Used+changes[holding{p.UUID(), i.Class}] > 0 {
+		if !kept(i.Class) && i.Used+changes[providerClass{p.UUID(), i.Class}] > 0 {
 			used = append(used, i.Class)
 		}
 	}
 	return strings.Join(used, ", ")
 }
 
-func inUse(class string, p tree.Provider) string {
+func inUseMessage(class string, p tree.Provider) string {
 	return "Inventory for '" + class + "' on resource provider '" + p.UUID().String() + "' in use."
 }
 
-func deleteInventories(c *call) *failure {
+func deleteInventories(c *call) *apiError {
 	_, p, f := c.provider()
 	if f != nil {
 		return f
 	}
 	if used := usedClasses(p, nil, func(string) bool { return false }); used != "" {
-		return conflict("%s", inUse(used, p)).as(codeInventoryInUse)
+		return conflict("%s", inUseMessage(used, p)).withCode(codeInventoryInUse)
 	}
 	if _, f := c.writeInventories(p, tree.SetInventories{Provider: tree.ByUUID(p.UUID())}); f != nil {
 		return f
 	}
-	return c.done(http.StatusNoContent)
+	return c.replyEmpty(http.StatusNoContent)
 }
 
-func deleteInventory(c *call) *failure {
+func deleteInventory(c *call) *apiError {
 	s, p, f := c.provider()
 	if f != nil {
 		return f
 	}
-	class := c.variables.of("class")
+	class := c.params.get("class")
 	inv, ok := p.Inventory(class)
 	prefix := "No inventory of class " + class + " found for delete"
 	switch {
 	case !s.HasResourceClass(class):
-		return notFound("%s: %s", prefix, noClass(class))
+		return notFound("%s: %s", prefix, noSuchClassMessage(class))
 	case !ok:
 		return notFound("%s: %s", prefix, prefix)
 	case inv.Used > 0:
-		return concurrent("Unable to delete inventory of class " + class + ": " + inUse(class, p))
+		return concurrentUpdate("Unable to delete inventory of class " + class + ": " + inUseMessage(class, p))
 	}
 	if _, f := c.writeInventories(p, tree.RemoveInventories{Provider: tree.ByUUID(p.UUID()), Classes: []string{class}}); f != nil {
 		return f
 	}
-	return c.done(http.StatusNoContent)
+	return c.replyEmpty(http.StatusNoContent)
 }

@@ -7,15 +7,15 @@ import (
 	"testing"
 )
 
-// What changes ten thousand consumers at once works over any node.
+// A request that changes ten thousand consumers works through any node.
 func TestTenThousandConsumers(t *testing.T) {
 	members := startMembers(t, 3)
 	url := members[1].url
 	const root, child = "aaaaaaaa-0000-4000-8000-000000000001", "aaaaaaaa-0000-4000-8000-000000000002"
 	do := func(want int, method, path, body string) {
 		t.Helper()
-		if answer, text := send(t, method, url+path, "1.39", body); answer.StatusCode != want {
-			t.Fatalf("%s %s: %d %.500s", method, path, answer.StatusCode, text)
+		if resp, text := send(t, method, url+path, "1.39", body); resp.StatusCode != want {
+			t.Fatalf("%s %s: %d %.500s", method, path, resp.StatusCode, text)
 		}
 	}
 	all := func(generation, where string) string {
@@ -37,5 +37,5 @@ func TestTenThousandConsumers(t *testing.T) {
 	if _, text := send(t, "GET", url+"/resource_providers/"+child+"/usages", "1.39", ""); !strings.Contains(text, `"VCPU": 10000`) {
 		t.Errorf("the child has %s", text)
 	}
-	sameDigest(t, members)
+	checkSameDigest(t, members)
 }

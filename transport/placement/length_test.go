@@ -13,10 +13,10 @@ import (
 	"github.com/treenode/treenode/transport/bareanswer"
 )
 
-// A length that is no number is refused after token and version, before the
-// path, and executes nothing.
-func TestBadLength(t *testing.T) {
-	h, err := New(storetest.New(), Config{Policy: legacy(t)})
+// A non-numeric Content-Length is rejected after the token and version are checked
+// and before the path is, and nothing is executed.
+func TestInvalidContentLength(t *testing.T) {
+	h, err := New(storetest.New(), Config{Policy: legacyPolicy(t)})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -60,5 +60,5 @@ func TestBadLength(t *testing.T) {
 		}
 	}
 	r, body := send(t, "GET", server.URL+"/traits/CUSTOM_X", "1.39", "")
-	must(t, 404, r, body)
+	wantStatus(t, 404, r, body)
 }

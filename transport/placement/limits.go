@@ -2,17 +2,17 @@ package placement
 
 import "time"
 
-// Limits are the bounds of the API that nobody can change, for documents and tests.
+// Limits are the API's fixed limits, for documentation and tests.
 type Limits struct {
 	BodyBytes                               int
 	SearchSteps, Candidates, CandidateBytes int
 	SearchWait                              time.Duration
 }
 
-// LimitsOf returns the limits that this program has.
+// LimitsOf returns the limits of this version.
 func LimitsOf() Limits {
 	return Limits{
-		BodyBytes: bodyBytesMax, SearchSteps: searchStepsMax, Candidates: candidatesMax,
-		CandidateBytes: candidateBytesMax, SearchWait: searchWaitMax,
+		BodyBytes: maxBodyBytes, SearchSteps: maxSearchSteps, Candidates: maxCandidates,
+		CandidateBytes: maxCandidateBytes, SearchWait: searchQueueTimeout,
 	}
 }

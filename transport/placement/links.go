@@ -11,7 +11,8 @@ func (c *call) link(rel, path string) *jsontext.Object {
 	return jsontext.NewObject().Set("rel", rel).Set("href", c.prefix+path)
 }
 
-// locate sets the absolute location, as the client reached us.
-func (c *call) locate(path string) {
+// setLocation sets the Location header to an absolute URL, based on the URL that
+// the client used.
+func (c *call) setLocation(path string) {
 	c.w.Header().Set("Location", forwarded.Scheme(c.r)+"://"+c.r.Host+c.prefix+(&url.URL{Path: path}).EscapedPath())
 }

@@ -15,40 +15,42 @@ type microversion int
 
 const (
 	serviceType     = "placement"
-	microversionMax = microversion(39)
+	maxMicroversion = microversion(39)
 
-	// OpenStack-API-Version and X-OpenStack-Request-ID in the form in which
-	// net/http keeps headers: others cost memory to find.
+	// OpenStack-API-Version and X-OpenStack-Request-ID in net/http's canonical
+	// form. Looking up any other spelling allocates.
 	versionHeader   = "Openstack-Api-Version"
 	requestIDHeader = "X-Openstack-Request-Id"
 )
 
-// onlyVersion is what answers to all but browsers vary by.
-var onlyVersion = [...]string{"openstack-api-version"}
+// varyByVersion is the Vary header of responses to clients other than browsers.
+var varyByVersion = [...]string{"openstack-api-version"}
 
-// asked and answers are the usual values of the header of every version.
+// The usual header value of each version, precomputed in both directions.
 var (
-	asked   = map[string]microversion{}
-	answers [microversionMax + 1][]string
+	versionByHeader = map[string]microversion{}
+	headerByVersion [maxMicroversion + 1][]string
 )
 
 func init() {
-	for v := range microversionMax + 1 {
+	for v := range maxMicroversion + 1 {
 		text := serviceType + " " + v.String()
-		asked[text], answers[v] = v, []string{text}
+		versionByHeader[text], headerByVersion[v] = v, []string{text}
 	}
 }
 
-// answered is the value of the header of answers. It must not be changed.
-func (v microversion) answered() []string { return answers[v] }
+// headerValue returns the version header for responses. The caller must not modify
+// it.
+func (v microversion) headerValue() []string { return headerByVersion[v] }
 
 func (v microversion) String() string { return fmt.Sprintf("1.%d", int(v)) }
 
-// requestedVersion reads the header of every service; the last of ours wins.
-func requestedVersion(h http.Header) (microversion, *failure) {
+// requestedVersion parses the version header, which may list several services. The
+// last entry for placement wins.
+func requestedVersion(h http.Header) (microversion, *apiError) {
 	if values := h[versionHeader]; len(values) == 0 {
 		return 0, nil
-	} else if v, ok := asked[values[0]]; ok && len(values) == 1 {
+	} else if v, ok := versionByHeader[values[0]]; ok && len(values) == 1 {
 		return v, nil
 	}
 	text := ""
@@ -62,15 +64,15 @@ func requestedVersion(h http.Header) (microversion, *failure) {
 	case "":
 		return 0, nil
 	case "latest":
-		return microversionMax, nil
+		return maxMicroversion, nil
 	}
 	major, minor, err := parseVersion(text)
 	if err != nil {
 		return 0, badRequest("Invalid microversion: invalid version string: %s; %v", text, err)
 	}
-	if major != 1 || minor < 0 || minor > int(microversionMax) {
+	if major != 1 || minor < 0 || minor > int(maxMicroversion) {
 		f := notAcceptable("Invalid microversion: Unacceptable version header: %s", text)
-		f.versions = true
+		f.withVersionRange = true
 		return 0, f
 	}
 	return microversion(minor), nil
@@ -85,8 +87,8 @@ func cutSpace(text string) (before, after string, found bool) {
 	return text[:i], strings.TrimSpace(text[i:]), true
 }
 
-// latin1 is a header's value as text: HTTP says no more of other bytes than
-// ASCII's.
+// latin1 decodes a header value as Latin-1, since HTTP defines no encoding for
+// non-ASCII bytes.
 func latin1(value string) string {
 	var b strings.Builder
 	for i := range len(value) {
@@ -95,7 +97,7 @@ func latin1(value string) string {
 	return b.String()
 }
 
-// parseVersion reads X.Y; its errors read as clients know them.
+// parseVersion parses X.Y. Its errors match the original's.
 func parseVersion(text string) (major, minor int, err error) {
 	majorText, minorText, ok := strings.Cut(text, ".")
 	if major, err = parseInt(majorText); err != nil {
@@ -108,15 +110,15 @@ func parseVersion(text string) (major, minor int, err error) {
 	return major, minor, err
 }
 
-var versionNumber = lazyregexp.New(`^[+-]?[0-9]+(?:_[0-9]+)*$`)
+var versionNumberPattern = lazyregexp.New(`^[+-]?[0-9]+(?:_[0-9]+)*$`)
 
-// parseInt reads an integer with a sign and underscores between its digits, as
-// clients may write it. One that is too large is still one.
+// parseInt parses an integer as Python does, with an optional sign and underscores
+// between digits. An out-of-range value is not an error.
 func parseInt(text string) (int, error) {
 	trimmed := strings.TrimSpace(text)
-	if !versionNumber.MatchString(trimmed) {
+	if !versionNumberPattern.MatchString(trimmed) {
 		return 0, fmt.Errorf("invalid literal for int() with base 10: %s", schema.Quoted(text))
 	}
-	n, _ := strconv.ParseInt(strings.ReplaceAll(trimmed, "_", ""), 10, 32) // out of range: the nearest end
+	n, _ := strconv.ParseInt(strings.ReplaceAll(trimmed, "_", ""), 10, 32) // clamped if out of range
 	return int(n), nil
 }

@@ -8,19 +8,20 @@ import (
 	"github.com/treenode/treenode/fsm/tree"
 )
 
-// Node is the node that serves: what this package needs of cluster.Node. All
-// methods may be called concurrently, and every error is a *cluster.Error.
+// Node is the part of cluster.Node that this package needs. All methods may be
+// called concurrently, and every error is a *cluster.Error.
 type Node interface {
-	// Propose executes a command on the cluster. A refusal comes in the result.
+	// Propose executes a command on the cluster. A rejection is reported in the
+	// result.
 	Propose(ctx context.Context, c fsm.Command) (fsm.Result, error)
-	// RequestID makes an id for a command.
+	// RequestID returns a new ID for a command.
 	RequestID() (tree.UUID, error)
-	// Read returns a view that is as new as the level demands.
+	// Read returns a view at the given consistency level.
 	Read(ctx context.Context, level cluster.Level, index uint64) (*fsm.View, error)
-	// NoteRequest has the node's audit say what was asked for that is not in the log.
+	// NoteRequest adds a request that is not in the log to the node's audit trail.
 	NoteRequest(o cluster.Origin, what, outcome string)
-	// ClusterID is the id of the node's cluster, empty where it has none yet.
+	// ClusterID returns the ID of the node's cluster, or "" if it has none yet.
 	ClusterID() string
-	// Ready is nil when the node knows a leader and has caught up.
+	// Ready returns nil once the node knows a leader and has caught up.
 	Ready(ctx context.Context) error
 }

@@ -10,18 +10,18 @@ import (
 	"github.com/treenode/treenode/transport/placement/schema"
 )
 
-// providerFilter is what GET /resource_providers asks for.
+// providerFilter is the parsed query of GET /resource_providers.
 type providerFilter struct {
 	name    string
 	uuid    string
 	inTree  string
-	root    tree.UUID // of the tree that inTree names; zero where there is none
-	members []members
-	traits  wanted
+	root    tree.UUID // of the tree that inTree names; zero if there is none
+	members []aggregateFilter
+	traits  traitFilter
 	needs   []need
 }
 
-func (c *call) providerQuery() *schema.Schema {
+func (c *call) providerQuerySchema() *schema.Schema {
 	switch {
 	case c.version >= 18:
 		return schema.ListProviders18
@@ -35,30 +35,31 @@ func (c *call) providerQuery() *schema.Schema {
 	return schema.ListProviders0
 }
 
-func (c *call) providerFilter() (providerFilter, *failure) {
-	var w providerFilter
-	values, f := c.query(c.providerQuery())
+func (c *call) parseProviderFilter() (providerFilter, *apiError) {
+	var filter providerFilter
+	values, f := c.query(c.providerQuerySchema())
 	if f != nil {
-		return w, f
+		return filter, f
 	}
-	w.name, w.uuid, w.inTree = lastOf(values, "name"), lastOf(values, "uuid"), lastOf(values, "in_tree")
-	if w.members, f = c.parseMembers("member_of", values["member_of"]); f != nil {
-		return w, f
+	filter.name, filter.uuid, filter.inTree = lastValue(values, "name"), lastValue(values, "uuid"), lastValue(values, "in_tree")
+	if filter.members, f = c.parseMembers("member_of", values["member_of"]); f != nil {
+		return filter, f
 	}
-	if w.traits, f = c.parseTraits(values["required"]); f != nil {
-		return w, f
+	if filter.traits, f = c.parseTraits(values["required"]); f != nil {
+		return filter, f
 	}
 	if values.Has("resources") {
-		w.needs, f = parseResources(lastOf(values, "resources"))
+		filter.needs, f = parseResources(lastValue(values, "resources"))
 	}
-	return w, f
+	return filter, f
 }
 
-// looksPerCheck is how many providers are looked at between two looks at the clock.
-const looksPerCheck = 1024
+// deadlineCheckProviders is the number of providers visited between deadline
+// checks.
+const deadlineCheckProviders = 1024
 
-func listProviders(c *call) *failure {
-	w, f := c.providerFilter()
+func listProviders(c *call) *apiError {
+	filter, f := c.parseProviderFilter()
 	if f != nil {
 		return f
 	}
@@ -66,58 +67,58 @@ func listProviders(c *call) *failure {
 	if f != nil {
 		return f
 	}
-	if p, ok := lookup(s, w.inTree); ok {
-		w.root = p.Root().UUID()
-	} else if w.inTree != "" {
-		c.modified(0)
-		return c.reply(http.StatusOK, jsontext.NewObject().Set("resource_providers", []any{}))
+	if p, ok := findProvider(s, filter.inTree); ok {
+		filter.root = p.Root().UUID()
+	} else if filter.inTree != "" {
+		c.setCacheHeaders(0)
+		return c.replyJSON(http.StatusOK, jsontext.NewObject().Set("resource_providers", []any{}))
 	}
-	if f := w.traits.unknown(s); f != nil {
+	if f := filter.traits.checkDefinedForList(s); f != nil {
 		return f
 	}
-	if slices.ContainsFunc(w.members, func(m members) bool { return m.empty(s) }) {
-		c.modified(0)
-		return c.reply(http.StatusOK, jsontext.NewObject().Set("resource_providers", []any{}))
+	if slices.ContainsFunc(filter.members, func(m aggregateFilter) bool { return m.matchesNothing(s) }) {
+		c.setCacheHeaders(0)
+		return c.replyJSON(http.StatusOK, jsontext.NewObject().Set("resource_providers", []any{}))
 	}
-	for _, n := range w.needs {
+	for _, n := range filter.needs {
 		if !s.HasResourceClass(n.class) {
-			return badRequest("Invalid resource class in resources parameter: %s", noClass(n.class))
+			return badRequest("Invalid resource class in resources parameter: %s", noSuchClassMessage(n.class))
 		}
 	}
-	// The newest stands before the list, so that all are looked at twice: a list may have
-	// a million, and nothing is kept of any.
+	// Last-Modified must be sent before the list, so iterate twice. A list may have
+	// a million providers, and none is retained.
 	var newest tree.Time
-	looked, candidates := 0, w.candidates(s)
+	visited, candidates := 0, filter.candidates(s)
 	for p := range candidates {
-		if looked++; looked%looksPerCheck == 0 && c.ctx.Err() != nil {
-			return fail(http.StatusServiceUnavailable, "The list was not ready in time (%v). Ask for fewer.", c.ctx.Err())
+		if visited++; visited%deadlineCheckProviders == 0 && c.ctx.Err() != nil {
+			return newAPIError(http.StatusServiceUnavailable, "The list was not ready in time (%v). Ask for fewer.", c.ctx.Err())
 		}
-		if w.holds(p) {
+		if filter.matches(p) {
 			newest = max(newest, p.UpdatedAt())
 		}
 	}
-	c.modified(newest)
-	answer := c.stream(0)
-	defer answer.free()
-	answer.text(`{"resource_providers": [`)
-	text, between := c.providerText(&answer.piece), ""
+	c.setCacheHeaders(newest)
+	resp := c.newStream(0)
+	defer resp.release()
+	resp.writeRaw(`{"resource_providers": [`)
+	enc, separator := c.newProviderEncoder(&resp.chunk), ""
 	for p := range candidates {
-		if !w.holds(p) {
+		if !filter.matches(p) {
 			continue
 		}
-		answer.text(between)
-		between = ", "
-		if text.add(p); !answer.goOn() {
+		resp.writeRaw(separator)
+		separator = ", "
+		if enc.add(p); !resp.flushIfFull() {
 			break
 		}
 	}
-	answer.text("]}")
-	return answer.end()
+	resp.writeRaw("]}")
+	return resp.finish()
 }
 
-// candidates are providers among which are all that hold: from the shortest
-// index that the filter allows.
-func (w providerFilter) candidates(s *tree.State) iter.Seq[tree.Provider] {
+// candidates returns a superset of the matching providers, from the shortest index
+// that the filter allows.
+func (filter providerFilter) candidates(s *tree.State) iter.Seq[tree.Provider] {
 	n := s.Narrow()
 	only := func(p tree.Provider, ok bool) {
 		if ok {
@@ -126,13 +127,13 @@ func (w providerFilter) candidates(s *tree.State) iter.Seq[tree.Provider] {
 			n.Among()
 		}
 	}
-	if w.uuid != "" {
-		only(lookup(s, w.uuid))
+	if filter.uuid != "" {
+		only(findProvider(s, filter.uuid))
 	}
-	if w.name != "" {
-		only(s.Find(tree.ByName(w.name)))
+	if filter.name != "" {
+		only(s.Find(tree.ByName(filter.name)))
 	}
-	for _, m := range w.members {
+	for _, m := range filter.members {
 		if m.forbidden {
 			continue
 		}
@@ -142,34 +143,34 @@ func (w providerFilter) candidates(s *tree.State) iter.Seq[tree.Provider] {
 		}
 		n.Among(parts...)
 	}
-	for _, set := range w.traits.required {
+	for _, set := range filter.traits.required {
 		n.WithAny(set)
 	}
-	for _, need := range w.needs {
+	for _, need := range filter.needs {
 		n.With(nil, []string{need.class})
 	}
-	if p, ok := lookup(s, w.inTree); ok {
+	if p, ok := findProvider(s, filter.inTree); ok {
 		n.InTreeOf(p)
 	}
 	return n.Providers(0)
 }
 
-func (w providerFilter) holds(p tree.Provider) bool {
-	if w.name != "" && p.Name() != w.name || w.uuid != "" && p.UUID().String() != w.uuid {
+func (filter providerFilter) matches(p tree.Provider) bool {
+	if filter.name != "" && p.Name() != filter.name || filter.uuid != "" && p.UUID().String() != filter.uuid {
 		return false
 	}
-	if w.inTree != "" && p.Root().UUID() != w.root {
+	if filter.inTree != "" && p.Root().UUID() != filter.root {
 		return false
 	}
-	for _, m := range w.members {
-		if !m.holds(p) {
+	for _, m := range filter.members {
+		if !m.matches(p) {
 			return false
 		}
 	}
-	for _, n := range w.needs {
-		if !n.holds(p) {
+	for _, n := range filter.needs {
+		if !n.matches(p) {
 			return false
 		}
 	}
-	return w.traits.holds(p)
+	return filter.traits.matches(p)
 }

@@ -10,7 +10,7 @@ import (
 	"github.com/treenode/treenode/transport/placement/schema"
 )
 
-func presentTraits(names []string, generation uint64) *jsontext.Object {
+func traitsJSON(names []string, generation uint64) *jsontext.Object {
 	list := []any{}
 	for _, name := range names {
 		list = append(list, name)
@@ -18,7 +18,7 @@ func presentTraits(names []string, generation uint64) *jsontext.Object {
 	return jsontext.NewObject().Set("traits", list).Set("resource_provider_generation", generation)
 }
 
-func listProviderTraits(c *call) *failure {
+func listProviderTraits(c *call) *apiError {
 	_, p, f := c.provider()
 	if f != nil {
 		if f.status == http.StatusNotFound {
@@ -26,12 +26,12 @@ func listProviderTraits(c *call) *failure {
 		}
 		return f
 	}
-	c.modified(p.UpdatedAt())
-	return c.reply(http.StatusOK, presentTraits(p.Traits(), p.Generation()))
+	c.setCacheHeaders(p.UpdatedAt())
+	return c.replyJSON(http.StatusOK, traitsJSON(p.Traits(), p.Generation()))
 }
 
-func setProviderTraits(c *call) *failure {
-	body, f := c.body(schema.ProviderTraits)
+func setProviderTraits(c *call) *apiError {
+	body, f := c.parseBody(schema.ProviderTraits)
 	if f != nil {
 		return f
 	}
@@ -39,8 +39,8 @@ func setProviderTraits(c *call) *failure {
 	if f != nil {
 		return f
 	}
-	if whole(body.Get("resource_provider_generation")) != int64(p.Generation()) { //nolint:gosec // counts writes
-		return concurrent(generationChanged)
+	if toInt64(body.Get("resource_provider_generation")) != int64(p.Generation()) { //nolint:gosec // counts writes
+		return concurrentUpdate(generationChanged)
 	}
 	var names, unknown []string
 	for _, t := range body.Array("traits") {
@@ -61,18 +61,18 @@ func setProviderTraits(c *call) *failure {
 	if f != nil {
 		return f
 	}
-	c.modified(0)
-	return c.reply(http.StatusOK, presentTraits(names, next))
+	c.setCacheHeaders(0)
+	return c.replyJSON(http.StatusOK, traitsJSON(names, next))
 }
 
-// writeTraits replaces the traits of a provider that has to be as it was seen,
-// and returns its generation.
-func (c *call) writeTraits(p tree.Provider, names []string) (uint64, *failure) {
+// writeTraits replaces a provider's traits, provided that its generation is
+// unchanged, and returns the new generation.
+func (c *call) writeTraits(p tree.Provider, names []string) (uint64, *apiError) {
 	if !p.TraitsChanged(names) {
 		return p.Generation(), nil
 	}
 	result, f := c.propose(tree.Txn{
-		Preconditions: []tree.Precondition{generation(p)},
+		Preconditions: []tree.Precondition{generationPrecondition(p)},
 		Ops:           []tree.Op{tree.ChangeTraits{Mode: tree.Set, Provider: tree.ByUUID(p.UUID()), Traits: names}},
 	})
 	switch {
@@ -81,12 +81,12 @@ func (c *call) writeTraits(p tree.Provider, names []string) (uint64, *failure) {
 	case result.Refused == nil:
 		return newGeneration(p, result), nil
 	case result.Refused.Code == tree.CodeConflict:
-		return 0, concurrent(generationChanged)
+		return 0, concurrentUpdate(generationChanged)
 	}
-	return 0, refusal(result.Refused)
+	return 0, rejectionError(result.Refused)
 }
 
-func deleteProviderTraits(c *call) *failure {
+func deleteProviderTraits(c *call) *apiError {
 	_, p, f := c.provider()
 	if f != nil {
 		return f
@@ -94,5 +94,5 @@ func deleteProviderTraits(c *call) *failure {
 	if _, f := c.writeTraits(p, nil); f != nil {
 		return f
 	}
-	return c.done(http.StatusNoContent)
+	return c.replyEmpty(http.StatusNoContent)
 }

@@ -9,8 +9,8 @@ import (
 	"github.com/treenode/treenode/transport/placement/schema"
 )
 
-// lookup finds a provider by its UUID, which has to be written as we write it.
-func lookup(s *tree.State, text string) (tree.Provider, bool) {
+// findProvider finds a provider by its UUID, which must be in canonical form.
+func findProvider(s *tree.State, text string) (tree.Provider, bool) {
 	u, ok := canonicalUUID(text)
 	if !ok {
 		return tree.Provider{}, false
@@ -19,28 +19,31 @@ func lookup(s *tree.State, text string) (tree.Provider, bool) {
 }
 
 // provider reads the state and finds the provider that the path names.
-func (c *call) provider() (*tree.State, tree.Provider, *failure) {
+func (c *call) provider() (*tree.State, tree.Provider, *apiError) {
 	s, f := c.view()
 	if f != nil {
 		return nil, tree.Provider{}, f
 	}
-	p, ok := lookup(s, c.variables.of("uuid"))
+	p, ok := findProvider(s, c.params.get("uuid"))
 	if !ok {
-		return s, p, notFound("No resource provider with uuid %s found", c.variables.of("uuid"))
+		return s, p, notFound("No resource provider with uuid %s found", c.params.get("uuid"))
 	}
 	return s, p, nil
 }
 
-// generation is the precondition that a provider is as it was seen.
-func generation(p tree.Provider) tree.Precondition {
+// generationPrecondition returns the precondition that a provider's generation is
+// unchanged.
+func generationPrecondition(p tree.Provider) tree.Precondition {
 	return tree.Precondition{Kind: tree.ProviderGeneration, Provider: tree.ByUUID(p.UUID()), Value: p.Generation()}
 }
 
 const generationChanged = "Resource provider's generation already changed. Please update the generation and try again."
 
-func concurrent(message string) *failure { return conflict("%s", message).as(codeConcurrentUpdate) }
+func concurrentUpdate(message string) *apiError {
+	return conflict("%s", message).withCode(codeConcurrentUpdate)
+}
 
-func showProvider(c *call) *failure {
+func showProvider(c *call) *apiError {
 	_, p, f := c.provider()
 	if f != nil {
 		return f
@@ -49,18 +52,18 @@ func showProvider(c *call) *failure {
 	return nil
 }
 
-func createProvider(c *call) *failure {
+func createProvider(c *call) *apiError {
 	s := schema.PostProvider
 	if c.version >= 14 {
 		s = schema.PostProvider14
 	}
-	body, f := c.body(s)
+	body, f := c.parseBody(s)
 	if f != nil {
 		return f
 	}
 	id, err := uuid.NewRandom()
 	if err != nil {
-		return fail(http.StatusInternalServerError, "no UUID: %v", err)
+		return newAPIError(http.StatusInternalServerError, "no UUID: %v", err)
 	}
 	u, name := tree.UUID(id), body.String("name")
 	if given := body.String("uuid"); given != "" {
@@ -75,13 +78,13 @@ func createProvider(c *call) *failure {
 	}
 	op := tree.CreateProvider{UUID: u, Name: name}
 	if given := body.String("parent_provider_uuid"); given != "" {
-		unable := func(reason string) *failure {
+		unable := func(reason string) *apiError {
 			return badRequest("Unable to create resource provider \"%s\", %s: Object action create failed because: %s", name, u, reason)
 		}
 		if given == u.String() {
 			return unable("parent provider UUID cannot be same as UUID. Please set parent provider UUID to None if there is no parent.")
 		}
-		parent, ok := lookup(state, given)
+		parent, ok := findProvider(state, given)
 		if !ok {
 			return unable("parent provider UUID does not exist.")
 		}
@@ -95,17 +98,17 @@ func createProvider(c *call) *failure {
 		return f
 	}
 	if result.Refused != nil {
-		return refusedProvider(result.Refused, u, name)
+		return providerRejectionError(result.Refused, u, name)
 	}
-	c.locate("/resource_providers/" + u.String())
+	c.setLocation("/resource_providers/" + u.String())
 	if c.version < 20 {
-		return c.done(http.StatusCreated)
+		return c.replyEmpty(http.StatusCreated)
 	}
 	return c.replyProvider(u)
 }
 
-// replyProvider shows a provider as it is after a write.
-func (c *call) replyProvider(u tree.UUID) *failure {
+// replyProvider responds with a provider's state after a write.
+func (c *call) replyProvider(u tree.UUID) *apiError {
 	state, f := c.view()
 	if f != nil {
 		return f
@@ -118,34 +121,35 @@ func (c *call) replyProvider(u tree.UUID) *failure {
 	return nil
 }
 
-func checkNew(s *tree.State, u tree.UUID, name string) *failure {
+func checkNew(s *tree.State, u tree.UUID, name string) *apiError {
 	if _, ok := s.Find(tree.ByUUID(u)); ok {
-		return conflict("Conflicting resource provider uuid: %s already exists.", u).as(codeDuplicateName)
+		return conflict("Conflicting resource provider uuid: %s already exists.", u).withCode(codeDuplicateName)
 	}
 	if _, ok := s.Find(tree.ByName(name)); ok {
-		return conflict("Conflicting resource provider name: %s already exists.", name).as(codeDuplicateName)
+		return conflict("Conflicting resource provider name: %s already exists.", name).withCode(codeDuplicateName)
 	}
 	return nil
 }
 
-// refusedProvider is a refusal that the state seen before did not predict.
-func refusedProvider(e *tree.Error, u tree.UUID, name string) *failure {
+// providerRejectionError maps a rejection that the earlier validation did not
+// predict.
+func providerRejectionError(e *tree.Error, u tree.UUID, name string) *apiError {
 	switch e.Code {
 	case tree.CodeDuplicateName:
-		return conflict("Conflicting resource provider name: %s already exists.", name).as(codeDuplicateName)
+		return conflict("Conflicting resource provider name: %s already exists.", name).withCode(codeDuplicateName)
 	case tree.CodeProviderExists:
-		return conflict("Conflicting resource provider uuid: %s already exists.", u).as(codeDuplicateName)
+		return conflict("Conflicting resource provider uuid: %s already exists.", u).withCode(codeDuplicateName)
 	case tree.CodeProviderNotFound:
 		if e.Provider != u.String() {
 			return badRequest("parent provider UUID does not exist: %s", e.Message)
 		}
-		return refusal(e)
+		return rejectionError(e)
 	default:
-		return refusal(e)
+		return rejectionError(e)
 	}
 }
 
-func updateProvider(c *call) *failure {
+func updateProvider(c *call) *apiError {
 	state, p, f := c.provider()
 	if f != nil {
 		return f
@@ -154,7 +158,7 @@ func updateProvider(c *call) *failure {
 	if c.version >= 14 {
 		s = schema.PutProvider14
 	}
-	body, f := c.body(s)
+	body, f := c.parseBody(s)
 	if f != nil {
 		return f
 	}
@@ -177,7 +181,7 @@ func updateProvider(c *call) *failure {
 	name := body.String("name")
 	if name != p.Name() {
 		if _, taken := state.Find(tree.ByName(name)); taken {
-			return conflict("Conflicting resource provider %s already exists.", name).as(codeDuplicateName)
+			return conflict("Conflicting resource provider %s already exists.", name).withCode(codeDuplicateName)
 		}
 		txn.Ops = append(txn.Ops, tree.RenameProvider{Provider: ref, NewName: name})
 	}
@@ -187,16 +191,16 @@ func updateProvider(c *call) *failure {
 			return f
 		}
 		if result.Refused != nil {
-			return refusedProvider(result.Refused, p.UUID(), name)
+			return providerRejectionError(result.Refused, p.UUID(), name)
 		}
 	}
 	return c.replyProvider(p.UUID())
 }
 
-// planMove is the operation that hangs a provider below another parent; nil
-// where it hangs there already.
-func (c *call) planMove(s *tree.State, p tree.Provider, given string) (tree.Op, *failure) {
-	unable := func(reason string) *failure {
+// planMove returns the operation that moves a provider to the given parent, or nil
+// if it already has that parent.
+func (c *call) planMove(s *tree.State, p tree.Provider, given string) (tree.Op, *apiError) {
+	unable := func(reason string) *apiError {
 		return badRequest("Unable to save resource provider %s: Object action %s", p.UUID(), reason)
 	}
 	old, hasParent := p.Parent()
@@ -209,7 +213,7 @@ func (c *call) planMove(s *tree.State, p tree.Provider, given string) (tree.Op, 
 		}
 		return tree.MoveProvider{Provider: tree.ByUUID(p.UUID())}, nil
 	}
-	parent, ok := lookup(s, given)
+	parent, ok := findProvider(s, given)
 	if !ok {
 		return nil, unable("create failed because: parent provider UUID does not exist.")
 	}
@@ -227,7 +231,7 @@ func (c *call) planMove(s *tree.State, p tree.Provider, given string) (tree.Op, 
 	return tree.MoveProvider{Provider: tree.ByUUID(p.UUID()), Parent: tree.ByUUID(parent.UUID())}, nil
 }
 
-func deleteProvider(c *call) *failure {
+func deleteProvider(c *call) *apiError {
 	_, p, f := c.provider()
 	if f != nil {
 		if f.status == http.StatusNotFound {
@@ -242,14 +246,14 @@ func deleteProvider(c *call) *failure {
 	if e := result.Refused; e != nil {
 		switch e.Code {
 		case tree.CodeProviderHasChild:
-			return conflict("Unable to delete parent resource provider %s: It has child resource providers.", p.UUID()).as(codeCannotDeleteParent)
+			return conflict("Unable to delete parent resource provider %s: It has child resource providers.", p.UUID()).withCode(codeCannotDeleteParent)
 		case tree.CodeProviderInUse:
-			return conflict("Unable to delete resource provider %s: Resource provider has allocations.", p.UUID()).as(codeProviderInUse)
+			return conflict("Unable to delete resource provider %s: Resource provider has allocations.", p.UUID()).withCode(codeProviderInUse)
 		case tree.CodeProviderNotFound:
 			return notFound("No resource provider with uuid %s found for delete", p.UUID())
 		default:
-			return refusal(e)
+			return rejectionError(e)
 		}
 	}
-	return c.done(http.StatusNoContent)
+	return c.replyEmpty(http.StatusNoContent)
 }

@@ -14,12 +14,12 @@ import (
 	"github.com/treenode/treenode/transport/placement/schema"
 )
 
-// parameter is one pair of a query.
+// parameter is one name and value of a query string.
 type parameter struct{ name, value string }
 
-// parameters reads the request's query, in its order, and compares the last
-// value of each parameter with a schema.
-func (c *call) parameters(s *schema.Schema) ([]parameter, *failure) {
+// parameters parses the query string in order, and validates the last value of each
+// parameter against a schema.
+func (c *call) parameters(s *schema.Schema) ([]parameter, *apiError) {
 	var all []parameter
 	last := map[string]any{}
 	for _, pair := range strings.FieldsFunc(c.r.URL.RawQuery, func(r rune) bool { return r == '&' || r == ';' }) {
@@ -34,13 +34,13 @@ func (c *call) parameters(s *schema.Schema) ([]parameter, *failure) {
 		all = append(all, p)
 		last[p.name] = p.value
 	}
-	if refusal := s.Check(last); refusal != "" {
-		return nil, badRequest("Invalid query string parameters: %s", refusal)
+	if problem := s.Check(last); problem != "" {
+		return nil, badRequest("Invalid query string parameters: %s", problem)
 	}
 	return all, nil
 }
 
-// unescape reads escapes; what is none stands for itself.
+// unescape decodes a query component. Invalid escapes are left as they are.
 func unescape(s string) string {
 	s = strings.ReplaceAll(s, "+", " ")
 	first, rest, _ := strings.Cut(s, "%")
@@ -69,31 +69,33 @@ func valuesOf(parameters []parameter) url.Values {
 	return values
 }
 
-// query is parameters for readers to whom their order means nothing.
-func (c *call) query(s *schema.Schema) (url.Values, *failure) {
+// query is like parameters, for callers that do not need the order.
+func (c *call) query(s *schema.Schema) (url.Values, *apiError) {
 	parameters, f := c.parameters(s)
 	return valuesOf(parameters), f
 }
 
-func lastOf(values url.Values, name string) string {
+func lastValue(values url.Values, name string) string {
 	if all := values[name]; len(all) > 0 {
 		return all[len(all)-1]
 	}
 	return ""
 }
 
-// members is one member_of: any of the aggregates, or none of them.
-type members struct {
+// aggregateFilter is one member_of parameter. It requires any of the aggregates or,
+// if forbidden, none of them.
+type aggregateFilter struct {
 	aggregates []tree.UUID
 	forbidden  bool
 }
 
-func (m members) holds(p tree.Provider) bool {
+func (m aggregateFilter) matches(p tree.Provider) bool {
 	return slices.ContainsFunc(m.aggregates, p.InAggregate) != m.forbidden
 }
 
-// empty reports whether no provider can hold, whatever else is asked.
-func (m members) empty(s *tree.State) bool {
+// matchesNothing reports whether no provider can match, regardless of other
+// filters.
+func (m aggregateFilter) matchesNothing(s *tree.State) bool {
 	if m.forbidden {
 		return false
 	}
@@ -105,12 +107,13 @@ func (m members) empty(s *tree.State) bool {
 	return true
 }
 
-// parseMembers reads the values of member_of, whose name may have a suffix.
-func (c *call) parseMembers(name string, values []string) ([]members, *failure) {
+// parseMembers parses the values of a member_of parameter, whose name may have a
+// suffix.
+func (c *call) parseMembers(name string, values []string) ([]aggregateFilter, *apiError) {
 	if len(values) > 1 && c.version < 24 {
 		return nil, badRequest("Multiple member_of parameters are not supported")
 	}
-	var all []members
+	var all []aggregateFilter
 	for _, value := range values {
 		rest, forbidden := strings.CutPrefix(value, "!")
 		rest, several := strings.CutPrefix(rest, "in:")
@@ -118,7 +121,7 @@ func (c *call) parseMembers(name string, values []string) ([]members, *failure) 
 		if len(parts) > 1 && !several {
 			return nil, badRequest("Multiple values for 'member_of' must be prefixed with the 'in:' or '!in:' keyword using the valid microversion. Got: %s", value)
 		}
-		m := members{forbidden: forbidden}
+		m := aggregateFilter{forbidden: forbidden}
 		for _, part := range parts {
 			u, ok := schema.UUID(part)
 			if !ok {
@@ -134,13 +137,14 @@ func (c *call) parseMembers(name string, values []string) ([]members, *failure) 
 	return all, nil
 }
 
-// wanted are traits: one of each set, and none of the forbidden.
-type wanted struct {
+// traitFilter requires one trait of each required set, and none of the forbidden
+// traits.
+type traitFilter struct {
 	required  [][]string
 	forbidden []string
 }
 
-func (w wanted) holds(p tree.Provider) bool {
+func (w traitFilter) matches(p tree.Provider) bool {
 	for _, set := range w.required {
 		if !slices.ContainsFunc(set, p.HasTrait) {
 			return false
@@ -149,11 +153,11 @@ func (w wanted) holds(p tree.Provider) bool {
 	return !slices.ContainsFunc(w.forbidden, p.HasTrait)
 }
 
-func (c *call) parseTraits(values []string) (wanted, *failure) {
+func (c *call) parseTraits(values []string) (traitFilter, *apiError) {
 	if len(values) > 1 && c.version < 39 {
 		values = values[len(values)-1:]
 	}
-	var w wanted
+	var w traitFilter
 	for _, value := range values {
 		one, f := c.parseTraitList(value, c.version >= 39)
 		if f != nil {
@@ -165,10 +169,10 @@ func (c *call) parseTraits(values []string) (wanted, *failure) {
 	return w, nil
 }
 
-// parseTraitList reads one value of required or root_required. Where any is
-// allowed, it may be a set of which one trait will do.
-func (c *call) parseTraitList(text string, anyAllowed bool) (wanted, *failure) {
-	var w wanted
+// parseTraitList parses one value of required or root_required. If anyAllowed is
+// set, the value may be an "in:" set, of which one trait suffices.
+func (c *call) parseTraitList(text string, anyAllowed bool) (traitFilter, *apiError) {
+	var w traitFilter
 	if rest, ok := strings.CutPrefix(text, "in:"); ok {
 		set, f := parseAnyTrait(text, rest, anyAllowed)
 		if f == nil {
@@ -182,23 +186,23 @@ func (c *call) parseTraitList(text string, anyAllowed bool) (wanted, *failure) {
 	}
 	for _, name := range strings.Split(text, ",") {
 		name = strings.TrimSpace(name)
-		bare := strings.TrimLeft(name, "!") // as often as the client says so
-		not := bare != name
+		trait := strings.TrimLeft(name, "!") // any number of "!" means forbidden
+		negated := trait != name
 		switch {
-		case bare == "":
+		case trait == "":
 			return w, badRequest("Invalid query string parameters: Expected 'required' parameter value of the form: %s. Got an empty trait in: %s", form, text)
-		case not && c.version < 22:
+		case negated && c.version < 22:
 			return w, badRequest("Invalid query string parameters: Expected 'required' parameter value of the form: %s. Got: %s", form, text)
-		case not:
-			w.forbidden = append(w.forbidden, bare)
+		case negated:
+			w.forbidden = append(w.forbidden, trait)
 		default:
-			w.required = append(w.required, []string{bare})
+			w.required = append(w.required, []string{trait})
 		}
 	}
 	return w, nil
 }
 
-func parseAnyTrait(text, rest string, allowed bool) ([]string, *failure) {
+func parseAnyTrait(text, rest string, allowed bool) ([]string, *apiError) {
 	const form = "in:HW_CPU_X86_VMX,CUSTOM_MAGIC"
 	if !allowed {
 		return nil, badRequest("Invalid query string parameters: The format '%s' only supported since microversion 1.39. Got: %s", form, text)
@@ -217,9 +221,9 @@ func parseAnyTrait(text, rest string, allowed bool) ([]string, *failure) {
 	return set, nil
 }
 
-// unknown refuses traits that nobody defined: the first set of required ones
-// with such a trait, else all the forbidden ones.
-func (w wanted) unknown(s *tree.State) *failure {
+// checkDefinedForList rejects undefined traits when listing providers. It reports
+// those of the first required set that has any, or else the forbidden ones.
+func (w traitFilter) checkDefinedForList(s *tree.State) *apiError {
 	for _, set := range append(slices.Clone(w.required), w.forbidden) {
 		var missing []string
 		for _, name := range set {
@@ -238,20 +242,20 @@ func (w wanted) unknown(s *tree.State) *failure {
 // need is an amount of a class that a provider must have free.
 type need struct {
 	class  string
-	amount int64 // as much as int64 holds where more was asked for
+	amount int64 // clamped to math.MaxInt64
 }
 
-func (n need) holds(p tree.Provider) bool {
+func (n need) matches(p tree.Provider) bool {
 	inv, ok := p.Inventory(n.class)
 	return ok && n.amount <= inv.Capacity()-inv.Used &&
 		n.amount >= inv.MinUnit && n.amount <= inv.MaxUnit && n.amount%inv.StepSize == 0
 }
 
-// grouped is a number whose digits are set in groups.
-var grouped = lazyregexp.New(`^[+-]?[0-9]+(?:_[0-9]+)+$`)
+// underscoredNumberPattern matches a number with underscores between its digits.
+var underscoredNumberPattern = lazyregexp.New(`^[+-]?[0-9]+(?:_[0-9]+)+$`)
 
-func parseResources(text string) ([]need, *failure) {
-	malformed := func(got string) *failure {
+func parseResources(text string) ([]need, *apiError) {
+	malformed := func(got string) *apiError {
 		return badRequest("Badly formed resources parameter. Expected resources query string parameter in form: ?resources=VCPU:2,MEMORY_MB:1024. Got: %s.", got)
 	}
 	if strings.TrimSpace(text) == "" {
@@ -264,13 +268,13 @@ func parseResources(text string) ([]need, *failure) {
 			return nil, malformed(part)
 		}
 		given := strings.TrimSpace(fields[1])
-		if grouped.MatchString(given) {
+		if underscoredNumberPattern.MatchString(given) {
 			given = strings.ReplaceAll(given, "_", "")
 		}
 		amount, err := strconv.ParseInt(given, 10, 64)
 		switch {
 		case errors.Is(err, strconv.ErrRange) && amount > 0:
-			// A number nevertheless, and more than anyone has.
+			// Still a valid number, and more than any provider has.
 		case err != nil:
 			return nil, badRequest("Requested resource %s expected positive integer amount. Got: %s.", fields[0], fields[1])
 		case amount < 1:
@@ -286,4 +290,4 @@ func parseResources(text string) ([]need, *failure) {
 	return all, nil
 }
 
-func noClass(name string) string { return fmt.Sprintf("No such resource class %s.", name) }
+func noSuchClassMessage(name string) string { return fmt.Sprintf("No such resource class %s.", name) }

@@ -8,9 +8,9 @@ import (
 	"github.com/treenode/treenode/transport/wire"
 )
 
-// Question reads the query string of a request for allocation candidates, as the
-// newest microversion has it. Where the text is more, such as a line of Nova's log, it
-// reads what is there from the path's question mark to a blank or a quotation mark.
+// Question parses the query string of an allocation candidates request, at the
+// newest microversion. If text has more than the query, such as a line of Nova's
+// log, it parses from the path's question mark up to the next space or quote.
 func Question(text string) (wire.Question, *wire.Error) {
 	const path = "allocation_candidates?"
 	if i := strings.Index(text, path); i >= 0 {
@@ -19,8 +19,8 @@ func Question(text string) (wire.Question, *wire.Error) {
 			text = text[:end]
 		}
 	}
-	c := &call{r: &http.Request{URL: &url.URL{RawQuery: strings.TrimSpace(text)}}, version: microversionMax}
-	q, f := c.candidateQuery()
+	c := &call{r: &http.Request{URL: &url.URL{RawQuery: strings.TrimSpace(text)}}, version: maxMicroversion}
+	q, f := c.parseCandidateQuery()
 	if f != nil {
 		return wire.Question{}, &wire.Error{Kind: wire.Rejected, Code: wire.CodeInvalid, Field: "query", Message: f.message}
 	}
@@ -28,12 +28,12 @@ func Question(text string) (wire.Question, *wire.Error) {
 }
 
 func (q *candidateQuery) question() wire.Question {
-	asked := wire.Question{
+	out := wire.Question{
 		Isolate: q.policy == "isolate", SameSubtree: q.sameSubtree, RootForbidden: q.root.forbidden,
 		Limit: int64(min(q.limit, wire.CandidatesMax)),
 	}
 	for _, set := range q.root.required {
-		asked.RootTraits = append(asked.RootTraits, set[0])
+		out.RootTraits = append(out.RootTraits, set[0])
 	}
 	for _, g := range q.groups {
 		group := wire.Group{Name: g.suffix, Resources: map[string]int64{}, Forbidden: g.traits.forbidden}
@@ -64,7 +64,7 @@ func (q *candidateQuery) question() wire.Question {
 		if !g.inTree.IsZero() {
 			group.InTree = g.inTree.String()
 		}
-		asked.Groups = append(asked.Groups, group)
+		out.Groups = append(out.Groups, group)
 	}
-	return asked
+	return out
 }

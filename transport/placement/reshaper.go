@@ -10,7 +10,7 @@ import (
 )
 
 // reshape moves inventories and allocations together, as one command.
-func reshape(c *call) *failure {
+func reshape(c *call) *apiError {
 	q := schema.Reshaper30
 	switch {
 	case c.version >= 38:
@@ -18,7 +18,7 @@ func reshape(c *call) *failure {
 	case c.version >= 34:
 		q = schema.Reshaper34
 	}
-	body, f := c.body(q)
+	body, f := c.parseBody(q)
 	if f != nil {
 		return f
 	}
@@ -42,30 +42,30 @@ func reshape(c *call) *failure {
 		return f
 	}
 	op.Consumers = plan.claims
-	result, f := c.propose(tree.Txn{Preconditions: append(conditions, plan.conditions...), Ops: withoutEnd(s, plan.claims, op)})
+	result, f := c.propose(tree.Txn{Preconditions: append(conditions, plan.conditions...), Ops: withHoldsCleared(s, plan.claims, op)})
 	if f != nil {
 		return f
 	}
 	if e := result.Refused; e != nil {
-		return refusedClaim(e)
+		return claimRejectionError(e)
 	}
-	return c.done(http.StatusNoContent)
+	return c.replyEmpty(http.StatusNoContent)
 }
 
-func reshapeInventories(s *tree.State, given *jsontext.Object) (tree.Reshape, []tree.Precondition, *failure) {
+func reshapeInventories(s *tree.State, given *jsontext.Object) (tree.Reshape, []tree.Precondition, *apiError) {
 	var op tree.Reshape
 	var conditions []tree.Precondition
 	for _, name := range given.Names() {
-		p, ok := lookup(s, name)
+		p, ok := findProvider(s, name)
 		if !ok {
-			return op, nil, badRequest("Resource provider %s in inventories not found: No resource provider with uuid %s found", name, name).as(codeProviderNotFound)
+			return op, nil, badRequest("Resource provider %s in inventories not found: No resource provider with uuid %s found", name, name).withCode(codeProviderNotFound)
 		}
 		one := given.Object(name)
-		expected := whole(one.Get("resource_provider_generation"))
+		expected := toInt64(one.Get("resource_provider_generation"))
 		if expected != int64(p.Generation()) { //nolint:gosec // counts writes
-			return op, nil, conflict("resource provider generation conflict for provider %s: actual: %d, given: %s", name, p.Generation(), wholeText(one.Get("resource_provider_generation"))).as(codeConcurrentUpdate)
+			return op, nil, conflict("resource provider generation conflict for provider %s: actual: %d, given: %s", name, p.Generation(), formatInteger(one.Get("resource_provider_generation"))).withCode(codeConcurrentUpdate)
 		}
-		conditions = append(conditions, generation(p))
+		conditions = append(conditions, generationPrecondition(p))
 		target := tree.ReshapeInventories{Provider: tree.ByUUID(p.UUID())}
 		classes := one.Object("inventories")
 		for _, class := range classes.Names() {
@@ -76,22 +76,25 @@ func reshapeInventories(s *tree.State, given *jsontext.Object) (tree.Reshape, []
 	return op, conditions, nil
 }
 
-// checkReshape says why a reshape would be refused: an unknown class, claims
-// that do not fit the inventories to come, or one of these lost while in use.
-func checkReshape(s *tree.State, inventories []tree.ReshapeInventories, claims []tree.ConsumerClaim) *failure {
+// checkReshape returns the error with which a reshape would be rejected: an unknown
+// class, claims that do not fit the new inventories, or the removal of an inventory
+// that is in use.
+func checkReshape(s *tree.State, inventories []tree.ReshapeInventories, claims []tree.ConsumerClaim) *apiError {
 	next := map[tree.UUID][]tree.InventoryOf{}
 	for _, r := range inventories {
 		for _, i := range r.Inventories {
 			if !s.HasResourceClass(i.Class) {
-				return badRequest("malformed reshaper data: %s", noClass(i.Class))
+				return badRequest("malformed reshaper data: %s", noSuchClassMessage(i.Class))
 			}
 		}
 		next[r.Provider.UUID] = r.Inventories
 	}
-	if f := checkClasses(s, claims, func(class string) *failure { return badRequest("malformed reshaper data: %s", noClass(class)) }); f != nil {
+	if f := checkClasses(s, claims, func(class string) *apiError {
+		return badRequest("malformed reshaper data: %s", noSuchClassMessage(class))
+	}); f != nil {
 		return f
 	}
-	// While allocations move, a provider has its old inventories beside the new.
+	// While allocations move, a provider has both its old and its new inventories.
 	f := checkClaims(s, claims, func(p tree.Provider, class string) (tree.InventoryUsage, bool) {
 		old, had := p.Inventory(class)
 		for _, i := range next[p.UUID()] {
@@ -100,13 +103,13 @@ func checkReshape(s *tree.State, inventories []tree.ReshapeInventories, claims [
 			}
 		}
 		return old, had
-	}, func(at holding) bool {
+	}, func(at providerClass) bool {
 		return s.Rules() >= tree.RulesThird && slices.ContainsFunc(next[at.provider], func(i tree.InventoryOf) bool { return i.Class == at.class })
 	})
 	if f != nil {
 		return f
 	}
-	used := usedAfter(s, claims)
+	used := usageDelta(s, claims)
 	for _, r := range inventories {
 		p, ok := s.Find(r.Provider)
 		if !ok {
@@ -116,7 +119,7 @@ func checkReshape(s *tree.State, inventories []tree.ReshapeInventories, claims [
 			return slices.ContainsFunc(r.Inventories, func(i tree.InventoryOf) bool { return i.Class == class })
 		})
 		if lost != "" {
-			return conflict("update conflict: %s", inUse(lost, p)).as(codeInventoryInUse)
+			return conflict("update conflict: %s", inUseMessage(lost, p)).withCode(codeInventoryInUse)
 		}
 	}
 	return nil

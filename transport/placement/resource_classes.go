@@ -9,38 +9,38 @@ import (
 	"github.com/treenode/treenode/transport/placement/schema"
 )
 
-func (c *call) presentClass(name string) *jsontext.Object {
+func (c *call) classJSON(name string) *jsontext.Object {
 	return jsontext.NewObject().Set("name", name).Set("links", []any{c.link("self", "/resource_classes/"+name)})
 }
 
-func listClasses(c *call) *failure {
+func listClasses(c *call) *apiError {
 	s, f := c.view()
 	if f != nil {
 		return f
 	}
 	list := []any{}
 	for _, name := range s.ResourceClasses() {
-		list = append(list, c.presentClass(name))
+		list = append(list, c.classJSON(name))
 	}
-	c.modified(0)
-	return c.reply(http.StatusOK, jsontext.NewObject().Set("resource_classes", list))
+	c.setCacheHeaders(0)
+	return c.replyJSON(http.StatusOK, jsontext.NewObject().Set("resource_classes", list))
 }
 
-func showClass(c *call) *failure {
+func showClass(c *call) *apiError {
 	s, f := c.view()
 	if f != nil {
 		return f
 	}
-	name := c.variables.of("name")
+	name := c.params.get("name")
 	if !s.HasResourceClass(name) {
-		return notFound("%s", noClass(name))
+		return notFound("%s", noSuchClassMessage(name))
 	}
-	c.modified(0)
-	return c.reply(http.StatusOK, c.presentClass(name))
+	c.setCacheHeaders(0)
+	return c.replyJSON(http.StatusOK, c.classJSON(name))
 }
 
-func createClass(c *call) *failure {
-	body, f := c.body(schema.ResourceClass)
+func createClass(c *call) *apiError {
+	body, f := c.parseBody(schema.ResourceClass)
 	if f != nil {
 		return f
 	}
@@ -55,25 +55,25 @@ func createClass(c *call) *failure {
 	if f := c.addClass(name); f != nil {
 		return f
 	}
-	c.locate("/resource_classes/" + name)
-	return c.done(http.StatusCreated)
+	c.setLocation("/resource_classes/" + name)
+	return c.replyEmpty(http.StatusCreated)
 }
 
-func (c *call) addClass(name string) *failure {
+func (c *call) addClass(name string) *apiError {
 	result, f := c.propose(tree.Txn{Ops: []tree.Op{tree.CreateResourceClass{Class: name}}})
 	if f == nil && result.Refused != nil {
-		f = refusal(result.Refused)
+		f = rejectionError(result.Refused)
 	}
 	return f
 }
 
-func updateClass(c *call) *failure {
+func updateClass(c *call) *apiError {
 	if c.version < 7 {
 		return renameClass(c)
 	}
-	name := c.variables.of("name")
-	if refusal := schema.ResourceClass.Check(map[string]any{"name": name}); refusal != "" {
-		return badRequest("JSON does not validate: %s", refusal)
+	name := c.params.get("name")
+	if problem := schema.ResourceClass.Check(map[string]any{"name": name}); problem != "" {
+		return badRequest("JSON does not validate: %s", problem)
 	}
 	s, f := c.view()
 	if f != nil {
@@ -86,13 +86,13 @@ func updateClass(c *call) *failure {
 			return f
 		}
 	}
-	c.locate("/resource_classes/" + name)
-	return c.done(status)
+	c.setLocation("/resource_classes/" + name)
+	return c.replyEmpty(status)
 }
 
-// renameClass is what PUT did below 1.7.
-func renameClass(c *call) *failure {
-	body, f := c.body(schema.ResourceClass)
+// renameClass implements PUT below 1.7.
+func renameClass(c *call) *apiError {
+	body, f := c.parseBody(schema.ResourceClass)
 	if f != nil {
 		return f
 	}
@@ -100,10 +100,10 @@ func renameClass(c *call) *failure {
 	if f != nil {
 		return f
 	}
-	old, name := c.variables.of("name"), body.String("name")
+	old, name := c.params.get("name"), body.String("name")
 	switch {
 	case !s.HasResourceClass(old):
-		return notFound("%s", noClass(old))
+		return notFound("%s", noSuchClassMessage(old))
 	case !strings.HasPrefix(old, "CUSTOM_"):
 		return badRequest("Cannot update standard resource class %s", old)
 	case old != name && s.HasResourceClass(name):
@@ -116,26 +116,26 @@ func renameClass(c *call) *failure {
 		if e := result.Refused; e != nil {
 			switch e.Code {
 			case tree.CodeClassNotFound:
-				return notFound("%s", noClass(old))
+				return notFound("%s", noSuchClassMessage(old))
 			case tree.CodeClassExists:
 				return conflict("Resource class already exists: %s", name)
 			default:
-				return refusal(e)
+				return rejectionError(e)
 			}
 		}
 	}
-	return c.reply(http.StatusOK, c.presentClass(name))
+	return c.replyJSON(http.StatusOK, c.classJSON(name))
 }
 
-func deleteClass(c *call) *failure {
-	name := c.variables.of("name")
+func deleteClass(c *call) *apiError {
+	name := c.params.get("name")
 	s, f := c.view()
 	if f != nil {
 		return f
 	}
 	switch {
 	case !s.HasResourceClass(name):
-		return notFound("%s", noClass(name))
+		return notFound("%s", noSuchClassMessage(name))
 	case !strings.HasPrefix(name, "CUSTOM_"):
 		return badRequest("Error in delete resource class: Cannot delete standard resource class %s.", name)
 	}
@@ -146,12 +146,12 @@ func deleteClass(c *call) *failure {
 	if e := result.Refused; e != nil {
 		switch e.Code {
 		case tree.CodeClassNotFound:
-			return notFound("%s", noClass(name))
+			return notFound("%s", noSuchClassMessage(name))
 		case tree.CodeClassInUse:
 			return conflict("Error in delete resource class: Cannot delete resource class %s. Class is in use in inventory.", name)
 		default:
-			return refusal(e)
+			return rejectionError(e)
 		}
 	}
-	return c.done(http.StatusNoContent)
+	return c.replyEmpty(http.StatusNoContent)
 }

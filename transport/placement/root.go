@@ -6,15 +6,15 @@ import (
 	"github.com/treenode/treenode/transport/placement/jsontext"
 )
 
-// versions is what clients ask before anything else, without a token. It
-// answers 200 only once the node can take writes.
-func versions(c *call) *failure {
+// versions serves the version document, which clients request first and without a
+// token. It returns 200 only once the node can accept writes.
+func versions(c *call) *apiError {
 	if err := c.node.Ready(c.ctx); err != nil {
-		return unavailable(err)
+		return clusterError(err)
 	}
-	c.modified(0)
-	return c.reply(http.StatusOK, jsontext.NewObject().Set("versions", []any{
-		jsontext.NewObject().Set("id", "v1.0").Set("max_version", microversionMax.String()).
+	c.setCacheHeaders(0)
+	return c.replyJSON(http.StatusOK, jsontext.NewObject().Set("versions", []any{
+		jsontext.NewObject().Set("id", "v1.0").Set("max_version", maxMicroversion.String()).
 			Set("min_version", microversion(0).String()).Set("status", "CURRENT").
 			Set("links", []any{jsontext.NewObject().Set("rel", "self").Set("href", "")}),
 	}))

@@ -10,31 +10,32 @@ import (
 // A route is one method of one path.
 type route struct {
 	method string
-	path   string // segments; {name} takes any one
+	path   string // {name} matches any one segment
 	since  microversion
 	policy string
-	// body: the request's media type must be JSON.
-	body func(microversion) bool
-	// json: the client must accept JSON.
-	json bool
-	// mediaFirst: the media types are looked at before the microversion.
+	// requiresJSONBody reports whether the request's media type must be JSON.
+	requiresJSONBody func(microversion) bool
+	// returnsJSON means that the client must accept JSON.
+	returnsJSON bool
+	// mediaFirst means that media types are checked before the microversion.
 	mediaFirst bool
-	// lateMethod: below since the method is unknown, not the route.
-	lateMethod bool
-	// rechecked: it writes at most once, and what it checked before is checked
-	// again when that is applied; see call.run.
+	// methodAddedLater means that older microversions get 405 rather than 404.
+	methodAddedLater bool
+	// rechecked means that the route writes at most once, and that its checks are
+	// repeated when the write is applied; see call.run.
 	rechecked bool
-	serve     func(*call) *failure
+	serve     func(*call) *apiError
 
-	name    string // of the method and the path
-	literal string // the path up to its first variable
-	slashes int
+	name          string // method and path
+	literalPrefix string // the path up to its first variable
+	slashes       int
 }
 
 func always(microversion) bool { return true }
 
-// routes is filled by init: in the order in which 405 lists the methods of a
-// path, which clients compare. The handlers refer to the table through policies.
+// routes is in the order in which a 405 response lists a path's methods, which
+// clients compare. It is filled by init, because the handlers refer to the table
+// through policies.
 var routes []route
 
 func init() {
@@ -50,100 +51,99 @@ func init() {
 	routes = []route{
 		{method: get, path: "/", serve: versions},
 
-		{method: get, path: "/resource_classes", since: 2, policy: p + "resource_classes:list", json: true, serve: listClasses},
-		{method: post, path: "/resource_classes", since: 2, policy: p + "resource_classes:create", body: always, serve: createClass},
-		{method: get, path: "/resource_classes/{name}", since: 2, policy: p + "resource_classes:show", json: true, serve: showClass},
+		{method: get, path: "/resource_classes", since: 2, policy: p + "resource_classes:list", returnsJSON: true, serve: listClasses},
+		{method: post, path: "/resource_classes", since: 2, policy: p + "resource_classes:create", requiresJSONBody: always, serve: createClass},
+		{method: get, path: "/resource_classes/{name}", since: 2, policy: p + "resource_classes:show", returnsJSON: true, serve: showClass},
 		{
 			method: put, path: "/resource_classes/{name}", since: 2, policy: p + "resource_classes:update",
-			body: func(v microversion) bool { return v < 7 }, serve: updateClass,
+			requiresJSONBody: func(v microversion) bool { return v < 7 }, serve: updateClass,
 		},
 		{method: del, path: "/resource_classes/{name}", since: 2, policy: p + "resource_classes:delete", serve: deleteClass},
 
-		{method: get, path: "/resource_providers", policy: rp + "list", json: true, serve: listProviders},
-		{method: post, path: "/resource_providers", policy: rp + "create", body: always, serve: createProvider},
-		{method: get, path: one, policy: rp + "show", json: true, serve: showProvider},
+		{method: get, path: "/resource_providers", policy: rp + "list", returnsJSON: true, serve: listProviders},
+		{method: post, path: "/resource_providers", policy: rp + "create", requiresJSONBody: always, serve: createProvider},
+		{method: get, path: one, policy: rp + "show", returnsJSON: true, serve: showProvider},
 		{method: del, path: one, policy: rp + "delete", serve: deleteProvider},
-		{method: put, path: one, policy: rp + "update", body: always, serve: updateProvider},
+		{method: put, path: one, policy: rp + "update", requiresJSONBody: always, serve: updateProvider},
 
-		{method: get, path: one + "/inventories", policy: rp + "inventories:list", json: true, serve: listInventories},
-		{method: post, path: one + "/inventories", policy: rp + "inventories:create", body: always, rechecked: true, serve: createInventory},
-		{method: put, path: one + "/inventories", policy: rp + "inventories:update", body: always, rechecked: true, serve: setInventories},
+		{method: get, path: one + "/inventories", policy: rp + "inventories:list", returnsJSON: true, serve: listInventories},
+		{method: post, path: one + "/inventories", policy: rp + "inventories:create", requiresJSONBody: always, rechecked: true, serve: createInventory},
+		{method: put, path: one + "/inventories", policy: rp + "inventories:update", requiresJSONBody: always, rechecked: true, serve: setInventories},
 		{
-			method: del, path: one + "/inventories", since: 5, lateMethod: true,
+			method: del, path: one + "/inventories", since: 5, methodAddedLater: true,
 			policy: rp + "inventories:delete", rechecked: true, serve: deleteInventories,
 		},
-		{method: get, path: one + "/inventories/{class}", policy: rp + "inventories:show", json: true, serve: showInventory},
-		{method: put, path: one + "/inventories/{class}", policy: rp + "inventories:update", body: always, rechecked: true, serve: updateInventory},
+		{method: get, path: one + "/inventories/{class}", policy: rp + "inventories:show", returnsJSON: true, serve: showInventory},
+		{method: put, path: one + "/inventories/{class}", policy: rp + "inventories:update", requiresJSONBody: always, rechecked: true, serve: updateInventory},
 		{method: del, path: one + "/inventories/{class}", policy: rp + "inventories:delete", rechecked: true, serve: deleteInventory},
 
-		{method: get, path: one + "/usages", policy: rp + "usages", json: true, serve: providerUsages},
+		{method: get, path: one + "/usages", policy: rp + "usages", returnsJSON: true, serve: providerUsages},
 		{
 			method: get, path: one + "/aggregates", since: 1, mediaFirst: true,
-			policy: rp + "aggregates:list", json: true, serve: listAggregates,
+			policy: rp + "aggregates:list", returnsJSON: true, serve: listAggregates,
 		},
 		{
 			method: put, path: one + "/aggregates", since: 1, mediaFirst: true,
-			policy: rp + "aggregates:update", body: always, rechecked: true, serve: setAggregates,
+			policy: rp + "aggregates:update", requiresJSONBody: always, rechecked: true, serve: setAggregates,
 		},
-		{method: get, path: one + "/allocations", policy: rp + "allocations:list", json: true, serve: providerAllocations},
-		{method: get, path: one + "/traits", since: 6, policy: rp + "traits:list", json: true, serve: listProviderTraits},
-		{method: put, path: one + "/traits", since: 6, policy: rp + "traits:update", body: always, rechecked: true, serve: setProviderTraits},
+		{method: get, path: one + "/allocations", policy: rp + "allocations:list", returnsJSON: true, serve: providerAllocations},
+		{method: get, path: one + "/traits", since: 6, policy: rp + "traits:list", returnsJSON: true, serve: listProviderTraits},
+		{method: put, path: one + "/traits", since: 6, policy: rp + "traits:update", requiresJSONBody: always, rechecked: true, serve: setProviderTraits},
 		{method: del, path: one + "/traits", since: 6, policy: rp + "traits:delete", rechecked: true, serve: deleteProviderTraits},
 
-		{method: get, path: "/traits", since: 6, policy: p + "traits:list", json: true, serve: listTraits},
+		{method: get, path: "/traits", since: 6, policy: p + "traits:list", returnsJSON: true, serve: listTraits},
 		{method: get, path: "/traits/{name}", since: 6, policy: p + "traits:show", serve: showTrait},
 		{method: put, path: "/traits/{name}", since: 6, policy: p + "traits:update", serve: putTrait},
 		{method: del, path: "/traits/{name}", since: 6, policy: p + "traits:delete", serve: deleteTrait},
 
-		{method: post, path: "/allocations", since: 13, policy: p + "allocations:manage", body: always, rechecked: true, serve: postAllocations},
-		{method: get, path: "/allocations/{consumer}", policy: p + "allocations:list", json: true, serve: showAllocations},
-		{method: put, path: "/allocations/{consumer}", policy: p + "allocations:update", body: always, rechecked: true, serve: putAllocations},
+		{method: post, path: "/allocations", since: 13, policy: p + "allocations:manage", requiresJSONBody: always, rechecked: true, serve: postAllocations},
+		{method: get, path: "/allocations/{consumer}", policy: p + "allocations:list", returnsJSON: true, serve: showAllocations},
+		{method: put, path: "/allocations/{consumer}", policy: p + "allocations:update", requiresJSONBody: always, rechecked: true, serve: putAllocations},
 		{method: del, path: "/allocations/{consumer}", policy: p + "allocations:delete", rechecked: true, serve: deleteAllocations},
 
-		{method: get, path: "/allocation_candidates", since: 10, policy: p + "allocation_candidates:list", json: true, serve: listCandidates},
-		{method: get, path: "/usages", since: 9, policy: policy.PlacementUsages, json: true, serve: totalUsages},
-		{method: post, path: "/reshaper", since: 30, policy: policy.PlacementReshape, body: always, serve: reshape},
+		{method: get, path: "/allocation_candidates", since: 10, policy: p + "allocation_candidates:list", returnsJSON: true, serve: listCandidates},
+		{method: get, path: "/usages", since: 9, policy: policy.PlacementUsages, returnsJSON: true, serve: totalUsages},
+		{method: post, path: "/reshaper", since: 30, policy: policy.PlacementReshape, requiresJSONBody: always, serve: reshape},
 	}
 	for i := range routes {
 		r := &routes[i]
 		r.name = r.method + " " + r.path
-		r.literal, _, _ = strings.Cut(r.path, "{")
+		r.literalPrefix, _, _ = strings.Cut(r.path, "{")
 		r.slashes = strings.Count(r.path, "/")
 	}
 }
 
-// find returns the route of a request and its path's variables, or why there
-// is none.
-func find(method, path string) (*route, variables, *failure) {
+// findRoute returns a request's route and path parameters, or a 404 or 405 error.
+func findRoute(method, path string) (*route, pathParams, *apiError) {
 	var methods []string
 	slashes := strings.Count(path, "/")
 	for i := range routes {
 		r := &routes[i]
-		if r.slashes != slashes || !strings.HasPrefix(path, r.literal) || !match(r.path, path) {
+		if r.slashes != slashes || !strings.HasPrefix(path, r.literalPrefix) || !matchPath(r.path, path) {
 			continue
 		}
 		if r.method == method {
-			return r, variables{r.path, path}, nil
+			return r, pathParams{r.path, path}, nil
 		}
 		methods = append(methods, r.method)
 	}
 	if methods == nil {
-		return nil, variables{}, notFound("")
+		return nil, pathParams{}, notFound("")
 	}
 	f := methodNotAllowed(method)
 	f.message = "The method specified is not allowed for this resource."
 	f.allow = strings.Join(methods, ", ")
-	return nil, variables{}, f
+	return nil, pathParams{}, f
 }
 
-func methodNotAllowed(method string) *failure {
-	f := fail(http.StatusMethodNotAllowed, "")
-	f.about = method
+func methodNotAllowed(method string) *apiError {
+	f := newAPIError(http.StatusMethodNotAllowed, "")
+	f.subject = method
 	return f
 }
 
-// match compares a path with a pattern, segment by segment.
-func match(pattern, path string) bool {
+// matchPath reports whether a path matches a pattern, segment by segment.
+func matchPath(pattern, path string) bool {
 	for want, have := pattern, path; want != "" || have != ""; {
 		if want == "" || have == "" {
 			return false
@@ -158,11 +158,12 @@ func match(pattern, path string) bool {
 	return true
 }
 
-// variables are the segments of a path that stand where its pattern has names.
-type variables struct{ pattern, path string }
+// pathParams gives access to the segments of a path that match {name} in its
+// pattern.
+type pathParams struct{ pattern, path string }
 
-// of is the segment of a name, "" where the pattern has no such.
-func (v variables) of(name string) string {
+// get returns the segment for a name, or "" if the pattern has no such name.
+func (v pathParams) get(name string) string {
 	for want, have := v.pattern, v.path; want != ""; {
 		var w, h string
 		w, want = nextSegment(want)

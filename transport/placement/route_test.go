@@ -36,36 +36,36 @@ func TestMatch(t *testing.T) {
 		{"/p/{uuid}/inventories", "/p/u/inventories/VCPU", nil},
 		{"/p/{uuid}/inventories", "/p/u/usages", nil},
 	} {
-		ok := match(c.pattern, c.path)
+		ok := matchPath(c.pattern, c.path)
 		if ok != (c.want != nil) {
 			t.Errorf("%s with %s: %v, want %v", c.path, c.pattern, ok, c.want)
 		}
 		for name, want := range c.want {
-			if got := (variables{c.pattern, c.path}).of(name); got != want {
+			if got := (pathParams{c.pattern, c.path}).get(name); got != want {
 				t.Errorf("%s with %s: %s is %q, want %q", c.path, c.pattern, name, got, want)
 			}
 		}
 	}
 }
 
-// Every route but the root asks a rule that exists, and every rule is asked for.
+// Every route except the root uses an existing policy rule, and every rule is used.
 func TestEveryRouteHasARule(t *testing.T) {
-	asked := map[string]bool{}
+	used := map[string]bool{}
 	for _, r := range routes {
 		if r.path != "/" && !slices.Contains(policy.Actions(), r.policy) {
 			t.Errorf("%s asks the rule %q, which is not there", r.name, r.policy)
 		}
-		asked[r.policy] = true
+		used[r.policy] = true
 	}
 	for _, action := range policy.Actions() {
-		if strings.HasPrefix(action, "placement:") && !asked[action] {
+		if strings.HasPrefix(action, "placement:") && !used[action] {
 			t.Errorf("no route asks the rule %s", action)
 		}
 	}
 }
 
-// A caller without roles may do nothing at all, in a project or elsewhere.
-func TestNobodyMayDoNothing(t *testing.T) {
+// A caller without the necessary roles is denied on every route, in any scope.
+func TestUnprivilegedCallersAreDenied(t *testing.T) {
 	url := serve(t, storetest.New(), Config{})
 	for _, r := range routes {
 		if r.path == "/" {
@@ -92,12 +92,12 @@ func TestNobodyMayDoNothing(t *testing.T) {
 			if len(headers) == 0 {
 				want = http.StatusUnauthorized
 			}
-			answer, err := http.DefaultClient.Do(request)
+			resp, err := http.DefaultClient.Do(request)
 			if err != nil {
 				t.Fatal(err)
 			}
-			if answer.Body.Close(); answer.StatusCode != want { //nolint:errcheck // nothing of it is wanted
-				t.Errorf("%s with %s: %d, want %d", r.name, name, answer.StatusCode, want)
+			if resp.Body.Close(); resp.StatusCode != want { //nolint:errcheck // nothing of it is wanted
+				t.Errorf("%s with %s: %d, want %d", r.name, name, resp.StatusCode, want)
 			}
 		}
 	}

@@ -11,79 +11,82 @@ import (
 	"github.com/treenode/treenode/transport/underway"
 )
 
-// stream writes an answer with a long list piece by piece, so that whoever reads it
-// slowly costs a piece and not the whole. An answer of one piece is sent as any other,
-// with its length.
+// stream writes a long response in chunks, so that a slow reader holds only one
+// chunk in memory. A response that fits into one chunk is sent normally, with a
+// Content-Length.
 type stream struct {
-	c     *call
-	holds int // bytes, while the answer is written
-	piece bytes.Buffer
-	out   io.Writer // nil before the first piece
-	zip   *gzip.Writer
-	give  func()
-	f     *failure // why nothing is written
+	c             *call
+	reservedBytes int // memory to reserve while streaming
+	chunk         bytes.Buffer
+	out           io.Writer // nil before the first chunk
+	zip           *gzip.Writer
+	releaseMemory func()
+	err           *apiError // the error to send instead of the response
 }
 
-// stream begins an answer. Holds is what its writer keeps in memory besides a piece.
-func (c *call) stream(holds int) *stream {
+// newStream starts a response. holds is the number of bytes that the caller retains
+// in addition to a chunk.
+func (c *call) newStream(reservedBytes int) *stream {
 	if c.config.CompressFrom > 0 {
-		holds += compressorBytes
+		reservedBytes += gzipWriterBytes
 	}
-	return &stream{c: c, holds: holds + 2*underway.Uncounted}
+	return &stream{c: c, reservedBytes: reservedBytes + 2*underway.Uncounted}
 }
 
-// text adds what is JSON already.
-func (s *stream) text(text string) { s.piece.WriteString(text) }
+// writeRaw appends text that is already JSON.
+func (s *stream) writeRaw(text string) { s.chunk.WriteString(text) }
 
-// value adds a value, and reports whether it is worth going on.
-func (s *stream) value(v any) bool {
+// writeValue appends a value, and reports whether the caller should continue.
+func (s *stream) writeValue(v any) bool {
 	text, err := jsontext.Marshal(v)
 	if err != nil {
-		s.fail(fail(http.StatusInternalServerError, "the answer can't be written: %v", err))
+		s.fail(newAPIError(http.StatusInternalServerError, "the answer can't be written: %v", err))
 		return false
 	}
-	s.piece.Write(text)
-	return s.goOn()
+	s.chunk.Write(text)
+	return s.flushIfFull()
 }
 
-// goOn sends what was added, if it is enough, and reports whether it is worth going on.
-func (s *stream) goOn() bool {
-	if s.piece.Len() > underway.Uncounted {
+// flushIfFull sends the chunk if it is large enough, and reports whether the caller
+// should continue.
+func (s *stream) flushIfFull() bool {
+	if s.chunk.Len() > underway.Uncounted {
 		s.flush()
 	}
-	return s.f == nil
+	return s.err == nil
 }
 
-// fail ends the answer: with a refusal, or, where a part is out, with the connection.
-func (s *stream) fail(f *failure) {
+// fail ends the response with an error or, if part of it was already sent, by
+// aborting the connection.
+func (s *stream) fail(f *apiError) {
 	if s.out != nil {
 		panic(http.ErrAbortHandler)
 	}
-	s.f = f
+	s.err = f
 }
 
 func (s *stream) flush() {
 	if s.out == nil {
 		var ok bool
-		if s.give, ok = s.c.config.Memory.Take(s.c.r, s.holds); !ok {
-			s.fail(crowded())
+		if s.releaseMemory, ok = s.c.config.Memory.Take(s.c.r, s.reservedBytes); !ok {
+			s.fail(outOfMemoryError())
 			return
 		}
-		s.begin()
+		s.writeHeader()
 	}
-	if _, err := s.out.Write(s.piece.Bytes()); err != nil {
-		s.fail(nil) // the client has gone
+	if _, err := s.out.Write(s.chunk.Bytes()); err != nil {
+		s.fail(nil) // the client has disconnected
 	}
-	s.piece.Reset()
+	s.chunk.Reset()
 }
 
-func (s *stream) begin() {
+func (s *stream) writeHeader() {
 	c := s.c
 	s.out = c.w
 	if c.config.CompressFrom > 0 {
 		c.vary = append(c.vary, "Accept-Encoding")
 		if acceptsGzip(c.r.Header) {
-			if w, ok := compressors.Get().(*gzip.Writer); ok {
+			if w, ok := gzipPool.Get().(*gzip.Writer); ok {
 				w.Reset(c.w)
 				s.out, s.zip = w, w
 				c.w.Header().Set("Content-Encoding", "gzip")
@@ -93,17 +96,17 @@ func (s *stream) begin() {
 	h := c.w.Header()
 	h.Set("Content-Type", mediaJSON)
 	h.Set("Vary", strings.Join(c.vary, ","))
-	c.begun, c.status = true, http.StatusOK
+	c.responseStarted, c.status = true, http.StatusOK
 	c.w.WriteHeader(http.StatusOK)
 }
 
-// end sends what is left. It has to be called whatever became of the answer.
-func (s *stream) end() *failure {
+// finish sends the rest of the response. It must be called even after a failure.
+func (s *stream) finish() *apiError {
 	switch {
-	case s.f != nil:
-		return s.f
+	case s.err != nil:
+		return s.err
 	case s.out == nil:
-		s.c.send(http.StatusOK, mediaJSON, s.piece.Bytes())
+		s.c.writeResponse(http.StatusOK, mediaJSON, s.chunk.Bytes())
 		return nil
 	}
 	s.flush()
@@ -115,19 +118,20 @@ func (s *stream) end() *failure {
 	return nil
 }
 
-// free gives back what the answer held.
-func (s *stream) free() {
+// release frees the response's gzip writer and memory reservation.
+func (s *stream) release() {
 	if s.zip != nil {
-		compressors.Put(s.zip)
+		gzipPool.Put(s.zip)
 	}
-	if s.give != nil {
-		s.give()
+	if s.releaseMemory != nil {
+		s.releaseMemory()
 	}
 }
 
-// crowded refuses what would take too much memory beside what others are sent.
-func crowded() *failure {
-	f := fail(http.StatusServiceUnavailable, "Too much is under way to slow clients. Try again.")
+// outOfMemoryError is the error for a request that would exceed the memory budget
+// for transfers in flight.
+func outOfMemoryError() *apiError {
+	f := newAPIError(http.StatusServiceUnavailable, "Too much is under way to slow clients. Try again.")
 	f.retryAfter = clusterRetryAfter
 	return f
 }

@@ -18,8 +18,9 @@ import (
 	"github.com/treenode/treenode/transport/underway"
 )
 
-// filled is a node with so many providers, of which the first has as many consumers.
-func filled(t *testing.T, n int) *storetest.Node {
+// populatedNode returns a node with n providers, the first of which has n
+// consumers.
+func populatedNode(t *testing.T, n int) *storetest.Node {
 	t.Helper()
 	node := storetest.New()
 	do := func(ops ...tree.Op) {
@@ -32,7 +33,7 @@ func filled(t *testing.T, n int) *storetest.Node {
 			t.Fatal(err, r.Refused)
 		}
 	}
-	first, _ := tree.ParseUUID(one)
+	first, _ := tree.ParseUUID(uuid1)
 	ops := []tree.Op{tree.CreateProvider{UUID: first, Name: "p"}}
 	for i := range n - 1 {
 		ops = append(ops, tree.CreateProvider{UUID: tree.UUID(uuid.New()), Name: fmt.Sprint("p", i)})
@@ -51,14 +52,14 @@ func filled(t *testing.T, n int) *storetest.Node {
 	return node
 }
 
-// A long list is written in pieces and comes whole; a short one has its length.
+// A long list is streamed and arrives complete; a short one has a Content-Length.
 func TestLongLists(t *testing.T) {
 	const many = 2000
 	for _, n := range []int{3, many} {
 		for _, compressFrom := range []int{0, 1000} {
-			url := serve(t, filled(t, n), Config{CompressFrom: compressFrom})
+			url := serve(t, populatedNode(t, n), Config{CompressFrom: compressFrom})
 			r, body := send(t, "GET", url+"/resource_providers", "1.39", "")
-			must(t, 200, r, body)
+			wantStatus(t, 200, r, body)
 			var list struct {
 				Providers []struct{ UUID string } `json:"resource_providers"`
 			}
@@ -68,8 +69,8 @@ func TestLongLists(t *testing.T) {
 			if pieces := r.ContentLength < 0 && !r.Uncompressed; compressFrom == 0 && pieces != (n == many) {
 				t.Errorf("%d providers: in pieces: %v", n, pieces)
 			}
-			r, body = send(t, "GET", url+"/resource_providers/"+one+"/allocations", "1.39", "")
-			must(t, 200, r, body)
+			r, body = send(t, "GET", url+"/resource_providers/"+uuid1+"/allocations", "1.39", "")
+			wantStatus(t, 200, r, body)
 			var claims struct {
 				Allocations map[string]any
 				Generation  int `json:"resource_provider_generation"`
@@ -81,69 +82,70 @@ func TestLongLists(t *testing.T) {
 	}
 }
 
-// stuck is a client that reads nothing until it goes away.
-type stuck struct {
+// stalledWriter is a client that reads nothing until it disconnects.
+type stalledWriter struct {
 	*httptest.ResponseRecorder
-	begun, gone chan struct{}
-	once        sync.Once
+	started, gone chan struct{}
+	once          sync.Once
 }
 
-func (s *stuck) Write([]byte) (int, error) {
-	s.once.Do(func() { close(s.begun) })
+func (s *stalledWriter) Write([]byte) (int, error) {
+	s.once.Do(func() { close(s.started) })
 	<-s.gone
 	return 0, net.ErrClosed
 }
 
-// Who asks for long lists and reads nothing takes a bounded share of the memory: it is
-// refused beyond, others are served, and when it goes its writers end.
-func TestSlowReadersLeaveRoom(t *testing.T) {
-	const providers, places = 3000, 4 // for one caller
-	h, err := New(filled(t, providers), Config{Memory: underway.New(2 * places * 2 * underway.Uncounted)})
+// A client that requests long lists without reading them holds a limited share of
+// memory. Its further requests are rejected, other clients are served, and its
+// handlers end when it disconnects.
+func TestSlowReaderMemoryLimit(t *testing.T) {
+	const providers, slots = 3000, 4 // for one caller
+	h, err := New(populatedNode(t, providers), Config{Memory: underway.New(2 * slots * 2 * underway.Uncounted)})
 	if err != nil {
 		t.Fatal(err)
 	}
-	ask := func(from string) *http.Request {
+	newRequest := func(from string) *http.Request {
 		r := httptest.NewRequest(http.MethodGet, "/resource_providers", nil)
 		r.RemoteAddr = from
 		r.Header.Set("X-Auth-Token", "admin")
 		return r
 	}
-	answer := func(from string) int {
+	statusFor := func(from string) int {
 		w := httptest.NewRecorder()
-		h.ServeHTTP(w, ask(from))
+		h.ServeHTTP(w, newRequest(from))
 		return w.Code
 	}
 	var writers sync.WaitGroup
 	gone := make(chan struct{})
 	slow := 0
-	for ; slow < 10*places && answer("192.0.2.1:1") == http.StatusOK; slow++ {
-		w := &stuck{httptest.NewRecorder(), make(chan struct{}), gone, sync.Once{}}
+	for ; slow < 10*slots && statusFor("192.0.2.1:1") == http.StatusOK; slow++ {
+		w := &stalledWriter{httptest.NewRecorder(), make(chan struct{}), gone, sync.Once{}}
 		writers.Go(func() {
 			defer func() {
-				if caught := recover(); caught != http.ErrAbortHandler { //nolint:errorlint // a panic's value, never wrapped
-					t.Errorf("a writer whose client has gone ends with %v", caught)
+				if p := recover(); p != http.ErrAbortHandler { //nolint:errorlint // a panic's value, never wrapped
+					t.Errorf("a writer whose client has gone ends with %v", p)
 				}
 			}()
-			h.ServeHTTP(w, ask("192.0.2.1:1"))
+			h.ServeHTTP(w, newRequest("192.0.2.1:1"))
 		})
-		<-w.begun
+		<-w.started
 	}
-	if slow < places || slow > 2*places {
-		t.Errorf("%d long answers are under way to one caller, want about %d", slow, places)
+	if slow < slots || slow > 2*slots {
+		t.Errorf("%d long answers are under way to one caller, want about %d", slow, slots)
 	}
-	if status := answer("192.0.2.2:1"); status != http.StatusOK {
+	if status := statusFor("192.0.2.2:1"); status != http.StatusOK {
 		t.Errorf("another caller: %d", status)
 	}
 	close(gone)
 	writers.Wait()
-	if status := answer("192.0.2.1:1"); status != http.StatusOK {
+	if status := statusFor("192.0.2.1:1"); status != http.StatusOK {
 		t.Errorf("the same caller, later: %d", status)
 	}
 }
 
-// A list whose caller has gone is given up while it is looked for.
-func TestListsEndWithTheirCaller(t *testing.T) {
-	h, err := New(filled(t, 2*looksPerCheck), Config{})
+// Listing stops if the request is canceled.
+func TestListStopsOnCancel(t *testing.T) {
+	h, err := New(populatedNode(t, 2*deadlineCheckProviders), Config{})
 	if err != nil {
 		t.Fatal(err)
 	}

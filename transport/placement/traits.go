@@ -11,18 +11,18 @@ import (
 	"github.com/treenode/treenode/transport/placement/schema"
 )
 
-var customWord = lazyregexp.New(`^CUSTOM_[A-Z0-9_]+$`)
+var customNamePattern = lazyregexp.New(`^CUSTOM_[A-Z0-9_]+$`)
 
-const wordLenMax = 255
+const maxNameLen = 255
 
-func listTraits(c *call) *failure {
+func listTraits(c *call) *apiError {
 	values, f := c.query(schema.ListTraits)
 	if f != nil {
 		return f
 	}
 	keep := func(string) bool { return true }
 	if values.Has("name") {
-		text := lastOf(values, "name")
+		text := lastValue(values, "name")
 		kind, rest, ok := strings.Cut(text, ":")
 		switch {
 		case kind == "in" && ok:
@@ -30,11 +30,11 @@ func listTraits(c *call) *failure {
 			keep = func(name string) bool { return slices.Contains(names, name) }
 		case kind == "startswith" && ok:
 			keep = func(name string) bool { return strings.HasPrefix(name, rest) }
-		case !ok: // a kind that there is not keeps all
+		case !ok: // an unknown operator matches everything
 			return badRequest("Badly formatted name parameter. Expected name query string parameter in form: ?name=[in|startswith]:[name1,name2|prefix]. Got: \"%s\"", text)
 		}
 	}
-	associated := strings.ToLower(lastOf(values, "associated"))
+	associated := strings.ToLower(lastValue(values, "associated"))
 	if values.Has("associated") && associated != "true" && associated != "false" {
 		return badRequest(`The query parameter "associated" only accepts "true" or "false"`)
 	}
@@ -44,36 +44,36 @@ func listTraits(c *call) *failure {
 	}
 	list := []any{}
 	for _, name := range s.Traits() {
-		if keep(name) && (associated == "" || (associated == "true") == hasOne(s, name)) {
+		if keep(name) && (associated == "" || (associated == "true") == isTraitInUse(s, name)) {
 			list = append(list, name)
 		}
 	}
-	c.modified(0)
-	return c.reply(http.StatusOK, jsontext.NewObject().Set("traits", list))
+	c.setCacheHeaders(0)
+	return c.replyJSON(http.StatusOK, jsontext.NewObject().Set("traits", list))
 }
 
-func hasOne(s *tree.State, trait string) bool {
+func isTraitInUse(s *tree.State, trait string) bool {
 	for range s.ProvidersWithTrait(trait, 0) {
 		return true
 	}
 	return false
 }
 
-func showTrait(c *call) *failure {
+func showTrait(c *call) *apiError {
 	s, f := c.view()
 	if f != nil {
 		return f
 	}
-	if !s.HasTrait(c.variables.of("name")) {
-		return notFound("No such trait(s): %s.", c.variables.of("name"))
+	if !s.HasTrait(c.params.get("name")) {
+		return notFound("No such trait(s): %s.", c.params.get("name"))
 	}
-	c.modified(0)
-	return c.done(http.StatusNoContent)
+	c.setCacheHeaders(0)
+	return c.replyEmpty(http.StatusNoContent)
 }
 
-func putTrait(c *call) *failure {
-	name := c.variables.of("name")
-	if !customWord.MatchString(name) || len(name) > wordLenMax {
+func putTrait(c *call) *apiError {
+	name := c.params.get("name")
+	if !customNamePattern.MatchString(name) || len(name) > maxNameLen {
 		return badRequest("The trait is invalid. A valid trait must be no longer than 255 characters, start with the prefix \"CUSTOM_\" and use following characters: \"A\"-\"Z\", \"0\"-\"9\" and \"_\"")
 	}
 	s, f := c.view()
@@ -88,16 +88,16 @@ func putTrait(c *call) *failure {
 			return f
 		}
 		if result.Refused != nil {
-			return refusal(result.Refused)
+			return rejectionError(result.Refused)
 		}
 	}
-	c.locate("/traits/" + name)
-	c.modified(0)
-	return c.done(status)
+	c.setLocation("/traits/" + name)
+	c.setCacheHeaders(0)
+	return c.replyEmpty(status)
 }
 
-func deleteTrait(c *call) *failure {
-	name := c.variables.of("name")
+func deleteTrait(c *call) *apiError {
+	name := c.params.get("name")
 	s, f := c.view()
 	if f != nil {
 		return f
@@ -119,8 +119,8 @@ func deleteTrait(c *call) *failure {
 		case tree.CodeTraitInUse:
 			return conflict("The trait %s is in use by a resource provider.", name)
 		default:
-			return refusal(e)
+			return rejectionError(e)
 		}
 	}
-	return c.done(http.StatusNoContent)
+	return c.replyEmpty(http.StatusNoContent)
 }

@@ -7,16 +7,16 @@ import (
 	"github.com/treenode/treenode/cluster/storetest"
 )
 
-// An instance that is larger than its host has become can be handed over to its
-// migration's consumer; a new one of that size can't come.
+// An instance that is larger than its shrunken host can be transferred to its
+// migration's consumer, but a new one of that size is rejected.
 func TestHostShrinksBelowItsInstance(t *testing.T) {
 	const host, instance, migration = "/resource_providers/aaaaaaaa-0000-4000-8000-000000000001",
 		"cccccccc-0000-4000-8000-000000000001", "cccccccc-0000-4000-8000-000000000002"
-	url := serve(t, storetest.New(), Config{Policy: legacy(t)})
+	url := serve(t, storetest.New(), Config{Policy: legacyPolicy(t)})
 	do := func(status int, method, path, body string) {
 		t.Helper()
-		r, answer := send(t, method, url+path, "1.39", body)
-		must(t, status, r, answer)
+		r, respBody := send(t, method, url+path, "1.39", body)
+		wantStatus(t, status, r, respBody)
 	}
 	size := func(generation, vcpus int) string {
 		return fmt.Sprintf(`{"resource_provider_generation":%d,"inventories":{"VCPU":{"total":%d,"max_unit":%d}}}`, generation, vcpus, vcpus)

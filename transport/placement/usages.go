@@ -8,7 +8,7 @@ import (
 	"github.com/treenode/treenode/transport/placement/schema"
 )
 
-func providerUsages(c *call) *failure {
+func providerUsages(c *call) *apiError {
 	_, p, f := c.provider()
 	if f != nil {
 		if f.status == http.StatusNotFound {
@@ -20,8 +20,8 @@ func providerUsages(c *call) *failure {
 	for _, i := range p.Inventories() {
 		usages.Set(i.Class, i.Used)
 	}
-	c.modified(0)
-	return c.reply(http.StatusOK, jsontext.NewObject().
+	c.setCacheHeaders(0)
+	return c.replyJSON(http.StatusOK, jsontext.NewObject().
 		Set("resource_provider_generation", p.Generation()).Set("usages", usages))
 }
 
@@ -30,9 +30,9 @@ const (
 	typeAll     = "all"
 )
 
-// totalUsages sums what the consumers of a project use; from 1.38 by consumer
-// type, and with the number of consumers.
-func totalUsages(c *call) *failure {
+// totalUsages sums the usage of a project's consumers. From 1.38 on, it groups by
+// consumer type and includes the number of consumers.
+func totalUsages(c *call) *apiError {
 	q := schema.Usages9
 	if c.version >= 38 {
 		q = schema.Usages38
@@ -45,17 +45,17 @@ func totalUsages(c *call) *failure {
 	if f != nil {
 		return f
 	}
-	project, user, kind := lastOf(values, "project_id"), lastOf(values, "user_id"), lastOf(values, "consumer_type")
+	project, user, kind := lastValue(values, "project_id"), lastValue(values, "user_id"), lastValue(values, "consumer_type")
 	groups := jsontext.NewObject()
-	flat := sum{amounts: map[string]int64{}}
-	byGroup := map[string]*sum{}
-	whose := tree.Choice{Owned: tree.Owned{Projects: []string{project}}}
+	flat := usageSum{amounts: map[string]int64{}}
+	byGroup := map[string]*usageSum{}
+	owners := tree.Choice{Owned: tree.Owned{Projects: []string{project}}}
 	if user != "" {
-		whose.Users = []string{user}
+		owners.Users = []string{user}
 	}
-	for held := range s.Holdings(&whose) {
+	for held := range s.Holdings(&owners) {
 		flat.add(held)
-		group := typeOf(held.Type())
+		group := consumerTypeName(held.Type())
 		switch kind {
 		case "", group:
 		case typeAll:
@@ -64,36 +64,36 @@ func totalUsages(c *call) *failure {
 			continue
 		}
 		if byGroup[group] == nil {
-			byGroup[group] = &sum{amounts: map[string]int64{}}
+			byGroup[group] = &usageSum{amounts: map[string]int64{}}
 			groups.Set(group, nil)
 		}
 		byGroup[group].add(held)
 	}
-	c.modified(0)
+	c.setCacheHeaders(0)
 	if c.version < 38 {
-		return c.reply(http.StatusOK, jsontext.NewObject().Set("usages", flat.present()))
+		return c.replyJSON(http.StatusOK, jsontext.NewObject().Set("usages", flat.toJSON()))
 	}
 	for name, group := range byGroup {
-		groups.Set(name, group.present().Set("consumer_count", group.consumers))
+		groups.Set(name, group.toJSON().Set("consumer_count", group.consumers))
 	}
-	return c.reply(http.StatusOK, jsontext.NewObject().Set("usages", groups))
+	return c.replyJSON(http.StatusOK, jsontext.NewObject().Set("usages", groups))
 }
 
-// typeOf is how a consumer type is shown.
-func typeOf(given string) string {
+// consumerTypeName returns a consumer type as the API shows it.
+func consumerTypeName(given string) string {
 	if given == "" {
 		return typeUnknown
 	}
 	return given
 }
 
-type sum struct {
+type usageSum struct {
 	classes   []string
 	amounts   map[string]int64
 	consumers int
 }
 
-func (s *sum) add(held tree.Holding) {
+func (s *usageSum) add(held tree.Holding) {
 	s.consumers += held.Consumers()
 	held.Amounts(func(class string, amount int64, _ int) {
 		if _, ok := s.amounts[class]; !ok {
@@ -103,7 +103,7 @@ func (s *sum) add(held tree.Holding) {
 	})
 }
 
-func (s *sum) present() *jsontext.Object {
+func (s *usageSum) toJSON() *jsontext.Object {
 	o := jsontext.NewObject()
 	for _, class := range s.classes {
 		o.Set(class, s.amounts[class])

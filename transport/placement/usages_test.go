@@ -16,7 +16,7 @@ import (
 	"github.com/treenode/treenode/fsm/tree"
 )
 
-// propose executes operations together.
+// propose applies operations in one transaction.
 func propose(t *testing.T, node *storetest.Node, ops ...tree.Op) {
 	t.Helper()
 	r, err := node.Propose(t.Context(), fsm.Command{RequestID: tree.UUID(uuid.Must(uuid.NewV7())), Txn: tree.Txn{Ops: ops}})
@@ -25,8 +25,8 @@ func propose(t *testing.T, node *storetest.Node, ops ...tree.Op) {
 	}
 }
 
-// What a project uses is what a walk over all consumers sums, at each microversion and
-// by each filter, after claims, changes and releases at random.
+// After random claims, changes and releases, a project's usage equals the sum over
+// its consumers, for every microversion and filter.
 func TestUsagesAreTheSumsOfConsumers(t *testing.T) {
 	seed := rand.Uint64()
 	t.Logf("seed %d", seed)
@@ -64,7 +64,7 @@ func TestUsagesAreTheSumsOfConsumers(t *testing.T) {
 			}
 		}
 		propose(t, node, tree.Claim{Consumers: []tree.ConsumerClaim{claim}})
-		if claim.Type == "" { // it keeps what it had
+		if claim.Type == "" { // the previous type is retained
 			claim.Type = consumers[n].Type
 		}
 		consumers[n] = claim
@@ -80,7 +80,7 @@ func TestUsagesAreTheSumsOfConsumers(t *testing.T) {
 					grouped := version >= "1.38" && version != "1.9"
 					if kind != "" {
 						if !grouped {
-							continue // not known yet
+							continue // not supported in this version
 						}
 						query.Set("consumer_type", kind)
 					}
@@ -88,12 +88,12 @@ func TestUsagesAreTheSumsOfConsumers(t *testing.T) {
 						return c.Project != project || user != "" && c.User != user
 					})
 					r, body := send(t, "GET", address+"/usages?"+query.Encode(), version, "")
-					must(t, 200, r, body)
+					wantStatus(t, 200, r, body)
 					var got struct{ Usages any }
 					if err := json.Unmarshal([]byte(body), &got); err != nil {
 						t.Fatal(err)
 					}
-					if want := summed(mine, kind, grouped); fmt.Sprint(got.Usages) != fmt.Sprint(want) {
+					if want := expectedUsages(mine, kind, grouped); fmt.Sprint(got.Usages) != fmt.Sprint(want) {
 						t.Errorf("%s at %s: %v, want %v", query.Encode(), version, got.Usages, want)
 					}
 				}
@@ -102,8 +102,8 @@ func TestUsagesAreTheSumsOfConsumers(t *testing.T) {
 	}
 }
 
-// summed is what the consumers use, as the reference groups it.
-func summed(consumers []tree.ConsumerClaim, kind string, grouped bool) map[string]any {
+// expectedUsages sums the consumers' usage, grouped as the API reference specifies.
+func expectedUsages(consumers []tree.ConsumerClaim, kind string, grouped bool) map[string]any {
 	all := map[string]any{}
 	add := func(to map[string]any, name string, amount int64) {
 		before, _ := to[name].(int64)

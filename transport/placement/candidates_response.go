@@ -9,62 +9,62 @@ import (
 	"github.com/treenode/treenode/fsm/tree"
 )
 
-// candidateAnswer is the body of an answer with candidates. It is written
-// while they are found: names of classes, traits and suffixes need no escapes
-// in JSON, and nothing is kept of a candidate but its text.
-type candidateAnswer struct {
+// candidateResponse builds the body of a response with candidates. Candidates are
+// encoded as they are found, and only their JSON is retained. The names of classes,
+// traits and suffixes need no escaping.
+type candidateResponse struct {
 	state   *tree.State
 	version microversion
 	body    []byte
 	count   int
-	about   candidates.Summary
-	// classes are those of the request; summaries have no others below 1.27.
+	summary candidates.Summary
+	// classes are the requested classes. Below 1.27, summaries include no others.
 	classes []uint32
 }
 
-// bodies are buffers of earlier answers: most are of similar size, and letting
-// one grow again and again costs more than what is written to it.
-var bodies = sync.Pool{New: func() any { return new([]byte) }}
+// bodyPool holds the buffers of earlier responses. Most responses are of similar
+// size, and growing a new buffer costs more than encoding into it.
+var bodyPool = sync.Pool{New: func() any { return new([]byte) }}
 
-// bodyKeptMax bounds the buffers that are kept.
-const bodyKeptMax = 8 << 20
+// maxPooledBodyBytes is the largest buffer that is returned to the pool.
+const maxPooledBodyBytes = 8 << 20
 
-// free gives the answer's memory back. Nothing of it may be used after.
-func (a *candidateAnswer) free() {
-	if body := a.body; cap(body) <= bodyKeptMax {
-		bodies.Put(&body)
+// release returns the buffer to the pool. The body must not be used afterwards.
+func (resp *candidateResponse) release() {
+	if body := resp.body; cap(body) <= maxPooledBodyBytes {
+		bodyPool.Put(&body)
 	}
-	a.body = nil
+	resp.body = nil
 }
 
-func newCandidateAnswer(s *tree.State, version microversion, q *candidateQuery) *candidateAnswer {
-	a := &candidateAnswer{state: s, version: version, about: candidates.Summary{Nested: version >= 29}}
-	if kept, ok := bodies.Get().(*[]byte); ok {
-		a.body = (*kept)[:0]
+func newCandidateResponse(s *tree.State, version microversion, q *candidateQuery) *candidateResponse {
+	resp := &candidateResponse{state: s, version: version, summary: candidates.Summary{Nested: version >= 29}}
+	if pooled, ok := bodyPool.Get().(*[]byte); ok {
+		resp.body = (*pooled)[:0]
 	}
-	a.body = append(a.body, `{"allocation_requests":[`...)
+	resp.body = append(resp.body, `{"allocation_requests":[`...)
 	for _, g := range q.groups {
 		for _, n := range g.needs {
 			if number, ok := s.ClassNumber(n.class); ok {
-				a.classes = append(a.classes, number)
+				resp.classes = append(resp.classes, number)
 			}
 		}
 	}
-	return a
+	return resp
 }
 
 // add appends one candidate.
-func (a *candidateAnswer) add(found *candidates.Candidate) {
-	if a.count > 0 {
-		a.body = append(a.body, ',')
+func (resp *candidateResponse) add(found *candidates.Candidate) {
+	if resp.count > 0 {
+		resp.body = append(resp.body, ',')
 	}
-	a.count++
-	a.about.Add(found)
-	if a.version < 12 {
-		a.addList(found.Allocations)
+	resp.count++
+	resp.summary.Add(found)
+	if resp.version < 12 {
+		resp.addList(found.Allocations)
 		return
 	}
-	b := append(a.body, `{"allocations":{`...)
+	b := append(resp.body, `{"allocations":{`...)
 	for i := 0; i < len(found.Allocations); {
 		if i > 0 {
 			b = append(b, ',')
@@ -75,15 +75,15 @@ func (a *candidateAnswer) add(found *candidates.Candidate) {
 		b = append(b, "}}"...)
 	}
 	b = append(b, '}')
-	if a.version >= 34 {
+	if resp.version >= 34 {
 		b = appendMappings(b, found.Mappings)
 	}
-	a.body = append(b, '}')
+	resp.body = append(b, '}')
 }
 
-// addList appends a candidate in the form that there was below 1.12.
-func (a *candidateAnswer) addList(allocations []candidates.Allocation) {
-	b := append(a.body, `{"allocations":[`...)
+// addList appends a candidate in the list format used below 1.12.
+func (resp *candidateResponse) addList(allocations []candidates.Allocation) {
+	b := append(resp.body, `{"allocations":[`...)
 	for i := 0; i < len(allocations); {
 		if i > 0 {
 			b = append(b, ',')
@@ -94,11 +94,11 @@ func (a *candidateAnswer) addList(allocations []candidates.Allocation) {
 		b, i = appendResources(b, allocations, i)
 		b = append(b, "}}"...)
 	}
-	a.body = append(b, "]}"...)
+	resp.body = append(b, "]}"...)
 }
 
-// appendResources writes what is allocated of the provider at from on, and
-// returns where the next provider begins.
+// appendResources encodes the allocations of the provider at index from, and
+// returns the index of the next provider.
 func appendResources(b []byte, all []candidates.Allocation, from int) ([]byte, int) {
 	i := from
 	for ; i < len(all) && all[i].Provider.Number() == all[from].Provider.Number(); i++ {
@@ -144,24 +144,24 @@ func appendMappings(b []byte, mappings []candidates.Mapping) []byte {
 }
 
 // finish appends the summaries and returns the body.
-func (a *candidateAnswer) finish() []byte {
-	b := append(a.body, `],"provider_summaries":{`...)
-	for i, p := range a.about.Providers() {
+func (resp *candidateResponse) finish() []byte {
+	b := append(resp.body, `],"provider_summaries":{`...)
+	for i, p := range resp.summary.Providers() {
 		if i > 0 {
 			b = append(b, ',')
 		}
-		b = a.appendSummary(b, p)
+		b = resp.appendSummary(b, p)
 	}
-	a.body = append(b, "}}"...)
-	return a.body
+	resp.body = append(b, "}}"...)
+	return resp.body
 }
 
-func (a *candidateAnswer) appendSummary(b []byte, p tree.Provider) []byte {
+func (resp *candidateResponse) appendSummary(b []byte, p tree.Provider) []byte {
 	b = appendUUID(b, p)
 	b = append(b, `:{"resources":{`...)
 	first := true
 	p.EachInventory(func(class uint32, capacity, used int64) {
-		if a.version < 27 && !slices.Contains(a.classes, class) {
+		if resp.version < 27 && !slices.Contains(resp.classes, class) {
 			return
 		}
 		if !first {
@@ -169,7 +169,7 @@ func (a *candidateAnswer) appendSummary(b []byte, p tree.Provider) []byte {
 		}
 		first = false
 		b = append(b, '"')
-		b = append(b, a.state.ClassName(class)...)
+		b = append(b, resp.state.ClassName(class)...)
 		b = append(b, `":{`...)
 		b = appendMember(b, "capacity", capacity)
 		b = append(b, ',')
@@ -177,7 +177,7 @@ func (a *candidateAnswer) appendSummary(b []byte, p tree.Provider) []byte {
 		b = append(b, '}')
 	})
 	b = append(b, '}')
-	if a.version >= 17 {
+	if resp.version >= 17 {
 		b = append(b, `,"traits":[`...)
 		first = true
 		p.EachTrait(func(name string) {
@@ -191,7 +191,7 @@ func (a *candidateAnswer) appendSummary(b []byte, p tree.Provider) []byte {
 		})
 		b = append(b, ']')
 	}
-	if a.version >= 29 {
+	if resp.version >= 29 {
 		b = append(b, `,"parent_provider_uuid":`...)
 		if parent, ok := p.Parent(); ok {
 			b = appendUUID(b, parent)

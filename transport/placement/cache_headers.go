@@ -7,9 +7,9 @@ import (
 	"github.com/treenode/treenode/fsm/tree"
 )
 
-// modified adds the caching headers from microversion 1.15 on. Without a time
-// of the record's own, the answer is as old as now.
-func (c *call) modified(at tree.Time) {
+// setCacheHeaders sets Last-Modified and Cache-Control, from microversion 1.15 on.
+// If at is zero, it uses the current time.
+func (c *call) setCacheHeaders(at tree.Time) {
 	if c.version < 15 {
 		return
 	}
