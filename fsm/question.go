@@ -109,5 +109,19 @@ func (v *View) lookUp(id tree.UUID) (*answer, *tree.Error) {
 		}
 	}
 	_, _, refused := v.find(id, fingerprint{})
+	if refused != nil && refused.Code == tree.CodeRequestIDInFuture {
+		return nil, nil // the log's time stands still while nothing is written; see TooEarly
+	}
 	return nil, refused
+}
+
+// TooEarly returns the rejection of a request id that is too far ahead of the cluster's time now,
+// or nil. Asked cannot tell, because a view knows only the time of its last entry.
+func (v *View) TooEarly(id tree.UUID, now tree.Time) *tree.Error {
+	later := *v
+	later.logTime = max(v.logTime, now)
+	if _, _, refused := later.find(id, fingerprint{}); refused != nil && refused.Code == tree.CodeRequestIDInFuture {
+		return refused
+	}
+	return nil
 }

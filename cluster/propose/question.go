@@ -39,6 +39,9 @@ func (q *Question) On(v *fsm.View, s *tree.State, at tree.Time, steps int, by *c
 	if answer != nil || err != nil {
 		return Chosen{Answer: answer}, err
 	}
+	if rejected := v.TooEarly(id, at); rejected != nil {
+		return Chosen{Answer: &fsm.Result{Index: v.Index, Revision: v.Tree.Revision(), Refused: rejected}}, nil
+	}
 	c := q.Choice
 	if most := c.Request.MaxSteps; steps > 0 && (most == 0 || most > steps) {
 		c.Request.MaxSteps = steps
