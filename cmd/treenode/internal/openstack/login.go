@@ -118,17 +118,7 @@ func (l *Login) Endpoint(ctx context.Context, h *http.Client) (string, error) {
 
 // logIn needs the lock.
 func (l *Login) logIn(ctx context.Context, h *http.Client) error {
-	var answer struct {
-		Token struct {
-			Catalog []struct {
-				Type      string
-				Endpoints []struct {
-					Interface, Region, URL string
-					RegionID               string `json:"region_id"`
-				}
-			}
-		}
-	}
+	var answer tokenResponse
 	header, err := l.ask(ctx, h, http.MethodPost, "/auth/tokens", map[string]any{"auth": l.auth}, &answer)
 	if err != nil {
 		return err
@@ -206,9 +196,7 @@ func (l *Login) ask(ctx context.Context, h *http.Client, method, path string, bo
 
 // detailOf is the sentence that matters of an error's body.
 func detailOf(body io.Reader) string {
-	var e struct {
-		Error struct{ Message string }
-	}
+	var e errorResponse
 	if json.NewDecoder(io.LimitReader(body, errorBytesMax)).Decode(&e) != nil {
 		return ""
 	}

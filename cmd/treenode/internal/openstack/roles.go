@@ -33,13 +33,6 @@ func (l Lacking) Command() string {
 	return fmt.Sprintf("openstack role add --project %s --user %s service", l.Project, l.User)
 }
 
-type assignment struct {
-	User  struct{ ID, Name string }
-	Scope struct {
-		Project struct{ ID, Name string }
-	}
-}
-
 // Unserving returns Nova's users that may not reshape, since they have the role admin
 // alone. It takes an administrator of Keystone: an *Error of status 403 says that this
 // is none.
@@ -68,15 +61,13 @@ func (l *Login) Unserving(ctx context.Context, h *http.Client) ([]Lacking, error
 
 // assignments lists who has a role where, also by groups and by other roles.
 func (l *Login) assignments(ctx context.Context, h *http.Client, role string) ([]assignment, error) {
-	var roles struct{ Roles []struct{ ID string } }
+	var roles rolesResponse
 	if _, err := l.ask(ctx, h, http.MethodGet, "/roles?name="+url.QueryEscape(role), nil, &roles); err != nil {
 		return nil, err
 	}
 	var all []assignment
 	for _, r := range roles.Roles {
-		var found struct {
-			Assignments []assignment `json:"role_assignments"`
-		}
+		var found assignmentsResponse
 		if _, err := l.ask(ctx, h, http.MethodGet, "/role_assignments?effective&include_names&role.id="+url.QueryEscape(r.ID), nil, &found); err != nil {
 			return nil, err
 		}

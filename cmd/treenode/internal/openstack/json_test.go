@@ -1,0 +1,16 @@
+package openstack
+
+import (
+	"testing"
+
+	"github.com/treenode/treenode/internal/jsontest"
+)
+
+func TestJSONGolden(t *testing.T) {
+	jsontest.Golden(t, "testdata/json.golden", map[string]any{
+		"token":       tokenResponse{},
+		"error":       errorResponse{},
+		"roles":       rolesResponse{},
+		"assignments": assignmentsResponse{},
+	})
+}
