@@ -105,9 +105,13 @@ func (s *Source) Read(ctx context.Context) (Read, error) {
 
 func (r *sourceReader) vocabulary(ctx context.Context) (classes, traits []string, err error) {
 	var c struct {
-		Classes []struct{ Name string } `json:"resource_classes"`
+		Classes []struct {
+			Name string `json:"name"`
+		} `json:"resource_classes"`
 	}
-	var t struct{ Traits []string }
+	var t struct {
+		Traits []string `json:"traits"`
+	}
 	if err := r.s.get(ctx, "/resource_classes", &c); err != nil {
 		return nil, nil, err
 	}
@@ -162,8 +166,9 @@ func (r *sourceReader) pass(ctx context.Context, number int) (changed []string, 
 func (r *sourceReader) list(ctx context.Context) ([]listed, error) {
 	var answer struct {
 		Providers []struct {
-			UUID, Name string
-			Generation uint64
+			UUID       string  `json:"uuid"`
+			Name       string  `json:"name"`
+			Generation uint64  `json:"generation"`
 			Parent     *string `json:"parent_provider_uuid"`
 		} `json:"resource_providers"`
 	}
@@ -246,12 +251,16 @@ func (r *sourceReader) parts(ctx context.Context, base string, p *Provider) erro
 		return err
 	}
 	p.Generation, p.Inventories = inventories.Generation, inventories.Inventories
-	var traits struct{ Traits []string }
+	var traits struct {
+		Traits []string `json:"traits"`
+	}
 	if err := r.s.get(ctx, base+"/traits", &traits); err != nil {
 		return err
 	}
 	p.Traits = traits.Traits
-	var aggregates struct{ Aggregates []string }
+	var aggregates struct {
+		Aggregates []string `json:"aggregates"`
+	}
 	if err := r.s.get(ctx, base+"/aggregates", &aggregates); err != nil {
 		return err
 	}
@@ -267,7 +276,9 @@ func (r *sourceReader) parts(ctx context.Context, base string, p *Provider) erro
 
 // usedOf is what the source says is used of each class of a provider.
 func (r *sourceReader) usedOf(ctx context.Context, base string) (map[string]int64, error) {
-	var answer struct{ Usages map[string]int64 }
+	var answer struct {
+		Usages map[string]int64 `json:"usages"`
+	}
 	err := r.s.get(ctx, base+"/usages", &answer)
 	maps.DeleteFunc(answer.Usages, func(_ string, used int64) bool { return used == 0 })
 	return answer.Usages, err
@@ -419,7 +430,9 @@ func (o *inOrder) UnmarshalJSON(b []byte) error {
 		if err != nil {
 			return err
 		}
-		var one struct{ Resources map[string]int64 }
+		var one struct {
+			Resources map[string]int64 `json:"resources"`
+		}
 		if err := d.Decode(&one); err != nil {
 			return err
 		}

@@ -150,9 +150,9 @@ func savedAnew(text []byte) error {
 func checkFormat(text []byte) error {
 	var l struct {
 		Header *struct {
-			Format  string
-			Version int
-		}
+			Format  string `json:"format"`
+			Version int    `json:"version"`
+		} `json:"header"`
 	}
 	if err := json.Unmarshal(text, &l); err != nil || l.Header == nil || l.Header.Format != formatName {
 		return fmt.Errorf("this is no export of treenode: the first line should be a header of format %q", formatName)
