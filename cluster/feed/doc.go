@@ -1,15 +1,16 @@
-// Package feed keeps the changes that a node applied last, for whoever watches them or
-// wants to know what a request of a moment ago has changed.
+// Package feed retains the changes that a node applied most recently. It serves
+// watches, and looks up what a recent request changed.
 //
 // # Guarantees
 //
-//   - After tells all changes behind an index, in the order of the log and by whole
-//     entries, or ErrGone where some of them are not here any more. There is no third.
-//   - What is kept is bounded, in entries and bytes, whoever reads how slowly.
-//   - Adding costs a few pointers: what a change says is put into words by its readers.
+//   - After returns either the changes after an index, in log order and as complete
+//     entries, or ErrGone if some are no longer retained. It never skips a change.
+//   - Retention is limited in entries and bytes, however slow the readers are.
+//   - Adding an entry costs a few pointers, because readers do the encoding.
 //
 // # Known limits
 //
-// It begins anew with each start of the node, and wherever a snapshot of the leader takes
-// the place of entries. Kept changes hold on to the records as they were before them.
+// The feed starts empty each time the node starts, and whenever a snapshot from the
+// leader replaces log entries. A retained change keeps the previous versions of its
+// records in memory.
 package feed

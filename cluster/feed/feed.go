@@ -10,21 +10,21 @@ import (
 	"github.com/treenode/treenode/fsm/tree"
 )
 
-// Bounds of what is kept. An entry counts for its own bytes and a share for the records
-// that it holds on to.
+// Retention limits. An entry's size is its own bytes plus recordBytes for each
+// record that it keeps in memory.
 const (
-	entriesMax  = 1 << 14
-	bytesMax    = 64 << 20
+	maxEntries  = 1 << 14
+	maxBytes    = 64 << 20
 	recordBytes = 1 << 10
 )
 
-// pageMax is how many entries After returns at once.
-const pageMax = 256
+// maxPageEntries is the most entries that one call to After returns.
+const maxPageEntries = 256
 
-// ErrGone says that some of the changes asked for are not here any more.
+// ErrGone means that some of the requested changes are no longer retained.
 var ErrGone = errors.New("the changes behind that index are not kept any more")
 
-// Entry is an entry of the log with what came of its commands.
+// Entry is a log entry with the results of its commands.
 type Entry = audit.Entry
 
 func sizeOf(e *Entry) int {
@@ -35,23 +35,26 @@ func sizeOf(e *Entry) int {
 	return size
 }
 
-// Feed is for one writer, which follows the log, and any number of readers.
+// Feed holds recent changes. It supports one writer, which follows the log, and any
+// number of readers.
 type Feed struct {
-	// mu is taken by readers together: a thousand of them look at once when something has
-	// changed, and the writer must not wait for each.
+	// mu is a read-write lock because a change may wake a thousand readers at once,
+	// and the writer must not wait for each in turn.
 	mu      sync.RWMutex
 	entries []Entry
 	bytes   int
-	// floor is the index up to which changes are missing, reached that up to which all
-	// others are here.
+	// The feed has every change with an index above floor, up to and including
+	// reached.
 	floor, reached uint64
-	more           chan struct{} // closed when reached grows
+	changed        chan struct{} // closed when reached advances
 }
 
-// New returns a feed of the changes behind an index.
-func New(index uint64) *Feed { return &Feed{floor: index, reached: index, more: make(chan struct{})} }
+// New returns a feed for the changes after index.
+func New(index uint64) *Feed {
+	return &Feed{floor: index, reached: index, changed: make(chan struct{})}
+}
 
-// Add takes an entry that was applied. Readers see it after Reach.
+// Add appends an applied entry. Readers see it only after Reach.
 func (f *Feed) Add(e Entry) {
 	if !slices.ContainsFunc(e.Results, func(r fsm.Result) bool { return r.Touched != nil }) {
 		return
@@ -60,16 +63,16 @@ func (f *Feed) Add(e Entry) {
 	defer f.mu.Unlock()
 	f.entries = append(f.entries, e)
 	f.bytes += sizeOf(&e)
-	for len(f.entries) > 1 && (len(f.entries) > entriesMax || f.bytes > bytesMax) {
+	for len(f.entries) > 1 && (len(f.entries) > maxEntries || f.bytes > maxBytes) {
 		f.floor = f.entries[0].Index
 		f.bytes -= sizeOf(&f.entries[0])
-		f.entries[0] = Entry{} // the list may keep its memory for a while
+		f.entries[0] = Entry{} // release the entry: the backing array may live on
 		f.entries = f.entries[1:]
 	}
 }
 
-// Reach says that everything up to the index is applied, and was added if it changed
-// something.
+// Reach records that every entry up to index has been applied, and has been added
+// if it changed anything.
 func (f *Feed) Reach(index uint64) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -80,11 +83,12 @@ func (f *Feed) Reach(index uint64) {
 }
 
 func (f *Feed) wake() {
-	close(f.more)
-	f.more = make(chan struct{})
+	close(f.changed)
+	f.changed = make(chan struct{})
 }
 
-// Restart begins anew behind an index: a snapshot took the place of what was between.
+// Restart empties the feed and resumes after index, because a snapshot replaced the
+// missing entries.
 func (f *Feed) Restart(index uint64) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -92,48 +96,48 @@ func (f *Feed) Restart(index uint64) {
 	f.wake()
 }
 
-// Page is what After found.
+// Page is the result of After.
 type Page struct {
 	Entries []Entry
-	// Reached is the index up to which Entries has every change. More is closed when
-	// there may be others; nil where there are already.
+	// Reached is the index up to which Entries is complete. More is closed when
+	// further changes may be available, and is nil if they already are.
 	Reached uint64
 	More    <-chan struct{}
-	// Applied is up to where the node has everything; an index that was asked for may be
-	// ahead of it.
+	// Applied is the node's applied index. The requested index may be ahead of it.
 	Applied uint64
 }
 
-// After returns the first changes behind an index. Asked with Reached again, it goes on
-// without a gap. An index that is not applied yet has none.
+// After returns the first page of changes after index. Calling it again with
+// Page.Reached continues without a gap. The page is empty if index has not been
+// applied yet.
 func (f *Feed) After(index uint64) (Page, error) {
 	f.mu.RLock()
 	defer f.mu.RUnlock()
 	if index < f.floor {
 		return Page{}, ErrGone
 	}
-	from, _ := slices.BinarySearchFunc(f.entries, index+1, func(e Entry, index uint64) int {
+	first, _ := slices.BinarySearchFunc(f.entries, index+1, func(e Entry, index uint64) int {
 		if e.Index < index {
 			return -1
 		}
 		return 1
 	})
-	// What was added and not reached yet is for later, as is what does not fit.
-	to := from
-	for to < len(f.entries) && to < from+pageMax && f.entries[to].Index <= f.reached {
-		to++
+	// Leave entries that are beyond reached, or do not fit, for a later page.
+	end := first
+	for end < len(f.entries) && end < first+maxPageEntries && f.entries[end].Index <= f.reached {
+		end++
 	}
-	p := Page{Entries: slices.Clone(f.entries[from:to]), Reached: max(f.reached, index), Applied: f.reached}
-	if to < len(f.entries) && f.entries[to].Index <= f.reached {
-		p.Reached = f.entries[to-1].Index
+	p := Page{Entries: slices.Clone(f.entries[first:end]), Reached: max(f.reached, index), Applied: f.reached}
+	if end < len(f.entries) && f.entries[end].Index <= f.reached {
+		p.Reached = f.entries[end-1].Index
 		return p, nil
 	}
-	p.More = f.more
+	p.More = f.changed
 	return p, nil
 }
 
-// Changed returns what the command with the request id changed, executed in the entry
-// with that index; nil where it changed nothing or is not kept.
+// Changed returns what the command with requestID changed in the entry at index. It
+// returns nil if the command changed nothing or is not retained.
 func (f *Feed) Changed(index uint64, requestID tree.UUID) *tree.Touched {
 	f.mu.RLock()
 	i, found := slices.BinarySearchFunc(f.entries, index, func(e Entry, index uint64) int {
@@ -150,11 +154,11 @@ func (f *Feed) Changed(index uint64, requestID tree.UUID) *tree.Touched {
 		e = f.entries[i]
 	}
 	f.mu.RUnlock()
-	entry, err := fsm.DecodeEntry(e.Data)
+	newEntry, err := fsm.DecodeEntry(e.Data)
 	if !found || err != nil {
 		return nil
 	}
-	for i, command := range entry.Commands {
+	for i, command := range newEntry.Commands {
 		cmd, err := fsm.DecodeCommand(command)
 		if err == nil && cmd.RequestID == requestID && i < len(e.Results) {
 			return e.Results[i].Touched

@@ -8,8 +8,8 @@ import (
 	"github.com/treenode/treenode/fsm/tree"
 )
 
-// entry is one that changed something.
-func entry(t testing.TB, index uint64, data int) Entry {
+// newEntry returns an entry that changed something.
+func newEntry(t testing.TB, index uint64, data int) Entry {
 	t.Helper()
 	b := tree.New().Batch()
 	if _, err := b.Apply(0, tree.Txn{Ops: []tree.Op{tree.CreateProvider{UUID: tree.UUID{1}, Name: "a"}}}, nil); err != nil {
@@ -26,15 +26,15 @@ func indexes(p Page) []uint64 {
 	return all
 }
 
-// Whoever asks again with what was reached misses nothing and gets nothing twice.
-func TestNothingMissed(t *testing.T) {
+// A reader that resumes from Page.Reached sees every change exactly once.
+func TestResumeHasNoGapsOrDuplicates(t *testing.T) {
 	f := New(10)
 	if _, err := f.After(9); !errors.Is(err, ErrGone) {
 		t.Errorf("%v", err)
 	}
-	f.Add(entry(t, 11, 1))
+	f.Add(newEntry(t, 11, 1))
 	f.Add(Entry{Index: 12}) // changed nothing
-	f.Add(entry(t, 13, 1))
+	f.Add(newEntry(t, 13, 1))
 	if p, err := f.After(10); err != nil || len(p.Entries) != 0 || p.Reached != 10 || p.More == nil {
 		t.Errorf("before it is reached: %+v, %v", p, err)
 	}
@@ -57,14 +57,14 @@ func TestNothingMissed(t *testing.T) {
 	}
 }
 
-func TestPages(t *testing.T) {
-	f, at, seen := New(0), uint64(0), 0
-	for i := range uint64(3*pageMax + 5) {
-		f.Add(entry(t, 2*(i+1), 1))
+func TestPagination(t *testing.T) {
+	f, cursor, seen := New(0), uint64(0), 0
+	for i := range uint64(3*maxPageEntries + 5) {
+		f.Add(newEntry(t, 2*(i+1), 1))
 		f.Reach(2 * (i + 1))
 	}
 	for {
-		p, err := f.After(at)
+		p, err := f.After(cursor)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -73,23 +73,23 @@ func TestPages(t *testing.T) {
 				t.Fatalf("entry %d has index %d", seen, e.Index)
 			}
 		}
-		if at = p.Reached; p.More != nil {
+		if cursor = p.Reached; p.More != nil {
 			break
 		}
 	}
-	if seen != 3*pageMax+5 {
+	if seen != 3*maxPageEntries+5 {
 		t.Errorf("%d seen", seen)
 	}
 }
 
-// What is kept is bounded, and what fell out is gone, never a gap.
-func TestBounds(t *testing.T) {
+// Retention is limited, and reading evicted entries returns ErrGone, never a gap.
+func TestEvictionAtByteLimit(t *testing.T) {
 	f := New(0)
 	for i := range uint64(5) {
-		f.Add(entry(t, i+1, bytesMax/3))
+		f.Add(newEntry(t, i+1, maxBytes/3))
 		f.Reach(i + 1)
 	}
-	if f.bytes > bytesMax || len(f.entries) != 2 {
+	if f.bytes > maxBytes || len(f.entries) != 2 {
 		t.Errorf("%d bytes in %d entries", f.bytes, len(f.entries))
 	}
 	if _, err := f.After(2); !errors.Is(err, ErrGone) {
