@@ -1,6 +1,7 @@
-// Package quorum makes reads linearizable. Before a leader answers what is committed, a
-// majority of the voters has to say that it follows no later leader, to a question put after
-// the read arrived; Raft's VerifyLeader counts answers to older ones.
+// Package quorum makes reads linearizable. Before a leader returns its commit
+// index, a majority of voters must confirm that they follow no later leader, in
+// response to a query sent after the read arrived. Raft's VerifyLeader is not
+// enough, because it also counts responses to earlier requests.
 //
-// Whoever waits shares a question with the others who do, and never one that was put before.
+// Concurrent reads share a query, but never one that was sent before they arrived.
 package quorum

@@ -14,10 +14,10 @@ import (
 	"github.com/treenode/treenode/cluster/retry"
 )
 
-// roundTimeout bounds one round of asking the voters for their term.
+// roundTimeout limits one round of queries.
 const roundTimeout = 2 * time.Second
 
-// Replica is this node's copy, as package replica has it.
+// Replica is this node's Raft replica. Package replica implements it.
 type Replica interface {
 	Leads() *replica.Term
 	Leader() (addr string, self, ok bool)
@@ -30,30 +30,30 @@ type Replica interface {
 	Usable() error
 }
 
-// Others are the other nodes, as package roster asks them.
+// Others calls the other nodes. Package roster implements it.
 type Others interface {
 	Call(ctx context.Context, addr string, verb peer.Verb, body []byte) ([]byte, error)
 	UntilReplaced(ctx context.Context, leader string) (context.Context, context.CancelFunc)
 }
 
-// Quorum asks whether a majority follows a leader.
+// Quorum checks that a majority still follows the leader.
 type Quorum struct {
 	Replica
 	Others
 	rounds rounds
-	terms  terms
+	terms  termPoller
 }
 
-// New makes the Quorum of a node.
+// New returns the Quorum for a node.
 func New(r Replica, o Others) *Quorum {
 	q := &Quorum{Replica: r, Others: o}
-	q.rounds.ask = q.askLeader
-	q.terms.ask = q.askTerm
+	q.rounds.query = q.fetchReadIndex
+	q.terms.query = q.fetchTerm
 	return q
 }
 
-// Index returns an index that covers everything acknowledged before the call, wherever the
-// leader is. The error is an *errs.Error.
+// Index returns an index that covers every write acknowledged before the call. It
+// works on the leader and on followers. The error is an *errs.Error.
 func (q *Quorum) Index(ctx context.Context) (uint64, error) {
 	for {
 		changed := q.LeaderChanged()
@@ -61,8 +61,8 @@ func (q *Quorum) Index(ctx context.Context) (uint64, error) {
 		if err == nil {
 			return index, nil
 		}
-		if stopped := q.Usable(); stopped != nil {
-			return 0, stopped
+		if stopErr := q.Usable(); stopErr != nil {
+			return 0, stopErr
 		}
 		retry.Pause(ctx, changed)
 		if ctx.Err() != nil {
@@ -71,8 +71,9 @@ func (q *Quorum) Index(ctx context.Context) (uint64, error) {
 	}
 }
 
-// askLeader is one round: here if this node leads, else at the leader.
-func (q *Quorum) askLeader(ctx context.Context) (uint64, error) {
+// fetchReadIndex runs one round: locally if this node is the leader, otherwise by
+// calling the leader.
+func (q *Quorum) fetchReadIndex(ctx context.Context) (uint64, error) {
 	leader, self, ok := q.Leader()
 	switch {
 	case !ok:
@@ -82,17 +83,19 @@ func (q *Quorum) askLeader(ctx context.Context) (uint64, error) {
 	}
 	ctx, cancel := q.UntilReplaced(ctx, leader)
 	defer cancel()
-	answer, err := q.Call(ctx, leader, peer.VerbReadIndex, nil)
+	resp, err := q.Call(ctx, leader, peer.VerbReadIndex, nil)
 	if err != nil {
 		return 0, err
 	}
-	return decodeIndex(answer)
+	return decodeIndex(resp)
 }
 
-// confirmIndex returns the commit index after a majority of the voters, asked
-// from now on, has answered with a term no later than ours. A later leader
-// needs a majority that has moved to its term; one of those would have said
-// so, or have answered before it moved, and then after this call began.
+// confirmIndex returns the commit index once a majority of voters, queried after
+// this call started, has reported a term no later than ours.
+//
+// A later leader needs a majority in its own term, and the two majorities overlap.
+// The shared voter either reports the later term, or entered it after responding.
+// In that case the new leader was elected after this call started.
 func (q *Quorum) confirmIndex(ctx context.Context) (uint64, error) {
 	l := q.Leads()
 	if l == nil {
@@ -103,21 +106,21 @@ func (q *Quorum) confirmIndex(ctx context.Context) (uint64, error) {
 	if err != nil {
 		return 0, err
 	}
-	agreed, voters := q.followed(ctx, l, servers, "")
+	agreed, voters := q.countFollowers(ctx, l, servers, "")
 	if agreed <= voters/2 || q.Leads() != l {
 		return 0, errors.Join(replica.ErrNotLeader, ctx.Err())
 	}
 	return index, nil
 }
 
-// Confirm returns nil once a majority of the voters, asked from now on, has said that this
-// node leads.
+// Confirm returns nil once a majority of voters, queried after this call started,
+// has confirmed that this node is the leader.
 func (q *Quorum) Confirm(ctx context.Context) error {
 	_, err := q.confirmIndex(ctx)
 	return err
 }
 
-// Answer answers peer.VerbReadIndex.
+// Answer handles peer.VerbReadIndex.
 func (q *Quorum) Answer(ctx context.Context) ([]byte, error) {
 	if _, self, _ := q.Leader(); !self {
 		return nil, &peer.Error{Code: peer.CodeNotLeader, Message: "this node does not lead"}
@@ -129,19 +132,19 @@ func (q *Quorum) Answer(ctx context.Context) ([]byte, error) {
 	return EncodeIndex(index), nil
 }
 
-// Without returns nil if a majority of the voters, not counting one
-// server, follows this leader.
-func (q *Quorum) Without(ctx context.Context, l *replica.Term, servers []raft.Server, without string) error {
+// Without returns nil if a majority of voters follows this leader even when the
+// excluded server's vote is not counted.
+func (q *Quorum) Without(ctx context.Context, l *replica.Term, servers []raft.Server, excluded string) error {
 	ctx, cancel := context.WithTimeout(ctx, peer.HelloTimeout)
 	defer cancel()
-	agreed, voters := q.followed(ctx, l, servers, without)
+	agreed, voters := q.countFollowers(ctx, l, servers, excluded)
 	if agreed <= voters/2 || q.Leads() != l {
-		return errs.New(errs.NotReady, nil, "%d of %d voters are there without %s; that is no majority, and its copy may be needed", agreed, voters, without)
+		return errs.New(errs.NotReady, nil, "%d of %d voters are there without %s; that is no majority, and its copy may be needed", agreed, voters, excluded)
 	}
 	return nil
 }
 
-// EncodeIndex is how an index or a term goes to another node.
+// EncodeIndex encodes an index or a term for the peer protocol.
 func EncodeIndex(index uint64) []byte { return binary.BigEndian.AppendUint64(nil, index) }
 
 func decodeIndex(b []byte) (uint64, error) {

@@ -5,10 +5,11 @@ import (
 	"sync"
 )
 
-// rounds runs one question at a time for everyone who waits: a caller gets the
-// answer of a round that began after it called, never of one under way.
+// rounds runs one query at a time on behalf of all waiting callers. A caller gets
+// the result of a round that started after its call, never of one already in
+// flight.
 type rounds struct {
-	ask func(context.Context) (uint64, error)
+	query func(context.Context) (uint64, error)
 
 	mu      sync.Mutex
 	next    *round
@@ -26,15 +27,15 @@ func (r *rounds) join(ctx context.Context) (uint64, error) {
 	if r.next == nil {
 		r.next = &round{done: make(chan struct{})}
 	}
-	mine := r.next
+	joined := r.next
 	if !r.running {
 		r.running = true
 		go r.run()
 	}
 	r.mu.Unlock()
 	select {
-	case <-mine.done:
-		return mine.index, mine.err
+	case <-joined.done:
+		return joined.index, joined.err
 	case <-ctx.Done():
 		return 0, ctx.Err()
 	}
@@ -52,7 +53,7 @@ func (r *rounds) run() {
 		}
 		r.mu.Unlock()
 		ctx, cancel := context.WithTimeout(context.Background(), roundTimeout)
-		current.index, current.err = r.ask(ctx)
+		current.index, current.err = r.query(ctx)
 		cancel()
 		close(current.done)
 	}

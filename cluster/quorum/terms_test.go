@@ -9,64 +9,64 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// A leader that has its majority gives up waiting for the others. Their
-// questions go on: giving one up costs its connection.
-func TestTermQuestionOutlivesWhoWaits(t *testing.T) {
+// A leader that has a majority stops waiting for the other voters. Their queries
+// continue, because cancelling one closes its connection.
+func TestTermQueryOutlivesCaller(t *testing.T) {
 	slow := raft.Server{ID: "slow", Address: "a:1"}
-	asked, answer := make(chan context.Context), make(chan uint64)
-	terms := terms{ask: func(ctx context.Context, s raft.Server) (uint64, error) {
+	queried, resp := make(chan context.Context), make(chan uint64)
+	poller := termPoller{query: func(ctx context.Context, s raft.Server) (uint64, error) {
 		if s != slow {
 			t.Errorf("asked %v", s)
 		}
-		asked <- ctx
-		return <-answer, nil
+		queried <- ctx
+		return <-resp, nil
 	}}
-	waiting, giveUp := context.WithCancel(t.Context())
-	gone := make(chan error)
+	waitCtx, cancel := context.WithCancel(t.Context())
+	done := make(chan error)
 	go func() {
-		_, err := terms.join(waiting, slow, []raft.Server{slow})
-		gone <- err
+		_, err := poller.join(waitCtx, slow, []raft.Server{slow})
+		done <- err
 	}()
-	first := <-asked
-	giveUp()
-	if err := <-gone; !errors.Is(err, context.Canceled) {
+	first := <-queried
+	cancel()
+	if err := <-done; !errors.Is(err, context.Canceled) {
 		t.Errorf("join returned %v when its context ended", err)
 	}
 	if first.Err() != nil {
 		t.Errorf("the question was given up: %v", first.Err())
 	}
 
-	// Whoever comes now waits for a question of its own, which is not put while
-	// the first has no answer.
+	// A new caller waits for a new query, which is not sent while the first is in
+	// flight.
 	got := make(chan uint64)
 	go func() {
-		term, err := terms.join(t.Context(), slow, []raft.Server{slow})
+		term, err := poller.join(t.Context(), slow, []raft.Server{slow})
 		if err != nil {
 			t.Error(err)
 		}
 		got <- term
 	}()
-	r := terms.rounds(slow, []raft.Server{slow})
+	r := poller.rounds(slow, []raft.Server{slow})
 	for joined := false; !joined; runtime.Gosched() {
 		r.mu.Lock()
 		joined = r.next != nil
 		r.mu.Unlock()
 	}
 	select {
-	case <-asked:
+	case <-queried:
 		t.Fatal("a second question while the first has no answer")
 	default:
 	}
-	answer <- 1
-	<-asked
-	answer <- 2
+	resp <- 1
+	<-queried
+	resp <- 2
 	if term := <-got; term != 2 {
 		t.Errorf("an answer, %d, to a question from before the call", term)
 	}
 }
 
-func TestTermsForgetWhoIsGone(t *testing.T) {
-	terms := terms{ask: func(context.Context, raft.Server) (uint64, error) { return 1, nil }}
+func TestRemovedServersAreForgotten(t *testing.T) {
+	terms := termPoller{query: func(context.Context, raft.Server) (uint64, error) { return 1, nil }}
 	a, b, moved := raft.Server{ID: "a", Address: "a:1"}, raft.Server{ID: "b", Address: "b:1"}, raft.Server{ID: "b", Address: "b:2"}
 	for _, servers := range [][]raft.Server{{a, b}, {a, moved}} {
 		for _, s := range servers {
