@@ -11,7 +11,7 @@ func TestStreamTarget(t *testing.T) {
 		{"n1@0a1b", "10.0.0.1:7100", "n1"},
 		{"n1@0a1b", "[fd00::1]:7100", "n1"},
 		{"a@b@0a1b", "host:1", "a@b"},
-		{"n1", "host:1", "n1"}, // not a server's: a node's id is its own
+		{"n1", "host:1", "n1"}, // a bare node ID is returned unchanged
 		{"", "host:1", ""},
 	} {
 		addr, server := SplitStreamTarget(StreamTarget(raft.ServerID(c.id), raft.ServerAddress(c.addr)))

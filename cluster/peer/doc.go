@@ -1,24 +1,24 @@
-// Package peer is what the nodes of a cluster are to each other: the port that they
-// call each other over, what they may ask, how they are named, and what they say of
-// themselves. Package cluster asks and answers; transport/raftnet carries it.
+// Package peer defines the protocol between the nodes of a cluster: the peer port,
+// the calls, node names, and the status that a node reports about itself. Package
+// cluster makes and handles the calls, and transport/raftnet carries them.
 //
 // # Names
 //
-// A node has an id that its operator gives it. Raft knows it as a server: the node's
-// id and the instance of its data directory (NodeOf). A node that lost its directory
-// is another server, at the same address, and nothing that is meant for the old one
-// may reach it (StreamTarget, Network.SetServer).
+// The operator gives each node an ID. Its Raft server ID is the node ID plus the
+// instance of its data directory (see NodeOf). A node that lost its directory is a
+// new server at the same address, and must receive nothing meant for the old one
+// (see StreamTarget and Network.SetServer).
 //
-// # Proof
+// # Authentication
 //
-// A Network whose peers prove who they are, by certificates for instance, tells the
-// node id that was proved (Name, Answerer.Name, NamedStream), and refuses a peer that
-// is not the one a call was meant for (Answerer.Want). One without proof tells nothing,
-// and then nothing is checked.
+// A Network that authenticates peers, for example with certificates, reports the
+// authenticated node ID (Name, Answerer.Name, NamedStream) and rejects a peer that
+// is not the intended recipient of a call (Answerer.Want). A Network without
+// authentication reports no ID, and nothing is checked.
 //
 // # Versions
 //
-// Nodes of several versions talk to each other. Numbers of verbs and codes are never
-// used again for something else. A node that does not know a verb answers
-// CodeBadRequest, and one that does not know a field of a Hello passes over it.
+// Nodes of different versions interoperate. Verb and code numbers are never reused.
+// A node responds to an unknown verb with CodeBadRequest, and ignores unknown
+// fields of a Hello.
 package peer

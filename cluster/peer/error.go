@@ -2,11 +2,11 @@ package peer
 
 import "fmt"
 
-// CallError is a call that did not come back.
+// CallError is the error for a call that got no response.
 type CallError struct {
 	Addr string
-	// Sent is false when the peer has certainly not seen the request: it
-	// could not be reached or refused the connection.
+	// Sent is false if the peer certainly did not receive the request, because it
+	// was unreachable or refused the connection.
 	Sent bool
 	Err  error
 }
@@ -17,31 +17,32 @@ func (e *CallError) Error() string { return fmt.Sprintf("peer %s: %v", e.Addr, e
 // Unwrap returns the cause.
 func (e *CallError) Unwrap() error { return e.Err }
 
-// Error is a refusal that a peer answered with.
+// Error is an error response from a peer.
 type Error struct {
 	Code    Code
 	Message string
 }
 
-// Code names the reason of an Error. Numbers are part of the protocol.
+// Code is the reason for an Error. The numbers are part of the protocol.
 type Code uint8
 
-// The codes of an Error.
+// Error codes.
 const (
 	CodeInternal     Code = 1 // a bug in the peer
-	CodeNotReady     Code = 2 // the peer does not serve yet, or no longer
+	CodeNotReady     Code = 2 // the peer is starting or stopping
 	CodeOtherCluster Code = 3 // the peer belongs to another cluster
-	CodeNotLeader    Code = 4 // the peer does not lead; nothing happened
-	CodeBadRequest   Code = 5 // the peer can't read the request
-	CodeRefused      Code = 6 // the peer understood and declines
-	CodeTooLarge     Code = 7 // the request is over the limit
-	CodeOutcome      Code = 8 // the peer does not know whether it happened
-	CodeBusy         Code = 9 // a queue of the peer is full; nothing happened
-	// CodeForbidden: the leader does not allow the change; nothing happened. Only
-	// who used VerbOrigins knows it.
+	CodeNotLeader    Code = 4 // the peer is not the leader; nothing was applied
+	CodeBadRequest   Code = 5 // the peer cannot parse the request
+	CodeRefused      Code = 6 // the peer understood the request and rejected it
+	CodeTooLarge     Code = 7 // the request exceeds the size limit
+	CodeOutcome      Code = 8 // the peer does not know whether the request was applied
+	CodeBusy         Code = 9 // a queue on the peer is full; nothing was applied
+	// CodeForbidden means that the leader's policy forbids the change. Nothing was
+	// applied. Only callers that use VerbOrigins know this code.
 	CodeForbidden Code = 10
-	// CodeNotRead: not every member is known to read what the command has in it;
-	// nothing happened. Only who reads fsm.LevelGenerations sends such a command.
+	// CodeNotRead means that some member is not known to support the command's
+	// content. Nothing was applied. Only nodes that support fsm.LevelGenerations
+	// send such commands.
 	CodeNotRead Code = 11
 )
 

@@ -4,54 +4,56 @@ import "context"
 
 type nameKey struct{}
 
-// WithName returns a context for Handler.HandlePeer that says which node
-// calls. A Network uses it, once the caller has proved that id.
+// WithName returns a context for Handler.HandlePeer that carries the caller's node
+// ID. A Network calls it after authenticating the caller.
 func WithName(ctx context.Context, nodeID string) context.Context {
 	return context.WithValue(ctx, nameKey{}, nodeID)
 }
 
-// Name returns the node id that the caller of HandlePeer has proved. False
-// means that the network asks for no proof.
+// Name returns the authenticated node ID of the caller of HandlePeer. It returns
+// false if the network does not authenticate peers.
 func Name(ctx context.Context) (nodeID string, ok bool) {
 	nodeID, ok = ctx.Value(nameKey{}).(string)
 	return nodeID, ok
 }
 
-// Answerer is whom a call is meant for, and who answered it.
+// Answerer holds the intended recipient of a call and the node that responded.
 type Answerer struct {
-	// Want is the node id that has to answer. Empty takes any.
+	// Want is the ID of the node that must respond. If empty, any node may.
 	Want string
-	// Name is the node id that has answered, once Network.Call has returned
-	// without a *CallError. Empty if the network asks for no proof.
+	// Name is the ID of the node that responded. It is set once Network.Call
+	// returns without a *CallError, and stays empty if the network does not
+	// authenticate peers.
 	Name string
 }
 
 type answererKey struct{}
 
-// WithAnswerer returns a context for one Network.Call, or several in turn.
+// WithAnswerer returns a context that carries a, for one Network.Call or several
+// sequential ones.
 func WithAnswerer(ctx context.Context, a *Answerer) context.Context {
 	return context.WithValue(ctx, answererKey{}, a)
 }
 
-// AnswererOf returns what WithAnswerer gave, or nil.
+// AnswererOf returns the Answerer stored by WithAnswerer, or nil.
 func AnswererOf(ctx context.Context) *Answerer {
 	a, _ := ctx.Value(answererKey{}).(*Answerer)
 	return a
 }
 
-// NamedStream is an accepted Raft stream whose dialer has proved a node id. A
-// stream layer whose streams are such implements NamesPeers.
+// NamedStream is an accepted Raft stream whose dialer was authenticated as a node.
+// A stream layer that returns such streams implements NamesPeers.
 type NamedStream interface {
 	PeerName() string
 }
 
-// NamesPeers is what the stream layer of a Network implements that asks for proof:
-// then it is true, and every stream that it accepts is a NamedStream.
+// NamesPeers is implemented by the stream layer of a Network that authenticates
+// peers. If the method returns true, every accepted stream is a NamedStream.
 type NamesPeers interface {
 	NamesPeers() bool
 }
 
-// AreNamed reports whether the peers of a network prove who they are.
+// AreNamed reports whether network authenticates its peers.
 func AreNamed(network Network) bool {
 	layer, ok := network.Raft().(NamesPeers)
 	return ok && layer.NamesPeers()
