@@ -1,3 +1,4 @@
-// Package retry is how a node tries again what needs a leader, and tells what became of it: an
-// attempt that may have reached a log leaves the outcome unknown, whatever the next ones say.
+// Package retry retries operations that need a leader, and classifies their
+// outcome. Once an attempt may have reached a log, the outcome is unknown, however
+// later attempts fail.
 package retry

@@ -9,22 +9,23 @@ import (
 	"github.com/treenode/treenode/cluster/peer"
 )
 
-// retryPause is how long a node waits before it tries again where nothing
-// tells it that something changed.
-const retryPause = 20 * time.Millisecond
+// retryDelay is how long to wait before a retry if the leader does not change.
+const retryDelay = 20 * time.Millisecond
 
-// Node is what a caller has to know between two attempts, as package replica has it.
+// Node is the state that UntilDone checks between attempts. Package replica
+// implements it.
 type Node interface {
 	LeaderChanged() <-chan struct{}
 	Usable() error
 }
 
-// UntilDone makes attempts until one has a result, or none can have one, or the context
-// ends, after the limit if it has no deadline. The error is an *errs.Error about all of them.
-func UntilDone[T any](ctx context.Context, n Node, limit time.Duration, attempt func(context.Context) (T, error)) (T, error) {
-	ctx, cancel := WithDeadline(ctx, limit)
+// UntilDone calls attempt until it succeeds, fails with a non-retryable error, or
+// ctx is done. The timeout applies only if ctx has no deadline. The error is an
+// *errs.Error that describes the outcome of all attempts together.
+func UntilDone[T any](ctx context.Context, n Node, timeout time.Duration, attempt func(context.Context) (T, error)) (T, error) {
+	ctx, cancel := WithDeadline(ctx, timeout)
 	defer cancel()
-	maybe := false // an attempt may have reached a log
+	maybeApplied := false // an attempt may have reached a log
 	for {
 		changed := n.LeaderChanged()
 		result, err := attempt(ctx)
@@ -38,30 +39,30 @@ func UntilDone[T any](ctx context.Context, n Node, limit time.Duration, attempt 
 		retriable := false
 		switch e.Code {
 		case errs.OutcomeUnknown:
-			maybe, retriable = true, true
+			maybeApplied, retriable = true, true
 		case errs.NoLeader, errs.Busy:
 			retriable = true
 		case errs.Stopping:
-			retriable = n.Usable() == nil // it was the leader that stopped
-		default: // certain, and no other try would change it
+			retriable = n.Usable() == nil // the leader stopped, not this node
+		default: // a definite failure that a retry would not change
 		}
 		if retriable && ctx.Err() == nil {
 			Pause(ctx, changed)
 		}
 		if !retriable || ctx.Err() != nil {
-			if maybe && e.Code != errs.OutcomeUnknown {
+			if maybeApplied && e.Code != errs.OutcomeUnknown {
 				e = errs.New(errs.OutcomeUnknown, e, "an attempt may have succeeded")
 			}
-			var none T
-			return none, e
+			var zero T
+			return zero, e
 		}
 	}
 }
 
-// Pause waits for a change of leader, but not for long: a leader may also
-// become ready, or less busy, without one.
+// Pause waits for a leader change, but only briefly, because the same leader may
+// also become ready or less busy.
 func Pause(ctx context.Context, changed <-chan struct{}) {
-	t := time.NewTimer(retryPause)
+	t := time.NewTimer(retryDelay)
 	defer t.Stop()
 	select {
 	case <-changed:
@@ -70,27 +71,27 @@ func Pause(ctx context.Context, changed <-chan struct{}) {
 	}
 }
 
-// WithDeadline bounds a context that has no end. Cancel must be called, and need not end
-// the context.
-func WithDeadline(ctx context.Context, limit time.Duration) (_ context.Context, cancel context.CancelFunc) {
+// WithDeadline applies timeout to ctx if it has no deadline. The caller must call
+// cancel, but cannot rely on it to cancel the context.
+func WithDeadline(ctx context.Context, timeout time.Duration) (_ context.Context, cancel context.CancelFunc) {
 	if _, ok := ctx.Deadline(); ok {
 		return ctx, func() {}
 	}
-	return context.WithTimeout(ctx, limit)
+	return context.WithTimeout(ctx, timeout)
 }
 
-// CallError says what a failed call to the leader means for the command.
+// CallError converts a failed call to the leader into the command's outcome.
 func CallError(err error) *errs.Error {
-	var call *peer.CallError
-	if errors.As(err, &call) {
-		if !call.Sent {
+	var callErr *peer.CallError
+	if errors.As(err, &callErr) {
+		if !callErr.Sent {
 			return errs.New(errs.NoLeader, err, "the leader can't be reached")
 		}
 		return errs.New(errs.OutcomeUnknown, err, "the leader did not answer")
 	}
-	var refused *peer.Error
-	if errors.As(err, &refused) {
-		switch refused.Code {
+	var peerErr *peer.Error
+	if errors.As(err, &peerErr) {
+		switch peerErr.Code {
 		case peer.CodeNotLeader, peer.CodeNotReady, peer.CodeOtherCluster:
 			return errs.New(errs.NoLeader, err, "the node that was thought to lead does not")
 		case peer.CodeBusy:
@@ -98,9 +99,9 @@ func CallError(err error) *errs.Error {
 		case peer.CodeTooLarge:
 			return errs.New(errs.TooLarge, err, "the leader refused the size")
 		case peer.CodeForbidden:
-			return &errs.Error{Code: errs.Forbidden, Message: refused.Message}
+			return &errs.Error{Code: errs.Forbidden, Message: peerErr.Message}
 		case peer.CodeNotRead:
-			return &errs.Error{Code: errs.NotReady, Message: refused.Message}
+			return &errs.Error{Code: errs.NotReady, Message: peerErr.Message}
 		case peer.CodeBadRequest, peer.CodeRefused:
 			return errs.New(errs.Invalid, err, "the leader refused the request")
 		case peer.CodeInternal, peer.CodeOutcome:
