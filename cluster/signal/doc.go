@@ -1,3 +1,3 @@
-// Package signal has the ways in which goroutines of a node tell each other that something
-// has happened, without waiting for whoever listens.
+// Package signal provides primitives with which goroutines notify each other
+// without blocking on the receiver.
 package signal

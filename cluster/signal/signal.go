@@ -5,14 +5,14 @@ import (
 	"time"
 )
 
-// Broadcast tells any number of waiters that something changed.
+// Broadcast notifies any number of waiters that something changed.
 type Broadcast struct {
 	mu sync.Mutex
 	c  chan struct{}
 }
 
-// Wait returns a channel that the next Send closes. Take it before
-// looking at what may change.
+// Wait returns a channel that the next Send closes. Call it before reading the
+// state that may change.
 func (b *Broadcast) Wait() <-chan struct{} {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -22,7 +22,7 @@ func (b *Broadcast) Wait() <-chan struct{} {
 	return b.c
 }
 
-// Send wakes everyone who waits.
+// Send wakes all waiters.
 func (b *Broadcast) Send() {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -32,7 +32,7 @@ func (b *Broadcast) Send() {
 	}
 }
 
-// Wake leaves an element in a channel that has room for one.
+// Wake does a non-blocking send on c, which should have a buffer of one.
 func Wake(c chan<- struct{}) {
 	select {
 	case c <- struct{}{}:
@@ -40,7 +40,7 @@ func Wake(c chan<- struct{}) {
 	}
 }
 
-// Closed reports whether a channel is closed, to which nobody sends.
+// Closed reports whether c is closed. Nothing may be sent on c.
 func Closed(c <-chan struct{}) bool {
 	select {
 	case <-c:
@@ -50,15 +50,16 @@ func Closed(c <-chan struct{}) bool {
 	}
 }
 
-// Every is a loop that begins at once, and again after each interval, until end closes.
-func Every(interval time.Duration, end <-chan struct{}) func(yield func() bool) {
+// Every returns an iterator that yields immediately and then once per interval,
+// until done is closed.
+func Every(interval time.Duration, done <-chan struct{}) func(yield func() bool) {
 	return func(yield func() bool) {
-		tick := time.NewTicker(interval)
-		defer tick.Stop()
+		ticker := time.NewTicker(interval)
+		defer ticker.Stop()
 		for yield() {
 			select {
-			case <-tick.C:
-			case <-end:
+			case <-ticker.C:
+			case <-done:
 				return
 			}
 		}
