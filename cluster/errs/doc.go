@@ -1,3 +1,4 @@
-// Package errs has the errors of a node: each with a code that says what became of the
-// request, and that reaches the caller unchanged. Package cluster has the same under its own names.
+// Package errs defines a node's errors. Each has a code that describes the outcome
+// of the request and reaches the caller unchanged. Package cluster re-exports them
+// under its own names.
 package errs

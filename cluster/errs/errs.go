@@ -7,11 +7,11 @@ import (
 	"github.com/treenode/treenode/cluster/datadir"
 )
 
-// Code names the reason why the cluster could not say what became of a
-// request, or why it certainly did not happen. The names are the wire's.
+// Code is the reason why a request failed, or why its outcome is unknown. The
+// values are the codes used on the wire.
 type Code string
 
-// Reasons why a request certainly was not applied; trying again is safe.
+// Codes for a request that was certainly not applied. Retrying is safe.
 const (
 	NoLeader Code = "no_leader"
 	NotReady Code = "not_ready"
@@ -20,21 +20,21 @@ const (
 	Stopping Code = "stopping"
 )
 
-// OutcomeUnknown says that the request may or may not have been applied, or may be
-// yet. Try again only under the same request id.
+// OutcomeUnknown means that the request may have been applied, or may still be.
+// Retry only with the same request ID.
 const OutcomeUnknown Code = "outcome_unknown"
 
-// Reasons that end a node.
+// Codes for errors that stop a node.
 const (
 	Halted   Code = "halted"
 	Internal Code = "internal"
 )
 
-// Forbidden says that the leader's policy does not allow the change. It was
-// certainly not applied.
+// Forbidden means that the leader's policy does not allow the change. The change
+// was certainly not applied.
 const Forbidden Code = "forbidden"
 
-// Refusals of cluster operations.
+// Codes for rejected cluster operations.
 const (
 	TooLarge        Code = "too_large"
 	MemberNotFound  Code = "member_not_found"
@@ -53,17 +53,17 @@ func Codes() []Code {
 	}
 }
 
-// Error is every error that a Node's methods return.
+// Error is the type of every error that a Node's methods return.
 type Error struct {
 	Code    Code
 	Message string
-	Err     error // the cause, if there is one
+	Err     error // the cause; may be nil
 }
 
 // Error implements error.
 func (e *Error) Error() string { return string(e.Code) + ": " + e.Text() }
 
-// Text is the error without its code.
+// Text returns the error message without the code.
 func (e *Error) Text() string {
 	if e.Err != nil {
 		return fmt.Sprintf("%s: %v", e.Message, e.Err)
@@ -74,12 +74,13 @@ func (e *Error) Text() string {
 // Unwrap returns the cause.
 func (e *Error) Unwrap() error { return e.Err }
 
-// New makes an error with a code. The cause may be nil.
+// New returns an error with the given code. The cause err may be nil.
 func New(code Code, err error, format string, args ...any) *Error {
 	return &Error{Code: code, Message: fmt.Sprintf(format, args...), Err: err}
 }
 
-// OfDirectory gives an error about a data directory its code.
+// OfDirectory converts a *datadir.Error to an *Error with code Invalid. It returns
+// other errors unchanged.
 func OfDirectory(err error) error {
 	var e *datadir.Error
 	if errors.As(err, &e) {
@@ -88,15 +89,15 @@ func OfDirectory(err error) error {
 	return err
 }
 
-// Wrap says what failed; nil stays nil.
-func Wrap(what string, err error) error {
+// Wrap prefixes err with the operation that failed. It returns nil if err is nil.
+func Wrap(op string, err error) error {
 	if err == nil {
 		return nil
 	}
-	return fmt.Errorf("%s: %w", what, err)
+	return fmt.Errorf("%s: %w", op, err)
 }
 
-// CodeIn is the code of an error; empty if it has none.
+// CodeIn returns the code of err, or "" if it has none.
 func CodeIn(err error) Code {
 	if e := new(Error); errors.As(err, &e) {
 		return e.Code
@@ -104,8 +105,8 @@ func CodeIn(err error) Code {
 	return ""
 }
 
-// GivenUp is why a node stopped whose cluster has given itself up. It is opened again to
-// join the other one; see Supervise of package cluster.
+// GivenUp is the error with which a node stops after its cluster dissolved to join
+// another one. The node is then reopened to join it; see cluster.Supervise.
 type GivenUp struct{ ClusterID string }
 
 // Error implements error.
@@ -113,5 +114,5 @@ func (g *GivenUp) Error() string {
 	return "this node's own cluster had nothing, and has given itself up for cluster " + g.ClusterID
 }
 
-// IsGivenUp reports whether that is the cause.
+// IsGivenUp reports whether err wraps a *GivenUp.
 func IsGivenUp(err error) bool { return errors.As(err, new(*GivenUp)) }
