@@ -1,3 +1,3 @@
-// Package event has what a node tells of its doings, for who counts them. Package cluster
-// has the same under its own names.
+// Package event defines the events that a node reports for metrics. Package cluster
+// re-exports them under its own names.
 package event

@@ -2,55 +2,58 @@ package event
 
 import "time"
 
-// Kind says what an Event is about.
+// Kind is the type of an Event.
 type Kind uint8
 
-// The kinds of events. "Count" and "Err" are what those fields of the Event hold;
-// Took is the time from beginning to end.
+// Event kinds. Each comment describes the Count and Err fields for that kind. Took
+// is the operation's duration.
 const (
-	// Proposal: a command given to Propose on this node came to its end.
-	// Err: why it has no result.
+	// Proposal: a Propose call on this node finished. Err is why it has no result.
 	Proposal Kind = iota + 1
-	// Commit: an entry that this node put into the log was committed. Count:
-	// its commands. Took: from Raft's taking it until the state machine had it.
+	// Commit: an entry that this node appended was committed. Count is its number
+	// of commands. Took runs from submission to Raft until the state machine had
+	// the entry.
 	Commit
-	// Apply: an entry was executed here. Count: its commands.
+	// Apply: this node applied an entry. Count is its number of commands.
 	Apply
-	// Forward: a call with commands to the leader came back. Count: the
-	// commands. Err: why none of them has a result.
+	// Forward: a call that forwarded commands to the leader returned. Count is the
+	// number of commands. Err is why none of them has a result.
 	Forward
-	// ReadIndex: the leader was asked for what makes a read linearizable. Err:
-	// why it did not say.
+	// ReadIndex: this node requested a read index from the leader. Err is why the
+	// request failed.
 	ReadIndex
-	// Snapshot: a snapshot of this node's state was written. Count: its bytes.
-	// Err: why it was not.
+	// Snapshot: this node wrote a snapshot. Count is its size in bytes. Err is why
+	// writing failed.
 	Snapshot
-	// Restore: a snapshot replaced this node's state. Err: why it did not.
+	// Restore: a snapshot replaced this node's state. Err is why restoring failed.
 	Restore
-	// Leader: this node has learnt of a new leader, or that one leads again.
+	// Leader: this node learnt of a new or re-elected leader.
 	Leader
-	// Checkpoint: the leader compared the voters' states, or tried to. Count: the
-	// voters whose state differs from what most have. Err: why there is none.
+	// Checkpoint: the leader tried to compare the voters' states. Count is the
+	// number of voters that differ from the majority. Err is why the comparison
+	// failed.
 	Checkpoint
-	// Scrub: all that is on disk was read. Err: the damage found.
+	// Scrub: this node read all its data on disk. Err is the corruption found.
 	Scrub
-	// Damage: damage on disk has stopped the node. Err: the damage.
+	// Damage: disk corruption stopped the node. Err describes it.
 	Damage
-	// Aside: a damaged directory was set aside, for the node to be rebuilt.
+	// Aside: a corrupt data directory was quarantined so that the node can be
+	// rebuilt.
 	Aside
-	// Divergence: this node's state is not the others', and it has halted.
+	// Divergence: this node halted because its state differs from the others'.
 	Divergence
-	// Failure: the node failed, and will be opened again. Err: why.
+	// Failure: the node failed and will be reopened. Err is the cause.
 	Failure
-	// Clock: a voter's clock is more than a second from what most say. Err: whose,
-	// and by how much. It is told by the leader, after each comparison.
+	// Clock: a voter's clock is more than a second away from the majority's. Err
+	// names the voter and the offset. The leader reports this after each
+	// comparison.
 	Clock
-	// Silence: this node, as the leader, has released claims whose holders were silent.
-	// Count: how many.
+	// Silence: this node, as leader, released claims whose holders stopped sending
+	// heartbeats. Count is the number of claims.
 	Silence
 )
 
-// Event is something that a node has done, for who counts it.
+// Event is one occurrence on a node, reported for metrics.
 type Event struct {
 	Kind  Kind
 	Took  time.Duration
