@@ -1,9 +1,8 @@
-// Package clock is the wall clock of a node, where it enters the log.
+// Package clock provides the wall clock for timestamps that enter the log.
 //
-// Guarantees: in an ordinary build Now is time.Now. In a program that was built
-// with the tag failpoints, for tests, a file that TREENODE_CLOCK_FILE names lets
-// it be wrong; see package failpoint.
+// In a normal build, Now is time.Now. In a test build with the failpoints tag, the
+// file named by TREENODE_CLOCK_FILE can skew the clock; see package failpoint.
 //
-// Timers, and all that measures how long something takes, do not use it: they
-// go by the monotonic clock, which nobody sets.
+// Timers and duration measurements do not use this package. They use the monotonic
+// clock, which cannot be set.
 package clock

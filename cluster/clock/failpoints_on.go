@@ -10,27 +10,28 @@ import (
 	"github.com/treenode/treenode/cluster/failpoint"
 )
 
-// wrong is a clock that was set to another time and has run at a rate of its
-// own since.
-type wrong struct {
+// skewedClock is a clock that jumped by offset at since, and has run at its own
+// rate from then on.
+type skewedClock struct {
 	since  time.Time
 	offset time.Duration
 	rate   float64
 }
 
-var current atomic.Pointer[wrong]
+var current atomic.Pointer[skewedClock]
 
 func init() { failpoint.Watch("TREENODE_CLOCK_FILE", set) }
 
-// set takes three words: the time in RFC 3339 from which on the clock is wrong,
-// by how much it is ahead then, and its seconds in a second. None sets it right.
+// set parses "TIME OFFSET RATE": the RFC 3339 time at which the skew starts, how
+// far ahead the clock is then, and its seconds per real second. An empty string
+// removes the skew.
 func set(text string) error {
 	if text == "" {
 		current.Store(nil)
 		return nil
 	}
 	var since, offset string
-	w := &wrong{}
+	w := &skewedClock{}
 	if _, err := fmt.Sscan(text, &since, &offset, &w.rate); err != nil {
 		return fmt.Errorf("clock: %q is not of the form TIME OFFSET RATE: %w", text, err)
 	}
@@ -45,7 +46,7 @@ func set(text string) error {
 	return nil
 }
 
-// Now returns the time of the node's clock.
+// Now returns the node's wall-clock time.
 func Now() time.Time {
 	now := time.Now()
 	if w := current.Load(); w != nil {
@@ -54,8 +55,8 @@ func Now() time.Time {
 	return now
 }
 
-// at is what the clock shows at a true time.
-func (w *wrong) at(now time.Time) time.Time {
-	passed := now.Sub(w.since)
-	return w.since.Add(w.offset + time.Duration(float64(passed)*w.rate))
+// at returns the clock's reading at the real time now.
+func (w *skewedClock) at(now time.Time) time.Time {
+	elapsed := now.Sub(w.since)
+	return w.since.Add(w.offset + time.Duration(float64(elapsed)*w.rate))
 }

@@ -4,5 +4,5 @@ package clock
 
 import "time"
 
-// Now returns the time of the node's clock.
+// Now returns the node's wall-clock time.
 func Now() time.Time { return time.Now() }
