@@ -1,15 +1,14 @@
-// Package failpoint names the lines of a node at which the end of the process
-// is most dangerous, for tests that end it there.
+// Package failpoint marks the places where a crash is most dangerous, so that tests
+// can kill a node there.
 //
-// Guarantees: in an ordinary build Reach is empty and the compiler leaves
-// nothing of it. Only a program that was built with the tag failpoints has
-// points: it reads the file that TREENODE_FAILPOINT_FILE names, again and again,
-// so that a node can be armed while it runs. "append-before@3" there ends the
-// process with SIGKILL the third time that it reaches that point after the file
-// was read. A program with the tag is for tests and never for a service.
+// In a normal build, Reach is empty and compiles to nothing. A binary built with
+// the failpoints tag polls the file named by TREENODE_FAILPOINT_FILE, so a running
+// node can be armed. If the file contains "append-before@3", the process kills
+// itself with SIGKILL the third time it reaches that point after reading the file.
+// Never use such a binary in production.
 //
 // # Known limits
 //
-// A kill leaves the page cache as it is: what was written and not flushed is
-// there afterwards. Power cuts are the business of the fault campaign's disks.
+// A kill leaves the page cache intact, so data that was written but not synced
+// survives. The fault campaign's disks simulate power loss.
 package failpoint

@@ -10,12 +10,12 @@ import (
 	"github.com/treenode/treenode/cluster/failpoint"
 )
 
-// passes has the test be a program instead that passes by two points so many
-// times, and says how often it did.
-const passes = "FAILPOINT_TEST_PASSES"
+// If iterationsEnv is set, the test binary acts as a child process: it passes two
+// points that many times and prints the count after each pass.
+const iterationsEnv = "FAILPOINT_TEST_PASSES"
 
 func TestMain(m *testing.M) {
-	times, err := strconv.Atoi(os.Getenv(passes))
+	times, err := strconv.Atoi(os.Getenv(iterationsEnv))
 	if err != nil {
 		os.Exit(m.Run())
 	}

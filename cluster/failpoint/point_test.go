@@ -14,8 +14,8 @@ import (
 	"github.com/treenode/treenode/cluster/failpoint"
 )
 
-// Every point is listed, says what must hold, and is a line of a node.
-func TestPoints(t *testing.T) {
+// Every point is listed in All, documents its guarantee, and is used in the code.
+func TestPointsAreListedDocumentedAndUsed(t *testing.T) {
 	f, err := parser.ParseFile(token.NewFileSet(), "point.go", nil, parser.ParseComments)
 	if err != nil {
 		t.Fatal(err)
@@ -54,8 +54,8 @@ func TestPoints(t *testing.T) {
 	}
 }
 
-// reachedPoints are the names in failpoint.Reach(failpoint.NAME) in package
-// cluster and below.
+// reachedPoints returns each NAME in a call failpoint.Reach(failpoint.NAME) in
+// package cluster and its subpackages.
 func reachedPoints(t *testing.T) map[string]bool {
 	t.Helper()
 	names := map[string]bool{}

@@ -2,7 +2,7 @@
 
 package failpoint
 
-// Active reports whether this program has points.
+// Active reports whether this binary was built with failpoints.
 const Active = false
 
 // Reach does nothing.

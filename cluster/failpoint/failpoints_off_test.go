@@ -10,14 +10,14 @@ import (
 	"testing"
 )
 
-// An ordinary program is not killed, whatever the file says.
-func TestInert(t *testing.T) {
+// A normal build ignores the failpoint file.
+func TestNoEffectWithoutBuildTag(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "failpoint")
 	if err := os.WriteFile(file, []byte("apply-before@3"), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	cmd := exec.CommandContext(t.Context(), os.Args[0])
-	cmd.Env = append(os.Environ(), passes+"=5", "TREENODE_FAILPOINT_FILE="+file)
+	cmd.Env = append(os.Environ(), iterationsEnv+"=5", "TREENODE_FAILPOINT_FILE="+file)
 	out, err := cmd.Output()
 	if err != nil || !strings.HasSuffix(string(out), "\n5\n") {
 		t.Errorf("%v: %s", err, out)

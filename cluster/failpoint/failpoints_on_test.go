@@ -13,9 +13,9 @@ import (
 	"testing"
 )
 
-// A program is killed at the armed point, the third time after it was armed.
-func TestActive(t *testing.T) {
-	for _, late := range []bool{false, true} {
+// The process is killed on the third hit after the point was armed.
+func TestKillsAtArmedPoint(t *testing.T) {
+	for _, armLate := range []bool{false, true} {
 		file := filepath.Join(t.TempDir(), "failpoint")
 		arm := func() {
 			if err := os.WriteFile(file+".new", []byte("apply-before@3"), 0o600); err != nil {
@@ -25,17 +25,17 @@ func TestActive(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		if !late {
+		if !armLate {
 			arm()
 		}
 		cmd := exec.CommandContext(t.Context(), os.Args[0])
-		cmd.Env = append(os.Environ(), passes+"=10000", "TREENODE_FAILPOINT_FILE="+file)
+		cmd.Env = append(os.Environ(), iterationsEnv+"=10000", "TREENODE_FAILPOINT_FILE="+file)
 		out, err := cmd.StdoutPipe()
 		if err != nil {
 			t.Fatal(err)
 		}
-		var errs strings.Builder
-		cmd.Stderr = &errs
+		var stderr strings.Builder
+		cmd.Stderr = &stderr
 		if err := cmd.Start(); err != nil {
 			t.Fatal(err)
 		}
@@ -44,16 +44,16 @@ func TestActive(t *testing.T) {
 			if _, err := fmt.Fscan(out, &passed); err != nil {
 				break
 			}
-			if late && passed == 10 {
+			if armLate && passed == 10 {
 				arm()
 			}
 		}
 		var exit *exec.ExitError
 		if err := cmd.Wait(); !errors.As(err, &exit) || exit.Sys().(syscall.WaitStatus).Signal() != syscall.SIGKILL {
-			t.Fatalf("%v: %s", err, &errs)
+			t.Fatalf("%v: %s", err, &stderr)
 		}
-		if !late && passed != 2 || late && passed < 12 || !strings.Contains(errs.String(), "failpoint: apply-before") {
-			t.Errorf("killed after it passed %d times, armed later: %v, and said %q", passed, late, &errs)
+		if !armLate && passed != 2 || armLate && passed < 12 || !strings.Contains(stderr.String(), "failpoint: apply-before") {
+			t.Errorf("killed after it passed %d times, armed later: %v, and said %q", passed, armLate, &stderr)
 		}
 	}
 }
