@@ -1,11 +1,15 @@
-// Package document reads files of YAML and JSON.
+// Package document reads YAML and JSON files.
 //
-// Guarantees: a file is one document, and all of it counts: what is left over behind
-// it, unknown keys, and keys given twice are refused with their line. Where a text is
-// wanted it is what was typed: 1.10, 0012, no and 1e3 stay so. An empty value is the
-// default; only [] and {} say that none is meant. JSON is read as JSON, so that the
-// escapes that other programs write are taken as they mean them.
+// # Guarantees
 //
-// Limits: YAML 1.1 as the library reads it, with anchors and merge keys. What anchors
-// multiply a file to is bounded.
+//   - A file is one document, and no part of it is ignored. Trailing content,
+//     unknown keys and duplicate keys are rejected with their line number.
+//   - A string field gets exactly what was typed, even 1.10, 0012, no or 1e3.
+//   - An empty value selects the default. Only [] and {} mean "none".
+//   - JSON is parsed as JSON, so escapes written by other tools keep their meaning.
+//
+// # Known limits
+//
+// The dialect is YAML 1.1 as the YAML library reads it, with anchors and merge
+// keys. Alias expansion is limited.
 package document

@@ -36,7 +36,7 @@ func read(t *testing.T, text string, into any, options ...document.Option) error
 	return v.Into(into)
 }
 
-func TestAsTyped(t *testing.T) {
+func TestStringsStayAsTyped(t *testing.T) {
 	for _, text := range []string{"1.10", "0012", "no", "1e3", "2027-06-30", "0x1F", "1_000", "true", "12:30"} {
 		s := settings{}
 		if err := read(t, "name: "+text+"\nwords: ["+text+"]\n", &s); err != nil || s.Name != text || s.Words[0] != text {
@@ -45,7 +45,7 @@ func TestAsTyped(t *testing.T) {
 	}
 }
 
-// An empty value leaves the default; only brackets say that none is meant.
+// An empty value keeps the default. Only brackets mean "none".
 func TestEmptyIsDefault(t *testing.T) {
 	s := settings{Name: "n", Words: []string{"w"}, On: true, Count: 3}
 	if err := read(t, "name:\nwords:\n# - a\non: ~\ncount: null\n", &s); err != nil || s.Name != "n" || len(s.Words) != 1 || !s.On || s.Count != 3 {
@@ -61,7 +61,7 @@ func TestEmptyIsDefault(t *testing.T) {
 	}
 }
 
-func TestRefuses(t *testing.T) {
+func TestErrors(t *testing.T) {
 	long := strings.Repeat("# a line\n", 500)
 	for _, c := range []struct{ name, text, want string }{
 		{"the first line indented", "  # from a page\n  name: a\n  on: true\nuser: b\n", "f.yaml:4: it belongs to nothing above"},
@@ -102,16 +102,17 @@ func TestRefuses(t *testing.T) {
 			if c.want == "" && err == nil {
 				_, err = s.Rest.Keys()
 			}
-			var told *input.Error
-			if !errors.As(err, &told) || !strings.HasPrefix(err.Error(), c.want) && !strings.Contains(err.Error(), c.want) {
+			var inputErr *input.Error
+			if !errors.As(err, &inputErr) || !strings.HasPrefix(err.Error(), c.want) && !strings.Contains(err.Error(), c.want) {
 				t.Errorf("%v, want %q", err, c.want)
 			}
 		})
 	}
 }
 
-// What the wire needs is not made up: a list whose lines are commented out is none.
-func TestNeeded(t *testing.T) {
+// Required fields get no default. A list whose items are commented out counts as
+// missing.
+func TestRequiredFields(t *testing.T) {
 	for text, want := range map[string]string{
 		"traits:\n# - GOLD\nof: {a: 1}\n": "f.yaml:1: traits: it has no value; a list is needed; [] says that none is meant",
 		"of: {a: 1}\n":                    "f.yaml:1: traits: it is missing; a list is needed; [] says that none is meant",
@@ -127,7 +128,7 @@ func TestNeeded(t *testing.T) {
 	}
 }
 
-// JSON is what other programs write, tabs, escapes and marks included.
+// JSON from other tools is accepted, with tabs, escapes and a byte-order mark.
 func TestJSON(t *testing.T) {
 	s := settings{}
 	text := "\ufeff{\r\n\t\"name\": \"rack \\ud83d\\ude80 \\/ \\\\u00e4\",\r\n\t\"count\": 7, \"on\": false, \"ratio\": 1.50, \"words\": [\"\\u00e4\"]}"
@@ -167,7 +168,7 @@ func TestMerge(t *testing.T) {
 	}
 }
 
-func TestPrivate(t *testing.T) {
+func TestPrivateErrorsQuoteNoValues(t *testing.T) {
 	for _, text := range []string{"count: s3cret\n", "ends: s3cret\n", "name: *s3cret\n", "words: s3cret\n", "name: @s3cret\n", "name: a: s3cret\n"} {
 		err := read(t, text, &settings{}, document.Private())
 		if err == nil || strings.Contains(err.Error(), "s3cret") || !strings.Contains(err.Error(), "f.yaml:1: ") {
@@ -205,8 +206,8 @@ func FuzzRead(f *testing.F) {
 	f.Add("- &a {<<: *a}\n")
 	f.Add("{\"name\": \"\\ud83d\\ude80\"}")
 	f.Fuzz(func(t *testing.T, text string) {
-		var told *input.Error
-		if err := read(t, text, &settings{}); err != nil && !errors.As(err, &told) {
+		var inputErr *input.Error
+		if err := read(t, text, &settings{}); err != nil && !errors.As(err, &inputErr) {
 			t.Errorf("%v says neither file nor line", err)
 		}
 	})

@@ -9,10 +9,11 @@ import (
 	"go.yaml.in/yaml/v3"
 )
 
-// FromJSON is a text of JSON in the library's nodes, nil if it is none. YAML would
-// read most of it too, but not the escapes \/ and those of UTF-16 pairs.
+// FromJSON parses a JSON object or array into YAML nodes. It returns nil for any
+// other input. The YAML parser accepts most JSON, but not the escape \/ or UTF-16
+// surrogate pairs.
 func FromJSON(text []byte) *yaml.Node {
-	if begin := bytes.TrimSpace(text); len(begin) == 0 || begin[0] != '{' && begin[0] != '[' || !json.Valid(text) {
+	if trimmed := bytes.TrimSpace(text); len(trimmed) == 0 || trimmed[0] != '{' && trimmed[0] != '[' || !json.Valid(text) {
 		return nil
 	}
 	r := &jsonReader{text: text, line: 1, tokens: json.NewDecoder(bytes.NewReader(text))}
@@ -21,20 +22,20 @@ func FromJSON(text []byte) *yaml.Node {
 }
 
 type jsonReader struct {
-	text     []byte
-	tokens   *json.Decoder
-	at, line int
+	text         []byte
+	tokens       *json.Decoder
+	offset, line int
 }
 
-// value reads the next value of a text that is valid.
+// value reads the next value. The input must be valid JSON.
 func (r *jsonReader) value() *yaml.Node {
 	token, err := r.tokens.Token()
 	if err != nil {
-		return nil // which Valid rules out
+		return nil // unreachable after json.Valid
 	}
-	to := int(r.tokens.InputOffset())
-	r.line += bytes.Count(r.text[r.at:to], []byte("\n"))
-	r.at = to
+	end := int(r.tokens.InputOffset())
+	r.line += bytes.Count(r.text[r.offset:end], []byte("\n"))
+	r.offset = end
 	node := &yaml.Node{Kind: yaml.ScalarNode, Line: r.line}
 	switch token := token.(type) {
 	case json.Delim:
@@ -60,9 +61,9 @@ func (r *jsonReader) value() *yaml.Node {
 	return node
 }
 
-// loneSurrogate is the line of an escape such as \ud800 without its other half, which
-// encoding/json would replace silently; 0 where there is none. In valid JSON a
-// backslash stands in strings only.
+// loneSurrogate returns the line of the first unpaired surrogate escape, such as
+// \ud800, or 0 if there is none. Package encoding/json would replace it silently.
+// In valid JSON, backslashes occur only in strings.
 func loneSurrogate(text []byte) int {
 	for i := 0; i < len(text); i++ {
 		if text[i] != '\\' {
@@ -80,7 +81,8 @@ func loneSurrogate(text []byte) int {
 	return 0
 }
 
-// escapedUnit is the UTF-16 unit of an escape \uXXXX at the start of b, or 0.
+// escapedUnit returns the UTF-16 code unit of a \uXXXX escape at the start of b, or
+// 0.
 func escapedUnit(b []byte) uint64 {
 	if len(b) < 6 || b[0] != '\\' || b[1] != 'u' {
 		return 0

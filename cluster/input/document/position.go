@@ -5,8 +5,9 @@ import (
 	"strings"
 )
 
-// Place is the file and line of what a path names, such as ops[0].claim.consumers, as far as the
-// document has it. Whoever got an answer about what was read says so where it stands.
+// Place returns "file:line" for a path such as ops[0].claim.consumers, or for the
+// longest prefix of it that exists. Callers use it to point a server's error at the
+// place in the file.
 func (v Value) Place(path string) string {
 	if v.doc == nil {
 		return ""
@@ -18,7 +19,8 @@ func (v Value) Place(path string) string {
 	return fmt.Sprintf("%s:%d", v.doc.name, at.line)
 }
 
-// step is the value that the first part of a path names, and the rest of the path.
+// step resolves the first element of path, and returns its value and the rest of
+// the path.
 func (v Value) step(path string) (next Value, rest string, ok bool) {
 	if list, isList := v.List(); isList {
 		var i int
@@ -32,9 +34,9 @@ func (v Value) step(path string) (next Value, rest string, ok bool) {
 		return v, path, false
 	}
 	next, rest, longest := v, path, 0
-	for key, value := range keys { // a key may have points, and begin as another one does
-		after, is := strings.CutPrefix(path, key)
-		if is && len(key) > longest && (after == "" || after[0] == '.' || after[0] == '[') {
+	for key, value := range keys { // longest match: a key may contain dots or be a prefix of another
+		after, hasPrefix := strings.CutPrefix(path, key)
+		if hasPrefix && len(key) > longest && (after == "" || after[0] == '.' || after[0] == '[') {
 			next, rest, longest = value, after, len(key)
 		}
 	}
