@@ -5,7 +5,7 @@ import (
 	"strings"
 )
 
-// Bool reads a yes or no in the words that people and programs have for it.
+// Bool parses a boolean in any common spelling, such as true, yes, on or 1.
 func Bool(text string) (bool, error) {
 	switch strings.ToLower(Trim(text)) {
 	case "true", "yes", "on", "y", "t", "1":

@@ -10,36 +10,36 @@ import (
 
 const blockCertificate = "CERTIFICATE"
 
-// Certificates is all certificates of a PEM file, which holds nothing else and one at
-// least.
+// Certificates parses a PEM file that must contain at least one certificate and no
+// other blocks.
 func Certificates(name string, content []byte) ([]*x509.Certificate, error) {
 	blocks, err := PEM(name, content)
 	if err != nil {
 		return nil, err
 	}
-	all := make([]*x509.Certificate, len(blocks))
+	certs := make([]*x509.Certificate, len(blocks))
 	for i, b := range blocks {
 		if b.Type != blockCertificate {
 			return nil, b.Refuse("it holds a %q; only certificates belong there", b.Type)
 		}
-		if all[i], err = x509.ParseCertificate(b.Bytes); err != nil {
+		if certs[i], err = x509.ParseCertificate(b.Bytes); err != nil {
 			return nil, b.Refuse("%w", err)
 		}
 	}
-	return all, nil
+	return certs, nil
 }
 
-// KeyPair is a certificate, with those between it and its CA behind it, and its key.
-// Both may be in one file.
+// KeyPair parses a certificate, followed by any intermediates, and its private key.
+// Both may be in the same file.
 func KeyPair(certName string, cert []byte, keyName string, key []byte) (*tls.Certificate, error) {
-	cert, err := rewritten(certName, cert)
+	cert, err := normalizePEM(certName, cert)
 	if err != nil {
 		return nil, err
 	}
-	if err := unlocked(keyName, key); err != nil {
+	if err := checkUnencrypted(keyName, key); err != nil {
 		return nil, err
 	}
-	if key, err = rewritten(keyName, key); err != nil {
+	if key, err = normalizePEM(keyName, key); err != nil {
 		return nil, err
 	}
 	pair, err := tls.X509KeyPair(cert, key)
@@ -47,13 +47,14 @@ func KeyPair(certName string, cert []byte, keyName string, key []byte) (*tls.Cer
 		return nil, fmt.Errorf("%s, %s: %w", certName, keyName, err)
 	}
 	if pair.Leaf, err = x509.ParseCertificate(pair.Certificate[0]); err != nil {
-		return nil, refuse(certName, 0, "%w", err)
+		return nil, errorAt(certName, 0, "%w", err)
 	}
 	return &pair, nil
 }
 
-// unlocked refuses a key that has a passphrase: nobody is there to type it.
-func unlocked(name string, content []byte) error {
+// checkUnencrypted rejects a key with a passphrase, because there is no way to
+// prompt for it.
+func checkUnencrypted(name string, content []byte) error {
 	blocks, err := PEM(name, content)
 	if err != nil {
 		return err
@@ -66,8 +67,8 @@ func unlocked(name string, content []byte) error {
 	return nil
 }
 
-// rewritten is a PEM file as the standard library writes it.
-func rewritten(name string, content []byte) ([]byte, error) {
+// normalizePEM re-encodes a PEM file in the standard library's format.
+func normalizePEM(name string, content []byte) ([]byte, error) {
 	blocks, err := PEM(name, content)
 	var clean []byte
 	for _, b := range blocks {

@@ -7,7 +7,7 @@ import (
 	"github.com/treenode/treenode/cluster/input"
 )
 
-// A key with a passphrase is told from a damaged one, in both forms that there are.
+// An encrypted key, in either format, is reported as encrypted and not as corrupt.
 func TestKeyWithPassphrase(t *testing.T) {
 	const cert = "-----BEGIN CERTIFICATE-----\nAAAA\n-----END CERTIFICATE-----\n"
 	for _, key := range []string{

@@ -1,14 +1,19 @@
-// Package input reads files as people, editors, spreadsheets and other programs save
-// them. Every file that the product takes goes through it: documents of YAML and
-// JSON through its neighbour document, certificates through PEM, tokens and passwords
-// through Secret, lists through List, and the rest through Text. Numbers, durations and yes
-// or no are read by one function each, wherever they stand: ParseNumber (with Whole,
+// Package input parses files as people, editors, spreadsheets and other tools save
+// them. Every file that the product reads goes through it: YAML and JSON through
+// the subpackage document, certificates through PEM, tokens and passwords through
+// Secret, lists through List, and everything else through Text. Numbers, durations
+// and booleans each have one parser, used everywhere: ParseNumber (with Whole,
 // Natural and Ratio), Duration and Bool.
 //
-// Guarantees: byte-order marks, UTF-16 and the line ends of other systems make no
-// difference. What can't be read is refused with an *Error that names the file and the
-// line; nothing is skipped. No error quotes a secret.
+// # Guarantees
 //
-// Limits: a text is in memory whole, so that whoever reads the file bounds it. Old code
-// pages are refused, never guessed.
+//   - Byte-order marks, UTF-16 and line endings do not affect the result.
+//   - Invalid content is never skipped. It is rejected with an *Error that names
+//     the file and line.
+//   - No error quotes a secret.
+//
+// # Known limits
+//
+// Content is held in memory, so the caller must limit its size. Legacy code pages
+// are rejected, never guessed.
 package input

@@ -5,11 +5,11 @@ import (
 	"strings"
 )
 
-// Error says what can't be read, and where.
+// Error describes invalid input and its location.
 type Error struct {
-	File string // empty where the caller names it
-	Line int    // from 1; 0 where it is about the whole file
-	// Entry is the place within the file, such as ops[0].claim; it may be empty.
+	File string // empty if the caller reports the file name
+	Line int    // 1-based; 0 if the error concerns the entire file
+	// Entry is the path within the file, such as ops[0].claim. It may be empty.
 	Entry string
 	Err   error
 }
@@ -31,9 +31,9 @@ func (e *Error) Error() string {
 	return b.String() + e.Err.Error()
 }
 
-// Unwrap is the cause.
+// Unwrap returns the cause.
 func (e *Error) Unwrap() error { return e.Err }
 
-func refuse(file string, line int, format string, args ...any) error {
+func errorAt(file string, line int, format string, args ...any) error {
 	return &Error{File: file, Line: line, Err: fmt.Errorf(format, args...)}
 }

@@ -17,13 +17,13 @@ func TestWhole(t *testing.T) {
 			t.Errorf("%q: %d, %v; want %d", text, got, err, want)
 		}
 	}
-	for text, says := range map[string]string{
+	for text, wantErr := range map[string]string{
 		"": "", "x": "", "8x": "", "nan": "", "inf": "", "1,00": "write 1.00", "1,5": "write 1.5", "0,500": "write 0.500", "012,345": "", "1.000": "1000 or as 1.0",
 		"1.234.567": "", "1,234_567": "", "2.5": "", "1e99": "too large", "9223372036854775808": "too large", ".": "", "--1": "", "+-1": "", "1e": "",
 		strings.Repeat("9", 1000): "",
 	} {
-		if got, err := input.Whole(text); err == nil || !strings.Contains(err.Error(), says) || !strings.Contains(err.Error(), "a whole number is needed") {
-			t.Errorf("%q: %d, %v; want %q", text, got, err, says)
+		if got, err := input.Whole(text); err == nil || !strings.Contains(err.Error(), wantErr) || !strings.Contains(err.Error(), "a whole number is needed") {
+			t.Errorf("%q: %d, %v; want %q", text, got, err, wantErr)
 		}
 	}
 }
@@ -50,25 +50,24 @@ func TestDuration(t *testing.T) {
 			t.Errorf("%q: %v, %v; want %v", text, got, err, want)
 		}
 	}
-	for text, says := range map[string]string{
+	for text, wantErr := range map[string]string{
 		"": "such as", "90": "write 90s", "5M": "no unit of time", "1,5h": "write 1.5", "7 dogs": "dogs", "h": "", "1h 5": "", "999999y": "too long", "1mo": "mo",
 	} {
-		if got, err := input.Duration(text); err == nil || !strings.Contains(err.Error(), says) {
-			t.Errorf("%q: %v, %v; want %q", text, got, err, says)
+		if got, err := input.Duration(text); err == nil || !strings.Contains(err.Error(), wantErr) {
+			t.Errorf("%q: %v, %v; want %q", text, got, err, wantErr)
 		}
 	}
 }
 
-// What the standard library reads as a number, a duration or a yes is read alike, but for
-// octal numbers.
-func FuzzAsBefore(f *testing.F) {
+// If both Duration and time.ParseDuration accept an input, they agree.
+func FuzzDurationMatchesStdlib(f *testing.F) {
 	for _, text := range []string{"1h5m", "0.1", "12", "1e5", "-.5s", "true"} {
 		f.Add(text)
 	}
 	f.Fuzz(func(t *testing.T, text string) {
-		was, errWas := time.ParseDuration(text)
-		if got, err := input.Duration(text); errWas == nil && err == nil && got.Round(time.Microsecond) != was.Round(time.Microsecond) {
-			t.Errorf("%q: %v, and was %v", text, got, was)
+		want, stdErr := time.ParseDuration(text)
+		if got, err := input.Duration(text); stdErr == nil && err == nil && got.Round(time.Microsecond) != want.Round(time.Microsecond) {
+			t.Errorf("%q: %v, and was %v", text, got, want)
 		}
 	})
 }

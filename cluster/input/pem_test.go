@@ -16,8 +16,8 @@ import (
 	"github.com/treenode/treenode/cluster/input"
 )
 
-// issue makes a certificate and its key, as PEM.
-func issue(t *testing.T, name string) (cert, key string) {
+// newCert returns a certificate and its key in PEM format.
+func newCert(t *testing.T, name string) (cert, key string) {
 	t.Helper()
 	secret, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
@@ -36,30 +36,30 @@ func issue(t *testing.T, name string) (cert, key string) {
 		string(pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: keyDER}))
 }
 
-// However two files were joined and saved, both certificates count.
+// Both certificates are found, however the two files were concatenated and saved.
 func TestCertificates(t *testing.T) {
-	a, _ := issue(t, "a")
-	b, _ := issue(t, "b")
+	a, _ := newCert(t, "a")
+	b, _ := newCert(t, "b")
 	both := a + b
-	for name, saved := range map[string]string{
+	for name, content := range map[string]string{
 		"as they are": both, "a mark in front": "\ufeff" + both, "a mark in the middle": a + "\ufeff" + b,
 		"Windows": strings.ReplaceAll(both, "\n", "\r\n"), "old Macintosh": strings.ReplaceAll(both, "\n", "\r"),
-		"UTF-16": wide("\ufeff" + both), "indented": "  " + strings.ReplaceAll(both, "\n", "\n  "),
+		"UTF-16": encodeUTF16LE("\ufeff" + both), "indented": "  " + strings.ReplaceAll(both, "\n", "\n  "),
 		"blanks behind": strings.ReplaceAll(both, "\n", " \t\n"), "empty lines": a + "\n\n" + b + "\n\n",
 		"no last newline": strings.TrimSpace(a) + b, "nor that, and a mark": strings.TrimSpace(a) + "\ufeff" + strings.TrimSpace(b),
 		"text around them": "# BEGIN of our CAs\n# the front-end certificate\nsubject=CN = a\n" + a + "M\xfcller -- the end of a, and b\n---\n" + b + "# END\n",
 	} {
-		all, err := input.Certificates("f", []byte(saved))
+		all, err := input.Certificates("f", []byte(content))
 		if err != nil || len(all) != 2 || all[0].Subject.CommonName != "a" || all[1].Subject.CommonName != "b" {
 			t.Errorf("%s: %d certificates, %v", name, len(all), err)
 		}
 	}
 }
 
-// What can't be read is never left out.
-func TestPEMRefuses(t *testing.T) {
-	a, _ := issue(t, "a")
-	b, key := issue(t, "b")
+// An unreadable block is an error and is never skipped.
+func TestPEMErrors(t *testing.T) {
+	a, _ := newCert(t, "a")
+	b, key := newCert(t, "b")
 	lines := strings.Count(a, "\n")
 	if lines < 5 {
 		t.Fatal(a)
@@ -80,8 +80,8 @@ func TestPEMRefuses(t *testing.T) {
 		"text":                 {"none", "f: it is not a PEM file"},
 	} {
 		_, err := input.Certificates("f", []byte(c.text))
-		var told *input.Error
-		if !errors.As(err, &told) || !strings.Contains(err.Error(), c.want) {
+		var inputErr *input.Error
+		if !errors.As(err, &inputErr) || !strings.Contains(err.Error(), c.want) {
 			t.Errorf("%s: %v, want %q", name, err, c.want)
 		}
 	}
@@ -92,8 +92,8 @@ func TestPEMRefuses(t *testing.T) {
 }
 
 func TestKeyPair(t *testing.T) {
-	cert, key := issue(t, "a")
-	other, _ := issue(t, "b")
+	cert, key := newCert(t, "a")
+	other, _ := newCert(t, "b")
 	both := []byte("\ufeff" + key + "\ufeff" + cert)
 	if pair, err := input.KeyPair("c", both, "k", both); err != nil || pair.Leaf.Subject.CommonName != "a" {
 		t.Error(err)

@@ -9,39 +9,39 @@ import (
 	"unicode/utf8"
 )
 
-// mark is what editors put in front of a text to say how it is encoded. Files that
-// were joined have it in the middle.
-const mark = "\ufeff"
+// bom is the byte-order mark that some editors put at the start of a file.
+// Concatenated files may also have it in the middle.
+const bom = "\ufeff"
 
-// Text is a file's content as UTF-8, with "\n" at the end of lines and no byte-order
-// marks in front of them. The name is the file's, for errors.
+// Text returns content as UTF-8, with "\n" line endings and no byte-order mark at
+// the start of any line. The file name is used in errors.
 func Text(name string, content []byte) ([]byte, error) {
-	if program := CompressedBy(content); program != "" {
-		return nil, refuse(name, 0, "it is compressed: unpack it first, with %s", program)
+	if tool := CompressedBy(content); tool != "" {
+		return nil, errorAt(name, 0, "it is compressed: unpack it first, with %s", tool)
 	}
-	text, err := decoded(content)
+	text, err := decode(content)
 	if err != nil {
-		return nil, refuse(name, 0, "%w", err)
+		return nil, errorAt(name, 0, "%w", err)
 	}
 	if !utf8.Valid(text) {
-		at := 0
+		offset := 0
 		for {
-			r, size := utf8.DecodeRune(text[at:])
+			r, size := utf8.DecodeRune(text[offset:])
 			if r == utf8.RuneError && size == 1 {
 				break
 			}
-			at += size
+			offset += size
 		}
-		return nil, refuse(name, lineAt(text, at), "a character is neither UTF-8 nor UTF-16: save the file as UTF-8")
+		return nil, errorAt(name, lineAt(text, offset), "a character is neither UTF-8 nor UTF-16: save the file as UTF-8")
 	}
-	if at := bytes.IndexByte(text, 0); at >= 0 {
-		return nil, refuse(name, lineAt(text, at), "a zero byte is no text")
+	if offset := bytes.IndexByte(text, 0); offset >= 0 {
+		return nil, errorAt(name, lineAt(text, offset), "a zero byte is no text")
 	}
 	return text, nil
 }
 
-// decoded is Text for content that may hold what is no UTF-8.
-func decoded(content []byte) ([]byte, error) {
+// decode normalises content like Text, but allows invalid UTF-8.
+func decode(content []byte) ([]byte, error) {
 	text, err := fromUTF16(content)
 	if err != nil {
 		return nil, err
@@ -50,17 +50,17 @@ func decoded(content []byte) ([]byte, error) {
 		text = bytes.ReplaceAll(text, []byte("\r\n"), []byte("\n"))
 		text = bytes.ReplaceAll(text, []byte("\r"), []byte("\n"))
 	}
-	if bytes.Contains(text, []byte(mark)) {
-		text = bytes.TrimPrefix(text, []byte(mark))
-		text = bytes.ReplaceAll(text, []byte("\n"+mark), []byte("\n"))
+	if bytes.Contains(text, []byte(bom)) {
+		text = bytes.TrimPrefix(text, []byte(bom))
+		text = bytes.ReplaceAll(text, []byte("\n"+bom), []byte("\n"))
 	}
 	return text, nil
 }
 
-var errHalf = errors.New("it looks like UTF-16 and breaks off within a character")
+var errTruncatedUTF16 = errors.New("it looks like UTF-16 and breaks off within a character")
 
-// fromUTF16 decodes what begins with a mark of UTF-16, or with a character of ASCII in
-// it. Everything else stays as it is.
+// fromUTF16 decodes content that starts with a UTF-16 byte-order mark or with an
+// ASCII character encoded in UTF-16. It returns other content unchanged.
 func fromUTF16(content []byte) ([]byte, error) {
 	if len(content) < 2 {
 		return content, nil
@@ -75,7 +75,7 @@ func fromUTF16(content []byte) ([]byte, error) {
 		return content, nil
 	}
 	if len(content)%2 != 0 {
-		return nil, errHalf
+		return nil, errTruncatedUTF16
 	}
 	text := make([]byte, 0, len(content)/2)
 	for i := 0; i < len(content); i += 2 {
@@ -90,5 +90,5 @@ func fromUTF16(content []byte) ([]byte, error) {
 	return text, nil
 }
 
-// lineAt is the line of a byte, from 1.
-func lineAt(text []byte, at int) int { return 1 + bytes.Count(text[:at], []byte("\n")) }
+// lineAt returns the 1-based line number of the byte at offset.
+func lineAt(text []byte, offset int) int { return 1 + bytes.Count(text[:offset], []byte("\n")) }

@@ -5,14 +5,15 @@ import (
 	"unicode"
 )
 
-// Trim takes off the blanks, line ends and marks around a text that was typed or
-// pasted. No-break spaces and characters without a width are among them.
+// Trim removes leading and trailing white space and invisible characters from typed
+// or pasted text. That includes byte-order marks, no-break spaces and zero-width
+// characters.
 func Trim(text string) string {
 	return strings.TrimFunc(text, func(r rune) bool { return unicode.IsSpace(r) || unicode.Is(unicode.Cf, r) })
 }
 
-// Variable is the value of an environment variable. Files of containers' settings keep the
-// quotes around it that a shell takes off.
+// Variable trims the value of an environment variable and removes surrounding
+// quotes. Container env files keep quotes that a shell would remove.
 func Variable(value string) string {
 	value = Trim(value)
 	if last := len(value) - 1; last > 0 && value[0] == value[last] && (value[0] == '"' || value[0] == '\'') {
@@ -21,8 +22,8 @@ func Variable(value string) string {
 	return value
 }
 
-// Secret is the token, password or key that a file holds, which is one line. What
-// Trim takes off is no part of it. Errors quote nothing of it.
+// Secret returns the token, password or key in a file, which must be a single line.
+// It applies Trim. Errors never quote the content.
 func Secret(name string, content []byte) (string, error) {
 	text, err := Text(name, content)
 	if err != nil {
@@ -31,23 +32,23 @@ func Secret(name string, content []byte) (string, error) {
 	secret := Trim(string(text))
 	switch {
 	case secret == "":
-		return "", refuse(name, 0, "it is empty")
+		return "", errorAt(name, 0, "it is empty")
 	case strings.Contains(secret, "\n"):
-		return "", refuse(name, 0, "it has several lines, and one secret is needed")
+		return "", errorAt(name, 0, "it has several lines, and one secret is needed")
 	}
 	return secret, nil
 }
 
-// List splits texts at their commas. Blanks around an entry don't count, nor does an
-// entry of nothing else. It is nil where there is none.
+// List splits each string at commas, trims the items and drops empty ones. It
+// returns nil if no item remains.
 func List(texts ...string) []string {
-	var all []string
+	var items []string
 	for _, text := range texts {
 		for entry := range strings.SplitSeq(text, ",") {
 			if entry = Trim(entry); entry != "" {
-				all = append(all, entry)
+				items = append(items, entry)
 			}
 		}
 	}
-	return all
+	return items
 }
