@@ -1,11 +1,16 @@
-// Package draw draws provider trees for a terminal: branches, and a usage bar
+// Package draw renders provider trees for a terminal, with branches and a usage bar
 // for each inventory.
 //
-// Guarantees: the same providers and options give the same text. Names and
-// other text of the store are made safe for a terminal: no control character
-// in them reaches it. Every provider given is drawn exactly once, whatever
-// the order, parents that are not given, or loops.
+// # Guarantees
 //
-// Known limits: lines are not cut to the terminal's width, and columns are
-// aligned by characters, which is wrong for wide ones.
+//   - The same providers and options produce the same output.
+//   - Names and other stored strings are escaped, so no control character reaches
+//     the terminal.
+//   - Every provider is rendered exactly once, regardless of input order, missing
+//     parents or cycles.
+//
+// # Known limits
+//
+// Lines are not truncated to the terminal's width. Columns are aligned by counting
+// characters, which is wrong for wide characters.
 package draw

@@ -8,7 +8,7 @@ import (
 	"github.com/treenode/treenode/transport/wire"
 )
 
-// An only child is a last child.
+// An only child is rendered like a last child.
 func TestOnlyChildEndsItsBranch(t *testing.T) {
 	var b strings.Builder
 	err := draw.Tree(&b, []wire.Provider{{UUID: "1", Name: "host"}, {UUID: "2", Name: "disk", Parent: "1"}}, draw.Options{})

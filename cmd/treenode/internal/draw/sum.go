@@ -6,9 +6,9 @@ import (
 	"github.com/treenode/treenode/transport/wire"
 )
 
-// Sum returns the providers down to a depth below the topmost ones given. The
-// inventories of each are the sums of its own and of those of all below it. Below
-// counts, for each provider returned, how many providers that is.
+// Sum returns the providers that are at most depth levels below the topmost ones.
+// Each has inventories summed over itself and all its descendants. The map below
+// gives the number of descendants by UUID.
 func Sum(providers []wire.Provider, depth int) (upper []wire.Provider, below map[string]int) {
 	parents := make(map[string]string, len(providers))
 	for _, p := range providers {
@@ -19,15 +19,15 @@ func Sum(providers []wire.Provider, depth int) (upper []wire.Provider, below map
 	for _, p := range providers {
 		level := -1
 		seen := map[string]bool{}
-		for at := p.UUID; !seen[at]; at = parents[at] {
-			if _, given := parents[at]; !given {
+		for ancestor := p.UUID; !seen[ancestor]; ancestor = parents[ancestor] {
+			if _, known := parents[ancestor]; !known {
 				break
 			}
-			seen[at] = true
+			seen[ancestor] = true
 			level++
-			sums[at] = plus(sums[at], p.Inventories)
-			if at != p.UUID {
-				below[at]++
+			sums[ancestor] = addInventories(sums[ancestor], p.Inventories)
+			if ancestor != p.UUID {
+				below[ancestor]++
 			}
 		}
 		if level <= depth {
@@ -40,15 +40,15 @@ func Sum(providers []wire.Provider, depth int) (upper []wire.Provider, below map
 	return upper, below
 }
 
-// plus adds inventories to a sum. A ratio, or a limit of single claims, that is not
-// the same in all of them is 0 in the sum.
-func plus(sum, more map[string]wire.InventoryUsage) map[string]wire.InventoryUsage {
+// addInventories adds inventories to sum. An allocation ratio or unit constraint
+// that differs between them is 0 in the result.
+func addInventories(sum, inventories map[string]wire.InventoryUsage) map[string]wire.InventoryUsage {
 	if sum == nil {
-		return maps.Clone(more)
+		return maps.Clone(inventories)
 	}
-	for class, i := range more {
-		s, there := sum[class]
-		if !there {
+	for class, i := range inventories {
+		s, ok := sum[class]
+		if !ok {
 			sum[class] = i
 			continue
 		}
@@ -59,12 +59,12 @@ func plus(sum, more map[string]wire.InventoryUsage) map[string]wire.InventoryUsa
 		if s.AllocationRatio != i.AllocationRatio {
 			s.AllocationRatio = 0
 		}
-		for _, both := range []struct {
+		for _, field := range []struct {
 			s *int64
 			i int64
 		}{{&s.MinUnit, i.MinUnit}, {&s.MaxUnit, i.MaxUnit}, {&s.StepSize, i.StepSize}} {
-			if *both.s != both.i {
-				*both.s = 0
+			if *field.s != field.i {
+				*field.s = 0
 			}
 		}
 		sum[class] = s

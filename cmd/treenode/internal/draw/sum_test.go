@@ -7,14 +7,14 @@ import (
 	"github.com/treenode/treenode/transport/wire"
 )
 
-// A rack with two hosts and their GPUs: each level has the sum of what is below.
+// In a rack with two hosts and their GPUs, each level sums its descendants.
 func TestSum(t *testing.T) {
 	farm := []wire.Provider{
 		provider("1", "", "rack", nil, nil),
-		provider("2", "1", "host-1", nil, map[string]wire.InventoryUsage{"VCPU": of(8, 0, 2, 4)}),
-		provider("3", "2", "gpu-1", nil, map[string]wire.InventoryUsage{"PGPU": of(4, 0, 1, 4)}),
-		provider("4", "1", "host-2", nil, map[string]wire.InventoryUsage{"VCPU": of(8, 1, 1, 0)}),
-		provider("5", "4", "gpu-2", nil, map[string]wire.InventoryUsage{"PGPU": of(4, 0, 1, 1)}),
+		provider("2", "1", "host-1", nil, map[string]wire.InventoryUsage{"VCPU": usage(8, 0, 2, 4)}),
+		provider("3", "2", "gpu-1", nil, map[string]wire.InventoryUsage{"PGPU": usage(4, 0, 1, 4)}),
+		provider("4", "1", "host-2", nil, map[string]wire.InventoryUsage{"VCPU": usage(8, 1, 1, 0)}),
+		provider("5", "4", "gpu-2", nil, map[string]wire.InventoryUsage{"PGPU": usage(4, 0, 1, 1)}),
 	}
 	for _, c := range []struct {
 		depth int

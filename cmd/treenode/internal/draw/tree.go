@@ -15,25 +15,25 @@ import (
 	"github.com/treenode/treenode/transport/wire"
 )
 
-// Options choose what is drawn and how. The zero value draws names, bars and
-// the number of traits, without colour.
+// Options control what Tree renders. The zero value renders names, bars and the
+// number of traits, without colour.
 type Options struct {
 	Traits      bool // list the traits rather than count them
 	Aggregates  bool // list the aggregates
 	UUIDs       bool
 	Generations bool
 	Colour      bool // use the terminal's colours
-	ASCII       bool // use no character beyond ASCII for branches and bars
-	// Below is from Sum, where the inventories are sums: what is free is written out,
-	// and how many providers are below.
+	ASCII       bool // use only ASCII for branches and bars
+	// Below is the descendant count from Sum. If it is set, Tree also shows free
+	// capacity and the number of descendants.
 	Below map[string]int
 }
 
-// glyphs are what branches and bars are made of.
+// glyphs are the characters used for branches and bars.
 type glyphs struct {
-	style       list.Style
-	used, spare string
-	stem        string // goes on to a provider's first child
+	style      list.Style
+	used, free string
+	stem       string // vertical line down to a provider's first child
 }
 
 var unicodeGlyphs = glyphs{
@@ -41,7 +41,7 @@ var unicodeGlyphs = glyphs{
 		CharItemSingle: "└──", CharItemTop: "├──", CharItemFirst: "├──", CharItemMiddle: "├──",
 		CharItemVertical: "│   ", CharItemBottom: "└──", CharNewline: "\n",
 	},
-	used: "█", spare: "░", stem: "│   ",
+	used: "█", free: "░", stem: "│   ",
 }
 
 var asciiGlyphs = glyphs{
@@ -49,20 +49,19 @@ var asciiGlyphs = glyphs{
 		CharItemSingle: "`--", CharItemTop: "|--", CharItemFirst: "|--", CharItemMiddle: "|--",
 		CharItemVertical: "|   ", CharItemBottom: "`--", CharNewline: "\n",
 	},
-	used: "#", spare: "-", stem: "|   ",
+	used: "#", free: "-", stem: "|   ",
 }
 
-// Tree draws the trees that the providers make up. Siblings keep their order.
-// A provider whose parent is not among them is drawn as a root. The error is
-// the writer's.
+// Tree writes the provider trees to w. Siblings keep their order. A provider whose
+// parent is missing is rendered as a root. The only errors are those from w.
 func Tree(w io.Writer, providers []wire.Provider, o Options) error {
-	d := drawing{Options: o, glyphs: unicodeGlyphs, children: map[string][]*wire.Provider{}, drawn: map[string]bool{}}
+	d := renderer{Options: o, glyphs: unicodeGlyphs, children: map[string][]*wire.Provider{}, rendered: map[string]bool{}}
 	if o.ASCII {
 		d.glyphs = asciiGlyphs
 	}
-	given := make(map[string]bool, len(providers))
+	known := make(map[string]bool, len(providers))
 	for _, p := range providers {
-		given[p.UUID] = true
+		known[p.UUID] = true
 	}
 	var roots []*wire.Provider
 	for i := range providers {
@@ -70,177 +69,179 @@ func Tree(w io.Writer, providers []wire.Provider, o Options) error {
 		for class := range p.Inventories {
 			d.classWidth = max(d.classWidth, utf8.RuneCountInString(Printable(class)))
 		}
-		if p.Parent == "" || !given[p.Parent] {
+		if p.Parent == "" || !known[p.Parent] {
 			roots = append(roots, p)
 			continue
 		}
 		d.children[p.Parent] = append(d.children[p.Parent], p)
 	}
-	// A loop can't come from the store; what comes from elsewhere is drawn all
-	// the same, from its first provider on.
+	// The store never has cycles, but other input may. Render a cycle starting at
+	// its first provider.
 	for i := range providers {
-		if !d.reached(roots, providers[i].UUID) {
+		if !d.isReachable(roots, providers[i].UUID) {
 			roots = append(roots, &providers[i])
 		}
 	}
 	for _, root := range roots {
-		if d.drawn[root.UUID] {
+		if d.rendered[root.UUID] {
 			continue
 		}
-		if _, err := io.WriteString(w, d.root(root)); err != nil {
+		if _, err := io.WriteString(w, d.renderTree(root)); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-type drawing struct {
+type renderer struct {
 	Options
 	glyphs
 	children   map[string][]*wire.Provider
-	drawn      map[string]bool
+	rendered   map[string]bool
 	classWidth int
-	fromRoots  map[string]bool
+	reachable  map[string]bool
 }
 
-// reached reports whether a provider is one of the roots or below one.
-func (d *drawing) reached(roots []*wire.Provider, uuid string) bool {
-	if d.fromRoots == nil {
-		d.fromRoots = map[string]bool{}
+// isReachable reports whether the provider is one of roots or a descendant of one.
+func (d *renderer) isReachable(roots []*wire.Provider, uuid string) bool {
+	if d.reachable == nil {
+		d.reachable = map[string]bool{}
 	}
-	for todo := slices.Clone(roots); len(todo) > 0; {
-		p := todo[len(todo)-1]
-		todo = todo[:len(todo)-1]
-		if d.fromRoots[p.UUID] {
+	for stack := slices.Clone(roots); len(stack) > 0; {
+		p := stack[len(stack)-1]
+		stack = stack[:len(stack)-1]
+		if d.reachable[p.UUID] {
 			continue
 		}
-		d.fromRoots[p.UUID] = true
-		todo = append(todo, d.children[p.UUID]...)
+		d.reachable[p.UUID] = true
+		stack = append(stack, d.children[p.UUID]...)
 	}
-	return d.fromRoots[uuid]
+	return d.reachable[uuid]
 }
 
-// root draws one tree. Its root has no branch; the rest is a list.
-func (d *drawing) root(p *wire.Provider) string {
-	d.drawn[p.UUID] = true
+// renderTree renders the tree rooted at p. The root has no branch, and its
+// descendants form a nested list.
+func (d *renderer) renderTree(p *wire.Provider) string {
+	d.rendered[p.UUID] = true
 	l := list.NewWriter()
 	l.SetStyle(d.style)
-	d.below(l, p)
-	drawn := d.provider(p, len(d.children[p.UUID]) > 0) + "\n"
+	d.appendChildren(l, p)
+	out := d.formatProvider(p, len(d.children[p.UUID]) > 0) + "\n"
 	if l.Length() > 0 {
-		drawn += l.Render() + "\n"
+		out += l.Render() + "\n"
 	}
-	return drawn
+	return out
 }
 
-func (d *drawing) below(l list.Writer, p *wire.Provider) {
+func (d *renderer) appendChildren(l list.Writer, p *wire.Provider) {
 	for _, child := range d.children[p.UUID] {
-		if d.drawn[child.UUID] {
+		if d.rendered[child.UUID] {
 			continue
 		}
-		d.drawn[child.UUID] = true
-		l.AppendItem(d.provider(child, len(d.children[child.UUID]) > 0))
+		d.rendered[child.UUID] = true
+		l.AppendItem(d.formatProvider(child, len(d.children[child.UUID]) > 0))
 		l.Indent()
-		d.below(l, child)
+		d.appendChildren(l, child)
 		l.UnIndent()
 	}
 }
 
-// provider is the text of one provider: a line for itself, one for each
-// inventory, trait and aggregate.
-func (d *drawing) provider(p *wire.Provider, parent bool) string {
-	head := d.paint(Printable(p.Name), text.Bold)
-	var notes []string
+// formatProvider returns one line for p, and one for each of its inventories,
+// traits and aggregates.
+func (d *renderer) formatProvider(p *wire.Provider, hasChildren bool) string {
+	header := d.colorize(Printable(p.Name), text.Bold)
+	var details []string
 	if n := len(p.Traits); n > 0 && !d.Traits {
-		notes = append(notes, counted(n, "trait"))
+		details = append(details, pluralize(n, "trait"))
 	}
 	if n := len(p.Aggregates); n > 0 && !d.Aggregates {
-		notes = append(notes, counted(n, "aggregate"))
+		details = append(details, pluralize(n, "aggregate"))
 	}
 	if d.Generations {
-		notes = append(notes, "generation "+strconv.FormatUint(p.Generation, 10))
+		details = append(details, "generation "+strconv.FormatUint(p.Generation, 10))
 	}
 	if d.UUIDs {
-		notes = append(notes, p.UUID)
+		details = append(details, p.UUID)
 	}
 	if n := d.Below[p.UUID]; n > 0 {
-		notes = append(notes, strconv.Itoa(n)+" below")
+		details = append(details, strconv.Itoa(n)+" below")
 	}
-	if o := p.OutOfService; o != nil && (o.Provider == p.UUID || !d.drawn[p.Parent]) { // else it stands above
-		head += "  " + d.paint(outage(p, o), text.FgRed)
+	if o := p.OutOfService; o != nil && (o.Provider == p.UUID || !d.rendered[p.Parent]) { // otherwise an ancestor already shows it
+		header += "  " + d.colorize(formatOutage(p, o), text.FgRed)
 	}
-	if len(notes) > 0 {
-		head += "  " + d.paint(strings.Join(notes, ", "), text.Faint)
+	if len(details) > 0 {
+		header += "  " + d.colorize(strings.Join(details, ", "), text.Faint)
 	}
 	indent := "    "
-	if parent {
+	if hasChildren {
 		indent = d.stem
 	}
-	lines := []string{head}
+	lines := []string{header}
 	for _, class := range slices.Sorted(maps.Keys(p.Inventories)) {
-		lines = append(lines, indent+d.inventory(class, p.Inventories[class]))
+		lines = append(lines, indent+d.formatInventory(class, p.Inventories[class]))
 	}
 	if d.Traits {
 		for _, trait := range p.Traits {
-			lines = append(lines, indent+d.paint("trait "+Printable(trait), text.Faint))
+			lines = append(lines, indent+d.colorize("trait "+Printable(trait), text.Faint))
 		}
 	}
 	if d.Aggregates {
 		for _, aggregate := range p.Aggregates {
-			lines = append(lines, indent+d.paint("aggregate "+Printable(aggregate), text.Faint))
+			lines = append(lines, indent+d.colorize("aggregate "+Printable(aggregate), text.Faint))
 		}
 	}
 	return strings.Join(lines, "\n")
 }
 
-// outage says that a provider is out of service, and why.
-func outage(p *wire.Provider, o *wire.Outage) string {
-	words := "out of service"
+// formatOutage describes why a provider is out of service.
+func formatOutage(p *wire.Provider, o *wire.Outage) string {
+	msg := "out of service"
 	if o.Provider != p.UUID {
-		words += " with " + Printable(o.Name)
+		msg += " with " + Printable(o.Name)
 	}
 	switch {
 	case o.Reason != "":
-		words += ": " + Printable(o.Reason)
+		msg += ": " + Printable(o.Reason)
 	case o.Cause == wire.OutageDisabled:
-		words += ": disabled by Nova"
+		msg += ": disabled by Nova"
 	}
-	return words
+	return msg
 }
 
-func counted(n int, what string) string {
+func pluralize(n int, noun string) string {
 	if n != 1 {
-		what += "s"
+		noun += "s"
 	}
-	return strconv.Itoa(n) + " " + what
+	return strconv.Itoa(n) + " " + noun
 }
 
-// inventory is one line: class, bar, used/capacity, and how the capacity comes
-// about where it is not the total.
-func (d *drawing) inventory(class string, i wire.InventoryUsage) string {
+// formatInventory returns one line: the class, a bar and used/capacity. If capacity
+// differs from the total, it adds the reserved amount and the ratio.
+func (d *renderer) formatInventory(class string, i wire.InventoryUsage) string {
 	name := Printable(class)
 	name += strings.Repeat(" ", d.classWidth-utf8.RuneCountInString(name))
-	line := name + " " + d.bar(i.Used, i.Capacity) + " " + strconv.FormatInt(i.Used, 10) + "/" + strconv.FormatInt(i.Capacity, 10)
+	line := name + " " + d.formatBar(i.Used, i.Capacity) + " " + strconv.FormatInt(i.Used, 10) + "/" + strconv.FormatInt(i.Capacity, 10)
 	if d.Below != nil {
-		return line + "  " + d.paint(strconv.FormatInt(max(0, i.Capacity-i.Used), 10)+" free", text.Faint)
+		return line + "  " + d.colorize(strconv.FormatInt(max(0, i.Capacity-i.Used), 10)+" free", text.Faint)
 	}
-	var of []string
+	var details []string
 	if i.Reserved != 0 {
-		of = append(of, strconv.FormatInt(i.Reserved, 10)+" reserved")
+		details = append(details, strconv.FormatInt(i.Reserved, 10)+" reserved")
 	}
 	if i.AllocationRatio != 1 {
-		of = append(of, "ratio "+strconv.FormatFloat(i.AllocationRatio, 'g', -1, 64))
+		details = append(details, "ratio "+strconv.FormatFloat(i.AllocationRatio, 'g', -1, 64))
 	}
-	if len(of) > 0 {
-		line += "  " + d.paint("total "+strconv.FormatInt(i.Total, 10)+", "+strings.Join(of, ", "), text.Faint)
+	if len(details) > 0 {
+		line += "  " + d.colorize("total "+strconv.FormatInt(i.Total, 10)+", "+strings.Join(details, ", "), text.Faint)
 	}
 	return line
 }
 
 const barCells = 10
 
-// bar is full only when nothing is left, and empty only when nothing is used.
-func (d *drawing) bar(used, capacity int64) string {
+// formatBar returns a usage bar. It is full only if nothing is free, and empty only
+// if nothing is used.
+func (d *renderer) formatBar(used, capacity int64) string {
 	cells, colour := barCells, text.FgRed
 	if used < capacity {
 		share := float64(used) / float64(capacity)
@@ -257,19 +258,18 @@ func (d *drawing) bar(used, capacity int64) string {
 	} else if used == 0 {
 		cells = 0
 	}
-	return d.paint(strings.Repeat(d.used, cells), colour) + d.paint(strings.Repeat(d.spare, barCells-cells), text.Faint)
+	return d.colorize(strings.Repeat(d.used, cells), colour) + d.colorize(strings.Repeat(d.free, barCells-cells), text.Faint)
 }
 
-func (d *drawing) paint(s string, c text.Color) string {
+func (d *renderer) colorize(s string, c text.Color) string {
 	if !d.Colour || s == "" {
 		return s
 	}
 	return text.Escape(s, c.EscapeSeq())
 }
 
-// Printable returns the text with everything that a terminal might not show as
-// a character (control characters, invalid UTF-8, marks that turn the
-// direction) written as in a Go string.
+// Printable escapes, as in a Go string literal, everything in s that a terminal
+// might not display: control characters, invalid UTF-8 and bidirectional marks.
 func Printable(s string) string {
 	if !strings.ContainsFunc(s, unprintable) && utf8.ValidString(s) {
 		return s
