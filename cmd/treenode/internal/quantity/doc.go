@@ -1,16 +1,15 @@
-// Package quantity reads amounts of resources as people write them: 64GiB of
+// Package quantity parses resource amounts as people write them: 64GiB of
 // MEMORY_MB, 2TB of DISK_GB, 1,000 of VCPU.
 //
 // # Guarantees
 //
-// An amount without a unit is what it says, in the unit of its class. Placement's
-// megabytes and gigabytes are binary (OpenStack's own, since Nova gives them to its
-// hypervisors as such): 64GiB of MEMORY_MB are 65536, and 2TB, which are 2,000,000,000,000
-// bytes, are 1862 of DISK_GB. What does not come out whole is rounded down, of what a
-// provider has and of what a consumer claims alike, so that the same amount fits. All of
-// it is exact arithmetic.
+// An amount without a unit is in the unit of its class. Placement's megabytes and
+// gigabytes are binary, because Nova passes them to hypervisors that way. So 64GiB
+// of MEMORY_MB is 65536, and 2TB (2,000,000,000,000 bytes) of DISK_GB is 1862.
+// Fractional results are rounded down for both inventories and claims, so a claim
+// fits an inventory of the same amount. All arithmetic is exact.
 //
-// What can be read in two ways, as 64G, 1.500 or 10Gb of memory, is refused with the
-// ways to say it. So is a unit or a fraction where a class has none. The numbers are
-// those of package input.
+// Ambiguous input, such as 64G, 1.500 or 10Gb of memory, is rejected with an error
+// that lists the alternatives. So is a unit or a fraction that the class does not
+// allow. Package input defines the number syntax.
 package quantity

@@ -2,12 +2,13 @@ package quantity
 
 import "strings"
 
-// Split parts a list such as VCPU=1,000,MEMORY_MB=4GiB at its commas, but for those
-// within a number: what follows them begins with three digits and has no name.
+// Split splits a list such as VCPU=1,000,MEMORY_MB=4GiB at commas, except thousands
+// separators. A comma is a thousands separator if it follows a digit and the next
+// part starts with three digits and has no "=".
 func Split(list string) []string {
 	var parts []string
 	for part := range strings.SplitSeq(list, ",") {
-		if n := len(parts); n > 0 && continues(parts[n-1], part) {
+		if n := len(parts); n > 0 && continuesNumber(parts[n-1], part) {
 			parts[n-1] += "," + part
 			continue
 		}
@@ -16,7 +17,7 @@ func Split(list string) []string {
 	return parts
 }
 
-func continues(before, part string) bool {
+func continuesNumber(prev, part string) bool {
 	digits := len(part) - len(strings.TrimLeft(part, "0123456789"))
-	return digits == 3 && !strings.Contains(part, "=") && before != "" && before[len(before)-1] >= '0' && before[len(before)-1] <= '9'
+	return digits == 3 && !strings.Contains(part, "=") && prev != "" && prev[len(prev)-1] >= '0' && prev[len(prev)-1] <= '9'
 }

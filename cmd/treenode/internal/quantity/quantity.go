@@ -7,59 +7,61 @@ import (
 	"github.com/treenode/treenode/cluster/input"
 )
 
-// Rounding is what becomes of an amount that is not whole in the unit of its class.
+// Rounding selects how Parse rounds an amount that is not an integer in the unit of
+// its class.
 type Rounding int
 
-// Both round down, so that 64GB fit into 64GB, and two halves into a whole. What is
-// claimed is at least one, and what a provider has is refused where it is less.
+// Both modes round down, so that 64GB fits into 64GB and two halves fit into one.
+// They differ for a positive amount below 1: Down, for inventories, rejects it, and
+// DownToOne, for claims, returns 1.
 const (
 	Down Rounding = iota
 	DownToOne
 )
 
-// Parse reads an amount of a class. Its error says what would be right.
+// Parse parses an amount of a resource class. Its errors suggest a valid form.
 func Parse(class, text string, round Rounding) (int64, error) {
 	n, err := input.ParseNumber(text)
 	if err != nil {
-		return 0, fmt.Errorf("%s: %q is not an amount: %w", class, text, withSample(class, err))
+		return 0, fmt.Errorf("%s: %q is not an amount: %w", class, text, withExample(class, err))
 	}
-	own := unitOf(class)
+	classUnit := unitOf(class)
 	amount := n.Value
 	if n.Unit != "" {
-		size, err := own.convert(class, text, n)
+		size, err := classUnit.convert(class, text, n)
 		if err != nil {
 			return 0, err
 		}
 		amount = new(big.Rat).Mul(amount, size)
 	} else if !amount.IsInt() {
-		return 0, fmt.Errorf("%s=%s: %s", class, text, own.fractionless(amount))
+		return 0, fmt.Errorf("%s=%s: %s", class, text, classUnit.fractionHint(amount))
 	}
-	return rounded(amount, class, text, round)
+	return roundToInt(amount, class, text, round)
 }
 
-func withSample(class string, err error) error {
+func withExample(class string, err error) error {
 	if input.IsNoNumber(err) {
-		return fmt.Errorf("write a number such as %s", sample(class))
+		return fmt.Errorf("write a number such as %s", example(class))
 	}
 	return err
 }
 
-func rounded(amount *big.Rat, class, text string, round Rounding) (int64, error) {
-	whole := new(big.Int).Div(amount.Num(), amount.Denom()) // down, of negative numbers too
-	if whole.Sign() == 0 && amount.Sign() > 0 {
+func roundToInt(amount *big.Rat, class, text string, round Rounding) (int64, error) {
+	integer := new(big.Int).Div(amount.Num(), amount.Denom()) // rounds down for negative numbers too
+	if integer.Sign() == 0 && amount.Sign() > 0 {
 		if round == Down {
 			return 0, fmt.Errorf("%s=%s: it is less than 1 %s, the unit of this class", class, text, unitOf(class).name)
 		}
-		whole.SetInt64(1)
+		integer.SetInt64(1)
 	}
-	if !whole.IsInt64() {
+	if !integer.IsInt64() {
 		return 0, fmt.Errorf("%s=%s: it is too large", class, text)
 	}
-	return whole.Int64(), nil
+	return integer.Int64(), nil
 }
 
-// plain is a number in digits, without needless ones.
-func plain(n *big.Rat) string {
+// formatDecimal formats n as a decimal number without trailing zeros.
+func formatDecimal(n *big.Rat) string {
 	if n.IsInt() {
 		return n.Num().String()
 	}

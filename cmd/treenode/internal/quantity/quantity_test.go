@@ -47,8 +47,8 @@ func TestParse(t *testing.T) {
 	}
 }
 
-func TestParseRefuses(t *testing.T) {
-	for _, c := range []struct{ class, text, says string }{
+func TestParseErrors(t *testing.T) {
+	for _, c := range []struct{ class, text, wantErr string }{
 		{"VCPU", "", "a number such as 8"},
 		{"VCPU", "many", "a number such as 8"},
 		{"VCPU", "0.5", "the least is 1"},
@@ -72,13 +72,13 @@ func TestParseRefuses(t *testing.T) {
 		{"DISK_GB", "99999999999999999999", "too large"},
 		{"DISK_GB", strings.Repeat("9", 1000), "not an amount"},
 	} {
-		if got, err := Parse(c.class, c.text, Down); err == nil || !strings.Contains(err.Error(), c.says) {
-			t.Errorf("%s=%s: %d, %v; want %q", c.class, c.text, got, err, c.says)
+		if got, err := Parse(c.class, c.text, Down); err == nil || !strings.Contains(err.Error(), c.wantErr) {
+			t.Errorf("%s=%s: %d, %v; want %q", c.class, c.text, got, err, c.wantErr)
 		}
 	}
 }
 
-// Whatever is typed, what is read never depends on how its digits are grouped.
+// For any input, the two rounding modes differ by at most 1.
 func FuzzParse(f *testing.F) {
 	f.Add("MEMORY_MB", "1,024.5 GiB")
 	f.Add("VCPU", "1.000")
@@ -91,8 +91,8 @@ func FuzzParse(f *testing.F) {
 	})
 }
 
-// Less than one can be claimed, as one; nobody can have it.
-func TestLessThanOne(t *testing.T) {
+// A claim for less than one unit is a claim for one.
+func TestDownToOneRoundsUpToOne(t *testing.T) {
 	if got, err := Parse("DISK_GB", "500MiB", DownToOne); err != nil || got != 1 {
 		t.Errorf("%d, %v", got, err)
 	}

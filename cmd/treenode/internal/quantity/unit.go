@@ -8,18 +8,18 @@ import (
 	"github.com/treenode/treenode/cluster/input"
 )
 
-// unit is what amounts of a class are counted in. The zero value is for classes that
-// are counted piece by piece.
+// unit is the unit of a resource class. The zero value is for classes that count
+// discrete items.
 type unit struct {
 	family family
-	size   int64 // in bytes, or in what the family begins with
+	size   int64 // in the family's base unit: bytes, bits or packets
 	name   string
 }
 
 type family int
 
 const (
-	pieces family = iota
+	unitless family = iota
 	bytes
 	bits    // per second
 	packets // per second
@@ -38,8 +38,9 @@ const (
 	peta = kilo * tera
 )
 
-// unitOf goes by the end of a class's name, as Placement's standard classes have it:
-// MEMORY_MB, DISK_GB, NET_BW_EGR_KILOBIT_PER_SEC. Custom classes follow suit.
+// unitOf derives the unit from the suffix of the class name, as in Placement's
+// standard classes MEMORY_MB, DISK_GB and NET_BW_EGR_KILOBIT_PER_SEC. The same rule
+// applies to custom classes.
 func unitOf(class string) unit {
 	for _, u := range []struct {
 		suffix string
@@ -59,10 +60,10 @@ func unitOf(class string) unit {
 	return unit{}
 }
 
-// sizes are the units that people write, in lower case.
-var sizes = map[family]map[string]int64{
+// unitSizes maps each accepted unit, in lower case, to its size in base units.
+var unitSizes = map[family]map[string]int64{
 	bytes: {
-		"ki": kibi, "mi": mebi, "gi": gibi, "ti": tebi, "pi": pebi, // Kubernetes leaves out the B
+		"ki": kibi, "mi": mebi, "gi": gibi, "ti": tebi, "pi": pebi, // Kubernetes omits the B
 		"b": 1, "kib": kibi, "mib": mebi, "gib": gibi, "tib": tebi, "pib": pebi,
 		"kb": kilo, "mb": mega, "gb": giga, "tb": tera, "pb": peta,
 	},
@@ -74,18 +75,18 @@ var sizes = map[family]map[string]int64{
 	packets: {"pps": 1, "kpps": kilo, "mpps": mega, "gpps": giga},
 }
 
-// multiples are what a letter behind a number of pieces stands for elsewhere, such as
-// 500m for half a processor in Kubernetes.
-var multiples = map[string]*big.Rat{
+// siMultipliers are suffixes that other tools allow on counts, such as 500m for
+// half a CPU in Kubernetes. They are used only for error hints.
+var siMultipliers = map[string]*big.Rat{
 	"m": big.NewRat(1, kilo), "k": big.NewRat(kilo, 1), "K": big.NewRat(kilo, 1), "M": big.NewRat(mega, 1), "G": big.NewRat(giga, 1),
 }
 
-// convert returns how many of the class's unit one of the number's is.
+// convert returns the factor that converts n's unit to the class's unit.
 func (u unit) convert(class, text string, n input.Number) (*big.Rat, error) {
-	if u.family == pieces {
-		return nil, fmt.Errorf("%s=%s: %s", class, text, u.unitless(n))
+	if u.family == unitless {
+		return nil, fmt.Errorf("%s=%s: %s", class, text, u.unitHint(n))
 	}
-	amount, key := plain(n.Value), strings.ToLower(n.Unit)
+	amount, key := formatDecimal(n.Value), strings.ToLower(n.Unit)
 	if u.family == bytes {
 		if len(key) == 1 && strings.Contains("kmgtp", key) {
 			letter := strings.ToUpper(key)
@@ -95,43 +96,45 @@ func (u unit) convert(class, text string, n input.Number) (*big.Rat, error) {
 			return nil, fmt.Errorf("%s=%s: a small b stands for bits; write %s%sB", class, text, amount, strings.TrimSuffix(n.Unit, "b"))
 		}
 	}
-	size, known := sizes[u.family][key]
+	size, known := unitSizes[u.family][key]
 	if !known {
-		return nil, fmt.Errorf("%s=%s: %q is not a unit of this class; write %s", class, text, n.Unit, sample(class))
+		return nil, fmt.Errorf("%s=%s: %q is not a unit of this class; write %s", class, text, n.Unit, example(class))
 	}
 	return big.NewRat(size, u.size), nil
 }
 
-// unitless says what to write for a number of pieces with a unit.
-func (u unit) unitless(n input.Number) string {
-	const none = "this class has no unit; write "
+// unitHint suggests what to write instead of n, which has a unit although the class
+// has none.
+func (u unit) unitHint(n input.Number) string {
+	const prefix = "this class has no unit; write "
 	amount := n.Value
-	if size := multiples[n.Unit]; size != nil {
+	if size := siMultipliers[n.Unit]; size != nil {
 		amount = new(big.Rat).Mul(amount, size)
-	} else if _, isSize := sizes[bytes][strings.ToLower(n.Unit)]; isSize {
-		return none + "how many there are, such as 8"
+	} else if _, isSize := unitSizes[bytes][strings.ToLower(n.Unit)]; isSize {
+		return prefix + "how many there are, such as 8"
 	}
 	if !amount.IsInt() {
-		return fmt.Sprintf("that is %s, and %s", plain(amount), u.fractionless(amount))
+		return fmt.Sprintf("that is %s, and %s", formatDecimal(amount), u.fractionHint(amount))
 	}
-	return none + plain(amount)
+	return prefix + formatDecimal(amount)
 }
 
-// fractionless says why there is no such fraction, and the nearest right form.
-func (u unit) fractionless(amount *big.Rat) string {
-	whole, _ := new(big.Int).DivMod(amount.Num(), amount.Denom(), new(big.Int))
-	next := new(big.Int).Add(whole, big.NewInt(1))
-	if u.family == pieces {
-		if whole.Sign() == 0 {
+// fractionHint explains that amount must be an integer, and suggests the nearest
+// valid values.
+func (u unit) fractionHint(amount *big.Rat) string {
+	integer, _ := new(big.Int).DivMod(amount.Num(), amount.Denom(), new(big.Int))
+	next := new(big.Int).Add(integer, big.NewInt(1))
+	if u.family == unitless {
+		if integer.Sign() == 0 {
 			return fmt.Sprintf("this class is counted in whole numbers, and the least is %s. To let several share one, raise the allocation ratio", next)
 		}
-		return fmt.Sprintf("this class is counted in whole numbers; write %s or %s", whole, next)
+		return fmt.Sprintf("this class is counted in whole numbers; write %s or %s", integer, next)
 	}
-	return fmt.Sprintf("this class is counted in whole %s; write %s or %s, or an amount with its unit", u.name, whole, next)
+	return fmt.Sprintf("this class is counted in whole %s; write %s or %s, or an amount with its unit", u.name, integer, next)
 }
 
-// sample is an amount as it may be written.
-func sample(class string) string {
+// example returns a valid amount for class, for use in errors.
+func example(class string) string {
 	switch u := unitOf(class); u.family {
 	case bytes:
 		return "4096 or 4GiB"
