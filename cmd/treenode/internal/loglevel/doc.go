@@ -1,6 +1,6 @@
-// Package loglevel is a logger whose level can be changed while the program runs,
-// for all of it or for one of its subsystems: the loggers that hclog's Named makes
-// (raft, transport, snapshot, api, placement, http).
+// Package loglevel provides a logger whose level can be changed at run time, either
+// globally or for one subsystem. A subsystem is a logger created with hclog's
+// Named: raft, transport, snapshot, api, placement or http.
 //
-// Changes last until the process ends.
+// Changes last until the process exits.
 package loglevel

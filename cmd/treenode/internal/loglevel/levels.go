@@ -9,10 +9,10 @@ import (
 	"github.com/hashicorp/go-hclog"
 )
 
-// Names are the levels, from the one that says most.
+// Names lists the levels, most verbose first.
 var Names = []string{"trace", "debug", "info", "warn", "error"}
 
-// Parse reads a level's name.
+// Parse returns the level with the given name.
 func Parse(name string) (hclog.Level, error) {
 	for _, n := range Names {
 		if n == name {
@@ -22,37 +22,38 @@ func Parse(name string) (hclog.Level, error) {
 	return hclog.NoLevel, fmt.Errorf("%q is not one of trace, debug, info, warn, error", name)
 }
 
-// Levels are the levels of a logger and of its subsystems. All methods may be called
-// concurrently.
+// Levels holds the levels of a logger and its subsystems. It is safe for concurrent
+// use.
 type Levels struct {
-	mu   sync.Mutex
-	base *atomic.Int32
-	by   map[string]*atomic.Int32 // by subsystem; names are in the program, so few
+	mu          sync.Mutex
+	base        *atomic.Int32
+	bySubsystem map[string]*atomic.Int32 // stays small, because the names are constants in the code
 }
 
-// New returns a logger and what changes its levels. What is at or above level is
-// logged through the logger that make returns for the lowest level.
-func New(level hclog.Level, inner func(lowest hclog.Level) hclog.Logger) (hclog.Logger, *Levels) {
-	l := &Levels{base: &atomic.Int32{}, by: map[string]*atomic.Int32{}}
+// New returns a logger and the Levels that control it. Messages at or above level
+// go to the logger that newLogger returns, which must log everything from lowest
+// up.
+func New(level hclog.Level, newLogger func(lowest hclog.Level) hclog.Logger) (hclog.Logger, *Levels) {
+	l := &Levels{base: &atomic.Int32{}, bySubsystem: map[string]*atomic.Int32{}}
 	l.base.Store(int32(level))
-	return &logger{Logger: inner(hclog.Trace), levels: l, level: l.base}, l
+	return &logger{Logger: newLogger(hclog.Trace), levels: l, level: l.base}, l
 }
 
-// subsystem returns the level of a subsystem, which begins as the base's is.
+// subsystem returns the level of a subsystem. A new one starts at the base level.
 func (l *Levels) subsystem(name string) *atomic.Int32 {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	level, ok := l.by[name]
+	level, ok := l.bySubsystem[name]
 	if !ok {
 		level = &atomic.Int32{}
 		level.Store(l.base.Load())
-		l.by[name] = level
+		l.bySubsystem[name] = level
 	}
 	return level
 }
 
-// Set changes the level of a subsystem or, where that is empty, of everything. The
-// error says what is not known.
+// Set changes the level of a subsystem, or of all loggers if subsystem is empty. It
+// returns an error if the level or subsystem is unknown.
 func (l *Levels) Set(subsystem, level string) error {
 	parsed, err := Parse(level)
 	if err != nil {
@@ -61,27 +62,26 @@ func (l *Levels) Set(subsystem, level string) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if subsystem != "" {
-		one, ok := l.by[subsystem]
+		subLevel, ok := l.bySubsystem[subsystem]
 		if !ok {
 			return fmt.Errorf("subsystem: there is no %q", subsystem)
 		}
-		one.Store(int32(parsed))
+		subLevel.Store(int32(parsed))
 		return nil
 	}
 	l.base.Store(int32(parsed))
-	for _, one := range l.by {
-		one.Store(int32(parsed))
+	for _, subLevel := range l.bySubsystem {
+		subLevel.Store(int32(parsed))
 	}
 	return nil
 }
 
-// All returns the level of what belongs to no subsystem, and those of the
-// subsystems.
+// All returns the base level and the level of each subsystem.
 func (l *Levels) All() (base string, subsystems map[string]string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	subsystems = make(map[string]string, len(l.by))
-	for name, level := range maps.All(l.by) {
+	subsystems = make(map[string]string, len(l.bySubsystem))
+	for name, level := range maps.All(l.bySubsystem) {
 		subsystems[name] = hclog.Level(level.Load()).String()
 	}
 	return hclog.Level(l.base.Load()).String(), subsystems

@@ -9,7 +9,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 )
 
-func start(t *testing.T) (hclog.Logger, *Levels, func() string) {
+func newTestLogger(t *testing.T) (hclog.Logger, *Levels, func() string) {
 	t.Helper()
 	var out bytes.Buffer
 	log, levels := New(hclog.Info, func(lowest hclog.Level) hclog.Logger {
@@ -21,26 +21,27 @@ func start(t *testing.T) (hclog.Logger, *Levels, func() string) {
 	}
 }
 
-// A subsystem's level is its own, and reaches what was made of it before.
-func TestSubsystems(t *testing.T) {
-	log, levels, said := start(t)
-	raft, part := log.Named("raft"), log.With("node", "n1").Named("raft").Named("snapshot")
+// Each subsystem has its own level, which also applies to loggers derived from it
+// earlier.
+func TestSubsystemLevels(t *testing.T) {
+	log, levels, drain := newTestLogger(t)
+	raft, child := log.Named("raft"), log.With("node", "n1").Named("raft").Named("snapshot")
 	api := log.Named("api")
-	all := func() {
-		for _, l := range []hclog.Logger{log, raft, part, api} {
+	logAll := func() {
+		for _, l := range []hclog.Logger{log, raft, child, api} {
 			l.Debug("d", "k", 1)
 			l.Warn("w")
 		}
 	}
-	all()
-	if s := said(); strings.Contains(s, "DEBUG") || strings.Count(s, "WARN") != 4 {
+	logAll()
+	if s := drain(); strings.Contains(s, "DEBUG") || strings.Count(s, "WARN") != 4 {
 		t.Errorf("at info: %s", s)
 	}
 	if err := levels.Set("raft", "debug"); err != nil {
 		t.Fatal(err)
 	}
-	all()
-	if s := said(); strings.Count(s, "DEBUG") != 2 || strings.Count(s, "treenode.raft") != 4 || strings.Count(s, "WARN") != 4 {
+	logAll()
+	if s := drain(); strings.Count(s, "DEBUG") != 2 || strings.Count(s, "treenode.raft") != 4 || strings.Count(s, "WARN") != 4 {
 		t.Errorf("with raft at debug: %s", s)
 	}
 	if base, subs := levels.All(); base != "info" || !maps.Equal(subs, map[string]string{"raft": "debug", "api": "info"}) {
@@ -52,8 +53,8 @@ func TestSubsystems(t *testing.T) {
 	if err := levels.Set("", "error"); err != nil {
 		t.Fatal(err)
 	}
-	all()
-	if s := said(); s != "" {
+	logAll()
+	if s := drain(); s != "" {
 		t.Errorf("at error: %s", s)
 	}
 	if late := log.Named("http"); late.GetLevel() != hclog.Error {
@@ -61,8 +62,8 @@ func TestSubsystems(t *testing.T) {
 	}
 }
 
-func TestSetRefuses(t *testing.T) {
-	log, levels, _ := start(t)
+func TestSetErrors(t *testing.T) {
+	log, levels, _ := newTestLogger(t)
 	log.Named("raft")
 	for _, c := range []struct{ subsystem, level, want string }{
 		{"", "loud", `level: "loud"`}, {"", "off", `level: "off"`}, {"", "", `level: ""`}, {"paper", "debug", `subsystem: there is no "paper"`},
@@ -77,17 +78,17 @@ func TestSetRefuses(t *testing.T) {
 }
 
 func TestStandardLogger(t *testing.T) {
-	log, levels, said := start(t)
+	log, levels, drain := newTestLogger(t)
 	standard := log.Named("http").StandardLogger(&hclog.StandardLoggerOptions{InferLevels: true})
 	standard.Print("accept failed")
-	if s := said(); !strings.Contains(s, "[INFO]") || !strings.Contains(s, "accept failed") {
+	if s := drain(); !strings.Contains(s, "[INFO]") || !strings.Contains(s, "accept failed") {
 		t.Errorf("said %q", s)
 	}
 	if err := levels.Set("http", "warn"); err != nil {
 		t.Fatal(err)
 	}
 	standard.Print("accept failed")
-	if s := said(); s != "" {
+	if s := drain(); s != "" {
 		t.Errorf("at warn it said %q", s)
 	}
 }

@@ -9,7 +9,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 )
 
-// logger asks its level before it hands on.
+// logger filters messages by level before passing them to the wrapped logger.
 type logger struct {
 	hclog.Logger
 	levels *Levels
@@ -18,11 +18,11 @@ type logger struct {
 
 var _ hclog.Logger = (*logger)(nil)
 
-func (l *logger) logs(level hclog.Level) bool { return int32(level) >= l.level.Load() }
+func (l *logger) enabled(level hclog.Level) bool { return int32(level) >= l.level.Load() }
 
 // Log implements hclog.Logger.
 func (l *logger) Log(level hclog.Level, msg string, args ...any) {
-	if l.logs(level) {
+	if l.enabled(level) {
 		l.Logger.Log(level, msg, args...)
 	}
 }
@@ -43,26 +43,27 @@ func (l *logger) Warn(msg string, args ...any) { l.Log(hclog.Warn, msg, args...)
 func (l *logger) Error(msg string, args ...any) { l.Log(hclog.Error, msg, args...) }
 
 // IsTrace implements hclog.Logger.
-func (l *logger) IsTrace() bool { return l.logs(hclog.Trace) }
+func (l *logger) IsTrace() bool { return l.enabled(hclog.Trace) }
 
 // IsDebug implements hclog.Logger.
-func (l *logger) IsDebug() bool { return l.logs(hclog.Debug) }
+func (l *logger) IsDebug() bool { return l.enabled(hclog.Debug) }
 
 // IsInfo implements hclog.Logger.
-func (l *logger) IsInfo() bool { return l.logs(hclog.Info) }
+func (l *logger) IsInfo() bool { return l.enabled(hclog.Info) }
 
 // IsWarn implements hclog.Logger.
-func (l *logger) IsWarn() bool { return l.logs(hclog.Warn) }
+func (l *logger) IsWarn() bool { return l.enabled(hclog.Warn) }
 
 // IsError implements hclog.Logger.
-func (l *logger) IsError() bool { return l.logs(hclog.Error) }
+func (l *logger) IsError() bool { return l.enabled(hclog.Error) }
 
-// With implements hclog.Logger: the same subsystem.
+// With implements hclog.Logger. The result belongs to the same subsystem.
 func (l *logger) With(args ...any) hclog.Logger {
 	return &logger{l.Logger.With(args...), l.levels, l.level}
 }
 
-// Named implements hclog.Logger: a subsystem, or a part of the one that this is.
+// Named implements hclog.Logger. On the base logger it returns a subsystem's
+// logger. On a subsystem's logger it returns a child with the same level.
 func (l *logger) Named(name string) hclog.Logger {
 	level := l.level
 	if level == l.levels.base {
@@ -76,7 +77,7 @@ func (l *logger) ResetNamed(name string) hclog.Logger {
 	return &logger{l.Logger.ResetNamed(name), l.levels, l.levels.subsystem(name)}
 }
 
-// SetLevel implements hclog.Logger, for the subsystem.
+// SetLevel implements hclog.Logger. It affects the entire subsystem.
 func (l *logger) SetLevel(level hclog.Level) { l.level.Store(int32(level)) }
 
 // GetLevel implements hclog.Logger.
@@ -87,25 +88,25 @@ func (l *logger) StandardLogger(o *hclog.StandardLoggerOptions) *log.Logger {
 	return log.New(l.StandardWriter(o), "", 0)
 }
 
-// StandardWriter implements hclog.Logger. What is written is of level info, or of
-// the one that the options force.
+// StandardWriter implements hclog.Logger. Lines are logged at info level, unless o
+// forces another one.
 func (l *logger) StandardWriter(o *hclog.StandardLoggerOptions) io.Writer {
 	level := hclog.Info
 	if o != nil && o.ForceLevel != hclog.NoLevel {
 		level = o.ForceLevel
 	}
-	return lines{l, level}
+	return lineWriter{l, level}
 }
 
-// lines logs what is written to it, line by line.
-type lines struct {
-	to    hclog.Logger
-	level hclog.Level
+// lineWriter logs each line written to it.
+type lineWriter struct {
+	logger hclog.Logger
+	level  hclog.Level
 }
 
-func (w lines) Write(b []byte) (int, error) {
+func (w lineWriter) Write(b []byte) (int, error) {
 	for line := range strings.Lines(string(b)) {
-		w.to.Log(w.level, strings.TrimRight(line, "\r\n"))
+		w.logger.Log(w.level, strings.TrimRight(line, "\r\n"))
 	}
 	return len(b), nil
 }
