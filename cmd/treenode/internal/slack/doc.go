@@ -1,13 +1,13 @@
-// Package slack has a node's threads sleep a little longer than they ask for. It is
-// imported for that alone.
+// Package slack raises the Linux timer slack of a node, which lets the kernel
+// extend its sleeps slightly. It is imported only for this side effect.
 //
-// Go's runtime has a thread that looks after the others. While any of them is in the
-// kernel for long, as those are that flush a disk or share a processor, it looks every 20 µs,
-// and takes work from them only to give it back: a tenth of what a busy node costs. The
-// kernel lets a sleep last longer by the thread's timer slack, 50 µs if nobody says
-// otherwise. A thread has that of the one which began it, and this one begins before any
-// code of ours. So a node sets the slack, and executes its program again: the same process,
-// with the same arguments.
+// While any thread spends long in the kernel, for example syncing a disk or waiting
+// for a shared CPU, the Go runtime's monitor thread (sysmon) wakes every 20 µs. It
+// takes work from those threads only to hand it back, which costs a tenth of a busy
+// node's CPU time. The kernel may extend a sleep by the thread's timer slack, 50
+// µs by default. A thread inherits the slack from its creator, and sysmon starts
+// before any of our code. So the node sets the slack and re-executes itself, in the
+// same process and with the same arguments.
 //
-// All other sleeps and time-outs of the node are late by up to as much.
+// All other sleeps and timeouts in the node may be late by up to the same amount.
 package slack

@@ -9,29 +9,31 @@ import (
 )
 
 const (
-	// wanted is the slack of a node, usual that of a process of which nobody has said any.
-	wanted = time.Millisecond
-	usual  = 50 * time.Microsecond
-	// again is in the environment of the program that was executed again.
-	again = "TREENODE_TIMER_SLACK_SET"
+	// nodeSlack is the timer slack that a node sets. defaultSlack is the kernel's
+	// default.
+	nodeSlack    = time.Millisecond
+	defaultSlack = 50 * time.Microsecond
+	// reexecEnv is set in the environment of the re-executed process.
+	reexecEnv = "TREENODE_TIMER_SLACK_SET"
 )
 
-// This is an init function because most of a start is what other packages do in theirs.
+// This runs in init to re-execute early: most start-up time is spent in other
+// packages' init functions.
 func init() {
 	if len(os.Args) < 2 || os.Args[1] != "serve" {
 		return
 	}
-	if os.Getenv(again) != "" {
-		_ = os.Unsetenv(again) // the name is right
+	if os.Getenv(reexecEnv) != "" {
+		_ = os.Unsetenv(reexecEnv) // cannot fail for a valid name
 		return
 	}
-	if now, err := unix.PrctlRetInt(unix.PR_GET_TIMERSLACK, 0, 0, 0, 0); err != nil || time.Duration(now) != usual {
-		return // an operator's own is left alone
+	if current, err := unix.PrctlRetInt(unix.PR_GET_TIMERSLACK, 0, 0, 0, 0); err != nil || time.Duration(current) != defaultSlack {
+		return // keep a value that the operator set
 	}
-	program, err := os.Executable()
-	if err != nil || unix.Prctl(unix.PR_SET_TIMERSLACK, uintptr(wanted), 0, 0, 0) != nil {
+	executable, err := os.Executable()
+	if err != nil || unix.Prctl(unix.PR_SET_TIMERSLACK, uintptr(nodeSlack), 0, 0, 0) != nil {
 		return
 	}
-	// Where it may not be executed, all goes on as without it.
-	_ = syscall.Exec(program, os.Args, append(os.Environ(), again+"=1")) //nolint:gosec // the program that runs already
+	// If exec fails, the node runs on without the optimisation.
+	_ = syscall.Exec(executable, os.Args, append(os.Environ(), reexecEnv+"=1")) //nolint:gosec // the program that runs already
 }
