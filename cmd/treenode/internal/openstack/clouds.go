@@ -14,42 +14,43 @@ import (
 	"github.com/treenode/treenode/cluster/input/document"
 )
 
-const fileBytesMax = 4 << 20
+const maxFileBytes = 4 << 20
 
-// places are the directories in which the openstack command looks, in its order.
-func places(get func(string) string) []string {
-	home := get("HOME")
+// configDirs returns the directories that the openstack command searches, in order.
+func configDirs(getenv func(string) string) []string {
+	home := getenv("HOME")
 	dirs := []string{"."}
-	if own := get("XDG_CONFIG_HOME"); own != "" {
-		dirs = append(dirs, filepath.Join(own, "openstack"))
+	if configHome := getenv("XDG_CONFIG_HOME"); configHome != "" {
+		dirs = append(dirs, filepath.Join(configHome, "openstack"))
 	}
-	for _, home := range []string{get("SNAP_REAL_HOME"), home} { // a snap has a home of its own
+	for _, home := range []string{getenv("SNAP_REAL_HOME"), home} { // a snap overrides HOME
 		if home != "" {
 			dirs = append(dirs, filepath.Join(home, ".config", "openstack"))
 		}
 	}
-	for _, dir := range filepath.SplitList(cmp.Or(get("XDG_CONFIG_DIRS"), "/etc/xdg")) {
+	for _, dir := range filepath.SplitList(cmp.Or(getenv("XDG_CONFIG_DIRS"), "/etc/xdg")) {
 		dirs = append(dirs, filepath.Join(dir, "openstack"))
 	}
 	return append(dirs, "/etc/openstack")
 }
 
-// firstOf reads the file of that name which is found first, or the one that a variable
-// names. Those that may not be read are passed over, as there. No path means none.
-func firstOf(get func(string) string, name, override string) (path string, content []byte, err error) {
+// findConfigFile reads the file named by the variable overrideEnv, or else the
+// first file called name in configDirs. Like the openstack command, it skips files
+// that it has no permission to read. It returns an empty path if there is no file.
+func findConfigFile(getenv func(string) string, name, overrideEnv string) (path string, content []byte, err error) {
 	var paths []string
-	if given := get(override); given != "" {
-		paths = append(paths, given)
+	if explicit := getenv(overrideEnv); explicit != "" {
+		paths = append(paths, explicit)
 	}
-	for _, dir := range places(get) {
+	for _, dir := range configDirs(getenv) {
 		for _, suffix := range []string{".yaml", ".yml", ".json"} {
 			paths = append(paths, filepath.Join(dir, name+suffix))
 		}
 	}
 	for i, path := range paths {
 		content, err := readFile(path)
-		if err != nil && i == 0 && get(override) != "" { // another file may name another cluster
-			return path, nil, fmt.Errorf("%s: %w", override, err)
+		if err != nil && i == 0 && getenv(overrideEnv) != "" { // no fallback: another file may name another cluster
+			return path, nil, fmt.Errorf("%s: %w", overrideEnv, err)
 		}
 		if errors.Is(err, os.ErrNotExist) || errors.Is(err, os.ErrPermission) {
 			continue
@@ -64,52 +65,53 @@ func readFile(path string) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	defer func() { _ = f.Close() }() // it was only read
-	content, err := io.ReadAll(io.LimitReader(f, fileBytesMax+1))
-	if err == nil && len(content) > fileBytesMax {
-		err = fmt.Errorf("%s is larger than %d bytes", path, fileBytesMax)
+	defer func() { _ = f.Close() }() // read-only
+	content, err := io.ReadAll(io.LimitReader(f, maxFileBytes+1))
+	if err == nil && len(content) > maxFileBytes {
+		err = fmt.Errorf("%s is larger than %d bytes", path, maxFileBytes)
 	}
 	return content, err
 }
 
-// readCloud takes what clouds.yaml says of a cloud, and secure.yaml over that.
-func (s *settings) readCloud(get func(string) string, cloud string) error {
-	path, content, err := firstOf(get, "clouds", "OS_CLIENT_CONFIG_FILE")
+// readCloud loads a cloud's settings from clouds.yaml, then overrides them from
+// secure.yaml.
+func (s *settings) readCloud(getenv func(string) string, cloud string) error {
+	path, content, err := findConfigFile(getenv, "clouds", "OS_CLIENT_CONFIG_FILE")
 	switch {
 	case err != nil:
 		return err
 	case path == "":
-		return fmt.Errorf("there is no clouds.yaml with the cloud %q: looked in %s", cloud, strings.Join(places(get), ", "))
+		return fmt.Errorf("there is no clouds.yaml with the cloud %q: looked in %s", cloud, strings.Join(configDirs(getenv), ", "))
 	}
-	s.from = "cloud " + cloud + " of " + path
-	all, err := cloudsOf(path, content)
+	s.source = "cloud " + cloud + " of " + path
+	clouds, err := parseClouds(path, content)
 	if err != nil {
 		return err
 	}
-	of, ok := all[cloud]
+	entry, ok := clouds[cloud]
 	if !ok {
-		names := make([]string, 0, len(all))
-		for name := range all {
+		names := make([]string, 0, len(clouds))
+		for name := range clouds {
 			names = append(names, name)
 		}
 		slices.Sort(names)
 		return fmt.Errorf("%s has no cloud %q; it has: %s", path, cloud, strings.Join(names, ", "))
 	}
-	if err := s.take(of, get("OS_REGION_NAME")); err != nil {
+	if err := s.mergeCloud(entry, getenv("OS_REGION_NAME")); err != nil {
 		return err
 	}
-	path, content, err = firstOf(get, "secure", "OS_CLIENT_SECURE_FILE")
+	path, content, err = findConfigFile(getenv, "secure", "OS_CLIENT_SECURE_FILE")
 	if err != nil || path == "" {
 		return err
 	}
-	if all, err = cloudsOf(path, content); err != nil {
+	if clouds, err = parseClouds(path, content); err != nil {
 		return err
 	}
-	return s.take(all[cloud], get("OS_REGION_NAME"))
+	return s.mergeCloud(clouds[cloud], getenv("OS_REGION_NAME"))
 }
 
-// cloudsOf reads a file: its clouds by their names.
-func cloudsOf(path string, content []byte) (map[string]document.Value, error) {
+// parseClouds returns the clouds in a file, by name.
+func parseClouds(path string, content []byte) (map[string]document.Value, error) {
 	file, err := document.Read(path, content, document.Private())
 	if err != nil {
 		return nil, err
@@ -134,45 +136,48 @@ func cloudsOf(path string, content []byte) (map[string]document.Value, error) {
 	return all, nil
 }
 
-// onlyCloud is the one cloud of the file that a variable names; empty where it has several.
-func onlyCloud(get func(string) string) (string, error) {
-	path, content, err := firstOf(get, "clouds", "OS_CLIENT_CONFIG_FILE")
+// onlyCloud returns the name of the only cloud in the file named by
+// OS_CLIENT_CONFIG_FILE, or "" if the file does not have exactly one.
+func onlyCloud(getenv func(string) string) (string, error) {
+	path, content, err := findConfigFile(getenv, "clouds", "OS_CLIENT_CONFIG_FILE")
 	if err != nil {
 		return "", err
 	}
-	all, err := cloudsOf(path, content)
+	all, err := parseClouds(path, content)
 	if err != nil || len(all) != 1 {
 		return "", err
 	}
 	return slices.Collect(maps.Keys(all))[0], nil
 }
 
-// take adds the cloud's settings as openstacksdk merges them: what its region says counts
-// more than what the cloud does, and what stands in auth more than what stands beside it.
-func (s *settings) take(cloud document.Value, region string) error {
-	inner, err := s.plain(cloud)
+// mergeCloud adds a cloud's settings with the precedence of openstacksdk. A
+// region's values override the cloud's, and keys under auth override keys outside
+// it.
+func (s *settings) mergeCloud(cloud document.Value, region string) error {
+	nested, err := s.mergeScalars(cloud)
 	if err != nil {
 		return err
 	}
-	own, err := s.region(inner["regions"], region)
+	regionValues, err := s.selectRegion(nested["regions"], region)
 	if err != nil {
 		return err
 	}
-	ofRegion, err := s.plain(own)
+	regionNested, err := s.mergeScalars(regionValues)
 	if err != nil {
 		return err
 	}
-	for _, of := range []document.Value{inner["auth"], ofRegion["auth"]} {
-		if _, err := s.plain(of); err != nil {
+	for _, auth := range []document.Value{nested["auth"], regionNested["auth"]} {
+		if _, err := s.mergeScalars(auth); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// plain adds the texts among a value's keys, as they were typed, and returns the rest.
-func (s *settings) plain(of document.Value) (rest map[string]document.Value, err error) {
-	keys, err := of.Keys()
+// mergeScalars adds the scalar entries of section exactly as typed, and returns the
+// other entries.
+func (s *settings) mergeScalars(section document.Value) (rest map[string]document.Value, err error) {
+	keys, err := section.Keys()
 	if err != nil {
 		return nil, err
 	}
@@ -187,31 +192,31 @@ func (s *settings) plain(of document.Value) (rest map[string]document.Value, err
 	return rest, nil
 }
 
-// region chooses among a cloud's regions: the one wanted, or the first. It returns the
-// settings that only this one has.
-func (s *settings) region(all document.Value, wanted string) (own document.Value, err error) {
-	list, _ := all.List()
-	for _, of := range list {
-		name, plain := of.Text()
-		if !plain {
-			keys, err := of.Keys()
+// selectRegion selects the wanted region, or the first if wanted is empty. It
+// returns the settings specific to that region.
+func (s *settings) selectRegion(regions document.Value, wanted string) (overrides document.Value, err error) {
+	list, _ := regions.List()
+	for _, entry := range list {
+		name, isName := entry.Text()
+		if !isName {
+			keys, err := entry.Keys()
 			if err != nil {
-				return own, err
+				return overrides, err
 			}
 			for key, value := range keys {
 				switch key {
 				case "name":
 					name, _ = value.Text()
 				case "values":
-					own = value
+					overrides = value
 				}
 			}
 		}
 		if wanted == "" || wanted == name {
 			s.values["region_name"] = name
-			return own, nil
+			return overrides, nil
 		}
-		own = document.Value{}
+		overrides = document.Value{}
 	}
 	return document.Value{}, nil
 }

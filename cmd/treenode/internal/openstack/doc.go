@@ -1,10 +1,18 @@
-// Package openstack finds a cloud as the openstack command does, by variables (OS_…)
-// and clouds.yaml, logs in with its Keystone, and knows what its catalogue says.
+// Package openstack finds a cloud's settings the way the openstack command does, in
+// OS_* variables and clouds.yaml. It logs in to Keystone and reads the service
+// catalogue.
 //
-// Guarantees: nothing is sent before a token is asked for. A token is remembered by
-// its Login only, as long as the process runs. Passwords, secrets and tokens reach no
-// error. Redirects are not followed: they could carry a password to another host.
+// # Guarantees
 //
-// Known limits: Keystone v3, with a password, an application credential or another
-// token. Vendors' profiles are not known. Certificates are always checked.
+//   - Nothing is sent until a token is needed.
+//   - A token is cached only in its Login, in memory.
+//   - Errors never contain passwords, secrets or tokens.
+//   - Redirects are not followed, because they could send a password to another
+//     host.
+//
+// # Known limits
+//
+// Only Keystone v3 is supported, with a password, an application credential or
+// another token. Vendor profiles are not supported. Certificates are always
+// verified.
 package openstack

@@ -19,40 +19,40 @@ import (
 )
 
 const (
-	// answerBytesMax bounds Keystone's answers: one has the catalogue.
-	answerBytesMax = 16 << 20
-	errorBytesMax  = 64 << 10
-	// detailMax is how much of what Keystone says of an error is told, in bytes.
-	detailMax      = 300
+	// maxResponseBytes limits Keystone responses, which may include the catalogue.
+	maxResponseBytes = 16 << 20
+	maxErrorBytes    = 64 << 10
+	// maxDetailBytes limits how much of a Keystone error message is reported.
+	maxDetailBytes = 300
 	requestTimeout = 30 * time.Second
-	// catalogueKind is the type of the Placement service in the catalogue.
-	catalogueKind = "placement"
+	// serviceType is the type of the Placement service in the catalogue.
+	serviceType = "placement"
 )
 
-// Login gets tokens from Keystone, and finds the Placement service in its catalogue.
-// Safe for concurrent use.
+// Login gets tokens from Keystone and finds the Placement service in its catalogue.
+// It is safe for concurrent use.
 type Login struct {
-	url               string // ends with /v3
-	auth              any    // what is asked for: it has the secret
-	region, face      string
-	cacert, cert, key string
-	profile           string // of a vendor, which is not known here
+	url                       string // ends with /v3
+	auth                      any    // the token request; contains the secret
+	region, endpointInterface string
+	cacert, cert, key         string
+	profile                   string // vendor profile, which is not supported
 
-	mu       sync.Mutex
-	token    string
-	endpoint string
-	whyNone  string
+	mu               sync.Mutex
+	token            string
+	endpoint         string
+	noEndpointReason string
 }
 
-// HTTP returns a client for Keystone, with the certificates that the settings name.
+// HTTP returns a client for Keystone that uses the configured certificates.
 func (l *Login) HTTP() (*http.Client, error) {
 	config := &tls.Config{MinVersion: tls.VersionTLS12}
 	if l.cacert != "" || l.cert != "" {
 		var err error
-		if config, err = certs.Client(inHome(l.cacert), inHome(l.cert), inHome(l.key)); err != nil {
+		if config, err = certs.Client(expandHome(l.cacert), expandHome(l.cert), expandHome(l.key)); err != nil {
 			return nil, fmt.Errorf("OS_CACERT, OS_CERT, OS_KEY: %w", err)
 		}
-		config.CipherSuites = nil // a Keystone may have older ones than a node
+		config.CipherSuites = nil // Keystone may need older suites than a node offers
 	}
 	return &http.Client{
 		Timeout:       requestTimeout,
@@ -61,11 +61,11 @@ func (l *Login) HTTP() (*http.Client, error) {
 	}, nil
 }
 
-// CACert is the file with the authorities that may vouch for the cloud; empty for the
-// system's.
-func (l *Login) CACert() string { return inHome(l.cacert) }
+// CACert returns the path of the cloud's CA bundle, or "" to use the system's.
+func (l *Login) CACert() string { return expandHome(l.cacert) }
 
-// Unsupported is what the cloud's settings have and nobody here knows; empty for nothing.
+// Unsupported names a setting of the cloud that this package does not support. It
+// returns "" if there is none.
 func (l *Login) Unsupported() string {
 	if l.profile == "" {
 		return ""
@@ -73,17 +73,18 @@ func (l *Login) Unsupported() string {
 	return "profile " + l.profile
 }
 
-// inHome is a path of clouds.yaml, where ~ stands for the user's directory.
-func inHome(path string) string {
-	below, ok := strings.CutPrefix(path, "~/")
+// expandHome replaces a leading ~ in a path from clouds.yaml with the user's home
+// directory.
+func expandHome(path string) string {
+	rel, ok := strings.CutPrefix(path, "~/")
 	home, err := os.UserHomeDir()
 	if !ok || err != nil {
 		return path
 	}
-	return filepath.Join(home, below)
+	return filepath.Join(home, rel)
 }
 
-// Token returns a token, the same one until Renew.
+// Token returns a token, logging in if needed. The token is cached until Renew.
 func (l *Login) Token(ctx context.Context, h *http.Client) (string, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -95,7 +96,8 @@ func (l *Login) Token(ctx context.Context, h *http.Client) (string, error) {
 	return l.token, nil
 }
 
-// Renew forgets a token that was refused: there may be another one.
+// Renew discards a rejected token. It returns true, because a new login may
+// succeed.
 func (l *Login) Renew() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -103,7 +105,7 @@ func (l *Login) Renew() bool {
 	return true
 }
 
-// Endpoint returns where the catalogue has the Placement service.
+// Endpoint returns the URL of the Placement service from the catalogue.
 func (l *Login) Endpoint(ctx context.Context, h *http.Client) (string, error) {
 	if _, err := l.Token(ctx, h); err != nil {
 		return "", err
@@ -111,31 +113,31 @@ func (l *Login) Endpoint(ctx context.Context, h *http.Client) (string, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.endpoint == "" {
-		return "", errors.New(l.whyNone)
+		return "", errors.New(l.noEndpointReason)
 	}
 	return l.endpoint, nil
 }
 
-// logIn needs the lock.
+// logIn fetches a token and the catalogue. The caller must hold l.mu.
 func (l *Login) logIn(ctx context.Context, h *http.Client) error {
-	var answer tokenResponse
-	header, err := l.ask(ctx, h, http.MethodPost, "/auth/tokens", map[string]any{"auth": l.auth}, &answer)
+	var tokenResp tokenResponse
+	header, err := l.doJSON(ctx, h, http.MethodPost, "/auth/tokens", map[string]any{"auth": l.auth}, &tokenResp)
 	if err != nil {
 		return err
 	}
 	if l.token = header.Get("X-Subject-Token"); l.token == "" {
 		return fmt.Errorf("keystone: %s gave no token", l.url)
 	}
-	l.whyNone = fmt.Sprintf("the catalogue of %s has no %s endpoint of type %s", l.url, l.face, catalogueKind)
+	l.noEndpointReason = fmt.Sprintf("the catalogue of %s has no %s endpoint of type %s", l.url, l.endpointInterface, serviceType)
 	if l.region != "" {
-		l.whyNone += " in region " + l.region
+		l.noEndpointReason += " in region " + l.region
 	}
-	for _, service := range answer.Token.Catalog {
-		if service.Type != catalogueKind {
+	for _, service := range tokenResp.Token.Catalog {
+		if service.Type != serviceType {
 			continue
 		}
 		for _, e := range service.Endpoints {
-			if e.Interface == l.face && (l.region == "" || l.region == e.Region || l.region == e.RegionID) && l.endpoint == "" {
+			if e.Interface == l.endpointInterface && (l.region == "" || l.region == e.Region || l.region == e.RegionID) && l.endpoint == "" {
 				l.endpoint = e.URL
 			}
 		}
@@ -143,11 +145,11 @@ func (l *Login) logIn(ctx context.Context, h *http.Client) error {
 	return nil
 }
 
-// Error is an answer of Keystone's that is not a success.
+// Error is an unsuccessful response from Keystone.
 type Error struct {
 	URL    string
 	Status int
-	Detail string // what Keystone says of it
+	Detail string // Keystone's error message
 }
 
 // Error implements error.
@@ -159,8 +161,9 @@ func (e *Error) Error() string {
 	return text
 }
 
-// ask sends one request. It needs the lock. Errors never hold its body.
-func (l *Login) ask(ctx context.Context, h *http.Client, method, path string, body, answer any) (http.Header, error) {
+// doJSON sends one request and decodes the response into out. The caller must hold
+// l.mu. Errors never contain the request body.
+func (l *Login) doJSON(ctx context.Context, h *http.Client, method, path string, body, out any) (http.Header, error) {
 	var content io.Reader
 	if body != nil {
 		text, err := json.Marshal(body)
@@ -184,22 +187,22 @@ func (l *Login) ask(ctx context.Context, h *http.Client, method, path string, bo
 	if err != nil {
 		return nil, fmt.Errorf("keystone: %w", err)
 	}
-	defer func() { _ = resp.Body.Close() }() // it was read as far as it is wanted
+	defer func() { _ = resp.Body.Close() }() // the rest of the body is not needed
 	if resp.StatusCode/100 != 2 {
-		return nil, &Error{l.url + path, resp.StatusCode, detailOf(resp.Body)}
+		return nil, &Error{l.url + path, resp.StatusCode, errorDetail(resp.Body)}
 	}
-	if err := json.NewDecoder(io.LimitReader(resp.Body, answerBytesMax)).Decode(answer); err != nil {
+	if err := json.NewDecoder(io.LimitReader(resp.Body, maxResponseBytes)).Decode(out); err != nil {
 		return nil, fmt.Errorf("keystone: the answer of %s%s is not the JSON expected", l.url, path)
 	}
 	return resp.Header, nil
 }
 
-// detailOf is the sentence that matters of an error's body.
-func detailOf(body io.Reader) string {
+// errorDetail extracts the message from a Keystone error body.
+func errorDetail(body io.Reader) string {
 	var e errorResponse
-	if json.NewDecoder(io.LimitReader(body, errorBytesMax)).Decode(&e) != nil {
+	if json.NewDecoder(io.LimitReader(body, maxErrorBytes)).Decode(&e) != nil {
 		return ""
 	}
 	text := strings.Join(strings.Fields(e.Error.Message), " ")
-	return strings.ToValidUTF8(text[:min(len(text), detailMax)], "")
+	return strings.ToValidUTF8(text[:min(len(text), maxDetailBytes)], "")
 }

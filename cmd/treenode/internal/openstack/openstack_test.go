@@ -14,8 +14,8 @@ import (
 	"testing"
 )
 
-// files puts texts below a directory.
-func files(t *testing.T, dir string, texts map[string]string) {
+// writeFiles writes the given files under dir.
+func writeFiles(t *testing.T, dir string, texts map[string]string) {
 	t.Helper()
 	for name, text := range texts {
 		path := filepath.Join(dir, name)
@@ -46,10 +46,10 @@ clouds:
     auth: {auth_url: "https://s/v3"}
 `
 
-// What Keystone is asked for, by variables and files.
+// Find builds the expected token request from variables and files.
 func TestFind(t *testing.T) {
 	home := t.TempDir()
-	files(t, home, map[string]string{
+	writeFiles(t, home, map[string]string{
 		".config/openstack/clouds.yaml": cloudsYAML,
 		"xdg/openstack/secure.yaml":     "clouds: {west: {auth: {application_credential_secret: s3cret}}}",
 		"other.yaml":                    "clouds: {mine: {auth: {auth_url: 'http://m', username: u, password: p, project_id: i}}}",
@@ -65,8 +65,8 @@ func TestFind(t *testing.T) {
 	for _, c := range []struct {
 		cloud string
 		env   []string
-		url   string // empty for an error
-		want  string // what is asked for, or a part of the error
+		url   string // empty if an error is expected
+		want  string // the token request, or a substring of the error
 	}{
 		{"", nil, "", ""},
 		{"", []string{"OS_USERNAME=u", "OS_PASSWORD=p"}, "", ""},
@@ -80,11 +80,11 @@ func TestFind(t *testing.T) {
 			"", []string{"OS_AUTH_URL=http://k/v2.0", "OS_AUTH_TYPE=v3token", "OS_TOKEN=t", "OS_TENANT_NAME=old", "OS_DEFAULT_DOMAIN=d"},
 			"http://k/v3", `{"identity":{"methods":["token"],"token":{"id":"t"}},"scope":{"project":{"domain":{"id":"d"},"name":"old"}}}`,
 		},
-		{ // the only cloud of a file that is named, and a region's auth over the cloud's
+		{ // the file's only cloud is used, and a region's auth overrides the cloud's
 			"", []string{"OS_CLIENT_CONFIG_FILE=" + home + "/region.yaml"}, "http://m/v3",
 			password(`{"domain":{"id":"default"},"name":"amy-two","password":"p"}`, `{"project":{"domain":{"id":"default"},"name":"second"}}`),
 		},
-		{ // as a container's settings have it
+		{ // quoted, as in a container env file
 			"", []string{`OS_AUTH_URL="http://k"`, `OS_USERNAME='u'`, `OS_PASSWORD="p"`, `OS_PROJECT_ID="i"`}, "http://k/v3",
 			password(`{"domain":{"id":"default"},"name":"u","password":"p"}`, `{"project":{"id":"i"}}`),
 		},
@@ -123,10 +123,10 @@ func TestFind(t *testing.T) {
 	}
 }
 
-// A region is the one that is wanted, or the first, with what is its own.
-func TestRegions(t *testing.T) {
+// The requested region, or else the first, is selected with its own settings.
+func TestRegionSelection(t *testing.T) {
 	home := t.TempDir()
-	files(t, home, map[string]string{"c.yaml": strings.Replace(cloudsYAML, "_id: id", "_id: id, application_credential_secret: s", 1)})
+	writeFiles(t, home, map[string]string{"c.yaml": strings.Replace(cloudsYAML, "_id: id", "_id: id, application_credential_secret: s", 1)})
 	for region, want := range map[string]string{"": "w1 w1.pem", "w2": "w2 ", "w3": "w3 "} {
 		env := map[string]string{"HOME": home, "OS_CLIENT_CONFIG_FILE": home + "/c.yaml", "OS_REGION_NAME": region}
 		l, err := Find(func(name string) string { return env[name] }, "west")
@@ -139,9 +139,10 @@ func TestRegions(t *testing.T) {
 	}
 }
 
-// Nova's users that have the role admin alone are found, as far as Keystone tells.
-func TestUnserving(t *testing.T) {
-	assigned := map[string]string{ // by role id
+// Unserving finds Nova's users that have only the admin role, if Keystone allows
+// the query.
+func TestFindsUsersWithoutServiceRole(t *testing.T) {
+	assigned := map[string]string{ // by role ID
 		"a": `{"user":{"id":"1","name":"nova"},"scope":{"project":{"id":"s","name":"service"}}},
 			{"user":{"id":"2","name":"placement"},"scope":{"project":{"id":"s","name":"service"}}},
 			{"user":{"id":"3","name":"boss"},"scope":{"project":{"id":"s","name":"service"}}},
@@ -179,8 +180,8 @@ func TestUnserving(t *testing.T) {
 	}
 	forbidden = true
 	_, err = l.Unserving(context.Background(), k.Client())
-	var told *Error
-	if !errors.As(err, &told) || told.Status != 403 || told.Detail != "You are not authorized" {
+	var keystoneErr *Error
+	if !errors.As(err, &keystoneErr) || keystoneErr.Status != 403 || keystoneErr.Detail != "You are not authorized" {
 		t.Errorf("error %v", err)
 	}
 }

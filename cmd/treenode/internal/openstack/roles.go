@@ -8,34 +8,34 @@ import (
 	"slices"
 )
 
-// reshapers are the users by which Nova calls Placement, as installation guides name
-// them: username in the section [placement] of nova.conf.
-var reshapers = []string{"nova", "placement"}
+// novaUsers are the user names that installation guides give Nova for calling
+// Placement (username in the [placement] section of nova.conf).
+var novaUsers = []string{"nova", "placement"}
 
-// Lacking is a user that has the role admin in a project, and not the role service.
+// Lacking is a user that has the admin role in a project but not the service role.
 type Lacking struct{ User, Project string }
 
-// What becomes of that, and whom it is about where nobody could look.
+// Messages about the missing service role.
 const (
-	reshapes = "nova-compute ends when it next has to reshape (403), since the rule placement:reshaper:reshape allows the role service only"
-	// Reminder stands in for what Unserving would say.
+	reshapeFailure = "nova-compute ends when it next has to reshape (403), since the rule placement:reshaper:reshape allows the role service only"
+	// Reminder is the general warning to show if Unserving cannot check the roles.
 	Reminder = "Nova's user (username in the section [placement] of nova.conf) needs the role service besides admin: without it " +
-		reshapes + ". To give it: openstack role add --project service --user nova service"
+		reshapeFailure + ". To give it: openstack role add --project service --user nova service"
 )
 
-// Found says what is wrong.
+// Found describes the problem.
 func (l Lacking) Found() string {
-	return fmt.Sprintf("%s has the role admin in the project %s, and not the role service: %s", l.User, l.Project, reshapes)
+	return fmt.Sprintf("%s has the role admin in the project %s, and not the role service: %s", l.User, l.Project, reshapeFailure)
 }
 
-// Command mends it.
+// Command returns the command that fixes the problem.
 func (l Lacking) Command() string {
 	return fmt.Sprintf("openstack role add --project %s --user %s service", l.Project, l.User)
 }
 
-// Unserving returns Nova's users that may not reshape, since they have the role admin
-// alone. It takes an administrator of Keystone: an *Error of status 403 says that this
-// is none.
+// Unserving returns Nova's users that cannot reshape because they have the admin
+// role but not the service role. It requires a Keystone administrator, and
+// otherwise returns an *Error with status 403.
 func (l *Login) Unserving(ctx context.Context, h *http.Client) ([]Lacking, error) {
 	if _, err := l.Token(ctx, h); err != nil {
 		return nil, err
@@ -52,23 +52,24 @@ func (l *Login) Unserving(ctx context.Context, h *http.Client) ([]Lacking, error
 	}
 	var lacking []Lacking
 	for _, a := range admins {
-		if a.Scope.Project.ID != "" && slices.Contains(reshapers, a.User.Name) && !slices.Contains(services, a) {
+		if a.Scope.Project.ID != "" && slices.Contains(novaUsers, a.User.Name) && !slices.Contains(services, a) {
 			lacking = append(lacking, Lacking{a.User.Name, a.Scope.Project.Name})
 		}
 	}
 	return lacking, nil
 }
 
-// assignments lists who has a role where, also by groups and by other roles.
+// assignments lists the effective assignments of a role, including those through
+// groups and implied roles.
 func (l *Login) assignments(ctx context.Context, h *http.Client, role string) ([]assignment, error) {
 	var roles rolesResponse
-	if _, err := l.ask(ctx, h, http.MethodGet, "/roles?name="+url.QueryEscape(role), nil, &roles); err != nil {
+	if _, err := l.doJSON(ctx, h, http.MethodGet, "/roles?name="+url.QueryEscape(role), nil, &roles); err != nil {
 		return nil, err
 	}
 	var all []assignment
 	for _, r := range roles.Roles {
 		var found assignmentsResponse
-		if _, err := l.ask(ctx, h, http.MethodGet, "/role_assignments?effective&include_names&role.id="+url.QueryEscape(r.ID), nil, &found); err != nil {
+		if _, err := l.doJSON(ctx, h, http.MethodGet, "/role_assignments?effective&include_names&role.id="+url.QueryEscape(r.ID), nil, &found); err != nil {
 			return nil, err
 		}
 		all = append(all, found.Assignments...)
