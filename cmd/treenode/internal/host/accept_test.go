@@ -9,8 +9,8 @@ import (
 	"github.com/treenode/treenode/transport/wire"
 )
 
-// populate turns providers into the store's operations: first what Needs
-// says, then the tree.
+// populate returns the operations that create the given classes and traits, and
+// then the providers.
 func populate(t *testing.T, providers []wire.PopulateProvider, classes, traits []string) []tree.Op {
 	t.Helper()
 	id := func(text string) tree.UUID {
@@ -52,8 +52,8 @@ func populate(t *testing.T, providers []wire.PopulateProvider, classes, traits [
 	return append(ops, op)
 }
 
-// The store takes each of the trees, once what they need is there, and takes
-// it again with two disks that changed places.
+// The store accepts each tree once its classes and traits exist, and again after
+// two disks swap names.
 func TestStoreAccepts(t *testing.T) {
 	for _, name := range []string{"flat", "numa", "accelerators", "arm"} {
 		t.Run(name, func(t *testing.T) {

@@ -10,23 +10,23 @@ import (
 // CPU is a logical CPU: a hardware thread that is online.
 type CPU struct {
 	ID     int
-	Socket int // -1 where unknown
-	Core   int // the lowest CPU of its core; the CPU itself where unknown
-	// Isolated CPUs are kept free of shared work (isolcpus).
+	Socket int // -1 if unknown
+	Core   int // the lowest CPU ID on the same core; ID if unknown
+	// Isolated CPUs are excluded from general scheduling (isolcpus).
 	Isolated bool
 }
 
 const cpuDir = "/sys/devices/system/cpu/"
 
-func (r *reading) readCPUs() *FileError {
+func (r *scanner) readCPUs() *FileError {
 	const file = "/proc/cpuinfo"
 	data, err := r.root.read(file)
 	if err != nil {
 		return err
 	}
-	info, bad := parseCPUInfo(data)
-	if bad != nil {
-		return fault(file, bad)
+	info, parseErr := parseCPUInfo(data)
+	if parseErr != nil {
+		return fileError(file, parseErr)
 	}
 	r.CPUVendor, r.CPUModel = info.vendor, info.model
 	r.CPUFlags = slices.Sorted(maps.Keys(info.flags))
@@ -34,26 +34,26 @@ func (r *reading) readCPUs() *FileError {
 
 	online, err := r.root.cpuList(cpuDir + "online")
 	if err != nil || len(online) == 0 {
-		if err != nil && !missing(err) {
+		if err != nil && !isNotExist(err) {
 			r.note("%v: CPUs are those of %s", err, file)
 		}
 		online = info.ids
 	}
 	isolated, err := r.root.cpuList(cpuDir + "isolated")
-	if err != nil && !missing(err) {
+	if err != nil && !isNotExist(err) {
 		r.note("%v: no CPU counts as isolated", err)
 	}
 	for _, id := range online {
-		_, alone := slices.BinarySearch(isolated, id)
-		r.CPUs = append(r.CPUs, CPU{ID: id, Socket: -1, Core: id, Isolated: alone})
+		_, isIsolated := slices.BinarySearch(isolated, id)
+		r.CPUs = append(r.CPUs, CPU{ID: id, Socket: -1, Core: id, Isolated: isIsolated})
 	}
 	r.readTopology()
 	return nil
 }
 
-// readArch takes the kernel's word for the architecture. Before Linux 6.1 it
-// had no file for that; the flags of x86 then tell.
-func (r *reading) readArch(info cpuInfo) {
+// readArch reads the architecture from the kernel. Linux before 6.1 has no file for
+// it, so the CPU flags are the fallback.
+func (r *scanner) readArch(info cpuInfo) {
 	arch, err := r.root.text("/proc/sys/kernel/arch")
 	switch {
 	case err == nil:
@@ -69,17 +69,17 @@ func (r *reading) readArch(info cpuInfo) {
 	}
 }
 
-// readTopology finds out which CPUs share a core or a socket. Where a file is
-// missing, the sockets or cores of the machine stay unknown.
-func (r *reading) readTopology() {
+// readTopology determines which CPUs share a core or a socket. If a file is
+// missing, the machine's socket or core count stays unknown.
+func (r *scanner) readTopology() {
 	sockets, cores := map[int64]bool{}, map[int]bool{}
 	var unknownSocket, unknownCore []*FileError
 	for i := range r.CPUs {
 		cpu := &r.CPUs[i]
 		dir := fmt.Sprintf("%scpu%d/topology/", cpuDir, cpu.ID)
-		if socket, err := r.root.number(dir+"physical_package_id", -1, cpuIDMax); err != nil {
+		if socket, err := r.root.number(dir+"physical_package_id", -1, maxCPUID); err != nil {
 			unknownSocket = append(unknownSocket, err)
-		} else if socket >= 0 { // -1 where the firmware does not tell
+		} else if socket >= 0 { // -1 if the firmware does not report it
 			cpu.Socket = int(socket)
 			sockets[socket] = true
 		}
@@ -97,23 +97,23 @@ func (r *reading) readTopology() {
 	r.Sockets, r.Cores = len(sockets), len(cores)
 	if len(unknownSocket) > 0 {
 		r.Sockets = 0
-		r.note("%v: the number of sockets is unknown%s", unknownSocket[0], andMore(unknownSocket))
+		r.note("%v: the number of sockets is unknown%s", unknownSocket[0], moreErrorsSuffix(unknownSocket))
 	}
 	if len(unknownCore) > 0 {
 		r.Cores = 0
-		r.note("%v: the number of cores is unknown%s", unknownCore[0], andMore(unknownCore))
+		r.note("%v: the number of cores is unknown%s", unknownCore[0], moreErrorsSuffix(unknownCore))
 	}
 }
 
-// andMore tells how many errors there are beside the one shown.
-func andMore(errs []*FileError) string {
+// moreErrorsSuffix returns a suffix that counts the errors after the first.
+func moreErrorsSuffix(errs []*FileError) string {
 	if len(errs) < 2 {
 		return ""
 	}
 	return fmt.Sprintf(" (and %d more files like it)", len(errs)-1)
 }
 
-// countCPUs counts the isolated CPUs and the others of a list.
+// countCPUs counts the shared and the isolated CPUs among ids.
 func (m *Machine) countCPUs(ids []int) (shared, isolated int64) {
 	for _, cpu := range m.CPUs {
 		if _, listed := slices.BinarySearch(ids, cpu.ID); !listed {
@@ -136,7 +136,7 @@ func (m *Machine) cpuIDs() []int {
 	return ids
 }
 
-// joinCPUs writes a list of CPUs for people.
+// joinCPUs formats CPU IDs as a comma-separated list.
 func joinCPUs(ids []int) string {
 	return strings.Join(strings.Fields(strings.Trim(fmt.Sprint(ids), "[]")), ",")
 }

@@ -8,16 +8,16 @@ import (
 	"unicode"
 )
 
-// cpuInfo is what /proc/cpuinfo tells, whatever the architecture.
+// cpuInfo is the content of /proc/cpuinfo on any architecture.
 type cpuInfo struct {
-	ids    []int           // the processors listed, sorted
+	ids    []int           // sorted CPU IDs
 	vendor string          // x86 and s390
-	model  string          // for people
-	flags  map[string]bool // those that every processor has
+	model  string          // for display
+	flags  map[string]bool // the flags that every CPU has
 }
 
-// parseCPUInfo reads /proc/cpuinfo. It fails where that lists no processor.
-// A vendor or flags may be missing: not every architecture has them.
+// parseCPUInfo parses /proc/cpuinfo. It fails if no CPU is listed. The vendor and
+// flags may be missing, because not every architecture has them.
 func parseCPUInfo(data []byte) (cpuInfo, error) {
 	var info cpuInfo
 	for line := range strings.Lines(string(data)) {
@@ -42,7 +42,7 @@ func parseCPUInfo(data []byte) (cpuInfo, error) {
 		case "model name", "cpu":
 			info.model = printable(value)
 		case "flags", "Features", "features":
-			info.keepFlags(strings.Fields(value))
+			info.intersectFlags(strings.Fields(value))
 		}
 	}
 	if len(info.ids) == 0 {
@@ -53,8 +53,8 @@ func parseCPUInfo(data []byte) (cpuInfo, error) {
 	return info, nil
 }
 
-// keepFlags keeps the flags that all processors so far have.
-func (c *cpuInfo) keepFlags(flags []string) {
+// intersectFlags keeps only the flags that all CPUs so far have.
+func (c *cpuInfo) intersectFlags(flags []string) {
 	next := make(map[string]bool, len(flags))
 	for _, flag := range flags {
 		if c.flags == nil || c.flags[flag] {
@@ -64,7 +64,8 @@ func (c *cpuInfo) keepFlags(flags []string) {
 	c.flags = next
 }
 
-// printable cuts a text down to what may safely be shown on a terminal.
+// printable removes unprintable characters from text and truncates it, so that it
+// is safe for a terminal.
 func printable(text string) string {
 	kept := strings.Map(func(r rune) rune {
 		if r == unicode.ReplacementChar || !unicode.IsPrint(r) {
@@ -72,9 +73,9 @@ func printable(text string) string {
 		}
 		return r
 	}, text)
-	const bytesMax = 100
-	if len(kept) > bytesMax {
-		kept = strings.ToValidUTF8(kept[:bytesMax], "")
+	const maxBytes = 100
+	if len(kept) > maxBytes {
+		kept = strings.ToValidUTF8(kept[:maxBytes], "")
 	}
 	return kept
 }

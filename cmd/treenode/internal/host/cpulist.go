@@ -7,12 +7,12 @@ import (
 	"strings"
 )
 
-// cpuIDMax bounds the CPU numbers of a list, and so its length; kernels are
-// built for 8192 CPUs at most.
-const cpuIDMax = 1<<16 - 1
+// maxCPUID limits CPU IDs, and so the length of a list. Kernels support at most
+// 8192 CPUs.
+const maxCPUID = 1<<16 - 1
 
-// parseCPUList reads a list of CPU numbers as the kernel writes them, such as
-// "0-3,8". It returns them sorted, each once; none for an empty list.
+// parseCPUList parses a kernel CPU list such as "0-3,8". It returns sorted,
+// distinct IDs, or nil for an empty list.
 func parseCPUList(text string) ([]int, error) {
 	text = strings.TrimSpace(text)
 	if text == "" {
@@ -35,8 +35,8 @@ func parseCPUList(text string) ([]int, error) {
 		if first > last {
 			return nil, fmt.Errorf("CPU range %d-%d runs backwards", first, last)
 		}
-		if len(cpus)+last-first > cpuIDMax { // only where ranges overlap
-			return nil, fmt.Errorf("more than %d CPUs", cpuIDMax+1)
+		if len(cpus)+last-first > maxCPUID { // possible only if ranges overlap
+			return nil, fmt.Errorf("more than %d CPUs", maxCPUID+1)
 		}
 		for id := first; id <= last; id++ {
 			cpus = append(cpus, id)
@@ -49,7 +49,7 @@ func parseCPUList(text string) ([]int, error) {
 func parseCPUID(text string) (int, error) {
 	id, err := strconv.ParseUint(text, 10, 16)
 	if err != nil {
-		return 0, fmt.Errorf("%.40q is not a CPU number from 0 to %d", text, cpuIDMax)
+		return 0, fmt.Errorf("%.40q is not a CPU number from 0 to %d", text, maxCPUID)
 	}
 	return int(id), nil
 }
@@ -60,9 +60,9 @@ func (r Root) cpuList(path string) ([]int, *FileError) {
 	if err != nil {
 		return nil, err
 	}
-	cpus, bad := parseCPUList(text)
-	if bad != nil {
-		return nil, fault(path, bad)
+	cpus, parseErr := parseCPUList(text)
+	if parseErr != nil {
+		return nil, fileError(path, parseErr)
 	}
 	return cpus, nil
 }

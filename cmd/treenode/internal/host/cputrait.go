@@ -9,7 +9,7 @@ const (
 	vendorAMD   = "AuthenticAMD"
 )
 
-// archTraits names the trait of each machine name of the kernel (uname -m).
+// archTraits maps the kernel's machine name (uname -m) to a trait.
 var archTraits = map[string]string{
 	"aarch64": "HW_ARCH_AARCH64",
 	"armv6l":  "HW_ARCH_ARMV6",
@@ -22,19 +22,18 @@ var archTraits = map[string]string{
 	"x86_64":  "HW_ARCH_X86_64",
 }
 
-// cpuTrait is a trait of CPUs that have all of the kernel's flags and, where
-// the name is a vendor's own, are that vendor's. The flags are those of
-// /proc/cpuinfo: the kernel keeps some of a vendor's bits to itself, and shows
-// what they amount to.
+// cpuTrait is a trait that applies if the CPU has all the flags and, if vendor is
+// set, is from that vendor. The flags are those in /proc/cpuinfo, where the kernel
+// hides some vendor bits and shows derived features instead.
 type cpuTrait struct {
 	trait  string
 	vendor string
 	flags  []string
 }
 
-// x86Traits are the standard traits that the kernel's flags can tell. GFNI,
-// VAES and VPCLMULQDQ exist without AVX-512 too; the traits are about the
-// AVX-512 forms.
+// x86Traits lists the standard traits that can be derived from kernel flags. GFNI,
+// VAES and VPCLMULQDQ also exist without AVX-512, but the traits mean the AVX-512
+// forms.
 var x86Traits = []cpuTrait{
 	{"HW_CPU_X86_3DNOW", "", []string{"3dnow"}},
 	{"HW_CPU_X86_ABM", "", []string{"abm"}},
@@ -83,7 +82,7 @@ var x86Traits = []cpuTrait{
 	{"HW_CPU_X86_TSX", "", []string{"rtm"}},
 	{"HW_CPU_X86_XOP", "", []string{"xop"}},
 
-	// Virtualization and encrypted memory: the older name beside the newer.
+	// Virtualization and memory encryption have both an old and a new trait name.
 	{"HW_CPU_X86_VMX", "", []string{"vmx"}},
 	{"HW_CPU_X86_INTEL_VMX", "", []string{"vmx"}},
 	{"HW_CPU_X86_SVM", "", []string{"svm"}},
@@ -94,8 +93,8 @@ var x86Traits = []cpuTrait{
 	{"HW_CPU_X86_AMD_SEV_SNP", "", []string{"sev_snp"}},
 	{"HW_CPU_X86_INTEL_TDX", "", []string{"tdx_host_platform"}},
 
-	// Flags that the kernel shows for several vendors under one name. It
-	// tells spec_ctrl of Intel by the two features that this bit stands for.
+	// The kernel uses these flag names for several vendors. It shows Intel's
+	// spec_ctrl bit as the two features that it implies.
 	{"HW_CPU_X86_AMD_IBPB", vendorAMD, []string{"ibpb"}},
 	{"HW_CPU_X86_AMD_SSBD", vendorAMD, []string{"ssbd"}},
 	{"HW_CPU_X86_AMD_VIRT_SSBD", vendorAMD, []string{"virt_ssbd"}},
@@ -105,7 +104,7 @@ var x86Traits = []cpuTrait{
 	{"HW_CPU_X86_INTEL_SSBD", vendorIntel, []string{"ssbd"}},
 }
 
-// aarch64Traits are those of 64-bit ARM.
+// aarch64Traits lists the standard traits of 64-bit ARM.
 var aarch64Traits = []cpuTrait{
 	{"HW_CPU_AARCH64_AES", "", []string{"aes"}},
 	{"HW_CPU_AARCH64_ASIMD", "", []string{"asimd"}},
@@ -133,7 +132,7 @@ var aarch64Traits = []cpuTrait{
 }
 
 // cpuTraits returns the sorted standard traits of the machine's CPUs. An
-// architecture without a table has its arch trait only.
+// architecture without a table gets no feature traits.
 func (m *Machine) cpuTraits() []string {
 	traits := []string{}
 	if trait, known := archTraits[m.Arch]; known {
@@ -150,7 +149,7 @@ func (m *Machine) cpuTraits() []string {
 		table = aarch64Traits
 	}
 	for _, t := range table {
-		if (t.vendor == "" || t.vendor == m.CPUVendor) && !slices.ContainsFunc(t.flags, m.lacks) {
+		if (t.vendor == "" || t.vendor == m.CPUVendor) && !slices.ContainsFunc(t.flags, m.lacksFlag) {
 			traits = append(traits, t.trait)
 		}
 	}
@@ -158,7 +157,7 @@ func (m *Machine) cpuTraits() []string {
 	return traits
 }
 
-func (m *Machine) lacks(flag string) bool {
+func (m *Machine) lacksFlag(flag string) bool {
 	_, has := slices.BinarySearch(m.CPUFlags, flag)
 	return !has
 }

@@ -10,17 +10,17 @@ import (
 
 // Disk is a local disk.
 type Disk struct {
-	Name  string // the kernel's, such as "nvme0n1"
+	Name  string // the kernel name, such as "nvme0n1"
 	Bytes int64
 	Media Media
-	Node  int      // NUMA node, -1 where unknown
-	IDs   []string // what it is known by wherever it is, each "<kind>:<value>"
-	// wwid is the disk's world wide name, by which it is known wherever the
-	// kernel puts it; empty where it has none.
+	Node  int      // NUMA node; -1 if unknown
+	IDs   []string // slot-independent identifiers, each "<kind>:<value>"
+	// wwid is the disk's world wide name, which does not depend on its kernel name.
+	// It is empty if the disk has none.
 	wwid string
 }
 
-// Media is what a disk stores on.
+// Media is a disk's storage medium.
 type Media string
 
 // The kinds of media.
@@ -32,40 +32,39 @@ const (
 
 const (
 	blockDir    = "/sys/block"
-	disksMax    = 1024
-	sectorBytes = 512 // of the size file, whatever the disk's own
-	diskMaxGiB  = amountMax
+	maxDisks    = 1024
+	sectorBytes = 512 // the unit of the size file, whatever the disk's sector size
+	maxDiskGiB  = maxAmount
 )
 
 var (
-	// notDisks are block devices that are no disk of their own though they
-	// sit on hardware: optical and floppy drives, and the boot and replay
-	// protected areas of an MMC.
-	notDisks = lazyregexp.New(`^(sr|fd)\d+$|^mmcblk\d+(boot\d+|rpmb)$`)
-	// remote is in the path of disks reached over iSCSI, Fibre Channel or USB.
-	remote   = lazyregexp.New(`/(session|rport-|usb)\d`)
-	diskName = lazyregexp.New(`^[A-Za-z0-9!._-]{1,32}$`)
-	nvmeCtrl = lazyregexp.New(`^nvme\d+$`)
+	// nonDiskPattern matches hardware block devices that are not disks: optical and
+	// floppy drives, and the boot and replay-protected areas of an MMC.
+	nonDiskPattern = lazyregexp.New(`^(sr|fd)\d+$|^mmcblk\d+(boot\d+|rpmb)$`)
+	// remotePattern matches the sysfs path of an iSCSI, Fibre Channel or USB disk.
+	remotePattern         = lazyregexp.New(`/(session|rport-|usb)\d`)
+	diskNamePattern       = lazyregexp.New(`^[A-Za-z0-9!._-]{1,32}$`)
+	nvmeControllerPattern = lazyregexp.New(`^nvme\d+$`)
 )
 
-func (r *reading) readDisks() {
+func (r *scanner) readDisks() {
 	names, err := r.root.list(blockDir)
 	if err != nil {
-		if !missing(err) {
+		if !isNotExist(err) {
 			r.note("%v: no disks", err)
 		}
 		return
 	}
-	if len(names) > disksMax {
-		r.note("%s: only the first %d of %d block devices are looked at", blockDir, disksMax, len(names))
-		names = names[:disksMax]
+	if len(names) > maxDisks {
+		r.note("%s: only the first %d of %d block devices are looked at", blockDir, maxDisks, len(names))
+		names = names[:maxDisks]
 	}
-	known := map[string]string{} // name by wwid
+	nameByWWID := map[string]string{}
 	for _, name := range names {
-		if notDisks.MatchString(name) {
+		if nonDiskPattern.MatchString(name) {
 			continue
 		}
-		if !diskName.MatchString(name) {
+		if !diskNamePattern.MatchString(name) {
 			r.note("%s: %.60q is no disk name; left out", blockDir, name)
 			continue
 		}
@@ -73,24 +72,24 @@ func (r *reading) readDisks() {
 		if !ok {
 			continue
 		}
-		if other, twice := known[disk.wwid]; twice && disk.wwid != "" {
+		if other, duplicate := nameByWWID[disk.wwid]; duplicate && disk.wwid != "" {
 			r.note("%s/%s: the same disk as %s by another path", blockDir, name, other)
 			continue
 		}
-		known[disk.wwid] = name
+		nameByWWID[disk.wwid] = name
 		r.Disks = append(r.Disks, disk)
 	}
 }
 
-// readDisk reads one block device; ok is false where it is no local disk.
-func (r *reading) readDisk(name string) (disk Disk, ok bool) {
+// readDisk reads one block device. It returns false if that is not a local disk.
+func (r *scanner) readDisk(name string) (disk Disk, ok bool) {
 	dir := path.Join(blockDir, name)
-	place, err := r.root.resolve(dir)
+	sysPath, err := r.root.resolve(dir)
 	if err != nil {
 		r.note("%v: the disk is left out", err)
 		return Disk{}, false
 	}
-	place, local := r.hardware(name, place)
+	sysPath, local := r.localDevicePath(name, sysPath)
 	if !local {
 		return Disk{}, false
 	}
@@ -100,7 +99,7 @@ func (r *reading) readDisk(name string) (disk Disk, ok bool) {
 	if on, err := r.root.text(dir + "/removable"); err == nil && on == "1" {
 		return Disk{}, false
 	}
-	sectors, err := r.root.number(dir+"/size", 0, diskMaxGiB*(1<<30/sectorBytes))
+	sectors, err := r.root.number(dir+"/size", 0, maxDiskGiB*(1<<30/sectorBytes))
 	if err != nil {
 		r.note("%v: the disk is left out", err)
 		return Disk{}, false
@@ -108,7 +107,7 @@ func (r *reading) readDisk(name string) (disk Disk, ok bool) {
 	if sectors == 0 {
 		return Disk{}, false
 	}
-	disk = Disk{Name: name, Bytes: sectors * sectorBytes, Node: r.nodeKnown(dir, r.nodeAbove(place))}
+	disk = Disk{Name: name, Bytes: sectors * sectorBytes, Node: r.validateNode(dir, r.nearestNode(sysPath))}
 	rotational, err := r.root.number(dir+"/queue/rotational", 0, 1)
 	switch {
 	case err != nil:
@@ -128,18 +127,18 @@ func (r *reading) readDisk(name string) (disk Disk, ok bool) {
 	return disk, true
 }
 
-// hardware tells whether the block device at place is a local disk, and where
-// its hardware is. Loop, RAM, mapped and the like live among virtual devices,
-// but so does an NVMe disk that has, or could have, several controllers.
-func (r *reading) hardware(name, place string) (string, bool) {
-	if subsystem, _ := path.Split(place); strings.HasPrefix(place, "/sys/devices/virtual/nvme-subsystem/") {
+// localDevicePath returns the sysfs path of the hardware behind a block device, and
+// whether it is a local disk. Loop, RAM and device-mapper devices are under
+// /sys/devices/virtual, but so is an NVMe disk that supports several controllers.
+func (r *scanner) localDevicePath(name, sysPath string) (string, bool) {
+	if subsystem, _ := path.Split(sysPath); strings.HasPrefix(sysPath, "/sys/devices/virtual/nvme-subsystem/") {
 		entries, err := r.root.list(subsystem)
 		if err != nil {
 			r.note("%v: the disk %s is left out", err, name)
 			return "", false
 		}
 		for _, entry := range entries {
-			if !nvmeCtrl.MatchString(entry) {
+			if !nvmeControllerPattern.MatchString(entry) {
 				continue
 			}
 			if controller, err := r.root.resolve(subsystem + entry); err == nil && !strings.Contains(controller, "/virtual/") {
@@ -149,17 +148,17 @@ func (r *reading) hardware(name, place string) (string, bool) {
 		r.note("%s/%s: a disk over the network; left out", blockDir, name)
 		return "", false
 	}
-	if strings.HasPrefix(place, "/sys/devices/virtual/nvme-fabrics/") || remote.MatchString(place) {
+	if strings.HasPrefix(sysPath, "/sys/devices/virtual/nvme-fabrics/") || remotePattern.MatchString(sysPath) {
 		r.note("%s/%s: a disk over the network or USB; left out", blockDir, name)
 		return "", false
 	}
-	return place, !strings.HasPrefix(place, "/sys/devices/virtual/")
+	return sysPath, !strings.HasPrefix(sysPath, "/sys/devices/virtual/")
 }
 
-// nodeAbove finds the NUMA node of the nearest device, from place upwards,
-// that knows one.
-func (r *reading) nodeAbove(place string) int {
-	for dir := place; strings.HasPrefix(dir, "/sys/devices/"); dir = path.Dir(dir) {
+// nearestNode returns the NUMA node of the device at sysPath, or of its nearest
+// ancestor that has one.
+func (r *scanner) nearestNode(sysPath string) int {
+	for dir := sysPath; strings.HasPrefix(dir, "/sys/devices/"); dir = path.Dir(dir) {
 		if node := r.numaNode(dir); node != noNode {
 			return node
 		}
@@ -167,16 +166,17 @@ func (r *reading) nodeAbove(place string) int {
 	return noNode
 }
 
-// mediaTraits are the traits of the media known.
+// mediaTraits maps each known medium to its trait.
 var mediaTraits = map[Media]string{
 	SSD: "STORAGE_DISK_SSD",
 	HDD: "STORAGE_DISK_HDD",
 }
 
-// gib is the disk's size in whole GiB, at least 1: an inventory has no zero.
+// gib returns the disk's size in GiB, rounded down. It is at least 1, because an
+// inventory's total cannot be zero.
 func (d Disk) gib() int64 { return max(1, d.Bytes>>30) }
 
-// key is what the disk is known by from run to run.
+// key returns the stable string from which the disk's UUID derives.
 func (d Disk) key() string {
 	if d.wwid != "" {
 		return "disk:" + d.wwid
@@ -184,9 +184,9 @@ func (d Disk) key() string {
 	return "disk_" + d.Name
 }
 
-// plain replaces what may not stand well in a provider's name, such as the
-// "!" for a "/" in "cciss!c0d0".
-func plain(name string) string {
+// sanitizeName replaces characters that are awkward in a provider name, such as the
+// "!" that stands for "/" in "cciss!c0d0".
+func sanitizeName(name string) string {
 	return strings.Map(func(r rune) rune {
 		if !slices.Contains([]rune("._-"), r) && (r < '0' || r > '9') && (r < 'A' || r > 'Z') && (r < 'a' || r > 'z') {
 			return '_'

@@ -32,7 +32,7 @@ func loadFixture(t testing.TB, name string) fixture {
 	put := func(name, content string) {
 		for _, dir := range dirs {
 			path := filepath.Join(dir, name)
-			if _, twice := f[path]; twice {
+			if _, duplicate := f[path]; duplicate {
 				t.Fatalf("%s is given twice", path)
 			}
 			f[path] = content
@@ -46,7 +46,7 @@ func loadFixture(t testing.TB, name string) fixture {
 		switch {
 		case line == "" || line[0] == '#':
 		case line[0] == '[' && strings.HasSuffix(line, "]"):
-			dirs = braces(line[1 : len(line)-1])
+			dirs = expandBraces(line[1 : len(line)-1])
 		case isValue:
 			put(name, strings.TrimSpace(value)+"\n")
 		case isLink:
@@ -76,8 +76,8 @@ func loadFixture(t testing.TB, name string) fixture {
 	return f
 }
 
-// braces expands the first {a,b,c} of a text.
-func braces(text string) []string {
+// expandBraces expands the first {a,b,c} in text.
+func expandBraces(text string) []string {
 	head, rest, found := strings.Cut(text, "{")
 	list, tail, closed := strings.Cut(rest, "}")
 	if !found || !closed {
@@ -90,7 +90,7 @@ func braces(text string) []string {
 	return all
 }
 
-// write lays the tree out in a directory of the test.
+// write creates the fixture's files in a temporary directory.
 func (f fixture) write(t testing.TB) Root {
 	t.Helper()
 	root := Root(t.TempDir())
@@ -101,14 +101,14 @@ func (f fixture) write(t testing.TB) Root {
 func (f fixture) writeTo(t testing.TB, root Root) {
 	t.Helper()
 	for _, path := range slices.Sorted(maps.Keys(f)) {
-		if err := os.MkdirAll(filepath.Dir(root.at(path)), 0o755); err != nil {
+		if err := os.MkdirAll(filepath.Dir(root.fullPath(path)), 0o755); err != nil {
 			t.Fatal(err)
 		}
 		var err error
 		if target, isLink := strings.CutPrefix(f[path], "-> "); isLink {
-			err = os.Symlink(target, root.at(path))
+			err = os.Symlink(target, root.fullPath(path))
 		} else {
-			err = os.WriteFile(root.at(path), []byte(f[path]), 0o600)
+			err = os.WriteFile(root.fullPath(path), []byte(f[path]), 0o600)
 		}
 		if err != nil {
 			t.Fatal(err)
@@ -116,7 +116,7 @@ func (f fixture) writeTo(t testing.TB, root Root) {
 	}
 }
 
-// read reads the machine of a fixture, which must succeed.
+// read returns the fixture's machine, and fails the test on error.
 func (f fixture) read(t testing.TB) *Machine {
 	t.Helper()
 	m, err := Read(f.write(t))

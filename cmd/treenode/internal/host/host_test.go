@@ -28,7 +28,7 @@ func TestGolden(t *testing.T) {
 				t.Fatal(err)
 			}
 			checkTree(t, providers)
-			got := show(t, m, providers)
+			got := formatMachine(t, m, providers)
 			file := filepath.Join("testdata", name+".golden")
 			if *update {
 				if err := os.WriteFile(file, []byte(got), 0o600); err != nil {
@@ -46,8 +46,8 @@ func TestGolden(t *testing.T) {
 	}
 }
 
-// show writes a machine and its tree for people.
-func show(t *testing.T, m *Machine, providers []wire.PopulateProvider) string {
+// formatMachine formats a machine and its tree for display.
+func formatMachine(t *testing.T, m *Machine, providers []wire.PopulateProvider) string {
 	t.Helper()
 	var b strings.Builder
 	fmt.Fprintf(&b, "machine %s: %s, %s\n", m.HostName, m.Arch, m.CPUModel)
@@ -94,7 +94,7 @@ func show(t *testing.T, m *Machine, providers []wire.PopulateProvider) string {
 	return b.String()
 }
 
-// checkTree checks what holds of every tree.
+// checkTree checks the invariants of every tree.
 func checkTree(t *testing.T, providers []wire.PopulateProvider) {
 	t.Helper()
 	known := standardNames(t)
@@ -161,7 +161,7 @@ func TestThisMachine(t *testing.T) {
 	if cpus < 1 || cpus > int64(len(m.CPUs)) || memory < 1 {
 		t.Errorf("the tree has %d CPUs of %d, and %d MiB", cpus, len(m.CPUs), memory)
 	}
-	t.Log("\n" + show(t, m, providers))
+	t.Log("\n" + formatMachine(t, m, providers))
 }
 
 func TestIdentity(t *testing.T) {
@@ -221,9 +221,9 @@ func TestIdentity(t *testing.T) {
 	}
 }
 
-// A disk with a world wide name is the same provider wherever the kernel puts
-// it, and has the name that it has there.
-func TestDisksChangePlaces(t *testing.T) {
+// A disk with a world wide name keeps its UUID under any kernel name, and its
+// provider takes the new name.
+func TestDisksSwapNames(t *testing.T) {
 	f := loadFixture(t, "numa")
 	uuidOfDisk := func(name string) string {
 		t.Helper()
@@ -252,7 +252,7 @@ func TestHostName(t *testing.T) {
 		if _, err := m.Providers(Options{}); optionOf(err) != "host name" {
 			t.Errorf("host name %q: error %v", none, err)
 		}
-		if !noted(m, "/proc/sys/kernel/hostname: ") {
+		if !hasNote(m, "/proc/sys/kernel/hostname: ") {
 			t.Errorf("host name %q: notes %q", none, m.Notes)
 		}
 		if providers, err := m.Providers(Options{HostName: "given"}); err != nil || providers[0].Name != "given" {
@@ -265,20 +265,20 @@ func TestHostName(t *testing.T) {
 		}
 	}
 	f["/proc/sys/kernel/hostname"] = "localhost\n"
-	if m := f.read(t); !noted(m, "the host name is localhost") {
+	if m := f.read(t); !hasNote(m, "the host name is localhost") {
 		t.Errorf("notes %q", m.Notes)
 	}
 }
 
 func optionOf(err error) string {
-	var bad *OptionError
-	if errors.As(err, &bad) {
-		return bad.Option
+	var optErr *OptionError
+	if errors.As(err, &optErr) {
+		return optErr.Option
 	}
 	return ""
 }
 
-// noted reports whether some note begins so.
-func noted(m *Machine, prefix string) bool {
+// hasNote reports whether any note starts with prefix.
+func hasNote(m *Machine, prefix string) bool {
 	return slices.ContainsFunc(m.Notes, func(note string) bool { return strings.HasPrefix(note, prefix) })
 }

@@ -6,15 +6,15 @@ import (
 	"github.com/google/uuid"
 )
 
-// namespace is that of all UUIDs made here. To change it would give every
-// host that is already in a tree new UUIDs.
+// namespace is the namespace of all UUIDs in this package. Changing it would change
+// the UUIDs of every published host.
 var namespace = uuid.NewSHA1(uuid.NameSpaceURL, []byte("https://github.com/treenode/treenode/host"))
 
 const machineIDFile = "/etc/machine-id"
 
-// readMachineID keeps a hash of the machine-id, never the id: programs may
-// use it as a secret key.
-func (r *reading) readMachineID() {
+// readMachineID stores only a hash of the machine-id, because other programs may
+// use the ID as a secret key.
+func (r *scanner) readMachineID() {
 	id, err := r.root.text(machineIDFile)
 	switch {
 	case err != nil:
@@ -26,14 +26,14 @@ func (r *reading) readMachineID() {
 	}
 }
 
-// seedOf hashes what a host is known by; kind keeps one kind from giving the
-// same as another.
+// seedOf hashes a host identifier. The kind keeps equal IDs of different kinds from
+// colliding.
 func seedOf(kind, id string) uuid.UUID {
 	return uuid.NewSHA1(namespace, []byte(kind+":"+id))
 }
 
-// uuidOf is the UUID of a part of the host with that seed. The part is
-// stable: "host", "NUMA0", "pci_0000_81_00_0".
+// uuidOf returns the UUID of a part of the host with the given seed. The part is a
+// stable name such as "host", "NUMA0" or "pci_0000_81_00_0".
 func uuidOf(seed uuid.UUID, part string) string {
 	return uuid.NewSHA1(seed, []byte(part)).String()
 }

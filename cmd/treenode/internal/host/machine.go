@@ -8,62 +8,62 @@ import (
 	"github.com/google/uuid"
 )
 
-// Machine is what there is in a machine, as its kernel tells it.
+// Machine is a machine's hardware as its kernel reports it.
 type Machine struct {
-	HostName  string // empty where it can't be read
-	Arch      string // as uname -m has it, such as "x86_64"; empty where unknown
-	CPUVendor string // of x86, such as "GenuineIntel"
-	CPUModel  string // for people
+	HostName  string // empty if it cannot be read
+	Arch      string // as in uname -m, such as "x86_64"; empty if unknown
+	CPUVendor string // on x86, such as "GenuineIntel"
+	CPUModel  string // for display
 	CPUFlags  []string
-	CPUs      []CPU // those online, by number
-	Sockets   int   // 0 where unknown
-	Cores     int   // 0 where unknown
+	CPUs      []CPU // online CPUs, sorted by ID
+	Sockets   int   // 0 if unknown
+	Cores     int   // 0 if unknown
 	SMT       bool  // some core runs more than one thread
 
 	MemoryKB  int64
 	HugePages []HugePages
 
-	// Nodes are the NUMA nodes with CPUs or memory; none where there is but
-	// one, since the machine itself has then all that the node has.
+	// Nodes lists the NUMA nodes that have CPUs or memory. It is empty if there is
+	// only one, because the fields above then describe it.
 	Nodes []Node
-	PCI   []PCIDevice // those worth offering, by address
-	Disks []Disk      // by kernel name
+	PCI   []PCIDevice // devices that can be offered, sorted by address
+	Disks []Disk      // sorted by kernel name
 
-	// Notes tell what was left out and why, for people.
+	// Notes explain, for display, what was omitted and why.
 	Notes []string
 
-	// seed is what the UUIDs derive from: a hash of the machine-id, or zero
-	// where there is none.
+	// seed is the hash of the machine-id from which UUIDs derive, or zero if there
+	// is no machine-id.
 	seed uuid.UUID
-	// ids are what the machine is known by besides.
+	// ids are the machine's other hardware identifiers.
 	ids []string
 }
 
-// noNode is the NUMA node of what has none.
+// noNode means that a device has no known NUMA node.
 const noNode = -1
 
-// reading is a Machine in the making.
-type reading struct {
+// scanner fills in a Machine from the files under root.
+type scanner struct {
 	*Machine
-	root  Root
-	noted int // notes made, those over notesMax too
+	root     Root
+	numNotes int // includes notes dropped beyond maxNotes
 }
 
-// notesMax keeps a machine with thousands of odd devices from a flood.
-const notesMax = 100
+// maxNotes limits the notes for a machine with thousands of unusual devices.
+const maxNotes = 100
 
-func (r *reading) note(format string, args ...any) {
-	if r.noted++; r.noted <= notesMax {
+func (r *scanner) note(format string, args ...any) {
+	if r.numNotes++; r.numNotes <= maxNotes {
 		r.Notes = append(r.Notes, fmt.Sprintf(format, args...))
 	}
 }
 
-// Read reads the machine whose "/" is at root. It returns a *FileError where
-// a file that it can't do without is missing or makes no sense; what else is
-// left out is in the Machine's Notes. It takes some milliseconds, on large
-// machines some hundred, and writes nothing. Concurrent calls are fine.
+// Read reads the machine whose "/" is at root. It returns a *FileError if a
+// required file is missing or invalid, and reports other omissions in
+// Machine.Notes. It takes a few milliseconds, or a few hundred on a large machine.
+// It writes nothing and is safe for concurrent use.
 func Read(root Root) (*Machine, error) {
-	r := &reading{Machine: &Machine{}, root: root}
+	r := &scanner{Machine: &Machine{}, root: root}
 	r.readHostName()
 	r.readMachineID()
 	for _, part := range []func() *FileError{r.readCPUs, r.readMemory, r.readNodes} {
@@ -74,18 +74,18 @@ func Read(root Root) (*Machine, error) {
 	r.readPCI()
 	r.readDisks()
 	r.readBoard()
-	r.unique()
-	if r.noted > notesMax {
-		r.Notes = append(r.Notes, fmt.Sprintf("and %d more", r.noted-notesMax))
+	r.dropDuplicateIDs()
+	if r.numNotes > maxNotes {
+		r.Notes = append(r.Notes, fmt.Sprintf("and %d more", r.numNotes-maxNotes))
 	}
 	return r.Machine, nil
 }
 
-func (r *reading) readHostName() {
+func (r *scanner) readHostName() {
 	name, err := r.root.text("/proc/sys/kernel/hostname")
 	if err == nil {
-		if bad := checkHostName(name); bad != nil {
-			err = fault("/proc/sys/kernel/hostname", bad)
+		if parseErr := checkHostName(name); parseErr != nil {
+			err = fileError("/proc/sys/kernel/hostname", parseErr)
 		}
 	}
 	if err != nil {
@@ -98,16 +98,16 @@ func (r *reading) readHostName() {
 	}
 }
 
-// hostNameLenMax leaves room for the longest name of a child in the 200 characters
-// that a provider's name may have. The kernel's own limit is 64.
-const hostNameLenMax = 128
+// maxHostNameLen leaves space for the longest child suffix within the 200
+// characters of a provider name. The kernel's own limit is 64.
+const maxHostNameLen = 128
 
 func checkHostName(name string) error {
 	switch {
-	case name == "" || name == "(none)": // the kernel's word for a name never set
+	case name == "" || name == "(none)": // the kernel's value if no name was set
 		return errors.New("no host name is set")
-	case len(name) > hostNameLenMax:
-		return fmt.Errorf("the host name is longer than %d bytes", hostNameLenMax)
+	case len(name) > maxHostNameLen:
+		return fmt.Errorf("the host name is longer than %d bytes", maxHostNameLen)
 	}
 	for _, c := range []byte(name) {
 		if c <= ' ' || c > '~' {

@@ -7,49 +7,49 @@ import (
 	"strings"
 )
 
-// HugePages are the pages of one size that are set aside.
+// HugePages is the number of reserved huge pages of one size.
 type HugePages struct {
 	SizeKB int64
 	Pages  int64
 }
 
-// amountMax is the most that an inventory may have of anything.
-const amountMax = 1<<31 - 1
+// maxAmount is the largest total that an inventory can have.
+const maxAmount = 1<<31 - 1
 
-// memoryKBMax is the most memory, in kB, that MEMORY_MB can tell.
-const memoryKBMax = amountMax * 1024
+// maxMemoryKB is the most memory, in kB, that MEMORY_MB can represent.
+const maxMemoryKB = maxAmount * 1024
 
-// hugePageKBMax is the largest page size that is believed (16 GiB exist).
-const hugePageKBMax = 1 << 30
+// maxHugePageKB is the largest plausible page size. Pages of 16 GiB exist.
+const maxHugePageKB = 1 << 30
 
-func (r *reading) readMemory() *FileError {
+func (r *scanner) readMemory() *FileError {
 	const file = "/proc/meminfo"
 	total, err := r.memTotal(file)
 	if err != nil {
 		return err
 	}
 	if total < 1024 {
-		return fault(file, fmt.Errorf("MemTotal is %d kB, less than 1 MiB", total))
+		return fileError(file, fmt.Errorf("MemTotal is %d kB, less than 1 MiB", total))
 	}
 	r.MemoryKB = total
 	r.HugePages = r.readHugePages("/sys/kernel/mm/hugepages")
 	return nil
 }
 
-func (r *reading) memTotal(file string) (int64, *FileError) {
+func (r *scanner) memTotal(file string) (int64, *FileError) {
 	data, err := r.root.read(file)
 	if err != nil {
 		return 0, err
 	}
-	total, bad := parseMemTotal(data)
-	if bad != nil {
-		return 0, fault(file, bad)
+	total, parseErr := parseMemTotal(data)
+	if parseErr != nil {
+		return 0, fileError(file, parseErr)
 	}
 	return total, nil
 }
 
-// parseMemTotal returns the MemTotal, in kB, of /proc/meminfo or of a NUMA
-// node's meminfo, which puts "Node <number>" before each name.
+// parseMemTotal returns MemTotal, in kB, from /proc/meminfo or from a NUMA node's
+// meminfo, whose lines start with "Node <number>".
 func parseMemTotal(data []byte) (int64, error) {
 	for line := range strings.Lines(string(data)) {
 		fields := strings.Fields(line)
@@ -63,20 +63,20 @@ func parseMemTotal(data []byte) (int64, error) {
 			return 0, fmt.Errorf("MemTotal %.60q is not an amount in kB", strings.TrimSpace(line))
 		}
 		total, err := strconv.ParseInt(fields[1], 10, 64)
-		if err != nil || total < 0 || total > memoryKBMax {
-			return 0, fmt.Errorf("MemTotal %.40q kB is not from 0 to %d kB", fields[1], memoryKBMax)
+		if err != nil || total < 0 || total > maxMemoryKB {
+			return 0, fmt.Errorf("MemTotal %.40q kB is not from 0 to %d kB", fields[1], maxMemoryKB)
 		}
 		return total, nil
 	}
 	return 0, errors.New("no MemTotal")
 }
 
-// readHugePages lists the sizes of which there are pages. A kernel without
-// huge pages has no such directory.
-func (r *reading) readHugePages(dir string) []HugePages {
+// readHugePages returns the page sizes that have at least one page. A kernel
+// without huge page support has no such directory.
+func (r *scanner) readHugePages(dir string) []HugePages {
 	names, err := r.root.list(dir)
 	if err != nil {
-		if !missing(err) {
+		if !isNotExist(err) {
 			r.note("%v: no huge pages", err)
 		}
 		return nil
@@ -89,12 +89,12 @@ func (r *reading) readHugePages(dir string) []HugePages {
 			continue
 		}
 		file := dir + "/" + name
-		size, bad := strconv.ParseUint(digits, 10, 31)
-		if bad != nil || size == 0 || size > hugePageKBMax || digits[0] == '0' {
+		size, parseErr := strconv.ParseUint(digits, 10, 31)
+		if parseErr != nil || size == 0 || size > maxHugePageKB || digits[0] == '0' {
 			r.note("%s: not a page size; these huge pages are left out", file)
 			continue
 		}
-		pages, err := r.root.number(file+"/nr_hugepages", 0, min(amountMax, memoryKBMax/int64(size)))
+		pages, err := r.root.number(file+"/nr_hugepages", 0, min(maxAmount, maxMemoryKB/int64(size)))
 		if err != nil {
 			r.note("%v: these huge pages are left out", err)
 			continue

@@ -45,7 +45,7 @@ func FuzzParseCPUList(f *testing.F) {
 			return
 		}
 		for i, id := range cpus {
-			if id < 0 || id > cpuIDMax || i > 0 && cpus[i-1] >= id {
+			if id < 0 || id > maxCPUID || i > 0 && cpus[i-1] >= id {
 				t.Fatalf("%q gives %v", text, cpus)
 			}
 		}
@@ -89,7 +89,7 @@ func FuzzParseMemTotal(f *testing.F) {
 		if err != nil {
 			return
 		}
-		if total < 0 || total > memoryKBMax {
+		if total < 0 || total > maxMemoryKB {
 			t.Fatalf("%q gives %d kB", data, total)
 		}
 		if again, err := parseMemTotal(fmt.Appendf(nil, "MemTotal: %d kB", total)); err != nil || again != total {
@@ -140,7 +140,7 @@ func FuzzParseCPUInfo(f *testing.F) {
 		if printable(info.model) != info.model || printable(info.vendor) != info.vendor {
 			t.Fatalf("%q: model %q, vendor %q", data, info.model, info.vendor)
 		}
-		// The same twice over has the same flags.
+		// Repeating the input does not change the result.
 		twice, err := parseCPUInfo(slices.Concat(data, []byte("\n"), data))
 		if err != nil || !reflect.DeepEqual(twice, info) {
 			t.Fatalf("%q: %+v, twice %+v, %v", data, info, twice, err)

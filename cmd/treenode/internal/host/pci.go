@@ -8,7 +8,7 @@ import (
 	"github.com/treenode/treenode/internal/lazyregexp"
 )
 
-// PCIKind is what a PCI device is offered as.
+// PCIKind is the kind of resource that a PCI device is offered as.
 type PCIKind string
 
 // The kinds of PCI device. All others (bridges, plain NICs, storage and USB
@@ -17,21 +17,21 @@ const (
 	GPU         PCIKind = "gpu"
 	FPGA        PCIKind = "fpga"
 	Accelerator PCIKind = "accelerator" // a co-processor of some other kind
-	NIC         PCIKind = "nic"         // capable of SR-IOV
+	NIC         PCIKind = "nic"         // supports SR-IOV
 )
 
-// PCIDevice is a PCI device worth offering.
+// PCIDevice is a PCI device that can be offered.
 type PCIDevice struct {
 	PCIFunction
 	Kind     PCIKind
-	Node     int // NUMA node, -1 where unknown
+	Node     int // NUMA node; -1 if unknown
 	RDMA     bool
-	TotalVFs int64         // the virtual functions that it could be split into
-	VFs      []PCIFunction // the virtual functions that there are, by address
-	IDs      []string      // what it is known by in whatever slot, each "<kind>:<value>"
+	TotalVFs int64         // maximum number of virtual functions
+	VFs      []PCIFunction // existing virtual functions, sorted by address
+	IDs      []string      // slot-independent identifiers, each "<kind>:<value>"
 }
 
-// PCIFunction is what names a PCI device or a virtual function of one.
+// PCIFunction identifies a PCI device or one of its virtual functions.
 type PCIFunction struct {
 	Address string // such as "0000:81:00.0"
 	Vendor  uint16
@@ -39,32 +39,32 @@ type PCIFunction struct {
 	Class   uint32 // base class, subclass and interface, a byte each
 }
 
-// String is the function as lspci -n has it: vendor:device, and the class.
+// String formats the function like lspci -n: vendor:device, then the class.
 func (f PCIFunction) String() string {
 	return fmt.Sprintf("%04x:%04x %06x", f.Vendor, f.Device, f.Class)
 }
 
 const (
 	pciDir = "/sys/bus/pci/devices"
-	// pciMax bounds the devices looked at; virtual functions count.
-	pciMax = 8192
-	// vfsMax is what the 16 bits of the SR-IOV capability can tell.
-	vfsMax = 1<<16 - 1
+	// maxPCIDevices limits the devices examined, including virtual functions.
+	maxPCIDevices = 8192
+	// maxVFs is the limit of the 16-bit field in the SR-IOV capability.
+	maxVFs = 1<<16 - 1
 )
 
 var pciAddress = lazyregexp.New(`^[0-9a-f]{4,8}:[0-9a-f]{2}:[0-1][0-9a-f]\.[0-7]$`)
 
-func (r *reading) readPCI() {
+func (r *scanner) readPCI() {
 	names, err := r.root.list(pciDir)
 	if err != nil {
-		if !missing(err) { // some virtual machines have no PCI at all
+		if !isNotExist(err) { // some virtual machines have no PCI at all
 			r.note("%v: no PCI devices", err)
 		}
 		return
 	}
-	if len(names) > pciMax {
-		r.note("%s: only the first %d of %d devices are looked at", pciDir, pciMax, len(names))
-		names = names[:pciMax]
+	if len(names) > maxPCIDevices {
+		r.note("%s: only the first %d of %d devices are looked at", pciDir, maxPCIDevices, len(names))
+		names = names[:maxPCIDevices]
 	}
 	virtual := map[string][]PCIFunction{} // by the address of the physical function
 	for _, name := range names {
@@ -95,7 +95,7 @@ func (r *reading) readPCI() {
 	}
 }
 
-func (r *reading) readPCIFunction(address string) (PCIFunction, *FileError) {
+func (r *scanner) readPCIFunction(address string) (PCIFunction, *FileError) {
 	dir := path.Join(pciDir, address)
 	class, err := r.root.hex(dir+"/class", 24)
 	if err != nil {
@@ -113,7 +113,7 @@ func (r *reading) readPCIFunction(address string) (PCIFunction, *FileError) {
 	return PCIFunction{Address: address, Class: uint32(class), Vendor: uint16(vendor), Device: uint16(device)}, nil
 }
 
-// The vendors that decide what a device is offered as.
+// Vendor IDs that affect a device's kind.
 const (
 	pciAMD      = 0x1002
 	pciAchronix = 0x1b59
@@ -123,13 +123,13 @@ const (
 	pciXilinx   = 0x10ee
 )
 
-// intelFPGAs are the device numbers of Intel's FPGA cards, which share class
-// and vendor with accelerators of other kinds.
+// intelFPGAs lists the device IDs of Intel's FPGA cards, which have the same class
+// and vendor as other accelerators.
 var intelFPGAs = []uint16{0x09c4, 0x09c5, 0x0b2b, 0x0b30, 0x0b31, 0xaf00, 0xbcc0, 0xbcc1, 0xbcce}
 
-// consoles are the vendors whose display adapters do nothing but show a
-// console: management controllers and virtual machines.
-var consoles = map[uint16]string{
+// consoleVendors lists vendors whose display adapters only provide a console, in
+// management controllers and virtual machines.
+var consoleVendors = map[uint16]string{
 	0x1013: "Cirrus Logic",
 	0x102b: "Matrox",
 	0x1234: "QEMU",
@@ -141,12 +141,12 @@ var consoles = map[uint16]string{
 	0x80ee: "VirtualBox",
 }
 
-// kindOf tells what the device is offered as, if at all.
-func (r *reading) kindOf(f PCIFunction) (PCIKind, bool) {
+// kindOf returns the kind of a device, or false if it is not offered.
+func (r *scanner) kindOf(f PCIFunction) (PCIKind, bool) {
 	switch f.Class >> 8 {
 	case 0x0300, 0x0302, 0x0380: // VGA controller, 3D controller, other display
-		if maker, is := consoles[f.Vendor]; is {
-			r.note("%s/%s: a display adapter of %s, which is no GPU to offer", pciDir, f.Address, maker)
+		if vendor, ok := consoleVendors[f.Vendor]; ok {
+			r.note("%s/%s: a display adapter of %s, which is no GPU to offer", pciDir, f.Address, vendor)
 			return "", false
 		}
 		return GPU, true
@@ -156,7 +156,7 @@ func (r *reading) kindOf(f PCIFunction) (PCIKind, bool) {
 	switch f.Class >> 16 {
 	case 0x02: // network
 		return NIC, true
-	case 0x12: // processing accelerator: the class alone does not tell which
+	case 0x12: // processing accelerator: the kind depends on the vendor
 		switch f.Vendor {
 		case pciXilinx, pciAltera, pciAchronix, pciLattice:
 			return FPGA, true
@@ -172,31 +172,31 @@ func (r *reading) kindOf(f PCIFunction) (PCIKind, bool) {
 	return "", false
 }
 
-func (r *reading) addPCI(f PCIFunction, kind PCIKind) {
+func (r *scanner) addPCI(f PCIFunction, kind PCIKind) {
 	dir := path.Join(pciDir, f.Address)
-	total, err := r.root.number(dir+"/sriov_totalvfs", 0, vfsMax)
-	if err != nil && !missing(err) {
+	total, err := r.root.number(dir+"/sriov_totalvfs", 0, maxVFs)
+	if err != nil && !isNotExist(err) {
 		r.note("%v: taken as not capable of SR-IOV", err)
 	}
-	if kind == NIC && total == 0 { // to offer it would be to give away the host's own
+	if kind == NIC && total == 0 { // the host needs this NIC itself
 		return
 	}
 	r.PCI = append(r.PCI, PCIDevice{
 		PCIFunction: f,
 		Kind:        kind,
-		Node:        r.nodeKnown(dir, r.numaNode(dir)),
+		Node:        r.validateNode(dir, r.numaNode(dir)),
 		RDMA:        r.root.exists(dir + "/infiniband"),
 		TotalVFs:    total,
 		IDs:         r.pciIDs(f),
 	})
 }
 
-// numaNode reads the NUMA node of a device; noNode where the kernel does not
-// know it either.
-func (r *reading) numaNode(dir string) int {
-	node, err := r.root.number(dir+"/numa_node", noNode, cpuIDMax)
+// numaNode reads a device's NUMA node. It returns noNode if the kernel does not
+// know it.
+func (r *scanner) numaNode(dir string) int {
+	node, err := r.root.number(dir+"/numa_node", noNode, maxCPUID)
 	if err != nil {
-		if !missing(err) {
+		if !isNotExist(err) {
 			r.note("%v: the device hangs below the host", err)
 		}
 		return noNode
@@ -204,15 +204,15 @@ func (r *reading) numaNode(dir string) int {
 	return int(node)
 }
 
-// addVFs gives the device its virtual functions, and notes where the device
-// itself tells another number.
-func (r *reading) addVFs(d *PCIDevice, vfs []PCIFunction) {
+// addVFs attaches virtual functions to d, and adds a note if d reports a different
+// number.
+func (r *scanner) addVFs(d *PCIDevice, vfs []PCIFunction) {
 	if d.TotalVFs == 0 && len(vfs) == 0 {
 		return
 	}
 	d.VFs = vfs
 	file := path.Join(pciDir, d.Address, "sriov_numvfs")
-	number, err := r.root.number(file, 0, vfsMax)
+	number, err := r.root.number(file, 0, maxVFs)
 	switch {
 	case err != nil:
 		r.note("%v: the %d virtual functions seen count", err, len(vfs))

@@ -11,7 +11,8 @@ import (
 	"github.com/treenode/treenode/transport/wire"
 )
 
-// The classes and traits of the tree; those of CPUs and media are beside them.
+// Resource classes and traits. The CPU traits are in cputrait.go and the media
+// traits in disk.go.
 const (
 	classVCPU   = "VCPU"
 	classPCPU   = "PCPU"
@@ -30,23 +31,23 @@ const (
 	customPrefix = "CUSTOM_"
 )
 
-// Options say what the machine can't tell. The zero value is fine.
+// Options supply what cannot be read from the machine. The zero value is valid.
 type Options struct {
-	// HostName stands in for the machine's own; all names begin with it. Up
-	// to 128 printable ASCII characters without spaces.
+	// HostName overrides the machine's host name, which prefixes all provider
+	// names. It has up to 128 printable ASCII characters and no spaces.
 	HostName string
-	// Parent is the UUID or name of the provider that the host hangs below;
-	// empty makes it a root.
+	// Parent is the UUID or name of the host's parent provider. If it is empty, the
+	// host is a root.
 	Parent string
-	// Identity stands in for the machine-id: text that no other host has. It
-	// is needed where hosts share a machine-id.
+	// Identity overrides the machine-id, and must be unique among hosts. It is
+	// needed if hosts share a machine-id.
 	Identity string
-	// Adopt says that this machine is the host that the cluster has under the
-	// same name, machine-id or hardware, whatever speaks against it.
+	// Adopt declares that this machine is the host in the cluster with the same
+	// name, machine-id or hardware, despite any evidence to the contrary.
 	Adopt bool
 }
 
-// OptionError tells that an option is missing or makes no sense.
+// OptionError reports a missing or invalid option.
 type OptionError struct {
 	Option string
 	Err    error
@@ -55,14 +56,14 @@ type OptionError struct {
 // Error implements error.
 func (e *OptionError) Error() string { return e.Option + ": " + e.Err.Error() }
 
-// Unwrap gives the reason.
+// Unwrap returns the cause.
 func (e *OptionError) Unwrap() error { return e.Err }
 
-// Providers returns the tree: the host first, parents before children. Each
-// provider has all its inventories, traits and named devices, also where there
-// are none, so that to populate replaces what was there; aggregates are absent
-// and stay. It returns an *OptionError where the host name is missing or not
-// fit. It changes nothing: concurrent calls are fine.
+// Providers returns the machine's tree, with the host first and parents before
+// children. Inventories, traits and named devices are never nil, so populating
+// replaces the stored ones. Aggregates are nil, so the stored ones are kept. It
+// returns an *OptionError if the host name is missing or invalid. It does not
+// modify m and is safe for concurrent use.
 func (m *Machine) Providers(o Options) ([]wire.PopulateProvider, error) {
 	name := o.HostName
 	if name == "" {
@@ -71,60 +72,60 @@ func (m *Machine) Providers(o Options) ([]wire.PopulateProvider, error) {
 	if err := checkHostName(name); err != nil {
 		return nil, &OptionError{Option: "host name", Err: err}
 	}
-	f := &forest{host: name, seed: m.seed}
+	f := &treeBuilder{host: name, seed: m.seed}
 	switch {
 	case o.Identity != "":
 		f.seed = seedOf("identity", o.Identity)
 	case m.seed == uuid.Nil:
 		f.seed = seedOf("host", name)
 	}
-	root := f.plant(name, "host", o.Parent)
+	root := f.newProvider(name, "host", o.Parent)
 	root.Traits = m.cpuTraits()
-	identify(&root, append([]string{KindHost + ":" + root.UUID}, m.ids...))
-	places := map[int]string{noNode: root.UUID}
+	addIdentifiers(&root, append([]string{KindHost + ":" + root.UUID}, m.ids...))
+	parentByNode := map[int]string{noNode: root.UUID}
 	if len(m.Nodes) == 0 {
 		m.fillNode(&root, m.cpuIDs(), m.MemoryKB, m.HugePages)
 	}
-	f.grow(root)
+	f.add(root)
 	for _, node := range m.Nodes {
 		part := fmt.Sprintf("NUMA%d", node.ID)
-		p := f.plant(f.host+"_"+part, part, root.UUID)
+		p := f.newProvider(f.host+"_"+part, part, root.UUID)
 		p.Traits = []string{traitNUMARoot}
 		if len(node.CPUs) > 0 {
 			p.Traits = append(p.Traits, m.cpuTraits()...)
 		}
 		m.fillNode(&p, node.CPUs, node.MemoryKB, node.HugePages)
-		places[node.ID] = p.UUID
-		f.grow(p)
+		parentByNode[node.ID] = p.UUID
+		f.add(p)
 	}
 	for _, d := range m.PCI {
 		part := "pci_" + strings.NewReplacer(":", "_", ".", "_").Replace(d.Address)
-		p := f.plant(f.host+"_"+part, part, places[d.Node])
+		p := f.newProvider(f.host+"_"+part, part, parentByNode[d.Node])
 		d.fill(&p)
-		identify(&p, d.IDs)
-		f.grow(p)
+		addIdentifiers(&p, d.IDs)
+		f.add(p)
 	}
 	for _, d := range m.Disks {
-		p := f.plant(f.host+"_disk_"+plain(d.Name), d.key(), places[d.Node])
-		p.Inventories[classDisk] = amount(d.gib())
+		p := f.newProvider(f.host+"_disk_"+sanitizeName(d.Name), d.key(), parentByNode[d.Node])
+		p.Inventories[classDisk] = newInventory(d.gib())
 		if trait, known := mediaTraits[d.Media]; known {
 			p.Traits = append(p.Traits, trait)
 		}
-		identify(&p, d.IDs)
-		f.grow(p)
+		addIdentifiers(&p, d.IDs)
+		f.add(p)
 	}
 	return f.providers, nil
 }
 
-// forest is the list of providers in the making.
-type forest struct {
+// treeBuilder accumulates the providers of one host.
+type treeBuilder struct {
 	host      string
 	seed      uuid.UUID
 	providers []wire.PopulateProvider
 }
 
-// plant begins a provider; the part is what its UUID derives from.
-func (f *forest) plant(name, part, parent string) wire.PopulateProvider {
+// newProvider returns an empty provider whose UUID derives from part.
+func (f *treeBuilder) newProvider(name, part, parent string) wire.PopulateProvider {
 	return wire.PopulateProvider{
 		UUID:        uuidOf(f.seed, part),
 		Name:        name,
@@ -135,41 +136,41 @@ func (f *forest) plant(name, part, parent string) wire.PopulateProvider {
 	}
 }
 
-func (f *forest) grow(p wire.PopulateProvider) {
+func (f *treeBuilder) add(p wire.PopulateProvider) {
 	slices.Sort(p.Traits)
 	f.providers = append(f.providers, p)
 }
 
-// amount is an inventory of that many units, all of which one consumer may
-// have; not more, even where the operator overcommits.
-func amount(total int64) wire.Inventory {
+// newInventory returns an inventory of total units. One consumer may claim all of
+// them but no more, even if the operator overcommits.
+func newInventory(total int64) wire.Inventory {
 	return wire.Inventory{Total: total, MaxUnit: total}
 }
 
-// fillNode gives a provider what a NUMA node has, or the whole machine.
+// fillNode adds the CPUs and memory of a NUMA node, or of the entire machine, to p.
 func (m *Machine) fillNode(p *wire.PopulateProvider, cpus []int, memoryKB int64, pages []HugePages) {
 	shared, isolated := m.countCPUs(cpus)
 	if shared > 0 {
-		p.Inventories[classVCPU] = amount(shared)
+		p.Inventories[classVCPU] = newInventory(shared)
 	}
 	if isolated > 0 {
-		p.Inventories[classPCPU] = amount(isolated)
+		p.Inventories[classPCPU] = newInventory(isolated)
 	}
 	var hugeKB int64
 	for _, h := range pages {
-		p.Inventories[fmt.Sprintf("%sHUGEPAGES_%dKB", customPrefix, h.SizeKB)] = amount(h.Pages)
+		p.Inventories[fmt.Sprintf("%sHUGEPAGES_%dKB", customPrefix, h.SizeKB)] = newInventory(h.Pages)
 		hugeKB += h.Pages * h.SizeKB
 	}
 	if total := memoryKB / 1024; total > 0 {
-		memory := amount(total)
-		// Pages and memory are read one after the other, so that for a
-		// moment there may seem to be more pages than memory.
+		memory := newInventory(total)
+		// Pages and memory are not read atomically, so the pages may briefly seem
+		// to exceed the memory.
 		memory.Reserved = min(total, (hugeKB+1023)/1024)
 		p.Inventories[classMemory] = memory
 	}
 }
 
-// fill gives a provider what a PCI device has.
+// fill adds the device's inventory, traits and named devices to p.
 func (d PCIDevice) fill(p *wire.PopulateProvider) {
 	class, units := classPCI, d.VFs
 	switch {
@@ -193,14 +194,14 @@ func (d PCIDevice) fill(p *wire.PopulateProvider) {
 	if len(units) == 0 {
 		return
 	}
-	p.Inventories[class] = amount(int64(len(units)))
+	p.Inventories[class] = newInventory(int64(len(units)))
 	for _, u := range units {
 		p.Resources[class] = append(p.Resources[class], wire.Device{Identifier: u.Address, Metadata: u.String()})
 	}
 }
 
-// Needs returns the custom resource classes and custom traits that the
-// providers use, sorted. They must exist before the providers can.
+// Needs returns the custom resource classes and custom traits that the providers
+// use, sorted. They must be created before the providers.
 func Needs(providers []wire.PopulateProvider) (classes, traits []string) {
 	neededClasses, neededTraits := map[string]bool{}, map[string]bool{}
 	for _, p := range providers {
@@ -214,10 +215,10 @@ func Needs(providers []wire.PopulateProvider) (classes, traits []string) {
 			neededTraits[trait] = true
 		}
 	}
-	return custom(neededClasses), custom(neededTraits)
+	return customNames(neededClasses), customNames(neededTraits)
 }
 
-func custom(names map[string]bool) []string {
+func customNames(names map[string]bool) []string {
 	sorted := slices.Sorted(maps.Keys(names))
 	return slices.DeleteFunc(sorted, func(name string) bool { return !strings.HasPrefix(name, customPrefix) })
 }

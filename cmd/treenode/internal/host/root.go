@@ -11,17 +11,17 @@ import (
 	"strings"
 )
 
-// Root is the directory that stands for the machine's "/": "/" itself, or one
-// below which /proc and /sys of another machine were captured. A plain path,
-// since sysfs is a web of symbolic links.
+// Root is the directory that represents the machine's "/": either "/" itself, or a
+// capture of another machine's /proc and /sys. It is a plain path because sysfs
+// relies on symbolic links.
 type Root string
 
-// fileBytesMax is the most that is read of one file. The largest, cpuinfo,
-// has about 1.5 KiB for each CPU.
-const fileBytesMax = 4 << 20
+// maxFileBytes limits how much of a file is read. The largest file, cpuinfo, has
+// about 1.5 KiB per CPU.
+const maxFileBytes = 4 << 20
 
-// FileError tells that a file which the tree needs is missing or makes no
-// sense. Path is the file's path below the Root.
+// FileError reports that a required file is missing or invalid. Path is the file's
+// path within the Root.
 type FileError struct {
 	Path string
 	Err  error
@@ -30,47 +30,48 @@ type FileError struct {
 // Error implements error.
 func (e *FileError) Error() string { return e.Path + ": " + e.Err.Error() }
 
-// Unwrap gives the reason; fs.ErrNotExist where the file is missing.
+// Unwrap returns the cause, which matches fs.ErrNotExist if the file is missing.
 func (e *FileError) Unwrap() error { return e.Err }
 
-// fault puts the file's own path in place of the one that package os names.
-func fault(path string, err error) *FileError {
-	var named *fs.PathError
-	if errors.As(err, &named) {
-		err = named.Err
+// fileError wraps err, replacing the full path from package os with the path within
+// the Root.
+func fileError(path string, err error) *FileError {
+	var pathErr *fs.PathError
+	if errors.As(err, &pathErr) {
+		err = pathErr.Err
 	}
 	return &FileError{Path: path, Err: err}
 }
 
-// missing reports whether the error is that the file does not exist.
-func missing(err error) bool { return errors.Is(err, fs.ErrNotExist) }
+// isNotExist reports whether err means that the file does not exist.
+func isNotExist(err error) bool { return errors.Is(err, fs.ErrNotExist) }
 
-func (r Root) at(path string) string { return filepath.Join(string(r), path) }
+func (r Root) fullPath(path string) string { return filepath.Join(string(r), path) }
 
-// read returns what is in a file.
+// read returns the content of a regular file.
 func (r Root) read(path string) ([]byte, *FileError) {
-	info, err := os.Stat(r.at(path))
+	info, err := os.Stat(r.fullPath(path))
 	if err != nil {
-		return nil, fault(path, err)
+		return nil, fileError(path, err)
 	}
-	if !info.Mode().IsRegular() { // to open a pipe would wait for ever
-		return nil, fault(path, errors.New("not a regular file"))
+	if !info.Mode().IsRegular() { // opening a pipe would block forever
+		return nil, fileError(path, errors.New("not a regular file"))
 	}
-	f, err := os.Open(r.at(path))
+	f, err := os.Open(r.fullPath(path))
 	if err != nil {
-		return nil, fault(path, err)
+		return nil, fileError(path, err)
 	}
-	data, err := io.ReadAll(io.LimitReader(f, fileBytesMax+1))
+	data, err := io.ReadAll(io.LimitReader(f, maxFileBytes+1))
 	if err = errors.Join(err, f.Close()); err != nil {
-		return nil, fault(path, err)
+		return nil, fileError(path, err)
 	}
-	if len(data) > fileBytesMax {
-		return nil, fault(path, fmt.Errorf("larger than %d bytes", fileBytesMax))
+	if len(data) > maxFileBytes {
+		return nil, fileError(path, fmt.Errorf("larger than %d bytes", maxFileBytes))
 	}
 	return data, nil
 }
 
-// text returns the file's content without the white space around it.
+// text returns a file's content without surrounding white space.
 func (r Root) text(path string) (string, *FileError) {
 	data, err := r.read(path)
 	if err != nil {
@@ -85,32 +86,33 @@ func (r Root) number(path string, low, high int64) (int64, *FileError) {
 	if err != nil {
 		return 0, err
 	}
-	n, bad := strconv.ParseInt(text, 10, 64)
-	if bad != nil || n < low || n > high {
-		return 0, fault(path, fmt.Errorf("%.40q is not a number from %d to %d", text, low, high))
+	n, parseErr := strconv.ParseInt(text, 10, 64)
+	if parseErr != nil || n < low || n > high {
+		return 0, fileError(path, fmt.Errorf("%.40q is not a number from %d to %d", text, low, high))
 	}
 	return n, nil
 }
 
-// hex returns the number in a file such as "0x8086", of at most that many bits.
+// hex parses a file that holds a number such as "0x8086", of at most the given bit
+// size.
 func (r Root) hex(path string, bits int) (uint64, *FileError) {
 	text, err := r.text(path)
 	if err != nil {
 		return 0, err
 	}
 	digits, prefixed := strings.CutPrefix(text, "0x")
-	n, bad := strconv.ParseUint(digits, 16, bits)
-	if bad != nil || !prefixed {
-		return 0, fault(path, fmt.Errorf("%.40q is not a hexadecimal number of %d bits", text, bits))
+	n, parseErr := strconv.ParseUint(digits, 16, bits)
+	if parseErr != nil || !prefixed {
+		return 0, fileError(path, fmt.Errorf("%.40q is not a hexadecimal number of %d bits", text, bits))
 	}
 	return n, nil
 }
 
 // list returns the names in a directory, sorted.
 func (r Root) list(path string) ([]string, *FileError) {
-	entries, err := os.ReadDir(r.at(path))
+	entries, err := os.ReadDir(r.fullPath(path))
 	if err != nil {
-		return nil, fault(path, err)
+		return nil, fileError(path, err)
 	}
 	names := make([]string, len(entries))
 	for i, e := range entries {
@@ -119,25 +121,26 @@ func (r Root) list(path string) ([]string, *FileError) {
 	return names, nil
 }
 
-// exists reports whether there is something at the path.
+// exists reports whether path exists.
 func (r Root) exists(path string) bool {
-	_, err := os.Stat(r.at(path))
+	_, err := os.Stat(r.fullPath(path))
 	return err == nil
 }
 
-// resolve follows every symbolic link and returns the path below the Root.
+// resolve follows all symbolic links and returns the resulting path within the
+// Root.
 func (r Root) resolve(path string) (string, *FileError) {
-	base, err := filepath.EvalSymlinks(r.at("/"))
+	base, err := filepath.EvalSymlinks(r.fullPath("/"))
 	if err != nil {
-		return "", fault("/", err)
+		return "", fileError("/", err)
 	}
-	full, err := filepath.EvalSymlinks(r.at(path))
+	full, err := filepath.EvalSymlinks(r.fullPath(path))
 	if err != nil {
-		return "", fault(path, err)
+		return "", fileError(path, err)
 	}
-	below, err := filepath.Rel(base, full)
-	if err != nil || below == ".." || strings.HasPrefix(below, "../") {
-		return "", fault(path, errors.New("the link leads out of the root"))
+	rel, err := filepath.Rel(base, full)
+	if err != nil || rel == ".." || strings.HasPrefix(rel, "../") {
+		return "", fileError(path, errors.New("the link leads out of the root"))
 	}
-	return "/" + below, nil
+	return "/" + rel, nil
 }

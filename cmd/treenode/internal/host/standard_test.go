@@ -31,8 +31,8 @@ func standardNames(t *testing.T) map[string]bool {
 	return names
 }
 
-// Every name in the code that could be a class's or a trait's is a standard
-// one, so that no tree ever has a name that the store does not know.
+// Every string literal that looks like a class or trait is a standard name, so the
+// store knows every name in a tree.
 func TestNamesAreStandard(t *testing.T) {
 	known := standardNames(t)
 	looksLikeOne := regexp.MustCompile(`^[A-Z][A-Z0-9]*(_[A-Z0-9]+)*$`)
@@ -44,8 +44,8 @@ func TestNamesAreStandard(t *testing.T) {
 	}
 	found := map[string]bool{}
 	ast.Inspect(parsed["host"], func(n ast.Node) bool {
-		literal, is := n.(*ast.BasicLit)
-		if !is || literal.Kind != token.STRING {
+		literal, ok := n.(*ast.BasicLit)
+		if !ok || literal.Kind != token.STRING {
 			return true
 		}
 		text, err := strconv.Unquote(literal.Value)

@@ -5,8 +5,8 @@ import (
 	"testing"
 )
 
-// What the kernel and drivers tell of who a device is, is found; what many
-// devices share, or nobody filled in, is not.
+// Identifiers from the kernel and drivers are found. Shared and placeholder values
+// are ignored.
 func TestIdentifiers(t *testing.T) {
 	f := loadFixture(t, "accelerators")
 	const (
@@ -16,7 +16,7 @@ func TestIdentifiers(t *testing.T) {
 		fpga   = "/sys/devices/pci0000:80/0000:80:01.1/0000:81:00.0/"
 		driver = "/proc/driver/nvidia/gpus/0000:21:00.0/information"
 	)
-	of := func(f fixture, address string) []string {
+	idsOf := func(f fixture, address string) []string {
 		t.Helper()
 		m := f.read(t)
 		i := slices.IndexFunc(m.PCI, func(d PCIDevice) bool { return d.Address == address })
@@ -37,11 +37,11 @@ func TestIdentifiers(t *testing.T) {
 		{"PCI Express", fpga + "serial_number", "00-0a-35-ff-ff-01-02-03\n", "0000:81:00.0", []string{"pci:00-0a-35-ff-ff-01-02-03.0"}},
 		{"PCI Express, empty", nvidia + "serial_number", "00-00-00-00-00-00-00-00\n", "0000:21:00.0", nil},
 	} {
-		if got := of(f.with(c.path, c.content), c.address); !slices.Equal(got, c.want) {
+		if got := idsOf(f.with(c.path, c.content), c.address); !slices.Equal(got, c.want) {
 			t.Errorf("%s: %q, want %q", c.why, got, c.want)
 		}
 	}
-	if got := of(f.with(amd+"unique_id", "1234\n").with(amd2+"unique_id", "1234\n"), "0000:41:00.0"); len(got) > 0 {
+	if got := idsOf(f.with(amd+"unique_id", "1234\n").with(amd2+"unique_id", "1234\n"), "0000:41:00.0"); len(got) > 0 {
 		t.Errorf("two GPUs have %q", got)
 	}
 
@@ -52,7 +52,7 @@ func TestIdentifiers(t *testing.T) {
 		{"set by somebody", "addr_assign_type", "3\n", ""},
 		{"in a bond", "bonding_slave/perm_hwaddr", "02:00:00:00:00:09\n", "net:02:00:00:00:00:09"},
 	} {
-		got := of(numa.with(port+c.path, c.content), "0000:3b:00.0")
+		got := idsOf(numa.with(port+c.path, c.content), "0000:3b:00.0")
 		if c.want == "" && len(got) > 0 || c.want != "" && !slices.Equal(got, []string{c.want}) {
 			t.Errorf("an address %s: %q, want %q", c.why, got, c.want)
 		}
