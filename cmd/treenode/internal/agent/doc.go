@@ -1,83 +1,88 @@
-// Package agent publishes a host's hardware as a tree of resource providers
-// and keeps it up to date.
+// Package agent publishes a host's hardware as a tree of resource providers and
+// keeps it up to date.
 //
-// Publish compares what the machine has with what the cluster has under that
-// host, and sends the difference as one transaction, guarded against changes
-// by others in between; where somebody was faster, it looks again.
+// Publish compares the machine with the host's tree in the cluster, and sends the
+// difference as one transaction. The transaction is guarded against concurrent
+// changes. After a conflict, Publish reloads the tree and retries.
 //
-// # What belongs to whom
+// # Ownership
 //
-// The agent owns, and sets to what the machine has:
+// The agent owns the following, and sets them to match the machine:
 //
-//   - the place of the host's providers, known by their UUID; that of the host
-//     itself only where host.Options.Parent is given;
-//   - the amounts (total) of the classes VCPU, PCPU, MEMORY_MB, DISK_GB, PGPU, VGPU,
-//     FPGA, PCI_DEVICE, SRIOV_NET_VF and CUSTOM_HUGEPAGES_<n>KB, and their named devices;
-//   - a part of `reserved`: memory that lies in huge pages, and CPUs and memory that
-//     are claimed of NUMA nodes that are gone;
-//   - the devices of class host.ClassID: what the hardware is known by, and what the
-//     agent has to remember;
+//   - the parents of the host's providers, which it identifies by UUID, but the
+//     parent of the host itself only if host.Options.Parent is set;
+//   - the totals and named devices of the classes VCPU, PCPU, MEMORY_MB, DISK_GB,
+//     PGPU, VGPU, FPGA, PCI_DEVICE, SRIOV_NET_VF and CUSTOM_HUGEPAGES_<n>KB;
+//   - a part of `reserved`: memory in huge pages, and CPUs and memory that are
+//     still claimed on NUMA nodes that no longer exist;
+//   - the devices of class host.ClassID, which hold hardware identifiers and the
+//     agent's own notes;
 //   - the traits HW_ARCH_*, HW_CPU_*, HW_NUMA_ROOT, HW_NIC_SRIOV,
 //     HW_NIC_OFFLOAD_RDMA, STORAGE_DISK_SSD, STORAGE_DISK_HDD and
 //     CUSTOM_PCI_<vendor>_<device>.
 //
-// It marks the host COMPUTE_NODE, by which searches know one machine from several,
-// once: also a host that was published before. An operator who removes the mark is
-// not contradicted. Where Nova writes the host's traits, the mark is Nova's.
+// The agent adds the trait COMPUTE_NODE, which searches use to find machine
+// boundaries, once to each host, including hosts published earlier. If an operator
+// removes the trait, the agent does not restore it. If Nova writes the host's
+// traits, Nova owns this one too.
 //
-// Everything else is the operator's and stays, also while the thing is missing: what is
-// reserved besides the agent's part, min_unit, max_unit, step_size, allocation ratios, names
-// of what is below the host, other classes and traits, aggregates, cordons, and providers
-// that an operator hung below the host. A max_unit that is the total grows and shrinks with
-// it, and so does a reservation of all there is.
+// Everything else belongs to the operator and is preserved, even while the hardware
+// is missing: the rest of `reserved`, min_unit, max_unit, step_size, allocation
+// ratios, the names of providers under the host, other classes and traits,
+// aggregates, cordons, and providers that an operator added under the host. A
+// max_unit or a reservation that equals the total follows the total when it
+// changes.
 //
-// # What a thing is known by
+// # Identity
 //
-// The host: by its machine-id, which gives its provider's UUID, by its name, and by
-// its hardware. Where they contradict each other, Publish changes nothing and returns
-// a *HostError, until host.Options.Adopt decides.
+// A host is identified by its machine-id (from which its UUID derives), its name
+// and its hardware. If these disagree, Publish changes nothing and returns a
+// *HostError, unless host.Options.Adopt is set.
 //
-// Devices: by their serial numbers or the like, wherever they are; else by their
-// slot and model. NUMA nodes: by the devices that sit below them in their old
-// slots, else by their number. What agents published that noted no serial numbers
-// is recognised by its place.
+// A device is identified by its serial number or a similar ID, in any slot, and
+// otherwise by its slot and model. A NUMA node is identified by the devices under
+// it that are still in their old slots, and otherwise by its number. Providers from
+// agents that recorded no serial numbers are identified by location.
 //
-// # What is gone from the machine
+// # Missing hardware
 //
-// A provider that the agent made is removed when the machine has no such thing any more,
-// unless something is claimed of it, an operator has given it something, or an operator's
-// provider hangs below it. Then it stays, with a note in the Report, and the agent takes it
-// out of service.
+// The agent removes a provider that it created once the hardware is gone, unless
+// the provider has claims, operator settings, or an operator's provider under it.
+// In those cases the agent keeps it, takes it out of service and adds a note to the
+// Report.
 //
-// Devices get a cordon with the reason "missing from the machine", which the agent lifts when
-// they are back. People's cordons go first: the agent neither replaces nor lifts one. Where
-// it can make none (its token must not, the cluster is older, or Nova looks after the host),
-// it reserves all of the device, remembers how much of that is its own, and gives it back.
+// A missing device gets a cordon with the reason "missing from the machine", which
+// the agent lifts when the device returns. The agent never replaces or lifts an
+// operator's cordon. It cannot cordon if its token lacks the right, the cluster is
+// too old, or Nova manages the host. It then reserves the entire device, records
+// its own share of the reservation, and releases that share later.
 //
-// Of a NUMA node that is gone all is reserved: its CPUs and memory are elsewhere now. What
-// is claimed of it is reserved there.
+// A missing NUMA node is fully reserved, because its CPUs and memory now belong to
+// other nodes. The amounts still claimed on it are reserved on those nodes.
 //
-// A new device that may be a missing one, by its model and numbers, is not published while
-// that one is in use or taken out of service by people. Otherwise it is taken for that one, if
-// operators have given it anything.
+// A new device whose model and identifiers are compatible with a missing one is not
+// published while the missing one is in use or an operator has taken it out of
+// service. Otherwise, if the missing one has operator settings, the new device
+// takes over its provider.
 //
 // # Agents of older releases
 //
-// They reserved all of what was gone and in use, and took back what operators reserved. So the
-// first publication after them takes a full reservation of something in use for theirs, and
-// every other one for the operator's.
+// Older agents fully reserved missing hardware that was in use, and overwrote
+// operators' reservations. So the first publication after an upgrade attributes a
+// full reservation of something in use to the old agent, and any other reservation
+// to the operator.
 //
 // # Known limits
 //
-//   - An operator's provider below the host that is named <host>_NUMA<n>,
-//     <host>_pci_<address> or <host>_disk_<name>, without a UUID of the operator's own, would
-//     be taken for the agent's.
-//   - A device without a serial number that takes the slot of another one of its
-//     model, which is gone, is taken for that.
-//   - A cordon that an operator makes in the moment in which the agent lifts its own goes
-//     with it.
-//   - A provider of the host that was moved out of its tree is not found; the
-//     conflict error names it.
-//   - The first publication of a host with very many devices must fit into one
-//     request (wire.BodyBytesMax).
+//   - An operator's provider under the host is mistaken for the agent's if it is
+//     named <host>_NUMA<n>, <host>_pci_<address> or <host>_disk_<name> and the
+//     operator did not choose its UUID.
+//   - A device without a serial number that replaces one of the same model in the
+//     same slot is treated as the same device.
+//   - If an operator cordons a provider just as the agent lifts its own cordon, the
+//     operator's is lifted.
+//   - A provider that was moved out of the host's tree is not found. The conflict
+//     error names it.
+//   - The first publication of a host must fit into one request
+//     (wire.BodyBytesMax), however many devices it has.
 package agent

@@ -12,20 +12,19 @@ import (
 	"github.com/treenode/treenode/transport/wire"
 )
 
-// HostError tells that the cluster has a host that may be this machine, or may
-// be another one. Nothing was changed; host.Options.Adopt says that it is this one.
+// HostError means that the cluster has a host that may or may not be this machine.
+// Nothing was changed. Set host.Options.Adopt to declare that it is this machine.
 type HostError struct {
-	// Host is this machine's name; Name and UUID are those of the provider in
-	// the way.
+	// Host is this machine's name. Name and UUID identify the conflicting provider.
 	Host, Name, UUID string
-	// What the two have in common. If they are two, this machine needs a name or
-	// an identity of its own.
+	// These report what the machine and the provider have in common. If they are
+	// different hosts, this machine needs its own name or identity.
 	SameIdentity, SameName, SameHardware bool
-	// Machine tells this machine from others, in a few characters.
+	// Machine is a short fingerprint that distinguishes this machine from others.
 	Machine string
-	// Taken tells that the provider in the way can't be adopted.
+	// Taken means that the conflicting provider cannot be adopted.
 	Taken bool
-	// Why says what speaks against their being one.
+	// Why explains why the two may be different hosts.
 	Why string
 }
 
@@ -34,26 +33,27 @@ func (e *HostError) Error() string {
 	return fmt.Sprintf("this host, %s, may be another one than the provider %s (%s): %s", e.Host, e.Name, e.UUID, e.Why)
 }
 
-// judge says why a provider can't be told to be this host; nil if it can.
-func judge(own wire.PopulateProvider, have client.ProviderData, hardware, known []string) *HostError {
+// checkIdentity returns nil if the provider current is this host, and otherwise an
+// error that explains the doubt.
+func checkIdentity(self wire.PopulateProvider, current client.ProviderData, hardware, stored []string) *HostError {
 	e := &HostError{
-		Host: own.Name, Name: have.Name, UUID: have.UUID, Machine: mark(own),
-		SameIdentity: have.UUID == own.UUID, SameName: have.Name == own.Name,
+		Host: self.Name, Name: current.Name, UUID: current.UUID, Machine: fingerprint(self),
+		SameIdentity: current.UUID == self.UUID, SameName: current.Name == self.Name,
 	}
-	owner := valueOf(idsOf(have.Resources), host.KindHost)
-	mine := owner == own.UUID || owner == "" && have.UUID == own.UUID
+	owner := valueOf(idsOf(current.Resources), host.KindHost)
+	ownedByUs := owner == self.UUID || owner == "" && current.UUID == self.UUID
 	switch {
-	case !mine && e.SameIdentity:
+	case !ownedByUs && e.SameIdentity:
 		e.Why = "another machine has taken it over"
-	case !mine && e.SameName:
+	case !ownedByUs && e.SameName:
 		e.Why = "it has that name, but was published under another machine-id. Either this host was reinstalled, or two hosts have one name"
-	case !mine:
+	case !ownedByUs:
 		e.SameHardware = true
 		e.Why = "it has the hardware of this machine, but another name and machine-id. Either this host was reinstalled, or two agents publish one machine"
 	case !e.SameName:
 		e.SameIdentity = true
-		e.Why = "both have one machine-id. Either " + have.Name + " is called " + own.Name + " now, or one of the two was cloned from the other"
-	case !sameMachine(hardware, known):
+		e.Why = "both have one machine-id. Either " + current.Name + " is called " + self.Name + " now, or one of the two was cloned from the other"
+	case !sameMachine(hardware, stored):
 		e.SameIdentity = true
 		e.Why = "both have one name and one machine-id, but no hardware in common. Either all of it was replaced, or one of the two was cloned from the other"
 	default:
@@ -62,18 +62,18 @@ func judge(own wire.PopulateProvider, have client.ProviderData, hardware, known 
 	return e
 }
 
-// mark is short, and differs between machines that are clones of each other as
-// far as their hardware tells.
-func mark(own wire.PopulateProvider) string {
-	text := strings.Join(idsOf(own.Resources), " ")
-	return uuid.NewSHA1(uuid.Nil, []byte(text+" "+own.Name)).String()[:6]
+// fingerprint returns a short hash that differs between cloned machines if their
+// hardware identifiers differ.
+func fingerprint(self wire.PopulateProvider) string {
+	text := strings.Join(idsOf(self.Resources), " ")
+	return uuid.NewSHA1(uuid.Nil, []byte(text+" "+self.Name)).String()[:6]
 }
 
-// sameMachine compares what two machines are known by. Where one of them tells
-// nothing, they may be one. A mainboard's UUID counts only where there is
-// nothing better: whole series of boards have the same.
+// sameMachine reports whether two sets of hardware identifiers may belong to one
+// machine. A set without identifiers matches any other. The mainboard UUID is only
+// a fallback, because entire series of boards share one.
 func sameMachine(a, b []string) bool {
-	var better, board [2][]string
+	var strong, board [2][]string
 	for i, ids := range [][]string{a, b} {
 		for _, id := range ids {
 			switch kind, _, _ := strings.Cut(id, ":"); kind {
@@ -81,40 +81,41 @@ func sameMachine(a, b []string) bool {
 			case host.KindBoard:
 				board[i] = append(board[i], id)
 			default:
-				better[i] = append(better[i], id)
+				strong[i] = append(strong[i], id)
 			}
 		}
 	}
-	if len(better[0]) > 0 && len(better[1]) > 0 {
-		return share(better[0], better[1])
+	if len(strong[0]) > 0 && len(strong[1]) > 0 {
+		return intersects(strong[0], strong[1])
 	}
-	return len(board[0]) == 0 || len(board[1]) == 0 || share(board[0], board[1])
+	return len(board[0]) == 0 || len(board[1]) == 0 || intersects(board[0], board[1])
 }
 
-// find looks for a host whose UUID the cluster does not have: it may have been
-// adopted, or be there under another machine-id. It returns "" for a new one.
-func find(ctx context.Context, c *client.Client, own wire.PopulateProvider, o host.Options) (string, error) {
-	named, err := c.Provider(ctx, own.Name)
+// findHost searches by name and hardware for a host whose UUID is not in the
+// cluster. The host may have been adopted, or published under another machine-id.
+// It returns "" for a new host.
+func findHost(ctx context.Context, c *client.Client, self wire.PopulateProvider, o host.Options) (string, error) {
+	named, err := c.Provider(ctx, self.Name)
 	if err == nil {
 		return named.UUID, nil
 	}
 	if client.CodeOf(err) != wire.CodeProviderNotFound {
 		return "", err
 	}
-	ids := idsOf(own.Resources)
+	ids := idsOf(self.Resources)
 	for _, id := range ids {
 		kind, _, _ := strings.Cut(id, ":")
-		if kind != host.KindHost && o.Identity != "" { // whoever gives an identity says that it is a host of its own
+		if kind != host.KindHost && o.Identity != "" { // an explicit identity declares a separate host
 			continue
 		}
 		for p, err := range c.Providers(ctx, client.ProviderFilter{ResourceClass: host.ClassID, Device: id}) {
 			if code := client.CodeOf(err); code == wire.CodeClassNotFound || code == wire.CodeInvalid {
-				return "", nil // no host lists what it is known by, or the server is too old to look for it
+				return "", nil // no host lists identifiers, or the server is too old to search by them
 			}
 			if err != nil {
 				return "", err
 			}
-			if known := idsOf(p.Resources); valueOf(known, host.KindHost) != "" && (kind == host.KindHost || sameMachine(ids, known)) {
+			if stored := idsOf(p.Resources); valueOf(stored, host.KindHost) != "" && (kind == host.KindHost || sameMachine(ids, stored)) {
 				return p.UUID, nil
 			}
 		}
@@ -122,13 +123,13 @@ func find(ctx context.Context, c *client.Client, own wire.PopulateProvider, o ho
 	return "", nil
 }
 
-// load returns the host's tree as the cluster has it, and the UUID that the
-// host has there; empty where it is new.
-func load(ctx context.Context, c *client.Client, wanted []wire.PopulateProvider, o host.Options) (*client.Tree, string, error) {
+// loadHost returns the host's current tree and its UUID in the cluster. The UUID is
+// empty for a new host.
+func loadHost(ctx context.Context, c *client.Client, wanted []wire.PopulateProvider, o host.Options) (*client.Tree, string, error) {
 	t, root := client.NewTree(c), wanted[0].UUID
 	err := t.LoadSubtree(ctx, root)
 	if client.CodeOf(err) == wire.CodeProviderNotFound {
-		if root, err = find(ctx, c, wanted[0], o); root == "" || err != nil {
+		if root, err = findHost(ctx, c, wanted[0], o); root == "" || err != nil {
 			return t, "", err
 		}
 		err = t.LoadSubtree(ctx, root)
@@ -136,14 +137,14 @@ func load(ctx context.Context, c *client.Client, wanted []wire.PopulateProvider,
 	if err != nil {
 		return nil, "", err
 	}
-	have, err := t.Data(root)
+	current, err := t.Data(root)
 	if err != nil {
 		return nil, "", err
 	}
 	if o.Adopt {
-		return t, root, nameFree(ctx, c, wanted[0], have)
+		return t, root, checkNameFree(ctx, c, wanted[0], current)
 	}
-	var hardware, known []string
+	var hardware, stored []string
 	for _, w := range wanted {
 		hardware = append(hardware, idsOf(w.Resources)...)
 	}
@@ -156,20 +157,21 @@ func load(ctx context.Context, c *client.Client, wanted []wire.PopulateProvider,
 		if err != nil {
 			return nil, "", err
 		}
-		known = append(known, idsOf(part.Resources)...)
+		stored = append(stored, idsOf(part.Resources)...)
 	}
-	if e := judge(wanted[0], have, hardware, known); e != nil {
+	if e := checkIdentity(wanted[0], current, hardware, stored); e != nil {
 		return nil, "", e
 	}
 	return t, root, nil
 }
 
-// nameFree says which provider has the name that an adopted one is to get.
-func nameFree(ctx context.Context, c *client.Client, own wire.PopulateProvider, have client.ProviderData) error {
-	if have.Name == own.Name {
+// checkNameFree returns a *HostError if another provider has the name that the
+// adopted one needs.
+func checkNameFree(ctx context.Context, c *client.Client, self wire.PopulateProvider, current client.ProviderData) error {
+	if current.Name == self.Name {
 		return nil
 	}
-	other, err := c.Provider(ctx, own.Name)
+	other, err := c.Provider(ctx, self.Name)
 	switch {
 	case client.CodeOf(err) == wire.CodeProviderNotFound:
 		return nil
@@ -177,33 +179,33 @@ func nameFree(ctx context.Context, c *client.Client, own wire.PopulateProvider, 
 		return err
 	}
 	return &HostError{
-		Host: own.Name, Name: other.Name, UUID: other.UUID, SameName: true, Machine: mark(own), Taken: true,
-		Why: "this host is known as " + have.Name + " (" + have.UUID + "), and can't take the name of another one",
+		Host: self.Name, Name: other.Name, UUID: other.UUID, SameName: true, Machine: fingerprint(self), Taken: true,
+		Why: "this host is known as " + current.Name + " (" + current.UUID + "), and can't take the name of another one",
 	}
 }
 
-// below returns the tree with the provider that the host shall hang below, and
-// the UUID of that; "" for a root.
-func below(ctx context.Context, c *client.Client, t *client.Tree, root, parent string) (*client.Tree, string, error) {
-	var have client.ProviderData
+// loadParent returns a tree that includes the host's desired parent, and the
+// parent's UUID. The UUID is empty if the host is a root.
+func loadParent(ctx context.Context, c *client.Client, t *client.Tree, root, parent string) (*client.Tree, string, error) {
+	var current client.ProviderData
 	if root != "" {
 		var err error
-		if have, err = t.Data(root); err != nil {
+		if current, err = t.Data(root); err != nil {
 			return nil, "", err
 		}
 	}
 	if parent == "" {
-		return t, have.Parent, nil
+		return t, current.Parent, nil
 	}
-	above, err := c.Provider(ctx, parent)
+	parentProvider, err := c.Provider(ctx, parent)
 	if err != nil {
 		return nil, "", err
 	}
-	if root != "" && have.Parent == above.UUID {
-		return t, above.UUID, nil
+	if root != "" && current.Parent == parentProvider.UUID {
+		return t, parentProvider.UUID, nil
 	}
 	t = client.NewTree(c)
-	if err := t.LoadSubtree(ctx, above.UUID); err != nil {
+	if err := t.LoadSubtree(ctx, parentProvider.UUID); err != nil {
 		return nil, "", err
 	}
 	if root != "" && !t.Exists(root) {
@@ -211,5 +213,5 @@ func below(ctx context.Context, c *client.Client, t *client.Tree, root, parent s
 			return nil, "", err
 		}
 	}
-	return t, above.UUID, nil
+	return t, parentProvider.UUID, nil
 }

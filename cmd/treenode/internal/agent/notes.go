@@ -10,26 +10,29 @@ import (
 	"github.com/treenode/treenode/transport/wire"
 )
 
-// What the agent has to remember stands beside what the hardware is known by, as devices
-// of host.ClassID of these kinds. Without them, an agent could not tell later what it did
-// itself from what operators did.
+// Kinds of notes. The agent stores its own state as devices of class host.ClassID,
+// next to the hardware identifiers. Without notes it could not distinguish its own
+// changes from an operator's.
 const (
-	// noteKeeps is on the host, once an agent has published it that keeps what operators
-	// set. Agents before that set `reserved` as they liked.
-	noteKeeps = "agent"
-	keeps     = noteKeeps + ":2"
-	// notePlace is on a provider that an operator has renamed: the place of its thing.
-	notePlace = "place"
-	// noteReserved is by class, with the agent's part of `reserved` as metadata. Without it,
-	// who reserved all there was meant all.
+	// noteAgentVersion is on a host published by an agent that preserves operator
+	// settings. Older agents overwrote `reserved`.
+	noteAgentVersion = "agent"
+	agentVersionNote = noteAgentVersion + ":2"
+	// noteLocation records the hardware location of a provider that an operator
+	// renamed.
+	noteLocation = "place"
+	// noteReserved records, per class, the agent's share of `reserved` as metadata.
+	// Without this note, a reservation equal to the total means "reserve
+	// everything".
 	noteReserved = "reserved"
-	// noteMaxUnit is by class: max_unit is the operator's, though it is the total now.
+	// noteMaxUnit records, per class, that the operator set max_unit although it
+	// currently equals the total.
 	noteMaxUnit = "max_unit"
 )
 
 func isNote(id string) bool {
 	switch kindOf(id) {
-	case noteKeeps, notePlace, noteReserved, noteMaxUnit:
+	case noteAgentVersion, noteLocation, noteReserved, noteMaxUnit:
 		return true
 	default:
 		return false
@@ -37,8 +40,8 @@ func isNote(id string) bool {
 }
 
 // noteOf returns the metadata of a note.
-func noteOf(have client.ProviderData, id string) (text string, there bool) {
-	for _, d := range have.Resources[host.ClassID] {
+func noteOf(current client.ProviderData, id string) (text string, ok bool) {
+	for _, d := range current.Resources[host.ClassID] {
 		if d.Identifier == id {
 			return d.Metadata, true
 		}
@@ -46,32 +49,31 @@ func noteOf(have client.ProviderData, id string) (text string, there bool) {
 	return "", false
 }
 
-// placeOf is the place noted on a renamed provider; "" for none.
-func placeOf(have client.ProviderData) string {
-	for _, d := range have.Resources[host.ClassID] {
-		if place, is := strings.CutPrefix(d.Identifier, notePlace+":"); is {
-			return place
+// locationOf returns the location recorded on a renamed provider, or "".
+func locationOf(current client.ProviderData) string {
+	for _, d := range current.Resources[host.ClassID] {
+		if location, ok := strings.CutPrefix(d.Identifier, noteLocation+":"); ok {
+			return location
 		}
 	}
 	return ""
 }
 
-// inscribe puts the notes that a provider needs now into its devices, and takes the others
-// away.
-func (p *plan) inscribe(w *wire.PopulateProvider, more ...string) {
+// writeNotes replaces the notes in w's devices with those it needs now, plus extra.
+func (p *plan) writeNotes(w *wire.PopulateProvider, extra ...string) {
 	ids := slices.DeleteFunc(slices.Clone(w.Resources[host.ClassID]), func(d wire.Device) bool { return isNote(d.Identifier) })
-	for _, id := range more {
+	for _, id := range extra {
 		ids = append(ids, wire.Device{Identifier: id})
 	}
 	for class, i := range w.Inventories {
 		if !ownsClass(class) {
 			continue
 		}
-		set := p.set[w.UUID][class]
-		if own := i.Reserved - set.reserved; own != 0 || set.reserved > 0 && i.Reserved == i.Total && !set.all {
-			ids = append(ids, wire.Device{Identifier: noteReserved + ":" + class, Metadata: strconv.FormatInt(own, 10)})
+		settings := p.settings[w.UUID][class]
+		if agentReserved := i.Reserved - settings.reserved; agentReserved != 0 || settings.reserved > 0 && i.Reserved == i.Total && !settings.allReserved {
+			ids = append(ids, wire.Device{Identifier: noteReserved + ":" + class, Metadata: strconv.FormatInt(agentReserved, 10)})
 		}
-		if set.maxUnit && i.MaxUnit == i.Total {
+		if settings.maxUnit && i.MaxUnit == i.Total {
 			ids = append(ids, wire.Device{Identifier: noteMaxUnit + ":" + class})
 		}
 	}

@@ -13,103 +13,105 @@ import (
 	"github.com/treenode/treenode/transport/wire"
 )
 
-// plan works out what the cluster should have.
+// plan computes the desired state of the host's tree.
 type plan struct {
-	ctx    context.Context
-	client *client.Client
-	tree   *client.Tree
-	root   string // the host's UUID in the cluster; empty for a new host
-	parent string // the host's, by UUID; empty for a root
-	wanted []wire.PopulateProvider
-	pieces []*piece // of wanted, without the host
-	known  []*known
-	notes  []string
-	// used is the amounts claimed by provider and class, once asked for.
+	ctx        context.Context
+	client     *client.Client
+	tree       *client.Tree
+	root       string // the host's UUID in the cluster; empty for a new host
+	parent     string // the UUID of the host's parent; empty for a root
+	wanted     []wire.PopulateProvider
+	components []*component // wanted, without the host
+	stored     []*storedProvider
+	notes      []string
+	// used caches the claimed amounts by provider and class. It is loaded on first
+	// use.
 	used map[string]map[string]int64
-	// displaced is what is claimed, by class, of what the machine has no more.
+	// displaced holds, by class, the amounts claimed on hardware that is gone.
 	displaced map[string]int64
-	// set is what operators set, by provider and class.
-	set map[string]map[string]settings
-	// older says that the host was published last by an agent that kept nothing of that.
-	older bool
-	// noCordons says that the agent may make none.
+	// settings holds the operator settings by provider and class.
+	settings map[string]map[string]operatorSettings
+	// legacy means that the host was last published by an agent that did not
+	// preserve operator settings.
+	legacy bool
+	// noCordons means that the agent cannot add cordons.
 	noCordons bool
-	outages   outages
+	cordons   cordonChanges
 }
 
-// providers lists all that shall be under the host: what the machine has, and
-// what the cluster has and is to stay.
-func (p *plan) providers() ([]wire.PopulateProvider, error) {
-	p.displaced, p.set = map[string]int64{}, map[string]map[string]settings{}
-	if err := p.recognise(); err != nil {
+// desiredProviders returns the host's desired tree: the detected hardware, followed
+// by the retained providers.
+func (p *plan) desiredProviders() ([]wire.PopulateProvider, error) {
+	p.displaced, p.settings = map[string]int64{}, map[string]map[string]operatorSettings{}
+	if err := p.matchComponents(); err != nil {
 		return nil, err
 	}
-	p.name()
-	gone, err := p.gone()
+	p.assignUUIDs()
+	retained, err := p.retainedProviders()
 	if err != nil {
 		return nil, err
 	}
-	if err := p.withhold(gone); err != nil {
+	if err := p.withholdAmbiguous(retained); err != nil {
 		return nil, err
 	}
-	top, err := p.host()
+	hostProvider, err := p.buildHost()
 	if err != nil {
 		return nil, err
 	}
-	list := []wire.PopulateProvider{top}
-	for _, w := range p.pieces {
+	list := []wire.PopulateProvider{hostProvider}
+	for _, w := range p.components {
 		list = append(list, w.PopulateProvider)
 	}
 	for i, w := range list {
-		list[i].Inventories, list[i].Resources = maps.Clone(w.Inventories), maps.Clone(w.Resources) // another attempt begins with the same machine
+		list[i].Inventories, list[i].Resources = maps.Clone(w.Inventories), maps.Clone(w.Resources) // a retry reuses the originals
 		if !p.tree.Exists(w.UUID) {
 			continue
 		}
-		have, err := p.tree.Data(w.UUID)
+		current, err := p.tree.Data(w.UUID)
 		if err != nil {
 			return nil, err
 		}
-		if list[i], err = p.merge(list[i], have); err != nil {
+		if list[i], err = p.merge(list[i], current); err != nil {
 			return nil, err
 		}
 	}
-	if err := p.makeRoom(list); err != nil {
+	if err := p.reserveDisplaced(list); err != nil {
 		return nil, err
 	}
-	p.inscribe(&list[0], keeps)
-	for i, w := range p.pieces {
-		at := &list[i+1]
+	p.writeNotes(&list[0], agentVersionNote)
+	for i, w := range p.components {
+		provider := &list[i+1]
 		if w.withheld {
-			at.Inventories = full(at.Inventories)
+			provider.Inventories = reserveAll(provider.Inventories)
 		}
-		if w.known != nil && w.known.renamed {
-			p.inscribe(at, notePlace+":"+w.part)
+		if w.stored != nil && w.stored.renamed {
+			p.writeNotes(provider, noteLocation+":"+w.part)
 		} else {
-			p.inscribe(at)
+			p.writeNotes(provider)
 		}
 	}
-	return append(list, gone...), nil
+	return append(list, retained...), nil
 }
 
-// host is the host's own provider, at its place and with its mark.
-func (p *plan) host() (wire.PopulateProvider, error) {
-	top := p.wanted[0]
-	top.Parent = p.parent
-	if !p.tree.Exists(top.UUID) {
-		return Marked(top), nil
+// buildHost returns the host's own provider, with its parent and computeNodeTrait.
+func (p *plan) buildHost() (wire.PopulateProvider, error) {
+	hostProvider := p.wanted[0]
+	hostProvider.Parent = p.parent
+	if !p.tree.Exists(hostProvider.UUID) {
+		return Marked(hostProvider), nil
 	}
-	have, err := p.tree.Data(top.UUID)
-	return markAgain(top, have), err
+	current, err := p.tree.Data(hostProvider.UUID)
+	return markExisting(hostProvider, current), err
 }
 
-// merge puts what is the operator's into what the machine has.
-func (p *plan) merge(w wire.PopulateProvider, have client.ProviderData) (wire.PopulateProvider, error) {
-	inventories, err := p.inventories(w, have)
+// merge adds the operator's data from current to the detected provider w.
+func (p *plan) merge(w wire.PopulateProvider, current client.ProviderData) (wire.PopulateProvider, error) {
+	inventories, err := p.mergeInventories(w, current)
 	if err != nil {
 		return w, err
 	}
 	resources := map[string][]wire.Device{}
-	for class, devices := range have.Resources {
+	for class, devices := range current.Resources {
 		if !ownsClass(class) {
 			resources[class] = devices
 		}
@@ -117,18 +119,18 @@ func (p *plan) merge(w wire.PopulateProvider, have client.ProviderData) (wire.Po
 	for class, devices := range w.Resources {
 		resources[class] = devices
 	}
-	// What a driver tells only while it is loaded is remembered.
+	// Keep identifiers that are visible only while a driver is loaded.
 	kinds := map[string]bool{}
 	for _, id := range idsOf(w.Resources) {
 		kinds[kindOf(id)] = true
 	}
-	for _, d := range have.Resources[host.ClassID] {
+	for _, d := range current.Resources[host.ClassID] {
 		if !kinds[kindOf(d.Identifier)] {
 			resources[host.ClassID] = append(slices.Clone(resources[host.ClassID]), d)
 		}
 	}
 	traits := slices.Clone(w.Traits)
-	for _, trait := range have.Traits {
+	for _, trait := range current.Traits {
 		if !ownsTrait(trait) && !slices.Contains(traits, trait) {
 			traits = append(traits, trait)
 		}
@@ -137,21 +139,21 @@ func (p *plan) merge(w wire.PopulateProvider, have client.ProviderData) (wire.Po
 	return w, nil
 }
 
-// inventories are those of a provider that the cluster has: amounts as the machine has
-// them, the rest as operators set it.
-func (p *plan) inventories(w wire.PopulateProvider, have client.ProviderData) (map[string]wire.Inventory, error) {
+// mergeInventories returns the inventories of an existing provider, with totals
+// from the machine and all other settings from the operator.
+func (p *plan) mergeInventories(w wire.PopulateProvider, current client.ProviderData) (map[string]wire.Inventory, error) {
 	inventories := make(map[string]wire.Inventory, len(w.Inventories))
 	for class, i := range w.Inventories {
-		if _, had := have.Inventories[class]; had {
+		if _, had := current.Inventories[class]; had {
 			var err error
-			if i, err = p.keep(have, class, i); err != nil {
+			if i, err = p.applyOperatorSettings(current, class, i); err != nil {
 				return nil, err
 			}
 		}
 		inventories[class] = i
 	}
 	device := model(w.Traits, nil) != ""
-	for class, old := range have.Inventories {
+	for class, old := range current.Inventories {
 		if _, wanted := w.Inventories[class]; wanted {
 			continue
 		}
@@ -159,47 +161,49 @@ func (p *plan) inventories(w wire.PopulateProvider, have client.ProviderData) (m
 			inventories[class] = old
 			continue
 		}
-		used, err := p.usedOf(have.UUID, class)
+		used, err := p.usedOf(current.UUID, class)
 		if err != nil {
 			return nil, err
 		}
-		set, err := p.settingsOf(have, class, 0, true)
+		settings, err := p.operatorSettingsOf(current, class, 0, true)
 		if err != nil {
 			return nil, err
 		}
 		switch {
 		case used > 0:
-			p.note("%s of %s is gone from the machine, and stays while it is in use (%d)", class, have.Name, used)
-			p.displace(class, used, old)
-		case !set.changed(old):
+			p.addNote("%s of %s is gone from the machine, and stays while it is in use (%d)", class, current.Name, used)
+			p.recordDisplaced(class, used, old)
+		case !settings.customized(old):
 			continue
 		}
-		// A device offered in another way is the same device, in use or taken out of service.
-		if device && (used > 0 || set.all) {
-			inventories = full(inventories)
+		// The device now has another class, but it is still in use or out of
+		// service.
+		if device && (used > 0 || settings.allReserved) {
+			inventories = reserveAll(inventories)
 		}
-		p.remember(have.UUID, class, set)
+		p.recordSettings(current.UUID, class, settings)
 		old.Reserved = old.Total
 		inventories[class] = old
 	}
 	return inventories, nil
 }
 
-// usedOf is the amount claimed of an inventory. What a commit removes on its
-// word is guarded by the provider's generation, which every claim counts.
+// usedOf returns the amount claimed from an inventory. A removal based on this
+// value is safe, because the commit checks the provider's generation, which every
+// claim increments.
 func (p *plan) usedOf(id, class string) (int64, error) {
 	if p.used != nil {
 		return p.used[id][class], nil
 	}
-	answer, err := p.client.Subtree(p.ctx, p.root)
+	resp, err := p.client.Subtree(p.ctx, p.root)
 	if err != nil {
 		return 0, err
 	}
-	if answer.Next != "" {
+	if resp.Next != "" {
 		return 0, errors.New("the host's tree has more providers than one answer holds")
 	}
 	p.used = map[string]map[string]int64{}
-	for _, provider := range answer.Providers {
+	for _, provider := range resp.Providers {
 		p.used[provider.UUID] = map[string]int64{}
 		for name, i := range provider.Inventories {
 			p.used[provider.UUID][name] = i.Used
@@ -208,7 +212,7 @@ func (p *plan) usedOf(id, class string) (int64, error) {
 	return p.used[id][class], nil
 }
 
-func (p *plan) note(format string, args ...any) {
+func (p *plan) addNote(format string, args ...any) {
 	p.notes = append(p.notes, fmt.Sprintf(format, args...))
 	slices.SortFunc(p.notes, strings.Compare)
 }

@@ -10,32 +10,32 @@ import (
 	"github.com/treenode/treenode/transport/wire"
 )
 
-// attemptsMax bounds how often Publish looks again after somebody else was
-// faster. More means that something is wrong rather than busy.
-const attemptsMax = 5
+// maxAttempts limits how often Publish tries in the face of conflicts. More
+// conflicts indicate a fault, not contention.
+const maxAttempts = 5
 
-// Report is what a Publish did.
+// Report describes what Publish did.
 type Report struct {
-	Host      string // the host's provider: its name
-	UUID      string // and its UUID
-	Created   int    // providers
+	Host      string // name of the host's provider
+	UUID      string // UUID of the host's provider
+	Created   int    // Created, Changed and Removed count providers
 	Changed   int
 	Removed   int
-	Terms     int // custom resource classes and traits named, in case they are missing
+	Terms     int // custom resource classes and traits to create if missing
 	Attempts  int // transactions tried
 	RequestID string
 	Index     uint64
-	// Notes tell, for people, what was left as it is although the machine has
-	// it no more.
+	// Notes explain, for display, what was kept although the machine no longer has
+	// it.
 	Notes []string
-	// Providers are the UUIDs of the host's provider and of all below it.
+	// Providers lists the UUIDs of the host's provider and all its descendants.
 	Providers []string
 }
 
 // Nothing reports whether there was nothing to change.
 func (r Report) Nothing() bool { return r.Created+r.Changed+r.Removed == 0 }
 
-// String is the report in one line.
+// String returns a one-line summary.
 func (r Report) String() string {
 	if r.Nothing() {
 		return r.Host + ": nothing changed"
@@ -43,11 +43,11 @@ func (r Report) String() string {
 	return fmt.Sprintf("%s: %d created, %d changed, %d removed (index %d)", r.Host, r.Created, r.Changed, r.Removed, r.Index)
 }
 
-// Publish makes what the cluster has under the host what the machine has, as
-// far as it is the agent's; see the package. The error is a *host.OptionError,
-// a *HostError or one of the client's: of kind unknown where the transaction may have
-// happened. Publishing again is right after every error. Two calls for the
-// same host at a time do no harm.
+// Publish updates the agent-owned parts of the host's tree to match the machine;
+// see the package documentation. The error is a *host.OptionError, a *HostError or
+// a client error, whose outcome is unknown if the transaction may have been
+// applied. Retrying is safe after any error, and so are concurrent calls for the
+// same host.
 func Publish(ctx context.Context, c *client.Client, m *host.Machine, o host.Options) (Report, error) {
 	wanted, err := m.Providers(o)
 	if err != nil {
@@ -57,12 +57,12 @@ func Publish(ctx context.Context, c *client.Client, m *host.Machine, o host.Opti
 	noCordons := false
 	for {
 		report.Attempts++
-		t, out, err := prepare(ctx, c, wanted, o, noCordons, &report)
+		t, cordons, err := prepare(ctx, c, wanted, o, noCordons, &report)
 		if err != nil {
 			return Report{}, err
 		}
-		if mayCordon, err := out.start(ctx, c, &report); err != nil || !mayCordon {
-			if noCordons = !mayCordon; !noCordons && (!outrun(err) || report.Attempts == attemptsMax) {
+		if mayCordon, err := cordons.applyCordons(ctx, c, &report); err != nil || !mayCordon {
+			if noCordons = !mayCordon; !noCordons && (!isConflict(err) || report.Attempts == maxAttempts) {
 				return Report{}, err
 			}
 			continue
@@ -75,18 +75,18 @@ func Publish(ctx context.Context, c *client.Client, m *host.Machine, o host.Opti
 			if report.Providers, err = t.UUIDs(report.UUID); err != nil {
 				return report, err
 			}
-			err = out.stop(ctx, c, &report)
+			err = cordons.applyUncordons(ctx, c, &report)
 			return report, err
 		}
-		if !outrun(err) || report.Attempts == attemptsMax || ctx.Err() != nil {
+		if !isConflict(err) || report.Attempts == maxAttempts || ctx.Err() != nil {
 			return Report{}, err
 		}
 	}
 }
 
-// outrun reports whether the transaction was refused for something that others
-// did since the tree was loaded.
-func outrun(err error) bool {
+// isConflict reports whether the transaction was rejected because of a change made
+// since the tree was loaded.
+func isConflict(err error) bool {
 	switch client.CodeOf(err) {
 	case wire.CodeConflict, wire.CodeProviderInUse, wire.CodeProviderHasChild, wire.CodeInventoryInUse,
 		wire.CodeProviderNotFound:
@@ -96,31 +96,32 @@ func outrun(err error) bool {
 	}
 }
 
-// prepare returns a tree that is as the cluster's should be, ready to commit, and the
-// cordons to make before and to lift afterwards.
-func prepare(ctx context.Context, c *client.Client, wanted []wire.PopulateProvider, o host.Options, noCordons bool, report *Report) (*client.Tree, outages, error) {
-	t, root, err := load(ctx, c, wanted, o)
+// prepare returns the desired tree, ready to commit, with the cordons to add before
+// the commit and to lift after it.
+func prepare(ctx context.Context, c *client.Client, wanted []wire.PopulateProvider, o host.Options, noCordons bool, report *Report) (*client.Tree, cordonChanges, error) {
+	t, root, err := loadHost(ctx, c, wanted, o)
 	if err != nil {
-		return nil, outages{}, err
+		return nil, cordonChanges{}, err
 	}
-	t, parent, err := below(ctx, c, t, root, o.Parent)
+	t, parent, err := loadParent(ctx, c, t, root, o.Parent)
 	if err != nil {
-		return nil, outages{}, err
+		return nil, cordonChanges{}, err
 	}
 	p := &plan{ctx: ctx, client: c, tree: t, root: root, parent: parent, wanted: slices.Clone(wanted), noCordons: noCordons}
-	list, err := p.providers()
+	list, err := p.desiredProviders()
 	if err != nil {
-		return nil, outages{}, err
+		return nil, cordonChanges{}, err
 	}
 	if err := t.Populate(list...); err != nil {
-		return nil, outages{}, err
+		return nil, cordonChanges{}, err
 	}
 	report.Notes, report.UUID = p.notes, list[0].UUID
-	report.count(t.Diff(client.CreateMissing()), p.outages.touched())
-	return t, p.outages, nil
+	report.count(t.Diff(client.CreateMissing()), p.cordons.providers())
+	return t, p.cordons, nil
 }
 
-// count says what a transaction does, and changes of cordons with it.
+// count fills in the report's counters from a transaction and the providers whose
+// cordons change.
 func (r *Report) count(txn wire.Txn, cordons []string) {
 	r.Created, r.Changed, r.Removed, r.Terms = 0, 0, 0, 0
 	created, changed := map[string]bool{}, map[string]bool{}
@@ -133,7 +134,7 @@ func (r *Report) count(txn wire.Txn, cordons []string) {
 		case op.CreateResourceClass != nil, op.CreateTrait != nil:
 			r.Terms++
 		default:
-			changed[provider(op)] = true
+			changed[providerOf(op)] = true
 		}
 	}
 	for _, id := range cordons {
@@ -147,9 +148,9 @@ func (r *Report) count(txn wire.Txn, cordons []string) {
 	}
 }
 
-// provider is the UUID of the provider that an operation of a client.Tree is
-// about.
-func provider(op wire.Op) string {
+// providerOf returns the UUID of the provider that an operation from a client.Tree
+// modifies.
+func providerOf(op wire.Op) string {
 	switch {
 	case op.RenameProvider != nil:
 		return op.RenameProvider.Provider

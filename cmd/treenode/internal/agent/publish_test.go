@@ -14,7 +14,8 @@ import (
 	"github.com/treenode/treenode/transport/wire"
 )
 
-// machine has two NUMA nodes, a GPU, a NIC with virtual functions and a disk.
+// machine returns a machine with two NUMA nodes, a GPU, a NIC with virtual
+// functions and a disk.
 func machine() *host.Machine {
 	m := &host.Machine{
 		HostName: "node1", Arch: "x86_64", CPUVendor: "GenuineIntel", CPUFlags: []string{"aes", "avx2"},
@@ -39,7 +40,7 @@ func machine() *host.Machine {
 	return m
 }
 
-const nodes = 6 // providers of machine()
+const numProviders = 6 // providers of machine()
 
 func connect(t *testing.T, n *clienttest.Store) *client.Client {
 	t.Helper()
@@ -61,8 +62,8 @@ func must[T any](v T, err error) func(t *testing.T) T {
 	}
 }
 
-// publishing publishes and fails the test unless the counts are these.
-func publishing(t *testing.T, c *client.Client, m *host.Machine, o host.Options, created, changed, removed int) Report {
+// expectPublish publishes and checks the counts in the report.
+func expectPublish(t *testing.T, c *client.Client, m *host.Machine, o host.Options, created, changed, removed int) Report {
 	t.Helper()
 	r := must(Publish(t.Context(), c, m, o))(t)
 	if r.Created != created || r.Changed != changed || r.Removed != removed {
@@ -81,22 +82,21 @@ func TestPublish(t *testing.T) {
 		}
 		store.ServeHTTP(w, r)
 	})
-	first := publishing(t, c, machine(), host.Options{}, nodes, 0, 0)
+	first := expectPublish(t, c, machine(), host.Options{}, numProviders, 0, 0)
 	if first.Terms != 4 || first.Attempts != 1 || posts.Load() != 1 {
 		t.Errorf("%+v in %d requests, want 4 terms in one", first, posts.Load())
 	}
 	tree := must(c.Tree(t.Context(), "node1"))(t)
-	if len(tree.Providers) != nodes || tree.Providers[0].Name != "node1" {
+	if len(tree.Providers) != numProviders || tree.Providers[0].Name != "node1" {
 		t.Fatalf("the tree is %+v", tree.Providers)
 	}
-	second := publishing(t, c, machine(), host.Options{}, 0, 0, 0)
+	second := expectPublish(t, c, machine(), host.Options{}, 0, 0, 0)
 	if !second.Nothing() || posts.Load() != 1 || second.RequestID != "" {
 		t.Errorf("publishing again sent %d requests: %+v", posts.Load()-1, second)
 	}
 }
 
-// What a machine publishes is what the agent owns, else it could never take it
-// back.
+// The agent must own everything that it publishes, or it could never remove it.
 func TestOwnsWhatItPublishes(t *testing.T) {
 	m := machine()
 	m.PCI[0].Kind = host.FPGA
@@ -139,11 +139,11 @@ func TestOwnsWhatItPublishes(t *testing.T) {
 	}
 }
 
-// What operators set stays; what the machine says is put right.
-func TestOperatorsKeep(t *testing.T) {
+// Operator settings are preserved, and agent-owned values are corrected.
+func TestOperatorChangesPreserved(t *testing.T) {
 	n := clienttest.New(t)
 	c, ctx := connect(t, n), t.Context()
-	publishing(t, c, machine(), host.Options{}, nodes, 0, 0)
+	expectPublish(t, c, machine(), host.Options{}, numProviders, 0, 0)
 	aggregate := "00000000-0000-4000-8000-00000000000a"
 	must(c.CreateResourceClass(ctx, "CUSTOM_LICENCE"))(t)
 	must(c.CreateTrait(ctx, "CUSTOM_GOLD"))(t)
@@ -158,7 +158,7 @@ func TestOperatorsKeep(t *testing.T) {
 	must(c.CreateProvider(ctx, wire.CreateProvider{Name: "mine_disk_sdx", Parent: "node1_NUMA1"}))(t)
 	must(c.MoveProvider(ctx, "node1", "rack"))(t)
 
-	publishing(t, c, machine(), host.Options{}, 0, 1, 0)
+	expectPublish(t, c, machine(), host.Options{}, 0, 1, 0)
 	p := must(c.Provider(ctx, "node1_NUMA0"))(t)
 	if i := p.Inventories["VCPU"]; i.Total != 4 || i.AllocationRatio != 16 {
 		t.Errorf("VCPU is %+v, want total 4 and ratio 16", i)
@@ -172,18 +172,18 @@ func TestOperatorsKeep(t *testing.T) {
 		}
 	}
 	tree := must(c.Tree(ctx, "rack"))(t)
-	if len(tree.Providers) != nodes+2 {
-		t.Errorf("%d providers in the rack's tree, want %d", len(tree.Providers), nodes+2)
+	if len(tree.Providers) != numProviders+2 {
+		t.Errorf("%d providers in the rack's tree, want %d", len(tree.Providers), numProviders+2)
 	}
-	publishing(t, c, machine(), host.Options{}, 0, 0, 0)
+	expectPublish(t, c, machine(), host.Options{}, 0, 0, 0)
 }
 
-// What is gone from the machine goes, unless it is in use.
-func TestGone(t *testing.T) {
+// Providers for missing hardware are removed unless they are in use.
+func TestMissingHardwareRemovedUnlessInUse(t *testing.T) {
 	n := clienttest.New(t)
 	c, ctx := connect(t, n), t.Context()
 	o := host.Options{Identity: "one"}
-	publishing(t, c, machine(), o, nodes, 0, 0)
+	expectPublish(t, c, machine(), o, numProviders, 0, 0)
 	consumer := "00000000-0000-4000-8000-0000000000c1"
 	must(c.Claim(ctx, wire.ConsumerClaim{UUID: consumer, Allocations: []wire.Allocation{
 		{Provider: "node1_pci_0000_3b_00_0", Resources: map[string]int64{"PGPU": 1}},
@@ -193,50 +193,50 @@ func TestGone(t *testing.T) {
 	less := machine()
 	less.PCI, less.Disks = nil, nil
 	less.Nodes[0].HugePages, less.Nodes[1].HugePages = nil, nil
-	report := publishing(t, c, less, o, 0, 3, 2) // nothing more is offered of the GPU
+	report := expectPublish(t, c, less, o, 0, 3, 2) // the GPU is taken out of service
 	if len(report.Notes) != 2 || !strings.Contains(report.Notes[0], "CUSTOM_HUGEPAGES_2048KB of node1_NUMA0") ||
 		!strings.Contains(report.Notes[1], "node1_pci_0000_3b_00_0") {
 		t.Errorf("notes %q", report.Notes)
 	}
-	if again := publishing(t, c, less, o, 0, 0, 0); len(again.Notes) != 2 {
+	if again := expectPublish(t, c, less, o, 0, 0, 0); len(again.Notes) != 2 {
 		t.Errorf("notes %q", again.Notes)
 	}
-	publishing(t, c, less, host.Options{HostName: "new", Identity: "one", Adopt: true}, 0, 4, 0)
-	publishing(t, c, less, host.Options{Identity: "one", Adopt: true}, 0, 4, 0)
+	expectPublish(t, c, less, host.Options{HostName: "new", Identity: "one", Adopt: true}, 0, 4, 0)
+	expectPublish(t, c, less, host.Options{Identity: "one", Adopt: true}, 0, 4, 0)
 	must(c.DeleteConsumer(ctx, consumer))(t)
-	publishing(t, c, less, o, 0, 1, 1)
+	expectPublish(t, c, less, o, 0, 1, 1)
 	tree := must(c.Tree(ctx, "node1"))(t)
 	if len(tree.Providers) != 3 {
 		t.Errorf("%d providers, want 3", len(tree.Providers))
 	}
 
-	// A provider of an operator's keeps what it hangs below.
+	// An operator's provider keeps its parent from being removed.
 	must(c.CreateProvider(ctx, wire.CreateProvider{Name: "mine", Parent: "node1_NUMA1"}))(t)
 	flat := machine()
 	flat.PCI, flat.Disks, flat.Nodes = nil, nil, nil
-	report = publishing(t, c, flat, o, 0, 2, 1) // the host, and what is offered no more
+	report = expectPublish(t, c, flat, o, 0, 2, 1) // the host, and the node taken out of service
 	if len(report.Notes) != 1 || !strings.Contains(report.Notes[0], "node1_NUMA1") {
 		t.Errorf("notes %q", report.Notes)
 	}
 }
 
-// A broken card that is taken out, or that its driver loses, is known as broken when it is
-// back.
+// A cordoned card that is removed, or lost by its driver, is still cordoned when it
+// returns.
 func TestCordonedDeviceStays(t *testing.T) {
 	n := clienttest.New(t)
 	c, ctx := connect(t, n), t.Context()
-	publishing(t, c, machine(), host.Options{}, nodes, 0, 0)
+	expectPublish(t, c, machine(), host.Options{}, numProviders, 0, 0)
 	must(c.Cordon(ctx, gpuName, "fan broken"))(t)
 	without := machine()
 	without.PCI = slices.DeleteFunc(slices.Clone(without.PCI), func(d host.PCIDevice) bool {
 		return strings.HasSuffix(gpuName, strings.NewReplacer(":", "_", ".", "_").Replace(d.Address))
 	})
 	report, err := Publish(ctx, c, without, host.Options{})
-	needNil(t, err)
+	noError(t, err)
 	if report.Removed != 0 || len(report.Notes) != 1 || !strings.Contains(report.Notes[0], "stays while it is cordoned") {
 		t.Errorf("%+v", report)
 	}
-	publishing(t, c, machine(), host.Options{}, 0, 0, 0)
+	expectPublish(t, c, machine(), host.Options{}, 0, 0, 0)
 	if p := must(c.Provider(ctx, gpuName))(t); p.Cordon == nil || p.Cordon.Reason != "fan broken" || p.Inventories["PGPU"].Capacity == 0 {
 		t.Errorf("back again it is %+v", p)
 	}
@@ -246,8 +246,8 @@ func TestCordonedDeviceStays(t *testing.T) {
 	}
 }
 
-// The host hangs where the option says, from any place it had before, and
-// other names take effect.
+// The host moves to the configured parent from any previous one, and renames take
+// effect.
 func TestParentAndName(t *testing.T) {
 	n := clienttest.New(t)
 	c, ctx := connect(t, n), t.Context()
@@ -255,15 +255,15 @@ func TestParentAndName(t *testing.T) {
 		must(c.CreateProvider(ctx, wire.CreateProvider{Name: name}))(t)
 	}
 	o := host.Options{Parent: "rack1", Identity: "one"}
-	publishing(t, c, machine(), o, nodes, 0, 0)
-	publishing(t, c, machine(), o, 0, 0, 0)
+	expectPublish(t, c, machine(), o, numProviders, 0, 0)
+	expectPublish(t, c, machine(), o, 0, 0, 0)
 	o.Parent = "rack2"
-	publishing(t, c, machine(), o, 0, 1, 0)
+	expectPublish(t, c, machine(), o, 0, 1, 0)
 	must(c.MoveProvider(ctx, "rack2", "rack1"))(t)
 	o.Parent = "rack1"
-	publishing(t, c, machine(), o, 0, 1, 0)
+	expectPublish(t, c, machine(), o, 0, 1, 0)
 	o.Parent, o.HostName, o.Adopt = "", "other", true
-	publishing(t, c, machine(), o, 0, nodes, 0)
+	expectPublish(t, c, machine(), o, 0, numProviders, 0)
 	host1 := must(c.Provider(ctx, "other"))(t)
 	rack1 := must(c.Provider(ctx, "rack1"))(t)
 	if host1.Parent != rack1.UUID {
@@ -275,12 +275,12 @@ func TestParentAndName(t *testing.T) {
 	}
 }
 
-// When somebody is faster, Publish looks again, and not for ever.
-func TestOutrun(t *testing.T) {
+// Publish retries after a conflict, a limited number of times.
+func TestRetriesOnConflict(t *testing.T) {
 	n := clienttest.New(t)
 	c, ctx := connect(t, n), t.Context()
 	other := connect(t, n)
-	publishing(t, c, machine(), host.Options{}, nodes, 0, 0)
+	expectPublish(t, c, machine(), host.Options{}, numProviders, 0, 0)
 	must(c.CreateTrait(ctx, "CUSTOM_GOLD"))(t)
 	var times, races atomic.Int64
 	times.Store(2)
@@ -304,7 +304,7 @@ func TestOutrun(t *testing.T) {
 	})
 	more := machine()
 	more.Nodes[0].MemoryKB *= 2
-	if r := publishing(t, c, more, host.Options{}, 0, 1, 0); r.Attempts != 3 {
+	if r := expectPublish(t, c, more, host.Options{}, 0, 1, 0); r.Attempts != 3 {
 		t.Errorf("%d attempts, want 3", r.Attempts)
 	}
 	races.Store(0)
@@ -312,19 +312,19 @@ func TestOutrun(t *testing.T) {
 	if _, err := Publish(ctx, c, machine(), host.Options{}); client.CodeOf(err) != wire.CodeConflict {
 		t.Errorf("error %v, want a conflict", err)
 	}
-	if races.Load() != attemptsMax {
-		t.Errorf("%d attempts, want %d", races.Load(), attemptsMax)
+	if races.Load() != maxAttempts {
+		t.Errorf("%d attempts, want %d", races.Load(), maxAttempts)
 	}
 }
 
-// A provider of the host's name that is not the host is an error that says so.
+// If another provider has the host's name, the error explains that.
 func TestNameTaken(t *testing.T) {
 	n := clienttest.New(t)
 	c := connect(t, n)
 	must(c.CreateProvider(t.Context(), wire.CreateProvider{Name: "node1"}))(t)
-	refused(t, c, machine(), host.Options{}, "has that name")
-	publishing(t, c, machine(), host.Options{Adopt: true}, nodes-1, 1, 0)
-	publishing(t, c, machine(), host.Options{}, 0, 0, 0)
+	expectHostError(t, c, machine(), host.Options{}, "has that name")
+	expectPublish(t, c, machine(), host.Options{Adopt: true}, numProviders-1, 1, 0)
+	expectPublish(t, c, machine(), host.Options{}, 0, 0, 0)
 	if _, err := Publish(t.Context(), c, machine(), host.Options{HostName: "a b"}); err == nil || !strings.Contains(err.Error(), "host name") {
 		t.Errorf("error %v, want one about the host name", err)
 	}

@@ -16,18 +16,18 @@ import (
 
 const consumer1 = "00000000-0000-4000-8000-0000000000c1"
 
-// without is the machine without its GPU.
-func without() *host.Machine {
+// machineWithoutGPU returns the test machine with its GPU removed.
+func machineWithoutGPU() *host.Machine {
 	m := machine()
 	m.PCI = m.PCI[1:]
 	return m
 }
 
-// offered is how many GPUs a search may give.
-func offered(t *testing.T, c *client.Client) int64 {
+// availableGPUs returns how many GPUs a search can still allocate.
+func availableGPUs(t *testing.T, c *client.Client) int64 {
 	t.Helper()
-	answer := must(c.Fit(t.Context(), wire.Question{Groups: []wire.Group{{Resources: map[string]int64{"PGPU": 1}}}}))(t)
-	return answer.Fittings[0].Times
+	resp := must(c.Fit(t.Context(), wire.Question{Groups: []wire.Group{{Resources: map[string]int64{"PGPU": 1}}}}))(t)
+	return resp.Fittings[0].Times
 }
 
 func put(t *testing.T, c *client.Client, name, class string, i wire.Inventory) {
@@ -35,7 +35,7 @@ func put(t *testing.T, c *client.Client, name, class string, i wire.Inventory) {
 	must(c.PutInventories(t.Context(), name, map[string]wire.Inventory{class: i}))(t)
 }
 
-// inventory is without what follows from it.
+// inventory returns a provider's inventory without derived fields.
 func inventory(t *testing.T, c *client.Client, name, class string) wire.Inventory {
 	t.Helper()
 	i := must(c.Provider(t.Context(), name))(t).Inventories[class].Inventory
@@ -43,16 +43,16 @@ func inventory(t *testing.T, c *client.Client, name, class string) wire.Inventor
 	return i
 }
 
-// A broken GPU that an operator reserved is not offered again, and memory kept for the host
-// is kept.
-func TestReservedStays(t *testing.T) {
+// Publishing preserves an operator's reservation of a broken GPU, and of memory for
+// the host.
+func TestOperatorReservationsPreserved(t *testing.T) {
 	c := connect(t, clienttest.New(t))
-	publishing(t, c, machine(), host.Options{}, nodes, 0, 0)
+	expectPublish(t, c, machine(), host.Options{}, numProviders, 0, 0)
 	gpu := wire.Inventory{Total: 1, Reserved: 1, MinUnit: 1, MaxUnit: 1, StepSize: 1, AllocationRatio: 1}
 	memory := wire.Inventory{Total: 16384, Reserved: 1024 + 4096, MinUnit: 256, MaxUnit: 8192, StepSize: 256, AllocationRatio: 1}
 	put(t, c, gpuName, "PGPU", gpu)
 	put(t, c, "node1_NUMA0", "MEMORY_MB", memory)
-	for _, m := range []*host.Machine{machine(), without(), without(), machine(), machine()} {
+	for _, m := range []*host.Machine{machine(), machineWithoutGPU(), machineWithoutGPU(), machine(), machine()} {
 		must(Publish(t.Context(), c, m, host.Options{}))(t)
 		if got := inventory(t, c, gpuName, "PGPU"); got != gpu {
 			t.Errorf("the GPU is %+v", got)
@@ -61,12 +61,12 @@ func TestReservedStays(t *testing.T) {
 			t.Errorf("the memory is %+v", got)
 		}
 	}
-	publishing(t, c, machine(), host.Options{}, 0, 0, 0)
+	expectPublish(t, c, machine(), host.Options{}, 0, 0, 0)
 
-	// More memory, of which more is in huge pages: the operator's part stays what it was.
+	// Memory and huge pages both grow. The operator's share is unchanged.
 	more := machine()
 	more.Nodes[0].MemoryKB, more.Nodes[0].HugePages[0].Pages = 32<<20, 1024
-	publishing(t, c, more, host.Options{}, 0, 1, 0)
+	expectPublish(t, c, more, host.Options{}, 0, 1, 0)
 	memory.Total, memory.Reserved = 32768, 2048+4096
 	if got := inventory(t, c, "node1_NUMA0", "MEMORY_MB"); got != memory {
 		t.Errorf("the memory is %+v", got)
@@ -76,11 +76,11 @@ func TestReservedStays(t *testing.T) {
 	}
 }
 
-// A GPU that is away for one boot has its trait, its aggregate, its limits and its name when
-// it is back, and meanwhile a cordon of the agent's.
-func TestAwayForOneBoot(t *testing.T) {
+// A GPU that is missing for one boot is cordoned by the agent, and returns with its
+// trait, aggregate, limits and name.
+func TestDeviceMissingForOneBoot(t *testing.T) {
 	aggregate := "00000000-0000-4000-8000-00000000000a"
-	for name, give := range map[string]func(t *testing.T, c *client.Client) string{
+	for name, customize := range map[string]func(t *testing.T, c *client.Client) string{
 		"trait": func(t *testing.T, c *client.Client) string {
 			must(c.CreateTrait(t.Context(), "CUSTOM_RESEARCH_ONLY"))(t)
 			must(c.AddTraits(t.Context(), gpuName, []string{"CUSTOM_RESEARCH_ONLY"}))(t)
@@ -101,93 +101,94 @@ func TestAwayForOneBoot(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			c := connect(t, clienttest.New(t))
-			publishing(t, c, machine(), host.Options{}, nodes, 0, 0)
-			called := give(t, c)
+			expectPublish(t, c, machine(), host.Options{}, numProviders, 0, 0)
+			providerName := customize(t, c)
 			must(Publish(t.Context(), c, machine(), host.Options{}))(t)
-			before := must(c.Provider(t.Context(), called))(t)
-			publishing(t, c, without(), host.Options{}, 0, 1, 0)
-			publishing(t, c, without(), host.Options{}, 0, 0, 0)
-			away := must(c.Provider(t.Context(), called))(t)
-			if away.Cordon == nil || away.Cordon.Reason != missing || offered(t, c) != 0 {
-				t.Errorf("while it is away it has the cordon %+v, and %d are offered", away.Cordon, offered(t, c))
+			before := must(c.Provider(t.Context(), providerName))(t)
+			expectPublish(t, c, machineWithoutGPU(), host.Options{}, 0, 1, 0)
+			expectPublish(t, c, machineWithoutGPU(), host.Options{}, 0, 0, 0)
+			missingByModel := must(c.Provider(t.Context(), providerName))(t)
+			if missingByModel.Cordon == nil || missingByModel.Cordon.Reason != reasonMissing || availableGPUs(t, c) != 0 {
+				t.Errorf("while it is away it has the cordon %+v, and %d are offered", missingByModel.Cordon, availableGPUs(t, c))
 			}
-			publishing(t, c, machine(), host.Options{}, 0, 1, 0)
-			after := must(c.Provider(t.Context(), called))(t)
+			expectPublish(t, c, machine(), host.Options{}, 0, 1, 0)
+			after := must(c.Provider(t.Context(), providerName))(t)
 			if after.UUID != before.UUID || !slices.Equal(after.Traits, before.Traits) || !slices.Equal(after.Aggregates, before.Aggregates) ||
-				after.Inventories["PGPU"] != before.Inventories["PGPU"] || after.Cordon != nil || offered(t, c) == 0 {
+				after.Inventories["PGPU"] != before.Inventories["PGPU"] || after.Cordon != nil || availableGPUs(t, c) == 0 {
 				t.Errorf("it was\n%+v\nand is\n%+v", before, after)
 			}
-			publishing(t, c, machine(), host.Options{}, 0, 0, 0)
-			// In another slot, with no number to know it by, it is the same.
+			expectPublish(t, c, machine(), host.Options{}, 0, 0, 0)
+			// It keeps its provider in another slot, even without an identifier.
 			moved := machine()
 			moved.PCI[0].Address = "0000:3c:00.0"
 			must(Publish(t.Context(), c, moved, host.Options{}))(t)
-			if p := must(c.Provider(t.Context(), before.UUID))(t); p.Cordon != nil || offered(t, c) == 0 || name == "name" && p.Name != called {
+			if p := must(c.Provider(t.Context(), before.UUID))(t); p.Cordon != nil || availableGPUs(t, c) == 0 || name == "name" && p.Name != providerName {
 				t.Errorf("in another slot it is %+v", p)
 			}
-			publishing(t, c, moved, host.Options{}, 0, 0, 0)
+			expectPublish(t, c, moved, host.Options{}, 0, 0, 0)
 		})
 	}
 }
 
-// People's cordons are theirs: the agent neither replaces nor lifts one.
+// The agent neither replaces nor lifts an operator's cordon.
 func TestOperatorsCordonOfAMissingDevice(t *testing.T) {
 	c := connect(t, clienttest.New(t))
-	publishing(t, c, machine(), host.Options{}, nodes, 0, 0)
-	needNil(t, claim(t, c, '1', gpuName, "PGPU", 1))
-	publishing(t, c, without(), host.Options{}, 0, 1, 0)
+	expectPublish(t, c, machine(), host.Options{}, numProviders, 0, 0)
+	noError(t, claim(t, c, '1', gpuName, "PGPU", 1))
+	expectPublish(t, c, machineWithoutGPU(), host.Options{}, 0, 1, 0)
 	must(c.Cordon(t.Context(), gpuName, ""))(t)
-	publishing(t, c, without(), host.Options{}, 0, 0, 0)
-	publishing(t, c, machine(), host.Options{}, 0, 0, 0)
+	expectPublish(t, c, machineWithoutGPU(), host.Options{}, 0, 0, 0)
+	expectPublish(t, c, machine(), host.Options{}, 0, 0, 0)
 	if p := must(c.Provider(t.Context(), gpuName))(t); p.Cordon == nil || p.Cordon.Reason != "" {
 		t.Errorf("the cordon is %+v", p.Cordon)
 	}
-	publishing(t, c, without(), host.Options{}, 0, 0, 0)
+	expectPublish(t, c, machineWithoutGPU(), host.Options{}, 0, 0, 0)
 	must(c.Uncordon(t.Context(), gpuName))(t)
-	publishing(t, c, without(), host.Options{}, 0, 1, 0)
-	publishing(t, c, machine(), host.Options{}, 0, 1, 0)
+	expectPublish(t, c, machineWithoutGPU(), host.Options{}, 0, 1, 0)
+	expectPublish(t, c, machine(), host.Options{}, 0, 1, 0)
 	if p := must(c.Provider(t.Context(), gpuName))(t); p.Cordon != nil {
 		t.Errorf("the cordon is %+v", p.Cordon)
 	}
 }
 
-// Where no cordon can be made, all of a missing device is reserved, and given back as it was.
+// If the agent cannot cordon, it fully reserves a missing device and restores it
+// later.
 func TestWithoutCordons(t *testing.T) {
 	n := clienttest.New(t)
 	c := connect(t, n)
-	publishing(t, c, machine(), host.Options{}, nodes, 0, 0)
+	expectPublish(t, c, machine(), host.Options{}, numProviders, 0, 0)
 	put(t, c, gpuName, "PGPU", wire.Inventory{Total: 1, MaxUnit: 1, AllocationRatio: 4})
-	refused := 0
+	rejected := 0
 	n.Always(func(store http.Handler, w http.ResponseWriter, r *http.Request) {
 		body, err := io.ReadAll(r.Body)
 		if err != nil {
 			t.Error(err)
 		}
 		if bytes.Contains(body, []byte(`"cordon"`)) {
-			refused++
+			rejected++
 			clienttest.Refuse(wire.CodeForbidden)(store, w, r)
 			return
 		}
 		r.Body = io.NopCloser(bytes.NewReader(body))
 		store.ServeHTTP(w, r)
 	})
-	publishing(t, c, without(), host.Options{}, 0, 1, 0)
-	publishing(t, c, without(), host.Options{}, 0, 0, 0)
-	if i := inventory(t, c, gpuName, "PGPU"); i.Reserved != 1 || refused != 1 {
-		t.Errorf("after %d refusals the missing GPU is %+v", refused, i)
+	expectPublish(t, c, machineWithoutGPU(), host.Options{}, 0, 1, 0)
+	expectPublish(t, c, machineWithoutGPU(), host.Options{}, 0, 0, 0)
+	if i := inventory(t, c, gpuName, "PGPU"); i.Reserved != 1 || rejected != 1 {
+		t.Errorf("after %d refusals the missing GPU is %+v", rejected, i)
 	}
-	publishing(t, c, machine(), host.Options{}, 0, 1, 0)
+	expectPublish(t, c, machine(), host.Options{}, 0, 1, 0)
 	if i := inventory(t, c, gpuName, "PGPU"); i.Reserved != 0 || i.AllocationRatio != 4 {
 		t.Errorf("back again it is %+v", i)
 	}
 }
 
-// What agents of older releases reserved is given back; what operators reserved is not.
+// Reservations by older agents are released, but those by operators are not.
 func TestReservedByOlderAgents(t *testing.T) {
 	c := connect(t, clienttest.New(t))
 	publish := func(m *host.Machine) { must(Publish(t.Context(), c, m, host.Options{}))(t) }
-	// older makes the host what such an agent leaves.
-	older := func() {
+	// makeLegacy removes the notes, as if an older agent had published the host.
+	makeLegacy := func() {
 		tree := must(c.Tree(t.Context(), "node1"))(t)
 		for _, p := range tree.Providers {
 			devices := p.Resources[host.ClassID]
@@ -199,12 +200,12 @@ func TestReservedByOlderAgents(t *testing.T) {
 	}
 	all := wire.Inventory{Total: 1, Reserved: 1, MaxUnit: 1}
 	publish(machine())
-	needNil(t, claim(t, c, '1', gpuName, "PGPU", 1))
+	noError(t, claim(t, c, '1', gpuName, "PGPU", 1))
 	for _, back := range []bool{false, true} {
 		put(t, c, gpuName, "PGPU", all)
-		older()
+		makeLegacy()
 		if !back {
-			publish(without())
+			publish(machineWithoutGPU())
 		}
 		publish(machine())
 		if i := inventory(t, c, gpuName, "PGPU"); i.Reserved != 0 {
@@ -213,21 +214,22 @@ func TestReservedByOlderAgents(t *testing.T) {
 	}
 	must(c.DeleteConsumer(t.Context(), consumer1))(t)
 	put(t, c, gpuName, "PGPU", all)
-	older()
+	makeLegacy()
 	publish(machine())
 	if i := inventory(t, c, gpuName, "PGPU"); i.Reserved != 1 {
 		t.Errorf("what an operator reserved is %+v", i)
 	}
 
-	// A host without NUMA nodes for one boot, whose claims took room elsewhere.
+	// The host has no NUMA nodes for one boot, so their claims are reserved on the
+	// host.
 	flat := machine()
 	flat.Nodes, flat.PCI, flat.Disks = nil, nil, nil
-	needNil(t, claim(t, c, '1', "node1_NUMA0", "VCPU", 4))
+	noError(t, claim(t, c, '1', "node1_NUMA0", "VCPU", 4))
 	publish(flat)
 	if i := inventory(t, c, "node1", "VCPU"); i.Reserved != 4 {
 		t.Errorf("the host's CPUs are %+v", i)
 	}
-	older()
+	makeLegacy()
 	publish(flat)
 	publish(flat)
 	if i := inventory(t, c, "node1", "VCPU"); i.Reserved != 4 {
@@ -240,13 +242,13 @@ func TestReservedByOlderAgents(t *testing.T) {
 	}
 }
 
-// Virtual functions that are made after each boot come back with what operators set.
-func TestFunctionsMadeLate(t *testing.T) {
+// Virtual functions that are created after each boot keep their operator settings.
+func TestVirtualFunctionsCreatedLate(t *testing.T) {
 	c := connect(t, clienttest.New(t))
-	publishing(t, c, machine(), host.Options{}, nodes, 0, 0)
+	expectPublish(t, c, machine(), host.Options{}, numProviders, 0, 0)
 	name := "node1_pci_0000_5e_00_0"
-	set := wire.Inventory{Total: 2, Reserved: 1, MinUnit: 1, MaxUnit: 1, StepSize: 1, AllocationRatio: 1}
-	put(t, c, name, "SRIOV_NET_VF", set)
+	settings := wire.Inventory{Total: 2, Reserved: 1, MinUnit: 1, MaxUnit: 1, StepSize: 1, AllocationRatio: 1}
+	put(t, c, name, "SRIOV_NET_VF", settings)
 	late, one := machine(), machine()
 	late.PCI[1].VFs = nil
 	one.PCI[1].VFs = one.PCI[1].VFs[:1]
@@ -256,24 +258,24 @@ func TestFunctionsMadeLate(t *testing.T) {
 			t.Errorf("of %d functions are offered %+v", len(m.PCI[1].VFs), i)
 		}
 	}
-	if got := inventory(t, c, name, "SRIOV_NET_VF"); got != set {
+	if got := inventory(t, c, name, "SRIOV_NET_VF"); got != settings {
 		t.Errorf("it is %+v", got)
 	}
 }
 
-// A GPU replaced in its slot is another one: it is offered, and the old one stays with what
-// it had.
+// A replacement GPU in the same slot gets a new provider. The old provider is kept
+// with its settings.
 func TestReplacedDevice(t *testing.T) {
 	c := connect(t, clienttest.New(t))
 	m := machine()
 	m.PCI[0].IDs, m.Disks[0].IDs = []string{"gpu:a"}, []string{"serial:d"}
-	publishing(t, c, m, host.Options{}, nodes, 0, 0)
+	expectPublish(t, c, m, host.Options{}, numProviders, 0, 0)
 	must(c.CreateTrait(t.Context(), "CUSTOM_GOLD"))(t)
 	must(c.AddTraits(t.Context(), gpuName, []string{"CUSTOM_GOLD"}))(t)
 	m.PCI[0].IDs = []string{"gpu:b"}
-	report := publishing(t, c, m, host.Options{}, 1, 1, 0)
-	if offered(t, c) != 1 || len(report.Notes) != 1 || !strings.Contains(report.Notes[0], "remove its provider") {
-		t.Errorf("%d are offered; notes %q", offered(t, c), report.Notes)
+	report := expectPublish(t, c, m, host.Options{}, 1, 1, 0)
+	if availableGPUs(t, c) != 1 || len(report.Notes) != 1 || !strings.Contains(report.Notes[0], "remove its provider") {
+		t.Errorf("%d are offered; notes %q", availableGPUs(t, c), report.Notes)
 	}
-	publishing(t, c, m, host.Options{}, 0, 0, 0)
+	expectPublish(t, c, m, host.Options{}, 0, 0, 0)
 }

@@ -13,9 +13,9 @@ import (
 
 const gpuName = "node1_pci_0000_3b_00_0"
 
-// refused publishes, which must end in a HostError that names a provider that
-// there is.
-func refused(t *testing.T, c *client.Client, m *host.Machine, o host.Options, why string) *HostError {
+// expectHostError publishes and expects a HostError that names an existing
+// provider.
+func expectHostError(t *testing.T, c *client.Client, m *host.Machine, o host.Options, why string) *HostError {
 	t.Helper()
 	_, err := Publish(t.Context(), c, m, o)
 	var e *HostError
@@ -37,155 +37,155 @@ func claim(t *testing.T, c *client.Client, consumer byte, provider, class string
 	return err
 }
 
-func needNil(t *testing.T, err error) {
+func noError(t *testing.T, err error) {
 	t.Helper()
 	if err != nil {
 		t.Fatal(err)
 	}
 }
 
-// Of two hosts with one machine-id the second is refused; one that was renamed
-// goes on with its claims when told so.
+// A second host with the same machine-id is rejected. A renamed host keeps its
+// claims if it is adopted.
 func TestClonedImage(t *testing.T) {
 	c := connect(t, clienttest.New(t))
 	web1, web2 := host.Options{HostName: "web-1", Identity: "same"}, host.Options{HostName: "web-2", Identity: "same"}
-	publishing(t, c, machine(), web1, nodes, 0, 0)
-	needNil(t, claim(t, c, '1', "web-1_NUMA0", "VCPU", 2))
-	if e := refused(t, c, machine(), web2, "web-2"); e.Name != "web-1" || !e.SameIdentity || e.SameName {
+	expectPublish(t, c, machine(), web1, numProviders, 0, 0)
+	noError(t, claim(t, c, '1', "web-1_NUMA0", "VCPU", 2))
+	if e := expectHostError(t, c, machine(), web2, "web-2"); e.Name != "web-1" || !e.SameIdentity || e.SameName {
 		t.Errorf("%+v", e)
 	}
-	publishing(t, c, machine(), web1, 0, 0, 0)
-	apart := web2
-	apart.Identity = "other"
-	publishing(t, c, machine(), apart, nodes, 0, 0)
+	expectPublish(t, c, machine(), web1, 0, 0, 0)
+	distinct := web2
+	distinct.Identity = "other"
+	expectPublish(t, c, machine(), distinct, numProviders, 0, 0)
 
 	renamed := web1
 	renamed.HostName, renamed.Adopt = "web-3", true
-	publishing(t, c, machine(), renamed, 0, nodes, 0)
+	expectPublish(t, c, machine(), renamed, 0, numProviders, 0)
 	if p := must(c.Provider(t.Context(), "web-3_NUMA0"))(t); p.Inventories["VCPU"].Used != 2 {
 		t.Errorf("the claims are gone: %+v", p)
 	}
-	refused(t, c, machine(), web1, "web-3")
+	expectHostError(t, c, machine(), web1, "web-3")
 	renamed.HostName = "web-2"
-	if e := refused(t, c, machine(), renamed, "can't take the name"); !e.Taken {
+	if e := expectHostError(t, c, machine(), renamed, "can't take the name"); !e.Taken {
 		t.Errorf("%+v", e)
 	}
 }
 
-// Two machines with one name and one machine-id are told apart by their hardware.
-func TestClonedWithItsName(t *testing.T) {
+// Hardware distinguishes two machines with the same name and machine-id.
+func TestCloneWithSameName(t *testing.T) {
 	c := connect(t, clienttest.New(t))
 	a, b := machine(), machine()
 	a.PCI[1].IDs, b.PCI[1].IDs = []string{"net:52:54:00:00:00:01"}, []string{"net:52:54:00:00:00:02"}
-	publishing(t, c, a, host.Options{Identity: "one"}, nodes, 0, 0)
-	refused(t, c, b, host.Options{Identity: "one"}, "no hardware in common")
-	publishing(t, c, a, host.Options{Identity: "one"}, 0, 0, 0)
+	expectPublish(t, c, a, host.Options{Identity: "one"}, numProviders, 0, 0)
+	expectHostError(t, c, b, host.Options{Identity: "one"}, "no hardware in common")
+	expectPublish(t, c, a, host.Options{Identity: "one"}, 0, 0, 0)
 	b.Disks[0].IDs = []string{"disk:x"}
 	a.Disks[0].IDs = []string{"disk:x"}
-	publishing(t, c, a, host.Options{Identity: "one"}, 0, 1, 0)
+	expectPublish(t, c, a, host.Options{Identity: "one"}, 0, 1, 0)
 	if _, err := Publish(t.Context(), c, b, host.Options{Identity: "one"}); err != nil {
 		t.Errorf("one with a new adapter: %v", err)
 	}
 }
 
-// A host that was reinstalled finds its record in the way, and takes it over.
+// A reinstalled host conflicts with its old provider until it adopts it.
 func TestReinstalled(t *testing.T) {
 	c := connect(t, clienttest.New(t))
 	before, after := host.Options{Identity: "before"}, host.Options{Identity: "after"}
-	publishing(t, c, machine(), before, nodes, 0, 0)
-	needNil(t, claim(t, c, '1', gpuName, "PGPU", 1))
+	expectPublish(t, c, machine(), before, numProviders, 0, 0)
+	noError(t, claim(t, c, '1', gpuName, "PGPU", 1))
 	old := must(c.Provider(t.Context(), gpuName))(t)
-	if e := refused(t, c, machine(), after, "reinstalled"); e.SameIdentity || !e.SameName {
+	if e := expectHostError(t, c, machine(), after, "reinstalled"); e.SameIdentity || !e.SameName {
 		t.Errorf("%+v", e)
 	}
 	adopting := after
 	adopting.Adopt = true
-	publishing(t, c, machine(), adopting, 0, 1, 0)
+	expectPublish(t, c, machine(), adopting, 0, 1, 0)
 	if p := must(c.Provider(t.Context(), gpuName))(t); p.UUID != old.UUID || p.Inventories["PGPU"].Used != 1 {
 		t.Errorf("the GPU is %+v", p)
 	}
-	publishing(t, c, machine(), after, 0, 0, 0)
-	refused(t, c, machine(), before, "taken it over")
+	expectPublish(t, c, machine(), after, 0, 0, 0)
+	expectHostError(t, c, machine(), before, "taken it over")
 	after.HostName = "renamed"
-	refused(t, c, machine(), after, "is called renamed now")
+	expectHostError(t, c, machine(), after, "is called renamed now")
 }
 
-// A card that says who it is keeps its provider in any slot.
+// A card with an identifier keeps its provider in any slot.
 func TestCardInAnotherSlot(t *testing.T) {
 	c := connect(t, clienttest.New(t))
 	m := machine()
 	m.PCI[0].IDs = []string{"gpu:a"}
-	publishing(t, c, m, host.Options{}, nodes, 0, 0)
-	needNil(t, claim(t, c, '1', gpuName, "PGPU", 1))
+	expectPublish(t, c, m, host.Options{}, numProviders, 0, 0)
+	noError(t, claim(t, c, '1', gpuName, "PGPU", 1))
 	old := must(c.Provider(t.Context(), gpuName))(t)
 	m.PCI[0].Address = "0000:3c:00.0"
-	publishing(t, c, m, host.Options{}, 0, 1, 0)
+	expectPublish(t, c, m, host.Options{}, 0, 1, 0)
 	p := must(c.Provider(t.Context(), "node1_pci_0000_3c_00_0"))(t)
 	if p.UUID != old.UUID || p.Inventories["PGPU"].Used != 1 {
 		t.Errorf("it is %+v", p)
 	}
-	// Another card in the old slot is another provider.
+	// Another card in the old slot gets a new provider.
 	second := m.PCI[0]
 	second.Address, second.IDs = "0000:3b:00.0", []string{"gpu:b"}
 	m.PCI = append(m.PCI, second)
-	publishing(t, c, m, host.Options{}, 1, 0, 0)
-	needNil(t, claim(t, c, '2', gpuName, "PGPU", 1))
-	publishing(t, c, m, host.Options{}, 0, 0, 0)
-	// Their driver is away, and with it what they are known by.
+	expectPublish(t, c, m, host.Options{}, 1, 0, 0)
+	noError(t, claim(t, c, '2', gpuName, "PGPU", 1))
+	expectPublish(t, c, m, host.Options{}, 0, 0, 0)
+	// Without their driver, the cards report no identifiers.
 	m.PCI[0].IDs, m.PCI[2].IDs = nil, nil
-	publishing(t, c, m, host.Options{}, 0, 0, 0)
+	expectPublish(t, c, m, host.Options{}, 0, 0, 0)
 }
 
-// Of a card that does not say who it is nothing is offered twice.
+// A card without an identifier is never offered twice.
 func TestCardWithoutSerial(t *testing.T) {
 	c := connect(t, clienttest.New(t))
 	m := machine()
 	second := m.PCI[0]
 	second.Address = "0000:3d:00.0"
 	m.PCI = append(m.PCI, second)
-	publishing(t, c, m, host.Options{}, nodes+1, 0, 0)
-	needNil(t, claim(t, c, '1', gpuName, "PGPU", 1))
+	expectPublish(t, c, m, host.Options{}, numProviders+1, 0, 0)
+	noError(t, claim(t, c, '1', gpuName, "PGPU", 1))
 	free := m.PCI[2]
-	// The bus is numbered anew: the free card has a new address, the other none of the old.
+	// The bus is renumbered: both cards move to new addresses.
 	m.PCI[0].Address, m.PCI[2].Address = free.Address, "0000:3e:00.0"
-	report := publishing(t, c, m, host.Options{}, 0, 2, 0)
+	report := expectPublish(t, c, m, host.Options{}, 0, 2, 0)
 	if text := strings.Join(report.Notes, "\n"); !strings.Contains(text, "3e_00_0 is not offered") || !strings.Contains(text, "3d_00_0 is offered no further") {
 		t.Errorf("notes %q", report.Notes)
 	}
-	publishing(t, c, m, host.Options{}, 0, 0, 0)
-	if found := offered(t, c); found != 0 {
+	expectPublish(t, c, m, host.Options{}, 0, 0, 0)
+	if found := availableGPUs(t, c); found != 0 {
 		t.Errorf("%d GPUs are offered", found)
 	}
 	must(c.DeleteConsumer(t.Context(), "00000000-0000-4000-8000-0000000000c1"))(t)
-	publishing(t, c, m, host.Options{}, 1, 1, 1)
-	needNil(t, claim(t, c, '2', "node1_pci_0000_3e_00_0", "PGPU", 1))
+	expectPublish(t, c, m, host.Options{}, 1, 1, 1)
+	noError(t, claim(t, c, '2', "node1_pci_0000_3e_00_0", "PGPU", 1))
 
-	// One that is away for a moment comes back as it was.
+	// A card that is briefly missing returns unchanged.
 	cards := m.PCI
 	m.PCI = cards[:2]
-	publishing(t, c, m, host.Options{}, 0, 1, 0)
+	expectPublish(t, c, m, host.Options{}, 0, 1, 0)
 	m.PCI = cards
-	publishing(t, c, m, host.Options{}, 0, 1, 0)
+	expectPublish(t, c, m, host.Options{}, 0, 1, 0)
 	if p := must(c.Provider(t.Context(), "node1_pci_0000_3e_00_0"))(t); p.Inventories["PGPU"].Reserved != 0 || p.Inventories["PGPU"].Used != 1 {
 		t.Errorf("it is %+v", p)
 	}
 }
 
-// NUMA nodes that are numbered anew keep their claims and their devices; where
-// they are gone, what is claimed of them is not offered elsewhere.
-func TestNodesNumberedAnew(t *testing.T) {
+// Renumbered NUMA nodes keep their claims and devices. If they disappear, the
+// amounts claimed on them are not offered elsewhere.
+func TestNUMANodesRenumbered(t *testing.T) {
 	c := connect(t, clienttest.New(t))
 	m := machine()
-	publishing(t, c, m, host.Options{}, nodes, 0, 0)
-	needNil(t, claim(t, c, '1', "node1_NUMA0", "VCPU", 4))
+	expectPublish(t, c, m, host.Options{}, numProviders, 0, 0)
+	noError(t, claim(t, c, '1', "node1_NUMA0", "VCPU", 4))
 	was := must(c.Provider(t.Context(), "node1_NUMA0"))(t)
 	m.Nodes[0].ID, m.Nodes[1].ID = 1, 0
 	m.PCI[0].Node, m.PCI[1].Node = 1, 0
-	publishing(t, c, m, host.Options{}, 0, 2, 0)
+	expectPublish(t, c, m, host.Options{}, 0, 2, 0)
 	if now := must(c.Provider(t.Context(), "node1_NUMA1"))(t); now.UUID != was.UUID || now.Inventories["VCPU"].Used != 4 {
 		t.Errorf("it is %+v", now)
 	}
-	publishing(t, c, m, host.Options{}, 0, 0, 0)
+	expectPublish(t, c, m, host.Options{}, 0, 0, 0)
 
 	flat := machine()
 	flat.Nodes = nil
@@ -200,11 +200,11 @@ func TestNodesNumberedAnew(t *testing.T) {
 	if err := claim(t, c, '2', "node1_NUMA1", "VCPU", 1); err == nil {
 		t.Error("a CPU of a node that is gone is claimed")
 	}
-	needNil(t, claim(t, c, '2', "node1", "VCPU", 4))
-	publishing(t, c, flat, host.Options{}, 0, 0, 0)
+	noError(t, claim(t, c, '2', "node1", "VCPU", 4))
+	expectPublish(t, c, flat, host.Options{}, 0, 0, 0)
 }
 
-// What agents published before they noted serial numbers is recognised.
+// Providers from agents that recorded no serial numbers are recognised.
 func TestPublishedWithoutSerials(t *testing.T) {
 	c := connect(t, clienttest.New(t))
 	m := machine()
@@ -223,13 +223,14 @@ func TestPublishedWithoutSerials(t *testing.T) {
 		ids[p.Name] = p.UUID
 	}
 	must(c.Populate(t.Context(), list...))(t)
-	needNil(t, claim(t, c, '1', gpuName, "PGPU", 1))
-	// The host, the GPU and the disk say who they are, the nodes what huge pages take.
-	publishing(t, c, m, host.Options{}, 0, 5, 0)
+	noError(t, claim(t, c, '1', gpuName, "PGPU", 1))
+	// The host, the GPU and the disk gain identifiers, and the nodes gain notes for
+	// huge pages.
+	expectPublish(t, c, m, host.Options{}, 0, 5, 0)
 	for name, id := range ids {
 		if p := must(c.Provider(t.Context(), name))(t); p.UUID != id {
 			t.Errorf("%s is %s, was %s", name, p.UUID, id)
 		}
 	}
-	publishing(t, c, m, host.Options{}, 0, 0, 0)
+	expectPublish(t, c, m, host.Options{}, 0, 0, 0)
 }

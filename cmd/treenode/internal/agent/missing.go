@@ -1,0 +1,181 @@
+package agent
+
+import (
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/treenode/treenode/transport/wire"
+)
+
+// retainedProviders lists the providers under the host that match no hardware but
+// must be kept: those that operators created or customised, and those in use.
+func (p *plan) retainedProviders() ([]wire.PopulateProvider, error) {
+	if p.root == "" {
+		return nil, nil
+	}
+	all, err := p.tree.UUIDs(p.root)
+	if err != nil {
+		return nil, err
+	}
+	names := map[string]bool{}
+	for _, w := range p.components {
+		names[w.Name] = true
+	}
+	var list []wire.PopulateProvider
+	hasRetainedChild := map[string]bool{}
+	// Visit children first, because the parent of a retained provider is retained
+	// too.
+	for _, id := range slices.Backward(all[1:]) {
+		i := slices.IndexFunc(p.stored, func(k *storedProvider) bool { return k.UUID == id })
+		if i >= 0 && p.stored[i].component != nil {
+			continue
+		}
+		current, err := p.tree.Data(id)
+		if err != nil {
+			return nil, err
+		}
+		retained := wire.PopulateProvider{UUID: id, Name: current.Name, Parent: current.Parent}
+		if i >= 0 {
+			k := p.stored[i]
+			keep, err := p.shouldRetain(k, hasRetainedChild[id])
+			if err != nil {
+				return nil, err
+			}
+			if !keep {
+				continue
+			}
+			// The name must follow a rename of the host, so that the provider is
+			// still recognised. It gets a suffix if other hardware now has its
+			// location.
+			if location, _, _ := strings.Cut(k.part, goneSeparator); !k.renamed {
+				retained.Name = p.wanted[0].Name + "_" + location
+				if names[retained.Name] {
+					retained.Name += goneSeparator + id[:8]
+				}
+			}
+			if err := p.disableMissing(k, &retained); err != nil {
+				return nil, err
+			}
+		}
+		hasRetainedChild[current.Parent] = true
+		list = append(list, retained)
+	}
+	return list, nil
+}
+
+// disableMissing takes missing hardware out of service. A device is cordoned. A
+// NUMA node is fully reserved, because its CPUs and memory have only moved.
+func (p *plan) disableMissing(k *storedProvider, retained *wire.PopulateProvider) error {
+	cordoned := !k.isNode() && p.cordon(k.ProviderData, reasonMissing)
+	retained.Inventories = map[string]wire.Inventory{}
+	for class, i := range k.Inventories {
+		if ownsClass(class) {
+			settings, err := p.operatorSettingsOf(k.ProviderData, class, 0, true)
+			if err != nil {
+				return err
+			}
+			p.recordSettings(k.UUID, class, settings)
+			if i.Reserved = i.Total; cordoned {
+				i.Reserved = min(i.Total, settings.reserved)
+			}
+		}
+		retained.Inventories[class] = i
+	}
+	retained.Resources = maps.Clone(k.Resources)
+	if k.renamed {
+		p.writeNotes(retained, noteLocation+":"+k.part)
+	} else {
+		p.writeNotes(retained)
+	}
+	return nil
+}
+
+// reserveAll returns a copy of inventories with the agent's classes fully reserved.
+func reserveAll(inventories map[string]wire.Inventory) map[string]wire.Inventory {
+	reserved := make(map[string]wire.Inventory, len(inventories))
+	for class, i := range inventories {
+		if ownsClass(class) {
+			i.Reserved = i.Total
+		}
+		reserved[class] = i
+	}
+	return reserved
+}
+
+// shouldRetain reports whether to keep an agent-created provider whose hardware is
+// missing.
+func (p *plan) shouldRetain(k *storedProvider, hasRetainedChild bool) (bool, error) {
+	inUse := false
+	for class, i := range k.Inventories {
+		used, err := p.usedOf(k.UUID, class)
+		if err != nil {
+			return false, err
+		}
+		if used > 0 {
+			p.recordDisplaced(class, used, i)
+			p.addNote("%s is gone from the machine, and stays while it is in use (%d of %s)", k.Name, used, class)
+			inUse = true
+		}
+	}
+	customized, err := p.hasOperatorData(k)
+	switch {
+	case err != nil || inUse:
+		return true, err
+	case k.Cordon != nil && !byAgent(k.Cordon):
+		p.addNote("%s is gone from the machine, and stays while it is cordoned", k.Name)
+	case hasRetainedChild:
+		p.addNote("%s is gone from the machine, and stays for what hangs below it", k.Name)
+	case customized:
+		p.addNote("%s is gone from the machine, and stays with what operators gave it. If it will not be back, remove its provider", k.Name)
+	default:
+		return false, nil
+	}
+	return true, nil
+}
+
+// withholdAmbiguous omits new devices that may be a retained missing device, such
+// as a card moved to another slot. If slots have moved, devices of that model that
+// were matched only by slot are ambiguous too, and are taken out of service.
+func (p *plan) withholdAmbiguous(retained []wire.PopulateProvider) error {
+	missingByModel := map[string][]*storedProvider{} // by model
+	for _, k := range p.stored {
+		m := model(k.Traits, k.Inventories)
+		if m != "" && slices.ContainsFunc(retained, func(g wire.PopulateProvider) bool { return g.UUID == k.UUID }) {
+			missingByModel[m] = append(missingByModel[m], k)
+		}
+	}
+	// possibleMatch returns the missing device that w could be, or nil.
+	possibleMatch := func(w *component) *storedProvider {
+		all := missingByModel[model(w.Traits, w.Inventories)]
+		if i := slices.IndexFunc(all, w.compatibleWith); i >= 0 {
+			return all[i]
+		}
+		return nil
+	}
+	moved := map[string]bool{}
+	p.components = slices.DeleteFunc(p.components, func(w *component) bool {
+		if w.stored != nil {
+			return false
+		}
+		other := possibleMatch(w)
+		if other == nil {
+			return false
+		}
+		moved[model(w.Traits, w.Inventories)] = true
+		p.addNote("%s is not offered: it may be %s, which is gone, and in use or out of service. Once it is neither, this one is", w.Name, other.Name)
+		return true
+	})
+	for _, w := range p.components {
+		if w.stored == nil {
+			continue
+		}
+		if other := possibleMatch(w); other != nil && moved[model(w.Traits, w.Inventories)] && !w.matchedByID {
+			p.addNote("%s is offered no further: it may be %s, which is gone, and in use or out of service", w.Name, other.Name)
+			w.withheld = !p.cordon(w.stored.ProviderData, reasonAmbiguous+other.Name)
+			continue
+		}
+		p.uncordon(w.stored.ProviderData)
+	}
+	return nil
+}
