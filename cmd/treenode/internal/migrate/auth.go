@@ -6,20 +6,20 @@ import (
 	"net/http"
 )
 
-// Authenticator proves to a source who reads. Its methods may be called
-// concurrently.
+// Authenticator provides the credentials for a source. It must be safe for
+// concurrent use.
 type Authenticator interface {
-	// Token is what goes into X-Auth-Token.
+	// Token returns the value for X-Auth-Token.
 	Token(ctx context.Context, h *http.Client) (string, error)
-	// Renew forgets a token that was refused, and reports whether another one
-	// may be had.
+	// Renew discards a rejected token, and reports whether a new one can be
+	// obtained.
 	Renew() bool
-	// Endpoint is where the service's Placement API is, if this knows.
+	// Endpoint returns the URL of the Placement API, or an error if it is unknown.
 	Endpoint(ctx context.Context, h *http.Client) (string, error)
 }
 
-// StaticToken is a token that somebody else fetched, or, for a service without
-// Keystone, the name of the user (noauth2 knows "admin").
+// StaticToken is a token obtained elsewhere. For a service without Keystone it is
+// the user name (noauth2 accepts "admin").
 type StaticToken string
 
 // Token implements Authenticator.

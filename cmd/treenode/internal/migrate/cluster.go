@@ -12,115 +12,115 @@ import (
 )
 
 const (
-	// readsMax is how often a cluster is read again because it changed.
-	readsMax  = 10
-	readPause = 50 * time.Millisecond
+	// maxReadAttempts limits how often a cluster that keeps changing is read.
+	maxReadAttempts = 10
+	readRetryDelay  = 50 * time.Millisecond
 
-	// pageLen is how many elements are asked for at a time; two pages are held.
-	pageLen = 500
+	// pageSize is the number of items per request. Two pages are in memory at a
+	// time.
+	pageSize = 500
 )
 
-// At names the state of a cluster that was read.
+// At identifies the cluster state that was read.
 type At struct {
 	Index    uint64 `json:"index"`
 	Revision uint64 `json:"revision"`
-	// Digest is that of the cluster's state (GET /v1/digest).
+	// Digest is the cluster's state digest (GET /v1/digest).
 	Digest string `json:"digest"`
 }
 
-// Known are the names that a service knows, standard ones included.
+// Known holds the names that a service knows, including standard ones.
 type Known struct {
 	ResourceClasses, Traits []string
-	// Second says that there is something that only version 2 of the stream has.
+	// Second means that the content needs version 2 of the stream format.
 	Second bool
-	// Third says the same of version 3.
+	// Third means that the content needs version 3.
 	Third bool
-	// Limits are those of projects.
+	// Limits are the project limits.
 	Limits []Limit
 }
 
-// MovedError says that a cluster changed each time while it was read.
+// MovedError means that the cluster changed during every attempt to read it.
 type MovedError struct{ From, To uint64 }
 
 // Error implements error.
 func (e *MovedError) Error() string {
 	return fmt.Sprintf("the cluster changes while it is read (revision %d became %d, %d times in a row): try again when less is written",
-		e.From, e.To, readsMax)
+		e.From, e.To, maxReadAttempts)
 }
 
-// ReadCluster reads everything of a cluster as it is at one revision: see
-// readCluster.
+// ReadCluster reads an entire cluster at one revision; see readCluster.
 func ReadCluster(ctx context.Context, c *client.Client, progress func(string)) (*Contents, Known, At, error) {
-	k := &keeper{}
+	k := &collector{}
 	if err := readCluster(ctx, c, progress, k); err != nil {
 		return nil, Known{}, At{}, err
 	}
-	return k.contents, k.known, k.at, k.contents.arrange()
+	return k.contents, k.known, k.at, k.contents.normalize()
 }
 
-// keeper is a receiver that keeps everything.
-type keeper struct {
+// collector is a sink that keeps everything in memory.
+type collector struct {
 	contents *Contents
 	known    Known
 	at       At
 }
 
-func (k *keeper) begin(of wire.Digest, known Known) error {
+func (k *collector) begin(digest wire.Digest, known Known) error {
 	k.contents = &Contents{ResourceClasses: customOnly(known.ResourceClasses), Traits: customOnly(known.Traits), Limits: known.Limits}
-	k.known, k.at = known, atOf(of)
+	k.known, k.at = known, atOf(digest)
 	return nil
 }
 
-func (k *keeper) provider(p Provider) error {
+func (k *collector) provider(p Provider) error {
 	k.contents.Providers = append(k.contents.Providers, p)
 	return nil
 }
 
-func (k *keeper) consumer(c Consumer) error {
+func (k *collector) consumer(c Consumer) error {
 	k.contents.Consumers = append(k.contents.Consumers, c)
 	return nil
 }
 
-// receiver takes what is read of a cluster: after begin the providers in the order of
-// their creation, then the consumers by UUID. Another begin means that all before it
-// is void.
-type receiver interface {
-	begin(of wire.Digest, known Known) error
+// sink receives the content of a cluster: first begin, then the providers in
+// creation order, then the consumers by UUID. Another call to begin discards
+// everything received so far.
+type sink interface {
+	begin(digest wire.Digest, known Known) error
 	provider(p Provider) error
 	consumer(c Consumer) error
 }
 
-// readCluster reads everything of a cluster as it is at one revision. A list
-// comes in pages, each a read of its own; if the revision moved between two of
-// them, all is read again, and a *MovedError returned if that does not help.
-// Other errors are the client's and the receiver's.
-func readCluster(ctx context.Context, c *client.Client, progress func(string), to receiver) error {
-	for try := 1; ; try++ {
-		r := &clusterReader{c: c, progress: progress, to: to}
+// readCluster reads an entire cluster at one revision. Each page of a list is a
+// separate read. If the revision changes between reads, it starts over, and returns
+// a *MovedError after maxReadAttempts. Other errors come from the client or the
+// sink.
+func readCluster(ctx context.Context, c *client.Client, progress func(string), dst sink) error {
+	for attempt := 1; ; attempt++ {
+		r := &clusterReader{c: c, progress: progress, dst: dst}
 		err := r.read(ctx)
 		var moved *MovedError
-		if !errors.As(err, &moved) || try == readsMax {
+		if !errors.As(err, &moved) || attempt == maxReadAttempts {
 			return err
 		}
 		progress("the cluster changed meanwhile: reading it again")
 		select {
 		case <-ctx.Done():
 			return ctx.Err()
-		case <-time.After(readPause):
+		case <-time.After(readRetryDelay):
 		}
 	}
 }
 
-// clusterReader is one attempt.
+// clusterReader holds the state of one attempt.
 type clusterReader struct {
 	c        *client.Client
 	progress func(string)
-	to       receiver
+	dst      sink
 	revision uint64
 }
 
-// same refuses an answer that shows another revision than the first one did.
-func (r *clusterReader) same(s wire.State) error {
+// checkRevision rejects a response whose revision differs from the first one's.
+func (r *clusterReader) checkRevision(s wire.State) error {
 	if s.Revision != r.revision {
 		return &MovedError{r.revision, s.Revision}
 	}
@@ -128,8 +128,8 @@ func (r *clusterReader) same(s wire.State) error {
 }
 
 func (r *clusterReader) read(ctx context.Context) error {
-	// The digest covers the whole state, so reading begins and ends with it:
-	// names have no state of their own.
+	// Start and end with the digest, which covers the entire state. The lists of
+	// names carry no revision of their own.
 	before, err := r.c.Digest(ctx)
 	if err != nil {
 		return err
@@ -142,8 +142,8 @@ func (r *clusterReader) read(ctx context.Context) error {
 	if known.Traits, err = r.c.Traits(ctx); err != nil {
 		return err
 	}
-	if known.Second, known.Third, err = r.holds(ctx); err == nil && !known.Second {
-		known.Second, err = r.cordons(ctx)
+	if known.Second, known.Third, err = r.holdKinds(ctx); err == nil && !known.Second {
+		known.Second, err = r.hasCordons(ctx)
 	}
 	if err != nil {
 		return err
@@ -152,7 +152,7 @@ func (r *clusterReader) read(ctx context.Context) error {
 		return err
 	}
 	known.Second = known.Second || len(known.Limits) > 0
-	if err := r.to.begin(before, known); err != nil {
+	if err := r.dst.begin(before, known); err != nil {
 		return err
 	}
 	if err := r.providers(ctx); err != nil {
@@ -165,13 +165,14 @@ func (r *clusterReader) read(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	return r.same(after.State)
+	return r.checkRevision(after.State)
 }
 
-// cordons reports whether there is a cordon: an older cluster knows none.
-func (r *clusterReader) cordons(ctx context.Context) (bool, error) {
+// hasCordons reports whether any provider is cordoned. An older cluster has no
+// cordons.
+func (r *clusterReader) hasCordons(ctx context.Context) (bool, error) {
 	for outage, err := range r.c.Outages(ctx) {
-		if refused, ok := errors.AsType[*client.Error](err); ok && refused.Code == wire.CodeNotFound {
+		if clientErr, ok := errors.AsType[*client.Error](err); ok && clientErr.Code == wire.CodeNotFound {
 			return false, nil
 		}
 		if err != nil || outage.Cause == wire.OutageCordon {
@@ -181,9 +182,9 @@ func (r *clusterReader) cordons(ctx context.Context) (bool, error) {
 	return false, nil
 }
 
-// holds reports whether any claim ends by itself, and whether one has both a lease and a time. A
-// cluster that does not know the route has neither.
-func (r *clusterReader) holds(ctx context.Context) (some, both bool, _ error) {
+// holdKinds reports whether any claim expires, and whether any has both a lease and
+// an end time. Both are false for a cluster without the route.
+func (r *clusterReader) holdKinds(ctx context.Context) (anyHold, both bool, _ error) {
 	for h, err := range r.c.Holds(ctx, client.HoldQuery{}) {
 		switch {
 		case client.CodeOf(err) == wire.CodeNotFound:
@@ -193,22 +194,22 @@ func (r *clusterReader) holds(ctx context.Context) (some, both bool, _ error) {
 		case h.Until != nil && h.LeaseSeconds != 0:
 			return true, true, nil
 		}
-		some = true
+		anyHold = true
 	}
-	return some, false, nil
+	return anyHold, false, nil
 }
 
 func (r *clusterReader) providers(ctx context.Context) error {
 	count := 0
 	return eachPage(ctx, func(ctx context.Context, after string) (wire.Providers, string, error) {
-		page, err := r.c.ProvidersPage(ctx, client.ProviderFilter{}, pageLen, after)
+		page, err := r.c.ProvidersPage(ctx, client.ProviderFilter{}, pageSize, after)
 		return page, page.Next, err
 	}, func(page wire.Providers) error {
-		if err := r.same(page.State); err != nil {
+		if err := r.checkRevision(page.State); err != nil {
 			return err
 		}
 		for _, p := range page.Providers {
-			if err := r.to.provider(providerOf(p)); err != nil {
+			if err := r.dst.provider(providerOf(p)); err != nil {
 				return err
 			}
 		}
@@ -221,14 +222,14 @@ func (r *clusterReader) providers(ctx context.Context) error {
 func (r *clusterReader) consumers(ctx context.Context) error {
 	count := 0
 	return eachPage(ctx, func(ctx context.Context, after string) (wire.Consumers, string, error) {
-		page, err := r.c.ConsumersPage(ctx, pageLen, after)
+		page, err := r.c.ConsumersPage(ctx, pageSize, after)
 		return page, page.Next, err
 	}, func(page wire.Consumers) error {
-		if err := r.same(page.State); err != nil {
+		if err := r.checkRevision(page.State); err != nil {
 			return err
 		}
 		for _, c := range page.Consumers {
-			if err := r.to.consumer(consumerOf(c)); err != nil {
+			if err := r.dst.consumer(consumerOf(c)); err != nil {
 				return err
 			}
 		}
@@ -238,26 +239,26 @@ func (r *clusterReader) consumers(ctx context.Context) error {
 	})
 }
 
-// eachPage goes through a list. While a page is taken, the next one is fetched.
-func eachPage[P any](ctx context.Context, fetch func(ctx context.Context, after string) (P, string, error), take func(P) error) error {
+// eachPage calls handle for each page of a list, while prefetching the next page.
+func eachPage[P any](ctx context.Context, fetch func(ctx context.Context, after string) (P, string, error), handle func(P) error) error {
 	type fetched struct {
 		page P
 		err  error
 	}
-	fetching, stop := context.WithCancel(ctx)
+	fetchCtx, stop := context.WithCancel(ctx)
 	pages := make(chan fetched)
 	defer func() {
 		stop()
-		for range pages { // until the other side has ended
+		for range pages { // wait for the fetching goroutine to exit
 		}
 	}()
 	go func() {
 		defer close(pages)
 		for after := ""; ; {
-			page, next, err := fetch(fetching, after)
+			page, next, err := fetch(fetchCtx, after)
 			select {
 			case pages <- fetched{page, err}:
-			case <-fetching.Done():
+			case <-fetchCtx.Done():
 				return
 			}
 			if err != nil || next == "" {
@@ -270,7 +271,7 @@ func eachPage[P any](ctx context.Context, fetch func(ctx context.Context, after 
 		if f.err != nil {
 			return f.err
 		}
-		if err := take(f.page); err != nil {
+		if err := handle(f.page); err != nil {
 			return err
 		}
 	}
@@ -280,32 +281,33 @@ func eachPage[P any](ctx context.Context, fetch func(ctx context.Context, after 
 func atOf(d wire.Digest) At { return At{d.Index, d.Revision, d.Digest} }
 
 func providerOf(p wire.Provider) Provider {
-	made := Provider{
+	out := Provider{
 		UUID: p.UUID, Name: p.Name, Parent: p.Parent, Generation: p.Generation, Inventories: map[string]Inventory{},
 		Traits: p.Traits, Aggregates: p.Aggregates, Resources: p.Resources, Used: map[string]int64{}, Cordon: p.Cordon,
 	}
 	for class, i := range p.Inventories {
-		made.Inventories[class] = Inventory{i.Total, i.Reserved, i.MinUnit, i.MaxUnit, i.StepSize, i.AllocationRatio}
+		out.Inventories[class] = Inventory{i.Total, i.Reserved, i.MinUnit, i.MaxUnit, i.StepSize, i.AllocationRatio}
 		if i.Used != 0 {
-			made.Used[class] = i.Used
+			out.Used[class] = i.Used
 		}
 	}
-	return made
+	return out
 }
 
-// consumerOf tells what was given from what is shown in its place.
+// consumerOf converts c, clearing the placeholders that the API shows for unset
+// fields.
 func consumerOf(c wire.Consumer) Consumer {
-	made := Consumer{
+	out := Consumer{
 		UUID: c.UUID, Project: c.Project, User: c.User, Type: c.Type, Generation: c.Generation, Allocations: c.Allocations,
 		Until: c.Until, LeaseSeconds: c.LeaseSeconds,
 	}
 	for _, part := range []struct {
 		name  string
 		value *string
-	}{{wire.UnsetProject, &made.Project}, {wire.UnsetUser, &made.User}, {wire.UnsetType, &made.Type}} {
+	}{{wire.UnsetProject, &out.Project}, {wire.UnsetUser, &out.User}, {wire.UnsetType, &out.Type}} {
 		if slices.Contains(c.Unset, part.name) {
 			*part.value = ""
 		}
 	}
-	return made
+	return out
 }

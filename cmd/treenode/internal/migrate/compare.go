@@ -9,23 +9,24 @@ import (
 	"github.com/treenode/treenode/transport/wire"
 )
 
-// Difference is one thing that is not the same on both sides.
+// Difference is one mismatch between source and target.
 type Difference struct {
 	// Kind is resource_class, trait, provider or consumer.
 	Kind string `json:"kind"`
 	// ID is the UUID, or the name of a class or trait.
 	ID string `json:"id"`
-	// Name is the provider's.
+	// Name is the provider's name.
 	Name string `json:"name,omitempty"`
-	// Field is what differs; empty where one side has none of it at all.
+	// Field is the field that differs. It is empty if one side lacks the entire
+	// object.
 	Field string `json:"field,omitempty"`
-	// Source and Target say what each side has; empty for nothing.
+	// Source and Target are the values on each side, empty if absent.
 	Source string `json:"source"`
 	Target string `json:"target"`
 }
 
-// there stands for something that one side has and the other has not.
-const there = "present"
+// present is the value shown for an object that only one side has.
+const present = "present"
 
 // The kinds of Difference.
 const (
@@ -35,75 +36,76 @@ const (
 	kindConsumer = "consumer"
 )
 
-// CompareOptions choose what Compare looks at.
+// CompareOptions select what Compare checks.
 type CompareOptions struct {
-	// Extra allows the target to have what the source has not.
+	// Extra allows the target to have objects that the source lacks.
 	Extra bool
-	// Generations compares those of providers and consumers too: two services
-	// that came to the same contents by different ways differ in them.
+	// Generations also compares provider and consumer generations. They differ
+	// between services that reached the same content by different writes.
 	Generations bool
-	// Behind compares them too, and allows the target to be ahead: whoever remembers
-	// a generation of the source is told of a conflict then, and reads again. One
-	// that is behind will once be what somebody remembers, of other contents.
+	// Behind also compares generations, but allows the target to be ahead. A client
+	// with a generation from the source then gets a conflict and reads again. A
+	// generation that is behind is unsafe: it will later reach the client's value
+	// with different content.
 	Behind bool
-	// Usages compares what the services themselves say is claimed.
+	// Usages compares the usage that each service reports.
 	Usages bool
 	// Resources compares named devices, which Placement does not have.
 	Resources bool
 }
 
-// Compare lists what differs between a source and a target, in a fixed order.
-// Both are arranged. The order of lists does not count, that of a consumer's
-// allocations included.
+// Compare returns the differences between source and target in a fixed order. Both
+// must be ordered as Contents documents. The order within lists is ignored,
+// including that of a consumer's allocations.
 func Compare(source, target *Contents, o CompareOptions) []Difference {
 	c := &comparison{options: o}
 	compareNames(c, kindClass, source.ResourceClasses, target.ResourceClasses)
 	compareNames(c, kindTrait, source.Traits, target.Traits)
 	compareAll(c, kindProvider, source.Providers, target.Providers,
-		func(p Provider) (string, string) { return p.UUID, p.Name }, c.provider)
+		func(p Provider) (string, string) { return p.UUID, p.Name }, c.compareProvider)
 	compareAll(c, kindConsumer, source.Consumers, target.Consumers,
-		func(p Consumer) (string, string) { return p.UUID, "" }, c.consumer)
+		func(p Consumer) (string, string) { return p.UUID, "" }, c.compareConsumer)
 	compareLimits(c, source.Limits, target.Limits)
-	return c.found
+	return c.diffs
 }
 
 type comparison struct {
 	options CompareOptions
-	found   []Difference
-	about   Difference // kind, id and name of what is compared now
+	diffs   []Difference
+	subject Difference // kind, ID and name of the object being compared
 }
 
-// differ notes a difference of a field of what is compared now.
-func (c *comparison) differ(field, source, target string) {
-	d := c.about
+// addDifference records a difference in a field of the current subject.
+func (c *comparison) addDifference(field, source, target string) {
+	d := c.subject
 	d.Field, d.Source, d.Target = field, source, target
-	c.found = append(c.found, d)
+	c.diffs = append(c.diffs, d)
 }
 
-// field compares two values as they are shown.
-func (c *comparison) field(name string, source, target any) {
-	if s, t := shown(source), shown(target); s != t {
-		c.differ(name, s, t)
+// compareField compares two values by their formatted form.
+func (c *comparison) compareField(name string, source, target any) {
+	if s, t := formatValue(source), formatValue(target); s != t {
+		c.addDifference(name, s, t)
 	}
 }
 
-func shown(v any) string {
+func formatValue(v any) string {
 	if s, ok := v.(string); ok {
 		return s
 	}
-	b, _ := json.Marshal(v) // numbers, strings and structs of them
+	b, _ := json.Marshal(v) // cannot fail for numbers, strings and structs of them
 	return string(b)
 }
 
-func (c *comparison) absent(kind, id, name string, inSource bool) {
+func (c *comparison) addMissing(kind, id, name string, inSource bool) {
 	if !inSource && c.options.Extra {
 		return
 	}
-	c.about = Difference{Kind: kind, ID: id, Name: name}
+	c.subject = Difference{Kind: kind, ID: id, Name: name}
 	if inSource {
-		c.differ("", there, "")
+		c.addDifference("", present, "")
 	} else {
-		c.differ("", "", there)
+		c.addDifference("", "", present)
 	}
 }
 
@@ -112,8 +114,9 @@ func compareNames(c *comparison, kind string, source, target []string) {
 	compareAll(c, kind, source, target, same, func(string, string) {})
 }
 
-// compareAll finds what one side has only, and compares what both have.
-func compareAll[T any](c *comparison, kind string, source, target []T, id func(T) (id, name string), both func(source, target T)) {
+// compareAll records the objects that only one side has, and calls compare for the
+// others.
+func compareAll[T any](c *comparison, kind string, source, target []T, id func(T) (id, name string), compare func(source, target T)) {
 	have := make(map[string]T, len(target))
 	for _, t := range target {
 		key, _ := id(t)
@@ -123,79 +126,79 @@ func compareAll[T any](c *comparison, kind string, source, target []T, id func(T
 		key, name := id(s)
 		t, ok := have[key]
 		if !ok {
-			c.absent(kind, key, name, true)
+			c.addMissing(kind, key, name, true)
 			continue
 		}
 		delete(have, key)
-		c.about = Difference{Kind: kind, ID: key, Name: name}
-		both(s, t)
+		c.subject = Difference{Kind: kind, ID: key, Name: name}
+		compare(s, t)
 	}
 	for _, key := range slices.Sorted(maps.Keys(have)) {
 		_, name := id(have[key])
-		c.absent(kind, key, name, false)
+		c.addMissing(kind, key, name, false)
 	}
 }
 
-func (c *comparison) generation(source, target uint64) {
+func (c *comparison) compareGeneration(source, target uint64) {
 	if c.options.Generations || c.options.Behind && target < source {
-		c.field("generation", source, target)
+		c.compareField("generation", source, target)
 	}
 }
 
-func (c *comparison) provider(s, t Provider) {
-	c.field("name", s.Name, t.Name)
-	c.field("parent", s.Parent, t.Parent)
-	c.generation(s.Generation, t.Generation)
+func (c *comparison) compareProvider(s, t Provider) {
+	c.compareField("name", s.Name, t.Name)
+	c.compareField("parent", s.Parent, t.Parent)
+	c.compareGeneration(s.Generation, t.Generation)
 	eachKey(s.Inventories, t.Inventories, func(class string, s, t *Inventory) {
 		switch {
 		case s == nil:
-			c.differ("inventories."+class, "", shown(t))
+			c.addDifference("inventories."+class, "", formatValue(t))
 		case t == nil:
-			c.differ("inventories."+class, shown(s), "")
+			c.addDifference("inventories."+class, formatValue(s), "")
 		default:
-			c.field("inventories."+class+".total", s.Total, t.Total)
-			c.field("inventories."+class+".reserved", s.Reserved, t.Reserved)
-			c.field("inventories."+class+".min_unit", s.MinUnit, t.MinUnit)
-			c.field("inventories."+class+".max_unit", s.MaxUnit, t.MaxUnit)
-			c.field("inventories."+class+".step_size", s.StepSize, t.StepSize)
-			c.field("inventories."+class+".allocation_ratio", s.AllocationRatio, t.AllocationRatio)
+			c.compareField("inventories."+class+".total", s.Total, t.Total)
+			c.compareField("inventories."+class+".reserved", s.Reserved, t.Reserved)
+			c.compareField("inventories."+class+".min_unit", s.MinUnit, t.MinUnit)
+			c.compareField("inventories."+class+".max_unit", s.MaxUnit, t.MaxUnit)
+			c.compareField("inventories."+class+".step_size", s.StepSize, t.StepSize)
+			c.compareField("inventories."+class+".allocation_ratio", s.AllocationRatio, t.AllocationRatio)
 		}
 	})
-	c.sets("traits", s.Traits, t.Traits)
-	c.sets("aggregates", s.Aggregates, t.Aggregates)
+	c.compareSets("traits", s.Traits, t.Traits)
+	c.compareSets("aggregates", s.Aggregates, t.Aggregates)
 	if !sameCordon(s, t) {
-		c.differ("cordon", shown(s.Cordon), shown(t.Cordon))
+		c.addDifference("cordon", formatValue(s.Cordon), formatValue(t.Cordon))
 	}
 	if c.options.Usages {
-		eachKey(s.Used, t.Used, func(class string, s, t *int64) { c.field("used."+class, or0(s), or0(t)) })
+		eachKey(s.Used, t.Used, func(class string, s, t *int64) { c.compareField("used."+class, orZero(s), orZero(t)) })
 	}
 	if c.options.Resources {
-		eachKey(s.Resources, t.Resources, func(class string, s, t *[]wire.Device) { c.field("resources."+class, s, t) })
+		eachKey(s.Resources, t.Resources, func(class string, s, t *[]wire.Device) { c.compareField("resources."+class, s, t) })
 	}
 }
 
-// sets notes each name that only one of two sets has.
-func (c *comparison) sets(field string, source, target []string) {
+// compareSets records each name that is in only one of the sets.
+func (c *comparison) compareSets(field string, source, target []string) {
 	for _, name := range source {
 		if !slices.Contains(target, name) {
-			c.differ(field, name, "")
+			c.addDifference(field, name, "")
 		}
 	}
 	for _, name := range target {
 		if !slices.Contains(source, name) {
-			c.differ(field, "", name)
+			c.addDifference(field, "", name)
 		}
 	}
 }
 
-func (c *comparison) consumer(s, t Consumer) {
-	c.field("project", s.Project, t.Project)
-	c.field("user", s.User, t.User)
-	c.field("type", s.Type, t.Type)
-	c.generation(s.Generation, t.Generation)
+func (c *comparison) compareConsumer(s, t Consumer) {
+	c.compareField("project", s.Project, t.Project)
+	c.compareField("user", s.User, t.User)
+	c.compareField("type", s.Type, t.Type)
+	c.compareGeneration(s.Generation, t.Generation)
 	eachKey(byProvider(s.Allocations), byProvider(t.Allocations), func(provider string, s, t *map[string]int64) {
 		eachKey(orEmpty(s), orEmpty(t), func(class string, s, t *int64) {
-			c.field("allocations."+provider+"."+class, or0(s), or0(t))
+			c.compareField("allocations."+provider+"."+class, orZero(s), orZero(t))
 		})
 	})
 }
@@ -208,7 +211,7 @@ func byProvider(allocations []wire.Allocation) map[string]map[string]int64 {
 	return all
 }
 
-func or0(n *int64) int64 {
+func orZero(n *int64) int64 {
 	if n == nil {
 		return 0
 	}
@@ -222,7 +225,8 @@ func orEmpty(m *map[string]int64) map[string]int64 {
 	return *m
 }
 
-// eachKey visits the keys of two maps in order; nil stands for none.
+// eachKey visits the union of two maps' keys in sorted order. A missing value is
+// nil.
 func eachKey[K cmp.Ordered, V any](a, b map[K]V, visit func(key K, a, b *V)) {
 	keys := slices.Collect(maps.Keys(a))
 	for k := range b {
@@ -232,12 +236,12 @@ func eachKey[K cmp.Ordered, V any](a, b map[K]V, visit func(key K, a, b *V)) {
 	}
 	slices.Sort(keys)
 	for _, k := range keys {
-		var of [2]*V
+		var values [2]*V
 		for i, m := range []map[K]V{a, b} {
 			if v, ok := m[k]; ok {
-				of[i] = &v
+				values[i] = &v
 			}
 		}
-		visit(k, of[0], of[1])
+		visit(k, values[0], values[1])
 	}
 }

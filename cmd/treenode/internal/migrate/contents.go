@@ -13,28 +13,29 @@ import (
 	"github.com/treenode/treenode/transport/wire"
 )
 
-// customPrefix begins the names of classes and traits that operators made; all
-// others are known to every service from the start.
+// customPrefix starts the names of operator-defined classes and traits. All other
+// names are built into every service.
 const customPrefix = "CUSTOM_"
 
-// Contents is all that a service of providers holds, as far as it can be
-// carried to another one. UUIDs are in their canonical form.
+// Contents is everything in a provider service that can be copied to another. UUIDs
+// are in canonical form.
 type Contents struct {
 	// ResourceClasses and Traits are the custom ones, sorted.
 	ResourceClasses []string
 	Traits          []string
-	// Providers has parents before their children.
+	// Providers lists parents before their children.
 	Providers []Provider
-	// Consumers are by UUID.
+	// Consumers is sorted by UUID.
 	Consumers []Consumer
-	// Limits are by project and class.
+	// Limits is sorted by project and class.
 	Limits []Limit
-	// Faults are what the service tells of itself that can't be true, or can't be carried
-	// over, in words.
+	// Faults describes data in the service that is inconsistent or cannot be
+	// copied.
 	Faults []string
 }
 
-// Provider is a provider and what it has.
+// Provider is a resource provider with its inventories, traits and other
+// attributes.
 type Provider struct {
 	UUID        string                   `json:"uuid"`
 	Name        string                   `json:"name"`
@@ -43,15 +44,16 @@ type Provider struct {
 	Inventories map[string]Inventory     `json:"inventories,omitempty"`
 	Traits      []string                 `json:"traits,omitempty"`     // sorted
 	Aggregates  []string                 `json:"aggregates,omitempty"` // sorted
-	Resources   map[string][]wire.Device `json:"resources,omitempty"`  // by identifier
+	Resources   map[string][]wire.Device `json:"resources,omitempty"`  // sorted by identifier
 	Cordon      *wire.Cordon             `json:"cordon,omitempty"`
 
-	// Used is what the service says is claimed of each class.
+	// Used is the usage that the service reports for each class.
 	Used map[string]int64 `json:"-"`
 }
 
-// Inventory is what a provider has of a resource class. Other than in
-// wire.Inventory every field counts, an allocation ratio of zero too.
+// Inventory is a provider's inventory of one resource class. Unlike in
+// wire.Inventory, no field has a default, so an allocation ratio of zero means
+// zero.
 type Inventory struct {
 	Total           int64   `json:"total"`
 	Reserved        int64   `json:"reserved"`
@@ -68,23 +70,23 @@ func (i Inventory) wire() wire.Inventory {
 	}
 }
 
-// Consumer is a consumer and what it claims, in the order of its claim.
+// Consumer is a consumer with its allocations, in the order they were claimed.
 type Consumer struct {
 	UUID        string            `json:"uuid"`
 	Project     string            `json:"project,omitempty"`
 	User        string            `json:"user,omitempty"`
-	Type        string            `json:"type,omitempty"` // empty where it has none
+	Type        string            `json:"type,omitempty"` // empty if it has no type
 	Generation  uint64            `json:"generation"`
 	Allocations []wire.Allocation `json:"allocations"`
-	// Until or LeaseSeconds is there where the claim ends by itself.
+	// Until or LeaseSeconds is set if the claim expires.
 	Until        *time.Time `json:"until,omitempty"`
 	LeaseSeconds int64      `json:"lease_seconds,omitempty"`
 }
 
-// ends reports whether the claim ends by itself.
-func (c *Consumer) ends() bool { return c.Until != nil || c.LeaseSeconds != 0 }
+// expires reports whether the claim has an end time or a lease.
+func (c *Consumer) expires() bool { return c.Until != nil || c.LeaseSeconds != 0 }
 
-// Usage is what the consumers claim of a provider, by class.
+// usage sums the consumers' allocations by provider and class.
 func (c *Contents) usage() map[string]map[string]int64 {
 	used := map[string]map[string]int64{}
 	for _, consumer := range c.Consumers {
@@ -100,12 +102,12 @@ func (c *Contents) usage() map[string]map[string]int64 {
 	return used
 }
 
-// Empty reports whether there is nothing that anybody made.
+// Empty reports whether there are no custom names, providers or consumers.
 func (c *Contents) Empty() bool {
 	return len(c.ResourceClasses)+len(c.Traits)+len(c.Providers)+len(c.Consumers) == 0
 }
 
-// Counts says in words how much there is.
+// Counts returns a readable summary of the number of objects.
 func (c *Contents) Counts() string {
 	return fmt.Sprintf("%s, %s, %s, %s", plural(len(c.Providers), "provider"), plural(len(c.Consumers), "consumer"),
 		plural(len(c.ResourceClasses), "custom resource class"), plural(len(c.Traits), "custom trait"))
@@ -122,13 +124,13 @@ func plural(n int, noun string) string {
 	return fmt.Sprintf("%d %s", n, noun)
 }
 
-// arrange puts everything in the order that Contents promises, and refuses
-// what has none: a parent that is not there, or that hangs below itself.
-func (c *Contents) arrange() error {
+// normalize sorts c as Contents documents. It fails if a parent is missing or a
+// provider is its own ancestor.
+func (c *Contents) normalize() error {
 	slices.Sort(c.ResourceClasses)
 	slices.Sort(c.Traits)
 	for i := range c.Providers {
-		c.Providers[i].arrange()
+		c.Providers[i].normalize()
 	}
 	slices.SortFunc(c.Consumers, func(a, b Consumer) int { return cmp.Compare(a.UUID, b.UUID) })
 	ordered, err := parentsFirst(c.Providers)
@@ -136,8 +138,8 @@ func (c *Contents) arrange() error {
 	return err
 }
 
-// arrange sorts what the provider has.
-func (p *Provider) arrange() {
+// normalize sorts the provider's traits, aggregates and devices.
+func (p *Provider) normalize() {
 	slices.Sort(p.Traits)
 	slices.Sort(p.Aggregates)
 	for _, devices := range p.Resources {
@@ -145,61 +147,62 @@ func (p *Provider) arrange() {
 	}
 }
 
-// parentsFirst keeps the order of the providers, but for children that stand
-// before their parents: those follow them.
+// parentsFirst moves each child that precedes its parent to just after the parent,
+// and otherwise keeps the order.
 func parentsFirst(providers []Provider) ([]Provider, error) {
-	order := newOrder(len(providers))
+	order := newTopoSorter(len(providers))
 	ordered := make([]Provider, 0, len(providers))
 	var late []Provider
 	for _, p := range providers {
-		self, parent, err := p.place()
+		self, parent, err := p.parseUUIDs()
 		if err != nil {
 			return nil, err
 		}
-		if order.waits(self, parent) {
+		if order.deferIfOrphan(self, parent) {
 			late = append(late, p)
 			continue
 		}
 		ordered = append(ordered, p)
-		for i := range order.follow(self) {
+		for i := range order.place(self) {
 			ordered = append(ordered, late[i])
 		}
 	}
-	return ordered, order.end()
+	return ordered, order.finish()
 }
 
-// place is the provider's UUID and its parent's, uuid.Nil for a root.
-func (p *Provider) place() (self, parent uuid.UUID, err error) {
+// parseUUIDs returns the UUIDs of the provider and its parent. A root's parent is
+// uuid.Nil.
+func (p *Provider) parseUUIDs() (self, parent uuid.UUID, err error) {
 	if self, err = uuid.Parse(p.UUID); err == nil && p.Parent != "" {
 		parent, err = uuid.Parse(p.Parent)
 	}
 	if err != nil {
-		err = fmt.Errorf("provider %q (%s) below %q: %w", excerpt(p.Name), excerpt(p.UUID), excerpt(p.Parent), errNoUUID)
+		err = fmt.Errorf("provider %q (%s) below %q: %w", excerpt(p.Name), excerpt(p.UUID), excerpt(p.Parent), errNotUUID)
 	}
 	return self, parent, err
 }
 
-var errNoUUID = errors.New("not a UUID")
+var errNotUUID = errors.New("not a UUID")
 
-// canonical is the form of a UUID in which this package compares it.
-func canonical(s string) (string, error) {
+// canonicalUUID returns s in the form in which this package compares UUIDs.
+func canonicalUUID(s string) (string, error) {
 	u, err := uuid.Parse(s)
 	if err != nil {
-		return "", fmt.Errorf("%q is %w", excerpt(s), errNoUUID)
+		return "", fmt.Errorf("%q is %w", excerpt(s), errNotUUID)
 	}
 	return u.String(), nil
 }
 
-// excerpt is the start of a text that may be long, for an error.
+// excerpt truncates s for use in an error message.
 func excerpt(s string) string {
-	const most = 80
-	if r := []rune(s); len(r) > most {
-		return string(r[:most]) + "…"
+	const maxRunes = 80
+	if r := []rune(s); len(r) > maxRunes {
+		return string(r[:maxRunes]) + "…"
 	}
 	return s
 }
 
-// customOnly returns the names that operators made, sorted.
+// customOnly returns the custom names, sorted.
 func customOnly(names []string) []string {
 	custom := slices.DeleteFunc(slices.Clone(names), func(n string) bool { return !strings.HasPrefix(n, customPrefix) })
 	slices.Sort(custom)

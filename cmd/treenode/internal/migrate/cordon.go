@@ -2,19 +2,20 @@ package migrate
 
 import "github.com/treenode/treenode/transport/wire"
 
-// sameCordon reports whether the target needs no cordon of the source's. One that only the
-// target has stays: its operators know why, and most sources know no cordons.
+// sameCordon reports whether the target already has the source's cordon, if any. A
+// cordon that only the target has is kept, because its operators had a reason, and
+// most sources have no cordons.
 func sameCordon(source, target Provider) bool {
 	want, have := source.Cordon, target.Cordon
 	return want == nil || have != nil && (want.Reason == "" || want.Reason == have.Reason)
 }
 
-// cordons takes out of service what was out of service at the source: who said so, and since
-// when, takes an administrator, as generations do.
-func (p *planner) cordons() {
-	add := p.stage("cordons", false)
+// planCordons copies the source's cordons. Setting a cordon's author and time
+// requires an administrator, as setting generations does.
+func (p *planner) planCordons() {
+	add := p.newStage("cordons", false)
 	for _, want := range p.source.Providers {
-		if sameCordon(want, p.had[want.UUID]) {
+		if sameCordon(want, p.targetProviders[want.UUID]) {
 			continue
 		}
 		cordon := wire.CordonProvider{Provider: want.UUID, Reason: want.Cordon.Reason}

@@ -10,13 +10,13 @@ import (
 	"github.com/treenode/treenode/transport/wire"
 )
 
-// What a client remembers of the source stays true, of providers and consumers that
-// changed often there; and what it remembers of earlier stays a conflict.
-func TestGenerationsComeAlong(t *testing.T) {
+// A current generation from the source stays valid on the target, even for objects
+// that changed often. An older generation still conflicts.
+func TestImportPreservesGenerations(t *testing.T) {
 	from, to := clienttest.New(t), clienttest.New(t)
-	furnish(t, from.URL, 12)
+	populate(t, from.URL, 12)
 	c := connect(t, from.URL)
-	for range 40 { // the same contents again and again
+	for range 40 { // raise the generation without changing the content
 		current, err := c.Provider(t.Context(), uuidOf(hosts, 1))
 		if err != nil {
 			t.Fatal(err)
@@ -34,7 +34,7 @@ func TestGenerationsComeAlong(t *testing.T) {
 		}
 	}
 	source := readSource(t, from.URL)
-	if summary := carry(t, source, to, migrate.PlanOptions{}); summary.GenerationsRaised == 0 {
+	if summary := runImport(t, source, to, migrate.PlanOptions{}); summary.GenerationsRaised == 0 {
 		t.Errorf("%+v", summary)
 	}
 	target, _ := readCluster(t, connect(t, to.URL))
@@ -58,17 +58,17 @@ func TestGenerationsComeAlong(t *testing.T) {
 	}
 }
 
-// A generation that is behind is a difference; one that is ahead stays.
+// A generation that is behind counts as a difference. One that is ahead is kept.
 func TestGenerationsBehind(t *testing.T) {
 	from, to, without := clienttest.New(t), clienttest.New(t), clienttest.New(t)
-	furnish(t, from.URL, 6)
+	populate(t, from.URL, 6)
 	source := readSource(t, from.URL)
 	raised := slices.Clone(source.Providers)
 	for i := range raised {
 		raised[i].Generation += 100
 	}
 	higher := &migrate.Contents{ResourceClasses: source.ResourceClasses, Traits: source.Traits, Providers: raised, Consumers: source.Consumers}
-	if s := carry(t, higher, without, migrate.PlanOptions{NoGenerations: true}); s.GenerationsRaised != 0 {
+	if s := runImport(t, higher, without, migrate.PlanOptions{NoGenerations: true}); s.GenerationsRaised != 0 {
 		t.Errorf("%+v", s)
 	}
 	target, _ := readCluster(t, connect(t, without.URL))
@@ -76,14 +76,14 @@ func TestGenerationsBehind(t *testing.T) {
 		t.Errorf("%+v", found)
 	}
 	wantEqual(t, higher, target, migrate.CompareOptions{Usages: true})
-	// Nothing is written but what is missing.
-	if s := carry(t, higher, without, migrate.PlanOptions{Resume: true}); s.Transactions != 1 || s.GenerationsRaised != len(raised) || s.ProvidersChanged != 0 {
+	// Only the generations are written.
+	if s := runImport(t, higher, without, migrate.PlanOptions{Resume: true}); s.Transactions != 1 || s.GenerationsRaised != len(raised) || s.ProvidersChanged != 0 {
 		t.Errorf("%+v", s)
 	}
 	target, _ = readCluster(t, connect(t, without.URL))
 	wantEqual(t, higher, target, exact)
-	carry(t, higher, to, migrate.PlanOptions{})
-	if s := carry(t, source, to, migrate.PlanOptions{Resume: true}); s.Transactions != 0 {
+	runImport(t, higher, to, migrate.PlanOptions{})
+	if s := runImport(t, source, to, migrate.PlanOptions{Resume: true}); s.Transactions != 0 {
 		t.Errorf("a source that is behind: %+v", s)
 	}
 	ops := wire.Op{RaiseGenerations: &wire.RaiseGenerations{Providers: []wire.Generation{{UUID: raised[0].UUID}}}}

@@ -21,16 +21,16 @@ import (
 
 func TestImportIsComplete(t *testing.T) {
 	from, to := clienttest.New(t), clienttest.New(t)
-	furnish(t, from.URL, 60)
+	populate(t, from.URL, 60)
 	source := readSource(t, from.URL)
 	if len(source.Providers) != 7 || len(source.Consumers) != 60 || len(source.ResourceClasses) != 2 || len(source.Traits) != 2 {
 		t.Fatalf("the source has %s", source.Counts())
 	}
-	summary := carry(t, source, to, migrate.PlanOptions{})
+	summary := runImport(t, source, to, migrate.PlanOptions{})
 	if summary.ProvidersCreated != 7 || summary.ConsumersCreated != 60 || summary.ResourceClassesCreated != 2 || summary.TraitsCreated != 2 {
 		t.Errorf("%+v", summary)
 	}
-	// As both APIs show it.
+	// Compare through both APIs.
 	target, _ := readCluster(t, connect(t, to.URL))
 	wantEqual(t, source, target, exact)
 	wantEqual(t, source, readSource(t, to.URL), exact)
@@ -39,25 +39,25 @@ func TestImportIsComplete(t *testing.T) {
 			t.Errorf("consumer %s: allocations %v became %v", c.UUID, c.Allocations, target.Consumers[i].Allocations)
 		}
 	}
-	// Again: there is nothing to do, and nothing is done.
-	again := carry(t, source, to, migrate.PlanOptions{Resume: true})
+	// A second run writes nothing.
+	again := runImport(t, source, to, migrate.PlanOptions{Resume: true})
 	if again.Transactions != 0 || again.ProvidersEqual != 7 || again.ConsumersEqual != 60 {
 		t.Errorf("a second run: %+v", again)
 	}
 }
 
-// cut stands before a node and hands requests on, until a number of
-// transactions has come; from then on no answer arrives. Of the last one it
-// depends on the number whether it happens.
-type cut struct {
+// failingProxy forwards requests to a node until a given number of transactions has
+// passed, and then drops every response. The first dropped transaction is still
+// applied if that number is even.
+type failingProxy struct {
 	to     string
 	after  int64
-	stop   func() // called when the first answer is lost
+	stop   func() // called when a response is dropped
 	seen   atomic.Int64
 	active sync.WaitGroup
 }
 
-func (c *cut) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+func (c *failingProxy) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	c.active.Add(1)
 	defer c.active.Done()
 	n := int64(0)
@@ -67,12 +67,12 @@ func (c *cut) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	lost := n > c.after
 	if !lost || n == c.after+1 && c.after%2 == 0 {
 		body, _ := io.ReadAll(r.Body)
-		ahead, err := http.NewRequest(r.Method, c.to+r.URL.RequestURI(), bytes.NewReader(body))
+		upstream, err := http.NewRequest(r.Method, c.to+r.URL.RequestURI(), bytes.NewReader(body))
 		if err != nil {
 			panic(err)
 		}
-		ahead.Header = r.Header.Clone()
-		resp, err := http.DefaultClient.Do(ahead)
+		upstream.Header = r.Header.Clone()
+		resp, err := http.DefaultClient.Do(upstream)
 		if err != nil {
 			panic(http.ErrAbortHandler)
 		}
@@ -87,46 +87,45 @@ func (c *cut) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	panic(http.ErrAbortHandler)
 }
 
-// After each number of transactions, a run that ends there is finished by the
-// next one.
+// A run interrupted after any number of transactions is completed by the next run.
 func TestImportIsResumed(t *testing.T) {
 	from := clienttest.New(t)
-	furnish(t, from.URL, 900) // more than one transaction of consumers
+	populate(t, from.URL, 900) // more than one transaction of consumers
 	source := readSource(t, from.URL)
 	for after := int64(0); ; after++ {
 		to := clienttest.New(t)
 		ctx, cancel := context.WithCancel(t.Context())
-		between := &cut{to: to.URL, after: after, stop: cancel}
-		server := httptest.NewServer(between)
+		proxy := &failingProxy{to: to.URL, after: after, stop: cancel}
+		server := httptest.NewServer(proxy)
 		c := connect(t, server.URL)
 		have, known := readCluster(t, c)
 		plan, err := migrate.NewPlan(source, have, known, migrate.PlanOptions{})
 		if err != nil {
 			t.Fatal(err)
 		}
-		err = plan.Apply(ctx, c, quiet)
-		whole := ctx.Err() == nil
+		err = plan.Apply(ctx, c, noProgress)
+		completed := ctx.Err() == nil
 		cancel()
-		between.active.Wait() // what is under way may happen still
+		proxy.active.Wait() // requests in flight may still be applied
 		server.Close()
-		if (err == nil) != whole {
+		if (err == nil) != completed {
 			t.Fatalf("ended after %d transactions: %v", after, err)
 		}
-		if whole {
+		if completed {
 			if after < 4 {
 				t.Fatalf("it took %d transactions only: nothing was tried", after)
 			}
 			return
 		}
-		carry(t, source, to, migrate.PlanOptions{Resume: true})
+		runImport(t, source, to, migrate.PlanOptions{Resume: true})
 		target, _ := readCluster(t, connect(t, to.URL))
 		wantEqual(t, source, target, exact)
 	}
 }
 
-func TestTargetHasSomething(t *testing.T) {
+func TestNonEmptyTarget(t *testing.T) {
 	from, to := clienttest.New(t), clienttest.New(t)
-	furnish(t, from.URL, 6)
+	populate(t, from.URL, 6)
 	source := readSource(t, from.URL)
 	call(t, to.URL, "1.39", "PUT", "/traits/CUSTOM_OWN", nil)
 	call(t, to.URL, "1.39", "POST", "/resource_providers", object{"uuid": uuidOf(hosts, 99), "name": "own"})
@@ -146,25 +145,25 @@ func TestTargetHasSomething(t *testing.T) {
 			t.Errorf("error of type %T", err)
 		}
 	}
-	carry(t, source, to, migrate.PlanOptions{Merge: true})
+	runImport(t, source, to, migrate.PlanOptions{Merge: true})
 	target, _ := readCluster(t, c)
 	if found := migrate.Compare(source, target, exact); len(found) != 2 {
 		t.Errorf("merged: %v", found)
 	}
 	wantEqual(t, source, target, migrate.CompareOptions{Extra: true, Usages: true})
-	carry(t, source, to, migrate.PlanOptions{Prune: true})
+	runImport(t, source, to, migrate.PlanOptions{Prune: true})
 	target, _ = readCluster(t, c)
 	wantEqual(t, source, target, exact)
 }
 
-// What happened to the source since the first run is done to the target too.
+// Changes to the source since the first run are applied to the target.
 func TestPruneFollowsTheSource(t *testing.T) {
 	from, to := clienttest.New(t), clienttest.New(t)
-	furnish(t, from.URL, 30)
-	carry(t, readSource(t, from.URL), to, migrate.PlanOptions{})
+	populate(t, from.URL, 30)
+	runImport(t, readSource(t, from.URL), to, migrate.PlanOptions{})
 	do := func(method, path string, body any) { t.Helper(); call(t, from.URL, "1.39", method, path, body) }
-	// Consumers go, come, and change hands; a tree goes; a provider moves,
-	// another is made under the name of one that went.
+	// Delete, add and change consumers, delete a tree, move a provider, and reuse
+	// the name of a deleted one.
 	for i := range 30 {
 		if i%3 == 2 || i < 6 {
 			do("DELETE", "/allocations/"+uuidOf(instances, i), nil)
@@ -181,7 +180,7 @@ func TestPruneFollowsTheSource(t *testing.T) {
 	do("PUT", "/resource_providers/"+uuidOf(nodes, 1)+"/traits",
 		object{"resource_provider_generation": generation(t, from.URL, uuidOf(nodes, 1)), "traits": []string{}})
 	source := readSource(t, from.URL)
-	carry(t, source, to, migrate.PlanOptions{Prune: true})
+	runImport(t, source, to, migrate.PlanOptions{Prune: true})
 	target, _ := readCluster(t, connect(t, to.URL))
 	wantEqual(t, source, target, exact)
 }
@@ -210,15 +209,15 @@ func TestObstaclesAreFoundFirst(t *testing.T) {
 	}
 }
 
-// Standard names that only the source knows are taught to the target.
-func TestNewerNamesComeAlong(t *testing.T) {
+// Standard names that only the source knows are added to the target.
+func TestImportAddsUnknownStandardNames(t *testing.T) {
 	source := &migrate.Contents{Providers: []migrate.Provider{{
 		UUID: uuidOf(hosts, 1), Name: "h", Traits: []string{"HW_NEWER", "HW_NUMA_ROOT"}, Inventories: map[string]migrate.Inventory{
 			"NEWER_UNITS": {Total: 1, MinUnit: 1, MaxUnit: 1, StepSize: 1, AllocationRatio: 1},
 		},
 	}}}
 	c := connect(t, clienttest.New(t).URL)
-	target, known, _, err := migrate.ReadCluster(t.Context(), c, quiet)
+	target, known, _, err := migrate.ReadCluster(t.Context(), c, noProgress)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -229,19 +228,19 @@ func TestNewerNamesComeAlong(t *testing.T) {
 	if names := plan.Summary.StandardNames; !slices.Equal(names, []string{"NEWER_UNITS", "HW_NEWER"}) {
 		t.Errorf("the plan adds %q", names)
 	}
-	if err := plan.Apply(t.Context(), c, quiet); err != nil {
+	if err := plan.Apply(t.Context(), c, noProgress); err != nil {
 		t.Fatal(err)
 	}
-	written, _, _, err := migrate.ReadCluster(t.Context(), c, quiet)
+	written, _, _, err := migrate.ReadCluster(t.Context(), c, noProgress)
 	if found := migrate.Compare(source, written, migrate.CompareOptions{}); err != nil || len(found) > 0 {
 		t.Errorf("%v, %v", found, err)
 	}
 }
 
-// A cluster that changes at every read is not read as if it were one state.
-func TestClusterThatMoves(t *testing.T) {
+// Reads of a changing cluster are never combined into one state.
+func TestClusterChangesDuringRead(t *testing.T) {
 	n := clienttest.New(t)
-	furnish(t, n.URL, 3)
+	populate(t, n.URL, 3)
 	c := connect(t, n.URL)
 	var writes atomic.Int64
 	n.Always(func(store http.Handler, w http.ResponseWriter, r *http.Request) {
@@ -254,7 +253,7 @@ func TestClusterThatMoves(t *testing.T) {
 		store.ServeHTTP(w, r)
 	})
 	writes.Store(2)
-	contents, _, at, err := migrate.ReadCluster(context.Background(), c, quiet)
+	contents, _, at, err := migrate.ReadCluster(context.Background(), c, noProgress)
 	if err != nil || len(contents.Providers) != 9 || len(contents.Consumers) != 3 {
 		t.Fatalf("%v, error %v", contents, err)
 	}
@@ -262,16 +261,16 @@ func TestClusterThatMoves(t *testing.T) {
 		t.Errorf("read at %+v, the cluster is at %+v, error %v", at, d, err)
 	}
 	writes.Store(1000)
-	_, _, _, err = migrate.ReadCluster(context.Background(), c, quiet)
+	_, _, _, err = migrate.ReadCluster(context.Background(), c, noProgress)
 	var moved *migrate.MovedError
 	if !errors.As(err, &moved) {
 		t.Errorf("error %v", err)
 	}
 }
 
-// A cordon comes along with who said so and since when, and stays where only the target has
-// one.
-func TestCordonsComeAlong(t *testing.T) {
+// A cordon is imported with its author and time. A cordon that only the target has
+// is kept.
+func TestImportPreservesCordons(t *testing.T) {
 	from, to := connect(t, clienttest.New(t).URL), connect(t, clienttest.New(t).URL)
 	for _, name := range []string{"broken", "other"} {
 		if _, err := from.CreateProvider(t.Context(), wire.CreateProvider{Name: name}); err != nil {
@@ -289,39 +288,39 @@ func TestCordonsComeAlong(t *testing.T) {
 	if err != nil || !strings.Contains(text, `"version":2,`) {
 		t.Fatalf("%v: %s", err, text)
 	}
-	for _, made := range []int{1, 0} {
-		target, known, _, err := migrate.ReadCluster(t.Context(), to, quiet)
+	for _, want := range []int{1, 0} {
+		target, known, _, err := migrate.ReadCluster(t.Context(), to, noProgress)
 		if err != nil {
 			t.Fatal(err)
 		}
 		plan, err := migrate.NewPlan(source, target, known, migrate.PlanOptions{Resume: true})
-		if err != nil || plan.Summary.CordonsMade != made {
-			t.Fatalf("%d cordons are made, want %d; %v", plan.Summary.CordonsMade, made, err)
+		if err != nil || plan.Summary.CordonsMade != want {
+			t.Fatalf("%d cordons are made, want %d; %v", plan.Summary.CordonsMade, want, err)
 		}
-		if err := plan.Apply(t.Context(), to, quiet); err != nil {
+		if err := plan.Apply(t.Context(), to, noProgress); err != nil {
 			t.Fatal(err)
 		}
 		if _, err := to.Cordon(t.Context(), "other", "power"); err != nil {
 			t.Fatal(err)
 		}
 	}
-	was, err := from.Provider(t.Context(), "broken")
+	orig, err := from.Provider(t.Context(), "broken")
 	if err != nil {
 		t.Fatal(err)
 	}
-	is, err := to.Provider(t.Context(), "broken")
-	if err != nil || *is.Cordon != *was.Cordon {
-		t.Errorf("the cordon was %+v and is %+v, %v", was.Cordon, is.Cordon, err)
+	got, err := to.Provider(t.Context(), "broken")
+	if err != nil || *got.Cordon != *orig.Cordon {
+		t.Errorf("the cordon was %+v and is %+v, %v", orig.Cordon, got.Cordon, err)
 	}
-	written, _, _, err := migrate.ReadCluster(t.Context(), to, quiet)
+	written, _, _, err := migrate.ReadCluster(t.Context(), to, noProgress)
 	if found := migrate.Compare(source, written, migrate.CompareOptions{}); err != nil || len(found) > 0 {
 		t.Errorf("%v, %v", found, err)
 	}
 }
 
-// A claim that ends at a time keeps its end, also one that was changed since the last import. One
-// that ended with its holder comes without an end, and is told.
-func TestEndsComeAlong(t *testing.T) {
+// A claim keeps its end time, even if that changed since the last import. A claim
+// with only a lease is imported without expiry and reported.
+func TestImportPreservesExpiry(t *testing.T) {
 	from, to := connect(t, clienttest.New(t).URL), connect(t, clienttest.New(t).URL)
 	if _, err := from.Populate(t.Context(), wire.PopulateProvider{Name: "host", Inventories: map[string]wire.Inventory{"PGPU": {Total: 4}}}); err != nil {
 		t.Fatal(err)
@@ -337,7 +336,7 @@ func TestEndsComeAlong(t *testing.T) {
 	}
 	for _, hours := range []int{1, 3} {
 		end, version := wire.HoldRequest{ForSeconds: int64(hours) * 3600}, `"version":2,`
-		if hours == 3 { // the claim of a job with an end
+		if hours == 3 { // both a lease and an end time
 			end.LeaseSeconds, version = 30, `"version":3,`
 		}
 		if _, err := from.ExtendHold(t.Context(), consumers[1], end); err != nil {
@@ -348,7 +347,7 @@ func TestEndsComeAlong(t *testing.T) {
 		if err != nil || !strings.Contains(text, version) {
 			t.Fatalf("%v: %s", err, text)
 		}
-		target, known, _, err := migrate.ReadCluster(t.Context(), to, quiet)
+		target, known, _, err := migrate.ReadCluster(t.Context(), to, noProgress)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -356,10 +355,10 @@ func TestEndsComeAlong(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if told := plan.Summary.WithoutEnd; hours == 1 && (len(told) != 1 || told[0] != consumers[2]) {
-			t.Errorf("without an end come %q", told)
+		if reported := plan.Summary.WithoutEnd; hours == 1 && (len(reported) != 1 || reported[0] != consumers[2]) {
+			t.Errorf("without an end come %q", reported)
 		}
-		if err := plan.Apply(t.Context(), to, quiet); err != nil {
+		if err := plan.Apply(t.Context(), to, noProgress); err != nil {
 			t.Fatal(err)
 		}
 		for i, consumer := range consumers {

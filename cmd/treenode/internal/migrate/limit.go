@@ -10,22 +10,22 @@ import (
 	"github.com/treenode/treenode/transport/wire"
 )
 
-// Limit is how much of a class a project may hold.
+// Limit is the most of a class that a project may hold.
 type Limit struct {
 	Project       string `json:"project"`
 	ResourceClass string `json:"resource_class"`
 	Limit         int64  `json:"limit"`
 }
 
-type limitOf struct{ project, class string }
+type limitKey struct{ project, class string }
 
-func (l Limit) of() limitOf { return limitOf{l.Project, l.ResourceClass} }
+func (l Limit) key() limitKey { return limitKey{l.Project, l.ResourceClass} }
 
-// limits reads those of all projects, in their order: an older cluster knows none.
+// limits reads all project limits, in order. An older cluster has none.
 func (r *clusterReader) limits(ctx context.Context) ([]Limit, error) {
 	var all []Limit
 	for l, err := range r.c.Limits(ctx, "") {
-		if refused, ok := errors.AsType[*client.Error](err); ok && refused.Code == wire.CodeNotFound {
+		if clientErr, ok := errors.AsType[*client.Error](err); ok && clientErr.Code == wire.CodeNotFound {
 			return nil, nil
 		}
 		if err != nil {
@@ -36,45 +36,45 @@ func (r *clusterReader) limits(ctx context.Context) ([]Limit, error) {
 	return all, nil
 }
 
-// held is what the consumers of each project have of each class.
-func (c *Contents) held(sums map[limitOf]int64) {
+// addProjectUsage adds the consumers' allocations to sums, by project and class.
+func (c *Contents) addProjectUsage(sums map[limitKey]int64) {
 	for _, consumer := range c.Consumers {
 		for _, a := range consumer.Allocations {
 			for class, amount := range a.Resources {
-				sums[limitOf{consumer.Project, class}] += amount
+				sums[limitKey{consumer.Project, class}] += amount
 			}
 		}
 	}
 }
 
-// liftLimits takes those limits of the target away meanwhile that could refuse what the source
-// holds: it may be more than the limit there, which came later.
+// liftLimits temporarily removes target limits that could reject the source's
+// claims. A project may hold more than a limit that was set later.
 func (p *planner) liftLimits() {
 	if len(p.target.Limits) == 0 {
 		return
 	}
-	add, sums := p.stage("limits that are in the way", false), map[limitOf]int64{}
-	p.source.held(sums)
-	p.target.held(sums)
+	add, sums := p.newStage("limits that are in the way", false), map[limitKey]int64{}
+	p.source.addProjectUsage(sums)
+	p.target.addProjectUsage(sums)
 	for _, l := range p.target.Limits {
-		if p.limits[l.of()] = l.Limit; sums[l.of()] > l.Limit {
+		if p.limits[l.key()] = l.Limit; sums[l.key()] > l.Limit {
 			p.lifted = append(p.lifted, l)
-			delete(p.limits, l.of())
+			delete(p.limits, l.key())
 			add(wire.Op{SetLimit: &wire.SetLimit{Project: l.Project, ResourceClass: l.ResourceClass}})
 		}
 	}
 }
 
-// setLimits sets those of the source, once its consumers are there. One that only the target
-// has stays: most sources know none.
+// setLimits sets the source's limits after its consumers are imported. A limit that
+// only the target has is kept, because most sources have no limits.
 func (p *planner) setLimits() {
-	add, wanted := p.stage("limits", false), map[limitOf]bool{}
+	add, wanted := p.newStage("limits", false), map[limitKey]bool{}
 	for _, l := range slices.Concat(p.source.Limits, p.lifted) {
-		if wanted[l.of()] {
+		if wanted[l.key()] {
 			continue
 		}
-		wanted[l.of()] = true
-		if have, ok := p.limits[l.of()]; ok && have == l.Limit {
+		wanted[l.key()] = true
+		if have, ok := p.limits[l.key()]; ok && have == l.Limit {
 			continue
 		}
 		add(wire.Op{SetLimit: &wire.SetLimit{Project: l.Project, ResourceClass: l.ResourceClass, Limit: &l.Limit}})
@@ -83,28 +83,29 @@ func (p *planner) setLimits() {
 }
 
 func (r *streamReader) limit(l Limit) error {
-	if r.version < formatSecond {
+	if r.version < formatVersion2 {
 		return fmt.Errorf("there is a limit, which version %d of the format does not have", r.version)
 	}
 	if l.Project == "" || l.ResourceClass == "" || l.Limit < 0 {
 		return fmt.Errorf("the limit of project %q for class %q can't be", excerpt(l.Project), excerpt(l.ResourceClass))
 	}
 	r.contents.Limits = append(r.contents.Limits, l)
-	return r.once("limit", l.ResourceClass+" of "+l.Project)
+	return r.checkUnique("limit", l.ResourceClass+" of "+l.Project)
 }
 
-// compareLimits finds those of the source that the target lacks or has otherwise.
+// compareLimits records the source's limits that are missing or different on the
+// target.
 func compareLimits(c *comparison, source, target []Limit) {
-	have := map[limitOf]int64{}
+	have := map[limitKey]int64{}
 	for _, l := range target {
-		have[l.of()] = l.Limit
+		have[l.key()] = l.Limit
 	}
 	for _, l := range source {
-		c.about = Difference{Kind: "limit", ID: l.ResourceClass, Name: l.Project}
-		if is, ok := have[l.of()]; !ok {
-			c.differ("limit", shown(l.Limit), "")
+		c.subject = Difference{Kind: "limit", ID: l.ResourceClass, Name: l.Project}
+		if limit, ok := have[l.key()]; !ok {
+			c.addDifference("limit", formatValue(l.Limit), "")
 		} else {
-			c.field("limit", l.Limit, is)
+			c.compareField("limit", l.Limit, limit)
 		}
 	}
 }

@@ -11,9 +11,9 @@ import (
 	"github.com/treenode/treenode/transport/wire"
 )
 
-// Limits come along, also where the project holds more than it may by now. One that only the
-// target has stays.
-func TestLimitsComeAlong(t *testing.T) {
+// Limits are imported even if the project now exceeds them. A limit that only the
+// target has is kept.
+func TestImportPreservesLimits(t *testing.T) {
 	from, to := connect(t, clienttest.New(t).URL), connect(t, clienttest.New(t).URL)
 	ctx := t.Context()
 	if _, err := from.CreateProvider(ctx, wire.CreateProvider{Name: "host"}); err != nil {
@@ -38,13 +38,13 @@ func TestLimitsComeAlong(t *testing.T) {
 	limit(from, "ml", 2)
 	limit(to, "own", 5)
 	limit(to, "ml", 1)
-	for range 2 { // the second time the project has more, and a limit in its way
+	for range 2 { // in the second round, the target's limit would block the new claim
 		text := export(t, from)
 		source, _, err := migrate.ReadStream(strings.NewReader(text))
 		if err != nil || !strings.Contains(text, `"version":2,`) {
 			t.Fatalf("%v: %s", err, text)
 		}
-		target, known, _, err := migrate.ReadCluster(ctx, to, quiet)
+		target, known, _, err := migrate.ReadCluster(ctx, to, noProgress)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -52,10 +52,10 @@ func TestLimitsComeAlong(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if err := plan.Apply(ctx, to, quiet); err != nil {
+		if err := plan.Apply(ctx, to, noProgress); err != nil {
 			t.Fatal(err)
 		}
-		written, _, _, err := migrate.ReadCluster(ctx, to, quiet)
+		written, _, _, err := migrate.ReadCluster(ctx, to, noProgress)
 		if found := migrate.Compare(source, written, migrate.CompareOptions{}); err != nil || len(found) > 0 {
 			t.Errorf("%v, %v", found, err)
 		}

@@ -11,99 +11,103 @@ import (
 	"github.com/google/uuid"
 )
 
-// order puts parents before their children, and otherwise keeps the order in which
-// providers come: a child that comes before its parent follows that. It holds their
-// UUIDs only. Those that wait have numbers, from 0 on, by which the caller finds them.
-type order struct {
-	placed uuidSet
-	late   []latecomer
-	below  map[uuid.UUID]queue // by parent that is not placed
+// topoSorter orders a stream of providers so that parents precede children. It
+// defers a child that arrives before its parent, and otherwise keeps the arrival
+// order. It stores only UUIDs. Deferred providers are numbered from 0, and the
+// caller keeps their data under that index.
+type topoSorter struct {
+	placed          uuidSet
+	deferred        []deferredProvider
+	waitingByParent map[uuid.UUID]queue // keyed by a parent that is not placed yet
 }
 
-// latecomer is a provider that had to wait.
-type latecomer struct {
+// deferredProvider is a provider that arrived before its parent was placed.
+type deferredProvider struct {
 	uuid uuid.UUID
-	next int32 // the number of the one after it in its queue
+	next int32 // index of the next provider in its queue
 }
 
-// queue has the numbers of its first and last.
+// queue is a linked list of deferred providers, given by its first and last index.
 type queue struct{ first, last int32 }
 
-const nobody = -1
+const none = -1
 
-// newOrder makes an order for about as many providers as are told.
-func newOrder(providers int) *order {
-	return &order{placed: newUUIDSet(providers), below: map[uuid.UUID]queue{}}
+// newTopoSorter returns a sorter sized for about the given number of providers.
+func newTopoSorter(providers int) *topoSorter {
+	return &topoSorter{placed: newUUIDSet(providers), waitingByParent: map[uuid.UUID]queue{}}
 }
 
-// waits notes a provider, and reports whether it has to wait for its parent. The parent
-// of a root is uuid.Nil. One that need not wait is placed by follow.
-func (o *order) waits(provider, parent uuid.UUID) bool {
+// deferIfOrphan defers a provider if its parent is not placed yet, and reports
+// whether it did. A root's parent is uuid.Nil. If it returns false, the caller must
+// call place.
+func (o *topoSorter) deferIfOrphan(provider, parent uuid.UUID) bool {
 	if parent == uuid.Nil || o.placed.has(parent) {
 		return false
 	}
-	number := int32(len(o.late)) //nolint:gosec // G115: a stream has no more than linesMax
-	o.late = append(o.late, latecomer{provider, nobody})
-	q, others := o.below[parent]
-	if others {
-		o.late[q.last].next = number
+	index := int32(len(o.deferred)) //nolint:gosec // G115: a stream has no more than maxLines
+	o.deferred = append(o.deferred, deferredProvider{provider, none})
+	q, ok := o.waitingByParent[parent]
+	if ok {
+		o.deferred[q.last].next = index
 	} else {
-		q.first = number
+		q.first = index
 	}
-	q.last = number
-	o.below[parent] = q
+	q.last = index
+	o.waitingByParent[parent] = q
 	return true
 }
 
-// follow places a provider, and goes through the numbers of those that waited for it,
-// each followed by those that waited for that one. It has to be gone through to its end.
-func (o *order) follow(provider uuid.UUID) iter.Seq[int] {
+// place marks a provider as placed, and yields the indexes of its deferred
+// descendants in depth-first order. The caller must consume the entire sequence.
+func (o *topoSorter) place(provider uuid.UUID) iter.Seq[int] {
 	return func(yield func(int) bool) {
 		o.placed.add(provider)
-		for number := o.release(provider, nobody); number != nobody; {
-			if !yield(int(number)) {
+		for index := o.release(provider, none); index != none; {
+			if !yield(int(index)) {
 				return
 			}
-			one := o.late[number]
-			o.placed.add(one.uuid)
-			number = o.release(one.uuid, one.next)
+			item := o.deferred[index]
+			o.placed.add(item.uuid)
+			index = o.release(item.uuid, item.next)
 		}
 	}
 }
 
-// release puts those that wait for a parent before others, and returns the first.
-func (o *order) release(parent uuid.UUID, others int32) int32 {
-	q, ok := o.below[parent]
+// release prepends the providers that wait for parent to the list starting at next,
+// and returns the new head.
+func (o *topoSorter) release(parent uuid.UUID, next int32) int32 {
+	q, ok := o.waitingByParent[parent]
 	if !ok {
-		return others
+		return next
 	}
-	delete(o.below, parent)
-	o.late[q.last].next = others
+	delete(o.waitingByParent, parent)
+	o.deferred[q.last].next = next
 	return q.first
 }
 
-// end refuses providers whose parent is not there, or that hang below themselves.
-func (o *order) end() error {
-	if len(o.below) == 0 {
+// finish returns an error if a provider's parent never arrived, or a provider is
+// its own ancestor.
+func (o *topoSorter) finish() error {
+	if len(o.waitingByParent) == 0 {
 		return nil
 	}
 	waiting := map[uuid.UUID]bool{}
-	for _, one := range o.late {
-		waiting[one.uuid] = !o.placed.has(one.uuid)
+	for _, item := range o.deferred {
+		waiting[item.uuid] = !o.placed.has(item.uuid)
 	}
-	parents := slices.SortedFunc(maps.Keys(o.below), func(a, b uuid.UUID) int { return bytes.Compare(a[:], b[:]) })
+	parents := slices.SortedFunc(maps.Keys(o.waitingByParent), func(a, b uuid.UUID) int { return bytes.Compare(a[:], b[:]) })
 	for _, parent := range parents {
 		if !waiting[parent] {
-			return fmt.Errorf("provider %s hangs below %s, which is not there", o.late[o.below[parent].first].uuid, parent)
+			return fmt.Errorf("provider %s hangs below %s, which is not there", o.deferred[o.waitingByParent[parent].first].uuid, parent)
 		}
 	}
-	return fmt.Errorf("provider %s hangs below itself", o.late[o.below[parents[0]].first].uuid)
+	return fmt.Errorf("provider %s hangs below itself", o.deferred[o.waitingByParent[parents[0]].first].uuid)
 }
 
-// uuidSet is a set of UUIDs other than uuid.Nil. It takes 20 bytes for each if it is made
-// for as many as come, about half of what a map takes.
+// uuidSet is a hash set of UUIDs other than uuid.Nil. If sized correctly it uses 20
+// bytes per element, about half as much as a map.
 type uuidSet struct {
-	slots []uuid.UUID // each in the first free one from its hash on
+	slots []uuid.UUID // open addressing with linear probing
 	count int
 	seed  maphash.Seed
 }
@@ -112,7 +116,7 @@ func newUUIDSet(size int) uuidSet {
 	return uuidSet{slots: make([]uuid.UUID, size+size/4+8), seed: maphash.MakeSeed()}
 }
 
-// slot is where a UUID is, or would be.
+// slot returns the slot that holds u, or the free slot where it belongs.
 func (s *uuidSet) slot(u uuid.UUID) *uuid.UUID {
 	i := maphash.Bytes(s.seed, u[:]) % uint64(len(s.slots))
 	for s.slots[i] != u && s.slots[i] != uuid.Nil {

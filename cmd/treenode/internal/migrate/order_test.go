@@ -15,8 +15,8 @@ func numbered(n int) (u uuid.UUID) {
 	return u
 }
 
-// Random forests in random order come out as by the plain rule: a provider is followed by
-// those that waited for it, in the order in which they came.
+// For random forests in random order, the result matches a naive implementation:
+// each provider is followed by those that waited for it, in arrival order.
 func TestParentsFirst(t *testing.T) {
 	seed := rand.Uint64()
 	random := rand.New(rand.NewPCG(seed, 0))
@@ -59,7 +59,7 @@ func TestParentsFirst(t *testing.T) {
 	}
 }
 
-func TestParentsThatNeverCome(t *testing.T) {
+func TestMissingOrCyclicParents(t *testing.T) {
 	a, b, c := numbered(1).String(), numbered(2).String(), numbered(3).String()
 	for _, test := range []struct {
 		providers []Provider
@@ -76,7 +76,7 @@ func TestParentsThatNeverCome(t *testing.T) {
 	}
 }
 
-// A set that was made too small grows.
+// An undersized set grows.
 func TestUUIDSet(t *testing.T) {
 	const n = 5000
 	for _, size := range []int{0, n / 3, n} {

@@ -11,37 +11,36 @@ import (
 	"github.com/treenode/treenode/transport/wire"
 )
 
-// Bounds of one transaction: well below those of the cluster for a command and
-// a body, and small enough that others get their turn between two.
+// Limits for one transaction. They are well below the cluster's limits for a
+// command and a body, and small enough not to delay other clients.
 const (
-	batchBytesMax = 160 << 10
-	batchOpsMax   = 1000
+	maxBatchBytes = 160 << 10
+	maxBatchOps   = 1000
 )
 
-// PlanOptions say what may happen to a target that is not empty.
+// PlanOptions control how a non-empty target is treated.
 type PlanOptions struct {
-	// Resume goes on with what an earlier run began: what differs from the
-	// source is made like it. What the source does not have is refused.
+	// Resume continues an earlier run, updating whatever differs from the source.
+	// Objects that the source lacks are an obstacle.
 	Resume bool
-	// Merge is Resume, and leaves alone what the source does not have.
+	// Merge is like Resume, but keeps objects that the source lacks.
 	Merge bool
-	// Prune is Resume, and removes what the source does not have.
+	// Prune is like Resume, but removes objects that the source lacks.
 	Prune bool
-	// NoGenerations leaves generations to the target, which counts its own.
+	// NoGenerations does not copy generations, so the target counts its own.
 	NoGenerations bool
 }
 
-// Plan is what makes a target hold what a source holds.
+// Plan is the list of transactions that make a target match a source.
 type Plan struct {
-	// Summary counts what is done.
+	// Summary counts the planned changes.
 	Summary Summary
-	// stages follow each other; the batches of a stage that is parallel may be
-	// under way together.
+	// stages run in order. The batches of a parallel stage may run concurrently.
 	stages []stage
 }
 
 type stage struct {
-	what     string
+	name     string
 	parallel bool
 	batches  []wire.Txn
 }
@@ -50,7 +49,7 @@ type stage struct {
 type Summary struct {
 	ResourceClassesCreated int `json:"resource_classes_created"`
 	TraitsCreated          int `json:"traits_created"`
-	// StandardNames are those of a newer release, which the target did not know.
+	// StandardNames lists names from a newer release that the target did not know.
 	StandardNames    []string `json:"standard_names,omitempty"`
 	ProvidersCreated int      `json:"providers_created"`
 	ProvidersChanged int      `json:"providers_changed"`
@@ -60,8 +59,8 @@ type Summary struct {
 	ConsumersChanged int      `json:"consumers_changed"`
 	ConsumersRemoved int      `json:"consumers_removed"`
 	ConsumersEqual   int      `json:"consumers_equal"`
-	// WithoutEnd are consumers whose claims ended with their holders at the source. They came
-	// without an end.
+	// WithoutEnd lists the consumers whose claims had only a lease at the source.
+	// They are imported without expiry.
 	WithoutEnd   []string `json:"without_end,omitempty"`
 	NamesRemoved int      `json:"names_removed"`
 	CordonsMade  int      `json:"cordons_made,omitempty"`
@@ -71,43 +70,43 @@ type Summary struct {
 	Transactions      int `json:"transactions"`
 }
 
-// Obstacles are the reasons why a source can't be carried over, found before
-// anything is written.
+// Obstacles lists the reasons why a source cannot be imported. They are found
+// before anything is written.
 type Obstacles []string
 
 // Error implements error.
 func (o Obstacles) Error() string {
-	const most = 20
-	text := strings.Join(o[:min(len(o), most)], "\n  ")
-	if len(o) > most {
-		text += fmt.Sprintf("\n  … and %d more", len(o)-most)
+	const maxShown = 20
+	text := strings.Join(o[:min(len(o), maxShown)], "\n  ")
+	if len(o) > maxShown {
+		text += fmt.Sprintf("\n  … and %d more", len(o)-maxShown)
 	}
 	return "nothing was written:\n  " + text
 }
 
-// NewPlan compares the target's contents with the source's and plans the way
-// from one to the other. An error is of type Obstacles.
+// NewPlan compares target with source and plans the writes that make them match.
+// Any error is of type Obstacles.
 //
-// Capacity is not a matter of the import: a provider whose consumers hold more
-// than it has, since its inventory shrank under them, gets a wider inventory
-// for the one transaction that brings those consumers.
+// The import does not enforce capacity. If a provider's inventory shrank below what
+// its consumers hold, it is widened within the transaction that imports those
+// consumers.
 func NewPlan(source, target *Contents, known Known, o PlanOptions) (*Plan, error) {
-	p := &planner{source: source, target: target, known: known, options: o, plan: &Plan{}, limits: map[limitOf]int64{}}
-	p.index()
+	p := &planner{source: source, target: target, known: known, options: o, plan: &Plan{}, limits: map[limitKey]int64{}}
+	p.buildIndexes()
 	if found := p.obstacles(); len(found) > 0 {
 		return nil, found
 	}
-	p.vocabulary()
+	p.planNames()
 	p.liftLimits()
-	p.release()
-	p.prune("what goes", false)
-	p.providers()
-	p.consumers()
-	p.cordons()
+	p.planReleases()
+	p.planRemovals("what goes", false)
+	p.planProviders()
+	p.planConsumers()
+	p.planCordons()
 	p.setLimits()
-	p.exact()
-	p.prune("the rest of what goes", true)
-	p.generations()
+	p.planInventoryRemovals()
+	p.planRemovals("the rest of what goes", true)
+	p.planGenerations()
 	for _, s := range p.plan.stages {
 		p.plan.Summary.Transactions += len(s.batches)
 	}
@@ -120,54 +119,54 @@ type planner struct {
 	options        PlanOptions
 	plan           *Plan
 
-	limits map[limitOf]int64 // of the target, but for those that are lifted
+	limits map[limitKey]int64 // the target's limits, except lifted ones
 	lifted []Limit
 
-	wanted     map[string]Provider // of the source, by UUID
-	had        map[string]Provider // of the target
-	hadByName  map[string]Provider
-	consumersI map[string]Consumer // of the target
-	released   map[string]bool     // consumers that are released before they claim anew
-	narrow     map[string]bool     // providers that need a wider inventory, see tooNarrow
-	newer      wire.StandardNames  // that the source uses and the target does not know
+	sourceProviders map[string]Provider // by UUID
+	targetProviders map[string]Provider // by UUID
+	targetByName    map[string]Provider
+	targetConsumers map[string]Consumer // by UUID
+	released        map[string]bool     // consumers that are released and then claimed again
+	narrow          map[string]bool     // providers that need a wider inventory; see tooNarrow
+	unknownNames    wire.StandardNames  // used by the source, unknown to the target
 }
 
-func (p *planner) index() {
-	p.wanted, p.had, p.hadByName, p.consumersI = map[string]Provider{}, map[string]Provider{}, map[string]Provider{}, map[string]Consumer{}
-	for _, one := range p.source.Providers {
-		p.wanted[one.UUID] = one
+func (p *planner) buildIndexes() {
+	p.sourceProviders, p.targetProviders, p.targetByName, p.targetConsumers = map[string]Provider{}, map[string]Provider{}, map[string]Provider{}, map[string]Consumer{}
+	for _, item := range p.source.Providers {
+		p.sourceProviders[item.UUID] = item
 	}
-	for _, one := range p.target.Providers {
-		p.had[one.UUID], p.hadByName[one.Name] = one, one
+	for _, item := range p.target.Providers {
+		p.targetProviders[item.UUID], p.targetByName[item.Name] = item, item
 	}
-	for _, one := range p.target.Consumers {
-		p.consumersI[one.UUID] = one
+	for _, item := range p.target.Consumers {
+		p.targetConsumers[item.UUID] = item
 	}
 	p.narrow = p.tooNarrow()
-	p.newer = p.newerNames()
+	p.unknownNames = p.findUnknownNames()
 }
 
-// standardName is what a standard class or trait may be called.
-var standardName = lazyregexp.New(`^[A-Z0-9_]{1,255}$`)
+// standardNamePattern matches a valid name for a standard class or trait.
+var standardNamePattern = lazyregexp.New(`^[A-Z0-9_]{1,255}$`)
 
-// newerNames are the standard names that the source's providers use and the target does
-// not know: those of a newer release.
-func (p *planner) newerNames() wire.StandardNames {
+// findUnknownNames returns the standard names that the source's providers use and
+// the target does not know. They come from a newer release.
+func (p *planner) findUnknownNames() wire.StandardNames {
 	classes, traits := map[string]bool{}, map[string]bool{}
-	for _, one := range p.source.Providers {
-		for class := range one.Inventories {
+	for _, item := range p.source.Providers {
+		for class := range item.Inventories {
 			classes[class] = true
 		}
-		for class := range one.Resources {
+		for class := range item.Resources {
 			classes[class] = true
 		}
-		for _, trait := range one.Traits {
+		for _, trait := range item.Traits {
 			traits[trait] = true
 		}
 	}
-	lacking := func(used map[string]bool, known []string) []string {
+	unknown := func(used map[string]bool, known []string) []string {
 		maps.DeleteFunc(used, func(name string, _ bool) bool {
-			return strings.HasPrefix(name, customPrefix) || !standardName.MatchString(name)
+			return strings.HasPrefix(name, customPrefix) || !standardNamePattern.MatchString(name)
 		})
 		for _, name := range known {
 			delete(used, name)
@@ -175,18 +174,18 @@ func (p *planner) newerNames() wire.StandardNames {
 		return slices.Sorted(maps.Keys(used))
 	}
 	return wire.StandardNames{
-		ResourceClasses: lacking(classes, p.known.ResourceClasses), Traits: lacking(traits, p.known.Traits),
+		ResourceClasses: unknown(classes, p.known.ResourceClasses), Traits: unknown(traits, p.known.Traits),
 	}
 }
 
-// tooNarrow are the providers with a consumer that could not claim what it
-// holds: more than there is, or amounts that the inventory does not give out.
+// tooNarrow returns the providers on which an existing allocation could not be
+// claimed today, because it exceeds the capacity or violates a unit constraint.
 func (p *planner) tooNarrow() map[string]bool {
 	narrow := map[string]bool{}
 	for provider, used := range p.source.usage() {
 		for class, amount := range used {
-			i := p.wanted[provider].Inventories[class]
-			// Rounded down, to be on the safe side of how others round.
+			i := p.sourceProviders[provider].Inventories[class]
+			// Subtract 1 to be safe however the target rounds.
 			if float64(amount) > float64(i.Total-i.Reserved)*i.AllocationRatio-1 {
 				narrow[provider] = true
 			}
@@ -195,7 +194,7 @@ func (p *planner) tooNarrow() map[string]bool {
 	for _, consumer := range p.source.Consumers {
 		for _, a := range consumer.Allocations {
 			for class, amount := range a.Resources {
-				i := p.wanted[a.Provider].Inventories[class]
+				i := p.sourceProviders[a.Provider].Inventories[class]
 				if amount < i.MinUnit || amount > i.MaxUnit || i.StepSize > 1 && amount%i.StepSize != 0 {
 					narrow[a.Provider] = true
 				}
@@ -205,16 +204,16 @@ func (p *planner) tooNarrow() map[string]bool {
 	return narrow
 }
 
-// stage begins a stage and returns what adds a unit to it: operations that
-// belong together.
-func (p *planner) stage(what string, parallel bool) (add func(ops ...wire.Op)) {
-	p.plan.stages = append(p.plan.stages, stage{what: what, parallel: parallel})
+// newStage starts a stage. It returns a function that adds a group of operations,
+// which always stay in one transaction.
+func (p *planner) newStage(name string, parallel bool) (add func(ops ...wire.Op)) {
+	p.plan.stages = append(p.plan.stages, stage{name: name, parallel: parallel})
 	s := &p.plan.stages[len(p.plan.stages)-1]
 	size := 0
 	return func(ops ...wire.Op) {
-		b, _ := json.Marshal(ops) // plain data
+		b, _ := json.Marshal(ops) // cannot fail for plain data
 		last := len(s.batches) - 1
-		if last < 0 || size+len(b) > batchBytesMax || len(s.batches[last].Ops)+len(ops) > batchOpsMax {
+		if last < 0 || size+len(b) > maxBatchBytes || len(s.batches[last].Ops)+len(ops) > maxBatchOps {
 			s.batches = append(s.batches, wire.Txn{})
 			last, size = last+1, 0
 		}
@@ -223,10 +222,10 @@ func (p *planner) stage(what string, parallel bool) (add func(ops ...wire.Op)) {
 	}
 }
 
-func (p *planner) vocabulary() {
-	add := p.stage("names", false)
-	if all := slices.Concat(p.newer.ResourceClasses, p.newer.Traits); len(all) > 0 {
-		add(wire.Op{AddStandardNames: &p.newer})
+func (p *planner) planNames() {
+	add := p.newStage("names", false)
+	if all := slices.Concat(p.unknownNames.ResourceClasses, p.unknownNames.Traits); len(all) > 0 {
+		add(wire.Op{AddStandardNames: &p.unknownNames})
 		p.plan.Summary.StandardNames = all
 	}
 	for _, name := range p.source.ResourceClasses {
@@ -243,16 +242,16 @@ func (p *planner) vocabulary() {
 	}
 }
 
-// release lets go of what consumers hold that the source does not have, or has
-// otherwise: nothing of it is in the way of what comes then. Those that stay
-// claim anew later.
-func (p *planner) release() {
-	add := p.stage("releases", false)
+// planReleases releases consumers that differ from the source's and, with Prune,
+// those that the source lacks, so that they cannot block later writes. The
+// differing ones are claimed again later.
+func (p *planner) planReleases() {
+	add := p.newStage("releases", false)
 	p.released = map[string]bool{}
-	there := map[string]bool{}
+	present := map[string]bool{}
 	for _, want := range p.source.Consumers {
-		there[want.UUID] = true
-		if have, ok := p.consumersI[want.UUID]; ok && !sameConsumer(want, have) {
+		present[want.UUID] = true
+		if have, ok := p.targetConsumers[want.UUID]; ok && !sameConsumer(want, have) {
 			p.released[want.UUID] = true
 			add(wire.Op{Release: &wire.Release{Consumers: []string{want.UUID}}})
 		}
@@ -261,7 +260,7 @@ func (p *planner) release() {
 		return
 	}
 	for _, have := range p.target.Consumers {
-		if !there[have.UUID] {
+		if !present[have.UUID] {
 			p.plan.Summary.ConsumersRemoved++
 			add(wire.Op{Release: &wire.Release{Consumers: []string{have.UUID}}})
 		}
@@ -270,28 +269,28 @@ func (p *planner) release() {
 
 func sameConsumer(a, b Consumer) bool {
 	c := &comparison{}
-	c.consumer(a, b)
-	return len(c.found) == 0
+	c.compareConsumer(a, b)
+	return len(c.diffs) == 0
 }
 
-// providers creates those that are missing and changes those that differ,
-// parents first. Inventories that the source does not have stay until the
-// consumers have come: they may be in use until then.
-func (p *planner) providers() {
-	add := p.stage("providers", false)
+// planProviders creates missing providers and updates differing ones, parents
+// first. Inventories that the source lacks are removed only after the consumers are
+// imported, because they may be in use until then.
+func (p *planner) planProviders() {
+	add := p.newStage("providers", false)
 	for _, want := range p.source.Providers {
-		have, ok := p.had[want.UUID]
+		have, ok := p.targetProviders[want.UUID]
 		var ops []wire.Op
 		if ok {
-			ops = changes(want, have)
-			if len(ops) == 0 && len(inventoriesGone(want, have)) == 0 {
+			ops = updateOps(want, have)
+			if len(ops) == 0 && len(extraInventories(want, have)) == 0 {
 				p.plan.Summary.ProvidersEqual++
 				continue
 			}
 			p.plan.Summary.ProvidersChanged++
 		} else {
 			ops = append([]wire.Op{{CreateProvider: &wire.CreateProvider{UUID: want.UUID, Name: want.Name, Parent: want.Parent}}},
-				changes(want, Provider{UUID: want.UUID, Name: want.Name, Parent: want.Parent})...)
+				updateOps(want, Provider{UUID: want.UUID, Name: want.Name, Parent: want.Parent})...)
 			p.plan.Summary.ProvidersCreated++
 		}
 		if len(ops) > 0 {
@@ -300,9 +299,9 @@ func (p *planner) providers() {
 	}
 }
 
-// changes are the operations that give a provider what the source says, but
-// for inventories that it has too many.
-func changes(want, have Provider) []wire.Op {
+// updateOps returns the operations that make have match want, except for removing
+// extra inventories.
+func updateOps(want, have Provider) []wire.Op {
 	var ops []wire.Op
 	if want.Name != have.Name {
 		ops = append(ops, wire.Op{RenameProvider: &wire.RenameProvider{Provider: want.UUID, Name: want.Name}})
@@ -331,7 +330,7 @@ func changes(want, have Provider) []wire.Op {
 	return ops
 }
 
-func inventoriesGone(want, have Provider) []string {
+func extraInventories(want, have Provider) []string {
 	var classes []string
 	for _, class := range slices.Sorted(maps.Keys(have.Inventories)) {
 		if _, ok := want.Inventories[class]; !ok {
@@ -341,15 +340,15 @@ func inventoriesGone(want, have Provider) []string {
 	return classes
 }
 
-// consumers claims what is missing.
-func (p *planner) consumers() {
-	add := p.stage("consumers", true)
+// planConsumers claims the missing and released consumers.
+func (p *planner) planConsumers() {
+	add := p.newStage("consumers", true)
 	for _, want := range p.source.Consumers {
-		have, ok := p.consumersI[want.UUID]
+		have, ok := p.targetConsumers[want.UUID]
 		switch {
 		case ok && !p.released[want.UUID]:
 			p.plan.Summary.ConsumersEqual++
-			if ops := p.newEnd(&want, &have); ops != nil {
+			if ops := p.expiryUpdateOps(&want, &have); ops != nil {
 				add(ops...)
 			}
 			continue
@@ -358,13 +357,13 @@ func (p *planner) consumers() {
 		default:
 			p.plan.Summary.ConsumersCreated++
 		}
-		add(p.claim(want)...)
+		add(p.claimOps(want)...)
 	}
 }
 
-// claim is what brings a consumer: with wider inventories around it where it
-// could not claim what it holds.
-func (p *planner) claim(c Consumer) []wire.Op {
+// claimOps returns the operations that import a consumer. Inventories that are too
+// narrow are widened before the claim and restored after it.
+func (p *planner) claimOps(c Consumer) []wire.Op {
 	var before, after []wire.Op
 	for _, a := range c.Allocations {
 		if !p.narrow[a.Provider] {
@@ -372,8 +371,8 @@ func (p *planner) claim(c Consumer) []wire.Op {
 		}
 		wide, exact := map[string]wire.Inventory{}, map[string]wire.Inventory{}
 		for class := range a.Resources {
-			wide[class] = wire.Inventory{Total: amountMax, MinUnit: 1, MaxUnit: amountMax, StepSize: 1, AllocationRatio: 1}
-			exact[class] = p.wanted[a.Provider].Inventories[class].wire()
+			wide[class] = wire.Inventory{Total: maxAmount, MinUnit: 1, MaxUnit: maxAmount, StepSize: 1, AllocationRatio: 1}
+			exact[class] = p.sourceProviders[a.Provider].Inventories[class].wire()
 		}
 		before = append(before, wire.Op{PutInventories: &wire.ChangeInventories{Provider: a.Provider, Inventories: wide}})
 		after = append(after, wire.Op{PutInventories: &wire.ChangeInventories{Provider: a.Provider, Inventories: exact}})
@@ -381,43 +380,43 @@ func (p *planner) claim(c Consumer) []wire.Op {
 	claim := wire.Op{Claim: &wire.Claim{Consumers: []wire.ConsumerClaim{{
 		UUID: c.UUID, Project: c.Project, User: c.User, Type: c.Type, Allocations: c.Allocations,
 	}}}}
-	before = append(append(before, claim), p.endOf(&c)...)
+	before = append(append(before, claim), p.expiryOps(&c)...)
 	return append(before, after...)
 }
 
-// amountMax is the most that an inventory may have.
-const amountMax = 1<<31 - 1
+// maxAmount is the largest total that an inventory can have.
+const maxAmount = 1<<31 - 1
 
-// exact takes away the inventories that the source does not have.
-func (p *planner) exact() {
-	add := p.stage("inventories that go", false)
+// planInventoryRemovals removes the inventories that the source lacks.
+func (p *planner) planInventoryRemovals() {
+	add := p.newStage("inventories that go", false)
 	for _, want := range p.source.Providers {
-		if have, ok := p.had[want.UUID]; ok {
-			if classes := inventoriesGone(want, have); len(classes) > 0 {
+		if have, ok := p.targetProviders[want.UUID]; ok {
+			if classes := extraInventories(want, have); len(classes) > 0 {
 				add(wire.Op{RemoveInventories: &wire.RemoveInventories{Provider: want.UUID, Classes: classes}})
 			}
 		}
 	}
 }
 
-// prune removes providers and names that the source does not have. It happens
-// twice: before providers are created, whose names they may have, and once more
-// for those that wanted providers hung below until then, and for names.
-func (p *planner) prune(what string, last bool) {
+// planRemovals removes providers and names that the source lacks. It runs twice.
+// The first run frees provider names before providers are created. The last run
+// removes former ancestors of wanted providers, and then classes and traits.
+func (p *planner) planRemovals(stageName string, last bool) {
 	if !p.options.Prune {
 		return
 	}
-	add := p.stage(what, false)
-	keep := map[string]bool{}                                  // providers that have to wait
+	add := p.newStage(stageName, false)
+	keep := map[string]bool{}                                  // providers left for the last run
 	for _, have := range slices.Backward(p.target.Providers) { // children before parents
-		_, wanted := p.wanted[have.UUID]
+		_, wanted := p.sourceProviders[have.UUID]
 		switch {
 		case wanted || keep[have.UUID]:
 			keep[have.Parent] = true
 			if wanted || !last {
 				continue
 			}
-		case last: // the first time has removed it
+		case last: // removed by the first run
 			continue
 		}
 		add(wire.Op{RemoveProvider: &wire.RemoveProvider{Provider: have.UUID}})

@@ -18,23 +18,23 @@ import (
 )
 
 const (
-	// minorMin is the first microversion with the generations of consumers
-	// (and reads of one provider's allocations that show them), minorTypes the
-	// one with consumer types, minorMax the newest that this program asks for.
-	minorMin   = 28
-	minorTypes = 38
-	minorMax   = 39
+	// Minor numbers of Placement microversions. minMicroversion is the first that
+	// has consumer generations and shows them in a provider's allocations.
+	// maxMicroversion is the newest that this package requests.
+	minMicroversion           = 28
+	consumerTypesMicroversion = 38
+	maxMicroversion           = 39
 
-	requestTimeout  = time.Minute
-	attemptsMax     = 5
-	attemptPause    = 250 * time.Millisecond
-	answerBytesMax  = 512 << 20 // a list of providers has about a KiB for each
-	errorBytesMax   = 64 << 10
-	concurrencyMax  = 64
-	concurrencyLeft = 8 // without a choice
+	requestTimeout     = time.Minute
+	maxAttempts        = 5
+	retryBaseDelay     = 250 * time.Millisecond
+	maxResponseBytes   = 512 << 20 // a provider list takes about 1 KiB per provider
+	maxErrorBytes      = 64 << 10
+	maxConcurrency     = 64
+	defaultConcurrency = 8
 )
 
-// Source is a service that speaks the Placement API, to be read.
+// Source reads from a service that implements the Placement API.
 type Source struct {
 	base        string
 	http        *http.Client
@@ -44,23 +44,22 @@ type Source struct {
 	progress    func(string)
 }
 
-// SourceConfig says where a Source is and how to read it.
+// SourceConfig configures a Source.
 type SourceConfig struct {
-	// URL is where the API's root is; empty takes the one that Auth knows of.
+	// URL is the root of the API. If it is empty, Auth supplies the endpoint.
 	URL string
-	// Auth proves who reads.
+	// Auth provides the credentials.
 	Auth Authenticator
-	// RootCAs, where not nil, are who may have signed the service's
-	// certificate, in place of the system's.
+	// RootCAs, if not nil, replaces the system's certificate authorities.
 	RootCAs *x509.CertPool
-	// Concurrency is how many requests are under way at once; 0 for 8.
+	// Concurrency is the number of requests in flight; 0 means 8.
 	Concurrency int
-	// Progress, where not nil, is told what is being done.
+	// Progress, if not nil, receives progress messages.
 	Progress func(string)
 }
 
-// newHTTP makes the HTTP client of a source. Redirects are not followed: they
-// could carry the token to another host.
+// newHTTP returns the HTTP client for a source. It does not follow redirects,
+// because they could send the token to another host.
 func newHTTP(roots *x509.CertPool, connections int) *http.Client {
 	return &http.Client{
 		Timeout: requestTimeout,
@@ -77,14 +76,15 @@ func newHTTP(roots *x509.CertPool, connections int) *http.Client {
 	}
 }
 
-// OpenSource finds the service and the newest microversion that both sides
-// know. The error says what is wrong with the configuration or the service.
+// OpenSource locates the service and negotiates the newest microversion that both
+// sides support. The error describes the problem with the configuration or the
+// service.
 func OpenSource(ctx context.Context, c SourceConfig) (*Source, error) {
 	if c.Concurrency == 0 {
-		c.Concurrency = concurrencyLeft
+		c.Concurrency = defaultConcurrency
 	}
-	if c.Concurrency < 1 || c.Concurrency > concurrencyMax {
-		return nil, fmt.Errorf("concurrency %d is not from 1 to %d", c.Concurrency, concurrencyMax)
+	if c.Concurrency < 1 || c.Concurrency > maxConcurrency {
+		return nil, fmt.Errorf("concurrency %d is not from 1 to %d", c.Concurrency, maxConcurrency)
 	}
 	s := &Source{
 		http: newHTTP(c.RootCAs, c.Concurrency), auth: c.Auth, concurrency: c.Concurrency, progress: c.Progress,
@@ -92,23 +92,24 @@ func OpenSource(ctx context.Context, c SourceConfig) (*Source, error) {
 	if s.progress == nil {
 		s.progress = func(string) {}
 	}
-	where := c.URL
-	if where == "" {
+	rawURL := c.URL
+	if rawURL == "" {
 		found, err := c.Auth.Endpoint(ctx, s.http)
 		if err != nil {
 			return nil, err
 		}
-		where = found
+		rawURL = found
 	}
-	u, err := url.Parse(where)
+	u, err := url.Parse(rawURL)
 	if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Host == "" || u.RawQuery != "" || u.Fragment != "" || u.User != nil {
-		return nil, fmt.Errorf("source %q is not a URL http(s)://host[:port][/path]", excerpt(redactUser(where)))
+		return nil, fmt.Errorf("source %q is not a URL http(s)://host[:port][/path]", excerpt(redactUser(rawURL)))
 	}
 	s.base = strings.TrimRight(u.String(), "/")
 	return s, s.negotiate(ctx)
 }
 
-// redactUser takes what stands before an @ from a text that is no good URL.
+// redactUser removes everything before the last @ from an invalid URL, since that
+// may contain a password.
 func redactUser(s string) string {
 	if i := strings.LastIndex(s, "@"); i >= 0 {
 		return "…" + s[i:]
@@ -116,10 +117,10 @@ func redactUser(s string) string {
 	return s
 }
 
-// URL is where the source is.
+// URL returns the source's base URL.
 func (s *Source) URL() string { return s.base }
 
-// Microversion is the one that requests are made with.
+// Microversion returns the microversion used for requests.
 func (s *Source) Microversion() string { return "1." + strconv.Itoa(s.minor) }
 
 func (s *Source) negotiate(ctx context.Context) error {
@@ -140,18 +141,18 @@ func (s *Source) negotiate(ctx context.Context) error {
 	if err != nil || major != "1" {
 		return fmt.Errorf("%s: its newest version %q is not 1.N", s.base, excerpt(root.Versions[0].Max))
 	}
-	if newest < minorMin {
-		return fmt.Errorf("%s speaks Placement 1.%d at most; reading everything takes 1.%d (the Stein release)", s.base, newest, minorMin)
+	if newest < minMicroversion {
+		return fmt.Errorf("%s speaks Placement 1.%d at most; reading everything takes 1.%d (the Stein release)", s.base, newest, minMicroversion)
 	}
-	s.minor = min(newest, minorMax)
+	s.minor = min(newest, maxMicroversion)
 	return nil
 }
 
-// StatusError is an answer of the source that is not a success.
+// StatusError is an unsuccessful response from the source.
 type StatusError struct {
 	Method, URL string
 	Status      int
-	Detail      string // what the service says of it
+	Detail      string // the service's error message
 }
 
 // Error implements error.
@@ -163,18 +164,18 @@ func (e *StatusError) Error() string {
 	return text
 }
 
-// gone reports whether what was asked for does not exist any more.
-func gone(err error) bool {
+// isNotFound reports whether err is a 404 response.
+func isNotFound(err error) bool {
 	var e *StatusError
 	return errors.As(err, &e) && e.Status == http.StatusNotFound
 }
 
-// get reads one answer, of a path below the root. What may pass (no
-// connection, 429, 5xx) is tried again, and an expired token renewed once.
-func (s *Source) get(ctx context.Context, path string, answer any) error {
+// get fetches path and decodes the response into out. It retries transient failures
+// (connection errors, 429, 5xx), and renews an expired token once.
+func (s *Source) get(ctx context.Context, path string, out any) error {
 	renewed := false
 	for attempt := 1; ; attempt++ {
-		err := s.getOnce(ctx, path, answer)
+		err := s.getOnce(ctx, path, out)
 		var status *StatusError
 		switch {
 		case err == nil || ctx.Err() != nil:
@@ -186,22 +187,22 @@ func (s *Source) get(ctx context.Context, path string, answer any) error {
 			continue
 		case errors.As(err, &status) && status.Status != http.StatusTooManyRequests && status.Status < 500:
 			return err
-		case errors.Is(err, errAnswer) || attempt == attemptsMax:
+		case errors.Is(err, errBadResponse) || attempt == maxAttempts:
 			return err
 		}
 		select {
 		case <-ctx.Done():
 			return ctx.Err()
-		case <-time.After(attemptPause << (attempt - 1)):
+		case <-time.After(retryBaseDelay << (attempt - 1)):
 		}
 	}
 }
 
-var errAnswer = errors.New("the answer is not what Placement says")
+var errBadResponse = errors.New("the answer is not what Placement says")
 
-func (s *Source) getOnce(ctx context.Context, path string, answer any) error {
-	where := s.base + path
-	r, err := http.NewRequestWithContext(ctx, http.MethodGet, where, nil)
+func (s *Source) getOnce(ctx context.Context, path string, out any) error {
+	rawURL := s.base + path
+	r, err := http.NewRequestWithContext(ctx, http.MethodGet, rawURL, nil)
 	if err != nil {
 		return err
 	}
@@ -211,32 +212,32 @@ func (s *Source) getOnce(ctx context.Context, path string, answer any) error {
 	}
 	r.Header.Set("X-Auth-Token", token)
 	r.Header.Set("Accept", "application/json")
-	if s.minor > 0 { // the root needs none, and may not know it
+	if s.minor > 0 { // the root needs no version, and may not support ours
 		r.Header.Set("OpenStack-API-Version", "placement "+s.Microversion())
 	}
 	resp, err := s.http.Do(r)
 	if err != nil {
 		return err
 	}
-	defer func() { _ = resp.Body.Close() }() // it was read as far as it is wanted
+	defer func() { _ = resp.Body.Close() }() // the rest of the body is not needed
 	if resp.StatusCode != http.StatusOK {
-		return &StatusError{http.MethodGet, where, resp.StatusCode, detailOf(resp.Body)}
+		return &StatusError{http.MethodGet, rawURL, resp.StatusCode, errorDetail(resp.Body)}
 	}
-	d := json.NewDecoder(io.LimitReader(resp.Body, answerBytesMax))
-	if err := d.Decode(answer); err != nil {
-		var broken net.Error
-		if errors.As(err, &broken) || errors.Is(err, io.ErrUnexpectedEOF) {
-			return fmt.Errorf("GET %s: the answer breaks off: %w", where, err)
+	d := json.NewDecoder(io.LimitReader(resp.Body, maxResponseBytes))
+	if err := d.Decode(out); err != nil {
+		var netErr net.Error
+		if errors.As(err, &netErr) || errors.Is(err, io.ErrUnexpectedEOF) {
+			return fmt.Errorf("GET %s: the answer breaks off: %w", rawURL, err)
 		}
-		return fmt.Errorf("GET %s: %w: %w", where, errAnswer, err)
+		return fmt.Errorf("GET %s: %w: %w", rawURL, errBadResponse, err)
 	}
-	_, _ = io.Copy(io.Discard, io.LimitReader(resp.Body, errorBytesMax)) // so that the connection serves again
+	_, _ = io.Copy(io.Discard, io.LimitReader(resp.Body, maxErrorBytes)) // drain, so that the connection is reused
 	return nil
 }
 
-// detailOf is the sentence that matters of an error's body.
-func detailOf(body io.Reader) string {
-	b, _ := io.ReadAll(io.LimitReader(body, errorBytesMax)) // half a body says more than none
+// errorDetail extracts the message from an error body.
+func errorDetail(body io.Reader) string {
+	b, _ := io.ReadAll(io.LimitReader(body, maxErrorBytes)) // use whatever could be read
 	var e struct {
 		Errors []struct {
 			Detail string `json:"detail"`
@@ -254,9 +255,9 @@ func detailOf(body io.Reader) string {
 	return excerpt(e.Error.Message)
 }
 
-// each calls do for every item, at most n at once, and returns the first
-// error, upon which no more are begun.
-func each[T any](ctx context.Context, n int, items []T, do func(context.Context, T) error) error {
+// forEachParallel calls do for every item, at most n at a time. After the first
+// error it starts no more calls, and returns that error.
+func forEachParallel[T any](ctx context.Context, n int, items []T, do func(context.Context, T) error) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	var (

@@ -15,62 +15,63 @@ import (
 	"github.com/treenode/treenode/transport/wire"
 )
 
-// passesMax is how often what changed meanwhile is read again.
-const passesMax = 6
+// maxPasses limits the passes over a source that keeps changing.
+const maxPasses = 6
 
-// Read is what a source held.
+// Read is the result of reading a source.
 type Read struct {
 	Contents *Contents
-	// Passes is how often the source was gone through: the last one found
-	// nothing new, unless Unsettled says otherwise.
+	// Passes is the number of passes over the source. The last one found no change,
+	// unless Unsettled is set.
 	Passes int
-	// Unsettled says what still changed in the last pass; empty when nothing
-	// did. Contents is then of no one moment, and consumers of providers that
-	// are not in it were left out.
+	// Unsettled describes what still changed in the last pass, or is empty. If it
+	// is set, Contents is not a consistent snapshot, and omits consumers whose
+	// providers it lacks.
 	Unsettled string
 }
 
-// listed is a provider as the list tells it.
-type listed struct {
-	path       string // as the source writes its UUID
+// listedProvider is an entry of the provider list.
+type listedProvider struct {
+	path       string // the UUID as the source spells it
 	uuid       string
 	name       string
 	parent     string
 	generation uint64
 }
 
-// held is what a provider's consumers hold of it, as the provider tells it.
-type held struct {
+// allocation is what one consumer holds on a provider, as the provider's
+// allocations report it.
+type allocation struct {
 	generation uint64 // of the consumer
 	resources  map[string]int64
 }
 
-func (h held) equal(o held) bool {
+func (h allocation) equal(o allocation) bool {
 	return h.generation == o.generation && maps.Equal(h.resources, o.resources)
 }
 
-// sourceReader gathers what a source holds over several passes.
+// sourceReader accumulates the content of a source over several passes.
 type sourceReader struct {
 	s  *Source
-	mu sync.Mutex // of the maps below
+	mu sync.Mutex // guards the maps below
 
-	order     []string // of providers
+	order     []string // provider UUIDs in list order
 	providers map[string]Provider
-	claims    map[string]map[string]held // by provider, then consumer
+	claims    map[string]map[string]allocation // by provider, then consumer
 	consumers map[string]Consumer
-	paths     map[string]string   // of consumers, as the source writes them
-	spellings map[string][]string // all of a consumer, sorted
+	paths     map[string]string   // each consumer's UUID as the source spells it
+	spellings map[string][]string // every spelling of each consumer's UUID, sorted
 }
 
-// Read goes through the source until a pass finds nothing new: every provider
-// with the generation, name and parent that it was read with, and every
-// consumer with the allocations that its providers tell of.
+// Read repeats passes over the source until one finds no change. That means every
+// provider still has the generation, name and parent that it was read with, and
+// every consumer's allocations agree with those of its providers.
 func (s *Source) Read(ctx context.Context) (Read, error) {
 	r := &sourceReader{
-		s: s, providers: map[string]Provider{}, claims: map[string]map[string]held{},
+		s: s, providers: map[string]Provider{}, claims: map[string]map[string]allocation{},
 		consumers: map[string]Consumer{}, paths: map[string]string{}, spellings: map[string][]string{},
 	}
-	classes, traits, err := r.vocabulary(ctx)
+	classes, traits, err := r.readNames(ctx)
 	if err != nil {
 		return Read{}, err
 	}
@@ -80,18 +81,18 @@ func (s *Source) Read(ctx context.Context) (Read, error) {
 		if err != nil {
 			return Read{}, err
 		}
-		again, more, err := r.vocabulary(ctx)
+		newClasses, newTraits, err := r.readNames(ctx)
 		if err != nil {
 			return Read{}, err
 		}
-		if !slices.Equal(again, classes) || !slices.Equal(more, traits) {
-			classes, traits, changed = again, more, append(changed, "resource classes or traits")
+		if !slices.Equal(newClasses, classes) || !slices.Equal(newTraits, traits) {
+			classes, traits, changed = newClasses, newTraits, append(changed, "resource classes or traits")
 		}
-		// The first pass finds everything new, if there is anything.
+		// The first pass reports everything as changed, unless the source is empty.
 		if len(changed) == 0 {
 			break
 		}
-		if result.Passes == passesMax {
+		if result.Passes == maxPasses {
 			result.Unsettled = strings.Join(changed, ", ")
 			break
 		}
@@ -103,7 +104,7 @@ func (s *Source) Read(ctx context.Context) (Read, error) {
 	return result, err
 }
 
-func (r *sourceReader) vocabulary(ctx context.Context) (classes, traits []string, err error) {
+func (r *sourceReader) readNames(ctx context.Context) (classes, traits []string, err error) {
 	var c struct {
 		Classes []struct {
 			Name string `json:"name"`
@@ -118,8 +119,8 @@ func (r *sourceReader) vocabulary(ctx context.Context) (classes, traits []string
 	if err := r.s.get(ctx, "/traits?name=startswith:"+customPrefix, &t); err != nil {
 		return nil, nil, err
 	}
-	for _, one := range c.Classes {
-		classes = append(classes, one.Name)
+	for _, item := range c.Classes {
+		classes = append(classes, item.Name)
 	}
 	classes, traits = customOnly(classes), customOnly(t.Traits)
 	slices.Sort(classes)
@@ -127,34 +128,34 @@ func (r *sourceReader) vocabulary(ctx context.Context) (classes, traits []string
 	return classes, traits, nil
 }
 
-// pass compares everything with what is known, reads what differs, and says
-// what that was.
-func (r *sourceReader) pass(ctx context.Context, number int) (changed []string, err error) {
+// pass compares the source with what was read so far, rereads what differs, and
+// returns a description of the changes.
+func (r *sourceReader) pass(ctx context.Context, pass int) (changed []string, err error) {
 	list, err := r.list(ctx)
 	if err != nil {
 		return nil, err
 	}
-	var done, anew atomic.Int64
-	if err := each(ctx, r.s.concurrency, list, func(ctx context.Context, l listed) error {
-		fresh, err := r.provider(ctx, l)
+	var done, reread atomic.Int64
+	if err := forEachParallel(ctx, r.s.concurrency, list, func(ctx context.Context, l listedProvider) error {
+		fresh, err := r.readProvider(ctx, l)
 		if fresh {
-			anew.Add(1)
+			reread.Add(1)
 		}
-		r.s.progress(fmt.Sprintf("reading the source, pass %d: provider %d of %d", number, done.Add(1), len(list)))
+		r.s.progress(fmt.Sprintf("reading the source, pass %d: provider %d of %d", pass, done.Add(1), len(list)))
 		return err
 	}); err != nil {
 		return nil, err
 	}
-	gone := r.forget(list)
+	gone := r.dropVanished(list)
 	stale := r.staleConsumers()
 	done.Store(0)
-	if err := each(ctx, r.s.concurrency, stale, func(ctx context.Context, consumer string) error {
-		r.s.progress(fmt.Sprintf("reading the source, pass %d: consumer %d of %d", number, done.Add(1), len(stale)))
-		return r.consumer(ctx, consumer)
+	if err := forEachParallel(ctx, r.s.concurrency, stale, func(ctx context.Context, consumer string) error {
+		r.s.progress(fmt.Sprintf("reading the source, pass %d: consumer %d of %d", pass, done.Add(1), len(stale)))
+		return r.readConsumer(ctx, consumer)
 	}); err != nil {
 		return nil, err
 	}
-	for what, n := range map[string]int{"provider": int(anew.Load()), "vanished provider or consumer": gone, "consumer": len(stale)} {
+	for what, n := range map[string]int{"provider": int(reread.Load()), "vanished provider or consumer": gone, "consumer": len(stale)} {
 		if n > 0 {
 			changed = append(changed, plural(n, what))
 		}
@@ -163,8 +164,8 @@ func (r *sourceReader) pass(ctx context.Context, number int) (changed []string, 
 	return changed, nil
 }
 
-func (r *sourceReader) list(ctx context.Context) ([]listed, error) {
-	var answer struct {
+func (r *sourceReader) list(ctx context.Context) ([]listedProvider, error) {
+	var resp struct {
 		Providers []struct {
 			UUID       string  `json:"uuid"`
 			Name       string  `json:"name"`
@@ -172,18 +173,18 @@ func (r *sourceReader) list(ctx context.Context) ([]listed, error) {
 			Parent     *string `json:"parent_provider_uuid"`
 		} `json:"resource_providers"`
 	}
-	if err := r.s.get(ctx, "/resource_providers", &answer); err != nil {
+	if err := r.s.get(ctx, "/resource_providers", &resp); err != nil {
 		return nil, err
 	}
-	list := make([]listed, len(answer.Providers))
-	for i, p := range answer.Providers {
-		l := listed{path: p.UUID, name: p.Name, generation: p.Generation}
+	list := make([]listedProvider, len(resp.Providers))
+	for i, p := range resp.Providers {
+		l := listedProvider{path: p.UUID, name: p.Name, generation: p.Generation}
 		var err error
-		if l.uuid, err = canonical(p.UUID); err != nil {
+		if l.uuid, err = canonicalUUID(p.UUID); err != nil {
 			return nil, fmt.Errorf("provider %q: %w", p.Name, err)
 		}
 		if p.Parent != nil {
-			if l.parent, err = canonical(*p.Parent); err != nil {
+			if l.parent, err = canonicalUUID(*p.Parent); err != nil {
 				return nil, fmt.Errorf("parent of provider %q: %w", p.Name, err)
 			}
 		}
@@ -192,17 +193,17 @@ func (r *sourceReader) list(ctx context.Context) ([]listed, error) {
 	return list, nil
 }
 
-// provider reads a provider's allocations, and the rest of it unless that is
-// known from its generation.
-func (r *sourceReader) provider(ctx context.Context, l listed) (fresh bool, err error) {
+// readProvider reads a provider's allocations. It also reads the details if the
+// provider is new, or its generation, name or parent changed.
+func (r *sourceReader) readProvider(ctx context.Context, l listedProvider) (fresh bool, err error) {
 	base := "/resource_providers/" + url.PathEscape(l.path)
 	r.mu.Lock()
 	known, had := r.providers[l.uuid]
 	r.mu.Unlock()
 	if !had || known.Generation != l.generation || known.Name != l.name || known.Parent != l.parent {
 		p := Provider{UUID: l.uuid, Name: l.name, Parent: l.parent, Used: known.Used}
-		if err := r.parts(ctx, base, &p); err != nil {
-			if gone(err) { // the next pass does not see it any more
+		if err := r.readDetails(ctx, base, &p); err != nil {
+			if isNotFound(err) { // deleted: the next pass will not list it
 				return true, nil
 			}
 			return false, err
@@ -212,8 +213,8 @@ func (r *sourceReader) provider(ctx context.Context, l listed) (fresh bool, err 
 		r.providers[l.uuid] = p
 		r.mu.Unlock()
 	}
-	claims, err := r.claimsOf(ctx, base)
-	if gone(err) {
+	claims, err := r.readAllocations(ctx, base)
+	if isNotFound(err) {
 		return true, nil
 	}
 	if err != nil {
@@ -223,13 +224,13 @@ func (r *sourceReader) provider(ctx context.Context, l listed) (fresh bool, err 
 	before, counted := r.claims[l.uuid]
 	r.claims[l.uuid] = claims
 	r.mu.Unlock()
-	if counted && maps.EqualFunc(before, claims, held.equal) {
+	if counted && maps.EqualFunc(before, claims, allocation.equal) {
 		return fresh, nil
 	}
-	// A consumer that goes leaves no trace in the generation. What is used is
-	// read after the claims, so that it is not older than they are.
-	used, err := r.usedOf(ctx, base)
-	if gone(err) {
+	// Deleting a consumer does not change the provider's generation. Read usage
+	// after the allocations, so that it is not older than they are.
+	used, err := r.readUsages(ctx, base)
+	if isNotFound(err) {
 		return true, nil
 	}
 	r.mu.Lock()
@@ -240,9 +241,10 @@ func (r *sourceReader) provider(ctx context.Context, l listed) (fresh bool, err 
 	return fresh, err
 }
 
-// parts reads what a provider has. Its generation is the one before all of
-// them, so that a change between two makes the next pass read it again.
-func (r *sourceReader) parts(ctx context.Context, base string, p *Provider) error {
+// readDetails reads a provider's inventories, traits and aggregates. It keeps the
+// generation from the first response, so a change between requests makes the next
+// pass read the provider again.
+func (r *sourceReader) readDetails(ctx context.Context, base string, p *Provider) error {
 	var inventories struct {
 		Generation  uint64               `json:"resource_provider_generation"`
 		Inventories map[string]Inventory `json:"inventories"`
@@ -265,7 +267,7 @@ func (r *sourceReader) parts(ctx context.Context, base string, p *Provider) erro
 		return err
 	}
 	for _, a := range aggregates.Aggregates {
-		u, err := canonical(a)
+		u, err := canonicalUUID(a)
 		if err != nil {
 			return fmt.Errorf("aggregate of provider %q: %w", p.Name, err)
 		}
@@ -274,36 +276,37 @@ func (r *sourceReader) parts(ctx context.Context, base string, p *Provider) erro
 	return nil
 }
 
-// usedOf is what the source says is used of each class of a provider.
-func (r *sourceReader) usedOf(ctx context.Context, base string) (map[string]int64, error) {
-	var answer struct {
+// readUsages returns the usage that the source reports for each class of a
+// provider.
+func (r *sourceReader) readUsages(ctx context.Context, base string) (map[string]int64, error) {
+	var resp struct {
 		Usages map[string]int64 `json:"usages"`
 	}
-	err := r.s.get(ctx, base+"/usages", &answer)
-	maps.DeleteFunc(answer.Usages, func(_ string, used int64) bool { return used == 0 })
-	return answer.Usages, err
+	err := r.s.get(ctx, base+"/usages", &resp)
+	maps.DeleteFunc(resp.Usages, func(_ string, used int64) bool { return used == 0 })
+	return resp.Usages, err
 }
 
-func (r *sourceReader) claimsOf(ctx context.Context, base string) (map[string]held, error) {
-	var answer struct {
+func (r *sourceReader) readAllocations(ctx context.Context, base string) (map[string]allocation, error) {
+	var resp struct {
 		Allocations map[string]struct {
 			Generation uint64           `json:"consumer_generation"`
 			Resources  map[string]int64 `json:"resources"`
 		} `json:"allocations"`
 	}
-	if err := r.s.get(ctx, base+"/allocations", &answer); err != nil {
+	if err := r.s.get(ctx, base+"/allocations", &resp); err != nil {
 		return nil, err
 	}
-	claims := make(map[string]held, len(answer.Allocations))
-	for path, a := range answer.Allocations {
-		consumer, err := canonical(path)
+	claims := make(map[string]allocation, len(resp.Allocations))
+	for path, a := range resp.Allocations {
+		consumer, err := canonicalUUID(path)
 		if err != nil {
 			return nil, fmt.Errorf("consumer of %s: %w", base, err)
 		}
-		claims[consumer] = held{a.Generation, a.Resources}
+		claims[consumer] = allocation{a.Generation, a.Resources}
 		r.mu.Lock()
 		r.paths[consumer] = path
-		if at, there := slices.BinarySearch(r.spellings[consumer], path); !there {
+		if at, present := slices.BinarySearch(r.spellings[consumer], path); !present {
 			r.spellings[consumer] = slices.Insert(r.spellings[consumer], at, path)
 		}
 		r.mu.Unlock()
@@ -311,49 +314,50 @@ func (r *sourceReader) claimsOf(ctx context.Context, base string) (map[string]he
 	return claims, nil
 }
 
-// forget drops providers that are not listed and consumers that no provider
-// tells of, and says how many.
-func (r *sourceReader) forget(list []listed) (gone int) {
-	there := make(map[string]bool, len(list))
+// dropVanished drops providers that are no longer listed and consumers that no
+// provider reports, and returns their number.
+func (r *sourceReader) dropVanished(list []listedProvider) (gone int) {
+	present := make(map[string]bool, len(list))
 	r.order = r.order[:0]
 	for _, l := range list {
-		there[l.uuid] = true
+		present[l.uuid] = true
 		r.order = append(r.order, l.uuid)
 	}
 	count := len(r.providers) + len(r.consumers)
-	maps.DeleteFunc(r.providers, func(u string, _ Provider) bool { return !there[u] })
-	maps.DeleteFunc(r.claims, func(u string, _ map[string]held) bool { return !there[u] })
-	told := r.told()
-	maps.DeleteFunc(r.consumers, func(u string, _ Consumer) bool { return told[u] == nil })
+	maps.DeleteFunc(r.providers, func(u string, _ Provider) bool { return !present[u] })
+	maps.DeleteFunc(r.claims, func(u string, _ map[string]allocation) bool { return !present[u] })
+	reported := r.allocationsByConsumer()
+	maps.DeleteFunc(r.consumers, func(u string, _ Consumer) bool { return reported[u] == nil })
 	return count - len(r.providers) - len(r.consumers)
 }
 
-// told is what providers tell of each consumer: by consumer, then provider.
-func (r *sourceReader) told() map[string]map[string]held {
-	told := map[string]map[string]held{}
+// allocationsByConsumer returns the allocations that providers report, by consumer
+// and then provider.
+func (r *sourceReader) allocationsByConsumer() map[string]map[string]allocation {
+	reported := map[string]map[string]allocation{}
 	for provider, claims := range r.claims {
 		for consumer, h := range claims {
-			if told[consumer] == nil {
-				told[consumer] = map[string]held{}
+			if reported[consumer] == nil {
+				reported[consumer] = map[string]allocation{}
 			}
-			told[consumer][provider] = h
+			reported[consumer][provider] = h
 		}
 	}
-	return told
+	return reported
 }
 
-// staleConsumers are those that were not read yet, or not as providers tell of
-// them now.
+// staleConsumers returns the consumers that are unread, or that differ from what
+// their providers now report.
 func (r *sourceReader) staleConsumers() []string {
 	var stale []string
-	for consumer, told := range r.told() {
+	for consumer, reported := range r.allocationsByConsumer() {
 		known, had := r.consumers[consumer]
-		fits := had && len(known.Allocations) == len(told)
+		upToDate := had && len(known.Allocations) == len(reported)
 		for _, a := range known.Allocations {
-			h, ok := told[a.Provider]
-			fits = fits && ok && h.equal(held{known.Generation, a.Resources})
+			h, ok := reported[a.Provider]
+			upToDate = upToDate && ok && h.equal(allocation{known.Generation, a.Resources})
 		}
-		if !fits {
+		if !upToDate {
 			stale = append(stale, consumer)
 		}
 	}
@@ -361,30 +365,30 @@ func (r *sourceReader) staleConsumers() []string {
 	return stale
 }
 
-func (r *sourceReader) consumer(ctx context.Context, consumer string) error {
-	var answer struct {
-		Allocations inOrder `json:"allocations"`
-		Project     string  `json:"project_id"`
-		User        string  `json:"user_id"`
-		Type        string  `json:"consumer_type"`
-		Generation  uint64  `json:"consumer_generation"`
+func (r *sourceReader) readConsumer(ctx context.Context, consumer string) error {
+	var resp struct {
+		Allocations orderedAllocations `json:"allocations"`
+		Project     string             `json:"project_id"`
+		User        string             `json:"user_id"`
+		Type        string             `json:"consumer_type"`
+		Generation  uint64             `json:"consumer_generation"`
 	}
 	r.mu.Lock()
 	path := r.paths[consumer]
 	r.mu.Unlock()
-	if err := r.s.get(ctx, "/allocations/"+url.PathEscape(path), &answer); err != nil {
+	if err := r.s.get(ctx, "/allocations/"+url.PathEscape(path), &resp); err != nil {
 		return err
 	}
 	c := Consumer{
-		UUID: consumer, Project: answer.Project, User: answer.User, Type: answer.Type,
-		Generation: answer.Generation, Allocations: answer.Allocations,
+		UUID: consumer, Project: resp.Project, User: resp.User, Type: resp.Type,
+		Generation: resp.Generation, Allocations: resp.Allocations,
 	}
 	if c.Type == typeNone {
 		c.Type = ""
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if len(c.Allocations) == 0 { // it has gone meanwhile
+	if len(c.Allocations) == 0 { // deleted since it was listed
 		delete(r.consumers, consumer)
 		return nil
 	}
@@ -392,10 +396,10 @@ func (r *sourceReader) consumer(ctx context.Context, consumer string) error {
 	return nil
 }
 
-// typeNone is what Placement shows of a consumer without a type.
+// typeNone is the type that Placement shows for a consumer without one.
 const typeNone = "unknown"
 
-// contents puts together what was read.
+// contents assembles the result of all passes.
 func (r *sourceReader) contents(classes, traits []string) (*Contents, error) {
 	c := &Contents{ResourceClasses: classes, Traits: traits}
 	for _, u := range r.order {
@@ -411,15 +415,15 @@ func (r *sourceReader) contents(classes, traits []string) (*Contents, error) {
 			c.Consumers = append(c.Consumers, consumer)
 		}
 	}
-	return c, c.arrange()
+	return c, c.normalize()
 }
 
-// inOrder are a consumer's allocations in the order of the JSON object that
-// has them by provider: clients compare the order.
-type inOrder []wire.Allocation
+// orderedAllocations decodes a consumer's allocations in the order of the JSON
+// object's keys, because clients compare the order.
+type orderedAllocations []wire.Allocation
 
 // UnmarshalJSON implements json.Unmarshaler.
-func (o *inOrder) UnmarshalJSON(b []byte) error {
+func (o *orderedAllocations) UnmarshalJSON(b []byte) error {
 	d := json.NewDecoder(bytes.NewReader(b))
 	if t, err := d.Token(); err != nil || t != json.Delim('{') {
 		return fmt.Errorf("allocations are no object: %w", err)
@@ -430,18 +434,18 @@ func (o *inOrder) UnmarshalJSON(b []byte) error {
 		if err != nil {
 			return err
 		}
-		var one struct {
+		var item struct {
 			Resources map[string]int64 `json:"resources"`
 		}
-		if err := d.Decode(&one); err != nil {
+		if err := d.Decode(&item); err != nil {
 			return err
 		}
-		text, _ := key.(string) // a key always is one
-		provider, err := canonical(text)
+		text, _ := key.(string) // an object key is always a string
+		provider, err := canonicalUUID(text)
 		if err != nil {
 			return err
 		}
-		*o = append(*o, wire.Allocation{Provider: provider, Resources: one.Resources})
+		*o = append(*o, wire.Allocation{Provider: provider, Resources: item.Resources})
 	}
 	return nil
 }

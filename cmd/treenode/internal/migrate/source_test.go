@@ -18,14 +18,14 @@ import (
 	"github.com/treenode/treenode/cmd/treenode/internal/openstack"
 )
 
-// What changes while the source is read is read again, until nothing does.
-func TestSourceIsReadUntilItRests(t *testing.T) {
+// Objects that change during a read are read again until the source is stable.
+func TestSourceIsReadUntilStable(t *testing.T) {
 	from := clienttest.New(t)
-	furnish(t, from.URL, 9)
+	populate(t, from.URL, 9)
 	var once sync.Once
 	from.Always(func(store http.Handler, w http.ResponseWriter, r *http.Request) {
-		// When the last consumer is read: one goes without a trace in any
-		// generation, one comes, and a provider gets another name.
+		// While the last consumer is read, delete a consumer (which changes no
+		// generation), add one, and rename a provider.
 		if r.Method == http.MethodGet && r.URL.Path == "/allocations/"+uuidOf(instances, 8) {
 			once.Do(func() {
 				call(t, from.URL, "1.39", "DELETE", "/allocations/"+uuidOf(instances, 0), nil)
@@ -42,14 +42,14 @@ func TestSourceIsReadUntilItRests(t *testing.T) {
 	wantEqual(t, want, have, migrate.CompareOptions{Usages: true, Generations: true})
 }
 
-func TestSourceThatNeverRests(t *testing.T) {
+func TestSourceNeverStable(t *testing.T) {
 	from := clienttest.New(t)
-	furnish(t, from.URL, 4)
-	var made atomic.Int64
-	made.Store(52) // not of the provider that has too little
+	populate(t, from.URL, 4)
+	var next atomic.Int64
+	next.Store(52) // avoids the overcommitted provider
 	from.Always(func(store http.Handler, w http.ResponseWriter, r *http.Request) {
 		if r.Method == http.MethodGet && r.URL.Path == "/resource_providers/"+uuidOf(pools, 0)+"/allocations" {
-			claim(t, from.URL, int(made.Add(3)))
+			claim(t, from.URL, int(next.Add(3)))
 		}
 		store.ServeHTTP(w, r)
 	})
@@ -61,14 +61,14 @@ func TestSourceThatNeverRests(t *testing.T) {
 	if err != nil || !strings.Contains(read.Unsettled, "consumer") || read.Passes < 3 {
 		t.Errorf("%d passes, unsettled %q, error %v", read.Passes, read.Unsettled, err)
 	}
-	// It can be taken as it is, all the same.
-	carry(t, read.Contents, clienttest.New(t), migrate.PlanOptions{})
+	// The unsettled contents can still be imported.
+	runImport(t, read.Contents, clienttest.New(t), migrate.PlanOptions{})
 }
 
-// What passes is tried again; what does not, is told with what the service says.
+// Transient failures are retried. Others are reported with the service's message.
 func TestSourceFails(t *testing.T) {
 	from := clienttest.New(t)
-	furnish(t, from.URL, 2)
+	populate(t, from.URL, 2)
 	var failures atomic.Int64
 	failures.Store(1)
 	from.Always(func(store http.Handler, w http.ResponseWriter, r *http.Request) {
@@ -104,10 +104,10 @@ func TestSourceFails(t *testing.T) {
 	}
 }
 
-// A service before consumers had types, and one that is too old.
+// A service that predates consumer types works, and an even older one is rejected.
 func TestSourceIsOlder(t *testing.T) {
 	from := clienttest.New(t)
-	furnish(t, from.URL, 4)
+	populate(t, from.URL, 4)
 	var newest atomic.Value
 	newest.Store("1.36")
 	from.Always(func(store http.Handler, w http.ResponseWriter, r *http.Request) {
@@ -132,10 +132,10 @@ func TestSourceIsOlder(t *testing.T) {
 	}
 }
 
-// keystone is a Keystone that gives tokens which serve for a number of requests.
+// keystone starts a fake Keystone that issues numbered tokens.
 func keystone(t *testing.T, source func() string, check func(body map[string]any)) *httptest.Server {
 	t.Helper()
-	var made atomic.Int64
+	var issued atomic.Int64
 	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		var body map[string]any
 		if err := json.NewDecoder(r.Body).Decode(&body); err != nil || r.URL.Path != "/identity/v3/auth/tokens" {
@@ -147,7 +147,7 @@ func keystone(t *testing.T, source func() string, check func(body map[string]any
 			_, _ = io.WriteString(w, `{"error":{"message":"The request you have made requires authentication."}}`)
 			return
 		}
-		w.Header().Set("X-Subject-Token", fmt.Sprintf("token-%d", made.Add(1)))
+		w.Header().Set("X-Subject-Token", fmt.Sprintf("token-%d", issued.Add(1)))
 		w.WriteHeader(http.StatusCreated)
 		_, _ = fmt.Fprintf(w, `{"token":{"catalog":[{"type":"compute","endpoints":[{"interface":"public","region":"one","url":"http://x"}]},
 			{"type":"placement","endpoints":[{"interface":"admin","region":"one","url":"http://y"},
@@ -159,15 +159,15 @@ func keystone(t *testing.T, source func() string, check func(body map[string]any
 
 func TestKeystone(t *testing.T) {
 	from := clienttest.New(t)
-	furnish(t, from.URL, 4)
+	populate(t, from.URL, 4)
 	var uses atomic.Int64
-	tokens := make(chan string, 1000) // those used
+	tokens := make(chan string, 1000) // the tokens used
 	mux := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		select {
 		case tokens <- r.Header.Get("X-Auth-Token"):
 		case <-r.Context().Done():
 		}
-		if uses.Add(1) == 20 { // the token is over
+		if uses.Add(1) == 20 { // the token expires
 			w.WriteHeader(http.StatusUnauthorized)
 			return
 		}
@@ -246,30 +246,30 @@ func TestKeystone(t *testing.T) {
 	}
 }
 
-// A database may have allocations whose consumers it does not know, and one consumer under two
-// spellings. Both are found by host, before anything is written.
-func TestSourceThatLostItsConsumers(t *testing.T) {
+// A database may have allocations without a consumer record, or one consumer under
+// two spellings. Both are reported with their providers before anything is written.
+func TestSourceWithInconsistentConsumers(t *testing.T) {
 	from := clienttest.New(t)
-	furnish(t, from.URL, 2)
+	populate(t, from.URL, 2)
 	consumer, host := uuidOf(instances, 0), uuidOf(hosts, 0)
 	other := strings.ReplaceAll(consumer, "-", "")
 	more, spelt := false, false
 	from.Always(func(store http.Handler, w http.ResponseWriter, r *http.Request) {
-		at, answer := "/resource_providers/"+host, httptest.NewRecorder()
+		at, rec := "/resource_providers/"+host, httptest.NewRecorder()
 		r.URL.Path = strings.Replace(r.URL.Path, other, consumer, 1)
-		store.ServeHTTP(answer, r)
-		body := answer.Body.String()
+		store.ServeHTTP(rec, r)
+		body := rec.Body.String()
 		switch {
 		case more && r.URL.Path == at+"/usages":
-			var told struct {
+			var reported struct {
 				Generation int              `json:"resource_provider_generation"`
 				Usages     map[string]int64 `json:"usages"`
 			}
-			if err := json.Unmarshal([]byte(body), &told); err != nil {
+			if err := json.Unmarshal([]byte(body), &reported); err != nil {
 				t.Error(err)
 			}
-			told.Usages["VCPU"] += 16
-			b, err := json.Marshal(told)
+			reported.Usages["VCPU"] += 16
+			b, err := json.Marshal(reported)
 			if err != nil {
 				t.Error(err)
 			}
@@ -277,12 +277,12 @@ func TestSourceThatLostItsConsumers(t *testing.T) {
 		case spelt && strings.HasSuffix(r.URL.Path, "/allocations") && r.URL.Path != at+"/allocations":
 			body = strings.ReplaceAll(body, consumer, other)
 		}
-		for name, values := range answer.Header() {
+		for name, values := range rec.Header() {
 			w.Header()[name] = values
 		}
 		w.Header().Del("Content-Length")
-		w.WriteHeader(answer.Code)
-		io.WriteString(w, body) //nolint:errcheck // the reader says what it got
+		w.WriteHeader(rec.Code)
+		io.WriteString(w, body) //nolint:errcheck // the client checks the body
 	})
 	if have := readSource(t, from.URL); len(have.Faults) != 0 {
 		t.Errorf("a sound source: %q", have.Faults)

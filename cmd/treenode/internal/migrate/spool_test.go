@@ -18,11 +18,11 @@ func TestSpool(t *testing.T) {
 			if err := os.WriteFile(path, []byte("begun "), 0o600); err != nil {
 				t.Fatal(err)
 			}
-			f, err := os.Open(path) // for reading only
+			f, err := os.Open(path) // read-only
 			if err != nil {
 				t.Fatal(err)
 			}
-			s.file, s.inFile = f, 6
+			s.file, s.fileBytes = f, 6
 		},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -1,23 +1,24 @@
 package migrate
 
-// The stream that export writes and import reads: a JSON value a line, each an
-// object with one member that says what it is. docs/export-format.md describes
-// it for people.
+// The export stream has one JSON object per line, with a single key that gives the
+// line's type. See docs/export-format.md.
 
 const (
-	// formatName and formatVersion begin every stream. A change that an older
-	// reader would misunderstand is a new version.
+	// formatName and formatVersion are in every header. Any change that an older
+	// reader would misinterpret needs a new version.
 	formatName    = "treenode-export"
 	formatVersion = 1
-	// formatSecond is the version of streams that have cordons, limits, or claims that end by themselves.
-	formatSecond = 2
-	// formatThird is the version of streams that have a claim with both a lease and a time.
-	formatThird = 3
+	// formatVersion2 is for streams with cordons, limits or expiring claims.
+	formatVersion2 = 2
+	// formatVersion3 is for streams with a claim that has both a lease and an end
+	// time.
+	formatVersion3 = 3
 
-	// lineBytesMax bounds a line: a provider with very many named devices.
-	lineBytesMax = 16 << 20
-	// linesMax bounds a stream.
-	linesMax = 50_000_000
+	// maxLineBytes limits a line. It allows for a provider with very many named
+	// devices.
+	maxLineBytes = 16 << 20
+	// maxLines limits the lines of a stream.
+	maxLines = 50_000_000
 )
 
 // Header is the first line.
@@ -34,11 +35,11 @@ type Footer struct {
 	Providers       int `json:"providers"`
 	Consumers       int `json:"consumers"`
 	Limits          int `json:"limits,omitempty"`
-	// SHA256 is that of all bytes before the footer's line, in hexadecimal.
+	// SHA256 is the hexadecimal hash of all bytes before the footer's line.
 	SHA256 string `json:"sha256"`
 }
 
-// line is any line: exactly one member is set.
+// line is one line of the stream. Exactly one field is set.
 type line struct {
 	Header        *Header   `json:"header,omitempty"`
 	ResourceClass *string   `json:"resource_class,omitempty"`
@@ -49,22 +50,23 @@ type line struct {
 	Footer        *Footer   `json:"footer,omitempty"`
 }
 
-// part is where in a stream a line belongs.
-type part int
+// section is a part of the stream. Sections appear in this order.
+type section int
 
 const (
-	partHeader part = iota + 1
-	partClass
-	partTrait
-	partProvider
-	partConsumer
-	partLimit
-	partFooter
+	sectionHeader section = iota + 1
+	sectionClass
+	sectionTrait
+	sectionProvider
+	sectionConsumer
+	sectionLimit
+	sectionFooter
 )
 
-// part says what the line is; 0 unless it is exactly one thing.
-func (l *line) part() part {
-	found := part(0)
+// section returns the section that l belongs to, or 0 unless exactly one field is
+// set.
+func (l *line) section() section {
+	found := section(0)
 	for i, set := range []bool{
 		l.Header != nil, l.ResourceClass != nil, l.Trait != nil, l.Provider != nil, l.Consumer != nil, l.Limit != nil, l.Footer != nil,
 	} {
@@ -72,7 +74,7 @@ func (l *line) part() part {
 			return 0
 		}
 		if set {
-			found = part(i + 1)
+			found = section(i + 1)
 		}
 	}
 	return found

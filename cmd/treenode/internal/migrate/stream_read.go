@@ -17,7 +17,7 @@ import (
 	"github.com/treenode/treenode/transport/wire"
 )
 
-// LineError says which line of a stream can't be read, and why.
+// LineError reports an invalid line of a stream.
 type LineError struct {
 	Line int
 	Err  error
@@ -26,64 +26,65 @@ type LineError struct {
 // Error implements error.
 func (e *LineError) Error() string { return fmt.Sprintf("line %d: %v", e.Line, e.Err) }
 
-// Unwrap is what is wrong with the line.
+// Unwrap returns the cause.
 func (e *LineError) Unwrap() error { return e.Err }
 
-// ReadStream reads what WriteStream wrote, to its end. What is not whole, was
-// changed, or is of a version that this program does not know is refused with
-// a *LineError; other errors are those of the reader.
+// ReadStream reads an entire stream written by Export. It returns a *LineError if
+// the stream is truncated, modified or of an unknown version. Other errors come
+// from the reader.
 func ReadStream(from io.Reader) (*Contents, At, error) {
-	r := &streamReader{from: bufio.NewReaderSize(from, 1<<20), contents: &Contents{}, seen: map[string]bool{}}
+	r := &streamReader{src: bufio.NewReaderSize(from, 1<<20), contents: &Contents{}, seen: map[string]bool{}}
 	sum := sha256.New()
-	for r.at < partFooter {
-		text, err := r.next()
+	for r.section < sectionFooter {
+		text, err := r.nextLine()
 		if err != nil {
 			return nil, At{}, err
 		}
-		if err := r.line(text, hex.EncodeToString(sum.Sum(nil))); err != nil {
-			return nil, At{}, &LineError{r.number, err}
+		if err := r.parseLine(text, hex.EncodeToString(sum.Sum(nil))); err != nil {
+			return nil, At{}, &LineError{r.lineNum, err}
 		}
-		_, _ = sum.Write(text) // a hash does not fail
+		_, _ = sum.Write(text) // writing to a hash cannot fail
 	}
-	switch _, err := r.from.ReadByte(); {
+	switch _, err := r.src.ReadByte(); {
 	case errors.Is(err, io.EOF):
 	case err != nil:
 		return nil, At{}, err
 	default:
-		return nil, At{}, &LineError{r.number + 1, errors.New("something follows the footer")}
+		return nil, At{}, &LineError{r.lineNum + 1, errors.New("something follows the footer")}
 	}
-	if err := r.contents.arrange(); err != nil {
-		return nil, At{}, &LineError{r.number, err}
+	if err := r.contents.normalize(); err != nil {
+		return nil, At{}, &LineError{r.lineNum, err}
 	}
 	return r.contents, r.state, nil
 }
 
 type streamReader struct {
-	from     *bufio.Reader
-	number   int  // of the line read last
-	at       part // of the stream
+	src      *bufio.Reader
+	lineNum  int     // of the last line read
+	section  section // of the last line parsed
 	state    At
 	version  int
 	contents *Contents
-	seen     map[string]bool // identities, each with its kind before it
+	seen     map[string]bool // keys are "<kind> <id>"
 }
 
-// next is the next line with its end. It holds no more than a line may have.
-func (r *streamReader) next() ([]byte, error) {
-	r.number++
-	if r.number > linesMax {
-		return nil, &LineError{r.number, fmt.Errorf("there are more than %d lines", linesMax)}
+// nextLine returns the next line, including its newline. It never buffers more than
+// maxLineBytes.
+func (r *streamReader) nextLine() ([]byte, error) {
+	r.lineNum++
+	if r.lineNum > maxLines {
+		return nil, &LineError{r.lineNum, fmt.Errorf("there are more than %d lines", maxLines)}
 	}
 	var text []byte
 	for {
-		piece, err := r.from.ReadSlice('\n')
-		if len(text)+len(piece) > lineBytesMax {
-			return nil, &LineError{r.number, fmt.Errorf("it is longer than %d bytes", lineBytesMax)}
+		piece, err := r.src.ReadSlice('\n')
+		if len(text)+len(piece) > maxLineBytes {
+			return nil, &LineError{r.lineNum, fmt.Errorf("it is longer than %d bytes", maxLineBytes)}
 		}
 		text = append(text, piece...)
-		if r.number == 1 {
+		if r.lineNum == 1 {
 			if program := input.CompressedBy(text); program != "" {
-				return nil, &LineError{r.number, fmt.Errorf("the file is compressed: unpack it first, with %s", program)}
+				return nil, &LineError{r.lineNum, fmt.Errorf("the file is compressed: unpack it first, with %s", program)}
 			}
 		}
 		switch {
@@ -91,22 +92,22 @@ func (r *streamReader) next() ([]byte, error) {
 			return text, nil
 		case errors.Is(err, bufio.ErrBufferFull):
 		case errors.Is(err, io.EOF) && bytes.HasPrefix(text, []byte(`{"footer":`)) && json.Valid(text):
-			return text, nil // an editor took the last line end
+			return text, nil // an editor removed the final newline
 		case errors.Is(err, io.EOF):
-			return nil, &LineError{r.number, errors.New("the stream breaks off: a footer should end it")}
+			return nil, &LineError{r.lineNum, errors.New("the stream breaks off: a footer should end it")}
 		default:
 			return nil, err
 		}
 	}
 }
 
-// line takes one line; sum is the hash of all before it.
-func (r *streamReader) line(text []byte, sum string) error {
+// parseLine validates and stores one line. sum is the hash of all preceding lines.
+func (r *streamReader) parseLine(text []byte, sum string) error {
 	var l line
-	if err := savedAnew(text); err != nil {
+	if err := checkNotReencoded(text); err != nil {
 		return err
 	}
-	if r.number == 1 { // of another version, the rest of the line may be anything
+	if r.lineNum == 1 { // check the version first: other versions may have other fields
 		if err := checkFormat(text); err != nil {
 			return err
 		}
@@ -119,30 +120,31 @@ func (r *streamReader) line(text []byte, sum string) error {
 	if rest := bytes.TrimSpace(text[d.InputOffset():]); len(rest) > 0 {
 		return errors.New("more than one JSON value")
 	}
-	p := l.part()
+	p := l.section()
 	switch {
 	case p == 0:
 		return errors.New("it should be exactly one of header, resource_class, trait, provider, consumer, limit, footer")
-	case r.at == 0 && p != partHeader:
+	case r.section == 0 && p != sectionHeader:
 		return errors.New("the first line should be a header")
-	case p < r.at || p == r.at && p == partHeader:
+	case p < r.section || p == r.section && p == sectionHeader:
 		return errors.New("it is out of order: header, resource classes, traits, providers, consumers, limits, footer")
 	}
-	r.at = p
-	return r.take(l, sum)
+	r.section = p
+	return r.addLine(l, sum)
 }
 
-// savedAnew says what an editor, a shell or a file transfer has made of a line that
-// was written here. The sum in the footer is of the bytes, so that none is mended.
-func savedAnew(text []byte) error {
-	const again = "; take the file as \"treenode export\" wrote it"
+// checkNotReencoded detects a line that an editor, a shell or a file transfer
+// re-encoded. The footer's checksum covers the original bytes, so such a line is
+// rejected and not repaired.
+func checkNotReencoded(text []byte) error {
+	const advice = "; take the file as \"treenode export\" wrote it"
 	switch {
 	case bytes.IndexByte(text, 0) >= 0:
-		return errors.New("the file was saved anew, in UTF-16" + again)
+		return errors.New("the file was saved anew, in UTF-16" + advice)
 	case bytes.HasPrefix(text, []byte("\ufeff")):
-		return errors.New("the file was saved anew, with a byte-order mark in front" + again)
+		return errors.New("the file was saved anew, with a byte-order mark in front" + advice)
 	case bytes.HasSuffix(text, []byte("\r\n")):
-		return errors.New("the file was saved anew, with the line ends of Windows (CRLF)" + again)
+		return errors.New("the file was saved anew, with the line ends of Windows (CRLF)" + advice)
 	}
 	return nil
 }
@@ -157,13 +159,13 @@ func checkFormat(text []byte) error {
 	if err := json.Unmarshal(text, &l); err != nil || l.Header == nil || l.Header.Format != formatName {
 		return fmt.Errorf("this is no export of treenode: the first line should be a header of format %q", formatName)
 	}
-	if l.Header.Version < formatVersion || l.Header.Version > formatThird {
-		return fmt.Errorf("the export has version %d of its format, this program reads version %d to %d", l.Header.Version, formatVersion, formatThird)
+	if l.Header.Version < formatVersion || l.Header.Version > formatVersion3 {
+		return fmt.Errorf("the export has version %d of its format, this program reads version %d to %d", l.Header.Version, formatVersion, formatVersion3)
 	}
 	return nil
 }
 
-func (r *streamReader) take(l line, sum string) error {
+func (r *streamReader) addLine(l line, sum string) error {
 	c := r.contents
 	switch {
 	case l.Header != nil:
@@ -171,10 +173,10 @@ func (r *streamReader) take(l line, sum string) error {
 		return nil
 	case l.ResourceClass != nil:
 		c.ResourceClasses = append(c.ResourceClasses, *l.ResourceClass)
-		return r.name("resource class", *l.ResourceClass)
+		return r.checkName("resource class", *l.ResourceClass)
 	case l.Trait != nil:
 		c.Traits = append(c.Traits, *l.Trait)
-		return r.name("trait", *l.Trait)
+		return r.checkName("trait", *l.Trait)
 	case l.Provider != nil:
 		return r.provider(*l.Provider)
 	case l.Consumer != nil:
@@ -192,14 +194,14 @@ func (r *streamReader) take(l line, sum string) error {
 	return nil
 }
 
-func (r *streamReader) name(kind, name string) error {
+func (r *streamReader) checkName(kind, name string) error {
 	if !strings.HasPrefix(name, customPrefix) {
 		return fmt.Errorf("%s %q does not begin with %s", kind, excerpt(name), customPrefix)
 	}
-	return r.once(kind, name)
+	return r.checkUnique(kind, name)
 }
 
-func (r *streamReader) once(kind, id string) error {
+func (r *streamReader) checkUnique(kind, id string) error {
 	if key := kind + " " + id; !r.seen[key] {
 		r.seen[key] = true
 		return nil
@@ -208,17 +210,17 @@ func (r *streamReader) once(kind, id string) error {
 }
 
 func (r *streamReader) provider(p Provider) error {
-	if err := exactUUID("uuid", p.UUID); err != nil {
+	if err := checkCanonicalUUID("uuid", p.UUID); err != nil {
 		return err
 	}
-	if err := r.once(kindProvider, p.UUID); err != nil {
+	if err := r.checkUnique(kindProvider, p.UUID); err != nil {
 		return err
 	}
 	if p.Parent != "" && !r.seen[kindProvider+" "+p.Parent] {
 		return fmt.Errorf("provider %s hangs below %s, which did not come before it", p.UUID, excerpt(p.Parent))
 	}
 	for _, a := range p.Aggregates {
-		if err := exactUUID("aggregates", a); err != nil {
+		if err := checkCanonicalUUID("aggregates", a); err != nil {
 			return err
 		}
 	}
@@ -227,7 +229,7 @@ func (r *streamReader) provider(p Provider) error {
 			return fmt.Errorf("provider %s has a trait or aggregate twice", p.UUID)
 		}
 	}
-	if p.Cordon != nil && r.version < formatSecond {
+	if p.Cordon != nil && r.version < formatVersion2 {
 		return fmt.Errorf("provider %s has a cordon, which version %d of the format does not have", p.UUID, r.version)
 	}
 	if p.Resources == nil {
@@ -238,32 +240,32 @@ func (r *streamReader) provider(p Provider) error {
 }
 
 func (r *streamReader) consumer(c Consumer) error {
-	if err := exactUUID("uuid", c.UUID); err != nil {
+	if err := checkCanonicalUUID("uuid", c.UUID); err != nil {
 		return err
 	}
-	if err := r.once(kindConsumer, c.UUID); err != nil {
+	if err := r.checkUnique(kindConsumer, c.UUID); err != nil {
 		return err
 	}
 	if len(c.Allocations) == 0 {
 		return fmt.Errorf("consumer %s has no allocations", c.UUID)
 	}
-	if c.ends() && r.version < formatSecond {
+	if c.expires() && r.version < formatVersion2 {
 		return fmt.Errorf("the claim of consumer %s ends by itself, which version %d of the format does not have", c.UUID, r.version)
 	}
-	if c.Until != nil && c.LeaseSeconds != 0 && r.version < formatThird || c.LeaseSeconds < 0 || c.LeaseSeconds > wire.LeaseSecondsMax {
+	if c.Until != nil && c.LeaseSeconds != 0 && r.version < formatVersion3 || c.LeaseSeconds < 0 || c.LeaseSeconds > wire.LeaseSecondsMax {
 		return fmt.Errorf("consumer %s has an end that can't be", c.UUID)
 	}
-	of := map[string]bool{}
+	seenProviders := map[string]bool{}
 	for _, a := range c.Allocations {
 		if !r.seen[kindProvider+" "+a.Provider] {
 			return fmt.Errorf("consumer %s holds something of provider %s, which is not there", c.UUID, excerpt(a.Provider))
 		}
-		if of[a.Provider] {
+		if seenProviders[a.Provider] {
 			return fmt.Errorf("consumer %s has two allocations of provider %s", c.UUID, a.Provider)
 		}
-		of[a.Provider] = true
+		seenProviders[a.Provider] = true
 		for _, class := range slices.Sorted(maps.Keys(a.Resources)) {
-			if a.Resources[class] < 1 || a.Resources[class] > amountMax {
+			if a.Resources[class] < 1 || a.Resources[class] > maxAmount {
 				return fmt.Errorf("consumer %s holds %d of %s", c.UUID, a.Resources[class], excerpt(class))
 			}
 		}
@@ -275,8 +277,8 @@ func (r *streamReader) consumer(c Consumer) error {
 	return nil
 }
 
-func exactUUID(field, s string) error {
-	u, err := canonical(s)
+func checkCanonicalUUID(field, s string) error {
+	u, err := canonicalUUID(s)
 	if err != nil {
 		return fmt.Errorf("%s: %w", field, err)
 	}

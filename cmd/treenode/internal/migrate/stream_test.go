@@ -17,13 +17,15 @@ import (
 	"github.com/treenode/treenode/transport/wire"
 )
 
-// exported is a cluster with something of everything, and its export.
+// exported returns the contents and the export of a cluster with every kind of
+// object.
 func exported(t testing.TB) (*migrate.Contents, string) {
 	t.Helper()
 	n := clienttest.New(t)
-	furnish(t, n.URL, 12)
+	populate(t, n.URL, 12)
 	c := connect(t, n.URL)
-	// What only the native API can make: devices, and consumers of nobody.
+	// Only the native API can create devices, and consumers without a project or
+	// user.
 	for _, op := range []wire.Op{
 		{SetResources: &wire.ChangeResources{Provider: uuidOf(hosts, 1), Resources: map[string][]wire.Device{
 			"CUSTOM_FPGA": {{Identifier: "b", Metadata: "{\"x\": \"<é>\"}"}, {Identifier: "a"}},
@@ -36,7 +38,7 @@ func exported(t testing.TB) (*migrate.Contents, string) {
 			t.Fatal(err)
 		}
 	}
-	contents, _, _, err := migrate.ReadCluster(t.Context(), c, quiet)
+	contents, _, _, err := migrate.ReadCluster(t.Context(), c, noProgress)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -46,17 +48,17 @@ func exported(t testing.TB) (*migrate.Contents, string) {
 func export(t testing.TB, c *client.Client) string {
 	t.Helper()
 	var b bytes.Buffer
-	if err := migrate.Export(t.Context(), c, quiet, func() (io.Writer, error) { b.Reset(); return &b, nil }); err != nil {
+	if err := migrate.Export(t.Context(), c, noProgress, func() (io.Writer, error) { b.Reset(); return &b, nil }); err != nil {
 		t.Fatal(err)
 	}
 	return b.String()
 }
 
-// An export has the bytes that the contents as a whole have, wherever parents were made
-// after their children, and whatever happened before the attempt that counts.
-func TestExportInParts(t *testing.T) {
+// Export produces the same bytes as WriteStream, even if parents were created after
+// their children and earlier attempts were discarded.
+func TestStreamingExportMatchesInMemory(t *testing.T) {
 	n := clienttest.New(t)
-	furnish(t, n.URL, 5)
+	populate(t, n.URL, 5)
 	c := connect(t, n.URL)
 	create := func(name, parent string) {
 		t.Helper()
@@ -70,7 +72,7 @@ func TestExportInParts(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	many := make([]wire.PopulateProvider, 4500) // of more than two pages
+	many := make([]wire.PopulateProvider, 4500) // more than two pages
 	for i := range many {
 		many[i].Name = fmt.Sprint("one-of-many-", i)
 	}
@@ -101,7 +103,7 @@ func TestExportInParts(t *testing.T) {
 		store.ServeHTTP(w, r)
 	})
 	got := export(t, c)
-	contents, _, at, err := migrate.ReadCluster(t.Context(), c, quiet)
+	contents, _, at, err := migrate.ReadCluster(t.Context(), c, noProgress)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -133,13 +135,13 @@ func TestStreamRoundTrip(t *testing.T) {
 		t.Errorf("written again it is another stream, error %v", err)
 	}
 	to := clienttest.New(t)
-	carry(t, read, to, migrate.PlanOptions{})
+	runImport(t, read, to, migrate.PlanOptions{})
 	target, _ := readCluster(t, connect(t, to.URL))
 	wantEqual(t, contents, target, exact)
-	carry(t, read, to, migrate.PlanOptions{Resume: true})
+	runImport(t, read, to, migrate.PlanOptions{Resume: true})
 }
 
-func TestStreamIsRefused(t *testing.T) {
+func TestInvalidStreamIsRejected(t *testing.T) {
 	_, text := exported(t)
 	lines := strings.SplitAfter(strings.TrimSuffix(text, "\n"), "\n")
 	lines[len(lines)-1] += "\n"
@@ -195,7 +197,7 @@ func TestStreamIsRefused(t *testing.T) {
 	}
 }
 
-// The example of the documentation is one.
+// The example in the documentation is a valid stream.
 func TestDocumentedStream(t *testing.T) {
 	text, err := os.ReadFile("../../../../docs/export-format.md")
 	if err != nil {
@@ -209,7 +211,7 @@ func TestDocumentedStream(t *testing.T) {
 	}
 }
 
-// What is read can be written, and is the same then.
+// Any stream that can be read survives a round trip.
 func FuzzReadStream(f *testing.F) {
 	_, text := exported(f)
 	f.Add([]byte(text))

@@ -15,89 +15,90 @@ import (
 	"github.com/treenode/treenode/transport/wire"
 )
 
-// Export writes everything of a cluster as a stream, as it is at one revision: see
-// readCluster. The same state gives the same bytes. Each attempt writes to what begin
-// returns, which has to be empty; only after the last one, and without an error, is it
-// a whole stream.
+// Export writes an entire cluster as a stream, at one revision; see readCluster.
+// The same state always produces the same bytes. Each attempt calls begin, which
+// must return an empty destination. The stream is complete only if Export returns
+// nil.
 //
-// It holds about 20 bytes for each provider, and some pages of the cluster's answers.
+// Export holds about 20 bytes per provider in memory, plus a few pages of
+// responses.
 func Export(ctx context.Context, c *client.Client, progress func(string), begin func() (io.Writer, error)) error {
 	e := &exporter{start: begin}
-	defer e.late.Close() //nolint:errcheck // nobody reads it any more
+	defer e.deferred.Close() //nolint:errcheck // the spool is no longer needed
 	if err := readCluster(ctx, c, progress, e); err != nil {
 		return err
 	}
-	return e.end()
+	return e.finish()
 }
 
-// exporter is a receiver that writes. Providers that come before their parents wait in
-// a spool, as lines.
+// exporter is a sink that writes the stream. It spools the lines of providers that
+// arrive before their parents.
 type exporter struct {
 	start func() (io.Writer, error)
 	*streamWriter
-	order *order
-	late  Spool
-	lines []span // in late, by number
-	buf   []byte // a line of late
+	order    *topoSorter
+	deferred Spool
+	lines    []span // positions in deferred, by topoSorter index
+	buf      []byte // reused to read a deferred line
 
 	limits []Limit
 }
 
-// span is where a line is in a spool.
+// span is the position of a line in a spool.
 type span struct {
-	at    int64
-	bytes int
+	offset int64
+	bytes  int
 }
 
-func (e *exporter) begin(of wire.Digest, known Known) error {
+func (e *exporter) begin(digest wire.Digest, known Known) error {
 	to, err := e.start()
 	if err != nil {
 		return err
 	}
 	e.streamWriter = newStreamWriter(to)
-	e.order, e.lines = newOrder(of.Providers), nil
-	e.late.Empty()
+	e.order, e.lines = newTopoSorter(digest.Providers), nil
+	e.deferred.Empty()
 	e.limits = known.Limits
 	version := formatVersion
 	if known.Second {
-		version = formatSecond
+		version = formatVersion2
 	}
 	if known.Third {
-		version = formatThird
+		version = formatVersion3
 	}
-	return e.head(version, atOf(of), customOnly(known.ResourceClasses), customOnly(known.Traits))
+	return e.writeHeader(version, atOf(digest), customOnly(known.ResourceClasses), customOnly(known.Traits))
 }
 
 func (e *exporter) provider(p Provider) error {
-	self, parent, err := p.place()
+	self, parent, err := p.parseUUIDs()
 	if err != nil {
 		return err
 	}
-	p.arrange()
+	p.normalize()
 	text, err := e.encode(line{Provider: &p})
 	if err != nil {
 		return err
 	}
 	e.count.Providers++
-	if e.order.waits(self, parent) {
-		e.lines = append(e.lines, span{e.late.Len(), len(text)})
-		_, err := e.late.Write(text)
+	if e.order.deferIfOrphan(self, parent) {
+		e.lines = append(e.lines, span{e.deferred.Len(), len(text)})
+		_, err := e.deferred.Write(text)
 		return err
 	}
 	if err := e.write(text); err != nil {
 		return err
 	}
-	for number := range e.order.follow(self) {
-		if err := e.writeLate(e.lines[number]); err != nil {
+	for index := range e.order.place(self) {
+		if err := e.writeDeferred(e.lines[index]); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-func (e *exporter) writeLate(s span) error {
+func (e *exporter) writeDeferred(s span) error {
 	e.buf = append(e.buf[:0], make([]byte, s.bytes)...)
-	if _, err := e.late.ReadAt(e.buf, s.at); err != nil {
+	if _, err := e.deferred.ReadAt(e.buf, s.offset); err != nil {
 		return fmt.Errorf("reading a temporary file: %w", err)
 	}
 	return e.write(e.buf)
@@ -105,41 +106,41 @@ func (e *exporter) writeLate(s span) error {
 
 func (e *exporter) consumer(c Consumer) error {
 	e.count.Consumers++
-	return e.line(line{Consumer: &c})
+	return e.writeLine(line{Consumer: &c})
 }
 
-func (e *exporter) end() error {
-	if err := e.order.end(); err != nil {
+func (e *exporter) finish() error {
+	if err := e.order.finish(); err != nil {
 		return err
 	}
 	for _, l := range e.limits {
 		e.count.Limits++
-		if err := e.line(line{Limit: &l}); err != nil {
+		if err := e.writeLine(line{Limit: &l}); err != nil {
 			return err
 		}
 	}
-	return e.foot()
+	return e.writeFooter()
 }
 
-// streamWriter writes lines, in the order in which they are given.
+// streamWriter writes lines in the order given.
 type streamWriter struct {
-	to    *bufio.Writer
+	dst   *bufio.Writer
 	sum   hash.Hash
 	count Footer
 	lines int
 	buf   bytes.Buffer
-	json  *json.Encoder // into buf
+	json  *json.Encoder // writes to buf
 }
 
 func newStreamWriter(to io.Writer) *streamWriter {
-	w := &streamWriter{to: bufio.NewWriterSize(to, 1<<20), sum: sha256.New()}
+	w := &streamWriter{dst: bufio.NewWriterSize(to, 1<<20), sum: sha256.New()}
 	w.json = json.NewEncoder(&w.buf)
 	w.json.SetEscapeHTML(false)
 	return w
 }
 
-// head writes all that comes before the providers. The names are sorted.
-func (w *streamWriter) head(version int, at At, classes, traits []string) error {
+// writeHeader writes the header, classes and traits. The names must be sorted.
+func (w *streamWriter) writeHeader(version int, at At, classes, traits []string) error {
 	lines := []line{{Header: &Header{formatName, version, at}}}
 	for _, name := range classes {
 		lines = append(lines, line{ResourceClass: &name})
@@ -149,23 +150,23 @@ func (w *streamWriter) head(version int, at At, classes, traits []string) error 
 	}
 	w.count.ResourceClasses, w.count.Traits = len(classes), len(traits)
 	for _, l := range lines {
-		if err := w.line(l); err != nil {
+		if err := w.writeLine(l); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// foot ends the stream.
-func (w *streamWriter) foot() error {
+// writeFooter ends the stream and flushes it.
+func (w *streamWriter) writeFooter() error {
 	w.count.SHA256 = hex.EncodeToString(w.sum.Sum(nil))
-	if err := w.line(line{Footer: &w.count}); err != nil {
+	if err := w.writeLine(line{Footer: &w.count}); err != nil {
 		return err
 	}
-	return w.to.Flush()
+	return w.dst.Flush()
 }
 
-func (w *streamWriter) line(l line) error {
+func (w *streamWriter) writeLine(l line) error {
 	text, err := w.encode(l)
 	if err != nil {
 		return err
@@ -173,21 +174,21 @@ func (w *streamWriter) line(l line) error {
 	return w.write(text)
 }
 
-// encode returns a line's text, which is good until the next one.
+// encode returns the encoded line, which is valid until the next call.
 func (w *streamWriter) encode(l line) ([]byte, error) {
 	w.buf.Reset()
 	if err := w.json.Encode(l); err != nil {
 		return nil, err
 	}
-	if w.lines++; w.buf.Len() > lineBytesMax || w.lines > linesMax {
+	if w.lines++; w.buf.Len() > maxLineBytes || w.lines > maxLines {
 		return nil, fmt.Errorf("line %d has %d bytes: over the limits of the format, %d bytes and %d lines",
-			w.lines, w.buf.Len(), lineBytesMax, linesMax)
+			w.lines, w.buf.Len(), maxLineBytes, maxLines)
 	}
 	return w.buf.Bytes(), nil
 }
 
 func (w *streamWriter) write(text []byte) error {
-	_, _ = w.sum.Write(text) // a hash does not fail
-	_, err := w.to.Write(text)
+	_, _ = w.sum.Write(text) // writing to a hash cannot fail
+	_, err := w.dst.Write(text)
 	return err
 }

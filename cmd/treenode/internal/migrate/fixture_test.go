@@ -15,11 +15,11 @@ import (
 	"github.com/treenode/treenode/cmd/treenode/internal/migrate"
 )
 
-func quiet(string) {}
+func noProgress(string) {}
 
 func uuidOf(kind, i int) string { return fmt.Sprintf("%08x-0000-4000-8000-%012x", kind, i) }
 
-// The kinds of things in the world below, in their UUIDs.
+// Object kinds, which uuidOf encodes in the test UUIDs.
 const (
 	hosts = iota + 1
 	nodes
@@ -31,7 +31,7 @@ const (
 // object is a JSON object.
 type object = map[string]any
 
-// call makes one request of the Placement API, which has to succeed.
+// call makes one Placement API request and fails the test on error.
 func call(t testing.TB, base, version, method, path string, body any) {
 	t.Helper()
 	var b []byte
@@ -60,10 +60,10 @@ func call(t testing.TB, base, version, method, path string, body any) {
 	}
 }
 
-// furnish fills a Placement service: trees, a provider that shares, custom
-// names, consumers that hold something of several providers, of consumer types
-// and of none, and one that holds more than there is by now.
-func furnish(t testing.TB, base string, count int) {
+// populate fills a Placement service with trees, a sharing provider, custom names,
+// and consumers with and without types that span several providers. One provider
+// ends up overcommitted.
+func populate(t testing.TB, base string, count int) {
 	t.Helper()
 	do := func(method, path string, body any) { t.Helper(); call(t, base, "1.39", method, path, body) }
 	do("PUT", "/resource_classes/CUSTOM_FPGA", nil)
@@ -73,7 +73,7 @@ func furnish(t testing.TB, base string, count int) {
 	for i := range 3 {
 		host, node := uuidOf(hosts, i), uuidOf(nodes, i)
 		do("POST", "/resource_providers", object{"uuid": host, "name": fmt.Sprintf("höst-%d 計算 \"<&>\\", i)})
-		// The parent is created first here, but named such that no order of names or UUIDs is that of the tree.
+		// Name the child so that sorting by name does not give tree order.
 		do("POST", "/resource_providers", object{"uuid": node, "name": fmt.Sprintf("a-numa-%d", i), "parent_provider_uuid": host})
 		do("PUT", "/resource_providers/"+host+"/inventories", object{
 			"resource_provider_generation": 0, "inventories": object{
@@ -96,18 +96,18 @@ func furnish(t testing.TB, base string, count int) {
 	for i := range count {
 		claim(t, base, i)
 	}
-	// Less than is claimed: as when a ratio is turned down, or memory fails.
+	// Shrink below what is claimed, as when a ratio is lowered or memory fails.
 	do("PUT", "/resource_providers/"+uuidOf(nodes, 0)+"/inventories/CUSTOM_FPGA",
 		object{"resource_provider_generation": generation(t, base, uuidOf(nodes, 0)), "total": 1, "min_unit": 1, "max_unit": 1, "step_size": 1})
 }
 
-// claim makes an instance.
+// claim creates the allocations of instance i.
 func claim(t testing.TB, base string, i int) {
 	t.Helper()
 	body := object{
 		"project_id": fmt.Sprintf("project-%d", i%3), "user_id": "jané", "consumer_generation": nil,
 		"allocations": object{
-			// In another order than that of their UUIDs: the order of the list is to stay.
+			// Not in UUID order, to check that the order is preserved.
 			uuidOf(pools, 0):     object{"resources": object{"DISK_GB": 1 + i%7}},
 			uuidOf(nodes, i%3):   object{"resources": object{"VCPU": 1 + i%3, "CUSTOM_FPGA": 1}},
 			uuidOf(hosts, (i)%3): object{"resources": object{"MEMORY_MB": 2 + 2*(i%5)}},
@@ -120,8 +120,8 @@ func claim(t testing.TB, base string, i int) {
 	call(t, base, version, "PUT", "/allocations/"+uuidOf(instances, i), body)
 }
 
-// placement reads a service's answer.
-func placement(t testing.TB, base, path string, into any) {
+// getJSON decodes the response to a Placement GET request.
+func getJSON(t testing.TB, base, path string, into any) {
 	t.Helper()
 	r, err := http.NewRequest("GET", base+path, nil)
 	if err != nil {
@@ -145,7 +145,7 @@ func placement(t testing.TB, base, path string, into any) {
 func generation(t testing.TB, base, provider string) uint64 {
 	t.Helper()
 	var p struct{ Generation uint64 }
-	placement(t, base, "/resource_providers/"+provider, &p)
+	getJSON(t, base, "/resource_providers/"+provider, &p)
 	return p.Generation
 }
 
@@ -159,7 +159,7 @@ func connect(t testing.TB, url string) *client.Client {
 	return c
 }
 
-// readSource reads a Placement service, which has to come to rest.
+// readSource reads a Placement service, which must become stable.
 func readSource(t testing.TB, url string) *migrate.Contents {
 	t.Helper()
 	s, err := migrate.OpenSource(context.Background(), migrate.SourceConfig{URL: url, Auth: migrate.StaticToken("admin")})
@@ -178,15 +178,15 @@ func readSource(t testing.TB, url string) *migrate.Contents {
 
 func readCluster(t testing.TB, c *client.Client) (*migrate.Contents, migrate.Known) {
 	t.Helper()
-	contents, known, _, err := migrate.ReadCluster(context.Background(), c, quiet)
+	contents, known, _, err := migrate.ReadCluster(context.Background(), c, noProgress)
 	if err != nil {
 		t.Fatal(err)
 	}
 	return contents, known
 }
 
-// carry plans and writes, and returns what was counted.
-func carry(t testing.TB, source *migrate.Contents, target *clienttest.Store, o migrate.PlanOptions) migrate.Summary {
+// runImport plans and applies an import, and returns its summary.
+func runImport(t testing.TB, source *migrate.Contents, target *clienttest.Store, o migrate.PlanOptions) migrate.Summary {
 	t.Helper()
 	c := connect(t, target.URL)
 	have, known := readCluster(t, c)
@@ -194,13 +194,13 @@ func carry(t testing.TB, source *migrate.Contents, target *clienttest.Store, o m
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := plan.Apply(context.Background(), c, quiet); err != nil {
+	if err := plan.Apply(context.Background(), c, noProgress); err != nil {
 		t.Fatal(err)
 	}
 	return plan.Summary
 }
 
-// exact compares all; generations may be ahead.
+// exact compares everything, but allows the target's generations to be ahead.
 var exact = migrate.CompareOptions{Usages: true, Resources: true, Behind: true}
 
 func wantEqual(t testing.TB, source, target *migrate.Contents, o migrate.CompareOptions) {

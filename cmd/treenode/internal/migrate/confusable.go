@@ -6,18 +6,18 @@ import (
 	"unicode"
 )
 
-// Alike groups names that differ in letters' case or in blanks only. A database
-// of the old service may have taken such names for one; here they are two.
+// Alike groups names that differ only in case or white space. The old service's
+// database may have treated such names as equal, but here they are distinct.
 func Alike(names []string) [][]string {
 	groups := map[string][]string{}
 	for _, name := range names {
-		plain := strings.Map(func(r rune) rune {
+		key := strings.Map(func(r rune) rune {
 			if unicode.IsSpace(r) {
 				return -1
 			}
 			return unicode.ToLower(unicode.ToUpper(r))
 		}, name)
-		groups[plain] = append(groups[plain], name)
+		groups[key] = append(groups[key], name)
 	}
 	var alike [][]string
 	for _, group := range groups {
@@ -30,7 +30,7 @@ func Alike(names []string) [][]string {
 	return alike
 }
 
-// Alike groups the names of providers, as the function does.
+// Alike applies the function Alike to the provider names.
 func (c *Contents) Alike() [][]string {
 	names := make([]string, len(c.Providers))
 	for i, p := range c.Providers {
