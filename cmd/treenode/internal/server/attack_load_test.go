@@ -12,31 +12,31 @@ import (
 	"time"
 )
 
-// load is what clients do while a cluster is attacked: each node has one that writes.
+// load runs one writing client per node during the attacks.
 type load struct {
 	c     *secureCluster
 	token string
 	end   context.CancelFunc
 	done  sync.WaitGroup
 
-	mu     sync.Mutex
-	acked  [][]time.Time // by node
-	names  map[string]bool
-	unsure map[string]bool // not acknowledged, and may be there all the same
-	failed []string
-	// turnedAway is set once a client was refused for who it is.
-	turnedAway bool
+	mu      sync.Mutex
+	acked   [][]time.Time // by node
+	names   map[string]bool
+	unacked map[string]bool // not acknowledged, but possibly applied
+	failed  []string
+	// rejected is set once a client got status 401, 403 or 429.
+	rejected bool
 }
 
-// writePause keeps a client below the rate that a principal has.
+// writePause keeps a client below the per-principal rate limit.
 const writePause = 20 * time.Millisecond
 
 func startLoad(t *testing.T, c *secureCluster, token string) *load {
 	t.Helper()
 	ctx, end := context.WithCancel(t.Context())
-	l := &load{c: c, token: token, end: end, acked: make([][]time.Time, len(c.servers)), names: map[string]bool{}, unsure: map[string]bool{}}
+	l := &load{c: c, token: token, end: end, acked: make([][]time.Time, len(c.servers)), names: map[string]bool{}, unacked: map[string]bool{}}
 	for i, s := range c.servers {
-		client := &http.Client{Transport: c.client(t).Transport.(*http.Transport).Clone(), Timeout: patience}
+		client := &http.Client{Transport: c.client(t).Transport.(*http.Transport).Clone(), Timeout: testTimeout}
 		client.Transport.(*http.Transport).DisableKeepAlives = false
 		l.done.Go(func() {
 			for n := 0; ctx.Err() == nil; n++ {
@@ -59,19 +59,19 @@ func (l *load) write(client *http.Client, url string, node int, name string) {
 	r, err := http.NewRequest(http.MethodPost, url+"/v1/providers", strings.NewReader(`{"name": "`+name+`"}`))
 	if err == nil {
 		r.Header = http.Header{"X-Auth-Token": {l.token}, "Content-Type": {"application/json"}}
-		var answer *http.Response
-		if answer, err = client.Do(r); err == nil {
-			answer.Body.Close()
-			if status = answer.StatusCode; status != http.StatusCreated {
-				err = fmt.Errorf("status %d", answer.StatusCode)
+		var resp *http.Response
+		if resp, err = client.Do(r); err == nil {
+			resp.Body.Close()
+			if status = resp.StatusCode; status != http.StatusCreated {
+				err = fmt.Errorf("status %d", resp.StatusCode)
 			}
 		}
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.turnedAway = l.turnedAway || status == 401 || status == 403 || status == 429
+	l.rejected = l.rejected || status == 401 || status == 403 || status == 429
 	if err != nil {
-		l.unsure[name] = true
+		l.unacked[name] = true
 		l.failed = append(l.failed, fmt.Sprintf("%s by n%d: %v", name, node+1, err))
 		return
 	}
@@ -79,13 +79,13 @@ func (l *load) write(client *http.Client, url string, node int, name string) {
 	l.acked[node] = append(l.acked[node], time.Now())
 }
 
-// since waits until every client has had an acknowledgement after now, and returns the
-// longest time that one of them was without, and what failed.
-func (l *load) since(t *testing.T, began time.Time) (longest time.Duration, failed []string) {
+// since waits until every client has had a new acknowledgement. It returns the
+// longest gap between acknowledgements since start, and the failed writes.
+func (l *load) since(t *testing.T, start time.Time) (longest time.Duration, failed []string) {
 	t.Helper()
 	now := time.Now()
 	for node := range l.acked {
-		for deadline := now.Add(patience); ; time.Sleep(time.Millisecond) {
+		for deadline := now.Add(testTimeout); ; time.Sleep(time.Millisecond) {
 			l.mu.Lock()
 			all := l.acked[node]
 			good := len(all) > 0 && all[len(all)-1].After(now)
@@ -101,9 +101,9 @@ func (l *load) since(t *testing.T, began time.Time) (longest time.Duration, fail
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for node, all := range l.acked {
-		last, kept := began, all[:0:0]
+		last, kept := start, all[:0:0]
 		for _, at := range all {
-			if at.Before(began) {
+			if at.Before(start) {
 				continue
 			}
 			longest, last = max(longest, at.Sub(last)), at
@@ -115,7 +115,7 @@ func (l *load) since(t *testing.T, began time.Time) (longest time.Duration, fail
 	return longest, failed
 }
 
-// check compares what the nodes have with what was acknowledged.
+// check compares the nodes' state with the acknowledged writes.
 func (l *load) check(t *testing.T) {
 	t.Helper()
 	client := l.c.client(t)
@@ -126,16 +126,16 @@ func (l *load) check(t *testing.T) {
 			t.Fatal(err)
 		}
 		r.Header.Set("X-Auth-Token", l.token)
-		answer, err := client.Do(r)
+		resp, err := client.Do(r)
 		if err != nil {
 			t.Fatal(err)
 		}
-		defer answer.Body.Close()
-		if err := json.NewDecoder(answer.Body).Decode(into); err != nil || answer.StatusCode != http.StatusOK {
-			t.Fatalf("%s: %d, %v", url, answer.StatusCode, err)
+		defer resp.Body.Close()
+		if err := json.NewDecoder(resp.Body).Decode(into); err != nil || resp.StatusCode != http.StatusOK {
+			t.Fatalf("%s: %d, %v", url, resp.StatusCode, err)
 		}
-		if answer.TLS == nil || answer.TLS.Version != tls.VersionTLS13 || answer.ProtoMajor != 1 {
-			t.Errorf("%s over %+v", answer.Proto, answer.TLS)
+		if resp.TLS == nil || resp.TLS.Version != tls.VersionTLS13 || resp.ProtoMajor != 1 {
+			t.Errorf("%s over %+v", resp.Proto, resp.TLS)
 		}
 	}
 	var first map[string]any
@@ -155,7 +155,7 @@ func (l *load) check(t *testing.T) {
 	get(l.c.servers[0].URL()+"/resource_providers", &all)
 	there := map[string]bool{}
 	for _, p := range all.ResourceProviders {
-		if there[p.Name] = true; !l.names[p.Name] && !l.unsure[p.Name] {
+		if there[p.Name] = true; !l.names[p.Name] && !l.unacked[p.Name] {
 			t.Errorf("an attacker has made %q", p.Name)
 		}
 	}
@@ -164,7 +164,7 @@ func (l *load) check(t *testing.T) {
 			t.Errorf("%s was acknowledged and is not there", name)
 		}
 	}
-	if len(l.names) == 0 || l.turnedAway {
-		t.Errorf("%d are acknowledged; turned away for who they are: %v", len(l.names), l.turnedAway)
+	if len(l.names) == 0 || l.rejected {
+		t.Errorf("%d are acknowledged; turned away for who they are: %v", len(l.names), l.rejected)
 	}
 }

@@ -24,79 +24,80 @@ import (
 )
 
 const (
-	// rateOf and burstOf are the requests of a principal at each node.
-	rateOf, burstOf = 60, 60
-	// requestTime bounds a request.
-	requestTime = 2 * time.Second
-	// gapMax is how long clients may be without an acknowledgement while somebody
-	// else attacks.
-	gapMax = 500 * time.Millisecond
-	// attackTries is how often an attack is played that seems to harm: that the
-	// machine stood still for a moment is not its work.
+	// principalRate and principalBurst are the rate limit per principal and node.
+	principalRate, principalBurst = 60, 60
+	requestTimeout                = 2 * time.Second
+	// maxGap is the longest that clients may go without an acknowledgement during
+	// an attack.
+	maxGap = 500 * time.Millisecond
+	// attackTries is how often an attack that seems to delay clients is run, since
+	// the machine may have stalled for other reasons.
 	attackTries = 3
 )
 
-// patienceOfAPI is shorter than that of a node that is no test's.
-var patienceOfAPI = portTimes{handshake: 2500 * time.Millisecond, header: 1500 * time.Millisecond, request: 2 * time.Second, peer: time.Second}
+// testPortTimeouts are shorter than the production timeouts.
+var testPortTimeouts = portTimeouts{handshake: 2500 * time.Millisecond, header: 1500 * time.Millisecond, request: 2 * time.Second, peer: time.Second}
 
-// battlefield is a cluster with everything on, and what attackers need.
-type battlefield struct {
+// attackEnv is a cluster with all security features on, and the attackers' state.
+type attackEnv struct {
 	*secureCluster
 	t               *testing.T
 	keystone        *authtest.Keystone
 	foreign         *authtest.Keystone
-	stranger        authority
+	foreignCA       authority
 	service, reader string // tokens
 	attackers       byte
 	secrets         []string
-	target          *Server // of the attack
+	target          *Server // the node under attack
 	targetPeer      string
 	targetIndex     int
 	clusterID       string
 }
 
-// attack is one way to attack the node that leads. It returns what the attacker saw,
-// and an error if that is not what they should see.
+// attack is one attack on the leader. run returns what the attacker observed, and
+// an error if that is not the expected outcome.
 type attack struct {
 	name string
-	run  func(b *battlefield) (saw string, err error)
+	run  func(b *attackEnv) (observed string, err error)
 }
 
-// secret notes a text that must not be in a log.
-func (b *battlefield) secret(s string) string {
+// addSecret registers a string that must not appear in the log.
+func (b *attackEnv) addSecret(s string) string {
 	b.secrets = append(b.secrets, s)
 	return s
 }
 
-func (b *battlefield) issue(k *authtest.Keystone, g authtest.Grant) string {
-	return b.secret(k.Issue(g))
+func (b *attackEnv) issue(k *authtest.Keystone, g authtest.Grant) string {
+	return b.addSecret(k.Issue(g))
 }
 
-func newBattlefield(t *testing.T) *battlefield {
+func newAttackEnv(t *testing.T) *attackEnv {
 	t.Helper()
 	password := "pa55-" + rand.Text()
-	b := &battlefield{
-		t: t, keystone: authtest.New("treenode", password, nil), foreign: authtest.New("treenode", password, nil), stranger: newAuthority(t),
+	b := &attackEnv{
+		t: t, keystone: authtest.New("treenode", password, nil), foreign: authtest.New("treenode", password, nil), foreignCA: newAuthority(t),
 	}
 	t.Cleanup(b.keystone.Close)
 	t.Cleanup(b.foreign.Close)
-	b.secret(password)
-	of := put(t, filepath.Join(t.TempDir(), "keystone.yaml"), []byte("auth_url: "+b.keystone.URL+
+	b.addSecret(password)
+	configPath := put(t, filepath.Join(t.TempDir(), "keystone.yaml"), []byte("auth_url: "+b.keystone.URL+
 		"\nusername: treenode\nuser_domain_name: Default\nproject_name: service\nproject_domain_name: Default\ntoken_cache_time: 1\npassword: "+password+"\n"))
-	asks, err := keystone.Load(of)
+	keystoneConfig, err := keystone.Load(configPath)
 	if err != nil {
 		t.Fatal(err)
 	}
 	b.secureCluster = startSecure(t, 3, func(c *Config) {
 		c.Logger.SetLevel(hclog.Trace)
-		c.RequestTimeout, c.Authenticated = requestTime, true
-		c.patience, c.RequireJoinToken = patienceOfAPI, true
-		who, err := keystone.New(asks, auth.NewAttempts(1, 20), c.Logger.Named("keystone"))
+		c.RequestTimeout, c.Authenticated = requestTimeout, true
+		c.timeouts, c.RequireJoinToken = testPortTimeouts, true
+		authn, err := keystone.New(keystoneConfig, auth.NewAttempts(1, 20), c.Logger.Named("keystone"))
 		if err != nil {
 			t.Fatal(err)
 		}
-		c.Auth = who
-		c.Limit = func(who auth.Authenticator) (auth.Authenticator, error) { return auth.NewLimited(who, rateOf, burstOf) }
+		c.Auth = authn
+		c.Limit = func(authn auth.Authenticator) (auth.Authenticator, error) {
+			return auth.NewLimited(authn, principalRate, principalBurst)
+		}
 	})
 	for _, c := range b.configs {
 		for _, name := range []string{c.TLS.Key, c.PeerTLS.Key} {
@@ -104,7 +105,7 @@ func newBattlefield(t *testing.T) *battlefield {
 			if err != nil {
 				t.Fatal(err)
 			}
-			b.secret(strings.Split(string(key), "\n")[1])
+			b.addSecret(strings.Split(string(key), "\n")[1])
 		}
 	}
 	b.service = b.issue(b.keystone, authtest.Grant{User: "nova", Project: "service", Roles: []string{"service"}})
@@ -113,14 +114,15 @@ func newBattlefield(t *testing.T) *battlefield {
 	return b
 }
 
-// aim points at the node that leads now.
-func (b *battlefield) aim() {
+// selectLeader makes the current leader the target.
+func (b *attackEnv) selectLeader() {
 	b.t.Helper()
-	for deadline := time.Now().Add(patience); ; time.Sleep(time.Millisecond) {
+	for deadline := time.Now().Add(testTimeout); ; time.Sleep(time.Millisecond) {
 		for i, s := range b.servers {
 			if n := s.Node(); n != nil && n.Status().State == "leader" {
 				b.target, b.targetIndex, b.targetPeer, b.clusterID = s, i, b.configs[i].PeerListen, n.Status().ClusterID
-				// Vain attempts count by address: each attack comes from one of its own.
+				// Failed attempts are counted per address, so each attack uses a
+				// new one.
 				b.attackers++
 				return
 			}
@@ -131,52 +133,53 @@ func (b *battlefield) aim() {
 	}
 }
 
-// dial connects to an address from the attacker's.
-func (b *battlefield) dial(addr string) (net.Conn, error) {
-	dialer := net.Dialer{LocalAddr: &net.TCPAddr{IP: net.IPv4(127, 0, 1, b.attackers)}, Timeout: patience}
+// dial connects to addr from the attacker's address.
+func (b *attackEnv) dial(addr string) (net.Conn, error) {
+	dialer := net.Dialer{LocalAddr: &net.TCPAddr{IP: net.IPv4(127, 0, 1, b.attackers)}, Timeout: testTimeout}
 	conn, err := dialer.DialContext(b.t.Context(), "tcp", addr)
 	if err == nil {
-		err = conn.SetDeadline(time.Now().Add(patience))
+		err = conn.SetDeadline(time.Now().Add(testTimeout))
 	}
 	return conn, err
 }
 
-func (b *battlefield) apiAddr() string { return strings.TrimPrefix(b.target.URL(), "https://") }
+func (b *attackEnv) apiAddr() string { return strings.TrimPrefix(b.target.URL(), "https://") }
 
-// hourly is when what attackers make for themselves ends.
-func hourly() time.Time { return time.Now().Add(time.Hour) }
+// inOneHour returns the expiry time for the attackers' certificates.
+func inOneHour() time.Time { return time.Now().Add(time.Hour) }
 
-// shows is a client's TLS that shows a certificate whatever the server asks for.
-func shows(t *testing.T, p certs.Pair) *tls.Config {
+// clientTLSWith returns a client configuration that presents p, whichever CAs the
+// server requests.
+func clientTLSWith(t *testing.T, p certs.Pair) *tls.Config {
 	t.Helper()
 	config := &tls.Config{InsecureSkipVerify: true}
 	if p.Cert != nil {
-		pair := loaded(t, p)
+		pair := loadPair(t, p)
 		config.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return &pair, nil }
 	}
 	return config
 }
 
-// TestAttacks attacks a cluster in every way that the threat model has, one after the
-// other, while clients write by every node. Each attack has to be refused, to leave no
-// secret in a log, and to keep nobody from writing.
+// TestAttacks runs every attack in the threat model in turn, while clients write
+// through every node. Each attack must be rejected, must leave no secret in the
+// log, and must not block the writers.
 func TestAttacks(t *testing.T) {
-	b := newBattlefield(t)
+	b := newAttackEnv(t)
 	clients := startLoad(t, b.secureCluster, b.service)
 	clients.since(t, time.Now())
 	quiet := time.Now()
-	time.Sleep(gapMax)
+	time.Sleep(maxGap)
 	still, _ := clients.since(t, quiet)
-	allowed := max(gapMax, 4*still)
+	allowed := max(maxGap, 4*still)
 	t.Logf("%-52s | %-76s | longest gap", "attack", "what the attacker saw")
 	t.Logf("%-52s | %-76s | %v", "(none)", "", still.Round(time.Millisecond))
 	for _, a := range append(append(tokenAttacks(), apiAttacks()...), peerAttacks()...) {
 		for try := 1; ; try++ {
-			b.aim()
-			began := time.Now()
-			saw, err := a.run(b)
-			gap, failed := clients.since(t, began)
-			t.Logf("%-52s | %-76s | %v", a.name, saw, gap.Round(time.Millisecond))
+			b.selectLeader()
+			start := time.Now()
+			observed, err := a.run(b)
+			gap, failed := clients.since(t, start)
+			t.Logf("%-52s | %-76s | %v", a.name, observed, gap.Round(time.Millisecond))
 			if err != nil {
 				t.Errorf("%s: %v", a.name, err)
 				break
@@ -203,16 +206,16 @@ func TestAttacks(t *testing.T) {
 			t.Errorf("the log has %q: …%s…", secret, log[max(0, i-200):min(len(log), i+200)])
 		}
 	}
-	b.counted()
+	b.checkMetrics()
 }
 
-// counted checks that the refusals are in the metrics of the nodes.
-func (b *battlefield) counted() {
+// checkMetrics checks that the nodes' metrics count the rejections.
+func (b *attackEnv) checkMetrics() {
 	b.t.Helper()
 	all := ""
 	for _, b.target = range b.servers {
 		b.attackers++
-		_, _, text, err := b.ask(http.MethodGet, "/metrics", nil, "", "X-Auth-Token", b.service)
+		_, _, text, err := b.do(http.MethodGet, "/metrics", nil, "", "X-Auth-Token", b.service)
 		if err != nil {
 			b.t.Fatal(err)
 		}
@@ -227,9 +230,9 @@ func (b *battlefield) counted() {
 	}
 }
 
-// ask sends a request over a connection of its own.
-func (b *battlefield) ask(method, path string, body io.Reader, media string, header ...string) (int, http.Header, string, error) {
-	client := &http.Client{Timeout: patience, Transport: &http.Transport{DisableKeepAlives: true, TLSClientConfig: &tls.Config{InsecureSkipVerify: true}, //nolint:gosec // an attacker does not care
+// do sends a request over a new connection.
+func (b *attackEnv) do(method, path string, body io.Reader, media string, header ...string) (int, http.Header, string, error) {
+	client := &http.Client{Timeout: testTimeout, Transport: &http.Transport{DisableKeepAlives: true, TLSClientConfig: &tls.Config{InsecureSkipVerify: true}, //nolint:gosec // an attacker does not care
 		DialContext: func(_ context.Context, _, addr string) (net.Conn, error) { return b.dial(addr) }}}
 	r, err := http.NewRequest(method, b.target.URL()+path, body)
 	if err != nil {
@@ -241,23 +244,23 @@ func (b *battlefield) ask(method, path string, body io.Reader, media string, hea
 	for i := 0; i < len(header); i += 2 {
 		r.Header.Set(header[i], header[i+1])
 	}
-	answer, err := client.Do(r)
+	resp, err := client.Do(r)
 	if err != nil {
 		return 0, nil, "", err
 	}
-	defer answer.Body.Close()
-	text, err := io.ReadAll(answer.Body)
-	return answer.StatusCode, answer.Header, string(text), err
+	defer resp.Body.Close()
+	text, err := io.ReadAll(resp.Body)
+	return resp.StatusCode, resp.Header, string(text), err
 }
 
-// wants asks with some headers and expects a status.
-func (b *battlefield) wants(status int, method, path, body string, header ...string) (string, error) {
+// expectStatus sends a request with the given headers and checks the status.
+func (b *attackEnv) expectStatus(status int, method, path, body string, header ...string) (string, error) {
 	var r io.Reader
 	media := ""
 	if body != "" {
 		r, media = strings.NewReader(body), "application/json"
 	}
-	got, _, text, err := b.ask(method, path, r, media, header...)
+	got, _, text, err := b.do(method, path, r, media, header...)
 	if err != nil {
 		return "", err
 	}

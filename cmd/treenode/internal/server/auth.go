@@ -10,9 +10,10 @@ import (
 	"github.com/treenode/treenode/transport/policy"
 )
 
-// authenticators are those of the native and the Placement API. They are the same,
-// with the same rates, unless everybody is believed: then a request without a token
-// is the administrator's in the native API, and nobody's in Placement.
+// authenticators returns the authenticators for the native and Placement APIs. They
+// are the same and share rate limits, unless authentication is off. In that case a
+// request without a token is an administrator's in the native API, and
+// unauthenticated in Placement.
 func (c Config) authenticators() (native, placement auth.Authenticator, err error) {
 	native, placement = c.Auth, c.Auth
 	if c.Auth == nil {
@@ -29,9 +30,9 @@ func (c Config) authenticators() (native, placement auth.Authenticator, err erro
 	return limited, placement, err
 }
 
-// authorize is what the leader asks about changes that other nodes took: the rule of
-// the route, and, but for routes of the Placement API, that of each operation. Where
-// everybody is believed there is nothing to ask.
+// authorize returns the check that the leader applies to changes forwarded by other
+// nodes. It evaluates the route's rule and, except for Placement routes, the rule
+// of each operation. It returns nil if authentication is off.
 func (c Config) authorize() func(cluster.Origin, fsm.Command) error {
 	if c.Auth == nil {
 		return nil

@@ -13,9 +13,9 @@ import (
 	"github.com/treenode/treenode/transport/policy"
 )
 
-// The leader looks for itself who may raise generations, whatever rule another node
-// says that it asked.
-func TestLeaderAsksWhoRaisesGenerations(t *testing.T) {
+// The leader checks the right to raise generations itself, whichever rule the
+// forwarding node evaluated.
+func TestLeaderAuthorizesRaisingGenerations(t *testing.T) {
 	allowed := Config{Auth: auth.NoAuth{}}.authorize()
 	raise := fsm.Command{Txn: tree.Txn{Ops: []tree.Op{tree.CreateTrait{}, tree.RaiseGenerations{}}}}
 	for role, want := range map[string]bool{"admin": true, "service": false} {
@@ -29,10 +29,10 @@ func TestLeaderAsksWhoRaisesGenerations(t *testing.T) {
 	}
 }
 
-// What the leader's policy does not allow is refused, however lax the node that took
-// it: each operation of a transaction. The same by the Placement API keeps to the rule of
-// its route.
-func TestLeaderAsksForEachOperation(t *testing.T) {
+// The leader applies its own policy to each operation of a transaction, even if the
+// forwarding node's policy is laxer. Through the Placement API, only the route's
+// rule applies.
+func TestLeaderAuthorizesEachOperation(t *testing.T) {
 	const host, guest = "11111111-1111-4111-8111-111111111111", "22222222-2222-4222-8222-222222222222"
 	c := startSecure(t, 3, func(c *Config) {
 		rules := "placement:traits:update: 'service_roles:planner and user_domain_id:d1 and is_admin_project:False'\n"
@@ -56,7 +56,7 @@ func TestLeaderAsksForEachOperation(t *testing.T) {
 	for _, q := range []struct {
 		method, path, body string
 		status             int
-		part               string // of the answer
+		part               string // of the response
 	}{
 		{"POST", "/v1/txn", `{"ops": [{"create_provider": {"name": "host", "uuid": "` + host + `"}},
 			{"set_inventories": {"provider": "host", "inventories": {"VCPU": {"total": 8}}}}]}`, 200, ""},
@@ -66,7 +66,7 @@ func TestLeaderAsksForEachOperation(t *testing.T) {
 		{"PUT", "/allocations/" + guest, `{"allocations": {"` + host + `": {"resources": {"VCPU": 1}}}, "project_id": "p", "user_id": "u",
 			"consumer_generation": null, "consumer_type": "INSTANCE"}`, 204, ""},
 		{"GET", "/v1/consumers/" + guest, "", 200, `"VCPU":1`},
-		// It is told of all that a rule may ask about.
+		// The leader receives every attribute that a rule can use.
 		{"PUT", "/traits/CUSTOM_A", "", 201, ""},
 	} {
 		r, err := http.NewRequestWithContext(t.Context(), q.method, lax.URL()+q.path, strings.NewReader(q.body))
@@ -80,14 +80,14 @@ func TestLeaderAsksForEachOperation(t *testing.T) {
 		if q.body != "" {
 			r.Header.Set("Content-Type", "application/json")
 		}
-		answer, err := client.Do(r)
+		resp, err := client.Do(r)
 		if err != nil {
 			t.Fatal(err)
 		}
-		body, err := io.ReadAll(answer.Body)
-		answer.Body.Close()
-		if err != nil || answer.StatusCode != q.status || !strings.Contains(string(body), q.part) {
-			t.Errorf("%s %s: status %d, %s, %v; want %d with %q", q.method, q.path, answer.StatusCode, body, err, q.status, q.part)
+		body, err := io.ReadAll(resp.Body)
+		resp.Body.Close()
+		if err != nil || resp.StatusCode != q.status || !strings.Contains(string(body), q.part) {
+			t.Errorf("%s %s: status %d, %s, %v; want %d with %q", q.method, q.path, resp.StatusCode, body, err, q.status, q.part)
 		}
 	}
 }

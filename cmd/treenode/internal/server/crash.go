@@ -11,35 +11,34 @@ import (
 )
 
 const (
-	// crashFile is where Go's runtime writes how the process ended.
+	// crashFile is where the Go runtime writes a crash report.
 	crashFile = "crash.log"
-	// lastCrashFile has the last crash, for whoever reports it: the next start writes a new
-	// crashFile.
+	// lastCrashFile preserves the previous report for bug reports, because each
+	// start creates a new crashFile.
 	lastCrashFile = "last-crash.log"
-	// crashCauseMax bounds what is read of it.
-	crashCauseMax = 512
+	// maxCrashCauseBytes limits how much of a report is read.
+	maxCrashCauseBytes = 512
 )
 
-// crashOf returns the first line of what the last crash on a data directory
-// left, or nothing.
-func crashOf(dir string) string {
+// lastCrashCause returns the first line of the crash report in dir, or "".
+func lastCrashCause(dir string) string {
 	f, err := os.Open(filepath.Join(dir, crashFile))
 	if err != nil {
 		return ""
 	}
 	defer f.Close() //nolint:errcheck // opened for reading only
-	line, err := bufio.NewReader(io.LimitReader(f, crashCauseMax)).ReadString('\n')
+	line, err := bufio.NewReader(io.LimitReader(f, maxCrashCauseBytes)).ReadString('\n')
 	if err != nil && !errors.Is(err, io.EOF) {
 		return ""
 	}
 	return strings.TrimSpace(line)
 }
 
-// keepCrash has the runtime write how this process ends, if it crashes, and keeps what the last
-// crash left.
-func keepCrash(dir string) error {
+// recordCrashes directs the runtime's crash output to a file in dir, after
+// preserving any previous report.
+func recordCrashes(dir string) error {
 	path := filepath.Join(dir, crashFile)
-	if left, err := os.Stat(path); err == nil && left.Size() > 0 { //nolint:gosec // the operator names the directory
+	if info, err := os.Stat(path); err == nil && info.Size() > 0 { //nolint:gosec // the operator names the directory
 		if err := os.Rename(path, filepath.Join(dir, lastCrashFile)); err != nil { //nolint:gosec // as above
 			return err
 		}

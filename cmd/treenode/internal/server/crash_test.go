@@ -8,10 +8,10 @@ import (
 	"testing"
 )
 
-// A process that panics leaves its cause to the next one.
+// The next process can read the cause of a panic.
 func TestCrashIsKept(t *testing.T) {
 	if dir := os.Getenv("TREENODE_TEST_CRASH"); dir != "" {
-		if err := keepCrash(dir); err != nil {
+		if err := recordCrashes(dir); err != nil {
 			t.Fatal(err)
 		}
 		done := make(chan struct{})
@@ -19,7 +19,7 @@ func TestCrashIsKept(t *testing.T) {
 		<-done
 	}
 	dir := t.TempDir()
-	if got := crashOf(dir); got != "" {
+	if got := lastCrashCause(dir); got != "" {
 		t.Errorf("nothing crashed, but %q", got)
 	}
 	cmd := exec.Command(os.Args[0], "-test.run", "^TestCrashIsKept$")
@@ -27,13 +27,13 @@ func TestCrashIsKept(t *testing.T) {
 	if out, err := cmd.CombinedOutput(); err == nil {
 		t.Fatalf("it did not crash: %s", out)
 	}
-	if got := crashOf(dir); got != "panic: injected by the test" {
+	if got := lastCrashCause(dir); got != "panic: injected by the test" {
 		t.Errorf("the cause is %q", got)
 	}
-	if err := keepCrash(dir); err != nil {
+	if err := recordCrashes(dir); err != nil {
 		t.Fatal(err)
 	}
-	if got := crashOf(dir); got != "" {
+	if got := lastCrashCause(dir); got != "" {
 		t.Errorf("the next start keeps %q", got)
 	}
 	if b, err := os.ReadFile(filepath.Join(dir, lastCrashFile)); err != nil || !strings.Contains(string(b), "injected by the test") {

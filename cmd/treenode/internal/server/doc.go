@@ -1,16 +1,18 @@
-// Package server wires one node together: the peer port, the cluster node and
-// the HTTP listener with the native and the Placement API, with the limits of
-// each.
+// Package server assembles one node: the peer port, the cluster node, and the HTTP
+// listener with the native and Placement APIs, each with its limits.
 //
-// Guarantees: Start either returns a server that listens or leaves nothing
-// open. A node that fails is opened again, see cluster.Supervise; the listener
-// says why meanwhile. One that was removed, or differs from the others, takes the
-// listener down and closes Failed. Shutdown
-// lets requests under way finish, hands leadership over, and flushes.
+// # Guarantees
 //
-// A listener that others can reach, without TLS or without authentication, is
-// refused unless Config.Insecure says that this is known. Certificates are read
-// again when their files change; see package certs.
+//   - Start either returns a listening server or leaves nothing open.
+//   - A node that fails is reopened (see cluster.Supervise), and the listener
+//     reports the cause meanwhile. A node that was removed, or has diverged from
+//     the others, takes the listener down and closes Failed.
+//   - Shutdown lets requests in flight finish, transfers leadership and flushes.
+//   - A non-loopback listener without TLS or authentication is rejected unless
+//     Config.Insecure is set.
+//   - Certificates are reloaded when their files change; see package certs.
 //
-// Known limits: HTTP/1.1 only.
+// # Known limits
+//
+// Only HTTP/1.1 is supported.
 package server

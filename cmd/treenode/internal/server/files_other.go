@@ -2,4 +2,4 @@
 
 package server
 
-func filesAllowed() (int, bool) { return 0, false }
+func openFileLimit() (int, bool) { return 0, false }

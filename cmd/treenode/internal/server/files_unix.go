@@ -4,9 +4,9 @@ package server
 
 import "syscall"
 
-// filesAllowed is how many files and connections the process may have open; false
-// where that is not known.
-func filesAllowed() (int, bool) {
+// openFileLimit returns how many files and connections the process may have open,
+// or false if that is unknown.
+func openFileLimit() (int, bool) {
 	var limit syscall.Rlimit
 	if err := syscall.Getrlimit(syscall.RLIMIT_NOFILE, &limit); err != nil {
 		return 0, false

@@ -16,21 +16,21 @@ import (
 	"github.com/treenode/treenode/transport/unmet"
 )
 
-// placementPrefix is where the Placement API is mounted besides the root, as
-// deployments of OpenStack know it.
+// placementPrefix is a second mount point for the Placement API, in addition to the
+// root, as is usual in OpenStack deployments.
 const placementPrefix = "/placement"
 
-// handlers are the APIs of one listener: the native one at its own paths, the page for
-// people at its own, and Placement, which owns the root, everywhere else.
+// handlers routes the requests of one listener. The native API and the web UI have
+// their own paths, and Placement gets the root and everything else.
 type handlers struct {
 	native, placement http.Handler
-	page              http.Handler // nil where there is none
+	page              http.Handler // the web UI; nil if disabled
 	proxies           forwarded.Proxies
 }
 
 // ServeHTTP implements http.Handler.
 func (h *handlers) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	r = h.proxies.Client(asMeant(r))
+	r = h.proxies.Client(normalizePath(r))
 	if api.Serves(r.URL.Path) {
 		h.native.ServeHTTP(w, r)
 		return
@@ -48,28 +48,31 @@ func (h *handlers) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	h.placement.ServeHTTP(w, r)
 }
 
-// ofBadLength refuses requests with a Content-Length that is none: Placement
-// says so itself.
-func (h *handlers) ofBadLength(r *http.Request) http.Handler {
-	if api.Serves(asMeant(r).URL.Path) {
+// badLengthHandler returns the handler that rejects a request with an invalid
+// Content-Length. Placement reports that error itself. For the native API it
+// returns nil.
+func (h *handlers) badLengthHandler(r *http.Request) http.Handler {
+	if api.Serves(normalizePath(r).URL.Path) {
 		return nil
 	}
 	return h
 }
 
-// asMeant returns the request with its path as the client meant it. Each run of slashes is one,
-// as web servers have it: an endpoint that ends with a slash, and a path that begins with one,
-// are easily put together; an escaped slash is part of a name. The native API is also below
-// Placement's prefix, as Keystone's catalogue has only that for an endpoint.
-func asMeant(r *http.Request) *http.Request {
+// normalizePath returns r with the path that the client intended.
+//
+// It merges consecutive slashes, as web servers do, because clients often join an
+// endpoint that ends with a slash to a path that starts with one. An escaped slash
+// is part of a name and is kept. It also strips placementPrefix from native API
+// paths, because Keystone's catalogue lists only the Placement endpoint.
+func normalizePath(r *http.Request) *http.Request {
 	path := r.URL.EscapedPath()
-	below, isBelow := strings.CutPrefix(path, placementPrefix)
-	isBelow = isBelow && api.Serves(below)
-	if !isBelow && !strings.Contains(path, "//") {
+	rest, hasPrefix := strings.CutPrefix(path, placementPrefix)
+	hasPrefix = hasPrefix && api.Serves(rest)
+	if !hasPrefix && !strings.Contains(path, "//") {
 		return r
 	}
-	if isBelow {
-		path = below
+	if hasPrefix {
+		path = rest
 	}
 	var merged strings.Builder
 	for i := range len(path) {
@@ -78,13 +81,13 @@ func asMeant(r *http.Request) *http.Request {
 		}
 	}
 	unescaped, err := url.PathUnescape(merged.String())
-	if err != nil { // it was read once already
+	if err != nil { // unreachable: the path was already parsed once
 		return r
 	}
-	with, at := *r, *r.URL
-	at.Path, at.RawPath = unescaped, merged.String()
-	with.URL = &at
-	return &with
+	req, u := *r, *r.URL
+	u.Path, u.RawPath = unescaped, merged.String()
+	req.URL = &u
+	return &req
 }
 
 func newHandlers(node *cluster.Supervised, c Config, metrics *monitoring.Metrics) (*handlers, error) {
@@ -92,14 +95,14 @@ func newHandlers(node *cluster.Supervised, c Config, metrics *monitoring.Metrics
 	if err != nil {
 		return nil, err
 	}
-	memory, questions := underway.New(0), &unmet.Log{Failed: func(err error) {
+	memory, unmetLog := underway.New(0), &unmet.Log{Failed: func(err error) {
 		c.Logger.Named("placement").Error("a question without an answer was not explained", "error", err)
 	}}
-	of, err := placement.New(node, placement.Config{
+	placementAPI, err := placement.New(node, placement.Config{
 		RequestTimeout: c.RequestTimeout, Auth: placementAuth, Policy: c.Policy, Origins: c.CORSOrigins, Prefix: placementPrefix,
 		IncompleteProject: c.IncompleteProject, IncompleteUser: c.IncompleteUser,
 		Candidates: c.Candidates, SearchesMax: c.SearchesMax, CompressFrom: c.CompressFrom, Metrics: metrics, Logger: c.Logger.Named("placement"),
-		Memory: memory, Unmet: questions,
+		Memory: memory, Unmet: unmetLog,
 	})
 	if err != nil {
 		return nil, fmt.Errorf("placement: %w", err)
@@ -107,11 +110,11 @@ func newHandlers(node *cluster.Supervised, c Config, metrics *monitoring.Metrics
 	native := api.New(node, api.Config{
 		RequestTimeout: c.RequestTimeout, Metrics: metrics, Logger: c.Logger.Named("api"), Version: c.Version,
 		Auth: nativeAuth, Policy: c.Policy, MetricsForAll: c.MetricsForAll, LogLevels: c.LogLevels, Memory: memory,
-		AuditDir: c.AuditDir, Ending: c.ending, Flavors: c.Flavors, Unmet: questions, SearchesMax: c.SearchesMax,
+		AuditDir: c.AuditDir, Ending: c.stopping, Flavors: c.Flavors, Unmet: unmetLog, SearchesMax: c.SearchesMax,
 	})
-	all := &handlers{native: native, placement: of, proxies: c.TrustedProxies}
+	h := &handlers{native: native, placement: placementAPI, proxies: c.TrustedProxies}
 	if c.Page {
-		all.page = ui.Handler()
+		h.page = ui.Handler()
 	}
-	return all, nil
+	return h, nil
 }

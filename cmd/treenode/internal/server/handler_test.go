@@ -9,19 +9,19 @@ import (
 	"github.com/treenode/treenode/transport/forwarded"
 )
 
-// Whichever API a request is for, it comes there with one slash where there were more,
-// and as its client sent it to the proxy.
-func TestRequestsAsTheyWereMeant(t *testing.T) {
-	proxies, err := forwarded.Trust("192.0.2.1") // where httptest's requests come from
+// Both APIs receive paths with merged slashes, and the address of the client behind
+// a proxy.
+func TestPathAndClientNormalized(t *testing.T) {
+	proxies, err := forwarded.Trust("192.0.2.1") // httptest's remote address
 	if err != nil {
 		t.Fatal(err)
 	}
-	say := func(api string) http.Handler {
+	respond := func(api string) http.Handler {
 		return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 			fmt.Fprint(w, api, " ", r.URL.EscapedPath(), " ", r.URL.Path, " ", r.RemoteAddr)
 		})
 	}
-	h := &handlers{native: say("native"), placement: say("placement"), proxies: proxies}
+	h := &handlers{native: respond("native"), placement: respond("placement"), proxies: proxies}
 	for path, want := range map[string]string{
 		"/placement//resource_providers": "placement /placement/resource_providers /placement/resource_providers 198.51.100.7:0",
 		"/placement/v1/providers/a%2Fb":  "native /v1/providers/a%2Fb /v1/providers/a/b 198.51.100.7:0",
@@ -32,7 +32,7 @@ func TestRequestsAsTheyWereMeant(t *testing.T) {
 	} {
 		r := httptest.NewRequest(http.MethodGet, "http://x"+path, nil)
 		r.Header.Set("X-Forwarded-For", "198.51.100.7")
-		for name, serve := range map[string]http.Handler{"served": h, "refused": h.ofBadLength(r)} {
+		for name, serve := range map[string]http.Handler{"served": h, "refused": h.badLengthHandler(r)} {
 			if serve == nil {
 				continue
 			}
@@ -45,13 +45,13 @@ func TestRequestsAsTheyWereMeant(t *testing.T) {
 	}
 }
 
-// People get a page, and programs what they always got.
-func TestWhoGetsThePage(t *testing.T) {
-	say := func(api string) http.Handler {
+// Browsers get the web UI, and API clients are unaffected.
+func TestUIRouting(t *testing.T) {
+	respond := func(api string) http.Handler {
 		return http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, api) })
 	}
-	with := &handlers{native: say("native"), placement: say("placement"), page: say("page")}
-	without := &handlers{native: say("native"), placement: say("placement")}
+	with := &handlers{native: respond("native"), placement: respond("placement"), page: respond("page")}
+	without := &handlers{native: respond("native"), placement: respond("placement")}
 	const browser = "text/html,application/xhtml+xml,application/xml;q=0.9,*/*;q=0.8"
 	for _, c := range []struct {
 		h                   *handlers
@@ -80,7 +80,7 @@ func TestWhoGetsThePage(t *testing.T) {
 	}
 }
 
-// The root is Placement's for every client of an API, whatever it says that it accepts:
+// API clients get Placement's root whatever their Accept header, because
 // keystoneauth, health checks and scripts look for the versions there.
 func TestOnlyBrowsersAreSentToThePage(t *testing.T) {
 	const browser = "text/html,application/xhtml+xml,application/xml;q=0.9,*/*;q=0.8"
@@ -93,7 +93,7 @@ func TestOnlyBrowsersAreSentToThePage(t *testing.T) {
 		page          bool
 	}{
 		{"Cookie", "a=b", true},
-		{"Authorization", "Basic dTpw", true}, // of a proxy in front
+		{"Authorization", "Basic dTpw", true}, // for a proxy in front
 		{"Authorization", "bearer tn-1", false},
 		{"X-Auth-Token", "admin", false},
 		{"X-Auth-Token", "", false},

@@ -8,15 +8,15 @@ import (
 	"github.com/treenode/treenode/transport/auth"
 )
 
-// joinTokenBytesMax bounds the file of a join token: a token has 85 bytes.
-const joinTokenBytesMax = 256
+// maxJoinTokenBytes limits the join token file. A token has 85 bytes.
+const maxJoinTokenBytes = 256
 
-// readJoinToken reads the token of a node that is to join; nothing without a file.
+// readJoinToken reads the join token from path. It returns "" if path is empty.
 func readJoinToken(path string) (string, error) {
 	if path == "" {
 		return "", nil
 	}
-	text, err := auth.ReadPrivate(path, joinTokenBytesMax)
+	text, err := auth.ReadPrivate(path, maxJoinTokenBytes)
 	if err != nil {
 		return "", fmt.Errorf("join-token-file: %w", err)
 	}

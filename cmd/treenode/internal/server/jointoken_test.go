@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-// A join token is read as editors save it.
+// A join token file is accepted in the encodings that editors produce.
 func TestJoinTokenFiles(t *testing.T) {
 	token := "tnj-0123456789abcdef-" + strings.Repeat("0", 64)
 	path := filepath.Join(t.TempDir(), "token")

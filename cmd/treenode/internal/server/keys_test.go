@@ -25,7 +25,7 @@ func writeKeys(t *testing.T, path string, names ...string) {
 		secret := bytes.Repeat([]byte{name[len(name)-1]}, atrest.KeyLen)
 		fmt.Fprintf(&text, "%s:%s\n", name, base64.StdEncoding.EncodeToString(secret))
 	}
-	// As a deployment does: whoever reads gets the old file or the new one.
+	// Replace atomically, as a deployment does.
 	if err := os.WriteFile(path+".new", []byte(text.String()), 0o600); err != nil {
 		t.Fatal(err)
 	}
@@ -34,22 +34,22 @@ func writeKeys(t *testing.T, path string, names ...string) {
 	}
 }
 
-// The key file is read again while the server runs; one that lacks a key in use is
-// refused and told of; the metrics say which keys are needed.
-func TestKeyFileIsReadAgain(t *testing.T) {
+// The key file is reloaded at run time. A file that lacks a key in use is rejected
+// and logged. The metrics show which keys are needed.
+func TestKeyFileReload(t *testing.T) {
 	dir := t.TempDir()
 	file := filepath.Join(dir, "keys")
 	writeKeys(t, file, "k1")
-	var saying sync.Mutex // also of loggers that outlive Shutdown
+	var logMu sync.Mutex // also guards loggers that outlive Shutdown
 	var buffer bytes.Buffer
-	said := func() string {
-		saying.Lock()
-		defer saying.Unlock()
+	output := func() string {
+		logMu.Lock()
+		defer logMu.Unlock()
 		return buffer.String()
 	}
 	s, err := Start(Config{
 		NodeID: "n1", DataDir: filepath.Join(dir, "data"), Listen: "127.0.0.1:0", PeerListen: "127.0.0.1:0",
-		RequestTimeout: 10 * time.Second, EncryptionKeyFile: file, Logger: hclog.New(&hclog.LoggerOptions{Output: &buffer, Mutex: &saying}),
+		RequestTimeout: 10 * time.Second, EncryptionKeyFile: file, Logger: hclog.New(&hclog.LoggerOptions{Output: &buffer, Mutex: &logMu}),
 	})
 	if err != nil {
 		t.Fatal(err)
@@ -98,11 +98,11 @@ func TestKeyFileIsReadAgain(t *testing.T) {
 	want(`treenode_encryption_key_active key="k2"|1`, `treenode_encryption_key_active key="k1"|0`, `treenode_encryption_key_in_use key="k1"|1`, `treenode_encryption_keys_refused |0`)
 	shut()
 	for _, text := range []string{"stay those that they were", "were exchanged"} {
-		if !strings.Contains(said(), text) {
-			t.Errorf("%q was not said: %s", text, said())
+		if !strings.Contains(output(), text) {
+			t.Errorf("%q was not said: %s", text, output())
 		}
 	}
-	if strings.Contains(said(), base64.StdEncoding.EncodeToString([]byte("111111"))) {
+	if strings.Contains(output(), base64.StdEncoding.EncodeToString([]byte("111111"))) {
 		t.Error("a key was told")
 	}
 }

@@ -18,8 +18,8 @@ import (
 	"github.com/treenode/treenode/transport/raftnet"
 )
 
-// isLocal reports whether only this machine reaches an address.
-func isLocal(flag, addr string) (bool, error) {
+// isLoopback reports whether addr is reachable only from this machine.
+func isLoopback(flag, addr string) (bool, error) {
 	host, _, err := net.SplitHostPort(addr)
 	if err != nil {
 		return false, fmt.Errorf("%s: %q is not host:port: %w", flag, addr, err)
@@ -28,10 +28,10 @@ func isLocal(flag, addr string) (bool, error) {
 	return host == "localhost" || err == nil && ip.IsLoopback(), nil
 }
 
-// checkListen refuses addresses that others can reach where something is missing
-// that keeps them out, unless told so.
+// checkListen rejects a non-loopback address if any protection is missing, unless
+// c.Insecure is set.
 func checkListen(flag, addr string, missing []string, c Config) error {
-	local, err := isLocal(flag, addr)
+	local, err := isLoopback(flag, addr)
 	switch {
 	case err != nil:
 		return err
@@ -61,51 +61,51 @@ func (c Config) checkListeners() error {
 	return errors.Join(checkListen("listen", c.Listen, api, c), checkListen("peer-listen", c.PeerListen, peer, c))
 }
 
-// listenAPI opens the API's listener, with TLS if there are certificates.
-func listenAPI(c Config, with *certs.API) (net.Listener, error) {
+// listenAPI opens the API listener, with TLS if tlsCerts is not nil.
+func listenAPI(c Config, tlsCerts *certs.API) (net.Listener, error) {
 	log := c.Logger
 	l, err := net.Listen("tcp", c.Listen)
 	if err != nil {
 		return nil, fmt.Errorf("listen: %w", err)
 	}
-	allowed := connectionsAllowed()
-	if allowed < connectionsMax {
-		log.Info("the API takes fewer connections than it could: the process may not have more files open", "connections", allowed, "instead_of", connectionsMax)
+	allowed := connectionLimit()
+	if allowed < maxConnections {
+		log.Info("the API takes fewer connections than it could: the process may not have more files open", "connections", allowed, "instead_of", maxConnections)
 	}
-	// Three quarters, so that an address never has all places.
-	most := max(allowed*3/4, 1)
-	l = netutil.LimitListener(limitAddresses(l, min(c.ConnectionsPerAddress, most), most, c.TrustedProxies.Trusts, log.Named("http")), allowed)
-	if with == nil {
+	// Three quarters, so that one address can never take every connection.
+	perSourceCap := max(allowed*3/4, 1)
+	l = netutil.LimitListener(limitAddresses(l, min(c.ConnectionsPerAddress, perSourceCap), perSourceCap, c.TrustedProxies.Trusts, log.Named("http")), allowed)
+	if tlsCerts == nil {
 		return l, nil
 	}
-	return &tlsListener{Listener: l, config: with.ServerTLS(), timeout: c.patience.handshake, refusals: &refusals{log: log.Named("http")}}, nil
+	return &tlsListener{Listener: l, config: tlsCerts.ServerTLS(), timeout: c.timeouts.handshake, rejections: &rejectionLog{log: log.Named("http")}}, nil
 }
 
-// connectionsAllowed is how many connections the API takes at a time: at most half of
-// what the process may have open. Whoever opens connections must not keep the node
-// from its log and from the other nodes.
-func connectionsAllowed() int {
-	files, known := filesAllowed()
+// connectionLimit returns how many API connections may be open at once. It is at
+// most half the open file limit, so that clients cannot keep the node from opening
+// its log or reaching its peers.
+func connectionLimit() int {
+	files, known := openFileLimit()
 	if !known {
-		return connectionsMax
+		return maxConnections
 	}
-	return min(connectionsMax, max(files/2, 1))
+	return min(maxConnections, max(files/2, 1))
 }
 
-// peerPort opens the peer port, for each start of the node anew.
+// peerPort opens the peer port each time the node starts.
 type peerPort struct {
-	config raftnet.Config
-	open   atomic.Pointer[raftnet.Net] // the last one
+	config  raftnet.Config
+	current atomic.Pointer[raftnet.Net] // the most recently opened network
 }
 
-func newPeerPort(c Config, with *certs.Peer) *peerPort {
+func newPeerPort(c Config, tlsCerts *certs.Peer) *peerPort {
 	p := &peerPort{config: raftnet.Config{Listen: c.PeerListen, Advertise: c.Advertise, Logger: c.Logger,
-		Limits: raftnet.Limits{HandshakeTimeout: c.patience.peer}}}
-	if with != nil {
-		p.config.ServerTLS, p.config.ClientTLS, p.config.PeerName = with.ServerTLS(), with.ClientTLS(), certs.PeerName
-		with.OnChange(func() {
-			if n := p.open.Load(); n != nil {
-				n.Recheck(with.Trusted)
+		Limits: raftnet.Limits{HandshakeTimeout: c.timeouts.peer}}}
+	if tlsCerts != nil {
+		p.config.ServerTLS, p.config.ClientTLS, p.config.PeerName = tlsCerts.ServerTLS(), tlsCerts.ClientTLS(), certs.PeerName
+		tlsCerts.OnChange(func() {
+			if n := p.current.Load(); n != nil {
+				n.Recheck(tlsCerts.Trusted)
 			}
 		})
 	}
@@ -117,11 +117,12 @@ func (p *peerPort) listen() (peer.Network, error) {
 	if err != nil {
 		return nil, fmt.Errorf("peer-listen: %w", err)
 	}
-	p.open.Store(network)
+	p.current.Store(network)
 	return network, nil
 }
 
-// loadCerts loads what the two ports need; nil for a port without TLS.
+// loadCerts loads the certificates of both ports. The result is nil for a port
+// without TLS.
 func loadCerts(c Config) (api *certs.API, peer *certs.Peer, err error) {
 	if c.TLS.Given() {
 		if api, err = certs.OpenAPI(c.TLS, c.Logger); err != nil {
@@ -136,7 +137,7 @@ func loadCerts(c Config) (api *certs.API, peer *certs.Peer, err error) {
 	return api, peer, nil
 }
 
-// certificatesOf are the node's own certificates.
+// certificatesOf describes the node's own certificates.
 func certificatesOf(api *certs.API, peers *certs.Peer) []peer.Certificate {
 	var all []peer.Certificate
 	if api != nil {
@@ -148,23 +149,24 @@ func certificatesOf(api *certs.API, peers *certs.Peer) []peer.Certificate {
 	return all
 }
 
-// watchCerts takes in changes of the files until the context ends.
-func watchCerts(ctx context.Context, every time.Duration, api *certs.API, peer *certs.Peer) {
-	if every == 0 {
-		every = certs.PollInterval
+// watchCerts reloads changed certificate files until ctx is done.
+func watchCerts(ctx context.Context, interval time.Duration, api *certs.API, peer *certs.Peer) {
+	if interval == 0 {
+		interval = certs.PollInterval
 	}
 	if api != nil {
-		go api.Watch(ctx, every)
+		go api.Watch(ctx, interval)
 	}
 	if peer != nil {
-		go peer.Watch(ctx, every)
+		go peer.Watch(ctx, interval)
 	}
 }
 
-// urlOf is where other nodes' clients reach the API: where it listens, or at
-// the advertised host where it listens everywhere. A certificate should be good for
-// it: clients go where a node says that the leader is.
-func urlOf(addr net.Addr, advertise string, with *certs.API, log hclog.Logger) string {
+// advertisedURL returns the URL at which other nodes' clients reach this API. It
+// uses the listen address, or the advertised host if the listener is on all
+// interfaces. It warns if the certificate does not cover that host, because clients
+// follow this URL to the leader.
+func advertisedURL(addr net.Addr, advertise string, tlsCerts *certs.API, log hclog.Logger) string {
 	host, port, err := net.SplitHostPort(addr.String())
 	if err != nil {
 		return ""
@@ -174,10 +176,10 @@ func urlOf(addr net.Addr, advertise string, with *certs.API, log hclog.Logger) s
 			return ""
 		}
 	}
-	if with == nil {
+	if tlsCerts == nil {
 		return "http://" + net.JoinHostPort(host, port)
 	}
-	if err := with.Covers(host); err != nil {
+	if err := tlsCerts.Covers(host); err != nil {
 		log.Warn("the API's certificate is not good for where other nodes send clients", "host", host, "error", err)
 	}
 	return "https://" + net.JoinHostPort(host, port)

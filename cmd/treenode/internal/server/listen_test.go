@@ -2,15 +2,15 @@ package server
 
 import "testing"
 
-// TestConnectionsAllowed: the API leaves files to the rest of the node.
+// The API leaves file descriptors for the rest of the node.
 func TestConnectionsAllowed(t *testing.T) {
-	files, known := filesAllowed()
-	switch got := connectionsAllowed(); {
-	case got < 1 || got > connectionsMax:
+	files, known := openFileLimit()
+	switch got := connectionLimit(); {
+	case got < 1 || got > maxConnections:
 		t.Errorf("%d", got)
 	case known && files > 1 && got > files/2:
 		t.Errorf("%d connections of %d files", got, files)
-	case known && files >= 2*connectionsMax && got != connectionsMax:
+	case known && files >= 2*maxConnections && got != maxConnections:
 		t.Errorf("%d connections although %d files are allowed", got, files)
 	}
 }

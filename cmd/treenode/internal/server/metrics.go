@@ -8,9 +8,9 @@ import (
 	"github.com/treenode/treenode/transport/policy"
 )
 
-// newMetrics makes the metrics of the process. They are there before the node, which
-// tells them what it does; see monitoring.Metrics.Watch.
-func newMetrics(version string, k *keys, p *policy.Policy) (*monitoring.Metrics, error) {
+// newMetrics creates the process's metrics. They must exist before the node, which
+// reports its events to them; see monitoring.Metrics.Watch.
+func newMetrics(version string, k *keyManager, p *policy.Policy) (*monitoring.Metrics, error) {
 	registry := prometheus.NewRegistry()
 	m, err := monitoring.NewMetrics(registry, nil)
 	if err != nil {
@@ -20,7 +20,7 @@ func newMetrics(version string, k *keys, p *policy.Policy) (*monitoring.Metrics,
 	if k != nil {
 		registry.MustRegister(k)
 	}
-	registry.MustRegister(policyRefused(p))
+	registry.MustRegister(policyRejectedGauge(p))
 	m.Build(version)
 	return m, nil
 }

@@ -11,15 +11,15 @@ import (
 	"github.com/treenode/treenode/transport/policy"
 )
 
-// The metrics of this package are in the document, with the same help.
+// This package's metrics are documented, with the same help text.
 func TestMetricsOfKeysAndPolicyAreDocumented(t *testing.T) {
 	document, err := os.ReadFile("../../../../docs/monitoring/metrics.md")
 	if err != nil {
 		t.Fatal(err)
 	}
 	descs := make(chan *prometheus.Desc, 64)
-	(&keys{}).Describe(descs)
-	policyRefused(policy.Default()).Describe(descs)
+	(&keyManager{}).Describe(descs)
+	policyRejectedGauge(policy.Default()).Describe(descs)
 	close(descs)
 	form, seen := regexp.MustCompile(`fqName: "([^"]+)", help: "([^"]+)"`), 0
 	for d := range descs {

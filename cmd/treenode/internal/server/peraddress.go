@@ -10,44 +10,44 @@ import (
 	"github.com/hashicorp/go-hclog"
 )
 
-// ConnectionsPerAddress is the default of Config.ConnectionsPerAddress for the command
-// line: a quarter of all.
-const ConnectionsPerAddress = connectionsMax / 4
+// ConnectionsPerAddress is the command line's default for
+// Config.ConnectionsPerAddress: a quarter of all connections.
+const ConnectionsPerAddress = maxConnections / 4
 
-// networkShare is how many times more connections an IPv6 network may have than one of
-// its addresses: a site has one network, and so has a single host.
-const networkShare = 64
+// networkFactor is the limit of an IPv6 network as a multiple of the limit of one
+// address. One network may be a single host or an entire site.
+const networkFactor = 64
 
-// What a host with IPv6 may have to itself, and a site.
+// IPv6 prefix lengths that a single host, and a site, may have to itself.
 const (
 	networkBits = 64
 	siteBits    = 48
 )
 
-// addressListener bounds the connections that each remote address has open at a time
-// and closes further ones without a word, so that one address can't take the places
-// of all others. Loopback addresses have no bound: who is there is a proxy, or could
-// do harm in other ways. Nor have trusted proxies, which bring everybody's.
+// addressListener limits the open connections per remote address, so that one
+// address cannot crowd out the others. It closes excess connections without a
+// response. Loopback addresses are exempt, because a local client is a proxy or
+// could do harm in other ways. So are trusted proxies, which carry many clients'
+// connections.
 type addressListener struct {
 	net.Listener
-	max, networkMax, siteMax int
-	trusts                   func(netip.Addr) bool
-	log                      hclog.Logger
+	maxPerAddress, maxNetwork, maxSite int
+	trusts                             func(netip.Addr) bool
+	log                                hclog.Logger
 
-	mu   sync.Mutex
-	open map[netip.Prefix]int
-	next time.Time // when a refusal may be logged again
+	mu      sync.Mutex
+	open    map[netip.Prefix]int
+	nextLog time.Time // when the next rejection may be logged
 }
 
-// limitAddresses bounds the connections of each address to max, and those of an IPv6
-// network to a multiple of that; a site with many networks has most. A max of 0 is no
-// bound.
-func limitAddresses(l net.Listener, max, most int, trusts func(netip.Addr) bool, log hclog.Logger) net.Listener { //nolint:predeclared // as net/netutil has it
+// limitAddresses limits each address to max connections, each IPv6 network to a
+// multiple of that, and each IPv6 site to maxSite. A max of 0 means no limit.
+func limitAddresses(l net.Listener, max, maxSite int, trusts func(netip.Addr) bool, log hclog.Logger) net.Listener { //nolint:predeclared // as net/netutil has it
 	if max == 0 {
 		return l
 	}
 	return &addressListener{
-		Listener: l, max: max, networkMax: min(max*networkShare, most), siteMax: most, trusts: trusts, log: log, open: map[netip.Prefix]int{},
+		Listener: l, maxPerAddress: max, maxNetwork: min(max*networkFactor, maxSite), maxSite: maxSite, trusts: trusts, log: log, open: map[netip.Prefix]int{},
 	}
 }
 
@@ -58,21 +58,21 @@ func (l *addressListener) Accept() (net.Conn, error) {
 		if err != nil {
 			return nil, err
 		}
-		from := l.counted(c.RemoteAddr())
-		if len(from) == 0 {
+		prefixes := l.prefixesOf(c.RemoteAddr())
+		if len(prefixes) == 0 {
 			return c, nil
 		}
-		if l.enter(from) {
-			return &addressConn{Conn: c, leave: sync.OnceFunc(func() { l.leave(from) })}, nil
+		if l.acquire(prefixes) {
+			return &addressConn{Conn: c, release: sync.OnceFunc(func() { l.release(prefixes) })}, nil
 		}
-		_ = c.Close() // nothing was said on it yet
+		_ = c.Close() // nothing was sent on it yet
 	}
 }
 
-// counted is what a connection counts for: its address, and with IPv6 the networks of
-// a host and of a site, which have addresses without number. Nothing where there is no
-// bound.
-func (l *addressListener) counted(addr net.Addr) []netip.Prefix {
+// prefixesOf returns the prefixes that a connection counts against: its address
+// and, for IPv6, also its network and site, which have unlimited addresses. It
+// returns nil for an exempt address.
+func (l *addressListener) prefixesOf(addr net.Addr) []netip.Prefix {
 	tcp, ok := addr.(*net.TCPAddr)
 	if !ok {
 		return nil
@@ -81,44 +81,44 @@ func (l *addressListener) counted(addr net.Addr) []netip.Prefix {
 	if !ip.IsValid() || ip.IsLoopback() || l.trusts(ip) {
 		return nil
 	}
-	from := []netip.Prefix{netip.PrefixFrom(ip, ip.BitLen())}
+	prefixes := []netip.Prefix{netip.PrefixFrom(ip, ip.BitLen())}
 	if ip.Is6() {
-		from = append(from, netip.PrefixFrom(ip, networkBits).Masked(), netip.PrefixFrom(ip, siteBits).Masked())
+		prefixes = append(prefixes, netip.PrefixFrom(ip, networkBits).Masked(), netip.PrefixFrom(ip, siteBits).Masked())
 	}
-	return from
+	return prefixes
 }
 
-func (l *addressListener) enter(from []netip.Prefix) bool {
+func (l *addressListener) acquire(prefixes []netip.Prefix) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	for _, p := range from {
-		most := l.max
+	for _, p := range prefixes {
+		limit := l.maxPerAddress
 		switch {
 		case p.IsSingleIP():
 		case p.Bits() == siteBits:
-			most = l.siteMax
+			limit = l.maxSite
 		default:
-			most = l.networkMax
+			limit = l.maxNetwork
 		}
-		if l.open[p] < most {
+		if l.open[p] < limit {
 			continue
 		}
-		if now := time.Now(); !now.Before(l.next) {
-			l.next = now.Add(refusalInterval)
-			l.log.Warn("connection refused: its address or network has as many as it may", "from", fmt.Sprint(p), "max", most)
+		if now := time.Now(); !now.Before(l.nextLog) {
+			l.nextLog = now.Add(rejectionLogInterval)
+			l.log.Warn("connection refused: its address or network has as many as it may", "from", fmt.Sprint(p), "max", limit)
 		}
 		return false
 	}
-	for _, p := range from {
+	for _, p := range prefixes {
 		l.open[p]++
 	}
 	return true
 }
 
-func (l *addressListener) leave(from []netip.Prefix) {
+func (l *addressListener) release(prefixes []netip.Prefix) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	for _, p := range from {
+	for _, p := range prefixes {
 		if l.open[p]--; l.open[p] == 0 {
 			delete(l.open, p)
 		}
@@ -127,12 +127,12 @@ func (l *addressListener) leave(from []netip.Prefix) {
 
 type addressConn struct {
 	net.Conn
-	leave func()
+	release func()
 }
 
 // Close implements net.Conn.
 func (c *addressConn) Close() error {
 	err := c.Conn.Close()
-	c.leave()
+	c.release()
 	return err
 }

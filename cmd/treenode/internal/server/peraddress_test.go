@@ -13,13 +13,14 @@ import (
 	"github.com/hashicorp/go-hclog"
 )
 
-// pretended is a listener whose connections come from where a test says.
-type pretended struct {
+// fakeListener is a listener whose connections have remote addresses chosen by the
+// test.
+type fakeListener struct {
 	net.Listener
 	next chan net.Conn
 }
 
-func (p *pretended) Accept() (net.Conn, error) {
+func (p *fakeListener) Accept() (net.Conn, error) {
 	if c, ok := <-p.next; ok {
 		return c, nil
 	}
@@ -33,8 +34,8 @@ type fromAddr struct {
 
 func (f *fromAddr) RemoteAddr() net.Addr { return f.addr }
 
-// arrive has a connection come from an address, and is its other side.
-func (p *pretended) arrive(addr string) net.Conn {
+// connectFrom queues a connection from addr and returns the client's end.
+func (p *fakeListener) connectFrom(addr string) net.Conn {
 	here, there := net.Pipe()
 	p.next <- &fromAddr{here, &net.TCPAddr{IP: net.ParseIP(addr), Port: 7}}
 	return there
@@ -42,13 +43,13 @@ func (p *pretended) arrive(addr string) net.Conn {
 
 func isProxy(a netip.Addr) bool { return a == netip.MustParseAddr("192.0.2.99") }
 
-func TestConnectionsOfAnAddress(t *testing.T) {
+func TestPerAddressConnectionLimit(t *testing.T) {
 	var log bytes.Buffer
-	source := &pretended{next: make(chan net.Conn, 16)}
+	source := &fakeListener{next: make(chan net.Conn, 16)}
 	l := limitAddresses(source, 2, 200, isProxy, hclog.New(&hclog.LoggerOptions{Output: &log}))
 	accept := func(addr string) net.Conn {
 		t.Helper()
-		source.arrive(addr)
+		source.connectFrom(addr)
 		c, err := l.Accept()
 		if err != nil {
 			t.Fatal(err)
@@ -58,10 +59,11 @@ func TestConnectionsOfAnAddress(t *testing.T) {
 		}
 		return c
 	}
-	// refused arrives before one that is accepted.
+	// rejected expects a connection from addr to be closed, and the next one
+	// accepted.
 	refused := func(addr string) {
 		t.Helper()
-		there := source.arrive(addr)
+		there := source.connectFrom(addr)
 		accept("127.0.0.1")
 		if n, err := there.Read(make([]byte, 1)); n != 0 || !errors.Is(err, io.EOF) {
 			t.Errorf("%s: read %d bytes, %v", addr, n, err)
@@ -70,9 +72,9 @@ func TestConnectionsOfAnAddress(t *testing.T) {
 	first := accept("192.0.2.1")
 	accept("192.0.2.1")
 	refused("192.0.2.1")
-	refused("::ffff:192.0.2.1") // the same, as a listener for both has it
+	refused("::ffff:192.0.2.1") // the same address on a dual-stack listener
 	accept("192.0.2.2")
-	for range 2 { // a connection may be closed twice, and counts once
+	for range 2 { // closing twice releases once
 		if err := first.Close(); err != nil {
 			t.Fatal(err)
 		}
@@ -84,11 +86,11 @@ func TestConnectionsOfAnAddress(t *testing.T) {
 		accept("2001:db8:0:1::1")
 	}
 	refused("2001:db8:0:1::1")
-	accept("2001:db8:0:1::2") // its neighbour
-	for i := range 2*networkShare - 3 {
+	accept("2001:db8:0:1::2") // another address in the same network
+	for i := range 2*networkFactor - 3 {
 		accept(fmt.Sprintf("2001:db8:0:1:1::%x", i+1))
 	}
-	refused("2001:db8:0:1:ffff::3") // one host could have all of these
+	refused("2001:db8:0:1:ffff::3") // one host could own the entire network
 	accept("2001:db8:0:2::1")
 	for range 5 {
 		accept("::1")
@@ -99,12 +101,12 @@ func TestConnectionsOfAnAddress(t *testing.T) {
 	}
 }
 
-// What is closed is counted no more, and leaves nothing behind.
-func TestAddressesAreForgotten(t *testing.T) {
-	source := &pretended{next: make(chan net.Conn, 1)}
+// Closed connections are no longer counted and leave no state.
+func TestClosedConnectionsAreReleased(t *testing.T) {
+	source := &fakeListener{next: make(chan net.Conn, 1)}
 	l := limitAddresses(source, 1, 10, isProxy, hclog.NewNullLogger()).(*addressListener) //nolint:forcetypeassert // it fails then
 	for range 3 {
-		source.arrive("192.0.2.1")
+		source.connectFrom("192.0.2.1")
 		c, err := l.Accept()
 		if err != nil {
 			t.Fatal(err)

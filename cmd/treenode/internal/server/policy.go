@@ -9,41 +9,41 @@ import (
 	"github.com/treenode/treenode/transport/policy"
 )
 
-// policyLook is how often the policy's files are read again.
-const policyLook = time.Second
+// policyPollInterval is how often the policy files are checked.
+const policyPollInterval = time.Second
 
-// policyFiles takes in what changes in the policy's files, and tells the log.
-type policyFiles struct {
+// policyWatcher reloads changed policy files and logs the result.
+type policyWatcher struct {
 	policy *policy.Policy
 	log    hclog.Logger
 }
 
-// watch looks now and then until stop closes.
-func (p policyFiles) watch(stop <-chan struct{}) {
-	tick := time.NewTicker(policyLook)
+// watch polls the policy files until stop is closed.
+func (p policyWatcher) watch(stop <-chan struct{}) {
+	tick := time.NewTicker(policyPollInterval)
 	defer tick.Stop()
 	for {
 		select {
 		case <-tick.C:
-			p.look(false)
+			p.reload(false)
 		case <-stop:
 			return
 		}
 	}
 }
 
-func (p policyFiles) look(now bool) {
-	taken, err := p.policy.Look(now)
+func (p policyWatcher) reload(force bool) {
+	reloaded, err := p.policy.Look(force)
 	switch {
 	case err != nil:
 		p.log.Error("the policy's files are not taken: the rules of before stay in force", "error", err)
-	case taken:
+	case reloaded:
 		p.log.Info("the policy's files were read again")
-		p.tellUnknown()
+		p.logUnknownRules()
 	}
 }
 
-func (p policyFiles) tellUnknown() {
+func (p policyWatcher) logUnknownRules() {
 	if unknown := p.policy.Unknown(); len(unknown) > 0 {
 		p.log.Warn("the policy file has rules that nothing asks for", "rules", unknown)
 	}
@@ -52,8 +52,9 @@ func (p policyFiles) tellUnknown() {
 	}
 }
 
-// policyRefused tells whether the policy's files are in force.
-func policyRefused(p *policy.Policy) prometheus.Collector {
+// policyRejectedGauge returns a gauge that is 1 while the current policy files are
+// rejected.
+func policyRejectedGauge(p *policy.Policy) prometheus.Collector {
 	return prometheus.NewGaugeFunc(prometheus.GaugeOpts{
 		Name: "treenode_policy_refused",
 		Help: "Whether the policy's files as they are now were not taken, and the rules of before are in force.",

@@ -11,23 +11,23 @@ import (
 	"github.com/hashicorp/go-hclog"
 )
 
-// pprofConnectionTimeout bounds the reading of a request for a profile. Writing
-// has none: a profile takes as long as it was asked to.
+// pprofConnectionTimeout limits reading a profile request. There is no write
+// timeout, because a profile takes as long as the request specifies.
 const pprofConnectionTimeout = 10 * time.Second
 
-// checkPprof refuses addresses that others can reach, without a way round:
-// profiles tell what is in memory, and cost whoever is asked.
+// checkPprof rejects non-loopback addresses, with no override. Profiles reveal
+// memory contents and are expensive to produce.
 func checkPprof(addr string) error {
 	if addr == "" {
 		return nil
 	}
-	if local, err := isLocal("pprof", addr); err != nil || !local {
+	if local, err := isLoopback("pprof", addr); err != nil || !local {
 		return fmt.Errorf("pprof: %q is not host:port of loopback, and profiles are for this machine only", addr)
 	}
 	return nil
 }
 
-// servePprof serves Go's profiles at an address; see checkPprof.
+// servePprof serves Go's profiles at addr; see checkPprof.
 func servePprof(addr string, logger hclog.Logger) (*http.Server, error) {
 	listener, err := net.Listen("tcp", addr)
 	if err != nil {

@@ -18,7 +18,7 @@ func TestPprofIsLoopbackOnly(t *testing.T) {
 			t.Errorf("%q: %v", addr, err)
 		}
 	}
-	// No other flag makes up for it.
+	// Insecure does not override the check.
 	_, err := Start(Config{NodeID: "n", DataDir: t.TempDir(), Listen: "127.0.0.1:0", PeerListen: "127.0.0.1:0", Pprof: "0.0.0.0:0", Insecure: true})
 	if err == nil || !strings.Contains(err.Error(), "pprof: ") {
 		t.Errorf("started, or refused for something else: %v", err)
@@ -34,14 +34,14 @@ func TestPprofServes(t *testing.T) {
 	for path, want := range map[string]int{
 		"/debug/pprof/": http.StatusOK, "/debug/pprof/heap": http.StatusOK, "/debug/pprof/cmdline": http.StatusOK, "/": http.StatusNotFound,
 	} {
-		answer, err := http.Get("http://" + s.Addr + path)
+		resp, err := http.Get("http://" + s.Addr + path)
 		if err != nil {
 			t.Fatal(err)
 		}
-		body, err := io.ReadAll(answer.Body)
-		answer.Body.Close()
-		if err != nil || answer.StatusCode != want || len(body) == 0 {
-			t.Errorf("%s: status %d, %d bytes, %v", path, answer.StatusCode, len(body), err)
+		body, err := io.ReadAll(resp.Body)
+		resp.Body.Close()
+		if err != nil || resp.StatusCode != want || len(body) == 0 {
+			t.Errorf("%s: status %d, %d bytes, %v", path, resp.StatusCode, len(body), err)
 		}
 	}
 }

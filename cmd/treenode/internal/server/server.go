@@ -32,21 +32,21 @@ const HeadBytes = 64 << 10
 
 // Limits of the HTTP listener.
 const (
-	connectionsMax    = 16384
+	maxConnections    = 16384
 	readHeaderTimeout = 10 * time.Second
 	readTimeout       = 60 * time.Second
 	writeTimeout      = 120 * time.Second
 	idleTimeout       = 120 * time.Second
 )
 
-// portTimes bound what a stranger can hold of a port.
-type portTimes struct {
-	handshake, header, request time.Duration // of the API
-	peer                       time.Duration // a handshake of the peer port
+// portTimeouts limit how long an unauthenticated client can hold a connection.
+type portTimeouts struct {
+	handshake, header, request time.Duration // on the API port
+	peer                       time.Duration // handshake on the peer port
 }
 
-func (p portTimes) withDefaults() portTimes {
-	return portTimes{
+func (p portTimeouts) withDefaults() portTimeouts {
+	return portTimeouts{
 		cmp.Or(p.handshake, handshakeTimeout), cmp.Or(p.header, readHeaderTimeout), cmp.Or(p.request, readTimeout), p.peer,
 	}
 }
@@ -62,90 +62,92 @@ type Config struct {
 	Join            []string
 	NonVoter        bool
 	Replaces        string
-	// TLS and PeerTLS name the certificates of the two ports; one without any
-	// speaks plain text.
+	// TLS and PeerTLS name the certificate files of the two ports. A port without
+	// any uses plain text.
 	TLS     certs.APIFiles
 	PeerTLS certs.PeerFiles
-	// certsEvery is for tests: how often their files are looked at.
-	certsEvery time.Duration
-	// ending is closed when the API's server stops.
-	ending chan struct{}
-	// patience is for tests: how long the ports wait for strangers. Zero fields take
-	// their defaults.
-	patience portTimes
-	// Authenticated says that everybody who uses the API has to prove who it is.
+	// certPollInterval overrides, in tests, how often certificate files are
+	// checked.
+	certPollInterval time.Duration
+	// stopping is closed when the API server shuts down.
+	stopping chan struct{}
+	// timeouts overrides the port timeouts in tests. Zero fields use the defaults.
+	timeouts portTimeouts
+	// Authenticated means that every API client must authenticate.
 	Authenticated bool
-	// JoinTokenFile has what lets this node into a cluster that it is new to.
-	// RequireJoinToken demands that of others, where the peer port has TLS.
+	// JoinTokenFile holds the token with which this node joins a cluster.
+	// RequireJoinToken requires a token from joining nodes, if the peer port uses
+	// TLS.
 	JoinTokenFile    string
 	RequireJoinToken bool
-	// Insecure allows listeners that others can reach where TLS or authentication
-	// is missing.
+	// Insecure allows non-loopback listeners without TLS or authentication.
 	Insecure       bool
 	RequestTimeout time.Duration
-	// ConnectionsPerAddress bounds the API's connections from each remote address; 0 is
-	// no bound. See addressListener.
+	// ConnectionsPerAddress limits the API connections from each remote address; 0
+	// means no limit. See addressListener.
 	ConnectionsPerAddress int
-	// HeadBytes bounds the first line of a request with its headers. 0 means HeadBytes.
+	// HeadBytes limits the request line plus headers. 0 means the constant
+	// HeadBytes.
 	HeadBytes int
-	// TrustedProxies are believed what they say about who asks, and how.
+	// TrustedProxies are trusted to report the client's address and protocol.
 	TrustedProxies forwarded.Proxies
-	// RaftLog is what keeps the log on disk; see cluster.Config.
+	// RaftLog selects the log storage engine; see cluster.Config.
 	RaftLog string
 	// DiskReserve is in bytes; see cluster.Config.
 	DiskReserve uint64
-	// CheckpointInterval is how often the states are compared; see
-	// cluster.Config. Negative for never.
+	// CheckpointInterval is how often the nodes' states are compared; see
+	// cluster.Config. A negative value disables it.
 	CheckpointInterval time.Duration
-	// EntryLevel is the newest level of log entries to use; see
-	// cluster.Config.Level. 0 for all.
+	// EntryLevel is the newest log entry level to use; see cluster.Config.Level. 0
+	// means no limit.
 	EntryLevel int
-	// SnapshotThreshold is after how many entries a snapshot is written; see
+	// SnapshotThreshold is the number of entries between snapshots; see
 	// cluster.Config.
 	SnapshotThreshold uint64
-	// ScrubInterval is how often damage on disk is looked for; see
-	// cluster.Timing.Scrub. 0 takes its default.
+	// ScrubInterval is how often the disk is checked for corruption; see
+	// cluster.Timing.Scrub. 0 means the default.
 	ScrubInterval time.Duration
-	// AuditDir, AuditFileBytes and AuditFiles are where the audit is kept, and how
-	// much of it; see cluster.Config.
+	// AuditDir, AuditFileBytes and AuditFiles set the location and retention of the
+	// audit log; see cluster.Config.
 	AuditDir       string
 	AuditFileBytes int64
 	AuditFiles     int
 	AuditSpare     bool
-	// EncryptionKeyFile has the keys that the data directory is encrypted with; it is
-	// read again when it changes. EncryptionKeys are the same from elsewhere. Without
-	// both nothing is encrypted.
+	// EncryptionKeyFile holds the keys that encrypt the data directory, and is
+	// reloaded when it changes. EncryptionKeys supplies keys directly instead. If
+	// neither is set, nothing is encrypted.
 	EncryptionKeyFile string
 	EncryptionKeys    *atrest.Keys
-	// Policy says who may use the APIs. Nil means that of mode secure.
+	// Policy authorises API requests. Nil means the policy of mode secure.
 	Policy *policy.Policy
-	// Auth tells who calls the APIs. Nil believes everybody: auth.NoAuth.
+	// Auth authenticates API requests. Nil trusts every caller, as auth.NoAuth
+	// does.
 	Auth auth.Authenticator
-	// Limit, where not nil, is put before each API's authenticator: it bounds rates.
+	// Limit, if not nil, wraps each API's authenticator to limit request rates.
 	Limit func(auth.Authenticator) (auth.Authenticator, error)
-	// MetricsForAll serves /metrics to everyone.
+	// MetricsForAll serves /metrics to any caller.
 	MetricsForAll bool
 
 	CORSOrigins []string
-	// IncompleteProject and IncompleteUser own what microversions below 1.8
-	// claim. Empty means the zero UUID.
+	// IncompleteProject and IncompleteUser own the allocations made with
+	// microversions below 1.8. Empty means the zero UUID.
 	IncompleteProject string
 	IncompleteUser    string
 	Candidates        candidates.Options
-	SearchesMax       int // at a time; 0 takes a default
-	CompressFrom      int // bytes; 0 for never
-	// Flavors returns what the node tells of again and again how many more fit; nil is for none.
+	SearchesMax       int // concurrent searches; 0 means the default
+	CompressFrom      int // in bytes; 0 disables compression
+	// Flavors returns the flavors whose remaining capacity the node reports
+	// periodically. It may be nil.
 	Flavors func() ([]api.Flavor, error)
-	// Page serves a page for people at ui.Path.
+	// Page enables the web UI at ui.Path.
 	Page bool
-	// Pprof is a loopback address for Go's profiles; empty for none.
+	// Pprof is a loopback address for Go's profiles. Empty disables them.
 	Pprof   string
 	Version string
 	Logger  hclog.Logger
-	// LogLevels are those of Logger; nil where they can't be changed.
+	// LogLevels controls the levels of Logger. It is nil if they cannot be changed.
 	LogLevels api.LogLevels
-	// Tracing draws where the time of requests goes; nil for nobody. The server
-	// closes it.
+	// Tracing records request spans. Nil disables tracing. The server closes it.
 	Tracing *tracing.Tracing
 }
 
@@ -153,27 +155,28 @@ type Config struct {
 type Server struct {
 	node     *cluster.Supervised
 	http     *http.Server
-	plain    *plain.Listener  // serves what needs no net/http
-	pprof    *http.Server     // nil if not asked for
-	tracing  *tracing.Tracing // nil if not asked for
+	plain    *plain.Listener  // fast path for requests that do not need net/http
+	pprof    *http.Server     // nil if disabled
+	tracing  *tracing.Tracing // nil if disabled
 	url      string
 	listener net.Listener
-	// stopWatching ends the look-out for changed certificates.
+	// stopWatching stops polling the certificate, key and policy files.
 	stopWatching context.CancelFunc
 	failOnce     sync.Once
 	failed       chan struct{}
 	err          error
-	keys         *keys // nil where nothing is encrypted
-	policy       policyFiles
+	keys         *keyManager // nil if encryption is off
+	policy       policyWatcher
 }
 
-// Start opens the listeners and the node. The error names what is at fault.
+// Start opens the listeners and the node. The error names the setting or component
+// that failed.
 func Start(c Config) (*Server, error) {
 	if err := c.checkListeners(); err != nil {
 		return nil, err
 	}
-	c.patience = c.patience.withDefaults()
-	c.ending = make(chan struct{})
+	c.timeouts = c.timeouts.withDefaults()
+	c.stopping = make(chan struct{})
 	if err := checkPprof(c.Pprof); err != nil {
 		return nil, err
 	}
@@ -198,24 +201,24 @@ func Start(c Config) (*Server, error) {
 	if err != nil {
 		return nil, err
 	}
-	s := &Server{tracing: c.Tracing, listener: listener, url: urlOf(listener.Addr(), c.Advertise, apiCerts, c.Logger), keys: keys, failed: make(chan struct{})}
-	s.policy = policyFiles{c.Policy, c.Logger.Named("policy")}
-	s.policy.tellUnknown()
-	lastCrash := crashOf(c.DataDir)
+	s := &Server{tracing: c.Tracing, listener: listener, url: advertisedURL(listener.Addr(), c.Advertise, apiCerts, c.Logger), keys: keys, failed: make(chan struct{})}
+	s.policy = policyWatcher{c.Policy, c.Logger.Named("policy")}
+	s.policy.logUnknownRules()
+	lastCrash := lastCrashCause(c.DataDir)
 	joinToken, err := readJoinToken(c.JoinTokenFile)
 	if err != nil {
 		return nil, errors.Join(err, listener.Close())
 	}
-	apis := &opening{}
+	apis := &startupHandler{}
 	s.http = &http.Server{
-		Handler: traced(withTLS(apis), c.Tracing), ConnContext: ofConnection,
-		MaxHeaderBytes: cmp.Or(c.HeadBytes, HeadBytes), ReadHeaderTimeout: c.patience.header,
-		ReadTimeout: c.patience.request, WriteTimeout: writeTimeout, IdleTimeout: idleTimeout,
+		Handler: traced(withTLS(apis), c.Tracing), ConnContext: withTLSState,
+		MaxHeaderBytes: cmp.Or(c.HeadBytes, HeadBytes), ReadHeaderTimeout: c.timeouts.header,
+		ReadTimeout: c.timeouts.request, WriteTimeout: writeTimeout, IdleTimeout: idleTimeout,
 		ErrorLog: c.Logger.Named("http").StandardLogger(&hclog.StandardLoggerOptions{InferLevels: true}),
 	}
-	s.http.RegisterOnShutdown(func() { close(c.ending) })
-	s.plain = plain.Listen(s.http, listener, c.RequestTimeout, apis.plain)
-	go s.serve(bareanswer.Install(s.http, s.plain, apis.ofBadLength))
+	s.http.RegisterOnShutdown(func() { close(c.stopping) })
+	s.plain = plain.Listen(s.http, listener, c.RequestTimeout, apis.allowsFastPath)
+	go s.serve(bareanswer.Install(s.http, s.plain, apis.badLengthHandler))
 	s.node, err = cluster.Supervise(cluster.Config{
 		NodeID: c.NodeID, DataDir: c.DataDir, BootstrapExpect: c.BootstrapExpect, Join: c.Join,
 		NonVoter: c.NonVoter, Replaces: c.Replaces, RaftLog: logstore.Engine(c.RaftLog), APIURL: s.url, Version: c.Version, Logger: c.Logger,
@@ -226,14 +229,14 @@ func Start(c Config) (*Server, error) {
 		AuditDir:          c.AuditDir, AuditFileBytes: c.AuditFileBytes, AuditFiles: c.AuditFiles, AuditSpare: c.AuditSpare,
 		Observe: metrics.Observe, ObserveLog: metrics.ObserveLog,
 		Tracer:    tracerOf(c.Tracing),
-		Keys:      keys.ringOf(),
+		Keys:      keys.ringOrNil(),
 		Authorize: c.authorize(), Certificates: ownCerts,
 		JoinToken: joinToken, RequireJoinToken: c.RequireJoinToken && c.PeerTLS.Given(),
 	}, newPeerPort(c, peerCerts).listen, lastCrash)
 	if err != nil {
 		return nil, errors.Join(err, s.http.Close())
 	}
-	if err := keepCrash(c.DataDir); err != nil {
+	if err := recordCrashes(c.DataDir); err != nil {
 		c.Logger.Warn("the cause of a crash would not be kept", "error", err)
 	}
 	metrics.Watch(s.node)
@@ -248,13 +251,13 @@ func Start(c Config) (*Server, error) {
 	}
 	apis.apis.Store(handler)
 	go s.watch()
-	watching, stop := context.WithCancel(context.Background())
+	watchCtx, stop := context.WithCancel(context.Background())
 	s.stopWatching = stop
-	watchCerts(watching, c.certsEvery, apiCerts, peerCerts)
+	watchCerts(watchCtx, c.certPollInterval, apiCerts, peerCerts)
 	if keys != nil {
-		go keys.watch(watching.Done())
+		go keys.watch(watchCtx.Done())
 	}
-	go s.policy.watch(watching.Done())
+	go s.policy.watch(watchCtx.Done())
 	return s, nil
 }
 
@@ -265,7 +268,7 @@ func (s *Server) serve(l net.Listener) {
 	}
 }
 
-// watch takes the listener down when the node is not started again.
+// watch fails the server once the node has failed permanently.
 func (s *Server) watch() {
 	<-s.node.Failed()
 	s.fail(s.node.Failure())
@@ -278,36 +281,37 @@ func (s *Server) fail(err error) {
 	})
 }
 
-// Reload reads again what can change while the server runs: the encryption keys and
-// the policy's files.
+// Reload reloads the encryption keys and the policy files.
 func (s *Server) Reload() {
-	s.policy.look(true)
+	s.policy.reload(true)
 	if s.keys != nil {
 		s.keys.reload()
 	}
 }
 
-// URL is where the API is reached.
+// URL returns the API's URL.
 func (s *Server) URL() string { return s.url }
 
-// Node is the cluster node, nil while it is down.
+// Node returns the cluster node, or nil while it is down.
 func (s *Server) Node() *cluster.Node { return s.node.Node() }
 
-// Failed is closed when the server can't go on; Err then says why.
+// Failed returns a channel that is closed when the server fails permanently. Err
+// then returns the cause.
 func (s *Server) Failed() <-chan struct{} { return s.failed }
 
-// Err is why the server failed.
+// Err returns the error that made the server fail.
 func (s *Server) Err() error { return s.err }
 
-// Shutdown stops taking requests, lets those under way finish while the
-// context allows, hands leadership over and closes everything.
+// Shutdown transfers leadership, stops accepting requests, lets those in flight
+// finish until ctx is done, and closes everything.
 func (s *Server) Shutdown(ctx context.Context) error {
 	s.stopWatching()
-	// Leadership first: requests under way then go on at the new leader.
+	// Transfer leadership first, so that requests in flight continue at the new
+	// leader.
 	err := s.node.HandOver(ctx)
 	s.plain.Retire(ctx)
-	if shut := errors.Join(s.http.Shutdown(ctx), s.plain.Drain(ctx)); shut != nil {
-		err = errors.Join(err, fmt.Errorf("requests were cut off: %w", shut), s.http.Close())
+	if shutdownErr := errors.Join(s.http.Shutdown(ctx), s.plain.Drain(ctx)); shutdownErr != nil {
+		err = errors.Join(err, fmt.Errorf("requests were cut off: %w", shutdownErr), s.http.Close())
 	}
 	if s.pprof != nil {
 		err = errors.Join(err, s.pprof.Close())

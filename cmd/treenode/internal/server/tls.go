@@ -16,24 +16,25 @@ import (
 )
 
 const (
-	// handshakeTimeout bounds a client's TLS handshake.
+	// handshakeTimeout limits a client's TLS handshake.
 	handshakeTimeout = 10 * time.Second
-	// refusalInterval is how long refused handshakes are only counted after one was
-	// logged: a port scan must not fill the log.
-	refusalInterval = 10 * time.Second
+	// rejectionLogInterval is the minimum time between logged rejections, so that a
+	// port scan cannot flood the log.
+	rejectionLogInterval = 10 * time.Second
 )
 
-// tlsListener speaks TLS on the connections of another listener. The handshake is
-// the connection's first read, so that one that is slow holds up nobody else.
+// tlsListener adds TLS to the connections of another listener. The handshake runs
+// in a connection's first Read, so a slow client does not delay others.
 //
-// Connections are not *tls.Conn: what package bareanswer puts around them would
-// hide that from net/http anyway. So net/http neither speaks HTTP/2, which is
-// wanted (see certs.API), nor sets Request.TLS, which withTLS does in its place.
+// The connections are not *tls.Conn, because package bareanswer's wrapper would
+// hide that type from net/http anyway. So net/http does not offer HTTP/2, which is
+// intended (see certs.API). It also does not set Request.TLS, which withTLS does
+// instead.
 type tlsListener struct {
 	net.Listener
-	config   *tls.Config
-	timeout  time.Duration
-	refusals *refusals
+	config     *tls.Config
+	timeout    time.Duration
+	rejections *rejectionLog
 }
 
 // Accept implements net.Listener.
@@ -47,102 +48,104 @@ func (l *tlsListener) Accept() (net.Conn, error) {
 
 type tlsConn struct {
 	*tls.Conn
-	raw      net.Conn
-	listener *tlsListener
-	once     sync.Once
-	refused  bool // the handshake failed; set by once
+	raw             net.Conn
+	listener        *tlsListener
+	once            sync.Once
+	handshakeFailed bool // set under once
 }
 
 // Read implements net.Conn.
 func (c *tlsConn) Read(p []byte) (int, error) {
-	c.once.Do(c.shakeHands)
-	if c.refused {
-		return 0, io.EOF // which net/http leaves without an answer
+	c.once.Do(c.handshake)
+	if c.handshakeFailed {
+		return 0, io.EOF // net/http sends no response after EOF
 	}
 	return c.Conn.Read(p)
 }
 
-// sayHTTPS is for people who forgot a letter.
-const sayHTTPS = "HTTP/1.0 400 Bad Request\r\nContent-Type: text/plain\r\n\r\nThis port speaks HTTPS.\n"
+// useHTTPSResponse is sent to clients that use plain HTTP on the TLS port.
+const useHTTPSResponse = "HTTP/1.0 400 Bad Request\r\nContent-Type: text/plain\r\n\r\nThis port speaks HTTPS.\n"
 
-func (c *tlsConn) shakeHands() {
+func (c *tlsConn) handshake() {
 	ctx, cancel := context.WithTimeout(context.Background(), c.listener.timeout)
 	defer cancel()
 	err := c.HandshakeContext(ctx)
 	if err == nil {
 		return
 	}
-	c.refused = true
+	c.handshakeFailed = true
 	var record tls.RecordHeaderError
 	if errors.As(err, &record) && record.Conn != nil && looksLikeHTTP(record.RecordHeader[:]) &&
 		c.raw.SetWriteDeadline(time.Now().Add(c.listener.timeout)) == nil {
-		_, _ = io.WriteString(c.raw, sayHTTPS) // if it gets through, fine
+		_, _ = io.WriteString(c.raw, useHTTPSResponse) // best effort
 	}
-	if !errors.Is(err, io.EOF) { // one that closes without a word is a probe
-		c.listener.refusals.say(c.RemoteAddr(), err)
+	if !errors.Is(err, io.EOF) { // a client that closes without sending is a health probe
+		c.listener.rejections.record(c.RemoteAddr(), err)
 	}
 }
 
-func looksLikeHTTP(head []byte) bool {
+func looksLikeHTTP(prefix []byte) bool {
 	for _, method := range []string{"GET /", "HEAD ", "POST ", "PUT /", "DELET", "PATCH", "OPTIO"} {
-		if strings.HasPrefix(string(head), method) {
+		if strings.HasPrefix(string(prefix), method) {
 			return true
 		}
 	}
 	return false
 }
 
-// refusals logs refused handshakes, one at a time.
-type refusals struct {
+// rejectionLog logs failed handshakes, at most one per rejectionLogInterval, and
+// counts the rest.
+type rejectionLog struct {
 	log hclog.Logger
 
-	mu     sync.Mutex
-	next   time.Time
-	silent int
+	mu         sync.Mutex
+	nextLog    time.Time
+	suppressed int
 }
 
-func (r *refusals) say(from net.Addr, err error) {
+func (r *rejectionLog) record(from net.Addr, err error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	now := time.Now()
-	if now.Before(r.next) {
-		r.silent++
+	if now.Before(r.nextLog) {
+		r.suppressed++
 		return
 	}
-	// The text may have a stranger's words in it.
+	// The error may contain client input, so quote and truncate it.
 	args := []any{"from", from.String(), "reason", fmt.Sprintf("%.300q", err.Error())}
-	if r.silent > 0 {
-		args = append(args, "not_logged_before", r.silent)
+	if r.suppressed > 0 {
+		args = append(args, "not_logged_before", r.suppressed)
 	}
-	r.next, r.silent = now.Add(refusalInterval), 0
+	r.nextLog, r.suppressed = now.Add(rejectionLogInterval), 0
 	r.log.Warn("TLS connection refused", args...)
 }
 
 type tlsStateKey struct{}
 
-// tlsState finds a connection's state of TLS, once it has one.
+// tlsState caches a connection's TLS state after the handshake.
 type tlsState struct {
 	conn *tlsConn
 	once sync.Once
 	tls.ConnectionState
 }
 
-// ofConnection is for http.Server.ConnContext.
-func ofConnection(ctx context.Context, c net.Conn) context.Context {
+// withTLSState is the http.Server.ConnContext hook. It stores a tlsState in the
+// context of a TLS connection.
+func withTLSState(ctx context.Context, c net.Conn) context.Context {
 	for c != nil {
-		if secured, ok := c.(*tlsConn); ok {
-			return context.WithValue(ctx, tlsStateKey{}, &tlsState{conn: secured})
+		if conn, ok := c.(*tlsConn); ok {
+			return context.WithValue(ctx, tlsStateKey{}, &tlsState{conn: conn})
 		}
-		around, ok := c.(interface{ NetConn() net.Conn })
+		wrapper, ok := c.(interface{ NetConn() net.Conn })
 		if !ok {
 			break
 		}
-		c = around.NetConn()
+		c = wrapper.NetConn()
 	}
 	return ctx
 }
 
-// withTLS sets Request.TLS, as net/http does where it sees the connection.
+// withTLS sets Request.TLS, as net/http does for a *tls.Conn.
 func withTLS(h http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if s, ok := r.Context().Value(tlsStateKey{}).(*tlsState); ok {

@@ -24,9 +24,9 @@ import (
 	"github.com/treenode/treenode/transport/certs"
 )
 
-const patience = 60 * time.Second
+const testTimeout = 60 * time.Second
 
-// authority is a CA of a test, with what tests want of it.
+// authority is a test CA with helper methods.
 type authority struct {
 	*certs.Authority
 	t    *testing.T
@@ -54,7 +54,7 @@ func (a authority) must(p certs.Pair, err error) certs.Pair {
 	return p
 }
 
-func loaded(t *testing.T, p certs.Pair) tls.Certificate {
+func loadPair(t *testing.T, p certs.Pair) tls.Certificate {
 	t.Helper()
 	pair, err := tls.X509KeyPair(p.Cert, p.Key)
 	if err != nil {
@@ -91,7 +91,7 @@ func (b *logBuffer) String() string {
 	return b.b.String()
 }
 
-// secureCluster starts nodes with TLS on both ports.
+// secureCluster is a cluster with TLS on both ports.
 type secureCluster struct {
 	peers, api authority
 	configs    []Config
@@ -113,17 +113,17 @@ func startSecure(t *testing.T, nodes int, changed ...func(*Config)) *secureClust
 	}
 	for i, peer := range join {
 		id, dir := fmt.Sprintf("n%d", i+1), t.TempDir()
-		of, at := c.peers.must(c.peers.NewPeer(id, until)), c.api.must(c.api.NewServer(id, []string{"127.0.0.1"}, until))
+		peerPair, apiPair := c.peers.must(c.peers.NewPeer(id, until)), c.api.must(c.api.NewServer(id, []string{"127.0.0.1"}, until))
 		config := Config{
 			NodeID: id, DataDir: filepath.Join(dir, "data"), Listen: "127.0.0.1:0", PeerListen: peer,
-			RequestTimeout: 10 * time.Second, Version: "test", certsEvery: 20 * time.Millisecond, Logger: hclog.New(&hclog.LoggerOptions{Name: id, Output: c.log}),
+			RequestTimeout: 10 * time.Second, Version: "test", certPollInterval: 20 * time.Millisecond, Logger: hclog.New(&hclog.LoggerOptions{Name: id, Output: c.log}),
 			TLS: certs.APIFiles{
-				Cert: put(t, filepath.Join(dir, "api.crt"), at.Cert), Key: put(t, filepath.Join(dir, "api.key"), at.Key),
+				Cert: put(t, filepath.Join(dir, "api.crt"), apiPair.Cert), Key: put(t, filepath.Join(dir, "api.key"), apiPair.Key),
 				ClientCA: put(t, filepath.Join(dir, "api-ca.crt"), c.api.pair.Cert),
 			},
 			PeerTLS: certs.PeerFiles{
 				CA:   put(t, filepath.Join(dir, "peer-ca.crt"), c.peers.pair.Cert),
-				Cert: put(t, filepath.Join(dir, "peer.crt"), of.Cert), Key: put(t, filepath.Join(dir, "peer.key"), of.Key),
+				Cert: put(t, filepath.Join(dir, "peer.crt"), peerPair.Cert), Key: put(t, filepath.Join(dir, "peer.key"), peerPair.Key),
 				CRL: put(t, filepath.Join(dir, "peer.crl"), empty),
 			},
 		}
@@ -138,7 +138,7 @@ func startSecure(t *testing.T, nodes int, changed ...func(*Config)) *secureClust
 			t.Fatal(err)
 		}
 		t.Cleanup(func() {
-			ctx, cancel := context.WithTimeout(context.Background(), patience)
+			ctx, cancel := context.WithTimeout(context.Background(), testTimeout)
 			defer cancel()
 			if err := s.Shutdown(ctx); err != nil {
 				t.Log(err)
@@ -149,25 +149,26 @@ func startSecure(t *testing.T, nodes int, changed ...func(*Config)) *secureClust
 	return c
 }
 
-// client trusts the API's CA and shows a certificate, if there is one.
+// client returns a client that trusts the API's CA and presents the given
+// certificates.
 func (c *secureCluster) client(t *testing.T, shown ...tls.Certificate) *http.Client {
 	t.Helper()
 	pool := x509.NewCertPool()
 	pool.AppendCertsFromPEM(c.api.pair.Cert)
 	transport := &http.Transport{TLSClientConfig: &tls.Config{RootCAs: pool, Certificates: shown}, DisableKeepAlives: true, ForceAttemptHTTP2: true}
 	t.Cleanup(transport.CloseIdleConnections)
-	return &http.Client{Transport: transport, Timeout: patience}
+	return &http.Client{Transport: transport, Timeout: testTimeout}
 }
 
 func (c *secureCluster) awaitReady(t *testing.T) {
 	t.Helper()
 	client := c.client(t)
 	for _, s := range c.servers {
-		for deadline := time.Now().Add(patience); ; time.Sleep(10 * time.Millisecond) {
-			answer, err := client.Get(s.URL() + "/readyz")
+		for deadline := time.Now().Add(testTimeout); ; time.Sleep(10 * time.Millisecond) {
+			resp, err := client.Get(s.URL() + "/readyz")
 			if err == nil {
-				answer.Body.Close()
-				if answer.StatusCode == http.StatusOK {
+				resp.Body.Close()
+				if resp.StatusCode == http.StatusOK {
 					break
 				}
 			}
@@ -178,7 +179,7 @@ func (c *secureCluster) awaitReady(t *testing.T) {
 	}
 }
 
-// write changes something by a node and returns the answer.
+// write creates a provider through a node and returns the response.
 func write(t *testing.T, client *http.Client, url, name string) *http.Response {
 	t.Helper()
 	r, err := http.NewRequest(http.MethodPost, url+"/resource_providers", strings.NewReader(`{"name": "`+name+`"}`))
@@ -186,43 +187,43 @@ func write(t *testing.T, client *http.Client, url, name string) *http.Response {
 		t.Fatal(err)
 	}
 	r.Header = http.Header{"X-Auth-Token": {"admin"}, "Content-Type": {"application/json"}, "OpenStack-API-Version": {"placement 1.39"}}
-	answer, err := client.Do(r)
+	resp, err := client.Do(r)
 	if err != nil {
 		t.Fatal(err)
 	}
-	body, err := io.ReadAll(answer.Body)
-	answer.Body.Close()
-	if err != nil || answer.StatusCode != http.StatusOK {
-		t.Errorf("status %d, %s, %v", answer.StatusCode, body, err)
+	body, err := io.ReadAll(resp.Body)
+	resp.Body.Close()
+	if err != nil || resp.StatusCode != http.StatusOK {
+		t.Errorf("status %d, %s, %v", resp.StatusCode, body, err)
 	}
-	return answer
+	return resp
 }
 
-// talk sends bytes, over TLS if there is a configuration, and returns the answer;
-// empty if there is none.
-func talk(t *testing.T, addr string, config *tls.Config, in string) string {
+// roundTrip sends bytes, over TLS if config is not nil, and returns the response,
+// or "" if there is none.
+func roundTrip(t *testing.T, addr string, config *tls.Config, in string) string {
 	t.Helper()
 	conn, err := net.Dial("tcp", addr)
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer conn.Close()
-	if err := conn.SetDeadline(time.Now().Add(patience)); err != nil {
+	if err := conn.SetDeadline(time.Now().Add(testTimeout)); err != nil {
 		t.Fatal(err)
 	}
-	over := conn
+	tlsClient := conn
 	if config != nil {
-		over = tls.Client(conn, config)
+		tlsClient = tls.Client(conn, config)
 	}
-	if _, err := io.WriteString(over, in); err != nil {
+	if _, err := io.WriteString(tlsClient, in); err != nil {
 		return ""
 	}
 	b := make([]byte, 1024)
-	n, _ := over.Read(b)
+	n, _ := tlsClient.Read(b)
 	return string(b[:n])
 }
 
-// TestSlowHandshake: a client that is too slow is cut off.
+// A client whose handshake is too slow is disconnected.
 func TestSlowHandshake(t *testing.T) {
 	inner, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -231,74 +232,73 @@ func TestSlowHandshake(t *testing.T) {
 	log := &logBuffer{}
 	l := &tlsListener{
 		Listener: inner, config: &tls.Config{Certificates: []tls.Certificate{{}}}, timeout: 50 * time.Millisecond,
-		refusals: &refusals{log: hclog.New(&hclog.LoggerOptions{Output: log})},
+		rejections: &rejectionLog{log: hclog.New(&hclog.LoggerOptions{Output: log})},
 	}
-	s := &http.Server{Handler: http.NotFoundHandler(), ReadHeaderTimeout: patience}
+	s := &http.Server{Handler: http.NotFoundHandler(), ReadHeaderTimeout: testTimeout}
 	go s.Serve(l)
 	defer s.Close()
-	if got := talk(t, inner.Addr().String(), nil, "\x16\x03\x01\x00\xff"); got != "" {
+	if got := roundTrip(t, inner.Addr().String(), nil, "\x16\x03\x01\x00\xff"); got != "" {
 		t.Errorf("%q", got)
 	}
-	for deadline := time.Now().Add(patience); !strings.Contains(log.String(), "TLS connection refused"); time.Sleep(time.Millisecond) {
+	for deadline := time.Now().Add(testTimeout); !strings.Contains(log.String(), "TLS connection refused"); time.Sleep(time.Millisecond) {
 		if time.Now().After(deadline) {
 			t.Fatal(log.String())
 		}
 	}
 }
 
-// TestHandlersSeeTLS: net/http does not set it, see tlsListener.
+// Handlers get Request.TLS although net/http does not set it; see tlsListener.
 func TestHandlersSeeTLS(t *testing.T) {
 	c := &secureCluster{api: newAuthority(t)}
 	until, dir := time.Now().Add(time.Hour), t.TempDir()
 	own := c.api.must(c.api.NewServer("n1", []string{"127.0.0.1"}, until))
-	with, err := certs.OpenAPI(certs.APIFiles{
+	tlsCerts, err := certs.OpenAPI(certs.APIFiles{
 		Cert: put(t, filepath.Join(dir, "api.crt"), own.Cert), Key: put(t, filepath.Join(dir, "api.key"), own.Key),
 		ClientCA: put(t, filepath.Join(dir, "api-ca.crt"), c.api.pair.Cert),
 	}, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
-	l, err := listenAPI(Config{Listen: "127.0.0.1:0", patience: portTimes{handshake: patience}, Logger: hclog.NewNullLogger()}, with)
+	l, err := listenAPI(Config{Listen: "127.0.0.1:0", timeouts: portTimeouts{handshake: testTimeout}, Logger: hclog.NewNullLogger()}, tlsCerts)
 	if err != nil {
 		t.Fatal(err)
 	}
 	seen := make(chan *tls.ConnectionState, 10)
-	s := &http.Server{ConnContext: ofConnection, ReadHeaderTimeout: patience, Handler: withTLS(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
+	s := &http.Server{ConnContext: withTLSState, ReadHeaderTimeout: testTimeout, Handler: withTLS(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
 		seen <- r.TLS
 	}))}
 	defer s.Close()
 	go s.Serve(bareanswer.Install(s, l, func(*http.Request) http.Handler { return s.Handler }))
 	addr := l.Addr().String()
-	ops := loaded(t, c.api.must(c.api.NewClient("ops", []string{"admins"}, until)))
+	ops := loadPair(t, c.api.must(c.api.NewClient("ops", []string{"admins"}, until)))
 	for name, request := range map[string]string{
 		"good": "GET / HTTP/1.1\r\nHost: x\r\n\r\n", "refused by net/http": "GET / HTTP/1.1\r\nHost: x\r\nContent-Length: many\r\n\r\n",
 	} {
-		talk(t, addr, &tls.Config{InsecureSkipVerify: true, Certificates: []tls.Certificate{ops}}, request)
+		roundTrip(t, addr, &tls.Config{InsecureSkipVerify: true, Certificates: []tls.Certificate{ops}}, request)
 		state := <-seen
 		if state == nil || len(state.VerifiedChains) != 1 || state.VerifiedChains[0][0].Subject.CommonName != "ops" {
 			t.Errorf("%s: %+v", name, state)
 		}
-		talk(t, addr, &tls.Config{InsecureSkipVerify: true}, request)
+		roundTrip(t, addr, &tls.Config{InsecureSkipVerify: true}, request)
 		if state := <-seen; state == nil || len(state.VerifiedChains) != 0 {
 			t.Errorf("%s: %+v", name, state)
 		}
 	}
 }
 
-// TestBareAnswerOverTLS: what net/http refuses by itself gets the API's answer over
-// TLS too.
+// A request that net/http itself rejects gets the API's response over TLS too.
 func TestBareAnswerOverTLS(t *testing.T) {
 	c := startSecure(t, 1)
 	addr := strings.TrimPrefix(c.servers[0].URL(), "https://")
-	got := talk(t, addr, &tls.Config{InsecureSkipVerify: true},
+	got := roundTrip(t, addr, &tls.Config{InsecureSkipVerify: true},
 		"PUT /resource_providers/x HTTP/1.1\r\nHost: x\r\nX-Auth-Token: admin\r\nContent-Length: many\r\n\r\n")
 	if !strings.HasPrefix(got, "HTTP/1.1 400 Bad Request\r\n") || !strings.Contains(got, "application/json") {
 		t.Errorf("%q", got)
 	}
 }
 
-// TestReload: a listener that runs takes in what its files have, without a restart,
-// and a peer that is revoked loses what it has.
+// Running listeners reload their certificate files, and a revoked peer loses its
+// connections.
 func TestReload(t *testing.T) {
 	c := startSecure(t, 3)
 	c.awaitReady(t)
@@ -315,20 +315,20 @@ func TestReload(t *testing.T) {
 	next := c.api.must(c.api.NewServer("n1", []string{"127.0.0.1"}, until))
 	put(t, c.configs[0].TLS.Cert, next.Cert)
 	put(t, c.configs[0].TLS.Key, next.Key)
-	for deadline := time.Now().Add(patience); serial() == was; time.Sleep(50 * time.Millisecond) {
+	for deadline := time.Now().Add(testTimeout); serial() == was; time.Sleep(50 * time.Millisecond) {
 		if time.Now().After(deadline) {
 			t.Fatalf("the old certificate is used still\n%s", c.log)
 		}
 	}
-	first := inUse(t, c.configs[2])
-	// New certificates for all peers, one after the other, while the cluster works.
+	first := peerCertOf(t, c.configs[2])
+	// Replace each peer's certificate in turn while the cluster serves writes.
 	for i, config := range c.configs {
 		pair := c.peers.must(c.peers.NewPeer(config.NodeID, until))
 		put(t, config.PeerTLS.Key, pair.Key)
 		put(t, config.PeerTLS.Cert, pair.Cert)
 		write(t, c.client(t), c.servers[i].URL(), "meanwhile-"+config.NodeID)
 	}
-	for deadline := time.Now().Add(patience); strings.Count(c.log.String(), "files were read again") < 4; time.Sleep(50 * time.Millisecond) {
+	for deadline := time.Now().Add(testTimeout); strings.Count(c.log.String(), "files were read again") < 4; time.Sleep(50 * time.Millisecond) {
 		if time.Now().After(deadline) {
 			t.Fatalf("not all certificates are read again\n%s", c.log)
 		}
@@ -336,17 +336,17 @@ func TestReload(t *testing.T) {
 	for i, s := range c.servers {
 		write(t, c.client(t), s.URL(), fmt.Sprintf("after-%d", i))
 	}
-	// n3's certificates are revoked, the first one too, by which connections stand: the
-	// others drop it, and go on.
-	list, err := c.peers.Revoke(nil, []*x509.Certificate{first, inUse(t, c.configs[2])}, until)
+	// Revoke n3's certificates, including the first, which its open connections
+	// use. The others drop it and continue.
+	list, err := c.peers.Revoke(nil, []*x509.Certificate{first, peerCertOf(t, c.configs[2])}, until)
 	if err != nil {
 		t.Fatal(err)
 	}
 	for _, config := range c.configs[:2] {
 		put(t, config.PeerTLS.CRL, list)
 	}
-	// The leader tries to reach n3 anew only because what it had is closed.
-	for deadline := time.Now().Add(patience); !strings.Contains(c.log.String(), `of node \"n3\" is revoked`); time.Sleep(20 * time.Millisecond) {
+	// The leader redials n3 only if its old connections were closed.
+	for deadline := time.Now().Add(testTimeout); !strings.Contains(c.log.String(), `of node \"n3\" is revoked`); time.Sleep(20 * time.Millisecond) {
 		if time.Now().After(deadline) {
 			t.Fatalf("n3 is one of them still\n%s", c.log)
 		}
@@ -354,9 +354,10 @@ func TestReload(t *testing.T) {
 	write(t, c.client(t), c.servers[0].URL(), "without-n3")
 }
 
-// Every node knows when the certificates of all end: if those for the peers do so together, the
-// cluster works until the next restart.
-func TestCertificatesAreTold(t *testing.T) {
+// Every node knows when all members' certificates expire. That matters because a
+// cluster whose peer certificates expire together keeps working until the next
+// restart.
+func TestMembersReportCertificates(t *testing.T) {
 	c := startSecure(t, 3)
 	c.awaitReady(t)
 	for _, s := range c.servers {
@@ -365,7 +366,7 @@ func TestCertificatesAreTold(t *testing.T) {
 			t.Fatalf("%d members, %v", len(members), err)
 		}
 		for i, m := range members {
-			want := inUse(t, c.configs[i]).NotAfter
+			want := peerCertOf(t, c.configs[i]).NotAfter
 			if len(m.Certificates) != 2 || m.Certificates[1].Use != "peer" || !m.Certificates[1].Ends.Equal(want) || len(m.Certificates[0].Hosts) == 0 {
 				t.Errorf("%s has %+v, want a peer certificate until %v", m.NodeID, m.Certificates, want)
 			}
@@ -373,8 +374,8 @@ func TestCertificatesAreTold(t *testing.T) {
 	}
 }
 
-// inUse is a node's peer certificate, as the file has it.
-func inUse(t *testing.T, c Config) *x509.Certificate {
+// peerCertOf returns the peer certificate in a node's file.
+func peerCertOf(t *testing.T, c Config) *x509.Certificate {
 	t.Helper()
 	b, err := os.ReadFile(c.PeerTLS.Cert)
 	if err != nil {
@@ -388,13 +389,13 @@ func inUse(t *testing.T, c Config) *x509.Certificate {
 	return cert
 }
 
-// TestListenersAreRefused says what is missing, flag by flag.
-func TestListenersAreRefused(t *testing.T) {
+// The error names each missing flag.
+func TestInsecureListenersAreRejected(t *testing.T) {
 	secure := certs.APIFiles{Cert: "x", Key: "y"}
 	mutual := certs.PeerFiles{CA: "x", Cert: "y", Key: "z"}
 	for name, c := range map[string]struct {
 		config Config
-		want   []string // none: it may listen
+		want   []string // nil if the configuration is accepted
 	}{
 		"loopback":        {Config{Listen: "127.0.0.1:1", PeerListen: "[::1]:1"}, nil},
 		"API":             {Config{Listen: "10.0.0.1:1", PeerListen: "127.0.0.1:1"}, []string{"listen: 10.0.0.1:1", "--tls-cert", "--auth", "--insecure-listen"}},

@@ -7,7 +7,7 @@ import (
 	"github.com/treenode/treenode/transport/tracing"
 )
 
-// tracerOf is nil, and not a nil pointer in an interface, where nobody draws.
+// tracerOf returns a nil interface, and not a typed nil pointer, if tracing is off.
 func tracerOf(t *tracing.Tracing) cluster.Tracer {
 	if t == nil {
 		return nil

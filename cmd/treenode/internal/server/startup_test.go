@@ -7,15 +7,15 @@ import (
 	"testing"
 )
 
-// A node that still reads its disk lives, is not ready, and has done nothing.
-func TestWhileTheNodeOpens(t *testing.T) {
-	var o opening
-	expect := func(path string, status int, says string) {
+// A node that is still loading is live but not ready, and applies no request.
+func TestResponsesDuringStartup(t *testing.T) {
+	var o startupHandler
+	expect := func(path string, status int, wantBody string) {
 		t.Helper()
 		w := httptest.NewRecorder()
 		o.ServeHTTP(w, httptest.NewRequest(http.MethodGet, path, nil))
-		if w.Code != status || !strings.Contains(w.Body.String(), says) {
-			t.Errorf("%s: %d %s, want %d with %s", path, w.Code, w.Body, status, says)
+		if w.Code != status || !strings.Contains(w.Body.String(), wantBody) {
+			t.Errorf("%s: %d %s, want %d with %s", path, w.Code, w.Body, status, wantBody)
 		}
 	}
 	expect("/healthz", http.StatusOK, `"ok"`)
