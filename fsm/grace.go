@@ -1,6 +1,10 @@
 package fsm
 
-import "github.com/treenode/treenode/fsm/tree"
+import (
+	"slices"
+
+	"github.com/treenode/treenode/fsm/tree"
+)
 
 // Nobody can extend a timed hold during an outage, so holds get extra time after one: as long
 // as the outage lasted, and graceMax at most.
@@ -9,6 +13,7 @@ import "github.com/treenode/treenode/fsm/tree"
 // empty entry every few seconds while a hold is within graceMax of its end (NeedsHeartbeat),
 // and only that part of a gap counts. The result is never longer than the real outage. Every
 // node computes it from the same entries, so it survives elections, and they add nothing to it.
+// A leader of an older version writes no such entries, so its idle time counts as an outage.
 //
 // No command's result depends on the grace: it only tells the leader when to propose the end of
 // a hold. It is therefore not in snapshots or digests. A node that starts from a snapshot taken
@@ -25,20 +30,29 @@ const (
 	quietMax       = heartbeatAfter + 1_000_000
 )
 
-// grace is the extra time after the last outage.
+// grace is the extra time after one outage.
 type grace struct {
-	until tree.Time
-	// revision is the state's during the outage. Holds made or extended later get no extra time.
+	from, until tree.Time
+	// revision is the state's during the outage.
 	revision uint64
 }
+
+// covers reports whether the hold's end was set before the outage was over. New allocations also
+// raise a hold's revision, but an end that is set later lies after from.
+func (g grace) covers(h tree.Hold) bool { return h.Revision <= g.revision || h.Until <= g.from }
 
 // GraceUntil returns the time until which a timed hold is kept beyond its own end because of an
 // outage, or 0 if it gets no extra time.
 func (v *View) GraceUntil(h tree.Hold) tree.Time {
-	if h.Lease != 0 || h.Until == 0 || h.Revision > v.grace.revision || h.Until >= v.grace.until {
+	if h.Lease != 0 || h.Until == 0 {
 		return 0
 	}
-	return v.grace.until
+	for _, g := range v.graces {
+		if h.Until < g.until && g.covers(h) {
+			return g.until
+		}
+	}
+	return 0
 }
 
 // NeedsHeartbeat reports whether the leader must write an entry now, so that idle time is not
@@ -59,14 +73,18 @@ func (v *View) silentFor(now tree.Time) tree.Time {
 	return now - max(since, v.logTime)
 }
 
-// graceAt returns the grace after an entry with the given time.
-func (v *View) graceAt(now tree.Time) grace {
+// gracesAt returns the graces after an entry with the given time, the one that ends last first.
+// An earlier outage's grace is kept only if it ends after the new one, so all of them began
+// within graceMax, and there are few.
+func (v *View) gracesAt(now tree.Time) []grace {
 	if now-v.logTime < quietMax+outageMin { // spares most entries the pass over all holds
-		return v.grace
+		return v.graces
 	}
 	outage := v.silentFor(now) - quietMax
 	if outage < outageMin {
-		return v.grace
+		return v.graces
 	}
-	return grace{until: max(v.grace.until, now+min(outage, graceMax)), revision: v.Tree.Revision()}
+	latest := grace{from: now, until: now + min(outage, graceMax), revision: v.Tree.Revision()}
+	longer := slices.DeleteFunc(slices.Clone(v.graces), func(g grace) bool { return g.until <= latest.until })
+	return append(longer, latest)
 }

@@ -70,7 +70,7 @@ func (m *Machine) Apply(index uint64, entry []byte) (results []Result, err error
 	copied := *old
 	next := &copied
 	next.Index, next.logTime = index, max(e.At, old.logTime)
-	next.grace = old.graceAt(next.logTime)
+	next.graces = old.gracesAt(next.logTime)
 	switch e.Kind {
 	case KindJoinToken:
 		next.joinTokens = changeJoinTokens(old.joinTokens, e.JoinToken, next.logTime)

@@ -15,7 +15,7 @@ type View struct {
 	logTime         tree.Time
 	joinTokens      []JoinToken // sorted by id; never changed
 	givenUpFor      string
-	grace           grace
+	graces          []grace // never changed
 }
 
 // Remembered is how many answers are kept for requests that come again, and their

@@ -4,6 +4,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/treenode/treenode/fsm/tree"
 )
 
 // outage leaves the cluster without a leader for a while, then elects next.
@@ -118,5 +120,41 @@ func TestNoHeartbeatsFarFromAnEnd(t *testing.T) {
 		if n := a.View().Index - index; n != 0 {
 			t.Errorf("%d entries were written", n)
 		}
+	})
+}
+
+// A hold gets the extra time of the outages that it went through, and of no earlier one.
+func TestGraceOfSuccessiveOutages(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		a := w.join("a")
+		w.elect(a)
+		both := w.hold(lasts(1, time.Minute))
+		w.outage(time.Hour, a)
+		time.Sleep(time.Second)
+		second := w.hold(lasts(2, 5*time.Second))
+		w.outage(20*time.Second, a)
+		time.Sleep(15 * time.Second)
+		w.wantHeld("within the short outage's grace", second, true)
+		time.Sleep(5 * time.Second)
+		w.wantHeld("after the short outage's grace", second, false)
+		w.wantHeld("within the long outage's grace", both, true)
+	})
+}
+
+// New allocations leave the end of a hold as it is, so they must not cancel its extra time.
+func TestGraceSurvivesNewAllocations(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		a := w.join("a")
+		w.elect(a)
+		consumer := w.hold(lasts(1, time.Minute))
+		w.outage(time.Hour, a)
+		time.Sleep(time.Second)
+		w.apply(tree.Claim{Consumers: []tree.ConsumerClaim{{
+			Consumer: consumer, Allocations: []tree.AllocationOf{{Provider: tree.ByName("farm"), Class: "PGPU", Amount: 2}},
+		}}})
+		time.Sleep(time.Minute)
+		w.wantHeld("rewritten during its grace", consumer, true)
 	})
 }
