@@ -55,6 +55,9 @@ func (d *draft) checkOwnHold(caller *Precondition, uuid UUID) *Error {
 	if after.owner.project != caller.Project || after.owner.user != caller.User {
 		return refuse(CodeForbidden, "you may claim only as user %s of project %s", caller.User, caller.Project)
 	}
+	if existed && before.owner.user != caller.User { // taken over, so all of it is new to the caller
+		before = nil
+	}
 	return d.checkGains(before, after)
 }
 

@@ -56,6 +56,7 @@ func TestOwnHolds(t *testing.T) {
 		{"an agent's cordon below an operator's", []Op{cordon("host", ""), cordon("numa1", AgentReason+"missing")}, newHold, false},
 		{"more below a cordon", hostCordoned, []Op{eva(mine, cpus(3))}, false},
 		{"moved to a new consumer below a cordon", hostCordoned, append([]Op{release(mine)}, newHold...), false},
+		{"a colleague's hold taken over below a cordon", hostCordoned, []Op{eva(colleagues, cpus(1))}, false},
 		{"less below a cordon", hostCordoned, []Op{eva(mine, cpus(1))}, true},
 		{"the same below a cordon, and more elsewhere", hostCordoned, []Op{eva(mine, cpus(2), of("storage", "DISK_GB", 10))}, true},
 		{"beside a cordon", []Op{cordon("numa0", "")}, newHold, true},
