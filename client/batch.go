@@ -31,6 +31,9 @@ const (
 	// maxIdleYields is how often a sender yields in vain before it stops waiting
 	// for more calls.
 	maxIdleYields = 100
+	// maxYieldTime limits that wait in a busy process, where one yield can take
+	// several time slices.
+	maxYieldTime = maxQueueDelay / 4
 
 	// maxBatchBytes limits a batch. Nodes accept larger bodies, but more slowly.
 	maxBatchBytes = 60 << 10
@@ -166,7 +169,7 @@ func (b *batcher) abandon(q *batchQueue, call *batchedCall) (maybeSent bool) {
 		return false
 	}
 	if call.batch.callers--; call.batch.callers == 0 {
-		call.batch.cancel(context.Cause(call.ctx))
+		call.batch.cancel(call.ctx.Err())
 	}
 	return true
 }
@@ -237,7 +240,8 @@ func (c *Client) sendBatches(e *endpoint, q *batchQueue) {
 // arrive. It does not sleep, because a timer can take longer than a request. The
 // caller holds b.mu.
 func (b *batcher) awaitCalls(q *batchQueue, n int) {
-	for idle := 0; len(q.waiting) < n && idle < maxIdleYields; idle++ {
+	start := time.Now()
+	for idle := 0; len(q.waiting) < n && idle < maxIdleYields && time.Since(start) < maxYieldTime; idle++ {
 		before := len(q.waiting)
 		b.mu.Unlock()
 		runtime.Gosched()
@@ -302,7 +306,7 @@ func (c *Client) sendBatch(e *endpoint, b *batch, token string) {
 	fallback := false
 	switch {
 	case res.err != nil:
-	case res.status == http.StatusOK:
+	case res.status/100 == 2:
 		parts.Answers = make([]wire.TogetherAnswer, 0, len(b.calls))
 		if _, err := json.Parse(res.body, &parts, json.DontCopyRawMessage); err != nil || len(parts.Answers) != len(b.calls) {
 			res.err = fmt.Errorf("the response to a batch of %d calls is malformed: %q", len(b.calls), excerpt(res.body))
@@ -321,7 +325,7 @@ func (c *Client) sendBatch(e *endpoint, b *batch, token string) {
 	}
 	for i, call := range b.calls {
 		call.result, call.fallback = res, fallback
-		if res.err == nil && res.status == http.StatusOK {
+		if res.err == nil && res.status/100 == 2 {
 			part := &parts.Answers[i]
 			call.result.status, call.result.body = part.Status, part.Body
 			if part.RetryAfter > 0 {

@@ -53,7 +53,7 @@ type request struct {
 	anyCluster bool
 }
 
-// path escapes the segments and batchable them below /v1. The caller must have
+// path escapes the segments and joins them below /v1. The caller must have
 // rejected empty segments.
 func path(segments ...string) string {
 	var s strings.Builder

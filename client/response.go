@@ -106,16 +106,18 @@ func decodeInto(body []byte, out any) error {
 
 // transportFailure classifies an attempt that has no complete response.
 func (c *Client) transportFailure(ctx context.Context, e *endpoint, r *request, res *result) *failure {
-	switch err := res.err.(type) { //nolint:errorlint // these types are never wrapped
-	case tokenError:
+	if err, ok := errors.AsType[tokenError](res.err); ok {
 		if rejected, ok := errors.AsType[*Error](err.error); ok { // this endpoint must not see the token
 			c.endpoints.markFailed(e, time.Now())
 			return &failure{err: rejected.WireError, failover: true, permanent: true}
 		}
 		return &failure{cause: err.error, err: &wire.Error{Kind: wire.NotApplied, Code: wire.CodeAuthUnavailable, Message: "there is no token"}}
-	case requestError:
+	}
+	if err, ok := errors.AsType[requestError](res.err); ok {
 		return &failure{cause: err.error, final: true, err: &wire.Error{Kind: wire.Internal, Code: wire.CodeInternal, Message: "cannot build the request"}}
-	case streamError: // the caller has consumed part of the body, so a retry would repeat it
+	}
+	if err, ok := errors.AsType[streamError](res.err); ok {
+		// The caller has consumed part of the body, so a retry would repeat it.
 		return &failure{cause: err.error, status: res.status, final: true, err: &wire.Error{
 			Kind: wire.NotApplied, Code: wire.CodeNotReady, Message: "the answer broke off",
 		}}
@@ -130,6 +132,9 @@ func (c *Client) transportFailure(ctx context.Context, e *endpoint, r *request, 
 		c.endpoints.markFailed(e, time.Now())
 	}
 	f := &failure{cause: res.err, failover: true, err: &wire.Error{Kind: wire.NotApplied, Code: wire.CodeNotReady, Message: "no response"}}
+	if errors.Is(res.err, errWrongResponse) {
+		f.err.Message = "no matching response (is a proxy caching or repeating responses?)"
+	}
 	if res.maybeSent && r.effect != repeatable {
 		f.maybeApplied, f.err.Kind, f.err.Code = true, wire.Unknown, wire.CodeOutcomeUnknown
 	} else if ctx.Err() != nil && !errors.Is(res.err, errAttemptTimeout) {

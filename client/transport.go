@@ -90,47 +90,72 @@ func (c *Client) roundTrip(ctx context.Context, a *attempt, r *request, token st
 	resp, err := httpClient.Do(req)
 	conn, conns, traced := tracker.state()
 	if err != nil {
-		if cause := context.Cause(ctx); cause != nil {
-			err = cause
-			// An attempt that loses to a hedged one is canceled. That counts as a
-			// timeout unless other responses show that the endpoint is merely slow.
-			timedOut := errors.Is(cause, errAttemptTimeout) || errors.Is(cause, context.DeadlineExceeded) ||
-				!r.longPoll && time.Since(start) >= c.hedgeDelay() && pool.responses.Load() == responses
-			if timedOut && conns > 0 {
-				c.dropConnections(pool, httpClient)
-			}
+		// An attempt that loses to a hedged one is canceled. That counts as a
+		// timeout unless other responses show that the endpoint is merely slow.
+		silent := ctx.Err() != nil && !r.longPoll && time.Since(start) >= c.hedgeDelay() && pool.responses.Load() == responses
+		if conns > 0 && (silent || isTimeout(ctx, err)) {
+			c.dropConnections(pool, httpClient)
 		}
-		return result{err: err, maybeSent: conns > 0 || !traced}
+		return result{err: causeOr(ctx, err), maybeSent: conns > 0 || !traced}
 	}
 	defer resp.Body.Close() //nolint:errcheck // the body has been read or is not needed
 
-	if isForAnotherRequest(req, resp) {
-		if conn != nil {
+	if pool.isForAnotherRequest(req, resp) {
+		if conn != nil && resp.ProtoMajor == 1 {
 			_ = conn.Close() // every later response on it would be off by one
 		}
 		return result{err: errWrongResponse, maybeSent: true}
 	}
 	a.responding.Store(true)
 	pool.responses.Add(1)
-	res = parseHeader(resp)
-	res.maybeSent, res.replayed = true, conns > 1
+	effective, requests := effectiveResponse(req, resp) //nolint:bodyclose // resp, or closed by net/http
+	res = parseHeader(effective)
+	res.maybeSent, res.replayed = true, conns > requests
+	if effective != resp {
+		return res
+	}
 
 	// The timeout limits each pause in the body, not the whole transfer.
 	idleTimeout := max(c.attemptTimeout, r.streamIdleTimeout)
 	timer.Reset(idleTimeout)
-	body := &progressReader{resp.Body, timer, idleTimeout}
+	body := &progressReader{r: resp.Body, timer: timer, timeout: idleTimeout}
 	if r.stream == nil || res.status/100 != 2 {
-		res.body, res.err = readBody(body, resp.ContentLength)
+		if res.body, err = readBody(body, resp.ContentLength); err != nil {
+			res.err = causeOr(ctx, err)
+		}
 	} else if c.acceptCluster(r, &res) == "" {
 		if err := r.stream(body); err != nil {
 			res.err = streamError{causeOr(ctx, err)}
 		}
-		return res
 	}
-	if res.err != nil {
-		res.err = causeOr(ctx, res.err)
+	if body.err != nil && isTimeout(ctx, body.err) {
+		c.dropConnections(pool, httpClient)
 	}
 	return res
+}
+
+// isTimeout reports whether a request with context ctx failed with err because time
+// ran out, also by a limit of the caller's http.Client.
+func isTimeout(ctx context.Context, err error) bool {
+	netErr, ok := errors.AsType[net.Error](err)
+	cause := context.Cause(ctx)
+	return ok && netErr.Timeout() || errors.Is(ctx.Err(), context.DeadlineExceeded) ||
+		errors.Is(cause, context.DeadlineExceeded) || errors.Is(cause, errAttemptTimeout)
+}
+
+// effectiveResponse returns the last response to a request with the method of req,
+// and the number of requests that were made. These differ from resp and 1 only if
+// the caller's http.Client follows redirects: it follows some with a GET, whose
+// success says nothing about a write.
+func effectiveResponse(req *http.Request, resp *http.Response) (effective *http.Response, requests int) {
+	effective, requests = resp, 1
+	for ; resp.Request != nil && resp.Request.Response != nil; resp = resp.Request.Response {
+		if resp.Request.Method != req.Method {
+			effective = resp.Request.Response
+		}
+		requests++
+	}
+	return effective, requests
 }
 
 // causeOr returns why ctx ended, or err if it has not.
@@ -192,12 +217,21 @@ func (c *Client) newHTTPRequest(ctx context.Context, e *endpoint, r *request, to
 // req. HTTP/1.1 matches responses by order, and net/http notices an extra response
 // only if it arrives while the connection is idle. Older nodes do not return
 // HeaderEcho, but they do return the request ID of a write.
-func isForAnotherRequest(req *http.Request, resp *http.Response) bool {
+func (p *connPool) isForAnotherRequest(req *http.Request, resp *http.Response) bool {
 	if echo := resp.Header.Get(wire.HeaderEcho); echo != "" {
 		return echo != req.Header.Get(wire.HeaderEcho)
 	}
 	got, want := resp.Header.Get(wire.HeaderRequestID), req.Header.Get(wire.HeaderRequestID)
-	return got != "" && got != want && (want != "" || req.Method == http.MethodGet)
+	if got == "" {
+		return false
+	}
+	if got == want {
+		p.forwardsIDs.Store(true)
+		return false
+	}
+	// Behind a proxy that removes the ID, the node generates another one. Retrying
+	// would then execute the write again.
+	return p.forwardsIDs.Load() && (want != "" || req.Method == http.MethodGet)
 }
 
 func parseHeader(resp *http.Response) result {
@@ -243,12 +277,15 @@ type progressReader struct {
 	r       io.Reader
 	timer   *time.Timer
 	timeout time.Duration
+	err     error // of the last read, unless that is io.EOF
 }
 
 func (p *progressReader) Read(b []byte) (int, error) {
 	n, err := p.r.Read(b)
 	if n > 0 && err == nil {
 		p.timer.Reset(p.timeout)
+	} else if err != io.EOF {
+		p.err = err
 	}
 	return n, err
 }
@@ -302,6 +339,8 @@ type connPool struct {
 	responses atomic.Uint64 // received so far
 	// retireNext makes the next request the last one on its connection.
 	retireNext atomic.Bool
+	// forwardsIDs is true once a response has repeated the ID of its request.
+	forwardsIDs atomic.Bool
 }
 
 func (c *Client) newConnPool() *connPool {

@@ -15,6 +15,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"golang.org/x/net/http2"
@@ -291,6 +292,53 @@ func TestDeadIdleConnections(t *testing.T) {
 			}
 			// Another dead connection would outlast this deadline.
 			must(c.RenewHolds(within(t, 10*time.Second), []string{consumer}))(t)
+		})
+	}
+}
+
+// stallingTransport fails like a dead connection, and counts how often its idle
+// connections are closed.
+type stallingTransport struct {
+	inBody bool // the response header arrives
+	closed atomic.Int32
+}
+
+func (s *stallingTransport) CloseIdleConnections() { s.closed.Add(1) }
+
+func (s *stallingTransport) RoundTrip(r *http.Request) (*http.Response, error) {
+	httptrace.ContextClientTrace(r.Context()).GotConn(httptrace.GotConnInfo{Reused: true})
+	if s.inBody {
+		body, w := io.Pipe()
+		context.AfterFunc(r.Context(), func() { w.CloseWithError(r.Context().Err()) })
+		return &http.Response{StatusCode: http.StatusOK, ContentLength: -1, Body: body}, nil
+	}
+	<-r.Context().Done()
+	return nil, r.Context().Err()
+}
+
+func TestEveryTimeoutDropsConnections(t *testing.T) {
+	const short, long = 100 * time.Millisecond, time.Minute
+	for name, test := range map[string]struct {
+		inBody                  bool
+		client, attempt, caller time.Duration
+	}{
+		"attempt timeout":       {false, long, short, long},
+		"timeout of the client": {false, short, long, long},
+		"deadline with a cause": {false, long, long, short},
+		"pause in the body":     {true, long, short, long},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				transport := &stallingTransport{inBody: test.inBody}
+				c := connect(t, []string{"node:1"}, client.WithAttemptTimeout(test.attempt),
+					client.WithHTTPClient(&http.Client{Transport: transport, Timeout: test.client}))
+				ctx, cancel := context.WithTimeoutCause(t.Context(), test.caller, io.ErrNoProgress)
+				defer cancel()
+				wantError(t, c.RemoveMember(ctx, "n2"), wire.Unknown, wire.CodeOutcomeUnknown)
+				if n := transport.closed.Load(); n != 1 {
+					t.Errorf("idle connections were closed %d times", n)
+				}
+			})
 		})
 	}
 }
