@@ -15,7 +15,7 @@ type AuditFilter struct {
 	// Target is a provider or a consumer, by name or UUID, or anything else that a change
 	// names, also as kind:name.
 	Target string
-	// User is the id of who asked for the change.
+	// User is the ID of the user who made the change.
 	User  string
 	Since time.Time
 }

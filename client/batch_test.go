@@ -3,7 +3,6 @@ package client
 import (
 	"context"
 	"encoding/json"
-	"io"
 	"net/http"
 	"net/http/httptest"
 	"net/http/httptrace"
@@ -70,7 +69,7 @@ func (n *scriptedNode) RoundTrip(r *http.Request) (*http.Response, error) {
 		return w.Result(), err
 	}
 	w.WriteHeader(parts.Answers[0].Status)
-	_, err := io.WriteString(w, string(parts.Answers[0].Body))
+	_, err := w.Write(parts.Answers[0].Body)
 	return w.Result(), err
 }
 

@@ -115,7 +115,7 @@ const (
 	UsagesMax              = wire.UsagesMax     // sums of a UsageQuery
 	OverviewMax            = wire.OverviewMax   // providers listed individually in an Overview
 	OverviewOfMax          = wire.OverviewOfMax // providers in one call of Devices
-	// OverviewDevicesMax is how many devices a provider has at most whose Devices are told.
+	// OverviewDevicesMax is the most devices that a provider may have for Devices to list them.
 	OverviewDevicesMax = wire.OverviewDevicesMax
 )
 

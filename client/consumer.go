@@ -90,7 +90,7 @@ func (c *Client) ConsumersOf(ctx context.Context, filter ConsumerFilter) iter.Se
 func (c *Client) ConsumersOfPage(ctx context.Context, filter ConsumerFilter, limit int, after string) (wire.Consumers, error) {
 	var resp wire.Consumers
 	if filter.Provider != "" && filter.Below != "" {
-		return resp, errorf(wire.CodeInvalid, "below", "below can't stand beside a provider")
+		return resp, errorf(wire.CodeInvalid, "below", "below cannot be combined with a provider")
 	}
 	q := url.Values{}
 	for key, value := range map[string]string{
@@ -145,7 +145,7 @@ func (c *Client) Claim(ctx context.Context, claims ...wire.ConsumerClaim) (wire.
 //		Count:    20, Spread: "rack",
 //	})
 func (c *Client) ClaimFound(ctx context.Context, f wire.FindClaim) (wire.Result, error) {
-	// A search takes its time: nobody else waits for it.
+	// A search can be slow, so it is not batched.
 	return c.mutateAs(ctx, request{effect: deduplicated, method: http.MethodPost, path: path("claims")}, wire.ClaimRequest{Find: &f})
 }
 

@@ -66,6 +66,10 @@
 //   - Nodes of earlier releases do not return the Treenode-Echo header. If a faulty
 //     proxy in front of them repeats the response to a read or a batch after the
 //     next request was sent, the client cannot detect it.
+//   - A response from a cache counts as the response to another request. Nodes send
+//     "Cache-Control: no-store", and proxies must honor it.
+//   - A proxy must forward the Treenode-* headers. Without Treenode-Request-Id, a
+//     write that is retried may be executed twice.
 //   - Nodes report the leader's URL in the Treenode-Leader header. The client
 //     prefers that URL to the configured endpoints while it is reachable and has
 //     the same scheme as the endpoint that reported it. A custom http.Client that

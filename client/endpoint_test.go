@@ -57,7 +57,7 @@ func TestEndpointCooldown(t *testing.T) {
 	s.markHealthy(a, "", now)
 	s.markFailed(a, now)
 	if got := a.cooldownUntil.Sub(now); got != minCooldown {
-		t.Errorf("cooldown after an answer is %v, want %v", got, minCooldown)
+		t.Errorf("cooldown after a response is %v, want %v", got, minCooldown)
 	}
 }
 

@@ -51,7 +51,7 @@ const unmetTimeout = 5 * time.Second
 // request ID, or all if request is empty. If some nodes cannot be reached, it returns
 // the results of the others together with an error that names them.
 func (c *Client) Unmet(ctx context.Context, request string) ([]wire.UnmetQuestion, error) {
-	told, err := c.Members(ctx)
+	members, err := c.Members(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -61,9 +61,9 @@ func (c *Client) Unmet(ctx context.Context, request string) ([]wire.UnmetQuestio
 	}
 	var found []wire.UnmetQuestion
 	var failed []error
-	for _, m := range told.Members {
+	for _, m := range members.Members {
 		if m.API == "" {
-			failed = append(failed, errorf(wire.CodeNotReady, "", "node %s does not tell where its API is: %s", m.ID, m.Error))
+			failed = append(failed, errorf(wire.CodeNotReady, "", "node %s has no known API address: %s", m.ID, m.Error))
 			continue
 		}
 		var resp wire.Unmet

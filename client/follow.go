@@ -52,8 +52,8 @@ type follower struct {
 
 // follow lists all consumers, and watches them until changes are missed.
 func (f *follower) follow(ctx context.Context) error {
-	// Pages come one after the other: what changed meanwhile is told again by the watch,
-	// and the list is that of one moment once the watch is where the last page was.
+	// Each page is a separate read. The watch repeats the changes in between, so the
+	// list is consistent once the watch reaches the index of the last page.
 	listed, from, to := map[string]wire.Consumer{}, uint64(0), uint64(0)
 	for after := ""; ; {
 		page, err := f.c.ConsumersPage(ctx, 0, after)

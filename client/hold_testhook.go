@@ -8,7 +8,7 @@ import (
 
 func init() {
 	testhook.SetBootClock = func(client any, clock func() time.Duration) {
-		k := client.(*Client).renewer //nolint:forcetypeassert // testhook cannot import this package
+		k := client.(*Client).renewer //nolint:errcheck // testhook cannot import this package
 		k.boot, k.clock = 0, clock
 	}
 }

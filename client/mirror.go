@@ -25,7 +25,7 @@ type Mirror struct {
 	mu        sync.RWMutex
 	providers map[string]wire.Provider // by UUID
 	names     map[string]string        // UUID by name
-	// seen has for each provider the index of the state that it was told of.
+	// seen holds the log index at which each provider was last updated.
 	seen    map[string]uint64
 	index   uint64
 	failed  error         // why Run ended

@@ -15,7 +15,7 @@ import (
 func TestDecode(t *testing.T) {
 	seed := rand.Uint64()
 	t.Logf("seed %d", seed)
-	random := rand.New(rand.NewPCG(seed, 0)) //nolint:gosec // answers that nobody has to guess
+	random := rand.New(rand.NewPCG(seed, 0)) //nolint:gosec // test data, not secret
 	for _, zero := range []any{
 		wire.Result{}, wire.Providers{}, wire.ProviderAnswer{}, wire.Consumers{}, wire.ConsumerAnswer{}, wire.InventoriesAnswer{},
 		wire.TraitsAnswer{}, wire.AggregatesAnswer{}, wire.ResourcesAnswer{}, wire.Names{}, wire.ChangedAnswer{}, wire.SharingAnswer{},

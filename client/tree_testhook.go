@@ -4,7 +4,7 @@ import "github.com/treenode/treenode/client/internal/testhook"
 
 func init() {
 	testhook.InspectTree = func(tree any) testhook.TreeState {
-		t := tree.(*Tree) //nolint:forcetypeassert // testhook cannot import this package
+		t := tree.(*Tree) //nolint:errcheck // testhook cannot import this package
 		s := testhook.TreeState{
 			Names: map[string]string{}, Generations: t.generations,
 			Records: len(t.now.records), NameEntries: len(t.now.uuids),

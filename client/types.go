@@ -769,14 +769,15 @@ type Hold = wire.Hold
 //	LeaseSeconds int64
 type HoldRequest = wire.HoldRequest
 
-// HoldConsumer gives a claim of the same transaction an end, or another's a new one.
+// HoldConsumer sets the end of a claim in the same transaction, or changes that of an
+// existing claim.
 //
 //	Consumer     string
 //	ForSeconds   int64
 //	LeaseSeconds int64
 type HoldConsumer = wire.HoldConsumer
 
-// RenewedHolds tells which consumers have no claim with a lease any more.
+// RenewedHolds reports the renewed claims, and the consumers that no longer have a lease.
 //
 //	Gone   []string
 //	Index  uint64

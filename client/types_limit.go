@@ -46,6 +46,6 @@ const (
 	WaitingForTurn  = wire.WaitingForTurn
 	WaitingForRoom  = wire.WaitingForRoom
 	WaitingForLimit = wire.WaitingForLimit
-	// WaitingForCluster is for a cluster that can't answer now. The place is kept by its ticket.
+	// WaitingForCluster means that the cluster is unavailable. The ticket keeps the claim's place.
 	WaitingForCluster = "cluster"
 )

@@ -27,7 +27,7 @@ func ExampleClient_Watch() {
 
 	for e, err := range c.Watch(ctx, client.WatchOptions{After: kept, Kinds: []string{"inventory"}}) {
 		if client.CodeOf(err) == client.CodeChangesGone {
-			log.Fatal("it was away for too long: list again, and watch from the index of that answer")
+			log.Fatal("changes were missed: list again, and watch from the index of that response")
 		}
 		if err != nil {
 			log.Fatal(err)

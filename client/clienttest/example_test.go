@@ -13,8 +13,8 @@ import (
 	"github.com/treenode/treenode/transport/wire"
 )
 
-// reserve is the program under test: it takes two CPUs of a host, and says what the
-// caller is to do when that fails.
+// reserve is the program under test: it claims two CPUs of a host, and reports what
+// the caller should do if that fails.
 func reserve(ctx context.Context, c *client.Client, host, instance string) string {
 	_, err := c.Claim(ctx, wire.ConsumerClaim{
 		UUID: instance, Project: "demo", User: "jane",
@@ -32,9 +32,9 @@ func reserve(ctx context.Context, c *client.Client, host, instance string) strin
 	}
 }
 
-// The client tries again by itself when a node refuses for want of a leader, or an
-// answer is lost; what does not fit is refused as by any cluster. A test has
-// clienttest.New(t) in place of Start and Close.
+// The client retries if a node has no leader or a response is lost. A claim that does
+// not fit is rejected as in a real cluster. In a test, use clienttest.New(t) instead
+// of Start and Close.
 func Example() {
 	store := clienttest.Start()
 	defer store.Close()
@@ -58,8 +58,8 @@ func Example() {
 
 var host = wire.PopulateProvider{Name: "host-1", Inventories: map[string]wire.Inventory{"VCPU": {Total: 3}}}
 
-// What a program does when a fault lasts until the client gives up, after half a
-// minute: in a bubble, with a store in memory, that takes no time.
+// A fault may last until the client gives up after 30 seconds. With an in-memory store
+// in a synctest bubble, that takes no real time.
 func TestReserveInTrouble(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		store := clienttest.InMemory()
@@ -81,7 +81,7 @@ func TestReserveInTrouble(t *testing.T) {
 
 		store.Always(clienttest.LostAnswer)
 		if got := reserve(t.Context(), c, "host-1", instance); got != "look whether it happened" {
-			t.Errorf("without answers: %s", got)
+			t.Errorf("without responses: %s", got)
 		}
 		store.Always(nil)
 		if _, err := c.Consumer(t.Context(), instance); err != nil {

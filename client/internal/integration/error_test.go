@@ -38,7 +38,7 @@ func TestProxyErrors(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			cluster := newMemoryCluster()
 			cluster.nodes[0].Node.API = ""
-			no := cluster.after(0, stranger(status, "<html>no</html>"))
+			no := cluster.after(0, foreignResponse(status, "<html>no</html>"))
 			proxies := hosts{"a:1": no, "b:1": no}
 			c := connect(t, []string{"a:1", "b:1"}, client.WithHTTPClient(&http.Client{Transport: proxies}))
 			_, err := c.CreateProvider(t.Context(), root("a"))

@@ -81,8 +81,8 @@ func (c *fakeCluster) endpoints() []string {
 // state returns the cluster's current state.
 func (c *fakeCluster) state() *tree.State { return c.nodes[0].Node.View().Tree }
 
-// noted records a request and then passes it to f, or to the store if f is nil.
-func (n *fakeNode) noted(f fault) fault {
+// recorded records a request and then passes it to f, or to the store if f is nil.
+func (n *fakeNode) recorded(f fault) fault {
 	return func(store http.Handler, w http.ResponseWriter, r *http.Request) {
 		n.mu.Lock()
 		n.seen = append(n.seen, seen{r.Method, r.URL.EscapedPath(), r.URL.RawQuery, r.Header.Get(wire.HeaderRequestID), r.UserAgent()})
@@ -97,11 +97,11 @@ func (n *fakeNode) noted(f fault) fault {
 
 func (n *fakeNode) fail(faults ...fault) {
 	for _, f := range faults {
-		n.Next(n.noted(f))
+		n.Next(n.recorded(f))
 	}
 }
 
-func (n *fakeNode) failAlways(f fault) { n.Always(n.noted(f)) }
+func (n *fakeNode) failAlways(f fault) { n.Always(n.recorded(f)) }
 
 // requests returns the requests received since the last call.
 func (n *fakeNode) requests() []seen {
@@ -112,8 +112,8 @@ func (n *fakeNode) requests() []seen {
 	return all
 }
 
-// halved breaks the connection in the middle of the response.
-func halved(store http.Handler, w http.ResponseWriter, r *http.Request) {
+// truncated breaks the connection in the middle of the response.
+func truncated(store http.Handler, w http.ResponseWriter, r *http.Request) {
 	answer := httptest.NewRecorder()
 	store.ServeHTTP(answer, r)
 	b := answer.Body.Bytes()
@@ -133,16 +133,16 @@ func hangs(_ http.Handler, _ http.ResponseWriter, r *http.Request) {
 	<-r.Context().Done()
 }
 
-// saysButDoes executes the request but responds with an error.
-func saysButDoes(code wire.Code) fault {
+// failsAfterExecuting executes the request but responds with an error.
+func failsAfterExecuting(code wire.Code) fault {
 	return func(store http.Handler, w http.ResponseWriter, r *http.Request) {
 		store.ServeHTTP(httptest.NewRecorder(), r)
 		says(code)(store, w, r)
 	}
 }
 
-// stranger responds like a proxy or another service.
-func stranger(status int, body string) fault {
+// foreignResponse responds like a proxy or another service.
+func foreignResponse(status int, body string) fault {
 	return func(_ http.Handler, w http.ResponseWriter, _ *http.Request) {
 		w.WriteHeader(status)
 		_, _ = w.Write([]byte(body))

@@ -86,9 +86,9 @@ func TestRejectionAfterRedirect(t *testing.T) {
 // A proxy may report that it transformed a response with status 203.
 func TestBatchWithOtherSuccessStatus(t *testing.T) {
 	n := newBatchNode(t, api.Config{}, func(store http.Handler, w http.ResponseWriter, r *http.Request) {
-		recorded := httptest.NewRecorder()
-		store.ServeHTTP(recorded, r)
-		stranger(http.StatusNonAuthoritativeInfo, recorded.Body.String())(store, w, r)
+		response := httptest.NewRecorder()
+		store.ServeHTTP(response, r)
+		foreignResponse(http.StatusNonAuthoritativeInfo, response.Body.String())(store, w, r)
 	})
 	createAndRead(t, n.client, "p", 50)
 }

@@ -25,15 +25,15 @@ func root(name string) wire.CreateProvider { return wire.CreateProvider{Name: na
 
 func TestMutationIsRetriedUnderOneID(t *testing.T) {
 	for name, faults := range map[string][]fault{
-		"answer lost":           {lost},
-		"connection broken":     {broken, broken},
-		"half an answer":        {halved},
-		"outcome unknown":       {says(wire.CodeOutcomeUnknown)},
-		"unknown, but done":     {saysButDoes(wire.CodeOutcomeUnknown)},
-		"not applied":           {says(wire.CodeNoLeader), says(wire.CodeBusy), says(wire.CodeNotReady)},
-		"internal error":        {saysButDoes(wire.CodeInternal)},
-		"a proxy's 502":         {stranger(502, "bad gateway")},
-		"an answer not of JSON": {stranger(200, "<html>")},
+		"response lost":     {lost},
+		"connection broken": {broken, broken},
+		"half a response":   {truncated},
+		"outcome unknown":   {says(wire.CodeOutcomeUnknown)},
+		"unknown, but done": {failsAfterExecuting(wire.CodeOutcomeUnknown)},
+		"not applied":       {says(wire.CodeNoLeader), says(wire.CodeBusy), says(wire.CodeNotReady)},
+		"internal error":    {failsAfterExecuting(wire.CodeInternal)},
+		"a proxy's 502":     {foreignResponse(502, "bad gateway")},
+		"not JSON":          {foreignResponse(200, "<html>")},
 	} {
 		t.Run(name, func(t *testing.T) {
 			cluster, c := start(t, 1)
@@ -107,22 +107,22 @@ func TestKindWhenTheContextEnds(t *testing.T) {
 		"no leader":                 {[]fault{says(wire.CodeNoLeader)}, wire.NotApplied, wire.CodeNoLeader, wire.NotApplied, false},
 		"busy":                      {[]fault{says(wire.CodeBusy)}, wire.NotApplied, wire.CodeBusy, wire.NotApplied, false},
 		"outcome unknown":           {[]fault{says(wire.CodeOutcomeUnknown)}, wire.Unknown, wire.CodeOutcomeUnknown, wire.NotApplied, false},
-		"unknown, then no leader":   {[]fault{saysButDoes(wire.CodeOutcomeUnknown), says(wire.CodeNoLeader)}, wire.Unknown, wire.CodeOutcomeUnknown, wire.NotApplied, true},
+		"unknown, then no leader":   {[]fault{failsAfterExecuting(wire.CodeOutcomeUnknown), says(wire.CodeNoLeader)}, wire.Unknown, wire.CodeOutcomeUnknown, wire.NotApplied, true},
 		"lost, then busy":           {[]fault{lost, says(wire.CodeBusy)}, wire.Unknown, wire.CodeOutcomeUnknown, wire.NotApplied, true},
 		"broken":                    {[]fault{broken}, wire.Unknown, wire.CodeOutcomeUnknown, wire.NotApplied, false},
-		"half an answer":            {[]fault{halved}, wire.Unknown, wire.CodeOutcomeUnknown, wire.NotApplied, true},
+		"half a response":           {[]fault{truncated}, wire.Unknown, wire.CodeOutcomeUnknown, wire.NotApplied, true},
 		"hangs":                     {[]fault{hangs}, wire.Unknown, wire.CodeOutcomeUnknown, wire.NotApplied, false},
 		"internal":                  {[]fault{says(wire.CodeHalted)}, wire.Unknown, wire.CodeOutcomeUnknown, wire.Internal, false},
-		"a proxy's 504":             {[]fault{stranger(504, "")}, wire.Unknown, wire.CodeOutcomeUnknown, wire.NotApplied, false},
-		"a proxy's 429":             {[]fault{stranger(429, "slow down")}, wire.NotApplied, wire.CodeBusy, wire.NotApplied, false},
-		"no treenode":               {[]fault{stranger(404, "not here")}, wire.Rejected, wire.CodeNotFound, wire.Rejected, false},
-		"lost, then no treenode":    {[]fault{lost, stranger(404, "")}, wire.Unknown, wire.CodeOutcomeUnknown, wire.Rejected, true},
+		"a proxy's 504":             {[]fault{foreignResponse(504, "")}, wire.Unknown, wire.CodeOutcomeUnknown, wire.NotApplied, false},
+		"a proxy's 429":             {[]fault{foreignResponse(429, "slow down")}, wire.NotApplied, wire.CodeBusy, wire.NotApplied, false},
+		"no treenode":               {[]fault{foreignResponse(404, "not here")}, wire.Rejected, wire.CodeNotFound, wire.Rejected, false},
+		"lost, then no treenode":    {[]fault{lost, foreignResponse(404, "")}, wire.Unknown, wire.CodeOutcomeUnknown, wire.Rejected, true},
 		"lost, then id expired":     {[]fault{lost, says(wire.CodeRequestIDExpired)}, wire.Unknown, wire.CodeOutcomeUnknown, wire.Rejected, true},
 		"lost, then malformed":      {[]fault{lost, says(wire.CodeMalformed)}, wire.Unknown, wire.CodeOutcomeUnknown, wire.Rejected, true},
 		"broken, then conflict":     {[]fault{broken, says(wire.CodeConflict)}, wire.Rejected, wire.CodeConflict, wire.Rejected, false},
 		"expired at once":           {[]fault{says(wire.CodeRequestIDExpired)}, wire.Rejected, wire.CodeRequestIDExpired, wire.Rejected, false},
-		"an error of a new kind":    {[]fault{stranger(500, `{"error":{"kind":"novel","code":"x","message":"m"}}`)}, wire.Unknown, wire.CodeOutcomeUnknown, wire.Internal, false},
-		"an answer that is no JSON": {[]fault{stranger(200, "hello")}, wire.Unknown, wire.CodeOutcomeUnknown, wire.Internal, false},
+		"an error of a new kind":    {[]fault{foreignResponse(500, `{"error":{"kind":"novel","code":"x","message":"m"}}`)}, wire.Unknown, wire.CodeOutcomeUnknown, wire.Internal, false},
+		"an answer that is no JSON": {[]fault{foreignResponse(200, "hello")}, wire.Unknown, wire.CodeOutcomeUnknown, wire.Internal, false},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) { endsAs(t, test.faults, test.write, test.code, test.read, test.applied) })
@@ -216,7 +216,7 @@ func TestFailover(t *testing.T) {
 		"no leader":   func(n *fakeNode) { n.failAlways(says(wire.CodeNoLeader)) },
 		"halted":      func(n *fakeNode) { n.failAlways(says(wire.CodeHalted)) },
 		"hangs":       func(n *fakeNode) { n.failAlways(hangs) },
-		"no treenode": func(n *fakeNode) { n.failAlways(stranger(404, "")) },
+		"no treenode": func(n *fakeNode) { n.failAlways(foreignResponse(404, "")) },
 	} {
 		t.Run(name, func(t *testing.T) {
 			cluster, c := start(t, 3, client.WithAttemptTimeout(500*time.Millisecond))
@@ -357,7 +357,7 @@ func TestCancelDoesNotBlameTheEndpoint(t *testing.T) {
 func TestMalformedResponseLeavesNoData(t *testing.T) {
 	cluster, c := start(t, 1)
 	must(c.CreateProvider(t.Context(), root("a")))(t)
-	cluster.nodes[0].fail(stranger(200, `{"created":["x"],"replayed":true,"index":"no number"}`))
+	cluster.nodes[0].fail(foreignResponse(200, `{"created":["x"],"replayed":true,"index":"no number"}`))
 	if result := must(c.RenameProvider(t.Context(), "a", "b"))(t); result.Created != nil || result.Replayed {
 		t.Errorf("result %+v", result)
 	}
