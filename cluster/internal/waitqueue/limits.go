@@ -30,7 +30,8 @@ const (
 	quickSteps = 200_000
 	// planSteps limits each search for a reservation.
 	planSteps = 10 * quickSteps
-	// replanAfter is the shortest time between two checks of a reservation.
+	// replanAfter is the shortest time between two checks of a reservation, unless an earlier
+	// one has changed.
 	replanAfter = time.Second
 )
 

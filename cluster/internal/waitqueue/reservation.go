@@ -14,6 +14,7 @@ import (
 // A reservation is where a claim will fit once the claims in its way have ended. It exists only
 // in the state of a round, where it hides free resources from later entries.
 type reservation struct {
+	serial  uint64    // higher for each new reservation
 	machine tree.UUID // the first machine that lacked room
 	parts   []*part
 }
@@ -32,8 +33,13 @@ type part struct {
 // that is valid: one that moved from machine to machine might never be fulfilled.
 func (r *round) reserve(e *Entry) {
 	sh := e.group.shape
-	isNew := sh.owner != e
-	if isNew || !r.now().Before(sh.nextPlan) {
+	isNew, below := sh.owner != e, e.claim.choice.Request.Below
+	// When an earlier reservation ends, e must get its own before later entries see the room.
+	earlier, wait := r.reserved.near(below), max(replanAfter, 100*sh.planTook)
+	if earlier != sh.plannedAfter {
+		wait = 10 * sh.planTook
+	}
+	if isNew || r.now().Sub(sh.planned) >= wait {
 		t := &r.replans
 		if isNew {
 			t, sh.reserved = &r.firstPlans, nil
@@ -44,16 +50,39 @@ func (r *round) reserve(e *Entry) {
 			}
 		})
 		if ran {
-			sh.owner, sh.nextPlan = e, r.now().Add(max(replanAfter, 100*took))
+			sh.owner, sh.planned, sh.planTook, sh.plannedAfter = e, r.now(), took, earlier
 		}
 	}
 	if sh.reserved == nil {
 		return
 	}
 	sh.feasible = true
+	r.reserved.add(below, sh.reserved)
 	for _, p := range sh.reserved.parts {
 		r.state = apply(r.state, r.at, p.hide(r.state)...)
 	}
+}
+
+// checksums sums the serial numbers of a round's reservations, to notice when they change.
+type checksums struct {
+	all     uint64
+	byBelow map[tree.UUID]uint64 // by the Below of their claims
+}
+
+func (c *checksums) add(below tree.UUID, res *reservation) {
+	if c.byBelow == nil {
+		c.byBelow = map[tree.UUID]uint64{}
+	}
+	c.all += res.serial
+	c.byBelow[below] += res.serial
+}
+
+// near returns the sum of the reservations that may compete with a claim below a provider.
+func (c *checksums) near(below tree.UUID) uint64 {
+	if below.IsZero() {
+		return c.all
+	}
+	return c.byBelow[below] + c.byBelow[tree.UUID{}]
 }
 
 // plan returns a reservation for a claim that has no room, or nil if the claim would not fit
@@ -134,7 +163,8 @@ func (r *round) newReservation(c *Claim, placed tree.Claim) *reservation {
 		machine tree.UUID
 		class   string
 	}
-	res, parts := &reservation{}, map[key]*part{}
+	r.reservations++
+	res, parts := &reservation{serial: r.reservations}, map[key]*part{}
 	request := &c.choice.Request
 	for _, consumer := range placed.Consumers {
 		for _, a := range consumer.Allocations {

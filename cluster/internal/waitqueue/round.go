@@ -29,6 +29,8 @@ type round struct {
 	at      tree.Time
 	base    *tree.State // at the start of the round
 	state   *tree.State // with the earlier entries' choices and reservations
+	// reserved identifies the reservations in state.
+	reserved checksums
 	// needed is what earlier entries that still wait need of their projects' limits.
 	needed map[projectClass]int64
 }

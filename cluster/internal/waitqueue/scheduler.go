@@ -48,7 +48,10 @@ type shape struct {
 
 	owner    *Entry       // the first entry that found no room
 	reserved *reservation // for owner; nil if none is possible
-	nextPlan time.Time
+
+	planned      time.Time // when reserved was last made or checked
+	planTook     time.Duration
+	plannedAfter uint64 // the checksum of the earlier reservations at that time
 }
 
 type groupKey struct {
@@ -68,7 +71,8 @@ type Scheduler struct {
 	shapes   map[[sha256.Size]byte]*shape
 	total    usage
 	projects map[string]usage
-	rounds   uint64
+
+	rounds, reservations uint64 // so far
 
 	// Expensive work is throttled by purpose, so that repeated plans cannot delay first ones.
 	searches, firstPlans, replans throttle

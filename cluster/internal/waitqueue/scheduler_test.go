@@ -315,3 +315,18 @@ func TestLongSearchIsServed(t *testing.T) {
 	f.join("hard", 1, func(c *testClaim) { c.hard = true })
 	f.want("who is served", f.serve(), "hard")
 }
+
+// The second claim can reserve nothing while the first has reserved the only machine. It must do
+// so in the round that serves the first.
+func TestReservationPassesToNextKind(t *testing.T) {
+	f := newFarm(t, 1, 4)
+	f.join("old", 3)
+	f.join("two", 2)
+	f.join("four", 4)
+	f.join("late", 1)
+	f.want("at first", f.serve(), "old")
+	f.release("old")
+	f.want("after the old one has ended", f.serve(), "two")
+	f.release("two")
+	f.want("after two has ended", f.serve(), "four")
+}
