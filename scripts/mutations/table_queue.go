@@ -44,7 +44,7 @@ func queueMutations() []mutation {
 			edits: []edit{{
 				file: "client/claim_wait.go",
 				old:  "\t\t\t\treturn result, sent, nil\n",
-				new:  "\t\t\t\treturn result, c.keeper.now(), nil\n",
+				new:  "\t\t\t\treturn result, c.renewer.now(), nil\n",
 			}},
 			blind: blindToQueue,
 			test:  simulation,
