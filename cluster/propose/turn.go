@@ -11,6 +11,8 @@ import (
 	"github.com/treenode/treenode/cluster/peer"
 	"github.com/treenode/treenode/cluster/retry"
 	"github.com/treenode/treenode/fsm"
+	"github.com/treenode/treenode/fsm/candidates"
+	"github.com/treenode/treenode/fsm/tree"
 )
 
 // This file takes a waiting claim to the leader, whose queue is in package waitqueue.
@@ -130,15 +132,45 @@ func (pr *Proposer) poll(ctx context.Context, q *Question, from *source) (fsm.Re
 	q.turn.Timeout, q.turn.Last = 0, false
 	result, err := pr.chooseOnce(ctx, q, from)
 	if w, ok := errors.AsType[*stillWaiting](err); ok {
-		delay := time.NewTimer(min(maxDelay, time.Duration(w.Ahead+1)*pollDelayPerClaim))
-		defer delay.Stop()
-		select {
-		case <-delay.C:
-		case <-ctx.Done():
-		case <-pr.Stopped():
-		}
+		pr.delayCheckIn(ctx, q, w.Waiting, maxDelay)
 	}
 	return result, err
+}
+
+// delayCheckIn blocks until another check-in is worthwhile, for at most maxDelay: when the claims
+// ahead may have been served, and this node's state has room. Without the second condition, all
+// claims that are next for different machines would keep polling the leader.
+func (pr *Proposer) delayCheckIn(ctx context.Context, q *Question, w Waiting, maxDelay time.Duration) {
+	ctx, cancel := context.WithTimeout(ctx, maxDelay)
+	defer cancel()
+	var checked uint64 // the revision that had no room
+	for delay := time.Duration(w.Ahead+1) * pollDelayPerClaim; ; {
+		select {
+		case <-time.After(delay):
+		case <-ctx.Done():
+			return
+		case <-pr.Stopped():
+			return
+		}
+		view, start := pr.View(), time.Now()
+		if view.Tree.Revision() == checked {
+			continue
+		}
+		if w.Cause == waitqueue.ForTurn || !q.lacksRoom(view, pr.Now()) {
+			return
+		}
+		checked, delay = view.Tree.Revision(), max(pollDelayPerClaim, 100*time.Since(start))
+	}
+}
+
+// lacksRoom reports whether a quick search finds no room on a view, or none within the project's limit.
+func (q *Question) lacksRoom(view *fsm.View, at tree.Time) bool {
+	chosen, _ := q.On(view, view.Tree, at, quickSteps, new(candidates.Chooser))
+	if chosen.Answer == nil || chosen.Answer.Refused == nil {
+		return false
+	}
+	code := chosen.Answer.Refused.Code
+	return code == tree.CodeCapacityExceeded || code == tree.CodeLimitExceeded
 }
 
 // KeepQueue serves the waiting claims until ctx, the context of this node's term, ends.

@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -398,6 +399,58 @@ func TestLongSearchSucceedsWithWait(t *testing.T) {
 		f.Count, f.Question.Prefer = 200, "spread"
 		if _, err := s.ClaimInTurn(s.t.Context(), f, 15*time.Second, nil); err != nil {
 			s.t.Error(err)
+		}
+	})
+}
+
+// The first response of a new leader only issues a ticket. That must not end the wait.
+func TestWaitThatEndsDuringElection(t *testing.T) {
+	withMachine(t, 1, func(s *scenario) {
+		_, follower := s.leaderAndFollower()
+		c := s.newClient(s.deliver, []*simulated{follower})
+		defer c.Close()
+		s.network.relink(s.addresses(), func(from, to string) bool { return from != to })
+		time.Sleep(2 * time.Second)
+		time.AfterFunc(time.Second, s.heal)
+		if _, err := c.ClaimInTurn(s.t.Context(), gpus(1), time.Second, nil); err != nil {
+			s.t.Error(err)
+		}
+	})
+}
+
+// A client that is next in turn, at a follower that cannot keep its request open at the leader,
+// neither floods the cluster nor is served late.
+func TestNextInTurnAtBusyFollower(t *testing.T) {
+	withMachine(t, 1, func(s *scenario) {
+		const others, idle = 128, 3 * time.Second
+		if _, err := s.SetLimit(s.t.Context(), "array", "PGPU", 1); err != nil {
+			s.t.Fatal(err)
+		}
+		f := gpus(1)
+		f.Project = "array"
+		held, err := s.ClaimFound(s.t.Context(), f)
+		if err != nil {
+			s.t.Fatal(err)
+		}
+		_, follower := s.leaderAndFollower()
+		var requests atomic.Int64
+		c := s.newClient(func(r *http.Request) (*http.Response, error) {
+			requests.Add(1)
+			return s.deliver(r)
+		}, []*simulated{follower})
+		defer c.Close()
+		var all sync.WaitGroup
+		defer all.Wait()
+		ticket := s.ticket(follower, newID(), waitingFor(gpus(1), ""))
+		for range others {
+			all.Go(func() { s.ticket(follower, newID(), waitingFor(f, "")) })
+		}
+		time.Sleep(100 * time.Millisecond)
+		start := time.Now()
+		time.AfterFunc(idle, func() { s.release(held) })
+		_, err = c.ClaimInTurn(s.t.Context(), waitingFor(gpus(1), ticket), time.Minute, nil)
+		if late := time.Since(start) - idle; err != nil || late > 100*time.Millisecond || requests.Load() > 2 {
+			s.t.Errorf("served %v after the release, with %d requests: %v", late, requests.Load(), err)
 		}
 	})
 }

@@ -78,7 +78,7 @@ func (c *call) findClaim(f wire.FindClaim) (answer, error) {
 		case f.WaitSeconds > 0 || f.Ticket != "":
 			var waiting *cluster.Waiting
 			result, waiting, err = c.s.node.ChooseInTurn(c.from(), cluster.Question{RequestID: c.requestID, Print: print, Choice: *choice}, turnOf(f, until.Sub(c.s.now())))
-			if waiting != nil && c.s.now().Before(until) {
+			if waiting != nil && (c.s.now().Before(until) || c.needsLastRequest(f, print, choice, waiting)) {
 				return c.waitingResponse(waiting)
 			}
 			if waiting != nil {

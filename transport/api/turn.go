@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/treenode/treenode/cluster"
+	"github.com/treenode/treenode/cluster/queue"
 	"github.com/treenode/treenode/fsm"
 	"github.com/treenode/treenode/fsm/candidates"
 	"github.com/treenode/treenode/fsm/tree"
@@ -37,6 +38,13 @@ func (c *call) waitingResponse(w *cluster.Waiting) (answer, error) {
 		resp.Exceeds = rejected.Limit
 	}
 	return answer{body: wire.Result{State: stateOf(view), RequestID: c.requestID.String(), Waiting: resp}}, nil
+}
+
+// needsLastRequest reports whether a wait ran out before the queue evaluated its claim, as during
+// an election, although there is room. The client then gets a waiting response, and its last
+// request, which does not wait, is decided at once.
+func (c *call) needsLastRequest(f wire.FindClaim, print fsm.Question, choice *candidates.Choice, w *cluster.Waiting) bool {
+	return f.WaitSeconds > 0 && w.Cause == queue.ForTurn && c.whyNot(f, print, choice) == nil
 }
 
 // endWait returns the rejection of a claim whose wait is over, or its result if a duplicate of

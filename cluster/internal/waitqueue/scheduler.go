@@ -182,7 +182,7 @@ func (g *group) before(t Ticket) int {
 // Status returns what an entry waits for, as of the last round.
 func (s *Scheduler) Status(e *Entry) Waiting {
 	w := Waiting{Ticket: e.ticket.String(), Cause: ForTurn}
-	if g := e.group; g != nil {
+	if g := e.group; g != nil && !e.Skip {
 		w.Cause, w.Limit = g.cause, g.limit
 		if sh := g.shape; sh.owner == e && sh.reserved != nil && g.cause == ForRoom {
 			w.Machine = sh.reserved.machine
