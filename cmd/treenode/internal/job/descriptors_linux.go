@@ -26,7 +26,7 @@ func closeInherited() {
 
 // isInheritedStream relies on Go opening every descriptor with close-on-exec.
 func isInheritedStream(fd int) bool {
-	flags, _, errno := syscall.RawSyscall(syscall.SYS_FCNTL, uintptr(fd), syscall.F_GETFD, 0) //nolint:gosec // a descriptor
+	flags, _, errno := syscall.RawSyscall(syscall.SYS_FCNTL, uintptr(fd), syscall.F_GETFD, 0)
 	var stat syscall.Stat_t
 	return errno == 0 && flags&syscall.FD_CLOEXEC == 0 && syscall.Fstat(fd, &stat) == nil && stat.Mode&syscall.S_IFMT != syscall.S_IFREG
 }

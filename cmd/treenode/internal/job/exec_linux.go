@@ -25,9 +25,9 @@ func startCommand(args, env []string) (int, error) {
 		return 0, &StartError{CodeNotFound, args[0], errNotFound}
 	}
 	attr := &syscall.ProcAttr{Env: env, Files: []uintptr{0, 1, 2}, Sys: &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}}
-	pid, err := syscall.ForkExec(path, args, attr)
+	pid, err := syscall.ForkExec(path, args, attr) //nolint:gosec // the command that the user named
 	if errors.Is(err, syscall.ENOEXEC) && isScript(path) {
-		pid, err = syscall.ForkExec("/bin/sh", append([]string{"sh", "--", path}, args[1:]...), attr)
+		pid, err = syscall.ForkExec("/bin/sh", append([]string{"sh", "--", path}, args[1:]...), attr) //nolint:gosec // as above
 	}
 	switch {
 	case errors.Is(err, syscall.ENOENT):
@@ -53,7 +53,7 @@ func lookPath(name string) (path string, found bool) {
 		if len(dir) == 0 {
 			candidate = "./" + name
 		}
-		if info, err := os.Stat(candidate); err != nil || info.IsDir() { //nolint:gosec // the user's own PATH
+		if info, err := os.Stat(candidate); err != nil || info.IsDir() {
 			continue
 		}
 		if syscall.Access(candidate, executable) == nil {
@@ -68,7 +68,7 @@ func lookPath(name string) (path string, found bool) {
 
 // isScript reports whether the first line of a file is text.
 func isScript(path string) bool {
-	f, err := os.Open(path) //nolint:gosec // the command that the user named
+	f, err := os.Open(path)
 	if err != nil {
 		return false
 	}

@@ -52,8 +52,8 @@ func startSupervisor() (int, *link, error) {
 		closeDescriptor(pair[0])
 		return 0, nil, os.NewSyscallError("fcntl", errno)
 	}
-	const self = "/proc/self/exe" // still this program after an upgrade has replaced its file
-	pid, err := syscall.ForkExec(self, []string{supervisorName, strconv.Itoa(pair[1])},
+	const self = "/proc/self/exe"                                                       // still this program after an upgrade has replaced its file
+	pid, err := syscall.ForkExec(self, []string{supervisorName, strconv.Itoa(pair[1])}, //nolint:gosec // this program
 		&syscall.ProcAttr{Env: os.Environ(), Files: []uintptr{0, 1, 2}})
 	if err != nil {
 		closeDescriptor(pair[0])

@@ -67,9 +67,9 @@ func (p process) signal(sig syscall.Signal) error {
 	if p.isChild() {
 		return syscall.Kill(p.pid, sig) // its PID is reserved until the caller reaps it
 	}
-	fd, _, openErr := syscall.RawSyscall(sysPidfdOpen, uintptr(p.pid), 0, 0) //nolint:gosec // a PID is positive
+	fd, _, openErr := syscall.RawSyscall(sysPidfdOpen, uintptr(p.pid), 0, 0)
 	if openErr == 0 {
-		defer closeDescriptor(int(fd)) //nolint:gosec // a descriptor
+		defer closeDescriptor(int(fd))
 	}
 	if now, ok := readProcess(p.pid); !ok || !now.is(p) {
 		return syscall.ESRCH
@@ -77,7 +77,7 @@ func (p process) signal(sig syscall.Signal) error {
 	if openErr != 0 {
 		return syscall.Kill(p.pid, sig) // before Linux 5.3, or under a seccomp filter
 	}
-	if _, _, errno := syscall.RawSyscall6(sysPidfdSendSignal, fd, uintptr(sig), 0, 0, 0, 0); errno != 0 { //nolint:gosec // a signal is positive
+	if _, _, errno := syscall.RawSyscall6(sysPidfdSendSignal, fd, uintptr(sig), 0, 0, 0, 0); errno != 0 {
 		return errno
 	}
 	return nil
@@ -134,7 +134,7 @@ func childPIDs() []int {
 
 // numberedEntries returns the entries of a directory of /proc whose names are numbers.
 func numberedEntries(path string) []int {
-	dir, err := os.Open(path) //nolint:gosec // a constant
+	dir, err := os.Open(path)
 	if err != nil {
 		return nil
 	}

@@ -31,7 +31,7 @@ func forkSentinel() (int, *link, error) {
 	}
 	defer closeDescriptor(pair[1])
 	setup := &sentinelSetup{
-		front: uintptr(os.Getpid()), socket: uintptr(pair[1]), descriptors: numberedEntries("/proc/self/fd"), //nolint:gosec // both are positive
+		front: uintptr(os.Getpid()), socket: uintptr(pair[1]), descriptors: numberedEntries("/proc/self/fd"),
 		name: append([]byte(sentinelName), 0), commandLine: commandLineMemory(), allSignals: ^uint64(0),
 	}
 	setup.report[0] = byte(msgReceived)
@@ -40,7 +40,7 @@ func forkSentinel() (int, *link, error) {
 		closeDescriptor(pair[0])
 		return 0, nil, os.NewSyscallError("clone", errno)
 	}
-	return int(pid), &link{fd: pair[0]}, nil //nolint:gosec // a PID
+	return int(pid), &link{fd: pair[0]}, nil
 }
 
 // commandLineMemory returns the memory in which the kernel passed the arguments, to which os.Args

@@ -41,8 +41,8 @@ const (
 // swapAction sets the action for a signal, unless action is nil, and returns the previous one. It
 // fails, and changes nothing, only for SIGKILL and SIGSTOP.
 func swapAction(sig syscall.Signal, action *sigaction) (previous sigaction) {
-	_, _, _ = syscall.RawSyscall6(syscall.SYS_RT_SIGACTION, uintptr(sig), //nolint:gosec // os/signal cannot read or restore an action
-		uintptr(unsafe.Pointer(action)), uintptr(unsafe.Pointer(&previous)), sigsetBytes, 0, 0) //nolint:gosec // as above
+	_, _, _ = syscall.RawSyscall6(syscall.SYS_RT_SIGACTION, uintptr(sig),
+		uintptr(unsafe.Pointer(action)), uintptr(unsafe.Pointer(&previous)), sigsetBytes, 0, 0) //nolint:gosec // os/signal cannot read or restore an action
 	return previous
 }
 
