@@ -34,12 +34,23 @@ func TestMain(m *testing.M) {
 		probe()
 	}
 	// The scenarios must not inherit signals that are ignored here, as under nohup.
-	for _, sig := range []os.Signal{syscall.SIGHUP, syscall.SIGINT} {
-		if signal.Ignored(sig) {
+	ignored, _ := strconv.ParseUint(procStatus(os.Getpid(), "SigIgn"), 16, 64)
+	for _, sig := range []syscall.Signal{syscall.SIGHUP, syscall.SIGINT, syscall.SIGTSTP, syscall.SIGTTIN, syscall.SIGTTOU} {
+		if ignored&(1<<(sig-1)) != 0 {
 			signal.Notify(make(chan os.Signal, 1), sig)
 		}
 	}
 	os.Exit(m.Run())
+}
+
+// As the command "headless", the test binary ends its main thread, which only init is sure to run
+// on. It then shows as a zombie, like a process with a thread that hangs in a driver.
+func init() {
+	if len(os.Args) > 1 && os.Args[1] == "headless" {
+		signal.Ignore(syscall.SIGTERM)
+		time.AfterFunc(2*patience, func() { syscall.Exit(1) })
+		_, _, _ = syscall.Syscall(syscall.SYS_EXIT, 0, 0, 0)
+	}
 }
 
 // fileClaim is lost or expires when a file of that name appears.
@@ -193,6 +204,24 @@ func (s *shell) processes() (pids []int) {
 	return pids
 }
 
+// named returns the PID of the shell's process of that name, or 0.
+func (s *shell) named(name string) int {
+	for _, pid := range s.processes() {
+		if procStatus(pid, "Name") == name {
+			return pid
+		}
+	}
+	return 0
+}
+
+// procStatus returns a field of /proc/PID/status, or "" if the process is gone.
+func procStatus(pid int, field string) string {
+	status, _ := os.ReadFile(fmt.Sprint("/proc/", pid, "/status"))
+	_, rest, _ := strings.Cut("\n"+string(status), "\n"+field+":\t")
+	value, _, _ := strings.Cut(rest, "\n")
+	return value
+}
+
 func (s *shell) Write(b []byte) (int, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -298,21 +327,18 @@ func (s *shell) awaitState(pid int, want string) {
 	})
 }
 
-// awaitSupervised waits until the supervisor, if there is one, has left the shell's session. Until
-// then a signal to the group can reach the command twice.
+// awaitSupervised waits until the front, if there is one, knows that the command has started. It
+// catches SIGTSTP from then on. Until then a signal to the group can reach the command twice.
 func (s *shell) awaitSupervised() {
 	s.t.Helper()
-	s.await("the supervisor to close the shell's pipe or terminal", func() bool {
-		descriptor := "/fd/1"
-		if s.terminal != nil {
-			descriptor = "/fd/0"
-		}
-		for _, pid := range s.processes() {
-			name, _ := os.ReadFile(fmt.Sprint("/proc/", pid, "/comm"))
-			if file, _ := os.Readlink(fmt.Sprint("/proc/", pid, descriptor)); string(name) == "tn-supervisor\n" && file != os.DevNull {
-				return false
-			}
-		}
-		return true
+	supervisor := s.named("tn-supervisor")
+	if supervisor == 0 {
+		return
+	}
+	front, err := strconv.Atoi(procStatus(supervisor, "PPid"))
+	s.check(err)
+	s.await("the front to catch SIGTSTP", func() bool {
+		caught, _ := strconv.ParseUint(procStatus(front, "SigCgt"), 16, 64)
+		return caught&(1<<(syscall.SIGTSTP-1)) != 0
 	})
 }

@@ -30,6 +30,10 @@ type process struct {
 	started     string
 	name        string // safe to print
 	state       byte
+	// exited is false for a zombie with other threads, one of which may hang in a GPU driver.
+	exited bool
+	// handled has bit N-1 set if the process catches or ignores signal N.
+	handled uint64
 }
 
 // readProcess reports false if the process is gone, or hidden from this user.
@@ -42,10 +46,11 @@ func readProcess(pid int) (process, bool) {
 }
 
 func parseStat(pid int, stat []byte) (process, bool) {
-	const stateField, parentField, startField = 0, 1, 19 // counted from the end of the name
+	// Fields are counted from the end of the name.
+	const stateField, parentField, threadsField, startField, ignoredField, caughtField = 0, 1, 17, 19, 30, 31
 	begin, end := bytes.IndexByte(stat, '('), bytes.LastIndexByte(stat, ')')
 	fields := bytes.Fields(stat[end+1:])
-	if begin < 0 || end < begin || len(fields) <= startField {
+	if begin < 0 || end < begin || len(fields) <= caughtField {
 		return process{}, false
 	}
 	name := bytes.Map(func(r rune) rune {
@@ -55,8 +60,17 @@ func parseStat(pid int, stat []byte) (process, bool) {
 		return '?'
 	}, stat[begin+1:end])
 	parent, err := strconv.Atoi(string(fields[parentField]))
-	return process{pid: pid, parent: parent, started: string(fields[startField]), name: string(name), state: fields[stateField][0]}, err == nil
+	threads, threadsErr := strconv.Atoi(string(fields[threadsField]))
+	ignored, ignoredErr := strconv.ParseUint(string(fields[ignoredField]), 10, 64)
+	caught, caughtErr := strconv.ParseUint(string(fields[caughtField]), 10, 64)
+	state := fields[stateField][0]
+	return process{
+		pid: pid, parent: parent, started: string(fields[startField]), name: string(name), state: state,
+		exited: state == stateZombie && threads <= 1, handled: ignored | caught,
+	}, errors.Join(err, threadsErr, ignoredErr, caughtErr) == nil
 }
+
+func (p process) handles(sig syscall.Signal) bool { return p.handled&(1<<(sig-1)) != 0 }
 
 func (p process) is(other process) bool { return p.pid == other.pid && p.started == other.started }
 

@@ -1,6 +1,7 @@
 package job
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"io"
@@ -42,6 +43,8 @@ type Supervisor struct {
 	delay  <-chan time.Time // fires when leftoverDelay is over
 
 	stoppedBy syscall.Signal // 0 while the command runs
+	// replacedStop is the signal in place of which the command was sent SIGSTOP, until it has stopped.
+	replacedStop syscall.Signal
 	// following is set from msgStopped until msgResumed, and stale if the command's state has
 	// changed meanwhile.
 	following, stale bool
@@ -168,7 +171,7 @@ func (s *Supervisor) reaped(pid int, status syscall.WaitStatus) {
 	s.stoppedBy, s.stale = 0, true
 	switch {
 	case status.Stopped():
-		s.stoppedBy = status.StopSignal()
+		s.stoppedBy, s.replacedStop = cmp.Or(s.replacedStop, status.StopSignal()), 0
 		s.suspendFront()
 		return
 	case status.Continued():
@@ -192,11 +195,14 @@ func (s *Supervisor) handle(m message, open bool) {
 	case !open:
 		// Whoever killed the front meant to kill the command.
 		s.messages, s.following = nil, false
-		signalChild(s.command, syscall.SIGKILL)
+		if s.command != 0 {
+			signalChild(s.command, syscall.SIGKILL)
+			s.delay = time.After(leftoverDelay) // the command may hang, or be another user's
+		}
 	case m.kind == msgSignal:
-		signalChild(s.command, m.signal())
-	case m.kind == msgGroupSignal:
-		s.signalOwnGroup(m.signal())
+		signalChild(s.command, s.replaceStop(m.signal()))
+	case m.kind == msgGroupSignal && s.leader != 0:
+		s.signalOwnGroup(s.replaceStop(m.signal()))
 	case m.kind == msgResumed:
 		reap(s.reaped) // the command may have been continued too, and even have stopped again
 		s.following = false
@@ -212,11 +218,26 @@ func (s *Supervisor) handle(m message, open bool) {
 // reports whether it did. In place of the front, the command would have led the caller's group
 // already, and would not have left it.
 func (s *Supervisor) signalOwnGroup(sig syscall.Signal) bool {
-	if s.leader == 0 || s.command == 0 {
-		return false
-	}
+	return s.leader != 0 && s.commandLeadsGroup() && syscall.Kill(-s.command, sig) == nil
+}
+
+func (s *Supervisor) commandLeadsGroup() bool {
 	group, err := syscall.Getpgid(s.command)
-	return err == nil && group == s.command && syscall.Kill(-group, sig) == nil
+	return s.command != 0 && err == nil && group == s.command
+}
+
+// replaceStop returns SIGSTOP for a signal that should stop the command but would not, and any other
+// signal unchanged. A group that the command has made is orphaned, because this process is in another
+// session, and in such a group the kernel discards the terminal's stop signals.
+func (s *Supervisor) replaceStop(sig syscall.Signal) syscall.Signal {
+	if !slices.Contains(stopSignals, sig) || !s.commandLeadsGroup() {
+		return sig
+	}
+	if p, ok := readProcess(s.command); !ok || p.handles(sig) {
+		return sig
+	}
+	s.replacedStop = sig
+	return syscall.SIGSTOP
 }
 
 // stop terminates the job. If it is already ending, only the grace period can change.

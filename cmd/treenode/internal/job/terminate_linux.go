@@ -71,7 +71,7 @@ func (t *terminator) kill() (onlyRefused bool) {
 	var killed, refused []process
 	for _, p := range all {
 		err := p.signal(syscall.SIGKILL)
-		if p.state == stateZombie {
+		if p.exited {
 			continue
 		} else if errors.Is(err, syscall.EPERM) {
 			refused = append(refused, p)
@@ -102,7 +102,7 @@ func (t *terminator) kill() (onlyRefused bool) {
 func describe(all []process) string {
 	names, count := "", 0
 	for _, p := range all {
-		if p.state == stateZombie {
+		if p.exited {
 			continue
 		}
 		if count++; count <= maxNamedProcesses {

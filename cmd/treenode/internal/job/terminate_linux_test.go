@@ -3,6 +3,7 @@ package job_test
 import (
 	"fmt"
 	"os"
+	"os/exec"
 	"strings"
 	"syscall"
 	"testing"
@@ -81,6 +82,46 @@ func TestFrontEndsJobOfDeadSupervisor(t *testing.T) {
 		t.Error("the worker has outlived run")
 	}
 	s.awaitState(s.pid("earlier"), "running")
+}
+
+func TestProcessWithoutMainThreadIsNamed(t *testing.T) {
+	t.Parallel()
+	s := script(t, true, `GRACE=100ms exec $RUN sh -c '$SELF headless & echo $! >worker.pid; exec sleep 600'`)
+	worker := s.pid("worker")
+	s.await("the main thread to exit", func() bool { return strings.HasPrefix(procStatus(worker, "State"), "Z") })
+	s.touch("expired")
+	s.expect("SIGKILL")
+	s.expect(fmt.Sprintf(" %d (", worker))
+}
+
+// Root without CAP_KILL stands in for a user whose command is sudo.
+func TestCommandOfAnotherUser(t *testing.T) {
+	t.Parallel()
+	const withoutKill, asNobody = "setpriv --bounding-set=-kill --inh-caps=-kill ", "setpriv --reuid=65534 "
+	if out, err := exec.CommandContext(t.Context(), "sh", "-c", withoutKill+asNobody+"true").CombinedOutput(); err != nil {
+		t.Skipf("needs root and setpriv: %v: %s", err, out)
+	}
+	for name, end := range map[string]func(s *shell){
+		"the time is over": func(s *shell) { s.touch("expired") },
+		"run is killed":    func(s *shell) { s.check(s.cmd.Process.Kill()) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			s := script(t, true, `GRACE=100ms exec `+withoutKill+
+				`$RUN sh -c 'echo $$ >command.pid; sleep 600 & echo $! >worker.pid; exec `+asNobody+`sleep 600'`)
+			command, worker := s.pid("command"), s.pid("worker")
+			s.await("the command to change its user", func() bool { return procStatus(command, "Name") == "sleep" })
+			end(s)
+			s.expect(fmt.Sprintf("no permission to kill process %d (sleep)", command))
+			s.awaitState(worker, "gone")
+			s.awaitState(s.cmd.Process.Pid, "gone")
+			if _, err := os.Stat(s.dir + "/released"); err == nil {
+				t.Error("the claim was released while the command ran")
+			}
+			s.check(syscall.Kill(command, syscall.SIGKILL))
+			s.line("released")
+		})
+	}
 }
 
 func TestBlockedMessagesDoNotDelayTheEnd(t *testing.T) {

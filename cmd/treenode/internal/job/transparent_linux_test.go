@@ -60,6 +60,20 @@ func TestSignalsArriveOnce(t *testing.T) {
 	}
 }
 
+func TestSignalsArriveWithoutSentinel(t *testing.T) {
+	t.Parallel()
+	s := script(t, true, `exec $RUN $SELF probe`)
+	s.expect("probe is ready")
+	s.await("the sentinel to be killed", func() bool {
+		pid := s.named("tn-sentinel")
+		return pid != 0 && syscall.Kill(pid, syscall.SIGKILL) == nil
+	})
+	s.check(syscall.Kill(s.cmd.Process.Pid, syscall.SIGUSR2))
+	if got := s.status(); got != "exit status 0" {
+		t.Errorf("%s, want exit status 0", got)
+	}
+}
+
 // Keys of the terminal.
 const (
 	ctrlC = "\x03"
@@ -91,7 +105,17 @@ func TestTerminalBehavesAsWithoutRun(t *testing.T) {
 			s.awaitState(pid, "gone")
 			return s.lastStatus()
 		},
-		"Ctrl-Z, bg and fg": func(s *shell) string {
+		"Ctrl-Z stops a command with its own group": func(s *shell) string {
+			pid := s.typeCommand(`$RUN timeout 600 ` + sleeper)
+			s.send(ctrlZ)
+			stopped := s.lastStatus()
+			s.awaitState(pid, "stopped")
+			s.send("fg\n")
+			s.awaitState(pid, "running")
+			s.check(syscall.Kill(pid, syscall.SIGTERM))
+			return stopped + " " + s.lastStatus()
+		},
+		"Ctrl-Z and bg": func(s *shell) string {
 			pid := s.typeCommand(`$RUN ` + sleeper + ` >log`)
 			s.send(ctrlZ)
 			stopped := s.lastStatus()
