@@ -72,13 +72,17 @@ func undoCordons(changes []wire.Change) string {
 // claimBefore claims for a consumer what it had before the changes.
 func (s *session) claimBefore(ctx context.Context, changes []wire.Change) string {
 	id := changes[0].Consumer
-	now, _, err := s.consumerOf(ctx, id)
+	now, names, err := s.consumerOf(ctx, id)
 	if e, ok := errors.AsType[*client.Error](err); err != nil && (!ok || e.Code != wire.CodeConsumerNotFound && e.Code != wire.CodeForbidden) {
 		return "" // the change is done, and this was only advice
 	}
 	had := map[string]map[string]int64{}
 	for _, a := range now.Allocations {
-		had[s.nameOf(a.Provider)] = a.Resources
+		name := names[a.Provider] // a member may not read providers, but the hold names its own
+		if name == "" {
+			name = s.nameOf(a.Provider)
+		}
+		had[name] = a.Resources
 	}
 	var flags []string
 	for i := range changes {

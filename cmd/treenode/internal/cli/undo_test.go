@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"net/http"
 	"os/exec"
 	"strings"
 	"testing"
@@ -37,5 +38,20 @@ func TestUndoRestoresEnds(t *testing.T) {
 				t.Errorf("%s: exists %v, its end moved by %v", name, there, moved)
 			}
 		}
+	}
+}
+
+// A member may read only holds, and the undo must still name each provider once.
+func TestUndoOfMembersReplace(t *testing.T) {
+	n := furnished(t)
+	n.Always(func(store http.Handler, w http.ResponseWriter, r *http.Request) {
+		r.Header.Set("X-Auth-Token", "eva:ml")
+		r.Header.Set("X-Roles", "member")
+		store.ServeHTTP(w, r)
+	})
+	succeed(t, n, "claim", "replace", uuidB, "node1_NUMA0:VCPU=1", "--for", "10m")
+	out := succeed(t, n, "claim", "replace", uuidB, "node1_NUMA0:VCPU=2")
+	if want := "treenode claim replace " + uuidB + " node1_NUMA0:VCPU=1\n"; !strings.Contains(out, want) {
+		t.Errorf("the output lacks %q:\n%s", want, out)
 	}
 }
