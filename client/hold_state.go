@@ -82,11 +82,11 @@ func (h *Held) adopt(s claimState) {
 	if hold.LeaseSeconds != 0 {
 		h.lease = time.Duration(hold.LeaseSeconds) * time.Second
 	}
-	if restored && !h.watched && h.end != 0 {
+	if restored && h.end != 0 {
 		h.endUnsaved = true // the backup may predate an extension
 	}
 	if hold.Until == nil && h.watched {
-		h.end = 0
+		h.end, h.endUnsaved = 0, false
 	}
 	if hold.Until == nil || h.endUnsaved {
 		return
@@ -144,7 +144,7 @@ func (h *Held) judgeLoss(ctx context.Context, s claimState) (reclaim bool) {
 	r := h.c.renewer
 	r.mu.Lock()
 	// The lease may have run out while the renewal was in flight, so measure up to now.
-	mayHaveExpired := !h.watched && r.now()-h.renewed >= h.lease || h.restored
+	mayHaveExpired := !h.watched && r.now()-h.renewed >= h.lease
 	consumer, index := h.chosen.Consumer, h.index
 	r.mu.Unlock()
 	var loss *wire.HoldLoss
@@ -165,6 +165,8 @@ func (h *Held) judgeLoss(ctx context.Context, s claimState) (reclaim bool) {
 	switch {
 	case s.hold != nil:
 		reason = fmt.Sprintf("%s took %s from the claim", requesterName(loss), strings.Join(missingProviders(h.chosen.Allocations, s.hold.Allocations), ", "))
+	case h.restored && (!h.watched || !h.isExpired) && (loss == nil || expired):
+		return true // the backup predates the claim, or its extension
 	case expired && h.watched:
 		h.expire()
 		reason = "the claim has reached its end"
@@ -231,7 +233,7 @@ func (h *Held) saveEnd(ctx context.Context) error {
 func (h *Held) reclaim() {
 	r := h.c.renewer
 	r.mu.Lock()
-	chosen, end := h.chosen, h.storedEnd()
+	chosen, end, fenced := h.chosen, h.storedEnd(), h.fenced
 	r.mu.Unlock()
 	claim := h.owner
 	claim.UUID = chosen.Consumer
@@ -258,12 +260,10 @@ func (h *Held) reclaim() {
 		h.report(nil)
 		return
 	}
-	if !IsRejected(err) {
-		return // the next renewal shows the outcome
-	}
 	e := errorf(CodeOf(err), "", "the store no longer has the claim, and it can't be made again")
 	e.cause = err
-	if h.opts.Persistent || CodeOf(err) == wire.CodeUnauthenticated {
+	// Only a fenced holder may go on while another consumer has the resources.
+	if !IsRejected(err) || CodeOf(err) == wire.CodeUnauthenticated || h.opts.Persistent && fenced {
 		h.report(e)
 		return
 	}

@@ -77,7 +77,7 @@ func (c *call) renewHolds() (answer, error) {
 	resp.Time = timeOf(c.s.node.Now())
 	for _, id := range allowed {
 		if claim, ok := view.Tree.FindConsumer(id); ok && c.maySeeClaim(claim) {
-			resp.Holds = append(resp.Holds, showHold(claim))
+			resp.Holds = append(resp.Holds, showHoldIn(view, claim))
 		}
 	}
 	if req.LossesAfter != nil {
@@ -92,7 +92,8 @@ func (c *call) ofOtherProject(claim tree.Consumer) bool {
 }
 
 // losses returns, for each consumer, the last change between two log indexes that took resources
-// from it. It only finds changes that are still in the node's feed.
+// from it. A user's change takes precedence over a later expiry, after which the holder would
+// claim everything again. It only finds changes that are still in the node's feed.
 func (c *call) losses(consumers map[tree.UUID]bool, after, through uint64) ([]wire.HoldLoss, error) {
 	// Skip the indexes that the feed has dropped.
 	after += uint64(sort.Search(int(through-after), func(i int) bool { //nolint:gosec // log indexes fit an int
@@ -137,6 +138,9 @@ func (c *call) addLosses(found map[tree.UUID]wire.HoldLoss, consumers map[tree.U
 			loss, err := lossOf(e.Data, i)
 			if err != nil {
 				return err
+			}
+			if _, earlier := found[before.UUID()]; earlier && loss.Expired {
+				continue
 			}
 			loss.Consumer = before.UUID().String()
 			found[before.UUID()] = loss

@@ -93,7 +93,8 @@ type RenewedHolds struct {
 	// that only lost their lease.
 	Holds []Hold `json:"holds,omitempty"`
 	// Losses is the last change that took resources from each claim, as far as the node
-	// remembers one. See RenewRequest.LossesAfter.
+	// remembers one. An expiry is reported only if it is the first such change. See
+	// RenewRequest.LossesAfter.
 	Losses []HoldLoss `json:"losses,omitempty"`
 }
 

@@ -248,11 +248,6 @@ func TestHoldWaits(t *testing.T) {
 			t.Errorf("gave up after %v", d)
 		}
 		told := 0
-		// After earlier tests, the client's request IDs use the cluster's time. A search
-		// accepts those only within five minutes of the last log entry.
-		for _, d := range []time.Duration{3 * time.Minute, 7 * time.Minute} {
-			time.AfterFunc(d, func() { must(c.CreateTrait(context.Background(), "CUSTOM_TICK"))(t) })
-		}
 		time.AfterFunc(10*time.Minute, func() { ok(t, all.Release(context.Background())) })
 		one := must(c.Hold(t.Context(), gpus(1), client.HoldOptions{Wait: -1, Waiting: func(wire.Waiting) { told++ }}))(t)
 		if d := time.Since(began); d > 11*time.Minute+time.Second || told == 0 {
@@ -472,21 +467,102 @@ func TestHoldEnd(t *testing.T) {
 	})
 }
 
-// The cluster is restored from a backup that has the provider, but not the claim.
+// restore replaces the cluster by one that has a hold's provider and no claims. It returns a
+// client of the new cluster.
+func (r *renewing) restore(t *testing.T, h *client.Held) *client.Client {
+	t.Helper()
+	restored := clienttest.InMemory()
+	restored.Node.Cluster, restored.Node.Clock = "restored", r.nodes[0].Node.Clock
+	admin := connect(t, []string{restored.URL}, client.WithHTTPClient(&http.Client{Transport: restored}))
+	must(admin.Populate(t.Context(), wire.PopulateProvider{UUID: h.Chosen().Allocations[0].Provider, Name: "gpu", Inventories: map[string]wire.Inventory{"PGPU": {Total: 1}}}))(t)
+	r.nodes[0].Always(func(_ http.Handler, w http.ResponseWriter, q *http.Request) { restored.ServeHTTP(w, q) })
+	return admin
+}
+
 func TestPersistentHoldFollowsRestore(t *testing.T) {
+	for _, fenced := range []bool{true, false} {
+		holding(t, func(t *testing.T, r *renewing, c *client.Client) {
+			reports := make(chan wire.Code, 100)
+			h := must(c.Hold(t.Context(), gpus(1), client.HoldOptions{Fenced: fenced, Persistent: true, Unconfirmed: func(err error) { reports <- client.CodeOf(err) }}))(t)
+			admin := r.restore(t, h)
+			time.Sleep(15 * time.Second)
+			if len(reports) != 2 || <-reports != wire.CodeClusterMismatch || <-reports != "" || isLost(h) {
+				t.Fatalf("fenced %t: %d more reports; %v", fenced, len(reports), h.Err())
+			}
+			must(admin.Consumer(t.Context(), h.Chosen().Consumer))(t)
+			ok(t, h.Release(t.Context()))
+		})
+	}
+}
+
+func TestUnfencedHoldYieldsAfterRestore(t *testing.T) {
 	holding(t, func(t *testing.T, r *renewing, c *client.Client) {
-		reports := make(chan wire.Code, 100)
-		h := must(c.Hold(t.Context(), gpus(1), client.HoldOptions{Fenced: true, Persistent: true, Unconfirmed: func(err error) { reports <- client.CodeOf(err) }}))(t)
-		restored := clienttest.InMemory()
-		restored.Node.Cluster = "restored"
-		admin := connect(t, []string{restored.URL}, client.WithHTTPClient(&http.Client{Transport: restored}))
-		must(admin.Populate(t.Context(), wire.PopulateProvider{UUID: h.Chosen().Allocations[0].Provider, Name: "gpu", Inventories: map[string]wire.Inventory{"PGPU": {Total: 1}}}))(t)
-		r.nodes[0].Always(func(_ http.Handler, w http.ResponseWriter, q *http.Request) { restored.ServeHTTP(w, q) })
+		h := must(c.Hold(t.Context(), gpus(1), client.HoldOptions{Persistent: true}))(t)
+		must(r.restore(t, h).ClaimFound(t.Context(), gpus(1)))(t)
 		time.Sleep(15 * time.Second)
-		if len(reports) != 2 || <-reports != wire.CodeClusterMismatch || <-reports != "" || isLost(h) {
-			t.Fatalf("%d more reports; %v", len(reports), h.Err())
+		if !isLost(h) || client.CodeOf(h.Err()) != wire.CodeCapacityExceeded {
+			t.Errorf("another consumer has the GPU: %v", h.Err())
 		}
-		must(admin.Consumer(t.Context(), h.Chosen().Consumer))(t)
+		ok(t, h.Release(t.Context()))
+	})
+}
+
+// watchTimed makes a claim of one GPU that ends after d, and watches it.
+func watchTimed(t *testing.T, c *client.Client, d time.Duration) *client.Held {
+	t.Helper()
+	request := gpus(1)
+	request.ForSeconds = int64(d / time.Second)
+	consumer := must(c.ClaimFound(t.Context(), request))(t).Chosen[0].Consumer
+	return c.WatchClaim(must(c.DescribeClaim(t.Context(), consumer, ""))(t), client.HoldOptions{Persistent: true})
+}
+
+// The backup has the claim, but with the end that it had before an extension.
+func TestWatchedClaimKeepsItsEndAfterRestore(t *testing.T) {
+	holding(t, func(t *testing.T, r *renewing, c *client.Client) {
+		start, h := time.Now(), watchTimed(t, c, 5*time.Minute)
+		time.Sleep(2 * time.Second)
+		backup := gpus(1)
+		backup.Consumers, backup.ForSeconds = []string{h.Chosen().Consumer}, 60
+		must(r.restore(t, h).ClaimFound(t.Context(), backup))(t)
+		<-h.Expired()
+		if d := time.Since(start); d.Round(time.Minute) != 5*time.Minute {
+			t.Errorf("expired after %v", d)
+		}
+		ok(t, h.Release(t.Context()))
+	})
+}
+
+// A gap in the log is an outage, for which a claim near its end gets extra time.
+func TestWatchedClaimUsesGrace(t *testing.T) {
+	holding(t, func(t *testing.T, _ *renewing, c *client.Client) {
+		h := watchTimed(t, c, time.Minute)
+		time.Sleep(50 * time.Second)
+		must(c.CreateTrait(t.Context(), "CUSTOM_AFTER_OUTAGE"))(t)
+		end := must(c.DescribeClaim(t.Context(), h.Chosen().Consumer, ""))(t).Hold.GraceUntil
+		<-h.Expired()
+		if end == nil || time.Until(*end).Abs() > 2*time.Second {
+			t.Errorf("expired at %v, but the claim lasts until %v", time.Now(), end)
+		}
+		ok(t, h.Release(t.Context()))
+	})
+}
+
+// An operator takes one GPU from a holder that is cut off, and then its lease runs out.
+func TestFencedHoldReducedDuringOutage(t *testing.T) {
+	holding(t, func(t *testing.T, r *renewing, c *client.Client) {
+		h := must(c.Hold(t.Context(), gpus(2), client.HoldOptions{Fenced: true, Persistent: true}))(t)
+		r.fail(says(wire.CodeNoLeader))
+		got := h.Chosen()
+		must(c.Claim(t.Context(), wire.ConsumerClaim{UUID: got.Consumer, Allocations: []wire.Allocation{
+			{Provider: got.Allocations[0].Provider, Resources: got.Allocations[0].Resources},
+		}}))(t)
+		time.Sleep(time.Minute)
+		ok(t, r.nodes[0].EndHolds())
+		r.fail(nil)
+		time.Sleep(time.Minute)
+		if !isLost(h) || r.has(got.Consumer) {
+			t.Error("the holder claimed again")
+		}
 		ok(t, h.Release(t.Context()))
 	})
 }
