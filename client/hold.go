@@ -22,8 +22,10 @@ type HoldOptions struct {
 	Lease time.Duration
 	// Wait is how long to wait in the queue while others hold the resources. A negative value
 	// waits until the context ends. Even with 0, the claim takes nothing that is reserved for a
-	// waiting one.
+	// waiting one, unless BypassQueue is set.
 	Wait time.Duration
+	// BypassQueue lets a claim with a Wait of 0 take whatever is free, as ClaimFound does.
+	BypassQueue bool
 	// Waiting, if not nil, is called every few seconds with what the claim waits for.
 	Waiting func(wire.Waiting)
 	// Fenced declares that something else keeps two holders apart, such as a lock on the one
@@ -34,7 +36,8 @@ type HoldOptions struct {
 	//   - A fenced hold whose lease ran out retries its claim until it succeeds, even while
 	//     another consumer has the resources.
 	//   - If the endpoints answer as another cluster, as they do after a restore, the Client
-	//     switches to that cluster, for all of its calls.
+	//     switches to that cluster, for all of its calls. It claims again what the backup
+	//     lacks.
 	//   - At the hold's end only Expired closes. Renewals go on until Release, so the holder has
 	//     time to stop.
 	Persistent bool
@@ -121,7 +124,7 @@ func (c *Client) Hold(ctx context.Context, f wire.FindClaim, o HoldOptions) (*He
 		if wait > 0 {
 			wait = max(0, wait-(c.renewer.now()-start))
 		}
-		if wait == 0 && f.Ticket == "" {
+		if wait == 0 && f.Ticket == "" && (o.Wait != 0 || !o.BypassQueue) {
 			f.Ticket = wire.TicketNew // do not take what is reserved for the queue
 		}
 		result, sent, err := c.claimInTurn(ctx, f, wait, o.Waiting)

@@ -77,10 +77,14 @@ func (c *jobClaim) claimNew(ctx context.Context) error {
 	if err := c.session.spell(ctx, &request); err != nil {
 		return err
 	}
-	if err := c.refuseNestedWait(ctx, request); err != nil {
-		return err
-	}
 	w := &roomWait{job: c, request: request}
+	if c.flags.wait != 0 {
+		outer := c.session.outerClaims(ctx)
+		if err := c.refuseNestedWait(ctx, request, outer); err != nil {
+			return err
+		}
+		w.nested = slices.ContainsFunc(outer, isDevice)
+	}
 	for {
 		if c.held, err = w.hold(ctx); err != nil {
 			return err
@@ -152,6 +156,8 @@ func (c *jobClaim) useExisting(ctx context.Context) error {
 type roomWait struct {
 	job     *jobClaim
 	request wire.FindClaim
+	// nested is set if an enclosing job holds a device.
+	nested bool
 	// locked are the devices that the store handed out although their locks are busy, and
 	// lockedText says who uses them.
 	locked     []machine.Device
@@ -210,10 +216,26 @@ func (w *roomWait) holdUntilUnlocked(ctx context.Context) (_ *client.Held, retry
 	if len(w.locked) > 0 {
 		go cancelWhenUnlocked(ctx, cancel, machine.Dir(o.dir), w.locked)
 	}
-	held, err := w.job.session.Hold(ctx, request, client.HoldOptions{
-		Lease: o.lease, Wait: o.remainingWait(), Persistent: true, Unconfirmed: w.job.reportUnconfirmed,
-		Waiting: func(status wire.Waiting) { w.progress(ctx, status) },
-	})
+	var (
+		bypassed  *client.Held
+		bypassErr error
+	)
+	options := client.HoldOptions{Lease: o.lease, Wait: o.remainingWait(), Persistent: true, Unconfirmed: w.job.reportUnconfirmed}
+	waiting := options
+	waiting.Waiting = func(status wire.Waiting) {
+		// With these causes, no earlier request can still make a claim.
+		if w.nested && (status.Cause == wire.WaitingForRoom || status.Cause == wire.WaitingForLimit) {
+			if bypassed, bypassErr = w.bypassQueue(ctx, request, options); bypassed != nil || bypassErr != nil {
+				cancel(nil)
+				return
+			}
+		}
+		w.progress(ctx, status)
+	}
+	held, err := w.job.session.Hold(ctx, request, waiting)
+	if bypassed != nil || bypassErr != nil {
+		held, err = bypassed, bypassErr
+	}
 	if len(w.locked) > 0 && client.CodeOf(err) == wire.CodeInvalid {
 		// A member of the cluster is too old to avoid providers, so wait for the locks here.
 		wait, stop := o.waitContext(ctx)

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"bytes"
 	"encoding/json"
 	"errors"
 	"io"
@@ -367,6 +368,44 @@ func TestRunInsideJob(t *testing.T) {
 	b.do("claim new gpu-0:PGPU=1 --name outer")
 	inside("--claim outer")
 	b.expect("--claim outer", exitRun, "inside a job")
+}
+
+// The free GPU is reserved for a claim that waits for the enclosing job.
+func TestRunInsideJobBypassesReservation(t *testing.T) {
+	b := newGPUBox(t, "claim new gpu-0:PGPU=1 --for 1h --name outer")
+	b.store.Always(func(store http.Handler, w http.ResponseWriter, r *http.Request) {
+		body, err := io.ReadAll(r.Body)
+		r.Body = io.NopCloser(bytes.NewReader(body))
+		if queued := bytes.Contains(body, []byte(`"wait_seconds"`)) || bytes.Contains(body, []byte(`"ticket"`)); !queued {
+			store.ServeHTTP(w, r)
+			return
+		}
+		w.Header().Set("Content-Type", "application/json")
+		waiting := wire.Result{Waiting: &wire.Waiting{Ticket: "second", Ahead: 1, Cause: wire.WaitingForRoom}}
+		if err := errors.Join(err, json.NewEncoder(w).Encode(waiting)); err != nil {
+			t.Log(err) // the client has left
+		}
+	})
+	t.Setenv(consumerVariable, b.hold("outer").Consumer)
+	t.Setenv(fenceVariable, "1")
+	b.start("--find PGPU=1").awaitOutput("got gpu-1").finish().awaitExit(exitOK)
+	if n := claims(t, b.store); n != 1 {
+		t.Errorf("%d claims are left, want 1", n)
+	}
+}
+
+// A device that the agent has not seen has no lock. The job still needs those of its GPUs.
+func TestRunWithDeviceWithoutLock(t *testing.T) {
+	t.Parallel()
+	const dongle = "d0000000-0000-4000-8000-00000000000d"
+	b := newGPUBox(t, "class create CUSTOM_LICENCE", "provider create dongle --parent box --uuid "+dongle, "inventory set dongle CUSTOM_LICENCE=1")
+	// Not even root can create a file in place of this link.
+	if err := os.Symlink("missing", filepath.Join(b.dir, "locks", dongle)); err != nil {
+		t.Fatal(err)
+	}
+	b.lock(uuidB)
+	b.expect("--find PGPU=1,CUSTOM_LICENCE=1 --wait 0", exitOK, "gpu-1", "no lock protects dongle")
+	b.expect("--find PGPU=2,CUSTOM_LICENCE=1 --wait 0", exitNoRoom, "gpu-0 is in use by")
 }
 
 func TestRunOnExistingClaim(t *testing.T) {

@@ -27,6 +27,8 @@ const runExamples = "  treenode run --find PGPU=2 -- python train.py\n" +
 	"  treenode run --claim eva-notebook -- python evaluate.py\n" +
 	"  treenode run --anywhere --find CUSTOM_LICENCE=1 -- make synthesis"
 
+const defaultLease = 30 * time.Second
+
 // claimFlags are the flags of "treenode run" that describe the claim.
 type claimFlags struct {
 	found      findClaimFlags
@@ -53,7 +55,7 @@ func (o *claimFlags) add(cmd *cobra.Command) {
 	f.Lookup("find").Usage = "what the command needs: CLASS=AMOUNT[,CLASS=AMOUNT]..."
 	f.StringVar(&o.existing, "claim", "", "in place of --find: use this claim of yours on this machine, and do not release it")
 	f.StringVar(&o.name, "name", "", "a name for the claim that no other has")
-	f.DurationVar(&o.lease, "lease", 30*time.Second, "how long the store may hear nothing of this machine before others get what was claimed")
+	f.DurationVar(&o.lease, "lease", defaultLease, "how long the store may hear nothing of this machine before others get what was claimed")
 	f.DurationVar(&o.most, "for", 0, "stop the command after that time (default: never)")
 	f.DurationVar(&o.wait, "wait", 0, "how long to wait for room and for locks; 0 not at all (default: as long as it takes)")
 	f.BoolVar(&o.anywhere, "anywhere", false, "claim wherever there is room, without locks: for licences and the like, not for GPUs")
@@ -70,6 +72,8 @@ func (o *claimFlags) resolve(cmd *cobra.Command) error {
 		if err := rejectNewClaimFlags(cmd); err != nil {
 			return err
 		}
+		// The claim has no lease, so drain can't know of a longer time to stop.
+		o.lease = defaultLease
 	case o.found.find == "" && len(o.found.groups) == 0:
 		return usage("what the command needs is missing: --find CLASS=AMOUNT, or --claim NAME")
 	case o.found.count != 1 || o.found.spread != "" || o.found.together != "":

@@ -112,7 +112,7 @@ func (c *jobClaim) warnAtStart() {
 		s.say("warning: the GPUs are on %s, not on this machine: a command that runs here can't use them", machinesOf(p.details, remote))
 	case p.locked && !p.fenced() && o.existing == "":
 		s.say("warning: no lock protects %s, so an outage of the cluster will stop the command after %v",
-			strings.Join(allocationNames(p.elsewhere), ", "), (o.lease - o.lease/6).Round(time.Second))
+			strings.Join(allocationNames(p.unprotected), ", "), (o.lease - o.lease/6).Round(time.Second))
 	}
 
 	length := assumedJobLength

@@ -70,11 +70,7 @@ func (c *jobClaim) refuseNestedLock(ctx context.Context, busy []machine.Device) 
 // refuseNestedWait returns an error if a request can only be met after an enclosing job has
 // ended. It uses dry runs, which everybody who may claim can make. The real request reports any
 // other problem.
-func (c *jobClaim) refuseNestedWait(ctx context.Context, request wire.FindClaim) error {
-	if c.flags.wait == 0 {
-		return nil
-	}
-	outer := c.session.outerClaims(ctx)
+func (c *jobClaim) refuseNestedWait(ctx context.Context, request wire.FindClaim, outer []machine.Claimed) error {
 	if len(outer) == 0 {
 		return nil
 	}
@@ -113,6 +109,25 @@ func (c *jobClaim) refuseNestedWait(ctx context.Context, request wire.FindClaim)
 		return errNestedWait(strings.Join(names, ", "))
 	}
 	return nil
+}
+
+func isDevice(c machine.Claimed) bool {
+	_, ok := c.Device()
+	return ok
+}
+
+// bypassQueue claims what is free, even if it is reserved. It returns nil if there is no room.
+//
+// A claim ahead in the queue may wait for an enclosing job's devices, and reserve the rest of the
+// machine meanwhile. If the nested job waited behind that claim, none of the three would ever end.
+// It does wait for one poll first, so a claim that can be served still goes first.
+func (w *roomWait) bypassQueue(ctx context.Context, request wire.FindClaim, o client.HoldOptions) (*client.Held, error) {
+	request.Ticket, o.Wait, o.BypassQueue = "", 0, true
+	held, err := w.job.session.Hold(ctx, request, o)
+	if e, ok := errors.AsType[*client.Error](err); ok && !e.IsUnknown() {
+		return nil, nil //nolint:nilnil // the waiting request reports any lasting problem
+	}
+	return held, err
 }
 
 // fitsLater reports whether a refused claim would fit once other claims are released.

@@ -31,6 +31,9 @@ type claimPlace struct {
 	elsewhere []wire.ChosenAllocation
 	// locked is set if the job takes this machine's locks.
 	locked bool
+	// unprotected is what a job with locks has no lock for: all that is elsewhere, and devices
+	// that the agent has not seen.
+	unprotected []wire.ChosenAllocation
 }
 
 func newClaimPlace(details client.ClaimDetails) claimPlace {
@@ -46,8 +49,7 @@ func newClaimPlace(details client.ClaimDetails) claimPlace {
 }
 
 // fenced reports whether this machine's kernel keeps other holders away from the whole claim.
-// What is not on this machine could be used elsewhere during an outage.
-func (p *claimPlace) fenced() bool { return p.locked && len(p.elsewhere) == 0 }
+func (p *claimPlace) fenced() bool { return p.locked && len(p.unprotected) == 0 }
 
 // remoteGPUs returns the claimed GPUs that are not on this machine.
 func (p *claimPlace) remoteGPUs() []wire.ChosenAllocation { return gpusOf(p.elsewhere) }
@@ -129,7 +131,12 @@ func (c *jobClaim) locate(ctx context.Context, consumer string) error {
 	} else if err != nil {
 		return err
 	}
-	c.locks, c.place.locked = locks, true
+	c.locks, c.place.locked, c.place.unprotected = locks, true, slices.Clone(c.place.elsewhere)
+	for _, a := range details.Hold.Allocations {
+		if locks.Missing(a.Provider) {
+			c.place.unprotected = append(c.place.unprotected, a)
+		}
+	}
 	return nil
 }
 

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
+	"slices"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -18,7 +19,7 @@ const (
 	minDescriptor = 100
 )
 
-// ErrNoLocks means that the machine has no locks, or none that this user can take.
+// ErrNoLocks means that the machine has no locks.
 var ErrNoLocks = errors.New("this machine has no locks for its devices")
 
 // Device is a job's share of one device.
@@ -36,10 +37,11 @@ type Locks struct {
 	dir         Dir
 	devices     []Device
 	descriptors []int
+	missing     []Device
 }
 
 // Locks opens the locks of devices, but does not take them. It returns ErrNoLocks if the machine
-// has none.
+// has none. It skips devices without a lock that this user can open; see Missing.
 func (d Dir) Locks(devices []Device) (*Locks, error) {
 	if _, err := os.Stat(d.path(offFile)); err == nil {
 		return nil, ErrNoLocks
@@ -47,19 +49,25 @@ func (d Dir) Locks(devices []Device) (*Locks, error) {
 	if _, err := os.Stat(d.path(locksDir)); errors.Is(err, fs.ErrNotExist) {
 		return nil, ErrNoLocks
 	}
-	l := &Locks{dir: d, devices: devices}
+	l := &Locks{dir: d}
 	for _, device := range devices {
 		descriptor, err := openLock(d.path(locksDir, device.Provider))
-		if err != nil {
+		switch {
+		case err == nil:
+			l.devices, l.descriptors = append(l.devices, device), append(l.descriptors, descriptor)
+		case errors.Is(err, fs.ErrNotExist), errors.Is(err, fs.ErrPermission), errors.Is(err, unix.EROFS):
+			l.missing = append(l.missing, device) // the agent has not seen the provider
+		default:
 			l.Close()
-			if errors.Is(err, fs.ErrNotExist) || errors.Is(err, fs.ErrPermission) {
-				return nil, ErrNoLocks // the agent has not seen the provider yet
-			}
 			return nil, err
 		}
-		l.descriptors = append(l.descriptors, descriptor)
 	}
 	return l, nil
+}
+
+// Missing reports whether a provider is one of the devices and has no lock.
+func (l *Locks) Missing(provider string) bool {
+	return slices.ContainsFunc(l.missing, func(d Device) bool { return d.Provider == provider })
 }
 
 func openLock(path string) (int, error) {
