@@ -1,10 +1,10 @@
 package api
 
-// crew runs functions on goroutines that stay for the next ones: a new goroutine spends a
-// quarter of the time of a claim on letting its stack grow.
+// crew is a pool of reusable goroutines. A new goroutine would spend a quarter of a claim's time
+// growing its stack.
 type crew struct {
 	work chan func()
-	idle chan struct{} // a place for each that waits
+	idle chan struct{} // a semaphore that counts idle goroutines
 }
 
 // crewIdleMax is how many goroutines wait for work. One log entry can complete several batches

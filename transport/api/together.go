@@ -23,8 +23,8 @@ func togetherRoutes() []route {
 	}}
 }
 
-// together answers many requests at once. Each is served as it would be alone, by the rules of
-// its own route and under its own request id, but that the caller is known already.
+// together serves a batch. Each call follows the rules of its own route and has its own request
+// ID; the calls share only the caller's identity.
 func (c *call) together() (answer, error) {
 	if !slices.ContainsFunc(c.s.joining, func(rule string) bool { return c.s.policy.Allows(rule, c.out.identity, "") }) {
 		return answer{}, forbidden(policy.ReadProviders)
@@ -42,7 +42,7 @@ func (c *call) together() (answer, error) {
 	answers := make([]partAnswer, len(given.Calls))
 	var all sync.WaitGroup
 	var company cluster.Company
-	begin := make([]func(), len(given.Calls)) // all are announced before the first begins
+	begin := make([]func(), len(given.Calls)) // register all calls before the first one starts
 	for i := range given.Calls {
 		ctx, missed := c.r.Context(), func() {}
 		if given.Calls[i].Method != http.MethodGet {
@@ -69,14 +69,14 @@ func (c *call) together() (answer, error) {
 	return answer{text: append(text, "]}\n"...)}, nil
 }
 
-// part answers one of the requests. All but the first, which the whole was, count as further
-// requests of their caller.
+// part serves one call of a batch. The batch itself counts as the first call, so only further
+// calls are authenticated and counted again.
 func (c *call) part(ctx context.Context, given *wire.TogetherCall, further bool, into *partAnswer) {
 	out := &response{
 		ResponseWriter: into, gone: c.out.gone, byProxy: c.out.byProxy, take: c.out.take, identity: c.out.identity, together: true,
 	}
 	defer func() {
-		if recover() != nil { // it has been logged; its answer is half there
+		if recover() != nil { // already logged; discard the partial response
 			*into = partAnswer{status: http.StatusInternalServerError}
 		}
 	}()
@@ -114,14 +114,14 @@ func (c *call) part(ctx context.Context, given *wire.TogetherCall, further bool,
 // headerGlobalRequest is read by package origin.
 const headerGlobalRequest = "X-Openstack-Request-Id"
 
-// part is in place of the body of one request of many: nobody reads it. What it brings is
-// well-formed JSON, as the whole was, and it has no headers of its own.
+// part replaces the request body of a batched call and is never read. The call's JSON was
+// checked with the batch, and the call has no headers of its own.
 type part struct {
 	io.ReadCloser
 	given *wire.TogetherCall
 }
 
-// among is what a request says that is one of many; nil for others.
+// among returns the batched call that c serves, or nil if the request is not part of a batch.
 func (c *call) among() *wire.TogetherCall {
 	if p, ok := c.r.Body.(*part); ok {
 		return p.given
@@ -129,9 +129,9 @@ func (c *call) among() *wire.TogetherCall {
 	return nil
 }
 
-// partAnswer is the http.ResponseWriter of one request of many.
+// partAnswer is the http.ResponseWriter of a batched call.
 type partAnswer struct {
-	header http.Header // nil before it is asked for
+	header http.Header // allocated on first use
 	status int
 	body   []byte
 }
@@ -153,7 +153,7 @@ func (a *partAnswer) Write(b []byte) (int, error) {
 	return len(b), nil
 }
 
-// append appends the answer as a wire.TogetherAnswer.
+// append appends the response as a wire.TogetherAnswer.
 func (a *partAnswer) append(text []byte) []byte {
 	text = strconv.AppendInt(append(text, `{"status":`...), int64(a.status), 10)
 	if after := a.header.Get("Retry-After"); after != "" {
