@@ -3,6 +3,7 @@ package propose
 import (
 	"testing"
 
+	"github.com/treenode/treenode/cluster/internal/waitqueue"
 	"github.com/treenode/treenode/fsm/candidates"
 	"github.com/treenode/treenode/fsm/tree"
 	"github.com/treenode/treenode/internal/jsontest"
@@ -10,7 +11,7 @@ import (
 
 func TestPeerJSON(t *testing.T) {
 	jsontest.Golden(t, "testdata/json.golden", map[string]any{
-		"askedQuestion": askedQuestion{}, "turn": turn{}, "Waiting": Waiting{}, "BeyondLimit": tree.BeyondLimit{},
+		"askedQuestion": askedQuestion{}, "turn": turn{}, "Waiting": waitqueue.Waiting{}, "BeyondLimit": tree.BeyondLimit{},
 		"Request": candidates.Request{}, "Group": candidates.Group{}, "Resource": candidates.Resource{},
 	})
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/treenode/treenode/cluster/errs"
 	"github.com/treenode/treenode/cluster/internal/waitqueue"
 	"github.com/treenode/treenode/cluster/peer"
+	"github.com/treenode/treenode/cluster/queue"
 	"github.com/treenode/treenode/cluster/retry"
 	"github.com/treenode/treenode/fsm"
 	"github.com/treenode/treenode/fsm/candidates"
@@ -37,7 +38,7 @@ type Turn struct {
 }
 
 // Waiting is the response to a request whose claim still waits.
-type Waiting = waitqueue.Waiting
+type Waiting = queue.Waiting
 
 // turn is a Turn as the leader gets it; see waitqueue.Request. Its JSON is part of the peer
 // protocol.
@@ -50,7 +51,7 @@ type turn struct {
 }
 
 // stillWaiting is the error of an attempt that ended with a Waiting response.
-type stillWaiting struct{ Waiting }
+type stillWaiting struct{ waitqueue.Waiting }
 
 func (*stillWaiting) Error() string { return "it is not this claim's turn yet" }
 
@@ -91,7 +92,7 @@ func (pr *Proposer) ChooseInTurn(ctx context.Context, q Question, t Turn) (fsm.R
 		q.turn = &turn{Ticket: ticket, Timeout: max(0, time.Until(end)), Last: t.For <= timeout, NoWait: t.For <= 0}
 		result, err := pr.poll(ctx, &q, from)
 		if w, ok := errors.AsType[*stillWaiting](err); ok {
-			return outcome{waiting: &w.Waiting}, nil
+			return outcome{waiting: &Waiting{Ticket: w.Ticket, Ahead: w.Ahead, Cause: queue.Cause(w.Cause), Machine: w.Machine, Limit: w.Limit}}, nil
 		}
 		if e, ok := errors.AsType[*errs.Error](err); ok {
 			mayBeProposed = mayBeProposed || e.Code == errs.OutcomeUnknown
@@ -140,7 +141,7 @@ func (pr *Proposer) poll(ctx context.Context, q *Question, from *source) (fsm.Re
 // delayCheckIn blocks until another check-in is worthwhile, for at most maxDelay: when the claims
 // ahead may have been served, and this node's state has room. Without the second condition, all
 // claims that are next for different machines would keep polling the leader.
-func (pr *Proposer) delayCheckIn(ctx context.Context, q *Question, w Waiting, maxDelay time.Duration) {
+func (pr *Proposer) delayCheckIn(ctx context.Context, q *Question, w waitqueue.Waiting, maxDelay time.Duration) {
 	ctx, cancel := context.WithTimeout(ctx, maxDelay)
 	defer cancel()
 	var checked uint64 // the revision that had no room
@@ -183,14 +184,14 @@ func (pr *Proposer) KeepQueue(ctx context.Context) {
 
 // waitHere queues a claim on this node, which is the leader.
 func (pr *Proposer) waitHere(ctx context.Context, q *Question, from *source) (fsm.Result, error) {
-	term, queue := pr.Leads(), pr.queue.Load()
-	if term == nil || queue == nil {
+	term, current := pr.Leads(), pr.queue.Load()
+	if term == nil || current == nil {
 		return fsm.Result{}, errs.New(errs.NoLeader, nil, "this node does not lead, or not yet surely")
 	}
 	// The queue keeps the request, and may propose it for a duplicate, after this call has ended.
 	question := *q
 	a := &asking{ctx: context.WithoutCancel(ctx), question: &question, source: from}
-	result, waiting, err := queue.Wait(ctx, waitqueue.Request{
+	result, waiting, err := current.Wait(ctx, waitqueue.Request{
 		ID: q.RequestID, Fingerprint: q.Print, Claim: waitqueue.NewClaim(&question.Choice),
 		Ticket: q.turn.Ticket, Timeout: min(q.turn.Timeout, waitqueue.PollTimeout), Last: q.turn.Last, NoWait: q.turn.NoWait,
 		Choose: func(in waitqueue.Input) (waitqueue.Decision, error) { return pr.decide(a, in) },

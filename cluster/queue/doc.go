@@ -1,7 +1,7 @@
 // Package queue decides whose turn it is among claims that wait for room.
 //
 // It exposes the scheduler of a node's wait queue to callers that drive one themselves; a node
-// does not use this package. A Queue has no goroutine, no clock and no lock.
+// uses only its types. A Queue has no goroutine, no clock and no lock.
 //
 // # Guarantees
 //

@@ -23,25 +23,6 @@ const (
 // ErrFull is the error of Join if the queue, or the project's share of it, is full.
 var ErrFull = errors.New("as many claims are waiting as may")
 
-type (
-	// Ticket is a place in the queue. The earlier ticket is served first.
-	Ticket = waitqueue.Ticket
-	// Cause is what a claim waits for.
-	Cause = waitqueue.Cause
-	// Waiting is the response to a request whose claim still waits.
-	Waiting = waitqueue.Waiting
-)
-
-// The causes.
-const (
-	ForTurn  = waitqueue.ForTurn  // the claim has not been evaluated yet, or is about to be served
-	ForRoom  = waitqueue.ForRoom  // other claims have to end
-	ForLimit = waitqueue.ForLimit // the project has to hold less, or get a higher limit
-)
-
-// ParseTicket parses the result of Ticket.String.
-func ParseTicket(text string) (Ticket, error) { return waitqueue.ParseTicket(text) }
-
 // Claim is what a client waits for.
 type Claim interface {
 	// Choice returns what the claim requests.
@@ -89,10 +70,10 @@ func (q *Queue) Join(t Ticket, c Claim, now time.Time) (*Place, error) {
 	q.now = now
 	p, claim := q.byTicket[t], waitqueue.NewClaim(c.Choice())
 	if p == nil {
-		entry, err := q.scheduler.Add(t, claim)
+		entry, err := q.scheduler.Add(waitqueue.Ticket(t), claim)
 		if err != nil {
 			q.expire()
-			if entry, err = q.scheduler.Add(t, claim); err != nil {
+			if entry, err = q.scheduler.Add(waitqueue.Ticket(t), claim); err != nil {
 				return nil, ErrFull
 			}
 		}
@@ -130,7 +111,10 @@ func (q *Queue) expire() {
 func (q *Queue) Landed(p *Place) { p.entry.Skip = false }
 
 // Waiting returns what a place waits for.
-func (q *Queue) Waiting(p *Place) Waiting { return q.scheduler.Status(p.entry) }
+func (q *Queue) Waiting(p *Place) Waiting {
+	w := q.scheduler.Status(p.entry)
+	return Waiting{Ticket: w.Ticket, Ahead: w.Ahead, Cause: Cause(w.Cause), Machine: w.Machine, Limit: w.Limit}
+}
 
 // Turn is a claim to propose, with the choice of its last On, or to reject.
 type Turn struct {
