@@ -145,7 +145,7 @@ func (n *Node) Choose(_ context.Context, q cluster.Question) (fsm.Result, error)
 		return fsm.Result{}, err
 	}
 	view := n.machine.View()
-	chosen, err := q.On(view, view.Tree, view.LogTime(), 0, new(candidates.Chooser))
+	chosen, err := q.On(view, view.Tree, n.Now(), 0, new(candidates.Chooser))
 	if err != nil {
 		return fsm.Result{}, &cluster.Error{Code: cluster.CodeDeadline, Message: err.Error()}
 	}
