@@ -47,8 +47,11 @@ func wrongWords(line string) []string {
 	}
 	var wrong []string
 	for _, word := range rest {
+		if word == "--" {
+			break // the remaining flags belong to another program
+		}
 		name, _, _ := strings.Cut(word, "=")
-		if strings.HasPrefix(name, "--") && !hasFlag(cmd, name[2:]) && name != "--help" && name != "--" {
+		if strings.HasPrefix(name, "--") && !hasFlag(cmd, name[2:]) && name != "--help" {
 			wrong = append(wrong, name)
 		}
 	}
@@ -93,7 +96,7 @@ func TestManualNamesWhatThereIs(t *testing.T) {
 		t.Errorf("only %d commands were found", lines)
 	}
 	for line, want := range map[string]string{
-		"cluster drain n1": "drain", "reserve host-1": "reserve", "serve --nonsense 1": "--nonsense", "claim list": "", "COMMAND --help": "", "serve … --pprof X": "",
+		"cluster drain n1": "drain", "reserve host-1": "reserve", "serve --nonsense 1": "--nonsense", "claim list": "", "run --nonsense -- cat --number": "--nonsense", "COMMAND --help": "", "serve … --pprof X": "",
 	} {
 		if got := strings.Join(wrongWords(line), " "); got != want {
 			t.Errorf("%q: wrong are %q, want %q", line, got, want)
