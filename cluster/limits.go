@@ -17,6 +17,8 @@ type Limits struct {
 	Members                     int
 	// Waiting is how many claims may wait for room, and WaitingPerProject how many of one project.
 	Waiting, WaitingPerProject int
+	// WaitingBytes and WaitingBytesPerProject limit the memory of those claims.
+	WaitingBytes, WaitingBytesPerProject int
 }
 
 // LimitsOf returns the limits that this program has.
@@ -26,5 +28,6 @@ func LimitsOf() Limits {
 		CommandBytes: propose.CommandBytesMax, EntryBytes: propose.EntryBytesMax, Members: membership.MembersMax,
 		PackedBytes: propose.PackedBytesMax, HeldLargeBytes: propose.HeldLargeBytesMax,
 		Waiting: waitqueue.MaxTotal, WaitingPerProject: waitqueue.MaxPerProject,
+		WaitingBytes: waitqueue.MaxBytes, WaitingBytesPerProject: waitqueue.MaxBytesPerProject,
 	}
 }

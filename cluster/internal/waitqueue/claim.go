@@ -19,7 +19,7 @@ type Claim struct {
 	// shape is equal for claims that fit, or do not fit, on the same states.
 	shape   [sha256.Size]byte
 	amounts []candidates.Resource // of all consumers together, each class once
-	size    int
+	size    int                   // approximate memory in bytes
 }
 
 // NewClaim describes a choice, which must not change afterwards.
@@ -50,9 +50,6 @@ func NewClaim(choice *candidates.Choice) *Claim {
 	}
 	return c
 }
-
-// Size is the approximate memory of the claim in bytes.
-func (c *Claim) Size() int { return c.size }
 
 // competes reports whether two claims may want the same resources.
 func (c *Claim) competes(o *Claim) bool {

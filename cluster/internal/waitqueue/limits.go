@@ -8,9 +8,10 @@ const (
 	// MaxTotal is the number of claims in the queue. Each waiting client holds a connection, so
 	// this stays well below the API's limit on connections.
 	MaxTotal = 3 * MaxPerProject
-	// maxBytesPerProject and MaxBytes limit the memory of the queued claims, by [Claim.Size].
-	maxBytesPerProject = 16 << 20
-	MaxBytes           = 3 * maxBytesPerProject
+	// MaxBytesPerProject limits the approximate memory of one project's queued claims.
+	MaxBytesPerProject = 16 << 20
+	// MaxBytes limits the approximate memory of all queued claims.
+	MaxBytes = 3 * MaxBytesPerProject
 
 	// PollTimeout is the longest time for which one request stays open.
 	PollTimeout = 5 * time.Second

@@ -115,8 +115,8 @@ func (s *Scheduler) Replace(e *Entry, c *Claim) error {
 func (s *Scheduler) admit(c *Claim, more usage) error {
 	project := s.projects[c.project]
 	switch {
-	case project.claims+more.claims > MaxPerProject || project.bytes+more.bytes > maxBytesPerProject:
-		return fmt.Errorf("%w: the project has %d waiting claims of %d bytes; its limits are %d and %d", ErrFull, project.claims, project.bytes, MaxPerProject, maxBytesPerProject)
+	case project.claims+more.claims > MaxPerProject || project.bytes+more.bytes > MaxBytesPerProject:
+		return fmt.Errorf("%w: the project has %d waiting claims of %d bytes; its limits are %d and %d", ErrFull, project.claims, project.bytes, MaxPerProject, MaxBytesPerProject)
 	case s.total.claims+more.claims > MaxTotal || s.total.bytes+more.bytes > MaxBytes:
 		return fmt.Errorf("%w: it has %d claims of %d bytes; its limits are %d and %d", ErrFull, s.total.claims, s.total.bytes, MaxTotal, MaxBytes)
 	}

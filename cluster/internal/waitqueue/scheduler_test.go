@@ -286,7 +286,7 @@ func TestQueueLimits(t *testing.T) {
 			}
 		}
 	}
-	if n := fill("large claims", 1000); n == 0 || n > maxBytesPerProject/(1000*consumerBytes) {
+	if n := fill("large claims", 1000); n == 0 || n > MaxBytesPerProject/(1000*consumerBytes) {
 		t.Errorf("one project queued %d large claims", n)
 	}
 	for _, name := range []string{"a", "b"} {
