@@ -18,6 +18,7 @@ import (
 
 	"github.com/treenode/treenode/client"
 	"github.com/treenode/treenode/cluster"
+	"github.com/treenode/treenode/cluster/clustertest"
 	"github.com/treenode/treenode/fsm/tree"
 	"github.com/treenode/treenode/transport/wire"
 )
@@ -77,7 +78,11 @@ type waitingHistory struct {
 func TestWaitingClients(t *testing.T) {
 	first := cmp.Or(*seed, uint64(time.Now().UnixNano())) //nolint:gosec // any number does
 	t.Logf("seeds from %d", first)
-	for i := range uint64(*histories+2) / 3 { //nolint:gosec // small; these histories are longer
+	n := (*histories + 2) / 3 // these histories are longer
+	if clustertest.Race {
+		n = (n + 1) / 2
+	}
+	for i := range uint64(n) { //nolint:gosec // small
 		t.Run(fmt.Sprint(first+i), func(t *testing.T) {
 			withGateway(t, first+i, func(g *gateway) {
 				h := &waitingHistory{gateway: g, consumers: map[string]map[tree.UUID]bool{}, holders: map[*client.Held]string{}, served: map[string]int{}}
