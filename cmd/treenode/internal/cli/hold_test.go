@@ -27,7 +27,8 @@ func TestClaimsEnd(t *testing.T) {
 	if out := ok("claim show eva-notebook"); !strings.Contains(out, "in 1h30m") {
 		t.Errorf("%s", out)
 	}
-	undo := regexp.MustCompile(`(?m)^  treenode (claim replace .*--for 1h30m.*)$`).FindStringSubmatch(ok("claim release eva-notebook"))
+	// The undo has the time that was left, to the second.
+	undo := regexp.MustCompile(`(?m)^  treenode (claim replace .*--for (?:1h30m|1h29m\d+s).*)$`).FindStringSubmatch(ok("claim release eva-notebook"))
 	if undo == nil {
 		t.Fatal("nothing says how to undo the release")
 	}
