@@ -132,8 +132,17 @@ func (h *waitingHistory) run() {
 	h.mu.Unlock()
 	time.Sleep(serviceBound + 10*time.Second)
 	stop() // all clients leave, most of them while they wait
-	clients.Wait()
-	h.replays.Wait()
+	left := make(chan struct{})
+	go func() {
+		clients.Wait()
+		h.replays.Wait()
+		close(left)
+	}()
+	select {
+	case <-left:
+	case <-time.After(2 * time.Minute):
+		h.t.Fatal("some requests never returned")
+	}
 	time.Sleep(waiterLease)
 	stopObserving()
 	observer.Wait()
