@@ -69,7 +69,7 @@ func queueMutations() []mutation {
 				new:  "\tfor _, consumer := range placed.Consumers[:1] {",
 			}},
 			blind: blindToQueue,
-			test:  simulation,
+			test:  target{"./cluster/internal/waitqueue", "TestReservationCoversAllMachines"},
 		},
 		{
 			name: "limit-ignores-order",
@@ -80,7 +80,7 @@ func queueMutations() []mutation {
 				new:  "\t\tr.needed[projectClass{c.project, res.Class}] += 0",
 			}},
 			blind: blindToQueue,
-			test:  simulation,
+			test:  target{"./cluster/internal/waitqueue", "TestOrderWithinLimit"},
 		},
 		{
 			name: "any-ticket-trusted",
