@@ -105,7 +105,11 @@ func play(t *testing.T, path string, least int) {
 			t.Fatalf("%q is no command of treenode", c.line)
 		}
 		var out bytes.Buffer // as in a terminal, both streams
-		Main(words[1:], strings.NewReader(c.in), &out, &out)
+		if words[1] == "run" { // a job takes over its process
+			runJob(t, &out, &out, words[1:]...)
+		} else {
+			Main(words[1:], strings.NewReader(c.in), &out, &out)
+		}
 		if !same(out.String(), c.said) {
 			if !*update {
 				t.Errorf("$ %s\nprints\n%s\nand the document shows\n%s", c.line, out.String(), c.said)
