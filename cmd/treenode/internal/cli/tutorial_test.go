@@ -104,7 +104,7 @@ func play(t *testing.T, path string, least int) {
 		if words[0] != "treenode" {
 			t.Fatalf("%q is no command of treenode", c.line)
 		}
-		var out bytes.Buffer // as in a terminal, both streams
+		var out bytes.Buffer   // as in a terminal, both streams
 		if words[1] == "run" { // a job takes over its process
 			runJob(t, &out, &out, words[1:]...)
 		} else {
