@@ -1,0 +1,105 @@
+package gpu
+
+import (
+	"slices"
+	"strconv"
+	"strings"
+)
+
+// Words splits a name into its runs of ASCII letters and digits, in upper case.
+func Words(name string) []string {
+	words := splitWords(name)
+	for i, word := range words {
+		words[i] = strings.ToUpper(word)
+	}
+	return words
+}
+
+func splitWords(name string) []string {
+	return strings.FieldsFunc(name, func(r rune) bool {
+		return (r < '0' || r > '9') && (r < 'A' || r > 'Z') && (r < 'a' || r > 'z')
+	})
+}
+
+// Matches reports whether every word of text is a whole word of the model's name,
+// in any case: "a100" matches "NVIDIA A100-SXM4-80GB", and "a10" does not. A size
+// such as "80GB" is compared with the nominal memory, if that is known, so a GPU
+// matches its own ShortName.
+func (f Facts) Matches(text string) bool {
+	have, gib := Words(f.Model), f.NominalGiB()
+	for _, word := range Words(text) {
+		if size := parseSize(word); size > 0 && gib > 0 {
+			if size != gib {
+				return false
+			}
+		} else if !slices.Contains(have, word) {
+			return false
+		}
+	}
+	return true
+}
+
+// NominalGiB returns the memory that the GPU is sold with, or 0 if it is unknown.
+func (f Facts) NominalGiB() int64 {
+	if f.MemoryMiB <= 0 {
+		return f.statedGiB
+	}
+	return nominalGiB(f.Model, f.MemoryMiB)
+}
+
+// eccSizesGiB are the sizes of cards that may set a sixteenth aside for ECC.
+var eccSizesGiB = []int64{4, 6, 8, 12, 16, 20, 24, 32, 48}
+
+// nominalGiB undoes what drivers subtract. No single percentage can: a T4 reports
+// 94% of its 16 GiB, but an H100 that reports 98% of 81 GiB has only 80.
+func nominalGiB(model string, mib int64) int64 {
+	if mib <= 0 {
+		return 0
+	}
+	for _, word := range slices.Backward(Words(model)) { // a MIG profile comes last
+		if size := parseSize(word) * 1024; mib*100 >= size*85 && mib*100 <= size*101 {
+			return size / 1024
+		}
+	}
+	for _, gib := range eccSizesGiB {
+		if size := gib * 1024; mib*1000 >= size*925 && mib*1000 <= size*940 {
+			return gib
+		}
+	}
+	return (mib + 1023) / 1024
+}
+
+// omittedWords are makers, brands, form factors and memory types.
+var omittedWords = []string{"NVIDIA", "AMD", "INTEL", "TESLA", "GEFORCE", "INSTINCT", "RADEON", "GENERATION", "PCIE", "OAM"}
+
+// ShortName returns the model and its nominal memory as people write them, such as
+// "H100 80GB" or "A100 MIG 1g.20gb". It is empty if neither is known. Variants of a
+// card, such as PCIe and SXM, have the same short name.
+func (f Facts) ShortName() string {
+	card, profile, _ := strings.Cut(f.Model, " MIG ")
+	words := slices.DeleteFunc(splitWords(card), func(word string) bool {
+		word = strings.ToUpper(word)
+		return slices.Contains(omittedWords, word) || strings.HasPrefix(word, "SXM") || strings.HasPrefix(word, "HBM") ||
+			parseSize(word) > 0 && f.NominalGiB() > 0
+	})
+	if len(words) == 0 {
+		words = splitWords(card)
+	}
+	switch {
+	case profile != "":
+		words = append(words, "MIG", strings.ToLower(strings.Join(splitWords(profile), ".")))
+	case f.NominalGiB() > 0:
+		words = append(words, sizeWord(f.NominalGiB()))
+	}
+	return strings.Join(words, " ")
+}
+
+func sizeWord(gib int64) string { return strconv.FormatInt(gib, 10) + "GB" }
+
+// parseSize returns 80 for "80GB", and 0 for a word that is no size.
+func parseSize(word string) int64 {
+	if digits, ok := strings.CutSuffix(word, "GB"); ok {
+		return parseNumber(digits)
+	}
+	return 0
+}
