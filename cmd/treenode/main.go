@@ -6,7 +6,7 @@ import (
 	"os"
 
 	"github.com/treenode/treenode/cmd/treenode/internal/cli"
-	_ "github.com/treenode/treenode/cmd/treenode/internal/slack" // nodes sleep longer
+	_ "github.com/treenode/treenode/cmd/treenode/internal/timerslack" // nodes sleep longer
 )
 
 func main() { os.Exit(cli.Main(os.Args[1:], os.Stdin, os.Stdout, os.Stderr)) }

@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"github.com/treenode/treenode/client"
-	"github.com/treenode/treenode/cmd/treenode/internal/host"
+	"github.com/treenode/treenode/cmd/treenode/internal/hardware"
 	"github.com/treenode/treenode/transport/wire"
 )
 
@@ -31,13 +31,13 @@ func Marked(p wire.PopulateProvider) wire.PopulateProvider {
 
 func recordMarked(p wire.PopulateProvider) wire.PopulateProvider {
 	p.Resources = maps.Clone(p.Resources)
-	ids := slices.Clone(p.Resources[host.ClassID])
+	ids := slices.Clone(p.Resources[hardware.ClassID])
 	for i := range ids {
-		if kindOf(ids[i].Identifier) == host.KindHost {
+		if kindOf(ids[i].Identifier) == hardware.KindHost {
 			ids[i].Metadata = markedMetadata
 		}
 	}
-	p.Resources[host.ClassID] = ids
+	p.Resources[hardware.ClassID] = ids
 	return p
 }
 
@@ -45,7 +45,7 @@ func recordMarked(p wire.PopulateProvider) wire.PopulateProvider {
 // before or Nova writes the host's traits.
 func markExisting(p wire.PopulateProvider, current client.ProviderData) wire.PopulateProvider {
 	switch {
-	case slices.ContainsFunc(current.Resources[host.ClassID], func(d wire.Device) bool { return d.Metadata == markedMetadata }):
+	case slices.ContainsFunc(current.Resources[hardware.ClassID], func(d wire.Device) bool { return d.Metadata == markedMetadata }):
 		return recordMarked(p)
 	case slices.ContainsFunc(current.Traits, isNovaTrait):
 		return p

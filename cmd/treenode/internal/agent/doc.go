@@ -10,12 +10,12 @@
 // The agent owns the following, and sets them to match the machine:
 //
 //   - the parents of the host's providers, which it identifies by UUID, but the
-//     parent of the host itself only if host.Options.Parent is set;
+//     parent of the host itself only if hardware.Options.Parent is set;
 //   - the totals and named devices of the classes VCPU, PCPU, MEMORY_MB, DISK_GB,
 //     PGPU, VGPU, FPGA, PCI_DEVICE, SRIOV_NET_VF and CUSTOM_HUGEPAGES_<n>KB;
 //   - a part of `reserved`: memory in huge pages, and CPUs and memory that are
 //     still claimed on NUMA nodes that no longer exist;
-//   - the devices of class host.ClassID, which hold hardware identifiers and the
+//   - the devices of class hardware.ClassID, which hold hardware identifiers and the
 //     agent's own notes;
 //   - the traits HW_ARCH_*, HW_CPU_*, HW_NUMA_ROOT, HW_NIC_SRIOV,
 //     HW_NIC_OFFLOAD_RDMA, STORAGE_DISK_SSD, STORAGE_DISK_HDD and
@@ -37,7 +37,7 @@
 //
 // A host is identified by its machine-id (from which its UUID derives), its name
 // and its hardware. If these disagree, Publish changes nothing and returns a
-// *HostError, unless host.Options.Adopt is set.
+// *HostError, unless hardware.Options.Adopt is set.
 //
 // A device is identified by its serial number or a similar ID, in any slot, and
 // otherwise by its slot and model. A NUMA node is identified by the devices under

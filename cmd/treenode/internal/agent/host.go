@@ -8,12 +8,12 @@ import (
 	"github.com/google/uuid"
 
 	"github.com/treenode/treenode/client"
-	"github.com/treenode/treenode/cmd/treenode/internal/host"
+	"github.com/treenode/treenode/cmd/treenode/internal/hardware"
 	"github.com/treenode/treenode/transport/wire"
 )
 
 // HostError means that the cluster has a host that may or may not be this machine.
-// Nothing was changed. Set host.Options.Adopt to declare that it is this machine.
+// Nothing was changed. Set hardware.Options.Adopt to declare that it is this machine.
 type HostError struct {
 	// Host is this machine's name. Name and UUID identify the conflicting provider.
 	Host, Name, UUID string
@@ -35,12 +35,12 @@ func (e *HostError) Error() string {
 
 // checkIdentity returns nil if the provider current is this host, and otherwise an
 // error that explains the doubt.
-func checkIdentity(self wire.PopulateProvider, current client.ProviderData, hardware, stored []string) *HostError {
+func checkIdentity(self wire.PopulateProvider, current client.ProviderData, found, stored []string) *HostError {
 	e := &HostError{
 		Host: self.Name, Name: current.Name, UUID: current.UUID, Machine: fingerprint(self),
 		SameIdentity: current.UUID == self.UUID, SameName: current.Name == self.Name,
 	}
-	owner := valueOf(idsOf(current.Resources), host.KindHost)
+	owner := valueOf(idsOf(current.Resources), hardware.KindHost)
 	ownedByUs := owner == self.UUID || owner == "" && current.UUID == self.UUID
 	switch {
 	case !ownedByUs && e.SameIdentity:
@@ -53,7 +53,7 @@ func checkIdentity(self wire.PopulateProvider, current client.ProviderData, hard
 	case !e.SameName:
 		e.SameIdentity = true
 		e.Why = "both have one machine-id. Either " + current.Name + " is called " + self.Name + " now, or one of the two was cloned from the other"
-	case !sameMachine(hardware, stored):
+	case !sameMachine(found, stored):
 		e.SameIdentity = true
 		e.Why = "both have one name and one machine-id, but no hardware in common. Either all of it was replaced, or one of the two was cloned from the other"
 	default:
@@ -77,8 +77,8 @@ func sameMachine(a, b []string) bool {
 	for i, ids := range [][]string{a, b} {
 		for _, id := range ids {
 			switch kind, _, _ := strings.Cut(id, ":"); kind {
-			case host.KindHost:
-			case host.KindBoard:
+			case hardware.KindHost:
+			case hardware.KindBoard:
 				board[i] = append(board[i], id)
 			default:
 				strong[i] = append(strong[i], id)
@@ -94,7 +94,7 @@ func sameMachine(a, b []string) bool {
 // findHost searches by name and hardware for a host whose UUID is not in the
 // cluster. The host may have been adopted, or published under another machine-id.
 // It returns "" for a new host.
-func findHost(ctx context.Context, c *client.Client, self wire.PopulateProvider, o host.Options) (string, error) {
+func findHost(ctx context.Context, c *client.Client, self wire.PopulateProvider, o hardware.Options) (string, error) {
 	named, err := c.Provider(ctx, self.Name)
 	if err == nil {
 		return named.UUID, nil
@@ -105,17 +105,17 @@ func findHost(ctx context.Context, c *client.Client, self wire.PopulateProvider,
 	ids := idsOf(self.Resources)
 	for _, id := range ids {
 		kind, _, _ := strings.Cut(id, ":")
-		if kind != host.KindHost && o.Identity != "" { // an explicit identity declares a separate host
+		if kind != hardware.KindHost && o.Identity != "" { // an explicit identity declares a separate host
 			continue
 		}
-		for p, err := range c.Providers(ctx, client.ProviderFilter{ResourceClass: host.ClassID, Device: id}) {
+		for p, err := range c.Providers(ctx, client.ProviderFilter{ResourceClass: hardware.ClassID, Device: id}) {
 			if code := client.CodeOf(err); code == wire.CodeClassNotFound || code == wire.CodeInvalid {
 				return "", nil // no host lists identifiers, or the server is too old to search by them
 			}
 			if err != nil {
 				return "", err
 			}
-			if stored := idsOf(p.Resources); valueOf(stored, host.KindHost) != "" && (kind == host.KindHost || sameMachine(ids, stored)) {
+			if stored := idsOf(p.Resources); valueOf(stored, hardware.KindHost) != "" && (kind == hardware.KindHost || sameMachine(ids, stored)) {
 				return p.UUID, nil
 			}
 		}
@@ -125,7 +125,7 @@ func findHost(ctx context.Context, c *client.Client, self wire.PopulateProvider,
 
 // loadHost returns the host's current tree and its UUID in the cluster. The UUID is
 // empty for a new host.
-func loadHost(ctx context.Context, c *client.Client, wanted []wire.PopulateProvider, o host.Options) (*client.Tree, string, error) {
+func loadHost(ctx context.Context, c *client.Client, wanted []wire.PopulateProvider, o hardware.Options) (*client.Tree, string, error) {
 	t, root := client.NewTree(c), wanted[0].UUID
 	err := t.LoadSubtree(ctx, root)
 	if client.CodeOf(err) == wire.CodeProviderNotFound {
@@ -144,9 +144,9 @@ func loadHost(ctx context.Context, c *client.Client, wanted []wire.PopulateProvi
 	if o.Adopt {
 		return t, root, checkNameFree(ctx, c, wanted[0], current)
 	}
-	var hardware, stored []string
+	var found, stored []string
 	for _, w := range wanted {
-		hardware = append(hardware, idsOf(w.Resources)...)
+		found = append(found, idsOf(w.Resources)...)
 	}
 	all, err := t.UUIDs(root)
 	if err != nil {
@@ -159,7 +159,7 @@ func loadHost(ctx context.Context, c *client.Client, wanted []wire.PopulateProvi
 		}
 		stored = append(stored, idsOf(part.Resources)...)
 	}
-	if e := checkIdentity(wanted[0], current, hardware, stored); e != nil {
+	if e := checkIdentity(wanted[0], current, found, stored); e != nil {
 		return nil, "", e
 	}
 	return t, root, nil

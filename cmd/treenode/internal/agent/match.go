@@ -8,14 +8,14 @@ import (
 	"github.com/google/uuid"
 
 	"github.com/treenode/treenode/client"
-	"github.com/treenode/treenode/cmd/treenode/internal/host"
+	"github.com/treenode/treenode/cmd/treenode/internal/hardware"
 	"github.com/treenode/treenode/transport/wire"
 )
 
 // idsOf returns a provider's hardware identifiers, without the agent's notes.
 func idsOf(resources map[string][]wire.Device) []string {
-	ids := make([]string, 0, len(resources[host.ClassID]))
-	for _, d := range resources[host.ClassID] {
+	ids := make([]string, 0, len(resources[hardware.ClassID]))
+	for _, d := range resources[hardware.ClassID] {
 		if !isNote(d.Identifier) {
 			ids = append(ids, d.Identifier)
 		}
@@ -124,7 +124,7 @@ func (p *plan) matchComponents() error {
 		return w.matchedByID
 	})
 	adopted := p.root != p.wanted[0].UUID
-	hasWWN := func(w *component) bool { return valueOf(idsOf(w.Resources), host.KindDisk) != "" }
+	hasWWN := func(w *component) bool { return valueOf(idsOf(w.Resources), hardware.KindDisk) != "" }
 	// A disk with a world wide name has a UUID derived from it.
 	p.match(func(w *component, k *storedProvider) bool { return hasWWN(w) && w.UUID == k.UUID })
 	p.match(func(w *component, k *storedProvider) bool {

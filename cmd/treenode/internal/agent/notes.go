@@ -6,11 +6,11 @@ import (
 	"strings"
 
 	"github.com/treenode/treenode/client"
-	"github.com/treenode/treenode/cmd/treenode/internal/host"
+	"github.com/treenode/treenode/cmd/treenode/internal/hardware"
 	"github.com/treenode/treenode/transport/wire"
 )
 
-// Kinds of notes. The agent stores its own state as devices of class host.ClassID,
+// Kinds of notes. The agent stores its own state as devices of class hardware.ClassID,
 // next to the hardware identifiers. Without notes it could not distinguish its own
 // changes from an operator's.
 const (
@@ -41,7 +41,7 @@ func isNote(id string) bool {
 
 // noteOf returns the metadata of a note.
 func noteOf(current client.ProviderData, id string) (text string, ok bool) {
-	for _, d := range current.Resources[host.ClassID] {
+	for _, d := range current.Resources[hardware.ClassID] {
 		if d.Identifier == id {
 			return d.Metadata, true
 		}
@@ -51,7 +51,7 @@ func noteOf(current client.ProviderData, id string) (text string, ok bool) {
 
 // locationOf returns the location recorded on a renamed provider, or "".
 func locationOf(current client.ProviderData) string {
-	for _, d := range current.Resources[host.ClassID] {
+	for _, d := range current.Resources[hardware.ClassID] {
 		if location, ok := strings.CutPrefix(d.Identifier, noteLocation+":"); ok {
 			return location
 		}
@@ -61,7 +61,7 @@ func locationOf(current client.ProviderData) string {
 
 // writeNotes replaces the notes in w's devices with those it needs now, plus extra.
 func (p *plan) writeNotes(w *wire.PopulateProvider, extra ...string) {
-	ids := slices.DeleteFunc(slices.Clone(w.Resources[host.ClassID]), func(d wire.Device) bool { return isNote(d.Identifier) })
+	ids := slices.DeleteFunc(slices.Clone(w.Resources[hardware.ClassID]), func(d wire.Device) bool { return isNote(d.Identifier) })
 	for _, id := range extra {
 		ids = append(ids, wire.Device{Identifier: id})
 	}
@@ -78,8 +78,8 @@ func (p *plan) writeNotes(w *wire.PopulateProvider, extra ...string) {
 		}
 	}
 	if len(ids) == 0 {
-		delete(w.Resources, host.ClassID)
+		delete(w.Resources, hardware.ClassID)
 		return
 	}
-	w.Resources[host.ClassID] = ids
+	w.Resources[hardware.ClassID] = ids
 }

@@ -6,7 +6,7 @@ import (
 
 	"github.com/google/uuid"
 
-	"github.com/treenode/treenode/cmd/treenode/internal/host"
+	"github.com/treenode/treenode/cmd/treenode/internal/hardware"
 	"github.com/treenode/treenode/internal/lazyregexp"
 )
 
@@ -34,7 +34,7 @@ func divisible(class string) bool {
 
 // ownsClass reports whether the agent manages the inventories and devices of class.
 func ownsClass(class string) bool {
-	return class == host.ClassID || slices.Contains(ownedClasses, class) || hugePagesPattern.MatchString(class)
+	return class == hardware.ClassID || slices.Contains(ownedClasses, class) || hugePagesPattern.MatchString(class)
 }
 
 // ownsTrait reports whether the agent manages trait.

@@ -9,7 +9,7 @@ import (
 	"strings"
 
 	"github.com/treenode/treenode/client"
-	"github.com/treenode/treenode/cmd/treenode/internal/host"
+	"github.com/treenode/treenode/cmd/treenode/internal/hardware"
 	"github.com/treenode/treenode/transport/wire"
 )
 
@@ -124,9 +124,9 @@ func (p *plan) merge(w wire.PopulateProvider, current client.ProviderData) (wire
 	for _, id := range idsOf(w.Resources) {
 		kinds[kindOf(id)] = true
 	}
-	for _, d := range current.Resources[host.ClassID] {
+	for _, d := range current.Resources[hardware.ClassID] {
 		if !kinds[kindOf(d.Identifier)] {
-			resources[host.ClassID] = append(slices.Clone(resources[host.ClassID]), d)
+			resources[hardware.ClassID] = append(slices.Clone(resources[hardware.ClassID]), d)
 		}
 	}
 	traits := slices.Clone(w.Traits)

@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"github.com/treenode/treenode/client"
-	"github.com/treenode/treenode/cmd/treenode/internal/host"
+	"github.com/treenode/treenode/cmd/treenode/internal/hardware"
 	"github.com/treenode/treenode/transport/wire"
 )
 
@@ -44,11 +44,11 @@ func (r Report) String() string {
 }
 
 // Publish updates the agent-owned parts of the host's tree to match the machine;
-// see the package documentation. The error is a *host.OptionError, a *HostError or
+// see the package documentation. The error is a *hardware.OptionError, a *HostError or
 // a client error, whose outcome is unknown if the transaction may have been
 // applied. Retrying is safe after any error, and so are concurrent calls for the
 // same host.
-func Publish(ctx context.Context, c *client.Client, m *host.Machine, o host.Options) (Report, error) {
+func Publish(ctx context.Context, c *client.Client, m *hardware.Machine, o hardware.Options) (Report, error) {
 	wanted, err := m.Providers(o)
 	if err != nil {
 		return Report{}, err
@@ -98,7 +98,7 @@ func isConflict(err error) bool {
 
 // prepare returns the desired tree, ready to commit, with the cordons to add before
 // the commit and to lift after it.
-func prepare(ctx context.Context, c *client.Client, wanted []wire.PopulateProvider, o host.Options, noCordons bool, report *Report) (*client.Tree, cordonChanges, error) {
+func prepare(ctx context.Context, c *client.Client, wanted []wire.PopulateProvider, o hardware.Options, noCordons bool, report *Report) (*client.Tree, cordonChanges, error) {
 	t, root, err := loadHost(ctx, c, wanted, o)
 	if err != nil {
 		return nil, cordonChanges{}, err

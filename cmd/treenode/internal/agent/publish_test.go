@@ -10,33 +10,33 @@ import (
 
 	"github.com/treenode/treenode/client"
 	"github.com/treenode/treenode/client/clienttest"
-	"github.com/treenode/treenode/cmd/treenode/internal/host"
+	"github.com/treenode/treenode/cmd/treenode/internal/hardware"
 	"github.com/treenode/treenode/transport/wire"
 )
 
 // machine returns a machine with two NUMA nodes, a GPU, a NIC with virtual
 // functions and a disk.
-func machine() *host.Machine {
-	m := &host.Machine{
+func machine() *hardware.Machine {
+	m := &hardware.Machine{
 		HostName: "node1", Arch: "x86_64", CPUVendor: "GenuineIntel", CPUFlags: []string{"aes", "avx2"},
 		MemoryKB: 32 << 20,
 	}
 	for id := range 2 {
-		n := host.Node{ID: id, MemoryKB: 16 << 20, HugePages: []host.HugePages{{SizeKB: 2048, Pages: 512}}}
+		n := hardware.Node{ID: id, MemoryKB: 16 << 20, HugePages: []hardware.HugePages{{SizeKB: 2048, Pages: 512}}}
 		for cpu := range 4 {
-			m.CPUs = append(m.CPUs, host.CPU{ID: id*4 + cpu})
+			m.CPUs = append(m.CPUs, hardware.CPU{ID: id*4 + cpu})
 			n.CPUs = append(n.CPUs, id*4+cpu)
 		}
 		m.Nodes = append(m.Nodes, n)
 	}
-	m.PCI = []host.PCIDevice{
-		{PCIFunction: host.PCIFunction{Address: "0000:3b:00.0", Vendor: 0x10de, Device: 0x20b5, Class: 0x030200}, Kind: host.GPU},
+	m.PCI = []hardware.PCIDevice{
+		{PCIFunction: hardware.PCIFunction{Address: "0000:3b:00.0", Vendor: 0x10de, Device: 0x20b5, Class: 0x030200}, Kind: hardware.GPU},
 		{
-			PCIFunction: host.PCIFunction{Address: "0000:5e:00.0", Vendor: 0x8086, Device: 0x1592}, Kind: host.NIC, Node: 1,
-			VFs: []host.PCIFunction{{Address: "0000:5e:01.0"}, {Address: "0000:5e:01.1"}},
+			PCIFunction: hardware.PCIFunction{Address: "0000:5e:00.0", Vendor: 0x8086, Device: 0x1592}, Kind: hardware.NIC, Node: 1,
+			VFs: []hardware.PCIFunction{{Address: "0000:5e:01.0"}, {Address: "0000:5e:01.1"}},
 		},
 	}
-	m.Disks = []host.Disk{{Name: "sda", Bytes: 100 << 30, Media: host.SSD, Node: -1}}
+	m.Disks = []hardware.Disk{{Name: "sda", Bytes: 100 << 30, Media: hardware.SSD, Node: -1}}
 	return m
 }
 
@@ -63,7 +63,7 @@ func must[T any](v T, err error) func(t *testing.T) T {
 }
 
 // expectPublish publishes and checks the counts in the report.
-func expectPublish(t *testing.T, c *client.Client, m *host.Machine, o host.Options, created, changed, removed int) Report {
+func expectPublish(t *testing.T, c *client.Client, m *hardware.Machine, o hardware.Options, created, changed, removed int) Report {
 	t.Helper()
 	r := must(Publish(t.Context(), c, m, o))(t)
 	if r.Created != created || r.Changed != changed || r.Removed != removed {
@@ -82,7 +82,7 @@ func TestPublish(t *testing.T) {
 		}
 		store.ServeHTTP(w, r)
 	})
-	first := expectPublish(t, c, machine(), host.Options{}, numProviders, 0, 0)
+	first := expectPublish(t, c, machine(), hardware.Options{}, numProviders, 0, 0)
 	if first.Terms != 4 || first.Attempts != 1 || posts.Load() != 1 {
 		t.Errorf("%+v in %d requests, want 4 terms in one", first, posts.Load())
 	}
@@ -90,7 +90,7 @@ func TestPublish(t *testing.T) {
 	if len(tree.Providers) != numProviders || tree.Providers[0].Name != "node1" {
 		t.Fatalf("the tree is %+v", tree.Providers)
 	}
-	second := expectPublish(t, c, machine(), host.Options{}, 0, 0, 0)
+	second := expectPublish(t, c, machine(), hardware.Options{}, 0, 0, 0)
 	if !second.Nothing() || posts.Load() != 1 || second.RequestID != "" {
 		t.Errorf("publishing again sent %d requests: %+v", posts.Load()-1, second)
 	}
@@ -99,11 +99,11 @@ func TestPublish(t *testing.T) {
 // The agent must own everything that it publishes, or it could never remove it.
 func TestOwnsWhatItPublishes(t *testing.T) {
 	m := machine()
-	m.PCI[0].Kind = host.FPGA
+	m.PCI[0].Kind = hardware.FPGA
 	m.PCI[1].RDMA = true
 	m.CPUs[0].Isolated = true
-	m.Disks = append(m.Disks, host.Disk{Name: "sdb", Bytes: 1 << 40, Media: host.HDD, Node: -1})
-	for _, p := range must(m.Providers(host.Options{}))(t) {
+	m.Disks = append(m.Disks, hardware.Disk{Name: "sdb", Bytes: 1 << 40, Media: hardware.HDD, Node: -1})
+	for _, p := range must(m.Providers(hardware.Options{}))(t) {
 		for class := range p.Inventories {
 			if !ownsClass(class) {
 				t.Errorf("%s of %s is not the agent's", class, p.Name)
@@ -143,7 +143,7 @@ func TestOwnsWhatItPublishes(t *testing.T) {
 func TestOperatorChangesPreserved(t *testing.T) {
 	n := clienttest.New(t)
 	c, ctx := connect(t, n), t.Context()
-	expectPublish(t, c, machine(), host.Options{}, numProviders, 0, 0)
+	expectPublish(t, c, machine(), hardware.Options{}, numProviders, 0, 0)
 	aggregate := "00000000-0000-4000-8000-00000000000a"
 	must(c.CreateResourceClass(ctx, "CUSTOM_LICENCE"))(t)
 	must(c.CreateTrait(ctx, "CUSTOM_GOLD"))(t)
@@ -158,7 +158,7 @@ func TestOperatorChangesPreserved(t *testing.T) {
 	must(c.CreateProvider(ctx, wire.CreateProvider{Name: "mine_disk_sdx", Parent: "node1_NUMA1"}))(t)
 	must(c.MoveProvider(ctx, "node1", "rack"))(t)
 
-	expectPublish(t, c, machine(), host.Options{}, 0, 1, 0)
+	expectPublish(t, c, machine(), hardware.Options{}, 0, 1, 0)
 	p := must(c.Provider(ctx, "node1_NUMA0"))(t)
 	if i := p.Inventories["VCPU"]; i.Total != 4 || i.AllocationRatio != 16 {
 		t.Errorf("VCPU is %+v, want total 4 and ratio 16", i)
@@ -175,14 +175,14 @@ func TestOperatorChangesPreserved(t *testing.T) {
 	if len(tree.Providers) != numProviders+2 {
 		t.Errorf("%d providers in the rack's tree, want %d", len(tree.Providers), numProviders+2)
 	}
-	expectPublish(t, c, machine(), host.Options{}, 0, 0, 0)
+	expectPublish(t, c, machine(), hardware.Options{}, 0, 0, 0)
 }
 
 // Providers for missing hardware are removed unless they are in use.
 func TestMissingHardwareRemovedUnlessInUse(t *testing.T) {
 	n := clienttest.New(t)
 	c, ctx := connect(t, n), t.Context()
-	o := host.Options{Identity: "one"}
+	o := hardware.Options{Identity: "one"}
 	expectPublish(t, c, machine(), o, numProviders, 0, 0)
 	consumer := "00000000-0000-4000-8000-0000000000c1"
 	must(c.Claim(ctx, wire.ConsumerClaim{UUID: consumer, Allocations: []wire.Allocation{
@@ -201,8 +201,8 @@ func TestMissingHardwareRemovedUnlessInUse(t *testing.T) {
 	if again := expectPublish(t, c, less, o, 0, 0, 0); len(again.Notes) != 2 {
 		t.Errorf("notes %q", again.Notes)
 	}
-	expectPublish(t, c, less, host.Options{HostName: "new", Identity: "one", Adopt: true}, 0, 4, 0)
-	expectPublish(t, c, less, host.Options{Identity: "one", Adopt: true}, 0, 4, 0)
+	expectPublish(t, c, less, hardware.Options{HostName: "new", Identity: "one", Adopt: true}, 0, 4, 0)
+	expectPublish(t, c, less, hardware.Options{Identity: "one", Adopt: true}, 0, 4, 0)
 	must(c.DeleteConsumer(ctx, consumer))(t)
 	expectPublish(t, c, less, o, 0, 1, 1)
 	tree := must(c.Tree(ctx, "node1"))(t)
@@ -225,23 +225,23 @@ func TestMissingHardwareRemovedUnlessInUse(t *testing.T) {
 func TestCordonedDeviceStays(t *testing.T) {
 	n := clienttest.New(t)
 	c, ctx := connect(t, n), t.Context()
-	expectPublish(t, c, machine(), host.Options{}, numProviders, 0, 0)
+	expectPublish(t, c, machine(), hardware.Options{}, numProviders, 0, 0)
 	must(c.Cordon(ctx, gpuName, "fan broken"))(t)
 	without := machine()
-	without.PCI = slices.DeleteFunc(slices.Clone(without.PCI), func(d host.PCIDevice) bool {
+	without.PCI = slices.DeleteFunc(slices.Clone(without.PCI), func(d hardware.PCIDevice) bool {
 		return strings.HasSuffix(gpuName, strings.NewReplacer(":", "_", ".", "_").Replace(d.Address))
 	})
-	report, err := Publish(ctx, c, without, host.Options{})
+	report, err := Publish(ctx, c, without, hardware.Options{})
 	noError(t, err)
 	if report.Removed != 0 || len(report.Notes) != 1 || !strings.Contains(report.Notes[0], "stays while it is cordoned") {
 		t.Errorf("%+v", report)
 	}
-	expectPublish(t, c, machine(), host.Options{}, 0, 0, 0)
+	expectPublish(t, c, machine(), hardware.Options{}, 0, 0, 0)
 	if p := must(c.Provider(ctx, gpuName))(t); p.Cordon == nil || p.Cordon.Reason != "fan broken" || p.Inventories["PGPU"].Capacity == 0 {
 		t.Errorf("back again it is %+v", p)
 	}
 	must(c.Uncordon(ctx, gpuName))(t)
-	if report, err = Publish(ctx, c, without, host.Options{}); err != nil || report.Removed != 1 {
+	if report, err = Publish(ctx, c, without, hardware.Options{}); err != nil || report.Removed != 1 {
 		t.Errorf("without a cordon: %+v, %v", report, err)
 	}
 }
@@ -254,7 +254,7 @@ func TestParentAndName(t *testing.T) {
 	for _, name := range []string{"rack1", "rack2"} {
 		must(c.CreateProvider(ctx, wire.CreateProvider{Name: name}))(t)
 	}
-	o := host.Options{Parent: "rack1", Identity: "one"}
+	o := hardware.Options{Parent: "rack1", Identity: "one"}
 	expectPublish(t, c, machine(), o, numProviders, 0, 0)
 	expectPublish(t, c, machine(), o, 0, 0, 0)
 	o.Parent = "rack2"
@@ -280,7 +280,7 @@ func TestRetriesOnConflict(t *testing.T) {
 	n := clienttest.New(t)
 	c, ctx := connect(t, n), t.Context()
 	other := connect(t, n)
-	expectPublish(t, c, machine(), host.Options{}, numProviders, 0, 0)
+	expectPublish(t, c, machine(), hardware.Options{}, numProviders, 0, 0)
 	must(c.CreateTrait(ctx, "CUSTOM_GOLD"))(t)
 	var times, races atomic.Int64
 	times.Store(2)
@@ -304,12 +304,12 @@ func TestRetriesOnConflict(t *testing.T) {
 	})
 	more := machine()
 	more.Nodes[0].MemoryKB *= 2
-	if r := expectPublish(t, c, more, host.Options{}, 0, 1, 0); r.Attempts != 3 {
+	if r := expectPublish(t, c, more, hardware.Options{}, 0, 1, 0); r.Attempts != 3 {
 		t.Errorf("%d attempts, want 3", r.Attempts)
 	}
 	races.Store(0)
 	times.Store(1 << 30)
-	if _, err := Publish(ctx, c, machine(), host.Options{}); client.CodeOf(err) != wire.CodeConflict {
+	if _, err := Publish(ctx, c, machine(), hardware.Options{}); client.CodeOf(err) != wire.CodeConflict {
 		t.Errorf("error %v, want a conflict", err)
 	}
 	if races.Load() != maxAttempts {
@@ -322,10 +322,10 @@ func TestNameTaken(t *testing.T) {
 	n := clienttest.New(t)
 	c := connect(t, n)
 	must(c.CreateProvider(t.Context(), wire.CreateProvider{Name: "node1"}))(t)
-	expectHostError(t, c, machine(), host.Options{}, "has that name")
-	expectPublish(t, c, machine(), host.Options{Adopt: true}, numProviders-1, 1, 0)
-	expectPublish(t, c, machine(), host.Options{}, 0, 0, 0)
-	if _, err := Publish(t.Context(), c, machine(), host.Options{HostName: "a b"}); err == nil || !strings.Contains(err.Error(), "host name") {
+	expectHostError(t, c, machine(), hardware.Options{}, "has that name")
+	expectPublish(t, c, machine(), hardware.Options{Adopt: true}, numProviders-1, 1, 0)
+	expectPublish(t, c, machine(), hardware.Options{}, 0, 0, 0)
+	if _, err := Publish(t.Context(), c, machine(), hardware.Options{HostName: "a b"}); err == nil || !strings.Contains(err.Error(), "host name") {
 		t.Errorf("error %v, want one about the host name", err)
 	}
 }

@@ -6,7 +6,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/treenode/treenode/cmd/treenode/internal/draw"
+	"github.com/treenode/treenode/cmd/treenode/internal/treeview"
 	"github.com/treenode/treenode/transport/wire"
 )
 
@@ -47,6 +47,6 @@ func printSupposed(out io.Writer, change *wire.Txn, path string) error {
 	if path == "-" {
 		path = "the change"
 	}
-	_, err := fmt.Fprintf(out, "\nSo it would be after %s. Nothing was changed.\n", draw.Printable(path))
+	_, err := fmt.Fprintf(out, "\nSo it would be after %s. Nothing was changed.\n", treeview.Printable(path))
 	return err
 }

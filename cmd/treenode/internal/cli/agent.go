@@ -11,8 +11,8 @@ import (
 
 	"github.com/treenode/treenode/client"
 	"github.com/treenode/treenode/cmd/treenode/internal/agent"
-	"github.com/treenode/treenode/cmd/treenode/internal/draw"
-	"github.com/treenode/treenode/cmd/treenode/internal/host"
+	"github.com/treenode/treenode/cmd/treenode/internal/hardware"
+	"github.com/treenode/treenode/cmd/treenode/internal/treeview"
 	"github.com/treenode/treenode/transport/wire"
 )
 
@@ -23,7 +23,7 @@ const (
 )
 
 type agentOptions struct {
-	host.Options
+	hardware.Options
 	root     string
 	interval time.Duration
 	once     bool
@@ -92,7 +92,7 @@ func (s *session) publish(ctx context.Context, o agentOptions) error {
 		if ctx.Err() != nil {
 			return nil // told to stop; what was under way happened whole or not at all
 		}
-		var option *host.OptionError
+		var option *hardware.OptionError
 		if errors.As(err, &option) {
 			return usage("%w", err)
 		}
@@ -156,7 +156,7 @@ func (s *session) heartbeat(ctx context.Context, host string, o agentOptions) {
 }
 
 func (s *session) publishOnce(ctx context.Context, o agentOptions) (agent.Report, error) {
-	m, err := host.Read(host.Root(o.root))
+	m, err := hardware.Read(hardware.Root(o.root))
 	if err != nil {
 		return agent.Report{}, err
 	}
@@ -170,11 +170,11 @@ func (s *session) publishOnce(ctx context.Context, o agentOptions) (agent.Report
 // tell prints a report: a line of text, or of JSON.
 func (s *session) tell(r agent.Report) error {
 	for _, note := range r.Notes {
-		fmt.Fprintln(s.cmd.ErrOrStderr(), "note:", draw.Printable(note))
+		fmt.Fprintln(s.cmd.ErrOrStderr(), "note:", treeview.Printable(note))
 	}
 	out := s.cmd.OutOrStdout()
 	if s.format == "table" {
-		_, err := fmt.Fprintln(out, draw.Printable(r.String()))
+		_, err := fmt.Fprintln(out, treeview.Printable(r.String()))
 		return err
 	}
 	shown := struct {
@@ -192,12 +192,12 @@ func (s *session) tell(r agent.Report) error {
 
 // wouldPublish prints the host's tree and asks nobody.
 func (s *session) wouldPublish(o agentOptions) error {
-	m, err := host.Read(host.Root(o.root))
+	m, err := hardware.Read(hardware.Root(o.root))
 	if err != nil {
 		return err
 	}
 	for _, note := range m.Notes {
-		fmt.Fprintln(s.cmd.ErrOrStderr(), "note:", draw.Printable(note))
+		fmt.Fprintln(s.cmd.ErrOrStderr(), "note:", treeview.Printable(note))
 	}
 	list, err := m.Providers(o.Options)
 	if err != nil {
@@ -216,5 +216,5 @@ func (s *session) wouldPublish(o agentOptions) error {
 		}
 	}
 	out := s.cmd.OutOrStdout()
-	return draw.Tree(out, providers, draw.Options{Traits: true, Colour: colourful(out)})
+	return treeview.Tree(out, providers, treeview.Options{Traits: true, Colour: colourful(out)})
 }

@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"github.com/treenode/treenode/cmd/treenode/internal/agent"
-	"github.com/treenode/treenode/cmd/treenode/internal/draw"
+	"github.com/treenode/treenode/cmd/treenode/internal/treeview"
 )
 
 // adviseHost turns a refusal to take one host for another into what the operator
@@ -25,7 +25,7 @@ func (s *session) adviseHost(err error) error {
 		apart = append(apart, "--host-name", own)
 	}
 	var b strings.Builder
-	b.WriteString(draw.Printable(e.Error()))
+	b.WriteString(treeview.Printable(e.Error()))
 	b.WriteString("\nNothing was changed.")
 	if !e.Taken {
 		fmt.Fprintf(&b, " If they are one host, go on with that provider and all that is claimed of it:\n  %s", s.commandLine("--once", "true", "--adopt", "true"))

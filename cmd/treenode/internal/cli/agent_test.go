@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/treenode/treenode/client/clienttest"
-	"github.com/treenode/treenode/cmd/treenode/internal/machine"
+	"github.com/treenode/treenode/cmd/treenode/internal/devicelock"
 )
 
 // smallHost lays out the files of a machine with two CPUs.
@@ -92,7 +92,7 @@ func TestAgentOnItsMachine(t *testing.T) {
 	if errs := publish(dir); errs != "" {
 		t.Error(errs)
 	}
-	host, err := machine.Dir(dir).Host()
+	host, err := devicelock.Dir(dir).Host()
 	if err != nil || !strings.Contains(succeed(t, n, "provider", "show", "small"), host) {
 		t.Errorf("the host is %q, %v", host, err)
 	}
@@ -100,7 +100,7 @@ func TestAgentOnItsMachine(t *testing.T) {
 		t.Error(err)
 	}
 	publish(dir, "--no-locks")
-	if _, err := machine.Dir(dir).Locks(nil); !errors.Is(err, machine.ErrNoLocks) {
+	if _, err := devicelock.Dir(dir).Locks(nil); !errors.Is(err, devicelock.ErrNoLocks) {
 		t.Errorf("%v", err)
 	}
 	if errs := publish("/dev/null/x"); !strings.Contains(errs, "does not learn") {

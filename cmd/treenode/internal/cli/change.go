@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/treenode/treenode/cmd/treenode/internal/draw"
+	"github.com/treenode/treenode/cmd/treenode/internal/treeview"
 	"github.com/treenode/treenode/transport/wire"
 )
 
@@ -58,7 +58,7 @@ func changeLine(c *wire.Change, called map[string]string) string {
 	default:
 		words = append(words, c.Name, c.Kind, value)
 	}
-	return draw.Printable(strings.Join(words, " "))
+	return treeview.Printable(strings.Join(words, " "))
 }
 
 // namesIn adds the names that changes give to consumers and aggregates, or take away.

@@ -11,7 +11,7 @@ import (
 	"github.com/google/uuid"
 	"github.com/spf13/cobra"
 
-	"github.com/treenode/treenode/cmd/treenode/internal/machine"
+	"github.com/treenode/treenode/cmd/treenode/internal/devicelock"
 	"github.com/treenode/treenode/cmd/treenode/internal/quantity"
 	"github.com/treenode/treenode/transport/wire"
 )
@@ -157,7 +157,7 @@ func (s *session) claim(ctx context.Context, claim wire.ConsumerClaim, name stri
 	if err := printNames(s.cmd.OutOrStdout(), []string{"consumer " + claim.UUID}); err != nil {
 		return err
 	}
-	hasGPU := slices.ContainsFunc(claim.Allocations, func(a wire.Allocation) bool { return machine.HasGPU(a.Resources) })
+	hasGPU := slices.ContainsFunc(claim.Allocations, func(a wire.Allocation) bool { return devicelock.HasGPU(a.Resources) })
 	if hasGPU && s.cmd.Name() == "new" && !result.DryRun {
 		if err := s.printRunHints(ctx, s.cmd.OutOrStdout(), []string{claim.UUID}); err != nil {
 			return err

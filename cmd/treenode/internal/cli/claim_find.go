@@ -13,7 +13,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/treenode/treenode/client"
-	"github.com/treenode/treenode/cmd/treenode/internal/draw"
+	"github.com/treenode/treenode/cmd/treenode/internal/treeview"
 	"github.com/treenode/treenode/transport/wire"
 )
 
@@ -90,7 +90,7 @@ func (s *session) claimFound(ctx context.Context, q *findClaimFlags, of wire.Con
 		if text := waitingText(w); text != told {
 			s.quiet()
 			told = text
-			fmt.Fprintln(s.cmd.ErrOrStderr(), draw.Printable(text))
+			fmt.Fprintln(s.cmd.ErrOrStderr(), treeview.Printable(text))
 		}
 	})
 	var refused *client.Error

@@ -7,7 +7,7 @@ import (
 	"io"
 	"strings"
 
-	"github.com/treenode/treenode/cmd/treenode/internal/draw"
+	"github.com/treenode/treenode/cmd/treenode/internal/treeview"
 )
 
 // maxRunHints is for how many new claims "treenode claim new" prints how to use them.
@@ -29,12 +29,12 @@ func (s *session) printRunHints(ctx context.Context, out io.Writer, consumers []
 		}
 		machines := machinesOf(details, gpus)
 		if machines != machinesOf(details, gpus[:1]) { // a job runs on one machine
-			fmt.Fprintf(&b, "The GPUs are on %s.\n", draw.Printable(machines))
+			fmt.Fprintf(&b, "The GPUs are on %s.\n", treeview.Printable(machines))
 			previous = ""
 			continue
 		}
 		if machines != previous {
-			fmt.Fprintf(&b, "The GPUs are on %s. To use them there:\n", draw.Printable(machines))
+			fmt.Fprintf(&b, "The GPUs are on %s. To use them there:\n", treeview.Printable(machines))
 		}
 		fmt.Fprintf(&b, "  treenode run --claim %s -- COMMAND\n", quoted(cmp.Or(details.Hold.Name, consumer)))
 		previous = machines

@@ -8,7 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/treenode/treenode/cmd/treenode/internal/draw"
+	"github.com/treenode/treenode/cmd/treenode/internal/treeview"
 	"github.com/treenode/treenode/transport/wire"
 )
 
@@ -94,7 +94,7 @@ func outOfService(result *wire.Result) string {
 	var b strings.Builder
 	for i := range result.OutOfService {
 		o := &result.OutOfService[i]
-		fmt.Fprintf(&b, "Note: %s is out of service with all below it: %s.\n", draw.Printable(o.Name), draw.Printable(causeText(o)))
+		fmt.Fprintf(&b, "Note: %s is out of service with all below it: %s.\n", treeview.Printable(o.Name), treeview.Printable(causeText(o)))
 	}
 	return b.String()
 }

@@ -17,8 +17,8 @@ import (
 
 	"github.com/treenode/treenode/client"
 	"github.com/treenode/treenode/cmd/treenode/internal/agent"
-	"github.com/treenode/treenode/cmd/treenode/internal/draw"
-	"github.com/treenode/treenode/cmd/treenode/internal/host"
+	"github.com/treenode/treenode/cmd/treenode/internal/hardware"
+	"github.com/treenode/treenode/cmd/treenode/internal/treeview"
 	"github.com/treenode/treenode/cmd/treenode/local"
 	"github.com/treenode/treenode/transport/ui"
 )
@@ -155,14 +155,14 @@ func devCluster(o devOptions, portsAsked bool, errs io.Writer) (*local.Cluster, 
 
 // devPublish puts this host into the cluster and draws it.
 func devPublish(ctx context.Context, c *client.Client, out, errs io.Writer) error {
-	machine, err := host.Read(host.Root("/"))
+	machine, err := hardware.Read(hardware.Root("/"))
 	if err != nil {
 		return err
 	}
 	for _, note := range machine.Notes {
 		say(errs, "host: %s", note)
 	}
-	report, err := agent.Publish(ctx, c, machine, host.Options{})
+	report, err := agent.Publish(ctx, c, machine, hardware.Options{})
 	if err != nil {
 		return err
 	}
@@ -170,7 +170,7 @@ func devPublish(ctx context.Context, c *client.Client, out, errs io.Writer) erro
 	if err != nil {
 		return err
 	}
-	return draw.Tree(out, tree.Providers, draw.Options{Traits: false})
+	return treeview.Tree(out, tree.Providers, treeview.Options{Traits: false})
 }
 
 // devGuide prints where the nodes are and what to try.

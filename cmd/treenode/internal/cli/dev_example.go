@@ -10,7 +10,7 @@ import (
 	"strings"
 
 	"github.com/treenode/treenode/client"
-	"github.com/treenode/treenode/cmd/treenode/internal/draw"
+	"github.com/treenode/treenode/cmd/treenode/internal/treeview"
 	"github.com/treenode/treenode/transport/wire"
 )
 
@@ -61,5 +61,5 @@ func devExample(ctx context.Context, c *client.Client, name string, out io.Write
 		}
 		all = append(all, p)
 	}
-	return draw.Tree(out, all, draw.Options{Colour: colourful(out)})
+	return treeview.Tree(out, all, treeview.Options{Colour: colourful(out)})
 }

@@ -13,7 +13,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/treenode/treenode/client"
-	"github.com/treenode/treenode/cmd/treenode/internal/draw"
+	"github.com/treenode/treenode/cmd/treenode/internal/treeview"
 	"github.com/treenode/treenode/transport/wire"
 )
 
@@ -119,7 +119,7 @@ func (d *drain) run(ctx context.Context) error {
 		if done.DryRun {
 			return nil
 		}
-		_, err := fmt.Fprintf(out, "Nobody holds anything of %s. To put it back into service: %s\n", draw.Printable(d.name), command("treenode uncordon", []string{d.name}))
+		_, err := fmt.Fprintf(out, "Nobody holds anything of %s. To put it back into service: %s\n", treeview.Printable(d.name), command("treenode uncordon", []string{d.name}))
 		return err
 	})
 }
@@ -140,7 +140,7 @@ func (d *drain) tell(holders []wire.Consumer, names book, dry bool) error {
 		if dry {
 			state = "would be out of service; nothing was changed"
 		}
-		if _, err := fmt.Fprintf(out, "%s %s.\n", draw.Printable(d.name), state); err != nil || len(holders) == 0 {
+		if _, err := fmt.Fprintf(out, "%s %s.\n", treeview.Printable(d.name), state); err != nil || len(holders) == 0 {
 			return err
 		}
 		return printClaims(out, holders, names, client.ConsumerFilter{Below: d.name}, false)
@@ -233,7 +233,7 @@ func (d *drain) awaitNobody(ctx context.Context, left []wire.Consumer) ([]wire.C
 func stillHold(left []wire.Consumer) string {
 	var names []string
 	for _, c := range left[:min(len(left), drainNamed)] {
-		names = append(names, draw.Printable(cmp.Or(c.Name, c.UUID)))
+		names = append(names, treeview.Printable(cmp.Or(c.Name, c.UUID)))
 	}
 	text := strings.Join(names, ", ")
 	if more := len(left) - len(names); more > 0 {

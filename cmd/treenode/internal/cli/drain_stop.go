@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"github.com/treenode/treenode/client"
-	"github.com/treenode/treenode/cmd/treenode/internal/draw"
-	"github.com/treenode/treenode/cmd/treenode/internal/machine"
+	"github.com/treenode/treenode/cmd/treenode/internal/devicelock"
+	"github.com/treenode/treenode/cmd/treenode/internal/treeview"
 	"github.com/treenode/treenode/transport/wire"
 )
 
@@ -40,7 +40,7 @@ func newStoppingHolder(before wire.Consumer, hasRest bool) (stoppingHolder, bool
 		h.hasRest, h.deadline = true, time.Now().Add(h.lease+leaseEndDelay)
 	case h.lease != 0:
 		h.deadline = time.Now().Add(h.lease)
-	case before.Until != nil || slices.ContainsFunc(before.Allocations, func(a wire.Allocation) bool { return machine.HasGPU(a.Resources) }):
+	case before.Until != nil || slices.ContainsFunc(before.Allocations, func(a wire.Allocation) bool { return devicelock.HasGPU(a.Resources) }):
 		h.deadline = time.Now().Add(watchedJobStopTime)
 	default:
 		return h, false
@@ -52,10 +52,10 @@ func newStoppingHolder(before wire.Consumer, hasRest bool) (stoppingHolder, bool
 func (d *drain) awaitStopped(ctx context.Context, holders []stoppingHolder) error {
 	for _, h := range holders {
 		if left := time.Until(h.deadline); left > 0 && d.s.format == formats[0] {
-			say(d.s.cmd.ErrOrStderr(), "waiting up to %s for the programs of %s to stop", durationText(left), draw.Printable(h.name))
+			say(d.s.cmd.ErrOrStderr(), "waiting up to %s for the programs of %s to stop", durationText(left), treeview.Printable(h.name))
 		}
 		if err := d.awaitHolder(ctx, h); ctx.Err() != nil {
-			return &codeError{exitFailure, fmt.Errorf("the programs of %s may still run; %s stays cordoned", draw.Printable(h.name), d.name)}
+			return &codeError{exitFailure, fmt.Errorf("the programs of %s may still run; %s stays cordoned", treeview.Printable(h.name), d.name)}
 		} else if err != nil {
 			return err
 		}

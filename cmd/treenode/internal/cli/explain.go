@@ -10,7 +10,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/treenode/treenode/client"
-	"github.com/treenode/treenode/cmd/treenode/internal/draw"
+	"github.com/treenode/treenode/cmd/treenode/internal/treeview"
 	"github.com/treenode/treenode/transport/wire"
 )
 
@@ -47,14 +47,14 @@ func (s *session) explain(err error) error {
 	if name, ok := s.unknownConsumer(e); ok {
 		message = fmt.Sprintf("no consumer is called %q", name)
 	}
-	fmt.Fprintf(&b, "%s: %s", e.Code, draw.Printable(message))
+	fmt.Fprintf(&b, "%s: %s", e.Code, treeview.Printable(message))
 	var conflict *client.ConflictError
 	if errors.As(err, &conflict) {
-		fmt.Fprintf(&b, ": %s", draw.Printable(strings.TrimPrefix(conflict.Error(), "treenode: conflict: ")))
+		fmt.Fprintf(&b, ": %s", treeview.Printable(strings.TrimPrefix(conflict.Error(), "treenode: conflict: ")))
 	}
 	line := func(what, value string) {
 		if value != "" {
-			fmt.Fprintf(&b, "\n  %s: %s", what, draw.Printable(value))
+			fmt.Fprintf(&b, "\n  %s: %s", what, treeview.Printable(value))
 		}
 	}
 	refused := e.Kind == wire.Rejected

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/treenode/treenode/client"
-	"github.com/treenode/treenode/cmd/treenode/internal/host"
+	"github.com/treenode/treenode/cmd/treenode/internal/hardware"
 	"github.com/treenode/treenode/transport/wire"
 )
 
@@ -268,7 +268,7 @@ func (f *farm) byHardware(ctx context.Context) error {
 	for _, p := range f.planted {
 		for class, devices := range p.Resources {
 			for _, d := range devices {
-				if p.isNew && host.IsUnique(class, d.Identifier) {
+				if p.isNew && hardware.IsUnique(class, d.Identifier) {
 					numbers[d.Identifier] = p
 				}
 			}

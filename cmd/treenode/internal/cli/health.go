@@ -15,7 +15,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/treenode/treenode/cmd/treenode/internal/draw"
+	"github.com/treenode/treenode/cmd/treenode/internal/treeview"
 	"github.com/treenode/treenode/transport/wire"
 )
 
@@ -108,5 +108,5 @@ func ready(ctx context.Context, c *http.Client, url string) error {
 	if err != nil || json.Unmarshal(body, &said) != nil || said.Reason == "" {
 		return fmt.Errorf(notReady+"status %d", answer.StatusCode)
 	}
-	return errors.New(notReady + draw.Printable(said.Reason))
+	return errors.New(notReady + treeview.Printable(said.Reason))
 }

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/treenode/treenode/cluster/offline"
-	"github.com/treenode/treenode/cmd/treenode/internal/draw"
+	"github.com/treenode/treenode/cmd/treenode/internal/treeview"
 )
 
 // listEntries prints entries one after the other: a log may be larger than the
@@ -64,16 +64,16 @@ func writeEntry(b *strings.Builder, e offline.LogEntry) {
 		if !m.Voter {
 			role = "nonvoter"
 		}
-		fmt.Fprintf(b, "  %s at %s, %s\n", draw.Printable(m.RaftID), draw.Printable(m.Peer), role)
+		fmt.Fprintf(b, "  %s at %s, %s\n", treeview.Printable(m.RaftID), treeview.Printable(m.Peer), role)
 	}
 	for _, c := range e.Commands {
 		fmt.Fprintf(b, "  %s:", c.RequestID)
 		if c.Preconditions > 0 {
 			fmt.Fprintf(b, " if %d preconditions hold,", c.Preconditions)
 		}
-		fmt.Fprintf(b, " %s", draw.Printable(strings.Join(c.Ops, "; ")))
+		fmt.Fprintf(b, " %s", treeview.Printable(strings.Join(c.Ops, "; ")))
 		if o := c.Origin; o != nil {
-			fmt.Fprintf(b, ", by %s", draw.Printable(o.User))
+			fmt.Fprintf(b, ", by %s", treeview.Printable(o.User))
 		}
 		b.WriteString("\n")
 	}

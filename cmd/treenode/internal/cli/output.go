@@ -13,7 +13,7 @@ import (
 	"github.com/jedib0t/go-pretty/v6/text"
 	"golang.org/x/term"
 
-	"github.com/treenode/treenode/cmd/treenode/internal/draw"
+	"github.com/treenode/treenode/cmd/treenode/internal/treeview"
 	"github.com/treenode/treenode/transport/wire"
 )
 
@@ -105,7 +105,7 @@ func columnsThatFit(rows [][]string, width int) []table.ColumnConfig {
 	widths, least := make([]int, most), make([]int, most)
 	for _, r := range rows {
 		for i, cell := range r {
-			cell = draw.Printable(cell)
+			cell = treeview.Printable(cell)
 			widths[i] = max(widths[i], text.StringWidth(cell))
 			if short := text.StringWidth(cell); short < brokenFrom {
 				least[i] = max(least[i], short)
@@ -165,7 +165,7 @@ func columns(rows [][]string) table.Writer {
 func row(cells []string) table.Row {
 	r := make(table.Row, len(cells))
 	for i, c := range cells {
-		r[i] = draw.Printable(c)
+		r[i] = treeview.Printable(c)
 	}
 	return r
 }
@@ -174,7 +174,7 @@ func row(cells []string) table.Row {
 func printNames(out io.Writer, names []string) error {
 	var b strings.Builder
 	for _, name := range names {
-		b.WriteString(draw.Printable(name) + "\n")
+		b.WriteString(treeview.Printable(name) + "\n")
 	}
 	_, err := io.WriteString(out, b.String())
 	return err

@@ -8,7 +8,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/treenode/treenode/cmd/treenode/internal/draw"
+	"github.com/treenode/treenode/cmd/treenode/internal/treeview"
 	"github.com/treenode/treenode/transport/wire"
 )
 
@@ -39,7 +39,7 @@ func (s *session) overclaimed(result *wire.Result) string {
 		for _, class := range slices.Sorted(maps.Keys(smaller[id])) {
 			now := p.Inventories[class]
 			if capacity := capacityAfter(now, result, id, class); now.Used > capacity {
-				fmt.Fprintf(&b, "Note: %d of %s are claimed on %s, more than its capacity of %d.\n", now.Used, class, draw.Printable(p.Name), capacity)
+				fmt.Fprintf(&b, "Note: %d of %s are claimed on %s, more than its capacity of %d.\n", now.Used, class, treeview.Printable(p.Name), capacity)
 			}
 		}
 	}

@@ -10,8 +10,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/treenode/treenode/cmd/treenode/internal/draw"
 	"github.com/treenode/treenode/cmd/treenode/internal/job"
+	"github.com/treenode/treenode/cmd/treenode/internal/treeview"
 )
 
 // Exit codes of "treenode run" itself; all others are the command's. Those of a command that
@@ -74,7 +74,7 @@ func endOfRun(cmd *cobra.Command, err error) error {
 
 // say tells on the error output what happens; the other one is the command's.
 func (s *session) say(format string, args ...any) {
-	fmt.Fprintln(s.cmd.ErrOrStderr(), "treenode:", draw.Printable(fmt.Sprintf(format, args...)))
+	fmt.Fprintln(s.cmd.ErrOrStderr(), "treenode:", treeview.Printable(fmt.Sprintf(format, args...)))
 }
 
 // supervise claims, runs the job, and releases. It runs in the supervisor process.
@@ -128,6 +128,6 @@ func startFailure(waiting context.Context, err error) error {
 // printableClaim escapes a claim's reasons, which can quote other users.
 type printableClaim struct{ *jobClaim }
 
-func (c printableClaim) LostReason() string { return draw.Printable(c.jobClaim.LostReason()) }
+func (c printableClaim) LostReason() string { return treeview.Printable(c.jobClaim.LostReason()) }
 
-func (c printableClaim) ExpiredReason() string { return draw.Printable(c.jobClaim.ExpiredReason()) }
+func (c printableClaim) ExpiredReason() string { return treeview.Printable(c.jobClaim.ExpiredReason()) }

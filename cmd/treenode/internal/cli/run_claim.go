@@ -12,7 +12,7 @@ import (
 	"github.com/google/uuid"
 
 	"github.com/treenode/treenode/client"
-	"github.com/treenode/treenode/cmd/treenode/internal/machine"
+	"github.com/treenode/treenode/cmd/treenode/internal/devicelock"
 	"github.com/treenode/treenode/transport/wire"
 )
 
@@ -37,7 +37,7 @@ func (s *session) acquire(ctx context.Context, o claimFlags) (*jobClaim, error) 
 	if err := o.resolve(s.cmd); err != nil {
 		return nil, err
 	}
-	c := &jobClaim{session: s, flags: o, locks: &machine.Locks{}}
+	c := &jobClaim{session: s, flags: o, locks: &devicelock.Locks{}}
 	claim := c.claimNew
 	if o.existing != "" {
 		claim = c.useExisting
@@ -160,14 +160,14 @@ type roomWait struct {
 	nested bool
 	// locked are the devices that the store handed out although their locks are busy, and
 	// lockedText says who uses them.
-	locked     []machine.Device
+	locked     []devicelock.Device
 	lockedText string
 	lastText   string
 	suggested  bool
 }
 
 // exclude leaves devices out of the next requests, until their locks are free.
-func (w *roomWait) exclude(busy []machine.Device) {
+func (w *roomWait) exclude(busy []devicelock.Device) {
 	w.locked = append(w.locked, busy...)
 	w.lockedText = w.job.place.describeBusy(busy)
 	w.job.session.say("%s; looking for another device", w.lockedText)
@@ -182,7 +182,7 @@ func (w *roomWait) hold(ctx context.Context) (*client.Held, error) {
 	for {
 		var err error
 		if len(w.locked) > 0 {
-			if w.locked, err = machine.Dir(w.job.flags.dir).Busy(w.locked); err != nil {
+			if w.locked, err = devicelock.Dir(w.job.flags.dir).Busy(w.locked); err != nil {
 				return nil, err
 			}
 		}
@@ -214,7 +214,7 @@ func (w *roomWait) holdUntilUnlocked(ctx context.Context) (_ *client.Held, retry
 		request.Question.Avoid = append(request.Question.Avoid, device.Provider)
 	}
 	if len(w.locked) > 0 {
-		go cancelWhenUnlocked(ctx, cancel, machine.Dir(o.dir), w.locked)
+		go cancelWhenUnlocked(ctx, cancel, devicelock.Dir(o.dir), w.locked)
 	}
 	var (
 		bypassed  *client.Held
@@ -246,7 +246,7 @@ func (w *roomWait) holdUntilUnlocked(ctx context.Context) (_ *client.Held, retry
 	return held, errors.Is(context.Cause(ctx), errLockFree), err
 }
 
-func cancelWhenUnlocked(ctx context.Context, cancel context.CancelCauseFunc, dir machine.Dir, locked []machine.Device) {
+func cancelWhenUnlocked(ctx context.Context, cancel context.CancelCauseFunc, dir devicelock.Dir, locked []devicelock.Device) {
 	ticker := time.NewTicker(lockProbeInterval)
 	defer ticker.Stop()
 	for {

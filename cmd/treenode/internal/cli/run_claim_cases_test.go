@@ -17,7 +17,7 @@ import (
 
 	"github.com/treenode/treenode/client"
 	"github.com/treenode/treenode/client/clienttest"
-	"github.com/treenode/treenode/cmd/treenode/internal/machine"
+	"github.com/treenode/treenode/cmd/treenode/internal/devicelock"
 	"github.com/treenode/treenode/transport/wire"
 )
 
@@ -70,11 +70,11 @@ func (b *gpuBox) expect(flags string, wantCode int, wantOutput ...string) {
 // lock takes the locks of devices, as a process that the store does not know would.
 func (b *gpuBox) lock(providers ...string) (unlock func()) {
 	b.t.Helper()
-	var devices []machine.Device
+	var devices []devicelock.Device
 	for _, id := range providers {
-		devices = append(devices, machine.Device{Provider: id})
+		devices = append(devices, devicelock.Device{Provider: id})
 	}
-	locks, err := machine.Dir(b.dir).Locks(devices)
+	locks, err := devicelock.Dir(b.dir).Locks(devices)
 	if err != nil {
 		b.t.Fatal(err)
 	}
@@ -312,7 +312,7 @@ func TestDrainWaitsForJob(t *testing.T) {
 			if _, stderr, code := run(t, "", "drain", "gpu-0", "--release", "--yes", "--wait", "1ms", "--endpoint", b.store.URL); code != exitOK {
 				t.Fatalf("exit code %d: %s", code, stderr)
 			}
-			if busy, err := machine.Dir(b.dir).Busy([]machine.Device{{Provider: uuidB}}); len(busy) > 0 || err != nil {
+			if busy, err := devicelock.Dir(b.dir).Busy([]devicelock.Device{{Provider: uuidB}}); len(busy) > 0 || err != nil {
 				t.Errorf("drain returned while the job had its GPU: %v", err)
 			}
 			j.awaitExit(exitLost).awaitOutput(c.reason)

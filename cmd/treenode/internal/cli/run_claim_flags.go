@@ -8,7 +8,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"github.com/treenode/treenode/cmd/treenode/internal/machine"
+	"github.com/treenode/treenode/cmd/treenode/internal/devicelock"
 	"github.com/treenode/treenode/transport/wire"
 )
 
@@ -59,7 +59,7 @@ func (o *claimFlags) add(cmd *cobra.Command) {
 	f.DurationVar(&o.most, "for", 0, "stop the command after that time (default: never)")
 	f.DurationVar(&o.wait, "wait", 0, "how long to wait for room and for locks; 0 not at all (default: as long as it takes)")
 	f.BoolVar(&o.anywhere, "anywhere", false, "claim wherever there is room, without locks: for licences and the like, not for GPUs")
-	f.StringVar(&o.dir, "run-dir", machine.Default, "directory where the agent tells which provider this machine is")
+	f.StringVar(&o.dir, "run-dir", devicelock.Default, "directory where the agent tells which provider this machine is")
 	for _, name := range []string{"for", "wait"} {
 		f.Lookup(name).DefValue = "" // the text says what it is
 	}
@@ -81,7 +81,7 @@ func (o *claimFlags) resolve(cmd *cobra.Command) error {
 	case o.anywhere && o.found.below != "":
 		return usage("--anywhere and --below: give one of them")
 	}
-	own, err := machine.Dir(o.dir).Host()
+	own, err := devicelock.Dir(o.dir).Host()
 	if o.found.below == "" && !o.anywhere {
 		if err != nil {
 			return err

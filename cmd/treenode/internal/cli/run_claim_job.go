@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/treenode/treenode/client"
-	"github.com/treenode/treenode/cmd/treenode/internal/machine"
+	"github.com/treenode/treenode/cmd/treenode/internal/devicelock"
 	"github.com/treenode/treenode/transport/wire"
 )
 
@@ -28,7 +28,7 @@ type jobClaim struct {
 	flags   claimFlags
 	held    *client.Held
 	place   claimPlace
-	locks   *machine.Locks
+	locks   *devicelock.Locks
 	env     []string
 	// expired replaces held.Expired if --for limits a job on an existing claim.
 	expired chan struct{}

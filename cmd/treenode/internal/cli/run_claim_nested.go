@@ -10,7 +10,7 @@ import (
 	"strings"
 
 	"github.com/treenode/treenode/client"
-	"github.com/treenode/treenode/cmd/treenode/internal/machine"
+	"github.com/treenode/treenode/cmd/treenode/internal/devicelock"
 	"github.com/treenode/treenode/transport/wire"
 )
 
@@ -29,15 +29,15 @@ func outerConsumers() []string {
 
 // outerClaims returns what the jobs around this process hold together, by provider. It skips
 // claims that it can't read: they have ended, or belong to another cluster.
-func (s *session) outerClaims(ctx context.Context) []machine.Claimed {
-	var all []machine.Claimed
+func (s *session) outerClaims(ctx context.Context) []devicelock.Claimed {
+	var all []devicelock.Claimed
 	for _, consumer := range outerConsumers() {
 		details, err := s.DescribeClaim(ctx, consumer, "")
 		if err != nil {
 			continue
 		}
 		for _, claimed := range newClaimPlace(details).here {
-			i := slices.IndexFunc(all, func(c machine.Claimed) bool { return c.UUID == claimed.UUID })
+			i := slices.IndexFunc(all, func(c devicelock.Claimed) bool { return c.UUID == claimed.UUID })
 			if i < 0 {
 				all = append(all, claimed)
 				continue
@@ -55,10 +55,10 @@ func errNestedWait(what string) error {
 }
 
 // refuseNestedLock returns an error if an enclosing job has all of a device whose lock is busy.
-func (c *jobClaim) refuseNestedLock(ctx context.Context, busy []machine.Device) error {
+func (c *jobClaim) refuseNestedLock(ctx context.Context, busy []devicelock.Device) error {
 	for _, claimed := range c.session.outerClaims(ctx) {
 		device, ok := claimed.Device()
-		if ok && slices.ContainsFunc(busy, func(d machine.Device) bool {
+		if ok && slices.ContainsFunc(busy, func(d devicelock.Device) bool {
 			return d.Provider == device.Provider && d.Amount+device.Amount > d.Capacity
 		}) {
 			return errNestedWait(claimed.Name)
@@ -70,7 +70,7 @@ func (c *jobClaim) refuseNestedLock(ctx context.Context, busy []machine.Device) 
 // refuseNestedWait returns an error if a request can only be met after an enclosing job has
 // ended. It uses dry runs, which everybody who may claim can make. The real request reports any
 // other problem.
-func (c *jobClaim) refuseNestedWait(ctx context.Context, request wire.FindClaim, outer []machine.Claimed) error {
+func (c *jobClaim) refuseNestedWait(ctx context.Context, request wire.FindClaim, outer []devicelock.Claimed) error {
 	if len(outer) == 0 {
 		return nil
 	}
@@ -111,7 +111,7 @@ func (c *jobClaim) refuseNestedWait(ctx context.Context, request wire.FindClaim,
 	return nil
 }
 
-func isDevice(c machine.Claimed) bool {
+func isDevice(c devicelock.Claimed) bool {
 	_, ok := c.Device()
 	return ok
 }
@@ -138,7 +138,7 @@ func fitsLater(refused *client.Error) bool {
 // besideClaims returns a question that an empty machine can meet only if it can meet q while the
 // given claims last. If avoid is set, it avoids the providers that the claims use up. It adds the
 // other amounts to those of q, unless q may be met on another machine.
-func besideClaims(q wire.Question, claims []machine.Claimed, avoid bool) wire.Question {
+func besideClaims(q wire.Question, claims []devicelock.Claimed, avoid bool) wire.Question {
 	q.Groups = slices.Clone(q.Groups)
 	var amounts map[string]int64
 	if i := slices.IndexFunc(q.Groups, func(g wire.Group) bool { return g.Name == "" }); i >= 0 && q.Below != "" {

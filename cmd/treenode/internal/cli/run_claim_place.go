@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/treenode/treenode/client"
-	"github.com/treenode/treenode/cmd/treenode/internal/machine"
+	"github.com/treenode/treenode/cmd/treenode/internal/devicelock"
 	"github.com/treenode/treenode/transport/wire"
 )
 
@@ -27,7 +27,7 @@ const (
 // claimPlace is a claim, divided by where its providers are.
 type claimPlace struct {
 	details   client.ClaimDetails
-	here      []machine.Claimed
+	here      []devicelock.Claimed
 	elsewhere []wire.ChosenAllocation
 	// locked is set if the job takes this machine's locks.
 	locked bool
@@ -40,7 +40,7 @@ func newClaimPlace(details client.ClaimDetails) claimPlace {
 	p := claimPlace{details: details}
 	for _, a := range details.Hold.Allocations {
 		if i := slices.IndexFunc(details.Providers, func(p wire.Provider) bool { return p.UUID == a.Provider }); i >= 0 {
-			p.here = append(p.here, machine.Claimed{Provider: details.Providers[i], Amounts: a.Resources})
+			p.here = append(p.here, devicelock.Claimed{Provider: details.Providers[i], Amounts: a.Resources})
 		} else {
 			p.elsewhere = append(p.elsewhere, a)
 		}
@@ -55,7 +55,7 @@ func (p *claimPlace) fenced() bool { return p.locked && len(p.unprotected) == 0 
 func (p *claimPlace) remoteGPUs() []wire.ChosenAllocation { return gpusOf(p.elsewhere) }
 
 func gpusOf(allocations []wire.ChosenAllocation) []wire.ChosenAllocation {
-	return slices.DeleteFunc(slices.Clone(allocations), func(a wire.ChosenAllocation) bool { return !machine.HasGPU(a.Resources) })
+	return slices.DeleteFunc(slices.Clone(allocations), func(a wire.ChosenAllocation) bool { return !devicelock.HasGPU(a.Resources) })
 }
 
 // machinesOf names the machines that some of a claim's providers are on.
@@ -70,11 +70,11 @@ func machinesOf(details client.ClaimDetails, allocations []wire.ChosenAllocation
 }
 
 // describeBusy says who uses some of the claimed devices.
-func (p *claimPlace) describeBusy(busy []machine.Device) string {
+func (p *claimPlace) describeBusy(busy []devicelock.Device) string {
 	var parts []string
 	for _, c := range p.here {
-		if slices.ContainsFunc(busy, func(d machine.Device) bool { return d.Provider == c.UUID }) {
-			parts = append(parts, fmt.Sprintf("%s is in use by %s", c.Name, machine.Holders(c.UUID)))
+		if slices.ContainsFunc(busy, func(d devicelock.Device) bool { return d.Provider == c.UUID }) {
+			parts = append(parts, fmt.Sprintf("%s is in use by %s", c.Name, devicelock.Holders(c.UUID)))
 		}
 	}
 	return strings.Join(parts, ", ")
@@ -116,17 +116,17 @@ func (c *jobClaim) locate(ctx context.Context, consumer string) error {
 		}
 		visible = newClaimPlace(below).here
 	}
-	if c.env, err = machine.GPUs(visible, c.env); err != nil {
+	if c.env, err = devicelock.GPUs(visible, c.env); err != nil {
 		return fmt.Errorf("the command could not tell its GPUs from others: %w. \"treenode agent\" publishes each GPU as a provider with its UUID", err)
 	}
-	var devices []machine.Device
+	var devices []devicelock.Device
 	for _, claimed := range c.place.here {
 		if device, ok := claimed.Device(); ok {
 			devices = append(devices, device)
 		}
 	}
-	locks, err := machine.Dir(o.dir).Locks(devices)
-	if errors.Is(err, machine.ErrNoLocks) {
+	locks, err := devicelock.Dir(o.dir).Locks(devices)
+	if errors.Is(err, devicelock.ErrNoLocks) {
 		return nil
 	} else if err != nil {
 		return err
@@ -181,7 +181,7 @@ func (s *session) otherMachineOf(ctx context.Context, candidate wire.Candidate, 
 		if marked != "" {
 			return marked
 		}
-		if root == "" || machine.HasGPU(a.Resources) {
+		if root == "" || devicelock.HasGPU(a.Resources) {
 			root = top
 		}
 	}

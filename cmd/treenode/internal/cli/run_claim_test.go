@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/treenode/treenode/client/clienttest"
-	"github.com/treenode/treenode/cmd/treenode/internal/machine"
+	"github.com/treenode/treenode/cmd/treenode/internal/devicelock"
 )
 
 const card = "00000000-0000-4000-8000-0000000000aa"
@@ -26,7 +26,7 @@ func withGPUs(t *testing.T) (n *clienttest.Store, dir string) {
 		succeed(t, n, strings.Fields(line)...)
 	}
 	dir = t.TempDir()
-	if err := machine.Dir(dir).Publish(uuidA, []string{uuidA, uuidB, card}, true); err != nil {
+	if err := devicelock.Dir(dir).Publish(uuidA, []string{uuidA, uuidB, card}, true); err != nil {
 		t.Fatal(err)
 	}
 	return n, dir

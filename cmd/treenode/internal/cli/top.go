@@ -11,7 +11,7 @@ import (
 	"github.com/spf13/cobra"
 	"golang.org/x/term"
 
-	"github.com/treenode/treenode/cmd/treenode/internal/draw"
+	"github.com/treenode/treenode/cmd/treenode/internal/treeview"
 )
 
 const (
@@ -79,7 +79,7 @@ func (w *watching) watch(ctx context.Context, every time.Duration) error {
 			return err
 		}
 		if trouble != "" {
-			fmt.Fprintf(&b, "\n%s\n", draw.Printable(trouble))
+			fmt.Fprintf(&b, "\n%s\n", treeview.Printable(trouble))
 		}
 		fmt.Fprint(out, "\x1b[H"+fitted(b.String(), out)+"\x1b[J")
 		if err := rest(ctx, every, keys); err != nil {

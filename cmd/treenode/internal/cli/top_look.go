@@ -17,7 +17,7 @@ import (
 	"github.com/prometheus/common/model"
 
 	"github.com/treenode/treenode/client"
-	"github.com/treenode/treenode/cmd/treenode/internal/draw"
+	"github.com/treenode/treenode/cmd/treenode/internal/treeview"
 	"github.com/treenode/treenode/transport/wire"
 )
 
@@ -264,7 +264,7 @@ func (l topLook) print(out io.Writer) error {
 			for i := 2; i < 7; i++ {
 				row[i] = "-"
 			}
-			troubles += n.ID + ": " + draw.Printable(n.Error) + "\n"
+			troubles += n.ID + ": " + treeview.Printable(n.Error) + "\n"
 		}
 		rows = append(rows, row)
 	}

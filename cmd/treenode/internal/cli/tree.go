@@ -7,7 +7,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/treenode/treenode/client"
-	"github.com/treenode/treenode/cmd/treenode/internal/draw"
+	"github.com/treenode/treenode/cmd/treenode/internal/treeview"
 	"github.com/treenode/treenode/transport/wire"
 )
 
@@ -17,7 +17,7 @@ type providerList struct {
 }
 
 func newTree() *cobra.Command {
-	var o draw.Options
+	var o treeview.Options
 	var whole bool
 	var depth int
 	cmd := &cobra.Command{
@@ -36,14 +36,14 @@ func newTree() *cobra.Command {
 				return err
 			}
 			if depth >= 0 {
-				list, o.Below = draw.Sum(list, depth)
+				list, o.Below = treeview.Sum(list, depth)
 			}
 			return s.show(providerList{list}, func(out io.Writer) error {
 				if len(list) == 0 && terminal(out) {
 					say(s.cmd.ErrOrStderr(), "there are no providers yet; to add some: treenode apply --help")
 				}
 				o.Colour = colourful(out)
-				return draw.Tree(out, list, o)
+				return treeview.Tree(out, list, o)
 			})
 		}),
 	}

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/treenode/treenode/cmd/treenode/internal/draw"
+	"github.com/treenode/treenode/cmd/treenode/internal/treeview"
 	"github.com/treenode/treenode/transport/wire"
 )
 
@@ -97,7 +97,7 @@ func printChanges(out io.Writer, e wire.Explanation, place string) error {
 		return nil
 	}
 	for i := range lines {
-		lines[i] = "  " + draw.Printable(lines[i]) + "\n"
+		lines[i] = "  " + treeview.Printable(lines[i]) + "\n"
 	}
 	_, err := fmt.Fprintf(out, "\nOne of these changes is enough:\n%s", strings.Join(lines, ""))
 	return err

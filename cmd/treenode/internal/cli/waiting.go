@@ -14,7 +14,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/treenode/treenode/client"
-	"github.com/treenode/treenode/cmd/treenode/internal/draw"
+	"github.com/treenode/treenode/cmd/treenode/internal/treeview"
 	"github.com/treenode/treenode/transport/wire"
 )
 
@@ -115,7 +115,7 @@ func (l look) details() string {
 				why = "no answer in time"
 			}
 		}
-		fmt.Fprintf(&b, "\n  %s: %s", n.endpoint, draw.Printable(why))
+		fmt.Fprintf(&b, "\n  %s: %s", n.endpoint, treeview.Printable(why))
 	}
 	return b.String()
 }

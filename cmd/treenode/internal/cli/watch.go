@@ -12,7 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/treenode/treenode/client"
-	"github.com/treenode/treenode/cmd/treenode/internal/draw"
+	"github.com/treenode/treenode/cmd/treenode/internal/treeview"
 	"github.com/treenode/treenode/transport/wire"
 )
 
@@ -88,10 +88,10 @@ func (s *session) event(e *wire.Event) error {
 	wide := s.wide || s.format == "wide"
 	fmt.Fprintf(&b, "%s  index %d", auditTime(e.Change.Time), e.Change.Index)
 	if e.Change.User != "" {
-		b.WriteString("  by " + draw.Printable(e.Change.User))
+		b.WriteString("  by " + treeview.Printable(e.Change.User))
 	}
 	if wide && e.Change.Client != "" {
-		b.WriteString("  from " + e.Change.Client + "  request " + draw.Printable(requestOf(e.Change)))
+		b.WriteString("  from " + e.Change.Client + "  request " + treeview.Printable(requestOf(e.Change)))
 	}
 	b.WriteString("\n")
 	shown := changesShown

@@ -9,7 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/treenode/treenode/cmd/treenode/internal/draw"
+	"github.com/treenode/treenode/cmd/treenode/internal/treeview"
 	"github.com/treenode/treenode/transport/wire"
 )
 
@@ -52,7 +52,7 @@ func newWhy() *cobra.Command {
 					return err
 				}
 				if told.Exceeds != nil {
-					fmt.Fprintf(out, "\nBut %s.\n", draw.Printable(exceedsText(told.Exceeds)))
+					fmt.Fprintf(out, "\nBut %s.\n", treeview.Printable(exceedsText(told.Exceeds)))
 				} else if told.Found > 0 {
 					fmt.Fprintf(out, "\nTo see where:\n  %s\n", sameQuestion(s.cmd, "find", args))
 				}
@@ -75,7 +75,7 @@ func (s *session) unmet(ctx context.Context, request string) error {
 	}
 	if err != nil {
 		s.quiet()
-		fmt.Fprintln(s.cmd.ErrOrStderr(), "treenode: not all nodes could be asked:", draw.Printable(err.Error()))
+		fmt.Fprintln(s.cmd.ErrOrStderr(), "treenode: not all nodes could be asked:", treeview.Printable(err.Error()))
 	}
 	err = s.show(wire.Unmet{Questions: found}, func(out io.Writer) error {
 		for i, q := range found {
@@ -128,10 +128,10 @@ func printExplanation(out io.Writer, e wire.Explanation, place string) error {
 	b.Reset()
 	for _, c := range e.Conditions {
 		if c.LowerTrees > 0 {
-			fmt.Fprintf(&b, "  %s=%d in place of %d%s: %s\n", draw.Printable(c.Detail), c.Lower, c.Amount, draw.Printable(ofGroup(c)), counted(c.LowerTrees, place))
+			fmt.Fprintf(&b, "  %s=%d in place of %d%s: %s\n", treeview.Printable(c.Detail), c.Lower, c.Amount, treeview.Printable(ofGroup(c)), counted(c.LowerTrees, place))
 		}
 		if c.Without > 0 {
-			fmt.Fprintf(&b, "  without %s: %s\n", draw.Printable(conditionText(c)), counted(c.Without, place))
+			fmt.Fprintf(&b, "  without %s: %s\n", treeview.Printable(conditionText(c)), counted(c.Without, place))
 		}
 	}
 	if e.Elsewhere > 0 {

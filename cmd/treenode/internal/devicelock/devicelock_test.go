@@ -1,0 +1,197 @@
+package devicelock
+
+import (
+	"context"
+	"errors"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/treenode/treenode/transport/wire"
+)
+
+const (
+	box  = "0b0c5a1e-9d1f-4c57-8a53-6c1d2e3f4a5b"
+	card = "0b0c5a1e-9d1f-4c57-8a53-6c1d2e3f4a5c"
+)
+
+func published(t *testing.T) Dir {
+	t.Helper()
+	d := Dir(filepath.Join(t.TempDir(), "treenode"))
+	if host, err := d.Host(); host != "" || err != nil {
+		t.Fatalf("without an agent: %q, %v", host, err)
+	}
+	for range 2 {
+		if err := d.Publish(box, []string{box, card}, true); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if host, err := d.Host(); host != box || err != nil {
+		t.Fatalf("%q, %v", host, err)
+	}
+	return d
+}
+
+func TestHostOfAnother(t *testing.T) {
+	t.Parallel()
+	d := published(t)
+	if err := d.Publish(card, nil, true); err != nil {
+		t.Fatal(err)
+	}
+	if host, err := d.Host(); host != card || err != nil {
+		t.Errorf("%q, %v", host, err)
+	}
+	if err := os.WriteFile(d.path(hostFile), []byte("gpu-1\n"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := d.Host(); err == nil || !strings.Contains(err.Error(), `"gpu-1" is not`) {
+		t.Errorf("%v", err)
+	}
+}
+
+var whole = []Device{{Provider: card, Amount: 1, Capacity: 1}}
+
+// open opens the locks of devices and tries to take them.
+func open(t *testing.T, d Dir, devices []Device) (l *Locks, locked bool) {
+	t.Helper()
+	l, err := d.Locks(devices)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(l.Close)
+	busy, err := l.TryLock()
+	if err != nil {
+		t.Fatal(err)
+	}
+	return l, len(busy) == 0
+}
+
+// A lock lasts until the last process that inherited it is gone, and those processes are named.
+// The test is not parallel, because the child would inherit other tests' locks.
+func TestInheritedLock(t *testing.T) {
+	d := published(t)
+	first, _ := open(t, d, whole)
+	child := exec.Command("sleep", "1000")
+	if err := child.Start(); err != nil {
+		t.Fatal(err)
+	}
+	first.Close()
+	second, locked := open(t, d, whole)
+	if who := Holders(card); locked || !strings.Contains(who, "(sleep)") || strings.Contains(who, "machine.test") {
+		t.Errorf("locked: %v; %q is named", locked, who)
+	}
+	ended, cancel := context.WithCancel(t.Context())
+	cancel()
+	if busy, err := second.Lock(ended); len(busy) != 1 || err != nil {
+		t.Errorf("with an ended context: %v, %v", busy, err)
+	}
+	if err := child.Process.Kill(); err != nil {
+		t.Error(err)
+	}
+	_ = child.Wait() // it was killed
+	if busy, err := second.Lock(t.Context()); len(busy) != 0 || err != nil {
+		t.Errorf("%v, %v", busy, err)
+	}
+}
+
+func TestTryLockTakesAllOrNone(t *testing.T) {
+	t.Parallel()
+	d := published(t)
+	open(t, d, whole)
+	other := []Device{{Provider: box, Amount: 1, Capacity: 1}}
+	if _, locked := open(t, d, append(other, whole...)); locked {
+		t.Fatal("a lock has two holders")
+	}
+	if busy, err := d.Busy(other); len(busy) != 0 || err != nil {
+		t.Errorf("the free lock was kept: %v, %v", busy, err)
+	}
+}
+
+func TestSharedDevice(t *testing.T) {
+	t.Parallel()
+	d := published(t)
+	try := func(amount int64, want bool) *Locks {
+		t.Helper()
+		l, locked := open(t, d, []Device{{Provider: card, Amount: amount, Capacity: 4}})
+		if locked != want {
+			t.Fatalf("%d of 4: locked is %v", amount, locked)
+		}
+		return l
+	}
+	first := try(1, true)
+	try(2, true)
+	try(4, false)
+	try(2, false)
+	try(1, true)
+	try(1, false)
+	first.Unlock()
+	try(1, true)
+}
+
+// Where others use the devices as well, there are no locks; those that are held stay.
+func TestNoLocks(t *testing.T) {
+	t.Parallel()
+	d := published(t)
+	if err := d.Publish(box, []string{card}, false); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := d.Locks(whole); !errors.Is(err, ErrNoLocks) {
+		t.Errorf("%v", err)
+	}
+	if _, err := os.Stat(d.path(locksDir, card)); err != nil {
+		t.Error(err)
+	}
+	if err := d.Publish(box, []string{card}, true); err != nil {
+		t.Fatal(err)
+	}
+	l, err := d.Locks(whole)
+	if err != nil {
+		t.Fatal(err)
+	}
+	l.Close()
+	if _, err := Dir(t.TempDir()).Locks(nil); !errors.Is(err, ErrNoLocks) {
+		t.Errorf("without a directory: %v", err)
+	}
+}
+
+func TestGPUs(t *testing.T) {
+	t.Parallel()
+	gpu := func(total int64, id string, traits ...string) Claimed {
+		p := wire.Provider{Name: "gpu-1", Traits: traits, Inventories: map[string]wire.InventoryUsage{"PGPU": {Inventory: wire.Inventory{Total: total}}}}
+		if id != "" {
+			p.Resources = map[string][]wire.Device{"CUSTOM_HARDWARE_ID": {{Identifier: "pci:1"}, {Identifier: id}}}
+		}
+		return Claimed{p, map[string]int64{"PGPU": 1}}
+	}
+	cpu := Claimed{gpu(8, "").Provider, map[string]int64{"VCPU": 1}} // of a host that has GPUs, too
+	for _, c := range []struct {
+		name    string
+		claimed []Claimed
+		want    string
+	}{
+		{"none", []Claimed{cpu}, "A=1 CUDA_VISIBLE_DEVICES= ROCR_VISIBLE_DEVICES="},
+		{"nvidia", []Claimed{gpu(1, "gpu:GPU-a"), cpu, gpu(1, "gpu:GPU-b")}, "A=1 CUDA_VISIBLE_DEVICES=GPU-a,GPU-b"},
+		{"amd", []Claimed{gpu(1, "gpu:0x1f", "CUSTOM_PCI_1002_740F")}, "A=1 ROCR_VISIBLE_DEVICES=GPU-1f"},
+		{"both", []Claimed{gpu(1, "gpu:1f", "CUSTOM_PCI_1002_740F"), gpu(1, "gpu:GPU-a")}, "two makers"},
+		{"several", []Claimed{gpu(4, "gpu:GPU-a")}, "has 4 GPUs"},
+		{"nameless", []Claimed{gpu(1, "")}, "no UUID"},
+		{"other maker", []Claimed{gpu(1, "gpu:1f", "CUSTOM_PCI_8086_0BD5")}, "no UUID"},
+	} {
+		got, err := GPUs(c.claimed, []string{"CUDA_VISIBLE_DEVICES=7", "A=1"})
+		if text := strings.Join(got, " "); err == nil && text != c.want || err != nil && !strings.Contains(err.Error(), c.want) {
+			t.Errorf("%s: %q, %v; want %q", c.name, text, err, c.want)
+		}
+	}
+	hasLock := func(c Claimed) bool { _, ok := c.Device(); return ok }
+	if !hasLock(gpu(1, "")) || hasLock(cpu) || hasLock(gpu(2, "")) {
+		t.Error("one device has a lock, and no others")
+	}
+}
+
+func TestHoldersOfAnother(t *testing.T) {
+	if got := Holders("no-such-file"); got != "a process of another user" {
+		t.Errorf("%q", got)
+	}
+}

@@ -1,0 +1,15 @@
+// Package devicelock holds what the programs of one machine share without the store: which
+// provider the machine is, and who uses which of its devices.
+//
+// The directory has a file "host" with the UUID of the machine's provider, and a directory
+// "locks" with one file per provider, named by its UUID. "treenode agent" creates them. A job
+// holds an exclusive flock on the file of each of its devices, and so does every process that
+// inherits the descriptor. If an allocation ratio lets N jobs share a device, each holds a shared
+// flock and one of N slots.
+//
+// Guarantees: a device's lock never has more holders than the device's capacity, whatever the
+// store says, and whatever became of the process that took the lock. Files are never removed,
+// because a new file would be a second lock.
+//
+// Known limits: locks are a convention. They do not stop a program that takes none.
+package devicelock

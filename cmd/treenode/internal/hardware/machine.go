@@ -1,0 +1,118 @@
+package hardware
+
+import (
+	"errors"
+	"fmt"
+	"strings"
+
+	"github.com/google/uuid"
+)
+
+// Machine is a machine's hardware as its kernel reports it.
+type Machine struct {
+	HostName  string // empty if it cannot be read
+	Arch      string // as in uname -m, such as "x86_64"; empty if unknown
+	CPUVendor string // on x86, such as "GenuineIntel"
+	CPUModel  string // for display
+	CPUFlags  []string
+	CPUs      []CPU // online CPUs, sorted by ID
+	Sockets   int   // 0 if unknown
+	Cores     int   // 0 if unknown
+	SMT       bool  // some core runs more than one thread
+
+	MemoryKB  int64
+	HugePages []HugePages
+
+	// Nodes lists the NUMA nodes that have CPUs or memory. It is empty if there is
+	// only one, because the fields above then describe it.
+	Nodes []Node
+	PCI   []PCIDevice // devices that can be offered, sorted by address
+	Disks []Disk      // sorted by kernel name
+
+	// Notes explain, for display, what was omitted and why.
+	Notes []string
+
+	// seed is the hash of the machine-id from which UUIDs derive, or zero if there
+	// is no machine-id.
+	seed uuid.UUID
+	// ids are the machine's other hardware identifiers.
+	ids []string
+}
+
+// noNode means that a device has no known NUMA node.
+const noNode = -1
+
+// scanner fills in a Machine from the files under root.
+type scanner struct {
+	*Machine
+	root     Root
+	numNotes int // includes notes dropped beyond maxNotes
+}
+
+// maxNotes limits the notes for a machine with thousands of unusual devices.
+const maxNotes = 100
+
+func (r *scanner) note(format string, args ...any) {
+	if r.numNotes++; r.numNotes <= maxNotes {
+		r.Notes = append(r.Notes, fmt.Sprintf(format, args...))
+	}
+}
+
+// Read reads the machine whose "/" is at root. It returns a *FileError if a
+// required file is missing or invalid, and reports other omissions in
+// Machine.Notes. It takes a few milliseconds, or a few hundred on a large machine.
+// It writes nothing and is safe for concurrent use.
+func Read(root Root) (*Machine, error) {
+	r := &scanner{Machine: &Machine{}, root: root}
+	r.readHostName()
+	r.readMachineID()
+	for _, part := range []func() *FileError{r.readCPUs, r.readMemory, r.readNodes} {
+		if err := part(); err != nil {
+			return nil, err
+		}
+	}
+	r.readPCI()
+	r.readDisks()
+	r.readBoard()
+	r.dropDuplicateIDs()
+	if r.numNotes > maxNotes {
+		r.Notes = append(r.Notes, fmt.Sprintf("and %d more", r.numNotes-maxNotes))
+	}
+	return r.Machine, nil
+}
+
+func (r *scanner) readHostName() {
+	name, err := r.root.text("/proc/sys/kernel/hostname")
+	if err == nil {
+		if parseErr := checkHostName(name); parseErr != nil {
+			err = fileError("/proc/sys/kernel/hostname", parseErr)
+		}
+	}
+	if err != nil {
+		r.note("%v: the host name must be given", err)
+		return
+	}
+	r.HostName = name
+	if name == "localhost" || strings.HasPrefix(name, "localhost.") {
+		r.note("the host name is %s, which is no name among many hosts", name)
+	}
+}
+
+// maxHostNameLen leaves space for the longest child suffix within the 200
+// characters of a provider name. The kernel's own limit is 64.
+const maxHostNameLen = 128
+
+func checkHostName(name string) error {
+	switch {
+	case name == "" || name == "(none)": // the kernel's value if no name was set
+		return errors.New("no host name is set")
+	case len(name) > maxHostNameLen:
+		return fmt.Errorf("the host name is longer than %d bytes", maxHostNameLen)
+	}
+	for _, c := range []byte(name) {
+		if c <= ' ' || c > '~' {
+			return fmt.Errorf("host name %q has a character that is not printable ASCII or is a space", name)
+		}
+	}
+	return nil
+}

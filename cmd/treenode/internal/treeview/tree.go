@@ -1,0 +1,281 @@
+package treeview
+
+import (
+	"io"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+	"unicode"
+	"unicode/utf8"
+
+	"github.com/jedib0t/go-pretty/v6/list"
+	"github.com/jedib0t/go-pretty/v6/text"
+
+	"github.com/treenode/treenode/transport/wire"
+)
+
+// Options control what Tree renders. The zero value renders names, bars and the
+// number of traits, without colour.
+type Options struct {
+	Traits      bool // list the traits rather than count them
+	Aggregates  bool // list the aggregates
+	UUIDs       bool
+	Generations bool
+	Colour      bool // use the terminal's colours
+	ASCII       bool // use only ASCII for branches and bars
+	// Below is the descendant count from Sum. If it is set, Tree also shows free
+	// capacity and the number of descendants.
+	Below map[string]int
+}
+
+// glyphs are the characters used for branches and bars.
+type glyphs struct {
+	style      list.Style
+	used, free string
+	stem       string // vertical line down to a provider's first child
+}
+
+var unicodeGlyphs = glyphs{
+	style: list.Style{
+		CharItemSingle: "└──", CharItemTop: "├──", CharItemFirst: "├──", CharItemMiddle: "├──",
+		CharItemVertical: "│   ", CharItemBottom: "└──", CharNewline: "\n",
+	},
+	used: "█", free: "░", stem: "│   ",
+}
+
+var asciiGlyphs = glyphs{
+	style: list.Style{
+		CharItemSingle: "`--", CharItemTop: "|--", CharItemFirst: "|--", CharItemMiddle: "|--",
+		CharItemVertical: "|   ", CharItemBottom: "`--", CharNewline: "\n",
+	},
+	used: "#", free: "-", stem: "|   ",
+}
+
+// Tree writes the provider trees to w. Siblings keep their order. A provider whose
+// parent is missing is rendered as a root. The only errors are those from w.
+func Tree(w io.Writer, providers []wire.Provider, o Options) error {
+	d := renderer{Options: o, glyphs: unicodeGlyphs, children: map[string][]*wire.Provider{}, rendered: map[string]bool{}}
+	if o.ASCII {
+		d.glyphs = asciiGlyphs
+	}
+	known := make(map[string]bool, len(providers))
+	for _, p := range providers {
+		known[p.UUID] = true
+	}
+	var roots []*wire.Provider
+	for i := range providers {
+		p := &providers[i]
+		for class := range p.Inventories {
+			d.classWidth = max(d.classWidth, utf8.RuneCountInString(Printable(class)))
+		}
+		if p.Parent == "" || !known[p.Parent] {
+			roots = append(roots, p)
+			continue
+		}
+		d.children[p.Parent] = append(d.children[p.Parent], p)
+	}
+	// The store never has cycles, but other input may. Render a cycle starting at
+	// its first provider.
+	for i := range providers {
+		if !d.isReachable(roots, providers[i].UUID) {
+			roots = append(roots, &providers[i])
+		}
+	}
+	for _, root := range roots {
+		if d.rendered[root.UUID] {
+			continue
+		}
+		if _, err := io.WriteString(w, d.renderTree(root)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+type renderer struct {
+	Options
+	glyphs
+	children   map[string][]*wire.Provider
+	rendered   map[string]bool
+	classWidth int
+	reachable  map[string]bool
+}
+
+// isReachable reports whether the provider is one of roots or a descendant of one.
+func (d *renderer) isReachable(roots []*wire.Provider, uuid string) bool {
+	if d.reachable == nil {
+		d.reachable = map[string]bool{}
+	}
+	for stack := slices.Clone(roots); len(stack) > 0; {
+		p := stack[len(stack)-1]
+		stack = stack[:len(stack)-1]
+		if d.reachable[p.UUID] {
+			continue
+		}
+		d.reachable[p.UUID] = true
+		stack = append(stack, d.children[p.UUID]...)
+	}
+	return d.reachable[uuid]
+}
+
+// renderTree renders the tree rooted at p. The root has no branch, and its
+// descendants form a nested list.
+func (d *renderer) renderTree(p *wire.Provider) string {
+	d.rendered[p.UUID] = true
+	l := list.NewWriter()
+	l.SetStyle(d.style)
+	d.appendChildren(l, p)
+	out := d.formatProvider(p, len(d.children[p.UUID]) > 0) + "\n"
+	if l.Length() > 0 {
+		out += l.Render() + "\n"
+	}
+	return out
+}
+
+func (d *renderer) appendChildren(l list.Writer, p *wire.Provider) {
+	for _, child := range d.children[p.UUID] {
+		if d.rendered[child.UUID] {
+			continue
+		}
+		d.rendered[child.UUID] = true
+		l.AppendItem(d.formatProvider(child, len(d.children[child.UUID]) > 0))
+		l.Indent()
+		d.appendChildren(l, child)
+		l.UnIndent()
+	}
+}
+
+// formatProvider returns one line for p, and one for each of its inventories,
+// traits and aggregates.
+func (d *renderer) formatProvider(p *wire.Provider, hasChildren bool) string {
+	header := d.colorize(Printable(p.Name), text.Bold)
+	var details []string
+	if n := len(p.Traits); n > 0 && !d.Traits {
+		details = append(details, pluralize(n, "trait"))
+	}
+	if n := len(p.Aggregates); n > 0 && !d.Aggregates {
+		details = append(details, pluralize(n, "aggregate"))
+	}
+	if d.Generations {
+		details = append(details, "generation "+strconv.FormatUint(p.Generation, 10))
+	}
+	if d.UUIDs {
+		details = append(details, p.UUID)
+	}
+	if n := d.Below[p.UUID]; n > 0 {
+		details = append(details, strconv.Itoa(n)+" below")
+	}
+	if o := p.OutOfService; o != nil && (o.Provider == p.UUID || !d.rendered[p.Parent]) { // otherwise an ancestor already shows it
+		header += "  " + d.colorize(formatOutage(p, o), text.FgRed)
+	}
+	if len(details) > 0 {
+		header += "  " + d.colorize(strings.Join(details, ", "), text.Faint)
+	}
+	indent := "    "
+	if hasChildren {
+		indent = d.stem
+	}
+	lines := []string{header}
+	for _, class := range slices.Sorted(maps.Keys(p.Inventories)) {
+		lines = append(lines, indent+d.formatInventory(class, p.Inventories[class]))
+	}
+	if d.Traits {
+		for _, trait := range p.Traits {
+			lines = append(lines, indent+d.colorize("trait "+Printable(trait), text.Faint))
+		}
+	}
+	if d.Aggregates {
+		for _, aggregate := range p.Aggregates {
+			lines = append(lines, indent+d.colorize("aggregate "+Printable(aggregate), text.Faint))
+		}
+	}
+	return strings.Join(lines, "\n")
+}
+
+// formatOutage describes why a provider is out of service.
+func formatOutage(p *wire.Provider, o *wire.Outage) string {
+	msg := "out of service"
+	if o.Provider != p.UUID {
+		msg += " with " + Printable(o.Name)
+	}
+	switch {
+	case o.Reason != "":
+		msg += ": " + Printable(o.Reason)
+	case o.Cause == wire.OutageDisabled:
+		msg += ": disabled by Nova"
+	}
+	return msg
+}
+
+func pluralize(n int, noun string) string {
+	if n != 1 {
+		noun += "s"
+	}
+	return strconv.Itoa(n) + " " + noun
+}
+
+// formatInventory returns one line: the class, a bar and used/capacity. If capacity
+// differs from the total, it adds the reserved amount and the ratio.
+func (d *renderer) formatInventory(class string, i wire.InventoryUsage) string {
+	name := Printable(class)
+	name += strings.Repeat(" ", d.classWidth-utf8.RuneCountInString(name))
+	line := name + " " + d.formatBar(i.Used, i.Capacity) + " " + strconv.FormatInt(i.Used, 10) + "/" + strconv.FormatInt(i.Capacity, 10)
+	if d.Below != nil {
+		return line + "  " + d.colorize(strconv.FormatInt(max(0, i.Capacity-i.Used), 10)+" free", text.Faint)
+	}
+	var details []string
+	if i.Reserved != 0 {
+		details = append(details, strconv.FormatInt(i.Reserved, 10)+" reserved")
+	}
+	if i.AllocationRatio != 1 {
+		details = append(details, "ratio "+strconv.FormatFloat(i.AllocationRatio, 'g', -1, 64))
+	}
+	if len(details) > 0 {
+		line += "  " + d.colorize("total "+strconv.FormatInt(i.Total, 10)+", "+strings.Join(details, ", "), text.Faint)
+	}
+	return line
+}
+
+const barCells = 10
+
+// formatBar returns a usage bar. It is full only if nothing is free, and empty only
+// if nothing is used.
+func (d *renderer) formatBar(used, capacity int64) string {
+	cells, colour := barCells, text.FgRed
+	if used < capacity {
+		share := float64(used) / float64(capacity)
+		cells = min(max(int(share*barCells+0.5), 0), barCells-1)
+		if used > 0 {
+			cells = max(cells, 1)
+		}
+		switch {
+		case share < 0.7:
+			colour = text.FgGreen
+		case share < 0.9:
+			colour = text.FgYellow
+		}
+	} else if used == 0 {
+		cells = 0
+	}
+	return d.colorize(strings.Repeat(d.used, cells), colour) + d.colorize(strings.Repeat(d.free, barCells-cells), text.Faint)
+}
+
+func (d *renderer) colorize(s string, c text.Color) string {
+	if !d.Colour || s == "" {
+		return s
+	}
+	return text.Escape(s, c.EscapeSeq())
+}
+
+// Printable escapes, as in a Go string literal, everything in s that a terminal
+// might not display: control characters, invalid UTF-8 and bidirectional marks.
+func Printable(s string) string {
+	if !strings.ContainsFunc(s, unprintable) && utf8.ValidString(s) {
+		return s
+	}
+	quoted := strconv.QuoteToGraphic(s)
+	return strings.ReplaceAll(quoted[1:len(quoted)-1], `\"`, `"`)
+}
+
+func unprintable(r rune) bool { return !unicode.IsGraphic(r) }
