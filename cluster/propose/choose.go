@@ -18,57 +18,62 @@ import (
 	"github.com/treenode/treenode/fsm/tree"
 )
 
-// The leader answers questions that wait together one after the other, each on the state
-// with the choices before it, whether these are in the log already or on their way. So they
-// are in nobody's way but that of other changes. Who finds no room is told so on the strength
-// of what is in the log: what is on its way may yet be refused.
+// The leader serves queued questions one at a time. Each search runs on a state that includes all
+// earlier choices, committed or not, so choices never conflict with each other, only with other writes.
+// A request is rejected for lack of capacity only on the basis of committed state, because a pending
+// choice may still fail.
 //
-// A question that takes long is put aside for those that don't.
+// Slow searches move to a separate queue so that they do not delay fast ones.
 
 const (
-	// questionsMax bounds the questions that wait, chosenTogether those that are answered
-	// together.
-	questionsMax   = 4096
-	chosenTogether = 256
-	// flightsMax is how many groups of choices may wait for their commit at once.
-	flightsMax = 2
-	// choicesMax is how often a question is answered anew because other changes were faster.
-	choicesMax = 16
-	// quickSteps is how long a search may be that others wait for, some 10 ms.
-	quickSteps = 200_000
-	// consumerBytes is about what one more consumer takes in a question.
-	consumerBytes = 256
+	// maxQueuedQuestions limits the length of a question queue, and maxChoicesPerBatch the number of
+	// questions served in one batch.
+	maxQueuedQuestions = 4096
+	maxChoicesPerBatch = 256
+	// maxPendingBatches limits the batches of choices that await their commit.
+	maxPendingBatches = 2
+	// maxChooseAttempts limits the choices made for one question when concurrent writes keep
+	// invalidating them.
+	maxChooseAttempts = 16
+	// quickSearchSteps limits a search on the main queue, to about 10 ms.
+	quickSearchSteps = 200_000
+	// bytesPerConsumer is the approximate size of each consumer in a question.
+	bytesPerConsumer = 256
 )
 
-// asking is a question that waits for its answer.
-type asking struct {
-	ctx      context.Context //nolint:containedctx // of who waits
+// chooseRequest is a queued Question that awaits its result.
+type chooseRequest struct {
+	ctx      context.Context //nolint:containedctx // the waiting caller's context
 	question *Question
 	source   *source
-	choices  int
-	// taken is set by whoever decides first: the leader that proposes, or the caller that
-	// gives up.
+	attempts int
+	// taken is set by whichever side acts first: the leader when it proposes a choice, or the caller
+	// when it gives up.
 	taken atomic.Bool
-	done  chan proposed // buffered, so that who answers never waits
+	done  chan proposalResult // buffered, so sending the result never blocks
 }
 
-func (a *asking) end(result fsm.Result, err error) { a.done <- proposed{result: result, err: err} }
+func (req *chooseRequest) finish(result fsm.Result, err error) {
+	req.done <- proposalResult{result: result, err: err}
+}
 
-// Choose has a claim made of a question by whichever node leads, and returns its result as
-// Propose does. A refusal that is not about the request id says that there was no choice on
-// the leader's state, with tree.CodeCapacityExceeded for a lack of room; a search on a
-// linearizable view tells the reasons. It was not remembered.
+// Choose asks the current leader to select providers for q and claim them. It returns the result as
+// Propose does.
+//
+// A rejection that does not concern the request ID means that the leader found no valid choice; the
+// code is tree.CodeCapacityExceeded if capacity was lacking. Such a rejection is not recorded under the
+// request ID. To learn the reasons, search on a linearizable view.
 func (pr *Proposer) Choose(ctx context.Context, q Question) (fsm.Result, error) {
-	weight := consumerBytes * len(q.Choice.Consumers)
-	if !pr.held.take(weight) {
-		return fsm.Result{}, errs.New(errs.Busy, nil, "the commands on their way have %d bytes, the limit is %d", pr.held.held.Load(), pr.held.most)
+	size := bytesPerConsumer * len(q.Choice.Consumers)
+	if !pr.normalBudget.reserve(size) {
+		return fsm.Result{}, errs.New(errs.Busy, nil, "the commands on their way have %d bytes, the limit is %d", pr.normalBudget.used.Load(), pr.normalBudget.limit)
 	}
-	defer pr.held.give(weight)
-	from, err := pr.sourceOf(ctx)
+	defer pr.normalBudget.release(size)
+	from, err := pr.sourceFromContext(ctx)
 	if err != nil {
 		return fsm.Result{}, errs.New(errs.Invalid, err, "where the change comes from")
 	}
-	return pr.observed(ctx, func(Span) (fsm.Result, error) {
+	return pr.instrument(ctx, func(Span) (fsm.Result, error) {
 		return retry.UntilDone(ctx, pr, pr.Timeout, func(ctx context.Context) (fsm.Result, error) {
 			return pr.chooseOnce(ctx, &q, from)
 		})
@@ -87,190 +92,195 @@ func (pr *Proposer) chooseOnce(ctx context.Context, q *Question, from *source) (
 		if err := pr.CommandRead(ctx, q.command(), nil); err != nil {
 			return fsm.Result{}, err
 		}
-		return pr.chooseHere(ctx, q, from)
+		return pr.chooseAsLeader(ctx, q, from)
 	}
-	return pr.chooseThere(ctx, leader, q, from)
+	return pr.chooseAsFollower(ctx, leader, q, from)
 }
 
-// chooseHere waits for the answer of this node, which leads. Every member reads q.command,
-// and so what comes of it: to find that out later would keep all questions waiting.
-func (pr *Proposer) chooseHere(ctx context.Context, q *Question, from *source) (fsm.Result, error) {
-	if q.turn != nil {
-		return pr.waitHere(ctx, q, from)
+// chooseAsLeader queues q on this node and waits for the result. The caller must have checked that
+// every member can decode q.command, and thus the resulting command; checking later would block all
+// queued questions.
+func (pr *Proposer) chooseAsLeader(ctx context.Context, q *Question, from *source) (fsm.Result, error) {
+	if q.wait != nil {
+		return pr.waitAsLeader(ctx, q, from)
 	}
-	a := &asking{ctx: ctx, question: q, source: from, done: make(chan proposed, 1)}
+	req := &chooseRequest{ctx: ctx, question: q, source: from, done: make(chan proposalResult, 1)}
 	select {
-	case pr.questions <- a:
+	case pr.questions <- req:
 	default:
-		return fsm.Result{}, errs.New(errs.Busy, nil, "%d questions are waiting already", questionsMax)
+		return fsm.Result{}, errs.New(errs.Busy, nil, "%d questions are waiting already", maxQueuedQuestions)
 	}
-	return pr.answered(ctx, a)
+	return pr.awaitChoice(ctx, req)
 }
 
-// answered waits for the answer.
-func (pr *Proposer) answered(ctx context.Context, a *asking) (fsm.Result, error) {
+// awaitChoice waits for the result of req, until ctx ends or the node stops.
+func (pr *Proposer) awaitChoice(ctx context.Context, req *chooseRequest) (fsm.Result, error) {
 	code := errs.Deadline
 	select {
-	case d := <-a.done:
-		return d.result, d.err
+	case res := <-req.done:
+		return res.result, res.err
 	case <-ctx.Done():
 	case <-pr.Stopped():
 		code = errs.Stopping
 	}
-	if a.taken.CompareAndSwap(false, true) {
+	if req.taken.CompareAndSwap(false, true) {
 		return fsm.Result{}, errs.New(code, ctx.Err(), "nothing was chosen yet")
 	}
 	return fsm.Result{}, errs.New(errs.OutcomeUnknown, ctx.Err(), "a choice may have been proposed, its result did not come in time")
 }
 
-// flying is a choice on its way into the log.
-type flying struct {
-	*asking
+// pendingChoice is a choice that has been proposed but has no result yet.
+type pendingChoice struct {
+	*chooseRequest
 	*proposal
-	by  *gatherer
-	txn tree.Txn
+	batcher *batcher
+	txn     tree.Txn
 }
 
-// flight is what was chosen together.
-type flight struct {
-	all []flying
-	// later are questions that this flight is in the way of, unless it is refused.
-	later []*asking
-	// again are those whose choices were overtaken. They are known once all have a result.
-	again []*asking
+// choiceBatch holds the choices made by one call of chooseBatch.
+type choiceBatch struct {
+	choices []pendingChoice
+	// deferred holds requests that fit only if a pending choice fails. They are served again when this
+	// batch completes.
+	deferred []*chooseRequest
+	// conflicted holds requests whose choice was invalidated by a concurrent write. It is set by
+	// awaitResults.
+	conflicted []*chooseRequest
 }
 
-// answerQuestions answers those of a queue until the node stops, with so many steps for
-// each. Those that take more are passed on; a nil channel takes none.
-func (pr *Proposer) answerQuestions(queue <-chan *asking, steps int, hard chan<- *asking) {
-	var flights []*flight // on their way, the oldest first
-	landed := make(chan *flight, flightsMax)
+// runChooser serves the requests in queue until the node stops. Each search is limited to steps, unless
+// that is 0. Requests that need more move to slowQueue, or fail if it is nil or full.
+func (pr *Proposer) runChooser(queue <-chan *chooseRequest, steps int, slowQueue chan<- *chooseRequest) {
+	var pending []*choiceBatch // oldest first
+	completed := make(chan *choiceBatch, maxPendingBatches)
 	for {
-		from := queue
-		if len(flights) == flightsMax {
-			from = nil
+		incoming := queue
+		if len(pending) == maxPendingBatches {
+			incoming = nil
 		}
-		var group []*asking
+		var group []*chooseRequest
 		select {
-		case a := <-from:
-			group = append(group, a)
-		case r := <-landed:
-			flights = slices.DeleteFunc(flights, func(o *flight) bool { return o == r })
-			group = slices.Concat(r.again, r.later)
+		case req := <-incoming:
+			group = append(group, req)
+		case batch := <-completed:
+			pending = slices.DeleteFunc(pending, func(o *choiceBatch) bool { return o == batch })
+			group = slices.Concat(batch.conflicted, batch.deferred)
 		case <-pr.Stopped():
 			return
 		}
 	more:
-		for len(group) < chosenTogether {
+		for len(group) < maxChoicesPerBatch {
 			select {
-			case a := <-queue:
-				group = append(group, a)
+			case req := <-queue:
+				group = append(group, req)
 			default:
 				break more
 			}
 		}
 		if signal.Closed(pr.Stopped()) {
-			return // who waits sees that, too
+			return // the waiting callers also see the stop
 		}
 		if len(group) == 0 {
 			continue
 		}
-		if r := pr.answerTogether(group, flights, steps, hard); r != nil {
-			flights = append(flights, r)
+		if batch := pr.chooseBatch(group, pending, steps, slowQueue); batch != nil {
+			pending = append(pending, batch)
 			go func() {
-				r.land()
-				landed <- r
+				batch.awaitResults()
+				completed <- batch
 			}()
 		}
 	}
 }
 
-// ahead is the newest state with the choices that are on their way. Those that are in it
-// already are refused, since their consumers are there, as are those that were overtaken.
-func ahead(s *tree.State, flights []*flight, at tree.Time) *tree.State {
-	if len(flights) == 0 {
+// applyPending returns s with the pending choices applied. Errors are ignored: a choice fails here if s
+// already includes it (its consumers exist) or if a concurrent write invalidated it.
+func applyPending(s *tree.State, pending []*choiceBatch, at tree.Time) *tree.State {
+	if len(pending) == 0 {
 		return s
 	}
 	batch := s.Batch()
-	for _, r := range flights {
-		for i := range r.all {
-			_, _ = batch.Apply(at, r.all[i].txn, nil)
+	for _, b := range pending {
+		for i := range b.choices {
+			_, _ = batch.Apply(at, b.choices[i].txn, nil)
 		}
 	}
 	return batch.State()
 }
 
-// answerTogether answers questions, or has choices proposed for them: those are a flight.
-func (pr *Proposer) answerTogether(group []*asking, flights []*flight, steps int, hard chan<- *asking) *flight {
+// chooseBatch serves a group of requests. It proposes a choice for each one that has no immediate
+// result, and returns those choices, or nil if there are none.
+func (pr *Proposer) chooseBatch(group []*chooseRequest, pending []*choiceBatch, steps int, slowQueue chan<- *chooseRequest) *choiceBatch {
 	view, at := pr.View(), pr.Now()
-	state := ahead(view.Tree, flights, at)
-	var r flight
+	state := applyPending(view.Tree, pending, at)
+	var batch choiceBatch
 	var chooser candidates.Chooser
-	for _, a := range group {
+	for _, req := range group {
 		if pr.Leads() == nil {
-			a.end(fsm.Result{}, errs.New(errs.NoLeader, nil, "this node does not lead, or not yet surely"))
+			req.finish(fsm.Result{}, errs.New(errs.NoLeader, nil, "this node does not lead, or not yet surely"))
 			continue
 		}
-		if a.choices == 0 && a.ctx.Err() != nil {
-			continue // its caller says what that means
+		if req.attempts == 0 && req.ctx.Err() != nil {
+			continue // awaitChoice reports the cancellation
 		}
-		chosen, err := a.question.On(view, state, at, steps, &chooser)
+		chosen, err := req.question.On(view, state, at, steps, &chooser)
 		if err == nil && state != view.Tree && chosen.Answer != nil && chosen.Answer.Refused != nil {
-			// What is in its way may be no fact yet.
-			if chosen, err = a.question.On(view, view.Tree, at, steps, new(candidates.Chooser)); err == nil && chosen.Answer == nil {
-				r.later = append(r.later, a)
+			// The obstacle may be an uncommitted choice, so check the committed state.
+			if chosen, err = req.question.On(view, view.Tree, at, steps, new(candidates.Chooser)); err == nil && chosen.Answer == nil {
+				batch.deferred = append(batch.deferred, req)
 				continue
 			}
 		}
 		switch {
 		case errors.Is(err, candidates.ErrTooHard):
 			select {
-			case hard <- a:
+			case slowQueue <- req:
 			default:
-				a.end(fsm.Result{}, errs.New(errs.Deadline, err, "there was too much to look at"))
+				req.finish(fsm.Result{}, errs.New(errs.Deadline, err, "there was too much to look at"))
 			}
 		case err != nil:
-			a.end(fsm.Result{}, errs.New(errs.Internal, err, "the question can't be answered"))
+			req.finish(fsm.Result{}, errs.New(errs.Internal, err, "the question can't be answered"))
 		case chosen.Answer != nil:
-			a.end(*chosen.Answer, nil)
-		case a.choices == 0 && !a.taken.CompareAndSwap(false, true):
-			// Its caller has given up.
+			req.finish(*chosen.Answer, nil)
+		case req.attempts == 0 && !req.taken.CompareAndSwap(false, true):
+			// The caller has given up.
 		default:
-			p, by, err := pr.proposeChosen(a, &chosen)
+			p, by, err := pr.proposeChosen(req, &chosen)
 			if err != nil {
-				a.end(fsm.Result{}, err)
+				req.finish(fsm.Result{}, err)
 				continue
 			}
-			r.all, state = append(r.all, flying{a, p, by, chosen.Command.Txn}), chosen.State
+			batch.choices, state = append(batch.choices, pendingChoice{req, p, by, chosen.Command.Txn}), chosen.State
 		}
 	}
-	if len(r.all) > 0 {
-		return &r
+	if len(batch.choices) > 0 {
+		return &batch
 	}
-	if len(r.later) > 0 { // then there are flights before
-		last := flights[len(flights)-1]
-		last.later = append(last.later, r.later...)
+	if len(batch.deferred) > 0 { // requests are deferred only if a batch is pending
+		last := pending[len(pending)-1]
+		last.deferred = append(last.deferred, batch.deferred...)
 	}
 	return nil
 }
 
-// land waits until all of a flight have a result.
-func (r *flight) land() {
-	for _, f := range r.all {
-		result, err := f.by.await(f.ctx, f.proposal)
-		if f.choices++; err != nil || !Overtaken(&result) {
-			f.end(result, err)
-		} else if f.choices == choicesMax {
-			f.end(fsm.Result{}, errs.New(errs.Busy, nil, "other changes were faster %d times", choicesMax))
+// awaitResults waits for the result of every choice and delivers it, except for conflicts that can be
+// retried.
+func (b *choiceBatch) awaitResults() {
+	for _, c := range b.choices {
+		result, err := c.batcher.await(c.ctx, c.proposal)
+		if c.attempts++; err != nil || !Overtaken(&result) {
+			c.finish(result, err)
+		} else if c.attempts == maxChooseAttempts {
+			c.finish(fsm.Result{}, errs.New(errs.Busy, nil, "other changes were faster %d times", maxChooseAttempts))
 		} else {
-			r.again = append(r.again, f.asking)
+			b.conflicted = append(b.conflicted, c.chooseRequest)
 		}
 	}
 }
 
-// proposeChosen has a choice proposed, with its note and its caller's restriction.
-func (pr *Proposer) proposeChosen(a *asking, c *Chosen) (*proposal, *gatherer, error) {
-	cmd, err := pr.restrictChosen(c.Command, a)
+// proposeChosen enqueues a choice for the log, with its note and the caller's restriction.
+func (pr *Proposer) proposeChosen(req *chooseRequest, c *Chosen) (*proposal, *batcher, error) {
+	cmd, err := pr.restrictChosen(c.Command, req)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -278,60 +288,59 @@ func (pr *Proposer) proposeChosen(a *asking, c *Chosen) (*proposal, *gatherer, e
 	if err != nil {
 		return nil, nil, err
 	}
-	by := pr.entries.of(command)
-	p, err := by.enqueue(a.ctx, command, a.question.Note(c, command), a.source)
-	return p, by, err
+	b := pr.entries.forCommand(command)
+	p, err := b.enqueue(req.ctx, command, req.question.Note(c, command), req.source)
+	return p, b, err
 }
 
-// askedQuestion is a question from another node, as JSON: VerbChoose. The answer is that of
-// one command of VerbOrigins.
-type askedQuestion struct {
-	// Claim is Question.command: what a leader does not know of it, it refuses.
+// chooseMessage is the JSON body of a peer.VerbChoose request. The response has the format of a
+// peer.VerbOrigins response with one command.
+type chooseMessage struct {
+	// Claim is the encoded Question.command. A leader rejects it if it contains anything unknown.
 	Claim    []byte             `json:"Claim"`
 	Print    []byte             `json:"Print"`
 	Request  candidates.Request `json:"Request"`
 	Level    string             `json:"Level,omitzero"`
 	Together bool               `json:"Together,omitzero"`
-	Source   []byte             `json:"Source"` // that of appendSource
-	Turn     *turn              `json:"Turn,omitzero"`
+	Source   []byte             `json:"Source"` // encoded by appendSource
+	Turn     *waitParams        `json:"Turn,omitzero"`
 }
 
-// command is what becomes of the question, but for the places: its consumers get nothing yet.
-// What is proposed in the end has these operations, and these preconditions but for the caller's
-// restriction.
+// command returns the question's command without any allocations. The command that is finally proposed
+// has the same operations and preconditions, plus the caller's restriction.
 func (q *Question) command() fsm.Command {
 	return fsm.Command{RequestID: q.RequestID, Txn: q.txn(tree.Claim{Consumers: q.Choice.Consumers})}
 }
 
-func (q *Question) asked(from *source) ([]byte, error) {
+func (q *Question) marshal(from *source) ([]byte, error) {
 	claim := q.command()
 	encoded, err := claim.Encode()
 	if err != nil {
 		return nil, err
 	}
-	return json.Marshal(askedQuestion{encoded, q.Print[:], q.Choice.Request, q.Choice.Level, q.Choice.Together, appendSource(nil, from), q.turn})
+	return json.Marshal(chooseMessage{encoded, q.Print[:], q.Choice.Request, q.Choice.Level, q.Choice.Together, appendSource(nil, from), q.wait})
 }
 
-// readQuestion reads what asked wrote.
-func readQuestion(body []byte) (q *Question, claim fsm.Command, from *source, err error) {
-	var asked askedQuestion
+// unmarshalQuestion decodes the output of Question.marshal.
+func unmarshalQuestion(body []byte) (q *Question, claim fsm.Command, from *source, err error) {
+	var msg chooseMessage
 	d := json.NewDecoder(bytes.NewReader(body))
-	d.DisallowUnknownFields() // or less would be asked for than was meant
-	if err := d.Decode(&asked); err != nil {
+	d.DisallowUnknownFields() // ignoring a field would silently drop a constraint
+	if err := d.Decode(&msg); err != nil {
 		return nil, claim, nil, err
 	}
-	if claim, err = fsm.DecodeCommand(asked.Claim); err != nil {
+	if claim, err = fsm.DecodeCommand(msg.Claim); err != nil {
 		return nil, claim, nil, err
 	}
-	q = &Question{RequestID: claim.RequestID, Choice: candidates.Choice{Request: asked.Request, Level: asked.Level, Together: asked.Together}, turn: asked.Turn}
-	if copy(q.Print[:], asked.Print) != len(q.Print) || len(claim.Txn.Ops) == 0 {
+	q = &Question{RequestID: claim.RequestID, Choice: candidates.Choice{Request: msg.Request, Level: msg.Level, Together: msg.Together}, wait: msg.Turn}
+	if copy(q.Print[:], msg.Print) != len(q.Print) || len(claim.Txn.Ops) == 0 {
 		return nil, claim, nil, errors.New("the question is cut off")
 	}
-	of, ok := claim.Txn.Ops[0].(tree.Claim)
+	claimOp, ok := claim.Txn.Ops[0].(tree.Claim)
 	if !ok {
 		return nil, claim, nil, errors.New("the question's command is no claim")
 	}
-	q.Choice.Consumers = of.Consumers
+	q.Choice.Consumers = claimOp.Consumers
 	for _, op := range claim.Txn.Ops[1:] {
 		switch o := op.(type) {
 		case tree.SetName:
@@ -343,55 +352,55 @@ func readQuestion(body []byte) (q *Question, claim fsm.Command, from *source, er
 	if !reflect.DeepEqual(q.command().Txn.Ops, claim.Txn.Ops) {
 		return nil, claim, nil, errors.New("the question's command has more than this program knows")
 	}
-	from, err = decodeSource(asked.Source)
+	from, err = decodeSource(msg.Source)
 	return q, claim, from, err
 }
 
-// chooseThere asks the leader. One with an older program, which does not know the rules for
-// machines, chooses as it always did.
-func (pr *Proposer) chooseThere(ctx context.Context, leader string, q *Question, from *source) (fsm.Result, error) {
-	result, err := pr.askLeader(ctx, leader, q, from)
-	var refused *peer.Error
-	if errors.As(err, &refused) && refused.Code == peer.CodeBadRequest && q.Choice.Request.Rules != candidates.PerClass {
-		older := *q
-		older.Choice.Request = q.Choice.Request.PerClass()
-		return pr.askLeader(ctx, leader, &older, from)
+// chooseAsFollower forwards q to the leader. If the leader runs an older version that does not support
+// the machine rules, it falls back to the per-class rules.
+func (pr *Proposer) chooseAsFollower(ctx context.Context, leader string, q *Question, from *source) (fsm.Result, error) {
+	result, err := pr.forwardQuestion(ctx, leader, q, from)
+	var peerErr *peer.Error
+	if errors.As(err, &peerErr) && peerErr.Code == peer.CodeBadRequest && q.Choice.Request.Rules != candidates.PerClass {
+		legacy := *q
+		legacy.Choice.Request = q.Choice.Request.PerClass()
+		return pr.forwardQuestion(ctx, leader, &legacy, from)
 	}
 	return result, err
 }
 
-// askLeader passes a question on. A leader that does not know all that it says refuses it.
-func (pr *Proposer) askLeader(ctx context.Context, leader string, q *Question, from *source) (fsm.Result, error) {
-	body, err := q.asked(from)
+// forwardQuestion sends q to the leader, which rejects it if it uses an unknown feature.
+func (pr *Proposer) forwardQuestion(ctx context.Context, leader string, q *Question, from *source) (fsm.Result, error) {
+	body, err := q.marshal(from)
 	if err != nil {
 		return fsm.Result{}, errs.New(errs.Internal, err, "the question can't be encoded")
 	}
 	ctx, cancel := pr.UntilReplaced(ctx, leader)
 	defer cancel()
-	answer, err := pr.Call(ctx, leader, peer.VerbChoose, body)
-	var refused *peer.Error
-	if errors.As(err, &refused) && refused.Code == peer.CodeBadRequest {
+	resp, err := pr.Call(ctx, leader, peer.VerbChoose, body)
+	var peerErr *peer.Error
+	if errors.As(err, &peerErr) && peerErr.Code == peer.CodeBadRequest {
 		return fsm.Result{}, errs.New(errs.NotReady, err, "the node that leads has an older program, which can't choose so")
 	}
 	if err != nil {
 		return fsm.Result{}, retry.CallError(err)
 	}
-	if waiting, err := decodeWaiting(answer); waiting != nil && err == nil {
+	if waiting, err := decodeWaiting(resp); waiting != nil && err == nil {
 		return fsm.Result{}, waiting
 	}
-	results, err := decodeForwarded(answer, 1)
+	results, err := decodeResults(resp, 1)
 	if err != nil {
 		return fsm.Result{}, errs.New(errs.OutcomeUnknown, err, "the leader's answer can't be read")
 	}
 	return results[0].result, results[0].err
 }
 
-// AnswerChoose answers VerbChoose.
+// AnswerChoose handles a peer.VerbChoose request.
 func (pr *Proposer) AnswerChoose(ctx context.Context, body []byte) ([]byte, error) {
 	if _, self, _ := pr.Leader(); !self {
 		return nil, &peer.Error{Code: peer.CodeNotLeader, Message: "this node does not lead"}
 	}
-	q, claim, from, err := readQuestion(body)
+	q, claim, from, err := unmarshalQuestion(body)
 	if err != nil {
 		return nil, &peer.Error{Code: peer.CodeBadRequest, Message: err.Error()}
 	}
@@ -399,15 +408,15 @@ func (pr *Proposer) AnswerChoose(ctx context.Context, body []byte) ([]byte, erro
 		return nil, &peer.Error{Code: peer.CodeForbidden, Message: "the change does not say where it comes from; give every node the same settings for who may do what"}
 	}
 	if err := pr.authorize(from, claim); err != nil {
-		return appendForwarded(nil, fsm.Result{}, err), nil
+		return appendResult(nil, fsm.Result{}, err), nil
 	}
 	if err := pr.CommandRead(ctx, claim, nil); err != nil {
-		return appendForwarded(nil, fsm.Result{}, notRead(err)), nil
+		return appendResult(nil, fsm.Result{}, unsupportedError(err)), nil
 	}
-	result, err := pr.chooseHere(ctx, q, from)
+	result, err := pr.chooseAsLeader(ctx, q, from)
 	var waiting *stillWaiting
 	if errors.As(err, &waiting) {
 		return encodeWaiting(waiting)
 	}
-	return appendForwarded(nil, result, err), nil
+	return appendResult(nil, result, err), nil
 }

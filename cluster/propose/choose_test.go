@@ -10,8 +10,8 @@ import (
 	"github.com/treenode/treenode/fsm/tree"
 )
 
-// A question reaches the leader as it was asked, or not at all.
-func TestAskedQuestion(t *testing.T) {
+// The leader decodes a question exactly as it was sent, or rejects it.
+func TestQuestionRoundTrip(t *testing.T) {
 	q := Question{RequestID: tree.UUID{0: 1, 6: 0x70, 8: 0x80}, Print: fsm.Question{3, 31: 4}, Choice: candidates.Choice{
 		Request: candidates.Request{
 			Groups: []candidates.Group{
@@ -27,36 +27,36 @@ func TestAskedQuestion(t *testing.T) {
 		Lease:     30,
 		Level:     "rack", Together: true,
 	}}
-	body, err := q.asked(nil)
+	body, err := q.marshal(nil)
 	if err != nil {
 		t.Fatal(err)
 	}
-	got, claim, from, err := readQuestion(body)
+	got, claim, from, err := unmarshalQuestion(body)
 	if err != nil || from != nil || claim.RequestID != q.RequestID {
 		t.Fatal(claim, from, err)
 	}
 	for i := range got.Choice.Consumers {
-		got.Choice.Consumers[i].Allocations = nil // an empty list is as good as none
+		got.Choice.Consumers[i].Allocations = nil // empty and nil are equivalent
 	}
 	if !reflect.DeepEqual(*got, q) {
 		t.Errorf("got  %+v\nwant %+v", *got, q)
 	}
-	// An operation that this program does not look for in a question is not left out.
-	more := q
-	more.Choice.For, more.Choice.Lease = 60_000_000, 0
-	more.Choice.Names = []string{"job-1", "job-2"}
-	claim = more.command()
+	// An unexpected operation causes an error instead of being dropped.
+	extended := q
+	extended.Choice.For, extended.Choice.Lease = 60_000_000, 0
+	extended.Choice.Names = []string{"job-1", "job-2"}
+	claim = extended.command()
 	claim.Txn.Ops = append(claim.Txn.Ops, tree.Release{Consumers: []tree.UUID{{13}}})
 	encoded, err := claim.Encode()
 	if err != nil {
 		t.Fatal(err)
 	}
-	longer, err := json.Marshal(askedQuestion{Claim: encoded, Print: q.Print[:]})
+	longer, err := json.Marshal(chooseMessage{Claim: encoded, Print: q.Print[:]})
 	if err != nil {
 		t.Fatal(err)
 	}
 	for _, bad := range []string{string(longer), "", "{}", `{"Claim": "AA==", "Print": ""}`, string(body[:len(body)-1]), `{"Wish": 1,` + string(body[1:])} {
-		if _, _, _, err := readQuestion([]byte(bad)); err == nil {
+		if _, _, _, err := unmarshalQuestion([]byte(bad)); err == nil {
 			t.Errorf("%.40s was read", bad)
 		}
 	}

@@ -1,8 +1,10 @@
-// Package propose brings a command into the log and its result back: the whole way of a claim
-// through a node, but for the machine that executes it.
+// Package propose submits commands to the Raft log from any node and returns their results. It covers
+// the whole path of a write through a node, except for the state machine.
 //
-// Commands that wait share an entry (gather.go, batch.go), and on a follower a call to the
-// leader (forward.go). A request is taken by one who sends it on or by its caller who gives up,
-// never by both: so "not applied" is exact. Questions without a place are answered by the
-// leader, one after the other (choose.go).
+// Queued commands are batched (batcher.go): into one log entry on the leader (entry.go), and into one
+// call to the leader on a follower (forward.go). Either the batcher takes a queued command or its
+// caller withdraws it, never both, so a "not applied" error is always accurate.
+//
+// A Question is a claim that does not name its providers. The leader chooses them, for one question at
+// a time (choose.go), and can queue the claim until capacity is free (wait.go).
 package propose

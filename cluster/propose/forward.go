@@ -16,65 +16,63 @@ import (
 	"github.com/treenode/treenode/fsm"
 )
 
-// Commands that wait on a follower go to the leader together, in one call: a call and
-// its answer cost both nodes as much as the command. forward_wire.go is how they are
-// written.
+// A follower forwards its queued commands to the leader in batches, because a call costs both nodes as
+// much as a command does. See forward_wire.go for the encoding.
 
-// forwardsInFlight is how many calls with commands may be under way to the
-// leader.
-const forwardsInFlight = 2
+// maxForwardsInFlight limits the concurrent calls that forward commands to the leader.
+const maxForwardsInFlight = 2
 
-// forward sends a group of commands to whichever node leads now.
-func (pr *Proposer) forward(group []*proposal, release func()) {
+// forward sends a batch of commands to the current leader.
+func (pr *Proposer) forward(batch []*proposal, release func()) {
 	leader, self, ok := pr.Leader()
 	if !ok || self {
-		// The callers come again, and find that it is this node.
-		refuseAll(group, errs.New(errs.NoLeader, nil, "another node was thought to lead"))
+		// The callers retry, and then propose locally if this node is the leader.
+		failAll(batch, errs.New(errs.NoLeader, nil, "another node was thought to lead"))
 		release()
 		return
 	}
 	go func() {
-		ctx, cancel := forwardContext(group)
+		ctx, cancel := forwardContext(batch)
 		defer cancel()
-		// The callers come again then, under the same request ids.
+		// If the leader changes, the callers retry with the same request IDs.
 		ctx, cancel = pr.UntilReplaced(ctx, leader)
 		defer cancel()
-		form, err := pr.formFor(ctx, leader, group)
+		format, err := pr.chooseFormat(ctx, leader, batch)
 		if err != nil {
 			release()
-			refuseAll(group, err)
+			failAll(batch, err)
 			return
 		}
-		begun := time.Now()
-		answer, err := pr.Call(ctx, leader, form.verb(), encodeForward(group, form))
-		back := time.Now()
-		release() // before the answers, which make the next commands come
-		pr.Observe(event.Event{Kind: event.Forward, Took: back.Sub(begun), Count: len(group), Err: err})
+		start := time.Now()
+		resp, err := pr.Call(ctx, leader, format.verb(), encodeForward(batch, format))
+		end := time.Now()
+		release() // before delivering results, which triggers the clients' next commands
+		pr.Observe(event.Event{Kind: event.Forward, Took: end.Sub(start), Count: len(batch), Err: err})
 		if err != nil {
-			pr.leaderLevel.Store(nil) // it may be another program when it is back
-			refuseAll(group, retry.CallError(err))
+			pr.leaderLevel.Store(nil) // the leader may restart with another version
+			failAll(batch, retry.CallError(err))
 			return
 		}
-		results, err := decodeForwarded(answer, len(group))
+		results, err := decodeResults(resp, len(batch))
 		if err != nil {
-			// The leader did something, this node can't tell what.
-			refuseAll(group, errs.New(errs.OutcomeUnknown, err, "the leader's answer can't be read"))
+			// The leader processed the batch, but the results are unknown.
+			failAll(batch, errs.New(errs.OutcomeUnknown, err, "the leader's answer can't be read"))
 			return
 		}
 		failpoint.Reach(failpoint.CommitRelayed)
-		for i, p := range group {
-			if p.traced != nil {
-				results[i].passed = &passage{sent: begun, back: back}
+		for i, p := range batch {
+			if p.trace != nil {
+				results[i].timings = &proposalTimings{sent: start, received: end}
 			}
 			p.done <- results[i]
 		}
 	}()
 }
 
-// forwardContext ends when the last caller of the group has given up.
-func forwardContext(group []*proposal) (context.Context, context.CancelFunc) {
+// forwardContext returns a context that expires at the latest deadline in the batch.
+func forwardContext(batch []*proposal) (context.Context, context.CancelFunc) {
 	var last time.Time
-	for _, p := range group {
+	for _, p := range batch {
 		if p.deadline.IsZero() {
 			return context.WithCancel(context.Background())
 		}
@@ -85,46 +83,46 @@ func forwardContext(group []*proposal) (context.Context, context.CancelFunc) {
 	return context.WithDeadline(context.Background(), last)
 }
 
-// leaderLevel is what a leader said that it reads.
+// leaderLevel caches the highest log format level that a leader supports.
 type leaderLevel struct {
-	raftID string
-	level  int
-	asked  time.Time
+	raftID    string
+	level     int
+	checkedAt time.Time
 }
 
-// askLevelEvery is how often a leader that does not know peer.VerbOrigins is asked again:
-// it may be given a newer program and lead again as the same server.
-const askLevelEvery = time.Second
+// levelRecheckInterval is how often to query a leader that does not support peer.VerbOrigins. It may be
+// upgraded and become leader again under the same server ID.
+const levelRecheckInterval = time.Second
 
-// formFor chooses how a group goes to the leader. The error is an *Error; nothing
-// was sent then.
-func (pr *Proposer) formFor(ctx context.Context, leader string, group []*proposal) (forwardForm, error) {
+// chooseFormat returns the format in which to forward batch to the leader. An error is an *errs.Error,
+// and means that no command was sent.
+func (pr *Proposer) chooseFormat(ctx context.Context, leader string, batch []*proposal) (forwardFormat, error) {
 	if pr.Level() >= fsm.LevelOrigins {
-		return originForward, nil
+		return formatWithOrigins, nil
 	}
-	asked := slices.ContainsFunc(group, func(p *proposal) bool { return p.source != nil })
-	if !asked || pr.Newest < fsm.LevelOrigins {
-		return plainForward, nil
+	hasOrigin := slices.ContainsFunc(batch, func(p *proposal) bool { return p.source != nil })
+	if !hasOrigin || pr.Newest < fsm.LevelOrigins {
+		return formatCommands, nil
 	}
 	id := pr.LeaderID()
-	known := pr.leaderLevel.Load()
-	if known == nil || known.raftID != string(id) || known.level < fsm.LevelOrigins && time.Since(known.asked) > askLevelEvery {
-		h, err := pr.Greet(ctx, leader)
-		if err == nil && h.RaftID != string(id) {
-			err = fmt.Errorf("server %s answers at %s", h.RaftID, leader)
+	cached := pr.leaderLevel.Load()
+	if cached == nil || cached.raftID != string(id) || cached.level < fsm.LevelOrigins && time.Since(cached.checkedAt) > levelRecheckInterval {
+		hello, err := pr.Greet(ctx, leader)
+		if err == nil && hello.RaftID != string(id) {
+			err = fmt.Errorf("server %s answers at %s", hello.RaftID, leader)
 		}
 		if err != nil {
-			return plainForward, errs.New(errs.NoLeader, err, "the leader %s can't be asked what it reads", id)
+			return formatCommands, errs.New(errs.NoLeader, err, "the leader %s can't be asked what it reads", id)
 		}
-		known = &leaderLevel{h.RaftID, roster.LevelOf(h), time.Now()}
-		pr.leaderLevel.Store(known)
+		cached = &leaderLevel{hello.RaftID, roster.LevelOf(hello), time.Now()}
+		pr.leaderLevel.Store(cached)
 	}
-	return known.level >= fsm.LevelOrigins, nil
+	return cached.level >= fsm.LevelOrigins, nil
 }
 
-// checkForwarded refuses what must never be in the log: an entry that the
-// machine can't read halts every node, for good.
-func checkForwarded(f forwarded) (fsm.Command, *source, error) {
+// checkForwarded decodes and validates a forwarded command. An invalid command must never reach the
+// log: an entry that the state machine cannot decode halts every node permanently.
+func checkForwarded(f forwardedCommand) (fsm.Command, *source, error) {
 	if err := checkSize(f.command); err != nil {
 		return fsm.Command{}, nil, err
 	}
@@ -139,25 +137,24 @@ func checkForwarded(f forwarded) (fsm.Command, *source, error) {
 	return cmd, from, nil
 }
 
-// takeForwarded checks a command of another node, asks the policy, and has it
-// proposed.
-func (pr *Proposer) takeForwarded(ctx context.Context, f forwarded, form forwardForm) (*proposal, error) {
+// enqueueForwarded validates and authorizes a command from another node, and enqueues it for the log.
+func (pr *Proposer) enqueueForwarded(ctx context.Context, f forwardedCommand, format forwardFormat) (*proposal, error) {
 	cmd, from, err := checkForwarded(f)
 	if err != nil {
 		return nil, err
 	}
 	if from == nil && pr.Config.Authorize != nil {
-		old := false
-		if form == plainForward {
-			read, err := pr.originsRead()
+		legacySender := false
+		if format == formatCommands {
+			supported, err := pr.originsSupported()
 			if err != nil {
 				return nil, err
 			}
-			old = !read
+			legacySender = !supported
 		}
-		if !old {
+		if !legacySender {
 			err := errs.New(errs.Forbidden, nil, "the change does not say where it comes from; give every node the same settings for who may do what")
-			if form == plainForward { // a code that whoever uses this form knows
+			if format == formatCommands { // older senders do not know CodeForbidden
 				return nil, &peer.Error{Code: peer.CodeRefused, Message: err.Error()}
 			}
 			return nil, err
@@ -167,7 +164,7 @@ func (pr *Proposer) takeForwarded(ctx context.Context, f forwarded, form forward
 		return nil, err
 	}
 	if err := pr.CommandRead(ctx, cmd, f.command); err != nil {
-		return nil, notRead(err)
+		return nil, unsupportedError(err)
 	}
 	if f.command, err = pr.restrict(cmd, f.command, from); err != nil {
 		return nil, err
@@ -176,48 +173,48 @@ func (pr *Proposer) takeForwarded(ctx context.Context, f forwarded, form forward
 	if len(f.span) > 0 {
 		span = pr.Begin(ctx, SpanPropose, f.span)
 	}
-	p, err := pr.entries.of(f.command).enqueue(within(ctx, span), f.command, nil, from)
+	p, err := pr.entries.forCommand(f.command).enqueue(withSpan(ctx, span), f.command, nil, from)
 	if err != nil && span != nil {
 		span.End(err)
 	}
 	return p, err
 }
 
-// AnswerForward answers peer.VerbForward and peer.VerbOrigins.
+// AnswerForward handles a peer.VerbForward or peer.VerbOrigins request.
 func (pr *Proposer) AnswerForward(ctx context.Context, verb peer.Verb, body []byte) ([]byte, error) {
-	form := forwardForm(verb == peer.VerbOrigins)
+	format := forwardFormat(verb == peer.VerbOrigins)
 	if _, self, _ := pr.Leader(); !self {
 		return nil, &peer.Error{Code: peer.CodeNotLeader, Message: "this node does not lead"}
 	}
-	commands, err := decodeForward(body, form)
+	commands, err := decodeForward(body, format)
 	if err != nil {
 		return nil, err
 	}
-	waiting := make([]*proposal, len(commands))
-	refused := make([]error, len(commands))
+	proposals := make([]*proposal, len(commands))
+	enqueueErrs := make([]error, len(commands))
 	for i, command := range commands {
-		waiting[i], refused[i] = pr.takeForwarded(ctx, command, form)
+		proposals[i], enqueueErrs[i] = pr.enqueueForwarded(ctx, command, format)
 	}
-	var answer []byte
-	for i, p := range waiting {
-		result, err := fsm.Result{}, refused[i]
+	var resp []byte
+	for i, p := range proposals {
+		result, err := fsm.Result{}, enqueueErrs[i]
 		if err == nil {
-			result, err = pr.entries.of(commands[i].command).await(ctx, p)
-			p.traced.end(err)
+			result, err = pr.entries.forCommand(commands[i].command).await(ctx, p)
+			p.trace.end(err)
 		}
-		answer = appendForwarded(answer, result, err)
+		resp = appendResult(resp, result, err)
 	}
 	failpoint.Reach(failpoint.CommitForwarded)
-	return answer, nil
+	return resp, nil
 }
 
-// peerErrorOf is the reverse of retry.CallError, on the leader's side.
-func peerErrorOf(err error) *peer.Error {
+// toPeerError converts err for the response to a follower. It is the inverse of retry.CallError.
+func toPeerError(err error) *peer.Error {
 	var e *errs.Error
-	var refused *peer.Error
+	var peerErr *peer.Error
 	switch {
-	case errors.As(err, &refused):
-		return refused
+	case errors.As(err, &peerErr):
+		return peerErr
 	case !errors.As(err, &e):
 		return &peer.Error{Code: peer.CodeInternal, Message: err.Error()}
 	}
@@ -242,9 +239,9 @@ func peerErrorOf(err error) *peer.Error {
 	return &peer.Error{Code: code, Message: e.Error()}
 }
 
-// notRead is a leader's answer to a node that forwards a command which not all
-// members read. To be "not ready" would mean to that node that another one leads.
-func notRead(err error) error {
+// unsupportedError converts the error for a forwarded command that some member cannot decode. It
+// replaces errs.NotReady, which the follower would take as a change of leader.
+func unsupportedError(err error) error {
 	var e *errs.Error
 	if errors.As(err, &e) && e.Code == errs.NotReady {
 		return &peer.Error{Code: peer.CodeNotRead, Message: e.Text()}

@@ -14,24 +14,24 @@ import (
 	"github.com/treenode/treenode/fsm/tree"
 )
 
-// A leader that has more to say than one answer holds says so of the rest,
-// whose callers ask again.
-func TestForwardedAnswerIsBounded(t *testing.T) {
-	// One that leaves little room, and small ones of which few fit into it: to
-	// encode many large ones takes minutes under the race detector.
+// Results that do not fit into the response are reported as errs.OutcomeUnknown, so that their callers
+// retry.
+func TestForwardResponseSizeLimit(t *testing.T) {
+	// Use one result that nearly fills the response, then small ones. Encoding many large results takes
+	// minutes under the race detector.
 	sized := func(bytes int) fsm.Result {
 		return fsm.Result{Revision: 7, Effect: tree.Effect{Created: make([]tree.UUID, bytes/len(tree.UUID{}))}}
 	}
 	const small = 16 << 10
-	large := sized(forwardedBytesMax - 3*small)
-	answer := appendForwarded(nil, large, nil)
-	for range batchCommandsMax - 1 {
-		answer = appendForwarded(answer, sized(small), nil)
+	large := sized(maxForwardResponseBytes - 3*small)
+	resp := appendResult(nil, large, nil)
+	for range maxBatchCommands - 1 {
+		resp = appendResult(resp, sized(small), nil)
 	}
-	if len(answer) > peer.CallBytesMax {
-		t.Fatalf("%d bytes, a call carries %d", len(answer), peer.CallBytesMax)
+	if len(resp) > peer.CallBytesMax {
+		t.Fatalf("%d bytes, a call carries %d", len(resp), peer.CallBytesMax)
 	}
-	results, err := decodeForwarded(answer, batchCommandsMax)
+	results, err := decodeResults(resp, maxBatchCommands)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -46,25 +46,25 @@ func TestForwardedAnswerIsBounded(t *testing.T) {
 	}
 }
 
-// carried is a span that only has what another node is told.
-type carried []byte
+// fakeSpan is a Span that holds only its span context.
+type fakeSpan []byte
 
-func (c carried) Carry() []byte                   { return c }
-func (carried) Part(string, time.Time, time.Time) {}
-func (carried) Set(string, uint64)                {}
-func (carried) End(error)                         {}
+func (c fakeSpan) Carry() []byte                   { return c }
+func (fakeSpan) Part(string, time.Time, time.Time) {}
+func (fakeSpan) Set(string, uint64)                {}
+func (fakeSpan) End(error)                         {}
 
-// FuzzForward holds that neither side of a forwarding panics, and that what is
-// read of a request is all of it.
+// FuzzForward checks that decoding forwarded requests and responses never panics, and that decoding a
+// request loses nothing.
 func FuzzForward(f *testing.F) {
-	asked := &source{fsm.Origin{User: "u", Project: "p", Action: "a", Request: "r"}, []string{"admin", "reader"}, []string{"user_domain_id=default"}}
-	f.Add(encodeForward([]*proposal{{command: []byte("a")}, {command: nil}}, plainForward))
-	f.Add(encodeForward([]*proposal{{command: []byte("a"), traced: &traced{span: carried("t")}}, {command: nil, source: asked}}, originForward))
-	f.Add(appendSource(nil, asked))
-	f.Add(appendForwarded(appendForwarded(nil, fsm.Result{}, nil), fsm.Result{}, errs.New(errs.Busy, nil, "%s", strings.Repeat("x", 600))))
+	src := &source{fsm.Origin{User: "u", Project: "p", Action: "a", Request: "r"}, []string{"admin", "reader"}, []string{"user_domain_id=default"}}
+	f.Add(encodeForward([]*proposal{{command: []byte("a")}, {command: nil}}, formatCommands))
+	f.Add(encodeForward([]*proposal{{command: []byte("a"), trace: &proposalTrace{span: fakeSpan("t")}}, {command: nil, source: src}}, formatWithOrigins))
+	f.Add(appendSource(nil, src))
+	f.Add(appendResult(appendResult(nil, fsm.Result{}, nil), fsm.Result{}, errs.New(errs.Busy, nil, "%s", strings.Repeat("x", 600))))
 	f.Fuzz(func(t *testing.T, b []byte) {
-		for _, form := range []forwardForm{plainForward, originForward} {
-			commands, err := decodeForward(b, form)
+		for _, format := range []forwardFormat{formatCommands, formatWithOrigins} {
+			commands, err := decodeForward(b, format)
 			if err != nil {
 				continue
 			}
@@ -72,15 +72,15 @@ func FuzzForward(f *testing.F) {
 			for i, c := range commands {
 				group[i] = &proposal{command: c.command}
 				if len(c.span) > 0 {
-					group[i].traced = &traced{span: carried(c.span)}
+					group[i].trace = &proposalTrace{span: fakeSpan(c.span)}
 				}
-				// What a source has beside what this program knows is passed over.
+				// Skip origins with unknown fields, which decoding ignores.
 				if group[i].source, err = decodeSource(c.origin); err != nil || !bytes.Equal(appendSource(nil, group[i].source), c.origin) {
 					group = nil
 					break
 				}
 			}
-			if again := encodeForward(group, form); group != nil && !bytes.Equal(again, b) {
+			if again := encodeForward(group, format); group != nil && !bytes.Equal(again, b) {
 				t.Errorf("%x is read as %x", b, again)
 			}
 		}
@@ -90,7 +90,7 @@ func FuzzForward(f *testing.F) {
 			}
 		}
 		for commands := range 4 {
-			if results, err := decodeForwarded(b, commands); err == nil && len(results) != commands {
+			if results, err := decodeResults(b, commands); err == nil && len(results) != commands {
 				t.Errorf("%d results of %d commands", len(results), commands)
 			}
 		}

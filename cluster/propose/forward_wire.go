@@ -10,89 +10,88 @@ import (
 	"github.com/treenode/treenode/fsm"
 )
 
-// Commands go to the leader by VerbForward, or by VerbOrigins if some of them say where
-// they come from:
+// Commands are forwarded with peer.VerbForward, or with peer.VerbOrigins if they may
+// have origins. Each part in braces is repeated per command:
 //
-//	VerbForward: { length(4) command } for each command
-//	VerbOrigins: { length(4) command length(4) origin length(4) span } for each
-//	             command; the origin is that of appendSource, and empty for a
-//	             node's own, the span what Span.Carry says, and empty for none
-//	answer:      { code(1) length(4) body } for each command, in the same order
+//	VerbForward: { length(4) command }
+//	VerbOrigins: { length(4) command length(4) origin length(4) span }
+//	response:    { code(1) length(4) body }, in the order of the commands
 //
-// Numbers are big endian. Code 0 comes with the result, any other is a peer.Code and
-// comes with its message. A refusal of the whole call says that none of its commands
-// was proposed.
+// Numbers are big endian. The origin is encoded by appendSource and the span by
+// Span.Carry; either may be empty. With code 0 the body is the result. Any other code
+// is a peer.Code, and the body is its message. If the whole call is rejected, none of
+// its commands was proposed.
 //
-// VerbOrigins is younger, and a leader is asked first whether it knows it. One that
-// does not gets the commands alone: what its log can't say anyway. A leader that
-// authorises takes a command without an origin from another node only as long as
-// some member may be so old that it can't send one.
+// VerbOrigins is newer, so a follower first checks that the leader supports it. An
+// older leader receives only the commands, since its log cannot store origins anyway.
+// A leader with authorization enabled accepts a forwarded command without an origin
+// only while some member may be too old to send one.
 
-// forwardForm is how the commands of a call are written.
-type forwardForm bool
+// forwardFormat selects the encoding of forwarded commands.
+type forwardFormat bool
 
 const (
-	plainForward  forwardForm = false
-	originForward forwardForm = true
+	formatCommands    forwardFormat = false
+	formatWithOrigins forwardFormat = true
 )
 
-func (f forwardForm) verb() peer.Verb {
-	if f == originForward {
+func (f forwardFormat) verb() peer.Verb {
+	if f == formatWithOrigins {
 		return peer.VerbOrigins
 	}
 	return peer.VerbForward
 }
 
-func encodeForward(group []*proposal, form forwardForm) []byte {
+func encodeForward(batch []*proposal, format forwardFormat) []byte {
 	size := 0
-	for _, p := range group {
+	for _, p := range batch {
 		size += 12 + p.size()
 	}
 	b := make([]byte, 0, size)
 	var origin []byte
-	for _, p := range group {
-		b = appendCounted(b, p.command)
-		if form == originForward {
+	for _, p := range batch {
+		b = appendLengthPrefixed(b, p.command)
+		if format == formatWithOrigins {
 			origin = appendSource(origin[:0], p.source)
-			b = appendCounted(b, origin)
-			b = appendCounted(b, p.traced.carry())
+			b = appendLengthPrefixed(b, origin)
+			b = appendLengthPrefixed(b, p.trace.spanContext())
 		}
 	}
 	return b
 }
 
-var errForwardForm = errors.New("commands have to be there whole, each with its length")
+var errMalformedForward = errors.New("commands have to be there whole, each with its length")
 
-// forwarded is a command from another node.
-type forwarded struct {
+// forwardedCommand is a command received from another node.
+type forwardedCommand struct {
 	command []byte
 	origin  []byte // encoded; empty for none
-	span    []byte // that it is a part of; empty for none
+	span    []byte // context of the parent span; empty for none
 }
 
 // decodeForward returns the commands of a request. The error is a *peer.Error.
-func decodeForward(body []byte, form forwardForm) ([]forwarded, error) {
-	var commands []forwarded
+func decodeForward(body []byte, format forwardFormat) ([]forwardedCommand, error) {
+	var commands []forwardedCommand
 	for len(body) > 0 {
-		var f forwarded
+		var f forwardedCommand
 		var ok bool
-		f.command, body, ok = cutCounted(body)
-		if ok && form == originForward {
-			if f.origin, body, ok = cutCounted(body); ok {
-				f.span, body, ok = cutCounted(body)
+		f.command, body, ok = cutLengthPrefixed(body)
+		if ok && format == formatWithOrigins {
+			if f.origin, body, ok = cutLengthPrefixed(body); ok {
+				f.span, body, ok = cutLengthPrefixed(body)
 			}
-			ok = ok && len(f.span) <= carriedBytesMax
+			ok = ok && len(f.span) <= maxSpanContextBytes
 		}
-		if !ok || len(commands) == batchCommandsMax {
-			return nil, &peer.Error{Code: peer.CodeBadRequest, Message: errForwardForm.Error()}
+		if !ok || len(commands) == maxBatchCommands {
+			return nil, &peer.Error{Code: peer.CodeBadRequest, Message: errMalformedForward.Error()}
 		}
 		commands = append(commands, f)
 	}
 	return commands, nil
 }
 
-// cutCounted cuts off a length and as many bytes.
-func cutCounted(b []byte) (counted, rest []byte, ok bool) {
+// cutLengthPrefixed splits b after a 4-byte length and that many bytes of data.
+func cutLengthPrefixed(b []byte) (data, rest []byte, ok bool) {
 	if len(b) < 4 {
 		return nil, nil, false
 	}
@@ -103,44 +102,44 @@ func cutCounted(b []byte) (counted, rest []byte, ok bool) {
 	return b[:size:size], b[size:], true
 }
 
-// forwardedBytesMax bounds the answers that one call carries back, with room
-// for those that come without a result. A caller whose result does not fit asks
-// again and gets it then: the machine remembers it.
-const forwardedBytesMax = peer.CallBytesMax - batchCommandsMax<<10
+// maxForwardResponseBytes limits the results in one response, leaving space for an error message per
+// command. If a result does not fit, the caller retries and receives the result that the state machine
+// recorded for its request ID.
+const maxForwardResponseBytes = peer.CallBytesMax - maxBatchCommands<<10
 
-func appendForwarded(b []byte, result fsm.Result, err error) []byte {
+func appendResult(b []byte, result fsm.Result, err error) []byte {
 	code, body := peer.Code(0), []byte(nil)
 	if err == nil {
-		if body = result.Encode(); len(b)+len(body) > forwardedBytesMax && len(b) > 0 {
+		if body = result.Encode(); len(b)+len(body) > maxForwardResponseBytes && len(b) > 0 {
 			err = &peer.Error{Code: peer.CodeOutcome, Message: "the result does not fit into this answer"}
 		}
 	}
 	if err != nil {
-		refused := peerErrorOf(err)
-		code, body = refused.Code, []byte(refused.Message)
-		body = body[:min(len(body), messageBytesMax)]
+		peerErr := toPeerError(err)
+		code, body = peerErr.Code, []byte(peerErr.Message)
+		body = body[:min(len(body), maxErrorMessageBytes)]
 	}
 	b = append(b, byte(code))
-	b = binary.BigEndian.AppendUint32(b, uint32(len(body))) //nolint:gosec // at most CommandBytesMax and what it touched
+	b = binary.BigEndian.AppendUint32(b, uint32(len(body))) //nolint:gosec // a result is far smaller than 4 GiB
 	return append(b, body...)
 }
 
-// messageBytesMax bounds what is told of a command without a result.
-const messageBytesMax = 512
+// maxErrorMessageBytes limits the error message returned for one command.
+const maxErrorMessageBytes = 512
 
-// decodeForwarded reads the answer to a call with that many commands.
-func decodeForwarded(answer []byte, commands int) ([]proposed, error) {
-	results := make([]proposed, commands)
+// decodeResults decodes the response to a call that forwarded the given number of commands.
+func decodeResults(resp []byte, commands int) ([]proposalResult, error) {
+	results := make([]proposalResult, commands)
 	for i := range results {
-		if len(answer) == 0 {
-			return nil, errForwardForm
+		if len(resp) == 0 {
+			return nil, errMalformedForward
 		}
-		code := peer.Code(answer[0])
-		body, rest, ok := cutCounted(answer[1:])
+		code := peer.Code(resp[0])
+		body, rest, ok := cutLengthPrefixed(resp[1:])
 		if !ok {
-			return nil, errForwardForm
+			return nil, errMalformedForward
 		}
-		answer = rest
+		resp = rest
 		if code != 0 {
 			results[i].err = retry.CallError(&peer.Error{Code: code, Message: string(body)})
 			continue
@@ -150,8 +149,8 @@ func decodeForwarded(answer []byte, commands int) ([]proposed, error) {
 			results[i].err = errs.New(errs.OutcomeUnknown, err, "the leader's answer can't be read")
 		}
 	}
-	if len(answer) > 0 {
-		return nil, errForwardForm
+	if len(resp) > 0 {
+		return nil, errMalformedForward
 	}
 	return results, nil
 }

@@ -11,7 +11,7 @@ import (
 
 func TestPeerJSON(t *testing.T) {
 	jsontest.Golden(t, "testdata/json.golden", map[string]any{
-		"askedQuestion": askedQuestion{}, "turn": turn{}, "Waiting": waitqueue.Waiting{}, "BeyondLimit": tree.BeyondLimit{},
+		"askedQuestion": chooseMessage{}, "turn": waitParams{}, "Waiting": waitqueue.Waiting{}, "BeyondLimit": tree.BeyondLimit{},
 		"Request": candidates.Request{}, "Group": candidates.Group{}, "Resource": candidates.Resource{},
 	})
 }

@@ -5,39 +5,39 @@ import (
 	"github.com/treenode/treenode/fsm"
 )
 
-// A command that is too large for a place among others is written packed, and is an
-// entry for itself: what has to change at once, such as all consumers of a clustered
-// hypervisor, can't be split. It waits in queues of its own, one under way at a time, so
-// that however many of them come, and from whomever, the others find their places free.
+// A command too large to share a log entry is packed (see fsm.Command.Pack) and gets an entry of its
+// own. It cannot be split, because it must apply atomically; an example is moving all consumers of a
+// clustered hypervisor. Large commands have separate queues, with one in flight at a time, so they can
+// never fill the queues of normal commands.
 
-// lanes are the ways to one place.
-type lanes struct{ usual, large *gatherer }
+// batchers holds the two batchers for one destination: the log or the leader.
+type batchers struct{ normal, large *batcher }
 
-// gatherLanes starts both, with room for slots groups of usual commands under way.
-func gatherLanes(slots int, stopped <-chan struct{}, send func([]*proposal, func())) lanes {
-	return lanes{gather(slots, batchCommandsMax, stopped, send), gather(1, 1, stopped, send)}
+// startBatchers starts both batchers. slots limits the batches of normal commands in flight.
+func startBatchers(slots int, stopped <-chan struct{}, send func([]*proposal, func())) batchers {
+	return batchers{startBatcher(slots, maxBatchCommands, stopped, send), startBatcher(1, 1, stopped, send)}
 }
 
-// of returns the way of an encoded command.
-func (l lanes) of(command []byte) *gatherer {
+// forCommand returns the batcher responsible for an encoded command.
+func (l batchers) forCommand(command []byte) *batcher {
 	if fsm.IsPacked(command) {
 		return l.large
 	}
-	return l.usual
+	return l.normal
 }
 
-// encode returns the command as it goes into the log, and what it weighs until it is
-// there. The error is an *Error.
-func (pr *Proposer) encode(cmd fsm.Command) (command []byte, weight int, err error) {
-	plain, err := cmd.Encode()
+// encode returns cmd in its log encoding, and its unpacked size, which is charged to the memory budget.
+// An error is an *errs.Error.
+func (pr *Proposer) encode(cmd fsm.Command) (command []byte, size int, err error) {
+	unpacked, err := cmd.Encode()
 	if err != nil {
 		return nil, 0, errs.New(errs.Invalid, err, "the command can't be encoded")
 	}
-	if len(plain) <= CommandBytesMax {
-		return plain, len(plain), nil
+	if len(unpacked) <= CommandBytesMax {
+		return unpacked, len(unpacked), nil
 	}
-	if pr.Level() < fsm.LevelRules { // some member can't read packed ones, or nobody knows yet
-		return nil, 0, errs.New(errs.TooLarge, nil, "the command has %d bytes, the limit is %d; split it", len(plain), CommandBytesMax)
+	if pr.Level() < fsm.LevelRules { // some member may not support packed commands
+		return nil, 0, errs.New(errs.TooLarge, nil, "the command has %d bytes, the limit is %d; split it", len(unpacked), CommandBytesMax)
 	}
 	packed, err := cmd.Pack()
 	if err != nil {
@@ -46,10 +46,10 @@ func (pr *Proposer) encode(cmd fsm.Command) (command []byte, weight int, err err
 	if err := checkSize(packed); err != nil {
 		return nil, 0, err
 	}
-	return packed, len(plain), nil
+	return packed, len(unpacked), nil
 }
 
-// checkSize refuses an encoded command that is over its limit.
+// checkSize returns an error if an encoded command exceeds its size limit.
 func checkSize(command []byte) error {
 	limit := CommandBytesMax
 	if fsm.IsPacked(command) {
@@ -61,10 +61,10 @@ func checkSize(command []byte) error {
 	return nil
 }
 
-// holds is what bounds the commands of a size inside Propose.
-func (pr *Proposer) holds(command []byte) *allowance {
+// budgetFor returns the memory budget that Propose charges an encoded command to.
+func (pr *Proposer) budgetFor(command []byte) *budget {
 	if fsm.IsPacked(command) {
-		return &pr.heldLarge
+		return &pr.largeBudget
 	}
-	return &pr.held
+	return &pr.normalBudget
 }

@@ -6,34 +6,34 @@ import (
 	"github.com/treenode/treenode/cluster/replica"
 )
 
-// Limits of what is on its way.
+// Limits on commands in flight.
 const (
-	// CommandBytesMax bounds one encoded command, and EntryBytesMax a batch of
-	// them: hashicorp/raft suggests to stay below 512 KiB an entry.
+	// CommandBytesMax limits the size of one encoded command, and EntryBytesMax that of a batch.
+	// hashicorp/raft recommends entries below 512 KiB.
 	CommandBytesMax = 448 << 10
 	EntryBytesMax   = 480 << 10
-	// PackedBytesMax bounds a command that is larger, packed. It is an entry for itself:
-	// heartbeats wait while a follower takes it (docs/figures.md has for how long).
+	// PackedBytesMax limits the size of a large command after packing. It gets its own entry, and
+	// delays heartbeats while a follower receives it (measured in docs/figures.md).
 	PackedBytesMax = 2 << 20
-	// batchCommandsMax bounds the commands of one entry.
-	batchCommandsMax = 1024
-	// batchesInFlight is how many entries may wait for their commit at once.
-	// While they do, arriving commands gather for the next.
-	batchesInFlight = 2
-	// companyWait is how long commands wait at most for the entry before theirs, while
-	// there is room for another: a flush or two, and little beside the way between sites.
-	companyWait = 4 * time.Millisecond
-	// returnWait is how long commands wait at most for those of the clients that were
-	// answered last, and returnSkipMax how many entries at most do not, after that was in vain.
-	returnWait    = replica.CommitRest / 2
-	returnSkipMax = 63
-	// QueueMax bounds the commands that wait to be proposed, QueueBytesMax what they
-	// weigh. There are two queues: for the log, and for the leader.
+	// maxBatchCommands limits the number of commands in one entry.
+	maxBatchCommands = 1024
+	// maxEntriesInFlight limits the entries that await their commit. Meanwhile, new commands accumulate
+	// for the next entry.
+	maxEntriesInFlight = 2
+	// maxBatchDelay limits how long a batch waits for the previous one although a slot is free. It is
+	// about one or two disk flushes, and small compared with the latency between sites.
+	maxBatchDelay = 4 * time.Millisecond
+	// maxResubmitDelay limits how long a batch waits for the clients of the previous one.
+	// maxResubmitBackoff limits how many batches skip that wait after it was unsuccessful.
+	maxResubmitDelay   = replica.CommitRest / 2
+	maxResubmitBackoff = 63
+	// QueueMax limits the number of queued commands, and QueueBytesMax their total size. Both apply
+	// separately to the queue for the log and the queue for forwarding.
 	QueueMax      = 8192
 	QueueBytesMax = 64 << 20
-	// HeldBytesMax bounds the commands inside Propose, wherever they are: they wait
-	// also for a leader, or to try again.
+	// HeldBytesMax limits the total size of the commands in all active Propose calls, including those
+	// that wait for a leader or a retry.
 	HeldBytesMax = 128 << 20
-	// HeldLargeBytesMax bounds the packed ones beside them, by what they would be plain.
+	// HeldLargeBytesMax is the separate limit for packed commands, by their unpacked size.
 	HeldLargeBytesMax = 64 << 20
 )

@@ -13,71 +13,69 @@ import (
 	"github.com/treenode/treenode/fsm/tree"
 )
 
-// Origin is where a change comes from. It travels with the command to the leader,
-// which decides again whether the change is allowed, and into the log, from which
-// every node writes its audit. It is no part of the command: the same request id
-// with the same body is the same change, whoever tries it again.
+// Origin identifies who requested a change. It accompanies the command to the leader, which authorizes
+// the change again, and into the log, from which every node writes its audit log. It is not part of the
+// command: the same request ID and body are the same change, regardless of who retries it.
 type Origin struct {
-	// User and Project are the ids of who asked, Roles what they may be. A request
-	// in the scope of the whole deployment has System and no project.
+	// User and Project are the caller's IDs, and Roles its roles. A system-scoped request has System
+	// set and no project.
 	User, Project string
 	Roles         []string
 	System        bool
-	// Attributes are what else the leader's policy may ask about who asked, as
-	// name=value.
+	// Attributes are further name=value properties of the caller for the leader's policy.
 	Attributes []string
-	// Action is the policy's rule by which the API allowed the change.
+	// Action is the policy rule under which the API allowed the change.
 	Action string
-	// Request is the API's id of the request, as its answer and its log name it.
+	// Request is the API's request ID, as shown in the response and the access log.
 	Request string
-	// Client is the address that the request came from, and GlobalRequest the id that
-	// its sender gave it, by which the logs of several services belong together.
+	// Client is the address that the request came from. GlobalRequest is the ID supplied by the sender
+	// to correlate the logs of several services.
 	Client, GlobalRequest string
 }
 
-// Bounds of an origin; those of what the log keeps are fsm.Origin's. A request's id
-// is cut to its bound, since clients make it up. Anything else over its bound makes
-// Propose refuse the change, as errs.Invalid.
+// Limits on an origin; fsm.Origin limits the fields stored in the log. An overlong request ID is
+// truncated, because clients choose it. If any other limit is exceeded, Propose fails with
+// errs.Invalid.
 const (
-	rolesMax     = 64 // and as many attributes
-	roleBytesMax = 255
-	// With its mark an attribute is no longer than a role.
-	attributeBytesMax = roleBytesMax - len(notARole)
-	apiRequestMax     = 128
+	maxRoles     = 64 // also limits the number of attributes
+	maxRoleBytes = 255
+	// Including its prefix, an attribute is no longer than a role.
+	maxAttributeBytes = maxRoleBytes - len(attributePrefix)
+	maxRequestIDBytes = 128
 )
 
 type originKey struct{}
 
-// WithOrigin returns a context whose proposals are of that origin.
+// WithOrigin returns a context that attributes proposals to o.
 func WithOrigin(ctx context.Context, o Origin) context.Context {
 	return context.WithValue(ctx, originKey{}, o)
 }
 
-// OriginOf returns the origin of a context's proposals. False means that the
-// change is the node's own.
+// OriginOf returns the origin set by WithOrigin. It returns false if there is none, which means that
+// the node itself issues the change.
 func OriginOf(ctx context.Context) (Origin, bool) {
 	o, ok := ctx.Value(originKey{}).(Origin)
 	return o, ok
 }
 
-// Logged is what log and audit keep of it.
+// Logged returns the fields that are stored in the Raft log and the audit log.
 func (o Origin) Logged() fsm.Origin {
 	return fsm.Origin{
-		User: o.User, Project: o.Project, System: o.System, Action: o.Action, Request: Cut(o.Request, apiRequestMax),
+		User: o.User, Project: o.Project, System: o.System, Action: o.Action, Request: Cut(o.Request, maxRequestIDBytes),
 		Client: o.Client, GlobalRequest: o.GlobalRequest,
 	}
 }
 
-// source is a checked origin, as it goes with a command: what the log keeps, and
-// what only the leader is told.
+// source is a validated Origin: the fields stored in the log, plus those that are only sent to the
+// leader.
 type source struct {
 	logged            fsm.Origin
 	roles, attributes []string
 }
 
-// sourceOf returns the source of a context's proposals, nil for the node's own. What
-// some member may not read in a log is left out. The error names what is over its bound.
-func (pr *Proposer) sourceOf(ctx context.Context) (*source, error) {
+// sourceFromContext returns the validated origin of ctx, or nil if it has none. It omits fields that
+// some member may be unable to decode. An error names the field that exceeds its limit.
+func (pr *Proposer) sourceFromContext(ctx context.Context) (*source, error) {
 	o, ok := OriginOf(ctx)
 	if !ok {
 		return nil, nil
@@ -93,29 +91,29 @@ func (s *source) check() error {
 	if err := s.logged.Check(); err != nil {
 		return err
 	}
-	if len(s.roles) > rolesMax {
-		return fmt.Errorf("there are %d roles, the limit is %d", len(s.roles), rolesMax)
+	if len(s.roles) > maxRoles {
+		return fmt.Errorf("there are %d roles, the limit is %d", len(s.roles), maxRoles)
 	}
 	for _, r := range s.roles {
-		if len(r) > roleBytesMax {
-			return fmt.Errorf("a role has %d bytes, the limit is %d", len(r), roleBytesMax)
+		if len(r) > maxRoleBytes {
+			return fmt.Errorf("a role has %d bytes, the limit is %d", len(r), maxRoleBytes)
 		}
-		if strings.HasPrefix(r, notARole) {
+		if strings.HasPrefix(r, attributePrefix) {
 			return errors.New("a role begins with a zero byte")
 		}
 	}
-	if len(s.attributes) > rolesMax {
-		return fmt.Errorf("there are %d attributes, the limit is %d", len(s.attributes), rolesMax)
+	if len(s.attributes) > maxRoles {
+		return fmt.Errorf("there are %d attributes, the limit is %d", len(s.attributes), maxRoles)
 	}
 	for _, a := range s.attributes {
-		if len(a) > attributeBytesMax {
-			return fmt.Errorf("an attribute has %d bytes, the limit is %d", len(a), attributeBytesMax)
+		if len(a) > maxAttributeBytes {
+			return fmt.Errorf("an attribute has %d bytes, the limit is %d", len(a), maxAttributeBytes)
 		}
 	}
 	return nil
 }
 
-// Cut shortens a text to so many bytes, and not within a character.
+// Cut truncates s to at most limit bytes without splitting a UTF-8 character.
 func Cut(s string, limit int) string {
 	if len(s) <= limit {
 		return s
@@ -135,7 +133,7 @@ func (s *source) origin() Origin {
 	}
 }
 
-// size is about what it takes on its way to the leader, at most.
+// size returns an approximate upper bound of the size encoded by appendSource.
 func (s *source) size() int {
 	if s == nil {
 		return 0
@@ -145,46 +143,46 @@ func (s *source) size() int {
 		size += len(r) + 4
 	}
 	for _, a := range s.attributes {
-		size += len(notARole) + len(a) + 4
+		size += len(attributePrefix) + len(a) + 4
 	}
 	return size
 }
 
-var errOriginForm = errors.New("an origin has to be there whole")
+var errTruncatedOrigin = errors.New("an origin has to be there whole")
 
-// What stands among the roles and begins so is an attribute. A leader that is too old
-// for it has a role that no rule asks for.
-const notARole = "\x00"
+// attributePrefix marks an attribute in the encoded list of roles. A leader that predates attributes
+// sees a role that matches no policy rule.
+const attributePrefix = "\x00"
 
-// appendSource writes a source as nodes pass it on: what the log keeps, then the
-// roles and the attributes, each with its length in 4 bytes before it. None is nothing.
+// appendSource appends the peer encoding of s: the logged origin, the roles and the attributes, each
+// prefixed with a 4-byte length. A nil source appends nothing.
 func appendSource(b []byte, s *source) []byte {
 	if s == nil {
 		return b
 	}
-	b = appendCounted(b, s.logged.Encode())
+	b = appendLengthPrefixed(b, s.logged.Encode())
 	for _, r := range s.roles {
-		b = appendCounted(b, []byte(r))
+		b = appendLengthPrefixed(b, []byte(r))
 	}
 	for _, a := range s.attributes {
-		b = appendCounted(b, []byte(notARole+a))
+		b = appendLengthPrefixed(b, []byte(attributePrefix+a))
 	}
 	return b
 }
 
-func appendCounted(b, counted []byte) []byte {
-	b = binary.BigEndian.AppendUint32(b, uint32(len(counted))) //nolint:gosec // bounded by whoever counts
-	return append(b, counted...)
+func appendLengthPrefixed(b, data []byte) []byte {
+	b = binary.BigEndian.AppendUint32(b, uint32(len(data))) //nolint:gosec // callers limit the length
+	return append(b, data...)
 }
 
-// decodeSource reads what appendSource wrote.
+// decodeSource decodes the output of appendSource.
 func decodeSource(b []byte) (*source, error) {
 	if len(b) == 0 {
 		return nil, nil
 	}
-	logged, rest, ok := cutCounted(b)
+	logged, rest, ok := cutLengthPrefixed(b)
 	if !ok {
-		return nil, errOriginForm
+		return nil, errTruncatedOrigin
 	}
 	s := &source{}
 	var err error
@@ -192,12 +190,12 @@ func decodeSource(b []byte) (*source, error) {
 		return nil, err
 	}
 	for len(rest) > 0 {
-		role, after, ok := cutCounted(rest)
+		role, after, ok := cutLengthPrefixed(rest)
 		if !ok {
-			return nil, errOriginForm
+			return nil, errTruncatedOrigin
 		}
 		rest = after
-		if attribute, is := strings.CutPrefix(string(role), notARole); is {
+		if attribute, ok := strings.CutPrefix(string(role), attributePrefix); ok {
 			s.attributes = append(s.attributes, attribute)
 		} else {
 			s.roles = append(s.roles, attribute)
@@ -206,8 +204,7 @@ func decodeSource(b []byte) (*source, error) {
 	return s, s.check()
 }
 
-// authorize asks the policy of this node, which leads, whether a change is allowed.
-// The error is an *Error.
+// authorize checks a change against the policy of this node, the leader. An error is an *errs.Error.
 func (pr *Proposer) authorize(s *source, cmd fsm.Command) error {
 	if pr.Config.Authorize == nil || s == nil {
 		return nil
@@ -218,8 +215,8 @@ func (pr *Proposer) authorize(s *source, cmd fsm.Command) error {
 	return nil
 }
 
-// originsRead reports whether every member reads where commands come from. This
-// node must lead; the error says that it does not, or not yet surely.
-func (pr *Proposer) originsRead() (bool, error) {
+// originsSupported reports whether every member can decode log entries with origins. It fails unless
+// this node is the confirmed leader.
+func (pr *Proposer) originsSupported() (bool, error) {
 	return pr.Reads(fsm.LevelOrigins, func(at tree.Time) []byte { return fsm.EncodeOrigins(at, nil, nil) })
 }

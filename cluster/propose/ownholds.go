@@ -10,26 +10,27 @@ import (
 	"github.com/treenode/treenode/fsm/tree"
 )
 
-// A caller that has only the right tree.WriteHolds is restricted by what its change results in.
-// The leader adds the precondition tree.OwnHolds to each command of such a caller, whichever
-// node took the request, so the state machine decides in the order of the log: a claim that
-// comes after a cordon is refused, even if it was sent or chosen before.
+// A caller whose only permission is tree.WriteHolds is restricted by the outcome of its change. The
+// leader adds the precondition tree.OwnHolds to each command of such a caller, whichever node received
+// the request, so the state machine decides in log order: a claim that follows a cordon in the log is
+// rejected, even if it was sent or chosen earlier.
 
 // restricted reports whether the caller may change only its project's holds.
 func (s *source) restricted() bool { return s != nil && s.logged.Action == tree.WriteHolds }
 
-// withOwnHolds returns cmd with the restriction of its caller.
+// withOwnHolds returns cmd with the tree.OwnHolds precondition for the caller.
 func (s *source) withOwnHolds(cmd fsm.Command) fsm.Command {
 	own := tree.Precondition{Kind: tree.OwnHolds, Project: s.logged.Project, User: s.logged.User}
 	cmd.Txn.Preconditions = append(slices.Clip(cmd.Txn.Preconditions), own)
 	return cmd
 }
 
-// restrict returns the bytes that the leader proposes for cmd, whose own encoding is given.
+// restrict returns the bytes that the leader proposes for cmd: encoded itself, or cmd with the
+// tree.OwnHolds precondition if the caller is restricted.
 //
-// While some member can't read the precondition, the leader checks it on its current state
-// instead, which misses only a cordon that is being committed at that moment. The error is
-// then errs.Forbidden.
+// While some member cannot decode the precondition, the leader checks it against its current state
+// instead, and returns errs.Forbidden if it fails. That check misses only a cordon that is being
+// committed at the same moment.
 func (pr *Proposer) restrict(cmd fsm.Command, encoded []byte, from *source) ([]byte, error) {
 	if !from.restricted() {
 		return encoded, nil
@@ -46,24 +47,25 @@ func (pr *Proposer) restrict(cmd fsm.Command, encoded []byte, from *source) ([]b
 	return encoded, pr.checkOwnHolds(cmd)
 }
 
-// restrictChosen is restrict for a choice, which is never a retry. If the state machine refuses
-// the choice for its restriction, a cordon has overtaken it, and the next choice avoids that.
-func (pr *Proposer) restrictChosen(cmd fsm.Command, a *asking) (fsm.Command, error) {
-	if !a.source.restricted() {
+// restrictChosen is like restrict for a choice, which is never a retry. If the state machine rejects
+// the choice because of the restriction, a cordon was committed first, and the next attempt avoids the
+// cordoned provider.
+func (pr *Proposer) restrictChosen(cmd fsm.Command, req *chooseRequest) (fsm.Command, error) {
+	if !req.source.restricted() {
 		return cmd, nil
 	}
-	restricted := a.source.withOwnHolds(cmd)
+	restricted := req.source.withOwnHolds(cmd)
 	if pr.Level() < fsm.LevelOwnHolds {
 		return cmd, pr.checkOwnHolds(restricted)
 	}
-	if r := &a.question.Choice.Request; r.Rules == candidates.PerClass && !r.InService { // ignores cordons: it would choose the same again
+	if r := &req.question.Choice.Request; r.Rules == candidates.PerClass && !r.InService { // ignores cordons: it would choose the same again
 		return restricted, pr.checkOwnHolds(restricted)
 	}
 	return restricted, nil
 }
 
-// checkOwnHolds returns errs.Forbidden if the current state refuses cmd for its restriction.
-// Any other refusal is left to the state machine, which remembers it under the request id.
+// checkOwnHolds returns errs.Forbidden if cmd violates its restriction in the current state. Other
+// rejections are left to the state machine, which records them under the request ID.
 func (pr *Proposer) checkOwnHolds(cmd fsm.Command) error {
 	_, _, err := pr.View().Tree.Apply(pr.Now(), cmd.Txn, nil)
 	if refused, ok := errors.AsType[*tree.Error](err); ok && refused.Code == tree.CodeForbidden {

@@ -10,25 +10,24 @@ import (
 	"github.com/treenode/treenode/fsm"
 )
 
-// Propose has the command executed by the cluster, whichever node leads, and
-// returns its result once a majority has it on disk and this cluster's leader
-// has applied it. A refusal by the state machine is in the result.
+// Propose executes cmd through the current leader. It returns the result once a majority has stored the
+// command and the leader has applied it. A rejection by the state machine is part of the result, not an
+// error.
 //
-// It tries until the context ends (Timing.Request if it has no deadline),
-// which the request id makes safe. The context also says where the change comes
-// from, see WithOrigin. The caller has asked the policy of this node whether it is
-// allowed; where another node leads, that one asks its own.
+// Propose retries until ctx ends, or for Config.Timeout if ctx has no deadline; the request ID makes
+// retries safe. ctx also carries the origin of the change (see WithOrigin). The caller must have
+// checked this node's policy. If another node is the leader, it checks its own policy too.
 //
-// The error is an *Error: errs.OutcomeUnknown if the command may have happened or may
-// yet, otherwise it certainly has not and will not. errs.Busy comes at once where the
-// commands inside Propose would weigh more than they may together.
+// An error is an *errs.Error. errs.OutcomeUnknown means that the command may have been applied or may
+// still be; any other code guarantees that it never will be. errs.Busy is returned immediately if the
+// commands in all active calls would exceed their memory limit.
 func (pr *Proposer) Propose(ctx context.Context, cmd fsm.Command) (fsm.Result, error) {
-	return pr.observed(ctx, func(span Span) (fsm.Result, error) { return pr.proposeUntilDone(ctx, cmd, span) })
+	return pr.instrument(ctx, func(span Span) (fsm.Result, error) { return pr.proposeUntilDone(ctx, cmd, span) })
 }
 
-// observed counts and draws a proposal.
-func (pr *Proposer) observed(ctx context.Context, propose func(Span) (fsm.Result, error)) (fsm.Result, error) {
-	begun := time.Now()
+// instrument runs propose and records its metrics and trace span.
+func (pr *Proposer) instrument(ctx context.Context, propose func(Span) (fsm.Result, error)) (fsm.Result, error) {
+	start := time.Now()
 	pr.proposing.Add(1)
 	span := pr.Begin(ctx, SpanPropose, nil)
 	result, err := propose(span)
@@ -36,25 +35,25 @@ func (pr *Proposer) observed(ctx context.Context, propose func(Span) (fsm.Result
 		span.End(err)
 	}
 	pr.proposing.Add(-1)
-	pr.Observe(event.Event{Kind: event.Proposal, Took: time.Since(begun), Count: 1, Err: err})
+	pr.Observe(event.Event{Kind: event.Proposal, Took: time.Since(start), Count: 1, Err: err})
 	return result, err
 }
 
 func (pr *Proposer) proposeUntilDone(ctx context.Context, cmd fsm.Command, span Span) (fsm.Result, error) {
-	command, weight, err := pr.encode(cmd)
+	command, size, err := pr.encode(cmd)
 	if err != nil {
 		return fsm.Result{}, err
 	}
-	held := pr.holds(command)
-	if !held.take(weight) {
-		return fsm.Result{}, errs.New(errs.Busy, nil, "the commands on their way have %d bytes, the limit is %d", held.held.Load(), held.most)
+	budget := pr.budgetFor(command)
+	if !budget.reserve(size) {
+		return fsm.Result{}, errs.New(errs.Busy, nil, "the commands on their way have %d bytes, the limit is %d", budget.used.Load(), budget.limit)
 	}
-	defer held.give(weight)
-	from, err := pr.sourceOf(ctx)
+	defer budget.release(size)
+	from, err := pr.sourceFromContext(ctx)
 	if err != nil {
 		return fsm.Result{}, errs.New(errs.Invalid, err, "where the change comes from")
 	}
-	return retry.UntilDone(within(ctx, span), pr, pr.Timeout, func(ctx context.Context) (fsm.Result, error) {
+	return retry.UntilDone(withSpan(ctx, span), pr, pr.Timeout, func(ctx context.Context) (fsm.Result, error) {
 		return pr.proposeOnce(ctx, cmd, command, from)
 	})
 }
@@ -74,7 +73,7 @@ func (pr *Proposer) proposeOnce(ctx context.Context, cmd fsm.Command, command []
 		if err != nil {
 			return fsm.Result{}, err
 		}
-		return pr.entries.of(command).submit(ctx, command, from)
+		return pr.entries.forCommand(command).submit(ctx, command, from)
 	}
-	return pr.forwards.of(command).submit(ctx, command, from)
+	return pr.forwards.forCommand(command).submit(ctx, command, from)
 }

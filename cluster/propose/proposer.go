@@ -15,7 +15,7 @@ import (
 	"github.com/treenode/treenode/fsm/tree"
 )
 
-// Replica is this node's copy, as package replica has it.
+// Replica is this node's Raft log and state machine. Package replica implements it.
 type Replica interface {
 	View() *fsm.View
 	Append(entry []byte) (wait func() (replica.Applied, error))
@@ -27,14 +27,14 @@ type Replica interface {
 	Stopped() <-chan struct{}
 }
 
-// Gate knows which entries all members read, as package gate does.
+// Gate reports which log formats all members support. Package gate implements it.
 type Gate interface {
 	Level() int
 	Reads(level int, entry func(tree.Time) []byte) (bool, error)
 	CommandRead(ctx context.Context, cmd fsm.Command, encoded []byte) error
 }
 
-// Others are the other nodes, as package roster asks them.
+// Others provides calls to other nodes, and the cluster's time. Package roster implements it.
 type Others interface {
 	Call(ctx context.Context, addr string, verb peer.Verb, body []byte) ([]byte, error)
 	Greet(ctx context.Context, addr string) (peer.Hello, error)
@@ -43,77 +43,76 @@ type Others interface {
 	Stamp() (tree.Time, error)
 }
 
-// Config is what a Proposer works with. Authorize and Tracer may be nil, and are those of
-// cluster.Config.
+// Config holds the dependencies of a Proposer. Authorize and Tracer are optional; see cluster.Config.
 type Config struct {
 	Replica
 	Gate
 	Others
 	NodeID    string
-	Newest    int // the newest level that this node says it reads
+	Newest    int // the highest log format level that this node advertises
 	Timeout   time.Duration
 	Observe   func(event.Event)
 	Authorize func(Origin, fsm.Command) error
 	Tracer    Tracer
-	// Lack is why this node's disk takes no more; nil for nothing. Elsewhere is whether
-	// another voter's does.
+	// Lack returns an error if this node's disk is too full for writes, and reports whether another
+	// voter still has space.
 	Lack func() (elsewhere bool, lack error)
-	// WaitApplied blocks until a log index is applied here. Without it, the wait queue polls.
+	// WaitApplied blocks until this node has applied a log index. If it is nil, the wait queue polls.
 	WaitApplied func(ctx context.Context, index uint64) error
-	// ReadIndex confirms the leader with a majority. Without it, a deposed leader may tell a
-	// client that its claim still waits.
+	// ReadIndex confirms leadership with a majority. If it is nil, a deposed leader may report that a
+	// claim is still waiting.
 	ReadIndex func(context.Context) (uint64, error)
 }
 
-// Proposer brings commands into the log, here or at whichever node leads.
+// Proposer submits commands to the log, directly on the leader and by forwarding on a follower.
 type Proposer struct {
 	Config
-	proposing atomic.Int64 // commands inside Propose
-	// held is what the usual ones of them weigh, heldLarge what the packed ones do.
-	held, heldLarge allowance
-	// entries are on their way into the log here, forwards to the leader.
-	entries, forwards lanes
-	questions         chan *asking // for this node, where it leads
+	proposing atomic.Int64 // number of active Propose and Choose calls
+	// normalBudget and largeBudget limit the memory of unpacked and packed commands in those calls.
+	normalBudget, largeBudget budget
+	// entries batches commands for the local log, and forwards for the leader.
+	entries, forwards batchers
+	questions         chan *chooseRequest // used only while this node is the leader
 	leaderLevel       atomic.Pointer[leaderLevel]
 
-	// Waiting claims have budgets of their own, so that they cannot make changes busy.
-	heldWaiting, forwardedWaits allowance
-	queue                       atomic.Pointer[waitqueue.Queue] // nil unless this node leads
+	// Waiting claims have separate budgets, so they cannot cause other writes to fail with errs.Busy.
+	waitingBudget, forwardedWaits budget
+	queue                         atomic.Pointer[waitqueue.Queue] // nil unless this node leads
 }
 
-// New makes the Proposer of a node. It works until the node stops.
+// New starts the Proposer of a node. It runs until the node stops.
 func New(c Config) *Proposer {
-	pr := &Proposer{Config: c, questions: make(chan *asking, questionsMax)}
-	pr.held.most, pr.heldLarge.most = HeldBytesMax, HeldLargeBytesMax
-	pr.heldWaiting.most, pr.forwardedWaits.most = 2*waitqueue.MaxBytes, maxForwardedWaits
-	pr.entries = gatherLanes(batchesInFlight, c.Stopped(), pr.proposeEntry)
-	pr.forwards = gatherLanes(forwardsInFlight, c.Stopped(), pr.forward)
-	hard := make(chan *asking, questionsMax)
-	go pr.answerQuestions(pr.questions, quickSteps, hard)
-	go pr.answerQuestions(hard, 0, nil)
+	pr := &Proposer{Config: c, questions: make(chan *chooseRequest, maxQueuedQuestions)}
+	pr.normalBudget.limit, pr.largeBudget.limit = HeldBytesMax, HeldLargeBytesMax
+	pr.waitingBudget.limit, pr.forwardedWaits.limit = 2*waitqueue.MaxBytes, maxForwardedWaits
+	pr.entries = startBatchers(maxEntriesInFlight, c.Stopped(), pr.proposeEntry)
+	pr.forwards = startBatchers(maxForwardsInFlight, c.Stopped(), pr.forward)
+	slowQueue := make(chan *chooseRequest, maxQueuedQuestions)
+	go pr.runChooser(pr.questions, quickSearchSteps, slowQueue)
+	go pr.runChooser(slowQueue, 0, nil)
 	return pr
 }
 
-// Stats are the commands on their way, and what they weigh; see cluster.Stats.
+// Stats holds the number and size of the commands in flight; see cluster.Stats.
 type Stats struct {
 	Proposing, Queued, Forwarding                int
 	ProposingBytes, QueuedBytes, ForwardingBytes int64
-	// Waiting are the claims that wait for their turn, on a leader.
+	// Waiting is the number of claims in the wait queue. It is 0 on a follower.
 	Waiting int
 	// WaitingBytes is the approximate memory of the waiting requests here and, on a leader, of the queue.
 	WaitingBytes int64
 }
 
-// Stats returns them as they are now.
+// Stats returns the current statistics.
 func (pr *Proposer) Stats() Stats {
-	waiting, waitingBytes := 0, pr.heldWaiting.held.Load()
+	waiting, waitingBytes := 0, pr.waitingBudget.used.Load()
 	if q := pr.queue.Load(); q != nil {
 		waiting, waitingBytes = q.Len(), waitingBytes+q.Bytes()
 	}
 	return Stats{
-		Proposing: int(pr.proposing.Load()), Queued: len(pr.entries.usual.queue), Forwarding: len(pr.forwards.usual.queue),
-		ProposingBytes: pr.held.held.Load() + pr.heldLarge.held.Load(),
-		QueuedBytes:    pr.entries.usual.waiting.held.Load(), ForwardingBytes: pr.forwards.usual.waiting.held.Load(),
+		Proposing: int(pr.proposing.Load()), Queued: len(pr.entries.normal.queue), Forwarding: len(pr.forwards.normal.queue),
+		ProposingBytes: pr.normalBudget.used.Load() + pr.largeBudget.used.Load(),
+		QueuedBytes:    pr.entries.normal.queuedBytes.used.Load(), ForwardingBytes: pr.forwards.normal.queuedBytes.used.Load(),
 		Waiting: waiting, WaitingBytes: waitingBytes,
 	}
 }

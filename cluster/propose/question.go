@@ -8,62 +8,63 @@ import (
 	"github.com/treenode/treenode/fsm/tree"
 )
 
-// Question is a claim that does not say where: the leader chooses the places.
+// Question is a scheduling request: a claim for which the leader chooses the providers.
 type Question struct {
-	// RequestID makes it happen once, as that of a command does.
+	// RequestID makes the request idempotent, as it does for a command.
 	RequestID tree.UUID
-	// Print is the fingerprint of what the caller asked: another one under the same
-	// request id is refused.
+	// Print is the fingerprint of the request. Reusing the request ID with a different fingerprint is
+	// rejected.
 	Print fsm.Question
-	// Choice is what to look for. Names are looked up already.
+	// Choice describes what to search for. Provider names must already be resolved.
 	Choice candidates.Choice
 
-	turn *turn // nil where it does not wait for one
+	wait *waitParams // nil if the request does not use the wait queue
 }
 
-// Chosen is what a question leads to on one state.
+// Chosen is the outcome of evaluating a Question on one state.
 type Chosen struct {
-	// Answer is what there is to say without a change: the answer that the request id has
-	// got before, or a refusal. It is nil where Command is to be executed.
+	// Answer is set if nothing needs to be proposed: it is the result recorded for the request ID, or a
+	// rejection. If it is nil, Command must be executed.
 	Answer  *fsm.Result
 	Command fsm.Command
-	// State has the choice.
+	// State is the state after applying Command.
 	State *tree.State
 }
 
-// On looks for the answer in what a view remembers, and else chooses on a state, which is
-// the view's or a later one. steps bounds the search, if it is not 0. The error is
-// candidates.ErrTooHard, or of a bug. The chooser is that of the questions before.
-func (q *Question) On(v *fsm.View, s *tree.State, at tree.Time, steps int, by *candidates.Chooser) (Chosen, error) {
-	answer, id, err := v.Asked(q.RequestID, q.Print)
-	if answer != nil || err != nil {
-		return Chosen{Answer: answer}, err
+// On evaluates q. It returns the result that v has recorded for the request ID, if any. Otherwise it
+// chooses providers on s, which is v's state or a later one. A non-zero steps limits the search. Pass
+// the same chooser for consecutive questions. Any error other than candidates.ErrTooHard indicates a
+// bug.
+func (q *Question) On(v *fsm.View, s *tree.State, at tree.Time, steps int, chooser *candidates.Chooser) (Chosen, error) {
+	previous, id, err := v.Asked(q.RequestID, q.Print)
+	if previous != nil || err != nil {
+		return Chosen{Answer: previous}, err
 	}
 	if rejected := v.TooEarly(id, at); rejected != nil {
 		return Chosen{Answer: &fsm.Result{Index: v.Index, Revision: v.Tree.Revision(), Refused: rejected}}, nil
 	}
 	c := q.Choice
-	if most := c.Request.MaxSteps; steps > 0 && (most == 0 || most > steps) {
+	if limit := c.Request.MaxSteps; steps > 0 && (limit == 0 || limit > steps) {
 		c.Request.MaxSteps = steps
 	}
-	claim, next, err := by.Choose(s, at, &c)
+	claim, next, err := chooser.Choose(s, at, &c)
 	if err == nil {
 		return Chosen{Command: fsm.Command{RequestID: id, Txn: q.txn(claim)}, State: next}, nil
 	}
 	refused := &tree.Error{Code: tree.CodeInvalid, Op: -1, Message: err.Error()}
-	var senseless *candidates.Error
+	var invalid *candidates.Error
 	var noRoom *candidates.NoRoom
 	switch {
 	case errors.As(err, &noRoom):
 		refused.Code = tree.CodeCapacityExceeded
-	case errors.As(err, &refused), errors.As(err, &senseless):
+	case errors.As(err, &refused), errors.As(err, &invalid):
 	default:
 		return Chosen{}, err
 	}
 	return Chosen{Answer: &fsm.Result{Index: v.Index, Revision: v.Tree.Revision(), Refused: refused}}, nil
 }
 
-// txn is what claims for new consumers.
+// txn returns the transaction that executes claim, provided that none of its consumers exists yet.
 func (q *Question) txn(claim tree.Claim) tree.Txn {
 	txn := tree.Txn{Ops: q.Choice.Ops(claim, 0)}
 	for i := range claim.Consumers {
@@ -72,8 +73,8 @@ func (q *Question) txn(claim tree.Claim) tree.Txn {
 	return txn
 }
 
-// Note is the command that goes into the same entry as a choice, which is encoded; nil
-// where the choice needs none.
+// Note returns the marker command that records q's fingerprint, or nil if c needs none. It must go into
+// the same log entry as encoded, the encoding of c.Command.
 func (q *Question) Note(c *Chosen, encoded []byte) []byte {
 	if c.Command.RequestID != q.RequestID {
 		return nil
@@ -81,11 +82,11 @@ func (q *Question) Note(c *Chosen, encoded []byte) []byte {
 	return q.Print.Note(q.RequestID, encoded)
 }
 
-// Overtaken reports whether a choice was refused because the state had changed: it is to be
-// made again. Where that can't help, because a consumer's name is taken now, Question.On says
-// so before it searches.
+// Overtaken reports whether a choice was rejected because of a concurrent write, and should be made
+// again. If a retry cannot succeed because a consumer's name is now in use, Question.On detects that
+// before searching.
 //
-// That the project would have too much is final: nobody else's change makes room for it.
+// Exceeding the project's limit is final, because no other choice would avoid it.
 func Overtaken(r *fsm.Result) bool {
 	return r.Refused != nil && r.Refused.Code != tree.CodeGivenUp && r.Refused.Code != tree.CodeLimitExceeded
 }

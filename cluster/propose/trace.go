@@ -5,30 +5,28 @@ import (
 	"time"
 )
 
-// Tracer draws where the time of a request goes. Its methods may be called
-// concurrently, and must be quick.
+// Tracer records trace spans for requests. Its methods must be fast and safe for concurrent use.
 type Tracer interface {
-	// Begin starts a span below that of the context or, where carried is not empty,
-	// below one of another node. It returns nil where nothing is to be drawn.
+	// Begin starts a child of the span in ctx or, if remoteParent is not empty, of that span on another
+	// node (see Span.Carry). It returns nil if the request is not traced.
 	Begin(ctx context.Context, name string, carried []byte) Span
 }
 
-// Span is a part of a request on its way. It is used by one goroutine at a time.
+// Span is one timed operation in a trace. It is not safe for concurrent use.
 type Span interface {
-	// Carry is what another node has to know to begin a span below this one, at
-	// most carriedBytesMax bytes.
+	// Carry returns the span context that another node needs to start a child span. It has at most
+	// maxSpanContextBytes bytes.
 	Carry() []byte
-	// Part adds a span below this one that has ended already.
+	// Part adds a child span that has already ended.
 	Part(name string, begin, end time.Time)
-	// Set notes a number.
+	// Set sets a numeric attribute.
 	Set(name string, value uint64)
-	// End ends the span, with why it failed.
+	// End ends the span. err is nil if the operation succeeded.
 	End(err error)
 }
 
-// The spans of this package, by name. Below a proposal are its waiting in a queue
-// and then either the call to the leader, below which the leader's proposal is, or
-// the replication and the execution of its entry.
+// Span names. A propose span has a queue span as its child, followed either by a forward span, which is
+// the parent of the leader's propose span, or by replicate and apply spans.
 const (
 	SpanPropose   = "treenode.propose"
 	SpanQueue     = "treenode.queue"
@@ -40,44 +38,43 @@ const (
 	SpanCatchUp   = "treenode.catch_up"
 )
 
-// carriedBytesMax bounds what one node tells another of a span.
-const carriedBytesMax = 64
+// maxSpanContextBytes limits the span context sent to another node.
+const maxSpanContextBytes = 64
 
-// Begin starts a span, nil if nobody draws.
-func (pr *Proposer) Begin(ctx context.Context, name string, carried []byte) Span {
+// Begin starts a span. It returns nil if the request is not traced.
+func (pr *Proposer) Begin(ctx context.Context, name string, remoteParent []byte) Span {
 	if pr.Config.Tracer == nil {
 		return nil
 	}
-	return pr.Config.Tracer.Begin(ctx, name, carried)
+	return pr.Config.Tracer.Begin(ctx, name, remoteParent)
 }
 
 type spanKey struct{}
 
-// within returns a context whose commands are parts of a span.
-func within(ctx context.Context, s Span) context.Context {
+// withSpan returns a context whose proposals are recorded under s, which may be nil.
+func withSpan(ctx context.Context, s Span) context.Context {
 	if s == nil {
 		return ctx
 	}
 	return context.WithValue(ctx, spanKey{}, s)
 }
 
-// traced is the tracing of a proposal: which span it is a part of, and since when it
-// waits.
-type traced struct {
+// proposalTrace holds a proposal's span and the time at which it was queued.
+type proposalTrace struct {
 	span   Span
 	queued time.Time
 }
 
-func tracedIn(ctx context.Context) *traced {
+func traceFromContext(ctx context.Context) *proposalTrace {
 	span, ok := ctx.Value(spanKey{}).(Span)
 	if !ok {
 		return nil
 	}
-	return &traced{span, time.Now()}
+	return &proposalTrace{span, time.Now()}
 }
 
-// carry is what goes to the leader of the span, nothing if there is none.
-func (t *traced) carry() []byte {
+// spanContext returns the span context to send to the leader, or nil if t is nil.
+func (t *proposalTrace) spanContext() []byte {
 	if t == nil {
 		return nil
 	}
@@ -85,29 +82,29 @@ func (t *traced) carry() []byte {
 }
 
 // end ends the span of a proposal that came from another node.
-func (t *traced) end(err error) {
+func (t *proposalTrace) end(err error) {
 	if t != nil {
 		t.span.End(err)
 	}
 }
 
-// passage is what became of a traced proposal. It goes with the result, so that only
-// who waits for that touches the span.
-type passage struct {
-	sent, back                   time.Time // a call to the leader
-	proposed, committed, applied time.Time // an entry
+// proposalTimings records the stages of a traced proposal. It is delivered with the result, so that
+// only the waiting goroutine uses the span.
+type proposalTimings struct {
+	sent, received               time.Time // set if forwarded to the leader
+	proposed, committed, applied time.Time // set if appended to the local log
 	index, term                  uint64
 	commands                     int
 }
 
-// draw adds a passage to the proposal's span.
-func (t *traced) draw(p *passage) {
+// record adds the timings to the proposal's span as child spans.
+func (t *proposalTrace) record(p *proposalTimings) {
 	if t == nil || p == nil {
 		return
 	}
 	if !p.sent.IsZero() {
 		t.span.Part(SpanQueue, t.queued, p.sent)
-		t.span.Part(SpanForward, p.sent, p.back)
+		t.span.Part(SpanForward, p.sent, p.received)
 		return
 	}
 	t.span.Part(SpanQueue, t.queued, p.proposed)

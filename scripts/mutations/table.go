@@ -114,9 +114,9 @@ func mutations() []mutation {
 			bug:  "a forwarded command whose answer was lost is told to be done",
 			edits: []edit{{
 				file: "cluster/propose/forward.go",
-				old:  "\t\tif err != nil {\n\t\t\tpr.leaderLevel.Store(nil) // it may be another program when it is back\n\t\t\trefuseAll(group, retry.CallError(err))\n",
-				new: "\t\tif lost := new(peer.CallError); errors.As(err, &lost) && lost.Sent {\n\t\t\tfor _, p := range group {\n\t\t\t\tp.done <- proposed{}\n\t\t\t}\n\t\t\treturn\n\t\t}\n" +
-					"\t\tif err != nil {\n\t\t\tpr.leaderLevel.Store(nil) // it may be another program when it is back\n\t\t\trefuseAll(group, retry.CallError(err))\n",
+				old:  "\t\tif err != nil {\n\t\t\tpr.leaderLevel.Store(nil) // the leader may restart with another version\n\t\t\tfailAll(batch, retry.CallError(err))\n",
+				new: "\t\tif lost := new(peer.CallError); errors.As(err, &lost) && lost.Sent {\n\t\t\tfor _, p := range batch {\n\t\t\t\tp.done <- proposalResult{}\n\t\t\t}\n\t\t\treturn\n\t\t}\n" +
+					"\t\tif err != nil {\n\t\t\tpr.leaderLevel.Store(nil) // the leader may restart with another version\n\t\t\tfailAll(batch, retry.CallError(err))\n",
 			}},
 			faults: []string{"kill-leader", "partition-leader"},
 			test:   target{"./cluster", "TestLostAnswerIsNoSuccess"},
@@ -226,10 +226,10 @@ func mutations() []mutation {
 				},
 				{
 					file: "cluster/propose/propose.go",
-					old:  "\tcommand, weight, err := pr.encode(cmd)\n",
+					old:  "\tcommand, size, err := pr.encode(cmd)\n",
 					new: "\tnow, refused := pr.View(), new(tree.Error)\n\t_, _, before := now.Tree.Apply(0, cmd.Txn, func(int, string) error { return nil })\n" +
 						"\tif errors.As(before, &refused) && refused.Code == tree.CodeCapacityExceeded {\n\t\treturn fsm.Result{Index: now.Index, Revision: now.Tree.Revision(), Refused: refused}, nil\n\t}\n" +
-						"\tcommand, weight, err := pr.encode(cmd)\n",
+						"\tcommand, size, err := pr.encode(cmd)\n",
 				},
 			},
 			faults: []string{"transfer-leader"},

@@ -19,30 +19,30 @@ import (
 // This file takes a waiting claim to the leader, whose queue is in package waitqueue.
 
 const (
-	// maxForwardedWaits limits the waiting requests that a follower keeps open at the leader.
-	// Each takes a peer connection, which changes and renewals need too. Further requests only
-	// check in with the leader, and wait here.
+	// maxForwardedWaits limits the waiting requests that a follower keeps open at the leader. Each uses
+	// a peer connection, which writes and lease renewals need too. Further requests only poll the
+	// leader, and wait on the follower.
 	maxForwardedWaits = 128
-	// pollDelayPerClaim is how long such a request waits for each claim ahead of it, so that it
-	// checks in more often as its turn comes closer.
+	// pollDelayPerClaim is the delay of such a request for each claim ahead of it, so that it polls
+	// more often as it nears the front of the queue.
 	pollDelayPerClaim = 50 * time.Millisecond
 )
 
-// Turn says how a claim waits in the queue.
+// Turn specifies how a claim waits in the queue.
 type Turn struct {
 	// Ticket is from an earlier response, or empty for a new claim.
 	Ticket string
-	// For is the remaining time of the client's wait. If it is 0, the claim succeeds only if it
-	// is its turn now.
+	// For is how much longer the client is willing to wait. If it is 0, the claim succeeds only if the
+	// queue can serve it immediately.
 	For time.Duration
 }
 
 // Waiting is the response to a request whose claim still waits.
 type Waiting = queue.Waiting
 
-// turn is a Turn as the leader gets it; see waitqueue.Request. Its JSON is part of the peer
-// protocol.
-type turn struct {
+// waitParams is the form of a Turn that is sent to the leader; see waitqueue.Request. Its JSON is part
+// of the peer protocol.
+type waitParams struct {
 	Ticket  waitqueue.Ticket `json:"Ticket"`
 	Timeout time.Duration    `json:"Within"`
 	Last    bool             `json:"Last"`
@@ -55,10 +55,9 @@ type stillWaiting struct{ waitqueue.Waiting }
 
 func (*stillWaiting) Error() string { return "it is not this claim's turn yet" }
 
-// ChooseInTurn is like Choose, but waits in the leader's queue if there is no room. If there is
-// no result after queue.AskAgain or t.For, it returns what the claim waits for. The request is
-// then never executed. To keep its place, the client calls again with that ticket and a new
-// request id.
+// ChooseInTurn is like Choose, but waits in the leader's queue if capacity is lacking. If there is no
+// result after queue.AskAgain or t.For, it returns a Waiting response, and this request will never be
+// executed. To keep its position, the client calls again with the returned ticket and a new request ID.
 func (pr *Proposer) ChooseInTurn(ctx context.Context, q Question, t Turn) (fsm.Result, *Waiting, error) {
 	ticket := waitqueue.Ticket{Since: pr.Now(), ID: q.RequestID}
 	if t.Ticket != "" {
@@ -67,12 +66,12 @@ func (pr *Proposer) ChooseInTurn(ctx context.Context, q Question, t Turn) (fsm.R
 			return fsm.Result{}, nil, errs.New(errs.Invalid, nil, "ticket: %v", err)
 		}
 	}
-	size := consumerBytes * len(q.Choice.Consumers)
-	if !pr.heldWaiting.take(size) {
-		return fsm.Result{}, nil, errs.New(errs.Busy, nil, "the waiting claims at this node have %d bytes, the limit is %d", pr.heldWaiting.held.Load(), pr.heldWaiting.most)
+	size := bytesPerConsumer * len(q.Choice.Consumers)
+	if !pr.waitingBudget.reserve(size) {
+		return fsm.Result{}, nil, errs.New(errs.Busy, nil, "the waiting claims at this node have %d bytes, the limit is %d", pr.waitingBudget.used.Load(), pr.waitingBudget.limit)
 	}
-	defer pr.heldWaiting.give(size)
-	from, err := pr.sourceOf(ctx)
+	defer pr.waitingBudget.release(size)
+	from, err := pr.sourceFromContext(ctx)
 	if err != nil {
 		return fsm.Result{}, nil, errs.New(errs.Invalid, err, "where the change comes from")
 	}
@@ -89,7 +88,7 @@ func (pr *Proposer) ChooseInTurn(ctx context.Context, q Question, t Turn) (fsm.R
 	}
 	mayBeProposed := false
 	o, err := retry.UntilDone(ctx, pr, pr.Timeout, func(ctx context.Context) (outcome, error) {
-		q.turn = &turn{Ticket: ticket, Timeout: max(0, time.Until(end)), Last: t.For <= timeout, NoWait: t.For <= 0}
+		q.wait = &waitParams{Ticket: ticket, Timeout: max(0, time.Until(end)), Last: t.For <= timeout, NoWait: t.For <= 0}
 		result, err := pr.poll(ctx, &q, from)
 		if w, ok := errors.AsType[*stillWaiting](err); ok {
 			return outcome{waiting: &Waiting{Ticket: w.Ticket, Ahead: w.Ahead, Cause: queue.Cause(w.Cause), Machine: w.Machine, Limit: w.Limit}}, nil
@@ -113,24 +112,24 @@ func (pr *Proposer) poll(ctx context.Context, q *Question, from *source) (fsm.Re
 	if _, self, ok := pr.Leader(); self || !ok {
 		return pr.chooseOnce(ctx, q, from)
 	}
-	if q.turn.NoWait {
+	if q.wait.NoWait {
 		result, err := pr.chooseOnce(ctx, q, from)
 		if e, ok := errors.AsType[*peer.Error](err); ok && e.Code == peer.CodeBadRequest {
-			q.turn = nil // an older leader: the claim takes what is free
+			q.wait = nil // an older leader: the claim takes what is free
 			return pr.chooseOnce(ctx, q, from)
 		}
 		return result, err
 	}
-	if pr.forwardedWaits.take(1) {
-		defer pr.forwardedWaits.give(1)
+	if pr.forwardedWaits.reserve(1) {
+		defer pr.forwardedWaits.release(1)
 		return pr.chooseOnce(ctx, q, from)
 	}
 	// The client must get its response before the end of its wait, to make its last request.
-	maxDelay := q.turn.Timeout
-	if q.turn.Last {
+	maxDelay := q.wait.Timeout
+	if q.wait.Last {
 		maxDelay /= 2
 	}
-	q.turn.Timeout, q.turn.Last = 0, false
+	q.wait.Timeout, q.wait.Last = 0, false
 	result, err := pr.chooseOnce(ctx, q, from)
 	if w, ok := errors.AsType[*stillWaiting](err); ok {
 		pr.delayCheckIn(ctx, q, w.Waiting, maxDelay)
@@ -138,13 +137,13 @@ func (pr *Proposer) poll(ctx context.Context, q *Question, from *source) (fsm.Re
 	return result, err
 }
 
-// delayCheckIn blocks until another check-in is worthwhile, for at most maxDelay: when the claims
-// ahead may have been served, and this node's state has room. Without the second condition, all
-// claims that are next for different machines would keep polling the leader.
+// delayCheckIn blocks, for at most maxDelay, until polling the leader again is worthwhile: the claims
+// ahead may have been served, and this node's state has free capacity. Without the second condition,
+// all claims that are next for different machines would keep polling the leader.
 func (pr *Proposer) delayCheckIn(ctx context.Context, q *Question, w waitqueue.Waiting, maxDelay time.Duration) {
 	ctx, cancel := context.WithTimeout(ctx, maxDelay)
 	defer cancel()
-	var checked uint64 // the revision that had no room
+	var checked uint64 // the last revision that lacked capacity
 	for delay := time.Duration(w.Ahead+1) * pollDelayPerClaim; ; {
 		select {
 		case <-time.After(delay):
@@ -157,16 +156,17 @@ func (pr *Proposer) delayCheckIn(ctx context.Context, q *Question, w waitqueue.W
 		if view.Tree.Revision() == checked {
 			continue
 		}
-		if w.Cause == waitqueue.ForTurn || !q.lacksRoom(view, pr.Now()) {
+		if w.Cause == waitqueue.ForTurn || !q.lacksCapacity(view, pr.Now()) {
 			return
 		}
 		checked, delay = view.Tree.Revision(), max(pollDelayPerClaim, 100*time.Since(start))
 	}
 }
 
-// lacksRoom reports whether a quick search finds no room on a view, or none within the project's limit.
-func (q *Question) lacksRoom(view *fsm.View, at tree.Time) bool {
-	chosen, _ := q.On(view, view.Tree, at, quickSteps, new(candidates.Chooser))
+// lacksCapacity reports whether a quick search on view fails for lack of capacity or because of the
+// project's limit.
+func (q *Question) lacksCapacity(view *fsm.View, at tree.Time) bool {
+	chosen, _ := q.On(view, view.Tree, at, quickSearchSteps, new(candidates.Chooser))
 	if chosen.Answer == nil || chosen.Answer.Refused == nil {
 		return false
 	}
@@ -182,25 +182,25 @@ func (pr *Proposer) KeepQueue(ctx context.Context) {
 	q.Run(ctx)
 }
 
-// waitHere queues a claim on this node, which is the leader.
-func (pr *Proposer) waitHere(ctx context.Context, q *Question, from *source) (fsm.Result, error) {
+// waitAsLeader queues a claim on this node, which is the leader.
+func (pr *Proposer) waitAsLeader(ctx context.Context, q *Question, from *source) (fsm.Result, error) {
 	term, current := pr.Leads(), pr.queue.Load()
 	if term == nil || current == nil {
 		return fsm.Result{}, errs.New(errs.NoLeader, nil, "this node does not lead, or not yet surely")
 	}
 	// The queue keeps the request, and may propose it for a duplicate, after this call has ended.
 	question := *q
-	a := &asking{ctx: context.WithoutCancel(ctx), question: &question, source: from}
+	req := &chooseRequest{ctx: context.WithoutCancel(ctx), question: &question, source: from}
 	result, waiting, err := current.Wait(ctx, waitqueue.Request{
 		ID: q.RequestID, Fingerprint: q.Print, Claim: waitqueue.NewClaim(&question.Choice),
-		Ticket: q.turn.Ticket, Timeout: min(q.turn.Timeout, waitqueue.PollTimeout), Last: q.turn.Last, NoWait: q.turn.NoWait,
-		Choose: func(in waitqueue.Input) (waitqueue.Decision, error) { return pr.decide(a, in) },
+		Ticket: q.wait.Ticket, Timeout: min(q.wait.Timeout, waitqueue.PollTimeout), Last: q.wait.Last, NoWait: q.wait.NoWait,
+		Choose: func(in waitqueue.Input) (waitqueue.Decision, error) { return pr.decide(req, in) },
 	})
 	if waiting == nil {
 		return result, err
 	}
-	// After this response the client drops its request id. A deposed leader must not give it:
-	// the next one may have executed the request.
+	// After this response the client discards its request ID. A deposed leader must not send it,
+	// because the new leader may have executed the request.
 	if pr.ReadIndex != nil {
 		if _, err := pr.ReadIndex(ctx); err != nil || pr.Leads() != term {
 			return fsm.Result{}, errs.New(errs.NoLeader, err, "this node could not confirm that it leads")
@@ -210,14 +210,14 @@ func (pr *Proposer) waitHere(ctx context.Context, q *Question, from *source) (fs
 }
 
 // decide makes a choice for the queue.
-func (pr *Proposer) decide(a *asking, in waitqueue.Input) (waitqueue.Decision, error) {
-	chosen, err := a.question.On(in.View, in.State, in.At, in.MaxSteps, in.Chooser)
+func (pr *Proposer) decide(req *chooseRequest, in waitqueue.Input) (waitqueue.Decision, error) {
+	chosen, err := req.question.On(in.View, in.State, in.At, in.MaxSteps, in.Chooser)
 	if err != nil || chosen.Answer != nil {
 		return waitqueue.Decision{Result: chosen.Answer}, err
 	}
 	command := chosen.Command
 	return waitqueue.Decision{Txn: command.Txn, Next: chosen.State, Propose: func() (func(context.Context) (fsm.Result, error), error) {
-		p, batcher, err := pr.proposeChosen(a, &Chosen{Command: command})
+		p, batcher, err := pr.proposeChosen(req, &Chosen{Command: command})
 		return func(ctx context.Context) (fsm.Result, error) { return batcher.await(ctx, p) }, err
 	}}, nil
 }
