@@ -208,7 +208,7 @@ func TestLeaderAuthorizesAgain(t *testing.T) {
 			t.Errorf("%s: what was denied was remembered", n.config.NodeID)
 		}
 		// A node that does not say who asks is no way around it.
-		forbidden(t.Context(), "does not say where it comes from")
+		forbidden(t.Context(), "has no origin")
 	}
 }
 

@@ -77,7 +77,7 @@ func (b *batcher) enqueue(ctx context.Context, command, note []byte, from *sourc
 	default:
 	}
 	if !b.queuedBytes.reserve(p.size()) {
-		return nil, errs.New(errs.Busy, nil, "the commands that are waiting have %d bytes, the limit is %d", b.queuedBytes.used.Load(), QueueBytesMax)
+		return nil, errs.New(errs.Busy, nil, "queued commands use %d bytes, the limit is %d", b.queuedBytes.used.Load(), QueueBytesMax)
 	}
 	p.group = markArrived(ctx)
 	select {
@@ -86,7 +86,7 @@ func (b *batcher) enqueue(ctx context.Context, command, note []byte, from *sourc
 		return p, nil
 	default:
 		b.queuedBytes.release(p.size())
-		return nil, errs.New(errs.Busy, nil, "%d commands are waiting already", QueueMax)
+		return nil, errs.New(errs.Busy, nil, "%d commands are already queued", QueueMax)
 	}
 }
 
@@ -129,7 +129,7 @@ func (b *batcher) await(ctx context.Context, p *proposal) (fsm.Result, error) {
 		if b.withdraw(p) {
 			return fsm.Result{}, errs.New(errs.Deadline, ctx.Err(), "the command was not proposed in time")
 		}
-		return fsm.Result{}, errs.New(errs.OutcomeUnknown, ctx.Err(), "the command was proposed, its result did not come in time")
+		return fsm.Result{}, errs.New(errs.OutcomeUnknown, ctx.Err(), "the command was proposed, but its result did not arrive in time")
 	case <-b.stopped:
 		if b.withdraw(p) {
 			return fsm.Result{}, errs.New(errs.Stopping, nil, "the node is stopping")
@@ -142,7 +142,7 @@ func (b *batcher) await(ctx context.Context, p *proposal) (fsm.Result, error) {
 		p.trace.record(res.timings)
 		return res.result, res.err
 	case <-ctx.Done():
-		return fsm.Result{}, errs.New(errs.OutcomeUnknown, ctx.Err(), "the node stopped before the result came")
+		return fsm.Result{}, errs.New(errs.OutcomeUnknown, ctx.Err(), "the node stopped before the result arrived")
 	}
 }
 

@@ -66,12 +66,12 @@ func (req *chooseRequest) finish(result fsm.Result, err error) {
 func (pr *Proposer) Choose(ctx context.Context, q Question) (fsm.Result, error) {
 	size := bytesPerConsumer * len(q.Choice.Consumers)
 	if !pr.normalBudget.reserve(size) {
-		return fsm.Result{}, errs.New(errs.Busy, nil, "the commands on their way have %d bytes, the limit is %d", pr.normalBudget.used.Load(), pr.normalBudget.limit)
+		return fsm.Result{}, errs.New(errs.Busy, nil, "commands in flight use %d bytes, the limit is %d", pr.normalBudget.used.Load(), pr.normalBudget.limit)
 	}
 	defer pr.normalBudget.release(size)
 	from, err := pr.sourceFromContext(ctx)
 	if err != nil {
-		return fsm.Result{}, errs.New(errs.Invalid, err, "where the change comes from")
+		return fsm.Result{}, errs.New(errs.Invalid, err, "invalid request origin")
 	}
 	return pr.instrument(ctx, func(Span) (fsm.Result, error) {
 		return retry.UntilDone(ctx, pr, pr.Timeout, func(ctx context.Context) (fsm.Result, error) {
@@ -108,7 +108,7 @@ func (pr *Proposer) chooseAsLeader(ctx context.Context, q *Question, from *sourc
 	select {
 	case pr.questions <- req:
 	default:
-		return fsm.Result{}, errs.New(errs.Busy, nil, "%d questions are waiting already", maxQueuedQuestions)
+		return fsm.Result{}, errs.New(errs.Busy, nil, "%d scheduling requests are already queued", maxQueuedQuestions)
 	}
 	return pr.awaitChoice(ctx, req)
 }
@@ -124,9 +124,9 @@ func (pr *Proposer) awaitChoice(ctx context.Context, req *chooseRequest) (fsm.Re
 		code = errs.Stopping
 	}
 	if req.taken.CompareAndSwap(false, true) {
-		return fsm.Result{}, errs.New(code, ctx.Err(), "nothing was chosen yet")
+		return fsm.Result{}, errs.New(code, ctx.Err(), "no providers were chosen yet")
 	}
-	return fsm.Result{}, errs.New(errs.OutcomeUnknown, ctx.Err(), "a choice may have been proposed, its result did not come in time")
+	return fsm.Result{}, errs.New(errs.OutcomeUnknown, ctx.Err(), "the claim may have been proposed, but its result did not arrive in time")
 }
 
 // pendingChoice is a choice that has been proposed but has no result yet.
@@ -217,7 +217,7 @@ func (pr *Proposer) chooseBatch(group []*chooseRequest, pending []*choiceBatch, 
 	var chooser candidates.Chooser
 	for _, req := range group {
 		if pr.Leads() == nil {
-			req.finish(fsm.Result{}, errs.New(errs.NoLeader, nil, "this node does not lead, or not yet surely"))
+			req.finish(fsm.Result{}, errs.New(errs.NoLeader, nil, "this node is not the confirmed leader"))
 			continue
 		}
 		if req.attempts == 0 && req.ctx.Err() != nil {
@@ -236,10 +236,10 @@ func (pr *Proposer) chooseBatch(group []*chooseRequest, pending []*choiceBatch, 
 			select {
 			case slowQueue <- req:
 			default:
-				req.finish(fsm.Result{}, errs.New(errs.Deadline, err, "there was too much to look at"))
+				req.finish(fsm.Result{}, errs.New(errs.Deadline, err, "the search exceeded its limit"))
 			}
 		case err != nil:
-			req.finish(fsm.Result{}, errs.New(errs.Internal, err, "the question can't be answered"))
+			req.finish(fsm.Result{}, errs.New(errs.Internal, err, "cannot evaluate the scheduling request"))
 		case chosen.Answer != nil:
 			req.finish(*chosen.Answer, nil)
 		case req.attempts == 0 && !req.taken.CompareAndSwap(false, true):
@@ -271,7 +271,7 @@ func (b *choiceBatch) awaitResults() {
 		if c.attempts++; err != nil || !Overtaken(&result) {
 			c.finish(result, err)
 		} else if c.attempts == maxChooseAttempts {
-			c.finish(fsm.Result{}, errs.New(errs.Busy, nil, "other changes were faster %d times", maxChooseAttempts))
+			c.finish(fsm.Result{}, errs.New(errs.Busy, nil, "the claim conflicted with concurrent writes %d times", maxChooseAttempts))
 		} else {
 			b.conflicted = append(b.conflicted, c.chooseRequest)
 		}
@@ -334,11 +334,11 @@ func unmarshalQuestion(body []byte) (q *Question, claim fsm.Command, from *sourc
 	}
 	q = &Question{RequestID: claim.RequestID, Choice: candidates.Choice{Request: msg.Request, Level: msg.Level, Together: msg.Together}, wait: msg.Turn}
 	if copy(q.Print[:], msg.Print) != len(q.Print) || len(claim.Txn.Ops) == 0 {
-		return nil, claim, nil, errors.New("the question is cut off")
+		return nil, claim, nil, errors.New("truncated scheduling request")
 	}
 	claimOp, ok := claim.Txn.Ops[0].(tree.Claim)
 	if !ok {
-		return nil, claim, nil, errors.New("the question's command is no claim")
+		return nil, claim, nil, errors.New("the scheduling request's command is not a claim")
 	}
 	q.Choice.Consumers = claimOp.Consumers
 	for _, op := range claim.Txn.Ops[1:] {
@@ -350,7 +350,7 @@ func unmarshalQuestion(body []byte) (q *Question, claim fsm.Command, from *sourc
 		}
 	}
 	if !reflect.DeepEqual(q.command().Txn.Ops, claim.Txn.Ops) {
-		return nil, claim, nil, errors.New("the question's command has more than this program knows")
+		return nil, claim, nil, errors.New("the scheduling request has operations that this version does not support")
 	}
 	from, err = decodeSource(msg.Source)
 	return q, claim, from, err
@@ -373,14 +373,14 @@ func (pr *Proposer) chooseAsFollower(ctx context.Context, leader string, q *Ques
 func (pr *Proposer) forwardQuestion(ctx context.Context, leader string, q *Question, from *source) (fsm.Result, error) {
 	body, err := q.marshal(from)
 	if err != nil {
-		return fsm.Result{}, errs.New(errs.Internal, err, "the question can't be encoded")
+		return fsm.Result{}, errs.New(errs.Internal, err, "cannot encode the scheduling request")
 	}
 	ctx, cancel := pr.UntilReplaced(ctx, leader)
 	defer cancel()
 	resp, err := pr.Call(ctx, leader, peer.VerbChoose, body)
 	var peerErr *peer.Error
 	if errors.As(err, &peerErr) && peerErr.Code == peer.CodeBadRequest {
-		return fsm.Result{}, errs.New(errs.NotReady, err, "the node that leads has an older program, which can't choose so")
+		return fsm.Result{}, errs.New(errs.NotReady, err, "the leader runs an older version that does not support this request")
 	}
 	if err != nil {
 		return fsm.Result{}, retry.CallError(err)
@@ -390,7 +390,7 @@ func (pr *Proposer) forwardQuestion(ctx context.Context, leader string, q *Quest
 	}
 	results, err := decodeResults(resp, 1)
 	if err != nil {
-		return fsm.Result{}, errs.New(errs.OutcomeUnknown, err, "the leader's answer can't be read")
+		return fsm.Result{}, errs.New(errs.OutcomeUnknown, err, "cannot decode the leader's response")
 	}
 	return results[0].result, results[0].err
 }
@@ -398,14 +398,14 @@ func (pr *Proposer) forwardQuestion(ctx context.Context, leader string, q *Quest
 // AnswerChoose handles a peer.VerbChoose request.
 func (pr *Proposer) AnswerChoose(ctx context.Context, body []byte) ([]byte, error) {
 	if _, self, _ := pr.Leader(); !self {
-		return nil, &peer.Error{Code: peer.CodeNotLeader, Message: "this node does not lead"}
+		return nil, &peer.Error{Code: peer.CodeNotLeader, Message: "this node is not the leader"}
 	}
 	q, claim, from, err := unmarshalQuestion(body)
 	if err != nil {
 		return nil, &peer.Error{Code: peer.CodeBadRequest, Message: err.Error()}
 	}
 	if from == nil && pr.Config.Authorize != nil {
-		return nil, &peer.Error{Code: peer.CodeForbidden, Message: "the change does not say where it comes from; give every node the same settings for who may do what"}
+		return nil, &peer.Error{Code: peer.CodeForbidden, Message: "the change has no origin; use the same authentication settings on every node"}
 	}
 	if err := pr.authorize(from, claim); err != nil {
 		return appendResult(nil, fsm.Result{}, err), nil

@@ -55,7 +55,7 @@ func (pr *Proposer) encodeEntry(batch []*proposal) ([]byte, error) {
 		if othersHaveSpace {
 			code = errs.NoLeader // another voter will take over soon
 		}
-		return nil, errs.New(code, diskErr, "node %s takes no writes", pr.NodeID)
+		return nil, errs.New(code, diskErr, "node %s does not accept writes", pr.NodeID)
 	}
 	commands := make([][]byte, 0, len(batch))
 	origins := make([]*fsm.Origin, 0, len(batch))

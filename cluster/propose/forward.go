@@ -27,7 +27,7 @@ func (pr *Proposer) forward(batch []*proposal, release func()) {
 	leader, self, ok := pr.Leader()
 	if !ok || self {
 		// The callers retry, and then propose locally if this node is the leader.
-		failAll(batch, errs.New(errs.NoLeader, nil, "another node was thought to lead"))
+		failAll(batch, errs.New(errs.NoLeader, nil, "the leader changed before the command was forwarded"))
 		release()
 		return
 	}
@@ -56,7 +56,7 @@ func (pr *Proposer) forward(batch []*proposal, release func()) {
 		results, err := decodeResults(resp, len(batch))
 		if err != nil {
 			// The leader processed the batch, but the results are unknown.
-			failAll(batch, errs.New(errs.OutcomeUnknown, err, "the leader's answer can't be read"))
+			failAll(batch, errs.New(errs.OutcomeUnknown, err, "cannot decode the leader's response"))
 			return
 		}
 		failpoint.Reach(failpoint.CommitRelayed)
@@ -109,10 +109,10 @@ func (pr *Proposer) chooseFormat(ctx context.Context, leader string, batch []*pr
 	if cached == nil || cached.raftID != string(id) || cached.level < fsm.LevelOrigins && time.Since(cached.checkedAt) > levelRecheckInterval {
 		hello, err := pr.Greet(ctx, leader)
 		if err == nil && hello.RaftID != string(id) {
-			err = fmt.Errorf("server %s answers at %s", hello.RaftID, leader)
+			err = fmt.Errorf("found server %s at %s", hello.RaftID, leader)
 		}
 		if err != nil {
-			return formatCommands, errs.New(errs.NoLeader, err, "the leader %s can't be asked what it reads", id)
+			return formatCommands, errs.New(errs.NoLeader, err, "cannot query the log format level of leader %s", id)
 		}
 		cached = &leaderLevel{hello.RaftID, roster.LevelOf(hello), time.Now()}
 		pr.leaderLevel.Store(cached)
@@ -128,11 +128,11 @@ func checkForwarded(f forwardedCommand) (fsm.Command, *source, error) {
 	}
 	cmd, err := fsm.DecodeCommand(f.command)
 	if err != nil {
-		return fsm.Command{}, nil, &peer.Error{Code: peer.CodeBadRequest, Message: fmt.Sprintf("the command can't be read: %v", err)}
+		return fsm.Command{}, nil, &peer.Error{Code: peer.CodeBadRequest, Message: fmt.Sprintf("cannot decode the command: %v", err)}
 	}
 	from, err := decodeSource(f.origin)
 	if err != nil {
-		return fsm.Command{}, nil, &peer.Error{Code: peer.CodeBadRequest, Message: fmt.Sprintf("where the command comes from can't be read: %v", err)}
+		return fsm.Command{}, nil, &peer.Error{Code: peer.CodeBadRequest, Message: fmt.Sprintf("cannot decode the command's origin: %v", err)}
 	}
 	return cmd, from, nil
 }
@@ -153,7 +153,7 @@ func (pr *Proposer) enqueueForwarded(ctx context.Context, f forwardedCommand, fo
 			legacySender = !supported
 		}
 		if !legacySender {
-			err := errs.New(errs.Forbidden, nil, "the change does not say where it comes from; give every node the same settings for who may do what")
+			err := errs.New(errs.Forbidden, nil, "the change has no origin; use the same authentication settings on every node")
 			if format == formatCommands { // older senders do not know CodeForbidden
 				return nil, &peer.Error{Code: peer.CodeRefused, Message: err.Error()}
 			}
@@ -184,7 +184,7 @@ func (pr *Proposer) enqueueForwarded(ctx context.Context, f forwardedCommand, fo
 func (pr *Proposer) AnswerForward(ctx context.Context, verb peer.Verb, body []byte) ([]byte, error) {
 	format := forwardFormat(verb == peer.VerbOrigins)
 	if _, self, _ := pr.Leader(); !self {
-		return nil, &peer.Error{Code: peer.CodeNotLeader, Message: "this node does not lead"}
+		return nil, &peer.Error{Code: peer.CodeNotLeader, Message: "this node is not the leader"}
 	}
 	commands, err := decodeForward(body, format)
 	if err != nil {

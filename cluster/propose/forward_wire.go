@@ -60,7 +60,7 @@ func encodeForward(batch []*proposal, format forwardFormat) []byte {
 	return b
 }
 
-var errMalformedForward = errors.New("commands have to be there whole, each with its length")
+var errMalformedForward = errors.New("malformed batch of forwarded commands")
 
 // forwardedCommand is a command received from another node.
 type forwardedCommand struct {
@@ -111,7 +111,7 @@ func appendResult(b []byte, result fsm.Result, err error) []byte {
 	code, body := peer.Code(0), []byte(nil)
 	if err == nil {
 		if body = result.Encode(); len(b)+len(body) > maxForwardResponseBytes && len(b) > 0 {
-			err = &peer.Error{Code: peer.CodeOutcome, Message: "the result does not fit into this answer"}
+			err = &peer.Error{Code: peer.CodeOutcome, Message: "the result does not fit into this response"}
 		}
 	}
 	if err != nil {
@@ -146,7 +146,7 @@ func decodeResults(resp []byte, commands int) ([]proposalResult, error) {
 		}
 		var err error
 		if results[i].result, err = fsm.DecodeResult(body); err != nil {
-			results[i].err = errs.New(errs.OutcomeUnknown, err, "the leader's answer can't be read")
+			results[i].err = errs.New(errs.OutcomeUnknown, err, "cannot decode the leader's response")
 		}
 	}
 	if len(resp) > 0 {

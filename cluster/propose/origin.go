@@ -148,7 +148,7 @@ func (s *source) size() int {
 	return size
 }
 
-var errTruncatedOrigin = errors.New("an origin has to be there whole")
+var errTruncatedOrigin = errors.New("truncated origin")
 
 // attributePrefix marks an attribute in the encoded list of roles. A leader that predates attributes
 // sees a role that matches no policy rule.
@@ -210,7 +210,7 @@ func (pr *Proposer) authorize(s *source, cmd fsm.Command) error {
 		return nil
 	}
 	if err := pr.Config.Authorize(s.origin(), cmd); err != nil {
-		return errs.New(errs.Forbidden, err, "the leader does not allow it")
+		return errs.New(errs.Forbidden, err, "denied by the leader's policy")
 	}
 	return nil
 }

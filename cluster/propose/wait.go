@@ -73,7 +73,7 @@ func (pr *Proposer) ChooseInTurn(ctx context.Context, q Question, t Turn) (fsm.R
 	defer pr.waitingBudget.release(size)
 	from, err := pr.sourceFromContext(ctx)
 	if err != nil {
-		return fsm.Result{}, nil, errs.New(errs.Invalid, err, "where the change comes from")
+		return fsm.Result{}, nil, errs.New(errs.Invalid, err, "invalid request origin")
 	}
 	ctx, cancel := retry.WithDeadline(ctx, pr.Timeout)
 	defer cancel()
@@ -186,7 +186,7 @@ func (pr *Proposer) KeepQueue(ctx context.Context) {
 func (pr *Proposer) waitAsLeader(ctx context.Context, q *Question, from *source) (fsm.Result, error) {
 	term, current := pr.Leads(), pr.queue.Load()
 	if term == nil || current == nil {
-		return fsm.Result{}, errs.New(errs.NoLeader, nil, "this node does not lead, or not yet surely")
+		return fsm.Result{}, errs.New(errs.NoLeader, nil, "this node is not the confirmed leader")
 	}
 	// The queue keeps the request, and may propose it for a duplicate, after this call has ended.
 	question := *q
@@ -203,7 +203,7 @@ func (pr *Proposer) waitAsLeader(ctx context.Context, q *Question, from *source)
 	// because the new leader may have executed the request.
 	if pr.ReadIndex != nil {
 		if _, err := pr.ReadIndex(ctx); err != nil || pr.Leads() != term {
-			return fsm.Result{}, errs.New(errs.NoLeader, err, "this node could not confirm that it leads")
+			return fsm.Result{}, errs.New(errs.NoLeader, err, "this node could not confirm its leadership")
 		}
 	}
 	return fsm.Result{}, &stillWaiting{*waiting}
