@@ -2,91 +2,90 @@ package wire
 
 import "time"
 
-// Audit is a page of what a node's audit says, the newest first.
+// Audit is one page of a node's audit log, newest record first.
 type Audit struct {
-	Node    string        `json:"node"` // whose audit it is; all have the same lines, but for gaps
+	Node    string        `json:"node"` // the responding node; all nodes have the same records, except for gaps
 	Records []AuditRecord `json:"records"`
-	// Next, where not empty, is the "after" of what is older. A page may be empty and have
-	// one: a node looks at a part of its audit at a time.
+	// Next, if set, is the "after" parameter for the next (older) page. It can be set on an empty page,
+	// because a node scans only part of its audit log per request.
 	Next string `json:"next,omitempty"`
 }
 
-// History is a page of what became of something, the newest first.
+// History is one page of the changes to a provider, consumer or project, newest first.
 type History struct {
-	Node string `json:"node"` // whose audit says so
-	// Of is what the name stands for now; absent where nothing has it, or has it any more.
+	Node string `json:"node"` // the node whose audit log was read
+	// Of is the object that currently has the requested name, or nil if there is none.
 	Of *HistoryOf `json:"of,omitempty"`
-	// KnownSince is the time of the first change that the audit has, and KnownIndex its
-	// index: what was before, nobody can tell here. Entries that are missing since then are
-	// records of their own, of kind gap.
+	// KnownSince and KnownIndex are the time and log index of the oldest change in the audit log; this
+	// node knows nothing about earlier changes. Entries missing after that point appear as records of
+	// kind "gap".
 	KnownSince time.Time     `json:"known_since,omitzero"`
 	KnownIndex uint64        `json:"known_index,omitempty"`
 	Records    []AuditRecord `json:"records"`
-	// Next, where not empty, is the "after" of what is older. A page may be empty and have
-	// one.
+	// Next, if set, is the "after" parameter for the next (older) page. It can be set on an empty page.
 	Next string `json:"next,omitempty"`
 }
 
-// HistoryOf is what a history is about.
+// HistoryOf identifies the subject of a History.
 type HistoryOf struct {
 	Kind string `json:"kind"`           // provider, consumer or project
-	UUID string `json:"uuid,omitempty"` // that of a provider or a consumer
+	UUID string `json:"uuid,omitempty"` // set for providers and consumers
 	Name string `json:"name,omitempty"`
 }
 
-// AuditRecord is a line of an audit: a change, or why some are missing.
+// AuditRecord is one record of the audit log. It describes a change, or explains why some changes are
+// missing.
 type AuditRecord struct {
-	// Kind is change, members, join_token, request, gap or rewound. A request was asked of this
-	// node and is not in the log: Ops has its method and path.
+	// Kind is change, members, join_token, request, gap or rewound. A "request" record is an API
+	// request to this node that is not in the Raft log; Ops holds its method and path.
 	Kind    string    `json:"kind"`
 	Index   uint64    `json:"index"`
 	Term    uint64    `json:"term,omitempty"`
-	Command int       `json:"command,omitempty"` // its place in the log's entry
+	Command int       `json:"command,omitempty"` // index of the command within its log entry
 	Time    time.Time `json:"time,omitzero"`
-	// Who asked for it, by which rule of the policy it was allowed, and by which requests;
-	// empty where the log does not say.
+	// The caller, the policy rule that allowed the change, and the IDs of the request. Fields that the
+	// log entry does not record are empty.
 	User       string `json:"user,omitempty"`
 	Project    string `json:"project,omitempty"`
 	System     bool   `json:"system,omitempty"`
 	Action     string `json:"action,omitempty"`
 	APIRequest string `json:"api_request,omitempty"`
-	// Client is the address that the request came from, GlobalRequest the id that its
-	// sender gave it.
+	// Client is the request's source address. GlobalRequest is the global request ID set by the caller.
 	Client        string `json:"client,omitempty"`
 	GlobalRequest string `json:"global_request,omitempty"`
 	RequestID     string `json:"request_id,omitempty"`
-	// Ops are the kinds of operations, Targets what they name, as kind:name; MoreTargets is
-	// how many others there are.
+	// Ops lists the operation kinds, and Targets the objects they refer to, as "kind:name". MoreTargets
+	// counts the targets omitted from the list.
 	Ops         []string `json:"ops,omitempty"`
 	Targets     []string `json:"targets,omitempty"`
 	MoreTargets int      `json:"more_targets,omitempty"`
-	// Outcome is applied or the code of a refusal. Replayed says that it had been executed
-	// before, at FirstIndex.
+	// Outcome is "applied" or the error code of the rejection. Replayed is true if the request had
+	// already been executed, at FirstIndex.
 	Outcome    string `json:"outcome,omitempty"`
 	Replayed   bool   `json:"replayed,omitempty"`
 	FirstIndex uint64 `json:"first_index,omitempty"`
-	// Changes are the values that it changed; MoreChanges is how many others there are.
+	// Changes lists the changed values. MoreChanges counts those omitted from the list.
 	Changes     []Change `json:"changes,omitempty"`
 	MoreChanges int      `json:"more_changes,omitempty"`
-	// Did, in a history, is what was done to the thing asked about: created, removed,
-	// renamed, claimed, released, resized, moved, changed, or a kind of operation where the
-	// audit has no values; unknown where it had no room for all that the command changed.
+	// Did is set in a History and lists what happened to its subject: created, removed, renamed,
+	// claimed, released, resized, moved or changed. If the record has no values, Did holds the
+	// operation kind; if the record's changes were truncated, it may be "unknown".
 	Did []string `json:"did,omitempty"`
-	// Gap is the first and the last index of entries that this node got as a snapshot.
+	// Gap holds the first and last index of the entries that this node received as a snapshot.
 	Gap []uint64 `json:"gap,omitempty"`
 }
 
-// Change is a value that was changed. Before is missing where there was none, After where
-// there is none.
+// Change is one changed value. Before is empty if the value was added, and After is empty if it was
+// removed.
 type Change struct {
 	// Kind is class_name, trait_name, aggregate_name, provider, inventory, trait, aggregate, device,
 	// device_metadata, consumer or allocation.
 	Kind     string `json:"kind"`
 	Provider string `json:"provider,omitempty"` // UUID
-	Name     string `json:"name,omitempty"`     // of that provider
+	Name     string `json:"name,omitempty"`     // provider name
 	Consumer string `json:"consumer,omitempty"` // UUID
 	Class    string `json:"class,omitempty"`    // resource class
-	Field    string `json:"field,omitempty"`    // which value of several
+	Field    string `json:"field,omitempty"`    // the changed field, if the object has several
 	Before   string `json:"before,omitempty"`
 	After    string `json:"after,omitempty"`
 }

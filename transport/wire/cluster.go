@@ -2,95 +2,97 @@ package wire
 
 import "time"
 
-// Member is one node of the cluster as the leader's configuration has it.
+// Member is one node in the leader's Raft configuration.
 type Member struct {
-	ID      string `json:"id"`      // the node id its operator gave
-	RaftID  string `json:"raft_id"` // node id and instance of its data directory
+	ID      string `json:"id"`      // node ID chosen by the operator
+	RaftID  string `json:"raft_id"` // node ID plus the instance ID of its data directory
 	Peer    string `json:"peer"`    // host:port of its peer listener
-	API     string `json:"api"`     // URL of its API, as it told last; empty if it never did
+	API     string `json:"api"`     // API URL it last advertised; empty if it never did
 	Role    string `json:"role"`    // "voter", "nonvoter"
-	Leader  bool   `json:"leader"`  // whether it leads now
-	Healthy bool   `json:"healthy"` // whether it answered just now
-	Applied uint64 `json:"applied"` // index it has applied
-	Version string `json:"version"` // of its binary
-	// ClockOffsetMillis is how far its clock is ahead of the answering node's, in
-	// milliseconds; absent if it did not tell.
+	Leader  bool   `json:"leader"`  // whether it is the current leader
+	Healthy bool   `json:"healthy"` // whether it responded to the status request
+	Applied uint64 `json:"applied"` // last applied log index
+	Version string `json:"version"` // version of its binary
+	// ClockOffsetMillis is how far the member's clock is ahead of the responding node's, in
+	// milliseconds. It is nil if the member did not report its time.
 	ClockOffsetMillis *int64 `json:"clock_offset_millis,omitempty"`
-	Error             string `json:"error,omitempty"`   // why it did not answer
-	Trouble           string `json:"trouble,omitempty"` // what is wrong with it, by its own word
-	// Certificates are those that it uses; absent if it did not tell.
+	Error             string `json:"error,omitempty"`   // why it did not respond
+	Trouble           string `json:"trouble,omitempty"` // fault reported by the member itself
+	// Certificates lists the member's TLS certificates, if it reported them.
 	Certificates []Certificate `json:"certificates,omitempty"`
 }
 
-// Certificate is one that a node uses.
+// Certificate describes a TLS certificate that a node uses. Ends is its expiry time.
 type Certificate struct {
 	Use   string    `json:"use"` // "api" or "peer"
 	Ends  time.Time `json:"ends"`
-	Hosts []string  `json:"hosts,omitempty"` // that it is good for; none for a peer's
+	Hosts []string  `json:"hosts,omitempty"` // hosts it is valid for; empty for a peer certificate
 }
 
 // Cluster describes the cluster as one node sees it.
 type Cluster struct {
 	ClusterID string   `json:"cluster_id"`
-	NodeID    string   `json:"node_id"`             // the node that answers
+	NodeID    string   `json:"node_id"`             // the responding node
 	State     string   `json:"state"`               // "leader", "follower", "candidate", "shutdown", "down"
-	LeaderID  string   `json:"leader_id,omitempty"` // its node id
+	LeaderID  string   `json:"leader_id,omitempty"` // the leader's node ID
 	LeaderAPI string   `json:"leader_api,omitempty"`
 	Term      uint64   `json:"term"`
 	Commit    uint64   `json:"commit"`
 	Applied   uint64   `json:"applied"`
-	Trouble   string   `json:"trouble,omitempty"`  // what is wrong, or was not long ago, and what is done about it
-	Failures  int      `json:"failures,omitempty"` // in a row
+	Trouble   string   `json:"trouble,omitempty"`  // current or recent fault, and how it is being handled
+	Failures  int      `json:"failures,omitempty"` // number of consecutive failures
 	Members   []Member `json:"members,omitempty"`
-	// Encryption is missing where the node has no keys.
+	// Encryption is nil if the node has no encryption keys.
 	Encryption *Encryption `json:"encryption,omitempty"`
-	// OtherClusters are at the addresses that the node was told to join, and not its own.
+	// OtherClusters lists foreign clusters found at the node's join addresses.
 	OtherClusters []OtherCluster `json:"other_clusters,omitempty"`
-	// SilentHosts are known to the node that leads; absent for none.
+	// SilentHosts summarizes the hosts that missed their heartbeats, as seen by the leader. It is nil
+	// if there are none.
 	SilentHosts *SilentHosts `json:"silent_hosts,omitempty"`
-	// Lately is what the node went through in the last day, the oldest first.
+	// Lately lists the node's events of the last 24 hours, oldest first.
 	Lately []Happening `json:"lately,omitempty"`
-	// SetAside are the damaged directories that lie in its data directory.
+	// SetAside lists the corrupt directories quarantined in the node's data directory.
 	SetAside []string `json:"set_aside,omitempty"`
-	// Findings are what is well and what is wrong, with what to do about it: of all with
-	// Members, else of a node that is in trouble.
+	// Findings holds health check results with suggested fixes. If Members is set they cover the whole
+	// cluster; otherwise they cover only this node, and only if it has a fault.
 	Findings []Finding `json:"findings,omitempty"`
 }
 
-// Finding is what one check of the cluster found.
+// Finding is the result of one health check.
 type Finding struct {
 	Check   string `json:"check"`
-	About   string `json:"about,omitempty"` // a node, an endpoint, a file
+	About   string `json:"about,omitempty"` // the node, endpoint or file checked
 	Verdict string `json:"verdict"`         // FindingOK, FindingWarn or FindingFail
 	Found   string `json:"found"`
-	Fix     string `json:"fix,omitempty"` // what to do about it
+	Fix     string `json:"fix,omitempty"` // suggested fix
 }
 
-// The verdicts of findings.
+// Values of Finding.Verdict.
 const (
 	FindingOK   = "ok"
-	FindingWarn = "warn" // works, and will not for ever
-	FindingFail = "fail" // does not work, or not safely
+	FindingWarn = "warn" // works now, but will fail eventually
+	FindingFail = "fail" // broken or unsafe
 )
 
-// OtherCluster is a cluster that a node was told to join while it has one of its own.
+// OtherCluster is a cluster that a node was configured to join although the node already belongs to a
+// different one.
 type OtherCluster struct {
 	ClusterID string `json:"cluster_id"`
-	Peer      string `json:"peer"`              // host:port where a node of it answers
-	NodeID    string `json:"node_id,omitempty"` // of that node
+	Peer      string `json:"peer"`              // host:port of one of its nodes
+	NodeID    string `json:"node_id,omitempty"` // ID of that node
 }
 
-// SilentHosts are hosts whose agents have missed their calls.
+// SilentHosts summarizes the hosts whose agents have missed their heartbeats.
 type SilentHosts struct {
 	Count int       `json:"count"`
-	Of    int       `json:"of"`    // so many with an agent
-	Since time.Time `json:"since"` // when the first of them was heard last
-	// InService is whether so many fell silent together that it is taken for the network: they
-	// are offered as before.
+	Of    int       `json:"of"`    // total number of hosts with an agent
+	Since time.Time `json:"since"` // last heartbeat of the host that went silent first
+	// InService is true if so many hosts went silent at once that a network fault is assumed. The hosts
+	// then remain available for claims.
 	InService bool `json:"in_service"`
 }
 
-// Happening is one thing that a node went through, or several that were alike.
+// Happening is a recent event on a node, or a group of similar events.
 type Happening struct {
 	Kind  string    `json:"kind"` // "start", "failure", "damage", "election", "clock", "silence"
 	What  string    `json:"what"`
@@ -99,36 +101,35 @@ type Happening struct {
 	Last  time.Time `json:"last"`
 }
 
-// Encryption is what the node that answers encrypts in its data directory.
+// Encryption describes encryption at rest in the responding node's data directory.
 type Encryption struct {
-	Active string   `json:"active,omitempty"` // the key of what is written now; empty for none
-	InUse  []string `json:"in_use"`           // the keys that something on its disk needs
-	Plain  bool     `json:"plain"`            // whether something there is not encrypted
+	Active string   `json:"active,omitempty"` // key used for new data; empty if none
+	InUse  []string `json:"in_use"`           // keys needed to read the data on disk
+	Plain  bool     `json:"plain"`            // whether any data on disk is unencrypted
 }
 
-// AddMember asks the leader to take a node in, first as a non-voter; it is
-// promoted once it has caught up, unless NonVoter.
+// AddMember asks the leader to add a node as a non-voter. Unless NonVoter is set, the node is promoted
+// once it has caught up.
 type AddMember struct {
 	RaftID   string `json:"raft_id"`
 	Peer     string `json:"peer"`
 	NonVoter bool   `json:"nonvoter,omitempty"`
 }
 
-// Transfer asks the leader to hand leadership to a member, or to the most
-// caught-up voter where To is empty.
+// Transfer asks the leader to transfer leadership to the member To, or to the most up-to-date voter if
+// To is empty.
 type Transfer struct {
 	To string `json:"to,omitempty"`
 }
 
-// LogLevels are the levels at which one node logs, until its process ends: trace,
-// debug, info, warn or error.
+// LogLevels holds one node's log levels: trace, debug, info, warn or error. Changes to them last until
+// the process exits.
 type LogLevels struct {
-	Level      string            `json:"level"`      // of what belongs to no subsystem
+	Level      string            `json:"level"`      // level for messages outside any subsystem
 	Subsystems map[string]string `json:"subsystems"` // by name: raft, api, ...
 }
 
-// SetLogLevel changes the level of one subsystem or, where Subsystem is empty, of
-// all.
+// SetLogLevel changes the log level of one subsystem, or of all if Subsystem is empty.
 type SetLogLevel struct {
 	Subsystem string `json:"subsystem,omitempty"`
 	Level     string `json:"level"`
@@ -137,5 +138,5 @@ type SetLogLevel struct {
 // Ready is the body of /readyz and /healthz.
 type Ready struct {
 	Status string `json:"status"`           // "ok" or "unavailable"
-	Reason string `json:"reason,omitempty"` // why it is not ready, or what is odd although it is
+	Reason string `json:"reason,omitempty"` // why the node is not ready, or a warning if it is
 }

@@ -2,50 +2,53 @@ package wire
 
 import "time"
 
-// Cordon takes a provider, with all below it, out of service, until somebody removes the
-// cordon. Whatever is done to its traits leaves it alone.
+// Cordon takes a provider and its descendants out of service until the cordon is removed. Changes to
+// the provider's traits do not affect it.
 type Cordon struct {
-	// By is the id of who said so; absent where nobody was known.
+	// By is the ID of the user who set the cordon, if known.
 	By     string    `json:"by,omitempty"`
 	Since  time.Time `json:"since"`
 	Reason string    `json:"reason,omitempty"`
 }
 
-// AgentReason begins the reason of a cordon that a host's agent made, and lifts by itself,
-// such as for a device that is missing. It replaces nobody else's, and gives way to anybody's.
+// AgentReason is the Reason prefix of cordons that a host's agent sets and removes automatically, for
+// example for a missing device. An agent's cordon never replaces another cordon, and any other cordon
+// replaces it.
 const AgentReason = "treenode agent: "
 
-// Outage tells that a provider is out of service, and why: of several causes the nearest.
+// Outage describes why a provider is out of service. If there are several causes, it describes the one
+// nearest to the provider in the tree.
 type Outage struct {
-	// Cause is one of the constants below. New ones may come.
+	// Cause is one of the Outage constants. Future versions may add values.
 	Cause string `json:"cause"`
-	// Provider and Name are what was taken out of service: the provider itself, or one
-	// above it.
+	// Provider and Name identify the provider that was taken out of service: the provider itself or an
+	// ancestor.
 	Provider string `json:"provider"`
 	Name     string `json:"name"`
-	// By, Since and Reason are those of a Cordon. A silent host has only Since: when it was heard
-	// last.
+	// By, Since and Reason are copied from the Cordon. For a silent host only Since is set, to the time
+	// of its last heartbeat.
 	By     string     `json:"by,omitempty"`
 	Since  *time.Time `json:"since,omitempty"`
 	Reason string     `json:"reason,omitempty"`
 }
 
-// Causes of an Outage.
+// Values of Outage.Cause.
 const (
 	OutageCordon   = "cordon"
-	OutageDisabled = "disabled" // by Nova, which gave it the trait COMPUTE_STATUS_DISABLED
-	OutageSilent   = "silent"   // its agent does not call any more
+	OutageDisabled = "disabled" // Nova set the trait COMPUTE_STATUS_DISABLED
+	OutageSilent   = "silent"   // the host's agent stopped sending heartbeats
 )
 
 // CordonRequest is the body of PUT /v1/providers/{p}/cordon.
 type CordonRequest struct {
-	// Reason is for people, 255 characters at most. Without one, a cordon that is there
-	// stays as it is.
+	// Reason is free text of at most 255 characters. If it is empty, an existing cordon is left
+	// unchanged.
 	Reason string `json:"reason,omitempty"`
 }
 
-// CordonProvider is CordonRequest in a transaction. By and Since are for administrators who
-// bring what another cluster held; without Since they are the caller and now.
+// CordonProvider is the transaction form of CordonRequest. Administrators can set By and Since to
+// import a cordon from another cluster. If Since is nil, they default to the caller and the current
+// time.
 type CordonProvider struct {
 	Provider string     `json:"provider"`
 	Reason   string     `json:"reason,omitempty"`
@@ -53,12 +56,12 @@ type CordonProvider struct {
 	Since    *time.Time `json:"since,omitempty"`
 }
 
-// UncordonProvider removes a provider's own cordon.
+// UncordonProvider removes a provider's own cordon, but not those of its ancestors.
 type UncordonProvider struct {
 	Provider string `json:"provider"`
 }
 
-// OutagesAnswer is a list of what was taken out of service, in order of creation.
+// OutagesAnswer lists the providers that were taken out of service, in order of creation.
 type OutagesAnswer struct {
 	State
 	Outages []Outage `json:"outages"`

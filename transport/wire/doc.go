@@ -1,9 +1,9 @@
-// Package wire holds the JSON shapes and error codes of the native API: the
-// one vocabulary that package transport/api writes and package client reads.
-// It imports nothing but the standard library, so that importing the client
-// pulls in no server.
+// Package wire defines the JSON types and error codes of the native API, shared by the server
+// (transport/api) and the client. It imports only the standard library, so importing the client pulls
+// in no server code.
 //
-// Guarantees: field names and error codes never change their meaning; new
-// fields may appear in answers, and a reader ignores those it does not know;
-// in requests an unknown field is an error.
+// Guarantees: field names and error codes never change their meaning. Responses may gain fields, and
+// readers must ignore those they do not know. In requests, an unknown field is an error.
+//
+// Types named ...Answer are response bodies.
 package wire

@@ -2,113 +2,112 @@ package wire
 
 import "time"
 
-// Explanation tells what is in the way of a question.
+// Explanation describes why a Question has few or no candidates.
 type Explanation struct {
 	State
-	// Trees and Providers were looked at; each machine counts as a tree, with InOne what hangs
-	// below each provider of that level. Found is how many of the trees have an answer.
+	// Trees and Providers count what was searched. Each machine counts as one tree; with
+	// Question.InOne, each subtree at that level does. Found is the number of trees with a candidate.
 	Trees     int64 `json:"trees"`
 	Providers int64 `json:"providers"`
 	Found     int64 `json:"found"`
-	// Elsewhere is how many trees have an answer without Below, if none has one with it.
+	// Elsewhere is the number of trees that have a candidate if Question.Below is ignored. It is set
+	// only if Found is 0.
 	Elsewhere int64 `json:"elsewhere,omitempty"`
-	// Apart is how many trees have an answer without InOne, or on several machines, if none has
-	// one with it.
+	// Apart is the number of trees that have a candidate if Question.InOne is ignored or several
+	// machines may be used. It is set only if Found is 0.
 	Apart int64 `json:"apart,omitempty"`
-	// Taken, OutOfService and Never count the machines without an answer by their verdicts.
-	// Where the question was one for the Placement API, they are 0.
+	// Taken, OutOfService and Never count the machines without a candidate, by verdict. They are 0 for
+	// a Placement API query.
 	Taken        int64 `json:"taken,omitempty"`
 	OutOfService int64 `json:"out_of_service,omitempty"`
 	Never        int64 `json:"never,omitempty"`
-	// Conditions are those of the question, in the order in which they are looked at: what does
-	// not change first, amounts last.
+	// Conditions lists the query's conditions in evaluation order: static ones first, amounts last.
 	Conditions []Condition `json:"conditions"`
-	// Nearest are the trees that lack least, the nearest first: those that are taken, then those
-	// out of service.
+	// Nearest lists the trees with the smallest shortfall, closest first. Trees that are in use come
+	// before those that are out of service.
 	Nearest []Miss `json:"nearest"`
-	// Cut is whether the work became too much: numbers are too low then.
+	// Cut is true if the search reached its work limit. The counts are then lower bounds.
 	Cut bool `json:"cut,omitempty"`
-	// Exceeds is the limit that keeps the question's project from claiming it, whatever is found.
+	// Exceeds is the project limit that would reject the claim, regardless of the candidates.
 	Exceeds *LimitExceeded `json:"exceeds,omitempty"`
 }
 
-// Condition is one part of a question, with what it leaves.
+// Condition is one constraint of a Question, with the number of trees and providers that pass it.
 type Condition struct {
-	// Kind is what it is about: capacity, class (nobody has any), traits,
-	// forbidden_traits, aggregates, forbidden_aggregates, in_tree, root_traits, service, or
-	// together: that all can be had at once.
+	// Kind is one of capacity, class (no provider has the class), traits, forbidden_traits, aggregates,
+	// forbidden_aggregates, in_tree, root_traits, service and together (all conditions must be
+	// satisfiable at once).
 	Kind   string `json:"kind"`
 	Group  string `json:"group,omitempty"`
-	Detail string `json:"detail,omitempty"` // the class, the traits, the aggregates
-	Amount int64  `json:"amount,omitempty"` // of a class
-	// Trees and Providers are left by this condition and those before it.
+	Detail string `json:"detail,omitempty"` // the class, traits or aggregates concerned
+	Amount int64  `json:"amount,omitempty"` // requested amount of the class
+	// Trees and Providers count those that pass this condition and all earlier ones.
 	Trees     int64 `json:"trees"`
 	Providers int64 `json:"providers"`
-	// Without is how many more trees have an answer if only this is left out.
+	// Without is the number of additional trees with a candidate if only this condition is dropped.
 	Without int64 `json:"without"`
-	// Lower is a smaller amount with which more trees have an answer, LowerTrees how
-	// many more.
+	// Lower is a smaller amount that would give LowerTrees additional trees a candidate.
 	Lower      int64 `json:"lower,omitempty"`
 	LowerTrees int64 `json:"lower_trees,omitempty"`
 }
 
-// The verdicts on machines without an answer.
+// Values of Miss.Verdict, which say why a machine has no candidate.
 const (
-	VerdictTaken        = "taken"          // it has one once its claims are released
-	VerdictOutOfService = "out_of_service" // it has one then if it is also back in service
-	VerdictNever        = "never"          // it has none even then
+	VerdictTaken        = "taken"          // would fit if its claims were released
+	VerdictOutOfService = "out_of_service" // would fit if it were also back in service
+	VerdictNever        = "never"          // would not fit even if empty and in service
 )
 
-// Miss is a tree without an answer.
+// Miss is a tree without a candidate.
 type Miss struct {
-	Provider string `json:"provider"` // UUID of the root, or of the top of what was looked at
+	Provider string `json:"provider"` // UUID of the root of the searched tree or subtree
 	Name     string `json:"name"`
-	Verdict  string `json:"verdict,omitempty"` // of a machine
+	Verdict  string `json:"verdict,omitempty"` // set for machines
 	Lacks    []Lack `json:"lacks"`
 }
 
-// Lack is what one provider lacks to do its part.
+// Lack is one provider's shortfall on one condition.
 type Lack struct {
 	Provider  string `json:"provider"` // UUID
 	Name      string `json:"name"`
-	Condition int64  `json:"condition"` // index in the explanation's conditions
-	// Free and Missing are about an amount.
+	Condition int64  `json:"condition"` // index into Explanation.Conditions
+	// Free and Missing are the free amount and the shortfall, for conditions on an amount.
 	Free    int64 `json:"free,omitempty"`
 	Missing int64 `json:"missing,omitempty"`
-	// Outage is why it is out of service, if that is the condition.
+	// Outage says why the provider is out of service, if that is the failed condition.
 	Outage *Outage `json:"outage,omitempty"`
-	// Most is what there would be if nobody held anything, where that is too little.
+	// Most is the amount that would be free without any claims. It is set only if that is still too
+	// little.
 	Most int64 `json:"most,omitempty"`
-	// Holders claim most of it; for those who may read consumers. MoreHolders is how many
-	// others do.
+	// Holders lists the consumers with the largest claims on the resource, if the caller may read
+	// consumers. MoreHolders counts those omitted from the list.
 	Holders     []Holder `json:"holders,omitempty"`
 	MoreHolders int64    `json:"more_holders,omitempty"`
 }
 
-// Holder is a consumer with what it claims of one class where it is missing.
+// Holder is a consumer and the amount it claims of one resource class.
 type Holder struct {
 	Consumer string `json:"consumer"`
-	Name     string `json:"name,omitempty"` // of the consumer
+	Name     string `json:"name,omitempty"` // consumer name
 	Amount   int64  `json:"amount"`
-	// On names the providers. Since is when the consumer's claims were last changed.
+	// On lists the names of the claimed providers. Since is when the consumer's claims last changed.
 	On    []string  `json:"on,omitempty"`
 	Since time.Time `json:"since,omitzero"`
 }
 
-// Unmet are questions that the Placement API of one node found no answer to, the last
-// one first.
+// Unmet lists the Placement API queries for which one node found no candidates, newest first.
 type Unmet struct {
 	Questions []UnmetQuestion `json:"questions"`
 }
 
-// UnmetQuestion is one of them, with what was in the way at that time.
+// UnmetQuestion is a query without candidates, explained as of the time it was made.
 type UnmetQuestion struct {
 	At time.Time `json:"at"`
-	// Request is the id of the request, Global the one that it came with: that of the
-	// request to Nova.
+	// Request is the request's ID. Global is the global request ID sent with it, which identifies the
+	// original request to Nova.
 	Request string `json:"request"`
 	Global  string `json:"global_request,omitempty"`
 	Query   string `json:"query"`
-	// Explanation is absent while it is worked out, and where that was too much.
+	// Explanation is nil while it is being computed, or if computing it was too expensive.
 	Explanation *Explanation `json:"explanation,omitempty"`
 }

@@ -1,49 +1,49 @@
 package wire
 
-// Fit asks how often each of several questions can be met, if nothing else is claimed.
+// Fit asks how many times each Question could be claimed, if nothing else were claimed in the meantime.
 type Fit struct {
 	Questions []Question `json:"questions"`
-	// After is a change that nobody makes: the answers are how it would be after it. None
-	// of the questions has one of its own.
+	// After is a hypothetical transaction: the results are computed as if it had been applied. The
+	// individual questions must not set their own After.
 	After *Txn `json:"after,omitempty"`
 }
 
-// FitQuestionsMax is how many questions a Fit may have.
+// FitQuestionsMax is the maximum number of questions in a Fit.
 const FitQuestionsMax = 1000
 
-// Fittings are the answers, in the order of the questions.
+// Fittings is the response to a Fit, with one result per question, in request order.
 type Fittings struct {
 	State
 	Fittings []Fitting `json:"fittings"`
 }
 
-// FlavorFittings are how many more fit of the flavors that the node was given, in their order.
-// A node takes new numbers when its state has changed, at most every 15 seconds.
+// FlavorFittings reports how many more instances of each configured flavor fit, in configuration order.
+// A node recomputes the counts after its state changes, at most every 15 seconds.
 type FlavorFittings struct {
 	State
 	Flavors []FlavorFitting `json:"flavors"`
 }
 
-// FlavorFitting is how many more fit of one flavor.
+// FlavorFitting reports how many more instances of one flavor fit.
 type FlavorFitting struct {
 	Flavor string `json:"flavor"`
-	// Question is what the flavor asks for: a Question's JSON, as it can be asked again. Older
-	// servers don't tell it.
+	// Question is the flavor's requirements as a JSON-encoded Question, ready to be sent again. Older
+	// servers omit it.
 	Question string `json:"question,omitempty"`
 	Fitting
 }
 
-// Fitting is how often one question can be met.
+// Fitting reports how many times one Question could be claimed.
 type Fitting struct {
 	Times int64 `json:"times"`
-	// Exact is false where more may fit: Times is what fits at least.
+	// Exact is false if Times is only a lower bound.
 	Exact bool `json:"exact"`
-	// Trees is in how many trees at least one fits.
+	// Trees is the number of trees in which at least one instance fits.
 	Trees int64 `json:"trees"`
-	// Ends is the class that ends first.
+	// Ends is the resource class that runs out first.
 	Ends string `json:"ends,omitempty"`
-	// Limit is that of the question's project, where more would fit.
+	// Limit is the project limit that caps Times, if more would fit without it.
 	Limit *Limit `json:"limit,omitempty"`
-	// Problem is why the question makes no sense, such as a trait that nobody defined.
+	// Problem says why the question is invalid, for example because of an undefined trait.
 	Problem string `json:"problem,omitempty"`
 }

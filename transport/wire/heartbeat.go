@@ -1,17 +1,19 @@
 package wire
 
-// Heartbeat is the body of PUT /v1/providers/{p}/heartbeat: the agent of that host is there.
+// Heartbeat is the body of PUT /v1/providers/{p}/heartbeat, which reports that the host's agent is
+// alive.
 type Heartbeat struct {
-	// EverySeconds is how long it takes until its next call. After three that it misses, the
-	// host is silent, and out of service. 0 is for an agent that ends: then nobody waits for it.
+	// EverySeconds is the interval until the next heartbeat. After three missed heartbeats the host is
+	// considered silent and is out of service. An agent that shuts down sends 0, which stops the
+	// monitoring.
 	EverySeconds int64 `json:"every_seconds"`
 }
 
-// HeartbeatSecondsMax is the longest time between two calls: a day.
+// HeartbeatSecondsMax is the maximum heartbeat interval: one day.
 const HeartbeatSecondsMax = 24 * 60 * 60
 
-// HeartbeatAnswer tells whether the host is out of service, as the node that answers knows. One
-// that was silent is so for a minute more.
+// HeartbeatAnswer reports whether the host is out of service, according to the responding node. A
+// silent host stays out of service for one minute after its heartbeats resume.
 type HeartbeatAnswer struct {
 	State
 	OutOfService *Outage `json:"out_of_service,omitempty"`

@@ -2,37 +2,36 @@ package wire
 
 import "time"
 
-// A claim may end by itself: at a set time, or once its holder has been silent for its lease.
-// All other claims stay until they are released.
-
-// Hold is a claim that ends by itself. If both Until and LeaseSeconds are set, the holder stops
-// at Until and then releases the claim; the store ends such a claim only after its lease.
+// Hold is a claim that expires, either at a fixed time or when its lease is not renewed. All other
+// claims last until they are released.
+//
+// If both Until and LeaseSeconds are set, the holder stops at Until and then releases the claim; the
+// store ends such a claim only when its lease expires.
 type Hold struct {
 	Consumer string `json:"consumer"` // UUID
 	Name     string `json:"name,omitempty"`
 	Project  string `json:"project"`
 	User     string `json:"user"`
-	// Until is when it ends, by the cluster's time.
+	// Until is the expiry time, in cluster time.
 	Until *time.Time `json:"until,omitempty"`
-	// GraceUntil is set if the claim gets extra time after an outage of the cluster, in which it
-	// could not be extended. It then ends at this later time.
+	// GraceUntil is set if the claim was given a grace period after a cluster outage during which it
+	// could not be extended. The claim then expires at this later time.
 	GraceUntil *time.Time `json:"grace_until,omitempty"`
-	// LeaseSeconds is how long its holder may be silent.
+	// LeaseSeconds is how long the claim lasts without a renewal.
 	LeaseSeconds int64 `json:"lease_seconds,omitempty"`
-	// Fence is the revision at which it was claimed: of two that held the same, the later
-	// has the greater one.
-	Fence uint64 `json:"fence"`
-	// Allocations are what it claims.
+	// Fence is a fencing token: the revision at which the claim was made. Of two claims that held the
+	// same resource, the later one has the greater value.
+	Fence       uint64             `json:"fence"`
 	Allocations []ChosenAllocation `json:"allocations"`
 }
 
-// HoldAnswer is one claim that ends by itself.
+// HoldAnswer is the response to a request for one Hold.
 type HoldAnswer struct {
 	State
 	Hold Hold `json:"hold"`
-	// Providers are those that it claims something of, as far as they were asked for.
+	// Providers lists the claimed providers, if they were requested.
 	Providers []Provider `json:"providers"`
-	// Machines has the name of the machine of each claimed provider, by the provider's UUID.
+	// Machines maps the UUID of each claimed provider to the name of its machine.
 	Machines map[string]string `json:"machines,omitempty"`
 	// OtherUser is set if the claim belongs to a user other than the caller.
 	OtherUser bool `json:"other_user,omitempty"`
@@ -40,51 +39,51 @@ type HoldAnswer struct {
 	TokenExpires time.Time `json:"token_expires,omitzero"`
 }
 
-// Limits of what a claim's end may be.
+// Limits on lease and claim durations.
 const (
 	LeaseSecondsMin = 5
 	LeaseSecondsMax = 600
 	ForSecondsMax   = 10 * 366 * 24 * 60 * 60 // ten years
 )
 
-// HoldRequest is the body of PUT /v1/consumers/{c}/hold: a new end for a claim that has one.
-// It replaces the old end. At least one field is set; see Hold for a claim with both.
+// HoldRequest is the body of PUT /v1/consumers/{c}/hold. It replaces the expiry of a claim that already
+// has one. At least one field must be set; see Hold for the meaning of both.
 type HoldRequest struct {
-	ForSeconds   int64 `json:"for_seconds,omitempty"`   // from now on
-	LeaseSeconds int64 `json:"lease_seconds,omitempty"` // of silence
+	ForSeconds   int64 `json:"for_seconds,omitempty"`   // counted from now
+	LeaseSeconds int64 `json:"lease_seconds,omitempty"` // maximum time between renewals
 }
 
-// HoldConsumer is HoldRequest in a transaction, which may also give a claim an end that is
-// made in the same transaction. With neither field, the claim stays until it is released.
+// HoldConsumer is the transaction form of HoldRequest. It can also set the expiry of a claim made in
+// the same transaction. If neither duration is set, the claim lasts until it is released.
 type HoldConsumer struct {
 	Consumer     string `json:"consumer"` // UUID
 	ForSeconds   int64  `json:"for_seconds,omitempty"`
 	LeaseSeconds int64  `json:"lease_seconds,omitempty"`
 }
 
-// HoldsAnswer is a list of claims that end by themselves, by UUID.
+// HoldsAnswer lists holds, sorted by consumer UUID.
 type HoldsAnswer struct {
 	State
 	Holds []Hold `json:"holds"`
 	Next  string `json:"next,omitempty"`
 }
 
-// RenewRequest is the body of POST /v1/holds/renew: the UUIDs of consumers whose holder
-// is there.
+// RenewRequest is the body of POST /v1/holds/renew. It lists the UUIDs of the consumers whose leases to
+// renew.
 type RenewRequest struct {
 	Consumers []string `json:"consumers"`
 	// LossesAfter, if set, requests RenewedHolds.Losses for the changes after this log index.
 	LossesAfter *uint64 `json:"losses_after,omitempty"`
 }
 
-// RenewMax is the largest number of consumers of a RenewRequest.
+// RenewMax is the maximum number of consumers in a RenewRequest.
 const RenewMax = 1000
 
-// RenewedHolds tells which consumers have no claim with a lease any more. All others that were
-// asked for have their full lease again, from when the request arrived.
+// RenewedHolds is the response to a RenewRequest. Gone lists the consumers that no longer have a leased
+// claim. All other leases were renewed in full, counted from when the request arrived.
 type RenewedHolds struct {
 	Gone []string `json:"gone"`
-	// Index is the log index of the state that says so.
+	// Index is the log index of the state that the response reflects.
 	Index uint64 `json:"index"`
 	// Time is the cluster's time. It is zero if the node can't report Holds, because it runs
 	// an older version or lags behind the leader.
@@ -92,9 +91,8 @@ type RenewedHolds struct {
 	// Holds is the current state of each requested claim that exists, including those in Gone
 	// that only lost their lease.
 	Holds []Hold `json:"holds,omitempty"`
-	// Losses is the last change that took resources from each claim, as far as the node
-	// remembers one. An expiry is reported only if it is the first such change. See
-	// RenewRequest.LossesAfter.
+	// Losses holds the last change that took resources from each claim, if the node still has a record
+	// of it. An expiry is reported only if it is the first such change. See RenewRequest.LossesAfter.
 	Losses []HoldLoss `json:"losses,omitempty"`
 }
 

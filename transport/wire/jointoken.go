@@ -2,31 +2,31 @@ package wire
 
 import "time"
 
-// JoinToken lets one new node join, until it expires. Its secret is told once, to
-// whoever makes it.
+// JoinToken lets one new node join the cluster until the token expires. Its secret is returned only
+// once, when the token is created.
 type JoinToken struct {
 	ID      string     `json:"id"`
-	Node    string     `json:"node,omitempty"` // the node id that it is for; absent for any
-	By      string     `json:"by,omitempty"`   // the user who made it
+	Node    string     `json:"node,omitempty"` // the only node ID allowed to use it; empty for any
+	By      string     `json:"by,omitempty"`   // the user who created it
 	Made    time.Time  `json:"made"`
 	Expires time.Time  `json:"expires"`
 	UsedBy  string     `json:"used_by,omitempty"` // the server that joined with it
 	Used    *time.Time `json:"used,omitempty"`
 }
 
-// JoinTokens lists tokens, also used and expired ones for a week, sorted by id.
+// JoinTokens lists tokens, sorted by ID. Used and expired tokens stay listed for a week.
 type JoinTokens struct {
 	Tokens []JoinToken `json:"tokens"`
 }
 
-// MakeJoinToken asks for a token.
+// MakeJoinToken is a request to create a join token.
 type MakeJoinToken struct {
-	Node        string `json:"node,omitempty"` // the node id that it is for
-	LifeSeconds int64  `json:"life_seconds"`   // from 60 to 30 days
+	Node        string `json:"node,omitempty"` // the only node ID allowed to use it
+	LifeSeconds int64  `json:"life_seconds"`   // lifetime, from 60 seconds to 30 days
 }
 
-// MadeJoinToken is a token with its text, which the node is started with. It is
-// nowhere kept.
+// MadeJoinToken is a newly created token. Token is the secret to start the new node with; the server
+// does not store it.
 type MadeJoinToken struct {
 	JoinToken
 	Token string `json:"token"`

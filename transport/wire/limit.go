@@ -1,16 +1,15 @@
 package wire
 
-// Limit is how much of a resource class the consumers of a project may hold together, with
-// what they hold.
+// Limit is a project's quota for one resource class, with its current usage.
 type Limit struct {
 	Project       string `json:"project"`
 	ResourceClass string `json:"resource_class"`
 	Limit         int64  `json:"limit"`
-	// Used may be more than Limit: a lower limit takes nothing away.
+	// Used can exceed Limit, because lowering a limit does not release any claims.
 	Used int64 `json:"used"`
 }
 
-// SetLimit gives a project a limit, or another one. Without Limit it takes the limit away.
+// SetLimit sets or replaces a project's limit. If Limit is nil, it removes the limit.
 type SetLimit struct {
 	Project       string `json:"project"`
 	ResourceClass string `json:"resource_class"`
@@ -22,20 +21,20 @@ type LimitRequest struct {
 	Limit int64 `json:"limit"`
 }
 
-// LimitsAnswer is a list of limits, by project and class.
+// LimitsAnswer lists limits, sorted by project and class.
 type LimitsAnswer struct {
 	State
 	Limits []Limit `json:"limits"`
 	Next   string  `json:"next,omitempty"`
 }
 
-// LimitExceeded tells which limit a claim would exceed.
+// LimitExceeded describes the limit that a claim would exceed.
 type LimitExceeded struct {
 	Limit
 	// More is how much the claim would add.
 	More int64 `json:"more"`
-	// Holders have most of what the project holds; for those who may read consumers.
-	// MoreHolders is how many others have some.
+	// Holders lists the project's largest consumers of the class, if the caller may read consumers.
+	// MoreHolders counts those omitted from the list.
 	Holders     []Holder `json:"holders,omitempty"`
 	MoreHolders int64    `json:"more_holders,omitempty"`
 }

@@ -1,14 +1,12 @@
 package wire
 
-// Txn is the body of POST /v1/txn: an ordered list of operations that happen
-// all or not at all, in one log entry.
+// Txn is the body of POST /v1/txn: an ordered list of operations, applied atomically in one log entry.
 type Txn struct {
 	Preconditions []Precondition `json:"preconditions,omitempty"`
 	Ops           []Op           `json:"ops"`
 }
 
-// Op is one operation: exactly one of its fields is set. Wherever an operation
-// names a provider, its UUID or its name serves.
+// Op is one operation. Exactly one field must be set. Operations refer to providers by UUID or by name.
 type Op struct {
 	CreateProvider      *CreateProvider     `json:"create_provider,omitempty"`
 	RemoveProvider      *RemoveProvider     `json:"remove_provider,omitempty"`
@@ -45,9 +43,8 @@ type Op struct {
 	SetLimit            *SetLimit           `json:"set_limit,omitempty"`
 }
 
-// Precondition is a condition on the state before the transaction: exactly one
-// of its fields is set. If one does not hold, nothing happens and the answer
-// is CodeConflict.
+// Precondition is a condition on the state before the transaction. Exactly one field must be set. If
+// any precondition fails, the transaction is rejected with CodeConflict and changes nothing.
 type Precondition struct {
 	ProviderGeneration *ProviderGeneration `json:"provider_generation,omitempty"`
 	ProviderAbsent     *string             `json:"provider_absent,omitempty"`
@@ -57,34 +54,33 @@ type Precondition struct {
 	StateRevision      *uint64             `json:"state_revision,omitempty"`
 }
 
-// ProviderGeneration holds while the provider exists with that generation.
+// ProviderGeneration requires that the provider exists and has the given generation.
 type ProviderGeneration struct {
 	Provider   string `json:"provider"`
 	Generation uint64 `json:"generation"`
 }
 
-// ProviderParent holds while the provider exists directly below Parent, or is
-// a root where Parent is empty.
+// ProviderParent requires that the provider is a child of Parent, or a root if Parent is empty.
 type ProviderParent struct {
 	Provider string `json:"provider"`
 	Parent   string `json:"parent"`
 }
 
-// ConsumerGeneration holds while the consumer exists with that generation.
+// ConsumerGeneration requires that the consumer exists and has the given generation.
 type ConsumerGeneration struct {
 	Consumer   string `json:"consumer"`
 	Generation uint64 `json:"generation"`
 }
 
-// CreateProvider adds a root, or a child of Parent. Without a UUID the server
-// derives one from the request id, so that a retry names the same provider.
+// CreateProvider adds a root provider, or a child of Parent. If UUID is empty, the server derives one
+// from the request ID, so that a retry refers to the same provider.
 type CreateProvider struct {
 	UUID   string `json:"uuid,omitempty"`
 	Name   string `json:"name"`
 	Parent string `json:"parent,omitempty"`
 }
 
-// RemoveProvider removes a provider, with Subtree its descendants too.
+// RemoveProvider removes a provider and, if Subtree is set, its descendants.
 type RemoveProvider struct {
 	Provider string `json:"provider"`
 	Subtree  bool   `json:"subtree,omitempty"`
@@ -96,21 +92,20 @@ type RenameProvider struct {
 	Name     string `json:"name"`
 }
 
-// MoveProvider hangs a provider and its subtree below Parent, or makes it a
-// root where Parent is empty.
+// MoveProvider moves a provider and its subtree under Parent, or makes it a root if Parent is empty.
 type MoveProvider struct {
 	Provider string `json:"provider"`
 	Parent   string `json:"parent"`
 }
 
-// Populate adds or replaces providers; descendants of a given provider that
-// are not given themselves are removed. The order does not matter.
+// Populate adds or replaces the listed providers, which may be in any order. Descendants of a listed
+// provider that are not listed themselves are removed.
 type Populate struct {
 	Providers []PopulateProvider `json:"providers"`
 }
 
-// PopulateProvider is one provider of a Populate. A part that is absent (nil)
-// stays as it is; one that is present, even if empty, replaces what was there.
+// PopulateProvider is one provider of a Populate. A nil map or slice leaves that part of the provider
+// unchanged; a non-nil one replaces it, even if empty.
 type PopulateProvider struct {
 	UUID        string               `json:"uuid,omitempty"`
 	Name        string               `json:"name"`
@@ -157,9 +152,9 @@ type Claim struct {
 	Consumers []ConsumerClaim `json:"consumers"`
 }
 
-// ConsumerClaim is what one consumer claims; without allocations the consumer
-// is released. Project, user and type are needed for a new consumer only (they
-// default to "unknown", the type to "INSTANCE").
+// ConsumerClaim holds one consumer's allocations. Empty Allocations release the consumer. Project, User
+// and Type are needed only for a new consumer; the first two default to "unknown", and Type to
+// "INSTANCE".
 type ConsumerClaim struct {
 	UUID        string       `json:"uuid"`
 	Project     string       `json:"project,omitempty"`
@@ -168,7 +163,7 @@ type ConsumerClaim struct {
 	Allocations []Allocation `json:"allocations"`
 }
 
-// Allocation is an amount of some classes of one provider.
+// Allocation holds the amounts claimed from one provider, by resource class.
 type Allocation struct {
 	Provider  string           `json:"provider"`
 	Resources map[string]int64 `json:"resources"`
@@ -179,8 +174,8 @@ type Release struct {
 	Consumers []string `json:"consumers"`
 }
 
-// Reshape replaces inventories and allocations together. Inventories is by
-// provider (UUID or name), then by class.
+// Reshape replaces inventories and allocations atomically. Inventories is keyed by provider (UUID or
+// name), then by class.
 type Reshape struct {
 	Inventories map[string]map[string]Inventory `json:"inventories"`
 	Consumers   []ConsumerClaim                 `json:"consumers,omitempty"`
@@ -202,30 +197,30 @@ type TraitName struct {
 	Name string `json:"name"`
 }
 
-// StandardNames are resource classes and traits that a newer release of OpenStack has as
-// standard ones: upper case, without the prefix CUSTOM_. Once added they stay.
+// StandardNames adds resource classes and traits that are standard in a newer OpenStack release. The
+// names are upper case and have no CUSTOM_ prefix. They cannot be removed again.
 type StandardNames struct {
 	ResourceClasses []string `json:"resource_classes,omitempty"`
 	Traits          []string `json:"traits,omitempty"`
 }
 
-// RaiseGenerations gives providers and consumers, which must exist, at least the
-// generations given; a higher one stays. It is for administrators who bring what
-// another service held, so that what its clients remember stays true.
+// RaiseGenerations raises the generations of existing providers and consumers to at least the given
+// values; it never lowers one. Administrators use it when importing from another service, so that the
+// generations cached by that service's clients stay valid.
 type RaiseGenerations struct {
 	Providers []Generation `json:"providers,omitempty"`
 	Consumers []Generation `json:"consumers,omitempty"`
 }
 
-// NameAggregate gives an aggregate, a UUID, a name that no other has; an empty one
-// takes its name away. An aggregate may have a name before any provider is in it.
+// NameAggregate gives a unique name to the aggregate with the given UUID. An empty Name removes the
+// name. An aggregate can be named before it has any providers.
 type NameAggregate struct {
 	Aggregate string `json:"aggregate"`
 	Name      string `json:"name"`
 }
 
-// NameConsumer gives a consumer, which must hold something, a name that no other has;
-// an empty one takes its name away. The name goes with the consumer's last claim.
+// NameConsumer gives a unique name to a consumer, which must have allocations. An empty Name removes
+// the name, as does releasing the consumer's last allocation.
 type NameConsumer struct {
 	Consumer string `json:"consumer"`
 	Name     string `json:"name"`

@@ -1,98 +1,98 @@
 package wire
 
-// Overview tells how full providers are that stand side by side, each with all that hangs
-// below it: the roots of all trees, or what hangs below one provider. Its lists are columns,
-// the same place in each being about the same provider, so that 100,000 providers are a
-// short answer.
+// Overview reports the usage of a set of sibling providers, each summed over its subtree: either all
+// roots, or the children of one provider. The slices are parallel columns in which the same index
+// refers to the same provider. This keeps the response small even for 100,000 providers.
 type Overview struct {
 	State
 	// Names are the providers' names, in order of creation.
 	Names []string `json:"names"`
-	// Sizes are how many providers each stands for: itself and those below it.
+	// Sizes holds the number of providers in each subtree, including its root.
 	Sizes []int64 `json:"sizes"`
-	// Classes are those that any of them has, in order of their names.
+	// Classes lists the resource classes that occur in any of the subtrees, sorted by name.
 	Classes []OverviewClass `json:"classes"`
-	// Aggregates are those that any of them is in, by name and UUID.
+	// Aggregates lists the aggregates that any of the providers is in, sorted by name and UUID.
 	Aggregates []OverviewAggregate `json:"aggregates"`
-	// Places are told where the question has open=true: providers that have no inventory
-	// themselves and others below them, such as rooms and racks. What hangs below them is
-	// told in their stead. A machine is no place, even if only its NUMA nodes have inventories.
+	// Places is set if the request has open=true. It lists grouping providers, such as rooms and racks,
+	// which have children but no inventory. Their children are listed in Names instead of them. A
+	// machine is never a grouping provider, even if only its NUMA nodes have inventories.
 	Places []OverviewPlace `json:"places,omitempty"`
-	// In is which of the places each provider is in, -1 for none. It is missing without places.
+	// In holds each provider's index into Places, or -1 for none. It is omitted if Places is empty.
 	In []int64 `json:"in,omitempty"`
-	// Outages are those of the providers that are out of service, in part at least.
+	// Outages lists the providers whose subtrees are fully or partly out of service.
 	Outages []OverviewOutage `json:"outages,omitempty"`
-	// Omitted is how many providers there are beyond the first OverviewMax.
+	// Omitted is the number of providers left out after the first OverviewMax.
 	Omitted int64 `json:"omitted,omitempty"`
 }
 
-// OverviewMax is how many providers an Overview tells apart.
+// OverviewMax is the maximum number of providers listed in an Overview.
 const OverviewMax = 200_000
 
-// OverviewOutage tells that a provider of an Overview, or some of what hangs below it, is out
-// of service, and one reason for it.
+// OverviewOutage reports that all or part of a provider's subtree is out of service, and gives one of
+// the causes.
 type OverviewOutage struct {
-	// At is the provider's place among the names.
+	// At is the provider's index into Overview.Names.
 	At int64 `json:"at"`
-	// Providers are how many are out of service of those that it stands for: all, where that
-	// is its size.
+	// Providers is the number of out-of-service providers in the subtree. If it equals the subtree's
+	// size, the whole subtree is out of service.
 	Providers int64 `json:"providers"`
 	Outage
 }
 
-// OverviewPlace is a provider that only holds others together. In is which place it is in
-// itself, -1 for none; that one stands before it.
+// OverviewPlace is a provider that only groups others, such as a rack. In is the index of its parent in
+// Overview.Places, or -1 for none. Parents come before their children.
 type OverviewPlace struct {
 	Name string `json:"name"`
 	In   int64  `json:"in"`
 }
 
-// OverviewClass is how much of a class the providers have and how much of that is claimed.
+// OverviewClass holds each provider's capacity and usage of one resource class.
 type OverviewClass struct {
 	Class    string  `json:"class"`
 	Capacity []int64 `json:"capacity"`
 	Used     []int64 `json:"used"`
 }
 
-// OverviewAggregate is an aggregate with the places of its members among the providers.
+// OverviewAggregate is an aggregate. Members holds indexes into Overview.Names.
 type OverviewAggregate struct {
 	UUID    string  `json:"uuid"`
 	Name    string  `json:"name,omitempty"`
 	Members []int64 `json:"members"`
 }
 
-// OverviewQuery asks for the devices of some providers, such as the hosts that a picture has
-// room for.
+// OverviewQuery requests the devices of some providers, such as the hosts currently visible in the web
+// UI.
 type OverviewQuery struct {
-	// Of are the providers, by UUID or name; at most OverviewOfMax.
+	// Of lists at most OverviewOfMax providers, by UUID or name.
 	Of []string `json:"of"`
-	// Class is the resource class that the devices have, such as PGPU.
+	// Class is the devices' resource class, such as PGPU.
 	Class string `json:"class"`
 }
 
-// The limits of an OverviewQuery. Of a provider with more devices none are told.
+// Limits of an OverviewQuery. For a provider with more than OverviewDevicesMax devices, none are
+// returned.
 const (
 	OverviewOfMax      = 256
 	OverviewDevicesMax = 64
 )
 
-// OverviewDevices are the answer to an OverviewQuery.
+// OverviewDevices is the response to an OverviewQuery.
 type OverviewDevices struct {
 	State
-	// Devices are in the order of the providers asked for, upper ones first.
+	// Devices is ordered like OverviewQuery.Of, with ancestors before descendants.
 	Devices []OverviewDevice `json:"devices"`
 }
 
-// OverviewDevice is a provider that has some of the class: one GPU, a pair of them, a NUMA node
-// with its processors.
+// OverviewDevice is a provider with inventory of the requested class, such as one GPU, a pair of GPUs,
+// or a NUMA node with its CPUs.
 type OverviewDevice struct {
 	Name string `json:"name"`
-	// In is the place of the provider that was asked for among those.
+	// In is the index into OverviewQuery.Of of the provider that the device belongs to.
 	In       int64 `json:"in"`
 	Capacity int64 `json:"capacity"`
 	Used     int64 `json:"used"`
-	// OutOfService tells why nothing new is placed on it, if that is so.
+	// OutOfService is set if the device is out of service, and gives the cause.
 	OutOfService *Outage `json:"out_of_service,omitempty"`
-	// Holders claim some of it; for those who may read consumers.
+	// Holders lists the consumers with claims on the device, if the caller may read consumers.
 	Holders []Holder `json:"holders,omitempty"`
 }

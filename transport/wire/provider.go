@@ -2,9 +2,8 @@ package wire
 
 import "time"
 
-// Inventory is what a provider has of one resource class. In requests zero (or
-// an absent field) means the default: reserved 0, min_unit 1, max_unit
-// 2147483647, step_size 1, allocation_ratio 1.
+// Inventory is a provider's supply of one resource class. In requests, a zero or absent field means the
+// default: reserved 0, min_unit 1, max_unit 2147483647, step_size 1, allocation_ratio 1.
 type Inventory struct {
 	Total           int64   `json:"total"`
 	Reserved        int64   `json:"reserved,omitempty"`
@@ -16,8 +15,8 @@ type Inventory struct {
 	NoRatio bool `json:"no_ratio,omitempty"`
 }
 
-// InventoryUsage is an inventory as the server tells it: with the amount that
-// is claimed and the capacity int((total-reserved)*allocation_ratio).
+// InventoryUsage is an inventory in a response. It adds the claimed amount and the capacity, which is
+// int((total-reserved)*allocation_ratio).
 type InventoryUsage struct {
 	Inventory
 	Used     int64 `json:"used"`
@@ -30,7 +29,7 @@ type Device struct {
 	Metadata   string `json:"metadata,omitempty"`
 }
 
-// Provider is everything about one provider.
+// Provider is the full representation of a resource provider.
 type Provider struct {
 	UUID        string                    `json:"uuid"`
 	Name        string                    `json:"name"`
@@ -40,34 +39,34 @@ type Provider struct {
 	Inventories map[string]InventoryUsage `json:"inventories"`
 	Traits      []string                  `json:"traits"`
 	Aggregates  []string                  `json:"aggregates"`
-	// AggregateNames has the names of those aggregates that have one, by UUID.
+	// AggregateNames maps the UUIDs of the named aggregates to their names.
 	AggregateNames map[string]string   `json:"aggregate_names,omitempty"`
 	Resources      map[string][]Device `json:"resources,omitempty"`
-	// Cordon is the provider's own.
+	// Cordon is the provider's own cordon, not one inherited from an ancestor.
 	Cordon *Cordon `json:"cordon,omitempty"`
-	// OutOfService tells that the provider is out of service at the state that the answer
-	// shows, also by one above it. Events do not have it.
+	// OutOfService is set if the provider is out of service, directly or because an ancestor is. It is
+	// never set in watch events.
 	OutOfService *Outage   `json:"out_of_service,omitempty"`
 	CreatedAt    time.Time `json:"created_at"`
 	UpdatedAt    time.Time `json:"updated_at"`
 }
 
-// State tells which state an answer shows. Index is the Raft log index applied
-// (give it back with consistency=session), Revision counts accepted mutations.
+// State identifies the state that a response reflects. Index is the applied Raft log index; pass it to
+// later reads with consistency=session. Revision counts accepted mutations.
 type State struct {
 	Index    uint64 `json:"index"`
 	Revision uint64 `json:"revision"`
 }
 
-// Providers is a list of providers; where it shows a tree, parents come before
-// their children. Next is set when there are more: pass it as "after".
+// Providers is a page of providers. In a tree listing, parents come before their children. Next is set
+// if there are more pages; pass it as the "after" parameter.
 type Providers struct {
 	State
 	Providers []Provider `json:"providers"`
 	Next      string     `json:"next,omitempty"`
 }
 
-// ProviderAnswer is one provider.
+// ProviderAnswer is the response to a request for one provider.
 type ProviderAnswer struct {
 	State
 	Provider Provider `json:"provider"`
@@ -80,13 +79,12 @@ type Consumer struct {
 	Project string `json:"project"`
 	User    string `json:"user"`
 	Type    string `json:"type"`
-	// Unset names which of project, user and type nobody gave, so that what is
-	// shown there is a default.
+	// Unset lists which of project, user and type were never set, and therefore show a default.
 	Unset       []string     `json:"unset,omitempty"`
 	Generation  uint64       `json:"generation"`
 	Allocations []Allocation `json:"allocations"`
-	// Until, GraceUntil, LeaseSeconds and Fence are those of a Hold; absent if the claim stays
-	// until it is released.
+	// Until, GraceUntil, LeaseSeconds and Fence are described at Hold. They are absent if the claim
+	// does not expire.
 	Until        *time.Time `json:"until,omitempty"`
 	GraceUntil   *time.Time `json:"grace_until,omitempty"`
 	LeaseSeconds int64      `json:"lease_seconds,omitempty"`
@@ -95,21 +93,21 @@ type Consumer struct {
 	UpdatedAt    time.Time  `json:"updated_at"`
 }
 
-// The parts of a Consumer that Unset may name.
+// Values in Consumer.Unset.
 const (
 	UnsetProject = "project"
 	UnsetUser    = "user"
 	UnsetType    = "type"
 )
 
-// ConsumerAnswer is one consumer.
+// ConsumerAnswer is the response to a request for one consumer.
 type ConsumerAnswer struct {
 	State
 	Consumer Consumer `json:"consumer"`
 }
 
-// Consumers is a list of consumers: the claims on a provider, each with its
-// allocations on that provider only.
+// Consumers is a page of consumers. When it lists the claims on a provider, each consumer has only its
+// allocations on that provider.
 type Consumers struct {
 	State
 	Consumers []Consumer `json:"consumers"`
@@ -120,11 +118,11 @@ type Consumers struct {
 type Aggregate struct {
 	UUID string `json:"uuid"`
 	Name string `json:"name,omitempty"`
-	// Providers counts those in it.
+	// Providers is the number of member providers.
 	Providers int `json:"providers"`
 }
 
-// Aggregates is a list of aggregates by UUID.
+// Aggregates is a page of aggregates, sorted by UUID.
 type Aggregates struct {
 	State
 	Aggregates []Aggregate `json:"aggregates"`
@@ -137,8 +135,8 @@ type Names struct {
 	Names []string `json:"names"`
 }
 
-// ChangedQuery asks whether parts of a provider differ from the ones given; a
-// part that is absent is not looked at.
+// ChangedQuery asks whether parts of a provider differ from the given values. Absent parts are not
+// compared.
 type ChangedQuery struct {
 	Inventories map[string]Inventory `json:"inventories,omitzero"`
 	Traits      []string             `json:"traits,omitzero"`
@@ -146,7 +144,7 @@ type ChangedQuery struct {
 	Resources   map[string][]Device  `json:"resources,omitzero"`
 }
 
-// ChangedAnswer tells for each part asked about whether it differs.
+// ChangedAnswer reports, for each part given in a ChangedQuery, whether it differs.
 type ChangedAnswer struct {
 	State
 	Inventories *bool `json:"inventories,omitempty"`
@@ -155,14 +153,14 @@ type ChangedAnswer struct {
 	Resources   *bool `json:"resources,omitempty"`
 }
 
-// SharingAnswer tells whether a tree has a provider that shares a class.
+// SharingAnswer reports whether a tree has a provider that shares a resource class.
 type SharingAnswer struct {
 	State
 	Sharing bool `json:"sharing"`
 }
 
-// Digest is the SHA-256 of the state's canonical form at Index; equal on every
-// node that has applied the same index.
+// Digest is the SHA-256 of the state's canonical form at Index. It is equal on all nodes that have
+// applied the same index.
 type Digest struct {
 	State
 	Digest    string `json:"digest"`
@@ -170,39 +168,37 @@ type Digest struct {
 	Consumers int    `json:"consumers"`
 }
 
-// Result is the answer to a mutation.
+// Result is the response to a successful mutation.
 type Result struct {
 	State
 	RequestID string `json:"request_id"`
-	// Replayed is true when this request id had been executed before and this
-	// is the answer remembered from then.
+	// Replayed is true if the request ID had already been executed and this is the stored result.
 	Replayed bool `json:"replayed,omitempty"`
-	// Omitted is how many elements are missing from the lists below: of a long
-	// answer only the beginning is remembered.
+	// Omitted is the number of elements missing from the lists below, because long results are
+	// truncated when they are stored.
 	Omitted int `json:"omitted,omitempty"`
-	// DryRun is true when nothing was done: this is what would have come of it, and
-	// Index that of the state that it was tried on.
+	// DryRun is true if the mutation was evaluated but not applied. Index then identifies the state it
+	// was evaluated on.
 	DryRun bool `json:"dry_run,omitempty"`
-	// Changes are the values that differ, where they were asked for; empty where none
-	// does, and absent where they are not known any more. MoreChanges is how many others
-	// there are.
+	// Changes lists the changed values, if they were requested. It is empty if nothing changed, and nil
+	// if the changes are no longer known. MoreChanges counts those omitted from the list.
 	Changes     []Change `json:"changes,omitzero"`
 	MoreChanges int      `json:"more_changes,omitempty"`
-	// Created has the UUID of each provider that the transaction's
-	// create_provider and populate operations name, in order.
+	// Created lists the UUIDs of the providers in the transaction's create_provider and populate
+	// operations, in order.
 	Created []string `json:"created,omitempty"`
-	// Providers and Consumers have the generation that each one touched and
-	// still there has after the transaction.
+	// Providers and Consumers list the new generation of each object that the transaction touched and
+	// did not remove.
 	Providers []Generation `json:"providers,omitempty"`
 	Consumers []Generation `json:"consumers,omitempty"`
-	// OutOfService warns of what is out of service though the change claims something of it,
-	// or puts it back: one outage for each cause. Claims by name succeed there, so that a
-	// repaired machine can be tried.
+	// OutOfService warns that providers which the mutation claimed or uncordoned are out of service,
+	// with one Outage per cause. Explicit claims on such providers succeed, so that a repaired machine
+	// can be tested.
 	OutOfService []Outage `json:"out_of_service,omitempty"`
-	// Chosen is what each consumer of a FindClaim has got. In an answer that was
-	// remembered it is what each has now.
+	// Chosen lists the allocations of each consumer of a FindClaim. In a replayed result it lists their
+	// current allocations.
 	Chosen []Chosen `json:"chosen,omitempty"`
-	// Waiting is there where a FindClaim with WaitSeconds has got nothing yet: nothing was done.
+	// Waiting is set if a FindClaim with WaitSeconds is still queued. Nothing has been claimed.
 	Waiting *Waiting `json:"waiting,omitempty"`
 }
 

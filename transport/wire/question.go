@@ -1,111 +1,115 @@
 package wire
 
-// Question is what somebody looks for: resources that one machine has free, with what serves
-// it, under conditions. A machine is a provider with the trait COMPUTE_NODE or CUSTOM_HOST, with
-// all below it, or the largest branch of a tree where nothing has either. Find answers with the
-// ways to get them, Explain with what is in the way.
+// Question is a search query for free resources on one machine and the providers that share resources
+// with it. A machine is the subtree of a provider with the trait COMPUTE_NODE or CUSTOM_HOST, or else
+// the largest branch of a tree that contains neither trait. Find returns the matching candidates;
+// Explain reports what prevents a match.
 type Question struct {
-	// Groups are what is wanted. Query says the same in their place, and in that of all
-	// fields below but Below, InOne, Prefer and After: the query string of an allocation_candidates
-	// request of the Placement API, or a line of a log that has one. It is answered as there: each
-	// class comes from one provider, and these may be anywhere in a tree.
+	// Groups lists the requested resources.
+	//
+	// Query is an alternative to Groups and to all fields below except Below, InOne, Prefer and After.
+	// It is the query string of a Placement allocation_candidates request, or a log line that contains
+	// one. Placement's semantics then apply: each class comes from a single provider, which may be
+	// anywhere in the tree.
 	Groups []Group `json:"groups,omitempty"`
 	Query  string  `json:"query,omitempty"`
-	// Isolate has each group with a name met by a provider of its own.
+	// Isolate requires a different provider for each named group.
 	Isolate bool `json:"isolate,omitempty"`
-	// SameSubtree lists sets of groups' names: of the providers that meet the groups of
-	// a set, one is above all the others, or the same.
+	// SameSubtree lists sets of group names. Among the providers that satisfy the groups of a set, one
+	// must be an ancestor of, or the same as, each of the others.
 	SameSubtree [][]string `json:"same_subtree,omitempty"`
-	// RootTraits and RootForbidden are traits that the root of the tree has, or lacks.
+	// RootTraits and RootForbidden list traits that the tree's root must and must not have.
 	RootTraits    []string `json:"root_traits,omitempty"`
 	RootForbidden []string `json:"root_forbidden,omitempty"`
-	// Below is a provider: only it and what hangs below it is looked at, with what stands above
-	// these and what they share with.
+	// Below restricts the search to this provider's subtree, its ancestors, and the providers that
+	// share resources with them.
 	Below string `json:"below,omitempty"`
-	// InOne says where all of it has to be: in one "machine", in one "tree", or on one provider
-	// with a trait that marks a level of the trees, such as racks, and what hangs below it. The
-	// trait's CUSTOM_ may be left out. Empty means a machine; a question with nothing but named
-	// groups then also gets answers on several machines of a tree, after all others.
+	// InOne is the scope that must contain all the resources: "machine", "tree", or a trait that marks
+	// a level of the trees, such as racks, meaning the subtree of one provider with that trait. The
+	// trait's CUSTOM_ prefix is optional. The default is one machine, except that a query with only
+	// named groups also gets candidates that span several machines of a tree, after all others.
 	InOne string `json:"in_one,omitempty"`
-	// Prefer is pack, for the machines first that have least left of the scarcest class, or
-	// spread, for those that have most. Of each comes the best candidate first, then the others.
+	// Prefer orders the machines: "pack" starts with those that have the least left of the scarcest
+	// class, "spread" with those that have the most. Each machine's best candidate comes before the
+	// remaining candidates.
 	Prefer string `json:"prefer,omitempty"`
-	// Avoid lists providers, by UUID or name, that count as out of service for this question,
-	// with everything below them: at most 256.
+	// Avoid lists up to 256 providers, by UUID or name, whose subtrees this query treats as out of
+	// service.
 	Avoid []string `json:"avoid,omitempty"`
-	// Project is whose claim it would be: its limits count. Of a FindClaim, that is the one
-	// beside the question.
+	// Project is the project whose limits apply. In a FindClaim, FindClaim.Project is used instead.
 	Project string `json:"project,omitempty"`
-	// Limit is the most candidates to tell; 0 means 100.
+	// Limit is the maximum number of candidates to return; 0 means 100.
 	Limit int64 `json:"limit,omitempty"`
-	// After is a change that nobody makes: the answer is how it would be after it. Who asks
-	// must be allowed to make it.
+	// After is a hypothetical transaction: the result is computed as if it had been applied. The caller
+	// must be authorized to apply it.
 	After *Txn `json:"after,omitempty"`
 }
 
-// CandidatesMax is the largest limit of a question.
+// CandidatesMax is the maximum Question.Limit.
 const CandidatesMax = 10_000
 
-// Group is what one provider has to have. Of the group without a name, each class may come
-// from other providers, and from several of a machine together, but for DISK_GB. What a
-// provider has applies to all below it: its traits and its aggregates.
+// Group is a set of requirements. A named group must be satisfied by a single provider. In the unnamed
+// group, each class may come from a different provider and, except for DISK_GB, may be split over
+// several providers of a machine. Providers inherit the traits and aggregates of their ancestors.
 type Group struct {
 	Name      string           `json:"name,omitempty"`
 	Resources map[string]int64 `json:"resources,omitempty"`
-	// Traits are needed, AnyTraits are lists of which one each is, Forbidden must not
-	// be there. In the group without a name, a trait is that of all that gives one of the
-	// classes, or of the machine, on something that has none of these.
+	// Traits lists required traits, AnyTraits lists sets from each of which one trait is required, and
+	// Forbidden lists traits that must be absent. In the unnamed group, a trait must be on all
+	// providers that supply one of the classes, or on a provider of the machine that has none of the
+	// classes.
 	Traits    []string   `json:"traits,omitempty"`
 	AnyTraits [][]string `json:"any_traits,omitempty"`
 	Forbidden []string   `json:"forbidden,omitempty"`
-	// The same for aggregates, by UUID or name.
+	// Aggregates, AnyAggregates and NotAggregates do the same for aggregates, given by UUID or name.
 	Aggregates    []string   `json:"aggregates,omitempty"`
 	AnyAggregates [][]string `json:"any_aggregates,omitempty"`
 	NotAggregates []string   `json:"not_aggregates,omitempty"`
-	// InTree is a provider: only its tree will do.
+	// InTree restricts the group to the tree that contains this provider.
 	InTree string `json:"in_tree,omitempty"`
 }
 
-// Candidates are the ways to get what a question asks for.
+// Candidates is the response to a Question.
 type Candidates struct {
 	State
 	Candidates []Candidate `json:"candidates"`
-	// Complete is whether there are no others.
+	// Complete is true if there are no further candidates.
 	Complete bool `json:"complete"`
-	// Exceeds is the limit that keeps the question's project from claiming any.
+	// Exceeds is the project limit that would reject a claim of any of the candidates.
 	Exceeds *LimitExceeded `json:"exceeds,omitempty"`
 }
 
-// Candidate is one way to get all that is asked for.
+// Candidate is one set of allocations that satisfies a Question.
 type Candidate struct {
 	Allocations []CandidateAllocation `json:"allocations"`
-	// Groups are the names of the providers that meet each group, by its name.
+	// Groups maps each group's name to the names of the providers that satisfy it.
 	Groups map[string][]string `json:"groups"`
-	// Apart is there if it takes from several branches of a tree in which nobody has marked a
-	// machine, so that these may be several.
+	// Apart is set if the candidate uses several branches of a tree in which no machine is marked, so
+	// the branches may be different machines.
 	Apart *Apart `json:"apart,omitempty"`
-	// Untaken are traits that are asked for and that the machine has, but on providers of
-	// which nothing is taken.
+	// Untaken lists requested traits that the machine has only on providers from which the candidate
+	// allocates nothing.
 	Untaken []Untaken `json:"untaken,omitempty"`
 }
 
-// Apart are the names of branches directly below a provider. The trait COMPUTE_NODE on each
-// tells that they are machines; on the provider, that it is one.
+// Apart names the child branches of the provider In that a candidate spans. To resolve the ambiguity,
+// set the trait COMPUTE_NODE on each branch if they are separate machines, or on In if it is a single
+// machine.
 type Apart struct {
 	In       string   `json:"in"`
 	Branches []string `json:"branches"`
 }
 
-// Untaken is a trait, or several of which one is asked for, with the name of a provider that
-// has it, and a class that this one has.
+// Untaken describes a requested trait, or set of alternative traits, that is on a provider the
+// candidate does not use. Provider is that provider's name, and Class is one of its classes.
 type Untaken struct {
 	Traits   string `json:"traits"`
 	Provider string `json:"provider"`
 	Class    string `json:"class"`
 }
 
-// CandidateAllocation is what a candidate takes of one provider, and what that has
-// free before.
+// CandidateAllocation is a candidate's allocation on one provider. Free holds the provider's free
+// amounts before the allocation.
 type CandidateAllocation struct {
 	Provider  string           `json:"provider"` // UUID
 	Name      string           `json:"name"`
@@ -113,7 +117,7 @@ type CandidateAllocation struct {
 	Free      map[string]int64 `json:"free"`
 }
 
-// Claim is the candidate as a claim of a consumer.
+// Claim returns a claim of the candidate's allocations for the given consumer.
 func (c Candidate) Claim(consumer string) ConsumerClaim {
 	claim := ConsumerClaim{UUID: consumer}
 	for _, a := range c.Allocations {

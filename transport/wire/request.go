@@ -2,11 +2,11 @@ package wire
 
 import "encoding/json"
 
-// The bodies of the routes below /v1/providers/{p} and /v1/consumers/{uuid},
-// and the answers of their GETs. Generation in a body is a precondition: the
-// one the provider or consumer must have.
+// This file has the request and response bodies of the routes under /v1/providers/{p} and
+// /v1/consumers/{uuid}. In a request, Generation is a precondition: the provider or consumer must have
+// that generation.
 
-// PatchProvider changes a provider's name, its place or both.
+// PatchProvider changes a provider's name, its parent or both.
 type PatchProvider struct {
 	Name *string `json:"name,omitempty"`
 	// Parent is the new parent's UUID or name; null makes the provider a root.
@@ -20,7 +20,7 @@ type InventoriesRequest struct {
 	Generation  *uint64              `json:"generation,omitempty"`
 }
 
-// InventoriesAnswer is what a provider has.
+// InventoriesAnswer lists a provider's inventories, by class.
 type InventoriesAnswer struct {
 	State
 	Generation  uint64                    `json:"generation"`
@@ -33,7 +33,7 @@ type TraitsRequest struct {
 	Generation *uint64  `json:"generation,omitempty"`
 }
 
-// TraitsAnswer is the traits of a provider.
+// TraitsAnswer lists a provider's traits.
 type TraitsAnswer struct {
 	State
 	Generation uint64   `json:"generation"`
@@ -46,7 +46,7 @@ type AggregatesRequest struct {
 	Generation *uint64  `json:"generation,omitempty"`
 }
 
-// AggregatesAnswer is the aggregates of a provider.
+// AggregatesAnswer lists a provider's aggregates.
 type AggregatesAnswer struct {
 	State
 	Generation uint64   `json:"generation"`
@@ -60,16 +60,15 @@ type ResourcesRequest struct {
 	Generation *uint64             `json:"generation,omitempty"`
 }
 
-// ResourcesAnswer is the named devices of a provider, by class.
+// ResourcesAnswer lists a provider's named devices, by class.
 type ResourcesAnswer struct {
 	State
 	Generation uint64              `json:"generation"`
 	Resources  map[string][]Device `json:"resources"`
 }
 
-// PutConsumer replaces the allocations of the consumer that the path names:
-// a ConsumerClaim with a precondition. UUID may be left out; if given, it must
-// be the path's.
+// PutConsumer replaces the allocations of the consumer in the request path. It is a ConsumerClaim with
+// a precondition. UUID is optional, but must match the path if set.
 type PutConsumer struct {
 	UUID        string       `json:"uuid,omitempty"`
 	Project     string       `json:"project,omitempty"`
@@ -87,17 +86,17 @@ type Nullable[T any] struct {
 	Value   *T // nil for null
 }
 
-// Null is a field that is present and null.
+// Null returns a field that is present and null.
 func Null[T any]() Nullable[T] { return Nullable[T]{Present: true} }
 
-// Value is a field with a value.
+// Value returns a field that is present and has the value v.
 func Value[T any](v T) Nullable[T] { return Nullable[T]{true, &v} }
 
 // IsZero reports whether the field is absent.
 func (n Nullable[T]) IsZero() bool { return !n.Present }
 
-// MarshalJSON implements json.Marshaler. An absent field is only left out
-// under omitzero, and null elsewhere.
+// MarshalJSON implements json.Marshaler. An absent field is omitted only if it is tagged omitzero;
+// otherwise it is encoded as null.
 func (n Nullable[T]) MarshalJSON() ([]byte, error) { return json.Marshal(n.Value) }
 
 // UnmarshalJSON implements json.Unmarshaler.

@@ -2,7 +2,7 @@ package wire
 
 import "net/http"
 
-// codes is the one table from code to kind and HTTP status.
+// codes maps each error code to its kind and HTTP status.
 var codes = map[Code]struct {
 	kind   Kind
 	status int
@@ -60,10 +60,10 @@ var codes = map[Code]struct {
 	CodeInternal:          {Internal, http.StatusInternalServerError},
 }
 
-// Known reports whether the code is in the table.
+// Known reports whether c is a defined error code.
 func Known(c Code) bool { _, ok := codes[c]; return ok }
 
-// KindOf returns the kind of a code; Internal for one it does not know.
+// KindOf returns the kind of c, or Internal if c is unknown.
 func KindOf(c Code) Kind {
 	if e, ok := codes[c]; ok {
 		return e.kind
@@ -71,7 +71,7 @@ func KindOf(c Code) Kind {
 	return Internal
 }
 
-// StatusOf returns the HTTP status of a code; 500 for one it does not know.
+// StatusOf returns the HTTP status of c, or 500 if c is unknown.
 func StatusOf(c Code) int {
 	if e, ok := codes[c]; ok {
 		return e.status

@@ -11,8 +11,8 @@ import (
 	"testing"
 )
 
-// declared returns the values of all constants of type Code in error.go.
-func declared(t *testing.T) []Code {
+// declaredCodes returns the values of all constants of type Code in error.go.
+func declaredCodes(t *testing.T) []Code {
 	t.Helper()
 	f, err := parser.ParseFile(token.NewFileSet(), "error.go", nil, 0)
 	if err != nil {
@@ -41,7 +41,7 @@ func declared(t *testing.T) []Code {
 }
 
 func TestEveryCodeHasKindAndStatus(t *testing.T) {
-	all := declared(t)
+	all := declaredCodes(t)
 	if len(all) < 30 {
 		t.Fatalf("only %d codes found in error.go", len(all))
 	}
@@ -97,11 +97,11 @@ func TestNullable(t *testing.T) {
 		if err != nil || string(b) != c.json {
 			t.Errorf("%+v became %s, %v; want %s", c.patch, b, err, c.json)
 		}
-		var back PatchProvider
-		if err := json.Unmarshal([]byte(c.json), &back); err != nil || back.Parent.Present != c.patch.Parent.Present ||
-			(back.Parent.Value == nil) != (c.patch.Parent.Value == nil) ||
-			back.Parent.Value != nil && *back.Parent.Value != *c.patch.Parent.Value {
-			t.Errorf("%s became %+v, %v", c.json, back, err)
+		var decoded PatchProvider
+		if err := json.Unmarshal([]byte(c.json), &decoded); err != nil || decoded.Parent.Present != c.patch.Parent.Present ||
+			(decoded.Parent.Value == nil) != (c.patch.Parent.Value == nil) ||
+			decoded.Parent.Value != nil && *decoded.Parent.Value != *c.patch.Parent.Value {
+			t.Errorf("%s became %+v, %v", c.json, decoded, err)
 		}
 	}
 }

@@ -1,24 +1,24 @@
 package wire
 
-// UsageQuery asks who holds how much. What is empty does not restrict.
+// UsageQuery requests resource usage, grouped and filtered. Empty filters match everything.
 type UsageQuery struct {
-	// By is what is told apart: some of project, user, type and class. None means class.
+	// By lists the fields to group by: any of project, user, type and class. The default is class.
 	By []string `json:"by,omitempty"`
-	// Project, User and Type are whose consumers are counted.
+	// Project, User and Type filter the consumers.
 	Project string `json:"project,omitempty"`
 	User    string `json:"user,omitempty"`
 	Type    string `json:"type,omitempty"`
-	// ResourceClass is the only class that is counted, with those who hold some of it.
+	// ResourceClass restricts the result to one class and the consumers that hold it.
 	ResourceClass string `json:"resource_class,omitempty"`
-	// Below is a provider: only what is held of it and of those below it counts.
+	// Below restricts the result to allocations in this provider's subtree.
 	Below string `json:"below,omitempty"`
-	// Limit is the most elements to tell; 0 means 1000.
+	// Limit is the maximum number of rows to return; 0 means 1000.
 	Limit int64 `json:"limit,omitempty"`
-	// After is a change that nobody makes: the answer is how it would be after it.
+	// After is a hypothetical transaction: the result is computed as if it had been applied.
 	After *Txn `json:"after,omitempty"`
 }
 
-// What a UsageQuery tells apart.
+// Values in UsageQuery.By.
 const (
 	ByProject = "project"
 	ByUser    = "user"
@@ -26,29 +26,28 @@ const (
 	ByClass   = "class"
 )
 
-// UsagesMax is the largest limit of a UsageQuery.
+// UsagesMax is the maximum UsageQuery.Limit.
 const UsagesMax = 10_000
 
-// Usages are what consumers hold, those first that hold most: of a class, or, where there
-// are several, in number.
+// Usages is the response to a UsageQuery. Rows are sorted in descending order: by amount for a single
+// class, and by number of consumers for several.
 type Usages struct {
 	State
 	Usages []Usage `json:"usages"`
-	// Complete is whether there are no others.
+	// Complete is true if there are no further rows.
 	Complete bool `json:"complete"`
 }
 
-// Usage is what the consumers of one project, user, type and class hold together, as far
-// as these were to be told apart.
+// Usage is the total held by one group of consumers. Of Project, User, Type and Class, only the fields
+// in UsageQuery.By are set.
 type Usage struct {
 	Project string `json:"project,omitempty"`
 	User    string `json:"user,omitempty"`
 	Type    string `json:"type,omitempty"`
 	Class   string `json:"class,omitempty"`
-	// Consumers is how many hold something of Resources.
+	// Consumers is the number of consumers that hold any of Resources.
 	Consumers int64            `json:"consumers"`
 	Resources map[string]int64 `json:"resources"`
-	// Capacity is how much there is of the class for all; only where nothing but classes is
-	// told apart.
+	// Capacity is the total capacity of the class. It is set only when grouping by class alone.
 	Capacity int64 `json:"capacity,omitempty"`
 }

@@ -1,21 +1,21 @@
 package wire
 
-// Event is one line of GET /v1/watch: a change with the things that it is about, a mark
-// of how far the node is, or the reason why the stream ends.
+// Event is one line of the GET /v1/watch stream: a change with the affected objects, a progress marker,
+// or the error that ends the stream.
 type Event struct {
-	// Cursor, where not empty, is what a later watch goes on from: everything up to here
-	// was told. An entry of the log may hold many changes; the last of them has it.
+	// Cursor, if set, is a position from which a later watch can resume; all changes up to it have been
+	// sent. If a log entry holds several changes, only the last one has a cursor.
 	Cursor string `json:"cursor,omitempty"`
-	// Change says who changed which values. Who asked is told to those only who may read
-	// the audit.
+	// Change describes the changed values. It identifies the user who made the change only if the
+	// watcher may read the audit log.
 	Change *AuditRecord `json:"change,omitempty"`
-	// Providers and Consumers, where they were asked for, are those that it wrote, as they
-	// are since; RemovedProviders and RemovedConsumers are the UUIDs of those that are gone,
-	// or no longer what the watch is about.
+	// Providers and Consumers hold the new state of the written objects, if requested. RemovedProviders
+	// and RemovedConsumers hold the UUIDs of objects that were removed or no longer match the watch's
+	// filter.
 	Providers        []Provider `json:"providers,omitempty"`
 	RemovedProviders []string   `json:"removed_providers,omitempty"`
 	Consumers        []Consumer `json:"consumers,omitempty"`
 	RemovedConsumers []string   `json:"removed_consumers,omitempty"`
-	// Error is the last line of a stream that can't go on.
+	// Error is set on the last line of a stream that cannot continue.
 	Error *Error `json:"error,omitempty"`
 }
