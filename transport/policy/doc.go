@@ -1,14 +1,11 @@
-// Package policy decides who may do what: one table of rules for both APIs, in
-// the language of oslo.policy, with three modes and files that override single
-// rules.
+// Package policy authorizes requests. One table of rules, written in the oslo.policy language, covers
+// both APIs. A Mode selects the default rules, and policy files override individual ones.
 //
-// Guarantees: an action without a rule, a rule that nobody defined and one that
-// leads to itself allow nobody. Placement's rules decide as that service does;
-// requests in the scope of the whole deployment are refused there. A request in
-// the scope of a domain is allowed nothing. Files that change are taken in whole
-// or not at all: what can't be read leaves the rules of before in force, and
-// Trouble says so.
+// Guarantees: an action without a rule, an undefined rule and a self-referencing rule all deny access.
+// Placement's rules decide as they do in that service, and deny system-scoped requests. Domain-scoped
+// requests are always denied. Reloading is atomic: if any file is invalid, the previous rules stay in
+// effect and Policy.Trouble reports the error.
 //
-// Known limits: rules of a file that can't be read keep the node from starting,
-// rather than deny. Checks that ask another server (http:) are refused.
+// Known limits: an unparsable rule prevents the node from starting, instead of denying access. Remote
+// checks (http:) are rejected.
 package policy

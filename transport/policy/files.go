@@ -14,93 +14,92 @@ import (
 )
 
 const (
-	fileBytesMax = 1 << 20
-	filesMax     = 256
-	// besideFile is the directory that needs no naming.
-	besideFile = "policy.d"
+	maxFileBytes = 1 << 20
+	maxFiles     = 256
+	// defaultDirName is the directory next to Files.File that is read if Files.Dirs is empty.
+	defaultDirName = "policy.d"
 )
 
-// Files are where rules come from that override those of a mode. A rule of a later
-// file replaces that of an earlier one.
+// Files lists the policy files that override a mode's default rules. A rule in a later file replaces
+// one of the same name in an earlier file.
 type Files struct {
-	// File comes first; empty for none.
+	// File is read first. It is optional.
 	File string
-	// Dirs come after it, in this order: of each the files by their names, without
-	// those that begin with a dot, and without its directories. None means the
-	// directory policy.d beside File, if there is one.
+	// Dirs are read after File, in order. Within a directory, files are read in name order; dotfiles
+	// and subdirectories are skipped. The default is the directory policy.d next to File, if it exists.
 	Dirs []string
 }
 
-// text is a file of rules.
-type text struct {
+// ruleFile is the path and content of one policy file.
+type ruleFile struct {
 	path    string
 	content []byte
 }
 
-// Load makes the policy of a mode and of files. Look takes in what changes
-// in them. The error names the file and the rule that can't be read.
+// Load returns the policy defined by mode and files. Call Policy.Look to reload the files. A parse
+// error names the file and the rule.
 func Load(mode Mode, files Files) (*Policy, error) { return load(defaults{mode: mode}, files) }
 
-// LoadForKeystone is Load for a node whose users are those of a cloud: by default, WriteHolds
-// is not granted to the role member, which every tenant has.
+// LoadForKeystone is like Load, for a node that authenticates with Keystone. By default it does not
+// grant WriteHolds to the role member, which every tenant has.
 func LoadForKeystone(mode Mode, files Files) (*Policy, error) {
 	return load(defaults{mode: mode, keystone: true}, files)
 }
 
 func load(d defaults, files Files) (*Policy, error) {
 	p := &Policy{defaults: d, files: files}
-	texts, err := files.read()
+	sources, err := files.read()
 	if err != nil {
 		return nil, err
 	}
-	h, err := hold(d, texts)
+	h, err := compile(d, sources)
 	if err != nil {
 		return nil, err
 	}
-	p.held.Store(h)
-	p.looks.taken = fingerprint(texts, nil)
-	p.looks.seen = p.looks.taken
+	p.current.Store(h)
+	p.reload.processed = fingerprint(sources, nil)
+	p.reload.lastSeen = p.reload.processed
 	return p, nil
 }
 
-func (f Files) none() bool { return f.File == "" && len(f.Dirs) == 0 }
+func (f Files) empty() bool { return f.File == "" && len(f.Dirs) == 0 }
 
-func (f Files) read() ([]text, error) {
+func (f Files) read() ([]ruleFile, error) {
 	var paths []string
 	if f.File != "" {
 		paths = append(paths, f.File)
 	}
 	for _, dir := range f.Dirs {
-		inside, err := filesOf(dir)
+		dirPaths, err := listFiles(dir)
 		if err != nil {
 			return nil, fmt.Errorf("policy-dir: %w", err)
 		}
-		paths = append(paths, inside...)
+		paths = append(paths, dirPaths...)
 	}
 	if f.File != "" && len(f.Dirs) == 0 {
-		inside, err := filesOf(filepath.Join(filepath.Dir(f.File), besideFile))
+		dirPaths, err := listFiles(filepath.Join(filepath.Dir(f.File), defaultDirName))
 		if err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return nil, fmt.Errorf("policy-file: %w", err)
 		}
-		paths = append(paths, inside...)
+		paths = append(paths, dirPaths...)
 	}
-	if len(paths) > filesMax {
-		return nil, fmt.Errorf("policy-dir: there are %d files, the limit is %d", len(paths), filesMax)
+	if len(paths) > maxFiles {
+		return nil, fmt.Errorf("policy-dir: there are %d files, the limit is %d", len(paths), maxFiles)
 	}
-	texts := make([]text, len(paths))
+	sources := make([]ruleFile, len(paths))
 	for i, path := range paths {
 		content, err := readFile(path)
 		if err != nil {
 			return nil, fmt.Errorf("policy-file: %w", err)
 		}
-		texts[i] = text{path, content}
+		sources[i] = ruleFile{path, content}
 	}
-	return texts, nil
+	return sources, nil
 }
 
-// filesOf lists what counts in a directory. Links count as what they lead to:
-// volumes of Kubernetes are made of them.
-func filesOf(dir string) ([]string, error) {
+// listFiles returns the paths of the policy files in dir. It follows symlinks, because Kubernetes
+// volumes consist of them.
+func listFiles(dir string) ([]string, error) {
 	entries, err := os.ReadDir(dir)
 	if err != nil {
 		return nil, err
@@ -135,20 +134,19 @@ func readFile(path string) ([]byte, error) {
 		return nil, err
 	}
 	defer f.Close() //nolint:errcheck // opened for reading only
-	content, err := io.ReadAll(io.LimitReader(f, fileBytesMax+1))
-	if err == nil && len(content) > fileBytesMax {
-		err = fmt.Errorf("%s is larger than %d bytes", path, fileBytesMax)
+	content, err := io.ReadAll(io.LimitReader(f, maxFileBytes+1))
+	if err == nil && len(content) > maxFileBytes {
+		err = fmt.Errorf("%s is larger than %d bytes", path, maxFileBytes)
 	}
 	return content, err
 }
 
-// digest stands for what the files held at one look, or for why they could not be
-// read.
+// digest is a hash of the files' contents at one poll, or of the error from reading them.
 type digest [sha256.Size]byte
 
-func fingerprint(texts []text, err error) digest {
+func fingerprint(sources []ruleFile, err error) digest {
 	h := sha256.New()
-	for _, t := range texts {
+	for _, t := range sources {
 		fmt.Fprintf(h, "%q %d ", t.path, len(t.content))
 		h.Write(t.content)
 	}
@@ -158,53 +156,52 @@ func fingerprint(texts []text, err error) digest {
 	return digest(h.Sum(nil))
 }
 
-// looks is what a policy remembers of its files.
-type looks struct {
-	mu    sync.Mutex
-	taken digest // what was taken in, or refused, last
-	seen  digest // at the last look
-	// trouble is why the files as they are now are not in force; nil if they are.
-	trouble atomic.Pointer[string]
+// reloadState tracks changes to the policy files between calls to Look.
+type reloadState struct {
+	mu        sync.Mutex
+	processed digest // contents last loaded or rejected
+	lastSeen  digest // contents at the last poll
+	// lastError says why the current files are not in effect. It is nil if they are.
+	lastError atomic.Pointer[string]
 }
 
-// Trouble says why the files as they are now are not in force, and the rules of
-// before are; empty where all is well.
+// Trouble returns the reason why the last reload failed and the previous rules are still in effect, or
+// "" if there was no failure.
 func (p *Policy) Trouble() string {
-	if t := p.looks.trouble.Load(); t != nil {
+	if t := p.reload.lastError.Load(); t != nil {
 		return *t
 	}
 	return ""
 }
 
-// Look reads the files, and takes in what has changed since. That counts when a second
-// look finds the same, unless it is wanted now: somebody may be writing, and half a file
-// is other rules. Taken says that other rules are in force from here on. What can't be
-// read leaves the rules as they are; the error says so once, and Trouble as long as it
-// lasts.
-func (p *Policy) Look(now bool) (taken bool, err error) {
-	if p.files.none() {
+// Look polls the policy files and reports whether it reloaded them. Unless force is set, it loads a
+// change only after two consecutive polls see the same contents, because a partly written file could
+// parse as different rules. If the files are invalid, the current rules stay in effect; Look returns
+// the error once, and Trouble reports it until the files are fixed.
+func (p *Policy) Look(force bool) (reloaded bool, err error) {
+	if p.files.empty() {
 		return false, nil
 	}
-	p.looks.mu.Lock()
-	defer p.looks.mu.Unlock()
-	texts, err := p.files.read()
-	found := fingerprint(texts, err)
-	settled := found == p.looks.seen
-	p.looks.seen = found
-	if !now && (!settled || found == p.looks.taken) {
+	p.reload.mu.Lock()
+	defer p.reload.mu.Unlock()
+	sources, err := p.files.read()
+	current := fingerprint(sources, err)
+	stable := current == p.reload.lastSeen
+	p.reload.lastSeen = current
+	if !force && (!stable || current == p.reload.processed) {
 		return false, nil
 	}
-	p.looks.taken = found
-	var next *held
+	p.reload.processed = current
+	var next *ruleSet
 	if err == nil {
-		next, err = hold(p.defaults, texts)
+		next, err = compile(p.defaults, sources)
 	}
 	if err != nil {
-		trouble := "the policy's files are not taken, and the rules of before stay in force: " + err.Error()
-		p.looks.trouble.Store(&trouble)
+		msg := "the policy's files are not taken, and the rules of before stay in force: " + err.Error()
+		p.reload.lastError.Store(&msg)
 		return false, err
 	}
-	p.held.Store(next)
-	p.looks.trouble.Store(nil)
+	p.current.Store(next)
+	p.reload.lastError.Store(nil)
 	return true, nil
 }

@@ -11,9 +11,8 @@ import (
 
 const listProviders = "placement:resource_providers:list"
 
-// write puts files below a directory, named by their paths there. An empty text
-// removes one.
-func write(t *testing.T, dir string, files map[string]string) {
+// writeFiles writes files, keyed by their paths relative to dir. Empty content removes the file.
+func writeFiles(t *testing.T, dir string, files map[string]string) {
 	t.Helper()
 	for name, content := range files {
 		path := filepath.Join(dir, name)
@@ -32,26 +31,25 @@ func write(t *testing.T, dir string, files map[string]string) {
 	}
 }
 
-// who returns the one role of a, b, c and d that may list providers.
-func who(p *Policy) string {
-	var may []string
+// allowedRoles returns which of the roles a, b, c and d may list providers.
+func allowedRoles(p *Policy) string {
+	var roles []string
 	for _, role := range []string{"a", "b", "c", "d"} {
 		if p.Allows(listProviders, auth.Identity{User: "u", Project: "p", Roles: []string{role}}, "") {
-			may = append(may, role)
+			roles = append(roles, role)
 		}
 	}
-	return strings.Join(may, " ")
+	return strings.Join(roles, " ")
 }
 
-func allows(role string) string { return listProviders + ": 'role:" + role + "'\n" }
+func ruleForRole(role string) string { return listProviders + ": 'role:" + role + "'\n" }
 
-// The file comes first, then directories in their order, and in each the files by
-// their names.
-func TestLaterFilesCountMore(t *testing.T) {
+// File is read first, then the directories in order, and within each the files in name order.
+func TestLaterFilesTakePrecedence(t *testing.T) {
 	dir := t.TempDir()
-	write(t, dir, map[string]string{
-		"policy.yaml": "ours: 'role:a'\n" + listProviders + ": 'rule:ours'\n", "policy.d/sub/x.yaml": allows("d"),
-		"policy.d/.hidden": "no rules", "one/z.yaml": allows("c"), "two/a.yaml": allows("d"),
+	writeFiles(t, dir, map[string]string{
+		"policy.yaml": "ours: 'role:a'\n" + listProviders + ": 'rule:ours'\n", "policy.d/sub/x.yaml": ruleForRole("d"),
+		"policy.d/.hidden": "no rules", "one/z.yaml": ruleForRole("c"), "two/a.yaml": ruleForRole("d"),
 	})
 	file := filepath.Join(dir, "policy.yaml")
 	one, two := filepath.Join(dir, "one"), filepath.Join(dir, "two")
@@ -67,20 +65,20 @@ func TestLaterFilesCountMore(t *testing.T) {
 		{Files{File: file, Dirs: []string{two, one}}, nil, "c"},
 		{Files{Dirs: []string{two}}, nil, "d"},
 	} {
-		write(t, dir, c.add)
+		writeFiles(t, dir, c.add)
 		p, err := Load(Secure, c.files)
 		if err != nil {
 			t.Fatal(err)
 		}
-		if got := who(p); got != c.want {
+		if got := allowedRoles(p); got != c.want {
 			t.Errorf("%+v: %s may, want %s", c.files, got, c.want)
 		}
 	}
 }
 
-func TestLoadNamesWhatItCannotRead(t *testing.T) {
+func TestLoadErrorNamesFile(t *testing.T) {
 	dir := t.TempDir()
-	write(t, dir, map[string]string{"good.yaml": allows("a"), "d/bad.yaml": "ours: 'role:a and'", "large/x": strings.Repeat("#", fileBytesMax+1)})
+	writeFiles(t, dir, map[string]string{"good.yaml": ruleForRole("a"), "d/bad.yaml": "ours: 'role:a and'", "large/x": strings.Repeat("#", maxFileBytes+1)})
 	at := func(name string) string { return filepath.Join(dir, name) }
 	for _, c := range []struct {
 		files Files
@@ -98,52 +96,52 @@ func TestLoadNamesWhatItCannotRead(t *testing.T) {
 	}
 }
 
-// What changes counts once two looks found the same; what can't be read changes
-// nothing, and is told of once.
-func TestChangesAreTakenIn(t *testing.T) {
+// A change takes effect once two polls see the same contents. Invalid files change nothing, and their
+// error is returned once.
+func TestReload(t *testing.T) {
 	dir := t.TempDir()
-	write(t, dir, map[string]string{"policy.yaml": allows("a")})
+	writeFiles(t, dir, map[string]string{"policy.yaml": ruleForRole("a")})
 	p, err := Load(Secure, Files{File: filepath.Join(dir, "policy.yaml")})
 	if err != nil {
 		t.Fatal(err)
 	}
 	for i, step := range []struct {
 		files       map[string]string
-		first, want string // after one look, and after another
+		first, want string // allowed role after one poll, and after more
 		trouble     string
 	}{
 		{nil, "a", "a", ""},
-		{map[string]string{"policy.yaml": allows("b")}, "a", "b", ""},
-		{map[string]string{"policy.d/x": allows("c")}, "b", "c", ""},
+		{map[string]string{"policy.yaml": ruleForRole("b")}, "a", "b", ""},
+		{map[string]string{"policy.d/x": ruleForRole("c")}, "b", "c", ""},
 		{map[string]string{"policy.d/x": "ours: 'role:a and'"}, "c", "c", "policy.d/x:1: ours: "},
 		{map[string]string{"policy.d/x": ""}, "c", "b", ""},
 		{map[string]string{"policy.yaml": ""}, "b", "b", "no such file"},
-		{map[string]string{"policy.yaml": allows("d")}, "b", "d", ""},
+		{map[string]string{"policy.yaml": ruleForRole("d")}, "b", "d", ""},
 	} {
-		write(t, dir, step.files)
-		told := 0
-		look := func() {
+		writeFiles(t, dir, step.files)
+		errorCount := 0
+		poll := func() {
 			if _, err := p.Look(false); err != nil {
-				told++
+				errorCount++
 			}
 		}
-		look()
-		first := who(p)
+		poll()
+		first := allowedRoles(p)
 		for range 3 {
-			look()
+			poll()
 		}
-		if got := who(p); first != step.first || got != step.want {
+		if got := allowedRoles(p); first != step.first || got != step.want {
 			t.Errorf("step %d: %s may, then %s; want %s, then %s", i, first, got, step.first, step.want)
 		}
 		if trouble := p.Trouble(); (trouble == "") != (step.trouble == "") || !strings.Contains(trouble, step.trouble) {
 			t.Errorf("step %d: trouble %q, want something with %q", i, trouble, step.trouble)
 		}
-		if told > 1 || (told == 1) != (step.trouble != "") {
-			t.Errorf("step %d: %d errors", i, told)
+		if errorCount > 1 || (errorCount == 1) != (step.trouble != "") {
+			t.Errorf("step %d: %d errors", i, errorCount)
 		}
 	}
-	write(t, dir, map[string]string{"policy.yaml": allows("a")})
-	if taken, err := p.Look(true); !taken || err != nil || who(p) != "a" {
-		t.Errorf("looking now: taken %v, error %v, %s may", taken, err, who(p))
+	writeFiles(t, dir, map[string]string{"policy.yaml": ruleForRole("a")})
+	if reloaded, err := p.Look(true); !reloaded || err != nil || allowedRoles(p) != "a" {
+		t.Errorf("looking now: taken %v, error %v, %s may", reloaded, err, allowedRoles(p))
 	}
 }

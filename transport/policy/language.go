@@ -11,8 +11,8 @@ import (
 	"github.com/treenode/treenode/transport/auth"
 )
 
-// target is what a rule may compare the caller with: the project and the user
-// that an action is about, by the names project_id and user_id.
+// target is the project and user that an action applies to. Rules refer to them as %(project_id)s and
+// %(user_id)s.
 type target struct {
 	project, user string
 	hasUser       bool
@@ -30,7 +30,7 @@ func (t target) value(name string) (string, bool) {
 
 // check is one expression of the policy language.
 type check interface {
-	allows(in rules, id auth.Identity, t target, depth int) bool
+	allows(defined rules, id auth.Identity, t target, depth int) bool
 }
 
 type (
@@ -40,63 +40,63 @@ type (
 	negation struct{ check }
 	role     template
 	rule     string
-	// comparison is of an attribute of the caller, or of a literal, with a text.
+	// comparison compares an attribute of the caller, or a literal, with a template.
 	comparison struct {
 		attribute string
 		literal   bool
-		with      template
+		value     template
 	}
-	// template is a text in which %(name)s stands for a value of the target.
+	// template is a string in which %(name)s is replaced by a value of the target.
 	template string
 )
 
-// rules are all that hold at one time, by name.
+// rules maps rule names to their parsed expressions.
 type rules map[string]check
 
-// ruleDepthMax bounds rules that name rules.
-const ruleDepthMax = 32
+// maxRuleDepth limits the nesting of rule references.
+const maxRuleDepth = 32
 
 func (c constant) allows(rules, auth.Identity, target, int) bool { return bool(c) }
 
-func (c anyOf) allows(in rules, id auth.Identity, t target, depth int) bool {
-	for _, of := range c {
-		if of.allows(in, id, t, depth) {
+func (c anyOf) allows(defined rules, id auth.Identity, t target, depth int) bool {
+	for _, operand := range c {
+		if operand.allows(defined, id, t, depth) {
 			return true
 		}
 	}
 	return false
 }
 
-func (c allOf) allows(in rules, id auth.Identity, t target, depth int) bool {
-	for _, of := range c {
-		if !of.allows(in, id, t, depth) {
+func (c allOf) allows(defined rules, id auth.Identity, t target, depth int) bool {
+	for _, operand := range c {
+		if !operand.allows(defined, id, t, depth) {
 			return false
 		}
 	}
 	return true
 }
 
-func (c negation) allows(in rules, id auth.Identity, t target, depth int) bool {
-	return !c.check.allows(in, id, t, depth)
+func (c negation) allows(defined rules, id auth.Identity, t target, depth int) bool {
+	return !c.check.allows(defined, id, t, depth)
 }
 
 func (c role) allows(_ rules, id auth.Identity, t target, _ int) bool {
-	name, ok := template(c).fill(t)
+	name, ok := template(c).expand(t)
 	return ok && id.HasRole(name)
 }
 
-// A rule that nobody defined is the one named default, where there is one, and
-// else allows nothing, nor does one that leads to itself.
-func (c rule) allows(in rules, id auth.Identity, t target, depth int) bool {
-	named, ok := in[string(c)]
+// allows evaluates the referenced rule. An undefined rule falls back to the rule named "default", and
+// denies access if there is none. A reference cycle denies access too.
+func (c rule) allows(defined rules, id auth.Identity, t target, depth int) bool {
+	named, ok := defined[string(c)]
 	if !ok {
-		named, ok = in["default"]
+		named, ok = defined["default"]
 	}
-	return ok && depth < ruleDepthMax && named.allows(in, id, t, depth+1)
+	return ok && depth < maxRuleDepth && named.allows(defined, id, t, depth+1)
 }
 
 func (c comparison) allows(_ rules, id auth.Identity, t target, _ int) bool {
-	with, ok := c.with.fill(t)
+	with, ok := c.value.expand(t)
 	if !ok {
 		return false
 	}
@@ -118,11 +118,11 @@ func (c comparison) allows(_ rules, id auth.Identity, t target, _ int) bool {
 		return slices.Contains(id.Roles, with)
 	case "system_scope":
 		return id.System && with == "all" || !id.System && with == "None"
-	case "system": // an older name, which others don't have at all
+	case "system": // older name; unset, not "None", for other callers
 		return id.System && with == "all"
 	case "domain_id":
 		return orNone(id.Domain) == with
-	case auth.AdminProject: // every project is, unless somebody says otherwise
+	case auth.AdminProject: // true unless the token says otherwise
 		return cmp.Or(id.Attribute(c.attribute), "True") == with
 	case auth.ServiceRoles:
 		return id.HasAttribute(c.attribute, with)
@@ -134,10 +134,10 @@ func (c comparison) allows(_ rules, id auth.Identity, t target, _ int) bool {
 
 var placeholder = lazyregexp.New(`%\(([^)]*)\)s`)
 
-// fill puts in the target's values; it fails where there is no such value.
-func (text template) fill(t target) (string, bool) {
+// expand substitutes the target's values. It returns false if the target lacks one of them.
+func (text template) expand(t target) (string, bool) {
 	if !strings.Contains(string(text), "%(") {
-		return string(text), true // nearly all
+		return string(text), true // the common case
 	}
 	known := true
 	filled := placeholder.ReplaceAllStringFunc(string(text), func(name string) string {
@@ -148,9 +148,9 @@ func (text template) fill(t target) (string, bool) {
 	return filled, known
 }
 
-// readCheck reads a rule as YAML has it: an expression, or a list (any of) of
-// expressions or lists (all of) of checks, the language's older form. The empty
-// list allows everyone, as the empty text does.
+// readCheck parses a rule decoded from YAML: either an expression, or the legacy list syntax, in which
+// the outer list means OR and inner lists mean AND. An empty list, like an empty string, allows
+// everyone.
 func readCheck(value any) (check, error) {
 	switch value := value.(type) {
 	case string:
@@ -166,10 +166,10 @@ func readCheck(value any) (check, error) {
 				checks = []any{entry}
 			}
 			all := allOf{}
-			for _, one := range checks {
-				text, ok := one.(string)
+			for _, item := range checks {
+				text, ok := item.(string)
 				if !ok {
-					return nil, fmt.Errorf("%v is no check", one)
+					return nil, fmt.Errorf("%v is no check", item)
 				}
 				c, err := parseCheck(text)
 				if err != nil {
@@ -188,8 +188,8 @@ func readCheck(value any) (check, error) {
 
 var policyToken = lazyregexp.New(`\s*(\(|\)|(?:[^\s()%]|%\([^\s()]+\)s)+)`)
 
-// parseCheck reads an expression: @, !, kind:value, not, and, or, parentheses.
-// The empty text allows everyone.
+// parseCheck parses an expression made of @, !, kind:value, not, and, or, and parentheses. An empty
+// string allows everyone.
 func parseCheck(text string) (check, error) {
 	if strings.TrimSpace(text) == "" {
 		return constant(true), nil
@@ -204,7 +204,7 @@ func parseCheck(text string) (check, error) {
 		p.tokens = append(p.tokens, rest[m[2]:m[3]])
 		rest = rest[m[1]:]
 	}
-	c, err := p.any()
+	c, err := p.parseOr()
 	if err == nil && len(p.tokens) > 0 {
 		err = fmt.Errorf("%q is not expected", p.tokens[0])
 	}
@@ -219,22 +219,22 @@ type checkParser struct {
 	depth  int
 }
 
-func (p *checkParser) take(word string) bool {
-	if len(p.tokens) > 0 && strings.EqualFold(p.tokens[0], word) {
+func (p *checkParser) accept(token string) bool {
+	if len(p.tokens) > 0 && strings.EqualFold(p.tokens[0], token) {
 		p.tokens = p.tokens[1:]
 		return true
 	}
 	return false
 }
 
-func (p *checkParser) any() (check, error) {
-	first, err := p.all()
+func (p *checkParser) parseOr() (check, error) {
+	first, err := p.parseAnd()
 	if err != nil {
 		return nil, err
 	}
 	list := anyOf{first}
-	for p.take("or") {
-		next, err := p.all()
+	for p.accept("or") {
+		next, err := p.parseAnd()
 		if err != nil {
 			return nil, err
 		}
@@ -243,14 +243,14 @@ func (p *checkParser) any() (check, error) {
 	return list, nil
 }
 
-func (p *checkParser) all() (check, error) {
-	first, err := p.one()
+func (p *checkParser) parseAnd() (check, error) {
+	first, err := p.parseUnary()
 	if err != nil {
 		return nil, err
 	}
 	list := allOf{first}
-	for p.take("and") {
-		next, err := p.one()
+	for p.accept("and") {
+		next, err := p.parseUnary()
 		if err != nil {
 			return nil, err
 		}
@@ -259,7 +259,7 @@ func (p *checkParser) all() (check, error) {
 	return list, nil
 }
 
-func (p *checkParser) one() (check, error) {
+func (p *checkParser) parseUnary() (check, error) {
 	if p.depth++; p.depth > 1000 {
 		return nil, fmt.Errorf("the expression is too long")
 	}
@@ -267,47 +267,47 @@ func (p *checkParser) one() (check, error) {
 		return nil, fmt.Errorf("something is missing at the end")
 	}
 	switch {
-	case p.take("not"):
-		of, err := p.one()
-		return negation{of}, err
-	case p.take("("):
-		of, err := p.any()
-		if err == nil && !p.take(")") {
+	case p.accept("not"):
+		operand, err := p.parseUnary()
+		return negation{operand}, err
+	case p.accept("("):
+		operand, err := p.parseOr()
+		if err == nil && !p.accept(")") {
 			err = fmt.Errorf("a closing parenthesis is missing")
 		}
-		return of, err
-	case p.take("@"):
+		return operand, err
+	case p.accept("@"):
 		return constant(true), nil
-	case p.take("!"):
+	case p.accept("!"):
 		return constant(false), nil
 	}
-	word := p.tokens[0]
+	token := p.tokens[0]
 	p.tokens = p.tokens[1:]
-	kind, value, ok := strings.Cut(word, ":")
+	kind, value, ok := strings.Cut(token, ":")
 	switch {
 	case !ok || kind == "" || value == "":
-		return nil, fmt.Errorf("%q is no check", word)
+		return nil, fmt.Errorf("%q is no check", token)
 	case kind == "role":
 		return role(value), nil
 	case kind == "rule":
 		return rule(value), nil
 	case kind == "http" || kind == "https":
-		return nil, fmt.Errorf("%q: checks by another server are not supported", word)
+		return nil, fmt.Errorf("%q: checks by another server are not supported", token)
 	}
-	if literal, ok := literalText(kind); ok {
+	if literal, ok := parseLiteral(kind); ok {
 		return comparison{literal, true, template(value)}, nil
 	}
 	return comparison{kind, false, template(value)}, nil
 }
 
-// literalText is the text of a literal on the left of a comparison: a quoted
-// text, a number, True, False or None.
-func literalText(word string) (string, bool) {
-	if n := len(word); n >= 2 && (word[0] == '\'' || word[0] == '"') && word[n-1] == word[0] {
-		return word[1 : n-1], true
+// parseLiteral returns the value of the left side of a comparison if it is a literal: a quoted string,
+// a number, True, False or None.
+func parseLiteral(token string) (string, bool) {
+	if n := len(token); n >= 2 && (token[0] == '\'' || token[0] == '"') && token[n-1] == token[0] {
+		return token[1 : n-1], true
 	}
-	if _, err := strconv.ParseInt(word, 10, 64); err == nil {
-		return word, true
+	if _, err := strconv.ParseInt(token, 10, 64); err == nil {
+		return token, true
 	}
-	return word, word == "True" || word == "False" || word == "None"
+	return token, token == "True" || token == "False" || token == "None"
 }

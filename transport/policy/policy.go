@@ -10,59 +10,56 @@ import (
 	"github.com/treenode/treenode/transport/auth"
 )
 
-// Mode tells which rules hold where no file overrides them.
+// Mode selects the default rules, which policy files can override.
 type Mode string
 
 // The modes.
 const (
-	// Secure: admin or service may do all but two things: Placement's reshape is
-	// the service's, and changing the cluster is the admin's. A reader may see the
-	// usages of their own project; one of the whole deployment all that the native
-	// API shows.
+	// Secure allows the roles admin and service almost everything: Placement's reshape requires
+	// service, and changing the cluster requires admin. A project reader can see that project's usages.
+	// A system-scoped reader can read the native API.
 	Secure Mode = "secure"
-	// Legacy: what secure allows, and everything for the role admin. A file that
-	// names service_api and the like means them so, too.
+	// Legacy is like Secure, but allows the role admin everything. Aliases such as service_api include
+	// admin, also when a policy file refers to them.
 	Legacy Mode = "legacy"
-	// Open: any authenticated user may do anything but WriteCluster,
-	// WriteGenerations and WriteStandardNames.
+	// Open allows any authenticated user everything except WriteCluster, WriteGenerations and
+	// WriteStandardNames.
 	Open Mode = "open"
 )
 
-// Policy decides who may do what. It is safe for concurrent use.
+// Policy authorizes actions. It is safe for concurrent use.
 type Policy struct {
 	defaults defaults
 	files    Files
-	held     atomic.Pointer[held] // nil allows nothing
-	looks    looks
+	current  atomic.Pointer[ruleSet] // nil denies everything
+	reload   reloadState
 }
 
-// held is what holds at one time. It is immutable.
-type held struct {
+// ruleSet is an immutable, compiled version of the policy.
+type ruleSet struct {
 	rules   rules
 	unknown []string
-	// undefined are those that others name in vain.
+	// undefined lists rules that are referenced but not defined.
 	undefined []string
 }
 
-// New makes the policy of a mode. The file, which may be nil, is YAML that maps
-// rule names to expressions and overrides single rules. Names that the APIs have
-// no rule for are no error: existing files define names of their own, and rules
-// of other releases; see Unknown. The error names the line and the rule that can't be
-// read.
+// New returns the policy for mode. The optional file is YAML that maps rule names to expressions, and
+// overrides individual rules. Unrecognized names are not an error, because existing files define helper
+// rules and rules of other releases; see Unknown. A parse error names the line and the rule.
 func New(mode Mode, file []byte) (*Policy, error) {
 	p := &Policy{defaults: defaults{mode: mode}}
-	h, err := hold(p.defaults, []text{{content: file}})
-	p.held.Store(h)
+	h, err := compile(p.defaults, []ruleFile{{content: file}})
+	p.current.Store(h)
 	return p, err
 }
 
-// defaults selects the rules that hold unless a file overrides them.
+// defaults selects the rules that apply unless a file overrides them.
 type defaults struct {
 	mode     Mode
 	keystone bool
 }
 
-// rules returns their expressions by name.
+// rules returns the default expressions, by rule name.
 func (d defaults) rules() (map[string]string, error) {
 	texts, named := actions(), aliases
 	if d.keystone {
@@ -71,7 +68,7 @@ func (d defaults) rules() (map[string]string, error) {
 	switch d.mode {
 	case Secure, "":
 	case Legacy:
-		named = loosened()
+		named = legacyAliases()
 	case Open:
 		for name := range texts {
 			if name != WriteCluster && name != WriteGenerations && name != WriteStandardNames {
@@ -85,28 +82,28 @@ func (d defaults) rules() (map[string]string, error) {
 	return texts, nil
 }
 
-// hold makes the rules of a mode and of files, of which a later one counts more.
-func hold(d defaults, files []text) (*held, error) {
-	texts, err := d.rules()
+// compile builds a ruleSet from the defaults and the files. Later files take precedence.
+func compile(d defaults, files []ruleFile) (*ruleSet, error) {
+	exprs, err := d.rules()
 	if err != nil {
 		return nil, err
 	}
-	h := &held{rules: make(rules, len(texts))}
+	h := &ruleSet{rules: make(rules, len(exprs))}
 	for _, file := range files {
-		given, err := file.rules()
+		parsed, err := file.rules()
 		if err != nil {
 			return nil, err
 		}
-		for _, one := range given {
-			if _, known := texts[one.name]; !known && isAction(one.name) && h.rules[one.name] == nil {
-				h.unknown = append(h.unknown, one.name)
+		for _, r := range parsed {
+			if _, known := exprs[r.name]; !known && isAction(r.name) && h.rules[r.name] == nil {
+				h.unknown = append(h.unknown, r.name)
 			}
-			h.rules[one.name] = one.check
+			h.rules[r.name] = r.check
 		}
 	}
 	slices.Sort(h.unknown)
 	defer h.findUndefined()
-	for name, text := range texts {
+	for name, text := range exprs {
 		if h.rules[name] != nil {
 			continue
 		}
@@ -117,77 +114,76 @@ func hold(d defaults, files []text) (*held, error) {
 	return h, nil
 }
 
-// findUndefined lists the rules that others name and nobody defines.
-func (h *held) findUndefined() {
+// findUndefined sets h.undefined to the rules that are referenced but not defined.
+func (h *ruleSet) findUndefined() {
 	if h.rules["default"] != nil {
-		return // it stands in for them
+		return // the default rule replaces undefined ones
 	}
-	var look func(check)
-	look = func(c check) {
+	var visit func(check)
+	visit = func(c check) {
 		switch c := c.(type) {
 		case rule:
 			if h.rules[string(c)] == nil && !slices.Contains(h.undefined, string(c)) {
 				h.undefined = append(h.undefined, string(c))
 			}
 		case negation:
-			look(c.check)
+			visit(c.check)
 		case anyOf:
-			for _, one := range c {
-				look(one)
+			for _, operand := range c {
+				visit(operand)
 			}
 		case allOf:
-			for _, one := range c {
-				look(one)
+			for _, operand := range c {
+				visit(operand)
 			}
 		}
 	}
 	for _, c := range h.rules {
-		look(c)
+		visit(c)
 	}
 	slices.Sort(h.undefined)
 }
 
-// Undefined lists the rules that the files' rules name and that are defined nowhere. Whoever
-// needs one of them is refused.
+// Undefined returns the rules that the files refer to but that are not defined. References to them
+// evaluate to false.
 func (p *Policy) Undefined() []string {
-	if h := p.held.Load(); h != nil {
+	if h := p.current.Load(); h != nil {
 		return slices.Clone(h.undefined)
 	}
 	return nil
 }
 
-// Default is the policy of mode Secure.
+// Default returns the policy for mode Secure, without overrides.
 func Default() *Policy {
 	p, err := New(Secure, nil)
-	if err != nil { // a test reads the rules
-		return &Policy{} // which allows nothing
+	if err != nil { // unreachable: tests parse the built-in rules
+		return &Policy{} // denies everything
 	}
 	return p
 }
 
-// Unknown lists the files' rules that look like rules of an API and are none: of
-// another release, or misspelt. They have no effect of their own.
+// Unknown returns the rules in the files that are named like API actions but match none, because they
+// are misspelled or belong to another release. They have no effect unless another rule refers to them.
 func (p *Policy) Unknown() []string {
-	if h := p.held.Load(); h != nil {
+	if h := p.current.Load(); h != nil {
 		return slices.Clone(h.unknown)
 	}
 	return nil
 }
 
-// Allows reports whether the identity may act. The target of an action is the
-// caller's own project and user, but for PlacementUsages, which is about the
-// project given.
+// Allows reports whether id may perform action. The action's target is the caller's own project and
+// user, except for PlacementUsages, whose target is the given project.
 func (p *Policy) Allows(action string, id auth.Identity, project string) bool {
 	if id.Domain != "" || action == WriteHolds && (id.Project == "" || id.User == "") {
 		return false
 	}
-	if id.System && !strings.HasPrefix(action, "treenode:") { // Placement's rules are of project scope
+	if id.System && !strings.HasPrefix(action, "treenode:") { // Placement's rules are project-scoped
 		return false
 	}
 	t := target{project: id.Project, user: id.User, hasUser: true}
 	if action == PlacementUsages {
 		t = target{project: project}
 	}
-	h := p.held.Load()
+	h := p.current.Load()
 	return h != nil && rule(action).allows(h.rules, id, t, 0)
 }

@@ -72,8 +72,7 @@ func TestModes(t *testing.T) {
 	}
 }
 
-// Mode legacy allows the role admin whatever there is to do.
-func TestLegacyIsAllForAdmins(t *testing.T) {
+func TestLegacyAllowsAdminEverything(t *testing.T) {
 	p, err := New(Legacy, nil)
 	if err != nil {
 		t.Fatal(err)
@@ -85,14 +84,13 @@ func TestLegacyIsAllForAdmins(t *testing.T) {
 	}
 }
 
-// What rules may ask about besides user, project and roles, by the names that
-// services of OpenStack have for it.
+// Rules can test attributes other than user, project and roles, under their OpenStack names.
 func TestAttributes(t *testing.T) {
-	bare := auth.Identity{User: "u", Project: "p"}
+	minimal := auth.Identity{User: "u", Project: "p"}
 	service := auth.Identity{User: "nova", Project: "services", Roles: []string{"service", "member"}}.With(auth.UserDomain, "d3").With(auth.ProjectDomain, "d4")
-	full := bare.With(auth.UserDomain, "d1").With(auth.ProjectDomain, "d2").With(auth.AdminProject, "False").By(service)
+	full := minimal.With(auth.UserDomain, "d1").With(auth.ProjectDomain, "d2").With(auth.AdminProject, "False").By(service)
 	system := auth.Identity{User: "u", System: true}
-	for _, c := range []struct{ rule, want string }{ // 1 where it allows bare, full, system
+	for _, c := range []struct{ rule, want string }{ // one digit each for minimal, full and system; 1 means allowed
 		{"user_domain_id:d1", "010"},
 		{"user_domain_id:None", "101"},
 		{"project_domain_id:d2", "010"},
@@ -118,7 +116,7 @@ func TestAttributes(t *testing.T) {
 			t.Fatal(err)
 		}
 		got := ""
-		for _, id := range []auth.Identity{bare, full, system} {
+		for _, id := range []auth.Identity{minimal, full, system} {
 			got += map[bool]string{true: "1", false: "0"}[p.Allows(ReadProviders, id, "")]
 		}
 		if got != c.want {
@@ -127,7 +125,7 @@ func TestAttributes(t *testing.T) {
 	}
 }
 
-func TestPolicyRefusesWhatItCannotRead(t *testing.T) {
+func TestInvalidPolicyIsRejected(t *testing.T) {
 	const list = "placement:resource_providers:list"
 	for _, c := range []struct {
 		mode       Mode
@@ -151,14 +149,14 @@ func TestPolicyRefusesWhatItCannotRead(t *testing.T) {
 	}
 }
 
-func TestPolicyTellsUnknownRules(t *testing.T) {
+func TestUnknownRules(t *testing.T) {
 	p, err := New(Secure, []byte("placement:b: '@'\nplacement:a: '!'\nours: '@'\nplacement:usages: '@'"))
 	if err != nil || !slices.Equal(p.Unknown(), []string{"placement:a", "placement:b"}) {
 		t.Errorf("%v %v", p.Unknown(), err)
 	}
 }
 
-// What the real service decides about seven callers: 1 where it allows.
+// The expected values are OpenStack Placement's decisions for seven callers; 1 means allowed.
 func TestPolicyLanguage(t *testing.T) {
 	callers := []auth.Identity{
 		{User: "admin", Project: "admin", Roles: []string{"admin"}},
@@ -241,7 +239,7 @@ func TestPolicyLanguage(t *testing.T) {
 	}
 }
 
-// A file as people save it means what it does to oslo.policy.
+// Hand-edited files, with unusual whitespace or empty values, mean the same as in oslo.policy.
 func TestPolicyFiles(t *testing.T) {
 	const list, traits = "placement:resource_providers:list", "placement:traits:list"
 	reader, guest := auth.Identity{User: "r", Project: "p", Roles: []string{"reader"}}, auth.Identity{User: "g", Project: "p", Roles: []string{"guest"}}
@@ -288,7 +286,7 @@ func TestPolicyFiles(t *testing.T) {
 	}
 }
 
-// A rule that names another one which nobody has defined is told.
+// References to undefined rules are reported.
 func TestUndefined(t *testing.T) {
 	for text, want := range map[string]string{
 		`"treenode:providers:read": "rule:ops and not rule:gone or rule:gone"` + "\nops: role:ops\n": "[gone]",

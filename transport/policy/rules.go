@@ -6,13 +6,13 @@ import (
 	"strings"
 )
 
-// Actions with a meaning of their own.
+// Placement actions whose default rule differs from that of the others.
 const (
 	PlacementReshape = "placement:reshaper:reshape"
 	PlacementUsages  = "placement:usages"
 )
 
-// placementActions are the rules of the Placement API, by that service's names.
+// placementActions lists the Placement API's actions, under their OpenStack names.
 var placementActions = []string{
 	"placement:allocation_candidates:list",
 	"placement:allocations:delete",
@@ -49,8 +49,8 @@ var placementActions = []string{
 	PlacementUsages,
 }
 
-// aliases are names that rules, also those of files for earlier releases of
-// Placement, refer to.
+// aliases are helper rules that other rules refer to, including rules in files written for earlier
+// Placement releases.
 var aliases = map[string]string{
 	adminAPI:                                 "role:admin",
 	"project_reader_api":                     "role:reader and project_id:%(project_id)s",
@@ -62,22 +62,22 @@ var aliases = map[string]string{
 	"admin_or_project_reader_or_service_api": "role:admin or rule:project_reader_api or role:service",
 }
 
-// adminAPI is the only alias that mode legacy leaves as it is.
+// adminAPI is the only alias that is unchanged in mode Legacy.
 const adminAPI = "admin_api"
 
-// loosened are the aliases in mode legacy: what one allows, and the role admin, as
-// in Placement without enforce_new_defaults. Every action's rule leads to one.
-func loosened() map[string]string {
-	loose := maps.Clone(aliases)
-	for name, text := range loose {
+// legacyAliases returns the aliases for mode Legacy. Each one also allows the role admin, as in
+// Placement without enforce_new_defaults. Every action's default rule refers to an alias.
+func legacyAliases() map[string]string {
+	legacy := maps.Clone(aliases)
+	for name, text := range legacy {
 		if name != adminAPI {
-			loose[name] = "(" + text + ") or role:admin"
+			legacy[name] = "(" + text + ") or role:admin"
 		}
 	}
-	return loose
+	return legacy
 }
 
-// actions maps every action of both APIs to its rule in mode secure.
+// actions returns the default rule of every action of both APIs in mode Secure.
 func actions() map[string]string {
 	all := maps.Clone(nativeActions)
 	for _, name := range placementActions {
@@ -88,7 +88,7 @@ func actions() map[string]string {
 	return all
 }
 
-// Actions lists every action that a rule decides about, sorted.
+// Actions returns the names of all actions, sorted.
 func Actions() []string {
 	var names []string
 	for name := range actions() {
@@ -98,12 +98,12 @@ func Actions() []string {
 	return names
 }
 
-// Placement reports whether an action is one of the Placement API, whose routes
-// have one rule each, whatever operations they need.
+// Placement reports whether action belongs to the Placement API. Its routes are authorized by one rule
+// each, regardless of the operations they perform.
 func Placement(action string) bool { return strings.HasPrefix(action, "placement:") }
 
-// isAction reports whether the name is a rule of an API, not of a file's own.
+// isAction reports whether name has the form of an API action, as opposed to a helper rule.
 func isAction(name string) bool {
-	of, rest, _ := strings.Cut(name, ":")
-	return (of == "placement" || of == "treenode") && rest != ""
+	prefix, rest, _ := strings.Cut(name, ":")
+	return (prefix == "placement" || prefix == "treenode") && rest != ""
 }

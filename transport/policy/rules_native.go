@@ -1,15 +1,14 @@
 package policy
 
-// The actions of the native API. Reading a provider includes its inventories,
-// traits, aggregates and named resources, and who has claims on it; the
-// vocabulary is resource classes and traits. A transaction asks Transact and, for
-// each of its operations, the action that the operation says it is (tree.Action).
+// The actions of the native API. Reading a provider includes its inventories, traits, aggregates, named
+// resources and claims. "Vocabulary" means resource classes and traits. A transaction requires Transact
+// plus the action of each of its operations (tree.Action).
 const (
 	ReadProviders  = "treenode:providers:read"
 	WriteProviders = "treenode:providers:write"
 	// WriteCordons takes providers out of service and puts them back.
 	WriteCordons = "treenode:cordons:write"
-	// WriteLimits says how much projects may hold.
+	// WriteLimits sets project limits.
 	WriteLimits     = "treenode:limits:write"
 	ReadVocabulary  = "treenode:vocabulary:read"
 	WriteVocabulary = "treenode:vocabulary:write"
@@ -17,29 +16,28 @@ const (
 	WriteStandardNames = "treenode:vocabulary:standard"
 	ReadConsumers      = "treenode:consumers:read"
 	WriteConsumers     = "treenode:consumers:write"
-	// WriteHolds makes, extends and releases claims of the own project that end by
-	// themselves, and lists them. It counts only for a caller that has a project.
+	// WriteHolds creates, extends, releases and lists expiring claims in the caller's own project. It
+	// applies only to callers that have a project.
 	WriteHolds = "treenode:holds:write"
 	Reshape    = "treenode:reshape"
 	Transact   = "treenode:txn"
-	// WriteGenerations raises generations, which otherwise nobody chooses.
+	// WriteGenerations raises generations, which are otherwise assigned by the server.
 	WriteGenerations = "treenode:generations:write"
-	// ReadCluster is about the nodes, their states and the state's digest.
+	// ReadCluster reads the members, their status and the state digest.
 	ReadCluster = "treenode:cluster:read"
-	// WriteCluster changes who belongs to the cluster and who leads it.
+	// WriteCluster changes cluster membership and leadership.
 	WriteCluster = "treenode:cluster:write"
-	// ReadAudit is about who changed what.
+	// ReadAudit reads the audit log.
 	ReadAudit = "treenode:audit:read"
-	// Backup takes the whole state away at once.
+	// Backup downloads the entire state.
 	Backup      = "treenode:backup"
 	ReadMetrics = "treenode:metrics"
-	// ReadDescription is about /openapi.json.
+	// ReadDescription reads /openapi.json.
 	ReadDescription = "treenode:openapi"
 )
 
-// nativeActions are the rules of the native API in mode secure. A role in the
-// scope of the whole deployment counts there; a reader of a project does not see
-// the whole deployment's providers, as in Placement.
+// nativeActions holds the native API's rules in mode Secure. Unlike Placement's rules, they accept
+// system-scoped roles. As in Placement, a project reader cannot list the deployment's providers.
 var nativeActions = map[string]string{
 	ReadProviders:      readers,
 	WriteProviders:     writers,
@@ -62,8 +60,8 @@ var nativeActions = map[string]string{
 	WriteStandardNames: "rule:admin_api",
 }
 
-// keystoneActions replace rules of nativeActions in a cloud. Every tenant has the role member
-// there, and must not take capacity past Nova and its quotas.
+// keystoneActions overrides nativeActions on nodes that use Keystone. Every tenant has the role member
+// there, and must not be able to bypass Nova and its quotas.
 var keystoneActions = map[string]string{WriteHolds: writers}
 
 const (

@@ -12,20 +12,20 @@ import (
 	"github.com/treenode/treenode/internal/lazyregexp"
 )
 
-// bare is a ! without quotes for a value. Who writes it means nobody, and an empty rule
-// allows everybody.
-var bare = lazyregexp.New(`(?m)^[^#\n]*[:-][ \t]+![ \t\r]*(?:[ \t]#.*)?$`)
+// unquotedBang matches an unquoted ! used as a value. The author means "deny all", but YAML reads it as
+// a tag on an empty value, which would allow everyone.
+var unquotedBang = lazyregexp.New(`(?m)^[^#\n]*[:-][ \t]+![ \t\r]*(?:[ \t]#.*)?$`)
 
-// given is a rule that a file has.
-type given struct {
+// namedCheck is one rule parsed from a file.
+type namedCheck struct {
 	name  string
 	check check
 }
 
-// rules reads a file as oslo.policy does: every blank of Unicode parts words, an empty
-// value allows everyone, and a text of nothing but blanks no one. Unlike there, a rule
-// that is given twice is an error. Errors name the file, the line and the rule.
-func (t text) rules() ([]given, error) {
+// rules parses the file as oslo.policy does: any Unicode whitespace separates tokens, an empty value
+// allows everyone, and a whitespace-only string denies everyone. Unlike in oslo.policy, a duplicate
+// rule is an error. Errors name the file, the line and the rule.
+func (t ruleFile) rules() ([]namedCheck, error) {
 	all, err := t.read()
 	if err != nil {
 		return nil, fmt.Errorf("policy-file: %w", err)
@@ -33,12 +33,12 @@ func (t text) rules() ([]given, error) {
 	return all, nil
 }
 
-func (t text) read() ([]given, error) {
+func (t ruleFile) read() ([]namedCheck, error) {
 	plain, err := input.Text(t.path, t.content)
 	if err != nil {
 		return nil, err
 	}
-	if at := bare.FindIndex(plain); at != nil {
+	if at := unquotedBang.FindIndex(plain); at != nil {
 		line := 1 + bytes.Count(plain[:at[0]], []byte("\n"))
 		return nil, &input.Error{File: t.path, Line: line, Err: errors.New("! needs quotes: without them it is a sign of YAML's, and the rule empty")}
 	}
@@ -50,9 +50,9 @@ func (t text) read() ([]given, error) {
 	if err != nil {
 		return nil, err
 	}
-	var all []given
+	var all []namedCheck
 	for name, value := range keys {
-		rule, err := ruleOf(value)
+		rule, err := ruleValue(value)
 		if err != nil {
 			return nil, err
 		}
@@ -60,29 +60,29 @@ func (t text) read() ([]given, error) {
 		if err != nil {
 			return nil, value.Refuse("%w", err)
 		}
-		all = append(all, given{name, c})
+		all = append(all, namedCheck{name, c})
 	}
 	return all, nil
 }
 
-// ruleOf is what readCheck reads: a text, or a list of texts and of lists of texts.
-func ruleOf(v document.Value) (any, error) {
+// ruleValue converts v to the input of readCheck: a string, or a list of lists of strings.
+func ruleValue(v document.Value) (any, error) {
 	list, ok := v.List()
 	if !ok {
 		return expression(v, "")
 	}
 	rules := []any{}
-	for _, one := range list {
-		inner, ok := one.List()
-		if text, isText := one.Text(); one.Empty() || isText && text == "" || ok && len(inner) == 0 {
-			continue // as oslo.policy leaves it out
+	for _, item := range list {
+		inner, ok := item.List()
+		if text, isText := item.Text(); item.Empty() || isText && text == "" || ok && len(inner) == 0 {
+			continue // oslo.policy skips empty entries
 		}
 		if !ok {
-			inner = []document.Value{one}
+			inner = []document.Value{item}
 		}
 		var all []any
 		for _, check := range inner {
-			text, err := expression(check, nobody)
+			text, err := expression(check, denyAll)
 			if err != nil {
 				return nil, err
 			}
@@ -91,15 +91,16 @@ func ruleOf(v document.Value) (any, error) {
 		rules = append(rules, all)
 	}
 	if len(rules) == 0 && len(list) > 0 {
-		return nobody, nil
+		return denyAll, nil
 	}
 	return rules, nil
 }
 
-// nobody is the rule that allows no one.
-const nobody = "!"
+// denyAll is the expression that allows no one.
+const denyAll = "!"
 
-// expression is a text of the policy language, or what an empty one stands for.
+// expression returns v as a policy expression with normalized whitespace. If v is empty, it returns the
+// argument empty.
 func expression(v document.Value, empty string) (string, error) {
 	text, ok := v.Text()
 	switch {
@@ -115,7 +116,7 @@ func expression(v document.Value, empty string) (string, error) {
 		return r
 	}, text)
 	if strings.TrimSpace(text) == "" {
-		return nobody, nil
+		return denyAll, nil
 	}
 	return text, nil
 }
