@@ -127,7 +127,7 @@ func readFile(path string) ([]byte, error) {
 		return nil, err
 	}
 	if !info.Mode().IsRegular() {
-		return nil, fmt.Errorf("%s is no file", path)
+		return nil, fmt.Errorf("%s is not a regular file", path)
 	}
 	f, err := os.Open(path)
 	if err != nil {
@@ -197,7 +197,7 @@ func (p *Policy) Look(force bool) (reloaded bool, err error) {
 		next, err = compile(p.defaults, sources)
 	}
 	if err != nil {
-		msg := "the policy's files are not taken, and the rules of before stay in force: " + err.Error()
+		msg := "the policy's files are not taken, so the previous rules stay in effect: " + err.Error()
 		p.reload.lastError.Store(&msg)
 		return false, err
 	}

@@ -85,7 +85,7 @@ func TestLoadErrorNamesFile(t *testing.T) {
 		part  string
 	}{
 		{Files{File: at("none.yaml")}, "none.yaml"},
-		{Files{File: dir}, "is no file"},
+		{Files{File: dir}, "is not a regular file"},
 		{Files{File: at("good.yaml"), Dirs: []string{at("none")}}, "policy-dir"},
 		{Files{Dirs: []string{at("d")}}, "bad.yaml:1: ours: "},
 		{Files{Dirs: []string{at("large")}}, "larger"},

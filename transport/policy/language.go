@@ -169,7 +169,7 @@ func readCheck(value any) (check, error) {
 			for _, item := range checks {
 				text, ok := item.(string)
 				if !ok {
-					return nil, fmt.Errorf("%v is no check", item)
+					return nil, fmt.Errorf("%v is not a valid check", item)
 				}
 				c, err := parseCheck(text)
 				if err != nil {
@@ -183,7 +183,7 @@ func readCheck(value any) (check, error) {
 		}
 		return list, nil
 	}
-	return nil, fmt.Errorf("%v is neither a text nor a list; \"@\" allows everyone and \"!\" no one", value)
+	return nil, fmt.Errorf("%v is neither a string nor a list; \"@\" allows everyone and \"!\" no one", value)
 }
 
 var policyToken = lazyregexp.New(`\s*(\(|\)|(?:[^\s()%]|%\([^\s()]+\)s)+)`)
@@ -199,14 +199,14 @@ func parseCheck(text string) (check, error) {
 	for strings.TrimSpace(rest) != "" {
 		m := policyToken.FindStringSubmatchIndex(rest)
 		if m == nil || m[0] != 0 {
-			return nil, fmt.Errorf("%q can't be read from %q on", text, rest)
+			return nil, fmt.Errorf("%q: syntax error at %q", text, rest)
 		}
 		p.tokens = append(p.tokens, rest[m[2]:m[3]])
 		rest = rest[m[1]:]
 	}
 	c, err := p.parseOr()
 	if err == nil && len(p.tokens) > 0 {
-		err = fmt.Errorf("%q is not expected", p.tokens[0])
+		err = fmt.Errorf("unexpected %q", p.tokens[0])
 	}
 	if err != nil {
 		return nil, fmt.Errorf("%q: %w", text, err)
@@ -264,7 +264,7 @@ func (p *checkParser) parseUnary() (check, error) {
 		return nil, fmt.Errorf("the expression is too long")
 	}
 	if len(p.tokens) == 0 {
-		return nil, fmt.Errorf("something is missing at the end")
+		return nil, fmt.Errorf("unexpected end of expression")
 	}
 	switch {
 	case p.accept("not"):
@@ -273,7 +273,7 @@ func (p *checkParser) parseUnary() (check, error) {
 	case p.accept("("):
 		operand, err := p.parseOr()
 		if err == nil && !p.accept(")") {
-			err = fmt.Errorf("a closing parenthesis is missing")
+			err = fmt.Errorf("missing closing parenthesis")
 		}
 		return operand, err
 	case p.accept("@"):
@@ -286,13 +286,13 @@ func (p *checkParser) parseUnary() (check, error) {
 	kind, value, ok := strings.Cut(token, ":")
 	switch {
 	case !ok || kind == "" || value == "":
-		return nil, fmt.Errorf("%q is no check", token)
+		return nil, fmt.Errorf("%q is not a valid check", token)
 	case kind == "role":
 		return role(value), nil
 	case kind == "rule":
 		return rule(value), nil
 	case kind == "http" || kind == "https":
-		return nil, fmt.Errorf("%q: checks by another server are not supported", token)
+		return nil, fmt.Errorf("%q: remote checks are not supported", token)
 	}
 	if literal, ok := parseLiteral(kind); ok {
 		return comparison{literal, true, template(value)}, nil

@@ -40,7 +40,7 @@ func (t ruleFile) read() ([]namedCheck, error) {
 	}
 	if at := unquotedBang.FindIndex(plain); at != nil {
 		line := 1 + bytes.Count(plain[:at[0]], []byte("\n"))
-		return nil, &input.Error{File: t.path, Line: line, Err: errors.New("! needs quotes: without them it is a sign of YAML's, and the rule empty")}
+		return nil, &input.Error{File: t.path, Line: line, Err: errors.New("! needs quotes: YAML reads an unquoted ! as a tag, which leaves the rule empty")}
 	}
 	doc, err := document.Read(t.path, plain)
 	if err != nil {
@@ -107,7 +107,7 @@ func expression(v document.Value, empty string) (string, error) {
 	case v.Empty(), ok && text == "" && v.IsText():
 		return empty, nil
 	case !ok || !v.IsText():
-		return "", v.Refuse("it is neither a text nor a list; \"@\" allows everyone and \"!\" no one")
+		return "", v.Refuse("must be a string or a list; \"@\" allows everyone and \"!\" no one")
 	}
 	text = strings.Map(func(r rune) rune {
 		if unicode.IsSpace(r) {

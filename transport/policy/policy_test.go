@@ -134,12 +134,12 @@ func TestInvalidPolicyIsRejected(t *testing.T) {
 		{"strict", "", `"strict"`},
 		{Secure, "ours: '@'\n" + list + ": yes!\n", "policy-file: line 2: " + list},
 		{Secure, "ours: '@'\nours: '!'\n", "policy-file: line 2"},
-		{Secure, list + ": 7", "neither"},
-		{Secure, list + ": [[7]]", "neither"},
+		{Secure, list + ": 7", "must be a string or a list"},
+		{Secure, list + ": [[7]]", "must be a string or a list"},
 		{Secure, "ours: 'http://h/check'", "not supported"},
 		{Secure, "ours: 'role:a and'", "ours"},
 		{Secure, "ours: '(role:a'", "parenthesis"},
-		{Secure, "ours: 'role:a role:b'", "not expected"},
+		{Secure, "ours: 'role:a role:b'", `unexpected "role:b"`},
 		{Secure, "ours: admin", `"admin"`},
 		{Secure, "- a list", "policy-file"},
 	} {
@@ -277,7 +277,7 @@ func TestPolicyFiles(t *testing.T) {
 		"  " + list + ": '@'\n" + traits + ": '!'\n":    "policy-file: line 2: it belongs to nothing above",
 		list + ": '@'\n---\n" + traits + ": '!'\n":      "policy-file: line 2: there must be one document only",
 		traits + ": '@'\n" + list + ": !\n":             "policy-file: line 2: ! needs quotes",
-		traits + ": '@'\n" + list + ": false\n":         "policy-file: line 2: " + list + ": it is neither",
+		traits + ": '@'\n" + list + ": false\n":         "policy-file: line 2: " + list + ": must be a string or a list",
 		traits + ": '@'\n" + list + ": 'role:a role:b'": "policy-file: line 2: " + list + ": ",
 	} {
 		if _, err := New(Secure, []byte(file)); err == nil || !strings.HasPrefix(err.Error(), want) {
