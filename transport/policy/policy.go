@@ -64,6 +64,8 @@ func (d defaults) rules() (map[string]string, error) {
 	texts, named := actions(), aliases
 	if d.keystone {
 		maps.Copy(texts, keystoneActions)
+	} else {
+		grantToUsers(texts)
 	}
 	switch d.mode {
 	case Secure, "":
