@@ -13,18 +13,18 @@ import (
 	"github.com/treenode/treenode/transport/wire"
 )
 
-// looks is what people see of a name: how letters are composed, blanks at the ends, and
-// which quotes or dashes a word processor has chosen make no difference to them. It
-// decides what is proposed and never what is applied: Unicode's tables change.
-func looks(name string) string {
-	if plain(name) {
+// normalizeName maps names that look the same to one string. It ignores Unicode composition,
+// surrounding white space, and the style of quotes and dashes. It may be used before a command is
+// proposed but never while one is applied, because Unicode tables change between versions.
+func normalizeName(name string) string {
+	if isNormalASCII(name) {
 		return name
 	}
 	name = strings.TrimSpace(strings.Map(func(r rune) rune {
 		switch {
 		case unicode.IsSpace(r):
 			return ' '
-		case unicode.Is(unicode.Cf, r): // has no width
+		case unicode.Is(unicode.Cf, r): // zero-width
 			return -1
 		case strings.ContainsRune("“”„‟«»", r):
 			return '"'
@@ -41,8 +41,8 @@ func looks(name string) string {
 	return name
 }
 
-// plain reports whether a name can look like no other plain one.
-func plain(name string) bool {
+// isNormalASCII reports whether name is ASCII that normalizeName would leave unchanged.
+func isNormalASCII(name string) bool {
 	for i := range len(name) {
 		if name[i] >= utf8.RuneSelf || name[i] < ' ' || name[i] == '"' {
 			return false
@@ -51,46 +51,46 @@ func plain(name string) bool {
 	return name == "" || name[0] != ' ' && name[len(name)-1] != ' '
 }
 
-// given is a name that a transaction gives, and where it stands there.
-type given struct {
-	of          string // a provider, an aggregate or a consumer
-	to          string // what gets it, where that is there before
+// assignedName is a name that a transaction assigns, with the path of its field.
+type assignedName struct {
+	kind        string // provider, aggregate or consumer
+	target      string // the UUID or current name of the object, if given
 	name, field string
 }
 
-func namesGiven(t wire.Txn) []given {
-	var all []given
+func assignedNames(t wire.Txn) []assignedName {
+	var all []assignedName
 	for i, o := range t.Ops {
-		at := fmt.Sprintf("ops[%d].", i)
+		prefix := fmt.Sprintf("ops[%d].", i)
 		switch {
 		case o.CreateProvider != nil:
-			all = append(all, given{"provider", o.CreateProvider.UUID, o.CreateProvider.Name, at + "create_provider.name"})
+			all = append(all, assignedName{"provider", o.CreateProvider.UUID, o.CreateProvider.Name, prefix + "create_provider.name"})
 		case o.RenameProvider != nil:
-			all = append(all, given{"provider", o.RenameProvider.Provider, o.RenameProvider.Name, at + "rename_provider.name"})
+			all = append(all, assignedName{"provider", o.RenameProvider.Provider, o.RenameProvider.Name, prefix + "rename_provider.name"})
 		case o.Populate != nil:
 			for j, p := range o.Populate.Providers {
-				all = append(all, given{"provider", p.UUID, p.Name, at + fmt.Sprintf("populate.providers[%d].name", j)})
+				all = append(all, assignedName{"provider", p.UUID, p.Name, prefix + fmt.Sprintf("populate.providers[%d].name", j)})
 			}
 		case o.NameAggregate != nil:
-			all = append(all, given{tree.OfAggregate.Noun(), o.NameAggregate.Aggregate, o.NameAggregate.Name, at + "name_aggregate.name"})
+			all = append(all, assignedName{tree.OfAggregate.Noun(), o.NameAggregate.Aggregate, o.NameAggregate.Name, prefix + "name_aggregate.name"})
 		case o.NameConsumer != nil:
-			all = append(all, given{tree.OfConsumer.Noun(), o.NameConsumer.Consumer, o.NameConsumer.Name, at + "name_consumer.name"})
+			all = append(all, assignedName{tree.OfConsumer.Noun(), o.NameConsumer.Consumer, o.NameConsumer.Name, prefix + "name_consumer.name"})
 		}
 	}
 	return all
 }
 
-// distinct refuses a transaction that gives a name which people can't tell from another
-// one, where the caller asks for that. Names that are there stay as they are.
-func (c *call) distinct(t wire.Txn) error {
-	wanted := c.r.Header.Get(wire.HeaderNames)
-	if given := c.among(); given != nil {
-		wanted = given.Names
+// checkConfusableNames rejects a transaction that assigns a name which looks like another name, if the
+// caller opted in with wire.HeaderNames. Existing names are left alone.
+func (c *call) checkConfusableNames(t wire.Txn) error {
+	mode := c.r.Header.Get(wire.HeaderNames)
+	if batched := c.batchedCall(); batched != nil {
+		mode = batched.Names
 	}
-	if wanted != wire.NamesDistinct {
+	if mode != wire.NamesDistinct {
 		return nil
 	}
-	all := namesGiven(t)
+	all := assignedNames(t)
 	if len(all) == 0 {
 		return nil
 	}
@@ -98,41 +98,41 @@ func (c *call) distinct(t wire.Txn) error {
 	if err != nil {
 		return err
 	}
-	named := make(map[[2]string]given, len(all)) // by what it is of, and what it looks like
+	named := make(map[[2]string]assignedName, len(all)) // by kind and normalized name
 	for _, g := range all {
 		if strings.HasPrefix(g.name, "“") && strings.HasSuffix(g.name, "”") {
 			return reject(wire.CodeInvalid, g.field, "the quotes around %s are a word processor's, and would be part of the name", excerpt(g.name))
 		}
-		key := [2]string{g.of, looks(g.name)}
-		if other, twice := named[key]; twice && other.name != g.name {
-			return reject(wire.CodeDuplicateName, g.field, "the %s names %q and %q look the same: give both the same, or tell them apart", g.of, excerpt(other.name), excerpt(g.name))
+		key := [2]string{g.kind, normalizeName(g.name)}
+		if other, duplicate := named[key]; duplicate && other.name != g.name {
+			return reject(wire.CodeDuplicateName, g.field, "the %s names %q and %q look the same: give both the same, or tell them apart", g.kind, excerpt(other.name), excerpt(g.name))
 		}
 		named[key] = g
 	}
-	var refused error
-	there := func(of, name string, uuid tree.UUID) bool {
-		g, known := named[[2]string{of, looks(name)}]
-		if known && name != g.name && g.to != name && g.to != uuid.String() && !removed(t, name, uuid) {
-			refused = reject(wire.CodeDuplicateName, g.field, "%q looks the same as the name of the %s %q (%s), and is written otherwise: %s",
-				excerpt(g.name), of, excerpt(name), uuid, otherwise(g.name, name))
+	var rejected error
+	check := func(kind, name string, uuid tree.UUID) bool {
+		g, known := named[[2]string{kind, normalizeName(name)}]
+		if known && name != g.name && g.target != name && g.target != uuid.String() && !removesOrRenames(t, name, uuid) {
+			rejected = reject(wire.CodeDuplicateName, g.field, "%q looks the same as the name of the %s %q (%s), and is written otherwise: %s",
+				excerpt(g.name), kind, excerpt(name), uuid, describeDifference(g.name, name))
 		}
-		return refused == nil
+		return rejected == nil
 	}
 	for p := range view.Tree.Providers(0) {
-		if !there("provider", p.Name(), p.UUID()) {
-			return refused
+		if !check("provider", p.Name(), p.UUID()) {
+			return rejected
 		}
 	}
 	for r := range view.Tree.NameRecords() {
-		if !there(r.Of.Noun(), r.Name, r.UUID) {
-			return refused
+		if !check(r.Of.Noun(), r.Name, r.UUID) {
+			return rejected
 		}
 	}
 	return nil
 }
 
-// removed reports whether a transaction takes the provider away itself.
-func removed(t wire.Txn, name string, uuid tree.UUID) bool {
+// removesOrRenames reports whether t removes or renames the provider, which frees its name.
+func removesOrRenames(t wire.Txn, name string, uuid tree.UUID) bool {
 	for _, o := range t.Ops {
 		if o.RemoveProvider != nil && (o.RemoveProvider.Provider == name || o.RemoveProvider.Provider == uuid.String()) ||
 			o.RenameProvider != nil && (o.RenameProvider.Provider == name || o.RenameProvider.Provider == uuid.String()) {
@@ -142,8 +142,8 @@ func removed(t wire.Txn, name string, uuid tree.UUID) bool {
 	return false
 }
 
-// otherwise says what the difference between names is that look the same.
-func otherwise(name, other string) string {
+// describeDifference describes how two names that look the same differ.
+func describeDifference(name, other string) string {
 	switch {
 	case strings.TrimSpace(name) == strings.TrimSpace(other):
 		return "a blank at an end"

@@ -28,46 +28,45 @@ import (
 
 // Config describes the API. The zero value serves with the defaults.
 type Config struct {
-	// RequestTimeout bounds a request: the reading of its body and the wait
-	// for the cluster. 0 means 10 seconds.
+	// RequestTimeout limits the time to read a request's body and to wait for the cluster. 0 means 10
+	// seconds.
 	RequestTimeout time.Duration
 	// Logger gets internal errors, at level error. Nil means none.
 	Logger hclog.Logger
 	// Metrics counts requests and errors, and is served at /metrics. Nil means
 	// a registry of its own, with metrics of the Go runtime and the process.
 	Metrics *monitoring.Metrics
-	// Auth tells who calls. Nil means auth.NoAuth, where a request without a token
-	// is the administrator's.
+	// Auth authenticates requests. Nil means auth.NoAuth, which treats a request without a token as the
+	// administrator's.
 	Auth auth.Authenticator
 	// Policy decides who may do what. Nil means policy.Default.
 	Policy *policy.Policy
 	// MetricsForAll serves /metrics to everyone.
 	MetricsForAll bool
-	// Version is the program's, for archives.
+	// Version is the version of the binary. It is recorded in backup archives.
 	Version string
-	// Ending is closed when watches have to end, for the server to stop. Nil means never.
+	// Ending is closed at shutdown to end all watches. Nil means never.
 	Ending <-chan struct{}
-	// Memory bounds what long answers hold. Nil means one of the API's own.
+	// Memory limits the memory that large requests and responses hold. Nil means a limiter with the
+	// default size.
 	Memory *underway.Memory
-	// AuditDir has the node's audit. Empty where it keeps none.
+	// AuditDir is the directory of the node's audit log, or empty if it has none.
 	AuditDir string
-	// Unmet has the questions that the Placement API of this node had no answer to. Nil
-	// means none.
+	// Unmet records the queries for which this node's Placement API found no candidates. It may be nil.
 	Unmet *unmet.Log
-	// SearchesMax is how many questions are answered at a time: searches, and what sums
-	// what consumers hold. 0 means two for each processor.
+	// SearchesMax limits concurrent searches and usage queries. 0 means two per CPU.
 	SearchesMax int
-	// Flavors returns what the node tells of again and again how many more fit: it is asked
-	// before each look. Nil is for none.
+	// Flavors returns the flavors for which the node periodically counts how many more instances fit.
+	// It is called before each count. Nil means none.
 	Flavors func() ([]Flavor, error)
-	// LogLevels are the node's. Nil where they can't be changed.
+	// LogLevels controls the node's log levels. Nil means that they can't be changed.
 	LogLevels LogLevels
 }
 
-const requestTimeoutDefault = 10 * time.Second
+const defaultRequestTimeout = 10 * time.Second
 
-// New returns the handler of every route of the native API. Its owner mounts
-// it at / and bounds the listener: header bytes, header and write time.
+// New returns the handler for all routes of the native API. The caller mounts it at / and sets the
+// listener's limits: header size, header timeout and write timeout.
 func New(node Node, c Config) http.Handler { return newServer(node, c) }
 
 type server struct {
@@ -79,34 +78,34 @@ type server struct {
 	policy  *policy.Policy
 	mux     *http.ServeMux
 	now     func() time.Time
-	// open are the paths that need no authentication.
-	open []string
-	// treeMax and namesMax bound the answers that have no pages.
-	treeMax, namesMax int
-	// searches has an element for each search for candidates that runs.
-	searches chan struct{}
-	// watchers has a place for each watch. The audience are those that are up to date, told
-	// has what others were told of the last entries.
-	watchers chan struct{}
-	audience *audience
-	told     wordsTold
-	ending   <-chan struct{}
-	// tries has a place for each transaction that may be tried at once.
-	tries chan struct{}
-	// backups has a place for each archive that may be written at once.
-	backups chan struct{}
-	version string
-	// auditDir has the audit, searching a place for whoever looks something up in it.
+	// publicPaths need no authentication.
+	publicPaths []string
+	// maxTreeSize and maxNames limit the responses that are not paginated.
+	maxTreeSize, maxNames int
+	// searchSlots is a semaphore for running searches.
+	searchSlots chan struct{}
+	// watchSlots is a semaphore for open watches. The hub serves those that are up to date, and
+	// eventCache those that are catching up.
+	watchSlots chan struct{}
+	hub        *watchHub
+	eventCache eventCache
+	shutdown   <-chan struct{}
+	// dryRunSlots is a semaphore for dry runs.
+	dryRunSlots chan struct{}
+	// backupSlots is a semaphore for backups.
+	backupSlots chan struct{}
+	version     string
+	// auditDir holds the audit log. auditSlot allows one search of it at a time.
 	auditDir  string
-	searching chan struct{}
+	auditSlot chan struct{}
 	levels    LogLevels
 	memory    *underway.Memory
 	unmet     *unmet.Log
-	flavors   flavors
-	crew      *crew // for requests of many
-	// joining are the rules of the routes that can be in one.
-	joining []string
-	// newRequestID makes the id of a mutation that came without one.
+	flavors   flavorCounts
+	workers   *workerPool // runs the calls of batches
+	// batchActions are the policy actions of the routes that a batch may call.
+	batchActions []string
+	// newRequestID generates the ID of a mutation that has none.
 	newRequestID func() (tree.UUID, error)
 }
 
@@ -114,11 +113,11 @@ func newServer(node Node, c Config) *server {
 	s := &server{
 		node: node, timeout: c.RequestTimeout, log: c.Logger, metrics: c.Metrics, auth: c.Auth, policy: c.Policy,
 		mux: http.NewServeMux(), now: time.Now, newRequestID: node.RequestID,
-		treeMax: treeProvidersMax, namesMax: namesMax,
-		watchers: make(chan struct{}, watchersMax), audience: newAudience(node), ending: c.Ending,
-		searches: newSearches(c.SearchesMax), tries: make(chan struct{}, triesMax), backups: make(chan struct{}, backupsMax), version: c.Version, levels: c.LogLevels, memory: c.Memory,
-		auditDir: c.AuditDir, searching: make(chan struct{}, 1), crew: newCrew(), joining: []string{policy.WriteHolds},
-		unmet: c.Unmet, flavors: flavors{read: c.Flavors, told: wire.FlavorFittings{Flavors: []wire.FlavorFitting{}}},
+		maxTreeSize: maxTreeProviders, maxNames: maxNames,
+		watchSlots: make(chan struct{}, maxWatches), hub: newWatchHub(node), shutdown: c.Ending,
+		searchSlots: newSearchSlots(c.SearchesMax), dryRunSlots: make(chan struct{}, maxDryRuns), backupSlots: make(chan struct{}, maxBackups), version: c.Version, levels: c.LogLevels, memory: c.Memory,
+		auditDir: c.AuditDir, auditSlot: make(chan struct{}, 1), workers: newWorkerPool(), batchActions: []string{policy.WriteHolds},
+		unmet: c.Unmet, flavors: flavorCounts{read: c.Flavors, latest: wire.FlavorFittings{Flavors: []wire.FlavorFitting{}}},
 	}
 	if s.unmet == nil {
 		s.unmet = &unmet.Log{}
@@ -127,17 +126,17 @@ func newServer(node Node, c Config) *server {
 		s.memory = underway.New(0)
 	}
 	if s.levels == nil {
-		s.levels = fixed{}
+		s.levels = fixedLevels{}
 	}
 	if s.timeout <= 0 {
-		s.timeout = requestTimeoutDefault
+		s.timeout = defaultRequestTimeout
 	}
 	if s.log == nil {
 		s.log = hclog.NewNullLogger()
 	}
 	if s.metrics == nil {
 		registry := prometheus.NewRegistry()
-		// A fresh registry has no metric that could be in the way.
+		// Registration can't fail on an empty registry.
 		s.metrics, _ = monitoring.NewMetrics(registry, node)
 		registry.MustRegister(collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
 	}
@@ -151,16 +150,16 @@ func newServer(node Node, c Config) *server {
 		if c.MetricsForAll && r.action == policy.ReadMetrics {
 			r.action = ""
 		}
-		if r.action == "" && !r.many {
-			s.open = append(s.open, r.path)
+		if r.action == "" && !r.isBatch {
+			s.publicPaths = append(s.publicPaths, r.path)
 		}
-		if r.joins && !slices.Contains(s.joining, r.action) {
-			s.joining = append(s.joining, r.action)
+		if r.batchable && !slices.Contains(s.batchActions, r.action) {
+			s.batchActions = append(s.batchActions, r.action)
 		}
-		s.mux.Handle(r.method+" "+r.path, bound{s, r})
+		s.mux.Handle(r.method+" "+r.path, routeHandler{s, r})
 	}
 	if c.Flavors != nil {
-		go s.followFlavors()
+		go s.runFlavorCounts()
 	}
 	return s
 }
@@ -168,47 +167,47 @@ func newServer(node Node, c Config) *server {
 // maxEchoBytes limits the value of wire.HeaderEcho. A longer one is ignored.
 const maxEchoBytes = 64
 
-// ServeHTTP implements http.Handler. No panic of a handler gets past it, but
-// for the one that tells net/http to cut the connection: when a part of the
-// answer is out, nothing else says that the rest won't come.
+// ServeHTTP implements http.Handler. It recovers from panics in handlers. If part of the response has
+// been sent, it panics with http.ErrAbortHandler, because closing the connection is the only way to
+// signal that the response is incomplete.
 func (s *server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if echo := r.Header[wire.HeaderEcho]; len(echo) == 1 && len(echo[0]) <= maxEchoBytes {
 		w.Header()[wire.HeaderEcho] = echo
 	}
-	life := r.Context().Done()
-	most := s.patience(r.Header.Get(wire.HeaderTimeout))
-	if end, bounded := r.Context().Deadline(); !bounded || time.Until(end) > most {
-		ctx, cancel := context.WithTimeout(r.Context(), most)
+	clientGone := r.Context().Done()
+	timeout := s.requestTimeout(r.Header.Get(wire.HeaderTimeout))
+	if deadline, hasDeadline := r.Context().Deadline(); !hasDeadline || time.Until(deadline) > timeout {
+		ctx, cancel := context.WithTimeout(r.Context(), timeout)
 		defer cancel()
 		r = r.WithContext(ctx)
 	}
-	out := &response{ResponseWriter: w, gone: life, head: r.Method == http.MethodHead, byProxy: forwarded.ByProxy(r),
-		take: func(bytes int) (func(), bool) { return s.memory.Take(r, bytes) }}
-	s.answer(out, r, func() *wire.Error { return s.admit(out, r) })
+	out := &responseWriter{ResponseWriter: w, clientGone: clientGone, isHead: r.Method == http.MethodHead, byProxy: forwarded.ByProxy(r),
+		reserve: func(bytes int) (func(), bool) { return s.memory.Take(r, bytes) }}
+	s.dispatch(out, r, func() *wire.Error { return s.admit(out, r) })
 }
 
-// answer has the request's route answer it, if admit lets it in.
-func (s *server) answer(out *response, r *http.Request, admit func() *wire.Error) {
-	began := s.now()
-	way := &way{out: out}
+// dispatch calls admit and then the request's route. It also records metrics and recovers from panics.
+func (s *server) dispatch(out *responseWriter, r *http.Request, admit func() *wire.Error) {
+	start := s.now()
+	mw := &muxWriter{out: out}
 	defer func() {
 		label := "unmatched"
-		if way.found {
+		if mw.found {
 			label = r.Pattern
 		}
-		caught := recover()
-		if caught != nil && caught != http.ErrAbortHandler { //nolint:errorlint // a panic's value, never wrapped
-			s.log.Error("panic in a handler", "route", label, "request_id", out.requestID, "panic", caught, "stack", string(debug.Stack()))
-			if !out.begun() {
-				caught = nil
+		panicked := recover()
+		if panicked != nil && panicked != http.ErrAbortHandler { //nolint:errorlint // a panic's value, never wrapped
+			s.log.Error("panic in a handler", "route", label, "request_id", out.requestID, "panic", panicked, "stack", string(debug.Stack()))
+			if !out.started() {
+				panicked = nil
 				s.fail(out, reject(wire.CodeInternal, "", "internal error"))
 			}
 		}
-		s.metrics.Request(label, out.status, s.now().Sub(began))
-		if !out.together {
+		s.metrics.Request(label, out.status, s.now().Sub(start))
+		if !out.batched {
 			tracing.Route(r.Context(), label, out.requestID)
 		}
-		if caught != nil {
+		if panicked != nil {
 			panic(http.ErrAbortHandler)
 		}
 	}()
@@ -217,73 +216,73 @@ func (s *server) answer(out *response, r *http.Request, admit func() *wire.Error
 		return
 	}
 	escaped := r.URL.EscapedPath()
-	way.barred = path.Clean(escaped) != escaped
-	s.mux.ServeHTTP(way, r)
-	if !way.found {
-		s.fail(out, way.refusal(r))
+	mw.uncleanPath = path.Clean(escaped) != escaped
+	s.mux.ServeHTTP(mw, r)
+	if !mw.found {
+		s.fail(out, mw.noRouteError(r))
 	}
 }
 
-// admit finds out who asks, and says in the answer whom they asked.
-func (s *server) admit(out *response, r *http.Request) *wire.Error {
-	if !slices.Contains(s.open, r.URL.Path) {
+// admit authenticates the caller and sets the leader and cluster ID headers of the response.
+func (s *server) admit(out *responseWriter, r *http.Request) *wire.Error {
+	if !slices.Contains(s.publicPaths, r.URL.Path) {
 		id, err := s.auth.Authenticate(r)
 		if err != nil {
-			return unidentified(err, out.Header())
+			return authError(err, out.Header())
 		}
 		out.identity = id
 	}
 	if leader := s.leaderFor(out); leader != "" {
 		out.Header().Set(wire.HeaderLeader, leader)
 	}
-	return ofCluster(s.node.ClusterID(), r, out.Header())
+	return checkClusterID(s.node.ClusterID(), r, out.Header())
 }
 
-// patience is for how long a request may take: no longer than its sender waits, who said so
-// in milliseconds.
-func (s *server) patience(said string) time.Duration {
-	ms, err := strconv.ParseUint(said, 10, 31)
+// requestTimeout returns the smaller of the server's timeout and the client's, which header gives in
+// milliseconds.
+func (s *server) requestTimeout(header string) time.Duration {
+	ms, err := strconv.ParseUint(header, 10, 31)
 	if err != nil || ms == 0 {
 		return s.timeout
 	}
 	return min(s.timeout, time.Duration(ms)*time.Millisecond)
 }
 
-// leaderFor is where the leader's API is, for a client that can go there: one that comes
-// through a proxy may reach nothing else, and nodes take everything anyway.
-func (s *server) leaderFor(out *response) string {
+// leaderFor returns the leader's API address, or "" if the client came through a proxy. Such a client
+// may be unable to reach the leader, and every node accepts every request.
+func (s *server) leaderFor(out *responseWriter) string {
 	if out.byProxy {
 		return ""
 	}
 	return s.node.LeaderAPI()
 }
 
-// ofCluster tells the caller which cluster this is, and refuses what is meant for
-// another one.
-func ofCluster(own string, r *http.Request, out http.Header) *wire.Error {
-	if own == "" {
+// checkClusterID sets the cluster ID header of the response and rejects a request that is meant for
+// another cluster.
+func checkClusterID(clusterID string, r *http.Request, out http.Header) *wire.Error {
+	if clusterID == "" {
 		return nil
 	}
-	out.Set(wire.HeaderCluster, own)
-	if wanted := r.Header.Get(wire.HeaderCluster); wanted != "" && wanted != own {
-		return reject(wire.CodeClusterMismatch, wire.HeaderCluster, "this node belongs to cluster %s, not to %s", own, excerpt(wanted))
+	out.Set(wire.HeaderCluster, clusterID)
+	if requested := r.Header.Get(wire.HeaderCluster); requested != "" && requested != clusterID {
+		return reject(wire.CodeClusterMismatch, wire.HeaderCluster, "this node belongs to cluster %s, not to %s", clusterID, excerpt(requested))
 	}
 	return nil
 }
 
-// way is the http.ResponseWriter with which the mux looks for a request's route. The route
-// answers to out. Where there is none, the mux says in text whether the path or the method is
-// unknown, or redirects to a cleaner path, which would turn a POST into a GET: way takes that.
-type way struct {
-	out    *response
-	barred bool // no route may answer
-	found  bool
-	header http.Header // nil before it is asked for
-	status int
+// muxWriter is the http.ResponseWriter passed to the mux. A matched route writes to out instead.
+// Without a match, the mux writes a plain-text 404 or 405, or redirects to a cleaned path, which would
+// turn a POST into a GET. muxWriter discards that output.
+type muxWriter struct {
+	out         *responseWriter
+	uncleanPath bool // the path is not canonical, so no route may serve it
+	found       bool
+	header      http.Header // allocated on first use
+	status      int
 }
 
 // Header implements http.ResponseWriter.
-func (w *way) Header() http.Header {
+func (w *muxWriter) Header() http.Header {
 	if w.header == nil {
 		w.header = http.Header{}
 	}
@@ -291,13 +290,13 @@ func (w *way) Header() http.Header {
 }
 
 // WriteHeader implements http.ResponseWriter.
-func (w *way) WriteHeader(status int) { w.status = status }
+func (w *muxWriter) WriteHeader(status int) { w.status = status }
 
 // Write implements http.ResponseWriter.
-func (w *way) Write(b []byte) (int, error) { return len(b), nil }
+func (w *muxWriter) Write(b []byte) (int, error) { return len(b), nil }
 
-// refusal is the answer to a request without a route.
-func (w *way) refusal(r *http.Request) *wire.Error {
+// noRouteError returns the error for a request that matched no route.
+func (w *muxWriter) noRouteError(r *http.Request) *wire.Error {
 	if w.status == http.StatusMethodNotAllowed {
 		allow := w.header.Get("Allow")
 		w.out.Header().Set("Allow", allow)
@@ -306,90 +305,91 @@ func (w *way) refusal(r *http.Request) *wire.Error {
 	return reject(wire.CodeNotFound, "", "there is no route %s", excerpt(r.URL.Path))
 }
 
-// bound is a route of a server.
-type bound struct {
+// routeHandler serves one route.
+type routeHandler struct {
 	s *server
 	route
 }
 
-// ServeHTTP implements http.Handler; the mux calls it with a *way.
-func (b bound) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	way, ok := w.(*way)
-	if !ok || way.barred {
+// ServeHTTP implements http.Handler. The mux calls it with a *muxWriter.
+func (b routeHandler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	mw, ok := w.(*muxWriter)
+	if !ok || mw.uncleanPath {
 		return
 	}
-	way.found = true
-	out := way.out
+	mw.found = true
+	out := mw.out
 	action := b.action
 	if action != "" && !b.s.policy.Allows(action, out.identity, "") {
-		if action = policy.WriteHolds; !b.holds || !b.s.policy.Allows(action, out.identity, "") {
-			b.refuse(out, r, action, forbidden(b.action))
+		if action = policy.WriteHolds; !b.allowsHolds || !b.s.policy.Allows(action, out.identity, "") {
+			b.fail(out, r, action, forbidden(b.action))
 			return
 		}
 	}
-	if out.together && !b.joins {
+	if out.batched && !b.batchable {
 		b.s.fail(out, reject(wire.CodeInvalid, "path", "%s %s has to be asked alone", b.method, b.path))
 		return
 	}
-	if b.via != nil {
-		b.via(b.s).ServeHTTP(out, r)
+	if b.handler != nil {
+		b.handler(b.s).ServeHTTP(out, r)
 		return
 	}
 	c := &call{s: b.s, r: r, out: out, action: action}
 	defer func() {
-		if c.give != nil {
-			c.give()
+		if c.releaseBody != nil {
+			c.releaseBody()
 		}
 	}()
-	given, err := c.serve(b.route)
+	resp, err := c.serve(b.route)
 	if err == nil {
 		status := http.StatusOK
 		if b.created {
 			status = http.StatusCreated
 		}
-		err = out.answer(status, given)
+		err = out.send(status, resp)
 	}
 	if err == nil {
 		if b.audited {
-			b.note(out, r, action, audit.Applied)
+			b.recordAudit(out, r, action, audit.Applied)
 		}
 		return
 	}
-	if out.begun() {
-		// Only the caller's connection can fail now.
+	if out.started() {
+		// The response has started, so the error can't be sent.
 		panic(http.ErrAbortHandler)
 	}
-	b.refuse(out, r, action, err)
+	b.fail(out, r, action, err)
 }
 
-// refuse answers with an error. The audit has changes that the policy refused to somebody.
-func (b bound) refuse(out *response, r *http.Request, action string, err error) {
+// fail sends an error response. It audits failures of audited routes, and writes that the policy denied
+// to an authenticated user.
+func (b routeHandler) fail(out *responseWriter, r *http.Request, action string, err error) {
 	code := wireError(err).Code
-	reads := r.Method == http.MethodGet || r.Method == http.MethodHead
-	if b.audited || code == wire.CodeForbidden && !reads && out.identity.User != "" {
-		b.note(out, r, action, string(code))
+	isRead := r.Method == http.MethodGet || r.Method == http.MethodHead
+	if b.audited || code == wire.CodeForbidden && !isRead && out.identity.User != "" {
+		b.recordAudit(out, r, action, string(code))
 	}
 	b.s.fail(out, err)
 }
 
-func (b bound) note(out *response, r *http.Request, action, outcome string) {
+func (b routeHandler) recordAudit(out *responseWriter, r *http.Request, action, outcome string) {
 	b.s.node.NoteRequest(origin.Of(r, out.identity, action, out.requestID), r.Method+" "+r.URL.EscapedPath(), outcome)
 }
 
-// fail answers with an error.
-func (s *server) fail(out *response, err error) {
-	told := wireError(err)
-	if told.Kind == wire.Internal {
-		s.log.Error("request failed", "code", told.Code, "request_id", out.requestID, "error", err)
+// fail sends an error response.
+func (s *server) fail(out *responseWriter, err error) {
+	apiErr := wireError(err)
+	if apiErr.Kind == wire.Internal {
+		s.log.Error("request failed", "code", apiErr.Code, "request_id", out.requestID, "error", err)
 	}
-	told.RequestID = out.requestID
+	apiErr.RequestID = out.requestID
 	switch {
-	case told.Code == wire.CodeRateLimited, told.Code == wire.CodeAuthUnavailable:
-	case told.Kind == wire.NotApplied, told.Kind == wire.Unknown:
-		told.Leader = s.leaderFor(out)
+	case apiErr.Code == wire.CodeRateLimited, apiErr.Code == wire.CodeAuthUnavailable:
+	case apiErr.Kind == wire.NotApplied, apiErr.Kind == wire.Unknown:
+		apiErr.Leader = s.leaderFor(out)
 	}
-	s.metrics.Error(told.Code)
-	if err := out.error(told); err != nil {
+	s.metrics.Error(apiErr.Code)
+	if err := out.sendError(apiErr); err != nil {
 		s.log.Debug("an error did not reach its caller", "error", err)
 	}
 }

@@ -12,33 +12,33 @@ import (
 func auditRoutes() []route {
 	return []route{{
 		method: "GET", path: "/v1/audit", query: []string{"target", "user", "since", "limit", "after"},
-		action: policy.ReadAudit, answer: wire.Audit{}, serve: (*call).audit,
+		action: policy.ReadAudit, response: wire.Audit{}, serve: (*call).audit,
 	}, {
 		method: "GET", path: "/v1/history", query: []string{"of", "since", "limit", "after"},
-		action: policy.ReadAudit, answer: wire.History{}, serve: (*call).history,
+		action: policy.ReadAudit, response: wire.History{}, serve: (*call).history,
 	}}
 }
 
-// audit answers from this node's own audit, whether it follows a leader or not.
-func (c *call) audit() (answer, error) {
-	limit, since, err := c.auditPage()
+// audit searches this node's own audit log. It works without a leader.
+func (c *call) audit() (response, error) {
+	limit, since, err := c.auditParams()
 	if err != nil {
-		return answer{}, err
+		return response{}, err
 	}
 	q := audit.Query{Target: c.query.Get("target"), User: c.query.Get("user"), Since: since, After: c.query.Get("after"), Limit: limit}
-	page, err := c.inAudit(func() (audit.Page, error) { return audit.Search(c.r.Context(), c.s.auditDir, q) })
+	page, err := c.searchAudit(func() (audit.Page, error) { return audit.Search(c.r.Context(), c.s.auditDir, q) })
 	if err != nil {
-		return answer{}, err
+		return response{}, err
 	}
-	return answer{body: wire.Audit{Node: c.s.node.Status().NodeID, Records: showPage(page), Next: page.Next}}, nil
+	return response{body: wire.Audit{Node: c.s.node.Status().NodeID, Records: showAuditPage(page), Next: page.Next}}, nil
 }
 
-// auditPage reads what all questions to the audit have.
-func (c *call) auditPage() (limit int, since time.Time, err error) {
+// auditParams parses the query parameters that all audit searches share.
+func (c *call) auditParams() (limit int, since time.Time, err error) {
 	if c.s.auditDir == "" {
 		return 0, since, reject(wire.CodeNotFound, "", "this node keeps no audit")
 	}
-	if limit, err = c.limit(wire.PageAuditMax); err != nil {
+	if limit, err = c.limitParam(wire.PageAuditMax); err != nil {
 		return 0, since, err
 	}
 	if text := c.query.Get("since"); text != "" {
@@ -49,11 +49,11 @@ func (c *call) auditPage() (limit int, since time.Time, err error) {
 	return limit, since, nil
 }
 
-// inAudit looks something up in the audit, when nobody else does.
-func (c *call) inAudit(search func() (audit.Page, error)) (audit.Page, error) {
+// searchAudit runs a search of the audit log. It fails if another search is running.
+func (c *call) searchAudit(search func() (audit.Page, error)) (audit.Page, error) {
 	select {
-	case c.s.searching <- struct{}{}:
-		defer func() { <-c.s.searching }()
+	case c.s.auditSlot <- struct{}{}:
+		defer func() { <-c.s.auditSlot }()
 	default:
 		return audit.Page{}, reject(wire.CodeBusy, "", "somebody else searches the audit")
 	}
@@ -69,7 +69,7 @@ func (c *call) inAudit(search func() (audit.Page, error)) (audit.Page, error) {
 	return page, err
 }
 
-func showPage(page audit.Page) []wire.AuditRecord {
+func showAuditPage(page audit.Page) []wire.AuditRecord {
 	records := make([]wire.AuditRecord, len(page.Records))
 	for i := range page.Records {
 		records[i] = ShowAudit(&page.Records[i])
@@ -77,9 +77,9 @@ func showPage(page audit.Page) []wire.AuditRecord {
 	return records
 }
 
-// ShowAudit is a line of an audit as the API tells it.
+// ShowAudit converts an audit record to its API representation.
 func ShowAudit(r *audit.Record) wire.AuditRecord {
-	told := wire.AuditRecord{
+	record := wire.AuditRecord{
 		Kind: string(r.Kind), Index: r.Index, Term: r.Term, Command: r.Command, Time: r.Time,
 		User: r.User, Project: r.Project, System: r.System, Action: r.Action,
 		APIRequest: r.APIRequest, Client: r.Client, GlobalRequest: r.GlobalRequest, RequestID: r.RequestID,
@@ -87,10 +87,10 @@ func ShowAudit(r *audit.Record) wire.AuditRecord {
 		MoreChanges: r.MoreChanges, Did: r.Did,
 	}
 	for _, v := range r.Changes {
-		told.Changes = append(told.Changes, wire.Change(v))
+		record.Changes = append(record.Changes, wire.Change(v))
 	}
 	if r.Gap != nil {
-		told.Gap = r.Gap[:]
+		record.Gap = r.Gap[:]
 	}
-	return told
+	return record
 }

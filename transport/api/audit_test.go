@@ -70,20 +70,20 @@ func TestAudit(t *testing.T) {
 	for query, want := range map[string]wire.Code{"": wire.CodeInvalid, "?of=project:": wire.CodeInvalid, "?of=x&since=1": wire.CodeInvalid, "?of=x&after=x": wire.CodeInvalid, "?of=x": ""} {
 		out := httptest.NewRecorder()
 		s.ServeHTTP(out, httptest.NewRequest("GET", "/v1/history"+query, nil))
-		var told struct {
+		var resp struct {
 			wire.History
 			wire.ErrorBody
 		}
-		err := json.Unmarshal(out.Body.Bytes(), &told)
+		err := json.Unmarshal(out.Body.Bytes(), &resp)
 		failed := wire.Code("")
-		if told.Error != nil {
-			failed = told.Error.Code
+		if resp.Error != nil {
+			failed = resp.Error.Code
 		}
-		if err != nil || failed != want || (want == "") != (told.Node == "n1" && told.Records != nil) {
+		if err != nil || failed != want || (want == "") != (resp.Node == "n1" && resp.Records != nil) {
 			t.Errorf("history%s: %v, %s", query, err, out.Body)
 		}
 	}
-	s.searching <- struct{}{}
+	s.auditSlot <- struct{}{}
 	if _, failed := get(""); failed != wire.CodeBusy {
 		t.Errorf("beside another search: %v", failed)
 	}

@@ -13,26 +13,26 @@ import (
 	"github.com/treenode/treenode/transport/wire"
 )
 
-// unidentified is what the sender of a request is told of whom nobody knows who
-// it is. Challenge and time to come back go into the header.
-func unidentified(err error, h http.Header) *wire.Error {
-	var told *auth.Error
-	if !errors.As(err, &told) {
+// authError converts an authentication failure to an API error. It sets the Www-Authenticate and
+// Retry-After headers in h.
+func authError(err error, h http.Header) *wire.Error {
+	var authErr *auth.Error
+	if !errors.As(err, &authErr) {
 		return reject(wire.CodeInternal, "", "internal error")
 	}
-	if told.Challenge != "" {
-		h.Set("Www-Authenticate", told.Challenge)
+	if authErr.Challenge != "" {
+		h.Set("Www-Authenticate", authErr.Challenge)
 	}
-	if told.RetryAfter > 0 {
-		h.Set("Retry-After", auth.Seconds(told.RetryAfter))
+	if authErr.RetryAfter > 0 {
+		h.Set("Retry-After", auth.Seconds(authErr.RetryAfter))
 	}
-	switch told.Status {
+	switch authErr.Status {
 	case http.StatusUnauthorized:
-		return reject(wire.CodeUnauthenticated, "", "%s", told.Message)
+		return reject(wire.CodeUnauthenticated, "", "%s", authErr.Message)
 	case http.StatusTooManyRequests:
-		return reject(wire.CodeRateLimited, "", "%s", told.Message)
+		return reject(wire.CodeRateLimited, "", "%s", authErr.Message)
 	case http.StatusServiceUnavailable:
-		return reject(wire.CodeAuthUnavailable, "", "%s", told.Message)
+		return reject(wire.CodeAuthUnavailable, "", "%s", authErr.Message)
 	}
 	return reject(wire.CodeInternal, "", "internal error")
 }
@@ -41,27 +41,26 @@ func forbidden(action string) *wire.Error {
 	return reject(wire.CodeForbidden, "", "the policy does not allow %s to you", action)
 }
 
-// allowed asks the policy about each operation: a transaction may hold any.
-func (c *call) allowed(txn *tree.Txn) error {
+// authorizeTxn checks each operation against the policy, since a transaction may contain any.
+func (c *call) authorizeTxn(txn *tree.Txn) error {
 	i, action := Denied(c.s.policy, c.out.identity, c.action, txn)
 	if action == "" {
 		return nil
 	}
-	e := forbidden(action)
+	apiErr := forbidden(action)
 	if c.action == policy.WriteHolds {
-		e = c.notOwnHolds(action)
+		apiErr = c.holdsOnlyError(action)
 	}
-	e.Op = &i
-	return e
+	apiErr.Op = &i
+	return apiErr
 }
 
-// Denied returns the first of a change's operations that the policy does not allow
-// to somebody, and the action that it is; no action where all are allowed. Each is
-// asked about as the route that does it alone asks. One action was asked about
-// before: that of the change's own route. Where this was policy.WriteHolds, the change has to
-// be one of claims of the own project that end.
-func Denied(p *policy.Policy, id auth.Identity, asked string, txn *tree.Txn) (op int, action string) {
-	if asked == policy.WriteHolds {
+// Denied returns the index and action of the first operation that the policy does not allow to id. The
+// action is empty if all are allowed. Each operation needs the same action as the route that performs
+// it alone. checked is the action of the request's route, which the caller has already verified. If it
+// is policy.WriteHolds, the transaction may change only holds of id's project.
+func Denied(p *policy.Policy, id auth.Identity, checked string, txn *tree.Txn) (op int, action string) {
+	if checked == policy.WriteHolds {
 		i, ok := ownHolds(id, txn)
 		if ok {
 			return 0, ""
@@ -73,15 +72,15 @@ func Denied(p *policy.Policy, id auth.Identity, asked string, txn *tree.Txn) (op
 	}
 	for i, op := range txn.Ops {
 		action := tree.Action(op)
-		if action != asked && !p.Allows(action, id, "") {
+		if action != checked && !p.Allows(action, id, "") {
 			return i, action
 		}
-		asked = action
+		checked = action
 	}
 	return 0, ""
 }
 
-// from is the request's context with where its changes come from.
-func (c *call) from() context.Context {
+// originContext returns the request's context, annotated with the caller for the audit log.
+func (c *call) originContext() context.Context {
 	return cluster.WithOrigin(c.r.Context(), origin.Of(c.r, c.out.identity, c.action, c.out.requestID))
 }

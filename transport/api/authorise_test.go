@@ -22,10 +22,10 @@ import (
 	"github.com/treenode/treenode/transport/wire"
 )
 
-// named has identities by token.
-type named map[string]auth.Identity
+// tokenAuth maps tokens to identities.
+type tokenAuth map[string]auth.Identity
 
-func (n named) Authenticate(r *http.Request) (auth.Identity, error) {
+func (n tokenAuth) Authenticate(r *http.Request) (auth.Identity, error) {
 	id, ok := n[r.Header.Get(auth.TokenHeader)]
 	if !ok {
 		return id, auth.Unauthenticated("no such token", `Keystone uri="https://k"`)
@@ -33,7 +33,7 @@ func (n named) Authenticate(r *http.Request) (auth.Identity, error) {
 	return id, nil
 }
 
-var someone = named{
+var testIdentities = tokenAuth{
 	"nobody":  {User: "n", Project: "p"},
 	"reader":  {User: "r", Project: "p", Roles: []string{"reader"}},
 	"watcher": {User: "w", System: true, Roles: []string{"reader"}},
@@ -47,11 +47,11 @@ func TestEveryRouteHasARule(t *testing.T) {
 	var open []string
 	for _, r := range routes() {
 		asked = append(asked, r.action)
-		if r.holds {
+		if r.allowsHolds {
 			asked = append(asked, policy.WriteHolds)
 		}
 		switch {
-		case r.many: // each of them asks its own
+		case r.isBatch: // each batched call is authorized separately
 		case r.action == "":
 			open = append(open, r.path)
 		case !slices.Contains(policy.Actions(), r.action):
@@ -68,9 +68,9 @@ func TestEveryRouteHasARule(t *testing.T) {
 	}
 }
 
-// What each may do, of all routes: those without a token or a role nothing at all.
-func TestWhoMayDoWhat(t *testing.T) {
-	served := httptest.NewServer(newTestServer(t, newNode(), Config{Auth: someone}))
+// Checks every route for each role. Callers without a token or role may do nothing.
+func TestDefaultPolicyByRole(t *testing.T) {
+	served := httptest.NewServer(newTestServer(t, newNode(), Config{Auth: testIdentities}))
 	defer served.Close()
 	segment := regexp.MustCompile(`\{\w+\}`)
 	for _, r := range routes() {
@@ -83,33 +83,33 @@ func TestWhoMayDoWhat(t *testing.T) {
 			"reader": r.action == policy.ReadDescription,
 			"nobody": false, "domain": false, "": false, "forged": false,
 		}
-		if r.many {
-			may["service"], may["watcher"] = true, true // each of them is looked at
+		if r.isBatch {
+			may["service"], may["watcher"] = true, true // each operation is authorized separately
 		}
 		for token, allowed := range may {
 			q := request(t, r.method, served.URL+segment.ReplaceAllString(r.path, "x"), nil)
 			if token != "" {
 				q.Header.Set(auth.TokenHeader, token)
 			}
-			// What the client says of itself counts for nothing.
+			// Identity headers sent by the client are ignored.
 			q.Header.Set("X-Roles", "admin,service")
 			q.Header.Set("X-User-Id", "admin")
 			q.Header.Set("X-Identity-Status", "Confirmed")
 			q.Header.Set("Openstack-System-Scope", "all")
-			answer, body := send(t, q)
-			status := answer.StatusCode
-			switch _, known := someone[token]; {
-			case r.action == "" && !r.many || allowed:
+			resp, body := send(t, q)
+			status := resp.StatusCode
+			switch _, known := testIdentities[token]; {
+			case r.action == "" && !r.isBatch || allowed:
 				if status == http.StatusForbidden || status == http.StatusUnauthorized {
 					t.Errorf("%s %s by %q: %d", r.method, r.path, token, status)
 				}
 			case !known:
-				if e := refused(t, body); status != 401 || e.Code != wire.CodeUnauthenticated || e.Kind != wire.Rejected ||
-					answer.Header.Get("Www-Authenticate") != `Keystone uri="https://k"` || answer.Header.Get(wire.HeaderLeader) != "" {
-					t.Errorf("%s %s by %q: %d %v %v", r.method, r.path, token, status, e, answer.Header)
+				if e := decodeAuthError(t, body); status != 401 || e.Code != wire.CodeUnauthenticated || e.Kind != wire.Rejected ||
+					resp.Header.Get("Www-Authenticate") != `Keystone uri="https://k"` || resp.Header.Get(wire.HeaderLeader) != "" {
+					t.Errorf("%s %s by %q: %d %v %v", r.method, r.path, token, status, e, resp.Header)
 				}
 			default:
-				if e := refused(t, body); status != 403 || e.Code != wire.CodeForbidden || !strings.Contains(e.Message, r.action) {
+				if e := decodeAuthError(t, body); status != 403 || e.Code != wire.CodeForbidden || !strings.Contains(e.Message, r.action) {
 					t.Errorf("%s %s by %q: %d %v", r.method, r.path, token, status, e)
 				}
 			}
@@ -118,24 +118,24 @@ func TestWhoMayDoWhat(t *testing.T) {
 	for token, want := range map[string]int{"": 401, "nobody": 404} {
 		q := request(t, "GET", served.URL+"/v1/nowhere", nil)
 		q.Header.Set(auth.TokenHeader, token)
-		if answer, _ := send(t, q); answer.StatusCode != want {
-			t.Errorf("a route that is not there, by %q: %d, want %d", token, answer.StatusCode, want)
+		if resp, _ := send(t, q); resp.StatusCode != want {
+			t.Errorf("a route that is not there, by %q: %d, want %d", token, resp.StatusCode, want)
 		}
 	}
 }
 
 func TestMetricsForAll(t *testing.T) {
-	served := httptest.NewServer(newTestServer(t, newNode(), Config{Auth: someone, MetricsForAll: true}))
+	served := httptest.NewServer(newTestServer(t, newNode(), Config{Auth: testIdentities, MetricsForAll: true}))
 	defer served.Close()
 	for path, want := range map[string]int{"/metrics": 200, "/v1/cluster": 401} {
-		if answer, _ := send(t, request(t, "GET", served.URL+path, nil)); answer.StatusCode != want {
-			t.Errorf("%s: %d, want %d", path, answer.StatusCode, want)
+		if resp, _ := send(t, request(t, "GET", served.URL+path, nil)); resp.StatusCode != want {
+			t.Errorf("%s: %d, want %d", path, resp.StatusCode, want)
 		}
 	}
 }
 
 // A transaction needs what the routes of its operations need.
-func TestTransactionAsksForEachOperation(t *testing.T) {
+func TestTransactionAuthorizesEachOperation(t *testing.T) {
 	p, err := policy.New(policy.Secure, []byte(policy.WriteVocabulary+": '!'"))
 	if err != nil {
 		t.Fatal(err)
@@ -151,11 +151,11 @@ func TestTransactionAsksForEachOperation(t *testing.T) {
 		{`{"create_provider": {"name": "b"}}, {"create_trait": {"name": "CUSTOM_A"}}`, 403},
 		{`{"create_resource_class": {"name": "CUSTOM_A"}}`, 403},
 	} {
-		answer, body := send(t, request(t, "POST", served.URL+"/v1/txn", strings.NewReader(`{"ops": [`+c.ops+`]}`)))
-		if answer.StatusCode != c.want {
-			t.Errorf("%s: %d %s", c.ops, answer.StatusCode, body)
+		resp, body := send(t, request(t, "POST", served.URL+"/v1/txn", strings.NewReader(`{"ops": [`+c.ops+`]}`)))
+		if resp.StatusCode != c.want {
+			t.Errorf("%s: %d %s", c.ops, resp.StatusCode, body)
 		}
-		if c.want == 403 && refused(t, body).Op == nil {
+		if c.want == 403 && decodeAuthError(t, body).Op == nil {
 			t.Errorf("%s: no operation is named: %s", c.ops, body)
 		}
 	}
@@ -186,41 +186,41 @@ func TestEveryOperationHasARule(t *testing.T) {
 	}
 }
 
-// recording keeps the origins of what is changed.
-type recording struct {
+// originRecorder records the origin of each change.
+type originRecorder struct {
 	*storetest.Node
 	origins *[]cluster.Origin
 }
 
-func (n recording) note(ctx context.Context) {
+func (n originRecorder) record(ctx context.Context) {
 	o, _ := cluster.OriginOf(ctx)
 	*n.origins = append(*n.origins, o)
 }
 
-func (n recording) Propose(ctx context.Context, c fsm.Command) (fsm.Result, error) {
-	n.note(ctx)
+func (n originRecorder) Propose(ctx context.Context, c fsm.Command) (fsm.Result, error) {
+	n.record(ctx)
 	return n.Node.Propose(ctx, c)
 }
 
-func (n recording) AddMember(ctx context.Context, raftID, peer string, voter bool) error {
-	n.note(ctx)
+func (n originRecorder) AddMember(ctx context.Context, raftID, peer string, voter bool) error {
+	n.record(ctx)
 	return n.Node.AddMember(ctx, raftID, peer, voter)
 }
 
-func (n recording) RemoveMember(ctx context.Context, id string) error {
-	n.note(ctx)
+func (n originRecorder) RemoveMember(ctx context.Context, id string) error {
+	n.record(ctx)
 	return n.Node.RemoveMember(ctx, id)
 }
 
-func (n recording) TransferLeadership(ctx context.Context, to string) error {
-	n.note(ctx)
+func (n originRecorder) TransferLeadership(ctx context.Context, to string) error {
+	n.record(ctx)
 	return n.Node.TransferLeadership(ctx, to)
 }
 
-// Whatever changes something says who asked for it and by which rule.
+// Every change records its caller and policy action.
 func TestChangesHaveAnOrigin(t *testing.T) {
 	var origins []cluster.Origin
-	served := httptest.NewServer(New(recording{newNode(), &origins}, Config{Auth: someone}))
+	served := httptest.NewServer(New(originRecorder{newNode(), &origins}, Config{Auth: testIdentities}))
 	defer served.Close()
 	for i, c := range []struct{ method, path, body, action string }{
 		{"POST", "/v1/providers", `{"name": "a"}`, policy.WriteProviders},
@@ -236,21 +236,21 @@ func TestChangesHaveAnOrigin(t *testing.T) {
 		if !strings.HasPrefix(c.path, "/v1/cluster") {
 			q.Header.Set(wire.HeaderRequestID, requestID(uint32(i)).String())
 		}
-		answer, body := send(t, q)
-		if answer.StatusCode >= 300 || len(origins) != before+1 {
-			t.Errorf("%s %s: %d %s, %d origins", c.method, c.path, answer.StatusCode, body, len(origins)-before)
+		resp, body := send(t, q)
+		if resp.StatusCode >= 300 || len(origins) != before+1 {
+			t.Errorf("%s %s: %d %s, %d origins", c.method, c.path, resp.StatusCode, body, len(origins)-before)
 			continue
 		}
 		o := origins[before]
 		if o.User != "a" || o.Project != "p" || !slices.Equal(o.Roles, []string{"admin"}) || o.System || o.Action != c.action ||
-			o.Request != answer.Header.Get(wire.HeaderRequestID) {
+			o.Request != resp.Header.Get(wire.HeaderRequestID) {
 			t.Errorf("%s %s: %+v", c.method, c.path, o)
 		}
 	}
 }
 
-// refused reads an error body of a caller who is told nothing else.
-func refused(t *testing.T, body []byte) *wire.Error {
+// decodeAuthError decodes an error body that must reveal nothing else.
+func decodeAuthError(t *testing.T, body []byte) *wire.Error {
 	t.Helper()
 	var e wire.ErrorBody
 	if err := json.Unmarshal(body, &e); err != nil || e.Error == nil {
@@ -259,11 +259,13 @@ func refused(t *testing.T, body []byte) *wire.Error {
 	return e.Error
 }
 
-type refusing struct{ err *auth.Error }
+type failingAuth struct{ err *auth.Error }
 
-func (r refusing) Authenticate(*http.Request) (auth.Identity, error) { return auth.Identity{}, r.err }
+func (r failingAuth) Authenticate(*http.Request) (auth.Identity, error) {
+	return auth.Identity{}, r.err
+}
 
-func TestWhoeverCannotBeKnown(t *testing.T) {
+func TestAuthErrorMapping(t *testing.T) {
 	for _, c := range []struct {
 		err        *auth.Error
 		code       wire.Code
@@ -274,21 +276,21 @@ func TestWhoeverCannotBeKnown(t *testing.T) {
 		{&auth.Error{Status: 503, Message: "m"}, wire.CodeAuthUnavailable, wire.NotApplied, "1"},
 		{&auth.Error{Status: 418, Message: "m"}, wire.CodeInternal, wire.Internal, ""},
 	} {
-		served := httptest.NewServer(newTestServer(t, newNode(), Config{Auth: refusing{c.err}}))
-		answer, body := send(t, request(t, "GET", served.URL+"/v1/providers", nil))
+		served := httptest.NewServer(newTestServer(t, newNode(), Config{Auth: failingAuth{c.err}}))
+		resp, body := send(t, request(t, "GET", served.URL+"/v1/providers", nil))
 		served.Close()
-		if e := refused(t, body); e.Code != c.code || e.Kind != c.kind || answer.Header.Get("Retry-After") != c.retryAfter ||
-			answer.StatusCode != wire.StatusOf(c.code) {
-			t.Errorf("%+v: %d %+v %v", c.err, answer.StatusCode, e, answer.Header)
+		if e := decodeAuthError(t, body); e.Code != c.code || e.Kind != c.kind || resp.Header.Get("Retry-After") != c.retryAfter ||
+			resp.StatusCode != wire.StatusOf(c.code) {
+			t.Errorf("%+v: %d %+v %v", c.err, resp.StatusCode, e, resp.Header)
 		}
 	}
 }
 
-// The audit has what the log does not: changes that the policy refused to somebody, changes of
-// the members, and who took all that there is.
-func TestAuditHasRequests(t *testing.T) {
+// The audit log records requests that have no Raft entry: denied writes, membership changes and
+// backups.
+func TestRequestsAreAudited(t *testing.T) {
 	node := newNode()
-	served := httptest.NewServer(New(node, Config{Auth: someone}))
+	served := httptest.NewServer(New(node, Config{Auth: testIdentities}))
 	defer served.Close()
 	for _, c := range []struct{ token, method, path, body string }{
 		{"reader", "POST", "/v1/providers", `{"name": "a"}`},
@@ -300,14 +302,14 @@ func TestAuditHasRequests(t *testing.T) {
 	} {
 		q := request(t, c.method, served.URL+c.path, strings.NewReader(c.body))
 		q.Header.Set(auth.TokenHeader, c.token)
-		answer, err := http.DefaultClient.Do(q)
+		resp, err := http.DefaultClient.Do(q)
 		if err != nil {
 			t.Fatal(err)
 		}
-		if _, err := io.Copy(io.Discard, answer.Body); err != nil {
+		if _, err := io.Copy(io.Discard, resp.Body); err != nil {
 			t.Error(err)
 		}
-		answer.Body.Close() //nolint:errcheck // read whole
+		resp.Body.Close() //nolint:errcheck // read whole
 	}
 	want := []string{
 		"r: POST /v1/providers: forbidden", "r: GET /v1/backup: forbidden",

@@ -11,63 +11,63 @@ import (
 )
 
 const (
-	// backupsMax bounds the archives that a node writes at once. Each keeps the
-	// state that it is of in memory, as far as the newest has not got it.
-	backupsMax = 2
-	// pieceTimeout bounds the writing of one piece of an archive: a reader that
-	// takes less than that is gone, or keeps a state in memory for no good.
-	pieceTimeout = 30 * time.Second
-	// pieceRestMax bounds the rest after a piece. It is as long as the piece took,
-	// so that requests have at least as much of a processor as the archive.
-	pieceRestMax = 5 * time.Millisecond
+	// maxBackups limits concurrent backups. Each one keeps its version of the state in memory, as far
+	// as it differs from the current one.
+	maxBackups = 2
+	// backupChunkTimeout limits the time to write one chunk of an archive, so that a stalled reader
+	// does not pin an old state in memory.
+	backupChunkTimeout = 30 * time.Second
+	// maxBackupPause limits the pause after each chunk. The pause lasts as long as the chunk took, so
+	// that requests get at least as much CPU as the backup.
+	maxBackupPause = 5 * time.Millisecond
 )
 
-// backupRoutes give the whole state away, which has a rule of its own in the policy.
+// backupRoutes expose the entire state, so they have their own policy action.
 func backupRoutes() []route {
-	return []route{{method: http.MethodGet, path: "/v1/backup", reads: true, audited: true, pieces: true, serve: (*call).backup}}
+	return []route{{method: http.MethodGet, path: "/v1/backup", reads: true, audited: true, streams: true, serve: (*call).backup}}
 }
 
-// backup streams an archive of the state. The request's time bounds the wait for
-// the state; the writing has a limit for each piece instead.
-func (c *call) backup() (answer, error) {
+// backup streams an archive of the state. The request timeout applies only to the wait for the state;
+// after that, each chunk has its own deadline.
+func (c *call) backup() (response, error) {
 	level, _, err := c.consistency()
 	if err != nil {
-		return answer{}, err
+		return response{}, err
 	}
 	select {
-	case c.s.backups <- struct{}{}:
+	case c.s.backupSlots <- struct{}{}:
 	default:
-		return answer{}, reject(wire.CodeBusy, "", "this node writes %d archives already", cap(c.s.backups))
+		return response{}, reject(wire.CodeBusy, "", "this node writes %d archives already", cap(c.s.backupSlots))
 	}
-	taken := true // until the stream gives the place back
+	ownsSlot := true // until the stream takes over the slot
 	defer func() {
-		if taken {
-			<-c.s.backups
+		if ownsSlot {
+			<-c.s.backupSlots
 		}
 	}()
 	view, err := c.view()
 	if err != nil {
-		return answer{}, err
+		return response{}, err
 	}
 	status := c.s.node.Status()
 	h := archive.HeaderOf(view)
 	h.ClusterID, h.NodeID, h.Term, h.Time = status.ClusterID, status.NodeID, status.Term, c.s.now().UTC()
 	h.Consistency, h.Program = string(consistencyOf(level)), c.s.version
 	c.out.Header().Set("Content-Disposition", `attachment; filename="treenode.archive"`)
-	if c.out.head {
-		return answer{media: archive.MediaType, direct: func() error { return nil }}, nil
+	if c.out.isHead {
+		return response{mediaType: archive.MediaType, direct: func() error { return nil }}, nil
 	}
-	taken = false
-	return answer{media: archive.MediaType, direct: func() error {
-		defer func() { <-c.s.backups }()
-		began := time.Now()
-		err := archive.Write(&slowly{to: c.out, control: http.NewResponseController(c.out)}, h, view)
+	ownsSlot = false
+	return response{mediaType: archive.MediaType, direct: func() error {
+		defer func() { <-c.s.backupSlots }()
+		start := time.Now()
+		err := archive.Write(&throttledWriter{w: c.out, control: http.NewResponseController(c.out)}, h, view)
 		if err != nil {
-			c.s.log.Warn("a backup broke off", "index", h.Index, "after", time.Since(began), "error", err)
+			c.s.log.Warn("a backup broke off", "index", h.Index, "after", time.Since(start), "error", err)
 			return err
 		}
 		c.s.metrics.BackupDone(c.s.now())
-		c.s.log.Info("a backup was written", "index", h.Index, "in", time.Since(began))
+		c.s.log.Info("a backup was written", "index", h.Index, "in", time.Since(start))
 		return nil
 	}}, nil
 }
@@ -83,19 +83,18 @@ func consistencyOf(l cluster.Level) wire.Consistency {
 	return wire.Linearizable
 }
 
-// slowly writes pieces of an answer that takes longer than any other may, each
-// within its own time, with rests in between.
-type slowly struct {
-	to      io.Writer
+// throttledWriter writes a long response with a new deadline for each chunk, and pauses between chunks.
+type throttledWriter struct {
+	w       io.Writer
 	control *http.ResponseController
 }
 
 // Write implements io.Writer.
-func (s *slowly) Write(b []byte) (int, error) {
-	began := time.Now()
-	// A writer that is no connection has no deadlines, and needs none.
-	_ = s.control.SetWriteDeadline(began.Add(pieceTimeout))
-	n, err := s.to.Write(b)
-	time.Sleep(min(time.Since(began), pieceRestMax))
+func (s *throttledWriter) Write(b []byte) (int, error) {
+	start := time.Now()
+	// The error is ignored: a writer that is not a connection needs no deadline.
+	_ = s.control.SetWriteDeadline(start.Add(backupChunkTimeout))
+	n, err := s.w.Write(b)
+	time.Sleep(min(time.Since(start), maxBackupPause))
 	return n, err
 }

@@ -36,9 +36,9 @@ func TestBackup(t *testing.T) {
 	served := httptest.NewServer(newTestServer(t, node, Config{Version: "1.2.3"}))
 	defer served.Close()
 	for query, consistency := range map[string]string{"": "linearizable", "?consistency=stale": "stale", "?consistency=session&index=1": "session"} {
-		answer, body := send(t, request(t, "GET", served.URL+"/v1/backup"+query, nil))
-		if answer.StatusCode != 200 || answer.Header.Get("Content-Type") != archive.MediaType || answer.Header.Get(wire.HeaderIndex) != "1" {
-			t.Fatalf("%s: %v", query, answer)
+		resp, body := send(t, request(t, "GET", served.URL+"/v1/backup"+query, nil))
+		if resp.StatusCode != 200 || resp.Header.Get("Content-Type") != archive.MediaType || resp.Header.Get(wire.HeaderIndex) != "1" {
+			t.Fatalf("%s: %v", query, resp)
 		}
 		c, v, err := archive.Read(bytes.NewReader(body))
 		if err != nil {
@@ -52,34 +52,34 @@ func TestBackup(t *testing.T) {
 			t.Error("another state")
 		}
 	}
-	if answer, body := send(t, request(t, "HEAD", served.URL+"/v1/backup", nil)); answer.StatusCode != 200 || len(body) != 0 {
-		t.Errorf("HEAD: %v, %d bytes", answer.Status, len(body))
+	if resp, body := send(t, request(t, "HEAD", served.URL+"/v1/backup", nil)); resp.StatusCode != 200 || len(body) != 0 {
+		t.Errorf("HEAD: %v, %d bytes", resp.Status, len(body))
 	}
 	for query, status := range map[string]int{"?consistency=some": 400, "?consistency=session": 400, "?limit=1": 400, "?consistency=session&index=9": 503} {
-		if answer, body := send(t, request(t, "GET", served.URL+"/v1/backup"+query, nil)); answer.StatusCode != status {
-			t.Errorf("%s: %s %s", query, answer.Status, body)
+		if resp, body := send(t, request(t, "GET", served.URL+"/v1/backup"+query, nil)); resp.StatusCode != status {
+			t.Errorf("%s: %s %s", query, resp.Status, body)
 		}
 	}
 	node.Fail(cluster.CodeNoLeader, "no leader")
-	answer, body := send(t, request(t, "GET", served.URL+"/v1/backup", nil))
-	if e := told(t, answer, body); e.Code != wire.CodeNoLeader {
+	resp, body := send(t, request(t, "GET", served.URL+"/v1/backup", nil))
+	if e := decodeError(t, resp, body); e.Code != wire.CodeNoLeader {
 		t.Errorf("%+v", e)
 	}
 }
 
-// held is a connection that takes nothing until it is let go.
-type held struct {
+// blockedWriter is a connection that blocks writes until it is released.
+type blockedWriter struct {
 	*httptest.ResponseRecorder
 	begun, letGo chan struct{}
 	fail         error
 	deadlines    []time.Time
 }
 
-func newHeld() *held {
-	return &held{ResponseRecorder: httptest.NewRecorder(), begun: make(chan struct{}, 100), letGo: make(chan struct{})}
+func newBlockedWriter() *blockedWriter {
+	return &blockedWriter{ResponseRecorder: httptest.NewRecorder(), begun: make(chan struct{}, 100), letGo: make(chan struct{})}
 }
 
-func (h *held) Write(b []byte) (int, error) {
+func (h *blockedWriter) Write(b []byte) (int, error) {
 	h.begun <- struct{}{}
 	<-h.letGo
 	if h.fail != nil {
@@ -88,21 +88,21 @@ func (h *held) Write(b []byte) (int, error) {
 	return h.ResponseRecorder.Write(b)
 }
 
-func (h *held) SetWriteDeadline(at time.Time) error {
+func (h *blockedWriter) SetWriteDeadline(at time.Time) error {
 	h.deadlines = append(h.deadlines, at)
 	return nil
 }
 
-// A node writes so many archives at once; a place is free again when one ends,
-// however it does. Each piece has a deadline of its own.
-func TestBackupsAreBounded(t *testing.T) {
+// Concurrent backups are limited, and a slot is freed however a backup ends. Each chunk has its own
+// deadline.
+func TestBackupConcurrencyLimit(t *testing.T) {
 	node := newNode()
 	createHost(t, node, 1)
 	s := newTestServer(t, node, Config{})
-	done := make(chan struct{}, backupsMax)
-	var busy []*held
-	for range backupsMax {
-		h := newHeld()
+	done := make(chan struct{}, maxBackups)
+	var busy []*blockedWriter
+	for range maxBackups {
+		h := newBlockedWriter()
 		busy = append(busy, h)
 		go func() {
 			defer func() {
@@ -115,11 +115,11 @@ func TestBackupsAreBounded(t *testing.T) {
 		}()
 		<-h.begun
 	}
-	refused, asked := httptest.NewRecorder(), httptest.NewRequest("GET", "/v1/backup", nil)
-	s.ServeHTTP(refused, asked)
-	answer := refused.Result()
-	answer.Request = asked
-	if e := told(t, answer, refused.Body.Bytes()); e.Code != wire.CodeBusy || e.Kind != wire.NotApplied {
+	rejected, asked := httptest.NewRecorder(), httptest.NewRequest("GET", "/v1/backup", nil)
+	s.ServeHTTP(rejected, asked)
+	resp := rejected.Result()
+	resp.Request = asked
+	if e := decodeError(t, resp, rejected.Body.Bytes()); e.Code != wire.CodeBusy || e.Kind != wire.NotApplied {
 		t.Errorf("one more: %+v", e)
 	}
 	busy[0].fail = errors.New("the connection is gone")
@@ -130,10 +130,10 @@ func TestBackupsAreBounded(t *testing.T) {
 	if _, err := archive.Verify(busy[1].Body); err != nil {
 		t.Error(err)
 	}
-	if len(busy[1].deadlines) < 4 || time.Until(busy[1].deadlines[0]) > pieceTimeout {
+	if len(busy[1].deadlines) < 4 || time.Until(busy[1].deadlines[0]) > backupChunkTimeout {
 		t.Errorf("deadlines %v", busy[1].deadlines)
 	}
-	for range backupsMax + 1 {
+	for range maxBackups + 1 {
 		again := httptest.NewRecorder()
 		s.ServeHTTP(again, httptest.NewRequest("GET", "/v1/backup", nil))
 		if _, err := archive.Verify(again.Body); err != nil {
@@ -142,8 +142,8 @@ func TestBackupsAreBounded(t *testing.T) {
 	}
 }
 
-// A reader may take longer than any other answer may.
-func TestBackupOutlastsTheServersTimes(t *testing.T) {
+// A backup may take longer than the server's timeouts.
+func TestBackupOutlastsServerTimeouts(t *testing.T) {
 	node := newNode()
 	for n := range uint32(300) {
 		create := tree.CreateProvider{UUID: requestID(2*n + 1000), Name: "host-" + strconv.Itoa(int(n))}
@@ -158,7 +158,7 @@ func TestBackupOutlastsTheServersTimes(t *testing.T) {
 	const timeout = 100 * time.Millisecond
 	served := httptest.NewUnstartedServer(newTestServer(t, node, Config{}))
 	served.Config.ReadTimeout, served.Config.WriteTimeout = timeout, timeout
-	// Kernels keep little, so that the server has to wait for the reader.
+	// Small socket buffers make the server wait for the reader.
 	served.Config.ConnContext = func(ctx context.Context, c net.Conn) context.Context {
 		if err := c.(*net.TCPConn).SetWriteBuffer(16 << 10); err != nil {
 			t.Error(err)
@@ -175,22 +175,22 @@ func TestBackupOutlastsTheServersTimes(t *testing.T) {
 		return c, err
 	}}
 	defer transport.CloseIdleConnections()
-	answer, err := transport.RoundTrip(request(t, "GET", served.URL+"/v1/backup", nil))
+	resp, err := transport.RoundTrip(request(t, "GET", served.URL+"/v1/backup", nil))
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer answer.Body.Close()
-	began := time.Now()
+	defer resp.Body.Close()
+	start := time.Now()
 	pauses := 0
 	c, err := archive.Verify(readerFunc(func(b []byte) (int, error) {
 		if pauses < 6 {
 			pauses++
 			time.Sleep(timeout / 2) // this is the slow reader
 		}
-		return answer.Body.Read(b)
+		return resp.Body.Read(b)
 	}))
-	if err != nil || c.Bytes < 1<<20 || time.Since(began) < 2*timeout {
-		t.Errorf("%d bytes in %v: %v", c.Bytes, time.Since(began), err)
+	if err != nil || c.Bytes < 1<<20 || time.Since(start) < 2*timeout {
+		t.Errorf("%d bytes in %v: %v", c.Bytes, time.Since(start), err)
 	}
 }
 
@@ -198,12 +198,12 @@ type readerFunc func([]byte) (int, error)
 
 func (f readerFunc) Read(b []byte) (int, error) { return f(b) }
 
-// The state of an archive is that of the moment it was asked for.
+// An archive contains the state at the time of the request.
 func TestBackupWhileWriting(t *testing.T) {
 	node := newNode()
 	createHost(t, node, 1)
 	s := newTestServer(t, node, Config{})
-	h := newHeld()
+	h := newBlockedWriter()
 	done := make(chan struct{})
 	go func() {
 		defer close(done)

@@ -20,44 +20,44 @@ import (
 	"github.com/treenode/treenode/transport/wire"
 )
 
-// call is one request on its way through a handler.
+// call holds the state of one request while its handler runs.
 type call struct {
-	s         *server
-	r         *http.Request
-	out       *response
-	query     url.Values
-	foreign   string // the query, without what every read takes, of a route with one
-	bodyBytes []byte
-	checked   bool      // the body is well-formed
-	requestID tree.UUID // of a mutation
-	action    string    // by which the request is allowed
-	give      func()    // gives back what a large body holds; nil for others
+	s              *server
+	r              *http.Request
+	out            *responseWriter
+	query          url.Values
+	placementQuery string // for routes with rawQuery: the query without the consistency parameters
+	bodyBytes      []byte
+	bodyChecked    bool      // the body is well-formed
+	requestID      tree.UUID // set for mutations
+	action         string    // the policy action that allowed the request
+	releaseBody    func()    // releases the memory reserved for a large body; otherwise nil
 }
 
-// serve checks what does not depend on the handler and runs it.
-func (c *call) serve(r route) (answer, error) {
+// serve parses the request ID, query and body, and runs the route's handler.
+func (c *call) serve(r route) (response, error) {
 	if r.mutates {
-		if err := c.takeRequestID(); err != nil {
-			return answer{}, err
+		if err := c.parseRequestID(); err != nil {
+			return response{}, err
 		}
 	}
-	if err := c.takeQuery(r); err != nil {
-		return answer{}, err
+	if err := c.parseQuery(r); err != nil {
+		return response{}, err
 	}
-	if err := c.takeBody(r); err != nil {
-		return answer{}, err
+	if err := c.loadBody(r); err != nil {
+		return response{}, err
 	}
 	return r.serve(c)
 }
 
-// takeQuery reads the query, which may only hold parameters of the route: a
-// misspelt filter would otherwise silently give everything.
-func (c *call) takeQuery(r route) error {
-	own := c.r.URL.RawQuery
-	if r.foreign {
-		own, c.foreign = ofReads(own)
+// parseQuery parses the query and rejects parameters that the route does not define. Otherwise a
+// misspelled filter would silently match everything.
+func (c *call) parseQuery(r route) error {
+	rawQuery := c.r.URL.RawQuery
+	if r.rawQuery {
+		rawQuery, c.placementQuery = splitReadParams(rawQuery)
 	}
-	query, err := url.ParseQuery(own)
+	query, err := url.ParseQuery(rawQuery)
 	if err != nil {
 		return reject(wire.CodeInvalid, "", "the query can't be read: %v", err)
 	}
@@ -66,7 +66,7 @@ func (c *call) takeQuery(r route) error {
 		switch {
 		case !slices.Contains(known, name):
 			return reject(wire.CodeInvalid, excerpt(name), "%s %s has no query parameter %q", r.method, r.path, excerpt(name))
-		case len(values) > 1 && !slices.Contains(repeatable, name):
+		case len(values) > 1 && !slices.Contains(repeatableParams, name):
 			return reject(wire.CodeInvalid, name, "the query parameter is given %d times", len(values))
 		case slices.Contains(values, ""):
 			return reject(wire.CodeInvalid, name, "the query parameter has no value")
@@ -76,8 +76,8 @@ func (c *call) takeQuery(r route) error {
 	return nil
 }
 
-// ofReads parts a query into the parameters that every read takes, and the others.
-func ofReads(query string) (own, others string) {
+// splitReadParams splits a raw query into the consistency parameters and the rest.
+func splitReadParams(query string) (readParams, others string) {
 	var parts [2][]string
 	for pair := range strings.SplitSeq(query, "&") {
 		name, _, _ := strings.Cut(pair, "=")
@@ -90,8 +90,8 @@ func ofReads(query string) (own, others string) {
 	return strings.Join(parts[0], "&"), strings.Join(parts[1], "&")
 }
 
-// flag reads a query parameter that is true or false.
-func (c *call) flag(name string) (bool, error) {
+// boolParam reads a query parameter that is true or false.
+func (c *call) boolParam(name string) (bool, error) {
 	switch c.query.Get(name) {
 	case "", "false":
 		return false, nil
@@ -101,35 +101,35 @@ func (c *call) flag(name string) (bool, error) {
 	return false, reject(wire.CodeInvalid, name, "true or false is needed, not %q", excerpt(c.query.Get(name)))
 }
 
-// pageDefault is how many elements a page has when the caller does not say.
-const pageDefault = 1000
+// defaultPageSize applies if the request has no limit parameter.
+const defaultPageSize = 1000
 
-// limit reads the query parameter limit.
-func (c *call) limit(most int) (int, error) {
+// limitParam parses the query parameter limit.
+func (c *call) limitParam(maxLimit int) (int, error) {
 	text := c.query.Get("limit")
 	if text == "" {
-		return min(pageDefault, most), nil
+		return min(defaultPageSize, maxLimit), nil
 	}
 	n, err := strconv.Atoi(text)
-	if err != nil || n < 1 || n > most {
-		return 0, reject(wire.CodeInvalid, "limit", "a whole number from 1 to %d is needed, not %q", most, excerpt(text))
+	if err != nil || n < 1 || n > maxLimit {
+		return 0, reject(wire.CodeInvalid, "limit", "a whole number from 1 to %d is needed, not %q", maxLimit, excerpt(text))
 	}
 	return n, nil
 }
 
-// drainBytesMax is how much of a body over the limit is read and dropped, so
-// that its sender is there for the answer and keeps the connection.
-const drainBytesMax = 16 << 20
+// maxDrainBytes is how much of an oversized body is read and discarded, so that the client receives the
+// response and can reuse the connection.
+const maxDrainBytes = 16 << 20
 
-// takeBody reads the body, if the route has one.
-func (c *call) takeBody(r route) error {
+// loadBody reads the body into c.bodyBytes and checks its media type.
+func (c *call) loadBody(r route) error {
 	if c.r.ContentLength == 0 {
 		return nil
 	}
-	given := c.among()
+	batched := c.batchedCall()
 	var body []byte
-	if given != nil {
-		body = given.Body
+	if batched != nil {
+		body = batched.Body
 	} else {
 		var err error
 		if body, err = c.readBody(); err != nil {
@@ -142,8 +142,8 @@ func (c *call) takeBody(r route) error {
 	if r.body == nil {
 		return reject(wire.CodeInvalid, "", "%s %s takes no body", r.method, r.path)
 	}
-	if given != nil {
-		c.bodyBytes, c.checked = body, true
+	if batched != nil {
+		c.bodyBytes, c.bodyChecked = body, true
 		return nil
 	}
 	media, parameters, err := mime.ParseMediaType(c.r.Header.Get("Content-Type"))
@@ -156,46 +156,46 @@ func (c *call) takeBody(r route) error {
 }
 
 func (c *call) readBody() ([]byte, error) {
-	if body, knows := c.r.Body.(interface{ Came() bool }); knows && body.Came() && c.r.ContentLength < underway.Uncounted {
-		text := make([]byte, c.r.ContentLength)
-		if _, err := io.ReadFull(c.r.Body, text); err != nil {
+	if body, ok := c.r.Body.(interface{ Came() bool }); ok && body.Came() && c.r.ContentLength < underway.Uncounted {
+		data := make([]byte, c.r.ContentLength)
+		if _, err := io.ReadFull(c.r.Body, data); err != nil {
 			return nil, malformed("the body broke off: %v", err)
 		}
-		return text, nil
+		return data, nil
 	}
-	if c.r.ContentLength > drainBytesMax ||
-		c.r.ContentLength > wire.BodyBytesMax && c.r.Header.Get("Expect") != "" { // the sender still waits
+	if c.r.ContentLength > maxDrainBytes ||
+		c.r.ContentLength > wire.BodyBytesMax && c.r.Header.Get("Expect") != "" { // the client has not sent it yet
 		return nil, c.tooLarge()
 	}
-	// A context can't interrupt the reading of a body that is still to come. Only a writer that is
-	// no connection does not take the deadline.
+	// A context can't interrupt a blocked read, so set a read deadline. That fails only if the writer
+	// is not a connection.
 	control := http.NewResponseController(c.out)
-	deadline, bounded := c.r.Context().Deadline()
-	var short bytes.Buffer
-	bounded = bounded && control.SetReadDeadline(deadline) == nil
-	_, err := short.ReadFrom(io.LimitReader(c.r.Body, underway.Uncounted))
-	body := short.Bytes()
+	deadline, hasDeadline := c.r.Context().Deadline()
+	var prefix bytes.Buffer
+	hasDeadline = hasDeadline && control.SetReadDeadline(deadline) == nil
+	_, err := prefix.ReadFrom(io.LimitReader(c.r.Body, underway.Uncounted))
+	body := prefix.Bytes()
 	if err == nil && len(body) == underway.Uncounted {
 		n := int(c.r.ContentLength)
 		if n < 0 || n > wire.BodyBytesMax {
 			n = wire.BodyBytesMax
 		}
 		var ok bool
-		if c.give, ok = c.s.memory.TakeBody(c.r, n); !ok {
+		if c.releaseBody, ok = c.s.memory.TakeBody(c.r, n); !ok {
 			return nil, reject(wire.CodeBusy, "", "too many large requests are under way")
 		}
 		var rest []byte
 		rest, err = io.ReadAll(io.LimitReader(c.r.Body, int64(wire.BodyBytesMax+1-len(body))))
 		body = append(body, rest...)
 	}
-	if bounded && err == nil && len(body) <= wire.BodyBytesMax {
-		// Only once the whole body is here: net/http reads what is left of one after
-		// the answer, and a sender could let it wait for that without end.
-		_ = control.SetReadDeadline(time.Time{}) // it has just worked
+	if hasDeadline && err == nil && len(body) <= wire.BodyBytesMax {
+		// Clear the deadline only after the complete body has arrived. net/http drains an unread body
+		// after the response, and a client could stall that forever.
+		_ = control.SetReadDeadline(time.Time{}) // the same call succeeded above
 	}
 	if err == nil && len(body) > wire.BodyBytesMax {
-		// Whether it comes to an end or not: the answer is the same.
-		_, _ = io.CopyN(io.Discard, c.r.Body, drainBytesMax)
+		// The response is the same whether or not the body ends.
+		_, _ = io.CopyN(io.Discard, c.r.Body, maxDrainBytes)
 		return nil, c.tooLarge()
 	}
 	switch {
@@ -217,17 +217,17 @@ func (c *call) tooLarge() *wire.Error {
 // decode reads the body into a wire struct.
 func (c *call) decode(into any) error {
 	read := decode
-	if c.checked {
+	if c.bodyChecked {
 		read = func(body []byte, into any) *wire.Error { return decodeWellFormed(string(body), into) }
 	}
 	err := read(c.bodyBytes, into)
 	if err == nil {
-		return nil // not a nil *wire.Error
+		return nil // avoid returning a typed nil
 	}
 	return err
 }
 
-// view waits for a state that is as new as the request demands.
+// view returns a state that satisfies the request's consistency level, waiting if necessary.
 func (c *call) view() (*fsm.View, error) {
 	level, index, err := c.consistency()
 	if err != nil {
@@ -237,19 +237,19 @@ func (c *call) view() (*fsm.View, error) {
 	if err != nil {
 		return nil, err
 	}
-	c.showIndex(view.Index)
+	c.setIndexHeader(view.Index)
 	return view, nil
 }
 
-func (c *call) showIndex(index uint64) {
-	if !c.out.together { // its body has it, too
+func (c *call) setIndexHeader(index uint64) {
+	if !c.out.batched { // batched calls have the index in the body only
 		c.out.Header().Set(wire.HeaderIndex, strconv.FormatUint(index, 10))
 	}
 }
 
 func (c *call) consistency() (cluster.Level, uint64, error) {
 	text := c.query.Get(wire.ParamIndex)
-	switch given := wire.Consistency(c.query.Get(wire.ParamConsistency)); given {
+	switch level := wire.Consistency(c.query.Get(wire.ParamConsistency)); level {
 	case wire.Session:
 		index, err := strconv.ParseUint(text, 10, 64)
 		if err != nil {
@@ -260,12 +260,12 @@ func (c *call) consistency() (cluster.Level, uint64, error) {
 		if text != "" {
 			return 0, 0, reject(wire.CodeInvalid, wire.ParamIndex, "an index goes with consistency=session only")
 		}
-		if given == wire.Stale {
+		if level == wire.Stale {
 			return cluster.Stale, 0, nil
 		}
 		return cluster.Linearizable, 0, nil
 	default:
-		return 0, 0, reject(wire.CodeInvalid, wire.ParamConsistency, "stale, session or linearizable is needed, not %q", excerpt(string(given)))
+		return 0, 0, reject(wire.CodeInvalid, wire.ParamConsistency, "stale, session or linearizable is needed, not %q", excerpt(string(level)))
 	}
 }
 

@@ -12,114 +12,112 @@ import (
 )
 
 const (
-	candidatesDefault = 100
-	// candidatesPerCheck is how many candidates are found between two looks at the
-	// clock.
+	defaultCandidates = 100
+	// candidatesPerCheck is how many candidates a search finds between checks of its context.
 	candidatesPerCheck = 256
-	// searchWaitMax is how long a question waits for those before it.
-	searchWaitMax = 2 * time.Second
+	// maxSearchWait is how long a search waits for a free slot.
+	maxSearchWait = 2 * time.Second
 )
 
-// placementQuery are the parameters of a question that is asked as the Placement API
-// is; those of groups may have a suffix.
-var placementQuery = []string{
+// placementParams are the query parameters of a search in Placement's syntax. Group parameters may have
+// a suffix.
+var placementParams = []string{
 	"resources", "required", "member_of", "in_tree", "group_policy", "same_subtree", "root_required", "limit",
 }
 
-func questionRoutes() []route {
-	byQuery := read("/v1/candidates", wire.Candidates{}, (*call).findByQuery, placementQuery...)
-	byQuery.foreign = true
+func candidateRoutes() []route {
+	byQuery := readRoute("/v1/candidates", wire.Candidates{}, (*call).findByQuery, placementParams...)
+	byQuery.rawQuery = true
 	return []route{
 		byQuery,
-		{method: http.MethodPost, path: "/v1/candidates", reads: true, body: wire.Question{}, answer: wire.Candidates{}, serve: (*call).find},
+		{method: http.MethodPost, path: "/v1/candidates", reads: true, body: wire.Question{}, response: wire.Candidates{}, serve: (*call).find},
 	}
 }
 
-func (c *call) find() (answer, error) {
-	q, err := c.question()
+func (c *call) find() (response, error) {
+	q, err := c.decodeQuestion()
 	if err != nil {
-		return answer{}, err
+		return response{}, err
 	}
 	return c.candidates(q)
 }
 
-func (c *call) findByQuery() (answer, error) {
-	q, err := asPlacement(wire.Question{Query: c.foreign})
+func (c *call) findByQuery() (response, error) {
+	q, err := parsePlacementQuery(wire.Question{Query: c.placementQuery})
 	if err != nil {
-		return answer{}, err
+		return response{}, err
 	}
 	return c.candidates(q)
 }
 
-// newSearches has room for as many searches as may run at a time: more would only take
-// each other's time, and that of everything else.
-func newSearches(most int) chan struct{} {
-	if most <= 0 {
-		most = 2 * runtime.GOMAXPROCS(0)
+// newSearchSlots returns the semaphore that limits concurrent searches. More would only compete for CPU
+// with each other and with other requests.
+func newSearchSlots(limit int) chan struct{} {
+	if limit <= 0 {
+		limit = 2 * runtime.GOMAXPROCS(0)
 	}
-	return make(chan struct{}, most)
+	return make(chan struct{}, limit)
 }
 
-// beginSearch waits until a search may run.
-func (c *call) beginSearch() (end func(), err error) {
-	wait := time.NewTimer(searchWaitMax)
+// acquireSearchSlot waits until a search may run.
+func (c *call) acquireSearchSlot() (release func(), err error) {
+	wait := time.NewTimer(maxSearchWait)
 	defer wait.Stop()
 	select {
-	case c.s.searches <- struct{}{}:
-		return func() { <-c.s.searches }, nil
+	case c.s.searchSlots <- struct{}{}:
+		return func() { <-c.s.searchSlots }, nil
 	case <-c.r.Context().Done():
 		return nil, c.r.Context().Err()
 	case <-wait.C:
-		return nil, reject(wire.CodeBusy, "", "%d searches are running already", cap(c.s.searches))
+		return nil, reject(wire.CodeBusy, "", "%d searches are running already", cap(c.s.searchSlots))
 	}
 }
 
-// candidates answers a question.
-func (c *call) candidates(q wire.Question) (answer, error) {
+// candidates runs a search and returns the candidates.
+func (c *call) candidates(q wire.Question) (response, error) {
 	switch {
 	case q.Limit < 0 || q.Limit > wire.CandidatesMax:
-		return answer{}, reject(wire.CodeInvalid, "limit", "limit is %d; it must be from 1 to %d", q.Limit, wire.CandidatesMax)
+		return response{}, reject(wire.CodeInvalid, "limit", "limit is %d; it must be from 1 to %d", q.Limit, wire.CandidatesMax)
 	case q.Limit == 0:
-		q.Limit = candidatesDefault
+		q.Limit = defaultCandidates
 	}
-	on, err := c.ask(q.After)
+	scope, err := c.beginQuery(q.After)
 	if err != nil {
-		return answer{}, err
+		return response{}, err
 	}
-	defer on.end()
-	r, err := requestOf(on.tree, q)
+	defer scope.release()
+	r, err := requestOf(scope.tree, q)
 	if err != nil {
-		return answer{}, err
+		return response{}, err
 	}
-	found := wire.Candidates{State: on.state, Candidates: []wire.Candidate{}}
-	if found.Exceeds = c.beyondLimit(on.tree, q, r); found.Exceeds != nil {
+	found := wire.Candidates{State: scope.state, Candidates: []wire.Candidate{}}
+	if found.Exceeds = c.exceededLimit(scope.tree, q, r); found.Exceeds != nil {
 		found.Complete = true
-		return answer{body: found}, nil
+		return response{body: found}, nil
 	}
-	r.Limit = int(q.Limit) + 1 // one more shows whether there are others
-	if found.Complete, err = c.search(on.tree, r, int(q.Limit), &found.Candidates); err != nil {
-		return answer{}, err
+	r.Limit = int(q.Limit) + 1 // one extra reveals whether the list is complete
+	if found.Complete, err = c.search(scope.tree, r, int(q.Limit), &found.Candidates); err != nil {
+		return response{}, err
 	}
-	return answer{body: found}, nil
+	return response{body: found}, nil
 }
 
-// search adds candidates to the list until it is as long as the limit, and reports
-// whether these are all.
+// search appends up to limit candidates to into and reports whether it found all that exist.
 func (c *call) search(s *tree.State, r *candidates.Request, limit int, into *[]wire.Candidate) (complete bool, err error) {
-	began, outcome := c.s.now(), monitoring.SearchComplete
-	defer func() { c.s.metrics.Search(outcome, len(*into), c.s.now().Sub(began)) }()
+	start, outcome := c.s.now(), monitoring.SearchComplete
+	defer func() { c.s.metrics.Search(outcome, len(*into), c.s.now().Sub(start)) }()
 	search, err := candidates.New(s, r, nil)
 	if err != nil {
 		outcome = monitoring.SearchRefused
-		return false, senseless(s, r, err)
+		return false, invalidSearchError(s, r, err)
 	}
-	var one candidates.Candidate
-	for search.Into(&one) {
+	var candidate candidates.Candidate
+	for search.Into(&candidate) {
 		if len(*into) == limit {
 			outcome = monitoring.SearchLimit
 			return false, nil
 		}
-		*into = append(*into, showCandidate(s, &one))
+		*into = append(*into, showCandidate(s, &candidate))
 		if len(*into)%candidatesPerCheck == 0 && c.r.Context().Err() != nil {
 			outcome = monitoring.SearchTime
 			return false, c.r.Context().Err()
@@ -136,21 +134,21 @@ func (c *call) search(s *tree.State, r *candidates.Request, limit int, into *[]w
 }
 
 func showCandidate(s *tree.State, found *candidates.Candidate) wire.Candidate {
-	shown := wire.Candidate{Groups: map[string][]string{}}
+	candidate := wire.Candidate{Groups: map[string][]string{}}
 	for _, a := range found.Allocations {
 		uuid := a.Provider.UUID().String()
-		n := len(shown.Allocations)
-		if n == 0 || shown.Allocations[n-1].Provider != uuid {
-			shown.Allocations = append(shown.Allocations, wire.CandidateAllocation{
+		n := len(candidate.Allocations)
+		if n == 0 || candidate.Allocations[n-1].Provider != uuid {
+			candidate.Allocations = append(candidate.Allocations, wire.CandidateAllocation{
 				Provider: uuid, Name: a.Provider.Name(), Resources: map[string]int64{}, Free: map[string]int64{},
 			})
 			n++
 		}
-		of := &shown.Allocations[n-1]
-		of.Resources[a.Class] = a.Amount
+		alloc := &candidate.Allocations[n-1]
+		alloc.Resources[a.Class] = a.Amount
 		if number, ok := s.ClassNumber(a.Class); ok {
-			room, _ := a.Provider.RoomOf(number)
-			of.Free[a.Class] = room.Free
+			usage, _ := a.Provider.RoomOf(number)
+			alloc.Free[a.Class] = usage.Free
 		}
 	}
 	for _, m := range found.Mappings {
@@ -158,24 +156,24 @@ func showCandidate(s *tree.State, found *candidates.Candidate) wire.Candidate {
 		for i, p := range m.Providers {
 			names[i] = p.Name()
 		}
-		shown.Groups[m.Suffix] = names
+		candidate.Groups[m.Suffix] = names
 	}
 	if r := found.Remarks; r != nil {
-		shown.Apart = showApart(r.Apart)
+		candidate.Apart = showApart(r.Apart)
 		for _, u := range r.Untaken {
-			shown.Untaken = append(shown.Untaken, wire.Untaken{Traits: u.Traits, Provider: u.Provider.Name(), Class: u.Class})
+			candidate.Untaken = append(candidate.Untaken, wire.Untaken{Traits: u.Traits, Provider: u.Provider.Name(), Class: u.Class})
 		}
 	}
-	return shown
+	return candidate
 }
 
-func showApart(of candidates.Apart) *wire.Apart {
-	if of.Branches == nil {
+func showApart(apart candidates.Apart) *wire.Apart {
+	if apart.Branches == nil {
 		return nil
 	}
-	shown := &wire.Apart{In: of.In.Name()}
-	for _, b := range of.Branches {
-		shown.Branches = append(shown.Branches, b.Name())
+	out := &wire.Apart{In: apart.In.Name()}
+	for _, b := range apart.Branches {
+		out.Branches = append(out.Branches, b.Name())
 	}
-	return shown
+	return out
 }

@@ -16,122 +16,121 @@ import (
 	"github.com/treenode/treenode/transport/wire"
 )
 
-// choicesMax is how often a question is answered anew because there was no room for the
-// leader, and is room for this node.
-const choicesMax = 16
+// maxFindAttempts limits how often a claim is retried because the leader found no capacity but this
+// node, looking afterwards, did.
+const maxFindAttempts = 16
 
 // findClaim claims what a question asks for. The leader chooses; this node tells what came
 // of it, by its own copy of the state.
-func (c *call) findClaim(f wire.FindClaim) (answer, error) {
-	who, err := c.claimants(f)
+func (c *call) findClaim(f wire.FindClaim) (response, error) {
+	consumers, err := c.claimants(f)
 	if err != nil {
-		return answer{}, below("find", err)
+		return response{}, prefixErrorField("find", err)
 	}
-	if err := c.allowedToFind(f, who); err != nil {
-		return answer{}, err
+	if err := c.authorizeFind(f, consumers); err != nil {
+		return response{}, err
 	}
-	dry, err := c.flag(wire.ParamDryRun)
+	dryRun, err := c.boolParam(wire.ParamDryRun)
 	if err != nil {
-		return answer{}, err
+		return response{}, err
 	}
-	changes, err := c.flag(wire.ParamChanges)
+	changes, err := c.boolParam(wire.ParamChanges)
 	if err != nil {
-		return answer{}, err
+		return response{}, err
 	}
 	until := c.s.now().Add(time.Duration(f.WaitSeconds) * time.Second)
-	print, err := printOf(f)
+	fingerprint, err := fingerprintOf(f)
 	if err != nil {
-		return answer{}, err
+		return response{}, err
 	}
-	if f.Question, err = wholeQuestion(f.Question); err != nil {
-		return answer{}, below("find.question", err)
+	if f.Question, err = expandQuestion(f.Question); err != nil {
+		return response{}, prefixErrorField("find.question", err)
 	}
 	if f.WaitSeconds < 0 || f.WaitSeconds > wire.FindClaimWaitMax {
-		return answer{}, reject(wire.CodeInvalid, "find.wait_seconds", "a claim waits up to %d seconds", wire.FindClaimWaitMax)
+		return response{}, reject(wire.CodeInvalid, "find.wait_seconds", "a claim waits up to %d seconds", wire.FindClaimWaitMax)
 	}
 	if f.Question.After != nil {
-		return answer{}, reject(wire.CodeInvalid, "find.question.after", "what is claimed has to be there: make the change first")
+		return response{}, reject(wire.CodeInvalid, "find.question.after", "what is claimed has to be there: make the change first")
 	}
-	for range choicesMax {
+	for range maxFindAttempts {
 		// Names have to mean what they mean now. Where there are none, the leader's state is
 		// the only one that counts.
 		level := cluster.Stale
-		if dry || namesSomething(f.Question) {
+		if dryRun || usesNames(f.Question) {
 			level = cluster.Linearizable
 		}
 		view, err := c.s.node.Read(c.r.Context(), level, 0)
 		if err != nil {
-			return answer{}, err
+			return response{}, err
 		}
 		var result fsm.Result
-		choice, err := c.restrictedChoice(view.Tree, f, who)
+		choice, err := c.restrictedChoice(view.Tree, f, consumers)
 		switch {
 		case err != nil:
 			// What it names may have gone since it was answered.
-			answered, _, unread := view.Asked(c.requestID, print)
-			if dry || unread != nil || answered == nil || answered.Refused != nil {
-				return answer{}, below("find", err)
+			previous, _, unread := view.Asked(c.requestID, fingerprint)
+			if dryRun || unread != nil || previous == nil || previous.Refused != nil {
+				return response{}, prefixErrorField("find", err)
 			}
-			result, err = *answered, nil
-		case dry:
-			result, err = c.tryChoice(view, choice)
+			result, err = *previous, nil
+		case dryRun:
+			result, err = c.dryRunChoice(view, choice)
 		case f.WaitSeconds > 0 || f.Ticket != "":
 			var waiting *cluster.Waiting
-			result, waiting, err = c.s.node.ChooseInTurn(c.from(), cluster.Question{RequestID: c.requestID, Print: print, Choice: *choice}, turnOf(f, until.Sub(c.s.now())))
-			if waiting != nil && (c.s.now().Before(until) || c.needsLastRequest(f, print, choice, waiting)) {
+			result, waiting, err = c.s.node.ChooseInTurn(c.originContext(), cluster.Question{RequestID: c.requestID, Print: fingerprint, Choice: *choice}, turnOf(f, until.Sub(c.s.now())))
+			if waiting != nil && (c.s.now().Before(until) || c.needsLastRequest(f, fingerprint, choice, waiting)) {
 				return c.waitingResponse(waiting)
 			}
 			if waiting != nil {
-				result, err = c.endWait(f, print, choice, waiting)
+				result, err = c.endWait(f, fingerprint, choice, waiting)
 			}
 		default:
-			result, err = c.s.node.Choose(c.from(), cluster.Question{RequestID: c.requestID, Print: print, Choice: *choice})
+			result, err = c.s.node.Choose(c.originContext(), cluster.Question{RequestID: c.requestID, Print: fingerprint, Choice: *choice})
 		}
 		if err != nil {
-			return answer{}, err
+			return response{}, err
 		}
-		c.showIndex(result.Index)
+		c.setIndexHeader(result.Index)
 		if result.Refused == nil {
-			told := c.result(result)
-			if told.DryRun = dry; dry || changes {
-				c.tellChanges(&told, result)
+			resp := c.result(result)
+			if resp.DryRun = dryRun; dryRun || changes {
+				c.addChanges(&resp, result)
 			}
-			if !dry {
-				err = c.tellChosen(&told, who, f.Question)
+			if !dryRun {
+				err = c.addChosen(&resp, consumers, f.Question)
 			}
-			return answer{body: told}, err
+			return response{body: resp}, err
 		}
-		if refused := fromTree(result.Refused); c.aboutRequestID(refused) || refused.Code == wire.CodeClusterGivenUp {
-			return answer{}, refused
+		if rejected := fromTree(result.Refused); c.markRequestIDError(rejected) || rejected.Code == wire.CodeClusterGivenUp {
+			return response{}, rejected
 		}
-		if err := c.whyNot(f, print, choice); err != nil {
-			return answer{}, err
+		if err := c.explainNoChoice(f, fingerprint, choice); err != nil {
+			return response{}, err
 		}
 		// There is room by now.
 	}
-	return answer{}, reject(wire.CodeBusy, "", "other changes were faster %d times", choicesMax)
+	return response{}, reject(wire.CodeBusy, "", "other changes were faster %d times", maxFindAttempts)
 }
 
-// below is within for any error.
-func below(path string, err error) error {
-	var told *wire.Error
-	if errors.As(err, &told) {
-		return within(path, told)
+// prefixErrorField is prefixField for any error. Errors without a field are returned unchanged.
+func prefixErrorField(path string, err error) error {
+	var apiErr *wire.Error
+	if errors.As(err, &apiErr) {
+		return prefixField(path, apiErr)
 	}
 	return err
 }
 
-// printOf is the fingerprint of a question: the same JSON has the same, whatever its order
-// and spaces.
-// How long it waits is no part of it.
-func printOf(f wire.FindClaim) (fsm.Question, error) {
+// fingerprintOf identifies a request for deduplication. It does not depend on the order of keys, on
+// white space, or on the wait time and ticket, which change between retries.
+func fingerprintOf(f wire.FindClaim) (fsm.Question, error) {
 	f.WaitSeconds, f.Ticket = 0, ""
 	text, err := json.Marshal(f)
 	return sha256.Sum256(text), err
 }
 
-// namesSomething reports whether a question names providers or aggregates.
-func namesSomething(q wire.Question) bool {
+// usesNames reports whether a question names providers or aggregates.
+func usesNames(q wire.Question) bool {
 	for _, g := range q.Groups {
 		if g.InTree != "" || g.Aggregates != nil || g.AnyAggregates != nil || g.NotAggregates != nil {
 			return true
@@ -140,7 +139,8 @@ func namesSomething(q wire.Question) bool {
 	return q.Below != ""
 }
 
-// claimants are those who get something.
+// claimants returns the consumers to claim for. UUIDs that the request omits are derived from the
+// request ID.
 func (c *call) claimants(f wire.FindClaim) ([]tree.ConsumerClaim, error) {
 	count := int(f.Count)
 	switch {
@@ -153,25 +153,26 @@ func (c *call) claimants(f wire.FindClaim) ([]tree.ConsumerClaim, error) {
 	}
 	all := make([]tree.ConsumerClaim, count)
 	for i := range all {
-		who := tree.ConsumerClaim{Project: f.Project, User: f.User, Type: f.Type}
+		claim := tree.ConsumerClaim{Project: f.Project, User: f.User, Type: f.Type}
 		if i < len(f.Consumers) {
-			var refused *wire.Error
-			if who.Consumer, refused = parseUUID(fmt.Sprintf("consumers[%d]", i), f.Consumers[i]); refused != nil {
-				return nil, refused
+			var rejected *wire.Error
+			if claim.Consumer, rejected = parseUUID(fmt.Sprintf("consumers[%d]", i), f.Consumers[i]); rejected != nil {
+				return nil, rejected
 			}
 		} else {
-			who.Consumer = spot{request: c.requestID}.derive("consumer %d", i)
+			claim.Consumer = uuidSource{requestID: c.requestID}.derive("consumer %d", i)
 		}
 		if c.action == policy.WriteHolds {
-			own(c.out.identity, &who)
+			setDefaultOwner(c.out.identity, &claim)
 		}
-		all[i] = who
+		all[i] = claim
 	}
 	return all, nil
 }
 
-// namesFor are the names of so many consumers that are to be called so.
-func namesFor(name string, count int) []string {
+// consumerNames returns the names of count consumers: name itself for one, and name-1, name-2 and so on
+// for several.
+func consumerNames(name string, count int) []string {
 	switch {
 	case name == "":
 		return nil
@@ -185,147 +186,148 @@ func namesFor(name string, count int) []string {
 	return all
 }
 
-// choiceOf looks up what a question names.
-func choiceOf(s *tree.State, f wire.FindClaim, who []tree.ConsumerClaim) (*candidates.Choice, error) {
+// choiceOf resolves the names in f against s and returns the search for the leader to run.
+func choiceOf(s *tree.State, f wire.FindClaim, consumers []tree.ConsumerClaim) (*candidates.Choice, error) {
 	if f.Spread != "" && f.Together != "" {
 		return nil, reject(wire.CodeInvalid, "together", "spread and together can't both be wanted")
 	}
 	request, err := requestOf(s, f.Question)
 	if err != nil {
-		return nil, below("question", err)
+		return nil, prefixErrorField("question", err)
 	}
-	end, refused := endOf(f.ForSeconds, f.LeaseSeconds)
-	if refused != nil {
-		return nil, refused
+	end, rejected := findClaimEnd(f.ForSeconds, f.LeaseSeconds)
+	if rejected != nil {
+		return nil, rejected
 	}
-	made := &candidates.Choice{
-		Request: *request, Level: f.Spread, Consumers: who, Names: namesFor(f.Name, len(who)), For: end.For, Lease: end.Lease,
+	choice := &candidates.Choice{
+		Request: *request, Level: f.Spread, Consumers: consumers, Names: consumerNames(f.Name, len(consumers)), For: end.For, Lease: end.Lease,
 	}
 	if f.Together != "" {
-		made.Level, made.Together = f.Together, true
+		choice.Level, choice.Together = f.Together, true
 	}
-	return made, nil
+	return choice, nil
 }
 
-// tryChoice is a dry run.
-func (c *call) tryChoice(view *fsm.View, choice *candidates.Choice) (fsm.Result, error) {
-	end, err := c.beginSearch()
+// dryRunChoice runs the search and the claim locally, without proposing anything.
+func (c *call) dryRunChoice(view *fsm.View, choice *candidates.Choice) (fsm.Result, error) {
+	release, err := c.acquireSearchSlot()
 	if err != nil {
 		return fsm.Result{}, err
 	}
 	claim, _, err := candidates.Choose(view.Tree, c.s.node.Now(), choice)
-	end()
+	release()
 	if err != nil {
-		return fsm.Result{Index: view.Index, Refused: &tree.Error{Code: tree.CodeCapacityExceeded, Op: -1}}, nil // whyNot tells
+		return fsm.Result{Index: view.Index, Refused: &tree.Error{Code: tree.CodeCapacityExceeded, Op: -1}}, nil // the caller explains why
 	}
-	return c.try(tree.Txn{Ops: choice.Ops(claim, 0)})
+	return c.dryRun(tree.Txn{Ops: choice.Ops(claim, 0)})
 }
 
-// tellChosen adds what the consumers have got.
-func (c *call) tellChosen(told *wire.Result, claimants []tree.ConsumerClaim, q wire.Question) error {
-	view, err := c.s.node.Read(c.r.Context(), cluster.Session, told.Index)
+// addChosen adds each consumer's allocations to resp.
+func (c *call) addChosen(resp *wire.Result, claimants []tree.ConsumerClaim, q wire.Question) error {
+	view, err := c.s.node.Read(c.r.Context(), cluster.Session, resp.Index)
 	if err != nil {
-		// It is done, and a repetition tells the rest.
-		return reject(wire.CodeOutcomeUnknown, "", "the claim was made at index %d, which this node has not applied yet", told.Index)
+		// The claim was made; a retry with the same request ID returns the details.
+		return reject(wire.CodeOutcomeUnknown, "", "the claim was made at index %d, which this node has not applied yet", resp.Index)
 	}
-	for _, who := range claimants {
-		one := wire.Chosen{Consumer: who.Consumer.String(), Name: view.Tree.NameOf(tree.OfConsumer, who.Consumer), Allocations: []wire.ChosenAllocation{}}
-		if held, ok := view.Tree.FindConsumer(who.Consumer); ok {
-			if end, ends := held.Hold(); ends {
-				one.Fence = end.Fence
+	for _, claim := range claimants {
+		chosen := wire.Chosen{Consumer: claim.Consumer.String(), Name: view.Tree.NameOf(tree.OfConsumer, claim.Consumer), Allocations: []wire.ChosenAllocation{}}
+		if consumer, ok := view.Tree.FindConsumer(claim.Consumer); ok {
+			if end, ends := consumer.Hold(); ends {
+				chosen.Fence = end.Fence
 			}
-			var of []tree.Provider
-			one.Allocations = showChosen(held)
-			for _, a := range held.Allocations() {
-				of = append(of, a.Provider)
+			var providers []tree.Provider
+			chosen.Allocations = showChosen(consumer)
+			for _, a := range consumer.Allocations() {
+				providers = append(providers, a.Provider)
 			}
 			if rules, in := rulesOf(q); rules != candidates.PerClass && (in == "" || in == candidates.Machine) {
-				one.Apart = showApart(candidates.ApartOf(view.Tree, of))
+				chosen.Apart = showApart(candidates.ApartOf(view.Tree, providers))
 			}
 		}
-		told.Chosen = append(told.Chosen, one)
+		resp.Chosen = append(resp.Chosen, chosen)
 	}
 	return nil
 }
 
-// showChosen is what a consumer has got.
-func showChosen(held tree.Consumer) []wire.ChosenAllocation {
+// showChosen returns a consumer's allocations, grouped by provider.
+func showChosen(consumer tree.Consumer) []wire.ChosenAllocation {
 	all := []wire.ChosenAllocation{}
-	for _, a := range held.Allocations() {
-		on := a.Provider.UUID().String()
-		if n := len(all); n == 0 || all[n-1].Provider != on {
-			all = append(all, wire.ChosenAllocation{Provider: on, Name: a.Provider.Name(), Resources: map[string]int64{}})
+	for _, a := range consumer.Allocations() {
+		id := a.Provider.UUID().String()
+		if n := len(all); n == 0 || all[n-1].Provider != id {
+			all = append(all, wire.ChosenAllocation{Provider: id, Name: a.Provider.Name(), Resources: map[string]int64{}})
 		}
 		all[len(all)-1].Resources[a.Class] = a.Amount
 	}
 	return all
 }
 
-// whyNot tells why there is no choice, as an error. It is nil where there is one by now.
-func (c *call) whyNot(f wire.FindClaim, print fsm.Question, choice *candidates.Choice) error {
+// explainNoChoice repeats the search on the current state and returns an error that explains why it
+// fails. It returns nil if the claim would now succeed.
+func (c *call) explainNoChoice(f wire.FindClaim, fingerprint fsm.Question, choice *candidates.Choice) error {
 	view, err := c.s.node.Read(c.r.Context(), cluster.Linearizable, 0)
 	if err != nil {
 		return err
 	}
-	if answered, _, err := view.Asked(c.requestID, print); err == nil && answered != nil && answered.Refused == nil {
-		return nil // the same request has come by another node, and has found room since
+	if previous, _, err := view.Asked(c.requestID, fingerprint); err == nil && previous != nil && previous.Refused == nil {
+		return nil // a duplicate of the request has succeeded through another node
 	}
-	end, err := c.beginSearch()
+	release, err := c.acquireSearchSlot()
 	if err != nil {
 		return err
 	}
-	defer end()
+	defer release()
 	_, _, err = candidates.Choose(view.Tree, c.s.node.Now(), choice)
 	var noRoom *candidates.NoRoom
-	var senselessOne *candidates.Error
-	var refused *tree.Error
+	var invalid *candidates.Error
+	var rejected *tree.Error
 	switch {
 	case err == nil:
 		return c.r.Context().Err()
 	case errors.Is(err, candidates.ErrTooHard):
 		return reject(wire.CodeDeadline, "", "the search was given up: there was too much to look at")
 	case errors.As(err, &noRoom):
-	case errors.As(err, &senselessOne):
-		return c.senselessChoice(view.Tree, choice, senselessOne)
-	case errors.As(err, &refused):
-		told := fromTree(refused)
-		c.tellHolders(told)
-		told.Field, told.Op = "find", nil
-		if refused.Field == "name" {
-			told.Field = "find.name"
+	case errors.As(err, &invalid):
+		return c.invalidChoiceError(view.Tree, choice, invalid)
+	case errors.As(err, &rejected):
+		apiErr := fromTree(rejected)
+		c.addLimitHolders(apiErr)
+		apiErr.Field, apiErr.Op = "find", nil
+		if rejected.Field == "name" {
+			apiErr.Field = "find.name"
 		}
-		return told
+		return apiErr
 	default:
 		return err
 	}
-	wanted := len(choice.Consumers)
-	told := reject(wire.CodeNothingFits, "find", "there is room for %d of %d", noRoom.Chosen, wanted)
+	count := len(choice.Consumers)
+	apiErr := reject(wire.CodeNothingFits, "find", "there is room for %d of %d", noRoom.Chosen, count)
 	if choice.Level != "" {
-		told.Message += fmt.Sprintf(" below providers with the trait %s", excerpt(choice.Level))
+		apiErr.Message += fmt.Sprintf(" below providers with the trait %s", excerpt(choice.Level))
 		if choice.Together {
-			told.Message = fmt.Sprintf("no provider with the trait %s has room for %d below it, the most is %d", excerpt(choice.Level), wanted, noRoom.Chosen)
+			apiErr.Message = fmt.Sprintf("no provider with the trait %s has room for %d below it, the most is %d", excerpt(choice.Level), count, noRoom.Chosen)
 		}
 	}
-	if told.Explanation, err = unmet.Explain(noRoom.State, &noRoom.Request, c.details(view.Tree)); err != nil {
+	if apiErr.Explanation, err = unmet.Explain(noRoom.State, &noRoom.Request, c.explanationDetails(view.Tree)); err != nil {
 		return err
 	}
-	told.Explanation.State = stateOf(view)
+	apiErr.Explanation.State = stateOf(view)
 	if noRoom.Request.Below != choice.Request.Below {
-		told.Explanation.Elsewhere = 0 // nobody asked for the provider that it is about
+		apiErr.Explanation.Elsewhere = 0 // the caller did not ask for that subtree
 	}
-	return told
+	return apiErr
 }
 
-// senselessChoice puts an error of the search in the words of the request.
-func (c *call) senselessChoice(s *tree.State, choice *candidates.Choice, e *candidates.Error) error {
+// invalidChoiceError converts a search error to an API error with the request's field paths.
+func (c *call) invalidChoiceError(s *tree.State, choice *candidates.Choice, e *candidates.Error) error {
 	if e.Code == candidates.CodeConsumerExists {
-		told := reject(wire.CodeConflict, "find."+e.Field, "%s; release them first", e.Message)
-		told.Consumer = e.Value
-		return told
+		apiErr := reject(wire.CodeConflict, "find."+e.Field, "%s; release them first", e.Message)
+		apiErr.Consumer = e.Value
+		return apiErr
 	}
-	err := senseless(s, &choice.Request, e)
+	err := invalidSearchError(s, &choice.Request, e)
 	if e.Field != "spread" && e.Field != "together" {
-		err = below("question", err)
+		err = prefixErrorField("question", err)
 	}
-	return below("find", err)
+	return prefixErrorField("find", err)
 }

@@ -13,13 +13,13 @@ import (
 	"github.com/treenode/treenode/transport/wire"
 )
 
-// meanwhile is a node on which something happens after its first choice.
-type meanwhile struct {
+// hookedNode runs a hook after its first Choose.
+type hookedNode struct {
 	*storetest.Node
 	happens func()
 }
 
-func (m *meanwhile) Choose(ctx context.Context, q cluster.Question) (fsm.Result, error) {
+func (m *hookedNode) Choose(ctx context.Context, q cluster.Question) (fsm.Result, error) {
 	r, err := m.Node.Choose(ctx, q)
 	if happens := m.happens; happens != nil && err == nil && r.Refused != nil {
 		m.happens = nil
@@ -28,10 +28,10 @@ func (m *meanwhile) Choose(ctx context.Context, q cluster.Question) (fsm.Result,
 	return r, err
 }
 
-// A client that hears nothing for a while asks another node as well. If that finds room, the
-// first one must not call the claim that was made a conflict.
+// A client may hedge a slow request on another node. If the claim succeeds there, the first node must
+// not report it as a conflict.
 func TestClaimFoundByAnotherNode(t *testing.T) {
-	node := &meanwhile{Node: newNode()}
+	node := &hookedNode{Node: newNode()}
 	s := newTestServer(t, node, Config{})
 	ask := func(id, path, body string) (int, string) {
 		t.Helper()

@@ -9,76 +9,76 @@ import (
 	"github.com/treenode/treenode/transport/wire"
 )
 
-func (c *call) digest() (answer, error) {
+func (c *call) digest() (response, error) {
 	view, err := c.view()
 	if err != nil {
-		return answer{}, err
+		return response{}, err
 	}
 	sum, err := c.s.node.Digest(c.r.Context(), view)
 	if err != nil {
-		return answer{}, err
+		return response{}, err
 	}
-	return answer{body: wire.Digest{
+	return response{body: wire.Digest{
 		State: stateOf(view), Digest: hex.EncodeToString(sum[:]),
 		Providers: view.Tree.NumProviders(), Consumers: view.Tree.NumConsumers(),
 	}}, nil
 }
 
-func (c *call) cluster() (answer, error) {
-	told := showStatus(c.s.node.Status())
-	if told.Trouble == "" {
-		told.Trouble = c.s.policy.Trouble()
+func (c *call) cluster() (response, error) {
+	resp := showStatus(c.s.node.Status())
+	if resp.Trouble == "" {
+		resp.Trouble = c.s.policy.Trouble()
 	}
-	ask, err := c.flag("members")
+	withMembers, err := c.boolParam("members")
 	if err != nil {
-		return answer{}, err
+		return response{}, err
 	}
-	if ask {
+	if withMembers {
 		members, err := c.s.node.Members(c.r.Context())
 		if err != nil {
-			return answer{}, err
+			return response{}, err
 		}
 		for _, m := range members {
-			told.Members = append(told.Members, showMember(m))
+			resp.Members = append(resp.Members, showMember(m))
 		}
-		told.Findings = diagnosis.Of(told, time.Now())
-	} else if told.Trouble != "" { // a node that is down can't ask the others
-		diagnosis.Trouble(told.NodeID, told.Trouble, (*diagnosis.Findings)(&told.Findings))
+		resp.Findings = diagnosis.Of(resp, time.Now())
+	} else if resp.Trouble != "" { // a failed node can't query the other members
+		diagnosis.Trouble(resp.NodeID, resp.Trouble, (*diagnosis.Findings)(&resp.Findings))
 	}
-	return answer{body: told}, nil
+	return response{body: resp}, nil
 }
 
 func showStatus(s cluster.Status) wire.Cluster {
-	told := wire.Cluster{
+	status := wire.Cluster{
 		ClusterID: s.ClusterID, NodeID: s.NodeID, State: s.State, LeaderID: s.LeaderID, LeaderAPI: s.LeaderAPI,
 		Term: s.Term, Commit: s.Commit, Applied: s.Applied, Trouble: s.Trouble, Failures: s.Failures,
 		Encryption: showEncryption(s.Encryption), SetAside: s.SetAside,
 	}
 	for _, o := range s.OtherClusters {
-		told.OtherClusters = append(told.OtherClusters, wire.OtherCluster{ClusterID: o.ClusterID, Peer: o.Peer, NodeID: o.NodeID})
+		status.OtherClusters = append(status.OtherClusters, wire.OtherCluster{ClusterID: o.ClusterID, Peer: o.Peer, NodeID: o.NodeID})
 	}
 	if q := s.Silence; q.Hosts > 0 {
-		told.SilentHosts = &wire.SilentHosts{Count: q.Hosts, Of: q.Of, Since: q.Since, InService: q.InService}
+		status.SilentHosts = &wire.SilentHosts{Count: q.Hosts, Of: q.Of, Since: q.Since, InService: q.InService}
 	}
 	for _, h := range s.Lately {
-		told.Lately = append(told.Lately, wire.Happening{Kind: h.Kind, What: h.What, Count: h.Count, First: h.First, Last: h.Last})
+		status.Lately = append(status.Lately, wire.Happening{Kind: h.Kind, What: h.What, Count: h.Count, First: h.First, Last: h.Last})
 	}
-	return told
+	return status
 }
 
 func showEncryption(e *cluster.Encryption) *wire.Encryption {
 	if e == nil {
 		return nil
 	}
-	shown := &wire.Encryption{Active: e.Active.Name, InUse: []string{}}
+	enc := &wire.Encryption{Active: e.Active.Name, InUse: []string{}}
 	for _, key := range e.InUse {
 		if key.IsPlain() {
-			shown.Plain = true
+			enc.Plain = true
 		} else {
-			shown.InUse = append(shown.InUse, key.Name)
+			enc.InUse = append(enc.InUse, key.Name)
 		}
 	}
-	return shown
+	return enc
 }
 
 func showMember(m cluster.Member) wire.Member {
@@ -86,49 +86,50 @@ func showMember(m cluster.Member) wire.Member {
 	if m.Voter {
 		role = "voter"
 	}
-	shown := wire.Member{
+	member := wire.Member{
 		ID: m.NodeID, RaftID: m.RaftID, Peer: m.Peer, API: m.API, Role: role, Leader: m.Leader,
 		Healthy: m.Healthy, Applied: m.Applied, Version: m.Version, Error: m.Error, Trouble: m.Trouble,
 	}
 	if m.ClockOffset != nil {
 		millis := m.ClockOffset.Milliseconds()
-		shown.ClockOffsetMillis = &millis
+		member.ClockOffsetMillis = &millis
 	}
 	for _, c := range m.Certificates {
-		shown.Certificates = append(shown.Certificates, wire.Certificate{Use: c.Use, Ends: c.Ends, Hosts: c.Hosts})
+		member.Certificates = append(member.Certificates, wire.Certificate{Use: c.Use, Ends: c.Ends, Hosts: c.Hosts})
 	}
-	return shown
+	return member
 }
 
-// clusterChanged answers a change of the cluster with what this node knows of it.
-func (c *call) clusterChanged(err error) (answer, error) {
+// clusterResponse responds to a membership change with err, or else with this node's view of the
+// cluster.
+func (c *call) clusterResponse(err error) (response, error) {
 	if err != nil {
-		return answer{}, err
+		return response{}, err
 	}
-	return answer{body: showStatus(c.s.node.Status())}, nil
+	return response{body: showStatus(c.s.node.Status())}, nil
 }
 
-func (c *call) addMember() (answer, error) {
+func (c *call) addMember() (response, error) {
 	var body wire.AddMember
 	if err := c.decode(&body); err != nil {
-		return answer{}, err
+		return response{}, err
 	}
-	for _, need := range []struct{ field, value string }{{"raft_id", body.RaftID}, {"peer", body.Peer}} {
-		if need.value == "" {
-			return answer{}, reject(wire.CodeInvalid, need.field, "a value is needed")
+	for _, required := range []struct{ field, value string }{{"raft_id", body.RaftID}, {"peer", body.Peer}} {
+		if required.value == "" {
+			return response{}, reject(wire.CodeInvalid, required.field, "a value is needed")
 		}
 	}
-	return c.clusterChanged(c.s.node.AddMember(c.from(), body.RaftID, body.Peer, !body.NonVoter))
+	return c.clusterResponse(c.s.node.AddMember(c.originContext(), body.RaftID, body.Peer, !body.NonVoter))
 }
 
-func (c *call) removeMember() (answer, error) {
-	return c.clusterChanged(c.s.node.RemoveMember(c.from(), c.r.PathValue("id")))
+func (c *call) removeMember() (response, error) {
+	return c.clusterResponse(c.s.node.RemoveMember(c.originContext(), c.r.PathValue("id")))
 }
 
-func (c *call) transfer() (answer, error) {
+func (c *call) transfer() (response, error) {
 	var body wire.Transfer
 	if err := c.decode(&body); err != nil {
-		return answer{}, err
+		return response{}, err
 	}
-	return c.clusterChanged(c.s.node.TransferLeadership(c.from(), body.To))
+	return c.clusterResponse(c.s.node.TransferLeadership(c.originContext(), body.To))
 }

@@ -6,11 +6,11 @@ import (
 	"github.com/treenode/treenode/transport/wire"
 )
 
-// consumerFilter is what consumers are chosen by; what is empty does not restrict.
+// consumerFilter selects consumers. Empty fields match everything.
 type consumerFilter struct{ project, user, kind, class, below string }
 
-// consumerQuery are its parameters.
-var consumerQuery = []string{"project", "user", "type", "resource_class", "limit", "after"}
+// consumerParams are the query parameters of consumer lists.
+var consumerParams = []string{"project", "user", "type", "resource_class", "limit", "after"}
 
 func (c *call) consumerFilter() consumerFilter {
 	return consumerFilter{
@@ -18,20 +18,20 @@ func (c *call) consumerFilter() consumerFilter {
 	}
 }
 
-// consumersBy looks up what a filter names. What is told of those without an owner finds
-// them, too.
-func consumersBy(s *tree.State, f consumerFilter) (*tree.Choice, error) {
-	told := func(given, unset string) []string {
-		switch given {
+// resolveConsumerFilter resolves the names in f. The placeholders shown for a missing project, user or
+// type also match consumers that have none.
+func resolveConsumerFilter(s *tree.State, f consumerFilter) (*tree.Choice, error) {
+	matching := func(value, unset string) []string {
+		switch value {
 		case "":
 			return nil
 		case unset:
 			return []string{unset, ""}
 		}
-		return []string{given}
+		return []string{value}
 	}
-	chosen := &tree.Choice{Class: f.class, Owned: tree.Owned{
-		Projects: told(f.project, ownerUnknown), Users: told(f.user, ownerUnknown), Types: told(f.kind, typeDefault),
+	selection := &tree.Choice{Class: f.class, Owned: tree.Owned{
+		Projects: matching(f.project, unknownOwner), Users: matching(f.user, unknownOwner), Types: matching(f.kind, defaultType),
 	}}
 	if f.class != "" && !s.HasResourceClass(f.class) {
 		return nil, reject(wire.CodeClassNotFound, "resource_class", "no resource class %q%s", excerpt(f.class), didYouMean(f.class, s.ClassRecords()))
@@ -42,110 +42,109 @@ func consumersBy(s *tree.State, f consumerFilter) (*tree.Choice, error) {
 			return nil, err
 		}
 		p, _ := s.Find(tree.ByUUID(top))
-		chosen.In = p.Area()
+		selection.In = p.Area()
 	}
-	return chosen, nil
+	return selection, nil
 }
 
-// pageOfConsumers answers with a page of consumers, each with what it claims in the
-// choice's area. Its cursor is the UUID of the last one, which orders them: it need not
-// exist any more.
-func (c *call) pageOfConsumers(view *fsm.View, chosen *tree.Choice) (answer, error) {
-	limit, err := c.limit(wire.PageConsumersMax)
+// consumerPage returns a page of consumers, each with its allocations in the selected subtree.
+// Consumers are ordered by UUID. The cursor is the last UUID, which need not exist any more.
+func (c *call) consumerPage(view *fsm.View, selection *tree.Choice) (response, error) {
+	limit, err := c.limitParam(wire.PageConsumersMax)
 	if err != nil {
-		return answer{}, err
+		return response{}, err
 	}
-	after, refused := optionalUUID("after", c.query.Get("after"))
-	if refused != nil {
-		return answer{}, refused
+	after, rejected := optionalUUID("after", c.query.Get("after"))
+	if rejected != nil {
+		return response{}, rejected
 	}
-	found, more, err := collect(c.r.Context(), view.Tree.ConsumersAmong(chosen, after), limit, chosen.Holds)
+	found, more, err := collect(c.r.Context(), view.Tree.ConsumersAmong(selection, after), limit, selection.Holds)
 	if err != nil {
-		return answer{}, err
+		return response{}, err
 	}
 	next := ""
 	if more {
 		next = found[len(found)-1].UUID().String()
 	}
-	there := anyProvider
-	if chosen.In != nil {
-		there = chosen.In.Has
+	include := anyProvider
+	if selection.In != nil {
+		include = selection.In.Has
 	}
-	show := func(one tree.Consumer) wire.Consumer { return showConsumerIn(view, one, there) }
-	return list(stateOf(view), "consumers", found, show, next), nil
+	show := func(item tree.Consumer) wire.Consumer { return showConsumerWithGrace(view, item, include) }
+	return listResponse(stateOf(view), "consumers", found, show, next), nil
 }
 
-func (c *call) listConsumers() (answer, error) {
+func (c *call) listConsumers() (response, error) {
 	view, err := c.view()
 	if err != nil {
-		return answer{}, err
+		return response{}, err
 	}
-	chosen, err := consumersBy(view.Tree, c.consumerFilter())
+	selection, err := resolveConsumerFilter(view.Tree, c.consumerFilter())
 	if err != nil {
-		return answer{}, err
+		return response{}, err
 	}
-	return c.pageOfConsumers(view, chosen)
+	return c.consumerPage(view, selection)
 }
 
-// listClaims tells the claims on one provider.
-func (c *call) listClaims() (answer, error) {
+// listClaims lists the claims on one provider.
+func (c *call) listClaims() (response, error) {
 	view, p, err := c.provider()
 	if err != nil {
-		return answer{}, err
+		return response{}, err
 	}
-	chosen, err := consumersBy(view.Tree, c.consumerFilter())
+	selection, err := resolveConsumerFilter(view.Tree, c.consumerFilter())
 	if err != nil {
-		return answer{}, err
+		return response{}, err
 	}
-	chosen.In = p.Alone()
-	return c.pageOfConsumers(view, chosen)
+	selection.In = p.Alone()
+	return c.consumerPage(view, selection)
 }
 
-// consumerUUID is the consumer that the path names.
+// consumerUUID parses the consumer UUID in the path.
 func (c *call) consumerUUID() (tree.UUID, error) {
-	u, refused := parseUUID("uuid", c.r.PathValue("uuid"))
-	if refused != nil {
-		return u, refused
+	u, rejected := parseUUID("uuid", c.r.PathValue("uuid"))
+	if rejected != nil {
+		return u, rejected
 	}
 	return u, nil
 }
 
-// getConsumer takes a consumer's name as well. Changes don't: a repeated one has to mean
-// the same consumer, whoever has the name by then.
-func (c *call) getConsumer() (answer, error) {
+// getConsumer accepts a consumer's UUID or name. Mutations accept only UUIDs, because a retry must
+// refer to the same consumer even if the name has moved to another.
+func (c *call) getConsumer() (response, error) {
 	view, err := c.view()
 	if err != nil {
-		return answer{}, err
+		return response{}, err
 	}
 	u, ok := view.Tree.Named(tree.OfConsumer, c.r.PathValue("uuid"))
 	if !ok {
 		if u, err = c.consumerUUID(); err != nil {
-			return answer{}, err
+			return response{}, err
 		}
 	}
 	found, ok := view.Tree.FindConsumer(u)
 	if !ok {
 		err := reject(wire.CodeConsumerNotFound, "uuid", "consumer %s has no allocations", u)
 		err.Consumer = u.String()
-		return answer{}, err
+		return response{}, err
 	}
-	return answer{body: wire.ConsumerAnswer{State: stateOf(view), Consumer: showConsumerIn(view, found, anyProvider)}}, nil
+	return response{body: wire.ConsumerAnswer{State: stateOf(view), Consumer: showConsumerWithGrace(view, found, anyProvider)}}, nil
 }
 
-func (c *call) putConsumer() (answer, error) {
+func (c *call) putConsumer() (response, error) {
 	u, err := c.consumerUUID()
 	if err != nil {
-		return answer{}, err
+		return response{}, err
 	}
 	var body wire.PutConsumer
 	if err := c.decode(&body); err != nil {
-		return answer{}, err
+		return response{}, err
 	}
 	if body.UUID != "" {
-		if given, refused := parseUUID("uuid", body.UUID); refused != nil {
-			return answer{}, refused
-		} else if given != u {
-			return answer{}, reject(wire.CodeInvalid, "uuid", "the body is about consumer %s, the path about %s", given, u)
+		if bodyID, rejected := parseUUID("uuid", body.UUID); rejected != nil {
+			return response{}, rejected
+		} else if bodyID != u {
+			return response{}, reject(wire.CodeInvalid, "uuid", "the body is about consumer %s, the path about %s", bodyID, u)
 		}
 	}
 	t := wire.Txn{Ops: []wire.Op{{Claim: &wire.Claim{Consumers: []wire.ConsumerClaim{{
@@ -156,50 +155,50 @@ func (c *call) putConsumer() (answer, error) {
 			ConsumerGeneration: &wire.ConsumerGeneration{Consumer: u.String(), Generation: *generation},
 		}}
 	}
-	return c.mutate(t, ofConsumer)
+	return c.mutate(t, stripConsumerPath)
 }
 
-func (c *call) deleteConsumer() (answer, error) {
+func (c *call) deleteConsumer() (response, error) {
 	u, err := c.consumerUUID()
 	if err != nil {
-		return answer{}, err
+		return response{}, err
 	}
 	t := wire.Txn{Ops: []wire.Op{{Release: &wire.Release{Consumers: []string{u.String()}}}}}
 	return c.mutate(t, func(e *wire.Error) *wire.Error {
-		e = bare(e)
-		e.Field = "uuid" // the one consumer there is
+		e = stripOpPath(e)
+		e.Field = "uuid" // the consumer comes from the path
 		return e
 	})
 }
 
-func (c *call) claim() (answer, error) {
+func (c *call) claim() (response, error) {
 	var body wire.ClaimRequest
 	if err := c.decode(&body); err != nil {
-		return answer{}, err
+		return response{}, err
 	}
 	switch {
 	case body.Find != nil && body.Consumers != nil:
-		return answer{}, reject(wire.CodeInvalid, "find", "the consumers of find are named in there, none beside it")
+		return response{}, reject(wire.CodeInvalid, "find", "the consumers of find are named in there, none beside it")
 	case body.Find != nil:
 		return c.findClaim(*body.Find)
 	case body.Consumers == nil:
-		return answer{}, reject(wire.CodeInvalid, "consumers", "the field is missing; a list is needed")
+		return response{}, reject(wire.CodeInvalid, "consumers", "the field is missing; a list is needed")
 	}
-	return c.do("", nil, wire.Op{Claim: &wire.Claim{Consumers: body.Consumers}})
+	return c.mutateOps("", nil, wire.Op{Claim: &wire.Claim{Consumers: body.Consumers}})
 }
 
-func (c *call) reshape() (answer, error) {
+func (c *call) reshape() (response, error) {
 	var body wire.Reshape
 	if err := c.decode(&body); err != nil {
-		return answer{}, err
+		return response{}, err
 	}
-	return c.do("", nil, wire.Op{Reshape: &body})
+	return c.mutateOps("", nil, wire.Op{Reshape: &body})
 }
 
-func (c *call) transact() (answer, error) {
+func (c *call) transact() (response, error) {
 	var body wire.Txn
 	if err := c.decode(&body); err != nil {
-		return answer{}, err
+		return response{}, err
 	}
 	return c.mutate(body, nil)
 }

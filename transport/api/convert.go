@@ -11,15 +11,14 @@ import (
 	"github.com/treenode/treenode/transport/wire"
 )
 
-// convert is the one way from the wire to a command's transaction, for
-// /v1/txn and for every other route that writes. It reads no state.
+// convert translates a wire transaction to a tree.Txn. Every route that writes uses it. It reads no
+// state.
 //
-// The same request id and body give the same transaction, down to the encoded
-// bytes: keys of maps are sorted, and UUIDs of providers that come without one
-// follow from the request id and the place in the body. Otherwise a retry
-// would count as another request under a used id.
+// The same request ID and body always produce the same encoded bytes: map keys are sorted, and missing
+// provider UUIDs are derived from the request ID and the position in the body. Otherwise a retry would
+// be rejected as a different request that reuses the ID.
 //
-// The Field of an error is the path in the whole transaction; see bare.
+// An error's Field is a path in the transaction; see stripOpPath.
 func convert(id tree.UUID, t wire.Txn) (tree.Txn, *wire.Error) {
 	if len(t.Ops) == 0 {
 		return tree.Txn{}, reject(wire.CodeInvalid, "ops", "at least one operation is needed")
@@ -28,27 +27,27 @@ func convert(id tree.UUID, t wire.Txn) (tree.Txn, *wire.Error) {
 	for i, p := range t.Preconditions {
 		precondition, err := convertPrecondition(p)
 		if err != nil {
-			return tree.Txn{}, within(fmt.Sprintf("preconditions[%d]", i), err)
+			return tree.Txn{}, prefixField(fmt.Sprintf("preconditions[%d]", i), err)
 		}
 		txn.Preconditions = append(txn.Preconditions, precondition)
 	}
 	for i := range t.Ops {
 		o := &t.Ops[i] // has a field for each kind
-		kind, err := only(o)
+		kind, err := singleField(o)
 		if err == nil {
-			txn.Ops[i], err = convertOp(spot{id, i}, o)
-			err = within(kind, err)
+			txn.Ops[i], err = convertOp(uuidSource{id, i}, o)
+			err = prefixField(kind, err)
 		}
 		if err != nil {
 			err.Op = &i
-			return tree.Txn{}, within(fmt.Sprintf("ops[%d]", i), err)
+			return tree.Txn{}, prefixField(fmt.Sprintf("ops[%d]", i), err)
 		}
 	}
 	return txn, nil
 }
 
-// within puts the path of an error below another.
-func within(path string, err *wire.Error) *wire.Error {
+// prefixField prepends path to err.Field. It accepts nil.
+func prefixField(path string, err *wire.Error) *wire.Error {
 	switch {
 	case err == nil:
 	case err.Field == "":
@@ -59,10 +58,11 @@ func within(path string, err *wire.Error) *wire.Error {
 	return err
 }
 
-// only returns the name of the one field that is set of a struct of pointers, to which choice points.
-func only(choice any) (string, *wire.Error) {
+// singleField returns the JSON name of the only non-nil field of *union, a struct of pointers. It fails
+// unless exactly one field is set.
+func singleField(union any) (string, *wire.Error) {
 	set := make([]string, 0, 1)
-	v := reflect.ValueOf(choice).Elem()
+	v := reflect.ValueOf(union).Elem()
 	for _, f := range fieldsOf(v.Type()) {
 		if !v.Field(f.index).IsNil() {
 			set = append(set, f.name)
@@ -78,34 +78,34 @@ func only(choice any) (string, *wire.Error) {
 }
 
 func convertPrecondition(p wire.Precondition) (tree.Precondition, *wire.Error) {
-	name, err := only(&p)
+	name, err := singleField(&p)
 	if err != nil {
 		return tree.Precondition{}, err
 	}
-	var made tree.Precondition
+	var converted tree.Precondition
 	switch {
 	case p.ProviderGeneration != nil:
-		made = tree.Precondition{Kind: tree.ProviderGeneration, Value: p.ProviderGeneration.Generation}
-		made.Provider, err = needRef("provider", p.ProviderGeneration.Provider)
+		converted = tree.Precondition{Kind: tree.ProviderGeneration, Value: p.ProviderGeneration.Generation}
+		converted.Provider, err = requireRef("provider", p.ProviderGeneration.Provider)
 	case p.ProviderAbsent != nil:
-		made.Kind = tree.ProviderAbsent
-		made.Provider, err = needRef("", *p.ProviderAbsent)
+		converted.Kind = tree.ProviderAbsent
+		converted.Provider, err = requireRef("", *p.ProviderAbsent)
 	case p.ProviderParent != nil:
-		made = tree.Precondition{Kind: tree.ProviderParent, Parent: tree.ParseRef(p.ProviderParent.Parent)}
-		made.Provider, err = needRef("provider", p.ProviderParent.Provider)
+		converted = tree.Precondition{Kind: tree.ProviderParent, Parent: tree.ParseRef(p.ProviderParent.Parent)}
+		converted.Provider, err = requireRef("provider", p.ProviderParent.Provider)
 	case p.ConsumerGeneration != nil:
-		made = tree.Precondition{Kind: tree.ConsumerGeneration, Value: p.ConsumerGeneration.Generation}
-		made.Consumer, err = parseUUID("consumer", p.ConsumerGeneration.Consumer)
+		converted = tree.Precondition{Kind: tree.ConsumerGeneration, Value: p.ConsumerGeneration.Generation}
+		converted.Consumer, err = parseUUID("consumer", p.ConsumerGeneration.Consumer)
 	case p.ConsumerAbsent != nil:
-		made.Kind = tree.ConsumerAbsent
-		made.Consumer, err = parseUUID("", *p.ConsumerAbsent)
+		converted.Kind = tree.ConsumerAbsent
+		converted.Consumer, err = parseUUID("", *p.ConsumerAbsent)
 	case p.StateRevision != nil:
-		made = tree.Precondition{Kind: tree.StateRevision, Value: *p.StateRevision}
+		converted = tree.Precondition{Kind: tree.StateRevision, Value: *p.StateRevision}
 	}
-	return made, within(name, err)
+	return converted, prefixField(name, err)
 }
 
-func needRef(field, s string) (tree.Ref, *wire.Error) {
+func requireRef(field, s string) (tree.Ref, *wire.Error) {
 	if s == "" {
 		return tree.Ref{}, reject(wire.CodeInvalid, field, "a provider is needed: its UUID or its name")
 	}
@@ -123,7 +123,7 @@ func parseUUID(field, s string) (tree.UUID, *wire.Error) {
 	return u, nil
 }
 
-// optionalUUID is parseUUID where an empty text stands for no UUID.
+// optionalUUID is like parseUUID, but returns the zero UUID for an empty string.
 func optionalUUID(field, s string) (tree.UUID, *wire.Error) {
 	if s == "" {
 		return tree.UUID{}, nil
@@ -131,27 +131,27 @@ func optionalUUID(field, s string) (tree.UUID, *wire.Error) {
 	return parseUUID(field, s)
 }
 
-// spot is where in which request an operation stands.
-type spot struct {
-	request tree.UUID
-	op      int
+// uuidSource derives UUIDs deterministically from a request ID and an operation's index.
+type uuidSource struct {
+	requestID tree.UUID
+	op        int
 }
 
-// provider is the UUID of the provider that the operation creates.
-func (o spot) provider() tree.UUID { return o.derive("op %d", o.op) }
+// provider returns the UUID for the provider that the operation creates.
+func (o uuidSource) provider() tree.UUID { return o.derive("op %d", o.op) }
 
-// element is the UUID of a new provider of a populate.
-func (o spot) element(i int) tree.UUID { return o.derive("op %d provider %d", o.op, i) }
+// element returns the UUID for the i-th provider of a populate operation.
+func (o uuidSource) element(i int) tree.UUID { return o.derive("op %d provider %d", o.op, i) }
 
-func (o spot) derive(format string, args ...any) tree.UUID {
-	return tree.UUID(uuid.NewSHA1(uuid.UUID(o.request), fmt.Appendf(nil, format, args...)))
+func (o uuidSource) derive(format string, args ...any) tree.UUID {
+	return tree.UUID(uuid.NewSHA1(uuid.UUID(o.requestID), fmt.Appendf(nil, format, args...)))
 }
 
 // convertOp converts an operation of which exactly one field is set.
-func convertOp(from spot, o *wire.Op) (tree.Op, *wire.Error) {
+func convertOp(ids uuidSource, o *wire.Op) (tree.Op, *wire.Error) {
 	switch {
 	case o.CreateProvider != nil:
-		return convertCreate(from, *o.CreateProvider)
+		return convertCreate(ids, *o.CreateProvider)
 	case o.RemoveProvider != nil:
 		return tree.RemoveProvider{Provider: tree.ParseRef(o.RemoveProvider.Provider), Subtree: o.RemoveProvider.Subtree}, nil
 	case o.RenameProvider != nil:
@@ -159,7 +159,7 @@ func convertOp(from spot, o *wire.Op) (tree.Op, *wire.Error) {
 	case o.MoveProvider != nil:
 		return tree.MoveProvider{Provider: tree.ParseRef(o.MoveProvider.Provider), Parent: tree.ParseRef(o.MoveProvider.Parent)}, nil
 	case o.Populate != nil:
-		return convertPopulate(from, *o.Populate)
+		return convertPopulate(ids, *o.Populate)
 	case o.SetInventories != nil:
 		return tree.SetInventories{Provider: tree.ParseRef(o.SetInventories.Provider), Inventories: inventoriesOf(o.SetInventories.Inventories)}, nil
 	case o.PutInventories != nil:

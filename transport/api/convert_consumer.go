@@ -15,37 +15,37 @@ func convertClaim(c wire.Claim) (tree.Op, *wire.Error) {
 }
 
 func convertRelease(r wire.Release) (tree.Op, *wire.Error) {
-	made := tree.Release{Consumers: make([]tree.UUID, len(r.Consumers))}
+	converted := tree.Release{Consumers: make([]tree.UUID, len(r.Consumers))}
 	for i, s := range r.Consumers {
 		u, err := parseUUID(fmt.Sprintf("consumers[%d]", i), s)
 		if err != nil {
 			return nil, err
 		}
-		made.Consumers[i] = u
+		converted.Consumers[i] = u
 	}
-	return made, nil
+	return converted, nil
 }
 
 func convertReshape(r wire.Reshape) (tree.Op, *wire.Error) {
-	var made tree.Reshape
+	var converted tree.Reshape
 	for _, provider := range slices.Sorted(maps.Keys(r.Inventories)) {
-		made.Inventories = append(made.Inventories, tree.ReshapeInventories{
+		converted.Inventories = append(converted.Inventories, tree.ReshapeInventories{
 			Provider: tree.ParseRef(provider), Inventories: inventoriesOf(r.Inventories[provider]),
 		})
 	}
 	var err *wire.Error
-	made.Consumers, err = claimsOf(r.Consumers)
-	return made, err
+	converted.Consumers, err = claimsOf(r.Consumers)
+	return converted, err
 }
 
-// claimsOf converts claims. Each class of an allocation becomes an allocation
-// of its own, in the order of their names; wireAllocation finds the way back.
-func claimsOf(given []wire.ConsumerClaim) ([]tree.ConsumerClaim, *wire.Error) {
-	claims := make([]tree.ConsumerClaim, len(given))
-	for i, g := range given {
+// claimsOf converts claims. It flattens each allocation into one per resource class, sorted by class;
+// wireAllocationIndex reverses the numbering.
+func claimsOf(in []wire.ConsumerClaim) ([]tree.ConsumerClaim, *wire.Error) {
+	claims := make([]tree.ConsumerClaim, len(in))
+	for i, g := range in {
 		u, err := parseUUID("uuid", g.UUID)
 		if err != nil {
-			return nil, within(fmt.Sprintf("consumers[%d]", i), err)
+			return nil, prefixField(fmt.Sprintf("consumers[%d]", i), err)
 		}
 		claim := tree.ConsumerClaim{Consumer: u, Project: g.Project, User: g.User, Type: g.Type}
 		amounts := 0
@@ -57,7 +57,7 @@ func claimsOf(given []wire.ConsumerClaim) ([]tree.ConsumerClaim, *wire.Error) {
 		}
 		for j, a := range g.Allocations {
 			if len(a.Resources) == 0 {
-				// Passed on, it could turn the claim into a release.
+				// Dropping an empty allocation could turn the claim into a release.
 				return nil, reject(wire.CodeInvalid, fmt.Sprintf("consumers[%d].allocations[%d].resources", i, j),
 					"at least one resource class is needed")
 			}
@@ -72,9 +72,8 @@ func claimsOf(given []wire.ConsumerClaim) ([]tree.ConsumerClaim, *wire.Error) {
 	return claims, nil
 }
 
-// wireAllocation is the index of the allocation that became the one with index
-// j of the transaction.
-func wireAllocation(c wire.ConsumerClaim, j int) int {
+// wireAllocationIndex maps index j of the flattened allocations back to an index into c.Allocations.
+func wireAllocationIndex(c wire.ConsumerClaim, j int) int {
 	for i, a := range c.Allocations {
 		if j -= len(a.Resources); j < 0 {
 			return i

@@ -16,14 +16,14 @@ func convertRaise(r wire.RaiseGenerations) (tree.Op, *wire.Error) {
 	return tree.RaiseGenerations{Providers: providers, Consumers: consumers}, err
 }
 
-func generationsOf(field string, given []wire.Generation) ([]tree.Generation, *wire.Error) {
-	made := make([]tree.Generation, len(given))
-	for i, g := range given {
+func generationsOf(field string, in []wire.Generation) ([]tree.Generation, *wire.Error) {
+	converted := make([]tree.Generation, len(in))
+	for i, g := range in {
 		u, err := parseUUID("uuid", g.UUID)
 		if err != nil {
-			return nil, within(fmt.Sprintf("%s[%d]", field, i), err)
+			return nil, prefixField(fmt.Sprintf("%s[%d]", field, i), err)
 		}
-		made[i] = tree.Generation{UUID: u, Generation: g.Generation}
+		converted[i] = tree.Generation{UUID: u, Generation: g.Generation}
 	}
-	return made, nil
+	return converted, nil
 }

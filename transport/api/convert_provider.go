@@ -11,82 +11,82 @@ import (
 
 // The defaults of an inventory, documented on wire.Inventory.
 const (
-	minUnitDefault  = 1
-	maxUnitDefault  = 1<<31 - 1
-	stepSizeDefault = 1
+	defaultMinUnit  = 1
+	defaultMaxUnit  = 1<<31 - 1
+	defaultStepSize = 1
 )
 
-func convertCreate(from spot, c wire.CreateProvider) (tree.Op, *wire.Error) {
+func convertCreate(ids uuidSource, c wire.CreateProvider) (tree.Op, *wire.Error) {
 	u, err := optionalUUID("uuid", c.UUID)
 	if err != nil {
 		return nil, err
 	}
 	if u.IsZero() {
-		u = from.provider()
+		u = ids.provider()
 	}
 	return tree.CreateProvider{UUID: u, Name: c.Name, Parent: tree.ParseRef(c.Parent)}, nil
 }
 
-func convertPopulate(from spot, p wire.Populate) (tree.Op, *wire.Error) {
-	made := tree.Populate{Providers: make([]tree.PopulateProvider, len(p.Providers))}
-	for i, given := range p.Providers {
-		u, err := optionalUUID("uuid", given.UUID)
+func convertPopulate(ids uuidSource, p wire.Populate) (tree.Op, *wire.Error) {
+	converted := tree.Populate{Providers: make([]tree.PopulateProvider, len(p.Providers))}
+	for i, in := range p.Providers {
+		u, err := optionalUUID("uuid", in.UUID)
 		if err != nil {
-			return nil, within(fmt.Sprintf("providers[%d]", i), err)
+			return nil, prefixField(fmt.Sprintf("providers[%d]", i), err)
 		}
-		one := tree.PopulateProvider{UUID: u, Name: given.Name, Parent: tree.ParseRef(given.Parent)}
+		provider := tree.PopulateProvider{UUID: u, Name: in.Name, Parent: tree.ParseRef(in.Parent)}
 		if u.IsZero() {
-			one.NewUUID = from.element(i)
+			provider.NewUUID = ids.element(i)
 		}
-		if given.Inventories != nil {
-			inventories := inventoriesOf(given.Inventories)
-			one.Inventories = &inventories
+		if in.Inventories != nil {
+			inventories := inventoriesOf(in.Inventories)
+			provider.Inventories = &inventories
 		}
-		if given.Traits != nil {
-			one.Traits = &given.Traits
+		if in.Traits != nil {
+			provider.Traits = &in.Traits
 		}
-		if given.Aggregates != nil {
-			aggregates, err := aggregatesOf(given.Aggregates)
+		if in.Aggregates != nil {
+			aggregates, err := aggregatesOf(in.Aggregates)
 			if err != nil {
-				return nil, within(fmt.Sprintf("providers[%d]", i), err)
+				return nil, prefixField(fmt.Sprintf("providers[%d]", i), err)
 			}
-			one.Aggregates = &aggregates
+			provider.Aggregates = &aggregates
 		}
-		if given.Resources != nil {
-			devices := devicesOf(given.Resources)
-			one.Resources = &devices
+		if in.Resources != nil {
+			devices := devicesOf(in.Resources)
+			provider.Resources = &devices
 		}
-		made.Providers[i] = one
+		converted.Providers[i] = provider
 	}
-	return made, nil
+	return converted, nil
 }
 
-// inventoriesOf converts inventories by class and fills in the defaults. What
-// the amounts may be is for package tree to say.
-func inventoriesOf(given map[string]wire.Inventory) []tree.InventoryOf {
-	all := make([]tree.InventoryOf, 0, len(given))
-	for _, class := range slices.Sorted(maps.Keys(given)) {
-		g := given[class]
-		one := tree.InventoryOf{Class: class, Inventory: tree.Inventory{
+// inventoriesOf converts inventories, sorted by class, and fills in the defaults. Package tree
+// validates the amounts.
+func inventoriesOf(byClass map[string]wire.Inventory) []tree.InventoryOf {
+	all := make([]tree.InventoryOf, 0, len(byClass))
+	for _, class := range slices.Sorted(maps.Keys(byClass)) {
+		g := byClass[class]
+		inventory := tree.InventoryOf{Class: class, Inventory: tree.Inventory{
 			Total: g.Total, Reserved: g.Reserved, MinUnit: g.MinUnit, MaxUnit: g.MaxUnit, StepSize: g.StepSize,
 			Ratio: tree.RatioOf(g.AllocationRatio),
 		}}
 		if g.MinUnit == 0 {
-			one.MinUnit = minUnitDefault
+			inventory.MinUnit = defaultMinUnit
 		}
 		if g.MaxUnit == 0 {
-			one.MaxUnit = maxUnitDefault
+			inventory.MaxUnit = defaultMaxUnit
 		}
 		if g.StepSize == 0 {
-			one.StepSize = stepSizeDefault
+			inventory.StepSize = defaultStepSize
 		}
 		switch {
 		case g.NoRatio:
-			one.Ratio = 0
+			inventory.Ratio = 0
 		case g.AllocationRatio == 0:
-			one.Ratio = tree.One
+			inventory.Ratio = tree.One
 		}
-		all = append(all, one)
+		all = append(all, inventory)
 	}
 	return all
 }
@@ -103,9 +103,9 @@ func convertAggregates(mode tree.ChangeMode, c wire.ChangeAggregates) (tree.Op, 
 	return tree.ChangeAggregates{Mode: mode, Provider: tree.ParseRef(c.Provider), Aggregates: aggregates}, nil
 }
 
-func aggregatesOf(given []string) ([]tree.UUID, *wire.Error) {
-	all := make([]tree.UUID, len(given))
-	for i, s := range given {
+func aggregatesOf(ids []string) ([]tree.UUID, *wire.Error) {
+	all := make([]tree.UUID, len(ids))
+	for i, s := range ids {
 		u, err := parseUUID(fmt.Sprintf("aggregates[%d]", i), s)
 		if err != nil {
 			return nil, err
@@ -119,10 +119,10 @@ func convertResources(mode tree.ChangeMode, c wire.ChangeResources) tree.Op {
 	return tree.ChangeResources{Mode: mode, Provider: tree.ParseRef(c.Provider), Devices: devicesOf(c.Resources)}
 }
 
-func devicesOf(given map[string][]wire.Device) []tree.Device {
+func devicesOf(byClass map[string][]wire.Device) []tree.Device {
 	all := []tree.Device{}
-	for _, class := range slices.Sorted(maps.Keys(given)) {
-		for _, g := range given[class] {
+	for _, class := range slices.Sorted(maps.Keys(byClass)) {
+		for _, g := range byClass[class] {
 			all = append(all, tree.Device{Class: class, Identifier: g.Identifier, Metadata: g.Metadata})
 		}
 	}

@@ -22,9 +22,9 @@ func encoded(t *testing.T, id tree.UUID, body string) []byte {
 	if err := decode([]byte(body), &given); err != nil {
 		t.Fatal(err)
 	}
-	txn, refused := convert(id, given)
-	if refused != nil {
-		t.Fatal(refused)
+	txn, rejected := convert(id, given)
+	if rejected != nil {
+		t.Fatal(rejected)
 	}
 	b, err := fsm.Command{RequestID: id, Txn: txn}.Encode()
 	if err != nil {
@@ -33,10 +33,9 @@ func encoded(t *testing.T, id tree.UUID, body string) []byte {
 	return b
 }
 
-// A caller that repeats a request must meet the memory of its answer, however
-// its library orders the keys.
+// A retry must encode to the same command, however the client orders the keys.
 func TestSameRequestSameBytes(t *testing.T) {
-	const one = `{"ops": [{"create_provider": {"name": "a"}},
+	const item = `{"ops": [{"create_provider": {"name": "a"}},
 		{"set_inventories": {"provider": "a", "inventories": {"A": {"total": 1}, "B": {"total": 2}, "C": {"total": 3}, "D": {"total": 4}}}},
 		{"set_resources": {"provider": "a", "resources": {"A": [{"identifier": "x"}, {"identifier": "y"}], "B": [{"identifier": "z"}]}}},
 		{"populate": {"providers": [{"name": "b", "resources": {"B": [], "A": [{"identifier": "x"}]}}, {"name": "c"}]}},
@@ -48,13 +47,13 @@ func TestSameRequestSameBytes(t *testing.T) {
 		{"populate": {"providers": [{"resources": {"A": [{"identifier": "x"}], "B": []}, "name": "b"}, {"name": "c"}]}},
 		{"claim": {"consumers": [{"allocations": [{"resources": {"C": 3, "B": 2, "A": 1}, "provider": "a"}], "uuid": "c0000000-0000-4000-8000-000000000001"}]}},
 		{"reshape": {"inventories": {"c": {}, "b": {}, "a": {"A": {"total": 1}}}}}]}`
-	want := encoded(t, requestID(1), one)
-	for range 50 { // the order of a map is another one each time
-		if !bytes.Equal(want, encoded(t, requestID(1), one)) || !bytes.Equal(want, encoded(t, requestID(1), other)) {
+	want := encoded(t, requestID(1), item)
+	for range 50 { // map order varies between runs
+		if !bytes.Equal(want, encoded(t, requestID(1), item)) || !bytes.Equal(want, encoded(t, requestID(1), other)) {
 			t.Fatal("the same request became another command")
 		}
 	}
-	if bytes.Equal(want[16:], encoded(t, requestID(2), one)[16:]) {
+	if bytes.Equal(want[16:], encoded(t, requestID(2), item)[16:]) {
 		t.Error("another request id gave the new providers the same UUIDs")
 	}
 }
@@ -62,14 +61,14 @@ func TestSameRequestSameBytes(t *testing.T) {
 // The UUIDs that follow from a request id are part of the contract between
 // versions: a retry may reach a node that was upgraded in between.
 func TestDerivedUUIDs(t *testing.T) {
-	from := spot{requestID(1), 0}
+	ids := uuidSource{requestID(1), 0}
 	for _, c := range []struct {
 		got  tree.UUID
 		want string
 	}{
-		{from.provider(), "87d1f047-1e97-533b-a4f8-a4234304227a"},
-		{from.element(0), "ba78000c-ca8e-5d2e-8ab3-4ddb089d24a9"},
-		{spot{requestID(1), 1}.element(12), "193d3e1e-4cf2-5cef-9155-f3a8dd5e00c7"},
+		{ids.provider(), "87d1f047-1e97-533b-a4f8-a4234304227a"},
+		{ids.element(0), "ba78000c-ca8e-5d2e-8ab3-4ddb089d24a9"},
+		{uuidSource{requestID(1), 1}.element(12), "193d3e1e-4cf2-5cef-9155-f3a8dd5e00c7"},
 	} {
 		if c.got.String() != c.want {
 			t.Errorf("derived %s, want %s", c.got, c.want)
@@ -80,9 +79,9 @@ func TestDerivedUUIDs(t *testing.T) {
 	}
 	seen := map[tree.UUID]bool{}
 	for op := range 12 {
-		seen[spot{requestID(1), op}.provider()] = true
+		seen[uuidSource{requestID(1), op}.provider()] = true
 		for element := range 12 {
-			seen[spot{requestID(1), op}.element(element)] = true
+			seen[uuidSource{requestID(1), op}.element(element)] = true
 		}
 	}
 	if len(seen) != 12+144 {
@@ -94,7 +93,7 @@ func TestInventoryDefaults(t *testing.T) {
 	want := []tree.InventoryOf{
 		{Class: "A", Inventory: tree.Inventory{Total: 7, MinUnit: 1, MaxUnit: 1<<31 - 1, StepSize: 1, Ratio: tree.One}},
 		{Class: "B", Inventory: tree.Inventory{Total: 7, Reserved: 2, MinUnit: 3, MaxUnit: 4, StepSize: 5, Ratio: tree.RatioOf(1.5)}},
-		// What is negative is for package tree to refuse.
+		// Package tree rejects negative values.
 		{Class: "C", Inventory: tree.Inventory{Total: -1, Reserved: -1, MinUnit: -1, MaxUnit: -1, StepSize: -1, Ratio: tree.RatioOf(-1)}},
 	}
 	got := inventoriesOf(map[string]wire.Inventory{
@@ -107,8 +106,8 @@ func TestInventoryDefaults(t *testing.T) {
 	}
 }
 
-// Every operation of the wire becomes one of the tree with the same name, so
-// that paths in errors are the caller's; and there is none that can't be asked for.
+// Wire and tree operations correspond one to one and share their names, so that error paths match the
+// request.
 func TestEveryOperationConverts(t *testing.T) {
 	fields := fieldsOf(reflect.TypeFor[wire.Op]())
 	if len(fields) < 25 {
@@ -119,9 +118,9 @@ func TestEveryOperationConverts(t *testing.T) {
 		var o wire.Op
 		v := reflect.ValueOf(&o).Elem().Field(f.index)
 		v.Set(reflect.New(v.Type().Elem()))
-		txn, refused := convert(requestID(1), wire.Txn{Ops: []wire.Op{o}})
-		if refused != nil {
-			t.Errorf("%s: %v", f.name, refused)
+		txn, rejected := convert(requestID(1), wire.Txn{Ops: []wire.Op{o}})
+		if rejected != nil {
+			t.Errorf("%s: %v", f.name, rejected)
 		} else if kind := txn.Ops[0].Kind(); kind != f.name {
 			t.Errorf("%s became %s", f.name, kind)
 		}
@@ -154,8 +153,8 @@ func TestEveryPreconditionConverts(t *testing.T) {
 		{wire.Precondition{ConsumerAbsent: new(consumer)}, tree.Precondition{Kind: tree.ConsumerAbsent, Consumer: id}},
 		{wire.Precondition{StateRevision: new(uint64(9))}, tree.Precondition{Kind: tree.StateRevision, Value: 9}},
 	} {
-		if got, refused := convertPrecondition(c.given); refused != nil || got != c.want {
-			t.Errorf("got %+v, %v; want %+v", got, refused, c.want)
+		if got, rejected := convertPrecondition(c.given); rejected != nil || got != c.want {
+			t.Errorf("got %+v, %v; want %+v", got, rejected, c.want)
 		}
 	}
 	if n := len(fieldsOf(reflect.TypeFor[wire.Precondition]())); n != 6 {
@@ -163,7 +162,7 @@ func TestEveryPreconditionConverts(t *testing.T) {
 	}
 }
 
-// The way back from a flat allocation to the caller's holds for any shape.
+// Flattened allocation indexes map back correctly for any shape.
 func TestWireAllocation(t *testing.T) {
 	seed := uint64(time.Now().UnixNano())
 	t.Logf("seed %d", seed)
@@ -179,20 +178,20 @@ func TestWireAllocation(t *testing.T) {
 			}
 			claim.Allocations = append(claim.Allocations, wire.Allocation{Provider: string(rune('a' + i)), Resources: resources})
 		}
-		flat, refused := claimsOf([]wire.ConsumerClaim{claim})
-		if refused != nil || len(flat[0].Allocations) != len(want) {
-			t.Fatalf("%d allocations, %v; want %d", len(flat[0].Allocations), refused, len(want))
+		flat, rejected := claimsOf([]wire.ConsumerClaim{claim})
+		if rejected != nil || len(flat[0].Allocations) != len(want) {
+			t.Fatalf("%d allocations, %v; want %d", len(flat[0].Allocations), rejected, len(want))
 		}
 		for j, a := range flat[0].Allocations {
-			if i := wireAllocation(claim, j); i != want[j] || claim.Allocations[i].Provider != a.Provider.Name {
+			if i := wireAllocationIndex(claim, j); i != want[j] || claim.Allocations[i].Provider != a.Provider.Name {
 				t.Fatalf("allocation %d came from %d, not %d, in %+v", j, want[j], i, claim)
 			}
 		}
 	}
 }
 
-// FuzzConvert holds that what decodes either converts, to the same bytes twice,
-// or is refused by field; and that the state machine lives through it.
+// FuzzConvert checks that decoded input either converts deterministically or is rejected with a field,
+// and that the state machine does not panic on it.
 func FuzzConvert(f *testing.F) {
 	for _, seed := range []string{
 		`{"ops": [{"create_provider": {"name": "a"}}, {"set_inventories": {"provider": "a", "inventories": {"VCPU": {"total": 1}}}}]}`,
@@ -209,34 +208,34 @@ func FuzzConvert(f *testing.F) {
 		if decode(body, &given) != nil {
 			return
 		}
-		txn, refused := convert(requestID(1), given)
-		if refused != nil {
-			if refused.Kind != wire.Rejected || refused.Field == "" {
-				t.Fatalf("a bad refusal: %+v", refused)
+		txn, rejected := convert(requestID(1), given)
+		if rejected != nil {
+			if rejected.Kind != wire.Rejected || rejected.Field == "" {
+				t.Fatalf("a bad refusal: %+v", rejected)
 			}
 			return
 		}
-		one, err := fsm.Command{RequestID: requestID(1), Txn: txn}.Encode()
+		item, err := fsm.Command{RequestID: requestID(1), Txn: txn}.Encode()
 		if err != nil {
 			t.Fatal(err)
 		}
 		again, _ := convert(requestID(1), given)
 		other, err := fsm.Command{RequestID: requestID(1), Txn: again}.Encode()
-		if err != nil || !bytes.Equal(one, other) {
+		if err != nil || !bytes.Equal(item, other) {
 			t.Fatalf("%s converts in two ways: %v", body, err)
 		}
 		if _, _, err := tree.New().Apply(epoch, txn, nil); err != nil {
-			told := wireError(err)
-			locate(told, given)
-			if told.Op != nil && !strings.HasPrefix(told.Field, "ops[") {
-				t.Fatalf("the field is %q", told.Field)
+			resp := wireError(err)
+			translateErrorField(resp, given)
+			if resp.Op != nil && !strings.HasPrefix(resp.Field, "ops[") {
+				t.Fatalf("the field is %q", resp.Field)
 			}
 		}
 	})
 }
 
-// Room is made for what a claim has, however unequal its allocations are.
-func TestRoomForAllocations(t *testing.T) {
+// The slice is sized exactly, even if allocations differ in size.
+func TestAllocationSliceCapacity(t *testing.T) {
 	all := make([]wire.Allocation, 2000)
 	for i := range all {
 		all[i] = wire.Allocation{Provider: "p", Resources: map[string]int64{"VCPU": 1}}

@@ -9,40 +9,40 @@ import (
 	"github.com/treenode/treenode/transport/wire"
 )
 
-// cordonRoutes are about what is out of service.
+// cordonRoutes take providers out of service and list outages.
 func cordonRoutes() []route {
-	put := write(http.MethodPut, provider+"/cordon", wire.CordonRequest{}, (*call).cordon)
-	put.noBody = true
+	put := writeRoute(http.MethodPut, providerPath+"/cordon", wire.CordonRequest{}, (*call).cordon)
+	put.optionalBody = true
 	return []route{
-		read("/v1/outages", wire.OutagesAnswer{}, (*call).listOutages, "limit", "after"),
+		readRoute("/v1/outages", wire.OutagesAnswer{}, (*call).listOutages, "limit", "after"),
 		put,
-		write(http.MethodDelete, provider+"/cordon", nil, (*call).uncordon),
+		writeRoute(http.MethodDelete, providerPath+"/cordon", nil, (*call).uncordon),
 	}
 }
 
-func (c *call) cordon() (answer, error) {
+func (c *call) cordon() (response, error) {
 	var body wire.CordonRequest
 	if c.bodyBytes != nil {
 		if err := c.decode(&body); err != nil {
-			return answer{}, err
+			return response{}, err
 		}
 	}
-	return c.do("", nil, wire.Op{Cordon: &wire.CordonProvider{Provider: c.name(), Reason: body.Reason}})
+	return c.mutateOps("", nil, wire.Op{Cordon: &wire.CordonProvider{Provider: c.providerRef(), Reason: body.Reason}})
 }
 
-func (c *call) uncordon() (answer, error) {
-	return c.do("", nil, wire.Op{Uncordon: &wire.UncordonProvider{Provider: c.name()}})
+func (c *call) uncordon() (response, error) {
+	return c.mutateOps("", nil, wire.Op{Uncordon: &wire.UncordonProvider{Provider: c.providerRef()}})
 }
 
-// listOutages tells what was taken out of service itself, by somebody here or by Nova, and what
-// is silent.
-func (c *call) listOutages() (answer, error) {
+// listOutages lists the providers that are themselves out of service: cordoned, disabled by Nova, or
+// missing heartbeats.
+func (c *call) listOutages() (response, error) {
 	view, err := c.view()
 	if err != nil {
-		return answer{}, err
+		return response{}, err
 	}
 	service := view.Tree.Service()
-	return pageWith(c, view, "outages", service.Ended, anyProvider, func(p tree.Provider) wire.Outage { return *showOutage(service, p) })
+	return providerPageOf(c, view, "outages", service.Ended, anyProvider, func(p tree.Provider) wire.Outage { return *showOutage(service, p) })
 }
 
 func convertCordon(o wire.CordonProvider) (tree.Op, *wire.Error) {
@@ -58,8 +58,8 @@ func convertCordon(o wire.CordonProvider) (tree.Op, *wire.Error) {
 	return op, nil
 }
 
-// sign puts the caller's name under the cordons that the operations make.
-func (c *call) sign(ops []tree.Op) {
+// setCordonAuthor records the caller as the author of each new cordon in ops.
+func (c *call) setCordonAuthor(ops []tree.Op) {
 	for i, op := range ops {
 		if cordon, ok := op.(tree.CordonProvider); ok && cordon.Since == 0 {
 			cordon.By = c.out.identity.User
@@ -76,39 +76,40 @@ func showCordon(p tree.Provider) *wire.Cordon {
 	return &wire.Cordon{By: c.By, Since: timeOf(c.Since), Reason: c.Reason}
 }
 
-// showOutage tells why a provider is out of service; nil where it is in service.
+// showOutage returns why p is out of service, or nil if it is in service.
 func showOutage(service tree.Service, p tree.Provider) *wire.Outage {
-	why, out := service.Outage(p)
-	if !out {
+	cause, isOut := service.Outage(p)
+	if !isOut {
 		return nil
 	}
-	shown := &wire.Outage{Cause: wire.OutageDisabled, Provider: why.Provider.UUID().String(), Name: why.Provider.Name()}
-	if why.SilentSince != 0 {
-		since := timeOf(why.SilentSince)
-		shown.Cause, shown.Since = wire.OutageSilent, &since
+	outage := &wire.Outage{Cause: wire.OutageDisabled, Provider: cause.Provider.UUID().String(), Name: cause.Provider.Name()}
+	if cause.SilentSince != 0 {
+		since := timeOf(cause.SilentSince)
+		outage.Cause, outage.Since = wire.OutageSilent, &since
 	}
-	if c := why.Cordon; c != nil {
+	if c := cause.Cordon; c != nil {
 		since := timeOf(c.Since)
-		shown.Cause, shown.By, shown.Since, shown.Reason = wire.OutageCordon, c.By, &since, c.Reason
+		outage.Cause, outage.By, outage.Since, outage.Reason = wire.OutageCordon, c.By, &since, c.Reason
 	}
-	return shown
+	return outage
 }
 
-// outOfService are the outages of what the operations claim by name or put back into
-// service. The change is done: where the state after it can't be had in time, nothing is told.
-func (c *call) outOfService(ops []tree.Op, index uint64, dry bool) []wire.Outage {
+// outOfService returns the outages that affect the providers which ops claim explicitly or uncordon. It
+// is best effort, because the change has already been applied: if the state can't be read in time,
+// outages are omitted.
+func (c *call) outOfService(ops []tree.Op, index uint64, dryRun bool) []wire.Outage {
 	view, err := c.s.node.Read(c.r.Context(), cluster.Stale, 0)
 	if err != nil {
 		return nil
 	}
 	service := view.Tree.Service()
-	var told []wire.Outage
-	tell := func(p tree.Provider, there bool) {
-		if !there {
+	var outages []wire.Outage
+	add := func(p tree.Provider, exists bool) {
+		if !exists {
 			return
 		}
-		if o := showOutage(service, p); o != nil && !slices.ContainsFunc(told, func(t wire.Outage) bool { return t.Provider == o.Provider }) {
-			told = append(told, *o)
+		if o := showOutage(service, p); o != nil && !slices.ContainsFunc(outages, func(t wire.Outage) bool { return t.Provider == o.Provider }) {
+			outages = append(outages, *o)
 		}
 	}
 	for _, op := range ops {
@@ -119,66 +120,66 @@ func (c *call) outOfService(ops []tree.Op, index uint64, dry bool) []wire.Outage
 			}
 			for _, consumer := range op.Consumers {
 				for _, a := range consumer.Allocations {
-					p, there := view.Tree.Find(a.Provider)
-					tell(p, there)
+					p, exists := view.Tree.Find(a.Provider)
+					add(p, exists)
 				}
 			}
 		case tree.UncordonProvider:
-			if !dry { // its own cordon is gone then
+			if !dryRun { // read a state in which the cordon has been removed
 				if view, err = c.s.node.Read(c.r.Context(), cluster.Session, index); err != nil {
-					return told
+					return outages
 				}
 				service = view.Tree.Service()
 			}
-			p, there := view.Tree.Find(op.Provider)
-			if dry && there {
-				p, there = p.Parent()
+			p, exists := view.Tree.Find(op.Provider)
+			if dryRun && exists {
+				p, exists = p.Parent()
 			}
-			tell(p, there)
+			add(p, exists)
 		}
 	}
-	return told
+	return outages
 }
 
-// overviewOutages finds what is out of service among many providers.
-type overviewOutages struct {
+// outageIndex finds outages in many subtrees without walking those that have none.
+type outageIndex struct {
 	service tree.Service
-	// above has each provider that was taken out of service itself, and those above it.
-	above map[uint32]bool
+	// affected holds the providers that are themselves out of service, and their ancestors.
+	affected map[uint32]bool
 }
 
-func outagesOf(s *tree.State) overviewOutages {
-	o := overviewOutages{s.Service(), map[uint32]bool{}}
+func newOutageIndex(s *tree.State) outageIndex {
+	o := outageIndex{s.Service(), map[uint32]bool{}}
 	if o.service.Full() {
 		return o
 	}
 	for p := range o.service.Ended(0) {
-		for there := true; there && !o.above[p.Number()]; p, there = p.Parent() {
-			o.above[p.Number()] = true
+		for exists := true; exists && !o.affected[p.Number()]; p, exists = p.Parent() {
+			o.affected[p.Number()] = true
 		}
 	}
 	return o
 }
 
-// among tells of a provider and all below it, parents first; nil where all are in service.
-func (o overviewOutages) among(all []tree.Provider) *wire.OverviewOutage {
+// summarize describes the outages in a subtree, listed parents first. It returns nil if there are none.
+func (o outageIndex) summarize(subtree []tree.Provider) *wire.OverviewOutage {
 	if o.service.Full() {
 		return nil
 	}
-	if whole := showOutage(o.service, all[0]); whole != nil {
-		return &wire.OverviewOutage{Providers: int64(len(all)), Outage: *whole}
+	if outage := showOutage(o.service, subtree[0]); outage != nil {
+		return &wire.OverviewOutage{Providers: int64(len(subtree)), Outage: *outage}
 	}
-	if !o.above[all[0].Number()] {
+	if !o.affected[subtree[0].Number()] {
 		return nil
 	}
-	var part wire.OverviewOutage
-	for _, p := range all {
+	var partial wire.OverviewOutage
+	for _, p := range subtree {
 		if !o.service.Out(p) {
 			continue
 		}
-		if part.Providers++; part.Providers == 1 {
-			part.Outage = *showOutage(o.service, p)
+		if partial.Providers++; partial.Providers == 1 {
+			partial.Outage = *showOutage(o.service, p)
 		}
 	}
-	return &part
+	return &partial
 }

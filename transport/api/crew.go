@@ -1,20 +1,22 @@
 package api
 
-// crew is a pool of reusable goroutines. A new goroutine would spend a quarter of a claim's time
+// workerPool is a pool of reusable goroutines. A new goroutine would spend a quarter of a claim's time
 // growing its stack.
-type crew struct {
+type workerPool struct {
 	work chan func()
 	idle chan struct{} // a semaphore that counts idle goroutines
 }
 
-// crewIdleMax is how many goroutines wait for work. One log entry can complete several batches
+// maxIdleWorkers is how many goroutines wait for work. One log entry can complete several batches
 // at once, and their goroutines should all survive for the next ones.
-const crewIdleMax = 1024
+const maxIdleWorkers = 1024
 
-func newCrew() *crew { return &crew{work: make(chan func()), idle: make(chan struct{}, crewIdleMax)} }
+func newWorkerPool() *workerPool {
+	return &workerPool{work: make(chan func()), idle: make(chan struct{}, maxIdleWorkers)}
+}
 
 // run runs f at once, on a goroutine of its own.
-func (c *crew) run(f func()) {
+func (c *workerPool) run(f func()) {
 	select {
 	case c.work <- f:
 	default:
@@ -22,7 +24,7 @@ func (c *crew) run(f func()) {
 	}
 }
 
-func (c *crew) serve(f func()) {
+func (c *workerPool) serve(f func()) {
 	for {
 		f()
 		select {

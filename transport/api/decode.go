@@ -12,34 +12,32 @@ import (
 	"github.com/treenode/treenode/transport/wire"
 )
 
-// decode reads a request's body into the struct that into points at. It takes
-// less than encoding/json does, because what that lets pass hides a caller's
-// mistake: a key given twice or in another case, an unknown field, null for a
-// value, 3.0 for a whole number, text that is not UTF-8.
+// decode parses a request body into the struct that into points to. It is stricter than encoding/json,
+// whose leniency hides callers' mistakes. It rejects duplicate keys, keys in the wrong case, unknown
+// fields, null values, 3.0 for an integer, and invalid UTF-8.
 //
-// A field without omitempty or omitzero in its tag must be there, so that a
-// missing list is never taken for an empty one. Lists and maps that are there
-// are never nil.
+// A field without omitempty or omitzero is required, so that a missing list is never mistaken for an
+// empty one. Lists and maps that are present are never nil.
 func decode(body []byte, into any) *wire.Error {
-	if err := wellFormed(body); err != nil {
+	if err := checkWellFormed(body); err != nil {
 		return err
 	}
 	return decodeWellFormed(string(body), into)
 }
 
-// decodeWellFormed is decode for a text that wellFormed has passed.
+// decodeWellFormed is like decode for text that has passed checkWellFormed.
 func decodeWellFormed(text string, into any) *wire.Error {
-	d := decoder{tokens{text: text}, make([]step, 0, 8)}
+	d := decoder{tokenizer{text: text}, make([]pathElement, 0, 8)}
 	return d.value(reflect.ValueOf(into).Elem())
 }
 
-// excerpt keeps a caller's text from blowing up an error.
+// excerpt truncates user input for use in an error message.
 func excerpt(s string) string {
-	const most = 300
-	if len(s) <= most {
+	const maxBytes = 300
+	if len(s) <= maxBytes {
 		return s
 	}
-	return strings.ToValidUTF8(s[:most], "") + "…"
+	return strings.ToValidUTF8(s[:maxBytes], "") + "…"
 }
 
 var (
@@ -48,19 +46,18 @@ var (
 )
 
 type decoder struct {
-	tokens
-	path []step // to the value that is read
+	tokenizer
+	path []pathElement // path of the value being decoded
 }
 
-// step leads from an object to a field or key, or from a list to an element, where the name is
-// empty.
-type step struct {
+// pathElement is an object key or, if name is empty, a list index.
+type pathElement struct {
 	name  string
 	index int
 }
 
-// place puts the path in words.
-func (d *decoder) place() string {
+// fieldPath formats the current path, such as ops[0].claim.
+func (d *decoder) fieldPath() string {
 	text := ""
 	for _, s := range d.path {
 		switch {
@@ -75,42 +72,42 @@ func (d *decoder) place() string {
 	return text
 }
 
-func (d *decoder) refuse(format string, args ...any) *wire.Error {
-	return reject(wire.CodeInvalid, d.place(), format, args...)
+func (d *decoder) errorf(format string, args ...any) *wire.Error {
+	return reject(wire.CodeInvalid, d.fieldPath(), format, args...)
 }
 
-func (d *decoder) enter(s step) { d.path = append(d.path, s) }
+func (d *decoder) enter(s pathElement) { d.path = append(d.path, s) }
 
 func (d *decoder) leave() { d.path = d.path[:len(d.path)-1] }
 
-// value reads the next value into v. After an error the path leads to what is wrong.
+// value decodes the next value into v. After an error, d.path points to the invalid value.
 func (d *decoder) value(v reflect.Value) *wire.Error {
 	if v.Type() == rawType {
-		v.SetBytes([]byte(d.tokens.value()))
+		v.SetBytes([]byte(d.tokenizer.value()))
 		return nil
 	}
-	return d.from(d.next(), v)
+	return d.valueFrom(d.next(), v)
 }
 
-// from reads the value that begins with token into v.
-func (d *decoder) from(token token, v reflect.Value) *wire.Error {
-	var s *layout
+// valueFrom reads the value that begins with token into v.
+func (d *decoder) valueFrom(token token, v reflect.Value) *wire.Error {
+	var s *structLayout
 	if v.Kind() == reflect.Struct {
 		if s = layoutOf(v.Type()); s.nullable {
 			v.Field(s.present).SetBool(true)
 			if token.kind == 'n' {
 				return nil
 			}
-			return d.from(token, v.Field(s.value))
+			return d.valueFrom(token, v.Field(s.value))
 		}
 	}
 	if token.kind == 'n' {
-		return d.refuse("null is not allowed here; %s is needed", expected(v.Type()))
+		return d.errorf("null is not allowed here; %s is needed", describeType(v.Type()))
 	}
 	switch v.Kind() { //nolint:exhaustive // the kinds that requests have; others end below
 	case reflect.Pointer:
 		v.Set(reflect.New(v.Type().Elem()))
-		return d.from(token, v.Elem())
+		return d.valueFrom(token, v.Elem())
 	case reflect.Struct:
 		if v.Type() == timeType {
 			parsed, err := time.Parse(time.RFC3339, token.text)
@@ -123,7 +120,7 @@ func (d *decoder) from(token token, v reflect.Value) *wire.Error {
 		}
 	case reflect.Map:
 		if token.kind == '{' {
-			return d.table(v)
+			return d.mapValue(v)
 		}
 	case reflect.Slice:
 		if token.kind == '[' {
@@ -144,20 +141,20 @@ func (d *decoder) from(token token, v reflect.Value) *wire.Error {
 			return d.number(token.text, v)
 		}
 	}
-	return d.refuse("%s is needed, not %s", expected(v.Type()), found(token))
+	return d.errorf("%s is needed, not %s", describeType(v.Type()), describeToken(token))
 }
 
 func (d *decoder) object(fields []field, v reflect.Value) *wire.Error {
-	var seen [fieldsMax]bool
+	var seen [maxFields]bool
 	for d.more() {
 		key := d.next().text
-		i := indexOf(fields, key)
-		d.enter(step{name: key})
+		i := fieldIndex(fields, key)
+		d.enter(pathElement{name: key})
 		switch {
 		case i < 0:
-			return d.refuse("there is no field %q here%s", excerpt(key), suggestion(fields, key))
+			return d.errorf("there is no field %q here%s", excerpt(key), suggestField(fields, key))
 		case seen[i]:
-			return reject(wire.CodeMalformed, d.place(), "the field is given twice")
+			return reject(wire.CodeMalformed, d.fieldPath(), "the field is given twice")
 		}
 		seen[i] = true
 		if err := d.value(v.Field(fields[i].index)); err != nil {
@@ -167,38 +164,38 @@ func (d *decoder) object(fields []field, v reflect.Value) *wire.Error {
 	}
 	for i, f := range fields {
 		if f.required && !seen[i] {
-			d.enter(step{name: f.name})
-			return d.refuse("the field is missing; %s is needed", expected(v.Field(f.index).Type()))
+			d.enter(pathElement{name: f.name})
+			return d.errorf("the field is missing; %s is needed", describeType(v.Field(f.index).Type()))
 		}
 	}
 	d.next() // the closing brace
 	return nil
 }
 
-func (d *decoder) table(v reflect.Value) *wire.Error {
+func (d *decoder) mapValue(v reflect.Value) *wire.Error {
 	v.Set(reflect.MakeMap(v.Type()))
-	amounts, plain := v.Interface().(map[string]int64) // what claims have
+	amounts, isAmounts := v.Interface().(map[string]int64) // fast path for claims
 	element := reflect.New(v.Type().Elem()).Elem()
 	for d.more() {
 		key := d.next().text
 		if key == "" {
-			return d.refuse("an empty key names nothing")
+			return d.errorf("an empty key names nothing")
 		}
-		d.enter(step{name: key})
-		var twice bool
-		if plain {
-			_, twice = amounts[key]
+		d.enter(pathElement{name: key})
+		var duplicate bool
+		if isAmounts {
+			_, duplicate = amounts[key]
 		} else {
-			twice = v.MapIndex(reflect.ValueOf(key)).IsValid()
+			duplicate = v.MapIndex(reflect.ValueOf(key)).IsValid()
 		}
-		if twice {
-			return reject(wire.CodeMalformed, d.place(), "the key is given twice")
+		if duplicate {
+			return reject(wire.CodeMalformed, d.fieldPath(), "the key is given twice")
 		}
 		element.SetZero()
 		if err := d.value(element); err != nil {
 			return err
 		}
-		if plain {
+		if isAmounts {
 			amounts[key] = element.Int()
 		} else {
 			v.SetMapIndex(reflect.ValueOf(key), element)
@@ -209,24 +206,24 @@ func (d *decoder) table(v reflect.Value) *wire.Error {
 	return nil
 }
 
-// listMax bounds lists whose elements take far more memory than their text.
-var listMax = map[reflect.Type]int{
+// maxListLen limits lists whose elements need far more memory than their JSON.
+var maxListLen = map[reflect.Type]int{
 	reflect.TypeFor[wire.Op]():           wire.OpsPerTxnMax,
 	reflect.TypeFor[wire.Precondition](): wire.PreconditionsPerTxnMax,
 }
 
 func (d *decoder) list(v reflect.Value) *wire.Error {
 	v.Set(reflect.MakeSlice(v.Type(), 0, 0))
-	most, bounded := listMax[v.Type().Elem()]
+	limit, limited := maxListLen[v.Type().Elem()]
 	for i := 0; d.more(); i++ {
-		if bounded && i == most {
-			return reject(wire.CodeTooLarge, d.place(), "the list is longer than %d", most)
+		if limited && i == limit {
+			return reject(wire.CodeTooLarge, d.fieldPath(), "the list is longer than %d", limit)
 		}
 		if i == v.Cap() {
 			v.Grow(1)
 		}
 		v.SetLen(i + 1)
-		d.enter(step{index: i})
+		d.enter(pathElement{index: i})
 		if err := d.value(v.Index(i)); err != nil {
 			return err
 		}
@@ -241,37 +238,37 @@ func (d *decoder) number(text string, v reflect.Value) *wire.Error {
 		f, err := strconv.ParseFloat(text, 64)
 		mantissa, _, _ := strings.Cut(strings.ToLower(text), "e")
 		if err != nil || f == 0 && strings.ContainsAny(mantissa, "123456789") {
-			return d.refuse("%s is out of range", excerpt(text))
+			return d.errorf("%s is out of range", excerpt(text))
 		}
 		v.SetFloat(f)
 		return nil
 	}
 	if strings.ContainsAny(text, ".eE") {
-		return d.refuse("a whole number is needed, without fraction and exponent, not %s", excerpt(text))
+		return d.errorf("a whole number is needed, without fraction and exponent, not %s", excerpt(text))
 	}
 	if v.Kind() == reflect.Int64 {
 		n, err := strconv.ParseInt(text, 10, 64)
 		if err != nil {
-			return d.refuse("%s is out of range", excerpt(text))
+			return d.errorf("%s is out of range", excerpt(text))
 		}
 		v.SetInt(n)
 		return nil
 	}
 	n, err := strconv.ParseUint(text, 10, 64)
 	if err != nil {
-		return d.refuse("%s is not a whole number from 0 to 2^64-1", excerpt(text))
+		return d.errorf("%s is not a whole number from 0 to 2^64-1", excerpt(text))
 	}
 	v.SetUint(n)
 	return nil
 }
 
-// fieldsMax is how many fields a struct may have.
-const fieldsMax = 64
+// maxFields is how many fields a struct may have.
+const maxFields = 64
 
-// layout is a struct as JSON knows it.
-type layout struct {
+// structLayout describes the JSON fields of a struct type.
+type structLayout struct {
 	fields []field
-	// nullable is whether it is a wire.Nullable, whose fields are present and value.
+	// nullable is set for a wire.Nullable. present and value are then the indexes of its fields.
 	nullable       bool
 	present, value int
 }
@@ -284,11 +281,11 @@ type field struct {
 
 var layouts sync.Map // reflect.Type to *layout
 
-func layoutOf(t reflect.Type) *layout {
+func layoutOf(t reflect.Type) *structLayout {
 	if known, ok := layouts.Load(t); ok {
-		return known.(*layout) //nolint:errcheck // nothing else is stored
+		return known.(*structLayout) //nolint:errcheck // nothing else is stored
 	}
-	s := &layout{nullable: isNullable(t)}
+	s := &structLayout{nullable: isNullable(t)}
 	for i := range t.NumField() {
 		switch f := t.Field(i); {
 		case s.nullable && f.Name == "Present":
@@ -306,7 +303,7 @@ func layoutOf(t reflect.Type) *layout {
 
 func fieldsOf(t reflect.Type) []field { return layoutOf(t).fields }
 
-func indexOf(fields []field, name string) int {
+func fieldIndex(fields []field, name string) int {
 	for i, f := range fields {
 		if f.name == name {
 			return i
@@ -315,7 +312,7 @@ func indexOf(fields []field, name string) int {
 	return -1
 }
 
-func suggestion(fields []field, key string) string {
+func suggestField(fields []field, key string) string {
 	for _, f := range fields {
 		if strings.EqualFold(f.name, key) {
 			return fmt.Sprintf("; did you mean %q?", f.name)
@@ -329,14 +326,14 @@ func isNullable(t reflect.Type) bool {
 	return t != timeType && t.Kind() == reflect.Struct && reflect.PointerTo(t).Implements(reflect.TypeFor[json.Unmarshaler]())
 }
 
-// expected says in words what JSON a type is read from.
-func expected(t reflect.Type) string {
+// describeType names the JSON type that t requires, for error messages.
+func describeType(t reflect.Type) string {
 	if t == timeType {
 		return "a time such as 2026-05-04T13:02:00Z"
 	}
 	switch t.Kind() {
 	case reflect.Pointer:
-		return expected(t.Elem())
+		return describeType(t.Elem())
 	case reflect.Struct, reflect.Map:
 		return "an object"
 	case reflect.Slice:
@@ -352,8 +349,8 @@ func expected(t reflect.Type) string {
 	}
 }
 
-// found says in words what a token begins.
-func found(token token) string {
+// describeToken names the JSON type that token starts, for error messages.
+func describeToken(token token) string {
 	switch token.kind {
 	case '[':
 		return "a list"

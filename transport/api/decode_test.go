@@ -10,7 +10,7 @@ import (
 	"github.com/treenode/treenode/transport/wire"
 )
 
-func TestDecodeRefuses(t *testing.T) {
+func TestDecodeRejectsInvalidInput(t *testing.T) {
 	for _, c := range []struct {
 		name, body string
 		into       any
@@ -79,7 +79,7 @@ func TestDecodeRefuses(t *testing.T) {
 	}
 }
 
-func TestDecodeReads(t *testing.T) {
+func TestDecodeValidInput(t *testing.T) {
 	for _, c := range []struct {
 		body       string
 		into, want any
@@ -105,7 +105,7 @@ func TestDecodeReads(t *testing.T) {
 	}
 }
 
-func TestDecodeBoundsLists(t *testing.T) {
+func TestDecodeLimitsListLength(t *testing.T) {
 	ops := strings.TrimSuffix(strings.Repeat(`{},`, wire.OpsPerTxnMax+1), ",")
 	err := decode([]byte(`{"ops": [`+ops+`]}`), &wire.Txn{})
 	if err == nil || err.Code != wire.CodeTooLarge || err.Field != "ops" {
@@ -143,8 +143,7 @@ func requestTypes() []reflect.Type {
 	return all
 }
 
-// The decoder knows the kinds that the wire has now; a new one must not end in
-// "a whole number is needed".
+// The decoder must support every kind used in wire types; a new kind must not be treated as an integer.
 func TestDecoderKnowsEveryType(t *testing.T) {
 	seen := map[reflect.Type]bool{}
 	var walk func(reflect.Type)
@@ -185,8 +184,8 @@ func TestDecoderKnowsEveryType(t *testing.T) {
 	}
 }
 
-// FuzzDecode holds the decoder against encoding/json: what it takes, that takes
-// too, and reads the same. And what it takes, written again, it takes again.
+// FuzzDecode checks that encoding/json accepts whatever decode accepts, with the same result, and that
+// accepted values round-trip.
 func FuzzDecode(f *testing.F) {
 	types := requestTypes()
 	for i, seed := range []string{

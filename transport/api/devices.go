@@ -10,44 +10,44 @@ import (
 )
 
 const (
-	// belowMax is how many providers a host has below it whose devices are told.
-	belowMax = 1024
-	// deviceHoldersMax is how many holders of one device are told.
-	deviceHoldersMax = 64
+	// maxDeviceSubtree is the size of the largest subtree whose devices are listed.
+	maxDeviceSubtree = 1024
+	// maxDeviceHolders limits the holders listed per device.
+	maxDeviceHolders = 64
 )
 
-// devices tells for some providers, device by device, how much there is of a class and who
-// holds it. It looks only at what was asked for: a picture of a large cluster costs what it shows.
-func (c *call) devices() (answer, error) {
+// devices returns the capacity, usage and holders of one class for each device below the requested
+// providers. Its cost depends on those providers only, not on the size of the cluster.
+func (c *call) devices() (response, error) {
 	var q wire.OverviewQuery
 	if err := c.decode(&q); err != nil {
-		return answer{}, err
+		return response{}, err
 	}
 	if len(q.Of) > wire.OverviewOfMax {
-		return answer{}, reject(wire.CodeTooLarge, "of", "%d providers, at most %d are told of at once", len(q.Of), wire.OverviewOfMax)
+		return response{}, reject(wire.CodeTooLarge, "of", "%d providers, at most %d are told of at once", len(q.Of), wire.OverviewOfMax)
 	}
 	view, err := c.view()
 	if err != nil {
-		return answer{}, err
+		return response{}, err
 	}
 	class, ok := view.Tree.ClassNumber(q.Class)
 	if !ok {
-		return answer{}, reject(wire.CodeClassNotFound, "class", "no resource class %q%s", excerpt(q.Class), didYouMean(q.Class, view.Tree.ClassRecords()))
+		return response{}, reject(wire.CodeClassNotFound, "class", "no resource class %q%s", excerpt(q.Class), didYouMean(q.Class, view.Tree.ClassRecords()))
 	}
 	service := view.Tree.Service()
-	told := &wire.OverviewDevices{State: stateOf(view), Devices: []wire.OverviewDevice{}}
-	var all []tree.Provider // beside told.Devices
+	resp := &wire.OverviewDevices{State: stateOf(view), Devices: []wire.OverviewDevice{}}
+	var all []tree.Provider // parallel to resp.Devices
 	for i, name := range q.Of {
 		if c.r.Context().Err() != nil {
-			return answer{}, c.r.Context().Err()
+			return response{}, c.r.Context().Err()
 		}
-		top, err := find(view, "of", name)
+		top, err := findProvider(view, "of", name)
 		if err != nil {
-			return answer{}, err
+			return response{}, err
 		}
 		for _, p := range devicesBelow(top, class) {
 			free, capacity, _ := p.FreeOf(class)
-			told.Devices = append(told.Devices, wire.OverviewDevice{
+			resp.Devices = append(resp.Devices, wire.OverviewDevice{
 				Name: p.Name(), In: int64(i), Capacity: capacity, Used: capacity - free, OutOfService: showOutage(service, p),
 			})
 			all = append(all, p)
@@ -55,23 +55,23 @@ func (c *call) devices() (answer, error) {
 	}
 	size := 0
 	if c.s.policy.Allows(policy.ReadConsumers, c.out.identity, "") {
-		size = addHeld(told.Devices, all, q.Class)
+		size = addDeviceHolders(resp.Devices, all, q.Class)
 	}
-	const device, holder = 80, 120 // bytes of one, or about that
-	return c.zipped(told, device*len(all)+holder*size), nil
+	const deviceBytes, holderBytes = 80, 120 // approximate sizes
+	return c.compressed(resp, deviceBytes*len(all)+holderBytes*size), nil
 }
 
-// devicesBelow are a provider and those below it that have some of the class, upper ones first; none
-// where these are too many for a picture.
+// devicesBelow returns the providers in top's subtree that have the class, breadth first. It returns
+// nil if there are too many to display.
 func devicesBelow(top tree.Provider, class uint32) []tree.Provider {
 	var found []tree.Provider
-	below := []tree.Provider{top}
-	for i := 0; i < len(below); i++ {
-		if _, _, ok := below[i].FreeOf(class); ok {
-			found = append(found, below[i])
+	queue := []tree.Provider{top}
+	for i := 0; i < len(queue); i++ {
+		if _, _, ok := queue[i].FreeOf(class); ok {
+			found = append(found, queue[i])
 		}
-		for child := range below[i].Children() {
-			if below = append(below, child); len(below) > belowMax {
+		for child := range queue[i].Children() {
+			if queue = append(queue, child); len(queue) > maxDeviceSubtree {
 				return nil
 			}
 		}
@@ -82,18 +82,18 @@ func devicesBelow(top tree.Provider, class uint32) []tree.Provider {
 	return found
 }
 
-// addHeld tells who holds the devices, and returns how many holders that are. A consumer may hold
-// hundreds of them, and is looked at once.
-func addHeld(devices []wire.OverviewDevice, of []tree.Provider, class string) (holders int) {
-	at := map[uint32][]int{} // a provider may have been asked for twice
-	for i, p := range of {
-		at[p.Number()] = append(at[p.Number()], i)
+// addDeviceHolders fills in the holders of the devices and returns how many it added. It visits each
+// consumer once, even one that holds hundreds of devices.
+func addDeviceHolders(devices []wire.OverviewDevice, providers []tree.Provider, class string) (holders int) {
+	positions := map[uint32][]int{} // a provider may be requested twice
+	for i, p := range providers {
+		positions[p.Number()] = append(positions[p.Number()], i)
 	}
 	seen := map[tree.UUID]bool{}
-	for _, p := range of {
-		looked := 0
+	for _, p := range providers {
+		visited := 0
 		for consumer := range p.Claims(tree.UUID{}) {
-			if looked++; looked > deviceHoldersMax {
+			if visited++; visited > maxDeviceHolders {
 				break
 			}
 			if seen[consumer.UUID()] {
@@ -106,15 +106,15 @@ func addHeld(devices []wire.OverviewDevice, of []tree.Provider, class string) (h
 					continue
 				}
 				holder.Amount = a.Amount
-				for _, i := range at[a.Provider.Number()] {
-					if d := &devices[i]; len(d.Holders) < deviceHoldersMax {
+				for _, i := range positions[a.Provider.Number()] {
+					if d := &devices[i]; len(d.Holders) < maxDeviceHolders {
 						d.Holders, holders = append(d.Holders, holder), holders+1
 					}
 				}
 			}
 		}
 	}
-	for _, d := range devices { // as they are each time, whichever device came first
+	for _, d := range devices { // make the order independent of the order of devices
 		slices.SortFunc(d.Holders, func(a, b wire.Holder) int { return cmp.Compare(a.Consumer, b.Consumer) })
 	}
 	return holders

@@ -10,26 +10,26 @@ import (
 	"github.com/treenode/treenode/transport/wire"
 )
 
-// reject makes an error of this package: the kind follows from the code.
+// reject returns an API error. Its kind is derived from the code.
 func reject(code wire.Code, field, format string, args ...any) *wire.Error {
 	return &wire.Error{Kind: wire.KindOf(code), Code: code, Message: fmt.Sprintf(format, args...), Field: field}
 }
 
-// wireError is what a caller is told of an error. Errors that are none of the
-// house's own are bugs: their text stays here, it may hold anything.
+// wireError converts err to the error that the client receives. An error of an unknown type is a bug,
+// and its text is withheld because it could contain anything.
 func wireError(err error) *wire.Error {
-	var told *wire.Error
-	var refusal *tree.Error
-	var failure *cluster.Error
+	var apiErr *wire.Error
+	var treeErr *tree.Error
+	var clusterErr *cluster.Error
 	switch {
-	case errors.As(err, &told):
-		return told
-	case errors.As(err, &refusal):
-		return fromTree(refusal)
-	case errors.As(err, &failure):
-		return fromCluster(failure)
+	case errors.As(err, &apiErr):
+		return apiErr
+	case errors.As(err, &treeErr):
+		return fromTree(treeErr)
+	case errors.As(err, &clusterErr):
+		return fromCluster(clusterErr)
 	case errors.Is(err, context.DeadlineExceeded), errors.Is(err, context.Canceled):
-		// Mutations never end here: Propose says what became of them.
+		// Mutations never get here: Propose reports their outcome as a *cluster.Error.
 		return reject(wire.CodeDeadline, "", "the request ran out of time")
 	}
 	return reject(wire.CodeInternal, "", "internal error")
@@ -40,13 +40,13 @@ func fromTree(e *tree.Error) *wire.Error {
 	if !wire.Known(code) {
 		code = wire.CodeInternal
 	}
-	told := reject(code, e.Field, "%s", e.Message)
-	told.Provider, told.Consumer = e.Provider, e.Consumer
+	apiErr := reject(code, e.Field, "%s", e.Message)
+	apiErr.Provider, apiErr.Consumer = e.Provider, e.Consumer
 	if e.Op >= 0 {
-		told.Op = &e.Op
+		apiErr.Op = &e.Op
 	}
 	if l := e.Limit; l != nil {
-		told.Limit = &wire.LimitExceeded{Limit: wire.Limit{Project: l.Project, ResourceClass: l.Class, Limit: l.Limit, Used: l.Used}, More: l.More}
+		apiErr.Limit = &wire.LimitExceeded{Limit: wire.Limit{Project: l.Project, ResourceClass: l.Class, Limit: l.Limit, Used: l.Used}, More: l.More}
 	}
 	for _, c := range e.Conflicts {
 		conflict := wire.Conflict{Precondition: c.Precondition, Provider: c.Provider, Consumer: c.Consumer}
@@ -56,9 +56,9 @@ func fromTree(e *tree.Error) *wire.Error {
 		if !c.Structural && !c.Missing {
 			conflict.Have = &c.Have
 		}
-		told.Conflicts = append(told.Conflicts, conflict)
+		apiErr.Conflicts = append(apiErr.Conflicts, conflict)
 	}
-	return told
+	return apiErr
 }
 
 func fromCluster(e *cluster.Error) *wire.Error {

@@ -13,10 +13,10 @@ import (
 	"github.com/treenode/treenode/transport/wire"
 )
 
-func checkTold(t *testing.T, told *wire.Error, code string) {
+func checkWireError(t *testing.T, resp *wire.Error, code string) {
 	t.Helper()
-	if string(told.Code) != code || !wire.Known(told.Code) || told.Kind != wire.KindOf(told.Code) || told.Message == "" {
-		t.Errorf("code %s is told as %+v", code, told)
+	if string(resp.Code) != code || !wire.Known(resp.Code) || resp.Kind != wire.KindOf(resp.Code) || resp.Message == "" {
+		t.Errorf("code %s is told as %+v", code, resp)
 	}
 }
 
@@ -27,12 +27,12 @@ func TestEveryTreeCode(t *testing.T) {
 			continue
 		}
 		seen++
-		checkTold(t, wireError(&tree.Error{Code: code, Message: "m", Op: -1}), code.String())
+		checkWireError(t, wireError(&tree.Error{Code: code, Message: "m", Op: -1}), code.String())
 	}
 	if seen < 20 {
 		t.Errorf("only %d codes seen", seen)
 	}
-	checkTold(t, wireError(&tree.Error{Code: 9999, Message: "m"}), "internal")
+	checkWireError(t, wireError(&tree.Error{Code: 9999, Message: "m"}), "internal")
 }
 
 func TestEveryClusterCode(t *testing.T) {
@@ -40,13 +40,12 @@ func TestEveryClusterCode(t *testing.T) {
 		t.Errorf("only %d codes", len(cluster.Codes()))
 	}
 	for _, code := range cluster.Codes() {
-		checkTold(t, wireError(&cluster.Error{Code: code, Message: "m"}), string(code))
+		checkWireError(t, wireError(&cluster.Error{Code: code, Message: "m"}), string(code))
 	}
-	checkTold(t, wireError(&cluster.Error{Code: "new", Message: "m"}), "internal")
+	checkWireError(t, wireError(&cluster.Error{Code: "new", Message: "m"}), "internal")
 }
 
-// Every code that a caller can meet comes from somewhere: a code that nothing
-// gives is one that no caller can handle.
+// Every documented error code must be produced somewhere.
 func TestEveryWireCodeHasASource(t *testing.T) {
 	here := []wire.Code{
 		wire.CodeInvalid, wire.CodeMalformed, wire.CodeTooLarge, wire.CodeNotFound, wire.CodeMethodNotAllowed,
@@ -64,8 +63,8 @@ func TestEveryWireCodeHasASource(t *testing.T) {
 	}
 }
 
-func TestTreeErrorKeepsAll(t *testing.T) {
-	told := wireError(fmt.Errorf("wrapped: %w", &tree.Error{
+func TestTreeErrorKeepsAllFields(t *testing.T) {
+	resp := wireError(fmt.Errorf("wrapped: %w", &tree.Error{
 		Code: tree.CodeConflict, Message: "m", Op: 3, Field: "f", Provider: "p", Consumer: "c",
 		Conflicts: []tree.Conflict{
 			{Precondition: 1, Provider: "a", Want: 2, Have: 3},
@@ -73,29 +72,29 @@ func TestTreeErrorKeepsAll(t *testing.T) {
 			{Precondition: 4, Provider: "c", Structural: true},
 		},
 	}))
-	if told.Message != "m" || told.Op == nil || *told.Op != 3 || told.Field != "f" || told.Provider != "p" || told.Consumer != "c" || len(told.Conflicts) != 3 {
-		t.Fatalf("told %+v", told)
+	if resp.Message != "m" || resp.Op == nil || *resp.Op != 3 || resp.Field != "f" || resp.Provider != "p" || resp.Consumer != "c" || len(resp.Conflicts) != 3 {
+		t.Fatalf("told %+v", resp)
 	}
-	if c := told.Conflicts[0]; c.Precondition != 1 || c.Provider != "a" || c.Want == nil || *c.Want != 2 || c.Have == nil || *c.Have != 3 {
+	if c := resp.Conflicts[0]; c.Precondition != 1 || c.Provider != "a" || c.Want == nil || *c.Want != 2 || c.Have == nil || *c.Have != 3 {
 		t.Errorf("a number that differs: %+v", c)
 	}
-	if c := told.Conflicts[1]; c.Consumer != "b" || c.Want == nil || c.Have != nil {
+	if c := resp.Conflicts[1]; c.Consumer != "b" || c.Want == nil || c.Have != nil {
 		t.Errorf("one that is missing: %+v", c)
 	}
-	if c := told.Conflicts[2]; c.Want != nil || c.Have != nil {
+	if c := resp.Conflicts[2]; c.Want != nil || c.Have != nil {
 		t.Errorf("a structural one: %+v", c)
 	}
 }
 
 func TestOtherErrors(t *testing.T) {
-	checkTold(t, wireError(fmt.Errorf("waiting: %w", context.DeadlineExceeded)), "deadline")
-	checkTold(t, wireError(context.Canceled), "deadline")
-	told := wireError(errors.New("secret of the house"))
-	checkTold(t, told, "internal")
-	if strings.Contains(told.Message, "secret") {
-		t.Errorf("the message tells %q", told.Message)
+	checkWireError(t, wireError(fmt.Errorf("waiting: %w", context.DeadlineExceeded)), "deadline")
+	checkWireError(t, wireError(context.Canceled), "deadline")
+	resp := wireError(errors.New("secret of the house"))
+	checkWireError(t, resp, "internal")
+	if strings.Contains(resp.Message, "secret") {
+		t.Errorf("the message tells %q", resp.Message)
 	}
-	if told := wireError(&cluster.Error{Code: cluster.CodeBusy, Message: "queue full", Err: errors.New("why")}); told.Message != "queue full: why" {
-		t.Errorf("the cause is lost: %q", told.Message)
+	if resp := wireError(&cluster.Error{Code: cluster.CodeBusy, Message: "queue full", Err: errors.New("why")}); resp.Message != "queue full: why" {
+		t.Errorf("the cause is lost: %q", resp.Message)
 	}
 }

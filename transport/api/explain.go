@@ -13,72 +13,72 @@ import (
 )
 
 const (
-	// holdersMax is how many holders of one thing are told.
-	holdersMax = 5
-	// claimsMax is how many claims are looked at for the holders of all that is told: those of
-	// the nearest come first.
-	claimsMax = 20_000
+	// maxHolders limits the holders listed for one resource.
+	maxHolders = 5
+	// maxScannedClaims limits the claims scanned to find the holders for one response. The closest
+	// matches are scanned first.
+	maxScannedClaims = 20_000
 )
 
 func explainRoutes() []route {
 	return []route{
 		fitRoute(),
 		flavorRoute(),
-		{method: http.MethodPost, path: "/v1/explain", reads: true, body: wire.Question{}, answer: wire.Explanation{}, serve: (*call).explain},
-		{method: http.MethodGet, path: "/v1/unmet", query: []string{"request"}, answer: wire.Unmet{}, serve: (*call).unmet},
+		{method: http.MethodPost, path: "/v1/explain", reads: true, body: wire.Question{}, response: wire.Explanation{}, serve: (*call).explain},
+		{method: http.MethodGet, path: "/v1/unmet", query: []string{"request"}, response: wire.Unmet{}, serve: (*call).unmet},
 	}
 }
 
-func (c *call) explain() (answer, error) {
-	q, err := c.question()
+func (c *call) explain() (response, error) {
+	q, err := c.decodeQuestion()
 	if err != nil {
-		return answer{}, err
+		return response{}, err
 	}
-	on, err := c.ask(q.After)
+	scope, err := c.beginQuery(q.After)
 	if err != nil {
-		return answer{}, err
+		return response{}, err
 	}
-	defer on.end()
-	r, err := requestOf(on.tree, q)
+	defer scope.release()
+	r, err := requestOf(scope.tree, q)
 	if err != nil {
-		return answer{}, err
+		return response{}, err
 	}
-	told, err := unmet.Explain(on.tree, r, c.details(on.tree))
+	resp, err := unmet.Explain(scope.tree, r, c.explanationDetails(scope.tree))
 	if err != nil {
-		return answer{}, senseless(on.tree, r, err)
+		return response{}, invalidSearchError(scope.tree, r, err)
 	}
-	told.State, told.Exceeds = on.state, c.beyondLimit(on.tree, q, r)
-	return answer{body: told}, nil
+	resp.State, resp.Exceeds = scope.state, c.exceededLimit(scope.tree, q, r)
+	return response{body: resp}, nil
 }
 
-// unmet lists what the Placement API of this node had no answer to.
-func (c *call) unmet() (answer, error) {
-	return answer{body: wire.Unmet{Questions: c.s.unmet.Of(c.query.Get("request"))}}, nil
+// unmet lists the queries for which this node's Placement API found no candidates.
+func (c *call) unmet() (response, error) {
+	return response{body: wire.Unmet{Questions: c.s.unmet.Of(c.query.Get("request"))}}, nil
 }
 
-// details tells why something is out of service, and to those who may know who holds what is
-// missing, as a state has it.
-func (c *call) details(s *tree.State) unmet.Details {
+// explanationDetails returns a callback that adds outages to an explanation and, if the caller may read
+// consumers, the holders of the missing resources.
+func (c *call) explanationDetails(s *tree.State) unmet.Details {
 	service := s.Service()
 	allowed := c.s.policy.Allows(policy.ReadConsumers, c.out.identity, "")
-	left := claimsMax
-	return func(shown *wire.Lack, l *candidates.Lack, condition *candidates.Condition) {
+	budget := maxScannedClaims
+	return func(lack *wire.Lack, l *candidates.Lack, condition *candidates.Condition) {
 		if condition.Stage == candidates.StageService {
-			shown.Outage = showOutage(service, l.Provider)
+			lack.Outage = showOutage(service, l.Provider)
 		}
 		if l.Missing == 0 || !allowed {
 			return
 		}
-		all := holders(s, l.Among, condition.Detail, &left)
-		shown.MoreHolders = int64(max(0, len(all)-holdersMax))
-		shown.Holders = all[:min(len(all), holdersMax)]
+		all := findHolders(s, l.Among, condition.Detail, &budget)
+		lack.MoreHolders = int64(max(0, len(all)-maxHolders))
+		lack.Holders = all[:min(len(all), maxHolders)]
 	}
 }
 
-// holders are the consumers that claim a class of some providers, those first that claim most.
-// No more claims are looked at than are left.
-func holders(s *tree.State, providers []tree.Provider, class string, left *int) []wire.Holder {
-	at := map[tree.UUID]int{}
+// findHolders returns the consumers that claim the class on the providers, largest amount first. It
+// decrements *budget for each claim that it scans and stops at zero.
+func findHolders(s *tree.State, providers []tree.Provider, class string, budget *int) []wire.Holder {
+	positions := map[tree.UUID]int{}
 	var all []wire.Holder
 	for _, provider := range providers {
 		p, ok := s.Find(tree.ByUUID(provider.UUID()))
@@ -86,18 +86,18 @@ func holders(s *tree.State, providers []tree.Provider, class string, left *int) 
 			continue
 		}
 		for consumer := range p.Claims(tree.UUID{}) {
-			if *left == 0 {
+			if *budget == 0 {
 				break
 			}
-			*left--
+			*budget--
 			for _, a := range consumer.Allocations() {
 				if a.Provider.Number() != p.Number() || a.Class != class {
 					continue
 				}
 				u := consumer.UUID()
-				i, known := at[u]
+				i, known := positions[u]
 				if !known {
-					i, at[u] = len(all), len(all)
+					i, positions[u] = len(all), len(all)
 					all = append(all, wire.Holder{Consumer: u.String(), Name: s.NameOf(tree.OfConsumer, u), Since: timeOf(consumer.UpdatedAt())})
 				}
 				all[i].Amount += a.Amount

@@ -14,8 +14,8 @@ import (
 // epoch is when every test's cluster begins: 2026-01-01T00:00:00Z.
 const epoch tree.Time = 1767225600 * 1e6
 
-// newNode is a cluster without Raft. Its clock counts a second with every entry, so
-// that answers repeat exactly.
+// newNode returns a cluster without Raft. Its clock advances one second per entry, so responses are
+// reproducible.
 func newNode() *storetest.Node {
 	n := storetest.New()
 	n.API = "http://127.0.0.1:8001"
@@ -24,33 +24,32 @@ func newNode() *storetest.Node {
 		{RaftID: "n1@a", NodeID: "n1", Peer: "127.0.0.1:7001", Voter: true, Leader: true, Healthy: true, API: n.API, Applied: 7, Version: "1.0.0"},
 		{RaftID: "n2@b", NodeID: "n2", Peer: "127.0.0.1:7002", Error: "connection refused"},
 	}
-	made := time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC)
-	n.Tokens = []cluster.JoinToken{{ID: "0123", Node: "n4", By: "ann", Made: made, Expires: made.Add(time.Hour), UsedBy: "n4@a", Used: made}}
+	converted := time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC)
+	n.Tokens = []cluster.JoinToken{{ID: "0123", Node: "n4", By: "ann", Made: converted, Expires: converted.Add(time.Hour), UsedBy: "n4@a", Used: converted}}
 	return n
 }
 
-// newTestServer serves a node. Request ids that the server makes count up, so that
-// the UUIDs that follow from them repeat exactly.
+// newTestServer serves a node. Generated request IDs are sequential, so derived UUIDs are reproducible.
 func newTestServer(t *testing.T, node Node, c Config) *server {
 	t.Helper()
-	if c.Ending == nil { // a watch ends once it has told what there is
+	if c.Ending == nil { // watches end once they have caught up
 		ending := make(chan struct{})
 		close(ending)
 		c.Ending = ending
 	}
 	s := newServer(node, c)
 	var mu sync.Mutex
-	made := uint32(0)
+	converted := uint32(0)
 	s.newRequestID = func() (tree.UUID, error) {
 		mu.Lock()
 		defer mu.Unlock()
-		made++
-		return requestID(made), nil
+		converted++
+		return requestID(converted), nil
 	}
 	return s
 }
 
-// requestID is a UUID of version 7 made at the epoch; n tells it from others.
+// requestID returns the n-th version 7 UUID at the epoch.
 func requestID(n uint32) tree.UUID {
 	u := tree.UUID{6: 0x70, 8: 0x80}
 	millis := uint64(epoch / 1000)

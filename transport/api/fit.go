@@ -11,53 +11,53 @@ import (
 )
 
 func fitRoute() route {
-	return route{method: http.MethodPost, path: "/v1/fit", reads: true, body: wire.Fit{}, answer: wire.Fittings{}, serve: (*call).fit}
+	return route{method: http.MethodPost, path: "/v1/fit", reads: true, body: wire.Fit{}, response: wire.Fittings{}, serve: (*call).fit}
 }
 
-func (c *call) fit() (answer, error) {
+func (c *call) fit() (response, error) {
 	var body wire.Fit
 	if err := c.decode(&body); err != nil {
-		return answer{}, err
+		return response{}, err
 	}
 	if len(body.Questions) > wire.FitQuestionsMax {
-		return answer{}, reject(wire.CodeTooLarge, "questions", "%d questions; the most is %d", len(body.Questions), wire.FitQuestionsMax)
+		return response{}, reject(wire.CodeTooLarge, "questions", "%d questions; the most is %d", len(body.Questions), wire.FitQuestionsMax)
 	}
 	for i, q := range body.Questions {
 		if q.After != nil {
-			return answer{}, reject(wire.CodeInvalid, fmt.Sprintf("questions[%d].after", i), "after stands beside the questions, for all of them")
+			return response{}, reject(wire.CodeInvalid, fmt.Sprintf("questions[%d].after", i), "after stands beside the questions, for all of them")
 		}
 	}
-	on, err := c.ask(body.After)
+	scope, err := c.beginQuery(body.After)
 	if err != nil {
-		return answer{}, err
+		return response{}, err
 	}
-	defer on.end()
-	told := wire.Fittings{State: on.state, Fittings: []wire.Fitting{}}
+	defer scope.release()
+	count := wire.Fittings{State: scope.state, Fittings: []wire.Fitting{}}
 	for _, q := range body.Questions {
 		if err := c.r.Context().Err(); err != nil {
-			return answer{}, err
+			return response{}, err
 		}
-		fitting, err := fitOf(on.tree, q)
+		fitting, err := fitOrProblem(scope.tree, q)
 		if err != nil {
-			return answer{}, err
+			return response{}, err
 		}
-		told.Fittings = append(told.Fittings, fitting)
+		count.Fittings = append(count.Fittings, fitting)
 	}
-	return answer{body: told}, nil
+	return response{body: count}, nil
 }
 
-// fitOf answers one question. That it makes no sense is an answer, too.
-func fitOf(s *tree.State, q wire.Question) (wire.Fitting, error) {
+// fitOrProblem is like fit, but reports an invalid question in Fitting.Problem instead of as an error.
+func fitOrProblem(s *tree.State, q wire.Question) (wire.Fitting, error) {
 	fitting, err := fit(s, q)
-	var refused *wire.Error
-	if errors.As(err, &refused) {
-		return wire.Fitting{Problem: refused.Message}, nil
+	var rejected *wire.Error
+	if errors.As(err, &rejected) {
+		return wire.Fitting{Problem: rejected.Message}, nil
 	}
 	return fitting, err
 }
 
 func fit(s *tree.State, q wire.Question) (wire.Fitting, error) {
-	q, err := wholeQuestion(q)
+	q, err := expandQuestion(q)
 	if err != nil {
 		return wire.Fitting{}, err
 	}
@@ -65,14 +65,14 @@ func fit(s *tree.State, q wire.Question) (wire.Fitting, error) {
 	if err != nil {
 		return wire.Fitting{}, err
 	}
-	told, err := candidates.Fit(s, r)
+	count, err := candidates.Fit(s, r)
 	if err != nil {
-		return wire.Fitting{}, senseless(s, r, err)
+		return wire.Fitting{}, invalidSearchError(s, r, err)
 	}
-	fitting := wire.Fitting{Times: told.Times, Exact: told.Exact, Trees: int64(told.Trees), Ends: told.Ends}
-	if most, by := candidates.Allowed(s, q.Project, r); most < fitting.Times {
+	fitting := wire.Fitting{Times: count.Times, Exact: count.Exact, Trees: int64(count.Trees), Ends: count.Ends}
+	if allowed, by := candidates.Allowed(s, q.Project, r); allowed < fitting.Times {
 		limit := showLimit(*by)
-		fitting.Times, fitting.Exact, fitting.Ends, fitting.Limit = most, true, by.Class, &limit
+		fitting.Times, fitting.Exact, fitting.Ends, fitting.Limit = allowed, true, by.Class, &limit
 	}
 	return fitting, nil
 }

@@ -14,118 +14,117 @@ import (
 )
 
 const (
-	// flavorsEvery is the least time between two looks at how many of each flavor fit, and
-	// flavorsShare how many times as long as a look took.
-	flavorsEvery = 15 * time.Second
-	flavorsShare = 50
-	// flavorsRetry is how long a node that can't tell yet is left alone.
-	flavorsRetry = time.Second
+	// The pause between two counts is at least minFlavorInterval, and at least flavorIdleFactor times
+	// as long as the last count took.
+	minFlavorInterval = 15 * time.Second
+	flavorIdleFactor  = 50
+	// flavorRetryDelay is the pause after a count failed because the node was not ready.
+	flavorRetryDelay = time.Second
 )
 
-// Flavor is a question that is asked again and again, with its name.
+// Flavor is a named resource request for which the node periodically counts how many more fit.
 type Flavor struct {
 	Name     string
 	Question wire.Question
 }
 
-// flavors knows how many more of each flavor fit.
-type flavors struct {
-	// read returns those of the file as it is; nil where there is none.
+// flavorCounts caches how many more instances of each flavor fit.
+type flavorCounts struct {
+	// read loads the flavors file. It is nil if none is configured.
 	read func() ([]Flavor, error)
 
-	// Of the goroutine that looks:
-	all     []Flavor
-	counted bool   // told is of them
-	refused string // why the file was not taken last time
+	// Owned by the goroutine of runFlavorCounts:
+	all       []Flavor
+	counted   bool   // latest was computed from all
+	lastError string // why the last reload failed
 
-	mu   sync.Mutex
-	told wire.FlavorFittings
+	mu     sync.Mutex
+	latest wire.FlavorFittings
 }
 
 func flavorRoute() route {
-	return route{method: http.MethodGet, path: "/v1/fit", answer: wire.FlavorFittings{}, serve: (*call).fitFlavors}
+	return route{method: http.MethodGet, path: "/v1/fit", response: wire.FlavorFittings{}, serve: (*call).fitFlavors}
 }
 
-func (c *call) fitFlavors() (answer, error) {
+func (c *call) fitFlavors() (response, error) {
 	c.s.flavors.mu.Lock()
 	defer c.s.flavors.mu.Unlock()
-	return answer{body: c.s.flavors.told}, nil
+	return response{body: c.s.flavors.latest}, nil
 }
 
-// followFlavors looks again whenever the state has changed, until the server ends. It takes a
-// bounded share of one processor.
-func (s *server) followFlavors() {
+// runFlavorCounts keeps the counts up to date until shutdown. It uses a limited share of one CPU.
+func (s *server) runFlavorCounts() {
 	for {
-		began := time.Now()
-		wait := flavorsRetry
-		if err := s.lookAtFlavors(); err == nil {
-			wait = max(flavorsEvery, flavorsShare*time.Since(began))
+		start := time.Now()
+		wait := flavorRetryDelay
+		if err := s.countFlavors(); err == nil {
+			wait = max(minFlavorInterval, flavorIdleFactor*time.Since(start))
 		}
-		again := time.NewTimer(wait)
+		timer := time.NewTimer(wait)
 		select {
-		case <-again.C:
-		case <-s.ending:
-			again.Stop()
+		case <-timer.C:
+		case <-s.shutdown:
+			timer.Stop()
 			return
 		}
 	}
 }
 
-// readFlavors takes the flavors that the file has. Where it can't be read they stay as they
-// were, and the log says so once.
-func (s *server) readFlavors() {
+// reloadFlavors reads the flavors file. On failure it keeps the previous flavors and logs each distinct
+// error once.
+func (s *server) reloadFlavors() {
 	f := &s.flavors
 	all, err := f.read()
 	if err != nil {
-		if f.refused != err.Error() {
-			f.refused = err.Error()
+		if f.lastError != err.Error() {
+			f.lastError = err.Error()
 			s.log.Error("the flavors stay those that they were: the file is not taken", "error", err)
 		}
 		return
 	}
-	f.refused = ""
+	f.lastError = ""
 	if reflect.DeepEqual(all, f.all) {
 		return
 	}
 	for _, old := range f.all {
-		if !slices.ContainsFunc(all, func(is Flavor) bool { return is.Name == old.Name }) {
+		if !slices.ContainsFunc(all, func(flavor Flavor) bool { return flavor.Name == old.Name }) {
 			s.metrics.FlavorGone(old.Name)
 		}
 	}
 	f.all, f.counted = all, false
 }
 
-// lookAtFlavors takes new numbers, if the state or the file is another one than last time. A
-// node that has no state to show yet is the only failure.
-func (s *server) lookAtFlavors() error {
-	s.readFlavors()
+// countFlavors recomputes the counts if the state or the file has changed. It fails only if the node
+// has no readable state yet.
+func (s *server) countFlavors() error {
+	s.reloadFlavors()
 	s.flavors.mu.Lock()
-	first := len(s.flavors.told.Flavors) == 0
+	first := len(s.flavors.latest.Flavors) == 0
 	s.flavors.mu.Unlock()
 	level := cluster.Stale
 	if first { // a node that has just started may not have all of its log yet
 		level = cluster.Linearizable
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), flavorsRetry)
+	ctx, cancel := context.WithTimeout(context.Background(), flavorRetryDelay)
 	defer cancel()
 	view, err := s.node.Read(ctx, level, 0)
 	if err != nil {
 		return err
 	}
 	s.flavors.mu.Lock()
-	known := s.flavors.counted && s.flavors.told.Revision == view.Tree.Revision()
+	upToDate := s.flavors.counted && s.flavors.latest.Revision == view.Tree.Revision()
 	s.flavors.mu.Unlock()
-	if known {
+	if upToDate {
 		return nil
 	}
-	told := wire.FlavorFittings{State: stateOf(view), Flavors: []wire.FlavorFitting{}}
+	counts := wire.FlavorFittings{State: stateOf(view), Flavors: []wire.FlavorFitting{}}
 	for _, f := range s.flavors.all {
 		select {
-		case <-s.ending:
+		case <-s.shutdown:
 			return nil
 		default:
 		}
-		fitting, err := fitOf(view.Tree, f.Question)
+		fitting, err := fitOrProblem(view.Tree, f.Question)
 		if err != nil {
 			fitting.Problem = err.Error()
 		}
@@ -134,10 +133,10 @@ func (s *server) lookAtFlavors() error {
 			return err
 		}
 		s.metrics.FlavorFits(f.Name, fitting.Times)
-		told.Flavors = append(told.Flavors, wire.FlavorFitting{Flavor: f.Name, Question: string(question), Fitting: fitting})
+		counts.Flavors = append(counts.Flavors, wire.FlavorFitting{Flavor: f.Name, Question: string(question), Fitting: fitting})
 	}
 	s.flavors.mu.Lock()
 	defer s.flavors.mu.Unlock()
-	s.flavors.told, s.flavors.counted = told, true
+	s.flavors.latest, s.flavors.counted = counts, true
 	return nil
 }

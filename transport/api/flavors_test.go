@@ -11,58 +11,57 @@ import (
 	"github.com/treenode/treenode/transport/wire"
 )
 
-// A node tells how many more of each flavor fit, and takes new numbers once the state has
-// changed.
+// A node reports how many more of each flavor fit, and recounts after the state changes.
 func TestFlavors(t *testing.T) {
 	of := func(class string, amount int64) wire.Question {
 		return wire.Question{Groups: []wire.Group{{Resources: map[string]int64{class: amount}}}}
 	}
 	s := newTestServer(t, newNode(), Config{})
-	s.ending = make(chan struct{})
+	s.shutdown = make(chan struct{})
 	file, unreadable := []Flavor{{"small", of("VCPU", 2)}, {"odd", of("CUSTOM_UNKNOWN", 1)}}, error(nil)
 	s.flavors.read = func() ([]Flavor, error) { return file, unreadable }
 	look := func() []wire.FlavorFitting {
 		t.Helper()
-		if err := s.lookAtFlavors(); err != nil {
+		if err := s.countFlavors(); err != nil {
 			t.Fatal(err)
 		}
-		var told wire.FlavorFittings
-		ask(t, s, http.MethodGet, "/v1/fit", nil, &told)
-		if len(told.Flavors) != 2 || told.Flavors[0].Flavor != "small" || told.Flavors[1].Problem == "" {
-			t.Fatalf("flavors %+v", told)
+		var resp wire.FlavorFittings
+		mustCall(t, s, http.MethodGet, "/v1/fit", nil, &resp)
+		if len(resp.Flavors) != 2 || resp.Flavors[0].Flavor != "small" || resp.Flavors[1].Problem == "" {
+			t.Fatalf("flavors %+v", resp)
 		}
-		return told.Flavors
+		return resp.Flavors
 	}
-	if told := look(); told[0].Times != 0 {
-		t.Errorf("nothing is there, and yet %+v", told[0])
+	if resp := look(); resp[0].Times != 0 {
+		t.Errorf("nothing is there, and yet %+v", resp[0])
 	}
-	ask(t, s, http.MethodPost, "/v1/populate", wire.Populate{Providers: []wire.PopulateProvider{
+	mustCall(t, s, http.MethodPost, "/v1/populate", wire.Populate{Providers: []wire.PopulateProvider{
 		{Name: "host", Inventories: map[string]wire.Inventory{"VCPU": {Total: 9}}},
 	}}, nil)
-	told := look()
-	if told[0].Times != 4 || !told[0].Exact || told[0].Ends != "VCPU" {
-		t.Errorf("9 VCPU in pairs: %+v", told[0])
+	resp := look()
+	if resp[0].Times != 4 || !resp[0].Exact || resp[0].Ends != "VCPU" {
+		t.Errorf("9 VCPU in pairs: %+v", resp[0])
 	}
 	var found wire.Candidates
-	ask(t, s, http.MethodPost, "/v1/candidates", json.RawMessage(told[0].Question), &found)
+	mustCall(t, s, http.MethodPost, "/v1/candidates", json.RawMessage(resp[0].Question), &found)
 	if len(found.Candidates) != 1 || found.Candidates[0].Allocations[0].Resources["VCPU"] != 2 {
-		t.Errorf("the question %s, asked again, finds %+v", told[0].Question, found.Candidates)
+		t.Errorf("the question %s, asked again, finds %+v", resp[0].Question, found.Candidates)
 	}
 
 	// The file changes while the state does not, and can't be read for a while.
 	file = []Flavor{{"small", of("VCPU", 3)}, {"other", of("CUSTOM_UNKNOWN", 1)}}
 	unreadable = errors.New("no such file")
-	if told := look(); told[0].Times != 4 || told[1].Flavor != "odd" {
-		t.Errorf("without the file: %+v", told)
+	if resp := look(); resp[0].Times != 4 || resp[1].Flavor != "odd" {
+		t.Errorf("without the file: %+v", resp)
 	}
 	unreadable = nil
-	if told := look(); told[0].Times != 3 || told[1].Flavor != "other" {
-		t.Errorf("after the file has changed: %+v", told)
+	if resp := look(); resp[0].Times != 3 || resp[1].Flavor != "other" {
+		t.Errorf("after the file has changed: %+v", resp)
 	}
 }
 
-// ask sends a request that has to succeed.
-func ask(t *testing.T, s http.Handler, method, path string, body, answer any) {
+// mustCall sends a request that has to succeed.
+func mustCall(t *testing.T, s http.Handler, method, path string, body, resp any) {
 	t.Helper()
 	var text bytes.Buffer
 	if body != nil {
@@ -77,10 +76,10 @@ func ask(t *testing.T, s http.Handler, method, path string, body, answer any) {
 	if w.Code != http.StatusOK {
 		t.Fatalf("%s %s: %d %s", method, path, w.Code, w.Body)
 	}
-	if answer == nil {
+	if resp == nil {
 		return
 	}
-	if err := json.Unmarshal(w.Body.Bytes(), answer); err != nil {
+	if err := json.Unmarshal(w.Body.Bytes(), resp); err != nil {
 		t.Fatal(err)
 	}
 }

@@ -9,27 +9,27 @@ import (
 	"github.com/treenode/treenode/transport/wire"
 )
 
-// history tells from this node's own audit what became of something.
-func (c *call) history() (answer, error) {
-	limit, since, err := c.auditPage()
+// history returns the history of a provider, consumer or project from this node's own audit log.
+func (c *call) history() (response, error) {
+	limit, since, err := c.auditParams()
 	if err != nil {
-		return answer{}, err
+		return response{}, err
 	}
-	of := c.query.Get("of")
-	if kind, name := kindAndName(of); name == "" {
+	subject := c.query.Get("of")
+	if kind, name := splitSubject(subject); name == "" {
 		if kind != "" {
-			return answer{}, reject(wire.CodeInvalid, "of", "%q has no name behind its colon", excerpt(of))
+			return response{}, reject(wire.CodeInvalid, "of", "%q has no name behind its colon", excerpt(subject))
 		}
-		return answer{}, reject(wire.CodeInvalid, "of", "whose history: a provider, a consumer or a project is needed")
+		return response{}, reject(wire.CodeInvalid, "of", "whose history: a provider, a consumer or a project is needed")
 	}
 	view, err := c.s.node.Read(c.r.Context(), cluster.Stale, 0)
 	if err != nil {
-		return answer{}, err
+		return response{}, err
 	}
-	q, is := historyOf(view.Tree, of)
+	q, current := historyQuery(view.Tree, subject)
 	q.Since, q.Limit, q.After = since, limit, c.query.Get("after")
 	known := audit.Known{}
-	page, err := c.inAudit(func() (audit.Page, error) {
+	page, err := c.searchAudit(func() (audit.Page, error) {
 		var err error
 		if known, err = audit.KnownSince(c.s.auditDir); err != nil {
 			return audit.Page{}, err
@@ -37,31 +37,32 @@ func (c *call) history() (answer, error) {
 		return audit.History(c.r.Context(), c.s.auditDir, q)
 	})
 	if err != nil {
-		return answer{}, err
+		return response{}, err
 	}
-	return answer{body: wire.History{
-		Node: c.s.node.Status().NodeID, Of: is, KnownSince: known.Time, KnownIndex: known.Index, Records: showPage(page), Next: page.Next,
+	return response{body: wire.History{
+		Node: c.s.node.Status().NodeID, Of: current, KnownSince: known.Time, KnownIndex: known.Index, Records: showAuditPage(page), Next: page.Next,
 	}}, nil
 }
 
-// kindAndName takes provider:x apart, and its like. What has no such kind is all name.
-func kindAndName(of string) (kind, name string) {
-	kind, name, found := strings.Cut(of, ":")
+// splitSubject splits a subject such as provider:x. Without a known kind as a prefix, the entire
+// subject is the name.
+func splitSubject(subject string) (kind, name string) {
+	kind, name, found := strings.Cut(subject, ":")
 	if found && (kind == "provider" || kind == "consumer" || kind == "project") {
 		return kind, name
 	}
-	return "", of
+	return "", subject
 }
 
-// historyOf finds out what somebody asks about. What has the name now is also found under
-// those that it had before, and so is what is gone. Whatever is
-// neither a provider nor a consumer may be a project, which is no thing of its own. It also
-// returns what that is now, nil for nothing.
-func historyOf(s *tree.State, of string) (q audit.HistoryQuery, is *wire.HistoryOf) {
-	kind, name := kindAndName(of)
-	q.Names = []string{of}
+// historyQuery builds the audit query for a subject, and returns the object that it currently refers
+// to, or nil. The query also matches an object under its former names, and deleted objects. A name that
+// is neither a provider nor a consumer may be a project, which exists only as an attribute of
+// consumers.
+func historyQuery(s *tree.State, subject string) (q audit.HistoryQuery, current *wire.HistoryOf) {
+	kind, name := splitSubject(subject)
+	q.Names = []string{subject}
 	uuid, isUUID := tree.ParseUUID(name)
-	if isUUID { // however it is written
+	if isUUID { // add the canonical spelling
 		q.Names = append(q.Names, uuid.String())
 	}
 	if kind == "" || kind == "provider" {
@@ -84,20 +85,20 @@ func historyOf(s *tree.State, of string) (q audit.HistoryQuery, is *wire.History
 		}
 	}
 	if kind == "" || kind == "project" {
-		if q.Project, q.Consumers = name, consumersOf(s, name); len(q.Consumers) > 0 {
-			is = &wire.HistoryOf{Kind: "project", Name: name}
+		if q.Project, q.Consumers = name, projectConsumers(s, name); len(q.Consumers) > 0 {
+			current = &wire.HistoryOf{Kind: "project", Name: name}
 		}
 	}
 	q.Gone = kind != "project"
-	return q, is
+	return q, current
 }
 
-// consumersOf are the UUIDs of a project's consumers.
-func consumersOf(s *tree.State, project string) []string {
-	its := &tree.Choice{Owned: tree.Owned{Projects: []string{project}}}
+// projectConsumers returns the UUIDs of a project's consumers.
+func projectConsumers(s *tree.State, project string) []string {
+	selection := &tree.Choice{Owned: tree.Owned{Projects: []string{project}}}
 	var all []string
-	for c := range s.ConsumersAmong(its, tree.UUID{}) {
-		if its.Holds(c) {
+	for c := range s.ConsumersAmong(selection, tree.UUID{}) {
+		if selection.Holds(c) {
 			all = append(all, c.UUID().String())
 		}
 	}

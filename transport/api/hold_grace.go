@@ -8,18 +8,19 @@ import (
 	"github.com/treenode/treenode/transport/wire"
 )
 
-// showConsumerIn is showConsumer with the extra time that the claim has after an outage.
-func showConsumerIn(view *fsm.View, c tree.Consumer, choose func(tree.Provider) bool) wire.Consumer {
-	shown := showConsumer(c, choose)
-	shown.GraceUntil = graceUntil(view, c)
-	return shown
+// showConsumerWithGrace is like showConsumer, and adds the grace period that a claim gets after an
+// outage.
+func showConsumerWithGrace(view *fsm.View, c tree.Consumer, include func(tree.Provider) bool) wire.Consumer {
+	consumer := showConsumer(c, include)
+	consumer.GraceUntil = graceUntil(view, c)
+	return consumer
 }
 
-// showHoldIn is the same for showHold.
-func showHoldIn(view *fsm.View, c tree.Consumer) wire.Hold {
-	shown := showHold(c)
-	shown.GraceUntil = graceUntil(view, c)
-	return shown
+// showHoldWithGrace is like showHold, and adds the grace period.
+func showHoldWithGrace(view *fsm.View, c tree.Consumer) wire.Hold {
+	hold := showHold(c)
+	hold.GraceUntil = graceUntil(view, c)
+	return hold
 }
 
 func graceUntil(view *fsm.View, c tree.Consumer) *time.Time {

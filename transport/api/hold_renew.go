@@ -24,25 +24,25 @@ const renewReadTimeout = 250 * time.Millisecond
 
 // renewHolds renews leases and reports the current state of the claims. It writes nothing: the
 // leader keeps renewals in memory.
-func (c *call) renewHolds() (answer, error) {
+func (c *call) renewHolds() (response, error) {
 	var req wire.RenewRequest
 	if err := c.decode(&req); err != nil {
-		return answer{}, err
+		return response{}, err
 	}
 	if len(req.Consumers) > wire.RenewMax {
-		return answer{}, reject(wire.CodeTooLarge, "consumers", "%d consumers; at most %d are taken", len(req.Consumers), wire.RenewMax)
+		return response{}, reject(wire.CodeTooLarge, "consumers", "%d consumers; at most %d are taken", len(req.Consumers), wire.RenewMax)
 	}
 	local, err := c.s.node.Read(c.r.Context(), cluster.Stale, 0)
 	if err != nil {
-		return answer{}, err
+		return response{}, err
 	}
 	resp := wire.RenewedHolds{Gone: []string{}}
 	requested := make(map[tree.UUID]bool, len(req.Consumers))
 	allowed := make([]tree.UUID, 0, len(req.Consumers))
 	for i, text := range req.Consumers {
-		id, refused := parseUUID(fmt.Sprintf("consumers[%d]", i), text)
-		if refused != nil {
-			return answer{}, refused
+		id, rejected := parseUUID(fmt.Sprintf("consumers[%d]", i), text)
+		if rejected != nil {
+			return response{}, rejected
 		}
 		requested[id] = true
 		// A claim that this node has not applied yet is passed on: the leader knows if it exists.
@@ -54,7 +54,7 @@ func (c *call) renewHolds() (answer, error) {
 	}
 	renewed, err := c.s.node.Renew(c.r.Context(), allowed)
 	if err != nil {
-		return answer{}, err
+		return response{}, err
 	}
 	for _, id := range renewed.Gone {
 		resp.Gone = append(resp.Gone, id.String())
@@ -70,20 +70,20 @@ func (c *call) renewHolds() (answer, error) {
 	}
 	view, err := c.s.node.Read(ctx, cluster.Session, renewed.Index)
 	if err != nil && optional {
-		return answer{body: resp}, nil
+		return response{body: resp}, nil
 	} else if err != nil {
-		return answer{}, err
+		return response{}, err
 	}
 	resp.Time = timeOf(c.s.node.Now())
 	for _, id := range allowed {
 		if claim, ok := view.Tree.FindConsumer(id); ok && c.maySeeClaim(claim) {
-			resp.Holds = append(resp.Holds, showHoldIn(view, claim))
+			resp.Holds = append(resp.Holds, showHoldWithGrace(view, claim))
 		}
 	}
 	if req.LossesAfter != nil {
 		resp.Losses, err = c.losses(requested, min(*req.LossesAfter, view.Index), view.Index)
 	}
-	return answer{body: resp}, err
+	return response{body: resp}, err
 }
 
 // ofOtherProject reports whether the caller is confined to a project other than the claim's.
@@ -155,9 +155,9 @@ func shrunk(before, after tree.Consumer) bool {
 	if !after.Exists() || after.Project() != before.Project() {
 		return true
 	}
-	left := after.Allocations()
+	remaining := after.Allocations()
 	return slices.ContainsFunc(before.Allocations(), func(old tree.Allocation) bool {
-		return !slices.ContainsFunc(left, func(a tree.Allocation) bool {
+		return !slices.ContainsFunc(remaining, func(a tree.Allocation) bool {
 			return a.Provider.Number() == old.Provider.Number() && a.Class == old.Class && a.Amount >= old.Amount
 		})
 	})

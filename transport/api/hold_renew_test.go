@@ -16,7 +16,7 @@ import (
 // A member learns the state of their own claims and who took from them, and nothing about others'.
 func TestRenewalReportsClaimsAndLosses(t *testing.T) {
 	expires := time.Date(2030, 1, 1, 0, 0, 0, 0, time.UTC)
-	served := httptest.NewServer(newTestServer(t, storetest.New(), Config{Auth: named{
+	served := httptest.NewServer(newTestServer(t, storetest.New(), Config{Auth: tokenAuth{
 		"admin": {User: "root", Project: "admin", Roles: []string{"admin"}},
 		"eva":   {User: "eva", Project: "ml", Roles: []string{"member"}, Expires: expires},
 		"ida":   {User: "ida", Project: "ml", Roles: []string{"member"}},
@@ -24,13 +24,13 @@ func TestRenewalReportsClaimsAndLosses(t *testing.T) {
 	}}))
 	defer served.Close()
 	const consumer = "c0000000-0000-4000-8000-000000000001"
-	call := func(who, method, path, body string, want int, into any) {
+	call := func(consumers, method, path, body string, want int, into any) {
 		t.Helper()
 		req, err := http.NewRequestWithContext(t.Context(), method, served.URL+path, strings.NewReader(body))
 		if err != nil {
 			t.Fatal(err)
 		}
-		req.Header.Set("X-Auth-Token", who)
+		req.Header.Set("X-Auth-Token", consumers)
 		req.Header.Set("Content-Type", "application/json")
 		resp, err := served.Client().Do(req)
 		if err != nil {
@@ -42,12 +42,12 @@ func TestRenewalReportsClaimsAndLosses(t *testing.T) {
 			err = json.Unmarshal(text, into)
 		}
 		if err != nil || resp.StatusCode != want {
-			t.Fatalf("%s %s as %s: %d, %v: %s", method, path, who, resp.StatusCode, err, text)
+			t.Fatalf("%s %s as %s: %d, %v: %s", method, path, consumers, resp.StatusCode, err, text)
 		}
 	}
-	renew := func(who string) (resp wire.RenewedHolds) {
+	renew := func(consumers string) (resp wire.RenewedHolds) {
 		t.Helper()
-		call(who, "POST", "/v1/holds/renew", `{"consumers": ["`+consumer+`"], "losses_after": 0}`, 200, &resp)
+		call(consumers, "POST", "/v1/holds/renew", `{"consumers": ["`+consumer+`"], "losses_after": 0}`, 200, &resp)
 		return resp
 	}
 	call("admin", "POST", "/v1/populate", `{"providers": [{"name": "a", "inventories": {"PGPU": {"total": 2}}}, {"name": "b", "inventories": {"PGPU": {"total": 2}}}]}`, 200, nil)

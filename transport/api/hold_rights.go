@@ -24,11 +24,11 @@ import (
 //   - On the state that the transaction results in, in the order of the log: the leader adds
 //     tree.OwnHolds (package propose), and a dry run adds it here. Only this check sees cordons.
 
-// orHolds opens a route to those who may change their own project's claims that end.
-func (r route) orHolds() route { r.holds = true; return r }
+// orHolds also opens the route to callers who only have policy.WriteHolds.
+func (r route) orHolds() route { r.allowsHolds = true; return r }
 
-// pinHolds has a transaction change nothing but claims of the project that end, and new ones.
-// A claim that gets its end in the same transaction is a new one.
+// pinHolds adds preconditions so that txn can change only holds of the caller's project and new claims.
+// A claim that gets its end in the same transaction must be new.
 func pinHolds(id auth.Identity, txn *tree.Txn) {
 	known := map[tree.UUID]bool{}
 	for _, p := range txn.Preconditions {
@@ -36,10 +36,10 @@ func pinHolds(id auth.Identity, txn *tree.Txn) {
 			known[p.Consumer] = true
 		}
 	}
-	ending := map[tree.UUID]bool{}
+	getsEnd := map[tree.UUID]bool{}
 	for _, op := range txn.Ops {
 		if end, ok := op.(tree.SetHold); ok {
-			ending[end.Consumer] = true
+			getsEnd[end.Consumer] = true
 		}
 	}
 	pin := func(consumer tree.UUID, claimed bool) {
@@ -47,11 +47,11 @@ func pinHolds(id auth.Identity, txn *tree.Txn) {
 			return
 		}
 		known[consumer] = true
-		demand := tree.Precondition{Kind: tree.ConsumerHeld, Consumer: consumer, Project: id.Project}
-		if claimed && ending[consumer] {
-			demand = tree.Precondition{Kind: tree.ConsumerAbsent, Consumer: consumer}
+		precondition := tree.Precondition{Kind: tree.ConsumerHeld, Consumer: consumer, Project: id.Project}
+		if claimed && getsEnd[consumer] {
+			precondition = tree.Precondition{Kind: tree.ConsumerAbsent, Consumer: consumer}
 		}
-		txn.Preconditions = append(txn.Preconditions, demand)
+		txn.Preconditions = append(txn.Preconditions, precondition)
 	}
 	for _, op := range txn.Ops {
 		switch op := op.(type) {
@@ -59,7 +59,7 @@ func pinHolds(id auth.Identity, txn *tree.Txn) {
 			for i := range op.Consumers {
 				claim := &op.Consumers[i]
 				pin(claim.Consumer, len(claim.Allocations) > 0)
-				own(id, claim)
+				setDefaultOwner(id, claim)
 			}
 		case tree.Release:
 			for _, consumer := range op.Consumers {
@@ -75,8 +75,8 @@ func pinHolds(id auth.Identity, txn *tree.Txn) {
 	}
 }
 
-// own gives a claim that does not say whose it is to whoever makes it.
-func own(id auth.Identity, claim *tree.ConsumerClaim) {
+// setDefaultOwner fills in a claim's missing project and user from the caller's identity.
+func setDefaultOwner(id auth.Identity, claim *tree.ConsumerClaim) {
 	claim.Project, claim.User = cmp.Or(claim.Project, id.Project), cmp.Or(claim.User, id.User)
 }
 
@@ -121,8 +121,8 @@ func ownHolds(id auth.Identity, txn *tree.Txn) (op int, ok bool) {
 				release(consumer)
 			}
 		case tree.SetHold:
-			_, made := endless[op.Consumer]
-			ok = (made || holds[op.Consumer]) && (op.For != 0 || op.Lease != 0)
+			_, created := endless[op.Consumer]
+			ok = (created || holds[op.Consumer]) && (op.For != 0 || op.Lease != 0)
 			holds[op.Consumer] = true
 			delete(endless, op.Consumer)
 		case tree.SetName:
@@ -148,49 +148,49 @@ func (c *call) restricted(txn tree.Txn) tree.Txn {
 	return txn
 }
 
-// allowedToFind checks a find-and-claim as the transaction that the leader will make of it.
-func (c *call) allowedToFind(f wire.FindClaim, who []tree.ConsumerClaim) error {
+// authorizeFind checks a find-and-claim as the transaction that the leader will make of it.
+func (c *call) authorizeFind(f wire.FindClaim, consumers []tree.ConsumerClaim) error {
 	if c.action != policy.WriteHolds {
 		if !c.s.policy.Allows(policy.ReadProviders, c.out.identity, "") {
 			return forbidden(policy.ReadProviders)
 		}
 		return nil
 	}
-	end, refused := endOf(f.ForSeconds, f.LeaseSeconds)
-	if refused != nil {
-		return within("find", refused)
+	end, rejected := findClaimEnd(f.ForSeconds, f.LeaseSeconds)
+	if rejected != nil {
+		return prefixField("find", rejected)
 	}
 	choice := candidates.Choice{For: end.For, Lease: end.Lease}
-	txn := tree.Txn{Ops: choice.Ops(tree.Claim{Consumers: who}, 0)}
-	for _, one := range who {
-		txn.Preconditions = append(txn.Preconditions, tree.Precondition{Kind: tree.ConsumerAbsent, Consumer: one.Consumer})
+	txn := tree.Txn{Ops: choice.Ops(tree.Claim{Consumers: consumers}, 0)}
+	for _, claim := range consumers {
+		txn.Preconditions = append(txn.Preconditions, tree.Precondition{Kind: tree.ConsumerAbsent, Consumer: claim.Consumer})
 	}
 	if _, ok := ownHolds(c.out.identity, &txn); !ok {
-		return c.notOwnHolds(policy.WriteConsumers)
+		return c.holdsOnlyError(policy.WriteConsumers)
 	}
 	return nil
 }
 
 // restrictedChoice is choiceOf, but keeps a member's search away from cordons, which a pasted
 // Placement query otherwise ignores. An older leader would reject that request.
-func (c *call) restrictedChoice(s *tree.State, f wire.FindClaim, who []tree.ConsumerClaim) (*candidates.Choice, error) {
-	choice, err := choiceOf(s, f, who)
+func (c *call) restrictedChoice(s *tree.State, f wire.FindClaim, consumers []tree.ConsumerClaim) (*candidates.Choice, error) {
+	choice, err := choiceOf(s, f, consumers)
 	if err == nil && c.action == policy.WriteHolds && choice.Request.Rules == candidates.PerClass {
 		choice.Request.InService = s.Rules() >= tree.RulesFourth
 	}
 	return choice, err
 }
 
-// notOwnHolds is the rejection of a change that fails ownHolds, and so needs the action.
-func (c *call) notOwnHolds(action string) *wire.Error {
+// holdsOnlyError returns the error for a change that fails ownHolds and therefore needs the action.
+func (c *call) holdsOnlyError(action string) *wire.Error {
 	e := forbidden(action)
 	e.Message += fmt.Sprintf("; you may make only claims that end, as user %s of project %s", c.out.identity.User, c.out.identity.Project)
 	return e
 }
 
-// notOwn is the refusal of a transaction that was to change a claim which is none of the
-// project's that end. It does not tell whether there is another.
-func notOwn(txn *tree.Txn, r *fsm.Result) *wire.Error {
+// notOwnHoldError returns a forbidden error if txn failed because a claim is not a hold of the caller's
+// project, and nil otherwise. It does not reveal whether the claim exists.
+func notOwnHoldError(txn *tree.Txn, r *fsm.Result) *wire.Error {
 	for _, conflict := range r.Refused.Conflicts {
 		if txn.Preconditions[conflict.Precondition].Kind == tree.ConsumerHeld {
 			return reject(wire.CodeForbidden, "", "the policy does not allow %s to you, and your project has no claim here that ends by itself", policy.WriteConsumers)

@@ -9,10 +9,10 @@ import (
 	"github.com/treenode/treenode/transport/wire"
 )
 
-// Members of a project may have claims that end, and only those. What others hold looks the
-// same to them as what nobody does.
-func TestMembersHold(t *testing.T) {
-	who := named{
+// Project members may have holds but no other claims. They can't distinguish other projects' claims
+// from missing ones.
+func TestMembersMayOnlyChangeOwnHolds(t *testing.T) {
+	consumers := tokenAuth{
 		"admin":  {User: "a", Project: "admin", Roles: []string{"admin"}},
 		"eva":    {User: "eva", Project: "ml", Roles: []string{"member"}},
 		"max":    {User: "max", Project: "vision", Roles: []string{"member"}},
@@ -20,7 +20,7 @@ func TestMembersHold(t *testing.T) {
 		"reader": {User: "r", Project: "ml", Roles: []string{"reader"}},
 	}
 	node := newNode()
-	served := httptest.NewServer(newTestServer(t, node, Config{Auth: who}))
+	served := httptest.NewServer(newTestServer(t, node, Config{Auth: consumers}))
 	defer served.Close()
 	const (
 		timed   = "/v1/consumers/c0000000-0000-4000-8000-000000000001"
@@ -38,8 +38,8 @@ func TestMembersHold(t *testing.T) {
 	release := `{"release": {"consumers": ["` + uuid(timed) + `"]}}`
 	refusals := map[string]string{}
 	for _, c := range []struct {
-		who, method, path, body string
-		want                    int
+		consumers, method, path, body string
+		want                          int
 	}{
 		{"admin", "POST", "/v1/populate", `{"providers": [{"name": "host", "inventories": {"PGPU": {"total": 8}}}]}`, 200},
 		{"admin", "POST", "/v1/claims", `{"find": {` + gpu + `, "consumers": ["` + uuid(endless) + `"], "project": "ml"}}`, 200},
@@ -97,20 +97,20 @@ func TestMembersHold(t *testing.T) {
 		{"eva", "DELETE", placed, "", 200},
 	} {
 		q := request(t, c.method, served.URL+c.path, strings.NewReader(c.body))
-		q.Header.Set(auth.TokenHeader, c.who)
-		answer, body := send(t, q)
-		if answer.StatusCode != c.want {
-			t.Errorf("%s %s by %s, %s: %d, want %d: %s", c.method, c.path, c.who, c.body, answer.StatusCode, c.want, body)
+		q.Header.Set(auth.TokenHeader, c.consumers)
+		resp, body := send(t, q)
+		if resp.StatusCode != c.want {
+			t.Errorf("%s %s by %s, %s: %d, want %d: %s", c.method, c.path, c.consumers, c.body, resp.StatusCode, c.want, body)
 			continue
 		}
 		if c.want != 403 {
 			continue
 		}
-		e := refused(t, body)
+		e := decodeAuthError(t, body)
 		if e.Code != wire.CodeForbidden {
-			t.Errorf("%s %s by %s: %v", c.method, c.path, c.who, e)
+			t.Errorf("%s %s by %s: %v", c.method, c.path, c.consumers, e)
 		}
-		if c.who == "max" && c.method != "POST" { // at what is there and at what is not
+		if c.consumers == "max" && c.method != "POST" { // for both existing and missing claims
 			if before, ok := refusals[c.method]; ok && before != e.Message || strings.Contains(e.Message, "c0000000") {
 				t.Errorf("%s %s tells %q, another %q", c.method, c.path, e.Message, before)
 			}
@@ -125,7 +125,7 @@ func TestMembersHold(t *testing.T) {
 // Renewals pass while the caller's other requests are over the rate limit. A batch is no way to
 // the budget of renewals, and takes none.
 func TestRenewalsPassTheRateLimit(t *testing.T) {
-	limited, err := auth.NewLimited(named(callers), 0.001, 2)
+	limited, err := auth.NewLimited(tokenAuth(callers), 0.001, 2)
 	if err != nil {
 		t.Fatal(err)
 	}

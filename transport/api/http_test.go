@@ -27,22 +27,22 @@ import (
 	"github.com/treenode/treenode/transport/wire"
 )
 
-// send makes a request and returns the answer and its body.
+// send makes a request and returns the response and its body.
 func send(t *testing.T, r *http.Request) (*http.Response, []byte) {
 	t.Helper()
 	if r.Body != nil && r.Body != http.NoBody && r.Header.Get("Content-Type") == "" {
 		r.Header.Set("Content-Type", "application/json")
 	}
-	answer, err := http.DefaultClient.Do(r)
+	resp, err := http.DefaultClient.Do(r)
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer answer.Body.Close()
-	body, err := io.ReadAll(answer.Body)
+	defer resp.Body.Close()
+	body, err := io.ReadAll(resp.Body)
 	if err != nil {
 		t.Fatal(err)
 	}
-	return answer, body
+	return resp, body
 }
 
 func request(t *testing.T, method, url string, body io.Reader) *http.Request {
@@ -54,10 +54,10 @@ func request(t *testing.T, method, url string, body io.Reader) *http.Request {
 	return r
 }
 
-// told reads an error body.
-func told(t *testing.T, answer *http.Response, body []byte) *wire.Error {
+// decodeError reads an error body.
+func decodeError(t *testing.T, resp *http.Response, body []byte) *wire.Error {
 	t.Helper()
-	if err := conforms(answer, body); err != nil {
+	if err := conforms(resp, body); err != nil {
 		t.Fatal(err)
 	}
 	var e wire.ErrorBody
@@ -85,11 +85,11 @@ func TestBodyLimit(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			r := request(t, "POST", served.URL+"/v1/providers", c.body)
-			answer, body := send(t, r)
-			if answer.StatusCode != c.status {
-				t.Fatalf("status %d: %.200s", answer.StatusCode, body)
+			resp, body := send(t, r)
+			if resp.StatusCode != c.status {
+				t.Fatalf("status %d: %.200s", resp.StatusCode, body)
 			}
-			if c.status == 413 && told(t, answer, body).Code != wire.CodeTooLarge {
+			if c.status == 413 && decodeError(t, resp, body).Code != wire.CodeTooLarge {
 				t.Errorf("told %s", body)
 			}
 			var reused bool
@@ -107,7 +107,7 @@ func TestBodyLimit(t *testing.T) {
 	}
 }
 
-// A body that nobody can afford to read is refused by its header.
+// A huge body is rejected by its Content-Length alone.
 func TestHugeBody(t *testing.T) {
 	served := httptest.NewServer(newTestServer(t, newNode(), Config{}))
 	defer served.Close()
@@ -124,13 +124,13 @@ func TestHugeBody(t *testing.T) {
 			}
 			defer conn.Close()
 			fmt.Fprintf(conn, "POST /v1/providers HTTP/1.1\r\nHost: x\r\nContent-Type: application/json\r\n%s\r\n", c.header)
-			answer, err := http.ReadResponse(bufio.NewReader(conn), nil)
+			resp, err := http.ReadResponse(bufio.NewReader(conn), nil)
 			if err != nil {
 				t.Fatal(err)
 			}
-			defer answer.Body.Close()
-			if answer.StatusCode != 413 {
-				t.Errorf("status %d", answer.StatusCode)
+			defer resp.Body.Close()
+			if resp.StatusCode != 413 {
+				t.Errorf("status %d", resp.StatusCode)
 			}
 		})
 	}
@@ -141,8 +141,8 @@ func TestSlowBody(t *testing.T) {
 	defer served.Close()
 	never, write := io.Pipe()
 	defer write.Close()
-	answer, body := send(t, request(t, "POST", served.URL+"/v1/providers", never))
-	if e := told(t, answer, body); e.Code != wire.CodeDeadline || e.Kind != wire.NotApplied {
+	resp, body := send(t, request(t, "POST", served.URL+"/v1/providers", never))
+	if e := decodeError(t, resp, body); e.Code != wire.CodeDeadline || e.Kind != wire.NotApplied {
 		t.Errorf("told %s", body)
 	}
 }
@@ -153,7 +153,7 @@ func TestBrokenBody(t *testing.T) {
 	r.Header.Set("Content-Type", "application/json")
 	w := httptest.NewRecorder()
 	s.ServeHTTP(w, r)
-	if e := told(t, answerTo(w, r), w.Body.Bytes()); e.Code != wire.CodeMalformed {
+	if e := decodeError(t, recordedResponse(w, r), w.Body.Bytes()); e.Code != wire.CodeMalformed {
 		t.Errorf("told %s", w.Body)
 	}
 }
@@ -162,10 +162,10 @@ type brokenReader struct{}
 
 func (brokenReader) Read([]byte) (int, error) { return 0, io.ErrUnexpectedEOF }
 
-func answerTo(w *httptest.ResponseRecorder, r *http.Request) *http.Response {
-	answer := w.Result()
-	answer.Request = r
-	return answer
+func recordedResponse(w *httptest.ResponseRecorder, r *http.Request) *http.Response {
+	resp := w.Result()
+	resp.Request = r
+	return resp
 }
 
 func TestRequestIDHeaderTwice(t *testing.T) {
@@ -174,14 +174,14 @@ func TestRequestIDHeaderTwice(t *testing.T) {
 	r.Header[wire.HeaderRequestID] = []string{requestID(1).String(), requestID(1).String()}
 	w := httptest.NewRecorder()
 	s.ServeHTTP(w, r)
-	if e := told(t, answerTo(w, r), w.Body.Bytes()); e.Code != wire.CodeInvalid || e.Field != wire.HeaderRequestID {
+	if e := decodeError(t, recordedResponse(w, r), w.Body.Bytes()); e.Code != wire.CodeInvalid || e.Field != wire.HeaderRequestID {
 		t.Errorf("told %s", w.Body)
 	}
 }
 
-func TestMadeRequestIDs(t *testing.T) {
+func TestGeneratedRequestIDs(t *testing.T) {
 	before := time.Now().UnixMilli()
-	one, err := storetest.New().RequestID()
+	item, err := storetest.New().RequestID()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -189,15 +189,15 @@ func TestMadeRequestIDs(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if one == other || one[6]>>4 != 8 || one[8]>>6 != 2 {
-		t.Errorf("made %s and %s", one, other)
+	if item == other || item[6]>>4 != 8 || item[8]>>6 != 2 {
+		t.Errorf("made %s and %s", item, other)
 	}
-	made := int64(0)
-	for _, b := range one[:6] {
-		made = made<<8 | int64(b)
+	converted := int64(0)
+	for _, b := range item[:6] {
+		converted = converted<<8 | int64(b)
 	}
-	if made < before || made > time.Now().UnixMilli() {
-		t.Errorf("made at %d, which is not now", made)
+	if converted < before || converted > time.Now().UnixMilli() {
+		t.Errorf("made at %d, which is not now", converted)
 	}
 }
 
@@ -214,7 +214,7 @@ func TestRequestTimeout(t *testing.T) {
 	r := httptest.NewRequest("GET", "/v1/providers", nil)
 	w := httptest.NewRecorder()
 	s.ServeHTTP(w, r)
-	if e := told(t, answerTo(w, r), w.Body.Bytes()); e.Code != wire.CodeDeadline {
+	if e := decodeError(t, recordedResponse(w, r), w.Body.Bytes()); e.Code != wire.CodeDeadline {
 		t.Errorf("told %s", w.Body)
 	}
 }
@@ -228,8 +228,8 @@ func TestPanicBecomesAnError(t *testing.T) {
 	defer served.Close()
 	r := request(t, "PUT", served.URL+"/v1/traits/CUSTOM_A", nil)
 	r.Header.Set(wire.HeaderRequestID, requestID(77).String())
-	answer, body := send(t, r)
-	if e := told(t, answer, body); e.Code != wire.CodeInternal || e.RequestID != requestID(77).String() || strings.Contains(e.Message, "fake node") {
+	resp, body := send(t, r)
+	if e := decodeError(t, resp, body); e.Code != wire.CodeInternal || e.RequestID != requestID(77).String() || strings.Contains(e.Message, "fake node") {
 		t.Errorf("told %s", body)
 	}
 	for _, part := range []string{"the fake node panics", requestID(77).String(), "http_test.go", "PUT /v1/traits/{name}"} {
@@ -237,22 +237,21 @@ func TestPanicBecomesAnError(t *testing.T) {
 			t.Errorf("the log has no %q: %s", part, log.String())
 		}
 	}
-	if answer, body := send(t, request(t, "PUT", served.URL+"/v1/traits/CUSTOM_A", nil)); answer.StatusCode != 200 {
+	if resp, body := send(t, request(t, "PUT", served.URL+"/v1/traits/CUSTOM_A", nil)); resp.StatusCode != 200 {
 		t.Errorf("afterwards: %s", body)
 	}
 }
 
-// An answer of which a part is out can't become an error any more; it must not
-// look whole either.
-func TestPanicInTheMiddleCutsTheConnection(t *testing.T) {
+// A response that has started can't become an error, but must not look complete.
+func TestPanicMidResponseClosesConnection(t *testing.T) {
 	for name, end := range map[string]func() error{
 		"panic": func() error { panic("in the middle") },
 		"error": func() error { return io.ErrClosedPipe },
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := newTestServer(t, newNode(), Config{})
-			s.mux.Handle("GET /half", bound{s, route{method: "GET", path: "/half", serve: func(*call) (answer, error) {
-				return answer{stream: func(w io.Writer) error {
+			s.mux.Handle("GET /half", routeHandler{s, route{method: "GET", path: "/half", serve: func(*call) (response, error) {
+				return response{stream: func(w io.Writer) error {
 					if _, err := w.Write(make([]byte, 1<<20)); err != nil {
 						return err
 					}
@@ -261,29 +260,28 @@ func TestPanicInTheMiddleCutsTheConnection(t *testing.T) {
 			}}})
 			served := httptest.NewServer(s)
 			defer served.Close()
-			answer, err := http.Get(served.URL + "/half")
+			resp, err := http.Get(served.URL + "/half")
 			if err != nil {
 				t.Fatal(err)
 			}
-			defer answer.Body.Close()
-			if _, err := io.ReadAll(answer.Body); err == nil {
+			defer resp.Body.Close()
+			if _, err := io.ReadAll(resp.Body); err == nil {
 				t.Error("half an answer passes for a whole one")
 			}
 		})
 	}
 }
 
-// A change that a full queue refuses did not happen, and its caller is told when to
-// come again.
+// A change that a full queue rejects is not applied, and the response has Retry-After.
 func TestBusy(t *testing.T) {
 	node := newNode()
 	node.Fail(cluster.CodeBusy, "a queue is full")
 	served := httptest.NewServer(newTestServer(t, node, Config{}))
 	defer served.Close()
-	answer, body := send(t, request(t, "POST", served.URL+"/v1/providers", strings.NewReader(`{"name":"a"}`)))
-	if e := told(t, answer, body); e.Code != wire.CodeBusy || e.Kind != wire.NotApplied ||
-		answer.StatusCode != http.StatusServiceUnavailable || answer.Header.Get("Retry-After") != retryAfterSeconds {
-		t.Errorf("status %d, %v, %+v", answer.StatusCode, answer.Header, e)
+	resp, body := send(t, request(t, "POST", served.URL+"/v1/providers", strings.NewReader(`{"name":"a"}`)))
+	if e := decodeError(t, resp, body); e.Code != wire.CodeBusy || e.Kind != wire.NotApplied ||
+		resp.StatusCode != http.StatusServiceUnavailable || resp.Header.Get("Retry-After") != retryAfterSeconds {
+		t.Errorf("status %d, %v, %+v", resp.StatusCode, resp.Header, e)
 	}
 }
 
@@ -291,15 +289,15 @@ func TestHead(t *testing.T) {
 	served := httptest.NewServer(newTestServer(t, newNode(), Config{}))
 	defer served.Close()
 	for _, path := range []string{"/v1/providers", "/v1/digest", "/healthz"} {
-		answer, body := send(t, request(t, "HEAD", served.URL+path, nil))
-		if answer.StatusCode != 200 || len(body) != 0 || answer.Header.Get("Content-Type") != "application/json" {
-			t.Errorf("%s: status %d, %d bytes, %v", path, answer.StatusCode, len(body), answer.Header)
+		resp, body := send(t, request(t, "HEAD", served.URL+path, nil))
+		if resp.StatusCode != 200 || len(body) != 0 || resp.Header.Get("Content-Type") != "application/json" {
+			t.Errorf("%s: status %d, %d bytes, %v", path, resp.StatusCode, len(body), resp.Header)
 		}
 	}
 }
 
-// plant creates a root with n-1 children.
-func plant(t *testing.T, node *storetest.Node, n int) {
+// createTree creates a root with n-1 children.
+func createTree(t *testing.T, node *storetest.Node, n int) {
 	t.Helper()
 	p := tree.Populate{Providers: make([]tree.PopulateProvider, n)}
 	for i := range p.Providers {
@@ -314,25 +312,25 @@ func plant(t *testing.T, node *storetest.Node, n int) {
 	}
 }
 
-// What is streamed is what encoding the wire's struct gives.
-func TestStreamIsTheWiresStruct(t *testing.T) {
+// A streamed list equals the encoding of the wire struct.
+func TestStreamedListMatchesWireStruct(t *testing.T) {
 	node := newNode()
-	plant(t, node, 300)
+	createTree(t, node, 300)
 	view := node.View()
 	all := []tree.Provider{}
 	for p := range view.Tree.Providers(0) {
 		all = append(all, p)
 	}
 	for _, c := range []struct {
-		some []tree.Provider
-		next string
+		group []tree.Provider
+		next  string
 	}{{nil, ""}, {all[:1], ""}, {all, `7"<`}} {
 		want := wire.Providers{State: stateOf(view), Providers: []wire.Provider{}, Next: c.next}
-		for _, p := range c.some {
+		for _, p := range c.group {
 			want.Providers = append(want.Providers, showProvider(p))
 		}
 		var b bytes.Buffer
-		if err := list(stateOf(view), "providers", c.some, showProvider, c.next).stream(&b); err != nil {
+		if err := listResponse(stateOf(view), "providers", c.group, showProvider, c.next).stream(&b); err != nil {
 			t.Fatal(err)
 		}
 		text, err := json.Marshal(want)
@@ -340,14 +338,14 @@ func TestStreamIsTheWiresStruct(t *testing.T) {
 			t.Fatal(err)
 		}
 		if !sameJSON(t, string(text), b.String()) {
-			t.Errorf("%d providers: got %.2000s\nwant %.2000s", len(c.some), b.String(), text)
+			t.Errorf("%d providers: got %.2000s\nwant %.2000s", len(c.group), b.String(), text)
 		}
 	}
 }
 
 func TestPagesShowEveryProviderOnce(t *testing.T) {
 	node := newNode()
-	plant(t, node, 2500)
+	createTree(t, node, 2500)
 	served := httptest.NewServer(newTestServer(t, node, Config{}))
 	defer served.Close()
 	for _, query := range []string{"", "limit=700&", "limit=2500&", "in_tree=p00007&limit=999&", "root=false&"} {
@@ -376,11 +374,11 @@ func TestPagesShowEveryProviderOnce(t *testing.T) {
 	}
 }
 
-func TestAnswersWithoutPagesAreBounded(t *testing.T) {
+func TestUnpaginatedResponseLimits(t *testing.T) {
 	node := newNode()
-	plant(t, node, 21)
+	createTree(t, node, 21)
 	s := newTestServer(t, node, Config{})
-	s.treeMax, s.namesMax = 20, 20
+	s.maxTreeSize, s.maxNames = 20, 20
 	for path, code := range map[string]wire.Code{
 		"/v1/providers/p00003/tree":              wire.CodeTooLarge,
 		"/v1/providers/p00000/subtree":           wire.CodeTooLarge,
@@ -395,11 +393,11 @@ func TestAnswersWithoutPagesAreBounded(t *testing.T) {
 			if w.Code != 200 {
 				t.Errorf("%s: status %d", path, w.Code)
 			}
-		} else if e := told(t, answerTo(w, r), w.Body.Bytes()); e.Code != code || e.Field == "" {
+		} else if e := decodeError(t, recordedResponse(w, r), w.Body.Bytes()); e.Code != code || e.Field == "" {
 			t.Errorf("%s: told %s", path, w.Body)
 		}
 	}
-	if treeProvidersMax < 100_000 || namesMax < 100_000 {
+	if maxTreeProviders < 100_000 || maxNames < 100_000 {
 		t.Error("the real limits are lower than documented")
 	}
 }
@@ -429,7 +427,7 @@ func TestMembershipReachesTheNode(t *testing.T) {
 
 func TestMetrics(t *testing.T) {
 	s := newTestServer(t, newNode(), Config{})
-	// Not over a connection: a request counts after its answer is out.
+	// Call the handler directly: a request is counted only after its response is sent.
 	ask := func(method, path string) *httptest.ResponseRecorder {
 		w := httptest.NewRecorder()
 		s.ServeHTTP(w, httptest.NewRequest(method, path, nil))
@@ -439,10 +437,10 @@ func TestMetrics(t *testing.T) {
 	ask("GET", "/v1/providers/nowhere")
 	ask("GET", "/nowhere")
 	ask("PATCH", "/v1/traits")
-	answer := ask("GET", "/metrics")
-	body := answer.Body.Bytes()
-	if answer.Code != 200 || !strings.HasPrefix(answer.Header().Get("Content-Type"), "text/plain") {
-		t.Fatalf("status %d, %v", answer.Code, answer.Header())
+	resp := ask("GET", "/metrics")
+	body := resp.Body.Bytes()
+	if resp.Code != 200 || !strings.HasPrefix(resp.Header().Get("Content-Type"), "text/plain") {
+		t.Fatalf("status %d, %v", resp.Code, resp.Header())
 	}
 	for _, line := range []string{
 		`treenode_http_requests_total{code="200",route="PUT /v1/traits/{name}"} 1`,
@@ -464,8 +462,8 @@ func TestMetrics(t *testing.T) {
 	}
 }
 
-// Many callers at once, some with the same request id: each provider is there
-// once, and every answer is whole.
+// With many concurrent callers, some sharing a request ID, each provider is created once and every
+// response is complete.
 func TestConcurrentRequests(t *testing.T) {
 	node := newNode()
 	served := httptest.NewServer(newTestServer(t, node, Config{}))
@@ -483,24 +481,24 @@ func TestConcurrentRequests(t *testing.T) {
 				}
 				r.Header.Set("Content-Type", "application/json")
 				r.Header.Set(wire.HeaderRequestID, requestID(uint32(5000+1000*(caller%2)+i)).String())
-				answer, err := http.DefaultClient.Do(r)
+				resp, err := http.DefaultClient.Do(r)
 				if err != nil {
 					t.Error(err)
 					return
 				}
 				var result wire.Result
-				err = json.NewDecoder(answer.Body).Decode(&result)
-				answer.Body.Close()
-				if err != nil || answer.StatusCode != 201 || len(result.Created) != 1 {
-					t.Errorf("status %d, %v: %+v", answer.StatusCode, err, result)
+				err = json.NewDecoder(resp.Body).Decode(&result)
+				resp.Body.Close()
+				if err != nil || resp.StatusCode != 201 || len(result.Created) != 1 {
+					t.Errorf("status %d, %v: %+v", resp.StatusCode, err, result)
 				}
-				if answer, err = http.Get(served.URL + "/v1/providers"); err != nil {
+				if resp, err = http.Get(served.URL + "/v1/providers"); err != nil {
 					t.Error(err)
 					return
 				}
 				var page wire.Providers
-				err = json.NewDecoder(answer.Body).Decode(&page)
-				answer.Body.Close()
+				err = json.NewDecoder(resp.Body).Decode(&page)
+				resp.Body.Close()
 				if err != nil || uint64(len(page.Providers)) != page.Revision {
 					t.Errorf("%d providers at revision %d, %v", len(page.Providers), page.Revision, err)
 				}

@@ -14,62 +14,62 @@ import (
 	"github.com/treenode/treenode/transport/wire"
 )
 
-// limitRoutes are about what projects may hold.
+// limitRoutes manage the resource limits of projects.
 func limitRoutes() []route {
 	return []route{
-		read("/v1/limits", wire.LimitsAnswer{}, (*call).listLimits, "project", "limit", "after"),
-		write(http.MethodPut, "/v1/limits/{project}/{class}", wire.LimitRequest{}, (*call).setLimit),
-		write(http.MethodDelete, "/v1/limits/{project}/{class}", nil, (*call).removeLimit),
+		readRoute("/v1/limits", wire.LimitsAnswer{}, (*call).listLimits, "project", "limit", "after"),
+		writeRoute(http.MethodPut, "/v1/limits/{project}/{class}", wire.LimitRequest{}, (*call).setLimit),
+		writeRoute(http.MethodDelete, "/v1/limits/{project}/{class}", nil, (*call).removeLimit),
 	}
 }
 
-func (c *call) setLimit() (answer, error) {
+func (c *call) setLimit() (response, error) {
 	var body wire.LimitRequest
 	if err := c.decode(&body); err != nil {
-		return answer{}, err
+		return response{}, err
 	}
 	return c.changeLimit(&body.Limit)
 }
 
-func (c *call) removeLimit() (answer, error) { return c.changeLimit(nil) }
+func (c *call) removeLimit() (response, error) { return c.changeLimit(nil) }
 
-func (c *call) changeLimit(limit *int64) (answer, error) {
-	return c.do("", nil, wire.Op{SetLimit: &wire.SetLimit{Project: c.r.PathValue("project"), ResourceClass: c.r.PathValue("class"), Limit: limit}})
+func (c *call) changeLimit(limit *int64) (response, error) {
+	return c.mutateOps("", nil, wire.Op{SetLimit: &wire.SetLimit{Project: c.r.PathValue("project"), ResourceClass: c.r.PathValue("class"), Limit: limit}})
 }
 
 func convertLimit(l wire.SetLimit) (tree.Op, *wire.Error) {
-	made := tree.SetLimit{Project: l.Project, Class: l.ResourceClass, Amount: tree.NoLimit}
+	converted := tree.SetLimit{Project: l.Project, Class: l.ResourceClass, Amount: tree.NoLimit}
 	if l.Limit == nil {
-		return made, nil
+		return converted, nil
 	}
-	if made.Amount = *l.Limit; made.Amount < 0 {
-		return nil, reject(wire.CodeInvalid, "limit", "the limit is %d; it must not be negative", made.Amount)
+	if converted.Amount = *l.Limit; converted.Amount < 0 {
+		return nil, reject(wire.CodeInvalid, "limit", "the limit is %d; it must not be negative", converted.Amount)
 	}
-	return made, nil
+	return converted, nil
 }
 
-// listLimits tells the limits of all projects or of one. Its cursor is the last one's project
-// and class, which has no slash.
-func (c *call) listLimits() (answer, error) {
-	limit, err := c.limit(wire.PageProvidersMax)
+// listLimits lists the limits of one project or of all. The cursor is project/class of the last limit;
+// a class contains no slash.
+func (c *call) listLimits() (response, error) {
+	limit, err := c.limitParam(wire.PageProvidersMax)
 	if err != nil {
-		return answer{}, err
+		return response{}, err
 	}
 	view, err := c.view()
 	if err != nil {
-		return answer{}, err
+		return response{}, err
 	}
 	project, class := "", ""
 	if after := c.query.Get("after"); after != "" {
 		slash := strings.LastIndexByte(after, '/')
 		if slash < 0 {
-			return answer{}, reject(wire.CodeInvalid, "after", "%q is not the \"next\" of an earlier page", excerpt(after))
+			return response{}, reject(wire.CodeInvalid, "after", "%q is not the \"next\" of an earlier page", excerpt(after))
 		}
 		project, class = after[:slash], after[slash+1:]
 	}
 	var all iter.Seq[tree.Limit]
-	if only := c.query.Get("project"); only != "" {
-		all = slices.Values(view.Tree.LimitsOf(only))
+	if filter := c.query.Get("project"); filter != "" {
+		all = slices.Values(view.Tree.LimitsOf(filter))
 	} else {
 		all = view.Tree.Limits(project)
 	}
@@ -77,67 +77,66 @@ func (c *call) listLimits() (answer, error) {
 		return cmp.Or(strings.Compare(l.Project, project), strings.Compare(l.Class, class)) > 0
 	})
 	if err != nil {
-		return answer{}, err
+		return response{}, err
 	}
 	next := ""
 	if more {
 		next = found[len(found)-1].Project + "/" + found[len(found)-1].Class
 	}
-	return list(stateOf(view), "limits", found, showLimit, next), nil
+	return listResponse(stateOf(view), "limits", found, showLimit, next), nil
 }
 
 func showLimit(l tree.Limit) wire.Limit {
 	return wire.Limit{Project: l.Project, ResourceClass: l.Class, Limit: l.Amount, Used: l.Used}
 }
 
-// beyondLimit tells which limit keeps a project from claiming what a question asks for; nil for
-// none.
-func (c *call) beyondLimit(s *tree.State, q wire.Question, r *candidates.Request) *wire.LimitExceeded {
-	refused := candidates.Beyond(s, q.Project, r, 1)
-	if refused == nil {
+// exceededLimit returns the project limit that claiming r would exceed, or nil.
+func (c *call) exceededLimit(s *tree.State, q wire.Question, r *candidates.Request) *wire.LimitExceeded {
+	rejected := candidates.Beyond(s, q.Project, r, 1)
+	if rejected == nil {
 		return nil
 	}
-	told := fromTree(refused)
-	c.tellHolders(told)
-	return told.Limit
+	apiErr := fromTree(rejected)
+	c.addLimitHolders(apiErr)
+	return apiErr.Limit
 }
 
-// tellHolders adds to a refusal for a limit who holds what the project has, for those who may
-// know. Where the state can't be had in time, nobody is named.
-func (c *call) tellHolders(refused *wire.Error) {
-	if refused.Limit == nil || !c.s.policy.Allows(policy.ReadConsumers, c.out.identity, "") {
+// addLimitHolders adds the project's largest holders to a limit error, if the caller may read
+// consumers. It adds none if the state can't be read in time.
+func (c *call) addLimitHolders(rejected *wire.Error) {
+	if rejected.Limit == nil || !c.s.policy.Allows(policy.ReadConsumers, c.out.identity, "") {
 		return
 	}
 	view, err := c.s.node.Read(c.r.Context(), cluster.Stale, 0)
 	if err != nil {
 		return
 	}
-	l, left := refused.Limit, claimsMax
-	chosen, err := consumersBy(view.Tree, consumerFilter{project: l.Project, class: l.ResourceClass})
+	l, budget := rejected.Limit, maxScannedClaims
+	selection, err := resolveConsumerFilter(view.Tree, consumerFilter{project: l.Project, class: l.ResourceClass})
 	if err != nil {
 		return
 	}
-	for held := range view.Tree.ConsumersAmong(chosen, tree.UUID{}) {
-		if left--; left < 0 {
+	for consumer := range view.Tree.ConsumersAmong(selection, tree.UUID{}) {
+		if budget--; budget < 0 {
 			break
 		}
-		if !chosen.Holds(held) {
+		if !selection.Holds(consumer) {
 			continue
 		}
-		one := wire.Holder{Consumer: held.UUID().String(), Name: view.Tree.NameOf(tree.OfConsumer, held.UUID()), Since: timeOf(held.UpdatedAt())}
-		for _, a := range held.Allocations() {
+		holder := wire.Holder{Consumer: consumer.UUID().String(), Name: view.Tree.NameOf(tree.OfConsumer, consumer.UUID()), Since: timeOf(consumer.UpdatedAt())}
+		for _, a := range consumer.Allocations() {
 			if a.Class == l.ResourceClass {
-				one.Amount += a.Amount
-				one.On = append(one.On, a.Provider.Name())
+				holder.Amount += a.Amount
+				holder.On = append(holder.On, a.Provider.Name())
 			}
 		}
-		if one.Amount > 0 {
-			l.Holders = append(l.Holders, one)
+		if holder.Amount > 0 {
+			l.Holders = append(l.Holders, holder)
 		}
 	}
 	slices.SortFunc(l.Holders, func(a, b wire.Holder) int {
 		return cmp.Or(cmp.Compare(b.Amount, a.Amount), cmp.Compare(a.Consumer, b.Consumer))
 	})
-	l.MoreHolders = int64(max(0, len(l.Holders)-holdersMax))
-	l.Holders = l.Holders[:min(len(l.Holders), holdersMax)]
+	l.MoreHolders = int64(max(0, len(l.Holders)-maxHolders))
+	l.Holders = l.Holders[:min(len(l.Holders), maxHolders)]
 }

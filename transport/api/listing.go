@@ -11,19 +11,18 @@ import (
 	"github.com/treenode/treenode/transport/wire"
 )
 
-// treeProvidersMax bounds a tree that is told whole.
-const treeProvidersMax = 100_000
+// maxTreeProviders limits the size of a tree that is returned in one response.
+const maxTreeProviders = 100_000
 
-// scanStride is how many elements a scan looks at between two looks at the
-// clock.
-const scanStride = 1024
+// scanCheckInterval is how many elements a scan visits between checks of its context.
+const scanCheckInterval = 1024
 
-// collect takes elements that keep says yes to until there are limit, and
-// reports whether there are more.
+// collect returns the first limit elements for which keep returns true, and reports whether there are
+// more.
 func collect[E any](ctx context.Context, all iter.Seq[E], limit int, keep func(E) bool) (found []E, more bool, err error) {
 	seen := 0
 	for e := range all {
-		if seen++; seen%scanStride == 0 && ctx.Err() != nil {
+		if seen++; seen%scanCheckInterval == 0 && ctx.Err() != nil {
 			return nil, false, ctx.Err()
 		}
 		if !keep(e) {
@@ -37,10 +36,9 @@ func collect[E any](ctx context.Context, all iter.Seq[E], limit int, keep func(E
 	return found, false, nil
 }
 
-// afterNumber reads the cursor of a list of providers: the number of the last
-// one of the page before. Numbers are not reused, so that a page follows the
-// one before even if its last provider has been removed since.
-func (c *call) afterNumber() (uint32, error) {
+// providerCursor parses the cursor of a provider list: the number of the last provider on the previous
+// page. Numbers are never reused, so the cursor stays valid if that provider is removed.
+func (c *call) providerCursor() (uint32, error) {
 	text := c.query.Get("after")
 	if text == "" {
 		return 0, nil
@@ -52,96 +50,96 @@ func (c *call) afterNumber() (uint32, error) {
 	return uint32(n), nil
 }
 
-// pageOf answers with a page of providers.
-func (c *call) pageOf(view *fsm.View, all func(after uint32) iter.Seq[tree.Provider], keep func(tree.Provider) bool) (answer, error) {
-	return pageWith(c, view, "providers", all, keep, showPresent(view.Tree.Service()))
+// providerPage returns a page of providers.
+func (c *call) providerPage(view *fsm.View, all func(after uint32) iter.Seq[tree.Provider], keep func(tree.Provider) bool) (response, error) {
+	return providerPageOf(c, view, "providers", all, keep, showProviderWithOutage(view.Tree.Service()))
 }
 
-// pageWith answers with a page of what is to be told of providers, under a name.
-func pageWith[W any](
+// providerPageOf returns a page with show(p) for each provider, under the JSON key name.
+func providerPageOf[W any](
 	c *call, view *fsm.View, name string, all func(after uint32) iter.Seq[tree.Provider], keep func(tree.Provider) bool, show func(tree.Provider) W,
-) (answer, error) {
-	limit, err := c.limit(wire.PageProvidersMax)
+) (response, error) {
+	limit, err := c.limitParam(wire.PageProvidersMax)
 	if err != nil {
-		return answer{}, err
+		return response{}, err
 	}
-	after, err := c.afterNumber()
+	after, err := c.providerCursor()
 	if err != nil {
-		return answer{}, err
+		return response{}, err
 	}
 	found, more, err := collect(c.r.Context(), all(after), limit, keep)
 	if err != nil {
-		return answer{}, err
+		return response{}, err
 	}
 	next := ""
 	if more {
 		next = strconv.FormatUint(uint64(found[len(found)-1].Number()), 10)
 	}
-	return list(stateOf(view), name, found, show, next), nil
+	return listResponse(stateOf(view), name, found, show, next), nil
 }
 
-func (c *call) listTrees() (answer, error) {
+func (c *call) listTrees() (response, error) {
 	view, err := c.view()
 	if err != nil {
-		return answer{}, err
+		return response{}, err
 	}
-	return c.pageOf(view, view.Tree.Roots, anyProvider)
+	return c.providerPage(view, view.Tree.Roots, anyProvider)
 }
 
-func (c *call) listProviders() (answer, error) {
-	f, err := c.filter()
+func (c *call) listProviders() (response, error) {
+	f, err := c.parseProviderFilter()
 	if err != nil {
-		return answer{}, err
+		return response{}, err
 	}
 	view, err := c.view()
 	if err != nil {
-		return answer{}, err
+		return response{}, err
 	}
 	candidates, err := f.candidates(view)
 	if err != nil {
-		return answer{}, err
+		return response{}, err
 	}
-	return c.pageOf(view, candidates, f.keeps)
+	return c.providerPage(view, candidates, f.matches)
 }
 
-// filter is what a list of providers is narrowed by; all of it must hold.
-type filter struct {
+// providerFilter selects providers. All conditions must hold.
+type providerFilter struct {
 	name      string
-	like      string // lower case; a part of the name
+	like      string // lower-case substring of the name
 	uuid      tree.UUID
 	rootsOnly bool
 	inTree    string
-	root      tree.UUID // of the tree that inTree is in
+	root      tree.UUID // root of the tree that contains inTree
 	traits    []string
 	classes   []string
 	device    string
 	memberOf  tree.UUID
 }
 
-func (c *call) filter() (*filter, error) {
-	f := &filter{
+func (c *call) parseProviderFilter() (*providerFilter, error) {
+	f := &providerFilter{
 		name: c.query.Get("name"), like: strings.ToLower(c.query.Get("like")), inTree: c.query.Get("in_tree"), traits: c.query["trait"], classes: c.query["resource_class"],
 		device: c.query.Get("device"),
 	}
 	var err error
-	if f.rootsOnly, err = c.flag("root"); err != nil {
+	if f.rootsOnly, err = c.boolParam("root"); err != nil {
 		return nil, err
 	}
 	for _, u := range []struct {
 		name string
 		into *tree.UUID
 	}{{"uuid", &f.uuid}, {"member_of", &f.memberOf}} {
-		var refused *wire.Error
-		if *u.into, refused = optionalUUID(u.name, c.query.Get(u.name)); refused != nil {
-			return nil, refused
+		var rejected *wire.Error
+		if *u.into, rejected = optionalUUID(u.name, c.query.Get(u.name)); rejected != nil {
+			return nil, rejected
 		}
 	}
 	return f, nil
 }
 
-// candidates chooses the index that leaves the fewest providers to look at. Names that the
-// state does not know are refused: they are more often misspelt than meant to find nothing.
-func (f *filter) candidates(view *fsm.View) (func(after uint32) iter.Seq[tree.Provider], error) {
+// candidates picks the index that leaves the fewest providers to scan. It rejects unknown traits and
+// classes, which are usually typos.
+func (f *providerFilter) candidates(view *fsm.View) (func(after uint32) iter.Seq[tree.Provider], error) {
 	s := view.Tree
 	for _, trait := range f.traits {
 		if !s.HasTrait(trait) {
@@ -156,13 +154,13 @@ func (f *filter) candidates(view *fsm.View) (func(after uint32) iter.Seq[tree.Pr
 	var member tree.Provider
 	if f.inTree != "" {
 		var err error
-		if member, err = find(view, "in_tree", f.inTree); err != nil {
+		if member, err = findProvider(view, "in_tree", f.inTree); err != nil {
 			return nil, err
 		}
 		f.root = member.Root().UUID()
 	}
 	n := s.Narrow()
-	only := func(p tree.Provider, ok bool) {
+	restrictTo := func(p tree.Provider, ok bool) {
 		if ok {
 			n.Among(s.IndexOfOne(p))
 		} else {
@@ -170,10 +168,10 @@ func (f *filter) candidates(view *fsm.View) (func(after uint32) iter.Seq[tree.Pr
 		}
 	}
 	if !f.uuid.IsZero() {
-		only(s.Find(tree.ByUUID(f.uuid)))
+		restrictTo(s.Find(tree.ByUUID(f.uuid)))
 	}
 	if f.name != "" {
-		only(s.Find(tree.ByName(f.name)))
+		restrictTo(s.Find(tree.ByName(f.name)))
 	}
 	if !f.memberOf.IsZero() {
 		n.Among(s.IndexOfAggregate(f.memberOf))
@@ -184,14 +182,14 @@ func (f *filter) candidates(view *fsm.View) (func(after uint32) iter.Seq[tree.Pr
 	}
 	switch {
 	case f.inTree != "" && f.rootsOnly:
-		only(member.Root(), true)
+		restrictTo(member.Root(), true)
 	case f.inTree != "":
 		n.InTreeOf(member)
 	}
 	return n.Providers, nil
 }
 
-func (f *filter) keeps(p tree.Provider) bool {
+func (f *providerFilter) matches(p tree.Provider) bool {
 	if f.name != "" && p.Name() != f.name ||
 		f.like != "" && !strings.Contains(strings.ToLower(p.Name()), f.like) ||
 		!f.uuid.IsZero() && p.UUID() != f.uuid ||
@@ -213,23 +211,23 @@ func (f *filter) keeps(p tree.Provider) bool {
 	return f.device == "" || p.HasDevice(f.device)
 }
 
-func (c *call) getSubtree() (answer, error) {
-	return c.topDown(func(p tree.Provider) tree.Provider { return p })
+func (c *call) getSubtree() (response, error) {
+	return c.subtreeResponse(func(p tree.Provider) tree.Provider { return p })
 }
-func (c *call) getTree() (answer, error) { return c.topDown(tree.Provider.Root) }
+func (c *call) getTree() (response, error) { return c.subtreeResponse(tree.Provider.Root) }
 
-// topDown answers with everything below a provider and itself, whole: a tree
-// in pages of different states would not be one.
-func (c *call) topDown(top func(tree.Provider) tree.Provider) (answer, error) {
+// subtreeResponse returns the entire subtree of top(p), for the provider p in the path. It does not
+// paginate, because pages from different states might not form a tree.
+func (c *call) subtreeResponse(top func(tree.Provider) tree.Provider) (response, error) {
 	view, p, err := c.provider()
 	if err != nil {
-		return answer{}, err
+		return response{}, err
 	}
 	all := top(p).Subtree()
-	if len(all) > c.s.treeMax {
-		return answer{}, reject(wire.CodeTooLarge, "provider",
+	if len(all) > c.s.maxTreeSize {
+		return response{}, reject(wire.CodeTooLarge, "provider",
 			"%d providers are below %s, the limit of one answer is %d; list them with in_tree, page by page, or ask for smaller subtrees",
-			len(all), top(p).Name(), c.s.treeMax)
+			len(all), top(p).Name(), c.s.maxTreeSize)
 	}
-	return list(stateOf(view), "providers", all, showPresent(view.Tree.Service()), ""), nil
+	return listResponse(stateOf(view), "providers", all, showProviderWithOutage(view.Tree.Service()), ""), nil
 }

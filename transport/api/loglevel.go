@@ -7,51 +7,50 @@ import (
 	"github.com/treenode/treenode/transport/wire"
 )
 
-// LogLevels are the levels of the node's log. All methods may be called concurrently.
+// LogLevels reads and changes the node's log levels. All methods may be called concurrently.
 type LogLevels interface {
-	// Set changes the level of a subsystem, of everything where that is empty. The
-	// error says what is not known.
+	// Set changes the level of a subsystem, or of all if subsystem is empty. It fails for an unknown
+	// subsystem or level.
 	Set(subsystem, level string) error
-	// All returns the level of what belongs to no subsystem, and those of the
-	// subsystems.
+	// All returns the default level and the level of each subsystem.
 	All() (base string, subsystems map[string]string)
 }
 
-// fixed are the levels of a node whose log has none that can be changed.
-type fixed struct{}
+// fixedLevels implements LogLevels for a node whose levels can't be changed.
+type fixedLevels struct{}
 
-func (fixed) Set(string, string) error { return errors.New("level: it can't be changed here") }
+func (fixedLevels) Set(string, string) error { return errors.New("level: it can't be changed here") }
 
-func (fixed) All() (string, map[string]string) { return "info", map[string]string{} }
+func (fixedLevels) All() (string, map[string]string) { return "info", map[string]string{} }
 
 func nodeRoutes() []route {
 	return []route{
-		{method: "GET", path: "/v1/node/log-level", answer: wire.LogLevels{}, serve: (*call).logLevels},
-		{method: "PUT", path: "/v1/node/log-level", body: wire.SetLogLevel{}, answer: wire.LogLevels{}, serve: (*call).setLogLevel},
+		{method: "GET", path: "/v1/node/log-level", response: wire.LogLevels{}, serve: (*call).logLevels},
+		{method: "PUT", path: "/v1/node/log-level", body: wire.SetLogLevel{}, response: wire.LogLevels{}, serve: (*call).setLogLevel},
 	}
 }
 
-func (c *call) logLevels() (answer, error) {
+func (c *call) logLevels() (response, error) {
 	base, subsystems := c.s.levels.All()
-	told := wire.LogLevels{Level: base, Subsystems: map[string]string{}}
-	maps.Copy(told.Subsystems, subsystems)
-	return answer{body: told}, nil
+	resp := wire.LogLevels{Level: base, Subsystems: map[string]string{}}
+	maps.Copy(resp.Subsystems, subsystems)
+	return response{body: resp}, nil
 }
 
-func (c *call) setLogLevel() (answer, error) {
+func (c *call) setLogLevel() (response, error) {
 	var body wire.SetLogLevel
 	if err := c.decode(&body); err != nil {
-		return answer{}, err
+		return response{}, err
 	}
-	// The log says so at whichever of both levels shows it.
-	told := c.s.log.IsInfo()
-	if told {
+	// Log the change under the old level if that shows it, and otherwise under the new one.
+	logBefore := c.s.log.IsInfo()
+	if logBefore {
 		c.s.log.Info("another log level was asked for", "subsystem", body.Subsystem, "level", body.Level)
 	}
 	if err := c.s.levels.Set(body.Subsystem, body.Level); err != nil {
-		return answer{}, reject(wire.CodeInvalid, "", "%v", err)
+		return response{}, reject(wire.CodeInvalid, "", "%v", err)
 	}
-	if !told {
+	if !logBefore {
 		c.s.log.Info("the log level was changed", "subsystem", body.Subsystem, "level", body.Level)
 	}
 	return c.logLevels()

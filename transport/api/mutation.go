@@ -9,12 +9,12 @@ import (
 	"github.com/treenode/treenode/transport/wire"
 )
 
-// takeRequestID reads the request id or makes one, and tells it to the caller
-// in every answer, whatever becomes of the request.
-func (c *call) takeRequestID() error {
+// parseRequestID reads or generates the request ID. It sets the response header at once, so that the
+// caller gets the ID whatever the outcome.
+func (c *call) parseRequestID() error {
 	values := c.r.Header.Values(wire.HeaderRequestID)
-	if given := c.among(); given != nil && given.RequestID != "" {
-		values = []string{given.RequestID}
+	if batched := c.batchedCall(); batched != nil && batched.RequestID != "" {
+		values = []string{batched.RequestID}
 	}
 	switch len(values) {
 	case 0:
@@ -33,73 +33,74 @@ func (c *call) takeRequestID() error {
 		return reject(wire.CodeInvalid, wire.HeaderRequestID, "the header is given %d times", len(values))
 	}
 	c.out.requestID = c.requestID.String()
-	c.out.set(wire.HeaderRequestID, c.out.requestID)
+	c.out.setHeader(wire.HeaderRequestID, c.out.requestID)
 	return nil
 }
 
-// mutate proposes a transaction as one command. An error's field is put as
-// place has it: as it is where that is nil.
-func (c *call) mutate(t wire.Txn, place func(*wire.Error) *wire.Error) (answer, error) {
-	txn, refused := convert(c.requestID, t)
-	if refused == nil {
+// mutate proposes a transaction as one command. If rewriteField is not nil, it adapts the field paths
+// of errors to the route's body.
+func (c *call) mutate(t wire.Txn, rewriteField func(*wire.Error) *wire.Error) (response, error) {
+	txn, rejected := convert(c.requestID, t)
+	if rejected == nil {
 		if c.action == policy.WriteHolds {
 			pinHolds(c.out.identity, &txn)
 		}
-		if err := c.allowed(&txn); err != nil {
-			return answer{}, err
+		if err := c.authorizeTxn(&txn); err != nil {
+			return response{}, err
 		}
-		if err := c.distinct(t); err != nil {
-			if alike, ok := errors.AsType[*wire.Error](err); ok && place != nil {
-				return answer{}, place(alike)
+		if err := c.checkConfusableNames(t); err != nil {
+			if apiErr, ok := errors.AsType[*wire.Error](err); ok && rewriteField != nil {
+				return response{}, rewriteField(apiErr)
 			}
-			return answer{}, err
+			return response{}, err
 		}
-		c.sign(txn.Ops)
-		dry, err := c.flag(wire.ParamDryRun)
+		c.setCordonAuthor(txn.Ops)
+		dryRun, err := c.boolParam(wire.ParamDryRun)
 		if err != nil {
-			return answer{}, err
+			return response{}, err
 		}
-		wanted, err := c.flag(wire.ParamChanges)
+		withChanges, err := c.boolParam(wire.ParamChanges)
 		if err != nil {
-			return answer{}, err
+			return response{}, err
 		}
 		propose := c.propose
-		if dry {
-			propose = c.try
+		if dryRun {
+			propose = c.dryRun
 		}
 		result, err := propose(txn)
 		if err != nil {
-			return answer{}, err
+			return response{}, err
 		}
-		c.showIndex(result.Index)
+		c.setIndexHeader(result.Index)
 		if result.Refused == nil {
-			told := c.result(result)
-			told.OutOfService = c.outOfService(txn.Ops, result.Index, dry)
-			if told.DryRun = dry; wanted || dry {
-				c.tellChanges(&told, result)
+			resp := c.result(result)
+			resp.OutOfService = c.outOfService(txn.Ops, result.Index, dryRun)
+			if resp.DryRun = dryRun; withChanges || dryRun {
+				c.addChanges(&resp, result)
 			}
-			return answer{body: told, text: resultText(&told)}, nil
+			return response{body: resp, encoded: encodeResult(&resp)}, nil
 		}
-		if refused = notOwn(&txn, &result); refused != nil {
-			return answer{}, refused
+		if rejected = notOwnHoldError(&txn, &result); rejected != nil {
+			return response{}, rejected
 		}
-		refused = fromTree(result.Refused)
-		c.tellHolders(refused)
-		locate(refused, t)
+		rejected = fromTree(result.Refused)
+		c.addLimitHolders(rejected)
+		translateErrorField(rejected, t)
 	}
-	if !c.aboutRequestID(refused) && place != nil {
-		refused = place(refused)
+	if !c.markRequestIDError(rejected) && rewriteField != nil {
+		rejected = rewriteField(rejected)
 	}
-	return answer{}, refused
+	return response{}, rejected
 }
 
-// aboutRequestID reports whether a refusal is about the header, and says so in it.
-func (c *call) aboutRequestID(refused *wire.Error) bool {
-	switch refused.Code {
+// markRequestIDError reports whether an error concerns the request ID. If so, it sets the error's field
+// to the header's name.
+func (c *call) markRequestIDError(rejected *wire.Error) bool {
+	switch rejected.Code {
 	case wire.CodeRequestIDExpired, wire.CodeRequestIDInFuture:
-		refused.Field, refused.ClusterTime = wire.HeaderRequestID, int64(c.s.node.Now())/1000
+		rejected.Field, rejected.ClusterTime = wire.HeaderRequestID, int64(c.s.node.Now())/1000
 	case wire.CodeRequestIDReused:
-		refused.Field = wire.HeaderRequestID
+		rejected.Field = wire.HeaderRequestID
 	default:
 		return false
 	}
@@ -107,36 +108,36 @@ func (c *call) aboutRequestID(refused *wire.Error) bool {
 }
 
 func (c *call) propose(txn tree.Txn) (fsm.Result, error) {
-	return c.s.node.Propose(c.from(), fsm.Command{RequestID: c.requestID, Txn: txn})
+	return c.s.node.Propose(c.originContext(), fsm.Command{RequestID: c.requestID, Txn: txn})
 }
 
-// do is mutate for a route that is one operation, or a few on one subject.
-// Where generation is not nil, the provider must have that one.
-func (c *call) do(provider string, generation *uint64, ops ...wire.Op) (answer, error) {
-	t := wire.Txn{Ops: ops}
+// mutateOps calls mutate for a route that performs one operation, or a few on one object. If generation
+// is not nil, the provider must have that generation.
+func (c *call) mutateOps(provider string, generation *uint64, ops ...wire.Op) (response, error) {
+	txn := wire.Txn{Ops: ops}
 	if generation != nil {
-		t.Preconditions = []wire.Precondition{{
+		txn.Preconditions = []wire.Precondition{{
 			ProviderGeneration: &wire.ProviderGeneration{Provider: provider, Generation: *generation},
 		}}
 	}
-	return c.mutate(t, bare)
+	return c.mutate(txn, stripOpPath)
 }
 
 func (c *call) result(r fsm.Result) wire.Result {
-	told := wire.Result{
+	resp := wire.Result{
 		State: wire.State{Index: r.Index, Revision: r.Revision}, RequestID: c.out.requestID, Replayed: r.Replayed, Omitted: r.Omitted,
-		Providers: generations(r.Effect.Providers), Consumers: generations(r.Effect.Consumers),
+		Providers: showGenerations(r.Effect.Providers), Consumers: showGenerations(r.Effect.Consumers),
 	}
 	for _, u := range r.Effect.Created {
-		told.Created = append(told.Created, u.String())
+		resp.Created = append(resp.Created, u.String())
 	}
-	return told
+	return resp
 }
 
-func generations(given []tree.Generation) []wire.Generation {
-	told := make([]wire.Generation, len(given))
-	for i, g := range given {
-		told[i] = wire.Generation{UUID: g.UUID.String(), Generation: g.Generation}
+func showGenerations(in []tree.Generation) []wire.Generation {
+	out := make([]wire.Generation, len(in))
+	for i, g := range in {
+		out[i] = wire.Generation{UUID: g.UUID.String(), Generation: g.Generation}
 	}
-	return told
+	return out
 }

@@ -8,24 +8,23 @@ import (
 )
 
 func convertName(of tree.NameOf, uuid, name string) (tree.Op, *wire.Error) {
-	u, err := optionalUUID(of.Noun(), uuid) // without one package tree refuses it
+	u, err := optionalUUID(of.Noun(), uuid) // package tree rejects a zero UUID
 	return tree.SetName{Of: of, UUID: u, Name: name}, err
 }
 
-// listAggregates tells the aggregates that have a name or providers. Its cursor is the
-// UUID of the last one.
-func (c *call) listAggregates() (answer, error) {
+// listAggregates lists the aggregates that have a name or providers. The cursor is the last UUID.
+func (c *call) listAggregates() (response, error) {
 	view, err := c.view()
 	if err != nil {
-		return answer{}, err
+		return response{}, err
 	}
-	limit, err := c.limit(wire.PageProvidersMax)
+	limit, err := c.limitParam(wire.PageProvidersMax)
 	if err != nil {
-		return answer{}, err
+		return response{}, err
 	}
-	after, refused := optionalUUID("after", c.query.Get("after"))
-	if refused != nil {
-		return answer{}, refused
+	after, rejected := optionalUUID("after", c.query.Get("after"))
+	if rejected != nil {
+		return response{}, rejected
 	}
 	all := view.Tree.Aggregates(after)
 	if name := c.query.Get("name"); name != "" {
@@ -33,18 +32,18 @@ func (c *call) listAggregates() (answer, error) {
 	}
 	found, more, err := collect(c.r.Context(), all, limit, func(tree.Aggregate) bool { return true })
 	if err != nil {
-		return answer{}, err
+		return response{}, err
 	}
 	next := ""
 	if more {
 		next = found[len(found)-1].UUID.String()
 	}
-	return list(stateOf(view), "aggregates", found, func(a tree.Aggregate) wire.Aggregate {
+	return listResponse(stateOf(view), "aggregates", found, func(a tree.Aggregate) wire.Aggregate {
 		return wire.Aggregate{UUID: a.UUID.String(), Name: a.Name, Providers: a.Providers}
 	}, next), nil
 }
 
-// aggregateNamed is the aggregate of that name, if there is one.
+// aggregateNamed yields the aggregate with that name, if it exists.
 func aggregateNamed(s *tree.State, name string) iter.Seq[tree.Aggregate] {
 	return func(yield func(tree.Aggregate) bool) {
 		if u, ok := s.Named(tree.OfAggregate, name); ok {
@@ -53,16 +52,16 @@ func aggregateNamed(s *tree.State, name string) iter.Seq[tree.Aggregate] {
 	}
 }
 
-// showAggregateNames has the names of a provider's aggregates by UUID; nil without any.
+// showAggregateNames returns the names of p's aggregates by UUID, or nil if none has a name.
 func showAggregateNames(p tree.Provider) map[string]string {
-	var shown map[string]string
+	var names map[string]string
 	for _, a := range p.Aggregates() {
 		if name := p.AggregateName(a); name != "" {
-			if shown == nil {
-				shown = map[string]string{}
+			if names == nil {
+				names = map[string]string{}
 			}
-			shown[a.String()] = name
+			names[a.String()] = name
 		}
 	}
-	return shown
+	return names
 }

@@ -9,58 +9,57 @@ import (
 	"github.com/treenode/treenode/fsm/tree"
 )
 
-// suggestionsMax is how many names a refusal of an unknown one has.
-const suggestionsMax = 3
+// maxSuggestions limits the names suggested for an unknown one.
+const maxSuggestions = 3
 
-// didYouMean is the end of a refusal of a name that nobody defined: those that are
-// most like it, if any is.
+// didYouMean returns a suffix for an error message that suggests the most similar names, or "" if none
+// is close.
 func didYouMean(name string, all iter.Seq[tree.TermRecord]) string {
-	type near struct {
+	type match struct {
 		name     string
 		distance int
 	}
-	var found []near
+	var found []match
 	wanted := strings.ToUpper(strings.ReplaceAll(name, "-", "_"))
 	if wanted == "" || len(wanted) > 100 {
 		return ""
 	}
 	for term := range all {
-		d := edits(wanted, term.Name)
+		d := editDistance(wanted, term.Name)
 		if strings.HasSuffix(term.Name, "_"+wanted) {
-			d = 1 // only the beginning is missing
+			d = 1 // only a prefix is missing
 		}
 		if d <= max(1, len(wanted)/5) {
-			found = append(found, near{term.Name, d})
+			found = append(found, match{term.Name, d})
 		}
 	}
 	if found == nil {
 		return ""
 	}
-	slices.SortStableFunc(found, func(a, b near) int { return cmp.Compare(a.distance, b.distance) })
+	slices.SortStableFunc(found, func(a, b match) int { return cmp.Compare(a.distance, b.distance) })
 	var names []string
-	for _, n := range found[:min(len(found), suggestionsMax)] {
+	for _, n := range found[:min(len(found), maxSuggestions)] {
 		names = append(names, n.name)
 	}
 	return "; did you mean " + strings.Join(names, " or ") + "?"
 }
 
-// edits is how many letters have to be put in, taken out or changed to make one text
-// of the other.
-func edits(a, b string) int {
+// editDistance returns the Levenshtein distance between a and b, in bytes.
+func editDistance(a, b string) int {
 	row := make([]int, len(b)+1)
 	for j := range row {
 		row[j] = j
 	}
 	for i := range len(a) {
-		before := row[0]
+		diagonal := row[0]
 		row[0] = i + 1
 		for j := range len(b) {
-			changed := before
+			substitution := diagonal
 			if a[i] != b[j] {
-				changed++
+				substitution++
 			}
-			before = row[j+1]
-			row[j+1] = min(changed, before+1, row[j]+1)
+			diagonal = row[j+1]
+			row[j+1] = min(substitution, diagonal+1, row[j]+1)
 		}
 	}
 	return row[len(b)]

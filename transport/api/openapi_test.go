@@ -137,7 +137,7 @@ func checkOperation(t *testing.T, d document, r route, o operation) {
 		switch given.In {
 		case "query":
 			query = append(query, given.Name)
-			if repeats := given.Schema.Type == "array"; repeats && !slices.Contains(repeatable, given.Name) {
+			if repeats := given.Schema.Type == "array"; repeats && !slices.Contains(repeatableParams, given.Name) {
 				t.Errorf("%s can't be repeated", given.Name)
 			}
 		case "path":
@@ -171,18 +171,18 @@ func checkOperation(t *testing.T, d document, r route, o operation) {
 	if o.RequestBody != nil {
 		body, required = o.RequestBody.Content.schema(), o.RequestBody.Required
 	}
-	if body != nameOf(r.body) || r.body != nil && required == r.noBody {
+	if body != nameOf(r.body) || r.body != nil && required == r.optionalBody {
 		t.Errorf("body documented %q (required %v), real %q", body, required, nameOf(r.body))
 	}
 	status := "200"
 	if r.created {
 		status = "201"
 	}
-	answer, ok := o.Responses[status]
-	if !ok || answer.Content.schema() != nameOf(r.answer) {
-		t.Errorf("answer documented %q, real %q with status %s", answer.Content.schema(), nameOf(r.answer), status)
+	resp, ok := o.Responses[status]
+	if !ok || resp.Content.schema() != nameOf(r.response) {
+		t.Errorf("answer documented %q, real %q with status %s", resp.Content.schema(), nameOf(r.response), status)
 	}
-	if r.via != nil {
+	if r.handler != nil {
 		return
 	}
 	if o.Responses["default"].Ref != "#/components/responses/Error" {
@@ -194,17 +194,16 @@ func checkOperation(t *testing.T, d document, r route, o operation) {
 	for name, want := range map[string]bool{
 		wire.HeaderLeader: true, wire.HeaderCluster: true, wire.HeaderIndex: r.reads || r.mutates, wire.HeaderRequestID: r.mutates, "Location": r.created,
 	} {
-		if _, documented := answer.Headers[name]; documented != want {
+		if _, documented := resp.Headers[name]; documented != want {
 			t.Errorf("header %s documented %v, real %v", name, documented, want)
 		}
 	}
 }
 
-// wireTypes are all structs that bodies and answers hold, by name, and whether
-// each is part of a request or of an answer.
-func wireTypes() (types map[string]reflect.Type, asked, answered map[string]bool) {
+// wireTypes returns all structs in requests and responses by name, and in which of the two each occurs.
+func wireTypes() (types map[string]reflect.Type, inRequest, inResponse map[string]bool) {
 	types = map[string]reflect.Type{}
-	asked, answered = map[string]bool{}, map[string]bool{}
+	inRequest, inResponse = map[string]bool{}, map[string]bool{}
 	var walk func(reflect.Type, map[string]bool)
 	walk = func(t reflect.Type, into map[string]bool) {
 		switch t.Kind() {
@@ -223,14 +222,14 @@ func wireTypes() (types map[string]reflect.Type, asked, answered map[string]bool
 	}
 	for _, r := range routes() {
 		if r.body != nil {
-			walk(reflect.TypeOf(r.body), asked)
+			walk(reflect.TypeOf(r.body), inRequest)
 		}
-		if r.answer != nil {
-			walk(reflect.TypeOf(r.answer), answered)
+		if r.response != nil {
+			walk(reflect.TypeOf(r.response), inResponse)
 		}
 	}
-	walk(reflect.TypeFor[wire.ErrorBody](), answered)
-	return types, asked, answered
+	walk(reflect.TypeFor[wire.ErrorBody](), inResponse)
+	return types, inRequest, inResponse
 }
 
 // jsonFields are a struct's fields with those of embedded structs.
@@ -249,7 +248,7 @@ func jsonFields(t reflect.Type) []reflect.StructField {
 // anything is what a schema without a type allows.
 const anything = "anything"
 
-// shapeOf says in short what JSON a Go type is.
+// shapeOf summarizes the JSON shape of a Go type.
 func shapeOf(t reflect.Type) string {
 	if t == rawType {
 		return anything
@@ -285,7 +284,7 @@ func shapeOf(t reflect.Type) string {
 	}
 }
 
-// shape says the same of a documented schema.
+// shape summarizes the JSON shape of a schema.
 func (s schema) shape(t *testing.T) string {
 	t.Helper()
 	if s.Ref != "" {
@@ -316,9 +315,9 @@ func (s schema) shape(t *testing.T) string {
 }
 
 // Every schema is a struct of the wire, property by property, both ways.
-func TestDocumentHasTheWiresShapes(t *testing.T) {
+func TestDocumentMatchesWireTypes(t *testing.T) {
 	d := readDocument(t)
-	types, asked, answered := wireTypes()
+	types, inRequest, inResponse := wireTypes()
 	for name := range d.Components.Schemas {
 		if types[name] == nil {
 			t.Errorf("%s is documented, but no route has it", name)
@@ -353,8 +352,8 @@ func TestDocumentHasTheWiresShapes(t *testing.T) {
 		if got := slices.Sorted(slices.Values(given.Required)); !slices.Equal(got, required) {
 			t.Errorf("%s requires %q, documented %q", name, required, got)
 		}
-		// Requests are read strictly; answers may get new fields.
-		if closed := string(given.AdditionalProperties) == "false"; closed != (asked[name] && !answered[name]) {
+		// Requests are parsed strictly; responses may gain fields.
+		if closed := string(given.AdditionalProperties) == "false"; closed != (inRequest[name] && !inResponse[name]) {
 			t.Errorf("%s is documented as closed: %v", name, closed)
 		}
 	}
@@ -363,17 +362,17 @@ func TestDocumentHasTheWiresShapes(t *testing.T) {
 	}
 }
 
-// Every body and answer has examples, and they are what they are examples of.
+// Every request and response type has examples, and they are valid.
 func TestDocumentHasExamples(t *testing.T) {
 	d := readDocument(t)
 	bodies := []any{}
-	answers := []any{wire.ErrorBody{}}
+	responses := []any{wire.ErrorBody{}}
 	for _, r := range routes() {
 		if r.body != nil {
 			bodies = append(bodies, r.body)
 		}
-		if r.answer != nil {
-			answers = append(answers, r.answer)
+		if r.response != nil {
+			responses = append(responses, r.response)
 		}
 	}
 	check := func(v any, read func(json.RawMessage, any) error) {
@@ -403,7 +402,7 @@ func TestDocumentHasExamples(t *testing.T) {
 			return nil
 		})
 	}
-	for _, a := range answers {
+	for _, a := range responses {
 		check(a, func(e json.RawMessage, into any) error {
 			strict := json.NewDecoder(bytes.NewReader(e))
 			strict.DisallowUnknownFields()
@@ -442,14 +441,14 @@ func TestDocumentHasTheCodes(t *testing.T) {
 func TestRouteTable(t *testing.T) {
 	for _, r := range routes() {
 		name := r.method + " " + r.path
-		if (r.serve == nil) == (r.via == nil) {
+		if (r.serve == nil) == (r.handler == nil) {
 			t.Errorf("%s has no handler or two", name)
 		}
 		if r.reads && r.mutates {
 			t.Errorf("%s reads and mutates", name)
 		}
-		if r.mutates && nameOf(r.answer) != "Result" {
-			t.Errorf("%s answers with a %s", name, nameOf(r.answer))
+		if r.mutates && nameOf(r.response) != "Result" {
+			t.Errorf("%s answers with a %s", name, nameOf(r.response))
 		}
 		if r.created != (name == "POST /v1/providers") {
 			t.Errorf("%s: created is %v", name, r.created)

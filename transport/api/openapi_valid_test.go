@@ -29,17 +29,17 @@ func parsed(t *testing.T, text string) any {
 	return v
 }
 
-// deadEnds are the references of a document, or of a part of it, that lead nowhere.
-func deadEnds(document, part any) error {
+// checkReferences reports the references in part that do not resolve in document.
+func checkReferences(document, part any) error {
 	var all []error
 	switch v := part.(type) {
 	case []any:
 		for _, of := range v {
-			all = append(all, deadEnds(document, of))
+			all = append(all, checkReferences(document, of))
 		}
 	case map[string]any:
 		for _, of := range v {
-			all = append(all, deadEnds(document, of))
+			all = append(all, checkReferences(document, of))
 		}
 		if ref, ok := v["$ref"].(string); ok {
 			at := document
@@ -79,7 +79,7 @@ func TestDocumentIsValid(t *testing.T) {
 			t.Errorf("the document has no %s", c.part)
 		}
 		document := parsed(t, strings.Replace(whole, c.part, c.by, 1))
-		err := errors.Join(schema.Validate(document), deadEnds(document, document))
+		err := errors.Join(schema.Validate(document), checkReferences(document, document))
 		if (err == nil) != (c.complaint == "") || err != nil && !strings.Contains(err.Error(), c.complaint) {
 			t.Errorf("%s in place of %s: %v", c.by, c.part, err)
 		}

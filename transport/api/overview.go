@@ -13,199 +13,198 @@ import (
 	"github.com/treenode/treenode/transport/wire"
 )
 
-// overview tells how full the trees are, or what hangs below one provider. With open=true it
-// looks into providers that only hold others together.
-func (c *call) overview() (answer, error) {
+// overview returns the usage of each tree, or of each child of one provider. With open=true, it expands
+// providers that only group others, such as racks.
+func (c *call) overview() (response, error) {
 	view, err := c.view()
 	if err != nil {
-		return answer{}, err
+		return response{}, err
 	}
-	beside := view.Tree.Roots(0)
+	siblings := view.Tree.Roots(0)
 	if below := c.query.Get("below"); below != "" {
-		p, err := find(view, "below", below)
+		p, err := findProvider(view, "below", below)
 		if err != nil {
-			return answer{}, err
+			return response{}, err
 		}
-		beside = p.Children()
+		siblings = p.Children()
 	}
-	open, err := c.flag("open")
+	expand, err := c.boolParam("open")
 	if err != nil {
-		return answer{}, err
+		return response{}, err
 	}
-	told, err := c.sumUp(view.Tree, beside, open, wire.OverviewMax)
+	resp, err := c.buildOverview(view.Tree, siblings, expand, wire.OverviewMax)
 	if err != nil {
-		return answer{}, err
+		return response{}, err
 	}
-	told.State = stateOf(view)
-	return c.zipped(told, sizeOf(told)), nil
+	resp.State = stateOf(view)
+	return c.compressed(resp, overviewSize(resp)), nil
 }
 
-// zipped answers with a body of about that size, compressed for clients that take it so.
-func (c *call) zipped(body any, size int) answer {
+// compressed returns a response that is gzipped if the client accepts that. size estimates the memory
+// that body holds.
+func (c *call) compressed(body any, size int) response {
 	if !strings.Contains(c.r.Header.Get("Accept-Encoding"), "gzip") {
-		return answer{body: body}
+		return response{body: body}
 	}
 	header := c.out.Header()
 	header.Set("Content-Encoding", "gzip")
 	header.Set("Vary", "Accept-Encoding")
-	return answer{holds: size, stream: func(w io.Writer) error {
-		// The best speed: names that are alike and small numbers get short anyway.
+	return response{memoryBytes: size, stream: func(w io.Writer) error {
+		// Similar names and small numbers compress well even at the fastest level.
 		zip, err := gzip.NewWriterLevel(w, gzip.BestSpeed)
 		if err != nil {
 			return err
 		}
-		if err := encoder(zip).Encode(body); err != nil {
+		if err := newEncoder(zip).Encode(body); err != nil {
 			return err
 		}
 		return zip.Close()
 	}}
 }
 
-// sumUp adds up for each provider what it and all below it have, for the first most of them.
-func (c *call) sumUp(s *tree.State, beside iter.Seq[tree.Provider], open bool, most int) (*wire.Overview, error) {
-	told := &wire.Overview{Names: []string{}, Sizes: []int64{}, Classes: []wire.OverviewClass{}, Aggregates: []wire.OverviewAggregate{}}
-	classes, aggregates := map[uint32]int{}, map[tree.UUID]int{} // where each is in the answer
-	var below []tree.Provider
+// buildOverview sums capacity and usage over the subtree of each provider, for at most limit providers.
+func (c *call) buildOverview(s *tree.State, siblings iter.Seq[tree.Provider], expand bool, limit int) (*wire.Overview, error) {
+	resp := &wire.Overview{Names: []string{}, Sizes: []int64{}, Classes: []wire.OverviewClass{}, Aggregates: []wire.OverviewAggregate{}}
+	classes, aggregates := map[uint32]int{}, map[tree.UUID]int{} // indexes into resp
+	var subtree []tree.Provider
 	var places []tree.Provider
-	outages := outagesOf(s)
+	outages := newOutageIndex(s)
 	seen := 0
-	for p, in := range besides(s, beside, open, told, &places) {
-		at := len(told.Names)
-		if at == most {
-			told.Omitted++
+	for p, place := range overviewRows(s, siblings, expand, resp, &places) {
+		row := len(resp.Names)
+		if row == limit {
+			resp.Omitted++
 			continue
 		}
-		below = p.AppendSubtree(below[:0])
-		told.Names, told.Sizes = append(told.Names, p.Name()), append(told.Sizes, int64(len(below)))
-		if open {
-			told.In = append(told.In, in)
+		subtree = p.AppendSubtree(subtree[:0])
+		resp.Names, resp.Sizes = append(resp.Names, p.Name()), append(resp.Sizes, int64(len(subtree)))
+		if expand {
+			resp.In = append(resp.In, place)
 		}
-		if o := outages.among(below); o != nil {
-			o.At = int64(at)
-			told.Outages = append(told.Outages, *o)
+		if o := outages.summarize(subtree); o != nil {
+			o.At = int64(row)
+			resp.Outages = append(resp.Outages, *o)
 		}
-		for _, b := range below {
+		for _, b := range subtree {
 			b.EachInventory(func(class uint32, capacity, used int64) {
 				i, ok := classes[class]
 				if !ok {
-					i = len(told.Classes)
-					classes[class], told.Classes = i, append(told.Classes, wire.OverviewClass{Class: s.ClassName(class)})
+					i = len(resp.Classes)
+					classes[class], resp.Classes = i, append(resp.Classes, wire.OverviewClass{Class: s.ClassName(class)})
 				}
-				of := &told.Classes[i]
-				of.Capacity, of.Used = upTo(of.Capacity, at), upTo(of.Used, at)
-				of.Capacity[at] = plus(of.Capacity[at], capacity)
-				of.Used[at] += used
+				entry := &resp.Classes[i]
+				entry.Capacity, entry.Used = padColumn(entry.Capacity, row), padColumn(entry.Used, row)
+				entry.Capacity[row] = saturatingAdd(entry.Capacity[row], capacity)
+				entry.Used[row] += used
 			})
 		}
-		member := func(a tree.UUID) bool {
+		addMember := func(a tree.UUID) bool {
 			i, ok := aggregates[a]
 			if !ok {
-				i = len(told.Aggregates)
+				i = len(resp.Aggregates)
 				aggregates[a] = i
-				told.Aggregates = append(told.Aggregates, wire.OverviewAggregate{UUID: a.String(), Name: p.AggregateName(a)})
+				resp.Aggregates = append(resp.Aggregates, wire.OverviewAggregate{UUID: a.String(), Name: p.AggregateName(a)})
 			}
-			of := &told.Aggregates[i]
-			if last := len(of.Members) - 1; last < 0 || of.Members[last] != int64(at) {
-				of.Members = append(of.Members, int64(at))
+			entry := &resp.Aggregates[i]
+			if last := len(entry.Members) - 1; last < 0 || entry.Members[last] != int64(row) {
+				entry.Members = append(entry.Members, int64(row))
 			}
 			return true
 		}
-		p.EachAggregate(member)
-		for ; in >= 0; in = told.Places[in].In { // what is in a rack is where the rack is
-			places[in].EachAggregate(member)
+		p.EachAggregate(addMember)
+		for ; place >= 0; place = resp.Places[place].In { // a provider inherits the aggregates of its rack
+			places[place].EachAggregate(addMember)
 		}
-		if seen += len(below); seen >= scanStride {
+		if seen += len(subtree); seen >= scanCheckInterval {
 			if seen = 0; c.r.Context().Err() != nil {
 				return nil, c.r.Context().Err()
 			}
 		}
 	}
-	if len(told.Places) == 0 {
-		told.In = nil
+	if len(resp.Places) == 0 {
+		resp.In = nil
 	}
-	if last := len(told.Names) - 1; last >= 0 {
-		for i := range told.Classes {
-			of := &told.Classes[i]
-			of.Capacity, of.Used = upTo(of.Capacity, last), upTo(of.Used, last)
+	if last := len(resp.Names) - 1; last >= 0 {
+		for i := range resp.Classes {
+			entry := &resp.Classes[i]
+			entry.Capacity, entry.Used = padColumn(entry.Capacity, last), padColumn(entry.Used, last)
 		}
 	}
-	slices.SortFunc(told.Classes, func(a, b wire.OverviewClass) int { return cmp.Compare(a.Class, b.Class) })
-	slices.SortFunc(told.Aggregates, func(a, b wire.OverviewAggregate) int { return cmp.Compare(a.UUID, b.UUID) })
-	return told, nil
+	slices.SortFunc(resp.Classes, func(a, b wire.OverviewClass) int { return cmp.Compare(a.Class, b.Class) })
+	slices.SortFunc(resp.Aggregates, func(a, b wire.OverviewAggregate) int { return cmp.Compare(a.UUID, b.UUID) })
+	return resp, nil
 }
 
-// besides yields the providers side by side, each with the place that it is in. With open, a
-// place is not yielded but noted, in the answer and beside it, and what hangs below it is
-// yielded in its stead.
-func besides(s *tree.State, beside iter.Seq[tree.Provider], open bool, told *wire.Overview, places *[]tree.Provider) iter.Seq2[tree.Provider, int64] {
-	marks := marksOf(s)
+// overviewRows yields each provider with the index of its enclosing place (such as a rack), or -1. With
+// expand, a place is appended to resp.Places and to places, and its children are yielded instead.
+func overviewRows(s *tree.State, siblings iter.Seq[tree.Provider], expand bool, resp *wire.Overview, places *[]tree.Provider) iter.Seq2[tree.Provider, int64] {
+	traits := machineTraitsOf(s)
 	return func(yield func(tree.Provider, int64) bool) {
-		var each func(all iter.Seq[tree.Provider], in int64) bool
-		each = func(all iter.Seq[tree.Provider], in int64) bool {
+		var walk func(all iter.Seq[tree.Provider], place int64) bool
+		walk = func(all iter.Seq[tree.Provider], place int64) bool {
 			for p := range all {
-				if !open || len(*places) == wire.OverviewMax || !marks.isPlace(p) {
-					if !yield(p, in) {
+				if !expand || len(*places) == wire.OverviewMax || !traits.isPlace(p) {
+					if !yield(p, place) {
 						return false
 					}
 					continue
 				}
-				at := int64(len(*places))
+				index := int64(len(*places))
 				*places = append(*places, p)
-				told.Places = append(told.Places, wire.OverviewPlace{Name: p.Name(), In: in})
-				if !each(p.Children(), at) {
+				resp.Places = append(resp.Places, wire.OverviewPlace{Name: p.Name(), In: place})
+				if !walk(p.Children(), index) {
 					return false
 				}
 			}
 			return true
 		}
-		each(beside, -1)
+		walk(siblings, -1)
 	}
 }
 
-// marks are the traits that tell a machine from a place: its own, and that of its NUMA nodes.
-type marks struct{ machine, host, node uint32 }
+// machineTraits holds the numbers of the traits that mark a machine or its NUMA nodes.
+type machineTraits struct{ machine, host, numaNode uint32 }
 
-func marksOf(s *tree.State) marks {
+func machineTraitsOf(s *tree.State) machineTraits {
 	number := func(trait string) uint32 {
 		if n, ok := s.TraitNumber(trait); ok {
 			return n
 		}
-		return math.MaxUint32 // which none has
+		return math.MaxUint32 // matches no trait
 	}
-	return marks{machine: number("COMPUTE_NODE"), host: number("CUSTOM_HOST"), node: number("HW_NUMA_ROOT")}
+	return machineTraits{machine: number("COMPUTE_NODE"), host: number("CUSTOM_HOST"), numaNode: number("HW_NUMA_ROOT")}
 }
 
-// isPlace reports whether a provider has nothing itself but others below it, and is no machine
-// that has all in its NUMA nodes.
-func (m marks) isPlace(p tree.Provider) bool {
-	has := false
-	p.EachInventory(func(uint32, int64, int64) { has = true })
-	if has || p.HasTraitNumber(m.machine) || p.HasTraitNumber(m.host) {
+// isPlace reports whether p only groups other providers: it has children but no inventory, and is not a
+// machine whose resources are all in its NUMA nodes.
+func (m machineTraits) isPlace(p tree.Provider) bool {
+	hasAny := false
+	p.EachInventory(func(uint32, int64, int64) { hasAny = true })
+	if hasAny || p.HasTraitNumber(m.machine) || p.HasTraitNumber(m.host) {
 		return false
 	}
-	for below := range p.Children() {
-		if has = true; below.HasTraitNumber(m.node) {
+	for child := range p.Children() {
+		if hasAny = true; child.HasTraitNumber(m.numaNode) {
 			return false
 		}
 	}
-	return has
+	return hasAny
 }
 
-// upTo returns the column with a place for the provider at that position, and zeros for
-// those before it that have nothing.
-func upTo(column []int64, at int) []int64 {
-	if missing := at + 1 - len(column); missing > 0 {
+// padColumn extends column with zeros until row is a valid index.
+func padColumn(column []int64, row int) []int64 {
+	if missing := row + 1 - len(column); missing > 0 {
 		return append(column, make([]int64, missing)...)
 	}
 	return column
 }
 
-// sizeOf is about how much memory an overview takes.
-func sizeOf(o *wire.Overview) int {
-	const name, number = 32, 8
-	size := len(o.Names)*(name+number) + 2*number*len(o.Names)*len(o.Classes)
+// overviewSize estimates the memory that an overview uses, in bytes.
+func overviewSize(o *wire.Overview) int {
+	const nameBytes, numberBytes = 32, 8
+	size := len(o.Names)*(nameBytes+numberBytes) + 2*numberBytes*len(o.Names)*len(o.Classes)
 	for _, a := range o.Aggregates {
-		size += name + number*len(a.Members)
+		size += nameBytes + numberBytes*len(a.Members)
 	}
-	return size + number*len(o.In) + (name+number)*len(o.Places)
+	return size + numberBytes*len(o.In) + (nameBytes+numberBytes)*len(o.Places)
 }

@@ -9,46 +9,46 @@ import (
 	"github.com/treenode/treenode/transport/wire"
 )
 
-// What is told of a consumer that came without an owner or a type. The state
-// keeps them empty: only there is known whether a claim is a consumer's first.
+// Placeholders shown for a consumer without an owner or type. Empty values are passed to the state
+// unchanged, because only the state knows whether a claim is the consumer's first.
 const (
-	ownerUnknown = "unknown"
-	typeDefault  = "INSTANCE"
+	unknownOwner = "unknown"
+	defaultType  = "INSTANCE"
 )
 
-// shownOwner is how an owner is told.
-func shownOwner(project, user, kind string) (shownProject, shownUser, shownType string) {
-	return cmp.Or(project, ownerUnknown), cmp.Or(user, ownerUnknown), cmp.Or(kind, typeDefault)
+// ownerOrDefault replaces empty values with their placeholders.
+func ownerOrDefault(project, user, kind string) (shownProject, shownUser, shownType string) {
+	return cmp.Or(project, unknownOwner), cmp.Or(user, unknownOwner), cmp.Or(kind, defaultType)
 }
 
 func timeOf(t tree.Time) time.Time { return time.UnixMicro(int64(t)).UTC() }
 
 func showProvider(p tree.Provider) wire.Provider {
-	shown := wire.Provider{
+	provider := wire.Provider{
 		UUID: p.UUID().String(), Name: p.Name(), Root: p.Root().UUID().String(), Generation: p.Generation(),
 		Inventories: showInventories(p), Traits: p.Traits(), Aggregates: showAggregates(p), Resources: showDevices(p),
 		AggregateNames: showAggregateNames(p), Cordon: showCordon(p),
 		CreatedAt: timeOf(p.CreatedAt()), UpdatedAt: timeOf(p.UpdatedAt()),
 	}
 	if parent, ok := p.Parent(); ok {
-		shown.Parent = parent.UUID().String()
+		provider.Parent = parent.UUID().String()
 	}
-	return shown
+	return provider
 }
 
-// showPresent is showProvider with whether the provider is in service.
-func showPresent(service tree.Service) func(tree.Provider) wire.Provider {
+// showProviderWithOutage returns a function like showProvider that also sets OutOfService.
+func showProviderWithOutage(service tree.Service) func(tree.Provider) wire.Provider {
 	return func(p tree.Provider) wire.Provider {
-		shown := showProvider(p)
-		shown.OutOfService = showOutage(service, p)
-		return shown
+		provider := showProvider(p)
+		provider.OutOfService = showOutage(service, p)
+		return provider
 	}
 }
 
 func showInventories(p tree.Provider) map[string]wire.InventoryUsage {
-	shown := map[string]wire.InventoryUsage{}
+	inventories := map[string]wire.InventoryUsage{}
 	for _, i := range p.Inventories() {
-		shown[i.Class] = wire.InventoryUsage{
+		inventories[i.Class] = wire.InventoryUsage{
 			Inventory: wire.Inventory{
 				Total: i.Total, Reserved: i.Reserved, MinUnit: i.MinUnit, MaxUnit: i.MaxUnit,
 				StepSize: i.StepSize, AllocationRatio: i.Ratio.Float64(), NoRatio: i.Ratio.Float64() == 0,
@@ -56,60 +56,60 @@ func showInventories(p tree.Provider) map[string]wire.InventoryUsage {
 			Used: i.Used, Capacity: i.Capacity(),
 		}
 	}
-	return shown
+	return inventories
 }
 
 func showAggregates(p tree.Provider) []string {
-	shown := []string{}
+	ids := []string{}
 	for _, a := range p.Aggregates() {
-		shown = append(shown, a.String())
+		ids = append(ids, a.String())
 	}
-	return shown
+	return ids
 }
 
 func showDevices(p tree.Provider) map[string][]wire.Device {
-	shown := map[string][]wire.Device{}
+	devices := map[string][]wire.Device{}
 	for _, d := range p.Devices() {
-		shown[d.Class] = append(shown[d.Class], wire.Device{Identifier: d.Identifier, Metadata: d.Metadata})
+		devices[d.Class] = append(devices[d.Class], wire.Device{Identifier: d.Identifier, Metadata: d.Metadata})
 	}
-	return shown
+	return devices
 }
 
-// showConsumer tells a consumer with its allocations on the providers that
-// choose picks.
-func showConsumer(c tree.Consumer, choose func(tree.Provider) bool) wire.Consumer {
-	shown := wire.Consumer{
+// showConsumer converts a consumer, with its allocations on the providers for which include returns
+// true.
+func showConsumer(c tree.Consumer, include func(tree.Provider) bool) wire.Consumer {
+	consumer := wire.Consumer{
 		UUID: c.UUID().String(), Name: c.Name(), Project: c.Project(), User: c.User(), Type: c.Type(), Generation: c.Generation(),
 		Allocations: []wire.Allocation{}, CreatedAt: timeOf(c.CreatedAt()), UpdatedAt: timeOf(c.UpdatedAt()),
 	}
 	if h, ends := c.Hold(); ends {
-		shown.Until, shown.LeaseSeconds, shown.Fence = untilOf(h), int64(h.Lease), h.Fence
+		consumer.Until, consumer.LeaseSeconds, consumer.Fence = untilOf(h), int64(h.Lease), h.Fence
 	}
-	for _, part := range []struct {
-		name, otherwise string
-		value           *string
+	for _, attr := range []struct {
+		name, fallback string
+		value          *string
 	}{
-		{wire.UnsetProject, ownerUnknown, &shown.Project}, {wire.UnsetUser, ownerUnknown, &shown.User},
-		{wire.UnsetType, typeDefault, &shown.Type},
+		{wire.UnsetProject, unknownOwner, &consumer.Project}, {wire.UnsetUser, unknownOwner, &consumer.User},
+		{wire.UnsetType, defaultType, &consumer.Type},
 	} {
-		if *part.value == "" {
-			*part.value = part.otherwise
-			shown.Unset = append(shown.Unset, part.name)
+		if *attr.value == "" {
+			*attr.value = attr.fallback
+			consumer.Unset = append(consumer.Unset, attr.name)
 		}
 	}
 	for _, a := range c.Allocations() {
-		if !choose(a.Provider) {
+		if !include(a.Provider) {
 			continue
 		}
-		on := a.Provider.UUID().String()
-		i := slices.IndexFunc(shown.Allocations, func(a wire.Allocation) bool { return a.Provider == on })
+		id := a.Provider.UUID().String()
+		i := slices.IndexFunc(consumer.Allocations, func(a wire.Allocation) bool { return a.Provider == id })
 		if i < 0 {
-			i = len(shown.Allocations)
-			shown.Allocations = append(shown.Allocations, wire.Allocation{Provider: on, Resources: map[string]int64{}})
+			i = len(consumer.Allocations)
+			consumer.Allocations = append(consumer.Allocations, wire.Allocation{Provider: id, Resources: map[string]int64{}})
 		}
-		shown.Allocations[i].Resources[a.Class] = a.Amount
+		consumer.Allocations[i].Resources[a.Class] = a.Amount
 	}
-	return shown
+	return consumer
 }
 
 func anyProvider(tree.Provider) bool { return true }

@@ -6,20 +6,20 @@ import (
 	"github.com/treenode/treenode/transport/wire"
 )
 
-// name is the provider that the path names, by UUID or name.
-func (c *call) name() string { return c.r.PathValue("p") }
+// providerRef returns the provider UUID or name in the path.
+func (c *call) providerRef() string { return c.r.PathValue("p") }
 
-// provider reads the provider that the path names.
+// provider looks up the provider in the path.
 func (c *call) provider() (*fsm.View, tree.Provider, error) {
 	view, err := c.view()
 	if err != nil {
 		return nil, tree.Provider{}, err
 	}
-	p, err := find(view, "provider", c.name())
+	p, err := findProvider(view, "provider", c.providerRef())
 	return view, p, err
 }
 
-func find(view *fsm.View, field, name string) (tree.Provider, error) {
+func findProvider(view *fsm.View, field, name string) (tree.Provider, error) {
 	p, ok := view.Tree.Find(tree.ParseRef(name))
 	if !ok {
 		err := reject(wire.CodeProviderNotFound, field, "no provider %s", excerpt(name))
@@ -29,67 +29,67 @@ func find(view *fsm.View, field, name string) (tree.Provider, error) {
 	return p, nil
 }
 
-func (c *call) getProvider() (answer, error) {
+func (c *call) getProvider() (response, error) {
 	view, p, err := c.provider()
 	if err != nil {
-		return answer{}, err
+		return response{}, err
 	}
-	return answer{body: wire.ProviderAnswer{State: stateOf(view), Provider: showPresent(view.Tree.Service())(p)}}, nil
+	return response{body: wire.ProviderAnswer{State: stateOf(view), Provider: showProviderWithOutage(view.Tree.Service())(p)}}, nil
 }
 
-func (c *call) createProvider() (answer, error) {
+func (c *call) createProvider() (response, error) {
 	var body wire.CreateProvider
 	if err := c.decode(&body); err != nil {
-		return answer{}, err
+		return response{}, err
 	}
-	done, err := c.do("", nil, wire.Op{CreateProvider: &body})
+	resp, err := c.mutateOps("", nil, wire.Op{CreateProvider: &body})
 	if err != nil {
-		return answer{}, err
+		return response{}, err
 	}
-	if result, ok := done.body.(wire.Result); ok && len(result.Created) == 1 {
-		done.location = "/v1/providers/" + result.Created[0]
+	if result, ok := resp.body.(wire.Result); ok && len(result.Created) == 1 {
+		resp.location = "/v1/providers/" + result.Created[0]
 	}
-	return done, nil
+	return resp, nil
 }
 
-func (c *call) patchProvider() (answer, error) {
+func (c *call) patchProvider() (response, error) {
 	var body wire.PatchProvider
 	if err := c.decode(&body); err != nil {
-		return answer{}, err
+		return response{}, err
 	}
 	var ops []wire.Op
-	// First the move: after the renaming, the path's name may be gone.
+	// Move first: after a rename, the name in the path may no longer exist.
 	if body.Parent.Present {
-		move := wire.MoveProvider{Provider: c.name()}
+		move := wire.MoveProvider{Provider: c.providerRef()}
 		if body.Parent.Value != nil {
 			move.Parent = *body.Parent.Value
 			if move.Parent == "" {
-				return answer{}, reject(wire.CodeInvalid, "parent", "a provider is needed: its UUID or its name, or null for a root")
+				return response{}, reject(wire.CodeInvalid, "parent", "a provider is needed: its UUID or its name, or null for a root")
 			}
 		}
 		ops = append(ops, wire.Op{MoveProvider: &move})
 	}
 	if body.Name != nil {
-		ops = append(ops, wire.Op{RenameProvider: &wire.RenameProvider{Provider: c.name(), Name: *body.Name}})
+		ops = append(ops, wire.Op{RenameProvider: &wire.RenameProvider{Provider: c.providerRef(), Name: *body.Name}})
 	}
 	if ops == nil {
-		return answer{}, reject(wire.CodeInvalid, "", "name, parent or both are needed")
+		return response{}, reject(wire.CodeInvalid, "", "name, parent or both are needed")
 	}
-	return c.do(c.name(), body.Generation, ops...)
+	return c.mutateOps(c.providerRef(), body.Generation, ops...)
 }
 
-func (c *call) deleteProvider() (answer, error) {
-	subtree, err := c.flag("subtree")
+func (c *call) deleteProvider() (response, error) {
+	subtree, err := c.boolParam("subtree")
 	if err != nil {
-		return answer{}, err
+		return response{}, err
 	}
-	return c.do("", nil, wire.Op{RemoveProvider: &wire.RemoveProvider{Provider: c.name(), Subtree: subtree}})
+	return c.mutateOps("", nil, wire.Op{RemoveProvider: &wire.RemoveProvider{Provider: c.providerRef(), Subtree: subtree}})
 }
 
-func (c *call) populate() (answer, error) {
+func (c *call) populate() (response, error) {
 	var body wire.Populate
 	if err := c.decode(&body); err != nil {
-		return answer{}, err
+		return response{}, err
 	}
-	return c.do("", nil, wire.Op{Populate: &body})
+	return c.mutateOps("", nil, wire.Op{Populate: &body})
 }

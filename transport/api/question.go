@@ -13,43 +13,43 @@ import (
 	"github.com/treenode/treenode/transport/wire"
 )
 
-// question reads the question of a body. One that is a query of the Placement API is
-// taken apart, and keeps it as a sign that it is to be answered as there.
-func (c *call) question() (wire.Question, error) {
+// decodeQuestion decodes the body as a wire.Question and expands it.
+func (c *call) decodeQuestion() (wire.Question, error) {
 	var q wire.Question
 	if err := c.decode(&q); err != nil {
 		return q, err
 	}
-	return wholeQuestion(q)
+	return expandQuestion(q)
 }
 
-// wholeQuestion is a question without a query: that is taken apart.
-func wholeQuestion(q wire.Question) (wire.Question, error) {
+// expandQuestion parses the Placement query of q, if it has one, into groups. Query stays set, to
+// select Placement's search rules.
+func expandQuestion(q wire.Question) (wire.Question, error) {
 	if q.Query == "" {
 		return q, nil
 	}
 	if q.Groups != nil || q.SameSubtree != nil || q.RootTraits != nil || q.RootForbidden != nil || q.Isolate {
 		return q, reject(wire.CodeInvalid, "query", "a query says all: groups, same_subtree, isolate and traits of the root can't stand beside it")
 	}
-	return asPlacement(q)
+	return parsePlacementQuery(q)
 }
 
-// asPlacement is the question that its query asks, with what no query has.
-func asPlacement(q wire.Question) (wire.Question, error) {
-	asked, err := placement.Question(q.Query)
+// parsePlacementQuery parses q.Query and copies from q the fields that a Placement query can't express.
+func parsePlacementQuery(q wire.Question) (wire.Question, error) {
+	parsed, err := placement.Question(q.Query)
 	if err != nil {
 		return q, err
 	}
-	asked.Query, asked.Below, asked.InOne, asked.Prefer, asked.After = q.Query, q.Below, q.InOne, q.Prefer, q.After
-	asked.Avoid = q.Avoid
+	parsed.Query, parsed.Below, parsed.InOne, parsed.Prefer, parsed.After = q.Query, q.Below, q.InOne, q.Prefer, q.After
+	parsed.Avoid = q.Avoid
 	if q.Limit != 0 {
-		asked.Limit = q.Limit
+		parsed.Limit = q.Limit
 	}
-	return asked, nil
+	return parsed, nil
 }
 
-// requestOf looks up what a question names. The order of classes is that of their
-// names, so that equal questions get equal answers.
+// requestOf resolves the names in q and returns the search request. Classes are sorted by name, so that
+// equal questions get equal results.
 func requestOf(s *tree.State, q wire.Question) (*candidates.Request, error) {
 	r := &candidates.Request{
 		SameSubtree: q.SameSubtree, RootRequired: q.RootTraits, RootForbidden: q.RootForbidden, Nested: true,
@@ -78,9 +78,9 @@ func requestOf(s *tree.State, q wire.Question) (*candidates.Request, error) {
 	for i, g := range q.Groups {
 		group, err := groupOf(s, g)
 		if err != nil {
-			var refused *wire.Error
-			if errors.As(err, &refused) {
-				return nil, within(fmt.Sprintf("groups[%d]", i), refused)
+			var rejected *wire.Error
+			if errors.As(err, &rejected) {
+				return nil, prefixField(fmt.Sprintf("groups[%d]", i), rejected)
 			}
 			return nil, err
 		}
@@ -111,16 +111,16 @@ func avoidedProviders(s *tree.State, names []string) ([]tree.UUID, error) {
 	return ids, nil
 }
 
-// rulesOf tells by which rules a question is answered, and where all of it has to be.
+// rulesOf returns the search rules for q, and the level that must contain all allocations.
 func rulesOf(q wire.Question) (candidates.Rules, string) {
-	whole := q.InOne == candidates.Machine || q.InOne == candidates.Tree
+	wholeTree := q.InOne == candidates.Machine || q.InOne == candidates.Tree
 	switch {
-	case q.Query != "" && whole:
+	case q.Query != "" && wholeTree:
 		return candidates.PerClass, ""
 	case q.Query != "":
 		return candidates.PerClass, q.InOne
 	case q.InOne == "" && !slices.ContainsFunc(q.Groups, func(g wire.Group) bool { return g.Name == "" }):
-		// Programs of before there were machines may have meant several hosts of a rack.
+		// Clients that predate the machine rule may expect a result across several hosts of a rack.
 		return candidates.OneMachineFirst, ""
 	}
 	return candidates.OneMachine, q.InOne
@@ -136,29 +136,29 @@ func groupOf(s *tree.State, g wire.Group) (candidates.Group, error) {
 	}
 	group.Required = append(group.Required, g.AnyTraits...)
 	for i, name := range g.Aggregates {
-		choice, err := namedAggregates(s, fmt.Sprintf("aggregates[%d]", i), []string{name})
+		anyOf, err := resolveAggregates(s, fmt.Sprintf("aggregates[%d]", i), []string{name})
 		if err != nil {
 			return group, err
 		}
-		group.MemberOf = append(group.MemberOf, choice)
+		group.MemberOf = append(group.MemberOf, anyOf)
 	}
 	for i, names := range g.AnyAggregates {
-		choice, err := namedAggregates(s, fmt.Sprintf("any_aggregates[%d]", i), names)
+		anyOf, err := resolveAggregates(s, fmt.Sprintf("any_aggregates[%d]", i), names)
 		if err != nil {
 			return group, err
 		}
-		group.MemberOf = append(group.MemberOf, choice)
+		group.MemberOf = append(group.MemberOf, anyOf)
 	}
 	var err error
-	if group.NotMember, err = namedAggregates(s, "not_aggregates", g.NotAggregates); err != nil {
+	if group.NotMember, err = resolveAggregates(s, "not_aggregates", g.NotAggregates); err != nil {
 		return group, err
 	}
 	group.InTree, err = providerUUID(s, "in_tree", g.InTree)
 	return group, err
 }
 
-// namedAggregates are aggregates by UUID or name.
-func namedAggregates(s *tree.State, field string, names []string) ([]tree.UUID, error) {
+// resolveAggregates looks up aggregates by UUID or name.
+func resolveAggregates(s *tree.State, field string, names []string) ([]tree.UUID, error) {
 	var all []tree.UUID
 	for _, name := range names {
 		a, ok := tree.ParseUUID(name)
@@ -173,7 +173,7 @@ func namedAggregates(s *tree.State, field string, names []string) ([]tree.UUID, 
 	return all, nil
 }
 
-// providerUUID is that of a provider by UUID or name; zero for an empty one.
+// providerUUID looks up a provider by UUID or name. It returns the zero UUID for an empty name.
 func providerUUID(s *tree.State, field, name string) (tree.UUID, error) {
 	if name == "" {
 		return tree.UUID{}, nil
@@ -187,29 +187,29 @@ func providerUUID(s *tree.State, field, name string) (tree.UUID, error) {
 	return p.UUID(), nil
 }
 
-// senseless is what the sender of a question is told that has no answer whatever there
-// is: in the question's words, not the search's.
-func senseless(s *tree.State, r *candidates.Request, err error) error {
+// invalidSearchError converts the error for an invalid search to an API error with the field paths of
+// wire.Question. Other errors are returned unchanged.
+func invalidSearchError(s *tree.State, r *candidates.Request, err error) error {
 	var e *candidates.Error
 	if !errors.As(err, &e) {
 		return err
 	}
 	field := e.Field
-	var group, at int
-	if n, _ := fmt.Sscanf(field, "groups[%d].resources[%d]", &group, &at); n == 2 {
-		field = fmt.Sprintf("groups[%d].resources.%s", group, excerpt(r.Groups[group].Resources[at].Class))
-	} else if n, _ := fmt.Sscanf(field, "groups[%d].required[%d]", &group, &at); n == 2 {
+	var group, index int
+	if n, _ := fmt.Sscanf(field, "groups[%d].resources[%d]", &group, &index); n == 2 {
+		field = fmt.Sprintf("groups[%d].resources.%s", group, excerpt(r.Groups[group].Resources[index].Class))
+	} else if n, _ := fmt.Sscanf(field, "groups[%d].required[%d]", &group, &index); n == 2 {
 		field = fmt.Sprintf("groups[%d].traits", group)
 	}
 	switch e.Code {
 	case candidates.CodeUnknownClass:
 		return reject(wire.CodeClassNotFound, field, "no resource class %q%s", excerpt(e.Value), didYouMean(e.Value, s.ClassRecords()))
 	case candidates.CodeUnknownTrait:
-		meant := didYouMean(e.Value, s.TraitRecords())
-		if meant == "" && !strings.Contains(field, "[") { // of a level, whose CUSTOM_ may be left out
-			meant = didYouMean("CUSTOM_"+strings.ToUpper(e.Value), s.TraitRecords())
+		hint := didYouMean(e.Value, s.TraitRecords())
+		if hint == "" && !strings.Contains(field, "[") { // a level may omit the CUSTOM_ prefix
+			hint = didYouMean("CUSTOM_"+strings.ToUpper(e.Value), s.TraitRecords())
 		}
-		return reject(wire.CodeTraitNotFound, field, "no trait %q%s", excerpt(e.Value), meant)
+		return reject(wire.CodeTraitNotFound, field, "no trait %q%s", excerpt(e.Value), hint)
 	case candidates.CodeInvalid, candidates.CodeConsumerExists:
 	}
 	return reject(wire.CodeInvalid, strings.Replace(field, "root_required", "root_traits", 1), "%s", e.Message)

@@ -13,41 +13,40 @@ import (
 	"github.com/treenode/treenode/transport/wire"
 )
 
-// answer is what a handler gives back when it did not fail.
-type answer struct {
-	location string // of what was created
+// response is the result of a handler that succeeded.
+type response struct {
+	location string // URL path of the created object
 	body     any
-	// stream writes a body that is too long to build in memory first. Its media
-	// type is JSON where there is no other.
+	// stream writes a body that is too large to build in memory first. The media type defaults to JSON.
 	stream func(io.Writer) error
-	// direct writes a body to the response itself, piece by piece.
-	direct func() error
-	media  string
-	holds  int // bytes, while it is written
-	// text is a body that is JSON already.
-	text []byte
+	// direct writes the body straight to the response writer, without buffering.
+	direct      func() error
+	mediaType   string
+	memoryBytes int // memory to reserve while the body is written
+	// encoded is a body that is already JSON.
+	encoded []byte
 }
 
-// response is a ResponseWriter that remembers what it was told.
-type response struct {
+// responseWriter wraps an http.ResponseWriter with the status sent and facts about the request.
+type responseWriter struct {
 	http.ResponseWriter
 	status  int
-	head    bool // the request is a HEAD
-	byProxy bool // the caller came through one
-	// gone is closed when the caller has gone, however long the answer takes.
-	gone <-chan struct{}
-	// take asks for room for a long answer; nil where there is no bound.
-	take      func(bytes int) (give func(), ok bool)
-	requestID string // of a mutation, once it is known
+	isHead  bool
+	byProxy bool // the request came through a proxy
+	// clientGone is closed when the client disconnects. The request timeout does not close it.
+	clientGone <-chan struct{}
+	// reserve reserves memory for a large response. Nil means no limit.
+	reserve   func(bytes int) (release func(), ok bool)
+	requestID string // set for mutations, once it is known
 	identity  auth.Identity
-	together  bool // it is one of many in a request
+	batched   bool // the request is a call in a batch
 }
 
-// begun reports whether a part of the answer is out.
-func (r *response) begun() bool { return r.status != 0 }
+// started reports whether the status has been written.
+func (r *responseWriter) started() bool { return r.status != 0 }
 
 // WriteHeader implements http.ResponseWriter.
-func (r *response) WriteHeader(status int) {
+func (r *responseWriter) WriteHeader(status int) {
 	if r.status == 0 && status >= 200 {
 		r.status = status
 	}
@@ -55,7 +54,7 @@ func (r *response) WriteHeader(status int) {
 }
 
 // Write implements http.ResponseWriter.
-func (r *response) Write(b []byte) (int, error) {
+func (r *responseWriter) Write(b []byte) (int, error) {
 	if r.status == 0 {
 		r.status = http.StatusOK
 	}
@@ -63,29 +62,29 @@ func (r *response) Write(b []byte) (int, error) {
 }
 
 // Unwrap is for http.ResponseController.
-func (r *response) Unwrap() http.ResponseWriter { return r.ResponseWriter }
+func (r *responseWriter) Unwrap() http.ResponseWriter { return r.ResponseWriter }
 
-func (r *response) answer(status int, a answer) error {
+func (r *responseWriter) send(status int, a response) error {
 	if a.location != "" {
 		r.Header().Set("Location", a.location)
 	}
 	switch {
-	case a.text != nil:
-		return r.whole(status, a.text)
+	case a.encoded != nil:
+		return r.sendEncoded(status, a.encoded)
 	case a.stream == nil && a.direct == nil:
-		return r.json(status, a.body)
+		return r.sendJSON(status, a.body)
 	}
-	give, err := r.room(a.holds)
+	release, err := r.reserveMemory(a.memoryBytes)
 	if err != nil {
 		return err
 	}
-	defer give()
-	r.asJSON()
-	if a.media != "" {
-		r.Header().Set("Content-Type", a.media)
+	defer release()
+	r.setJSONHeaders()
+	if a.mediaType != "" {
+		r.Header().Set("Content-Type", a.mediaType)
 	}
 	r.WriteHeader(status)
-	if r.head {
+	if r.isHead {
 		return nil
 	}
 	if a.direct != nil {
@@ -98,101 +97,99 @@ func (r *response) answer(status int, a answer) error {
 	return buffered.Flush()
 }
 
-// retryAfterSeconds is when to come back after a failure that passes: an
-// election takes about a second.
+// retryAfterSeconds is the Retry-After value for transient failures. An election takes about a second.
 const retryAfterSeconds = "1"
 
-func (r *response) error(e *wire.Error) error {
+func (r *responseWriter) sendError(e *wire.Error) error {
 	status := wire.StatusOf(e.Code)
 	if status == http.StatusServiceUnavailable && r.Header().Get("Retry-After") == "" {
 		r.Header().Set("Retry-After", retryAfterSeconds)
 	}
-	return r.json(status, wire.ErrorBody{Error: e})
+	return r.sendJSON(status, wire.ErrorBody{Error: e})
 }
 
-// room holds the memory of a long answer until give is called.
-func (r *response) room(bytes int) (give func(), err error) {
-	if r.take == nil {
+// reserveMemory reserves memory for a large response until release is called.
+func (r *responseWriter) reserveMemory(bytes int) (release func(), err error) {
+	if r.reserve == nil {
 		return func() {}, nil
 	}
-	give, ok := r.take(bytes)
+	release, ok := r.reserve(bytes)
 	if !ok {
 		return nil, reject(wire.CodeBusy, "", "too much is under way to slow clients")
 	}
-	return give, nil
+	return release, nil
 }
 
-// json writes a body that is built first, so that one that can't be encoded
-// still becomes an error with a status.
-func (r *response) json(status int, body any) error {
+// sendJSON encodes the body before it writes the status, so that an encoding failure can still be sent
+// as an error response.
+func (r *responseWriter) sendJSON(status int, body any) error {
 	var b bytes.Buffer
-	if err := encoder(&b).Encode(body); err != nil {
+	if err := newEncoder(&b).Encode(body); err != nil {
 		return err
 	}
-	return r.whole(status, b.Bytes())
+	return r.sendEncoded(status, b.Bytes())
 }
 
-// whole writes a body that is there.
-func (r *response) whole(status int, text []byte) error {
-	if status < http.StatusMultipleChoices { // errors are told whatever there is room for
-		give, err := r.room(len(text))
+// sendEncoded writes a body that is already JSON.
+func (r *responseWriter) sendEncoded(status int, text []byte) error {
+	if status < http.StatusMultipleChoices { // errors are sent regardless of the memory limit
+		release, err := r.reserveMemory(len(text))
 		if err != nil {
 			return err
 		}
-		defer give()
+		defer release()
 	}
-	r.asJSON()
-	r.set("Content-Length", strconv.Itoa(len(text)))
+	r.setJSONHeaders()
+	r.setHeader("Content-Length", strconv.Itoa(len(text)))
 	r.WriteHeader(status)
 	_, err := r.Write(text)
 	return err
 }
 
-// set sets a header, unless the answer is one of many: these have none of their own.
-func (r *response) set(name, value string) {
-	if !r.together {
+// setHeader sets a response header. It does nothing for batched calls, which have no headers.
+func (r *responseWriter) setHeader(name, value string) {
+	if !r.batched {
 		r.Header().Set(name, value)
 	}
 }
 
-func (r *response) asJSON() {
-	r.set("Content-Type", "application/json")
-	// What was linearizable once is not any more.
-	r.set("Cache-Control", "no-store")
-	r.set("X-Content-Type-Options", "nosniff")
+func (r *responseWriter) setJSONHeaders() {
+	r.setHeader("Content-Type", "application/json")
+	// A cached response would not be linearizable.
+	r.setHeader("Cache-Control", "no-store")
+	r.setHeader("X-Content-Type-Options", "nosniff")
 }
 
-func encoder(w io.Writer) *json.Encoder {
+func newEncoder(w io.Writer) *json.Encoder {
 	e := json.NewEncoder(w)
 	e.SetEscapeHTML(false)
 	return e
 }
 
 const (
-	// shortList is how many elements an answer has that fits into few pieces.
-	shortList = 100
-	// elementBytes is what a provider or consumer takes until it is written.
+	// maxShortList is the longest list that is sent without reserving memory.
+	maxShortList = 100
+	// elementBytes is the memory that a provider or consumer holds until it is written.
 	elementBytes = 32
 )
 
-// list streams an answer with a list: the state, the elements under name, and
-// the cursor to the next page if there is one. It writes what encoding the
-// wire's struct at once would.
-func list[E, W any](state wire.State, name string, elements []E, show func(E) W, next string) answer {
-	holds := 0
-	if len(elements) > shortList {
-		holds = 2*underway.Uncounted + cap(elements)*elementBytes
+// listResponse streams the state, the elements under the key name, and the next page's cursor, if any.
+// The JSON is equivalent to that of the corresponding wire struct.
+func listResponse[E, W any](state wire.State, name string, elements []E, show func(E) W, next string) response {
+	memoryBytes := 0
+	if len(elements) > maxShortList {
+		memoryBytes = 2*underway.Uncounted + cap(elements)*elementBytes
 	}
-	return answer{holds: holds, stream: func(w io.Writer) error {
+	return response{memoryBytes: memoryBytes, stream: func(w io.Writer) error {
 		head, err := json.Marshal(state)
 		if err != nil {
 			return err
 		}
-		begin := append(head[:len(head)-1], `,"`+name+`":[`...)
-		if _, err := w.Write(begin); err != nil {
+		prefix := append(head[:len(head)-1], `,"`+name+`":[`...)
+		if _, err := w.Write(prefix); err != nil {
 			return err
 		}
-		encode := encoder(w)
+		encode := newEncoder(w)
 		for i, e := range elements {
 			if i > 0 {
 				if _, err := io.WriteString(w, ","); err != nil {
@@ -203,15 +200,15 @@ func list[E, W any](state wire.State, name string, elements []E, show func(E) W,
 				return err
 			}
 		}
-		end := "]}\n"
+		suffix := "]}\n"
 		if next != "" {
 			cursor, err := json.Marshal(next)
 			if err != nil {
 				return err
 			}
-			end = `],"next":` + string(cursor) + "}\n"
+			suffix = `],"next":` + string(cursor) + "}\n"
 		}
-		_, err = io.WriteString(w, end)
+		_, err = io.WriteString(w, suffix)
 		return err
 	}}
 }

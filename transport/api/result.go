@@ -6,22 +6,22 @@ import (
 	"github.com/treenode/treenode/transport/wire"
 )
 
-// resultText is what json makes of the answer to a change, but for one that says more than most:
-// then it is nil. Encoding takes longer than all else of an answer.
-func resultText(r *wire.Result) []byte {
+// encodeResult encodes a typical result as encoding/json would, and returns nil for a result with
+// uncommon fields. It exists because encoding/json would dominate the cost of the response.
+func encodeResult(r *wire.Result) []byte {
 	if r.Replayed || r.DryRun || r.Omitted != 0 || r.MoreChanges != 0 || r.Changes != nil || r.OutOfService != nil || r.Chosen != nil {
 		return nil
 	}
-	const usual = 256
-	b := strconv.AppendUint(append(make([]byte, 0, usual), `{"index":`...), r.Index, 10)
+	const typicalBytes = 256
+	b := strconv.AppendUint(append(make([]byte, 0, typicalBytes), `{"index":`...), r.Index, 10)
 	b = strconv.AppendUint(append(b, `,"revision":`...), r.Revision, 10)
 	b = append(append(append(b, `,"request_id":"`...), r.RequestID...), '"')
-	for i, created := range r.Created { // UUIDs, as all strings here
-		before := `","`
+	for i, created := range r.Created { // all strings here are UUIDs and need no escaping
+		separator := `","`
 		if i == 0 {
-			before = `,"created":["`
+			separator = `,"created":["`
 		}
-		b = append(append(b, before...), created...)
+		b = append(append(b, separator...), created...)
 	}
 	if len(r.Created) > 0 {
 		b = append(b, `"]`...)
@@ -36,11 +36,11 @@ func appendGenerations(b []byte, name string, all []wire.Generation) []byte {
 		return b
 	}
 	b = append(b, name...)
-	before := byte('[')
+	separator := byte('[')
 	for _, g := range all {
-		b = append(append(append(b, before), `{"uuid":"`...), g.UUID...)
+		b = append(append(append(b, separator), `{"uuid":"`...), g.UUID...)
 		b = append(strconv.AppendUint(append(b, `","generation":`...), g.Generation, 10), '}')
-		before = ','
+		separator = ','
 	}
 	return append(b, ']')
 }

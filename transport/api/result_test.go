@@ -11,8 +11,8 @@ import (
 	"github.com/treenode/treenode/transport/wire"
 )
 
-// The text made by hand is that of encoding/json, whatever a result has.
-func TestResultText(t *testing.T) {
+// encodeResult matches encoding/json for any result.
+func TestEncodeResult(t *testing.T) {
 	seed := uint64(time.Now().UnixNano()) //nolint:gosec // any number will do
 	t.Logf("seed %d", seed)
 	random := rand.New(rand.NewPCG(seed, 0)) //nolint:gosec // of a test
@@ -47,13 +47,13 @@ func TestResultText(t *testing.T) {
 		case 6:
 			r.Chosen = []wire.Chosen{{}}
 		}
-		text := resultText(&r)
+		text := encodeResult(&r)
 		if text == nil {
 			continue
 		}
 		byHand++
 		w := httptest.NewRecorder()
-		if err := (&response{ResponseWriter: w}).json(200, r); err != nil {
+		if err := (&responseWriter{ResponseWriter: w}).sendJSON(200, r); err != nil {
 			t.Fatal(err)
 		}
 		if w.Body.String() != string(text) {

@@ -147,7 +147,7 @@ func TestRightsOfEveryRoute(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	farmAPI := newTestServer(t, node, Config{Auth: named(callers)})
+	farmAPI := newTestServer(t, node, Config{Auth: tokenAuth(callers)})
 	cloudAPI := newTestServer(t, node, Config{Auth: cloudAuth, Policy: cloudPolicy})
 	cloudAPI.newRequestID = farmAPI.newRequestID
 	call := func(caller, method, path, body string) int {
@@ -216,9 +216,9 @@ func fakeKeystone(t *testing.T) (auth.Authenticator, *authtest.Keystone) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	who, err := keystone.New(config, auth.NewAttempts(1, 20), hclog.NewNullLogger())
+	consumers, err := keystone.New(config, auth.NewAttempts(1, 20), hclog.NewNullLogger())
 	if err != nil {
 		t.Fatal(err)
 	}
-	return who, cloud
+	return consumers, cloud
 }

@@ -45,7 +45,7 @@ type scriptCase struct {
 	fail     string
 	request  []string // lines after >
 	body     []string
-	answer   []string // lines after <
+	response []string // lines after <
 	expected []string
 	tail     []string // blank lines and comments before the next case
 }
@@ -66,7 +66,7 @@ func parseScript(t *testing.T, text string) *script {
 		case strings.HasPrefix(line, "> "):
 			c.request = append(c.request, line[2:])
 		case strings.HasPrefix(line, "< "):
-			c.answer = append(c.answer, line[2:])
+			c.response = append(c.response, line[2:])
 		case strings.TrimSpace(line) == "" || strings.HasPrefix(line, "# "):
 			if len(c.request) == 0 {
 				c.comments = append(c.comments, line)
@@ -75,7 +75,7 @@ func parseScript(t *testing.T, text string) *script {
 			}
 		case len(c.request) == 0:
 			t.Fatalf("line %d: a body before the request", i+1)
-		case len(c.answer) == 0:
+		case len(c.response) == 0:
 			c.body = append(c.body, line)
 		default:
 			c.expected = append(c.expected, line)
@@ -100,7 +100,7 @@ func (s *script) String() string {
 		for _, part := range []struct {
 			mark  string
 			lines []string
-		}{{"> ", c.request}, {"", c.body}, {"< ", c.answer}, {"", c.expected}, {"", c.tail}} {
+		}{{"> ", c.request}, {"", c.body}, {"< ", c.response}, {"", c.expected}, {"", c.tail}} {
 			for _, line := range part.lines {
 				fmt.Fprintln(&b, part.mark+line)
 			}
@@ -158,58 +158,58 @@ func (c *scriptCase) run(t *testing.T, node *storetest.Node, url string) {
 		name, value, _ := strings.Cut(line, ": ")
 		r.Header.Set(name, value)
 	}
-	answer, err := (&http.Transport{}).RoundTrip(r)
+	resp, err := (&http.Transport{}).RoundTrip(r)
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer answer.Body.Close()
-	got, err := io.ReadAll(answer.Body)
+	defer resp.Body.Close()
+	got, err := io.ReadAll(resp.Body)
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := conforms(answer, got); err != nil {
+	if err := conforms(resp, got); err != nil {
 		t.Error(err)
 	}
-	lines := []string{fmt.Sprint(answer.StatusCode)}
-	if len(c.answer) > 1 {
-		for _, line := range c.answer[1:] {
+	lines := []string{fmt.Sprint(resp.StatusCode)}
+	if len(c.response) > 1 {
+		for _, line := range c.response[1:] {
 			name, _, _ := strings.Cut(line, ":")
-			lines = append(lines, strings.TrimRight(name+": "+answer.Header.Get(name), " "))
+			lines = append(lines, strings.TrimRight(name+": "+resp.Header.Get(name), " "))
 		}
 	}
-	if reflect.DeepEqual(c.answer, lines) && sameJSON(t, strings.Join(c.expected, "\n"), string(got)) {
+	if reflect.DeepEqual(c.response, lines) && sameJSON(t, strings.Join(c.expected, "\n"), string(got)) {
 		return
 	}
 	if !*update {
 		t.Errorf("%s\n%s\ngot:\n%s\n%s\nwant:\n%s\n%s", strings.Join(c.request, "\n"), body,
-			strings.Join(lines, "\n"), indented(got), strings.Join(c.answer, "\n"), strings.Join(c.expected, "\n"))
+			strings.Join(lines, "\n"), indented(got), strings.Join(c.response, "\n"), strings.Join(c.expected, "\n"))
 		return
 	}
-	c.answer, c.expected = lines, strings.Split(strings.TrimSpace(indented(got)), "\n")
+	c.response, c.expected = lines, strings.Split(strings.TrimSpace(indented(got)), "\n")
 	if len(c.tail) == 0 {
 		c.tail = []string{""}
 	}
 }
 
 // conforms checks what must hold of every answer.
-func conforms(answer *http.Response, body []byte) error {
-	if got := answer.Header.Get("Content-Type"); got != "application/json" {
+func conforms(resp *http.Response, body []byte) error {
+	if got := resp.Header.Get("Content-Type"); got != "application/json" {
 		return fmt.Errorf("Content-Type %q", got)
 	}
-	if answer.Header.Get(wire.HeaderLeader) == "" {
+	if resp.Header.Get(wire.HeaderLeader) == "" {
 		return fmt.Errorf("no %s", wire.HeaderLeader)
 	}
-	if answer.StatusCode < 300 || answer.Request.URL.Path == "/readyz" { // which has a body of its own
+	if resp.StatusCode < 300 || resp.Request.URL.Path == "/readyz" { // which has a body of its own
 		return nil
 	}
-	var told wire.ErrorBody
+	var errBody wire.ErrorBody
 	d := json.NewDecoder(bytes.NewReader(body))
 	d.DisallowUnknownFields()
-	if err := d.Decode(&told); err != nil || told.Error == nil {
+	if err := d.Decode(&errBody); err != nil || errBody.Error == nil {
 		return fmt.Errorf("not an error body: %s", body)
 	}
-	if e := told.Error; !wire.Known(e.Code) || e.Kind != wire.KindOf(e.Code) || answer.StatusCode != wire.StatusOf(e.Code) || e.Message == "" {
-		return fmt.Errorf("status %d with code %s, kind %s, message %q", answer.StatusCode, e.Code, e.Kind, e.Message)
+	if e := errBody.Error; !wire.Known(e.Code) || e.Kind != wire.KindOf(e.Code) || resp.StatusCode != wire.StatusOf(e.Code) || e.Message == "" {
+		return fmt.Errorf("status %d with code %s, kind %s, message %q", resp.StatusCode, e.Code, e.Kind, e.Message)
 	}
 	return nil
 }

@@ -5,58 +5,59 @@ import (
 	"github.com/treenode/treenode/transport/wire"
 )
 
-// basis is the state that a question is asked of.
-type basis struct {
-	tree  *tree.State
-	state wire.State // that the answer names: one that there is
-	end   func()     // lets the next question begin
+// queryScope is the state that a search or usage query runs on.
+type queryScope struct {
+	tree    *tree.State
+	state   wire.State // the real state, as reported in the response
+	release func()     // releases the search slot
 }
 
-// ask begins a question: of the state as it is, or as it would be after a change.
-func (c *call) ask(after *wire.Txn) (*basis, error) {
+// beginQuery acquires a search slot and returns the current state or, if after is not nil, the state
+// that would result from that transaction.
+func (c *call) beginQuery(after *wire.Txn) (*queryScope, error) {
 	view, err := c.view()
 	if err != nil {
 		return nil, err
 	}
-	end, err := c.beginSearch()
+	release, err := c.acquireSearchSlot()
 	if err != nil {
 		return nil, err
 	}
-	b := &basis{tree: view.Tree, state: stateOf(view), end: end}
+	b := &queryScope{tree: view.Tree, state: stateOf(view), release: release}
 	if after == nil {
 		return b, nil
 	}
-	if b.tree, err = c.suppose(view.Tree, *after); err != nil {
-		end()
+	if b.tree, err = c.applyWhatIf(view.Tree, *after); err != nil {
+		release()
 		return nil, err
 	}
 	return b, nil
 }
 
-// suppose executes a transaction on a state that nobody else sees. Who asks may ask for
-// what he may do: a refusal tells of what is there.
-func (c *call) suppose(s *tree.State, t wire.Txn) (*tree.State, error) {
+// applyWhatIf applies a transaction to a private copy of the state. The caller needs the rights to run
+// the transaction, because its errors reveal what exists.
+func (c *call) applyWhatIf(s *tree.State, t wire.Txn) (*tree.State, error) {
 	id, err := c.s.newRequestID()
 	if err != nil {
 		return nil, err
 	}
-	txn, refused := convert(id, t)
-	if refused != nil {
-		return nil, within("after", refused)
+	txn, rejected := convert(id, t)
+	if rejected != nil {
+		return nil, prefixField("after", rejected)
 	}
-	if err := c.allowed(&txn); err != nil {
+	if err := c.authorizeTxn(&txn); err != nil {
 		return nil, err
 	}
-	c.sign(txn.Ops)
+	c.setCordonAuthor(txn.Ops)
 	next, _, err := s.Apply(c.s.node.Now(), txn, nil)
 	if err == nil {
 		return next, nil
 	}
-	e, ok := err.(*tree.Error) //nolint:errorlint // refusals are never wrapped
+	e, ok := err.(*tree.Error) //nolint:errorlint // rejections are never wrapped
 	if !ok {
 		return nil, err
 	}
-	refused = fromTree(e)
-	locate(refused, t)
-	return nil, within("after", refused)
+	rejected = fromTree(e)
+	translateErrorField(rejected, t)
+	return nil, prefixField("after", rejected)
 }

@@ -16,95 +16,95 @@ import (
 	"github.com/treenode/treenode/transport/wire"
 )
 
-func togetherRoutes() []route {
+func batchRoutes() []route {
 	return []route{{
-		method: http.MethodPost, path: "/v1/together", many: true,
-		body: wire.Together{}, answer: wire.TogetherAnswers{}, serve: (*call).together,
+		method: http.MethodPost, path: "/v1/together", isBatch: true,
+		body: wire.Together{}, response: wire.TogetherAnswers{}, serve: (*call).batch,
 	}}
 }
 
-// together serves a batch. Each call follows the rules of its own route and has its own request
+// batch serves a batch. Each call follows the rules of its own route and has its own request
 // ID; the calls share only the caller's identity.
-func (c *call) together() (answer, error) {
-	if !slices.ContainsFunc(c.s.joining, func(rule string) bool { return c.s.policy.Allows(rule, c.out.identity, "") }) {
-		return answer{}, forbidden(policy.ReadProviders)
+func (c *call) batch() (response, error) {
+	if !slices.ContainsFunc(c.s.batchActions, func(rule string) bool { return c.s.policy.Allows(rule, c.out.identity, "") }) {
+		return response{}, forbidden(policy.ReadProviders)
 	}
-	var given wire.Together
-	if err := c.decode(&given); err != nil {
-		return answer{}, err
+	var req wire.Together
+	if err := c.decode(&req); err != nil {
+		return response{}, err
 	}
-	switch n := len(given.Calls); {
+	switch n := len(req.Calls); {
 	case n == 0:
-		return answer{}, reject(wire.CodeInvalid, "calls", "at least one call is needed")
+		return response{}, reject(wire.CodeInvalid, "calls", "at least one call is needed")
 	case n > wire.TogetherMax:
-		return answer{}, reject(wire.CodeTooLarge, "calls", "%d calls are more than %d", n, wire.TogetherMax)
+		return response{}, reject(wire.CodeTooLarge, "calls", "%d calls are more than %d", n, wire.TogetherMax)
 	}
-	answers := make([]partAnswer, len(given.Calls))
-	var all sync.WaitGroup
-	var company cluster.Company
-	begin := make([]func(), len(given.Calls)) // register all calls before the first one starts
-	for i := range given.Calls {
-		ctx, missed := c.r.Context(), func() {}
-		if given.Calls[i].Method != http.MethodGet {
-			ctx, missed = company.With(ctx)
+	responses := make([]batchRecorder, len(req.Calls))
+	var wg sync.WaitGroup
+	var proposals cluster.Company
+	tasks := make([]func(), len(req.Calls)) // register all calls before the first one starts
+	for i := range req.Calls {
+		ctx, done := c.r.Context(), func() {}
+		if req.Calls[i].Method != http.MethodGet {
+			ctx, done = proposals.With(ctx)
 		}
-		begin[i] = func() {
-			defer all.Done()
-			defer missed()
-			c.part(ctx, &given.Calls[i], i > 0, &answers[i])
+		tasks[i] = func() {
+			defer wg.Done()
+			defer done()
+			c.serveBatched(ctx, &req.Calls[i], i > 0, &responses[i])
 		}
 	}
-	all.Add(len(given.Calls))
-	for _, f := range begin {
-		c.s.crew.run(f)
+	wg.Add(len(req.Calls))
+	for _, f := range tasks {
+		c.s.workers.run(f)
 	}
-	all.Wait()
-	text := append(make([]byte, 0, len(c.bodyBytes)), `{"answers":[`...)
-	for i := range answers {
+	wg.Wait()
+	body := append(make([]byte, 0, len(c.bodyBytes)), `{"answers":[`...)
+	for i := range responses {
 		if i > 0 {
-			text = append(text, ',')
+			body = append(body, ',')
 		}
-		text = answers[i].append(text)
+		body = responses[i].appendJSON(body)
 	}
-	return answer{text: append(text, "]}\n"...)}, nil
+	return response{encoded: append(body, "]}\n"...)}, nil
 }
 
-// part serves one call of a batch. The batch itself counts as the first call, so only further
+// serveBatched serves one call of a batch. The batch itself counts as the first call, so only further
 // calls are authenticated and counted again.
-func (c *call) part(ctx context.Context, given *wire.TogetherCall, further bool, into *partAnswer) {
-	out := &response{
-		ResponseWriter: into, gone: c.out.gone, byProxy: c.out.byProxy, take: c.out.take, identity: c.out.identity, together: true,
+func (c *call) serveBatched(ctx context.Context, batched *wire.TogetherCall, authenticate bool, into *batchRecorder) {
+	out := &responseWriter{
+		ResponseWriter: into, clientGone: c.out.clientGone, byProxy: c.out.byProxy, reserve: c.out.reserve, identity: c.out.identity, batched: true,
 	}
 	defer func() {
 		if recover() != nil { // already logged; discard the partial response
-			*into = partAnswer{status: http.StatusInternalServerError}
+			*into = batchRecorder{status: http.StatusInternalServerError}
 		}
 	}()
-	at, err := url.ParseRequestURI(given.Path)
-	if err != nil || !strings.HasPrefix(given.Path, "/v1/") {
-		c.s.fail(out, reject(wire.CodeInvalid, "path", "a path below /v1 is needed, with its query, not %q", excerpt(given.Path)))
+	target, err := url.ParseRequestURI(batched.Path)
+	if err != nil || !strings.HasPrefix(batched.Path, "/v1/") {
+		c.s.fail(out, reject(wire.CodeInvalid, "path", "a path below /v1 is needed, with its query, not %q", excerpt(batched.Path)))
 		return
 	}
-	if given.Timeout > 0 {
+	if batched.Timeout > 0 {
 		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeout(ctx, c.s.patience(strconv.FormatUint(given.Timeout, 10)))
+		ctx, cancel = context.WithTimeout(ctx, c.s.requestTimeout(strconv.FormatUint(batched.Timeout, 10)))
 		defer cancel()
 	}
 	r := (&http.Request{
-		Method: given.Method, URL: at, Host: c.r.Host, RemoteAddr: c.r.RemoteAddr,
+		Method: batched.Method, URL: target, Host: c.r.Host, RemoteAddr: c.r.RemoteAddr,
 		Proto: c.r.Proto, ProtoMajor: c.r.ProtoMajor, ProtoMinor: c.r.ProtoMinor,
-		Body: &part{http.NoBody, given}, ContentLength: int64(len(given.Body)),
+		Body: &batchedBody{http.NoBody, batched}, ContentLength: int64(len(batched.Body)),
 	}).WithContext(ctx)
 	if global := c.r.Header[headerGlobalRequest]; global != nil {
 		r.Header = http.Header{headerGlobalRequest: global}
 	}
-	c.s.answer(out, r, func() *wire.Error {
-		if !further {
+	c.s.dispatch(out, r, func() *wire.Error {
+		if !authenticate {
 			return nil
 		}
 		id, err := c.s.auth.Authenticate(c.r)
 		if err != nil {
-			return unidentified(err, out.Header())
+			return authError(err, out.Header())
 		}
 		out.identity = id
 		return nil
@@ -114,30 +114,30 @@ func (c *call) part(ctx context.Context, given *wire.TogetherCall, further bool,
 // headerGlobalRequest is read by package origin.
 const headerGlobalRequest = "X-Openstack-Request-Id"
 
-// part replaces the request body of a batched call and is never read. The call's JSON was
+// batchedBody replaces the request body of a batched call and is never read. The call's JSON was
 // checked with the batch, and the call has no headers of its own.
-type part struct {
+type batchedBody struct {
 	io.ReadCloser
-	given *wire.TogetherCall
+	batched *wire.TogetherCall
 }
 
-// among returns the batched call that c serves, or nil if the request is not part of a batch.
-func (c *call) among() *wire.TogetherCall {
-	if p, ok := c.r.Body.(*part); ok {
-		return p.given
+// batchedCall returns the batched call that c serves, or nil if the request is not part of a batch.
+func (c *call) batchedCall() *wire.TogetherCall {
+	if p, ok := c.r.Body.(*batchedBody); ok {
+		return p.batched
 	}
 	return nil
 }
 
-// partAnswer is the http.ResponseWriter of a batched call.
-type partAnswer struct {
+// batchRecorder is the http.ResponseWriter of a batched call.
+type batchRecorder struct {
 	header http.Header // allocated on first use
 	status int
 	body   []byte
 }
 
 // Header implements http.ResponseWriter.
-func (a *partAnswer) Header() http.Header {
+func (a *batchRecorder) Header() http.Header {
 	if a.header == nil {
 		a.header = http.Header{}
 	}
@@ -145,16 +145,16 @@ func (a *partAnswer) Header() http.Header {
 }
 
 // WriteHeader implements http.ResponseWriter.
-func (a *partAnswer) WriteHeader(status int) { a.status = status }
+func (a *batchRecorder) WriteHeader(status int) { a.status = status }
 
 // Write implements http.ResponseWriter.
-func (a *partAnswer) Write(b []byte) (int, error) {
+func (a *batchRecorder) Write(b []byte) (int, error) {
 	a.body = append(a.body, b...)
 	return len(b), nil
 }
 
-// append appends the response as a wire.TogetherAnswer.
-func (a *partAnswer) append(text []byte) []byte {
+// appendJSON appends the response as a wire.TogetherAnswer.
+func (a *batchRecorder) appendJSON(text []byte) []byte {
 	text = strconv.AppendInt(append(text, `{"status":`...), int64(a.status), 10)
 	if after := a.header.Get("Retry-After"); after != "" {
 		text = append(append(text, `,"retry_after":`...), after...) // a number

@@ -12,8 +12,8 @@ import (
 	"github.com/treenode/treenode/transport/wire"
 )
 
-// together asks for many requests in one and returns the answers.
-func together(t *testing.T, s http.Handler, calls ...wire.TogetherCall) []wire.TogetherAnswer {
+// sendBatch sends a batch and returns the responses.
+func sendBatch(t *testing.T, s http.Handler, calls ...wire.TogetherCall) []wire.TogetherAnswer {
 	t.Helper()
 	body, err := json.Marshal(wire.Together{Calls: calls})
 	if err != nil {
@@ -23,24 +23,24 @@ func together(t *testing.T, s http.Handler, calls ...wire.TogetherCall) []wire.T
 	r.Header.Set("Content-Type", "application/json")
 	w := httptest.NewRecorder()
 	s.ServeHTTP(w, r)
-	var told wire.TogetherAnswers
-	if err := json.Unmarshal(w.Body.Bytes(), &told); err != nil || w.Code != http.StatusOK || len(told.Answers) != len(calls) {
+	var resp wire.TogetherAnswers
+	if err := json.Unmarshal(w.Body.Bytes(), &resp); err != nil || w.Code != http.StatusOK || len(resp.Answers) != len(calls) {
 		t.Fatalf("status %d, %v: %s", w.Code, err, w.Body)
 	}
-	return told.Answers
+	return resp.Answers
 }
 
 func codeOf(t *testing.T, a wire.TogetherAnswer) wire.Code {
 	t.Helper()
-	var told wire.ErrorBody
-	if err := json.Unmarshal(a.Body, &told); err != nil || told.Error == nil {
+	var resp wire.ErrorBody
+	if err := json.Unmarshal(a.Body, &resp); err != nil || resp.Error == nil {
 		return ""
 	}
-	return told.Error.Code
+	return resp.Error.Code
 }
 
-// Each call has the answer that it would have had alone, and its request id counts.
-func TestTogether(t *testing.T) {
+// Each batched call gets the response that it would get alone, and its request ID is honored.
+func TestBatch(t *testing.T) {
 	s := newTestServer(t, newNode(), Config{})
 	create := func(id uint32, name string) wire.TogetherCall {
 		return wire.TogetherCall{
@@ -48,8 +48,8 @@ func TestTogether(t *testing.T) {
 			Body: json.RawMessage(fmt.Sprintf(`{"name": %q}`, name)),
 		}
 	}
-	first := together(t, s, create(1, "a"))[0]
-	got := together(t, s,
+	first := sendBatch(t, s, create(1, "a"))[0]
+	got := sendBatch(t, s,
 		create(1, "a"), // again
 		create(2, "a"), // another one of this name
 		wire.TogetherCall{Method: http.MethodGet, Path: "/v1/providers/a?consistency=stale"},
@@ -62,8 +62,8 @@ func TestTogether(t *testing.T) {
 		wire.TogetherCall{Method: http.MethodPost, Path: "/v1/providers", Body: json.RawMessage(`{"name": 1}`)},
 		wire.TogetherCall{Method: http.MethodPost, Path: "/v1/providers"},
 	)
-	var made, again wire.Result
-	if json.Unmarshal(first.Body, &made) != nil || json.Unmarshal(got[0].Body, &again) != nil || first.Status != http.StatusCreated || !again.Replayed || again.Index != made.Index {
+	var converted, again wire.Result
+	if json.Unmarshal(first.Body, &converted) != nil || json.Unmarshal(got[0].Body, &again) != nil || first.Status != http.StatusCreated || !again.Replayed || again.Index != converted.Index {
 		t.Errorf("first %s, again %s", first.Body, got[0].Body)
 	}
 	for i, want := range []struct {
@@ -81,10 +81,10 @@ func TestTogether(t *testing.T) {
 	}
 }
 
-// Whoever asks for many has no more rights than for one.
-func TestTogetherAsksThePolicy(t *testing.T) {
+// A batch grants no additional rights.
+func TestBatchChecksPolicy(t *testing.T) {
 	s := newTestServer(t, newNode(), Config{Auth: auth.NoAuth{Missing: &auth.Identity{User: "u", System: true, Roles: []string{"reader"}}}})
-	got := together(t, s,
+	got := sendBatch(t, s,
 		wire.TogetherCall{Method: http.MethodPost, Path: "/v1/providers", Body: json.RawMessage(`{"name": "a"}`)},
 		wire.TogetherCall{Method: http.MethodPost, Path: "/v1/txn", Body: json.RawMessage(`{"ops": [{"create_trait": {"name": "CUSTOM_A"}}]}`)},
 	)
@@ -95,7 +95,7 @@ func TestTogetherAsksThePolicy(t *testing.T) {
 	}
 }
 
-func TestTogetherIsBounded(t *testing.T) {
+func TestBatchLimits(t *testing.T) {
 	s := newTestServer(t, newNode(), Config{})
 	for body, code := range map[string]wire.Code{
 		`{"calls": []}`: wire.CodeInvalid,
@@ -111,8 +111,8 @@ func TestTogetherIsBounded(t *testing.T) {
 	}
 }
 
-// Each call counts for how often its caller may ask.
-func TestTogetherIsNoWayRoundTheRate(t *testing.T) {
+// Each batched call counts toward the rate limit.
+func TestBatchCountsTowardRateLimit(t *testing.T) {
 	const burst = 3
 	limited, err := auth.NewLimited(auth.NoAuth{Missing: auth.Admin()}, 0.001, burst)
 	if err != nil {
@@ -124,7 +124,7 @@ func TestTogetherIsNoWayRoundTheRate(t *testing.T) {
 		calls[i] = wire.TogetherCall{Method: http.MethodGet, Path: "/v1/providers/a"}
 	}
 	served := 0
-	for _, a := range together(t, s, calls...) {
+	for _, a := range sendBatch(t, s, calls...) {
 		if a.Status == http.StatusNotFound {
 			served++
 		} else if a.Status != http.StatusTooManyRequests || a.RetryAfter == 0 {

@@ -5,24 +5,24 @@ import (
 	"strings"
 )
 
-// tokens goes through a JSON text that wellFormed has passed. encoding/json's own tokens cost
-// half as much again as all else that is done with a claim.
-type tokens struct {
+// tokenizer scans JSON that has passed checkWellFormed. Using encoding/json's tokenizer would add about
+// 50% to the cost of a claim.
+type tokenizer struct {
 	text string
-	at   int
+	pos  int
 }
 
-// token is a bracket or the begin of a value. Its kind is the first byte of that: of a
-// number '0'. Text is what a string says, or a number.
+// token is a bracket or a scalar value. kind is its first byte, or '0' for any number. text is the
+// value of a string or the digits of a number.
 type token struct {
 	kind byte
 	text string
 }
 
-// skip goes to the next byte that means something on its own, and returns it; 0 at the end.
-func (t *tokens) skip() byte {
-	for ; t.at < len(t.text); t.at++ {
-		switch c := t.text[t.at]; c {
+// skip skips white space, commas and colons, and returns the next byte, or 0 at the end.
+func (t *tokenizer) skip() byte {
+	for ; t.pos < len(t.text); t.pos++ {
+		switch c := t.text[t.pos]; c {
 		case ' ', '\t', '\r', '\n', ',', ':':
 		default:
 			return c
@@ -31,56 +31,56 @@ func (t *tokens) skip() byte {
 	return 0
 }
 
-// more reports whether the list or object that it is in has another element.
-func (t *tokens) more() bool {
+// more reports whether the current list or object has another element.
+func (t *tokenizer) more() bool {
 	c := t.skip()
 	return c != ']' && c != '}'
 }
 
-func (t *tokens) next() token {
+func (t *tokenizer) next() token {
 	c := t.skip()
-	begin := t.at
+	start := t.pos
 	switch c {
 	case '{', '}', '[', ']':
-		t.at++
+		t.pos++
 		return token{kind: c}
 	case 't', 'n':
-		t.at += len("true")
+		t.pos += len("true")
 		return token{kind: c}
 	case 'f':
-		t.at += len("false")
+		t.pos += len("false")
 		return token{kind: c}
 	case '"':
 		return token{c, t.str()}
 	}
-	for t.at < len(t.text) && strings.IndexByte(" \t\r\n,:]}", t.text[t.at]) < 0 {
-		t.at++
+	for t.pos < len(t.text) && strings.IndexByte(" \t\r\n,:]}", t.text[t.pos]) < 0 {
+		t.pos++
 	}
-	return token{'0', t.text[begin:t.at]}
+	return token{'0', t.text[start:t.pos]}
 }
 
-// str takes a string. One without escapes shares the text's memory.
-func (t *tokens) str() string {
-	begin, escaped := t.at, false
-	for t.at++; t.text[t.at] != '"'; t.at++ {
-		if t.text[t.at] == '\\' {
+// str consumes a string. A string without escapes shares memory with the input.
+func (t *tokenizer) str() string {
+	start, escaped := t.pos, false
+	for t.pos++; t.text[t.pos] != '"'; t.pos++ {
+		if t.text[t.pos] == '\\' {
 			escaped = true
-			t.at++
+			t.pos++
 		}
 	}
-	t.at++
+	t.pos++
 	if !escaped {
-		return t.text[begin+1 : t.at-1]
+		return t.text[start+1 : t.pos-1]
 	}
 	var s string
-	_ = json.Unmarshal([]byte(t.text[begin:t.at]), &s) // it is a string, and well-formed
+	_ = json.Unmarshal([]byte(t.text[start:t.pos]), &s) // can't fail: the input is well-formed
 	return s
 }
 
-// value takes a whole value as it stands.
-func (t *tokens) value() string {
+// value consumes a complete value and returns its raw JSON.
+func (t *tokenizer) value() string {
 	t.skip()
-	begin := t.at
+	start := t.pos
 	for depth := 0; ; {
 		switch t.next().kind {
 		case '{', '[':
@@ -89,7 +89,7 @@ func (t *tokens) value() string {
 			depth--
 		}
 		if depth == 0 {
-			return t.text[begin:t.at]
+			return t.text[start:t.pos]
 		}
 	}
 }

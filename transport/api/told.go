@@ -8,92 +8,92 @@ import (
 )
 
 const (
-	// toldMax is for how many entries it is kept what watches were told of them: more than
-	// there are between the first watch and the last one that tells of them. All of it has
-	// toldBytesMax, and what takes more than toldTextMax is not kept.
-	toldMax      = 1 << 13
-	toldBytesMax = 16 << 20
-	toldTextMax  = 64 << 10
+	// maxCacheEntries exceeds the usual lag, in log entries, between the first and the last watch that
+	// catches up. maxCacheBytes limits the total size. Events larger than maxCacheEntryBytes are not
+	// cached.
+	maxCacheEntries    = 1 << 13
+	maxCacheBytes      = 16 << 20
+	maxCacheEntryBytes = 64 << 10
 )
 
-type toldKey struct {
-	index uint64
-	form  form
+type cacheKey struct {
+	index  uint64
+	format watchFormat
 }
 
-// wordsTold keeps what watches were told of the last entries while they caught up: when a
-// node goes down, a thousand of them ask another one for the same words at once.
-type wordsTold struct {
-	mu    sync.Mutex
-	lines map[toldKey]*tellOnce
-	order []toldKey
-	bytes int
+// eventCache caches the encoded events of recent log entries for watches that are catching up. When a
+// node fails, a thousand watches request the same events from another node at once.
+type eventCache struct {
+	mu      sync.Mutex
+	entries map[cacheKey]*cacheEntry
+	order   []cacheKey
+	bytes   int
 }
 
-type tellOnce struct {
+type cacheEntry struct {
 	once sync.Once
-	text []byte
+	data []byte
 	err  error
-	kept int // how much of the bytes it has
+	size int // bytes counted in eventCache.bytes
 }
 
-// words returns what a watch is told of an entry.
-func (t *wordsTold) words(f form, e *feed.Entry) ([]byte, error) {
-	about := &change{Entry: e}
-	if !f.filter.asks(about) {
+// encode returns the encoded events of a log entry for watches with the format f.
+func (t *eventCache) encode(f watchFormat, e *feed.Entry) ([]byte, error) {
+	entry := &watchEntry{Entry: e}
+	if !f.filter.mayMatch(entry) {
 		return nil, nil
 	}
-	return t.get(toldKey{e.Index, f}, func() ([]byte, error) {
+	return t.get(cacheKey{e.Index, f}, func() ([]byte, error) {
 		var b bytes.Buffer
-		err := f.words(&b, about)
+		err := f.encodeEntry(&b, entry)
 		return b.Bytes(), err
 	})
 }
 
-// get returns what make returned for the key, or calls it.
-func (t *wordsTold) get(k toldKey, make func() ([]byte, error)) ([]byte, error) {
+// get returns the cached value for k, calling compute once if there is none.
+func (t *eventCache) get(k cacheKey, compute func() ([]byte, error)) ([]byte, error) {
 	t.mu.Lock()
-	if t.lines == nil {
-		t.lines = map[toldKey]*tellOnce{}
+	if t.entries == nil {
+		t.entries = map[cacheKey]*cacheEntry{}
 	}
-	one, known := t.lines[k]
+	entry, known := t.entries[k]
 	if !known {
-		one = &tellOnce{}
-		t.lines[k] = one
+		entry = &cacheEntry{}
+		t.entries[k] = entry
 		t.order = append(t.order, k)
-		t.forget()
+		t.evict()
 	}
 	t.mu.Unlock()
-	one.once.Do(func() {
-		one.text, one.err = make()
-		t.keep(k, one)
+	entry.once.Do(func() {
+		entry.data, entry.err = compute()
+		t.account(k, entry)
 	})
-	return one.text, one.err
+	return entry.data, entry.err
 }
 
-// keep counts what was made.
-func (t *wordsTold) keep(k toldKey, one *tellOnce) {
+// account adds the size of a computed entry to the total, or drops the entry if it is too large.
+func (t *eventCache) account(k cacheKey, entry *cacheEntry) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if t.lines[k] != one {
+	if t.entries[k] != entry {
 		return
 	}
-	if len(one.text) > toldTextMax {
-		delete(t.lines, k) // its key goes in its turn
+	if len(entry.data) > maxCacheEntryBytes {
+		delete(t.entries, k) // evict removes the key from order later
 		return
 	}
-	one.kept = len(one.text)
-	t.bytes += one.kept
-	t.forget()
+	entry.size = len(entry.data)
+	t.bytes += entry.size
+	t.evict()
 }
 
-// forget lets the oldest go where there is too much.
-func (t *wordsTold) forget() {
-	for len(t.order) > toldMax || t.bytes > toldBytesMax {
-		if one := t.lines[t.order[0]]; one != nil {
-			t.bytes -= one.kept
+// evict removes the oldest entries until the cache is within its limits.
+func (t *eventCache) evict() {
+	for len(t.order) > maxCacheEntries || t.bytes > maxCacheBytes {
+		if entry := t.entries[t.order[0]]; entry != nil {
+			t.bytes -= entry.size
 		}
-		delete(t.lines, t.order[0])
+		delete(t.entries, t.order[0])
 		t.order = t.order[1:]
 	}
 }

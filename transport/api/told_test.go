@@ -5,38 +5,38 @@ import (
 	"testing"
 )
 
-// What watches were told is made once for all of them, and kept within bounds.
-func TestWordsTold(t *testing.T) {
-	var told wordsTold
-	made := 0
+// Events are encoded once for all watches, and the cache stays within its limits.
+func TestEventCache(t *testing.T) {
+	var resp eventCache
+	converted := 0
 	get := func(index uint64, size int) {
 		t.Helper()
-		text, err := told.get(toldKey{index: index}, func() ([]byte, error) {
-			made++
+		text, err := resp.get(cacheKey{index: index}, func() ([]byte, error) {
+			converted++
 			return bytes.Repeat([]byte("x"), size), nil
 		})
 		if err != nil || len(text) != size {
 			t.Fatalf("entry %d: %d bytes, %v, want %d", index, len(text), err, size)
 		}
 	}
-	for _, c := range []struct{ size, made int }{{0, 1}, {toldTextMax, 1}, {toldTextMax + 1, 2}} {
-		made = 0
+	for _, c := range []struct{ size, converted int }{{0, 1}, {maxCacheEntryBytes, 1}, {maxCacheEntryBytes + 1, 2}} {
+		converted = 0
 		get(uint64(c.size+1), c.size)
 		get(uint64(c.size+1), c.size)
-		if made != c.made {
-			t.Errorf("%d bytes: made %d times, want %d", c.size, made, c.made)
+		if converted != c.converted {
+			t.Errorf("%d bytes: made %d times, want %d", c.size, converted, c.converted)
 		}
 	}
-	for _, size := range []int{toldTextMax, toldTextMax + 1, 1} {
-		for i := range uint64(2 * toldMax) {
+	for _, size := range []int{maxCacheEntryBytes, maxCacheEntryBytes + 1, 1} {
+		for i := range uint64(2 * maxCacheEntries) {
 			get(1<<32+i, size)
 		}
 		kept := 0
-		for _, one := range told.lines {
-			kept += len(one.text)
+		for _, item := range resp.entries {
+			kept += len(item.data)
 		}
-		if kept != told.bytes || kept > toldBytesMax || len(told.order) > toldMax || len(told.lines) > len(told.order) {
-			t.Errorf("after texts of %d bytes: %d kept, %d counted, %d of %d", size, kept, told.bytes, len(told.lines), len(told.order))
+		if kept != resp.bytes || kept > maxCacheBytes || len(resp.order) > maxCacheEntries || len(resp.entries) > len(resp.order) {
+			t.Errorf("after texts of %d bytes: %d kept, %d counted, %d of %d", size, kept, resp.bytes, len(resp.entries), len(resp.order))
 		}
 	}
 }

@@ -9,18 +9,18 @@ import (
 )
 
 const (
-	// triesMax bounds the transactions that a node tries at once: each costs what it
-	// would cost to execute, and nobody else waits for it.
-	triesMax = 2
-	// changesMax bounds the values that an answer tells.
-	changesMax = 10_000
+	// maxDryRuns limits concurrent dry runs. Each costs as much as a real transaction, but no log
+	// serializes them.
+	maxDryRuns = 2
+	// maxChanges limits the changed values listed in one response.
+	maxChanges = 10_000
 )
 
-// try executes a transaction on the state as it is, and keeps nothing of it.
-func (c *call) try(txn tree.Txn) (fsm.Result, error) {
+// dryRun applies a transaction to the current state and discards the new state.
+func (c *call) dryRun(txn tree.Txn) (fsm.Result, error) {
 	select {
-	case c.s.tries <- struct{}{}:
-		defer func() { <-c.s.tries }()
+	case c.s.dryRunSlots <- struct{}{}:
+		defer func() { <-c.s.dryRunSlots }()
 	case <-c.r.Context().Done():
 		return fsm.Result{}, reject(wire.CodeBusy, wire.ParamDryRun, "others try their transactions")
 	}
@@ -32,19 +32,19 @@ func (c *call) try(txn tree.Txn) (fsm.Result, error) {
 	batch := view.Tree.Batch()
 	effect, err := batch.Apply(c.s.node.Now(), c.restricted(txn), nil)
 	if err != nil {
-		refused, ok := err.(*tree.Error) //nolint:errorlint // refusals are never wrapped
+		rejected, ok := err.(*tree.Error) //nolint:errorlint // rejections are never wrapped
 		if !ok {
 			return fsm.Result{}, err
 		}
-		result.Refused = refused
+		result.Refused = rejected
 		return result, nil
 	}
 	result.Effect, result.Touched = effect, batch.Touched()
 	return result, nil
 }
 
-// tellChanges adds what the change has changed, as far as that is known.
-func (c *call) tellChanges(told *wire.Result, result fsm.Result) {
+// addChanges adds the changed values to resp, if they are still known.
+func (c *call) addChanges(resp *wire.Result, result fsm.Result) {
 	touched := result.Touched
 	if touched == nil {
 		touched = c.s.node.Changed(c.r.Context(), result.Index, c.requestID)
@@ -52,32 +52,32 @@ func (c *call) tellChanges(told *wire.Result, result fsm.Result) {
 	if touched == nil {
 		return
 	}
-	told.Changes = []wire.Change{}
-	// Who may change claims, and not read them, does not read them here. Claims of the own
-	// project that end are the caller's.
+	resp.Changes = []wire.Change{}
+	// A caller who may write claims but not read them must not see them here. Callers with
+	// policy.WriteHolds change only their project's holds, which they may see.
 	rights := c.s.rightsOf(c.out.identity)
 	rights.consumers = rights.consumers || c.action == policy.WriteHolds
 	for change := range touched.Changes() {
-		if !rights.may(showChange(change)) {
+		if !rights.canSee(showChange(change)) {
 			continue
 		}
-		if len(told.Changes) == changesMax {
-			told.MoreChanges++
+		if len(resp.Changes) == maxChanges {
+			resp.MoreChanges++
 			continue
 		}
-		told.Changes = append(told.Changes, showChange(change))
+		resp.Changes = append(resp.Changes, showChange(change))
 	}
 }
 
 func showChange(c tree.Change) wire.Change {
 	return wire.Change{
-		Kind: string(c.Kind), Provider: uuidText(c.Provider), Name: c.Name, Consumer: uuidText(c.Consumer),
+		Kind: string(c.Kind), Provider: formatUUID(c.Provider), Name: c.Name, Consumer: formatUUID(c.Consumer),
 		Class: c.Class, Field: c.Field, Before: c.Before, After: c.After,
 	}
 }
 
-// uuidText is empty for the zero UUID.
-func uuidText(u tree.UUID) string {
+// formatUUID returns u as a string, or "" for the zero UUID.
+func formatUUID(u tree.UUID) string {
 	if u.IsZero() {
 		return ""
 	}

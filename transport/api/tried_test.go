@@ -12,8 +12,8 @@ import (
 	"github.com/treenode/treenode/transport/wire"
 )
 
-// asked sends one request, and returns the status with what was answered.
-func asked(t *testing.T, s *server, method, path, body string, header ...string) (int, string) {
+// doRequest sends one request and returns the status and body.
+func doRequest(t *testing.T, s *server, method, path, body string, header ...string) (int, string) {
 	t.Helper()
 	r := httptest.NewRequest(method, path, strings.NewReader(body))
 	if body != "" {
@@ -27,7 +27,7 @@ func asked(t *testing.T, s *server, method, path, body string, header ...string)
 	return out.Code, out.Body.String()
 }
 
-// A dry run says what would happen, refusals included, and nothing does.
+// A dry run reports the outcome, including rejections, and changes nothing.
 func TestDryRun(t *testing.T) {
 	s := newTestServer(t, newNode(), Config{})
 	create := `{"name": "rack"}`
@@ -38,78 +38,77 @@ func TestDryRun(t *testing.T) {
 		}
 		return r
 	}
-	would := result(asked(t, s, "POST", "/v1/providers?dry_run=true", create))
+	would := result(doRequest(t, s, "POST", "/v1/providers?dry_run=true", create))
 	if !would.DryRun || len(would.Changes) != 1 || would.Changes[0].After != "rack" {
 		t.Errorf("%+v", would)
 	}
-	if status, _ := asked(t, s, "GET", "/v1/providers/rack", ""); status != 404 {
+	if status, _ := doRequest(t, s, "GET", "/v1/providers/rack", ""); status != 404 {
 		t.Errorf("it is there: %d", status)
 	}
-	did := result(asked(t, s, "POST", "/v1/providers?changes=true", create))
+	did := result(doRequest(t, s, "POST", "/v1/providers?changes=true", create))
 	if did.DryRun || !slices.Equal(did.Changes, []wire.Change{{Kind: "provider", Provider: did.Created[0], Name: "rack", Field: "name", After: "rack"}}) {
 		t.Errorf("%+v", did)
 	}
-	if plain := result(asked(t, s, "POST", "/v1/providers", `{"name": "other"}`)); plain.Changes != nil {
+	if plain := result(doRequest(t, s, "POST", "/v1/providers", `{"name": "other"}`)); plain.Changes != nil {
 		t.Errorf("nobody asked for changes: %+v", plain)
 	}
-	if status, body := asked(t, s, "POST", "/v1/providers?dry_run=true", create); status != 409 || !strings.Contains(body, "duplicate_name") {
+	if status, body := doRequest(t, s, "POST", "/v1/providers?dry_run=true", create); status != 409 || !strings.Contains(body, "duplicate_name") {
 		t.Errorf("%d %s", status, body)
 	}
-	if status, body := asked(t, s, "POST", "/v1/providers?dry_run=maybe", create); status != 400 || !strings.Contains(body, `"field":"dry_run"`) {
+	if status, body := doRequest(t, s, "POST", "/v1/providers?dry_run=maybe", create); status != 400 || !strings.Contains(body, `"field":"dry_run"`) {
 		t.Errorf("%d %s", status, body)
 	}
 }
 
-// The same changes as lines of JSON and as server-sent events, and only what a caller
-// may see.
-func TestWatchForms(t *testing.T) {
+// JSON lines and server-sent events carry the same changes, limited to what the caller may see.
+func TestWatchFormats(t *testing.T) {
 	s := newTestServer(t, newNode(), Config{})
 	for _, name := range []string{"a", "b"} {
-		if status, body := asked(t, s, "POST", "/v1/providers", `{"name": "`+name+`"}`); status != 201 {
+		if status, body := doRequest(t, s, "POST", "/v1/providers", `{"name": "`+name+`"}`); status != 201 {
 			t.Fatal(body)
 		}
 	}
-	status, lines := asked(t, s, "GET", "/v1/watch?after=1", "")
+	status, lines := doRequest(t, s, "GET", "/v1/watch?after=1", "")
 	if status != 200 || strings.Count(lines, "\n") != 2 || !strings.HasPrefix(lines, `{"cursor":"c1:1"}`) || !strings.Contains(lines, `{"cursor":"c1:2","change":{`) || !strings.Contains(lines, `"after":"b"`) {
 		t.Errorf("%d\n%s", status, lines)
 	}
-	_, events := asked(t, s, "GET", "/v1/watch", "", "Accept", "text/event-stream", "Last-Event-Id", "c1:1")
+	_, events := doRequest(t, s, "GET", "/v1/watch", "", "Accept", "text/event-stream", "Last-Event-Id", "c1:1")
 	if !strings.HasPrefix(events, "id: c1:1\nevent: mark\ndata: {") || !strings.Contains(events, "\n\nid: c1:2\nevent: change\ndata: {") {
 		t.Errorf("%s", events)
 	}
 	for query, want := range map[string]string{
 		"after=other:1": "changes_gone", "after=x": "invalid", "below=nowhere": "provider_not_found", "consumer=x": "invalid",
 	} {
-		if status, body := asked(t, s, "GET", "/v1/watch?"+query, ""); status < 400 || !strings.Contains(body, want) {
+		if status, body := doRequest(t, s, "GET", "/v1/watch?"+query, ""); status < 400 || !strings.Contains(body, want) {
 			t.Errorf("%s: %d %s", query, status, body)
 		}
 	}
 }
 
-// Who may change claims, and not read them, learns nothing of them by trying or by removing.
-func TestChangesAreForThoseWhoMayRead(t *testing.T) {
+// A caller who may write but not read claims learns nothing about them from dry runs or deletions.
+func TestChangesRequireReadAccess(t *testing.T) {
 	p, err := policy.New(policy.Secure, []byte(policy.ReadConsumers+": 'role:admin'"))
 	if err != nil {
 		t.Fatal(err)
 	}
-	s := newTestServer(t, newNode(), Config{Auth: someone, Policy: p})
+	s := newTestServer(t, newNode(), Config{Auth: testIdentities, Policy: p})
 	const consumer = "/v1/consumers/6f9619ff-8b86-4011-b42d-00c04fc964ff"
 	for _, c := range []struct{ method, path, body string }{
 		{"POST", "/v1/providers", `{"name": "host"}`},
 		{"PUT", "/v1/providers/host/inventories", `{"inventories": {"VCPU": {"total": 8}}}`},
 		{"PUT", consumer, `{"project": "secret", "allocations": [{"provider": "host", "resources": {"VCPU": 2}}]}`},
 	} {
-		if status, body := asked(t, s, c.method, c.path, c.body, auth.TokenHeader, "admin"); status >= 300 {
+		if status, body := doRequest(t, s, c.method, c.path, c.body, auth.TokenHeader, "admin"); status >= 300 {
 			t.Fatalf("%s %s: %d %s", c.method, c.path, status, body)
 		}
 	}
 	for _, c := range []struct {
-		who, query string
-		sees       bool
+		consumers, query string
+		sees             bool
 	}{{"service", "?dry_run=true", false}, {"admin", "?dry_run=true", true}, {"service", "?changes=true", false}} {
-		status, body := asked(t, s, "DELETE", consumer+c.query, "", auth.TokenHeader, c.who)
+		status, body := doRequest(t, s, "DELETE", consumer+c.query, "", auth.TokenHeader, c.consumers)
 		if status != 200 || strings.Contains(body, "secret") != c.sees || strings.Contains(body, `"before":"2"`) != c.sees {
-			t.Errorf("%s %s: %d %s", c.who, c.query, status, body)
+			t.Errorf("%s %s: %d %s", c.consumers, c.query, status, body)
 		}
 	}
 }

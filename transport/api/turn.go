@@ -14,8 +14,8 @@ import (
 )
 
 // turnOf returns how a claim waits in the queue, given the time that is left.
-func turnOf(f wire.FindClaim, left time.Duration) cluster.Turn {
-	t := cluster.Turn{Ticket: f.Ticket, For: max(0, left)}
+func turnOf(f wire.FindClaim, remaining time.Duration) cluster.Turn {
+	t := cluster.Turn{Ticket: f.Ticket, For: max(0, remaining)}
 	if t.Ticket == wire.TicketNew {
 		t.Ticket = ""
 	}
@@ -23,10 +23,10 @@ func turnOf(f wire.FindClaim, left time.Duration) cluster.Turn {
 }
 
 // waitingResponse reports what a claim waits for.
-func (c *call) waitingResponse(w *cluster.Waiting) (answer, error) {
+func (c *call) waitingResponse(w *cluster.Waiting) (response, error) {
 	view, err := c.s.node.Read(c.r.Context(), cluster.Stale, 0)
 	if err != nil {
-		return answer{}, err
+		return response{}, err
 	}
 	resp := &wire.Waiting{Ticket: w.Ticket, Ahead: int64(w.Ahead), Cause: string(w.Cause)}
 	if machine, ok := view.Tree.Find(tree.ByUUID(w.Machine)); ok {
@@ -34,24 +34,24 @@ func (c *call) waitingResponse(w *cluster.Waiting) (answer, error) {
 	}
 	if w.Limit != nil {
 		rejected := fromTree(&tree.Error{Code: tree.CodeLimitExceeded, Limit: w.Limit})
-		c.tellHolders(rejected)
+		c.addLimitHolders(rejected)
 		resp.Exceeds = rejected.Limit
 	}
-	return answer{body: wire.Result{State: stateOf(view), RequestID: c.requestID.String(), Waiting: resp}}, nil
+	return response{body: wire.Result{State: stateOf(view), RequestID: c.requestID.String(), Waiting: resp}}, nil
 }
 
 // needsLastRequest reports whether a wait ran out before the queue evaluated its claim, as during
 // an election, although there is room. The client then gets a waiting response, and its last
 // request, which does not wait, is decided at once.
-func (c *call) needsLastRequest(f wire.FindClaim, print fsm.Question, choice *candidates.Choice, w *cluster.Waiting) bool {
-	return f.WaitSeconds > 0 && w.Cause == queue.ForTurn && c.whyNot(f, print, choice) == nil
+func (c *call) needsLastRequest(f wire.FindClaim, fingerprint fsm.Question, choice *candidates.Choice, w *cluster.Waiting) bool {
+	return f.WaitSeconds > 0 && w.Cause == queue.ForTurn && c.explainNoChoice(f, fingerprint, choice) == nil
 }
 
 // endWait returns the rejection of a claim whose wait is over, or its result if a duplicate of
 // the request was executed. The rejection has an explanation if one can be had: a busy node must
 // not turn the end of a wait into an error that invites a retry.
-func (c *call) endWait(f wire.FindClaim, print fsm.Question, choice *candidates.Choice, w *cluster.Waiting) (fsm.Result, error) {
-	explained := c.whyNot(f, print, choice)
+func (c *call) endWait(f wire.FindClaim, fingerprint fsm.Question, choice *candidates.Choice, w *cluster.Waiting) (fsm.Result, error) {
+	explained := c.explainNoChoice(f, fingerprint, choice)
 	if e, ok := errors.AsType[*wire.Error](explained); ok && e.Kind == wire.Rejected {
 		return fsm.Result{}, e
 	}
@@ -59,7 +59,7 @@ func (c *call) endWait(f wire.FindClaim, print fsm.Question, choice *candidates.
 	if err != nil {
 		return fsm.Result{}, err
 	}
-	if result, _, err := view.Asked(c.requestID, print); err == nil && result != nil && result.Refused == nil {
+	if result, _, err := view.Asked(c.requestID, fingerprint); err == nil && result != nil && result.Refused == nil {
 		return *result, nil
 	}
 	reason := "there was no room in time"

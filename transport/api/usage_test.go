@@ -9,22 +9,22 @@ import (
 	"github.com/treenode/treenode/transport/wire"
 )
 
-// Sums end when nobody waits for them any more.
-func TestSumsEndWithTheirCaller(t *testing.T) {
+// A usage query stops when its context is canceled.
+func TestUsageStopsOnCancel(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	looked := 0
 	endless := func(yield func(tree.Holding) bool) {
 		for yield(tree.Holding{}) {
-			if looked++; looked == 3*scanStride/2 {
+			if looked++; looked == 3*scanCheckInterval/2 {
 				cancel()
 			}
 		}
 	}
-	sums := usageSums{apart: map[string]bool{wire.ByProject: true}, of: map[usageKey]*wire.Usage{}}
+	sums := usageSums{groupBy: map[string]bool{wire.ByProject: true}, groups: map[usageKey]*wire.Usage{}}
 	if err := sums.addAll(ctx, endless); !errors.Is(err, context.Canceled) {
 		t.Errorf("ended by %v", err)
 	}
-	if looked > 2*scanStride {
+	if looked > 2*scanCheckInterval {
 		t.Errorf("%d were looked at", looked)
 	}
 }

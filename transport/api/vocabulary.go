@@ -8,13 +8,13 @@ import (
 	"github.com/treenode/treenode/transport/wire"
 )
 
-// namesMax bounds a list of names, which has no pages: a prefix cuts it down.
-const namesMax = 100_000
+// maxNames limits a list of names. The list has no pages; callers narrow it with a prefix.
+const maxNames = 100_000
 
-func (c *call) names(all func(*tree.State) []string) (answer, error) {
+func (c *call) listNames(all func(*tree.State) []string) (response, error) {
 	view, err := c.view()
 	if err != nil {
-		return answer{}, err
+		return response{}, err
 	}
 	names := []string{}
 	prefix := c.query.Get("prefix")
@@ -23,28 +23,28 @@ func (c *call) names(all func(*tree.State) []string) (answer, error) {
 			names = append(names, name)
 		}
 	}
-	if len(names) > c.s.namesMax {
-		return answer{}, reject(wire.CodeTooLarge, "prefix", "%d names begin like this, the limit of one answer is %d; give a longer prefix", len(names), c.s.namesMax)
+	if len(names) > c.s.maxNames {
+		return response{}, reject(wire.CodeTooLarge, "prefix", "%d names begin like this, the limit of one answer is %d; give a longer prefix", len(names), c.s.maxNames)
 	}
 	slices.Sort(names)
-	return answer{body: wire.Names{State: stateOf(view), Names: names}}, nil
+	return response{body: wire.Names{State: stateOf(view), Names: names}}, nil
 }
 
-func (c *call) listClasses() (answer, error) { return c.names((*tree.State).ResourceClasses) }
-func (c *call) listTraits() (answer, error)  { return c.names((*tree.State).Traits) }
+func (c *call) listClasses() (response, error) { return c.listNames((*tree.State).ResourceClasses) }
+func (c *call) listTraits() (response, error)  { return c.listNames((*tree.State).Traits) }
 
-func (c *call) createClass() (answer, error) {
-	return c.do("", nil, wire.Op{CreateResourceClass: &wire.ResourceClassName{Name: c.r.PathValue("name")}})
+func (c *call) createClass() (response, error) {
+	return c.mutateOps("", nil, wire.Op{CreateResourceClass: &wire.ResourceClassName{Name: c.r.PathValue("name")}})
 }
 
-func (c *call) deleteClass() (answer, error) {
-	return c.do("", nil, wire.Op{RemoveResourceClass: &wire.ResourceClassName{Name: c.r.PathValue("name")}})
+func (c *call) deleteClass() (response, error) {
+	return c.mutateOps("", nil, wire.Op{RemoveResourceClass: &wire.ResourceClassName{Name: c.r.PathValue("name")}})
 }
 
-func (c *call) createTrait() (answer, error) {
-	return c.do("", nil, wire.Op{CreateTrait: &wire.TraitName{Name: c.r.PathValue("name")}})
+func (c *call) createTrait() (response, error) {
+	return c.mutateOps("", nil, wire.Op{CreateTrait: &wire.TraitName{Name: c.r.PathValue("name")}})
 }
 
-func (c *call) deleteTrait() (answer, error) {
-	return c.do("", nil, wire.Op{RemoveTrait: &wire.TraitName{Name: c.r.PathValue("name")}})
+func (c *call) deleteTrait() (response, error) {
+	return c.mutateOps("", nil, wire.Op{RemoveTrait: &wire.TraitName{Name: c.r.PathValue("name")}})
 }

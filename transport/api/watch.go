@@ -15,109 +15,109 @@ import (
 )
 
 const (
-	// watchersMax bounds the watches that a node serves at once.
-	watchersMax = 4096
-	// markEvery is how often a quiet watch hears how far the node is: sooner than
-	// clients and proxies give a silent connection up.
-	markEvery = 3 * time.Second
-	// watchPieceTimeout bounds the writing of one piece. Who takes longer is cut off; it
-	// has the cursor of what it got.
-	watchPieceTimeout = 10 * time.Second
-	// watchPieceBytes is about how much is written at once to a watch that catches up.
-	watchPieceBytes = 64 << 10
+	// maxWatches limits concurrent watches per node.
+	maxWatches = 4096
+	// progressInterval is how often an idle watch receives the node's current cursor. It is shorter
+	// than the idle timeouts of clients and proxies.
+	progressInterval = 3 * time.Second
+	// watchChunkTimeout limits the time to write one chunk. A slower client is disconnected and can
+	// resume from its last cursor.
+	watchChunkTimeout = 10 * time.Second
+	// watchChunkBytes is the approximate size of one write to a watch that is catching up.
+	watchChunkBytes = 64 << 10
 
-	mediaLines  = "application/jsonl"
-	mediaEvents = "text/event-stream"
+	mediaTypeJSONLines = "application/jsonl"
+	mediaTypeSSE       = "text/event-stream"
 )
 
-func changeRoutes() []route {
+func watchRoutes() []route {
 	return []route{{
 		method: http.MethodGet, path: "/v1/watch", query: []string{"after", "below", "project", "consumer", "kinds", "objects"},
-		action: policy.ReadProviders, answer: wire.Event{}, pieces: true, serve: (*call).watch,
+		action: policy.ReadProviders, response: wire.Event{}, streams: true, serve: (*call).watch,
 	}}
 }
 
-// watcher is one watch.
+// watcher serves one watch request.
 type watcher struct {
-	c    *call
-	form form
-	at   uint64 // everything up to here was told, unless it has a seat
-	seat *seat  // nil while it is behind
-	// asked is when the caller's rights were looked at.
-	asked time.Time
-	// alone is for how many marks the node has known no leader.
-	alone      int
-	connection *http.ResponseController
-	bounded    time.Time // when it got its last deadline
+	c         *call
+	format    watchFormat
+	sentIndex uint64        // last log index sent; not updated while sub is set
+	sub       *subscription // nil while catching up
+	// rightsCheckedAt is when the caller's rights were last checked.
+	rightsCheckedAt time.Time
+	// leaderlessTicks counts consecutive progress ticks without a known leader.
+	leaderlessTicks int
+	conn            *http.ResponseController
+	deadlineSetAt   time.Time // when the write deadline was last set
 }
 
-// watch streams the changes behind a cursor.
-func (c *call) watch() (answer, error) {
-	w := &watcher{c: c, asked: c.s.now(), connection: http.NewResponseController(c.out)}
-	w.form.cluster, w.form.events = c.s.node.Status().ClusterID, strings.Contains(c.r.Header.Get("Accept"), mediaEvents)
+// watch streams the changes after a cursor.
+func (c *call) watch() (response, error) {
+	w := &watcher{c: c, rightsCheckedAt: c.s.now(), conn: http.NewResponseController(c.out)}
+	w.format.clusterID, w.format.sse = c.s.node.Status().ClusterID, strings.Contains(c.r.Header.Get("Accept"), mediaTypeSSE)
 	view, err := c.s.node.Read(c.r.Context(), cluster.Linearizable, 0)
 	if err != nil {
-		return answer{}, err
+		return response{}, err
 	}
-	if w.form.filter, err = c.eventFilter(view); err != nil {
-		return answer{}, err
+	if w.format.filter, err = c.eventFilter(view); err != nil {
+		return response{}, err
 	}
 	after := c.query.Get("after")
 	if after == "" {
-		after = c.r.Header.Get("Last-Event-Id") // what browsers send when they come back
+		after = c.r.Header.Get("Last-Event-Id") // sent by browsers when they reconnect
 	}
-	w.at = view.Index
+	w.sentIndex = view.Index
 	if after != "" {
-		if w.at, err = w.parse(after); err != nil {
-			return answer{}, err
+		if w.sentIndex, err = w.parseCursor(after); err != nil {
+			return response{}, err
 		}
 	}
-	page, err := c.s.node.Changes(w.at)
+	page, err := c.s.node.Changes(w.sentIndex)
 	if err != nil {
-		return answer{}, gone(err)
+		return response{}, feedError(err)
 	}
-	// The read showed everything that any node has told of. Who is ahead of that would wait
-	// in silence, and miss what comes until the log is as long.
-	if is := max(view.Index, page.Applied); w.at > is {
-		return answer{}, reject(wire.CodeChangesGone, "after", "the log has %d entries, not %d: that is of another cluster; list again", is, w.at)
+	// The linearizable read covers every index that any node has sent. A watch from a later index would
+	// silently miss all changes until the log reached it.
+	if lastIndex := max(view.Index, page.Applied); w.sentIndex > lastIndex {
+		return response{}, reject(wire.CodeChangesGone, "after", "the log has %d entries, not %d: that is of another cluster; list again", lastIndex, w.sentIndex)
 	}
-	c.out.Header().Set("X-Accel-Buffering", "no") // nginx, and what took that over from it, else keeps events until there are many
-	media := mediaLines
-	if w.form.events {
-		media = mediaEvents
+	c.out.Header().Set("X-Accel-Buffering", "no") // otherwise nginx and similar proxies buffer the events
+	media := mediaTypeJSONLines
+	if w.format.sse {
+		media = mediaTypeSSE
 	}
-	if c.out.head {
-		return answer{media: media, direct: func() error { return nil }}, nil
+	if c.out.isHead {
+		return response{mediaType: media, direct: func() error { return nil }}, nil
 	}
 	select {
-	case c.s.watchers <- struct{}{}:
+	case c.s.watchSlots <- struct{}{}:
 	default:
-		return answer{}, reject(wire.CodeBusy, "", "this node has %d watches already", cap(c.s.watchers))
+		return response{}, reject(wire.CodeBusy, "", "this node has %d watches already", cap(c.s.watchSlots))
 	}
-	return answer{media: media, direct: func() error {
-		defer func() { <-c.s.watchers }()
+	return response{mediaType: media, direct: func() error {
+		defer func() { <-c.s.watchSlots }()
 		return w.run()
 	}}, nil
 }
 
-// parse reads a cursor, or the index of a list's answer.
-func (w *watcher) parse(text string) (uint64, error) {
-	of, number, whole := strings.Cut(text, ":")
-	if !whole {
-		of, number = w.form.cluster, text
+// parseCursor parses a cursor, or the plain index from a list response.
+func (w *watcher) parseCursor(text string) (uint64, error) {
+	clusterID, number, hasCluster := strings.Cut(text, ":")
+	if !hasCluster {
+		clusterID, number = w.format.clusterID, text
 	}
 	index, err := strconv.ParseUint(number, 10, 64)
 	if err != nil {
 		return 0, reject(wire.CodeInvalid, "after", "%q is neither a cursor nor the index of an answer", excerpt(text))
 	}
-	if of != w.form.cluster {
+	if clusterID != w.format.clusterID {
 		return 0, reject(wire.CodeChangesGone, "after", "the cursor is of another cluster: list again")
 	}
 	return index, nil
 }
 
-// gone is the refusal where changes are missing.
-func gone(err error) error {
+// feedError converts feed.ErrGone to an API error. Other errors are returned unchanged.
+func feedError(err error) error {
 	if errors.Is(err, feed.ErrGone) {
 		return reject(wire.CodeChangesGone, "after", "some changes since then are not kept any more: list again")
 	}
@@ -125,149 +125,149 @@ func gone(err error) error {
 }
 
 func (w *watcher) run() error {
-	marks := time.NewTicker(markEvery)
-	defer marks.Stop()
-	defer w.leave()
-	if err := w.write(wire.Event{Cursor: w.form.cursor(w.at)}); err != nil { // the caller knows that it watches
+	ticker := time.NewTicker(progressInterval)
+	defer ticker.Stop()
+	defer w.unsubscribe()
+	if err := w.write(wire.Event{Cursor: w.format.cursor(w.sentIndex)}); err != nil { // confirms that the watch has started
 		return err
 	}
 	for {
-		if w.c.s.now().Sub(w.asked) >= rightsEvery {
-			if err := w.renewRights(); err != nil {
+		if w.c.s.now().Sub(w.rightsCheckedAt) >= rightsCheckInterval {
+			if err := w.refreshRights(); err != nil {
 				return w.write(wire.Event{Error: wireError(err)})
 			}
 		}
-		var news <-chan struct{}
-		if w.seat == nil {
-			page, err := w.c.s.node.Changes(w.at)
+		var ready <-chan struct{}
+		if w.sub == nil {
+			page, err := w.c.s.node.Changes(w.sentIndex)
 			if err != nil {
-				return w.write(wire.Event{Error: wireError(gone(err))})
+				return w.write(wire.Event{Error: wireError(feedError(err))})
 			}
 			if err := w.catchUp(page); err != nil {
 				return err
 			}
-			if news = page.More; news == nil {
+			if ready = page.More; ready == nil {
 				continue
 			}
-			w.seat = w.c.s.audience.join(w.form, w.at, page.Applied)
+			w.sub = w.c.s.hub.subscribe(w.format, w.sentIndex, page.Applied)
 		}
-		if w.seat != nil {
-			news = w.seat.news
+		if w.sub != nil {
+			ready = w.sub.ready
 		}
 		select {
-		case <-news:
-			if err := w.take(); err != nil {
+		case <-ready:
+			if err := w.sendPending(); err != nil {
 				return err
 			}
-		case <-marks.C:
-			if w.cutOff() {
+		case <-ticker.C:
+			if w.isolated() {
 				return nil
 			}
-			if err := w.mark(); err != nil {
+			if err := w.sendProgress(); err != nil {
 				return err
 			}
-		case <-w.c.out.gone:
+		case <-w.c.out.clientGone:
 			return nil
-		case <-w.c.s.ending:
-			return nil // the client goes on at another node
+		case <-w.c.s.shutdown:
+			return nil // the client resumes on another node
 		}
 	}
 }
 
-// catchUp tells a page of changes to a watch that is behind.
+// catchUp sends a page of changes to a watch that is not subscribed yet.
 func (w *watcher) catchUp(page feed.Page) error {
-	var piece bytes.Buffer
+	var chunk bytes.Buffer
 	for i := range page.Entries {
-		words, err := w.c.s.told.words(w.form, &page.Entries[i])
+		encoded, err := w.c.s.eventCache.encode(w.format, &page.Entries[i])
 		if err != nil {
 			return err
 		}
-		if piece.Write(words); piece.Len() < watchPieceBytes {
+		if chunk.Write(encoded); chunk.Len() < watchChunkBytes {
 			continue
 		}
-		if err := w.send(piece.Bytes()); err != nil {
+		if err := w.send(chunk.Bytes()); err != nil {
 			return err
 		}
-		piece.Reset()
+		chunk.Reset()
 	}
-	w.at = page.Reached
-	if piece.Len() == 0 {
+	w.sentIndex = page.Reached
+	if chunk.Len() == 0 {
 		return nil
 	}
-	return w.send(piece.Bytes())
+	return w.send(chunk.Bytes())
 }
 
-// take tells what waits at the seat, and gives up one where nothing more comes.
-func (w *watcher) take() error {
-	if w.seat == nil {
+// sendPending sends the subscription's queued chunks, and drops the subscription if it is closed.
+func (w *watcher) sendPending() error {
+	if w.sub == nil {
 		return nil
 	}
-	pieces, at, left := w.seat.told()
-	if left {
-		w.seat, w.at = nil, at
+	chunks, index, closed := w.sub.drain()
+	if closed {
+		w.sub, w.sentIndex = nil, index
 	}
-	return w.send(pieces...)
+	return w.send(chunks...)
 }
 
-// mark tells how far the node is, where nothing else is to be told.
-func (w *watcher) mark() error {
-	at, quiet := w.at, true
-	if w.seat != nil {
-		at, quiet = w.c.s.audience.reached(w.seat)
+// sendProgress sends the current cursor, unless events are pending.
+func (w *watcher) sendProgress() error {
+	index, idle := w.sentIndex, true
+	if w.sub != nil {
+		index, idle = w.c.s.hub.progress(w.sub)
 	}
-	if !quiet {
+	if !idle {
 		return nil
 	}
-	return w.write(wire.Event{Cursor: w.form.cursor(at)})
+	return w.write(wire.Event{Cursor: w.format.cursor(index)})
 }
 
-// cutOff reports whether the node has had no leader for longer than an election takes. Others
-// may be far ahead of it then, and nobody should take its silence for theirs: the client goes
-// on at one that has a leader, or knows that there is none.
-func (w *watcher) cutOff() bool {
+// isolated reports whether the node has had no leader for longer than an election takes. Other nodes
+// may then be far ahead, and the client must not conclude that nothing has changed. Ending the watch
+// makes it resume on a node that has a leader, or learn that none has.
+func (w *watcher) isolated() bool {
 	if w.c.s.node.Status().LeaderID != "" {
-		w.alone = 0
+		w.leaderlessTicks = 0
 		return false
 	}
-	w.alone++
-	return w.alone > 1
+	w.leaderlessTicks++
+	return w.leaderlessTicks > 1
 }
 
-// leave gives the seat back. What waits there is for take.
-func (w *watcher) leave() {
-	if w.seat != nil {
-		w.c.s.audience.leave(w.seat)
+// unsubscribe leaves the hub. Queued chunks remain for sendPending.
+func (w *watcher) unsubscribe() {
+	if w.sub != nil {
+		w.c.s.hub.unsubscribe(w.sub)
 	}
 }
 
 func (w *watcher) write(e wire.Event) error {
 	var b bytes.Buffer
-	if err := w.form.line(&b, e); err != nil {
+	if err := w.format.encodeEvent(&b, e); err != nil {
 		return err
 	}
 	return w.send(b.Bytes())
 }
 
-// send writes pieces at once. Each has its time.
-func (w *watcher) send(pieces ...[]byte) error {
-	if len(pieces) == 0 {
+// send writes the chunks and flushes. Each write has at least watchChunkTimeout.
+func (w *watcher) send(chunks ...[]byte) error {
+	if len(chunks) == 0 {
 		return nil
 	}
-	for _, rest := range pieces {
+	for _, rest := range chunks {
 		for len(rest) > 0 {
-			piece := rest[:min(len(rest), watchPieceBytes)]
-			rest = rest[len(piece):]
-			if now := time.Now(); now.Sub(w.bounded) > watchPieceTimeout/10 {
-				// A writer that is no connection has no deadlines, and needs none.
-				_ = w.connection.SetWriteDeadline(now.Add(watchPieceTimeout + watchPieceTimeout/10))
-				w.bounded = now
+			chunk := rest[:min(len(rest), watchChunkBytes)]
+			rest = rest[len(chunk):]
+			if now := time.Now(); now.Sub(w.deadlineSetAt) > watchChunkTimeout/10 {
+				// The error is ignored: a writer that is not a connection needs no deadline.
+				_ = w.conn.SetWriteDeadline(now.Add(watchChunkTimeout + watchChunkTimeout/10))
+				w.deadlineSetAt = now
 			}
-			if _, err := w.c.out.Write(piece); err != nil {
+			if _, err := w.c.out.Write(chunk); err != nil {
 				return err
 			}
 		}
 	}
-	if err := w.connection.Flush(); err != nil && !errors.Is(err, http.ErrNotSupported) {
+	if err := w.conn.Flush(); err != nil && !errors.Is(err, http.ErrNotSupported) {
 		return err
 	}
 	return nil

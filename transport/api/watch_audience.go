@@ -11,229 +11,230 @@ import (
 )
 
 const (
-	// watchRest is the rest after a round for each watch that it had news for: what changes
-	// meanwhile is told together. A piece takes a node about a tenth of that, so that
-	// watching leaves the processor to those who write, however many watch.
-	watchRest = 100 * time.Microsecond
-	// watchRestWorth is the shortest rest that is worth waking up from.
-	watchRestWorth = time.Millisecond
-	// roundBytesMax is when a round has enough words, seatBytesMax how many may wait for
-	// one who reads slowly. One piece always may.
-	roundBytesMax = 1 << 20
-	seatBytesMax  = 128 << 10
+	// pausePerWatch is how long the hub pauses after a round, per watch that it woke. Changes during
+	// the pause are sent together. Sending a chunk costs about a tenth of this, so watches leave most
+	// of the CPU to writers, however many there are.
+	pausePerWatch = 100 * time.Microsecond
+	// minHubPause is the shortest pause that is worth a timer.
+	minHubPause = time.Millisecond
+	// maxRoundBytes ends a round of encoding. maxQueuedBytes limits the queue of a slow reader; a
+	// single chunk is always accepted.
+	maxRoundBytes  = 1 << 20
+	maxQueuedBytes = 128 << 10
 )
 
-// audience are the watches that were told all there is. One goroutine follows the changes
-// for them: it finds who is concerned, puts a change into words once for all of the same
-// form, and wakes nobody else. Nothing runs while the audience is empty.
+// watchHub delivers changes to the watches that are up to date. One goroutine follows the feed, encodes
+// each change once per format, and wakes only the watches that it affects. The goroutine runs only
+// while there are subscribers.
 //
-// Whoever is behind reads by itself, and takes a seat when it is not any more.
-type audience struct {
+// A watch that is behind reads the feed itself and subscribes once it has caught up.
+type watchHub struct {
 	node Node
-	// at is up to where everything was handed out. It never goes beyond a piece that was not.
-	at atomic.Uint64
+	// delivered is the log index up to which all events have been queued. It advances only after they
+	// are queued.
+	delivered atomic.Uint64
+
+	mu         sync.Mutex
+	groups     map[watchFormat]*watchGroup
+	byInterest map[interest][]*watchGroup
+	// stop is closed when the last subscriber leaves. It is nil while there is none.
+	stop chan struct{}
+}
+
+// watchGroup holds the subscriptions that share a format and so receive the same bytes.
+type watchGroup struct {
+	format watchFormat
+	subs   []*subscription
+	// lastMatched is the last log index for which matchingGroups returned this group.
+	lastMatched uint64
+	// The encoded events of the current round, and the offset at which each log entry ends.
+	encoded bytes.Buffer
+	ends    []entryEnd
+}
+
+type entryEnd struct {
+	index  uint64
+	offset int
+}
+
+// subscription queues encoded events for one watch.
+type subscription struct {
+	group    *watchGroup
+	position int // index in group.subs
+	// startIndex is the last log index that the watch had when it subscribed.
+	startIndex uint64
+	ready      chan struct{} // capacity 1
 
 	mu     sync.Mutex
-	groups map[form]*group
-	about  map[interest][]*group
-	// over is closed when the last one leaves; nil while nobody is there.
-	over chan struct{}
-}
-
-// group are the seats of those who are told the same.
-type group struct {
-	form  form
-	seats []*seat
-	// asked is the last entry that it was thought of at.
-	asked uint64
-	// Of the round that goes on: the words, and where those of each entry end.
-	text bytes.Buffer
-	ends []end
-}
-
-type end struct {
-	index uint64
-	at    int
-}
-
-// seat is where news wait for one watch.
-type seat struct {
-	group *group
-	place int // in the group
-	// ahead is up to where the watch knew everything when it came.
-	ahead uint64
-	news  chan struct{} // has room for one
-
-	mu     sync.Mutex
-	pieces [][]byte // shared: nobody writes to them
+	chunks [][]byte // shared between subscriptions; read-only
 	bytes  int
-	// left says that nothing more comes, and at up to where everything did.
-	left bool
-	at   uint64
+	// closed means that nothing more is queued. All events up to the log index closedAt were.
+	closed   bool
+	closedAt uint64
 }
 
-func newAudience(node Node) *audience {
-	return &audience{node: node, groups: map[form]*group{}, about: map[interest][]*group{}}
+func newWatchHub(node Node) *watchHub {
+	return &watchHub{node: node, groups: map[watchFormat]*watchGroup{}, byInterest: map[interest][]*watchGroup{}}
 }
 
-// join gives a seat to a watch that knows everything up to an index, and the node has
-// applied what it has. Nil says that there is more already.
-func (a *audience) join(f form, knows, applied uint64) *seat {
-	a.mu.Lock()
-	defer a.mu.Unlock()
+// subscribe adds a watch that has everything up to the index sent; applied is the node's applied index.
+// It returns nil if the hub is already past sent, so that the watch must catch up first.
+func (h *watchHub) subscribe(f watchFormat, sent, applied uint64) *subscription {
+	h.mu.Lock()
+	defer h.mu.Unlock()
 	switch {
-	case a.over == nil:
-		a.at.Store(min(knows, applied))
-		a.over = make(chan struct{})
-		go a.follow(a.over)
-	case a.at.Load() > knows:
+	case h.stop == nil:
+		h.delivered.Store(min(sent, applied))
+		h.stop = make(chan struct{})
+		go h.run(h.stop)
+	case h.delivered.Load() > sent:
 		return nil
 	}
-	g := a.groups[f]
+	g := h.groups[f]
 	if g == nil {
-		g = &group{form: f}
-		a.groups[f] = g
-		a.about[f.filter.interest()] = append(a.about[f.filter.interest()], g)
+		g = &watchGroup{format: f}
+		h.groups[f] = g
+		h.byInterest[f.filter.interest()] = append(h.byInterest[f.filter.interest()], g)
 	}
-	s := &seat{group: g, place: len(g.seats), ahead: knows, news: make(chan struct{}, 1)}
-	g.seats = append(g.seats, s)
+	s := &subscription{group: g, position: len(g.subs), startIndex: sent, ready: make(chan struct{}, 1)}
+	g.subs = append(g.subs, s)
 	return s
 }
 
-// leave gives a seat back. What waits there may still be taken.
-func (a *audience) leave(s *seat) {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	a.remove(s, a.at.Load())
+// unsubscribe closes a subscription. Its queued chunks can still be drained.
+func (h *watchHub) unsubscribe(s *subscription) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.remove(s, h.delivered.Load())
 }
 
-// remove ends a seat that was handed everything up to an index. It needs the lock.
-func (a *audience) remove(s *seat, at uint64) {
-	if !s.leave(max(at, s.ahead)) {
+// remove closes a subscription that has received everything up to index. The caller must hold h.mu.
+func (h *watchHub) remove(s *subscription, index uint64) {
+	if !s.close(max(index, s.startIndex)) {
 		return
 	}
 	g := s.group
-	last := len(g.seats) - 1
-	g.seats[s.place], g.seats[last].place = g.seats[last], s.place
-	g.seats[last] = nil
-	if g.seats = g.seats[:last]; last > 0 {
+	last := len(g.subs) - 1
+	g.subs[s.position], g.subs[last].position = g.subs[last], s.position
+	g.subs[last] = nil
+	if g.subs = g.subs[:last]; last > 0 {
 		return
 	}
-	delete(a.groups, g.form)
-	of := g.form.filter.interest()
-	for i, other := range a.about[of] {
+	delete(h.groups, g.format)
+	key := g.format.filter.interest()
+	for i, other := range h.byInterest[key] {
 		if other == g {
-			a.about[of] = append(a.about[of][:i:i], a.about[of][i+1:]...)
+			h.byInterest[key] = append(h.byInterest[key][:i:i], h.byInterest[key][i+1:]...)
 		}
 	}
-	if len(a.about[of]) == 0 {
-		delete(a.about, of)
+	if len(h.byInterest[key]) == 0 {
+		delete(h.byInterest, key)
 	}
-	if len(a.groups) == 0 {
-		close(a.over)
-		a.over = nil
+	if len(h.groups) == 0 {
+		close(h.stop)
+		h.stop = nil
 	}
 }
 
-// follow tells the audience of changes until it is over.
-func (a *audience) follow(over <-chan struct{}) {
-	// A node that went down says so only when it is asked.
-	look, rest := time.NewTicker(markEvery), time.NewTimer(0)
-	defer look.Stop()
-	defer rest.Stop()
+// run delivers changes until stop is closed.
+func (h *watchHub) run(stop <-chan struct{}) {
+	// Poll as well, because a node that has failed reports it only when queried.
+	poll, pause := time.NewTicker(progressInterval), time.NewTimer(0)
+	defer poll.Stop()
+	defer pause.Stop()
 	for {
-		began := time.Now()
-		page, err := a.node.Changes(a.at.Load())
-		woken, all := a.tell(over, page, err)
-		if left := time.Duration(woken)*watchRest - time.Since(began); left > watchRestWorth {
-			rest.Reset(left)
+		start := time.Now()
+		page, err := h.node.Changes(h.delivered.Load())
+		woken, caughtUp := h.deliver(stop, page, err)
+		if remaining := time.Duration(woken)*pausePerWatch - time.Since(start); remaining > minHubPause {
+			pause.Reset(remaining)
 			select {
-			case <-rest.C:
-			case <-over:
+			case <-pause.C:
+			case <-stop:
 				return
 			}
 		}
-		if !all {
+		if !caughtUp {
 			continue
 		}
 		select {
 		case <-page.More:
-		case <-look.C:
-		case <-over:
+		case <-poll.C:
+		case <-stop:
 			return
 		}
 	}
 }
 
-// tell hands out what is new. It returns how many it has woken, and whether that was all
-// there is.
-func (a *audience) tell(over <-chan struct{}, page feed.Page, err error) (woken int, all bool) {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	if a.over != over {
-		return 0, true // this audience has gone
+// deliver queues the events of a page. It returns the number of watches woken, and whether the hub has
+// caught up with the feed.
+func (h *watchHub) deliver(stop <-chan struct{}, page feed.Page, err error) (woken int, caughtUp bool) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if h.stop != stop {
+		return 0, true // all subscribers of this goroutine have left
 	}
-	var round []*group
+	var round []*watchGroup
 	reached := page.Reached
 	if err == nil {
-		round, reached, err = a.words(page)
+		round, reached, err = h.encodePage(page)
 	}
-	if err != nil { // each of them hears it when it asks by itself
-		for _, g := range a.groups {
-			for _, s := range slices.Backward(g.seats) {
-				a.remove(s, a.at.Load())
+	if err != nil { // each watch gets the error when it reads the feed itself
+		for _, g := range h.groups {
+			for _, s := range slices.Backward(g.subs) {
+				h.remove(s, h.delivered.Load())
 			}
 		}
 		return 0, true
 	}
 	for _, g := range round {
-		woken += len(g.seats)
-		text, ends := g.text.Bytes(), g.ends
-		g.text, g.ends = bytes.Buffer{}, nil
-		for _, s := range slices.Backward(g.seats) {
-			if !s.take(text, ends) {
-				a.remove(s, a.at.Load()) // it is slow
+		woken += len(g.subs)
+		encoded, ends := g.encoded.Bytes(), g.ends
+		g.encoded, g.ends = bytes.Buffer{}, nil
+		for _, s := range slices.Backward(g.subs) {
+			if !s.enqueue(encoded, ends) {
+				h.remove(s, h.delivered.Load()) // too slow; it catches up on its own
 			}
 		}
 	}
-	a.at.Store(reached)
+	h.delivered.Store(reached)
 	return woken, page.More != nil && reached == page.Reached
 }
 
-// words puts the entries of a page into words for those whom they concern. It returns
-// them, and up to where there are words.
-func (a *audience) words(page feed.Page) (round []*group, reached uint64, err error) {
+// encodePage encodes the entries of a page for the groups that they affect. It returns those groups and
+// the last log index that it covered.
+func (h *watchHub) encodePage(page feed.Page) (round []*watchGroup, reached uint64, err error) {
 	size := 0
 	for i := range page.Entries {
-		if size > roundBytesMax {
+		if size > maxRoundBytes {
 			return round, page.Entries[i-1].Index, nil
 		}
-		e := &change{Entry: &page.Entries[i]}
-		for _, g := range a.concerned(e) {
-			before := g.text.Len()
-			if err := g.form.words(&g.text, e); err != nil {
+		e := &watchEntry{Entry: &page.Entries[i]}
+		for _, g := range h.matchingGroups(e) {
+			before := g.encoded.Len()
+			if err := g.format.encodeEntry(&g.encoded, e); err != nil {
 				return nil, 0, err
 			}
-			if g.text.Len() == before {
+			if g.encoded.Len() == before {
 				continue
 			}
-			if size += g.text.Len() - before; before == 0 {
+			if size += g.encoded.Len() - before; before == 0 {
 				round = append(round, g)
 			}
-			g.ends = append(g.ends, end{e.Index, g.text.Len()})
+			g.ends = append(g.ends, entryEnd{e.Index, g.encoded.Len()})
 		}
 	}
 	return round, page.Reached, nil
 }
 
-// concerned are the groups that an entry may be about.
-func (a *audience) concerned(e *change) []*group {
-	var all []*group
+// matchingGroups returns the groups that a log entry may affect.
+func (h *watchHub) matchingGroups(e *watchEntry) []*watchGroup {
+	var all []*watchGroup
 	for i := range e.Results {
-		for of := range interests(e.Results[i].Touched) {
-			for _, g := range a.about[of] {
-				if g.asked != e.Index {
-					g.asked = e.Index
+		for key := range interests(e.Results[i].Touched) {
+			for _, g := range h.byInterest[key] {
+				if g.lastMatched != e.Index {
+					g.lastMatched = e.Index
 					all = append(all, g)
 				}
 			}
@@ -242,62 +243,63 @@ func (a *audience) concerned(e *change) []*group {
 	return all
 }
 
-// take puts a round's words onto the seat. False says that too much waits there.
-func (s *seat) take(text []byte, ends []end) bool {
-	known := 0
+// enqueue queues a round's events, skipping those that the watch already has. It returns false if the
+// queue is full.
+func (s *subscription) enqueue(encoded []byte, ends []entryEnd) bool {
+	skip := 0
 	for _, e := range ends {
-		if e.index > s.ahead {
+		if e.index > s.startIndex {
 			break
 		}
-		known = e.at
+		skip = e.offset
 	}
-	if text = text[known:]; len(text) == 0 {
+	if encoded = encoded[skip:]; len(encoded) == 0 {
 		return true
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if len(s.pieces) > 0 && s.bytes+len(text) > seatBytesMax {
+	if len(s.chunks) > 0 && s.bytes+len(encoded) > maxQueuedBytes {
 		return false
 	}
-	s.pieces, s.bytes = append(s.pieces, text), s.bytes+len(text)
+	s.chunks, s.bytes = append(s.chunks, encoded), s.bytes+len(encoded)
 	s.wake()
 	return true
 }
 
-func (s *seat) wake() {
+func (s *subscription) wake() {
 	select {
-	case s.news <- struct{}{}:
-	default: // it has been woken, and has not looked yet
+	case s.ready <- struct{}{}:
+	default: // a wake-up is already pending
 	}
 }
 
-// leave ends the seat, once: everything up to the index was put there.
-func (s *seat) leave(at uint64) bool {
+// close marks the subscription as complete up to index. It returns false if it was already closed.
+func (s *subscription) close(index uint64) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.left {
+	if s.closed {
 		return false
 	}
-	s.left, s.at = true, at
+	s.closed, s.closedAt = true, index
 	s.wake()
 	return true
 }
 
-// told returns what waits. Left says that this was the last, and everything up to the
-// index at was told.
-func (s *seat) told() (pieces [][]byte, at uint64, left bool) {
+// drain removes and returns the queued chunks. If closed is true, they are the last ones and cover the
+// log up to index.
+func (s *subscription) drain() (chunks [][]byte, index uint64, closed bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	pieces = s.pieces
-	s.pieces, s.bytes = nil, 0
-	return pieces, s.at, s.left
+	chunks = s.chunks
+	s.chunks, s.bytes = nil, 0
+	return chunks, s.closedAt, s.closed
 }
 
-// reached is up to where the watch at a seat was told everything; false where something
-// waits for it.
-func (a *audience) reached(s *seat) (uint64, bool) {
-	at := a.at.Load() // first: what comes up to there waits already
+// progress returns the log index up to which the watch has received everything. It returns false if
+// chunks are queued or the subscription is closed.
+func (h *watchHub) progress(s *subscription) (uint64, bool) {
+	index := h.delivered.Load() // load first: everything up to this index is already queued
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return max(at, s.ahead), len(s.pieces) == 0 && !s.left
+	return max(index, s.startIndex), len(s.chunks) == 0 && !s.closed
 }

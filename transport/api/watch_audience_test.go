@@ -25,43 +25,43 @@ import (
 	"github.com/treenode/treenode/transport/wire"
 )
 
-// reader is who reads a watch: at once, or not while it is held.
-type reader struct {
+// watchClient reads a watch and can be paused.
+type watchClient struct {
 	query  string
 	leave  context.CancelFunc
 	header http.Header
 
 	mu   sync.Mutex
 	text bytes.Buffer
-	// hold has room for one: who reads, or who keeps him from it.
+	// hold is a lock, taken by Write or by a test that pauses the client.
 	hold chan struct{}
 }
 
-func (r *reader) Header() http.Header { return r.header }
-func (r *reader) WriteHeader(int)     {}
-func (r *reader) Flush()              {}
+func (r *watchClient) Header() http.Header { return r.header }
+func (r *watchClient) WriteHeader(int)     {}
+func (r *watchClient) Flush()              {}
 
-func (r *reader) Write(b []byte) (int, error) {
+func (r *watchClient) Write(b []byte) (int, error) {
 	r.hold <- struct{}{}
-	defer r.goOn()
+	defer r.resume()
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.text.Write(b)
 }
 
-func (r *reader) goOn() { <-r.hold }
+func (r *watchClient) resume() { <-r.hold }
 
-// watches has somebody watch, who reads.
-func watches(t *testing.T, s *server, query string) *reader {
+// startWatch starts a watch and returns its client.
+func startWatch(t *testing.T, s *server, query string) *watchClient {
 	ctx, leave := context.WithCancel(t.Context())
-	r := &reader{query: query, leave: leave, header: http.Header{}, hold: make(chan struct{}, 1)}
+	r := &watchClient{query: query, leave: leave, header: http.Header{}, hold: make(chan struct{}, 1)}
 	go s.ServeHTTP(r, httptest.NewRequest("GET", "/v1/watch?"+query, nil).WithContext(ctx))
 	return r
 }
 
-// read returns the changes that were told, with their cursors, and checks that no mark is
-// ahead of one.
-func (r *reader) read(t *testing.T) (first string, changes []string) {
+// read returns the received changes with their cursors, and checks that no progress event is ahead of a
+// change.
+func (r *watchClient) read(t *testing.T) (first string, changes []string) {
 	t.Helper()
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -86,9 +86,9 @@ func (r *reader) read(t *testing.T) (first string, changes []string) {
 	return first, changes
 }
 
-// Whoever has a seat in the audience is told the same bytes as who asks afterwards,
-// whatever he watches, and however slowly he reads.
-func TestAudienceHearsAll(t *testing.T) {
+// A subscriber receives the same bytes as a watch that catches up later, for any filter and reading
+// speed.
+func TestHubMatchesCatchUp(t *testing.T) {
 	seed := rand.Uint64()
 	random := rand.New(rand.NewPCG(seed, 0)) //nolint:gosec // a test's
 	t.Logf("seed %d", seed)
@@ -97,8 +97,8 @@ func TestAudienceHearsAll(t *testing.T) {
 		s := newTestServer(t, node, Config{Ending: make(chan struct{})})
 		later := newTestServer(t, node, Config{}) // a watch ends when all is told
 		change := func(method, path, body string) {
-			if status, answer := asked(t, s, method, path, body); status >= 500 {
-				t.Fatal(answer)
+			if status, resp := doRequest(t, s, method, path, body); status >= 500 {
+				t.Fatal(resp)
 			}
 		}
 		for i := range 3 {
@@ -116,7 +116,7 @@ func TestAudienceHearsAll(t *testing.T) {
 			"consumer=" + consumer(1), "below=rack-0&project=web", "below=host-1&consumer=" + consumer(2) + "&objects=true", "after=3", "after=9&below=host-0",
 			"kinds=allocation", "below=rack-0&kinds=inventory,provider&objects=true",
 		}
-		var readers []*reader
+		var readers []*watchClient
 		for range 700 {
 			leaf := fmt.Sprintf("leaf-%d%d", random.IntN(3), random.IntN(3))
 			switch random.IntN(10) {
@@ -129,9 +129,9 @@ func TestAudienceHearsAll(t *testing.T) {
 			case 3:
 				change("DELETE", "/v1/consumers/"+consumer(random.IntN(5)), "")
 			case 4:
-				readers = append(readers, watches(t, s, queries[random.IntN(len(queries))]))
+				readers = append(readers, startWatch(t, s, queries[random.IntN(len(queries))]))
 			case 5:
-				time.Sleep(time.Duration(random.IntN(int(markEvery)))) // as the bubble has it
+				time.Sleep(time.Duration(random.IntN(int(progressInterval)))) // fake time of the synctest bubble
 			case 6:
 				if len(readers) == 0 {
 					break
@@ -139,7 +139,7 @@ func TestAudienceHearsAll(t *testing.T) {
 				r := readers[random.IntN(len(readers))]
 				select {
 				case r.hold <- struct{}{}:
-					time.AfterFunc(time.Duration(random.IntN(int(watchPieceTimeout))), r.goOn)
+					time.AfterFunc(time.Duration(random.IntN(int(watchChunkTimeout))), r.resume)
 				default:
 				}
 			default:
@@ -147,108 +147,108 @@ func TestAudienceHearsAll(t *testing.T) {
 					`{"project": %q, "allocations": [{"provider": %q, "resources": {"VCPU": %d}}]}`, []string{"web", "db"}[random.IntN(2)], leaf, 1+random.IntN(5)))
 			}
 		}
-		time.Sleep(2 * watchPieceTimeout)
+		time.Sleep(2 * watchChunkTimeout)
 		synctest.Wait()
-		told := 0
+		resp := 0
 		for _, r := range readers {
 			first, live := r.read(t)
 			q := strings.Split(r.query, "&")
 			q = append(slices.DeleteFunc(q, func(part string) bool { return part == "" || strings.HasPrefix(part, "after=") }), "after="+first)
-			again := &reader{query: strings.Join(q, "&")}
-			_, text := asked(t, later, "GET", "/v1/watch?"+again.query, "")
+			again := &watchClient{query: strings.Join(q, "&")}
+			_, text := doRequest(t, later, "GET", "/v1/watch?"+again.query, "")
 			again.text.WriteString(text)
 			if _, all := again.read(t); !slices.Equal(live, all) {
 				t.Errorf("%s from %s: %d changes, and later %d", r.query, first, len(live), len(all))
 			}
-			told += len(live)
+			resp += len(live)
 			r.leave()
 		}
 		synctest.Wait()
-		if len(readers) == 0 || told == 0 {
-			t.Errorf("%d readers were told %d changes", len(readers), told)
+		if len(readers) == 0 || resp == 0 {
+			t.Errorf("%d readers were told %d changes", len(readers), resp)
 		}
-		if a := s.audience; a.over != nil || len(a.groups)+len(a.about) != 0 || len(s.watchers) != 0 {
+		if a := s.hub; a.stop != nil || len(a.groups)+len(a.byInterest) != 0 || len(s.watchSlots) != 0 {
 			t.Errorf("something is left of them: %+v", a)
 		}
 	})
 }
 
-// Who reads slowly holds a bounded number of bytes, and has missed nothing in the end.
-func TestAudienceWaitsForNobody(t *testing.T) {
+// A slow reader holds limited memory and eventually receives everything.
+func TestHubDropsSlowReader(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newTestServer(t, newNode(), Config{Ending: make(chan struct{})})
-		quick, slow := watches(t, s, ""), watches(t, s, "")
+		quick, slow := startWatch(t, s, ""), startWatch(t, s, "")
 		synctest.Wait()
 		slow.hold <- struct{}{}
 		name := strings.Repeat("x", 150)
 		const changes = 1500
 		for i := range changes {
-			if status, body := asked(t, s, "POST", "/v1/providers", fmt.Sprintf(`{"name": "%s-%d"}`, name, i)); status != 201 {
+			if status, body := doRequest(t, s, "POST", "/v1/providers", fmt.Sprintf(`{"name": "%s-%d"}`, name, i)); status != 201 {
 				t.Fatal(body)
 			}
 			synctest.Wait()
-			for _, seat := range s.audience.groups[form{cluster: "c1", filter: eventFilter{rights: rights{true, true, true}}}].seats {
-				if seat.bytes > seatBytesMax {
+			for _, seat := range s.hub.groups[watchFormat{clusterID: "c1", filter: eventFilter{rights: rights{true, true, true}}}].subs {
+				if seat.bytes > maxQueuedBytes {
 					t.Fatalf("%d bytes wait", seat.bytes)
 				}
 			}
 		}
-		if _, told := quick.read(t); len(told) != changes {
-			t.Errorf("who reads was told %d changes", len(told))
+		if _, resp := quick.read(t); len(resp) != changes {
+			t.Errorf("who reads was told %d changes", len(resp))
 		}
-		slow.goOn()
+		slow.resume()
 		synctest.Wait()
-		if _, told := slow.read(t); len(told) != changes {
-			t.Errorf("who reads slowly was told %d changes", len(told))
+		if _, resp := slow.read(t); len(resp) != changes {
+			t.Errorf("who reads slowly was told %d changes", len(resp))
 		}
 		quick.leave()
 		slow.leave()
 	})
 }
 
-// changing is somebody whose role changes.
-type changing struct{ role atomic.Value }
+// changingAuth authenticates a caller whose role changes.
+type changingAuth struct{ role atomic.Value }
 
-func (c *changing) Authenticate(*http.Request) (auth.Identity, error) {
+func (c *changingAuth) Authenticate(*http.Request) (auth.Identity, error) {
 	role, _ := c.role.Load().(string)
 	return auth.Identity{User: "u", Project: "p", System: true, Roles: []string{role}}, nil
 }
 
-// New rights show what comes, and nothing of what was hidden; old ones hide what comes.
-func TestWatchGetsOtherRights(t *testing.T) {
+// Changed rights apply to later events only.
+func TestWatchFollowsChangedRights(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p, err := policy.New(policy.Secure, []byte(policy.ReadConsumers+": 'role:admin'"))
 		if err != nil {
 			t.Fatal(err)
 		}
-		who := &changing{}
-		who.role.Store("admin")
+		consumers := &changingAuth{}
+		consumers.role.Store("admin")
 		node := newNode()
-		s := newTestServer(t, node, Config{Auth: who, Policy: p, Ending: make(chan struct{})})
+		s := newTestServer(t, node, Config{Auth: consumers, Policy: p, Ending: make(chan struct{})})
 		writes := newTestServer(t, node, Config{})
 		for _, c := range []struct{ method, path, body string }{
 			{"POST", "/v1/providers", `{"name": "host"}`}, {"PUT", "/v1/providers/host/inventories", `{"inventories": {"VCPU": {"total": 8}}}`},
 		} {
-			if status, body := asked(t, writes, c.method, c.path, c.body); status >= 300 {
+			if status, body := doRequest(t, writes, c.method, c.path, c.body); status >= 300 {
 				t.Fatal(body)
 			}
 		}
-		r := watches(t, s, "")
+		r := startWatch(t, s, "")
 		synctest.Wait()
 		for i, role := range []string{"admin", "reader", "reader", "admin", "reader", "admin"} {
-			who.role.Store(role)
-			time.Sleep(rightsEvery + markEvery)
+			consumers.role.Store(role)
+			time.Sleep(rightsCheckInterval + progressInterval)
 			synctest.Wait()
-			if status, body := asked(t, writes, "PUT", fmt.Sprintf("/v1/consumers/0a3e3a52-0000-4000-8000-00000000000%d", i),
+			if status, body := doRequest(t, writes, "PUT", fmt.Sprintf("/v1/consumers/0a3e3a52-0000-4000-8000-00000000000%d", i),
 				`{"project": "web", "allocations": [{"provider": "host", "resources": {"VCPU": 1}}]}`); status >= 300 {
 				t.Fatal(body)
 			}
 			time.Sleep(time.Second)
 		}
 		synctest.Wait()
-		_, told := r.read(t)
+		_, resp := r.read(t)
 		var seen []int
-		for _, line := range told {
+		for _, line := range resp {
 			var e wire.Event
 			if err := json.Unmarshal([]byte(line), &e); err != nil {
 				t.Fatal(err)
@@ -256,48 +256,48 @@ func TestWatchGetsOtherRights(t *testing.T) {
 			seen = append(seen, int(e.Change.Index)) //nolint:gosec // small
 		}
 		if want := []int{3, 6, 8}; !slices.Equal(seen, want) {
-			t.Errorf("changes at %v, want %v\n%s", seen, want, told)
+			t.Errorf("changes at %v, want %v\n%s", seen, want, resp)
 		}
 		r.leave()
 	})
 }
 
-// mortal is a node that may go down.
-type mortal struct {
+// failingNode is a node that can be made to fail.
+type failingNode struct {
 	*storetest.Node
 	dead atomic.Bool
 }
 
-func (m *mortal) Changes(after uint64) (feed.Page, error) {
+func (m *failingNode) Changes(after uint64) (feed.Page, error) {
 	if m.dead.Load() {
 		return feed.Page{}, &cluster.Error{Code: cluster.CodeNotReady, Message: "the node is down"}
 	}
 	return m.Node.Changes(after)
 }
 
-// Those who watch hear that their node is no more.
-func TestAudienceHearsTheEnd(t *testing.T) {
+// Watches are notified when their node fails.
+func TestHubReportsNodeFailure(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		node := &mortal{Node: newNode()}
+		node := &failingNode{Node: newNode()}
 		s := newTestServer(t, node, Config{Ending: make(chan struct{})})
-		r := watches(t, s, "")
+		r := startWatch(t, s, "")
 		time.Sleep(time.Second)
 		node.dead.Store(true)
-		time.Sleep(2 * markEvery)
+		time.Sleep(2 * progressInterval)
 		synctest.Wait()
-		if text := r.text.String(); !strings.Contains(text, `"code":"not_ready"`) || len(s.watchers) != 0 {
-			t.Errorf("%d watch: %s", len(s.watchers), text)
+		if text := r.text.String(); !strings.Contains(text, `"code":"not_ready"`) || len(s.watchSlots) != 0 {
+			t.Errorf("%d watch: %s", len(s.watchSlots), text)
 		}
 	})
 }
 
-// lonely is a node that may lose its leader.
-type lonely struct {
+// leaderlessNode is a node that can lose its leader.
+type leaderlessNode struct {
 	*storetest.Node
 	alone atomic.Bool
 }
 
-func (l *lonely) Status() cluster.Status {
+func (l *leaderlessNode) Status() cluster.Status {
 	s := l.Node.Status()
 	if l.alone.Load() {
 		s.LeaderID = ""
@@ -305,32 +305,32 @@ func (l *lonely) Status() cluster.Status {
 	return s
 }
 
-// A watch stays through an election, and ends where its node is cut off from the others.
-func TestWatchLeavesALonelyNode(t *testing.T) {
+// A watch survives an election, but ends if its node is isolated.
+func TestWatchEndsOnIsolatedNode(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		node := &lonely{Node: newNode()}
+		node := &leaderlessNode{Node: newNode()}
 		s := newTestServer(t, node, Config{Ending: make(chan struct{})})
-		r := watches(t, s, "")
+		r := startWatch(t, s, "")
 		defer r.leave()
 		for _, c := range []struct {
 			alone    bool
 			lasts    time.Duration
 			watchers int
-		}{{true, markEvery, 1}, {false, 2 * markEvery, 1}, {true, 3 * markEvery, 0}} {
+		}{{true, progressInterval, 1}, {false, 2 * progressInterval, 1}, {true, 3 * progressInterval, 0}} {
 			node.alone.Store(c.alone)
 			time.Sleep(c.lasts)
 			synctest.Wait()
-			if have := len(s.watchers); have != c.watchers {
+			if have := len(s.watchSlots); have != c.watchers {
 				t.Errorf("alone %t for %v: %d watch", c.alone, c.lasts, have)
 			}
 		}
 	})
 }
 
-// Who only asks for the header takes no place.
+// A HEAD request takes no watch slot.
 func TestWatchHead(t *testing.T) {
 	s := newTestServer(t, newNode(), Config{})
-	if status, body := asked(t, s, "HEAD", "/v1/watch", ""); status != 200 || body != "" || len(s.watchers) != 0 {
-		t.Errorf("%d %q, %d watch", status, body, len(s.watchers))
+	if status, body := doRequest(t, s, "HEAD", "/v1/watch", ""); status != 200 || body != "" || len(s.watchSlots) != 0 {
+		t.Errorf("%d %q, %d watch", status, body, len(s.watchSlots))
 	}
 }

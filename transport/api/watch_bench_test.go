@@ -13,29 +13,28 @@ import (
 	"github.com/treenode/treenode/fsm/tree"
 )
 
-// counter is who reads a watch, and counts what comes.
+// counter reads a watch and counts what it receives.
 type counter struct {
 	header http.Header
-	pieces *atomic.Int64
+	chunks *atomic.Int64
 }
 
 func (c counter) Header() http.Header { return c.header }
 func (counter) WriteHeader(int)       {}
 func (counter) Flush()                {}
 func (c counter) Write(b []byte) (int, error) {
-	c.pieces.Add(1)
+	c.chunks.Add(1)
 	return len(b), nil
 }
 
-// BenchmarkWatch is a claim, and what 1,000 watchers of a node take until all whom it
-// concerns were told.
+// BenchmarkWatch measures a claim and its delivery on a node with 1,000 watches.
 func BenchmarkWatch(b *testing.B) {
 	const n = 1000
 	host := func(i int) tree.UUID { return tree.UUID{1, byte(i >> 8), byte(i)} }
 	for _, c := range []struct {
 		name  string
 		query func(i int) string
-		told  int64
+		resp  int64
 	}{
 		{"none", nil, 0},
 		{"another", func(int) string { return "project=nobody" }, 0},
@@ -58,26 +57,26 @@ func BenchmarkWatch(b *testing.B) {
 			}
 			ctx, leave := context.WithCancel(b.Context())
 			defer leave()
-			var pieces atomic.Int64
+			var chunks atomic.Int64
 			until := func(n int64) {
-				for pieces.Load() < n {
+				for chunks.Load() < n {
 					runtime.Gosched()
 				}
 			}
 			if c.query != nil {
 				for i := range n {
-					go s.ServeHTTP(counter{http.Header{}, &pieces}, httptest.NewRequest("GET", "/v1/watch?"+c.query(i), nil).WithContext(ctx))
+					go s.ServeHTTP(counter{http.Header{}, &chunks}, httptest.NewRequest("GET", "/v1/watch?"+c.query(i), nil).WithContext(ctx))
 				}
 				until(n) // each had its first mark
 			}
 			b.ReportAllocs()
 			for i := 0; b.Loop(); i++ {
-				before := pieces.Load()
+				before := chunks.Load()
 				propose(n+i, tree.Claim{Consumers: []tree.ConsumerClaim{{
 					Consumer: tree.UUID{2, byte(i >> 16), byte(i >> 8), byte(i)}, Project: fmt.Sprintf("p%d", i%n), User: "u",
 					Allocations: []tree.AllocationOf{{Provider: tree.Ref{UUID: host(i % n)}, Class: "VCPU", Amount: 1}},
 				}}})
-				until(before + c.told)
+				until(before + c.resp)
 			}
 		})
 	}

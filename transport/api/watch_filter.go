@@ -11,14 +11,14 @@ import (
 	"github.com/treenode/treenode/transport/wire"
 )
 
-// eventFilter is what a watch is about, and what its caller may see. It is comparable:
-// watches of the same are told the same words.
+// eventFilter selects the events of a watch and records what its caller may see. It is comparable, so
+// that watches with equal filters can share encoded events.
 type eventFilter struct {
-	below    tree.UUID // a provider with all that hangs below it
+	below    tree.UUID // root of the watched subtree
 	project  string
 	consumer tree.UUID
-	kinds    kinds
-	// objects has whole providers and consumers told, not only what changed.
+	kinds    kindSet
+	// objects adds complete providers and consumers to events, not only the changed values.
 	objects bool
 	rights
 }
@@ -26,14 +26,14 @@ type eventFilter struct {
 func (c *call) eventFilter(view *fsm.View) (eventFilter, error) {
 	f := eventFilter{project: c.query.Get("project")}
 	var err error
-	if f.objects, err = c.flag("objects"); err != nil {
+	if f.objects, err = c.boolParam("objects"); err != nil {
 		return f, err
 	}
 	if f.kinds, err = parseKinds(c.query.Get("kinds")); err != nil {
 		return f, err
 	}
 	if below := c.query.Get("below"); below != "" {
-		if f.below, err = c.watchBelow(view, below); err != nil {
+		if f.below, err = c.resolveWatchRoot(view, below); err != nil {
 			return f, err
 		}
 	}
@@ -52,72 +52,71 @@ func (c *call) eventFilter(view *fsm.View) (eventFilter, error) {
 	return f, nil
 }
 
-// watchBelow finds the provider whose part is wanted. Who goes on from a cursor may come back
-// after it was removed, and has to hear of that: a UUID will do for him.
-func (c *call) watchBelow(view *fsm.View, below string) (tree.UUID, error) {
-	p, err := find(view, "below", below)
+// resolveWatchRoot looks up the root of the watched subtree. A client that resumes from a cursor may
+// give the UUID of a provider that has since been removed, because it must still receive the removal.
+func (c *call) resolveWatchRoot(view *fsm.View, below string) (tree.UUID, error) {
+	p, err := findProvider(view, "below", below)
 	if err == nil {
 		return p.UUID(), nil
 	}
-	if gone, isUUID := tree.ParseUUID(below); isUUID && c.query.Get("after") != "" {
-		return gone, nil
+	if id, isUUID := tree.ParseUUID(below); isUUID && c.query.Get("after") != "" {
+		return id, nil
 	}
 	return tree.UUID{}, err
 }
 
-// narrow reports whether the watch is about a part only.
-func (f *eventFilter) narrow() bool {
+// scoped reports whether the watch is limited to a subtree, project or consumer.
+func (f *eventFilter) scoped() bool {
 	return !f.below.IsZero() || f.project != "" || !f.consumer.IsZero()
 }
 
-// change is an entry of the log on its way to those who watch.
-type change struct {
+// watchEntry is a log entry that is being delivered to watches.
+type watchEntry struct {
 	*feed.Entry
-	records []wire.AuditRecord // once somebody wanted them
+	records []wire.AuditRecord // computed on first use
 }
 
-// told are the entry's records, for all who want them. They must not be changed.
-func (e *change) told() ([]wire.AuditRecord, error) {
+// auditRecords returns the entry's audit records. They are shared and must not be modified.
+func (e *watchEntry) auditRecords() ([]wire.AuditRecord, error) {
 	if e.records != nil {
 		return e.records, nil
 	}
 	records, err := e.Records()
-	e.records = showPage(audit.Page{Records: records})
+	e.records = showAuditPage(audit.Page{Records: records})
 	return e.records, err
 }
 
-// asks reports whether the watch may be told of an entry.
-func (f *eventFilter) asks(e *change) bool {
-	return !f.narrow() || slices.ContainsFunc(e.Results, func(r fsm.Result) bool { return r.Touched != nil && f.concerned(r.Touched) })
+// mayMatch reports whether a log entry can produce events for the watch.
+func (f *eventFilter) mayMatch(e *watchEntry) bool {
+	return !f.scoped() || slices.ContainsFunc(e.Results, func(r fsm.Result) bool { return r.Touched != nil && f.matchesTouched(r.Touched) })
 }
 
-// events are what the watch is told of an entry.
-func (f *eventFilter) events(e *change) ([]wire.Event, error) {
-	records, err := e.told()
+// events returns the watch's events for a log entry.
+func (f *eventFilter) events(e *watchEntry) ([]wire.Event, error) {
+	records, err := e.auditRecords()
 	if err != nil {
 		return nil, err
 	}
-	var told []wire.Event
+	var events []wire.Event
 	for i := range records {
-		if i >= len(e.Results) || e.Results[i].Touched == nil || f.narrow() && !f.concerned(e.Results[i].Touched) {
-			continue // it changed nothing, or nothing of what the watch is about
+		if i >= len(e.Results) || e.Results[i].Touched == nil || f.scoped() && !f.matchesTouched(e.Results[i].Touched) {
+			continue // the command changed nothing that is watched
 		}
 		r := records[i]
 		event := wire.Event{Change: &r}
-		about, all := f.gather(&event, e.Results[i].Touched), len(r.Changes)
+		matched, total := f.addObjects(&event, e.Results[i].Touched), len(r.Changes)
 		if r.MoreChanges > 0 {
-			all += r.MoreChanges
-			r.Changes, r.MoreChanges = about.among(f, e.Results[i].Touched)
-		} else if left := func(c wire.Change) bool { return !about.has(f, c) }; slices.ContainsFunc(r.Changes, left) {
-			r.Changes = slices.DeleteFunc(slices.Clone(r.Changes), left)
+			total += r.MoreChanges
+			r.Changes, r.MoreChanges = matched.visibleChanges(f, e.Results[i].Touched)
+		} else if hidden := func(c wire.Change) bool { return !matched.isVisible(f, c) }; slices.ContainsFunc(r.Changes, hidden) {
+			r.Changes = slices.DeleteFunc(slices.Clone(r.Changes), hidden)
 		}
 		if f.kinds != 0 && len(r.Changes) == 0 {
 			continue
 		}
-		// What the caller may see nothing of did not happen for him, unless he is told
-		// what became of the providers.
-		things := len(event.Providers) + len(event.RemovedProviders) + len(event.Consumers) + len(event.RemovedConsumers)
-		if all > 0 && len(r.Changes) == 0 && (things == 0 || !f.objects) && !f.audit {
+		// Omit the event if the caller may see none of its changes, unless it carries objects.
+		objectCount := len(event.Providers) + len(event.RemovedProviders) + len(event.Consumers) + len(event.RemovedConsumers)
+		if total > 0 && len(r.Changes) == 0 && (objectCount == 0 || !f.objects) && !f.audit {
 			continue
 		}
 		if !f.audit {
@@ -129,42 +128,42 @@ func (f *eventFilter) events(e *change) ([]wire.Event, error) {
 		if !f.objects {
 			event = wire.Event{Change: &r}
 		}
-		told = append(told, event)
+		events = append(events, event)
 	}
-	return told, nil
+	return events, nil
 }
 
-// things are the UUIDs of providers and consumers that a change is about.
-type things map[string]bool
+// uuidSet holds the UUIDs of the watched providers and consumers that a command changed.
+type uuidSet map[string]bool
 
-// among are the values that the watch is told of a change which was too large for the audit,
-// and how many others there are.
-func (t things) among(f *eventFilter, touched *tree.Touched) (told []wire.Change, more int) {
+// visibleChanges returns the watch's changed values for a command whose audit record was truncated, and
+// the number omitted.
+func (t uuidSet) visibleChanges(f *eventFilter, touched *tree.Touched) (visible []wire.Change, more int) {
 	for change := range touched.Changes() {
 		c := showChange(change)
 		switch {
-		case !t.has(f, c):
-		case len(told) == changesMax:
+		case !t.isVisible(f, c):
+		case len(visible) == maxChanges:
 			more++
 		default:
-			told = append(told, c)
+			visible = append(visible, c)
 		}
 	}
-	return told, more
+	return visible, more
 }
 
-// has reports whether the watch is told of a value.
-func (t things) has(f *eventFilter, c wire.Change) bool {
-	if !f.may(c) || !f.kinds.has(c.Kind) {
+// isVisible reports whether the watch receives a changed value.
+func (t uuidSet) isVisible(f *eventFilter, c wire.Change) bool {
+	if !f.canSee(c) || !f.kinds.has(c.Kind) {
 		return false
 	}
-	return !f.narrow() || t[c.Consumer] || t[c.Provider]
+	return !f.scoped() || t[c.Consumer] || t[c.Provider]
 }
 
-// concerned reports whether the watch is about anything that was touched.
-func (f *eventFilter) concerned(t *tree.Touched) bool {
+// matchesTouched reports whether the filter matches any changed provider or consumer.
+func (f *eventFilter) matchesTouched(t *tree.Touched) bool {
 	for before, after := range t.Providers() {
-		if f.holds(before) || f.holds(after) {
+		if f.matchesProvider(before) || f.matchesProvider(after) {
 			return true
 		}
 	}
@@ -172,77 +171,77 @@ func (f *eventFilter) concerned(t *tree.Touched) bool {
 		return false
 	}
 	for before, after := range t.Consumers() {
-		if f.concerns(before) || f.concerns(after) {
+		if f.matchesConsumer(before) || f.matchesConsumer(after) {
 			return true
 		}
 	}
 	return false
 }
 
-// gather puts what was touched into the event, as far as the watch is about it. What the
-// watch was about and is no more is told as removed.
-func (f *eventFilter) gather(event *wire.Event, t *tree.Touched) things {
-	if !f.narrow() && !f.objects {
+// addObjects adds the changed objects that match the filter to event, and returns their UUIDs. An
+// object that no longer matches is reported as removed.
+func (f *eventFilter) addObjects(event *wire.Event, t *tree.Touched) uuidSet {
+	if !f.scoped() && !f.objects {
 		return nil
 	}
-	about, moves := things{}, false
+	matched, anyMoved := uuidSet{}, false
 	for before, after := range t.Providers() {
-		was, is := f.holds(before), f.holds(after)
-		if !was && !is {
+		matchedBefore, matchesNow := f.matchesProvider(before), f.matchesProvider(after)
+		if !matchedBefore && !matchesNow {
 			continue
 		}
-		// With a provider that came in or went out by a move, all below it did.
-		moved := before.Exists() && after.Exists() && was != is
-		moves = moves || moved
+		// A provider that moves into or out of the scope takes its subtree along.
+		moved := before.Exists() && after.Exists() && matchedBefore != matchesNow
+		anyMoved = anyMoved || moved
 		switch {
-		case is && moved:
+		case matchesNow && moved:
 			for _, p := range after.Subtree() {
-				event.Providers, about[p.UUID().String()] = append(event.Providers, showProvider(p)), true
+				event.Providers, matched[p.UUID().String()] = append(event.Providers, showProvider(p)), true
 			}
-		case is:
-			event.Providers, about[after.UUID().String()] = append(event.Providers, showProvider(after)), true
+		case matchesNow:
+			event.Providers, matched[after.UUID().String()] = append(event.Providers, showProvider(after)), true
 		case moved:
 			for _, p := range before.Subtree() {
-				event.RemovedProviders, about[p.UUID().String()] = append(event.RemovedProviders, p.UUID().String()), true
+				event.RemovedProviders, matched[p.UUID().String()] = append(event.RemovedProviders, p.UUID().String()), true
 			}
 		default:
-			event.RemovedProviders, about[before.UUID().String()] = append(event.RemovedProviders, before.UUID().String()), true
+			event.RemovedProviders, matched[before.UUID().String()] = append(event.RemovedProviders, before.UUID().String()), true
 		}
 	}
-	if moves { // what hangs below was written, too, where it came to another tree
-		event.Providers = onceEach(event.Providers, func(p wire.Provider) string { return p.UUID })
-		event.RemovedProviders = onceEach(event.RemovedProviders, func(uuid string) string { return uuid })
+	if anyMoved { // a move to another tree also touches the descendants, which creates duplicates
+		event.Providers = dedupe(event.Providers, func(p wire.Provider) string { return p.UUID })
+		event.RemovedProviders = dedupe(event.RemovedProviders, func(uuid string) string { return uuid })
 	}
 	if !f.consumers {
-		return about
+		return matched
 	}
 	for before, after := range t.Consumers() {
-		switch was, is := f.concerns(before), f.concerns(after); {
-		case is:
-			event.Consumers, about[after.UUID().String()] = append(event.Consumers, showConsumer(after, anyProvider)), true
-		case was:
-			event.RemovedConsumers, about[before.UUID().String()] = append(event.RemovedConsumers, before.UUID().String()), true
+		switch matchedBefore, matchesNow := f.matchesConsumer(before), f.matchesConsumer(after); {
+		case matchesNow:
+			event.Consumers, matched[after.UUID().String()] = append(event.Consumers, showConsumer(after, anyProvider)), true
+		case matchedBefore:
+			event.RemovedConsumers, matched[before.UUID().String()] = append(event.RemovedConsumers, before.UUID().String()), true
 		}
 	}
-	return about
+	return matched
 }
 
-// onceEach leaves the first of those with the same id.
-func onceEach[T any](all []T, id func(T) string) []T {
+// dedupe keeps the first element for each ID.
+func dedupe[T any](all []T, id func(T) string) []T {
 	seen := map[string]bool{}
-	return slices.DeleteFunc(all, func(one T) bool {
-		again := seen[id(one)]
-		seen[id(one)] = true
-		return again
+	return slices.DeleteFunc(all, func(item T) bool {
+		duplicate := seen[id(item)]
+		seen[id(item)] = true
+		return duplicate
 	})
 }
 
-// holds reports whether the watch is about a provider.
-func (f *eventFilter) holds(p tree.Provider) bool {
+// matchesProvider reports whether p is in the scope of the watch.
+func (f *eventFilter) matchesProvider(p tree.Provider) bool {
 	if !p.Exists() || f.project != "" || !f.consumer.IsZero() {
 		return false
 	}
-	for up := true; up; p, up = p.Parent() {
+	for ok := true; ok; p, ok = p.Parent() {
 		if f.below.IsZero() || p.UUID() == f.below {
 			return true
 		}
@@ -250,14 +249,14 @@ func (f *eventFilter) holds(p tree.Provider) bool {
 	return false
 }
 
-// concerns reports whether the watch is about a consumer.
-func (f *eventFilter) concerns(c tree.Consumer) bool {
+// matchesConsumer reports whether c is in the scope of the watch.
+func (f *eventFilter) matchesConsumer(c tree.Consumer) bool {
 	if !c.Exists() || f.project != "" && c.Project() != f.project || !f.consumer.IsZero() && c.UUID() != f.consumer {
 		return false
 	}
 	if f.below.IsZero() {
 		return true
 	}
-	part := eventFilter{below: f.below}
-	return slices.ContainsFunc(c.Allocations(), func(a tree.Allocation) bool { return part.holds(a.Provider) })
+	subtree := eventFilter{below: f.below}
+	return slices.ContainsFunc(c.Allocations(), func(a tree.Allocation) bool { return subtree.matchesProvider(a.Provider) })
 }

@@ -8,21 +8,21 @@ import (
 	"github.com/treenode/treenode/transport/wire"
 )
 
-// form is all that the words for an entry depend on: watches of the same form are told the
-// same bytes.
-type form struct {
-	cluster string
-	events  bool // as server-sent events
-	filter  eventFilter
+// watchFormat holds everything that the encoding of a log entry depends on. Watches with equal formats
+// receive the same bytes.
+type watchFormat struct {
+	clusterID string
+	sse       bool // server-sent events instead of JSON lines
+	filter    eventFilter
 }
 
-// cursor is the place in the log of a cluster, as clients give it back.
-func (f *form) cursor(index uint64) string {
-	return f.cluster + ":" + strconv.FormatUint(index, 10)
+// cursor returns the token with which a client resumes after index.
+func (f *watchFormat) cursor(index uint64) string {
+	return f.clusterID + ":" + strconv.FormatUint(index, 10)
 }
 
-// words writes what is told of an entry of the log. The last event has the cursor.
-func (f *form) words(to *bytes.Buffer, e *change) error {
+// encodeEntry writes the events of a log entry. The last one carries the cursor.
+func (f *watchFormat) encodeEntry(buf *bytes.Buffer, e *watchEntry) error {
 	events, err := f.filter.events(e)
 	if err != nil {
 		return err
@@ -31,35 +31,35 @@ func (f *form) words(to *bytes.Buffer, e *change) error {
 		if i == len(events)-1 {
 			events[i].Cursor = f.cursor(e.Index)
 		}
-		if err := f.line(to, events[i]); err != nil {
+		if err := f.encodeEvent(buf, events[i]); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// line writes an event.
-func (f *form) line(to *bytes.Buffer, e wire.Event) error {
-	if !f.events {
-		return encoder(to).Encode(e)
+// encodeEvent writes an event.
+func (f *watchFormat) encodeEvent(buf *bytes.Buffer, e wire.Event) error {
+	if !f.sse {
+		return newEncoder(buf).Encode(e)
 	}
-	text, err := json.Marshal(e) // without a line end
+	text, err := json.Marshal(e) // no trailing newline
 	if err != nil {
 		return err
 	}
 	if e.Cursor != "" {
-		to.WriteString("id: " + e.Cursor + "\n")
+		buf.WriteString("id: " + e.Cursor + "\n")
 	}
 	switch {
 	case e.Change != nil:
-		to.WriteString("event: change\n")
+		buf.WriteString("event: change\n")
 	case e.Error != nil:
-		to.WriteString("event: end\n") // a browser's own word for a lost connection is error
+		buf.WriteString("event: end\n") // not "error", which browsers use for a lost connection
 	default:
-		to.WriteString("event: mark\n")
+		buf.WriteString("event: mark\n")
 	}
-	to.WriteString("data: ")
-	to.Write(text)
-	to.WriteString("\n\n")
+	buf.WriteString("data: ")
+	buf.Write(text)
+	buf.WriteString("\n\n")
 	return nil
 }

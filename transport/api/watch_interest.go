@@ -6,16 +6,16 @@ import (
 	"github.com/treenode/treenode/fsm/tree"
 )
 
-// interest is what a watch is about, by one name: a project, a consumer, or a provider with
-// all below it. The zero value is everything.
+// interest is the key by which the hub finds watches: one project, one consumer or one subtree. The
+// zero value matches everything.
 type interest struct {
 	project  string
 	consumer tree.UUID
 	below    tree.UUID
 }
 
-// interest is the narrowest part of the filter. Who is told of an entry has one that the
-// entry has, too.
+// interest returns the most selective key of the filter. If a change matches the filter, interests
+// yields this key for it.
 func (f *eventFilter) interest() interest {
 	switch {
 	case !f.consumer.IsZero():
@@ -26,14 +26,14 @@ func (f *eventFilter) interest() interest {
 	return interest{below: f.below}
 }
 
-// interests are those that a change concerns. Some come several times.
+// interests yields the keys that a change affects, possibly with duplicates.
 func interests(t *tree.Touched) iter.Seq[interest] {
 	return func(yield func(interest) bool) {
 		if t == nil || !yield(interest{}) {
 			return
 		}
 		for before, after := range t.Providers() {
-			if !above(before, yield) || !above(after, yield) {
+			if !yieldAncestors(before, yield) || !yieldAncestors(after, yield) {
 				return
 			}
 		}
@@ -46,7 +46,7 @@ func interests(t *tree.Touched) iter.Seq[interest] {
 					return
 				}
 				for _, a := range c.Allocations() {
-					if !above(a.Provider, yield) {
+					if !yieldAncestors(a.Provider, yield) {
 						return
 					}
 				}
@@ -55,9 +55,9 @@ func interests(t *tree.Touched) iter.Seq[interest] {
 	}
 }
 
-// above yields an interest for a provider, and for each that it hangs below.
-func above(p tree.Provider, yield func(interest) bool) bool {
-	for up := p.Exists(); up; p, up = p.Parent() {
+// yieldAncestors yields the subtree keys of p and its ancestors.
+func yieldAncestors(p tree.Provider, yield func(interest) bool) bool {
+	for ok := p.Exists(); ok; p, ok = p.Parent() {
 		if !yield(interest{below: p.UUID()}) {
 			return false
 		}

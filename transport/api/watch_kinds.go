@@ -8,10 +8,10 @@ import (
 	"github.com/treenode/treenode/transport/wire"
 )
 
-// kinds are kinds of changes, a bit for each; none stands for all.
-type kinds uint16
+// kindSet is a bit set of change kinds. The empty set matches all kinds.
+type kindSet uint16
 
-// kindNames has the kinds in the order of their bits.
+// kindNames lists the kinds in the order of their bits.
 var kindNames = []string{
 	string(tree.ChangedClassName), string(tree.ChangedTraitName), string(tree.ChangedAggregateName),
 	string(tree.ChangedProvider), string(tree.ChangedInventory), string(tree.ChangedTrait), string(tree.ChangedAggregate),
@@ -19,8 +19,8 @@ var kindNames = []string{
 	string(tree.ChangedCordon), string(tree.ChangedLimit), string(tree.ChangedSilence),
 }
 
-// parseKinds reads kinds with commas between them.
-func parseKinds(text string) (all kinds, err error) {
+// parseKinds parses a comma-separated list of kinds.
+func parseKinds(text string) (all kindSet, err error) {
 	if text == "" {
 		return 0, nil
 	}
@@ -34,7 +34,7 @@ func parseKinds(text string) (all kinds, err error) {
 	return all, nil
 }
 
-func (k kinds) has(kind string) bool {
+func (k kindSet) has(kind string) bool {
 	if k == 0 {
 		return true
 	}

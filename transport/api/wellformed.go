@@ -14,8 +14,8 @@ func malformed(format string, args ...any) *wire.Error {
 	return reject(wire.CodeMalformed, "", format, args...)
 }
 
-// wellFormed checks everything that does not depend on the type.
-func wellFormed(body []byte) *wire.Error {
+// checkWellFormed checks the encoding and JSON syntax of a body, independently of its type.
+func checkWellFormed(body []byte) *wire.Error {
 	if len(bytes.TrimSpace(body)) == 0 {
 		return malformed("the request needs a body")
 	}
@@ -24,7 +24,7 @@ func wellFormed(body []byte) *wire.Error {
 	}
 	if !json.Valid(body) {
 		var raw json.RawMessage
-		err := json.Unmarshal(body, &raw) // says what is wrong
+		err := json.Unmarshal(body, &raw) // only to get a detailed error
 		var syntax *json.SyntaxError
 		if errors.As(err, &syntax) {
 			return malformed("at byte %d: %s", syntax.Offset, syntax)
@@ -37,9 +37,8 @@ func wellFormed(body []byte) *wire.Error {
 	return nil
 }
 
-// loneSurrogate finds an escape such as \ud800 without its other half, which
-// encoding/json would replace silently. In valid JSON a backslash stands in
-// strings only.
+// loneSurrogate returns the offset of an unpaired surrogate escape such as \ud800, or -1. encoding/json
+// would replace it silently. In valid JSON, backslashes occur only in strings.
 func loneSurrogate(body []byte) int {
 	first := bytes.IndexByte(body, '\\')
 	if first < 0 {
@@ -61,7 +60,7 @@ func loneSurrogate(body []byte) int {
 	return -1
 }
 
-// escapedUnit is the UTF-16 unit of an escape \uXXXX at the start of b, or 0.
+// escapedUnit returns the UTF-16 code unit of a \uXXXX escape at the start of b, or 0.
 func escapedUnit(b []byte) uint64 {
 	if len(b) < 6 || b[0] != '\\' || b[1] != 'u' {
 		return 0
