@@ -309,7 +309,7 @@ func TestRequestsAreAudited(t *testing.T) {
 		if _, err := io.Copy(io.Discard, resp.Body); err != nil {
 			t.Error(err)
 		}
-		resp.Body.Close() //nolint:errcheck // read whole
+		resp.Body.Close() //nolint:errcheck // fully read
 	}
 	want := []string{
 		"r: POST /v1/providers: forbidden", "r: GET /v1/backup: forbidden",

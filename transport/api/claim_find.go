@@ -3,7 +3,6 @@ package api
 import (
 	"crypto/sha256"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"time"
 
@@ -12,7 +11,6 @@ import (
 	"github.com/treenode/treenode/fsm/candidates"
 	"github.com/treenode/treenode/fsm/tree"
 	"github.com/treenode/treenode/transport/policy"
-	"github.com/treenode/treenode/transport/unmet"
 	"github.com/treenode/treenode/transport/wire"
 )
 
@@ -20,105 +18,142 @@ import (
 // node, looking afterwards, did.
 const maxFindAttempts = 16
 
-// findClaim claims what a question asks for. The leader chooses; this node tells what came
-// of it, by its own copy of the state.
+// findRequest is a validated request to find resources and claim them.
+type findRequest struct {
+	wire.FindClaim // with the question expanded
+	consumers      []tree.ConsumerClaim
+	fingerprint    fsm.Question
+	dryRun         bool
+	withChanges    bool
+	waitUntil      time.Time
+}
+
+// findAttempt is the outcome of one attempt to find and claim.
+type findAttempt struct {
+	result fsm.Result
+	// choice is the search that was run. It is nil if result is that of an earlier, successful
+	// request with the same ID.
+	choice *candidates.Choice
+	// waiting is set instead of result if the claim is still in the queue.
+	waiting *cluster.Waiting
+}
+
+// findClaim finds resources that satisfy a question and claims them. The leader chooses the
+// providers; this node builds the response, or the explanation of a failure, from its own state.
 func (c *call) findClaim(f wire.FindClaim) (response, error) {
-	consumers, err := c.claimants(f)
-	if err != nil {
-		return response{}, prefixErrorField("find", err)
-	}
-	if err := c.authorizeFind(f, consumers); err != nil {
-		return response{}, err
-	}
-	dryRun, err := c.boolParam(wire.ParamDryRun)
+	req, err := c.parseFind(f)
 	if err != nil {
 		return response{}, err
-	}
-	changes, err := c.boolParam(wire.ParamChanges)
-	if err != nil {
-		return response{}, err
-	}
-	until := c.s.now().Add(time.Duration(f.WaitSeconds) * time.Second)
-	fingerprint, err := fingerprintOf(f)
-	if err != nil {
-		return response{}, err
-	}
-	if f.Question, err = expandQuestion(f.Question); err != nil {
-		return response{}, prefixErrorField("find.question", err)
-	}
-	if f.WaitSeconds < 0 || f.WaitSeconds > wire.FindClaimWaitMax {
-		return response{}, reject(wire.CodeInvalid, "find.wait_seconds", "a claim waits up to %d seconds", wire.FindClaimWaitMax)
-	}
-	if f.Question.After != nil {
-		return response{}, reject(wire.CodeInvalid, "find.question.after", "what is claimed has to be there: make the change first")
 	}
 	for range maxFindAttempts {
-		// Names have to mean what they mean now. Where there are none, the leader's state is
-		// the only one that counts.
-		level := cluster.Stale
-		if dryRun || usesNames(f.Question) {
-			level = cluster.Linearizable
-		}
-		view, err := c.s.node.Read(c.r.Context(), level, 0)
+		attempt, err := c.attemptFind(req)
 		if err != nil {
 			return response{}, err
 		}
-		var result fsm.Result
-		choice, err := c.restrictedChoice(view.Tree, f, consumers)
-		switch {
-		case err != nil:
-			// What it names may have gone since it was answered.
-			previous, _, unread := view.Asked(c.requestID, fingerprint)
-			if dryRun || unread != nil || previous == nil || previous.Refused != nil {
-				return response{}, prefixErrorField("find", err)
-			}
-			result, err = *previous, nil
-		case dryRun:
-			result, err = c.dryRunChoice(view, choice)
-		case f.WaitSeconds > 0 || f.Ticket != "":
-			var waiting *cluster.Waiting
-			result, waiting, err = c.s.node.ChooseInTurn(c.originContext(), cluster.Question{RequestID: c.requestID, Print: fingerprint, Choice: *choice}, turnOf(f, until.Sub(c.s.now())))
-			if waiting != nil && (c.s.now().Before(until) || c.needsLastRequest(f, fingerprint, choice, waiting)) {
-				return c.waitingResponse(waiting)
-			}
-			if waiting != nil {
-				result, err = c.endWait(f, fingerprint, choice, waiting)
-			}
-		default:
-			result, err = c.s.node.Choose(c.originContext(), cluster.Question{RequestID: c.requestID, Print: fingerprint, Choice: *choice})
+		if attempt.waiting != nil {
+			return c.waitingResponse(attempt.waiting)
 		}
-		if err != nil {
+		c.setIndexHeader(attempt.result.Index)
+		if attempt.result.Refused == nil {
+			return c.findResponse(req, attempt.result)
+		}
+		if err := c.findRejection(req, attempt); err != nil {
 			return response{}, err
 		}
-		c.setIndexHeader(result.Index)
-		if result.Refused == nil {
-			resp := c.result(result)
-			if resp.DryRun = dryRun; dryRun || changes {
-				c.addChanges(&resp, result)
-			}
-			if !dryRun {
-				err = c.addChosen(&resp, consumers, f.Question)
-			}
-			return response{body: resp}, err
-		}
-		if rejected := fromTree(result.Refused); c.markRequestIDError(rejected) || rejected.Code == wire.CodeClusterGivenUp {
-			return response{}, rejected
-		}
-		if err := c.explainNoChoice(f, fingerprint, choice); err != nil {
-			return response{}, err
-		}
-		// There is room by now.
 	}
 	return response{}, reject(wire.CodeBusy, "", "other changes were faster %d times", maxFindAttempts)
 }
 
-// prefixErrorField is prefixField for any error. Errors without a field are returned unchanged.
-func prefixErrorField(path string, err error) error {
-	var apiErr *wire.Error
-	if errors.As(err, &apiErr) {
-		return prefixField(path, apiErr)
+// parseFind validates and authorizes a request. It reads no state.
+func (c *call) parseFind(f wire.FindClaim) (*findRequest, error) {
+	req := &findRequest{FindClaim: f, waitUntil: c.s.now().Add(time.Duration(f.WaitSeconds) * time.Second)}
+	var err error
+	if req.consumers, err = c.claimants(f); err != nil {
+		return nil, prefixErrorField("find", err)
 	}
-	return err
+	if err := c.authorizeFind(f, req.consumers); err != nil {
+		return nil, err
+	}
+	if req.dryRun, err = c.boolParam(wire.ParamDryRun); err != nil {
+		return nil, err
+	}
+	if req.withChanges, err = c.boolParam(wire.ParamChanges); err != nil {
+		return nil, err
+	}
+	if req.fingerprint, err = fingerprintOf(f); err != nil {
+		return nil, err
+	}
+	if req.Question, err = expandQuestion(f.Question); err != nil {
+		return nil, prefixErrorField("find.question", err)
+	}
+	if f.WaitSeconds < 0 || f.WaitSeconds > wire.FindClaimWaitMax {
+		return nil, reject(wire.CodeInvalid, "find.wait_seconds", "a claim waits up to %d seconds", wire.FindClaimWaitMax)
+	}
+	if req.Question.After != nil {
+		return nil, reject(wire.CodeInvalid, "find.question.after", "what is claimed has to be there: make the change first")
+	}
+	return req, nil
+}
+
+// attemptFind resolves the request's names and runs it once: as a dry run, through the wait queue,
+// or directly on the leader.
+func (c *call) attemptFind(req *findRequest) (findAttempt, error) {
+	// Names must be resolved in the current state. Without names, only the leader's state matters.
+	level := cluster.Stale
+	if req.dryRun || usesNames(req.Question) {
+		level = cluster.Linearizable
+	}
+	view, err := c.s.node.Read(c.r.Context(), level, 0)
+	if err != nil {
+		return findAttempt{}, err
+	}
+	choice, err := c.restrictedChoice(view.Tree, req.FindClaim, req.consumers)
+	if err != nil {
+		// A retry gets its earlier result even if a name that it uses has since been removed.
+		if previous := c.previousSuccess(view, req); previous != nil && !req.dryRun {
+			return findAttempt{result: *previous}, nil
+		}
+		return findAttempt{}, prefixErrorField("find", err)
+	}
+	attempt := findAttempt{choice: choice}
+	switch {
+	case req.dryRun:
+		attempt.result, err = c.dryRunChoice(view, choice)
+	case req.WaitSeconds > 0 || req.Ticket != "":
+		attempt.result, attempt.waiting, err = c.chooseInQueue(req, choice)
+	default:
+		attempt.result, err = c.s.node.Choose(c.originContext(), c.leaderQuestion(req, choice))
+	}
+	return attempt, err
+}
+
+// leaderQuestion returns the request in the form that is sent to the leader.
+func (c *call) leaderQuestion(req *findRequest, choice *candidates.Choice) cluster.Question {
+	return cluster.Question{RequestID: c.requestID, Print: req.fingerprint, Choice: *choice}
+}
+
+// previousSuccess returns the result of this request if it has already succeeded in view, or nil.
+func (c *call) previousSuccess(view *fsm.View, req *findRequest) *fsm.Result {
+	result, _, err := view.Asked(c.requestID, req.fingerprint)
+	if err != nil || result == nil || result.Refused != nil {
+		return nil
+	}
+	return result
+}
+
+// findResponse builds the response to a successful claim or dry run.
+func (c *call) findResponse(req *findRequest, result fsm.Result) (response, error) {
+	resp := c.result(result)
+	resp.DryRun = req.dryRun
+	if req.dryRun || req.withChanges {
+		c.addChanges(&resp, result)
+	}
+	if !req.dryRun {
+		if err := c.addChosen(&resp, req.consumers, req.Question); err != nil {
+			return response{}, err
+		}
+	}
+	return response{body: resp}, nil
 }
 
 // fingerprintOf identifies a request for deduplication. It does not depend on the order of keys, on
@@ -260,74 +295,4 @@ func showChosen(consumer tree.Consumer) []wire.ChosenAllocation {
 		all[len(all)-1].Resources[a.Class] = a.Amount
 	}
 	return all
-}
-
-// explainNoChoice repeats the search on the current state and returns an error that explains why it
-// fails. It returns nil if the claim would now succeed.
-func (c *call) explainNoChoice(f wire.FindClaim, fingerprint fsm.Question, choice *candidates.Choice) error {
-	view, err := c.s.node.Read(c.r.Context(), cluster.Linearizable, 0)
-	if err != nil {
-		return err
-	}
-	if previous, _, err := view.Asked(c.requestID, fingerprint); err == nil && previous != nil && previous.Refused == nil {
-		return nil // a duplicate of the request has succeeded through another node
-	}
-	release, err := c.acquireSearchSlot()
-	if err != nil {
-		return err
-	}
-	defer release()
-	_, _, err = candidates.Choose(view.Tree, c.s.node.Now(), choice)
-	var noRoom *candidates.NoRoom
-	var invalid *candidates.Error
-	var rejected *tree.Error
-	switch {
-	case err == nil:
-		return c.r.Context().Err()
-	case errors.Is(err, candidates.ErrTooHard):
-		return reject(wire.CodeDeadline, "", "the search was given up: there was too much to look at")
-	case errors.As(err, &noRoom):
-	case errors.As(err, &invalid):
-		return c.invalidChoiceError(view.Tree, choice, invalid)
-	case errors.As(err, &rejected):
-		apiErr := fromTree(rejected)
-		c.addLimitHolders(apiErr)
-		apiErr.Field, apiErr.Op = "find", nil
-		if rejected.Field == "name" {
-			apiErr.Field = "find.name"
-		}
-		return apiErr
-	default:
-		return err
-	}
-	count := len(choice.Consumers)
-	apiErr := reject(wire.CodeNothingFits, "find", "there is room for %d of %d", noRoom.Chosen, count)
-	if choice.Level != "" {
-		apiErr.Message += fmt.Sprintf(" below providers with the trait %s", excerpt(choice.Level))
-		if choice.Together {
-			apiErr.Message = fmt.Sprintf("no provider with the trait %s has room for %d below it, the most is %d", excerpt(choice.Level), count, noRoom.Chosen)
-		}
-	}
-	if apiErr.Explanation, err = unmet.Explain(noRoom.State, &noRoom.Request, c.explanationDetails(view.Tree)); err != nil {
-		return err
-	}
-	apiErr.Explanation.State = stateOf(view)
-	if noRoom.Request.Below != choice.Request.Below {
-		apiErr.Explanation.Elsewhere = 0 // the caller did not ask for that subtree
-	}
-	return apiErr
-}
-
-// invalidChoiceError converts a search error to an API error with the request's field paths.
-func (c *call) invalidChoiceError(s *tree.State, choice *candidates.Choice, e *candidates.Error) error {
-	if e.Code == candidates.CodeConsumerExists {
-		apiErr := reject(wire.CodeConflict, "find."+e.Field, "%s; release them first", e.Message)
-		apiErr.Consumer = e.Value
-		return apiErr
-	}
-	err := invalidSearchError(s, &choice.Request, e)
-	if e.Field != "spread" && e.Field != "together" {
-		err = prefixErrorField("question", err)
-	}
-	return prefixErrorField("find", err)
 }

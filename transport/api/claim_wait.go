@@ -13,6 +13,21 @@ import (
 	"github.com/treenode/treenode/transport/wire"
 )
 
+// chooseInQueue submits a claim to the leader's wait queue. It returns a non-nil Waiting if the
+// client should send the request again, and otherwise the final result or error.
+func (c *call) chooseInQueue(req *findRequest, choice *candidates.Choice) (fsm.Result, *cluster.Waiting, error) {
+	turn := turnOf(req.FindClaim, req.waitUntil.Sub(c.s.now()))
+	result, waiting, err := c.s.node.ChooseInTurn(c.originContext(), c.leaderQuestion(req, choice), turn)
+	if waiting == nil {
+		return result, nil, err
+	}
+	if c.s.now().Before(req.waitUntil) || c.needsLastRequest(req, choice, waiting) {
+		return fsm.Result{}, waiting, nil
+	}
+	result, err = c.endWait(req, choice, waiting)
+	return result, nil, err
+}
+
 // turnOf returns how a claim waits in the queue, given the time that is left.
 func turnOf(f wire.FindClaim, remaining time.Duration) cluster.Turn {
 	t := cluster.Turn{Ticket: f.Ticket, For: max(0, remaining)}
@@ -43,15 +58,15 @@ func (c *call) waitingResponse(w *cluster.Waiting) (response, error) {
 // needsLastRequest reports whether a wait ran out before the queue evaluated its claim, as during
 // an election, although there is room. The client then gets a waiting response, and its last
 // request, which does not wait, is decided at once.
-func (c *call) needsLastRequest(f wire.FindClaim, fingerprint fsm.Question, choice *candidates.Choice, w *cluster.Waiting) bool {
-	return f.WaitSeconds > 0 && w.Cause == queue.ForTurn && c.explainNoChoice(f, fingerprint, choice) == nil
+func (c *call) needsLastRequest(req *findRequest, choice *candidates.Choice, w *cluster.Waiting) bool {
+	return req.WaitSeconds > 0 && w.Cause == queue.ForTurn && c.explainNoChoice(req, choice) == nil
 }
 
 // endWait returns the rejection of a claim whose wait is over, or its result if a duplicate of
 // the request was executed. The rejection has an explanation if one can be had: a busy node must
 // not turn the end of a wait into an error that invites a retry.
-func (c *call) endWait(f wire.FindClaim, fingerprint fsm.Question, choice *candidates.Choice, w *cluster.Waiting) (fsm.Result, error) {
-	explained := c.explainNoChoice(f, fingerprint, choice)
+func (c *call) endWait(req *findRequest, choice *candidates.Choice, w *cluster.Waiting) (fsm.Result, error) {
+	explained := c.explainNoChoice(req, choice)
 	if e, ok := errors.AsType[*wire.Error](explained); ok && e.Kind == wire.Rejected {
 		return fsm.Result{}, e
 	}
@@ -59,7 +74,7 @@ func (c *call) endWait(f wire.FindClaim, fingerprint fsm.Question, choice *candi
 	if err != nil {
 		return fsm.Result{}, err
 	}
-	if result, _, err := view.Asked(c.requestID, fingerprint); err == nil && result != nil && result.Refused == nil {
+	if result := c.previousSuccess(view, req); result != nil {
 		return *result, nil
 	}
 	reason := "there was no room in time"

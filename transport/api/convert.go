@@ -1,6 +1,7 @@
 package api
 
 import (
+	"errors"
 	"fmt"
 	"reflect"
 	"strings"
@@ -54,6 +55,15 @@ func prefixField(path string, err *wire.Error) *wire.Error {
 		err.Field = path
 	default:
 		err.Field = path + "." + err.Field
+	}
+	return err
+}
+
+// prefixErrorField is prefixField for any error. Errors without a field are returned unchanged.
+func prefixErrorField(path string, err error) error {
+	var apiErr *wire.Error
+	if errors.As(err, &apiErr) {
+		return prefixField(path, apiErr)
 	}
 	return err
 }

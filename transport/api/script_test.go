@@ -29,7 +29,7 @@ var update = flag.Bool("update", false, "rewrite the answers that testdata expec
 //	> POST /v1/providers                 (the request, with headers if need be)
 //	> Treenode-Request-Id: …
 //	{"name": "host"}                     (its body, up to the next line with <)
-//	< 201                                (the answer, with the headers to look at)
+//	< 201                                (the response, with the headers to look at)
 //	< Location: …
 //	{"index": "<any>"}                   (its body; "<any>" stands for any value)
 //
@@ -191,7 +191,7 @@ func (c *scriptCase) run(t *testing.T, node *storetest.Node, url string) {
 	}
 }
 
-// conforms checks what must hold of every answer.
+// conforms checks the invariants of every response.
 func conforms(resp *http.Response, body []byte) error {
 	if got := resp.Header.Get("Content-Type"); got != "application/json" {
 		return fmt.Errorf("Content-Type %q", got)

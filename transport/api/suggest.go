@@ -20,16 +20,16 @@ func didYouMean(name string, all iter.Seq[tree.TermRecord]) string {
 		distance int
 	}
 	var found []match
-	wanted := strings.ToUpper(strings.ReplaceAll(name, "-", "_"))
-	if wanted == "" || len(wanted) > 100 {
+	normalized := strings.ToUpper(strings.ReplaceAll(name, "-", "_"))
+	if normalized == "" || len(normalized) > 100 {
 		return ""
 	}
 	for term := range all {
-		d := editDistance(wanted, term.Name)
-		if strings.HasSuffix(term.Name, "_"+wanted) {
+		d := editDistance(normalized, term.Name)
+		if strings.HasSuffix(term.Name, "_"+normalized) {
 			d = 1 // only a prefix is missing
 		}
-		if d <= max(1, len(wanted)/5) {
+		if d <= max(1, len(normalized)/5) {
 			found = append(found, match{term.Name, d})
 		}
 	}

@@ -95,7 +95,7 @@ func TestHubMatchesCatchUp(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		node := newNode()
 		s := newTestServer(t, node, Config{Ending: make(chan struct{})})
-		later := newTestServer(t, node, Config{}) // a watch ends when all is told
+		later := newTestServer(t, node, Config{}) // its watches end once they have caught up
 		change := func(method, path, body string) {
 			if status, resp := doRequest(t, s, method, path, body); status >= 500 {
 				t.Fatal(resp)

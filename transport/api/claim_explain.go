@@ -1,0 +1,98 @@
+package api
+
+import (
+	"errors"
+	"fmt"
+
+	"github.com/treenode/treenode/cluster"
+	"github.com/treenode/treenode/fsm"
+	"github.com/treenode/treenode/fsm/candidates"
+	"github.com/treenode/treenode/fsm/tree"
+	"github.com/treenode/treenode/transport/unmet"
+	"github.com/treenode/treenode/transport/wire"
+)
+
+// findRejection returns the error for a rejected attempt. It returns nil if the claim would now
+// succeed and should be retried.
+func (c *call) findRejection(req *findRequest, attempt findAttempt) error {
+	rejected := fromTree(attempt.result.Refused)
+	if c.markRequestIDError(rejected) || rejected.Code == wire.CodeClusterGivenUp {
+		return rejected
+	}
+	return c.explainNoChoice(req, attempt.choice)
+}
+
+// explainNoChoice repeats the search on the current state and returns an error that explains why it
+// fails. It returns nil if the claim would now succeed.
+func (c *call) explainNoChoice(req *findRequest, choice *candidates.Choice) error {
+	view, err := c.s.node.Read(c.r.Context(), cluster.Linearizable, 0)
+	if err != nil {
+		return err
+	}
+	if c.previousSuccess(view, req) != nil {
+		return nil // a duplicate of the request has succeeded through another node
+	}
+	release, err := c.acquireSearchSlot()
+	if err != nil {
+		return err
+	}
+	defer release()
+	_, _, err = candidates.Choose(view.Tree, c.s.node.Now(), choice)
+	var noRoom *candidates.NoRoom
+	var invalid *candidates.Error
+	var rejected *tree.Error
+	switch {
+	case err == nil:
+		return c.r.Context().Err()
+	case errors.Is(err, candidates.ErrTooHard):
+		return reject(wire.CodeDeadline, "", "the search was given up: there was too much to look at")
+	case errors.As(err, &noRoom):
+		return c.nothingFitsError(view, choice, noRoom)
+	case errors.As(err, &invalid):
+		return c.invalidChoiceError(view.Tree, choice, invalid)
+	case errors.As(err, &rejected):
+		apiErr := fromTree(rejected)
+		c.addLimitHolders(apiErr)
+		apiErr.Field, apiErr.Op = "find", nil
+		if rejected.Field == "name" {
+			apiErr.Field = "find.name"
+		}
+		return apiErr
+	}
+	return err
+}
+
+// nothingFitsError reports how many consumers fit, and explains why the next one does not.
+func (c *call) nothingFitsError(view *fsm.View, choice *candidates.Choice, noRoom *candidates.NoRoom) error {
+	count := len(choice.Consumers)
+	apiErr := reject(wire.CodeNothingFits, "find", "there is room for %d of %d", noRoom.Chosen, count)
+	if choice.Level != "" {
+		apiErr.Message += fmt.Sprintf(" below providers with the trait %s", excerpt(choice.Level))
+		if choice.Together {
+			apiErr.Message = fmt.Sprintf("no provider with the trait %s has room for %d below it, the most is %d", excerpt(choice.Level), count, noRoom.Chosen)
+		}
+	}
+	var err error
+	if apiErr.Explanation, err = unmet.Explain(noRoom.State, &noRoom.Request, c.explanationDetails(view.Tree)); err != nil {
+		return err
+	}
+	apiErr.Explanation.State = stateOf(view)
+	if noRoom.Request.Below != choice.Request.Below {
+		apiErr.Explanation.Elsewhere = 0 // the caller did not ask for that subtree
+	}
+	return apiErr
+}
+
+// invalidChoiceError converts a search error to an API error with the request's field paths.
+func (c *call) invalidChoiceError(s *tree.State, choice *candidates.Choice, e *candidates.Error) error {
+	if e.Code == candidates.CodeConsumerExists {
+		apiErr := reject(wire.CodeConflict, "find."+e.Field, "%s; release them first", e.Message)
+		apiErr.Consumer = e.Value
+		return apiErr
+	}
+	err := invalidSearchError(s, &choice.Request, e)
+	if e.Field != "spread" && e.Field != "together" {
+		err = prefixErrorField("question", err)
+	}
+	return prefixErrorField("find", err)
+}
