@@ -51,9 +51,9 @@ func BenchmarkReadIndex(b *testing.B) {
 	}
 }
 
-// BenchmarkReadElsewhere measures a linearizable read at a follower, just after a change
-// that the leader has made alone: the follower has to hear that it is committed.
-func BenchmarkReadElsewhere(b *testing.B) {
+// BenchmarkFollowerRead measures a linearizable read on a follower right after a single write on the
+// leader. The follower must first learn of the commit.
+func BenchmarkFollowerRead(b *testing.B) {
 	nodes := benchCluster(b)
 	reading := time.Duration(0)
 	for b.Loop() {

@@ -8,8 +8,8 @@ import (
 	"github.com/treenode/treenode/fsm/tree"
 )
 
-// Changes returns the first changes behind an index, as this node has applied them. The
-// error is feed.ErrGone or an *Error.
+// Changes returns the next page of changes that this node has applied after the given index. An error
+// is feed.ErrGone or an *Error.
 func (n *Node) Changes(after uint64) (feed.Page, error) {
 	if err := n.replica.Usable(); err != nil {
 		return feed.Page{}, err
@@ -17,8 +17,8 @@ func (n *Node) Changes(after uint64) (feed.Page, error) {
 	return n.replica.Feed().After(after)
 }
 
-// Changed returns what a request has changed that was executed at an index, once this
-// node has applied it; nil where that is not known any more.
+// Changed waits until this node has applied index, and returns what the request executed there changed.
+// It returns nil if the wait fails or the change is no longer retained.
 func (n *Node) Changed(ctx context.Context, index uint64, requestID tree.UUID) *tree.Touched {
 	ctx, cancel := retry.WithDeadline(ctx, n.config.Timing.Request)
 	defer cancel()

@@ -16,9 +16,9 @@ import (
 	"github.com/treenode/treenode/fsm/tree"
 )
 
-// faulty starts n nodes, of which each can be made to refuse what the others
-// accept, and so to hold another state. No checkpoint is taken unasked.
-func faulty(t *testing.T, n int) ([]*testNode, map[*testNode]*fault) {
+// startWithFaults starts n nodes, each of which can be made to diverge by rejecting a command that the
+// others accept. Periodic checkpoints are disabled.
+func startWithFaults(t *testing.T, n int) ([]*testNode, map[*testNode]*fault) {
 	t.Helper()
 	faults := make([]*fault, n)
 	i := 0
@@ -34,17 +34,17 @@ func faulty(t *testing.T, n int) ([]*testNode, map[*testNode]*fault) {
 	return nodes, of
 }
 
-// part makes a change that fails on one node alone.
-func part(t *testing.T, leader *testNode, broken *fault) {
+// diverge proposes a change that fails on one node only.
+func diverge(t *testing.T, leader *testNode, broken *fault) {
 	t.Helper()
 	broken.arm(1, false)
-	// Where the leader is the broken one it answers with its refusal.
+	// If the faulty node is the leader, the result is its rejection.
 	if _, err := leader.Propose(t.Context(), createRoot(t, "parted")); err != nil {
 		t.Fatal(err)
 	}
 }
 
-// takeCheckpoint has a node take one, and lead for that, and returns how it ended.
+// takeCheckpoint makes n the leader and takes a checkpoint there.
 func takeCheckpoint(t testing.TB, n *testNode) (c cluster.Checkpoint, err error) {
 	t.Helper()
 	await(t, n.config.NodeID+" leads and takes a checkpoint", func(context.Context) error {
@@ -52,7 +52,7 @@ func takeCheckpoint(t testing.TB, n *testNode) (c cluster.Checkpoint, err error)
 		if e := new(cluster.Error); !errors.As(err, &e) || e.Code != cluster.CodeNoLeader && e.Code != cluster.CodeOutcomeUnknown {
 			return nil
 		}
-		handOver(n, n.config.NodeID) // another one was elected meanwhile
+		handOver(n, n.config.NodeID) // leadership moved in the meantime
 		return err
 	})
 	return c, err
@@ -67,12 +67,12 @@ func checkpoint(t testing.TB, leader *testNode) cluster.Checkpoint {
 	return c
 }
 
-// awaitDivergence waits until the node has halted for its state.
+// awaitDivergence waits until the node has halted because its state diverged.
 func awaitDivergence(t *testing.T, n *testNode) *cluster.Divergence {
 	t.Helper()
 	select {
 	case <-n.Failed():
-	case <-time.After(patience):
+	case <-time.After(waitTimeout):
 		t.Fatalf("%s goes on", n.config.NodeID)
 	}
 	var halt *fsm.Halt
@@ -86,8 +86,8 @@ func awaitDivergence(t *testing.T, n *testNode) *cluster.Divergence {
 	return d
 }
 
-// halted checks that a node serves nothing and says why, with both digests.
-func halted(t *testing.T, n *testNode, d *cluster.Divergence) {
+// checkHalted checks that a node serves nothing, and that its error includes both digests.
+func checkHalted(t *testing.T, n *testNode, d *cluster.Divergence) {
 	t.Helper()
 	_, stale := n.Read(t.Context(), cluster.Stale, 0)
 	_, write := n.Propose(t.Context(), createRoot(t, "late"))
@@ -100,7 +100,7 @@ func halted(t *testing.T, n *testNode, d *cluster.Divergence) {
 	}
 }
 
-func goesOn(t *testing.T, nodes []*testNode, name string) {
+func checkServing(t *testing.T, nodes []*testNode, name string) {
 	t.Helper()
 	leaderOf(t, nodes).propose(createRoot(t, name))
 	sameDigests(t, nodes)
@@ -113,23 +113,23 @@ func goesOn(t *testing.T, nodes []*testNode, name string) {
 
 func TestFollowerThatDivergedHalts(t *testing.T) {
 	t.Parallel()
-	nodes, faults := faulty(t, 3)
+	nodes, faults := startWithFaults(t, 3)
 	leader := leaderOf(t, nodes)
-	leader.propose(command(t, before...))
+	leader.propose(command(t, initialOps...))
 	checkpoint(t, leader)
 	sameDigests(t, nodes)
 	deviant := others(nodes, leader)[0]
-	part(t, leader, faults[deviant])
+	diverge(t, leader, faults[deviant])
 	c := checkpoint(t, leader)
 	d := awaitDivergence(t, deviant)
 	if want := cluster.Digest(leader.read(cluster.Linearizable, 0).Digest()); d.Agreed != want || c.Digest != want || d.Own == want || d.Index != c.Marked {
 		t.Errorf("%+v after checkpoint %+v; the leader has %v", d, c, want)
 	}
-	halted(t, deviant, d)
+	checkHalted(t, deviant, d)
 	rest := others(nodes, deviant)
-	goesOn(t, rest, "after")
+	checkServing(t, rest, "after")
 
-	// It stays halted, whatever restarts it.
+	// It stays halted after a restart.
 	if err := deviant.Close(); err != nil {
 		t.Fatal(err)
 	}
@@ -144,36 +144,35 @@ func TestFollowerThatDivergedHalts(t *testing.T) {
 	}
 	deviant.open()
 	deviant.awaitReady()
-	goesOn(t, nodes, "whole again")
+	checkServing(t, nodes, "whole again")
 	checkpoint(t, leaderOf(t, nodes))
 }
 
 func TestLeaderThatDivergedHalts(t *testing.T) {
 	t.Parallel()
-	nodes, faults := faulty(t, 3)
+	nodes, faults := startWithFaults(t, 3)
 	leader := leaderOf(t, nodes)
-	leader.propose(command(t, before...))
-	part(t, leader, faults[leader])
+	leader.propose(command(t, initialOps...))
+	diverge(t, leader, faults[leader])
 	rest := others(nodes, leader)
 	c := checkpoint(t, leader)
 	d := awaitDivergence(t, leader)
 	if d.Agreed != c.Digest || d.Own == c.Digest {
 		t.Errorf("%+v after checkpoint %+v", d, c)
 	}
-	halted(t, leader, d)
-	goesOn(t, rest, "after")
+	checkHalted(t, leader, d)
+	checkServing(t, rest, "after")
 	if own := checkpoint(t, leaderOf(t, rest)); own.Digest == d.Own {
 		t.Error("the others took the state of the leader that was wrong")
 	}
 }
 
-// Without a difference a silent voter stops nothing, and what it missed is
-// compared when it is back.
-func TestFollowerThatWasAwayComparesLater(t *testing.T) {
+// An offline voter does not block checkpoints, and checks those it missed when it returns.
+func TestOfflineFollowerChecksCheckpointLater(t *testing.T) {
 	t.Parallel()
-	nodes, faults := faulty(t, 3)
+	nodes, faults := startWithFaults(t, 3)
 	leader := leaderOf(t, nodes)
-	leader.propose(command(t, before...))
+	leader.propose(command(t, initialOps...))
 	agreed := map[uint64]cluster.Digest{}
 	agree := func() {
 		c := checkpoint(t, leader)
@@ -188,11 +187,10 @@ func TestFollowerThatWasAwayComparesLater(t *testing.T) {
 	agree()
 	away[0].open()
 	away[0].awaitReady()
-	goesOn(t, nodes, "back")
+	checkServing(t, nodes, "back")
 
-	// The same again, but now the one that was away applies the log otherwise,
-	// from its first entry on: which of the marks it notices it at depends on
-	// how fast it is.
+	// Repeat, but now the returning node diverges from its first entry on. Which checkpoint detects
+	// that depends on timing.
 	if err := away[0].Close(); err != nil {
 		t.Fatal(err)
 	}
@@ -204,10 +202,10 @@ func TestFollowerThatWasAwayComparesLater(t *testing.T) {
 	if d := awaitDivergence(t, away[0]); d.Agreed == (cluster.Digest{}) || d.Agreed != agreed[d.Index] || d.Own == d.Agreed {
 		t.Errorf("%+v after the checkpoints %v", d, agreed)
 	}
-	goesOn(t, others(nodes, away[0]), "on")
+	checkServing(t, others(nodes, away[0]), "on")
 }
 
-// A member with an older program would halt at a mark.
+// Checkpoints wait for all members to be upgraded, because an older version would halt at a mark.
 func TestMarksWaitForOldMembers(t *testing.T) {
 	t.Parallel()
 	i := 0
@@ -243,14 +241,14 @@ func TestMarksWaitForOldMembers(t *testing.T) {
 	old.config.Level = fsm.Level
 	old.open()
 	old.awaitReady()
-	await(t, "a mark is taken", func(ctx context.Context) error { // the one that is back may have ended the leader's term
+	await(t, "a mark is taken", func(ctx context.Context) error { // the returning node may have caused an election
 		leader = leaderOf(t, nodes)
 		_, err := leader.Checkpoint(ctx)
 		return err
 	})
 
-	// There is no way back for a member once the log has such entries.
-	late := layOut(t, 1, func(c *cluster.Config) {
+	// Once the log has such entries, a member cannot be downgraded.
+	late := newNodes(t, 1, func(c *cluster.Config) {
 		c.NodeID, c.Level, c.Join, c.CheckpointInterval = "late", fsm.LevelFirst, []string{leader.addr}, -1
 	})[0]
 	late.open()
@@ -259,8 +257,8 @@ func TestMarksWaitForOldMembers(t *testing.T) {
 	}
 }
 
-// A cluster of new programs keeps the way back while it is told to.
-func TestMarksWaitForTheOperator(t *testing.T) {
+// An upgraded cluster can still be downgraded while Config.Level is lowered.
+func TestEntryLevelDisablesCheckpoints(t *testing.T) {
 	t.Parallel()
 	node := start(t, 1, func(c *cluster.Config) { c.CheckpointInterval, c.Level = -1, fsm.LevelFirst })[0]
 	last := node.Status().Applied
@@ -271,14 +269,13 @@ func TestMarksWaitForTheOperator(t *testing.T) {
 	if now := node.Status().Applied; now != last {
 		t.Errorf("the log went from %d to %d", last, now)
 	}
-	ahead := layOut(t, 1, func(c *cluster.Config) { c.Level = fsm.Level + 1 })[0]
+	ahead := newNodes(t, 1, func(c *cluster.Config) { c.Level = fsm.Level + 1 })[0]
 	if err := ahead.tryOpen(); err == nil || !strings.Contains(err.Error(), "entry-level") {
 		t.Errorf("a node that is to use entries it does not know opens with %v", err)
 	}
 }
 
-// Random histories, with checkpoints all the time, never halt a node: not
-// across restarts, snapshots and changes of leader.
+// Frequent checkpoints never halt a node during random writes, restarts, snapshots and leader changes.
 func TestEqualStatesNeverHalt(t *testing.T) {
 	t.Parallel()
 	seed := uint64(time.Now().UnixNano())
@@ -288,12 +285,12 @@ func TestEqualStatesNeverHalt(t *testing.T) {
 		c.CheckpointInterval = 20 * time.Millisecond
 		c.SnapshotThreshold, c.TrailingLogs = 50, 20
 	})
-	nodes[0].propose(command(t, before...))
+	nodes[0].propose(command(t, initialOps...))
 	for step := range 400 {
 		op := mutations[random.IntN(len(mutations))]
 		switch random.IntN(4) {
 		case 0:
-			op = before[random.IntN(len(before))]
+			op = initialOps[random.IntN(len(initialOps))]
 		case 1:
 			op = tree.CreateProvider{UUID: newID(t), Name: fmt.Sprintf("host%d", step)}
 		}
@@ -310,7 +307,7 @@ func TestEqualStatesNeverHalt(t *testing.T) {
 				t.Fatal(err)
 			}
 		case 2:
-			// It may be leaderless just now.
+			// There may be no leader at the moment.
 			_ = n.TransferLeadership(t.Context(), "")
 		}
 	}
@@ -329,8 +326,8 @@ func TestEqualStatesNeverHalt(t *testing.T) {
 	}
 }
 
-// A leader takes them by itself, and stops when nothing happens.
-func TestCheckpointsComeByThemselves(t *testing.T) {
+// The leader takes checkpoints automatically, and stops while the cluster is idle.
+func TestPeriodicCheckpoints(t *testing.T) {
 	t.Parallel()
 	nodes := start(t, 3, func(c *cluster.Config) { c.CheckpointInterval = 10 * time.Millisecond })
 	leader := leaderOf(t, nodes)
@@ -343,7 +340,7 @@ func TestCheckpointsComeByThemselves(t *testing.T) {
 			return nil
 		})
 	}
-	// A checkpoint is no reason for the next one.
+	// A checkpoint does not trigger another one.
 	newest := leader.NewestCheckpoint()
 	await(t, "the log rests", func(context.Context) error {
 		was := newest

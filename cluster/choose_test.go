@@ -19,8 +19,8 @@ import (
 	"github.com/treenode/treenode/fsm/tree"
 )
 
-// farm makes hosts with so many processors each.
-func farm(t *testing.T, n *testNode, hosts int, vcpus int64) {
+// createHosts creates hosts with the given number of VCPUs each.
+func createHosts(t *testing.T, n *testNode, hosts int, vcpus int64) {
 	t.Helper()
 	var ops []tree.Op
 	for i := range hosts {
@@ -30,8 +30,8 @@ func farm(t *testing.T, n *testNode, hosts int, vcpus int64) {
 	n.propose(command(t, ops...))
 }
 
-// anywhere asks for processors for new consumers.
-func anywhere(t *testing.T, vcpus int64, consumers int) cluster.Question {
+// vcpuQuestion requests VCPUs on any host for new consumers.
+func vcpuQuestion(t *testing.T, vcpus int64, consumers int) cluster.Question {
 	t.Helper()
 	q := cluster.Question{RequestID: newID(t), Print: fsm.Question{byte(vcpus), byte(consumers)}, Choice: candidates.Choice{
 		Request: candidates.Request{Nested: true, Groups: []candidates.Group{{Resources: []candidates.Resource{{Class: "VCPU", Amount: vcpus}}}}},
@@ -44,7 +44,7 @@ func anywhere(t *testing.T, vcpus int64, consumers int) cluster.Question {
 
 func (n *testNode) choose(q cluster.Question) fsm.Result {
 	n.t.Helper()
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	ctx, cancel := context.WithTimeout(context.Background(), waitTimeout)
 	defer cancel()
 	r, err := n.Choose(ctx, q)
 	if err != nil {
@@ -53,18 +53,17 @@ func (n *testNode) choose(q cluster.Question) fsm.Result {
 	return r
 }
 
-// TestChoicesFillAFarm has two hundred callers find and claim at the same time, at all
-// nodes, with answers that get lost, while others claim and release: all find a place, each
-// once, and then there is none left.
-func TestChoicesFillAFarm(t *testing.T) {
+// Two hundred callers find and claim concurrently on all nodes, while responses get lost and others
+// claim and release. Each caller gets exactly one allocation, and no capacity is left.
+func TestConcurrentChoicesFillCapacity(t *testing.T) {
 	t.Parallel()
 	const callers, each = 200, 4
-	nodes, lost := startLosing(t, peer.VerbChoose)
-	farm(t, nodes[0], callers/each, each)
+	nodes, lost := startLossy(t, peer.VerbChoose)
+	createHosts(t, nodes[0], callers/each, each)
 	lost.Store(20)
 	done := make(chan struct{})
 	var churn, wait sync.WaitGroup
-	churn.Go(func() { // in the way of choices, and gone in the end
+	churn.Go(func() { // conflicts with choices, and releases everything in the end
 		who := tree.UUID(uuid.New())
 		for i := 0; ; i++ {
 			select {
@@ -73,7 +72,7 @@ func TestChoicesFillAFarm(t *testing.T) {
 			default:
 			}
 			on := []tree.AllocationOf{{Provider: tree.ByName(fmt.Sprintf("host-%d", i%(callers/each))), Class: "VCPU", Amount: each}}
-			ctx, cancel := context.WithTimeout(context.Background(), patience)
+			ctx, cancel := context.WithTimeout(context.Background(), waitTimeout)
 			r, err := nodes[i%3].Propose(ctx, command(t, tree.Claim{Consumers: []tree.ConsumerClaim{{Consumer: who, Allocations: on}}}))
 			if err == nil && r.Refused == nil {
 				_, err = nodes[i%3].Propose(ctx, command(t, tree.Release{Consumers: []tree.UUID{who}}))
@@ -88,14 +87,14 @@ func TestChoicesFillAFarm(t *testing.T) {
 	results := make([]fsm.Result, callers)
 	questions := make([]cluster.Question, callers)
 	for i := range callers {
-		questions[i] = anywhere(t, 1, 1)
+		questions[i] = vcpuQuestion(t, 1, 1)
 		questions[i].Choice.Request.Prefer = candidates.Prefer(i % 3) //nolint:gosec // there are three
 		wait.Go(func() {
 			for {
 				results[i] = nodes[i%3].choose(questions[i])
 				if r := results[i].Refused; r == nil || r.Code != tree.CodeCapacityExceeded || t.Failed() {
 					return
-				} // the others' claims were in the way; they go
+				} // blocked by competing claims, which are released soon
 			}
 		})
 	}
@@ -111,7 +110,7 @@ func TestChoicesFillAFarm(t *testing.T) {
 			t.Fatalf("caller %d: %+v, and again %+v", i, results[i], again)
 		}
 	}
-	if r := nodes[0].choose(anywhere(t, 1, 1)); r.Refused == nil || r.Refused.Code != tree.CodeCapacityExceeded {
+	if r := nodes[0].choose(vcpuQuestion(t, 1, 1)); r.Refused == nil || r.Refused.Code != tree.CodeCapacityExceeded {
 		t.Errorf("one more: %+v", r)
 	}
 	sameDigests(t, nodes)
@@ -121,15 +120,15 @@ func TestChoicesFillAFarm(t *testing.T) {
 	}
 }
 
-// TestChoiceSurvivesItsLeader kills a leader that has chosen and not told it: who asks again
-// under the same request id gets that answer, and nobody else does.
-func TestChoiceSurvivesItsLeader(t *testing.T) {
+// If the leader dies after choosing but before responding, a retry with the same request ID gets that
+// result, and a different request does not.
+func TestChoiceRetryAfterLeaderLoss(t *testing.T) {
 	t.Parallel()
-	nodes, lost := startLosing(t, peer.VerbChoose)
-	farm(t, nodes[0], 4, 4)
+	nodes, lost := startLossy(t, peer.VerbChoose)
+	createHosts(t, nodes[0], 4, 4)
 	leader := leaderOf(t, nodes)
 	rest := others(nodes, leader)
-	q := anywhere(t, 2, 3)
+	q := vcpuQuestion(t, 2, 3)
 
 	lost.Store(1 << 30)
 	await(t, "the leader has chosen and nobody knows", func(ctx context.Context) error {
@@ -164,23 +163,23 @@ func TestChoiceSurvivesItsLeader(t *testing.T) {
 	}
 }
 
-// All consumers of a question get a place or none does.
-func TestAllOrNoneIsChosen(t *testing.T) {
+// Either all consumers of a question are placed, or none.
+func TestChoiceIsAtomic(t *testing.T) {
 	t.Parallel()
 	n := start(t, 1, nil)[0]
-	farm(t, n, 3, 4)
-	if r := n.choose(anywhere(t, 3, 4)); r.Refused == nil || r.Refused.Code != tree.CodeCapacityExceeded {
+	createHosts(t, n, 3, 4)
+	if r := n.choose(vcpuQuestion(t, 3, 4)); r.Refused == nil || r.Refused.Code != tree.CodeCapacityExceeded {
 		t.Errorf("%+v", r)
 	}
 	if s := n.read(cluster.Stale, 0).Tree; s.NumConsumers() != 0 {
 		t.Errorf("%d consumers", s.NumConsumers())
 	}
-	if r := n.choose(anywhere(t, 2, 6)); r.Refused != nil || len(r.Effect.Consumers) != 6 {
+	if r := n.choose(vcpuQuestion(t, 2, 6)); r.Refused != nil || len(r.Effect.Consumers) != 6 {
 		t.Errorf("%+v", r)
 	}
 }
 
-// The leader's policy counts for choices as it does for other changes.
+// The leader's policy applies to choices as it does to other changes.
 func TestLeaderAuthorizesChoices(t *testing.T) {
 	t.Parallel()
 	var asked atomic.Int64
@@ -194,11 +193,11 @@ func TestLeaderAuthorizesChoices(t *testing.T) {
 		}
 	})
 	leader := leaderOf(t, nodes)
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), waitTimeout)
 	defer cancel()
 	cmd := command(t, tree.CreateProvider{UUID: tree.UUID(uuid.New()), Name: "host"}, tree.SetInventories{Provider: tree.ByName("host"), Inventories: vcpu(8)})
-	leader.mustAs(operator, cmd)
-	q := anywhere(t, 1, 1)
+	leader.mustProposeAs(operator, cmd)
+	q := vcpuQuestion(t, 1, 1)
 	follower, stranger := others(nodes, leader)[0], operator
 	stranger.User = "u2"
 	_, err := follower.Choose(cluster.WithOrigin(ctx, stranger), q)
@@ -213,19 +212,19 @@ func TestLeaderAuthorizesChoices(t *testing.T) {
 	}
 }
 
-// A name is had once: of all that want it at the same time, by a choice or an ordinary claim
-// at any node, one gets it, and the others learn at once who has it, room or not.
-func TestChosenNameIsHadOnce(t *testing.T) {
+// Of all concurrent choices and claims for one consumer name, on any node, exactly one succeeds. The
+// others learn the holder immediately, even if capacity is lacking.
+func TestConsumerNameIsUnique(t *testing.T) {
 	t.Parallel()
-	nodes, lost := startLosing(t, peer.VerbChoose)
-	farm(t, nodes[0], 4, 100)
+	nodes, lost := startLossy(t, peer.VerbChoose)
+	createHosts(t, nodes[0], 4, 100)
 	lost.Store(3)
 	const callers = 30
 	results := make([]fsm.Result, callers)
 	questions := make([]cluster.Question, callers)
 	var wait sync.WaitGroup
 	for i := range callers {
-		questions[i] = anywhere(t, 1, 2)
+		questions[i] = vcpuQuestion(t, 1, 2)
 		questions[i].Choice.Names = []string{fmt.Sprintf("of-%d", i), "job-1"}
 		wait.Go(func() {
 			if i%5 > 0 {
@@ -234,7 +233,7 @@ func TestChosenNameIsHadOnce(t *testing.T) {
 			}
 			who := questions[i].Choice.Consumers[0]
 			who.Allocations = []tree.AllocationOf{{Provider: tree.ByName("host-0"), Class: "VCPU", Amount: 1}}
-			ctx, cancel := context.WithTimeout(context.Background(), patience)
+			ctx, cancel := context.WithTimeout(context.Background(), waitTimeout)
 			defer cancel()
 			r, err := nodes[i%3].Propose(ctx, command(t, tree.Claim{Consumers: []tree.ConsumerClaim{who}}, tree.SetName{Of: tree.OfConsumer, UUID: who.Consumer, Name: "job-1"}))
 			if err != nil {
@@ -264,7 +263,7 @@ func TestChosenNameIsHadOnce(t *testing.T) {
 	if had != 1 || s.NumConsumers() > 2 || s.NumNames() != s.NumConsumers() {
 		t.Errorf("%d have the name; there are %d consumers with %d names", had, s.NumConsumers(), s.NumNames())
 	}
-	full := anywhere(t, 1000, 1)
+	full := vcpuQuestion(t, 1000, 1)
 	full.Choice.Names = []string{"job-1"}
 	if r := nodes[0].choose(full); r.Refused == nil || r.Refused.Code != tree.CodeDuplicateName {
 		t.Errorf("%+v", r)
@@ -272,14 +271,14 @@ func TestChosenNameIsHadOnce(t *testing.T) {
 	sameDigests(t, nodes)
 }
 
-// A choice with an operation that a member's program does not know would halt it: until all
-// know it, whichever node is asked says that nothing was claimed, and other choices go on.
-func TestYoungChoicesWaitForOldMembers(t *testing.T) {
+// A choice that would halt an older member is reported as not applied on every node, until all members
+// are upgraded. Other choices still work.
+func TestNewChoiceFeaturesWaitForOldMembers(t *testing.T) {
 	t.Parallel()
 	nodes, _, old := startWithOld(t, fsm.LevelGenerations)
-	farm(t, nodes[0], 1, 100)
+	createHosts(t, nodes[0], 1, 100)
 	named := func(i int) cluster.Question {
-		q := anywhere(t, 1, 1)
+		q := vcpuQuestion(t, 1, 1)
 		q.Choice.Names = []string{fmt.Sprintf("job-%d", i)}
 		return q
 	}
@@ -289,14 +288,14 @@ func TestYoungChoicesWaitForOldMembers(t *testing.T) {
 		if !strings.Contains(err.Error(), "(version old) does not read entries of level 6") {
 			t.Errorf("%s: %v, want one that names the old member", n.config.NodeID, err)
 		}
-		ends := anywhere(t, 1, 1)
+		ends := vcpuQuestion(t, 1, 1)
 		ends.Choice.Lease = 30
 		_, err = n.Choose(t.Context(), ends)
 		expectCode(t, err, cluster.CodeNotReady)
 		if !strings.Contains(err.Error(), "(version old) does not read entries of level 7") {
 			t.Errorf("%s: %v, want one that names the old member", n.config.NodeID, err)
 		}
-		if r := n.choose(anywhere(t, 1, 1)); r.Refused != nil {
+		if r := n.choose(vcpuQuestion(t, 1, 1)); r.Refused != nil {
 			t.Errorf("%s: without a name: %+v", n.config.NodeID, r)
 		}
 	}
@@ -319,25 +318,25 @@ func TestYoungChoicesWaitForOldMembers(t *testing.T) {
 	sameDigests(t, nodes)
 }
 
-// older is a network on which nobody knows how to choose.
-type older struct{ peer.Network }
+// noChooseNetwork simulates peers that do not support peer.VerbChoose.
+type noChooseNetwork struct{ peer.Network }
 
-func (o older) Call(ctx context.Context, addr string, verb peer.Verb, body []byte) ([]byte, error) {
+func (o noChooseNetwork) Call(ctx context.Context, addr string, verb peer.Verb, body []byte) ([]byte, error) {
 	if verb == peer.VerbChoose {
 		verb = 255
 	}
 	return o.Network.Call(ctx, addr, verb, body)
 }
 
-// A leader with an older program can't choose, and whoever asks learns that at once.
-func TestOlderLeaderCantChoose(t *testing.T) {
+// If the leader is too old to choose, the caller gets an error immediately.
+func TestChooseUnsupportedByLeader(t *testing.T) {
 	t.Parallel()
-	nodes := startOver(t, func(n peer.Network) peer.Network { return older{n} })
-	farm(t, nodes[0], 1, 4)
+	nodes := startWithNetwork(t, func(n peer.Network) peer.Network { return noChooseNetwork{n} })
+	createHosts(t, nodes[0], 1, 4)
 	leader := leaderOf(t, nodes)
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), waitTimeout)
 	defer cancel()
-	q := anywhere(t, 1, 1)
+	q := vcpuQuestion(t, 1, 1)
 	_, err := others(nodes, leader)[0].Choose(ctx, q)
 	expectCode(t, err, cluster.CodeNotReady)
 	if r := leader.choose(q); r.Refused != nil || r.Replayed {
@@ -345,13 +344,13 @@ func TestOlderLeaderCantChoose(t *testing.T) {
 	}
 }
 
-// released is a network on which the leader's program knows no rules for machines.
-type released struct {
+// noRulesNetwork simulates a leader that does not support the machine rules.
+type noRulesNetwork struct {
 	peer.Network
 	refused *atomic.Int32
 }
 
-func (o released) Call(ctx context.Context, addr string, verb peer.Verb, body []byte) ([]byte, error) {
+func (o noRulesNetwork) Call(ctx context.Context, addr string, verb peer.Verb, body []byte) ([]byte, error) {
 	if verb == peer.VerbChoose && bytes.Contains(body, []byte(`"Rules"`)) {
 		o.refused.Add(1)
 		return nil, &peer.Error{Code: peer.CodeBadRequest, Message: `json: unknown field "Rules"`}
@@ -359,15 +358,15 @@ func (o released) Call(ctx context.Context, addr string, verb peer.Verb, body []
 	return o.Network.Call(ctx, addr, verb, body)
 }
 
-// A leader that is not upgraded yet chooses as it always did.
-func TestReleasedLeaderChooses(t *testing.T) {
+// A leader that is not upgraded yet chooses by the per-class rules.
+func TestChooseFallsBackOnOlderLeader(t *testing.T) {
 	t.Parallel()
 	refused := new(atomic.Int32)
-	nodes := startOver(t, func(n peer.Network) peer.Network { return released{n, refused} })
-	farm(t, nodes[0], 1, 4)
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	nodes := startWithNetwork(t, func(n peer.Network) peer.Network { return noRulesNetwork{n, refused} })
+	createHosts(t, nodes[0], 1, 4)
+	ctx, cancel := context.WithTimeout(t.Context(), waitTimeout)
 	defer cancel()
-	q := anywhere(t, 1, 1)
+	q := vcpuQuestion(t, 1, 1)
 	q.Choice.Request.Rules, q.Choice.Request.InOne = candidates.OneMachine, candidates.Machine
 	if r, err := others(nodes, leaderOf(t, nodes))[0].Choose(ctx, q); err != nil || r.Refused != nil || refused.Load() == 0 {
 		t.Errorf("%+v, %v", r, err)

@@ -20,13 +20,13 @@ import (
 	"github.com/treenode/treenode/fsm/tree"
 )
 
-func TestEveryNodeTakesEveryRequest(t *testing.T) {
+func TestAnyNodeServesRequests(t *testing.T) {
 	t.Parallel()
 	nodes := start(t, 3, nil)
 	for i, n := range nodes {
 		name := fmt.Sprintf("host%d", i)
 		n.propose(createRoot(t, name))
-		for _, reader := range nodes { // linearizable: at once, everywhere
+		for _, reader := range nodes { // linearizable reads see it immediately on every node
 			if _, ok := reader.read(cluster.Linearizable, 0).Tree.Find(tree.ByName(name)); !ok {
 				t.Errorf("%s does not see %s, which was acknowledged", reader.config.NodeID, name)
 			}
@@ -35,7 +35,7 @@ func TestEveryNodeTakesEveryRequest(t *testing.T) {
 	sameDigests(t, nodes)
 }
 
-func TestOneNodeIsACluster(t *testing.T) {
+func TestSingleNodeCluster(t *testing.T) {
 	t.Parallel()
 	nodes := start(t, 1, nil)
 	nodes[0].propose(createRoot(t, "host"))
@@ -78,7 +78,7 @@ func TestRetriesRunOnce(t *testing.T) {
 	leader := leaderOf(t, nodes)
 	cmd := createRoot(t, "host")
 	first := leader.propose(cmd)
-	// The leader goes without a word; the retry meets another one.
+	// The leader stops abruptly, so the retry reaches a new one.
 	if err := leader.Close(); err != nil {
 		t.Fatal(err)
 	}
@@ -105,7 +105,7 @@ func TestRetriesRunOnce(t *testing.T) {
 	sameDigests(t, nodes)
 }
 
-// eachLog runs a test with every kind of log on disk.
+// eachLog runs a test with every log storage engine.
 func eachLog(t *testing.T, test func(t *testing.T, log logstore.Engine)) {
 	t.Helper()
 	for _, log := range []logstore.Engine{logstore.EngineWAL, logstore.EngineBolt} {
@@ -113,8 +113,8 @@ func eachLog(t *testing.T, test func(t *testing.T, log logstore.Engine)) {
 	}
 }
 
-// A data directory keeps its kind of log, and refuses to be opened as another.
-func TestLogStaysWhatItIs(t *testing.T) {
+// A data directory cannot be opened with a different log engine.
+func TestLogEngineCannotChange(t *testing.T) {
 	t.Parallel()
 	eachLog(t, func(t *testing.T, log logstore.Engine) {
 		n := start(t, 1, func(c *cluster.Config) { c.RaftLog = log })[0]
@@ -200,7 +200,7 @@ func testFollowerCatchesUpBySnapshot(t *testing.T, log logstore.Engine) {
 	sameDigests(t, nodes)
 }
 
-func TestWritesGoOnWithoutALeader(t *testing.T) {
+func TestWritesSurviveLeaderLoss(t *testing.T) {
 	t.Parallel()
 	nodes := start(t, 3, nil)
 	var mu sync.Mutex
@@ -251,9 +251,9 @@ func TestWritesGoOnWithoutALeader(t *testing.T) {
 	sameDigests(t, nodes)
 }
 
-// A leader that reaches no other node must not answer a linearizable read,
-// though its lease runs and Raft's VerifyLeader may still say yes.
-func TestCutOffLeaderAnswersNoLinearizableRead(t *testing.T) {
+// A partitioned leader must not serve a linearizable read, although its lease is still valid and Raft's
+// VerifyLeader may succeed.
+func TestPartitionedLeaderRejectsLinearizableReads(t *testing.T) {
 	t.Parallel()
 	nodes := start(t, 3, nil)
 	leader := leaderOf(t, nodes)
@@ -269,7 +269,7 @@ func TestCutOffLeaderAnswersNoLinearizableRead(t *testing.T) {
 	leader.read(cluster.Linearizable, 0)
 }
 
-func TestNothingWithoutAMajority(t *testing.T) {
+func TestNoProgressWithoutMajority(t *testing.T) {
 	t.Parallel()
 	nodes := start(t, 3, nil)
 	leader := leaderOf(t, nodes)
@@ -289,7 +289,7 @@ func TestNothingWithoutAMajority(t *testing.T) {
 	for _, n := range others(nodes, leader) {
 		n.open()
 	}
-	// Whatever it was, the retry settles it, once.
+	// Whatever the outcome was, the retry executes the command exactly once.
 	leader.propose(cmd)
 	if n := leader.read(cluster.Linearizable, 0).Tree.NumProviders(); n != 1 {
 		t.Errorf("%d providers", n)
@@ -298,7 +298,7 @@ func TestNothingWithoutAMajority(t *testing.T) {
 
 func TestMembers(t *testing.T) {
 	t.Parallel()
-	nodes := layOut(t, 4, func(c *cluster.Config) { c.BootstrapExpect = 3 })
+	nodes := newNodes(t, 4, func(c *cluster.Config) { c.BootstrapExpect = 3 })
 	three, fourth := nodes[:3], nodes[3]
 	for _, n := range three {
 		n.config.Join = n.config.Join[:3]
@@ -346,7 +346,7 @@ func TestMembers(t *testing.T) {
 		return nil
 	})
 	leaderOf(t, nodes)
-	// Any node takes the removal, also of the leader.
+	// Any node accepts a removal, even of the leader.
 	if err := three[1].RemoveMember(t.Context(), "n4"); err != nil {
 		t.Fatal(err)
 	}
@@ -364,12 +364,12 @@ func TestMembers(t *testing.T) {
 	expectCode(t, three[0].RemoveMember(t.Context(), "n9"), cluster.CodeMemberNotFound)
 }
 
-// A node that lost its directory comes back as another server at its address
-// and takes the place of the old one, with no hand on it.
+// A node that lost its directory returns as a new server at the same address, and replaces the old one
+// automatically.
 //
-// The leader is the hard case: the others elect one of them while it is there
-// already, and a Raft stream that only looked at the address would take it for
-// the server it was, with a vote and a log that are gone.
+// The leader is the hard case. The new server is already listening while the others hold an election,
+// and a Raft stream identified only by address would mistake it for the old server, whose vote and log
+// are gone.
 func TestLostDirectoryRejoins(t *testing.T) {
 	t.Parallel()
 	for name, choose := range map[string]func([]*testNode, *testNode) *testNode{
@@ -416,7 +416,7 @@ func testLostDirectoryRejoins(t *testing.T, choose func(nodes []*testNode, leade
 	sameDigests(t, nodes)
 }
 
-// A member that is started with another address tells the others where it is.
+// A member that restarts at a new address announces it to the others.
 func TestNewAddress(t *testing.T) {
 	t.Parallel()
 	nodes := start(t, 3, nil)
@@ -445,12 +445,12 @@ func TestNewAddress(t *testing.T) {
 	})
 }
 
-func TestStrangers(t *testing.T) {
+func TestForeignNodesRejected(t *testing.T) {
 	t.Parallel()
 	nodes := start(t, 1, nil)
 	other := start(t, 1, nil)
 	t.Run("a peer of another cluster", func(t *testing.T) {
-		// A peer that takes long to answer is refused too, but for that.
+		// A slow peer is also rejected, but with a timeout error.
 		await(t, "the other cluster is named", func(ctx context.Context) error {
 			err := nodes[0].AddMember(ctx, other[0].Status().RaftID, other[0].addr, true)
 			expectCode(t, err, cluster.CodeInvalid)
@@ -461,7 +461,7 @@ func TestStrangers(t *testing.T) {
 		})
 	})
 	t.Run("a member with a taken node id", func(t *testing.T) {
-		twin := layOut(t, 1, nil)[0]
+		twin := newNodes(t, 1, nil)[0]
 		twin.config.Join = []string{nodes[0].addr}
 		twin.open()
 		await(t, "the twin is told", func(ctx context.Context) error {
@@ -473,9 +473,9 @@ func TestStrangers(t *testing.T) {
 	})
 }
 
-// What the machine can't read would halt every node that applies it, so it
-// must never reach the log, whoever forwards it.
-func TestForwardedGarbageIsRefused(t *testing.T) {
+// A command that the state machine cannot decode would halt every node, so it must never reach the log,
+// whichever node forwards it.
+func TestMalformedForwardRejected(t *testing.T) {
 	t.Parallel()
 	nodes := start(t, 3, nil)
 	forward := func(body []byte) (answer []byte, err error) {
@@ -493,7 +493,7 @@ func TestForwardedGarbageIsRefused(t *testing.T) {
 	counted := func(command []byte) []byte {
 		return append(binary.BigEndian.AppendUint32(nil, uint32(len(command))), command...)
 	}
-	// Of a call that can't be read nothing is proposed.
+	// Nothing in a malformed call is proposed.
 	for name, body := range map[string][]byte{
 		"half a length": {0, 0},
 		"a cut command": append(counted(whole), counted(whole)[:20]...),
@@ -504,7 +504,7 @@ func TestForwardedGarbageIsRefused(t *testing.T) {
 			t.Errorf("%s: %v", name, err)
 		}
 	}
-	// One command that can't be read leaves the others alone.
+	// A malformed command does not affect the others in its call.
 	for name, c := range map[string]struct {
 		command []byte
 		code    peer.Code
@@ -550,7 +550,7 @@ func TestDataDirectories(t *testing.T) {
 		}
 	}
 	t.Run("in use", func(t *testing.T) {
-		twin := layOut(t, 1, nil)[0]
+		twin := newNodes(t, 1, nil)[0]
 		twin.config.DataDir = node.config.DataDir
 		expect(t, twin, node.config.DataDir, "in use")
 	})
@@ -558,12 +558,12 @@ func TestDataDirectories(t *testing.T) {
 		t.Fatal(err)
 	}
 	t.Run("of another node", func(t *testing.T) {
-		twin := layOut(t, 1, nil)[0]
+		twin := newNodes(t, 1, nil)[0]
 		twin.config.DataDir, twin.config.NodeID = node.config.DataDir, "n2"
 		expect(t, twin, node.config.DataDir, `"n1"`, `"n2"`)
 	})
 	t.Run("not a directory", func(t *testing.T) {
-		twin := layOut(t, 1, nil)[0]
+		twin := newNodes(t, 1, nil)[0]
 		file := filepath.Join(t.TempDir(), "file")
 		if err := os.WriteFile(file, nil, 0o600); err != nil {
 			t.Fatal(err)

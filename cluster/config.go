@@ -22,117 +22,110 @@ import (
 	"github.com/treenode/treenode/fsm/tree"
 )
 
-// Limits of a node.
 const (
-	// snapshotThreshold is how many entries of the log a snapshot is worth.
-	snapshotThreshold = replica.SnapshotThreshold
-	// snapshotThresholdMax bounds how much log a restart executes again.
-	snapshotThresholdMax = 1 << 20
-	// The defaults of the audit: a gibibyte.
-	auditFileBytes = 64 << 20
-	auditFiles     = 16
+	// defaultSnapshotThreshold is the number of log entries between snapshots.
+	defaultSnapshotThreshold = replica.SnapshotThreshold
+	// maxSnapshotThreshold limits how many entries a restart has to replay.
+	maxSnapshotThreshold = 1 << 20
+	// By default the audit log retains 1 GiB.
+	defaultAuditFileBytes = 64 << 20
+	defaultAuditFiles     = 16
 )
 
-// Timing are the times that decide how soon a node notices what.
+// Timing holds a node's timeouts and intervals.
 type Timing = replica.Timing
 
 // DefaultTiming suits a local network.
 func DefaultTiming() Timing { return replica.DefaultTiming() }
 
-// Config describes a node. Fields without "optional" must be set.
+// Config configures a node. Fields are required unless marked optional or given a default.
 type Config struct {
-	// NodeID is the operator's name for the node: letters, digits, dot, dash
-	// and underscore, 64 at most.
+	// NodeID is the operator's name for the node: up to 64 letters, digits, dots, dashes and
+	// underscores.
 	NodeID string
-	// DataDir holds all that the node keeps. Created with mode 0700.
+	// DataDir holds all of the node's persistent state. It is created with mode 0700.
 	DataDir string
 	// Network is the node's peer port. The node closes it.
 	Network peer.Network
-	// BootstrapExpect is how many new nodes form a cluster together. 0 or 1
-	// with no Join: this node alone. 0 with Join: only join one that exists.
+	// BootstrapExpect is the number of new nodes that form a cluster together. Without Join, 0 or 1
+	// creates a single-node cluster. With Join, 0 only joins an existing cluster.
 	BootstrapExpect int
-	// Join are peer addresses to find the others at; its own may be among
-	// them. Optional.
+	// Join lists the peer addresses of other nodes, and may include this node's own. Optional.
 	Join []string
 	// NonVoter keeps the node from being promoted to a voter. Optional.
 	NonVoter bool
-	// Replaces is the node id of a member that is lost, and whose place this node takes when it
-	// joins. Optional.
+	// Replaces is the node ID of a lost member that this node replaces when it joins. Optional.
 	Replaces string
-	// APIURL is where this node's API is reached, told to other nodes.
+	// APIURL is the URL of this node's API, advertised to other nodes.
 	APIURL string
-	// Version is the program's, told to other nodes.
+	// Version is the binary's version, advertised to other nodes.
 	Version string
-	// Certificates returns those that this node uses, told to who looks after the cluster.
-	// It must be quick. Optional.
+	// Certificates returns the certificates that this node uses, for status reports. It must be fast.
+	// Optional.
 	Certificates func() []peer.Certificate
 	Logger       hclog.Logger
 	// Timing is optional; zero fields take their defaults.
 	Timing Timing
-	// RaftLog is what keeps the log on disk. Optional: what the data directory
-	// has, and EngineWAL in a new one. A log is not converted.
+	// RaftLog selects the log storage engine. The default is the engine already in the data directory,
+	// or EngineWAL for a new directory. An existing log is never converted.
 	RaftLog logstore.Engine
-	// SnapshotThreshold and TrailingLogs are in entries; 0 takes a default.
+	// SnapshotThreshold and TrailingLogs count log entries; 0 selects the default.
 	SnapshotThreshold, TrailingLogs uint64
-	// ObserveLog is told how long each call to the log took. It must be quick.
-	// Optional.
+	// ObserveLog receives the duration of each log store operation. It must be fast. Optional.
 	ObserveLog func(op logstore.Op, d time.Duration)
-	// Observe is told what the node does, on the goroutine that did it. It must be
-	// quick, and may be called concurrently. Optional.
+	// Observe receives the node's events, on the goroutine that caused them. It must be fast and safe
+	// for concurrent use. Optional.
 	Observe func(event.Event)
-	// Tracer draws where the time of requests goes. Optional.
+	// Tracer records trace spans for requests. Optional.
 	Tracer Tracer
-	// CheckpointInterval is how often a leader compares the voters' states
-	// while the log moves, CheckpointEntries after how many entries it does so
-	// earlier. 0 takes a default; a negative interval means never.
+	// CheckpointInterval is how often the leader compares the voters' states while the log grows. It
+	// compares them earlier after CheckpointEntries entries. 0 selects the default; a negative interval
+	// disables checkpoints.
 	CheckpointInterval time.Duration
 	CheckpointEntries  uint64
-	// DiskReserve is how many bytes of the file system stay free for what a
-	// member of a cluster must write: with less, this node hands leadership over
-	// and proposes nothing. 0 is a twentieth of the file system, 256 MiB at most.
+	// DiskReserve is the free disk space, in bytes, reserved for writes that a cluster member cannot
+	// avoid. With less, the node transfers leadership and proposes nothing. The default is 5% of the
+	// file system, up to 256 MiB.
 	DiskReserve uint64
-	// Authorize is asked by the leader for every change of another node that comes
-	// with an origin: nil allows it, an error refuses it as errs.Forbidden, with its
-	// text. It may be called concurrently, must be quick, and must not
-	// change the command. With it, a leader takes no change from another node that
-	// does not say where it comes from. Optional: the nodes trust each other.
+	// Authorize is called on the leader for every forwarded change. An error rejects the change with
+	// errs.Forbidden and the error's message. Authorize must be fast and safe for concurrent use, and
+	// must not modify the command. If it is set, the leader rejects forwarded changes without an
+	// origin. If it is nil, the nodes trust each other.
 	Authorize func(Origin, fsm.Command) error
-	// AuditDir is where the node keeps its audit (package audit): every change, with
-	// who asked for it. Empty for none. After AuditFileBytes a new file is begun, and
-	// AuditFiles are kept; 0 takes a default.
+	// AuditDir is the directory of the audit log, which records every change and who requested it
+	// (package audit). Empty disables auditing. A file is rotated after AuditFileBytes, and AuditFiles
+	// files are retained; 0 selects the default.
 	AuditDir       string
 	AuditFileBytes int64
 	AuditFiles     int
-	// AuditSpare is whether the node goes on where its audit can't be written, and a gap
-	// says what is missing.
+	// AuditSpare lets the node continue if it cannot write the audit log. The missing range is then
+	// recorded as a gap.
 	AuditSpare bool
-	// Keys are what the log and the snapshots are encrypted with on this node's disk.
-	// Optional; see package atrest.
+	// Keys encrypt the log and the snapshots on this node's disk. Optional; see package atrest.
 	Keys *atrest.Ring
-	// RequireJoinToken demands a token of nodes that are new to the cluster; see
-	// MakeJoinToken. All members should agree on it. JoinToken is what this node
-	// shows when it joins. Optional.
+	// RequireJoinToken requires new nodes to present a token; see Node.MakeJoinToken. All members
+	// should use the same setting. JoinToken is the token that this node presents when it joins.
+	// Optional.
 	RequireJoinToken bool
 	JoinToken        string
 	// StepHook is for tests; see tree.StepHook.
 	StepHook tree.StepHook
-	// Level is the newest level of log entries that this node says it reads, and
-	// proposes; 0 is fsm.Level. With less, no entries come into the log that an
-	// older program would halt at, and there is a way back to that.
+	// Level is the highest log format level that this node advertises and proposes; 0 means fsm.Level.
+	// A lower level keeps entries that would halt an older version out of the log, so a downgrade
+	// remains possible.
 	Level int
-	// WrapLog, Space, Clock and LookUpHost are for tests: what stands between the log and
-	// its disk, how much of a file system is free, the wall clock, and the addresses of a
-	// name.
+	// WrapLog, Space, Clock and LookUpHost let tests replace the log store, the free disk space, the
+	// wall clock and DNS lookups.
 	WrapLog    func(logstore.Inner) logstore.Inner
 	Space      func(dir string) (Space, error)
 	Clock      func() time.Time
 	LookUpHost func(ctx context.Context, host string) ([]string, error)
 
-	asideStep  func(string) error     // for tests; see setAside
-	newerNames *tree.AddStandardNames // for tests, in the place of tree.NewerNames
+	quarantineHook func(string) error     // for tests; see quarantine
+	standardNames  *tree.AddStandardNames // for tests; overrides tree.NewerNames
 }
 
-func (c *Config) check() error {
+func (c *Config) validate() error {
 	if err := datadir.CheckNodeID(c.NodeID); err != nil {
 		return errs.OfDirectory(err)
 	}
@@ -145,13 +138,13 @@ func (c *Config) check() error {
 		return errs.New(errs.Invalid, nil, "bootstrap-expect is %d; it must be from 0 to %d", c.BootstrapExpect, membership.MembersMax)
 	case c.RaftLog != "" && c.RaftLog != logstore.EngineBolt && c.RaftLog != logstore.EngineWAL:
 		return errs.New(errs.Invalid, nil, "raft-log %q is not one of %s, %s", c.RaftLog, logstore.EngineWAL, logstore.EngineBolt)
-	case c.SnapshotThreshold > snapshotThresholdMax:
-		return errs.New(errs.Invalid, nil, "snapshot-threshold is %d; it must be at most %d", c.SnapshotThreshold, snapshotThresholdMax)
+	case c.SnapshotThreshold > maxSnapshotThreshold:
+		return errs.New(errs.Invalid, nil, "snapshot-threshold is %d; it must be at most %d", c.SnapshotThreshold, maxSnapshotThreshold)
 	case c.Level < 0 || c.Level > fsm.Level:
 		return errs.New(errs.Invalid, nil, "entry-level is %d; it must be from %d to %d", c.Level, fsm.LevelFirst, fsm.Level)
 	case c.AuditFileBytes < 0 || c.AuditFiles < 0:
 		return errs.New(errs.Invalid, nil, "the audit has files of %d bytes, %d of them; both must be above 0", c.AuditFileBytes, c.AuditFiles)
-	case c.BootstrapExpect > 1 && len(c.Join) == 0 && !c.isUsed(): // a member knows the others
+	case c.BootstrapExpect > 1 && len(c.Join) == 0 && !c.hasIdentity(): // an existing member knows its peers
 		return errs.New(errs.Invalid, nil, "bootstrap-expect %d needs join addresses to find the other nodes at", c.BootstrapExpect)
 	}
 	if c.Certificates == nil {
@@ -169,7 +162,7 @@ func (c *Config) check() error {
 		}
 	}
 	if c.SnapshotThreshold == 0 {
-		c.SnapshotThreshold = snapshotThreshold
+		c.SnapshotThreshold = defaultSnapshotThreshold
 	}
 	if c.CheckpointInterval == 0 {
 		c.CheckpointInterval = time.Minute
@@ -181,10 +174,10 @@ func (c *Config) check() error {
 		c.Level = fsm.Level
 	}
 	if c.AuditFileBytes == 0 {
-		c.AuditFileBytes = auditFileBytes
+		c.AuditFileBytes = defaultAuditFileBytes
 	}
 	if c.AuditFiles == 0 {
-		c.AuditFiles = auditFiles
+		c.AuditFiles = defaultAuditFiles
 	}
 	if c.TrailingLogs == 0 {
 		c.TrailingLogs = 2 * c.SnapshotThreshold
@@ -204,13 +197,13 @@ func (c *Config) check() error {
 	return nil
 }
 
-// disk is where the node's directory is.
+// disk describes the file system of the data directory.
 func (c *Config) disk() disk.Disk {
 	return disk.Disk{Dir: c.DataDir, Reserve: c.DiskReserve, Look: c.Space}
 }
 
-// replica is what this server's copy needs to know.
-func (c *Config) replica() replica.Config {
+// replicaConfig returns the settings for package replica.
+func (c *Config) replicaConfig() replica.Config {
 	return replica.Config{
 		NodeID: c.NodeID, DataDir: c.DataDir, Network: c.Network, Logger: c.Logger, Observe: c.Observe, Timing: c.Timing,
 		RaftLog: c.RaftLog, SnapshotThreshold: c.SnapshotThreshold, TrailingLogs: c.TrailingLogs,
@@ -221,7 +214,7 @@ func (c *Config) replica() replica.Config {
 
 func (c *Config) path(name string) string { return filepath.Join(c.DataDir, name) }
 
-// observe tells of an event.
+// observe passes e to Observe, if that is set.
 func (c *Config) observe(e Event) {
 	if c.Observe != nil {
 		c.Observe(e)

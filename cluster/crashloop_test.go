@@ -12,12 +12,12 @@ import (
 	"github.com/treenode/treenode/cluster"
 )
 
-// A node that can't go on is started again with growing pauses, says why each
-// time, and is back once the cause is gone. The next process knows of it.
+// A failing node restarts with exponential backoff, reports the cause each time, and recovers once the
+// cause is gone. The next process inherits the failure count.
 func TestCrashLoopBacksOff(t *testing.T) {
 	t.Parallel()
 	var broken atomic.Bool
-	nodes := startKept(t, 3, func(i int, c *cluster.Config) {
+	nodes := startSupervised(t, 3, func(i int, c *cluster.Config) {
 		c.Timing.Restart = 100 * time.Millisecond
 		if i == 2 {
 			c.StepHook = func(int, string) error {
@@ -49,7 +49,7 @@ func TestCrashLoopBacksOff(t *testing.T) {
 	if err := victim.Ready(t.Context()); err == nil || !strings.Contains(err.Error(), "injected by the test") {
 		t.Errorf("ready, or no cause: %v", err)
 	}
-	// Another process goes on counting, if it does not even get as far.
+	// A new process continues the failure count.
 	if err := victim.Close(); err != nil {
 		t.Fatal(err)
 	}
@@ -57,17 +57,16 @@ func TestCrashLoopBacksOff(t *testing.T) {
 	victim.open()
 	victim.awaitReady()
 	victim.propose("last")
-	alike(t, nodes)
+	awaitSameState(t, nodes)
 }
 
-// Processes that end early, one after the other, back off as well. What they
-// leave behind names the cause.
+// Repeated process crashes also cause backoff, and the recorded cause is reported.
 func TestCrashLoopOfProcesses(t *testing.T) {
 	t.Parallel()
-	node := keep(t, 1, func(_ int, c *cluster.Config) { c.Timing.Restart = time.Second })[0]
+	node := newSupervised(t, 1, func(_ int, c *cluster.Config) { c.Timing.Restart = time.Second })[0]
 	crash := "panic: injected by the test"
 	for range 3 {
-		// A process that ends now: nothing is said of how.
+		// Simulate a crash that leaves no cause behind.
 		if err := node.tryOpen(crash); err != nil {
 			t.Fatal(err)
 		}
@@ -90,8 +89,8 @@ func TestCrashLoopOfProcesses(t *testing.T) {
 	node.awaitReady()
 }
 
-// crash ends the node as if its process had.
-func (k *keptNode) crash() {
+// crash simulates a crash of the node's process.
+func (k *supervisedNode) crash() {
 	k.t.Helper()
 	cluster.Crash(k.Supervised)
 }

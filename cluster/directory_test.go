@@ -27,8 +27,8 @@ import (
 	"github.com/treenode/treenode/fsm/tree"
 )
 
-// contents are the files below a directory, with their times.
-func contents(t *testing.T, dir string) map[string]string {
+// listFiles returns the files under dir with their modification times.
+func listFiles(t *testing.T, dir string) map[string]string {
 	t.Helper()
 	all := map[string]string{}
 	root := os.DirFS(dir)
@@ -96,13 +96,13 @@ func TestDirectoryReport(t *testing.T) {
 			t.Setenv("TMPDIR", temporary)
 			nodes := start(t, 3, func(c *cluster.Config) { c.CheckpointInterval, c.RaftLog = -1, engine })
 			leader := leaderOf(t, nodes)
-			leader.propose(command(t, before...))
+			leader.propose(command(t, initialOps...))
 			c := checkpoint(t, leader)
 			if err := leader.Snapshot(); err != nil {
 				t.Fatal(err)
 			}
 			for i, op := range mutations {
-				if i%2 == 0 { // the others may be refused by now, which the log does not show
+				if i%2 == 0 { // the others may be rejected by now, which the log does not show
 					op = tree.CreateProvider{UUID: newID(t), Name: fmt.Sprint("more", i)}
 				}
 				if _, err := leader.Propose(t.Context(), command(t, op)); err != nil {
@@ -116,7 +116,7 @@ func TestDirectoryReport(t *testing.T) {
 			status := leader.Status()
 			stopAll(t, nodes)
 
-			was := contents(t, leader.config.DataDir)
+			was := listFiles(t, leader.config.DataDir)
 			d, err := offline.OpenDirectory(leader.config.DataDir, nil)
 			if err != nil {
 				t.Fatal(err)
@@ -135,7 +135,7 @@ func TestDirectoryReport(t *testing.T) {
 			if err := d.Close(); err != nil {
 				t.Fatal(err)
 			}
-			if now := contents(t, leader.config.DataDir); !maps.Equal(was, now) {
+			if now := listFiles(t, leader.config.DataDir); !maps.Equal(was, now) {
 				t.Errorf("the directory changed:\n%v\n%v", was, now)
 			}
 			if left, err := os.ReadDir(temporary); err != nil || len(left) > 0 {
@@ -170,7 +170,7 @@ func TestDirectoryReport(t *testing.T) {
 func TestEntriesAreDescribed(t *testing.T) {
 	t.Parallel()
 	nodes := start(t, 1, nil)
-	nodes[0].propose(command(t, before...))
+	nodes[0].propose(command(t, initialOps...))
 	nodes[0].propose(command(t, tree.CreateResourceClass{Class: "CUSTOM_X"}))
 	for _, op := range mutations {
 		if _, err := nodes[0].Propose(t.Context(), command(t, op)); err != nil {
@@ -200,7 +200,7 @@ func TestEntriesAreDescribed(t *testing.T) {
 	}
 }
 
-// snapshotOf is the one snapshot of a directory.
+// snapshotOf returns the only snapshot in a data directory.
 func snapshotOf(t *testing.T, dir string) string {
 	t.Helper()
 	found, err := filepath.Glob(filepath.Join(dir, "snapshots", "*", "state.bin"))
@@ -210,9 +210,9 @@ func snapshotOf(t *testing.T, dir string) string {
 	return found[0]
 }
 
-// rewrite puts another text into a snapshot, with sums that fit: what a node
-// has on disk whose state was wrong when it wrote it.
-func rewrite(t *testing.T, state, from, to string) {
+// tamperSnapshot replaces a string in a snapshot and fixes the checksums, as if the node's state had
+// been wrong when it wrote the snapshot.
+func tamperSnapshot(t *testing.T, state, from, to string) {
 	t.Helper()
 	b, err := os.ReadFile(state)
 	if err != nil {
@@ -242,20 +242,20 @@ func rewrite(t *testing.T, state, from, to string) {
 	if text, err = json.Marshal(meta); err != nil {
 		t.Fatal(err)
 	}
-	// And no seal: this node wrote it, as far as it knows.
+	// Remove the seal too, so that the node accepts the snapshot as its own.
 	seal := filepath.Join(filepath.Dir(path), "seal")
 	if err := errors.Join(os.WriteFile(state, b, 0o600), os.WriteFile(path, text, 0o600), os.Remove(seal)); err != nil {
 		t.Fatal(err)
 	}
 }
 
-// The whole way of issue and tool: a node restores a wrong state, halts at the
-// next checkpoint, and its directory shows where it parted.
+// End to end: a node restores a wrong state and halts at the next checkpoint, and inspecting its
+// directory shows where it diverged.
 func TestWrongSnapshotIsFound(t *testing.T) {
 	t.Parallel()
 	nodes := start(t, 3, func(c *cluster.Config) { c.CheckpointInterval = -1 })
 	leader := leaderOf(t, nodes)
-	leader.propose(command(t, before...))
+	leader.propose(command(t, initialOps...))
 	leader.propose(command(t, tree.CreateProvider{UUID: newID(t), Name: "a-telling-name"}))
 	checkpoint(t, leader)
 	deviant := others(nodes, leader)[0]
@@ -267,7 +267,7 @@ func TestWrongSnapshotIsFound(t *testing.T) {
 		t.Fatal(err)
 	}
 	state := snapshotOf(t, deviant.config.DataDir)
-	rewrite(t, state, "a-telling-name", "b-telling-name")
+	tamperSnapshot(t, state, "a-telling-name", "b-telling-name")
 	var parted uint64
 	if r := openDirectory(t, deviant.config.DataDir).Report(); len(r.Snapshots) == 1 {
 		parted = r.Snapshots[0].Index
@@ -277,10 +277,10 @@ func TestWrongSnapshotIsFound(t *testing.T) {
 	}
 	deviant.open()
 	deviant.awaitReady()
-	// Whoever leads by now: a node that comes back may take the lead with it.
+	// Look up the leader again: the returning node may have caused an election.
 	var c cluster.Checkpoint
 	await(t, "a leader has taken a checkpoint", func(context.Context) (err error) {
-		ctx, cancel := context.WithTimeout(t.Context(), patience)
+		ctx, cancel := context.WithTimeout(t.Context(), waitTimeout)
 		defer cancel()
 		for _, n := range nodes {
 			if c, err = n.Checkpoint(ctx); err == nil {
@@ -293,7 +293,7 @@ func TestWrongSnapshotIsFound(t *testing.T) {
 	if d.Index != c.Marked || d.Agreed != c.Digest {
 		t.Errorf("%+v after %+v", d, c)
 	}
-	goesOn(t, others(nodes, deviant), "on")
+	checkServing(t, others(nodes, deviant), "on")
 	stopAll(t, nodes)
 
 	have := compareDirectories(t, leader.config.DataDir, deviant.config.DataDir)
@@ -313,7 +313,7 @@ func TestWrongSnapshotIsFound(t *testing.T) {
 		t.Errorf("the leader's: %q %q", r.Contradictions, r.Damage)
 	}
 
-	// Damage is told from a wrong state.
+	// Corruption is distinguished from a wrong state.
 	b, err := os.ReadFile(state)
 	if err != nil {
 		t.Fatal(err)
@@ -327,14 +327,14 @@ func TestWrongSnapshotIsFound(t *testing.T) {
 	}
 }
 
-// A node whose process went wrong, and not its directory.
-func TestHaltWithoutATrace(t *testing.T) {
+// The state diverged only in memory, so the directory is intact.
+func TestInMemoryDivergence(t *testing.T) {
 	t.Parallel()
-	nodes, faults := faulty(t, 3)
+	nodes, faults := startWithFaults(t, 3)
 	leader := leaderOf(t, nodes)
-	leader.propose(command(t, before...))
+	leader.propose(command(t, initialOps...))
 	deviant := others(nodes, leader)[1]
-	part(t, leader, faults[deviant])
+	diverge(t, leader, faults[deviant])
 	checkpoint(t, leader)
 	awaitDivergence(t, deviant)
 	stopAll(t, nodes)
@@ -344,7 +344,7 @@ func TestHaltWithoutATrace(t *testing.T) {
 	}
 }
 
-// replaceEntry stores another entry at an index of a log, and what follows.
+// replaceEntry rewrites the log entry at index, keeping the later entries.
 func replaceEntry(t *testing.T, dir string, index uint64, change func(*raft.Log)) {
 	t.Helper()
 	s, err := logstore.Open(filepath.Join(dir, "raft-wal"), logstore.Options{Engine: logstore.EngineWAL})
@@ -370,11 +370,11 @@ func TestEntriesThatDiffer(t *testing.T) {
 	t.Parallel()
 	nodes := start(t, 3, func(c *cluster.Config) { c.CheckpointInterval = -1 })
 	leader := leaderOf(t, nodes)
-	leader.propose(command(t, before...))
+	leader.propose(command(t, initialOps...))
 	index := leader.propose(createRoot(t, "one")).Index
 	c := checkpoint(t, leader)
 	var late uint64
-	for i := range 600 { // over more than one stride
+	for i := range 600 { // spans more than one stride
 		late = leader.propose(createRoot(t, fmt.Sprint("late", i))).Index
 	}
 	sameDigests(t, nodes)
@@ -418,7 +418,7 @@ func TestEntriesThatDiffer(t *testing.T) {
 	}
 }
 
-func TestDirectoriesThatAreNone(t *testing.T) {
+func TestInvalidDirectories(t *testing.T) {
 	t.Parallel()
 	empty := t.TempDir()
 	code := func(err error) cluster.Code {
@@ -465,9 +465,9 @@ func TestDirectoriesThatAreNone(t *testing.T) {
 	}
 }
 
-// A node removes a snapshot file by file once there are two newer ones. Where it was killed
-// meanwhile, what is left is no damage; a file that one of the newer ones lacks is.
-func TestDirectoryWithHalfARemovedSnapshot(t *testing.T) {
+// An old snapshot is removed file by file once there are two newer ones. The remains of an interrupted
+// removal are not corruption, but a file missing from a newer snapshot is.
+func TestPartlyRemovedSnapshot(t *testing.T) {
 	n := start(t, 1, func(c *cluster.Config) { c.CheckpointInterval = -1 })[0]
 	for i := range 2 {
 		n.propose(command(t, tree.CreateProvider{UUID: newID(t), Name: fmt.Sprint("p", i)}))

@@ -17,12 +17,12 @@ import (
 	"github.com/treenode/treenode/cluster/logstore"
 )
 
-// disk is a node's disk that a test breaks.
+// disk simulates disk faults for one node.
 type disk struct {
 	free  atomic.Uint64 // MiB
 	fails atomic.Int32  // the errno of writes; 0 for none
 	hangs atomic.Pointer[chan struct{}]
-	waits atomic.Int64 // how long each write of the log takes more
+	waits atomic.Int64 // extra latency of each log write
 }
 
 type brokenLog struct {
@@ -55,10 +55,10 @@ func (b brokenLog) Set(key, value []byte) error {
 	return b.Inner.Set(key, value)
 }
 
-// withDisks are three nodes on disks of which 1000 MiB are free and 100 must be.
-func withDisks(t *testing.T, n int, adapt func(*cluster.Config)) ([]*keptNode, map[*keptNode]*disk) {
+// withDisks starts n nodes on disks with 1000 MiB free and a reserve of 100 MiB.
+func withDisks(t *testing.T, n int, configure func(*cluster.Config)) ([]*supervisedNode, map[*supervisedNode]*disk) {
 	var all []*disk
-	nodes := startKept(t, n, func(_ int, c *cluster.Config) {
+	nodes := startSupervised(t, n, func(_ int, c *cluster.Config) {
 		d := &disk{}
 		d.free.Store(1000)
 		all = append(all, d)
@@ -67,29 +67,29 @@ func withDisks(t *testing.T, n int, adapt func(*cluster.Config)) ([]*keptNode, m
 		c.Space = func(string) (cluster.Space, error) {
 			return cluster.Space{Free: d.free.Load() << 20, Total: 2000 << 20}, nil
 		}
-		if adapt != nil {
-			adapt(c)
+		if configure != nil {
+			configure(c)
 		}
 	})
-	disks := map[*keptNode]*disk{}
+	disks := map[*supervisedNode]*disk{}
 	for i, k := range nodes {
 		disks[k] = all[i]
 	}
 	return nodes, disks
 }
 
-// moved waits until another node acknowledges a write. How soon it has to is judged by the
-// fault campaign, which knows whether the machine had time for the cluster.
-func moved(t *testing.T, nodes []*keptNode, not *keptNode, name string) {
+// awaitFailover waits until another node acknowledges a write. The failover time is checked by the
+// fault campaign, which can detect a stalled machine.
+func awaitFailover(t *testing.T, nodes []*supervisedNode, not *supervisedNode, name string) {
 	t.Helper()
 	began := time.Now()
 	without(nodes, not)[0].propose(name)
 	t.Logf("a write was acknowledged after %v", time.Since(began).Round(time.Millisecond))
 }
 
-// A leader whose disk is nearly full hands over and is of use otherwise; it
-// takes part as before once there is room.
-func TestLeaderWithoutRoomStepsAside(t *testing.T) {
+// A leader with a nearly full disk transfers leadership but keeps serving. It recovers fully once there
+// is free space.
+func TestLeaderWithFullDiskStepsDown(t *testing.T) {
 	t.Parallel()
 	nodes, disks := withDisks(t, 3, nil)
 	nodes[0].propose("first")
@@ -101,7 +101,7 @@ func TestLeaderWithoutRoomStepsAside(t *testing.T) {
 		}
 		return nil
 	})
-	moved(t, nodes, full, "second")
+	awaitFailover(t, nodes, full, "second")
 	full.propose("through the full one")
 	for _, level := range []cluster.Level{cluster.Stale, cluster.Linearizable} {
 		if _, err := full.Read(t.Context(), level, 0); err != nil {
@@ -109,7 +109,7 @@ func TestLeaderWithoutRoomStepsAside(t *testing.T) {
 		}
 	}
 	full.awaitTrouble("disk full", full.config.DataDir)
-	disks[full].free.Store(120) // not enough to go on
+	disks[full].free.Store(120) // not enough to recover
 	full.awaitTrouble("disk full", "120 MiB")
 	await(t, "another node shows what troubles it", func(ctx context.Context) error {
 		members, err := without(nodes, full)[0].Members(ctx)
@@ -129,11 +129,11 @@ func TestLeaderWithoutRoomStepsAside(t *testing.T) {
 	})
 	await(t, "it leads again", func(context.Context) error { return full.TransferLeadership(t.Context(), full.config.NodeID) })
 	full.propose("as leader again")
-	alike(t, nodes)
+	awaitSameState(t, nodes)
 }
 
-// A leader whose disk takes seconds for a write hands over to a member whose disk does not.
-func TestLeaderWithASlowDiskStepsAside(t *testing.T) {
+// A leader whose disk takes seconds per write transfers leadership to a member with a healthy disk.
+func TestLeaderWithSlowDiskStepsDown(t *testing.T) {
 	t.Parallel()
 	nodes, disks := withDisks(t, 3, nil)
 	nodes[0].propose("first")
@@ -150,15 +150,15 @@ func TestLeaderWithASlowDiskStepsAside(t *testing.T) {
 		return nil
 	})
 	disks[slow].waits.Store(0)
-	moved(t, nodes, slow, "fifth")
-	alike(t, nodes)
+	awaitFailover(t, nodes, slow, "fifth")
+	awaitSameState(t, nodes)
 }
 
-// A node whose directory is deleted stops: what it would write now, nobody finds again. Started
-// with an empty one, it is filled by the others.
+// A node stops if its directory is deleted, because further writes would be lost. After a restart with
+// an empty directory, it is rebuilt from the others.
 func TestDeletedDirectory(t *testing.T) {
 	t.Parallel()
-	nodes := startKept(t, 3, nil)
+	nodes := startSupervised(t, 3, nil)
 	nodes[0].propose("first")
 	lost := leaderAmong(t, nodes)
 	// The node may write a file while its directory is being emptied.
@@ -170,15 +170,15 @@ func TestDeletedDirectory(t *testing.T) {
 	if _, err := lost.Read(t.Context(), cluster.Stale, 0); err != nil {
 		t.Errorf("what it has in memory can't be saved: %v", err)
 	}
-	moved(t, nodes, lost, "second")
+	awaitFailover(t, nodes, lost, "second")
 	lost.stop()
 	lost.open()
 	lost.awaitReady()
-	alike(t, nodes)
+	awaitSameState(t, nodes)
 }
 
-// No voter has room: writes are refused with the reason, reads go on.
-func TestNobodyHasRoom(t *testing.T) {
+// If all voters' disks are full, writes fail with that reason and reads still work.
+func TestAllDisksFull(t *testing.T) {
 	t.Parallel()
 	nodes, disks := withDisks(t, 3, nil)
 	nodes[0].propose("first")
@@ -207,11 +207,11 @@ func TestNobodyHasRoom(t *testing.T) {
 		d.free.Store(500)
 	}
 	nodes[1].propose("third")
-	alike(t, nodes)
+	awaitSameState(t, nodes)
 }
 
-// The leader's disk fails a write: the others go on, its stale reads do too,
-// and it is back when the disk is.
+// If a write to the leader's disk fails, the others continue and the node still serves stale reads. It
+// recovers when the disk does.
 func TestLeadersWriteFails(t *testing.T) {
 	t.Parallel()
 	for _, errno := range []syscall.Errno{syscall.ENOSPC, syscall.EROFS, syscall.EIO} {
@@ -220,16 +220,16 @@ func TestLeadersWriteFails(t *testing.T) {
 			nodes[0].propose("first")
 			broken := leaderAmong(t, nodes)
 			if errno == syscall.ENOSPC {
-				disks[broken].free.Store(101) // above the reserve, by a hair
+				disks[broken].free.Store(101) // just above the reserve
 			}
 			disks[broken].fails.Store(int32(errno))
-			moved(t, nodes, broken, "second")
+			awaitFailover(t, nodes, broken, "second")
 			broken.awaitTrouble(errno.Error())
 			v, err := broken.Read(t.Context(), cluster.Stale, 0)
 			if err != nil || v.Tree.NumProviders() == 0 {
 				t.Errorf("stale reads: %v", err)
 			}
-			if errno == syscall.ENOSPC { // not before there is room
+			if errno == syscall.ENOSPC { // recovery waits for free space
 				if _, err := broken.Propose(t.Context(), createRoot(t, "refused")); err == nil {
 					t.Error("it takes a write")
 				} else {
@@ -241,16 +241,16 @@ func TestLeadersWriteFails(t *testing.T) {
 			disks[broken].fails.Store(0)
 			broken.awaitReady()
 			broken.propose("third")
-			alike(t, nodes)
-			if len(broken.asides()) > 0 {
+			awaitSameState(t, nodes)
+			if len(broken.quarantinedDirs()) > 0 {
 				t.Error("it was set aside")
 			}
 		})
 	}
 }
 
-// The leader's disk hangs: with the default times another node leads within ten
-// seconds, and the node is back when the disk is.
+// If the leader's disk hangs, another node takes over within ten seconds with the default timing. The
+// node recovers when the disk does.
 func TestLeadersDiskHangs(t *testing.T) {
 	t.Parallel()
 	nodes, disks := withDisks(t, 3, nil)
@@ -258,7 +258,7 @@ func TestLeadersDiskHangs(t *testing.T) {
 	hanging := leaderAmong(t, nodes)
 	hang := make(chan struct{})
 	disks[hanging].hangs.Store(&hang)
-	moved(t, nodes, hanging, "second")
+	awaitFailover(t, nodes, hanging, "second")
 	hanging.awaitTrouble("in flight")
 	if _, err := hanging.Read(t.Context(), cluster.Stale, 0); err != nil {
 		t.Errorf("stale reads: %v", err)
@@ -267,15 +267,15 @@ func TestLeadersDiskHangs(t *testing.T) {
 	close(hang)
 	hanging.awaitReady()
 	hanging.propose("third")
-	alike(t, nodes)
+	awaitSameState(t, nodes)
 }
 
-// A real file system that is full. Needs to mount one, hence root.
+// This test fills a real file system. Mounting it requires root.
 func TestFullFileSystem(t *testing.T) {
 	if os.Getuid() != 0 {
 		t.Skip("mounting needs root")
 	}
-	nodes := keep(t, 3, nil)
+	nodes := newSupervised(t, 3, nil)
 	small := t.TempDir()
 	if err := syscall.Mount("tmpfs", small, "tmpfs", 0, "size=160m"); err != nil {
 		t.Skipf("no tmpfs can be mounted here: %v", err)
@@ -314,7 +314,7 @@ func TestFullFileSystem(t *testing.T) {
 	if !errors.Is(err, syscall.ENOSPC) {
 		t.Fatal(err)
 	}
-	moved(t, nodes, full, "second")
+	awaitFailover(t, nodes, full, "second")
 	full.awaitTrouble("disk full")
 	for i := range 50 {
 		nodes[1].propose(fmt.Sprintf("host%d", i))
@@ -327,5 +327,5 @@ func TestFullFileSystem(t *testing.T) {
 	}
 	full.awaitReady()
 	full.propose("last")
-	alike(t, nodes)
+	awaitSameState(t, nodes)
 }

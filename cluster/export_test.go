@@ -7,18 +7,16 @@ import (
 	"github.com/treenode/treenode/fsm/tree"
 )
 
-// NewestCheckpoint is the index of the newest checkpoint applied.
+// NewestCheckpoint returns the index of the newest applied checkpoint.
 func (n *Node) NewestCheckpoint() uint64 { return n.checkpoints.Newest() }
 
-// InterruptAside makes a node call step after each step of setting its directory
-// aside. An error ends the attempt there.
-func InterruptAside(c *Config, step func(string) error) { c.asideStep = step }
+// SetQuarantineHook makes a node call step after each quarantine step. An error aborts the attempt.
+func SetQuarantineHook(c *Config, step func(string) error) { c.quarantineHook = step }
 
-// KnowNames makes a node know standard names that the first state has not.
-func KnowNames(c *Config, names tree.AddStandardNames) { c.newerNames = &names }
+// SetStandardNames overrides the standard names that a node adds to the initial state.
+func SetStandardNames(c *Config, names tree.AddStandardNames) { c.standardNames = &names }
 
-// Crash closes a supervised node and leaves behind what the end of its process
-// would.
+// Crash closes a supervised node and leaves its start history as a process crash would.
 func Crash(s *Supervised) {
 	past, err := datadir.ReadStarts(s.config.DataDir)
 	_ = s.Close()
@@ -30,20 +28,21 @@ func Crash(s *Supervised) {
 	}
 }
 
-// ApplyEntry gives Raft an empty entry and waits for its answer.
+// ApplyEntry appends an empty entry and waits for the result.
 func (n *Node) ApplyEntry() error {
 	_, err := n.replica.Append(fsm.EncodeBatch(0, nil))()
 	return err
 }
 
-// LevelReached is the highest level of an entry applied to the directory.
+// LevelReached returns the highest format level of any applied entry.
 func (n *Node) LevelReached() int { return n.gate.Level() }
 
-// HeldBytesMax bounds the commands inside Propose.
+// HeldBytesMax limits the total size of the commands in active Propose calls.
 const HeldBytesMax = propose.HeldBytesMax
 
-// ForgeTraces makes a directory that was copied look as if the whole disk had been.
-func ForgeTraces(dir string) {
+// HideCopy makes a copied directory look like a block-level copy of the disk, which the node cannot
+// detect.
+func HideCopy(dir string) {
 	record, err := datadir.ReadSeat(dir)
 	if err == nil {
 		record.Traces, err = datadir.Look(dir)

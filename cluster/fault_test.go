@@ -13,11 +13,10 @@ import (
 	"github.com/treenode/treenode/fsm/tree"
 )
 
-// This is the defect the project began with, shown gone: a mutation that fails
-// half-way leaves nothing behind. Every kind of mutation is broken at every
-// step inside it, by an error on all nodes and by a panic on one.
+// These tests check that a mutation that fails halfway changes nothing. Every kind of mutation is
+// interrupted at every step, by an error on all nodes and by a panic on one.
 
-// fault breaks a node's step number at (from 1 on) after it was armed.
+// fault fails the at-th step (counting from 1) after it is armed.
 type fault struct {
 	at      atomic.Int64
 	counted atomic.Int64
@@ -50,8 +49,8 @@ func vcpu(total int64) []tree.InventoryOf {
 	}}}
 }
 
-// before is what every mutation below starts from.
-var before = []tree.Op{
+// initialOps creates the state that every mutation below starts from.
+var initialOps = []tree.Op{
 	tree.CreateResourceClass{Class: "CUSTOM_OLD"},
 	tree.CreateTrait{Trait: "CUSTOM_OLD"},
 	tree.CreateProvider{UUID: id(1), Name: "root"},
@@ -72,7 +71,7 @@ var before = []tree.Op{
 	tree.SetHold{Consumer: id(22), Lease: 30},
 }
 
-// mutations has one of every kind. TestEveryKindIsBroken holds it to that.
+// mutations has one operation of every kind, as TestMutationsCoverEveryKind checks.
 var mutations = []tree.Op{
 	tree.CreateProvider{UUID: id(5), Name: "new", Parent: tree.ByName("child")},
 	tree.RemoveProvider{Provider: tree.ByName("child"), Subtree: true},
@@ -119,7 +118,7 @@ var mutations = []tree.Op{
 // steps counts the steps of an operation.
 func steps(t *testing.T, op tree.Op) int {
 	t.Helper()
-	s, _, err := tree.New().Apply(0, tree.Txn{Ops: before}, nil)
+	s, _, err := tree.New().Apply(0, tree.Txn{Ops: initialOps}, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -133,7 +132,7 @@ func steps(t *testing.T, op tree.Op) int {
 	return count
 }
 
-func TestEveryKindIsBroken(t *testing.T) {
+func TestMutationsCoverEveryKind(t *testing.T) {
 	seen := map[string]bool{}
 	for _, op := range mutations {
 		seen[fmt.Sprintf("%T", op)] = true
@@ -150,7 +149,7 @@ func TestErrorAtEveryStep(t *testing.T) {
 	faults := []*fault{{}, {}, {}}
 	i := 0
 	nodes := start(t, 3, func(c *cluster.Config) { c.StepHook = faults[i].hook; i++ })
-	nodes[0].propose(command(t, before...))
+	nodes[0].propose(command(t, initialOps...))
 	digest := sameDigests(t, nodes)
 	broken := 0
 	for _, op := range mutations {
@@ -173,7 +172,7 @@ func TestErrorAtEveryStep(t *testing.T) {
 	for _, f := range faults {
 		f.arm(0, false)
 	}
-	nodes[0].propose(command(t, mutations[0])) // it serves on
+	nodes[0].propose(command(t, mutations[0])) // the cluster still serves
 	if sameDigests(t, nodes) == digest {
 		t.Error("a whole mutation changed nothing")
 	}
@@ -184,25 +183,25 @@ func TestPanicAtEveryStep(t *testing.T) {
 	faults := []*fault{{}, {}, {}}
 	i := 0
 	nodes := start(t, 3, func(c *cluster.Config) { c.StepHook = faults[i].hook; i++ })
-	nodes[0].propose(command(t, before...))
+	nodes[0].propose(command(t, initialOps...))
 	victim, f := nodes[2], faults[2]
 	broken := 0
 	for _, op := range mutations {
 		count := steps(t, op)
 		for at := 1; at <= count; at++ {
 			if clustertest.Race && at < count {
-				continue // it finds in one step what it finds in all
+				continue // the first step is representative for this kind
 			}
 			whole := victim.read(cluster.Linearizable, 0)
 			switch op.(type) {
 			case tree.RaiseGenerations:
-				// What undo removed goes on counting when it is made again.
+				// Generations continue when something that undo removed is created again.
 				op = tree.RaiseGenerations{Providers: []tree.Generation{{UUID: id(1), Generation: uint64(broken+1) << 20}, {UUID: id(2), Generation: uint64(broken+1) << 20}}}
 			case tree.EndHolds:
 				hold, _ := whole.Tree.HoldOf(id(22))
 				op = tree.EndHolds{Holds: []tree.EndedHold{{Consumer: id(22), Revision: hold.Revision}}}
 			case tree.AddStandardNames:
-				// Standard names stay for good.
+				// Standard names cannot be removed.
 				op = tree.AddStandardNames{Classes: []string{fmt.Sprint("NEW_CLASS_", broken)}, Traits: []string{fmt.Sprint("HW_NEW_", broken)}}
 			}
 			f.arm(at, true)
@@ -233,9 +232,9 @@ func TestPanicAtEveryStep(t *testing.T) {
 			}
 			victim.reopen()
 			victim.awaitReady()
-			sameDigests(t, nodes) // it applied the entry, whole this time
+			sameDigests(t, nodes) // this time the node applied the entire entry
 			nodes[0].propose(command(t, undo(nodes[0])...))
-			nodes[0].propose(command(t, before...))
+			nodes[0].propose(command(t, initialOps...))
 			broken++
 		}
 	}

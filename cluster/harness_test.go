@@ -23,49 +23,48 @@ import (
 	"github.com/treenode/treenode/transport/raftnet"
 )
 
-// patience bounds every wait for a condition. No test passes or fails by how
-// long something takes below it.
-const patience = 30 * time.Second
+// waitTimeout limits every wait for a condition. No test depends on any shorter duration.
+const waitTimeout = 30 * time.Second
 
 func TestMain(m *testing.M) { os.Exit(clustertest.Main(m)) }
 
-// testNode is a node of a test over real TCP, which keeps its address and
-// directory over restarts.
+// testNode is a node that uses real TCP, and keeps its address and directory across restarts.
 type testNode struct {
 	*cluster.Node
 	t      testing.TB
 	config cluster.Config
 	addr   string
-	net    *breakable
+	net    *faultyNetwork
 	secure func(*raftnet.Config) // nil for a port without TLS
-	// closing is called before the port closes; nil for nothing.
+	// closing, if not nil, is called before the port closes.
 	closing func()
 }
 
-// breakable is a network that a test can cut.
-type breakable struct {
+// faultyNetwork is a network whose outgoing calls a test can break.
+type faultyNetwork struct {
 	peer.Network
 	cut     atomic.Bool            // calls to others fail
-	silent  atomic.Pointer[string] // calls to this address get no answer
-	closing func()                 // called before it closes, if it is not nil
+	silent  atomic.Pointer[string] // calls to this address hang
+	closing func()                 // optional; called before Close
 }
 
-// Serve puts every question to the node at the first moment that a peer could.
-func (b *breakable) Serve(h peer.Handler) {
+// Serve first calls the handler with each verb, to check that it is ready as soon as a peer could reach
+// it.
+func (b *faultyNetwork) Serve(h peer.Handler) {
 	for verb := peer.VerbHello; verb <= peer.VerbChoose; verb++ {
 		_, _ = h.HandlePeer(context.Background(), verb, nil)
 	}
 	b.Network.Serve(h)
 }
 
-func (b *breakable) Close() error {
+func (b *faultyNetwork) Close() error {
 	if b.closing != nil {
 		b.closing()
 	}
 	return b.Network.Close()
 }
 
-func (b *breakable) Call(ctx context.Context, addr string, verb peer.Verb, body []byte) ([]byte, error) {
+func (b *faultyNetwork) Call(ctx context.Context, addr string, verb peer.Verb, body []byte) ([]byte, error) {
 	if b.cut.Load() {
 		return nil, &peer.CallError{Addr: addr, Err: fmt.Errorf("cut by the test")}
 	}
@@ -84,8 +83,8 @@ func testLogger(t testing.TB) hclog.Logger {
 	return hclog.New(&hclog.LoggerOptions{Level: hclog.Debug, Output: os.Stderr})
 }
 
-// layOut prepares n nodes that expect each other, and starts none.
-func layOut(t testing.TB, n int, adapt func(*cluster.Config)) []*testNode {
+// newNodes configures n nodes to form a cluster, without starting them.
+func newNodes(t testing.TB, n int, configure func(*cluster.Config)) []*testNode {
 	t.Helper()
 	dir := t.TempDir()
 	var addrs []string
@@ -101,8 +100,8 @@ func layOut(t testing.TB, n int, adapt func(*cluster.Config)) []*testNode {
 		if n > 1 {
 			c.BootstrapExpect, c.Join = n, addrs
 		}
-		if adapt != nil {
-			adapt(&c)
+		if configure != nil {
+			configure(&c)
 		}
 		nodes[i] = &testNode{t: t, config: c, addr: addrs[i]}
 	}
@@ -110,9 +109,9 @@ func layOut(t testing.TB, n int, adapt func(*cluster.Config)) []*testNode {
 }
 
 // start starts a cluster of n nodes and waits until all are ready.
-func start(t testing.TB, n int, adapt func(*cluster.Config)) []*testNode {
+func start(t testing.TB, n int, configure func(*cluster.Config)) []*testNode {
 	t.Helper()
-	nodes := layOut(t, n, adapt)
+	nodes := newNodes(t, n, configure)
 	for _, node := range nodes {
 		node.open()
 	}
@@ -131,7 +130,7 @@ func (n *testNode) tryOpen() error {
 	if err != nil {
 		return err
 	}
-	n.net = &breakable{Network: inner, closing: n.closing}
+	n.net = &faultyNetwork{Network: inner, closing: n.closing}
 	n.config.Network = n.net
 	n.Node, err = cluster.Open(n.config)
 	return err
@@ -145,7 +144,7 @@ func (n *testNode) open() {
 	node := n.Node
 	n.t.Cleanup(func() {
 		_ = node.Close()
-		node = nil // testing keeps what parallel tests have cleaned up until all of them are over
+		node = nil // free the node: package testing retains cleanup functions until all parallel tests end
 	})
 }
 
@@ -165,11 +164,10 @@ func (n *testNode) awaitReady() {
 // await calls f until it returns nil.
 func await(t testing.TB, what string, f func(context.Context) error) {
 	t.Helper()
-	// A round takes a second at most. If it took longer, the machine stood still, and nothing could
-	// become true meanwhile: this does not count.
+	// Count at most one second per round, so that a stalled machine does not use up the timeout.
 	const round = time.Second
 	for waited := time.Duration(0); ; {
-		began := time.Now()
+		roundStart := time.Now()
 		ctx, cancel := context.WithTimeout(context.Background(), round)
 		err := f(ctx)
 		cancel()
@@ -177,7 +175,7 @@ func await(t testing.TB, what string, f func(context.Context) error) {
 			return
 		}
 		time.Sleep(5 * time.Millisecond)
-		if waited += min(time.Since(began), round); waited > patience {
+		if waited += min(time.Since(roundStart), round); waited > waitTimeout {
 			t.Fatalf("waiting until %s: %v", what, err)
 		}
 	}
@@ -207,15 +205,15 @@ func leaderOf(t testing.TB, nodes []*testNode) *testNode {
 	return leader
 }
 
-// atLeader asks whoever leads, and the next one where that one leads no more: a machine that
-// has no time for a moment sees elections that no test asked for.
-func atLeader(t testing.TB, nodes []*testNode, ask func(leader *testNode) error) (err error) {
+// atLeader runs call on the leader, and retries if leadership has moved. A busy machine causes
+// unplanned elections.
+func atLeader(t testing.TB, nodes []*testNode, call func(leader *testNode) error) (err error) {
 	t.Helper()
 	await(t, "one that leads answers", func(context.Context) error {
-		err = ask(leaderOf(t, nodes))
-		var asked *cluster.Error
-		var called *peer.Error
-		if errors.As(err, &asked) && asked.Code == cluster.CodeNoLeader || errors.As(err, &called) && called.Code == peer.CodeNotLeader {
+		err = call(leaderOf(t, nodes))
+		var clusterErr *cluster.Error
+		var peerErr *peer.Error
+		if errors.As(err, &clusterErr) && clusterErr.Code == cluster.CodeNoLeader || errors.As(err, &peerErr) && peerErr.Code == peer.CodeNotLeader {
 			return err
 		}
 		return nil
@@ -223,42 +221,42 @@ func atLeader(t testing.TB, nodes []*testNode, ask func(leader *testNode) error)
 	return err
 }
 
-// inOneTerm starts nodes for a test that needs the same leader throughout. If it fails where
-// another one was elected meanwhile, since the machine had no time, that says nothing: it is
-// run again, with other nodes.
-func inOneTerm(t *testing.T, n int, adapt func(*cluster.Config), test func(t testing.TB, nodes []*testNode, leader *testNode)) {
+// inOneTerm runs a test that needs the same leader throughout. If the test fails and an unplanned
+// election took place, it runs again on a new cluster.
+func inOneTerm(t *testing.T, n int, configure func(*cluster.Config), test func(t testing.TB, nodes []*testNode, leader *testNode)) {
 	t.Helper()
 	for {
-		nodes := start(t, n, adapt)
+		nodes := start(t, n, configure)
 		leader := leaderOf(t, nodes)
 		was := leader.Status()
 		a := &attempt{TB: t}
 		var running sync.WaitGroup
-		running.Go(func() { test(a, nodes, leader) }) // Fatalf ends only that
+		running.Go(func() { test(a, nodes, leader) }) // Fatalf exits only this goroutine
 		running.Wait()
-		if now := leader.Status(); a.said != nil && (was.State != "leader" || now.State != "leader" || now.Term != was.Term) {
-			t.Logf("another leader was elected: %q", a.said)
+		if now := leader.Status(); a.failures != nil && (was.State != "leader" || now.State != "leader" || now.Term != was.Term) {
+			t.Logf("another leader was elected: %q", a.failures)
 			continue
 		}
-		for _, text := range a.said {
+		for _, text := range a.failures {
 			t.Error(text)
 		}
 		return
 	}
 }
 
-// attempt keeps to itself what fails. Its test uses no other methods that fail.
+// attempt collects failures instead of reporting them. Tests may fail it only with Errorf, Fatal and
+// Fatalf.
 type attempt struct {
 	testing.TB
-	said []string
+	failures []string
 }
 
 func (a *attempt) Errorf(format string, args ...any) {
-	a.said = append(a.said, fmt.Sprintf(format, args...))
+	a.failures = append(a.failures, fmt.Sprintf(format, args...))
 }
 
 func (a *attempt) Fatal(args ...any) {
-	a.said = append(a.said, fmt.Sprint(args...))
+	a.failures = append(a.failures, fmt.Sprint(args...))
 	runtime.Goexit()
 }
 
@@ -267,13 +265,13 @@ func (a *attempt) Fatalf(format string, args ...any) {
 	runtime.Goexit()
 }
 
-// handOver has a node lead, or the most caught-up one for an empty id. Raft gives a
-// hand-over up that takes longer than an election, and the node says that it is busy.
+// handOver transfers leadership to a node, or to the most up-to-date one if to is empty. It retries on
+// CodeBusy, because Raft abandons a transfer that takes longer than an election.
 func handOver(from *testNode, to string) {
 	from.t.Helper()
 	await(from.t, "leadership is handed over", func(context.Context) error {
 		if to == "" && from.Status().State != "leader" {
-			return nil // the one before went through after all
+			return nil // the previous attempt succeeded after all
 		}
 		err := from.TransferLeadership(from.t.Context(), to)
 		if err != nil {
@@ -315,7 +313,7 @@ func createRoot(t testing.TB, name string) fsm.Command {
 // propose proposes and fails the test unless it is accepted.
 func (n *testNode) propose(cmd fsm.Command) fsm.Result {
 	n.t.Helper()
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	ctx, cancel := context.WithTimeout(context.Background(), waitTimeout)
 	defer cancel()
 	r, err := n.Propose(ctx, cmd)
 	if err != nil {
@@ -329,7 +327,7 @@ func (n *testNode) propose(cmd fsm.Command) fsm.Result {
 
 func (n *testNode) read(level cluster.Level, index uint64) *cluster.View {
 	n.t.Helper()
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	ctx, cancel := context.WithTimeout(context.Background(), waitTimeout)
 	defer cancel()
 	v, err := n.Read(ctx, level, index)
 	if err != nil {
@@ -338,8 +336,8 @@ func (n *testNode) read(level cluster.Level, index uint64) *cluster.View {
 	return v
 }
 
-// sameDigests waits until all nodes have applied the same index and compares
-// what they hold, invariants included.
+// sameDigests waits until all nodes have applied the same index, then compares their states and checks
+// the invariants.
 func sameDigests(t testing.TB, nodes []*testNode) [32]byte {
 	t.Helper()
 	var index uint64

@@ -11,10 +11,10 @@ import (
 	"github.com/treenode/treenode/cluster"
 )
 
-// joiner is a fourth node for a cluster of three that wants tokens.
+// joiner starts three nodes that require join tokens, and prepares a fourth.
 func joiner(t *testing.T) (three []*testNode, fourth *testNode) {
 	t.Helper()
-	nodes := layOut(t, 4, func(c *cluster.Config) { c.BootstrapExpect, c.RequireJoinToken = 3, true })
+	nodes := newNodes(t, 4, func(c *cluster.Config) { c.BootstrapExpect, c.RequireJoinToken = 3, true })
 	three, fourth = nodes[:3], nodes[3]
 	for _, n := range three {
 		n.config.Join = n.config.Join[:3]
@@ -27,7 +27,7 @@ func joiner(t *testing.T) (three []*testNode, fourth *testNode) {
 	return three, fourth
 }
 
-// awaitRefused waits until a node that may not join says why.
+// awaitRefused waits until the node reports that its join was rejected for reason.
 func (n *testNode) awaitRefused(reason string) {
 	n.t.Helper()
 	await(n.t, "refused: "+reason, func(ctx context.Context) error {
@@ -42,9 +42,9 @@ func (n *testNode) awaitRefused(reason string) {
 	})
 }
 
-func (n *testNode) token(node string, life time.Duration) (id, text string) {
+func (n *testNode) token(node string, ttl time.Duration) (id, text string) {
 	n.t.Helper()
-	token, text, err := n.MakeJoinToken(cluster.WithOrigin(n.t.Context(), cluster.Origin{User: "ann"}), node, life)
+	token, text, err := n.MakeJoinToken(cluster.WithOrigin(n.t.Context(), cluster.Origin{User: "ann"}), node, ttl)
 	if err != nil {
 		n.t.Fatal(err)
 	}
@@ -54,8 +54,7 @@ func (n *testNode) token(node string, life time.Duration) (id, text string) {
 	return token.ID, text
 }
 
-// A node that is new needs a token that was made for it and not used; one that a
-// cluster knows comes back without.
+// A new node needs an unused token that is valid for it. A known node rejoins without one.
 func TestJoinTokens(t *testing.T) {
 	t.Parallel()
 	three, fourth := joiner(t)
@@ -110,7 +109,7 @@ func TestJoinTokens(t *testing.T) {
 		t.Errorf("%+v", by)
 	}
 
-	// It loses its directory: another server, which needs no token.
+	// After losing its directory it is a new server, but still needs no token.
 	if err := fourth.Close(); err != nil {
 		t.Fatal(err)
 	}
@@ -126,7 +125,7 @@ func TestJoinTokens(t *testing.T) {
 	sameDigests(t, append(three, fourth))
 }
 
-// What is asked of the leader waits for the next one, as a proposal does.
+// Membership requests wait for a new leader, as proposals do.
 func TestMembershipWaitsForALeader(t *testing.T) {
 	t.Parallel()
 	three := start(t, 3, nil)
@@ -141,15 +140,15 @@ func TestMembershipWaitsForALeader(t *testing.T) {
 	}
 }
 
-func TestJoinTokenBounds(t *testing.T) {
+func TestJoinTokenLimits(t *testing.T) {
 	one := start(t, 1, nil)[0]
 	for _, c := range []struct {
 		node string
-		life time.Duration
+		ttl  time.Duration
 		want string
 	}{{"", time.Second, "expires"}, {"", 1000 * time.Hour, "expires"}, {"no/node", time.Hour, "node"}} {
 		var refused *cluster.Error
-		if _, _, err := one.MakeJoinToken(t.Context(), c.node, c.life); !errors.As(err, &refused) ||
+		if _, _, err := one.MakeJoinToken(t.Context(), c.node, c.ttl); !errors.As(err, &refused) ||
 			refused.Code != cluster.CodeInvalid || !strings.HasPrefix(refused.Message, c.want) {
 			t.Errorf("%+v: %v", c, err)
 		}

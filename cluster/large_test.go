@@ -12,9 +12,9 @@ import (
 	"github.com/treenode/treenode/fsm/tree"
 )
 
-// claimOf is a claim for so many new consumers, each with a user of its own if they are
-// to be hard to pack.
-func claimOf(t testing.TB, n int, users bool) fsm.Command {
+// largeClaim returns a claim for n new consumers. With users, each has a different user, which makes
+// the command hard to pack.
+func largeClaim(t testing.TB, n int, users bool) fsm.Command {
 	t.Helper()
 	claim := tree.Claim{}
 	for range n {
@@ -30,7 +30,7 @@ func claimOf(t testing.TB, n int, users bool) fsm.Command {
 	return command(t, claim)
 }
 
-func hostWithAll(t testing.TB) fsm.Command {
+func createLargeHost(t testing.TB) fsm.Command {
 	t.Helper()
 	var all []tree.InventoryOf
 	for _, class := range []string{"VCPU", "MEMORY_MB", "DISK_GB"} {
@@ -39,26 +39,26 @@ func hostWithAll(t testing.TB) fsm.Command {
 	return command(t, tree.CreateProvider{UUID: tree.UUID(uuid.New()), Name: "host"}, tree.SetInventories{Provider: tree.ByName("host"), Inventories: all})
 }
 
-// A claim for ten thousand consumers is one entry, from whichever node, beside others;
-// and what is over the limit is told by how much.
+// A claim for ten thousand consumers is a single entry, from any node and concurrently with other
+// writes. A command over the limit gets an error with its size.
 func TestLargeCommands(t *testing.T) {
 	t.Parallel()
-	nodes := start(t, 3, audited)
+	nodes := start(t, 3, enableAudit)
 	leader := leaderOf(t, nodes)
 	awaitRules(t, nodes)
-	leader.propose(hostWithAll(t))
+	leader.propose(createLargeHost(t))
 	for i, n := range nodes {
-		cmd := claimOf(t, 10_000, false)
+		cmd := largeClaim(t, 10_000, false)
 		before := n.propose(createRoot(t, fmt.Sprint("before ", i)))
 		result := n.propose(cmd)
-		// The node tries again after an election, and of a long answer the beginning is remembered.
+		// After an election the node retries, and only the start of a long result is recorded.
 		if consumers := len(result.Effect.Consumers) + result.Omitted; consumers != 10_000 || result.Index <= before.Index {
 			t.Errorf("%s: %d consumers at %d, after %d", n.config.NodeID, consumers, result.Index, before.Index)
 		}
 		if again := n.propose(cmd); !again.Replayed || again.Index != result.Index {
 			t.Errorf("%s: the same request again: %v, at %d", n.config.NodeID, again.Replayed, again.Index)
 		}
-		_, err := n.Propose(t.Context(), claimOf(t, 40_000, true))
+		_, err := n.Propose(t.Context(), largeClaim(t, 40_000, true))
 		expectCode(t, err, cluster.CodeTooLarge)
 		if !strings.Contains(err.Error(), "the limit is 2097152") {
 			t.Error(err)
@@ -67,13 +67,13 @@ func TestLargeCommands(t *testing.T) {
 	sameDigests(t, nodes)
 }
 
-// Beside a member that can't read packed commands, the old limit holds.
+// The old size limit applies while a member does not support packed commands.
 func TestLargeCommandsWaitForOldMembers(t *testing.T) {
 	t.Parallel()
 	nodes, leader, _ := startWithOld(t, fsm.LevelGenerations)
-	leader.propose(hostWithAll(t))
+	leader.propose(createLargeHost(t))
 	for _, n := range nodes {
-		_, err := n.Propose(t.Context(), claimOf(t, 10_000, false))
+		_, err := n.Propose(t.Context(), largeClaim(t, 10_000, false))
 		expectCode(t, err, cluster.CodeTooLarge)
 		if !strings.Contains(err.Error(), "the limit is 458752; split it") {
 			t.Error(err)

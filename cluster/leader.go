@@ -7,12 +7,12 @@ import (
 	"github.com/treenode/treenode/fsm"
 )
 
-// duties are what a leader does beside what it is asked for, all at once. Each ends with the
-// context of its term.
-func (n *Node) duties() []func(context.Context) {
+// leaderTasks returns the background tasks of a leader. They run concurrently until the context of the
+// term is canceled.
+func (n *Node) leaderTasks() []func(context.Context) {
 	return []func(context.Context){
 		n.roster.KeepTime,
-		n.keepNewest,
+		n.upgradeCluster,
 		n.checkpoints.Run,
 		n.membership.TendMembers,
 		n.membership.TakeVotes,
@@ -21,16 +21,16 @@ func (n *Node) duties() []func(context.Context) {
 	}
 }
 
-// beginTerm commits an empty entry and then begins the duties, unless the leadership ends
-// before, and the context with it.
+// beginTerm commits an empty entry and then starts the leader's tasks. ctx is canceled when leadership
+// is lost.
 func (n *Node) beginTerm(ctx context.Context) {
 	for ctx.Err() == nil {
 		term := n.replica.CurrentTerm()
-		index, err := n.firstEntry(ctx)
+		index, err := n.commitFirstEntry(ctx)
 		if err == nil && n.replica.Confirm(ctx, term) != nil {
 			n.log.Info("leading", "term", term, "index", index)
-			for _, duty := range n.duties() {
-				go duty(ctx)
+			for _, task := range n.leaderTasks() {
+				go task(ctx)
 			}
 			return
 		}
@@ -42,9 +42,9 @@ func (n *Node) beginTerm(ctx context.Context) {
 	}
 }
 
-// firstEntry commits an empty entry, once this node knows the time to stamp it
-// with, and returns its index.
-func (n *Node) firstEntry(ctx context.Context) (uint64, error) {
+// commitFirstEntry establishes the cluster's time, commits an empty entry stamped with it, and returns
+// the entry's index.
+func (n *Node) commitFirstEntry(ctx context.Context) (uint64, error) {
 	if err := n.roster.AgreeOnTime(ctx, true); err != nil {
 		return 0, err
 	}
@@ -62,8 +62,9 @@ func (n *Node) firstEntry(ctx context.Context) (uint64, error) {
 	return first.Index, nil
 }
 
-// keepNewest keeps the cluster up to date with this program. The names need the level.
-func (n *Node) keepNewest(ctx context.Context) {
+// upgradeCluster raises the log format level to that of this version, then adds new standard names,
+// which require that level.
+func (n *Node) upgradeCluster(ctx context.Context) {
 	n.gate.KeepNewest(ctx)
-	n.addNewerNames(ctx)
+	n.addStandardNames(ctx)
 }

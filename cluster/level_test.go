@@ -14,8 +14,7 @@ import (
 	"github.com/treenode/treenode/fsm/tree"
 )
 
-// startWithOld starts three nodes, one of which reads entries up to a level only and
-// does not lead.
+// startWithOld starts three nodes. One follower supports log formats only up to level.
 func startWithOld(t *testing.T, level int) (nodes []*testNode, leader, old *testNode) {
 	t.Helper()
 	i := 0
@@ -32,7 +31,7 @@ func startWithOld(t *testing.T, level int) (nodes []*testNode, leader, old *test
 	return nodes, leader, old
 }
 
-// awaitRules waits until the state machines of all go by the newest rules.
+// awaitRules waits until all state machines use the newest rules.
 func awaitRules(t *testing.T, nodes []*testNode) {
 	t.Helper()
 	await(t, "the newest rules hold", func(context.Context) error {
@@ -45,8 +44,8 @@ func awaitRules(t *testing.T, nodes []*testNode) {
 	})
 }
 
-// A cluster goes by the newest rules as soon as every member knows them, not
-// before, and for good.
+// A cluster switches to the newest rules permanently, as soon as every member supports them and no
+// earlier.
 func TestRulesWaitForOldMembers(t *testing.T) {
 	t.Parallel()
 	nodes, leader, old := startWithOld(t, fsm.LevelGenerations)
@@ -56,7 +55,7 @@ func TestRulesWaitForOldMembers(t *testing.T) {
 			t.Errorf("%s goes by rules %d beside an old member", n.config.NodeID, r)
 		}
 	}
-	// What only the newest level has is not applied, and the refusal says why.
+	// An operation of the newest level is not applied, and the error explains why.
 	cordon := command(t, tree.CordonProvider{Provider: tree.ByName("early n1")})
 	if _, err := leader.Propose(t.Context(), cordon); err == nil || !strings.Contains(err.Error(), "(version old) does not read entries of level 7") {
 		t.Errorf("a cordon beside an old member: %v", err)
@@ -79,8 +78,8 @@ func TestRulesWaitForOldMembers(t *testing.T) {
 	}
 }
 
-// A new cluster begins by the newest rules: nothing in it was decided by older ones.
-func TestNewClusterBeginsByTheNewestRules(t *testing.T) {
+// A new cluster uses the newest rules from its first change on.
+func TestNewClusterUsesNewestRules(t *testing.T) {
 	t.Parallel()
 	for _, members := range []int{1, 3} {
 		for _, n := range start(t, members, nil) {
@@ -91,9 +90,9 @@ func TestNewClusterBeginsByTheNewestRules(t *testing.T) {
 	}
 }
 
-// The entry that brought the newest level is in no log any more, and the note about it is
-// lost: the snapshot says which level its readers need.
-func TestLevelComesWithASnapshot(t *testing.T) {
+// If the entry that raised the level is truncated from the log and level.json is lost, the snapshot
+// provides the level.
+func TestLevelRestoredFromSnapshot(t *testing.T) {
 	t.Parallel()
 	n := start(t, 1, func(c *cluster.Config) { c.TrailingLogs = 1 })[0]
 	for i := range 3 {
@@ -114,9 +113,9 @@ func TestLevelComesWithASnapshot(t *testing.T) {
 	}
 }
 
-// An operation that a member's program does not know would halt it: until all know
-// it, whichever node is asked says that it was not applied, and why.
-func TestYoungOperationsWaitForOldMembers(t *testing.T) {
+// An operation that would halt an older member is reported as not applied on every node, with the
+// reason, until all members are upgraded.
+func TestNewOperationsWaitForOldMembers(t *testing.T) {
 	t.Parallel()
 	nodes, leader, old := startWithOld(t, fsm.LevelJoinTokens)
 	follower := others(nodes, leader)[0]
@@ -129,13 +128,13 @@ func TestYoungOperationsWaitForOldMembers(t *testing.T) {
 	raise := func() fsm.Command {
 		return command(t, tree.RaiseGenerations{Providers: []tree.Generation{{UUID: op.UUID, Generation: 300}}})
 	}
-	for _, n := range nodes { // the old one stands for one that forwards anything
+	for _, n := range nodes { // the old node represents one that forwards without checking
 		var e *cluster.Error
 		if _, err := n.Propose(t.Context(), raise()); !errors.As(err, &e) || e.Code != cluster.CodeNotReady ||
 			!strings.Contains(err.Error(), "(version old) does not read entries of level 5") {
 			t.Errorf("%s: %v, want one that names the old member", n.config.NodeID, err)
 		}
-		n.propose(createRoot(t, "of "+n.config.NodeID)) // all else goes on
+		n.propose(createRoot(t, "of "+n.config.NodeID)) // other operations still work
 		if n.LevelReached() >= fsm.LevelGenerations {
 			t.Errorf("%s: level %d is reached", n.config.NodeID, n.LevelReached())
 		}

@@ -13,14 +13,14 @@ import (
 	"github.com/treenode/treenode/fsm/tree"
 )
 
-// TestLimitHolds has claims made at once at all nodes, some of which say where and some of which
-// don't, while another node comes to lead: the project gets exactly what it may hold.
-func TestLimitHolds(t *testing.T) {
+// A project gets exactly its limit when claims and choices run concurrently on all nodes during a
+// leader change.
+func TestProjectLimitUnderConcurrency(t *testing.T) {
 	t.Parallel()
 	const callers, most = 200, 10
 	nodes := start(t, 3, nil)
 	leader := leaderOf(t, nodes)
-	farm(t, nodes[0], 4, callers)
+	createHosts(t, nodes[0], 4, callers)
 	nodes[0].propose(command(t, tree.SetLimit{Project: "ml", Class: "VCPU", Amount: most}))
 	var made atomic.Int64
 	var wait sync.WaitGroup
@@ -29,7 +29,7 @@ func TestLimitHolds(t *testing.T) {
 			n, who := nodes[i%3], tree.UUID(uuid.New())
 			var refused *tree.Error
 			if i%2 == 0 {
-				ctx, cancel := context.WithTimeout(context.Background(), patience)
+				ctx, cancel := context.WithTimeout(context.Background(), waitTimeout)
 				defer cancel()
 				r, err := n.Propose(ctx, command(t, tree.Claim{Consumers: []tree.ConsumerClaim{{Consumer: who, Project: "ml", Allocations: []tree.AllocationOf{
 					{Provider: tree.ByName("host-1"), Class: "VCPU", Amount: 1},
@@ -39,7 +39,7 @@ func TestLimitHolds(t *testing.T) {
 				}
 				refused = r.Refused
 			} else {
-				q := anywhere(t, 1, 1)
+				q := vcpuQuestion(t, 1, 1)
 				q.Choice.Consumers[0].Project = "ml"
 				refused = n.choose(q).Refused
 			}

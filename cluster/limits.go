@@ -6,22 +6,21 @@ import (
 	"github.com/treenode/treenode/cluster/propose"
 )
 
-// Limits are the bounds of a node that nobody can change, for documents and tests.
-// They are in bytes or counts.
+// Limits lists the fixed limits of a node, for documentation and tests. Values are bytes or counts.
 type Limits struct {
 	Queue, QueueBytes, HeldBytes int
 	CommandBytes, EntryBytes     int
-	// PackedBytes bounds a command that is larger than CommandBytes, once it is packed;
-	// HeldLargeBytes all such on their way.
+	// PackedBytes limits the packed size of a command larger than CommandBytes. HeldLargeBytes limits
+	// the total size of such commands in flight.
 	PackedBytes, HeldLargeBytes int
 	Members                     int
-	// Waiting is how many claims may wait for room, and WaitingPerProject how many of one project.
+	// Waiting limits the claims in the wait queue, and WaitingPerProject those of one project.
 	Waiting, WaitingPerProject int
 	// WaitingBytes and WaitingBytesPerProject limit the memory of those claims.
 	WaitingBytes, WaitingBytesPerProject int
 }
 
-// LimitsOf returns the limits that this program has.
+// LimitsOf returns the limits of this version.
 func LimitsOf() Limits {
 	return Limits{
 		Queue: propose.QueueMax, QueueBytes: propose.QueueBytesMax, HeldBytes: propose.HeldBytesMax,

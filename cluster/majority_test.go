@@ -13,9 +13,8 @@ import (
 	"github.com/treenode/treenode/cluster/peer"
 )
 
-// hasMembers waits until the cluster has these members and no others: "n1" for a voter, "(n1)"
-// for one without a vote.
-func hasMembers(t *testing.T, at *testNode, want string) {
+// awaitMembers waits until the cluster has exactly these members: "n1" is a voter, "(n1)" a non-voter.
+func awaitMembers(t *testing.T, at *testNode, want string) {
 	t.Helper()
 	await(t, "the members are "+want, func(ctx context.Context) error {
 		members, err := at.Members(ctx)
@@ -37,8 +36,8 @@ func hasMembers(t *testing.T, at *testNode, want string) {
 	})
 }
 
-// A node whose peer certificate has ended works until its connections break, and says so before.
-func TestEndedCertificateIsTold(t *testing.T) {
+// A node with an expired peer certificate works until its connections break, and warns before that.
+func TestExpiredCertificateReported(t *testing.T) {
 	t.Parallel()
 	ends := time.Now().Add(-time.Minute)
 	nodes := start(t, 1, func(c *cluster.Config) {
@@ -49,9 +48,8 @@ func TestEndedCertificateIsTold(t *testing.T) {
 	}
 }
 
-// While others are down, a member that is needed for a majority can't be removed. One that is
-// down can, and then the other.
-func TestMajorityStays(t *testing.T) {
+// A member that is needed for a majority cannot be removed until the members that are down have been.
+func TestRemovalPreservesMajority(t *testing.T) {
 	t.Parallel()
 	nodes := start(t, 3, nil)
 	down := others(nodes, leaderOf(t, nodes))[0]
@@ -74,11 +72,11 @@ func TestMajorityStays(t *testing.T) {
 			t.Fatalf("%s: %v", id, err)
 		}
 	}
-	hasMembers(t, left[0], left[0].config.NodeID)
+	awaitMembers(t, left[0], left[0].config.NodeID)
 	left[0].propose(createRoot(t, "alone"))
 }
 
-// A member that is asked to remove itself stops for that, perhaps before it has the leader's answer.
+// A member that is asked to remove itself may stop before it receives the leader's response.
 func TestRemovesItself(t *testing.T) {
 	t.Parallel()
 	nodes := start(t, 4, nil)
@@ -89,7 +87,7 @@ func TestRemovesItself(t *testing.T) {
 	}
 }
 
-// A new node takes the place of one that is lost in one step, and not of one that answers.
+// A new node replaces a lost member in one step, but cannot replace a member that responds.
 func TestReplaceInOneStep(t *testing.T) {
 	t.Parallel()
 	three, fourth := joiner(t)
@@ -103,12 +101,12 @@ func TestReplaceInOneStep(t *testing.T) {
 		t.Fatal(err)
 	}
 	fourth.awaitReady()
-	hasMembers(t, left[0], left[0].config.NodeID+" "+left[1].config.NodeID+" n4")
+	awaitMembers(t, left[0], left[0].config.NodeID+" "+left[1].config.NodeID+" n4")
 }
 
-// A node that was started once without NonVoter loses its vote when it is set again, also as the
-// leader, and keeps it as long as the cluster needs it.
-func TestVoteIsTaken(t *testing.T) {
+// A voter that restarts with NonVoter is demoted, even if it is the leader, but not while the cluster
+// needs its vote.
+func TestVoterDemotion(t *testing.T) {
 	t.Parallel()
 	nodes := start(t, 4, nil)
 	far := leaderOf(t, nodes)
@@ -145,9 +143,9 @@ func TestVoteIsTaken(t *testing.T) {
 	hasVote(true)
 }
 
-// The other nodes come back to a restored or recovered cluster with empty directories and the
-// options that they always had, without join tokens. Afterwards everybody needs one.
-func TestFoundersComeBack(t *testing.T) {
+// Former members rejoin a restored or recovered cluster with empty directories and their usual options,
+// without join tokens. After that, every new node needs one.
+func TestFormerMembersRejoinWithoutToken(t *testing.T) {
 	t.Parallel()
 	three, fourth := joiner(t)
 	three[0].propose(createRoot(t, "host-1"))
@@ -167,7 +165,7 @@ func TestFoundersComeBack(t *testing.T) {
 		}
 		n.open()
 	}
-	hasMembers(t, three[0], "n1 n2 n3")
+	awaitMembers(t, three[0], "n1 n2 n3")
 	fourth.open()
 	fourth.awaitRefused("has no join token")
 	if err := three[0].RemoveMember(t.Context(), "n3"); err != nil {

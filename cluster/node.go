@@ -43,144 +43,140 @@ type Node struct {
 	closing atomic.Bool
 
 	closeOnce sync.Once
-	writers   sync.WaitGroup // what writes into the data directory beside Raft
-	gone      chan struct{}  // closed once nothing of it is left
-	goneErr   error          // set before gone closes
+	writers   sync.WaitGroup // goroutines other than Raft's that write to the data directory
+	closed    chan struct{}  // closed when shutdown is complete
+	closeErr  error          // valid once shutdown is complete
 }
 
-// ClusterID is the id of the node's cluster, empty where it has none yet.
+// ClusterID returns the ID of the node's cluster, or "" if it has not joined one yet.
 func (n *Node) ClusterID() string { return n.owner.ClusterID() }
 
-// Digest is the SHA-256 of the view's tree in its canonical form. It walks
-// everything.
+// Digest returns the SHA-256 of the view's tree in canonical form. It visits the entire tree.
 func (n *Node) Digest(_ context.Context, v *View) ([32]byte, error) { return v.Digest(), nil }
 
-// Now is the cluster's time as far as this node knows it. It asks the leader if it was told
-// none yet. One that follows a leader from before it was told has only its log and its clock.
+// Now returns this node's estimate of the cluster's time. It queries the leader if it has not received
+// the time yet. If the leader is too old to provide it, Now uses the log and the local clock.
 func (n *Node) Now() tree.Time { return n.roster.Now() }
 
-// Members asks every server of the configuration how it is. Servers that do
-// not answer within a second are listed as unhealthy.
+// Members queries the status of every server in the Raft configuration. Servers that do not respond
+// within a second are listed as unhealthy.
 func (n *Node) Members(ctx context.Context) ([]Member, error) { return n.roster.Members(ctx) }
 
-// Propose has the command executed by the cluster, whichever node leads, and
-// returns its result once a majority has it on disk and this cluster's leader
-// has applied it. A refusal by the state machine is in the result.
+// Propose executes cmd through the current leader. It returns the result once a majority has stored the
+// command and the leader has applied it. A rejection by the state machine is part of the result, not an
+// error.
 //
-// It tries until the context ends (Timing.Request if it has no deadline),
-// which the request id makes safe. The context also says where the change comes
-// from, see WithOrigin. The caller has asked the policy of this node whether it is
-// allowed; where another node leads, that one asks its own.
+// Propose retries until ctx ends, or for Timing.Request if ctx has no deadline; the request ID makes
+// retries safe. ctx also carries the origin of the change (see WithOrigin). The caller must have
+// checked this node's policy. If another node is the leader, it checks its own policy too.
 //
-// The error is an *Error: CodeOutcomeUnknown if the command may have happened or may
-// yet, otherwise it certainly has not and will not. CodeBusy comes at once where the
-// commands inside Propose would weigh more than they may together.
+// An error is an *Error. CodeOutcomeUnknown means that the command may have been applied or may still
+// be; any other code guarantees that it never will be. CodeBusy is returned immediately if the commands
+// in all active calls would exceed their memory limit.
 func (n *Node) Propose(ctx context.Context, cmd fsm.Command) (fsm.Result, error) {
 	return n.proposer.Propose(ctx, cmd)
 }
 
-// Choose has a claim made of a question by whichever node leads, and returns its result as
-// Propose does. A refusal that is not about the request id says that there was no choice on
-// the leader's state, with tree.CodeCapacityExceeded for a lack of room; a search on a
-// linearizable view tells the reasons. It was not remembered.
+// Choose asks the current leader to select providers for q and claim them. It returns the result as
+// Propose does.
+//
+// A rejection that does not concern the request ID means that the leader found no valid choice; the
+// code is tree.CodeCapacityExceeded if capacity was lacking. Such a rejection is not recorded under the
+// request ID. To learn the reasons, search on a linearizable view.
 func (n *Node) Choose(ctx context.Context, q Question) (fsm.Result, error) {
 	return n.proposer.Choose(ctx, q)
 }
 
-// Renew tells whichever node leads that the holders of these consumers' claims are there, and
-// returns which have no claim with a lease any more. It writes nothing. The error is an
-// *Error; a renewal that failed can always be tried again.
+// Renew renews the leases of the consumers' claims at the current leader, and returns the consumers
+// that no longer have a leased claim. It writes nothing to the log. An error is an *Error, and is
+// always safe to retry.
 func (n *Node) Renew(ctx context.Context, consumers []tree.UUID) (Renewed, error) {
 	return n.holds.Renew(ctx, consumers)
 }
 
-// ChooseInTurn is Choose for a client that waits for its turn where there is no room. It
-// returns after a few seconds at most: without a result, it tells what the client waits for, who
-// then asks again with that ticket and another request id.
+// ChooseInTurn is like Choose, but waits in the leader's queue if capacity is lacking. It returns
+// within a few seconds. If there is no result yet, it returns a Waiting response, and the client calls
+// again with its ticket and a new request ID.
 func (n *Node) ChooseInTurn(ctx context.Context, q Question, t Turn) (fsm.Result, *Waiting, error) {
 	return n.proposer.ChooseInTurn(ctx, q, t)
 }
 
-// Beat tells whichever node leads that the agent of a host is there. The error is as that of
-// Renew.
+// Beat sends the heartbeat of a host's agent to the current leader. Errors are as for Renew.
 func (n *Node) Beat(ctx context.Context, b Beat) error { return n.holds.Beat(ctx, b) }
 
-// AddMember takes the server that answers at the peer address into the
-// cluster, as a non-voter that is promoted once it has caught up. Adding a
-// member again changes nothing. A server of the same node id whose directory
-// is gone, so that the new one answers at its address, is replaced.
+// AddMember adds the server at the peer address addr as a non-voter, which is promoted once it has
+// caught up. Adding an existing member has no effect. If a member with the same node ID lost its data
+// directory and the new server has its address, that member is replaced.
 //
-// Whether a member is ever promoted is its own setting (Config.NonVoter);
-// voter false refuses one that is not set to stay a non-voter.
+// The server's own Config.NonVoter decides whether it is promoted. If voter is false, a server without
+// that setting is rejected.
 func (n *Node) AddMember(ctx context.Context, raftID, addr string, voter bool) error {
 	return n.membership.AddMember(ctx, raftID, addr, voter)
 }
 
-// RemoveMember takes a server, by server or node id, out of the cluster and
-// tells it to stop.
+// RemoveMember removes a server, given by server ID or node ID, from the cluster and instructs it to
+// stop.
 func (n *Node) RemoveMember(ctx context.Context, id string) error {
 	return n.membership.RemoveMember(ctx, id)
 }
 
-// HandOver gives leadership to another voter, if this node leads and there is
-// one. Call it before Close, while requests under way can still go on at the
-// new leader. A hand-over that fails is an error, and no obstacle to Close.
+// HandOver transfers leadership to another voter, if this node is the leader and there is one. Call it
+// before Close, so that requests in flight can continue at the new leader. Close may be called even if
+// HandOver fails.
 func (n *Node) HandOver(ctx context.Context) error {
 	n.closing.Store(true)
 	return n.membership.HandOver(ctx)
 }
 
-// NoteRequest has this node's audit say what somebody asked for that does not come by the log:
-// a method and path, and "applied" or the code of the error.
-func (n *Node) NoteRequest(o Origin, what, outcome string) {
-	n.replica.NoteRequest(o.Logged(), what, outcome)
+// NoteRequest writes an audit record for a request that does not go through the Raft log. request is
+// the method and path; outcome is "applied" or an error code.
+func (n *Node) NoteRequest(o Origin, request, outcome string) {
+	n.replica.NoteRequest(o.Logged(), request, outcome)
 }
 
-// TransferLeadership hands leadership to a server, by server or node id, or to
-// the most caught-up voter if id is empty. It returns once another leads.
+// TransferLeadership transfers leadership to a server, given by server ID or node ID, or to the most
+// up-to-date voter if id is empty. It returns once another node is the leader.
 func (n *Node) TransferLeadership(ctx context.Context, id string) error {
 	return n.membership.TransferLeadership(ctx, id)
 }
 
-// MakeJoinToken makes a token that lets one node join until its life ends; a node
-// id binds it to that node. The text is what the node is given, and is not kept.
-// The context's origin says who made it.
-func (n *Node) MakeJoinToken(ctx context.Context, node string, life time.Duration) (token JoinToken, text string, err error) {
-	return n.membership.MakeJoinToken(ctx, node, life)
+// MakeJoinToken creates a token that lets one node join within ttl. A non-empty node restricts the
+// token to that node ID. text is the secret to give to the node; it is not stored. The origin of ctx is
+// recorded as the creator.
+func (n *Node) MakeJoinToken(ctx context.Context, node string, ttl time.Duration) (token JoinToken, text string, err error) {
+	return n.membership.MakeJoinToken(ctx, node, ttl)
 }
 
-// RevokeJoinToken removes a token. A node that has joined with it stays.
+// RevokeJoinToken deletes a token. A node that has already joined with it remains a member.
 func (n *Node) RevokeJoinToken(ctx context.Context, id string) error {
 	return n.membership.RevokeJoinToken(ctx, id)
 }
 
-// JoinTokens lists the tokens, the used and the ended included for a week after
-// their end, sorted by id.
+// JoinTokens lists the tokens, sorted by ID. Used and expired tokens are listed until a week after
+// their expiry.
 func (n *Node) JoinTokens(ctx context.Context) ([]JoinToken, error) {
 	return n.membership.JoinTokens(ctx)
 }
 
-// Checkpoint compares the voters' states now and puts what most of them have
-// into the log, where every node compares it with its own. This node must lead.
-// The error is an *Error; inside it is a *Divergence if the voters agree on
-// nothing, and this node has halted.
+// Checkpoint compares the voters' states and appends the majority's digest to the log, where every node
+// checks it against its own. This node must be the leader. An error is an *Error. It wraps a
+// *Divergence if no digest has a majority, in which case this node has halted.
 func (n *Node) Checkpoint(ctx context.Context) (Checkpoint, error) {
 	return n.checkpoints.Checkpoint(ctx)
 }
 
-// Snapshot writes a snapshot now and drops the log entries it covers but for
-// the trailing ones. It returns nil if there is nothing new to write.
+// Snapshot writes a snapshot and truncates the log, except for Config.TrailingLogs entries. It returns
+// nil if there is nothing new to write.
 func (n *Node) Snapshot() error { return n.replica.Snapshot() }
 
-// ShortenStart writes a snapshot, without rests, if the next start would otherwise spend
-// more time on executing the log again. Call it before Close, once others lead. Where it
-// fails, or the context ends, the next start only takes longer.
+// ShortenStart writes a snapshot at full speed if that is faster than replaying the log at the next
+// start. Call it after HandOver and before Close. If it fails or ctx ends, the next start merely takes
+// longer.
 func (n *Node) ShortenStart(ctx context.Context) { n.replica.ShortenStart(ctx) }
 
-// Failed is closed when the node can't go on; see Failure. Close does not
-// close it.
+// Failed returns a channel that is closed when the node fails; see Failure. Close does not close it.
 func (n *Node) Failed() <-chan struct{} { return n.replica.Failed() }
 
-// Failure is why the node stopped: a *fsm.Halt, an error of package logstore,
-// a removal, a *GivenUp. It is nil while it runs and after Close.
+// Failure returns the reason why the node failed: a *fsm.Halt, an error from package logstore,
+// ErrRemoved or a *GivenUp. It is nil while the node runs and after a normal Close.
 func (n *Node) Failure() error { return n.replica.Failure() }

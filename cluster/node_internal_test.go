@@ -11,14 +11,14 @@ import (
 	"github.com/treenode/treenode/cluster/replica"
 )
 
-// quietNetwork is a Network that is only closed.
-type quietNetwork struct{ peer.Network }
+// stubNetwork is a Network that supports only Close.
+type stubNetwork struct{ peer.Network }
 
-func (quietNetwork) Close() error { return nil }
+func (stubNetwork) Close() error { return nil }
 
-// A node whose disk fails goes out of service at once, and its state can be read,
-// while whoever supervises it hangs in that disk with a note.
-func TestNodeIsWithdrawnWhileNobodyWatches(t *testing.T) {
+// A node whose disk fails goes out of service immediately and its state stays readable, even while the
+// supervisor is blocked writing to that disk.
+func TestFailedNodeDeactivatedWhileSupervisorBlocks(t *testing.T) {
 	for _, c := range []struct {
 		cause        error
 		serves, last bool
@@ -28,11 +28,11 @@ func TestNodeIsWithdrawnWhileNobodyWatches(t *testing.T) {
 		{replica.ErrClosed, true, false},
 	} {
 		dir := t.TempDir()
-		n := &Node{replica: replica.New(replica.Config{Network: quietNetwork{}, DataDir: dir, Logger: hclog.NewNullLogger()}, datadir.NewOwner(dir, datadir.Identity{}))}
+		n := &Node{replica: replica.New(replica.Config{Network: stubNetwork{}, DataDir: dir, Logger: hclog.NewNullLogger()}, datadir.NewOwner(dir, datadir.Identity{}))}
 		s := &Supervised{}
 		s.node.Store(n)
 		done := make(chan struct{})
-		go s.withdraw(n, done)
+		go s.deactivateOnFailure(n, done)
 		n.replica.Stop(c.cause)
 		<-done
 		if s.node.Load() == n != c.serves || s.last.Load() == n != c.last {

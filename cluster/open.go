@@ -19,11 +19,10 @@ import (
 	"github.com/treenode/treenode/fsm"
 )
 
-// Open starts the node described and returns once it runs, which may be before
-// it belongs to a cluster; see Ready. The node owns the network, also if Open
-// fails. The error names the field or the file that is at fault.
+// Open starts a node. It may return before the node has joined a cluster; see Ready. The node takes
+// ownership of config.Network, even if Open fails. An error names the field or file at fault.
 func Open(config Config) (*Node, error) {
-	if err := config.check(); err != nil {
+	if err := config.validate(); err != nil {
 		if config.Network != nil {
 			err = errors.Join(err, config.Network.Close())
 		}
@@ -37,12 +36,12 @@ func Open(config Config) (*Node, error) {
 }
 
 func open(config Config) (_ *Node, err error) {
-	marked, err := datadir.ReadMark(config.DataDir)
+	corruptionMark, err := datadir.ReadMark(config.DataDir)
 	if err != nil {
 		return nil, errs.New(errs.Invalid, err, "data directory %s can't be read", config.DataDir)
 	}
-	if marked != nil {
-		return nil, errs.New(errs.Invalid, marked.Damage(), "data directory %s is not used while it has %s", config.DataDir, datadir.MarkFile)
+	if corruptionMark != nil {
+		return nil, errs.New(errs.Invalid, corruptionMark.Damage(), "data directory %s is not used while it has %s", config.DataDir, datadir.MarkFile)
 	}
 	if _, err := datadir.FinishFounding(config.DataDir); err != nil {
 		return nil, errs.New(errs.Invalid, err, "data directory %s: what was restored or recovered can't be moved to its place", config.DataDir)
@@ -51,10 +50,10 @@ func open(config Config) (_ *Node, err error) {
 	if err != nil {
 		return nil, errs.OfDirectory(err)
 	}
-	if err := refuseDiverged(config.DataDir); err != nil {
+	if err := checkNotDiverged(config.DataDir); err != nil {
 		return nil, err
 	}
-	reached, err := datadir.ReadLevel(config.DataDir, id.ClusterID)
+	level, err := datadir.ReadLevel(config.DataDir, id.ClusterID)
 	if err != nil {
 		config.Logger.Warn("the note about which kinds of entries the log has can't be read: it is made again", "error", err)
 	}
@@ -66,15 +65,15 @@ func open(config Config) (_ *Node, err error) {
 	}
 	n := &Node{
 		config: config, raftID: id.RaftID(), owner: datadir.NewOwner(config.DataDir, id),
-		log:  config.Logger.With("node", config.NodeID),
-		gone: make(chan struct{}),
+		log:    config.Logger.With("node", config.NodeID),
+		closed: make(chan struct{}),
 	}
 	flushes := new(disk.Flushes)
 	config.ObserveLog = flushes.Observe(config.ObserveLog)
-	n.replica = replica.New(config.replica(), n.owner)
+	n.replica = replica.New(config.replicaConfig(), n.owner)
 	defer func() {
 		if err != nil {
-			n.replica.Stop(replica.ErrClosed) // for what goes on by itself
+			n.replica.Stop(replica.ErrClosed) // stops the background goroutines
 			err = errors.Join(err, n.replica.Close(n.awaitWriters))
 		}
 	}()
@@ -105,7 +104,7 @@ func open(config Config) (_ *Node, err error) {
 		Disk: config.disk(), Replica: n.replica, NodeID: config.NodeID, Self: n.raftID, Log: n.log, Ask: n.roster.Ask, Flushes: flushes,
 	})
 	n.gate = gate.New(gate.Config{
-		Replica: n.replica, Members: n.roster, Owner: n.owner, DataDir: config.DataDir, Log: n.log, Newest: config.Level, Reached: reached,
+		Replica: n.replica, Members: n.roster, Owner: n.owner, DataDir: config.DataDir, Log: n.log, Newest: config.Level, Reached: level,
 	})
 	n.quorum = quorum.New(n.replica, n.roster)
 	n.proposer = propose.New(propose.Config{
@@ -114,7 +113,7 @@ func open(config Config) (_ *Node, err error) {
 		WaitApplied: n.replica.Wait, ReadIndex: n.quorum.Index,
 	})
 	n.holds = holds.New(holds.Config{
-		Replica: n.replica, Others: n.roster, Confirm: n.quorum.Confirm, Write: n.writeOwn, Heartbeat: n.writeHeartbeat,
+		Replica: n.replica, Others: n.roster, Confirm: n.quorum.Confirm, Write: n.appendLocal, Heartbeat: n.writeHeartbeat,
 		Log: n.log, Observe: config.observe, Timeout: config.Timing.Request,
 	})
 	n.membership = membership.New(membership.Config{
@@ -123,13 +122,13 @@ func open(config Config) (_ *Node, err error) {
 		NonVoter: config.NonVoter, Replaces: config.Replaces, RequireJoinToken: config.RequireJoinToken, JoinToken: config.JoinToken, Level: config.Level, Timeout: config.Timing.Request,
 		Hello: n.hello,
 		Read:  func(ctx context.Context) (*View, error) { return n.Read(ctx, Linearizable, 0) },
-		Asker: askerOf, HasRoom: n.disk.Answer,
+		Asker: userFromContext, HasRoom: n.disk.Answer,
 	})
 	n.checkpoints = checkpoint.New(checkpoint.Config{
 		Replica: n.replica, Self: n.raftID, Log: n.log, Call: n.roster.Call, Write: n.gate.Write, Observe: config.observe,
 		Interval: config.CheckpointInterval, Entries: config.CheckpointEntries, Tie: config.Timing.Tie,
 	})
-	if err := n.replica.Start(replica.Hooks{Applied: n.applied, Restored: n.restored, Lead: n.beginTerm, Seated: n.roster.Seated()}); err != nil {
+	if err := n.replica.Start(replica.Hooks{Applied: n.onApplied, Restored: n.onRestored, Lead: n.beginTerm, Seated: n.roster.Seated()}); err != nil {
 		return nil, err
 	}
 	go n.roster.WatchLeaderAPI()
@@ -141,7 +140,7 @@ func open(config Config) (_ *Node, err error) {
 	}
 	n.writers.Go(n.membership.KeepPeers)
 	go n.disk.Watch()
-	go n.tidy()
+	go n.pruneQuarantined()
 	switch {
 	case n.membership.Settled():
 		n.membership.Settle()
@@ -156,41 +155,40 @@ func open(config Config) (_ *Node, err error) {
 	return n, nil
 }
 
-// applied is told of each entry that was applied.
-func (n *Node) applied(index uint64, entry []byte) {
+// onApplied is called after each log entry is applied.
+func (n *Node) onApplied(index uint64, entry []byte) {
 	if fsm.KindOf(entry) != fsm.KindBatch {
 		n.gate.Reach(fsm.LevelOf(entry))
 		n.checkpoints.Applied(index, entry)
 	}
 }
 
-// restored is told that a snapshot replaced the state.
-func (n *Node) restored() {
-	// Who can't read such entries can't read such a snapshot either.
+// onRestored is called after a snapshot has replaced the state.
+func (n *Node) onRestored() {
+	// A snapshot requires the same format level as the entries that it replaces.
 	n.gate.Reach(n.replica.View().Level())
 	n.checkpoints.Restored()
 }
 
-// refuseDiverged returns an error for the directory of a node that halted for a
-// Divergence.
-func refuseDiverged(dir string) error {
+// checkNotDiverged returns an error if dir belongs to a node that halted with a Divergence.
+func checkNotDiverged(dir string) error {
 	d, err := datadir.ReadDivergence(dir)
 	switch {
 	case err != nil:
 		return errs.OfDirectory(err)
 	case d != nil:
-		what := "then start it with an empty one"
-		if d.Agreed == (datadir.Digest{}) { // it may be the one that is right
-			what = "and decide which is right; leave all of them as they are until then"
+		advice := "then start it with an empty one"
+		if d.Agreed == (datadir.Digest{}) { // no majority, so this node's state may be the correct one
+			advice = "and decide which is right; leave all of them as they are until then"
 		}
 		return errs.New(errs.Halted, d, "this node halted, and stays so: compare its data directory with another node's (treenode inspect), "+
-			what+"; or remove %s to start it as it is", filepath.Join(dir, datadir.DivergedFile))
+			advice+"; or remove %s to start it as it is", filepath.Join(dir, datadir.DivergedFile))
 	}
 	return nil
 }
 
-// askerOf is the user that a context's origin names, for the log.
-func askerOf(ctx context.Context) string {
+// userFromContext returns the user in the origin of ctx, truncated to fit into a log entry.
+func userFromContext(ctx context.Context) string {
 	from, _ := OriginOf(ctx)
 	return from.User[:min(len(from.User), fsm.JoinTokenFieldMax)]
 }

@@ -13,13 +13,13 @@ import (
 	"github.com/treenode/treenode/cluster/peer"
 )
 
-// What has to happen in a certain order.
+// These tests check ordering guarantees.
 
-// A node with damage closes its port first, so that others can lead, and notes the damage
-// before it says that it has failed: whoever opens it again looks for the note.
-func TestDamageIsNotedBeforeFailure(t *testing.T) {
+// On corruption, a node first closes its port so that another node can take over. It writes damage.json
+// before it signals failure, because the supervisor looks for that file.
+func TestCorruptionRecordedBeforeFailure(t *testing.T) {
 	t.Parallel()
-	n := layOut(t, 1, nil)[0]
+	n := newNodes(t, 1, nil)[0]
 	damage := filepath.Join(n.config.DataDir, "damage.json")
 	early := make(chan error, 10)
 	n.config.Timing.Scrub = 50 * time.Millisecond
@@ -30,7 +30,7 @@ func TestDamageIsNotedBeforeFailure(t *testing.T) {
 	n.open()
 	n.awaitReady()
 	n.propose(createRoot(t, "host0"))
-	flip(t, filepath.Join(n.config.DataDir, "node.json"), `"instance": "`)
+	flipByte(t, filepath.Join(n.config.DataDir, "node.json"), `"instance": "`)
 	<-n.Failed()
 	if _, err := os.Stat(damage); err != nil {
 		t.Errorf("the node failed, and there is no note: %v", err)
@@ -40,7 +40,7 @@ func TestDamageIsNotedBeforeFailure(t *testing.T) {
 	}
 }
 
-// Whoever waited for an index finds what was changed at it.
+// Once a wait for an index returns, the changes at that index can be read.
 func TestAppliedChangesCanBeRead(t *testing.T) {
 	t.Parallel()
 	nodes := start(t, 2, nil)
@@ -54,8 +54,8 @@ func TestAppliedChangesCanBeRead(t *testing.T) {
 	}
 }
 
-// A node that has halted says who it is, and nothing else.
-func TestHaltedNodeAnswersOnlyHello(t *testing.T) {
+// A halted node serves peer.VerbHello and nothing else.
+func TestHaltedNodeServesOnlyHello(t *testing.T) {
 	t.Parallel()
 	var f fault
 	n := start(t, 1, func(c *cluster.Config) { c.StepHook = f.hook })[0]

@@ -15,15 +15,15 @@ import (
 	"github.com/treenode/treenode/fsm/tree"
 )
 
-// proposeAs proposes as somebody.
+// proposeAs proposes cmd with the origin o.
 func (n *testNode) proposeAs(o cluster.Origin, cmd fsm.Command) (fsm.Result, error) {
-	ctx, cancel := context.WithTimeout(cluster.WithOrigin(context.Background(), o), patience)
+	ctx, cancel := context.WithTimeout(cluster.WithOrigin(context.Background(), o), waitTimeout)
 	defer cancel()
 	return n.Propose(ctx, cmd)
 }
 
-// mustAs fails the test unless it is executed.
-func (n *testNode) mustAs(o cluster.Origin, cmd fsm.Command) fsm.Result {
+// mustProposeAs is like proposeAs, but fails the test unless cmd is executed.
+func (n *testNode) mustProposeAs(o cluster.Origin, cmd fsm.Command) fsm.Result {
 	n.t.Helper()
 	r, err := n.proposeAs(o, cmd)
 	if err != nil || r.Refused != nil {
@@ -32,8 +32,8 @@ func (n *testNode) mustAs(o cluster.Origin, cmd fsm.Command) fsm.Result {
 	return r
 }
 
-// loggedOrigins closes a node and returns what its log says: the origin of each
-// request id, and how many entries there are of the kind that has origins.
+// loggedOrigins closes a node and reads its log. It returns the origin of each request ID, and the
+// number of entries with origins.
 func loggedOrigins(t *testing.T, n *testNode) (origins map[string]*offline.LogOrigin, entries int) {
 	t.Helper()
 	if err := n.Close(); err != nil {
@@ -63,7 +63,7 @@ var operator = cluster.Origin{
 	User: "u1", Project: "p1", Roles: []string{"admin", "reader"}, Action: "placement:resource_providers:create", Request: "req-1",
 }
 
-// Where a change comes from is in the log of every node, whichever node took it.
+// The origin of a change is in every node's log, whichever node received the request.
 func TestOriginsReachTheLogFromEveryNode(t *testing.T) {
 	t.Parallel()
 	nodes := start(t, 3, nil)
@@ -73,19 +73,19 @@ func TestOriginsReachTheLogFromEveryNode(t *testing.T) {
 		o := operator
 		o.Request = fmt.Sprintf("req-%d", i)
 		cmd := createRoot(t, fmt.Sprintf("root%d", i))
-		n.mustAs(o, cmd)
+		n.mustProposeAs(o, cmd)
 		want[cmd.RequestID.String()] = &offline.LogOrigin{User: o.User, Project: o.Project, Action: o.Action, Request: o.Request}
 		own := createRoot(t, fmt.Sprintf("own%d", i))
 		n.propose(own)
 		want[own.RequestID.String()] = nil
 	}
-	// Whoever tries the same again is told what came of it.
+	// A retry by another user gets the original result.
 	again := createRoot(t, "again")
-	first := leader.mustAs(operator, again)
+	first := leader.mustProposeAs(operator, again)
 	o := operator
 	o.User = "u2"
 	for _, n := range nodes {
-		if r := n.mustAs(o, again); !r.Replayed || r.Index != first.Index {
+		if r := n.mustProposeAs(o, again); !r.Replayed || r.Index != first.Index {
 			t.Errorf("%s: %+v, want a replay of %d", n.config.NodeID, r, first.Index)
 		}
 	}
@@ -101,13 +101,13 @@ func TestOriginsReachTheLogFromEveryNode(t *testing.T) {
 	}
 }
 
-// While a member may not read origins, none are in the log; once all do, they
-// are, also after every process has forgotten that and a member is away.
+// Origins are logged only once all members support them. That remains so after all processes restart,
+// even if a member is offline.
 func TestOriginsWaitForTheOldestMember(t *testing.T) {
 	t.Parallel()
 	nodes, leader, old := startWithOld(t, fsm.LevelMarks)
-	for i, n := range nodes { // the old one too: it says nothing
-		n.mustAs(operator, createRoot(t, fmt.Sprintf("early%d", i)))
+	for i, n := range nodes { // including the old node, which sends no origin
+		n.mustProposeAs(operator, createRoot(t, fmt.Sprintf("early%d", i)))
 	}
 	if _, entries := loggedOrigins(t, old); entries > 0 {
 		t.Fatalf("%d entries that the old member can't read", entries)
@@ -142,15 +142,14 @@ func TestOriginsWaitForTheOldestMember(t *testing.T) {
 	for _, n := range rest {
 		n.awaitReady()
 		cmd := createRoot(t, "alone"+n.config.NodeID)
-		n.mustAs(operator, cmd)
+		n.mustProposeAs(operator, cmd)
 		if n.LevelReached() < fsm.LevelOrigins {
 			t.Errorf("%s forgot what is in its log", n.config.NodeID)
 		}
 	}
 }
 
-// The leader's policy counts, also where the node that took the change has a
-// laxer one.
+// The leader's policy applies even if the node that received the change has a more permissive one.
 func TestLeaderAuthorizesAgain(t *testing.T) {
 	t.Parallel()
 	var lax atomic.Pointer[string] // the node that has no policy; nil for all
@@ -175,15 +174,15 @@ func TestLeaderAuthorizesAgain(t *testing.T) {
 	})
 	for _, n := range nodes {
 		lax.Store(&n.config.NodeID)
-		n.mustAs(operator, createRoot(t, "allowed at "+n.config.NodeID))
-		// forbidden proposes at the node while another one leads.
+		n.mustProposeAs(operator, createRoot(t, "allowed at "+n.config.NodeID))
+		// forbidden proposes on the node while it is a follower.
 		forbidden := func(ctx context.Context, words string) (cmd fsm.Command) {
 			await(t, n.config.NodeID+" is refused a change", func(context.Context) error {
 				if n.Status().State == "leader" {
 					handOver(n, "")
 				}
 				cmd = createRoot(t, "denied "+newID(t).String())
-				ctx, cancel := context.WithTimeout(ctx, patience)
+				ctx, cancel := context.WithTimeout(ctx, waitTimeout)
 				defer cancel()
 				_, err := n.Propose(ctx, cmd)
 				if err == nil {
@@ -197,23 +196,24 @@ func TestLeaderAuthorizesAgain(t *testing.T) {
 			return cmd
 		}
 		cmd := forbidden(cluster.WithOrigin(t.Context(), stranger), "u2 may not do "+operator.Action)
-		// It was certainly not applied, and its request id is as good as new.
+		// The command was not applied, and its request ID is still unused.
 		v := n.read(cluster.Linearizable, 0)
 		if op, ok := cmd.Txn.Ops[0].(tree.CreateProvider); !ok {
 			t.Fatalf("a root is made by %T", cmd.Txn.Ops[0])
 		} else if _, found := v.Tree.Find(tree.ByName(op.Name)); found {
 			t.Errorf("%s: what was denied is there", n.config.NodeID)
 		}
-		if r := n.mustAs(operator, cmd); r.Index <= v.Index {
+		if r := n.mustProposeAs(operator, cmd); r.Index <= v.Index {
 			t.Errorf("%s: what was denied was remembered", n.config.NodeID)
 		}
-		// A node that does not say who asks is no way around it.
+		// Omitting the origin does not bypass the policy.
 		forbidden(t.Context(), "has no origin")
 	}
 }
 
-// During an upgrade a leader that authorises takes what an old follower sends.
-func TestOldFollowerIsHeardWithoutOrigin(t *testing.T) {
+// During an upgrade, a leader with authorization accepts commands without an origin from an old
+// follower.
+func TestOldFollowerMayOmitOrigin(t *testing.T) {
 	t.Parallel()
 	nodes := start(t, 3, func(c *cluster.Config) {
 		c.Authorize = func(o cluster.Origin, _ fsm.Command) error {
@@ -227,15 +227,14 @@ func TestOldFollowerIsHeardWithoutOrigin(t *testing.T) {
 		}
 	})
 	leaderOf(t, nodes)
-	nodes[2].mustAs(operator, createRoot(t, "old"))
+	nodes[2].mustProposeAs(operator, createRoot(t, "old"))
 	if _, entries := loggedOrigins(t, nodes[2]); entries > 0 {
 		t.Fatalf("%d entries that the old member can't read", entries)
 	}
 }
 
-// The leader's policy is asked about somebody as the node knew them that took the
-// change.
-func TestLeaderIsToldWhoAsks(t *testing.T) {
+// The leader's policy receives the caller's identity exactly as the receiving node saw it.
+func TestLeaderReceivesOrigin(t *testing.T) {
 	t.Parallel()
 	var told atomic.Pointer[cluster.Origin]
 	nodes := start(t, 3, func(c *cluster.Config) {
@@ -245,14 +244,14 @@ func TestLeaderIsToldWhoAsks(t *testing.T) {
 	for _, attributes := range [][]string{{"user_domain_id=d1", "service_roles=a", "service_roles=b"}, {"is_admin_project=False"}, nil} {
 		o := operator
 		o.Attributes = attributes
-		n.mustAs(o, createRoot(t, "of "+strings.Join(attributes, "-")))
+		n.mustProposeAs(o, createRoot(t, "of "+strings.Join(attributes, "-")))
 		if have := *told.Load(); !reflect.DeepEqual(have, o) {
 			t.Errorf("the leader is told %+v, want %+v", have, o)
 		}
 	}
 }
 
-func TestOriginsAreBounded(t *testing.T) {
+func TestOriginLimits(t *testing.T) {
 	t.Parallel()
 	node := start(t, 1, nil)[0]
 	for _, c := range []struct {
@@ -279,7 +278,7 @@ func TestOriginsAreBounded(t *testing.T) {
 	long := operator
 	long.Request = strings.Repeat("é", 100)
 	cmd := createRoot(t, "a")
-	node.mustAs(long, cmd)
+	node.mustProposeAs(long, cmd)
 	have, _ := loggedOrigins(t, node)
 	if o := have[cmd.RequestID.String()]; o == nil || o.Request != strings.Repeat("é", 64) {
 		t.Errorf("logged %+v", o)

@@ -18,7 +18,7 @@ import (
 
 var member = cluster.Origin{User: "eva", Project: "ml", Roles: []string{"member"}, Action: tree.WriteHolds}
 
-// memberHold claims one processor of the host for a minute.
+// memberHold claims one VCPU of the host for a minute.
 func memberHold(t *testing.T, host string) fsm.Command {
 	t.Helper()
 	consumer := tree.UUID(uuid.New())
@@ -30,7 +30,7 @@ func memberHold(t *testing.T, host string) fsm.Command {
 
 func memberQuestion(t *testing.T) cluster.Question {
 	t.Helper()
-	q := anywhere(t, 1, 1)
+	q := vcpuQuestion(t, 1, 1)
 	q.Choice.For, q.Choice.Consumers[0].Project, q.Choice.Consumers[0].User = time.Minute.Microseconds(), member.Project, member.User
 	return q
 }
@@ -45,22 +45,22 @@ func isForbidden(r fsm.Result, err error) bool {
 func TestMemberCannotClaimCordoned(t *testing.T) {
 	t.Parallel()
 	nodes := start(t, 3, func(c *cluster.Config) { c.Level = fsm.LevelCordons })
-	farm(t, nodes[0], 2, 100)
+	createHosts(t, nodes[0], 2, 100)
 	early := memberHold(t, "host-0")
-	nodes[0].mustAs(member, early)
+	nodes[0].mustProposeAs(member, early)
 	nodes[0].propose(command(t, tree.CordonProvider{Provider: tree.ByName("host-0")}))
 	check := func() {
 		for _, n := range nodes {
 			if r, err := n.proposeAs(member, memberHold(t, "host-0")); !isForbidden(r, err) {
 				t.Errorf("%s, level %d: refused %v, error %v", n.config.NodeID, n.LevelReached(), r.Refused, err)
 			}
-			n.mustAs(member, memberHold(t, "host-1"))
+			n.mustProposeAs(member, memberHold(t, "host-1"))
 			q := memberQuestion(t) // by Placement's rules, which choose host-0 in spite of its cordon
 			if r, err := n.Choose(cluster.WithOrigin(t.Context(), member), q); !isForbidden(r, err) {
 				t.Errorf("%s, a search: refused %v, error %v", n.config.NodeID, r.Refused, err)
 			}
-			n.mustAs(operator, memberHold(t, "host-0"))
-			if r := n.mustAs(member, early); !r.Replayed {
+			n.mustProposeAs(operator, memberHold(t, "host-0"))
+			if r := n.mustProposeAs(member, early); !r.Replayed {
 				t.Errorf("%s: the retry was executed", n.config.NodeID)
 			}
 		}
@@ -87,14 +87,14 @@ func awaitOwnHolds(t *testing.T, nodes []*testNode) {
 	})
 }
 
-// A member's claim that is sent or chosen before a cordon, and comes after it in the log, gets
-// nothing on the cordoned host.
+// A member's claim that is sent or chosen before a cordon, but follows it in the log, gets nothing on
+// the cordoned host.
 func TestMemberClaimsRaceWithCordon(t *testing.T) {
 	t.Parallel()
 	const hosts, callers = 8, 24
 	nodes := start(t, 3, nil)
 	awaitOwnHolds(t, nodes)
-	farm(t, nodes[0], hosts+1, 1000)
+	createHosts(t, nodes[0], hosts+1, 1000)
 	for h := range hosts {
 		host := fmt.Sprintf("host-%d", h)
 		var all sync.WaitGroup
@@ -104,7 +104,7 @@ func TestMemberClaimsRaceWithCordon(t *testing.T) {
 				all.Go(func() { cordon = nodes[h%3].propose(command(t, tree.CordonProvider{Provider: tree.ByName(host)})) })
 			}
 			all.Go(func() {
-				ctx, cancel := context.WithTimeout(cluster.WithOrigin(t.Context(), member), patience)
+				ctx, cancel := context.WithTimeout(cluster.WithOrigin(t.Context(), member), waitTimeout)
 				defer cancel()
 				var err error
 				if i%2 == 0 {

@@ -17,118 +17,116 @@ import (
 	"github.com/treenode/treenode/cluster/roster"
 )
 
-// A node whose directory is damaged takes its place again as another server,
-// with an empty directory that the others fill. The steps, each of them durable
-// before the next, and taken up where they ended by whoever opens the directory:
+// A node with a corrupt directory rejoins as a new server with an empty directory, and
+// is rebuilt from the other members. Each step is durable before the next begins, so
+// the next start resumes after a crash:
 //
-//  1. damage.json says what was found. From here on nothing in the directory is
-//     used.
-//  2. The leader says that a majority of the voters goes on without this one;
-//     see spare. Until then nothing is touched: this may be the only copy.
-//  3. damage.json says where everything goes and what the new server is called.
+//  1. The corruption is recorded in damage.json. The directory is no longer used.
+//  2. The leader confirms that it has a majority without this server (requestRebuild).
+//     Until then nothing is modified, because this may be the only copy.
+//  3. The quarantine path and the new server's ID are added to damage.json.
 //  4. The log, the snapshots and node.json are moved to damaged-TIME-N.
-//  5. node.json is written for the new server, which may only join.
-//  6. damage.json goes.
-//  7. The node opens, asks to be taken in, and is; the leader removes the old
-//     server before, and gives the new one its vote when it has caught up.
+//  5. node.json is written for the new server, which may join but not bootstrap.
+//  6. damage.json is deleted.
+//  7. The node opens and asks to join. The leader removes the old server, adds the
+//     new one, and promotes it once it has caught up.
 
-// tidyInterval is how often a node looks whether it is whole again.
-const tidyInterval = time.Second
+// recoveryPollInterval is how often pruneQuarantined checks whether the node has recovered.
+const recoveryPollInterval = time.Second
 
-// setAside does steps 2 to 6 for a directory that has a mark, or none if
-// somebody else did them. The error says why it can't yet. It uses the peer port
-// meanwhile, which must be free.
-func (c *Config) setAside(ctx context.Context, listen func() (peer.Network, error)) error {
+// quarantine performs steps 2 to 6 if the directory has a damage.json, and does nothing otherwise. An
+// error explains why it cannot finish yet. It opens the peer port, which must be free.
+func (c *Config) quarantine(ctx context.Context, listen func() (peer.Network, error)) error {
 	m, err := datadir.ReadMark(c.DataDir)
 	if err != nil || m == nil {
 		return err
 	}
 	if m.Aside == "" {
-		clusterID, err := c.askSpare(ctx, listen)
+		clusterID, err := c.requestRebuild(ctx, listen)
 		if err != nil {
 			return err
 		}
 		if err := m.PlanAside(c.DataDir, clusterID); err != nil {
 			return err
 		}
-		if err := errors.Join(c.step("agreed"), m.Save(c.DataDir), c.step("planned")); err != nil {
+		if err := errors.Join(c.afterQuarantineStep("agreed"), m.Save(c.DataDir), c.afterQuarantineStep("planned")); err != nil {
 			return err
 		}
 	}
 	c.Logger.Warn("setting the damaged directory aside", "cause", m.Damage(), "to", c.path(m.Aside), "new", c.NodeID+"@"+m.Instance)
-	if err := m.MoveAside(c.DataDir, c.step); err != nil {
+	if err := m.MoveAside(c.DataDir, c.afterQuarantineStep); err != nil {
 		return fmt.Errorf("setting %s aside: %w", c.DataDir, err)
 	}
 	id := datadir.Identity{Format: datadir.FormatPlain, NodeID: c.NodeID, Instance: m.Instance, ClusterID: m.ClusterID, Joining: true}
-	if err := errors.Join(c.step("moved"), id.Save(c.DataDir), c.step("named")); err != nil {
+	if err := errors.Join(c.afterQuarantineStep("moved"), id.Save(c.DataDir), c.afterQuarantineStep("named")); err != nil {
 		return err
 	}
-	return errors.Join(datadir.RemoveMark(c.DataDir), c.step("done"))
+	return errors.Join(datadir.RemoveMark(c.DataDir), c.afterQuarantineStep("done"))
 }
 
-// step is where a test interrupts.
-func (c *Config) step(name string) error {
+// afterQuarantineStep lets tests interrupt quarantine after the named step.
+func (c *Config) afterQuarantineStep(name string) error {
 	failpoint.Reach(failpoint.AsideStep)
-	if c.asideStep == nil {
+	if c.quarantineHook == nil {
 		return nil
 	}
-	return c.asideStep(name)
+	return c.quarantineHook(name)
 }
 
-// askSpare asks the others whether they can do without this server, and returns
-// the cluster's id.
-func (c *Config) askSpare(ctx context.Context, listen func() (peer.Network, error)) (clusterID string, err error) {
+// requestRebuild asks the other members to confirm that the cluster has a majority without this server,
+// and returns the cluster ID.
+func (c *Config) requestRebuild(ctx context.Context, listen func() (peer.Network, error)) (clusterID string, err error) {
 	known, err := datadir.ReadPeers(c.DataDir)
 	if err != nil {
 		c.Logger.Warn("the list of peers can't be read", "error", err)
 	}
-	own := known.RaftID
+	selfID := known.RaftID
 	if id, err := datadir.Read(c.DataDir, c.NodeID); err == nil {
-		own, known.ClusterID = id.RaftID(), id.ClusterID
+		selfID, known.ClusterID = id.RaftID(), id.ClusterID
 	}
 	network, err := listen()
 	if err != nil {
 		return "", err
 	}
 	defer func() { err = errors.Join(err, network.Close()) }()
-	all := append(known.Addresses(own), c.Join...)
-	slices.Sort(all)
-	all = slices.DeleteFunc(slices.Compact(all), func(addr string) bool { return addr == network.Addr() })
-	if len(all) == 0 {
+	addrs := append(known.Addresses(selfID), c.Join...)
+	slices.Sort(addrs)
+	addrs = slices.DeleteFunc(slices.Compact(addrs), func(addr string) bool { return addr == network.Addr() })
+	if len(addrs) == 0 {
 		return "", errs.New(errs.NotReady, nil, "no other member is known that could have another copy")
 	}
-	if own == "" {
-		own = c.NodeID // the leader finds it by that
+	if selfID == "" {
+		selfID = c.NodeID // the leader also accepts a node ID
 	}
 	peers := roster.NewCaller(network, func(string) string { return "" })
-	var refusals []error
-	for _, addr := range all {
-		h, err := peers.Greet(ctx, addr)
+	var failures []error
+	for _, addr := range addrs {
+		hello, err := peers.Greet(ctx, addr)
 		switch {
 		case err != nil:
-			refusals = append(refusals, err)
+			failures = append(failures, err)
 			continue
-		case !h.Member || known.ClusterID != "" && h.ClusterID != known.ClusterID:
-			refusals = append(refusals, fmt.Errorf("node %s at %s is not a member of this cluster", h.NodeID, addr))
+		case !hello.Member || known.ClusterID != "" && hello.ClusterID != known.ClusterID:
+			failures = append(failures, fmt.Errorf("node %s at %s is not a member of this cluster", hello.NodeID, addr))
 			continue
 		}
-		network.SetClusterID(h.ClusterID)
-		asking, cancel := context.WithTimeout(ctx, peer.ChangeTimeout)
-		err = peers.Ask(asking, addr, peer.VerbAdmin, roster.Admin{Op: "spare", ID: own})
+		network.SetClusterID(hello.ClusterID)
+		callCtx, cancel := context.WithTimeout(ctx, peer.ChangeTimeout)
+		err = peers.Ask(callCtx, addr, peer.VerbAdmin, roster.Admin{Op: "spare", ID: selfID})
 		cancel()
 		if err == nil {
-			return h.ClusterID, nil
+			return hello.ClusterID, nil
 		}
-		refusals = append(refusals, fmt.Errorf("node %s at %s: %w", h.NodeID, addr, err))
+		failures = append(failures, fmt.Errorf("node %s at %s: %w", hello.NodeID, addr, err))
 	}
-	return "", errs.New(errs.NotReady, errors.Join(refusals...), "the others can't rebuild this node now")
+	return "", errs.New(errs.NotReady, errors.Join(failures...), "the others can't rebuild this node now")
 }
 
-// tidy removes what was set aside long ago, once this node is whole again.
-func (n *Node) tidy() {
-	tick := time.NewTicker(tidyInterval)
+// pruneQuarantined waits until this node has recovered, then deletes old quarantined directories.
+func (n *Node) pruneQuarantined() {
+	tick := time.NewTicker(recoveryPollInterval)
 	defer tick.Stop()
-	for !n.isWhole() {
+	for !n.isRecovered() {
 		select {
 		case <-tick.C:
 		case <-n.replica.Stopped():
@@ -148,9 +146,9 @@ func (n *Node) tidy() {
 	}
 }
 
-// isWhole reports whether this server is a member, as it means to be, and has
-// caught up.
-func (n *Node) isWhole() bool {
+// isRecovered reports whether this server is a member, has a vote unless it is configured as a
+// non-voter, and has caught up.
+func (n *Node) isRecovered() bool {
 	servers, err := n.replica.Servers()
 	if err != nil || !slices.ContainsFunc(servers, func(s raft.Server) bool {
 		return string(s.ID) == n.raftID && (s.Suffrage == raft.Voter || n.config.NonVoter)

@@ -14,37 +14,40 @@ import (
 	"github.com/treenode/treenode/cluster/logstore"
 )
 
-// damageKind is one way a directory can be damaged.
-type damageKind struct {
+// corruptionKind is one way to corrupt a data directory.
+type corruptionKind struct {
 	name   string
 	engine logstore.Engine
-	damage func(k *keptNode)
-	// names is what the node must say: the file.
+	damage func(k *supervisedNode)
+	// names is the file that the node's error must mention.
 	names string
-	// down says that it is found at a start only: nothing reads it before.
+	// down means that the corruption is detected only at startup, because nothing else reads the file.
 	down bool
 }
 
-var damageKinds = []damageKind{
-	{"entry in a segment", logstore.EngineWAL, func(k *keptNode) { flip(k.t, k.path("raft-wal", "*.wal"), "host33") }, ".wal", false},
-	{"entry in the database", logstore.EngineBolt, func(k *keptNode) { flip(k.t, k.path("raft.db"), "host33") }, "raft.db", false},
-	{"term", logstore.EngineWAL, func(k *keptNode) { flip(k.t, k.path("raft-wal", "wal-meta.db"), "CurrentTerm") }, "wal-meta.db", false},
-	{"meta page", logstore.EngineWAL, func(k *keptNode) { spoil(k, 40, "raft-wal", "wal-meta.db") }, "wal-meta.db", false},
-	{"meta page of the database", logstore.EngineBolt, func(k *keptNode) { spoil(k, 40, "raft.db") }, "raft.db", true},
-	{"log cut off", logstore.EngineBolt, func(k *keptNode) { cut(k, "raft.db") }, "raft.db", true},
-	{"log gone", logstore.EngineWAL, func(k *keptNode) { remove(k, "raft-wal") }, "raft-wal", true},
-	{"database gone", logstore.EngineBolt, func(k *keptNode) { remove(k, "raft.db") }, "raft.db", true},
-	{"segment gone", logstore.EngineWAL, func(k *keptNode) { removeOne(k, "raft-wal", "*.wal") }, "raft-wal", true},
-	{"state of a snapshot", logstore.EngineWAL, func(k *keptNode) { flip(k.t, k.path("snapshots", "*", "state.bin"), "host5") }, "state.bin", false},
-	{"meta of a snapshot", logstore.EngineWAL, func(k *keptNode) { flip(k.t, k.path("snapshots", "*", "meta.json"), `"Index":`) }, "meta.json", false},
-	{"index of a snapshot", logstore.EngineWAL, func(k *keptNode) { replace(k, `"ConfigurationIndex":`, `"ConfigurationIndex":9`) }, "meta.json", false},
-	{"snapshots gone", logstore.EngineWAL, func(k *keptNode) { remove(k, "snapshots") }, "snapshots", true},
-	{"node.json", logstore.EngineWAL, func(k *keptNode) { flip(k.t, k.path("node.json"), `"instance": "`) }, "node.json", false},
-	{"node.json gone", logstore.EngineWAL, func(k *keptNode) { remove(k, "node.json") }, "node.json", false},
-	{"node.json and peers.json", logstore.EngineWAL, func(k *keptNode) { flip(k.t, k.path("node.json"), ""); flip(k.t, k.path("peers.json"), "") }, "node.json", false},
+var corruptionKinds = []corruptionKind{
+	{"entry in a segment", logstore.EngineWAL, func(k *supervisedNode) { flipByte(k.t, k.path("raft-wal", "*.wal"), "host33") }, ".wal", false},
+	{"entry in the database", logstore.EngineBolt, func(k *supervisedNode) { flipByte(k.t, k.path("raft.db"), "host33") }, "raft.db", false},
+	{"term", logstore.EngineWAL, func(k *supervisedNode) { flipByte(k.t, k.path("raft-wal", "wal-meta.db"), "CurrentTerm") }, "wal-meta.db", false},
+	{"meta page", logstore.EngineWAL, func(k *supervisedNode) { corruptFile(k, 40, "raft-wal", "wal-meta.db") }, "wal-meta.db", false},
+	{"meta page of the database", logstore.EngineBolt, func(k *supervisedNode) { corruptFile(k, 40, "raft.db") }, "raft.db", true},
+	{"log cut off", logstore.EngineBolt, func(k *supervisedNode) { truncateFile(k, "raft.db") }, "raft.db", true},
+	{"log gone", logstore.EngineWAL, func(k *supervisedNode) { remove(k, "raft-wal") }, "raft-wal", true},
+	{"database gone", logstore.EngineBolt, func(k *supervisedNode) { remove(k, "raft.db") }, "raft.db", true},
+	{"segment gone", logstore.EngineWAL, func(k *supervisedNode) { removeOne(k, "raft-wal", "*.wal") }, "raft-wal", true},
+	{"state of a snapshot", logstore.EngineWAL, func(k *supervisedNode) { flipByte(k.t, k.path("snapshots", "*", "state.bin"), "host5") }, "state.bin", false},
+	{"meta of a snapshot", logstore.EngineWAL, func(k *supervisedNode) { flipByte(k.t, k.path("snapshots", "*", "meta.json"), `"Index":`) }, "meta.json", false},
+	{"index of a snapshot", logstore.EngineWAL, func(k *supervisedNode) { replace(k, `"ConfigurationIndex":`, `"ConfigurationIndex":9`) }, "meta.json", false},
+	{"snapshots gone", logstore.EngineWAL, func(k *supervisedNode) { remove(k, "snapshots") }, "snapshots", true},
+	{"node.json", logstore.EngineWAL, func(k *supervisedNode) { flipByte(k.t, k.path("node.json"), `"instance": "`) }, "node.json", false},
+	{"node.json gone", logstore.EngineWAL, func(k *supervisedNode) { remove(k, "node.json") }, "node.json", false},
+	{"node.json and peers.json", logstore.EngineWAL, func(k *supervisedNode) {
+		flipByte(k.t, k.path("node.json"), "")
+		flipByte(k.t, k.path("peers.json"), "")
+	}, "node.json", false},
 }
 
-func spoil(k *keptNode, at int64, parts ...string) {
+func corruptFile(k *supervisedNode, at int64, parts ...string) {
 	k.t.Helper()
 	f, err := os.OpenFile(k.path(parts...), os.O_RDWR, 0)
 	if err != nil {
@@ -63,21 +66,21 @@ func spoil(k *keptNode, at int64, parts ...string) {
 	}
 }
 
-func cut(k *keptNode, parts ...string) {
+func truncateFile(k *supervisedNode, parts ...string) {
 	k.t.Helper()
 	if err := os.Truncate(k.path(parts...), 8192); err != nil {
 		k.t.Fatal(err)
 	}
 }
 
-func remove(k *keptNode, parts ...string) {
+func remove(k *supervisedNode, parts ...string) {
 	k.t.Helper()
 	if err := os.RemoveAll(k.path(parts...)); err != nil {
 		k.t.Fatal(err)
 	}
 }
 
-func removeOne(k *keptNode, parts ...string) {
+func removeOne(k *supervisedNode, parts ...string) {
 	k.t.Helper()
 	found, err := filepath.Glob(k.path(parts...))
 	if err != nil || len(found) == 0 {
@@ -88,8 +91,8 @@ func removeOne(k *keptNode, parts ...string) {
 	}
 }
 
-// replace changes the meta of a snapshot so that it stays JSON.
-func replace(k *keptNode, old, by string) {
+// replace edits a snapshot's metadata, keeping it valid JSON.
+func replace(k *supervisedNode, old, by string) {
 	k.t.Helper()
 	found, err := filepath.Glob(k.path("snapshots", "*", "meta.json"))
 	if err != nil || len(found) == 0 {
@@ -104,12 +107,12 @@ func replace(k *keptNode, old, by string) {
 	}
 }
 
-// Every kind of file of one node is damaged, while it is down and while it is
-// up. Each time it rebuilds itself from the others, and nobody lends a hand.
-func TestDamageIsRebuilt(t *testing.T) {
+// Each kind of file is corrupted on one node, both while it is down and while it is up. The node always
+// rebuilds itself from the others automatically.
+func TestCorruptNodeIsRebuilt(t *testing.T) {
 	t.Parallel()
 	for _, up := range []bool{false, true} {
-		for _, kind := range damageKinds {
+		for _, kind := range corruptionKinds {
 			if up && kind.down {
 				continue
 			}
@@ -119,14 +122,14 @@ func TestDamageIsRebuilt(t *testing.T) {
 			}
 			t.Run(name, func(t *testing.T) {
 				t.Parallel()
-				testDamageIsRebuilt(t, kind, up)
+				testCorruptNodeIsRebuilt(t, kind, up)
 			})
 		}
 	}
 }
 
-func testDamageIsRebuilt(t *testing.T, kind damageKind, up bool) {
-	nodes := startKept(t, 3, func(_ int, c *cluster.Config) {
+func testCorruptNodeIsRebuilt(t *testing.T, kind corruptionKind, up bool) {
+	nodes := startSupervised(t, 3, func(_ int, c *cluster.Config) {
 		c.RaftLog = kind.engine
 		c.SnapshotThreshold, c.TrailingLogs = 20, 20
 		c.Timing.Scrub = 50 * time.Millisecond
@@ -135,7 +138,7 @@ func testDamageIsRebuilt(t *testing.T, kind damageKind, up bool) {
 		nodes[i%3].propose(fmt.Sprintf("host%d", i))
 	}
 	victim := without(nodes, leaderAmong(t, nodes))[0]
-	alike(t, nodes)
+	awaitSameState(t, nodes)
 	if err := victim.Node().Snapshot(); err != nil { // drops the start of the log
 		t.Fatal(err)
 	}
@@ -151,12 +154,12 @@ func testDamageIsRebuilt(t *testing.T, kind damageKind, up bool) {
 		victim.open()
 	}
 	await(t, "the directory was set aside", func(context.Context) error {
-		if len(victim.asides()) != 1 {
-			return fmt.Errorf("%v, %+v", victim.asides(), victim.Status())
+		if len(victim.quarantinedDirs()) != 1 {
+			return fmt.Errorf("%v, %+v", victim.quarantinedDirs(), victim.Status())
 		}
 		return nil
 	})
-	b, err := os.ReadFile(filepath.Join(victim.asides()[0], "damage.json"))
+	b, err := os.ReadFile(filepath.Join(victim.quarantinedDirs()[0], "damage.json"))
 	if err != nil && !errors.Is(err, os.ErrNotExist) {
 		t.Fatal(err)
 	}
@@ -167,42 +170,42 @@ func testDamageIsRebuilt(t *testing.T, kind damageKind, up bool) {
 		return victim.Ready(ctx)
 	})
 	if b == nil {
-		b, err = os.ReadFile(filepath.Join(victim.asides()[0], "damage.json"))
+		b, err = os.ReadFile(filepath.Join(victim.quarantinedDirs()[0], "damage.json"))
 	}
 	if err != nil && b == nil || !strings.Contains(string(b), kind.names) {
 		t.Errorf("it does not say which file: %s, %v", b, err)
 	}
 	awaitVoters(t, victim, 3, old)
 	victim.propose("after")
-	alike(t, nodes)
+	awaitSameState(t, nodes)
 	took := time.Since(began)
 	if took > 60*time.Second {
 		t.Errorf("it took %v", took)
 	}
 	t.Logf("whole after %v: %s", took.Round(time.Millisecond), b)
 	for _, k := range without(nodes, victim) {
-		if len(k.asides()) > 0 {
+		if len(k.quarantinedDirs()) > 0 {
 			t.Errorf("%s was set aside too", k.config.NodeID)
 		}
 	}
-	// It is a member like any other: it can be one of two.
+	// The rebuilt node is a full member: it forms a majority with one other node.
 	if err := without(nodes, victim)[0].Close(); err != nil {
 		t.Fatal(err)
 	}
 	victim.propose("as one of two")
 }
 
-// The newest of two snapshots is damaged, and the log begins after the older one: no start
-// is possible from what is left.
-func TestNewestSnapshotOfTwoIsDamaged(t *testing.T) {
+// If the newer of two snapshots is corrupt and the log starts after the older one, the node cannot
+// start from what is left.
+func TestNewestSnapshotCorrupt(t *testing.T) {
 	t.Parallel()
-	nodes := startKept(t, 3, func(_ int, c *cluster.Config) { c.TrailingLogs = 20 })
+	nodes := startSupervised(t, 3, func(_ int, c *cluster.Config) { c.TrailingLogs = 20 })
 	victim := without(nodes, leaderAmong(t, nodes))[0]
 	old := victim.Status().RaftID
 	for i := range 120 {
 		nodes[i%3].propose(fmt.Sprintf("host%d", i))
 		if i%60 == 59 {
-			alike(t, nodes)
+			awaitSameState(t, nodes)
 			if err := victim.Node().Snapshot(); err != nil {
 				t.Fatal(err)
 			}
@@ -211,34 +214,34 @@ func TestNewestSnapshotOfTwoIsDamaged(t *testing.T) {
 	if err := victim.Close(); err != nil {
 		t.Fatal(err)
 	}
-	flip(t, victim.path("snapshots", "*", "state.bin"), "host119") // only the newest has that
+	flipByte(t, victim.path("snapshots", "*", "state.bin"), "host119") // only the newest has that
 	victim.open()
 	awaitVoters(t, without(nodes, victim)[0], 3, old)
 	victim.awaitReady()
-	alike(t, nodes)
+	awaitSameState(t, nodes)
 }
 
-// Damage on a majority: what is left might lack something. Every damaged node
-// stays down, says what and where, and touches nothing.
-func TestDamageOnAMajorityHalts(t *testing.T) {
+// If a majority is corrupt, the remaining data may be incomplete. Each corrupt node stays down, reports
+// the location, and modifies nothing.
+func TestCorruptMajorityStaysDown(t *testing.T) {
 	t.Parallel()
-	nodes := startKept(t, 3, nil)
+	nodes := startSupervised(t, 3, nil)
 	for i := range 40 {
 		nodes[i%3].propose(fmt.Sprintf("host%d", i))
 	}
-	alike(t, nodes)
+	awaitSameState(t, nodes)
 	for _, k := range nodes {
 		if err := k.Close(); err != nil {
 			t.Fatal(err)
 		}
 	}
 	for _, k := range nodes[:2] {
-		flip(t, k.path("raft-wal", "*.wal"), "host33")
+		flipByte(t, k.path("raft-wal", "*.wal"), "host33")
 	}
 	for _, k := range nodes {
 		k.open()
 	}
-	check := func(k *keptNode) {
+	check := func(k *supervisedNode) {
 		t.Helper()
 		k.awaitTrouble(".wal", "at index", "can't rebuild")
 		if err := k.Ready(t.Context()); err == nil || !strings.Contains(err.Error(), ".wal") {
@@ -247,7 +250,7 @@ func TestDamageOnAMajorityHalts(t *testing.T) {
 		if _, err := k.Read(t.Context(), cluster.Stale, 0); err == nil {
 			t.Errorf("%s serves from a damaged directory", k.config.NodeID)
 		}
-		if len(k.asides()) > 0 {
+		if len(k.quarantinedDirs()) > 0 {
 			t.Errorf("%s was set aside", k.config.NodeID)
 		}
 	}
@@ -258,56 +261,55 @@ func TestDamageOnAMajorityHalts(t *testing.T) {
 		_, err := nodes[2].Read(ctx, cluster.Stale, 0)
 		return err
 	})
-	// The third as well: all copies are bad.
+	// Corrupt the third node too, so that no good copy is left.
 	if err := nodes[2].Close(); err != nil {
 		t.Fatal(err)
 	}
-	flip(t, nodes[2].path("raft-wal", "*.wal"), "host33")
+	flipByte(t, nodes[2].path("raft-wal", "*.wal"), "host33")
 	nodes[2].open()
 	for _, k := range nodes {
 		check(k)
 	}
 }
 
-// A node of a cluster of one never sets its only copy aside.
-func TestDamageOfTheOnlyCopy(t *testing.T) {
+// A single-node cluster never quarantines its only copy.
+func TestOnlyCopyIsNotQuarantined(t *testing.T) {
 	t.Parallel()
-	node := startKept(t, 1, nil)[0]
+	node := startSupervised(t, 1, nil)[0]
 	for i := range 40 {
 		node.propose(fmt.Sprintf("host%d", i))
 	}
 	if err := node.Close(); err != nil {
 		t.Fatal(err)
 	}
-	flip(t, node.path("raft-wal", "*.wal"), "host33")
+	flipByte(t, node.path("raft-wal", "*.wal"), "host33")
 	node.open()
 	node.awaitTrouble(".wal", "at index", "no other member")
-	if len(node.asides()) > 0 {
+	if len(node.quarantinedDirs()) > 0 {
 		t.Error("it was set aside")
 	}
 }
 
-// The process ends at each step of setting a directory aside. The next start
-// goes on where it ended.
-func TestSettingAsideIsInterrupted(t *testing.T) {
+// The process crashes after each quarantine step, and the next start resumes from there.
+func TestInterruptedQuarantineResumes(t *testing.T) {
 	for _, at := range []string{
 		"agreed", "planned", "moved raft-wal", "moved snapshots", "moved node.json", "moved", "named", "done",
 	} {
 		t.Run(at, func(t *testing.T) {
 			t.Parallel()
-			nodes := startKept(t, 3, nil)
+			nodes := startSupervised(t, 3, nil)
 			for i := range 40 {
 				nodes[i%3].propose(fmt.Sprintf("host%d", i))
 			}
 			victim := without(nodes, leaderAmong(t, nodes))[0]
 			old := victim.Status().RaftID
-			alike(t, nodes)
+			awaitSameState(t, nodes)
 			if err := victim.Close(); err != nil {
 				t.Fatal(err)
 			}
-			flip(t, victim.path("raft-wal", "*.wal"), "host33")
+			flipByte(t, victim.path("raft-wal", "*.wal"), "host33")
 			reached := make(chan struct{})
-			cluster.InterruptAside(&victim.config, func(step string) error {
+			cluster.SetQuarantineHook(&victim.config, func(step string) error {
 				if step != at {
 					return nil
 				}
@@ -316,7 +318,7 @@ func TestSettingAsideIsInterrupted(t *testing.T) {
 				default:
 					close(reached)
 				}
-				select {} // as a process that has ended
+				select {} // simulate a crashed process
 			})
 			first := *victim
 			if err := first.tryOpen(""); err != nil {
@@ -324,19 +326,19 @@ func TestSettingAsideIsInterrupted(t *testing.T) {
 			}
 			select {
 			case <-reached:
-			case <-time.After(patience):
+			case <-time.After(waitTimeout):
 				t.Fatalf("step %s was not reached: %+v", at, first.Status())
 			}
-			cluster.InterruptAside(&victim.config, nil)
+			cluster.SetQuarantineHook(&victim.config, nil)
 			victim.open()
 			awaitVoters(t, nodes[0], 3, old)
 			victim.awaitReady()
 			victim.propose("after")
-			alike(t, nodes)
-			if at != "done" && len(victim.asides()) != 1 {
-				t.Errorf("set aside: %v", victim.asides())
+			awaitSameState(t, nodes)
+			if at != "done" && len(victim.quarantinedDirs()) != 1 {
+				t.Errorf("set aside: %v", victim.quarantinedDirs())
 			}
-			kept, err := os.ReadDir(victim.asides()[0])
+			kept, err := os.ReadDir(victim.quarantinedDirs()[0])
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -353,26 +355,25 @@ func TestSettingAsideIsInterrupted(t *testing.T) {
 	}
 }
 
-// Only the newest of what was set aside is kept, and nothing goes before the
-// node is whole.
-func TestOldDirectoriesGo(t *testing.T) {
+// Only the newest quarantined directories are kept, and none is deleted before the node has recovered.
+func TestOldQuarantinedDirectoriesPruned(t *testing.T) {
 	t.Parallel()
-	nodes := startKept(t, 3, nil)
+	nodes := startSupervised(t, 3, nil)
 	victim := nodes[0]
 	for round := range 4 {
 		nodes[1].propose(fmt.Sprintf("host%d", round))
-		alike(t, nodes)
+		awaitSameState(t, nodes)
 		old := victim.Status().RaftID
 		if err := victim.Close(); err != nil {
 			t.Fatal(err)
 		}
-		flip(t, victim.path("node.json"), `"instance": "`)
+		flipByte(t, victim.path("node.json"), `"instance": "`)
 		victim.open()
 		awaitVoters(t, nodes[1], 3, old)
 		victim.awaitReady()
 	}
 	await(t, "the old ones are gone", func(context.Context) error {
-		if n := len(victim.asides()); n != 2 {
+		if n := len(victim.quarantinedDirs()); n != 2 {
 			return fmt.Errorf("%d are there", n)
 		}
 		return nil

@@ -8,8 +8,8 @@ import (
 	"github.com/treenode/treenode/cluster/retry"
 )
 
-// Read returns a view as fresh as the level asks for. index counts for Session
-// only. The error is an *Error; a read that failed can always be tried again.
+// Read returns a view at the given consistency level. index is the minimum index for Session, and is
+// ignored otherwise. An error is an *Error, and is always safe to retry.
 func (n *Node) Read(ctx context.Context, level Level, index uint64) (*View, error) {
 	if err := n.replica.Usable(); err != nil {
 		return nil, err
@@ -22,7 +22,7 @@ func (n *Node) Read(ctx context.Context, level Level, index uint64) (*View, erro
 	if level == Session {
 		return n.replica.CaughtUp(ctx, index)
 	}
-	span, begun := n.proposer.Begin(ctx, SpanRead, nil), time.Now()
+	span, start := n.proposer.Begin(ctx, SpanRead, nil), time.Now()
 	index, err := n.ReadIndex(ctx)
 	confirmed := time.Now()
 	var v *View
@@ -30,7 +30,7 @@ func (n *Node) Read(ctx context.Context, level Level, index uint64) (*View, erro
 		v, err = n.replica.CaughtUp(ctx, index)
 	}
 	if span != nil {
-		span.Part(SpanReadIndex, begun, confirmed)
+		span.Part(SpanReadIndex, start, confirmed)
 		span.Part(SpanCatchUp, confirmed, time.Now())
 		span.Set("treenode.raft.index", index)
 		span.End(err)
@@ -38,11 +38,11 @@ func (n *Node) Read(ctx context.Context, level Level, index uint64) (*View, erro
 	return v, err
 }
 
-// ReadIndex returns an index that covers everything acknowledged before the
-// call: a node that has applied it answers linearizably.
+// ReadIndex returns an index that covers every write acknowledged before the call. A node that has
+// applied it can serve a linearizable read.
 func (n *Node) ReadIndex(ctx context.Context) (uint64, error) {
-	begun := time.Now()
+	start := time.Now()
 	index, err := n.quorum.Index(ctx)
-	n.config.observe(event.Event{Kind: event.ReadIndex, Took: time.Since(begun), Err: err})
+	n.config.observe(event.Event{Kind: event.ReadIndex, Took: time.Since(start), Err: err})
 	return index, err
 }

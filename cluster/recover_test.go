@@ -43,7 +43,7 @@ func TestRecover(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	// Without a majority nothing goes.
+	// Writes fail without a majority.
 	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 	defer cancel()
 	if _, err := survivor.Propose(ctx, createRoot(t, "never")); err == nil {
@@ -62,14 +62,14 @@ func TestRecover(t *testing.T) {
 	if _, err := os.Stat(filepath.Join(founded.Replaced, "node.json")); err != nil {
 		t.Error(err)
 	}
-	wholeDirectory(t, survivor.config.DataDir)
-	wholeDirectory(t, founded.Replaced)
+	checkDirectory(t, survivor.config.DataDir)
+	checkDirectory(t, founded.Replaced)
 
-	survivor.open() // with the command line that it always had
+	survivor.open() // with its usual configuration
 	survivor.awaitReady()
 	v := survivor.read(cluster.Linearizable, 0)
-	// The entry that was not acknowledged may be there, since it may have been.
-	if _, there := v.Tree.Find(tree.ByName("never")); !there && lowered(t, v, founded.RaisedBy) != cluster.Digest(digest) {
+	// The unacknowledged entry may be present, because it might have been committed.
+	if _, there := v.Tree.Find(tree.ByName("never")); !there && digestBeforeRaise(t, v, founded.RaisedBy) != cluster.Digest(digest) {
 		t.Error("the state is not what the survivor had")
 	}
 	if again := survivor.propose(known); !again.Replayed {
@@ -78,11 +78,11 @@ func TestRecover(t *testing.T) {
 	survivor.refused(staleWrite(t, "host-1", 0), tree.CodeConflict)
 	survivor.propose(createRoot(t, "host-2"))
 
-	// One that was lost comes back with what it had: it is of another cluster.
+	// A lost member that returns with its old data now belongs to a different cluster.
 	back := gone[0]
 	back.open()
 	dir := t.TempDir()
-	members := []*testNode{survivor, joins(t, "n4", dir, survivor), joins(t, "n5", dir, survivor)}
+	members := []*testNode{survivor, startJoining(t, "n4", dir, survivor), startJoining(t, "n5", dir, survivor)}
 	survivor.propose(createRoot(t, "host-3"))
 	sameDigests(t, members)
 	await(t, "the one that came back finds no leader", func(ctx context.Context) error {
@@ -137,7 +137,7 @@ func TestRecoverRefuses(t *testing.T) {
 	}
 }
 
-// Wherever the end of it is interrupted, the next start finishes it.
+// If the final steps of a recovery are interrupted, the next start completes them.
 func TestRecoverInterrupted(t *testing.T) {
 	t.Parallel()
 	n := start(t, 1, func(c *cluster.Config) { c.RaftLog = logstore.EngineBolt })[0]
@@ -151,7 +151,7 @@ func TestRecoverInterrupted(t *testing.T) {
 		t.Fatal(err)
 	}
 	replaced := filepath.Base(founded.Replaced)
-	// The steps back, from the last one.
+	// Undo the steps, starting with the last.
 	back := func(name string) { move(t, filepath.Join(dir, name), filepath.Join(dir, "founded", name)) }
 	old := func(name string) { move(t, filepath.Join(dir, replaced, name), filepath.Join(dir, name)) }
 	steps := []func(){
@@ -186,8 +186,8 @@ func TestRecoverInterrupted(t *testing.T) {
 		if err := o.Close(); err != nil {
 			t.Fatal(err)
 		}
-		wholeDirectory(t, work)
-		wholeDirectory(t, filepath.Join(work, replaced))
+		checkDirectory(t, work)
+		checkDirectory(t, filepath.Join(work, replaced))
 		dir = was
 	}
 }

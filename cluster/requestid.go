@@ -7,14 +7,14 @@ import (
 	"github.com/treenode/treenode/fsm/tree"
 )
 
-// RequestID makes an id for a command that comes without one. It goes by the cluster's
-// time, whatever this node's clock says. By the first rules of the state machine, which
-// know no such ids, it looks like one of a caller whose clock is right.
+// RequestID generates a request ID for a command that has none. Its timestamp is the cluster's time,
+// not this node's clock. It is a version 8 UUID, or version 7 under the state machine's first rules,
+// which treat it like the ID of a client with a correct clock.
 func (n *Node) RequestID() (tree.UUID, error) {
 	return RequestIDAt(n.Now(), n.replica.View().Tree.Rules())
 }
 
-// RequestIDAt is RequestID for a time of the cluster and the rules that it has.
+// RequestIDAt is like RequestID for the given cluster time and rules.
 func RequestIDAt(now tree.Time, rules tree.Rules) (tree.UUID, error) {
 	random, err := uuid.NewRandom()
 	if err != nil {

@@ -19,8 +19,8 @@ import (
 	"github.com/treenode/treenode/fsm/tree"
 )
 
-// archived is a view as it is after a backup.
-func archived(t *testing.T, v *fsm.View) *fsm.View {
+// backupRoundTrip returns v after writing it to a backup and reading it back.
+func backupRoundTrip(t *testing.T, v *fsm.View) *fsm.View {
 	t.Helper()
 	var b bytes.Buffer
 	if err := archive.Write(&b, archive.HeaderOf(v), v); err != nil {
@@ -33,8 +33,8 @@ func archived(t *testing.T, v *fsm.View) *fsm.View {
 	return back
 }
 
-// lowered is the digest of a view as it was before it was raised.
-func lowered(t *testing.T, v *fsm.View, by offline.Raised) cluster.Digest {
+// digestBeforeRaise returns the digest that v had before a restore raised its counters.
+func digestBeforeRaise(t *testing.T, v *fsm.View, by offline.Raised) cluster.Digest {
 	t.Helper()
 	s, err := v.Tree.Renumbered(v.Tree.Revision()-by.Revision, func(_ string, of tree.Generation) uint64 { return of.Generation - by.Generations })
 	if err != nil {
@@ -43,8 +43,8 @@ func lowered(t *testing.T, v *fsm.View, by offline.Raised) cluster.Digest {
 	return (&fsm.View{Tree: s}).Digest()
 }
 
-// wholeDirectory checks a directory as treenode inspect does.
-func wholeDirectory(t *testing.T, path string) offline.DirectoryReport {
+// checkDirectory verifies a directory as treenode inspect does.
+func checkDirectory(t *testing.T, path string) offline.DirectoryReport {
 	t.Helper()
 	d, err := offline.OpenDirectory(path, nil)
 	if err != nil {
@@ -58,7 +58,7 @@ func wholeDirectory(t *testing.T, path string) offline.DirectoryReport {
 	return r
 }
 
-// staleWrite is a write by what a client knew of a provider.
+// staleWrite returns a write that is conditional on the given provider generation.
 func staleWrite(t *testing.T, provider string, generation uint64) fsm.Command {
 	t.Helper()
 	return fsm.Command{RequestID: newID(t), Txn: tree.Txn{
@@ -69,7 +69,7 @@ func staleWrite(t *testing.T, provider string, generation uint64) fsm.Command {
 
 func (n *testNode) refused(cmd fsm.Command, want tree.Code) {
 	n.t.Helper()
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	ctx, cancel := context.WithTimeout(context.Background(), waitTimeout)
 	defer cancel()
 	r, err := n.Propose(ctx, cmd)
 	if err != nil || r.Refused == nil || r.Refused.Code != want {
@@ -77,8 +77,8 @@ func (n *testNode) refused(cmd fsm.Command, want tree.Code) {
 	}
 }
 
-// joins starts a node with an empty directory that joins another one.
-func joins(t *testing.T, id, dir string, at *testNode) *testNode {
+// startJoining starts a node with an empty directory and joins it to at.
+func startJoining(t *testing.T, id, dir string, at *testNode) *testNode {
 	t.Helper()
 	n := &testNode{t: t, addr: clustertest.FreeAddr(t), config: cluster.Config{
 		NodeID: id, DataDir: filepath.Join(dir, id), Join: []string{at.addr}, Version: "test", Logger: testLogger(t),
@@ -105,8 +105,8 @@ func TestRestore(t *testing.T) {
 			known := createRoot(t, "host-1")
 			first := old.propose(known)
 			old.propose(createRoot(t, "host-2"))
-			view := archived(t, old.read(cluster.Linearizable, 0))
-			generation := uint64(0) // as a client knew it
+			view := backupRoundTrip(t, old.read(cluster.Linearizable, 0))
+			generation := uint64(0) // the generation that a client last saw
 			lost := createRoot(t, "host-3")
 			old.propose(lost)
 			if err := old.Close(); err != nil {
@@ -123,7 +123,7 @@ func TestRestore(t *testing.T) {
 			if founded.ClusterID == old.Status().ClusterID || founded.Index != view.Index+500_000 || founded.Term != 7 || founded.Providers != 2 || founded.Replaced != "" {
 				t.Errorf("%+v", founded)
 			}
-			if report := wholeDirectory(t, at); report.State.Digest != founded.Digest || report.Term != 7 || report.RaftLog != string(engine) || len(report.Members) != 1 {
+			if report := checkDirectory(t, at); report.State.Digest != founded.Digest || report.Term != 7 || report.RaftLog != string(engine) || len(report.Members) != 1 {
 				t.Errorf("%+v", report)
 			}
 			info, err := os.Stat(at)
@@ -140,16 +140,16 @@ func TestRestore(t *testing.T) {
 			n.open()
 			n.awaitReady()
 			now := n.read(cluster.Linearizable, 0)
-			if cluster.Digest(now.Digest()) != founded.Digest || lowered(t, now, founded.RaisedBy) != view.Digest() {
+			if cluster.Digest(now.Digest()) != founded.Digest || digestBeforeRaise(t, now, founded.RaisedBy) != view.Digest() {
 				t.Error("the state is not that of the archive")
 			}
 			if s := n.Status(); s.ClusterID != founded.ClusterID || s.RaftID != founded.RaftID || s.Term <= 7 {
 				t.Errorf("%+v", s)
 			}
-			// What a client knew of the old cluster leads to a conflict.
+			// A generation from the old cluster causes a conflict.
 			n.refused(staleWrite(t, "host-1", generation), tree.CodeConflict)
 			n.propose(staleWrite(t, "host-1", generation+5000))
-			// A request that the archive knows is not executed again, one that was lost is.
+			// A request recorded in the backup is not executed again, but a later one is.
 			if again := n.propose(known); !again.Replayed || again.Index != first.Index {
 				t.Errorf("%+v", again)
 			}
@@ -159,7 +159,7 @@ func TestRestore(t *testing.T) {
 			if engine == logstore.EngineBolt {
 				return
 			}
-			others := []*testNode{n, joins(t, "n2", dir, n), joins(t, "n3", dir, n)}
+			others := []*testNode{n, startJoining(t, "n2", dir, n), startJoining(t, "n3", dir, n)}
 			n.propose(createRoot(t, "host-4"))
 			sameDigests(t, others)
 			checkpoint(t, leaderOf(t, others))
@@ -170,7 +170,7 @@ func TestRestore(t *testing.T) {
 				if err := o.Close(); err != nil {
 					t.Fatal(err)
 				}
-				wholeDirectory(t, o.config.DataDir)
+				checkDirectory(t, o.config.DataDir)
 			}
 			n.open()
 			others[1].open()
@@ -210,7 +210,7 @@ func TestRestoreRefuses(t *testing.T) {
 	if entries, err := os.ReadDir(used); err != nil || len(entries) != 1 {
 		t.Error(entries, err)
 	}
-	// The root of a file system is as good as empty.
+	// The root of a new file system counts as empty.
 	mounted := t.TempDir()
 	if err := os.Mkdir(filepath.Join(mounted, "lost+found"), 0o700); err != nil {
 		t.Fatal(err)
@@ -219,7 +219,7 @@ func TestRestoreRefuses(t *testing.T) {
 	if _, err := offline.Restore(whole); err != nil {
 		t.Error(err)
 	}
-	wholeDirectory(t, mounted)
+	checkDirectory(t, mounted)
 }
 
 func TestRaiseSince(t *testing.T) {

@@ -14,7 +14,7 @@ import (
 func fillLog(t *testing.T, n *testNode, entries int) {
 	t.Helper()
 	for range entries {
-		ctx, cancel := context.WithTimeout(context.Background(), patience)
+		ctx, cancel := context.WithTimeout(context.Background(), waitTimeout)
 		if r, err := n.Propose(ctx, createRoot(t, strings.Repeat("n", 400<<10))); err != nil || r.Refused == nil {
 			t.Fatalf("a name that is too long: %v, refused: %v", err, r.Refused)
 		}
@@ -31,8 +31,7 @@ func snapshotsOf(t *testing.T, n *testNode) []string {
 	return found
 }
 
-// A node that stops writes a snapshot if the next start would have much to execute again,
-// and only then.
+// A stopping node writes a snapshot only if the next start would have to replay a lot.
 func TestShortenStart(t *testing.T) {
 	t.Parallel()
 	n := start(t, 1, nil)[0]

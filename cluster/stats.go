@@ -15,70 +15,69 @@ import (
 	"github.com/treenode/treenode/cluster/snapstore"
 )
 
-// Stats is what a node tells of itself to who watches it, without asking anyone
-// and without touching the disk.
+// Stats holds a node's statistics for monitoring. Collecting them needs no network or disk access.
 type Stats struct {
 	Status
-	// Down is why there is no node: "damage", "disk", "diverged", "removed" or
-	// "other"; empty while there is one.
+	// Down is the reason why the node is down: "damage", "disk", "diverged", "removed" or "other". It
+	// is empty while the node is up.
 	Down string
-	// FirstLog and LastLog are the indexes that the log has; 0 for none.
+	// FirstLog and LastLog are the first and last index in the log, or 0 if it is empty.
 	FirstLog, LastLog uint64
-	// Voters and NonVoters are the members of the configuration.
+	// Voters and NonVoters count the servers in the Raft configuration.
 	Voters, NonVoters int
-	// Followers are the other members, as a leader knows them; nil on others.
+	// Followers is the leader's view of the other members. It is nil on other nodes.
 	Followers []Follower
-	// Proposing are the commands inside Propose; Queued those of them that wait to
-	// be put into the log here, Forwarding those that wait to be sent to the leader.
-	// QueueMax bounds either. Large commands, which wait apart, are in Proposing only.
+	// Proposing counts the commands in active Propose calls. Of these, Queued wait to be appended to
+	// the local log and Forwarding wait to be sent to the leader; QueueMax limits each queue. Large
+	// commands have separate queues and count only in Proposing.
 	Proposing, Queued, Forwarding, QueueMax int
-	// QueuedBytes and ForwardingBytes are what those that wait weigh, QueueBytesMax
-	// bounds either. ProposingBytes is what all of Proposing weigh.
+	// ProposingBytes, QueuedBytes and ForwardingBytes are the sizes of those commands. QueueBytesMax
+	// limits each queue.
 	ProposingBytes, QueuedBytes, ForwardingBytes, QueueBytesMax int64
-	// Waiting are the claims that wait for their turn, as the leader knows them; 0 on others.
+	// Waiting is the number of claims in the wait queue. It is 0 on a follower.
 	Waiting int
 	// WaitingBytes is the approximate memory of the waiting requests here and, on a leader, of the queue.
 	WaitingBytes int64
 	// Snapshot is the newest snapshot that this process has written or found.
 	Snapshot SnapshotStats
-	// Checkpoint is the newest one that this process has applied.
+	// Checkpoint is the newest checkpoint that this process has applied.
 	Checkpoint CheckpointStats
-	// Disk is what the file system had when it was last looked at.
+	// Disk is the result of the last file system check.
 	Disk DiskStats
-	// Clocks are by how much the members' clocks are ahead of the agreed time, as a
-	// leader has compared them last, by node id; nil on others.
+	// Clocks maps node IDs to how far their clocks were ahead of the cluster's time when the leader
+	// last measured them. It is nil on other nodes.
 	Clocks map[string]time.Duration
 }
 
-// Follower is a member as the leader knows it.
+// Follower is the leader's view of another member.
 type Follower struct {
 	NodeID string
-	// Heard is false where it has not answered since this node leads.
+	// Heard reports whether the follower has responded in the current term.
 	Heard bool
-	// Match is the last entry that it has for certain, Lag how many the leader has
-	// beyond it.
+	// Match is the last index known to be in the follower's log. Lag is the number of later entries in
+	// the leader's log.
 	Match, Lag uint64
-	// Silent is the time since its last answer; 0 where it was not heard of.
+	// Silent is the time since the follower's last response, or 0 if Heard is false.
 	Silent time.Duration
 }
 
-// SnapshotStats describes a snapshot. Its Index is 0 where there is none.
+// SnapshotStats describes a snapshot. Its Index is 0 if there is none.
 type SnapshotStats = snapstore.Stats
 
-// CheckpointStats describes a checkpoint. Its Index is 0 where there is none.
+// CheckpointStats describes a checkpoint. Its Index is 0 if there is none.
 type CheckpointStats = checkpoint.Stats
 
 // DiskStats describes the file system of the data directory.
 type DiskStats = disk.Stats
 
-// Stats returns what the node tells of itself.
+// Stats returns the node's current statistics.
 func (n *Node) Stats() Stats {
-	way := n.proposer.Stats()
+	proposals := n.proposer.Stats()
 	s := Stats{
 		Status: n.Status(), LastLog: n.replica.LastIndex(), FirstLog: n.replica.FirstIndex(),
-		Proposing: way.Proposing, Queued: way.Queued, Forwarding: way.Forwarding, QueueMax: propose.QueueMax,
-		ProposingBytes: way.ProposingBytes, QueuedBytes: way.QueuedBytes, ForwardingBytes: way.ForwardingBytes, QueueBytesMax: propose.QueueBytesMax,
-		Waiting: way.Waiting, WaitingBytes: way.WaitingBytes,
+		Proposing: proposals.Proposing, Queued: proposals.Queued, Forwarding: proposals.Forwarding, QueueMax: propose.QueueMax,
+		ProposingBytes: proposals.ProposingBytes, QueuedBytes: proposals.QueuedBytes, ForwardingBytes: proposals.ForwardingBytes, QueueBytesMax: propose.QueueBytesMax,
+		Waiting: proposals.Waiting, WaitingBytes: proposals.WaitingBytes,
 		Disk: n.disk.Stats(),
 	}
 	s.Snapshot = n.replica.NewestSnapshot()
@@ -87,18 +86,18 @@ func (n *Node) Stats() Stats {
 	if err != nil {
 		return s
 	}
-	leads := n.replica.State() == raft.Leader
+	isLeader := n.replica.State() == raft.Leader
 	for _, server := range servers {
 		if server.Suffrage == raft.Voter {
 			s.Voters++
 		} else {
 			s.NonVoters++
 		}
-		if leads && !n.replica.IsSelf(server) {
+		if isLeader && !n.replica.IsSelf(server) {
 			s.Followers = append(s.Followers, n.follower(server, s.Term, s.LastLog))
 		}
 	}
-	if leads {
+	if isLeader {
 		s.Clocks = n.roster.Clocks()
 	}
 	return s
@@ -113,7 +112,7 @@ func (n *Node) follower(server raft.Server, term, last uint64) Follower {
 	return f
 }
 
-// Stats is Node.Stats; of a node that is down it has why, and little else.
+// Stats is like Node.Stats. While the node is down, only Status and Down are set.
 func (s *Supervised) Stats() Stats {
 	var stats Stats
 	n, t := s.node.Load(), s.trouble.Load()
@@ -124,13 +123,13 @@ func (s *Supervised) Stats() Stats {
 	if n == nil {
 		stats.Down = "other"
 		if t != nil {
-			stats.Down = downFor(t.err)
+			stats.Down = downReason(t.err)
 		}
 	}
 	return stats
 }
 
-func downFor(cause error) string {
+func downReason(cause error) string {
 	switch d := new(Divergence); {
 	case cause == nil:
 		return "other"

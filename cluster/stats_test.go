@@ -40,7 +40,7 @@ func (r *recorder) seen(kind cluster.EventKind) (events, count int, err error) {
 	return r.events[kind], r.counts[kind], r.errs[kind]
 }
 
-// What a node tells of itself follows what is done with it.
+// Events and statistics reflect the operations performed on a node.
 func TestEventsAndStats(t *testing.T) {
 	t.Parallel()
 	recorders := map[string]*recorder{}
@@ -120,8 +120,8 @@ func testEventsAndStats(t testing.TB, nodes []*testNode, leader *testNode, recor
 	}
 }
 
-// The newest snapshot is known from the start on.
-func TestStatsKnowTheSnapshot(t *testing.T) {
+// Stats reports the newest snapshot right after a start.
+func TestSnapshotStatsAfterRestart(t *testing.T) {
 	t.Parallel()
 	n := start(t, 1, nil)[0]
 	n.propose(createRoot(t, "a"))
@@ -135,8 +135,8 @@ func TestStatsKnowTheSnapshot(t *testing.T) {
 	}
 }
 
-// A follower that answers no more falls behind, as the leader sees it.
-func TestLagOfASilentFollower(t *testing.T) {
+// The leader reports growing lag for an unresponsive follower.
+func TestUnresponsiveFollowerLag(t *testing.T) {
 	t.Parallel()
 	nodes := start(t, 3, nil)
 	leader := leaderOf(t, nodes)

@@ -13,20 +13,20 @@ import (
 	"github.com/treenode/treenode/fsm"
 )
 
-// Level is a read level.
+// Level is the consistency level of a read.
 type Level uint8
 
 // The read levels.
 const (
 	// Linearizable shows everything acknowledged before the read began.
 	Linearizable Level = iota
-	// Session shows at least the index asked for.
+	// Session shows at least the given index.
 	Session
-	// Stale shows what this node has.
+	// Stale shows this node's current state, which may be out of date.
 	Stale
 )
 
-// Status is what a node knows of the cluster without asking anyone.
+// Status is a node's local view of the cluster.
 type Status struct {
 	NodeID    string
 	RaftID    string
@@ -37,29 +37,30 @@ type Status struct {
 	Term      uint64
 	Commit    uint64
 	Applied   uint64
-	// Trouble is what is wrong, or was not long ago, and what is done about it;
-	// empty if nothing is. Failures counts those in a row.
+	// Trouble describes a current or recent fault and the recovery in progress. It is empty if there is
+	// none. Failures counts consecutive failures.
 	Trouble  string
 	Failures int
-	// OtherClusters are at the addresses that the node was told to join. Its own goes on.
+	// OtherClusters lists different clusters found at the join addresses. The node keeps serving its
+	// own cluster.
 	OtherClusters []OtherCluster
-	// Silence is about the hosts' agents, by the node that leads.
+	// Silence reports missed agent heartbeats. Only the leader sets it.
 	Silence Silence
-	// Lately is what a supervised node went through in the last day, and SetAside has the
-	// names of the damaged directories that lie in its data directory.
+	// Lately lists a supervised node's events of the last day. SetAside names the quarantined
+	// directories in its data directory.
 	Lately   []Happening
 	SetAside []string
-	// Encryption is nil where the node has no keys.
+	// Encryption is nil if the node has no keys.
 	Encryption *Encryption
 }
 
-// Encryption is what a node encrypts on its disk.
+// Encryption describes the keys that a node uses for data on disk.
 type Encryption struct {
-	Active atrest.Ref   // the zero Ref where nothing new is encrypted
-	InUse  []atrest.Ref // that something on disk needs; the zero Ref for what is plain
+	Active atrest.Ref   // key for new data; zero if new data is not encrypted
+	InUse  []atrest.Ref // keys that existing data needs; zero for unencrypted data
 }
 
-// encryption is how a node's keys are used.
+// encryption returns the key usage, or nil if there are no keys.
 func (c *Config) encryption() *Encryption {
 	if c.Keys == nil {
 		return nil
@@ -67,10 +68,10 @@ func (c *Config) encryption() *Encryption {
 	return &Encryption{Active: c.Keys.Keys().ActiveRef(), InUse: c.Keys.InUse()}
 }
 
-// View is the state a read shows.
+// View is the immutable state returned by a read.
 type View = fsm.View
 
-// Status is what the node knows without asking anyone.
+// Status returns the node's status without contacting other nodes.
 func (n *Node) Status() Status {
 	s := Status{
 		NodeID: n.config.NodeID, RaftID: n.raftID, ClusterID: n.ClusterID(), State: stateName(n.replica.State()),
@@ -83,15 +84,16 @@ func (n *Node) Status() Status {
 	return s
 }
 
-// LeaderAPI is the URL of the leader's API; empty where none is known.
+// LeaderAPI returns the URL of the leader's API, or "" if it is unknown.
 func (n *Node) LeaderAPI() string { return n.roster.LeaderAPI(string(n.replica.LeaderID())) }
 
-// trouble is what is wrong with this node that it knows of without asking anyone.
+// trouble describes this node's most important fault, or returns "". It does not contact
+// other nodes. Package diagnosis matches these messages, also across versions.
 func (n *Node) trouble() string {
-	if why := n.disk.Trouble(); why != "" {
-		return why
+	if reason := n.disk.Trouble(); reason != "" {
+		return reason
 	}
-	// Whoever waits for the others may wait for that.
+	// Report an expired certificate first: it may be the cause of the conditions below.
 	for _, c := range n.config.Certificates() {
 		if c.Use == "peer" && c.Ends.Before(n.config.Clock()) {
 			return "its peer certificate has ended, at " + c.Ends.UTC().Format(time.RFC3339) + ": it can't connect to the others again"
@@ -100,14 +102,14 @@ func (n *Node) trouble() string {
 	if state := n.membership.Forming(); state != "" {
 		return "it belongs to no cluster yet: " + state
 	}
-	if why := n.roster.Waiting(); why != "" {
-		return "it does not vote yet: " + why
+	if reason := n.roster.Waiting(); reason != "" {
+		return "it does not vote yet: " + reason
 	}
 	if n.membership.StillVotes() {
 		return "it is started with --nonvoter, and still votes: the leader takes its vote once a majority of the others answers"
 	}
 	if id := n.replica.View().GivenUpFor(); id != "" {
-		return givenUp(id)
+		return dissolvedMessage(id)
 	}
 	return n.membership.HeldBack()
 }
@@ -134,15 +136,15 @@ func (n *Node) Ready(ctx context.Context) error {
 	if state := n.membership.Forming(); state != "" {
 		return errs.New(errs.NotReady, nil, "%s", state)
 	}
-	if why := n.roster.Waiting(); why != "" {
-		return errs.New(errs.NotReady, nil, "this server does not vote yet: %s", why)
+	if reason := n.roster.Waiting(); reason != "" {
+		return errs.New(errs.NotReady, nil, "this server does not vote yet: %s", reason)
 	}
 	if n.closing.Load() {
 		return errs.New(errs.Stopping, nil, "the node is stopping")
 	}
 	v, err := n.Read(ctx, Linearizable, 0)
 	if err == nil && v.GivenUpFor() != "" {
-		return errs.New(errs.NotReady, nil, "%s", givenUp(v.GivenUpFor()))
+		return errs.New(errs.NotReady, nil, "%s", dissolvedMessage(v.GivenUpFor()))
 	}
 	if err != nil && n.membership.LeftOut() {
 		return errs.New(errs.NotReady, err, "the cluster has removed this server, %s: an empty data directory lets the node join again", n.raftID)
@@ -150,13 +152,12 @@ func (n *Node) Ready(ctx context.Context) error {
 	return err
 }
 
-// givenUp is said of a node that is on its way to another cluster, or lost it.
-func givenUp(clusterID string) string {
+// dissolvedMessage describes a node whose empty cluster dissolved in order to join clusterID.
+func dissolvedMessage(clusterID string) string {
 	return "its own cluster had nothing and has given itself up for cluster " + clusterID + ", which the node joins if it is started with --join"
 }
 
-// Elsewhere says that the node was told to join another cluster than its own, which goes on;
-// empty if it was not.
+// Elsewhere returns a warning if the join addresses lead to a different cluster, and "" otherwise.
 func (s Status) Elsewhere() string {
 	if len(s.OtherClusters) == 0 {
 		return ""

@@ -19,128 +19,128 @@ import (
 	"github.com/treenode/treenode/cluster/signal"
 )
 
-// askSpareEvery is how often a node with a damaged directory asks the others
-// whether they can rebuild it.
-const askSpareEvery = time.Second
+// repairRetryInterval is the delay between attempts to repair the cause of a failure.
+const repairRetryInterval = time.Second
 
-// steadyAfter is how long a node must have been ready for what came before to count
-// no more.
-const steadyAfter = 10 * time.Second
+// stableAfter is how long a node must stay ready before its failure count is reset.
+const stableAfter = 10 * time.Second
 
-// causeUnknown is what is said of a process that ended without a word.
+// causeUnknown is the cause recorded for a process that exited without leaving one.
+// Package diagnosis matches this text.
 const causeUnknown = "the process ended without saying why"
 
-// Supervised is a node that is opened again when it fails. What it answers is
-// the node's; while there is none, it says why:
+// Supervised is a node that is reopened after failures. Its methods delegate to the
+// active Node, or report why it is down. Recovery depends on the cause:
 //
-//   - Damage to the data directory: the directory is set aside and the node is
-//     rebuilt from the others, as a new server, as soon as a leader confirms
-//     that a majority goes on without it. Until then, and for good if all copies
-//     are bad, the node stays down and names the file and the index.
-//   - A disk that is full, read-only or hangs: the node opens again when the disk
-//     takes writes. Stale reads, and session reads that it has, go on meanwhile.
-//   - Anything else: it opens again after a pause that doubles with each failure
-//     until the node has been ready for a while. The count outlives the process.
-//   - Its cluster, which had nothing, has given itself up for another one: the node joins
-//     that as a new server (package membership).
-//   - Its removal from the cluster, and a state that differs from the others': it
-//     stays down, and Failed closes.
+//   - Corrupt data directory: once a leader confirms that it has a majority without
+//     this node, the directory is quarantined and the node is rebuilt as a new server.
+//     Until then, or permanently if all copies are corrupt, the node stays down and
+//     reports the file and the index.
+//   - Full, read-only or hung disk: the node reopens when the disk accepts writes.
+//     Meanwhile it serves stale reads, and session reads up to its last index.
+//   - Its empty cluster dissolved in favor of another: the node joins that cluster as
+//     a new server (package membership).
+//   - Removal from the cluster, or a diverged state: the node stays down, and Failed
+//     is closed.
+//   - Anything else: the node reopens with exponential backoff, which is reset once it
+//     has been ready for a while. The failure count survives process restarts.
 //
-// All methods may be called concurrently.
+// All methods are safe for concurrent use.
 type Supervised struct {
 	config Config
 	listen func() (peer.Network, error)
 
-	node    atomic.Pointer[Node] // the one that serves; nil while there is none
-	last    atomic.Pointer[Node] // the one before, for reads while a disk is full
-	trouble atomic.Pointer[Trouble]
-	past    datadir.Starts // by the goroutine of run
-	lately  lately
-	kept    chan struct{} // lately is on disk for the last time
+	node        atomic.Pointer[Node] // the active node; nil while it is down
+	last        atomic.Pointer[Node] // the failed node, which serves reads during a disk fault
+	trouble     atomic.Pointer[Trouble]
+	starts      datadir.Starts // owned by the run goroutine
+	recent      recentEvents
+	eventsSaved chan struct{} // closed after the final save of the recent events
 
-	closing chan struct{}
-	done    chan struct{} // run has returned
-	close   sync.Once
-	failed  chan struct{}
-	cause   error // set before failed closes
+	closing   chan struct{}
+	done      chan struct{} // closed when run returns
+	closeOnce sync.Once
+	failed    chan struct{}
+	cause     error // set before failed closes
 }
 
-// Supervise opens a node and keeps it open until Close. The network of config
-// is not used: listen opens the peer port, for each start anew. lastCrash says
-// how the process before this one ended, if that is known.
+// Supervise opens a node and reopens it after failures until Close is called. config.Network is
+// ignored: listen opens the peer port for each start. lastCrash describes how the previous process
+// crashed, if known.
 //
-// An error means that the node can't start for a reason that is not in the
-// state of its disk: a wrong configuration, a directory in use.
+// An error means that the node cannot start for a reason other than a disk fault or corruption, such as
+// an invalid configuration or a directory that is in use.
 func Supervise(config Config, listen func() (peer.Network, error), lastCrash string) (*Supervised, error) {
 	network, err := listen()
 	if err != nil {
 		return nil, err
 	}
 	config.Network = network
-	if err := config.check(); err != nil {
+	if err := config.validate(); err != nil {
 		return nil, errors.Join(err, network.Close())
 	}
 	s := &Supervised{
 		config: config, listen: listen,
-		closing: make(chan struct{}), done: make(chan struct{}), failed: make(chan struct{}), kept: make(chan struct{}),
+		closing: make(chan struct{}), done: make(chan struct{}), failed: make(chan struct{}), eventsSaved: make(chan struct{}),
 	}
 	s.config.Observe = func(e event.Event) {
-		s.lately.observe(e)
+		s.recent.observe(e)
 		config.observe(e)
 	}
-	used := config.isUsed()
-	s.lately.begin(config.DataDir, config.Version, config.Logger)
-	pause := s.recall(lastCrash)
+	used := config.hasIdentity()
+	s.recent.load(config.DataDir, config.Version, config.Logger)
+	backoff := s.loadStartHistory(lastCrash)
 	var node *Node
-	if pause > 0 {
-		err = errors.Join(errors.New(s.past.Cause), network.Close())
+	if backoff > 0 {
+		err = errors.Join(errors.New(s.starts.Cause), network.Close())
 	} else if node, err = Open(s.config); err != nil && datadir.DamageIn(err) == nil && !(used && disk.IsCause(err)) {
 		return nil, err
 	}
 	if node != nil {
-		s.adopt(node)
+		s.activate(node)
 	}
-	go s.run(node, err, pause)
+	go s.run(node, err, backoff)
 	go func() {
-		defer close(s.kept)
-		s.lately.keep(config.DataDir, s.done, config.Logger)
+		defer close(s.eventsSaved)
+		s.recent.saveLoop(config.DataDir, s.done, config.Logger)
 	}()
 	return s, nil
 }
 
-// isUsed reports whether the directory has been a node's: a first start on a disk
-// that takes nothing is for its operator to see.
-func (c *Config) isUsed() bool {
+// hasIdentity reports whether a node has used the data directory before. A disk fault on the very first
+// start is returned to the operator instead of being retried.
+func (c *Config) hasIdentity() bool {
 	_, err := os.Stat(c.path(datadir.IdentityFile))
 	return err == nil
 }
 
-// recall reads how the last starts ended, and counts one that left no word.
-func (s *Supervised) recall(lastCrash string) (pause time.Duration) {
-	past, err := datadir.ReadStarts(s.config.DataDir)
+// loadStartHistory reads the history of starts, and counts an unclean exit of the previous process as a
+// failure. It returns the remaining backoff.
+func (s *Supervised) loadStartHistory(lastCrash string) (backoff time.Duration) {
+	starts, err := datadir.ReadStarts(s.config.DataDir)
 	if err != nil {
 		s.config.Logger.Warn("the note of how the last starts ended can't be read", "error", err)
 	}
-	s.past = past
-	if past.Running {
+	s.starts = starts
+	if starts.Running {
 		cause := lastCrash
 		if cause == "" {
 			cause = causeUnknown
 		}
-		s.past.Fail(cause, lastCrash != "", time.Now())
-		s.lately.note(HappenedFailure, cause)
-		s.remember(false)
+		s.starts.Fail(cause, lastCrash != "", time.Now())
+		s.recent.record(HappenedFailure, cause)
+		s.saveStartHistory(false)
 	}
-	if s.past.Failures == 0 {
+	if s.starts.Failures == 0 {
 		return 0
 	}
-	pause = s.past.Pause(s.config.Timing.Restart) - max(0, time.Since(s.past.At))
-	s.config.Logger.Warn("the last starts on this directory ended early", "times", s.past.Failures, "cause", s.past.Cause, "pause", max(0, pause))
-	return pause
+	backoff = s.starts.Pause(s.config.Timing.Restart) - max(0, time.Since(s.starts.At))
+	s.config.Logger.Warn("the last starts on this directory ended early", "times", s.starts.Failures, "cause", s.starts.Cause, "pause", max(0, backoff))
+	return backoff
 }
 
-// run opens the node whenever there is none.
-func (s *Supervised) run(node *Node, err error, pause time.Duration) {
+// run reopens the node after each failure, until Close or a permanent failure.
+func (s *Supervised) run(node *Node, err error, backoff time.Duration) {
 	defer close(s.done)
 	for {
 		if node != nil {
@@ -149,9 +149,9 @@ func (s *Supervised) run(node *Node, err error, pause time.Duration) {
 			}
 		}
 		cause := err
-		s.say(cause, "")
+		s.setTrouble(cause, "")
 		s.observeFailure(cause)
-		if node != nil && !s.leave(node, cause) {
+		if node != nil && !s.closeFailedNode(node, cause) {
 			return
 		}
 		if d := new(Divergence); errors.Is(cause, replica.ErrRemoved) || errors.As(cause, &d) {
@@ -159,43 +159,42 @@ func (s *Supervised) run(node *Node, err error, pause time.Duration) {
 			close(s.failed)
 			return
 		}
-		if pause == 0 && !errs.IsGivenUp(cause) { // else it was counted by the process before
-			s.count(cause)
-			pause = s.past.Pause(s.config.Timing.Restart)
+		if backoff == 0 && !errs.IsGivenUp(cause) { // a non-zero backoff means that the failure is already counted
+			s.recordFailure(cause)
+			backoff = s.starts.Pause(s.config.Timing.Restart)
 		}
-		if node, err = s.reopen(cause, pause); err == nil && node == nil {
+		if node, err = s.reopen(cause, backoff); err == nil && node == nil {
 			return // closing
 		}
 		if node != nil {
-			s.adopt(node)
+			s.activate(node)
 		}
-		pause = 0
+		backoff = 0
 	}
 }
 
-// adopt makes an open node the one that serves.
-func (s *Supervised) adopt(node *Node) {
-	s.remember(true)
+// activate routes requests to node.
+func (s *Supervised) activate(node *Node) {
+	s.saveStartHistory(true)
 	s.node.Store(node)
 	s.last.Store(nil)
-	s.up()
+	s.markRecovered()
 }
 
-// watch serves with a node until it fails, and returns why, or nil when it is
-// closed.
+// watch blocks until node fails, and returns the cause. It returns nil if Close is called first.
 func (s *Supervised) watch(node *Node) error {
-	steady, withdrawn := make(chan struct{}), make(chan struct{})
-	go s.awaitSteady(node, steady)
-	go s.withdraw(node, withdrawn)
+	stable, deactivated := make(chan struct{}), make(chan struct{})
+	go s.awaitStable(node, stable)
+	go s.deactivateOnFailure(node, deactivated)
 	for {
 		select {
-		case <-steady:
-			s.past = datadir.Starts{}
-			s.remember(false)
+		case <-stable:
+			s.starts = datadir.Starts{}
+			s.saveStartHistory(false)
 			s.trouble.Store(nil)
-			steady = nil
+			stable = nil
 		case <-node.Failed():
-			<-withdrawn
+			<-deactivated
 			return node.Failure()
 		case <-s.closing:
 			return nil
@@ -203,9 +202,9 @@ func (s *Supervised) watch(node *Node) error {
 	}
 }
 
-// withdraw takes a node that fails out of service. It waits for no disk: what a
-// start came to is noted on one that may hang.
-func (s *Supervised) withdraw(node *Node, done chan<- struct{}) {
+// deactivateOnFailure stops routing requests to node when it fails. It runs separately from watch,
+// which may be blocked writing the start history to a hung disk.
+func (s *Supervised) deactivateOnFailure(node *Node, done chan<- struct{}) {
 	defer close(done)
 	<-node.replica.Stopped()
 	if cause := node.Failure(); cause != nil {
@@ -216,8 +215,8 @@ func (s *Supervised) withdraw(node *Node, done chan<- struct{}) {
 	}
 }
 
-// awaitSteady tells when the node was ready, and still was a while later.
-func (s *Supervised) awaitSteady(node *Node, steady chan<- struct{}) {
+// awaitStable closes stable once node has been continuously ready for stableAfter.
+func (s *Supervised) awaitStable(node *Node, stable chan<- struct{}) {
 	var since time.Time
 	for {
 		ctx, cancel := context.WithTimeout(context.Background(), peer.HelloTimeout)
@@ -228,27 +227,27 @@ func (s *Supervised) awaitSteady(node *Node, steady chan<- struct{}) {
 			since = time.Time{}
 		case since.IsZero():
 			since = time.Now()
-		case time.Since(since) >= steadyAfter:
-			close(steady)
+		case time.Since(since) >= stableAfter:
+			close(stable)
 			return
 		}
 		select {
 		case <-node.replica.Stopped():
 			return
-		case <-time.After(steadyAfter / 10):
+		case <-time.After(stableAfter / 10):
 		}
 	}
 }
 
-// leave waits until nothing of a failed node is left, above all no call that
-// hangs in its disk. It returns false when the supervision is closed meanwhile.
-func (s *Supervised) leave(node *Node, cause error) bool {
+// closeFailedNode waits until a failed node has shut down completely, including any hung disk call. It
+// returns false if Close is called first.
+func (s *Supervised) closeFailedNode(node *Node, cause error) bool {
 	for waited := false; ; waited = true {
 		err := node.Close()
 		select {
-		case <-node.gone:
+		case <-node.closed:
 			if waited {
-				s.say(cause, "")
+				s.setTrouble(cause, "")
 			}
 			if err != nil {
 				s.config.Logger.Debug("closing the failed node", "error", err)
@@ -256,19 +255,19 @@ func (s *Supervised) leave(node *Node, cause error) bool {
 			return true
 		case <-s.closing:
 			return false
-		default: // Close has waited
+		default: // Close timed out
 			if waited && datadir.DamageIn(cause) != nil {
-				// The library may have met the damage with a lock held. What is
-				// left of the node has no network, and files that are moved away.
+				// Raft may have hit the corruption while holding a lock. Abandoning the node is safe:
+				// its network is closed and its files will be moved away.
 				s.config.Logger.Warn("the failed node does not end; going on without")
 				return true
 			}
-			s.say(cause, "waiting for a call that hangs in the disk")
+			s.setTrouble(cause, "waiting for a call that hangs in the disk")
 		}
 	}
 }
 
-// observeFailure tells of a failure, and of the damage that it comes from.
+// observeFailure emits an event for the failure, and another if corruption caused it.
 func (s *Supervised) observeFailure(cause error) {
 	if errs.IsGivenUp(cause) {
 		return
@@ -279,42 +278,42 @@ func (s *Supervised) observeFailure(cause error) {
 	}
 }
 
-// count notes a failure for the next process as well.
-func (s *Supervised) count(cause error) {
+// recordFailure adds a failure to the start history on disk, for the next process too.
+func (s *Supervised) recordFailure(cause error) {
 	if damage := datadir.DamageIn(cause); damage != nil {
 		cause = damage
 	}
-	s.past.Fail(cause.Error(), true, time.Now())
-	s.remember(false)
+	s.starts.Fail(cause.Error(), true, time.Now())
+	s.saveStartHistory(false)
 }
 
-func (s *Supervised) remember(running bool) {
-	s.past.Running = running
-	if err := s.past.Save(s.config.DataDir); err != nil {
+func (s *Supervised) saveStartHistory(running bool) {
+	s.starts.Running = running
+	if err := s.starts.Save(s.config.DataDir); err != nil {
 		s.config.Logger.Debug("the note of how this start goes can't be written", "error", err)
 	}
 }
 
-// reopen removes the cause, waits, and opens the node. It returns nothing when
-// the supervision is closed meanwhile.
-func (s *Supervised) reopen(cause error, pause time.Duration) (*Node, error) {
-	if pause > 0 {
-		s.say(cause, fmt.Sprintf("the next start is in %v, after %d failures", pause.Round(time.Millisecond), s.past.Failures))
-		if !s.wait(pause) {
+// reopen waits for backoff, repairs the cause and opens the node. It returns nil, nil if Close is
+// called first.
+func (s *Supervised) reopen(cause error, backoff time.Duration) (*Node, error) {
+	if backoff > 0 {
+		s.setTrouble(cause, fmt.Sprintf("the next start is in %v, after %d failures", backoff.Round(time.Millisecond), s.starts.Failures))
+		if !s.sleep(backoff) {
 			return nil, nil
 		}
 	}
 	for {
-		err, every := s.remove(cause), askSpareEvery
+		err, interval := s.repair(cause), repairRetryInterval
 		if err == nil {
 			break
 		}
-		s.say(cause, err.Error())
-		if !s.wait(every) {
+		s.setTrouble(cause, err.Error())
+		if !s.sleep(interval) {
 			return nil, nil
 		}
 	}
-	s.say(cause, "starting")
+	s.setTrouble(cause, "starting")
 	network, err := s.listen()
 	if err != nil {
 		return nil, err
@@ -324,10 +323,10 @@ func (s *Supervised) reopen(cause error, pause time.Duration) (*Node, error) {
 	return Open(config)
 }
 
-// remove does away with a cause, or says what is in the way.
-func (s *Supervised) remove(cause error) error {
+// repair tries to fix the cause of a failure. An error explains what prevents that.
+func (s *Supervised) repair(cause error) error {
 	if errs.IsGivenUp(cause) {
-		return s.config.beginAnew()
+		return s.config.resetDataDir()
 	}
 	if damage := datadir.DamageIn(cause); damage != nil {
 		if err := datadir.LeaveMark(s.config.DataDir, damage); err != nil {
@@ -335,29 +334,28 @@ func (s *Supervised) remove(cause error) error {
 		}
 		ctx, cancel := context.WithTimeout(context.Background(), 2*peer.ChangeTimeout)
 		defer cancel()
-		err := s.config.setAside(ctx, s.listen)
+		err := s.config.quarantine(ctx, s.listen)
 		if err == nil {
 			s.config.observe(event.Event{Kind: event.Aside, Err: damage})
 		}
 		return err
 	}
 	if disk.IsCause(cause) {
-		// A new directory begins with a new process: who deleted the old one may have meant to.
+		// Only a new process recreates a deleted directory, because the deletion may be intentional.
 		if err := datadir.Lost(s.config.DataDir); err != nil {
 			return errors.New("it does not serve until its process is started again")
 		}
 		if err := s.config.disk().Try(); err != nil {
 			return err
 		}
-		// What a failed flush left in memory must not pass for what is on disk.
+		// After a failed flush, the page cache may hold data that is not on disk.
 		return logstore.DropCache(s.config.path(datadir.WALDir), s.config.path(datadir.BoltFile))
 	}
 	return nil
 }
 
-// beginAnew makes the data directory of a cluster that gave itself up that of a server
-// without one.
-func (c *Config) beginAnew() error {
+// resetDataDir moves the data of a dissolved cluster aside, so that the node starts as a new server.
+func (c *Config) resetDataDir() error {
 	replaced, err := datadir.BeginAnew(c.DataDir, c.NodeID)
 	if err != nil {
 		return fmt.Errorf("keeping what is in %s aside: %w", c.DataDir, err)
@@ -366,8 +364,8 @@ func (c *Config) beginAnew() error {
 	return nil
 }
 
-// wait returns false when the supervision is closed meanwhile.
-func (s *Supervised) wait(d time.Duration) bool {
+// sleep waits for d. It returns false if Close is called first.
+func (s *Supervised) sleep(d time.Duration) bool {
 	t := time.NewTimer(d)
 	defer t.Stop()
 	select {
@@ -378,10 +376,10 @@ func (s *Supervised) wait(d time.Duration) bool {
 	}
 }
 
-// Failed is closed when the node is not started again; Failure then says why.
+// Failed returns a channel that is closed when the node has failed permanently; see Failure.
 func (s *Supervised) Failed() <-chan struct{} { return s.failed }
 
-// Failure is why the node is not started again, or nil.
+// Failure returns the cause of a permanent failure, or nil.
 func (s *Supervised) Failure() error {
 	if signal.Closed(s.failed) {
 		return s.cause
@@ -391,7 +389,7 @@ func (s *Supervised) Failure() error {
 
 // Close ends the supervision and closes the node; see Node.Close.
 func (s *Supervised) Close() error {
-	s.close.Do(func() { close(s.closing) })
+	s.closeOnce.Do(func() { close(s.closing) })
 	var err error
 	if n := s.node.Load(); n != nil {
 		err = n.Close()
@@ -401,13 +399,13 @@ func (s *Supervised) Close() error {
 	case <-time.After(s.config.Timing.Close):
 		return errors.Join(err, fmt.Errorf("the supervision did not end within %v", s.config.Timing.Close))
 	}
-	if n := s.node.Load(); n != nil { // opened meanwhile
+	if n := s.node.Load(); n != nil { // reopened in the meantime
 		err = n.Close()
 	}
-	s.past = datadir.Starts{}
-	s.remember(false)
+	s.starts = datadir.Starts{}
+	s.saveStartHistory(false)
 	select {
-	case <-s.kept:
+	case <-s.eventsSaved:
 	case <-time.After(s.config.Timing.Close): // the disk hangs
 	}
 	return err

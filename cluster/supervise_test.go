@@ -17,32 +17,32 @@ import (
 	"github.com/treenode/treenode/transport/raftnet"
 )
 
-// keptNode is a supervised node of a test over real TCP.
-type keptNode struct {
+// supervisedNode is a supervised node that uses real TCP.
+type supervisedNode struct {
 	*cluster.Supervised
 	t      testing.TB
 	config cluster.Config
 	addr   string
 }
 
-// keep prepares n supervised nodes that expect each other, and starts none.
-func keep(t testing.TB, n int, adapt func(i int, c *cluster.Config)) []*keptNode {
+// newSupervised configures n supervised nodes to form a cluster, without starting them.
+func newSupervised(t testing.TB, n int, configure func(i int, c *cluster.Config)) []*supervisedNode {
 	t.Helper()
-	var nodes []*keptNode
-	for i, plain := range layOut(t, n, nil) {
-		k := &keptNode{t: t, config: plain.config, addr: plain.addr}
+	var nodes []*supervisedNode
+	for i, plain := range newNodes(t, n, nil) {
+		k := &supervisedNode{t: t, config: plain.config, addr: plain.addr}
 		k.config.Timing.Restart = 20 * time.Millisecond
-		if adapt != nil {
-			adapt(i, &k.config)
+		if configure != nil {
+			configure(i, &k.config)
 		}
 		nodes = append(nodes, k)
 	}
 	return nodes
 }
 
-func startKept(t testing.TB, n int, adapt func(i int, c *cluster.Config)) []*keptNode {
+func startSupervised(t testing.TB, n int, configure func(i int, c *cluster.Config)) []*supervisedNode {
 	t.Helper()
-	nodes := keep(t, n, adapt)
+	nodes := newSupervised(t, n, configure)
 	for _, k := range nodes {
 		k.open()
 	}
@@ -52,7 +52,7 @@ func startKept(t testing.TB, n int, adapt func(i int, c *cluster.Config)) []*kep
 	return nodes
 }
 
-func (k *keptNode) tryOpen(lastCrash string) error {
+func (k *supervisedNode) tryOpen(lastCrash string) error {
 	s, err := cluster.Supervise(k.config, func() (peer.Network, error) {
 		return raftnet.Listen(raftnet.Config{Listen: k.addr, Logger: k.config.Logger})
 	}, lastCrash)
@@ -62,7 +62,7 @@ func (k *keptNode) tryOpen(lastCrash string) error {
 	return err
 }
 
-func (k *keptNode) open() {
+func (k *supervisedNode) open() {
 	k.t.Helper()
 	if err := k.tryOpen(""); err != nil {
 		k.t.Fatal(err)
@@ -74,13 +74,13 @@ func (k *keptNode) open() {
 	})
 }
 
-func (k *keptNode) awaitReady() {
+func (k *supervisedNode) awaitReady() {
 	k.t.Helper()
 	await(k.t, k.config.NodeID+" is ready", k.Ready)
 }
 
 // propose proposes until it is accepted.
-func (k *keptNode) propose(names ...string) {
+func (k *supervisedNode) propose(names ...string) {
 	k.t.Helper()
 	for _, name := range names {
 		cmd := createRoot(k.t, name)
@@ -95,9 +95,9 @@ func (k *keptNode) propose(names ...string) {
 }
 
 // leaderAmong waits until one node leads and the others follow it.
-func leaderAmong(t testing.TB, nodes []*keptNode) *keptNode {
+func leaderAmong(t testing.TB, nodes []*supervisedNode) *supervisedNode {
 	t.Helper()
-	var leader *keptNode
+	var leader *supervisedNode
 	await(t, "all follow one leader", func(ctx context.Context) error {
 		leader = nil
 		for _, k := range nodes {
@@ -118,8 +118,8 @@ func leaderAmong(t testing.TB, nodes []*keptNode) *keptNode {
 	return leader
 }
 
-func without(nodes []*keptNode, not *keptNode) []*keptNode {
-	var rest []*keptNode
+func without(nodes []*supervisedNode, not *supervisedNode) []*supervisedNode {
+	var rest []*supervisedNode
 	for _, k := range nodes {
 		if k != not {
 			rest = append(rest, k)
@@ -128,8 +128,8 @@ func without(nodes []*keptNode, not *keptNode) []*keptNode {
 	return rest
 }
 
-// alike waits until all nodes hold the same at the same index.
-func alike(t testing.TB, nodes []*keptNode) {
+// awaitSameState waits until all nodes have the same state at the same index.
+func awaitSameState(t testing.TB, nodes []*supervisedNode) {
 	t.Helper()
 	await(t, "all nodes hold the same", func(ctx context.Context) error {
 		var index uint64
@@ -153,7 +153,7 @@ func alike(t testing.TB, nodes []*keptNode) {
 }
 
 // awaitVoters waits until the cluster has these voters and no other member.
-func awaitVoters(t testing.TB, ask *keptNode, want int, not string) {
+func awaitVoters(t testing.TB, ask *supervisedNode, want int, not string) {
 	t.Helper()
 	await(t, "all are voters and the old server is gone", func(ctx context.Context) error {
 		members, err := ask.Members(ctx)
@@ -172,8 +172,8 @@ func awaitVoters(t testing.TB, ask *keptNode, want int, not string) {
 	})
 }
 
-// awaitTrouble waits until the node says what is wrong, in all of these words.
-func (k *keptNode) awaitTrouble(words ...string) {
+// awaitTrouble waits until the node's Status.Trouble contains all of words.
+func (k *supervisedNode) awaitTrouble(words ...string) {
 	k.t.Helper()
 	await(k.t, k.config.NodeID+" says what is wrong", func(ctx context.Context) error {
 		status := k.Status()
@@ -186,8 +186,8 @@ func (k *keptNode) awaitTrouble(words ...string) {
 	})
 }
 
-// asides are the directories that a node has set aside.
-func (k *keptNode) asides() []string {
+// quarantinedDirs returns the directories that the node has quarantined.
+func (k *supervisedNode) quarantinedDirs() []string {
 	k.t.Helper()
 	found, err := filepath.Glob(filepath.Join(k.config.DataDir, "damaged-*"))
 	if err != nil {
@@ -196,13 +196,14 @@ func (k *keptNode) asides() []string {
 	return found
 }
 
-func (k *keptNode) path(parts ...string) string {
+func (k *supervisedNode) path(parts ...string) string {
 	return filepath.Join(append([]string{k.config.DataDir}, parts...)...)
 }
 
-// flip changes one byte of a file wherever it holds the text, or in the middle. Of several
-// files it takes the last that has the text: an election may have begun a new segment.
-func flip(t testing.TB, path, text string) {
+// flipByte changes one byte at each occurrence of text in a file, or in its middle. If path matches
+// several files, it uses the last one that contains text, because an election may have started a new
+// segment.
+func flipByte(t testing.TB, path, text string) {
 	t.Helper()
 	found, err := filepath.Glob(path)
 	if err != nil || len(found) == 0 {
@@ -215,7 +216,7 @@ func flip(t testing.TB, path, text string) {
 		}
 		places := []int{len(b) / 2}
 		if text != "" {
-			places = placesOf(b, text)
+			places = offsetsOf(b, text)
 		}
 		if len(places) == 0 {
 			continue
@@ -235,15 +236,15 @@ func flip(t testing.TB, path, text string) {
 	t.Fatalf("none of %s has %q", found, text)
 }
 
-// placesOf is where a text stands, all of them: which page of a database is in use does not
-// show.
-func placesOf(b []byte, text string) (places []int) {
+// offsetsOf returns the offsets of all occurrences of text, because the live page of a database cannot
+// be told from stale ones.
+func offsetsOf(b []byte, text string) (offsets []int) {
 	for at := 0; ; at++ {
 		next := bytes.Index(b[at:], []byte(text))
 		if next < 0 {
-			return places
+			return offsets
 		}
 		at += next
-		places = append(places, at)
+		offsets = append(offsets, at)
 	}
 }

@@ -11,13 +11,12 @@ import (
 	"github.com/treenode/treenode/fsm/tree"
 )
 
-// What a supervised node answers: what its node does, or why there is none.
+// The methods in this file delegate to the active node, or report why it is down.
 
-// Trouble is why the node does not serve, or what went wrong not long ago, or
-// nil.
+// Trouble returns the current or most recent fault, or nil if there is none.
 func (s *Supervised) Trouble() *Trouble { return s.trouble.Load() }
 
-// serving returns the node, or why there is none.
+// serving returns the active node, or an error that explains why it is down.
 func (s *Supervised) serving() (*Node, error) {
 	if n := s.node.Load(); n != nil {
 		return n, nil
@@ -34,63 +33,63 @@ func (s *Supervised) serving() (*Node, error) {
 	return nil, errs.New(errs.NotReady, t.err, "the node is down (%s)", t.State)
 }
 
-// ask asks the node, or says why there is none.
-func ask[T any](s *Supervised, question func(*Node) (T, error)) (T, error) {
+// delegate runs call on the active node, or returns an error if it is down.
+func delegate[T any](s *Supervised, call func(*Node) (T, error)) (T, error) {
 	n, err := s.serving()
 	if err != nil {
-		var none T
-		return none, err
+		var zero T
+		return zero, err
 	}
-	return question(n)
+	return call(n)
 }
 
-// do is ask for what has no answer but an error.
-func (s *Supervised) do(what func(*Node) error) error {
+// do is like delegate for calls that return only an error.
+func (s *Supervised) do(call func(*Node) error) error {
 	n, err := s.serving()
 	if err != nil {
 		return err
 	}
-	return what(n)
+	return call(n)
 }
 
-// Node is the node that serves now, or nil.
+// Node returns the active node, or nil if it is down.
 func (s *Supervised) Node() *Node { return s.node.Load() }
 
-// Propose is Node.Propose.
+// Propose calls [Node.Propose] on the active node.
 func (s *Supervised) Propose(ctx context.Context, c fsm.Command) (fsm.Result, error) {
-	return ask(s, func(n *Node) (fsm.Result, error) { return n.Propose(ctx, c) })
+	return delegate(s, func(n *Node) (fsm.Result, error) { return n.Propose(ctx, c) })
 }
 
-// Choose is Node.Choose.
+// Choose calls [Node.Choose] on the active node.
 func (s *Supervised) Choose(ctx context.Context, q Question) (fsm.Result, error) {
-	return ask(s, func(n *Node) (fsm.Result, error) { return n.Choose(ctx, q) })
+	return delegate(s, func(n *Node) (fsm.Result, error) { return n.Choose(ctx, q) })
 }
 
-// Renew is Node.Renew.
+// Renew calls [Node.Renew] on the active node.
 func (s *Supervised) Renew(ctx context.Context, consumers []tree.UUID) (Renewed, error) {
-	return ask(s, func(n *Node) (Renewed, error) { return n.Renew(ctx, consumers) })
+	return delegate(s, func(n *Node) (Renewed, error) { return n.Renew(ctx, consumers) })
 }
 
-// ChooseInTurn is Node.ChooseInTurn.
+// ChooseInTurn calls [Node.ChooseInTurn] on the active node.
 func (s *Supervised) ChooseInTurn(ctx context.Context, q Question, t Turn) (result fsm.Result, waiting *Waiting, err error) {
-	result, err = ask(s, func(n *Node) (result fsm.Result, err error) {
+	result, err = delegate(s, func(n *Node) (result fsm.Result, err error) {
 		result, waiting, err = n.ChooseInTurn(ctx, q, t)
 		return result, err
 	})
 	return result, waiting, err
 }
 
-// Beat is Node.Beat.
+// Beat calls [Node.Beat] on the active node.
 func (s *Supervised) Beat(ctx context.Context, b Beat) error {
 	return s.do(func(n *Node) error { return n.Beat(ctx, b) })
 }
 
-// Changes is Node.Changes.
+// Changes calls [Node.Changes] on the active node.
 func (s *Supervised) Changes(after uint64) (feed.Page, error) {
-	return ask(s, func(n *Node) (feed.Page, error) { return n.Changes(after) })
+	return delegate(s, func(n *Node) (feed.Page, error) { return n.Changes(after) })
 }
 
-// Changed is Node.Changed.
+// Changed calls [Node.Changed], or returns nil if the node is down.
 func (s *Supervised) Changed(ctx context.Context, index uint64, requestID tree.UUID) *tree.Touched {
 	n, err := s.serving()
 	if err != nil {
@@ -99,12 +98,12 @@ func (s *Supervised) Changed(ctx context.Context, index uint64, requestID tree.U
 	return n.Changed(ctx, index, requestID)
 }
 
-// RequestID is Node.RequestID.
+// RequestID calls [Node.RequestID] on the active node.
 func (s *Supervised) RequestID() (tree.UUID, error) {
-	return ask(s, func(n *Node) (tree.UUID, error) { return n.RequestID() })
+	return delegate(s, func(n *Node) (tree.UUID, error) { return n.RequestID() })
 }
 
-// Now is Node.Now; of a node that is down it is its clock's.
+// Now calls [Node.Now], or returns the local clock's time if the node is down.
 func (s *Supervised) Now() tree.Time {
 	if n := s.node.Load(); n != nil {
 		return n.Now()
@@ -112,7 +111,8 @@ func (s *Supervised) Now() tree.Time {
 	return tree.Time(s.config.Clock().UnixMicro())
 }
 
-// Read is Node.Read.
+// Read calls [Node.Read] on the active node. While the node is down with a disk fault, its last state
+// serves stale reads, and session reads up to its index.
 func (s *Supervised) Read(ctx context.Context, level Level, index uint64) (*View, error) {
 	n, err := s.serving()
 	if err == nil {
@@ -126,7 +126,7 @@ func (s *Supervised) Read(ctx context.Context, level Level, index uint64) (*View
 	return nil, err
 }
 
-// ClusterID is Node.ClusterID; empty while there is no node.
+// ClusterID calls [Node.ClusterID], or returns "" if the node is down.
 func (s *Supervised) ClusterID() string {
 	if n := s.node.Load(); n != nil {
 		return n.ClusterID()
@@ -134,7 +134,7 @@ func (s *Supervised) ClusterID() string {
 	return ""
 }
 
-// LeaderAPI is Node.LeaderAPI; empty while there is no node.
+// LeaderAPI calls [Node.LeaderAPI], or returns "" if the node is down.
 func (s *Supervised) LeaderAPI() string {
 	if n := s.node.Load(); n != nil {
 		return n.LeaderAPI()
@@ -142,7 +142,7 @@ func (s *Supervised) LeaderAPI() string {
 	return ""
 }
 
-// Status is Node.Status, and why there is no node.
+// Status is like [Node.Status], and adds recent events, key usage and the reason why the node is down.
 func (s *Supervised) Status() Status {
 	n, t := s.node.Load(), s.trouble.Load()
 	status := Status{NodeID: s.config.NodeID, State: "down"}
@@ -150,7 +150,7 @@ func (s *Supervised) Status() Status {
 		status = n.Status()
 	}
 	status.Encryption = s.config.encryption()
-	status.Lately, status.SetAside = s.lately.told()
+	status.Lately, status.SetAside = s.recent.list()
 	if t != nil && status.Trouble == "" {
 		status.Trouble = t.Cause
 		if t.State != "" {
@@ -163,68 +163,68 @@ func (s *Supervised) Status() Status {
 	return status
 }
 
-// Members is Node.Members.
+// Members calls [Node.Members] on the active node.
 func (s *Supervised) Members(ctx context.Context) ([]Member, error) {
-	return ask(s, func(n *Node) ([]Member, error) { return n.Members(ctx) })
+	return delegate(s, func(n *Node) ([]Member, error) { return n.Members(ctx) })
 }
 
-// AddMember is Node.AddMember.
+// AddMember calls [Node.AddMember] on the active node.
 func (s *Supervised) AddMember(ctx context.Context, raftID, peer string, voter bool) error {
 	return s.do(func(n *Node) error { return n.AddMember(ctx, raftID, peer, voter) })
 }
 
-// RemoveMember is Node.RemoveMember.
+// RemoveMember calls [Node.RemoveMember] on the active node.
 func (s *Supervised) RemoveMember(ctx context.Context, id string) error {
 	return s.do(func(n *Node) error { return n.RemoveMember(ctx, id) })
 }
 
-// MakeJoinToken is Node.MakeJoinToken.
-func (s *Supervised) MakeJoinToken(ctx context.Context, node string, life time.Duration) (JoinToken, string, error) {
+// MakeJoinToken calls [Node.MakeJoinToken] on the active node.
+func (s *Supervised) MakeJoinToken(ctx context.Context, node string, ttl time.Duration) (JoinToken, string, error) {
 	n, err := s.serving()
 	if err != nil {
 		return JoinToken{}, "", err
 	}
-	return n.MakeJoinToken(ctx, node, life)
+	return n.MakeJoinToken(ctx, node, ttl)
 }
 
-// RevokeJoinToken is Node.RevokeJoinToken.
+// RevokeJoinToken calls [Node.RevokeJoinToken] on the active node.
 func (s *Supervised) RevokeJoinToken(ctx context.Context, id string) error {
 	return s.do(func(n *Node) error { return n.RevokeJoinToken(ctx, id) })
 }
 
-// JoinTokens is Node.JoinTokens.
+// JoinTokens calls [Node.JoinTokens] on the active node.
 func (s *Supervised) JoinTokens(ctx context.Context) ([]JoinToken, error) {
-	return ask(s, func(n *Node) ([]JoinToken, error) { return n.JoinTokens(ctx) })
+	return delegate(s, func(n *Node) ([]JoinToken, error) { return n.JoinTokens(ctx) })
 }
 
-// NoteRequest is Node.NoteRequest. A node that is down keeps no audit.
-func (s *Supervised) NoteRequest(o Origin, what, outcome string) {
+// NoteRequest calls [Node.NoteRequest]. It records nothing if the node is down.
+func (s *Supervised) NoteRequest(o Origin, request, outcome string) {
 	if n := s.node.Load(); n != nil {
-		n.NoteRequest(o, what, outcome)
+		n.NoteRequest(o, request, outcome)
 	}
 }
 
-// TransferLeadership is Node.TransferLeadership.
+// TransferLeadership calls [Node.TransferLeadership] on the active node.
 func (s *Supervised) TransferLeadership(ctx context.Context, id string) error {
 	return s.do(func(n *Node) error { return n.TransferLeadership(ctx, id) })
 }
 
-// Ready is Node.Ready.
+// Ready calls [Node.Ready] on the active node.
 func (s *Supervised) Ready(ctx context.Context) error {
 	return s.do(func(n *Node) error { return n.Ready(ctx) })
 }
 
-// Digest is Node.Digest.
+// Digest is like [Node.Digest], and also works if the node is down.
 func (s *Supervised) Digest(_ context.Context, v *View) ([32]byte, error) { return v.Digest(), nil }
 
-// ShortenStart is Node.ShortenStart.
+// ShortenStart calls [Node.ShortenStart], unless the node is down.
 func (s *Supervised) ShortenStart(ctx context.Context) {
 	if n := s.node.Load(); n != nil {
 		n.ShortenStart(ctx)
 	}
 }
 
-// HandOver is Node.HandOver.
+// HandOver calls [Node.HandOver], unless the node is down.
 func (s *Supervised) HandOver(ctx context.Context) error {
 	if n := s.node.Load(); n != nil {
 		return n.HandOver(ctx)

@@ -11,9 +11,8 @@ import (
 	"github.com/treenode/treenode/fsm/tree"
 )
 
-// A clock that is hours wrong, the leader's or another one, and that jumps while
-// its node leads, changes nothing: nobody's request id expires or comes from the
-// future, what was executed is still remembered, and records have the right time.
+// One clock that is hours off, or that jumps while its node is the leader, has no effect: request IDs
+// are neither expired nor in the future, results are still remembered, and records have the right time.
 func TestOneWrongClock(t *testing.T) {
 	t.Parallel()
 	for _, wrong := range []time.Duration{2 * time.Hour, -2 * time.Hour} {
@@ -56,10 +55,9 @@ func TestOneWrongClock(t *testing.T) {
 	}
 }
 
-// All clocks of a site jump hours ahead and come back. Nothing is refused meanwhile nor
-// after, whether all nodes were started anew while the clocks were wrong or not, and
-// whoever makes an id: a node, or a client whose own clock is right. What was done once is
-// not done again.
+// All clocks jump hours ahead and back. No request is rejected or executed twice, whether or not all
+// nodes restart meanwhile, and whether a node or a client with a correct clock generates the request
+// ID.
 func TestAllClocksJump(t *testing.T) {
 	for _, c := range []struct {
 		name    string
@@ -91,7 +89,7 @@ func TestAllClocksJump(t *testing.T) {
 						t.Errorf("%s: asked again at another node, it is %+v", when, again)
 					}
 				}
-				// The time of a cluster that starts anew may be far ahead of what it remembers.
+				// After a full restart, the cluster's time may be far ahead of the recorded results.
 				again, err := nodes[1].Propose(t.Context(), first)
 				expired := again.Refused != nil && again.Refused.Code == tree.CodeRequestIDExpired && c.restart && c.by > 0
 				if err != nil || !expired && (!again.Replayed || again.Index != result.Index) {

@@ -10,10 +10,10 @@ import (
 	"github.com/treenode/treenode/fsm/tree"
 )
 
-// timedHold claims a processor for a new consumer, for so long.
+// timedHold claims one VCPU for a new consumer, for the duration d.
 func timedHold(t *testing.T, n *testNode, d time.Duration) tree.UUID {
 	t.Helper()
-	q := anywhere(t, 1, 1)
+	q := vcpuQuestion(t, 1, 1)
 	q.Choice.For = d.Microseconds()
 	if r := n.choose(q); r.Refused != nil {
 		t.Fatal(r.Refused)
@@ -31,11 +31,11 @@ func awaitEnd(t *testing.T, n *testNode, consumer tree.UUID) {
 	})
 }
 
-// A leader that has just begun ends claims too.
+// A new leader also expires claims.
 func TestTimedHoldEndsUnderNewLeader(t *testing.T) {
 	t.Parallel()
 	nodes := start(t, 3, nil)
-	farm(t, nodes[0], 1, 1)
+	createHosts(t, nodes[0], 1, 1)
 	consumer := timedHold(t, nodes[0], 2*time.Second)
 	handOver(leaderOf(t, nodes), "")
 	awaitEnd(t, nodes[0], consumer)
@@ -46,7 +46,7 @@ func TestTimedHoldGetsGraceAfterRestart(t *testing.T) {
 	t.Parallel()
 	const lasts, outage = 15 * time.Second, 12 * time.Second
 	n := start(t, 1, nil)[0]
-	farm(t, n, 1, 1)
+	createHosts(t, n, 1, 1)
 	consumer := timedHold(t, n, lasts)
 	made := n.read(cluster.Linearizable, 0).LogTime()
 	if err := n.Close(); err != nil {

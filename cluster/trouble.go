@@ -7,44 +7,44 @@ import (
 	"github.com/treenode/treenode/cluster/errs"
 )
 
-// Trouble is why a supervised node does not serve, or what went wrong last.
+// Trouble describes the current or most recent fault of a supervised node.
 type Trouble struct {
-	// Cause is the failure, and State what is done about it; empty once the
-	// node is up again.
+	// Cause describes the failure. State describes the recovery in progress, and is empty once the node
+	// is up again.
 	Cause, State string
-	// Failures in a row.
+	// Failures counts consecutive failures.
 	Failures int
 	Since    time.Time
 	err      error
 }
 
-// say makes the state known: to whoever asks, and to the log if it is new.
-func (s *Supervised) say(cause error, state string) {
-	was := s.trouble.Load()
+// setTrouble publishes a fault and its recovery state, and logs them if they changed.
+func (s *Supervised) setTrouble(cause error, state string) {
+	prev := s.trouble.Load()
 	if damage := datadir.DamageIn(cause); damage != nil {
-		cause = damage // which file, and where in it
+		cause = damage // names the file and the position
 	}
-	now := &Trouble{Cause: cause.Error(), State: state, Failures: s.past.Failures, Since: time.Now(), err: cause}
-	if was != nil && was.Cause == now.Cause && was.State != "" {
-		now.Since = was.Since
-		if was.State == now.State {
+	next := &Trouble{Cause: cause.Error(), State: state, Failures: s.starts.Failures, Since: time.Now(), err: cause}
+	if prev != nil && prev.Cause == next.Cause && prev.State != "" {
+		next.Since = prev.Since
+		if prev.State == next.State {
 			return
 		}
 	}
-	s.trouble.Store(now)
+	s.trouble.Store(next)
 	if state != "" && !errs.IsGivenUp(cause) {
-		s.config.Logger.Warn("the node does not serve", "cause", now.Cause, "state", state)
+		s.config.Logger.Warn("the node does not serve", "cause", next.Cause, "state", state)
 	}
 }
 
-// up notes that there is a node again.
-func (s *Supervised) up() {
-	if was := s.trouble.Load(); was != nil && errs.IsGivenUp(was.err) {
-		s.trouble.Store(nil) // that was no trouble
-	} else if was != nil {
-		now := *was
-		now.State = ""
-		s.trouble.Store(&now)
-		s.config.Logger.Info("the node is open again", "after", was.Cause)
+// markRecovered records that the node is up again.
+func (s *Supervised) markRecovered() {
+	if prev := s.trouble.Load(); prev != nil && errs.IsGivenUp(prev.err) {
+		s.trouble.Store(nil) // joining another cluster is not a fault
+	} else if prev != nil {
+		next := *prev
+		next.State = ""
+		s.trouble.Store(&next)
+		s.config.Logger.Info("the node is open again", "after", prev.Cause)
 	}
 }

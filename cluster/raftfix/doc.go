@@ -20,14 +20,14 @@
 //     TestAppendEntriesRetriesUntilFollowerReturns.
 //   - Followers learn the commit index only with the next entry, or tens of
 //     milliseconds later. See Transport.TellCommitted.
-//     TestLoneChangeIsKnownEverywhere in package cluster.
+//     TestLastCommitReachesFollowers in package cluster.
 //   - A pipeline's sender can block forever on a response that is never consumed.
 //     durablePipeline closes after the final response.
 //     TestPipelineClosesAfterFinalResponse.
 //   - The sender that a message names is not verified. See peerMux. TestStolenKey
 //     in package cluster.
 //   - Queued futures never complete after a shutdown. See EndWith.
-//     TestFuturesHaveShutdownChannel, and TestCloseAnswersWhatRaftForgets in
+//     TestFuturesHaveShutdownChannel, and TestCloseCompletesPendingProposals in
 //     package cluster.
 //   - Messages are limited in entries but not in bytes, and heartbeats queue behind
 //     them. See limitMessageSize. TestLimitMessageSize.
@@ -47,15 +47,15 @@
 //   - An interrupted bootstrap cannot be repeated. See BeginAgain.
 //     TestInterruptedBootstrapIsReset.
 //   - Raft panics when the log fails. store.abort exits the goroutine instead.
-//     TestDamageIsRebuilt in package cluster.
+//     TestCorruptNodeIsRebuilt in package cluster.
 //   - Raft logs errors that it recovers from by itself. See Quiet.
 //     TestQuietLogLevels.
 //   - A leader does not expose its followers' progress. See Followers.
-//     TestLagOfASilentFollower in package cluster.
+//     TestUnresponsiveFollowerLag in package cluster.
 //
 // Two further rules are specific to treenode. First, a follower's response reaches
 // Raft only once this node has the entries on its own disk (Hooks.Written).
-// logstore.Ahead requires that, and TestNothingIsCommittedBeforeTheLeadersDiskHasIt
+// logstore.Ahead requires that, and TestCommitWaitsForLeaderDisk
 // in package cluster covers it. Second, a server that has never been in a
 // configuration does not vote (Storage.MayVote), because the server that it
 // replaces may have voted in the same term.

@@ -31,7 +31,7 @@ func mutations() []mutation {
 				},
 			},
 			faults: []string{"late-answers", "pause-leader"},
-			test:   target{"./cluster", "TestCutOffLeaderAnswersNoLinearizableRead"},
+			test:   target{"./cluster", "TestPartitionedLeaderRejectsLinearizableReads"},
 		},
 		{
 			name: "leader-not-on-disk",
@@ -42,7 +42,7 @@ func mutations() []mutation {
 				new:  "if n := len(args.Entries); n > 0 && resp.Success && args.Entries[n-1].Index == 0 {",
 			}},
 			faults: []string{"hung-then-swap", "power-cut-majority"},
-			test:   target{"./cluster", "TestNothingIsCommittedBeforeTheLeadersDiskHasIt"},
+			test:   target{"./cluster", "TestCommitWaitsForLeaderDisk"},
 		},
 		{
 			name: "stream-not-bound",
@@ -119,7 +119,7 @@ func mutations() []mutation {
 					"\t\tif err != nil {\n\t\t\tpr.leaderLevel.Store(nil) // the leader may restart with another version\n\t\t\tfailAll(batch, retry.CallError(err))\n",
 			}},
 			faults: []string{"kill-leader", "partition-leader"},
-			test:   target{"./cluster", "TestLostAnswerIsNoSuccess"},
+			test:   target{"./cluster", "TestLostResponseIsNotSuccess"},
 		},
 		{
 			name: "one-clock",
@@ -141,7 +141,7 @@ func mutations() []mutation {
 				new:  "\tif hasLog || !hasLog {\n",
 			}},
 			faults: []string{"old-directory"},
-			test:   target{"./cluster", "TestOldDirectoryMakesNoMajority"},
+			test:   target{"./cluster", "TestRolledBackMemberCannotFormMajority"},
 		},
 		{
 			name: "session-does-not-wait",

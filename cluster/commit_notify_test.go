@@ -8,9 +8,9 @@ import (
 	"github.com/treenode/treenode/cluster"
 )
 
-// A change that no other follows is known to every node, whether somebody asks for it
-// there or not. Raft would tell them in an hour here.
-func TestLoneChangeIsKnownEverywhere(t *testing.T) {
+// Every node learns of the last commit, even without further reads or writes. With this test's timing,
+// Raft alone would take an hour.
+func TestLastCommitReachesFollowers(t *testing.T) {
 	t.Parallel()
 	nodes := start(t, 3, func(c *cluster.Config) {
 		c.Timing = cluster.DefaultTiming()

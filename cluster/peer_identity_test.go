@@ -20,8 +20,8 @@ import (
 	"github.com/treenode/treenode/transport/raftnet"
 )
 
-// notary gives nodes certificates of one CA.
-func notary(t *testing.T) func(id string) func(*raftnet.Config) {
+// newTestCA returns a function that issues node certificates from one CA.
+func newTestCA(t *testing.T) func(id string) func(*raftnet.Config) {
 	t.Helper()
 	until := time.Now().Add(time.Hour)
 	ca, err := certs.NewAuthority("peers of a test", until)
@@ -55,10 +55,10 @@ func notary(t *testing.T) func(id string) func(*raftnet.Config) {
 	}
 }
 
-// startNamed starts a cluster whose peers prove who they are.
+// startNamed starts a cluster whose peers authenticate their node IDs.
 func startNamed(t *testing.T, n int, as func(string) func(*raftnet.Config)) []*testNode {
 	t.Helper()
-	nodes := layOut(t, n, nil)
+	nodes := newNodes(t, n, nil)
 	for _, node := range nodes {
 		node.secure = as(node.config.NodeID)
 		node.open()
@@ -69,8 +69,8 @@ func startNamed(t *testing.T, n int, as func(string) func(*raftnet.Config)) []*t
 	return nodes
 }
 
-// thief is a port of somebody who has a node's key.
-func thief(t *testing.T, clusterID string, secure func(*raftnet.Config)) *raftnet.Net {
+// dialWithKey opens a peer port with a node's key, outside the cluster.
+func dialWithKey(t *testing.T, clusterID string, secure func(*raftnet.Config)) *raftnet.Net {
 	t.Helper()
 	c := raftnet.Config{Listen: "127.0.0.1:0"}
 	secure(&c)
@@ -83,10 +83,10 @@ func thief(t *testing.T, clusterID string, secure func(*raftnet.Config)) *raftne
 	return port
 }
 
-// TestNamedCluster: with names a cluster does all that it does without.
-func TestNamedCluster(t *testing.T) {
+// All cluster operations work with peer authentication enabled.
+func TestClusterWithPeerIdentities(t *testing.T) {
 	t.Parallel()
-	as := notary(t)
+	as := newTestCA(t)
 	nodes := startNamed(t, 3, as)
 	for i := range 12 {
 		nodes[i%3].propose(createRoot(t, fmt.Sprintf("p%d", i)))
@@ -96,7 +96,7 @@ func TestNamedCluster(t *testing.T) {
 	leader = leaderOf(t, nodes)
 	leader.reopen()
 	leader.awaitReady()
-	joins := layOut(t, 1, func(c *cluster.Config) {
+	joins := newNodes(t, 1, func(c *cluster.Config) {
 		c.NodeID, c.DataDir = "n4", filepath.Join(t.TempDir(), "n4")
 		for _, n := range nodes {
 			c.Join = append(c.Join, n.addr)
@@ -126,22 +126,22 @@ func wantRefused(t *testing.T, what string, err error, words string) {
 	}
 }
 
-// TestStolenKey: with the key of n2 one can be n2, and nobody else.
+// The key of n2 can impersonate only n2.
 func TestStolenKey(t *testing.T) {
 	t.Parallel()
-	as := notary(t)
+	as := newTestCA(t)
 	nodes := startNamed(t, 3, as)
 	nodes[0].propose(createRoot(t, "before"))
 	handOver(nodes[0], "n1")
 	status := leaderOf(t, nodes).Status()
-	stolen := thief(t, status.ClusterID, as("n2"))
-	stranger := thief(t, status.ClusterID, as("n9"))
+	stolen := dialWithKey(t, status.ClusterID, as("n2"))
+	stranger := dialWithKey(t, status.ClusterID, as("n9"))
 	call := func(port *raftnet.Net, to *testNode, verb peer.Verb, body any) error {
 		b, err := json.Marshal(body)
 		if err != nil {
 			t.Fatal(err)
 		}
-		ctx, cancel := context.WithTimeout(t.Context(), patience)
+		ctx, cancel := context.WithTimeout(t.Context(), waitTimeout)
 		defer cancel()
 		answer, err := port.Call(ctx, to.addr, verb, b)
 		var told cluster.Error
@@ -153,26 +153,25 @@ func TestStolenKey(t *testing.T) {
 	callLeader := func(port *raftnet.Net, verb peer.Verb, body any) error {
 		return atLeader(t, nodes, func(leader *testNode) error { return call(port, leader, verb, body) })
 	}
-	// A node that is no member, with a good certificate.
+	// A non-member with a valid certificate.
 	wantRefused(t, "a stranger forwards", callLeader(stranger, peer.VerbForward, ""), "n9 is not a member")
 	wantRefused(t, "a stranger removes a member", callLeader(stranger, peer.VerbAdmin, map[string]string{"op": "remove", "id": "n3"}), "n9 is not a member")
 	wantRefused(t, "a stranger brings n3", callLeader(stranger, peer.VerbJoin, map[string]string{"raft_id": "n3@x", "peer": stranger.Addr()}), "may not ask for node n3")
-	// A member may pass on another's request; but the other has to answer.
+	// A member may relay another node's request, but that node must respond at its address.
 	err := callLeader(stolen, peer.VerbJoin, map[string]any{"raft_id": "n4@x", "peer": stolen.Addr()})
 	if err == nil || !strings.Contains(err.Error(), `node "n2" answers there, not "n4"`) {
 		t.Errorf("n2 joins as n4: %v", err)
 	}
 	wantRefused(t, "n2 begins as n1", call(stolen, nodes[2], peer.VerbPledge, map[string]string{"cluster_id": "x", "from": stolen.Addr(), "node": "n1"}), "may not speak for node n1")
-	wantRefused(t, "n3 begins with n1", call(thief(t, status.ClusterID, as("n3")), nodes[0], peer.VerbPledge, map[string]string{"cluster_id": "x", "from": stolen.Addr(), "node": "n3"}), "the lowest id does")
+	wantRefused(t, "n3 begins with n1", call(dialWithKey(t, status.ClusterID, as("n3")), nodes[0], peer.VerbPledge, map[string]string{"cluster_id": "x", "from": stolen.Addr(), "node": "n3"}), "the lowest id does")
 	if members, err := nodes[0].Members(t.Context()); err != nil || len(members) != 3 {
 		t.Error(members, err)
 	}
 
-	// Raft's own messages: a vote for n1 that n2 asks for, and entries of a leader
-	// n1 that n2 sends.
+	// Raft messages that n2 sends in the name of n1: a vote request and AppendEntries.
 	victim := nodes[2]
 	to := raft.ServerID(victim.Status().RaftID)
-	transport := raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{Stream: stolen.Raft(), MaxPool: 1, Timeout: patience, Logger: hclog.NewNullLogger()})
+	transport := raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{Stream: stolen.Raft(), MaxPool: 1, Timeout: waitTimeout, Logger: hclog.NewNullLogger()})
 	defer transport.Close()
 	target := peer.StreamTarget(to, raft.ServerAddress(victim.addr))
 	header := func(id string) raft.RPCHeader {
@@ -196,23 +195,23 @@ func TestStolenKey(t *testing.T) {
 	if now := victim.Status().Term; now >= 1000 {
 		t.Errorf("term %d came from a message that was refused", now)
 	}
-	// The cluster goes on.
+	// The cluster still works.
 	for _, n := range nodes {
 		n.propose(createRoot(t, "after, by "+n.config.NodeID))
 	}
 	sameDigests(t, nodes)
 }
 
-// TestRemovedNodeIsNobody: its key opens nothing at the leader any more.
-func TestRemovedNodeIsNobody(t *testing.T) {
+// The leader rejects the key of a removed node.
+func TestRemovedNodeKeyRejected(t *testing.T) {
 	t.Parallel()
-	as := notary(t)
+	as := newTestCA(t)
 	nodes := startNamed(t, 3, as)
 	leader := leaderOf(t, nodes)
 	gone := others(nodes, leader)[0]
 	id := gone.config.NodeID
-	stolen := thief(t, leader.Status().ClusterID, as(id))
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	stolen := dialWithKey(t, leader.Status().ClusterID, as(id))
+	ctx, cancel := context.WithTimeout(t.Context(), waitTimeout)
 	defer cancel()
 	read := func(leader *testNode) error {
 		_, err := stolen.Call(ctx, leader.addr, peer.VerbReadIndex, nil)
@@ -229,15 +228,14 @@ func TestRemovedNodeIsNobody(t *testing.T) {
 	rest[0].propose(createRoot(t, "without it"))
 }
 
-// TestForgedHello: a node that says it is another does not get into a cluster that
-// is about to form.
+// A node that claims another identity cannot take part in bootstrapping a cluster.
 func TestForgedHello(t *testing.T) {
 	t.Parallel()
-	as := notary(t)
-	nodes := layOut(t, 2, nil)
-	forger := thief(t, "", as("n9"))
+	as := newTestCA(t)
+	nodes := newNodes(t, 2, nil)
+	forger := dialWithKey(t, "", as("n9"))
 	answered := make(chan struct{}, 100)
-	forger.Serve(answer(func(context.Context, peer.Verb, []byte) ([]byte, error) {
+	forger.Serve(handlerFunc(func(context.Context, peer.Verb, []byte) ([]byte, error) {
 		select {
 		case answered <- struct{}{}:
 		default:
@@ -258,8 +256,8 @@ func TestForgedHello(t *testing.T) {
 	<-answered
 }
 
-type answer func(context.Context, peer.Verb, []byte) ([]byte, error)
+type handlerFunc func(context.Context, peer.Verb, []byte) ([]byte, error)
 
-func (a answer) HandlePeer(ctx context.Context, verb peer.Verb, body []byte) ([]byte, error) {
+func (a handlerFunc) HandlePeer(ctx context.Context, verb peer.Verb, body []byte) ([]byte, error) {
 	return a(ctx, verb, body)
 }

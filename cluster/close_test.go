@@ -14,23 +14,22 @@ import (
 	"github.com/treenode/treenode/fsm/tree"
 )
 
-// Entries that are committed wait behind a machine that is busy when the node
-// closes. Raft forgets them; their callers have to be answered all the same, and
-// nothing may be left that waits.
-func TestCloseAnswersWhatRaftForgets(t *testing.T) {
+// If a node closes while committed entries are queued for a busy state machine, Raft never completes
+// their futures. The callers must still return, and no goroutine may leak.
+func TestCloseCompletesPendingProposals(t *testing.T) {
 	for name, last := range map[string]func(context.Context, *testNode) error{
 		"a checkpoint": func(ctx context.Context, n *testNode) error { _, err := n.Checkpoint(ctx); return err },
 		"a removal":    func(ctx context.Context, n *testNode) error { return n.RemoveMember(ctx, "n2") },
 	} {
-		t.Run(name, func(t *testing.T) { testCloseAnswers(t, last) })
+		t.Run(name, func(t *testing.T) { testCloseCompletes(t, last) })
 	}
 }
 
-func testCloseAnswers(t *testing.T, last func(context.Context, *testNode) error) {
+func testCloseCompletes(t *testing.T, last func(context.Context, *testNode) error) {
 	before := goroutines()
 	reached, release := make(chan struct{}), make(chan struct{})
 	var once sync.Once
-	nodes := layOut(t, 2, func(c *cluster.Config) {
+	nodes := newNodes(t, 2, func(c *cluster.Config) {
 		c.CheckpointInterval = -1
 		if c.NodeID == "n2" {
 			c.NonVoter = true
@@ -52,7 +51,7 @@ func testCloseAnswers(t *testing.T, last func(context.Context, *testNode) error)
 		t.Fatal(err)
 	}
 	// Far longer than this test waits.
-	ctx, cancel := context.WithTimeout(context.Background(), 10*patience)
+	ctx, cancel := context.WithTimeout(context.Background(), 10*waitTimeout)
 	defer cancel()
 	const queued = 24
 	answers := make(chan error, queued+3)
@@ -63,7 +62,7 @@ func testCloseAnswers(t *testing.T, last func(context.Context, *testNode) error)
 	go propose("held")
 	<-reached
 	go propose("behind")
-	// One after the other, so that each has its own place in Raft's queue.
+	// Propose one at a time, so that each has its own entry in Raft's queue.
 	for i := range queued + 1 {
 		committed := node.Status().Commit
 		go func() {
@@ -71,7 +70,7 @@ func testCloseAnswers(t *testing.T, last func(context.Context, *testNode) error)
 				answers <- node.ApplyEntry()
 				return
 			}
-			_ = last(ctx, node) // what it says depends on how far it got
+			_ = last(ctx, node) // the result depends on timing
 			answers <- nil
 		}()
 		await(t, "the entry is committed", func(context.Context) error {
@@ -90,11 +89,11 @@ func testCloseAnswers(t *testing.T, last func(context.Context, *testNode) error)
 		return nil
 	})
 	close(release)
-	late := time.After(patience)
+	late := time.After(waitTimeout)
 	for i := range cap(answers) {
 		select {
 		case err := <-answers:
-			// The machine may have got to some of them.
+			// The state machine may have applied some of them.
 			if e := new(cluster.Error); errors.As(err, &e) && e.Code != cluster.CodeOutcomeUnknown {
 				t.Errorf("answered with %v, want %s", err, cluster.CodeOutcomeUnknown)
 			}

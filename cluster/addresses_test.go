@@ -9,8 +9,8 @@ import (
 	"github.com/treenode/treenode/cluster/clustertest"
 )
 
-// All members are stopped and come back at other addresses, which they are told to
-// join. The configuration has the old ones, and nobody leads who could change that.
+// All members restart at new addresses, given as join addresses. The Raft configuration has the old
+// ones, and there is no leader to update it.
 func TestAllAddressesAreNew(t *testing.T) {
 	t.Parallel()
 	nodes := start(t, 3, nil)
@@ -43,7 +43,7 @@ func TestAllAddressesAreNew(t *testing.T) {
 		}
 		return err
 	})
-	// One of them moves again. The others, which had looked for it, go by its newest address.
+	// One node moves again. The others use its newest address, not the one that they found earlier.
 	again := others(nodes, leaderOf(t, nodes))[0]
 	if err := again.Close(); err != nil {
 		t.Fatal(err)
@@ -53,7 +53,7 @@ func TestAllAddressesAreNew(t *testing.T) {
 	again.awaitReady()
 	nodes[0].propose(createRoot(t, "after it moved again"))
 	sameDigests(t, nodes)
-	// From now on they find each other without being told.
+	// From now on they find each other without join addresses.
 	for _, n := range nodes {
 		if err := n.Close(); err != nil {
 			t.Fatal(err)
@@ -66,10 +66,10 @@ func TestAllAddressesAreNew(t *testing.T) {
 	nodes[2].awaitReady()
 }
 
-// One name stands for all peers, as that of a headless service does.
+// One DNS name resolves to all peers, as for a headless Kubernetes service.
 func TestOneNameForAllPeers(t *testing.T) {
 	t.Parallel()
-	nodes := layOut(t, 3, nil)
+	nodes := newNodes(t, 3, nil)
 	port := ""
 	for i, n := range nodes { // the same port at three addresses of this machine
 		if i == 0 {

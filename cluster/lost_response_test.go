@@ -13,34 +13,34 @@ import (
 	"github.com/treenode/treenode/transport/raftnet"
 )
 
-// losing is a network that delivers calls of one kind and loses the answers.
-type losing struct {
+// lossyNetwork delivers the calls of one verb but drops their responses.
+type lossyNetwork struct {
 	peer.Network
 	verb peer.Verb
-	left *atomic.Int64 // how many answers are still lost
+	left *atomic.Int64 // number of responses still to drop
 }
 
-func (l losing) Call(ctx context.Context, addr string, verb peer.Verb, body []byte) ([]byte, error) {
+func (l lossyNetwork) Call(ctx context.Context, addr string, verb peer.Verb, body []byte) ([]byte, error) {
 	answer, err := l.Network.Call(ctx, addr, verb, body)
 	var failed *peer.CallError
-	lost := errors.As(err, &failed) && failed.Sent // by itself, as where the other has stopped
+	lost := errors.As(err, &failed) && failed.Sent // really lost, for example because the peer stopped
 	if (err == nil || lost) && verb == l.verb && l.left.Add(-1) >= 0 {
 		return nil, &peer.CallError{Addr: addr, Sent: true, Err: errors.New("lost by the test")}
 	}
 	return answer, err
 }
 
-// startLosing starts three nodes that lose as many answers as left says.
-func startLosing(t *testing.T, verb peer.Verb) (nodes []*testNode, left *atomic.Int64) {
+// startLossy starts three nodes that drop as many responses as left specifies.
+func startLossy(t *testing.T, verb peer.Verb) (nodes []*testNode, left *atomic.Int64) {
 	t.Helper()
 	left = new(atomic.Int64)
-	return startOver(t, func(n peer.Network) peer.Network { return losing{n, verb, left} }), left
+	return startWithNetwork(t, func(n peer.Network) peer.Network { return lossyNetwork{n, verb, left} }), left
 }
 
-// startOver starts three nodes that speak over networks of their own.
-func startOver(t *testing.T, wrap func(peer.Network) peer.Network) []*testNode {
+// startWithNetwork starts three nodes whose networks are wrapped by wrap.
+func startWithNetwork(t *testing.T, wrap func(peer.Network) peer.Network) []*testNode {
 	t.Helper()
-	nodes := layOut(t, 3, nil)
+	nodes := newNodes(t, 3, nil)
 	for _, n := range nodes {
 		inner, err := raftnet.Listen(raftnet.Config{Listen: n.addr, Logger: n.config.Logger})
 		if err != nil {
@@ -58,23 +58,23 @@ func startOver(t *testing.T, wrap func(peer.Network) peer.Network) []*testNode {
 	return nodes
 }
 
-// A leader that is asked by another to remove itself may stop before its answer
-// is out: the other finds out what became of it.
-func TestLostAnswerOfARemoval(t *testing.T) {
+// A leader that removes itself on behalf of a follower may stop before it responds. The follower then
+// determines the outcome itself.
+func TestLostRemovalResponse(t *testing.T) {
 	t.Parallel()
 	var rest []*testNode
-	for try, lost := 0, false; !lost; try++ { // where another leads meanwhile, no answer is
+	for try, lost := 0, false; !lost; try++ { // no response is lost if leadership moves
 		if try == 3 {
 			t.Fatal("no answer was lost: nothing was shown")
 		}
-		nodes, left := startLosing(t, peer.VerbAdmin)
+		nodes, left := startLossy(t, peer.VerbAdmin)
 		leader := leaderOf(t, nodes)
 		rest = others(nodes, leader)
 		left.Store(1)
 		if err := rest[0].RemoveMember(t.Context(), leader.config.NodeID); err != nil {
 			t.Fatal(err)
 		}
-		lost = left.Load() <= 0 // below it where the removal was asked for again
+		lost = left.Load() <= 0 // negative if the removal was retried
 	}
 	members, err := rest[0].Members(t.Context())
 	if err != nil || len(members) != len(rest) {
@@ -83,13 +83,12 @@ func TestLostAnswerOfARemoval(t *testing.T) {
 	leaderOf(t, rest).propose(createRoot(t, "after"))
 }
 
-// A command whose answer is lost on the way back from the leader is asked for
-// again, which gives the first answer; when there is no time left, its outcome
-// is unknown. It is never told to be done on the strength of no answer.
-func TestLostAnswerIsNoSuccess(t *testing.T) {
+// If the leader's response is lost, the follower retries and gets the original result. If time runs
+// out, the outcome is unknown. A lost response is never reported as success.
+func TestLostResponseIsNotSuccess(t *testing.T) {
 	t.Parallel()
-	nodes, left := startLosing(t, peer.VerbOrigins)
-	// A follower that is made the leader meanwhile asks nobody, and shows nothing.
+	nodes, left := startLossy(t, peer.VerbOrigins)
+	// A follower that becomes the leader forwards nothing, so that attempt proves nothing.
 	for try := 0; ; try++ {
 		follower := others(nodes, leaderOf(t, nodes))[0]
 		left.Store(1)

@@ -16,8 +16,8 @@ func (n *Node) HandlePeer(ctx context.Context, verb peer.Verb, body []byte) ([]b
 			return nil, &peer.Error{Code: peer.CodeNotReady, Message: err.Error()}
 		}
 	}
-	if refused := n.membership.Admits(ctx, verb); refused != nil {
-		return nil, refused
+	if rejection := n.membership.Admits(ctx, verb); rejection != nil {
+		return nil, rejection
 	}
 	switch verb {
 	case peer.VerbHello:
@@ -58,7 +58,7 @@ func (n *Node) HandlePeer(ctx context.Context, verb peer.Verb, body []byte) ([]b
 	return nil, &peer.Error{Code: peer.CodeBadRequest, Message: "unknown verb"}
 }
 
-// hello is what this node says of itself.
+// hello returns this node's description of itself for its peers.
 func (n *Node) hello() peer.Hello {
 	now, _ := n.roster.Time()
 	return peer.Hello{

@@ -14,12 +14,11 @@ import (
 	"github.com/treenode/treenode/cluster/peer"
 )
 
-// A leader whose disk has not written an entry commits nothing of it, though
-// both followers have it on theirs: otherwise a power cut of one follower
-// and the leader would lose what was acknowledged.
-func TestNothingIsCommittedBeforeTheLeadersDiskHasIt(t *testing.T) {
+// An entry is not committed until the leader's disk has it, even if both followers do. Otherwise a
+// power cut of the leader and one follower would lose an acknowledged write.
+func TestCommitWaitsForLeaderDisk(t *testing.T) {
 	t.Parallel()
-	var slow atomic.Pointer[heldDisk]
+	var slow atomic.Pointer[blockedDisk]
 	nodes := start(t, 3, func(c *cluster.Config) {
 		id := c.NodeID
 		c.ObserveLog = func(op logstore.Op, _ time.Duration) {
@@ -28,20 +27,20 @@ func TestNothingIsCommittedBeforeTheLeadersDiskHasIt(t *testing.T) {
 			}
 		}
 	})
-	// Another leader, where the machine had no time for this one, commits what it has.
+	// After an unplanned election the new leader may commit the entry, so retry.
 	for !committedLate(t, nodes, &slow) {
 	}
 	sameDigests(t, nodes)
 }
 
-// heldDisk is a node's disk that takes long.
-type heldDisk struct {
+// blockedDisk delays the log writes of one node.
+type blockedDisk struct {
 	node    string
 	release chan struct{}
 }
 
-// committedLate reports whether one node led all the time.
-func committedLate(t *testing.T, nodes []*testNode, slow *atomic.Pointer[heldDisk]) bool {
+// committedLate runs the scenario, and reports whether the leader stayed the same.
+func committedLate(t *testing.T, nodes []*testNode, slow *atomic.Pointer[blockedDisk]) bool {
 	t.Helper()
 	leader := leaderOf(t, nodes)
 	leader.propose(createRoot(t, "before "+newID(t).String()))
@@ -49,7 +48,7 @@ func committedLate(t *testing.T, nodes []*testNode, slow *atomic.Pointer[heldDis
 	if was.State != "leader" {
 		return false
 	}
-	held := &heldDisk{leader.config.NodeID, make(chan struct{})}
+	held := &blockedDisk{leader.config.NodeID, make(chan struct{})}
 	slow.Store(held)
 	release := sync.OnceFunc(func() { slow.Store(nil); close(held.release) })
 	defer release()
@@ -74,7 +73,7 @@ func committedLate(t *testing.T, nodes []*testNode, slow *atomic.Pointer[heldDis
 			return nil
 		})
 	}
-	// Followers answered long ago by the time that heartbeats told of commits.
+	// By the time heartbeats could have announced a commit, the followers have long since responded.
 	time.Sleep(5 * cluster.DefaultTiming().Commit)
 	var early []string
 	for _, n := range nodes {

@@ -12,8 +12,8 @@ import (
 	"github.com/treenode/treenode/cluster/offline"
 )
 
-// close stops a node in good order.
-func (k *keptNode) stop() {
+// stop shuts a node down cleanly.
+func (k *supervisedNode) stop() {
 	k.t.Helper()
 	if err := k.Close(); err != nil {
 		k.t.Fatal(err)
@@ -21,18 +21,18 @@ func (k *keptNode) stop() {
 }
 
 // copyTo copies the directory of a node that is stopped.
-func (k *keptNode) copyTo(to string) {
+func (k *supervisedNode) copyTo(to string) {
 	k.t.Helper()
 	if err := os.CopyFS(to, os.DirFS(k.config.DataDir)); err != nil {
 		k.t.Fatal(err)
 	}
 }
 
-// putBack replaces the directory by a copy. One of the whole disk, block by block,
-// leaves no trace.
-func (k *keptNode) putBack(from string, blocks bool) {
+// restoreCopy replaces the directory with a copy. With blocks, it simulates a block-level copy, which
+// the node cannot detect.
+func (k *supervisedNode) restoreCopy(from string, blocks bool) {
 	k.t.Helper()
-	// What was there stays, so that no inode can be used again.
+	// Keep the old files, so that their inodes are not reused.
 	if err := os.Rename(k.config.DataDir, k.config.DataDir+".newer"); err != nil {
 		k.t.Fatal(err)
 	}
@@ -40,11 +40,11 @@ func (k *keptNode) putBack(from string, blocks bool) {
 		k.t.Fatal(err)
 	}
 	if blocks {
-		cluster.ForgeTraces(k.config.DataDir)
+		cluster.HideCopy(k.config.DataDir)
 	}
 }
 
-func (k *keptNode) providers(names int) {
+func (k *supervisedNode) providers(names int) {
 	k.t.Helper()
 	await(k.t, fmt.Sprintf("%s has %d providers", k.config.NodeID, names), func(ctx context.Context) error {
 		v, err := k.Read(ctx, cluster.Linearizable, 0)
@@ -55,14 +55,13 @@ func (k *keptNode) providers(names int) {
 	})
 }
 
-// The directory of one member is put back from before the newest claims. Of those who
-// have them only it and one more were up. With a third, which was down, it would be a
-// majority that never saw them.
-func TestOldDirectoryMakesNoMajority(t *testing.T) {
+// Two of three members store some claims, and one of the two is then rolled back to an older copy. It
+// must not form a majority with the third member, which never saw the claims.
+func TestRolledBackMemberCannotFormMajority(t *testing.T) {
 	t.Parallel()
-	nodes := startKept(t, 3, nil)
+	nodes := startSupervised(t, 3, nil)
 	nodes[0].propose("before")
-	alike(t, nodes)
+	awaitSameState(t, nodes)
 	nodes[2].stop()
 	nodes[1].stop()
 	old := t.TempDir() + "/copy"
@@ -75,7 +74,7 @@ func TestOldDirectoryMakesNoMajority(t *testing.T) {
 	id := nodes[1].Status().RaftID
 	nodes[0].stop()
 	nodes[1].stop()
-	nodes[1].putBack(old, false)
+	nodes[1].restoreCopy(old, false)
 	nodes[1].open()
 	nodes[2].open()
 	nodes[1].awaitTrouble("copied or put back", "waits for a majority")
@@ -93,16 +92,16 @@ func TestOldDirectoryMakesNoMajority(t *testing.T) {
 	for _, k := range nodes {
 		k.providers(21)
 	}
-	alike(t, nodes)
+	awaitSameState(t, nodes)
 }
 
-// The others know that a member had more, also where its directory has no trace of it.
-func TestOldDiskIsFilled(t *testing.T) {
+// Peers detect a rollback even if the member's own directory shows no sign of it.
+func TestRolledBackDiskCatchesUp(t *testing.T) {
 	t.Parallel()
 	for _, who := range []string{"leader", "follower"} {
 		t.Run(who, func(t *testing.T) {
 			t.Parallel()
-			nodes := startKept(t, 3, nil)
+			nodes := startSupervised(t, 3, nil)
 			nodes[0].propose("before")
 			victim := leaderAmong(t, nodes)
 			if who == "follower" {
@@ -118,11 +117,11 @@ func TestOldDiskIsFilled(t *testing.T) {
 			}
 			id := victim.Status().RaftID
 			victim.stop()
-			victim.putBack(old, true)
+			victim.restoreCopy(old, true)
 			victim.open()
 			awaitVoters(t, without(nodes, victim)[0], 3, id)
 			victim.providers(21)
-			aside := victim.asides()
+			aside := victim.quarantinedDirs()
 			if len(aside) != 1 {
 				t.Fatalf("set aside: %v", aside)
 			}
@@ -130,19 +129,19 @@ func TestOldDiskIsFilled(t *testing.T) {
 			if err != nil || !strings.Contains(string(b), "older copy") {
 				t.Errorf("it does not say why: %s, %v", b, err)
 			}
-			alike(t, nodes)
+			awaitSameState(t, nodes)
 		})
 	}
 }
 
-// All members are copied to new disks, with all that they have.
-func TestSiteIsMoved(t *testing.T) {
+// The cluster keeps working after all members' directories are copied to new disks.
+func TestAllDirectoriesCopied(t *testing.T) {
 	t.Parallel()
-	nodes := startKept(t, 3, nil)
+	nodes := startSupervised(t, 3, nil)
 	for i := range 10 {
 		nodes[i%3].propose(fmt.Sprintf("host%d", i))
 	}
-	alike(t, nodes)
+	awaitSameState(t, nodes)
 	ids := make([]string, len(nodes))
 	for i, k := range nodes {
 		ids[i] = k.Status().RaftID
@@ -153,7 +152,7 @@ func TestSiteIsMoved(t *testing.T) {
 	for i, k := range nodes {
 		to := fmt.Sprintf("%s/copy%d", t.TempDir(), i)
 		k.copyTo(to)
-		k.putBack(to, false)
+		k.restoreCopy(to, false)
 	}
 	for _, k := range nodes[:2] {
 		k.open()
@@ -168,19 +167,18 @@ func TestSiteIsMoved(t *testing.T) {
 	}
 }
 
-// One member that is left of three was copied. Somebody who knows that it is the
-// newest copy says so.
+// The only surviving member of three was copied, and the operator confirms that the copy is the newest.
 func TestTrustedDirectory(t *testing.T) {
 	t.Parallel()
-	nodes := startKept(t, 3, nil)
+	nodes := startSupervised(t, 3, nil)
 	nodes[0].propose("before")
-	alike(t, nodes)
+	awaitSameState(t, nodes)
 	id := nodes[1].Status().RaftID
 	nodes[0].stop()
 	nodes[1].stop()
 	old := t.TempDir() + "/copy"
 	nodes[1].copyTo(old)
-	nodes[1].putBack(old, false)
+	nodes[1].restoreCopy(old, false)
 	nodes[1].open()
 	nodes[1].awaitTrouble("copied or put back")
 	nodes[1].stop()
@@ -194,10 +192,10 @@ func TestTrustedDirectory(t *testing.T) {
 	}
 }
 
-// A copy of a member's directory is started beside it.
-func TestTwinIsRefused(t *testing.T) {
+// A copy of a member's directory is started while the member is running.
+func TestClonedMemberRejected(t *testing.T) {
 	t.Parallel()
-	nodes := startKept(t, 3, nil)
+	nodes := startSupervised(t, 3, nil)
 	nodes[0].propose("before")
 	original := nodes[1]
 	original.stop()
@@ -206,7 +204,7 @@ func TestTwinIsRefused(t *testing.T) {
 	original.copyTo(twin.config.DataDir)
 	original.open()
 	original.awaitReady()
-	twin.addr = keep(t, 1, nil)[0].addr
+	twin.addr = newSupervised(t, 1, nil)[0].addr
 	twin.open()
 	twin.awaitTrouble("runs at "+original.addr, "copy of its directory")
 	for i := range 5 {

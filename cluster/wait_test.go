@@ -14,12 +14,12 @@ import (
 	"github.com/treenode/treenode/fsm/tree"
 )
 
-// inTurn asks until it is the question's turn, each time with another request id.
-func (n *testNode) inTurn(q cluster.Question) fsm.Result {
+// chooseUntilServed calls ChooseInTurn until it gets a result, with a new request ID each time.
+func (n *testNode) chooseUntilServed(q cluster.Question) fsm.Result {
 	n.t.Helper()
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	ctx, cancel := context.WithTimeout(context.Background(), waitTimeout)
 	defer cancel()
-	turn := cluster.Turn{For: patience}
+	turn := cluster.Turn{For: waitTimeout}
 	for {
 		r, waiting, err := n.ChooseInTurn(ctx, q, turn)
 		if err != nil {
@@ -33,17 +33,17 @@ func (n *testNode) inTurn(q cluster.Question) fsm.Result {
 	}
 }
 
-// TestTurns has more callers than there is room wait at all nodes, while answers get lost: each
-// gets its claim once, and in the order in which they came. The second time another node
-// comes to lead meanwhile, which learns the order from them.
-func TestTurns(t *testing.T) {
+// More callers than there is capacity wait on all nodes while responses get lost. Each gets its claim
+// once, in order of arrival. In the second round the leader changes, and the new one learns the order
+// from the tickets.
+func TestWaitingClaimsServedInOrder(t *testing.T) {
 	for _, change := range []bool{false, true} {
 		t.Run(fmt.Sprintf("new leader %v", change), func(t *testing.T) {
 			t.Parallel()
 			const callers = 12
-			nodes, lost := startLosing(t, peer.VerbChoose)
-			farm(t, nodes[0], 1, 1)
-			first := nodes[0].choose(anywhere(t, 1, 1))
+			nodes, lost := startLossy(t, peer.VerbChoose)
+			createHosts(t, nodes[0], 1, 1)
+			first := nodes[0].choose(vcpuQuestion(t, 1, 1))
 			var mu sync.Mutex
 			var order []int
 			var wait sync.WaitGroup
@@ -56,9 +56,9 @@ func TestTurns(t *testing.T) {
 				})
 			}
 			for i := range callers {
-				q := anywhere(t, 1, 1)
+				q := vcpuQuestion(t, 1, 1)
 				wait.Go(func() {
-					r := nodes[i%3].inTurn(q)
+					r := nodes[i%3].chooseUntilServed(q)
 					if r.Refused != nil || len(r.Effect.Consumers) != 1 {
 						t.Errorf("caller %d: %+v", i, r)
 						return
@@ -70,7 +70,7 @@ func TestTurns(t *testing.T) {
 				})
 				waiting(i + 1)
 				came := slices.MaxFunc(nodes, func(a, b *testNode) int { return cmp.Compare(a.Now(), b.Now()) }).Now()
-				await(t, "all nodes have a later time", func(context.Context) error { // tickets have that of the node that was asked
+				await(t, "all nodes have a later time", func(context.Context) error { // a ticket carries the time of the node that issued it
 					for _, n := range nodes {
 						if n.Now() <= came {
 							return fmt.Errorf("%s has not", n.config.NodeID)

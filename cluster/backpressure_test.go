@@ -16,10 +16,9 @@ import (
 	"github.com/treenode/treenode/fsm/tree"
 )
 
-// A leader that gets nothing onto its disk takes no more commands than it may hold,
-// and refuses further ones at once, as busy. Once their callers have given up it holds
-// none, and goes on.
-func TestHeldLeaderIsBusy(t *testing.T) {
+// A leader with a blocked disk accepts commands up to its memory limit, and immediately rejects further
+// ones as busy. The memory is released when the callers give up.
+func TestBlockedLeaderReturnsBusy(t *testing.T) {
 	t.Parallel()
 	slow := &disk{}
 	node := start(t, 1, func(c *cluster.Config) {
@@ -43,7 +42,7 @@ func TestHeldLeaderIsBusy(t *testing.T) {
 	slow.hangs.Store(&hang)
 	release := sync.OnceFunc(func() { slow.hangs.Store(nil); close(hang) })
 	t.Cleanup(release)
-	ctx, giveUp := context.WithTimeout(t.Context(), 10*patience)
+	ctx, giveUp := context.WithTimeout(t.Context(), 10*waitTimeout)
 	defer giveUp()
 	fit := cluster.HeldBytesMax / len(encoded)
 	var callers sync.WaitGroup
@@ -64,7 +63,7 @@ func TestHeldLeaderIsBusy(t *testing.T) {
 		}
 		return nil
 	})
-	// With that context it would wait much longer than the test, if it did.
+	// If this call blocked, its context would outlast the test.
 	_, err = node.Propose(ctx, large())
 	expectCode(t, err, cluster.CodeBusy)
 	if n := refused.Load(); n > 0 {

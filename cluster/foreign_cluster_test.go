@@ -14,11 +14,11 @@ import (
 	"github.com/treenode/treenode/fsm/tree"
 )
 
-// foundedAlone starts each node once without join addresses, so that each has a cluster of
-// its own, has some of them take providers, and stops them.
-func foundedAlone(t *testing.T, n int, taken map[int]string) []*keptNode {
+// bootstrapSeparately starts each node as its own cluster, creates providers on some of them, and stops
+// them all.
+func bootstrapSeparately(t *testing.T, n int, taken map[int]string) []*supervisedNode {
 	t.Helper()
-	nodes := keep(t, n, func(_ int, c *cluster.Config) { c.BootstrapExpect, c.Join = 0, nil })
+	nodes := newSupervised(t, n, func(_ int, c *cluster.Config) { c.BootstrapExpect, c.Join = 0, nil })
 	for i, k := range nodes {
 		k.open()
 		k.awaitReady()
@@ -39,8 +39,8 @@ func foundedAlone(t *testing.T, n int, taken map[int]string) []*keptNode {
 	return nodes
 }
 
-// awaitOne waits until all nodes are voters of one cluster.
-func awaitOne(t *testing.T, nodes []*keptNode) {
+// awaitSingleCluster waits until all nodes are voters of one cluster.
+func awaitSingleCluster(t *testing.T, nodes []*supervisedNode) {
 	t.Helper()
 	for _, k := range nodes {
 		await(t, k.config.NodeID+" is in one cluster with all", func(ctx context.Context) error {
@@ -59,7 +59,7 @@ func awaitOne(t *testing.T, nodes []*keptNode) {
 	}
 }
 
-func addressesOf(nodes []*keptNode) []string {
+func addressesOf(nodes []*supervisedNode) []string {
 	var all []string
 	for _, k := range nodes {
 		all = append(all, k.addr)
@@ -67,16 +67,16 @@ func addressesOf(nodes []*keptNode) []string {
 	return all
 }
 
-// Nodes that were each started once alone, and have nothing, become one cluster as soon as
-// they are told of each other; what they had is kept.
-func TestEmptyClustersBecomeOne(t *testing.T) {
+// Empty single-node clusters merge as soon as they are given each other's addresses. Their old data is
+// kept.
+func TestEmptyClustersMerge(t *testing.T) {
 	t.Parallel()
-	nodes := foundedAlone(t, 3, nil)
+	nodes := bootstrapSeparately(t, 3, nil)
 	for _, k := range nodes {
 		k.config.Join = addressesOf(nodes)
 		k.open()
 	}
-	awaitOne(t, nodes)
+	awaitSingleCluster(t, nodes)
 	nodes[1].propose("host")
 	kept := 0
 	for _, k := range nodes {
@@ -91,29 +91,29 @@ func TestEmptyClustersBecomeOne(t *testing.T) {
 	}
 }
 
-// Whose cluster has nothing joins the one that it was told to join, also if that was not
-// told of it, or only of itself, and whichever has the smaller id.
-func TestEmptyClusterJoinsOneThatDoesNotKnowIt(t *testing.T) {
+// An empty cluster joins the cluster at its join addresses, even if that one has no join address for
+// it, and whichever has the smaller ID.
+func TestEmptyClusterJoinsOneWay(t *testing.T) {
 	t.Parallel()
 	for _, first := range [][]string{nil, {"itself"}} {
 		t.Run(fmt.Sprintf("first joins %v", first), func(t *testing.T) {
 			t.Parallel()
-			nodes := foundedAlone(t, 3, nil)
+			nodes := bootstrapSeparately(t, 3, nil)
 			for i, k := range nodes {
 				if i > 0 || first != nil {
 					k.config.Join = []string{nodes[0].addr}
 				}
 				k.open()
 			}
-			awaitOne(t, nodes)
+			awaitSingleCluster(t, nodes)
 		})
 	}
 }
 
-// Clusters that have something never merge, and each serves on and says what it found.
-func TestClustersWithDataStay(t *testing.T) {
+// Clusters with data never merge. Each keeps serving and reports the other.
+func TestClustersWithDataDoNotMerge(t *testing.T) {
 	t.Parallel()
-	nodes := foundedAlone(t, 3, map[int]string{0: "east", 1: "west"})
+	nodes := bootstrapSeparately(t, 3, map[int]string{0: "east", 1: "west"})
 	for _, k := range nodes {
 		k.config.Join = addressesOf(nodes)
 		k.open()
@@ -149,21 +149,20 @@ func TestClustersWithDataStay(t *testing.T) {
 	})
 }
 
-// A node whose cluster has given itself up takes nothing more, and says what it needs, until
-// it is told where to go.
-func TestGivenUpWithoutAddresses(t *testing.T) {
+// A node whose cluster has dissolved accepts no writes, and asks for join addresses until it gets them.
+func TestDissolvedClusterWithoutJoinAddresses(t *testing.T) {
 	t.Parallel()
-	nodes := foundedAlone(t, 2, map[int]string{0: "host"})
+	nodes := bootstrapSeparately(t, 2, map[int]string{0: "host"})
 	first, late := nodes[0], nodes[1]
 	first.open()
 	first.awaitReady()
-	// It ends right after the entry by which its cluster gives itself up.
+	// The node stops right after the entry that dissolves its cluster.
 	plain := &testNode{t: t, config: late.config, addr: late.addr}
 	plain.config.Join = []string{first.addr}
 	plain.open()
 	select {
 	case <-plain.Failed():
-	case <-time.After(patience):
+	case <-time.After(waitTimeout):
 		t.Fatal("its cluster does not give itself up")
 	}
 	if up := new(cluster.GivenUp); !errors.As(plain.Failure(), &up) || up.ClusterID != first.Status().ClusterID {
@@ -187,5 +186,5 @@ func TestGivenUpWithoutAddresses(t *testing.T) {
 	}
 	late.config.Join = []string{first.addr}
 	late.open()
-	awaitOne(t, nodes)
+	awaitSingleCluster(t, nodes)
 }

@@ -8,10 +8,10 @@ import (
 	"github.com/treenode/treenode/cluster"
 )
 
-// What a node went through is known after its next start, and what is alike is one.
-func TestLatelyOutlivesTheProcess(t *testing.T) {
+// Recent events survive a restart, and identical events are merged.
+func TestRecentEventsSurviveRestart(t *testing.T) {
 	t.Parallel()
-	node := startKept(t, 1, nil)[0]
+	node := startSupervised(t, 1, nil)[0]
 	if err := node.Close(); err != nil {
 		t.Fatal(err)
 	}
@@ -29,9 +29,8 @@ func TestLatelyOutlivesTheProcess(t *testing.T) {
 	}
 }
 
-// A server that was removed while it was away is told so when it comes back, and does not
-// look for votes for ever.
-func TestRemovedWhileAway(t *testing.T) {
+// A server that was removed while offline learns that when it returns, instead of campaigning forever.
+func TestRemovedWhileOffline(t *testing.T) {
 	t.Parallel()
 	nodes := start(t, 3, nil)
 	away := others(nodes, leaderOf(t, nodes))[0]
@@ -47,7 +46,7 @@ func TestRemovedWhileAway(t *testing.T) {
 		if err := away.Failure(); !strings.Contains(err.Error(), "removed") {
 			t.Errorf("it stopped for %v", err)
 		}
-	case <-time.After(patience):
+	case <-time.After(waitTimeout):
 		t.Errorf("it goes on: %+v", away.Status())
 	}
 }

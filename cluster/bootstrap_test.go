@@ -10,8 +10,8 @@ import (
 	"github.com/treenode/treenode/cluster/clustertest"
 )
 
-// silentAddr is where connections are taken and nothing is ever said, as if
-// the machine were off; at that address, or at any.
+// silentAddr listens on addr, or on any free address, and never responds, like a machine that is
+// switched off.
 func silentAddr(t *testing.T, addr string) string {
 	t.Helper()
 	l, err := net.Listen("tcp", addr)
@@ -22,9 +22,8 @@ func silentAddr(t *testing.T, addr string) string {
 	return l.Addr().String()
 }
 
-// Join addresses where nobody answers keep those that do answer neither from
-// beginning a cluster nor from joining it.
-func TestSilentJoinAddresses(t *testing.T) {
+// Unresponsive join addresses prevent neither bootstrapping nor joining.
+func TestUnresponsiveJoinAddresses(t *testing.T) {
 	t.Parallel()
 	var silent []string
 	for range 3 {
@@ -32,7 +31,7 @@ func TestSilentJoinAddresses(t *testing.T) {
 	}
 	nodes := start(t, 3, func(c *cluster.Config) { c.Join = slices.Concat(silent, c.Join) })
 
-	late := layOut(t, 1, func(c *cluster.Config) {
+	late := newNodes(t, 1, func(c *cluster.Config) {
 		c.NodeID, c.Join = "late", append(silent, nodes[2].addr)
 	})[0]
 	late.open()
@@ -41,17 +40,17 @@ func TestSilentJoinAddresses(t *testing.T) {
 	sameDigests(t, append(nodes, late))
 }
 
-// A member with a new address tells those that answer, also where the first of
-// them all does not. This one can't become the leader and tell itself.
-func TestNewAddressBesideASilentMember(t *testing.T) {
+// A member announces its new address even if the first member that it tries is unresponsive. It cannot
+// become the leader, so it must reach another node.
+func TestNewAddressWithUnresponsiveMember(t *testing.T) {
 	t.Parallel()
 	nodes := start(t, 3, nil)
-	moved := layOut(t, 1, func(c *cluster.Config) {
+	moved := newNodes(t, 1, func(c *cluster.Config) {
 		c.NodeID, c.NonVoter, c.Join = "moved", true, []string{nodes[2].addr}
 	})[0]
 	moved.open()
 	moved.awaitReady()
-	// Members are asked in the order in which the cluster took them in.
+	// Members are contacted in the order in which they joined.
 	if err := errors.Join(nodes[0].Close(), moved.Close()); err != nil {
 		t.Fatal(err)
 	}

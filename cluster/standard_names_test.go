@@ -10,9 +10,9 @@ import (
 	"github.com/treenode/treenode/fsm/tree"
 )
 
-// What a newer program knows reaches a cluster that is there, once every member reads
-// how, and by the log: also nodes that don't know the names by themselves.
-func TestNewerNamesReachAll(t *testing.T) {
+// The standard names of a newer version are added through the log once every member supports that, so
+// they also reach nodes that do not have them built in.
+func TestNewStandardNamesReplicate(t *testing.T) {
 	t.Parallel()
 	i := 0
 	nodes := start(t, 3, func(c *cluster.Config) {
@@ -20,7 +20,7 @@ func TestNewerNamesReachAll(t *testing.T) {
 			c.Level = fsm.LevelGenerations
 			return
 		}
-		cluster.KnowNames(c, tree.AddStandardNames{Classes: []string{"NEW_CLASS"}, Traits: []string{"HW_NEW"}})
+		cluster.SetStandardNames(c, tree.AddStandardNames{Classes: []string{"NEW_CLASS"}, Traits: []string{"HW_NEW"}})
 	})
 	old := nodes[2]
 	if leaderOf(t, nodes) == old {

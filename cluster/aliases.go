@@ -16,77 +16,73 @@ import (
 	"github.com/treenode/treenode/fsm"
 )
 
-// The packages below describe what a node is asked, returns and tells. Its users know it under
-// these names.
+// Aliases for the types of subpackages that appear in the API of a Node.
 
 type (
-	// Code names the reason why the cluster could not say what became of a
-	// request, or why it certainly did not happen.
+	// Code identifies why a request was not applied, or why its outcome is unknown.
 	Code = errs.Code
-	// Error is every error that a Node's methods return.
+	// Error is the type of all errors returned by the methods of a Node.
 	Error = errs.Error
-	// GivenUp is why a node stopped whose cluster has given itself up.
+	// GivenUp is the failure of a node whose empty cluster dissolved in order to join another.
 	GivenUp = errs.GivenUp
-	// DamageError is damage found in what a node keeps on disk.
+	// DamageError reports corruption in a node's data directory.
 	DamageError = datadir.DamageError
 
-	// Checkpoint is a state that more than half of the voters have found to be the
-	// same.
+	// Checkpoint is a state digest on which a majority of the voters agreed.
 	Checkpoint = checkpoint.Checkpoint
 	// Digest is the SHA-256 of a state; see fsm.View.Digest.
 	Digest = checkpoint.Digest
-	// Divergence is why a node stopped whose state is not the one that the other
-	// nodes have at the same index. It is the cause inside a *fsm.Halt.
+	// Divergence is the failure of a node whose state differs from that of the other nodes at the same
+	// index. It is wrapped in a *fsm.Halt.
 	Divergence = checkpoint.Divergence
 
-	// Member is one server of the configuration.
+	// Member is a server in the Raft configuration.
 	Member = roster.Member
 
-	// JoinToken is a token without its secret, which only its maker was shown.
+	// JoinToken describes a join token. It omits the secret, which is shown only at creation.
 	JoinToken = membership.JoinToken
-	// OtherCluster is a cluster at the addresses that a node was told to join, and not the
-	// node's own.
+	// OtherCluster is a different cluster found at a node's join addresses.
 	OtherCluster = membership.OtherCluster
 
-	// Renewed is the answer to a renewal of claims that end with their holders.
+	// Renewed is the result of renewing the leases of claims.
 	Renewed = holds.Renewed
-	// Beat is a call of a host's agent.
+	// Beat is a heartbeat from a host's agent.
 	Beat = holds.Beat
-	// Silence is what the leader does not hear of the hosts' agents.
+	// Silence reports the agent heartbeats that the leader is missing.
 	Silence = holds.Silence
 
-	// Question is a claim that does not say where: the leader chooses the places.
+	// Question is a scheduling request: a claim for which the leader chooses the providers.
 	Question = propose.Question
-	// Turn is how a question waits where there is no room, and Waiting what for.
+	// Turn specifies how a Question waits in the queue if capacity is lacking.
 	Turn = propose.Turn
-	// Waiting says what a claim waits for that found no room yet.
+	// Waiting describes what a queued claim is waiting for.
 	Waiting = propose.Waiting
-	// Chosen is what a question leads to on one state.
+	// Chosen is the outcome of evaluating a Question on one state.
 	Chosen = propose.Chosen
-	// Origin is where a change comes from.
+	// Origin identifies who requested a change.
 	Origin = propose.Origin
-	// Company are commands that are about to be proposed at the same time, and share an entry.
+	// Company groups commands that are proposed concurrently, so that they share a log entry.
 	Company = propose.Company
-	// Tracer draws where the time of a request goes.
+	// Tracer records trace spans for requests.
 	Tracer = propose.Tracer
-	// Span is a part of a request on its way.
+	// Span is one timed operation in a trace.
 	Span = propose.Span
 
-	// Space is what a file system has.
+	// Space holds the size and free space of a file system.
 	Space = disk.Space
-	// DiskError is a disk that takes no more: it is full, or read-only.
+	// DiskError reports a disk that is full or read-only.
 	DiskError = disk.Error
 
-	// Event is something that a node has done, for who counts it.
+	// Event describes something that a node did, for metrics.
 	Event = event.Event
-	// EventKind says what an Event is about.
+	// EventKind is the type of an Event.
 	EventKind = event.Kind
 )
 
-// ErrRemoved is why a node stopped that the cluster has removed.
+// ErrRemoved is the failure of a node that was removed from the cluster.
 var ErrRemoved = replica.ErrRemoved
 
-// The codes; see package errs.
+// Error codes; see package errs.
 const (
 	CodeNoLeader        = errs.NoLeader
 	CodeNotReady        = errs.NotReady
@@ -125,7 +121,7 @@ const (
 	EventSilence    = event.Silence
 )
 
-// The spans of a request, by name; see package propose.
+// Span names; see package propose.
 const (
 	SpanPropose   = propose.SpanPropose
 	SpanQueue     = propose.SpanQueue
@@ -137,26 +133,26 @@ const (
 	SpanCatchUp   = propose.SpanCatchUp
 )
 
-// WithOrigin returns a context whose proposals are of that origin.
+// WithOrigin returns a context that attributes proposals to o.
 func WithOrigin(ctx context.Context, o Origin) context.Context { return propose.WithOrigin(ctx, o) }
 
-// OriginOf returns the origin of a context's proposals. False means that the
-// change is the node's own.
+// OriginOf returns the origin set by WithOrigin. It returns false if there is none, which means that
+// the node itself issues the change.
 func OriginOf(ctx context.Context) (Origin, bool) { return propose.OriginOf(ctx) }
 
-// Overtaken reports whether a choice was refused because the state had changed: it is to be
-// made again.
+// Overtaken reports whether a choice was rejected because of a concurrent write, and should be made
+// again.
 func Overtaken(r *fsm.Result) bool { return propose.Overtaken(r) }
 
-// CheckJoinToken returns an error if a text is not a join token. The error does not quote
-// the text.
+// CheckJoinToken returns an error if text is not a well-formed join token. The error never includes
+// text.
 func CheckJoinToken(text string) error { return membership.CheckJoinToken(text) }
 
-// SpaceOf returns what the file system of a directory has.
+// SpaceOf returns the size and free space of the file system that contains dir.
 func SpaceOf(dir string) (Space, error) { return disk.SpaceOf(dir) }
 
 // Codes returns every code of this package.
 func Codes() []Code { return errs.Codes() }
 
-// OfDirectory gives an error about a data directory its code.
+// OfDirectory wraps an error about a data directory in an *Error with the matching code.
 func OfDirectory(err error) error { return errs.OfDirectory(err) }

@@ -14,10 +14,10 @@ import (
 	"github.com/treenode/treenode/cluster/audit"
 )
 
-func audited(c *cluster.Config) { c.AuditDir = filepath.Join(c.DataDir, "audit") }
+func enableAudit(c *cluster.Config) { c.AuditDir = filepath.Join(c.DataDir, "audit") }
 
-// auditOf waits until a node's audit has a request, and returns its report.
-func auditOf(t *testing.T, n *testNode, request string) (report audit.Report) {
+// awaitAudit waits until a node's audit log contains a request, and returns its report.
+func awaitAudit(t *testing.T, n *testNode, request string) (report audit.Report) {
 	t.Helper()
 	await(t, "the audit of "+n.config.NodeID+" has request "+request, func(context.Context) error {
 		if _, ok := recordOf(t, n, request); !ok {
@@ -32,7 +32,7 @@ func auditOf(t *testing.T, n *testNode, request string) (report audit.Report) {
 	return report
 }
 
-// recordOf returns the only line of a request that is no repetition.
+// recordOf returns the audit record of a request's first execution, ignoring retries.
 func recordOf(t *testing.T, n *testNode, request string) (found audit.Record, ok bool) {
 	t.Helper()
 	for l, err := range audit.Lines(n.config.AuditDir) {
@@ -58,16 +58,16 @@ func sameAudits(t *testing.T, a, b audit.Report) audit.Comparison {
 	return c
 }
 
-// Every node writes down the same, whichever took the change and also after restarts.
+// All nodes write the same audit log, whichever node received a change, and across restarts.
 func TestAuditsAreEqual(t *testing.T) {
 	t.Parallel()
-	nodes := start(t, 3, audited)
+	nodes := start(t, 3, enableAudit)
 	var requests []string
 	change := func(n *testNode, name string) {
 		o := operator
 		o.Request, o.Client, o.GlobalRequest = "req-"+name, "192.0.2.7", "req-all"
 		cmd := createRoot(t, name)
-		n.mustAs(o, cmd)
+		n.mustProposeAs(o, cmd)
 		requests = append(requests, cmd.RequestID.String())
 	}
 	for i, n := range nodes {
@@ -91,7 +91,7 @@ func TestAuditsAreEqual(t *testing.T) {
 	last := refused.RequestID.String()
 	reports := make([]audit.Report, len(nodes))
 	for i, n := range nodes {
-		reports[i] = auditOf(t, n, last)
+		reports[i] = awaitAudit(t, n, last)
 		for j, request := range requests {
 			r, ok := recordOf(t, n, request)
 			if !ok || r.User != operator.User || r.Outcome != audit.Applied || !strings.HasPrefix(r.APIRequest, "req-") {
@@ -124,26 +124,26 @@ func TestAuditsAreEqual(t *testing.T) {
 	}
 }
 
-// What a follower did not apply (the leader had the first of it on its way), because a snapshot took it there, is a gap.
-// It begins with the last entry that is written, where no line says that it is all there.
-func TestAuditGapOfASnapshot(t *testing.T) {
+// Entries that a follower skips by installing a snapshot appear as a gap in its audit log. The gap
+// starts at the last written entry unless a record marks that entry as complete.
+func TestSnapshotLeavesAuditGap(t *testing.T) {
 	t.Parallel()
 	nodes := start(t, 3, func(c *cluster.Config) {
 		c.TrailingLogs = 1
-		audited(c)
+		enableAudit(c)
 	})
 	leader := leaderOf(t, nodes)
 	away := others(nodes, leader)[0]
 	before := createRoot(t, "before")
 	leader.propose(before)
-	auditOf(t, away, before.RequestID.String())
+	awaitAudit(t, away, before.RequestID.String())
 	if err := away.Close(); err != nil {
 		t.Fatal(err)
 	}
 	for i := range 20 {
 		leader.propose(createRoot(t, fmt.Sprintf("host%d", i)))
 	}
-	for _, n := range others(nodes, away) { // either may lead by then
+	for _, n := range others(nodes, away) { // either may be the leader by then
 		if err := n.Snapshot(); err != nil {
 			t.Fatal(err)
 		}
@@ -152,32 +152,32 @@ func TestAuditGapOfASnapshot(t *testing.T) {
 	away.awaitReady()
 	after := createRoot(t, "after")
 	leader.propose(after)
-	r := auditOf(t, away, after.RequestID.String())
+	r := awaitAudit(t, away, after.RequestID.String())
 	known, _ := recordOf(t, away, before.RequestID.String())
 	if len(r.Gaps) != 1 || r.Gaps[0][0] < known.Index || r.Gaps[0][1] < r.Gaps[0][0]+10 {
 		t.Errorf("gaps %v after index %d", r.Gaps, known.Index)
 	}
-	sameAudits(t, auditOf(t, leader, after.RequestID.String()), r)
+	sameAudits(t, awaitAudit(t, leader, after.RequestID.String()), r)
 }
 
-// A node that can't write its audit does not go on, and does not start.
-func TestNodeWithoutItsAuditFails(t *testing.T) {
+// A node that cannot write its audit log stops, and does not start again.
+func TestAuditWriteFailureStopsNode(t *testing.T) {
 	t.Parallel()
 	nodes := start(t, 1, func(c *cluster.Config) {
-		audited(c)
+		enableAudit(c)
 		c.AuditFileBytes = 1 // a file for each entry
 	})
 	n := nodes[0]
 	first := createRoot(t, "a")
 	n.propose(first)
-	auditOf(t, n, first.RequestID.String()) // it is written beside the answer
+	awaitAudit(t, n, first.RequestID.String()) // the audit log is written asynchronously
 	files := mustReadDir(t, n.config.AuditDir)
-	if err := os.Mkdir(filepath.Join(n.config.AuditDir, "audit-000100.jsonl"), 0o700); err != nil { // in the way
+	if err := os.Mkdir(filepath.Join(n.config.AuditDir, "audit-000100.jsonl"), 0o700); err != nil { // blocks the next file
 		t.Fatal(err)
 	}
 	failed := new(audit.WriteError)
 	for i := 0; ; i++ {
-		ctx, cancel := context.WithTimeout(t.Context(), patience)
+		ctx, cancel := context.WithTimeout(t.Context(), waitTimeout)
 		_, err := n.Propose(ctx, createRoot(t, fmt.Sprintf("b%d", i)))
 		cancel()
 		if err != nil {
@@ -191,7 +191,7 @@ func TestNodeWithoutItsAuditFails(t *testing.T) {
 	if !errors.As(n.Failure(), &failed) || !strings.Contains(n.Failure().Error(), "audit-000100.jsonl") {
 		t.Errorf("it failed for %v", n.Failure())
 	}
-	_ = n.Close() // tells the same
+	_ = n.Close() // returns the same failure
 	damaged := slices.MaxFunc(files, func(a, b os.DirEntry) int { return strings.Compare(a.Name(), b.Name()) })
 	for _, f := range mustReadDir(t, n.config.AuditDir) {
 		if f.Name() > damaged.Name() {

@@ -23,8 +23,8 @@ import (
 	"github.com/treenode/treenode/cluster/offline"
 )
 
-// keysOf are named keys, the first of them active. The last byte of a name is its
-// key's.
+// keysOf returns keys with the given names; the first is active. Each key is derived from the last byte
+// of its name.
 func keysOf(t testing.TB, names ...string) *atrest.Keys {
 	t.Helper()
 	var text strings.Builder
@@ -42,8 +42,8 @@ func keysOf(t testing.TB, names ...string) *atrest.Keys {
 	return k
 }
 
-// holding are the files below a directory that hold a text.
-func holding(t *testing.T, dir, text string) (found []string) {
+// filesContaining returns the files under dir that contain text.
+func filesContaining(t *testing.T, dir, text string) (found []string) {
 	t.Helper()
 	for path, b := range filesBelow(t, dir) {
 		if bytes.Contains(b, []byte(text)) {
@@ -58,7 +58,7 @@ func filesBelow(t *testing.T, dir string) map[string][]byte {
 	all := map[string][]byte{}
 	err := filepath.WalkDir(dir, func(path string, e fs.DirEntry, err error) error {
 		if err == nil && e.Type().IsRegular() {
-			all[path], err = os.ReadFile(path) //nolint:gosec // of this test
+			all[path], err = os.ReadFile(path) //nolint:gosec // a path created by this test
 		}
 		if errors.Is(err, fs.ErrNotExist) { // removed meanwhile
 			delete(all, path)
@@ -72,7 +72,7 @@ func filesBelow(t *testing.T, dir string) map[string][]byte {
 	return all
 }
 
-// wantPrivate fails the test if others can get at anything in a directory.
+// wantPrivate fails the test if other users can access anything in dir.
 func wantPrivate(t *testing.T, dir string) {
 	t.Helper()
 	seen := 0
@@ -116,15 +116,14 @@ func awaitKeys(t *testing.T, r *atrest.Ring, write func(), want ...string) {
 	})
 }
 
-// Some nodes encrypt and others don't; snapshots go between them; a key is
-// exchanged while they run; one that is missing is asked for by its name; and a
-// damaged directory is rebuilt as any other. In no file of a node that encrypts,
-// set aside or not, is there anything that was written.
+// In a cluster where only some nodes encrypt, this test transfers snapshots, rotates a key, starts
+// without a key and rebuilds a corrupt directory. No file of an encrypting node, even in quarantine,
+// may contain plaintext.
 func TestEncryptedCluster(t *testing.T) {
 	t.Parallel()
 	rings := []*atrest.Ring{atrest.NewRing(keysOf(t, "march1")), nil, atrest.NewRing(keysOf(t, "own3"))}
 	engines := []logstore.Engine{logstore.EngineWAL, logstore.EngineWAL, logstore.EngineBolt}
-	nodes := startKept(t, 3, func(i int, c *cluster.Config) {
+	nodes := startSupervised(t, 3, func(i int, c *cluster.Config) {
 		c.Keys, c.RaftLog = rings[i], engines[i]
 		c.SnapshotThreshold, c.TrailingLogs = 20, 10
 	})
@@ -147,9 +146,9 @@ func TestEncryptedCluster(t *testing.T) {
 	}
 	snapshots()
 	write(5)
-	alike(t, nodes)
+	awaitSameState(t, nodes)
 
-	// A key is exchanged while everything goes on.
+	// Rotate a key while the cluster is running.
 	r := rings[0]
 	if err := r.Replace(keysOf(t, "april2", "march1")); err != nil {
 		t.Fatal(err)
@@ -162,7 +161,7 @@ func TestEncryptedCluster(t *testing.T) {
 		t.Errorf("nothing needs march1 any more: %v", err)
 	}
 
-	// One that is away gets a snapshot from the others, from an encrypted one or not.
+	// A node that was offline receives a snapshot, whether or not the sender encrypts.
 	first := nodes[0]
 	if err := first.Close(); err != nil {
 		t.Fatal(err)
@@ -177,12 +176,12 @@ func TestEncryptedCluster(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if got := holding(t, first.config.DataDir, "payload"); len(got) > 0 {
+	if got := filesContaining(t, first.config.DataDir, "payload"); len(got) > 0 {
 		t.Errorf("what was written is in %v", got)
 	}
 
-	// Without the key, and with another one of the same name, it does not start, says
-	// which is missing, and leaves the directory as it is.
+	// If the key is missing or wrong, the node does not start, names the key, and leaves the directory
+	// unchanged.
 	before := filesBelow(t, filepath.Join(first.config.DataDir, "raft-wal"))
 	for name, keys := range map[string]*atrest.Ring{"none": nil, "wrong": atrest.NewRing(keysOf(t, "april9"))} {
 		first.config.Keys = keys
@@ -216,9 +215,9 @@ func TestEncryptedCluster(t *testing.T) {
 	first.config.Keys = r
 	first.open()
 	first.awaitReady()
-	alike(t, nodes)
+	awaitSameState(t, nodes)
 
-	// Damage to what is encrypted is found, and rebuilt.
+	// Corruption of encrypted data is detected, and the node is rebuilt.
 	old := first.Status().RaftID
 	if err := first.Close(); err != nil {
 		t.Fatal(err)
@@ -245,18 +244,18 @@ func TestEncryptedCluster(t *testing.T) {
 		return first.Ready(ctx)
 	})
 	write(3)
-	alike(t, nodes)
+	awaitSameState(t, nodes)
 	for i, k := range nodes {
 		wantPrivate(t, k.config.DataDir)
-		got := holding(t, k.config.DataDir, "payload")
+		got := filesContaining(t, k.config.DataDir, "payload")
 		if (len(got) > 0) == (rings[i] != nil) {
 			t.Errorf("node %d: what was written is in %v", i+1, got)
 		}
 	}
 }
 
-// A node of which nothing was encrypted begins to, and ends it again; an older
-// program is kept away meanwhile.
+// Encryption can be enabled and disabled on an existing node. While it is enabled, older versions
+// cannot open the directory.
 func TestEncryptionIsTurnedOnAndOff(t *testing.T) {
 	t.Parallel()
 	n := start(t, 1, func(c *cluster.Config) { c.SnapshotThreshold, c.TrailingLogs = 1000, 1 })[0]
@@ -283,7 +282,7 @@ func TestEncryptionIsTurnedOnAndOff(t *testing.T) {
 	if got := format(); got != "2" {
 		t.Errorf("format %s", got)
 	}
-	if got := holding(t, n.config.DataDir, "during"); len(got) > 0 {
+	if got := filesContaining(t, n.config.DataDir, "during"); len(got) > 0 {
 		t.Errorf("what was written is in %v", got)
 	}
 	n.config.Keys = atrest.NewRing(keysOf(t, "plain", "k1"))
@@ -306,21 +305,21 @@ func TestEncryptionIsTurnedOnAndOff(t *testing.T) {
 	}
 }
 
-// Others are kept out of what a node writes, whatever the umask is, also where an
-// older version let them in; of the directory itself it is said how to.
-func TestNobodyElseGetsIn(t *testing.T) {
+// A node's files are private regardless of the umask, even those that an older version left accessible.
+// For the directory itself, the node logs the chmod command to run.
+func TestFilePermissions(t *testing.T) {
 	t.Parallel()
 	for _, engine := range []logstore.Engine{logstore.EngineWAL, logstore.EngineBolt} {
-		var saying sync.Mutex // also of loggers that outlive Close
+		var logMu sync.Mutex // also guards against loggers that outlive Close
 		var buffer bytes.Buffer
-		said := func() string {
-			saying.Lock()
-			defer saying.Unlock()
+		logged := func() string {
+			logMu.Lock()
+			defer logMu.Unlock()
 			return buffer.String()
 		}
-		n := layOut(t, 1, func(c *cluster.Config) {
+		n := newNodes(t, 1, func(c *cluster.Config) {
 			c.RaftLog, c.SnapshotThreshold, c.TrailingLogs = engine, 1000, 1
-			c.Logger = hclog.New(&hclog.LoggerOptions{Output: &buffer, Level: hclog.Warn, Mutex: &saying})
+			c.Logger = hclog.New(&hclog.LoggerOptions{Output: &buffer, Level: hclog.Warn, Mutex: &logMu})
 		})[0]
 		n.open()
 		n.awaitReady()
@@ -336,8 +335,8 @@ func TestNobodyElseGetsIn(t *testing.T) {
 		if err := n.Close(); err != nil {
 			t.Fatal(err)
 		}
-		if strings.Contains(said(), "chmod") {
-			t.Errorf("said for nothing: %s", said())
+		if strings.Contains(logged(), "chmod") {
+			t.Errorf("said for nothing: %s", logged())
 		}
 		err := filepath.WalkDir(n.config.DataDir, func(path string, e fs.DirEntry, err error) error {
 			if err == nil {
@@ -345,7 +344,7 @@ func TestNobodyElseGetsIn(t *testing.T) {
 				if e.IsDir() {
 					mode = 0o755
 				}
-				err = os.Chmod(path, mode) //nolint:gosec // of this test
+				err = os.Chmod(path, mode) //nolint:gosec // a path created by this test
 			}
 			return err
 		})
@@ -358,8 +357,8 @@ func TestNobodyElseGetsIn(t *testing.T) {
 		if err := n.Close(); err != nil {
 			t.Fatal(err)
 		}
-		if !strings.Contains(said(), "chmod 0700 "+n.config.DataDir) {
-			t.Errorf("not said: %s", said())
+		if !strings.Contains(logged(), "chmod 0700 "+n.config.DataDir) {
+			t.Errorf("not said: %s", logged())
 		}
 		if err := os.Chmod(n.config.DataDir, 0o700); err != nil { //nolint:gosec // a directory
 			t.Fatal(err)
@@ -368,7 +367,7 @@ func TestNobodyElseGetsIn(t *testing.T) {
 	}
 }
 
-// A cluster that is made of an encrypted directory is encrypted too.
+// A cluster recovered from an encrypted directory is encrypted too.
 func TestRecoveredStaysEncrypted(t *testing.T) {
 	t.Parallel()
 	keys := keysOf(t, "k1")
@@ -387,7 +386,7 @@ func TestRecoveredStaysEncrypted(t *testing.T) {
 	if err := d.Close(); err != nil {
 		t.Fatal(err)
 	}
-	if got := holding(t, n.config.DataDir, "payload"); len(got) > 0 {
+	if got := filesContaining(t, n.config.DataDir, "payload"); len(got) > 0 {
 		t.Errorf("what was written is in %v", got)
 	}
 	wantPrivate(t, n.config.DataDir)

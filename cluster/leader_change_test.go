@@ -7,9 +7,9 @@ import (
 	"github.com/treenode/treenode/cluster"
 )
 
-// What a node has asked a leader that never answers, it asks the next one as soon
-// as there is one, and does not wait for the end of the caller's patience.
-func TestNextLeaderIsAsked(t *testing.T) {
+// A call to an unresponsive leader is retried as soon as there is a new leader, without waiting for the
+// caller's deadline.
+func TestRetryOnLeaderChange(t *testing.T) {
 	t.Parallel()
 	for name, ask := range map[string]func(context.Context, *testNode) error{
 		"write": func(ctx context.Context, n *testNode) error {
@@ -22,14 +22,14 @@ func TestNextLeaderIsAsked(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			nodes := start(t, 3, func(c *cluster.Config) { c.Timing.Request = 100 * patience })
+			nodes := start(t, 3, func(c *cluster.Config) { c.Timing.Request = 100 * waitTimeout })
 			hung := leaderOf(t, nodes)
 			follower, next := others(nodes, hung)[0], others(nodes, hung)[1]
 			follower.net.silent.Store(&hung.addr)
 			done := make(chan error, 1)
 			go func() { done <- ask(context.Background(), follower) }()
 			handOver(hung, next.config.NodeID)
-			ctx, cancel := context.WithTimeout(context.Background(), patience)
+			ctx, cancel := context.WithTimeout(context.Background(), waitTimeout)
 			defer cancel()
 			select {
 			case err := <-done:

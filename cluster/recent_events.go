@@ -1,0 +1,137 @@
+package cluster
+
+import (
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+
+	"github.com/treenode/treenode/cluster/datadir"
+	"github.com/treenode/treenode/cluster/event"
+	"github.com/treenode/treenode/cluster/propose"
+	"github.com/treenode/treenode/cluster/signal"
+)
+
+// A supervised node retains its notable events of the last day, across restarts, so that an on-call
+// operator can see them without reading every node's log.
+
+// Happening is a recent event on a node, or several identical events.
+type Happening = datadir.Happening
+
+// The kinds of a Happening.
+const (
+	HappenedStart    = "start"    // a process started on the data directory
+	HappenedFailure  = "failure"  // the node failed, and was reopened if possible
+	HappenedDamage   = "damage"   // corrupt data was quarantined, to be rebuilt from peers
+	HappenedElection = "election" // a leader was elected
+	HappenedClock    = "clock"    // a voter's clock was wrong; reported by the leader
+	HappenedSilence  = "silence"  // claims expired after missed heartbeats; reported by the leader
+)
+
+const (
+	recentEventsRetention = 24 * time.Hour
+	maxRecentEvents       = 48
+	// recentEventsSaveInterval is how often new events are written to disk.
+	recentEventsSaveInterval = 5 * time.Second
+	// recentEventsMergeWindow is the period within which identical events are merged.
+	recentEventsMergeWindow = time.Hour
+	maxEventMessageBytes    = 400
+)
+
+// recentEvents holds a node's recent events. Recording and listing them never blocks on disk I/O.
+type recentEvents struct {
+	mu          sync.Mutex
+	events      []Happening // oldest first
+	quarantined []string
+	dirty       bool
+}
+
+// record adds an event at the current time.
+func (r *recentEvents) record(kind, message string) { r.recordN(kind, message, 1) }
+
+// recordN adds count identical events.
+func (r *recentEvents) recordN(kind, message string, count int) {
+	now := time.Now().UTC()
+	message = propose.Cut(message, maxEventMessageBytes)
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.dirty = true
+	for i := range r.events {
+		if e := &r.events[i]; e.Kind == kind && e.What == message && now.Sub(e.First) < recentEventsMergeWindow {
+			e.Count, e.Last = e.Count+count, now
+			return
+		}
+	}
+	r.events = append(r.events, Happening{Kind: kind, What: message, First: now, Last: now, Count: count})
+	r.events = r.events[max(0, len(r.events)-maxRecentEvents):]
+}
+
+// observe records e if it is of interest to operators.
+func (r *recentEvents) observe(e event.Event) {
+	switch e.Kind {
+	case event.Leader:
+		r.record(HappenedElection, "a leader was elected")
+	case event.Aside:
+		r.record(HappenedDamage, fmt.Sprintf("set aside, to be filled by the others: %v", e.Err))
+	case event.Failure:
+		r.record(HappenedFailure, fmt.Sprint(e.Err))
+	case event.Silence:
+		if e.Count > 0 {
+			r.recordN(HappenedSilence, "claims ended because their holders were silent", e.Count)
+		}
+	case event.Clock:
+		r.record(HappenedClock, fmt.Sprint(e.Err))
+	default:
+	}
+}
+
+// list returns the events of the last day, and the quarantined directories that still exist.
+func (r *recentEvents) list() ([]Happening, []string) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.events = slices.DeleteFunc(r.events, func(e Happening) bool { return time.Since(e.Last) > recentEventsRetention })
+	return slices.Clone(r.events), slices.Clone(r.quarantined)
+}
+
+// load reads the events saved by earlier processes, and records this start.
+func (r *recentEvents) load(dir, version string, log hclog.Logger) {
+	saved, err := datadir.ReadLately(dir)
+	if err != nil {
+		log.Debug("the note of what happened before this start can't be read", "error", err)
+	}
+	r.events = saved.Events
+	r.record(HappenedStart, "version "+version+" was started")
+}
+
+// saveLoop periodically saves the events and lists the quarantined directories. It does so a last time
+// after done is closed.
+func (r *recentEvents) saveLoop(dir string, done <-chan struct{}, log hclog.Logger) {
+	tick := time.NewTicker(recentEventsSaveInterval)
+	defer tick.Stop()
+	for {
+		stopping := signal.Closed(done)
+		if quarantined, err := datadir.SetAside(dir); err == nil {
+			r.mu.Lock()
+			r.quarantined = quarantined
+			r.mu.Unlock()
+		}
+		r.mu.Lock()
+		dirty, snapshot := r.dirty, datadir.Lately{Events: slices.Clone(r.events)}
+		r.dirty = false
+		r.mu.Unlock()
+		if dirty {
+			if err := snapshot.Save(dir); err != nil {
+				log.Debug("the note of what happened can't be written", "error", err)
+			}
+		}
+		if stopping {
+			return
+		}
+		select {
+		case <-tick.C:
+		case <-done:
+		}
+	}
+}
