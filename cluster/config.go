@@ -143,9 +143,9 @@ func (c *Config) validate() error {
 	case c.Level < 0 || c.Level > fsm.Level:
 		return errs.New(errs.Invalid, nil, "entry-level is %d; it must be from %d to %d", c.Level, fsm.LevelFirst, fsm.Level)
 	case c.AuditFileBytes < 0 || c.AuditFiles < 0:
-		return errs.New(errs.Invalid, nil, "the audit has files of %d bytes, %d of them; both must be above 0", c.AuditFileBytes, c.AuditFiles)
+		return errs.New(errs.Invalid, nil, "audit file size (%d bytes) and file count (%d) must be positive", c.AuditFileBytes, c.AuditFiles)
 	case c.BootstrapExpect > 1 && len(c.Join) == 0 && !c.hasIdentity(): // an existing member knows its peers
-		return errs.New(errs.Invalid, nil, "bootstrap-expect %d needs join addresses to find the other nodes at", c.BootstrapExpect)
+		return errs.New(errs.Invalid, nil, "bootstrap-expect %d needs join addresses of the other nodes", c.BootstrapExpect)
 	}
 	if c.Certificates == nil {
 		c.Certificates = func() []peer.Certificate { return nil }

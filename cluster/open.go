@@ -41,10 +41,10 @@ func open(config Config) (_ *Node, err error) {
 		return nil, errs.New(errs.Invalid, err, "data directory %s can't be read", config.DataDir)
 	}
 	if corruptionMark != nil {
-		return nil, errs.New(errs.Invalid, corruptionMark.Damage(), "data directory %s is not used while it has %s", config.DataDir, datadir.MarkFile)
+		return nil, errs.New(errs.Invalid, corruptionMark.Damage(), "data directory %s cannot be used while it contains %s", config.DataDir, datadir.MarkFile)
 	}
 	if _, err := datadir.FinishFounding(config.DataDir); err != nil {
-		return nil, errs.New(errs.Invalid, err, "data directory %s: what was restored or recovered can't be moved to its place", config.DataDir)
+		return nil, errs.New(errs.Invalid, err, "data directory %s: cannot move the restored or recovered files into place", config.DataDir)
 	}
 	id, err := datadir.Open(config.DataDir, config.NodeID)
 	if err != nil {
@@ -55,10 +55,10 @@ func open(config Config) (_ *Node, err error) {
 	}
 	level, err := datadir.ReadLevel(config.DataDir, id.ClusterID)
 	if err != nil {
-		config.Logger.Warn("the note about which kinds of entries the log has can't be read: it is made again", "error", err)
+		config.Logger.Warn("cannot read the log format level file; recreating it", "error", err)
 	}
 	if mode := datadir.ForOthers(config.DataDir); mode != 0 {
-		config.Logger.Warn("other users can get into the data directory", "mode", mode.String(), "run", "chmod 0700 "+config.DataDir)
+		config.Logger.Warn("other users can access the data directory", "mode", mode.String(), "run", "chmod 0700 "+config.DataDir)
 	}
 	if err := datadir.KeepOwnPrivate(config.DataDir); err != nil {
 		return nil, errs.New(errs.Invalid, err, "data directory %s", config.DataDir)
@@ -147,7 +147,7 @@ func open(config Config) (_ *Node, err error) {
 		go n.membership.Announce()
 	case len(config.Join) == 0 && !id.Joining:
 		if err := n.membership.BootstrapAlone(); err != nil {
-			return nil, errs.New(errs.Internal, err, "the cluster does not begin")
+			return nil, errs.New(errs.Internal, err, "cannot bootstrap the cluster")
 		}
 	default:
 		go n.membership.Form()
@@ -181,7 +181,7 @@ func checkNotDiverged(dir string) error {
 		if d.Agreed == (datadir.Digest{}) { // no majority, so this node's state may be the correct one
 			advice = "and decide which is right; leave all of them as they are until then"
 		}
-		return errs.New(errs.Halted, d, "this node halted, and stays so: compare its data directory with another node's (treenode inspect), "+
+		return errs.New(errs.Halted, d, "this node halted and will not start: compare its data directory with another node's (treenode inspect), "+
 			advice+"; or remove %s to start it as it is", filepath.Join(dir, datadir.DivergedFile))
 	}
 	return nil

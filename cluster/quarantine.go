@@ -53,9 +53,9 @@ func (c *Config) quarantine(ctx context.Context, listen func() (peer.Network, er
 			return err
 		}
 	}
-	c.Logger.Warn("setting the damaged directory aside", "cause", m.Damage(), "to", c.path(m.Aside), "new", c.NodeID+"@"+m.Instance)
+	c.Logger.Warn("quarantining the corrupt data directory", "cause", m.Damage(), "to", c.path(m.Aside), "new", c.NodeID+"@"+m.Instance)
 	if err := m.MoveAside(c.DataDir, c.afterQuarantineStep); err != nil {
-		return fmt.Errorf("setting %s aside: %w", c.DataDir, err)
+		return fmt.Errorf("quarantining %s: %w", c.DataDir, err)
 	}
 	id := datadir.Identity{Format: datadir.FormatPlain, NodeID: c.NodeID, Instance: m.Instance, ClusterID: m.ClusterID, Joining: true}
 	if err := errors.Join(c.afterQuarantineStep("moved"), id.Save(c.DataDir), c.afterQuarantineStep("named")); err != nil {
@@ -135,13 +135,13 @@ func (n *Node) pruneQuarantined() {
 	}
 	old, err := datadir.TooMuchAside(n.config.DataDir)
 	if err != nil {
-		n.log.Warn("what was set aside can't be listed", "error", err)
+		n.log.Warn("cannot list quarantined directories", "error", err)
 		return
 	}
 	for _, dir := range old {
-		n.log.Info("removing a damaged directory that was set aside long ago", "path", dir)
+		n.log.Info("removing an old quarantined directory", "path", dir)
 		if err := os.RemoveAll(dir); err != nil {
-			n.log.Warn("a damaged directory can't be removed", "error", err)
+			n.log.Warn("cannot remove a quarantined directory", "error", err)
 		}
 	}
 }

@@ -74,12 +74,12 @@ func (r *recentEvents) observe(e event.Event) {
 	case event.Leader:
 		r.record(HappenedElection, "a leader was elected")
 	case event.Aside:
-		r.record(HappenedDamage, fmt.Sprintf("set aside, to be filled by the others: %v", e.Err))
+		r.record(HappenedDamage, fmt.Sprintf("quarantined, to be rebuilt from the other members: %v", e.Err))
 	case event.Failure:
 		r.record(HappenedFailure, fmt.Sprint(e.Err))
 	case event.Silence:
 		if e.Count > 0 {
-			r.recordN(HappenedSilence, "claims ended because their holders were silent", e.Count)
+			r.recordN(HappenedSilence, "claims expired because their holders missed heartbeats", e.Count)
 		}
 	case event.Clock:
 		r.record(HappenedClock, fmt.Sprint(e.Err))
@@ -99,7 +99,7 @@ func (r *recentEvents) list() ([]Happening, []string) {
 func (r *recentEvents) load(dir, version string, log hclog.Logger) {
 	saved, err := datadir.ReadLately(dir)
 	if err != nil {
-		log.Debug("the note of what happened before this start can't be read", "error", err)
+		log.Debug("cannot read the recent events file", "error", err)
 	}
 	r.events = saved.Events
 	r.record(HappenedStart, "version "+version+" was started")
@@ -123,7 +123,7 @@ func (r *recentEvents) saveLoop(dir string, done <-chan struct{}, log hclog.Logg
 		r.mu.Unlock()
 		if dirty {
 			if err := snapshot.Save(dir); err != nil {
-				log.Debug("the note of what happened can't be written", "error", err)
+				log.Debug("cannot write the recent events file", "error", err)
 			}
 		}
 		if stopping {

@@ -18,7 +18,7 @@ func (n *Node) RequestID() (tree.UUID, error) {
 func RequestIDAt(now tree.Time, rules tree.Rules) (tree.UUID, error) {
 	random, err := uuid.NewRandom()
 	if err != nil {
-		return tree.UUID{}, errs.New(errs.Internal, err, "no randomness for a request id")
+		return tree.UUID{}, errs.New(errs.Internal, err, "cannot generate a request id")
 	}
 	id, version := tree.UUID(random), byte(8)
 	if rules < tree.RulesSecond {

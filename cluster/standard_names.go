@@ -28,7 +28,7 @@ func (n *Node) addStandardNames(ctx context.Context) {
 			n.log.Info("added standard names of newer releases", "classes", missing.Classes, "traits", missing.Traits)
 			return
 		}
-		n.log.Warn("standard names of newer releases are not added yet", "error", err, "again", backoff)
+		n.log.Warn("cannot add standard names of newer releases yet", "error", err, "again", backoff)
 		select {
 		case <-ctx.Done():
 			return
@@ -41,7 +41,7 @@ func (n *Node) addStandardNames(ctx context.Context) {
 // is not the leader. Propose would forward it to a new leader, which may have newer heartbeats.
 func (n *Node) appendLocal(op tree.Op) error {
 	if n.gate.Level() < fsm.LevelCordons { // upgradeCluster raises the level
-		return errs.New(errs.NotReady, nil, "not every member reads entries of level %d yet", fsm.LevelCordons)
+		return errs.New(errs.NotReady, nil, "not every member supports entries of level %d yet", fsm.LevelCordons)
 	}
 	id, err := n.RequestID()
 	if err != nil {

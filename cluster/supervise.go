@@ -119,7 +119,7 @@ func (c *Config) hasIdentity() bool {
 func (s *Supervised) loadStartHistory(lastCrash string) (backoff time.Duration) {
 	starts, err := datadir.ReadStarts(s.config.DataDir)
 	if err != nil {
-		s.config.Logger.Warn("the note of how the last starts ended can't be read", "error", err)
+		s.config.Logger.Warn("cannot read the start history", "error", err)
 	}
 	s.starts = starts
 	if starts.Running {
@@ -135,7 +135,7 @@ func (s *Supervised) loadStartHistory(lastCrash string) (backoff time.Duration) 
 		return 0
 	}
 	backoff = s.starts.Pause(s.config.Timing.Restart) - max(0, time.Since(s.starts.At))
-	s.config.Logger.Warn("the last starts on this directory ended early", "times", s.starts.Failures, "cause", s.starts.Cause, "pause", max(0, backoff))
+	s.config.Logger.Warn("recent starts on this directory failed", "times", s.starts.Failures, "cause", s.starts.Cause, "pause", max(0, backoff))
 	return backoff
 }
 
@@ -259,7 +259,7 @@ func (s *Supervised) closeFailedNode(node *Node, cause error) bool {
 			if waited && datadir.DamageIn(cause) != nil {
 				// Raft may have hit the corruption while holding a lock. Abandoning the node is safe:
 				// its network is closed and its files will be moved away.
-				s.config.Logger.Warn("the failed node does not end; going on without")
+				s.config.Logger.Warn("the failed node does not stop; abandoning it")
 				return true
 			}
 			s.setTrouble(cause, "waiting for a call that hangs in the disk")
@@ -290,7 +290,7 @@ func (s *Supervised) recordFailure(cause error) {
 func (s *Supervised) saveStartHistory(running bool) {
 	s.starts.Running = running
 	if err := s.starts.Save(s.config.DataDir); err != nil {
-		s.config.Logger.Debug("the note of how this start goes can't be written", "error", err)
+		s.config.Logger.Debug("cannot write the start history", "error", err)
 	}
 }
 
@@ -343,7 +343,7 @@ func (s *Supervised) repair(cause error) error {
 	if disk.IsCause(cause) {
 		// Only a new process recreates a deleted directory, because the deletion may be intentional.
 		if err := datadir.Lost(s.config.DataDir); err != nil {
-			return errors.New("it does not serve until its process is started again")
+			return errors.New("it does not serve until its process is restarted")
 		}
 		if err := s.config.disk().Try(); err != nil {
 			return err
@@ -358,9 +358,9 @@ func (s *Supervised) repair(cause error) error {
 func (c *Config) resetDataDir() error {
 	replaced, err := datadir.BeginAnew(c.DataDir, c.NodeID)
 	if err != nil {
-		return fmt.Errorf("keeping what is in %s aside: %w", c.DataDir, err)
+		return fmt.Errorf("moving the contents of %s aside: %w", c.DataDir, err)
 	}
-	c.Logger.Info("this node joins another cluster as a new server; its own, which was empty, is kept aside", "kept", replaced)
+	c.Logger.Info("joining another cluster as a new server; the data of the old, empty cluster was moved aside", "kept", replaced)
 	return nil
 }
 
@@ -397,7 +397,7 @@ func (s *Supervised) Close() error {
 	select {
 	case <-s.done:
 	case <-time.After(s.config.Timing.Close):
-		return errors.Join(err, fmt.Errorf("the supervision did not end within %v", s.config.Timing.Close))
+		return errors.Join(err, fmt.Errorf("the supervisor did not stop within %v", s.config.Timing.Close))
 	}
 	if n := s.node.Load(); n != nil { // reopened in the meantime
 		err = n.Close()
