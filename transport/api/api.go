@@ -327,7 +327,7 @@ func (b routeHandler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		}
 	}
 	if out.batched && !b.batchable {
-		b.s.fail(out, reject(wire.CodeInvalid, "path", "%s %s has to be asked alone", b.method, b.path))
+		b.s.fail(out, reject(wire.CodeInvalid, "path", "%s %s can't be part of a batch", b.method, b.path))
 		return
 	}
 	if b.handler != nil {
@@ -390,6 +390,6 @@ func (s *server) fail(out *responseWriter, err error) {
 	}
 	s.metrics.Error(apiErr.Code)
 	if err := out.sendError(apiErr); err != nil {
-		s.log.Debug("an error did not reach its caller", "error", err)
+		s.log.Debug("failed to send error response", "error", err)
 	}
 }

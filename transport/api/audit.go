@@ -36,7 +36,7 @@ func (c *call) audit() (response, error) {
 // auditParams parses the query parameters that all audit searches share.
 func (c *call) auditParams() (limit int, since time.Time, err error) {
 	if c.s.auditDir == "" {
-		return 0, since, reject(wire.CodeNotFound, "", "this node keeps no audit")
+		return 0, since, reject(wire.CodeNotFound, "", "this node has no audit log")
 	}
 	if limit, err = c.limitParam(wire.PageAuditMax); err != nil {
 		return 0, since, err
@@ -55,7 +55,7 @@ func (c *call) searchAudit(search func() (audit.Page, error)) (audit.Page, error
 	case c.s.auditSlot <- struct{}{}:
 		defer func() { <-c.s.auditSlot }()
 	default:
-		return audit.Page{}, reject(wire.CodeBusy, "", "somebody else searches the audit")
+		return audit.Page{}, reject(wire.CodeBusy, "", "another audit log search is running")
 	}
 	page, err := search()
 	var cursor *audit.CursorError

@@ -37,7 +37,7 @@ func (c *call) backup() (response, error) {
 	select {
 	case c.s.backupSlots <- struct{}{}:
 	default:
-		return response{}, reject(wire.CodeBusy, "", "this node writes %d archives already", cap(c.s.backupSlots))
+		return response{}, reject(wire.CodeBusy, "", "this node is already writing %d backups", cap(c.s.backupSlots))
 	}
 	ownsSlot := true // until the stream takes over the slot
 	defer func() {
@@ -63,11 +63,11 @@ func (c *call) backup() (response, error) {
 		start := time.Now()
 		err := archive.Write(&throttledWriter{w: c.out, control: http.NewResponseController(c.out)}, h, view)
 		if err != nil {
-			c.s.log.Warn("a backup broke off", "index", h.Index, "after", time.Since(start), "error", err)
+			c.s.log.Warn("backup aborted", "index", h.Index, "after", time.Since(start), "error", err)
 			return err
 		}
 		c.s.metrics.BackupDone(c.s.now())
-		c.s.log.Info("a backup was written", "index", h.Index, "in", time.Since(start))
+		c.s.log.Info("backup completed", "index", h.Index, "in", time.Since(start))
 		return nil
 	}}, nil
 }

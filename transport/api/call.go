@@ -159,7 +159,7 @@ func (c *call) readBody() ([]byte, error) {
 	if body, ok := c.r.Body.(interface{ Came() bool }); ok && body.Came() && c.r.ContentLength < underway.Uncounted {
 		data := make([]byte, c.r.ContentLength)
 		if _, err := io.ReadFull(c.r.Body, data); err != nil {
-			return nil, malformed("the body broke off: %v", err)
+			return nil, malformed("failed to read the body: %v", err)
 		}
 		return data, nil
 	}
@@ -202,7 +202,7 @@ func (c *call) readBody() ([]byte, error) {
 	case errors.Is(err, os.ErrDeadlineExceeded):
 		return nil, reject(wire.CodeDeadline, "", "the body did not arrive in time")
 	case err != nil:
-		return nil, malformed("the body broke off: %v", err)
+		return nil, malformed("failed to read the body: %v", err)
 	}
 	return body, nil
 }

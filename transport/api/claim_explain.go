@@ -45,7 +45,7 @@ func (c *call) explainNoChoice(req *findRequest, choice *candidates.Choice) erro
 	case err == nil:
 		return c.r.Context().Err()
 	case errors.Is(err, candidates.ErrTooHard):
-		return reject(wire.CodeDeadline, "", "the search was given up: there was too much to look at")
+		return reject(wire.CodeDeadline, "", "the search reached its step limit")
 	case errors.As(err, &noRoom):
 		return c.nothingFitsError(view, choice, noRoom)
 	case errors.As(err, &invalid):

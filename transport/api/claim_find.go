@@ -61,7 +61,7 @@ func (c *call) findClaim(f wire.FindClaim) (response, error) {
 			return response{}, err
 		}
 	}
-	return response{}, reject(wire.CodeBusy, "", "other changes were faster %d times", maxFindAttempts)
+	return response{}, reject(wire.CodeBusy, "", "the claim conflicted with concurrent changes %d times", maxFindAttempts)
 }
 
 // parseFind validates and authorizes a request. It reads no state.
@@ -90,7 +90,7 @@ func (c *call) parseFind(f wire.FindClaim) (*findRequest, error) {
 		return nil, reject(wire.CodeInvalid, "find.wait_seconds", "a claim waits up to %d seconds", wire.FindClaimWaitMax)
 	}
 	if req.Question.After != nil {
-		return nil, reject(wire.CodeInvalid, "find.question.after", "what is claimed has to be there: make the change first")
+		return nil, reject(wire.CodeInvalid, "find.question.after", "a claim can't use after: apply the change first")
 	}
 	return req, nil
 }
@@ -224,7 +224,7 @@ func consumerNames(name string, count int) []string {
 // choiceOf resolves the names in f against s and returns the search for the leader to run.
 func choiceOf(s *tree.State, f wire.FindClaim, consumers []tree.ConsumerClaim) (*candidates.Choice, error) {
 	if f.Spread != "" && f.Together != "" {
-		return nil, reject(wire.CodeInvalid, "together", "spread and together can't both be wanted")
+		return nil, reject(wire.CodeInvalid, "together", "spread and together can't be combined")
 	}
 	request, err := requestOf(s, f.Question)
 	if err != nil {

@@ -101,11 +101,11 @@ func (c *call) checkConfusableNames(t wire.Txn) error {
 	named := make(map[[2]string]assignedName, len(all)) // by kind and normalized name
 	for _, g := range all {
 		if strings.HasPrefix(g.name, "“") && strings.HasSuffix(g.name, "”") {
-			return reject(wire.CodeInvalid, g.field, "the quotes around %s are a word processor's, and would be part of the name", excerpt(g.name))
+			return reject(wire.CodeInvalid, g.field, "the quotes around %s are typographic quotes, and would be part of the name", excerpt(g.name))
 		}
 		key := [2]string{g.kind, normalizeName(g.name)}
 		if other, duplicate := named[key]; duplicate && other.name != g.name {
-			return reject(wire.CodeDuplicateName, g.field, "the %s names %q and %q look the same: give both the same, or tell them apart", g.kind, excerpt(other.name), excerpt(g.name))
+			return reject(wire.CodeDuplicateName, g.field, "the %s names %q and %q look the same: make them identical or clearly different", g.kind, excerpt(other.name), excerpt(g.name))
 		}
 		named[key] = g
 	}
@@ -113,7 +113,7 @@ func (c *call) checkConfusableNames(t wire.Txn) error {
 	check := func(kind, name string, uuid tree.UUID) bool {
 		g, known := named[[2]string{kind, normalizeName(name)}]
 		if known && name != g.name && g.target != name && g.target != uuid.String() && !removesOrRenames(t, name, uuid) {
-			rejected = reject(wire.CodeDuplicateName, g.field, "%q looks the same as the name of the %s %q (%s), and is written otherwise: %s",
+			rejected = reject(wire.CodeDuplicateName, g.field, "%q looks the same as the name of the %s %q (%s), but differs in spelling: %s",
 				excerpt(g.name), kind, excerpt(name), uuid, describeDifference(g.name, name))
 		}
 		return rejected == nil
@@ -148,7 +148,7 @@ func describeDifference(name, other string) string {
 	case strings.TrimSpace(name) == strings.TrimSpace(other):
 		return "a blank at an end"
 	case norm.NFC.String(name) == norm.NFC.String(other):
-		return "letters with marks are composed in one and not in the other"
+		return "accented letters are composed differently"
 	}
 	return "quotes, dashes, blanks or characters without a width"
 }

@@ -178,7 +178,7 @@ func (c *call) claim() (response, error) {
 	}
 	switch {
 	case body.Find != nil && body.Consumers != nil:
-		return response{}, reject(wire.CodeInvalid, "find", "the consumers of find are named in there, none beside it")
+		return response{}, reject(wire.CodeInvalid, "find", "find and consumers can't be combined; list the consumers inside find")
 	case body.Find != nil:
 		return c.findClaim(*body.Find)
 	case body.Consumers == nil:

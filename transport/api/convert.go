@@ -128,7 +128,7 @@ func parseUUID(field, s string) (tree.UUID, *wire.Error) {
 		return tree.UUID{}, reject(wire.CodeInvalid, field, "%q is not a UUID", excerpt(s))
 	}
 	if u.IsZero() {
-		return tree.UUID{}, reject(wire.CodeInvalid, field, "the zero UUID names nothing")
+		return tree.UUID{}, reject(wire.CodeInvalid, field, "the UUID must not be zero")
 	}
 	return u, nil
 }

@@ -179,7 +179,7 @@ func (d *decoder) mapValue(v reflect.Value) *wire.Error {
 	for d.more() {
 		key := d.next().text
 		if key == "" {
-			return d.errorf("an empty key names nothing")
+			return d.errorf("a key must not be empty")
 		}
 		d.enter(pathElement{name: key})
 		var duplicate bool

@@ -78,7 +78,7 @@ func (s *server) reloadFlavors() {
 	if err != nil {
 		if f.lastError != err.Error() {
 			f.lastError = err.Error()
-			s.log.Error("the flavors stay those that they were: the file is not taken", "error", err)
+			s.log.Error("failed to reload the flavors file; keeping the previous flavors", "error", err)
 		}
 		return
 	}

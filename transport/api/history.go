@@ -18,9 +18,9 @@ func (c *call) history() (response, error) {
 	subject := c.query.Get("of")
 	if kind, name := splitSubject(subject); name == "" {
 		if kind != "" {
-			return response{}, reject(wire.CodeInvalid, "of", "%q has no name behind its colon", excerpt(subject))
+			return response{}, reject(wire.CodeInvalid, "of", "%q has no name after the colon", excerpt(subject))
 		}
-		return response{}, reject(wire.CodeInvalid, "of", "whose history: a provider, a consumer or a project is needed")
+		return response{}, reject(wire.CodeInvalid, "of", "a provider, a consumer or a project is needed")
 	}
 	view, err := c.s.node.Read(c.r.Context(), cluster.Stale, 0)
 	if err != nil {

@@ -196,7 +196,7 @@ func convertHold(o wire.HoldConsumer) (tree.Op, *wire.Error) {
 // starts.
 func findClaimEnd(forSeconds, leaseSeconds int64) (tree.SetHold, *wire.Error) {
 	if forSeconds != 0 && leaseSeconds != 0 {
-		return tree.SetHold{}, reject(wire.CodeInvalid, "lease_seconds", "a claim ends at a time, or with its holder: not both")
+		return tree.SetHold{}, reject(wire.CodeInvalid, "lease_seconds", "for_seconds and lease_seconds can't be combined")
 	}
 	return holdEnd(forSeconds, leaseSeconds)
 }

@@ -45,13 +45,13 @@ func (c *call) setLogLevel() (response, error) {
 	// Log the change under the old level if that shows it, and otherwise under the new one.
 	logBefore := c.s.log.IsInfo()
 	if logBefore {
-		c.s.log.Info("another log level was asked for", "subsystem", body.Subsystem, "level", body.Level)
+		c.s.log.Info("log level change requested", "subsystem", body.Subsystem, "level", body.Level)
 	}
 	if err := c.s.levels.Set(body.Subsystem, body.Level); err != nil {
 		return response{}, reject(wire.CodeInvalid, "", "%v", err)
 	}
 	if !logBefore {
-		c.s.log.Info("the log level was changed", "subsystem", body.Subsystem, "level", body.Level)
+		c.s.log.Info("log level changed", "subsystem", body.Subsystem, "level", body.Level)
 	}
 	return c.logLevels()
 }

@@ -29,7 +29,7 @@ func expandQuestion(q wire.Question) (wire.Question, error) {
 		return q, nil
 	}
 	if q.Groups != nil || q.SameSubtree != nil || q.RootTraits != nil || q.RootForbidden != nil || q.Isolate {
-		return q, reject(wire.CodeInvalid, "query", "a query says all: groups, same_subtree, isolate and traits of the root can't stand beside it")
+		return q, reject(wire.CodeInvalid, "query", "query can't be combined with groups, same_subtree, isolate or traits of the root")
 	}
 	return parsePlacementQuery(q)
 }

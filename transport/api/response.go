@@ -115,7 +115,7 @@ func (r *responseWriter) reserveMemory(bytes int) (release func(), err error) {
 	}
 	release, ok := r.reserve(bytes)
 	if !ok {
-		return nil, reject(wire.CodeBusy, "", "too much is under way to slow clients")
+		return nil, reject(wire.CodeBusy, "", "too much memory is held by responses to slow clients")
 	}
 	return release, nil
 }

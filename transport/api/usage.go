@@ -112,7 +112,7 @@ func (s *usageSums) addAll(ctx context.Context, all iter.Seq[tree.Holding]) erro
 			return ctx.Err()
 		}
 		if len(s.groups) > maxUsageGroups {
-			return reject(wire.CodeTooLarge, "by", "there are more than %d sums; tell less apart, or ask for one project", maxUsageGroups)
+			return reject(wire.CodeTooLarge, "by", "there are more than %d groups; group by fewer fields, or filter by project", maxUsageGroups)
 		}
 		s.add(holding)
 	}

@@ -79,7 +79,7 @@ func (c *call) watch() (response, error) {
 	// The linearizable read covers every index that any node has sent. A watch from a later index would
 	// silently miss all changes until the log reached it.
 	if lastIndex := max(view.Index, page.Applied); w.sentIndex > lastIndex {
-		return response{}, reject(wire.CodeChangesGone, "after", "the log has %d entries, not %d: that is of another cluster; list again", lastIndex, w.sentIndex)
+		return response{}, reject(wire.CodeChangesGone, "after", "the log has %d entries, not %d: the index belongs to another cluster; list again", lastIndex, w.sentIndex)
 	}
 	c.out.Header().Set("X-Accel-Buffering", "no") // otherwise nginx and similar proxies buffer the events
 	media := mediaTypeJSONLines
@@ -92,7 +92,7 @@ func (c *call) watch() (response, error) {
 	select {
 	case c.s.watchSlots <- struct{}{}:
 	default:
-		return response{}, reject(wire.CodeBusy, "", "this node has %d watches already", cap(c.s.watchSlots))
+		return response{}, reject(wire.CodeBusy, "", "this node already has %d watches", cap(c.s.watchSlots))
 	}
 	return response{mediaType: media, direct: func() error {
 		defer func() { <-c.s.watchSlots }()
@@ -108,10 +108,10 @@ func (w *watcher) parseCursor(text string) (uint64, error) {
 	}
 	index, err := strconv.ParseUint(number, 10, 64)
 	if err != nil {
-		return 0, reject(wire.CodeInvalid, "after", "%q is neither a cursor nor the index of an answer", excerpt(text))
+		return 0, reject(wire.CodeInvalid, "after", "%q is neither a cursor nor a log index", excerpt(text))
 	}
 	if clusterID != w.format.clusterID {
-		return 0, reject(wire.CodeChangesGone, "after", "the cursor is of another cluster: list again")
+		return 0, reject(wire.CodeChangesGone, "after", "the cursor belongs to another cluster: list again")
 	}
 	return index, nil
 }

@@ -42,7 +42,7 @@ func (c *call) eventFilter(view *fsm.View) (eventFilter, error) {
 		var named bool
 		if f.consumer, named = view.Tree.Named(tree.OfConsumer, text); !named {
 			if f.consumer, named = tree.ParseUUID(text); !named {
-				return f, reject(wire.CodeInvalid, "consumer", "no consumer is called %q now; a UUID will do at any time", excerpt(text))
+				return f, reject(wire.CodeInvalid, "consumer", "no consumer is called %q now; a UUID is always accepted", excerpt(text))
 			}
 		}
 	}
