@@ -15,15 +15,13 @@ func aggregatesFrom(given []UUID) ([]UUID, *Error) {
 	return found, nil
 }
 
-// containsUUID looks into a sorted list.
 func containsUUID(sorted []UUID, u UUID) bool {
 	_, ok := slices.BinarySearchFunc(sorted, u, compareUUID)
 	return ok
 }
 
-// ChangeAggregates sets, adds or removes aggregates of a provider. The
-// generation grows by one unless KeepGeneration (the Placement API below
-// microversion 1.19 does not count aggregates).
+// ChangeAggregates sets, adds or removes aggregates of a provider. It increments the generation unless
+// KeepGeneration is set, as the Placement API does below microversion 1.19.
 type ChangeAggregates struct {
 	Mode           ChangeMode
 	Provider       Ref
@@ -39,11 +37,11 @@ func (ChangeAggregates) action() string { return writeProviders }
 func (o ChangeAggregates) targets(visit visitor) { visit.provider(o.Provider) }
 
 func (o ChangeAggregates) summary() string {
-	return count(len(o.Aggregates), "of "+o.Provider.String())
+	return formatCount(len(o.Aggregates), "of "+o.Provider.String())
 }
 
 func (o ChangeAggregates) apply(d *draft) error {
-	p, err := d.need("provider", o.Provider)
+	p, err := d.requireProvider("provider", o.Provider)
 	if err != nil {
 		return err
 	}
@@ -67,8 +65,7 @@ func (d *draft) setAggregates(p, next *provider, aggregates []UUID) error {
 	return d.putProvider("put aggregates", p, next)
 }
 
-// replaceAggregates gives next the aggregates, which are sorted, and keeps the
-// index.
+// replaceAggregates sets the sorted aggregates on next and updates the index.
 func (d *draft) replaceAggregates(old, next *provider, aggregates []UUID) error {
 	for _, a := range old.aggregates {
 		if !containsUUID(aggregates, a) {
@@ -86,7 +83,7 @@ func (d *draft) replaceAggregates(old, next *provider, aggregates []UUID) error 
 			d.byAggregate.set(aggregateKey{a, old.number}, struct{}{})
 		}
 	}
-	next.features = d.shared(features{next.traits, aggregates, next.devices, next.cordon})
+	next.features = d.internFeatures(features{next.traits, aggregates, next.devices, next.cordon})
 	return nil
 }
 
@@ -97,7 +94,7 @@ type Aggregate struct {
 	Providers int
 }
 
-// Aggregate counts the providers of an aggregate.
+// Aggregate returns an aggregate's name and number of providers.
 func (s *State) Aggregate(uuid UUID) Aggregate {
 	a := Aggregate{UUID: uuid, Name: s.NameOf(OfAggregate, uuid)}
 	s.byAggregate.ascend(aggregateKey{aggregate: uuid}, func(k aggregateKey, _ struct{}) bool {
@@ -110,8 +107,8 @@ func (s *State) Aggregate(uuid UUID) Aggregate {
 	return a
 }
 
-// Aggregates are those that have a name or providers, by UUID, from the one after
-// "after" on.
+// Aggregates iterates over the aggregates that have a name or providers, in UUID order, starting after
+// the given UUID.
 func (s *State) Aggregates(after UUID) iter.Seq[Aggregate] {
 	return func(yield func(Aggregate) bool) {
 		for last := after; ; {

@@ -2,9 +2,9 @@ package tree
 
 import "testing"
 
-var aggregateRefusals = []refusal{
+var aggregateRejections = []rejectionCase{
 	{"set for nobody", []Op{ChangeAggregates{Provider: ByName("nobody")}}, CodeProviderNotFound, "provider", 0},
-	{"set the zero UUID", []Op{ChangeAggregates{Provider: ByName("host"), Aggregates: []UUID{num(1), {}}}}, CodeInvalid, "aggregates", 0},
+	{"set the zero UUID", []Op{ChangeAggregates{Provider: ByName("host"), Aggregates: []UUID{testUUID(1), {}}}}, CodeInvalid, "aggregates", 0},
 	{"remove the zero UUID", []Op{ChangeAggregates{Mode: Remove, Provider: ByName("host"), Aggregates: []UUID{{}}}}, CodeInvalid, "aggregates", 0},
 }
 
@@ -12,7 +12,7 @@ func TestChangeAggregates(t *testing.T) {
 	s := sample(t) // host is in 201
 	list := func(ns ...int) (all []UUID) {
 		for _, n := range ns {
-			all = append(all, num(n))
+			all = append(all, testUUID(n))
 		}
 		return all
 	}
@@ -37,10 +37,10 @@ func TestChangeAggregates(t *testing.T) {
 				gain = 0
 			}
 			next, effect := apply(t, s, ChangeAggregates{c.mode, ByName("host"), c.given, keep})
-			gained(t, s, next, []string{"host", "storage"}, gain, 0)
-			p := provide(t, next, "host")
+			checkGenerationDeltas(t, s, next, []string{"host", "storage"}, gain, 0)
+			p := mustFind(t, next, "host")
 			equal(t, c.name, p.Aggregates(), c.want)
-			equal(t, "effect", effect, Effect{Providers: []Generation{{num(1), p.Generation()}}})
+			equal(t, "effect", effect, Effect{Providers: []Generation{{testUUID(1), p.Generation()}}})
 			for _, a := range list(7, 201, 202, 300) {
 				var found bool
 				for q := range next.ProvidersInAggregate(a, 0) {
@@ -52,14 +52,14 @@ func TestChangeAggregates(t *testing.T) {
 	}
 }
 
-// What the caller gave, and what a query returned, are copies.
+// Aggregate slices are copied on input and on output.
 func TestAggregatesAreCopied(t *testing.T) {
-	given := []UUID{num(9), num(8)}
-	s := grow(t, sample(t), ChangeAggregates{Provider: ByName("host"), Aggregates: given},
+	given := []UUID{testUUID(9), testUUID(8)}
+	s := mustApply(t, sample(t), ChangeAggregates{Provider: ByName("host"), Aggregates: given},
 		Populate{[]PopulateProvider{{Name: "numa1", Parent: ByName("host"), Aggregates: &given}, {Name: "nic", Parent: ByName("numa0")}, {Name: "numa0", Parent: ByName("host")}}})
 	before := dump(s)
-	equal(t, "given", given, []UUID{num(9), num(8)})
+	equal(t, "given", given, []UUID{testUUID(9), testUUID(8)})
 	given[0], given[1] = UUID{}, UUID{}
-	provide(t, s, "host").Aggregates()[0] = UUID{}
+	mustFind(t, s, "host").Aggregates()[0] = UUID{}
 	equal(t, "content", dump(s), before)
 }

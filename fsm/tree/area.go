@@ -11,14 +11,14 @@ type Area struct {
 	numbers []uint32 // sorted
 }
 
-// Area has the provider and all below it.
+// Area returns the set of the provider and all its descendants.
 func (p Provider) Area() *Area {
 	numbers := p.s.subtree(p.r.number)
 	slices.Sort(numbers)
 	return &Area{p.s, numbers}
 }
 
-// Alone is the area of the provider without those below it.
+// Alone returns an Area that contains only this provider.
 func (p Provider) Alone() *Area { return &Area{p.s, []uint32{p.r.number}} }
 
 // Has reports whether the provider is in the area.
@@ -29,18 +29,18 @@ func (a *Area) has(number uint32) bool {
 	return found
 }
 
-// with is the part of the area that has inventory of a class.
-func (a *Area) with(class uint32) *Area {
-	having := &Area{s: a.s}
+// withClass returns the subset of the area that has inventory of the class.
+func (a *Area) withClass(class uint32) *Area {
+	matching := &Area{s: a.s}
 	for _, number := range a.numbers {
 		if _, ok := a.s.record(number).inventoryOf(class); ok {
-			having.numbers = append(having.numbers, number)
+			matching.numbers = append(matching.numbers, number)
 		}
 	}
-	return having
+	return matching
 }
 
-// Providers are those in the area, in order of creation.
+// Providers iterates over the area in order of creation.
 func (a *Area) Providers() iter.Seq[Provider] {
 	return func(yield func(Provider) bool) {
 		for _, number := range a.numbers {
@@ -51,19 +51,18 @@ func (a *Area) Providers() iter.Seq[Provider] {
 	}
 }
 
-// busierThan reports whether looking at all claims in the area takes at least so many
-// looks.
-func (a *Area) busierThan(looks int) bool {
+// scanCostReaches reports whether scanning the area would visit at least budget providers and claims.
+func (a *Area) scanCostReaches(budget int) bool {
 	for _, number := range a.numbers {
-		looks--
+		budget--
 		a.s.claims.Ascend(claimKey{provider: number}, func(k claimKey, _ struct{}) bool {
 			if k.provider != number {
 				return false
 			}
-			looks--
-			return looks > 0
+			budget--
+			return budget > 0
 		})
-		if looks <= 0 {
+		if budget <= 0 {
 			return true
 		}
 	}
@@ -73,7 +72,7 @@ func (a *Area) busierThan(looks int) bool {
 // consumers calls f once with each consumer that has claims in the area, until f returns
 // false.
 func (a *Area) consumers(f func(*consumer) bool) {
-	going := true
+	more := true
 	for _, number := range a.numbers {
 		a.s.claims.Ascend(claimKey{provider: number}, func(k claimKey, _ struct{}) bool {
 			if k.provider != number {
@@ -81,10 +80,10 @@ func (a *Area) consumers(f func(*consumer) bool) {
 			}
 			c, _ := a.s.consumer(k.consumer)
 			first := slices.IndexFunc(c.allocations, func(o allocation) bool { return a.has(o.provider) })
-			going = c.allocations[first].provider != number || f(c)
-			return going
+			more = c.allocations[first].provider != number || f(c)
+			return more
 		})
-		if !going {
+		if !more {
 			return
 		}
 	}

@@ -5,25 +5,24 @@ import (
 	"testing"
 )
 
-// TestBatches applies random transactions, mostly claims and releases, one
-// state after the other and in batches: errors, effects and states are the
-// same, and the state that a batch began with stays as it was.
+// TestBatches applies random transactions, mostly claims and releases, both one at a time and in
+// batches. Errors, effects and states must match, and a batch must not modify its starting state.
 func TestBatches(t *testing.T) {
 	for _, seed := range seeds() {
 		t.Run(fmt.Sprintf("seed=%d", seed), func(t *testing.T) {
 			t.Parallel()
-			c, s := newChance(seed), New()
+			c, s := newGenerator(seed), New()
 			shared := 0
 			for at := now; at < now+800; {
 				before, b := dump(s), s.Batch()
 				base := s
 				for n := c.IntN(12); n > 0; n-- {
 					at++
-					c.look(s)
+					c.setState(s)
 					txn := c.txn(s)
-					if len(txn.Ops) > 0 && checksFirst(txn.Ops[0]) || !c.rarely(3) {
+					if len(txn.Ops) > 0 && validatesBeforeWriting(txn.Ops[0]) || !c.rarely(3) {
 						txn = Txn{Ops: []Op{c.op()}}
-						for tries := 0; !checksFirst(txn.Ops[0]) && tries < 40; tries++ {
+						for tries := 0; !validatesBeforeWriting(txn.Ops[0]) && tries < 40; tries++ {
 							txn.Ops[0] = c.op()
 						}
 						shared++
@@ -60,30 +59,30 @@ func TestBatches(t *testing.T) {
 	}
 }
 
-// tooLate is an operation that breaks what checksFirst promises of a claim.
-type tooLate struct{ Claim }
+// lateRejection is a claim that fails after its first write, violating validatesBeforeWriting.
+type lateRejection struct{ Claim }
 
-func (o tooLate) apply(d *draft) error {
+func (o lateRejection) apply(d *draft) error {
 	if err := d.step("something"); err != nil {
 		return err
 	}
-	return refuse(CodeInvalid, "too late")
+	return reject(CodeInvalid, "too late")
 }
 
-// A refusal after a change, without copies to go back to, must not pass: the
-// caller halts on the panic.
-func TestBatchPanicsOnALateRefusal(t *testing.T) {
+// A rejection after a write to the shared draft cannot be rolled back, so Apply must panic and the
+// caller halt.
+func TestBatchPanicsOnLateRejection(t *testing.T) {
 	defer func() {
 		if recover() == nil {
 			t.Error("no panic")
 		}
 	}()
-	if _, err := New().Batch().applyShared(now, tooLate{}); err != nil {
+	if _, err := New().Batch().applyShared(now, lateRejection{}); err != nil {
 		t.Error(err)
 	}
 }
 
-// touchedBy applies one transaction and returns what it touched.
+// touchedBy applies one transaction and returns its write set.
 func touchedBy(t *testing.T, s *State, op Op) (*State, *Touched) {
 	t.Helper()
 	b := s.Batch()
@@ -94,10 +93,9 @@ func touchedBy(t *testing.T, s *State, op Op) (*State, *Touched) {
 	return b.State(), touched
 }
 
-// What is kept of many claims must not keep what each of them replaced, and has to know
-// what things are called at that time.
-func TestTouchedKeepsNamesOnly(t *testing.T) {
-	s := grow(t, sample(t), SetName{OfConsumer, num(guest), "web"})
+// A Touched must not keep replaced states in memory, but must resolve names as of its transaction.
+func TestTouchedRetainsOnlyNameState(t *testing.T) {
+	s := mustApply(t, sample(t), SetName{OfConsumer, testUUID(guest), "web"})
 	nameOf := func(touched *Touched) string {
 		for _, after := range touched.Consumers() {
 			return after.Name()
@@ -105,19 +103,19 @@ func TestTouchedKeepsNamesOnly(t *testing.T) {
 		t.Fatal("no consumer was touched")
 		return ""
 	}
-	s, first := touchedBy(t, s, take(guest, of("numa0", "VCPU", 1)))
+	s, first := touchedBy(t, s, claimOp(guest, alloc("numa0", "VCPU", 1)))
 	equal(t, "name", nameOf(first), "web")
-	s, second := touchedBy(t, s, take(guest, of("numa0", "VCPU", 2)))
-	if second.is != first.is || first.is.consumers.Len() != 0 || first.is.claims.Len() != 0 || first.is.holdings.len() != 0 {
+	s, second := touchedBy(t, s, claimOp(guest, alloc("numa0", "VCPU", 2)))
+	if second.cur != first.cur || first.cur.consumers.Len() != 0 || first.cur.claims.Len() != 0 || first.cur.holdings.len() != 0 {
 		t.Error("each claim keeps a state, or one with consumers")
 	}
-	s, _ = touchedBy(t, s, Release{[]UUID{num(guest)}})
-	s, again := touchedBy(t, s, take(guest, of("numa0", "VCPU", 1)))
+	s, _ = touchedBy(t, s, Release{[]UUID{testUUID(guest)}})
+	s, again := touchedBy(t, s, claimOp(guest, alloc("numa0", "VCPU", 1)))
 	equal(t, "name of one that was made anew", nameOf(again), "")
-	for range namesAge {
-		s, again = touchedBy(t, s, take(guest, of("numa0", "VCPU", 1)))
+	for range maxNameStateAge {
+		s, again = touchedBy(t, s, claimOp(guest, alloc("numa0", "VCPU", 1)))
 	}
-	if again.is == second.is {
+	if again.cur == second.cur {
 		t.Error("a state is kept for good")
 	}
 }

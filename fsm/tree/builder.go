@@ -8,65 +8,63 @@ import (
 	"github.com/treenode/treenode/fsm/tree/persistent"
 )
 
-// Beside begins a task, and returns what waits for its end. Whoever has more than one
-// processor may run the task there meanwhile: what it leads to is the same.
+// Beside starts a task, possibly on another goroutine, and returns a function that waits for it. The
+// result is the same whether or not the task runs concurrently.
 type Beside func(task func()) (wait func())
 
-// InTurn is a Beside without another processor.
+// InTurn is a Beside that runs the task synchronously.
 func InTurn(task func()) (wait func()) {
 	task()
 	return func() {}
 }
 
-// Builder makes a state from records, as a snapshot has them. Add records in
-// the order of the methods of State: classes, traits, providers, consumers, and
-// the last two by number and by UUID.
+// Builder builds a state from snapshot records. Add them in this order: classes, traits, providers
+// (sorted by number), consumers (sorted by UUID).
 //
-// What State.Check finds in a built state it would find in the records: indexes
-// follow from them by what is written here (index.go). So each record is looked at, and
-// the keys of an index that come in any order are sorted first, which shows those that
-// are there twice and costs far less than a search for each.
+// The builder derives all indexes from the records (index.go), so validating the records detects
+// everything that State.Check would. Index keys are sorted and bulk-loaded, which exposes duplicates
+// and is much faster than inserting them one by one.
 type Builder struct {
-	s      *State
-	err    error // the first record that can't be kept as it is
-	beside Beside
-	edit   *persistent.Edit
+	s       *State
+	err     error // first invalid record
+	runTask Beside
+	edit    *persistent.Edit
 
 	lastProvider uint32
-	alike        map[string]*features // by what they are, as key has it
-	key          []byte
-	// indexed waits for the indexes of providers, which are made once all of those are
-	// there: beside adding consumers. It is nil before.
-	indexed  func()
-	indexErr error
+	featureCache map[string]*features // by encoded traits and aggregates; see featuresOf
+	keyBuf       []byte
+	// waitIndexes waits for the provider indexes, which are built while consumers are being added. It
+	// is nil until the last provider has been added.
+	waitIndexes func()
+	indexErr    error
 
 	consumers    persistent.LedgerLoader[UUID, *consumer]
 	lastConsumer UUID
 	allocations  int
 	owners       map[owner]*loadingOwner
-	inOrder      []*loadingOwner // as they came
+	ownerList    []*loadingOwner // in order of first appearance
 	cordons      []CordonRecord
 	limits       []LimitRecord
 }
 
-// loadingOwner is an owner whose consumers are being added, in their order.
+// loadingOwner collects the consumers of one owner during a build.
 type loadingOwner struct {
 	key       ownerKey
-	holds     *holding
+	holding   *holding
 	consumers persistent.LedgerLoader[UUID, struct{}]
 }
 
 // NewBuilder starts a state.
-func NewBuilder(m Meta, beside Beside) *Builder {
+func NewBuilder(m Meta, runTask Beside) *Builder {
 	t := newTables()
 	t.classes, t.traits = newVocabulary(nil), newVocabulary(nil)
 	t.nextProvider, t.classes.next, t.traits.next = m.NextProvider, m.NextClass, m.NextTrait
 	t.rules = m.Rules
 	e := &persistent.Edit{}
 	return &Builder{
-		s: &State{tables: t, revision: m.Revision}, beside: beside, edit: e,
-		consumers: persistent.NewLedgerLoader[UUID, *consumer](e),
-		alike:     map[string]*features{}, owners: map[owner]*loadingOwner{},
+		s: &State{tables: t, revision: m.Revision}, runTask: runTask, edit: e,
+		consumers:    persistent.NewLedgerLoader[UUID, *consumer](e),
+		featureCache: map[string]*features{}, owners: map[owner]*loadingOwner{},
 	}
 }
 
@@ -76,7 +74,7 @@ func (b *Builder) AddClass(r TermRecord) { b.addTerm("class", &b.s.classes, r) }
 // AddTrait adds a trait.
 func (b *Builder) AddTrait(r TermRecord) { b.addTerm("trait", &b.s.traits, r) }
 
-// fail keeps the first error for Build.
+// fail records the first error, which Build returns.
 func (b *Builder) fail(format string, args ...any) {
 	if b.err == nil {
 		b.err = fmt.Errorf("state records: "+format, args...)
@@ -118,7 +116,7 @@ func (b *Builder) AddProvider(r ProviderRecord) {
 		b.fail("provider %s has number 0", r.UUID)
 	case r.Number <= b.lastProvider:
 		b.fail("provider %d is there twice, or behind a greater one", r.Number)
-	case b.indexed != nil:
+	case b.waitIndexes != nil:
 		b.fail("provider %d comes after consumers", r.Number)
 	}
 	if b.err != nil {
@@ -128,24 +126,24 @@ func (b *Builder) AddProvider(r ProviderRecord) {
 	b.s.providers.m.Set(b.edit, r.Number, p)
 }
 
-// endProviders begins their indexes, once.
-func (b *Builder) endProviders() {
-	if b.indexed != nil {
+// finishProviders starts building the provider indexes. Later calls do nothing.
+func (b *Builder) finishProviders() {
+	if b.waitIndexes != nil {
 		return
 	}
 	if b.err != nil {
-		b.indexed = func() {}
+		b.waitIndexes = func() {}
 		return
 	}
-	b.indexed = b.beside(func() { b.indexErr = b.s.indexProviders(b.edit) })
+	b.waitIndexes = b.runTask(func() { b.indexErr = b.s.indexProviders(b.edit) })
 }
 
 // AddConsumer adds a consumer. The record's slices are copied.
 func (b *Builder) AddConsumer(r ConsumerRecord) {
-	b.endProviders()
-	whose := b.ownerOf(owner{r.Project, r.User, r.Type})
+	b.finishProviders()
+	loading := b.ownerOf(owner{r.Project, r.User, r.Type})
 	c := newConsumer(len(r.Allocations))
-	c.owner, c.generation, c.created, c.updated = whose.key.whose, r.Generation, r.Created, r.Updated
+	c.owner, c.generation, c.created, c.updated = loading.key.owner, r.Generation, r.Created, r.Updated
 	for i, a := range r.Allocations {
 		c.allocations[i] = allocation{a.Provider, a.Class, a.Amount}
 	}
@@ -161,42 +159,42 @@ func (b *Builder) AddConsumer(r ConsumerRecord) {
 	b.lastConsumer = r.UUID
 	b.allocations += len(c.allocations)
 	b.consumers.Add(r.UUID, c)
-	whose.consumers.Add(r.UUID, struct{}{})
-	var room [8]classAmount // for most consumers
-	whose.holds.add(c.amounts(room[:], nil), 1)
+	loading.consumers.Add(r.UUID, struct{}{})
+	var buf [8]classAmount // avoids an allocation for most consumers
+	loading.holding.add(c.amounts(buf[:], nil), 1)
 }
 
 func (b *Builder) ownerOf(o owner) *loadingOwner {
-	whose, known := b.owners[o]
+	loading, known := b.owners[o]
 	if !known {
-		made := o
-		whose = &loadingOwner{
-			key: ownerKeyOf(&made), holds: &holding{whose: &made, edit: b.edit}, consumers: persistent.NewLedgerLoader[UUID, struct{}](b.edit),
+		copied := o
+		loading = &loadingOwner{
+			key: ownerKeyOf(&copied), holding: &holding{owner: &copied, edit: b.edit}, consumers: persistent.NewLedgerLoader[UUID, struct{}](b.edit),
 		}
-		b.owners[o], b.inOrder = whose, append(b.inOrder, whose)
+		b.owners[o], b.ownerList = loading, append(b.ownerList, loading)
 	}
-	return whose
+	return loading
 }
 
-// endConsumers makes the table of consumers, and of what their owners hold.
-func (b *Builder) endConsumers() {
+// finishConsumers builds the consumer table and the per-owner totals.
+func (b *Builder) finishConsumers() {
 	b.s.consumers = b.consumers.Ledger(SearchUUID, SearchUUID)
-	slices.SortFunc(b.inOrder, func(a, b *loadingOwner) int { return a.key.compare(b.key) })
+	slices.SortFunc(b.ownerList, func(a, b *loadingOwner) int { return a.key.compare(b.key) })
 	all := persistent.NewLoader[ownerKey, *holding](b.edit)
-	for _, o := range b.inOrder {
-		o.holds.consumers = o.consumers.Ledger(SearchUUID, SearchUUID)
-		all.Add(o.key, o.holds)
+	for _, o := range b.ownerList {
+		o.holding.consumers = o.consumers.Ledger(SearchUUID, SearchUUID)
+		all.Add(o.key, o.holding)
 	}
 	b.s.holdings.m = all.Map(searchOwner)
 }
 
 // AddGoneProvider adds a deleted provider.
-func (b *Builder) AddGoneProvider(r GoneRecord) { b.s.goneProviders.add(r) }
+func (b *Builder) AddGoneProvider(r GoneRecord) { b.s.deletedProviders.add(r) }
 
 // AddGoneConsumer adds a deleted consumer.
-func (b *Builder) AddGoneConsumer(r GoneRecord) { b.s.goneConsumers.add(r) }
+func (b *Builder) AddGoneConsumer(r GoneRecord) { b.s.deletedConsumers.add(r) }
 
-func (g *gone) add(r GoneRecord) {
+func (g *tombstones) add(r GoneRecord) {
 	if r.Newer {
 		g.newer.set(r.UUID, r.Generation)
 	} else {
@@ -207,25 +205,25 @@ func (g *gone) add(r GoneRecord) {
 // Build returns the state after checking every record and every invariant. The
 // builder must not be used again.
 func (b *Builder) Build() (*State, error) {
-	b.endProviders()
-	b.endConsumers()
+	b.finishProviders()
+	b.finishConsumers()
 	var usageErr error
-	counted := func() {}
+	waitClaims := func() {}
 	if b.err == nil {
-		counted = b.beside(func() { usageErr = b.s.indexClaims(b.edit, b.allocations) })
+		waitClaims = b.runTask(func() { usageErr = b.s.indexClaims(b.edit, b.allocations) })
 	}
-	b.indexed()
-	counted()
+	b.waitIndexes()
+	waitClaims()
 	b.addCordons()
 	b.addLimits()
 	if err := cmp.Or(b.err, b.indexErr); err != nil {
 		return nil, err
 	}
-	for _, check := range []func() error{b.s.checkVocabularies, b.s.checkGone, b.s.checkNames, b.s.checkCordons, b.s.checkHolds, b.s.checkLimits, b.s.checkPulses, func() error { return usageErr }} {
+	for _, check := range []func() error{b.s.checkVocabularies, b.s.checkTombstones, b.s.checkNames, b.s.checkCordons, b.s.checkHolds, b.s.checkLimits, b.s.checkPulses, func() error { return usageErr }} {
 		if err := check(); err != nil {
 			return nil, fmt.Errorf("state invariant: %w", err)
 		}
 	}
-	b.s.disown()
+	b.s.freeze()
 	return b.s, nil
 }

@@ -5,15 +5,14 @@ import (
 	"math/bits"
 )
 
-// Ratio is an allocation ratio: the bits of an IEEE 754 double. It is kept and
-// compared as bits; capacities are computed in integers (see times), so that
-// no replica's floating-point unit has a say.
+// Ratio is an allocation ratio, stored and compared as the bits of an IEEE 754 double. Capacities are
+// computed in integers (see times), so they cannot depend on a replica's floating-point unit.
 type Ratio uint64
 
 // One is the ratio 1.0.
 const One Ratio = 0x3ff0000000000000
 
-// RatioOf is the ratio of a float that came from a request.
+// RatioOf converts a float from a request to a Ratio.
 func RatioOf(f float64) Ratio { return Ratio(math.Float64bits(f)) }
 
 // Float64 is the ratio as a float, for presentation.

@@ -14,8 +14,8 @@ func (c Change) text() string {
 	return strings.Join(strings.Fields(fmt.Sprintf("%s %s %s %s %s: %q -> %q", c.Kind, c.Name, c.Consumer, c.Class, c.Field, c.Before, c.After)), " ")
 }
 
-// told applies one transaction and returns its changes as texts, without zero UUIDs.
-func told(t *testing.T, s *State, ops ...Op) []string {
+// changeStrings applies one transaction and formats its changes, omitting zero UUIDs.
+func changeStrings(t *testing.T, s *State, ops ...Op) []string {
 	t.Helper()
 	b := s.Batch()
 	if _, err := b.Apply(now, Txn{Ops: ops}, nil); err != nil {
@@ -44,15 +44,15 @@ func TestChanges(t *testing.T) {
 		}},
 		{"there and back", []Op{RenameProvider{ByName("host"), "x"}, RenameProvider{ByName("x"), "host"}}, nil},
 		{"came and went", []Op{create(9, "new", ""), RemoveProvider{Provider: ByName("new")}}, nil},
-		{"a subtree", []Op{Release{[]UUID{num(guest), num(tunnel)}}, RemoveProvider{ByName("numa0"), true}}, []string{
+		{"a subtree", []Op{Release{[]UUID{testUUID(guest), testUUID(tunnel)}}, RemoveProvider{ByName("numa0"), true}}, []string{
 			`provider numa0 name: "numa0" -> ""`, `provider numa0 parent: "host" -> ""`,
 			`inventory numa0 VCPU total: "8" -> ""`, `inventory numa0 VCPU max_unit: "4" -> ""`,
 			`provider nic name: "nic" -> ""`, `provider nic parent: "numa0" -> ""`, `inventory nic SRIOV_NET_VF total: "4" -> ""`,
 			`device nic CUSTOM_PORT : "p0" -> ""`, `device_metadata nic CUSTOM_PORT p0: "hidden" -> ""`, `device nic CUSTOM_PORT : "p1" -> ""`,
-			`consumer ` + num(guest).String() + ` project: "project" -> ""`, `consumer ` + num(guest).String() + ` user: "user" -> ""`,
-			`allocation numa0 ` + num(guest).String() + ` VCPU : "2" -> ""`, `allocation storage ` + num(guest).String() + ` DISK_GB : "10" -> ""`,
-			`consumer ` + num(tunnel).String() + ` project: "project" -> ""`, `consumer ` + num(tunnel).String() + ` user: "user" -> ""`,
-			`allocation numa0 ` + num(tunnel).String() + ` VCPU : "1" -> ""`, `allocation nic ` + num(tunnel).String() + ` SRIOV_NET_VF : "1" -> ""`,
+			`consumer ` + testUUID(guest).String() + ` project: "project" -> ""`, `consumer ` + testUUID(guest).String() + ` user: "user" -> ""`,
+			`allocation numa0 ` + testUUID(guest).String() + ` VCPU : "2" -> ""`, `allocation storage ` + testUUID(guest).String() + ` DISK_GB : "10" -> ""`,
+			`consumer ` + testUUID(tunnel).String() + ` project: "project" -> ""`, `consumer ` + testUUID(tunnel).String() + ` user: "user" -> ""`,
+			`allocation numa0 ` + testUUID(tunnel).String() + ` VCPU : "1" -> ""`, `allocation nic ` + testUUID(tunnel).String() + ` SRIOV_NET_VF : "1" -> ""`,
 		}},
 		{"names of what is created and used at once", []Op{CreateResourceClass{"CUSTOM_NEW"}, create(9, "new", "host"), setInventories("new", inv("CUSTOM_NEW", 1))}, []string{
 			`class_name : "" -> "CUSTOM_NEW"`, `provider new name: "" -> "new"`, `provider new parent: "" -> "host"`, `inventory new CUSTOM_NEW total: "" -> "1"`,
@@ -61,19 +61,19 @@ func TestChanges(t *testing.T) {
 			`class_name : "CUSTOM_PORT" -> ""`,
 			`device nic CUSTOM_PORT : "p0" -> ""`, `device_metadata nic CUSTOM_PORT p0: "hidden" -> ""`, `device nic CUSTOM_PORT : "p1" -> ""`,
 		}},
-		{"a claim of less", []Op{take(guest, of("numa0", "VCPU", 1))}, []string{
-			`allocation numa0 ` + num(guest).String() + ` VCPU : "2" -> "1"`, `allocation storage ` + num(guest).String() + ` DISK_GB : "10" -> ""`,
+		{"a claim of less", []Op{claimOp(guest, alloc("numa0", "VCPU", 1))}, []string{
+			`allocation numa0 ` + testUUID(guest).String() + ` VCPU : "2" -> "1"`, `allocation storage ` + testUUID(guest).String() + ` DISK_GB : "10" -> ""`,
 		}},
 		{"nothing but a generation", []Op{setInventories("host", inv("MEMORY_MB", 4096))}, []string{`provider host generation: "3" -> "4"`}},
 	} {
-		if have := told(t, s, c.ops...); !slices.Equal(have, c.want) {
+		if have := changeStrings(t, s, c.ops...); !slices.Equal(have, c.want) {
 			t.Errorf("%s:\n%s\nwant\n%s", c.name, strings.Join(have, "\n"), strings.Join(c.want, "\n"))
 		}
 	}
 }
 
-// facts are all that changes tell of a state but generations, each under the change that
-// would remove it. Metadata is there or not.
+// facts returns every value that Changes can report, except generations, keyed by the change that would
+// remove it. For metadata it records only presence.
 func facts(s *State) map[Change]string {
 	all := map[Change]string{}
 	put := func(c Change, value string) {
@@ -149,9 +149,8 @@ func facts(s *State) map[Change]string {
 	return all
 }
 
-// redo brings facts from before a transaction to after it, by its changes alone. It
-// returns what does not fit.
-func redo(all map[Change]string, changes []Change) (wrong []string) {
+// replayChanges applies the changes to the facts, and returns any that do not match them.
+func replayChanges(all map[Change]string, changes []Change) (wrong []string) {
 	renamed := map[string]string{} // resource classes, and providers as parents
 	for _, c := range changes {
 		if c.Before != "" && c.After != "" && (c.Kind == ChangedClassName || c.Kind == ChangedProvider && c.Field == "name") {
@@ -204,7 +203,7 @@ func redo(all map[Change]string, changes []Change) (wrong []string) {
 			if value, ok := usual[c.Field]; ok && before == "" {
 				before = value
 			}
-		default: // each is a fact as it stands
+		default: // the change maps directly to a fact
 		}
 		if c.Field == "parent" {
 			before = cmp.Or(renamed[before], before)
@@ -216,9 +215,9 @@ func redo(all map[Change]string, changes []Change) (wrong []string) {
 	return wrong
 }
 
-// reused reports whether a transaction gave one's name to another: then facts, which go
-// by names, can't be followed through the changes.
-func reused(before, after *State) bool {
+// nameReused reports whether a transaction moved a name to another object. Facts are keyed by name, so
+// they cannot be replayed in that case.
+func nameReused(before, after *State) bool {
 	for _, v := range [...][2]*vocabulary{{&before.classes, &after.classes}, {&before.traits, &after.traits}} {
 		for r := range v[0].records() {
 			if number, ok := v[1].number(r.Name); ok && number != r.Number {
@@ -237,9 +236,9 @@ func reused(before, after *State) bool {
 	return false
 }
 
-// TestChangesLeadFromStateToState applies the changes of random transactions, put into
-// words long after them and beside each other, to the facts before each.
-func TestChangesLeadFromStateToState(t *testing.T) {
+// TestChangesReplayToNextState checks that the changes of each random transaction turn the old facts
+// into the new ones. The changes are formatted concurrently, long after the transactions.
+func TestChangesReplayToNextState(t *testing.T) {
 	type step struct {
 		txn           Txn
 		before, after *State
@@ -248,7 +247,7 @@ func TestChangesLeadFromStateToState(t *testing.T) {
 	for _, seed := range seeds() {
 		t.Run(fmt.Sprintf("seed=%d", seed), func(t *testing.T) {
 			t.Parallel()
-			c, s := newChance(seed), New().WithRules(Rules(seed%(uint64(RulesNewest)+1))) //nolint:gosec // a small number
+			c, s := newGenerator(seed), New().WithRules(Rules(seed%(uint64(RulesNewest)+1))) //nolint:gosec // a small number
 			var steps []step
 			for at := now; at < now+600; {
 				b := s.Batch()
@@ -283,12 +282,12 @@ func TestChangesLeadFromStateToState(t *testing.T) {
 						t.Fatalf("seed %d: %+v\nchanged the generation of %s, which is not told", seed, p.txn, q.Name())
 					}
 				}
-				if reused(p.before, p.after) {
+				if nameReused(p.before, p.after) {
 					continue
 				}
 				followed++
 				have, want := facts(p.before), facts(p.after)
-				wrong := redo(have, changes)
+				wrong := replayChanges(have, changes)
 				if len(wrong) > 0 || !maps.Equal(have, want) {
 					t.Fatalf("seed %d: %+v\nwith changes %v\ndoes not fit: %v\nleads to %v\nwant %v", seed, p.txn, changes, wrong, have, want)
 				}

@@ -2,14 +2,13 @@ package tree
 
 import "fmt"
 
-// Check verifies every invariant of the state: each record in itself, records
-// against each other, and every index against the records. It costs a walk
-// over everything. A non-nil error means a bug or corruption.
+// Check verifies every invariant of the state: each record, the references between records, and every
+// index. It scans the entire state. An error indicates a bug or corruption.
 func (s *State) Check() error {
 	for _, check := range []func() error{
-		// The walk of checkParents ends for sure only in an index without
-		// surplus entries.
-		s.checkVocabularies, s.checkProviders, s.checkIndexSizes, s.checkParents, s.checkConsumers, s.checkHoldings, s.checkGone, s.checkNames, s.checkCordons, s.checkHolds, s.checkLimits, s.checkPulses,
+		// checkIndexSizes must come first: checkParents may not terminate on an index with extra
+		// entries.
+		s.checkVocabularies, s.checkProviders, s.checkIndexSizes, s.checkParents, s.checkConsumers, s.checkHoldings, s.checkTombstones, s.checkNames, s.checkCordons, s.checkHolds, s.checkLimits, s.checkPulses,
 	} {
 		if err := check(); err != nil {
 			return fmt.Errorf("state invariant: %w", err)
@@ -45,7 +44,7 @@ func (s *State) checkVocabularies() error {
 	return nil
 }
 
-// checkProviders looks at each provider's record and its index entries.
+// checkProviders validates each provider record and its index entries.
 func (s *State) checkProviders() error {
 	var err error
 	s.providers.ascend(0, func(n uint32, p *provider) bool {
@@ -62,103 +61,103 @@ func (s *State) checkProvider(n uint32, p *provider) error {
 	return s.checkIndexed(n, p)
 }
 
-func (p *provider) fault(n uint32, format string, args ...any) error {
+func (p *provider) errorf(n uint32, format string, args ...any) error {
 	return fmt.Errorf("provider %d (%s): %s", n, p.uuid, fmt.Sprintf(format, args...))
 }
 
-// checkRecord looks at a provider's record alone.
+// checkRecord validates a provider record without consulting the indexes.
 func (s *State) checkRecord(n uint32, p *provider) error {
 	if p.number != n || n == 0 || n >= s.nextProvider {
-		return p.fault(n, "has number %d, next is %d", p.number, s.nextProvider)
+		return p.errorf(n, "has number %d, next is %d", p.number, s.nextProvider)
 	}
 	if err := checkName("name", p.name); err != nil {
-		return p.fault(n, "%v", err)
+		return p.errorf(n, "%v", err)
 	}
 	if p.uuid.IsZero() {
-		return p.fault(n, "has no UUID")
+		return p.errorf(n, "has no UUID")
 	}
 	for i, inv := range p.inventories {
 		name := s.classes.name(inv.class)
 		if name == "" {
-			return p.fault(n, "has inventory of unknown class %d", inv.class)
+			return p.errorf(n, "has inventory of unknown class %d", inv.class)
 		}
 		if i > 0 && p.inventories[i-1].class >= inv.class {
-			return p.fault(n, "has inventories out of order")
+			return p.errorf(n, "has inventories out of order")
 		}
 		if err := inv.public().check(name); err != nil {
-			return p.fault(n, "%v", err)
+			return p.errorf(n, "%v", err)
 		}
 		if inv.used < 0 {
-			return p.fault(n, "uses %d of %s", inv.used, name)
+			return p.errorf(n, "uses %d of %s", inv.used, name)
 		}
 	}
 	for i, d := range p.devices {
 		if s.classes.name(d.class) == "" {
-			return p.fault(n, "has a device of unknown class %d", d.class)
+			return p.errorf(n, "has a device of unknown class %d", d.class)
 		}
 		if i > 0 && compareDevice(p.devices[i-1], d) >= 0 {
-			return p.fault(n, "has devices out of order")
+			return p.errorf(n, "has devices out of order")
 		}
 	}
 	for i, t := range p.traits {
 		if s.traits.name(t) == "" {
-			return p.fault(n, "has unknown trait %d", t)
+			return p.errorf(n, "has unknown trait %d", t)
 		}
 		if i > 0 && p.traits[i-1] >= t {
-			return p.fault(n, "has traits out of order")
+			return p.errorf(n, "has traits out of order")
 		}
 	}
 	for i, a := range p.aggregates {
 		if a.IsZero() {
-			return p.fault(n, "is in the zero aggregate")
+			return p.errorf(n, "is in the zero aggregate")
 		}
 		if i > 0 && compareUUID(p.aggregates[i-1], a) >= 0 {
-			return p.fault(n, "has aggregates out of order")
+			return p.errorf(n, "has aggregates out of order")
 		}
 	}
 	return nil
 }
 
-// checkIndexed looks for a provider in every index.
+// checkIndexed verifies that the provider is in every index that should contain it.
 func (s *State) checkIndexed(n uint32, p *provider) error {
 	if back, ok := s.byUUID.get(p.uuid); !ok || back != n {
-		return p.fault(n, "is not found by its UUID")
+		return p.errorf(n, "is not found by its UUID")
 	}
 	if back, ok := s.byName.get(p.name); !ok || back != n {
-		return p.fault(n, "is not found by its name %q", p.name)
+		return p.errorf(n, "is not found by its name %q", p.name)
 	}
 	if _, ok := s.children.get(pairOf(p.parent, n)); !ok {
-		return p.fault(n, "is not among the children of %d", p.parent)
+		return p.errorf(n, "is not among the children of %d", p.parent)
 	}
 	for _, inv := range p.inventories {
 		if _, ok := s.byClass.get(pairOf(inv.class, n)); !ok {
-			return p.fault(n, "is not indexed by class %s", s.classes.name(inv.class))
+			return p.errorf(n, "is not indexed by class %s", s.classes.name(inv.class))
 		}
 	}
 	for _, d := range p.devices {
 		if _, ok := s.byClass.get(pairOf(d.class, n)); !ok {
-			return p.fault(n, "is not indexed by class %d", d.class)
+			return p.errorf(n, "is not indexed by class %d", d.class)
 		}
 	}
 	for _, t := range p.traits {
 		if _, ok := s.byTrait.get(pairOf(t, n)); !ok {
-			return p.fault(n, "is not indexed by trait %d", t)
+			return p.errorf(n, "is not indexed by trait %d", t)
 		}
 	}
 	for _, a := range p.aggregates {
 		if _, ok := s.byAggregate.get(aggregateKey{a, n}); !ok {
-			return p.fault(n, "is not indexed by aggregate %s", a)
+			return p.errorf(n, "is not indexed by aggregate %s", a)
 		}
 	}
 	return nil
 }
 
-// checkParents walks every tree from its root: what it does not meet hangs in
-// a loop or below nothing.
+// checkParents walks every tree from its root. A provider that is not reached is part of a cycle or has
+// a missing parent.
 func (s *State) checkParents() error {
-	met := 0
+	visited := 0
 	var err error
-	seconds(&s.children, 0, func(root uint32) bool {
+	eachSecond(&s.children, 0, func(root uint32) bool {
 		for _, n := range s.subtree(root) {
 			p, ok := s.providers.get(n)
 			switch {
@@ -170,20 +169,19 @@ func (s *State) checkParents() error {
 			if err != nil {
 				return false
 			}
-			met++
+			visited++
 		}
 		return true
 	})
-	if err == nil && met != s.providers.len() {
-		err = fmt.Errorf("%d of %d providers hang below a root", met, s.providers.len())
+	if err == nil && visited != s.providers.len() {
+		err = fmt.Errorf("%d of %d providers hang below a root", visited, s.providers.len())
 	}
 	return err
 }
 
-// checkConsumers looks at each consumer's record and its index entries, and at
-// what all of them hold.
+// checkConsumers validates each consumer record, its index entries, and the usage totals.
 func (s *State) checkConsumers() error {
-	var all []held
+	var all []providerAllocation
 	var err error
 	s.consumers.Ascend(UUID{}, func(uuid UUID, c *consumer) bool {
 		if err = c.check(uuid); err != nil {
@@ -193,14 +191,14 @@ func (s *State) checkConsumers() error {
 			if _, ok := s.claims.Get(claimKey{a.provider, uuid}); !ok {
 				err = fmt.Errorf("consumer %s is not indexed by provider %d", uuid, a.provider)
 			}
-			all = append(all, held{claimKey{a.provider, uuid}, a.class, a.amount})
+			all = append(all, providerAllocation{claimKey{a.provider, uuid}, a.class, a.amount})
 		}
 		return err == nil
 	})
 	if err != nil {
 		return err
 	}
-	all = sortHeld(all)
+	all = sortByProvider(all)
 	claims := 0
 	for i := range all {
 		if i == 0 || all[i-1].claimKey != all[i].claimKey {
@@ -213,8 +211,8 @@ func (s *State) checkConsumers() error {
 	return s.checkUsage(all)
 }
 
-// checkIndexSizes finds entries without a record: each record's entries were
-// found above, so an index with as many entries as that has no other.
+// checkIndexSizes detects index entries without a record. Every record's entries are known to exist, so
+// comparing the counts is enough.
 func (s *State) checkIndexSizes() error {
 	var classes, traits, aggregates, cordons int
 	s.providers.ascend(0, func(_ uint32, p *provider) bool {

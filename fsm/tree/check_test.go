@@ -7,9 +7,9 @@ import (
 	"time"
 )
 
-// TestCheckDetects breaks one thing at a time in a good state. Provider 1 is
+// TestCheckDetectsCorruption breaks one thing at a time in a good state. Provider 1 is
 // host, 2 is numa0, 3 numa1, 4 nic, 5 storage, as in the sample.
-func TestCheckDetects(t *testing.T) {
+func TestCheckDetectsCorruption(t *testing.T) {
 	port, rack := uint32(firstCustom), uint32(firstCustom) // the first custom class and trait
 	edit := func(number uint32, f func(*provider)) func(*State) {
 		return func(s *State) {
@@ -22,11 +22,11 @@ func TestCheckDetects(t *testing.T) {
 	}
 	holder := func(f func(*consumer)) func(*State) {
 		return func(s *State) {
-			old, _ := s.consumer(num(guest))
+			old, _ := s.consumer(testUUID(guest))
 			c := *old
 			c.allocations = slices.Clone(c.allocations)
 			f(&c)
-			s.consumers.Set(s.pen(), num(guest), &c)
+			s.consumers.Set(s.writer(), testUUID(guest), &c)
 		}
 	}
 	for _, c := range []struct {
@@ -51,10 +51,10 @@ func TestCheckDetects(t *testing.T) {
 		{"bad name", edit(2, func(p *provider) { p.name = "" }), "a name is needed"},
 		{"zero UUID", func(s *State) {
 			edit(2, func(p *provider) { p.uuid = UUID{} })(s)
-			s.byUUID.delete(num(2))
+			s.byUUID.delete(testUUID(2))
 			s.byUUID.set(UUID{}, 2)
 		}, "no UUID"},
-		{"other UUID", edit(2, func(p *provider) { p.uuid = num(99) }), "not found by its UUID"},
+		{"other UUID", edit(2, func(p *provider) { p.uuid = testUUID(99) }), "not found by its UUID"},
 		{"other name", edit(2, func(p *provider) { p.name = "other" }), "not found by its name"},
 		{"other parent", edit(2, func(p *provider) { p.parent = 3 }), "not among the children of 3"},
 		{"other root", edit(4, func(p *provider) { p.root = 5 }), "has root 5, not 1"},
@@ -70,8 +70,8 @@ func TestCheckDetects(t *testing.T) {
 		}, "hang below a root"},
 		{"a provider missing", func(s *State) { s.providers.delete(3) }, "entries, the records"},
 
-		{"uuid index missing", func(s *State) { s.byUUID.delete(num(2)) }, "not found by its UUID"},
-		{"uuid index more", func(s *State) { s.byUUID.set(num(99), 2) }, "index uuid has 6 entries"},
+		{"uuid index missing", func(s *State) { s.byUUID.delete(testUUID(2)) }, "not found by its UUID"},
+		{"uuid index more", func(s *State) { s.byUUID.set(testUUID(99), 2) }, "index uuid has 6 entries"},
 		{"name index missing", func(s *State) { s.byName.delete("numa0") }, "not found by its name"},
 		{"name index more", func(s *State) { s.byName.set("other", 2) }, "index name has 6 entries"},
 		{"children index missing", func(s *State) { s.children.delete(pairOf(1, 2)) }, "not among the children"},
@@ -82,10 +82,10 @@ func TestCheckDetects(t *testing.T) {
 		{"class index more", func(s *State) { s.byClass.set(pairOf(0, 5), struct{}{}) }, "index class has"},
 		{"trait index missing", func(s *State) { s.byTrait.delete(pairOf(rack, 1)) }, "not indexed by trait"},
 		{"trait index more", func(s *State) { s.byTrait.set(pairOf(rack, 5), struct{}{}) }, "index trait has"},
-		{"aggregate index missing", func(s *State) { s.byAggregate.delete(aggregateKey{num(201), 1}) }, "not indexed by aggregate"},
-		{"aggregate index more", func(s *State) { s.byAggregate.set(aggregateKey{num(201), 2}, struct{}{}) }, "index aggregate has"},
-		{"claim index missing", func(s *State) { s.claims.Delete(s.pen(), claimKey{2, num(guest)}) }, "not indexed by provider"},
-		{"claim index more", func(s *State) { s.claims.Set(s.pen(), claimKey{3, num(guest)}, struct{}{}) }, "claims are indexed"},
+		{"aggregate index missing", func(s *State) { s.byAggregate.delete(aggregateKey{testUUID(201), 1}) }, "not indexed by aggregate"},
+		{"aggregate index more", func(s *State) { s.byAggregate.set(aggregateKey{testUUID(201), 2}, struct{}{}) }, "index aggregate has"},
+		{"claim index missing", func(s *State) { s.claims.Delete(s.writer(), claimKey{2, testUUID(guest)}) }, "not indexed by provider"},
+		{"claim index more", func(s *State) { s.claims.Set(s.writer(), claimKey{3, testUUID(guest)}, struct{}{}) }, "claims are indexed"},
 
 		{"inventory of an unknown class", edit(2, func(p *provider) { p.inventories[0].class = 5000 }), "unknown class 5000"},
 		{"inventories out of order", edit(2, func(p *provider) { p.inventories = append(p.inventories, p.inventories[0]) }), "inventories out of order"},
@@ -98,14 +98,14 @@ func TestCheckDetects(t *testing.T) {
 		{"device twice", edit(4, func(p *provider) { p.devices[1] = p.devices[0] }), "devices out of order"},
 		{"unknown trait", edit(1, func(p *provider) { p.traits[0] = 5000 }), "unknown trait 5000"},
 		{"traits out of order", edit(1, func(p *provider) { slices.Reverse(p.traits) }), "traits out of order"},
-		{"aggregate twice", edit(1, func(p *provider) { p.aggregates = []UUID{num(201), num(201)} }), "aggregates out of order"},
+		{"aggregate twice", edit(1, func(p *provider) { p.aggregates = []UUID{testUUID(201), testUUID(201)} }), "aggregates out of order"},
 		{"zero aggregate", func(s *State) {
-			edit(1, func(p *provider) { p.aggregates = []UUID{{}, num(201)} })(s)
+			edit(1, func(p *provider) { p.aggregates = []UUID{{}, testUUID(201)} })(s)
 			s.byAggregate.set(aggregateKey{UUID{}, 1}, struct{}{})
 		}, "zero aggregate"},
 
 		{"consumer without allocations", holder(func(c *consumer) { c.allocations = nil }), "holds nothing"},
-		{"zero consumer", func(s *State) { s.consumers.Set(s.pen(), UUID{}, &consumer{allocations: []allocation{{2, 0, 1}}}) }, "no UUID"},
+		{"zero consumer", func(s *State) { s.consumers.Set(s.writer(), UUID{}, &consumer{allocations: []allocation{{2, 0, 1}}}) }, "no UUID"},
 		{"allocation of 0", holder(func(c *consumer) { c.allocations[0].amount = 0 }), "holds 0"},
 		{"allocation twice", holder(func(c *consumer) {
 			c.allocations[0].amount = 1 // of 2, so that the sum is right
@@ -115,28 +115,28 @@ func TestCheckDetects(t *testing.T) {
 		{"allocation of a class without inventory", holder(func(c *consumer) {
 			c.allocations = append(c.allocations, allocation{2, 5, 1})
 		}), "have no inventory"},
-		{"consumer missing", func(s *State) { s.consumers.Delete(s.pen(), num(guest)) }, "claims are indexed"},
+		{"consumer missing", func(s *State) { s.consumers.Delete(s.writer(), testUUID(guest)) }, "claims are indexed"},
 		{"consumer of another project", holder(func(c *consumer) { c.owner = &owner{project: "other"} }), "owners are counted"},
 		{"consumer counted twice", func(s *State) {
-			c, _ := s.consumer(num(guest))
-			s.count(num(guest), c)
+			c, _ := s.consumer(testUUID(guest))
+			s.addToOwner(testUUID(guest), c)
 		}, "hold other than"},
 		{"consumer missing among its owner's", func(s *State) {
-			c, _ := s.consumer(num(guest))
+			c, _ := s.consumer(testUUID(guest))
 			s.holdings.own()
 			h, _ := s.holdings.get(ownerKeyOf(c.owner))
 			other := *h
-			other.consumers.Delete(s.holdings.edit, num(guest))
-			other.consumers.Set(s.holdings.edit, num(99), struct{}{})
+			other.consumers.Delete(s.holdings.edit, testUUID(guest))
+			other.consumers.Set(s.holdings.edit, testUUID(99), struct{}{})
 			s.holdings.set(ownerKeyOf(c.owner), &other)
 		}, "hold other than"},
 		{"consumers of nobody", func(s *State) {
 			s.holdings.set(ownerKeyOf(&owner{project: "other"}), &holding{})
 		}, "owners are counted"},
 		{"consumer under another's UUID", func(s *State) {
-			c, _ := s.consumer(num(guest))
-			s.consumers.Delete(s.pen(), num(guest))
-			s.consumers.Set(s.pen(), num(99), c)
+			c, _ := s.consumer(testUUID(guest))
+			s.consumers.Delete(s.writer(), testUUID(guest))
+			s.consumers.Set(s.writer(), testUUID(99), c)
 		}, "not indexed by provider"},
 	} {
 		t.Run(c.name, func(t *testing.T) {

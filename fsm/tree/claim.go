@@ -1,14 +1,13 @@
 package tree
 
-// Claim replaces the allocations of each consumer given, all or none. A
-// consumer without allocations is released and vanishes. Every provider that
-// takes part gains one generation, as does every consumer.
+// Claim atomically replaces the allocations of the given consumers. A consumer without allocations is
+// released and deleted. The generation of every provider and consumer involved is incremented.
 type Claim struct {
 	Consumers []ConsumerClaim
 }
 
-// ConsumerClaim is what one consumer claims. Empty Project, User and Type
-// leave those of a known consumer as they are.
+// ConsumerClaim is one consumer's part of a claim. An empty Project, User or Type keeps the value of an
+// existing consumer.
 type ConsumerClaim struct {
 	Consumer    UUID
 	Project     string
@@ -33,9 +32,9 @@ func (o Claim) targets(visit visitor) { visit.claims(o.Consumers) }
 
 func (o Claim) summary() string {
 	if len(o.Consumers) == 1 {
-		return o.Consumers[0].Consumer.String() + ", " + count(len(o.Consumers[0].Allocations), "allocations")
+		return o.Consumers[0].Consumer.String() + ", " + formatCount(len(o.Consumers[0].Allocations), "allocations")
 	}
-	return count(len(o.Consumers), "consumers")
+	return formatCount(len(o.Consumers), "consumers")
 }
 
 func (o Claim) apply(d *draft) error {
@@ -82,7 +81,7 @@ func (o Release) summary() string {
 	if len(o.Consumers) == 1 {
 		return o.Consumers[0].String()
 	}
-	return count(len(o.Consumers), "consumers")
+	return formatCount(len(o.Consumers), "consumers")
 }
 
 func (o Release) apply(d *draft) error {
@@ -96,7 +95,7 @@ func (o Release) apply(d *draft) error {
 	return d.release(claims)
 }
 
-// release does it for consumers that are given without allocations.
+// release deletes the consumers in claims, which must list no allocations.
 func (d *draft) release(claims []ConsumerClaim) error {
 	plan, err := d.planClaim(claims)
 	if err != nil {

@@ -8,53 +8,52 @@ import (
 	"github.com/treenode/treenode/fsm/tree/persistent"
 )
 
-// claimPlan is the outcome of checking a claim: what to write. It is done with
-// before the draft's next claim is planned.
+// claimPlan holds the writes of a validated claim. It is valid until the draft plans its next claim.
 type claimPlan struct {
-	consumers []consumerPlan
-	usages    []usage // by provider and class, each once
-	released  bool    // whether anything is given back, too
-	unfit     bool    // whether an amount does not suit its inventory's units
-	// claimed has what a consumer with many allocations claims; nil for others.
+	consumers     []consumerPlan
+	usages        []usage // by provider and class, each once
+	released      bool    // whether an existing allocation is replaced or released
+	unitViolation bool    // whether an amount violates min_unit, max_unit or step_size
+	// claimed detects duplicates for a consumer with many allocations; otherwise it is nil.
 	claimed map[pair]struct{}
 
-	// What is here for its memory, and what the claims before looked up.
-	seen     map[UUID]struct{}
-	parts    []uint64
-	unsorted []usage
-	whose    owner  // that is looked for
-	last     *owner // of a consumer that was planned
-	words    persistent.Map[string, uint32]
-	classes  []namedClass
+	// Buffers and caches that are reused between claims.
+	seen        map[UUID]struct{}
+	runs        []uint64
+	unsorted    []usage
+	lookupOwner owner  // key buffer for internOwner
+	lastOwner   *owner // owner of the last planned consumer
+	classNames  persistent.Map[string, uint32]
+	classCache  []namedClass
 }
 
-// usage is a change of what is used of one provider's class.
+// usage is a change in the used amount of one class on one provider.
 type usage struct {
 	provider uint32
 	class    uint32
 	delta    int64
-	// consumer and allocation are the place in the request that claims it;
-	// allocation is -1 where none does.
+	// consumer and allocation are indexes into the request, for error messages. allocation is -1 if the
+	// usage is only released.
 	consumer, allocation int32
-	// record is the provider's, and at the place of the class among its inventories,
-	// where they were looked up.
-	record *provider
-	at     int32
-	bump   bool // whether the provider gains a generation
+	// record, if not nil, caches the provider, and inventoryIndex the position of the class in its
+	// inventories.
+	record         *provider
+	inventoryIndex int32
+	bump           bool // whether the provider gains a generation
 }
 
-// of is the record of the provider before the claim.
-func (u *usage) of(d *draft) *provider {
+// providerRecord returns the provider as it was before the claim.
+func (u *usage) providerRecord(d *draft) *provider {
 	if u.record != nil {
 		return u.record
 	}
 	return d.record(u.provider)
 }
 
-// in is inventoryOf for the class, of the provider before the claim or of a copy.
-func (u *usage) in(p *provider) (int, bool) {
+// findInventory returns the index of the class in p, which is the provider's record or a copy of it.
+func (u *usage) findInventory(p *provider) (int, bool) {
 	if u.record != nil {
-		return int(u.at), true
+		return int(u.inventoryIndex), true
 	}
 	return p.inventoryOf(u.class)
 }
@@ -62,25 +61,24 @@ func (u *usage) in(p *provider) (int, bool) {
 type consumerPlan struct {
 	uuid UUID
 	old  *consumer // nil for a new one
-	next *consumer // nil for one that vanishes
+	next *consumer // nil if the consumer is deleted
 }
 
 const (
-	// claimedScan is how many allocations of a consumer are compared one by one, before it
-	// pays for a map.
-	claimedScan = 32
-	// seenMax is up to how many consumers a claim has whose map is kept for the next.
-	seenMax = 1 << 10
-	// classesMax is how many names of classes are remembered.
-	classesMax = 8
+	// maxLinearAllocations is the largest allocation list that is checked for duplicates without a map.
+	maxLinearAllocations = 32
+	// maxReusedSeen is the largest number of consumers for which claimPlan.seen is reused.
+	maxReusedSeen = 1 << 10
+	// maxCachedClasses is the size of claimPlan.classCache.
+	maxCachedClasses = 8
 )
 
-// planClaim resolves what consumers claim; capacity is not looked at yet.
+// planClaim resolves and validates the claims. It does not check capacity.
 func (d *draft) planClaim(claims []ConsumerClaim) (*claimPlan, error) {
 	plan := &d.plan
-	plan.consumers, plan.usages, plan.released, plan.unfit = plan.consumers[:0], plan.usages[:0], false, false
-	if len(claims) > 1 { // a single consumer need not pay for it
-		if clear(plan.seen); plan.seen == nil || len(claims) > seenMax {
+	plan.consumers, plan.usages, plan.released, plan.unitViolation = plan.consumers[:0], plan.usages[:0], false, false
+	if len(claims) > 1 { // a single consumer cannot be a duplicate
+		if clear(plan.seen); plan.seen == nil || len(claims) > maxReusedSeen {
 			plan.seen = make(map[UUID]struct{}, len(claims))
 		}
 	}
@@ -99,16 +97,15 @@ func (d *draft) planClaim(claims []ConsumerClaim) (*claimPlan, error) {
 		}
 	}
 	plan.merge()
-	if len(claims) > seenMax {
+	if len(claims) > maxReusedSeen {
 		plan.seen = nil
 	}
 	return plan, nil
 }
 
-// addConsumer plans one consumer, the i-th of the request. Names of fields are
-// put together for refusals only.
+// addConsumer plans the i-th consumer of the request. Field paths are formatted only on error.
 func (plan *claimPlan) addConsumer(d *draft, i int, c *ConsumerClaim) error {
-	old := d.lookedUp(i, c.Consumer)
+	old := d.lookupConsumer(i, c.Consumer)
 	known := old != nil
 	if known {
 		plan.released = true
@@ -120,7 +117,7 @@ func (plan *claimPlan) addConsumer(d *draft, i int, c *ConsumerClaim) error {
 	}
 	if len(c.Allocations) == 0 {
 		if !known {
-			e := refuse(CodeConsumerNotFound, "consumer %s has no allocations", c.Consumer).at(consumerField(i, ".uuid"))
+			e := reject(CodeConsumerNotFound, "consumer %s has no allocations", c.Consumer).withField(consumerField(i, ".uuid"))
 			e.Consumer = c.Consumer.String()
 			return e
 		}
@@ -133,26 +130,26 @@ func (plan *claimPlan) addConsumer(d *draft, i int, c *ConsumerClaim) error {
 	if known {
 		next.created, next.generation = old.created, old.generation+1
 	} else {
-		next.generation = d.goneConsumers.first(c.Consumer, 1)
+		next.generation = d.deletedConsumers.firstGeneration(c.Consumer, 1)
 	}
-	if err := plan.own(d, i, c, old, next); err != nil {
+	if err := plan.setOwner(d, i, c, old, next); err != nil {
 		return err
 	}
-	if plan.claimed = nil; len(c.Allocations) > claimedScan {
+	if plan.claimed = nil; len(c.Allocations) > maxLinearAllocations {
 		plan.claimed = make(map[pair]struct{}, len(c.Allocations))
 	}
-	var of *provider // most claims are of one provider: it is looked up once
+	var p *provider // most claims name one provider, so look it up once
 	for j := range c.Allocations {
 		a := &c.Allocations[j]
-		if of == nil || a.Provider != c.Allocations[j-1].Provider {
+		if p == nil || a.Provider != c.Allocations[j-1].Provider {
 			found, ok := d.find(a.Provider)
 			if !ok {
-				_, err := d.need(consumerField(i, indexed(".allocations", j)+".provider"), a.Provider)
+				_, err := d.requireProvider(consumerField(i, indexed(".allocations", j)+".provider"), a.Provider)
 				return err
 			}
-			of = found
+			p = found
 		}
-		if err := plan.addAllocation(d, next, i, j, a, of); err != nil {
+		if err := plan.addAllocation(d, next, i, j, a, p); err != nil {
 			return err
 		}
 	}
@@ -160,70 +157,69 @@ func (plan *claimPlan) addConsumer(d *draft, i int, c *ConsumerClaim) error {
 	return nil
 }
 
-// lookedUp is the consumer's record, nil for none. Most claims come with a precondition for
-// each consumer, in their order.
-func (d *draft) lookedUp(i int, uuid UUID) *consumer {
-	if i < len(d.looked) && d.looked[i].uuid == uuid {
-		return d.looked[i].old
+// lookupConsumer returns the consumer's record, or nil. It reuses the lookups of the preconditions,
+// since most claims have one per consumer, in the same order.
+func (d *draft) lookupConsumer(i int, uuid UUID) *consumer {
+	if i < len(d.lookups) && d.lookups[i].uuid == uuid {
+		return d.lookups[i].old
 	}
 	c, _ := d.consumer(uuid)
 	return c
 }
 
-// own gives next its owner. Old may be nil.
-func (plan *claimPlan) own(d *draft, i int, c *ConsumerClaim, old, next *consumer) error {
-	if last := plan.last; old == nil && last != nil && c.Project == last.project && c.User == last.user && c.Type == last.kind {
+// setOwner validates and sets the owner of next. old may be nil.
+func (plan *claimPlan) setOwner(d *draft, i int, c *ConsumerClaim, old, next *consumer) error {
+	if last := plan.lastOwner; old == nil && last != nil && c.Project == last.project && c.User == last.user && c.Type == last.kind {
 		next.owner = last
 		return nil
 	}
-	var whose owner
+	var wanted owner
 	if old != nil {
-		whose = *old.owner
+		wanted = *old.owner
 	}
 	for _, part := range [...]struct {
 		field, given string
 		stored       *string
-	}{{"project", c.Project, &whose.project}, {"user", c.User, &whose.user}, {"type", c.Type, &whose.kind}} {
-		if utf8.RuneCountInString(part.given) > ownerLenMax || !utf8.ValidString(part.given) {
-			return invalid(consumerField(i, "."+part.field), "%s must be valid UTF-8 of at most %d characters", part.field, ownerLenMax)
+	}{{"project", c.Project, &wanted.project}, {"user", c.User, &wanted.user}, {"type", c.Type, &wanted.kind}} {
+		if utf8.RuneCountInString(part.given) > maxOwnerLen || !utf8.ValidString(part.given) {
+			return invalid(consumerField(i, "."+part.field), "%s must be valid UTF-8 of at most %d characters", part.field, maxOwnerLen)
 		}
 		if part.given != "" {
 			*part.stored = part.given
 		}
 	}
-	next.owner = plan.ownerOf(d, whose, old)
-	plan.last = next.owner
+	next.owner = plan.internOwner(d, wanted, old)
+	plan.lastOwner = next.owner
 	return nil
 }
 
-// ownerOf is a place for the owner: that of others who have the same, if they are easy to
-// find. Old may be nil.
-func (plan *claimPlan) ownerOf(d *draft, whose owner, old *consumer) *owner {
-	if old != nil && *old.owner == whose {
+// internOwner returns a pointer to an equal owner, shared with other consumers if possible. old may be
+// nil.
+func (plan *claimPlan) internOwner(d *draft, wanted owner, old *consumer) *owner {
+	if old != nil && *old.owner == wanted {
 		return old.owner
 	}
-	if plan.last != nil && *plan.last == whose {
-		return plan.last
+	if plan.lastOwner != nil && *plan.lastOwner == wanted {
+		return plan.lastOwner
 	}
-	plan.whose = whose
-	if h, known := d.holdings.get(ownerKeyOf(&plan.whose)); known {
-		return h.whose
+	plan.lookupOwner = wanted
+	if h, known := d.holdings.get(ownerKeyOf(&plan.lookupOwner)); known {
+		return h.owner
 	}
-	made := whose
-	return &made
+	copied := wanted
+	return &copied
 }
 
-// addAllocation plans one allocation of a consumer, the j-th of its claim, of
-// the provider p.
+// addAllocation plans the j-th allocation of the i-th consumer, on provider p.
 func (plan *claimPlan) addAllocation(d *draft, next *consumer, i, j int, a *AllocationOf, p *provider) error {
 	class, ok := plan.class(d, a.Class)
 	if !ok {
 		return classNotFound(allocationField(i, j, a.Class), a.Class)
 	}
-	if a.Amount < 1 || a.Amount > amountMax {
-		return invalid(allocationField(i, j, a.Class), "amount is %d; it must be from 1 to %d", a.Amount, amountMax)
+	if a.Amount < 1 || a.Amount > maxAmount {
+		return invalid(allocationField(i, j, a.Class), "amount is %d; it must be from 1 to %d", a.Amount, maxAmount)
 	}
-	if plan.claims(next, p.number, class) {
+	if plan.markClaimed(next, p.number, class) {
 		return invalid(allocationField(i, j, a.Class), "%s of provider %s is given twice for one consumer", a.Class, p.name)
 	}
 	next.allocations = append(next.allocations, allocation{p.number, class, a.Amount})
@@ -232,11 +228,11 @@ func (plan *claimPlan) addAllocation(d *draft, next *consumer, i, j int, a *Allo
 		return inventoryNotFound(allocationField(i, j, a.Class), p, a.Class)
 	}
 	plan.usages = append(plan.usages, usage{p.number, class, a.Amount, int32(i), int32(j), p, int32(at), true}) //nolint:gosec // a request is small
-	if !p.inventories[at].takes(a.Amount) {
+	if !p.inventories[at].allowsAmount(a.Amount) {
 		if d.rules < RulesSecond {
 			return d.checkAmount(p, class, a.Amount, i, j)
 		}
-		plan.unfit = true // see checkUnits
+		plan.unitViolation = true // see checkUnits
 	}
 	return nil
 }
@@ -247,27 +243,28 @@ type namedClass struct {
 	number uint32
 }
 
-// class is the number of a resource class. Claims name few classes, over and over.
+// class returns the number of a resource class. It caches the result, because claims repeat the same
+// few classes.
 func (plan *claimPlan) class(d *draft, name string) (uint32, bool) {
-	words := &d.classes.byName
-	if words.edit != nil || !words.m.Same(&plan.words) { // others are known, or will be
-		plan.words, plan.classes = words.m, plan.classes[:0]
+	byName := &d.classes.byName
+	if byName.edit != nil || !byName.m.Same(&plan.classNames) { // the class table has changed or is being changed
+		plan.classNames, plan.classCache = byName.m, plan.classCache[:0]
 	}
-	for i := range plan.classes {
-		if plan.classes[i].name == name {
-			return plan.classes[i].number, true
+	for i := range plan.classCache {
+		if plan.classCache[i].name == name {
+			return plan.classCache[i].number, true
 		}
 	}
-	number, ok := words.get(name)
-	if ok && len(plan.classes) < classesMax {
-		plan.classes = append(plan.classes, namedClass{name, number})
+	number, ok := byName.get(name)
+	if ok && len(plan.classCache) < maxCachedClasses {
+		plan.classCache = append(plan.classCache, namedClass{name, number})
 	}
 	return number, ok
 }
 
-// claims reports whether a consumer that is being planned has an allocation of a
-// provider's class already, and notes that it will.
-func (plan *claimPlan) claims(next *consumer, provider, class uint32) bool {
+// markClaimed records an allocation of the provider's class for next, and reports whether next already
+// had one.
+func (plan *claimPlan) markClaimed(next *consumer, provider, class uint32) bool {
 	if plan.claimed == nil {
 		return slices.ContainsFunc(next.allocations, func(a allocation) bool { return a.provider == provider && a.class == class })
 	}
@@ -278,18 +275,18 @@ func (plan *claimPlan) claims(next *consumer, provider, class uint32) bool {
 
 // merge sorts the usages and sums those of each provider's class.
 func (plan *claimPlan) merge() {
-	// Those of a provider mostly come together: such parts are sorted, by provider and place.
-	plan.parts = plan.parts[:0]
+	// A provider's usages are usually adjacent, so sort runs of them by provider and position.
+	plan.runs = plan.runs[:0]
 	for i := range plan.usages {
 		if i == 0 || plan.usages[i].provider != plan.usages[i-1].provider {
-			plan.parts = append(plan.parts, uint64(plan.usages[i].provider)<<32|uint64(i))
+			plan.runs = append(plan.runs, uint64(plan.usages[i].provider)<<32|uint64(i))
 		}
 	}
-	if !slices.IsSorted(plan.parts) {
-		slices.Sort(plan.parts)
+	if !slices.IsSorted(plan.runs) {
+		slices.Sort(plan.runs)
 		from := plan.usages
 		plan.usages, plan.unsorted = plan.unsorted[:0], from
-		for _, part := range plan.parts {
+		for _, part := range plan.runs {
 			for at := uint32(part); int(at) < len(from) && from[at].provider == uint32(part>>32); at++ { //nolint:gosec // its two halves
 				plan.usages = append(plan.usages, from[at])
 			}
@@ -301,10 +298,10 @@ func (plan *claimPlan) merge() {
 		for n < len(left) && left[n].provider == left[0].provider {
 			n++
 		}
-		of, first := left[:n], len(merged)
+		run, first := left[:n], len(merged)
 		left = left[n:]
-		slices.SortStableFunc(of, func(a, b usage) int { return cmp.Compare(a.class, b.class) })
-		for _, u := range of {
+		slices.SortStableFunc(run, func(a, b usage) int { return cmp.Compare(a.class, b.class) })
+		for _, u := range run {
 			last := len(merged) - 1
 			if last < first || merged[last].class != u.class {
 				merged = append(merged, u)
@@ -313,14 +310,14 @@ func (plan *claimPlan) merge() {
 			m := &merged[last]
 			m.delta, m.bump = m.delta+u.delta, m.bump || u.bump
 			if u.allocation >= 0 {
-				m.consumer, m.allocation, m.record, m.at = u.consumer, u.allocation, u.record, u.at
+				m.consumer, m.allocation, m.record, m.inventoryIndex = u.consumer, u.allocation, u.record, u.inventoryIndex
 			}
 		}
 	}
 	plan.usages = merged
 }
 
-// grows reports whether the plan, once merged, uses more of a provider's class.
+// grows reports whether the merged plan increases the usage of a provider's class.
 func (plan *claimPlan) grows(provider, class uint32) bool {
 	if !plan.released {
 		return true

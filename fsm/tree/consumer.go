@@ -2,8 +2,8 @@ package tree
 
 import "strconv"
 
-// consumer is one record, immutable once it is in a table, which has its UUID.
-// It exists as long as it has allocations.
+// consumer is a consumer record, keyed by UUID and immutable once stored. It exists as long as it has
+// allocations.
 type consumer struct {
 	owner       *owner
 	generation  uint64
@@ -18,29 +18,30 @@ type allocation struct {
 	amount   int64
 }
 
-// newConsumer is one with so many allocations. Most have few, in the same piece of memory.
+// newConsumer returns a consumer with the given number of allocations. Up to three are stored inline,
+// to save a heap allocation.
 func newConsumer(allocations int) *consumer {
 	switch allocations {
 	case 1:
 		c := &struct {
 			consumer
-			room [1]allocation
+			inline [1]allocation
 		}{}
-		c.allocations = c.room[:]
+		c.allocations = c.inline[:]
 		return &c.consumer
 	case 2:
 		c := &struct {
 			consumer
-			room [2]allocation
+			inline [2]allocation
 		}{}
-		c.allocations = c.room[:]
+		c.allocations = c.inline[:]
 		return &c.consumer
 	case 3:
 		c := &struct {
 			consumer
-			room [3]allocation
+			inline [3]allocation
 		}{}
-		c.allocations = c.room[:]
+		c.allocations = c.inline[:]
 		return &c.consumer
 	}
 	return &consumer{allocations: make([]allocation, allocations)}
@@ -58,27 +59,26 @@ func allocationField(i, j int, class string) string {
 
 func indexed(name string, i int) string { return name + "[" + strconv.Itoa(i) + "]" }
 
-// checkAmount compares one amount with the inventory's units.
+// checkAmount checks an amount against the inventory's min_unit, max_unit and step_size.
 func (d *draft) checkAmount(p *provider, class uint32, amount int64, i, j int) error {
 	at, ok := p.inventoryOf(class)
 	if !ok {
 		name := d.classes.name(class)
 		return inventoryNotFound(allocationField(i, j, name), p, name)
 	}
-	if inv := &p.inventories[at]; !inv.takes(amount) {
+	if inv := &p.inventories[at]; !inv.allowsAmount(amount) {
 		name := d.classes.name(class)
-		return refuse(CodeAmountInvalid, "%d of %s on provider %s is not from %d to %d in steps of %d",
-			amount, name, p.name, inv.minUnit, inv.maxUnit, inv.stepSize).at(allocationField(i, j, name)).about(p)
+		return reject(CodeAmountInvalid, "%d of %s on provider %s is not from %d to %d in steps of %d",
+			amount, name, p.name, inv.minUnit, inv.maxUnit, inv.stepSize).withField(allocationField(i, j, name)).withProvider(p)
 	}
 	return nil
 }
 
-// checkUnits is checkAmount by the second rules: for what is allocated of those
-// classes of providers that count. For a claim these are the ones of which more is used
-// than before, by all its consumers together. So what was allocated before the units
-// changed can be kept, lessened, and handed to another consumer.
+// checkUnits applies checkAmount, from RulesSecond on, to the allocations for which counts returns
+// true. For a claim these are the ones whose total usage grows. An allocation made before the units
+// changed can therefore be kept, reduced, or moved to another consumer.
 func (d *draft) checkUnits(plan *claimPlan, counts func(provider, class uint32) bool) error {
-	if d.rules < RulesSecond || !plan.unfit {
+	if d.rules < RulesSecond || !plan.unitViolation {
 		return nil // each was checked when it was planned
 	}
 	var p *provider
@@ -102,8 +102,8 @@ func (d *draft) checkUnits(plan *claimPlan, counts func(provider, class uint32) 
 	return nil
 }
 
-// checkUsages compares what would be used with the capacity. A change that
-// does not use more is allowed even where an inventory shrank below its usage.
+// checkUsages checks the new usage against the capacity. A change that does not increase usage is
+// allowed even if the inventory has shrunk below its usage.
 func (d *draft) checkUsages(usages []usage) error {
 	var p *provider
 	for i := range usages {
@@ -112,22 +112,22 @@ func (d *draft) checkUsages(usages []usage) error {
 			continue
 		}
 		if p == nil || p.number != u.provider {
-			p = u.of(d)
+			p = u.providerRecord(d)
 		}
-		i, ok := u.in(p)
+		i, ok := u.findInventory(p)
 		if !ok {
 			return inventoryNotFound(d.fieldOf(u), p, d.classes.name(u.class))
 		}
 		inv := &p.inventories[i]
 		if capacity := inv.capacity(); inv.used+u.delta > capacity {
-			return refuse(CodeCapacityExceeded, "provider %s has %d of %s left (capacity %d, used %d); %d more were claimed",
-				p.name, max(capacity-inv.used, 0), d.classes.name(u.class), capacity, inv.used, u.delta).at(d.fieldOf(u)).about(p)
+			return reject(CodeCapacityExceeded, "provider %s has %d of %s left (capacity %d, used %d); %d more were claimed",
+				p.name, max(capacity-inv.used, 0), d.classes.name(u.class), capacity, inv.used, u.delta).withField(d.fieldOf(u)).withProvider(p)
 		}
 	}
 	return nil
 }
 
-// fieldOf is the request's field that claims the usage, if any does.
+// fieldOf returns the path of the request field that caused the usage, or "".
 func (d *draft) fieldOf(u *usage) string {
 	if u.allocation < 0 {
 		return ""
@@ -146,7 +146,7 @@ func (d *draft) applyClaim(plan *claimPlan) error {
 }
 
 func (d *draft) writeConsumer(c consumerPlan) error {
-	if err := d.recount(c.uuid, c.old, c.next); err != nil {
+	if err := d.updateOwners(c.uuid, c.old, c.next); err != nil {
 		return err
 	}
 	if c.old != nil {
@@ -157,23 +157,23 @@ func (d *draft) writeConsumer(c consumerPlan) error {
 			if err := d.step("unindex claim"); err != nil {
 				return err
 			}
-			d.claims.Delete(d.pen(), claimKey{a.provider, c.uuid})
+			d.claims.Delete(d.writer(), claimKey{a.provider, c.uuid})
 		}
 	}
 	if c.next == nil {
 		if err := d.dropConsumer("remove consumer", c.uuid, c.old); err != nil {
 			return err
 		}
-		if err := d.unname(OfConsumer, c.uuid); err != nil {
+		if err := d.removeName(OfConsumer, c.uuid); err != nil {
 			return err
 		}
 		if err := d.dropHold(c.uuid); err != nil {
 			return err
 		}
-		return d.remember(&d.goneConsumers, c.uuid, c.old.generation)
+		return d.addTombstone(&d.deletedConsumers, c.uuid, c.old.generation)
 	}
 	if c.old == nil {
-		if err := d.recall(&d.goneConsumers, c.uuid); err != nil {
+		if err := d.dropTombstone(&d.deletedConsumers, c.uuid); err != nil {
 			return err
 		}
 	}
@@ -185,23 +185,23 @@ func (d *draft) writeConsumer(c consumerPlan) error {
 			return err
 		}
 		if key := (claimKey{a.provider, c.uuid}); c.old == nil && i == 0 {
-			d.claims.Add(d.pen(), key, struct{}{})
-		} else { // may be there: a consumer can come back to a provider in its list
-			d.claims.Set(d.pen(), key, struct{}{})
+			d.claims.Add(d.writer(), key, struct{}{})
+		} else { // the key exists if the list names this provider twice
+			d.claims.Set(d.writer(), key, struct{}{})
 		}
 	}
 	return d.putConsumer("put consumer", c.uuid, c.old, c.next)
 }
 
-// writeUsages adds the deltas, which are sorted by provider, and counts a generation for
-// those providers that take part.
+// writeUsages applies the deltas, which are sorted by provider, and increments the generation of
+// providers marked with bump.
 func (d *draft) writeUsages(usages []usage) error {
 	for len(usages) > 0 {
-		old := usages[0].of(d)
+		old := usages[0].providerRecord(d)
 		next := old.withInventories()
 		bump := false
 		for ; len(usages) > 0 && usages[0].provider == old.number; usages = usages[1:] {
-			if i, ok := usages[0].in(next); ok {
+			if i, ok := usages[0].findInventory(next); ok {
 				next.inventories[i].used += usages[0].delta
 			}
 			bump = bump || usages[0].bump

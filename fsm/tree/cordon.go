@@ -7,51 +7,48 @@ import (
 	"unicode/utf8"
 )
 
-// Cordon is why a provider, with all that is below it, is out of service: who said so,
-// since when, and the reason. It is no trait, so whoever replaces all traits of a provider
-// leaves it alone. It goes when the provider is removed: one that is made again under the
-// same name or UUID is in service.
+// Cordon records who took a provider and its descendants out of service, when, and why. It is not a
+// trait, so replacing a provider's traits does not affect it. It is deleted with the provider: a
+// provider recreated with the same name or UUID is in service.
 //
-// A cordon is never changed, only replaced.
+// A Cordon is immutable.
 //
-// Agents of hosts make and lift cordons by themselves: those whose reason begins with
-// AgentReason. They replace nobody else's, and give way to anybody's.
+// Host agents set and lift their own cordons, whose reason starts with AgentReason. An agent's cordon
+// never replaces an operator's, and an operator's always replaces an agent's.
 type Cordon struct {
-	// By is whom the proposer knew the caller as; empty where it knew nobody.
+	// By is the authenticated caller, or "" if the caller was anonymous.
 	By     string
 	Since  Time
 	Reason string // may be empty
 }
 
-// AgentReason begins the reason of a cordon that a host's agent made, and will lift.
+// AgentReason is the reason prefix of a cordon that a host's agent set and will lift.
 const AgentReason = "treenode agent: "
 
-func ofAgent(reason string) bool { return strings.HasPrefix(reason, AgentReason) }
+func isAgentReason(reason string) bool { return strings.HasPrefix(reason, AgentReason) }
 
-// yields reports whether a cordon that is there is replaced by one with that reason.
-func (c *Cordon) yields(reason string) bool {
-	if ofAgent(c.Reason) != ofAgent(reason) {
-		return ofAgent(c.Reason)
+// replacedBy reports whether a new cordon with the given reason replaces c.
+func (c *Cordon) replacedBy(reason string) bool {
+	if isAgentReason(c.Reason) != isAgentReason(reason) {
+		return isAgentReason(c.Reason)
 	}
 	return reason != "" && reason != c.Reason
 }
 
-// Cordon returns the provider's own cordon; nil where it has none. See Service for those
-// above it.
+// Cordon returns the provider's own cordon, or nil. Use Service to include its ancestors.
 func (p Provider) Cordon() *Cordon { return p.r.cordon }
 
-// CordonProvider takes a provider, with all that is below it, out of service. Its traits and
-// its generation stay. Where it is cordoned already, an empty reason or the same one changes
-// nothing; another reason makes a new cordon. See Cordon for those of agents.
+// CordonProvider takes a provider and its descendants out of service, without changing traits or
+// generation. If the provider is already cordoned, an empty or identical reason changes nothing, and a
+// different reason replaces the cordon. See Cordon for the rules for agents.
 //
-// Refused for what Nova manages: Nova does not ask whether there is a cordon, and says by
-// its own trait what is in service.
+// It is rejected for providers that Nova manages, because Nova ignores cordons and uses its own trait
+// instead.
 type CordonProvider struct {
 	Provider Ref
 	Reason   string
 	By       string
-	// Since is when it was taken out of service: zero for now. Whoever brings what another
-	// cluster held gives it.
+	// Since is the time of the cordon; zero means now. It is set when importing from another cluster.
 	Since Time
 }
 
@@ -59,7 +56,7 @@ type CordonProvider struct {
 func (CordonProvider) Kind() string { return "cordon" }
 
 func (o CordonProvider) action() string {
-	if o.Since != 0 { // and By with it, which otherwise nobody chooses
+	if o.Since != 0 { // an import also chooses By, which ordinary callers may not
 		return writeGenerations
 	}
 	return writeCordons
@@ -75,7 +72,7 @@ func (o CordonProvider) summary() string {
 }
 
 func (o CordonProvider) apply(d *draft) error {
-	p, err := d.need("provider", o.Provider)
+	p, err := d.requireProvider("provider", o.Provider)
 	if err != nil {
 		return err
 	}
@@ -86,17 +83,17 @@ func (o CordonProvider) apply(d *draft) error {
 	if err := c.check(); err != nil {
 		return err
 	}
-	if nova := d.managedByNova(p); nova != nil && o.Since == 0 { // what was so elsewhere may be so here
-		return refuse(CodeManagedByNova, "provider %s is managed by Nova, which does not look at cordons", nova.name).at("provider").about(nova)
+	if nova := d.managedByNova(p); nova != nil && o.Since == 0 { // imported cordons are accepted as they are
+		return reject(CodeManagedByNova, "provider %s is managed by Nova, which does not look at cordons", nova.name).withField("provider").withProvider(nova)
 	}
-	if old := p.cordon; old != nil && !old.yields(o.Reason) { // nobody has to be told
+	if old := p.cordon; old != nil && !old.replacedBy(o.Reason) { // no write, so watchers see no event
 		return nil
 	}
 	return d.setCordon("put cordon", p, c)
 }
 
-// UncordonProvider puts a provider back into service, as far as the provider itself goes:
-// one above it may have a cordon of its own. Without a cordon nothing changes.
+// UncordonProvider removes a provider's own cordon, if it has one. The provider stays out of service if
+// an ancestor is cordoned.
 type UncordonProvider struct {
 	Provider Ref
 }
@@ -111,7 +108,7 @@ func (o UncordonProvider) targets(visit visitor) { visit.provider(o.Provider) }
 func (o UncordonProvider) summary() string { return o.Provider.String() }
 
 func (o UncordonProvider) apply(d *draft) error {
-	p, err := d.need("provider", o.Provider)
+	p, err := d.requireProvider("provider", o.Provider)
 	if err != nil {
 		return err
 	}
@@ -129,7 +126,7 @@ func (d *draft) setCordon(step string, p *provider, c *Cordon) error {
 	return d.putProvider(step, p, next)
 }
 
-// replaceCordon gives next the cordon, nil for none, and keeps the index.
+// replaceCordon sets the cordon (nil for none) on next and updates the index.
 func (d *draft) replaceCordon(old, next *provider, c *Cordon) error {
 	if old.cordon == c {
 		return nil
@@ -142,15 +139,15 @@ func (d *draft) replaceCordon(old, next *provider, c *Cordon) error {
 	} else {
 		d.cordoned.set(old.number, struct{}{})
 	}
-	next.features = d.shared(features{next.traits, next.aggregates, next.devices, c})
+	next.features = d.internFeatures(features{next.traits, next.aggregates, next.devices, c})
 	return nil
 }
 
 func (c *Cordon) check() *Error {
 	for _, text := range [...]struct{ field, value string }{{"by", c.By}, {"reason", c.Reason}} {
 		switch {
-		case utf8.RuneCountInString(text.value) > cordonTextLenMax:
-			return invalid(text.field, "%s is longer than %d characters", text.field, cordonTextLenMax)
+		case utf8.RuneCountInString(text.value) > maxCordonTextLen:
+			return invalid(text.field, "%s is longer than %d characters", text.field, maxCordonTextLen)
 		case !utf8.ValidString(text.value) || strings.ContainsRune(text.value, 0):
 			return invalid(text.field, "%s is not valid UTF-8 without NUL", text.field)
 		}
@@ -161,16 +158,15 @@ func (c *Cordon) check() *Error {
 	return nil
 }
 
-// Nova marks what it manages: a compute node by what its hypervisor can do, and other
-// providers that it makes by their owner.
+// Traits that identify providers managed by Nova: compute nodes have COMPUTE_* capability traits, and
+// other providers have OWNER_NOVA.
 const (
 	novaTrait     = "OWNER_NOVA"
 	computePrefix = "COMPUTE_"
-	machineTrait  = "COMPUTE_NODE" // which others use too
+	machineTrait  = "COMPUTE_NODE" // not specific to Nova
 )
 
-// managedByNova is the provider, or the one above it, that Nova manages; nil if there is
-// none.
+// managedByNova returns p or its nearest ancestor that Nova manages, or nil.
 func (t *tables) managedByNova(p *provider) *provider {
 	for ; p.number != 0; p = t.recordOrNone(p.parent) {
 		for _, number := range p.traits {
@@ -185,8 +181,8 @@ func (t *tables) managedByNova(p *provider) *provider {
 // NumCordons counts the providers with a cordon of their own.
 func (s *State) NumCordons() int { return s.cordoned.len() }
 
-// Cordoned are the providers with a cordon of their own, in order of creation, from the
-// one after the given number on.
+// Cordoned iterates over the providers with their own cordon, in order of creation, starting after the
+// given number.
 func (s *State) Cordoned(after uint32) iter.Seq[Provider] {
 	return func(yield func(Provider) bool) {
 		s.cordoned.ascend(after, func(n uint32, _ struct{}) bool {
@@ -215,11 +211,11 @@ func (s *State) CordonRecords() iter.Seq[CordonRecord] {
 // AddCordon adds the cordon of a provider, after the consumers.
 func (b *Builder) AddCordon(r CordonRecord) { b.cordons = append(b.cordons, r) }
 
-// addCordons puts them into the records, which nobody else reads any more.
+// addCordons writes the cordons into the provider records. The indexing tasks must have finished.
 func (b *Builder) addCordons() {
 	for _, r := range b.cordons {
-		old, there := b.s.providers.get(r.Provider)
-		if !there || old.cordon != nil {
+		old, exists := b.s.providers.get(r.Provider)
+		if !exists || old.cordon != nil {
 			b.fail("the cordon of provider %d is there twice, or without the provider", r.Provider)
 			return
 		}
@@ -237,7 +233,7 @@ func (s *State) checkCordons() error {
 			return fmt.Errorf("a provider without a cordon is indexed as cordoned")
 		}
 		if err := p.r.cordon.check(); err != nil {
-			return p.r.fault(p.r.number, "has a cordon: %v", err)
+			return p.r.errorf(p.r.number, "has a cordon: %v", err)
 		}
 		n++
 	}

@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-var cordonRefusals = []refusal{
+var cordonRejections = []rejectionCase{
 	{"of nobody", []Op{CordonProvider{Provider: ByName("nobody")}}, CodeProviderNotFound, "provider", 0},
 	{"of nothing", []Op{CordonProvider{}}, CodeInvalid, "provider", 0},
 	{"a long reason", []Op{CordonProvider{Provider: ByName("host"), Reason: strings.Repeat("ä", 256)}}, CodeInvalid, "reason", 0},
@@ -16,29 +16,29 @@ var cordonRefusals = []refusal{
 	{"uncordon nobody", []Op{UncordonProvider{ByName("nobody")}}, CodeProviderNotFound, "provider", 0},
 }
 
-// A cordon is the provider's own, whoever rewrites what the provider has.
-func TestCordonStays(t *testing.T) {
-	s := grow(t, sample(t), CordonProvider{Provider: ByName("numa0"), Reason: "fan broken", By: "ann"})
-	generation := provide(t, s, "numa0").Generation()
-	if was := provide(t, sample(t), "numa0").Generation(); was != generation {
+// Replacing a provider's contents does not affect its cordon.
+func TestCordonSurvivesProviderUpdates(t *testing.T) {
+	s := mustApply(t, sample(t), CordonProvider{Provider: ByName("numa0"), Reason: "fan broken", By: "ann"})
+	generation := mustFind(t, s, "numa0").Generation()
+	if was := mustFind(t, sample(t), "numa0").Generation(); was != generation {
 		t.Errorf("its generation was %d and is %d", was, generation)
 	}
 	for _, op := range []Op{
 		ChangeTraits{Set, ByName("numa0"), nil},
-		ChangeAggregates{Mode: Set, Provider: ByName("numa0"), Aggregates: []UUID{num(201)}},
+		ChangeAggregates{Mode: Set, Provider: ByName("numa0"), Aggregates: []UUID{testUUID(201)}},
 		devices(Set, "numa0", Device{"VGPU", "a", ""}),
 		put(Upsert, "numa0", inv("VCPU", 9)),
-		populate(known(1, "host", ""), known(2, "numa0", "host").with(func(p *PopulateProvider) {
-			p.Traits, p.Aggregates, p.Resources = ptr([]string{"CUSTOM_FREE"}), ptr([]UUID{num(202)}), ptr([]Device(nil))
-		}), known(3, "numa1", "host"), known(4, "nic", "numa0")),
-		reshape(becoming(becomes("numa0", inv("VCPU", 5)))),
+		populate(nodeByUUID(1, "host", ""), nodeByUUID(2, "numa0", "host").with(func(p *PopulateProvider) {
+			p.Traits, p.Aggregates, p.Resources = ptr([]string{"CUSTOM_FREE"}), ptr([]UUID{testUUID(202)}), ptr([]Device(nil))
+		}), nodeByUUID(3, "numa1", "host"), nodeByUUID(4, "nic", "numa0")),
+		reshape(reshapeList(newInventories("numa0", inv("VCPU", 5)))),
 		RenameProvider{ByName("numa0"), "numa"},
 		MoveProvider{ByName("numa"), ByName("storage")},
-		CordonProvider{Provider: ByName("numa"), By: "bob"}, // says nothing new
+		CordonProvider{Provider: ByName("numa"), By: "bob"}, // no new reason, so no change
 		CordonProvider{Provider: ByName("numa"), By: "bob", Reason: "fan broken"},
 	} {
-		s = grow(t, s, op)
-		p, _ := s.Find(ByUUID(num(2)))
+		s = mustApply(t, s, op)
+		p, _ := s.Find(ByUUID(testUUID(2)))
 		if c := p.Cordon(); c == nil || *c != (Cordon{"ann", now, "fan broken"}) {
 			t.Fatalf("after %s the cordon is %v", op.Kind(), c)
 		}
@@ -47,38 +47,37 @@ func TestCordonStays(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if c := provide(t, s, "numa").Cordon(); *c != (Cordon{"bob", now + 1, "power"}) {
+	if c := mustFind(t, s, "numa").Cordon(); *c != (Cordon{"bob", now + 1, "power"}) {
 		t.Errorf("another reason leads to %v", c)
 	}
-	// One that is made again was looked at by somebody.
-	s = grow(t, s, Release{[]UUID{num(guest), num(tunnel)}}, RemoveProvider{ByName("numa"), true}, create(2, "numa", ""))
-	if c := provide(t, s, "numa").Cordon(); c != nil || s.NumCordons() != 0 {
+	// A recreated provider is in service.
+	s = mustApply(t, s, Release{[]UUID{testUUID(guest), testUUID(tunnel)}}, RemoveProvider{ByName("numa"), true}, create(2, "numa", ""))
+	if c := mustFind(t, s, "numa").Cordon(); c != nil || s.NumCordons() != 0 {
 		t.Errorf("one that was removed and made again has %v", c)
 	}
 }
 
-// Nova does not look at cordons, so that one would promise what is not so.
-func TestNovaIsNotCordoned(t *testing.T) {
+// Nova ignores cordons, so a cordon on its providers would have no effect.
+func TestCordonRejectedForNovaProviders(t *testing.T) {
 	for trait, code := range map[string]Code{
 		"OWNER_NOVA": CodeManagedByNova, DisabledTrait: CodeManagedByNova, "COMPUTE_VOLUME_EXTEND": CodeManagedByNova,
 		"COMPUTE_NODE": 0, "HW_NUMA_ROOT": 0,
 	} {
-		s := grow(t, sample(t), ChangeTraits{Add, ByName("host"), []string{trait}})
-		for _, name := range []string{"host", "nic"} { // itself, and what is below it
+		s := mustApply(t, sample(t), ChangeTraits{Add, ByName("host"), []string{trait}})
+		for _, name := range []string{"host", "nic"} { // the compute node and a descendant
 			op := CordonProvider{Provider: ByName(name)}
 			if code == 0 {
-				grow(t, s, op)
-			} else if e := refused(t, s, op); e.Code != code || e.Provider != num(1).String() {
+				mustApply(t, s, op)
+			} else if e := mustReject(t, s, op); e.Code != code || e.Provider != testUUID(1).String() {
 				t.Errorf("%s with %s: %s", name, trait, describe(e))
 			}
 		}
-		grow(t, s, CordonProvider{Provider: ByName("storage")})
+		mustApply(t, s, CordonProvider{Provider: ByName("storage")})
 	}
 }
 
-// What an agent says of a missing device gives way to what people say, and never the other
-// way round.
-func TestCordonOfAnAgent(t *testing.T) {
+// An operator's cordon replaces an agent's, but not the reverse.
+func TestAgentCordonPrecedence(t *testing.T) {
 	agents := AgentReason + "missing from the machine"
 	for _, c := range []struct{ first, then, want string }{
 		{agents, "", ""},
@@ -88,8 +87,8 @@ func TestCordonOfAnAgent(t *testing.T) {
 		{"fan broken", agents, "fan broken"},
 		{"", agents, ""},
 	} {
-		s := grow(t, sample(t), CordonProvider{Provider: ByName("numa0"), Reason: c.first}, CordonProvider{Provider: ByName("numa0"), Reason: c.then, By: "ann"})
-		if got := provide(t, s, "numa0").Cordon(); got == nil || got.Reason != c.want || (got.By == "ann") != (c.want != c.first) {
+		s := mustApply(t, sample(t), CordonProvider{Provider: ByName("numa0"), Reason: c.first}, CordonProvider{Provider: ByName("numa0"), Reason: c.then, By: "ann"})
+		if got := mustFind(t, s, "numa0").Cordon(); got == nil || got.Reason != c.want || (got.By == "ann") != (c.want != c.first) {
 			t.Errorf("%q after %q leads to %v", c.then, c.first, got)
 		}
 	}

@@ -6,7 +6,7 @@ import (
 	"unicode/utf8"
 )
 
-// device is a Device in a record.
+// device is the stored form of a Device.
 type device struct {
 	class      uint32
 	identifier string
@@ -20,8 +20,8 @@ func compareDevice(a, b device) int {
 	return cmp.Compare(a.identifier, b.identifier)
 }
 
-// containsDevice reports whether the sorted list has the device, whatever its
-// metadata: class and identifier are what it is.
+// containsDevice reports whether the sorted list has a device with the same class and identifier.
+// Metadata is ignored.
 func containsDevice(sorted []device, x device) bool {
 	_, ok := slices.BinarySearchFunc(sorted, x, compareDevice)
 	return ok
@@ -32,7 +32,7 @@ func hasDeviceOf(sorted []device, class uint32) bool {
 	return ok
 }
 
-// devicesFrom checks devices as an operation gives them and sorts them.
+// devicesFrom validates an operation's devices and returns them sorted.
 func (t *tables) devicesFrom(prefix string, given []Device) ([]device, *Error) {
 	found := make([]device, 0, len(given))
 	for _, g := range given {
@@ -42,10 +42,10 @@ func (t *tables) devicesFrom(prefix string, given []Device) ([]device, *Error) {
 			return nil, classNotFound(path, g.Class)
 		}
 		switch {
-		case g.Identifier == "" || len(g.Identifier) > deviceIdentifierLenMax:
-			return nil, invalid(path+".identifier", "identifier must have 1 to %d bytes", deviceIdentifierLenMax)
-		case len(g.Metadata) > deviceMetadataLenMax:
-			return nil, invalid(path+".metadata", "metadata is longer than %d bytes", deviceMetadataLenMax)
+		case g.Identifier == "" || len(g.Identifier) > maxDeviceIdentifierLen:
+			return nil, invalid(path+".identifier", "identifier must have 1 to %d bytes", maxDeviceIdentifierLen)
+		case len(g.Metadata) > maxDeviceMetadataLen:
+			return nil, invalid(path+".metadata", "metadata is longer than %d bytes", maxDeviceMetadataLen)
 		case !utf8.ValidString(g.Identifier) || !utf8.ValidString(g.Metadata):
 			return nil, invalid(path, "identifier and metadata must be valid UTF-8")
 		}
@@ -84,10 +84,12 @@ func (ChangeResources) action() string { return writeProviders }
 
 func (o ChangeResources) targets(visit visitor) { visit.provider(o.Provider) }
 
-func (o ChangeResources) summary() string { return count(len(o.Devices), "of "+o.Provider.String()) }
+func (o ChangeResources) summary() string {
+	return formatCount(len(o.Devices), "of "+o.Provider.String())
+}
 
 func (o ChangeResources) apply(d *draft) error {
-	p, err := d.need("provider", o.Provider)
+	p, err := d.requireProvider("provider", o.Provider)
 	if err != nil {
 		return err
 	}
@@ -96,13 +98,13 @@ func (o ChangeResources) apply(d *draft) error {
 		return err
 	}
 	have := p.devices
-	if o.Mode == Add { // what is given again replaces its metadata
+	if o.Mode == Add { // adding an existing device replaces its metadata
 		have = combine(Remove, have, given, containsDevice)
 	}
 	return d.setDevices(p, combine(o.Mode, have, given, containsDevice))
 }
 
-// setDevices replaces a provider's devices; unchanged ones count no generation.
+// setDevices replaces a provider's devices. It increments the generation only if they differ.
 func (d *draft) setDevices(p *provider, devices []device) error {
 	slices.SortFunc(devices, compareDevice)
 	if slices.Equal(p.devices, devices) {
@@ -116,12 +118,12 @@ func (d *draft) setDevices(p *provider, devices []device) error {
 	return d.putProvider("put resources", p, next)
 }
 
-// replaceDevices gives next the devices and keeps the class index.
+// replaceDevices sets the devices on next and updates the class index.
 func (d *draft) replaceDevices(old, next *provider, devices []device) error {
-	for _, gone := range old.devices {
-		if _, indexed := d.byClass.get(pairOf(gone.class, old.number)); indexed &&
-			!hasDeviceOf(devices, gone.class) && !containsClass(next.inventories, gone.class) {
-			if err := d.unindex("class", &d.byClass, gone.class, old.number); err != nil {
+	for _, removed := range old.devices {
+		if _, indexed := d.byClass.get(pairOf(removed.class, old.number)); indexed &&
+			!hasDeviceOf(devices, removed.class) && !containsClass(next.inventories, removed.class) {
+			if err := d.unindex("class", &d.byClass, removed.class, old.number); err != nil {
 				return err
 			}
 		}
@@ -133,6 +135,6 @@ func (d *draft) replaceDevices(old, next *provider, devices []device) error {
 			}
 		}
 	}
-	next.features = d.shared(features{next.traits, next.aggregates, devices, next.cordon})
+	next.features = d.internFeatures(features{next.traits, next.aggregates, devices, next.cordon})
 	return nil
 }

@@ -9,12 +9,12 @@ func devices(mode ChangeMode, provider string, list ...Device) ChangeResources {
 	return ChangeResources{mode, ByName(provider), list}
 }
 
-var deviceRefusals = []refusal{
+var deviceRejections = []rejectionCase{
 	{"set for nobody", []Op{devices(Set, "nobody")}, CodeProviderNotFound, "provider", 0},
 	{"unknown class", []Op{devices(Set, "nic", Device{"CUSTOM_X", "a", ""})}, CodeClassNotFound, "resources.CUSTOM_X", 0},
 	{"no identifier", []Op{devices(Add, "nic", Device{"VGPU", "", ""})}, CodeInvalid, "resources.VGPU.identifier", 0},
-	{"long identifier", []Op{devices(Set, "nic", Device{"VGPU", strings.Repeat("x", deviceIdentifierLenMax+1), ""})}, CodeInvalid, "resources.VGPU.identifier", 0},
-	{"long metadata", []Op{devices(Set, "nic", Device{"VGPU", "a", strings.Repeat("x", deviceMetadataLenMax+1)})}, CodeInvalid, "resources.VGPU.metadata", 0},
+	{"long identifier", []Op{devices(Set, "nic", Device{"VGPU", strings.Repeat("x", maxDeviceIdentifierLen+1), ""})}, CodeInvalid, "resources.VGPU.identifier", 0},
+	{"long metadata", []Op{devices(Set, "nic", Device{"VGPU", "a", strings.Repeat("x", maxDeviceMetadataLen+1)})}, CodeInvalid, "resources.VGPU.metadata", 0},
 	{"bad UTF-8", []Op{devices(Set, "nic", Device{"VGPU", "a", "\xff"})}, CodeInvalid, "resources.VGPU", 0},
 	{"given twice", []Op{devices(Set, "nic", Device{"VGPU", "a", "1"}, Device{"VGPU", "b", ""}, Device{"VGPU", "a", "2"})}, CodeInvalid, "resources.VGPU", 0},
 }
@@ -43,8 +43,8 @@ func TestChangeResources(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			next, effect := apply(t, s, ChangeResources{c.mode, ByName("nic"), c.given})
-			gained(t, s, next, []string{"nic", "host"}, c.gain, 0)
-			p := provide(t, next, "nic")
+			checkGenerationDeltas(t, s, next, []string{"nic", "host"}, c.gain, 0)
+			p := mustFind(t, next, "nic")
 			equal(t, "devices", p.Devices(), c.want)
 			equal(t, "written records", len(effect.Providers), int(c.gain))
 			for class, want := range map[string]bool{
@@ -63,7 +63,7 @@ func TestChangeResources(t *testing.T) {
 }
 
 func TestDeviceLimits(t *testing.T) {
-	most := Device{"VGPU", strings.Repeat("i", deviceIdentifierLenMax), strings.Repeat("m", deviceMetadataLenMax)}
-	s := grow(t, sample(t), devices(Set, "nic", most))
-	equal(t, "devices", provide(t, s, "nic").Devices(), []Device{most})
+	most := Device{"VGPU", strings.Repeat("i", maxDeviceIdentifierLen), strings.Repeat("m", maxDeviceMetadataLen)}
+	s := mustApply(t, sample(t), devices(Set, "nic", most))
+	equal(t, "devices", mustFind(t, s, "nic").Devices(), []Device{most})
 }

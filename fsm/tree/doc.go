@@ -1,37 +1,37 @@
-// Package tree is the domain: an immutable *State of resource providers, what
-// they have (inventories, traits, aggregates, named devices), and what
-// consumers claim of it (allocations).
+// Package tree is the domain model: an immutable *State of resource providers,
+// their inventories, traits, aggregates and named devices, and the allocations
+// that consumers claim from them.
 //
 // # Guarantees
 //
-//   - A *State never changes once it is reachable: any number of goroutines
+//   - A *State never changes once it is reachable. Any number of goroutines may
 //     read it without locks, for as long as they like.
-//   - State.Apply builds the next state beside the old one. An error, or a
-//     panic, at any step leaves the old state as it was and nothing of the new
-//     one reachable: all or nothing by construction, there is no rollback code.
+//   - State.Apply builds the next state without modifying the old one. After an
+//     error or panic at any step, nothing of the new state is reachable.
+//     Transactions are atomic by construction; there is no rollback code.
 //   - Apply is a pure function: equal states, times and transactions give
-//     equal states, effects and errors, on every machine. There is no clock,
-//     no randomness, no map order, no goroutine and no float arithmetic; the
-//     product (total-reserved)*ratio is computed in integers, bit by bit as
-//     IEEE 754 double arithmetic would (see capacity.go).
+//     equal states, effects and errors, on every machine. It uses no clock,
+//     randomness, map order, goroutines or floating-point arithmetic. The
+//     product (total-reserved)*ratio is computed in integers, with exactly the
+//     result of IEEE 754 double arithmetic (see capacity.go).
 //   - State.Check verifies every invariant between records and indexes.
 //
-// # Shape
+// # Design
 //
-// Operations are data (see Op), rather than one method each on State: a
-// transaction is a list of them, the log carries them, and one walk over them
-// serves the tests that break each at every step. A draft collects the changes
-// of one transaction on copy-on-write B-trees (package persistent); sealing it is the
-// only way to a new State. A Builder makes one from the records of a snapshot.
+// Operations are data (see Op) rather than methods of State, so that a
+// transaction is a list of them, the log can store them, and tests can inject a
+// failure at every step of each. A draft collects the writes of one transaction
+// in copy-on-write B-trees (package persistent) and then becomes the new State.
+// A Builder creates a State from the records of a snapshot.
 //
-// What a transaction changed, Batch.Touched keeps as pointers to the records before and
-// after. Touched.Changes puts that into words, once somebody asks: it is what the audit
-// writes, and what anything else that tells of changes should be made of.
+// Batch.Touched returns a transaction's write set, as pointers to the old and new
+// records, and Touched.Changes formats it on demand. The audit log is built on
+// it, and anything else that reports changes should be too.
 //
 // # Known limits
 //
-// A provider's number is 32 bits wide and never reused: 4.29 billion providers
-// over a cluster's life. The standard names (standard/*.txt) are part of the
-// first state, and therefore of the log format: a later version may add names
-// only through a command.
+// Provider numbers have 32 bits and are never reused, which allows 4.29 billion
+// providers over a cluster's lifetime. The standard names (standard/*.txt) are
+// part of the initial state, and therefore of the log format: a later version may
+// add names only through a command.
 package tree

@@ -1,68 +1,67 @@
 package tree
 
-// draft is the next state while a transaction builds it. Nothing of it is
-// reachable from outside until Apply seals it; dropping it undoes everything.
+// draft is the next state while a transaction builds it. It is unreachable from outside until Apply
+// publishes it, so discarding it rolls the transaction back.
 //
-// Every change goes through one of the methods below, so that the step hook
-// stands before each of them.
+// Every write is preceded by a call to step, which runs the StepHook.
 type draft struct {
 	*tables // of the next state
-	// was are the tables before the transaction; nil where no operation asks for them.
-	was *tables
-	// revisionNext is the revision that the transaction leads to.
-	revisionNext uint64
+	// base holds the tables before the transaction. It is nil in a batch's shared draft.
+	base *tables
+	// nextRevision is the revision after the transaction.
+	nextRevision uint64
 	at           Time
 	hook         StepHook
 	op           int
 	// changed is set by the first change.
 	changed bool
 
-	// beyond is set where the limits of projects refuse nothing.
-	beyond bool
+	// ignoreLimits disables project limits; see BeyondLimits.
+	ignoreLimits bool
 
 	created []UUID
 	*Memory
 
-	// once is set where each provider and consumer is written once at most.
-	once bool
+	// writesOnce is set if each provider and consumer is written at most once.
+	writesOnce bool
 
-	// alike are the features that providers got last; see shared.
-	alike     [8]*features
-	alikeNext int
+	// recentFeatures is a ring of recently assigned features; see internFeatures.
+	recentFeatures [8]*features
+	recentNext     int
 }
 
-// Memory is what a batch notes while it works. It is for one batch at a time, and saves the
-// next one from asking for its own. The zero value is ready for use.
+// Memory holds scratch buffers that consecutive batches reuse to avoid allocation. Only one batch may
+// use it at a time. The zero value is ready for use.
 type Memory struct {
-	// What a transaction wrote and removed, in its order; see Touched.
-	providerLog []touch[uint32, provider]
-	consumerLog []touch[UUID, consumer]
-	nameLog     []touch[nameHolder, string]
-	holdLog     []touch[UUID, Hold]
-	limitLog    []touch[limitKey, int64]
-	pulseLog    []touch[uint32, Pulse]
+	// The writes of the current transaction, in order; see Touched.
+	providerLog []write[uint32, provider]
+	consumerLog []write[UUID, consumer]
+	nameLog     []write[nameKey, string]
+	holdLog     []write[UUID, Hold]
+	limitLog    []write[limitKey, int64]
+	pulseLog    []write[uint32, Pulse]
 
-	// looked has the consumers that preconditions looked up, nothing written since.
-	looked []consumerPlan
+	// lookups caches the consumers that the preconditions read. It is valid until the first write.
+	lookups []consumerPlan
 
 	plan claimPlan // of the last claim
 }
 
-// memoryMax is up to how many allocations a claim has whose memory is kept for later
-// batches. It refers to the records of that claim, which may have been replaced since.
-const memoryMax = 1 << 12
+// maxReusedCapacity is the capacity above which buffers are dropped between batches, because they keep
+// replaced records in memory.
+const maxReusedCapacity = 1 << 12
 
-// forBatch is the memory, or a fresh one in its place where it has grown large.
+// forBatch prepares m for a new batch, and drops its buffers if they have grown too large.
 func (m *Memory) forBatch() *Memory {
-	if max(cap(m.plan.usages), cap(m.plan.unsorted), cap(m.looked), cap(m.providerLog), cap(m.consumerLog)) > memoryMax {
+	if max(cap(m.plan.usages), cap(m.plan.unsorted), cap(m.lookups), cap(m.providerLog), cap(m.consumerLog)) > maxReusedCapacity {
 		*m = Memory{}
 	}
-	m.plan.last = nil // the state has a place for each owner that it knows
+	m.plan.lastOwner = nil // owners are interned per state
 	return m
 }
 
-// begin makes a draft that has done one transaction ready for the next, which
-// starts from what that one left. The lists that an Effect has are not kept.
+// begin resets the draft for the next transaction and keeps its tables. Slices returned in an Effect
+// are not reused.
 func (d *draft) begin(at Time) {
 	d.at, d.changed, d.created = at, false, nil
 	d.providerLog, d.consumerLog, d.nameLog, d.holdLog = d.providerLog[:0], d.consumerLog[:0], d.nameLog[:0], d.holdLog[:0]
@@ -79,11 +78,11 @@ func (d *draft) step(name string) error {
 	return nil
 }
 
-// putProvider stores a changed copy of a provider's record, old; nil for a new one.
-// The caller has made the copy, and the record is never changed after.
+// putProvider stores p in place of old, which is nil for a new provider. p must be a copy and must not
+// be modified afterwards.
 func (d *draft) putProvider(step string, old, p *provider) error {
 	if old != nil && old.generation == 0 && p.generation != 0 {
-		if err := d.outgrow(p); err != nil {
+		if err := d.skipUsedGenerations(p); err != nil {
 			return err
 		}
 	}
@@ -92,7 +91,7 @@ func (d *draft) putProvider(step string, old, p *provider) error {
 	}
 	p.updated = d.at
 	d.providers.set(p.number, p)
-	d.providerLog = append(d.providerLog, touch[uint32, provider]{p.number, old, p})
+	d.providerLog = append(d.providerLog, write[uint32, provider]{p.number, old, p})
 	return nil
 }
 
@@ -102,7 +101,7 @@ func (d *draft) dropProvider(step string, p *provider) error {
 		return err
 	}
 	d.providers.delete(p.number)
-	d.providerLog = append(d.providerLog, touch[uint32, provider]{p.number, p, nil})
+	d.providerLog = append(d.providerLog, write[uint32, provider]{p.number, p, nil})
 	return nil
 }
 
@@ -112,11 +111,11 @@ func (d *draft) putConsumer(step string, uuid UUID, old, c *consumer) error {
 		return err
 	}
 	if old == nil {
-		d.consumers.Add(d.pen(), uuid, c)
+		d.consumers.Add(d.writer(), uuid, c)
 	} else {
-		d.consumers.Set(d.pen(), uuid, c)
+		d.consumers.Set(d.writer(), uuid, c)
 	}
-	d.consumerLog = append(d.consumerLog, touch[UUID, consumer]{uuid, old, c})
+	d.consumerLog = append(d.consumerLog, write[UUID, consumer]{uuid, old, c})
 	return nil
 }
 
@@ -125,12 +124,12 @@ func (d *draft) dropConsumer(step string, uuid UUID, c *consumer) error {
 	if err := d.step(step); err != nil {
 		return err
 	}
-	d.consumers.Delete(d.pen(), uuid)
-	d.consumerLog = append(d.consumerLog, touch[UUID, consumer]{uuid, c, nil})
+	d.consumers.Delete(d.writer(), uuid)
+	d.consumerLog = append(d.consumerLog, write[UUID, consumer]{uuid, c, nil})
 	return nil
 }
 
-// edit returns a copy of the record that may be changed and put.
+// edit returns a copy of the record, to be modified and passed to putProvider.
 func (d *draft) edit(p *provider) *provider {
 	c := *p
 	return &c

@@ -2,11 +2,11 @@ package tree
 
 import "fmt"
 
-// Code names the reason of a refusal. Numbers are part of the log's memory of
-// answers: append only.
+// Code identifies why a transaction was rejected. The numbers are persisted with stored results, so
+// only append.
 type Code uint16
 
-// The reasons of refusal.
+// The rejection codes.
 const (
 	CodeInvalid           Code = 1
 	CodeProviderNotFound  Code = 2
@@ -28,22 +28,22 @@ const (
 	CodeAmountInvalid     Code = 18
 	CodeConsumerNotFound  Code = 19
 	CodeConflict          Code = 20
-	// The codes from 21 are given by package fsm, not here.
+	// Codes 21 to 23 are returned by package fsm.
 	CodeRequestIDReused   Code = 21
 	CodeRequestIDExpired  Code = 22
 	CodeRequestIDInFuture Code = 23
-	// CodeFault is what an injected step failure reads as, in tests.
+	// CodeFault reports a failure injected by a StepHook in tests.
 	CodeFault Code = 24
-	// CodeGivenUp is what a cluster says to every change after it has given itself
-	// up for another one: package fsm.
+	// CodeGivenUp is returned by package fsm for every write after the cluster was retired in favor of
+	// another one.
 	CodeGivenUp Code = 25
-	// CodeManagedByNova refuses a cordon that Nova would not heed.
+	// CodeManagedByNova rejects a cordon that Nova would ignore.
 	CodeManagedByNova Code = 26
-	// CodeClaimWithoutEnd refuses an end for a claim that was made without one.
+	// CodeClaimWithoutEnd rejects a hold on a claim that was made as a permanent one.
 	CodeClaimWithoutEnd Code = 27
-	// CodeLimitExceeded refuses a claim by which a project would hold more than its limit.
+	// CodeLimitExceeded rejects a claim that would take a project over its limit.
 	CodeLimitExceeded Code = 28
-	// CodeForbidden refuses a result that the precondition OwnHolds does not allow.
+	// CodeForbidden rejects a result that the OwnHolds precondition does not allow.
 	CodeForbidden Code = 29
 )
 
@@ -98,23 +98,21 @@ func Codes() []Code {
 	return all
 }
 
-// Error is a refusal: deterministic, the same on every replica, and the state
-// is as it was.
+// Error is the rejection of a transaction. It is the same on every replica, and the state is unchanged.
 type Error struct {
 	Code    Code
 	Message string
-	// Op is the index of the refused operation, -1 when it is none of them.
+	// Op is the index of the rejected operation, or -1 if no single operation failed.
 	Op int
 	// Field is the path of the offending field within the operation, such as
 	// "inventories.VCPU.total"; empty when no single field is to blame.
 	Field string
-	// Provider and Consumer name what the refusal is about: a UUID, or the
-	// name that was not found.
+	// Provider and Consumer identify the subject of the error: a UUID, or the name that was not found.
 	Provider string
 	Consumer string
 	// Conflicts lists every precondition that did not hold (CodeConflict).
 	Conflicts []Conflict
-	// Limit is the limit that stands in the way (CodeLimitExceeded).
+	// Limit is the exceeded limit (CodeLimitExceeded).
 	Limit *BeyondLimit
 }
 
@@ -125,23 +123,23 @@ type Conflict struct {
 	Consumer     string
 	Want         uint64
 	Have         uint64
-	Missing      bool // the provider or consumer does not exist; Have is void
-	// Structural is set where no number is compared: something exists that
-	// should not, or hangs below another parent.
+	Missing      bool // the provider or consumer does not exist; Have is unset
+	// Structural is set if the conflict is not about a number: for example, a record exists that should
+	// not, or has a different parent.
 	Structural bool
 }
 
 // Error implements error.
 func (e *Error) Error() string { return e.Code.String() + ": " + e.Message }
 
-func refuse(code Code, format string, args ...any) *Error {
+func reject(code Code, format string, args ...any) *Error {
 	return &Error{Code: code, Op: -1, Message: fmt.Sprintf(format, args...)}
 }
 
-func (e *Error) at(field string) *Error { e.Field = field; return e }
+func (e *Error) withField(field string) *Error { e.Field = field; return e }
 
-func (e *Error) about(p *provider) *Error { e.Provider = p.uuid.String(); return e }
+func (e *Error) withProvider(p *provider) *Error { e.Provider = p.uuid.String(); return e }
 
 func invalid(field, format string, args ...any) *Error {
-	return refuse(CodeInvalid, format, args...).at(field)
+	return reject(CodeInvalid, format, args...).withField(field)
 }

@@ -8,8 +8,8 @@ import (
 	"testing"
 )
 
-// faultCases are transactions on the sample, each a lot of steps long: at
-// least one for every kind of operation, and some of several operations.
+// faultCases are multi-step transactions on the sample: at least one per kind of operation, and some
+// with several operations.
 var faultCases = []struct {
 	name string
 	ops  []Op
@@ -21,12 +21,12 @@ var faultCases = []struct {
 	{"move a subtree", []Op{MoveProvider{ByName("host"), ByName("storage")}}},
 	{"un-parent", []Op{MoveProvider{ByName("numa0"), ByName("")}}},
 	{"populate", []Op{populate(
-		known(1, "host", "").with(func(p *PopulateProvider) {
+		nodeByUUID(1, "host", "").with(func(p *PopulateProvider) {
 			p.Inventories, p.Traits = ptr(invs(inv("VCPU", 1))), ptr([]string{"CUSTOM_FREE"})
-			p.Aggregates, p.Resources = ptr([]UUID{num(202)}), ptr([]Device{{"VGPU", "a", ""}})
+			p.Aggregates, p.Resources = ptr([]UUID{testUUID(202)}), ptr([]Device{{"VGPU", "a", ""}})
 		}),
-		known(2, "nic", "x"), known(4, "numa0", "nic"), // numa1 goes
-		node(11, "y", "x"), node(12, "x", "host"),
+		nodeByUUID(2, "nic", "x"), nodeByUUID(4, "numa0", "nic"), // removes numa1
+		nodeByName(11, "y", "x"), nodeByName(12, "x", "host"),
 	)}},
 	{"set inventories", []Op{setInventories("nic", inv("SRIOV_NET_VF", 9), inv("VCPU", 1))}},
 	{"put inventories", []Op{put(Upsert, "host", inv("VCPU", 1), inv("MEMORY_MB", 1))}},
@@ -34,17 +34,17 @@ var faultCases = []struct {
 	{"set traits", []Op{ChangeTraits{Set, ByName("host"), []string{"CUSTOM_FREE", "CUSTOM_RACK"}}}},
 	{"add traits", []Op{ChangeTraits{Add, ByName("host"), []string{"CUSTOM_FREE"}}}},
 	{"remove traits", []Op{ChangeTraits{Remove, ByName("host"), []string{"CUSTOM_RACK"}}}},
-	{"set aggregates", []Op{ChangeAggregates{Mode: Set, Provider: ByName("host"), Aggregates: []UUID{num(202), num(203)}}}},
-	{"add aggregates", []Op{ChangeAggregates{Mode: Add, Provider: ByName("host"), Aggregates: []UUID{num(202)}}}},
-	{"remove aggregates", []Op{ChangeAggregates{Mode: Remove, Provider: ByName("host"), Aggregates: []UUID{num(201)}}}},
+	{"set aggregates", []Op{ChangeAggregates{Mode: Set, Provider: ByName("host"), Aggregates: []UUID{testUUID(202), testUUID(203)}}}},
+	{"add aggregates", []Op{ChangeAggregates{Mode: Add, Provider: ByName("host"), Aggregates: []UUID{testUUID(202)}}}},
+	{"remove aggregates", []Op{ChangeAggregates{Mode: Remove, Provider: ByName("host"), Aggregates: []UUID{testUUID(201)}}}},
 	{"set devices", []Op{devices(Set, "nic", Device{"VGPU", "a", ""})}},
 	{"add devices", []Op{devices(Add, "nic", Device{"VGPU", "a", ""}, Device{"CUSTOM_PORT", "p0", "west"})}},
 	{"remove devices", []Op{devices(Remove, "nic", Device{"CUSTOM_PORT", "p0", ""}, Device{"CUSTOM_PORT", "p1", ""})}},
-	{"claim", []Op{Claim{[]ConsumerClaim{takes(guest, of("numa1", "VCPU", 1), of("storage", "DISK_GB", 20)), takes(tunnel), takes(absent, of("nic", "SRIOV_NET_VF", 2))}}}},
-	{"release", []Op{Release{[]UUID{num(guest), num(tunnel)}}}},
+	{"claim", []Op{Claim{[]ConsumerClaim{consumerClaim(guest, alloc("numa1", "VCPU", 1), alloc("storage", "DISK_GB", 20)), consumerClaim(tunnel), consumerClaim(absent, alloc("nic", "SRIOV_NET_VF", 2))}}}},
+	{"release", []Op{Release{[]UUID{testUUID(guest), testUUID(tunnel)}}}},
 	{"reshape", []Op{reshape(
-		becoming(becomes("numa0"), becomes("numa1", inv("VCPU", 8), inv("PCPU", 2)), becomes("nic", inv("SRIOV_NET_VF", 1))),
-		takes(guest, of("numa1", "VCPU", 2)), takes(tunnel, of("numa1", "VCPU", 1), of("nic", "SRIOV_NET_VF", 1)),
+		reshapeList(newInventories("numa0"), newInventories("numa1", inv("VCPU", 8), inv("PCPU", 2)), newInventories("nic", inv("SRIOV_NET_VF", 1))),
+		consumerClaim(guest, alloc("numa1", "VCPU", 2)), consumerClaim(tunnel, alloc("numa1", "VCPU", 1), alloc("nic", "SRIOV_NET_VF", 1)),
 	)}},
 	{"create a class", []Op{CreateResourceClass{"CUSTOM_X"}}},
 	{"rename a class", []Op{RenameResourceClass{"CUSTOM_PORT", "CUSTOM_X"}}},
@@ -52,40 +52,39 @@ var faultCases = []struct {
 	{"create a trait", []Op{CreateTrait{"CUSTOM_X"}}},
 	{"remove a trait", []Op{RemoveTrait{"CUSTOM_FREE"}}},
 	{"add standard names", []Op{AddStandardNames{[]string{"NEW_CLASS", "VCPU"}, []string{"HW_NEW", "COMPUTE_NEW"}}}},
-	{"raise generations", []Op{RaiseGenerations{[]Generation{raisedTo(1), raisedTo(2)}, []Generation{raisedTo(guest), raisedTo(tunnel)}}}},
-	{"name an aggregate", []Op{SetName{OfAggregate, num(201), "rack"}, SetName{OfAggregate, num(202), "other"}, SetName{OfAggregate, num(202), ""}}},
-	{"name a consumer", []Op{SetName{OfConsumer, num(guest), "train-7"}, SetName{OfConsumer, num(guest), "train-8"}, Release{[]UUID{num(guest)}}}},
+	{"raise generations", []Op{RaiseGenerations{[]Generation{highGeneration(1), highGeneration(2)}, []Generation{highGeneration(guest), highGeneration(tunnel)}}}},
+	{"name an aggregate", []Op{SetName{OfAggregate, testUUID(201), "rack"}, SetName{OfAggregate, testUUID(202), "other"}, SetName{OfAggregate, testUUID(202), ""}}},
+	{"name a consumer", []Op{SetName{OfConsumer, testUUID(guest), "train-7"}, SetName{OfConsumer, testUUID(guest), "train-8"}, Release{[]UUID{testUUID(guest)}}}},
 
 	{"cordon", []Op{
 		CordonProvider{Provider: ByName("host"), Reason: "fan", By: "ann"}, CordonProvider{Provider: ByName("numa1")},
 		CordonProvider{Provider: ByName("host"), Reason: "power"}, RemoveProvider{Provider: ByName("numa1")},
 	}},
 	{"uncordon", []Op{CordonProvider{Provider: ByName("host")}, UncordonProvider{ByName("host")}}},
-	{"hold", []Op{take(absent, of("numa1", "VCPU", 1)), lease(absent, 30), lasts(absent, 60), take(absent, of("numa1", "VCPU", 2)), lease(absent, 0)}},
+	{"hold", []Op{claimOp(absent, alloc("numa1", "VCPU", 1)), lease(absent, 30), holdFor(absent, 60), claimOp(absent, alloc("numa1", "VCPU", 2)), lease(absent, 0)}},
 	{"end holds", []Op{ // the first of the sample has revision 1
-		take(absent, of("numa1", "VCPU", 1)), lease(absent, 30), EndHolds{[]EndedHold{{num(absent), 2}, {num(guest), 2}}},
+		claimOp(absent, alloc("numa1", "VCPU", 1)), lease(absent, 30), EndHolds{[]EndedHold{{testUUID(absent), 2}, {testUUID(guest), 2}}},
 	}},
-	{"set limits", []Op{SetLimit{"project", "VCPU", 9}, SetLimit{"project", "DISK_GB", 90}, SetLimit{"project", "VCPU", NoLimit}, Release{[]UUID{num(guest)}}}},
+	{"set limits", []Op{SetLimit{"project", "VCPU", 9}, SetLimit{"project", "DISK_GB", 90}, SetLimit{"project", "VCPU", NoLimit}, Release{[]UUID{testUUID(guest)}}}},
 	{"silence", []Op{SetPulses{[]PulseOf{pulse(1, 60, 0), pulse(1, 60, 5), pulse(3, 60, 5)}}, RemoveProvider{Provider: ByName("numa1")}}},
 	{"all that a machine needs", []Op{
 		CreateResourceClass{"CUSTOM_GPU"}, CreateTrait{"CUSTOM_X"},
 		create(9, "x", "numa1"), setInventories("x", inv("CUSTOM_GPU", 4)),
-		ChangeTraits{Add, ByName("x"), []string{"CUSTOM_X"}}, take(absent, of("x", "CUSTOM_GPU", 2)),
+		ChangeTraits{Add, ByName("x"), []string{"CUSTOM_X"}}, claimOp(absent, alloc("x", "CUSTOM_GPU", 2)),
 		RenameProvider{ByName("x"), "y"}, MoveProvider{ByName("y"), ByName("")},
 	}},
 	{"remove everything", []Op{
-		Release{[]UUID{num(guest), num(tunnel)}}, RemoveProvider{ByName("host"), true}, RemoveProvider{ByName("storage"), true},
+		Release{[]UUID{testUUID(guest), testUUID(tunnel)}}, RemoveProvider{ByName("host"), true}, RemoveProvider{ByName("storage"), true},
 		RemoveTrait{"CUSTOM_RACK"}, RemoveResourceClass{"CUSTOM_PORT"},
 	}},
 }
 
-func raisedTo(n int) Generation { return Generation{num(n), 1000} }
+func highGeneration(n int) Generation { return Generation{testUUID(n), 1000} }
 
 var errStep = errors.New("the disk of this test is full")
 
-// TestEveryStepFailsOnce makes each step of each transaction fail, by an error
-// and by a panic: the old state is as it was, and the same transaction then
-// gives what it gives on a state that never saw a failure.
+// TestEveryStepFailsOnce injects an error and a panic at each step of each transaction. The old state
+// must be unchanged, and a retry must give the same result as a run without failure.
 func TestEveryStepFailsOnce(t *testing.T) {
 	missing := map[string]bool{}
 	for _, kind := range everyKind(t) {
@@ -160,7 +159,7 @@ func TestEveryStepFailsOnce(t *testing.T) {
 	}
 }
 
-// applyRecovered is Apply with a panic of the hook as an error.
+// applyRecovered calls Apply and converts a panic into an error.
 func applyRecovered(s *State, txn Txn, hook StepHook) (next *State, effect Effect, err error) {
 	defer func() {
 		if p := recover(); p != nil {
@@ -170,15 +169,14 @@ func applyRecovered(s *State, txn Txn, hook StepHook) (next *State, effect Effec
 	return s.Apply(now, txn, hook)
 }
 
-// A hook's refusal keeps its code, and gets the operation's index.
-func TestStepHookMayRefuse(t *testing.T) {
-	refusal := refuse(CodeOrphan, "no").at("somewhere")
+// An *Error from the hook keeps its code and gets the operation's index.
+func TestStepHookRejection(t *testing.T) {
+	refusal := reject(CodeOrphan, "no").withField("somewhere")
 	_, _, err := sample(t).Apply(now, Txn{Ops: []Op{CreateTrait{"CUSTOM_FREE"}, create(9, "x", "")}}, func(int, string) error { return refusal })
 	equal(t, "error", describe(err), "orphan: no op=1 field=somewhere provider= consumer= conflicts=[]")
 }
 
-// Each change of a table is announced: what a transaction writes is never more
-// than the steps it made.
+// Every write calls the hook: a transaction never has more writes than steps.
 func TestNoChangeWithoutAStep(t *testing.T) {
 	for _, c := range faultCases {
 		s, steps := sample(t), 0
@@ -186,15 +184,15 @@ func TestNoChangeWithoutAStep(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if changed := linesBetween(dump(s), dump(next)); changed > 2*steps {
+		if changed := countDifferingLines(dump(s), dump(next)); changed > 2*steps {
 			t.Errorf("%s: %d lines of the content came or went in %d steps", c.name, changed, steps)
 		}
 	}
 }
 
-// linesBetween counts the lines that one text has and the other has not, but
-// for the first, which tells the revision.
-func linesBetween(a, b string) (n int) {
+// countDifferingLines counts the lines that are in only one dump, ignoring the first line (the
+// revision).
+func countDifferingLines(a, b string) (n int) {
 	have := strings.Split(a, "\n")[1:]
 	then := strings.Split(b, "\n")[1:]
 	for _, line := range have {

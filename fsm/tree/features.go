@@ -5,51 +5,50 @@ import (
 	"slices"
 )
 
-// features are what many providers have alike: thousands of hosts have the same traits
-// and aggregates. Those share one piece of memory, so it is never changed.
+// features are the attributes that many providers have in common: thousands of hosts have the same
+// traits and aggregates. Equal values are shared, so they are immutable.
 type features struct {
 	traits     []uint32 // sorted
 	aggregates []UUID   // sorted
 	devices    []device // by class number, then identifier
-	cordon     *Cordon  // nil for nearly all
+	cordon     *Cordon  // nil if not cordoned
 }
 
-// noProvider stands where a record is needed and there is none.
+// noProvider is an empty record, used instead of nil.
 var noProvider = &provider{features: &features{}}
 
 func (f *features) equal(o *features) bool {
 	return slices.Equal(f.traits, o.traits) && slices.Equal(f.aggregates, o.aggregates) && slices.Equal(f.devices, o.devices) && f.cordon == o.cordon
 }
 
-// shared is a place for the features: that of equal ones, if the draft gave them to a
-// provider shortly before.
-func (d *draft) shared(f features) *features {
-	for _, known := range d.alike {
+// internFeatures returns a pointer to f, or to an equal value that the draft assigned recently.
+func (d *draft) internFeatures(f features) *features {
+	for _, known := range d.recentFeatures {
 		if known != nil && known.equal(&f) {
 			return known
 		}
 	}
-	made := &f
-	d.alike[d.alikeNext%len(d.alike)] = made
-	d.alikeNext++
-	return made
+	interned := &f
+	d.recentFeatures[d.recentNext%len(d.recentFeatures)] = interned
+	d.recentNext++
+	return interned
 }
 
-// alikeMax bounds how many different features a Builder looks for equal ones in.
-const alikeMax = 1 << 14
+// maxCachedFeatures is the size of Builder.featureCache.
+const maxCachedFeatures = 1 << 14
 
-// featuresOf copies what a record has, or finds equal features. Devices are seldom
-// equal, since they have identifiers.
+// featuresOf returns the record's features, shared with earlier records if they are equal. Features
+// with devices are not shared, because device identifiers rarely repeat.
 func (b *Builder) featuresOf(r *ProviderRecord) *features {
-	key := binary.LittleEndian.AppendUint32(b.key[:0], uint32(len(r.Traits))) //nolint:gosec // only to tell them apart
+	key := binary.LittleEndian.AppendUint32(b.keyBuf[:0], uint32(len(r.Traits))) //nolint:gosec // only a cache key
 	for _, t := range r.Traits {
 		key = binary.LittleEndian.AppendUint32(key, t)
 	}
 	for i := range r.Aggregates {
 		key = append(key, r.Aggregates[i][:]...)
 	}
-	b.key = key
-	if f, known := b.alike[string(key)]; known && len(r.Devices) == 0 {
+	b.keyBuf = key
+	if f, known := b.featureCache[string(key)]; known && len(r.Devices) == 0 {
 		return f
 	}
 	f := &features{traits: slices.Clone(r.Traits), aggregates: slices.Clone(r.Aggregates)}
@@ -57,10 +56,10 @@ func (b *Builder) featuresOf(r *ProviderRecord) *features {
 		f.devices = append(f.devices, device{d.Class, d.Identifier, d.Metadata})
 	}
 	if len(r.Devices) == 0 {
-		if len(b.alike) == alikeMax {
-			clear(b.alike)
+		if len(b.featureCache) == maxCachedFeatures {
+			clear(b.featureCache)
 		}
-		b.alike[string(key)] = f
+		b.featureCache[string(key)] = f
 	}
 	return f
 }

@@ -8,17 +8,17 @@ import (
 	"testing"
 )
 
-// now is the time of the transactions of tests that don't look at times.
+// now is the transaction time for tests in which time does not matter.
 const now Time = 1_000_000
 
-// num is the UUID that ends in the number.
-func num(n int) UUID {
+// testUUID is the UUID that ends in the number.
+func testUUID(n int) UUID {
 	return UUID{12: byte(n >> 24), 13: byte(n >> 16), 14: byte(n >> 8), 15: byte(n)}
 }
 
 // inv is an inventory that can be claimed in any amount.
 func inv(class string, total int64, change ...func(*Inventory)) InventoryOf {
-	i := Inventory{Total: total, MinUnit: 1, MaxUnit: amountMax, StepSize: 1, Ratio: One}
+	i := Inventory{Total: total, MinUnit: 1, MaxUnit: maxAmount, StepSize: 1, Ratio: One}
 	for _, f := range change {
 		f(&i)
 	}
@@ -34,32 +34,32 @@ func ptr[T any](v T) *T                      { return &v }
 func invs(list ...InventoryOf) []InventoryOf { return list }
 
 func create(n int, name, parent string) CreateProvider {
-	return CreateProvider{UUID: num(n), Name: name, Parent: ByName(parent)}
+	return CreateProvider{UUID: testUUID(n), Name: name, Parent: ByName(parent)}
 }
 
 func setInventories(provider string, list ...InventoryOf) SetInventories {
 	return SetInventories{ByName(provider), list}
 }
 
-// take is a claim of one consumer: provider, class, amount and so on.
-func take(consumer int, allocations ...AllocationOf) Claim {
-	return Claim{[]ConsumerClaim{takes(consumer, allocations...)}}
+// claimOp returns a Claim for one consumer.
+func claimOp(consumer int, allocations ...AllocationOf) Claim {
+	return Claim{[]ConsumerClaim{consumerClaim(consumer, allocations...)}}
 }
 
-func takes(consumer int, allocations ...AllocationOf) ConsumerClaim {
-	return ConsumerClaim{Consumer: num(consumer), Project: "project", User: "user", Allocations: allocations}
+func consumerClaim(consumer int, allocations ...AllocationOf) ConsumerClaim {
+	return ConsumerClaim{Consumer: testUUID(consumer), Project: "project", User: "user", Allocations: allocations}
 }
 
-func of(provider, class string, amount int64) AllocationOf {
+func alloc(provider, class string, amount int64) AllocationOf {
 	return AllocationOf{ByName(provider), class, amount}
 }
 
-// lease and lasts give the claim of a consumer an end.
+// lease and holdFor return a SetHold with a lease or a duration.
 func lease(consumer int, seconds uint32) SetHold {
-	return SetHold{Consumer: num(consumer), Lease: seconds}
+	return SetHold{Consumer: testUUID(consumer), Lease: seconds}
 }
-func lasts(consumer int, seconds int64) SetHold {
-	return SetHold{Consumer: num(consumer), For: seconds * second}
+func holdFor(consumer int, seconds int64) SetHold {
+	return SetHold{Consumer: testUUID(consumer), For: seconds * second}
 }
 
 // The consumers of the sample.
@@ -78,8 +78,8 @@ const (
 //	storage (5): DISK_GB 1000 in steps of 10, shared
 func sample(t testing.TB) *State {
 	t.Helper()
-	rack := []UUID{num(201)}
-	return grow(t, New(),
+	rack := []UUID{testUUID(201)}
+	return mustApply(t, New(),
 		CreateResourceClass{"CUSTOM_PORT"}, CreateResourceClass{"CUSTOM_FREE"},
 		CreateTrait{"CUSTOM_RACK"}, CreateTrait{"CUSTOM_FREE"},
 		create(1, "host", ""), create(2, "numa0", "host"), create(3, "numa1", "host"),
@@ -94,12 +94,12 @@ func sample(t testing.TB) *State {
 		ChangeAggregates{Mode: Set, Provider: ByName("host"), Aggregates: rack},
 		ChangeAggregates{Mode: Set, Provider: ByName("storage"), Aggregates: rack},
 		ChangeResources{Set, ByName("nic"), []Device{{"CUSTOM_PORT", "p0", "east"}, {"CUSTOM_PORT", "p1", ""}}},
-		take(guest, of("numa0", "VCPU", 2), of("storage", "DISK_GB", 10)),
-		take(tunnel, of("numa0", "VCPU", 1), of("nic", "SRIOV_NET_VF", 1)),
+		claimOp(guest, alloc("numa0", "VCPU", 2), alloc("storage", "DISK_GB", 10)),
+		claimOp(tunnel, alloc("numa0", "VCPU", 1), alloc("nic", "SRIOV_NET_VF", 1)),
 	)
 }
 
-// apply applies one transaction that must succeed and checks what comes of it.
+// apply applies a transaction that must succeed, and checks the resulting state.
 func apply(t testing.TB, s *State, ops ...Op) (*State, Effect) {
 	t.Helper()
 	next, effect, err := s.Apply(now, Txn{Ops: ops}, nil)
@@ -112,15 +112,14 @@ func apply(t testing.TB, s *State, ops ...Op) (*State, Effect) {
 	return next, effect
 }
 
-func grow(t testing.TB, s *State, ops ...Op) *State {
+func mustApply(t testing.TB, s *State, ops ...Op) *State {
 	t.Helper()
 	next, _ := apply(t, s, ops...)
 	return next
 }
 
-// refused applies one transaction that must be refused, and looks that the
-// state keeps its content.
-func refused(t testing.TB, s *State, ops ...Op) *Error {
+// mustReject applies a transaction that must be rejected, and checks that the state is unchanged.
+func mustReject(t testing.TB, s *State, ops ...Op) *Error {
 	t.Helper()
 	before := dump(s)
 	next, effect, err := s.Apply(now, Txn{Ops: ops}, nil)
@@ -151,19 +150,19 @@ func kinds(ops []Op) []string {
 	return all
 }
 
-// describe says all of an error, for comparison too.
+// describe formats every field of an error, for comparison.
 func describe(err error) string {
 	if err == nil {
 		return "accepted"
 	}
-	e, ok := err.(*Error) //nolint:errorlint // refusals are never wrapped
+	e, ok := err.(*Error) //nolint:errorlint // these errors are never wrapped
 	if !ok {
 		return err.Error()
 	}
 	return fmt.Sprintf("%v op=%d field=%s provider=%s consumer=%s conflicts=%v", e, e.Op, e.Field, e.Provider, e.Consumer, e.Conflicts)
 }
 
-func provide(t testing.TB, s *State, name string) Provider {
+func mustFind(t testing.TB, s *State, name string) Provider {
 	t.Helper()
 	p, ok := s.Find(ByName(name))
 	if !ok {
@@ -177,13 +176,13 @@ func generations(t testing.TB, s *State, names ...string) []uint64 {
 	t.Helper()
 	all := make([]uint64, len(names))
 	for i, name := range names {
-		all[i] = provide(t, s, name).Generation()
+		all[i] = mustFind(t, s, name).Generation()
 	}
 	return all
 }
 
-// gained compares how much the generations grew from one state to the next.
-func gained(t testing.TB, before, after *State, names []string, want ...uint64) {
+// checkGenerationDeltas checks how much the named providers' generations grew.
+func checkGenerationDeltas(t testing.TB, before, after *State, names []string, want ...uint64) {
 	t.Helper()
 	was, is := generations(t, before, names...), generations(t, after, names...)
 	for i := range is {
@@ -196,7 +195,7 @@ func gained(t testing.TB, before, after *State, names []string, want ...uint64) 
 
 func used(t testing.TB, s *State, provider, class string) int64 {
 	t.Helper()
-	i, ok := provide(t, s, provider).Inventory(class)
+	i, ok := mustFind(t, s, provider).Inventory(class)
 	if !ok {
 		t.Fatalf("no inventory of %s on %s", class, provider)
 	}

@@ -1,9 +1,9 @@
 package tree
 
-// generationMax leaves room to count on for ever.
-const generationMax = 1<<63 - 1
+// maxGeneration is low enough that later increments cannot overflow.
+const maxGeneration = 1<<63 - 1
 
-// checkGenerations refuses what can't be a list of things with their generations.
+// checkGenerations validates a list of UUIDs and generations.
 func checkGenerations(field, noun string, given []Generation) error {
 	seen := make(map[UUID]bool, len(given))
 	for i, g := range given {
@@ -12,17 +12,17 @@ func checkGenerations(field, noun string, given []Generation) error {
 			return invalid(at+".uuid", "a %s UUID is needed", noun)
 		case seen[g.UUID]:
 			return invalid(at+".uuid", "%s %s is given twice", noun, g.UUID)
-		case g.Generation > generationMax:
-			return invalid(at+".generation", "generation is %d; it must be from 0 to %d", g.Generation, int64(generationMax))
+		case g.Generation > maxGeneration:
+			return invalid(at+".generation", "generation is %d; it must be from 0 to %d", g.Generation, int64(maxGeneration))
 		}
 		seen[g.UUID] = true
 	}
 	return nil
 }
 
-// RaiseGenerations gives providers and consumers, which must exist, at least the
-// generations given. A higher one stays: a number that somebody may remember never
-// comes to mean something else. Nothing but generations changes.
+// RaiseGenerations raises the generations of existing providers and consumers to at least the given
+// values. It never lowers one, so a generation that a client has seen is never reused. Nothing else
+// changes.
 type RaiseGenerations struct {
 	Providers []Generation
 	Consumers []Generation
@@ -43,7 +43,7 @@ func (o RaiseGenerations) targets(visit visitor) {
 }
 
 func (o RaiseGenerations) summary() string {
-	return count(len(o.Providers), "providers, ") + count(len(o.Consumers), "consumers")
+	return formatCount(len(o.Providers), "providers, ") + formatCount(len(o.Consumers), "consumers")
 }
 
 func (o RaiseGenerations) apply(d *draft) error {
@@ -57,7 +57,7 @@ func (o RaiseGenerations) apply(d *draft) error {
 		return err
 	}
 	for i, g := range o.Providers {
-		p, err := d.need(indexed("providers", i)+".uuid", ByUUID(g.UUID))
+		p, err := d.requireProvider(indexed("providers", i)+".uuid", ByUUID(g.UUID))
 		if err != nil {
 			return err
 		}
@@ -81,7 +81,7 @@ func (o RaiseGenerations) apply(d *draft) error {
 func (d *draft) raiseConsumer(field string, g Generation) error {
 	c, ok := d.consumer(g.UUID)
 	if !ok {
-		e := refuse(CodeConsumerNotFound, "consumer %s has no allocations", g.UUID).at(field)
+		e := reject(CodeConsumerNotFound, "consumer %s has no allocations", g.UUID).withField(field)
 		e.Consumer = g.UUID.String()
 		return e
 	}

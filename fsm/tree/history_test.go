@@ -13,8 +13,7 @@ import (
 
 var seedFlag = flag.Uint64("seed", 0, "run the random histories with this seed only")
 
-// seeds are those of the random histories: the same ones each time, and one
-// that nobody has tried.
+// seeds returns the seeds of the random histories: a fixed set and a fresh one.
 func seeds() []uint64 {
 	if *seedFlag != 0 {
 		return []uint64{*seedFlag}
@@ -22,20 +21,20 @@ func seeds() []uint64 {
 	return []uint64{1, 2, 3, 4, 5, 6, 7, 8, rand.Uint64N(1<<32) + 9}
 }
 
-// event is one transaction of a history and what came of it.
+// event is one transaction of a history, with its outcome.
 type event struct {
 	base   int // the state it was applied to
 	at     Time
 	txn    Txn
-	state  *State // nil when it was refused
+	state  *State // nil if rejected
 	dump   string // of the state, when it was new
 	effect Effect
 	err    string
 }
 
-// world is a tree of states: most transactions go on from the newest state,
-// some from an older one, so that states share their past but not their future.
-type world struct {
+// stateTree is a branching history. Most transactions continue from the newest state and some from an
+// older one, so states share structure and then diverge.
+type stateTree struct {
 	events []event
 	states []*State
 	models []*model
@@ -44,18 +43,17 @@ type world struct {
 
 const historyLength = 500
 
-// TestHistories applies random transactions and compares State with the model:
-// what is refused and why, the content, what an effect lists; then that no
-// state changed since it was made.
+// TestHistories applies random transactions and compares State with the model: rejections, content and
+// effects. It then checks that no earlier state was modified.
 func TestHistories(t *testing.T) {
 	for _, seed := range seeds() {
 		rules := Rules(seed % (uint64(RulesNewest) + 1)) //nolint:gosec // a small number
 		t.Run(fmt.Sprintf("seed=%d", seed), func(t *testing.T) {
 			t.Parallel()
-			w := &world{states: []*State{New().WithRules(rules)}, models: []*model{newModel()}}
+			w := &stateTree{states: []*State{New().WithRules(rules)}, models: []*model{newModel()}}
 			w.models[0].rules = rules
 			w.dumps = []string{dump(w.states[0])}
-			c := newChance(seed)
+			c := newGenerator(seed)
 			refusals := map[Code]int{}
 			for i := range historyLength {
 				base := len(w.states) - 1
@@ -77,19 +75,19 @@ func TestHistories(t *testing.T) {
 			if len(w.states) < historyLength/8 {
 				t.Error("too few of them: the history shows little")
 			}
-			w.again(t)
+			w.replay(t)
 		})
 	}
 }
 
-func (w *world) step(t *testing.T, base int, at Time, txn Txn, refusals map[Code]int) {
+func (w *stateTree) step(t *testing.T, base int, at Time, txn Txn, refusals map[Code]int) {
 	t.Helper()
 	s, m := w.states[base], w.models[base]
 	next, effect, err := s.Apply(at, txn, nil)
 	want, code, op := m.apply(at, txn)
 	w.events = append(w.events, event{base, at, txn, next, "", effect, describe(err)})
 	if err != nil {
-		e := err.(*Error) //nolint:errorlint,errcheck // refusals are never wrapped
+		e := err.(*Error) //nolint:errorlint,errcheck // these errors are never wrapped
 		refusals[e.Code]++
 		if e.Code != code || e.Op != op {
 			t.Errorf("refused with %s, the model with %v in operation %d", describe(err), code, op)
@@ -112,7 +110,7 @@ func (w *world) step(t *testing.T, base int, at Time, txn Txn, refusals map[Code
 	w.events[len(w.events)-1].dump = dump(next)
 }
 
-// compareEffect looks that an effect lists what the model wrote last, once.
+// compareEffect checks that the effect lists each record that the model wrote, once.
 func compareEffect(t *testing.T, m *model, effect Effect) {
 	t.Helper()
 	order := func(a, b Generation) int {
@@ -133,9 +131,9 @@ func compareEffect(t *testing.T, m *model, effect Effect) {
 	equal(t, "consumers of the effect", slices.SortedFunc(slices.Values(effect.Consumers), order), slices.SortedFunc(slices.Values(consumers), order))
 }
 
-// again applies the whole history once more, to states built from records, and
-// compares every effect, error and state with those of the first time.
-func (w *world) again(t *testing.T) {
+// replay applies the history again, to states rebuilt from records, and compares every effect, error
+// and state with the first run.
+func (w *stateTree) replay(t *testing.T) {
 	t.Helper()
 	first, err := recordsOf(w.states[0]).build()
 	if err != nil {
@@ -163,19 +161,19 @@ func (w *world) again(t *testing.T) {
 	}
 }
 
-// TestHistoriesReachEverything looks that the random transactions are good for
-// something: every kind of operation succeeds and fails, every code appears.
-func TestHistoriesReachEverything(t *testing.T) {
+// TestHistoriesCoverAllOpsAndCodes checks the generator: every kind of operation both succeeds and
+// fails, and every code occurs.
+func TestHistoriesCoverAllOpsAndCodes(t *testing.T) {
 	accepted, refusedKinds, codes := map[string]int{}, map[string]int{}, map[Code]int{}
 	for seed := range uint64(4) {
-		c, s := newChance(seed+1), New()
+		c, s := newGenerator(seed+1), New()
 		for i := range 2000 {
-			c.look(s)
+			c.setState(s)
 			op := c.op()
 			next, _, err := s.Apply(now+Time(i), Txn{Ops: []Op{op}}, nil)
 			if err != nil {
 				refusedKinds[op.Kind()]++
-				codes[err.(*Error).Code]++ //nolint:errorlint,errcheck // refusals are never wrapped
+				codes[err.(*Error).Code]++ //nolint:errorlint,errcheck // these errors are never wrapped
 				continue
 			}
 			accepted[op.Kind()]++
@@ -183,7 +181,7 @@ func TestHistoriesReachEverything(t *testing.T) {
 		}
 	}
 	for _, op := range everyKind(t) {
-		if accepted[op] == 0 || refusedKinds[op] == 0 && op != "end_holds" && op != "silence" { // which never are
+		if accepted[op] == 0 || refusedKinds[op] == 0 && op != "end_holds" && op != "silence" { // these are never rejected
 			t.Errorf("%s: %d accepted, %d refused", op, accepted[op], refusedKinds[op])
 		}
 	}

@@ -5,40 +5,39 @@ import (
 	"iter"
 )
 
-// Hold is the end of a claim: at a time, or when its holder has been silent for a while.
-// Claims without one are for whoever releases them. The state only says which it is:
-// whether a holder is silent is for the leader to know, who ends holds by EndHolds.
+// Hold makes a claim expire, at a fixed time or when its lease is not renewed. A claim without a hold
+// lasts until it is released. The state stores only the terms: the leader tracks renewals and proposes
+// EndHolds.
 type Hold struct {
-	// Until is when the hold ends, by the time of the log; zero if no time is set. If the hold
-	// also has a lease, Until tells the holder when to stop, and only the lease ends the claim:
-	// the holder keeps its resources while it shuts down.
+	// Until is the end time, in log time, or zero. If the hold also has a lease, Until is when the
+	// holder must stop, and only the lease ends the claim: the holder keeps its resources while it
+	// shuts down.
 	Until Time
-	// Lease is for how many seconds the holder of a leased hold may be silent; zero for a
-	// timed one.
+	// Lease is the number of seconds that the claim lasts without renewal, or zero for no lease.
 	Lease uint32
-	// Fence is the revision at which the consumer was last given its allocations. Of two
-	// holders of one provider, the later one has the greater fence.
+	// Fence is a fencing token: the revision at which the allocations were last set. Of two holders of
+	// one provider, the later one has the greater fence.
 	Fence uint64
-	// Revision is the one at which the allocations or their end were last set: what is about
-	// to end a hold means this one.
+	// Revision is the revision at which the allocations or the hold were last set. EndHolds uses it to
+	// skip a hold that has changed since.
 	Revision uint64
 }
 
 // The limits of holds.
 const (
-	leaseMin = 5       // seconds
-	leaseMax = 10 * 60 // what a dead holder keeps for longer, others miss
+	minLease = 5       // seconds
+	maxLease = 10 * 60 // limits how long a dead holder blocks others
 	second   = 1_000_000
-	holdMax  = 10 * 366 * 24 * 60 * 60 * second // microseconds
+	maxHold  = 10 * 366 * 24 * 60 * 60 * second // microseconds
 )
 
-// SetHold gives the claim of a consumer an end, or another one, or takes it away: For
-// counts from now on. A claim that was there without an end before the transaction stays
-// so: whoever made it relies on it.
+// SetHold sets, replaces or removes the hold on a consumer's claim. For is measured from the time of
+// the transaction. It is rejected for a claim that was permanent before the transaction, because its
+// owner relies on that.
 type SetHold struct {
 	Consumer UUID
-	// For is in microseconds and Lease in seconds: one of them, or none for no end. From
-	// RulesFourth on, both may be set.
+	// For is in microseconds and Lease in seconds. If both are zero the hold is removed. Setting both
+	// requires RulesFourth.
 	For   int64
 	Lease uint32
 }
@@ -68,10 +67,10 @@ func (o SetHold) check(rules Rules) *Error {
 		return invalid("consumer", "a UUID other than zero is needed")
 	case o.For != 0 && o.Lease != 0 && rules < RulesFourth:
 		return invalid("lease_seconds", "a claim ends at a time, or with its holder: not both")
-	case o.For < 0 || o.For > holdMax || o.For != 0 && o.For < second:
+	case o.For < 0 || o.For > maxHold || o.For != 0 && o.For < second:
 		return invalid("for_seconds", "a claim may last from 1 second to 10 years")
-	case o.Lease != 0 && (o.Lease < leaseMin || o.Lease > leaseMax):
-		return invalid("lease_seconds", "a lease is from %d to %d seconds", leaseMin, leaseMax)
+	case o.Lease != 0 && (o.Lease < minLease || o.Lease > maxLease):
+		return invalid("lease_seconds", "a lease is from %d to %d seconds", minLease, maxLease)
 	}
 	return nil
 }
@@ -80,22 +79,22 @@ func (o SetHold) apply(d *draft) error {
 	if err := o.check(d.rules); err != nil {
 		return err
 	}
-	if _, there := d.consumer(o.Consumer); !there {
-		e := refuse(CodeConsumerNotFound, "consumer %s has no allocations", o.Consumer).at("consumer")
+	if _, exists := d.consumer(o.Consumer); !exists {
+		e := reject(CodeConsumerNotFound, "consumer %s has no allocations", o.Consumer).withField("consumer")
 		e.Consumer = o.Consumer.String()
 		return e
 	}
 	if o.For == 0 && o.Lease == 0 {
 		return d.dropHold(o.Consumer)
 	}
-	if _, there := d.was.consumer(o.Consumer); there {
-		if _, ends := d.was.holds.get(o.Consumer); !ends {
-			e := refuse(CodeClaimWithoutEnd, "consumer %s has a claim without an end, which whoever made it relies on", o.Consumer).at("consumer")
+	if _, exists := d.base.consumer(o.Consumer); exists {
+		if _, ends := d.base.holds.get(o.Consumer); !ends {
+			e := reject(CodeClaimWithoutEnd, "consumer %s has a claim without an end, which whoever made it relies on", o.Consumer).withField("consumer")
 			e.Consumer = o.Consumer.String()
 			return e
 		}
 	}
-	next := Hold{Lease: o.Lease, Fence: d.revisionNext, Revision: d.revisionNext}
+	next := Hold{Lease: o.Lease, Fence: d.nextRevision, Revision: d.nextRevision}
 	if o.For != 0 {
 		next.Until = d.at + Time(o.For)
 	}
@@ -107,7 +106,7 @@ func (o SetHold) apply(d *draft) error {
 		return err
 	}
 	d.holds.set(o.Consumer, next)
-	changed := touch[UUID, Hold]{key: o.Consumer, after: &next}
+	changed := write[UUID, Hold]{key: o.Consumer, after: &next}
 	if known {
 		changed.before = &old
 	}
@@ -115,7 +114,7 @@ func (o SetHold) apply(d *draft) error {
 	return nil
 }
 
-// dropHold takes the end of a consumer's claim away, if there is one.
+// dropHold removes the consumer's hold, if it has one.
 func (d *draft) dropHold(consumer UUID) error {
 	old, known := d.holds.get(consumer)
 	if !known {
@@ -125,12 +124,12 @@ func (d *draft) dropHold(consumer UUID) error {
 		return err
 	}
 	d.holds.delete(consumer)
-	was := old // which only a hold that goes pays for
-	d.holdLog = append(d.holdLog, touch[UUID, Hold]{key: consumer, before: &was})
+	was := old // copy, so that old does not escape to the heap on the early return
+	d.holdLog = append(d.holdLog, write[UUID, Hold]{key: consumer, before: &was})
 	return nil
 }
 
-// renewFences notes that consumers were given their allocations anew.
+// renewFences advances the fence of each held consumer whose allocations were rewritten.
 func (d *draft) renewFences(consumers []consumerPlan) error {
 	if d.holds.len() == 0 {
 		return nil
@@ -143,20 +142,20 @@ func (d *draft) renewFences(consumers []consumerPlan) error {
 		if err := d.step("renew fence"); err != nil {
 			return err
 		}
-		hold.Fence, hold.Revision = d.revisionNext, d.revisionNext
+		hold.Fence, hold.Revision = d.nextRevision, d.nextRevision
 		d.holds.set(consumers[i].uuid, hold)
 	}
 	return nil
 }
 
-// EndHolds releases claims that are over: each whose hold is of that revision and, if it
-// has no lease, is past its end by the time of the log. The others stay, and it is never
-// refused: what happened to them meanwhile was faster. Only leaders make it.
+// EndHolds releases expired claims. A claim is released if its hold still has the given revision and
+// either has a lease or is past its end in log time. Other claims were changed in the meantime and are
+// skipped, so the operation is never rejected. Only the leader proposes it.
 type EndHolds struct {
 	Holds []EndedHold
 }
 
-// EndedHold is the hold that a consumer has since the revision.
+// EndedHold identifies a hold by consumer and Hold.Revision.
 type EndedHold struct {
 	Consumer UUID
 	Revision uint64
@@ -177,50 +176,50 @@ func (o EndHolds) summary() string {
 	if len(o.Holds) == 1 {
 		return o.Holds[0].Consumer.String()
 	}
-	return count(len(o.Holds), "consumers")
+	return formatCount(len(o.Holds), "consumers")
 }
 
 func (o EndHolds) apply(d *draft) error {
-	over := make([]ConsumerClaim, 0, len(o.Holds))
+	expired := make([]ConsumerClaim, 0, len(o.Holds))
 	for _, h := range o.Holds {
 		hold, known := d.holds.get(h.Consumer)
 		if !known || hold.Revision != h.Revision || hold.Lease == 0 && hold.Until > d.at {
 			continue
 		}
-		if err := d.dropHold(h.Consumer); err != nil { // given twice, it is not found again
+		if err := d.dropHold(h.Consumer); err != nil { // so that a duplicate entry is skipped
 			return err
 		}
-		over = append(over, ConsumerClaim{Consumer: h.Consumer})
+		expired = append(expired, ConsumerClaim{Consumer: h.Consumer})
 	}
-	if len(over) == 0 {
+	if len(expired) == 0 {
 		return nil
 	}
-	return d.release(over)
+	return d.release(expired)
 }
 
-// Hold returns the end of the consumer's claim, and false where it has none.
+// Hold returns the consumer's hold, or false if the claim is permanent.
 func (c Consumer) Hold() (Hold, bool) { return c.s.HoldOf(c.uuid) }
 
-// HoldOf returns the end of a consumer's claim, and false where it has none.
+// HoldOf returns a consumer's hold, or false if it has none.
 func (s *State) HoldOf(consumer UUID) (Hold, bool) { return s.holds.get(consumer) }
 
-// NumHolds counts the claims that end.
+// NumHolds returns the number of claims with a hold.
 func (s *State) NumHolds() int { return s.holds.len() }
 
-// Holds are the claims that end, by consumer, from the one after the given on.
+// Holds iterates over the holds in consumer order, starting after the given UUID.
 func (s *State) Holds(after UUID) iter.Seq2[UUID, Hold] {
 	return func(yield func(UUID, Hold) bool) {
 		s.holds.ascend(after, func(consumer UUID, h Hold) bool { return consumer == after || yield(consumer, h) })
 	}
 }
 
-// HoldRecord is the end of the consumer's claim.
+// HoldRecord is a consumer's hold in a snapshot.
 type HoldRecord struct {
 	Consumer UUID
 	Hold
 }
 
-// HoldRecords are the claims that end, by consumer.
+// HoldRecords iterates over the holds in consumer order.
 func (s *State) HoldRecords() iter.Seq[HoldRecord] {
 	return func(yield func(HoldRecord) bool) {
 		for consumer, h := range s.Holds(UUID{}) {
@@ -231,7 +230,7 @@ func (s *State) HoldRecords() iter.Seq[HoldRecord] {
 	}
 }
 
-// AddHold adds the end of a consumer's claim, after the consumers.
+// AddHold adds a hold. Call it after adding the consumers.
 func (b *Builder) AddHold(r HoldRecord) {
 	if _, twice := b.s.holds.get(r.Consumer); twice {
 		b.fail("the claim of consumer %s has two ends", r.Consumer)
@@ -241,11 +240,11 @@ func (b *Builder) AddHold(r HoldRecord) {
 
 func (s *State) checkHolds() error {
 	for consumer, h := range s.Holds(UUID{}) {
-		if _, there := s.consumers.Get(consumer); !there {
+		if _, exists := s.consumers.Get(consumer); !exists {
 			return fmt.Errorf("consumer %s, which is not there, has a hold", consumer)
 		}
 		neither, both := h.Until == 0 && h.Lease == 0, h.Until != 0 && h.Lease != 0
-		if neither || both && s.rules < RulesFourth || h.Until < 0 || h.Lease > leaseMax || h.Fence == 0 || h.Fence > h.Revision || h.Revision > s.revision {
+		if neither || both && s.rules < RulesFourth || h.Until < 0 || h.Lease > maxLease || h.Fence == 0 || h.Fence > h.Revision || h.Revision > s.revision {
 			return fmt.Errorf("consumer %s has a hold that can't be: %+v", consumer, h)
 		}
 	}

@@ -10,12 +10,11 @@ import (
 	"github.com/treenode/treenode/fsm/tree/persistent"
 )
 
-// What follows are the indexes of a Builder, made from the records all at once.
+// This file bulk-loads the indexes for a Builder.
 
-// indexProviders makes the indexes that follow from the providers' records, and checks
-// those. Nodes belong to the edit.
+// indexProviders validates the provider records and builds their indexes. New nodes belong to e.
 func (s *State) indexProviders(e *persistent.Edit) error {
-	var classes, traits numbersOf
+	var classes, traits providerLists
 	var aggregates []aggregateKey
 	children := make([]pair, 0, s.providers.len())
 	var err error
@@ -63,13 +62,13 @@ func loadKeys[K any](e *persistent.Edit, keys []K, search persistent.Search[K, s
 	return l.Map(search)
 }
 
-// numbersOf has the providers' numbers by class or trait, in their order.
-type numbersOf map[uint32]*[]uint32
+// providerLists maps a class or trait number to ascending provider numbers.
+type providerLists map[uint32]*[]uint32
 
-// add adds a provider, unless it was the last to be added there.
-func (n *numbersOf) add(key, provider uint32) {
+// add appends a provider to the key's list, unless it is already the last element.
+func (n *providerLists) add(key, provider uint32) {
 	if *n == nil {
-		*n = numbersOf{}
+		*n = providerLists{}
 	}
 	list := (*n)[key]
 	if list == nil {
@@ -81,7 +80,7 @@ func (n *numbersOf) add(key, provider uint32) {
 	}
 }
 
-func (n numbersOf) index(e *persistent.Edit) persistent.Map[pair, struct{}] {
+func (n providerLists) index(e *persistent.Edit) persistent.Map[pair, struct{}] {
 	l := persistent.NewLoader[pair, struct{}](e)
 	for _, key := range slices.Sorted(maps.Keys(n)) {
 		for _, provider := range *n[key] {
@@ -101,10 +100,10 @@ func (s *State) indexNames(e *persistent.Edit) (err error) {
 	return err
 }
 
-// indexUnique makes the index of a key that no two providers may share. What says in an
-// error which key it is.
+// indexUnique builds the index of a key that must be unique among providers. keyFormat formats a
+// duplicate key in the error.
 func indexUnique[K comparable](
-	s *State, e *persistent.Edit, of func(*provider) K, compare func(a, b K) int, search persistent.Search[K, uint32], what string,
+	s *State, e *persistent.Edit, keyOf func(*provider) K, compare func(a, b K) int, search persistent.Search[K, uint32], keyFormat string,
 ) (persistent.Map[K, uint32], error) {
 	type entry struct {
 		key    K
@@ -112,31 +111,31 @@ func indexUnique[K comparable](
 	}
 	all := make([]entry, 0, s.providers.len())
 	s.providers.ascend(0, func(n uint32, p *provider) bool {
-		all = append(all, entry{of(p), n})
+		all = append(all, entry{keyOf(p), n})
 		return true
 	})
 	slices.SortFunc(all, func(a, b entry) int { return compare(a.key, b.key) })
 	l := persistent.NewLoader[K, uint32](e)
 	for i, k := range all {
 		if i > 0 && all[i-1].key == k.key {
-			return persistent.Map[K, uint32]{}, fmt.Errorf(what+" is that of two providers", k.key)
+			return persistent.Map[K, uint32]{}, fmt.Errorf(keyFormat+" is that of two providers", k.key)
 		}
 		l.Add(k.key, k.number)
 	}
 	return l.Map(search), nil
 }
 
-// indexClaims makes the index of claims, of so many allocations, and compares what
-// consumers hold with what inventories count as used.
+// indexClaims builds the claims index and verifies the usage totals. allocations is the total number of
+// allocations.
 func (s *State) indexClaims(e *persistent.Edit, allocations int) error {
-	all := make([]held, 0, allocations)
+	all := make([]providerAllocation, 0, allocations)
 	s.consumers.Ascend(UUID{}, func(uuid UUID, c *consumer) bool {
 		for _, a := range c.allocations {
-			all = append(all, held{claimKey{a.provider, uuid}, a.class, a.amount})
+			all = append(all, providerAllocation{claimKey{a.provider, uuid}, a.class, a.amount})
 		}
 		return true
 	})
-	all = sortHeld(all)
+	all = sortByProvider(all)
 	l := persistent.NewLedgerLoader[claimKey, struct{}](e)
 	for i, h := range all {
 		if i == 0 || all[i-1].claimKey != h.claimKey {

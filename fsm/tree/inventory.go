@@ -19,7 +19,7 @@ type Inventory struct {
 // Capacity is floor((Total-Reserved)*Ratio): the most that can be allocated.
 func (i Inventory) Capacity() int64 { return i.Ratio.times(i.Total - i.Reserved) }
 
-// inventory is an Inventory in a record, with what is allocated of it.
+// inventory is the stored form of an Inventory, with its used amount.
 type inventory struct {
 	class    uint32
 	total    int32
@@ -40,25 +40,25 @@ func (i inventory) public() Inventory {
 
 func (i inventory) capacity() int64 {
 	n := int64(i.total) - int64(i.reserved)
-	if i.ratio == One { // most are, and searches ask for all
+	if i.ratio == One { // fast path for searches: most ratios are 1
 		return max(n, 0)
 	}
 	return i.ratio.times(n)
 }
 
-// takes reports whether an amount suits the units.
-func (i *inventory) takes(amount int64) bool {
+// allowsAmount reports whether an amount satisfies min_unit, max_unit and step_size.
+func (i *inventory) allowsAmount(amount int64) bool {
 	return amount >= int64(i.minUnit) && amount <= int64(i.maxUnit) && amount%int64(i.stepSize) == 0
 }
 
-// same reports whether the two describe the same inventory, used or not.
+// same reports whether two inventories are equal, ignoring usage.
 func (i inventory) same(o inventory) bool {
 	i.used, o.used = 0, 0
 	return i == o
 }
 
-// inventoriesFrom checks inventories as an operation gives them and returns
-// them sorted by class. The path of each field is prefix + class + field.
+// inventoriesFrom validates an operation's inventories and returns them sorted by class. Field paths in
+// errors are prefix + class + field.
 func (t *tables) inventoriesFrom(prefix string, given []InventoryOf) ([]inventory, *Error) {
 	found := make([]inventory, 0, len(given))
 	for _, g := range given {
@@ -93,11 +93,11 @@ func (i Inventory) check(path string) *Error {
 		value    int64
 		min, max int64
 	}{
-		{"total", i.Total, 1, amountMax},
-		{"reserved", i.Reserved, 0, amountMax},
-		{"min_unit", i.MinUnit, 1, amountMax},
-		{"max_unit", i.MaxUnit, 1, amountMax},
-		{"step_size", i.StepSize, 1, amountMax},
+		{"total", i.Total, 1, maxAmount},
+		{"reserved", i.Reserved, 0, maxAmount},
+		{"min_unit", i.MinUnit, 1, maxAmount},
+		{"max_unit", i.MaxUnit, 1, maxAmount},
+		{"step_size", i.StepSize, 1, maxAmount},
 	} {
 		if f.value < f.min || f.value > f.max {
 			return invalid(path+"."+f.name, "%s is %d; it must be from %d to %d", f.name, f.value, f.min, f.max)
@@ -112,14 +112,14 @@ func (i Inventory) check(path string) *Error {
 	return nil
 }
 
-// inventoryOf returns the index of the class's inventory, or where it belongs.
+// inventoryOf returns the index of the class's inventory, or its insertion point and false.
 func (p *provider) inventoryOf(class uint32) (int, bool) {
 	return searchClass(p.inventories, class)
 }
 
-// searchClass is inventoryOf for a list sorted by class that no record has yet.
+// searchClass is like inventoryOf for any list sorted by class.
 func searchClass(list []inventory, class uint32) (int, bool) {
-	for i := range list { // they are few
+	for i := range list { // the list is short
 		if list[i].class >= class {
 			return i, list[i].class == class
 		}
@@ -133,8 +133,8 @@ type InventoryOf struct {
 	Inventory
 }
 
-// SetInventories replaces all inventories of a provider. An inventory that is
-// in use cannot vanish. The generation grows by one even if nothing changed.
+// SetInventories replaces all inventories of a provider. An inventory in use cannot be removed. The
+// generation is incremented even if nothing changed.
 type SetInventories struct {
 	Provider    Ref
 	Inventories []InventoryOf
@@ -150,10 +150,12 @@ func (o SetInventories) targets(visit visitor) {
 	visit.classes(o.Inventories)
 }
 
-func (o SetInventories) summary() string { return count(len(o.Inventories), "of "+o.Provider.String()) }
+func (o SetInventories) summary() string {
+	return formatCount(len(o.Inventories), "of "+o.Provider.String())
+}
 
 func (o SetInventories) apply(d *draft) error {
-	p, err := d.need("provider", o.Provider)
+	p, err := d.requireProvider("provider", o.Provider)
 	if err != nil {
 		return err
 	}
@@ -164,7 +166,7 @@ func (o SetInventories) apply(d *draft) error {
 	return d.setInventories("inventories.", p, given)
 }
 
-// setInventories replaces a provider's inventories and counts a generation.
+// setInventories replaces a provider's inventories and increments its generation.
 func (d *draft) setInventories(prefix string, p *provider, given []inventory) error {
 	if err := d.carryUsage(prefix, p, given); err != nil {
 		return err
@@ -177,8 +179,8 @@ func (d *draft) setInventories(prefix string, p *provider, given []inventory) er
 	return d.putProvider("put inventories", p, next)
 }
 
-// carryUsage copies what is used from the old inventories to the new ones and
-// refuses to lose any of it.
+// carryUsage copies the used amounts from the old inventories to the new ones. It fails if an inventory
+// in use would be removed.
 func (d *draft) carryUsage(prefix string, p *provider, given []inventory) error {
 	for _, old := range p.inventories {
 		i, ok := searchClass(given, old.class)
@@ -187,13 +189,13 @@ func (d *draft) carryUsage(prefix string, p *provider, given []inventory) error 
 			given[i].used = old.used
 		case old.used != 0:
 			name := d.classes.name(old.class)
-			return refuse(CodeInventoryInUse, "inventory of %s on provider %s is in use", name, p.name).at(prefix + name).about(p)
+			return reject(CodeInventoryInUse, "inventory of %s on provider %s is in use", name, p.name).withField(prefix + name).withProvider(p)
 		}
 	}
 	return nil
 }
 
-// replaceInventories gives next the inventories and keeps the class index.
+// replaceInventories sets the inventories on next and updates the class index.
 func (d *draft) replaceInventories(old, next *provider, given []inventory) error {
 	for _, i := range old.inventories {
 		if !containsClass(given, i.class) && !hasDeviceOf(next.devices, i.class) {
@@ -222,18 +224,18 @@ func containsClass(list []inventory, class uint32) bool {
 type PutInventories struct {
 	Provider    Ref
 	Inventories []InventoryOf
-	// Mode tells what must have been there before.
+	// Mode controls whether the inventories may or must exist already.
 	Mode PutMode
 }
 
-// PutMode tells what PutInventories expects to find.
+// PutMode selects whether PutInventories adds, updates, or does both.
 type PutMode uint8
 
 // The modes of PutInventories.
 const (
 	Upsert     PutMode = iota // add or update
-	AddOnly                   // refuse a class that has an inventory
-	UpdateOnly                // refuse a class that has none
+	AddOnly                   // reject a class that has an inventory
+	UpdateOnly                // reject a class that has none
 )
 
 // Kind implements Op.
@@ -246,10 +248,12 @@ func (o PutInventories) targets(visit visitor) {
 	visit.classes(o.Inventories)
 }
 
-func (o PutInventories) summary() string { return count(len(o.Inventories), "of "+o.Provider.String()) }
+func (o PutInventories) summary() string {
+	return formatCount(len(o.Inventories), "of "+o.Provider.String())
+}
 
 func (o PutInventories) apply(d *draft) error {
-	p, err := d.need("provider", o.Provider)
+	p, err := d.requireProvider("provider", o.Provider)
 	if err != nil {
 		return err
 	}
@@ -266,7 +270,7 @@ func (o PutInventories) apply(d *draft) error {
 		name := d.classes.name(g.class)
 		switch {
 		case had && o.Mode == AddOnly:
-			return refuse(CodeInventoryExists, "provider %s has an inventory of %s", p.name, name).at("inventories." + name).about(p)
+			return reject(CodeInventoryExists, "provider %s has an inventory of %s", p.name, name).withField("inventories." + name).withProvider(p)
 		case !had && o.Mode == UpdateOnly:
 			return inventoryNotFound("inventories."+name, p, name)
 		case had:
@@ -297,10 +301,12 @@ func (o RemoveInventories) targets(visit visitor) {
 	}
 }
 
-func (o RemoveInventories) summary() string { return count(len(o.Classes), "of "+o.Provider.String()) }
+func (o RemoveInventories) summary() string {
+	return formatCount(len(o.Classes), "of "+o.Provider.String())
+}
 
 func (o RemoveInventories) apply(d *draft) error {
-	p, err := d.need("provider", o.Provider)
+	p, err := d.requireProvider("provider", o.Provider)
 	if err != nil {
 		return err
 	}
@@ -322,5 +328,5 @@ func (o RemoveInventories) apply(d *draft) error {
 }
 
 func inventoryNotFound(field string, p *provider, class string) *Error {
-	return refuse(CodeInventoryNotFound, "provider %s has no inventory of %s", p.name, class).at(field).about(p)
+	return reject(CodeInventoryNotFound, "provider %s has no inventory of %s", p.name, class).withField(field).withProvider(p)
 }

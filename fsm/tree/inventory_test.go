@@ -9,11 +9,11 @@ func put(mode PutMode, provider string, list ...InventoryOf) PutInventories {
 	return PutInventories{ByName(provider), list, mode}
 }
 
-func badInventory(name, field string, change func(*Inventory)) refusal {
-	return refusal{name, []Op{setInventories("host", inv("VCPU", 8, change))}, CodeInvalid, "inventories.VCPU." + field, 0}
+func badInventory(name, field string, change func(*Inventory)) rejectionCase {
+	return rejectionCase{name, []Op{setInventories("host", inv("VCPU", 8, change))}, CodeInvalid, "inventories.VCPU." + field, 0}
 }
 
-var inventoryRefusals = []refusal{
+var inventoryRejections = []rejectionCase{
 	{"set for nobody", []Op{setInventories("nobody")}, CodeProviderNotFound, "provider", 0},
 	{"put for nobody", []Op{put(Upsert, "nobody", inv("VCPU", 1))}, CodeProviderNotFound, "provider", 0},
 	{"remove for nobody", []Op{RemoveInventories{ByName("nobody"), []string{"VCPU"}}}, CodeProviderNotFound, "provider", 0},
@@ -24,13 +24,13 @@ var inventoryRefusals = []refusal{
 	{"put nothing", []Op{put(Upsert, "host")}, CodeInvalid, "inventories", 0},
 	{"remove nothing", []Op{RemoveInventories{Provider: ByName("host")}}, CodeInvalid, "classes", 0},
 	badInventory("total 0", "total", total(0)),
-	badInventory("total over the limit", "total", total(amountMax+1)),
+	badInventory("total over the limit", "total", total(maxAmount+1)),
 	badInventory("total that wraps in 32 bits", "total", total(1<<32+8)),
 	badInventory("reserved below 0", "reserved", reserved(-1)),
 	badInventory("reserved over total", "reserved", reserved(9)),
 	badInventory("min_unit 0", "min_unit", units(0, 1)),
 	badInventory("max_unit 0", "max_unit", units(1, 0)),
-	badInventory("max_unit over the limit", "max_unit", units(1, amountMax+1)),
+	badInventory("max_unit over the limit", "max_unit", units(1, maxAmount+1)),
 	badInventory("step_size 0", "step_size", stepSize(0)),
 	badInventory("negative ratio", "allocation_ratio", ratio(-1)),
 	badInventory("negative zero ratio", "allocation_ratio", ratio(math.Copysign(0, -1))),
@@ -43,10 +43,10 @@ var inventoryRefusals = []refusal{
 	{"add one that is there", []Op{put(AddOnly, "host", inv("MEMORY_MB", 1))}, CodeInventoryExists, "inventories.MEMORY_MB", 0},
 	{"add one of two that is there", []Op{put(AddOnly, "host", inv("VCPU", 1), inv("MEMORY_MB", 1))}, CodeInventoryExists, "inventories.MEMORY_MB", 0},
 	{"update one that is not there", []Op{put(UpdateOnly, "host", inv("VCPU", 1))}, CodeInventoryNotFound, "inventories.VCPU", 0},
-	{"a claim before the last unit goes", []Op{put(Upsert, "host", inv("VCPU", 1)), take(guest, of("host", "VCPU", 2))}, CodeCapacityExceeded, "consumers[0].allocations[0].resources.VCPU", 1},
+	{"a claim before the last unit goes", []Op{put(Upsert, "host", inv("VCPU", 1)), claimOp(guest, alloc("host", "VCPU", 2))}, CodeCapacityExceeded, "consumers[0].allocations[0].resources.VCPU", 1},
 }
 
-func TestInventoryWritesCountOneGeneration(t *testing.T) {
+func TestInventoryWritesIncrementGenerationOnce(t *testing.T) {
 	s := sample(t)
 	for _, c := range []struct {
 		name    string
@@ -64,14 +64,14 @@ func TestInventoryWritesCountOneGeneration(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			next, effect := apply(t, s, c.op)
-			gained(t, s, next, []string{"host", "numa0"}, 1, 0)
-			p := provide(t, next, "host")
+			checkGenerationDeltas(t, s, next, []string{"host", "numa0"}, 1, 0)
+			p := mustFind(t, next, "host")
 			var classes []string
 			for _, i := range p.Inventories() {
 				classes = append(classes, i.Class)
 			}
 			equal(t, "classes", classes, c.classes)
-			equal(t, "effect", effect, Effect{Providers: []Generation{{num(1), p.Generation()}}})
+			equal(t, "effect", effect, Effect{Providers: []Generation{{testUUID(1), p.Generation()}}})
 		})
 	}
 }
@@ -83,42 +83,41 @@ func TestInventoryKeepsItsUsage(t *testing.T) {
 		put(Upsert, "numa0", inv("VCPU", 100)),
 		put(UpdateOnly, "numa0", inv("VCPU", 100)),
 	} {
-		next := grow(t, s, op)
+		next := mustApply(t, s, op)
 		equal(t, op.Kind()+": used", used(t, next, "numa0", "VCPU"), 3)
-		i, _ := provide(t, next, "numa0").Inventory("VCPU")
+		i, _ := mustFind(t, next, "numa0").Inventory("VCPU")
 		equal(t, op.Kind()+": total", i.Total, 100)
 	}
 }
 
-// An inventory may shrink below what is used of it; then claims may only take
-// as much as before, or less.
+// An inventory may shrink below its usage. Claims then cannot increase the usage.
 func TestInventoryShrinksBelowItsUsage(t *testing.T) {
-	s := grow(t, sample(t), setInventories("numa0", inv("VCPU", 2, reserved(1))))
+	s := mustApply(t, sample(t), setInventories("numa0", inv("VCPU", 2, reserved(1))))
 	equal(t, "used", used(t, s, "numa0", "VCPU"), 3)
-	equal(t, "more", refused(t, s, take(guest, of("numa0", "VCPU", 3))).Code, CodeCapacityExceeded)
-	equal(t, "one more consumer", refused(t, s, take(absent, of("numa0", "VCPU", 1))).Code, CodeCapacityExceeded)
-	same := grow(t, s, take(guest, of("numa0", "VCPU", 2)))
+	equal(t, "more", mustReject(t, s, claimOp(guest, alloc("numa0", "VCPU", 3))).Code, CodeCapacityExceeded)
+	equal(t, "one more consumer", mustReject(t, s, claimOp(absent, alloc("numa0", "VCPU", 1))).Code, CodeCapacityExceeded)
+	same := mustApply(t, s, claimOp(guest, alloc("numa0", "VCPU", 2)))
 	equal(t, "used", used(t, same, "numa0", "VCPU"), 3)
-	less := grow(t, s, take(guest, of("numa0", "VCPU", 1)))
+	less := mustApply(t, s, claimOp(guest, alloc("numa0", "VCPU", 1)))
 	equal(t, "used", used(t, less, "numa0", "VCPU"), 2)
-	handed := grow(t, s, Claim{[]ConsumerClaim{takes(guest), takes(absent, of("numa0", "VCPU", 2))}})
+	handed := mustApply(t, s, Claim{[]ConsumerClaim{consumerClaim(guest), consumerClaim(absent, alloc("numa0", "VCPU", 2))}})
 	equal(t, "used", used(t, handed, "numa0", "VCPU"), 3)
 }
 
 func TestReservedMayEqualTotal(t *testing.T) {
-	s := grow(t, sample(t), setInventories("host", inv("VCPU", 8, reserved(8))))
-	i, _ := provide(t, s, "host").Inventory("VCPU")
+	s := mustApply(t, sample(t), setInventories("host", inv("VCPU", 8, reserved(8))))
+	i, _ := mustFind(t, s, "host").Inventory("VCPU")
 	equal(t, "capacity", i.Capacity(), 0)
-	equal(t, "claim", refused(t, s, take(guest, of("host", "VCPU", 1))).Code, CodeCapacityExceeded)
+	equal(t, "claim", mustReject(t, s, claimOp(guest, alloc("host", "VCPU", 1))).Code, CodeCapacityExceeded)
 }
 
 func TestInventoryLimits(t *testing.T) {
-	most := inv("VCPU", amountMax, reserved(amountMax), units(amountMax, amountMax), stepSize(amountMax), ratio(math.MaxFloat64))
-	s := grow(t, sample(t), setInventories("host", most))
-	i, _ := provide(t, s, "host").Inventory("VCPU")
+	most := inv("VCPU", maxAmount, reserved(maxAmount), units(maxAmount, maxAmount), stepSize(maxAmount), ratio(math.MaxFloat64))
+	s := mustApply(t, sample(t), setInventories("host", most))
+	i, _ := mustFind(t, s, "host").Inventory("VCPU")
 	equal(t, "inventory", i.Inventory, most.Inventory)
-	s = grow(t, s, setInventories("host", inv("VCPU", 1, ratio(0))))
-	i, _ = provide(t, s, "host").Inventory("VCPU")
+	s = mustApply(t, s, setInventories("host", inv("VCPU", 1, ratio(0))))
+	i, _ = mustFind(t, s, "host").Inventory("VCPU")
 	equal(t, "capacity at ratio 0", i.Capacity(), 0)
 }
 
@@ -132,14 +131,14 @@ func TestClassIndex(t *testing.T) {
 		}
 		return names
 	}
-	both := grow(t, s, put(Upsert, "nic", inv("CUSTOM_PORT", 2)), put(Upsert, "host", inv("CUSTOM_PORT", 2)))
+	both := mustApply(t, s, put(Upsert, "nic", inv("CUSTOM_PORT", 2)), put(Upsert, "host", inv("CUSTOM_PORT", 2)))
 	equal(t, "both", port(both), []string{"host", "nic"})
-	device := grow(t, both, RemoveInventories{ByName("nic"), []string{"CUSTOM_PORT"}})
+	device := mustApply(t, both, RemoveInventories{ByName("nic"), []string{"CUSTOM_PORT"}})
 	equal(t, "devices only", port(device), []string{"host", "nic"})
-	inventory := grow(t, both, ChangeResources{Set, ByName("nic"), nil})
+	inventory := mustApply(t, both, ChangeResources{Set, ByName("nic"), nil})
 	equal(t, "inventory only", port(inventory), []string{"host", "nic"})
-	neither := grow(t, inventory, RemoveInventories{ByName("nic"), []string{"CUSTOM_PORT"}})
+	neither := mustApply(t, inventory, RemoveInventories{ByName("nic"), []string{"CUSTOM_PORT"}})
 	equal(t, "neither", port(neither), []string{"host"})
-	gone := grow(t, both, Release{[]UUID{num(tunnel)}}, RemoveProvider{Provider: ByName("nic")})
+	gone := mustApply(t, both, Release{[]UUID{testUUID(tunnel)}}, RemoveProvider{Provider: ByName("nic")})
 	equal(t, "removed", port(gone), []string{"host"})
 }

@@ -44,8 +44,7 @@ func opTypes(t testing.TB) []string {
 	return names
 }
 
-// everyKind are the kinds of all operations: of a type with a mode, one for
-// each mode.
+// everyKind returns the kind of every operation, once per mode for types that have modes.
 func everyKind(t testing.TB) []string {
 	t.Helper()
 	var all []string
@@ -92,7 +91,7 @@ var kindsOf = map[string][]Op{
 	"SetPulses":           {SetPulses{}},
 }
 
-// Kinds are names on the wire: each differs, and none changes.
+// Kinds are wire names, so they must be unique and stable.
 func TestKinds(t *testing.T) {
 	var want = []string{
 		"claim", "create_provider", "create_resource_class", "create_trait", "move_provider", "populate",
@@ -108,9 +107,9 @@ func TestKinds(t *testing.T) {
 	equal(t, "kinds", got, want)
 }
 
-// Every operation says what it names, what it is about, and which action it is;
-// package api looks for that in the policy.
-func TestOperationsSayWhatTheyAre(t *testing.T) {
+// Every operation has targets, a summary and an action. Package api checks the actions against the
+// policy.
+func TestOpMetadata(t *testing.T) {
 	for _, c := range faultCases {
 		for _, op := range c.ops {
 			var named []string
@@ -133,9 +132,9 @@ func TestTargets(t *testing.T) {
 		{create(9, "x", "host"), "provider:x", "create_provider x below host"},
 		{MoveProvider{ByName("host"), ByName("")}, "provider:host", "move_provider host to the roots"},
 		{setInventories("nic", inv("VCPU", 1)), "provider:nic class:VCPU", "set_inventories 1 of nic"},
-		{ChangeTraits{Add, ByUUID(num(1)), []string{"CUSTOM_A"}}, "provider:" + num(1).String() + " trait:CUSTOM_A", "add_traits 1 of " + num(1).String()},
-		{Claim{[]ConsumerClaim{takes(guest, of("nic", "VCPU", 1), of("nic", "PCPU", 1))}},
-			"consumer:" + num(guest).String() + " provider:nic provider:nic", "claim " + num(guest).String() + ", 2 allocations"},
+		{ChangeTraits{Add, ByUUID(testUUID(1)), []string{"CUSTOM_A"}}, "provider:" + testUUID(1).String() + " trait:CUSTOM_A", "add_traits 1 of " + testUUID(1).String()},
+		{Claim{[]ConsumerClaim{consumerClaim(guest, alloc("nic", "VCPU", 1), alloc("nic", "PCPU", 1))}},
+			"consumer:" + testUUID(guest).String() + " provider:nic provider:nic", "claim " + testUUID(guest).String() + ", 2 allocations"},
 	} {
 		var named []string
 		for target := range Targets(c.op) {
@@ -145,6 +144,6 @@ func TestTargets(t *testing.T) {
 		equal(t, "summary", Summary(c.op), c.summary)
 	}
 	for range Targets(setInventories("nic", inv("VCPU", 1))) {
-		break // whoever asks may stop
+		break // the iterator must support stopping early
 	}
 }

@@ -1,25 +1,24 @@
 package tree
 
-// Limits of what a provider tree may hold. The lengths, in bytes, and the
-// amounts are those of the Placement API, so that every state can be told
-// through it.
+// Size limits. Lengths and amounts match those of the Placement API, so that it can represent every
+// state.
 const (
-	providerNameLenMax     = 200
-	vocabularyNameLenMax   = 255 // resource classes and traits
-	ownerLenMax            = 255 // project, user and consumer type
-	amountMax              = 1<<31 - 1
-	deviceIdentifierLenMax = 255
-	deviceMetadataLenMax   = 4096
-	cordonTextLenMax       = 255 // who, and the reason: in characters
-	limitsMax              = 10_000
-	limitMax               = 1<<53 - 1 // of one limit: what every reader of JSON takes for what it is
+	maxProviderNameLen     = 200
+	maxVocabularyNameLen   = 255 // resource classes and traits
+	maxOwnerLen            = 255 // project, user and consumer type
+	maxAmount              = 1<<31 - 1
+	maxDeviceIdentifierLen = 255
+	maxDeviceMetadataLen   = 4096
+	maxCordonTextLen       = 255 // Cordon.By and Cordon.Reason, in characters
+	maxLimits              = 10_000
+	maxLimitAmount         = 1<<53 - 1 // the largest integer that every JSON parser reads exactly
 )
 
-// Limits are those of names, in bytes, of amounts, and of how many projects' limits there are,
-// for documents and tests.
+// Limits lists the maximum name lengths, amount, and number of project limits, for documentation and
+// tests.
 type Limits struct{ ProviderName, VocabularyName, Amount, ProjectLimits int }
 
 // LimitsOf returns the limits that every state has.
 func LimitsOf() Limits {
-	return Limits{ProviderName: providerNameLenMax, VocabularyName: vocabularyNameLenMax, Amount: amountMax, ProjectLimits: limitsMax}
+	return Limits{ProviderName: maxProviderNameLen, VocabularyName: maxVocabularyNameLen, Amount: maxAmount, ProjectLimits: maxLimits}
 }

@@ -23,9 +23,8 @@ func (m *model) capacity(u modelUse) int64 {
 	return int64(float64(i.Total-i.Reserved) * i.Ratio.Float64())
 }
 
-// claim replaces what the consumers hold. Providers of the new set, or of the
-// old one that is wiped, gain a generation, unless count is false. Set has the
-// inventories that come with the claims.
+// claim replaces the consumers' allocations. If count is set, it increments the generations of the new
+// providers, or of the old ones on a release. set holds the inventories of a reshape.
 func (m *model) claim(claims []ConsumerClaim, count bool, set map[UUID]map[string]Inventory) Code {
 	before, had := m.uses(), map[UUID]*modelConsumer{}
 	maps.Copy(had, m.consumers)
@@ -52,7 +51,7 @@ func (m *model) claim(claims []ConsumerClaim, count bool, set map[UUID]map[strin
 			}
 			continue
 		}
-		if code := m.hold(c, old, taking); code != 0 {
+		if code := m.assign(c, old, taking); code != 0 {
 			return code
 		}
 	}
@@ -87,8 +86,8 @@ func fits(i Inventory, amount int64) bool {
 	return amount >= i.MinUnit && amount <= i.MaxUnit && amount%i.StepSize == 0
 }
 
-// hold gives a consumer its new allocations.
-func (m *model) hold(c ConsumerClaim, old *modelConsumer, taking map[UUID]bool) Code {
+// assign gives a consumer its new allocations.
+func (m *model) assign(c ConsumerClaim, old *modelConsumer, taking map[UUID]bool) Code {
 	next := &modelConsumer{uuid: c.Consumer, created: m.at}
 	if old != nil {
 		*next = *old
@@ -107,7 +106,7 @@ func (m *model) hold(c ConsumerClaim, old *modelConsumer, taking map[UUID]bool) 
 	}
 	seen := map[modelUse]bool{}
 	for _, a := range c.Allocations {
-		code := m.on(a.Provider, func(p *modelProvider) Code {
+		code := m.withProvider(a.Provider, func(p *modelProvider) Code {
 			use := modelUse{p.uuid, a.Class}
 			i, ok := p.inventories[a.Class]
 			switch {
@@ -150,7 +149,7 @@ func (m *model) reshape(o Reshape) Code {
 	}
 	end := map[UUID]map[string]Inventory{}
 	for _, r := range o.Inventories {
-		code := m.on(r.Provider, func(p *modelProvider) Code {
+		code := m.withProvider(r.Provider, func(p *modelProvider) Code {
 			all, code := m.inventories(r.Inventories)
 			if end[p.uuid] != nil {
 				code = CodeInvalid
@@ -177,7 +176,7 @@ func (m *model) reshape(o Reshape) Code {
 		}
 	}
 	for uuid, all := range end {
-		if code := m.become(m.providers[uuid], all); code != 0 {
+		if code := m.replaceInventories(m.providers[uuid], all); code != 0 {
 			return code
 		}
 	}

@@ -1,6 +1,6 @@
 package tree
 
-// held is what a project has of a class.
+// held returns a project's usage of a class.
 func (m *model) held(l modelLimit) (sum int64) {
 	for _, k := range m.consumers {
 		for _, a := range k.allocations {

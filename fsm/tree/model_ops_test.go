@@ -7,9 +7,9 @@ import (
 	"strings"
 )
 
-// do executes an operation on the model and returns the code of the refusal,
-// or 0. A refused model is thrown away.
-func (m *model) do(op Op) Code {
+// execute applies an operation to the model and returns the rejection code, or 0. After a rejection the
+// model must be discarded.
+func (m *model) execute(op Op) Code {
 	switch o := op.(type) {
 	case CreateProvider:
 		return m.create(o)
@@ -22,15 +22,15 @@ func (m *model) do(op Op) Code {
 	case Populate:
 		return m.populate(o.Providers)
 	case SetInventories:
-		return m.on(o.Provider, func(p *modelProvider) Code { return m.setInventories(p, o.Inventories) })
+		return m.withProvider(o.Provider, func(p *modelProvider) Code { return m.setInventories(p, o.Inventories) })
 	case PutInventories:
-		return m.on(o.Provider, func(p *modelProvider) Code { return m.putInventories(p, o) })
+		return m.withProvider(o.Provider, func(p *modelProvider) Code { return m.putInventories(p, o) })
 	case RemoveInventories:
-		return m.on(o.Provider, func(p *modelProvider) Code { return m.removeInventories(p, o.Classes) })
+		return m.withProvider(o.Provider, func(p *modelProvider) Code { return m.removeInventories(p, o.Classes) })
 	case ChangeTraits:
-		return m.on(o.Provider, func(p *modelProvider) Code { return m.changeTraits(p, o.Mode, o.Traits) })
+		return m.withProvider(o.Provider, func(p *modelProvider) Code { return m.changeTraits(p, o.Mode, o.Traits) })
 	case ChangeAggregates:
-		return m.on(o.Provider, func(p *modelProvider) Code {
+		return m.withProvider(o.Provider, func(p *modelProvider) Code {
 			code := m.changeAggregates(p, o.Mode, o.Aggregates)
 			if !o.KeepGeneration {
 				p.generation++
@@ -39,7 +39,7 @@ func (m *model) do(op Op) Code {
 			return code
 		})
 	case ChangeResources:
-		return m.on(o.Provider, func(p *modelProvider) Code { return m.changeDevices(p, o.Mode, o.Devices) })
+		return m.withProvider(o.Provider, func(p *modelProvider) Code { return m.changeDevices(p, o.Mode, o.Devices) })
 	case Claim:
 		if len(o.Consumers) == 0 {
 			return CodeInvalid
@@ -83,9 +83,9 @@ func (m *model) do(op Op) Code {
 	case AddStandardNames:
 		return m.addStandard(o)
 	case CordonProvider:
-		return m.on(o.Provider, func(p *modelProvider) Code { return m.cordon(p, o) })
+		return m.withProvider(o.Provider, func(p *modelProvider) Code { return m.cordon(p, o) })
 	case UncordonProvider:
-		return m.on(o.Provider, func(p *modelProvider) Code {
+		return m.withProvider(o.Provider, func(p *modelProvider) Code {
 			if p.cordon != nil {
 				p.cordon, p.updated = nil, m.at
 			}
@@ -127,7 +127,7 @@ func (m *model) cordon(p *modelProvider, o CordonProvider) Code {
 
 func (m *model) setHold(o SetHold) Code {
 	lasts, leased := o.For != 0, o.Lease != 0
-	if o.Consumer.IsZero() || lasts && leased && m.rules < RulesFourth || lasts && (o.For < second || o.For > holdMax) || leased && (o.Lease < 5 || o.Lease > 600) {
+	if o.Consumer.IsZero() || lasts && leased && m.rules < RulesFourth || lasts && (o.For < second || o.For > maxHold) || leased && (o.Lease < 5 || o.Lease > 600) {
 		return CodeInvalid
 	}
 	if m.consumers[o.Consumer] == nil {
@@ -137,7 +137,7 @@ func (m *model) setHold(o SetHold) Code {
 		delete(m.ends, o.Consumer)
 		return 0
 	}
-	if _, ended := m.was.ends[o.Consumer]; m.was.consumers[o.Consumer] != nil && !ended {
+	if _, ended := m.base.ends[o.Consumer]; m.base.consumers[o.Consumer] != nil && !ended {
 		return CodeClaimWithoutEnd
 	}
 	h := Hold{Lease: o.Lease, Fence: m.revision + 1, Revision: m.revision + 1}
@@ -230,7 +230,7 @@ func (m *model) raise(o RaiseGenerations) Code {
 	return 0
 }
 
-func (m *model) on(r Ref, f func(*modelProvider) Code) Code {
+func (m *model) withProvider(r Ref, f func(*modelProvider) Code) Code {
 	if r.IsZero() {
 		return CodeInvalid
 	}
@@ -268,10 +268,10 @@ func (m *model) create(o CreateProvider) Code {
 }
 
 func (m *model) remove(o RemoveProvider) Code {
-	return m.on(o.Provider, func(top *modelProvider) Code {
+	return m.withProvider(o.Provider, func(top *modelProvider) Code {
 		var gone []*modelProvider
 		for _, p := range m.providers {
-			if m.below(p, top.uuid) {
+			if m.inSubtree(p, top.uuid) {
 				gone = append(gone, p)
 			}
 		}
@@ -289,7 +289,7 @@ func (m *model) remove(o RemoveProvider) Code {
 }
 
 func (m *model) rename(o RenameProvider) Code {
-	return m.on(o.Provider, func(p *modelProvider) Code {
+	return m.withProvider(o.Provider, func(p *modelProvider) Code {
 		switch {
 		case o.NewName == "":
 			return CodeInvalid
@@ -304,26 +304,26 @@ func (m *model) rename(o RenameProvider) Code {
 }
 
 func (m *model) move(o MoveProvider) Code {
-	return m.on(o.Provider, func(p *modelProvider) Code {
+	return m.withProvider(o.Provider, func(p *modelProvider) Code {
 		parent := m.find(o.Parent)
 		switch {
 		case o.Parent.IsZero():
 			parent = &modelProvider{}
 		case parent == nil:
 			return CodeProviderNotFound
-		case m.below(parent, p.uuid):
+		case m.inSubtree(parent, p.uuid):
 			return CodeLoop
 		}
 		if p.parent != parent.uuid {
 			before := m.roots()
 			p.parent, p.updated = parent.uuid, m.at
-			m.rerooted(before)
+			m.markRerooted(before)
 		}
 		return 0
 	})
 }
 
-// inventories checks what an operation gives.
+// inventories validates an operation's inventories.
 func (m *model) inventories(given []InventoryOf) (map[string]Inventory, Code) {
 	all := map[string]Inventory{}
 	for _, g := range given {
@@ -346,11 +346,11 @@ func (m *model) setInventories(p *modelProvider, given []InventoryOf) Code {
 	if code != 0 {
 		return code
 	}
-	return m.become(p, all)
+	return m.replaceInventories(p, all)
 }
 
-// become replaces all inventories and counts a generation.
-func (m *model) become(p *modelProvider, all map[string]Inventory) Code {
+// replaceInventories replaces all inventories and increments the generation.
+func (m *model) replaceInventories(p *modelProvider, all map[string]Inventory) Code {
 	for class := range p.inventories {
 		if _, ok := all[class]; !ok && m.used(p.uuid, class) > 0 {
 			return CodeInventoryInUse
@@ -380,7 +380,7 @@ func (m *model) putInventories(p *modelProvider, o PutInventories) Code {
 		}
 		all[class] = g
 	}
-	return m.become(p, all)
+	return m.replaceInventories(p, all)
 }
 
 func (m *model) removeInventories(p *modelProvider, classes []string) Code {
@@ -397,7 +397,7 @@ func (m *model) removeInventories(p *modelProvider, classes []string) Code {
 		}
 		delete(all, class)
 	}
-	return m.become(p, all)
+	return m.replaceInventories(p, all)
 }
 
 func change[K comparable](mode ChangeMode, have map[K]bool, given []K) map[K]bool {

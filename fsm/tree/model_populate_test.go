@@ -5,8 +5,7 @@ import (
 	"slices"
 )
 
-// populate works out the tree as it will be, looks whether it is one, and only
-// then fills the providers.
+// populate computes and validates the resulting tree, and then sets the providers' contents.
 func (m *model) populate(list []PopulateProvider) Code {
 	ids, code := m.identify(list)
 	if code != 0 {
@@ -16,13 +15,13 @@ func (m *model) populate(list []PopulateProvider) Code {
 	for _, id := range ids {
 		given[id] = true
 	}
-	// What stays: everything but what hangs below a given one ungiven.
+	// Keep everything except omitted descendants of the given providers.
 	end := map[UUID]*modelProvider{}
 	var doomed []*modelProvider
 	for uuid, p := range m.providers {
 		goes := false
 		for id := range given {
-			goes = goes || m.below(p, id)
+			goes = goes || m.inSubtree(p, id)
 		}
 		if goes && !given[uuid] {
 			doomed = append(doomed, p)
@@ -44,7 +43,7 @@ func (m *model) populate(list []PopulateProvider) Code {
 			p.name, p.updated = g.Name, m.at
 		}
 	}
-	if code := hangAll(end, list, ids, given, m.at); code != 0 {
+	if code := setParents(end, list, ids, given, m.at); code != 0 {
 		return code
 	}
 	for _, p := range doomed {
@@ -61,7 +60,7 @@ func (m *model) populate(list []PopulateProvider) Code {
 	}
 	before := m.roots()
 	m.providers, m.next = end, next
-	m.rerooted(before)
+	m.markRerooted(before)
 	for i, g := range list {
 		if code := m.fill(m.providers[ids[i]], g); code != 0 {
 			return code
@@ -101,8 +100,8 @@ func (m *model) identify(list []PopulateProvider) ([]UUID, Code) {
 	return ids, 0
 }
 
-// hangAll gives the listed providers their parents among those of the end.
-func hangAll(end map[UUID]*modelProvider, list []PopulateProvider, ids []UUID, given map[UUID]bool, at Time) Code {
+// setParents resolves the parents of the listed providers in the resulting tree, end.
+func setParents(end map[UUID]*modelProvider, list []PopulateProvider, ids []UUID, given map[UUID]bool, at Time) Code {
 	orphan := false
 	for i, g := range list {
 		p, parent := end[ids[i]], (*modelProvider)(nil)
@@ -142,7 +141,7 @@ func (m *model) fill(p *modelProvider, g PopulateProvider) Code {
 	if g.Inventories != nil {
 		all, code := m.inventories(*g.Inventories)
 		if code == 0 && !maps.Equal(all, p.inventories) {
-			code = m.become(p, all)
+			code = m.replaceInventories(p, all)
 		}
 		if code != 0 {
 			return code

@@ -8,9 +8,8 @@ import (
 	"strings"
 )
 
-// model is the domain once more, as plainly as can be: maps that are copied
-// whole, no index, no number but for the order, sums done anew each time. The
-// random histories compare it with State.
+// model is a naive reference implementation, to which the random histories compare State. It copies
+// whole maps, has no indexes, and recomputes every sum.
 type model struct {
 	revision  uint64
 	next      uint32
@@ -21,13 +20,13 @@ type model struct {
 	consumers map[UUID]*modelConsumer
 
 	rules Rules
-	// gone has the generations that deleted providers and consumers had.
-	gone map[UUID]uint64
-	// names are what aggregates and consumers are called.
+	// tombstones holds the last generation of deleted providers and consumers.
+	tombstones map[UUID]uint64
+	// names holds the names of aggregates and consumers.
 	names map[NameOf]map[UUID]string
 	ends  map[UUID]Hold // of claims
-	was   *model        // before the transaction
-	// limits are what projects may hold, which counts unless beyond is set.
+	base  *model        // before the transaction
+	// limits are the project limits, enforced unless beyond is set.
 	limits map[modelLimit]int64
 	pulses map[UUID]Pulse
 	beyond bool
@@ -68,7 +67,7 @@ type modelAllocation struct {
 func newModel() *model {
 	m := &model{
 		next: 1, classes: map[string]bool{}, traits: map[string]bool{},
-		providers: map[UUID]*modelProvider{}, consumers: map[UUID]*modelConsumer{}, gone: map[UUID]uint64{}, ends: map[UUID]Hold{},
+		providers: map[UUID]*modelProvider{}, consumers: map[UUID]*modelConsumer{}, tombstones: map[UUID]uint64{}, ends: map[UUID]Hold{},
 		names: map[NameOf]map[UUID]string{OfAggregate: {}, OfConsumer: {}}, limits: map[modelLimit]int64{}, pulses: map[UUID]Pulse{},
 	}
 	for _, name := range StandardResourceClasses() {
@@ -82,8 +81,8 @@ func newModel() *model {
 
 func (m *model) clone() *model {
 	c := *m
-	c.classes, c.traits, c.gone = maps.Clone(m.classes), maps.Clone(m.traits), maps.Clone(m.gone)
-	c.ends, c.was = maps.Clone(m.ends), m
+	c.classes, c.traits, c.tombstones = maps.Clone(m.classes), maps.Clone(m.traits), maps.Clone(m.tombstones)
+	c.ends, c.base = maps.Clone(m.ends), m
 	c.names = map[NameOf]map[UUID]string{OfAggregate: maps.Clone(m.names[OfAggregate]), OfConsumer: maps.Clone(m.names[OfConsumer])}
 	c.limits, c.pulses = maps.Clone(m.limits), maps.Clone(m.pulses)
 	c.providers, c.consumers = map[UUID]*modelProvider{}, map[UUID]*modelConsumer{}
@@ -101,8 +100,8 @@ func (m *model) clone() *model {
 	return &c
 }
 
-// apply is State.Apply: the next model, or the code of the refusal and the
-// index of the operation.
+// apply mirrors State.Apply. It returns the next model, or the rejection code and the operation's
+// index.
 func (m *model) apply(at Time, txn Txn) (*model, Code, int) {
 	for _, p := range txn.Preconditions {
 		if !m.holds(p) {
@@ -113,19 +112,19 @@ func (m *model) apply(at Time, txn Txn) (*model, Code, int) {
 	next.at, next.beyond = at, slices.ContainsFunc(txn.Preconditions, func(c Precondition) bool { return c.Kind == BeyondLimits })
 	for i, op := range txn.Ops {
 		before := next.generations()
-		if code := next.do(op); code != 0 {
+		if code := next.execute(op); code != 0 {
 			return nil, code, i
 		}
 		if next.rules >= RulesSecond {
 			_, raises := op.(RaiseGenerations)
-			next.succeed(before, raises)
+			next.updateTombstones(before, raises)
 		}
 		maps.DeleteFunc(next.names[OfConsumer], func(uuid UUID, _ string) bool { return next.consumers[uuid] == nil })
 		maps.DeleteFunc(next.pulses, func(uuid UUID, _ Pulse) bool { return next.providers[uuid] == nil })
 		maps.DeleteFunc(next.ends, func(uuid UUID, _ Hold) bool { return next.consumers[uuid] == nil })
 	}
 	next.revision++
-	next.was = nil
+	next.base = nil
 	return next, 0, -1
 }
 
@@ -140,11 +139,11 @@ func (m *model) generations() map[UUID]uint64 {
 	return all
 }
 
-// succeed has what an operation made count on from where the UUID was, and notes what
-// it deleted. Raises tells that it sets generations, which others count.
-func (m *model) succeed(before map[UUID]uint64, raises bool) {
+// updateTombstones continues the generations of recreated records and records deletions. raises is set
+// if the operation sets generations instead of incrementing them.
+func (m *model) updateTombstones(before map[UUID]uint64, raises bool) {
 	for uuid := range m.generations() {
-		last, had := m.gone[uuid]
+		last, had := m.tombstones[uuid]
 		p := m.providers[uuid]
 		if _, there := before[uuid]; !had || there && (p == nil || m.rules < RulesThird) {
 			continue
@@ -152,13 +151,13 @@ func (m *model) succeed(before map[UUID]uint64, raises bool) {
 		switch {
 		case p != nil && m.rules < RulesThird:
 			p.generation += last + 1
-		case p != nil && p.generation == 0: // as it was made
+		case p != nil && p.generation == 0: // unchanged since it was recreated
 		case p != nil:
 			if raises {
 				last = max(last+1, p.generation) - p.generation
 			}
 			p.generation += last
-			delete(m.gone, uuid)
+			delete(m.tombstones, uuid)
 		default:
 			m.consumers[uuid].generation += last // which begins with 1
 		}
@@ -166,7 +165,7 @@ func (m *model) succeed(before map[UUID]uint64, raises bool) {
 	now := m.generations()
 	for uuid, generation := range before {
 		if _, there := now[uuid]; !there {
-			m.gone[uuid] = max(m.gone[uuid], generation)
+			m.tombstones[uuid] = max(m.tombstones[uuid], generation)
 		}
 	}
 }
@@ -220,8 +219,8 @@ func (m *model) inOrder() []*modelProvider {
 	return slices.SortedFunc(maps.Values(m.providers), func(a, b *modelProvider) int { return cmp.Compare(a.number, b.number) })
 }
 
-// below reports whether p is top or hangs below it.
-func (m *model) below(p *modelProvider, top UUID) bool {
+// inSubtree reports whether p is top or one of its descendants.
+func (m *model) inSubtree(p *modelProvider, top UUID) bool {
 	for ; p != nil; p = m.providers[p.parent] {
 		if p.uuid == top {
 			return true
@@ -241,8 +240,8 @@ func (m *model) roots() map[UUID]UUID {
 	return roots
 }
 
-// rerooted notes the write of every provider whose root is another than before.
-func (m *model) rerooted(before map[UUID]UUID) {
+// markRerooted records a write for every provider whose root has changed.
+func (m *model) markRerooted(before map[UUID]UUID) {
 	for uuid, root := range m.roots() {
 		if was, ok := before[uuid]; ok && was != root {
 			m.providers[uuid].updated = m.at
@@ -261,7 +260,7 @@ func (m *model) used(provider UUID, class string) (sum int64) {
 	return sum
 }
 
-// content tells a model, and content a state, in the same words.
+// content formats the model in the same way as the function content formats a State.
 func (m *model) content() string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "revision %d\n", m.revision)

@@ -6,37 +6,36 @@ import (
 	"strings"
 )
 
-// names are what people call things that are known by a UUID alone: aggregates, and
-// consumers as long as they hold something. No two of a kind have the same name.
+// names maps between UUIDs and optional human-readable names, for either aggregates or existing
+// consumers. Names are unique within each map.
 type names struct {
 	byUUID table[UUID, string]
-	byName table[string, UUID] // follows from byUUID
+	byName table[string, UUID] // inverse of byUUID
 }
 
 func newNames() names {
 	return names{newTable[UUID, string](SearchUUID), newTable[string, UUID](searchOrdered)}
 }
 
-func (n *names) disown() { n.byUUID.edit, n.byName.edit = nil, nil }
+func (n *names) freeze() { n.byUUID.edit, n.byName.edit = nil, nil }
 
-// SetName gives an aggregate or a consumer a name, in place of the one that it had.
-// An empty name takes it away.
+// SetName sets or replaces the name of an aggregate or consumer. An empty name removes it.
 type SetName struct {
 	Of   NameOf
 	UUID UUID
 	Name string
 }
 
-// NameOf tells what a SetName is about.
+// NameOf is the kind of object that a name belongs to.
 type NameOf uint8
 
-// What can be named.
+// The kinds of object that can be named.
 const (
 	OfAggregate NameOf = iota
 	OfConsumer
 )
 
-// Noun is what is named, as people say it.
+// Noun returns "aggregate" or "consumer".
 func (n NameOf) Noun() string {
 	if n == OfConsumer {
 		return "consumer"
@@ -68,14 +67,14 @@ func (o SetName) apply(d *draft) error {
 	if o.UUID.IsZero() {
 		return invalid(o.Of.Noun(), "a UUID other than zero is needed")
 	}
-	if _, there := d.consumer(o.UUID); o.Of == OfConsumer && !there {
-		e := refuse(CodeConsumerNotFound, "consumer %s has no allocations", o.UUID).at(o.Of.Noun())
+	if _, exists := d.consumer(o.UUID); o.Of == OfConsumer && !exists {
+		e := reject(CodeConsumerNotFound, "consumer %s has no allocations", o.UUID).withField(o.Of.Noun())
 		e.Consumer = o.UUID.String()
 		return e
 	}
 	n := d.namesOf(o.Of)
 	if o.Name == "" {
-		return d.unname(o.Of, o.UUID)
+		return d.removeName(o.Of, o.UUID)
 	}
 	if err := d.checkNewName(o); err != nil {
 		return err
@@ -83,7 +82,7 @@ func (o SetName) apply(d *draft) error {
 	if holder, known := n.byName.get(o.Name); known && holder == o.UUID {
 		return nil
 	}
-	if err := d.unname(o.Of, o.UUID); err != nil {
+	if err := d.removeName(o.Of, o.UUID); err != nil {
 		return err
 	}
 	if err := d.step("name " + o.Of.Noun()); err != nil {
@@ -91,26 +90,26 @@ func (o SetName) apply(d *draft) error {
 	}
 	n.byUUID.set(o.UUID, o.Name)
 	n.byName.set(o.Name, o.UUID)
-	d.nameLog = append(d.nameLog, touch[nameHolder, string]{key: nameHolder{o.Of, o.UUID}, after: &o.Name})
+	d.nameLog = append(d.nameLog, write[nameKey, string]{key: nameKey{o.Of, o.UUID}, after: &o.Name})
 	return nil
 }
 
-// checkNewName refuses a name that is none, or another's.
+// checkNewName rejects a name that is invalid or already taken.
 func (t *tables) checkNewName(o SetName) *Error {
 	if err := checkName("name", o.Name); err != nil {
 		return err
 	}
-	if _, confusing := ParseUUID(o.Name); confusing {
+	if _, isUUID := ParseUUID(o.Name); isUUID {
 		return invalid("name", "%q is a UUID: a name has to be something else", o.Name)
 	}
 	if holder, taken := t.namesOf(o.Of).byName.get(o.Name); taken && holder != o.UUID {
-		return refuse(CodeDuplicateName, "%s %s is called %q already", o.Of.Noun(), holder, o.Name).at("name")
+		return reject(CodeDuplicateName, "%s %s is called %q already", o.Of.Noun(), holder, o.Name).withField("name")
 	}
 	return nil
 }
 
-// Refuses returns the refusal of a name that can't be given, also to what is not there yet;
-// nil for one that can. Its Consumer is the one that has the name.
+// Refuses returns the error for an invalid or taken name, or nil. The object need not exist yet. If
+// another consumer has the name, the error's Consumer field identifies it.
 func (s *State) Refuses(o SetName) *Error {
 	e := s.checkNewName(o)
 	if holder, taken := s.Named(o.Of, o.Name); e != nil && taken && o.Of == OfConsumer {
@@ -126,8 +125,8 @@ func (t *tables) namesOf(of NameOf) *names {
 	return &t.aggregateNames
 }
 
-// unname takes a name away, if there is one.
-func (d *draft) unname(of NameOf, uuid UUID) error {
+// removeName removes the object's name, if it has one.
+func (d *draft) removeName(of NameOf, uuid UUID) error {
 	n := d.namesOf(of)
 	name, known := n.byUUID.get(uuid)
 	if !known {
@@ -138,26 +137,25 @@ func (d *draft) unname(of NameOf, uuid UUID) error {
 	}
 	n.byUUID.delete(uuid)
 	n.byName.delete(name)
-	was := name // which only a name that is taken away pays for
-	d.nameLog = append(d.nameLog, touch[nameHolder, string]{key: nameHolder{of, uuid}, before: &was})
+	was := name // copy, so that name does not escape to the heap on the early return
+	d.nameLog = append(d.nameLog, write[nameKey, string]{key: nameKey{of, uuid}, before: &was})
 	return nil
 }
 
-// nameHolder is what has a name.
-type nameHolder struct {
-	of   NameOf
+// nameKey identifies a named aggregate or consumer.
+type nameKey struct {
+	kind NameOf
 	uuid UUID
 }
 
-// NameRecord is a name.
+// NameRecord is the name of an aggregate or consumer in a snapshot.
 type NameRecord struct {
 	Of   NameOf
 	UUID UUID
 	Name string
 }
 
-// NameRecords are the names: those of aggregates, then those of consumers, each by
-// UUID.
+// NameRecords iterates over aggregate names and then consumer names, each in UUID order.
 func (s *State) NameRecords() iter.Seq[NameRecord] {
 	return func(yield func(NameRecord) bool) {
 		more := true
@@ -176,13 +174,13 @@ func (s *State) NameRecords() iter.Seq[NameRecord] {
 // NumNames counts the names.
 func (s *State) NumNames() int { return s.aggregateNames.byUUID.len() + s.consumerNames.byUUID.len() }
 
-// NameOf returns what an aggregate or a consumer is called; empty where it has no name.
+// NameOf returns the name of an aggregate or consumer, or "" if it has none.
 func (s *State) NameOf(of NameOf, uuid UUID) string {
 	name, _ := s.namesOf(of).byUUID.get(uuid)
 	return name
 }
 
-// Named returns what has the name.
+// Named returns the UUID of the aggregate or consumer with the given name.
 func (s *State) Named(of NameOf, name string) (UUID, bool) { return s.namesOf(of).byName.get(name) }
 
 // AddName adds a name, after the consumers.
@@ -197,7 +195,7 @@ func (b *Builder) AddName(r NameRecord) {
 
 func (s *State) checkNames() error {
 	for r := range s.NameRecords() {
-		if _, there := s.consumers.Get(r.UUID); r.UUID.IsZero() || r.Of == OfConsumer && !there {
+		if _, exists := s.consumers.Get(r.UUID); r.UUID.IsZero() || r.Of == OfConsumer && !exists {
 			return fmt.Errorf("%s %s, which is not there, is called %q", r.Of.Noun(), r.UUID, r.Name)
 		}
 		if err := checkName("name", r.Name); err != nil {

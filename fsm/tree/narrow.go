@@ -5,24 +5,22 @@ import (
 	"slices"
 )
 
-// Narrowing finds the shortest way to providers of which several things are known:
-// it is told sets that each have all of them, and walks the smallest.
+// Narrowing picks the most selective index for a provider query. Each method supplies a superset of the
+// matches, and Providers iterates over the smallest one.
 type Narrowing struct {
 	s    *State
 	size int
-	// parts are the indexes whose union is the smallest set so far; numbers are its
-	// providers where it is a tree.
+	// The smallest set so far is either the union of parts or, for a tree, numbers.
 	parts   []Index
 	numbers []uint32
 }
 
-// Narrow begins with all providers.
+// Narrow returns a Narrowing that starts with all providers.
 func (s *State) Narrow() *Narrowing {
 	return &Narrowing{s: s, size: s.providers.len(), parts: []Index{{s: s, kind: indexAll}}}
 }
 
-// Among says that each of the providers is in one of the indexes at least: where none
-// is given, there is no such provider.
+// Among declares that every match is in at least one of the indexes. With no indexes, nothing matches.
 func (n *Narrowing) Among(parts ...Index) {
 	size := 0
 	for _, part := range parts {
@@ -33,8 +31,8 @@ func (n *Narrowing) Among(parts ...Index) {
 	}
 }
 
-// With says that the providers have all the traits and, as inventory or device, all the
-// classes of these names.
+// With declares that every match has all the named traits, and an inventory or device of all the named
+// classes.
 func (n *Narrowing) With(traits, classes []string) {
 	for _, name := range traits {
 		n.Among(n.s.indexOfTraitNamed(name))
@@ -48,7 +46,7 @@ func (n *Narrowing) With(traits, classes []string) {
 	}
 }
 
-// WithAny says that the providers have one of the traits at least.
+// WithAny declares that every match has at least one of the traits.
 func (n *Narrowing) WithAny(traits []string) {
 	parts := make([]Index, len(traits))
 	for i, name := range traits {
@@ -57,7 +55,7 @@ func (n *Narrowing) WithAny(traits []string) {
 	n.Among(parts...)
 }
 
-// indexOfTraitNamed is empty for a trait that nobody defined.
+// indexOfTraitNamed returns the trait's index, which is empty for an unknown trait.
 func (s *State) indexOfTraitNamed(name string) Index {
 	if number, ok := s.traits.number(name); ok {
 		return s.IndexOfTrait(number)
@@ -65,12 +63,12 @@ func (s *State) indexOfTraitNamed(name string) Index {
 	return Index{}
 }
 
-// InTreeOf says that the providers are in the tree of p. It counts them by a walk, which
-// ends where the tree is no smaller than what was told before: so it is best told last.
+// InTreeOf declares that every match is in p's tree. It walks the tree until it reaches the size of the
+// smallest set so far, so call it last.
 func (n *Narrowing) InTreeOf(p Provider) {
 	numbers := []uint32{p.r.root}
 	for i := 0; i < len(numbers) && len(numbers) < n.size; i++ {
-		seconds(&n.s.children, numbers[i], func(child uint32) bool {
+		eachSecond(&n.s.children, numbers[i], func(child uint32) bool {
 			numbers = append(numbers, child)
 			return len(numbers) < n.size
 		})
@@ -81,13 +79,12 @@ func (n *Narrowing) InTreeOf(p Provider) {
 	}
 }
 
-// Providers are those of the smallest set, in order of creation, from the one after the
-// given number on.
+// Providers iterates over the smallest set in order of creation, starting after the given number.
 func (n *Narrowing) Providers(after uint32) iter.Seq[Provider] {
 	return func(yield func(Provider) bool) {
-		look := func(number uint32) bool { return yield(Provider{n.s, n.s.record(number)}) }
+		visit := func(number uint32) bool { return yield(Provider{n.s, n.s.record(number)}) }
 		if len(n.parts) == 1 {
-			n.parts[0].Each(after, look)
+			n.parts[0].Each(after, visit)
 			return
 		}
 		numbers := n.numbers
@@ -106,7 +103,7 @@ func (n *Narrowing) Providers(after uint32) iter.Seq[Provider] {
 			from++
 		}
 		for _, number := range numbers[from:] {
-			if !look(number) {
+			if !visit(number) {
 				return
 			}
 		}

@@ -5,12 +5,12 @@ import (
 	"testing"
 )
 
-// What a Narrowing walks has every provider that a walk over all finds, in order of
-// creation, and is no longer than any set that it was told.
+// A Narrowing yields every provider that a full scan finds, in order of creation, and no more providers
+// than its smallest set.
 func TestNarrowingLosesNoProvider(t *testing.T) {
 	const seed = 11
 	t.Logf("seed %d", seed)
-	c, s := newChance(seed), New()
+	c, s := newGenerator(seed), New()
 	found, narrower := 0, 0
 	for i := range 1500 {
 		next, _, err := s.Apply(now+Time(i), c.txn(s), nil)
@@ -18,7 +18,7 @@ func TestNarrowingLosesNoProvider(t *testing.T) {
 			continue
 		}
 		s = next
-		c.look(s)
+		c.setState(s)
 		n := s.Narrow()
 		var conditions []func(Provider) bool
 		for range 1 + c.IntN(3) {
@@ -65,13 +65,13 @@ func TestNarrowingLosesNoProvider(t *testing.T) {
 	}
 }
 
-// narrow tells n one thing at random and returns what it says of a provider.
-func (c *chance) narrow(n *Narrowing) func(Provider) bool {
+// narrow adds a random constraint to n and returns the equivalent predicate.
+func (c *generator) narrow(n *Narrowing) func(Provider) bool {
 	a, b, first, second := c.aggregate(), c.aggregate(), c.trait(), c.trait()
 	switch c.IntN(6) {
 	case 0:
 		n.Among(c.s.IndexOfAggregate(a), c.s.IndexOfAggregate(b))
-		c.union = true // who is in both counts twice
+		c.union = true // a provider in both sets is counted twice
 		return func(p Provider) bool { return p.InAggregate(a) || p.InAggregate(b) }
 	case 1:
 		n.WithAny([]string{first, second})

@@ -9,7 +9,7 @@ import "strconv"
 //
 // A new operation needs
 //
-//   - its type with the methods below, in the file of the noun that it is about;
+//   - its type with the methods below, in the file of the object that it changes;
 //   - its fields under the next number in fsm/opcodec.go, and a level in fsm/level.go,
 //     since older members can't read it;
 //   - its JSON in transport/wire/op.go, transport/api/convert.go and
@@ -17,32 +17,30 @@ import "strconv"
 //   - its name for Go in client/types_op.go, and a line of help with an example in
 //     cmd/treenode/internal/cli/txn_help.go.
 //
-// The policy, the audit and "treenode inspect" take the rest from here, and /v1/txn,
-// client.Txn and "treenode txn" can do it then. Frequent ones get a route, a method of the
-// client and a command too.
+// The policy, the audit log and "treenode inspect" need nothing beyond these methods, and
+// /v1/txn, client.Txn and "treenode txn" then support the operation. Frequent operations also
+// get a route, a client method and a command.
 //
-// The tests that go through all operations want samples of a new one: kindsOf, faultCases,
-// model_ops_test.go and random_test.go here; deeds, goldenOps and history.op in package fsm;
-// mutations in cluster/fault_test.go. "go test ./fsm -run TestGolden -add-golden" writes its
-// golden file, and leaves the others as they are.
+// Add samples to the tests that cover all operations: kindsOf, faultCases, model_ops_test.go and
+// random_test.go here; deeds, goldenOps and history.op in package fsm; mutations in
+// cluster/fault_test.go. "go test ./fsm -run TestGolden -add-golden" writes the new golden file
+// without touching the others.
 type Op interface {
 	// Kind is the operation's name on the wire, such as "create_provider". It never
 	// changes, nor do the number and the fields that package fsm has for it.
 	Kind() string
-	// action is the rule of the policy that has to allow it. A new rule needs a line in
+	// action returns the policy rule that must allow the operation. A new rule needs a line in
 	// nativeActions (transport/policy/rules_native.go) and in docs/access.md.
 	action() string
-	// targets are the providers, consumers, classes and traits that it names, for whoever
-	// asks what a change was about.
+	// targets visits the providers, consumers, classes and traits that the operation names.
 	targets(visit visitor)
-	// summary is for people who read a log. It leaves out devices' metadata.
+	// summary returns a short description for logs. It omits device metadata.
 	summary() string
-	// apply checks everything before it changes anything, and announces each change by
-	// draft.step.
+	// apply validates and executes the operation. It calls draft.step before each write.
 	apply(d *draft) error
 }
 
-// The actions that operations are, by the names of the policy's rules.
+// The policy rules that govern operations.
 const (
 	writeProviders   = "treenode:providers:write"
 	writeCordons     = "treenode:cordons:write"
@@ -55,11 +53,11 @@ const (
 	writeStandardNames = "treenode:vocabulary:standard"
 )
 
-// Action is the action about which the policy has to allow the operation.
+// Action returns the name of the policy rule that must allow the operation.
 func Action(op Op) string { return op.action() }
 
-// Summary is the operation's kind and what it is about, for people. What a
-// device's owner wrote down for it is not in there: it may be a secret.
+// Summary returns the operation's kind and a short description. It omits device metadata, which may be
+// secret.
 func Summary(op Op) string {
 	if about := op.summary(); about != "" {
 		return op.Kind() + " " + about
@@ -67,9 +65,9 @@ func Summary(op Op) string {
 	return op.Kind()
 }
 
-func count(n int, of string) string { return strconv.Itoa(n) + " " + of }
+func formatCount(n int, of string) string { return strconv.Itoa(n) + " " + of }
 
-// Ref names a provider by its UUID or, where that is zero or unknown, by its
+// Ref names a provider by its UUID or, if that is zero or unknown, by its
 // name. Names are unique across the whole state.
 type Ref struct {
 	UUID UUID
@@ -82,8 +80,8 @@ func ByUUID(u UUID) Ref { return Ref{UUID: u} }
 // ByName is a Ref to the provider with that name.
 func ByName(name string) Ref { return Ref{Name: name} }
 
-// ParseRef reads a name or UUID as callers write it. A text that is a UUID is
-// looked up as one first and then as a name.
+// ParseRef parses a name or UUID. A string in UUID form is looked up first as a UUID and then as a
+// name.
 func ParseRef(s string) Ref {
 	u, _ := ParseUUID(s)
 	return Ref{UUID: u, Name: s}

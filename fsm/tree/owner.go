@@ -10,12 +10,11 @@ import (
 	"github.com/treenode/treenode/fsm/tree/persistent"
 )
 
-// owner is whose a consumer is. Many consumers have the same, and share it:
-// three strings for each were half of what a consumer took. It is never changed.
+// owner is the project, user and type of a consumer. It is immutable and shared between consumers:
+// storing the three strings in each would double a consumer's size.
 //
-// Package unique would find equal ones too. But it holds them by weak pointers, and who
-// follows one waits until the garbage collector has marked everything: with a large state
-// a claim took half a second, now and then.
+// Package unique is not used because it relies on weak pointers. Dereferencing one can block until the
+// garbage collector finishes marking, which stalled claims for half a second on large states.
 type owner struct {
 	project string
 	user    string
@@ -24,27 +23,27 @@ type owner struct {
 
 func (o *owner) same(other *owner) bool { return o == other || *o == *other }
 
-// ownerKey is an owner's place among them by project, user and type. The first
-// bytes of the project tell most of them apart without a look at the strings.
+// ownerKey orders owners by project, user and type. prefix holds the first 8 bytes of the project,
+// which avoids most string comparisons.
 type ownerKey struct {
-	head  uint64
-	whose *owner
+	prefix uint64
+	owner  *owner
 }
 
-func ownerKeyOf(whose *owner) ownerKey {
-	var head [8]byte
-	copy(head[:], whose.project)
-	return ownerKey{binary.BigEndian.Uint64(head[:]), whose}
+func ownerKeyOf(o *owner) ownerKey {
+	var prefix [8]byte
+	copy(prefix[:], o.project)
+	return ownerKey{binary.BigEndian.Uint64(prefix[:]), o}
 }
 
 func (k ownerKey) compare(o ownerKey) int {
-	if k.head != o.head {
-		return cmp.Compare(k.head, o.head)
+	if k.prefix != o.prefix {
+		return cmp.Compare(k.prefix, o.prefix)
 	}
-	if k.whose == o.whose {
+	if k.owner == o.owner {
 		return 0
 	}
-	a, b := k.whose, o.whose
+	a, b := k.owner, o.owner
 	if c := strings.Compare(a.project, b.project); c != 0 {
 		return c
 	}
@@ -60,14 +59,14 @@ func searchOwner(items []persistent.Item[ownerKey, *holding], key ownerKey) (int
 	})
 }
 
-// holding is what all consumers of an owner hold together.
+// holding holds the consumers of one owner and their total allocations.
 type holding struct {
-	whose *owner
-	// edit is whose changes are made in place, as in the map that it lies in: a
-	// claim of a thousand consumers of one owner copies it once.
+	owner *owner
+	// edit identifies the writer that may modify this value in place, so a claim for many consumers of
+	// one owner copies it only once.
 	edit      *persistent.Edit
 	consumers persistent.Ledger[UUID, struct{}]
-	amounts   []classAmount // by class, none of 0
+	amounts   []classAmount // sorted by class, without zero amounts
 }
 
 // classAmount is how much of a class is held, and by how many consumers.
@@ -81,8 +80,8 @@ func searchAmount(list []classAmount, class uint32) (int, bool) {
 	return slices.BinarySearchFunc(list, class, func(a classAmount, c uint32) int { return cmp.Compare(a.class, c) })
 }
 
-// amounts sums by class what the consumer holds in an area, anywhere for nil. It uses
-// the memory of into.
+// amounts sums the consumer's allocations by class, within the area if in is not nil. It reuses the
+// storage of into.
 func (c *consumer) amounts(into []classAmount, in *Area) []classAmount {
 	into = into[:0]
 	for _, a := range c.allocations {
@@ -98,7 +97,7 @@ func (c *consumer) amounts(into []classAmount, in *Area) []classAmount {
 	return into
 }
 
-// add changes what is held by what a consumer holds: sign is 1 or -1.
+// add adds (sign 1) or subtracts (sign -1) a consumer's amounts.
 func (h *holding) add(all []classAmount, sign int32) {
 	for _, a := range all {
 		i, found := searchAmount(h.amounts, a.class)
@@ -113,16 +112,16 @@ func (h *holding) add(all []classAmount, sign int32) {
 	}
 }
 
-// sum adds what a consumer holds to what its owner's hold, or takes it away, and returns
-// that, for the caller to change.
-func (t *tables) sum(c *consumer, sign int32) *holding {
+// updateHolding adds (sign 1) or subtracts (sign -1) a consumer's amounts in its owner's holding, and
+// returns the holding, which the caller may modify.
+func (t *tables) updateHolding(c *consumer, sign int32) *holding {
 	t.holdings.own()
 	key := ownerKeyOf(c.owner)
 	h, known := t.holdings.get(key)
 	if !known || h.edit != t.holdings.edit {
-		next := &holding{whose: c.owner, edit: t.holdings.edit}
+		next := &holding{owner: c.owner, edit: t.holdings.edit}
 		if known {
-			next.whose, next.consumers, next.amounts = h.whose, h.consumers, slices.Clone(h.amounts)
+			next.owner, next.consumers, next.amounts = h.owner, h.consumers, slices.Clone(h.amounts)
 		} else {
 			next.consumers = persistent.NewLedger(SearchUUID[struct{}], SearchUUID)
 			next.amounts = make([]classAmount, 0, len(c.allocations))
@@ -130,35 +129,35 @@ func (t *tables) sum(c *consumer, sign int32) *holding {
 		t.holdings.set(key, next)
 		h = next
 	}
-	var room [8]classAmount // for most consumers
-	h.add(c.amounts(room[:], nil), sign)
+	var buf [8]classAmount // avoids an allocation for most consumers
+	h.add(c.amounts(buf[:], nil), sign)
 	return h
 }
 
-// count adds a consumer to those of its owner.
-func (t *tables) count(uuid UUID, c *consumer) {
-	h := t.sum(c, 1)
-	h.consumers.Add(t.pen(), uuid, struct{}{})
+// addToOwner adds a consumer to its owner's holding.
+func (t *tables) addToOwner(uuid UUID, c *consumer) {
+	h := t.updateHolding(c, 1)
+	h.consumers.Add(t.writer(), uuid, struct{}{})
 }
 
-// recount replaces a consumer, either of which may be nil, in what owners hold.
-func (d *draft) recount(uuid UUID, old, next *consumer) error {
+// updateOwners replaces old with next in the quotas and holdings. Either may be nil.
+func (d *draft) updateOwners(uuid UUID, old, next *consumer) error {
 	if err := d.step("count consumer"); err != nil {
 		return err
 	}
 	d.charge(old, -1)
 	d.charge(next, 1)
 	if old != nil && next != nil && old.owner.same(next.owner) {
-		d.sum(next, 1) // first, so that what an only consumer's owner holds stays there
-		d.sum(old, -1)
+		d.updateHolding(next, 1) // add first, so that totals do not drop to zero in between
+		d.updateHolding(old, -1)
 		return nil
 	}
 	if next != nil {
-		d.count(uuid, next)
+		d.addToOwner(uuid, next)
 	}
 	if old != nil {
-		h := d.sum(old, -1)
-		h.consumers.Delete(d.pen(), uuid)
+		h := d.updateHolding(old, -1)
+		h.consumers.Delete(d.writer(), uuid)
 		if h.consumers.Len() == 0 {
 			d.holdings.delete(ownerKeyOf(old.owner))
 		}
@@ -166,11 +165,11 @@ func (d *draft) recount(uuid UUID, old, next *consumer) error {
 	return nil
 }
 
-// checkHoldings compares what owners hold with the records of consumers.
+// checkHoldings verifies the per-owner totals against the consumer records.
 func (s *State) checkHoldings() error {
 	want := newTables()
 	s.consumers.Ascend(UUID{}, func(uuid UUID, c *consumer) bool {
-		want.count(uuid, c)
+		want.addToOwner(uuid, c)
 		return true
 	})
 	if s.holdings.len() != want.holdings.len() {
@@ -187,50 +186,52 @@ func (s *State) checkHoldings() error {
 			})
 		}
 		if !same {
-			err = fmt.Errorf("the consumers of %+v hold other than what is counted", *k.whose)
+			err = fmt.Errorf("the consumers of %+v hold other than what is counted", *k.owner)
 		}
 		return err == nil
 	})
 	return err
 }
 
-// Owned chooses consumers by whose they are: of each list that is not empty, they have
-// one of the values.
+// Owned filters consumers by project, user and type. A consumer must match one value of each non-empty
+// list.
 type Owned struct {
 	Projects, Users, Types []string
 }
 
-func (w *Owned) all() bool { return len(w.Projects) == 0 && len(w.Users) == 0 && len(w.Types) == 0 }
+func (w *Owned) matchesAll() bool {
+	return len(w.Projects) == 0 && len(w.Users) == 0 && len(w.Types) == 0
+}
 
-func (w *Owned) has(o owner) bool {
+func (w *Owned) matchesOwner(o owner) bool {
 	among := func(list []string, value string) bool { return len(list) == 0 || slices.Contains(list, value) }
 	return among(w.Projects, o.project) && among(w.Users, o.user) && among(w.Types, o.kind)
 }
 
-// owners calls f with what each owner that is chosen holds, until f returns false. It
-// looks only at those of the projects, and of their users, where these are given.
+// owners calls f with the holding of each matching owner, until f returns false. If projects are given,
+// it scans only their key ranges, narrowed further by the given users.
 func (t *tables) owners(w *Owned, f func(ownerKey, *holding) bool) {
-	going := true
-	look := func(k ownerKey, h *holding) bool {
-		going = !w.has(*k.whose) || f(k, h)
-		return going
+	more := true
+	visit := func(k ownerKey, h *holding) bool {
+		more = !w.matchesOwner(*k.owner) || f(k, h)
+		return more
 	}
 	if len(w.Projects) == 0 {
-		t.holdings.m.All(look)
+		t.holdings.m.All(visit)
 		return
 	}
 	users := sortedSet(w.Users, strings.Compare)
 	if len(users) == 0 {
-		users = []string{""} // the first
+		users = []string{""} // sorts before every user
 	}
 	for _, project := range sortedSet(w.Projects, strings.Compare) {
 		for _, user := range users {
 			from := ownerKeyOf(&owner{project: project, user: user})
 			t.holdings.ascend(from, func(k ownerKey, h *holding) bool {
-				whose := k.whose
-				return whose.project == project && (len(w.Users) == 0 || whose.user == user) && look(k, h)
+				o := k.owner
+				return o.project == project && (len(w.Users) == 0 || o.user == user) && visit(k, h)
 			})
-			if !going {
+			if !more {
 				return
 			}
 		}

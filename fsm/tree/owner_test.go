@@ -7,15 +7,15 @@ import (
 	"testing"
 )
 
-// history is the states that random transactions lead to, each checked.
+// history returns the checked states produced by random transactions.
 func history(t *testing.T, seed uint64, length int) []*State {
 	t.Helper()
 	t.Logf("seed %d", seed)
-	c, states := newChance(seed), []*State{New().WithRules(RulesNewest)}
+	c, states := newGenerator(seed), []*State{New().WithRules(RulesNewest)}
 	for i := range length {
 		b := states[len(states)-1].Batch()
 		for range 1 + c.IntN(4) {
-			so := &State{tables: *b.tables, revision: b.revision} // to choose from, done with before the next change
+			so := &State{tables: *b.tables, revision: b.revision} // read-only view for the generator, valid until the next write
 			if _, err := b.Apply(now+Time(i), c.txn(so), nil); err != nil {
 				continue
 			}
@@ -32,7 +32,7 @@ func history(t *testing.T, seed uint64, length int) []*State {
 	return states
 }
 
-// choices are some of each kind, in a state.
+// choices returns filters of every kind for a state.
 func choices(s *State) []Choice {
 	var all []Choice
 	areas := []*Area{nil}
@@ -55,22 +55,21 @@ func choices(s *State) []Choice {
 	return all
 }
 
-// What owners hold, and which consumers are chosen, is what a walk over all consumers
-// finds, by each way to them, in every state of random histories, and still so once batches
-// have gone on from it.
-func TestChoicesAreWhatAWalkFinds(t *testing.T) {
+// Every scan strategy returns the same holdings and consumers as a full scan, in every state of a
+// random history, even after later batches have run.
+func TestChoiceMatchesFullScan(t *testing.T) {
 	states := history(t, 7, 800)
-	held, chosen := 0, map[way]int{}
+	held, chosen := 0, map[scanStrategy]int{}
 	for i := 0; i < len(states); i += 9 {
 		s := states[i]
 		for _, c := range choices(s) {
-			want, uuids := walked(s, &c)
+			want, uuids := fullScan(s, &c)
 			sums := []iter.Seq[Holding]{s.Holdings(&c)}
 			if c.In != nil {
-				sums = append(sums, func(yield func(Holding) bool) { s.holdingsBy(byOwner, &c, yield) })
+				sums = append(sums, func(yield func(Holding) bool) { s.holdingsBy(scanByOwner, &c, yield) })
 			}
 			for _, all := range sums {
-				equal(t, fmt.Sprintf("what %+v hold", c), summed(all), want)
+				equal(t, fmt.Sprintf("what %+v hold", c), sumHoldings(all), want)
 			}
 			held += len(want)
 			after := UUID{}
@@ -78,8 +77,8 @@ func TestChoicesAreWhatAWalkFinds(t *testing.T) {
 				after, uuids = uuids[1], uuids[2:]
 			}
 			in := c.area(s)
-			for _, w := range []way{byAll, byOwner, byClaim} {
-				if w == byClaim && in == nil {
+			for _, w := range []scanStrategy{scanAll, scanByOwner, scanByClaim} {
+				if w == scanByClaim && in == nil {
 					continue
 				}
 				var found []UUID
@@ -98,13 +97,13 @@ func TestChoicesAreWhatAWalkFinds(t *testing.T) {
 			t.FailNow()
 		}
 	}
-	if held < 1000 || min(chosen[byAll], chosen[byOwner], chosen[byClaim]) < 1000 {
+	if held < 1000 || min(chosen[scanAll], chosen[scanByOwner], chosen[scanByClaim]) < 1000 {
 		t.Errorf("only %d sums and %v consumers were compared", held, chosen)
 	}
 }
 
-// summed puts holdings together by owner and class.
-func summed(all iter.Seq[Holding]) map[string]int64 {
+// sumHoldings sums holdings by owner and class.
+func sumHoldings(all iter.Seq[Holding]) map[string]int64 {
 	sums := map[string]int64{}
 	for h := range all {
 		key := fmt.Sprintf("%q %q %q ", h.Project(), h.User(), h.Type())
@@ -117,15 +116,15 @@ func summed(all iter.Seq[Holding]) map[string]int64 {
 	return sums
 }
 
-// walked is what a walk over all consumers finds of a choice: what they hold in its area,
-// whatever the class, and those that hold some of the class.
-func walked(s *State, c *Choice) (sums map[string]int64, uuids []UUID) {
+// fullScan evaluates a filter by visiting every consumer. It returns the totals of all classes in the
+// area, and the consumers that hold the filter's class.
+func fullScan(s *State, c *Choice) (sums map[string]int64, uuids []UUID) {
 	sums = map[string]int64{}
 	for one := range s.Consumers(UUID{}) {
 		key := fmt.Sprintf("%q %q %q ", one.Project(), one.User(), one.Type())
 		classes := map[string]bool{}
 		for _, a := range one.Allocations() {
-			if c.has(owner{one.Project(), one.User(), one.Type()}) && (c.In == nil || c.In.Has(a.Provider)) {
+			if c.matchesOwner(owner{one.Project(), one.User(), one.Type()}) && (c.In == nil || c.In.Has(a.Provider)) {
 				sums[key+a.Class] += a.Amount
 				classes[a.Class] = true
 			}
@@ -143,14 +142,13 @@ func walked(s *State, c *Choice) (sums map[string]int64, uuids []UUID) {
 	return sums, uuids
 }
 
-// Of many consumers the few of one owner, or of one provider, are found without a look
-// at the others.
-func TestWayToConsumers(t *testing.T) {
-	s := grow(t, sample(t), setInventories("numa1", inv("VCPU", 200)))
+// A selective owner or provider filter uses an index instead of a full scan.
+func TestChoiceStrategy(t *testing.T) {
+	s := mustApply(t, sample(t), setInventories("numa1", inv("VCPU", 200)))
 	for i := range 60 {
-		claim := takes(300+i, of([]string{"numa0", "numa1"}[min(i, 1)], "VCPU", 1))
+		claim := consumerClaim(300+i, alloc([]string{"numa0", "numa1"}[min(i, 1)], "VCPU", 1))
 		claim.Project = []string{"few", "many"}[min(i/3, 1)]
-		s = grow(t, s, Claim{[]ConsumerClaim{claim}})
+		s = mustApply(t, s, Claim{[]ConsumerClaim{claim}})
 	}
 	place := func(name string) *Area {
 		p, _ := s.Find(ByName(name))
@@ -158,27 +156,27 @@ func TestWayToConsumers(t *testing.T) {
 	}
 	for _, c := range []struct {
 		choice Choice
-		want   way
+		want   scanStrategy
 	}{
-		{Choice{}, byAll},
-		{Choice{Owned: Owned{Projects: []string{"few"}}}, byOwner},
-		{Choice{Owned: Owned{Projects: []string{"many"}}}, byAll},
-		{Choice{In: place("numa0")}, byClaim},
-		{Choice{Owned: Owned{Projects: []string{"few"}}, In: place("numa1")}, byOwner},
-		{Choice{Class: "VCPU"}, byClaim},
+		{Choice{}, scanAll},
+		{Choice{Owned: Owned{Projects: []string{"few"}}}, scanByOwner},
+		{Choice{Owned: Owned{Projects: []string{"many"}}}, scanAll},
+		{Choice{In: place("numa0")}, scanByClaim},
+		{Choice{Owned: Owned{Projects: []string{"few"}}, In: place("numa1")}, scanByOwner},
+		{Choice{Class: "VCPU"}, scanByClaim},
 	} {
-		equal(t, fmt.Sprintf("the way to %+v", c.choice), c.choice.way(s, c.choice.area(s)), c.want)
+		equal(t, fmt.Sprintf("the way to %+v", c.choice), c.choice.strategy(s, c.choice.area(s)), c.want)
 	}
 }
 
-// Projects whose first bytes are the same, or that are shorter than those, stay apart.
+// Projects with the same 8-byte prefix, or shorter names, are kept distinct.
 func TestHoldingsOfSimilarProjects(t *testing.T) {
 	s := sample(t)
 	projects := []string{"similar-1", "similar-10", "similar-2", "similar", "similar\x00", "sim", "s", "simular-1"}
 	for i, project := range projects {
-		claim := takes(300+i, of("numa1", "VCPU", 1))
+		claim := consumerClaim(300+i, alloc("numa1", "VCPU", 1))
 		claim.Project, claim.User = project, "u"
-		s = grow(t, s, Claim{[]ConsumerClaim{claim}})
+		s = mustApply(t, s, Claim{[]ConsumerClaim{claim}})
 	}
 	for _, project := range projects {
 		n := 0

@@ -1,15 +1,15 @@
 package tree
 
-// WriteHolds is the policy's name for the right to change only claims that end, of the caller's
-// own project. A change that is made by this right gets the precondition OwnHolds.
+// WriteHolds is the policy rule that allows changing only expiring claims of the caller's own project.
+// A transaction that it authorizes gets the OwnHolds precondition.
 const WriteHolds = "treenode:holds:write"
 
-// checkOwnHolds compares each consumer that the transaction wrote with its state before, and
-// refuses the result unless the caller of the OwnHolds precondition may cause it. The order
-// and the number of operations don't matter.
+// checkOwnHolds compares each consumer that the transaction wrote with its previous state, and rejects
+// the result if the caller in the OwnHolds precondition may not cause it. The order and number of
+// operations do not matter.
 func (d *draft) checkOwnHolds(caller *Precondition) error {
 	if caller.Project == "" || caller.User == "" {
-		return refuse(CodeForbidden, "a claim needs a user and a project, and the caller lacks one")
+		return reject(CodeForbidden, "a claim needs a user and a project, and the caller lacks one")
 	}
 	var written []UUID
 	for _, t := range d.consumerLog {
@@ -19,7 +19,7 @@ func (d *draft) checkOwnHolds(caller *Precondition) error {
 		written = append(written, t.key)
 	}
 	for _, t := range d.nameLog {
-		if t.key.of == OfConsumer {
+		if t.key.kind == OfConsumer {
 			written = append(written, t.key.uuid)
 		}
 	}
@@ -38,22 +38,22 @@ func (d *draft) checkOwnHolds(caller *Precondition) error {
 }
 
 func (d *draft) checkOwnHold(caller *Precondition, uuid UUID) *Error {
-	before, existed := d.was.consumer(uuid)
-	if _, ended := d.was.holds.get(uuid); existed && (!ended || before.owner.project != caller.Project) {
-		return refuse(CodeForbidden, "you may change only claims of your project that end by themselves")
+	before, existed := d.base.consumer(uuid)
+	if _, ended := d.base.holds.get(uuid); existed && (!ended || before.owner.project != caller.Project) {
+		return reject(CodeForbidden, "you may change only claims of your project that end by themselves")
 	}
 	after, exists := d.consumer(uuid)
 	if !exists {
 		return nil
 	}
 	if _, ends := d.holds.get(uuid); !ends {
-		return refuse(CodeForbidden, "you may not leave a claim without an end")
+		return reject(CodeForbidden, "you may not leave a claim without an end")
 	}
-	if after == before { // only its end or name changed, which the whole project may do
+	if after == before { // only the hold or name changed, which any project member may do
 		return nil
 	}
 	if after.owner.project != caller.Project || after.owner.user != caller.User {
-		return refuse(CodeForbidden, "you may claim only as user %s of project %s", caller.User, caller.Project)
+		return reject(CodeForbidden, "you may claim only as user %s of project %s", caller.User, caller.Project)
 	}
 	if existed && before.owner.user != caller.User { // taken over, so all of it is new to the caller
 		before = nil
@@ -61,10 +61,10 @@ func (d *draft) checkOwnHold(caller *Precondition, uuid UUID) *Error {
 	return d.checkGains(before, after)
 }
 
-// checkGains refuses what a consumer gains on or below a provider that an operator has
-// cordoned. The consumer may keep or reduce what it had there; before is nil for a new one.
+// checkGains rejects new or larger allocations on or below a provider that an operator has cordoned.
+// The consumer may keep or reduce what it had there; before is nil for a new consumer.
 //
-// Agents' cordons and silent hosts refuse nothing: a job that is still running there must be
+// Agents' cordons and missed heartbeats do not count: a job that is still running on the host must be
 // able to claim its devices again after an outage.
 func (d *draft) checkGains(before, after *consumer) *Error {
 	if d.cordoned.len() == 0 {
@@ -82,8 +82,8 @@ func (d *draft) checkGains(before, after *consumer) *Error {
 		}
 		for number := a.provider; number != 0; {
 			p := d.record(number)
-			if p.cordon != nil && !ofAgent(p.cordon.Reason) {
-				return refuse(CodeForbidden, "provider %s is cordoned; only an operator may claim there", p.name).about(p)
+			if p.cordon != nil && !isAgentReason(p.cordon.Reason) {
+				return reject(CodeForbidden, "provider %s is cordoned; only an operator may claim there", p.name).withProvider(p)
 			}
 			number = p.parent
 		}

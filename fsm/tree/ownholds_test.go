@@ -8,18 +8,18 @@ import (
 func TestOwnHolds(t *testing.T) {
 	const mine, colleagues, strangers, endless, fresh = 110, 111, 112, 113, 114
 	as := func(project, user string, consumer int, allocations ...AllocationOf) Claim {
-		return Claim{[]ConsumerClaim{{Consumer: num(consumer), Project: project, User: user, Allocations: allocations}}}
+		return Claim{[]ConsumerClaim{{Consumer: testUUID(consumer), Project: project, User: user, Allocations: allocations}}}
 	}
 	eva := func(consumer int, allocations ...AllocationOf) Claim {
 		return as("ml", "eva", consumer, allocations...)
 	}
-	release := func(consumer int) Op { return Release{[]UUID{num(consumer)}} }
+	release := func(consumer int) Op { return Release{[]UUID{testUUID(consumer)}} }
 	cordon := func(provider, reason string) Op { return CordonProvider{Provider: ByName(provider), Reason: reason} }
-	cpus := func(n int64) AllocationOf { return of("numa1", "VCPU", n) }
-	start := grow(t, sample(t),
-		eva(mine, cpus(2)), lasts(mine, 60),
-		as("ml", "max", colleagues, cpus(1)), lasts(colleagues, 60),
-		as("web", "bob", strangers, cpus(1)), lasts(strangers, 60),
+	cpus := func(n int64) AllocationOf { return alloc("numa1", "VCPU", n) }
+	start := mustApply(t, sample(t),
+		eva(mine, cpus(2)), holdFor(mine, 60),
+		as("ml", "max", colleagues, cpus(1)), holdFor(colleagues, 60),
+		as("web", "bob", strangers, cpus(1)), holdFor(strangers, 60),
 		eva(endless, cpus(1)),
 	)
 	hostCordoned := []Op{cordon("host", "fan broken")}
@@ -32,8 +32,8 @@ func TestOwnHolds(t *testing.T) {
 		{"a new hold", nil, newHold, true},
 		{"a larger hold", nil, []Op{eva(mine, cpus(3))}, true},
 		{"a release", nil, []Op{release(mine)}, true},
-		{"extending a colleague's hold", nil, []Op{lasts(colleagues, 600)}, true},
-		{"released, claimed and ended again", nil, []Op{release(mine), eva(mine, cpus(1)), lasts(mine, 5)}, true},
+		{"extending a colleague's hold", nil, []Op{holdFor(colleagues, 600)}, true},
+		{"released, claimed and ended again", nil, []Op{release(mine), eva(mine, cpus(1)), holdFor(mine, 5)}, true},
 
 		{"no end", nil, []Op{eva(fresh, cpus(1))}, false},
 		{"the end removed", nil, []Op{lease(mine, 0)}, false},
@@ -47,8 +47,8 @@ func TestOwnHolds(t *testing.T) {
 		{"given to another project", nil, []Op{as("web", "eva", mine, cpus(2))}, false},
 		{"another project's hold taken", nil, []Op{eva(strangers, cpus(1))}, false},
 		{"another project's hold released", nil, []Op{release(strangers)}, false},
-		{"another project's hold extended", nil, []Op{lasts(strangers, 5)}, false},
-		{"another project's hold named", nil, []Op{SetName{OfConsumer, num(strangers), "taken"}}, false},
+		{"another project's hold extended", nil, []Op{holdFor(strangers, 5)}, false},
+		{"another project's hold named", nil, []Op{SetName{OfConsumer, testUUID(strangers), "taken"}}, false},
 		{"a claim without an end released", nil, []Op{release(endless)}, false},
 
 		{"a cordoned provider", []Op{cordon("numa1", "")}, newHold, false},
@@ -58,17 +58,17 @@ func TestOwnHolds(t *testing.T) {
 		{"moved to a new consumer below a cordon", hostCordoned, append([]Op{release(mine)}, newHold...), false},
 		{"a colleague's hold taken over below a cordon", hostCordoned, []Op{eva(colleagues, cpus(1))}, false},
 		{"less below a cordon", hostCordoned, []Op{eva(mine, cpus(1))}, true},
-		{"the same below a cordon, and more elsewhere", hostCordoned, []Op{eva(mine, cpus(2), of("storage", "DISK_GB", 10))}, true},
+		{"the same below a cordon, and more elsewhere", hostCordoned, []Op{eva(mine, cpus(2), alloc("storage", "DISK_GB", 10))}, true},
 		{"beside a cordon", []Op{cordon("numa0", "")}, newHold, true},
 		{"an agent's cordon", []Op{cordon("numa1", AgentReason+"missing")}, newHold, true},
-		{"a silent host", []Op{SetPulses{[]PulseOf{{num(1), Pulse{Every: 60, SilentSince: now}}}}}, newHold, true},
+		{"a silent host", []Op{SetPulses{[]PulseOf{{testUUID(1), Pulse{Every: 60, SilentSince: now}}}}}, newHold, true},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			s := start
 			if c.before != nil {
-				s = grow(t, s, c.before...)
+				s = mustApply(t, s, c.before...)
 			}
-			grow(t, s, c.ops...) // an operator may
+			mustApply(t, s, c.ops...) // an operator may
 			own := []Precondition{{Kind: OwnHolds, Project: "ml", User: "eva"}}
 			_, _, err := s.Apply(now, Txn{Preconditions: own, Ops: c.ops}, nil)
 			e, _ := errors.AsType[*Error](err)
@@ -79,16 +79,16 @@ func TestOwnHolds(t *testing.T) {
 	}
 }
 
-// The restriction ends with its transaction, and a refused one leaves nothing in the batch.
+// The restriction applies only to its own transaction, and a rejection leaves the batch unchanged.
 func TestOwnHoldsInBatch(t *testing.T) {
 	b := sample(t).Batch()
-	claim := []Op{take(absent, of("numa1", "VCPU", 1))}
+	claim := []Op{claimOp(absent, alloc("numa1", "VCPU", 1))}
 	for _, caller := range []Precondition{{Kind: OwnHolds, Project: "project", User: "user"}, {Kind: OwnHolds}} {
 		if _, err := b.Apply(now, Txn{Preconditions: []Precondition{caller}, Ops: claim}, nil); err == nil {
 			t.Errorf("%+v made a claim without an end", caller)
 		}
 	}
-	if _, err := b.Apply(now, Txn{Preconditions: []Precondition{{Kind: ConsumerAbsent, Consumer: num(absent)}}, Ops: claim}, nil); err != nil {
+	if _, err := b.Apply(now, Txn{Preconditions: []Precondition{{Kind: ConsumerAbsent, Consumer: testUUID(absent)}}, Ops: claim}, nil); err != nil {
 		t.Error(err)
 	}
 }

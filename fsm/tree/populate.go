@@ -5,23 +5,22 @@ import (
 	"strings"
 )
 
-// populating is one provider of a Populate while it is worked on.
-type populating struct {
+// populateEntry is the working state of one provider during a Populate.
+type populateEntry struct {
 	given  PopulateProvider
 	path   string
 	number uint32 // 0 while it is new and not yet created
 	uuid   UUID
 
-	// The parent in the tree as it will be: one that is given too, or else
-	// the number of one that stays, 0 for a root.
-	parent *populating
-	above  uint32
+	// The new parent: parent if it is also in the request, otherwise the existing provider parentNumber
+	// (0 for a root).
+	parent       *populateEntry
+	parentNumber uint32
 }
 
-// Populate adds the given providers or replaces them where they exist. The
-// descendants of a given provider that are not given themselves are removed;
-// providers elsewhere stay. A parent must exist or be given, in any order;
-// orphans are refused by name.
+// Populate adds the given providers, or replaces them if they exist. Descendants of a given provider
+// that are not in the request are removed; other providers are unaffected. Each parent must exist or be
+// in the request, in any order; otherwise the error names the orphans.
 type Populate struct {
 	Providers []PopulateProvider
 }
@@ -51,12 +50,11 @@ func (o Populate) targets(visit visitor) {
 	}
 }
 
-func (o Populate) summary() string { return count(len(o.Providers), "providers") }
+func (o Populate) summary() string { return formatCount(len(o.Providers), "providers") }
 
-// apply checks the whole list before it changes anything: who each provider
-// is, that parents fit, that there is no loop, that what goes is unused, that
-// names fit. Then names, places, and contents follow, and last what is no
-// longer given goes.
+// apply first validates the entire request: identities, parents, cycles, usage of the providers to
+// remove, and names. It then updates names, hierarchy and contents, and finally removes the omitted
+// providers.
 func (o Populate) apply(d *draft) error {
 	if len(o.Providers) == 0 {
 		return invalid("providers", "at least one provider is needed")
@@ -65,30 +63,30 @@ func (o Populate) apply(d *draft) error {
 	if err != nil {
 		return err
 	}
-	doomed := d.doomed(all)
-	if err := d.findParents(all, doomed); err != nil {
+	removed := d.omittedDescendants(all)
+	if err := d.findParents(all, removed); err != nil {
 		return err
 	}
 	if err := checkLoops(all); err != nil {
 		return err
 	}
-	for _, number := range doomed {
-		if err := d.needUnused("providers", d.record(number)); err != nil {
+	for _, number := range removed {
+		if err := d.requireUnused("providers", d.record(number)); err != nil {
 			return err
 		}
 	}
-	if err := d.freeNames(all, doomed); err != nil {
+	if err := d.freeNames(all, removed); err != nil {
 		return err
 	}
-	if err := d.place(all); err != nil {
+	if err := d.buildHierarchy(all); err != nil {
 		return err
 	}
 	for _, p := range all {
-		if err := d.fill(p); err != nil {
+		if err := d.setContents(p); err != nil {
 			return err
 		}
 	}
-	for _, number := range slices.Backward(doomed) {
+	for _, number := range slices.Backward(removed) {
 		if err := d.removeProvider("providers", d.record(number)); err != nil {
 			return err
 		}
@@ -97,17 +95,17 @@ func (o Populate) apply(d *draft) error {
 }
 
 // identify finds out which of the providers exist.
-func (d *draft) identify(given []PopulateProvider) ([]*populating, error) {
-	all := make([]*populating, 0, len(given))
+func (d *draft) identify(given []PopulateProvider) ([]*populateEntry, error) {
+	all := make([]*populateEntry, 0, len(given))
 	uuids := make(map[UUID]bool, len(given))
 	names := make(map[string]bool, len(given))
 	for i, g := range given {
-		p := &populating{given: g, path: indexed("providers", i) + ".", uuid: g.UUID}
+		p := &populateEntry{given: g, path: indexed("providers", i) + ".", uuid: g.UUID}
 		if err := checkName(p.path+"name", g.Name); err != nil {
 			return nil, err
 		}
 		if names[g.Name] {
-			return nil, refuse(CodeDuplicateName, "provider name %q is given twice", g.Name).at(p.path + "name")
+			return nil, reject(CodeDuplicateName, "provider name %q is given twice", g.Name).withField(p.path + "name")
 		}
 		names[g.Name] = true
 		old, exists := d.find(Ref{UUID: g.UUID})
@@ -115,7 +113,7 @@ func (d *draft) identify(given []PopulateProvider) ([]*populating, error) {
 			if old, exists = d.find(ByName(g.Name)); !exists {
 				p.uuid = g.NewUUID
 				if _, taken := d.find(ByUUID(p.uuid)); taken || p.uuid.IsZero() {
-					return nil, refuse(CodeProviderExists, "no new UUID for provider %q", g.Name).at(p.path + "uuid")
+					return nil, reject(CodeProviderExists, "no new UUID for provider %q", g.Name).withField(p.path + "uuid")
 				}
 			}
 		}
@@ -123,7 +121,7 @@ func (d *draft) identify(given []PopulateProvider) ([]*populating, error) {
 			p.number, p.uuid = old.number, old.uuid
 		}
 		if uuids[p.uuid] {
-			return nil, refuse(CodeProviderExists, "provider %s is given twice", p.uuid).at(p.path + "uuid")
+			return nil, reject(CodeProviderExists, "provider %s is given twice", p.uuid).withField(p.path + "uuid")
 		}
 		uuids[p.uuid] = true
 		all = append(all, p)
@@ -131,49 +129,49 @@ func (d *draft) identify(given []PopulateProvider) ([]*populating, error) {
 	return all, nil
 }
 
-// doomed lists the descendants of given providers that are not given, parents
-// before children.
-func (d *draft) doomed(all []*populating) []uint32 {
+// omittedDescendants returns the descendants of the given providers that are not in the request,
+// parents before children.
+func (d *draft) omittedDescendants(all []*populateEntry) []uint32 {
 	given := make(map[uint32]bool, len(all))
 	for _, p := range all {
 		given[p.number] = true
 	}
-	var doomed []uint32
+	var removed []uint32
 	seen := make(map[uint32]bool, len(all))
 	for _, p := range all {
 		if p.number == 0 {
 			continue
 		}
 		d.walk(p.number, func(number uint32) bool {
-			if seen[number] { // and so was what is below
+			if seen[number] { // its subtree was visited too
 				return false
 			}
 			seen[number] = true
 			if !given[number] {
-				doomed = append(doomed, number)
+				removed = append(removed, number)
 			}
 			return true
 		})
 	}
-	return doomed
+	return removed
 }
 
-// findParents looks the parents up in the tree as it will be, and refuses
-// those that will not be there, naming every orphan.
-func (d *draft) findParents(all []*populating, doomed []uint32) error {
-	byUUID := make(map[UUID]*populating, len(all))
-	byName := make(map[string]*populating, len(all))
-	// What is in elsewhere is given or goes: its old name and place are void.
-	elsewhere := make(map[uint32]bool, len(all)+len(doomed))
+// findParents resolves each parent in the resulting tree. If any is missing, the error names every
+// orphan.
+func (d *draft) findParents(all []*populateEntry, removed []uint32) error {
+	byUUID := make(map[UUID]*populateEntry, len(all))
+	byName := make(map[string]*populateEntry, len(all))
+	// Providers in the request or being removed cannot be found by their old records.
+	affected := make(map[uint32]bool, len(all)+len(removed))
 	for _, p := range all {
 		byUUID[p.uuid], byName[p.given.Name] = p, p
-		elsewhere[p.number] = true
+		affected[p.number] = true
 	}
-	for _, number := range doomed {
-		elsewhere[number] = true
+	for _, number := range removed {
+		affected[number] = true
 	}
 	var orphans []string
-	var first *populating
+	var first *populateEntry
 	for _, p := range all {
 		if p.given.Parent.IsZero() {
 			continue
@@ -183,14 +181,14 @@ func (d *draft) findParents(all []*populating, doomed []uint32) error {
 				p.parent = given
 			} else if given, ok := byName[r.Name]; ok {
 				p.parent = given
-			} else if old, ok := d.find(r); ok && !elsewhere[old.number] {
-				p.above = old.number
+			} else if old, ok := d.find(r); ok && !affected[old.number] {
+				p.parentNumber = old.number
 			} else {
 				continue
 			}
 			break
 		}
-		if p.parent == nil && p.above == 0 {
+		if p.parent == nil && p.parentNumber == 0 {
 			orphans = append(orphans, p.given.Name)
 			if first == nil {
 				first = p
@@ -198,24 +196,23 @@ func (d *draft) findParents(all []*populating, doomed []uint32) error {
 		}
 	}
 	if first != nil {
-		e := refuse(CodeOrphan, "no parent among the given or existing providers for: %s", strings.Join(orphans, ", ")).at(first.path + "parent")
+		e := reject(CodeOrphan, "no parent among the given or existing providers for: %s", strings.Join(orphans, ", ")).withField(first.path + "parent")
 		e.Provider = first.given.Name
 		return e
 	}
 	return nil
 }
 
-// checkLoops walks up from every provider as the tree will be. A walk that
-// meets itself is a loop; one that meets an earlier walk ends well, and so
-// does one that meets a provider which is not given: nothing above that is
-// given, or else it would be given or go.
-func checkLoops(all []*populating) error {
-	walked := make(map[*populating]int, len(all))
+// checkLoops detects cycles by following the new parents from every provider. A walk can stop at a
+// provider that an earlier walk visited. It can also stop at one outside the request: if that had an
+// ancestor in the request, it would be in the request or be removed.
+func checkLoops(all []*populateEntry) error {
+	walked := make(map[*populateEntry]int, len(all))
 	for walk, p := range all {
 		for at := p; at != nil; at = at.parent {
 			before, ok := walked[at]
 			if ok && before == walk {
-				return refuse(CodeLoop, "provider %q would hang below itself", p.given.Name).at(p.path + "parent")
+				return reject(CodeLoop, "provider %q would hang below itself", p.given.Name).withField(p.path + "parent")
 			}
 			if ok {
 				break
@@ -226,14 +223,14 @@ func checkLoops(all []*populating) error {
 	return nil
 }
 
-// freeNames takes the old names of renamed and doomed providers out of the
-// way, so that names may be swapped, and refuses names others keep.
-func (d *draft) freeNames(all []*populating, doomed []uint32) error {
-	leaving := make(map[string]bool, len(doomed))
-	for _, number := range doomed {
+// freeNames applies the renames, and rejects names that other providers keep. It first releases the
+// names of renamed and removed providers, so that names can be swapped.
+func (d *draft) freeNames(all []*populateEntry, removed []uint32) error {
+	leaving := make(map[string]bool, len(removed))
+	for _, number := range removed {
 		leaving[d.record(number).name] = true
 	}
-	renamed := make([]*populating, 0)
+	renamed := make([]*populateEntry, 0)
 	for _, p := range all {
 		if p.number != 0 && d.record(p.number).name != p.given.Name {
 			renamed = append(renamed, p)
@@ -245,14 +242,14 @@ func (d *draft) freeNames(all []*populating, doomed []uint32) error {
 			continue
 		}
 		if !leaving[p.given.Name] {
-			if err := d.freeName(p.path+"name", p.given.Name); err != nil {
+			if err := d.checkNameFree(p.path+"name", p.given.Name); err != nil {
 				return err
 			}
 		}
 	}
-	for i, number := range doomed {
-		// A doomed provider keeps its record until the end, under a name
-		// that no other can have: names do not start with NUL.
+	for i, number := range removed {
+		// The record is deleted last. Until then it gets a name that cannot collide, since valid names
+		// contain no NUL.
 		if err := d.rename(number, "\x00"+indexed("doomed", i)); err != nil {
 			return err
 		}
@@ -283,48 +280,47 @@ func (d *draft) rename(number uint32, name string) error {
 	return d.putName(name, number)
 }
 
-// place creates the new providers and moves the old ones. New ones start as
-// roots, so that order does not matter; roots follow once all hang in place.
-func (d *draft) place(all []*populating) error {
+// buildHierarchy creates the new providers and sets all parents. New providers start as roots, so their
+// order does not matter.
+func (d *draft) buildHierarchy(all []*populateEntry) error {
 	for _, p := range all {
 		if p.number != 0 {
 			d.created = append(d.created, p.uuid)
 			continue
 		}
-		made, err := d.createProvider(p.path, p.uuid, p.given.Name, noProvider)
+		created, err := d.createProvider(p.path, p.uuid, p.given.Name, noProvider)
 		if err != nil {
 			return err
 		}
-		p.number = made.number
+		p.number = created.number
 	}
-	// Roots follow once all hang in place: each is written once, however
-	// deep the tree and whatever the order.
+	// Update the roots after all parents are set, so that each root is written once, regardless of
+	// depth and order.
 	var moved []uint32
 	for _, p := range all {
-		parent := p.above
+		parent := p.parentNumber
 		if p.parent != nil {
 			parent = p.parent.number
 		}
 		if d.record(p.number).parent == parent {
 			continue
 		}
-		if err := d.hang(d.record(p.number), parent); err != nil {
+		if err := d.setParent(d.record(p.number), parent); err != nil {
 			return err
 		}
 		moved = append(moved, p.number)
 	}
 	roots := make(map[uint32]uint32, len(moved))
 	for _, number := range moved {
-		if err := d.setRoots(number, d.rootAbove(number, roots)); err != nil {
+		if err := d.setRoots(number, d.findRoot(number, roots)); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// rootAbove climbs to the root of a provider and remembers it for every one on
-// the way.
-func (d *draft) rootAbove(number uint32, roots map[uint32]uint32) uint32 {
+// findRoot returns a provider's root, and caches it in roots for every provider on the path.
+func (d *draft) findRoot(number uint32, roots map[uint32]uint32) uint32 {
 	var path []uint32
 	root, known := roots[number]
 	for !known {
@@ -343,8 +339,8 @@ func (d *draft) rootAbove(number uint32, roots map[uint32]uint32) uint32 {
 	return root
 }
 
-// fill replaces the parts that are given.
-func (d *draft) fill(p *populating) error {
+// setContents replaces the inventories, traits, aggregates and devices that the request specifies.
+func (d *draft) setContents(p *populateEntry) error {
 	if g := p.given.Inventories; g != nil {
 		given, err := d.inventoriesFrom(p.path+"inventories.", *g)
 		if err != nil {

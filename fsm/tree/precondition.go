@@ -12,12 +12,13 @@ type Precondition struct {
 	Value uint64
 	// Parent is the parent expected by ProviderParent; zero for a root.
 	Parent Ref
-	// Project is whose claim ConsumerHeld expects. With User, it is the caller of OwnHolds.
+	// Project is the project that ConsumerHeld expects. For OwnHolds, Project and User identify the
+	// caller.
 	Project string
 	User    string
 }
 
-// PreconditionKind tells what a Precondition looks at.
+// PreconditionKind selects what a Precondition checks.
 type PreconditionKind uint8
 
 // The kinds of precondition. Numbers are part of the log format.
@@ -27,8 +28,8 @@ const (
 	ConsumerGeneration PreconditionKind = 3 // Consumer exists with generation Value
 	ConsumerAbsent     PreconditionKind = 4 // no such Consumer
 	StateRevision      PreconditionKind = 5 // the whole state is at revision Value
-	ProviderParent     PreconditionKind = 6 // Provider exists and hangs below Parent
-	ConsumerHeld       PreconditionKind = 7 // Consumer has a claim of Project, with an end
+	ProviderParent     PreconditionKind = 6 // Provider exists and is a child of Parent
+	ConsumerHeld       PreconditionKind = 7 // Consumer belongs to Project and has a hold
 	// BeyondLimits always holds: the transaction may take projects above their limits.
 	BeyondLimits PreconditionKind = 8
 	// OwnHolds is a condition on the result, checked after the last operation (CodeForbidden).
@@ -41,7 +42,7 @@ const (
 func (b *Batch) checkPreconditions(conditions []Precondition) error {
 	var conflicts []Conflict
 	for i := range conditions {
-		conflict, ok := b.holds(&conditions[i])
+		conflict, ok := b.evaluate(&conditions[i])
 		if !ok {
 			conflict.Precondition = i
 			conflicts = append(conflicts, conflict)
@@ -50,36 +51,36 @@ func (b *Batch) checkPreconditions(conditions []Precondition) error {
 	if conflicts == nil {
 		return nil
 	}
-	e := refuse(CodeConflict, "%d of %d preconditions did not hold: %s", len(conflicts), len(conditions), conflicts[0])
+	e := reject(CodeConflict, "%d of %d preconditions did not hold: %s", len(conflicts), len(conditions), conflicts[0])
 	e.Conflicts = conflicts
 	e.Provider, e.Consumer = conflicts[0].Provider, conflicts[0].Consumer
 	return e
 }
 
-// holds reports whether the condition holds, and the conflict if it does not.
-// Most do: names are put together for conflicts only.
-func (b *Batch) holds(c *Precondition) (Conflict, bool) {
+// evaluate reports whether the condition holds, and returns the conflict if not. Names are formatted
+// only for conflicts.
+func (b *Batch) evaluate(c *Precondition) (Conflict, bool) {
 	switch c.Kind {
 	case StateRevision:
 		return Conflict{Want: c.Value, Have: b.revision}, b.revision == c.Value
 	case ConsumerGeneration, ConsumerAbsent, ConsumerHeld:
-		return b.consumerHolds(c)
+		return b.evaluateConsumer(c)
 	case ProviderGeneration, ProviderAbsent, ProviderParent:
-		return b.providerHolds(c)
+		return b.evaluateProvider(c)
 	case BeyondLimits:
-		b.beyond = true
+		b.ignoreLimits = true
 		return Conflict{}, true
 	case OwnHolds:
-		b.callers = append(b.callers, *c)
+		b.ownHoldsChecks = append(b.ownHoldsChecks, *c)
 		return Conflict{}, true
 	}
-	return Conflict{Want: c.Value, Structural: true}, false // what nobody knows does not hold
+	return Conflict{Want: c.Value, Structural: true}, false // an unknown kind never holds
 }
 
-func (b *Batch) consumerHolds(c *Precondition) (Conflict, bool) {
+func (b *Batch) evaluateConsumer(c *Precondition) (Conflict, bool) {
 	conflict := Conflict{Want: c.Value}
-	held, ok := b.consumer(c.Consumer)
-	b.looked = append(b.looked, consumerPlan{uuid: c.Consumer, old: held})
+	existing, ok := b.consumer(c.Consumer)
+	b.lookups = append(b.lookups, consumerPlan{uuid: c.Consumer, old: existing})
 	switch {
 	case c.Kind == ConsumerAbsent:
 		if !ok {
@@ -89,20 +90,20 @@ func (b *Batch) consumerHolds(c *Precondition) (Conflict, bool) {
 	case !ok:
 		conflict.Missing = true
 	case c.Kind == ConsumerHeld:
-		if _, ends := b.tables.holds.get(c.Consumer); ends && held.owner.project == c.Project {
+		if _, ends := b.tables.holds.get(c.Consumer); ends && existing.owner.project == c.Project {
 			return Conflict{}, true
 		}
 		conflict.Structural = true
-	case held.generation == c.Value:
+	case existing.generation == c.Value:
 		return Conflict{}, true
 	default:
-		conflict.Have = held.generation
+		conflict.Have = existing.generation
 	}
 	conflict.Consumer = c.Consumer.String()
 	return conflict, false
 }
 
-func (b *Batch) providerHolds(c *Precondition) (Conflict, bool) {
+func (b *Batch) evaluateProvider(c *Precondition) (Conflict, bool) {
 	conflict := Conflict{Want: c.Value}
 	p, ok := b.find(c.Provider)
 	switch {
@@ -116,14 +117,14 @@ func (b *Batch) providerHolds(c *Precondition) (Conflict, bool) {
 		conflict.Missing, conflict.Provider = true, c.Provider.String()
 		return conflict, false
 	case c.Kind == ProviderParent:
-		above := uint32(0)
+		wantParent := uint32(0)
 		if !c.Parent.IsZero() {
 			var parent *provider
 			if parent, ok = b.find(c.Parent); ok {
-				above = parent.number
+				wantParent = parent.number
 			}
 		}
-		if ok && p.parent == above {
+		if ok && p.parent == wantParent {
 			return Conflict{}, true
 		}
 		conflict.Structural = true
@@ -136,7 +137,7 @@ func (b *Batch) providerHolds(c *Precondition) (Conflict, bool) {
 	return conflict, false
 }
 
-// String says the conflict in words.
+// String describes the conflict.
 func (c Conflict) String() string {
 	subject := "the state"
 	unit := "revision"

@@ -6,32 +6,32 @@ import (
 )
 
 func TestPreconditions(t *testing.T) {
-	s := grow(t, sample(t), RenameProvider{ByName("numa1"), "numa1"}) // revision 2
-	host, guestUUID := ByName("host"), num(guest)
-	hostGeneration := provide(t, s, "host").Generation()
+	s := mustApply(t, sample(t), RenameProvider{ByName("numa1"), "numa1"}) // revision 2
+	host, guestUUID := ByName("host"), testUUID(guest)
+	hostGeneration := mustFind(t, s, "host").Generation()
 	for _, c := range []struct {
 		name string
 		p    Precondition
-		want *Conflict // nil where it holds
+		want *Conflict // nil if it holds
 	}{
 		{"revision", Precondition{Kind: StateRevision, Value: 2}, nil},
 		{"other revision", Precondition{Kind: StateRevision, Value: 1}, &Conflict{Want: 1, Have: 2}},
 		{"generation", Precondition{Kind: ProviderGeneration, Provider: host, Value: hostGeneration}, nil},
-		{"other generation", Precondition{Kind: ProviderGeneration, Provider: host, Value: 99}, &Conflict{Provider: num(1).String(), Want: 99, Have: hostGeneration}},
+		{"other generation", Precondition{Kind: ProviderGeneration, Provider: host, Value: 99}, &Conflict{Provider: testUUID(1).String(), Want: 99, Have: hostGeneration}},
 		{"generation of nobody", Precondition{Kind: ProviderGeneration, Provider: ByName("nobody"), Value: 3}, &Conflict{Provider: "nobody", Want: 3, Missing: true}},
 		{"absent", Precondition{Kind: ProviderAbsent, Provider: ByName("nobody")}, nil},
 		{"not absent", Precondition{Kind: ProviderAbsent, Provider: host}, &Conflict{Provider: "host", Structural: true}},
 		{"consumer", Precondition{Kind: ConsumerGeneration, Consumer: guestUUID, Value: 1}, nil},
 		{"other consumer generation", Precondition{Kind: ConsumerGeneration, Consumer: guestUUID, Value: 0}, &Conflict{Consumer: guestUUID.String(), Have: 1}},
-		{"no consumer", Precondition{Kind: ConsumerGeneration, Consumer: num(absent)}, &Conflict{Consumer: num(absent).String(), Missing: true}},
-		{"consumer absent", Precondition{Kind: ConsumerAbsent, Consumer: num(absent)}, nil},
+		{"no consumer", Precondition{Kind: ConsumerGeneration, Consumer: testUUID(absent)}, &Conflict{Consumer: testUUID(absent).String(), Missing: true}},
+		{"consumer absent", Precondition{Kind: ConsumerAbsent, Consumer: testUUID(absent)}, nil},
 		{"consumer not absent", Precondition{Kind: ConsumerAbsent, Consumer: guestUUID}, &Conflict{Consumer: guestUUID.String(), Structural: true}},
-		{"parent", Precondition{Kind: ProviderParent, Provider: ByName("nic"), Parent: ByUUID(num(2))}, nil},
+		{"parent", Precondition{Kind: ProviderParent, Provider: ByName("nic"), Parent: ByUUID(testUUID(2))}, nil},
 		{"root", Precondition{Kind: ProviderParent, Provider: host}, nil},
-		{"other parent", Precondition{Kind: ProviderParent, Provider: ByName("nic"), Parent: host}, &Conflict{Provider: num(4).String(), Structural: true}},
-		{"parent is nobody", Precondition{Kind: ProviderParent, Provider: ByName("nic"), Parent: ByName("nobody")}, &Conflict{Provider: num(4).String(), Structural: true}},
-		{"no root", Precondition{Kind: ProviderParent, Provider: ByName("nic")}, &Conflict{Provider: num(4).String(), Structural: true}},
-		{"root is not below", Precondition{Kind: ProviderParent, Provider: host, Parent: ByName("storage")}, &Conflict{Provider: num(1).String(), Structural: true}},
+		{"other parent", Precondition{Kind: ProviderParent, Provider: ByName("nic"), Parent: host}, &Conflict{Provider: testUUID(4).String(), Structural: true}},
+		{"parent is nobody", Precondition{Kind: ProviderParent, Provider: ByName("nic"), Parent: ByName("nobody")}, &Conflict{Provider: testUUID(4).String(), Structural: true}},
+		{"no root", Precondition{Kind: ProviderParent, Provider: ByName("nic")}, &Conflict{Provider: testUUID(4).String(), Structural: true}},
+		{"root is not below", Precondition{Kind: ProviderParent, Provider: host, Parent: ByName("storage")}, &Conflict{Provider: testUUID(1).String(), Structural: true}},
 		{"parent of nobody", Precondition{Kind: ProviderParent, Provider: ByName("nobody")}, &Conflict{Provider: "nobody", Missing: true}},
 	} {
 		t.Run(c.name, func(t *testing.T) {
@@ -58,11 +58,11 @@ func TestPreconditions(t *testing.T) {
 }
 
 func TestConsumerHeld(t *testing.T) {
-	s := grow(t, sample(t), take(absent, of("numa1", "VCPU", 2)), lease(absent, 30))
-	c, _ := s.FindConsumer(num(absent))
+	s := mustApply(t, sample(t), claimOp(absent, alloc("numa1", "VCPU", 2)), lease(absent, 30))
+	c, _ := s.FindConsumer(testUUID(absent))
 	try := func(consumer int, project string) Conflict {
 		t.Helper()
-		txn := Txn{Preconditions: []Precondition{{Kind: ConsumerHeld, Consumer: num(consumer), Project: project}}, Ops: []Op{Release{[]UUID{num(consumer)}}}}
+		txn := Txn{Preconditions: []Precondition{{Kind: ConsumerHeld, Consumer: testUUID(consumer), Project: project}}, Ops: []Op{Release{[]UUID{testUUID(consumer)}}}}
 		_, _, err := s.Apply(now, txn, nil)
 		if err == nil {
 			return Conflict{}
@@ -74,10 +74,10 @@ func TestConsumerHeld(t *testing.T) {
 		return e.Conflicts[0]
 	}
 	equal(t, "the project's own", try(absent, c.Project()), Conflict{})
-	equal(t, "another project's", try(absent, "other"), Conflict{Consumer: num(absent).String(), Structural: true})
-	without, _ := s.FindConsumer(num(guest))
-	equal(t, "without an end", try(guest, without.Project()), Conflict{Consumer: num(guest).String(), Structural: true})
-	equal(t, "nobody's", try(198, c.Project()), Conflict{Consumer: num(198).String(), Missing: true})
+	equal(t, "another project's", try(absent, "other"), Conflict{Consumer: testUUID(absent).String(), Structural: true})
+	without, _ := s.FindConsumer(testUUID(guest))
+	equal(t, "without an end", try(guest, without.Project()), Conflict{Consumer: testUUID(guest).String(), Structural: true})
+	equal(t, "nobody's", try(198, c.Project()), Conflict{Consumer: testUUID(198).String(), Missing: true})
 }
 
 func TestEveryConflictIsReported(t *testing.T) {
@@ -85,12 +85,12 @@ func TestEveryConflictIsReported(t *testing.T) {
 	_, _, err := s.Apply(now, Txn{
 		Preconditions: []Precondition{
 			{Kind: StateRevision, Value: 1},
-			{Kind: ConsumerAbsent, Consumer: num(guest)},
+			{Kind: ConsumerAbsent, Consumer: testUUID(guest)},
 			{Kind: ProviderGeneration, Provider: ByName("host"), Value: 99},
 			{Kind: ProviderAbsent, Provider: ByName("nobody")},
 			{Kind: ProviderGeneration, Provider: ByName("nobody")},
 		},
-		Ops: []Op{CreateProvider{}}, // is not looked at
+		Ops: []Op{CreateProvider{}}, // never executed
 	}, nil)
 	var e *Error
 	if !errors.As(err, &e) || e.Code != CodeConflict || len(e.Conflicts) != 3 {
@@ -99,12 +99,11 @@ func TestEveryConflictIsReported(t *testing.T) {
 	for i, index := range []int{1, 2, 4} {
 		equal(t, "index", e.Conflicts[i].Precondition, index)
 	}
-	equal(t, "consumer", e.Consumer, num(guest).String())
+	equal(t, "consumer", e.Consumer, testUUID(guest).String())
 	equal(t, "provider", e.Provider, "")
 }
 
-// Preconditions look at the state before the transaction, not at what its
-// operations make of it.
+// Preconditions are evaluated on the state before the transaction.
 func TestPreconditionsComeFirst(t *testing.T) {
 	next, _, err := sample(t).Apply(now, Txn{
 		Preconditions: []Precondition{{Kind: ProviderAbsent, Provider: ByName("x")}, {Kind: StateRevision, Value: 1}},
@@ -116,7 +115,7 @@ func TestPreconditionsComeFirst(t *testing.T) {
 	equal(t, "revision", next.Revision(), 2)
 }
 
-func TestConflictSaysWhatItIs(t *testing.T) {
+func TestConflictString(t *testing.T) {
 	for _, c := range []struct {
 		conflict Conflict
 		want     string
@@ -131,11 +130,10 @@ func TestConflictSaysWhatItIs(t *testing.T) {
 	}
 }
 
-// A kind that nobody knows never holds: a replica that met one must not take
-// it for another.
+// An unknown kind never holds, so a replica cannot mistake it for another kind.
 func TestUnknownPreconditionDoesNotHold(t *testing.T) {
 	s := sample(t)
-	host := provide(t, s, "host")
+	host := mustFind(t, s, "host")
 	for _, kind := range []PreconditionKind{0, 9, 255} {
 		_, _, err := s.Apply(now, Txn{
 			Preconditions: []Precondition{{Kind: kind, Provider: ByName("host"), Value: host.Generation()}},

@@ -6,7 +6,7 @@ import (
 	"unicode/utf8"
 )
 
-// provider is one record, immutable once it is in a table.
+// provider is a provider record, immutable once stored.
 type provider struct {
 	number     uint32
 	parent     uint32 // 0 for a root
@@ -21,29 +21,29 @@ type provider struct {
 	*features
 }
 
-// withInventories is a copy with inventories of its own. Those of most are few, and lie in
-// the same piece of memory.
+// withInventories returns a copy of p with its own inventory slice. Up to three inventories are stored
+// inline, to save a heap allocation.
 func (p *provider) withInventories() *provider {
 	var next *provider
 	switch len(p.inventories) {
 	case 1:
 		c := &struct {
 			provider
-			room [1]inventory
+			inline [1]inventory
 		}{provider: *p}
-		next, c.inventories = &c.provider, c.room[:]
+		next, c.inventories = &c.provider, c.inline[:]
 	case 2:
 		c := &struct {
 			provider
-			room [2]inventory
+			inline [2]inventory
 		}{provider: *p}
-		next, c.inventories = &c.provider, c.room[:]
+		next, c.inventories = &c.provider, c.inline[:]
 	case 3:
 		c := &struct {
 			provider
-			room [3]inventory
+			inline [3]inventory
 		}{provider: *p}
-		next, c.inventories = &c.provider, c.room[:]
+		next, c.inventories = &c.provider, c.inline[:]
 	default:
 		c := *p
 		next, c.inventories = &c, make([]inventory, len(p.inventories))
@@ -67,14 +67,14 @@ func (t *tables) find(r Ref) (*provider, bool) {
 	return nil, false
 }
 
-// need is find with a refusal that names the field.
-func (t *tables) need(field string, r Ref) (*provider, *Error) {
+// requireProvider is like find, but returns an error that names the field.
+func (t *tables) requireProvider(field string, r Ref) (*provider, *Error) {
 	if r.IsZero() {
 		return nil, invalid(field, "a provider is needed: its UUID or its name")
 	}
 	p, ok := t.find(r)
 	if !ok {
-		e := refuse(CodeProviderNotFound, "no provider %s", r).at(field)
+		e := reject(CodeProviderNotFound, "no provider %s", r).withField(field)
 		e.Provider = r.String()
 		return nil, e
 	}
@@ -90,24 +90,24 @@ func checkName(field, name string) *Error {
 	switch {
 	case name == "":
 		return invalid(field, "a name is needed")
-	case utf8.RuneCountInString(name) > providerNameLenMax:
-		return invalid(field, "name is longer than %d characters", providerNameLenMax)
+	case utf8.RuneCountInString(name) > maxProviderNameLen:
+		return invalid(field, "name is longer than %d characters", maxProviderNameLen)
 	case !utf8.ValidString(name) || strings.ContainsRune(name, 0):
 		return invalid(field, "name is not valid UTF-8 without NUL")
 	}
 	return nil
 }
 
-func (t *tables) freeName(field, name string) *Error {
+func (t *tables) checkNameFree(field, name string) *Error {
 	number, taken := t.byName.get(name)
 	if !taken {
 		return nil
 	}
-	return refuse(CodeDuplicateName, "provider name %q is taken", name).at(field).about(t.record(number))
+	return reject(CodeDuplicateName, "provider name %q is taken", name).withField(field).withProvider(t.record(number))
 }
 
-// CreateProvider adds a provider: a root where Parent is zero, else a child.
-// The UUID is stamped by the proposer and must be new, as must the name.
+// CreateProvider adds a child of Parent, or a root if Parent is zero. The proposer chooses the UUID.
+// Both UUID and name must be unused.
 type CreateProvider struct {
 	UUID   UUID
 	Name   string // the provider's name
@@ -131,7 +131,7 @@ func (o CreateProvider) summary() string {
 func (o CreateProvider) apply(d *draft) error {
 	parent := noProvider
 	if !o.Parent.IsZero() {
-		p, err := d.need("parent", o.Parent)
+		p, err := d.requireProvider("parent", o.Parent)
 		if err != nil {
 			return err
 		}
@@ -151,9 +151,9 @@ func (d *draft) createProvider(prefix string, uuid UUID, name string, parent *pr
 		return nil, err
 	}
 	if old, ok := d.byUUID.get(uuid); ok {
-		return nil, refuse(CodeProviderExists, "a provider with UUID %s exists", uuid).at(prefix + "uuid").about(d.record(old))
+		return nil, reject(CodeProviderExists, "a provider with UUID %s exists", uuid).withField(prefix + "uuid").withProvider(d.record(old))
 	}
-	if err := d.freeName(prefix+"name", name); err != nil {
+	if err := d.checkNameFree(prefix+"name", name); err != nil {
 		return nil, err
 	}
 	if d.nextProvider == 1<<32-1 {
@@ -169,8 +169,8 @@ func (d *draft) createProvider(prefix string, uuid UUID, name string, parent *pr
 	}
 	d.nextProvider++
 	if d.rules < RulesThird {
-		p.generation = d.goneProviders.first(uuid, 0)
-		if err := d.recall(&d.goneProviders, uuid); err != nil {
+		p.generation = d.deletedProviders.firstGeneration(uuid, 0)
+		if err := d.dropTombstone(&d.deletedProviders, uuid); err != nil {
 			return nil, err
 		}
 	}
@@ -207,9 +207,8 @@ func (d *draft) dropName(name string) error {
 	return nil
 }
 
-// RemoveProvider removes a provider; with Subtree also all its descendants.
-// Refused while a removed provider holds allocations, or has children and
-// Subtree is false.
+// RemoveProvider removes a provider and, if Subtree is set, its descendants. It is rejected if any of
+// them has allocations, or if the provider has children and Subtree is false.
 type RemoveProvider struct {
 	Provider Ref
 	Subtree  bool
@@ -230,16 +229,16 @@ func (o RemoveProvider) summary() string {
 }
 
 func (o RemoveProvider) apply(d *draft) error {
-	p, err := d.need("provider", o.Provider)
+	p, err := d.requireProvider("provider", o.Provider)
 	if err != nil {
 		return err
 	}
-	doomed := d.subtree(p.number)
-	if len(doomed) > 1 && !o.Subtree {
-		return refuse(CodeProviderHasChild, "provider %s has children", p.name).at("provider").about(p)
+	removed := d.subtree(p.number)
+	if len(removed) > 1 && !o.Subtree {
+		return reject(CodeProviderHasChild, "provider %s has children", p.name).withField("provider").withProvider(p)
 	}
-	slices.Reverse(doomed) // children before parents
-	for _, number := range doomed {
+	slices.Reverse(removed) // children before parents
+	for _, number := range removed {
 		if err := d.removeProvider("provider", d.record(number)); err != nil {
 			return err
 		}
@@ -249,7 +248,7 @@ func (o RemoveProvider) apply(d *draft) error {
 
 // removeProvider removes one provider that has no children any more.
 func (d *draft) removeProvider(field string, p *provider) error {
-	if err := d.needUnused(field, p); err != nil {
+	if err := d.requireUnused(field, p); err != nil {
 		return err
 	}
 	empty := d.edit(p)
@@ -284,18 +283,18 @@ func (d *draft) removeProvider(field string, p *provider) error {
 	if err := d.dropProvider("remove provider", p); err != nil {
 		return err
 	}
-	return d.remember(&d.goneProviders, p.uuid, p.generation)
+	return d.addTombstone(&d.deletedProviders, p.uuid, p.generation)
 }
 
-// needUnused refuses a provider that holds allocations.
-func (t *tables) needUnused(field string, p *provider) error {
+// requireUnused returns an error if the provider has allocations.
+func (t *tables) requireUnused(field string, p *provider) error {
 	used := false
 	t.claims.Ascend(claimKey{provider: p.number}, func(k claimKey, _ struct{}) bool {
 		used = k.provider == p.number
 		return false
 	})
 	if used {
-		return refuse(CodeProviderInUse, "provider %s holds allocations", p.name).at(field).about(p)
+		return reject(CodeProviderInUse, "provider %s holds allocations", p.name).withField(field).withProvider(p)
 	}
 	return nil
 }
@@ -319,7 +318,7 @@ func (o RenameProvider) targets(visit visitor) {
 func (o RenameProvider) summary() string { return o.Provider.String() + " to " + o.NewName }
 
 func (o RenameProvider) apply(d *draft) error {
-	p, err := d.need("provider", o.Provider)
+	p, err := d.requireProvider("provider", o.Provider)
 	if err != nil {
 		return err
 	}
@@ -329,7 +328,7 @@ func (o RenameProvider) apply(d *draft) error {
 	if p.name == o.NewName {
 		return nil
 	}
-	if err := d.freeName("name", o.NewName); err != nil {
+	if err := d.checkNameFree("name", o.NewName); err != nil {
 		return err
 	}
 	if err := d.dropName(p.name); err != nil {
@@ -343,9 +342,8 @@ func (o RenameProvider) apply(d *draft) error {
 	return d.putProvider("rename provider", p, next)
 }
 
-// MoveProvider re-parents a provider with its subtree, or makes it a root
-// where Parent is zero. Refused where the parent lies in that subtree. The
-// root of every provider of the subtree follows. Generations stay.
+// MoveProvider moves a provider and its subtree below Parent, or makes it a root if Parent is zero. It
+// is rejected if Parent is in that subtree. Roots are updated; generations are unchanged.
 type MoveProvider struct {
 	Provider Ref
 	Parent   Ref
@@ -369,19 +367,19 @@ func (o MoveProvider) summary() string {
 }
 
 func (o MoveProvider) apply(d *draft) error {
-	p, err := d.need("provider", o.Provider)
+	p, err := d.requireProvider("provider", o.Provider)
 	if err != nil {
 		return err
 	}
 	parent := noProvider
 	if !o.Parent.IsZero() {
-		if parent, err = d.need("parent", o.Parent); err != nil {
+		if parent, err = d.requireProvider("parent", o.Parent); err != nil {
 			return err
 		}
 	}
 	for up := parent; up.number != 0; up = d.recordOrNone(up.parent) {
 		if up.number == p.number {
-			return refuse(CodeLoop, "provider %s cannot hang below %s, which is itself or below it", p.name, parent.name).at("parent").about(p)
+			return reject(CodeLoop, "provider %s cannot hang below %s, which is itself or below it", p.name, parent.name).withField("parent").withProvider(p)
 		}
 	}
 	if p.parent == parent.number {
@@ -390,10 +388,10 @@ func (o MoveProvider) apply(d *draft) error {
 	return d.move(p, parent)
 }
 
-// move hangs p below parent (a zero record for none) and lets the roots of its
-// subtree follow. The caller has excluded loops.
+// move makes p a child of parent (noProvider for none) and updates the roots of its subtree. The caller
+// must have ruled out cycles.
 func (d *draft) move(p, parent *provider) error {
-	if err := d.hang(p, parent.number); err != nil {
+	if err := d.setParent(p, parent.number); err != nil {
 		return err
 	}
 	root := parent.root
@@ -403,8 +401,8 @@ func (d *draft) move(p, parent *provider) error {
 	return d.setRoots(p.number, root)
 }
 
-// hang puts p below parent (0 for none) and leaves its root to setRoots.
-func (d *draft) hang(p *provider, parent uint32) error {
+// setParent changes p's parent (0 for none). The caller must then call setRoots.
+func (d *draft) setParent(p *provider, parent uint32) error {
 	if err := d.unindex("child", &d.children, p.parent, p.number); err != nil {
 		return err
 	}

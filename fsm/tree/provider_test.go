@@ -5,10 +5,10 @@ import (
 	"testing"
 )
 
-var providerRefusals = []refusal{
+var providerRejections = []rejectionCase{
 	{"create without uuid", []Op{CreateProvider{Name: "x"}}, CodeInvalid, "uuid", 0},
 	{"create without name", []Op{create(9, "", "")}, CodeInvalid, "name", 0},
-	{"create with a long name", []Op{create(9, strings.Repeat("x", providerNameLenMax+1), "")}, CodeInvalid, "name", 0},
+	{"create with a long name", []Op{create(9, strings.Repeat("x", maxProviderNameLen+1), "")}, CodeInvalid, "name", 0},
 	{"create with bad UTF-8", []Op{create(9, "\xff", "")}, CodeInvalid, "name", 0},
 	{"create with NUL", []Op{create(9, "a\x00b", "")}, CodeInvalid, "name", 0},
 	{"create with a known uuid", []Op{create(1, "x", "")}, CodeProviderExists, "uuid", 0},
@@ -40,7 +40,7 @@ func TestCreateProvider(t *testing.T) {
 	s := New()
 	for i, c := range []struct{ name, parent, root string }{
 		{"root", "", "root"}, {"child", "root", "root"}, {"grandchild", "child", "root"}, {"other", "", "other"},
-		{strings.Repeat("x", providerNameLenMax), "other", "other"}, {"ß 木", "root", "root"},
+		{strings.Repeat("x", maxProviderNameLen), "other", "other"}, {"ß 木", "root", "root"},
 	} {
 		next, effect, err := s.Apply(now+Time(i), Txn{Ops: []Op{create(i+1, c.name, c.parent)}}, nil)
 		if err != nil {
@@ -50,7 +50,7 @@ func TestCreateProvider(t *testing.T) {
 			t.Fatal(err)
 		}
 		s = next
-		p := provide(t, s, c.name)
+		p := mustFind(t, s, c.name)
 		equal(t, "root", p.Root().Name(), c.root)
 		parent, ok := p.Parent()
 		if p.IsRoot() != (c.parent == "") || ok == p.IsRoot() || ok && parent.Name() != c.parent {
@@ -59,17 +59,17 @@ func TestCreateProvider(t *testing.T) {
 		equal(t, "number", p.Number(), uint32(i+1))
 		equal(t, "generation", p.Generation(), 0)
 		equal(t, "times", []Time{p.CreatedAt(), p.UpdatedAt()}, []Time{now + Time(i), now + Time(i)})
-		equal(t, "effect", effect, Effect{Created: []UUID{num(i + 1)}, Providers: []Generation{{num(i + 1), 0}}})
+		equal(t, "effect", effect, Effect{Created: []UUID{testUUID(i + 1)}, Providers: []Generation{{testUUID(i + 1), 0}}})
 		equal(t, "revision", s.Revision(), uint64(i+1))
 	}
 	equal(t, "providers", s.NumProviders(), 6)
 }
 
 func TestProviderNumbersAreNotReused(t *testing.T) {
-	s := grow(t, New(), create(1, "a", ""))
-	s = grow(t, s, RemoveProvider{Provider: ByName("a")})
-	s = grow(t, s, create(1, "a", ""))
-	equal(t, "number", provide(t, s, "a").Number(), 2)
+	s := mustApply(t, New(), create(1, "a", ""))
+	s = mustApply(t, s, RemoveProvider{Provider: ByName("a")})
+	s = mustApply(t, s, create(1, "a", ""))
+	equal(t, "number", mustFind(t, s, "a").Number(), 2)
 }
 
 func TestProviderNumbersRunOut(t *testing.T) {
@@ -78,27 +78,27 @@ func TestProviderNumbersRunOut(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	equal(t, "code", refused(t, s, create(1, "a", "")).Code, CodeInvalid)
+	equal(t, "code", mustReject(t, s, create(1, "a", "")).Code, CodeInvalid)
 }
 
 func TestFindByReference(t *testing.T) {
 	s := sample(t)
-	host := num(1).String()
-	s = grow(t, s, create(9, host, "")) // named like the other's UUID
+	host := testUUID(1).String()
+	s = mustApply(t, s, create(9, host, "")) // named like the other's UUID
 	for _, c := range []struct {
 		ref  Ref
 		want string
 	}{
-		{ByUUID(num(2)), "numa0"},
+		{ByUUID(testUUID(2)), "numa0"},
 		{ByName("numa0"), "numa0"},
 		{ParseRef("numa0"), "numa0"},
 		{ParseRef(host), "host"},
 		{ByName(host), host},
 		{ParseRef(strings.ToUpper(strings.ReplaceAll(host, "-", ""))), "host"},
-		{Ref{num(77), "numa1"}, "numa1"}, // unknown UUID: by name
-		{Ref{num(2), "numa1"}, "numa0"},  // the UUID wins
+		{Ref{testUUID(77), "numa1"}, "numa1"}, // unknown UUID: by name
+		{Ref{testUUID(2), "numa1"}, "numa0"},  // the UUID wins
 		{ByName("nobody"), ""},
-		{ByUUID(num(77)), ""},
+		{ByUUID(testUUID(77)), ""},
 		{Ref{}, ""},
 	} {
 		p, ok := s.Find(c.ref)
@@ -110,32 +110,32 @@ func TestFindByReference(t *testing.T) {
 
 func TestRemoveProvider(t *testing.T) {
 	s := sample(t)
-	s = grow(t, s, RemoveProvider{Provider: ByName("numa1")})
+	s = mustApply(t, s, RemoveProvider{Provider: ByName("numa1")})
 	equal(t, "providers", s.NumProviders(), 4)
-	s = grow(t, s, Release{[]UUID{num(guest), num(tunnel)}}, RemoveProvider{ByName("host"), true})
+	s = mustApply(t, s, Release{[]UUID{testUUID(guest), testUUID(tunnel)}}, RemoveProvider{ByName("host"), true})
 	equal(t, "providers", s.NumProviders(), 1)
 	s, effect := apply(t, s, create(1, "host", ""), RemoveProvider{ByName("storage"), true})
-	equal(t, "effect", effect, Effect{Created: []UUID{num(1)}, Providers: []Generation{{num(1), 0}}})
+	equal(t, "effect", effect, Effect{Created: []UUID{testUUID(1)}, Providers: []Generation{{testUUID(1), 0}}})
 	if s.byClass.len()+s.byTrait.len()+s.byAggregate.len() != 0 {
 		t.Error("removed providers are still indexed")
 	}
-	s = grow(t, s, RemoveTrait{"CUSTOM_RACK"}, RemoveResourceClass{"CUSTOM_PORT"})
+	s = mustApply(t, s, RemoveTrait{"CUSTOM_RACK"}, RemoveResourceClass{"CUSTOM_PORT"})
 	equal(t, "terms", s.HasTrait("CUSTOM_RACK") || s.HasResourceClass("CUSTOM_PORT"), false)
 }
 
 func TestRenameProvider(t *testing.T) {
 	s := sample(t)
-	next := grow(t, s, RenameProvider{ByName("host"), "node"})
-	equal(t, "uuid", provide(t, next, "node").UUID(), num(1))
-	equal(t, "generation", provide(t, next, "node").Generation(), provide(t, s, "host").Generation())
+	next := mustApply(t, s, RenameProvider{ByName("host"), "node"})
+	equal(t, "uuid", mustFind(t, next, "node").UUID(), testUUID(1))
+	equal(t, "generation", mustFind(t, next, "node").Generation(), mustFind(t, s, "host").Generation())
 	if _, ok := next.Find(ByName("host")); ok {
 		t.Error("the old name is still known")
 	}
 	next, effect := apply(t, next, RenameProvider{ByName("node"), "node"})
 	equal(t, "effect of a rename to the same name", effect, Effect{})
-	next = grow(t, next, // a swap, with a name between
+	next = mustApply(t, next, // a swap, with a name between
 		RenameProvider{ByName("numa0"), "x"}, RenameProvider{ByName("numa1"), "numa0"}, RenameProvider{ByName("x"), "numa1"})
-	equal(t, "uuid", provide(t, next, "numa0").UUID(), num(3))
+	equal(t, "uuid", mustFind(t, next, "numa0").UUID(), testUUID(3))
 }
 
 func TestMoveProvider(t *testing.T) {
@@ -155,14 +155,14 @@ func TestMoveProvider(t *testing.T) {
 		{"a root to where it is", "host", "", "host host host host storage"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			next := grow(t, s, MoveProvider{ByName(c.child), ByName(c.parent)})
+			next := mustApply(t, s, MoveProvider{ByName(c.child), ByName(c.parent)})
 			var roots []string
 			for _, name := range names {
-				roots = append(roots, provide(t, next, name).Root().Name())
+				roots = append(roots, mustFind(t, next, name).Root().Name())
 			}
 			equal(t, "roots", strings.Join(roots, " "), c.roots)
-			gained(t, s, next, names, 0, 0, 0, 0, 0)
-			moved := provide(t, next, c.child)
+			checkGenerationDeltas(t, s, next, names, 0, 0, 0, 0, 0)
+			moved := mustFind(t, next, c.child)
 			parent, ok := moved.Parent()
 			if ok != (c.parent != "") || ok && parent.Name() != c.parent {
 				t.Errorf("the parent is not %q", c.parent)
@@ -171,7 +171,7 @@ func TestMoveProvider(t *testing.T) {
 	}
 }
 
-func TestMoveTouchesWhatItWrites(t *testing.T) {
+func TestMoveProviderEffect(t *testing.T) {
 	_, effect := apply(t, sample(t), MoveProvider{ByName("numa0"), ByName("storage")})
 	equal(t, "touched", len(effect.Providers), 2) // numa0 and nic, whose root follows
 	_, effect = apply(t, sample(t), MoveProvider{ByName("numa0"), ByName("numa1")})

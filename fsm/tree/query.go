@@ -6,8 +6,8 @@ import (
 	"slices"
 )
 
-// Provider is a provider of one state: a small handle, valid as long as
-// needed. The zero Provider is not usable.
+// Provider is a read-only handle to a provider in one state. It never becomes invalid. The zero
+// Provider is not usable.
 type Provider struct {
 	s *State
 	r *provider
@@ -25,17 +25,16 @@ func (p Provider) UUID() UUID { return p.r.uuid }
 // Name is the provider's unique name.
 func (p Provider) Name() string { return p.r.name }
 
-// Generation counts the changes of what the provider has.
+// Generation returns the provider's version, which grows when its contents or allocations change.
 func (p Provider) Generation() uint64 { return p.r.generation }
 
-// CreatedAt and UpdatedAt are the times of the first and last transaction that
-// wrote the record.
+// CreatedAt returns the time of the transaction that created the provider.
 func (p Provider) CreatedAt() Time { return p.r.created }
 
 // UpdatedAt is the time of the last transaction that wrote the record.
 func (p Provider) UpdatedAt() Time { return p.r.updated }
 
-// Number is the provider's place in the order of creation.
+// Number returns the provider's sequence number, assigned at creation.
 func (p Provider) Number() uint32 { return p.r.number }
 
 // Parent returns the provider above, or false for a root.
@@ -53,7 +52,7 @@ func (p Provider) IsRoot() bool { return p.r.parent == 0 }
 // Children are the providers directly below, in order of creation.
 func (p Provider) Children() iter.Seq[Provider] {
 	return func(yield func(Provider) bool) {
-		seconds(&p.s.children, p.r.number, func(n uint32) bool {
+		eachSecond(&p.s.children, p.r.number, func(n uint32) bool {
 			return yield(Provider{p.s, p.s.record(n)})
 		})
 	}
@@ -117,7 +116,7 @@ func (p Provider) HasTrait(name string) bool {
 // Aggregates are the provider's aggregates, sorted.
 func (p Provider) Aggregates() []UUID { return slices.Clone(p.r.aggregates) }
 
-// AggregateName is what an aggregate is called; empty where it has no name.
+// AggregateName returns the name of an aggregate, or "" if it has none.
 func (p Provider) AggregateName(aggregate UUID) string { return p.s.NameOf(OfAggregate, aggregate) }
 
 // InAggregate reports whether the provider is a member of the aggregate.
@@ -167,8 +166,8 @@ func sortedSet[T comparable](list []T, order func(a, b T) int) []T {
 	return slices.Compact(slices.SortedFunc(slices.Values(list), order))
 }
 
-// TreeShares reports whether the tree that the provider belongs to has one
-// with inventory of the class that it shares with other trees.
+// TreeShares reports whether the provider's tree contains a sharing provider with inventory of the
+// class.
 func (p Provider) TreeShares(class string) bool {
 	for _, member := range p.Root().Subtree() {
 		if _, ok := member.Inventory(class); ok && member.HasTrait(sharingTrait) {
@@ -178,8 +177,8 @@ func (p Provider) TreeShares(class string) bool {
 	return false
 }
 
-// Claims are the consumers with allocations on the provider, by UUID, from the
-// one after the given UUID on.
+// Claims iterates over the consumers with allocations on the provider, in UUID order, starting after
+// the given UUID.
 func (p Provider) Claims(after UUID) iter.Seq[Consumer] {
 	return func(yield func(Consumer) bool) {
 		p.s.claims.Ascend(claimKey{p.r.number, after}, func(k claimKey, _ struct{}) bool {
@@ -195,8 +194,8 @@ func (p Provider) Claims(after UUID) iter.Seq[Consumer] {
 	}
 }
 
-// Providers are all providers in order of creation, from the one after the
-// given number on (0: from the start).
+// Providers iterates over all providers in order of creation, starting after the given number (0 for
+// all).
 func (s *State) Providers(after uint32) iter.Seq[Provider] {
 	return func(yield func(Provider) bool) {
 		s.providers.ascend(after, func(n uint32, r *provider) bool {
@@ -205,8 +204,7 @@ func (s *State) Providers(after uint32) iter.Seq[Provider] {
 	}
 }
 
-// Roots are the providers without a parent, in order of creation, from the one
-// after the given number on.
+// Roots iterates over the root providers in order of creation, starting after the given number.
 func (s *State) Roots(after uint32) iter.Seq[Provider] {
 	return func(yield func(Provider) bool) {
 		s.children.ascend(pairOf(0, after), func(p pair, _ struct{}) bool {
@@ -218,14 +216,14 @@ func (s *State) Roots(after uint32) iter.Seq[Provider] {
 	}
 }
 
-// ProvidersWithTrait are the providers that have the trait, in order of
-// creation, from the one after the given number on.
+// ProvidersWithTrait iterates over the providers with the trait in order of creation, starting after
+// the given number.
 func (s *State) ProvidersWithTrait(name string, after uint32) iter.Seq[Provider] {
 	return s.indexed(&s.traits, &s.byTrait, name, after)
 }
 
-// ProvidersWithClass are the providers that have an inventory or a device of
-// the class, in order of creation, from the one after the given number on.
+// ProvidersWithClass iterates over the providers with an inventory or device of the class in order of
+// creation, starting after the given number.
 func (s *State) ProvidersWithClass(name string, after uint32) iter.Seq[Provider] {
 	return s.indexed(&s.classes, &s.byClass, name, after)
 }
@@ -245,8 +243,8 @@ func (s *State) indexed(v *vocabulary, t *table[pair, struct{}], name string, af
 	}
 }
 
-// ProvidersInAggregate are the members of the aggregate, in order of creation,
-// from the one after the given number on.
+// ProvidersInAggregate iterates over the aggregate's members in order of creation, starting after the
+// given number.
 func (s *State) ProvidersInAggregate(a UUID, after uint32) iter.Seq[Provider] {
 	return func(yield func(Provider) bool) {
 		s.byAggregate.ascend(aggregateKey{a, after}, func(k aggregateKey, _ struct{}) bool {
@@ -258,7 +256,7 @@ func (s *State) ProvidersInAggregate(a UUID, after uint32) iter.Seq[Provider] {
 	}
 }
 
-// Consumer is a consumer of one state: a small handle.
+// Consumer is a read-only handle to a consumer in one state.
 type Consumer struct {
 	s    *State
 	r    *consumer
@@ -271,7 +269,7 @@ func (s *State) FindConsumer(uuid UUID) (Consumer, bool) {
 	return Consumer{s, c, uuid}, ok
 }
 
-// Consumers are all consumers by UUID, from the one after the given on.
+// Consumers iterates over all consumers in UUID order, starting after the given UUID.
 func (s *State) Consumers(after UUID) iter.Seq[Consumer] {
 	return func(yield func(Consumer) bool) {
 		s.consumers.Ascend(after, func(uuid UUID, c *consumer) bool {
@@ -283,7 +281,7 @@ func (s *State) Consumers(after UUID) iter.Seq[Consumer] {
 // UUID is the consumer's identity.
 func (c Consumer) UUID() UUID { return c.uuid }
 
-// Name is what the consumer is called; empty where it has no name.
+// Name returns the consumer's name, or "" if it has none.
 func (c Consumer) Name() string { return c.s.NameOf(OfConsumer, c.uuid) }
 
 // Project is the project the consumer belongs to; empty when none was given.

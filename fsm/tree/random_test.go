@@ -5,32 +5,32 @@ import (
 	"slices"
 )
 
-// chance makes random transactions over a small world, so that they meet.
-// Choices look at a state, so that most are good; each is bad now and then.
-type chance struct {
+// generator makes random transactions over a small set of names, so that they interact. It consults a
+// state to make most of them valid, and sometimes makes invalid ones.
+type generator struct {
 	*rand.Rand
 	s         *State // what to choose from
 	providers []Provider
 	consumers []Consumer
 	fresh     int  // the last UUID made for a new provider
-	union     bool // a set that may count a provider twice was told
-	ending    UUID // a consumer that was claimed for to end
+	union     bool // whether a set with possible duplicates was given to a Narrowing
+	ending    UUID // the consumer for the next SetHold
 }
 
-// look makes the choices to come fit the state.
-func (c *chance) look(s *State) {
+// setState selects the state from which later values are chosen.
+func (c *generator) setState(s *State) {
 	c.s = s
 	c.providers, c.consumers = slices.Collect(s.Providers(0)), slices.Collect(s.Consumers(UUID{}))
 }
 
-func newChance(seed uint64) *chance {
-	return &chance{Rand: rand.New(rand.NewPCG(seed, 1)), fresh: 1000}
+func newGenerator(seed uint64) *generator {
+	return &generator{Rand: rand.New(rand.NewPCG(seed, 1)), fresh: 1000}
 }
 
-func pick[T any](c *chance, list ...T) T { return list[c.IntN(len(list))] }
+func pick[T any](c *generator, list ...T) T { return list[c.IntN(len(list))] }
 
-// some is up to n of what f makes, seldom none.
-func some[T any](c *chance, n int, f func() T) []T {
+// some returns up to n results of f, rarely none.
+func some[T any](c *generator, n int, f func() T) []T {
 	var all []T
 	count := 1 + c.IntN(n)
 	if c.rarely(10) {
@@ -42,8 +42,8 @@ func some[T any](c *chance, n int, f func() T) []T {
 	return all
 }
 
-// distinct leaves the first of each key, most often.
-func distinct[T any, K comparable](c *chance, list []T, key func(T) K) []T {
+// distinct usually removes elements with duplicate keys.
+func distinct[T any, K comparable](c *generator, list []T, key func(T) K) []T {
 	if c.rarely(12) {
 		return list
 	}
@@ -57,17 +57,17 @@ func distinct[T any, K comparable](c *chance, list []T, key func(T) K) []T {
 }
 
 // rarely is true once in n.
-func (c *chance) rarely(n int) bool { return c.IntN(n) == 0 }
+func (c *generator) rarely(n int) bool { return c.IntN(n) == 0 }
 
-func (c *chance) name() string {
+func (c *generator) name() string {
 	if c.rarely(40) {
 		return ""
 	}
 	return pick(c, "a", "b", "c", "d", "e", "f", "g", "h", "i", "j", "k", "l", "m", "n", "o", "p")
 }
 
-// newName is most often one that is free.
-func (c *chance) newName() string {
+// newName returns a name that is usually unused.
+func (c *generator) newName() string {
 	for !c.rarely(8) {
 		name := c.name()
 		if _, taken := c.s.Find(ByName(name)); !taken {
@@ -77,7 +77,7 @@ func (c *chance) newName() string {
 	return c.name()
 }
 
-func (c *chance) ref() Ref {
+func (c *generator) ref() Ref {
 	switch {
 	case !c.rarely(6) && len(c.providers) > 0:
 		p := pick(c, c.providers...)
@@ -92,33 +92,33 @@ func (c *chance) ref() Ref {
 	return ByName(c.name())
 }
 
-// uuid is one that a provider may have.
-func (c *chance) uuid() UUID {
+// uuid returns a UUID that may belong to a provider.
+func (c *generator) uuid() UUID {
 	if c.rarely(60) {
 		return UUID{}
 	}
 	if len(c.providers) > 0 && !c.rarely(3) {
 		return pick(c, c.providers...).UUID()
 	}
-	return num(max(1001, c.fresh-c.IntN(12)))
+	return testUUID(max(1001, c.fresh-c.IntN(12)))
 }
 
-func (c *chance) newUUID() UUID {
+func (c *generator) newUUID() UUID {
 	if c.rarely(30) {
 		return c.uuid()
 	}
 	c.fresh++
-	return num(c.fresh)
+	return testUUID(c.fresh)
 }
 
-func (c *chance) parent() Ref {
+func (c *generator) parent() Ref {
 	if c.rarely(3) {
 		return Ref{}
 	}
 	return c.ref()
 }
 
-func (c *chance) class() string {
+func (c *generator) class() string {
 	if c.rarely(60) {
 		return "CUSTOM_UNKNOWN"
 	}
@@ -129,14 +129,14 @@ func (c *chance) class() string {
 	return class
 }
 
-func (c *chance) custom() string {
+func (c *generator) custom() string {
 	if c.rarely(12) {
 		return pick(c, "VCPU", "HW_NUMA_ROOT", "GOLD", "")
 	}
 	return pick(c, "CUSTOM_A", "CUSTOM_B", "CUSTOM_C", "CUSTOM_D")
 }
 
-func (c *chance) trait() string {
+func (c *generator) trait() string {
 	if c.rarely(30) {
 		return "CUSTOM_UNKNOWN"
 	}
@@ -150,14 +150,14 @@ func (c *chance) trait() string {
 	return trait
 }
 
-func (c *chance) aggregate() UUID {
+func (c *generator) aggregate() UUID {
 	if c.rarely(40) {
 		return UUID{}
 	}
-	return num(500 + c.IntN(4))
+	return testUUID(500 + c.IntN(4))
 }
 
-func (c *chance) device() Device {
+func (c *generator) device() Device {
 	identifier := pick(c, "x", "y", "z")
 	if c.rarely(40) {
 		identifier = ""
@@ -165,7 +165,7 @@ func (c *chance) device() Device {
 	return Device{c.class(), identifier, pick(c, "", "", "m")}
 }
 
-func (c *chance) inventory() InventoryOf {
+func (c *generator) inventory() InventoryOf {
 	i := inv(c.class(), int64(1+c.IntN(20)), ratio(pick(c, 1, 1, 1, 1.5, 0.5, 2)))
 	switch c.IntN(12) {
 	case 0:
@@ -178,36 +178,36 @@ func (c *chance) inventory() InventoryOf {
 	return i
 }
 
-func (c *chance) inventories() []InventoryOf {
+func (c *generator) inventories() []InventoryOf {
 	return distinct(c, some(c, 3, c.inventory), func(i InventoryOf) string { return i.Class })
 }
 
-func (c *chance) devices(n int) []Device {
+func (c *generator) devices(n int) []Device {
 	return distinct(c, some(c, n, c.device), func(d Device) string { return d.Class + d.Identifier })
 }
 
-func (c *chance) consumer() UUID {
+func (c *generator) consumer() UUID {
 	if c.rarely(60) {
 		return UUID{}
 	}
-	return num(101 + c.IntN(6))
+	return testUUID(101 + c.IntN(6))
 }
 
-func (c *chance) knownConsumer() UUID {
+func (c *generator) knownConsumer() UUID {
 	if len(c.consumers) > 0 && !c.rarely(8) {
 		return pick(c, c.consumers...).UUID()
 	}
 	return c.consumer()
 }
 
-func (c *chance) claim() ConsumerClaim {
+func (c *generator) claim() ConsumerClaim {
 	claim := ConsumerClaim{Consumer: c.consumer(), Project: pick(c, "", "p", "q"), User: pick(c, "", "u"), Type: pick(c, "", "T")}
 	claim.Allocations = some(c, 2, c.allocation)
 	return claim
 }
 
-// allocation is most often of an inventory that is there.
-func (c *chance) allocation() AllocationOf {
+// allocation returns an allocation, usually of an existing inventory.
+func (c *generator) allocation() AllocationOf {
 	if !c.rarely(10) && len(c.providers) > 0 {
 		for range 20 {
 			p := pick(c, c.providers...)
@@ -220,16 +220,16 @@ func (c *chance) allocation() AllocationOf {
 	return AllocationOf{c.ref(), c.class(), int64(c.IntN(6))}
 }
 
-func (c *chance) claims(n int) []ConsumerClaim {
+func (c *generator) claims(n int) []ConsumerClaim {
 	return distinct(c, some(c, n, c.claim), func(k ConsumerClaim) UUID { return k.Consumer })
 }
 
-func (c *chance) populated() PopulateProvider {
+func (c *generator) populated() PopulateProvider {
 	p := PopulateProvider{NewUUID: c.newUUID(), Name: pick(c, c.name(), c.newName()), Parent: c.parent()}
 	if c.rarely(3) {
 		p.UUID = c.uuid()
 	}
-	if c.rarely(3) && len(c.providers) > 0 { // as it is
+	if c.rarely(3) && len(c.providers) > 0 { // an existing provider
 		old := pick(c, c.providers...)
 		p.UUID, p.Name = old.UUID(), old.Name()
 		if parent, ok := old.Parent(); ok {
@@ -251,14 +251,14 @@ func (c *chance) populated() PopulateProvider {
 	return p
 }
 
-// claimThatEnds is a claim for a SetHold to come: only what is new can get an end.
-func (c *chance) claimThatEnds() Op {
+// claimForHold returns a claim for a later SetHold, since only a new claim can get a hold.
+func (c *generator) claimForHold() Op {
 	c.ending = c.consumer()
 	return Claim{[]ConsumerClaim{{Consumer: c.ending, Allocations: []AllocationOf{c.allocation()}}}}
 }
 
-// endedHold is most often one that is there.
-func (c *chance) endedHold() EndedHold {
+// endedHold usually refers to an existing hold.
+func (c *generator) endedHold() EndedHold {
 	for consumer, h := range c.s.Holds(UUID{}) {
 		if !c.rarely(3) {
 			return EndedHold{consumer, h.Revision}
@@ -267,11 +267,11 @@ func (c *chance) endedHold() EndedHold {
 	return EndedHold{c.knownConsumer(), uint64(c.IntN(20))}
 }
 
-func (c *chance) change() ChangeMode { return pick(c, Set, Add, Remove) }
+func (c *generator) change() ChangeMode { return pick(c, Set, Add, Remove) }
 
-func (c *chance) generation(of UUID) Generation { return Generation{of, uint64(c.IntN(20))} }
+func (c *generator) generation(of UUID) Generation { return Generation{of, uint64(c.IntN(20))} }
 
-func (c *chance) op() Op {
+func (c *generator) op() Op {
 	switch c.IntN(37) {
 	case 0, 1, 2, 3:
 		return CreateProvider{c.newUUID(), c.newName(), c.parent()}
@@ -312,7 +312,7 @@ func (c *chance) op() Op {
 		return CordonProvider{c.ref(), pick(c, "", "fan", "power"), pick(c, "", "ann"), Time(c.IntN(2))}
 	case 32:
 		return pick[Op](c, SetHold{Consumer: c.knownConsumer(), Lease: pick[uint32](c, 0, 4, 5, 30, 600, 601)},
-			SetHold{c.knownConsumer(), pick[int64](c, 0, 1, second, holdMax+1), pick[uint32](c, 0, 0, 5)}, c.claimThatEnds())
+			SetHold{c.knownConsumer(), pick[int64](c, 0, 1, second, maxHold+1), pick[uint32](c, 0, 0, 5)}, c.claimForHold())
 	case 33:
 		return EndHolds{some(c, 3, c.endedHold)}
 	case 34, 35:
@@ -334,7 +334,7 @@ func (c *chance) op() Op {
 	return pick[Op](c, RemoveResourceClass{c.custom()}, RemoveTrait{c.custom()})
 }
 
-func (c *chance) precondition(revision uint64) Precondition {
+func (c *generator) precondition(revision uint64) Precondition {
 	if c.rarely(2) && len(c.providers) > 0 {
 		p := pick(c, c.providers...)
 		return Precondition{Kind: ProviderGeneration, Provider: ByName(p.Name()), Value: p.Generation()}
@@ -346,8 +346,8 @@ func (c *chance) precondition(revision uint64) Precondition {
 }
 
 // txn is a transaction for the state.
-func (c *chance) txn(s *State) Txn {
-	c.look(s)
+func (c *generator) txn(s *State) Txn {
+	c.setState(s)
 	txn := Txn{Ops: []Op{c.op()}}
 	if c.ending != (UUID{}) {
 		txn.Ops = append(txn.Ops, pick(c, SetHold{Consumer: c.ending, Lease: 30}, SetHold{Consumer: c.ending, For: second}))

@@ -2,9 +2,8 @@ package tree
 
 import "iter"
 
-// The records below are the canonical content of a state: what snapshots and
-// digests are made of, in a fixed order, indexes left out. Package fsm gives
-// them their bytes.
+// The records below are the canonical content of a state, without indexes and in a fixed order. Package
+// fsm encodes them in snapshots and digests.
 
 // Meta is what a state holds besides its records.
 type Meta struct {
@@ -63,8 +62,8 @@ type AllocationRecord struct {
 	Amount          int64
 }
 
-// GoneRecord is the generation that a deleted provider or consumer had. Newer tells
-// those that are remembered longer.
+// GoneRecord is a tombstone: the last generation of a deleted provider or consumer. Newer is set for
+// tombstones in the more recent of the two tables, which is retained longer.
 type GoneRecord struct {
 	Newer      bool
 	UUID       UUID
@@ -122,22 +121,22 @@ func (s *State) ConsumerRecords() iter.Seq[ConsumerRecord] {
 			for _, a := range c.allocations {
 				allocations = append(allocations, AllocationRecord{a.provider, a.class, a.amount})
 			}
-			whose := c.owner
+			o := c.owner
 			return yield(ConsumerRecord{
-				uuid, whose.project, whose.user, whose.kind, c.generation, c.created, c.updated, allocations,
+				uuid, o.project, o.user, o.kind, c.generation, c.created, c.updated, allocations,
 			})
 		})
 	}
 }
 
-// GoneProviderRecords are the deleted providers that are remembered, the older ones
-// first, each by UUID.
-func (s *State) GoneProviderRecords() iter.Seq[GoneRecord] { return s.goneProviders.records() }
+// GoneProviderRecords iterates over the provider tombstones: first the older table, then the newer,
+// each in UUID order.
+func (s *State) GoneProviderRecords() iter.Seq[GoneRecord] { return s.deletedProviders.records() }
 
-// GoneConsumerRecords are the deleted consumers in the same order.
-func (s *State) GoneConsumerRecords() iter.Seq[GoneRecord] { return s.goneConsumers.records() }
+// GoneConsumerRecords is like GoneProviderRecords for consumers.
+func (s *State) GoneConsumerRecords() iter.Seq[GoneRecord] { return s.deletedConsumers.records() }
 
-func (g *gone) records() iter.Seq[GoneRecord] {
+func (g *tombstones) records() iter.Seq[GoneRecord] {
 	return func(yield func(GoneRecord) bool) {
 		more := true
 		for _, newer := range [...]bool{false, true} {
@@ -156,9 +155,8 @@ func (g *gone) records() iter.Seq[GoneRecord] {
 	}
 }
 
-// Renumbered is the state with another revision, and with the generations that the
-// function returns: for each provider and consumer, there or deleted, by what it is
-// called.
+// Renumbered returns a copy of the state with a new revision and new generations. It calls generation
+// for each provider, consumer and tombstone; what names the kind of record.
 func (s *State) Renumbered(revision uint64, generation func(what string, of Generation) uint64) (*State, error) {
 	meta := s.Meta()
 	meta.Revision = revision
@@ -170,7 +168,7 @@ func (s *State) Renumbered(revision uint64, generation func(what string, of Gene
 		b.AddTrait(r)
 	}
 	for r := range s.ProviderRecords() {
-		if last, known := s.goneProviders.last(r.UUID); known { // made again: its first change would do this
+		if last, known := s.deletedProviders.lastGeneration(r.UUID); known { // recreated: skip the used generations, as its first change would
 			r.Generation = last + 1
 		}
 		r.Generation = generation("provider", Generation{r.UUID, r.Generation})
@@ -181,7 +179,7 @@ func (s *State) Renumbered(revision uint64, generation func(what string, of Gene
 		b.AddConsumer(r)
 	}
 	for r := range s.GoneProviderRecords() {
-		if s.madeAgain(r.UUID) {
+		if s.isRecreated(r.UUID) {
 			continue
 		}
 		r.Generation = generation("deleted provider", Generation{r.UUID, r.Generation})

@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-// records are the content of a state, to be changed and built again.
+// records is the content of a state, for tests to modify and rebuild.
 type records struct {
 	meta      Meta
 	classes   []TermRecord
@@ -85,13 +85,13 @@ func TestRecordsRoundTrip(t *testing.T) {
 	for name, s := range map[string]*State{
 		"new":    New(),
 		"sample": sample(t),
-		"without the first numbers": grow(t, sample(t), Release{[]UUID{num(guest), num(tunnel)}},
+		"without the first numbers": mustApply(t, sample(t), Release{[]UUID{testUUID(guest), testUUID(tunnel)}},
 			RemoveProvider{ByName("host"), true}, RemoveResourceClass{"CUSTOM_PORT"}, RemoveTrait{"CUSTOM_RACK"}),
-		"with deleted records": grow(t, sample(t).WithRules(RulesSecond), Release{[]UUID{num(guest), num(tunnel)}}, RemoveProvider{ByName("host"), true}),
-		"with cordons":         grow(t, sample(t), CordonProvider{Provider: ByName("host"), Reason: "fan", By: "ann"}, CordonProvider{Provider: ByName("nic")}),
-		"with holds":           grow(t, sample(t), take(absent, of("numa1", "VCPU", 1)), take(198, of("numa1", "VCPU", 1)), lease(absent, 30), lasts(198, 60)),
-		"with pulses":          grow(t, sample(t), SetPulses{[]PulseOf{pulse(1, 60, 0), pulse(5, 10, now)}}),
-		"with limits":          grow(t, sample(t), SetLimit{"project", "VCPU", 1}, SetLimit{"project", "DISK_GB", 100}, SetLimit{"other", "VCPU", 0}),
+		"with deleted records": mustApply(t, sample(t).WithRules(RulesSecond), Release{[]UUID{testUUID(guest), testUUID(tunnel)}}, RemoveProvider{ByName("host"), true}),
+		"with cordons":         mustApply(t, sample(t), CordonProvider{Provider: ByName("host"), Reason: "fan", By: "ann"}, CordonProvider{Provider: ByName("nic")}),
+		"with holds":           mustApply(t, sample(t), claimOp(absent, alloc("numa1", "VCPU", 1)), claimOp(198, alloc("numa1", "VCPU", 1)), lease(absent, 30), holdFor(198, 60)),
+		"with pulses":          mustApply(t, sample(t), SetPulses{[]PulseOf{pulse(1, 60, 0), pulse(5, 10, now)}}),
+		"with limits":          mustApply(t, sample(t), SetLimit{"project", "VCPU", 1}, SetLimit{"project", "DISK_GB", 100}, SetLimit{"other", "VCPU", 0}),
 	} {
 		t.Run(name, func(t *testing.T) {
 			r := recordsOf(s)
@@ -105,7 +105,7 @@ func TestRecordsRoundTrip(t *testing.T) {
 			if got, want := dump(back), dump(s); got != want {
 				t.Errorf("back from records:\n%s\nwant:\n%s", got, want)
 			}
-			// It goes on like the original, and shares nothing with the records.
+			// The rebuilt state behaves like the original and shares no memory with the records.
 			for _, p := range r.providers {
 				clear(p.Inventories)
 				clear(p.Traits)
@@ -116,14 +116,14 @@ func TestRecordsRoundTrip(t *testing.T) {
 				clear(c.Allocations)
 			}
 			more := []Op{create(50, "more", ""), CreateTrait{"CUSTOM_MORE"}, CreateResourceClass{"CUSTOM_MORE"}}
-			if got, want := dump(grow(t, back, more...)), dump(grow(t, s, more...)); got != want {
+			if got, want := dump(mustApply(t, back, more...)), dump(mustApply(t, s, more...)); got != want {
 				t.Errorf("after one more transaction:\n%s\nwant:\n%s", got, want)
 			}
 		})
 	}
 }
 
-func TestBuildRefuses(t *testing.T) {
+func TestBuildRejectsInvalidRecords(t *testing.T) {
 	for _, c := range []struct {
 		name string
 		harm func(*records)
@@ -186,18 +186,18 @@ func named(name string) func(TermRecord) bool {
 	return func(r TermRecord) bool { return r.Name == name }
 }
 
-func TestRecordsCanBeLeftEarly(t *testing.T) {
+func TestRecordIteratorsStopEarly(t *testing.T) {
 	s := sample(t)
 	for name, n := range map[string]int{
-		"classes": taken(s.ClassRecords()), "traits": taken(s.TraitRecords()),
-		"providers": taken(s.ProviderRecords()), "consumers": taken(s.ConsumerRecords()),
+		"classes": countUntilBreak(s.ClassRecords()), "traits": countUntilBreak(s.TraitRecords()),
+		"providers": countUntilBreak(s.ProviderRecords()), "consumers": countUntilBreak(s.ConsumerRecords()),
 	} {
 		equal(t, name, n, 1)
 	}
 }
 
-// taken counts what a loop sees that ends after the first.
-func taken[T any](all iter.Seq[T]) (n int) {
+// countUntilBreak counts the iterations of a loop that breaks after the first.
+func countUntilBreak[T any](all iter.Seq[T]) (n int) {
 	for range all {
 		n++
 		break

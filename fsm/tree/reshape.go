@@ -26,15 +26,14 @@ func (o Reshape) targets(visit visitor) {
 }
 
 func (o Reshape) summary() string {
-	return count(len(o.Inventories), "providers, ") + count(len(o.Consumers), "consumers")
+	return formatCount(len(o.Inventories), "providers, ") + formatCount(len(o.Consumers), "consumers")
 }
 
-// apply of a reshape works in three moves, like the generations it counts: the
-// new inventories are joined to the old ones, so that both the old and the new
-// allocations fit; the allocations move; the inventories that are no longer
-// given go. What is checked is the end: every amount and capacity against the
-// new inventories, and nothing in use lost. By the third rules its allocations have
-// to suit the units of the inventories that it gives, also where use does not grow.
+// apply works in three steps, each of which increments generations. It merges the new inventories with
+// the old ones, so that both old and new allocations fit; moves the allocations; and removes the
+// omitted inventories. Only the final result is validated: amounts and capacity against the new
+// inventories, and that no inventory in use is lost. From RulesThird on, allocations must satisfy the
+// units of the given inventories even if usage does not grow.
 func (o Reshape) apply(d *draft) error {
 	if len(o.Inventories) == 0 && len(o.Consumers) == 0 {
 		return invalid("inventories", "a reshape needs inventories or consumers")
@@ -48,7 +47,7 @@ func (o Reshape) apply(d *draft) error {
 	given := make(map[uint32][]inventory, len(o.Inventories))
 	for _, r := range o.Inventories {
 		path := "inventories." + r.Provider.String()
-		p, err := d.need(path, r.Provider)
+		p, err := d.requireProvider(path, r.Provider)
 		if err != nil {
 			return err
 		}
@@ -85,7 +84,7 @@ func (o Reshape) apply(d *draft) error {
 			return err
 		}
 		for i := range plan.usages {
-			// Judge by the final usage below, whatever this change was.
+			// checkReshaped checks the final usage of the classes that grew.
 			plan.usages[i].delta = max(plan.usages[i].delta, 0)
 		}
 		if err := d.checkReshaped(plan.usages); err != nil {
@@ -112,8 +111,8 @@ func (d *draft) checkReshaped(usages []usage) error {
 		at, _ := p.inventoryOf(u.class)
 		inv := p.inventories[at]
 		if capacity := inv.capacity(); inv.used > capacity {
-			return refuse(CodeCapacityExceeded, "provider %s has a capacity of %d %s; %d would be used",
-				p.name, capacity, d.classes.name(u.class), inv.used).at(d.fieldOf(u)).about(p)
+			return reject(CodeCapacityExceeded, "provider %s has a capacity of %d %s; %d would be used",
+				p.name, capacity, d.classes.name(u.class), inv.used).withField(d.fieldOf(u)).withProvider(p)
 		}
 	}
 	return nil

@@ -9,8 +9,7 @@ import (
 	"testing"
 )
 
-// The tests of this file count steps, which is what a transaction writes, and
-// not time.
+// These tests measure cost in steps (writes), not in time.
 
 // star is a root "top" with n children, and a root "other".
 func star(t testing.TB, n int) *State {
@@ -19,7 +18,7 @@ func star(t testing.TB, n int) *State {
 	for i := range n {
 		ops = append(ops, create(i+3, fmt.Sprint("child", i), "top"))
 	}
-	return grow(t, New(), ops...)
+	return mustApply(t, New(), ops...)
 }
 
 // chain is a root "top" with n descendants, each below the one before, and a
@@ -33,7 +32,7 @@ func chain(t testing.TB, n int) *State {
 		ops = append(ops, create(i+3, name, above))
 		above = name
 	}
-	return grow(t, New(), ops...)
+	return mustApply(t, New(), ops...)
 }
 
 // steps counts what a transaction writes.
@@ -58,7 +57,7 @@ func TestStepsWithManyChildren(t *testing.T) {
 		create(many+9, "x", "top"), RenameProvider{ByName("top"), "x"}, RenameProvider{ByName("child7"), "x"},
 		setInventories("top", inv("VCPU", 8)), ChangeTraits{Add, ByName("top"), []string{"HW_NUMA_ROOT"}},
 		MoveProvider{ByName("child7"), ByName("")}, MoveProvider{ByName("child7"), ByName("child8")},
-		RemoveProvider{Provider: ByName("child7")}, populate(node(many+9, "x", "top")), populate(known(10, "child7", "top")),
+		RemoveProvider{Provider: ByName("child7")}, populate(nodeByName(many+9, "x", "top")), populate(nodeByUUID(10, "child7", "top")),
 	} {
 		if few, lots := steps(t, small, op), steps(t, large, op); few != lots {
 			t.Errorf("%s takes %d steps among 10 children, %d among %d", op.Kind(), few, lots, many)
@@ -66,8 +65,8 @@ func TestStepsWithManyChildren(t *testing.T) {
 	}
 }
 
-// What has to touch each of n providers takes so many steps a provider, no
-// matter how many there are and how deep they hang.
+// An operation on a whole tree takes a constant number of steps per provider, regardless of size and
+// depth.
 func TestStepsOfWholeTrees(t *testing.T) {
 	for name, grown := range map[string]func(testing.TB, int) *State{"star": star, "chain": chain} {
 		const n = 100
@@ -75,7 +74,7 @@ func TestStepsOfWholeTrees(t *testing.T) {
 		for _, op := range []Op{
 			MoveProvider{ByName("top"), ByName("other")},
 			RemoveProvider{ByName("top"), true},
-			populate(known(1, "top", "other")), // all others go
+			populate(nodeByUUID(1, "top", "other")), // removes all others
 		} {
 			few, lots := steps(t, small, op), steps(t, large, op)
 			each := (steps(t, double, op) - few) / n
@@ -118,7 +117,7 @@ func TestStepsOfPopulate(t *testing.T) {
 			if later {
 				parent = second
 			}
-			all[i] = known(i+1, fmt.Sprint("p", i), fmt.Sprint("p", parent))
+			all[i] = nodeByUUID(i+1, fmt.Sprint("p", i), fmt.Sprint("p", parent))
 		}
 		all[0].Parent = Ref{}
 		return all
@@ -132,7 +131,7 @@ func TestStepsOfPopulate(t *testing.T) {
 					sort(second)
 					s := New()
 					first = steps(t, s, Populate{given})
-					s = grow(t, s, Populate{given})
+					s = mustApply(t, s, Populate{given})
 					again = steps(t, s, Populate{given})
 					return first / n, again, steps(t, s, Populate{second}) / n
 				}
@@ -149,22 +148,22 @@ func TestStepsOfPopulate(t *testing.T) {
 	}
 }
 
-// TestLargeLists has one provider, and one consumer, with very much.
+// TestLargeLists uses one provider and one consumer with very long lists.
 func TestLargeLists(t *testing.T) {
 	const n = 20_000
 	aggregates := make([]UUID, n)
 	list := make([]Device, n)
 	for i := range n {
-		aggregates[i] = num(n - i)
+		aggregates[i] = testUUID(n - i)
 		list[i] = Device{"VGPU", fmt.Sprint(i), ""}
 	}
 	s := sample(t)
 	for _, mode := range []ChangeMode{Add, Set, Add, Remove} {
 		half := map[ChangeMode]int{Set: n, Add: n / 2, Remove: n / 2}[mode]
-		s = grow(t, s, ChangeAggregates{Mode: mode, Provider: ByName("host"), Aggregates: aggregates[:half]},
+		s = mustApply(t, s, ChangeAggregates{Mode: mode, Provider: ByName("host"), Aggregates: aggregates[:half]},
 			ChangeResources{mode, ByName("host"), list[:half]})
 	}
-	host := provide(t, s, "host")
+	host := mustFind(t, s, "host")
 	equal(t, "left", []int{len(host.Aggregates()), len(host.Devices())}, []int{n / 2, n / 2})
 
 	s = star(t, n)
@@ -173,10 +172,10 @@ func TestLargeLists(t *testing.T) {
 	for i := range n {
 		name := fmt.Sprint("child", i)
 		ops = append(ops, setInventories(name, inv("VCPU", 1)))
-		claim = append(claim, of(name, "VCPU", 1))
+		claim = append(claim, alloc(name, "VCPU", 1))
 	}
-	s = grow(t, grow(t, s, ops...), take(guest, claim...))
-	s = grow(t, s, take(guest, claim[:n/2]...))
+	s = mustApply(t, mustApply(t, s, ops...), claimOp(guest, claim...))
+	s = mustApply(t, s, claimOp(guest, claim[:n/2]...))
 	equal(t, "used", used(t, s, "child0", "VCPU"), 1)
 	equal(t, "freed", used(t, s, fmt.Sprint("child", n-1), "VCPU"), 0)
 }

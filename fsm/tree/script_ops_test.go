@@ -168,7 +168,7 @@ func (r *script) claimOf(words []string) (ConsumerClaim, error) {
 		if err != nil {
 			return c, fmt.Errorf("%q: %w", w, err)
 		}
-		c.Allocations = append(c.Allocations, of(provider, class, n))
+		c.Allocations = append(c.Allocations, alloc(provider, class, n))
 	}
 	return c, nil
 }
@@ -182,7 +182,7 @@ func (r *script) reshapeOf(kind string, lines []string) (Op, error) {
 			if err != nil {
 				return nil, err
 			}
-			o.Inventories = append(o.Inventories, becomes(words[1], list...))
+			o.Inventories = append(o.Inventories, newInventories(words[1], list...))
 		case words[0] == "claim":
 			c, err := r.claimOf(words[1:])
 			if err != nil {

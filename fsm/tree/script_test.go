@@ -70,22 +70,22 @@ func firstDifference(got, want string) (line int, a, b string) {
 type script struct {
 	s     *State
 	uuids map[string]UUID   // of providers, consumers and aggregates by name
-	names map[string]string // and back, by the UUID's text
+	names map[string]string // inverse of uuids
 	fresh int
 }
 
-// uuid is the UUID that goes by the name in the script.
+// uuid returns the UUID for a name in the script.
 func (r *script) uuid(name string) UUID {
 	u, ok := r.uuids[name]
 	if !ok {
 		r.fresh++
-		u = num(r.fresh)
+		u = testUUID(r.fresh)
 		r.uuids[name], r.names[u.String()] = u, name
 	}
 	return u
 }
 
-// run returns the script with what it prints now.
+// run returns the script with its actual output.
 func (r *script) run(text string) string {
 	var out strings.Builder
 	for block := range strings.SplitSeq(strings.TrimRight(text, "\n"), "\n\n") {
@@ -102,7 +102,7 @@ func (r *script) run(text string) string {
 // block executes the lines of a block.
 func (r *script) block(lines []string) string {
 	var txn Txn
-	var views []func() string // drawn after the transaction
+	var views []func() string // rendered after the transaction
 	for i := 0; i < len(lines); {
 		line := lines[i]
 		i++
@@ -145,13 +145,13 @@ func (r *script) block(lines []string) string {
 func (r *script) apply(txn Txn) string {
 	next, effect, err := r.s.Apply(now, txn, nil)
 	if err != nil {
-		e := err.(*Error) //nolint:errorlint,errcheck // refusals are never wrapped
-		out := r.told("refused: " + e.Error() + "\n")
+		e := err.(*Error) //nolint:errorlint,errcheck // these errors are never wrapped
+		out := r.substituteNames("refused: " + e.Error() + "\n")
 		if e.Op >= 0 {
 			out += fmt.Sprintf("  operation %d, field %s\n", e.Op, e.Field)
 		}
 		for _, c := range e.Conflicts {
-			out += r.told(fmt.Sprintf("  condition %d: %s\n", c.Precondition, c))
+			out += r.substituteNames(fmt.Sprintf("  condition %d: %s\n", c.Precondition, c))
 		}
 		return out
 	}
@@ -161,13 +161,13 @@ func (r *script) apply(txn Txn) string {
 	r.s = next
 	out := fmt.Sprintf("revision %d", next.Revision())
 	for _, g := range append(effect.Providers, effect.Consumers...) {
-		out += fmt.Sprintf(" %s@%d", r.told(g.UUID.String()), g.Generation)
+		out += fmt.Sprintf(" %s@%d", r.substituteNames(g.UUID.String()), g.Generation)
 	}
 	return out + "\n"
 }
 
-// told is a text with the script's names in place of UUIDs.
-func (r *script) told(text string) string {
+// substituteNames replaces UUIDs with the script's names.
+func (r *script) substituteNames(text string) string {
 	for u, name := range r.names { // no UUID is part of another
 		text = strings.ReplaceAll(text, u, name)
 	}

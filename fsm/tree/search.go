@@ -4,8 +4,8 @@ import (
 	"slices"
 )
 
-// What follows is for searches that look at very many providers: classes and
-// traits by number instead of name, and no copies.
+// This file has accessors for searches over many providers. They take class and trait numbers instead
+// of names, and do not copy.
 
 // ClassNumber is the number that records hold for the class.
 func (s *State) ClassNumber(name string) (uint32, bool) { return s.classes.number(name) }
@@ -13,7 +13,7 @@ func (s *State) ClassNumber(name string) (uint32, bool) { return s.classes.numbe
 // TraitNumber is the number that records hold for the trait.
 func (s *State) TraitNumber(name string) (uint32, bool) { return s.traits.number(name) }
 
-// ByNumber returns the provider with that place in the order of creation.
+// ByNumber returns the provider with the given sequence number.
 func (s *State) ByNumber(number uint32) (Provider, bool) {
 	p, ok := s.providers.get(number)
 	return Provider{s, p}, ok
@@ -25,7 +25,7 @@ func (p Provider) RootNumber() uint32 { return p.r.root }
 // ParentNumber is the number of the provider above, 0 for a root.
 func (p Provider) ParentNumber() uint32 { return p.r.parent }
 
-// ClassName is the name of the class with that number, which has to be one.
+// ClassName returns the name of a class. The number must exist.
 func (s *State) ClassName(number uint32) string { return s.classes.name(number) }
 
 // EachTrait calls f with the names of the provider's traits, in trait order.
@@ -44,7 +44,7 @@ func (p Provider) EachInventory(f func(class uint32, capacity, used int64)) {
 	}
 }
 
-// Room is what can be taken of one inventory at once. All are whole units.
+// Room is the free capacity of one inventory, with its unit constraints.
 type Room struct {
 	MinUnit, MaxUnit, StepSize int64
 	// Free is Capacity less what is used; negative after an over-commit.
@@ -56,7 +56,7 @@ func (r Room) Fits(amount int64) bool {
 	return amount >= r.MinUnit && amount <= r.MaxUnit && amount%r.StepSize == 0 && amount <= r.Free
 }
 
-// RoomOf returns the room of the inventory of a class, by the class's number.
+// RoomOf returns the provider's free capacity of the class with the given number.
 func (p Provider) RoomOf(class uint32) (Room, bool) {
 	for i := range p.r.inventories { // few: faster than a binary search
 		if inv := &p.r.inventories[i]; inv.class == class {
@@ -67,8 +67,8 @@ func (p Provider) RoomOf(class uint32) (Room, bool) {
 	return Room{}, false
 }
 
-// FreeOf tells how much of a class, by its number, the provider has free, negative after
-// an over-commit, and how much it can give in all.
+// FreeOf returns the provider's free and total capacity of the class with the given number. free is
+// negative if the inventory is overcommitted.
 func (p Provider) FreeOf(class uint32) (free, capacity int64, ok bool) {
 	for i := range p.r.inventories {
 		if inv := &p.r.inventories[i]; inv.class == class {
@@ -110,8 +110,7 @@ func (p Provider) EachAggregate(f func(UUID) bool) {
 // children, and returns the extended slice.
 func (p Provider) AppendSubtree(to []Provider) []Provider { return new(Kin).AppendSubtree(p, to) }
 
-// Index is the set of providers that one key of an index leads to. The zero
-// Index is empty.
+// Index is the set of providers under one key of an index. The zero Index is empty.
 type Index struct {
 	s    *State
 	kind indexKind
@@ -167,9 +166,8 @@ func (x Index) pairs() *table[pair, struct{}] {
 	return nil
 }
 
-// Each calls f with the numbers of the providers in order of creation, from
-// the one after the given number on (0: from the start), until f returns
-// false.
+// Each calls f with the provider numbers in ascending order, starting after the given number (0 for
+// all), until f returns false.
 func (x Index) Each(after uint32, f func(number uint32) bool) {
 	if x.kind == indexAggregate {
 		x.s.byAggregate.ascend(aggregateKey{x.agg, after}, func(k aggregateKey, _ struct{}) bool {
@@ -210,8 +208,7 @@ func (x Index) Has(number uint32) bool {
 	return has
 }
 
-// Len counts the providers without a walk over them: the cost grows with the
-// logarithm of the whole index.
+// Len returns the number of providers, in logarithmic time.
 func (x Index) Len() int {
 	if x.kind == indexAggregate {
 		m := &x.s.byAggregate.m

@@ -7,12 +7,11 @@ import (
 	"testing"
 )
 
-// What searches see by number is what queries tell by name: compared on states
-// of a random history.
-func TestSearchesSeeWhatQueriesTell(t *testing.T) {
+// The accessors by number must agree with the queries by name, on the states of a random history.
+func TestSearchAccessorsMatchQueries(t *testing.T) {
 	const seed = 5
 	t.Logf("seed %d", seed)
-	c, s := newChance(seed), New()
+	c, s := newGenerator(seed), New()
 	compared := 0
 	for i := range 600 {
 		next, _, err := s.Apply(now+Time(i), c.txn(s), nil)
@@ -23,24 +22,24 @@ func TestSearchesSeeWhatQueriesTell(t *testing.T) {
 		for _, after := range []uint32{0, uint32(c.IntN(20))} {
 			for _, name := range s.ResourceClasses() {
 				number, _ := s.ClassNumber(name)
-				compared += sameIndex(t, s.IndexOfClass(number), s.ProvidersWithClass(name, after), after)
+				compared += checkIndex(t, s.IndexOfClass(number), s.ProvidersWithClass(name, after), after)
 			}
 			for _, name := range []string{sharingTrait, "HW_NUMA_ROOT", "CUSTOM_A", "CUSTOM_B"} {
 				if number, ok := s.TraitNumber(name); ok {
-					compared += sameIndex(t, s.IndexOfTrait(number), s.ProvidersWithTrait(name, after), after)
+					compared += checkIndex(t, s.IndexOfTrait(number), s.ProvidersWithTrait(name, after), after)
 				}
 			}
 			for n := 499; n < 505; n++ {
-				compared += sameIndex(t, s.IndexOfAggregate(num(n)), s.ProvidersInAggregate(num(n), after), after)
+				compared += checkIndex(t, s.IndexOfAggregate(testUUID(n)), s.ProvidersInAggregate(testUUID(n), after), after)
 			}
-			compared += sameIndex(t, s.IndexOfRoots(), s.Roots(after), after)
+			compared += checkIndex(t, s.IndexOfRoots(), s.Roots(after), after)
 		}
 		var kin Kin
 		for p := range s.Providers(0) {
-			sameProvider(t, s, p)
+			checkProviderAccessors(t, s, p)
 			equal(t, "children", kin.AppendChildren(p, nil), slices.Collect(p.Children()))
 		}
-		compared += sameTrees(t, s, []ClassAmount{{uint32(c.IntN(3)), 1 + c.Int64N(50)}, {uint32(c.IntN(3)), 1 + c.Int64N(5)}})
+		compared += checkTreesWith(t, s, []ClassAmount{{uint32(c.IntN(3)), 1 + c.Int64N(50)}, {uint32(c.IntN(3)), 1 + c.Int64N(5)}})
 		if t.Failed() {
 			t.FailNow()
 		}
@@ -50,8 +49,8 @@ func TestSearchesSeeWhatQueriesTell(t *testing.T) {
 	}
 }
 
-// sameTrees compares TreesWith with a look at each provider, and returns how many trees it has.
-func sameTrees(t *testing.T, s *State, amounts []ClassAmount) int {
+// checkTreesWith compares TreesWith with a full scan and returns the number of trees.
+func checkTreesWith(t *testing.T, s *State, amounts []ClassAmount) int {
 	t.Helper()
 	var want []uint32
 	for root := range s.Roots(0) {
@@ -72,7 +71,7 @@ func sameTrees(t *testing.T, s *State, amounts []ClassAmount) int {
 	return len(want)
 }
 
-func sameIndex(t *testing.T, x Index, want iter.Seq[Provider], after uint32) int {
+func checkIndex(t *testing.T, x Index, want iter.Seq[Provider], after uint32) int {
 	t.Helper()
 	var got, numbers []uint32
 	x.Each(after, func(n uint32) bool { got = append(got, n); return true })
@@ -92,7 +91,7 @@ func sameIndex(t *testing.T, x Index, want iter.Seq[Provider], after uint32) int
 	return len(got)
 }
 
-func sameProvider(t *testing.T, s *State, p Provider) {
+func checkProviderAccessors(t *testing.T, s *State, p Provider) {
 	t.Helper()
 	back, ok := s.ByNumber(p.Number())
 	if !ok || back != p {
@@ -127,25 +126,25 @@ func sameProvider(t *testing.T, s *State, p Provider) {
 		}
 	}
 	equal(t, "index of one", s.IndexOfOne(p).Len(), 1)
-	sameIndex(t, s.IndexOfOne(p), func(yield func(Provider) bool) { yield(p) }, 0)
+	checkIndex(t, s.IndexOfOne(p), func(yield func(Provider) bool) { yield(p) }, 0)
 }
 
-// What fits is what a claim gets.
-func TestRoomFitsWhatCanBeClaimed(t *testing.T) {
-	s := grow(t, sample(t), setInventories("host", inv("VCPU", 1)), take(absent, of("host", "VCPU", 1)), setInventories("host", inv("VCPU", 2, reserved(2))))
+// Room.Fits is true exactly if the claim succeeds.
+func TestRoomFitsMatchesClaim(t *testing.T) {
+	s := mustApply(t, sample(t), setInventories("host", inv("VCPU", 1)), claimOp(absent, alloc("host", "VCPU", 1)), setInventories("host", inv("VCPU", 2, reserved(2))))
 	for _, c := range []struct{ provider, class string }{
 		{"numa0", "VCPU"}, {"nic", "SRIOV_NET_VF"}, {"storage", "DISK_GB"}, {"host", "VCPU"},
 	} {
 		number, _ := s.ClassNumber(c.class)
-		room, _ := provide(t, s, c.provider).RoomOf(number)
+		room, _ := mustFind(t, s, c.provider).RoomOf(number)
 		for amount := int64(1); amount < 1100; amount++ {
-			_, _, err := s.Apply(now, Txn{Ops: []Op{take(absent+1, of(c.provider, c.class, amount))}}, nil)
+			_, _, err := s.Apply(now, Txn{Ops: []Op{claimOp(absent+1, alloc(c.provider, c.class, amount))}}, nil)
 			if room.Fits(amount) != (err == nil) {
 				t.Errorf("%d of %s on %s: fits is %v, a claim: %s", amount, c.class, c.provider, room.Fits(amount), describe(err))
 			}
 		}
 	}
-	if _, ok := provide(t, s, "host").RoomOf(12345); ok {
+	if _, ok := mustFind(t, s, "host").RoomOf(12345); ok {
 		t.Error("room of an unknown class")
 	}
 	if (Index{}).Len() != 0 {

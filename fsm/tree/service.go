@@ -2,31 +2,30 @@ package tree
 
 import "iter"
 
-// DisabledTrait is how Nova says that a compute node takes no new servers.
+// DisabledTrait is the trait that Nova sets on a compute node that accepts no new servers.
 const DisabledTrait = "COMPUTE_STATUS_DISABLED"
 
-// Service tells which providers of a state are out of service: those that are cordoned, silent
-// or disabled by Nova, and all below them. Searches ask it about each provider that they meet,
-// so it is made once for a search, and costs next to nothing where nothing is out of
-// service.
+// Service reports which providers of a state are out of service: those that are cordoned, have missed
+// heartbeats or are disabled by Nova, and their descendants. A search creates it once and queries it
+// for every provider, which is nearly free if everything is in service.
 type Service struct {
 	s        *State
-	disabled uint32 // the number of DisabledTrait; 0 where no provider has it
+	disabled uint32 // the number of DisabledTrait; 0 if no provider has it
 	cordons  bool
 	silences bool
 }
 
 // Outage is why a provider is out of service.
 type Outage struct {
-	// Provider is what was taken out of service: the provider asked about, or one above it.
+	// Provider is the source of the outage: the queried provider or an ancestor.
 	Provider Provider
-	// Cordon is why, or else SilentSince: when its agent was heard last. With neither, Nova has
-	// disabled the provider.
+	// Cordon is set if the cause is a cordon. Otherwise SilentSince is the agent's last heartbeat. If
+	// neither is set, Nova has disabled the provider.
 	Cordon      *Cordon
 	SilentSince Time
 }
 
-// Service returns what is in service.
+// Service returns the service status of the state's providers.
 func (s *State) Service() Service {
 	v := Service{s: s, cordons: s.cordoned.len() > 0, silences: s.silent.len() > 0}
 	if number, known := s.traits.number(DisabledTrait); known && s.IndexOfTrait(number).Len() > 0 {
@@ -35,11 +34,11 @@ func (s *State) Service() Service {
 	return v
 }
 
-// Full reports whether nothing at all is out of service.
+// Full reports whether every provider is in service.
 func (v Service) Full() bool { return !v.cordons && !v.silences && v.disabled == 0 }
 
-// Ends reports whether the provider itself was taken out of service, with all below it.
-// Whoever walks down a tree asks this of each provider, and need not look up again.
+// Ends reports whether the provider itself is cordoned, silent or disabled. It ignores ancestors, which
+// suits a top-down walk.
 func (v Service) Ends(p Provider) bool {
 	return v.cordons && p.r.cordon != nil || v.disabled != 0 && containsTrait(p.r.traits, v.disabled) || v.silences && v.silentSince(p) != 0
 }
@@ -49,7 +48,7 @@ func (v Service) silentSince(p Provider) Time {
 	return pulse.SilentSince
 }
 
-// Out reports whether the provider is out of service: it, or one above it.
+// Out reports whether the provider or one of its ancestors is out of service.
 func (v Service) Out(p Provider) bool {
 	_, out := v.Outage(p)
 	return out
@@ -75,8 +74,8 @@ func (v Service) Outage(p Provider) (why Outage, out bool) {
 	}
 }
 
-// Ended are the providers that were taken out of service themselves, in order of creation,
-// from the one after the given number on.
+// Ended iterates over the providers for which Ends is true, in order of creation, starting after the
+// given number.
 func (v Service) Ended(after uint32) iter.Seq[Provider] {
 	var disabled Index
 	if v.disabled != 0 {
@@ -93,7 +92,7 @@ func (v Service) Ended(after uint32) iter.Seq[Provider] {
 	}
 }
 
-// Above returns why a provider would be out of service without what is said of itself.
+// Above is like Outage, but considers only the provider's ancestors.
 func (v Service) Above(p Provider) (why Outage, out bool) {
 	if p.r.parent == 0 {
 		return Outage{}, false

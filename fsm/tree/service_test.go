@@ -5,11 +5,11 @@ import (
 )
 
 func TestService(t *testing.T) {
-	s := grow(t, sample(t), CreateTrait{"CUSTOM_X"})
-	if v := s.Service(); !v.Full() || v.Out(provide(t, s, "nic")) {
+	s := mustApply(t, sample(t), CreateTrait{"CUSTOM_X"})
+	if v := s.Service(); !v.Full() || v.Out(mustFind(t, s, "nic")) {
 		t.Error("something is out of service at first")
 	}
-	s = grow(t, s, CordonProvider{Provider: ByName("numa0"), Reason: "fan"}, ChangeTraits{Add, ByName("storage"), []string{DisabledTrait}})
+	s = mustApply(t, s, CordonProvider{Provider: ByName("numa0"), Reason: "fan"}, ChangeTraits{Add, ByName("storage"), []string{DisabledTrait}})
 	check := func(want map[string]string) {
 		t.Helper()
 		v := s.Service()
@@ -41,14 +41,14 @@ func TestService(t *testing.T) {
 		}
 	}
 	check(map[string]string{"numa0": "numa0", "nic": "numa0", "storage": "storage"})
-	s = grow(t, s, CordonProvider{Provider: ByName("host")})
+	s = mustApply(t, s, CordonProvider{Provider: ByName("host")})
 	check(map[string]string{"host": "host", "numa0": "numa0", "numa1": "host", "nic": "numa0", "storage": "storage"})
-	if why, out := s.Service().Above(provide(t, s, "numa0")); !out || why.Provider.Name() != "host" {
+	if why, out := s.Service().Above(mustFind(t, s, "numa0")); !out || why.Provider.Name() != "host" {
 		t.Errorf("above numa0 %v is out of service", why)
 	}
-	s = grow(t, s, UncordonProvider{ByName("numa0")}, UncordonProvider{ByName("numa1")}, ChangeTraits{Remove, ByName("storage"), []string{DisabledTrait}})
+	s = mustApply(t, s, UncordonProvider{ByName("numa0")}, UncordonProvider{ByName("numa1")}, ChangeTraits{Remove, ByName("storage"), []string{DisabledTrait}})
 	check(map[string]string{"host": "host", "numa0": "host", "numa1": "host", "nic": "host"})
-	s = grow(t, s, UncordonProvider{ByName("host")})
+	s = mustApply(t, s, UncordonProvider{ByName("host")})
 	check(nil)
 }
 
@@ -56,13 +56,13 @@ func BenchmarkOutage(b *testing.B) {
 	s := New()
 	ops := []Op{create(1, "rack", ""), create(2, "other", ""), CordonProvider{Provider: ByName("other")}}
 	for n := 3; n < 1000; n++ {
-		ops = append(ops, create(n, num(n).String(), "rack"))
+		ops = append(ops, create(n, testUUID(n).String(), "rack"))
 	}
 	s, _, err := s.Apply(now, Txn{Ops: ops}, nil)
 	if err != nil {
 		b.Fatal(err)
 	}
-	v, all := s.Service(), provide(b, s, "rack").Subtree()
+	v, all := s.Service(), mustFind(b, s, "rack").Subtree()
 	for i := 0; b.Loop(); i++ {
 		if v.Out(all[i%len(all)]) {
 			b.Fatal("a provider is out of service")

@@ -16,9 +16,8 @@ var standardTraits string
 //go:embed newer.txt
 var newerNames string
 
-// firstCustom is the number of the first custom class or trait; the standard
-// ones count from 0 in the order of their files, as the Placement service
-// numbers them, and go on in the order in which they are added.
+// firstCustom is the number of the first custom class or trait. Standard ones are numbered from 0 in
+// file order, as in Placement, followed by those added later.
 const firstCustom = 10000
 
 const customPrefix = "CUSTOM_"
@@ -29,11 +28,11 @@ func StandardResourceClasses() []string { return strings.Fields(standardClasses)
 // StandardTraits returns the traits every state has, in number order.
 func StandardTraits() []string { return strings.Fields(standardTraits) }
 
-// NewerNames are the standard names that this program knows and the first state has not.
+// NewerNames returns the standard names that this binary knows but the initial state lacks.
 func NewerNames() AddStandardNames {
 	names, err := parseNewer(newerNames)
 	if err != nil {
-		panic(err) // a part of the program, which a test reads
+		panic(err) // the file is embedded, and a test parses it
 	}
 	return names
 }
@@ -57,10 +56,10 @@ func parseNewer(text string) (AddStandardNames, error) {
 
 // LacksOf returns those of the names that the state does not have.
 func (s *State) LacksOf(names AddStandardNames) AddStandardNames {
-	return AddStandardNames{s.classes.lacks(names.Classes), s.traits.lacks(names.Traits)}
+	return AddStandardNames{s.classes.missing(names.Classes), s.traits.missing(names.Traits)}
 }
 
-func (v *vocabulary) lacks(names []string) []string {
+func (v *vocabulary) missing(names []string) []string {
 	return slices.DeleteFunc(slices.Clone(names), func(name string) bool { _, ok := v.number(name); return ok })
 }
 
@@ -90,7 +89,7 @@ func (o AddStandardNames) summary() string {
 	if all := slices.Concat(o.Classes, o.Traits); len(all) == 1 {
 		return all[0]
 	}
-	return count(len(o.Classes), "classes, ") + count(len(o.Traits), "traits")
+	return formatCount(len(o.Classes), "classes, ") + formatCount(len(o.Traits), "traits")
 }
 
 func (o AddStandardNames) apply(d *draft) error {
@@ -107,7 +106,7 @@ func (o AddStandardNames) apply(d *draft) error {
 	}
 	for _, k := range kinds {
 		for i, name := range k.names {
-			if err := standardName(indexed(k.field, i), name); err != nil {
+			if err := checkStandardName(indexed(k.field, i), name); err != nil {
 				return err
 			}
 		}
@@ -130,8 +129,8 @@ func (o AddStandardNames) apply(d *draft) error {
 	return nil
 }
 
-// nextStandard is the number of the next standard name: as none is ever removed, they
-// have no gap.
+// nextStandard returns the next free standard number. Standard names are never removed, so there are no
+// gaps.
 func (v *vocabulary) nextStandard() uint32 {
 	next := uint32(0)
 	v.byNumber.ascend(0, func(n uint32, _ term) bool {
@@ -144,10 +143,10 @@ func (v *vocabulary) nextStandard() uint32 {
 	return next
 }
 
-// standardName checks that a name looks like a standard one.
-func standardName(field, name string) *Error {
+// checkStandardName checks that a name looks like a standard one.
+func checkStandardName(field, name string) *Error {
 	if strings.HasPrefix(name, customPrefix) {
 		return invalid(field, "%q is the name of a custom one: standard names do not begin with %s", name, customPrefix)
 	}
-	return nameForm(field, name)
+	return checkNameFormat(field, name)
 }

@@ -11,7 +11,7 @@ import (
 type State struct {
 	tables
 	revision uint64
-	names    *State // see nameState; nil where it is to be made
+	names    *State // cached result of nameState, or nil
 }
 
 // tables are the records and indexes of a state. Copying the struct shares
@@ -24,17 +24,17 @@ type tables struct {
 	classes vocabulary
 	traits  vocabulary
 
-	providers numbered[provider, treeRooms]
+	providers numbered[provider, freeSummary]
 	consumers persistent.Ledger[UUID, *consumer]
 
-	goneProviders, goneConsumers gone
+	deletedProviders, deletedConsumers tombstones
 
 	aggregateNames, consumerNames names
 
-	holds  table[UUID, Hold]    // of consumers whose claim ends
+	holds  table[UUID, Hold]    // by consumer
 	pulses table[uint32, Pulse] // of providers with an agent
 
-	// The indexes below follow from the records; Check compares them.
+	// The indexes below are derived from the records; Check verifies them.
 	byUUID      table[UUID, uint32]
 	byName      table[string, uint32]
 	children    table[pair, struct{}] // parent (0 for roots), child
@@ -46,8 +46,8 @@ type tables struct {
 	claims      persistent.Ledger[claimKey, struct{}]
 	holdings    table[ownerKey, *holding]
 
-	quotas table[string, *quota] // by project
-	limits int                   // how many they have
+	quotas    table[string, *quota] // by project
+	numLimits int                   // total over all quotas
 
 	ledgers
 }
@@ -71,11 +71,11 @@ func (k aggregateKey) compare(o aggregateKey) int {
 
 func newTables() tables {
 	t := tables{
-		nextProvider:   1, // 0 is the parent of roots
-		classes:        newVocabulary(StandardResourceClasses()),
-		traits:         newVocabulary(StandardTraits()),
-		goneProviders:  newGone(),
-		aggregateNames: newNames(), consumerNames: newNames(),
+		nextProvider:     1, // 0 is the parent of roots
+		classes:          newVocabulary(StandardResourceClasses()),
+		traits:           newVocabulary(StandardTraits()),
+		deletedProviders: newTombstones(),
+		aggregateNames:   newNames(), consumerNames: newNames(),
 		byUUID:      newTable[UUID, uint32](SearchUUID),
 		byName:      newTable[string, uint32](searchOrdered),
 		children:    newTable[pair, struct{}](searchOrdered),
@@ -92,45 +92,45 @@ func newTables() tables {
 	return t
 }
 
-// dropConsumers leaves nothing that is known of consumers, but for their names.
+// dropConsumers clears all consumer data except names.
 func (t *tables) dropConsumers() {
-	t.consumers, t.goneConsumers = persistent.NewLedger[UUID, *consumer](SearchUUID, SearchUUID), newGone()
+	t.consumers, t.deletedConsumers = persistent.NewLedger[UUID, *consumer](SearchUUID, SearchUUID), newTombstones()
 	t.claims, t.holdings = persistent.NewLedger(searchClaim[struct{}], searchClaim), newTable(searchOwner)
 	t.holds = newTable[UUID, Hold](SearchUUID)
 }
 
-// disown marks every table as shared.
-func (t *tables) disown() {
-	t.classes.disown()
-	t.traits.disown()
+// freeze marks every table as shared, so that the next write copies it.
+func (t *tables) freeze() {
+	t.classes.freeze()
+	t.traits.freeze()
 	t.providers.edit, t.byUUID.edit, t.holdings.edit, t.holds.edit, t.quotas.edit = nil, nil, nil, nil, nil
-	t.ledgers.edit, t.ledgers.lasting = nil, false
+	t.ledgers.edit, t.ledgers.permanent = nil, false
 	t.silent.edit, t.pulses.edit = nil, nil
-	t.goneProviders.disown()
-	t.goneConsumers.disown()
-	t.aggregateNames.disown()
-	t.consumerNames.disown()
+	t.deletedProviders.freeze()
+	t.deletedConsumers.freeze()
+	t.aggregateNames.freeze()
+	t.consumerNames.freeze()
 	t.byName.edit, t.children.edit, t.byClass.edit, t.byTrait.edit, t.byAggregate.edit, t.cordoned.edit = nil, nil, nil, nil, nil, nil
 }
 
-// New is the first state of every cluster: no provider, the standard resource
-// classes and traits.
+// New returns the initial state of every cluster, which has only the standard resource classes and
+// traits.
 func New() *State {
 	s := &State{tables: newTables()}
-	s.disown()
+	s.freeze()
 	return s
 }
 
 // Revision counts the transactions that led to this state.
 func (s *State) Revision() uint64 { return s.revision }
 
-// Empty reports whether nobody has put anything there: no provider, no consumer, no
-// custom resource class or trait, no name, no limit.
+// Empty reports whether the state has no providers, consumers, custom classes or traits, names or
+// limits.
 func (s *State) Empty() bool {
-	return s.providers.len() == 0 && s.consumers.Len() == 0 && !s.classes.hasCustom() && !s.traits.hasCustom() && s.NumNames() == 0 && s.limits == 0
+	return s.providers.len() == 0 && s.consumers.Len() == 0 && !s.classes.hasCustom() && !s.traits.hasCustom() && s.NumNames() == 0 && s.numLimits == 0
 }
 
-// NumProviders and NumConsumers count the records.
+// NumProviders returns the number of providers.
 func (s *State) NumProviders() int { return s.providers.len() }
 
 // NumConsumers counts the consumers with allocations.
@@ -140,13 +140,12 @@ func (s *State) NumConsumers() int { return s.consumers.Len() }
 // on.
 func (s *State) NumClaims() int { return s.claims.Len() }
 
-// StepHook is called before every single change that an operation makes to the
-// draft, with the operation's index and the step's name. An error it returns
-// refuses the transaction. It exists to show that a failure at any step leaves
-// nothing behind; production passes nil.
+// StepHook is called before every write to the draft, with the operation's index and the step's name.
+// Returning an error rejects the transaction. Tests use it to show that a failure at any step leaves no
+// trace; production code passes nil.
 type StepHook func(op int, step string) error
 
-// Effect tells what a transaction touched.
+// Effect lists the records that a transaction wrote.
 type Effect struct {
 	// Created has the UUID of every provider that CreateProvider and Populate
 	// named, in their order.
@@ -175,11 +174,11 @@ func (s *State) Apply(at Time, txn Txn, hook StepHook) (*State, Effect, error) {
 	return b.State(), effect, nil
 }
 
-// located names the operation an error came from.
-func located(err error, op int) error {
-	e, ok := err.(*Error) //nolint:errorlint // refusals are made here and never wrapped
+// withOpIndex converts err to an *Error that carries the operation's index.
+func withOpIndex(err error, op int) error {
+	e, ok := err.(*Error) //nolint:errorlint // these errors are never wrapped
 	if !ok {
-		e = refuse(CodeFault, "%v", err)
+		e = reject(CodeFault, "%v", err)
 	}
 	e.Op = op
 	return e

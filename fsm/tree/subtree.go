@@ -2,8 +2,8 @@ package tree
 
 import "slices"
 
-// setRoots gives every provider of the subtree its root. It does not look
-// below those that have it.
+// setRoots sets the root of every provider in top's subtree. It skips subtrees whose root is already
+// correct.
 func (d *draft) setRoots(top, root uint32) error {
 	var err error
 	d.walk(top, func(number uint32) bool {
@@ -38,9 +38,8 @@ func (t *tables) subtree(top uint32) []uint32 {
 	return found
 }
 
-// walk calls f for a provider and its descendants, in the order of subtree.
-// Where f returns false it leaves out what is below. f must not change the
-// index of children.
+// walk calls f for a provider and its descendants in pre-order. If f returns false, that provider's
+// descendants are skipped. f must not modify the children index.
 func (t *tables) walk(top uint32, f func(uint32) bool) {
 	stack := []uint32{top}
 	for len(stack) > 0 {
@@ -50,7 +49,7 @@ func (t *tables) walk(top uint32, f func(uint32) bool) {
 			continue
 		}
 		mark := len(stack)
-		seconds(&t.children, number, func(child uint32) bool {
+		eachSecond(&t.children, number, func(child uint32) bool {
 			stack = append(stack, child)
 			return true
 		})

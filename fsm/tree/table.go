@@ -7,8 +7,8 @@ import (
 	"github.com/treenode/treenode/fsm/tree/persistent"
 )
 
-// table is an ordered map that shares structure with the one it was copied
-// from. A table of a State is only read; a draft marks its own at its first write.
+// table is a copy-on-write ordered map. Tables in a State are read-only; a draft takes ownership on its
+// first write.
 type table[K, V any] struct {
 	m    persistent.Map[K, V]
 	edit *persistent.Edit // nil in a State
@@ -27,7 +27,7 @@ func (t *table[K, V]) own() {
 	}
 }
 
-// numbered is a table of records by numbers that are given out one after the other.
+// numbered is a copy-on-write table keyed by sequentially assigned numbers.
 type numbered[V, N any] struct {
 	m    persistent.Array[V, N]
 	edit *persistent.Edit // nil in a State
@@ -51,18 +51,19 @@ func (t *numbered[V, N]) delete(n uint32) { t.set(n, nil) }
 // ascend calls f for every record from n on, in order, until f returns false.
 func (t *numbered[V, N]) ascend(n uint32, f func(uint32, *V) bool) { t.m.Ascend(n, f) }
 
-// ledgers is who writes into the ledgers of a draft's tables: its edit is nil in a State.
+// ledgers holds the write token for the persistent.Ledger tables. edit is nil in a State.
 type ledgers struct {
 	line persistent.Line
 	edit *persistent.Edit
-	// lasting is set where nothing is undone that is written, so that it can be notes.
-	lasting bool
+	// permanent is set if writes will never be rolled back, which allows the ledgers' cheaper
+	// append-only writes.
+	permanent bool
 }
 
-func (l *ledgers) pen() *persistent.Edit {
+func (l *ledgers) writer() *persistent.Edit {
 	switch {
 	case l.edit != nil:
-	case l.lasting:
+	case l.permanent:
 		l.edit = l.line.Next()
 	default:
 		l.edit = &persistent.Edit{}
@@ -76,7 +77,7 @@ func (t *table[K, V]) delete(k K)   { t.own(); t.m.Delete(t.edit, k) }
 // ascend calls f for every pair from k on, in order, until f returns false.
 func (t *table[K, V]) ascend(k K, f func(K, V) bool) { t.m.Ascend(k, f) }
 
-// SearchUUID is the order of UUIDs, for maps by them. It reads the key once for a whole node.
+// SearchUUID is the binary search for persistent maps keyed by UUID. It decodes the key once per node.
 func SearchUUID[V any](items []persistent.Item[UUID, V], key UUID) (int, bool) {
 	high, low := key.halves()
 	from, to := 0, len(items)
@@ -92,7 +93,7 @@ func SearchUUID[V any](items []persistent.Item[UUID, V], key UUID) (int, bool) {
 	return from, from < len(items) && items[from].Key == key
 }
 
-// searchOrdered is the order of keys that have one of their own.
+// searchOrdered is the binary search for keys with a natural order.
 func searchOrdered[K cmp.Ordered, V any](items []persistent.Item[K, V], key K) (int, bool) {
 	from, to := 0, len(items)
 	for from < to {
@@ -132,17 +133,17 @@ func searchClaim[V any](items []persistent.Item[claimKey, V], key claimKey) (int
 	return from, from < len(items) && items[from].Key == key
 }
 
-// pair is a key of two provider, class or trait numbers: the second ones of
-// one first are neighbours.
+// pair packs two provider, class or trait numbers into one key, ordered by the first and then the
+// second.
 type pair uint64
 
 func pairOf(a, b uint32) pair { return pair(a)<<32 | pair(b) }
 func (p pair) second() uint32 { return uint32(p) } //nolint:gosec // the low half
 func (p pair) first() uint32  { return uint32(p >> 32) }
 
-// seconds calls f with the second number of every pair that starts with a, in
+// eachSecond calls f with the second number of every pair that starts with a, in
 // order, until f returns false.
-func seconds(t *table[pair, struct{}], a uint32, f func(uint32) bool) {
+func eachSecond(t *table[pair, struct{}], a uint32, f func(uint32) bool) {
 	t.ascend(pairOf(a, 0), func(p pair, _ struct{}) bool {
 		return p.first() == a && f(p.second())
 	})

@@ -5,8 +5,8 @@ import (
 	"testing"
 )
 
-// owners finds the tables that are marked as owned by a draft.
-func owners(v reflect.Value, path string) (found []string, tables int) {
+// ownedTables returns the tables that are marked as owned by a draft.
+func ownedTables(v reflect.Value, path string) (found []string, tables int) {
 	for i := range v.NumField() {
 		f, name := v.Field(i), path+"."+v.Type().Field(i).Name
 		if f.Kind() != reflect.Struct {
@@ -19,7 +19,7 @@ func owners(v reflect.Value, path string) (found []string, tables int) {
 			}
 			continue
 		}
-		more, n := owners(f, name)
+		more, n := ownedTables(f, name)
 		found, tables = append(found, more...), tables+n
 	}
 	return found, tables
@@ -32,17 +32,17 @@ func TestStatesOwnNoTable(t *testing.T) {
 		t.Fatal(err)
 	}
 	for name, s := range map[string]*State{"New": New(), "Apply": sample(t), "Build": built} {
-		found, tables := owners(reflect.ValueOf(s.tables), name)
+		found, tables := ownedTables(reflect.ValueOf(s.tables), name)
 		if len(found) > 0 {
 			t.Errorf("owned: %v", found)
 		}
 		equal(t, "tables", tables, 26)
 	}
-	// Look that owners can find one.
+	// Check that ownedTables detects an owned table.
 	s := *sample(t)
 	s.traits.byName.own()
-	s.pen()
-	found, _ := owners(reflect.ValueOf(s.tables), "s")
+	s.writer()
+	found, _ := ownedTables(reflect.ValueOf(s.tables), "s")
 	equal(t, "owned", found, []string{"s.traits.byName", "s.ledgers"})
 }
 

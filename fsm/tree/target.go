@@ -2,19 +2,18 @@ package tree
 
 import "iter"
 
-// Target is something that an operation names. In the state before or after,
-// it is what was or will be there, if it is there at all.
+// Target is an object that an operation names. It need not exist before or after the operation.
 type Target struct {
 	Noun Noun
-	// Ref has the name of a class or trait, the UUID of a consumer, and what the
-	// operation says of a provider.
+	// Ref holds the name of a class or trait, the UUID of a consumer, or the operation's reference to a
+	// provider.
 	Ref Ref
 }
 
-// Noun tells what a Target is.
+// Noun is the kind of a Target.
 type Noun string
 
-// The nouns of targets.
+// The kinds of target.
 const (
 	ProviderTarget Noun = "provider"
 	ConsumerTarget Noun = "consumer"
@@ -26,7 +25,7 @@ const (
 	ProjectTarget Noun = "project"
 )
 
-// Name is the target's name, or its UUID where the operation has no name.
+// Name is the target's name, or its UUID if the operation has no name.
 func (t Target) Name() string {
 	if t.Noun == ClassTarget || t.Noun == TraitTarget {
 		return t.Ref.Name
@@ -34,8 +33,8 @@ func (t Target) Name() string {
 	return t.Ref.String()
 }
 
-// Targets are the things that the operation names, in its order; what is claimed
-// comes after who claims it. One that is named twice comes twice.
+// Targets iterates over the objects that the operation names, in order and including duplicates. A
+// claim yields its consumers before its providers.
 func Targets(op Op) iter.Seq[Target] {
 	return func(yield func(Target) bool) {
 		more := true

@@ -20,7 +20,7 @@ func (t *tables) traitsFrom(names []string) ([]uint32, *Error) {
 	return slices.Compact(found), nil
 }
 
-// ChangeMode tells how the elements given combine with those that are there.
+// ChangeMode selects how the given elements are combined with the existing ones.
 type ChangeMode uint8
 
 // The modes of ChangeTraits, ChangeAggregates and ChangeResources.
@@ -61,10 +61,10 @@ func (o ChangeTraits) targets(visit visitor) {
 	}
 }
 
-func (o ChangeTraits) summary() string { return count(len(o.Traits), "of "+o.Provider.String()) }
+func (o ChangeTraits) summary() string { return formatCount(len(o.Traits), "of "+o.Provider.String()) }
 
 func (o ChangeTraits) apply(d *draft) error {
-	p, err := d.need("provider", o.Provider)
+	p, err := d.requireProvider("provider", o.Provider)
 	if err != nil {
 		return err
 	}
@@ -75,14 +75,13 @@ func (o ChangeTraits) apply(d *draft) error {
 	return d.setTraits(p, combine(o.Mode, p.traits, given, containsTrait))
 }
 
-// containsTrait looks into a sorted list.
 func containsTrait(sorted []uint32, trait uint32) bool {
 	_, ok := slices.BinarySearch(sorted, trait)
 	return ok
 }
 
-// combine is the set that results from changing have by given. Both are
-// sorted, as contains may expect; the result need not be.
+// combine applies given to the set have, according to mode. Both inputs must be sorted; the result may
+// not be.
 func combine[T any](mode ChangeMode, have, given []T, contains func([]T, T) bool) []T {
 	switch mode {
 	case Add:
@@ -100,7 +99,7 @@ func combine[T any](mode ChangeMode, have, given []T, contains func([]T, T) bool
 	return given
 }
 
-// setTraits replaces a provider's traits; unchanged ones count no generation.
+// setTraits replaces a provider's traits. It increments the generation only if they differ.
 func (d *draft) setTraits(p *provider, traits []uint32) error {
 	slices.Sort(traits)
 	if slices.Equal(p.traits, traits) {
@@ -114,7 +113,7 @@ func (d *draft) setTraits(p *provider, traits []uint32) error {
 	return d.putProvider("put traits", p, next)
 }
 
-// replaceTraits gives next the traits, which are sorted, and keeps the index.
+// replaceTraits sets the sorted traits on next and updates the index.
 func (d *draft) replaceTraits(old, next *provider, traits []uint32) error {
 	for _, trait := range old.traits {
 		if !containsTrait(traits, trait) {
@@ -130,6 +129,6 @@ func (d *draft) replaceTraits(old, next *provider, traits []uint32) error {
 			}
 		}
 	}
-	next.features = d.shared(features{traits, next.aggregates, next.devices, next.cordon})
+	next.features = d.internFeatures(features{traits, next.aggregates, next.devices, next.cordon})
 	return nil
 }

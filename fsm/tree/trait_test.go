@@ -2,7 +2,7 @@ package tree
 
 import "testing"
 
-var traitRefusals = []refusal{
+var traitRejections = []rejectionCase{
 	{"set for nobody", []Op{ChangeTraits{Set, ByName("nobody"), nil}}, CodeProviderNotFound, "provider", 0},
 	{"set an unknown one", []Op{ChangeTraits{Set, ByName("host"), []string{"CUSTOM_X"}}}, CodeTraitNotFound, "traits", 0},
 	{"add an unknown one", []Op{ChangeTraits{Add, ByName("host"), []string{"CUSTOM_RACK", "X"}}}, CodeTraitNotFound, "traits", 0},
@@ -33,8 +33,8 @@ func TestChangeTraits(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			next, effect := apply(t, s, ChangeTraits{c.mode, ByName("host"), c.given})
-			gained(t, s, next, []string{"host", "storage"}, c.gain, 0)
-			p := provide(t, next, "host")
+			checkGenerationDeltas(t, s, next, []string{"host", "storage"}, c.gain, 0)
+			p := mustFind(t, next, "host")
 			equal(t, "traits", p.Traits(), c.want)
 			equal(t, "written records", len(effect.Providers), int(c.gain))
 			for _, name := range []string{"HW_CPU_X86_AVX", "CUSTOM_RACK", "CUSTOM_FREE", "HW_NUMA_ROOT"} {

@@ -67,7 +67,7 @@ func compareUUID(a, b UUID) int {
 	return 0
 }
 
-// halves are the UUID as two numbers that sort as its bytes do.
+// halves returns the UUID as two integers that sort in the same order as its bytes.
 func (u *UUID) halves() (high, low uint64) {
 	return binary.BigEndian.Uint64(u[:8]), binary.BigEndian.Uint64(u[8:])
 }

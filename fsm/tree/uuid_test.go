@@ -26,7 +26,7 @@ func TestParseUUID(t *testing.T) {
 	}
 }
 
-func TestCompareUUIDIsTheOrderOfTheirBytes(t *testing.T) {
+func TestCompareUUIDMatchesByteOrder(t *testing.T) {
 	const seed = 3
 	t.Logf("seed %d", seed)
 	rng := rand.New(rand.NewPCG(seed, 0))

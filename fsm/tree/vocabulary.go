@@ -2,7 +2,7 @@ package tree
 
 import "strings"
 
-// term is one word of a vocabulary: a resource class or a trait.
+// term is a resource class or trait in a vocabulary.
 type term struct {
 	name    string
 	created Time
@@ -26,7 +26,7 @@ func newVocabulary(standard []string) vocabulary {
 	return v
 }
 
-func (v *vocabulary) disown() { v.byNumber.edit, v.byName.edit = nil, nil }
+func (v *vocabulary) freeze() { v.byNumber.edit, v.byName.edit = nil, nil }
 
 func (v *vocabulary) number(name string) (uint32, bool) { return v.byName.get(name) }
 
@@ -35,21 +35,21 @@ func (v *vocabulary) name(number uint32) string {
 	return t.name
 }
 
-// customName checks the name of a custom class or trait.
-func customName(field, name string) *Error {
+// checkCustomName checks the name of a custom class or trait.
+func checkCustomName(field, name string) *Error {
 	if !strings.HasPrefix(name, customPrefix) || len(name) == len(customPrefix) {
 		return invalid(field, "%q is neither a standard name nor of the form %s[A-Z0-9_]+", name, customPrefix)
 	}
-	return nameForm(field, name)
+	return checkNameFormat(field, name)
 }
 
-// nameForm checks what the names of all classes and traits have in common.
-func nameForm(field, name string) *Error {
+// checkNameFormat checks the length and characters of a class or trait name.
+func checkNameFormat(field, name string) *Error {
 	if name == "" {
 		return invalid(field, "a name is needed")
 	}
-	if len(name) > vocabularyNameLenMax {
-		return invalid(field, "name is longer than %d characters", vocabularyNameLenMax)
+	if len(name) > maxVocabularyNameLen {
+		return invalid(field, "name is longer than %d characters", maxVocabularyNameLen)
 	}
 	for _, c := range name {
 		if c != '_' && (c < 'A' || c > 'Z') && (c < '0' || c > '9') {
@@ -71,13 +71,13 @@ func (o CreateResourceClass) targets(visit visitor) { visit.class(o.Class) }
 
 func (o CreateResourceClass) summary() string { return o.Class }
 
-// apply of a create that finds the name does nothing: creating is idempotent,
-// so that many writers can name what they need without asking first.
+// apply does nothing if the class exists, so that clients can create the classes they need without
+// checking first.
 func (o CreateResourceClass) apply(d *draft) error {
 	if _, ok := d.classes.number(o.Class); ok {
 		return nil
 	}
-	if err := customName("name", o.Class); err != nil {
+	if err := checkCustomName("name", o.Class); err != nil {
 		return err
 	}
 	return d.addTerm("add resource class", &d.classes, o.Class)
@@ -99,7 +99,7 @@ func (o CreateTrait) apply(d *draft) error {
 	if _, ok := d.traits.number(o.Trait); ok {
 		return nil
 	}
-	if err := customName("name", o.Trait); err != nil {
+	if err := checkCustomName("name", o.Trait); err != nil {
 		return err
 	}
 	return d.addTerm("add trait", &d.traits, o.Trait)
@@ -148,11 +148,11 @@ func (o RenameResourceClass) apply(d *draft) error {
 	if number < firstCustom {
 		return invalid("name", "the standard resource class %s cannot be renamed", o.Class)
 	}
-	if err := customName("new_name", o.NewName); err != nil {
+	if err := checkCustomName("new_name", o.NewName); err != nil {
 		return err
 	}
 	if _, ok := d.classes.number(o.NewName); ok {
-		return refuse(CodeClassExists, "resource class %s exists", o.NewName).at("new_name")
+		return reject(CodeClassExists, "resource class %s exists", o.NewName).withField("new_name")
 	}
 	if err := d.step("rename resource class"); err != nil {
 		return err
@@ -189,12 +189,12 @@ func (o RemoveResourceClass) apply(d *draft) error {
 		return invalid("name", "the standard resource class %s cannot be removed", o.Class)
 	}
 	used := false
-	seconds(&d.byClass, number, func(uint32) bool { used = true; return false })
+	eachSecond(&d.byClass, number, func(uint32) bool { used = true; return false })
 	if used {
-		return refuse(CodeClassInUse, "resource class %s is in use in an inventory or by a device", o.Class).at("name")
+		return reject(CodeClassInUse, "resource class %s is in use in an inventory or by a device", o.Class).withField("name")
 	}
-	if project, limited := d.limited(number); limited {
-		return refuse(CodeClassInUse, "project %s has a limit of resource class %s", project, o.Class).at("name")
+	if project, limited := d.projectWithLimit(number); limited {
+		return reject(CodeClassInUse, "project %s has a limit of resource class %s", project, o.Class).withField("name")
 	}
 	return d.removeTerm("remove resource class", &d.classes, o.Class, number)
 }
@@ -220,9 +220,9 @@ func (o RemoveTrait) apply(d *draft) error {
 		return invalid("name", "the standard trait %s cannot be removed", o.Trait)
 	}
 	used := false
-	seconds(&d.byTrait, number, func(uint32) bool { used = true; return false })
+	eachSecond(&d.byTrait, number, func(uint32) bool { used = true; return false })
 	if used {
-		return refuse(CodeTraitInUse, "trait %s is in use by a provider", o.Trait).at("name")
+		return reject(CodeTraitInUse, "trait %s is in use by a provider", o.Trait).withField("name")
 	}
 	return d.removeTerm("remove trait", &d.traits, o.Trait, number)
 }
@@ -240,11 +240,11 @@ func (d *draft) removeTerm(step string, v *vocabulary, name string, number uint3
 }
 
 func classNotFound(field, name string) *Error {
-	return refuse(CodeClassNotFound, "no resource class %q; custom ones are created first", name).at(field)
+	return reject(CodeClassNotFound, "no resource class %q; custom ones are created first", name).withField(field)
 }
 
 func traitNotFound(field, name string) *Error {
-	return refuse(CodeTraitNotFound, "no trait %q; custom ones are created first", name).at(field)
+	return reject(CodeTraitNotFound, "no trait %q; custom ones are created first", name).withField(field)
 }
 
 // hasCustom reports whether there is a name that is not a standard one.

@@ -7,16 +7,16 @@ import (
 	"testing"
 )
 
-var vocabularyRefusals = []refusal{
+var vocabularyRejections = []rejectionCase{
 	{"create a class without the prefix", []Op{CreateResourceClass{"GOLD"}}, CodeInvalid, "name", 0},
 	{"create a class of nothing but the prefix", []Op{CreateResourceClass{"CUSTOM_"}}, CodeInvalid, "name", 0},
 	{"create a class in lower case", []Op{CreateResourceClass{"CUSTOM_gold"}}, CodeInvalid, "name", 0},
 	{"create a class with bad UTF-8", []Op{CreateResourceClass{"CUSTOM_\xff"}}, CodeInvalid, "name", 0},
-	{"create a long class", []Op{CreateResourceClass{longName(vocabularyNameLenMax + 1)}}, CodeInvalid, "name", 0},
+	{"create a long class", []Op{CreateResourceClass{longName(maxVocabularyNameLen + 1)}}, CodeInvalid, "name", 0},
 	{"create a trait without the prefix", []Op{CreateTrait{"GOLD"}}, CodeInvalid, "name", 0},
 	{"create a trait without name", []Op{CreateTrait{}}, CodeInvalid, "name", 0},
 	{"create a trait with a space", []Op{CreateTrait{"CUSTOM_A B"}}, CodeInvalid, "name", 0},
-	{"create a long trait", []Op{CreateTrait{longName(vocabularyNameLenMax + 1)}}, CodeInvalid, "name", 0},
+	{"create a long trait", []Op{CreateTrait{longName(maxVocabularyNameLen + 1)}}, CodeInvalid, "name", 0},
 
 	{"add no standard name", []Op{AddStandardNames{}}, CodeInvalid, "resource_classes", 0},
 	{"add a custom class as a standard one", []Op{AddStandardNames{Classes: []string{"CUSTOM_GOLD"}}}, CodeInvalid, "resource_classes[0]", 0},
@@ -66,10 +66,10 @@ func TestStandardNames(t *testing.T) {
 	}
 }
 
-// They follow the ones that are there, and custom names stay apart.
+// Added names are numbered after the existing standard names, separately from custom ones.
 func TestAddStandardNames(t *testing.T) {
 	add := AddStandardNames{[]string{"NEW_CLASS", "VCPU"}, []string{"HW_NEW", "HW_NEW", "HW_NEWER"}}
-	s := grow(t, New(), CreateTrait{"CUSTOM_A"}, add, CreateTrait{"CUSTOM_B"}, add)
+	s := mustApply(t, New(), CreateTrait{"CUSTOM_A"}, add, CreateTrait{"CUSTOM_B"}, add)
 	equal(t, "classes", s.ResourceClasses(), append(StandardResourceClasses(), "NEW_CLASS"))
 	equal(t, "traits", s.Traits(), append(StandardTraits(), "HW_NEW", "HW_NEWER", "CUSTOM_A", "CUSTOM_B"))
 	equal(t, "meta", s.Meta(), Meta{Revision: 1, NextProvider: 1, NextClass: firstCustom, NextTrait: firstCustom + 2})
@@ -87,12 +87,12 @@ func TestAddStandardNames(t *testing.T) {
 	}
 }
 
-// What this program brings can be added to any cluster, and is in no first state.
+// The embedded newer names are valid, and are not in the initial state.
 func TestNewerNames(t *testing.T) {
 	names := NewerNames()
 	equal(t, "names that the first state lacks", New().LacksOf(names), names)
 	if !names.IsEmpty() {
-		grow(t, New(), names)
+		mustApply(t, New(), names)
 	}
 	if parsed, err := parseNewer("# A comment\nclass A\n\ntrait B\ntrait C"); err != nil || len(parsed.Classes) != 1 || len(parsed.Traits) != 2 {
 		t.Errorf("%v, %v", parsed, err)
@@ -103,9 +103,9 @@ func TestNewerNames(t *testing.T) {
 }
 
 func TestTermNumbers(t *testing.T) {
-	s := grow(t, New(), CreateResourceClass{"CUSTOM_A"}, CreateResourceClass{longName(vocabularyNameLenMax)}, CreateTrait{"CUSTOM_A"})
-	s = grow(t, s, RemoveResourceClass{"CUSTOM_A"}, RemoveTrait{"CUSTOM_A"})
-	s = grow(t, s, CreateResourceClass{"CUSTOM_A"}, CreateTrait{"CUSTOM_A"})
+	s := mustApply(t, New(), CreateResourceClass{"CUSTOM_A"}, CreateResourceClass{longName(maxVocabularyNameLen)}, CreateTrait{"CUSTOM_A"})
+	s = mustApply(t, s, RemoveResourceClass{"CUSTOM_A"}, RemoveTrait{"CUSTOM_A"})
+	s = mustApply(t, s, CreateResourceClass{"CUSTOM_A"}, CreateTrait{"CUSTOM_A"})
 	equal(t, "meta", s.Meta(), Meta{Revision: 3, NextProvider: 1, NextClass: firstCustom + 3, NextTrait: firstCustom + 2})
 	names := s.ResourceClasses()
 	equal(t, "the last class", names[len(names)-1], "CUSTOM_A") // its number was not reused
@@ -113,17 +113,17 @@ func TestTermNumbers(t *testing.T) {
 
 // Records hold a class by number, so that its new name shows everywhere.
 func TestRenameResourceClassIsSeenEverywhere(t *testing.T) {
-	s := grow(t, sample(t), put(Upsert, "nic", inv("CUSTOM_PORT", 2)), take(absent, of("nic", "CUSTOM_PORT", 1)))
+	s := mustApply(t, sample(t), put(Upsert, "nic", inv("CUSTOM_PORT", 2)), claimOp(absent, alloc("nic", "CUSTOM_PORT", 1)))
 	next, effect := apply(t, s, RenameResourceClass{"CUSTOM_PORT", "CUSTOM_SOCKET"})
 	equal(t, "effect", effect, Effect{})
-	gained(t, s, next, everyone, 0, 0, 0, 0, 0)
-	nic := provide(t, next, "nic")
+	checkGenerationDeltas(t, s, next, allProviders, 0, 0, 0, 0, 0)
+	nic := mustFind(t, next, "nic")
 	if _, ok := nic.Inventory("CUSTOM_PORT"); ok || next.HasResourceClass("CUSTOM_PORT") {
 		t.Error("the old name is still known")
 	}
 	equal(t, "used", used(t, next, "nic", "CUSTOM_SOCKET"), 1)
 	equal(t, "device", nic.Devices()[0].Class, "CUSTOM_SOCKET")
-	c, _ := next.FindConsumer(num(absent))
+	c, _ := next.FindConsumer(testUUID(absent))
 	equal(t, "allocation", c.Allocations()[0].Class, "CUSTOM_SOCKET")
 	found := 0
 	for range next.ProvidersWithClass("CUSTOM_SOCKET", 0) {
@@ -133,8 +133,8 @@ func TestRenameResourceClassIsSeenEverywhere(t *testing.T) {
 	if !slices.Contains(next.ResourceClasses(), "CUSTOM_SOCKET") || slices.Contains(next.ResourceClasses(), "CUSTOM_PORT") {
 		t.Error("the list of classes has the old name")
 	}
-	// The old name is free for another class, and the old state knows nothing of it.
-	next = grow(t, next, CreateResourceClass{"CUSTOM_PORT"})
+	// The old name can be reused, and the old state is unaffected.
+	next = mustApply(t, next, CreateResourceClass{"CUSTOM_PORT"})
 	equal(t, "used", used(t, next, "nic", "CUSTOM_SOCKET"), 1)
 	equal(t, "used before", used(t, s, "nic", "CUSTOM_PORT"), 1)
 }

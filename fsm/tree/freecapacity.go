@@ -6,20 +6,19 @@ import (
 	"slices"
 )
 
-// treeRoom is what some providers of a tree have free of a class together.
-type treeRoom struct {
+// treeFree is the total free capacity of one class on some providers of a tree.
+type treeFree struct {
 	root, class uint32
-	free        int32 // math.MaxInt32 for that or more
+	free        int32 // saturates at math.MaxInt32
 }
 
-// treeRooms are those of a few providers that were created one after the other. Searches note
-// them beside the records: claims pay nothing for them, and only what was written since is
-// looked at again.
-type treeRooms []treeRoom
+// freeSummary is the free capacity of a block of consecutively numbered providers. Searches compute it
+// lazily and cache it with the block, so claims pay nothing and only modified blocks are recomputed.
+type freeSummary []treeFree
 
-func roomsOf(records []*provider) *treeRooms {
-	all := make(treeRooms, 0, 2*len(records))
-	from := 0 // the rooms of the tree that is being looked at
+func summarizeFree(records []*provider) *freeSummary {
+	all := make(freeSummary, 0, 2*len(records))
+	from := 0 // index of the current tree's first entry
 	for _, p := range records {
 		if p == nil {
 			continue
@@ -33,9 +32,9 @@ func roomsOf(records []*provider) *treeRooms {
 			if free <= 0 {
 				continue
 			}
-			at := from + slices.IndexFunc(all[from:], func(r treeRoom) bool { return r.class == inv.class })
+			at := from + slices.IndexFunc(all[from:], func(r treeFree) bool { return r.class == inv.class })
 			if at < from {
-				at, all = len(all), append(all, treeRoom{root: p.root, class: inv.class})
+				at, all = len(all), append(all, treeFree{root: p.root, class: inv.class})
 			}
 			all[at].free = addFree(all[at].free, free)
 		}
@@ -48,20 +47,19 @@ func addFree(a int32, b int64) int32 {
 	return int32(min(int64(a)+min(b, math.MaxInt32), math.MaxInt32)) //nolint:gosec // bounded
 }
 
-// ClassAmount is an amount of a class, which is meant by its number.
+// ClassAmount is an amount of the class with the given number.
 type ClassAmount struct {
 	Class  uint32
 	Amount int64
 }
 
-// TreesWith are the roots, in order of creation, of the trees whose providers have so much free
-// of each class together. From math.MaxInt32 on, all amounts count as equal. It is for searches
-// through very many trees.
+// TreesWith returns the root numbers, ascending, of the trees whose total free capacity covers all the
+// amounts. Amounts saturate at math.MaxInt32. It is a prefilter for searches over many trees.
 func (s *State) TreesWith(amounts []ClassAmount) []uint32 {
 	trees := s.IndexOfRoots().Len()
 	l := treeList{make([]uint32, 0, trees), make([]int32, 0, trees*len(amounts)), true}
-	s.providers.m.EachNote(roomsOf, func(rooms *treeRooms) {
-		for _, r := range *rooms {
+	s.providers.m.EachNote(summarizeFree, func(summary *freeSummary) {
+		for _, r := range *summary {
 			for i := range amounts {
 				if amounts[i].Class == r.class {
 					l.add(r.root, i, len(amounts), r.free)
@@ -72,7 +70,7 @@ func (s *State) TreesWith(amounts []ClassAmount) []uint32 {
 	if !l.sorted {
 		l.merge(len(amounts))
 	}
-	with := l.roots[:0]
+	matching := l.roots[:0]
 next:
 	for at, root := range l.roots {
 		for i := range amounts {
@@ -80,16 +78,16 @@ next:
 				continue next
 			}
 		}
-		with = append(with, root)
+		matching = append(matching, root)
 	}
-	return with
+	return matching
 }
 
-// treeList has trees with what they have free of some classes. A tree whose providers do not
-// lie together is there several times until they are merged.
+// treeList accumulates free capacity per tree and class. A tree whose providers are not numbered
+// consecutively appears several times until merge is called.
 type treeList struct {
 	roots  []uint32
-	free   []int32 // for each root one of each class
+	free   []int32 // one row per root, one column per class
 	sorted bool
 }
 

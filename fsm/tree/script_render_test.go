@@ -36,7 +36,7 @@ func (r *script) describe(p Provider) string {
 	}
 	var aggregates, devices []string
 	for _, a := range p.Aggregates() {
-		aggregates = append(aggregates, r.told(a.String()))
+		aggregates = append(aggregates, r.substituteNames(a.String()))
 	}
 	if aggregates != nil {
 		out += " <" + strings.Join(aggregates, " ") + ">"
@@ -53,7 +53,7 @@ func (r *script) describe(p Provider) string {
 func (r *script) consumers() string {
 	out := ""
 	for c := range r.s.Consumers(UUID{}) {
-		out += fmt.Sprintf("%s @%d", r.told(c.UUID().String()), c.Generation())
+		out += fmt.Sprintf("%s @%d", r.substituteNames(c.UUID().String()), c.Generation())
 		for _, a := range c.Allocations() {
 			out += fmt.Sprintf(" %s:%s=%d", a.Provider.Name(), a.Class, a.Amount)
 		}

@@ -2,15 +2,15 @@ package tree
 
 import "math"
 
-// Kin finds what hangs below providers of one state. It remembers where nothing has anything
-// below, so that the many devices and lone hosts of a search cost no look into the index each.
-// The zero value is ready for use, by one goroutine.
+// Kin lists the children and descendants of providers of one state. It caches ranges of childless
+// providers, so that a search does not need an index lookup for every leaf. The zero value is ready for
+// use. It is not safe for concurrent use.
 type Kin struct {
-	barren [8]span
-	next   int
+	childless [8]span
+	next      int
 }
 
-// span is the providers from a number on, until another.
+// span is the half-open range of provider numbers [from, until).
 type span struct{ from, until uint32 }
 
 // AppendSubtree appends the provider and all its descendants, parents before
@@ -24,10 +24,10 @@ func (k *Kin) AppendSubtree(p Provider, to []Provider) []Provider {
 	return to
 }
 
-// AppendChildren appends the providers directly below, in order of creation.
+// AppendChildren appends the provider's children in order of creation.
 func (k *Kin) AppendChildren(p Provider, to []Provider) []Provider {
 	number := p.r.number
-	for _, b := range k.barren {
+	for _, b := range k.childless {
 		if b.from <= number && number < b.until {
 			return to
 		}
@@ -42,7 +42,7 @@ func (k *Kin) AppendChildren(p Provider, to []Provider) []Provider {
 		return true
 	})
 	if number+1 < until {
-		k.barren[k.next%len(k.barren)] = span{number + 1, until}
+		k.childless[k.next%len(k.childless)] = span{number + 1, until}
 		k.next++
 	}
 	return to

@@ -2,42 +2,41 @@ package tree
 
 import "testing"
 
-// refusal is a line of a table: operations that the sample refuses.
-type refusal struct {
+// rejectionCase is a list of operations that must be rejected on the sample state.
+type rejectionCase struct {
 	name  string
 	ops   []Op
 	code  Code
 	field string
-	op    int // index of the operation that is refused
+	op    int // index of the rejected operation
 }
 
-// TestRefusals runs the tables of every noun's file and looks that each reason
-// of refusal was met.
-func TestRefusals(t *testing.T) {
+// TestRejections runs the rejection tables of all test files and checks that they cover every code.
+func TestRejections(t *testing.T) {
 	met := map[Code]bool{
 		CodeConflict:  true, // precondition_test.go
 		CodeForbidden: true, // ownholds_test.go
 		CodeFault:     true, // fault_test.go
-		// Package fsm gives these.
+		// Package fsm returns these.
 		CodeRequestIDReused: true, CodeRequestIDExpired: true, CodeRequestIDInFuture: true, CodeGivenUp: true,
 	}
 	tables := []struct {
 		noun  string
-		lines []refusal
+		lines []rejectionCase
 	}{
-		{"provider", providerRefusals},
-		{"inventory", inventoryRefusals},
-		{"trait", traitRefusals},
-		{"aggregate", aggregateRefusals},
-		{"device", deviceRefusals},
-		{"consumer", consumerRefusals},
-		{"reshape", reshapeRefusals},
-		{"populate", populateRefusals},
-		{"vocabulary", vocabularyRefusals},
-		{"generations", generationRefusals},
-		{"cordon", cordonRefusals},
-		{"hold", holdRefusals},
-		{"limit", limitRefusals},
+		{"provider", providerRejections},
+		{"inventory", inventoryRejections},
+		{"trait", traitRejections},
+		{"aggregate", aggregateRejections},
+		{"device", deviceRejections},
+		{"consumer", consumerRejections},
+		{"reshape", reshapeRejections},
+		{"populate", populateRejections},
+		{"vocabulary", vocabularyRejections},
+		{"generations", generationRejections},
+		{"cordon", cordonRejections},
+		{"hold", holdRejections},
+		{"limit", limitRejections},
 	}
 	ran, lines := 0, 0
 	for _, table := range tables {
@@ -46,7 +45,7 @@ func TestRefusals(t *testing.T) {
 			for _, r := range table.lines {
 				t.Run(r.name, func(t *testing.T) {
 					ran++
-					e := refused(t, sample(t), r.ops...)
+					e := mustReject(t, sample(t), r.ops...)
 					met[e.Code] = true
 					if e.Code != r.code || e.Field != r.field || e.Op != r.op {
 						t.Errorf("refused with %s\nwant %v op=%d field=%s", describe(e), r.code, r.op, r.field)
@@ -66,7 +65,7 @@ func TestRefusals(t *testing.T) {
 }
 
 func TestApplyNeedsAnOperation(t *testing.T) {
-	e := refused(t, sample(t))
+	e := mustReject(t, sample(t))
 	if e.Code != CodeInvalid || e.Field != "ops" || e.Op != -1 {
 		t.Errorf("refused with %s", describe(e))
 	}

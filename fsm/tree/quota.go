@@ -9,31 +9,31 @@ import (
 	"unicode/utf8"
 )
 
-// quota is what a project may hold at most of some resource classes, and what its consumers
-// hold of them. It is there as long as it has a class, and never changed, only replaced.
+// quota holds a project's limits and its usage of the limited classes. It is immutable, and exists as
+// long as it has at least one class.
 type quota struct {
 	project string
 	classes []classQuota // by class
 }
 
 type classQuota struct {
-	class      uint32
-	limit, use int64 // use follows from the consumers
+	class       uint32
+	limit, used int64 // used is derived from the consumers
 }
 
 func (q *quota) find(class uint32) (int, bool) {
 	return slices.BinarySearchFunc(q.classes, class, func(c classQuota, class uint32) int { return cmp.Compare(c.class, class) })
 }
 
-// NoLimit is the amount of a SetLimit that takes a limit away.
+// NoLimit is the SetLimit amount that removes a limit.
 const NoLimit = -1
 
-// SetLimit limits how much of a resource class the consumers of a project may hold together.
-// It takes nothing away: where they hold more, claims are refused until they hold less.
+// SetLimit limits the total amount of a resource class that a project's consumers may hold. Existing
+// claims are kept even if they exceed the new limit.
 //
-// A Claim that would have a project hold more of a class than before, and more than its limit,
-// is refused (CodeLimitExceeded), unless the transaction says otherwise (BeyondLimits). A
-// Reshape never is: it only moves what is held.
+// A Claim that increases a project's usage of a class to above its limit is rejected with
+// CodeLimitExceeded, unless the transaction has the BeyondLimits precondition. A Reshape is exempt,
+// because it only moves allocations.
 type SetLimit struct {
 	Project string
 	Class   string
@@ -62,7 +62,7 @@ func (o SetLimit) apply(d *draft) error {
 		return err
 	}
 	if o.Amount < NoLimit {
-		return invalid("amount", "the limit is %d; it must be from 0 to %d", o.Amount, limitMax)
+		return invalid("amount", "the limit is %d; it must be from 0 to %d", o.Amount, maxLimitAmount)
 	}
 	class, ok := d.classes.number(o.Class)
 	if !ok {
@@ -72,14 +72,14 @@ func (o SetLimit) apply(d *draft) error {
 	if before == o.Amount {
 		return nil
 	}
-	if before == NoLimit && d.limits >= limitsMax {
-		return invalid("project", "there are %d limits already, which is the most", d.limits)
+	if before == NoLimit && d.numLimits >= maxLimits {
+		return invalid("project", "there are %d limits already, which is the most", d.numLimits)
 	}
 	if err := d.step("put limit"); err != nil {
 		return err
 	}
 	d.setLimit(o.Project, class, o.Amount)
-	d.limitLog = append(d.limitLog, touch[limitKey, int64]{limitKey{o.Project, class}, amountOrNil(before), amountOrNil(o.Amount)})
+	d.limitLog = append(d.limitLog, write[limitKey, int64]{limitKey{o.Project, class}, amountOrNil(before), amountOrNil(o.Amount)})
 	return nil
 }
 
@@ -87,10 +87,10 @@ func checkLimit(project string, amount int64) *Error {
 	switch {
 	case project == "":
 		return invalid("project", "a project is needed")
-	case utf8.RuneCountInString(project) > ownerLenMax || !utf8.ValidString(project) || strings.ContainsRune(project, 0):
-		return invalid("project", "project must be valid UTF-8 without NUL, of at most %d characters", ownerLenMax)
-	case amount > limitMax:
-		return invalid("amount", "the limit is %d; it must be from 0 to %d", amount, limitMax)
+	case utf8.RuneCountInString(project) > maxOwnerLen || !utf8.ValidString(project) || strings.ContainsRune(project, 0):
+		return invalid("project", "project must be valid UTF-8 without NUL, of at most %d characters", maxOwnerLen)
+	case amount > maxLimitAmount:
+		return invalid("amount", "the limit is %d; it must be from 0 to %d", amount, maxLimitAmount)
 	}
 	return nil
 }
@@ -117,7 +117,7 @@ func (t *tables) limitOf(project string, class uint32) int64 {
 	return NoLimit
 }
 
-// setLimit replaces a limit that is another one.
+// setLimit sets or removes a limit. amount must differ from the current limit.
 func (t *tables) setLimit(project string, class uint32, amount int64) {
 	next := &quota{project: project}
 	if q, limited := t.quotas.get(project); limited {
@@ -127,12 +127,12 @@ func (t *tables) setLimit(project string, class uint32, amount int64) {
 	switch {
 	case amount == NoLimit:
 		next.classes = slices.Delete(next.classes, i, i+1)
-		t.limits--
+		t.numLimits--
 	case found:
 		next.classes[i].limit = amount
 	default:
-		next.classes = slices.Insert(next.classes, i, classQuota{class, amount, t.useOf(project, class)})
-		t.limits++
+		next.classes = slices.Insert(next.classes, i, classQuota{class, amount, t.projectUsage(project, class)})
+		t.numLimits++
 	}
 	if len(next.classes) == 0 {
 		t.quotas.delete(project)
@@ -141,8 +141,8 @@ func (t *tables) setLimit(project string, class uint32, amount int64) {
 	}
 }
 
-// useOf sums what the owners of a project hold of a class.
-func (t *tables) useOf(project string, class uint32) (sum int64) {
+// projectUsage returns the total amount of a class allocated to a project.
+func (t *tables) projectUsage(project string, class uint32) (sum int64) {
 	t.owners(&Owned{Projects: []string{project}}, func(_ ownerKey, h *holding) bool {
 		if i, found := searchAmount(h.amounts, class); found {
 			sum += h.amounts[i].amount
@@ -152,9 +152,9 @@ func (t *tables) useOf(project string, class uint32) (sum int64) {
 	return sum
 }
 
-// charge counts what a consumer holds for its project, or no longer where sign is -1.
+// charge adds (sign 1) or subtracts (sign -1) a consumer's allocations in its project's quota.
 func (t *tables) charge(c *consumer, sign int64) {
-	if t.limits == 0 || c == nil {
+	if t.numLimits == 0 || c == nil {
 		return
 	}
 	q, limited := t.quotas.get(c.owner.project)
@@ -164,51 +164,51 @@ func (t *tables) charge(c *consumer, sign int64) {
 	next := &quota{q.project, slices.Clone(q.classes)}
 	for _, a := range c.allocations {
 		if i, found := next.find(a.class); found {
-			next.classes[i].use += sign * a.amount
+			next.classes[i].used += sign * a.amount
 		}
 	}
 	t.quotas.set(q.project, next)
 }
 
-// demand is how much more of its limited classes a project would hold.
+// demand is the change that a claim makes to a project's usage of its limited classes.
 type demand struct {
-	of   *quota
-	more []int64 // by place among the classes
+	quota *quota
+	delta []int64 // parallel to quota.classes
 }
 
-// checkLimits refuses a claim by which a project would hold more than before of a class, and
-// more than its limit. What one consumer gives back another one of the project may take.
+// checkLimits rejects a claim that increases a project's usage of a class to above its limit. It uses
+// the net change, so one consumer may take what another of the same project releases.
 func (d *draft) checkLimits(plan *claimPlan) error {
-	if d.limits == 0 || d.beyond {
+	if d.numLimits == 0 || d.ignoreLimits {
 		return nil
 	}
 	var demands []demand
-	var places map[*quota]int // where there are several
+	var positions map[*quota]int // index into demands; nil for a single project
 	add := func(c *consumer, sign int64) {
 		if c == nil {
 			return
 		}
 		at := len(demands) - 1
-		if at < 0 || demands[at].of.project != c.owner.project {
+		if at < 0 || demands[at].quota.project != c.owner.project {
 			q, limited := d.quotas.get(c.owner.project)
 			if !limited {
 				return
 			}
-			if len(demands) > 0 && places == nil {
-				places = map[*quota]int{demands[0].of: 0}
+			if len(demands) > 0 && positions == nil {
+				positions = map[*quota]int{demands[0].quota: 0}
 			}
 			var known bool
-			if at, known = places[q]; !known {
+			if at, known = positions[q]; !known {
 				at = len(demands)
 				demands = append(demands, demand{q, make([]int64, len(q.classes))})
-				if places != nil {
-					places[q] = at
+				if positions != nil {
+					positions[q] = at
 				}
 			}
 		}
 		for _, a := range c.allocations {
-			if i, found := demands[at].of.find(a.class); found {
-				demands[at].more[i] += sign * a.amount
+			if i, found := demands[at].quota.find(a.class); found {
+				demands[at].delta[i] += sign * a.amount
 			}
 		}
 	}
@@ -217,9 +217,9 @@ func (d *draft) checkLimits(plan *claimPlan) error {
 		add(plan.consumers[i].next, 1)
 	}
 	for _, of := range demands {
-		for i, more := range of.more {
-			if c := of.of.classes[i]; more > 0 && c.use+more > c.limit {
-				return d.beyondLimit(plan, of.of.project, c, more)
+		for i, more := range of.delta {
+			if c := of.quota.classes[i]; more > 0 && c.used+more > c.limit {
+				return d.beyondLimit(plan, of.quota.project, c, more)
 			}
 		}
 	}
@@ -228,20 +228,20 @@ func (d *draft) checkLimits(plan *claimPlan) error {
 
 func (d *draft) beyondLimit(plan *claimPlan, project string, c classQuota, more int64) *Error {
 	class := d.classes.name(c.class)
-	e := (&BeyondLimit{Project: project, Class: class, Limit: c.limit, Used: c.use, More: more}).refusal()
+	e := (&BeyondLimit{Project: project, Class: class, Limit: c.limit, Used: c.used, More: more}).toError()
 	for i := range plan.consumers {
 		next := plan.consumers[i].next
 		if next == nil || next.owner.project != project {
 			continue
 		}
 		if j := slices.IndexFunc(next.allocations, func(a allocation) bool { return a.class == c.class }); j >= 0 {
-			return e.at(allocationField(i, j, class))
+			return e.withField(allocationField(i, j, class))
 		}
 	}
 	return e
 }
 
-// BeyondLimit tells which limit a claim would exceed (CodeLimitExceeded).
+// BeyondLimit describes the limit that a claim would exceed (CodeLimitExceeded).
 type BeyondLimit struct {
 	Project string `json:"Project"`
 	Class   string `json:"Class"`
@@ -251,16 +251,16 @@ type BeyondLimit struct {
 	More int64 `json:"More"`
 }
 
-func (b *BeyondLimit) refusal() *Error {
-	e := refuse(CodeLimitExceeded, "project %s holds %d of %s and may hold %d; %d more were claimed", b.Project, b.Used, b.Class, b.Limit, b.More)
+func (b *BeyondLimit) toError() *Error {
+	e := reject(CodeLimitExceeded, "project %s holds %d of %s and may hold %d; %d more were claimed", b.Project, b.Used, b.Class, b.Limit, b.More)
 	e.Limit = b
 	return e
 }
 
-// Beyond returns the refusal of a claim by which a project would hold so much more of a class;
-// nil where it may.
+// Beyond returns the error that a claim would get for adding more of a class to the project's usage, or
+// nil if that is within the limit.
 func (s *State) Beyond(project, class string, more int64) *Error {
-	if s.limits == 0 {
+	if s.numLimits == 0 {
 		return nil
 	}
 	number, _ := s.classes.number(class)
@@ -269,13 +269,13 @@ func (s *State) Beyond(project, class string, more int64) *Error {
 		return nil
 	}
 	i, found := q.find(number)
-	if !found || q.classes[i].use+more <= q.classes[i].limit {
+	if !found || q.classes[i].used+more <= q.classes[i].limit {
 		return nil
 	}
-	return (&BeyondLimit{Project: project, Class: class, Limit: q.classes[i].limit, Used: q.classes[i].use, More: more}).refusal()
+	return (&BeyondLimit{Project: project, Class: class, Limit: q.classes[i].limit, Used: q.classes[i].used, More: more}).toError()
 }
 
-// Limit is what a project may hold at most of a resource class.
+// Limit is the maximum amount of a resource class that a project may hold.
 type Limit struct {
 	Project string
 	Class   string
@@ -284,9 +284,9 @@ type Limit struct {
 }
 
 // NumLimits counts the limits.
-func (s *State) NumLimits() int { return s.limits }
+func (s *State) NumLimits() int { return s.numLimits }
 
-// Limits are the limits by project, from the given one on, and by the name of the class.
+// Limits iterates over the limits, sorted by project and class name, starting at the given project.
 func (s *State) Limits(from string) iter.Seq[Limit] {
 	return func(yield func(Limit) bool) {
 		s.quotas.ascend(from, func(_ string, q *quota) bool {
@@ -303,7 +303,7 @@ func (s *State) Limits(from string) iter.Seq[Limit] {
 func (s *State) limitsOf(q *quota) []Limit {
 	all := make([]Limit, len(q.classes))
 	for i, c := range q.classes {
-		all[i] = Limit{q.project, s.classes.name(c.class), c.limit, c.use}
+		all[i] = Limit{q.project, s.classes.name(c.class), c.limit, c.used}
 	}
 	slices.SortFunc(all, func(a, b Limit) int { return strings.Compare(a.Class, b.Class) })
 	return all
@@ -317,7 +317,7 @@ func (s *State) LimitsOf(project string) []Limit {
 	return nil
 }
 
-// LimitRecord is a limit, whose class is by number.
+// LimitRecord is a limit in a snapshot. Class is the class number.
 type LimitRecord struct {
 	Project string
 	Class   uint32
@@ -341,7 +341,7 @@ func (s *State) LimitRecords() iter.Seq[LimitRecord] {
 // AddLimit adds a limit, after the consumers.
 func (b *Builder) AddLimit(r LimitRecord) { b.limits = append(b.limits, r) }
 
-// addLimits counts what is held of them, too.
+// addLimits stores the limits and computes their usage.
 func (b *Builder) addLimits() {
 	for _, r := range b.limits {
 		if err := checkLimit(r.Project, r.Amount); err != nil || r.Amount < 0 || b.s.limitOf(r.Project, r.Class) != NoLimit {
@@ -360,26 +360,26 @@ func (s *State) checkLimits() error {
 			err = fmt.Errorf("the limits of project %q are indexed as those of %q", q.project, project)
 		}
 		for i, c := range q.classes {
-			switch use := s.useOf(project, c.class); {
+			switch use := s.projectUsage(project, c.class); {
 			case s.classes.name(c.class) == "":
 				err = fmt.Errorf("project %q has a limit of unknown class %d", project, c.class)
 			case i > 0 && q.classes[i-1].class >= c.class:
 				err = fmt.Errorf("the limits of project %q are out of order", project)
-			case use != c.use:
-				err = fmt.Errorf("project %q holds %d of class %d, %d are counted", project, use, c.class, c.use)
+			case use != c.used:
+				err = fmt.Errorf("project %q holds %d of class %d, %d are counted", project, use, c.class, c.used)
 			}
 		}
 		n += len(q.classes)
 		return err == nil
 	})
-	if err == nil && n != s.limits {
-		err = fmt.Errorf("%d limits are counted, there are %d", s.limits, n)
+	if err == nil && n != s.numLimits {
+		err = fmt.Errorf("%d limits are counted, there are %d", s.numLimits, n)
 	}
 	return err
 }
 
-// limited returns a project that has a limit of the class.
-func (t *tables) limited(class uint32) (project string, found bool) {
+// projectWithLimit returns a project that has a limit on the class.
+func (t *tables) projectWithLimit(class uint32) (project string, found bool) {
 	t.quotas.ascend("", func(_ string, q *quota) bool {
 		_, found = q.find(class)
 		project = q.project

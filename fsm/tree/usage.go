@@ -6,26 +6,26 @@ import (
 	"slices"
 )
 
-// held is an allocation as its provider sees it.
-type held struct {
+// providerAllocation is an allocation keyed by provider and consumer.
+type providerAllocation struct {
 	claimKey
 	class  uint32
 	amount int64
 }
 
-// sortHeld sorts by provider what is in the order of consumers, so that it has that of
-// the claims index. It takes the memory of the list, and as much again: each pass puts
-// all in order by a part of the provider's number, the lowest first.
-func sortHeld(all []held) []held {
+// sortByProvider sorts a list that is in consumer order into the order of the claims index. It is a
+// stable LSD radix sort on the provider number. It overwrites all and allocates a buffer of the same
+// size.
+func sortByProvider(all []providerAllocation) []providerAllocation {
 	const bits = 11
-	sorted := make([]held, len(all))
+	sorted := make([]providerAllocation, len(all))
 	for shift := 0; shift < 32; shift += bits {
-		var from [1<<bits + 1]int // where those with a part begin
+		var from [1<<bits + 1]int // start offset of each bucket
 		for i := range all {
 			from[all[i].provider>>shift%(1<<bits)+1]++
 		}
 		if len(all) > 0 && from[all[0].provider>>shift%(1<<bits)+1] == len(all) {
-			continue // all have the same
+			continue // all are in one bucket
 		}
 		for i := range 1 << bits {
 			from[i+1] += from[i]
@@ -40,7 +40,7 @@ func sortHeld(all []held) []held {
 	return all
 }
 
-// check looks at the record of the consumer with that UUID alone.
+// check validates a consumer record without consulting other records.
 func (c *consumer) check(uuid UUID) error {
 	if uuid.IsZero() {
 		return errors.New("a consumer has no UUID")
@@ -49,7 +49,7 @@ func (c *consumer) check(uuid UUID) error {
 		return fmt.Errorf("consumer %s holds nothing", uuid)
 	}
 	for _, a := range c.allocations {
-		if a.amount < 1 || a.amount > amountMax {
+		if a.amount < 1 || a.amount > maxAmount {
 			return fmt.Errorf("consumer %s holds %d of class %d", uuid, a.amount, a.class)
 		}
 	}
@@ -69,14 +69,14 @@ func (c *consumer) check(uuid UUID) error {
 	return nil
 }
 
-// checkUsage compares what consumers hold, sorted, with what inventories count
-// as used: one walk along both.
-func (s *State) checkUsage(all []held) error {
+// checkUsage verifies that the allocations, sorted by provider, add up to the used amount of each
+// inventory.
+func (s *State) checkUsage(all []providerAllocation) error {
 	var err error
-	homeless := 0
+	orphans := 0
 	s.providers.ascend(0, func(n uint32, p *provider) bool {
 		for len(all) > 0 && all[0].provider < n {
-			homeless, all = homeless+1, all[1:]
+			orphans, all = orphans+1, all[1:]
 		}
 		end := 0
 		for end < len(all) && all[end].provider == n {
@@ -96,11 +96,11 @@ func (s *State) checkUsage(all []held) error {
 				return false
 			}
 		}
-		homeless, all = homeless+end-known, all[end:]
+		orphans, all = orphans+end-known, all[end:]
 		return true
 	})
-	if homeless += len(all); err == nil && homeless > 0 {
-		err = fmt.Errorf("%d allocations have no inventory", homeless)
+	if orphans += len(all); err == nil && orphans > 0 {
+		err = fmt.Errorf("%d allocations have no inventory", orphans)
 	}
 	return err
 }

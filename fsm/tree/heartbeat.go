@@ -5,27 +5,26 @@ import (
 	"iter"
 )
 
-// Pulse is what is known of the agent of a host: a program there that calls again and again,
-// and has said how often. Nothing is written while it does. A host that is silent is out of
-// service with all below it, until its agent calls again: no cordon has a part in that.
+// Pulse is the heartbeat status of a host's agent. Regular heartbeats cause no writes. A host whose
+// agent has missed its heartbeats is "silent": it and its descendants are out of service until the next
+// heartbeat, independently of cordons.
 type Pulse struct {
-	Every uint32 // seconds
-	// SilentSince is when it was heard last; zero while it is heard.
+	Every uint32 // heartbeat interval in seconds
+	// SilentSince is the time of a silent agent's last heartbeat. It is zero while heartbeats arrive.
 	SilentSince Time
 }
 
-// everyMax bounds Pulse.Every: a day.
-const everyMax = 24 * 60 * 60
+// maxHeartbeatInterval is the limit for Pulse.Every: one day.
+const maxHeartbeatInterval = 24 * 60 * 60
 
-// SetPulses notes agents that have begun or ended, fell silent or are back. Providers that
-// are not there are passed over, and it is never refused: their agents will tell the rest. Only
-// leaders make it.
+// SetPulses records that agents started, stopped, went silent or recovered. Unknown providers are
+// skipped, so it is never rejected. Only the leader proposes it.
 type SetPulses struct {
 	Pulses []PulseOf
 }
 
-// PulseOf is that of a provider. Every is 0 for one whose agent has ended: whether it is silent
-// means nothing any more.
+// PulseOf is the heartbeat status of one provider. Every is 0 if the agent has stopped, in which case
+// SilentSince is ignored.
 type PulseOf struct {
 	Provider UUID
 	Pulse
@@ -53,22 +52,23 @@ func (o SetPulses) summary() string {
 }
 
 func (o SetPulses) apply(d *draft) error {
-	for _, of := range o.Pulses {
-		p, there := d.find(ByUUID(of.Provider))
-		if !there || of.Every > everyMax || of.SilentSince < 0 {
+	for _, update := range o.Pulses {
+		p, exists := d.find(ByUUID(update.Provider))
+		if !exists || update.Every > maxHeartbeatInterval || update.SilentSince < 0 {
 			continue
 		}
-		if of.Every == 0 {
-			of.SilentSince = 0
+		if update.Every == 0 {
+			update.SilentSince = 0
 		}
-		if err := d.setPulse(p.number, of.Pulse); err != nil {
+		if err := d.setPulse(p.number, update.Pulse); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// setPulse keeps the index of the silent. The zero Pulse is none.
+// setPulse stores a heartbeat status and updates the index of silent providers. The zero Pulse removes
+// it.
 func (d *draft) setPulse(provider uint32, next Pulse) error {
 	old, known := d.pulses.get(provider)
 	if old == next {
@@ -77,7 +77,7 @@ func (d *draft) setPulse(provider uint32, next Pulse) error {
 	if err := d.step("set pulse"); err != nil {
 		return err
 	}
-	changed := touch[uint32, Pulse]{key: provider}
+	changed := write[uint32, Pulse]{key: provider}
 	if known {
 		was := old
 		changed.before = &was
@@ -97,13 +97,13 @@ func (d *draft) setPulse(provider uint32, next Pulse) error {
 	return nil
 }
 
-// Pulse returns what is known of the provider's agent, and false where none was heard.
+// Pulse returns the heartbeat status of the provider's agent, or false if it has no agent.
 func (p Provider) Pulse() (Pulse, bool) { return p.s.pulses.get(p.r.number) }
 
-// NumPulses counts the providers with an agent, and NumSilent those whose agent is silent.
+// NumPulses returns the number of providers with an agent.
 func (s *State) NumPulses() int { return s.pulses.len() }
 
-// NumSilent is described at NumPulses.
+// NumSilent returns the number of providers whose agent has missed its heartbeats.
 func (s *State) NumSilent() int { return s.silent.len() }
 
 // Pulses are the providers with an agent, in order of creation.
@@ -113,20 +113,20 @@ func (s *State) Pulses() iter.Seq2[Provider, Pulse] {
 	}
 }
 
-// PulseRecord is the pulse of the provider with that number.
+// PulseRecord is a provider's heartbeat status in a snapshot.
 type PulseRecord struct {
 	Provider uint32
 	Pulse
 }
 
-// PulseRecords are the pulses by provider.
+// PulseRecords iterates over the heartbeat statuses by provider number.
 func (s *State) PulseRecords() iter.Seq[PulseRecord] {
 	return func(yield func(PulseRecord) bool) {
 		s.pulses.ascend(0, func(n uint32, p Pulse) bool { return yield(PulseRecord{n, p}) })
 	}
 }
 
-// AddPulse adds the pulse of a provider, after the providers.
+// AddPulse adds a heartbeat status. Call it after adding the providers.
 func (b *Builder) AddPulse(r PulseRecord) {
 	if _, twice := b.s.pulses.get(r.Provider); twice {
 		b.fail("provider %d has two pulses", r.Provider)
@@ -140,7 +140,7 @@ func (b *Builder) AddPulse(r PulseRecord) {
 func (s *State) checkPulses() error {
 	silent := 0
 	for r := range s.PulseRecords() {
-		if _, there := s.providers.get(r.Provider); !there || r.Every == 0 || r.Every > everyMax || r.SilentSince < 0 {
+		if _, exists := s.providers.get(r.Provider); !exists || r.Every == 0 || r.Every > maxHeartbeatInterval || r.SilentSince < 0 {
 			return fmt.Errorf("provider %d has a pulse that can't be: %+v", r.Provider, r.Pulse)
 		}
 		if r.SilentSince != 0 {

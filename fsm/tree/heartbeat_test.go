@@ -1,0 +1,41 @@
+package tree
+
+import "testing"
+
+func pulse(provider int, every uint32, since Time) PulseOf {
+	return PulseOf{testUUID(provider), Pulse{every, since}}
+}
+
+// A host with missed heartbeats is out of service until the next heartbeat, regardless of cordons.
+func TestMissedHeartbeats(t *testing.T) {
+	s := mustApply(t, sample(t), SetPulses{[]PulseOf{pulse(1, 60, 0), pulse(5, 10, 0), pulse(77, 10, 5)}})
+	equal(t, "hosts with an agent", s.NumPulses(), 2)
+	if !s.Service().Full() {
+		t.Error("something is out of service")
+	}
+	generation := mustFind(t, s, "host").Generation()
+	silent := mustApply(t, s, SetPulses{[]PulseOf{pulse(1, 60, now-5)}})
+	equal(t, "told", changeStrings(t, s, SetPulses{[]PulseOf{pulse(1, 60, now-5)}}), []string{`silence host since: "" -> "1970-01-01T00:00:00Z"`})
+	equal(t, "generation", mustFind(t, silent, "host").Generation(), generation)
+	for _, s := range []*State{silent, mustApply(t, silent, UncordonProvider{ByName("host")})} {
+		for name, out := range map[string]bool{"host": true, "nic": true, "storage": false} {
+			why, is := s.Service().Outage(mustFind(t, s, name))
+			if is != out || is && (why.Provider.Name() != "host" || why.SilentSince != now-5 || why.Cordon != nil) {
+				t.Errorf("%s: %t, %+v", name, is, why)
+			}
+		}
+		ended := 0
+		for p := range s.Service().Ended(0) {
+			equal(t, "taken out of service", p.Name(), "host")
+			ended++
+		}
+		equal(t, "taken out of service", ended, 1)
+	}
+	cordoned := mustApply(t, silent, CordonProvider{Provider: ByName("host"), Reason: "fan"}, SetPulses{[]PulseOf{pulse(1, 60, 0)}})
+	if why, _ := cordoned.Service().Outage(mustFind(t, cordoned, "host")); why.Cordon == nil || why.SilentSince != 0 {
+		t.Errorf("heard again, but cordoned: %+v", why)
+	}
+	equal(t, "after the agent has ended", mustApply(t, silent, SetPulses{[]PulseOf{pulse(1, 0, now)}}).NumSilent(), 0)
+	gone := mustApply(t, silent, Release{[]UUID{testUUID(guest), testUUID(tunnel)}}, RemoveProvider{ByName("host"), true})
+	equal(t, "silent after its removal", gone.NumSilent()+gone.NumPulses(), 1)
+}
