@@ -308,6 +308,9 @@ func standardLibrary(path string) bool {
 // have, and why.
 func importFindings(room, imported string) []string {
 	var found []string
+	if importsCommandPackage(room, imported) {
+		found = append(found, fmt.Sprintf("%s imports %s: only the root of the command line imports command packages", room, imported))
+	}
 	for _, r := range rules {
 		if !within(room, r.room) || withinAny(room, r.except) {
 			continue

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/treenode/treenode/client/clienttest"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
 )
 
 // advised returns the commands that an error tells to run.
@@ -26,7 +27,7 @@ func advised(t *testing.T, errs string, count int) [][]string {
 
 func follow(t *testing.T, command []string, want string) {
 	t.Helper()
-	if out, errs, code := run(t, "", command...); code != exitOK || !strings.Contains(out, want) {
+	if out, errs, code := run(t, "", command...); code != cmdutil.ExitOK || !strings.Contains(out, want) {
 		t.Errorf("%q: exit code %d, want %q\n%s%s", command, code, want, out, errs)
 	}
 }
@@ -37,21 +38,21 @@ func TestAgentAdvice(t *testing.T) {
 	agent := func(args ...string) []string { return append([]string{"agent", "--once", "--root", root}, args...) }
 	succeed(t, n, agent("--host-name", "web-1")...)
 
-	errs := fails(t, n, exitRejected, agent("--host-name", "web-2")...)
+	errs := fails(t, n, cmdutil.ExitRejected, agent("--host-name", "web-2")...)
 	if !strings.Contains(errs, "web-1") || !strings.Contains(errs, "web-2") {
 		t.Errorf("not both hosts are named:\n%s", errs)
 	}
 	advice := advised(t, errs, 2)
 	follow(t, advice[1], "web-2: 1 created")
-	errs = fails(t, n, exitRejected, agent("--host-name", "web-3")...)
+	errs = fails(t, n, cmdutil.ExitRejected, agent("--host-name", "web-3")...)
 	follow(t, advised(t, errs, 2)[0], "web-3: 0 created, 1 changed")
 
 	// Reinstalled: another machine-id, the same name.
-	errs = fails(t, n, exitRejected, agent("--host-name", "web-3", "--identity", "new")...)
+	errs = fails(t, n, cmdutil.ExitRejected, agent("--host-name", "web-3", "--identity", "new")...)
 	adopt := advised(t, errs, 2)[0]
 	follow(t, adopt, "web-3: 0 created, 1 changed")
 	follow(t, adopt, "nothing changed")
-	errs = fails(t, n, exitRejected, agent("--host-name", "web-3", "--identity", "newer")...)
+	errs = fails(t, n, cmdutil.ExitRejected, agent("--host-name", "web-3", "--identity", "newer")...)
 	follow(t, advised(t, errs, 2)[1], "1 created")
 }
 
@@ -80,12 +81,12 @@ func TestAgentKnowsHardware(t *testing.T) {
 	put("proc/sys/kernel/hostname", "renamed\n")
 	for _, id := range []string{"fedcba9876543210fedcba9876543210\n", "", "00000000000000000000000000000000\n"} {
 		put("etc/machine-id", id)
-		errs := fails(t, n, exitRejected, "agent", "--once", "--root", root)
+		errs := fails(t, n, cmdutil.ExitRejected, "agent", "--once", "--root", root)
 		if !strings.Contains(errs, "small") || !strings.Contains(errs, "hardware of this machine") {
 			t.Errorf("%s", errs)
 		}
 	}
-	follow(t, advised(t, fails(t, n, exitRejected, "agent", "--once", "--root", root), 2)[0], "renamed: 0 created, 1 changed")
+	follow(t, advised(t, fails(t, n, cmdutil.ExitRejected, "agent", "--once", "--root", root), 2)[0], "renamed: 0 created, 1 changed")
 
 	// Another board of a maker that gives all the same UUID.
 	put("sys/class/net/eth0/address", "02:00:00:00:00:02\n")
@@ -108,7 +109,7 @@ func TestAgentUnknownOutcome(t *testing.T) {
 		}
 		clienttest.LostRequest(store, w, r)
 	})
-	errs := fails(t, n, exitUnknown, "agent", "--once", "--root", smallHost(t), "--timeout", "2s")
+	errs := fails(t, n, cmdutil.ExitUnknown, "agent", "--once", "--root", smallHost(t), "--timeout", "2s")
 	n.Always(nil)
 	follow(t, advised(t, errs, 1)[0], "1 created")
 }

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/treenode/treenode/client/clienttest"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
 	"github.com/treenode/treenode/cmd/treenode/internal/devicelock"
 )
 
@@ -40,7 +41,7 @@ func TestAgent(t *testing.T) {
 	publish := func(args ...string) string {
 		t.Helper()
 		out, errs, code := run(t, "", append([]string{"agent", "--root", root, "--endpoint", n.URL}, args...)...)
-		if code != exitOK {
+		if code != cmdutil.ExitOK {
 			t.Fatalf("exit code %d: %s%s", code, out, errs)
 		}
 		return out
@@ -66,13 +67,13 @@ func TestAgent(t *testing.T) {
 	if out := succeed(t, n, "tree"); !strings.Contains(out, "MEMORY_MB") || !strings.HasPrefix(out, "other") {
 		t.Errorf("the tree is:\n%s", out)
 	}
-	if errs := fails(t, n, exitUsage, "agent", "--root", root, "--host-name", "a b"); !strings.Contains(errs, "host name") {
+	if errs := fails(t, n, cmdutil.ExitUsage, "agent", "--root", root, "--host-name", "a b"); !strings.Contains(errs, "host name") {
 		t.Errorf("%s", errs)
 	}
-	if errs := fails(t, n, exitRejected, "agent", "--once", "--root", root, "--host-name", "other", "--parent", "nowhere"); !strings.Contains(errs, "provider_not_found") {
+	if errs := fails(t, n, cmdutil.ExitRejected, "agent", "--once", "--root", root, "--host-name", "other", "--parent", "nowhere"); !strings.Contains(errs, "provider_not_found") {
 		t.Errorf("%s", errs)
 	}
-	if errs := fails(t, n, exitFailure, "agent", "--once", "--root", t.TempDir()); !strings.Contains(errs, "/proc/cpuinfo") {
+	if errs := fails(t, n, cmdutil.ExitFailure, "agent", "--once", "--root", t.TempDir()); !strings.Contains(errs, "/proc/cpuinfo") {
 		t.Errorf("%s", errs)
 	}
 }
@@ -84,7 +85,7 @@ func TestAgentOnItsMachine(t *testing.T) {
 	publish := func(args ...string) string {
 		t.Helper()
 		out, errs, code := run(t, "", append([]string{"agent", "--once", "--root", root, "--endpoint", n.URL, "--run-dir"}, args...)...)
-		if code != exitOK || !strings.HasPrefix(out, "small") {
+		if code != cmdutil.ExitOK || !strings.HasPrefix(out, "small") {
 			t.Fatalf("exit code %d: %s%s", code, out, errs)
 		}
 		return errs

@@ -5,6 +5,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
 )
 
 const farmFile = `providers:
@@ -38,8 +40,8 @@ func TestApply(t *testing.T) {
 			t.Errorf("%q is not in:\n%s", line, shown)
 		}
 	}
-	fails(t, n, exitRejected, "provider", "show", "rack-1") // it was only shown
-	fails(t, n, exitFailure, "diff", "-f", file, "--exit-code")
+	fails(t, n, cmdutil.ExitRejected, "provider", "show", "rack-1") // it was only shown
+	fails(t, n, cmdutil.ExitFailure, "diff", "-f", file, "--exit-code")
 	if out := succeed(t, n, "apply", "-f", file); !strings.Contains(out, "+ host-1 VCPU 64") {
 		t.Errorf("%s", out)
 	}
@@ -58,14 +60,14 @@ func TestApply(t *testing.T) {
 	succeed(t, n, "provider", "show", "gpu-2")
 
 	// It goes only when somebody agrees.
-	if errs := fails(t, n, exitUsage, "apply", "-f", less, "--prune"); !strings.Contains(errs, "--yes") {
+	if errs := fails(t, n, cmdutil.ExitUsage, "apply", "-f", less, "--prune"); !strings.Contains(errs, "--yes") {
 		t.Errorf("%s", errs)
 	}
 	succeed(t, n, "provider", "show", "gpu-2")
 	if out := succeed(t, n, "apply", "-f", less, "--prune", "--yes"); !strings.Contains(out, "- gpu-2") || !strings.Contains(out, "- rack-1 trait CUSTOM_RACK") {
 		t.Errorf("%s", out)
 	}
-	fails(t, n, exitRejected, "provider", "show", "gpu-2")
+	fails(t, n, cmdutil.ExitRejected, "provider", "show", "gpu-2")
 	succeed(t, n, "provider", "show", "node1_NUMA0") // another tree
 }
 
@@ -84,11 +86,11 @@ func TestApplyRefuses(t *testing.T) {
 		{"providers:\n- name: “a”\n", "word processor"},
 		{"providers:\n- name: a\n\tparent: node1\n", "farm.yaml:3: a tab"},
 	} {
-		if errs := fails(t, n, exitUsage, "apply", "-f", applied(t, c.text)); !strings.Contains(errs, c.says) {
+		if errs := fails(t, n, cmdutil.ExitUsage, "apply", "-f", applied(t, c.text)); !strings.Contains(errs, c.says) {
 			t.Errorf("%q is not in:\n%s", c.says, errs)
 		}
 	}
-	fails(t, n, exitRejected, "provider", "show", "a")
+	fails(t, n, cmdutil.ExitRejected, "provider", "show", "a")
 }
 
 // A farm as people save it: with a byte-order mark, line ends of other systems, and
@@ -128,7 +130,7 @@ func TestChangesTell(t *testing.T) {
 			t.Errorf("treenode %s: %q is not in:\n%s", c.line, c.says, out)
 		}
 	}
-	errs := fails(t, n, exitRejected, "apply", "--prune", "--yes", "-f", applied(t, "providers: [{name: node1}]\n"))
+	errs := fails(t, n, cmdutil.ExitRejected, "apply", "--prune", "--yes", "-f", applied(t, "providers: [{name: node1}]\n"))
 	if !strings.Contains(errs, "provider_in_use") || strings.Contains(errs, "field: ops") {
 		t.Errorf("%s", errs)
 	}

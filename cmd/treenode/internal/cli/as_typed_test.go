@@ -9,6 +9,10 @@ import (
 	"testing"
 	"time"
 
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/findcmd"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/flavorfile"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/servecmd"
 	"github.com/treenode/treenode/transport/wire"
 )
 
@@ -57,7 +61,7 @@ func TestReadAsMeant(t *testing.T) {
 			args := append(strings.Fields(c.args), applied(t, c.text))
 			want, refused := strings.CutPrefix(c.says, "!")
 			out, errs, code := run(t, "", append(args, "--endpoint", n.URL)...)
-			if refused != (code != exitOK) || !strings.Contains(out+errs, want) {
+			if refused != (code != cmdutil.ExitOK) || !strings.Contains(out+errs, want) {
 				t.Errorf("exit code %d, want %q:\n%s%s", code, c.says, out, errs)
 			}
 		})
@@ -69,7 +73,7 @@ func TestNumbersMeanTheSame(t *testing.T) {
 	dir := t.TempDir()
 	readers := map[string]func(number string) (int64, error){
 		"apply": func(number string) (int64, error) {
-			doc, err := documentOf("f", strings.NewReader("VCPU: "+number+"\n"), fileBytesMax)
+			doc, err := cmdutil.ParseDocument("f", strings.NewReader("VCPU: "+number+"\n"), cmdutil.MaxFileBytes)
 			if err != nil {
 				return 0, err
 			}
@@ -78,7 +82,7 @@ func TestNumbersMeanTheSame(t *testing.T) {
 				return 0, err
 			}
 			for class, value := range keys {
-				i, err := inventoryOf(class, value, wire.Inventory{}, true)
+				i, err := cmdutil.ParseInventory(class, value, wire.Inventory{}, true)
 				return i.Total, err
 			}
 			return 0, nil
@@ -87,12 +91,12 @@ func TestNumbersMeanTheSame(t *testing.T) {
 			var all struct {
 				Inventories map[string]wire.Inventory `yaml:"inventories"`
 			}
-			err := decodeStrict("f", strings.NewReader("inventories: {VCPU: {total: "+number+"}}\n"), &all)
+			err := cmdutil.DecodeStrict("f", strings.NewReader("inventories: {VCPU: {total: "+number+"}}\n"), &all)
 			return all.Inventories["VCPU"].Total, err
 		},
 		"txn": func(number string) (int64, error) {
 			var txn wire.Txn
-			err := decodeStrict("f", strings.NewReader("ops:\n- put_inventories:\n    provider: a\n    inventories:\n      VCPU:\n        total: "+number+"\n"), &txn)
+			err := cmdutil.DecodeStrict("f", strings.NewReader("ops:\n- put_inventories:\n    provider: a\n    inventories:\n      VCPU:\n        total: "+number+"\n"), &txn)
 			if err != nil {
 				return 0, err
 			}
@@ -100,13 +104,13 @@ func TestNumbersMeanTheSame(t *testing.T) {
 		},
 		"reshape": func(number string) (int64, error) {
 			all := map[string]map[string]int64{}
-			err := decodeStrict("f", strings.NewReader("resources:\n  VCPU: "+number+"\n"), &all)
+			err := cmdutil.DecodeStrict("f", strings.NewReader("resources:\n  VCPU: "+number+"\n"), &all)
 			return all["resources"]["VCPU"], err
 		},
 		"fit": func(number string) (int64, error) {
-			cmd := newFit()
+			cmd := findcmd.NewFit()
 			cmd.SetIn(strings.NewReader("- name: a\n  resources: \"VCPU=" + number + "\"\n"))
-			_, questions, err := readFlavors(cmd, "-")
+			_, questions, err := flavorfile.Read(cmd, "-")
 			if err != nil {
 				return 0, err
 			}
@@ -117,8 +121,8 @@ func TestNumbersMeanTheSame(t *testing.T) {
 			if err := os.WriteFile(path, []byte("audit_files: "+number+"\n"), 0o600); err != nil {
 				return 0, err
 			}
-			cmd := newServe()
-			if err := fromFile(cmd, path); err != nil {
+			cmd := servecmd.NewServe()
+			if err := cmdutil.ApplyConfigFile(cmd, path); err != nil {
 				return 0, err
 			}
 			n, err := cmd.Flags().GetInt("audit-files")
@@ -146,7 +150,7 @@ func TestNumbersMeanTheSame(t *testing.T) {
 func TestSlipsAreNeverReadOtherwise(t *testing.T) {
 	const plain = "ops:\n- put_inventories:\n    provider: host\n    inventories:\n      VCPU: {total: 1234, reserved: 5678, allocation_ratio: 4}\n- add_traits: {provider: host, traits: [CUSTOM_A, CUSTOM_B]}\n"
 	var want wire.Txn
-	if err := decodeStrict("f", strings.NewReader(plain), &want); err != nil {
+	if err := cmdutil.DecodeStrict("f", strings.NewReader(plain), &want); err != nil {
 		t.Fatal(err)
 	}
 	seed := uint64(time.Now().UnixNano())
@@ -169,7 +173,7 @@ func TestSlipsAreNeverReadOtherwise(t *testing.T) {
 			text = strings.Replace(text, key+": ", key+":", 1)
 		}
 		var got wire.Txn
-		if err := decodeStrict("f", strings.NewReader(text), &got); err == nil && fmt.Sprintf("%+v", *got.Ops[0].PutInventories) != fmt.Sprintf("%+v", *want.Ops[0].PutInventories) {
+		if err := cmdutil.DecodeStrict("f", strings.NewReader(text), &got); err == nil && fmt.Sprintf("%+v", *got.Ops[0].PutInventories) != fmt.Sprintf("%+v", *want.Ops[0].PutInventories) {
 			t.Errorf("seed %d: read otherwise:\n%s", seed, text)
 		}
 	}

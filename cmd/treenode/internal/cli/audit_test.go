@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -15,10 +14,12 @@ import (
 
 	"github.com/google/uuid"
 	"github.com/hashicorp/go-hclog"
-	"github.com/spf13/cobra"
 
 	"github.com/treenode/treenode/cluster"
 	"github.com/treenode/treenode/cluster/audit"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/auditcmd"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/render"
 	"github.com/treenode/treenode/cmd/treenode/internal/server"
 	"github.com/treenode/treenode/fsm"
 	"github.com/treenode/treenode/fsm/tree"
@@ -70,7 +71,7 @@ func TestAudit(t *testing.T) {
 				break // it is written beside the answer
 			}
 		}
-		if out, errs, code := run(t, "", "audit", "verify", auditDir); code != exitOK {
+		if out, errs, code := run(t, "", "audit", "verify", auditDir); code != cmdutil.ExitOK {
 			t.Errorf("exit code %d\n%s%s", code, out, errs)
 		}
 	})
@@ -98,8 +99,8 @@ func TestAudit(t *testing.T) {
 		{"--last 0 --since 1h", "req-0 req-1 req-2"},
 	} {
 		var have []string
-		for _, r := range shown(exitOK, strings.Fields(c.args)...) {
-			have = append(have, dash(r.APIRequest))
+		for _, r := range shown(cmdutil.ExitOK, strings.Fields(c.args)...) {
+			have = append(have, render.OrDash(r.APIRequest))
 		}
 		if strings.Join(have, " ") != c.want {
 			t.Errorf("audit show %s shows %q, want %q", c.args, have, c.want)
@@ -107,7 +108,7 @@ func TestAudit(t *testing.T) {
 	}
 	out, _, code := run(t, "", "audit", "show", auditDir)
 	for _, want := range []string{"user1", "provider:host2", "create_provider", "duplicate_name", "applied"} {
-		if code != exitOK || !strings.Contains(out, want) {
+		if code != cmdutil.ExitOK || !strings.Contains(out, want) {
 			t.Errorf("exit code %d, no %s in\n%s", code, want, out)
 		}
 	}
@@ -119,12 +120,12 @@ func TestAudit(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if out, errs, code := run(t, "", "audit", "verify", auditDir, auditDir); code != exitOK || !strings.Contains(out, "lines the same") {
+	if out, errs, code := run(t, "", "audit", "verify", auditDir, auditDir); code != cmdutil.ExitOK || !strings.Contains(out, "lines the same") {
 		t.Errorf("exit code %d\n%s%s", code, out, errs)
 	}
 	other := t.TempDir()
 	auditedNode(t, other, func(string) {})
-	if _, errs, code := run(t, "", "audit", "verify", auditDir, filepath.Join(other, "audit")); code != exitUsage || !strings.Contains(errs, "different clusters") {
+	if _, errs, code := run(t, "", "audit", "verify", auditDir, filepath.Join(other, "audit")); code != cmdutil.ExitUsage || !strings.Contains(errs, "different clusters") {
 		t.Errorf("exit code %d\n%s", code, errs)
 	}
 	changed := bytes.Replace(content, []byte("user1"), []byte("user9"), 1)
@@ -132,18 +133,18 @@ func TestAudit(t *testing.T) {
 		t.Fatal(err)
 	}
 	out, _, code = run(t, "", "audit", "verify", auditDir, "-o", "json")
-	var v auditVerdict
+	var v auditcmd.VerifyResult
 	if err := json.Unmarshal([]byte(out), &v); err != nil {
 		t.Fatal(err)
 	}
 	line := 1 + bytes.Count(content[:bytes.Index(content, []byte("user1"))], []byte("\n"))
-	if b := v.Audits[0].Broken; code != exitDamaged || b == nil || b.File != "audit-000001.jsonl" || b.Line != line {
+	if b := v.Audits[0].Broken; code != cmdutil.ExitCorrupt || b == nil || b.File != "audit-000001.jsonl" || b.Line != line {
 		t.Errorf("exit code %d, broken %+v, want line %d", code, b, line)
 	}
-	if records := shown(exitDamaged); len(records) != line-2 {
+	if records := shown(cmdutil.ExitCorrupt); len(records) != line-2 {
 		t.Errorf("%d lines are shown before line %d, which is broken", len(records), line)
 	}
-	if _, errs, code := run(t, "", "audit", "verify", t.TempDir()); code != exitUsage {
+	if _, errs, code := run(t, "", "audit", "verify", t.TempDir()); code != cmdutil.ExitUsage {
 		t.Errorf("exit code %d\n%s", code, errs)
 	}
 }
@@ -176,7 +177,7 @@ func TestAuditOfNodes(t *testing.T) {
 	must := func(args ...string) string {
 		t.Helper()
 		out, errs, code := run(t, "", args...)
-		if code != exitOK {
+		if code != cmdutil.ExitOK {
 			t.Fatalf("%v: exit code %d\n%s", args, code, errs)
 		}
 		return out
@@ -207,7 +208,7 @@ func TestAuditOfNodes(t *testing.T) {
 	if len(records) != 2 || records[0].Ops[0] != "create_provider" || records[1].Ops[0] != "remove_provider" {
 		t.Errorf("the last two are %+v", records)
 	}
-	if _, errs, code := run(t, "", "audit", "show", "--endpoint", without); code == exitOK || !strings.Contains(errs, "--audit-dir") {
+	if _, errs, code := run(t, "", "audit", "show", "--endpoint", without); code == cmdutil.ExitOK || !strings.Contains(errs, "--audit-dir") {
 		t.Errorf("exit code %d: %s", code, errs)
 	}
 }
@@ -239,36 +240,10 @@ func historyOfNodes(t *testing.T, must func(...string) string, endpoint string) 
 	}
 }
 
-// What anybody said about an audit counts more than the default of a package, and what is
-// to be encrypted is in no audit that nobody asked for.
-func TestDefaultAuditDir(t *testing.T) {
-	for _, c := range []struct {
-		file, keys, dir string
-		spare           bool
-	}{
-		{"", "", "/default", true}, {"audit_dir: /asked", "", "/asked", false}, {`audit_dir: ""`, "", "", false},
-		{"", "/keys", "", false}, {"audit_dir: /asked", "/keys", "/asked", false},
-	} {
-		t.Setenv("TREENODE_DEFAULT_AUDIT_DIR", "/default")
-		path := filepath.Join(t.TempDir(), "treenode.yaml")
-		if err := os.WriteFile(path, []byte(c.file), 0o600); err != nil {
-			t.Fatal(err)
-		}
-		cmd, a, have := &cobra.Command{}, auditFlags{}, server.Config{EncryptionKeyFile: c.keys}
-		a.add(cmd.Flags())
-		if err := errors.Join(fromEnvironment(cmd), fromFile(cmd, path), a.apply(cmd.Flags(), &have)); err != nil {
-			t.Fatal(err)
-		}
-		if have.AuditDir != c.dir || have.AuditSpare != c.spare {
-			t.Errorf("%q with keys %q: %q, spare %v", c.file, c.keys, have.AuditDir, have.AuditSpare)
-		}
-	}
-}
-
 func TestAuditFlags(t *testing.T) {
 	for _, c := range []string{"--audit-file-mib 0", "--audit-files 0", "--audit-files 5000"} {
 		args := append([]string{"serve", "--data-dir", t.TempDir()}, strings.Fields(c)...)
-		if _, errs, code := run(t, "", args...); code != exitUsage || !strings.Contains(errs, "audit-file") {
+		if _, errs, code := run(t, "", args...); code != cmdutil.ExitUsage || !strings.Contains(errs, "audit-file") {
 			t.Errorf("%s: exit code %d, %s", c, code, errs)
 		}
 	}

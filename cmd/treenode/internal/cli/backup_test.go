@@ -10,6 +10,8 @@ import (
 
 	"github.com/treenode/treenode/client/clienttest"
 	"github.com/treenode/treenode/cluster"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/datacmd"
 )
 
 func leftOver(t *testing.T, dir string) []string {
@@ -45,13 +47,13 @@ func TestBackup(t *testing.T) {
 		}
 	}
 
-	if errs := fails(t, n, exitUsage, "backup", path); !strings.Contains(errs, "--force") {
+	if errs := fails(t, n, cmdutil.ExitUsage, "backup", path); !strings.Contains(errs, "--force") {
 		t.Error(errs)
 	}
-	if errs := fails(t, n, exitUsage, "backup", "--force", dir); !strings.Contains(errs, "not a regular file") {
+	if errs := fails(t, n, cmdutil.ExitUsage, "backup", "--force", dir); !strings.Contains(errs, "not a regular file") {
 		t.Error(errs)
 	}
-	var a archived
+	var a datacmd.BackupResult
 	if err := json.Unmarshal([]byte(succeed(t, n, "backup", "--force", path, "-o", "json")), &a); err != nil {
 		t.Fatal(err)
 	}
@@ -67,11 +69,11 @@ func TestBackup(t *testing.T) {
 	}
 
 	stream, said, code := run(t, "", "backup", "-", "--endpoint", n.URL)
-	if code != exitOK || !strings.Contains(said, digest) {
+	if code != cmdutil.ExitOK || !strings.Contains(said, digest) {
 		t.Errorf("exit code %d, %s", code, said)
 	}
 	out, said, code = run(t, stream, "inspect", "-")
-	if code != exitOK || said != "" || !strings.Contains(out, "every invariant holds") || !strings.Contains(out, digest) {
+	if code != cmdutil.ExitOK || said != "" || !strings.Contains(out, "every invariant holds") || !strings.Contains(out, digest) {
 		t.Errorf("exit code %d\n%s%s", code, out, said)
 	}
 }
@@ -99,8 +101,8 @@ func TestBackupFails(t *testing.T) {
 		code int
 		want string
 	}{
-		"cut off": {whole[:len(whole)-1], true, exitNotApplied, "broke off"}, "short": {whole[:len(whole)-1], false, exitFailure, "before its end"},
-		"flipped": {string(flipped), false, exitFailure, "damaged"}, "something else": {"{}", false, exitFailure, "not an archive"},
+		"cut off": {whole[:len(whole)-1], true, cmdutil.ExitNotApplied, "broke off"}, "short": {whole[:len(whole)-1], false, cmdutil.ExitFailure, "before its end"},
+		"flipped": {string(flipped), false, cmdutil.ExitFailure, "damaged"}, "something else": {"{}", false, cmdutil.ExitFailure, "not an archive"},
 	} {
 		n.Always(serve(c.body, c.cut))
 		if errs := fails(t, n, c.code, "backup", path); !strings.Contains(errs, c.want) {
@@ -111,13 +113,13 @@ func TestBackupFails(t *testing.T) {
 		}
 	}
 	n.Always(nil)
-	if errs := fails(t, n, exitUsage, "backup", filepath.Join(dir, "none", "state.archive")); !strings.Contains(errs, "none") {
+	if errs := fails(t, n, cmdutil.ExitUsage, "backup", filepath.Join(dir, "none", "state.archive")); !strings.Contains(errs, "none") {
 		t.Error(errs)
 	}
 	if full, err := os.OpenFile("/dev/full", os.O_WRONLY, 0); err == nil {
 		defer full.Close()
 		code, errs := runTo(t, full, "backup", "-", "--endpoint", n.URL)
-		if code != exitFailure || !strings.Contains(errs, "writing the archive") {
+		if code != cmdutil.ExitFailure || !strings.Contains(errs, "writing the archive") {
 			t.Errorf("a full disk: exit code %d, %s", code, errs)
 		}
 	}
@@ -134,8 +136,8 @@ func TestInspectArchive(t *testing.T) {
 	n := furnished(t)
 	path := filepath.Join(t.TempDir(), "state.archive")
 	succeed(t, n, "backup", path)
-	var a inspectedArchive
-	inspectJSON(t, exitOK, &a, path)
+	var a datacmd.ArchiveReport
+	inspectJSON(t, cmdutil.ExitOK, &a, path)
 	if a.State == nil || a.State.Digest.String() != a.Digest || a.State.Providers != a.Providers || a.State.Violation != "" || a.File != path {
 		t.Errorf("%+v", a)
 	}
@@ -159,13 +161,13 @@ func TestInspectArchive(t *testing.T) {
 		code    int
 		want    string
 	}{
-		{b, nil, exitDamaged, "damaged"},
-		{b[:len(b)/2], nil, exitDamaged, "before its end"},
-		{nil, nil, exitDamaged, "before its end"},
-		{[]byte("treenode snapshot\n"), nil, exitDamaged, "not an archive"},
-		{newer, nil, exitUsage, "version 2"},
-		{b, []string{"--entries", "1:2"}, exitUsage, "archive"},
-		{b, []string{"other"}, exitUsage, "alone"},
+		{b, nil, cmdutil.ExitCorrupt, "damaged"},
+		{b[:len(b)/2], nil, cmdutil.ExitCorrupt, "before its end"},
+		{nil, nil, cmdutil.ExitCorrupt, "before its end"},
+		{[]byte("treenode snapshot\n"), nil, cmdutil.ExitCorrupt, "not an archive"},
+		{newer, nil, cmdutil.ExitUsage, "version 2"},
+		{b, []string{"--entries", "1:2"}, cmdutil.ExitUsage, "archive"},
+		{b, []string{"other"}, cmdutil.ExitUsage, "alone"},
 	} {
 		out, errs, code := run(t, "", append([]string{"inspect", write(c.content)}, c.args...)...)
 		if code != c.code || !strings.Contains(errs, c.want) || out != "" {

@@ -9,6 +9,8 @@ import (
 	"testing"
 
 	"github.com/treenode/treenode/cmd/treenode/internal/bench"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/benchcmd"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
 )
 
 func TestBenchUsage(t *testing.T) {
@@ -27,7 +29,7 @@ func TestBenchUsage(t *testing.T) {
 		"--output yaml":                "output: \"yaml\" is not one of table, json",
 	} {
 		_, errs, code := run(t, "", append([]string{"bench"}, strings.Fields(line)...)...)
-		if code != exitUsage || !strings.Contains(errs, want) {
+		if code != cmdutil.ExitUsage || !strings.Contains(errs, want) {
 			t.Errorf("%s: exit code %d: %s", line, code, errs)
 		}
 	}
@@ -35,12 +37,12 @@ func TestBenchUsage(t *testing.T) {
 
 func TestBenchList(t *testing.T) {
 	out, _, code := run(t, "", "bench", "--list", "--clients", "7")
-	if code != exitOK || !strings.Contains(out, "claims@7") || strings.Contains(out, "claims@16") || !strings.Contains(out, "(when asked)") {
+	if code != cmdutil.ExitOK || !strings.Contains(out, "claims@7") || strings.Contains(out, "claims@16") || !strings.Contains(out, "(when asked)") {
 		t.Errorf("exit code %d:\n%s", code, out)
 	}
 	out, _, code = run(t, "", "bench", "--list", "-o", "json")
 	var all []bench.Workload
-	if err := json.Unmarshal([]byte(out), &all); err != nil || code != exitOK || len(all) < 9 {
+	if err := json.Unmarshal([]byte(out), &all); err != nil || code != cmdutil.ExitOK || len(all) < 9 {
 		t.Errorf("exit code %d, %v:\n%s", code, err, out)
 	}
 }
@@ -68,8 +70,8 @@ func TestBenchCompare(t *testing.T) {
 	fine, broken := placementStub(t, http.StatusNoContent), placementStub(t, http.StatusConflict)
 	short := []string{"bench", "--row", "claims@*", "--clients", "1,2", "--hosts", "10", "--duration", "20ms", "--warm-up", "1ms", "--runs", "2"}
 	out, errs, code := run(t, "", append(short, "--target", fine, "--compare", fine, "--skip-on-compare", "claims@2", "-o", "json")...)
-	var report benchReport
-	if err := json.Unmarshal([]byte(out), &report); err != nil || code != exitOK {
+	var report benchcmd.Report
+	if err := json.Unmarshal([]byte(out), &report); err != nil || code != cmdutil.ExitOK {
 		t.Fatalf("exit code %d, %v: %s%s", code, err, errs, out)
 	}
 	if len(report.Results) != 2 || report.Results[0].Rows[0].Work == 0 || report.Results[0].Rows[1].Skipped || !report.Results[1].Rows[1].Skipped {
@@ -82,7 +84,7 @@ func TestBenchCompare(t *testing.T) {
 		t.Errorf("%+v", report.Machine)
 	}
 	out, errs, code = run(t, "", append(short, "--target", fine, "--compare", broken)...)
-	if code != exitFailure || !strings.Contains(errs, "errors; see the rows") || !strings.Contains(out, "claims@1: error: PUT /allocations/{}: status 409") {
+	if code != cmdutil.ExitFailure || !strings.Contains(errs, "errors; see the rows") || !strings.Contains(out, "claims@1: error: PUT /allocations/{}: status 409") {
 		t.Errorf("exit code %d: %s%s", code, errs, out)
 	}
 	if !strings.Contains(out, "how many times better") || !strings.Contains(out, "fdatasync") {
@@ -90,30 +92,7 @@ func TestBenchCompare(t *testing.T) {
 	}
 	// Nobody there.
 	_, errs, code = run(t, "", append(short, "--target", "127.0.0.1:1")...)
-	if code != exitFailure || !strings.Contains(errs, "connection refused") {
+	if code != cmdutil.ExitFailure || !strings.Contains(errs, "connection refused") {
 		t.Errorf("exit code %d: %s", code, errs)
-	}
-}
-
-// The tables of docs/figures.md have a row for each workload, and the second service
-// beside the first.
-func TestBenchMarkdown(t *testing.T) {
-	of := func(name string, rows ...bench.Row) bench.Result { return bench.Result{Name: name, Rows: rows} }
-	fast := bench.Row{Row: "claims@1", Clients: 1, Runs: 3, PerSecond: 1311, P50Millis: 0.7, P99Millis: 2.91}
-	slow := bench.Row{Row: "claims@1", Clients: 1, Runs: 3, PerSecond: 52.44, P50Millis: 19.1, P99Millis: 30}
-	never := bench.Row{Row: "groups", Clients: 1, Runs: 1, LongerThanMillis: 30_000}
-	r := benchReport{Results: []bench.Result{of("treenode", fast, bench.Row{Row: "groups", Clients: 1, Runs: 3, PerSecond: 100, P50Millis: 10, P99Millis: 11}), of("http://127.0.0.1:8988", slow, never)}}
-	r.Ratios = bench.Compare(r.Results[0], r.Results[1])
-	var out strings.Builder
-	if err := printBenchMarkdown(&out, r); err != nil {
-		t.Fatal(err)
-	}
-	want := `| row | treenode/s | p50 ms | p99 ms | the other/s | p50 ms | p99 ms | ratio |
-|---|---:|---:|---:|---:|---:|---:|---:|
-| claims@1 | 1311 | 0.7 | 2.91 | 52.4 | 19.1 | 30 | 25x |
-| groups | 100 | 10 | 11 | - | > 30000 | - | > 3000x |
-`
-	if !strings.HasPrefix(out.String(), want) {
-		t.Errorf("it prints\n%s\nwant\n%s", out.String(), want)
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
 	"github.com/treenode/treenode/transport/certs"
 )
 
@@ -15,14 +16,14 @@ func TestCert(t *testing.T) {
 	good := func(args ...string) string {
 		t.Helper()
 		out, errs, code := run(t, "", append([]string{"cert"}, args...)...)
-		if code != exitOK || errs != "" {
+		if code != cmdutil.ExitOK || errs != "" {
 			t.Fatalf("cert %s: exit code %d\n%s%s", strings.Join(args, " "), code, out, errs)
 		}
 		return out
 	}
 	bad := func(want string, args ...string) {
 		t.Helper()
-		if _, errs, code := run(t, "", append([]string{"cert"}, args...)...); code != exitUsage || !strings.Contains(errs, want) {
+		if _, errs, code := run(t, "", append([]string{"cert"}, args...)...); code != cmdutil.ExitUsage || !strings.Contains(errs, want) {
 			t.Errorf("cert %s: exit code %d, %q, want %q", strings.Join(args, " "), code, errs, want)
 		}
 	}
@@ -112,7 +113,7 @@ func TestClientTLSFlags(t *testing.T) {
 		"cert: ":   {"health", "--key", "x"},
 		"no such":  {"bench", "--cacert", filepath.Join(dir, "none"), "--list"},
 	} {
-		if _, errs, code := run(t, "", args...); code != exitUsage || !strings.Contains(errs, want) {
+		if _, errs, code := run(t, "", args...); code != cmdutil.ExitUsage || !strings.Contains(errs, want) {
 			t.Errorf("%q: exit code %d, %q, want %q", args, code, errs, want)
 		}
 	}

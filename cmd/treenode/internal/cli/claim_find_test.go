@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/treenode/treenode/client/clienttest"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
 )
 
 // What "claim new --find" prints, and that it claims for all or for none.
@@ -33,7 +34,7 @@ func TestClaimFound(t *testing.T) {
 		t.Errorf("%s", list)
 	}
 	out, errs, code := run(t, "", append(strings.Fields("claim new --find VCPU=2 --count 5 --together rack"), "--endpoint", n.URL)...)
-	if code != exitRejected || !strings.Contains(out, "VCPU=2") || !strings.Contains(errs, "nothing_fits") || !strings.Contains(errs, "the most is 2") {
+	if code != cmdutil.ExitRejected || !strings.Contains(out, "VCPU=2") || !strings.Contains(errs, "nothing_fits") || !strings.Contains(errs, "the most is 2") {
 		t.Errorf("exit code %d\n%s%s", code, out, errs)
 	}
 	out = succeed(t, n, strings.Fields("claim new --group a:VCPU=1 --prefer pack --dry-run")...)
@@ -49,7 +50,7 @@ func TestClaimFound(t *testing.T) {
 	}
 	holder := strings.Fields(out)[3]
 	_, errs, code = run(t, "", append(strings.Fields("claim new --find VCPU=1 --name train-7"), "--endpoint", n.URL)...)
-	if code != exitRejected || !strings.Contains(errs, "duplicate_name") || !strings.Contains(errs, holder) || !strings.Contains(errs, "claim show train-7") {
+	if code != cmdutil.ExitRejected || !strings.Contains(errs, "duplicate_name") || !strings.Contains(errs, holder) || !strings.Contains(errs, "claim show train-7") {
 		t.Errorf("exit code %d, want a refusal that names %s: %s", code, holder, errs)
 	}
 	succeed(t, n, strings.Fields("claim new --find VCPU=1 --name train-8 --count 3")...)
@@ -58,7 +59,7 @@ func TestClaimFound(t *testing.T) {
 		"claim new", "claim new --count 2 host-1:VCPU=1", "claim new --find VCPU=1 host-1:VCPU=1",
 		"claim new --find VCPU=1 --count 0", "claim new --find VCPU=1 --count 1001", "claim new --find VCPU", "claim new --trait A host-1:VCPU=1",
 	} {
-		fails(t, n, exitUsage, strings.Fields(line)...)
+		fails(t, n, cmdutil.ExitUsage, strings.Fields(line)...)
 	}
 }
 
@@ -71,7 +72,7 @@ func TestOlderNodeCantChoose(t *testing.T) {
 	}))
 	defer older.Close()
 	_, errs, code := run(t, "", "claim", "new", "--find", "VCPU=1", "--endpoint", older.URL)
-	if code != exitRejected || !strings.Contains(errs, "older program") {
+	if code != cmdutil.ExitRejected || !strings.Contains(errs, "older program") {
 		t.Errorf("exit code %d: %s", code, errs)
 	}
 }

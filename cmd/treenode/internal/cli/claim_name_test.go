@@ -3,6 +3,8 @@ package cli
 import (
 	"strings"
 	"testing"
+
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
 )
 
 // A consumer is known by its name wherever a person names it, as long as it holds
@@ -16,13 +18,13 @@ func TestNamedConsumer(t *testing.T) {
 			t.Errorf("%s:\n%s", line, out)
 		}
 	}
-	if errs := fails(t, n, exitRejected, "claim", "new", "node1_NUMA0:VCPU=1", "--name", "train-7"); !strings.Contains(errs, "duplicate_name") {
+	if errs := fails(t, n, cmdutil.ExitRejected, "claim", "new", "node1_NUMA0:VCPU=1", "--name", "train-7"); !strings.Contains(errs, "duplicate_name") {
 		t.Errorf("%s", errs)
 	}
 	if out := succeed(t, n, "claim", "list", "node1_NUMA0"); strings.Count(out, "VCPU") != 2 {
 		t.Errorf("the refused claim is there, or others are not:\n%s", out)
 	}
 	succeed(t, n, "claim", "release", "train-7")
-	fails(t, n, exitRejected, "claim", "show", "train-7")
+	fails(t, n, cmdutil.ExitRejected, "claim", "show", "train-7")
 	succeed(t, n, "claim", "new", "node1_NUMA0:VCPU=1", "--name", "train-7")
 }

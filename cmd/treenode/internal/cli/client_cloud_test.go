@@ -12,6 +12,8 @@ import (
 	"time"
 
 	"github.com/treenode/treenode/client/clienttest"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/remote"
 	"github.com/treenode/treenode/transport/wire"
 )
 
@@ -64,7 +66,7 @@ func TestVariablesOfOpenStack(t *testing.T) {
 	} {
 		logins.Store(0)
 		out, errs, code := run(t, "", args...)
-		if code != exitOK || errs != "" || logins.Load() != 1 {
+		if code != cmdutil.ExitOK || errs != "" || logins.Load() != 1 {
 			t.Errorf("%q: exit code %d, %d logins\n%s%s", args, code, logins.Load(), out, errs)
 		}
 		if args[1] == "list" && !strings.Contains(out, `"guest"`) {
@@ -75,13 +77,13 @@ func TestVariablesOfOpenStack(t *testing.T) {
 		t.Errorf("the doctor does not say that Nova's user lacks a role:\n%s%s", out, errs)
 	}
 	// What is treenode's own counts more.
-	t.Setenv(tokenVariable, "t0ken")
+	t.Setenv(cmdutil.TokenVariable, "t0ken")
 	logins.Store(0)
 	if succeed(t, n, "provider", "list"); logins.Load() != 0 {
 		t.Error("Keystone was asked, though there is a token")
 	}
-	t.Setenv(tokenVariable, "an0ther")
-	if errs := fails(t, n, exitRejected, "provider", "list"); !strings.Contains(errs, "--token-file") || logins.Load() != 0 {
+	t.Setenv(cmdutil.TokenVariable, "an0ther")
+	if errs := fails(t, n, cmdutil.ExitRejected, "provider", "list"); !strings.Contains(errs, "--token-file") || logins.Load() != 0 {
 		t.Errorf("%d logins, %s", logins.Load(), errs)
 	}
 }
@@ -101,11 +103,11 @@ func TestNoFallBackToAnotherCluster(t *testing.T) {
 		if err := cmd.ParseFlags(nil); err != nil {
 			t.Fatal(err)
 		}
-		c, err := cloudOf(cmd)
+		c, err := remote.CloudFromFlags(cmd)
 		if err != nil {
 			t.Fatal(err)
 		}
-		endpoints, err = c.find(cmd, 5*time.Second, []string{"other:1"})
+		endpoints, err = c.Find(cmd, 5*time.Second, []string{"other:1"})
 		return endpoints, out.String(), err
 	}
 	for wrong, names := range map[string]string{
@@ -146,18 +148,18 @@ func TestImportTellsWhatNovasUserLacks(t *testing.T) {
 func TestUnauthenticatedSaysWhereTokensComeFrom(t *testing.T) {
 	n, _ := withKeystone(t)
 	t.Setenv("OS_PASSWORD", "wr0ng")
-	if errs := fails(t, n, exitRejected, "provider", "list"); !strings.Contains(errs, "401 Unauthorized: The request you have made") || strings.Contains(errs, "wr0ng") {
+	if errs := fails(t, n, cmdutil.ExitRejected, "provider", "list"); !strings.Contains(errs, "401 Unauthorized: The request you have made") || strings.Contains(errs, "wr0ng") {
 		t.Error(errs)
 	}
 	t.Setenv("OS_PASSWORD", "")
-	if errs := fails(t, n, exitRejected, "provider", "list"); !strings.Contains(errs, "OS_PASSWORD is needed") {
+	if errs := fails(t, n, cmdutil.ExitRejected, "provider", "list"); !strings.Contains(errs, "OS_PASSWORD is needed") {
 		t.Error(errs)
 	}
 	t.Setenv("OS_AUTH_URL", "")
-	if errs := fails(t, n, exitRejected, "provider", "list"); !strings.Contains(errs, "--os-cloud") {
+	if errs := fails(t, n, cmdutil.ExitRejected, "provider", "list"); !strings.Contains(errs, "--os-cloud") {
 		t.Error(errs)
 	}
-	if errs := fails(t, n, exitUsage, "provider", "list", "--os-cloud", "none"); !strings.Contains(errs, "os-cloud: ") {
+	if errs := fails(t, n, cmdutil.ExitUsage, "provider", "list", "--os-cloud", "none"); !strings.Contains(errs, "os-cloud: ") {
 		t.Error(errs)
 	}
 }

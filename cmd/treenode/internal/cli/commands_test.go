@@ -14,6 +14,8 @@ import (
 
 	"github.com/treenode/treenode/client/clienttest"
 	"github.com/treenode/treenode/cluster"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/render"
 	"github.com/treenode/treenode/transport/wire"
 )
 
@@ -148,8 +150,8 @@ func TestMutations(t *testing.T) {
 		t.Errorf("devices: %+v", p.Resources)
 	}
 	step("class delete CUSTOM_LICENCE")
-	generation := number(provider("node1_NUMA0").Generation)
-	if errs := fails(t, n, exitRejected, "trait", "add", "node1_NUMA0", "COMPUTE_NODE", "--if-generation", "1"); !strings.Contains(errs, "conflict") {
+	generation := render.Number(provider("node1_NUMA0").Generation)
+	if errs := fails(t, n, cmdutil.ExitRejected, "trait", "add", "node1_NUMA0", "COMPUTE_NODE", "--if-generation", "1"); !strings.Contains(errs, "conflict") {
 		t.Errorf("%s", errs)
 	}
 	step("trait add node1_NUMA0 COMPUTE_NODE --if-generation " + generation)
@@ -164,10 +166,10 @@ func TestMutations(t *testing.T) {
 		t.Error("move --to-root: it is no root")
 	}
 	step("provider remove rack")
-	fails(t, n, exitRejected, "provider", "remove", "renamed", "--subtree") // in use
+	fails(t, n, cmdutil.ExitRejected, "provider", "remove", "renamed", "--subtree") // in use
 	step("claim release " + consumer)
-	fails(t, n, exitRejected, "claim", "show", consumer)
-	fails(t, n, exitRejected, "provider", "remove", "renamed") // it has children
+	fails(t, n, cmdutil.ExitRejected, "claim", "show", consumer)
+	fails(t, n, cmdutil.ExitRejected, "provider", "remove", "renamed") // it has children
 	step("provider remove renamed --subtree")
 	if out := succeed(t, n, "tree"); out != "" {
 		t.Errorf("left over:\n%s", out)
@@ -200,7 +202,7 @@ func TestClaimNew(t *testing.T) {
 	if !strings.Contains(again, "had been done before") {
 		t.Errorf("again:\n%s", again)
 	}
-	if errs := fails(t, n, exitRejected, "trait", "add", "node1", "HW_CPU_X86_SSE", "--request-id", request[1]); !strings.Contains(errs, "request_id_reused") {
+	if errs := fails(t, n, cmdutil.ExitRejected, "trait", "add", "node1", "HW_CPU_X86_SSE", "--request-id", request[1]); !strings.Contains(errs, "request_id_reused") {
 		t.Errorf("another body:\n%s", errs)
 	}
 }
@@ -224,7 +226,7 @@ func TestFiles(t *testing.T) {
 			"consumers:\n- uuid: "+consumer+"\n  allocations: [{provider: node1, resources: {VCPU: 3}}]\n"))
 	golden(t, "files", succeed(t, n, "tree"))
 	out, errs, code := run(t, "ops: [{remove_provider: {provider: p0, subtree: true}}]", "txn", "-f", "-", "--endpoint", n.URL)
-	if code != exitOK {
+	if code != cmdutil.ExitOK {
 		t.Errorf("from standard input: %d %s%s", code, out, errs)
 	}
 	if out := succeed(t, n, "tree"); strings.Contains(out, "p0") {
@@ -241,11 +243,11 @@ func TestDigest(t *testing.T) {
 	}
 	one.Node.Describe = append(members, cluster.Member{RaftID: "n2@b", NodeID: "n2", Voter: true, Healthy: true, API: other.URL})
 	// The stores were made at different times, which is part of their state.
-	if errs := fails(t, one, exitFailure, "cluster", "digest"); !strings.Contains(errs, "differ at index 9") {
+	if errs := fails(t, one, cmdutil.ExitFailure, "cluster", "digest"); !strings.Contains(errs, "differ at index 9") {
 		t.Errorf("%s", errs)
 	}
 	one.Node.Describe[1] = cluster.Member{RaftID: "n2@b", NodeID: "n2", Error: "connection refused"}
-	if errs := fails(t, one, exitNotApplied, "cluster", "digest"); !strings.Contains(errs, "1 of 2 members did not answer") {
+	if errs := fails(t, one, cmdutil.ExitNotApplied, "cluster", "digest"); !strings.Contains(errs, "1 of 2 members did not answer") {
 		t.Errorf("%s", errs)
 	}
 }
@@ -254,7 +256,7 @@ func TestDigest(t *testing.T) {
 func TestClusterTokenMake(t *testing.T) {
 	n := clienttest.New(t)
 	out, errs, code := run(t, "", "cluster", "token", "make", "--node", "n4", "--expires", "10m", "--endpoint", n.URL)
-	if code != exitOK || out != "tnj-0123-secret\n" || !strings.Contains(errs, "0123") || strings.Contains(errs, "secret") {
+	if code != cmdutil.ExitOK || out != "tnj-0123-secret\n" || !strings.Contains(errs, "0123") || strings.Contains(errs, "secret") {
 		t.Errorf("exit code %d: %q, %q", code, out, errs)
 	}
 	if calls := n.Node.Calls(); len(calls) != 1 || calls[0] != "make a join token for n4" {

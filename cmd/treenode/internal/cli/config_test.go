@@ -13,6 +13,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/treenode/treenode/cluster/datadir"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/servecmd"
 )
 
 func saved(name string) string { return filepath.Join("testdata", "files", name) }
@@ -43,10 +45,10 @@ func TestConfigurationFiles(t *testing.T) {
 			"join": "[127.0.0.1:1001,127.0.0.1:1002]", "trusted-proxies": "[10.0.0.1,10.0.0.2,10.0.0.3]", "cors-origin": "[]",
 		}},
 	} {
-		cmd := newServe()
-		err := fromFile(cmd, saved(c.file))
+		cmd := servecmd.NewServe()
+		err := cmdutil.ApplyConfigFile(cmd, saved(c.file))
 		if c.refused != "" {
-			if err == nil || !strings.Contains(err.Error(), c.refused) || exitCode(err) != exitUsage {
+			if err == nil || !strings.Contains(err.Error(), c.refused) || cmdutil.ExitCode(err) != cmdutil.ExitUsage {
 				t.Errorf("%s: %v, want %q", c.file, err, c.refused)
 			}
 			continue
@@ -68,14 +70,14 @@ func TestWhereOptionsComeFrom(t *testing.T) {
 	t.Setenv("TREENODE_JOIN", "")
 	t.Setenv("TREENODE_NODE_ID", " n8\r")
 	t.Setenv("TREENODE_TRUSTED_PROXIES", "10.0.0.8, 10.0.0.9")
-	cmd := newServe()
+	cmd := servecmd.NewServe()
 	if err := cmd.ParseFlags([]string{"--cors-origin", "http://a, http://b"}); err != nil {
 		t.Fatal(err)
 	}
-	if err := fromEnvironment(cmd); err != nil {
+	if err := cmdutil.ApplyEnvironment(cmd); err != nil {
 		t.Fatal(err)
 	}
-	if err := fromFile(cmd, saved("blanks-in-lists.yaml")); err != nil {
+	if err := cmdutil.ApplyConfigFile(cmd, saved("blanks-in-lists.yaml")); err != nil {
 		t.Fatal(err)
 	}
 	for name, want := range map[string]string{
@@ -101,7 +103,7 @@ func TestUnknownVariables(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	warnOfVariables(serve, hclog.New(&hclog.LoggerOptions{Output: &log}))
+	cmdutil.WarnUnknownVariables(serve, hclog.New(&hclog.LoggerOptions{Output: &log}))
 	told := log.String()
 	for _, want := range []string{"name=TREENODE_ENCRYPTION_KEY similar=", "TREENODE_ENCRYPTION_KEYS", "name=TREENODE_NODEID ", "name=TREENODE_LISTEN_PORT "} {
 		if !strings.Contains(told, want) {
@@ -121,14 +123,14 @@ func TestNodeNamedByANumber(t *testing.T) {
 	}
 	log := hclog.NewNullLogger()
 	for id, want := range map[string]string{"1.10": "1.1", "1.1": "1.1", "1.100": "1.1", "1.2": "1.2", "n1": "n1", "": ""} {
-		if got := nodeIDOf(dir, id, log); got != want {
+		if got := cmdutil.NodeID(dir, id, log); got != want {
 			t.Errorf("%s is %s, want %s", id, got, want)
 		}
 	}
-	if got := nodeIDOf(t.TempDir(), "1.10", log); got != "1.10" {
+	if got := cmdutil.NodeID(t.TempDir(), "1.10", log); got != "1.10" {
 		t.Errorf("a new node is %s", got)
 	}
-	if got := nodeIDOf(filepath.Join(dir, "none"), "1.10", log); got != "1.10" {
+	if got := cmdutil.NodeID(filepath.Join(dir, "none"), "1.10", log); got != "1.10" {
 		t.Errorf("a node without a directory is %s", got)
 	}
 }
@@ -139,14 +141,14 @@ func TestNameOfADirectoryCounts(t *testing.T) {
 	if _, err := datadir.Open(dir, "as-it-was-called"); err != nil {
 		t.Fatal(err)
 	}
-	if id, err := defaultNodeID(dir); err != nil || id != "as-it-was-called" {
+	if id, err := cmdutil.DefaultNodeID(dir); err != nil || id != "as-it-was-called" {
 		t.Error(id, err)
 	}
 	host, err := os.Hostname()
 	if err != nil {
 		t.Fatal(err)
 	}
-	if id, err := defaultNodeID(t.TempDir()); err != nil || !strings.HasPrefix(host, id[:1]) {
+	if id, err := cmdutil.DefaultNodeID(t.TempDir()); err != nil || !strings.HasPrefix(host, id[:1]) {
 		t.Errorf("a new node on %s is %s, %v", host, id, err)
 	}
 }
@@ -162,7 +164,7 @@ func TestErrorsNameTheOwner(t *testing.T) {
 		t.Fatal(err)
 	}
 	refused := &fs.PathError{Op: "open", Path: path, Err: fs.ErrPermission}
-	if err := withOwner(refused, dir); !errors.Is(err, refused) || strings.Contains(err.Error(), "chown") {
+	if err := cmdutil.WithOwnerHint(refused, dir); !errors.Is(err, refused) || strings.Contains(err.Error(), "chown") {
 		t.Errorf("a file of one's own: %v", err)
 	}
 	if os.Geteuid() != 0 {
@@ -171,7 +173,7 @@ func TestErrorsNameTheOwner(t *testing.T) {
 	if err := os.Chown(path, 4711, 4712); err != nil {
 		t.Fatal(err)
 	}
-	if err := withOwner(refused, dir); !errors.Is(err, refused) || !strings.Contains(err.Error(), "user 4711") || !strings.HasSuffix(err.Error(), "chown -R 0:0 "+dir) {
+	if err := cmdutil.WithOwnerHint(refused, dir); !errors.Is(err, refused) || !strings.Contains(err.Error(), "user 4711") || !strings.HasSuffix(err.Error(), "chown -R 0:0 "+dir) {
 		t.Errorf("somebody else's file: %v", err)
 	}
 }

@@ -3,6 +3,8 @@ package cli
 import (
 	"strings"
 	"testing"
+
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
 )
 
 // hasInOrder fails the test unless the text has all the parts, in their order.
@@ -46,7 +48,7 @@ func TestCordon(t *testing.T) {
 	}
 
 	succeed(t, n, "trait", "add", "node1", "OWNER_NOVA")
-	hasInOrder(t, fails(t, n, exitRejected, "cordon", "node1_NUMA0"), "managed by Nova", "openstack compute service set --disable", "node1 nova-compute")
+	hasInOrder(t, fails(t, n, cmdutil.ExitRejected, "cordon", "node1_NUMA0"), "managed by Nova", "openstack compute service set --disable", "node1 nova-compute")
 }
 
 func TestDrain(t *testing.T) {
@@ -56,13 +58,13 @@ func TestDrain(t *testing.T) {
 	if out := succeed(t, n, "provider", "show", "node1_NUMA0"); strings.Contains(out, "out of service") {
 		t.Fatalf("a dry run did something:\n%s", out)
 	}
-	hasInOrder(t, fails(t, n, exitFailure, "drain", "node1_NUMA0", "--wait", "1ms"), "train-7", "still hold", "node1_NUMA0 stays cordoned")
-	hasInOrder(t, fails(t, n, exitUsage, "drain", "node1_NUMA0", "--release"), "add --yes")
+	hasInOrder(t, fails(t, n, cmdutil.ExitFailure, "drain", "node1_NUMA0", "--wait", "1ms"), "train-7", "still hold", "node1_NUMA0 stays cordoned")
+	hasInOrder(t, fails(t, n, cmdutil.ExitUsage, "drain", "node1_NUMA0", "--release"), "add --yes")
 	out, errs, code := run(t, "", "drain", "node1_NUMA0", "--release", "--yes", "--wait", "1ms", "--endpoint", n.URL)
-	if code != exitOK {
+	if code != cmdutil.ExitOK {
 		t.Fatalf("exit code %d\n%s%s", code, out, errs)
 	}
 	hasInOrder(t, out, "node1_NUMA0 is out of service", "train-7", "Nobody holds anything of node1_NUMA0", "treenode uncordon node1_NUMA0")
-	fails(t, n, exitRejected, "claim", "show", "train-7")
+	fails(t, n, cmdutil.ExitRejected, "claim", "show", "train-7")
 	hasInOrder(t, succeed(t, n, "drain", "node1_NUMA0", "-o", "json"), `"provider": "node1_NUMA0"`, `"holders": []`, `"released": []`)
 }

@@ -18,6 +18,8 @@ import (
 	"time"
 
 	"github.com/treenode/treenode/client/clienttest"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
+	"github.com/treenode/treenode/transport/wire"
 )
 
 // behindTLS serves the store with a certificate for the name localhost alone, and
@@ -66,11 +68,11 @@ func TestDoctorByServiceName(t *testing.T) {
 	n := furnished(t)
 	port, ca := behindTLS(t, n)
 	n.Node.API = "https://127.0.0.1:" + port
-	worst := examined(t, exitOK, "--endpoint", "localhost:"+port, "--cacert", ca, "--timeout", "5s")
-	if worst["api"] != fine || worst["digest"] != fine || worst["certificate"] != fine {
+	worst := examined(t, cmdutil.ExitOK, "--endpoint", "localhost:"+port, "--cacert", ca, "--timeout", "5s")
+	if worst["api"] != wire.FindingOK || worst["digest"] != wire.FindingOK || worst["certificate"] != wire.FindingOK {
 		t.Errorf("%v", worst)
 	}
-	if worst := examined(t, exitFailure, "--endpoint", "https://127.0.0.1:"+port, "--cacert", ca, "--timeout", "1s"); worst["cluster"] != failing {
+	if worst := examined(t, cmdutil.ExitFailure, "--endpoint", "https://127.0.0.1:"+port, "--cacert", ca, "--timeout", "1s"); worst["cluster"] != wire.FindingFail {
 		t.Errorf("by a name that the certificate does not have: %v", worst)
 	}
 }
@@ -78,12 +80,12 @@ func TestDoctorByServiceName(t *testing.T) {
 // Names that a database took for one are pointed out, by the doctor and by import.
 func TestNamesAlike(t *testing.T) {
 	n, to := furnished(t), clienttest.New(t)
-	if worst := examined(t, exitOK, "--endpoint", n.URL); worst["names"] != fine {
+	if worst := examined(t, cmdutil.ExitOK, "--endpoint", n.URL); worst["names"] != wire.FindingOK {
 		t.Errorf("%v", worst)
 	}
 	succeed(t, n, "provider", "create", "Node1")
 	succeed(t, n, "provider", "create", "NODE 1")
-	if worst := examined(t, exitOK, "--endpoint", n.URL); worst["names"] != warning {
+	if worst := examined(t, cmdutil.ExitOK, "--endpoint", n.URL); worst["names"] != wire.FindingWarn {
 		t.Errorf("%v", worst)
 	}
 	if out := succeed(t, to, "import", "--from", n.URL, "--from-noauth"); !strings.Contains(out, `"NODE 1", "Node1", "node1"`) {
@@ -100,7 +102,7 @@ func TestRatioOfZero(t *testing.T) {
 	if !strings.Contains(text, `"allocation_ratio":0`) {
 		t.Errorf("%s", text)
 	}
-	if out, errs, code := run(t, text, "import", "--file", "-", "--endpoint", to.URL); code != exitOK {
+	if out, errs, code := run(t, text, "import", "--file", "-", "--endpoint", to.URL); code != cmdutil.ExitOK {
 		t.Fatalf("exit code %d: %s%s", code, out, errs)
 	}
 	if again := succeed(t, to, "export"); !strings.Contains(again, `"allocation_ratio":0`) {

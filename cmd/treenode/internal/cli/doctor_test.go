@@ -2,16 +2,15 @@ package cli
 
 import (
 	"encoding/json"
-	"errors"
 	"net/http"
 	"net/http/httptest"
-	"os"
-	"path/filepath"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/treenode/treenode/cluster"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
+	"github.com/treenode/treenode/transport/diagnosis"
 	"github.com/treenode/treenode/transport/wire"
 )
 
@@ -22,14 +21,14 @@ func examined(t *testing.T, code int, args ...string) map[string]string {
 	if got != code {
 		t.Fatalf("exit code %d, want %d\n%s%s", got, code, out, errs)
 	}
-	var told struct{ Findings findings }
+	var told struct{ Findings diagnosis.Findings }
 	if err := json.Unmarshal([]byte(out), &told); err != nil {
 		t.Fatal(err)
 	}
-	rank := map[string]int{fine: 0, warning: 1, failing: 2}
+	rank := map[string]int{wire.FindingOK: 0, wire.FindingWarn: 1, wire.FindingFail: 2}
 	worst := map[string]string{}
 	for _, f := range told.Findings {
-		if f.Verdict != fine && f.Fix == "" {
+		if f.Verdict != wire.FindingOK && f.Fix == "" {
 			t.Errorf("nothing to do about %+v", f)
 		}
 		if before, seen := worst[f.Check]; !seen || rank[f.Verdict] > rank[before] {
@@ -58,21 +57,21 @@ func TestDoctorOfACluster(t *testing.T) {
 		code    int
 		want    map[string]string
 	}{
-		{"one node", []cluster.Member{one}, exitOK, map[string]string{
-			"cluster": fine, "leader": fine, "quorum": warning, "versions": fine, "lag": fine, "api": fine, "digest": fine,
+		{"one node", []cluster.Member{one}, cmdutil.ExitOK, map[string]string{
+			"cluster": wire.FindingOK, "leader": wire.FindingOK, "quorum": wire.FindingWarn, "versions": wire.FindingOK, "lag": wire.FindingOK, "api": wire.FindingOK, "digest": wire.FindingOK,
 		}},
-		{"one of two is away", []cluster.Member{one, {NodeID: "n2", RaftID: "n2@b", Voter: true, Error: "refused"}}, exitFailure,
-			map[string]string{"quorum": failing, "member": failing}},
+		{"one of two is away", []cluster.Member{one, {NodeID: "n2", RaftID: "n2@b", Voter: true, Error: "refused"}}, cmdutil.ExitFailure,
+			map[string]string{"quorum": wire.FindingFail, "member": wire.FindingFail}},
 		{"another version, another clock", []cluster.Member{one, func() cluster.Member {
 			m := second(one)
 			m.Version, m.ClockOffset = "9.9.9", &minute
 			return m
-		}()}, exitFailure, map[string]string{"versions": warning, "clock": failing, "quorum": warning}},
+		}()}, cmdutil.ExitFailure, map[string]string{"versions": wire.FindingWarn, "clock": wire.FindingFail, "quorum": wire.FindingWarn}},
 		{"its API is elsewhere", []cluster.Member{func() cluster.Member {
 			m := one
 			m.API = "http://127.0.0.1:1"
 			return m
-		}()}, exitFailure, map[string]string{"api": failing}},
+		}()}, cmdutil.ExitFailure, map[string]string{"api": wire.FindingFail}},
 	} {
 		n.Node.Describe = c.members
 		worst := examined(t, c.code, "--endpoint", n.URL, "--timeout", "5s")
@@ -92,11 +91,11 @@ func TestDoctorOfACluster(t *testing.T) {
 func TestDoctorOfTwoClusters(t *testing.T) {
 	one, other := furnished(t), furnished(t)
 	given := one.URL + "," + other.URL
-	if worst := examined(t, exitOK, "--endpoint", given); worst["endpoints"] != fine {
+	if worst := examined(t, cmdutil.ExitOK, "--endpoint", given); worst["endpoints"] != wire.FindingOK {
 		t.Errorf("two nodes of a cluster: %v", worst)
 	}
 	other.Node.Cluster = "c2"
-	if worst := examined(t, exitFailure, "--endpoint", given); worst["endpoint"] != failing {
+	if worst := examined(t, cmdutil.ExitFailure, "--endpoint", given); worst["endpoint"] != wire.FindingFail {
 		t.Errorf("nodes of two clusters: %v", worst)
 	}
 }
@@ -120,8 +119,8 @@ func TestDoctorOfANodeThatIsDown(t *testing.T) {
 	for _, c := range []struct {
 		endpoints string
 		code      int
-	}{{n.URL + "," + down.URL, exitOK}, {down.URL, exitFailure}} {
-		if worst := examined(t, c.code, "--endpoint", c.endpoints, "--timeout", "2s"); worst["trouble"] != warning {
+	}{{n.URL + "," + down.URL, cmdutil.ExitOK}, {down.URL, cmdutil.ExitFailure}} {
+		if worst := examined(t, c.code, "--endpoint", c.endpoints, "--timeout", "2s"); worst["trouble"] != wire.FindingWarn {
 			t.Errorf("%s: %v", c.endpoints, worst)
 		}
 	}
@@ -149,15 +148,15 @@ func TestDoctorFromEveryEndpoint(t *testing.T) {
 		check     string
 		want      string
 	}{
-		{"it has not joined", answers(http.StatusOK, wire.Cluster{ClusterID: "c1", NodeID: "n4", State: "follower", Trouble: "it belongs to no cluster yet: node n4 is new to this cluster and has no join token"}), exitOK, "trouble", warning},
-		{"an older one has not", answers(http.StatusOK, wire.Cluster{NodeID: "n4", State: "follower"}), exitOK, "trouble", warning},
-		{"it is another cluster's", answers(http.StatusOK, wire.Cluster{ClusterID: "other", NodeID: "m1", State: "leader", LeaderID: "m1", Commit: 9}), exitFailure, "endpoint", failing},
-		{"it wants a token", answers(http.StatusUnauthorized, json.RawMessage(`{"error": {"kind": "rejected", "code": "unauthenticated", "message": "no token"}}`)), exitFailure, "endpoint", failing},
-		{"nobody is there", "http://127.0.0.1:1", exitOK, "endpoint", warning},
+		{"it has not joined", answers(http.StatusOK, wire.Cluster{ClusterID: "c1", NodeID: "n4", State: "follower", Trouble: "it belongs to no cluster yet: node n4 is new to this cluster and has no join token"}), cmdutil.ExitOK, "trouble", wire.FindingWarn},
+		{"an older one has not", answers(http.StatusOK, wire.Cluster{NodeID: "n4", State: "follower"}), cmdutil.ExitOK, "trouble", wire.FindingWarn},
+		{"it is another cluster's", answers(http.StatusOK, wire.Cluster{ClusterID: "other", NodeID: "m1", State: "leader", LeaderID: "m1", Commit: 9}), cmdutil.ExitFailure, "endpoint", wire.FindingFail},
+		{"it wants a token", answers(http.StatusUnauthorized, json.RawMessage(`{"error": {"kind": "rejected", "code": "unauthenticated", "message": "no token"}}`)), cmdutil.ExitFailure, "endpoint", wire.FindingFail},
+		{"nobody is there", "http://127.0.0.1:1", cmdutil.ExitOK, "endpoint", wire.FindingWarn},
 	} {
 		for _, given := range [][]string{{c.odd, n.URL, second.URL}, {n.URL, c.odd, second.URL}, {n.URL, second.URL, c.odd}} {
 			worst := examined(t, c.code, "--endpoint", strings.Join(given, ","), "--timeout", "5s")
-			if worst["cluster"] != fine || worst["leader"] != fine || worst["digest"] != fine || worst[c.check] != c.want {
+			if worst["cluster"] != wire.FindingOK || worst["leader"] != wire.FindingOK || worst["digest"] != wire.FindingOK || worst[c.check] != c.want {
 				t.Errorf("%s, %q: %v", c.name, given, worst)
 			}
 		}
@@ -166,44 +165,7 @@ func TestDoctorFromEveryEndpoint(t *testing.T) {
 
 func TestDoctorWithoutACluster(t *testing.T) {
 	t.Parallel()
-	if worst := examined(t, exitFailure, "--endpoint", "127.0.0.1:1", "--timeout", "1s"); worst["cluster"] != failing {
-		t.Errorf("%v", worst)
-	}
-}
-
-func TestDoctorOfADirectory(t *testing.T) {
-	dir := filepath.Join(t.TempDir(), "data")
-	look := func() map[string]string {
-		var f findings
-		examineDirectory(dir, &f)
-		worst := map[string]string{}
-		for _, one := range f {
-			worst[one.Check] = one.Verdict
-		}
-		return worst
-	}
-	if worst := look(); worst["directory"] != failing {
-		t.Errorf("none: %v", worst)
-	}
-	if err := os.Mkdir(dir, 0o700); err != nil {
-		t.Fatal(err)
-	}
-	if worst := look(); worst["directory"] != fine || worst["disk"] == "" || worst["room"] == "" || len(worst) != 3 {
-		t.Errorf("a new one: %v", worst)
-	}
-	left, err := os.ReadDir(dir)
-	if err != nil || len(left) > 0 {
-		t.Errorf("it left %v, %v", left, err)
-	}
-	if err := os.Chmod(dir, 0o755); err != nil { //nolint:gosec // what the doctor has to find
-		t.Fatal(err)
-	}
-	for _, note := range []string{"diverged.json", "damaged-20260101T000000Z-1"} {
-		if err := os.WriteFile(filepath.Join(dir, note), nil, 0o600); err != nil {
-			t.Fatal(err)
-		}
-	}
-	if worst := look(); worst["directory"] != warning || worst["divergence"] != failing || worst["damage"] != warning {
+	if worst := examined(t, cmdutil.ExitFailure, "--endpoint", "127.0.0.1:1", "--timeout", "1s"); worst["cluster"] != wire.FindingFail {
 		t.Errorf("%v", worst)
 	}
 }
@@ -215,40 +177,8 @@ func TestDoctorTellsHiddenFromDead(t *testing.T) {
 	defer server.Close()
 	for _, c := range []struct{ endpoint, want string }{{server.URL, "the certificate is not taken: x509"}, {"http://127.0.0.1:1", "no node answers"}} {
 		out, _, code := run(t, "", "doctor", "--endpoint", c.endpoint, "--timeout", "2s")
-		if code != exitFailure || !strings.Contains(out, c.want) {
+		if code != cmdutil.ExitFailure || !strings.Contains(out, c.want) {
 			t.Errorf("%s: exit code %d\n%s", c.endpoint, code, out)
-		}
-	}
-	for said, want := range map[string]string{
-		notVerified + "x509: certificate has expired or is not yet valid: it is later; then the context ended": "renew its certificate",
-		notVerified + "x509: certificate signed by unknown authority":                                          "give --cacert",
-		`status 400 without an error of treenode's: "This port speaks HTTPS.\n"`:                               "give --cacert",
-		notTLS: "ask it at http://",
-	} {
-		if found, fix := hidden(errors.New(said)); found == "" || strings.Contains(found, "context") || !strings.Contains(fix, want) {
-			t.Errorf("%s: %q, %q, want %q", said, found, fix, want)
-		}
-	}
-}
-
-func TestConditionOfAMember(t *testing.T) {
-	for _, c := range []struct {
-		m    wire.Member
-		want string
-	}{
-		{wire.Member{Healthy: true, Applied: 5000}, "ok"},
-		{wire.Member{Healthy: true, Applied: 10}, "4990 entries behind"},
-		{wire.Member{Healthy: true, Applied: 5000, Trouble: "the disk is full"}, "the disk is full"},
-		{wire.Member{Peer: "n2:8779", Error: "connection refused"}, "no answer from n2:8779: connection refused"},
-	} {
-		if got := conditionOf(c.m, 5000); got != c.want {
-			t.Errorf("%+v: %q, want %q", c.m, got, c.want)
-		}
-	}
-	wrong := wire.Finding{Check: "clock", About: "n2", Verdict: failing, Found: "2h0m0s ahead of most clocks"}
-	for id, want := range map[string]string{"n1": "ok", "n2": "clock: 2h0m0s ahead of most clocks"} {
-		if got := conditionOf(wire.Member{ID: id, Healthy: true}, 0, wrong); got != want {
-			t.Errorf("%s: %q, want %q", id, got, want)
 		}
 	}
 }

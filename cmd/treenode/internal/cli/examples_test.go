@@ -5,6 +5,8 @@ import (
 	"testing"
 
 	"github.com/spf13/cobra"
+
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/findcmd"
 )
 
 // What the help of the questions shows works as typed where "treenode dev --example
@@ -12,7 +14,11 @@ import (
 func TestQuestionExamples(t *testing.T) {
 	n := gpuFarm(t)
 	tried := 0
-	for _, cmd := range []*cobra.Command{newFind(), newWhy(), claimNew()} {
+	claimNew, _, err := newRoot().Find([]string{"claim", "new"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, cmd := range []*cobra.Command{findcmd.NewFind(), findcmd.NewWhy(), claimNew} {
 		for _, line := range strings.Split(cmd.Example, "\n") {
 			words := strings.Fields(line)[1:]
 			if words[0] == "claim" && words[2] != "--find" || strings.Contains(line, "--request") {

@@ -12,6 +12,8 @@ import (
 
 	"github.com/treenode/treenode/client"
 	"github.com/treenode/treenode/cluster/input"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/render"
 )
 
 // Kinds of errors that no node said, beside those of the API.
@@ -37,17 +39,17 @@ func printError(out io.Writer, format string, err error) {
 		return
 	}
 	var f failure
-	f.Error.Kind, f.Error.Message, f.Error.ExitCode = kindFailed, err.Error(), exitCode(err)
-	if f.Error.ExitCode == exitUsage {
+	f.Error.Kind, f.Error.Message, f.Error.ExitCode = kindFailed, err.Error(), cmdutil.ExitCode(err)
+	if f.Error.ExitCode == cmdutil.ExitUsage {
 		f.Error.Kind = kindUsage
 	}
 	var failed *client.Error
 	if errors.As(err, &failed) {
 		f.Error.Kind, f.Error.Message, f.Error.WireError = string(failed.Kind), failed.Message, failed.WireError
 	}
-	write := printJSON
+	write := render.JSON
 	if format == "yaml" {
-		write = printYAML
+		write = render.YAML
 	}
 	if write(out, f) != nil {
 		fmt.Fprintln(out, "treenode:", err)
@@ -64,5 +66,5 @@ func errorFormat(cmd *cobra.Command, args []string) string {
 	if f.Parse(args) == nil && *format != "" || cmd == nil || cmd.Flags().Lookup("output") == nil {
 		return strings.ToLower(*format)
 	}
-	return strings.ToLower(input.Variable(os.Getenv(envPrefix + "OUTPUT")))
+	return strings.ToLower(input.Variable(os.Getenv(cmdutil.EnvPrefix + "OUTPUT")))
 }

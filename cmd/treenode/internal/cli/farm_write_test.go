@@ -4,7 +4,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/treenode/treenode/transport/wire"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/render"
 )
 
 // What the program writes of a farm, it applies without a change, whatever names there are.
@@ -35,7 +36,7 @@ func TestFarmIsItsOwnFile(t *testing.T) {
 func quotedYAML(t *testing.T, text string) string {
 	t.Helper()
 	var b strings.Builder
-	if err := printJSON(&b, text); err != nil {
+	if err := render.JSON(&b, text); err != nil {
 		t.Fatal(err)
 	}
 	return strings.TrimSpace(b.String())
@@ -85,37 +86,8 @@ func TestDiffShowsManualChanges(t *testing.T) {
 func TestSeveralFiles(t *testing.T) {
 	n := furnished(t)
 	succeed(t, n, "apply", "-f", applied(t, "providers: [{name: a, parent: b}]"), "-f", applied(t, "providers: [{name: b}]"))
-	if errs := fails(t, n, exitUsage, "apply", "-f", applied(t, "providers: [{name: a}]"), "-f", applied(t, "providers: [{name: a}]")); !strings.Contains(errs, "twice") {
+	if errs := fails(t, n, cmdutil.ExitUsage, "apply", "-f", applied(t, "providers: [{name: a}]"), "-f", applied(t, "providers: [{name: a}]")); !strings.Contains(errs, "twice") {
 		t.Error(errs)
-	}
-}
-
-// Each provider's precondition stands in the step that changes it first.
-func TestSteps(t *testing.T) {
-	all := wire.Txn{}
-	for _, p := range []string{"a", "b", "a", "c"} {
-		all.Ops = append(all.Ops, wire.Op{AddTraits: &wire.ChangeTraits{Provider: p}})
-	}
-	all.Ops = append(all.Ops, wire.Op{CreateProvider: &wire.CreateProvider{UUID: "d", Name: "e"}})
-	for _, p := range []string{"c", "a", "b"} {
-		all.Preconditions = append(all.Preconditions, wire.Precondition{ProviderGeneration: &wire.ProviderGeneration{Provider: p}})
-	}
-	for _, p := range []string{"d", "e"} {
-		all.Preconditions = append(all.Preconditions, wire.Precondition{ProviderAbsent: &p})
-	}
-	var got strings.Builder
-	for _, step := range stepsOf(all, 2) {
-		for _, p := range step.Preconditions {
-			if p.ProviderAbsent != nil {
-				got.WriteString("no " + *p.ProviderAbsent + " ")
-				continue
-			}
-			got.WriteString(p.ProviderGeneration.Provider)
-		}
-		got.WriteString(number(len(step.Ops)) + " ")
-	}
-	if got.String() != "ab2 c2 no d no e 1 " {
-		t.Error(got.String())
 	}
 }
 

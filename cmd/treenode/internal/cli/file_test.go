@@ -4,6 +4,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
 	"github.com/treenode/treenode/transport/wire"
 )
 
@@ -36,19 +37,19 @@ func TestStrictTxn(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			var txn wire.Txn
-			err := decodeStrict("f.yaml", strings.NewReader(c.text), &txn)
-			if err == nil || !strings.Contains(err.Error(), c.want) || exitCode(err) != exitUsage {
+			err := cmdutil.DecodeStrict("f.yaml", strings.NewReader(c.text), &txn)
+			if err == nil || !strings.Contains(err.Error(), c.want) || cmdutil.ExitCode(err) != cmdutil.ExitUsage {
 				t.Errorf("error %v, want %q and exit code 2", err, c.want)
 			}
 		})
 	}
 	var p wire.Populate
 	bomb := "providers:\n- {name: a, traits: &t [" + strings.Repeat("A, ", 5000) + "]}\n" + strings.Repeat("- {name: b, traits: *t}\n", 5000)
-	if err := decodeStrict("f", strings.NewReader(bomb), &p); err == nil || !strings.Contains(err.Error(), "values") {
+	if err := cmdutil.DecodeStrict("f", strings.NewReader(bomb), &p); err == nil || !strings.Contains(err.Error(), "values") {
 		t.Errorf("too many values: %v", err)
 	}
 	var txn wire.Txn
-	if err := decodeStrict("f", strings.NewReader(strings.Repeat("#", fileBytesMax+1)), &txn); err == nil || !strings.Contains(err.Error(), "larger") {
+	if err := cmdutil.DecodeStrict("f", strings.NewReader(strings.Repeat("#", cmdutil.MaxFileBytes+1)), &txn); err == nil || !strings.Contains(err.Error(), "larger") {
 		t.Errorf("too large: %v", err)
 	}
 }
@@ -59,7 +60,7 @@ func TestStrictParts(t *testing.T) {
 	text := `
 common: &inventories {VCPU: {total: 8, allocation_ratio: 1.5}}
 `
-	if err := decodeStrict("f", strings.NewReader(text), &p); err == nil {
+	if err := cmdutil.DecodeStrict("f", strings.NewReader(text), &p); err == nil {
 		t.Error("a key beside the known ones is taken")
 	}
 	text = `
@@ -71,7 +72,7 @@ providers:
 - name: b
   inventories: *i
 `
-	if err := decodeStrict("f", strings.NewReader(text), &p); err != nil {
+	if err := cmdutil.DecodeStrict("f", strings.NewReader(text), &p); err != nil {
 		t.Fatal(err)
 	}
 	a, b := p.Providers[0], p.Providers[1]
@@ -98,7 +99,7 @@ ops:
 - rename_resource_class: {name: A, new_name: B}
 `
 	var txn wire.Txn
-	if err := decodeStrict("f", strings.NewReader(text), &txn); err != nil {
+	if err := cmdutil.DecodeStrict("f", strings.NewReader(text), &txn); err != nil {
 		t.Fatal(err)
 	}
 	if txn.Preconditions[0].ProviderGeneration.Generation != 1<<64-1 || txn.Preconditions[2].StateRevision == nil ||
@@ -114,7 +115,7 @@ func FuzzStrict(f *testing.F) {
 	f.Add("{\"ops\": [null]}")
 	f.Fuzz(func(t *testing.T, text string) {
 		var txn wire.Txn
-		if err := decodeStrict("f", strings.NewReader(text), &txn); err != nil {
+		if err := cmdutil.DecodeStrict("f", strings.NewReader(text), &txn); err != nil {
 			return
 		}
 		for i, op := range txn.Ops {
@@ -135,7 +136,7 @@ func TestTxnFiles(t *testing.T) {
 		"claim-commented-out.yaml":      "claim-commented-out.yaml:4: ops[0].claim.consumers[0].allocations: it is missing; a list is needed",
 		"generation-of-a-template.yaml": "generation-of-a-template.yaml:3: preconditions[0].provider_generation.generation: it has no value; a whole number",
 	} {
-		if errs := fails(t, n, exitUsage, "txn", "-f", saved(file)); !strings.Contains(errs, want) {
+		if errs := fails(t, n, cmdutil.ExitUsage, "txn", "-f", saved(file)); !strings.Contains(errs, want) {
 			t.Errorf("%s: %s, want %q", file, errs, want)
 		}
 	}

@@ -3,31 +3,17 @@ package cli
 import (
 	"fmt"
 	"io"
-	"os"
 	"slices"
 	"strings"
 
 	"github.com/jedib0t/go-pretty/v6/text"
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
-	"golang.org/x/term"
-)
 
-const (
-	widthDefault = 80
-	widthMax     = 120 // longer lines of text are hard to read
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/remote"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/render"
 )
-
-// widthOf is how many characters a line may have there: the terminal's width,
-// or 80.
-func widthOf(w io.Writer) int {
-	if f, ok := beneath(w).(*os.File); ok {
-		if width, _, err := term.GetSize(int(f.Fd())); err == nil && width > 0 {
-			return width
-		}
-	}
-	return widthDefault
-}
 
 // section is a part of a list in --help.
 type section struct {
@@ -65,7 +51,7 @@ var flagSections = map[string][]section{
 // newConnection is the page about what all commands that talk to a cluster have
 // in common.
 func newConnection() *cobra.Command {
-	return clientFlags(&cobra.Command{
+	return remote.AddFlags(&cobra.Command{
 		Use:   "connection",
 		Short: "How commands find the cluster, and what proves who you are",
 		Long: "Commands that talk to a cluster take these flags. Set them once for a whole shell:\n\n" +
@@ -81,7 +67,7 @@ func newConnection() *cobra.Command {
 // connectionFlags are the flags that newConnection tells about. --output is
 // shown with each command.
 func connectionFlags() *pflag.FlagSet {
-	return clientFlags(&cobra.Command{}).PersistentFlags()
+	return remote.AddFlags(&cobra.Command{}).PersistentFlags()
 }
 
 // newHelp is "treenode help", which has every command and flag. --help leaves it at the
@@ -96,7 +82,7 @@ func newHelp() *cobra.Command {
 		RunE: func(cmd *cobra.Command, args []string) error {
 			about, rest, err := cmd.Root().Find(args)
 			if err != nil || len(rest) > 0 {
-				return argsError(about, rest, err)
+				return cmdutil.ArgsError(about, rest, err)
 			}
 			about.InitDefaultHelpFlag()
 			about.InitDefaultVersionFlag()
@@ -125,7 +111,7 @@ func help(cmd *cobra.Command, out io.Writer, all bool) {
 	if about == "" {
 		about = cmd.Short
 	}
-	fmt.Fprintf(out, "%s\n\n%s", refill(about, min(widthOf(out), widthMax)), usageText(cmd, min(widthOf(out), widthMax), all))
+	fmt.Fprintf(out, "%s\n\n%s", refill(about, min(render.Width(out), render.MaxWidth)), usageText(cmd, min(render.Width(out), render.MaxWidth), all))
 }
 
 // refill breaks the paragraphs of a text anew. Indented lines stay as they are.

@@ -7,6 +7,9 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
+
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/servecmd"
 )
 
 func walk(cmd *cobra.Command, visit func(*cobra.Command)) {
@@ -85,7 +88,7 @@ func TestHelpBegins(t *testing.T) {
 		t.Errorf("the first help has %d lines", lines)
 	}
 	whole, _, code := run(t, "", "help")
-	if code != exitOK {
+	if code != cmdutil.ExitOK {
 		t.Fatalf("exit code %d: %s", code, whole)
 	}
 	for _, cmd := range newRoot().Commands() {
@@ -95,7 +98,7 @@ func TestHelpBegins(t *testing.T) {
 	}
 	short, _, _ = run(t, "", "serve", "--help")
 	whole, _, _ = run(t, "", "help", "serve")
-	newServe().Flags().VisitAll(func(f *pflag.Flag) {
+	servecmd.NewServe().Flags().VisitAll(func(f *pflag.Flag) {
 		if !strings.Contains(short, "--"+f.Name) || !strings.Contains(whole, "      --"+f.Name+" ") {
 			t.Errorf("--%s is missing", f.Name)
 		}
@@ -103,7 +106,7 @@ func TestHelpBegins(t *testing.T) {
 	if n := strings.Count(short, "\n"); n*4 > strings.Count(whole, "\n")*3 {
 		t.Errorf("the first help of serve has %d lines of %d", n, strings.Count(whole, "\n"))
 	}
-	if _, errs, code := run(t, "", "help", "nonsense"); code != exitUsage || !strings.Contains(errs, "nonsense") {
+	if _, errs, code := run(t, "", "help", "nonsense"); code != cmdutil.ExitUsage || !strings.Contains(errs, "nonsense") {
 		t.Errorf("exit code %d: %s", code, errs)
 	}
 }
@@ -148,14 +151,14 @@ func TestCompletion(t *testing.T) {
 		if strings.HasSuffix(out, ":0\n") {
 			t.Errorf("%q: the shell goes on with names of files", c.line)
 		}
-		if code != exitOK || strings.Join(got, " ") != strings.Join(c.want, " ") {
+		if code != cmdutil.ExitOK || strings.Join(got, " ") != strings.Join(c.want, " ") {
 			t.Errorf("%q: exit code %d, %q, want %q", c.line, code, got, c.want)
 		}
 	}
 	// No cluster, no names, and no words about it.
 	t.Setenv("TREENODE_ENDPOINT", "127.0.0.1:1")
 	out, _, code := run(t, "", "__complete", "provider", "show", "")
-	if code != exitOK || !strings.HasPrefix(out, ":") {
+	if code != cmdutil.ExitOK || !strings.HasPrefix(out, ":") {
 		t.Errorf("without a cluster: exit code %d: %q", code, out)
 	}
 }
@@ -164,7 +167,7 @@ func TestEnvironment(t *testing.T) {
 	n := furnished(t)
 	works := func(want bool, args ...string) {
 		t.Helper()
-		if _, errs, code := run(t, "", append(args, "tree")...); (code == exitOK) != want {
+		if _, errs, code := run(t, "", append(args, "tree")...); (code == cmdutil.ExitOK) != want {
 			t.Errorf("exit code %d: %s", code, errs)
 		}
 	}
@@ -173,7 +176,7 @@ func TestEnvironment(t *testing.T) {
 	works(true)
 	t.Setenv("TREENODE_ENDPOINT", "127.0.0.1:1") // wins over ENDPOINTS
 	works(false)
-	if out, errs, code := run(t, "", "tree", "--endpoint", n.URL); code != exitOK { // wins over both
+	if out, errs, code := run(t, "", "tree", "--endpoint", n.URL); code != cmdutil.ExitOK { // wins over both
 		t.Errorf("exit code %d: %s%s", code, out, errs)
 	}
 	t.Setenv("TREENODE_ENDPOINT", n.URL)

@@ -1,49 +1,11 @@
 package cli
 
 import (
-	"fmt"
 	"strings"
 	"testing"
 
-	"github.com/treenode/treenode/transport/wire"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
 )
-
-// What was named once is called so in all lines.
-func TestRecordsHaveNames(t *testing.T) {
-	records := []wire.AuditRecord{
-		{Kind: "change", Changes: []wire.Change{{Kind: "consumer", Consumer: "c1", Field: "name", After: "train-7"}, {Kind: "aggregate_name", Field: "a1", After: "farm"}}},
-		{Kind: "change", Changes: []wire.Change{
-			{Kind: "allocation", Name: "host", Consumer: "c1", Class: "VCPU", After: "2"}, {Kind: "aggregate", Name: "host", After: "a1"},
-		}},
-	}
-	var out strings.Builder
-	if err := (&session{}).printRecords(&out, []string{"WHAT"}, func(*wire.AuditRecord) []string { return []string{"claimed"} }, records); err != nil {
-		t.Fatal(err)
-	}
-	for _, want := range []string{"+ host VCPU 2 for train-7\n", "+ host aggregate farm\n"} {
-		if !strings.Contains(out.String(), want) {
-			t.Errorf("no %q in\n%s", want, out.String())
-		}
-	}
-}
-
-// Of a change of many things the lines of the one that was asked about are not those left out.
-func TestItsOwnFirst(t *testing.T) {
-	var changes []wire.Change
-	for i := range 2 * changesShown {
-		changes = append(changes, wire.Change{Kind: "allocation", Provider: fmt.Sprintf("p%d", i), Name: fmt.Sprintf("host-%d", i)})
-	}
-	last := changes[len(changes)-1]
-	for _, is := range []*wire.HistoryOf{nil, {Kind: "provider", UUID: last.Provider, Name: "renamed"}} {
-		of := last.Name
-		if is != nil {
-			of = "renamed"
-		}
-		if have := itsOwnFirst(of, is, changes); len(have) != len(changes) || have[0] != last || have[1] != changes[0] {
-			t.Errorf("%s: %v", of, have)
-		}
-	}
-}
 
 // A value of the wrong form is told with its flag and what is wanted, not how it was parsed.
 func TestFlagForms(t *testing.T) {
@@ -51,7 +13,7 @@ func TestFlagForms(t *testing.T) {
 		{"history host --last all", `--last: a whole number is needed, not "all"`}, {"top --every 1", `--every: a duration such as 30s, 5m or 7d is needed, not "1": write 1s`},
 		{"watch --objects=none", `--objects: true or false is needed, not "none"`},
 	} {
-		if _, errs, code := run(t, "", strings.Fields(c.args)...); code != exitUsage || !strings.Contains(errs, c.want) {
+		if _, errs, code := run(t, "", strings.Fields(c.args)...); code != cmdutil.ExitUsage || !strings.Contains(errs, c.want) {
 			t.Errorf("%s: exit code %d, %s", c.args, code, errs)
 		}
 	}

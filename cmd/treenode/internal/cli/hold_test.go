@@ -5,6 +5,9 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/render"
 )
 
 // Claims that end by themselves: made with and without a place, extended, listed, and made anew
@@ -36,11 +39,11 @@ func TestClaimsEnd(t *testing.T) {
 	if out := ok("claim show eva-notebook"); !strings.Contains(out, "in 1h30m") || !strings.Contains(out, "ml") {
 		t.Errorf("%s", out)
 	}
-	if errs := fails(t, n, exitRejected, "claim", "extend", "stays", "--for", "2h"); !strings.Contains(errs, "claim_without_end") {
+	if errs := fails(t, n, cmdutil.ExitRejected, "claim", "extend", "stays", "--for", "2h"); !strings.Contains(errs, "claim_without_end") {
 		t.Errorf("%s", errs)
 	}
 	for _, line := range []string{"claim extend placed", "claim extend placed --for 0", "claim extend placed --for -1h", "claim extend placed --for 11y", "claim new --find VCPU=1 --for 4"} {
-		fails(t, n, exitUsage, strings.Fields(line)...)
+		fails(t, n, cmdutil.ExitUsage, strings.Fields(line)...)
 	}
 }
 
@@ -49,7 +52,7 @@ func TestDurationText(t *testing.T) {
 		0: "0s", 45 * time.Second: "45s", 10 * time.Minute: "10m", 90 * time.Second: "1m30s", 4*time.Hour - time.Second: "4h",
 		3*time.Hour + 10*time.Minute + 12*time.Second: "3h10m", 7 * 24 * time.Hour: "7d", 25*time.Hour + 20*time.Minute: "1d1h", 20 * time.Hour: "20h",
 	} {
-		if have := durationText(given); have != want {
+		if have := render.Duration(given); have != want {
 			t.Errorf("%v is %q, want %q", given, have, want)
 		}
 	}

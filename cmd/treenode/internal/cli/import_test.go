@@ -9,6 +9,8 @@ import (
 	"testing"
 
 	"github.com/treenode/treenode/client/clienttest"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/migratecmd"
 )
 
 func TestImportAndExport(t *testing.T) {
@@ -20,12 +22,12 @@ func TestImportAndExport(t *testing.T) {
 		t.Error(out)
 	}
 	out, errs, code := run(t, "", with("--verify", "--endpoint", to.URL)...)
-	if code != exitFailure || !strings.Contains(errs, "does not hold what the source holds") {
+	if code != cmdutil.ExitFailure || !strings.Contains(errs, "does not hold what the source holds") {
 		t.Errorf("exit code %d: %s", code, errs)
 	}
 	golden(t, "import_verify", out)
 	golden(t, "import", succeed(t, to, source...))
-	if errs := fails(t, to, exitRejected, source...); !strings.Contains(errs, "the target is not empty") {
+	if errs := fails(t, to, cmdutil.ExitRejected, source...); !strings.Contains(errs, "the target is not empty") {
 		t.Error(errs)
 	}
 	succeed(t, to, with("--resume")...)
@@ -40,11 +42,11 @@ func TestImportAndExport(t *testing.T) {
 	succeed(t, third, "import", "--file", file)
 	text := succeed(t, third, "export")
 	out, errs, code = run(t, text, "import", "--verify", "--file", "-", "-o", "json", "--endpoint", to.URL)
-	var answer compared
-	if err := json.Unmarshal([]byte(out), &answer); err != nil || code != exitOK || len(answer.Differences) != 0 {
+	var answer migratecmd.Comparison
+	if err := json.Unmarshal([]byte(out), &answer); err != nil || code != cmdutil.ExitOK || len(answer.Differences) != 0 {
 		t.Errorf("exit code %d, error %v: %s%s", code, err, out, errs)
 	}
-	if _, errs, code := run(t, strings.Replace(text, `"name":"`, `"name":"x`, 1), "import", "--file", "-", "--prune", "--endpoint", third.URL); code != exitUsage ||
+	if _, errs, code := run(t, strings.Replace(text, `"name":"`, `"name":"x`, 1), "import", "--file", "-", "--prune", "--endpoint", third.URL); code != cmdutil.ExitUsage ||
 		!strings.Contains(errs, "standard input: line ") || !strings.Contains(errs, "SHA-256") {
 		t.Errorf("a changed stream: exit code %d: %s", code, errs)
 	}
@@ -73,8 +75,8 @@ func TestExportFails(t *testing.T) {
 		t.Fatal(err)
 	}
 	refuse(n, "/v1/consumers")
-	fails(t, n, exitRejected, "export", file)
-	if out, _, code := run(t, "", "export", "--endpoint", n.URL); out != "" || code != exitRejected {
+	fails(t, n, cmdutil.ExitRejected, "export", file)
+	if out, _, code := run(t, "", "export", "--endpoint", n.URL); out != "" || code != cmdutil.ExitRejected {
 		t.Errorf("exit code %d, and %d bytes of what is not whole", code, len(out))
 	}
 	after, err := os.ReadFile(file)
@@ -90,7 +92,7 @@ func TestExportFails(t *testing.T) {
 func TestImportFails(t *testing.T) {
 	from, to := furnished(t), clienttest.New(t)
 	refuse(to, "/v1/txn")
-	if errs := fails(t, to, exitRejected, "import", "--from", from.URL, "--from-noauth"); !strings.Contains(errs, "--resume goes on from there") {
+	if errs := fails(t, to, cmdutil.ExitRejected, "import", "--from", from.URL, "--from-noauth"); !strings.Contains(errs, "--resume goes on from there") {
 		t.Error(errs)
 	}
 }
@@ -117,12 +119,12 @@ func TestImportUsage(t *testing.T) {
 		{"--file " + token + ".none", "file: "},
 	} {
 		args := append([]string{"import"}, strings.Fields(c.args)...)
-		if errs := fails(t, n, exitUsage, args...); !strings.Contains(errs, c.part) {
+		if errs := fails(t, n, cmdutil.ExitUsage, args...); !strings.Contains(errs, c.part) {
 			t.Errorf("%q: %s, want %q", c.args, errs, c.part)
 		}
 	}
 	t.Setenv("OS_AUTH_URL", "http://127.0.0.1:1")
-	if errs := fails(t, n, exitUsage, "import"); !strings.Contains(errs, "OS_USERNAME or OS_USER_ID is needed") {
+	if errs := fails(t, n, cmdutil.ExitUsage, "import"); !strings.Contains(errs, "OS_USERNAME or OS_USER_ID is needed") {
 		t.Error(errs)
 	}
 }

@@ -3,7 +3,6 @@ package cli
 import (
 	"context"
 	"encoding/json"
-	"errors"
 	"os"
 	"path/filepath"
 	"strings"
@@ -14,6 +13,7 @@ import (
 
 	"github.com/treenode/treenode/cluster"
 	"github.com/treenode/treenode/cluster/offline"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
 	"github.com/treenode/treenode/cmd/treenode/internal/server"
 )
 
@@ -30,7 +30,7 @@ func inspected(t *testing.T, dir string, look func(*cluster.Node), lines ...stri
 	}
 	for _, line := range lines {
 		args := append(strings.Fields(line), "--endpoint", s.URL())
-		if out, errs, code := run(t, "", args...); code != exitOK {
+		if out, errs, code := run(t, "", args...); code != cmdutil.ExitOK {
 			t.Fatalf("treenode %s: exit code %d\n%s%s", line, code, out, errs)
 		}
 	}
@@ -60,7 +60,7 @@ func TestInspect(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "one")
 	var digest cluster.Digest
 	inspected(t, dir, func(n *cluster.Node) {
-		if _, errs, code := run(t, "", "inspect", dir); code != exitUsage || !strings.Contains(errs, "in use") {
+		if _, errs, code := run(t, "", "inspect", dir); code != cmdutil.ExitUsage || !strings.Contains(errs, "in use") {
 			t.Errorf("a directory in use: exit code %d, %s", code, errs)
 		}
 		if _, err := n.Checkpoint(t.Context()); err != nil {
@@ -77,12 +77,12 @@ func TestInspect(t *testing.T) {
 	}, "provider create host-1", "inventory set host-1 VCPU=8", "claim replace "+consumer+" host-1:VCPU=3 --project p --user u --type VM")
 
 	var r offline.DirectoryReport
-	inspectJSON(t, exitOK, &r, dir)
+	inspectJSON(t, cmdutil.ExitOK, &r, dir)
 	if r.State == nil || r.State.Digest != digest || r.State.Providers != 1 || r.State.Allocations != 1 || len(r.Snapshots) != 1 || len(r.Checkpoints) != 1 {
 		t.Errorf("%+v", r)
 	}
 	out, errs, code := run(t, "", "inspect", dir)
-	if code != exitOK || errs != "" {
+	if code != cmdutil.ExitOK || errs != "" {
 		t.Errorf("exit code %d, %s", code, errs)
 	}
 	for _, want := range []string{digest.String(), "1 providers (1 roots)", "sums fit", "the entries lead there", "committed at least", "voter"} {
@@ -92,17 +92,17 @@ func TestInspect(t *testing.T) {
 	}
 	out, _, code = run(t, "", "inspect", dir, "--entries", ":")
 	for _, want := range []string{"create_provider host-1", "claim " + consumer + ", 1 allocations", "mark", "checkpoint", "configuration"} {
-		if code != exitOK || !strings.Contains(out, want) {
+		if code != cmdutil.ExitOK || !strings.Contains(out, want) {
 			t.Errorf("exit code %d, %q is missing in\n%s", code, want, out)
 		}
 	}
 	var one offline.LogEntry
-	inspectJSON(t, exitOK, &one, dir, "--entries", "2")
+	inspectJSON(t, cmdutil.ExitOK, &one, dir, "--entries", "2")
 	if one.Index != 2 {
 		t.Errorf("%+v", one)
 	}
 	for _, bad := range []string{"x", "3:2", "-1:", "900:"} {
-		if _, errs, code := run(t, "", "inspect", dir, "--entries", bad); code != exitUsage || !strings.Contains(errs, "entries") {
+		if _, errs, code := run(t, "", "inspect", dir, "--entries", bad); code != cmdutil.ExitUsage || !strings.Contains(errs, "entries") {
 			t.Errorf("--entries %s: exit code %d, %s", bad, code, errs)
 		}
 	}
@@ -112,17 +112,17 @@ func TestInspect(t *testing.T) {
 	if err := os.CopyFS(other, os.DirFS(dir)); err != nil {
 		t.Fatal(err)
 	}
-	if out, errs, code := run(t, "", "inspect", dir, other); code != exitOK || errs != "" || !strings.Contains(out, "they do not differ") || !strings.Contains(out, digest.String()) {
+	if out, errs, code := run(t, "", "inspect", dir, other); code != cmdutil.ExitOK || errs != "" || !strings.Contains(out, "they do not differ") || !strings.Contains(out, digest.String()) {
 		t.Errorf("the same: exit code %d\n%s%s", code, out, errs)
 	}
 	inspected(t, dir, nil, "provider create left")
 	inspected(t, other, nil, "provider create right")
 	out, errs, code = run(t, "", "inspect", dir, other)
-	if code != exitFailure || !strings.Contains(errs, "differ") || !strings.Contains(out, "they part at index") {
+	if code != cmdutil.ExitFailure || !strings.Contains(errs, "differ") || !strings.Contains(out, "they part at index") {
 		t.Errorf("exit code %d\n%s%s", code, out, errs)
 	}
 	var c offline.Comparison
-	inspectJSON(t, exitFailure, &c, dir, other)
+	inspectJSON(t, cmdutil.ExitFailure, &c, dir, other)
 	if c.Same || c.Part != offline.PartEntry || c.Index <= r.Last || c.Sides[0].Entry == nil || c.Sides[1].Entry == nil {
 		t.Errorf("%+v", c)
 	}
@@ -133,10 +133,10 @@ func TestInspect(t *testing.T) {
 		t.Fatal(err)
 	}
 	_, errs, code = run(t, "", "serve", "--node-id", "n1", "--data-dir", dir, "--listen", "127.0.0.1:0", "--peer-listen", "127.0.0.1:0")
-	if code != exitInternal || !strings.Contains(errs, digest.String()) || !strings.Contains(errs, strings.Repeat("ab", 32)) || !strings.Contains(errs, note) {
+	if code != cmdutil.ExitInternal || !strings.Contains(errs, digest.String()) || !strings.Contains(errs, strings.Repeat("ab", 32)) || !strings.Contains(errs, note) {
 		t.Errorf("serve: exit code %d, %s", code, errs)
 	}
-	if out, _, code := run(t, "", "inspect", dir); code != exitOK || !strings.Contains(out, "halted") {
+	if out, _, code := run(t, "", "inspect", dir); code != cmdutil.ExitOK || !strings.Contains(out, "halted") {
 		t.Errorf("exit code %d\n%s", code, out)
 	}
 
@@ -153,7 +153,7 @@ func TestInspect(t *testing.T) {
 	if err := os.WriteFile(state[0], b, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if out, errs, code := run(t, "", "inspect", other); code != exitDamaged || !strings.Contains(out, "NOT WHOLE") || !strings.Contains(errs, "damaged") {
+	if out, errs, code := run(t, "", "inspect", other); code != cmdutil.ExitCorrupt || !strings.Contains(out, "NOT WHOLE") || !strings.Contains(errs, "damaged") {
 		t.Errorf("exit code %d\n%s%s", code, out, errs)
 	}
 }
@@ -168,36 +168,8 @@ func TestInspectRefuses(t *testing.T) {
 		{[]string{"a", "b", "--entries", "1:2"}, "only one directory"},
 		{[]string{"a", "-o", "xml"}, "output"},
 	} {
-		if _, errs, code := run(t, "", append([]string{"inspect"}, c.args...)...); code != exitUsage || !strings.Contains(errs, c.want) {
+		if _, errs, code := run(t, "", append([]string{"inspect"}, c.args...)...); code != cmdutil.ExitUsage || !strings.Contains(errs, c.want) {
 			t.Errorf("inspect %q: exit code %d, %s", c.args, code, errs)
-		}
-	}
-}
-
-// Damage counts more than a contradiction: what could not be read may explain it.
-func TestInspectVerdict(t *testing.T) {
-	whole := &offline.DirectoryState{Index: 7}
-	broken := &offline.DirectoryState{Index: 7, Violation: "state invariant: provider 1"}
-	for _, c := range []struct {
-		name string
-		r    offline.DirectoryReport
-		want int
-	}{
-		{"whole", offline.DirectoryReport{State: whole}, exitOK},
-		{"contradiction", offline.DirectoryReport{State: whole, Contradictions: []string{"a snapshot"}}, exitFailure},
-		{"invariant", offline.DirectoryReport{State: broken}, exitFailure},
-		{"damage", offline.DirectoryReport{State: broken, Contradictions: []string{"a snapshot"}, Damage: []string{"entry 3"}}, exitDamaged},
-	} {
-		got := exitOK
-		if err := verdictOn(c.r); err != nil {
-			var coded *codeError
-			if !errors.As(err, &coded) {
-				t.Fatalf("%s: %v has no exit code", c.name, err)
-			}
-			got = coded.code
-		}
-		if got != c.want {
-			t.Errorf("%s: exit code %d, want %d", c.name, got, c.want)
 		}
 	}
 }

@@ -10,6 +10,9 @@ import (
 	"testing"
 
 	"go.yaml.in/yaml/v3"
+
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/servecmd"
 )
 
 // manifest is what the test looks at of an object of Kubernetes; the API server
@@ -115,9 +118,9 @@ func TestKubernetes(t *testing.T) {
 			t.Errorf("no volume %s", m.Name)
 		}
 	}
-	options, flags := 0, newServe().Flags()
+	options, flags := 0, servecmd.NewServe().Flags()
 	for _, e := range container.Env {
-		option, ours := strings.CutPrefix(e.Name, envPrefix)
+		option, ours := strings.CutPrefix(e.Name, cmdutil.EnvPrefix)
 		if !ours {
 			continue
 		}

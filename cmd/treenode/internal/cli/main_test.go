@@ -11,6 +11,7 @@ import (
 
 	"github.com/treenode/treenode/client/clienttest"
 	"github.com/treenode/treenode/cluster/clustertest"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
 	"github.com/treenode/treenode/cmd/treenode/internal/job"
 )
 
@@ -49,7 +50,7 @@ func run(t *testing.T, in string, args ...string) (stdout, stderr string, code i
 func succeed(t *testing.T, n *clienttest.Store, args ...string) string {
 	t.Helper()
 	out, errs, code := run(t, "", append(args, "--endpoint", n.URL)...)
-	if code != exitOK || errs != "" {
+	if code != cmdutil.ExitOK || errs != "" {
 		t.Fatalf("treenode %s: exit code %d\n%s%s", strings.Join(args, " "), code, out, errs)
 	}
 	return out

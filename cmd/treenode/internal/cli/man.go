@@ -8,6 +8,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/cobra/doc"
 
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
 	"github.com/treenode/treenode/internal/lazyregexp"
 )
 
@@ -23,12 +24,12 @@ func newMan() *cobra.Command {
 		Hidden:  true,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if info, err := os.Stat(args[0]); err != nil || !info.IsDir() {
-				return usage("%s is not a directory", args[0])
+				return cmdutil.Usagef("%s is not a directory", args[0])
 			}
 			root := cmd.Root()
 			asManual(root)
 			root.DisableAutoGenTag = true
-			header := &doc.GenManHeader{Title: "TREENODE", Section: "1", Source: "treenode " + version, Manual: "treenode manual"}
+			header := &doc.GenManHeader{Title: "TREENODE", Section: "1", Source: "treenode " + cmdutil.Version, Manual: "treenode manual"}
 			if os.Getenv("SOURCE_DATE_EPOCH") == "" {
 				today := time.Now()
 				header.Date = &today

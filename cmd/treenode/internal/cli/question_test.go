@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/treenode/treenode/client/clienttest"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
 	"github.com/treenode/treenode/transport/wire"
 )
 
@@ -59,14 +60,14 @@ func TestQuestions(t *testing.T) {
 	if out := succeed(t, n, "find", "VCPU=2,MEMORY_MB=4GiB"); !strings.Contains(out, "--group NAME:MEMORY_MB=4096,VCPU=2") {
 		t.Errorf("no word of groups: %s", out)
 	}
-	errs := fails(t, n, exitFailure, "find", "VCPU=99", "--trait", "!CUSTOM_NVLINK")
+	errs := fails(t, n, cmdutil.ExitFailure, "find", "VCPU=99", "--trait", "!CUSTOM_NVLINK")
 	if !strings.Contains(errs, "treenode why VCPU=99 --trait '!CUSTOM_NVLINK'") {
 		t.Errorf("no advice: %s", errs)
 	}
-	if errs := fails(t, n, exitFailure, "find", "VCPU=99", "--after", "testdata/change.yaml"); !strings.Contains(errs, "treenode why VCPU=99 --after testdata/change.yaml") {
+	if errs := fails(t, n, cmdutil.ExitFailure, "find", "VCPU=99", "--after", "testdata/change.yaml"); !strings.Contains(errs, "treenode why VCPU=99 --after testdata/change.yaml") {
 		t.Errorf("the advice is about another question: %s", errs)
 	}
-	if errs := fails(t, n, exitRejected, "find", "VCPU=1", "--after", "testdata/release.yaml"); !strings.Contains(errs, "field: after.ops[0].release") {
+	if errs := fails(t, n, cmdutil.ExitRejected, "find", "VCPU=1", "--after", "testdata/release.yaml"); !strings.Contains(errs, "field: after.ops[0].release") {
 		t.Errorf("nothing says what is wrong with the change: %s", errs)
 	}
 	for _, line := range []string{
@@ -74,15 +75,15 @@ func TestQuestions(t *testing.T) {
 		"fit VCPU=2 -f testdata/flavors.yaml", "fit --trait HW_CPU_X86_AVX2 -f testdata/flavors.yaml",
 		"fit -f - --after -", "find VCPU=2 --after=",
 	} {
-		fails(t, n, exitUsage, strings.Fields(line)...)
+		fails(t, n, cmdutil.ExitUsage, strings.Fields(line)...)
 	}
-	if errs := fails(t, n, exitRejected, "find", "vcpux=1"); strings.Count(strings.ToLower(errs), "did you mean") != 1 {
+	if errs := fails(t, n, cmdutil.ExitRejected, "find", "vcpux=1"); strings.Count(strings.ToLower(errs), "did you mean") != 1 {
 		t.Errorf("it proposes twice, or nothing: %s", errs)
 	}
-	if errs := fails(t, n, exitUsage, "find", "VCPU=1,MEMORY_MB=0"); !strings.Contains(errs, "MEMORY_MB=0: an amount is at least 1") {
+	if errs := fails(t, n, cmdutil.ExitUsage, "find", "VCPU=1,MEMORY_MB=0"); !strings.Contains(errs, "MEMORY_MB=0: an amount is at least 1") {
 		t.Error(errs)
 	}
-	if errs := fails(t, n, exitRejected, "find", "VCPU=1", "--trait", "AVX512F"); !strings.Contains(errs, "did you mean HW_CPU_X86_AVX512F") {
+	if errs := fails(t, n, cmdutil.ExitRejected, "find", "VCPU=1", "--trait", "AVX512F"); !strings.Contains(errs, "did you mean HW_CPU_X86_AVX512F") {
 		t.Errorf("no suggestion: %s", errs)
 	}
 }
@@ -117,7 +118,7 @@ func TestWho(t *testing.T) {
 	for _, line := range []string{
 		"usage --by host", "usage --by type,type", "usage --limit 0", "usage --after testdata/none.yaml", "claim list host-1 --below host-1", "claim list --limit -1",
 	} {
-		fails(t, n, exitUsage, strings.Fields(line)...)
+		fails(t, n, cmdutil.ExitUsage, strings.Fields(line)...)
 	}
 }
 
@@ -160,5 +161,5 @@ func TestUnmet(t *testing.T) {
 	if !strings.Contains(out, "MEMORY_MB=65536 in place of 131072: 2 trees") {
 		t.Errorf("told %s", out)
 	}
-	fails(t, n, exitFailure, "why", "--request", "req-other")
+	fails(t, n, cmdutil.ExitFailure, "why", "--request", "req-other")
 }

@@ -10,6 +10,8 @@ import (
 
 	"github.com/treenode/treenode/cluster"
 	"github.com/treenode/treenode/cluster/offline"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/datacmd"
 )
 
 // Root restores into the directory of the node's user, who can read what is there.
@@ -26,12 +28,12 @@ func TestRestoreByRoot(t *testing.T) {
 	}
 	for _, args := range [][]string{{"restore", path, "--node-id", "n1", "--data-dir", at}, {"recover", "--data-dir", at, "--accept-data-loss"}} {
 		out, errs, code := run(t, "", args...)
-		if code != exitOK || strings.Contains(out, "chown") {
+		if code != cmdutil.ExitOK || strings.Contains(out, "chown") {
 			t.Fatalf("exit code %d\n%s%s", code, out, errs)
 		}
 		files := 0
 		err := filepath.WalkDir(at, func(path string, _ fs.DirEntry, err error) error {
-			if of := ownerOf(path); err != nil || of == nil || *of != (owner{4711, 4712}) {
+			if of := cmdutil.OwnerOf(path); err != nil || of == nil || *of != (cmdutil.Owner{4711, 4712}) {
 				t.Errorf("%s: %+v, %v", path, of, err)
 			}
 			files++
@@ -73,24 +75,24 @@ func TestRestore(t *testing.T) {
 	if err := os.WriteFile(harmed, b, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	refuse(exitDamaged, "damaged", harmed, "--node-id", "n1", "--data-dir", at)
-	refuse(exitUsage, "no such file", filepath.Join(dir, "none"), "--node-id", "n1", "--data-dir", at)
-	refuse(exitUsage, "data-dir", path, "--node-id", "n1")
-	refuse(exitUsage, "node id", path, "--node-id", "n@1", "--data-dir", at)
-	refuse(exitUsage, "raft-log", path, "--node-id", "n1", "--data-dir", at, "--raft-log", "some")
-	refuse(exitUsage, "generation-step", path, "--node-id", "n1", "--data-dir", at, "--generation-step", "0")
-	refuse(exitUsage, "not empty", path, "--node-id", "n1", "--data-dir", dir)
+	refuse(cmdutil.ExitCorrupt, "damaged", harmed, "--node-id", "n1", "--data-dir", at)
+	refuse(cmdutil.ExitUsage, "no such file", filepath.Join(dir, "none"), "--node-id", "n1", "--data-dir", at)
+	refuse(cmdutil.ExitUsage, "data-dir", path, "--node-id", "n1")
+	refuse(cmdutil.ExitUsage, "node id", path, "--node-id", "n@1", "--data-dir", at)
+	refuse(cmdutil.ExitUsage, "raft-log", path, "--node-id", "n1", "--data-dir", at, "--raft-log", "some")
+	refuse(cmdutil.ExitUsage, "generation-step", path, "--node-id", "n1", "--data-dir", at, "--generation-step", "0")
+	refuse(cmdutil.ExitUsage, "not empty", path, "--node-id", "n1", "--data-dir", dir)
 
 	out, errs, code := run(t, "", "restore", path, "--node-id", "n1", "--data-dir", at, "-o", "json")
-	var r restored
-	if err := json.Unmarshal([]byte(out), &r); code != exitOK || err != nil {
+	var r datacmd.RestoreResult
+	if err := json.Unmarshal([]byte(out), &r); code != cmdutil.ExitOK || err != nil {
 		t.Fatalf("exit code %d, %v\n%s%s", code, err, out, errs)
 	}
 	if r.Archive.Index == 0 || r.Cluster.NodeID != "n1" || r.Cluster.RaisedBy.Generations < offline.RaiseLeast || r.Cluster.Providers != r.Archive.Providers {
 		t.Errorf("%+v", r)
 	}
 	var report offline.DirectoryReport
-	inspectJSON(t, exitOK, &report, at)
+	inspectJSON(t, cmdutil.ExitOK, &report, at)
 	if report.State.Digest != r.Cluster.Digest {
 		t.Errorf("%+v", report)
 	}
@@ -105,7 +107,7 @@ func TestRestore(t *testing.T) {
 	other := filepath.Join(dir, "other")
 	out, errs, code = run(t, string(whole), "restore", "-", "--node-id", "n2", "--data-dir", other, "--generation-step", "70", "--raft-log", "bolt")
 	for _, want := range []string{"generations by 70, index and revision by 7000", "bolt", "treenode serve --node-id n2", r.Archive.Digest} {
-		if code != exitOK || errs != "" || !strings.Contains(out, want) {
+		if code != cmdutil.ExitOK || errs != "" || !strings.Contains(out, want) {
 			t.Errorf("exit code %d, %q is missing in\n%s%s", code, want, out, errs)
 		}
 	}
@@ -119,24 +121,24 @@ func TestRecover(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "one")
 	inspected(t, dir, nil, "provider create host-1", "inventory set host-1 VCPU=8")
 	out, errs, code := run(t, "", "recover", "--data-dir", dir, "-o", "json")
-	var r recovery
-	if err := json.Unmarshal([]byte(out), &r); code != exitUsage || err != nil || !strings.Contains(errs, "--accept-data-loss") {
+	var r datacmd.RecoverResult
+	if err := json.Unmarshal([]byte(out), &r); code != cmdutil.ExitUsage || err != nil || !strings.Contains(errs, "--accept-data-loss") {
 		t.Fatalf("exit code %d, %v\n%s%s", code, err, out, errs)
 	}
 	if r.Recovered != nil || r.Survivor.Last == 0 || r.Survivor.State.Providers != 1 || r.Survivor.LastTime.IsZero() || len(r.Survivor.Members) != 1 {
 		t.Errorf("%+v", r)
 	}
 	var before offline.DirectoryReport
-	inspectJSON(t, exitOK, &before, dir)
+	inspectJSON(t, cmdutil.ExitOK, &before, dir)
 
 	out, errs, code = run(t, "", "recover", "--data-dir", dir, "--accept-data-loss")
 	for _, want := range []string{before.ClusterID, before.RaftID, "last entry", "committed at least", "new cluster", "replaced-by-", "treenode serve --node-id n1"} {
-		if code != exitOK || errs != "" || !strings.Contains(out, want) {
+		if code != cmdutil.ExitOK || errs != "" || !strings.Contains(out, want) {
 			t.Errorf("exit code %d, %q is missing in\n%s%s", code, want, out, errs)
 		}
 	}
 	var after offline.DirectoryReport
-	inspectJSON(t, exitOK, &after, dir)
+	inspectJSON(t, cmdutil.ExitOK, &after, dir)
 	if after.ClusterID == before.ClusterID || after.RaftID == before.RaftID || after.State.Providers != 1 {
 		t.Errorf("%+v", after)
 	}
@@ -148,7 +150,7 @@ func TestRecover(t *testing.T) {
 	}{
 		{nil, "data-dir"}, {[]string{"--data-dir", t.TempDir()}, "is not a data directory"},
 	} {
-		if _, errs, code := run(t, "", append([]string{"recover", "--accept-data-loss"}, c.args...)...); code != exitUsage || !strings.Contains(errs, c.want) {
+		if _, errs, code := run(t, "", append([]string{"recover", "--accept-data-loss"}, c.args...)...); code != cmdutil.ExitUsage || !strings.Contains(errs, c.want) {
 			t.Errorf("recover %q: exit code %d, %s", c.args, code, errs)
 		}
 	}
@@ -156,7 +158,7 @@ func TestRecover(t *testing.T) {
 	if err := os.Truncate(filepath.Join(dir, "raft-wal", "wal-meta.db"), 100); err != nil {
 		t.Fatal(err)
 	}
-	if out, errs, code := run(t, "", "recover", "--data-dir", dir, "--accept-data-loss"); code != exitDamaged || out != "" {
+	if out, errs, code := run(t, "", "recover", "--data-dir", dir, "--accept-data-loss"); code != cmdutil.ExitCorrupt || out != "" {
 		t.Errorf("exit code %d\n%s%s", code, out, errs)
 	}
 }

@@ -9,6 +9,23 @@ import (
 	"syscall"
 
 	"github.com/spf13/cobra"
+
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/agentcmd"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/applycmd"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/auditcmd"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/benchcmd"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/certcmd"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/claimcmd"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/clustercmd"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/completion"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/datacmd"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/findcmd"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/migratecmd"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/providercmd"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/render"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/runcmd"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/servecmd"
 )
 
 // Main runs the command line and returns the exit code.
@@ -25,28 +42,28 @@ func Main(args []string, in io.Reader, out, errs io.Writer) int {
 	root.SetOut(out)
 	root.SetErr(errs)
 	cmd, err := root.ExecuteContextC(ctx)
-	var ended *commandEnded
+	var ended *runcmd.ExitError
 	if errors.As(err, &ended) {
-		return ended.code
+		return ended.Code
 	}
-	err = endOfRun(cmd, err)
+	err = runcmd.MapError(cmd, err)
 	if err != nil {
 		printError(errs, errorFormat(cmd, args), err)
 	}
-	return exitCode(err)
+	return cmdutil.ExitCode(err)
 }
 
 // lightRoot returns a root with only the command that args name, or nil. It is for commands that
 // need neither the other commands nor Main's signal handler, which make up a third of start-up.
 func lightRoot(args []string) *cobra.Command {
-	alone := map[string]func() *cobra.Command{"run": newRun, "version": newVersion}
+	alone := map[string]func() *cobra.Command{"run": runcmd.NewRun, "version": newVersion}
 	if len(args) == 0 || alone[args[0]] == nil {
 		return nil
 	}
 	root := newEmptyRoot()
 	root.AddCommand(alone[args[0]]())
 	refuseAsUsage(root)
-	readAsTyped(root)
+	cmdutil.AcceptTypedValues(root)
 	return root
 }
 
@@ -59,7 +76,7 @@ func newEmptyRoot() *cobra.Command {
 		Example: "  treenode dev --example gpu-farm    # try it: three nodes on this machine\n" +
 			"  treenode tree                      # what there is, and how full it is\n" +
 			"  treenode find PGPU=2               # where two GPUs are free, and how to claim them",
-		Version:       version,
+		Version:       cmdutil.Version,
 		SilenceErrors: true,
 		SilenceUsage:  true,
 		Args:          cobra.NoArgs,
@@ -68,14 +85,14 @@ func newEmptyRoot() *cobra.Command {
 			if !cmd.HasParent() {
 				return nil // TREENODE_VERSION is no wish to see the version
 			}
-			return fromEnvironment(cmd)
+			return cmdutil.ApplyEnvironment(cmd)
 		},
 	}
 	root.SetVersionTemplate(versionLine())
-	root.SetFlagErrorFunc(flagError)
+	root.SetFlagErrorFunc(cmdutil.FlagError)
 	root.SetHelpFunc(printHelp)
 	root.SetUsageFunc(func(cmd *cobra.Command) error {
-		_, err := io.WriteString(cmd.OutOrStderr(), usageText(cmd, widthDefault, false))
+		_, err := io.WriteString(cmd.OutOrStderr(), usageText(cmd, render.DefaultWidth, false))
 		return err
 	})
 	return root
@@ -84,14 +101,14 @@ func newEmptyRoot() *cobra.Command {
 // newRoot returns the root with all commands.
 func newRoot() *cobra.Command {
 	root := newEmptyRoot()
-	root.AddCommand(newServe(), newCert(), newDev(), newBench(), newInspect(), newRestore(), newRecover(), newTrust(), newVersion(), newMan())
-	root.AddCommand(newAudit(), newToken(), newConnection())
+	root.AddCommand(servecmd.NewServe(), certcmd.NewCert(), servecmd.NewDev(), benchcmd.NewBench(), datacmd.NewInspect(), datacmd.NewRestore(), datacmd.NewRecover(), datacmd.NewTrust(), newVersion(), newMan())
+	root.AddCommand(auditcmd.NewAudit(), certcmd.NewToken(), newConnection())
 	root.AddCommand(clientCommands()...)
 	alias(root)
 	root.AddCommand(verbFirst()...)
-	complete(root)
+	completion.Register(root)
 	refuseAsUsage(root)
-	readAsTyped(root)
+	cmdutil.AcceptTypedValues(root)
 	root.SetHelpCommand(newHelp())
 	return root
 }
@@ -102,12 +119,22 @@ func refuseAsUsage(cmd *cobra.Command) {
 	if check := cmd.Args; check != nil {
 		cmd.Args = func(cmd *cobra.Command, args []string) error {
 			if err := check(cmd, args); err != nil {
-				return argsError(cmd, args, err)
+				return cmdutil.ArgsError(cmd, args, err)
 			}
 			return nil
 		}
 	}
 	for _, sub := range cmd.Commands() {
 		refuseAsUsage(sub)
+	}
+}
+
+// clientCommands are the commands that talk to a cluster.
+func clientCommands() []*cobra.Command {
+	return []*cobra.Command{
+		providercmd.NewTree(), providercmd.NewProvider(), providercmd.NewInventory(), providercmd.NewTrait(), providercmd.NewClass(), providercmd.NewAggregate(), providercmd.NewDevice(),
+		claimcmd.NewClaim(), runcmd.NewRun(), providercmd.NewCordon(), providercmd.NewUncordon(), providercmd.NewDrain(), providercmd.NewTxn(), providercmd.NewReshape(), clustercmd.NewCluster(), clustercmd.NewHealth(), agentcmd.NewAgent(), datacmd.NewBackup(),
+		applycmd.NewApply(), applycmd.NewDiff(), applycmd.NewFarm(), clustercmd.NewDoctor(), clustercmd.NewTop(), auditcmd.NewWatch(), auditcmd.NewHistory(), findcmd.NewFind(), findcmd.NewWhy(), findcmd.NewFit(), claimcmd.NewUsage(), claimcmd.NewLimit(),
+		migratecmd.NewImport(), migratecmd.NewExport(),
 	}
 }

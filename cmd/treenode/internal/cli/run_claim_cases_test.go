@@ -17,6 +17,8 @@ import (
 
 	"github.com/treenode/treenode/client"
 	"github.com/treenode/treenode/client/clienttest"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/runcmd"
 	"github.com/treenode/treenode/cmd/treenode/internal/devicelock"
 	"github.com/treenode/treenode/transport/wire"
 )
@@ -202,16 +204,16 @@ func TestRunAvoidsBusyLocks(t *testing.T) {
 	t.Parallel()
 	b := newGPUBox(t)
 	unlock := b.lock(uuidB)
-	b.expect("--find PGPU=1 --wait 0 --name job", exitOK, "has gpu-1.")
-	b.expect("--find PGPU=2 --wait 0", exitNoRoom, "gpu-0 is in use by process")
-	b.expect("--find PGPU=2 --wait 2s", exitNoRoom, "gpu-0 is in use by process")
+	b.expect("--find PGPU=1 --wait 0 --name job", cmdutil.ExitOK, "has gpu-1.")
+	b.expect("--find PGPU=2 --wait 0", runcmd.ExitNoRoom, "gpu-0 is in use by process")
+	b.expect("--find PGPU=2 --wait 2s", runcmd.ExitNoRoom, "gpu-0 is in use by process")
 
 	j := b.start("--find PGPU=2").awaitOutput("gpu-0 is in use by process")
 	if n := claims(t, b.store); n != 0 {
 		t.Errorf("%d claims while the job waits for a lock", n)
 	}
 	unlock()
-	j.awaitStart().finish().awaitExit(exitOK)
+	j.awaitStart().finish().awaitExit(cmdutil.ExitOK)
 }
 
 // The store ends a job's claim during an outage, and gives its GPUs to a waiting job.
@@ -229,7 +231,7 @@ func TestRunKeepsGPUsThroughOutage(t *testing.T) {
 	if strings.Contains(second.output(), "got") {
 		t.Errorf("two jobs run:\n%s", second.output())
 	}
-	first.finish().awaitExit(exitOK)
+	first.finish().awaitExit(cmdutil.ExitOK)
 	second.awaitStart()
 }
 
@@ -247,7 +249,7 @@ func TestRunReportsRejectedToken(t *testing.T) {
 	if b.hold("job").LeaseSeconds != 5 {
 		t.Error("the claim is not back")
 	}
-	j.finish().awaitExit(exitOK)
+	j.finish().awaitExit(cmdutil.ExitOK)
 }
 
 func TestRunWarnsOfTokenExpiry(t *testing.T) {
@@ -267,8 +269,8 @@ func TestRunWarnsOfTokenExpiry(t *testing.T) {
 			t.Error(err)
 		}
 	})
-	b.expect("--find PGPU=1 --for 4h", exitOK, "your token expires in 2h")
-	b.expect("--find PGPU=1", exitOK, "your token expires in 2h")
+	b.expect("--find PGPU=1 --for 4h", cmdutil.ExitOK, "your token expires in 2h")
+	b.expect("--find PGPU=1", cmdutil.ExitOK, "your token expires in 2h")
 	if _, stderr, _ := run(t, "", b.args("--find PGPU=1 --for 1h", "true")...); strings.Contains(stderr, "token") {
 		t.Errorf("the token outlasts the job:\n%s", stderr)
 	}
@@ -289,7 +291,7 @@ func TestExtendMovesEndOfJob(t *testing.T) {
 	b.do("claim replace job gpu-0:PGPU=1 --for 6h")
 	j.await("the lease", func() bool { return b.hold("job").LeaseSeconds == 5 })
 	b.do("claim extend job --for 1s")
-	j.awaitExit(exitTimeOut)
+	j.awaitExit(runcmd.ExitTimeout)
 	if n := claims(t, b.store); n != 0 {
 		t.Errorf("%d claims are left", n)
 	}
@@ -309,13 +311,13 @@ func TestDrainWaitsForJob(t *testing.T) {
 				b.do(c.setup)
 			}
 			j := b.start(c.flags).awaitStart()
-			if _, stderr, code := run(t, "", "drain", "gpu-0", "--release", "--yes", "--wait", "1ms", "--endpoint", b.store.URL); code != exitOK {
+			if _, stderr, code := run(t, "", "drain", "gpu-0", "--release", "--yes", "--wait", "1ms", "--endpoint", b.store.URL); code != cmdutil.ExitOK {
 				t.Fatalf("exit code %d: %s", code, stderr)
 			}
 			if busy, err := devicelock.Dir(b.dir).Busy([]devicelock.Device{{Provider: uuidB}}); len(busy) > 0 || err != nil {
 				t.Errorf("drain returned while the job had its GPU: %v", err)
 			}
-			j.awaitExit(exitLost).awaitOutput(c.reason)
+			j.awaitExit(runcmd.ExitLost).awaitOutput(c.reason)
 			if n := claims(t, b.store); n != 0 {
 				t.Errorf("%d claims are left", n)
 			}
@@ -327,9 +329,9 @@ func TestRunSharesGPUByRatio(t *testing.T) {
 	t.Parallel()
 	b := newGPUBox(t, "inventory set gpu-0 PGPU=1,ratio=2", "cordon gpu-1")
 	b.start("--find PGPU=1").awaitStart()
-	b.expect("--find PGPU=1 --wait 0", exitOK, "has gpu-0.")
+	b.expect("--find PGPU=1 --wait 0", cmdutil.ExitOK, "has gpu-0.")
 	b.start("--find PGPU=1").awaitStart()
-	b.expect("--find PGPU=1 --wait 0", exitNoRoom)
+	b.expect("--find PGPU=1 --wait 0", runcmd.ExitNoRoom)
 	// The locks still count the jobs if the store has forgotten them.
 	b.store.Always(func(store http.Handler, w http.ResponseWriter, r *http.Request) {
 		if r.URL.Path == "/v1/holds/renew" {
@@ -341,33 +343,33 @@ func TestRunSharesGPUByRatio(t *testing.T) {
 	if err := b.store.EndHolds(); err != nil {
 		t.Fatal(err)
 	}
-	b.expect("--find PGPU=1 --wait 0", exitNoRoom, "gpu-0 is in use by")
+	b.expect("--find PGPU=1 --wait 0", runcmd.ExitNoRoom, "gpu-0 is in use by")
 }
 
 func TestRunInsideJob(t *testing.T) {
 	b := newGPUBox(t)
 	inside := func(flags string) *backgroundJob {
-		t.Setenv(fenceVariable, "")
+		t.Setenv(cmdutil.FenceVariable, "")
 		j := b.start(flags).awaitStart()
-		t.Setenv(consumerVariable, b.hold("outer").Consumer)
-		t.Setenv(fenceVariable, "1")
+		t.Setenv(cmdutil.ConsumerVariable, b.hold("outer").Consumer)
+		t.Setenv(cmdutil.FenceVariable, "1")
 		return j
 	}
 	outer := inside("--find PGPU=1,VCPU=6 --name outer --project ml")
-	b.expect("--find PGPU=1", exitOK, "has gpu-1.")
-	b.expect("--find PGPU=2", exitRun, "inside a job")
-	b.expect("--find VCPU=4", exitRun, "inside a job")
-	b.expect("--find PGPU=2 --wait 0", exitNoRoom)
+	b.expect("--find PGPU=1", cmdutil.ExitOK, "has gpu-1.")
+	b.expect("--find PGPU=2", runcmd.ExitFailed, "inside a job")
+	b.expect("--find VCPU=4", runcmd.ExitFailed, "inside a job")
+	b.expect("--find PGPU=2 --wait 0", runcmd.ExitNoRoom)
 	b.do("limit set ml PGPU=1")
-	b.expect("--find PGPU=1 --project ml", exitRun, "inside a job")
+	b.expect("--find PGPU=1 --project ml", runcmd.ExitFailed, "inside a job")
 	b.do("claim new gpu-1:PGPU=1 --name other")
-	b.expect("--find PGPU=1 --wait 1s", exitNoRoom) // it waits for somebody else
+	b.expect("--find PGPU=1 --wait 1s", runcmd.ExitNoRoom) // it waits for somebody else
 	outer.finish()
 
-	os.Unsetenv(consumerVariable) //nolint:errcheck // t.Setenv restores it
+	os.Unsetenv(cmdutil.ConsumerVariable) //nolint:errcheck // t.Setenv restores it
 	b.do("claim new gpu-0:PGPU=1 --name outer")
 	inside("--claim outer")
-	b.expect("--claim outer", exitRun, "inside a job")
+	b.expect("--claim outer", runcmd.ExitFailed, "inside a job")
 }
 
 // The free GPU is reserved for a claim that waits for the enclosing job.
@@ -386,9 +388,9 @@ func TestRunInsideJobBypassesReservation(t *testing.T) {
 			t.Log(err) // the client has left
 		}
 	})
-	t.Setenv(consumerVariable, b.hold("outer").Consumer)
-	t.Setenv(fenceVariable, "1")
-	b.start("--find PGPU=1").awaitOutput("got gpu-1").finish().awaitExit(exitOK)
+	t.Setenv(cmdutil.ConsumerVariable, b.hold("outer").Consumer)
+	t.Setenv(cmdutil.FenceVariable, "1")
+	b.start("--find PGPU=1").awaitOutput("got gpu-1").finish().awaitExit(cmdutil.ExitOK)
 	if n := claims(t, b.store); n != 1 {
 		t.Errorf("%d claims are left, want 1", n)
 	}
@@ -404,8 +406,8 @@ func TestRunWithDeviceWithoutLock(t *testing.T) {
 		t.Fatal(err)
 	}
 	b.lock(uuidB)
-	b.expect("--find PGPU=1,CUSTOM_LICENCE=1 --wait 0", exitOK, "gpu-1", "no lock protects dongle")
-	b.expect("--find PGPU=2,CUSTOM_LICENCE=1 --wait 0", exitNoRoom, "gpu-0 is in use by")
+	b.expect("--find PGPU=1,CUSTOM_LICENCE=1 --wait 0", cmdutil.ExitOK, "gpu-1", "no lock protects dongle")
+	b.expect("--find PGPU=2,CUSTOM_LICENCE=1 --wait 0", runcmd.ExitNoRoom, "gpu-0 is in use by")
 }
 
 func TestRunOnExistingClaim(t *testing.T) {
@@ -417,35 +419,35 @@ func TestRunOnExistingClaim(t *testing.T) {
 			t.Errorf("%q is not in:\n%s", want, out)
 		}
 	}
-	b.expect("--claim set-1", exitOK, "has gpu-0.")
-	b.expect("--claim set-3", exitRun, "is on far, not on this machine")
-	b.expect("--claim nobody", exitRun, "has no claim")
-	b.expect("--claim set-1 --find PGPU=1", exitRun, "can't be combined")
-	b.start("--claim set-2 --for 100ms").awaitExit(exitTimeOut)
+	b.expect("--claim set-1", cmdutil.ExitOK, "has gpu-0.")
+	b.expect("--claim set-3", runcmd.ExitFailed, "is on far, not on this machine")
+	b.expect("--claim nobody", runcmd.ExitFailed, "has no claim")
+	b.expect("--claim set-1 --find PGPU=1", runcmd.ExitFailed, "can't be combined")
+	b.start("--claim set-2 --for 100ms").awaitExit(runcmd.ExitTimeout)
 	if n := claims(t, b.store); n != 3 {
 		t.Fatalf("%d claims are left, want 3", n)
 	}
 
 	j := b.start("--claim set-1").awaitStart()
-	b.expect("--claim set-1 --wait 1s", exitNoRoom, "gpu-0 is in use by")
+	b.expect("--claim set-1 --wait 1s", runcmd.ExitNoRoom, "gpu-0 is in use by")
 	b.do("claim extend set-1 --for 1s")
-	j.awaitExit(exitTimeOut)
+	j.awaitExit(runcmd.ExitTimeout)
 
 	b.do("claim release set-2")
 	b.start("--find PGPU=1 --name job").awaitStart()
-	b.expect("--claim job", exitRun, "belongs to a running job")
+	b.expect("--claim job", runcmd.ExitFailed, "belongs to a running job")
 }
 
 func TestRunOnWrongMachine(t *testing.T) {
 	t.Parallel()
 	b := newGPUBox(t, append(slices.Clone(secondBox), "claim new gpu-0:PGPU=1 gpu-1:PGPU=1")...)
-	b.expect("--find PGPU=1 --wait 0", exitNoRoom, "other machines have room now: far\n")
-	b.expect("--find PGPU=1 --anywhere", exitOK, "the GPUs are on far, not on this machine")
-	b.expect("--find PGPU=1 --below far", exitOK, "the GPUs are on far, not on this machine")
+	b.expect("--find PGPU=1 --wait 0", runcmd.ExitNoRoom, "other machines have room now: far\n")
+	b.expect("--find PGPU=1 --anywhere", cmdutil.ExitOK, "the GPUs are on far, not on this machine")
+	b.expect("--find PGPU=1 --below far", cmdutil.ExitOK, "the GPUs are on far, not on this machine")
 }
 
 func TestRunWarnsOfUnprotectedResource(t *testing.T) {
 	t.Parallel()
 	b := newGPUBox(t, "class create CUSTOM_LICENCE", "provider create site", "inventory set site CUSTOM_LICENCE=5", "provider move box --parent site", "trait add box COMPUTE_NODE")
-	b.expect("--find PGPU=1,CUSTOM_LICENCE=1", exitOK, "no lock protects site, so an outage of the cluster will stop the command after 25s")
+	b.expect("--find PGPU=1,CUSTOM_LICENCE=1", cmdutil.ExitOK, "no lock protects site, so an outage of the cluster will stop the command after 25s")
 }

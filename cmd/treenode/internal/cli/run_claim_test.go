@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/treenode/treenode/client/clienttest"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/runcmd"
 	"github.com/treenode/treenode/cmd/treenode/internal/devicelock"
 )
 
@@ -50,12 +52,12 @@ func TestRun(t *testing.T) {
 		{"--find PGPU=2", `echo "$TREENODE_PROVIDERS $CUDA_VISIBLE_DEVICES ${ROCR_VISIBLE_DEVICES-unset}"; exit 7`, 7, "gpu-0,gpu-1 GPU-0,GPU-1 unset\n", "treenode: got gpu-0 gpu-1\n"},
 		{"--find VCPU=1", `echo "${CUDA_VISIBLE_DEVICES-unset}."; echo oops >&2`, 0, ".\n", "treenode: got box\noops\n"},
 		{"--find VCPU=1 --anywhere", `echo "$CUDA_VISIBLE_DEVICES"; kill -9 $$`, 137, "7\n", "treenode: got box\n"},
-		{"--find PGPU=1 --for 100ms", `exec sleep 1000`, exitTimeOut, "", "time was over"},
-		{"--find PGPU=3 --wait 0", ``, exitNoRoom, "", "nothing_fits"},
-		{"--find PGPU=1,VCPU", ``, exitRun, "", "CLASS=AMOUNT"},
-		{"--find PGPU=1 --lease 1h", ``, exitRun, "", "lease"},
-		{"--find PGPU=1 --run-dir /no/such", ``, exitRun, "", "treenode agent"},
-		{"--no-such-flag", ``, exitRun, "", "no-such-flag"},
+		{"--find PGPU=1 --for 100ms", `exec sleep 1000`, runcmd.ExitTimeout, "", "time was over"},
+		{"--find PGPU=3 --wait 0", ``, runcmd.ExitNoRoom, "", "nothing_fits"},
+		{"--find PGPU=1,VCPU", ``, runcmd.ExitFailed, "", "CLASS=AMOUNT"},
+		{"--find PGPU=1 --lease 1h", ``, runcmd.ExitFailed, "", "lease"},
+		{"--find PGPU=1 --run-dir /no/such", ``, runcmd.ExitFailed, "", "treenode agent"},
+		{"--no-such-flag", ``, runcmd.ExitFailed, "", "no-such-flag"},
 	} {
 		args := append([]string{"run", "--run-dir", dir}, strings.Fields(c.flags)...)
 		out, errs, code := run(t, "", append(args, "--", "sh", "-c", c.script)...)
@@ -84,7 +86,7 @@ func TestRunIsReleased(t *testing.T) {
 			if _, err := os.Stat(started); err != nil {
 				continue // the command can't notice its end yet
 			}
-			if _, _, code := run(t, "", "claim", "release", "job", "--endpoint", n.URL); code == exitOK {
+			if _, _, code := run(t, "", "claim", "release", "job", "--endpoint", n.URL); code == cmdutil.ExitOK {
 				return
 			}
 		}
@@ -93,7 +95,7 @@ func TestRunIsReleased(t *testing.T) {
 		"sh", "-c", "trap 'touch "+stopped+"; exit' TERM; touch "+started+"; while :; do sleep 0.01; done")
 	end()
 	<-release
-	if code != exitLost || !strings.Contains(errs, "somebody released it") {
+	if code != runcmd.ExitLost || !strings.Contains(errs, "somebody released it") {
 		t.Errorf("exit code %d: %s", code, errs)
 	}
 	if _, err := os.Stat(stopped); err != nil {
@@ -103,12 +105,12 @@ func TestRunIsReleased(t *testing.T) {
 
 // What a command is told by "treenode run" is no setting for the treenode that it runs.
 func TestVariablesOfRun(t *testing.T) {
-	t.Setenv(consumerVariable, consumer)
-	if ofRun(consumerVariable) {
+	t.Setenv(cmdutil.ConsumerVariable, consumer)
+	if cmdutil.IsJobVariable(cmdutil.ConsumerVariable) {
 		t.Error("a setting by hand counts")
 	}
-	t.Setenv(fenceVariable, "7")
-	if !ofRun(consumerVariable) || ofRun("TREENODE_ENDPOINT") {
+	t.Setenv(cmdutil.FenceVariable, "7")
+	if !cmdutil.IsJobVariable(cmdutil.ConsumerVariable) || cmdutil.IsJobVariable("TREENODE_ENDPOINT") {
 		t.Error("only the consumer's is left out")
 	}
 }

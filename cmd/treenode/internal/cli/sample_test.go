@@ -11,6 +11,9 @@ import (
 	"testing"
 
 	"github.com/spf13/pflag"
+
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/servecmd"
 )
 
 var writeSample = flag.Bool("sample.write", false, "write scripts/package/treenode.yaml anew from the flags")
@@ -34,7 +37,7 @@ func sample() string {
 # Three nodes: give each its node_id, its addresses and, as join, the peer ports of
 # all. One node alone: bootstrap_expect: 1.
 `)
-	newServe().Flags().VisitAll(func(f *pflag.Flag) {
+	servecmd.NewServe().Flags().VisitAll(func(f *pflag.Flag) {
 		if f.Name == "config" || f.Name == "help" {
 			return
 		}
@@ -43,14 +46,14 @@ func sample() string {
 			fmt.Fprintf(&b, "# %s\n", line)
 		}
 		if value, here := packaged[f.Name]; here {
-			fmt.Fprintf(&b, "%s: %s\n", keyOf(f.Name), value)
+			fmt.Fprintf(&b, "%s: %s\n", cmdutil.ConfigKey(f.Name), value)
 			return
 		}
 		value := f.DefValue
 		if f.Value.Type() == "string" && value == "" {
 			value = `""`
 		}
-		fmt.Fprintf(&b, "#%s: %s\n", keyOf(f.Name), value)
+		fmt.Fprintf(&b, "#%s: %s\n", cmdutil.ConfigKey(f.Name), value)
 	})
 	return b.String()
 }
@@ -103,8 +106,8 @@ func TestSampleIsRead(t *testing.T) {
 	if err := os.WriteFile(path, commentedOut.ReplaceAll(text, []byte("$1")), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	cmd, options := newServe(), 0
-	if err := fromFile(cmd, path); err != nil {
+	cmd, options := servecmd.NewServe(), 0
+	if err := cmdutil.ApplyConfigFile(cmd, path); err != nil {
 		t.Fatal(err)
 	}
 	cmd.Flags().VisitAll(func(f *pflag.Flag) {

@@ -16,6 +16,13 @@ import (
 
 	"github.com/spf13/pflag"
 
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/applycmd"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/findcmd"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/flavorfile"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/providercmd"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/remote"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/servecmd"
 	"github.com/treenode/treenode/transport/wire"
 )
 
@@ -271,15 +278,15 @@ var savedFiles = map[string]struct {
 			}}}
 		},
 		func(path string) (any, error) {
-			f := &farm{s: &session{cmd: newApply()}}
-			if err := f.read(path); err != nil {
+			f := &applycmd.Farm{Session: &remote.Session{Cmd: applycmd.NewApply()}}
+			if err := f.Read(path); err != nil {
 				return nil, err
 			}
 			var all []any
-			for _, p := range f.planted {
+			for _, p := range f.Providers {
 				inventories := map[string]wire.Inventory{}
 				for class, v := range p.Inventories {
-					i, err := inventoryOf(class, v, wire.Inventory{}, true)
+					i, err := cmdutil.ParseInventory(class, v, wire.Inventory{}, true)
 					if err != nil {
 						return nil, err
 					}
@@ -302,7 +309,7 @@ var savedFiles = map[string]struct {
 		},
 		func(path string) (any, error) {
 			var txn wire.Txn
-			return &txn, readFile(newTxn(), path, &txn)
+			return &txn, cmdutil.ReadFile(providercmd.NewTxn(), path, &txn)
 		},
 	},
 	"reshape": {
@@ -311,7 +318,7 @@ var savedFiles = map[string]struct {
 		},
 		func(path string) (any, error) {
 			var r wire.Reshape
-			return &r, readFile(newReshape(), path, &r)
+			return &r, cmdutil.ReadFile(providercmd.NewReshape(), path, &r)
 		},
 	},
 	"fit": {
@@ -324,7 +331,7 @@ var savedFiles = map[string]struct {
 			return object{{"flavors", list{novas, own}}}
 		},
 		func(path string) (any, error) {
-			names, questions, err := readFlavors(newFit(), path)
+			names, questions, err := flavorfile.Read(findcmd.NewFit(), path)
 			return []any{names, questions}, err
 		},
 	},
@@ -333,8 +340,8 @@ var savedFiles = map[string]struct {
 			return object{{"node_id", h.name()}, {"data_dir", h.name()}, {"audit_files", count(1 + h.IntN(100_000))}, {"join", list{"127.0.0.1:1", "host-1:2"}}, {"nonvoter", yes(h.IntN(2) == 0)}}
 		},
 		func(path string) (any, error) {
-			cmd, set := newServe(), map[string]string{}
-			err := fromFile(cmd, path)
+			cmd, set := servecmd.NewServe(), map[string]string{}
+			err := cmdutil.ApplyConfigFile(cmd, path)
 			cmd.Flags().Visit(func(f *pflag.Flag) { set[f.Name] = f.Value.String() })
 			return set, err
 		},

@@ -6,6 +6,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
 )
 
 // What serve can't do it refuses before it makes a data directory, naming the
@@ -57,7 +59,7 @@ func TestServeRefuses(t *testing.T) {
 	} {
 		args := append([]string{"serve", "--data-dir", data, "--listen", "127.0.0.1:0", "--peer-listen", "127.0.0.1:0"}, strings.Fields(c.args)...)
 		_, errs, code := run(t, "", args...)
-		if code != exitUsage || !strings.Contains(errs, c.want) {
+		if code != cmdutil.ExitUsage || !strings.Contains(errs, c.want) {
 			t.Errorf("%s: exit code %d, %q, want %q", c.args, code, errs, c.want)
 		}
 		if _, err := os.Stat(data); !errors.Is(err, os.ErrNotExist) {
@@ -69,16 +71,16 @@ func TestServeRefuses(t *testing.T) {
 // Keys come from the environment as well, where nothing that is started from here
 // finds them, and no error shows them.
 func TestKeysFromTheEnvironment(t *testing.T) {
-	t.Setenv(keysVariable, "k1:Secret!Secret")
+	t.Setenv(cmdutil.KeysVariable, "k1:Secret!Secret")
 	_, errs, code := run(t, "", "serve", "--data-dir", filepath.Join(t.TempDir(), "data"))
-	if code != exitUsage || !strings.Contains(errs, keysVariable+`: line 1: key "k1" is not base64`) || strings.Contains(errs, "Secret") {
+	if code != cmdutil.ExitUsage || !strings.Contains(errs, cmdutil.KeysVariable+`: line 1: key "k1" is not base64`) || strings.Contains(errs, "Secret") {
 		t.Errorf("exit code %d: %s", code, errs)
 	}
-	if os.Getenv(keysVariable) != "" {
+	if os.Getenv(cmdutil.KeysVariable) != "" {
 		t.Error("the keys are still in the environment")
 	}
-	t.Setenv(keysVariable, "k1:Secret!Secret")
-	if _, errs, code := run(t, "", "inspect", t.TempDir(), "--encryption-key-file", "x"); code != exitUsage || !strings.Contains(errs, "either in a file or in") {
+	t.Setenv(cmdutil.KeysVariable, "k1:Secret!Secret")
+	if _, errs, code := run(t, "", "inspect", t.TempDir(), "--encryption-key-file", "x"); code != cmdutil.ExitUsage || !strings.Contains(errs, "either in a file or in") {
 		t.Errorf("exit code %d: %s", code, errs)
 	}
 }

@@ -4,6 +4,8 @@ import (
 	"os/exec"
 	"strings"
 	"testing"
+
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
 )
 
 // Capitals and CUSTOM_ may be left out where only one name can be meant.
@@ -24,7 +26,7 @@ func TestTermsMeant(t *testing.T) {
 			t.Errorf("%s: no %s in\n%s", c.line, c.shows, out)
 		}
 	}
-	fails(t, n, exitRejected, "trait", "add", "h", "slow_disk")
+	fails(t, n, cmdutil.ExitRejected, "trait", "add", "h", "slow_disk")
 }
 
 // Consumer types are one word however they are typed, and so are the classes and traits of files.
@@ -46,7 +48,7 @@ func TestTermsOfFiles(t *testing.T) {
 	if out := succeed(t, n, "fit", "-f", applied(t, "[{name: s, resources: vcpu=2, traits: [compute_node]}]")); !strings.Contains(out, "s       4 ") {
 		t.Error(out)
 	}
-	if errs := fails(t, n, exitUsage, "reshape", "-f", applied(t, "inventories:\n  h:\n    vcpu: 9\n    VCPU: 8\n")); !strings.Contains(errs, "farm.yaml:4: inventories.h.VCPU: VCPU is given twice") {
+	if errs := fails(t, n, cmdutil.ExitUsage, "reshape", "-f", applied(t, "inventories:\n  h:\n    vcpu: 9\n    VCPU: 8\n")); !strings.Contains(errs, "farm.yaml:4: inventories.h.VCPU: VCPU is given twice") {
 		t.Error(errs)
 	}
 }
@@ -57,7 +59,7 @@ func TestProjectsAreOne(t *testing.T) {
 	succeed(t, n, "apply", "-f", applied(t, "providers: [{name: h, inventories: {VCPU: 8}}]"))
 	succeed(t, n, "limit", "set", "Größe", "VCPU=2")
 	succeed(t, n, "claim", "new", "h:VCPU=2", "--project", "Gro\u0308ße ")
-	fails(t, n, exitRejected, "claim", "new", "h:VCPU=1", "--project", "Größe\u00a0")
+	fails(t, n, cmdutil.ExitRejected, "claim", "new", "h:VCPU=1", "--project", "Größe\u00a0")
 	if out := succeed(t, n, "usage", "--by", "project", "--below", "h"); strings.Count(out, "Gr") != 1 {
 		t.Error(out)
 	}

@@ -9,6 +9,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/certcmd"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
 	"github.com/treenode/treenode/transport/auth"
 	"github.com/treenode/treenode/transport/auth/statictoken"
 )
@@ -47,7 +49,7 @@ func TestTokens(t *testing.T) {
 		{"token", "new", "--user", "u", "--system", "--roles", "r", "--file", dir},
 		{"token", "hash", "--user", "u", "--system", "--roles", "r"},
 	} {
-		if code, _, _ := call("short", bad...); code != exitUsage {
+		if code, _, _ := call("short", bad...); code != cmdutil.ExitUsage {
 			t.Errorf("%q: exit code %d", bad, code)
 		}
 	}
@@ -59,7 +61,7 @@ func TestTokenIntoFiles(t *testing.T) {
 	_, first := statictoken.New()
 	first.User, first.System, first.Roles = "first", true, []string{"reader"}
 	var entry bytes.Buffer
-	if err := writeTokenEntry(&entry, first); err != nil {
+	if err := certcmd.WriteTokenEntry(&entry, first); err != nil {
 		t.Fatal(err)
 	}
 	plain := entry.String()
@@ -75,7 +77,7 @@ func TestTokenIntoFiles(t *testing.T) {
 			t.Fatal(err)
 		}
 		token, errs, code := call(path)
-		if code != exitOK || !strings.HasPrefix(token, "tn_") {
+		if code != cmdutil.ExitOK || !strings.HasPrefix(token, "tn_") {
 			t.Errorf("%s: exit code %d, %s", name, code, errs)
 			continue
 		}
@@ -105,7 +107,7 @@ func TestTokenIntoFiles(t *testing.T) {
 			t.Fatal(err)
 		}
 		token, errs, code := call(path)
-		if code != exitUsage || token != "" || !strings.Contains(errs, c.want) {
+		if code != cmdutil.ExitUsage || token != "" || !strings.Contains(errs, c.want) {
 			t.Errorf("%s: exit code %d, %q, want %q", name, code, errs, c.want)
 		}
 		if after, err := os.ReadFile(path); err != nil || string(after) != c.text {
@@ -131,7 +133,7 @@ func TestTokenFiles(t *testing.T) {
 		}
 		got = ""
 		_, errs, code := run(t, "", "provider", "list", "--endpoint", s.URL, "--token-file", path, "--timeout", "5s")
-		if got != want || want == "" && (code != exitUsage || !strings.Contains(errs, "token-file: "+path)) {
+		if got != want || want == "" && (code != cmdutil.ExitUsage || !strings.Contains(errs, "token-file: "+path)) {
 			t.Errorf("%q: the token is %q, exit code %d, %s", text, got, code, errs)
 		}
 	}

@@ -10,6 +10,8 @@ import (
 
 	"github.com/treenode/treenode/client"
 	"github.com/treenode/treenode/client/clienttest"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/servecmd"
 )
 
 // played are the documents whose commands are for the example farm, and how many each has
@@ -71,7 +73,7 @@ func gpuFarm(t *testing.T) *clienttest.Store {
 		t.Fatal(err)
 	}
 	defer c.Close()
-	if err := loadExample(t.Context(), c, "gpu-farm"); err != nil {
+	if err := servecmd.LoadExample(t.Context(), c, "gpu-farm"); err != nil {
 		t.Fatal(err)
 	}
 	return n
@@ -135,14 +137,14 @@ func TestExampleAgain(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer c.Close()
-	for name := range examples {
+	for name := range servecmd.Examples {
 		for range 2 {
-			if err := loadExample(t.Context(), c, name); err != nil {
+			if err := servecmd.LoadExample(t.Context(), c, name); err != nil {
 				t.Errorf("%s: %v", name, err)
 			}
 		}
 	}
-	if _, errs, code := run(t, "", "dev", "--example", "gpufarm"); code != exitUsage || !strings.Contains(errs, "gpu-farm") {
+	if _, errs, code := run(t, "", "dev", "--example", "gpufarm"); code != cmdutil.ExitUsage || !strings.Contains(errs, "gpu-farm") {
 		t.Errorf("exit code %d: %s", code, errs)
 	}
 }

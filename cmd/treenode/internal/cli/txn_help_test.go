@@ -1,35 +1,13 @@
 package cli
 
 import (
-	"reflect"
-	"slices"
 	"strings"
 	"testing"
 
 	"github.com/treenode/treenode/client/clienttest"
-	"github.com/treenode/treenode/transport/wire"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/providercmd"
 )
-
-// The help of txn has every operation and every precondition, in the order of
-// package wire.
-func TestTxnHelpIsWhole(t *testing.T) {
-	for _, c := range []struct {
-		of    reflect.Type
-		parts []txnPart
-	}{{reflect.TypeFor[wire.Op](), txnOps}, {reflect.TypeFor[wire.Precondition](), txnPreconditions}} {
-		var want, got []string
-		for i := range c.of.NumField() {
-			name, _, _ := strings.Cut(c.of.Field(i).Tag.Get("json"), ",")
-			want = append(want, name)
-		}
-		for _, p := range c.parts {
-			got = append(got, p.name)
-		}
-		if !slices.Equal(got, want) {
-			t.Errorf("%v: the help has %q, want %q", c.of, got, want)
-		}
-	}
-}
 
 // Each example of the help works as it stands there.
 func TestTxnHelpWorks(t *testing.T) {
@@ -48,19 +26,19 @@ func TestTxnHelpWorks(t *testing.T) {
 		t.Helper()
 		n := clienttest.New(t)
 		for _, text := range []string{before, file} {
-			if out, errs, code := run(t, text, "txn", "-f", "-", "--endpoint", n.URL); code != exitOK {
+			if out, errs, code := run(t, text, "txn", "-f", "-", "--endpoint", n.URL); code != cmdutil.ExitOK {
 				t.Errorf("%s: exit code %d\n%s\n%s%s", name, code, text, out, errs)
 			}
 		}
 	}
-	for _, p := range txnOps {
-		works(p.name, "ops:\n"+p.yaml()+"\n")
+	for _, p := range providercmd.TxnOps {
+		works(p.Name, "ops:\n"+p.Yaml()+"\n")
 	}
-	for _, p := range txnPreconditions {
-		file := "preconditions:\n" + p.yaml() + "\nops:\n- create_trait: {name: CUSTOM_SILVER}\n"
-		if p.name == "state_revision" {
+	for _, p := range providercmd.TxnPreconditions {
+		file := "preconditions:\n" + p.Yaml() + "\nops:\n- create_trait: {name: CUSTOM_SILVER}\n"
+		if p.Name == "state_revision" {
 			file = strings.Replace(file, "5", "1", 1) // one transaction came before
 		}
-		works(p.name, file)
+		works(p.Name, file)
 	}
 }

@@ -6,7 +6,6 @@ import (
 	"regexp"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/treenode/treenode/client/clienttest"
 )
@@ -56,18 +55,5 @@ func TestWhyByMachine(t *testing.T) {
   host-2  never: only PGPU=2 in all
 ` && !strings.Contains(got, "host-2  never: only PGPU=2 in all\n  host-1") {
 		t.Error(got)
-	}
-}
-
-// Of another day, a time has its date.
-func TestClockText(t *testing.T) {
-	now := time.Date(2026, 1, 31, 12, 0, 0, 0, time.FixedZone("", 3600))
-	for at, want := range map[time.Time]string{
-		now.Add(-time.Hour).UTC():      "11:00",
-		now.Add(-13 * time.Hour).UTC(): "2026-01-30 23:00",
-	} {
-		if got := clockText(at, now); got != want {
-			t.Errorf("%s is told as %q, want %q", at, got, want)
-		}
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/treenode/treenode/client/clienttest"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
 )
 
 // nobody is an endpoint that nothing listens at.
@@ -27,7 +28,7 @@ func runUntilTimeout(t *testing.T, args []string) (stderr string, code int) {
 	t.Helper()
 	for timeout := 200 * time.Millisecond; timeout < 10*time.Second; timeout *= 2 {
 		_, stderr, code = run(t, "", append(args, "--timeout", timeout.String())...)
-		if code != exitUnknown && !strings.Contains(stderr, "no answer in time") {
+		if code != cmdutil.ExitUnknown && !strings.Contains(stderr, "no answer in time") {
 			break
 		}
 	}
@@ -57,7 +58,7 @@ func TestWhyNobodyAnswers(t *testing.T) {
 	} {
 		for _, command := range []string{"tree", "provider create a"} {
 			errs, code := runUntilTimeout(t, append(strings.Fields(command), "--endpoint", c.endpoints))
-			if code != exitNotApplied || !strings.HasPrefix(errs, c.says) {
+			if code != cmdutil.ExitNotApplied || !strings.HasPrefix(errs, c.says) {
 				t.Errorf("%s at %s: exit code %d, want %q first:\n%s", command, c.endpoints, code, c.says, errs)
 			}
 			for _, line := range append(c.lines, "Nothing happened; it is safe to try again.\n") {
@@ -69,20 +70,5 @@ func TestWhyNobodyAnswers(t *testing.T) {
 				t.Errorf("it is said twice:\n%s", errs)
 			}
 		}
-	}
-}
-
-// Whoever forgot to say where the nodes are is told how.
-func TestWhereToLook(t *testing.T) {
-	t.Setenv(endpointsVariable, "")
-	cmd := newTree()
-	if got := whereToLook(cmd, nodeSilent+"\n"); !strings.Contains(got, endpointsVariable) {
-		t.Errorf("told %q", got)
-	}
-	if err := cmd.ParseFlags([]string{"--endpoint", "127.0.0.1:1"}); err != nil {
-		t.Fatal(err)
-	}
-	if got := whereToLook(cmd, nodeSilent+"\n"); got != "" {
-		t.Errorf("told %q, though it was said where", got)
 	}
 }

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/treenode/treenode/client/clienttest"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
 )
 
 // heard is what was written, for others who wait for it.
@@ -82,7 +83,7 @@ func TestWatchWaitsAndEnds(t *testing.T) {
 	read.Close()
 	select {
 	case code := <-ended:
-		if code != exitOK {
+		if code != cmdutil.ExitOK {
 			t.Errorf("exit code %d: %s", code, errs)
 		}
 	case <-time.After(30 * time.Second):
@@ -96,7 +97,7 @@ func TestWatchForms(t *testing.T) {
 		{"--after x", "neither a cursor nor"}, {"--after other:7", "Without --after"}, {"--after 99", "Without --after"},
 		{"--kinds claims", "allocation"}, {"--consumer web", `no consumer is called "web"`}, {"--below rack", "no provider rack"},
 	} {
-		if errs := fails(t, store, exitRejected, append([]string{"watch"}, strings.Fields(c.args)...)...); !strings.Contains(errs, c.want) {
+		if errs := fails(t, store, cmdutil.ExitRejected, append([]string{"watch"}, strings.Fields(c.args)...)...); !strings.Contains(errs, c.want) {
 			t.Errorf("%s: no %q in %s", c.args, c.want, errs)
 		}
 	}

@@ -1,0 +1,224 @@
+package agentcmd
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/treenode/treenode/client"
+	"github.com/treenode/treenode/cmd/treenode/internal/agent"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/remote"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/render"
+	"github.com/treenode/treenode/cmd/treenode/internal/hardware"
+	"github.com/treenode/treenode/cmd/treenode/internal/treeview"
+	"github.com/treenode/treenode/transport/wire"
+)
+
+const (
+	leastInterval = time.Second
+	// agentRetry is the longest pause after a failure.
+	agentRetry = 10 * time.Second
+)
+
+type agentOptions struct {
+	hardware.Options
+	root     string
+	interval time.Duration
+	once     bool
+	dryRun   bool
+	dir      string
+	noLocks  bool
+}
+
+// NewAgent returns the "agent" command.
+func NewAgent() *cobra.Command {
+	var o agentOptions
+	cmd := &cobra.Command{
+		Use:   "agent",
+		Short: "Publish this host's hardware as a tree, and keep it up to date",
+		Long: "Publish this host's CPUs, memory, NUMA nodes, devices and disks, and keep them up to date until SIGTERM.\n" +
+			"Each look sends only what changed, as one transaction.\n\n" +
+			"What you set stays: reserved amounts, limits and ratios, names of devices, aggregates, providers that you\n" +
+			"added below the host, classes other than those of hardware, and traits other than HW_ARCH_*, HW_CPU_*,\n" +
+			"HW_NUMA_ROOT, HW_NIC_SRIOV, HW_NIC_OFFLOAD_RDMA, STORAGE_DISK_SSD, STORAGE_DISK_HDD and\n" +
+			"CUSTOM_PCI_<vendor>_<device>. The agent adds the trait COMPUTE_NODE once, which marks a machine; if you\n" +
+			"remove it, it stays away.\n\n" +
+			"If the cluster misses three calls of the agent, the host is silent: nobody gets anything new there until a\n" +
+			"minute after the next call. A host that was published with --once never counts as silent. If a device is\n" +
+			"gone, the agent removes it. If it is in use, or you gave it anything, the agent cordons it until it is\n" +
+			"back.\n\n" +
+			"The agent knows a host by its machine-id, name and hardware. If these contradict each other (a cloned\n" +
+			"image, a reinstalled or renamed host), it changes nothing, names the provider in the way, and says what to\n" +
+			"do: --adopt takes over that provider with its claims; --identity and --host-name tell two hosts apart.",
+		Example: "  treenode agent --endpoint 10.0.0.1:8778,10.0.0.2:8778\n  treenode agent --once --parent rack1\n" +
+			"  treenode agent --once --adopt                # this host was reinstalled or renamed\n" +
+			"  treenode agent --identity rack3-slot7        # its machine-id is that of another host\n" +
+			"  treenode agent --dry-run",
+		Args: cobra.NoArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			if o.interval < leastInterval {
+				return cmdutil.Usagef("interval: %v is less than %v", o.interval, leastInterval)
+			}
+			s, err := remote.Connect(cmd)
+			if err != nil {
+				return err
+			}
+			defer s.Close()
+			if o.dryRun {
+				return wouldPublish(s, o)
+			}
+			return publish(cmd.Context(), s, o)
+		},
+	}
+	f := cmd.Flags()
+	f.BoolVar(&o.once, "once", false, "publish once and exit")
+	f.DurationVar(&o.interval, "interval", time.Minute, "how often to look")
+	f.StringVar(&o.HostName, "host-name", "", "name of the host's provider (default: the host's name)")
+	f.StringVar(&o.Parent, "parent", "", "parent of the host's provider (default: the one it has; a new host is a root)")
+	f.StringVar(&o.Identity, "identity", "", "text that identifies this host (default: its machine-id)")
+	f.BoolVar(&o.Adopt, "adopt", false, "take over the provider that the cluster has for this host, even if it looks like another machine's")
+	f.StringVar(&o.root, "root", "/", "directory in which to find /proc, /sys and /etc")
+	onMachineFlags(f, &o)
+	f.BoolVar(&o.dryRun, "dry-run", false, "only print what would be published")
+	return remote.AddFlags(cmd)
+}
+
+// publish publishes once or until the context ends.
+func publish(ctx context.Context, s *remote.Session, o agentOptions) error {
+	said, known := "", ""
+	for {
+		report, err := publishOnce(ctx, s, o)
+		if ctx.Err() != nil {
+			return nil // told to stop; what was under way happened whole or not at all
+		}
+		var option *hardware.OptionError
+		if errors.As(err, &option) {
+			return cmdutil.Usagef("%w", err)
+		}
+		if err != nil {
+			err = adviseHost(s, err)
+		}
+		if o.once && err != nil {
+			return err
+		}
+		if client.CodeOf(err) == wire.CodeClusterMismatch {
+			// Nothing is left of its cluster, such as after a restore. The next round
+			// publishes the host in the one that there is.
+			fresh, failed := remote.Connect(s.Cmd)
+			if failed != nil {
+				return failed
+			}
+			s.Close()
+			s.Client = fresh.Client
+		}
+		if known = cmp.Or(report.UUID, known); known != "" {
+			heartbeat(ctx, s, known, o)
+		}
+		pause := o.interval
+		if err != nil {
+			pause = min(pause, agentRetry)
+			fmt.Fprintln(s.Cmd.ErrOrStderr(), "treenode:", err)
+			said = ""
+		} else if text := report.String(); text != said {
+			if err := printReport(s, report); err != nil {
+				return err
+			}
+			said = text
+		}
+		if err == nil {
+			o.Adopt = false // once: whoever comes later has to ask again
+		}
+		if o.once {
+			return nil
+		}
+		timer := time.NewTimer(pause)
+		select {
+		case <-timer.C:
+		case <-ctx.Done():
+			timer.Stop()
+			return nil
+		}
+	}
+}
+
+// heartbeat says that this agent is there and goes on. After one that does not, nobody waits for
+// the next call; whoever is told to stop says nothing, since the host may be about to.
+func heartbeat(ctx context.Context, s *remote.Session, host string, o agentOptions) {
+	every := o.interval
+	if o.once {
+		every = 0
+	}
+	_, err := s.Heartbeat(ctx, host, every)
+	if err != nil && ctx.Err() == nil && client.CodeOf(err) != wire.CodeNotFound { // which an older node says
+		fmt.Fprintln(s.Cmd.ErrOrStderr(), "treenode: the cluster was not told that this agent is there:", err)
+	}
+}
+
+func publishOnce(ctx context.Context, s *remote.Session, o agentOptions) (agent.Report, error) {
+	m, err := hardware.Read(hardware.Root(o.root))
+	if err != nil {
+		return agent.Report{}, err
+	}
+	report, err := agent.Publish(ctx, s.Client, m, o.Options)
+	if err == nil {
+		report.Notes = append(report.Notes, o.onMachine(report)...)
+	}
+	return report, err
+}
+
+// printReport prints a report: a line of text, or of JSON.
+func printReport(s *remote.Session, r agent.Report) error {
+	for _, note := range r.Notes {
+		fmt.Fprintln(s.Cmd.ErrOrStderr(), "note:", treeview.Printable(note))
+	}
+	out := s.Cmd.OutOrStdout()
+	if s.Format == "table" {
+		_, err := fmt.Fprintln(out, treeview.Printable(r.String()))
+		return err
+	}
+	shown := struct {
+		Host      string   `json:"host"`
+		UUID      string   `json:"uuid"`
+		Created   int      `json:"created"`
+		Changed   int      `json:"changed"`
+		Removed   int      `json:"removed"`
+		Index     uint64   `json:"index,omitempty"`
+		RequestID string   `json:"request_id,omitempty"`
+		Notes     []string `json:"notes,omitempty"`
+	}{r.Host, r.UUID, r.Created, r.Changed, r.Removed, r.Index, r.RequestID, r.Notes}
+	return s.Show(shown, nil)
+}
+
+// wouldPublish prints the host's tree and asks nobody.
+func wouldPublish(s *remote.Session, o agentOptions) error {
+	m, err := hardware.Read(hardware.Root(o.root))
+	if err != nil {
+		return err
+	}
+	for _, note := range m.Notes {
+		fmt.Fprintln(s.Cmd.ErrOrStderr(), "note:", treeview.Printable(note))
+	}
+	list, err := m.Providers(o.Options)
+	if err != nil {
+		return cmdutil.Usagef("%w", err)
+	}
+	list[0] = agent.Marked(list[0])
+	if s.Format != "table" {
+		return s.Show(wire.Populate{Providers: list}, nil)
+	}
+	providers := make([]wire.Provider, len(list))
+	for i, p := range list {
+		providers[i] = wire.Provider{UUID: p.UUID, Name: p.Name, Parent: p.Parent, Traits: p.Traits, Inventories: map[string]wire.InventoryUsage{}}
+		for class, inventory := range p.Inventories {
+			inventory.AllocationRatio = 1
+			providers[i].Inventories[class] = wire.InventoryUsage{Inventory: inventory, Capacity: inventory.Total - inventory.Reserved}
+		}
+	}
+	out := s.Cmd.OutOrStdout()
+	return treeview.Tree(out, providers, treeview.Options{Traits: true, Colour: render.UseColor(out)})
+}

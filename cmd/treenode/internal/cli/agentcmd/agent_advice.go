@@ -1,0 +1,42 @@
+package agentcmd
+
+import (
+	"errors"
+	"fmt"
+	"strings"
+
+	"github.com/treenode/treenode/cmd/treenode/internal/agent"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/remote"
+	"github.com/treenode/treenode/cmd/treenode/internal/treeview"
+)
+
+// adviseHost turns a refusal to take one host for another into what the operator
+// can do, as commands that work as they stand.
+func adviseHost(s *remote.Session, err error) error {
+	var e *agent.HostError
+	if !errors.As(err, &e) {
+		return s.ExplainError(err)
+	}
+	own := e.Host + "-" + e.Machine
+	var apart []string
+	if e.SameIdentity || e.SameHardware {
+		apart = append(apart, "--identity", own)
+	}
+	if e.SameName {
+		apart = append(apart, "--host-name", own)
+	}
+	var b strings.Builder
+	b.WriteString(treeview.Printable(e.Error()))
+	b.WriteString("\nNothing was changed.")
+	if !e.Taken {
+		fmt.Fprintf(&b, " If they are one host, go on with that provider and all that is claimed of it:\n  %s", s.CommandLine("--once", "true", "--adopt", "true"))
+	}
+	if len(apart) > 0 {
+		fmt.Fprintf(&b, "\nIf they are two, let this one differ, now and at every later start:\n  %s", s.CommandLine(apart...))
+	}
+	if e.SameIdentity {
+		b.WriteString("\nor give it a machine-id of its own (man machine-id), which other programs need too.")
+	}
+	return &cmdutil.CodeError{cmdutil.ExitRejected, &remote.MessageError{b.String(), err}}
+}

@@ -1,0 +1,163 @@
+package cli
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/render"
+)
+
+// aliases are the words under which people look for a command who know
+// other tools. The key is the command's path.
+var aliases = map[string][]string{
+	"provider":             {"providers", "rp"},
+	"provider list":        {"ls"},
+	"provider show":        {"get", "describe"},
+	"provider create":      {"add", "new"},
+	"provider move":        {"mv"},
+	"provider remove":      {"delete", "rm"},
+	"inventory":            {"inventories"},
+	"inventory list":       {"ls", "show", "get", "describe"},
+	"inventory replace":    {"set"},
+	"inventory put":        {"add", "update"},
+	"inventory remove":     {"delete", "rm"},
+	"trait":                {"traits"},
+	"trait list":           {"ls", "show", "get", "describe"},
+	"trait remove":         {"rm"},
+	"trait replace":        {"set"},
+	"class":                {"classes"},
+	"class list":           {"ls", "show", "get", "describe"},
+	"class create":         {"add", "new"},
+	"class delete":         {"remove", "rm"},
+	"aggregate":            {"aggregates"},
+	"aggregate list":       {"ls", "show", "get", "describe"},
+	"aggregate create":     {"new"},
+	"aggregate remove":     {"delete", "rm"},
+	"aggregate replace":    {"set"},
+	"device":               {"devices"},
+	"device list":          {"ls", "show", "get", "describe"},
+	"device remove":        {"delete", "rm"},
+	"device replace":       {"set"},
+	"claim":                {"claims", "consumer", "consumers", "allocation", "allocations"},
+	"claim new":            {"create", "add"},
+	"claim show":           {"get", "describe"},
+	"claim list":           {"ls"},
+	"claim replace":        {"set"},
+	"claim release":        {"delete", "remove", "rm"},
+	"cluster status":       {"show", "get", "describe"},
+	"cluster members":      {"list", "ls"},
+	"cluster remove":       {"delete", "rm"},
+	"cluster token new":    {"make", "create", "add"},
+	"cluster token list":   {"ls", "show", "get"},
+	"cluster token revoke": {"delete", "remove", "rm"},
+}
+
+// alias gives the commands their other words. A word that is a command's
+// beside it stays that command's.
+func alias(root *cobra.Command) {
+	for path, words := range aliases {
+		cmd, rest, err := root.Find(strings.Fields(path))
+		if err != nil || len(rest) > 0 {
+			continue // a test misses it
+		}
+		for _, word := range words {
+			taken := func(beside *cobra.Command) bool { return beside.Name() == word || beside.HasAlias(word) }
+			if !slices.ContainsFunc(cmd.Parent().Commands(), taken) {
+				cmd.Aliases = append(cmd.Aliases, word)
+			}
+		}
+	}
+}
+
+// verbFirst are the commands for people who say the verb first, as in
+// "treenode get providers". Each runs the command that it means.
+func verbFirst() []*cobra.Command {
+	var all []*cobra.Command
+	for _, v := range []struct {
+		words   []string // this verb, and others that mean the same
+		short   string
+		example string
+	}{
+		{[]string{"get", "list", "ls"}, "List or show something: treenode provider list, treenode provider show", "providers"},
+		{[]string{"describe", "show"}, "Show something: treenode provider show", "host-17"},
+		{[]string{"create", "add", "new"}, "Create something: treenode provider create, treenode claim new", "provider host-17"},
+		{[]string{"delete", "remove", "rm"}, "Remove something: treenode provider remove, treenode claim release", "provider host-17"},
+	} {
+		all = append(all, &cobra.Command{
+			Use:                v.words[0] + " WHAT [NAME]",
+			Aliases:            v.words[1:],
+			Short:              v.short,
+			Example:            "  treenode " + v.words[0] + " " + v.example,
+			Hidden:             true,
+			DisableFlagParsing: true, // they are those of the command that is meant
+			RunE: func(cmd *cobra.Command, args []string) error {
+				if called := cmd.CalledAs(); len(args) == 0 && (called == "ls" || called == "list") {
+					args = []string{"providers"}
+				}
+				if slices.Contains(args, "--help") || slices.Contains(args, "-h") || len(args) == 0 {
+					return cmd.Help()
+				}
+				line, err := nounFirst(cmd.Root(), v.words[0], args)
+				if err != nil {
+					return err
+				}
+				meant := newRoot()
+				meant.SetArgs(line)
+				meant.SetIn(cmd.InOrStdin())
+				meant.SetOut(cmd.OutOrStdout())
+				meant.SetErr(cmd.ErrOrStderr())
+				return meant.ExecuteContext(cmd.Context())
+			},
+		})
+	}
+	return all
+}
+
+// nounFirst is the command line that a verb and its arguments mean. It never
+// guesses what to remove.
+func nounFirst(root *cobra.Command, verb string, args []string) ([]string, error) {
+	what, rest := args[0], args[1:]
+	if strings.HasPrefix(what, "-") {
+		return nil, cmdutil.Usagef("say what first, and flags after it: treenode %s providers %s", verb, what)
+	}
+	if noun, name, ok := strings.Cut(what, "/"); ok { // provider/host-17
+		what, rest = noun, append([]string{name}, rest...)
+	}
+	named := len(rest) > 0 && !strings.HasPrefix(rest[0], "-")
+	switch what {
+	case "members", "member", "nodes", "node":
+		if verb == "get" && !named {
+			return append([]string{"cluster", "members"}, rest...), nil
+		}
+	case "tree", "trees":
+		if verb == "get" || verb == "describe" {
+			return append([]string{"tree"}, rest...), nil
+		}
+	}
+	noun, left, err := root.Find([]string{what})
+	if err != nil || len(left) > 0 || !noun.HasSubCommands() || noun == root {
+		switch verb {
+		case "delete":
+			return nil, cmdutil.Usagef("say what %q is: treenode provider remove %s, or treenode claim release %[2]s", what, render.ShellQuote(what))
+		case "create":
+			return nil, cmdutil.Usagef("say what %q is, such as: treenode provider create %s", what, render.ShellQuote(what))
+		}
+		return append([]string{"provider", "show", what}, rest...), nil
+	}
+	words := []string{verb}
+	switch {
+	case verb == "get" && !named:
+		words = []string{"ls"}
+	case verb == "delete":
+		words = []string{"delete", "rm"}
+	}
+	for _, word := range words {
+		if cmd, left, err := noun.Find([]string{word}); err == nil && len(left) == 0 && cmd != noun {
+			return append(strings.Fields(cmd.CommandPath())[1:], rest...), nil
+		}
+	}
+	return nil, cmdutil.Usagef("%q has no %s; see \"%s --help\"", noun.Name(), verb, noun.CommandPath())
+}

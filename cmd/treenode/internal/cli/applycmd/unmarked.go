@@ -1,0 +1,64 @@
+package applycmd
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/remote"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/render"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/search"
+	"github.com/treenode/treenode/transport/wire"
+)
+
+// tellUnmarked says where an answer may take from several hosts of a file, since nobody has
+// marked any.
+func tellUnmarked(s *remote.Session, f *Farm) error {
+	if s.Format != "table" {
+		return nil
+	}
+	var lines []string
+	below := map[string][]string{} // hosts by the UUID of their parent
+	var parents []string
+	for _, p := range f.Providers {
+		d, err := f.tree.Data(p.id)
+		if err != nil {
+			continue // --prune has removed it
+		}
+		if slices.Contains(d.Traits, "HW_NUMA_ROOT") || !isHost(d.Inventories) || d.Parent == "" {
+			continue
+		}
+		if below[d.Parent] == nil {
+			parents = append(parents, d.Parent)
+		}
+		below[d.Parent] = append(below[d.Parent], d.Name)
+	}
+	for _, id := range parents {
+		if len(below[id]) < 2 || len(lines) == search.MaxRemarks || f.isMarked(id) {
+			continue
+		}
+		parent, err := f.tree.Data(id)
+		if err == nil && !isHost(parent.Inventories) {
+			lines = append(lines, fmt.Sprintf("no machine is marked in %s, so one answer may take from several: %s", parent.Name, search.MarkCommand(below[id])))
+		}
+	}
+	return render.Notes(s.Cmd.OutOrStdout(), lines)
+}
+
+// isHost reports whether something has what a host itself has.
+func isHost(inventories map[string]wire.Inventory) bool {
+	for _, class := range []string{"VCPU", "PCPU", "MEMORY_MB"} {
+		if _, ok := inventories[class]; ok {
+			return true
+		}
+	}
+	return false
+}
+
+// isMarked reports whether the tree of a provider has a machine that is marked.
+func (f *Farm) isMarked(id string) bool {
+	all, err := f.tree.UUIDsInTree(id)
+	return err != nil || slices.ContainsFunc(all, func(id string) bool {
+		d, err := f.tree.Data(id)
+		return err == nil && (slices.Contains(d.Traits, "COMPUTE_NODE") || slices.Contains(d.Traits, "CUSTOM_HOST"))
+	})
+}

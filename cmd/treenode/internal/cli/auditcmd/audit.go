@@ -1,0 +1,182 @@
+package auditcmd
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/treenode/treenode/cluster/audit"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/remote"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/render"
+	"github.com/treenode/treenode/transport/api"
+)
+
+var (
+	errBrokenAudit = errors.New("the audit is broken")
+	errAuditsPart  = errors.New("the audits differ")
+)
+
+// NewAudit returns the "audit" command.
+func NewAudit() *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "audit",
+		Short: "Show who changed what, and check that the audit is unchanged",
+		Long: "Read the audits that nodes keep with \"serve --audit-dir\": every change, who asked for it, and its\n" +
+			"outcome.",
+		Example: "  treenode audit show --target host-17 --since 24h\n" +
+			"  treenode audit verify /var/lib/treenode/audit",
+	}
+	return cmdutil.Group(cmd, newAuditVerify(), newAuditShow())
+}
+
+// auditOutput gives a command the flags of all that print.
+func auditOutput(cmd *cobra.Command) *cobra.Command {
+	cmd.Flags().StringP("output", "o", remote.Formats[0], strings.Join(remote.Formats, ", "))
+	cmdutil.CompleteFlag(cmd, "output", remote.Formats...)
+	return cmd
+}
+
+func newAuditVerify() *cobra.Command {
+	return auditOutput(&cobra.Command{
+		Use:   "verify DIR [DIR2]",
+		Short: "Check that an audit is unchanged, or compare those of two nodes",
+		Long: "Check that nobody has changed an audit: each line has a checksum of the line before. The first line\n" +
+			"that is wrong is named.\n\n" +
+			"With two directories, check both, and find the first change in which they differ. All nodes of a\n" +
+			"cluster record the same changes. Somebody who can write the files can rewrite a whole chain: only\n" +
+			"this comparison, or a copy of its last line, shows that.\n\n" +
+			"Exit codes: 0 unchanged, and both the same; 1 they differ; 2 wrong usage; 3 changed or damaged.",
+		Example: "  treenode audit verify /var/lib/treenode/audit\n" +
+			"  treenode audit verify n1/audit n2/audit -o json",
+		Args: cobra.RangeArgs(1, 2),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			s, err := quietSession(cmd)
+			if err != nil {
+				return err
+			}
+			defer s.StopProgress()
+			return verifyAudits(s, args)
+		},
+	})
+}
+
+// quietSession is a session that talks to nobody.
+func quietSession(cmd *cobra.Command) (*remote.Session, error) {
+	format, err := cmdutil.OneOf(cmd, "output", remote.Formats)
+	if err != nil {
+		return nil, err
+	}
+	return &remote.Session{Cmd: cmd, Format: format, StopProgress: render.Progress(cmd.ErrOrStderr(), "reading the audit")}, nil
+}
+
+// VerifyResult is the output of "treenode audit verify".
+type VerifyResult struct {
+	Audits     []audit.Report    `json:"audits"`
+	Comparison *audit.Comparison `json:"comparison,omitempty"`
+}
+
+func verifyAudits(s *remote.Session, dirs []string) error {
+	var v VerifyResult
+	broken := false
+	for _, dir := range dirs {
+		r, err := audit.Verify(dir)
+		if errors.Is(err, os.ErrNotExist) {
+			return cmdutil.Usagef("%w", err)
+		}
+		if err != nil {
+			return err
+		}
+		if r.Lines == 0 && r.Broken == nil {
+			return cmdutil.Usagef("%s: there is no audit", dir)
+		}
+		broken = broken || r.Broken != nil
+		v.Audits = append(v.Audits, r)
+	}
+	if len(dirs) == 2 && !broken {
+		c, err := audit.Compare(v.Audits[0], v.Audits[1])
+		if err != nil {
+			return cmdutil.Usagef("%w", err)
+		}
+		v.Comparison = &c
+	}
+	if err := s.Show(v, func(out io.Writer) error { return printVerdict(out, v) }); err != nil {
+		return err
+	}
+	switch {
+	case broken:
+		return &cmdutil.CodeError{cmdutil.ExitCorrupt, errBrokenAudit}
+	case v.Comparison != nil && v.Comparison.Difference != nil:
+		return errAuditsPart
+	}
+	return nil
+}
+
+func printVerdict(out io.Writer, v VerifyResult) error {
+	for i := range v.Audits {
+		if err := render.Pairs(out, auditPairs(&v.Audits[i])); err != nil {
+			return err
+		}
+	}
+	if v.Comparison == nil {
+		return nil
+	}
+	return render.Pairs(out, comparisonPairs(v.Comparison))
+}
+
+func auditPairs(r *audit.Report) [][]string {
+	begins := "from its first line on"
+	if r.After != "" {
+		begins = fmt.Sprintf("with %s, which continues %s", r.Begins, r.After)
+	}
+	pairs := [][]string{
+		{"audit", r.Dir}, {"node", render.OrDash(r.Node)}, {"cluster", render.OrDash(r.Cluster)},
+		{"lines", fmt.Sprintf("%d in %d files, %d of changes; the chain is there %s", r.Lines, r.Files, r.Changes, begins)},
+	}
+	if r.First > 0 {
+		pairs = append(pairs, []string{"entries", fmt.Sprintf("%d to %d, %s to %s", r.First, r.Last, render.Timestamp(r.From), render.Timestamp(r.To))})
+	}
+	for i, g := range r.Gaps {
+		pairs = append(pairs, []string{render.FirstLabel(i, "not applied", "one by one"), fmt.Sprintf("%d to %d, which came as a snapshot", g[0], g[1])})
+	}
+	if r.Torn > 0 {
+		pairs = append(pairs, []string{"torn", fmt.Sprintf("%d lines, by a crash, and written again", r.Torn)})
+	}
+	if r.Rewound > 0 {
+		pairs = append(pairs, []string{"rewound", fmt.Sprintf("%d times: the log went on in another way", r.Rewound)})
+	}
+	if r.Unfinished {
+		pairs = append(pairs, []string{"unfinished", "the last line is being written, or torn"})
+	}
+	verdict := "every line is what was written after the one before"
+	if b := r.Broken; b != nil {
+		verdict = fmt.Sprintf("BROKEN at %s, line %d: %s", b.File, b.Line, b.Reason)
+	}
+	return append(pairs, []string{"last line", render.OrDash(r.LastLine)}, []string{"chain", verdict})
+}
+
+func comparisonPairs(c *audit.Comparison) [][]string {
+	if c.From > c.To {
+		return [][]string{{"both", "have no entry in common"}}
+	}
+	pairs := [][]string{{"both", fmt.Sprintf("entries %d to %d, %d lines the same", c.From, c.To, c.Lines)}}
+	if d := c.Difference; d != nil {
+		pairs = append(pairs,
+			[]string{"THEY DIFFER", fmt.Sprintf("at index %d, command %d", d.Index, d.Command)},
+			[]string{"the first", auditSays(d.A)}, []string{"the second", auditSays(d.B)})
+	}
+	return pairs
+}
+
+// auditSays is a record in one line.
+func auditSays(r *audit.Record) string {
+	if r == nil {
+		return "has nothing there"
+	}
+	told := api.ShowAudit(r)
+	return strings.Join(append(auditRow(&told), changeLines(&told, nil)...), "  ")
+}

@@ -1,0 +1,230 @@
+package auditcmd
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/treenode/treenode/client"
+	"github.com/treenode/treenode/cluster/audit"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/remote"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/render"
+	"github.com/treenode/treenode/transport/api"
+	"github.com/treenode/treenode/transport/wire"
+)
+
+const (
+	// auditShown is how many lines "audit show" prints unless told otherwise.
+	auditShown = 100
+	// changesShown is how many changes of each are for people.
+	changesShown = 12
+)
+
+var errNoAudit = errors.New("no node that was asked keeps an audit: see \"treenode serve --audit-dir\"")
+
+func newAuditShow() *cobra.Command {
+	var f client.AuditFilter
+	var since string
+	var last int
+	cmd := remote.AddFlags(&cobra.Command{
+		Use:   "show [DIR]",
+		Short: "List who changed what, when, from what to what, and what came of it",
+		Long: "List the changes in an audit, the newest last: from a node of the cluster, or from the files in a\n" +
+			"directory. You need to be an administrator to read a node's.\n\n" +
+			"A \"gap\" marks changes that this node missed; ask another node with --endpoint.\n\n" +
+			"Exit codes: those of all commands; 3 also if the chain in a directory is broken.",
+		Example: "  treenode audit show --target host-17 --since 24h      # who deleted it?\n" +
+			"  treenode audit show --user 5f0c2a --last 0 -o json\n" +
+			"  treenode audit show /var/lib/treenode/audit --target provider:compute1",
+		Args: cobra.MaximumNArgs(1),
+		RunE: func(cmd *cobra.Command, args []string) (err error) {
+			if f.Since, err = cmdutil.ParseRecent(since, last); err != nil {
+				return err
+			}
+			if len(args) == 0 {
+				return remote.Run(func(ctx context.Context, s *remote.Session, _ []string) error { return showNodesAudit(ctx, s, f, last) })(cmd, args)
+			}
+			s, err := quietSession(cmd)
+			if err != nil {
+				return err
+			}
+			defer s.StopProgress()
+			return showAudit(s, args[0], f, last)
+		},
+	})
+	flags := cmd.Flags()
+	flags.StringVar(&since, "since", "", "only changes since then: "+cmdutil.SinceHelp)
+	flags.StringVar(&f.User, "user", "", "only changes by the user with this id")
+	flags.StringVar(&f.Target, "target", "", "only changes of this name or UUID, also as kind:name (provider:compute1)")
+	flags.IntVar(&last, "last", auditShown, "how many lines to show, the newest; 0 for all")
+	return cmd
+}
+
+// showNodesAudit shows the audit of the first node that keeps one.
+func showNodesAudit(ctx context.Context, s *remote.Session, f client.AuditFilter, last int) error {
+	var records []wire.AuditRecord
+	err := askAudit(ctx, s, func(ctx context.Context) (err error) {
+		records, err = lastRecords(last, func(limit int, after string) ([]wire.AuditRecord, string, error) {
+			page, err := s.AuditPage(ctx, f, limit, after)
+			return page.Records, page.Next, err
+		})
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	return showRecords(s, records)
+}
+
+// askAudit asks one node after the other until one keeps an audit.
+func askAudit(ctx context.Context, s *remote.Session, ask func(context.Context) error) error {
+	err := ask(ctx)
+	for _, endpoint := range s.Endpoints() {
+		if client.CodeOf(err) != wire.CodeNotFound {
+			break
+		}
+		err = ask(client.WithEndpoint(ctx, endpoint))
+	}
+	if client.CodeOf(err) == wire.CodeNotFound {
+		return errNoAudit
+	}
+	return err
+}
+
+// lastRecords reads pages until there are so many records, or all for 0, and returns them
+// with the newest last.
+func lastRecords(last int, read func(limit int, after string) ([]wire.AuditRecord, string, error)) ([]wire.AuditRecord, error) {
+	records := []wire.AuditRecord{}
+	for after := ""; ; {
+		page, next, err := read(min(max(last-len(records), 0), wire.PageAuditMax), after)
+		if err != nil {
+			return nil, err
+		}
+		records = append(records, page...)
+		if after = next; after == "" || last > 0 && len(records) >= last {
+			slices.Reverse(records)
+			return records, nil
+		}
+	}
+}
+
+func showAudit(s *remote.Session, dir string, f client.AuditFilter, last int) error {
+	q := audit.Query{Target: f.Target, User: f.User, Since: f.Since}
+	records := []wire.AuditRecord{}
+	var failed error
+	for l, err := range audit.Lines(dir) {
+		if err != nil {
+			failed = err
+			break
+		}
+		if !q.Wants(&l.Record) {
+			continue
+		}
+		if records = append(records, api.ShowAudit(&l.Record)); last > 0 && len(records) >= 2*last {
+			records = append(records[:0], records[len(records)-last:]...)
+		}
+	}
+	if errors.Is(failed, os.ErrNotExist) {
+		return cmdutil.Usagef("%w", failed)
+	}
+	if last > 0 {
+		records = records[max(0, len(records)-last):]
+	}
+	err := showRecords(s, records)
+	var broken *audit.BrokenError
+	if errors.As(failed, &broken) {
+		failed = &cmdutil.CodeError{cmdutil.ExitCorrupt, fmt.Errorf("%w: %w", errBrokenAudit, failed)}
+	}
+	return errors.Join(err, failed)
+}
+
+// showRecords prints the records, for people each with what it changed below it.
+func showRecords(s *remote.Session, records []wire.AuditRecord) error {
+	head := []string{"INDEX", "TIME", "USER", "PROJECT", "OPERATION", "TARGETS", "OUTCOME", "CLIENT", "REQUEST"}
+	return s.Show(records, func(out io.Writer) error { return printRecords(s, out, head, auditRow, records) })
+}
+
+func printRecords(s *remote.Session, out io.Writer, head []string, row func(*wire.AuditRecord) []string, records []wire.AuditRecord) error {
+	rows := make([][]string, len(records))
+	for i := range records {
+		rows[i] = row(&records[i])
+	}
+	var table strings.Builder
+	if err := render.Table(render.NoWrap(out, &table), head, rows, "PROJECT", "REQUEST"); err != nil {
+		return err
+	}
+	var changes []wire.Change
+	for i := range records {
+		changes = append(changes, records[i].Changes...)
+	}
+	called := s.ChangeNames(changes) // a name is told once, and the thing often
+	var b strings.Builder
+	i := -1 // the head
+	for line := range strings.Lines(table.String()) {
+		b.WriteString(line)
+		if i >= 0 && i < len(records) {
+			for _, change := range changeLines(&records[i], called) {
+				b.WriteString("    " + change + "\n")
+			}
+		}
+		i++
+	}
+	_, err := io.WriteString(out, b.String())
+	return err
+}
+
+// changeLines says what a record changed.
+func changeLines(r *wire.AuditRecord, called map[string]string) []string {
+	var lines []string
+	called = render.NamesIn(r.Changes, called)
+	for _, c := range r.Changes[:min(len(r.Changes), changesShown)] {
+		lines = append(lines, render.ChangeLine(&c, called))
+	}
+	if more := len(r.Changes) - len(lines); more > 0 {
+		lines = append(lines, fmt.Sprintf("… %d more (-o json)", more))
+	}
+	if r.MoreChanges > 0 {
+		lines = append(lines, fmt.Sprintf("… %d that the audit had no room for", r.MoreChanges))
+	}
+	return lines
+}
+
+func auditRow(r *wire.AuditRecord) []string {
+	project, operation, outcome := r.Project, strings.Join(r.Ops, ", "), r.Outcome
+	targets := strings.Join(r.Targets, " ")
+	if r.System {
+		project = "system"
+	}
+	if r.MoreTargets > 0 {
+		targets += fmt.Sprintf(" and %d more", r.MoreTargets)
+	}
+	if r.Replayed {
+		outcome += fmt.Sprintf(" before, at %d", r.FirstIndex)
+	}
+	if r.Kind != string(audit.Change) && r.Kind != string(audit.Request) {
+		operation = otherRecord(r)
+	}
+	return []string{render.Number(r.Index), render.Timestamp(r.Time), render.OrDash(r.User), render.OrDash(project), operation, render.OrDash(targets), render.OrDash(outcome), render.OrDash(r.Client), render.OrDash(requestOf(r))}
+}
+
+// otherRecord says what a record is that is no change.
+func otherRecord(r *wire.AuditRecord) string {
+	if len(r.Gap) == 2 {
+		return fmt.Sprintf("gap: %d to %d came as a snapshot", r.Gap[0], r.Gap[1])
+	}
+	return r.Kind
+}
+
+func requestOf(r *wire.AuditRecord) string {
+	if r.GlobalRequest == "" {
+		return r.APIRequest
+	}
+	return r.APIRequest + " for " + r.GlobalRequest
+}

@@ -1,0 +1,2 @@
+// Package auditcmd implements the commands that show changes: audit, history and watch.
+package auditcmd

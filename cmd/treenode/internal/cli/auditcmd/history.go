@@ -1,0 +1,150 @@
+package auditcmd
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/treenode/treenode/cluster/audit"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/remote"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/render"
+	"github.com/treenode/treenode/transport/wire"
+)
+
+// NewHistory returns the "history" command.
+func NewHistory() *cobra.Command {
+	var since string
+	var last int
+	cmd := remote.AddFlags(&cobra.Command{
+		Use:   "history PROVIDER|CONSUMER|PROJECT",
+		Short: "Show who claimed, resized, moved or removed something",
+		Long: "Show who did what to a provider, a consumer or a project's consumers, with the values before and\n" +
+			"after, the newest last. Objects that are gone are found by their former name or their UUID. If names\n" +
+			"collide, say provider:web, consumer:web or project:web.\n\n" +
+			"You need to be an administrator. The answer comes from one node's audit, and says since when that\n" +
+			"node knows; ask another node with --endpoint.",
+		Example: "  treenode history host-17 --since 24h\n" +
+			"  treenode history web --since yesterday\n" +
+			"  treenode history 5f0c2a9e-1c7d-4d1e-9a51-0e6f3c8b2d10 -o json\n" +
+			"  treenode history project:web --last 0",
+		Args: cobra.ExactArgs(1),
+		RunE: remote.Run(func(ctx context.Context, s *remote.Session, args []string) error {
+			if args[0] == "" {
+				return cmdutil.Usagef("whose history? The name is empty")
+			}
+			from, err := cmdutil.ParseRecent(since, last)
+			if err != nil {
+				return err
+			}
+			return showHistory(ctx, s, args[0], from, last)
+		}),
+	})
+	cmd.Flags().StringVar(&since, "since", "", "only what happened since then: "+cmdutil.SinceHelp)
+	cmd.Flags().IntVar(&last, "last", auditShown, "how many changes to show, the newest; 0 for all")
+	return cmd
+}
+
+func showHistory(ctx context.Context, s *remote.Session, of string, since time.Time, last int) error {
+	var told wire.History
+	err := askAudit(ctx, s, func(ctx context.Context) error {
+		records, err := lastRecords(last, func(limit int, after string) ([]wire.AuditRecord, string, error) {
+			var err error
+			told, err = s.HistoryPage(ctx, of, since, limit, after)
+			return told.Records, told.Next, err
+		})
+		told.Records = records
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	return s.Show(told, func(out io.Writer) error {
+		if told.Of == nil && !told.KnownSince.IsZero() && !slices.ContainsFunc(told.Records, surelyAbout) {
+			return unheardOf(s, out, of, &told, since)
+		}
+		if len(told.Records) > 0 {
+			for i := range told.Records {
+				told.Records[i].Changes = itsOwnFirst(of, told.Of, told.Records[i].Changes)
+			}
+			if err := printRecords(s, out, []string{"INDEX", "TIME", "WHAT", "USER", "PROJECT", "CLIENT", "REQUEST"}, historyRow, told.Records); err != nil {
+				return err
+			}
+		}
+		_, err := fmt.Fprintln(out, knownSince(of, &told, since))
+		return err
+	})
+}
+
+// surelyAbout reports whether a record has anything that was asked about, and not only room for
+// it among what the audit does not have.
+func surelyAbout(r wire.AuditRecord) bool {
+	return r.Kind == string(audit.Change) && !slices.Contains(r.Did, audit.Unknown)
+}
+
+// unheardOf answers who asks about a name that nothing has, and had as far as is known.
+func unheardOf(s *remote.Session, out io.Writer, of string, h *wire.History, since time.Time) error {
+	text := fmt.Sprintf("There is no provider, consumer or project %s, and was none since %s", of, render.Timestamp(since))
+	if !since.After(h.KnownSince) {
+		text = fmt.Sprintf("There is no provider, consumer or project %s, and was none since %s (index %d), where the audit of node %s begins",
+			of, render.Timestamp(h.KnownSince), h.KnownIndex, h.Node)
+	}
+	text += ".\n"
+	if unsure := len(h.Records); unsure > 0 {
+		text += fmt.Sprintf("Of %d changes and gaps since then the audit does not have everything: -o json lists them.\n", unsure)
+	}
+	if near := s.Suggest(of, remote.ProviderNames); near != "" {
+		text += near + "\n"
+	}
+	_, err := io.WriteString(out, text)
+	return err
+}
+
+// itsOwnFirst puts the values of the thing itself before others that changed with them, where
+// not all are shown.
+func itsOwnFirst(of string, is *wire.HistoryOf, changes []wire.Change) []wire.Change {
+	if len(changes) <= changesShown {
+		return changes
+	}
+	own := func(c wire.Change) bool {
+		return c.Name == of || is != nil && is.UUID != "" && (c.Provider == is.UUID || c.Consumer == is.UUID)
+	}
+	others := func(c wire.Change) bool { return !own(c) }
+	return slices.Concat(slices.DeleteFunc(slices.Clone(changes), others), slices.DeleteFunc(slices.Clone(changes), own))
+}
+
+func historyRow(r *wire.AuditRecord) []string {
+	project, what := r.Project, strings.Join(r.Did, ", ")
+	if r.System {
+		project = "system"
+	}
+	switch {
+	case r.Kind != string(audit.Change):
+		what = otherRecord(r)
+	case what == audit.Unknown:
+		what = "perhaps " + strings.Join(r.Ops, ", ")
+	}
+	return []string{render.Number(r.Index), render.Timestamp(r.Time), what, render.OrDash(r.User), render.OrDash(project), render.OrDash(r.Client), render.OrDash(requestOf(r))}
+}
+
+// knownSince says how far back the answer is all there is.
+func knownSince(of string, h *wire.History, since time.Time) string {
+	switch {
+	case h.KnownSince.IsZero():
+		return "Node " + h.Node + " knows of no change yet."
+	case h.Next != "":
+		return "There is more before that: --last 0 shows all."
+	case since.After(h.KnownSince) && len(h.Records) == 0:
+		return fmt.Sprintf("Nothing happened to %s since %s.", of, render.Timestamp(since))
+	case since.After(h.KnownSince):
+		return "That is all since " + render.Timestamp(since) + "."
+	case len(h.Records) == 0:
+		return fmt.Sprintf("Nothing happened to %s since %s (index %d), where the audit of node %s begins.", of, render.Timestamp(h.KnownSince), h.KnownIndex, h.Node)
+	}
+	return fmt.Sprintf("Node %s knows of changes since %s (index %d).", h.Node, render.Timestamp(h.KnownSince), h.KnownIndex)
+}

@@ -1,0 +1,125 @@
+package auditcmd
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/treenode/treenode/client"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/remote"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/render"
+	"github.com/treenode/treenode/cmd/treenode/internal/treeview"
+	"github.com/treenode/treenode/transport/wire"
+)
+
+// NewWatch returns the "watch" command.
+func NewWatch() *cobra.Command {
+	var o client.WatchOptions
+	cmd := &cobra.Command{
+		Use:   "watch",
+		Short: "Show changes as they happen",
+		Long: "Show changes as they happen, each once and in order, until Ctrl-C. If no node answers, it waits and\n" +
+			"says so. With -o json there is one event a line; to resume after an event, pass its cursor as\n" +
+			"--after.\n\n" +
+			"Kinds of values: provider (names and parents), inventory, trait, aggregate, device, device_metadata,\n" +
+			"consumer, allocation, cordon, class_name, trait_name, aggregate_name.",
+		Example: "  treenode watch\n  treenode watch --below rack-3 --kinds inventory,trait\n  treenode watch --project web -o json",
+		Args:    cobra.NoArgs,
+		RunE: remote.Run(func(ctx context.Context, s *remote.Session, _ []string) error {
+			s.StopProgress()
+			silence := tellSilence(ctx, s)
+			defer silence.end()
+			ctx, enough := context.WithCancel(ctx)
+			defer enough()
+			go func() {
+				if render.WaitBrokenPipe(s.Cmd.OutOrStdout()) {
+					enough()
+				}
+			}()
+			for e, err := range s.Watch(ctx, o) {
+				if errors.Is(err, context.Canceled) {
+					return nil
+				}
+				if err == nil {
+					silence.over()
+					err = printEvent(s, &e)
+				}
+				if err != nil {
+					return err
+				}
+			}
+			return nil
+		}),
+	}
+	f := cmd.Flags()
+	f.StringVar(&o.After, "after", "", "the cursor of an event, or the index of an answer: begin behind it (default: now)")
+	f.StringVar(&o.Below, "below", "", "only this provider and what hangs below it")
+	f.StringVar(&o.Project, "project", "", "only consumers of this project")
+	f.StringVar(&o.Consumer, "consumer", "", "only this consumer, by UUID or name")
+	f.StringSliceVar(&o.Kinds, "kinds", nil, "only values of these kinds, such as inventory,allocation")
+	f.BoolVar(&o.Objects, "objects", false, "with -o json: whole providers and consumers, too")
+	return remote.AddFlags(cmd)
+}
+
+// printEvent prints one event.
+func printEvent(s *remote.Session, e *wire.Event) error {
+	out := s.Cmd.OutOrStdout()
+	switch s.Format {
+	case "yaml":
+		if _, err := io.WriteString(out, "---\n"); err != nil {
+			return err
+		}
+		return render.YAML(out, e)
+	case "json":
+		text, err := json.Marshal(e)
+		if err != nil {
+			return err
+		}
+		_, err = fmt.Fprintf(out, "%s\n", text)
+		return err
+	}
+	if e.Change == nil {
+		return nil
+	}
+	var b strings.Builder
+	wide := s.Wide || s.Format == "wide"
+	fmt.Fprintf(&b, "%s  index %d", render.Timestamp(e.Change.Time), e.Change.Index)
+	if e.Change.User != "" {
+		b.WriteString("  by " + treeview.Printable(e.Change.User))
+	}
+	if wide && e.Change.Client != "" {
+		b.WriteString("  from " + e.Change.Client + "  request " + treeview.Printable(requestOf(e.Change)))
+	}
+	b.WriteString("\n")
+	shown := changesShown
+	if wide {
+		shown = len(e.Change.Changes)
+	}
+	called := s.ChangeNames(e.Change.Changes)
+	for i := range e.Change.Changes { // what has no name is not asked for again
+		switch c := &e.Change.Changes[i]; c.Kind {
+		case "aggregate":
+			id := cmp.Or(c.After, c.Before)
+			s.Names[id] = cmp.Or(called[id], id)
+		case "aggregate_name":
+			s.Names[c.Field] = cmp.Or(c.After, c.Field)
+		}
+	}
+	for i := range e.Change.Changes[:min(len(e.Change.Changes), shown)] {
+		b.WriteString("  " + render.ChangeLine(&e.Change.Changes[i], called) + "\n")
+	}
+	if more := len(e.Change.Changes) - shown; more > 0 {
+		fmt.Fprintf(&b, "  … %d more (-o wide)\n", more)
+	}
+	if e.Change.MoreChanges > 0 {
+		fmt.Fprintf(&b, "  … %d that were too many to tell\n", e.Change.MoreChanges)
+	}
+	_, err := io.WriteString(out, b.String())
+	return err
+}

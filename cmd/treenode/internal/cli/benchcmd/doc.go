@@ -1,0 +1,2 @@
+// Package benchcmd implements the bench command.
+package benchcmd

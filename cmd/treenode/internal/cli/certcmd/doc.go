@@ -1,0 +1,2 @@
+// Package certcmd implements the commands that create credentials: cert and token.
+package certcmd

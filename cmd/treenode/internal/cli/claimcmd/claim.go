@@ -1,0 +1,251 @@
+package claimcmd
+
+import (
+	"context"
+	"io"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/google/uuid"
+	"github.com/spf13/cobra"
+
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/completion"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/remote"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/render"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/search"
+	"github.com/treenode/treenode/cmd/treenode/internal/devicelock"
+	"github.com/treenode/treenode/cmd/treenode/internal/quantity"
+	"github.com/treenode/treenode/transport/wire"
+)
+
+const claimSyntax = "Each claim is PROVIDER:CLASS=AMOUNT, with more CLASS=AMOUNT after commas. Amounts may have a unit,\n" +
+	"and are rounded down, to 1 at least: MEMORY_MB=4GiB."
+
+// NewClaim returns the "claim" command.
+func NewClaim() *cobra.Command {
+	return remote.AddFlags(cmdutil.Group(&cobra.Command{
+		Use:   "claim",
+		Short: "Claim resources for consumers, show and release them",
+		Long: "Claim resources for consumers, show and release them. A CONSUMER is a UUID or, once it has one,\n" +
+			"its name.\n\n" + claimSyntax,
+		Example: "  treenode claim new node1_NUMA0:VCPU=2,MEMORY_MB=4096 node1_disk_sda:DISK_GB=20\n" +
+			"  treenode claim list node1_NUMA0\n  treenode claim release 6f9619ff-8b86-4011-b42d-00c04fc964ff",
+	}, claimNew(), claimSet(), claimExtend(), claimShow(), claimListing(), claimRelease()))
+}
+
+func claimNew() *cobra.Command {
+	var claim wire.ConsumerClaim
+	var name string
+	var end time.Duration
+	var found search.ClaimFlags
+	var wait time.Duration
+	cmd := &cobra.Command{
+		Use:   "new [PROVIDER:CLASS=AMOUNT[,CLASS=AMOUNT]...]",
+		Short: "Claim resources for a new consumer, or for many wherever there is room",
+		Long: "Claim resources for a new consumer, and print its new UUID. With --name, you can also use that name while\n" +
+			"the consumer holds something. With --for, the claim ends by itself; \"treenode claim extend\" changes when.\n" +
+			"To run a command on the claim's GPUs, use \"treenode run --claim\" on their machine.\n\n" +
+			claimSyntax + "\n\n" +
+			"With --find, treenode chooses the places, for all --count consumers or for none. The flags are those of\n" +
+			"\"treenode find\". If there is no room, the command explains why, as \"treenode why\" does. With --wait, it\n" +
+			"waits for room, in order of arrival.",
+		Example: "  treenode claim new node1_NUMA0:VCPU=2,MEMORY_MB=4GiB --name train-7 --project web\n" +
+			"  treenode claim new --find VCPU=2,MEMORY_MB=4GiB --count 20 --spread rack\n" +
+			"  treenode claim new --find VCPU=8,PGPU=2 --name train-8 --wait 10m\n" +
+			"  treenode claim new --find PGPU=1 --for 4h --name eva-notebook",
+		Args:              cobra.ArbitraryArgs,
+		ValidArgsFunction: completion.Providers(0, 0, ":"),
+		RunE: remote.Run(func(ctx context.Context, s *remote.Session, args []string) error {
+			lasts, err := secondsOf(s.Cmd, end)
+			if err != nil {
+				return err
+			}
+			if choose, err := found.Given(s.Cmd, args); err != nil {
+				return err
+			} else if choose {
+				return claimFound(ctx, s, &found, claim, name, lasts, wait)
+			}
+			if wait != 0 {
+				return cmdutil.Usagef("wait: it goes with --find only")
+			}
+			id, err := uuid.NewRandom()
+			if err != nil {
+				return err
+			}
+			claim.UUID = id.String()
+			// A repetition must name the same consumer.
+			s.RetryCommand = append([]string{"treenode", "claim", "set", claim.UUID}, args...)
+			return sendClaim(ctx, s, claim, name, lasts, args)
+		}),
+	}
+	cmdutil.AddOwnerFlags(cmd, &claim)
+	found.Add(cmd)
+	cmd.Flags().DurationVar(&wait, "wait", 0, "with --find: how long to wait for room, such as 10m (default: not at all)")
+	forFlag(cmd, &end, "when it is released")
+	cmd.Flags().StringVar(&name, "name", "", "a name for the consumer that no other has; several get NAME-1, NAME-2 and so on")
+	return remote.AddMutationFlags(cmd)
+}
+
+func claimSet() *cobra.Command {
+	var claim wire.ConsumerClaim
+	var name string
+	var end time.Duration
+	cmd := &cobra.Command{
+		Use:   "replace CONSUMER PROVIDER:CLASS=AMOUNT[,CLASS=AMOUNT]...",
+		Short: "Replace all that a consumer claims",
+		Long:  "Replace all that a consumer claims, in one step. The consumer need not exist before.\n\n" + claimSyntax,
+		Example: "  treenode claim replace 6f9619ff-8b86-4011-b42d-00c04fc964ff node1_NUMA0:VCPU=4,MEMORY_MB=8192 \\\n" +
+			"    node1_disk_sda:DISK_GB=20",
+		Args:              cobra.MinimumNArgs(2),
+		ValidArgsFunction: completion.Providers(1, 0, ":"),
+		RunE: remote.Run(func(ctx context.Context, s *remote.Session, args []string) error {
+			lasts, err := secondsOf(s.Cmd, end)
+			if err != nil {
+				return err
+			}
+			if claim.UUID, err = consumerUUID(ctx, s, args[0]); err != nil {
+				return err
+			}
+			s.RetryCommand = append([]string{"treenode", "claim", "set", claim.UUID}, args[1:]...)
+			return sendClaim(ctx, s, claim, name, lasts, args[1:])
+		}),
+	}
+	cmdutil.AddOwnerFlags(cmd, &claim)
+	forFlag(cmd, &end, "as it is; for a new claim when it is released")
+	cmd.Flags().StringVar(&name, "name", "", "a name for the consumer that no other has (default: as it is)")
+	return remote.AddMutationFlags(cmd)
+}
+
+func sendClaim(ctx context.Context, s *remote.Session, claim wire.ConsumerClaim, name string, lasts int64, args []string) error {
+	for _, arg := range args {
+		a, err := parseAllocation(arg)
+		if err != nil {
+			return err
+		}
+		claim.Allocations = append(claim.Allocations, a)
+	}
+	var result wire.Result
+	var err error
+	if name == "" && lasts == 0 {
+		result, err = s.Claim(ctx, claim)
+	} else {
+		txn := wire.Txn{Ops: []wire.Op{{Claim: &wire.Claim{Consumers: []wire.ConsumerClaim{claim}}}}}
+		if lasts != 0 {
+			txn.Ops = append(txn.Ops, wire.Op{Hold: &wire.HoldConsumer{Consumer: claim.UUID, ForSeconds: lasts}})
+		}
+		if name != "" {
+			txn.Ops = append(txn.Ops, wire.Op{NameConsumer: &wire.NameConsumer{Consumer: claim.UUID, Name: name}})
+		}
+		result, err = s.Txn(ctx, txn)
+	}
+	if err != nil {
+		return err
+	}
+	shown := struct {
+		Consumer string `json:"consumer"`
+		wire.Result
+	}{claim.UUID, result}
+	if s.Format != "table" {
+		return s.Show(shown, nil)
+	}
+	s.StopProgress()
+	if err := render.Names(s.Cmd.OutOrStdout(), []string{"consumer " + claim.UUID}); err != nil {
+		return err
+	}
+	hasGPU := slices.ContainsFunc(claim.Allocations, func(a wire.Allocation) bool { return devicelock.HasGPU(a.Resources) })
+	if hasGPU && s.Cmd.Name() == "new" && !result.DryRun {
+		if err := printRunHints(ctx, s, s.Cmd.OutOrStdout(), []string{claim.UUID}); err != nil {
+			return err
+		}
+	}
+	return s.ShowResult(result, nil)
+}
+
+// parseAllocation reads PROVIDER:CLASS=AMOUNT[,CLASS=AMOUNT]... A provider's
+// name may hold colons, a class can't.
+func parseAllocation(arg string) (wire.Allocation, error) {
+	at := strings.LastIndexByte(arg, ':')
+	if at <= 0 {
+		return wire.Allocation{}, cmdutil.Usagef("%q is not of the form PROVIDER:CLASS=AMOUNT, such as host-1:VCPU=2", arg)
+	}
+	a := wire.Allocation{Provider: arg[:at], Resources: map[string]int64{}}
+	for _, part := range quantity.Split(arg[at+1:]) {
+		class, text, ok := strings.Cut(part, "=")
+		if !ok || class == "" {
+			return wire.Allocation{}, cmdutil.Usagef("%q: %q is not of the form CLASS=AMOUNT, such as VCPU=2", arg, part)
+		}
+		class = strings.ToUpper(class)
+		amount, err := quantity.Parse(class, text, quantity.DownToOne)
+		if err != nil {
+			return wire.Allocation{}, cmdutil.AmountError(class, err)
+		}
+		if _, twice := a.Resources[class]; twice {
+			return wire.Allocation{}, cmdutil.Usagef("%q: %s is given twice", arg, class)
+		}
+		a.Resources[class] = amount
+	}
+	return a, nil
+}
+
+func claimShow() *cobra.Command {
+	var uuids bool
+	cmd := &cobra.Command{
+		Use:     "show CONSUMER",
+		Short:   "Show what a consumer claims",
+		Example: "  treenode claim show 6f9619ff-8b86-4011-b42d-00c04fc964ff",
+		Args:    cobra.ExactArgs(1),
+		RunE: remote.Run(func(ctx context.Context, s *remote.Session, args []string) error {
+			c, names, err := s.LookupConsumer(ctx, args[0])
+			if err != nil {
+				return err
+			}
+			if names == nil {
+				names = s.LookupNames(ctx, nil, remote.ProvidersOf(c)...)
+			}
+			return s.Show(names.WithNames(c), func(out io.Writer) error {
+				rows := [][]string{
+					{"consumer", c.UUID}, {"project", c.Project}, {"user", c.User}, {"type", remote.ConsumerType(c)}, {"generation", render.Number(c.Generation)},
+					{"created", c.CreatedAt.Format(time.RFC3339)}, {"updated", c.UpdatedAt.Format(time.RFC3339)},
+				}
+				if c.CreatedAt.IsZero() { // members are told no more
+					rows = rows[:3]
+				}
+				if c.Name != "" {
+					rows = slices.Insert(rows, 1, []string{"name", c.Name})
+				}
+				if ends := remote.EndText(&c, time.Now()); ends != "" {
+					rows = append(rows, []string{"ends", ends})
+				}
+				for _, a := range c.Allocations {
+					rows = append(rows, []string{"claim", names.Label(a.Provider, uuids) + ":" + remote.AllocationText(a)})
+				}
+				return render.Pairs(out, rows)
+			})
+		}),
+	}
+	remote.AddUUIDsFlag(cmd, &uuids)
+	return cmd
+}
+
+func claimRelease() *cobra.Command {
+	return remote.AddMutationFlags(&cobra.Command{
+		Use:     "release CONSUMER...",
+		Short:   "Release everything that consumers have claimed",
+		Example: "  treenode claim release 6f9619ff-8b86-4011-b42d-00c04fc964ff",
+		Args:    cobra.MinimumNArgs(1),
+		RunE: remote.Run(func(ctx context.Context, s *remote.Session, args []string) error {
+			s.RetryCommand = []string{"treenode", "claim", "release"}
+			for i, ref := range args {
+				uuid, err := consumerUUID(ctx, s, ref)
+				if err != nil {
+					return err
+				}
+				args[i] = uuid
+			}
+			s.RetryCommand = append(s.RetryCommand, args...)
+			return s.ShowResult(s.Release(ctx, args...))
+		}),
+	})
+}

@@ -1,0 +1,93 @@
+package claimcmd
+
+import (
+	"context"
+	"io"
+
+	"github.com/spf13/cobra"
+
+	"github.com/treenode/treenode/client"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/completion"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/remote"
+)
+
+// consumerList is what lists of consumers are as JSON.
+type consumerList struct {
+	Consumers []remote.NamedConsumer `json:"consumers"`
+}
+
+func claimListing() *cobra.Command {
+	var uuids bool
+	var filter client.ConsumerFilter
+	var limit int
+	cmd := &cobra.Command{
+		Use:   "list [PROVIDER]",
+		Short: "List who has claimed what, from all providers or from some",
+		Long: "List who has claimed what: from all providers, from one, or with --below from one and all below it.\n" +
+			"\"treenode usage\" with the same flags sums it.",
+		Example:           "  treenode claim list\n  treenode claim list node1_NUMA0\n  treenode claim list --below rack-3 --class PGPU\n  treenode claim list --project web",
+		Args:              cobra.MaximumNArgs(1),
+		ValidArgsFunction: completion.OneProvider,
+		RunE: remote.Run(func(ctx context.Context, s *remote.Session, args []string) error {
+			if len(args) == 1 {
+				filter.Provider = args[0]
+			}
+			if filter.Provider != "" && filter.Below != "" {
+				return cmdutil.Usagef("%s and --below were given: one of them is needed", filter.Provider)
+			}
+			if limit < 0 {
+				return cmdutil.Usagef("limit: %d is negative", limit)
+			}
+			if err := s.ResolveTermsIn(ctx, &filter); err != nil {
+				return err
+			}
+			list, more, err := s.ListConsumers(ctx, filter, limit)
+			own, known, ok := ownHolds(ctx, s, filter, err)
+			if ok {
+				list, more = own, limit > 0 && len(own) > limit
+				if more {
+					list = own[:limit]
+				}
+			} else if err != nil {
+				return err
+			}
+			var providers []string
+			for _, c := range list {
+				providers = append(providers, remote.ProvidersOf(c)...)
+			}
+			if len(list) == 0 && filter.Provider != "" && s.Format == "table" { // a rack's hosts are meant
+				filter.Provider, filter.Below = "", filter.Provider
+				if list, more, err = s.ListConsumers(ctx, filter, limit); err != nil {
+					return err
+				}
+				for _, c := range list {
+					providers = append(providers, remote.ProvidersOf(c)...)
+				}
+			}
+			names := known
+			if names == nil {
+				names = s.LookupNames(ctx, nil, providers...)
+			}
+			shown := consumerList{make([]remote.NamedConsumer, len(list))}
+			for i, c := range list {
+				shown.Consumers[i] = names.WithNames(c)
+			}
+			return s.Show(shown, func(out io.Writer) error {
+				if err := remote.PrintClaims(out, list, names, filter, uuids); err != nil {
+					return err
+				}
+				if !more {
+					return nil
+				}
+				_, err := io.WriteString(out, "\nThere are more; --limit shows them.\n")
+				return err
+			})
+		}),
+	}
+	f := cmd.Flags()
+	ownerFilter(f, &filter.Project, &filter.User, &filter.Type, &filter.ResourceClass, &filter.Below)
+	f.IntVar(&limit, "limit", 0, "most consumers to show (default: all)")
+	remote.AddUUIDsFlag(cmd, &uuids)
+	return cmd
+}

@@ -1,0 +1,2 @@
+// Package claimcmd implements the claim, usage and limit commands.
+package claimcmd

@@ -1,0 +1,102 @@
+package claimcmd
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/google/uuid"
+	"github.com/spf13/cobra"
+
+	"github.com/treenode/treenode/client"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/remote"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/render"
+	"github.com/treenode/treenode/transport/wire"
+)
+
+// forFlag is when a claim ends.
+func forFlag(cmd *cobra.Command, end *time.Duration, otherwise string) {
+	cmd.Flags().DurationVar(end, "for", 0, "when the claim ends by itself, from now on: 4h, 90m, 7d (default: "+otherwise+")")
+}
+
+// secondsOf returns --for in whole seconds, or 0 if it was not given.
+func secondsOf(cmd *cobra.Command, end time.Duration) (int64, error) {
+	if !cmd.Flags().Changed("for") {
+		return 0, nil
+	}
+	seconds := int64((end + time.Second - 1) / time.Second)
+	if end <= 0 || seconds > wire.ForSecondsMax {
+		return 0, cmdutil.Usagef("for: %s is not from 1 second to 10 years", render.Duration(end))
+	}
+	return seconds, nil
+}
+
+func claimExtend() *cobra.Command {
+	var end time.Duration
+	cmd := &cobra.Command{
+		Use:   "extend CONSUMER --for 2h",
+		Short: "Change when a claim ends by itself",
+		Long: "Change when a claim ends by itself. The new end counts from now on, and may be earlier than the old one.\n" +
+			"For the claim of a job under \"treenode run\", this sets when the job is stopped.\n" +
+			"A claim without an end gets none: somebody relies on it.",
+		Example: "  treenode claim extend eva-notebook --for 2h",
+		Args:    cobra.ExactArgs(1),
+		RunE: remote.Run(func(ctx context.Context, s *remote.Session, args []string) error {
+			seconds, err := secondsOf(s.Cmd, end)
+			if err != nil {
+				return err
+			}
+			if seconds == 0 {
+				return cmdutil.Usagef("--for is missing: how long the claim lasts from now on, such as 2h")
+			}
+			consumer, err := consumerUUID(ctx, s, args[0])
+			if err != nil {
+				return err
+			}
+			s.RetryCommand = []string{"treenode", "claim", "extend", consumer, "--for", render.Duration(end)}
+			// A running job keeps its lease. If the store rejects the read, the write says why.
+			hold, _, err := s.HoldOf(ctx, consumer, "")
+			if err != nil && !client.IsRejected(err) {
+				return err
+			}
+			result, err := s.ExtendHold(ctx, consumer, wire.HoldRequest{ForSeconds: seconds, LeaseSeconds: hold.LeaseSeconds})
+			if refused, ok := errors.AsType[*client.Error](err); ok && refused.Code == wire.CodeInvalid && hold.LeaseSeconds != 0 {
+				refused.Field, refused.Message = "", "the end of a running job can be moved once all members of the cluster are upgraded"
+			}
+			return s.ShowResult(result, err)
+		}),
+	}
+	forFlag(cmd, &end, "it is needed")
+	return remote.AddMutationFlags(cmd)
+}
+
+// consumerUUID is the UUID of a consumer that is given by that or by its name. A change
+// always goes by the UUID: the name may be another's when it is tried again.
+func consumerUUID(ctx context.Context, s *remote.Session, ref string) (string, error) {
+	if _, err := uuid.Parse(ref); err == nil {
+		return ref, nil
+	}
+	found, _, err := s.LookupConsumer(ctx, ref)
+	s.Names[found.UUID] = ref
+	return found.UUID, err
+}
+
+// ownHolds are the claims that members of a project may see, in place of a list that is refused
+// to them. It is false where they may see none, or ask for more than whose the claims are.
+func ownHolds(ctx context.Context, s *remote.Session, filter client.ConsumerFilter, refused error) ([]wire.Consumer, remote.NameIndex, bool) {
+	if client.CodeOf(refused) != wire.CodeForbidden || filter != (client.ConsumerFilter{Project: filter.Project, User: filter.User}) {
+		return nil, nil, false
+	}
+	list, names := []wire.Consumer{}, remote.NameIndex{}
+	for h, err := range s.Holds(ctx, client.HoldQuery{Project: filter.Project, User: filter.User}) {
+		if err != nil {
+			return nil, nil, false
+		}
+		list = append(list, remote.ConsumerWithHold(h))
+		for _, a := range h.Allocations {
+			names[a.Provider] = a.Name
+		}
+	}
+	return list, names, true
+}

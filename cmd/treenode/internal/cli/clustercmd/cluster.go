@@ -1,0 +1,220 @@
+package clustercmd
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/remote"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/render"
+	"github.com/treenode/treenode/transport/wire"
+)
+
+// behindFrom is how many entries a member that works may lack: what is on its way.
+const behindFrom = 1000
+
+// NewCluster returns the "cluster" command.
+func NewCluster() *cobra.Command {
+	return remote.AddFlags(cmdutil.Group(&cobra.Command{
+		Use:     "cluster",
+		Short:   "Look at the cluster and change its members",
+		Example: "  treenode cluster status\n  treenode cluster remove n3",
+	}, clusterStatus(), clusterMembers(), clusterAdd(), clusterRemove(), clusterTransfer(), clusterToken(), clusterDigest(), clusterLogLevel()))
+}
+
+func clusterStatus() *cobra.Command {
+	return &cobra.Command{
+		Use:   "status",
+		Short: "Show who leads, and every member: who is down, behind or in trouble, and why",
+		Long: "Show the leader, and for each member whether it is down, behind or in trouble, and why. One node is\n" +
+			"asked, and asks the others.",
+		Example: "  treenode cluster status\n  treenode cluster status --endpoint 10.0.0.2:8778 -o json",
+		Args:    cobra.NoArgs,
+		RunE: remote.Run(func(ctx context.Context, s *remote.Session, _ []string) error {
+			// A node that is down, or has not joined, knows no members, but what is wrong with it:
+			// it is shown only if no other endpoint knows more.
+			all := askEndpoints(ctx, s)
+			at, asked, unknown := fetchMembers(ctx, s, all)
+			c, err := s.Cluster(at)
+			if err != nil {
+				return err
+			}
+			c.Members, c.Findings = asked.Members, asked.Findings
+			return s.Show(c, func(out io.Writer) error {
+				pairs := [][]string{
+					{"cluster", c.ClusterID}, {"node", c.NodeID}, {"state", c.State}, {"leader", render.OrDash(c.LeaderID)}, {"leader's api", render.OrDash(c.LeaderAPI)},
+					{"term", render.Number(c.Term)}, {"commit", render.Number(c.Commit)}, {"applied", render.Number(c.Applied)},
+				}
+				if c.Trouble != "" {
+					pairs = append(pairs, []string{"trouble", c.Trouble}, []string{"failures in a row", render.Number(uint64(max(0, c.Failures)))})
+				}
+				for _, o := range c.OtherClusters {
+					pairs = append(pairs, []string{"other cluster", o.ClusterID + " at " + o.Peer + ", where --join leads; this one goes on by itself"})
+				}
+				if e := c.Encryption; e != nil {
+					pairs = append(pairs, []string{"encrypts with", render.OrDash(e.Active)}, []string{"keys in use", render.OrDash(strings.Join(e.InUse, ", "))})
+					if e.Plain {
+						pairs = append(pairs, []string{"", "some of what it has is not encrypted yet"})
+					}
+				}
+				if unknown != nil {
+					pairs = append(pairs, []string{"members", "not known: " + unknown.Error()})
+				}
+				if err := render.Pairs(out, pairs); err != nil || unknown != nil {
+					return err
+				}
+				if _, err := io.WriteString(out, "\n"); err != nil {
+					return err
+				}
+				var rows [][]string
+				for _, m := range c.Members {
+					rows = append(rows, []string{m.ID, roleOf(m), render.OrDash(m.Version), conditionOf(m, asked.Commit, asked.Findings...)})
+				}
+				if err := render.Table(out, []string{"member", "role", "version", "condition"}, rows); err != nil {
+					return err
+				}
+				return printWrong(out, asked.Findings)
+			})
+		}),
+	}
+}
+
+// printWrong says what "treenode doctor" would call wrong, where something fails.
+func printWrong(out io.Writer, all []wire.Finding) error {
+	failed := 0
+	for _, f := range all {
+		if f.Verdict == failing {
+			failed++
+		}
+	}
+	if failed == 0 {
+		return nil
+	}
+	_, err := fmt.Fprintf(out, "\n%d of %d checks failed. What to do: treenode doctor\n", failed, len(all))
+	return err
+}
+
+func roleOf(m wire.Member) string {
+	if m.Leader {
+		return "leader"
+	}
+	return m.Role
+}
+
+// conditionOf says how a member is, worst first. Findings may have more of it that fails.
+func conditionOf(m wire.Member, commit uint64, findings ...wire.Finding) string {
+	var said []string
+	if !m.Healthy {
+		said = append(said, "no answer from "+m.Peer+": "+m.Error)
+	}
+	if m.Trouble != "" {
+		said = append(said, m.Trouble)
+	}
+	if m.Healthy && m.Applied+behindFrom < commit {
+		said = append(said, render.Number(commit-m.Applied)+" entries behind")
+	}
+	for _, f := range findings {
+		told := f.Check == "certificate" && m.Trouble != ""
+		if f.About == m.ID && f.Verdict == failing && f.Check != "member" && !told {
+			said = append(said, f.Check+": "+f.Found)
+		}
+	}
+	if len(said) == 0 {
+		return "ok"
+	}
+	return strings.Join(said, "; ")
+}
+
+func clusterMembers() *cobra.Command {
+	return &cobra.Command{
+		Use:     "members",
+		Short:   "List the members, and whether they are healthy",
+		Example: "  treenode cluster members",
+		Args:    cobra.NoArgs,
+		RunE: remote.Run(func(ctx context.Context, s *remote.Session, _ []string) error {
+			c, err := s.Members(ctx)
+			if err != nil {
+				return err
+			}
+			return s.Show(c, func(out io.Writer) error {
+				var rows [][]string
+				for _, m := range c.Members {
+					role, health := m.Role, "healthy"
+					if m.Leader {
+						role = "leader"
+					}
+					if !m.Healthy {
+						health = "no answer"
+						if m.Error != "" {
+							health += ": " + m.Error
+						}
+					}
+					rows = append(rows, []string{m.ID, role, render.Number(m.Applied), render.OrDash(m.API), m.Peer, m.RaftID, render.OrDash(m.Version), health})
+				}
+				return render.Table(out, []string{"id", "role", "applied", "api", "peer", "raft id", "version", "health"}, rows, "peer", "raft id")
+			})
+		}),
+	}
+}
+
+func clusterAdd() *cobra.Command {
+	var m wire.AddMember
+	cmd := &cobra.Command{
+		Use:   "add RAFT-ID PEER",
+		Short: "Take a node into the cluster",
+		Long: "Take a node into the cluster, first without a vote, and with one once it has caught up. RAFT-ID is\n" +
+			"node@instance, as \"treenode inspect\" shows it for its data directory; PEER is host:port of its peer port.\n" +
+			"Nodes started with --join do this by themselves.",
+		Example: "  treenode cluster add n4@0190d5b0 10.0.0.4:8779\n  treenode cluster add n4@0190d5b0 10.0.0.4:8779 --nonvoter",
+		Args:    cobra.ExactArgs(2),
+		RunE: remote.Run(func(ctx context.Context, s *remote.Session, args []string) error {
+			m.RaftID, m.Peer = args[0], args[1]
+			return administered(s, s.AddMember(ctx, m), "added %s", args[0])
+		}),
+	}
+	cmd.Flags().BoolVar(&m.NonVoter, "nonvoter", false, "never give it a vote")
+	return cmd
+}
+
+func clusterRemove() *cobra.Command {
+	return &cobra.Command{
+		Use:     "remove ID",
+		Short:   "Remove a node, by its node id or Raft id",
+		Example: "  treenode cluster remove n3",
+		Args:    cobra.ExactArgs(1),
+		RunE: remote.Run(func(ctx context.Context, s *remote.Session, args []string) error {
+			return administered(s, s.RemoveMember(ctx, args[0]), "removed %s", args[0])
+		}),
+	}
+}
+
+func clusterTransfer() *cobra.Command {
+	return &cobra.Command{
+		Use:     "transfer [ID]",
+		Short:   "Hand leadership to another member",
+		Example: "  treenode cluster transfer\n  treenode cluster transfer n2",
+		Args:    cobra.MaximumNArgs(1),
+		RunE: remote.Run(func(ctx context.Context, s *remote.Session, args []string) error {
+			to := ""
+			if len(args) == 1 {
+				to = args[0]
+			}
+			return administered(s, s.TransferLeadership(ctx, to), "handed leadership over")
+		}),
+	}
+}
+
+// administered prints what a change of the cluster did.
+func administered(s *remote.Session, err error, format string, args ...any) error {
+	if err != nil {
+		return err
+	}
+	text := fmt.Sprintf(format, args...)
+	return s.Show(struct {
+		Done string `json:"done"`
+	}{text}, func(out io.Writer) error { return render.Names(out, []string{text}) })
+}

@@ -1,0 +1,88 @@
+package clustercmd
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/remote"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/render"
+)
+
+func clusterToken() *cobra.Command {
+	return cmdutil.Group(&cobra.Command{
+		Use:     "token",
+		Short:   "Make, list and revoke the tokens with which new nodes join",
+		Example: "  treenode cluster token new --node n4\n  treenode cluster token list",
+	}, clusterTokenMake(), clusterTokenList(), clusterTokenRevoke())
+}
+
+func clusterTokenMake() *cobra.Command {
+	var node string
+	var life time.Duration
+	cmd := &cobra.Command{
+		Use:   "new",
+		Short: "Make a token that lets one new node join",
+		Long: "Make a token that admits one new node, and print it; it can't be shown again. Start the new node\n" +
+			"with --join and --join-token-file.",
+		Example: "  treenode cluster token new --node n4 | install -m 0600 /dev/stdin n4.token\n" +
+			"  treenode cluster token new --expires 10m -o json",
+		Args: cobra.NoArgs,
+		RunE: remote.Run(func(ctx context.Context, s *remote.Session, _ []string) error {
+			made, err := s.MakeJoinToken(ctx, node, life)
+			if err != nil {
+				return err
+			}
+			return s.Show(made, func(out io.Writer) error {
+				fmt.Fprintf(s.Cmd.ErrOrStderr(), "join token %s, until %s\n", made.ID, made.Expires.Format(time.RFC3339))
+				_, err := fmt.Fprintln(out, made.Token)
+				return err
+			})
+		}),
+	}
+	cmd.Flags().StringVar(&node, "node", "", "only this node may use it")
+	cmd.Flags().DurationVar(&life, "expires", time.Hour, "how long it is valid, from a minute to 30 days")
+	return cmd
+}
+
+func clusterTokenList() *cobra.Command {
+	return &cobra.Command{
+		Use:     "list",
+		Short:   "List the tokens, used and expired ones for a week",
+		Example: "  treenode cluster token list",
+		Args:    cobra.NoArgs,
+		RunE: remote.Run(func(ctx context.Context, s *remote.Session, _ []string) error {
+			list, err := s.JoinTokens(ctx)
+			if err != nil {
+				return err
+			}
+			return s.Show(list, func(out io.Writer) error {
+				var rows [][]string
+				for _, t := range list.Tokens {
+					used := ""
+					if t.Used != nil {
+						used = t.UsedBy + ", " + t.Used.Format(time.RFC3339)
+					}
+					rows = append(rows, []string{t.ID, render.OrDash(t.Node), render.OrDash(t.By), t.Made.Format(time.RFC3339), t.Expires.Format(time.RFC3339), render.OrDash(used)})
+				}
+				return render.Table(out, []string{"id", "for node", "made by", "made", "expires", "used by"}, rows, "made by", "made")
+			})
+		}),
+	}
+}
+
+func clusterTokenRevoke() *cobra.Command {
+	return &cobra.Command{
+		Use:     "revoke ID",
+		Short:   "Revoke a token; a node that has joined with it stays",
+		Example: "  treenode cluster token revoke 0123456789abcdef",
+		Args:    cobra.ExactArgs(1),
+		RunE: remote.Run(func(ctx context.Context, s *remote.Session, args []string) error {
+			return administered(s, s.RevokeJoinToken(ctx, args[0]), "revoked %s", args[0])
+		}),
+	}
+}

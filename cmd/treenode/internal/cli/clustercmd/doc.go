@@ -1,0 +1,3 @@
+// Package clustercmd implements the commands that operate a running cluster: cluster,
+// health, top and doctor.
+package clustercmd

@@ -1,0 +1,79 @@
+package clustercmd
+
+import (
+	"context"
+	"crypto/tls"
+	"crypto/x509"
+	"errors"
+	"net"
+	"net/http"
+	"net/url"
+
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/remote"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/render"
+	"github.com/treenode/treenode/cmd/treenode/internal/migrate"
+)
+
+// examineNames looks for hosts whose names people, and databases that don't mind
+// case, take for one.
+func examineNames(ctx context.Context, s *remote.Session, f *findings) {
+	ask, cancel := context.WithTimeout(ctx, 3*doctorAsk)
+	defer cancel()
+	var names []string
+	for p, err := range s.Roots(ask) {
+		if err != nil {
+			f.Bad(warning, "names", "", "not all names were read: "+err.Error(), "try again when less is asked of the cluster")
+			return
+		}
+		names = append(names, p.Name)
+	}
+	alike := migrate.Alike(names)
+	for _, group := range alike {
+		f.Bad(warning, "names", group[0], "differ in letters' case or blanks only: "+render.QuotedList(group),
+			"see which of them is the host's (treenode provider show), and remove or rename the other")
+	}
+	if len(alike) == 0 {
+		f.OK("names", "", "no two names are alike, of %s", render.Count(int64(len(names)), "tree"))
+	}
+}
+
+// byServiceName is an HTTP client that takes a node's certificate where it is for
+// the node's own address or, as behind a balancer, for a name that clients use.
+func byServiceName(config *tls.Config, endpoints []string) *http.Client {
+	if config == nil {
+		config = &tls.Config{MinVersion: tls.VersionTLS12}
+	}
+	var names []string
+	for _, e := range endpoints {
+		if u, err := url.Parse(e); err == nil && u.Hostname() != "" {
+			names = append(names, u.Hostname())
+		}
+	}
+	dial := func(ctx context.Context, network, address string) (net.Conn, error) {
+		host, _, err := net.SplitHostPort(address)
+		if err != nil {
+			return nil, err
+		}
+		var first error
+		for _, name := range append([]string{host}, names...) {
+			named := config.Clone()
+			named.ServerName = name
+			conn, err := (&tls.Dialer{Config: named}).DialContext(ctx, network, address)
+			if err == nil {
+				return conn, nil
+			}
+			if first == nil {
+				first = err
+			}
+			var otherName x509.HostnameError
+			if !errors.As(err, &otherName) {
+				break
+			}
+		}
+		return nil, first
+	}
+	return &http.Client{
+		Transport:     &http.Transport{DialTLSContext: dial, Proxy: http.ProxyFromEnvironment, TLSClientConfig: config},
+		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
+	}
+}

@@ -1,0 +1,84 @@
+package clustercmd
+
+import (
+	"errors"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/treenode/treenode/transport/diagnosis"
+	"github.com/treenode/treenode/transport/wire"
+)
+
+func TestDoctorOfADirectory(t *testing.T) {
+	dir := filepath.Join(t.TempDir(), "data")
+	look := func() map[string]string {
+		var f diagnosis.Findings
+		examineDirectory(dir, &f)
+		worst := map[string]string{}
+		for _, one := range f {
+			worst[one.Check] = one.Verdict
+		}
+		return worst
+	}
+	if worst := look(); worst["directory"] != wire.FindingFail {
+		t.Errorf("none: %v", worst)
+	}
+	if err := os.Mkdir(dir, 0o700); err != nil {
+		t.Fatal(err)
+	}
+	if worst := look(); worst["directory"] != wire.FindingOK || worst["disk"] == "" || worst["room"] == "" || len(worst) != 3 {
+		t.Errorf("a new one: %v", worst)
+	}
+	left, err := os.ReadDir(dir)
+	if err != nil || len(left) > 0 {
+		t.Errorf("it left %v, %v", left, err)
+	}
+	if err := os.Chmod(dir, 0o755); err != nil { //nolint:gosec // what the doctor has to find
+		t.Fatal(err)
+	}
+	for _, note := range []string{"diverged.json", "damaged-20260101T000000Z-1"} {
+		if err := os.WriteFile(filepath.Join(dir, note), nil, 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if worst := look(); worst["directory"] != wire.FindingWarn || worst["divergence"] != wire.FindingFail || worst["damage"] != wire.FindingWarn {
+		t.Errorf("%v", worst)
+	}
+}
+
+func TestHiddenNodeAdvice(t *testing.T) {
+	for said, want := range map[string]string{
+		notVerified + "x509: certificate has expired or is not yet valid: it is later; then the context ended": "renew its certificate",
+		notVerified + "x509: certificate signed by unknown authority":                                          "give --cacert",
+		`status 400 without an error of treenode's: "This port speaks HTTPS.\n"`:                               "give --cacert",
+		notTLS: "ask it at http://",
+	} {
+		if found, fix := hidden(errors.New(said)); found == "" || strings.Contains(found, "context") || !strings.Contains(fix, want) {
+			t.Errorf("%s: %q, %q, want %q", said, found, fix, want)
+		}
+	}
+}
+
+func TestConditionOfAMember(t *testing.T) {
+	for _, c := range []struct {
+		m    wire.Member
+		want string
+	}{
+		{wire.Member{Healthy: true, Applied: 5000}, "ok"},
+		{wire.Member{Healthy: true, Applied: 10}, "4990 entries behind"},
+		{wire.Member{Healthy: true, Applied: 5000, Trouble: "the disk is full"}, "the disk is full"},
+		{wire.Member{Peer: "n2:8779", Error: "connection refused"}, "no answer from n2:8779: connection refused"},
+	} {
+		if got := conditionOf(c.m, 5000); got != c.want {
+			t.Errorf("%+v: %q, want %q", c.m, got, c.want)
+		}
+	}
+	wrong := wire.Finding{Check: "clock", About: "n2", Verdict: wire.FindingFail, Found: "2h0m0s ahead of most clocks"}
+	for id, want := range map[string]string{"n1": "ok", "n2": "clock: 2h0m0s ahead of most clocks"} {
+		if got := conditionOf(wire.Member{ID: id, Healthy: true}, 0, wrong); got != want {
+			t.Errorf("%s: %q, want %q", id, got, want)
+		}
+	}
+}

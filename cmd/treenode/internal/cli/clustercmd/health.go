@@ -1,0 +1,84 @@
+package clustercmd
+
+import (
+	"context"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"net"
+	"net/url"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/remote"
+)
+
+const healthTimeout = 3 * time.Second
+
+// NewHealth returns the "health" command.
+func NewHealth() *cobra.Command {
+	var timeout time.Duration
+	cmd := &cobra.Command{
+		Use:   "health",
+		Short: "Check that one node is ready",
+		Long: "Ask one node, the first endpoint, whether it is ready: it knows a leader and has caught up. Exit\n" +
+			"code 0 means yes; 4 means no, with the reason. Use it for health checks of containers: with 127.0.0.1:PORT,\n" +
+			"it finds out by itself whether the node wants TLS.",
+		Example: "  treenode health\n  treenode health --endpoint http://10.0.0.1:8778\n" +
+			"  treenode health --endpoint https://10.0.0.1:8778 --cacert /etc/treenode/api-ca.crt",
+		Args: cobra.NoArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			endpoints, err := remote.Endpoints(cmd)
+			if err != nil {
+				return err
+			}
+			if timeout <= 0 {
+				return cmdutil.Usagef("timeout: %v is not above 0", timeout)
+			}
+			secure, err := remote.TLSConfig(cmd)
+			if err != nil {
+				return err
+			}
+			target := endpoints[0]
+			plain := !strings.Contains(target, "://") && secure == nil // or nobody said
+			if !strings.Contains(target, "://") {
+				target = remote.Scheme(secure) + "://" + target
+			}
+			u, err := url.Parse(target)
+			if err != nil || u.Host == "" || u.Scheme != "http" && u.Scheme != "https" {
+				return cmdutil.Usagef("endpoint: it is neither host:port nor a URL with http:// or https://")
+			}
+			ctx, cancel := context.WithTimeout(cmd.Context(), timeout)
+			defer cancel()
+			u = u.JoinPath("readyz")
+			err = remote.CheckReady(ctx, remote.HTTPClient(secure), u.String())
+			if ip := net.ParseIP(u.Hostname()); err != nil && plain && ip != nil && ip.IsLoopback() {
+				err = readyWithTLS(ctx, *u, err)
+			}
+			if err != nil {
+				return &cmdutil.CodeError{cmdutil.ExitNotApplied, err}
+			}
+			_, err = fmt.Fprintln(cmd.OutOrStdout(), "ready")
+			return err
+		},
+	}
+	cmd.Flags().StringSlice("endpoint", []string{remote.DefaultEndpoint}, "host:port or URL of the node (also $"+cmdutil.EndpointsVariable+")")
+	remote.AddTLSFlags(cmd)
+	cmd.Flags().DurationVar(&timeout, "timeout", healthTimeout, "how long to wait for the answer")
+	return cmd
+}
+
+// readyWithTLS asks a node of this machine that may want TLS: the health check of an image knows
+// neither that nor the authority. Nothing secret is told to whoever answers. Where nobody speaks
+// TLS there, the error is that of the plain request.
+func readyWithTLS(ctx context.Context, u url.URL, plain error) error {
+	u.Scheme = "https"
+	err := remote.CheckReady(ctx, remote.HTTPClient(&tls.Config{InsecureSkipVerify: true}), u.String()) //nolint:gosec // see above
+	if errors.As(err, new(*url.Error)) {
+		return plain
+	}
+	return err
+}

@@ -1,0 +1,53 @@
+package cmdutil
+
+import (
+	"os"
+
+	"github.com/spf13/pflag"
+
+	"github.com/treenode/treenode/cluster/atrest"
+	"github.com/treenode/treenode/cluster/input"
+)
+
+// KeysVariable holds encryption keys themselves. There is no flag for them: the
+// command line is for everybody to read.
+const KeysVariable = EnvPrefix + "ENCRYPTION_KEYS"
+
+const keyFileFlag = "encryption-key-file"
+
+// AddKeyFileFlag adds the flag that names the file of encryption keys.
+func AddKeyFileFlag(f *pflag.FlagSet, path *string) {
+	f.StringVar(path, keyFileFlag, "", "file of mode 0600 with the keys that the data directory is encrypted with, a line name:base64 for each, "+
+		"the active one first; "+KeysVariable+" may hold the same instead (default: nothing is encrypted)")
+}
+
+// KeysFromEnvironment are the keys in the environment, nil for none. What is
+// started from here does not inherit them.
+func KeysFromEnvironment(path string) (*atrest.Keys, error) {
+	text := input.Variable(os.Getenv(KeysVariable))
+	if text == "" {
+		return nil, nil //nolint:nilnil // none
+	}
+	if path != "" {
+		return nil, Usagef("%s: the keys are either in a file or in %s", keyFileFlag, KeysVariable)
+	}
+	if err := os.Unsetenv(KeysVariable); err != nil {
+		return nil, err
+	}
+	keys, err := atrest.Parse([]byte(text))
+	if err != nil {
+		return nil, Usagef("%s: %w", KeysVariable, err)
+	}
+	return keys, nil
+}
+
+// LoadKeys are the keys of a command that looks into a directory.
+func LoadKeys(path string) (*atrest.Keys, error) {
+	keys, err := KeysFromEnvironment(path)
+	if err == nil && path != "" {
+		if keys, err = atrest.ReadFile(path); err != nil {
+			err = Usagef("%s: %w", keyFileFlag, err)
+		}
+	}
+	return keys, err
+}

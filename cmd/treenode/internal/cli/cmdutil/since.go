@@ -1,0 +1,83 @@
+package cmdutil
+
+import (
+	"strings"
+	"time"
+
+	"github.com/treenode/treenode/cluster/input"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/render"
+)
+
+// SinceHelp is how --since is explained.
+const SinceHelp = "how long ago (90m, 24h, 7d), or a time (2026-01-31, \"2026-01-31 12:00\", 12:00), local unless it has a zone"
+
+// sinceAhead is how far a clock may be behind those of the nodes, whose times people copy.
+const sinceAhead = 5 * time.Minute
+
+// ParseRecent reads from when on records are wanted, and checks how many.
+func ParseRecent(since string, last int) (from time.Time, err error) {
+	now := time.Now()
+	if from, err = parseSince(since, now); err == nil {
+		err = come(from, now)
+	}
+	if err == nil && last < 0 {
+		err = Usagef("last: %d; it must not be negative", last)
+	}
+	return from, err
+}
+
+// parseSince reads a time or how long ago it is.
+func parseSince(text string, now time.Time) (time.Time, error) {
+	if text == "" {
+		return time.Time{}, nil
+	}
+	t, ok := timeOf(text, now)
+	if !ok {
+		return t, Usagef("since: %q is neither how long ago, such as 24h or 7d, nor a time, such as 2026-01-31, \"2026-01-31 12:00\" or 2026-01-31T12:00:00Z", text)
+	}
+	return t, nil
+}
+
+// come refuses a time that is still to come.
+func come(since, now time.Time) error {
+	if since.After(now.Add(sinceAhead)) {
+		return Usagef("since: %s is still to come; now it is %s", render.Timestamp(since), render.Timestamp(now))
+	}
+	return nil
+}
+
+func timeOf(text string, now time.Time) (t time.Time, ok bool) {
+	midnight := time.Date(now.Year(), now.Month(), now.Day(), 0, 0, 0, 0, now.Location())
+	switch text {
+	case "now":
+		return now, true
+	case "today":
+		return midnight, true
+	case "yesterday":
+		return midnight.AddDate(0, 0, -1), true
+	}
+	if ago, err := input.Duration(text); err == nil {
+		return now.Add(-ago), ago >= 0
+	}
+	for _, day := range []string{"2006-01-02T", "2006-01-02 "} {
+		for _, clock := range []string{"15:04:05", "15:04"} {
+			for _, zone := range []string{"", "Z07:00", " Z07:00", "Z0700", " Z0700"} {
+				if t, err := time.ParseInLocation(day+clock+zone, text, now.Location()); err == nil {
+					return t, true
+				}
+			}
+		}
+	}
+	if utc, named := strings.CutSuffix(text, " UTC"); named {
+		return timeOf(utc+"Z", now)
+	}
+	if t, err := time.ParseInLocation(time.DateOnly, text, now.Location()); err == nil {
+		return t, true
+	}
+	for _, clock := range []string{"15:04:05", "15:04"} {
+		if t, err := time.Parse(clock, text); err == nil {
+			return time.Date(now.Year(), now.Month(), now.Day(), t.Hour(), t.Minute(), t.Second(), 0, now.Location()), true
+		}
+	}
+	return time.Time{}, false
+}

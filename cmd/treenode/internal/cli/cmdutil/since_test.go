@@ -1,0 +1,37 @@
+package cmdutil
+
+import (
+	"strings"
+	"testing"
+	"time"
+)
+
+func TestSince(t *testing.T) {
+	zone := time.FixedZone("here", 2*3600)
+	now := time.Date(2026, 1, 31, 14, 30, 0, 0, zone)
+	for text, want := range map[string]string{
+		"24h": "2026-01-30T12:30:00Z", "90m": "2026-01-31T11:00:00Z", "1.5h": "2026-01-31T11:00:00Z", "0": "2026-01-31T12:30:00Z",
+		"2d": "2026-01-29T12:30:00Z", "1w": "2026-01-24T12:30:00Z", "1d12h": "2026-01-30T00:30:00Z",
+		"now": "2026-01-31T12:30:00Z", "today": "2026-01-30T22:00:00Z", "yesterday": "2026-01-29T22:00:00Z",
+		"2026-01-30": "2026-01-29T22:00:00Z", "2026-01-30 08:00": "2026-01-30T06:00:00Z", "2026-01-30T08:00:30": "2026-01-30T06:00:30Z",
+		"2026-01-30T08:00:00Z": "2026-01-30T08:00:00Z", "2026-01-30T08:00:00.5+01:00": "2026-01-30T07:00:00Z", "2026-01-30 08:00 +0100": "2026-01-30T07:00:00Z",
+		"2026-01-30 08:00:00Z": "2026-01-30T08:00:00Z", "2026-01-30 08:00 UTC": "2026-01-30T08:00:00Z", "08:15": "2026-01-31T06:15:00Z",
+		"2026-01-31T14:34:00+02:00": "2026-01-31T12:34:00Z", // by the clock of a node
+	} {
+		if have, err := parseSince(text, now); err != nil || have.UTC().Format(time.RFC3339) != want {
+			t.Errorf("%s: %v %v, want %s", text, have, err, want)
+		}
+	}
+	for text, want := range map[string]string{
+		"-24h": "how long ago", "10": "how long ago", "2026-13-01": "how long ago", "last week": "how long ago",
+		"2026-02-01": "still to come", "15:30": "still to come", "2026-01-31T14:30:00Z": "still to come",
+	} {
+		have, err := parseSince(text, now)
+		if err == nil {
+			err = come(have, now)
+		}
+		if err == nil || !strings.HasPrefix(err.Error(), "since: ") || !strings.Contains(err.Error(), want) {
+			t.Errorf("%s: %v %v, want %q", text, have, err, want)
+		}
+	}
+}

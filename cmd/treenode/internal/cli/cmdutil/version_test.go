@@ -1,0 +1,26 @@
+package cmdutil
+
+import (
+	"runtime/debug"
+	"testing"
+)
+
+func TestVersionOf(t *testing.T) {
+	checkout := &debug.BuildInfo{Main: debug.Module{Version: "v0.0.0-20261218000000-0123456789ab"}, Settings: []debug.BuildSetting{{Key: "vcs.revision", Value: "0123456789ab"}}}
+	for _, c := range []struct {
+		released string
+		info     *debug.BuildInfo
+		want     string
+	}{
+		{"1.2.3", checkout, "1.2.3"},
+		{"", checkout, versionDefault},
+		{"", &debug.BuildInfo{Main: debug.Module{Version: "(devel)"}}, versionDefault},
+		{"", &debug.BuildInfo{}, versionDefault},
+		{"", &debug.BuildInfo{Main: debug.Module{Version: "v0.0.0-20261218000000-0123456789ab"}}, versionDefault}, // go install …@main
+		{"", &debug.BuildInfo{Main: debug.Module{Version: "v1.4.0"}}, "1.4.0"},
+	} {
+		if got := versionOf(c.released, c.info); got != c.want {
+			t.Errorf("%+v: %s, want %s", c, got, c.want)
+		}
+	}
+}

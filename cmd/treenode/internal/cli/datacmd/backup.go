@@ -1,0 +1,197 @@
+package datacmd
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"sync/atomic"
+
+	"github.com/spf13/cobra"
+
+	"github.com/treenode/treenode/client"
+	"github.com/treenode/treenode/cluster/archive"
+	"github.com/treenode/treenode/cluster/wholefile"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/remote"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/render"
+)
+
+// standardStream stands for standard input or output where a file is named.
+const standardStream = "-"
+
+// BackupResult is what became of a backup.
+type BackupResult struct {
+	File string `json:"file"`
+	archive.Content
+}
+
+// NewBackup returns the "backup" command.
+func NewBackup() *cobra.Command {
+	var force bool
+	cmd := remote.AddFlags(&cobra.Command{
+		Use:   "backup FILE",
+		Short: "Write an archive of the whole state",
+		Long: "Write the whole state to a file, from any node, while clients write. The archive has every change\n" +
+			"that was acknowledged before the command began. If the cluster has no leader, --consistency stale\n" +
+			"takes what a node has.\n\n" +
+			"The file appears only when it is complete, checked and on disk, with mode 0600. An existing file\n" +
+			"stays, unless you say --force. With - the archive goes to standard output; don't use it if the\n" +
+			"command fails.\n\n" +
+			"An archive is not encrypted: pipe it through age or gpg before it leaves the machine. \"treenode\n" +
+			"inspect\" checks an archive, \"treenode restore\" makes a new cluster of it.",
+		Example: "  treenode backup /var/backups/monday.archive\n" +
+			"  treenode backup monday.archive --force -o json\n" +
+			"  treenode backup - | age -r age1... > monday.archive.age\n" +
+			"  treenode backup --consistency stale --endpoint 10.0.0.2:8778 rescue.archive",
+		Args: cobra.ExactArgs(1),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			s, err := remote.Connect(cmd)
+			if err != nil {
+				return err
+			}
+			defer s.Close()
+			if args[0] == standardStream {
+				return backupToStream(cmd.Context(), s)
+			}
+			return backupToFile(cmd.Context(), s, args[0], force)
+		},
+	})
+	cmd.Flags().BoolVar(&force, "force", false, "replace a file that exists")
+	return cmd
+}
+
+func backupToStream(ctx context.Context, s *remote.Session) error {
+	out := s.Cmd.OutOrStdout()
+	if render.IsTerminal(out) {
+		return cmdutil.Usagef("an archive is not for a terminal: name a file, or pipe it on")
+	}
+	c, err := receive(ctx, s, out)
+	if err != nil {
+		return err
+	}
+	s.Cmd.SetOut(s.Cmd.ErrOrStderr())
+	return showArchive(s, BackupResult{standardStream, c})
+}
+
+// backupToFile has the file there when the archive is whole and on disk, or not
+// at all.
+func backupToFile(ctx context.Context, s *remote.Session, path string, force bool) (err error) {
+	if err := mayWrite(path, force); err != nil {
+		return err
+	}
+	f, err := wholefile.Begin(path)
+	if err != nil {
+		return cmdutil.Usagef("%w", err)
+	}
+	defer func() { err = errors.Join(err, f.Drop()) }()
+	c, err := receive(ctx, s, f)
+	if err != nil {
+		return err
+	}
+	if err := f.Sync(); err != nil {
+		return fmt.Errorf("writing %s: %w", path, err)
+	}
+	if err := mayWrite(path, force); err != nil { // somebody may have been faster
+		return err
+	}
+	if err := f.Place(); err != nil {
+		return fmt.Errorf("writing %s: %w", path, err)
+	}
+	return showArchive(s, BackupResult{path, c})
+}
+
+// mayWrite refuses to replace a file unless told to.
+func mayWrite(path string, force bool) error {
+	info, err := os.Lstat(path)
+	switch {
+	case errors.Is(err, fs.ErrNotExist):
+		return nil
+	case err != nil:
+		return cmdutil.Usagef("%w", err)
+	case info.Mode().IsRegular() && force:
+		return nil
+	case info.Mode().IsRegular():
+		return cmdutil.Usagef("%s exists: choose another name, or say --force to replace it", path)
+	}
+	return cmdutil.Usagef("%s is not a regular file", path)
+}
+
+// receive writes an archive, and checks its sums as it comes.
+func receive(ctx context.Context, s *remote.Session, to io.Writer) (archive.Content, error) {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	var bytes atomic.Int64
+	quiet := render.ProgressFunc(s.Cmd.ErrOrStderr(), func() string { return "receiving: " + sizeText(bytes.Load()) })
+	defer quiet()
+	from, into := io.Pipe()
+	received := make(chan error, 1)
+	go func() {
+		err := s.Backup(ctx, into)
+		_ = into.CloseWithError(err) // never fails
+		received <- err
+	}()
+	kept := &keeper{to: to, bytes: &bytes}
+	c, err := archive.Verify(io.TeeReader(from, kept))
+	_ = from.CloseWithError(errors.New("no more is wanted")) // never fails
+	failed := <-received
+	var refused *client.Error
+	switch {
+	case kept.err != nil:
+		return c, fmt.Errorf("writing the archive: %w", kept.err)
+	case errors.As(failed, &refused) && errors.Is(err, failed):
+		return c, s.ExplainError(failed)
+	case errors.Is(err, archive.ErrDamaged), errors.Is(err, archive.ErrVersion):
+		return c, fmt.Errorf("what the node sent: %w", err)
+	}
+	return c, err
+}
+
+// keeper counts what it writes, and keeps why it could not.
+type keeper struct {
+	to    io.Writer
+	bytes *atomic.Int64
+	err   error
+}
+
+// Write implements io.Writer.
+func (k *keeper) Write(b []byte) (int, error) {
+	n, err := k.to.Write(b)
+	k.bytes.Add(int64(n))
+	if err != nil {
+		k.err = err
+	}
+	return n, err
+}
+
+func showArchive(s *remote.Session, a BackupResult) error {
+	return s.Show(a, func(out io.Writer) error { return render.Pairs(out, a.pairs()) })
+}
+
+func (a BackupResult) pairs() [][]string {
+	return [][]string{
+		{"archive", a.File},
+		{"size", fmt.Sprintf("%s (%d bytes), sums fit", sizeText(a.Bytes), a.Bytes)},
+		{"cluster", render.OrDash(a.ClusterID)},
+		{"taken", fmt.Sprintf("%s by node %s, %s", a.Time.Format("2006-01-02T15:04:05Z07:00"), render.OrDash(a.NodeID), render.OrDash(a.Consistency))},
+		{"state", fmt.Sprintf("index %d, term %d, revision %d", a.Index, a.Term, a.Revision)},
+		{"", "digest " + a.Digest},
+		{"", fmt.Sprintf("%d providers, %d consumers", a.Providers, a.Consumers)},
+	}
+}
+
+// sizeText is a size for people.
+func sizeText(bytes int64) string {
+	const kib = 1 << 10
+	units := []string{"KiB", "MiB", "GiB", "TiB"}
+	if bytes < kib {
+		return fmt.Sprintf("%d bytes", bytes)
+	}
+	size, unit := float64(bytes)/kib, 0
+	for size >= kib && unit < len(units)-1 {
+		size, unit = size/kib, unit+1
+	}
+	return fmt.Sprintf("%.1f %s", size, units[unit])
+}

@@ -1,0 +1,3 @@
+// Package datacmd implements the commands for backups and data directories: backup,
+// restore, recover, trust and inspect.
+package datacmd

@@ -1,0 +1,277 @@
+package datacmd
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"math"
+	"strconv"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/treenode/treenode/cluster"
+	"github.com/treenode/treenode/cluster/atrest"
+	"github.com/treenode/treenode/cluster/logstore"
+	"github.com/treenode/treenode/cluster/offline"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/remote"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/render"
+)
+
+var (
+	errParted       = errors.New("the directories differ")
+	errContradicted = errors.New("the directory contradicts itself")
+	errViolated     = errors.New("the state breaks an invariant")
+	errDamaged      = errors.New("the directory is damaged")
+)
+
+// NewInspect returns the "inspect" command.
+func NewInspect() *cobra.Command {
+	var entries, keyFile string
+	cmd := &cobra.Command{
+		Use:   "inspect DIR|ARCHIVE [DIR2]",
+		Short: "Look into a stopped node's data directory, or into an archive",
+		Long: "Look into the data directory of a stopped node, compare two, or check an archive (- is standard\n" +
+			"input). Nothing is changed. The log is read from a copy, which needs its size in $TMPDIR.\n\n" +
+			"Raft does not record how far the log is committed: entries after \"committed at least\" may not be. A\n" +
+			"\"contradiction\" is a snapshot or checkpoint that the log does not lead to: the state was changed\n" +
+			"outside of the log, or by another program.\n\n" +
+			"With two directories, the first difference is shown. Entries that differ after \"committed at least\"\n" +
+			"are normal: a leader that loses its majority leaves such. If nothing differs although a node halted,\n" +
+			"suspect its memory.\n\n" +
+			"For encrypted directories, put the keys of both nodes into one file.\n\n" +
+			"Exit codes: 0 intact, or both the same; 1 they differ, or a directory contradicts itself; 2 wrong\n" +
+			"usage, or a directory in use; 3 damaged.",
+		Example: "  treenode inspect /var/lib/treenode\n" +
+			"  treenode inspect /var/lib/treenode -o json\n" +
+			"  treenode inspect /var/lib/treenode --entries 100:120\n" +
+			"  treenode inspect n1/data n2/data      # where do they part?\n" +
+			"  treenode inspect monday.archive",
+		Args: cobra.RangeArgs(1, 2),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			format, err := cmdutil.OneOf(cmd, "output", remote.Formats)
+			if err != nil {
+				return err
+			}
+			s := &remote.Session{Cmd: cmd, Format: format, StopProgress: func() {}}
+			if args[0] == standardStream || isFile(args[0]) {
+				if entries != "" || len(args) == 2 {
+					return cmdutil.Usagef("%s is not a directory: an archive is inspected alone, and has no entries", args[0])
+				}
+				return inspectArchive(s, args[0])
+			}
+			keys, err := cmdutil.LoadKeys(keyFile)
+			if err != nil {
+				return err
+			}
+			switch {
+			case entries != "" && len(args) == 2:
+				return cmdutil.Usagef("entries: only one directory can be given with it")
+			case entries != "":
+				return inspecting(args[0], keys, func(d *offline.Directory) error { return listEntries(s, d, entries) })
+			case len(args) == 2:
+				return inspecting(args[0], keys, func(a *offline.Directory) error {
+					return inspecting(args[1], keys, func(b *offline.Directory) error { return compareDirectories(s, a, b) })
+				})
+			}
+			return inspecting(args[0], keys, func(d *offline.Directory) error { return inspectDirectory(s, d) })
+		},
+	}
+	f := cmd.Flags()
+	cmdutil.AddKeyFileFlag(f, &keyFile)
+	f.StringVar(&entries, "entries", "", "list the log's entries FROM:TO, both included; either may be left out")
+	f.StringP("output", "o", remote.Formats[0], strings.Join(remote.Formats, ", "))
+	cmdutil.CompleteFlag(cmd, "output", remote.Formats...)
+	return cmd
+}
+
+// inspecting opens a directory for f and gives errors their exit codes.
+func inspecting(path string, keys *atrest.Keys, f func(*offline.Directory) error) error {
+	d, err := offline.OpenDirectory(path, keys)
+	if errors.Is(err, logstore.ErrLocked) {
+		return cmdutil.Usagef("%s is in use: stop the node first", path)
+	}
+	if err == nil {
+		err = f(d)
+		err = errors.Join(err, d.Close())
+	}
+	return offlineError(err)
+}
+
+func inspectDirectory(s *remote.Session, d *offline.Directory) error {
+	r := d.Report()
+	if err := s.Show(r, func(out io.Writer) error { return printDirectory(out, r) }); err != nil {
+		return err
+	}
+	return verdictOn(r)
+}
+
+// verdictOn is the error, and with it the exit code, for what a directory holds.
+func verdictOn(r offline.DirectoryReport) error {
+	switch {
+	case len(r.Damage) > 0:
+		return &cmdutil.CodeError{cmdutil.ExitCorrupt, errDamaged}
+	case len(r.Contradictions) > 0:
+		return &cmdutil.CodeError{cmdutil.ExitFailure, errContradicted}
+	case r.State != nil && r.State.Violation != "":
+		return &cmdutil.CodeError{cmdutil.ExitFailure, errViolated}
+	}
+	return nil
+}
+
+func printDirectory(out io.Writer, r offline.DirectoryReport) error {
+	log := "empty"
+	if r.Last > 0 {
+		log = fmt.Sprintf("entries %d to %d (last of term %d), %s", r.First, r.Last, r.LastTerm, r.RaftLog)
+	}
+	pairs := [][]string{
+		{"directory", r.Path}, {"node", r.NodeID + " (" + r.RaftID + ")"}, {"cluster", render.OrDash(r.ClusterID)},
+		{"term", render.Number(r.Term)}, {"vote", render.OrDash(voteOf(r))}, {"log", log}, {"committed at least", render.Number(r.Committed)},
+	}
+	if len(r.Keys) > 0 {
+		pairs = append(pairs, []string{"encrypted with", keysOf(r)})
+	}
+	for i, m := range r.Members {
+		role := "voter"
+		if !m.Voter {
+			role = "nonvoter"
+		}
+		pairs = append(pairs, []string{render.FirstLabel(i, "members", "(index %d)", r.MembersIndex), fmt.Sprintf("%s at %s, %s", m.RaftID, m.Peer, role)})
+	}
+	for i, p := range r.Snapshots {
+		what := fmt.Sprintf("%s: index %d, term %d, %d bytes, sums fit, digest %v", p.ID, p.Index, p.Term, p.Bytes, p.Digest)
+		if p.Error != "" {
+			what = fmt.Sprintf("%s: index %d: NOT WHOLE: %s", p.ID, p.Index, p.Error)
+		}
+		pairs = append(pairs, []string{render.FirstLabel(i, "snapshots", ""), what})
+	}
+	if n := len(r.Checkpoints); n > 0 {
+		c := r.Checkpoints[n-1]
+		fits := "not compared"
+		if c.Own != (cluster.Digest{}) {
+			fits = "the entries lead to " + c.Own.String()
+			if c.Own == c.Digest {
+				fits = "the entries lead there"
+			}
+		}
+		pairs = append(pairs, []string{"checkpoints", fmt.Sprintf("%d, the newest at %d: index %d has digest %v; %s", n, c.Index, c.Marked, c.Digest, fits)})
+	}
+	if st := r.State; st != nil {
+		note := ""
+		if st.Index > r.Committed {
+			note = fmt.Sprintf(" (entries from %d on may not be committed)", r.Committed+1)
+		}
+		pairs = append(pairs,
+			[]string{"state", fmt.Sprintf("index %d, revision %d%s", st.Index, st.Revision, note)},
+			[]string{"", "digest " + st.Digest.String()},
+			[]string{"", fmt.Sprintf("%d providers (%d roots), %d inventories, %d devices", st.Providers, st.Roots, st.Inventories, st.Devices)},
+			[]string{"", fmt.Sprintf("%d consumers, %d allocations, %d resource classes, %d traits", st.Consumers, st.Allocations, st.ResourceClasses, st.Traits)})
+		if st.Violation != "" {
+			pairs = append(pairs, []string{"", "BROKEN: " + st.Violation})
+		}
+	}
+	if r.Diverged != nil {
+		pairs = append(pairs, []string{"halted", r.Diverged.Error()})
+	}
+	for i, text := range r.Contradictions {
+		pairs = append(pairs, []string{render.FirstLabel(i, "contradictions", ""), text})
+	}
+	for i, text := range r.Damage {
+		pairs = append(pairs, []string{render.FirstLabel(i, "damage", ""), text})
+	}
+	return render.Pairs(out, pairs)
+}
+
+// keysOf names the keys that a directory needs.
+func keysOf(r offline.DirectoryReport) string {
+	var names []string
+	for _, k := range r.Keys {
+		names = append(names, fmt.Sprintf("%s (%s)", k.Name, k.Fingerprint))
+	}
+	if r.Plain {
+		names = append(names, "in part not encrypted")
+	}
+	return strings.Join(names, ", ")
+}
+
+func voteOf(r offline.DirectoryReport) string {
+	if r.Vote == "" {
+		return ""
+	}
+	return fmt.Sprintf("%s in term %d", r.Vote, r.VoteTerm)
+}
+
+func compareDirectories(s *remote.Session, a, b *offline.Directory) error {
+	c, err := offline.CompareDirectories(a, b)
+	if err != nil {
+		return err
+	}
+	if err := s.Show(c, func(out io.Writer) error { return printComparison(out, c) }); err != nil {
+		return err
+	}
+	if !c.Same {
+		return &cmdutil.CodeError{cmdutil.ExitFailure, errParted}
+	}
+	return nil
+}
+
+func printComparison(out io.Writer, c offline.Comparison) error {
+	var b strings.Builder
+	for _, side := range c.Sides {
+		fmt.Fprintf(&b, "%s: node %s, entries %d to %d\n", side.Path, side.NodeID, side.First, side.Last)
+	}
+	if c.EntriesTo > 0 {
+		fmt.Fprintf(&b, "both logs have entries %d to %d\n", c.EntriesFrom, c.EntriesTo)
+	}
+	switch c.Part {
+	case "":
+		b.WriteString("they do not differ\n")
+		if c.Digest != (cluster.Digest{}) {
+			fmt.Fprintf(&b, "the states at index %d have digest %v\n", c.StatesTo, c.Digest)
+		}
+	case offline.PartCluster:
+		b.WriteString("they belong to different clusters\n")
+	case offline.PartEntry:
+		fmt.Fprintf(&b, "they part at index %d: the entries differ\n", c.Index)
+	case offline.PartState:
+		fmt.Fprintf(&b, "they part at index %d: the states after it differ\n", c.Index)
+	}
+	if c.Index > 0 {
+		for _, side := range c.Sides {
+			fmt.Fprintf(&b, "\n%s:\n", side.Path)
+			if side.Entry != nil {
+				writeEntry(&b, *side.Entry)
+			} else {
+				fmt.Fprintf(&b, "%d is not in the log\n", c.Index)
+			}
+			if side.Digest != (cluster.Digest{}) {
+				fmt.Fprintf(&b, "  digest %v\n", side.Digest)
+			}
+		}
+	}
+	for _, note := range c.Notes {
+		fmt.Fprintf(&b, "\nnote: %s\n", note)
+	}
+	_, err := io.WriteString(out, b.String())
+	return err
+}
+
+// parseRange reads FROM:TO; both ends are included, and may be left out.
+func parseRange(s string) (from, to uint64, err error) {
+	first, last, found := strings.Cut(s, ":")
+	if !found {
+		last = first
+	}
+	from, to = 1, math.MaxInt64
+	if first != "" {
+		from, err = strconv.ParseUint(first, 10, 63)
+	}
+	if err == nil && last != "" {
+		to, err = strconv.ParseUint(last, 10, 63)
+	}
+	if err != nil || from > to {
+		return 0, 0, cmdutil.Usagef("entries: %q is not FROM:TO, two indexes of which the first is not the greater", s)
+	}
+	return from, to, nil
+}

@@ -1,0 +1,73 @@
+package datacmd
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"sync/atomic"
+
+	"github.com/treenode/treenode/cluster/archive"
+	"github.com/treenode/treenode/cluster/offline"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/remote"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/render"
+	"github.com/treenode/treenode/fsm"
+)
+
+// ArchiveReport is an archive, and the state in it.
+type ArchiveReport struct {
+	BackupResult
+	State *offline.DirectoryState `json:"state"`
+}
+
+// isFile reports whether a path, or what it leads to, is a file: an archive to
+// inspect, since nodes keep their data in directories.
+func isFile(path string) bool {
+	info, err := os.Stat(path)
+	return err == nil && info.Mode().IsRegular()
+}
+
+// inspectArchive reads all of an archive and checks the state in it.
+func inspectArchive(s *remote.Session, path string) error {
+	c, v, err := readArchive(s, path)
+	if err != nil {
+		return err
+	}
+	a := ArchiveReport{BackupResult{path, c}, offline.StateOf(v)}
+	return s.Show(a, func(out io.Writer) error {
+		st := a.State
+		return render.Pairs(out, append(a.pairs()[:6],
+			[]string{"", fmt.Sprintf("%d providers (%d roots), %d inventories, %d devices", st.Providers, st.Roots, st.Inventories, st.Devices)},
+			[]string{"", fmt.Sprintf("%d consumers, %d allocations, %d resource classes, %d traits", st.Consumers, st.Allocations, st.ResourceClasses, st.Traits)},
+			[]string{"", "every invariant holds"},
+			[]string{"written by", "treenode " + render.OrDash(a.Program)}))
+	})
+}
+
+// readArchive reads an archive from a file, or from standard input, and gives
+// errors their exit codes.
+func readArchive(s *remote.Session, path string) (archive.Content, *fsm.View, error) {
+	from := s.Cmd.InOrStdin()
+	if path != standardStream {
+		f, err := os.Open(path)
+		if err != nil {
+			return archive.Content{}, nil, cmdutil.Usagef("%w", err)
+		}
+		defer f.Close() //nolint:errcheck // opened for reading only
+		from = f
+	}
+	var bytes atomic.Int64
+	quiet := render.ProgressFunc(s.Cmd.ErrOrStderr(), func() string { return "reading: " + sizeText(bytes.Load()) })
+	defer quiet()
+	c, v, err := archive.Read(io.TeeReader(from, &keeper{to: io.Discard, bytes: &bytes}))
+	switch {
+	case errors.Is(err, archive.ErrDamaged):
+		err = &cmdutil.CodeError{cmdutil.ExitCorrupt, fmt.Errorf("%s: %w", path, err)}
+	case errors.Is(err, archive.ErrVersion):
+		err = cmdutil.Usagef("%s: %w", path, err)
+	case err != nil:
+		err = fmt.Errorf("%s: %w", path, err)
+	}
+	return c, v, err
+}

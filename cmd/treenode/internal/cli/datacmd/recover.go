@@ -1,0 +1,153 @@
+package datacmd
+
+import (
+	"fmt"
+	"io"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/treenode/treenode/cluster/offline"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/remote"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/render"
+)
+
+// survivor is what a member has that is left of its cluster.
+type survivor struct {
+	DataDir   string                    `json:"data_dir"`
+	RaftID    string                    `json:"raft_id"`
+	ClusterID string                    `json:"cluster_id"`
+	Members   []offline.DirectoryMember `json:"members"`
+	Term      uint64                    `json:"term"`
+	Last      uint64                    `json:"last"`
+	LastTerm  uint64                    `json:"last_term"`
+	// Committed is an index that was certainly committed: of the Uncertain entries
+	// after it, some may have been acknowledged.
+	Committed uint64                  `json:"committed_at_least"`
+	Uncertain uint64                  `json:"uncertain"`
+	LastTime  time.Time               `json:"last_time"`
+	State     *offline.DirectoryState `json:"state"`
+}
+
+// RecoverResult is what a recovery does, or did.
+type RecoverResult struct {
+	Survivor  survivor         `json:"survivor"`
+	Recovered *offline.Founded `json:"recovered"` // null until data loss is accepted
+}
+
+// NewRecover returns the "recover" command.
+func NewRecover() *cobra.Command {
+	var n newClusterFlags
+	var accept bool
+	cmd := &cobra.Command{
+		Use:   "recover",
+		Short: "Make a new cluster from a survivor, when the majority is lost",
+		Long: "Make a new cluster of a surviving node's data directory, when most nodes are lost for good. Stop the\n" +
+			"node first. Without --accept-data-loss, only show what the directory has.\n\n" +
+			"Changes that only the lost nodes had are gone. If several nodes survive, take the one with the\n" +
+			"highest last term; among equals, the one with the highest last entry.\n\n" +
+			"Then start this node with its usual options, and the others with empty directories and --join.\n" +
+			"Delete the lost nodes' directories: a majority of them, started together, would be the old cluster\n" +
+			"again.\n\n" +
+			"Generations, revisions and log indexes are raised as by \"treenode restore\". The former data stays in\n" +
+			"the directory, below replaced-by-INSTANCE.\n\n" +
+			"Exit codes: 0 done, 1 failed, 2 wrong usage, also without --accept-data-loss, 3 the directory is\n" +
+			"damaged.",
+		Example: "  treenode recover --data-dir /var/lib/treenode                      # what this member has\n" +
+			"  treenode recover --data-dir /var/lib/treenode --accept-data-loss   # a new cluster of it",
+		Args: cobra.NoArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			s, err := offlineSession(cmd)
+			if err != nil {
+				return err
+			}
+			if n.dataDir == "" {
+				return cmdutil.Usagef("data-dir: a data directory is needed")
+			}
+			keys, err := cmdutil.LoadKeys(n.keyFile)
+			if err != nil {
+				return err
+			}
+			return inspecting(n.dataDir, keys, func(d *offline.Directory) error { return recoverDirectory(s, d, n, accept) })
+		},
+	}
+	cmd.Flags().BoolVar(&accept, "accept-data-loss", false, "accept that writes are lost which only the lost members had")
+	n.add(cmd, "data directory of the member that is left, which is stopped")
+	return cmd
+}
+
+func recoverDirectory(s *remote.Session, d *offline.Directory, n newClusterFlags, accept bool) error {
+	r := d.Report()
+	if err := verdictOn(r); err != nil {
+		return fmt.Errorf("%s: %w; see treenode inspect", n.dataDir, err)
+	}
+	v, err := d.Last()
+	if err != nil {
+		return err
+	}
+	told := RecoverResult{Survivor: survivor{
+		DataDir: r.Path, RaftID: r.RaftID, ClusterID: r.ClusterID, Members: r.Members, Term: r.Term, Last: max(r.Last, r.State.Index), LastTerm: r.LastTerm,
+		Committed: r.Committed, LastTime: offline.LastTime(v), State: r.State,
+	}}
+	told.Survivor.Uncertain = told.Survivor.Last - min(told.Survivor.Last, r.Committed)
+	advice := ""
+	if accept {
+		raise, err := n.raise(s.Cmd.Flags(), told.Survivor.LastTime)
+		if err != nil {
+			return err
+		}
+		before := cmdutil.OwnerOf(n.dataDir)
+		how := offline.Recovery{Advertise: n.advertise, Raise: raise, Now: time.Now()}
+		founded, err := writing(s, &how.Progress, func() (offline.Founded, error) { return d.Recover(how) })
+		if err != nil {
+			return err
+		}
+		told.Recovered = &founded
+		if advice, err = before.Restore(n.dataDir); err != nil {
+			return err
+		}
+	}
+	if err := s.Show(told, func(out io.Writer) error { return printRecovery(out, told, advice) }); err != nil {
+		return err
+	}
+	if !accept {
+		return cmdutil.Usagef("nothing was changed: say --accept-data-loss to make a new cluster of this, without what only the lost members have")
+	}
+	return nil
+}
+
+func printRecovery(out io.Writer, r RecoverResult, advice string) error {
+	m := r.Survivor
+	uncertain := "none"
+	if m.Uncertain > 0 {
+		uncertain = fmt.Sprintf("%d entries, from %d to %d: kept, some may have been acknowledged", m.Uncertain, m.Committed+1, m.Last)
+	}
+	pairs := [][]string{{"directory", m.DataDir}, {"cluster", m.ClusterID}, {"node", m.RaftID}}
+	for i, one := range m.Members {
+		role := "voter"
+		if !one.Voter {
+			role = "nonvoter"
+		}
+		if one.RaftID == m.RaftID {
+			role += ", this one"
+		} else {
+			role += ", to be given up"
+		}
+		pairs = append(pairs, []string{render.FirstLabel(i, "members", ""), fmt.Sprintf("%s at %s, %s", one.RaftID, one.Peer, role)})
+	}
+	pairs = append(
+		pairs,
+		[]string{"last entry", fmt.Sprintf("index %d of term %d, by the log's time %s", m.Last, m.LastTerm, m.LastTime.Format(time.RFC3339))},
+		[]string{"committed at least", render.Number(m.Committed)},
+		[]string{"after that", uncertain},
+		[]string{"state", fmt.Sprintf("%d providers, %d consumers, digest %v", m.State.Providers, m.State.Consumers, m.State.Digest)},
+		[]string{"lost", "what others acknowledged and this one has not"},
+	)
+	if r.Recovered != nil {
+		pairs = append(pairs, foundedPairs(*r.Recovered)...)
+		pairs = append(pairs, []string{"before", render.OrDash(r.Recovered.Replaced)})
+		pairs = append(pairs, nextPairs(*r.Recovered, advice)...)
+	}
+	return render.Pairs(out, pairs)
+}

@@ -1,0 +1,199 @@
+package datacmd
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	"github.com/treenode/treenode/cluster"
+	"github.com/treenode/treenode/cluster/logstore"
+	"github.com/treenode/treenode/cluster/offline"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/remote"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/render"
+	"github.com/treenode/treenode/fsm"
+)
+
+// newClusterFlags are those of commands that make a cluster of one node in a data
+// directory.
+type newClusterFlags struct {
+	dataDir, advertise, keyFile string
+	generationStep              uint64
+}
+
+func (n *newClusterFlags) add(cmd *cobra.Command, dir string) {
+	f := cmd.Flags()
+	f.StringVar(&n.dataDir, "data-dir", "", dir)
+	f.StringVar(&n.advertise, "advertise", "", "host:port at which other nodes reach this one; its first start corrects it (default: "+advertiseDefault(cmd)+")")
+	f.Uint64Var(&n.generationStep, "generation-step", 0, fmt.Sprintf("how much to raise generations; indexes and revisions go %d times as far (default: %d, and %d for each second since)",
+		offline.RaiseIndexFactor, offline.RaiseLeast, offline.RaisePerSecond))
+	cmdutil.AddKeyFileFlag(f, &n.keyFile)
+	f.StringP("output", "o", remote.Formats[0], strings.Join(remote.Formats, ", "))
+	cmdutil.CompleteFlag(cmd, "output", remote.Formats...)
+}
+
+func advertiseDefault(cmd *cobra.Command) string {
+	if cmd.Name() == "recover" {
+		return "where it was"
+	}
+	return "127.0.0.1:8779"
+}
+
+// raise is how far to raise the numbers of a state that was taken at a time.
+func (n *newClusterFlags) raise(f *pflag.FlagSet, taken time.Time) (fsm.Raise, error) {
+	switch {
+	case !f.Changed("generation-step"):
+		return offline.RaiseSince(taken, time.Now()), nil
+	case n.generationStep == 0:
+		return fsm.Raise{}, cmdutil.Usagef("generation-step: 0 would let clients overwrite by what they knew of the old cluster")
+	case n.generationStep > 1<<53/offline.RaiseIndexFactor:
+		return fsm.Raise{}, cmdutil.Usagef("generation-step: %d is too much for numbers in JSON", n.generationStep)
+	}
+	return offline.RaiseBy(n.generationStep), nil
+}
+
+// RestoreResult is what a restore did.
+type RestoreResult struct {
+	Archive BackupResult    `json:"archive"`
+	Cluster offline.Founded `json:"cluster"`
+}
+
+// NewRestore returns the "restore" command.
+func NewRestore() *cobra.Command {
+	var n newClusterFlags
+	var nodeID, raftLog string
+	cmd := &cobra.Command{
+		Use:   "restore ARCHIVE",
+		Short: "Make a new cluster from an archive",
+		Long: "Make a data directory for a new cluster from an archive (- is standard input). First stop all nodes\n" +
+			"of the old cluster for good: clients must not find both.\n\n" +
+			"Then start \"treenode serve\" on the directory with the same --node-id, and the other nodes with empty\n" +
+			"directories and --join. If root runs this command, the files get the directory's owner.\n\n" +
+			"Clients that remember old generations get conflicts, and read again: generations, revisions and log\n" +
+			"indexes are raised, so the digest differs from the archive's. A repeated request gets its first\n" +
+			"answer if the archive has it; if not, it runs once.\n\n" +
+			"Exit codes: 0 done, 1 failed, 2 wrong usage, also for a directory that is not empty, 3 the archive\n" +
+			"is damaged; nothing was written.",
+		Example: "  treenode restore monday.archive --node-id n1 --data-dir /var/lib/treenode\n" +
+			"  age -d monday.archive.age | treenode restore - --node-id n1 --data-dir /var/lib/treenode",
+		Args: cobra.ExactArgs(1),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			s, err := offlineSession(cmd)
+			if err != nil {
+				return err
+			}
+			if n.dataDir == "" {
+				return cmdutil.Usagef("data-dir: a data directory is needed")
+			}
+			if nodeID == "" {
+				if nodeID, err = cmdutil.DefaultNodeID(n.dataDir); err != nil {
+					return err
+				}
+			}
+			keys, err := cmdutil.LoadKeys(n.keyFile)
+			if err != nil {
+				return err
+			}
+			c, v, err := readArchive(s, args[0])
+			if err != nil {
+				return err
+			}
+			raise, err := n.raise(cmd.Flags(), c.Time)
+			if err != nil {
+				return err
+			}
+			r := offline.Restoration{
+				DataDir: n.dataDir, NodeID: nodeID, Advertise: n.advertise, RaftLog: logstore.Engine(raftLog),
+				View: v, Term: c.Term, Raise: raise, Keys: keys,
+			}
+			before := cmdutil.OwnerOf(n.dataDir)
+			founded, err := writing(s, &r.Progress, func() (offline.Founded, error) { return offline.Restore(r) })
+			if err != nil {
+				return offlineError(err)
+			}
+			advice, err := before.Restore(n.dataDir)
+			if err != nil {
+				return err
+			}
+			return showRestored(s, RestoreResult{BackupResult{args[0], c}, founded}, advice)
+		},
+	}
+	cmd.Flags().StringVar(&nodeID, "node-id", "", "name of the node (default: the host's name)")
+	cmd.Flags().StringVar(&raftLog, "raft-log", string(logstore.EngineWAL), "format of the log on disk: wal or bolt")
+	cmdutil.CompleteFlag(cmd, "raft-log", string(logstore.EngineWAL), string(logstore.EngineBolt))
+	n.add(cmd, "directory to make: missing or empty")
+	return cmd
+}
+
+// offlineSession is the session of a command that talks to no cluster.
+func offlineSession(cmd *cobra.Command) (*remote.Session, error) {
+	format, err := cmdutil.OneOf(cmd, "output", remote.Formats)
+	if err != nil {
+		return nil, err
+	}
+	return &remote.Session{Cmd: cmd, Format: format, StopProgress: func() {}}, nil
+}
+
+// writing runs what takes a while with a line of progress.
+func writing[T any](s *remote.Session, progress *func(int64), do func() (T, error)) (T, error) {
+	var bytes atomic.Int64
+	*progress = func(n int64) { bytes.Add(n) }
+	quiet := render.ProgressFunc(s.Cmd.ErrOrStderr(), func() string { return "writing: " + sizeText(bytes.Load()) })
+	defer quiet()
+	return do()
+}
+
+// offlineError gives an error about a directory its exit code.
+func offlineError(err error) error {
+	var e *cluster.Error
+	var coded *cmdutil.CodeError
+	switch {
+	case errors.As(err, &coded):
+	case errors.As(err, &e) && e.Code == cluster.CodeInternal:
+		return &cmdutil.CodeError{cmdutil.ExitCorrupt, err}
+	case errors.As(err, &e):
+		return &cmdutil.CodeError{cmdutil.ExitUsage, err}
+	}
+	return err
+}
+
+func showRestored(s *remote.Session, r RestoreResult, advice string) error {
+	return s.Show(r, func(out io.Writer) error {
+		return render.Pairs(out, append(append([][]string{
+			{"archive", fmt.Sprintf("%s, taken %s", r.Archive.File, r.Archive.Time.Format(time.RFC3339))},
+			{"", fmt.Sprintf("of cluster %s, index %d, digest %s", render.OrDash(r.Archive.ClusterID), r.Archive.Index, r.Archive.Digest)},
+		}, foundedPairs(r.Cluster)...), nextPairs(r.Cluster, advice)...))
+	})
+}
+
+func foundedPairs(f offline.Founded) [][]string {
+	return [][]string{
+		{"data directory", f.DataDir},
+		{"new cluster", f.ClusterID},
+		{"node", f.NodeID + " (" + f.RaftID + "), log " + f.RaftLog},
+		{"state", fmt.Sprintf("index %d, revision %d, %d providers, %d consumers", f.Index, f.Revision, f.Providers, f.Consumers)},
+		{"", "digest " + f.Digest.String()},
+		{"raised", fmt.Sprintf("generations by %d, index and revision by %d", f.RaisedBy.Generations, f.RaisedBy.Index)},
+	}
+}
+
+// nextPairs are what to do then, the advice of Restore first.
+func nextPairs(f offline.Founded, advice string) [][]string {
+	var steps [][]string
+	for _, step := range []string{
+		advice,
+		fmt.Sprintf("treenode serve --node-id %s --data-dir %s, with its other flags", f.NodeID, f.DataDir),
+		"then the other nodes, each with an empty data directory, and --join",
+	} {
+		if step != "" {
+			steps = append(steps, []string{render.FirstLabel(len(steps), "next", ""), step})
+		}
+	}
+	return steps
+}

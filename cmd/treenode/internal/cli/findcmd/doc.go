@@ -1,0 +1,3 @@
+// Package findcmd implements the commands that search without claiming: find, why and
+// fit.
+package findcmd

@@ -1,0 +1,166 @@
+package findcmd
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/remote"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/render"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/search"
+	"github.com/treenode/treenode/transport/wire"
+)
+
+// errNothingFits ends a search that found nothing, after its answer was printed.
+var errNothingFits = errors.New("nothing fits")
+
+// NewFind returns the "find" command.
+func NewFind() *cobra.Command {
+	var q search.Flags
+	var limit int
+	var prefer, after, project string
+	cmd := &cobra.Command{
+		Use:   "find CLASS=AMOUNT[,CLASS=AMOUNT]...",
+		Short: "Find where resources are free, and how to claim them",
+		Long: "Find where resources are free, and how to claim them. Nothing is claimed.\n" +
+			"The exit code is 1 where nothing fits; \"treenode why\" with the same arguments says why.\n\n" + search.Syntax + "\n\n" + search.AfterHelp,
+		Example: "  treenode find VCPU=2,MEMORY_MB=4GiB\n" +
+			"  treenode find VCPU=8,PGPU=2 --trait CUSTOM_GPU_80GB\n" +
+			"  treenode find PGPU=5 --in-one rack\n" +
+			"  treenode find VCPU=2,MEMORY_MB=4GiB --below rack-1 --prefer spread\n" +
+			"  treenode find VCPU=8 --group gpu:PGPU=1,CUSTOM_GPU_80GB",
+		Args: cobra.ArbitraryArgs,
+		RunE: remote.Run(func(ctx context.Context, s *remote.Session, args []string) error {
+			asked, err := q.Question(args)
+			if err != nil {
+				return err
+			}
+			if limit < 1 || limit > wire.CandidatesMax {
+				return cmdutil.Usagef("limit: %d is not from 1 to %d", limit, wire.CandidatesMax)
+			}
+			asked.Limit, asked.Prefer, asked.Project = int64(limit), prefer, project
+			if asked.After, err = search.ReadChange(s.Cmd, after); err != nil {
+				return err
+			}
+			found, err := s.Find(ctx, asked)
+			if err != nil {
+				return err
+			}
+			err = s.Show(found, func(out io.Writer) error {
+				if err := printCandidates(out, found, asked.After == nil); err != nil || len(found.Candidates) == 0 {
+					return err
+				}
+				return search.PrintWhatIfNote(out, asked.After, after)
+			})
+			if err == nil && found.Exceeds != nil {
+				return fmt.Errorf("%w: %s", errNothingFits, search.ExceedsText(found.Exceeds))
+			}
+			if err == nil && len(found.Candidates) == 0 {
+				return fmt.Errorf("%w; to learn why:\n  %s", errNothingFits, search.CommandLine(s.Cmd, "why", args))
+			}
+			return err
+		}),
+	}
+	q.Add(cmd.Flags())
+	cmd.Flags().StringVar(&prefer, "prefer", "", "pack: machines that are fullest afterwards first; spread: the emptiest")
+	cmdutil.CompleteFlag(cmd, "prefer", "pack", "spread")
+	cmd.Flags().IntVar(&limit, "limit", 10, "most answers to show")
+	search.AddProjectFlag(cmd, &project)
+	search.AddAfterFlag(cmd, &after)
+	return remote.AddFlags(cmd)
+}
+
+// printCandidates says how to claim the first one where that can be done now.
+func printCandidates(out io.Writer, found wire.Candidates, now bool) error {
+	if len(found.Candidates) == 0 {
+		return nil
+	}
+	var rows [][]string
+	for i, c := range found.Candidates {
+		for j, a := range c.Allocations {
+			mark := ""
+			if j == 0 {
+				mark = render.Number(i + 1)
+			}
+			rows = append(rows, []string{mark, a.Name, render.Amounts(a.Resources), render.Amounts(a.Free), render.OrDash(groupsOn(c, a.Name))})
+		}
+	}
+	head := []string{"", "provider", "takes", "of free", "for"}
+	if len(found.Candidates[0].Groups) == 1 {
+		head = head[:4]
+		for i := range rows {
+			rows[i] = rows[i][:4]
+		}
+	}
+	if err := render.Table(out, head, rows); err != nil {
+		return err
+	}
+	if err := search.PrintRemarks(out, found.Candidates); err != nil {
+		return err
+	}
+	more := ""
+	if !found.Complete {
+		more = "\nThere are more; --limit shows them."
+	}
+	if !now {
+		if more != "" {
+			more += "\n"
+		}
+		_, err := io.WriteString(out, more)
+		return err
+	}
+	var what []string
+	for _, a := range found.Candidates[0].Allocations {
+		what = append(what, a.Name+":"+render.Amounts(a.Resources))
+	}
+	_, err := fmt.Fprintf(out, "%s\nTo claim the first:\n  %s\n%s", more, render.ShellCommand("treenode claim new", what), togetherAdvice(found))
+	return err
+}
+
+// togetherAdvice says how to have amounts from one provider, where one answer takes them from
+// one and another from several: a processor of one host and memory of another.
+func togetherAdvice(found wire.Candidates) string {
+	for _, c := range found.Candidates {
+		for _, whole := range c.Allocations {
+			if len(whole.Resources) < 2 || groupsOn(c, whole.Name) != "" {
+				continue
+			}
+			if slices.ContainsFunc(found.Candidates, func(other wire.Candidate) bool { return takesApart(other, whole.Resources) }) {
+				return "\nSome answers take from several providers what others have in one. What has to come from one\n" +
+					"belongs in a group: --group NAME:" + render.Amounts(whole.Resources) + "\n"
+			}
+		}
+	}
+	return ""
+}
+
+// takesApart reports whether a candidate takes some, but not all, of these classes from a provider.
+func takesApart(c wire.Candidate, classes map[string]int64) bool {
+	return slices.ContainsFunc(c.Allocations, func(a wire.CandidateAllocation) bool {
+		have := 0
+		for class := range classes {
+			if _, ok := a.Resources[class]; ok {
+				have++
+			}
+		}
+		return have > 0 && have < len(classes) && groupsOn(c, a.Name) == ""
+	})
+}
+
+// groupsOn are the names of the groups that a provider meets.
+func groupsOn(c wire.Candidate, provider string) string {
+	var names []string
+	for _, name := range slices.Sorted(maps.Keys(c.Groups)) {
+		if name != "" && slices.Contains(c.Groups[name], provider) {
+			names = append(names, name)
+		}
+	}
+	return strings.Join(names, ",")
+}

@@ -1,0 +1,134 @@
+package findcmd
+
+import (
+	"context"
+	"io"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/flavorfile"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/remote"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/render"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/search"
+	"github.com/treenode/treenode/transport/wire"
+)
+
+// namedFitting is an answer with the flavor that it is about.
+type namedFitting struct {
+	Flavor string `json:"flavor"`
+	wire.Fitting
+}
+
+// NewFit returns the "fit" command.
+func NewFit() *cobra.Command {
+	var path, after, project string
+	var q search.Flags
+	cmd := &cobra.Command{
+		Use:   "fit [CLASS=AMOUNT[,CLASS=AMOUNT]...]...",
+		Short: "Count how many of each flavor still fit, and what runs out first",
+		Long: "Show how many more requests of this size fit, and what runs out first. With -f, count each flavor on its own.\n" +
+			"\"At least\": more may fit, depending on placement. What is out of service does not count.\n\n" +
+			"The file is the output of \"openstack flavor list --all --long -f json\", or a list in the words of\n" +
+			"\"treenode find\":\n\n" +
+			"  flavors:\n  - name: small\n    resources: VCPU=2,MEMORY_MB=4GiB\n" +
+			"  - name: gpus\n    resources: VCPU=8,MEMORY_MB=64GiB,PGPU=2\n    traits: [CUSTOM_GPU_80GB]\n\n" +
+			"Flavors of OpenStack are counted as Nova places servers.\n\n" + search.AfterHelp,
+		Example: "  treenode fit VCPU=2,MEMORY_MB=4GiB\n  treenode fit -f flavors.yaml\n  openstack flavor list --all --long -f json | treenode fit -f -\n" +
+			"  treenode fit -f flavors.yaml --below rack-1\n  treenode fit -f flavors.yaml --after new-rack.yaml",
+		Args: cobra.ArbitraryArgs,
+		RunE: remote.Run(func(ctx context.Context, s *remote.Session, args []string) error {
+			if path == "-" && after == "-" {
+				return cmdutil.Usagef("after: -f reads standard input already")
+			}
+			names, questions, err := flavorsToFit(s.Cmd, &q, path, args)
+			if err != nil {
+				return err
+			}
+			for i := range questions {
+				questions[i].Below, questions[i].Project = q.Below, project
+				if s.Cmd.Flags().Changed("in-one") {
+					questions[i].InOne = q.InOne
+				}
+			}
+			change, err := search.ReadChange(s.Cmd, after)
+			if err != nil {
+				return err
+			}
+			told, err := fitInParts(ctx, s, change, questions)
+			if err != nil {
+				return err
+			}
+			list := make([]namedFitting, len(told.Fittings))
+			for i, f := range told.Fittings {
+				list[i] = namedFitting{names[i], f}
+			}
+			return s.Show(struct {
+				wire.State
+				Flavors []namedFitting `json:"flavors"`
+			}{told.State, list}, func(out io.Writer) error {
+				if err := printFittings(out, list); err != nil {
+					return err
+				}
+				return search.PrintWhatIfNote(out, change, after)
+			})
+		}),
+	}
+	cmdutil.AddFileFlag(cmd, &path)
+	q.Add(cmd.Flags())
+	search.AddProjectFlag(cmd, &project)
+	search.AddAfterFlag(cmd, &after)
+	return remote.AddFlags(cmd)
+}
+
+// fitPart is how many questions are asked at once. With 10,000 hosts that takes a node less than a
+// second, so that a long list runs into no timeout, and keeps nobody else waiting.
+const fitPart = 50
+
+func fitInParts(ctx context.Context, s *remote.Session, change *wire.Txn, questions []wire.Question) (wire.Fittings, error) {
+	var all wire.Fittings
+	for part := range slices.Chunk(questions, fitPart) {
+		told, err := s.FitAfter(ctx, change, part...)
+		if err != nil {
+			return all, err
+		}
+		all.State = told.State
+		all.Fittings = append(all.Fittings, told.Fittings...)
+	}
+	return all, nil
+}
+
+func printFittings(out io.Writer, list []namedFitting) error {
+	rows := make([][]string, len(list))
+	for i, f := range list {
+		times := render.Number(f.Times)
+		if !f.Exact {
+			times = "at least " + times
+		}
+		if f.Limit != nil {
+			times += ", which is the limit of project " + f.Limit.Project
+		}
+		if f.Problem != "" {
+			times = "none: " + f.Problem
+		}
+		rows[i] = []string{f.Flavor, times, render.Number(f.Trees), render.OrDash(f.Ends)}
+	}
+	return render.Table(out, []string{"flavor", "fit", "in trees", "ends first"}, rows)
+}
+
+// flavorsToFit are those of a file, or the one that the command line asks about.
+func flavorsToFit(cmd *cobra.Command, q *search.Flags, path string, args []string) (names []string, questions []wire.Question, err error) {
+	asked := len(args) > 0 || q.Groups != nil
+	switch {
+	case path == "" && !asked:
+		return nil, nil, cmdutil.Usagef("say what is asked for, such as VCPU=2,MEMORY_MB=4GiB, or give a file of flavors with -f")
+	case path == "":
+		one, err := q.Question(args)
+		return []string{strings.Join(append(slices.Clone(args), q.Groups...), " ")}, []wire.Question{one}, err
+	case asked || q.Traits != nil || q.Members != nil || q.Roots != nil || q.Subtrees != nil || q.InTree != "" || q.Isolate:
+		return nil, nil, cmdutil.Usagef("file: it says all that a flavor needs; only --below and --in-one can stand beside it")
+	}
+	return flavorfile.Read(cmd, path)
+}

@@ -1,0 +1,108 @@
+package findcmd
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/remote"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/render"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/search"
+	"github.com/treenode/treenode/cmd/treenode/internal/treeview"
+	"github.com/treenode/treenode/transport/wire"
+)
+
+// NewWhy returns the "why" command.
+func NewWhy() *cobra.Command {
+	var q search.Flags
+	var request, after, project string
+	cmd := &cobra.Command{
+		Use:   "why CLASS=AMOUNT[,CLASS=AMOUNT]...",
+		Short: "Explain why nothing fits, and what would help",
+		Long: "Explain why nothing fits: who has the machines, which are out of service, and which single change would\n" +
+			"help. With --request, explain why a request to the Placement API found nothing: pass its id, or the one\n" +
+			"that Nova's logs have for the server. Each node keeps its last 300 such requests until it restarts.\n\n" +
+			search.Syntax + "\n\n" +
+			search.AfterHelp,
+		Example: "  treenode why VCPU=2,MEMORY_MB=512GiB\n" +
+			"  treenode why VCPU=8,PGPU=6 --in-one host\n" +
+			"  treenode why --request req-3c1d2a60-9a3e-4a53-b6ba-5b8f5e3a2c11",
+		Args: cobra.ArbitraryArgs,
+		RunE: remote.Run(func(ctx context.Context, s *remote.Session, args []string) error {
+			if s.Cmd.Flags().Changed("request") {
+				if len(args) > 0 || s.Cmd.Flags().Changed("after") {
+					return cmdutil.Usagef("a question and --request were given: one of them is needed")
+				}
+				return explainUnmet(ctx, s, request)
+			}
+			asked, err := q.Question(args)
+			if err != nil {
+				return err
+			}
+			asked.Project = project
+			if asked.After, err = search.ReadChange(s.Cmd, after); err != nil {
+				return err
+			}
+			told, err := s.Explain(ctx, asked)
+			if err != nil {
+				return err
+			}
+			return s.Show(told, func(out io.Writer) error {
+				if err := search.PrintExplanation(out, told, search.PlaceNoun(asked)); err != nil {
+					return err
+				}
+				if told.Exceeds != nil {
+					fmt.Fprintf(out, "\nBut %s.\n", treeview.Printable(search.ExceedsText(told.Exceeds)))
+				} else if told.Found > 0 {
+					fmt.Fprintf(out, "\nTo see where:\n  %s\n", search.CommandLine(s.Cmd, "find", args))
+				}
+				return search.PrintWhatIfNote(out, asked.After, after)
+			})
+		}),
+	}
+	q.Add(cmd.Flags())
+	cmd.Flags().StringVar(&request, "request", "", "id of a request that had no answer; empty for all that are kept")
+	search.AddProjectFlag(cmd, &project)
+	search.AddAfterFlag(cmd, &after)
+	return remote.AddFlags(cmd)
+}
+
+// explainUnmet tells about questions that had no answer when they were asked.
+func explainUnmet(ctx context.Context, s *remote.Session, request string) error {
+	found, err := s.Unmet(ctx, request)
+	if err != nil && len(found) == 0 {
+		return err
+	}
+	if err != nil {
+		s.StopProgress()
+		fmt.Fprintln(s.Cmd.ErrOrStderr(), "treenode: not all nodes could be asked:", treeview.Printable(err.Error()))
+	}
+	err = s.Show(wire.Unmet{Questions: found}, func(out io.Writer) error {
+		for i, q := range found {
+			if i > 0 {
+				fmt.Fprintln(out)
+			}
+			rows := [][]string{{"at", q.At.Format(time.RFC3339)}, {"request", q.Request}, {"came with", render.OrDash(q.Global)}, {"asked for", q.Query}}
+			if err := render.Pairs(out, rows); err != nil {
+				return err
+			}
+			if q.Explanation == nil {
+				fmt.Fprintln(out, "What was in the way is not known: too much was asked at that time, or just now.")
+				continue
+			}
+			fmt.Fprintln(out)
+			if err := search.PrintExplanation(out, *q.Explanation, "tree"); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+	if err == nil && len(found) == 0 {
+		return fmt.Errorf("no node remembers an unanswered question of request %s", render.OrDash(request))
+	}
+	return err
+}

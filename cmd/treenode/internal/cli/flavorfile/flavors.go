@@ -1,0 +1,169 @@
+package flavorfile
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/spf13/cobra"
+
+	"github.com/treenode/treenode/cluster/input/document"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/search"
+	"github.com/treenode/treenode/transport/api"
+	"github.com/treenode/treenode/transport/wire"
+)
+
+// flavorBytesMax is the largest file of flavors. It is read in half a second, and has room for
+// as many as can be asked about, with a page of extra specs each.
+const flavorBytesMax = 1 << 20
+
+// flavor is what is asked for again and again, in the words of the command line.
+type flavor struct {
+	Name        string   `yaml:"name"`
+	Resources   string   `yaml:"resources"`
+	Traits      []string `yaml:"traits"`
+	MemberOf    []string `yaml:"member_of"`
+	Groups      []string `yaml:"groups"`
+	SameSubtree []string `yaml:"same_subtree"`
+	Isolate     bool     `yaml:"isolate"`
+	InOne       string   `yaml:"in_one"`
+}
+
+func (f flavor) question() (wire.Question, error) {
+	q := search.Flags{Traits: f.Traits, Members: f.MemberOf, Groups: f.Groups, Subtrees: f.SameSubtree, Isolate: f.Isolate, InOne: f.InOne}
+	var args []string
+	if f.Resources != "" {
+		args = append(args, f.Resources)
+	}
+	return q.Question(args)
+}
+
+// Read reads a file with a list of flavors, in our words or as the openstack
+// command prints them; the list may stand behind the key flavors.
+func Read(cmd *cobra.Command, path string) (names []string, questions []wire.Question, err error) {
+	file, err := cmdutil.ReadDocument(cmd, path, flavorBytesMax)
+	if err != nil {
+		return nil, nil, err
+	}
+	list, isList := file.List()
+	if !isList {
+		var named struct {
+			Flavors []document.Value `yaml:"flavors"`
+		}
+		if err := file.Into(&named); err != nil {
+			return nil, nil, cmdutil.Usagef("%w", err)
+		}
+		list = named.Flavors
+	}
+	if len(list) > wire.FitQuestionsMax {
+		return nil, nil, cmdutil.Usagef("%w", file.Refuse("there are %d flavors; the most is %d", len(list), wire.FitQuestionsMax))
+	}
+	for _, one := range list {
+		name, question, err := readFlavor(one)
+		if err != nil {
+			return nil, nil, cmdutil.Usagef("%w", err)
+		}
+		names, questions = append(names, name), append(questions, question)
+	}
+	return names, questions, nil
+}
+
+func readFlavor(v document.Value) (name string, q wire.Question, err error) {
+	keys, err := v.Keys()
+	if err != nil {
+		return "", q, err
+	}
+	for key := range keys {
+		if slices.Contains([]string{"Name", "RAM", "VCPUs"}, key) {
+			return readNovaFlavor(v)
+		}
+	}
+	var f flavor
+	if err := v.Into(&f); err != nil {
+		return "", q, err
+	}
+	if q, err = f.question(); err != nil {
+		return "", q, v.Refuse("flavor %q: %w", f.Name, err)
+	}
+	return f.Name, q, nil
+}
+
+// readNovaFlavor reads one of a list that the openstack command printed. Without --long
+// such a list says nothing of the extra specs, and everything would seem to fit.
+func readNovaFlavor(v document.Value) (name string, q wire.Question, err error) {
+	var f struct {
+		Name        string         `yaml:"Name"`
+		RAM         int64          `yaml:"RAM"`
+		Disk        int64          `yaml:"Disk"`
+		Ephemeral   int64          `yaml:"Ephemeral"`
+		VCPUs       int64          `yaml:"VCPUs"`
+		Swap        document.Value `yaml:"Swap"`
+		Properties  document.Value `yaml:"Properties"`
+		ID          string         `yaml:"ID"`
+		Public      document.Value `yaml:"Is Public"`
+		Factor      document.Value `yaml:"RXTX Factor"`
+		Description string         `yaml:"Description"`
+	}
+	if err := v.Into(&f); err != nil {
+		return "", q, err
+	}
+	keys, err := v.Keys()
+	if err != nil {
+		return "", q, err
+	}
+	long := f.ID == "" && f.Public.Empty() // written by hand
+	for key := range keys {
+		long = long || key == "Properties"
+	}
+	if !long {
+		return "", q, v.Refuse("flavor %q has no Properties, which say what it needs: list the flavors with --long", f.Name)
+	}
+	nova := novaFlavor{VCPUs: f.VCPUs, RAM: f.RAM, Disk: f.Disk, Ephemeral: f.Ephemeral}
+	if text, _ := f.Swap.Text(); text != "" {
+		if err := f.Swap.Into(&nova.Swap); err != nil {
+			return "", q, err
+		}
+	}
+	if nova.Specs, err = specsOf(f.Properties); err != nil {
+		return "", q, err
+	}
+	if q, err = nova.question(); err != nil {
+		return "", q, v.Refuse("flavor %q: %w", f.Name, err)
+	}
+	if len(q.Groups) == 0 {
+		return "", q, v.Refuse("flavor %q needs nothing: VCPUs, RAM or Properties are missing", f.Name)
+	}
+	return f.Name, wire.Question{Query: placementQuery(q)}, nil
+}
+
+// Loader returns what reads the flavors that a node tells of again and again, after
+// the file was found to be good; nil without a file.
+func Loader(cmd *cobra.Command, path string) (func() ([]api.Flavor, error), error) {
+	if path == "" {
+		return nil, nil //nolint:nilnil // there are none
+	}
+	read := func() ([]api.Flavor, error) { return flavorsToServe(cmd, path) }
+	first, err := read()
+	if err != nil {
+		return nil, err
+	}
+	if path == "-" { // it can be read only once
+		return func() ([]api.Flavor, error) { return first, nil }, nil
+	}
+	return read, nil
+}
+
+func flavorsToServe(cmd *cobra.Command, path string) ([]api.Flavor, error) {
+	names, questions, err := Read(cmd, path)
+	if err != nil {
+		return nil, fmt.Errorf("flavors-file: %w", err)
+	}
+	all := make([]api.Flavor, len(names))
+	for i, name := range names {
+		if slices.Contains(names[:i], name) {
+			return nil, cmdutil.Usagef("flavors-file: %s has two flavors called %q", path, name)
+		}
+		all[i] = api.Flavor{Name: name, Question: questions[i]}
+	}
+	return all, nil
+}

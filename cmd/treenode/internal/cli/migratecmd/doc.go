@@ -1,0 +1,2 @@
+// Package migratecmd implements the import and export commands.
+package migratecmd

@@ -1,0 +1,243 @@
+package migratecmd
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/treenode/treenode/client"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/remote"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/render"
+	"github.com/treenode/treenode/cmd/treenode/internal/migrate"
+	"github.com/treenode/treenode/transport/wire"
+)
+
+// importer is one run of import.
+type importer struct {
+	importSource
+	migrate.PlanOptions
+	verify, dryRun, live bool
+
+	s     *remote.Session
+	doing atomic.Pointer[string] // what the progress line shows
+}
+
+// NewImport returns the "import" command.
+func NewImport() *cobra.Command {
+	var o importer
+	cmd := &cobra.Command{
+		Use:   "import",
+		Short: "Copy a Placement service, or an export, into the cluster",
+		Long: "Copy everything from a Placement service, or from a file of \"treenode export\", into an empty\n" +
+			"cluster, and compare both.\n\n" +
+			"Stop the source's clients first. To copy most of it before that, use --live, and --prune for the\n" +
+			"rest once they have stopped. If an import is interrupted, run it again with --resume.\n\n" +
+			"For Keystone, name a cloud with --os-cloud or OS_CLOUD, or set OS_AUTH_URL, OS_USERNAME and so on,\n" +
+			"as for the openstack command. The source is then found in the catalogue.\n\n" +
+			"Clients can keep running: a generation that they cached is still valid, or causes a conflict that\n" +
+			"makes them read again. This needs the role admin, and the current version on all nodes. With\n" +
+			"--ignore-generations, restart the clients.\n\n" +
+			"--verify changes nothing, and lists all differences; the exit code is 1 if there are any.",
+		Example: "  treenode import --from http://10.0.0.9:8778 --from-token-file token\n" +
+			"  treenode import --verify -o json       # the source is in Keystone's catalogue: OS_AUTH_URL etc. are set\n" +
+			"  treenode import --from http://10.0.0.9:8778 --from-noauth --resume\n" +
+			"  treenode import --file export.jsonl",
+		Args: cobra.NoArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error { return o.run(cmd) },
+	}
+	o.flags(cmd)
+	f := cmd.Flags()
+	f.BoolVar(&o.Resume, "resume", false, "continue an interrupted import; refused if the cluster has anything that the source lacks")
+	f.BoolVar(&o.Merge, "merge", false, "add to a cluster that is not empty; nothing is removed from it")
+	f.BoolVar(&o.Prune, "prune", false, "make the cluster equal to the source: remove what the source lacks")
+	f.BoolVar(&o.live, "live", false, "accept a source that changes while it is read")
+	f.BoolVar(&o.verify, "verify", false, "only compare, and list the differences")
+	f.BoolVar(&o.NoGenerations, "ignore-generations", false, "neither carry over nor compare generations, for a source that is written to meanwhile; restart the clients then")
+	f.BoolVar(&o.dryRun, "dry-run", false, "only say what would be done")
+	return remote.AddFlags(cmd)
+}
+
+func (o *importer) run(cmd *cobra.Command) error {
+	cloud, err := cmd.Flags().GetString("os-cloud")
+	if err != nil {
+		return err
+	}
+	if err := o.check(cloud); err != nil {
+		return err
+	}
+	chosen := 0
+	for _, b := range []bool{o.Resume, o.Merge, o.Prune} {
+		if b {
+			chosen++
+		}
+	}
+	switch {
+	case chosen > 1:
+		return cmdutil.Usagef("resume, merge and prune exclude each other")
+	case o.verify && (o.Resume || o.Prune || o.dryRun):
+		return cmdutil.Usagef("verify: it only compares, and can be combined with --merge only (then the cluster may have more than the source)")
+	case o.concurrency < 1 || o.concurrency > 64:
+		return cmdutil.Usagef("from-concurrency: %d is not from 1 to 64", o.concurrency)
+	}
+	s, err := remote.Connect(cmd)
+	if err != nil {
+		return err
+	}
+	defer s.Close()
+	o.s = s
+	o.says("reading")
+	s.StopProgress = render.ProgressFunc(cmd.ErrOrStderr(), func() string { return *o.doing.Load() })
+	defer s.StopProgress()
+	ctx := client.WithConsistency(cmd.Context(), wire.Linearizable)
+	began := time.Now()
+	target, known, _, err := migrate.ReadCluster(ctx, s.Client, o.says)
+	if err != nil {
+		return s.ExplainError(err)
+	}
+	if err := o.PlanOptions.Refuse(target); err != nil && !o.verify { // before the long way through the source
+		return &cmdutil.CodeError{cmdutil.ExitRejected, err}
+	}
+	read, err := o.read(ctx, cmd.InOrStdin(), o.says)
+	if err != nil {
+		return err
+	}
+	if read.Unsettled != "" && !o.live {
+		return fmt.Errorf("somebody still writes to the source: pass %d found new or changed: %s; stop its clients, or take it as it is with --live",
+			read.Passes, read.Unsettled)
+	}
+	if o.verify {
+		return o.compare(read, target)
+	}
+	plan, err := migrate.NewPlan(read.Contents, target, known, o.PlanOptions)
+	if err != nil {
+		return &cmdutil.CodeError{cmdutil.ExitRejected, err}
+	}
+	return o.write(ctx, read, plan, began)
+}
+
+func (o *importer) says(what string) { o.doing.Store(&what) }
+
+// imported is what import prints.
+type imported struct {
+	migrate.Summary
+	DryRun    bool    `json:"dry_run,omitempty"`
+	Unsettled string  `json:"unsettled,omitempty"`
+	Index     uint64  `json:"index,omitempty"`
+	Seconds   float64 `json:"seconds"`
+	// Alike are providers' names that a database may have taken for one.
+	Alike [][]string `json:"alike,omitempty"`
+	// Advice is what else has to be done before Nova starts.
+	Advice []string `json:"advice,omitempty"`
+}
+
+func (o *importer) write(ctx context.Context, read migrate.Read, plan *migrate.Plan, began time.Time) error {
+	result := imported{Summary: plan.Summary, DryRun: o.dryRun, Unsettled: read.Unsettled, Alike: read.Contents.Alike()}
+	if !o.dryRun {
+		if err := plan.Apply(ctx, o.s.Client, o.says); err != nil {
+			o.s.StopProgress()
+			return &remote.MessageError{err.Error() + "\nWhat was written stays. The same command with --resume goes on from there.", err}
+		}
+		written, _, at, err := migrate.ReadCluster(ctx, o.s.Client, o.says)
+		if err != nil {
+			return o.s.ExplainError(err)
+		}
+		if found := migrate.Compare(read.Contents, written, o.compareOptions()); len(found) > 0 {
+			if err := o.printDifferences(found, read, written); err != nil {
+				return err
+			}
+			return fmt.Errorf("all was written, but %d things differ: somebody else may have written too", len(found))
+		}
+		result.Index, result.Alike = at.Index, written.Alike()
+	}
+	result.Seconds = time.Since(began).Seconds()
+	result.Advice = o.advice(ctx)
+	return o.s.Show(result, func(out io.Writer) error { return printImported(out, result) })
+}
+
+func printImported(out io.Writer, r imported) error {
+	rows := [][]string{
+		{"providers", render.Number(r.ProvidersCreated), render.Number(r.ProvidersChanged), render.Number(r.ProvidersRemoved), render.Number(r.ProvidersEqual)},
+		{"consumers", render.Number(r.ConsumersCreated), render.Number(r.ConsumersChanged), render.Number(r.ConsumersRemoved), render.Number(r.ConsumersEqual)},
+		{"resource classes, traits", render.Number(r.ResourceClassesCreated + r.TraitsCreated), "-", render.Number(r.NamesRemoved), "-"},
+	}
+	if err := render.Table(out, []string{"", "created", "changed", "removed", "equal"}, rows); err != nil {
+		return err
+	}
+	raised := fmt.Sprintf("generations raised: %d\n", r.GenerationsRaised)
+	text := raised + fmt.Sprintf("done (transactions: %d), and compared: nothing differs at index %d\n", r.Transactions, r.Index)
+	if r.DryRun {
+		text = raised + fmt.Sprintf("nothing was written (transactions: %d)\n", r.Transactions)
+	}
+	if len(r.StandardNames) > 0 {
+		text += "standard names of a newer release that the cluster did not know: " + strings.Join(r.StandardNames, ", ") + "\n"
+	}
+	if len(r.WithoutEnd) > 0 {
+		text += "these claims ended with their holders, who can't follow. They stay until you release them: " + strings.Join(r.WithoutEnd, " ") + "\n"
+	}
+	if r.Unsettled != "" {
+		text += "somebody still wrote to the source (" + r.Unsettled + "): import again with --prune once its clients have stopped\n"
+	}
+	for _, names := range r.Alike {
+		text += "these names differ in letters' case or blanks only, and are providers of their own here: " + render.QuotedList(names) + "\n"
+	}
+	for _, advice := range r.Advice {
+		text += advice + "\n"
+	}
+	_, err := io.WriteString(out, text)
+	return err
+}
+
+func (o *importer) compareOptions() migrate.CompareOptions {
+	return migrate.CompareOptions{Extra: o.Merge, Usages: o.file == "" && !o.Merge && !o.live, Resources: o.file != "", Behind: !o.NoGenerations}
+}
+
+// Comparison is what import --verify prints.
+type Comparison struct {
+	Source      string               `json:"source"`
+	Target      string               `json:"target"`
+	Differences []migrate.Difference `json:"differences"`
+}
+
+func (o *importer) compare(read migrate.Read, target *migrate.Contents) error {
+	found := migrate.Compare(read.Contents, target, o.compareOptions())
+	if err := o.printDifferences(found, read, target); err != nil {
+		return err
+	}
+	if len(found) > 0 {
+		return errors.New("the cluster does not hold what the source holds")
+	}
+	return nil
+}
+
+func (o *importer) printDifferences(found []migrate.Difference, read migrate.Read, target *migrate.Contents) error {
+	if found == nil {
+		found = []migrate.Difference{}
+	}
+	shown := Comparison{read.Contents.Counts(), target.Counts(), found}
+	return o.s.Show(shown, func(out io.Writer) error {
+		if len(found) == 0 {
+			_, err := fmt.Fprintf(out, "nothing differs: %s\n", shown.Source)
+			return err
+		}
+		rows := make([][]string, len(found))
+		for i, d := range found {
+			what := d.ID
+			if d.Name != "" {
+				what = d.Name + " " + d.ID
+			}
+			rows[i] = []string{d.Kind, what, render.OrDash(d.Field), render.OrDash(d.Source), render.OrDash(d.Target)}
+		}
+		if err := render.Table(out, []string{"kind", "which", "field", "source", "cluster"}, rows); err != nil {
+			return err
+		}
+		_, err := fmt.Fprintf(out, "\n%d differences\n  source:  %s\n  cluster: %s\n", len(found), shown.Source, shown.Target)
+		return err
+	})
+}

@@ -1,0 +1,183 @@
+package migratecmd
+
+import (
+	"context"
+	"crypto/x509"
+	"fmt"
+	"io"
+	"os"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/treenode/treenode/cluster/input"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
+	"github.com/treenode/treenode/cmd/treenode/internal/migrate"
+	"github.com/treenode/treenode/cmd/treenode/internal/openstack"
+)
+
+const (
+	// noauthToken is who Placement's noauth2 takes for an administrator.
+	noauthToken   = "admin"
+	tokenBytesMax = 64 << 10
+	caBytesMax    = 4 << 20
+)
+
+// importSource is where an import comes from: a service or a file.
+type importSource struct {
+	url, tokenFile, ca, file string
+	noauth                   bool
+	concurrency              int
+	login                    *openstack.Login // with the source's Keystone; nil for none
+}
+
+func (o *importSource) flags(cmd *cobra.Command) {
+	f := cmd.Flags()
+	f.StringVar(&o.url, "from", "", "URL of the Placement service to read (default: the one in Keystone's catalogue)")
+	f.StringVar(&o.tokenFile, "from-token-file", "", "file that holds a token for the source")
+	f.BoolVar(&o.noauth, "from-noauth", false, "the source has no Keystone (noauth2): act as admin")
+	f.StringVar(&o.ca, "from-cacert", "", "PEM file with the CAs of the source and of Keystone (default: $OS_CACERT, or the system's)")
+	f.IntVar(&o.concurrency, "from-concurrency", 8, "how many requests to send to the source at a time, 64 at most")
+	f.StringVar(&o.file, "file", "", "read what \"treenode export\" wrote instead of a service; - for standard input")
+}
+
+// check refuses choices that exclude each other. What authenticates comes
+// from flags, else from what OpenStack's client goes by.
+func (o *importSource) check(cloud string) error {
+	if o.file == "" && !o.noauth && o.tokenFile == "" {
+		var err error
+		if o.login, err = openstack.Find(os.Getenv, cloud); err != nil {
+			return cmdutil.Usagef("%w", err)
+		}
+	}
+	switch {
+	case o.file != "" && (o.url != "" || o.tokenFile != "" || o.noauth):
+		return cmdutil.Usagef("file: a file and a service are given: only one can be read")
+	case o.file != "":
+		return nil
+	case o.noauth && o.tokenFile != "":
+		return cmdutil.Usagef("from-noauth: it excludes from-token-file")
+	case o.url == "" && o.login == nil:
+		return cmdutil.Usagef("from: the URL of a Placement service is needed (or OS_CLOUD, or OS_AUTH_URL and its like, or --file)")
+	case !o.noauth && o.tokenFile == "" && o.login == nil:
+		return cmdutil.Usagef("from: how to authenticate? Set OS_CLOUD, or OS_AUTH_URL and its like, or give --from-token-file or --from-noauth")
+	}
+	return nil
+}
+
+// read reads everything, and says of which moment it is.
+func (o *importSource) read(ctx context.Context, in io.Reader, progress func(string)) (migrate.Read, error) {
+	if o.file != "" {
+		c, err := o.readFile(in, progress)
+		return migrate.Read{Contents: c, Passes: 1}, err
+	}
+	config := migrate.SourceConfig{URL: o.url, Concurrency: o.concurrency, Progress: progress}
+	var err error
+	if config.RootCAs, err = o.roots(); err != nil {
+		return migrate.Read{}, err
+	}
+	if config.Auth, err = o.authenticator(); err != nil {
+		return migrate.Read{}, err
+	}
+	s, err := migrate.OpenSource(ctx, config)
+	if err != nil {
+		return migrate.Read{}, fmt.Errorf("source: %w", err)
+	}
+	read, err := s.Read(ctx)
+	if err != nil {
+		return migrate.Read{}, fmt.Errorf("source: %w", err)
+	}
+	return read, nil
+}
+
+func (o *importSource) readFile(in io.Reader, progress func(string)) (*migrate.Contents, error) {
+	name := o.file
+	if name == "-" {
+		name = "standard input"
+	} else {
+		f, err := os.Open(name)
+		if err != nil {
+			return nil, cmdutil.Usagef("file: %w", err)
+		}
+		defer func() { _ = f.Close() }() // it was only read
+		in = f
+	}
+	progress("reading " + name)
+	c, _, err := migrate.ReadStream(in)
+	if err != nil {
+		return nil, cmdutil.Usagef("%s: %w", name, err)
+	}
+	return c, nil
+}
+
+func (o *importSource) authenticator() (migrate.Authenticator, error) {
+	switch {
+	case o.noauth:
+		return migrate.StaticToken(noauthToken), nil
+	case o.tokenFile != "":
+		text, err := cmdutil.ReadSmallFile(o.tokenFile, tokenBytesMax)
+		if err != nil {
+			return nil, cmdutil.Usagef("from-token-file: %w", err)
+		}
+		token, err := input.Secret(o.tokenFile, text)
+		if err != nil {
+			return nil, cmdutil.Usagef("from-token-file: %w", err)
+		}
+		if strings.ContainsFunc(token, func(r rune) bool { return r < ' ' || r > '~' }) {
+			return nil, cmdutil.Usagef("from-token-file: %s does not hold one token", o.tokenFile)
+		}
+		return migrate.StaticToken(token), nil
+	}
+	return o.login, nil
+}
+
+// advice says whether Nova's user may do all that it has to, before Nova finds out. A
+// source without Keystone has no roles.
+func (o *importSource) advice(ctx context.Context) []string {
+	if o.file != "" || o.noauth {
+		return nil
+	}
+	if o.login == nil {
+		return []string{openstack.Reminder}
+	}
+	ctx, cancel := context.WithTimeout(ctx, cmdutil.RolesTimeout)
+	defer cancel()
+	web, err := o.login.HTTP()
+	if err != nil {
+		return []string{openstack.Reminder}
+	}
+	lacking, err := o.login.Unserving(ctx, web)
+	if err != nil { // it takes an administrator of Keystone
+		return []string{openstack.Reminder}
+	}
+	var all []string
+	for _, l := range lacking {
+		all = append(all, l.Found()+". To mend it: "+l.Command())
+	}
+	return all
+}
+
+func (o *importSource) roots() (*x509.CertPool, error) {
+	path := o.ca
+	if path == "" && o.login != nil {
+		path = o.login.CACert()
+	} else if path == "" {
+		path = os.Getenv("OS_CACERT")
+	}
+	if path == "" {
+		return nil, nil
+	}
+	text, err := cmdutil.ReadSmallFile(path, caBytesMax)
+	if err != nil {
+		return nil, cmdutil.Usagef("from-cacert: %w", err)
+	}
+	authorities, err := input.Certificates(path, text)
+	if err != nil {
+		return nil, cmdutil.Usagef("from-cacert: %w", err)
+	}
+	pool := x509.NewCertPool()
+	for _, a := range authorities {
+		pool.AddCert(a)
+	}
+	return pool, nil
+}

@@ -1,0 +1,156 @@
+package providercmd
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"io"
+
+	"github.com/google/uuid"
+	"github.com/spf13/cobra"
+
+	"github.com/treenode/treenode/client"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/completion"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/remote"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/render"
+	"github.com/treenode/treenode/transport/wire"
+)
+
+// NewAggregate returns the "aggregate" command.
+func NewAggregate() *cobra.Command {
+	return remote.AddFlags(cmdutil.Group(&cobra.Command{
+		Use:   "aggregate",
+		Short: "Group providers, such as those that share licences",
+		Long: "List and change the aggregates of providers. An aggregate is a group of providers: one with the\n" +
+			"trait MISC_SHARES_VIA_AGGREGATE shares what it has with the others.\n\n" +
+			"An aggregate has a UUID, and may have a name. Use either.",
+		Example: "  treenode aggregate create farm\n  treenode aggregate add node1 farm\n  treenode aggregate list",
+	}, aggregateListing(), aggregateCreate(), aggregateRename(),
+		partChange("aggregate", "replace", "Replace all aggregates of a provider; give none to take it out of all", (*client.Client).SetAggregates),
+		partChange("aggregate", "add", "Put a provider into aggregates", (*client.Client).AddAggregates),
+		partChange("aggregate", "remove", "Take a provider out of aggregates", (*client.Client).RemoveAggregates)))
+}
+
+func aggregateListing() *cobra.Command {
+	return &cobra.Command{
+		Use:               "list [PROVIDER]",
+		Short:             "List all aggregates, or those that a provider is in",
+		Example:           "  treenode aggregate list\n  treenode aggregate list node1",
+		Args:              cobra.MaximumNArgs(1),
+		ValidArgsFunction: completion.OneProvider,
+		RunE: remote.Run(func(ctx context.Context, s *remote.Session, args []string) error {
+			if len(args) == 1 {
+				p, err := s.Provider(ctx, args[0])
+				if err != nil {
+					return err
+				}
+				return s.Show(nameList{append([]string{}, p.Aggregates...)}, func(out io.Writer) error {
+					var rows []string
+					for _, aggregate := range p.Aggregates {
+						rows = append(rows, cmp.Or(p.AggregateNames[aggregate], aggregate))
+					}
+					return render.Names(out, rows)
+				})
+			}
+			list := []wire.Aggregate{}
+			for a, err := range s.Aggregates(ctx, "") {
+				if err != nil {
+					return err
+				}
+				list = append(list, a)
+			}
+			return s.Show(struct {
+				Aggregates []wire.Aggregate `json:"aggregates"`
+			}{list}, func(out io.Writer) error {
+				var rows [][]string
+				for _, a := range list {
+					rows = append(rows, []string{render.OrDash(a.Name), a.UUID, render.Number(a.Providers)})
+				}
+				return render.Table(out, []string{"name", "uuid", "providers"}, rows)
+			})
+		}),
+	}
+}
+
+func aggregateCreate() *cobra.Command {
+	return remote.AddMutationFlags(&cobra.Command{
+		Use:     "create NAME",
+		Short:   "Make an aggregate with a name",
+		Example: "  treenode aggregate create farm",
+		Args:    cobra.ExactArgs(1),
+		RunE: remote.Run(func(ctx context.Context, s *remote.Session, args []string) error {
+			id, err := uuid.NewRandom()
+			if err != nil {
+				return err
+			}
+			// A repetition must name the same aggregate.
+			s.RetryCommand = []string{"treenode", "aggregate", "rename", id.String(), args[0]}
+			result, err := s.NameAggregate(ctx, id.String(), args[0])
+			if err != nil {
+				return err
+			}
+			return s.Show(struct {
+				Aggregate string `json:"aggregate"`
+				wire.Result
+			}{id.String(), result}, func(out io.Writer) error {
+				return render.Names(out, []string{"aggregate " + id.String()})
+			})
+		}),
+	})
+}
+
+func aggregateRename() *cobra.Command {
+	return remote.AddMutationFlags(&cobra.Command{
+		Use:     "rename AGGREGATE NAME",
+		Short:   "Give an aggregate a name, or another one",
+		Example: "  treenode aggregate rename 6f9619ff-8b86-4011-b42d-00c04fc964ff farm",
+		Args:    cobra.ExactArgs(2),
+		RunE: remote.Run(func(ctx context.Context, s *remote.Session, args []string) error {
+			found, err := aggregatesCalled(ctx, s, args[:1])
+			if err != nil {
+				return err
+			}
+			return s.ShowResult(s.NameAggregate(ctx, found[0], args[1]))
+		}),
+	})
+}
+
+// aggregatesCalled are the UUIDs of aggregates that are given by those or by name.
+func aggregatesCalled(ctx context.Context, s *remote.Session, refs []string) ([]string, error) {
+	uuids := make([]string, len(refs))
+	for i, ref := range refs {
+		if _, err := uuid.Parse(ref); err == nil {
+			uuids[i] = ref
+			continue
+		}
+		for a, err := range s.Aggregates(ctx, ref) {
+			if err != nil {
+				return nil, err
+			}
+			uuids[i], s.Names[a.UUID] = a.UUID, ref
+		}
+		if uuids[i] == "" {
+			return nil, noAggregate(ctx, s.Client, ref)
+		}
+	}
+	return uuids, nil
+}
+
+// noAggregate is the refusal of a name that no aggregate has.
+func noAggregate(ctx context.Context, c *client.Client, ref string) error {
+	var names []string
+	for a, err := range c.Aggregates(ctx, "") {
+		if err != nil {
+			break // what is known by then serves
+		}
+		if a.Name != "" {
+			names = append(names, a.Name)
+		}
+	}
+	advice := cmdutil.DidYouMean(cmdutil.Nearest(ref, names))
+	if advice == "" {
+		advice = "to make one: " + render.ShellCommand("treenode aggregate create", []string{ref})
+	}
+	return &cmdutil.CodeError{cmdutil.ExitRejected, fmt.Errorf("no aggregate is called %q; %s", ref, advice)}
+}

@@ -1,0 +1,40 @@
+package providercmd
+
+import (
+	"context"
+
+	"github.com/spf13/cobra"
+
+	"github.com/treenode/treenode/client"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/remote"
+	"github.com/treenode/treenode/transport/wire"
+)
+
+// NewClass returns the "class" command.
+func NewClass() *cobra.Command {
+	return remote.AddFlags(cmdutil.Group(&cobra.Command{
+		Use:     "class",
+		Short:   "List, create and delete resource classes",
+		Example: "  treenode class list --custom\n  treenode class create CUSTOM_LICENCE",
+	}, classListing(),
+		nameCreation("class", "CUSTOM_LICENCE", "NET_NEWER_UNITS", (*client.Client).CreateResourceClass,
+			func(name string) wire.StandardNames { return wire.StandardNames{ResourceClasses: []string{name}} }),
+		nameChange("delete NAME", "Delete a custom resource class that nothing uses", "treenode class delete CUSTOM_LICENCE", (*client.Client).RemoveResourceClass)))
+}
+
+func classListing() *cobra.Command {
+	var custom bool
+	cmd := &cobra.Command{
+		Use:     "list",
+		Short:   "List all resource classes",
+		Example: "  treenode class list\n  treenode class list --custom",
+		Args:    cobra.NoArgs,
+		RunE: remote.Run(func(ctx context.Context, s *remote.Session, _ []string) error {
+			names, err := s.ResourceClasses(ctx)
+			return showNames(s, names, custom, err)
+		}),
+	}
+	customFlag(cmd, &custom)
+	return cmd
+}

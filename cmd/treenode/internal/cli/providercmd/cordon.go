@@ -1,0 +1,69 @@
+package providercmd
+
+import (
+	"context"
+
+	"github.com/spf13/cobra"
+
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/completion"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/remote"
+	"github.com/treenode/treenode/transport/wire"
+)
+
+// NewCordon returns the "cordon" command.
+func NewCordon() *cobra.Command {
+	var reason string
+	cmd := remote.AddFlags(&cobra.Command{
+		Use:   "cordon PROVIDER...",
+		Short: "Take hosts, racks or single devices out of service",
+		Long: "Take providers out of service, each with everything below it. Nobody gets anything new there, and existing\n" +
+			"claims stay; \"treenode drain\" waits until there are none. To test a repaired machine before \"treenode\n" +
+			"uncordon\", claim it by name: that still succeeds.\n\n" +
+			"You can't cordon hosts that Nova manages: disable their service in Nova.",
+		Example: "  treenode cordon gpu-0 --reason \"fan broken\"\n  treenode cordon host-1 host-2 --reason \"new kernel\"\n" +
+			"  treenode cordon rack-1 --dry-run",
+		Args:              cobra.MinimumNArgs(1),
+		ValidArgsFunction: completion.Providers(0, 0, ""),
+		RunE: remote.Run(func(ctx context.Context, s *remote.Session, args []string) error {
+			return s.ShowResult(setCordon(ctx, s, args, reason))
+		}),
+	})
+	cmd.Flags().StringVar(&reason, "reason", "", "why, for others to read; without it, a cordon that is there stays as it is")
+	return remote.AddMutationFlags(cmd)
+}
+
+// NewUncordon returns the "uncordon" command.
+func NewUncordon() *cobra.Command {
+	return remote.AddMutationFlags(remote.AddFlags(&cobra.Command{
+		Use:               "uncordon PROVIDER...",
+		Short:             "Put hosts, racks or single devices back into service",
+		Long:              "Put providers back into service. Those below another cordon stay out of service, and the command says so.",
+		Example:           "  treenode uncordon gpu-0\n  treenode uncordon host-1 host-2",
+		Args:              cobra.MinimumNArgs(1),
+		ValidArgsFunction: completion.Providers(0, 0, ""),
+		RunE: remote.Run(func(ctx context.Context, s *remote.Session, args []string) error {
+			if len(args) == 1 {
+				return s.ShowResult(s.Uncordon(ctx, args[0]))
+			}
+			s.GeneratedOps = true
+			txn := wire.Txn{}
+			for _, name := range args {
+				txn.Ops = append(txn.Ops, wire.Op{Uncordon: &wire.UncordonProvider{Provider: name}})
+			}
+			return s.ShowResult(s.Txn(ctx, txn))
+		}),
+	}))
+}
+
+// setCordon takes all of the providers out of service, or none.
+func setCordon(ctx context.Context, s *remote.Session, names []string, reason string) (wire.Result, error) {
+	if len(names) == 1 { // which takes no right to make transactions
+		return s.Cordon(ctx, names[0], reason)
+	}
+	s.GeneratedOps = true
+	txn := wire.Txn{}
+	for _, name := range names {
+		txn.Ops = append(txn.Ops, wire.Op{Cordon: &wire.CordonProvider{Provider: name, Reason: reason}})
+	}
+	return s.Txn(ctx, txn)
+}

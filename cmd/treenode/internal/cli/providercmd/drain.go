@@ -1,0 +1,279 @@
+package providercmd
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/treenode/treenode/client"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/completion"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/remote"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/render"
+	"github.com/treenode/treenode/cmd/treenode/internal/treeview"
+	"github.com/treenode/treenode/transport/wire"
+)
+
+const (
+	// drainLook is the pause between two looks at who still holds something; where a look
+	// takes long, the pause is as long as drainLooks of them.
+	drainLook  = time.Second
+	drainLooks = 5
+	// drainGrace is how long programs have to stop before their claims are released.
+	drainGrace = 5 * time.Minute
+	// drainNamed is how many holders are named in a line.
+	drainNamed = 5
+)
+
+// drain is one run of the command.
+type drain struct {
+	s       *remote.Session
+	id      string // the provider's UUID, whatever it is called meanwhile
+	name    string
+	reason  string
+	release bool
+	yes     bool
+	wait    time.Duration // 0: for ever
+}
+
+// drained is the result as JSON.
+type drained struct {
+	Provider string `json:"provider"`
+	// Holders are who held something at first, with what they held there.
+	Holders []remote.NamedConsumer `json:"holders"`
+	// Released are those whose claims this command released.
+	Released []string `json:"released"`
+	DryRun   bool     `json:"dry_run,omitempty"`
+}
+
+// NewDrain returns the "drain" command.
+func NewDrain() *cobra.Command {
+	d := drain{}
+	cmd := remote.AddFlags(&cobra.Command{
+		Use:   "drain PROVIDER",
+		Short: "Take something out of service, and wait until it is free",
+		Long: "Cordon a provider, show who has claims on it or below it, and wait until nobody has. treenode can't stop\n" +
+			"their programs: stop them, or wait until they end. Ctrl-C ends the waiting, and the provider stays\n" +
+			"cordoned.\n\n" +
+			"If programs ended without releasing their claims, add --release: the command asks you, waits for --wait,\n" +
+			"and releases what is left. Claims made after the question stay. That stops jobs under \"treenode run\":\n" +
+			"the command then waits until they have stopped or their leases have run out.",
+		Example: "  treenode drain host-1 --reason upgrade\n  treenode drain rack-1 --wait 1h\n" +
+			"  treenode drain gpu-0 --release --wait 10m",
+		Args:              cobra.ExactArgs(1),
+		ValidArgsFunction: completion.OneProvider,
+		RunE: remote.Run(func(ctx context.Context, s *remote.Session, args []string) error {
+			d.s, d.name = s, args[0]
+			if d.wait < 0 {
+				return cmdutil.Usagef("wait: %v is negative", d.wait)
+			}
+			if d.release && !s.Cmd.Flags().Changed("wait") {
+				d.wait = drainGrace
+			}
+			return d.run(ctx)
+		}),
+	})
+	f := cmd.Flags()
+	f.StringVar(&d.reason, "reason", "", "why, for others to read")
+	f.DurationVar(&d.wait, "wait", 0, "how long to wait (default: as long as it takes; with --release "+drainGrace.String()+")")
+	f.BoolVar(&d.release, "release", false, "after --wait, release what is still claimed there")
+	f.BoolVar(&d.yes, "yes", false, "with --release: don't ask")
+	f.Bool("dry-run", false, "change nothing, and tell who holds something")
+	return cmd
+}
+
+func (d *drain) run(ctx context.Context) error {
+	p, err := d.s.Provider(ctx, d.name)
+	if err != nil {
+		return err
+	}
+	d.id, d.name = p.UUID, p.Name
+	if _, err := d.s.Cordon(ctx, d.id, d.reason); err != nil {
+		return err
+	}
+	first, err := d.holders(ctx)
+	if err != nil {
+		return err
+	}
+	var providers []string
+	for _, c := range first {
+		providers = append(providers, remote.ProvidersOf(c)...)
+	}
+	names := d.s.LookupNames(ctx, nil, providers...)
+	done := drained{Provider: d.name, Holders: make([]remote.NamedConsumer, len(first)), Released: []string{}}
+	for i, c := range first {
+		done.Holders[i] = names.WithNames(c)
+	}
+	done.DryRun, _ = d.s.Cmd.Flags().GetBool("dry-run")
+	if err := d.tell(first, names, done.DryRun); err != nil {
+		return err
+	}
+	if len(first) > 0 && !done.DryRun {
+		if err := d.empty(ctx, first, &done); err != nil {
+			return err
+		}
+	}
+	return d.s.Show(done, func(out io.Writer) error {
+		if done.DryRun {
+			return nil
+		}
+		_, err := fmt.Fprintf(out, "Nobody holds anything of %s. To put it back into service: %s\n", treeview.Printable(d.name), render.ShellCommand("treenode uncordon", []string{d.name}))
+		return err
+	})
+}
+
+// holders are who holds something of the provider or below it, with what they hold there.
+func (d *drain) holders(ctx context.Context) ([]wire.Consumer, error) {
+	list, _, err := d.s.ListConsumers(ctx, client.ConsumerFilter{Below: d.id}, 0)
+	return list, err
+}
+
+// tell prints the holders for people.
+func (d *drain) tell(holders []wire.Consumer, names remote.NameIndex, dry bool) error {
+	if d.s.Format != remote.Formats[0] {
+		return nil
+	}
+	return d.s.Show(nil, func(out io.Writer) error {
+		state := "is out of service"
+		if dry {
+			state = "would be out of service; nothing was changed"
+		}
+		if _, err := fmt.Fprintf(out, "%s %s.\n", treeview.Printable(d.name), state); err != nil || len(holders) == 0 {
+			return err
+		}
+		return remote.PrintClaims(out, holders, names, client.ConsumerFilter{Below: d.name}, false)
+	})
+}
+
+// empty waits until nobody holds anything, and releases what is left where that is wanted.
+func (d *drain) empty(ctx context.Context, first []wire.Consumer, done *drained) error {
+	if d.release && !d.yes {
+		if !render.IsTerminal(d.s.Cmd.OutOrStdout()) {
+			return cmdutil.Usagef("release: nobody can be asked here: add --yes. %s is cordoned", d.name)
+		}
+		if !d.s.Confirm(fmt.Sprintf("Release what they have not released in %v?", d.wait)) {
+			return &cmdutil.CodeError{cmdutil.ExitFailure, fmt.Errorf("nothing was released; %s is cordoned", d.name)}
+		}
+	}
+	left, err := d.awaitNobody(ctx, first)
+	if err != nil || len(left) == 0 {
+		return err
+	}
+	if d.release {
+		var stopping []stoppingHolder
+		for _, c := range left {
+			if !slices.ContainsFunc(first, func(f wire.Consumer) bool { return f.UUID == c.UUID }) {
+				continue // nobody was asked about it
+			}
+			before, hasRest, err := d.releaseOf(ctx, c.UUID)
+			if err != nil {
+				return err
+			}
+			if h, ok := newStoppingHolder(before, hasRest); ok {
+				stopping = append(stopping, h)
+			}
+			done.Released = append(done.Released, c.UUID)
+		}
+		if err := d.awaitStopped(ctx, stopping); err != nil {
+			return err
+		}
+		if left, err = d.holders(ctx); err != nil || len(left) == 0 {
+			return err
+		}
+	}
+	return &cmdutil.CodeError{cmdutil.ExitFailure, fmt.Errorf("%s; %s stays cordoned", stillHold(left), d.name)}
+}
+
+// awaitNobody returns who holds something at the end: nobody, unless there was a time to wait.
+func (d *drain) awaitNobody(ctx context.Context, left []wire.Consumer) ([]wire.Consumer, error) {
+	waiting := ctx
+	if d.wait > 0 {
+		var enough context.CancelFunc
+		waiting, enough = context.WithTimeout(ctx, d.wait)
+		defer enough()
+	}
+	d.s.StopProgress()
+	errs := d.s.Cmd.ErrOrStderr()
+	var told atomic.Pointer[string]
+	told.Store(new(string))
+	defer render.ProgressFunc(errs, func() string { return *told.Load() })()
+	for len(left) > 0 {
+		text := stillHold(left)
+		if text != *told.Load() && !render.IsTerminal(errs) && d.s.Format == remote.Formats[0] {
+			render.Linef(errs, "%s", text)
+		}
+		told.Store(&text)
+		began := time.Now()
+		now, err := d.holders(ctx)
+		switch {
+		case ctx.Err() != nil:
+			err = &cmdutil.CodeError{cmdutil.ExitFailure, fmt.Errorf("%s; %s stays cordoned", text, d.name)}
+		case err == nil:
+			left = now
+		}
+		if err == nil && len(left) > 0 {
+			select {
+			case <-waiting.Done():
+			case <-time.After(max(drainLook, drainLooks*time.Since(began))):
+			}
+		}
+		if err != nil {
+			return nil, err
+		}
+		if ctx.Err() == nil && waiting.Err() != nil {
+			return d.holders(ctx)
+		}
+	}
+	return nil, nil
+}
+
+// stillHold names some of the holders.
+func stillHold(left []wire.Consumer) string {
+	var names []string
+	for _, c := range left[:min(len(left), drainNamed)] {
+		names = append(names, treeview.Printable(cmp.Or(c.Name, c.UUID)))
+	}
+	text := strings.Join(names, ", ")
+	if more := len(left) - len(names); more > 0 {
+		text += fmt.Sprintf(" and %d more", more)
+	}
+	if len(left) == 1 {
+		return text + " still holds something"
+	}
+	return text + " still hold something"
+}
+
+// releaseOf takes away what a consumer holds of the provider and below it, and leaves what it
+// holds elsewhere. It returns the consumer as it was, and whether anything is left. It retries if
+// the consumer changes meanwhile.
+func (d *drain) releaseOf(ctx context.Context, uuid string) (before wire.Consumer, hasRest bool, _ error) {
+	for {
+		below, err := d.s.Subtree(ctx, d.id)
+		if err != nil {
+			return before, false, err
+		}
+		c, err := d.s.Consumer(ctx, uuid)
+		if client.CodeOf(err) == wire.CodeConsumerNotFound {
+			return before, false, nil
+		} else if err != nil {
+			return before, false, err
+		}
+		keep := slices.DeleteFunc(slices.Clone(c.Allocations), func(a wire.Allocation) bool {
+			return slices.ContainsFunc(below.Providers, func(p wire.Provider) bool { return p.UUID == a.Provider })
+		})
+		_, err = d.s.Txn(ctx, wire.Txn{
+			Preconditions: []wire.Precondition{{ConsumerGeneration: &wire.ConsumerGeneration{Consumer: uuid, Generation: c.Generation}}},
+			Ops:           []wire.Op{{Claim: &wire.Claim{Consumers: []wire.ConsumerClaim{{UUID: uuid, Allocations: keep}}}}},
+		})
+		if client.CodeOf(err) != wire.CodeConflict {
+			return c, len(keep) > 0, err
+		}
+	}
+}

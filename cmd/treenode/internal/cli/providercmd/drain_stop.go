@@ -1,0 +1,97 @@
+package providercmd
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/treenode/treenode/client"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/remote"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/render"
+	"github.com/treenode/treenode/cmd/treenode/internal/devicelock"
+	"github.com/treenode/treenode/cmd/treenode/internal/treeview"
+	"github.com/treenode/treenode/transport/wire"
+)
+
+const (
+	// watchedJobStopTime is how long a job under "treenode run --claim" may take to stop. Its
+	// claim has no lease, but the job checks it every second, and is killed 2.5 s later.
+	watchedJobStopTime = 5 * time.Second
+	// leaseEndDelay is how long after a lease the store may take to end the claim.
+	leaseEndDelay = 3 * time.Second
+)
+
+// stoppingHolder is a consumer from which drain has taken something that a job may still use.
+type stoppingHolder struct {
+	uuid, name string
+	deadline   time.Time
+	lease      time.Duration
+	// hasRest is set if a part of a leased claim is left. Its holder releases that part after it
+	// has stopped, which ends the wait early.
+	hasRest bool
+}
+
+// newStoppingHolder returns how long to wait for the holder of a claim that was just reduced. It
+// reports false if "treenode run" can't be using the claim's devices.
+func newStoppingHolder(before wire.Consumer, hasRest bool) (stoppingHolder, bool) {
+	h := stoppingHolder{uuid: before.UUID, name: cmp.Or(before.Name, before.UUID), lease: time.Duration(before.LeaseSeconds) * time.Second}
+	switch {
+	case h.lease != 0 && hasRest:
+		h.hasRest, h.deadline = true, time.Now().Add(h.lease+leaseEndDelay)
+	case h.lease != 0:
+		h.deadline = time.Now().Add(h.lease)
+	case before.Until != nil || slices.ContainsFunc(before.Allocations, func(a wire.Allocation) bool { return devicelock.HasGPU(a.Resources) }):
+		h.deadline = time.Now().Add(watchedJobStopTime)
+	default:
+		return h, false
+	}
+	return h, true
+}
+
+// awaitStopped returns once each holder has stopped or its lease has run out.
+func (d *drain) awaitStopped(ctx context.Context, holders []stoppingHolder) error {
+	for _, h := range holders {
+		if left := time.Until(h.deadline); left > 0 && d.s.Format == remote.Formats[0] {
+			render.Linef(d.s.Cmd.ErrOrStderr(), "waiting up to %s for the programs of %s to stop", render.Duration(left), treeview.Printable(h.name))
+		}
+		if err := d.awaitHolder(ctx, h); ctx.Err() != nil {
+			return &cmdutil.CodeError{cmdutil.ExitFailure, fmt.Errorf("the programs of %s may still run; %s stays cordoned", treeview.Printable(h.name), d.name)}
+		} else if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (d *drain) awaitHolder(ctx context.Context, h stoppingHolder) error {
+	for {
+		if h.hasRest {
+			_, err := d.s.Consumer(ctx, h.uuid)
+			if client.CodeOf(err) == wire.CodeConsumerNotFound {
+				return nil
+			} else if err != nil {
+				return err
+			}
+		}
+		left := time.Until(h.deadline)
+		if left <= 0 && !h.hasRest {
+			return nil
+		}
+		if left <= 0 {
+			// The holder still renews. An older version only stops if its whole claim is gone.
+			if _, err := d.s.Release(ctx, h.uuid); err != nil && client.CodeOf(err) != wire.CodeConsumerNotFound {
+				return err
+			}
+			h.hasRest, h.deadline = false, time.Now().Add(h.lease)
+			continue
+		}
+		select {
+		case <-time.After(min(left, drainLook)):
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	}
+}

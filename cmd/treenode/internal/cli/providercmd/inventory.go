@@ -1,0 +1,206 @@
+package providercmd
+
+import (
+	"context"
+	"io"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/treenode/treenode/client"
+	"github.com/treenode/treenode/cluster/input"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/completion"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/remote"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/render"
+	"github.com/treenode/treenode/cmd/treenode/internal/quantity"
+	"github.com/treenode/treenode/transport/wire"
+)
+
+const inventorySyntax = "Each inventory is CLASS=TOTAL, followed by any of reserved=N, min=N, max=N, step=N and ratio=N after\n" +
+	"commas; what is left out has its default: reserved 0, min 1, max 2147483647, step 1, ratio 1.\n" +
+	"Amounts may have a unit, and are rounded down: MEMORY_MB=64GiB, DISK_GB=2TB."
+
+// NewInventory returns the "inventory" command.
+func NewInventory() *cobra.Command {
+	return remote.AddFlags(cmdutil.Group(&cobra.Command{
+		Use:     "inventory",
+		Short:   "List and change what providers have",
+		Long:    "List and change the inventories of providers.\n\n" + inventorySyntax,
+		Example: "  treenode inventory list node1\n  treenode inventory put node1 VCPU=8,reserved=1,ratio=16 MEMORY_MB=16384",
+	}, inventoryListing(), inventoryChange(true), inventoryChange(false), inventoryRemove()))
+}
+
+func inventoryListing() *cobra.Command {
+	return &cobra.Command{
+		Use:               "list PROVIDER",
+		Short:             "List the inventories of a provider",
+		Example:           "  treenode inventory list node1",
+		Args:              cobra.ExactArgs(1),
+		ValidArgsFunction: completion.OneProvider,
+		RunE: remote.Run(func(ctx context.Context, s *remote.Session, args []string) error {
+			p, err := s.Provider(ctx, args[0])
+			if err != nil {
+				return err
+			}
+			shown := struct {
+				Generation  uint64                         `json:"generation"`
+				Inventories map[string]wire.InventoryUsage `json:"inventories"`
+			}{p.Generation, p.Inventories}
+			return s.Show(shown, func(out io.Writer) error { return printInventories(out, p.Inventories) })
+		}),
+	}
+}
+
+func printInventories(out io.Writer, inventories map[string]wire.InventoryUsage) error {
+	var rows [][]string
+	for _, class := range slices.Sorted(maps.Keys(inventories)) {
+		i := inventories[class]
+		rows = append(rows, []string{
+			class, render.Number(i.Used), render.Number(i.Capacity), render.Number(i.Total), render.Number(i.Reserved), render.Ratio(i.AllocationRatio),
+			render.Number(i.MinUnit), render.Number(i.MaxUnit), render.Number(i.StepSize),
+		})
+	}
+	return render.Table(out, []string{"class", "used", "capacity", "total", "reserved", "ratio", "min", "max", "step"}, rows)
+}
+
+func inventoryChange(all bool) *cobra.Command {
+	cmd := &cobra.Command{
+		Use:     "put PROVIDER CLASS=TOTAL[,KEY=VALUE]...",
+		Short:   "Add or update inventories, and leave the others",
+		Long:    "Add or update inventories of a provider, and leave the others.\n\n" + inventorySyntax,
+		Example: "  treenode inventory put node1 VCPU=8,reserved=1,ratio=16 MEMORY_MB=16384",
+	}
+	if all {
+		cmd.Use = "replace PROVIDER CLASS=TOTAL[,KEY=VALUE]..."
+		cmd.Short = "Remove all inventories of a provider, and give it these"
+		cmd.Long = "Replace all inventories of a provider: those that are not named are removed. One that is in use can't go.\n\n" + inventorySyntax
+		cmd.Example = "  treenode inventory replace node1 VCPU=8,reserved=1,ratio=16 MEMORY_MB=16384"
+	}
+	var generation uint64
+	cmd.Args = cobra.MinimumNArgs(2)
+	cmd.ValidArgsFunction = completion.OneProvider
+	cmd.RunE = remote.Run(func(ctx context.Context, s *remote.Session, args []string) error {
+		inventories, err := parseInventories(args[1:])
+		if err != nil {
+			return err
+		}
+		if err := s.ResolveTermsIn(ctx, &inventories); err != nil {
+			return err
+		}
+		change := s.PutInventories
+		if all {
+			change = s.SetInventories
+		}
+		return s.ShowResult(change(ctx, args[0], inventories, ifGeneration(cmd, generation)...))
+	})
+	generationFlag(cmd, &generation)
+	return remote.AddMutationFlags(cmd)
+}
+
+func inventoryRemove() *cobra.Command {
+	var generation uint64
+	var all bool
+	cmd := &cobra.Command{
+		Use:               "remove PROVIDER CLASS...",
+		Short:             "Remove inventories that are not in use",
+		Example:           "  treenode inventory remove node1 PGPU\n  treenode inventory remove node1 --all",
+		Args:              cobra.MinimumNArgs(1),
+		ValidArgsFunction: completion.OneProvider,
+	}
+	cmd.RunE = remote.Run(func(ctx context.Context, s *remote.Session, args []string) error {
+		if all == (len(args) > 1) {
+			return cmdutil.Usagef("either classes or --all are needed")
+		}
+		if all {
+			return s.ShowResult(s.RemoveAllInventories(ctx, args[0], ifGeneration(cmd, generation)...))
+		}
+		return s.ShowResult(s.RemoveInventories(ctx, args[0], s.ResolveTerms(ctx, "class", args[1:]), ifGeneration(cmd, generation)...))
+	})
+	cmd.Flags().BoolVar(&all, "all", false, "remove all inventories")
+	generationFlag(cmd, &generation)
+	return remote.AddMutationFlags(cmd)
+}
+
+func generationFlag(cmd *cobra.Command, generation *uint64) {
+	cmd.Flags().Uint64Var(generation, "if-generation", 0, "only if the provider has this generation")
+}
+
+func ifGeneration(cmd *cobra.Command, generation uint64) []client.WriteOption {
+	if !cmd.Flags().Changed("if-generation") {
+		return nil
+	}
+	return []client.WriteOption{client.IfGeneration(generation)}
+}
+
+// parseInventories reads CLASS=TOTAL[,KEY=VALUE]... arguments.
+func parseInventories(args []string) (map[string]wire.Inventory, error) {
+	inventories := make(map[string]wire.Inventory, len(args))
+	for at, arg := range args {
+		if key, _, _ := strings.Cut(arg, "="); at > 0 && slices.Contains([]string{"reserved", "min", "max", "step", "ratio"}, key) {
+			return nil, cmdutil.Usagef("%s: it belongs to the class before, behind a comma: %s,%s", key, args[at-1], arg)
+		}
+		class, i, err := parseInventory(arg)
+		if err != nil {
+			return nil, err
+		}
+		if _, twice := inventories[class]; twice {
+			return nil, cmdutil.Usagef("%s: %s is given twice", arg, class)
+		}
+		inventories[class] = i
+	}
+	return inventories, nil
+}
+
+func parseInventory(arg string) (string, wire.Inventory, error) {
+	var i wire.Inventory
+	fields := map[string]*int64{
+		"reserved": &i.Reserved, "min": &i.MinUnit, "max": &i.MaxUnit, "step": &i.StepSize,
+		"min_unit": &i.MinUnit, "max_unit": &i.MaxUnit, "step_size": &i.StepSize,
+	}
+	class, given := "", map[any]bool{}
+	for at, part := range quantity.Split(arg) {
+		key, value, ok := strings.Cut(part, "=")
+		switch {
+		case ok && key != "":
+		case at == 0:
+			return "", i, cmdutil.Usagef("%q is not of the form CLASS=TOTAL, such as VCPU=8", part)
+		default:
+			return "", i, cmdutil.Usagef("%q: %q is not of the form KEY=VALUE, such as reserved=2", arg, part)
+		}
+		var into any
+		switch {
+		case at == 0:
+			class, into = strings.ToUpper(key), &i.Total
+		case key == "ratio", key == "allocation_ratio":
+			into = &i.AllocationRatio
+		case fields[key] != nil:
+			into = fields[key]
+		default:
+			return "", i, cmdutil.Usagef("%q: %q is not one of reserved, min, max, step, ratio", arg, key)
+		}
+		if given[into] {
+			return "", i, cmdutil.Usagef("%q: %s is given twice", arg, key)
+		}
+		given[into] = true
+		switch into := into.(type) {
+		case *float64:
+			var err error
+			if *into, err = input.Ratio(value); err != nil {
+				return "", i, cmdutil.Usagef("%q: %s: %w", arg, key, err)
+			}
+			i.NoRatio = *into == 0
+		case *int64:
+			var err error
+			if *into, err = quantity.Parse(class, value, quantity.Down); err != nil {
+				if at > 0 {
+					return "", i, cmdutil.Usagef("%s: %w", key, err)
+				}
+				return "", i, cmdutil.AmountError(class, err)
+			}
+		}
+	}
+	return class, i, nil
+}

@@ -1,0 +1,295 @@
+package providercmd
+
+import (
+	"cmp"
+	"context"
+	"io"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/treenode/treenode/client"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/completion"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/remote"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/render"
+	"github.com/treenode/treenode/transport/wire"
+)
+
+// NewProvider returns the "provider" command.
+func NewProvider() *cobra.Command {
+	return remote.AddFlags(cmdutil.Group(&cobra.Command{
+		Use:   "provider",
+		Short: "List, show and change resource providers",
+		Long:  "List, show and change resource providers. Wherever a PROVIDER is asked for, its UUID or its name serves.",
+		Example: "  treenode provider list --class PGPU\n  treenode provider create rack1\n" +
+			"  treenode provider move node1 --parent rack1",
+	}, providerListing(), providerShow(), providerCreate(), providerRename(), providerMove(), providerRemove(), providerPopulate()))
+}
+
+func providerListing() *cobra.Command {
+	var filter client.ProviderFilter
+	var uuids bool
+	cmd := &cobra.Command{
+		Use:     "list",
+		Short:   "List providers, all or some",
+		Example: "  treenode provider list\n  treenode provider list --roots\n  treenode provider list --class VCPU --trait HW_CPU_X86_AVX512F",
+		Args:    cobra.NoArgs,
+		RunE: remote.Run(func(ctx context.Context, s *remote.Session, _ []string) error {
+			if filter.MemberOf != "" {
+				found, err := aggregatesCalled(ctx, s, []string{filter.MemberOf})
+				if err != nil {
+					return err
+				}
+				filter.MemberOf = found[0]
+			}
+			list, err := listProviders(ctx, s, filter)
+			if err != nil {
+				return err
+			}
+			parents := make([]string, len(list))
+			for i, p := range list {
+				parents[i] = p.Parent
+			}
+			names := s.LookupNames(ctx, list, parents...)
+			shown := struct {
+				Providers []remote.NamedProvider `json:"providers"`
+			}{make([]remote.NamedProvider, len(list))}
+			for i, p := range list {
+				shown.Providers[i] = remote.NamedProvider{p, names[p.Parent]}
+			}
+			return s.Show(shown, func(out io.Writer) error {
+				rows := make([][]string, len(list))
+				for i, p := range list {
+					classes, out := slices.Sorted(maps.Keys(p.Inventories)), ""
+					if p.OutOfService != nil {
+						out = render.OutageCause(p.OutOfService)
+					}
+					rows[i] = []string{p.Name, p.UUID, render.OrDash(names.Name(p.Parent)), render.Number(p.Generation), render.OrDash(strings.Join(classes, " ")), render.OrDash(out)}
+				}
+				wide := []string{"uuid", "generation"}
+				if !slices.ContainsFunc(list, func(p wire.Provider) bool { return p.OutOfService != nil }) {
+					wide = append(wide, "out of service")
+				}
+				if uuids {
+					wide = wide[1:]
+				}
+				return render.Table(out, []string{"name", "uuid", "parent", "generation", "inventories", "out of service"}, rows, wide...)
+			})
+		}),
+	}
+	f := cmd.Flags()
+	f.StringVar(&filter.Name, "name", "", "the one with that name")
+	f.BoolVar(&filter.Root, "roots", false, "roots only")
+	f.StringVar(&filter.InTree, "in-tree", "", "those of the tree that this provider is in")
+	f.StringSliceVar(&filter.Traits, "trait", nil, "those with all of these traits")
+	f.StringVar(&filter.ResourceClass, "class", "", "those that have this resource class")
+	f.StringVar(&filter.Device, "device", "", "those with a named device of this identifier, such as a serial number (see \"treenode device list\")")
+	f.StringVar(&filter.MemberOf, "member-of", "", "those in the aggregate")
+	remote.AddUUIDsFlag(cmd, &uuids)
+	return cmd
+}
+
+func providerShow() *cobra.Command {
+	var uuids bool
+	cmd := &cobra.Command{
+		Use:               "show PROVIDER",
+		Short:             "Show everything about a provider",
+		Example:           "  treenode provider show node1\n  treenode provider show node1 -o yaml",
+		Args:              cobra.ExactArgs(1),
+		ValidArgsFunction: completion.OneProvider,
+		RunE: remote.Run(func(ctx context.Context, s *remote.Session, args []string) error {
+			p, err := s.Provider(ctx, args[0])
+			if err != nil {
+				return err
+			}
+			names := s.LookupNames(ctx, []wire.Provider{p}, p.Parent, p.Root)
+			return s.Show(remote.NamedProvider{p, names[p.Parent]}, func(out io.Writer) error { return printProvider(out, p, names, uuids) })
+		}),
+	}
+	remote.AddUUIDsFlag(cmd, &uuids)
+	return cmd
+}
+
+func printProvider(out io.Writer, p wire.Provider, names remote.NameIndex, uuids bool) error {
+	rows := [][]string{
+		{"name", p.Name}, {"uuid", p.UUID}, {"parent", render.OrDash(names.Label(p.Parent, uuids))}, {"root", names.Label(p.Root, uuids)}, {"generation", render.Number(p.Generation)},
+		{"created", p.CreatedAt.Format(time.RFC3339)}, {"updated", p.UpdatedAt.Format(time.RFC3339)},
+	}
+	if o := p.OutOfService; o != nil {
+		why := render.OutageCause(o)
+		if o.Provider != p.UUID {
+			why = o.Name + " is " + why
+		}
+		rows = append(rows, []string{"out of service", why})
+	}
+	for _, trait := range p.Traits {
+		rows = append(rows, []string{"trait", trait})
+	}
+	for _, aggregate := range p.Aggregates {
+		rows = append(rows, []string{"aggregate", cmp.Or(p.AggregateNames[aggregate], aggregate)})
+	}
+	for _, class := range slices.Sorted(maps.Keys(p.Resources)) {
+		for _, d := range p.Resources[class] {
+			rows = append(rows, []string{"device", render.Device(class, d)})
+		}
+	}
+	if err := render.Pairs(out, rows); err != nil || len(p.Inventories) == 0 {
+		return err
+	}
+	if _, err := io.WriteString(out, "\n"); err != nil {
+		return err
+	}
+	return printInventories(out, p.Inventories)
+}
+
+func providerCreate() *cobra.Command {
+	var p wire.CreateProvider
+	cmd := &cobra.Command{
+		Use:   "create NAME",
+		Short: "Create a provider, a root or below a parent",
+		Example: "  treenode provider create rack1\n  treenode provider create node1 --parent rack1\n" +
+			"  treenode provider create node2 --uuid 6f9619ff-8b86-4011-b42d-00c04fc964ff",
+		Args: cobra.ExactArgs(1),
+		RunE: remote.Run(func(ctx context.Context, s *remote.Session, args []string) error {
+			p.Name = args[0]
+			return s.ShowResult(s.CreateProvider(ctx, p))
+		}),
+	}
+	cmd.Flags().StringVar(&p.UUID, "uuid", "", "UUID of the provider (default: a new one)")
+	cmd.Flags().StringVar(&p.Parent, "parent", "", "UUID or name of the parent (default: a root)")
+	return remote.AddMutationFlags(cmd)
+}
+
+func providerRename() *cobra.Command {
+	var children bool
+	cmd := &cobra.Command{
+		Use:               "rename PROVIDER NAME",
+		Short:             "Give a provider another name",
+		Example:           "  treenode provider rename node1 node1-old\n  treenode provider rename node1 node7 --children   # and node1_NUMA0 becomes node7_NUMA0",
+		Args:              cobra.ExactArgs(2),
+		ValidArgsFunction: completion.OneProvider,
+		RunE: remote.Run(func(ctx context.Context, s *remote.Session, args []string) error {
+			if !children {
+				return s.ShowResult(s.RenameProvider(ctx, args[0], args[1]))
+			}
+			t, err := s.LoadSubtree(ctx, args[0])
+			if err != nil {
+				return err
+			}
+			if err := renameAll(t, args[0], args[1]); err != nil {
+				return err
+			}
+			return s.ShowResult(s.Txn(ctx, t.Diff()))
+		}),
+	}
+	cmd.Flags().BoolVar(&children, "children", false, "also those below it whose names begin with its name")
+	return remote.AddMutationFlags(cmd)
+}
+
+// renameAll gives a provider a name, and the same beginning to those below it that have its
+// old one: host-1-gpu-0 becomes node-7-gpu-0 where host-1 becomes node-7.
+func renameAll(t *client.Tree, ref, name string) error {
+	top, err := t.Data(ref)
+	if err != nil {
+		return err
+	}
+	all, err := t.UUIDs(top.UUID)
+	if err != nil {
+		return err
+	}
+	for _, id := range all {
+		p, err := t.Data(id)
+		if err != nil {
+			return err
+		}
+		rest, is := strings.CutPrefix(p.Name, top.Name)
+		if !is || rest != "" && !strings.ContainsAny(rest[:1], cmdutil.NameSeparators) { // host-10 is no part of host-1
+			continue
+		}
+		if err := t.Rename(id, name+rest); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func providerMove() *cobra.Command {
+	var root bool
+	var parent string
+	var cmd *cobra.Command
+	cmd = &cobra.Command{
+		Use:               "move PROVIDER",
+		Short:             "Hang a provider and all below it under another parent",
+		Example:           "  treenode provider move node1 --parent rack2\n  treenode provider move node1 --to-root",
+		Args:              cobra.RangeArgs(1, 2),
+		ValidArgsFunction: completion.Providers(0, 2, ""),
+		RunE: remote.Run(func(ctx context.Context, s *remote.Session, args []string) error {
+			to := cmd.Flags().Changed("parent")
+			if len(args) == 2 && !to { // the parent's other place
+				parent, to = args[1], true
+			} else if len(args) == 2 {
+				return cmdutil.Usagef("the parent is given twice: %s and %s", args[1], parent)
+			}
+			if root == to {
+				return cmdutil.Usagef("either --parent PARENT or --to-root is needed")
+			}
+			if to && parent == "" {
+				return cmdutil.Usagef("parent: it is empty; say --to-root to make a root")
+			}
+			return s.ShowResult(s.MoveProvider(ctx, args[0], parent))
+		}),
+	}
+	cmd.Flags().StringVar(&parent, "parent", "", "UUID or name of the parent")
+	cmd.Flags().BoolVar(&root, "to-root", false, "make it a root")
+	return remote.AddMutationFlags(cmd)
+}
+
+func providerRemove() *cobra.Command {
+	var subtree bool
+	cmd := &cobra.Command{
+		Use:               "remove PROVIDER",
+		Short:             "Remove a provider that nobody has claims on",
+		Example:           "  treenode provider remove node1_disk_sda\n  treenode provider remove node1 --subtree",
+		Args:              cobra.ExactArgs(1),
+		ValidArgsFunction: completion.OneProvider,
+		RunE: remote.Run(func(ctx context.Context, s *remote.Session, args []string) error {
+			if subtree {
+				return s.ShowResult(s.RemoveSubtree(ctx, args[0]))
+			}
+			return s.ShowResult(s.RemoveProvider(ctx, args[0]))
+		}),
+	}
+	cmd.Flags().BoolVar(&subtree, "subtree", false, "and all that hangs below it")
+	return remote.AddMutationFlags(cmd)
+}
+
+func providerPopulate() *cobra.Command {
+	var path string
+	cmd := &cobra.Command{
+		Use:   "populate -f FILE",
+		Short: "Add or replace the providers of a file, in one step",
+		Long: "Add or replace the providers of a YAML or JSON file, all or none. Parts (inventories, traits, aggregates,\n" +
+			"resources) that the file does not have stay as they are. Providers below one of the file that are not in\n" +
+			"the file themselves are removed.\n\n" +
+			"  providers:\n  - name: node1\n    traits: [HW_CPU_X86_AVX2]\n  - name: node1_NUMA0\n    parent: node1\n" +
+			"    inventories:\n      VCPU: {total: 8, allocation_ratio: 4}",
+		Example: "  treenode provider populate -f node1.yaml\n  cat node1.json | treenode provider populate -f -",
+		Args:    cobra.NoArgs,
+		RunE: remote.Run(func(ctx context.Context, s *remote.Session, _ []string) error {
+			var body wire.Populate
+			if err := s.ReadFile(path, &body); err != nil {
+				return err
+			}
+			if len(body.Providers) == 0 {
+				return cmdutil.Usagef("%s: providers: at least one is needed", path)
+			}
+			return s.ShowResult(s.Populate(ctx, body.Providers...))
+		}),
+	}
+	cmdutil.AddFileFlag(cmd, &path)
+	return remote.AddMutationFlags(cmd)
+}

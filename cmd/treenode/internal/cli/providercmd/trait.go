@@ -1,0 +1,168 @@
+package providercmd
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/treenode/treenode/client"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/completion"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/remote"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/render"
+	"github.com/treenode/treenode/internal/lazyregexp"
+	"github.com/treenode/treenode/transport/wire"
+)
+
+// nameList is what lists of names are as JSON.
+type nameList struct {
+	Names []string `json:"names"`
+}
+
+// NewTrait returns the "trait" command.
+func NewTrait() *cobra.Command {
+	return remote.AddFlags(cmdutil.Group(&cobra.Command{
+		Use:     "trait",
+		Short:   "List and change traits, and those of providers",
+		Example: "  treenode trait list node1\n  treenode trait create CUSTOM_GOLD\n  treenode trait add node1 CUSTOM_GOLD",
+	}, traitListing(),
+		partChange("trait", "replace", "Replace all traits of a provider; give none to remove them all", (*client.Client).SetTraits),
+		traitAddition(),
+		partChange("trait", "remove", "Take traits from a provider; the traits themselves stay", (*client.Client).RemoveTraits),
+		nameCreation("trait", "CUSTOM_GOLD", "HW_CPU_X86_NEWER", (*client.Client).CreateTrait,
+			func(name string) wire.StandardNames { return wire.StandardNames{Traits: []string{name}} }),
+		nameChange("delete NAME", "Delete a custom trait itself; no provider may have it", "treenode trait delete CUSTOM_GOLD", (*client.Client).RemoveTrait)))
+}
+
+// traitAddition makes the command that adds traits, to several providers in one step if there
+// are several: what can't be a trait's name is a provider's.
+func traitAddition() *cobra.Command {
+	cmd := partChange("trait", "add", "Add traits to providers", (*client.Client).AddTraits)
+	toOne := cmd.RunE
+	cmd.Use = "add PROVIDER... TRAIT..."
+	cmd.Example += "\n  treenode trait add host-1 host-2 COMPUTE_NODE"
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		n := 1
+		for n < len(args) && !isTraitName.MatchString(args[n]) {
+			n++
+		}
+		if n == 1 || n == len(args) || cmd.Flags().Changed("if-generation") {
+			return toOne(cmd, args)
+		}
+		return remote.Run(func(ctx context.Context, s *remote.Session, args []string) error {
+			var txn wire.Txn
+			for _, p := range args[:n] {
+				txn.Ops = append(txn.Ops, wire.Op{AddTraits: &wire.ChangeTraits{Provider: p, Traits: args[n:]}})
+			}
+			return s.ShowResult(s.Txn(ctx, txn))
+		})(cmd, args)
+	}
+	return cmd
+}
+
+var isTraitName = lazyregexp.New(`^[A-Z0-9_]+$`)
+
+func traitListing() *cobra.Command {
+	var custom bool
+	cmd := &cobra.Command{
+		Use:               "list [PROVIDER]",
+		Short:             "List all traits, or those of a provider",
+		Example:           "  treenode trait list --custom\n  treenode trait list node1",
+		Args:              cobra.MaximumNArgs(1),
+		ValidArgsFunction: completion.OneProvider,
+		RunE: remote.Run(func(ctx context.Context, s *remote.Session, args []string) error {
+			if len(args) == 0 {
+				names, err := s.Traits(ctx)
+				return showNames(s, names, custom, err)
+			}
+			p, err := s.Provider(ctx, args[0])
+			return showNames(s, p.Traits, custom, err)
+		}),
+	}
+	customFlag(cmd, &custom)
+	return cmd
+}
+
+func customFlag(cmd *cobra.Command, custom *bool) {
+	cmd.Flags().BoolVar(custom, "custom", false, "custom names only")
+}
+
+func showNames(s *remote.Session, names []string, custom bool, err error) error {
+	if err != nil {
+		return err
+	}
+	if custom {
+		names = slices.DeleteFunc(names, func(name string) bool { return !strings.HasPrefix(name, "CUSTOM_") })
+	}
+	if names == nil {
+		names = []string{}
+	}
+	return s.Show(nameList{names}, func(out io.Writer) error { return render.Names(out, names) })
+}
+
+// partChange makes a command that sets, adds or removes traits or aggregates.
+func partChange(what, verb, short string, change func(*client.Client, context.Context, string, []string, ...client.WriteOption) (wire.Result, error)) *cobra.Command {
+	example, least := "CUSTOM_GOLD COMPUTE_NODE", 2
+	if what == "aggregate" {
+		example = "6f9619ff-8b86-4011-b42d-00c04fc964ff"
+	}
+	use := verb + " PROVIDER " + strings.ToUpper(what) + "..."
+	if verb == "replace" {
+		least, use = 1, verb+" PROVIDER ["+strings.ToUpper(what)+"...]"
+	}
+	var generation uint64
+	cmd := &cobra.Command{
+		Use:               use,
+		Short:             short,
+		Example:           "  treenode " + what + " " + verb + " node1 " + example,
+		Args:              cobra.MinimumNArgs(least),
+		ValidArgsFunction: completion.OneProvider,
+	}
+	cmd.RunE = remote.Run(func(ctx context.Context, s *remote.Session, args []string) error {
+		values := args[1:]
+		if what == "aggregate" {
+			var err error
+			if values, err = aggregatesCalled(ctx, s, values); err != nil {
+				return err
+			}
+		} else {
+			values = s.ResolveTerms(ctx, "trait", values)
+		}
+		return s.ShowResult(change(s.Client, ctx, args[0], values, ifGeneration(cmd, generation)...))
+	})
+	generationFlag(cmd, &generation)
+	return remote.AddMutationFlags(cmd)
+}
+
+// nameCreation makes a command that creates a trait or class.
+func nameCreation(what, custom, standard string, create func(*client.Client, context.Context, string) (wire.Result, error), names func(string) wire.StandardNames) *cobra.Command {
+	cmd := nameChange("create NAME", "Create a custom "+what+" (CUSTOM_...); one that exists stays as it is",
+		fmt.Sprintf("treenode %s create %s\n  treenode %[1]s create --standard %[3]s", what, custom, standard), nil)
+	isStandard := cmd.Flags().Bool("standard", false, "NAME is a standard one of a newer release of OpenStack that the cluster does not know yet; "+
+		"for administrators, and for good: standard names can't be deleted")
+	cmd.RunE = remote.Run(func(ctx context.Context, s *remote.Session, args []string) error {
+		if !*isStandard {
+			return s.ShowResult(create(s.Client, ctx, args[0]))
+		}
+		add := names(args[0])
+		return s.ShowResult(s.Txn(ctx, wire.Txn{Ops: []wire.Op{{AddStandardNames: &add}}}))
+	})
+	return cmd
+}
+
+// nameChange makes a command that creates or deletes a trait or class.
+func nameChange(use, short, example string, change func(*client.Client, context.Context, string) (wire.Result, error)) *cobra.Command {
+	return remote.AddMutationFlags(&cobra.Command{
+		Use:     use,
+		Short:   short,
+		Example: "  " + example,
+		Args:    cobra.ExactArgs(1),
+		RunE: remote.Run(func(ctx context.Context, s *remote.Session, args []string) error {
+			return s.ShowResult(change(s.Client, ctx, args[0]))
+		}),
+	})
+}

@@ -1,0 +1,91 @@
+package providercmd
+
+import (
+	"context"
+	"io"
+
+	"github.com/spf13/cobra"
+
+	"github.com/treenode/treenode/client"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/completion"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/remote"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/render"
+	"github.com/treenode/treenode/cmd/treenode/internal/treeview"
+	"github.com/treenode/treenode/transport/wire"
+)
+
+// providerList is what lists of providers are as JSON.
+type providerList struct {
+	Providers []wire.Provider `json:"providers"`
+}
+
+// NewTree returns the "tree" command.
+func NewTree() *cobra.Command {
+	var o treeview.Options
+	var whole bool
+	var depth int
+	cmd := &cobra.Command{
+		Use:   "tree [PROVIDER]",
+		Short: "Draw the trees, and how much of them is in use",
+		Long: "Draw all trees, or a provider and what hangs below it. For each inventory there is a bar, and the amount\n" +
+			"claimed of the capacity: (total - reserved) * allocation ratio.\n\n" +
+			"With --depth, fewer levels are drawn, and each provider shows the sum of itself and all below it.",
+		Example: "  treenode tree\n  treenode tree rack1 --depth 1    # how full is each host, and the rack as a whole\n  treenode tree node1 --traits\n  treenode tree node1_NUMA0 --whole    # the tree that it is in\n" +
+			"  treenode tree -o json",
+		Args:              cobra.MaximumNArgs(1),
+		ValidArgsFunction: completion.OneProvider,
+		RunE: remote.Run(func(ctx context.Context, s *remote.Session, args []string) error {
+			list, err := treeOf(ctx, s, args, whole)
+			if err != nil {
+				return err
+			}
+			if depth >= 0 {
+				list, o.Below = treeview.Sum(list, depth)
+			}
+			return s.Show(providerList{list}, func(out io.Writer) error {
+				if len(list) == 0 && render.IsTerminal(out) {
+					render.Linef(s.Cmd.ErrOrStderr(), "there are no providers yet; to add some: treenode apply --help")
+				}
+				o.Colour = render.UseColor(out)
+				return treeview.Tree(out, list, o)
+			})
+		}),
+	}
+	f := cmd.Flags()
+	f.BoolVar(&whole, "whole", false, "draw the whole tree that PROVIDER is in")
+	f.IntVar(&depth, "depth", -1, "draw that many levels below the top, with sums; -1 draws all levels, without sums")
+	f.BoolVar(&o.Traits, "traits", false, "list the traits")
+	f.BoolVar(&o.Aggregates, "aggregates", false, "list the aggregates")
+	f.BoolVar(&o.UUIDs, "uuids", false, "show the UUIDs")
+	f.BoolVar(&o.Generations, "generations", false, "show the generations")
+	f.BoolVar(&o.ASCII, "ascii", false, "draw with ASCII only")
+	return remote.AddFlags(cmd)
+}
+
+func treeOf(ctx context.Context, s *remote.Session, args []string, whole bool) ([]wire.Provider, error) {
+	if len(args) == 0 {
+		if whole {
+			return nil, cmdutil.Usagef("whole: a PROVIDER is needed")
+		}
+		return listProviders(ctx, s, client.ProviderFilter{})
+	}
+	ask := s.Subtree
+	if whole {
+		ask = s.Tree
+	}
+	answer, err := ask(ctx, args[0])
+	return answer.Providers, err
+}
+
+// listProviders is all pages of a list; never nil.
+func listProviders(ctx context.Context, s *remote.Session, filter client.ProviderFilter) ([]wire.Provider, error) {
+	list := []wire.Provider{}
+	for p, err := range s.Providers(ctx, filter) {
+		if err != nil {
+			return nil, err
+		}
+		list = append(list, p)
+	}
+	return list, nil
+}

@@ -1,0 +1,199 @@
+package remote
+
+import (
+	"cmp"
+	"context"
+	"crypto/tls"
+	"fmt"
+	"net"
+	"net/http"
+	"net/url"
+	"os"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
+	"github.com/treenode/treenode/cmd/treenode/internal/openstack"
+	"github.com/treenode/treenode/transport/auth"
+)
+
+// Cloud is what the variables and files of OpenStack's own client say: a Keystone that
+// gives tokens, and whose catalogue has the cluster. It is asked only when a node wants
+// a token, or nobody said where the nodes are, and its token is forgotten with the
+// process.
+type Cloud struct {
+	Login    *openstack.Login
+	Keystone *http.Client      // for Keystone
+	next     http.RoundTripper // for the cluster
+	plain    bool              // a token may go unencrypted
+	named    bool              // by a flag: what is wrong with it is a mistake
+
+	mu    sync.Mutex
+	token string
+	err   error // why a node that wanted a token got none
+}
+
+func cloudFlag(cmd *cobra.Command) {
+	cmd.PersistentFlags().String("os-cloud", "", "cloud of clouds.yaml whose Keystone gives a token, and whose catalogue has the endpoint, where neither is given (also $OS_CLOUD, or $OS_AUTH_URL, $OS_USERNAME and so on)")
+}
+
+// CloudFromFlags returns the cloud that flags and variables name, nil for none. Variables
+// that are not enough to log in are nobody's mistake here: many shells have some.
+func CloudFromFlags(cmd *cobra.Command) (*Cloud, error) {
+	name, err := cmd.Flags().GetString("os-cloud")
+	if err != nil {
+		return nil, err
+	}
+	login, err := openstack.Find(os.Getenv, name)
+	if err == nil && login == nil {
+		return nil, nil //nolint:nilnil // as said
+	}
+	c := &Cloud{Login: login, err: err, named: name != ""}
+	if c.plain, err = cmd.Flags().GetBool("token-over-http"); err != nil {
+		return nil, err
+	}
+	if login != nil {
+		c.Keystone, c.err = login.HTTP()
+		if ignored := login.Unsupported(); ignored != "" {
+			fmt.Fprintf(cmd.ErrOrStderr(), "clouds.yaml: %s is not supported, and is passed over\n", ignored)
+		}
+	}
+	if c.err != nil && c.named {
+		return nil, cmdutil.Usagef("os-cloud: %w", c.err)
+	}
+	return c, nil
+}
+
+// Find returns the endpoint that the catalogue has. Where it can't be had, a command that
+// reads asks those that there are without it, and says so; one that changes something
+// ends, since they may be another cluster. The native API is at the root of the nodes,
+// whatever path the Placement API has there.
+func (c *Cloud) Find(cmd *cobra.Command, timeout time.Duration, others []string) ([]string, error) {
+	err := c.err
+	if c.Keystone != nil && err == nil {
+		ctx, cancel := context.WithTimeout(cmd.Context(), timeout)
+		defer cancel()
+		found, failed := c.Login.Endpoint(ctx, c.Keystone)
+		if failed == nil {
+			return []string{strings.TrimSuffix(strings.TrimRight(found, "/"), "/placement")}, nil
+		}
+		err = failed
+	}
+	switch {
+	case c.named:
+		return nil, fmt.Errorf("no --endpoint is given, and none is found: %w", err)
+	case changes(cmd):
+		return nil, cmdutil.Usagef("the settings of OpenStack name a cluster, and it is not found: %w\nNothing was changed. Say with --endpoint which cluster is meant, or mend or unset the variables OS_…", err)
+	}
+	_, err = fmt.Fprintf(cmd.ErrOrStderr(), "asking %s: no --endpoint is given, and none is found: %v\n", strings.Join(others, ","), err)
+	return others, err
+}
+
+// changes reports whether a command changes something in a cluster.
+func changes(cmd *cobra.Command) bool {
+	return cmd.Flags().Lookup("request-id") != nil || slices.Contains(alsoChange, strings.TrimPrefix(cmd.CommandPath(), "treenode "))
+}
+
+// alsoChange are the commands that change something without a request's id.
+var alsoChange = []string{
+	"agent", "import", "run", "cluster add", "cluster remove", "cluster transfer", "cluster log-level", "cluster token new", "cluster token revoke",
+}
+
+// client returns an HTTP client that proves who asks once a node wants to know.
+func (c *Cloud) client(of *http.Client) *http.Client {
+	c.next = cmp.Or(of.Transport, http.DefaultTransport)
+	proving := *of
+	proving.Transport = c
+	proving.CheckRedirect = func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
+	return &proving
+}
+
+// RoundTrip implements http.RoundTripper.
+func (c *Cloud) RoundTrip(r *http.Request) (*http.Response, error) {
+	known := c.known()
+	answer, err := c.send(r, known)
+	if err != nil || answer.StatusCode != http.StatusUnauthorized || !strings.HasPrefix(answer.Header.Get("Www-Authenticate"), "Keystone ") ||
+		r.Header.Get(auth.TokenHeader) != "" || r.Body != nil && r.GetBody == nil {
+		return answer, err
+	}
+	token, err := c.prove(r, known)
+	if err != nil {
+		return answer, nil //nolint:nilerr // the node's answer stands, and explain has the error
+	}
+	again := r
+	if r.GetBody != nil {
+		again = r.Clone(r.Context())
+		if again.Body, err = r.GetBody(); err != nil {
+			return answer, nil //nolint:nilerr // as above
+		}
+	}
+	if err := answer.Body.Close(); err != nil {
+		return nil, err
+	}
+	return c.send(again, token)
+}
+
+func (c *Cloud) known() string {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.token
+}
+
+func (c *Cloud) send(r *http.Request, token string) (*http.Response, error) {
+	if token != "" && c.mayGo(r.URL) && r.Header.Get(auth.TokenHeader) == "" {
+		r = r.Clone(r.Context())
+		r.Header.Set(auth.TokenHeader, token)
+	}
+	return c.next.RoundTrip(r)
+}
+
+// prove gets a token for a request that was refused with the one known.
+func (c *Cloud) prove(r *http.Request, known string) (string, error) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.Login == nil || c.Keystone == nil {
+		return "", c.err
+	}
+	if !c.mayGo(r.URL) {
+		c.err = fmt.Errorf("it would go to %s unencrypted: use https, or --token-over-http", r.URL.Host)
+		return "", c.err
+	}
+	if known != "" && c.token == known {
+		c.Login.Renew()
+	}
+	c.token, c.err = c.Login.Token(r.Context(), c.Keystone)
+	return c.token, c.err
+}
+
+func (c *Cloud) mayGo(u *url.URL) bool {
+	ip := net.ParseIP(u.Hostname())
+	return c.plain || u.Scheme == "https" || u.Hostname() == "localhost" || ip != nil && ip.IsLoopback()
+}
+
+// Authenticated reports whether Keystone gave a token that a node wanted.
+func (c *Cloud) Authenticated() bool { return c != nil && c.known() != "" }
+
+// whereTokensComeFrom is what somebody is told whom the cluster does not know.
+func (s *Session) whereTokensComeFrom() string {
+	if s.Cloud != nil {
+		s.Cloud.mu.Lock()
+		defer s.Cloud.mu.Unlock()
+		if s.Cloud.err != nil {
+			return "A token of Keystone's was wanted, and there is none: " + s.Cloud.err.Error()
+		}
+	}
+	return "A token comes from --token-file or $" + cmdutil.TokenVariable + ", or from Keystone: name a cloud of clouds.yaml by --os-cloud\n" +
+		"or $OS_CLOUD, or set $OS_AUTH_URL, $OS_USERNAME and so on, as for the openstack command."
+}
+
+// clusterHTTP is an HTTP client for the cluster's nodes.
+func clusterHTTP(secure *tls.Config) *http.Client {
+	return &http.Client{Transport: &http.Transport{
+		Proxy: http.ProxyFromEnvironment, DialContext: (&net.Dialer{Timeout: 3 * time.Second}).DialContext,
+		TLSClientConfig: secure, TLSHandshakeTimeout: 5 * time.Second, IdleConnTimeout: 90 * time.Second,
+	}}
+}

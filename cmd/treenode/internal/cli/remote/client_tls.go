@@ -1,0 +1,54 @@
+package remote
+
+import (
+	"crypto/tls"
+	"net/http"
+
+	"github.com/spf13/cobra"
+
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
+	"github.com/treenode/treenode/transport/certs"
+)
+
+// AddTLSFlags gives a command, and those below it, the flags for TLS to the API.
+func AddTLSFlags(cmd *cobra.Command) {
+	f := cmd.PersistentFlags()
+	f.String("cacert", "", "PEM file with the CAs that signed the nodes' certificates (default: the system's); host:port then means https")
+	f.String("cert", "", "PEM file with this client's certificate")
+	f.String("key", "", "PEM file with that certificate's key")
+}
+
+// TLSConfig is what the flags say. Nil if they say nothing.
+func TLSConfig(cmd *cobra.Command) (*tls.Config, error) {
+	var files [3]string
+	for i, flag := range []string{"cacert", "cert", "key"} {
+		var err error
+		if files[i], err = cmd.Flags().GetString(flag); err != nil {
+			return nil, err
+		}
+	}
+	if files == [3]string{} {
+		return nil, nil //nolint:nilnil // plain text, or the system's CAs
+	}
+	config, err := certs.Client(files[0], files[1], files[2])
+	if err != nil {
+		return nil, cmdutil.Usagef("%w", err)
+	}
+	return config, nil
+}
+
+// Scheme is what an endpoint without one means.
+func Scheme(config *tls.Config) string {
+	if config != nil {
+		return "https"
+	}
+	return "http"
+}
+
+// HTTPClient is net/http's with a configuration of TLS; nil for its own.
+func HTTPClient(config *tls.Config) *http.Client {
+	if config == nil {
+		return http.DefaultClient
+	}
+	return &http.Client{Transport: &http.Transport{Proxy: http.ProxyFromEnvironment, TLSClientConfig: config}}
+}

@@ -1,0 +1,74 @@
+package remote
+
+import (
+	"context"
+	"os"
+
+	"github.com/spf13/cobra"
+
+	"github.com/treenode/treenode/client"
+	"github.com/treenode/treenode/cluster/input"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
+	"github.com/treenode/treenode/transport/auth"
+)
+
+// MaxTokenFileBytes limits the size of a token file.
+const MaxTokenFileBytes = 64 << 10
+
+// tokenFlags gives a command the flags that say by which token it is known. There
+// is none for the token itself: everybody could read it in the list of processes.
+func tokenFlags(cmd *cobra.Command) {
+	f := cmd.PersistentFlags()
+	f.String("token-file", "", "file with your token; only you may have access to it (also the token itself in $"+cmdutil.TokenVariable+")")
+	f.Bool("token-over-http", false, "send the token to other machines even without TLS")
+}
+
+// tokenOptions are the client's options by a command's flags.
+func tokenOptions(cmd *cobra.Command) ([]client.Option, error) {
+	f := cmd.Flags()
+	if f.Lookup("token-file") == nil {
+		return nil, nil
+	}
+	path, err := f.GetString("token-file")
+	if err != nil {
+		return nil, err
+	}
+	plain, err := f.GetBool("token-over-http")
+	if err != nil {
+		return nil, err
+	}
+	read := func() (string, error) { return readToken(path) }
+	token, err := read()
+	if err != nil || token == "" {
+		return nil, err
+	}
+	options := []client.Option{client.WithToken(token)}
+	if path != "" {
+		current := lastGood(token, read)
+		options = []client.Option{client.WithTokenSource(func(context.Context) (string, error) { return current() })}
+	}
+	if plain {
+		options = append(options, client.WithTokenOverHTTP())
+	}
+	return options, nil
+}
+
+// readToken returns the token in a file or, without a path, that of the environment; empty
+// for none.
+func readToken(path string) (string, error) {
+	token, from := input.Variable(os.Getenv(cmdutil.TokenVariable)), cmdutil.TokenVariable
+	if path != "" {
+		text, err := auth.ReadPrivate(path, MaxTokenFileBytes)
+		if err != nil {
+			return "", cmdutil.Usagef("token-file: %w", err)
+		}
+		if token, err = input.Secret(path, text); err != nil {
+			return "", cmdutil.Usagef("token-file: %w", err)
+		}
+		from = "token-file: " + path
+	}
+	if token != "" && !auth.Plausible(token) {
+		return "", cmdutil.Usagef("%s: it is not a token: a token has printable ASCII characters, and no blanks", from)
+	}
+	return token, nil
+}

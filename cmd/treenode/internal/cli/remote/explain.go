@@ -1,0 +1,185 @@
+package remote
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/spf13/pflag"
+
+	"github.com/treenode/treenode/client"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/render"
+	"github.com/treenode/treenode/cmd/treenode/internal/treeview"
+	"github.com/treenode/treenode/transport/wire"
+)
+
+// MessageError is an error with a text for people in place of its own.
+type MessageError struct {
+	Text string
+	Err  error
+}
+
+func (e *MessageError) Error() string { return e.Text }
+
+func (e *MessageError) Unwrap() error { return e.Err }
+
+const nothingHappened = "Nothing happened; it is safe to try again."
+
+// ExplainError tells a client's error in full: what it is about, and what to do.
+func (s *Session) ExplainError(err error) error {
+	var failed *client.Error
+	if !errors.As(err, &failed) {
+		return err
+	}
+	e := failed.WireError
+	var b strings.Builder
+	why := s.whyUnanswered(failed)
+	b.WriteString(why)
+	if why != "" && e.Kind == wire.NotApplied { // what each node says is all there is to say
+		fmt.Fprintf(&b, "%s after %d attempts%s\n%s", e.Code, failed.Attempts, whereToLook(s.Cmd, why), cmp.Or(s.PartialResult, nothingHappened))
+		return &MessageError{b.String(), err}
+	}
+	provider := s.nameOf(e.Provider)
+	message := e.Message
+	if e.Provider != "" {
+		message = strings.ReplaceAll(message, e.Provider, provider)
+	}
+	if name, ok := s.unknownConsumer(e); ok {
+		message = fmt.Sprintf("no consumer is called %q", name)
+	}
+	fmt.Fprintf(&b, "%s: %s", e.Code, treeview.Printable(message))
+	var conflict *client.ConflictError
+	if errors.As(err, &conflict) {
+		fmt.Fprintf(&b, ": %s", treeview.Printable(strings.TrimPrefix(conflict.Error(), "treenode: conflict: ")))
+	}
+	line := func(what, value string) {
+		if value != "" {
+			fmt.Fprintf(&b, "\n  %s: %s", what, treeview.Printable(value))
+		}
+	}
+	refused := e.Kind == wire.Rejected
+	ofFile := s.Cmd.Flags().Lookup("file") != nil && !s.GeneratedOps || strings.HasPrefix(e.Field, "after.")
+	if !refused || ofFile { // arguments have no fields
+		line("field", e.Field)
+	}
+	if s.Location == "" && e.Field != "" {
+		s.Location = s.file.Place(e.Field)
+	}
+	line("in", s.Location)
+	if !strings.Contains(message, provider) {
+		line("provider", provider)
+	}
+	if !strings.Contains(e.Message, e.Consumer) {
+		line("consumer", e.Consumer)
+	}
+	if conflict == nil && len(e.Conflicts) > 1 { // of one, the message has it all
+		for _, c := range e.Conflicts {
+			line(fmt.Sprintf("precondition %d", c.Precondition), conflictText(c))
+		}
+	}
+	line("cause", causeOf(failed))
+	if failed.Attempts > 1 && !refused {
+		line("attempts", fmt.Sprintf("%d, the last at %s", failed.Attempts, failed.Endpoint))
+	} else if !refused {
+		line("endpoint", failed.Endpoint)
+	}
+	if !refused {
+		line("request id", e.RequestID)
+	}
+	if e.Code == wire.CodeUnauthenticated {
+		b.WriteString("\n" + s.whereTokensComeFrom())
+	}
+	if advice := s.advice(e); advice != "" {
+		b.WriteString("\n" + advice)
+	}
+	switch {
+	case s.PartialResult != "":
+		b.WriteString("\n" + s.PartialResult)
+	case e.Kind == wire.NotApplied:
+		b.WriteString("\n" + nothingHappened)
+	case e.Kind == wire.Unknown && e.RequestID != "" && s.Cmd.Flags().Lookup("request-id") == nil: // it looks first what there is
+		fmt.Fprintf(&b, "\nIt may have happened or not. To make sure that it happens, run it again; what is done already is left alone:\n  %s", s.CommandLine())
+	case e.Kind == wire.Unknown && e.RequestID != "":
+		fmt.Fprintf(&b, "\nIt may have happened or not. To make sure that it happens, and only once, repeat it with its request id:\n  %s",
+			s.repeat(e.RequestID))
+	case e.Kind == wire.Unknown:
+		b.WriteString("\nIt may have happened or not. To find out, ask:\n  treenode cluster members")
+	}
+	return &MessageError{b.String(), err}
+}
+
+// causeOf is what is beneath an error besides what the server said.
+func causeOf(failed *client.Error) string {
+	for _, err := range failed.Unwrap() {
+		var said *wire.Error
+		if !errors.As(err, &said) && !strings.Contains(failed.Message, err.Error()) {
+			return err.Error()
+		}
+	}
+	return ""
+}
+
+func conflictText(c wire.Conflict) string {
+	var words []string
+	if c.Provider != "" {
+		words = append(words, "provider "+c.Provider)
+	}
+	if c.Consumer != "" {
+		words = append(words, "consumer "+c.Consumer)
+	}
+	if c.Want != nil {
+		words = append(words, fmt.Sprintf("want %d", *c.Want))
+	}
+	if c.Have != nil {
+		words = append(words, fmt.Sprintf("have %d", *c.Have))
+	}
+	return strings.Join(words, ", ")
+}
+
+// repeat is the command line that repeats this one under a request id.
+func (s *Session) repeat(id string) string { return s.CommandLine("--request-id", id) }
+
+// CommandLine is this command line with other values of some flags: each flag is
+// followed by its value.
+func (s *Session) CommandLine(flags ...string) string {
+	words, args := strings.Fields(s.Cmd.CommandPath()), s.Cmd.Flags().Args()
+	if s.RetryCommand != nil {
+		words, args = s.RetryCommand, nil
+	}
+	s.Cmd.Flags().Visit(func(f *pflag.Flag) {
+		list, isList := f.Value.(pflag.SliceValue)
+		switch {
+		case slices.Contains(flags, "--"+f.Name):
+		case isList && f.Value.Type() == "stringArray": // its values may have commas
+			for _, value := range list.GetSlice() {
+				words = append(words, "--"+f.Name, value)
+			}
+		case isList:
+			words = append(words, "--"+f.Name, strings.Join(list.GetSlice(), ","))
+		case f.Value.Type() == "bool":
+			words = append(words, "--"+f.Name+"="+f.Value.String())
+		default:
+			words = append(words, "--"+f.Name, f.Value.String())
+		}
+	})
+	for i := 0; i < len(flags); i += 2 {
+		if f := s.Cmd.Flags().Lookup(strings.TrimPrefix(flags[i], "--")); f != nil && f.Value.Type() == "bool" {
+			words = append(words, flags[i]) // true, as all that is advised
+			continue
+		}
+		words = append(words, flags[i], flags[i+1])
+	}
+	for _, arg := range args {
+		if strings.HasPrefix(arg, "-") {
+			words = append(words, "--")
+			break
+		}
+	}
+	words = append(words, args...)
+	for i, w := range words {
+		words[i] = render.ShellQuote(w)
+	}
+	return strings.Join(words, " ")
+}

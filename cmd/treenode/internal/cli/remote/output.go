@@ -1,0 +1,91 @@
+package remote
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/render"
+	"github.com/treenode/treenode/transport/wire"
+)
+
+// aggregatesAsked is up to how many aggregates are looked through for names.
+const aggregatesAsked = 1000
+
+// ChangeNames is render.NamesIn with the names of other aggregates that changes are about.
+func (s *Session) ChangeNames(changes []wire.Change) map[string]string {
+	called := render.NamesIn(changes, s.Names)
+	if s.Client == nil { // it reads files
+		return called
+	}
+	if !slices.ContainsFunc(changes, func(c wire.Change) bool { return c.Kind == "aggregate" && called[cmp.Or(c.After, c.Before)] == "" }) {
+		return called
+	}
+	ctx, cancel := context.WithTimeout(s.Cmd.Context(), AdviceTimeout)
+	defer cancel()
+	seen := 0
+	for a, err := range s.Aggregates(ctx, "") {
+		if seen++; err != nil || seen > aggregatesAsked {
+			break // what has no name by then goes by its UUID
+		}
+		called[a.UUID] = a.Name
+	}
+	return called
+}
+
+// Show prints a value: as JSON or YAML for programs, else as people draws it.
+func (s *Session) Show(value any, people func(out io.Writer) error) error {
+	s.StopProgress()
+	out := s.Cmd.OutOrStdout()
+	switch s.Format {
+	case "json":
+		return render.JSON(out, value)
+	case "yaml":
+		return render.YAML(out, value)
+	default:
+		return people(&render.Page{Writer: out, Wide: s.Wide || s.Format == "wide"})
+	}
+}
+
+// ShowResult prints the result of a mutation.
+func (s *Session) ShowResult(result wire.Result, err error) error {
+	if err != nil {
+		return err
+	}
+	return s.Show(result, func(out io.Writer) error {
+		var b strings.Builder
+		if result.DryRun {
+			b.WriteString(render.DryRunHeader(result) + "\n")
+		}
+		called := s.ChangeNames(result.Changes)
+		for i := range result.Changes {
+			b.WriteString(render.ChangeLine(&result.Changes[i], called) + "\n")
+		}
+		if result.MoreChanges > 0 {
+			fmt.Fprintf(&b, "and %d more\n", result.MoreChanges)
+		}
+		b.WriteString(s.overclaimed(&result))
+		b.WriteString(render.OutOfService(&result))
+		b.WriteString(s.undo(&result))
+		if result.DryRun {
+			_, err := io.WriteString(out, b.String())
+			return err
+		}
+		if result.Changes != nil && len(result.Changes) == 0 && !result.Replayed { // nil says that nobody knows
+			b.WriteString("nothing changed: it was so already\n")
+		}
+		for _, created := range result.Created {
+			b.WriteString("provider " + created + "\n")
+		}
+		once := ""
+		if result.Replayed {
+			once = ", had been done before"
+		}
+		fmt.Fprintf(&b, "done at index %d, revision %d, request id %s%s\n", result.Index, result.Revision, result.RequestID, once)
+		_, err := io.WriteString(out, b.String())
+		return err
+	})
+}

@@ -1,0 +1,83 @@
+package remote
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/treenode/treenode/cmd/treenode/internal/treeview"
+	"github.com/treenode/treenode/transport/wire"
+)
+
+// overclaimed warns of inventories that a change made, or would make, smaller than what is
+// claimed of them. That is allowed, since hardware does break; it is also what a digit too
+// few looks like.
+func (s *Session) overclaimed(result *wire.Result) string {
+	smaller := map[string]map[string]bool{} // classes by provider
+	for i := range result.Changes {
+		if c := &result.Changes[i]; c.Kind == "inventory" && c.Before != "" && c.After != "" && lessFree(c) {
+			if smaller[c.Provider] == nil {
+				smaller[c.Provider] = map[string]bool{}
+			}
+			smaller[c.Provider][c.Class] = true
+		}
+	}
+	if len(smaller) == 0 || len(smaller) > askedSingly {
+		return ""
+	}
+	ctx, cancel := context.WithTimeout(s.Cmd.Context(), AdviceTimeout)
+	defer cancel()
+	var b strings.Builder
+	for _, id := range slices.Sorted(maps.Keys(smaller)) {
+		p, err := s.Provider(ctx, id)
+		if err != nil {
+			continue // the change is done, and this was only advice
+		}
+		for _, class := range slices.Sorted(maps.Keys(smaller[id])) {
+			now := p.Inventories[class]
+			if capacity := capacityAfter(now, result, id, class); now.Used > capacity {
+				fmt.Fprintf(&b, "Note: %d of %s are claimed on %s, more than its capacity of %d.\n", now.Used, class, treeview.Printable(p.Name), capacity)
+			}
+		}
+	}
+	return b.String()
+}
+
+// lessFree reports whether a change of an inventory makes its capacity smaller.
+func lessFree(c *wire.Change) bool {
+	before, _ := strconv.ParseFloat(c.Before, 64)
+	after, _ := strconv.ParseFloat(c.After, 64)
+	switch c.Field {
+	case "total", "allocation_ratio":
+		return after < before
+	case "reserved":
+		return after > before
+	}
+	return false
+}
+
+// capacityAfter is the capacity that an inventory has after the changes, which are not
+// done where they were only tried.
+func capacityAfter(now wire.InventoryUsage, result *wire.Result, provider, class string) int64 {
+	if !result.DryRun {
+		return now.Capacity
+	}
+	for i := range result.Changes {
+		c := &result.Changes[i]
+		if c.Kind != "inventory" || c.Provider != provider || c.Class != class {
+			continue
+		}
+		switch after, _ := strconv.ParseFloat(c.After, 64); c.Field {
+		case "total":
+			now.Total = int64(after)
+		case "reserved":
+			now.Reserved = int64(after)
+		case "allocation_ratio":
+			now.AllocationRatio = after
+		}
+	}
+	return int64(float64(now.Total-now.Reserved) * now.AllocationRatio)
+}

@@ -1,0 +1,92 @@
+package remote
+
+import (
+	"bytes"
+	"encoding/json"
+	"strconv"
+	"time"
+
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/render"
+	"github.com/treenode/treenode/transport/wire"
+)
+
+// releasedBefore is the command that claims again what several consumers held, each for as long
+// as it had left; empty if the changes are anything else.
+func releasedBefore(changes []wire.Change, now time.Time) string {
+	var order []string
+	of := map[string][]wire.Change{} // by consumer
+	had, names := map[string]*wire.ConsumerClaim{}, map[string]string{}
+	for i := range changes {
+		c := &changes[i]
+		if c.Kind != "allocation" && c.Kind != "consumer" || c.After != "" {
+			return ""
+		}
+		of[c.Consumer] = append(of[c.Consumer], *c)
+		claim := had[c.Consumer]
+		if claim == nil {
+			claim = &wire.ConsumerClaim{UUID: c.Consumer}
+			had[c.Consumer], order = claim, append(order, c.Consumer)
+		}
+		switch {
+		case c.Kind == "allocation":
+			amount, err := strconv.ParseInt(c.Before, 10, 64)
+			if err != nil {
+				return ""
+			}
+			claim.Allocations = append(claim.Allocations, wire.Allocation{Provider: c.Provider, Resources: map[string]int64{c.Class: amount}})
+		case c.Field == "project":
+			claim.Project = c.Before
+		case c.Field == "user":
+			claim.User = c.Before
+		case c.Field == "type":
+			claim.Type = c.Before
+		case c.Field == "name":
+			names[c.Consumer] = c.Before
+		}
+	}
+	if len(order) < 2 {
+		return ""
+	}
+	txn := wire.Txn{Ops: []wire.Op{{Claim: &wire.Claim{}}}}
+	for _, id := range order {
+		lasts := endBefore(of[id], now)
+		if lasts < 0 {
+			continue // its time is over
+		}
+		txn.Ops[0].Claim.Consumers = append(txn.Ops[0].Claim.Consumers, *merged(had[id]))
+		if lasts > 0 {
+			txn.Ops = append(txn.Ops, wire.Op{Hold: &wire.HoldConsumer{Consumer: id, ForSeconds: int64(lasts.Round(time.Second) / time.Second)}})
+		}
+		if names[id] != "" {
+			txn.Ops = append(txn.Ops, wire.Op{NameConsumer: &wire.NameConsumer{Consumer: id, Name: names[id]}})
+		}
+	}
+	if len(txn.Ops[0].Claim.Consumers) == 0 {
+		return ""
+	}
+	var b bytes.Buffer
+	e := json.NewEncoder(&b)
+	e.SetEscapeHTML(false)
+	if err := e.Encode(txn); err != nil {
+		return ""
+	}
+	return "printf %s " + render.ShellQuote(string(bytes.TrimSpace(b.Bytes()))) + " | treenode txn -f -"
+}
+
+// merged has one allocation for each provider.
+func merged(claim *wire.ConsumerClaim) *wire.ConsumerClaim {
+	at, all := map[string]int{}, []wire.Allocation{}
+	for _, a := range claim.Allocations {
+		i, known := at[a.Provider]
+		if !known {
+			at[a.Provider] = len(all)
+			all = append(all, a)
+			continue
+		}
+		for class, amount := range a.Resources {
+			all[i].Resources[class] = amount
+		}
+	}
+	claim.Allocations = all
+	return claim
+}

@@ -1,0 +1,194 @@
+package remote
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/url"
+	"slices"
+	"strings"
+	"sync"
+	"syscall"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/treenode/treenode/client"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/render"
+	"github.com/treenode/treenode/cmd/treenode/internal/treeview"
+	"github.com/treenode/treenode/transport/wire"
+)
+
+const (
+	// lookMost is how long a node has to say whether it is ready.
+	lookMost  = 1500 * time.Millisecond
+	lookEvery = time.Second
+	// lookFirst is after which time without an answer somebody wants to know why.
+	lookFirst = 300 * time.Millisecond
+)
+
+// ProbeResult is what the nodes at a command's endpoints say, each of itself.
+type ProbeResult []lookedAt
+
+type lookedAt struct {
+	endpoint string
+	err      error // nil for one that is ready
+}
+
+// answers reports whether the node said anything.
+func (l lookedAt) answers() bool {
+	var none *url.Error
+	return !errors.As(l.err, &none)
+}
+
+// Probe asks all nodes at once.
+func (s *Session) Probe(ctx context.Context) ProbeResult {
+	ctx, cancel := context.WithTimeout(ctx, lookMost)
+	defer cancel()
+	secure, err := TLSConfig(s.Cmd)
+	if err != nil {
+		return nil // the command would not have come so far
+	}
+	asking := HTTPClient(secure)
+	all := make(ProbeResult, len(s.Addresses))
+	var wg sync.WaitGroup
+	for i, e := range s.Addresses {
+		if !strings.Contains(e, "://") {
+			e = Scheme(secure) + "://" + e
+		}
+		wg.Go(func() { all[i] = lookedAt{e, CheckReady(ctx, asking, strings.TrimRight(e, "/")+"/readyz")} })
+	}
+	wg.Wait()
+	return all
+}
+
+// refused reports whether nothing listens at any of the endpoints.
+func (l ProbeResult) refused() bool {
+	return len(l) > 0 && !slices.ContainsFunc(l, func(n lookedAt) bool { return !errors.Is(n.err, syscall.ECONNREFUSED) })
+}
+
+// nodeSilent is the cause where the only node there is does not answer.
+const nodeSilent = "the node does not answer"
+
+// Cause says in a few words why the cluster does not answer; nothing where a node is ready.
+func (l ProbeResult) Cause() string {
+	answer, leaderless := 0, false
+	for _, n := range l {
+		if n.err == nil {
+			return ""
+		}
+		if n.answers() {
+			answer++
+			leaderless = leaderless || strings.Contains(n.err.Error(), string(wire.CodeNoLeader)+":")
+		}
+	}
+	verb := "answer"
+	if answer == 1 {
+		verb = "answers"
+	}
+	switch {
+	case len(l) == 0:
+		return ""
+	case answer == 0 && len(l) == 1:
+		return nodeSilent
+	case answer == 0:
+		return fmt.Sprintf("none of %d nodes answers", len(l))
+	case leaderless && len(l) == 1:
+		return "no leader"
+	case leaderless:
+		return fmt.Sprintf("no leader: %d of %d nodes %s", answer, len(l), verb)
+	case len(l) == 1:
+		return "the node is not ready"
+	default:
+		return fmt.Sprintf("no node is ready: %d of %d %s", answer, len(l), verb)
+	}
+}
+
+// Details has a line for each node.
+func (l ProbeResult) Details() string {
+	var b strings.Builder
+	for _, n := range l {
+		why := strings.TrimPrefix(n.err.Error(), notReady)
+		var none *url.Error
+		if errors.As(n.err, &none) {
+			why = none.Err.Error() // the rest repeats the endpoint
+			if none.Timeout() {
+				why = "no answer in time"
+			}
+		}
+		fmt.Fprintf(&b, "\n  %s: %s", n.endpoint, treeview.Printable(why))
+	}
+	return b.String()
+}
+
+// waiting shows what the command waits for, where a terminal watches.
+func (s *Session) waiting() (quiet func()) {
+	var mu sync.Mutex
+	what := "waiting for the cluster"
+	ctx, cancel := context.WithCancel(s.Cmd.Context())
+	end := render.ProgressFunc(s.Cmd.ErrOrStderr(), func() string {
+		mu.Lock()
+		defer mu.Unlock()
+		return what
+	})
+	watched := render.IsTerminal(s.Cmd.ErrOrStderr())
+	if !watched && s.Format != Formats[0] { // a program reads what is wrong, at the end
+		cancel()
+		return end
+	}
+	var told sync.WaitGroup
+	told.Go(func() {
+		for wait := lookFirst; ; wait = lookEvery {
+			select {
+			case <-ctx.Done():
+				return
+			case <-time.After(wait):
+			}
+			if !watched {
+				if l := s.Probe(ctx); l.refused() && ctx.Err() == nil {
+					fmt.Fprintf(s.Cmd.ErrOrStderr(), "%s refuses connections; trying until --timeout\n", strings.Join(s.Addresses, ", "))
+				}
+				return
+			}
+			if cause := s.Probe(ctx).Cause(); cause != "" && ctx.Err() == nil {
+				mu.Lock()
+				what = "waiting: " + cause
+				mu.Unlock()
+			}
+		}
+	})
+	return func() {
+		cancel()
+		told.Wait()
+		end()
+	}
+}
+
+// whyUnanswered says why a call got no answer that settles it, first in a few words and
+// then for each node. Empty where the nodes don't know either.
+func (s *Session) whyUnanswered(failed *client.Error) string {
+	switch failed.Code {
+	case wire.CodeNoLeader, wire.CodeNotReady, wire.CodeDeadline, wire.CodeOutcomeUnknown:
+	default:
+		return ""
+	}
+	if s.Client == nil {
+		return ""
+	}
+	// Also after an interrupt: it is what was waited for.
+	l := s.Probe(context.WithoutCancel(s.Cmd.Context()))
+	cause := l.Cause()
+	if cause == "" {
+		return ""
+	}
+	return cause + l.Details() + "\n  "
+}
+
+// whereToLook helps whoever never said where the nodes are, if none answers.
+func whereToLook(cmd *cobra.Command, why string) string {
+	if endpointGiven(cmd) || !strings.HasPrefix(why, nodeSilent) {
+		return ""
+	}
+	return "\nNeither --endpoint nor " + cmdutil.EndpointsVariable + " says where the nodes are. To start some on this machine: treenode dev"
+}

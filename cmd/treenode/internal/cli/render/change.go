@@ -1,0 +1,85 @@
+package render
+
+import (
+	"cmp"
+	"maps"
+	"strings"
+
+	"github.com/treenode/treenode/cmd/treenode/internal/treeview"
+	"github.com/treenode/treenode/transport/wire"
+)
+
+// ChangeLine is a change for people: "+ host-17 trait HW_NUMA_ROOT", "~ host-17 VCPU 8 → 16",
+// "- host-17". Consumers and aggregates that are called something go by that.
+func ChangeLine(c *wire.Change, called map[string]string) string {
+	named := func(id string) string { return cmp.Or(called[id], id) }
+	sign, value := "~", c.Before+" → "+c.After
+	switch {
+	case c.Before == "":
+		sign, value = "+", c.After
+	case c.After == "":
+		sign, value = "-", c.Before
+	}
+	words := []string{sign}
+	switch c.Kind {
+	case "class_name":
+		words = append(words, "resource class", value)
+	case "trait_name":
+		words = append(words, "trait", value)
+	case "aggregate_name":
+		words = append(words, "aggregate", c.Field, "is", value)
+	case "provider":
+		if c.Field != "name" {
+			words = append(words, c.Name, c.Field)
+		}
+		words = append(words, value)
+	case "inventory":
+		words = append(words, c.Name, c.Class)
+		if c.Field != "total" {
+			words = append(words, c.Field)
+		}
+		words = append(words, value)
+	case "cordon":
+		words = append(words, c.Name, "cordoned:", value)
+	case "limit":
+		words = append(words, "limit of project", c.Field+":", c.Class, value)
+	case "device":
+		words = append(words, c.Name, "device", c.Class, value)
+	case "device_metadata":
+		words = append(words, c.Name, "metadata of device", c.Class, c.Field)
+	case "consumer":
+		words = append(words, "consumer", c.Consumer, c.Field, value)
+	case "allocation":
+		words = append(words, c.Name, c.Class, value, "for", named(c.Consumer))
+	case "aggregate":
+		words = append(words, c.Name, "aggregate", named(cmp.Or(c.After, c.Before)))
+	default:
+		words = append(words, c.Name, c.Kind, value)
+	}
+	return treeview.Printable(strings.Join(words, " "))
+}
+
+// NamesIn adds the names that changes give to consumers and aggregates, or take away.
+func NamesIn(changes []wire.Change, called map[string]string) map[string]string {
+	all := maps.Clone(called)
+	if all == nil {
+		all = map[string]string{}
+	}
+	for i := range changes {
+		switch c := &changes[i]; {
+		case c.Kind == "consumer" && c.Field == "name":
+			all[c.Consumer] = cmp.Or(c.After, c.Before)
+		case c.Kind == "aggregate_name":
+			all[c.Field] = cmp.Or(c.After, c.Before)
+		}
+	}
+	return all
+}
+
+// DryRunHeader stands before what a dry run would change.
+func DryRunHeader(r wire.Result) string {
+	if len(r.Changes) == 0 {
+		return "Nothing would change."
+	}
+	return "Nothing was changed. This would be:"
+}

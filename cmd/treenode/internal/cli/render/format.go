@@ -1,0 +1,165 @@
+package render
+
+import (
+	"fmt"
+	"io"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/treenode/treenode/cmd/treenode/internal/treeview"
+	"github.com/treenode/treenode/transport/wire"
+)
+
+// Timestamp formats a time for a table.
+func Timestamp(t time.Time) string {
+	if t.IsZero() {
+		return "-"
+	}
+	return t.UTC().Format(time.RFC3339)
+}
+
+// OutageCause says why something is out of service: "cordoned by ann since 13:02: fan broken".
+func OutageCause(o *wire.Outage) string {
+	if o.Cause == wire.OutageDisabled {
+		return "disabled by Nova"
+	}
+	text := "cordoned"
+	if o.Cause != wire.OutageCordon {
+		text = o.Cause
+	}
+	if o.By != "" {
+		text += " by " + o.By
+	}
+	if o.Since != nil {
+		text += " since " + Clock(*o.Since, time.Now())
+	}
+	if o.Reason != "" {
+		text += ": " + o.Reason
+	}
+	return text
+}
+
+// OutOfService warns of what a change is about that is out of service.
+func OutOfService(result *wire.Result) string {
+	var b strings.Builder
+	for i := range result.OutOfService {
+		o := &result.OutOfService[i]
+		fmt.Fprintf(&b, "Note: %s is out of service with all below it: %s.\n", treeview.Printable(o.Name), treeview.Printable(OutageCause(o)))
+	}
+	return b.String()
+}
+
+// Linef prints a formatted line, and ignores write errors.
+func Linef(w io.Writer, format string, args ...any) {
+	fmt.Fprintf(w, format+"\n", args...)
+}
+
+// Device formats a named device as the command line accepts it.
+func Device(class string, d wire.Device) string {
+	text := class + ":" + d.Identifier
+	if d.Metadata != "" {
+		text += "=" + d.Metadata
+	}
+	return text
+}
+
+// QuotedList quotes names and joins them.
+func QuotedList(names []string) string {
+	quotes := make([]string, len(names))
+	for i, name := range names {
+		quotes[i] = fmt.Sprintf("%q", name)
+	}
+	return strings.Join(quotes, ", ")
+}
+
+// Amounts formats amounts as CLASS=AMOUNT, separated by commas.
+func Amounts(amounts map[string]int64) string { return strings.Join(AmountList(amounts), ",") }
+
+// AmountList are amounts in order of their classes, each as people type it.
+func AmountList(amounts map[string]int64) []string {
+	var parts []string
+	for _, class := range slices.Sorted(maps.Keys(amounts)) {
+		parts = append(parts, class+"="+Number(amounts[class]))
+	}
+	return parts
+}
+
+// Duration is a duration as --for takes it, with its two largest units: 3h10m, 6d4h, 45s.
+func Duration(d time.Duration) string {
+	const day = 24 * time.Hour
+	unit := time.Second
+	switch {
+	case d >= day:
+		unit = time.Hour
+	case d >= time.Hour:
+		unit = time.Minute
+	}
+	d = d.Round(unit)
+	if d >= day {
+		text := Number(int64(d/day)) + "d"
+		if rest := d % day; rest != 0 {
+			text += Number(int64(rest/time.Hour)) + "h"
+		}
+		return text
+	}
+	text := d.String()
+	for _, none := range []string{"m0s", "h0m"} {
+		if short, ok := strings.CutSuffix(text, none); ok {
+			text = short + none[:1]
+		}
+	}
+	return text
+}
+
+// FirstLabel is a name before the first of several lines.
+func FirstLabel(i int, name, format string, args ...any) string {
+	switch {
+	case i > 0:
+		return ""
+	case format == "":
+		return name
+	}
+	return name + " " + fmt.Sprintf(format, args...)
+}
+
+// OrDash returns s, or "-" if s is empty.
+func OrDash(s string) string {
+	if s == "" {
+		return "-"
+	}
+	return s
+}
+
+// Notes prints a blank line and then each line as a note. It prints nothing without lines.
+func Notes(out io.Writer, lines []string) error {
+	for i, line := range lines {
+		if i == 0 {
+			line = "\nNote: " + line
+		} else {
+			line = "Note: " + line
+		}
+		if _, err := fmt.Fprintln(out, line); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// Clock is a time as --since takes it: of today only the clock.
+func Clock(t, now time.Time) string {
+	t = t.In(now.Location())
+	if t.Format(time.DateOnly) == now.Format(time.DateOnly) {
+		return t.Format("15:04")
+	}
+	return t.Format("2006-01-02 15:04")
+}
+
+// Count is a number with what it counts.
+func Count(n int64, what string) string {
+	if n == 1 {
+		return "1 " + what
+	}
+	return Number(n) + " " + what + "s"
+}

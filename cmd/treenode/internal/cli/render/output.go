@@ -1,0 +1,201 @@
+package render
+
+import (
+	"encoding/json"
+	"io"
+	"os"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/jedib0t/go-pretty/v6/table"
+	"github.com/jedib0t/go-pretty/v6/text"
+	"golang.org/x/term"
+
+	"github.com/treenode/treenode/cmd/treenode/internal/treeview"
+)
+
+// Page is where results are printed for people.
+type Page struct {
+	io.Writer
+	Wide bool // with everything, however long the lines get
+	rows bool // each row of a table stays on one line
+}
+
+// NoWrap is a page for a table whose rows stay on one line each, however long.
+func NoWrap(out, to io.Writer) *Page {
+	p, ok := out.(*Page)
+	return &Page{to, ok && p.Wide, true}
+}
+
+// beneath is what a page is printed to.
+func beneath(w io.Writer) io.Writer {
+	if p, ok := w.(*Page); ok {
+		return p.Writer
+	}
+	return w
+}
+
+// JSON prints value as indented JSON.
+func JSON(out io.Writer, value any) error {
+	e := json.NewEncoder(out)
+	e.SetEscapeHTML(false)
+	e.SetIndent("", "  ")
+	return e.Encode(value)
+}
+
+// Table prints rows below a head, in columns that fit the width. The columns
+// named last are only there with -o wide.
+func Table(out io.Writer, head []string, rows [][]string, wide ...string) error {
+	p, ok := out.(*Page)
+	all := ok && p.Wide
+	if !all && len(wide) > 0 {
+		narrow := func(cells []string) []string {
+			var kept []string
+			for i, cell := range cells {
+				if i >= len(head) || !slices.Contains(wide, head[i]) {
+					kept = append(kept, cell)
+				}
+			}
+			return kept
+		}
+		shown := make([][]string, len(rows))
+		for i, r := range rows {
+			shown[i] = narrow(r)
+		}
+		head, rows = narrow(head), shown
+	}
+	t := columns(rows)
+	t.AppendHeader(row(head))
+	if !all && !(ok && p.rows) {
+		t.SetColumnConfigs(columnsThatFit(append([][]string{head}, rows...), Width(out)))
+	}
+	_, err := io.WriteString(out, t.Render()+"\n")
+	return err
+}
+
+// columnGap is how many spaces are between columns.
+const columnGap = 2
+
+// brokenFrom is the width from which on a cell may be broken: "with its holder" reads as one word.
+const brokenFrom = 16
+
+// columnsThatFit makes columns narrower until a line fits, the widest ones first. Cells are
+// broken between words only: nothing is cut off.
+func columnsThatFit(rows [][]string, width int) []table.ColumnConfig {
+	most := 0
+	for _, r := range rows {
+		most = max(most, len(r))
+	}
+	widths, least := make([]int, most), make([]int, most)
+	for _, r := range rows {
+		for i, cell := range r {
+			cell = treeview.Printable(cell)
+			widths[i] = max(widths[i], text.StringWidth(cell))
+			if short := text.StringWidth(cell); short < brokenFrom {
+				least[i] = max(least[i], short)
+			}
+			for word := range strings.FieldsSeq(cell) {
+				least[i] = max(least[i], text.StringWidth(word))
+			}
+		}
+	}
+	total := -columnGap
+	for _, w := range widths {
+		total += w + columnGap
+	}
+	narrower := map[int]bool{}
+	for total > width {
+		widest := -1
+		for i, w := range widths {
+			if w > least[i] && (widest < 0 || w > widths[widest]) {
+				widest = i
+			}
+		}
+		if widest < 0 {
+			break
+		}
+		widths[widest]--
+		total--
+		narrower[widest] = true
+	}
+	var configs []table.ColumnConfig
+	for i, w := range widths {
+		if narrower[i] {
+			configs = append(configs, table.ColumnConfig{Number: i + 1, WidthMax: w, WidthMaxEnforcer: text.WrapSoft})
+		}
+	}
+	return configs
+}
+
+// Pairs prints what something has, a name and a value in a line.
+func Pairs(out io.Writer, pairs [][]string) error {
+	_, err := io.WriteString(out, columns(pairs).Render()+"\n")
+	return err
+}
+
+func columns(rows [][]string) table.Writer {
+	t := table.NewWriter()
+	style := table.StyleDefault
+	style.Options = table.OptionsNoBordersAndSeparators
+	style.Box.PaddingLeft, style.Box.PaddingRight = "", strings.Repeat(" ", columnGap)
+	t.SetStyle(style)
+	t.SuppressTrailingSpaces()
+	for _, r := range rows {
+		t.AppendRow(row(r))
+	}
+	return t
+}
+
+func row(cells []string) table.Row {
+	r := make(table.Row, len(cells))
+	for i, c := range cells {
+		r[i] = treeview.Printable(c)
+	}
+	return r
+}
+
+// Names prints one name in a line.
+func Names(out io.Writer, names []string) error {
+	var b strings.Builder
+	for _, name := range names {
+		b.WriteString(treeview.Printable(name) + "\n")
+	}
+	_, err := io.WriteString(out, b.String())
+	return err
+}
+
+// IsTerminal reports whether people watch what is written there.
+func IsTerminal(w io.Writer) bool {
+	f, ok := beneath(w).(*os.File)
+	return ok && term.IsTerminal(int(f.Fd()))
+}
+
+// UseColor reports whether colours may be used there.
+func UseColor(w io.Writer) bool {
+	return IsTerminal(w) && os.Getenv("NO_COLOR") == "" && os.Getenv("TERM") != "dumb"
+}
+
+// Number formats an integer.
+func Number[T int | int64 | uint64](n T) string { return strconv.FormatInt(int64(n), 10) }
+
+// Ratio formats an allocation ratio with as few digits as possible.
+func Ratio(r float64) string { return strconv.FormatFloat(r, 'g', -1, 64) }
+
+const (
+	// DefaultWidth is the line width if the output is not a terminal.
+	DefaultWidth = 80
+	// MaxWidth limits the width of prose, because longer lines are hard to read.
+	MaxWidth = 120
+)
+
+// Width is how many characters a line may have there: the terminal's width,
+// or 80.
+func Width(w io.Writer) int {
+	if f, ok := beneath(w).(*os.File); ok {
+		if width, _, err := term.GetSize(int(f.Fd())); err == nil && width > 0 {
+			return width
+		}
+	}
+	return DefaultWidth
+}

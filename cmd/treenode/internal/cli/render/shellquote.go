@@ -1,0 +1,54 @@
+package render
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"unicode"
+	"unicode/utf8"
+)
+
+// ShellCommand is a command line that people may paste. Names are what others have chosen: none is
+// taken for a flag, none ends the line, and none moves the cursor. Flags are each followed by
+// its value.
+func ShellCommand(words string, names []string, flags ...string) string {
+	all := slices.Concat(names, flags)
+	if slices.ContainsFunc(names, func(name string) bool { return strings.HasPrefix(name, "-") }) {
+		all = slices.Concat(flags, []string{"--"}, names)
+	}
+	for _, word := range all {
+		words += " " + ShellQuote(word)
+	}
+	return words
+}
+
+// ShellQuote is a word as a shell reads it: any POSIX shell or, where the word has characters that
+// a terminal does not show, one that knows $'…', as most do.
+func ShellQuote(word string) string {
+	special := func(r rune) bool {
+		return !(r >= 'a' && r <= 'z' || r >= 'A' && r <= 'Z' || r >= '0' && r <= '9' || strings.ContainsRune("@%+=:,./_-", r))
+	}
+	hidden := func(r rune) bool { return !unicode.IsGraphic(r) }
+	switch {
+	case word != "" && !strings.ContainsFunc(word, special):
+		return word
+	case utf8.ValidString(word) && !strings.ContainsFunc(word, hidden):
+		return "'" + strings.ReplaceAll(word, "'", `'\''`) + "'"
+	}
+	var b strings.Builder
+	for len(word) > 0 {
+		r, size := utf8.DecodeRuneInString(word)
+		switch {
+		case r == utf8.RuneError && size == 1 || hidden(r):
+			for _, c := range []byte(word[:size]) {
+				fmt.Fprintf(&b, `\%03o`, c)
+			}
+		case r == '\'' || r == '\\':
+			b.WriteString(`\` + word[:size])
+		default:
+			b.WriteString(word[:size])
+		}
+		word = word[size:]
+	}
+	return "$'" + b.String() + "'"
+}

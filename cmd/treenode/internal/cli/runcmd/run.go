@@ -1,0 +1,136 @@
+package runcmd
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/remote"
+	"github.com/treenode/treenode/cmd/treenode/internal/job"
+	"github.com/treenode/treenode/cmd/treenode/internal/treeview"
+)
+
+// Exit codes of "treenode run" itself; all others are the command's. Those of a command that
+// can't be started are job's.
+const (
+	ExitNoRoom  = 122
+	ExitLost    = job.CodeLost
+	ExitTimeout = job.CodeExpired
+	ExitFailed  = job.CodeFailed // anything else
+)
+
+// defaultGrace is the time between SIGTERM and SIGKILL.
+const defaultGrace = 10 * time.Second
+
+// ExitError is the end of the command, with its exit code. There is nothing to say about it.
+type ExitError struct{ Code int }
+
+func (e *ExitError) Error() string { return fmt.Sprintf("the command ended with %d", e.Code) }
+
+// NewRun returns the "run" command.
+func NewRun() *cobra.Command {
+	var o claimFlags
+	var grace time.Duration
+	cmd := &cobra.Command{
+		Use:   "run [flags] -- COMMAND [ARGUMENT]...",
+		Short: "Wait for GPUs, run a command with them, and release them",
+		Long: claimHelp + "\n\n" +
+			"Signals, the terminal and job control work as without \"treenode run\". The job is the command and all its\n" +
+			"descendants: when the command ends or is stopped, the rest get SIGTERM, and SIGKILL after --grace. The claim\n" +
+			"lasts until the last one has exited.\n\n" +
+			"Exit codes: that of the command, or 128 and the number of the signal that ended it; 122 no room in time,\n" +
+			"123 the claim was lost, 124 --for was over, 125 anything else, 126 the command can't be run, 127 there is\n" +
+			"no such command.",
+		Example: runExamples,
+		Args:    cobra.MinimumNArgs(1),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if !job.IsSupervisor() {
+				// Package job does this at start-up, unless flags come before "run".
+				return &ExitError{job.Front(os.Args[1:])}
+			}
+			return supervise(cmd, o, job.Command{Args: args, Grace: grace})
+		},
+	}
+	o.add(cmd)
+	cmd.Flags().DurationVar(&grace, "grace", defaultGrace, "time between SIGTERM and SIGKILL when the job is stopped; a lost claim allows at most a twelfth of --lease")
+	cmd.Flags().SetInterspersed(false) // what follows the command is the command's
+	return remote.AddFlags(cmd)
+}
+
+// MapError gives errors of "treenode run" exit codes that a command rarely has.
+func MapError(cmd *cobra.Command, err error) error {
+	if err == nil || cmd == nil || cmd.CommandPath() != "treenode run" {
+		return err
+	}
+	var coded *cmdutil.CodeError
+	if errors.As(err, &coded) && coded.Code >= ExitNoRoom {
+		return err
+	}
+	return &cmdutil.CodeError{ExitFailed, err}
+}
+
+// warn tells on the error output what happens; the other one is the command's.
+func warn(s *remote.Session, format string, args ...any) {
+	fmt.Fprintln(s.Cmd.ErrOrStderr(), "treenode:", treeview.Printable(fmt.Sprintf(format, args...)))
+}
+
+// supervise claims, runs the job, and releases. It runs in the supervisor process.
+func supervise(cmd *cobra.Command, flags claimFlags, command job.Command) error {
+	if command.Grace < 0 {
+		return cmdutil.Usagef("--grace: %v is below 0", command.Grace)
+	}
+	supervisor, waiting := job.Supervise(cmd.Context())
+	defer supervisor.Close()
+	cmd.SetContext(waiting)
+	cmd.SetErr(supervisor.Stderr())
+	s, err := remote.Connect(cmd)
+	if err != nil {
+		return startFailure(waiting, err)
+	}
+	defer s.Close()
+	claim, err := acquire(waiting, s, flags)
+	if err != nil {
+		return startFailure(waiting, err)
+	}
+	defer claim.Release()
+
+	command.Env = (&exec.Cmd{Env: claim.Env()}).Environ() // the last value of a variable counts
+	result, err := supervisor.Run(command, printableClaim{claim})
+	switch {
+	case err != nil:
+		return startFailure(waiting, err)
+	case result.Cause == job.Lost:
+		return &cmdutil.CodeError{result.Code, errors.New("the claim was lost, and the command was stopped")}
+	case result.Cause == job.Expired:
+		return &cmdutil.CodeError{result.Code, errors.New("the command was stopped when its time was over")}
+	}
+	return &ExitError{result.Code}
+}
+
+// startFailure returns the error, with its exit code, for a command that was not started.
+func startFailure(waiting context.Context, err error) error {
+	var signaled *job.SignalError
+	var notStarted *job.StartError
+	switch cause := context.Cause(waiting); {
+	case errors.As(cause, &signaled):
+		return &cmdutil.CodeError{job.CodeSignal + int(signaled.Signal), signaled}
+	case cause != nil:
+		return cause
+	case errors.As(err, &notStarted):
+		return &cmdutil.CodeError{notStarted.Code, err}
+	}
+	return err
+}
+
+// printableClaim escapes a claim's reasons, which can quote other users.
+type printableClaim struct{ *jobClaim }
+
+func (c printableClaim) LostReason() string { return treeview.Printable(c.jobClaim.LostReason()) }
+
+func (c printableClaim) ExpiredReason() string { return treeview.Printable(c.jobClaim.ExpiredReason()) }

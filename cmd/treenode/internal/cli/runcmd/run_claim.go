@@ -1,0 +1,337 @@
+package runcmd
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/google/uuid"
+
+	"github.com/treenode/treenode/client"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/remote"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/search"
+	"github.com/treenode/treenode/cmd/treenode/internal/devicelock"
+	"github.com/treenode/treenode/transport/wire"
+)
+
+// This file gets a job its claim and its locks.
+
+const (
+	// lockTimeout is how long a job keeps a new claim while a lock is busy. It only has to
+	// outlast another job's probe of the lock.
+	lockTimeout = 200 * time.Millisecond
+	// lockProbeInterval is how often a waiting job checks the locks that it found busy.
+	lockProbeInterval = 100 * time.Millisecond
+)
+
+var (
+	errLost     = errors.New("the claim was lost before the command began")
+	errLockFree = errors.New("a lock has become free")
+)
+
+// acquire waits for room, claims it and takes the locks. It holds nothing if it fails. The
+// context limits only the wait: the claim lasts until Release.
+func acquire(ctx context.Context, s *remote.Session, o claimFlags) (*jobClaim, error) {
+	if err := o.resolve(s.Cmd); err != nil {
+		return nil, err
+	}
+	c := &jobClaim{session: s, flags: o, locks: &devicelock.Locks{}}
+	claim := c.claimNew
+	if o.existing != "" {
+		claim = c.useExisting
+	}
+	if err := claim(ctx); err != nil {
+		c.Release()
+		return nil, err
+	}
+	c.held.SetFenced(c.place.fenced())
+	if o.existing == "" && o.most > 0 {
+		// The end applies even if this fails, and the client retries the write.
+		_ = c.held.SetEnd(ctx, o.most)
+	}
+	select {
+	case <-c.held.Lost():
+		err := &cmdutil.CodeError{ExitLost, fmt.Errorf("%w: %s", errLost, c.LostReason())}
+		c.Release()
+		return nil, err
+	default:
+	}
+	c.warnAtStart()
+	warn(s, "got %s", strings.Join(allocationNames(c.held.Chosen().Allocations), " "))
+	return c, nil
+}
+
+// claimNew makes a leased claim and takes its locks.
+//
+// A busy lock means that a process uses a device that the store takes for free: usually a job
+// whose lease ran out during an outage. That job must be able to claim the device again, so
+// claimNew never keeps a claim while it waits for a lock. It releases the claim and asks again,
+// for other devices, until the lock is free.
+func (c *jobClaim) claimNew(ctx context.Context) error {
+	request, err := c.flags.request()
+	if err != nil {
+		return err
+	}
+	if err := c.session.ResolveTermsIn(ctx, &request); err != nil {
+		return err
+	}
+	w := &roomWait{job: c, request: request}
+	if c.flags.wait != 0 {
+		outer := outerClaims(ctx, c.session)
+		if err := c.refuseNestedWait(ctx, request, outer); err != nil {
+			return err
+		}
+		w.nested = slices.ContainsFunc(outer, isDevice)
+	}
+	for {
+		if c.held, err = w.hold(ctx); err != nil {
+			return err
+		}
+		if err := c.locate(ctx, c.held.Chosen().Consumer); err != nil {
+			return err
+		}
+		attempt, cancel := context.WithTimeout(ctx, lockTimeout)
+		busy, err := c.locks.Lock(attempt)
+		cancel()
+		if err != nil || len(busy) == 0 {
+			return err
+		}
+		c.Release()
+		c.held = nil
+		w.exclude(busy)
+	}
+}
+
+// useExisting takes the locks of the claim that --claim names.
+func (c *jobClaim) useExisting(ctx context.Context) error {
+	name := c.flags.existing
+	if err := c.locate(ctx, name); err != nil {
+		return err
+	}
+	details := c.place.details
+	switch {
+	case len(details.Machines) == 0: // such a node would not report the loss of the claim either
+		return errors.New("the cluster runs a version without \"run --claim\": upgrade it first")
+	case details.OtherUser:
+		return fmt.Errorf("the claim %s belongs to user %s, not to you", name, details.Hold.User)
+	case details.Hold.LeaseSeconds != 0:
+		return fmt.Errorf("the claim %s belongs to a running job, and ends with it. Make one with \"treenode claim new\"", name)
+	}
+	c.held = c.session.WatchClaim(details, client.HoldOptions{Persistent: true, Unconfirmed: c.reportUnconfirmed})
+
+	attempt, cancel := context.WithTimeout(ctx, lockTimeout)
+	defer cancel()
+	busy, err := c.locks.Lock(attempt)
+	if err != nil || len(busy) == 0 {
+		return err
+	}
+	if err := c.refuseNestedLock(ctx, busy); err != nil {
+		return err
+	}
+	warn(c.session, "%s; waiting", c.place.describeBusy(busy))
+	wait, cancel := c.flags.waitContext(ctx)
+	defer cancel()
+	go func() {
+		select {
+		case <-c.held.Lost():
+		case <-c.held.Expired():
+		case <-wait.Done():
+		}
+		cancel()
+	}()
+	switch busy, err = c.locks.Lock(wait); {
+	case err != nil || len(busy) == 0:
+		return err
+	case ctx.Err() != nil:
+		return context.Cause(ctx)
+	case c.flags.remainingWait() == 0:
+		return &cmdutil.CodeError{ExitNoRoom, errors.New(c.place.describeBusy(busy))}
+	}
+	return &cmdutil.CodeError{ExitLost, errLost}
+}
+
+// roomWait is a job's wait for room, across the claims that it gives up because of busy locks.
+type roomWait struct {
+	job     *jobClaim
+	request wire.FindClaim
+	// nested is set if an enclosing job holds a device.
+	nested bool
+	// locked are the devices that the store handed out although their locks are busy, and
+	// lockedText says who uses them.
+	locked     []devicelock.Device
+	lockedText string
+	lastText   string
+	suggested  bool
+}
+
+// exclude leaves devices out of the next requests, until their locks are free.
+func (w *roomWait) exclude(busy []devicelock.Device) {
+	w.locked = append(w.locked, busy...)
+	w.lockedText = w.job.place.describeBusy(busy)
+	warn(w.job.session, "%s; looking for another device", w.lockedText)
+	// From now on a request may be cancelled. A fixed consumer reveals whether it made a claim.
+	w.request.Consumers = []string{uuid.NewString()}
+	w.request.Ticket = "" // it was served
+}
+
+// hold waits for room and claims it.
+func (w *roomWait) hold(ctx context.Context) (*client.Held, error) {
+	s := w.job.session
+	for {
+		var err error
+		if len(w.locked) > 0 {
+			if w.locked, err = devicelock.Dir(w.job.flags.dir).Busy(w.locked); err != nil {
+				return nil, err
+			}
+		}
+		held, retry, err := w.holdUntilUnlocked(ctx)
+		switch {
+		case err == nil:
+			return held, nil
+		case ctx.Err() != nil:
+			return nil, s.ExplainError(err)
+		case retry:
+		case client.CodeOf(err) == wire.CodeConflict && len(w.request.Consumers) > 0:
+			// A cancelled request did make the claim.
+			if _, err := s.Release(ctx, w.request.Consumers...); err != nil {
+				return nil, s.ExplainError(err)
+			}
+		default:
+			return nil, w.explain(ctx, err)
+		}
+	}
+}
+
+// holdUntilUnlocked requests a claim that avoids the locked devices. It gives up, and asks for a
+// retry, as soon as one of their locks is free.
+func (w *roomWait) holdUntilUnlocked(ctx context.Context) (_ *client.Held, retry bool, _ error) {
+	o, request := &w.job.flags, w.request
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	for _, device := range w.locked {
+		request.Question.Avoid = append(request.Question.Avoid, device.Provider)
+	}
+	if len(w.locked) > 0 {
+		go cancelWhenUnlocked(ctx, cancel, devicelock.Dir(o.dir), w.locked)
+	}
+	var (
+		bypassed  *client.Held
+		bypassErr error
+	)
+	options := client.HoldOptions{Lease: o.lease, Wait: o.remainingWait(), Persistent: true, Unconfirmed: w.job.reportUnconfirmed}
+	waiting := options
+	waiting.Waiting = func(status wire.Waiting) {
+		// With these causes, no earlier request can still make a claim.
+		if w.nested && (status.Cause == wire.WaitingForRoom || status.Cause == wire.WaitingForLimit) {
+			if bypassed, bypassErr = w.bypassQueue(ctx, request, options); bypassed != nil || bypassErr != nil {
+				cancel(nil)
+				return
+			}
+		}
+		w.progress(ctx, status)
+	}
+	held, err := w.job.session.Hold(ctx, request, waiting)
+	if bypassed != nil || bypassErr != nil {
+		held, err = bypassed, bypassErr
+	}
+	if len(w.locked) > 0 && client.CodeOf(err) == wire.CodeInvalid {
+		// A member of the cluster is too old to avoid providers, so wait for the locks here.
+		wait, stop := o.waitContext(ctx)
+		defer stop()
+		<-wait.Done()
+		err = &cmdutil.CodeError{ExitNoRoom, errors.New(w.lockedText)}
+	}
+	return held, errors.Is(context.Cause(ctx), errLockFree), err
+}
+
+func cancelWhenUnlocked(ctx context.Context, cancel context.CancelCauseFunc, dir devicelock.Dir, locked []devicelock.Device) {
+	ticker := time.NewTicker(lockProbeInterval)
+	defer ticker.Stop()
+	for {
+		select {
+		case <-ticker.C:
+		case <-ctx.Done():
+			return
+		}
+		// After an error, the retry probes again and reports it.
+		if busy, err := dir.Busy(locked); err != nil || len(busy) < len(locked) {
+			cancel(errLockFree)
+			return
+		}
+	}
+}
+
+// progress reports what the job waits for.
+func (w *roomWait) progress(ctx context.Context, status wire.Waiting) {
+	if status.Ticket != "" {
+		w.request.Ticket = status.Ticket // a retry keeps the place in the queue
+	}
+	if text := search.WaitingText(status); text != w.lastText {
+		w.lastText = text
+		warn(w.job.session, "%s", text)
+	}
+	if status.Cause == wire.WaitingForRoom {
+		w.suggestMachines(ctx)
+	}
+}
+
+// explain turns the error of a claim into that of "treenode run".
+func (w *roomWait) explain(ctx context.Context, err error) error {
+	s := w.job.session
+	refused, ok := errors.AsType[*client.Error](err)
+	switch {
+	case !ok:
+		return err
+	case refused.Code != wire.CodeNothingFits && refused.Code != wire.CodeLimitExceeded:
+		return s.ExplainError(err)
+	case refused.Code == wire.CodeNothingFits && len(w.locked) > 0:
+		err = fmt.Errorf("%s, and nothing else is free", w.lockedText)
+	default:
+		if refused.Explanation != nil && s.Format == "table" {
+			if err := search.PrintExplanation(s.Cmd.ErrOrStderr(), *refused.Explanation, search.PlaceNoun(w.request.Question)); err != nil {
+				return err
+			}
+		}
+		err = s.ExplainError(err)
+	}
+	if refused.Code == wire.CodeNothingFits {
+		w.suggestMachines(ctx)
+	}
+	return &cmdutil.CodeError{ExitNoRoom, err}
+}
+
+// suggestMachines names other machines that have room, once.
+func (w *roomWait) suggestMachines(ctx context.Context) {
+	if w.suggested || w.job.flags.anywhere || w.job.session.Format != "table" {
+		return
+	}
+	w.suggested = true
+	if names := machinesWithRoom(ctx, w.job.session, w.request.Question); len(names) > 0 {
+		warn(w.job.session, "other machines have room now: %s", strings.Join(names, ", "))
+	}
+}
+
+func allocationNames(allocations []wire.ChosenAllocation) []string {
+	names := make([]string, len(allocations))
+	for i, a := range allocations {
+		names[i] = a.Name
+	}
+	return names
+}
+
+// jobEnvironment adds the variables that describe a claim to env.
+func jobEnvironment(env []string, claim wire.Chosen) []string {
+	env = slices.DeleteFunc(slices.Clone(env), func(setting string) bool {
+		name, _, _ := strings.Cut(setting, "=")
+		return name == cmdutil.ProvidersVariable || name == cmdutil.ConsumerVariable || name == cmdutil.FenceVariable || name == cmdutil.OuterVariable
+	})
+	if outer := outerConsumers(); len(outer) > 0 {
+		env = append(env, cmdutil.OuterVariable+"="+strings.Join(outer, ","))
+	}
+	return append(env, cmdutil.ProvidersVariable+"="+strings.Join(allocationNames(claim.Allocations), ","),
+		cmdutil.ConsumerVariable+"="+claim.Consumer, fmt.Sprintf("%s=%d", cmdutil.FenceVariable, claim.Fence))
+}

@@ -1,0 +1,146 @@
+package runcmd
+
+import (
+	"cmp"
+	"context"
+	"time"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/search"
+	"github.com/treenode/treenode/cmd/treenode/internal/devicelock"
+	"github.com/treenode/treenode/transport/wire"
+)
+
+// claimHelp is the part of the help of "treenode run" that describes the claim.
+const claimHelp = "Wait for room on this machine, claim it, run the command, and release everything when the command ends,\n" +
+	"however it ends. If this machine dies, the store releases it after --lease. With --claim, use a claim\n" +
+	"that you made with \"treenode claim new\", and keep it afterwards.\n\n" +
+	"The command finds its GPUs, and no others, by CUDA_VISIBLE_DEVICES or ROCR_VISIBLE_DEVICES. It also gets\n" +
+	"TREENODE_PROVIDERS (names, with commas), TREENODE_CONSUMER and TREENODE_FENCE. If somebody takes any part of\n" +
+	"the claim away, the command gets SIGTERM and soon after SIGKILL. \"treenode claim extend\" moves its end.\n\n" +
+	"\"treenode agent\" has to run on this machine: it tells which provider the machine is. Without it, name\n" +
+	"this machine's provider with --below."
+
+const runExamples = "  treenode run --find PGPU=2 -- python train.py\n" +
+	"  treenode run --find PGPU=1,VCPU=8 --wait 10m --for 4h --name eva -- jupyter lab\n" +
+	"  treenode run --claim eva-notebook -- python evaluate.py\n" +
+	"  treenode run --anywhere --find CUSTOM_LICENCE=1 -- make synthesis"
+
+const defaultLease = 30 * time.Second
+
+// claimFlags are the flags of "treenode run" that describe the claim.
+type claimFlags struct {
+	found      search.ClaimFlags
+	owner      wire.ConsumerClaim
+	name       string
+	existing   string
+	lease      time.Duration
+	most, wait time.Duration
+	anywhere   bool
+	dir        string
+
+	// Set by resolve.
+	host     string    // this machine's provider; empty if unknown
+	deadline time.Time // of the wait, unless wait is negative
+}
+
+func (o *claimFlags) add(cmd *cobra.Command) {
+	cmdutil.AddOwnerFlags(cmd, &o.owner)
+	o.found.Add(cmd)
+	f := cmd.Flags()
+	for _, name := range []string{"count", "spread", "together"} {
+		f.Lookup(name).Hidden = true // they are about several consumers
+	}
+	f.Lookup("find").Usage = "what the command needs: CLASS=AMOUNT[,CLASS=AMOUNT]..."
+	f.StringVar(&o.existing, "claim", "", "in place of --find: use this claim of yours on this machine, and do not release it")
+	f.StringVar(&o.name, "name", "", "a name for the claim that no other has")
+	f.DurationVar(&o.lease, "lease", defaultLease, "how long the store may hear nothing of this machine before others get what was claimed")
+	f.DurationVar(&o.most, "for", 0, "stop the command after that time (default: never)")
+	f.DurationVar(&o.wait, "wait", 0, "how long to wait for room and for locks; 0 not at all (default: as long as it takes)")
+	f.BoolVar(&o.anywhere, "anywhere", false, "claim wherever there is room, without locks: for licences and the like, not for GPUs")
+	f.StringVar(&o.dir, "run-dir", devicelock.Default, "directory where the agent tells which provider this machine is")
+	for _, name := range []string{"for", "wait"} {
+		f.Lookup(name).DefValue = "" // the text says what it is
+	}
+}
+
+// resolve checks the flags, finds out which provider this machine is, and starts the wait.
+func (o *claimFlags) resolve(cmd *cobra.Command) error {
+	switch {
+	case o.existing != "":
+		if err := rejectNewClaimFlags(cmd); err != nil {
+			return err
+		}
+		// The claim has no lease, so drain can't know of a longer time to stop.
+		o.lease = defaultLease
+	case o.found.Find == "" && len(o.found.Groups) == 0:
+		return cmdutil.Usagef("what the command needs is missing: --find CLASS=AMOUNT, or --claim NAME")
+	case o.found.Count != 1 || o.found.Spread != "" || o.found.Together != "":
+		return cmdutil.Usagef("a command has one claim. For several machines, use \"treenode claim new --count\", and \"treenode run --claim\" on each")
+	case o.anywhere && o.found.Below != "":
+		return cmdutil.Usagef("--anywhere and --below: give one of them")
+	}
+	own, err := devicelock.Dir(o.dir).Host()
+	if o.found.Below == "" && !o.anywhere {
+		if err != nil {
+			return err
+		}
+		if own == "" {
+			return cmdutil.Usagef("nothing says which provider this machine is: %s has no file \"host\". Start \"treenode agent\" on it, or name its provider with --below", o.dir)
+		}
+		o.found.Below = own
+	}
+	o.host = cmp.Or(own, o.found.Below)
+	if !cmd.Flags().Changed("wait") {
+		o.wait = -1
+	}
+	o.deadline = time.Now().Add(o.wait)
+	return nil
+}
+
+// rejectNewClaimFlags returns an error if a flag that describes a new claim is given with --claim.
+func rejectNewClaimFlags(cmd *cobra.Command) (err error) {
+	all := new(cobra.Command)
+	new(claimFlags).add(all)
+	all.Flags().VisitAll(func(flag *pflag.Flag) {
+		switch flag.Name {
+		case "claim", "below", "for", "wait", "run-dir":
+		case "project", "user", "type", "lease": // often set for all commands by a variable
+		default:
+			if err == nil && cmd.Flags().Changed(flag.Name) {
+				err = cmdutil.Usagef("--%s describes a new claim, and can't be combined with --claim", flag.Name)
+			}
+		}
+	})
+	return err
+}
+
+// request returns the new claim that the flags describe.
+func (o *claimFlags) request() (wire.FindClaim, error) {
+	var amounts []string
+	if o.found.Find != "" {
+		amounts = []string{o.found.Find}
+	}
+	q, err := o.found.Question(amounts)
+	q.Prefer = o.found.Prefer
+	return wire.FindClaim{Question: q, Name: o.name, Project: o.owner.Project, User: o.owner.User, Type: o.owner.Type}, err
+}
+
+// remainingWait returns what is left of --wait. It is negative if there is no limit.
+func (o *claimFlags) remainingWait() time.Duration {
+	if o.wait < 0 {
+		return -1
+	}
+	return max(0, time.Until(o.deadline))
+}
+
+// waitContext returns a context that ends with --wait.
+func (o *claimFlags) waitContext(ctx context.Context) (context.Context, context.CancelFunc) {
+	if o.wait < 0 {
+		return context.WithCancel(ctx)
+	}
+	return context.WithDeadline(ctx, o.deadline)
+}

@@ -1,0 +1,55 @@
+package search
+
+import (
+	"fmt"
+	"io"
+
+	"github.com/spf13/cobra"
+
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
+	"github.com/treenode/treenode/cmd/treenode/internal/treeview"
+	"github.com/treenode/treenode/transport/wire"
+)
+
+// AfterHelp describes --after in a command's help.
+const AfterHelp = "With --after FILE, the answer is as if the operations of that file had been done (see \"treenode txn\").\n" +
+	"Nothing is changed."
+
+// AddAfterFlag adds --after, which names a change to assume during the search.
+func AddAfterFlag(cmd *cobra.Command, path *string) {
+	cmd.Flags().StringVar(path, "after", "", "file of a change as \"treenode txn\" takes it: answer as if it were made")
+	files := cobra.FixedCompletions(nil, cobra.ShellCompDirectiveDefault) // "treenode watch" has another --after
+	if err := cmd.RegisterFlagCompletionFunc("after", files); err != nil {
+		panic(err) // the flag was defined a line before
+	}
+}
+
+// ReadChange reads what --after names; nil where it names nothing.
+func ReadChange(cmd *cobra.Command, path string) (*wire.Txn, error) {
+	if !cmd.Flags().Changed("after") {
+		return nil, nil
+	}
+	if path == "" {
+		return nil, cmdutil.Usagef("after: a file is needed")
+	}
+	var txn wire.Txn
+	if err := cmdutil.ReadFile(cmd, path, &txn); err != nil {
+		return nil, err
+	}
+	if len(txn.Ops) == 0 {
+		return nil, cmdutil.Usagef("%s: ops: at least one operation is needed", path)
+	}
+	return &txn, nil
+}
+
+// PrintWhatIfNote says that an answer is no more than it would be, if it is.
+func PrintWhatIfNote(out io.Writer, change *wire.Txn, path string) error {
+	if change == nil {
+		return nil
+	}
+	if path == "-" {
+		path = "the change"
+	}
+	_, err := fmt.Fprintf(out, "\nSo it would be after %s. Nothing was changed.\n", treeview.Printable(path))
+	return err
+}

@@ -1,0 +1,53 @@
+package search
+
+import (
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
+)
+
+// Add adds the flags to a command.
+func (q *ClaimFlags) Add(cmd *cobra.Command) {
+	f := cmd.Flags()
+	f.StringVar(&q.Find, "find", "", "claim CLASS=AMOUNT[,CLASS=AMOUNT]... wherever there is room, in place of PROVIDER:…")
+	f.IntVar(&q.Count, "count", 1, "with --find: for so many new consumers, each for itself; for all or for none")
+	f.StringVar(&q.Spread, "spread", "", "with --find: evenly among the providers with this trait, such as rack for CUSTOM_RACK")
+	f.StringVar(&q.Together, "together", "", "with --find: all below one provider with this trait")
+	f.StringVar(&q.Prefer, "prefer", "", "with --find: pack for the fullest first that still fits, spread for the emptiest")
+	cmdutil.CompleteFlag(cmd, "prefer", "pack", "spread")
+	own := pflag.NewFlagSet("", pflag.ContinueOnError)
+	q.Flags.Add(own)
+	own.VisitAll(func(flag *pflag.Flag) { flag.Usage = "with --find: " + flag.Usage })
+	f.AddFlagSet(own)
+}
+
+// Given reports whether places are to be chosen, and refuses what does not go together.
+func (q *ClaimFlags) Given(cmd *cobra.Command, args []string) (bool, error) {
+	f := cmd.Flags()
+	if f.Changed("find") || f.Changed("group") {
+		if len(args) > 0 {
+			return true, cmdutil.Usagef("%q and --find: either says where, or has the place chosen", args[0])
+		}
+		return true, nil
+	}
+	all := new(cobra.Command)
+	new(ClaimFlags).Add(all)
+	var alone error
+	all.Flags().VisitAll(func(flag *pflag.Flag) {
+		if alone == nil && f.Changed(flag.Name) {
+			alone = cmdutil.Usagef("%s: it goes with --find only", flag.Name)
+		}
+	})
+	if alone == nil && len(args) == 0 {
+		alone = cmdutil.Usagef("what to claim is missing: PROVIDER:CLASS=AMOUNT, or --find CLASS=AMOUNT for wherever there is room")
+	}
+	return false, alone
+}
+
+// ClaimFlags are those of a claim whose places are chosen.
+type ClaimFlags struct {
+	Flags
+	Find, Prefer, Spread, Together string
+	Count                          int
+}

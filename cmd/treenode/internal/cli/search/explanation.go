@@ -1,0 +1,137 @@
+package search
+
+import (
+	"fmt"
+	"io"
+	"strings"
+
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/render"
+	"github.com/treenode/treenode/cmd/treenode/internal/treeview"
+	"github.com/treenode/treenode/transport/wire"
+)
+
+// PrintExplanation tells what is in the way of a question; place is as in printVerdicts.
+func PrintExplanation(out io.Writer, e wire.Explanation, place string) error {
+	var b strings.Builder
+	switch {
+	case e.Found > 0:
+		fmt.Fprintf(&b, "It fits: %s of %d.\n\n", render.Count(e.Found, place), e.Trees)
+	case e.Trees == 0:
+		b.WriteString("Nothing fits: there are no providers to look at.\n")
+	case e.Taken+e.OutOfService+e.Never > 0:
+		return printVerdicts(out, e, place)
+	default:
+		fmt.Fprintf(&b, "Nothing fits in any of %s.\n\n", render.Count(e.Trees, place))
+	}
+	if e.Cut {
+		b.WriteString("There was too much to look at: the numbers are too low.\n\n")
+	}
+	if _, err := io.WriteString(out, b.String()); err != nil || e.Trees == 0 {
+		return err
+	}
+	if err := printConditions(out, e, place); err != nil {
+		return err
+	}
+	b.Reset()
+	for _, c := range e.Conditions {
+		if c.LowerTrees > 0 {
+			fmt.Fprintf(&b, "  %s=%d in place of %d%s: %s\n", treeview.Printable(c.Detail), c.Lower, c.Amount, treeview.Printable(ofGroup(c)), render.Count(c.LowerTrees, place))
+		}
+		if c.Without > 0 {
+			fmt.Fprintf(&b, "  without %s: %s\n", treeview.Printable(conditionText(c)), render.Count(c.Without, place))
+		}
+	}
+	if e.Elsewhere > 0 {
+		fmt.Fprintf(&b, "  without --below: %s\n", render.Count(e.Elsewhere, place))
+	}
+	if e.Apart > 0 {
+		fmt.Fprintf(&b, "  without --in-one: %s\n", render.Count(e.Apart, "tree"))
+	}
+	if e.Found == 0 && b.Len() > 0 {
+		fmt.Fprintf(out, "\nOne of these changes is enough:\n%s", b.String())
+	} else if e.Found == 0 {
+		fmt.Fprintln(out, "\nNo single change is enough.")
+	}
+	if e.Found > 0 || len(e.Nearest) == 0 {
+		return nil
+	}
+	fmt.Fprintln(out, "\nNearest:")
+	var rows [][]string
+	for _, m := range e.Nearest {
+		name := m.Name
+		for _, l := range m.Lacks {
+			rows = append(rows, []string{"  " + name, lackText(m, l, e.Conditions[l.Condition])})
+			name = ""
+		}
+	}
+	return render.Pairs(out, rows)
+}
+
+// printConditions tells what each condition leaves.
+func printConditions(out io.Writer, e wire.Explanation, place string) error {
+	var rows [][]string
+	for _, c := range e.Conditions {
+		providers := render.Number(c.Providers)
+		if c.Kind == "together" {
+			providers = ""
+		}
+		rows = append(rows, []string{conditionText(c), render.Number(c.Trees), providers})
+	}
+	return render.Table(out, []string{"condition", place + "s left", "providers"}, rows)
+}
+
+func ofGroup(c wire.Condition) string {
+	if c.Group == "" {
+		return ""
+	}
+	return " for " + c.Group
+}
+
+// conditionText says what a condition wants.
+func conditionText(c wire.Condition) string {
+	text := c.Kind + " " + c.Detail
+	switch c.Kind {
+	case "capacity", "class":
+		text = fmt.Sprintf("%s=%d", c.Detail, c.Amount)
+	case "traits":
+		text = "trait " + strings.ReplaceAll(c.Detail, ",", "|")
+	case "forbidden_traits":
+		text = "no trait " + c.Detail
+	case "aggregates":
+		text = "in aggregate " + c.Detail
+	case "forbidden_aggregates":
+		text = "not in aggregate " + c.Detail
+	case "in_tree":
+		text = "in the tree of " + c.Detail
+	case "root_traits":
+		text = "root's trait " + c.Detail
+	case "service":
+		text = "in service"
+	case "together":
+		text = "all of it together"
+	}
+	return text + ofGroup(c)
+}
+
+// lackText says what a provider lacks for a condition.
+func lackText(m wire.Miss, l wire.Lack, c wire.Condition) string {
+	on := ""
+	if l.Provider != m.Provider {
+		on = " on " + l.Name
+	}
+	switch {
+	case l.Missing > 0:
+		text := fmt.Sprintf("%d of %s missing%s, %d free", l.Missing, c.Detail, on, l.Free)
+		var held []string
+		for _, h := range l.Holders {
+			held = append(held, fmt.Sprintf("%d by %s", h.Amount, h.Consumer))
+		}
+		if held != nil {
+			text += "; held: " + strings.Join(held, ", ")
+		}
+		return text
+	case c.Amount > 0:
+		return fmt.Sprintf("%s%s is free, but not claimed in such amounts", conditionText(c), on)
+	}
+	return "not: " + conditionText(c) + on
+}

@@ -1,0 +1,51 @@
+package search
+
+import (
+	"cmp"
+	"fmt"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/treenode/treenode/client"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/render"
+	"github.com/treenode/treenode/transport/wire"
+)
+
+// AddProjectFlag gives a question the project whose claim it would be.
+func AddProjectFlag(cmd *cobra.Command, project *string) {
+	cmd.Flags().StringVar(project, "project", "", "whose claim it would be: the project's limits count")
+}
+
+// ExceedsText says which limit is in the way, and who holds what the project has.
+func ExceedsText(l *wire.LimitExceeded) string {
+	text := fmt.Sprintf("project %s may hold %d of %s and holds %d", l.Project, l.Limit.Limit, l.ResourceClass, l.Used)
+	var held []string
+	for _, h := range l.Holders[:min(len(l.Holders), holdersShown)] {
+		held = append(held, fmt.Sprintf("%d by %s", h.Amount, cmp.Or(h.Name, h.Consumer)))
+	}
+	if held != nil {
+		text += ": " + strings.Join(held, ", ")
+	}
+	if more := l.MoreHolders + int64(len(l.Holders)-len(held)); more > 0 {
+		text += fmt.Sprintf(" and more by %s", render.Count(more, "other"))
+	}
+	return text
+}
+
+// WaitingText says what a claim waits for.
+func WaitingText(w wire.Waiting) string {
+	text := fmt.Sprintf("waiting, %d before you", w.Ahead)
+	switch {
+	case w.Cause == client.WaitingForCluster:
+		text = "waiting for the cluster"
+	case w.Exceeds != nil:
+		text = "waiting: " + ExceedsText(w.Exceeds)
+		if w.Ahead > 0 {
+			text += fmt.Sprintf("; %d before you", w.Ahead)
+		}
+	case w.Machine != "":
+		text += "; " + w.Machine + " is set aside for you until enough is free there"
+	}
+	return text
+}

@@ -1,0 +1,163 @@
+package search
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/render"
+	"github.com/treenode/treenode/cmd/treenode/internal/quantity"
+	"github.com/treenode/treenode/transport/wire"
+)
+
+// Syntax describes the arguments of a search in a command's help.
+const Syntax = "All CLASS=AMOUNT must be free on one machine, or on what serves it, such as a rack's power. Several\n" +
+	"providers of a machine can supply a class together: PGPU=2 finds two GPUs, close to each other. A machine\n" +
+	"is a provider with the trait COMPUTE_NODE, with everything below it; a tree without this trait counts as\n" +
+	"one machine. --in-one rack and --in-one tree allow several machines.\n\n" +
+	"Each --group is one provider that has all of it: NAME:CLASS=AMOUNT, with more amounts, TRAIT and !TRAIT\n" +
+	"after commas. Amounts of memory and disk take a unit, such as 4GiB.\n\n" +
+	"You can also pass a request for allocation_candidates from a log, as one argument."
+
+// oneMachine is where all of an answer is, unless a flag says otherwise.
+const oneMachine = "machine"
+
+// Flags are what a question has besides its amounts.
+type Flags struct {
+	Traits, Members, Roots, Groups, Subtrees []string
+	InTree, Below, InOne                     string
+	Isolate                                  bool
+}
+
+// Add adds the flags to a command.
+func (q *Flags) Add(f *pflag.FlagSet) {
+	f.StringSliceVar(&q.Traits, "trait", nil, "a trait that is needed; !TRAIT must not be there, A|B is one of the two")
+	f.StringSliceVar(&q.Members, "member-of", nil, "an aggregate to be in, with ! and | as for traits")
+	f.StringVar(&q.InTree, "in-tree", "", "only the tree that this provider is in")
+	f.StringVar(&q.Below, "below", "", "only this provider and those below it, with what serves them")
+	f.StringVar(&q.InOne, "in-one", oneMachine, "where all of it has to be: in one machine, tree, or provider with a trait, such as rack for CUSTOM_RACK")
+	f.StringArrayVar(&q.Groups, "group", nil, "what one provider has to have: NAME:CLASS=AMOUNT,…,TRAIT,!TRAIT")
+	f.BoolVar(&q.Isolate, "isolate", false, "each --group on a provider of its own")
+	f.StringArrayVar(&q.Subtrees, "same-subtree", nil, "names of groups, with commas, of which one's provider is above the others' or the same")
+	f.StringSliceVar(&q.Roots, "root-trait", nil, "a trait of the tree's root, with ! as for traits")
+}
+
+// Question is what the arguments and flags ask.
+func (q *Flags) Question(args []string) (wire.Question, error) {
+	asked := wire.Question{Below: q.Below, InOne: cmp.Or(q.InOne, oneMachine), Isolate: q.Isolate}
+	if len(args) == 1 && strings.Contains(args[0], "allocation_candidates?") {
+		if q.Groups != nil || q.Traits != nil || q.Members != nil || q.Roots != nil || q.Subtrees != nil || q.InTree != "" || q.Isolate {
+			return asked, cmdutil.Usagef("the line of a log says all: of the flags for what is looked for, only --below and --in-one can stand beside it")
+		}
+		if asked.Query = args[0]; asked.InOne == oneMachine {
+			asked.InOne = "" // the Placement API knows no machines
+		}
+		return asked, nil
+	}
+	if len(args) == 0 && len(q.Groups) == 0 {
+		return asked, cmdutil.Usagef("an amount to look for is needed, such as VCPU=2")
+	}
+	if len(args) > 0 {
+		g := wire.Group{InTree: q.InTree}
+		if err := addItems(&g, strings.Join(args, ","), false); err != nil {
+			return asked, err
+		}
+		asked.Groups = append(asked.Groups, g)
+	}
+	for _, text := range q.Groups {
+		name, items, ok := strings.Cut(text, ":")
+		if !ok || name == "" {
+			return asked, cmdutil.Usagef("group: %q is not of the form NAME:CLASS=AMOUNT", text)
+		}
+		g := wire.Group{Name: name, InTree: q.InTree}
+		if err := addItems(&g, items, true); err != nil {
+			return asked, err
+		}
+		asked.Groups = append(asked.Groups, g)
+	}
+	first := &asked.Groups[0] // all flags are about it; more is said in a --group
+	for _, text := range q.Traits {
+		addName(text, &first.Traits, &first.AnyTraits, &first.Forbidden)
+	}
+	for _, text := range q.Members {
+		addName(text, &first.Aggregates, &first.AnyAggregates, &first.NotAggregates)
+	}
+	for _, text := range q.Roots {
+		addName(text, &asked.RootTraits, nil, &asked.RootForbidden)
+	}
+	for _, set := range q.Subtrees {
+		asked.SameSubtree = append(asked.SameSubtree, strings.Split(set, ","))
+	}
+	return asked, nil
+}
+
+// addItems reads CLASS=AMOUNT and, where a group takes them, traits.
+func addItems(g *wire.Group, text string, traits bool) error {
+	g.Resources = map[string]int64{}
+	for _, item := range quantity.Split(text) {
+		class, amount, ok := strings.Cut(item, "=")
+		switch {
+		case !ok && traits && item != "":
+			addName(item, &g.Traits, &g.AnyTraits, &g.Forbidden)
+			continue
+		case !ok || class == "":
+			return cmdutil.Usagef("%q is not of the form CLASS=AMOUNT, such as VCPU=2", item)
+		}
+		class = strings.ToUpper(class)
+		if _, twice := g.Resources[class]; twice {
+			return cmdutil.Usagef("%s is given twice", class)
+		}
+		n, err := quantity.Parse(class, amount, quantity.DownToOne)
+		if err != nil {
+			return cmdutil.AmountError(class, err)
+		}
+		if n < 1 {
+			return cmdutil.Usagef("%s: an amount is at least 1", item)
+		}
+		g.Resources[class] = n
+	}
+	return nil
+}
+
+// addName puts a name where it belongs: !NAME is unwanted, A|B are a choice.
+func addName(text string, wanted *[]string, choices *[][]string, unwanted *[]string) {
+	if name, no := strings.CutPrefix(text, "!"); no {
+		*unwanted = append(*unwanted, name)
+	} else if names := strings.Split(text, "|"); len(names) > 1 && choices != nil {
+		*choices = append(*choices, names)
+	} else {
+		*wanted = append(*wanted, text)
+	}
+}
+
+// CommandLine is the command line of another command with this one's question.
+func CommandLine(cmd *cobra.Command, other string, args []string) string {
+	words := append([]string{"treenode", other}, args...)
+	own := pflag.NewFlagSet("", pflag.ContinueOnError)
+	new(Flags).Add(own)
+	names := []string{"after", "project"}
+	own.VisitAll(func(f *pflag.Flag) { names = append(names, f.Name) })
+	cmd.Flags().Visit(func(f *pflag.Flag) {
+		if !slices.Contains(names, f.Name) {
+			return
+		}
+		if list, ok := f.Value.(pflag.SliceValue); ok {
+			for _, value := range list.GetSlice() {
+				words = append(words, "--"+f.Name, value)
+			}
+			return
+		}
+		words = append(words, "--"+f.Name)
+		if f.Value.Type() != "bool" {
+			words = append(words, f.Value.String())
+		}
+	})
+	for i, w := range words {
+		words[i] = render.ShellQuote(w)
+	}
+	return strings.Join(words, " ")
+}

@@ -1,0 +1,284 @@
+package servecmd
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/treenode/treenode/client"
+	"github.com/treenode/treenode/cmd/treenode/internal/agent"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/render"
+	"github.com/treenode/treenode/cmd/treenode/internal/hardware"
+	"github.com/treenode/treenode/cmd/treenode/internal/treeview"
+	"github.com/treenode/treenode/cmd/treenode/local"
+	"github.com/treenode/treenode/transport/ui"
+)
+
+const (
+	devBasePort = 8778
+	// devRestart is how long a node that ended stays away, so that one can
+	// watch the others go on without it.
+	devRestart = 3 * time.Second
+)
+
+type devOptions struct {
+	nodes    int
+	dir      string
+	basePort int
+	once     bool
+	verbose  bool
+	example  string
+}
+
+// NewDev returns the "dev" command.
+func NewDev() *cobra.Command {
+	var o devOptions
+	cmd := &cobra.Command{
+		Use:   "dev",
+		Short: "Try it: run three nodes on this machine, with something in them",
+		Long: "Run a whole cluster on loopback, one process for each node, and draw what is in it: this host's hardware,\n" +
+			"or an example. A node that ends, say by kill -9, is started again after a few seconds. Ctrl-C stops everything.\n\n" +
+			"Without --dir the data is in a temporary directory and goes with the cluster.",
+		Example: "  treenode dev\n  treenode dev --example gpu-farm   # racks, hosts, GPUs, licences and claims\n  treenode dev --once                # draw the tree and exit\n  treenode dev --dir ./data --nodes 5",
+		Args:    cobra.NoArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			if o.nodes < 1 || o.nodes > 9 {
+				return cmdutil.Usagef("nodes: %d; it must be from 1 to 9", o.nodes)
+			}
+			if o.example != "" && Examples[o.example] == nil {
+				return cmdutil.Usagef("example: %q is not one of %s", o.example, strings.Join(exampleNames(), ", "))
+			}
+			return runDev(cmd, o)
+		},
+	}
+	f := cmd.Flags()
+	f.IntVar(&o.nodes, "nodes", 3, "number of nodes")
+	f.StringVar(&o.dir, "dir", "", "directory for the data (default: a temporary one, removed at the end)")
+	f.IntVar(&o.basePort, "base-port", devBasePort, "first port; each node takes two; 0 takes free ones")
+	f.BoolVar(&o.once, "once", false, "exit after drawing the tree")
+	f.BoolVar(&o.verbose, "verbose", false, "show the nodes' logs")
+	f.StringVar(&o.example, "example", "", "load an example in place of this host's hardware: "+strings.Join(exampleNames(), ", "))
+	cmdutil.CompleteFlag(cmd, "example", exampleNames()...)
+	return cmd
+}
+
+func runDev(cmd *cobra.Command, o devOptions) (err error) {
+	ctx, out, errs := cmd.Context(), cmd.OutOrStdout(), cmd.ErrOrStderr()
+	if o.dir == "" {
+		if o.dir, err = os.MkdirTemp("", "treenode-dev-"); err != nil {
+			return err
+		}
+		defer func() { err = errors.Join(err, os.RemoveAll(o.dir)) }()
+	}
+	cluster, err := devCluster(o, cmd.Flags().Changed("base-port"), errs)
+	if err != nil {
+		return err
+	}
+	defer func() {
+		stop, cancel := context.WithTimeout(context.Background(), cmdutil.ShutdownTimeout)
+		defer cancel()
+		err = errors.Join(err, cluster.Stop(stop))
+	}()
+	render.Linef(errs, "starting %d nodes below %s", o.nodes, o.dir)
+	if err := cluster.Start(); err != nil {
+		return err
+	}
+	ready, cancel := context.WithTimeout(ctx, cmdutil.StartTimeout)
+	defer cancel()
+	if err := cluster.WaitReady(ready); err != nil {
+		return err
+	}
+	c, err := client.New(cluster.Endpoints())
+	if err != nil {
+		return err
+	}
+	defer c.Close()
+	if o.example != "" {
+		err = devExample(ctx, c, o.example, out)
+	} else {
+		err = devPublish(ctx, c, out, errs)
+	}
+	if err != nil {
+		return err
+	}
+	if o.once {
+		return nil
+	}
+	if err := devGuide(ctx, c, cluster, o.example, out); err != nil {
+		return err
+	}
+	watchNodes(ctx, cluster, errs)
+	render.Linef(errs, "stopping")
+	return nil
+}
+
+// devCluster lays the cluster out; where the usual ports are taken and nobody
+// asked for them, on free ones.
+func devCluster(o devOptions, portsAsked bool, errs io.Writer) (*local.Cluster, error) {
+	binary, err := os.Executable()
+	if err != nil {
+		return nil, err
+	}
+	dir, err := filepath.Abs(o.dir)
+	if err != nil {
+		return nil, err
+	}
+	options := local.Options{
+		Binary: binary, Dir: dir, Nodes: o.nodes, BasePort: o.basePort,
+		ArgsOf: func(id string) []string { return []string{"--default-audit-dir", filepath.Join(dir, id, "audit")} },
+	}
+	if o.verbose {
+		options.Log = errs
+	}
+	cluster, err := local.New(options)
+	if err != nil && o.basePort != 0 && !portsAsked {
+		render.Linef(errs, "%v; taking free ports", err)
+		options.BasePort = 0
+		cluster, err = local.New(options)
+	}
+	return cluster, err
+}
+
+// devPublish puts this host into the cluster and draws it.
+func devPublish(ctx context.Context, c *client.Client, out, errs io.Writer) error {
+	machine, err := hardware.Read(hardware.Root("/"))
+	if err != nil {
+		return err
+	}
+	for _, note := range machine.Notes {
+		render.Linef(errs, "host: %s", note)
+	}
+	report, err := agent.Publish(ctx, c, machine, hardware.Options{})
+	if err != nil {
+		return err
+	}
+	tree, err := c.Tree(ctx, report.Host)
+	if err != nil {
+		return err
+	}
+	return treeview.Tree(out, tree.Providers, treeview.Options{Traits: false})
+}
+
+// devGuide prints where the nodes are and what to try.
+func devGuide(ctx context.Context, c *client.Client, cluster *local.Cluster, example string, out io.Writer) error {
+	status, err := c.Cluster(ctx)
+	if err != nil {
+		return err
+	}
+	var b strings.Builder
+	leader := cluster.Nodes[0]
+	fmt.Fprintf(&b, "\nTo look at it:  http://%s%s\n", leader.API, ui.Path)
+	fmt.Fprintf(&b, "\n%-4s %-24s %-8s %s\n", "node", "api", "pid", "role")
+	for _, n := range cluster.Nodes {
+		role := "follower"
+		if status.LeaderID == n.ID {
+			role, leader = "leader", n
+		}
+		fmt.Fprintf(&b, "%-4s %-24s %-8d %s\n", n.ID, "http://"+n.API, n.PID(), role)
+	}
+	binary, err := os.Executable()
+	if err != nil {
+		return err
+	}
+	setUp, name := howToCall(binary, exec.LookPath)
+	commands := Examples[example]
+	if commands == nil {
+		commands = []string{"treenode claim new " + devHost(ctx, c) + ":VCPU=1,MEMORY_MB=512"}
+	}
+	commands = slices.Concat([]string{"treenode tree"}, commands, []string{
+		fmt.Sprintf("%-41s # the leader; it comes back after %v", "kill -9 "+strconv.Itoa(leader.PID()), devRestart),
+		"treenode cluster status",
+		"treenode audit show                       # who changed what",
+		"treenode watch                            # changes, as they happen",
+	})
+	b.WriteString("\nTry, in another terminal:\n\n")
+	for _, line := range append(setUp, "export TREENODE_ENDPOINTS="+strings.Join(cluster.Endpoints(), ",")) {
+		b.WriteString("  " + line + "\n")
+	}
+	for _, line := range commands {
+		if rest, ok := strings.CutPrefix(line, "treenode "); ok {
+			line = name + " " + rest
+		}
+		b.WriteString("  " + line + "\n")
+	}
+	b.WriteString("\nCtrl-C stops everything.\n")
+	_, err = io.WriteString(out, b.String())
+	return err
+}
+
+// howToCall says how a shell anywhere on this machine calls a program: what to type
+// once, and the name after that. What "go run" built is in no PATH, for example.
+func howToCall(binary string, lookPath func(string) (string, error)) (setUp []string, name string) {
+	name = filepath.Base(binary)
+	if found, err := lookPath(name); err == nil {
+		one, oneErr := os.Stat(found)
+		other, otherErr := os.Stat(binary)
+		if oneErr == nil && otherErr == nil && os.SameFile(one, other) {
+			return nil, name
+		}
+	}
+	return []string{"export PATH=" + render.ShellQuote(filepath.Dir(binary)) + ":$PATH"}, name
+}
+
+// devHost is a provider with VCPU to claim from, for the guide.
+func devHost(ctx context.Context, c *client.Client) string {
+	for p, err := range c.Providers(ctx, client.ProviderFilter{ResourceClass: "VCPU"}) {
+		if err == nil {
+			return p.Name
+		}
+		break
+	}
+	return "PROVIDER"
+}
+
+// watchNodes starts nodes that end again, until the context ends.
+func watchNodes(ctx context.Context, cluster *local.Cluster, errs io.Writer) {
+	ended := make(chan *local.Node)
+	watch := func(n *local.Node) {
+		select {
+		case <-n.Exited():
+			select {
+			case ended <- n:
+			case <-ctx.Done():
+			}
+		case <-ctx.Done():
+		}
+	}
+	for _, n := range cluster.Nodes {
+		go watch(n)
+	}
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case n := <-ended:
+			render.Linef(errs, "%s has ended (%s); the others go on. Starting it again in %v", n.ID, n.Exit(), devRestart)
+			go func() {
+				select {
+				case <-time.After(devRestart):
+				case <-ctx.Done():
+					return
+				}
+				if err := n.Start(); err != nil {
+					render.Linef(errs, "%v", err)
+					return
+				}
+				if n.WaitReady(ctx) == nil {
+					render.Linef(errs, "%s is back, pid %d", n.ID, n.PID())
+				}
+				watch(n)
+			}()
+		}
+	}
+}

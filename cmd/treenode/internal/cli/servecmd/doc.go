@@ -1,0 +1,2 @@
+// Package servecmd implements the commands that run nodes: serve and dev.
+package servecmd

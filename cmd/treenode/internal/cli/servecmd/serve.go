@@ -1,0 +1,266 @@
+package servecmd
+
+import (
+	"context"
+	"errors"
+	"net"
+	"os"
+	"os/signal"
+	"syscall"
+	"time"
+
+	"github.com/coreos/go-systemd/v22/daemon"
+	"github.com/hashicorp/go-hclog"
+	"github.com/spf13/cobra"
+
+	"github.com/treenode/treenode/cluster"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/flavorfile"
+	"github.com/treenode/treenode/cmd/treenode/internal/loglevel"
+	"github.com/treenode/treenode/cmd/treenode/internal/server"
+	"github.com/treenode/treenode/transport/forwarded"
+)
+
+// Bounds of --request-head-kib: a token of Keystone's fits, and every connection may
+// take as much memory.
+const (
+	headKiBMin = 8
+	headKiBMax = 1024
+)
+
+// reserveMiBMax bounds --disk-reserve: a pebibyte.
+const reserveMiBMax = 1 << 30
+
+// NewServe returns the "serve" command.
+func NewServe() *cobra.Command {
+	var c server.Config
+	var p placementFlags
+	var a authFlags
+	var audited auditFlags
+	var t tracingFlags
+	var configFile, logLevel, logFormat, flavorsFile string
+	var reserveMiB, headKiB uint64
+	var exits bool
+	var proxies []string
+	cmd := &cobra.Command{
+		Use:   "serve",
+		Short: "Run one node",
+		Long: "Run one node of a cluster. Use the same options for the first start and for every later one.\n\n" +
+			"With --data-dir alone, the node is a whole cluster. With --bootstrap-expect 3 and --join, three new nodes form\n" +
+			"a cluster. With --join alone, the node joins an existing one.\n\n" +
+			"If the node fails, it starts again within the process; \"treenode cluster status\" names the cause.\n\n" +
+			"SIGTERM and SIGINT hand over leadership, finish open requests, and exit with 0. SIGHUP reads encryption keys and\n" +
+			"policies again. GOGC and GOMEMLIMIT change how much memory garbage may take: by default half as much as live\n" +
+			"data, and at least 160 MiB.",
+		Example: "  treenode serve --data-dir /var/lib/treenode\n\n" +
+			"  # on each of three machines, with its own node id and address:\n" +
+			"  treenode serve --node-id n1 --data-dir /var/lib/treenode --insecure-listen \\\n" +
+			"    --listen 10.0.0.1:8778 --peer-listen 10.0.0.1:8779 \\\n" +
+			"    --bootstrap-expect 3 --join 10.0.0.1:8779,10.0.0.2:8779,10.0.0.3:8779",
+		Args: cobra.NoArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			named := cmd.Flags().Changed("node-id")
+			if err := cmdutil.ApplyConfigFile(cmd, configFile); err != nil {
+				return err
+			}
+			logger, levels, err := newLogger(cmd, logLevel, logFormat)
+			if err != nil {
+				return err
+			}
+			cmdutil.WarnUnknownVariables(cmd, logger)
+			if c.DataDir == "" {
+				return cmdutil.Usagef("data-dir: a data directory is needed")
+			}
+			if !named && c.NodeID != "" {
+				c.NodeID = cmdutil.NodeID(c.DataDir, c.NodeID, logger)
+			}
+			if reserveMiB > reserveMiBMax {
+				return cmdutil.Usagef("disk-reserve: %d MiB is over %d", reserveMiB, uint64(reserveMiBMax))
+			}
+			c.DiskReserve = reserveMiB << 20
+			if c.NodeID == "" {
+				if c.NodeID, err = cmdutil.DefaultNodeID(c.DataDir); err != nil {
+					return err
+				}
+			}
+			if c.ScrubInterval <= 0 {
+				return cmdutil.Usagef("scrub-interval: %v is not above 0", c.ScrubInterval)
+			}
+			if c.ConnectionsPerAddress < 0 {
+				return cmdutil.Usagef("connections-per-address: %d; it must not be negative", c.ConnectionsPerAddress)
+			}
+			if headKiB < headKiBMin || headKiB > headKiBMax {
+				return cmdutil.Usagef("request-head-kib: %d; it must be from %d to %d", headKiB, headKiBMin, headKiBMax)
+			}
+			c.HeadBytes = int(headKiB) << 10
+			if c.TrustedProxies, err = forwarded.Trust(proxies...); err != nil {
+				return cmdutil.Usagef("trusted-proxies: %w", err)
+			}
+			for _, addr := range c.Join {
+				if _, _, err := net.SplitHostPort(addr); err != nil {
+					return cmdutil.Usagef("join: %q is not host:port: %w", addr, err)
+				}
+			}
+			if c.Flavors, err = flavorfile.Loader(cmd, flavorsFile); err != nil {
+				return err
+			}
+			if err := p.apply(&c, a.mode); err != nil {
+				return err
+			}
+			if err := a.apply(&c, logger); err != nil {
+				return err
+			}
+			if c.EncryptionKeys, err = cmdutil.KeysFromEnvironment(c.EncryptionKeyFile); err != nil {
+				return err
+			}
+			if err := audited.apply(cmd.Flags(), &c); err != nil {
+				return err
+			}
+			if c.CheckpointInterval <= 0 {
+				c.CheckpointInterval = -1
+			}
+			c.Version, c.Logger = cmdutil.Version, logger
+			c.LogLevels = levels
+			if err := t.apply(&c); err != nil {
+				return err
+			}
+			return runServer(cmd.Context(), c, exits)
+		},
+	}
+	f := cmd.Flags()
+	f.SortFlags = false // as they belong together
+	f.StringVar(&c.NodeID, "node-id", "", "name of this node (default: the host's name at the first start)")
+	f.StringVar(&c.DataDir, "data-dir", "", "directory for this node's data; made if missing")
+	f.StringVar(&c.Listen, "listen", "127.0.0.1:8778", "host:port of the HTTP API")
+	f.StringVar(&c.PeerListen, "peer-listen", "127.0.0.1:8779", "host:port for the other nodes")
+	f.StringVar(&c.Advertise, "advertise", "", "host:port at which the other nodes reach this one (default: where it listens)")
+	f.IntVar(&c.BootstrapExpect, "bootstrap-expect", 0, "number of new nodes that form a cluster together")
+	f.StringSliceVar(&c.Join, "join", nil, "host:port of other nodes' peer ports, comma-separated; this node's own may be among them")
+	f.BoolVar(&c.NonVoter, "nonvoter", false, "keep a copy and serve reads, but never vote")
+	f.StringVar(&c.Replaces, "replace", "", "node id of a member that is lost: this node takes its place when it joins")
+	f.StringVar(&c.RaftLog, "raft-log", "", "format of the log on disk: wal or bolt (default: the one that the data directory has; wal in a new one)")
+	f.Uint64Var(&reserveMiB, "disk-reserve", 0, "MiB of disk to keep free: with less, the node stops leading (default: a twentieth of the file system, 256 at most)")
+	tlsFlags(f, &c)
+	f.BoolVar(&c.Insecure, "insecure-listen", false, "listen on other addresses than loopback where TLS or authentication is missing")
+	f.DurationVar(&c.RequestTimeout, "request-timeout", cluster.DefaultTiming().Request, "how long a request may take")
+	f.IntVar(&c.ConnectionsPerAddress, "connections-per-address", server.ConnectionsPerAddress, "connections to the API from one address at a time; loopback and --trusted-proxies have no limit; 0 for no limit")
+	f.StringSliceVar(&proxies, "trusted-proxies", nil, "addresses and prefixes (10.0.0.0/24) of load balancers in front of the API: their headers Forwarded and X-Forwarded-* are believed")
+	f.Uint64Var(&headKiB, "request-head-kib", server.HeadBytes>>10, "most KiB that the URL and headers of a request may have")
+	f.DurationVar(&c.CheckpointInterval, "checkpoint-interval", time.Minute, "how often the nodes' states are compared while they change; 0 for never")
+	f.IntVar(&c.EntryLevel, "entry-level", 0, "newest level of log entries to use: a lower one than treenode version says keeps the way back to an older version open (default: all)")
+	f.DurationVar(&c.ScrubInterval, "scrub-interval", time.Hour, "pause between two searches for damage in the files on disk")
+	f.Uint64Var(&c.SnapshotThreshold, "snapshot-threshold", 0, "entries of the log after which a snapshot is written; 32 MiB of log are enough too (default: 16384)")
+	a.add(cmd)
+	cmdutil.AddKeyFileFlag(f, &c.EncryptionKeyFile)
+	p.add(f)
+	audited.add(f)
+	t.add(f)
+	f.StringVar(&flavorsFile, "flavors-file", "", "file of flavors as for \"treenode fit\": the metric treenode_flavor_fits and the page tell how many more of each fit")
+	f.BoolVar(&exits, "exit-when-removed", true, "exit with code 70 once the cluster has removed this node, or its state differs; if false, stay down and say so, for supervisors that start everything again")
+	f.BoolVar(&c.Page, "ui", true, "serve a page for people at /ui: capacity, claims, changes and the cluster; it only reads")
+	f.StringVar(&c.Pprof, "pprof", "", "host:port on loopback for Go's profiles (default: off)")
+	f.StringVar(&configFile, "config", "", "YAML file with any of these flags as keys (node_id: n1)")
+	f.StringVar(&logLevel, "log-level", "info", "trace, debug, info, warn or error")
+	f.StringVar(&logFormat, "log-format", "text", "text or json")
+	return cmd
+}
+
+// exitFor is how the process ends when its server failed: with cmdutil.ExitInternal only where starting
+// it again can't help.
+func exitFor(err error) int {
+	var differs *cluster.Divergence
+	var refused *cluster.Error
+	if errors.Is(err, cluster.ErrRemoved) || errors.As(err, &differs) || errors.As(err, &refused) && refused.Code == cluster.CodeHalted {
+		return cmdutil.ExitInternal
+	}
+	return cmdutil.ExitFailure
+}
+
+// returnFiles gives a directory back to the one whose it was before root started the node, so
+// that the service starts again.
+func returnFiles(before *cmdutil.Owner, dir string, log hclog.Logger) {
+	if before == nil {
+		return
+	}
+	if _, err := before.Restore(dir); err != nil {
+		log.Warn("a service may be unable to use the directory", "cause", err)
+	}
+}
+
+// runServer serves until the context ends or the node fails. Unless it exits then, a node that
+// is of no use any more stays, and says why.
+func runServer(ctx context.Context, c server.Config, exits bool) error {
+	stop := make(chan struct{})
+	defer close(stop)
+	steerCollector(c.DataDir, stop)
+	for _, dir := range []string{c.DataDir, c.AuditDir} {
+		defer returnFiles(cmdutil.OwnerOf(dir), dir, c.Logger)
+	}
+	hangup := make(chan os.Signal, 1)
+	signal.Notify(hangup, syscall.SIGHUP)
+	defer signal.Stop(hangup)
+	s, err := server.Start(c)
+	var refused *cluster.Error
+	switch {
+	case errors.As(err, &refused) && refused.Code == cluster.CodeHalted:
+		if !exits {
+			c.Logger.Error("this node does not start; waiting to be stopped", "cause", err)
+			<-ctx.Done()
+		}
+		return &cmdutil.CodeError{cmdutil.ExitInternal, err}
+	case err != nil:
+		return &cmdutil.CodeError{cmdutil.ExitUsage, cmdutil.WithOwnerHint(err, c.DataDir)}
+	}
+	c.Logger.Info("serving", "node", c.NodeID, "api", s.URL(), "data", c.DataDir)
+	tellSystemd(c.Logger, daemon.SdNotifyReady)
+	failed := s.Failed()
+	for running := true; running; {
+		select {
+		case <-failed:
+			if code := exitFor(s.Err()); exits || code != cmdutil.ExitInternal {
+				c.Logger.Error("stopping for a failure", "cause", s.Err())
+				return &cmdutil.CodeError{code, s.Err()}
+			}
+			c.Logger.Error("this node stays down; waiting to be stopped", "cause", s.Err())
+			failed = nil
+		case <-hangup:
+			s.Reload()
+		case <-ctx.Done():
+			running = false
+		}
+	}
+	c.Logger.Info("stopping: handing over and finishing requests")
+	tellSystemd(c.Logger, daemon.SdNotifyStopping)
+	shutdown, cancel := context.WithTimeout(context.Background(), cmdutil.ShutdownTimeout)
+	defer cancel()
+	if err := s.Shutdown(shutdown); err != nil {
+		c.Logger.Warn("the stop was not clean", "error", err)
+	}
+	c.Logger.Info("stopped")
+	return nil
+}
+
+// tellSystemd tells the service manager, if one waits for it, how far the node is:
+// that its ports are open, not that it has found a leader (/readyz), so that
+// "systemctl start" on the first of three machines does not wait for the others.
+func tellSystemd(log hclog.Logger, state string) {
+	if _, err := daemon.SdNotify(false, state); err != nil {
+		log.Warn("the service manager was not told", "state", state, "error", err)
+	}
+}
+
+func newLogger(cmd *cobra.Command, level, format string) (hclog.Logger, *loglevel.Levels, error) {
+	parsed, err := loglevel.Parse(level)
+	if err != nil {
+		return nil, nil, cmdutil.Usagef("log-level: %w", err)
+	}
+	if format != "text" && format != "json" {
+		return nil, nil, cmdutil.Usagef("log-format: %q is not one of text, json", format)
+	}
+	logger, levels := loglevel.New(parsed, func(lowest hclog.Level) hclog.Logger {
+		return hclog.New(&hclog.LoggerOptions{
+			Name: "treenode", Level: lowest, Output: cmd.ErrOrStderr(), JSONFormat: format == "json",
+		})
+	})
+	return logger, levels, nil
+}

@@ -1,0 +1,58 @@
+package servecmd
+
+import (
+	"os"
+	"path/filepath"
+	"testing"
+)
+
+func TestCollectorPercent(t *testing.T) {
+	for _, c := range []struct {
+		live uint64
+		want int
+	}{
+		{0, 300}, {40 << 20, 300}, {80 << 20, 200}, {160 << 20, 100}, {200 << 20, 80}, {320 << 20, 60}, {1 << 30, 60}, {1 << 40, 60},
+	} {
+		if got := collectorPercent(c.live); got != c.want {
+			t.Errorf("with %d MiB alive: %d, want %d", c.live>>20, got, c.want)
+		}
+	}
+}
+
+func TestHeapExpected(t *testing.T) {
+	dir := t.TempDir()
+	if got := heapExpected(dir); got != 2*garbageMin {
+		t.Errorf("%d without a snapshot", got)
+	}
+	for name, size := range map[string]int{"older": 1000, "newer": 3000} {
+		if err := os.MkdirAll(filepath.Join(dir, "snapshots", name), 0o700); err != nil {
+			t.Fatal(err)
+		}
+		if err := os.WriteFile(filepath.Join(dir, "snapshots", name, "state.bin"), make([]byte, size), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if got := heapExpected(dir); got != 2*garbageMin+9000 {
+		t.Errorf("%d", got)
+	}
+}
+
+func TestCollectionIsDue(t *testing.T) {
+	const mib = 1 << 20
+	for _, c := range []struct {
+		live, goal, now uint64
+		want            bool
+	}{
+		{0, 4 * mib, 3 * mib, false},            // none has been yet
+		{50 * mib, 150 * mib, 110 * mib, false}, // soon done
+		{800 * mib, 1200 * mib, 1000 * mib, false},
+		{800 * mib, 1200 * mib, 1050 * mib, true},
+		{800 * mib, 1200 * mib, 1100 * mib, false}, // Go may have begun
+		{800 * mib, 700 * mib, 900 * mib, false},
+		{800 * mib, 1200 * mib, 700 * mib, false},
+	} {
+		if got := isDue(c.live, c.goal, c.now); got != c.want {
+			t.Errorf("%d of %d MiB, %d alive: %v", c.now/mib, c.goal/mib, c.live/mib, got)
+		}
+	}
+}

@@ -1,0 +1,98 @@
+package servecmd
+
+import (
+	"bufio"
+	"os"
+	"os/exec"
+	"runtime"
+	"strconv"
+	"strings"
+	"testing"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/treenode/treenode/cluster/clustertest"
+)
+
+const freshProcess = "TREENODE_TEST_FRESH_PROCESS"
+
+// The advice covers the addresses that it was asked for, and takes no memory: no pages are
+// written to, even where the heap has been used before.
+func TestAdviseHugePages(t *testing.T) {
+	if _, err := os.Stat("/sys/kernel/mm/transparent_hugepage"); err != nil {
+		t.Skip("a kernel without large pages")
+	}
+	if os.Getenv(freshProcess) == "" { // others have used the heap of this one
+		again := exec.CommandContext(t.Context(), os.Args[0], "-test.run", "^"+t.Name()+"$")
+		again.Env = append(os.Environ(), freshProcess+"=1")
+		if out, err := again.CombinedOutput(); err != nil {
+			t.Errorf("%v: %s", err, out)
+		}
+		return
+	}
+	const size = 256 << 20
+	for range 3 { // what a start leaves behind
+		clear(make([]byte, size/16))
+		runtime.GC()
+	}
+	_, before := advisedMemory(t)
+	written := pagesWritten(t)
+	adviseHugePages(size)
+	written = pagesWritten(t) - written
+	resident, advised := advisedMemory(t)
+	// The race detector writes notes of its own about each allocation.
+	if most := int64(size / 4 / os.Getpagesize()); written > most && !clustertest.Race {
+		t.Errorf("%d pages were written to, want at most %d", written, most)
+	}
+	if advised-before < size-2*hugePage {
+		t.Errorf("%d MiB advised, want %d", (advised-before)>>20, size>>20)
+	}
+	if resident > size/4 {
+		t.Errorf("%d MiB of it are resident", resident>>20)
+	}
+}
+
+// advisedMemory is how many addresses of this process are advised, and how many of these
+// have memory.
+func advisedMemory(t *testing.T) (resident, advised int) {
+	t.Helper()
+	f, err := os.Open("/proc/self/smaps")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer func() { _ = f.Close() }()
+	size, rss := 0, 0
+	for s := bufio.NewScanner(f); s.Scan(); {
+		name, value, _ := strings.Cut(s.Text(), ":")
+		switch name {
+		case "Size":
+			size = kilobytes(t, value)
+		case "Rss":
+			rss = kilobytes(t, value)
+		case "VmFlags":
+			if strings.Contains(value+" ", " hg ") {
+				resident, advised = resident+rss, advised+size
+			}
+		}
+	}
+	return resident, advised
+}
+
+// pagesWritten is how many pages this process has asked memory for.
+func pagesWritten(t *testing.T) int64 {
+	t.Helper()
+	var used unix.Rusage
+	if err := unix.Getrusage(unix.RUSAGE_SELF, &used); err != nil {
+		t.Fatal(err)
+	}
+	return used.Minflt
+}
+
+func kilobytes(t *testing.T, value string) int {
+	t.Helper()
+	n, err := strconv.Atoi(strings.TrimSuffix(strings.TrimSpace(value), " kB"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	return n << 10
+}
