@@ -12,61 +12,60 @@ import (
 )
 
 const (
-	// remotesMax bounds the addresses and networks that are remembered: the last ones.
-	remotesMax = 16384
-	// knownMax is how many wrong credentials are remembered of each.
-	knownMax = 32
-	// networkShare is how much more an IPv6 network may try than one of its addresses.
-	networkShare = 64
+	// maxRemotes is the size of the LRU cache of addresses and networks.
+	maxRemotes = 16384
+	// maxRecentFailures is how many bad credentials are remembered per address or network.
+	maxRecentFailures = 32
+	// networkFactor is how many times more attempts an IPv6 /64 gets than a single address.
+	networkFactor = 64
 )
 
-// Attempts bounds how often a remote address may try credentials in vain. Whoever
-// is over it is refused before the credentials are looked into, unless these are
-// known to be good already: many clients may share an address. The same wrong
-// credentials again are no new attempt: who repeats them does not guess. A nil
-// Attempts bounds nothing. Safe for concurrent use.
+// Attempts rate-limits failed authentication attempts per remote address. Requests from an address over
+// the limit are rejected before their credentials are checked, unless the credentials are already known
+// to be valid, since many clients may share an address. Repeating the same bad credentials counts only
+// once, because it is not guessing. A nil *Attempts imposes no limit. It is safe for concurrent use.
 type Attempts struct {
-	limit   rate.Limit
-	burst   int
-	remotes *lru.Cache[netip.Prefix, *remote]
-	digest  *Digester
-	told    *rate.Limiter // what is worth a line of the log
-	now     func() time.Time
+	limit    rate.Limit
+	burst    int
+	remotes  *lru.Cache[netip.Prefix, *remote]
+	digest   *Digester
+	logLimit *rate.Limiter // limits log messages about failures
+	now      func() time.Time
 }
 
-// remote is an address, or a network, that had wrong credentials.
+// remote tracks an address or network that has sent bad credentials.
 type remote struct {
 	*rate.Limiter
 
-	mu    sync.Mutex
-	known []Digest // the last wrong credentials
+	mu     sync.Mutex
+	recent []Digest // recent bad credentials, oldest first
 }
 
-// isNew reports whether the credentials are not among the last wrong ones, and
-// remembers them.
+// isNew records bad credentials and reports whether they differ from all recent ones.
 func (r *remote) isNew(credentials Digest) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	at := slices.Index(r.known, credentials)
-	if at >= 0 {
-		r.known = slices.Delete(r.known, at, at+1)
-	} else if len(r.known) == knownMax {
-		r.known = slices.Delete(r.known, 0, 1)
+	i := slices.Index(r.recent, credentials)
+	if i >= 0 {
+		r.recent = slices.Delete(r.recent, i, i+1)
+	} else if len(r.recent) == maxRecentFailures {
+		r.recent = slices.Delete(r.recent, 0, 1)
 	}
-	r.known = append(r.known, credentials)
-	return at < 0
+	r.recent = append(r.recent, credentials)
+	return i < 0
 }
 
-// NewAttempts allows burst vain attempts at once and perSecond in the long run.
+// NewAttempts returns a limiter that allows perSecond failed attempts on average, in bursts of up to
+// burst.
 func NewAttempts(perSecond float64, burst int) *Attempts {
-	remotes, err := lru.New[netip.Prefix, *remote](remotesMax)
+	remotes, err := lru.New[netip.Prefix, *remote](maxRemotes)
 	if err != nil { // only for a size below 1
 		return nil
 	}
-	return &Attempts{limit: rate.Limit(perSecond), burst: max(burst, 1), remotes: remotes, digest: NewDigester(), told: rate.NewLimiter(1, 20), now: time.Now}
+	return &Attempts{limit: rate.Limit(perSecond), burst: max(burst, 1), remotes: remotes, digest: NewDigester(), logLimit: rate.NewLimiter(1, 20), now: time.Now}
 }
 
-// Apart returns one with the same bounds that counts other attempts.
+// Apart returns a new Attempts with the same limits and separate counters.
 func (a *Attempts) Apart() *Attempts {
 	if a == nil {
 		return nil
@@ -74,45 +73,45 @@ func (a *Attempts) Apart() *Attempts {
 	return NewAttempts(float64(a.limit), a.burst)
 }
 
-// remotesOf is where a request comes from: its address, and for IPv6 the network too,
-// since a host may have all of its addresses.
-func remotesOf(r *http.Request) []netip.Prefix {
-	at, err := netip.ParseAddrPort(r.RemoteAddr)
+// sourcePrefixes returns the request's source address and, for IPv6, also its /64 network, since one
+// host may control all addresses in it.
+func sourcePrefixes(r *http.Request) []netip.Prefix {
+	addrPort, err := netip.ParseAddrPort(r.RemoteAddr)
 	if err != nil {
-		return []netip.Prefix{{}} // all that have none share one
+		return []netip.Prefix{{}} // requests without an address share one limiter
 	}
-	addr := at.Addr().Unmap().WithZone("")
-	from := []netip.Prefix{netip.PrefixFrom(addr, addr.BitLen())}
+	addr := addrPort.Addr().Unmap().WithZone("")
+	prefixes := []netip.Prefix{netip.PrefixFrom(addr, addr.BitLen())}
 	if addr.Is6() {
-		from = append(from, netip.PrefixFrom(addr, 64).Masked())
+		prefixes = append(prefixes, netip.PrefixFrom(addr, 64).Masked())
 	}
-	return from
+	return prefixes
 }
 
-func (a *Attempts) of(from netip.Prefix) *remote {
-	if l, ok := a.remotes.Get(from); ok {
+func (a *Attempts) remoteFor(prefix netip.Prefix) *remote {
+	if l, ok := a.remotes.Get(prefix); ok {
 		return l
 	}
-	share := 1
-	if from.Addr().Is6() && !from.IsSingleIP() {
-		share = networkShare
+	factor := 1
+	if prefix.Addr().Is6() && !prefix.IsSingleIP() {
+		factor = networkFactor
 	}
-	l := &remote{Limiter: rate.NewLimiter(a.limit*rate.Limit(share), a.burst*share)}
-	if old, ok, _ := a.remotes.PeekOrAdd(from, l); ok {
+	l := &remote{Limiter: rate.NewLimiter(a.limit*rate.Limit(factor), a.burst*factor)}
+	if old, ok, _ := a.remotes.PeekOrAdd(prefix, l); ok {
 		return old
 	}
 	return l
 }
 
-// Begin refuses the request, with an *Error of status 429, where its address has
-// failed too often. It is asked before credentials are looked into.
+// Begin returns an *Error with status 429 if the request's address has failed too often. Call it before
+// checking the credentials.
 func (a *Attempts) Begin(r *http.Request) error {
 	if a == nil {
 		return nil
 	}
 	now := a.now()
-	for _, from := range remotesOf(r) {
-		if l, ok := a.remotes.Get(from); ok && l.TokensAt(now) < 1 {
+	for _, prefix := range sourcePrefixes(r) {
+		if l, ok := a.remotes.Get(prefix); ok && l.TokensAt(now) < 1 {
 			missing := 1 - l.TokensAt(now)
 			return &Error{
 				Status: http.StatusTooManyRequests, Message: "too many attempts with wrong credentials came from this address",
@@ -123,18 +122,18 @@ func (a *Attempts) Begin(r *http.Request) error {
 	return nil
 }
 
-// Failed notes that a request came with wrong credentials. It reports whether that is
-// worth a line of the log: once for each credentials, and never a flood.
+// Failed records that a request had bad credentials. It reports whether the caller should log the
+// failure: at most once per credential, and subject to a rate limit.
 func (a *Attempts) Failed(r *http.Request, credentials string) bool {
 	if a == nil {
 		return false
 	}
 	now, key, isNew := a.now(), a.digest.Of(credentials), false
-	for _, from := range remotesOf(r) {
-		if l := a.of(from); l.isNew(key) {
+	for _, prefix := range sourcePrefixes(r) {
+		if l := a.remoteFor(prefix); l.isNew(key) {
 			l.AllowN(now, 1)
 			isNew = true
 		}
 	}
-	return isNew && a.told.AllowN(now, 1)
+	return isNew && a.logLimit.AllowN(now, 1)
 }

@@ -59,7 +59,7 @@ func TestToken(t *testing.T) {
 	}
 	for token, want := range map[string]bool{
 		"gAAAAA-_=": true, "": false, "a b": false, "a\x00": false, "ä": false,
-		strings.Repeat("a", tokenBytesMax): true, strings.Repeat("a", tokenBytesMax+1): false,
+		strings.Repeat("a", maxTokenBytes): true, strings.Repeat("a", maxTokenBytes+1): false,
 	} {
 		if Plausible(token) != want {
 			t.Errorf("%.20q: want %v", token, want)
@@ -74,7 +74,7 @@ func TestDigests(t *testing.T) {
 	}
 }
 
-func from(addr string) *http.Request {
+func requestFrom(addr string) *http.Request {
 	r := request()
 	r.RemoteAddr = addr
 	return r
@@ -85,72 +85,72 @@ func TestAttempts(t *testing.T) {
 	at := time.Unix(0, 0)
 	a.now = func() time.Time { return at }
 	for i := range 2 {
-		if err := a.Begin(from("192.0.2.1:1")); err != nil {
+		if err := a.Begin(requestFrom("192.0.2.1:1")); err != nil {
 			t.Error(err)
 		}
-		a.Failed(from("192.0.2.1:2"), fmt.Sprint(i))
+		a.Failed(requestFrom("192.0.2.1:2"), fmt.Sprint(i))
 	}
-	var told *Error
-	if err := a.Begin(from("192.0.2.1:3")); !errors.As(err, &told) || told.Status != 429 || Seconds(told.RetryAfter) != "1" {
+	var authErr *Error
+	if err := a.Begin(requestFrom("192.0.2.1:3")); !errors.As(err, &authErr) || authErr.Status != 429 || Seconds(authErr.RetryAfter) != "1" {
 		t.Errorf("%v", err)
 	}
-	if err := a.Begin(from("[::ffff:192.0.2.1]:3")); err == nil {
+	if err := a.Begin(requestFrom("[::ffff:192.0.2.1]:3")); err == nil {
 		t.Error("the same address in another form is another")
 	}
-	if err := a.Begin(from("192.0.2.2:1")); err != nil {
+	if err := a.Begin(requestFrom("192.0.2.2:1")); err != nil {
 		t.Error(err)
 	}
 	at = at.Add(time.Second)
-	if err := a.Begin(from("192.0.2.1:1")); err != nil {
+	if err := a.Begin(requestFrom("192.0.2.1:1")); err != nil {
 		t.Errorf("a second later: %v", err)
 	}
-	for i := range remotesMax + 100 {
-		a.Failed(from(fmt.Sprintf("10.%d.%d.%d:1", i>>16, i>>8&255, i&255)), "x")
+	for i := range maxRemotes + 100 {
+		a.Failed(requestFrom(fmt.Sprintf("10.%d.%d.%d:1", i>>16, i>>8&255, i&255)), "x")
 	}
-	if n := a.remotes.Len(); n > remotesMax {
+	if n := a.remotes.Len(); n > maxRemotes {
 		t.Errorf("%d addresses are remembered", n)
 	}
-	var none *Attempts
-	none.Failed(request(), "x")
-	if none.Begin(request()) != nil {
+	var unlimited *Attempts
+	unlimited.Failed(request(), "x")
+	if unlimited.Begin(request()) != nil {
 		t.Error("nil bounds something")
 	}
 }
 
-// Neighbours in an IPv6 network don't lock each other out, and a host that uses all of
-// its addresses is bounded all the same.
+// Hosts in one IPv6 network do not lock each other out, but a host that rotates through the network's
+// addresses is still limited.
 func TestAttemptsWithIPv6(t *testing.T) {
 	a := NewAttempts(1, 2)
 	at := time.Unix(0, 0)
 	a.now = func() time.Time { return at }
 	for i := range 3 {
-		a.Failed(from("[2001:db8::1]:1"), fmt.Sprint(i))
+		a.Failed(requestFrom("[2001:db8::1]:1"), fmt.Sprint(i))
 	}
-	if a.Begin(from("[2001:db8::1]:1")) == nil {
+	if a.Begin(requestFrom("[2001:db8::1]:1")) == nil {
 		t.Error("an address tries on")
 	}
-	if err := a.Begin(from("[2001:db8::2]:1")); err != nil {
+	if err := a.Begin(requestFrom("[2001:db8::2]:1")); err != nil {
 		t.Errorf("its neighbour: %v", err)
 	}
-	for i := range 2 * networkShare {
-		a.Failed(from(fmt.Sprintf("[2001:db8::1:%x]:1", i)), fmt.Sprint("n", i))
+	for i := range 2 * networkFactor {
+		a.Failed(requestFrom(fmt.Sprintf("[2001:db8::1:%x]:1", i)), fmt.Sprint("n", i))
 	}
-	if a.Begin(from("[2001:db8::ffff]:1")) == nil {
+	if a.Begin(requestFrom("[2001:db8::ffff]:1")) == nil {
 		t.Error("a network tries on, with one address after the other")
 	}
-	if err := a.Begin(from("[2001:db8:0:1::1]:1")); err != nil {
+	if err := a.Begin(requestFrom("[2001:db8:0:1::1]:1")); err != nil {
 		t.Errorf("another network: %v", err)
 	}
 }
 
-// A client that repeats its wrong token does not guess, and so locks nobody out who
-// shares its address.
-func TestRepeatedTokenIsNoGuess(t *testing.T) {
+// A client that repeats one bad token is not guessing, so it does not lock out other clients at its
+// address.
+func TestRepeatedBadTokenCountsOnce(t *testing.T) {
 	a := NewAttempts(0.001, 5)
 	lines := 0
 	for range 100 {
 		for _, token := range []string{"old", "older", ""} {
-			if a.Failed(from("192.0.2.1:1"), token) {
+			if a.Failed(requestFrom("192.0.2.1:1"), token) {
 				lines++
 			}
 		}
@@ -158,13 +158,13 @@ func TestRepeatedTokenIsNoGuess(t *testing.T) {
 	if lines != 3 {
 		t.Errorf("three tokens are worth %d lines of the log", lines)
 	}
-	if err := a.Begin(from("192.0.2.1:1")); err != nil {
+	if err := a.Begin(requestFrom("192.0.2.1:1")); err != nil {
 		t.Error(err)
 	}
 	for i := range 3 {
-		a.Failed(from("192.0.2.1:1"), fmt.Sprint("guess", i))
+		a.Failed(requestFrom("192.0.2.1:1"), fmt.Sprint("guess", i))
 	}
-	if a.Begin(from("192.0.2.1:1")) == nil {
+	if a.Begin(requestFrom("192.0.2.1:1")) == nil {
 		t.Error("three tokens more are no guesses")
 	}
 }
@@ -176,40 +176,40 @@ func TestLimited(t *testing.T) {
 	}
 	at := time.Unix(0, 0)
 	l.now = func() time.Time { return at }
-	ask := func(token string) error {
+	authenticate := func(token string) error {
 		_, err := l.Authenticate(request(TokenHeader, token))
 		return err
 	}
 	for range 3 {
-		if err := ask("jane:demo"); err != nil {
+		if err := authenticate("jane:demo"); err != nil {
 			t.Error(err)
 		}
 	}
-	var told *Error
-	if err := ask("jane:demo"); !errors.As(err, &told) || told.Status != 429 || told.RetryAfter != 500*time.Millisecond {
+	var authErr *Error
+	if err := authenticate("jane:demo"); !errors.As(err, &authErr) || authErr.Status != 429 || authErr.RetryAfter != 500*time.Millisecond {
 		t.Errorf("%v", err)
 	}
-	if ask("jane:other") != nil || ask("john:demo") != nil {
+	if authenticate("jane:other") != nil || authenticate("john:demo") != nil {
 		t.Error("others are held up")
 	}
 	at = at.Add(500 * time.Millisecond)
-	if ask("jane:demo") != nil || ask("jane:demo") == nil {
+	if authenticate("jane:demo") != nil || authenticate("jane:demo") == nil {
 		t.Error("half a second is good for one request")
 	}
-	if err := ask(""); !errors.As(err, &told) || told.Status != 401 {
+	if err := authenticate(""); !errors.As(err, &authErr) || authErr.Status != 401 {
 		t.Errorf("%v", err)
 	}
-	for i := range principalsMax + 100 {
-		if err := ask(fmt.Sprint("u", i)); err != nil {
+	for i := range maxPrincipals + 100 {
+		if err := authenticate(fmt.Sprint("u", i)); err != nil {
 			t.Fatal(err)
 		}
 	}
-	if n := l.requests.principals.Len(); n > principalsMax {
+	if n := l.requests.principals.Len(); n > maxPrincipals {
 		t.Errorf("%d principals are remembered", n)
 	}
 }
 
-// A principal's polling does not use up its renewals, and its renewals have a bound too.
+// A principal's polling does not use up its renewal budget, and renewals are limited too.
 func TestRenewalsHaveTheirOwnBudget(t *testing.T) {
 	l, err := NewLimited(NoAuth{}, 1, 1)
 	if err != nil {

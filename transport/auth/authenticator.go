@@ -6,25 +6,24 @@ import (
 	"time"
 )
 
-// Authenticator tells who sends a request. It may be called concurrently.
+// Authenticator identifies the sender of a request. Implementations must be safe for concurrent use.
 type Authenticator interface {
-	// Authenticate returns the identity that the request proves. Every error is,
-	// or wraps, an *Error. It reads the request's header, TLS state, method, path
-	// and remote address, never its body.
+	// Authenticate verifies the request's credentials and returns the caller's identity. Every error
+	// is, or wraps, an *Error. It may read the request's header, TLS state, method, path and remote
+	// address, but never its body.
 	Authenticate(r *http.Request) (Identity, error)
 }
 
-// Error is why a request has no identity, and what its sender is told. The text
-// holds nothing of the credentials.
+// Error is an authentication failure and the response to send for it. It never contains credentials.
 type Error struct {
-	// Status is 401 where the request proves no identity, 429 where its sender
-	// asks too often, 503 where nobody can tell now.
+	// Status is 401 for missing or invalid credentials, 429 if the client is rate-limited, and 503 if
+	// the credentials cannot be verified right now.
 	Status int
-	// Message is for the sender.
+	// Message is sent to the client.
 	Message string
-	// Challenge is the answer's header WWW-Authenticate, empty for none.
+	// Challenge is the value of the WWW-Authenticate response header, if any.
 	Challenge string
-	// RetryAfter, where above 0, is when to come back.
+	// RetryAfter, if positive, is how long the client should wait before retrying.
 	RetryAfter time.Duration
 	// Err is the cause, for the log only.
 	Err error
@@ -42,13 +41,12 @@ func (e *Error) Error() string {
 // Unwrap returns the cause.
 func (e *Error) Unwrap() error { return e.Err }
 
-// Unauthenticated is the error of a request that proves no identity.
+// Unauthenticated returns the 401 error for missing or invalid credentials.
 func Unauthenticated(message, challenge string) *Error {
 	return &Error{Status: http.StatusUnauthorized, Message: message, Challenge: challenge}
 }
 
-// Seconds is a duration as the header Retry-After has it: whole seconds, never
-// too few.
+// Seconds formats d for the Retry-After header, rounded up to whole seconds.
 func Seconds(d time.Duration) string {
 	return strconv.FormatInt(int64((d+time.Second-1)/time.Second), 10)
 }

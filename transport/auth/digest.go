@@ -6,23 +6,23 @@ import (
 	"crypto/sha256"
 )
 
-// Digest is what stands for a token in memory.
+// Digest is a keyed hash of a token, kept in memory instead of the token.
 type Digest [sha256.Size]byte
 
-// Digester makes digests under a key that no other process has, so that a
-// digest is worth nothing elsewhere. Safe for concurrent use.
+// Digester computes digests with a random key, so they are useless outside this process. It is safe for
+// concurrent use.
 type Digester struct{ key [sha256.Size]byte }
 
-// NewDigester makes a digester with a key of its own.
+// NewDigester returns a Digester with a new random key.
 func NewDigester() *Digester {
 	d := &Digester{}
 	_, _ = rand.Read(d.key[:]) // never fails: the runtime crashes first
 	return d
 }
 
-// Of is the digest of a token.
+// Of returns the digest of a token.
 func (d *Digester) Of(token string) Digest {
 	h := hmac.New(sha256.New, d.key[:])
-	_, _ = h.Write([]byte(token)) // a hash takes everything
+	_, _ = h.Write([]byte(token)) // writing to a hash never fails
 	return Digest(h.Sum(nil))
 }

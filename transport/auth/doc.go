@@ -1,8 +1,7 @@
-// Package auth tells who sends a request. Both APIs ask an Authenticator before
-// they look at anything else; what the identity may do is package policy's.
+// Package auth authenticates requests. Both APIs call an Authenticator before they process anything
+// else. Authorization is the job of package policy.
 //
-// Guarantees: identities come from what the request proves, and only NoAuth
-// believes what headers say of user and roles. An error never holds a part of the
-// credentials, and says whether the sender has to prove who it is (401) or to
-// come back later (429, 503).
+// Guarantees: an identity comes only from the request's credentials; only NoAuth trusts headers that
+// name a user or roles. Errors never contain any part of the credentials, and tell the client whether
+// to authenticate (401) or to retry later (429, 503).
 package auth

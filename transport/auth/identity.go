@@ -6,42 +6,41 @@ import (
 	"time"
 )
 
-// Identity is who sends a request.
+// Identity describes an authenticated caller.
 type Identity struct {
-	// User and Project are ids.
+	// User and Project are IDs, not names.
 	User    string
 	Project string
 	Roles   []string
-	// System is set for a request in the scope of the whole deployment, which
-	// has no project.
+	// System is true for a system-scoped request, which applies to the whole deployment and has no
+	// project.
 	System bool
-	// Domain is the id of the domain in whose scope the request is; such a
-	// request has no project either.
+	// Domain is the domain ID of a domain-scoped request, which has no project either.
 	Domain string
-	// Attributes are what else a rule of the policy may ask about, as name=value;
-	// see With. They are never changed, only replaced.
+	// Attributes holds further "name=value" pairs that policy rules can test; see With. The slice is
+	// never modified in place.
 	Attributes []string
-	// Method says how the identity was proved, for logs: noauth2, keystone,
-	// token or certificate.
+	// Method names the authentication method, for logs: noauth2, keystone, token or certificate.
 	Method string
 	// Expires is when the caller's token expires; zero if it never does, or that is unknown.
 	Expires time.Time
 }
 
-// HasRole reports whether the identity has the role, in any case.
+// HasRole reports whether the identity has the role, ignoring case.
 func (i Identity) HasRole(name string) bool {
 	return slices.ContainsFunc(i.Roles, func(r string) bool { return strings.EqualFold(r, name) })
 }
 
-// Names of attributes, as rules have them. One that nobody told of is missing.
+// Attribute names, as used in policy rules. An attribute is absent unless the credentials supply it.
 const (
 	// UserDomain and ProjectDomain are the ids of the domains that the user and the
 	// project belong to.
 	UserDomain    = "user_domain_id"
 	ProjectDomain = "project_domain_id"
-	// AdminProject is False for a project that is said not to be the administrator's.
+	// AdminProject is "False" if the project is known not to be the admin project.
 	AdminProject = "is_admin_project"
-	// The service is who passes the request on. It may have several roles.
+	// The Service attributes describe the service that forwarded the request. ServiceRoles can have
+	// several values.
 	ServiceUser          = "service_user_id"
 	ServiceUserDomain    = "service_user_domain_id"
 	ServiceProject       = "service_project_id"
@@ -49,8 +48,7 @@ const (
 	ServiceRoles         = "service_roles"
 )
 
-// With returns the identity with an attribute more, or as it is where the value is
-// empty.
+// With returns a copy of the identity with the attribute added. An empty value adds nothing.
 func (i Identity) With(name, value string) Identity {
 	if value != "" {
 		i.Attributes = append(slices.Clip(i.Attributes), name+"="+value)
@@ -58,26 +56,25 @@ func (i Identity) With(name, value string) Identity {
 	return i
 }
 
-// Attribute returns the first value of an attribute, empty where it is missing.
+// Attribute returns the first value of the named attribute, or "" if it is absent.
 func (i Identity) Attribute(name string) string {
 	for _, a := range i.Attributes {
-		if known, value, _ := strings.Cut(a, "="); known == name {
+		if key, value, _ := strings.Cut(a, "="); key == name {
 			return value
 		}
 	}
 	return ""
 }
 
-// HasAttribute reports whether this is one of the attribute's values.
+// HasAttribute reports whether the named attribute has the given value.
 func (i Identity) HasAttribute(name, value string) bool {
 	return slices.ContainsFunc(i.Attributes, func(a string) bool {
-		known, has, _ := strings.Cut(a, "=")
-		return known == name && has == value
+		key, v, _ := strings.Cut(a, "=")
+		return key == name && v == value
 	})
 }
 
-// By returns the identity with what rules may ask about the service that passes its
-// request on.
+// By returns a copy of the identity with the attributes of the service that forwarded its request.
 func (i Identity) By(service Identity) Identity {
 	i = i.With(ServiceUser, service.User).With(ServiceUserDomain, service.Attribute(UserDomain)).
 		With(ServiceProject, service.Project).With(ServiceProjectDomain, service.Attribute(ProjectDomain))

@@ -5,24 +5,24 @@ import (
 	"strings"
 )
 
-// TokenHeader carries the token of who asks.
-const TokenHeader = "X-Auth-Token" //nolint:gosec // a name
+// TokenHeader carries the caller's token.
+const TokenHeader = "X-Auth-Token" //nolint:gosec // a name, not a secret
 
-// systemScopeHeader is OpenStack-System-Scope in the form in which net/http
-// keeps headers: others cost memory to find.
+// systemScopeHeader is OpenStack-System-Scope in canonical form, which net/http can look up without
+// allocating.
 const systemScopeHeader = "Openstack-System-Scope"
 
-// adminRoles are what the user admin has where no header says otherwise.
+// adminRoles are the roles of the user admin if the request has no X-Roles header.
 var adminRoles = []string{"admin"}
 
-// NoAuth believes every client: for tests, and for deployments where something
-// in front of the node authenticates. The token reads user[:project].
+// NoAuth trusts every client. Use it in tests, or behind a proxy that authenticates. The token has the
+// form user[:project].
 type NoAuth struct {
-	// Missing is who sends a request without a token; nobody where it is nil.
+	// Missing is the identity of requests without a token. If it is nil, they are rejected.
 	Missing *Identity
 }
 
-// Admin is who sends requests without a token to an API that believes everyone.
+// Admin returns the administrator identity, for use as NoAuth.Missing.
 func Admin() *Identity {
 	return &Identity{User: "admin", Project: "admin", Roles: adminRoles[:1:1], Method: methodNoAuth}
 }
@@ -38,15 +38,15 @@ func (n NoAuth) Authenticate(r *http.Request) (Identity, error) {
 		}
 		return Identity{}, Unauthenticated("a token is needed", "")
 	}
-	user, project, given := strings.Cut(token, ":")
-	if !given {
+	user, project, hasProject := strings.Cut(token, ":")
+	if !hasProject {
 		project = user
 	}
 	id := Identity{User: user, Project: project, Method: methodNoAuth}
-	if over := r.Header.Get("X-Project-Id"); over != "" {
-		id.Project = over
+	if override := r.Header.Get("X-Project-Id"); override != "" {
+		id.Project = override
 	}
-	if roles := r.Header.Values("X-Roles"); len(roles) > 0 { // an empty one leaves no role
+	if roles := r.Header.Values("X-Roles"); len(roles) > 0 { // an empty header grants no role
 		for _, role := range strings.Split(strings.Join(roles, ","), ",") {
 			id.Roles = append(id.Roles, strings.TrimSpace(role))
 		}
@@ -56,34 +56,34 @@ func (n NoAuth) Authenticate(r *http.Request) (Identity, error) {
 	if r.Header.Get(systemScopeHeader) == "all" {
 		id.System, id.Project = true, ""
 	}
-	return attributed(id, r.Header), nil
+	return withAttributes(id, r.Header), nil
 }
 
-// attributeHeaders are the headers by which services of OpenStack are told of
-// attributes, in the form in which net/http keeps them.
+// attributeHeaders maps the headers that OpenStack services use for attributes, in canonical form, to
+// attribute names.
 var attributeHeaders = [...]struct{ header, name string }{
 	{"X-User-Domain-Id", UserDomain}, {"X-Project-Domain-Id", ProjectDomain},
 	{"X-Service-User-Id", ServiceUser}, {"X-Service-User-Domain-Id", ServiceUserDomain},
 	{"X-Service-Project-Id", ServiceProject}, {"X-Service-Project-Domain-Id", ServiceProjectDomain},
 }
 
-// attributed is the identity with what headers say of it besides user and roles.
-func attributed(id Identity, h http.Header) Identity {
+// withAttributes returns id with the attributes and the domain scope given in the headers.
+func withAttributes(id Identity, h http.Header) Identity {
 	for _, a := range attributeHeaders {
-		if given := h[a.header]; len(given) > 0 {
-			id = id.With(a.name, given[0])
+		if values := h[a.header]; len(values) > 0 {
+			id = id.With(a.name, values[0])
 		}
 	}
-	for _, given := range h["X-Service-Roles"] {
-		for role := range strings.SplitSeq(given, ",") {
+	for _, values := range h["X-Service-Roles"] {
+		for role := range strings.SplitSeq(values, ",") {
 			id = id.With(ServiceRoles, strings.TrimSpace(role))
 		}
 	}
-	if given := h["X-Is-Admin-Project"]; len(given) > 0 && !strings.EqualFold(given[0], "true") {
+	if values := h["X-Is-Admin-Project"]; len(values) > 0 && !strings.EqualFold(values[0], "true") {
 		id = id.With(AdminProject, "False")
 	}
-	if given := h["X-Domain-Id"]; len(given) > 0 {
-		id.Domain = given[0]
+	if values := h["X-Domain-Id"]; len(values) > 0 {
+		id.Domain = values[0]
 	}
 	return id
 }

@@ -5,14 +5,14 @@ import (
 	"strings"
 )
 
-// ServiceTokenHeader carries the token of the service that passes a request on.
+// ServiceTokenHeader carries the token of a service that forwards a user's request.
 const ServiceTokenHeader = "X-Service-Token"
 
-// tokenBytesMax is far above what tokens have: longer ones are refused unread.
-const tokenBytesMax = 8 << 10
+// maxTokenBytes is far above the size of real tokens. Longer ones are rejected without being checked.
+const maxTokenBytes = 8 << 10
 
-// Token is what the request offers to prove who sends it: X-Auth-Token or, for
-// clients that can't set that, a bearer token. Empty where there is none.
+// Token returns the request's token from X-Auth-Token or, for clients that cannot set that header, its
+// bearer token. It returns "" if there is neither.
 func Token(r *http.Request) string {
 	if token := strings.TrimSpace(r.Header.Get(TokenHeader)); token != "" {
 		return token
@@ -24,10 +24,10 @@ func Token(r *http.Request) string {
 	return strings.TrimSpace(token)
 }
 
-// Plausible reports whether the text may be a token at all: not empty, of
-// visible ASCII, no longer than any token is. Asking about others is a waste.
+// Plausible reports whether token is well-formed: non-empty, printable ASCII without spaces, and not
+// too long. Other strings need not be looked up.
 func Plausible(token string) bool {
-	if token == "" || len(token) > tokenBytesMax {
+	if token == "" || len(token) > maxTokenBytes {
 		return false
 	}
 	for i := range len(token) {

@@ -1,4 +1,3 @@
-// Package authtest is for tests: a Keystone in memory that gives tokens, looks
-// into them, expires and revokes them, as far as a service that validates tokens
-// can tell it from the real one.
+// Package authtest provides an in-memory fake of Keystone for tests. It issues, validates, expires and
+// revokes tokens, and implements as much of the API as a service needs to validate tokens.
 package authtest

@@ -9,14 +9,14 @@ import (
 	"time"
 )
 
-// Grant is what a token stands for.
+// Grant describes the identity and lifetime of a token.
 type Grant struct {
-	User, Project, Domain string // ids
+	User, Project, Domain string // IDs
 	System                bool
 	Roles                 []string
-	// Expires is when the token ends; in an hour where it is zero.
+	// Expires is the token's expiry time. The default is one hour after it is issued.
 	Expires time.Time
-	// AccessRules, where not nil, are those of an application credential.
+	// AccessRules, if not nil, makes the token an application credential restricted by these rules.
 	AccessRules []AccessRule
 }
 
@@ -27,7 +27,7 @@ type AccessRule struct {
 	Path    string `json:"path"`
 }
 
-// Keystone is the service. Its methods may be called concurrently.
+// Keystone is the fake server. It is safe for concurrent use.
 type Keystone struct {
 	// URL is the auth_url.
 	URL string
@@ -35,28 +35,27 @@ type Keystone struct {
 	server *httptest.Server
 	now    func() time.Time
 
-	mu        sync.Mutex
-	passwords map[string]string // of services that may look into tokens
-	grants    map[string]Grant
-	own       map[string]time.Time // tokens of services, and when they end
-	before    func(http.ResponseWriter, *http.Request) bool
-	asked     []string
+	mu            sync.Mutex
+	passwords     map[string]string // by name of service user
+	grants        map[string]Grant
+	serviceTokens map[string]time.Time // expiry time of each service token
+	before        func(http.ResponseWriter, *http.Request) bool
+	requests      []string
 }
 
-// New starts a Keystone, with a service user and its password. The clock may be
-// nil. Close it after use.
+// New starts a Keystone with one service user. If now is nil, it uses time.Now. Call Close when done.
 func New(user, password string, now func() time.Time) *Keystone {
 	if now == nil {
 		now = time.Now
 	}
-	k := &Keystone{now: now, passwords: map[string]string{user: password}, grants: map[string]Grant{}, own: map[string]time.Time{}}
+	k := &Keystone{now: now, passwords: map[string]string{user: password}, grants: map[string]Grant{}, serviceTokens: map[string]time.Time{}}
 	mux := http.NewServeMux()
 	mux.HandleFunc("POST /v3/auth/tokens", k.logIn)
 	mux.HandleFunc("GET /v3/auth/tokens", k.validate)
 	k.server = httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		k.mu.Lock()
 		before := k.before
-		k.asked = append(k.asked, r.Method+" "+r.URL.RequestURI())
+		k.requests = append(k.requests, r.Method+" "+r.URL.RequestURI())
 		k.mu.Unlock()
 		if before == nil || !before(w, r) {
 			mux.ServeHTTP(w, r)
@@ -66,48 +65,48 @@ func New(user, password string, now func() time.Time) *Keystone {
 	return k
 }
 
-// Close ends the service.
+// Close shuts down the server.
 func (k *Keystone) Close() { k.server.Close() }
 
-// Before runs f before each request; where it returns true it has answered. Nil
-// ends that.
+// Before installs a hook that runs before each request. If f returns true, it has written the response
+// and normal handling is skipped. A nil f removes the hook.
 func (k *Keystone) Before(f func(http.ResponseWriter, *http.Request) bool) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	k.before = f
 }
 
-// Asked lists the requests so far: method, path and query.
+// Asked returns the method, path and query of each request received so far.
 func (k *Keystone) Asked() []string {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	return append([]string(nil), k.asked...)
+	return append([]string(nil), k.requests...)
 }
 
-// Issue gives a token.
+// Issue returns a new token for g.
 func (k *Keystone) Issue(g Grant) string {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	if g.Expires.IsZero() {
 		g.Expires = k.now().Add(time.Hour)
 	}
-	text := "gAAAA-" + rand.Text()
-	k.grants[text] = g
-	return text
+	token := "gAAAA-" + rand.Text()
+	k.grants[token] = g
+	return token
 }
 
-// Revoke ends a token early.
+// Revoke invalidates a token.
 func (k *Keystone) Revoke(token string) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	delete(k.grants, token)
 }
 
-// EndSessions ends the tokens of all services.
+// EndSessions invalidates the tokens of all service users.
 func (k *Keystone) EndSessions() {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	clear(k.own)
+	clear(k.serviceTokens)
 }
 
 func (k *Keystone) logIn(w http.ResponseWriter, r *http.Request) {
@@ -131,18 +130,18 @@ func (k *Keystone) logIn(w http.ResponseWriter, r *http.Request) {
 		http.Error(w, "{}", http.StatusUnauthorized)
 		return
 	}
-	text := "gAAAA-own-" + rand.Text()
-	ends := k.now().Add(time.Hour)
-	k.own[text] = ends
-	w.Header().Set("X-Subject-Token", text)
+	token := "gAAAA-own-" + rand.Text()
+	expires := k.now().Add(time.Hour)
+	k.serviceTokens[token] = expires
+	w.Header().Set("X-Subject-Token", token)
 	w.WriteHeader(http.StatusCreated)
-	k.tell(w, Grant{User: user.Name, Project: "service", Roles: []string{"service"}, Expires: ends})
+	k.writeToken(w, Grant{User: user.Name, Project: "service", Roles: []string{"service"}, Expires: expires})
 }
 
 func (k *Keystone) validate(w http.ResponseWriter, r *http.Request) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	if ends, ok := k.own[r.Header.Get("X-Auth-Token")]; !ok || !k.now().Before(ends) {
+	if expires, ok := k.serviceTokens[r.Header.Get("X-Auth-Token")]; !ok || !k.now().Before(expires) {
 		http.Error(w, "{}", http.StatusUnauthorized)
 		return
 	}
@@ -152,10 +151,10 @@ func (k *Keystone) validate(w http.ResponseWriter, r *http.Request) {
 		http.Error(w, "{}", http.StatusNotFound)
 		return
 	}
-	k.tell(w, g)
+	k.writeToken(w, g)
 }
 
-func (k *Keystone) tell(w http.ResponseWriter, g Grant) {
+func (k *Keystone) writeToken(w http.ResponseWriter, g Grant) {
 	type object map[string]any
 	token := object{
 		"expires_at": g.Expires.UTC().Format("2006-01-02T15:04:05.000000Z"),
@@ -178,5 +177,5 @@ func (k *Keystone) tell(w http.ResponseWriter, g Grant) {
 	if g.AccessRules != nil {
 		token["application_credential"] = object{"id": "ac", "access_rules": g.AccessRules}
 	}
-	_ = json.NewEncoder(w).Encode(object{"token": token}) // a client that has gone can't be told
+	_ = json.NewEncoder(w).Encode(object{"token": token}) // fails only if the client has disconnected
 }

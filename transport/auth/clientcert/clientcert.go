@@ -11,8 +11,7 @@ import (
 	"github.com/treenode/treenode/transport/auth"
 )
 
-// Mapping says whom a certificate's name stands for. One of CommonName and URI is
-// set.
+// Mapping maps a certificate name to an identity. Exactly one of CommonName and URI must be set.
 type Mapping struct {
 	CommonName string   `yaml:"common_name"`
 	URI        string   `yaml:"uri"`
@@ -22,32 +21,32 @@ type Mapping struct {
 	System     bool     `yaml:"system"`
 }
 
-const fileBytesMax = 1 << 20
+const maxFileBytes = 1 << 20
 
-// peerScheme is that of the names of nodes.
+// peerScheme is the URI scheme in node certificates.
 const peerScheme = "treenode"
 
-// Authenticator knows client certificates, and leaves the other requests to
-// another one. Make one with Open. It is immutable and safe for concurrent use.
+// Authenticator identifies clients by certificate and delegates all other requests to another
+// authenticator. Create one with Open. It is immutable and safe for concurrent use.
 type Authenticator struct {
 	next   auth.Authenticator
 	byName map[string]auth.Identity
 	byURI  map[string]auth.Identity
 }
 
-// Open reads a file of mappings, a list in YAML. Next, which may be nil, gets what
-// no certificate proves. The error names the entry that is wrong.
+// Open loads a YAML list of mappings from path. Requests that no certificate identifies go to next,
+// which may be nil. If an entry is invalid, the error names it.
 func Open(path string, next auth.Authenticator) (*Authenticator, error) {
 	f, err := os.Open(path)
 	if err != nil {
 		return nil, err
 	}
 	defer f.Close() //nolint:errcheck // opened for reading only
-	text, err := io.ReadAll(io.LimitReader(f, fileBytesMax+1))
+	text, err := io.ReadAll(io.LimitReader(f, maxFileBytes+1))
 	if err != nil {
 		return nil, err
 	}
-	if len(text) > fileBytesMax {
+	if len(text) > maxFileBytes {
 		return nil, errors.New(path + " is too large")
 	}
 	a, err := parse(path, text)
@@ -68,29 +67,29 @@ func parse(path string, text []byte) (*Authenticator, error) {
 		return nil, err
 	}
 	a := &Authenticator{byName: map[string]auth.Identity{}, byURI: map[string]auth.Identity{}}
-	for _, one := range list {
+	for _, item := range list {
 		var m Mapping
-		if err := one.Into(&m); err != nil {
+		if err := item.Into(&m); err != nil {
 			return nil, err
 		}
-		into, name := a.byName, m.CommonName
+		index, name := a.byName, m.CommonName
 		if m.URI != "" {
-			into, name = a.byURI, m.URI
+			index, name = a.byURI, m.URI
 		}
-		_, twice := into[name]
+		_, duplicate := index[name]
 		switch {
 		case (m.CommonName == "") == (m.URI == ""):
-			return nil, one.Refuse("common_name: it is needed, or uri")
-		case twice:
-			return nil, one.Refuse("%q is there twice", name)
+			return nil, item.Refuse("common_name: it is needed, or uri")
+		case duplicate:
+			return nil, item.Refuse("%q is there twice", name)
 		case m.User == "":
-			return nil, one.Refuse("user: it is needed")
+			return nil, item.Refuse("user: it is needed")
 		case len(m.Roles) == 0:
-			return nil, one.Refuse("roles: one is needed at least")
+			return nil, item.Refuse("roles: one is needed at least")
 		case m.System == (m.Project != ""):
-			return nil, one.Refuse("project: it is needed, or system: true")
+			return nil, item.Refuse("project: it is needed, or system: true")
 		}
-		into[name] = auth.Identity{User: m.User, Project: m.Project, Roles: m.Roles, System: m.System, Method: "certificate"}
+		index[name] = auth.Identity{User: m.User, Project: m.Project, Roles: m.Roles, System: m.System, Method: "certificate"}
 	}
 	return a, nil
 }
@@ -98,7 +97,7 @@ func parse(path string, text []byte) (*Authenticator, error) {
 // Authenticate implements auth.Authenticator.
 func (a *Authenticator) Authenticate(r *http.Request) (auth.Identity, error) {
 	if auth.Token(r) == "" && r.TLS != nil && len(r.TLS.VerifiedChains) > 0 && len(r.TLS.VerifiedChains[0]) > 0 {
-		if id, ok := a.of(r.TLS.VerifiedChains[0][0]); ok {
+		if id, ok := a.identityOf(r.TLS.VerifiedChains[0][0]); ok {
 			return id, nil
 		}
 	}
@@ -108,8 +107,9 @@ func (a *Authenticator) Authenticate(r *http.Request) (auth.Identity, error) {
 	return auth.Identity{}, auth.Unauthenticated("a client certificate that stands for somebody is needed", "")
 }
 
-// of is who a certificate stands for: by its URIs first, which are more exact.
-func (a *Authenticator) of(c *x509.Certificate) (auth.Identity, bool) {
+// identityOf returns the identity mapped to c. URIs are more specific than the common name, so they
+// take precedence.
+func (a *Authenticator) identityOf(c *x509.Certificate) (auth.Identity, bool) {
 	for _, u := range c.URIs {
 		if u.Scheme == peerScheme {
 			return auth.Identity{}, false

@@ -34,9 +34,9 @@ func certificate(t *testing.T, name string, uris ...string) *x509.Certificate {
 	return c
 }
 
-type tokens struct{}
+type fakeTokenAuth struct{}
 
-func (tokens) Authenticate(r *http.Request) (auth.Identity, error) {
+func (fakeTokenAuth) Authenticate(r *http.Request) (auth.Identity, error) {
 	if auth.Token(r) == "good" {
 		return auth.Identity{User: "by-token"}, nil
 	}
@@ -54,7 +54,7 @@ func TestCertificates(t *testing.T) {
 		verified bool
 		token    string
 		next     auth.Authenticator
-		want     string // the user, "" for nobody
+		want     string // expected user; "" if rejected
 	}{
 		{"by its name", certificate(t, "nova"), true, "", nil, "nova"},
 		{"by its URI", certificate(t, "nova", "spiffe://example/watch"), true, "", nil, "watch"},
@@ -63,10 +63,10 @@ func TestCertificates(t *testing.T) {
 		{"not verified", certificate(t, "nova"), false, "", nil, ""},
 		{"a node's", certificate(t, "nova", "treenode://peer/n1"), true, "", nil, ""},
 		{"another URI, the name known", certificate(t, "nova", "spiffe://example/x"), true, "", nil, "nova"},
-		{"beside a token", certificate(t, "nova"), true, "good", tokens{}, "by-token"},
-		{"beside a bad token", certificate(t, "nova"), true, "bad", tokens{}, ""},
-		{"unknown, beside a token", certificate(t, "other"), true, "good", tokens{}, "by-token"},
-		{"none", nil, false, "good", tokens{}, "by-token"},
+		{"beside a token", certificate(t, "nova"), true, "good", fakeTokenAuth{}, "by-token"},
+		{"beside a bad token", certificate(t, "nova"), true, "bad", fakeTokenAuth{}, ""},
+		{"unknown, beside a token", certificate(t, "other"), true, "good", fakeTokenAuth{}, "by-token"},
+		{"none", nil, false, "good", fakeTokenAuth{}, "by-token"},
 	} {
 		a, err := Open(path, c.next)
 		if err != nil {
@@ -74,7 +74,7 @@ func TestCertificates(t *testing.T) {
 		}
 		r := httptest.NewRequest("GET", "/v1/providers", nil)
 		r.Header.Set(auth.TokenHeader, c.token)
-		r.Header.Set("X-Ssl-Client-S-Dn", "CN=nova") // a proxy's word counts for nothing
+		r.Header.Set("X-Ssl-Client-S-Dn", "CN=nova") // proxy headers must be ignored
 		if c.cert != nil {
 			r.TLS = &tls.ConnectionState{PeerCertificates: []*x509.Certificate{c.cert}}
 			if c.verified {
@@ -88,7 +88,7 @@ func TestCertificates(t *testing.T) {
 	}
 }
 
-func TestParseRefuses(t *testing.T) {
+func TestParseRejectsInvalidMappings(t *testing.T) {
 	for text, part := range map[string]string{
 		"a: b": "", "- {user: u, project: p, roles: [r]}": "common_name",
 		"- {common_name: a, uri: b, user: u, project: p, roles: [r]}":                                              "common_name",

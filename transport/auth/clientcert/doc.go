@@ -1,7 +1,7 @@
-// Package clientcert proves identities by client certificates: a file says which
-// names stand for whom.
+// Package clientcert authenticates requests by TLS client certificate. A file maps certificate names to
+// identities.
 //
-// Guarantees: a certificate counts only where the listener has verified it. A
-// request that offers a token is left to the tokens. A certificate of a node
-// (a name treenode://…) is nobody's here, whatever the file says.
+// Guarantees: a certificate is accepted only if the listener verified it. If a request also has a
+// token, the token is used instead. A node certificate (one with a treenode:// URI) never maps to an
+// identity, regardless of the file.
 package clientcert

@@ -6,20 +6,20 @@ import (
 	"strings"
 )
 
-// accessRule is what an application credential may be used for.
+// accessRule is one kind of request that an application credential may make.
 type accessRule struct {
 	service, method string
 	path            *regexp.Regexp
 }
 
-// Limits of what a token may hold of rules.
+// Limits on the access rules of one token.
 const (
-	accessRulesMax     = 1000
-	accessPathBytesMax = 1024
+	maxAccessRules     = 1000
+	maxAccessPathBytes = 1024
 )
 
-// pathPattern reads a rule's path: * and {name} stand for one segment's text,
-// ** for any text.
+// pathPattern compiles an access rule's path. * and {name} match within one path segment, and **
+// matches anything.
 func pathPattern(pattern string) (*regexp.Regexp, error) {
 	var s strings.Builder
 	s.WriteString(`\A(?s:`)

@@ -13,13 +13,12 @@ import (
 	"github.com/treenode/treenode/transport/auth"
 )
 
-// Config says where Keystone is and how this node logs in there. Its keys are
-// those of the section keystone_authtoken that services of OpenStack have.
+// Config holds Keystone's address and this node's credentials. The keys are those of the
+// keystone_authtoken section of OpenStack services.
 type Config struct {
-	// AuthURL is Keystone's; "/v3" is added where it is missing.
+	// AuthURL is Keystone's URL. "/v3" is appended if it is missing.
 	AuthURL string `yaml:"auth_url"`
-	// WWWAuthenticateURI is where clients are sent for a token: AuthURL where
-	// it is empty.
+	// WWWAuthenticateURI is the URL at which clients are told to get a token. The default is AuthURL.
 	WWWAuthenticateURI string `yaml:"www_authenticate_uri"`
 	// AuthType is password (the default) or v3applicationcredential.
 	AuthType string `yaml:"auth_type"`
@@ -32,39 +31,40 @@ type Config struct {
 	ProjectID         string `yaml:"project_id"`
 	ProjectDomainName string `yaml:"project_domain_name"`
 	ProjectDomainID   string `yaml:"project_domain_id"`
-	// SystemScope is "all" or empty; with it there is no project.
+	// SystemScope is "all" or empty. It cannot be combined with a project.
 	SystemScope string `yaml:"system_scope"`
 	Password    Secret `yaml:"password"`
-	// PasswordFile names a file that holds the password, or the secret of the
-	// application credential. Blanks and line ends around it are no part of it.
+	// PasswordFile names a file that holds the password, or the secret of the application credential.
+	// Surrounding whitespace is ignored.
 	PasswordFile string `yaml:"password_file"`
 
 	ApplicationCredentialID     string `yaml:"application_credential_id"`
 	ApplicationCredentialSecret Secret `yaml:"application_credential_secret"`
 
-	// CAFile holds the authorities (PEM) that may vouch for Keystone, in place of
-	// the system's; CertFile and KeyFile are shown to it.
+	// CAFile holds the CA certificates (PEM) that verify Keystone, instead of the system's. CertFile
+	// and KeyFile are the client certificate and its key.
 	CAFile   string `yaml:"cafile"`
 	CertFile string `yaml:"certfile"`
 	KeyFile  string `yaml:"keyfile"`
 
-	// ServiceType is what access rules call this service.
+	// ServiceType is this service's type in access rules.
 	ServiceType string `yaml:"service_type"`
-	// ServiceTokenRoles are those of services that may pass on expired tokens.
+	// ServiceTokenRoles lists the roles of services that may forward expired user tokens.
 	ServiceTokenRoles []string `yaml:"service_token_roles"`
-	// ServiceTokenRolesRequired refuses valid service tokens without such a role:
-	// true where it is missing.
+	// ServiceTokenRolesRequired rejects valid service tokens that have none of those roles. The default
+	// is true.
 	ServiceTokenRolesRequired *bool `yaml:"service_token_roles_required"`
 
-	// HTTPConnectTimeout and Timeout are in seconds: to connect, and for a whole
-	// request to Keystone.
+	// HTTPConnectTimeout limits connecting to Keystone, and Timeout a whole request. Both are in
+	// seconds.
 	HTTPConnectTimeout float64 `yaml:"http_connect_timeout"`
 	Timeout            float64 `yaml:"timeout"`
-	// TokenCacheTime is in seconds; 0 means the default, 300, below 0 no cache.
+	// TokenCacheTime is in seconds. 0 means the default of 300, and a negative value disables the
+	// cache.
 	TokenCacheTime int `yaml:"token_cache_time"`
 }
 
-// Secret is a text that shows itself to nobody by mistake.
+// Secret is a string that is redacted when it is printed or marshaled.
 type Secret string
 
 // String implements fmt.Stringer.
@@ -76,20 +76,21 @@ func (Secret) GoString() string { return "(secret)" }
 // MarshalText implements encoding.TextMarshaler.
 func (Secret) MarshalText() ([]byte, error) { return []byte("(secret)"), nil }
 
-// PasswordVariable is the environment variable that stands in for the password.
-const PasswordVariable = "TREENODE_KEYSTONE_PASSWORD" //nolint:gosec // a name
+// PasswordVariable is the environment variable that supplies the password if the configuration has
+// none.
+const PasswordVariable = "TREENODE_KEYSTONE_PASSWORD" //nolint:gosec // a name, not a secret
 
 const (
-	cacheTimeDefault      = 300
-	connectTimeoutDefault = 5
-	timeoutDefault        = 10
-	serviceTypeDefault    = "placement"
-	serviceRoleDefault    = "service"
-	configBytesMax        = 1 << 20
+	defaultCacheTime      = 300
+	defaultConnectTimeout = 5
+	defaultTimeout        = 10
+	defaultServiceType    = "placement"
+	defaultServiceRole    = "service"
+	maxConfigBytes        = 1 << 20
 )
 
-// elsewhere are keys that such sections have and this one does not, and why.
-var elsewhere = map[string]string{ //nolint:gosec // names of keys
+// unsupportedKeys maps the keystone_authtoken keys that are not supported to the reason.
+var unsupportedKeys = map[string]string{ //nolint:gosec // names of keys
 	"memcached_servers":           "the cache is in this process; memcached is not supported",
 	"memcache_security_strategy":  "the cache is in this process; memcached is not supported",
 	"memcache_secret_key":         "the cache is in this process; memcached is not supported",
@@ -108,12 +109,11 @@ var elsewhere = map[string]string{ //nolint:gosec // names of keys
 	"application_credential_name": "name it by application_credential_id",
 }
 
-// Load reads a configuration file. It may hold a password, so that nobody but its
-// owner may read it. The error names the key that is wrong, never a value that
-// could be secret.
+// Load reads a configuration file. Because it may hold a password, the file must be accessible only to
+// its owner. Errors name the invalid key, and never quote a value that could be secret.
 func Load(path string) (Config, error) {
 	var c Config
-	text, err := auth.ReadPrivate(path, configBytesMax)
+	text, err := auth.ReadPrivate(path, maxConfigBytes)
 	if err != nil {
 		return c, err
 	}
@@ -124,7 +124,7 @@ func Load(path string) (Config, error) {
 		if c.Password != "" || c.ApplicationCredentialSecret != "" {
 			return c, fmt.Errorf("%s: password_file: there is a password or secret besides", path)
 		}
-		text, err := auth.ReadPrivate(c.PasswordFile, configBytesMax)
+		text, err := auth.ReadPrivate(c.PasswordFile, maxConfigBytes)
 		if err != nil {
 			return c, fmt.Errorf("%s: password_file: %w", path, err)
 		}
@@ -162,19 +162,19 @@ func parse(path string, text []byte) (Config, error) {
 		return c, err
 	}
 	for key, value := range keys {
-		if why, ok := elsewhere[key]; ok {
-			return c, value.Refuse("%s: leave the key out", why)
+		if reason, ok := unsupportedKeys[key]; ok {
+			return c, value.Refuse("%s: leave the key out", reason)
 		}
 	}
 	return c, doc.Into(&c)
 }
 
 const (
-	byPassword            = "password"
+	passwordAuth          = "password"
 	applicationCredential = "v3applicationcredential"
 )
 
-// check fills in the defaults and refuses what can't work.
+// check validates the configuration and fills in defaults.
 func (c *Config) check() error {
 	for _, u := range []struct {
 		key   string
@@ -197,7 +197,7 @@ func (c *Config) check() error {
 		c.AuthURL += "/v3"
 	}
 	if c.AuthType == "" {
-		c.AuthType = byPassword
+		c.AuthType = passwordAuth
 	}
 	if err := c.checkLogin(); err != nil {
 		return err
@@ -206,25 +206,25 @@ func (c *Config) check() error {
 		return errors.New("certfile, keyfile: one goes with the other")
 	}
 	if c.ServiceType == "" {
-		c.ServiceType = serviceTypeDefault
+		c.ServiceType = defaultServiceType
 	}
 	if c.ServiceTokenRoles == nil {
-		c.ServiceTokenRoles = []string{serviceRoleDefault}
+		c.ServiceTokenRoles = []string{defaultServiceRole}
 	}
 	for _, s := range []struct {
-		key   string
-		value *float64
-		or    float64
-	}{{"http_connect_timeout", &c.HTTPConnectTimeout, connectTimeoutDefault}, {"timeout", &c.Timeout, timeoutDefault}} {
+		key      string
+		value    *float64
+		fallback float64
+	}{{"http_connect_timeout", &c.HTTPConnectTimeout, defaultConnectTimeout}, {"timeout", &c.Timeout, defaultTimeout}} {
 		if *s.value == 0 {
-			*s.value = s.or
+			*s.value = s.fallback
 		}
 		if !(*s.value > 0 && *s.value <= 600) {
 			return fmt.Errorf("%s: it has to be above 0 and 600 seconds at most", s.key)
 		}
 	}
 	if c.TokenCacheTime == 0 {
-		c.TokenCacheTime = cacheTimeDefault
+		c.TokenCacheTime = defaultCacheTime
 	}
 	if c.TokenCacheTime > 24*3600 {
 		return errors.New("token_cache_time: it has to be a day at most")
@@ -234,7 +234,7 @@ func (c *Config) check() error {
 
 func (c *Config) checkLogin() error {
 	switch c.AuthType {
-	case byPassword:
+	case passwordAuth:
 		switch {
 		case c.UserID == "" && c.Username == "":
 			return errors.New("username: it is needed, or user_id")
@@ -259,7 +259,7 @@ func (c *Config) checkLogin() error {
 			return fmt.Errorf("application_credential_secret: it is needed, or password_file, or %s in the environment", PasswordVariable)
 		}
 	default:
-		return fmt.Errorf("auth_type: %q is neither %s nor %s", c.AuthType, byPassword, applicationCredential)
+		return fmt.Errorf("auth_type: %q is neither %s nor %s", c.AuthType, passwordAuth, applicationCredential)
 	}
 	return nil
 }

@@ -7,9 +7,9 @@ import (
 	"testing"
 )
 
-const enough = "auth_url: http://k:5000/\nusername: u\nuser_domain_name: Default\nproject_name: service\nproject_domain_name: Default\n"
+const minimalConfig = "auth_url: http://k:5000/\nusername: u\nuser_domain_name: Default\nproject_name: service\nproject_domain_name: Default\n"
 
-func write(t *testing.T, name, text string, mode os.FileMode) string {
+func writeFile(t *testing.T, name, text string, mode os.FileMode) string {
 	t.Helper()
 	path := filepath.Join(t.TempDir(), name)
 	if err := os.WriteFile(path, []byte(text), mode); err != nil {
@@ -19,52 +19,52 @@ func write(t *testing.T, name, text string, mode os.FileMode) string {
 }
 
 func TestLoad(t *testing.T) {
-	secret, marked := write(t, "password", "pa55\n", 0o600), write(t, "marked", "\ufeffpa55 \r\n", 0o600)
+	secret, withBOM := writeFile(t, "password", "pa55\n", 0o600), writeFile(t, "marked", "\ufeffpa55 \r\n", 0o600)
 	for name, text := range map[string]string{
-		"inside":    enough + "password: pa55",
-		"in a file": enough + "password_file: " + secret,
-		"a mark":    "\ufeff" + enough + "password_file: " + marked,
+		"inside":    minimalConfig + "password: pa55",
+		"in a file": minimalConfig + "password_file: " + secret,
+		"a mark":    "\ufeff" + minimalConfig + "password_file: " + withBOM,
 	} {
-		c, err := Load(write(t, "k.yaml", text, 0o600))
+		c, err := Load(writeFile(t, "k.yaml", text, 0o600))
 		if err != nil || c.Password != "pa55" || c.AuthURL != "http://k:5000/v3" || c.WWWAuthenticateURI != "http://k:5000/" ||
 			c.TokenCacheTime != 300 || c.ServiceType != "placement" || len(c.ServiceTokenRoles) != 1 || !c.Plain() {
 			t.Errorf("%s: %+v %v", name, c, err)
 		}
 	}
 	t.Setenv(PasswordVariable, "fr0m-the-environment")
-	if c, err := Load(write(t, "k.yaml", enough, 0o600)); err != nil || c.Password != "fr0m-the-environment" {
+	if c, err := Load(writeFile(t, "k.yaml", minimalConfig, 0o600)); err != nil || c.Password != "fr0m-the-environment" {
 		t.Errorf("%v", err)
 	}
-	c, err := Load(write(t, "k.yaml", "auth_url: https://k/identity/v3\nauth_type: v3applicationcredential\napplication_credential_id: i\n", 0o600))
+	c, err := Load(writeFile(t, "k.yaml", "auth_url: https://k/identity/v3\nauth_type: v3applicationcredential\napplication_credential_id: i\n", 0o600))
 	if err != nil || c.ApplicationCredentialSecret != "fr0m-the-environment" || c.AuthURL != "https://k/identity/v3" || c.Plain() {
 		t.Errorf("%+v %v", c, err)
 	}
 }
 
-func TestLoadRefuses(t *testing.T) {
-	const full = enough + "password: pa55w0rd\n"
+func TestLoadRejectsInvalidConfig(t *testing.T) {
+	const full = minimalConfig + "password: pa55w0rd\n"
 	for text, part := range map[string]string{
-		"":                                  "auth_url",
-		"- a":                               "keys with values are needed",
-		enough:                              "password: it is needed",
-		full + "memcached_servers: a:1":     "memcached is not supported",
-		full + "insecure: true":             "insecure",
-		full + "delay_auth_decision: true":  "delay_auth_decision",
-		full + "passwort: pa55w0rd":         `k.yaml:7: unknown key "passwort"`,
-		full + "token_cache_time: pa55w0rd": "token_cache_time",
-		full + "token_cache_time: 100000":   "token_cache_time",
-		full + "timeout: -1":                "timeout",
-		full + "auth_type: v3totp":          "auth_type",
-		full + "cafile: /none":              "",
-		full + "certfile: /none":            "keyfile",
-		full + "system_scope: all":          "system_scope",
-		full + "password_file: /none":       "password_file: there is a password",
+		"":                                                   "auth_url",
+		"- a":                                                "keys with values are needed",
+		minimalConfig:                                        "password: it is needed",
+		full + "memcached_servers: a:1":                      "memcached is not supported",
+		full + "insecure: true":                              "insecure",
+		full + "delay_auth_decision: true":                   "delay_auth_decision",
+		full + "passwort: pa55w0rd":                          `k.yaml:7: unknown key "passwort"`,
+		full + "token_cache_time: pa55w0rd":                  "token_cache_time",
+		full + "token_cache_time: 100000":                    "token_cache_time",
+		full + "timeout: -1":                                 "timeout",
+		full + "auth_type: v3totp":                           "auth_type",
+		full + "cafile: /none":                               "",
+		full + "certfile: /none":                             "keyfile",
+		full + "system_scope: all":                           "system_scope",
+		full + "password_file: /none":                        "password_file: there is a password",
 		strings.Replace(full, "http://k:5000/", "k", 1):      "auth_url",
 		strings.Replace(full, "k:5000", "u:p@k", 1):          "auth_url",
 		strings.Replace(full, "5000/", "5000/v2.0", 1):       "2.0",
 		strings.Replace(full, "username: u", "username:", 1): "username",
 	} {
-		path := write(t, "k.yaml", text, 0o600)
+		path := writeFile(t, "k.yaml", text, 0o600)
 		c, err := Load(path)
 		if part == "" {
 			_, err = New(c, nil, nil)
@@ -74,7 +74,7 @@ func TestLoadRefuses(t *testing.T) {
 			t.Errorf("%q: %v, want something with %q", text, err, part)
 		}
 	}
-	if _, err := Load(write(t, "k.yaml", full, 0o604)); err == nil || !strings.Contains(err.Error(), "chmod 0600") {
+	if _, err := Load(writeFile(t, "k.yaml", full, 0o604)); err == nil || !strings.Contains(err.Error(), "chmod 0600") {
 		t.Errorf("others may read it: %v", err)
 	}
 	if _, err := Load(t.TempDir()); err == nil {
@@ -83,7 +83,7 @@ func TestLoadRefuses(t *testing.T) {
 }
 
 func FuzzParse(f *testing.F) {
-	f.Add([]byte(enough))
+	f.Add([]byte(minimalConfig))
 	f.Add([]byte("memcached_servers: [a]\npassword: &a [*a]"))
 	f.Fuzz(func(_ *testing.T, text []byte) {
 		c, err := parse("f", text)

@@ -16,17 +16,17 @@ import (
 )
 
 const (
-	// validMax bounds the tokens that are remembered.
-	validMax = 16384
-	// flightsMax is how many tokens Keystone is asked about at once, and waitMax
-	// how many wait for that.
-	flightsMax = 16
-	waitMax    = 512
-	// away is when to come back while Keystone can't be asked.
-	away = 2 * time.Second
+	// maxCachedTokens is the size of the cache of valid tokens.
+	maxCachedTokens = 16384
+	// maxConcurrentValidations limits the concurrent requests to Keystone. maxWaiting limits the
+	// validations that are running or queued.
+	maxConcurrentValidations = 16
+	maxWaiting               = 512
+	// unavailableRetryAfter is the Retry-After sent to clients while Keystone is unavailable.
+	unavailableRetryAfter = 2 * time.Second
 )
 
-// Authenticator asks Keystone. Make one with New. Safe for concurrent use.
+// Authenticator validates tokens with Keystone. Create one with New. It is safe for concurrent use.
 type Authenticator struct {
 	service   *service
 	challenge string
@@ -36,23 +36,23 @@ type Authenticator struct {
 	log       hclog.Logger
 	now       func() time.Time
 
-	digest  *auth.Digester
-	valid   *lru.Cache[auth.Digest, known]
-	flights singleflight.Group
-	slots   chan struct{}
-	waiting atomic.Int64
-	failing atomic.Bool // Keystone, when it was asked last
+	digest   *auth.Digester
+	cache    *lru.Cache[auth.Digest, cachedToken]
+	inFlight singleflight.Group
+	slots    chan struct{}
+	waiting  atomic.Int64
+	failing  atomic.Bool // whether the last request to Keystone failed
 }
 
-// known is a token that Keystone knew, and until when that counts. It stays here
-// afterwards: nobody guessed it.
-type known struct {
+// cachedToken is a validated token. After freshUntil it must be revalidated, but it stays in the cache
+// as evidence that it is not a guess.
+type cachedToken struct {
 	*token
-	until time.Time
+	freshUntil time.Time
 }
 
-// New makes an authenticator of a configuration that Load has read. Attempts may
-// be nil. It sends nothing yet. The error names what is wrong with a key.
+// New returns an authenticator for a configuration read by Load. attempts may be nil. New does not
+// contact Keystone. Errors name the invalid configuration key.
 func New(c Config, attempts *auth.Attempts, log hclog.Logger) (*Authenticator, error) {
 	return newAuthenticator(c, attempts, log, time.Now)
 }
@@ -68,134 +68,135 @@ func newAuthenticator(c Config, attempts *auth.Attempts, log hclog.Logger, now f
 	if !c.rolesRequired() {
 		log.Warn("any valid token passes for a service's: service_token_roles_required is false")
 	}
-	valid, err := lru.New[auth.Digest, known](validMax)
+	cache, err := lru.New[auth.Digest, cachedToken](maxCachedTokens)
 	if err != nil {
 		return nil, err
 	}
 	return &Authenticator{
 		service: s, config: c, challenge: `Keystone uri="` + c.WWWAuthenticateURI + `"`,
 		cacheTime: time.Duration(max(c.TokenCacheTime, 0)) * time.Second,
-		attempts:  attempts, log: log, now: now, digest: auth.NewDigester(), valid: valid,
-		slots: make(chan struct{}, flightsMax),
+		attempts:  attempts, log: log, now: now, digest: auth.NewDigester(), cache: cache,
+		slots: make(chan struct{}, maxConcurrentValidations),
 	}, nil
 }
 
-func (a *Authenticator) nobody() error {
+func (a *Authenticator) unauthenticated() error {
 	return auth.Unauthenticated("The request you have made requires authentication.", a.challenge)
 }
 
 // Authenticate implements auth.Authenticator.
 func (a *Authenticator) Authenticate(r *http.Request) (auth.Identity, error) {
-	id, asked, err := a.authenticate(r)
+	id, lastToken, err := a.authenticate(r)
 	if errors.Is(err, errInvalid) {
-		if !errors.Is(err, errEnded) && a.attempts.Failed(r, asked) {
+		if !errors.Is(err, errNoLongerValid) && a.attempts.Failed(r, lastToken) {
 			a.log.Warn("a request came with a token that is not valid", "from", r.RemoteAddr)
 		}
-		return auth.Identity{}, a.nobody()
+		return auth.Identity{}, a.unauthenticated()
 	}
 	return id, err
 }
 
-// authenticate also returns the token that it asked about last.
-func (a *Authenticator) authenticate(r *http.Request) (id auth.Identity, asked string, err error) {
-	given := auth.Token(r)
-	if !auth.Plausible(given) {
-		return auth.Identity{}, given, errInvalid
+// authenticate verifies the request's user token and service token. It also returns the last token that
+// it checked, which on failure is the bad one.
+func (a *Authenticator) authenticate(r *http.Request) (id auth.Identity, lastToken string, err error) {
+	rawToken := auth.Token(r)
+	if !auth.Plausible(rawToken) {
+		return auth.Identity{}, rawToken, errInvalid
 	}
 	var service *token
-	byService := false
-	if of := r.Header.Get(auth.ServiceTokenHeader); of != "" {
-		if !auth.Plausible(of) {
-			return auth.Identity{}, of, errInvalid
+	hasServiceRole := false
+	if serviceToken := r.Header.Get(auth.ServiceTokenHeader); serviceToken != "" {
+		if !auth.Plausible(serviceToken) {
+			return auth.Identity{}, serviceToken, errInvalid
 		}
 		var err error
-		if service, err = a.lookUp(r, of, false); err != nil {
-			return auth.Identity{}, of, err
+		if service, err = a.lookUp(r, serviceToken, false); err != nil {
+			return auth.Identity{}, serviceToken, err
 		}
-		byService = service.hasOneOf(a.config.ServiceTokenRoles)
-		if !byService && a.config.rolesRequired() {
-			return auth.Identity{}, of, errInvalid
+		hasServiceRole = service.hasAnyRole(a.config.ServiceTokenRoles)
+		if !hasServiceRole && a.config.rolesRequired() {
+			return auth.Identity{}, serviceToken, errInvalid
 		}
 	}
-	t, err := a.lookUp(r, given, byService)
+	t, err := a.lookUp(r, rawToken, hasServiceRole)
 	if err != nil {
-		return auth.Identity{}, given, err
+		return auth.Identity{}, rawToken, err
 	}
-	if !byService && !t.permits(r, a.config.ServiceType) {
-		return auth.Identity{}, given, errInvalid
+	if !hasServiceRole && !t.permits(r, a.config.ServiceType) {
+		return auth.Identity{}, rawToken, errInvalid
 	}
 	if service != nil {
-		return t.identity.By(service.identity), given, nil
+		return t.identity.By(service.identity), rawToken, nil
 	}
-	return t.identity, given, nil
+	return t.identity, rawToken, nil
 }
 
-// lookUp finds out about a token, in the cache or by asking.
-func (a *Authenticator) lookUp(r *http.Request, given string, allowExpired bool) (*token, error) {
-	now, key := a.now(), a.digest.Of(given)
-	k, good := a.valid.Get(key)
-	if good && now.Before(k.until) {
-		if !allowExpired && !now.Before(k.expires) {
-			return nil, errEnded
+// lookUp validates a token, using the cache if possible.
+func (a *Authenticator) lookUp(r *http.Request, rawToken string, allowExpired bool) (*token, error) {
+	now, key := a.now(), a.digest.Of(rawToken)
+	cached, wasValid := a.cache.Get(key)
+	if wasValid && now.Before(cached.freshUntil) {
+		if !allowExpired && !now.Before(cached.expires) {
+			return nil, errNoLongerValid
 		}
-		return k.token, nil
+		return cached.token, nil
 	}
-	// One that was good once is no guess: who guesses must not lock out those that
-	// share the address, nor may a program that goes on with a token that has ended.
-	if !good {
+	// A token that was once valid bypasses the attempt limiter. Otherwise a client that guesses tokens,
+	// or keeps sending an expired one, would lock out others at the same address.
+	if !wasValid {
 		if err := a.attempts.Begin(r); err != nil {
 			return nil, err
 		}
 	}
-	t, err := a.ask(r.Context(), key, given, allowExpired)
+	t, err := a.validateShared(r.Context(), key, rawToken, allowExpired)
 	switch {
-	case errors.Is(err, errInvalid) && good:
-		return nil, errEnded
+	case errors.Is(err, errInvalid) && wasValid:
+		return nil, errNoLongerValid
 	case errors.Is(err, errInvalid):
 		return nil, errInvalid
 	case err != nil:
 		return nil, &auth.Error{
-			Status: http.StatusServiceUnavailable, Message: "The Keystone service is temporarily unavailable.", RetryAfter: away, Err: err,
+			Status: http.StatusServiceUnavailable, Message: "The Keystone service is temporarily unavailable.", RetryAfter: unavailableRetryAfter, Err: err,
 		}
 	case !allowExpired && !a.now().Before(t.expires):
-		return nil, errEnded
+		return nil, errNoLongerValid
 	}
 	return t, nil
 }
 
 var (
-	// errEnded is errInvalid of a token that Keystone knew before.
-	errEnded     = fmt.Errorf("%w any more", errInvalid)
-	errQueueFull = errors.New("too many requests wait for Keystone")
-	errSlow      = errors.New("keystone did not answer in time")
+	// errNoLongerValid is errInvalid for a token that has expired or was valid before.
+	errNoLongerValid = fmt.Errorf("%w any more", errInvalid)
+	errQueueFull     = errors.New("too many requests wait for Keystone")
+	errTimeout       = errors.New("keystone did not answer in time")
 )
 
-// ask asks Keystone about a token, once at a time for each. It returns when the
-// context ends; the question goes on, for the next who asks it.
-func (a *Authenticator) ask(ctx context.Context, key auth.Digest, given string, allowExpired bool) (*token, error) {
+// validateShared validates a token with Keystone, sharing one request among concurrent callers. If ctx
+// ends first it returns, but the request continues for the benefit of other callers.
+func (a *Authenticator) validateShared(ctx context.Context, key auth.Digest, rawToken string, allowExpired bool) (*token, error) {
 	name := string(key[:])
 	if allowExpired {
 		name += "+"
 	}
-	done := a.flights.DoChan(name, func() (any, error) {
-		t, err := a.fly(given, allowExpired)
-		a.remember(key, t, err)
+	done := a.inFlight.DoChan(name, func() (any, error) {
+		t, err := a.validateLimited(rawToken, allowExpired)
+		a.recordResult(key, t, err)
 		return t, err
 	})
 	select {
 	case <-ctx.Done():
-		return nil, errSlow
-	case got := <-done:
-		if got.Err != nil {
-			return nil, got.Err
+		return nil, errTimeout
+	case res := <-done:
+		if res.Err != nil {
+			return nil, res.Err
 		}
-		return got.Val.(*token), nil //nolint:errcheck,forcetypeassert // fly returns nothing else
+		return res.Val.(*token), nil //nolint:errcheck,forcetypeassert // always a *token
 	}
 }
 
-// fly asks Keystone when it is this token's turn.
-func (a *Authenticator) fly(given string, allowExpired bool) (*token, error) {
-	if a.waiting.Add(1) > waitMax {
+// validateLimited waits for a free slot and then validates the token with Keystone.
+func (a *Authenticator) validateLimited(rawToken string, allowExpired bool) (*token, error) {
+	if a.waiting.Add(1) > maxWaiting {
 		a.waiting.Add(-1)
 		return nil, errQueueFull
 	}
@@ -206,14 +207,14 @@ func (a *Authenticator) fly(given string, allowExpired bool) (*token, error) {
 	case a.slots <- struct{}{}:
 		defer func() { <-a.slots }()
 	case <-ctx.Done():
-		return nil, errSlow
+		return nil, errTimeout
 	}
-	return a.service.validate(ctx, given, allowExpired)
+	return a.service.validate(ctx, rawToken, allowExpired)
 }
 
-// remember keeps a token that Keystone knows, and says so where Keystone can't be asked.
-// A refusal is not kept: Keystone may know the token a moment later.
-func (a *Authenticator) remember(key auth.Digest, t *token, err error) {
+// recordResult caches a valid token and logs changes in Keystone's availability. Rejections are not
+// cached, because Keystone may accept the token a moment later.
+func (a *Authenticator) recordResult(key auth.Digest, t *token, err error) {
 	switch {
 	case errors.Is(err, errQueueFull):
 		return
@@ -226,6 +227,6 @@ func (a *Authenticator) remember(key auth.Digest, t *token, err error) {
 		a.log.Info("Keystone can be asked about tokens again")
 	}
 	if err == nil && a.cacheTime > 0 {
-		a.valid.Add(key, known{t, a.now().Add(a.cacheTime)})
+		a.cache.Add(key, cachedToken{t, a.now().Add(a.cacheTime)})
 	}
 }

@@ -24,7 +24,7 @@ const (
 	password = "s3cret-of-the-node"
 )
 
-// clock is a time that tests move.
+// clock is a fake clock that tests advance.
 type clock struct {
 	mu  sync.Mutex
 	now time.Time
@@ -44,35 +44,35 @@ func (c *clock) advance(d time.Duration) {
 	c.now = c.now.Add(d)
 }
 
-// logged is what the logger got.
-type logged struct {
+// logBuffer collects log output. It is safe for concurrent use.
+type logBuffer struct {
 	mu sync.Mutex
 	b  bytes.Buffer
 }
 
-func (l *logged) Write(b []byte) (int, error) {
+func (l *logBuffer) Write(b []byte) (int, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.b.Write(b)
 }
 
-func (l *logged) String() string {
+func (l *logBuffer) String() string {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.b.String()
 }
 
-type world struct {
+type fixture struct {
 	*testing.T
 	*authtest.Keystone
 	*clock
 	*Authenticator
-	log *logged
+	log *logBuffer
 }
 
-func newWorld(t *testing.T, change func(*Config)) *world {
+func newFixture(t *testing.T, change func(*Config)) *fixture {
 	t.Helper()
-	w := &world{T: t, clock: newClock(), log: &logged{}}
+	w := &fixture{T: t, clock: newClock(), log: &logBuffer{}}
 	w.Keystone = authtest.New(user, password, w.read)
 	t.Cleanup(w.Keystone.Close)
 	c := Config{
@@ -103,31 +103,31 @@ func request(token string, headers ...string) *http.Request {
 	return r
 }
 
-// status is 200 for an identity, and else the error's.
-func (w *world) status(r *http.Request) int {
+// status authenticates r and returns 200 on success, or else the error's status.
+func (w *fixture) status(r *http.Request) int {
 	w.Helper()
 	_, err := w.Authenticate(r)
 	if err == nil {
 		return http.StatusOK
 	}
-	var told *auth.Error
-	if !errors.As(err, &told) {
+	var authErr *auth.Error
+	if !errors.As(err, &authErr) {
 		w.Fatalf("%v is no *auth.Error", err)
 	}
-	if told.Status == 401 && told.Challenge != `Keystone uri="https://keystone.example"` {
-		w.Errorf("the challenge is %q", told.Challenge)
+	if authErr.Status == 401 && authErr.Challenge != `Keystone uri="https://keystone.example"` {
+		w.Errorf("the challenge is %q", authErr.Challenge)
 	}
-	return told.Status
+	return authErr.Status
 }
 
-func (w *world) want(what string, r *http.Request, want int) {
+func (w *fixture) wantStatus(what string, r *http.Request, want int) {
 	w.Helper()
 	if got := w.status(r); got != want {
 		w.Errorf("%s: %d, want %d", what, got, want)
 	}
 }
 
-func (w *world) validations() int {
+func (w *fixture) validations() int {
 	n := 0
 	for _, asked := range w.Asked() {
 		if strings.HasPrefix(asked, "GET ") {
@@ -138,7 +138,7 @@ func (w *world) validations() int {
 }
 
 func TestIdentity(t *testing.T) {
-	w := newWorld(t, nil)
+	w := newFixture(t, nil)
 	id, err := w.Authenticate(request(w.Issue(authtest.Grant{User: "u", Project: "p", Roles: []string{"reader", "member"}}),
 		"X-Roles", "admin", "X-User-Id", "root", "X-Project-Id", "other", "X-Identity-Status", "Confirmed", "Openstack-System-Scope", "all"))
 	if err != nil || id.User != "u" || id.Project != "p" || fmt.Sprint(id.Roles) != "[reader member]" || id.System ||
@@ -155,84 +155,84 @@ func TestIdentity(t *testing.T) {
 	}
 	r := request("")
 	r.Header.Set("Authorization", "Bearer "+w.Issue(authtest.Grant{User: "u", Project: "p"}))
-	w.want("a bearer token", r, 200)
+	w.wantStatus("a bearer token", r, 200)
 	if asked := w.Asked(); asked[0] != "POST /v3/auth/tokens?nocatalog" || asked[1] != "GET /v3/auth/tokens?nocatalog" {
 		t.Errorf("Keystone was asked %q", asked)
 	}
 }
 
-// A rule may ask whether the project is the administrator's.
+// Keystone's is_admin_project is available to policy rules.
 func TestAdminProject(t *testing.T) {
-	for said, want := range map[string]string{"": "", `"is_admin_project": true,`: "", `"is_admin_project": false,`: "False"} {
-		got, err := decodeToken([]byte(`{"token": {` + said + ` "user": {"id": "u"}, "expires_at": "2030-01-01T00:00:00.000000Z"}}`))
+	for field, want := range map[string]string{"": "", `"is_admin_project": true,`: "", `"is_admin_project": false,`: "False"} {
+		got, err := decodeToken([]byte(`{"token": {` + field + ` "user": {"id": "u"}, "expires_at": "2030-01-01T00:00:00.000000Z"}}`))
 		if err != nil || got.identity.Attribute(auth.AdminProject) != want {
-			t.Errorf("%s: %+v %v", said, got, err)
+			t.Errorf("%s: %+v %v", field, got, err)
 		}
 	}
 }
 
 func TestForgedTokens(t *testing.T) {
-	w := newWorld(t, nil)
+	w := newFixture(t, nil)
 	other := authtest.New(user, password, w.read)
 	defer other.Close()
 	for name, token := range map[string]string{
 		"none": "", "noauth2's": "admin:admin", "another Keystone's": other.Issue(authtest.Grant{User: "u", Roles: []string{"admin"}}),
 		"a giant": strings.Repeat("a", 60_000), "with a newline": "a\nb", "with a blank": "a b", "not ASCII": "tökén",
 	} {
-		w.want(name, request(token), 401)
+		w.wantStatus(name, request(token), 401)
 	}
-	// What can't be a token is not asked about.
+	// Malformed tokens are not sent to Keystone.
 	if n := w.validations(); n != 2 {
 		t.Errorf("Keystone was asked %d times: %q", n, w.Asked())
 	}
 }
 
 func TestCacheAndRevocation(t *testing.T) {
-	w := newWorld(t, nil)
+	w := newFixture(t, nil)
 	token := w.Issue(authtest.Grant{User: "u", Project: "p"})
 	for range 3 {
-		w.want("a valid token", request(token), 200)
+		w.wantStatus("a valid token", request(token), 200)
 	}
 	if n := w.validations(); n != 1 {
 		t.Errorf("asked %d times about one token", n)
 	}
 	w.Revoke(token)
 	w.clock.advance(299 * time.Second)
-	w.want("revoked, within the cache time", request(token), 200)
+	w.wantStatus("revoked, within the cache time", request(token), 200)
 	w.clock.advance(2 * time.Second)
-	w.want("revoked, after the cache time", request(token), 401)
+	w.wantStatus("revoked, after the cache time", request(token), 401)
 	if n := w.validations(); n != 2 {
 		t.Errorf("asked %d times about two states", n)
 	}
 }
 
 func TestNoCache(t *testing.T) {
-	w := newWorld(t, func(c *Config) { c.TokenCacheTime = -1 })
+	w := newFixture(t, func(c *Config) { c.TokenCacheTime = -1 })
 	token := w.Issue(authtest.Grant{User: "u", Project: "p"})
-	w.want("valid", request(token), 200)
+	w.wantStatus("valid", request(token), 200)
 	w.Revoke(token)
-	w.want("revoked", request(token), 401)
+	w.wantStatus("revoked", request(token), 401)
 }
 
-// A token that ends while it is cached is refused at once.
+// A cached token is rejected as soon as it expires.
 func TestExpiry(t *testing.T) {
-	w := newWorld(t, nil)
+	w := newFixture(t, nil)
 	token := w.Issue(authtest.Grant{User: "u", Project: "p", Expires: w.read().Add(time.Minute)})
 	service := w.Issue(authtest.Grant{User: "nova", Project: "service", Roles: []string{"service"}})
 	member := w.Issue(authtest.Grant{User: "m", Project: "p", Roles: []string{"member"}})
-	w.want("valid", request(token), 200)
+	w.wantStatus("valid", request(token), 200)
 	w.clock.advance(time.Minute)
-	w.want("expired in the cache", request(token), 401)
-	w.want("expired, beside a service's", request(token, auth.ServiceTokenHeader, service), 200)
-	w.want("expired, beside a member's", request(token, auth.ServiceTokenHeader, member), 401)
-	w.want("expired, beside itself", request(token, auth.ServiceTokenHeader, token), 401)
-	w.want("expired, beside a forged one", request(token, auth.ServiceTokenHeader, "forged"), 401)
-	w.want("expired, alone again", request(token), 401)
+	w.wantStatus("expired in the cache", request(token), 401)
+	w.wantStatus("expired, beside a service's", request(token, auth.ServiceTokenHeader, service), 200)
+	w.wantStatus("expired, beside a member's", request(token, auth.ServiceTokenHeader, member), 401)
+	w.wantStatus("expired, beside itself", request(token, auth.ServiceTokenHeader, token), 401)
+	w.wantStatus("expired, beside a forged one", request(token, auth.ServiceTokenHeader, "forged"), 401)
+	w.wantStatus("expired, alone again", request(token), 401)
 
 	unseen := w.Issue(authtest.Grant{User: "v", Project: "p", Expires: w.read().Add(-time.Minute)})
-	w.want("expired before it was seen", request(unseen), 401)
-	w.want("the same beside a service's", request(unseen, auth.ServiceTokenHeader, service), 200)
-	w.want("the same alone again", request(unseen), 401)
+	w.wantStatus("expired before it was seen", request(unseen), 401)
+	w.wantStatus("the same beside a service's", request(unseen, auth.ServiceTokenHeader, service), 200)
+	w.wantStatus("the same alone again", request(unseen), 401)
 	asked := strings.Join(w.Asked(), "\n")
 	if !strings.Contains(asked, "GET /v3/auth/tokens?nocatalog&allow_expired=1") {
 		t.Errorf("asked %s", asked)
@@ -242,14 +242,14 @@ func TestExpiry(t *testing.T) {
 func TestServiceTokens(t *testing.T) {
 	no, yes := false, true
 	for _, required := range []*bool{nil, &no, &yes} {
-		w := newWorld(t, func(c *Config) { c.ServiceTokenRolesRequired = required })
+		w := newFixture(t, func(c *Config) { c.ServiceTokenRolesRequired = required })
 		token := w.Issue(authtest.Grant{User: "u", Project: "p"})
 		service := w.Issue(authtest.Grant{User: "nova", Project: "service", Roles: []string{"service"}})
 		member := w.Issue(authtest.Grant{User: "m", Project: "p", Roles: []string{"member"}})
-		w.want("beside a service's", request(token, auth.ServiceTokenHeader, service), 200)
-		w.want("beside a forged one", request(token, auth.ServiceTokenHeader, "forged"), 401)
-		w.want("a service's alone", request("", auth.ServiceTokenHeader, service), 401)
-		w.want("beside a member's", request(token, auth.ServiceTokenHeader, member), map[bool]int{false: 200, true: 401}[required != &no])
+		w.wantStatus("beside a service's", request(token, auth.ServiceTokenHeader, service), 200)
+		w.wantStatus("beside a forged one", request(token, auth.ServiceTokenHeader, "forged"), 401)
+		w.wantStatus("a service's alone", request("", auth.ServiceTokenHeader, service), 401)
+		w.wantStatus("beside a member's", request(token, auth.ServiceTokenHeader, member), map[bool]int{false: 200, true: 401}[required != &no])
 		id, err := w.Authenticate(request(token, auth.ServiceTokenHeader, service))
 		if err != nil || id.User != "u" || len(id.Roles) != 0 || !id.HasAttribute(auth.ServiceRoles, "service") || id.Attribute(auth.ServiceUser) != "nova" {
 			t.Errorf("a service's roles count for the user: %+v %v", id, err)
@@ -258,7 +258,7 @@ func TestServiceTokens(t *testing.T) {
 }
 
 func TestAccessRules(t *testing.T) {
-	w := newWorld(t, nil)
+	w := newFixture(t, nil)
 	token := w.Issue(authtest.Grant{User: "u", Project: "p", AccessRules: []authtest.AccessRule{
 		{Service: "placement", Method: "GET", Path: "/resource_providers"},
 		{Service: "compute", Method: "GET", Path: "/traits"},
@@ -287,57 +287,57 @@ func TestAccessRules(t *testing.T) {
 		if c.service != "" {
 			r.Header.Set(auth.ServiceTokenHeader, c.service)
 		}
-		w.want(c.method+" "+c.path, r, c.want)
+		w.wantStatus(c.method+" "+c.path, r, c.want)
 	}
 }
 
-func TestKeystoneAway(t *testing.T) {
-	w := newWorld(t, nil)
+func TestKeystoneUnavailable(t *testing.T) {
+	w := newFixture(t, nil)
 	known, unknown := w.Issue(authtest.Grant{User: "u", Project: "p"}), w.Issue(authtest.Grant{User: "v", Project: "p"})
 	short := w.Issue(authtest.Grant{User: "w", Project: "p", Expires: w.read().Add(10 * time.Second)})
-	w.want("known", request(known), 200)
-	w.want("short", request(short), 200)
+	w.wantStatus("known", request(known), 200)
+	w.wantStatus("short", request(short), 200)
 	w.Before(func(rw http.ResponseWriter, _ *http.Request) bool {
 		rw.WriteHeader(http.StatusBadGateway)
 		return true
 	})
-	w.want("known, without Keystone", request(known), 200)
-	w.want("unknown, without Keystone", request(unknown), 503)
-	w.want("forged, without Keystone", request("forged"), 503)
+	w.wantStatus("known, without Keystone", request(known), 200)
+	w.wantStatus("unknown, without Keystone", request(unknown), 503)
+	w.wantStatus("forged, without Keystone", request("forged"), 503)
 	w.clock.advance(10 * time.Second)
-	w.want("expired, without Keystone", request(short), 401)
+	w.wantStatus("expired, without Keystone", request(short), 401)
 	w.clock.advance(300 * time.Second)
-	w.want("known, after the cache time", request(known), 503)
+	w.wantStatus("known, after the cache time", request(known), 503)
 	w.Before(nil)
-	w.want("unknown, once Keystone is back", request(unknown), 200)
-	w.want("known, once Keystone is back", request(known), 200)
+	w.wantStatus("unknown, once Keystone is back", request(unknown), 200)
+	w.wantStatus("known, once Keystone is back", request(known), 200)
 	if text := w.log.String(); strings.Count(text, "can't be asked") != 1 || strings.Count(text, "again") != 1 {
 		t.Errorf("logged %s", text)
 	}
 }
 
-// Keystone refuses a connection, answers through a balancer that does not reach it, or does
-// not know a token yet: clients of a node notice none of that.
-func TestKeystoneStumbles(t *testing.T) {
+// Clients are unaffected by a dropped connection or a load balancer's 503, and a token that Keystone
+// does not know yet works as soon as it does.
+func TestTransientKeystoneFailures(t *testing.T) {
 	for _, method := range []string{"POST", "GET"} {
-		for name, stumble := range map[string]func(http.ResponseWriter){
+		for name, fail := range map[string]func(http.ResponseWriter){
 			"a cut connection": func(http.ResponseWriter) { panic(http.ErrAbortHandler) },
 			"a balancer's 503": func(rw http.ResponseWriter) { rw.WriteHeader(http.StatusServiceUnavailable) },
 		} {
-			w := newWorld(t, nil)
+			w := newFixture(t, nil)
 			var left atomic.Int64
-			left.Store(tries - 1)
+			left.Store(maxAttempts - 1)
 			w.Before(func(rw http.ResponseWriter, r *http.Request) bool {
 				if r.Method != method || left.Add(-1) < 0 {
 					return false
 				}
-				stumble(rw)
+				fail(rw)
 				return true
 			})
-			w.want(name+" of a "+method, request(w.Issue(authtest.Grant{User: "u"})), 200)
+			w.wantStatus(name+" of a "+method, request(w.Issue(authtest.Grant{User: "u"})), 200)
 		}
 	}
-	w := newWorld(t, nil)
+	w := newFixture(t, nil)
 	w.attempts = auth.NewAttempts(0.001, 1)
 	token := w.Issue(authtest.Grant{User: "u"})
 	w.Before(func(rw http.ResponseWriter, r *http.Request) bool {
@@ -346,44 +346,44 @@ func TestKeystoneStumbles(t *testing.T) {
 		}
 		return r.Method == http.MethodGet
 	})
-	w.want("a token that Keystone does not know yet", request(token), 401)
+	w.wantStatus("a token that Keystone does not know yet", request(token), 401)
 	w.Before(nil)
 	request := request(token)
 	request.RemoteAddr = "192.0.2.9:1"
-	w.want("the same, a moment later", request, 200)
-	// It is restarted: the node can't log in, and then can at once.
+	w.wantStatus("the same, a moment later", request, 200)
+	// Keystone restarts: logins fail, and then succeed without a backoff.
 	w.EndSessions()
 	w.Before(func(http.ResponseWriter, *http.Request) bool { panic(http.ErrAbortHandler) })
 	other := w.Issue(authtest.Grant{User: "u"})
 	request.Header.Set(auth.TokenHeader, other)
 	for range 5 {
-		w.want("while Keystone is away", request, 503)
+		w.wantStatus("while Keystone is away", request, 503)
 	}
 	w.Before(nil)
-	w.want("once it is back", request, 200)
+	w.wantStatus("once it is back", request, 200)
 }
 
-// A program that goes on with a token that was revoked, or has expired, guesses nothing.
-func TestEndedTokensAreNoGuesses(t *testing.T) {
-	w := newWorld(t, nil)
+// Retrying a revoked or expired token does not count as guessing.
+func TestExpiredAndRevokedTokensAreNotRateLimited(t *testing.T) {
+	w := newFixture(t, nil)
 	w.attempts = auth.NewAttempts(0.001, 1)
 	revoked := w.Issue(authtest.Grant{User: "u"})
 	expired := w.Issue(authtest.Grant{User: "u", Expires: w.read().Add(time.Minute)})
-	w.want("valid", request(revoked), 200)
-	w.want("valid", request(expired), 200)
+	w.wantStatus("valid", request(revoked), 200)
+	w.wantStatus("valid", request(expired), 200)
 	w.Revoke(revoked)
 	w.clock.advance(time.Duration(w.config.TokenCacheTime+1) * time.Second)
 	for range 5 {
-		w.want("revoked", request(revoked), 401)
-		w.want("expired", request(expired), 401)
+		w.wantStatus("revoked", request(revoked), 401)
+		w.wantStatus("expired", request(expired), 401)
 	}
-	w.want("another from the same address", request(w.Issue(authtest.Grant{User: "v"})), 200)
+	w.wantStatus("another from the same address", request(w.Issue(authtest.Grant{User: "v"})), 200)
 }
 
-// The node logs in again when its own token is rejected, and waits longer each
-// time that fails.
-func TestOwnToken(t *testing.T) {
-	w := newWorld(t, nil)
+// The node logs in again when its own token is rejected, and backs off exponentially if that keeps
+// happening.
+func TestNodeLoginAndBackoff(t *testing.T) {
+	w := newFixture(t, nil)
 	issue := func() string { return w.Issue(authtest.Grant{User: "u", Project: "p"}) }
 	logins := func() (n int) {
 		for _, asked := range w.Asked() {
@@ -393,19 +393,19 @@ func TestOwnToken(t *testing.T) {
 		}
 		return n
 	}
-	w.want("first", request(issue()), 200)
-	w.want("second", request(issue()), 200)
+	w.wantStatus("first", request(issue()), 200)
+	w.wantStatus("second", request(issue()), 200)
 	if n := logins(); n != 1 {
 		t.Errorf("%d logins", n)
 	}
 	w.EndSessions()
-	w.want("after the node's token was rejected", request(issue()), 200)
+	w.wantStatus("after the node's token was rejected", request(issue()), 200)
 	w.clock.advance(time.Hour - 10*time.Second)
-	w.want("before the node's token ends", request(issue()), 200)
+	w.wantStatus("before the node's token ends", request(issue()), 200)
 	if n := logins(); n != 3 {
 		t.Errorf("%d logins, want 3", n)
 	}
-	// Keystone takes no token at all: one more login, then a pause.
+	// Keystone rejects every token: expect one more login, then a backoff.
 	w.Before(func(rw http.ResponseWriter, r *http.Request) bool {
 		if r.Method == http.MethodGet {
 			rw.WriteHeader(http.StatusUnauthorized)
@@ -414,165 +414,164 @@ func TestOwnToken(t *testing.T) {
 		return false
 	})
 	for range 5 {
-		w.want("while every token is rejected", request(issue()), 503)
+		w.wantStatus("while every token is rejected", request(issue()), 503)
 	}
 	if n := logins(); n != 4 {
 		t.Errorf("%d logins, want 4", n)
 	}
-	w.clock.advance(pauseLeast)
+	w.clock.advance(minLoginBackoff)
 	for range 5 {
-		w.want("after the pause", request(issue()), 503)
+		w.wantStatus("after the pause", request(issue()), 503)
 	}
 	if n := logins(); n != 5 {
 		t.Errorf("%d logins, want 5", n)
 	}
-	w.clock.advance(pauseLeast)
-	w.want("the pause has doubled", request(issue()), 503)
+	w.clock.advance(minLoginBackoff)
+	w.wantStatus("the pause has doubled", request(issue()), 503)
 	if n := logins(); n != 5 {
 		t.Errorf("%d logins, want 5", n)
 	}
 	w.Before(nil)
-	w.clock.advance(pauseLeast)
-	w.want("once it is over", request(issue()), 200)
+	w.clock.advance(minLoginBackoff)
+	w.wantStatus("once it is over", request(issue()), 200)
 }
 
 func TestWrongPassword(t *testing.T) {
-	w := newWorld(t, func(c *Config) { c.Password = "wr0ng-one" })
-	w.want("any token", request(w.Issue(authtest.Grant{User: "u"})), 503)
+	w := newFixture(t, func(c *Config) { c.Password = "wr0ng-one" })
+	w.wantStatus("any token", request(w.Issue(authtest.Grant{User: "u"})), 503)
 	if text := w.log.String(); !strings.Contains(text, "log in") || strings.Contains(text, "wr0ng-one") {
 		t.Errorf("logged %s", text)
 	}
 }
 
-// Credentials go to Keystone, not where somebody in its place sends them.
+// Credentials are never sent to the target of a redirect.
 func TestRedirectsAreNotFollowed(t *testing.T) {
 	var got atomic.Int64
-	thief := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { got.Add(1) }))
-	defer thief.Close()
+	redirectTarget := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { got.Add(1) }))
+	defer redirectTarget.Close()
 	for _, method := range []string{"POST", "GET"} {
-		w := newWorld(t, nil)
+		w := newFixture(t, nil)
 		w.Before(func(rw http.ResponseWriter, r *http.Request) bool {
 			if r.Method == method {
-				http.Redirect(rw, r, thief.URL, http.StatusTemporaryRedirect)
+				http.Redirect(rw, r, redirectTarget.URL, http.StatusTemporaryRedirect)
 			}
 			return r.Method == method
 		})
-		w.want("redirected "+method, request(w.Issue(authtest.Grant{User: "u"})), 503)
+		w.wantStatus("redirected "+method, request(w.Issue(authtest.Grant{User: "u"})), 503)
 	}
 	if got.Load() != 0 {
 		t.Error("a redirect was followed")
 	}
 }
 
-// A flood of tokens that are none takes a bounded place, and leaves those that
-// are known alone.
+// A flood of invalid tokens does not fill the cache or evict valid tokens.
 func TestManyBadTokens(t *testing.T) {
-	w := newWorld(t, nil)
+	w := newFixture(t, nil)
 	good := w.Issue(authtest.Grant{User: "u", Project: "p"})
-	w.want("good", request(good), 200)
+	w.wantStatus("good", request(good), 200)
 	before := w.validations()
 	for i := range 200 {
-		w.want("bad", request(fmt.Sprintf("bad-%d", i)), 401)
+		w.wantStatus("bad", request(fmt.Sprintf("bad-%d", i)), 401)
 	}
-	if w.valid.Len() != 1 {
-		t.Errorf("%d good tokens are kept", w.valid.Len())
+	if w.cache.Len() != 1 {
+		t.Errorf("%d good tokens are kept", w.cache.Len())
 	}
-	w.want("good, afterwards", request(good), 200)
+	w.wantStatus("good, afterwards", request(good), 200)
 	if n := w.validations() - before; n != 200 {
 		t.Errorf("asked %d times about 200 tokens", n)
 	}
 }
 
-// While Keystone hangs, one question is asked about each token, a bounded number
-// at once, and callers leave when their time is over.
+// While Keystone hangs, there is one request per token, concurrency is limited, and callers return when
+// their contexts expire.
 func TestSlowKeystone(t *testing.T) {
-	w := newWorld(t, nil)
-	var inside, most atomic.Int64
-	w.want("log in", request(w.Issue(authtest.Grant{User: "u"})), 200)
-	hold := make(chan struct{})
+	w := newFixture(t, nil)
+	var active, peak atomic.Int64
+	w.wantStatus("log in", request(w.Issue(authtest.Grant{User: "u"})), 200)
+	release := make(chan struct{})
 	w.Before(func(http.ResponseWriter, *http.Request) bool {
-		n := inside.Add(1)
-		for old := most.Load(); n > old && !most.CompareAndSwap(old, n); old = most.Load() {
+		n := active.Add(1)
+		for old := peak.Load(); n > old && !peak.CompareAndSwap(old, n); old = peak.Load() {
 			continue
 		}
-		<-hold
-		inside.Add(-1)
+		<-release
+		active.Add(-1)
 		return false
 	})
 	before := w.validations()
 	var same, others sync.WaitGroup
 	one := w.Issue(authtest.Grant{User: "u"})
 	for range 50 {
-		same.Go(func() { w.want("the same token", request(one), 200) })
+		same.Go(func() { w.wantStatus("the same token", request(one), 200) })
 	}
-	for range 3 * flightsMax {
+	for range 3 * maxConcurrentValidations {
 		token := w.Issue(authtest.Grant{User: "u"})
-		others.Go(func() { w.want("a token of many", request(token), 200) })
+		others.Go(func() { w.wantStatus("a token of many", request(token), 200) })
 	}
 	deadline := time.Now().Add(20 * time.Second)
-	for inside.Load() < flightsMax && time.Now().Before(deadline) {
+	for active.Load() < maxConcurrentValidations && time.Now().Before(deadline) {
 		time.Sleep(time.Millisecond)
 	}
 	ctx, cancel := context.WithTimeout(t.Context(), time.Millisecond)
 	defer cancel()
-	w.want("who has no time", request(w.Issue(authtest.Grant{User: "u"})).WithContext(ctx), 503)
-	for range waitMax {
+	w.wantStatus("who has no time", request(w.Issue(authtest.Grant{User: "u"})).WithContext(ctx), 503)
+	for range maxWaiting {
 		w.waiting.Add(1)
 	}
-	w.want("who comes when the queue is full", request(w.Issue(authtest.Grant{User: "u"})), 503)
-	w.waiting.Add(-waitMax)
-	close(hold)
+	w.wantStatus("who comes when the queue is full", request(w.Issue(authtest.Grant{User: "u"})), 503)
+	w.waiting.Add(-maxWaiting)
+	close(release)
 	same.Wait()
 	others.Wait()
-	if n := most.Load(); n > flightsMax {
+	if n := peak.Load(); n > maxConcurrentValidations {
 		t.Errorf("%d questions at once", n)
 	}
-	if n := w.validations() - before; n > 3*flightsMax+2 {
-		t.Errorf("%d questions about %d tokens", n, 3*flightsMax+2)
+	if n := w.validations() - before; n > 3*maxConcurrentValidations+2 {
+		t.Errorf("%d questions about %d tokens", n, 3*maxConcurrentValidations+2)
 	}
 }
 
-// Too many vain attempts of an address end in 429; tokens that are known go on.
+// Too many failed attempts from one address get 429, but cached tokens keep working.
 func TestAttempts(t *testing.T) {
-	w := newWorld(t, nil)
+	w := newFixture(t, nil)
 	w.attempts = auth.NewAttempts(0.001, 5)
 	good := w.Issue(authtest.Grant{User: "u"})
-	w.want("good", request(good), 200)
+	w.wantStatus("good", request(good), 200)
 	for i := range 5 {
-		w.want("bad", request(fmt.Sprintf("bad-%d", i)), 401)
+		w.wantStatus("bad", request(fmt.Sprintf("bad-%d", i)), 401)
 	}
-	w.want("one too many", request("bad-6"), 429)
-	w.want("good, from the same address", request(good), 200)
+	w.wantStatus("one too many", request("bad-6"), 429)
+	w.wantStatus("good, from the same address", request(good), 200)
 	w.clock.advance(time.Duration(w.config.TokenCacheTime+1) * time.Second)
-	w.want("good, once it has to be asked about again", request(good), 200)
+	w.wantStatus("good, once it has to be asked about again", request(good), 200)
 	w.Revoke(good)
 	w.clock.advance(time.Duration(w.config.TokenCacheTime+1) * time.Second)
-	w.want("revoked, from the same address", request(good), 401)
-	w.want("and again", request(good), 401)
+	w.wantStatus("revoked, from the same address", request(good), 401)
+	w.wantStatus("and again", request(good), 401)
 	elsewhere := request(w.Issue(authtest.Grant{User: "v"}))
 	elsewhere.RemoteAddr = "192.0.2.77:1"
-	w.want("from elsewhere", elsewhere, 200)
+	w.wantStatus("from elsewhere", elsewhere, 200)
 }
 
-func TestOddAnswers(t *testing.T) {
+func TestMalformedResponses(t *testing.T) {
 	for name, body := range map[string]string{
 		"no JSON": "<html>", "nothing": "{}", "no user": `{"token": {"expires_at": "2100-01-01T00:00:00Z"}}`,
-		"no end": `{"token": {"user": {"id": "u"}}}`, "giant": `{"x": "` + strings.Repeat("x", answerBytesMax) + `"}`,
+		"no end": `{"token": {"user": {"id": "u"}}}`, "giant": `{"x": "` + strings.Repeat("x", maxResponseBytes) + `"}`,
 	} {
-		w := newWorld(t, nil)
+		w := newFixture(t, nil)
 		w.Before(func(rw http.ResponseWriter, r *http.Request) bool {
 			if r.Method == http.MethodGet {
 				_, _ = rw.Write([]byte(body))
 			}
 			return r.Method == http.MethodGet
 		})
-		w.want(name, request(w.Issue(authtest.Grant{User: "u"})), 503)
+		w.wantStatus(name, request(w.Issue(authtest.Grant{User: "u"})), 503)
 	}
 }
 
-// Nothing that is worth stealing reaches the log or an error's text.
-func TestSecretsStayHere(t *testing.T) {
-	w := newWorld(t, nil)
+// Neither passwords nor tokens appear in the log or in errors.
+func TestSecretsAreNotLogged(t *testing.T) {
+	w := newFixture(t, nil)
 	token := w.Issue(authtest.Grant{User: "u"})
 	texts := func() string {
 		s := w.log.String()

@@ -21,44 +21,44 @@ import (
 )
 
 const (
-	answerBytesMax = 1 << 20
-	// connectionsMax bounds the connections to Keystone.
-	connectionsMax = 32
-	// renewBefore is how long before its end the node's own token is renewed.
+	maxResponseBytes = 1 << 20
+	// maxConnections limits the connections to Keystone.
+	maxConnections = 32
+	// renewBefore is how long before its expiry the node's own token is renewed.
 	renewBefore = 30 * time.Second
-	// The pause after a login that Keystone refused: it doubles from least to most.
-	pauseLeast = time.Second
-	pauseMost  = 30 * time.Second
-	// tries is how often a request is made while Keystone can't be reached, as
-	// keystonemiddleware does, and tryAgain the pause after the first. It doubles.
-	tries    = 3
-	tryAgain = 250 * time.Millisecond
+	// After Keystone rejects a login, the delay before the next one doubles between these limits.
+	minLoginBackoff = time.Second
+	maxLoginBackoff = 30 * time.Second
+	// A request to an unreachable Keystone is made up to maxAttempts times, as in keystonemiddleware.
+	// The delay between attempts starts at retryDelay and doubles.
+	maxAttempts = 3
+	retryDelay  = 250 * time.Millisecond
 )
 
-// errInvalid: Keystone does not know the token, or it has expired.
+// errInvalid means that the token is unknown to Keystone or has expired.
 var errInvalid = errors.New("keystone does not know the token")
 
-// errRefused: Keystone does not let this node log in.
-var errRefused = errors.New("it refused")
+// errLoginRejected means that Keystone rejected this node's login.
+var errLoginRejected = errors.New("it refused")
 
-// service is Keystone as a client of it sees it. Safe for concurrent use. Errors
-// other than errInvalid say that Keystone can't tell; their text is for the log,
-// and holds neither tokens nor passwords.
+// service is a Keystone API client. It is safe for concurrent use. Errors other than errInvalid mean
+// that the token's validity is unknown; they are meant for the log, and contain neither tokens nor
+// passwords.
 type service struct {
-	http  *http.Client
-	url   string // ends with /v3
-	login []byte // the body of the request for the node's own token
-	now   func() time.Time
-	// wait returns early, with an error, when the context ends.
+	http      *http.Client
+	url       string // ends with /v3
+	loginJSON []byte // request body for the node's login
+	now       func() time.Time
+	// wait sleeps, but returns an error early if the context ends.
 	wait func(context.Context, time.Duration) error
 
-	flights singleflight.Group
+	inFlight singleflight.Group
 
-	mu       sync.Mutex
-	own      string
-	expires  time.Time
-	failures int
-	again    time.Time // no login before
+	mu        sync.Mutex
+	nodeToken string
+	expires   time.Time
+	failures  int
+	nextLogin time.Time // earliest time of the next login
 }
 
 func newService(c Config, now func() time.Time) (*service, error) {
@@ -98,21 +98,21 @@ func newService(c Config, now func() time.Time) (*service, error) {
 	}
 	dialer := &net.Dialer{Timeout: seconds(c.HTTPConnectTimeout)}
 	return &service{
-		url: c.AuthURL, login: login, now: now, wait: wait,
+		url: c.AuthURL, loginJSON: login, now: now, wait: wait,
 		http: &http.Client{
 			Timeout: seconds(c.Timeout),
 			Transport: &http.Transport{
 				Proxy: http.ProxyFromEnvironment, DialContext: dialer.DialContext, TLSClientConfig: config,
-				TLSHandshakeTimeout: seconds(c.HTTPConnectTimeout), MaxConnsPerHost: connectionsMax,
-				MaxIdleConnsPerHost: connectionsMax, IdleConnTimeout: 90 * time.Second, ForceAttemptHTTP2: true,
+				TLSHandshakeTimeout: seconds(c.HTTPConnectTimeout), MaxConnsPerHost: maxConnections,
+				MaxIdleConnsPerHost: maxConnections, IdleConnTimeout: 90 * time.Second, ForceAttemptHTTP2: true,
 			},
-			// Credentials go nowhere else.
+			// Do not follow redirects, which would send credentials to another server.
 			CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 		},
 	}, nil
 }
 
-// loginBody is what Keystone is asked for the node's own token.
+// loginBody returns the body of the node's login request.
 func loginBody(c Config) any {
 	type object map[string]any
 	domain := func(id, name string) object {
@@ -145,18 +145,18 @@ func loginBody(c Config) any {
 		scope = object{"project": object{"name": c.ProjectName, "domain": domain(c.ProjectDomainID, c.ProjectDomainName)}}
 	}
 	return object{"auth": object{
-		"identity": object{"methods": []string{byPassword}, byPassword: object{"user": user}}, "scope": scope,
+		"identity": object{"methods": []string{passwordAuth}, passwordAuth: object{"user": user}}, "scope": scope,
 	}}
 }
 
-// validate asks Keystone about a token.
+// validate sends a token to Keystone for validation, logging in first if necessary.
 func (s *service) validate(ctx context.Context, subject string, allowExpired bool) (*token, error) {
 	for {
-		own, fresh, err := s.ownToken(ctx)
+		nodeToken, fresh, err := s.currentToken(ctx)
 		if err != nil {
 			return nil, err
 		}
-		status, body, err := s.ask(ctx, own, subject, allowExpired)
+		status, body, err := s.getToken(ctx, nodeToken, subject, allowExpired)
 		switch {
 		case err != nil:
 			return nil, err
@@ -165,15 +165,15 @@ func (s *service) validate(ctx context.Context, subject string, allowExpired boo
 			if err != nil {
 				return nil, fmt.Errorf("keystone's answer about a token: %w", err)
 			}
-			s.accepted(own)
+			s.onTokenAccepted(nodeToken)
 			return t, nil
 		case status == http.StatusNotFound:
-			s.accepted(own)
+			s.onTokenAccepted(nodeToken)
 			return nil, errInvalid
 		case status == http.StatusUnauthorized && !fresh:
-			s.forget(own) // it may have ended early
+			s.dropToken(nodeToken) // the node's token may have been revoked
 		case status == http.StatusUnauthorized:
-			s.rejected(own)
+			s.onTokenRejected(nodeToken)
 			return nil, errors.New("keystone rejects the token that it has just given to this node")
 		case status == http.StatusForbidden:
 			return nil, errors.New("keystone does not allow this node to look into tokens (403): its user needs the role service or admin")
@@ -183,7 +183,7 @@ func (s *service) validate(ctx context.Context, subject string, allowExpired boo
 	}
 }
 
-func (s *service) ask(ctx context.Context, own, subject string, allowExpired bool) (int, []byte, error) {
+func (s *service) getToken(ctx context.Context, nodeToken, subject string, allowExpired bool) (int, []byte, error) {
 	url := s.url + "/auth/tokens?nocatalog"
 	if allowExpired {
 		url += "&allow_expired=1"
@@ -192,58 +192,58 @@ func (s *service) ask(ctx context.Context, own, subject string, allowExpired boo
 	if err != nil {
 		return 0, nil, err
 	}
-	r.Header.Set("X-Auth-Token", own)
+	r.Header.Set("X-Auth-Token", nodeToken)
 	r.Header.Set("X-Subject-Token", subject)
 	r.Header.Set("Openstack-Identity-Access-Rules", "1")
-	said, err := s.send(r)
-	return said.status, said.body, err
+	resp, err := s.send(r)
+	return resp.status, resp.body, err
 }
 
-// said is an answer that was read whole.
-type said struct {
+// response is an HTTP response whose body has been read.
+type response struct {
 	status int
 	header http.Header
 	body   []byte
 }
 
-// send makes a request, and again where a connection fails or whatever stands before
-// Keystone can't reach it: a restart takes no longer than that.
-func (s *service) send(r *http.Request) (answer said, err error) {
-	for try := range tries {
-		if try > 0 {
-			if s.wait(r.Context(), tryAgain<<(try-1)) != nil {
-				return answer, err
+// send sends r, retrying on connection errors and gateway errors (502 to 504), so that a brief Keystone
+// restart goes unnoticed.
+func (s *service) send(r *http.Request) (resp response, err error) {
+	for attempt := range maxAttempts {
+		if attempt > 0 {
+			if s.wait(r.Context(), retryDelay<<(attempt-1)) != nil {
+				return resp, err
 			}
 			if r = r.Clone(r.Context()); r.GetBody != nil {
 				if r.Body, err = r.GetBody(); err != nil {
-					return said{}, err
+					return response{}, err
 				}
 			}
 		}
-		answer, err = s.once(r)
-		var slow net.Error
+		resp, err = s.sendOnce(r)
+		var netErr net.Error
 		switch {
-		case errors.As(err, &slow) && slow.Timeout(): // another try has no time left
-			return said{}, err
+		case errors.As(err, &netErr) && netErr.Timeout(): // no time is left for another attempt
+			return response{}, err
 		case err != nil:
-		case answer.status < http.StatusBadGateway || answer.status > http.StatusGatewayTimeout:
-			return answer, nil
+		case resp.status < http.StatusBadGateway || resp.status > http.StatusGatewayTimeout:
+			return resp, nil
 		}
 	}
-	return answer, err
+	return resp, err
 }
 
-func (s *service) once(r *http.Request) (said, error) {
-	answer, err := s.http.Do(r)
+func (s *service) sendOnce(r *http.Request) (response, error) {
+	resp, err := s.http.Do(r)
 	if err != nil {
-		return said{}, err
+		return response{}, err
 	}
-	defer answer.Body.Close() //nolint:errcheck // all that is wanted of it was read
-	body, err := io.ReadAll(io.LimitReader(answer.Body, answerBytesMax+1))
-	if err == nil && len(body) > answerBytesMax {
-		err = fmt.Errorf("keystone's answer is larger than %d bytes", answerBytesMax)
+	defer resp.Body.Close() //nolint:errcheck // read-only
+	body, err := io.ReadAll(io.LimitReader(resp.Body, maxResponseBytes+1))
+	if err == nil && len(body) > maxResponseBytes {
+		err = fmt.Errorf("keystone's answer is larger than %d bytes", maxResponseBytes)
 	}
-	return said{answer.StatusCode, answer.Header, body}, err
+	return response{resp.StatusCode, resp.Header, body}, err
 }
 
 func wait(ctx context.Context, d time.Duration) error {
@@ -257,105 +257,105 @@ func wait(ctx context.Context, d time.Duration) error {
 	}
 }
 
-// ownToken is a token of the node's, which it logs in for where it has none:
-// then it is fresh.
-func (s *service) ownToken(ctx context.Context) (own string, fresh bool, err error) {
+// currentToken returns the node's own token, logging in if it has none or it is about to expire. fresh
+// reports whether it logged in.
+func (s *service) currentToken(ctx context.Context) (nodeToken string, fresh bool, err error) {
 	s.mu.Lock()
-	own, now := s.own, s.now()
-	lasts := own != "" && now.Before(s.expires.Add(-renewBefore))
-	usable := own != "" && now.Before(s.expires)
-	waits := now.Before(s.again)
+	nodeToken, now := s.nodeToken, s.now()
+	longLived := nodeToken != "" && now.Before(s.expires.Add(-renewBefore))
+	usable := nodeToken != "" && now.Before(s.expires)
+	backingOff := now.Before(s.nextLogin)
 	s.mu.Unlock()
 	switch {
-	case lasts, usable && waits:
-		return own, false, nil
-	case waits:
+	case longLived, usable && backingOff:
+		return nodeToken, false, nil
+	case backingOff:
 		return "", false, errors.New("this node could not log in at Keystone, and waits before it tries again")
 	}
-	done := s.flights.DoChan("", func() (any, error) { return s.logIn() })
+	done := s.inFlight.DoChan("", func() (any, error) { return s.logIn() })
 	select {
 	case <-ctx.Done():
 		return "", false, ctx.Err()
-	case got := <-done:
-		if got.Err != nil {
-			return "", false, got.Err
+	case res := <-done:
+		if res.Err != nil {
+			return "", false, res.Err
 		}
-		return got.Val.(string), true, nil //nolint:errcheck,forcetypeassert // logIn returns nothing else
+		return res.Val.(string), true, nil //nolint:errcheck,forcetypeassert // always a string
 	}
 }
 
-// logIn gets a token of the node's. Its time is bounded by the HTTP client's.
+// logIn obtains and stores a new token for the node. The HTTP client's timeout limits its duration.
 func (s *service) logIn() (string, error) {
-	own, expires, err := s.requestToken()
+	nodeToken, expires, err := s.requestToken()
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if err != nil {
-		if errors.Is(err, errRefused) { // else it works as soon as Keystone is back
-			s.pause()
+		if errors.Is(err, errLoginRejected) { // after other errors, retry as soon as Keystone is back
+			s.backOff()
 		}
 		return "", fmt.Errorf("this node can't log in at Keystone: %w", err)
 	}
-	s.own, s.expires = own, expires
-	return own, nil
+	s.nodeToken, s.expires = nodeToken, expires
+	return nodeToken, nil
 }
 
 func (s *service) requestToken() (string, time.Time, error) {
-	// The answer serves everybody who waits, so that it is no one's to give up.
-	r, err := http.NewRequestWithContext(context.Background(), http.MethodPost, s.url+"/auth/tokens?nocatalog", bytes.NewReader(s.login))
+	// Several callers share this login, so none of their contexts may cancel it.
+	r, err := http.NewRequestWithContext(context.Background(), http.MethodPost, s.url+"/auth/tokens?nocatalog", bytes.NewReader(s.loginJSON))
 	if err != nil {
 		return "", time.Time{}, err
 	}
 	r.Header.Set("Content-Type", "application/json")
-	answer, err := s.send(r)
+	resp, err := s.send(r)
 	switch {
 	case err != nil:
 		return "", time.Time{}, err
-	case answer.status >= http.StatusInternalServerError:
-		return "", time.Time{}, fmt.Errorf("it answered %d", answer.status)
-	case answer.status != http.StatusCreated:
-		return "", time.Time{}, fmt.Errorf("%w with %d", errRefused, answer.status)
+	case resp.status >= http.StatusInternalServerError:
+		return "", time.Time{}, fmt.Errorf("it answered %d", resp.status)
+	case resp.status != http.StatusCreated:
+		return "", time.Time{}, fmt.Errorf("%w with %d", errLoginRejected, resp.status)
 	}
-	own := answer.header.Get("X-Subject-Token")
-	t, err := decodeToken(answer.body)
+	nodeToken := resp.header.Get("X-Subject-Token")
+	t, err := decodeToken(resp.body)
 	switch {
 	case err != nil:
 		return "", time.Time{}, err
-	case own == "":
+	case nodeToken == "":
 		return "", time.Time{}, errors.New("it gave no token")
 	}
-	return own, t.expires, nil
+	return nodeToken, t.expires, nil
 }
 
-// pause puts the next login off. The caller holds the lock.
-func (s *service) pause() {
-	s.again = s.now().Add(min(pauseLeast<<min(s.failures, 16), pauseMost))
+// backOff delays the next login. The caller must hold s.mu.
+func (s *service) backOff() {
+	s.nextLogin = s.now().Add(min(minLoginBackoff<<min(s.failures, 16), maxLoginBackoff))
 	s.failures++
 }
 
-// forget drops the node's own token, unless it is another one by now.
-func (s *service) forget(own string) {
+// dropToken discards the node's token, unless it has already been replaced.
+func (s *service) dropToken(nodeToken string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.own == own {
-		s.own = ""
+	if s.nodeToken == nodeToken {
+		s.nodeToken = ""
 	}
 }
 
-// rejected is forget for a token that is new.
-func (s *service) rejected(own string) {
+// onTokenRejected discards a newly issued token that Keystone rejected, and delays the next login.
+func (s *service) onTokenRejected(nodeToken string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.own == own {
-		s.own = ""
-		s.pause()
+	if s.nodeToken == nodeToken {
+		s.nodeToken = ""
+		s.backOff()
 	}
 }
 
-// accepted notes that Keystone takes the node's own token.
-func (s *service) accepted(own string) {
+// onTokenAccepted resets the login backoff after Keystone has accepted the node's token.
+func (s *service) onTokenAccepted(nodeToken string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.own == own {
+	if s.nodeToken == nodeToken {
 		s.failures = 0
 	}
 }

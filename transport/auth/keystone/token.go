@@ -10,24 +10,24 @@ import (
 	"github.com/treenode/treenode/transport/auth"
 )
 
-// token is what Keystone says of a token. It is immutable.
+// token is the result of validating a token with Keystone. It is immutable.
 type token struct {
 	identity auth.Identity
 	expires  time.Time
-	// restricted: only what rules allow.
+	// restricted is true if the token is valid only for requests that match rules.
 	restricted bool
 	rules      []accessRule
 }
 
-// answered is the part of Keystone's answer that is looked at.
-type answered struct {
+// tokenResponse is the part of Keystone's token response that this package uses.
+type tokenResponse struct {
 	Token *struct {
 		Expires string          `json:"expires_at"`
-		User    *of             `json:"user"`
-		Project *of             `json:"project"`
-		Domain  *of             `json:"domain"`
+		User    *entityRef      `json:"user"`
+		Project *entityRef      `json:"project"`
+		Domain  *entityRef      `json:"domain"`
 		System  map[string]bool `json:"system"`
-		// AdminProject is missing where Keystone has no such project.
+		// AdminProject is absent if Keystone has no admin project configured.
 		AdminProject *bool `json:"is_admin_project"`
 		Roles        []struct {
 			Name string `json:"name"`
@@ -42,59 +42,59 @@ type answered struct {
 	} `json:"token"`
 }
 
-type of struct {
-	ID     string `json:"id"`
-	Domain *of    `json:"domain"`
+type entityRef struct {
+	ID     string     `json:"id"`
+	Domain *entityRef `json:"domain"`
 }
 
-func (o *of) id() string {
+func (o *entityRef) id() string {
 	if o == nil {
 		return ""
 	}
 	return o.ID
 }
 
-func (o *of) domain() string {
+func (o *entityRef) domain() string {
 	if o == nil {
 		return ""
 	}
 	return o.Domain.id()
 }
 
-// decodeToken reads Keystone's answer about a token.
+// decodeToken parses the body of a Keystone token response.
 func decodeToken(body []byte) (*token, error) {
-	var a answered
-	if err := json.Unmarshal(body, &a); err != nil {
+	var resp tokenResponse
+	if err := json.Unmarshal(body, &resp); err != nil {
 		return nil, errors.New("it is not the JSON expected")
 	}
-	if a.Token == nil || a.Token.User.id() == "" {
+	if resp.Token == nil || resp.Token.User.id() == "" {
 		return nil, errors.New("it names no user")
 	}
-	expires, err := time.Parse(time.RFC3339, a.Token.Expires)
+	expires, err := time.Parse(time.RFC3339, resp.Token.Expires)
 	if err != nil {
 		return nil, errors.New("it does not say when the token expires")
 	}
 	t := &token{expires: expires, identity: auth.Identity{
-		User: a.Token.User.id(), Project: a.Token.Project.id(),
-		Domain: a.Token.Domain.id(), System: a.Token.System["all"], Method: "keystone", Expires: expires,
+		User: resp.Token.User.id(), Project: resp.Token.Project.id(),
+		Domain: resp.Token.Domain.id(), System: resp.Token.System["all"], Method: "keystone", Expires: expires,
 	}}
-	t.identity = t.identity.With(auth.UserDomain, a.Token.User.domain()).With(auth.ProjectDomain, a.Token.Project.domain())
-	if is := a.Token.AdminProject; is != nil && !*is {
+	t.identity = t.identity.With(auth.UserDomain, resp.Token.User.domain()).With(auth.ProjectDomain, resp.Token.Project.domain())
+	if isAdmin := resp.Token.AdminProject; isAdmin != nil && !*isAdmin {
 		t.identity = t.identity.With(auth.AdminProject, "False")
 	}
-	for _, r := range a.Token.Roles {
+	for _, r := range resp.Token.Roles {
 		t.identity.Roles = append(t.identity.Roles, r.Name)
 	}
-	credential := a.Token.ApplicationCredential
+	credential := resp.Token.ApplicationCredential
 	if credential == nil || credential.AccessRules == nil {
 		return t, nil
 	}
 	t.restricted = true
-	if len(*credential.AccessRules) > accessRulesMax {
+	if len(*credential.AccessRules) > maxAccessRules {
 		return nil, errors.New("it has too many access rules")
 	}
 	for _, r := range *credential.AccessRules {
-		if len(r.Path) > accessPathBytesMax {
+		if len(r.Path) > maxAccessPathBytes {
 			return nil, errors.New("an access rule's path is too long")
 		}
 		path, err := pathPattern(r.Path)
@@ -106,7 +106,7 @@ func decodeToken(body []byte) (*token, error) {
 	return t, nil
 }
 
-func (t *token) hasOneOf(roles []string) bool {
+func (t *token) hasAnyRole(roles []string) bool {
 	return slices.ContainsFunc(roles, func(role string) bool { return slices.Contains(t.identity.Roles, role) })
 }
 

@@ -35,9 +35,9 @@ func FuzzDecodeToken(f *testing.F) {
 		"system": {"all": true}, "application_credential": {"access_rules": [{"service": "placement", "method": "GET", "path": "/a/**/{b}"}]}}}`))
 	f.Add([]byte(`{"token": {"user": null, "domain": {"domain": {"domain": null}}}}`))
 	f.Fuzz(func(t *testing.T, body []byte) {
-		given, err := decodeToken(body)
-		if err == nil && (given.identity.User == "") {
-			t.Errorf("%q gives %+v", body, given)
+		tok, err := decodeToken(body)
+		if err == nil && (tok.identity.User == "") {
+			t.Errorf("%q gives %+v", body, tok)
 		}
 	})
 }
@@ -49,7 +49,7 @@ func FuzzPathPattern(f *testing.F) {
 		if err != nil {
 			return
 		}
-		// A pattern without wildcards allows itself only.
+		// A pattern without wildcards matches only itself.
 		if !regexp.MustCompile(`[*{]`).MatchString(pattern) && re.MatchString(path) != (pattern == path) {
 			t.Errorf("%q with %q", path, pattern)
 		}

@@ -1,11 +1,10 @@
-// Package statictoken proves identities by tokens of a file: for deployments
-// without Keystone, and for programs that watch a node.
+// Package statictoken authenticates requests with tokens listed in a file. It serves deployments
+// without Keystone, and monitoring tools.
 //
-// Guarantees: the file holds hashes of tokens (argon2id), never tokens, and only
-// its owner may use it. A token is tn_ID_SECRET; the id, which is no secret, finds
-// the entry, so that a token costs one hash, and none while it is among those
-// that were verified, which are remembered as digests under a key of this process.
-// How many hashes are made at once is bounded, as is what waits for them. Changes
-// of the file count within a second; a file that can't be read any more leaves
-// the entries as they were, and the log says so.
+// Guarantees: the file holds only argon2id hashes of the tokens, and must be accessible only to its
+// owner. A token has the form tn_ID_SECRET. The ID is public and selects the entry, so verifying a
+// token costs one hash. Verified tokens are cached as digests under a per-process key. Both the number
+// of concurrent hashes and the queue for them are limited. Changes to the file take effect within a
+// second; if it becomes unreadable or invalid, the previous entries stay in effect and an error is
+// logged.
 package statictoken

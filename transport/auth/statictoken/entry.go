@@ -10,23 +10,22 @@ import (
 	"github.com/treenode/treenode/transport/auth"
 )
 
-// Entry is one token of a file.
+// Entry is one record of a token file.
 type Entry struct {
 	ID      string   `yaml:"id"`
 	Hash    string   `yaml:"hash"`
 	User    string   `yaml:"user"`
 	Project string   `yaml:"project,omitempty"`
 	Roles   []string `yaml:"roles"`
-	// System is for roles in the scope of the whole deployment; there is no project
-	// then.
+	// System makes the roles system-scoped. Project must then be empty.
 	System  bool       `yaml:"system,omitempty"`
 	Expires *time.Time `yaml:"expires,omitempty"`
 }
 
-// entry is an Entry that was checked.
+// entry is a validated Entry.
 type entry struct {
 	identity auth.Identity
-	hash     hashed
+	hash     argon2Hash
 	expires  time.Time // zero for never
 }
 
@@ -35,37 +34,36 @@ const (
 	idSize = 12
 )
 
-// New makes a token and the entry of it, which the caller completes with who it
-// stands for.
+// New generates a token and its entry. The caller must fill in the user, scope and roles.
 func New() (token string, e Entry) {
 	id := strings.ToLower(rand.Text())[:idSize]
 	token = prefix + id + "_" + strings.ToLower(rand.Text())
 	return token, Entry{ID: id, Hash: hash(token)}
 }
 
-// Of makes the entry of a token that is there already.
+// Of returns an entry for an existing token.
 func Of(token string) (Entry, error) {
-	id, ok := idOf(token)
+	id, ok := parseID(token)
 	if !ok {
 		return Entry{}, errors.New("a token is tn_ID_SECRET, with a secret of 20 characters at least")
 	}
 	return Entry{ID: id, Hash: hash(token)}, nil
 }
 
-// idOf is the id in a token.
-func idOf(token string) (string, bool) {
+// parseID returns the ID part of token, and whether the token is well-formed.
+func parseID(token string) (string, bool) {
 	rest, ok := strings.CutPrefix(token, prefix)
 	id, secret, cut := strings.Cut(rest, "_")
 	return id, ok && cut && id != "" && len(secret) >= 20 && auth.Plausible(token)
 }
 
-// Check refuses an entry that would not do, naming its field.
+// Check validates the entry. The error names the invalid field.
 func (e Entry) Check() error {
-	_, err := e.checked()
+	_, err := e.validate()
 	return err
 }
 
-func (e Entry) checked() (*entry, error) {
+func (e Entry) validate() (*entry, error) {
 	switch {
 	case e.ID == "" || strings.ContainsAny(e.ID, "_ "):
 		return nil, errors.New("id: it is needed, without blanks and underscores")
@@ -80,11 +78,11 @@ func (e Entry) checked() (*entry, error) {
 	if err != nil {
 		return nil, fmt.Errorf("hash: %w", err)
 	}
-	checked := &entry{hash: h, identity: auth.Identity{
+	validated := &entry{hash: h, identity: auth.Identity{
 		User: e.User, Project: e.Project, Roles: e.Roles, System: e.System, Method: "token",
 	}}
 	if e.Expires != nil {
-		checked.expires = *e.Expires
+		validated.expires = *e.Expires
 	}
-	return checked, nil
+	return validated, nil
 }

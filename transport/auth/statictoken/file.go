@@ -5,19 +5,19 @@ import (
 )
 
 const (
-	// entriesMax bounds a file.
-	entriesMax   = 10_000
-	fileBytesMax = 8 << 20
+	// maxEntries limits the number of tokens in a file.
+	maxEntries   = 10_000
+	maxFileBytes = 8 << 20
 )
 
-// Check refuses a text that would not do as a file of tokens, as Open would. The name
-// is the file's. The error quotes nothing that could be a token.
+// Check validates the content of a token file as Open would. The name is used in errors, which never
+// quote anything that could be a token.
 func Check(name string, text []byte) error {
 	_, err := parse(name, text)
 	return err
 }
 
-// parse reads a file: a list of entries.
+// parse parses a token file, a YAML list, and returns its entries by ID.
 func parse(path string, text []byte) (map[string]*entry, error) {
 	doc, err := document.Read(path, text, document.Private())
 	if err != nil {
@@ -27,23 +27,23 @@ func parse(path string, text []byte) (map[string]*entry, error) {
 	if err := doc.Into(&list); err != nil {
 		return nil, err
 	}
-	if len(list) > entriesMax {
-		return nil, doc.Refuse("it has %d entries, over %d", len(list), entriesMax)
+	if len(list) > maxEntries {
+		return nil, doc.Refuse("it has %d entries, over %d", len(list), maxEntries)
 	}
-	all := make(map[string]*entry, len(list))
-	for _, one := range list {
+	entries := make(map[string]*entry, len(list))
+	for _, item := range list {
 		var e Entry
-		if err := one.Into(&e); err != nil {
+		if err := item.Into(&e); err != nil {
 			return nil, err
 		}
-		checked, err := e.checked()
+		validated, err := e.validate()
 		if err != nil {
-			return nil, one.Refuse("%w", err)
+			return nil, item.Refuse("%w", err)
 		}
-		if all[e.ID] != nil {
-			return nil, one.Refuse("the id %q is there twice", e.ID)
+		if entries[e.ID] != nil {
+			return nil, item.Refuse("the id %q is there twice", e.ID)
 		}
-		all[e.ID] = checked
+		entries[e.ID] = validated
 	}
-	return all, nil
+	return entries, nil
 }

@@ -11,7 +11,7 @@ import (
 	"golang.org/x/crypto/argon2"
 )
 
-// What a hash of a new token costs: 19 MiB and two passes.
+// Argon2id parameters for new tokens: 19 MiB and two passes.
 const (
 	memoryKiB = 19 << 10
 	passes    = 2
@@ -20,16 +20,16 @@ const (
 	sumBytes  = 32
 )
 
-// What a hash in a file may cost.
+// Limits on the parameters of hashes read from a file.
 const (
-	memoryKiBMax = 64 << 10
-	passesMax    = 8
-	lanesMax     = 4
-	bytesMax     = 64
+	maxMemoryKiB  = 64 << 10
+	maxPasses     = 8
+	maxLanes      = 4
+	maxFieldBytes = 64
 )
 
-// hashed is a token's hash with what it takes to make it again.
-type hashed struct {
+// argon2Hash is a token's hash with the parameters needed to recompute it.
+type argon2Hash struct {
 	memory, passes uint32
 	lanes          uint8
 	salt, sum      []byte
@@ -37,7 +37,7 @@ type hashed struct {
 
 var encoding = base64.RawStdEncoding.Strict()
 
-// hash makes the hash of a token under a new salt.
+// hash hashes token with a new salt and returns the result in PHC string format.
 func hash(token string) string {
 	salt := make([]byte, saltBytes)
 	_, _ = rand.Read(salt) // never fails: the runtime crashes first
@@ -48,8 +48,8 @@ func hash(token string) string {
 
 var errHash = errors.New("it is not $argon2id$v=19$m=…,t=…,p=…$SALT$HASH within the limits")
 
-func parseHash(text string) (hashed, error) {
-	var h hashed
+func parseHash(text string) (argon2Hash, error) {
+	var h argon2Hash
 	parts := strings.Split(text, "$")
 	if len(parts) != 6 || parts[0] != "" || parts[1] != "argon2id" || parts[2] != fmt.Sprintf("v=%d", argon2.Version) {
 		return h, errHash
@@ -58,18 +58,18 @@ func parseHash(text string) (hashed, error) {
 		parts[3] != fmt.Sprintf("m=%d,t=%d,p=%d", h.memory, h.passes, h.lanes) {
 		return h, errHash
 	}
-	var err, other error
+	var err, sumErr error
 	h.salt, err = encoding.DecodeString(parts[4])
-	h.sum, other = encoding.DecodeString(parts[5])
-	if err != nil || other != nil || len(h.salt) < 8 || len(h.salt) > bytesMax || len(h.sum) < 16 || len(h.sum) > bytesMax ||
-		h.memory < 8*uint32(h.lanes) || h.memory > memoryKiBMax || h.passes < 1 || h.passes > passesMax || h.lanes < 1 || h.lanes > lanesMax {
+	h.sum, sumErr = encoding.DecodeString(parts[5])
+	if err != nil || sumErr != nil || len(h.salt) < 8 || len(h.salt) > maxFieldBytes || len(h.sum) < 16 || len(h.sum) > maxFieldBytes ||
+		h.memory < 8*uint32(h.lanes) || h.memory > maxMemoryKiB || h.passes < 1 || h.passes > maxPasses || h.lanes < 1 || h.lanes > maxLanes {
 		return h, errHash
 	}
 	return h, nil
 }
 
-// is reports whether the hash is the token's. It takes time and memory.
-func (h hashed) is(token string) bool {
-	sum := argon2.IDKey([]byte(token), h.salt, h.passes, h.memory, h.lanes, uint32(len(h.sum))) //nolint:gosec // bounded by bytesMax
+// matches reports whether h is the hash of token. It is deliberately slow and memory-intensive.
+func (h argon2Hash) matches(token string) bool {
+	sum := argon2.IDKey([]byte(token), h.salt, h.passes, h.memory, h.lanes, uint32(len(h.sum))) //nolint:gosec // bounded by maxFieldBytes
 	return subtle.ConstantTimeCompare(sum, h.sum) == 1
 }

@@ -17,50 +17,47 @@ import (
 )
 
 const (
-	// verifiedMax bounds the tokens that need no hash again, and wrongMax those that are
-	// known to be wrong.
-	verifiedMax = 4096
-	wrongMax    = 4096
-	// hashesMax is how many hashes are made at once, each with its memory, and
-	// waitMax how many wait for that.
-	hashesMax = 2
-	waitMax   = 64
-	// lookInterval is how often the file is looked at.
-	lookInterval = time.Second
+	// maxVerified and maxRejected are the sizes of the caches of valid and invalid tokens.
+	maxVerified = 4096
+	maxRejected = 4096
+	// maxConcurrentHashes limits the memory used for hashing. maxWaiting limits the verifications that
+	// are running or queued.
+	maxConcurrentHashes = 2
+	maxWaiting          = 64
+	// reloadInterval is how often the file is checked for changes.
+	reloadInterval = time.Second
 )
 
-// Authenticator knows the tokens of a file. Make one with Open. Safe for concurrent
-// use.
+// Authenticator verifies tokens against a file. Create one with Open. It is safe for concurrent use.
 type Authenticator struct {
-	path     string
-	attempts *auth.Attempts // with ids that are none
-	secrets  *auth.Attempts // with wrong secrets of ids that there are
-	log      hclog.Logger
-	now      func() time.Time
-	digest   *auth.Digester
-	flights  singleflight.Group
-	slots    chan struct{}
-	waiting  atomic.Int64
-	hashes   atomic.Int64 // for tests
-	// ended are tokens that were good before the file changed, if they are not in it now.
-	ended *lru.Cache[auth.Digest, struct{}]
+	path           string
+	idAttempts     *auth.Attempts // limits attempts with unknown IDs
+	secretAttempts *auth.Attempts // limits attempts with a known ID and a wrong secret
+	log            hclog.Logger
+	now            func() time.Time
+	digest         *auth.Digester
+	inFlight       singleflight.Group
+	hashSlots      chan struct{}
+	waiting        atomic.Int64
+	hashCount      atomic.Int64 // for tests
+	// formerlyValid holds tokens that were verified against an earlier version of the file.
+	formerlyValid *lru.Cache[auth.Digest, struct{}]
 
-	mu     sync.Mutex
-	looked time.Time
-	seen   os.FileInfo
-	file   *file
+	mu        sync.Mutex
+	lastCheck time.Time
+	lastStat  os.FileInfo
+	file      *tokenFile
 }
 
-// file is the content of the file at one time. What is known of tokens belongs to it,
-// so that none outlives its entry, or is wrong for longer than that.
-type file struct {
+// tokenFile is one version of the token file. The caches belong to that version, so that no cached
+// result outlives a change to the file.
+type tokenFile struct {
 	entries  map[string]*entry
 	verified *lru.Cache[auth.Digest, *entry]
-	wrong    *lru.Cache[auth.Digest, struct{}]
+	rejected *lru.Cache[auth.Digest, struct{}]
 }
 
-// Open reads the file. Attempts may be nil. The error names the entry that is
-// wrong.
+// Open loads the token file at path. attempts may be nil. If an entry is invalid, the error names it.
 func Open(path string, attempts *auth.Attempts, log hclog.Logger) (*Authenticator, error) {
 	return open(path, attempts, log, time.Now)
 }
@@ -70,21 +67,21 @@ func open(path string, attempts *auth.Attempts, log hclog.Logger, now func() tim
 		log = hclog.NewNullLogger()
 	}
 	a := &Authenticator{
-		path: path, attempts: attempts, secrets: attempts.Apart(), log: log, now: now, digest: auth.NewDigester(), slots: make(chan struct{}, hashesMax), looked: now(),
+		path: path, idAttempts: attempts, secretAttempts: attempts.Apart(), log: log, now: now, digest: auth.NewDigester(), hashSlots: make(chan struct{}, maxConcurrentHashes), lastCheck: now(),
 	}
 	var err error
-	if a.ended, err = lru.New[auth.Digest, struct{}](verifiedMax); err != nil {
+	if a.formerlyValid, err = lru.New[auth.Digest, struct{}](maxVerified); err != nil {
 		return nil, err
 	}
-	if a.seen, err = os.Stat(path); err != nil {
+	if a.lastStat, err = os.Stat(path); err != nil {
 		return nil, err
 	}
 	a.file, err = read(path)
 	return a, err
 }
 
-func read(path string) (*file, error) {
-	text, err := auth.ReadPrivate(path, fileBytesMax)
+func read(path string) (*tokenFile, error) {
+	text, err := auth.ReadPrivate(path, maxFileBytes)
 	if err != nil {
 		return nil, err
 	}
@@ -92,33 +89,33 @@ func read(path string) (*file, error) {
 	if err != nil {
 		return nil, err
 	}
-	verified, err := lru.New[auth.Digest, *entry](verifiedMax)
+	verified, err := lru.New[auth.Digest, *entry](maxVerified)
 	if err != nil {
 		return nil, err
 	}
-	wrong, err := lru.New[auth.Digest, struct{}](wrongMax)
-	return &file{entries, verified, wrong}, err
+	rejected, err := lru.New[auth.Digest, struct{}](maxRejected)
+	return &tokenFile{entries, verified, rejected}, err
 }
 
-// current is the content of the file, read again where it has changed.
-func (a *Authenticator) current() *file {
+// current returns the token file, after reloading it if it has changed.
+func (a *Authenticator) current() *tokenFile {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	now := a.now()
-	if now.Sub(a.looked) < lookInterval {
+	if now.Sub(a.lastCheck) < reloadInterval {
 		return a.file
 	}
-	a.looked = now
+	a.lastCheck = now
 	info, err := os.Stat(a.path)
-	if err == nil && os.SameFile(info, a.seen) && info.ModTime().Equal(a.seen.ModTime()) && info.Size() == a.seen.Size() {
+	if err == nil && os.SameFile(info, a.lastStat) && info.ModTime().Equal(a.lastStat.ModTime()) && info.Size() == a.lastStat.Size() {
 		return a.file
 	}
 	if err == nil {
-		a.seen = info // a broken file is not read again before it changes
-		var fresh *file
+		a.lastStat = info // do not reread an invalid file until it changes
+		var fresh *tokenFile
 		if fresh, err = read(a.path); err == nil {
 			for _, key := range a.file.verified.Keys() {
-				a.ended.Add(key, struct{}{})
+				a.formerlyValid.Add(key, struct{}{})
 			}
 			a.file = fresh
 			a.log.Info("the file of tokens was read again", "tokens", len(fresh.entries))
@@ -131,25 +128,25 @@ func (a *Authenticator) current() *file {
 
 var (
 	errInvalid = errors.New("no such token")
-	// errSecret is errInvalid of a token whose id is there.
-	errSecret = fmt.Errorf("%w: its secret is wrong", errInvalid)
-	// errEnded is errInvalid of a token that was good: nobody guesses it.
-	errEnded = fmt.Errorf("%w any more", errInvalid)
+	// errWrongSecret is errInvalid for a token whose ID exists.
+	errWrongSecret = fmt.Errorf("%w: its secret is wrong", errInvalid)
+	// errNoLongerValid is errInvalid for an expired or removed token. It does not count as a guess.
+	errNoLongerValid = fmt.Errorf("%w any more", errInvalid)
 )
 
 // Authenticate implements auth.Authenticator.
 func (a *Authenticator) Authenticate(r *http.Request) (auth.Identity, error) {
-	e, err := a.entryOf(r)
+	e, err := a.lookUp(r)
 	if err == nil && !e.expires.IsZero() && !a.now().Before(e.expires) {
-		err = errEnded
+		err = errNoLongerValid
 	}
 	switch {
 	case errors.Is(err, errInvalid):
-		vain := a.attempts
-		if errors.Is(err, errSecret) {
-			vain = a.secrets
+		limiter := a.idAttempts
+		if errors.Is(err, errWrongSecret) {
+			limiter = a.secretAttempts
 		}
-		if !errors.Is(err, errEnded) && vain.Failed(r, auth.Token(r)) {
+		if !errors.Is(err, errNoLongerValid) && limiter.Failed(r, auth.Token(r)) {
 			a.log.Warn("a request came with a token that is not valid", "from", r.RemoteAddr)
 		}
 		return auth.Identity{}, auth.Unauthenticated("a valid token is needed", `Bearer realm="treenode"`)
@@ -161,9 +158,9 @@ func (a *Authenticator) Authenticate(r *http.Request) (auth.Identity, error) {
 	return id, nil
 }
 
-func (a *Authenticator) entryOf(r *http.Request) (*entry, error) {
+func (a *Authenticator) lookUp(r *http.Request) (*entry, error) {
 	token := auth.Token(r)
-	id, ok := idOf(token)
+	id, ok := parseID(token)
 	if !ok {
 		return nil, errInvalid
 	}
@@ -172,29 +169,30 @@ func (a *Authenticator) entryOf(r *http.Request) (*entry, error) {
 		return e, nil
 	}
 	e := f.entries[id]
-	// Who guesses ids does not lock out a token that shares the address and is new here.
+	// Unknown IDs have their own limiter, so that a client guessing IDs does not lock out a valid,
+	// uncached token from the same address.
 	if e == nil {
-		if a.ended.Contains(key) {
-			return nil, errEnded
+		if a.formerlyValid.Contains(key) {
+			return nil, errNoLongerValid
 		}
-		if err := a.attempts.Begin(r); err != nil {
+		if err := a.idAttempts.Begin(r); err != nil {
 			return nil, err
 		}
 		return nil, errInvalid
 	}
-	if f.wrong.Contains(key) {
-		return nil, errSecret
+	if f.rejected.Contains(key) {
+		return nil, errWrongSecret
 	}
-	if err := a.secrets.Begin(r); err != nil {
+	if err := a.secretAttempts.Begin(r); err != nil {
 		return nil, err
 	}
-	done := a.flights.DoChan(string(key[:]), func() (any, error) {
-		ok, err := a.hash(e, token)
+	done := a.inFlight.DoChan(string(key[:]), func() (any, error) {
+		ok, err := a.verify(e, token)
 		switch {
 		case ok:
 			f.verified.Add(key, e)
 		case err == nil:
-			f.wrong.Add(key, struct{}{})
+			f.rejected.Add(key, struct{}{})
 		}
 		return ok, err
 	})
@@ -203,13 +201,13 @@ func (a *Authenticator) entryOf(r *http.Request) (*entry, error) {
 	case <-r.Context().Done():
 		busy.Err = r.Context().Err()
 		return nil, busy
-	case got := <-done:
-		switch ok, isBool := got.Val.(bool); {
-		case got.Err != nil:
-			busy.Err = got.Err
+	case res := <-done:
+		switch ok, isBool := res.Val.(bool); {
+		case res.Err != nil:
+			busy.Err = res.Err
 			return nil, busy
 		case !isBool || !ok:
-			return nil, errSecret
+			return nil, errWrongSecret
 		}
 		return e, nil
 	}
@@ -217,15 +215,15 @@ func (a *Authenticator) entryOf(r *http.Request) (*entry, error) {
 
 var errQueueFull = errors.New("too many wait")
 
-// hash compares a token with an entry when it is its turn.
-func (a *Authenticator) hash(e *entry, token string) (bool, error) {
-	if a.waiting.Add(1) > waitMax {
+// verify waits for a hash slot and reports whether token matches e.
+func (a *Authenticator) verify(e *entry, token string) (bool, error) {
+	if a.waiting.Add(1) > maxWaiting {
 		a.waiting.Add(-1)
 		return false, errQueueFull
 	}
 	defer a.waiting.Add(-1)
-	a.slots <- struct{}{} // hashes end
-	defer func() { <-a.slots }()
-	a.hashes.Add(1)
-	return e.hash.is(token), nil
+	a.hashSlots <- struct{}{} // no timeout needed: every hash finishes
+	defer func() { <-a.hashSlots }()
+	a.hashCount.Add(1)
+	return e.hash.matches(token), nil
 }

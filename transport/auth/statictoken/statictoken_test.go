@@ -19,7 +19,7 @@ import (
 	"github.com/treenode/treenode/transport/auth"
 )
 
-type world struct {
+type fixture struct {
 	*testing.T
 	*Authenticator
 	path string
@@ -27,7 +27,7 @@ type world struct {
 	log  bytes.Buffer
 }
 
-func write(t *testing.T, path string, entries ...Entry) {
+func writeEntries(t *testing.T, path string, entries ...Entry) {
 	t.Helper()
 	text, err := yaml.Marshal(entries)
 	if err != nil {
@@ -38,10 +38,10 @@ func write(t *testing.T, path string, entries ...Entry) {
 	}
 }
 
-func newWorld(t *testing.T, attempts *auth.Attempts, entries ...Entry) *world {
+func newFixture(t *testing.T, attempts *auth.Attempts, entries ...Entry) *fixture {
 	t.Helper()
-	w := &world{T: t, path: filepath.Join(t.TempDir(), "tokens.yaml"), at: time.Unix(1_800_000_000, 0)}
-	write(t, w.path, entries...)
+	w := &fixture{T: t, path: filepath.Join(t.TempDir(), "tokens.yaml"), at: time.Unix(1_800_000_000, 0)}
+	writeEntries(t, w.path, entries...)
 	a, err := open(w.path, attempts, hclog.New(&hclog.LoggerOptions{Output: &w.log}), func() time.Time { return w.at })
 	if err != nil {
 		t.Fatal(err)
@@ -50,16 +50,16 @@ func newWorld(t *testing.T, attempts *auth.Attempts, entries ...Entry) *world {
 	return w
 }
 
-func (w *world) want(what, token string, want int) auth.Identity {
+func (w *fixture) wantStatus(what, token string, want int) auth.Identity {
 	w.Helper()
 	r := httptest.NewRequest("GET", "/v1/providers", nil)
 	r.Header.Set(auth.TokenHeader, token)
 	r.Header.Set("X-Roles", "admin")
 	id, err := w.Authenticate(r)
 	got := http.StatusOK
-	var told *auth.Error
-	if errors.As(err, &told) {
-		got = told.Status
+	var authErr *auth.Error
+	if errors.As(err, &authErr) {
+		got = authErr.Status
 	} else if err != nil {
 		w.Fatal(err)
 	}
@@ -72,7 +72,7 @@ func (w *world) want(what, token string, want int) auth.Identity {
 	return id
 }
 
-func granted(e Entry) Entry {
+func withIdentity(e Entry) Entry {
 	e.User, e.Project, e.Roles = "nova", "service", []string{"service"}
 	return e
 }
@@ -80,14 +80,14 @@ func granted(e Entry) Entry {
 func TestTokens(t *testing.T) {
 	token, e := New()
 	other, unlisted := New()
-	w := newWorld(t, nil, granted(e))
-	if id := w.want("valid", token, 200); id.User != "nova" || id.Project != "service" || fmt.Sprint(id.Roles) != "[service]" || id.System || id.Method != "token" {
+	w := newFixture(t, nil, withIdentity(e))
+	if id := w.wantStatus("valid", token, 200); id.User != "nova" || id.Project != "service" || fmt.Sprint(id.Roles) != "[service]" || id.System || id.Method != "token" {
 		t.Errorf("%+v", id)
 	}
 	for range 5 {
-		w.want("again", token, 200)
+		w.wantStatus("again", token, 200)
 	}
-	if n := w.hashes.Load(); n != 1 {
+	if n := w.hashCount.Load(); n != 1 {
 		t.Errorf("%d hashes for one token", n)
 	}
 	swapped := "tn_" + e.ID + "_" + strings.TrimPrefix(other, "tn_"+unlisted.ID+"_")
@@ -95,9 +95,9 @@ func TestTokens(t *testing.T) {
 		"none": "", "another": other, "the id with another secret": swapped, "cut": token[:len(token)-1], "longer": token + "a",
 		"the id": "tn_" + e.ID, "noauth2's": "admin", "giant": "tn_" + e.ID + "_" + strings.Repeat("a", 50_000), "upper case": strings.ToUpper(token),
 	} {
-		w.want(what, bad, 401)
+		w.wantStatus(what, bad, 401)
 	}
-	if n := w.hashes.Load(); n != 4 { // only those with the id of an entry
+	if n := w.hashCount.Load(); n != 4 { // only tokens with a known ID are hashed
 		t.Errorf("%d hashes", n)
 	}
 	if w.file.verified.Len() != 1 {
@@ -110,76 +110,76 @@ func TestTokens(t *testing.T) {
 
 func TestExpiry(t *testing.T) {
 	token, e := New()
-	e = granted(e)
+	e = withIdentity(e)
 	ends := time.Unix(1_800_000_000, 0).Add(time.Minute)
 	e.Expires = &ends
-	w := newWorld(t, nil, e)
-	w.want("before", token, 200)
+	w := newFixture(t, nil, e)
+	w.wantStatus("before", token, 200)
 	w.at = ends
-	w.want("after", token, 401)
+	w.wantStatus("after", token, 401)
 }
 
-// What is taken out of the file is refused within a second, though it was
-// verified; a file that can't be read leaves everything as it was.
+// A token removed from the file is rejected within a second, even if it is cached. An unreadable file
+// changes nothing.
 func TestReload(t *testing.T) {
 	token, e := New()
 	second, f := New()
-	w := newWorld(t, nil, granted(e))
-	w.want("first", token, 200)
-	w.want("second, before it is there", second, 401)
-	write(t, w.path, granted(f), granted(Entry{ID: "filler", Hash: f.Hash})) // another size
-	w.at = w.at.Add(lookInterval)
-	w.want("first, taken out", token, 401)
-	w.want("second", second, 200)
+	w := newFixture(t, nil, withIdentity(e))
+	w.wantStatus("first", token, 200)
+	w.wantStatus("second, before it is there", second, 401)
+	writeEntries(t, w.path, withIdentity(f), withIdentity(Entry{ID: "filler", Hash: f.Hash})) // changes the file size
+	w.at = w.at.Add(reloadInterval)
+	w.wantStatus("first, taken out", token, 401)
+	w.wantStatus("second", second, 200)
 	if err := os.WriteFile(w.path, []byte("- nonsense"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	w.at = w.at.Add(lookInterval)
-	w.want("second, with a broken file", second, 200)
+	w.at = w.at.Add(reloadInterval)
+	w.wantStatus("second, with a broken file", second, 200)
 	if !strings.Contains(w.log.String(), "can't be read") {
 		t.Errorf("logged %s", w.log.String())
 	}
 	if err := os.Remove(w.path); err != nil {
 		t.Fatal(err)
 	}
-	w.at = w.at.Add(lookInterval)
-	w.want("second, without a file", second, 200)
+	w.at = w.at.Add(reloadInterval)
+	w.wantStatus("second, without a file", second, 200)
 }
 
-// Vain attempts are bounded, whatever they cost; the good token goes on.
+// Failed attempts are rate-limited before hashing, and a verified token keeps working.
 func TestAttempts(t *testing.T) {
 	token, e := New()
-	w := newWorld(t, auth.NewAttempts(0.001, 3), granted(e))
-	w.want("good", token, 200)
+	w := newFixture(t, auth.NewAttempts(0.001, 3), withIdentity(e))
+	w.wantStatus("good", token, 200)
 	for i := range 3 {
-		w.want("bad", fmt.Sprintf("tn_%s_%030d", e.ID, i), 401)
+		w.wantStatus("bad", fmt.Sprintf("tn_%s_%030d", e.ID, i), 401)
 	}
-	before := w.hashes.Load()
-	for i := range 20 { // guesses that are new
-		w.want("one too many", fmt.Sprintf("tn_%s_%030d", e.ID, 100+i), 429)
+	before := w.hashCount.Load()
+	for i := range 20 { // new guesses
+		w.wantStatus("one too many", fmt.Sprintf("tn_%s_%030d", e.ID, 100+i), 429)
 	}
-	w.want("one that is known to be wrong", fmt.Sprintf("tn_%s_%030d", e.ID, 0), 401)
-	if n := w.hashes.Load(); n != before {
+	w.wantStatus("one that is known to be wrong", fmt.Sprintf("tn_%s_%030d", e.ID, 0), 401)
+	if n := w.hashCount.Load(); n != before {
 		t.Errorf("%d hashes for refused attempts", n-before)
 	}
-	w.want("good, after all", token, 200)
+	w.wantStatus("good, after all", token, 200)
 }
 
-func TestManyAtOnce(t *testing.T) {
+func TestConcurrentVerification(t *testing.T) {
 	token, e := New()
-	w := newWorld(t, nil, granted(e))
+	w := newFixture(t, nil, withIdentity(e))
 	var group sync.WaitGroup
 	for range 30 {
-		group.Go(func() { w.want("the same", token, 200) })
+		group.Go(func() { w.wantStatus("the same", token, 200) })
 	}
 	group.Wait()
-	w.waiting.Add(waitMax)
-	w.want("when the queue is full", fmt.Sprintf("tn_%s_%030d", e.ID, 1), 503)
+	w.waiting.Add(maxWaiting)
+	w.wantStatus("when the queue is full", fmt.Sprintf("tn_%s_%030d", e.ID, 1), 503)
 }
 
-func TestOpenRefuses(t *testing.T) {
+func TestOpenRejectsInvalidFiles(t *testing.T) {
 	token, e := New()
-	good := granted(e)
+	good := withIdentity(e)
 	text := func(change func(*Entry)) string {
 		c := good
 		change(&c)
@@ -222,7 +222,7 @@ func TestOpenRefuses(t *testing.T) {
 func TestOf(t *testing.T) {
 	token, _ := New()
 	e, err := Of(token)
-	if err != nil || granted(e).Check() != nil {
+	if err != nil || withIdentity(e).Check() != nil {
 		t.Fatalf("%+v %v", e, err)
 	}
 	for _, bad := range []string{"", "tn_a_short", "x_a_01234567890123456789", "tn__01234567890123456789"} {
@@ -234,7 +234,7 @@ func TestOf(t *testing.T) {
 
 func FuzzParse(f *testing.F) {
 	_, e := New()
-	text, err := yaml.Marshal([]Entry{granted(e)})
+	text, err := yaml.Marshal([]Entry{withIdentity(e)})
 	if err != nil {
 		f.Fatal(err)
 	}
@@ -245,34 +245,34 @@ func FuzzParse(f *testing.F) {
 func FuzzParseHash(f *testing.F) {
 	f.Add("$argon2id$v=19$m=19456,t=2,p=1$c2FsdHNhbHRzYWx0c2FsdA$c3Vtc3Vtc3Vtc3Vtc3Vtc3Vtc3Vtc3VtMTIz")
 	f.Fuzz(func(t *testing.T, text string) {
-		if h, err := parseHash(text); err == nil && (h.memory > memoryKiBMax || h.passes > passesMax || h.lanes > lanesMax || h.lanes == 0) {
+		if h, err := parseHash(text); err == nil && (h.memory > maxMemoryKiB || h.passes > maxPasses || h.lanes > maxLanes || h.lanes == 0) {
 			t.Errorf("%q costs %+v", text, h)
 		}
 	})
 }
 
-// Who tries ids that are none is held up, and keeps out nobody whose token is good; a program
-// that goes on with a token that was taken away, or has expired, guesses nothing.
-func TestGuessesAreNobodyElses(t *testing.T) {
+// A client that guesses IDs is rate-limited without locking out valid tokens. Retrying a removed or
+// expired token does not count as guessing.
+func TestGuessingDoesNotLockOutValidTokens(t *testing.T) {
 	kept, a := New()
 	removed, b := New()
 	expired, c := New()
-	a, b, c = granted(a), granted(b), granted(c)
+	a, b, c = withIdentity(a), withIdentity(b), withIdentity(c)
 	soon := time.Unix(1_800_000_010, 0)
 	c.Expires = &soon
-	w := newWorld(t, auth.NewAttempts(0.001, 3), a, b, c)
-	w.want("removed later", removed, 200)
-	w.want("expired later", expired, 200)
-	write(t, w.path, a, c)
+	w := newFixture(t, auth.NewAttempts(0.001, 3), a, b, c)
+	w.wantStatus("removed later", removed, 200)
+	w.wantStatus("expired later", expired, 200)
+	writeEntries(t, w.path, a, c)
 	w.at = w.at.Add(time.Minute)
 	for range 10 {
-		w.want("removed", removed, 401)
-		w.want("expired", expired, 401)
+		w.wantStatus("removed", removed, 401)
+		w.wantStatus("expired", expired, 401)
 	}
 	guesses := []int{401, 401, 401, 429, 429}
 	for i, want := range guesses {
 		guess, _ := New()
-		w.want(fmt.Sprint("guess ", i), guess, want)
+		w.wantStatus(fmt.Sprint("guess ", i), guess, want)
 	}
-	w.want("a good one that is new here", kept, 200)
+	w.wantStatus("a good one that is new here", kept, 200)
 }

@@ -10,30 +10,29 @@ import (
 	"golang.org/x/time/rate"
 )
 
-// principalsMax bounds the principals whose rates are remembered: the last ones.
-const principalsMax = 16384
+// maxPrincipals is the size of the LRU cache of per-principal rate limiters.
+const maxPrincipals = 16384
 
-// Renewals of holds have a budget of their own, so that a principal's other requests can't cost
-// it a lease. A holder renews three times per lease, so the budget is enough for 10,000
-// processes of one principal with the default lease of 30 s.
+// Hold renewals have a separate budget, so that a principal's other requests cannot make it lose a
+// lease. A holder renews three times per lease, so the budget is enough for 10,000 processes of one
+// principal with the default lease of 30 s.
 const (
 	renewPath = "/v1/holds/renew"
-	// RenewalsPerSecond is that budget's rate, unless the general one is higher. The burst is
-	// twice the rate.
+	// RenewalsPerSecond is the rate limit for hold renewals, unless the general limit is higher. The
+	// burst is twice the rate.
 	RenewalsPerSecond = 1000
 )
 
-// Limited bounds how often each principal (user, project and scope) may ask. Make
-// one with NewLimited. Safe for concurrent use.
+// Limited is an Authenticator that rate-limits requests per principal (user, project and scope). Create
+// one with NewLimited. It is safe for concurrent use.
 type Limited struct {
 	next               Authenticator
 	requests, renewals budget
 	now                func() time.Time
 }
 
-// NewLimited lets each principal of next ask perSecond times in the long run, and
-// burst times at once. PerSecond must be above 0. Renewals of holds don't count: see
-// RenewalsPerSecond.
+// NewLimited wraps next and allows each principal perSecond requests on average, in bursts of up to
+// burst. perSecond must be positive. Hold renewals are limited separately; see RenewalsPerSecond.
 func NewLimited(next Authenticator, perSecond float64, burst int) (*Limited, error) {
 	requests, err := newBudget(perSecond, max(burst, 1))
 	if err != nil {
@@ -46,17 +45,17 @@ func NewLimited(next Authenticator, perSecond float64, burst int) (*Limited, err
 	return &Limited{next: next, requests: requests, renewals: renewals, now: time.Now}, nil
 }
 
-// Authenticate implements Authenticator: who asks too often is told 429.
+// Authenticate implements Authenticator. A principal over its limit gets status 429.
 func (l *Limited) Authenticate(r *http.Request) (Identity, error) {
 	id, err := l.next.Authenticate(r)
 	if err != nil {
 		return id, err
 	}
-	from := &l.requests
+	bucket := &l.requests
 	if r.Method == http.MethodPost && r.URL.Path == renewPath {
-		from = &l.renewals
+		bucket = &l.renewals
 	}
-	if err := from.take(id, l.now()); err != nil {
+	if err := bucket.take(id, l.now()); err != nil {
 		return Identity{}, err
 	}
 	return id, nil
@@ -70,11 +69,11 @@ type budget struct {
 }
 
 func newBudget(perSecond float64, burst int) (budget, error) {
-	principals, err := lru.New[string, *rate.Limiter](principalsMax)
+	principals, err := lru.New[string, *rate.Limiter](maxPrincipals)
 	return budget{rate.Limit(perSecond), burst, principals}, err
 }
 
-// take counts one request. The error is an *Error with status 429.
+// take counts one request. If the budget is exhausted, it returns an *Error with status 429.
 func (b *budget) take(id Identity, now time.Time) error {
 	scope := ""
 	if id.System {
@@ -84,7 +83,7 @@ func (b *budget) take(id Identity, now time.Time) error {
 	limiter, ok := b.principals.Get(key)
 	if !ok {
 		limiter = rate.NewLimiter(b.limit, b.burst)
-		if old, there, _ := b.principals.PeekOrAdd(key, limiter); there {
+		if old, exists, _ := b.principals.PeekOrAdd(key, limiter); exists {
 			limiter = old
 		}
 	}

@@ -1,0 +1,44 @@
+package auth
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"syscall"
+)
+
+// ReadPrivate reads a file that holds secrets. It fails if the file is accessible to anyone but its
+// owner, is not a regular file, or is larger than maxBytes. As an exception, a file owned by root may
+// be group-readable, which is how administrators pass secrets to services and Kubernetes passes them to
+// pods. Errors name the path and never quote the content.
+func ReadPrivate(path string, maxBytes int64) ([]byte, error) {
+	f, err := os.Open(path)
+	if err != nil {
+		return nil, err
+	}
+	defer f.Close() //nolint:errcheck // opened for reading only
+	info, err := f.Stat()
+	switch {
+	case err != nil:
+		return nil, err
+	case !info.Mode().IsRegular():
+		return nil, fmt.Errorf("%s is no file", path)
+	case !isPrivate(info):
+		return nil, fmt.Errorf("%s holds secrets, and others than its owner may use it (mode %04o): chmod 0600 %s", path, info.Mode().Perm(), path)
+	}
+	data, err := io.ReadAll(io.LimitReader(f, maxBytes+1))
+	if err != nil {
+		return nil, err
+	}
+	if int64(len(data)) > maxBytes {
+		return nil, errors.New(path + " is too large")
+	}
+	return data, nil
+}
+
+func isPrivate(info os.FileInfo) bool {
+	mode := info.Mode().Perm()
+	owner, ok := info.Sys().(*syscall.Stat_t)
+	return mode&0o077 == 0 || mode&0o037 == 0 && ok && owner.Uid == 0
+}
