@@ -2,26 +2,27 @@ package holds
 
 import "time"
 
-// stepMax is for how long a node may not look at its clock and still count that time.
-const stepMax = 2 * time.Second
+// maxClockStep is the longest gap between two ticks that still counts as elapsed time.
+const maxClockStep = 2 * time.Second
 
-// clock is that of the leases. It begins with a term and counts what passes, but not while
-// nobody looked for longer than that: then this node was frozen or starved, and heard no
-// holder either.
-type clock struct {
-	passed time.Duration
-	looked time.Time // with a monotonic reading
+// leaseClock measures lease time since the start of a term. It skips gaps of maxClockStep or more
+// between ticks: the node was frozen or starved of CPU then, and could not receive renewals either.
+type leaseClock struct {
+	elapsed  time.Duration
+	lastTick time.Time // with a monotonic reading
 }
 
-// now is the clock's time between two looks. It may be later than the next look finds: a
-// renewal counts for longer then.
-func (c *clock) now() time.Duration { return c.passed + min(time.Since(c.looked), stepMax) }
+// now returns the clock's time between ticks. It may be later than what the next tick returns, which
+// only makes a renewal last longer.
+func (c *leaseClock) now() time.Duration {
+	return c.elapsed + min(time.Since(c.lastTick), maxClockStep)
+}
 
-// look goes on to now, and reports whether this node had the time to listen meanwhile.
-func (c *clock) look() (now time.Duration, listened bool) {
-	step := time.Since(c.looked)
-	if c.looked = time.Now(); step < stepMax {
-		c.passed += step
+// tick advances the clock, and reports whether the node was responsive since the last tick.
+func (c *leaseClock) tick() (now time.Duration, responsive bool) {
+	step := time.Since(c.lastTick)
+	if c.lastTick = time.Now(); step < maxClockStep {
+		c.elapsed += step
 	}
-	return c.passed, step < stepMax
+	return c.elapsed, step < maxClockStep
 }

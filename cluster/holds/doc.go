@@ -1,35 +1,35 @@
-// Package holds ends claims whose holder has fallen silent, and those whose time is over.
+// Package holds releases claims whose lease or fixed duration has expired, and tracks the heartbeats of
+// hosts.
 //
-// The state knows which claims end (tree.Hold), and only an entry of the log ends one. Who is
-// still there, only the leader knows, and only in its memory: renewals write nothing. So there
-// are two promises to keep. No claim ends while its holder lives, whatever happens to the
-// cluster. And a holder that has died does not keep its claim for longer than its lease, once
-// somebody leads for that long.
+// The replicated state records which claims expire (tree.Hold), and only a log entry releases one.
+// Renewals are not written to the log; only the leader tracks them, in memory. The package makes two
+// guarantees. A leased claim never expires while its holder keeps renewing it, whatever happens to the
+// cluster. A dead holder loses its claim after one lease, once one node has been the leader for that
+// long.
 //
 // # Leases
 //
-// A lease runs by the leader's own clock, which may count too little and never too much: the
-// leader looks at it each second, and what passes while it does not counts for nothing. So a
-// leader that was frozen or starved does not find that all holders have been silent. No wall
-// clock has any part in it.
+// Leases are measured by the leader's monotonic clock, which may undercount but never overcounts. The
+// leader samples it every second and skips longer gaps, so a leader that was frozen or starved of CPU
+// does not find that all leases have expired. The wall clock is not used.
 //
-// Each leader grants every holder its full lease anew. A renewal counts once a majority has
-// said, to a question put after it came, that this node leads. So a next leader begins after
-// the renewal was sent, and knows no holder for silent that was told otherwise.
+// A new leader restarts every lease in full. A renewal succeeds only after a majority has confirmed
+// this node's leadership, in a round that started after the renewal arrived. Any later leader therefore
+// starts after the renewal was sent, and cannot expire the lease earlier than the holder was promised.
 //
-// Renewals wait while claims are being ended, until it is known what became of that.
+// While the leader is releasing expired claims, renewals wait until the outcome is known.
 //
-// What a leader decides it puts into its own log, or nowhere: were it passed on to whoever
-// leads by then, one that was stuck for a minute would end the claims of the living.
+// A leader writes expiries only to its own log, and never forwards them to another leader. Otherwise a
+// leader that had stalled for a minute would release the claims of live holders.
 //
-// # Claims with a time
+// # Timed claims
 //
-// They end by the cluster's time (package roster), within a second. After an outage, in which
-// nobody could extend them, they get as much extra time as it lasted, and five minutes at most:
-// see fsm.View.GraceUntil.
+// A timed claim is released within a second of its expiry, by cluster time (package roster). After an
+// outage, during which it could not be extended, it gets a grace period as long as the outage, up to
+// five minutes; see fsm.View.GraceUntil.
 //
 // # Renewals
 //
-// They wait in a queue of their own, so that no claim and no search delays them, and go to the
-// leader together: one call, however many holders there are.
+// Renewals have their own queue, so claims and searches do not delay them. They are sent to the leader
+// in batches: one call, regardless of the number of holders.
 package holds

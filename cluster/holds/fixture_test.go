@@ -18,25 +18,25 @@ import (
 	"github.com/treenode/treenode/fsm/tree"
 )
 
-// begun is the cluster's time at the beginning of a test.
-const begun tree.Time = 1_700_000_000_000_000
+// startTime is the cluster time at the start of a test.
+const startTime tree.Time = 1_700_000_000_000_000
 
-// world is a cluster whose nodes share one state.
-type world struct {
+// testCluster is a fake cluster whose nodes share one state machine.
+type testCluster struct {
 	t        testing.TB
 	changed  signal.Broadcast
 	start    time.Time
 	requests atomic.Uint64
 
-	mu      sync.Mutex
-	machine *fsm.Machine
-	view    *fsm.View
-	leader  *node // that a majority follows
-	silent  int
+	mu            sync.Mutex
+	machine       *fsm.Machine
+	view          *fsm.View
+	leader        *node // the node that a majority follows
+	expiredLeases int
 }
 
-func newWorld(t testing.TB) *world {
-	w := &world{t: t, start: time.Now(), machine: fsm.New(nil)}
+func newTestCluster(t testing.TB) *testCluster {
+	w := &testCluster{t: t, start: time.Now(), machine: fsm.New(nil)}
 	w.append(fsm.EncodeLevel(w.now(), fsm.Level))
 	w.apply(
 		tree.CreateProvider{UUID: tree.UUID{1}, Name: "farm"},
@@ -47,11 +47,13 @@ func newWorld(t testing.TB) *world {
 	return w
 }
 
-func (w *world) now() tree.Time { return begun + tree.Time(time.Since(w.start).Microseconds()) }
+func (w *testCluster) now() tree.Time {
+	return startTime + tree.Time(time.Since(w.start).Microseconds())
+}
 
-func (w *world) apply(ops ...tree.Op) {
+func (w *testCluster) apply(ops ...tree.Op) {
 	w.t.Helper()
-	var id tree.UUID // of version 8, by the cluster's time
+	var id tree.UUID // version 8, with the cluster time
 	binary.BigEndian.PutUint64(id[:], uint64(w.now()/1000)<<16|0x8000)
 	binary.BigEndian.PutUint64(id[8:], 1<<63|w.requests.Add(1))
 	command, err := fsm.Command{RequestID: id, Txn: tree.Txn{Ops: ops}}.Encode()
@@ -61,7 +63,7 @@ func (w *world) apply(ops ...tree.Op) {
 	w.append(fsm.EncodeBatch(w.now(), [][]byte{command}))
 }
 
-func (w *world) append(entry []byte) {
+func (w *testCluster) append(entry []byte) {
 	w.t.Helper()
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -72,8 +74,8 @@ func (w *world) append(entry []byte) {
 	w.view = w.machine.View()
 }
 
-// hold claims for a new consumer that the operation ends.
-func (w *world) hold(o tree.SetHold) tree.UUID {
+// hold creates a consumer with one allocation and the hold o.
+func (w *testCluster) hold(o tree.SetHold) tree.UUID {
 	w.t.Helper()
 	w.apply(tree.Claim{Consumers: []tree.ConsumerClaim{{
 		Consumer: o.Consumer, Allocations: []tree.AllocationOf{{Provider: tree.ByName("farm"), Class: "PGPU", Amount: 1}},
@@ -81,15 +83,16 @@ func (w *world) hold(o tree.SetHold) tree.UUID {
 	return o.Consumer
 }
 
-func (w *world) holds(consumer tree.UUID) bool {
+func (w *testCluster) holds(consumer tree.UUID) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	_, there := w.view.Tree.FindConsumer(consumer)
-	return there
+	_, exists := w.view.Tree.FindConsumer(consumer)
+	return exists
 }
 
-// elect has a node lead, and the one before not know of it. Nil is no leader at all.
-func (w *world) elect(n *node) {
+// elect makes n the leader without notifying the previous one. A nil n leaves the cluster without a
+// leader.
+func (w *testCluster) elect(n *node) {
 	w.mu.Lock()
 	w.leader = n
 	w.mu.Unlock()
@@ -99,39 +102,38 @@ func (w *world) elect(n *node) {
 	w.changed.Send()
 }
 
-// node has a Keeper of its own.
+// node is a member of a testCluster, with its own Keeper.
 type node struct {
-	*world
+	*testCluster
 	*Keeper
 	name   string
 	depose context.CancelFunc
-	// before is called before an end is written, with an error in its place.
-	before func(tree.Op) error
-	// thaws is until when the node is frozen, from the beginning of the world: whatever it
-	// does next, it does then.
-	thaws atomic.Int64
+	// beforeWrite is called before each write. If it returns an error, the write fails with it.
+	beforeWrite func(tree.Op) error
+	// frozenUntil is the time since the cluster's start until which the node's calls block.
+	frozenUntil atomic.Int64
 }
 
 func (n *node) freeze(d time.Duration) {
-	n.thaws.Store(max(n.thaws.Load(), int64(time.Since(n.start)+d)))
+	n.frozenUntil.Store(max(n.frozenUntil.Load(), int64(time.Since(n.start)+d)))
 }
 
-func (n *node) thaw() {
-	for left := n.thaws.Load() - int64(time.Since(n.start)); left > 0; left = n.thaws.Load() - int64(time.Since(n.start)) {
+func (n *node) waitUntilThawed() {
+	for left := n.frozenUntil.Load() - int64(time.Since(n.start)); left > 0; left = n.frozenUntil.Load() - int64(time.Since(n.start)) {
 		time.Sleep(time.Duration(left))
 	}
 }
 
-func (w *world) join(name string) *node {
-	n := &node{world: w, name: name, depose: func() {}}
+func (w *testCluster) join(name string) *node {
+	n := &node{testCluster: w, name: name, depose: func() {}}
 	n.Keeper = New(Config{
 		Replica: n, Others: n, Log: hclog.NewNullLogger(), Timeout: 10 * time.Second, Confirm: n.confirm, Write: n.write, Heartbeat: n.heartbeat,
-		Observe: func(e event.Event) { w.mu.Lock(); w.silent += e.Count; w.mu.Unlock() },
+		Observe: func(e event.Event) { w.mu.Lock(); w.expiredLeases += e.Count; w.mu.Unlock() },
 	})
 	return n
 }
 
-// lead begins a term, which ends by depose.
+// lead starts a term, which lasts until depose is called.
 func (n *node) lead() {
 	ctx, cancel := context.WithCancel(context.Background())
 	n.depose = cancel
@@ -141,14 +143,14 @@ func (n *node) lead() {
 }
 
 func (n *node) View() *fsm.View {
-	n.thaw()
+	n.waitUntilThawed()
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	return n.view
 }
 
 func (n *node) Leader() (addr string, self, ok bool) {
-	n.thaw()
+	n.waitUntilThawed()
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if n.leader == nil {
@@ -159,7 +161,7 @@ func (n *node) Leader() (addr string, self, ok bool) {
 
 func (n *node) LeaderChanged() <-chan struct{} { return n.changed.Wait() }
 func (n *node) Usable() error                  { return nil }
-func (n *node) Stamp() (tree.Time, error)      { n.thaw(); return n.now(), nil }
+func (n *node) Stamp() (tree.Time, error)      { n.waitUntilThawed(); return n.now(), nil }
 
 func (n *node) UntilReplaced(ctx context.Context, leader string) (context.Context, context.CancelFunc) {
 	ctx, cancel := context.WithCancel(ctx)
@@ -198,8 +200,8 @@ func (n *node) heartbeat() error {
 }
 
 func (n *node) write(op tree.Op) error {
-	if n.before != nil {
-		if err := n.before(op); err != nil {
+	if n.beforeWrite != nil {
+		if err := n.beforeWrite(op); err != nil {
 			return err
 		}
 	}
@@ -217,19 +219,19 @@ func (n *node) Call(ctx context.Context, addr string, verb peer.Verb, body []byt
 	if verb != peer.VerbRenew || leader == nil || leader.name != addr {
 		return nil, &peer.CallError{Addr: addr, Err: context.DeadlineExceeded}
 	}
-	type answer struct {
+	type result struct {
 		body []byte
 		err  error
 	}
-	answers := make(chan answer, 1)
+	results := make(chan result, 1)
 	go func() {
-		leader.thaw()
+		leader.waitUntilThawed()
 		b, err := leader.Answer(ctx, body)
-		answers <- answer{b, err}
+		results <- result{b, err}
 	}()
 	select {
-	case a := <-answers:
-		return a.body, a.err
+	case r := <-results:
+		return r.body, r.err
 	case <-ctx.Done():
 		return nil, &peer.CallError{Addr: addr, Sent: true, Err: ctx.Err()}
 	}

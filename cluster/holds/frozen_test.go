@@ -12,10 +12,10 @@ import (
 	"github.com/treenode/treenode/fsm/tree"
 )
 
-// TestFrozenLeaders freezes nodes at any moment, for longer than any lease, while others are
-// elected or not: no living holder loses its claim, and in the end no dead one has any.
+// TestFrozenLeaders freezes nodes at random, for up to two minutes, with and without new elections. No
+// live holder may lose its claim, and every dead holder must lose it eventually.
 func TestFrozenLeaders(t *testing.T) {
-	seed := uint64(time.Now().UnixNano()) //nolint:gosec // any number does
+	seed := uint64(time.Now().UnixNano()) //nolint:gosec // any seed will do
 	t.Logf("seeds from %d", seed)
 	for i := range uint64(40) {
 		t.Run(fmt.Sprint(seed+i), func(t *testing.T) {
@@ -25,19 +25,19 @@ func TestFrozenLeaders(t *testing.T) {
 }
 
 func freezeLeaders(t *testing.T, seed uint64) {
-	w := newWorld(t)
+	w := newTestCluster(t)
 	nodes := []*node{w.join("a"), w.join("b"), w.join("c")}
-	r := rand.New(rand.NewPCG(seed, 1)) //nolint:gosec // a simulation is repeatable
+	r := rand.New(rand.NewPCG(seed, 1)) //nolint:gosec // must be reproducible
 	w.elect(nodes[0])
-	ctx, over := context.WithCancel(context.Background())
+	ctx, stop := context.WithCancel(context.Background())
 	var living sync.WaitGroup
 	const holders = 8
 	for n := range holders {
 		lease := uint32(5 + r.IntN(60)) //nolint:gosec // small
-		w.hold(leased(n, lease))
+		w.hold(leasedHold(n, lease))
 		random := rand.New(rand.NewPCG(seed, uint64(n+2))) //nolint:gosec // as above
 		if n%2 == 0 {
-			living.Go(func() { liveOn(ctx, w, nodes, id(n), time.Duration(lease)*time.Second, random) })
+			living.Go(func() { keepRenewing(ctx, w, nodes, id(n), time.Duration(lease)*time.Second, random) })
 		}
 	}
 	for range 30 {
@@ -49,12 +49,12 @@ func freezeLeaders(t *testing.T, seed uint64) {
 			w.mu.Unlock()
 		}
 		n.freeze(time.Duration(r.Int64N(int64(2 * time.Minute))))
-		if r.IntN(3) > 0 { // the others notice
+		if r.IntN(3) > 0 { // the other nodes notice and hold an election
 			time.Sleep(time.Duration(r.Int64N(int64(5 * time.Second))))
 			next := nodes[r.IntN(len(nodes))]
-			if next.thaws.Load() <= int64(time.Since(w.start)) {
+			if next.frozenUntil.Load() <= int64(time.Since(w.start)) {
 				for _, old := range nodes {
-					if r.IntN(2) == 0 { // else it learns of it later, or never
+					if r.IntN(2) == 0 { // otherwise the old leader finds out later, or never
 						old.depose()
 					}
 				}
@@ -67,16 +67,17 @@ func freezeLeaders(t *testing.T, seed uint64) {
 	for n := range holders {
 		w.wantHeld(fmt.Sprintf("holder %d in the end", n), id(n), n%2 == 0)
 	}
-	over()
+	stop()
 	living.Wait()
 	for _, n := range nodes {
 		n.depose()
 	}
-	time.Sleep(3 * time.Minute) // all thaw
+	time.Sleep(3 * time.Minute) // let all nodes thaw
 }
 
-// liveOn renews a claim at any node, and at once at the next one where that fails.
-func liveOn(ctx context.Context, w *world, nodes []*node, consumer tree.UUID, lease time.Duration, r *rand.Rand) {
+// keepRenewing renews a claim until ctx ends, rotating through the nodes and retrying quickly after a
+// failure.
+func keepRenewing(ctx context.Context, w *testCluster, nodes []*node, consumer tree.UUID, lease time.Duration, r *rand.Rand) {
 	for at := r.IntN(len(nodes)); ctx.Err() == nil; at++ {
 		attempt, cancel := context.WithTimeout(ctx, time.Second)
 		renewed, err := nodes[at%len(nodes)].Renew(attempt, []tree.UUID{consumer})

@@ -16,13 +16,15 @@ import (
 
 func id(n int) tree.UUID { return tree.UUID{0: 9, 14: byte(n >> 8), 15: byte(n)} }
 
-func leased(n int, seconds uint32) tree.SetHold { return tree.SetHold{Consumer: id(n), Lease: seconds} }
+func leasedHold(n int, seconds uint32) tree.SetHold {
+	return tree.SetHold{Consumer: id(n), Lease: seconds}
+}
 
-func lasts(n int, d time.Duration) tree.SetHold {
+func timedHold(n int, d time.Duration) tree.SetHold {
 	return tree.SetHold{Consumer: id(n), For: d.Microseconds()}
 }
 
-// renew has a holder renew its claim, and reports whether it still has it.
+// renew renews a lease and reports whether the consumer still has its claim.
 func (n *node) renew(consumer tree.UUID) bool {
 	n.t.Helper()
 	r, err := n.Renew(n.t.Context(), []tree.UUID{consumer})
@@ -32,21 +34,21 @@ func (n *node) renew(consumer tree.UUID) bool {
 	return len(r.Gone) == 0
 }
 
-func (w *world) wantHeld(what string, consumer tree.UUID, want bool) {
+func (w *testCluster) wantHeld(what string, consumer tree.UUID, want bool) {
 	w.t.Helper()
 	if w.holds(consumer) != want {
 		w.t.Errorf("%s: held %t, want %t", what, !want, want)
 	}
 }
 
-// A holder that says so keeps its claim, at whichever node; one that does not loses it after
-// its lease, and not before.
-func TestSilence(t *testing.T) {
+// A holder that renews at any node keeps its claim. One that does not loses it when its lease expires,
+// and no earlier.
+func TestLeaseExpiry(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t)
+		w := newTestCluster(t)
 		a, b := w.join("a"), w.join("b")
 		w.elect(a)
-		silent, living, forever := w.hold(leased(1, 30)), w.hold(leased(2, 30)), id(3)
+		silent, living, forever := w.hold(leasedHold(1, 30)), w.hold(leasedHold(2, 30)), id(3)
 		w.apply(tree.Claim{Consumers: []tree.ConsumerClaim{{Consumer: forever, Allocations: []tree.AllocationOf{{Provider: tree.ByName("farm"), Class: "PGPU", Amount: 1}}}}})
 		for i := range 3 {
 			time.Sleep(10*time.Second - time.Second)
@@ -66,26 +68,25 @@ func TestSilence(t *testing.T) {
 		time.Sleep(time.Hour)
 		w.wantHeld("a claim without an end", forever, true)
 		w.wantHeld("one that fell silent later", living, false)
-		if w.silent != 2 {
-			t.Errorf("%d holders were counted as silent", w.silent)
+		if w.expiredLeases != 2 {
+			t.Errorf("%d holders were counted as silent", w.expiredLeases)
 		}
 		w.elect(nil)
 		a.depose()
 	})
 }
 
-// What has another end since, or was claimed again, has its full lease again.
-func TestNewEndsAreSigns(t *testing.T) {
+func TestChangingHoldRestartsLease(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t)
+		w := newTestCluster(t)
 		a := w.join("a")
 		w.elect(a)
-		c := w.hold(leased(1, 30))
+		c := w.hold(leasedHold(1, 30))
 		time.Sleep(25 * time.Second)
-		w.apply(leased(1, 60))
+		w.apply(leasedHold(1, 60))
 		time.Sleep(55 * time.Second)
 		w.wantHeld("with another lease", c, true)
-		w.apply(lasts(1, 10*time.Minute))
+		w.apply(timedHold(1, 10*time.Minute))
 		time.Sleep(9 * time.Minute)
 		w.wantHeld("with a time", c, true)
 		time.Sleep(2 * time.Minute)
@@ -94,13 +95,12 @@ func TestNewEndsAreSigns(t *testing.T) {
 	})
 }
 
-// Every leader grants the full lease.
-func TestNewLeaders(t *testing.T) {
+func TestNewLeaderRestartsLeases(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t)
+		w := newTestCluster(t)
 		a, b := w.join("a"), w.join("b")
 		w.elect(a)
-		c := w.hold(leased(1, 30))
+		c := w.hold(leasedHold(1, 30))
 		for i := range 6 {
 			time.Sleep(25 * time.Second)
 			a.depose()
@@ -120,22 +120,21 @@ func TestNewLeaders(t *testing.T) {
 	})
 }
 
-// A leader that does not know that another one leads tells nobody that it goes on, and ends
-// nothing.
+// A deposed leader that is unaware of its successor neither acknowledges renewals nor releases claims.
 func TestDeposedLeader(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t)
+		w := newTestCluster(t)
 		a, b := w.join("a"), w.join("b")
 		w.elect(a)
-		c := w.hold(leased(1, 30))
+		c := w.hold(leasedHold(1, 30))
 		time.Sleep(20 * time.Second)
-		w.elect(b) // a goes on
+		w.elect(b) // a still believes that it leads
 		for range 10 {
 			time.Sleep(10 * time.Second)
-			if _, err := a.renewHere(t.Context(), signs{consumers: []tree.UUID{c}}); errs.CodeIn(err) != errs.NoLeader {
+			if _, err := a.renewAsLeader(t.Context(), keepalives{consumers: []tree.UUID{c}}); errs.CodeIn(err) != errs.NoLeader {
 				t.Fatalf("a deposed leader says %v", err)
 			}
-			if !a.renew(c) { // passed on
+			if !a.renew(c) { // forwarded to b
 				t.Fatal("the claim is gone")
 			}
 		}
@@ -144,41 +143,42 @@ func TestDeposedLeader(t *testing.T) {
 	})
 }
 
-// The clock of a node that was frozen counts what it may have heard.
+// The lease clock does not count time during which the node was frozen.
 func TestFrozenClock(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t)
-		w.hold(leased(1, 30))
-		w.hold(leased(2, 5))
+		w := newTestCluster(t)
+		w.hold(leasedHold(1, 30))
+		w.hold(leasedHold(2, 5))
 		term := newTerm(t.Context())
 		for range 10 {
 			time.Sleep(time.Minute)
-			if o := term.walk(w.view, w.now()); len(o.ended) > 0 {
-				t.Fatalf("%v are over for a node that listened to nobody", o.ended)
+			if o := term.findExpired(w.view, w.now()); len(o.holds) > 0 {
+				t.Fatalf("%v are over for a node that listened to nobody", o.holds)
 			}
 		}
 		for range 5 {
 			time.Sleep(time.Second)
-			if o := term.walk(w.view, w.now()); len(o.ended) > 0 {
-				t.Fatalf("%v are over within their lease", o.ended)
+			if o := term.findExpired(w.view, w.now()); len(o.holds) > 0 {
+				t.Fatalf("%v are over within their lease", o.holds)
 			}
 		}
 		time.Sleep(time.Second)
-		if o := term.walk(w.view, w.now()); len(o.ended) != 1 || o.ended[0].Consumer != id(2) {
-			t.Errorf("after 6 s that count %v are over", o.ended)
+		if o := term.findExpired(w.view, w.now()); len(o.holds) != 1 || o.holds[0].Consumer != id(2) {
+			t.Errorf("after 6 s that count %v are over", o.holds)
 		}
 	})
 }
 
-// Nobody is told that a claim goes on while it is being ended, nor while that is not known.
-func TestRenewalsWaitForTheEnd(t *testing.T) {
+// A renewal is not acknowledged while the claim is being released, or while the outcome of that is
+// unknown.
+func TestRenewalsWaitForPendingExpiry(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t)
+		w := newTestCluster(t)
 		a := w.join("a")
-		c := w.hold(leased(1, 5))
+		c := w.hold(leasedHold(1, 5))
 		entered := make(chan struct{})
 		tries := 0
-		a.before = func(tree.Op) error {
+		a.beforeWrite = func(tree.Op) error {
 			if tries++; tries == 1 {
 				close(entered)
 			}
@@ -189,26 +189,26 @@ func TestRenewalsWaitForTheEnd(t *testing.T) {
 		}
 		w.elect(a)
 		<-entered
-		asked := time.Now()
+		start := time.Now()
 		if a.renew(c) {
 			t.Error("a claim goes on that is about to end")
 		}
-		if took := time.Since(asked); took < time.Second || tries != 4 {
+		if took := time.Since(start); took < time.Second || tries != 4 {
 			t.Errorf("answered after %v and %d tries", took, tries)
 		}
 		a.depose()
 	})
 }
 
-// What was certainly not written is looked at again.
-func TestEndIsTriedAgain(t *testing.T) {
+// If an expiry was definitely not written, the next scan reevaluates it.
+func TestExpiryIsRetried(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t)
+		w := newTestCluster(t)
 		a := w.join("a")
-		c, other := w.hold(leased(1, 5)), w.hold(leased(2, 5))
+		c, other := w.hold(leasedHold(1, 5)), w.hold(leasedHold(2, 5))
 		var busy atomic.Bool
 		busy.Store(true)
-		a.before = func(tree.Op) error {
+		a.beforeWrite = func(tree.Op) error {
 			if busy.Load() {
 				return errs.New(errs.Busy, nil, "the leader is busy")
 			}
@@ -227,20 +227,20 @@ func TestEndIsTriedAgain(t *testing.T) {
 	})
 }
 
-// All renewals that wait go to the leader in one call, and each learns of its own.
-func TestRenewalsTogether(t *testing.T) {
+// Pending renewals go to the leader in one call, and each caller gets only its own result.
+func TestRenewalsAreBatched(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t)
+		w := newTestCluster(t)
 		a, b := w.join("a"), w.join("b")
 		w.elect(a)
 		time.Sleep(time.Millisecond)
 		const holders = 500
 		for n := range holders {
-			w.hold(leased(n, 30))
+			w.hold(leasedHold(n, 30))
 		}
 		calls := 0
 		pass := b.queue.send
-		b.queue.send = func(ctx context.Context, all signs) (Renewed, error) { calls++; return pass(ctx, all) }
+		b.queue.send = func(ctx context.Context, all keepalives) (Renewed, error) { calls++; return pass(ctx, all) }
 		var all sync.WaitGroup
 		for n := range holders {
 			all.Go(func() {
@@ -259,18 +259,18 @@ func TestRenewalsTogether(t *testing.T) {
 	})
 }
 
-// Whoever asks is told what is wrong, and no renewal waits for ever.
-func TestRenewalsWithoutALeader(t *testing.T) {
+// Failed renewals return a specific error code instead of blocking forever.
+func TestRenewalErrors(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t)
+		w := newTestCluster(t)
 		a := w.join("a")
 		if _, err := a.Renew(t.Context(), []tree.UUID{id(1)}); errs.CodeIn(err) != errs.NoLeader {
 			t.Errorf("without a leader: %v", err)
 		}
-		if _, err := a.Renew(t.Context(), make([]tree.UUID, passedTogether+1)); errs.CodeIn(err) != errs.Busy {
+		if _, err := a.Renew(t.Context(), make([]tree.UUID, maxBatchSize+1)); errs.CodeIn(err) != errs.Busy {
 			t.Errorf("too many: %v", err)
 		}
-		a.queue.send = func(context.Context, signs) (Renewed, error) {
+		a.queue.send = func(context.Context, keepalives) (Renewed, error) {
 			return Renewed{}, errs.New(errs.NotReady, &peer.Error{Code: peer.CodeBadRequest}, "an older program")
 		}
 		if _, err := a.Renew(t.Context(), []tree.UUID{id(1)}); errs.CodeIn(err) != errs.NotReady {
@@ -282,30 +282,30 @@ func TestRenewalsWithoutALeader(t *testing.T) {
 	})
 }
 
-func benchmarked(b *testing.B) (*world, []tree.UUID) {
+func benchmarkCluster(b *testing.B) (*testCluster, []tree.UUID) {
 	b.Helper()
-	w := newWorld(b)
+	w := newTestCluster(b)
 	all := make([]tree.UUID, 10_000)
 	for n := range all {
-		all[n] = w.hold(leased(n, 30))
+		all[n] = w.hold(leasedHold(n, 30))
 	}
 	return w, all
 }
 
-// BenchmarkWalk looks at 10,000 claims with a lease.
-func BenchmarkWalk(b *testing.B) {
-	w, _ := benchmarked(b)
+// BenchmarkFindExpired scans 10,000 leased claims.
+func BenchmarkFindExpired(b *testing.B) {
+	w, _ := benchmarkCluster(b)
 	t := newTerm(b.Context())
 	for b.Loop() {
-		if o := t.walk(w.view, w.now()); len(o.ended) > 0 {
+		if o := t.findExpired(w.view, w.now()); len(o.holds) > 0 {
 			b.Fatal("some are over")
 		}
 	}
 }
 
-// BenchmarkRenew takes 10,000 renewals that came together.
+// BenchmarkRenew applies a batch of 10,000 renewals.
 func BenchmarkRenew(b *testing.B) {
-	w, all := benchmarked(b)
+	w, all := benchmarkCluster(b)
 	t := newTerm(b.Context())
 	for b.Loop() {
 		if gone := t.renew(w.view.Tree, all); len(gone) > 0 {

@@ -7,129 +7,129 @@ import (
 	"github.com/treenode/treenode/fsm/tree"
 )
 
-// Agents of hosts call as holders do, and nothing is written while they do (tree.Pulse). What
-// the leader writes is that there is one, that it is silent, and that it is back.
+// Host agents send heartbeats the way holders send renewals: they are not written to the log. The
+// leader writes an entry (tree.Pulse) only when an agent appears or stops, goes silent, or recovers.
 
 const (
-	// missed is how many calls an agent may miss, and late how much later than that it may
-	// call.
-	missed = 3
-	late   = 5 * time.Second
-	// backAfter is how long a host is heard again before anything there is offered: the
-	// programs that ran there claim theirs first.
-	backAfter = time.Minute
-	// Where so many hosts fall silent together, more than one in oneIn, it is the network.
-	silentTogether = 10
-	oneIn          = 3
-	// notedTogether is how many hosts one entry is about.
-	notedTogether = 1000
+	// A host is silent after maxMissedHeartbeats intervals plus heartbeatSlack without a heartbeat.
+	maxMissedHeartbeats = 3
+	heartbeatSlack      = 5 * time.Second
+	// recoveryDelay is how long a silent host must send heartbeats again before it returns to service.
+	// This lets the jobs that ran there reclaim their resources first.
+	recoveryDelay = time.Minute
+	// A network fault is assumed if at least networkFaultMinHosts hosts, and more than one in
+	// networkFaultOneIn, are overdue at once.
+	networkFaultMinHosts = 10
+	networkFaultOneIn    = 3
+	// maxHostsPerEntry limits the host updates in one log entry.
+	maxHostsPerEntry = 1000
 )
 
-// Silence is what the leader does not hear of the hosts' agents.
+// Silence summarizes the hosts that have missed their heartbeats, as seen by the leader.
 type Silence struct {
-	// Hosts are those that have missed their calls, of so many with an agent.
+	// Hosts is the number of silent hosts, and Of the number of all hosts with an agent.
 	Hosts, Of int
-	// Since is when the first of them was heard last.
+	// Since is the last heartbeat of the host that went silent first.
 	Since time.Time
-	// InService is whether so many fell silent together that they stay in service.
+	// InService is true if so many hosts went silent at once that a network fault is assumed and they
+	// stay in service.
 	InService bool
 }
 
-// Beat is a call of a host's agent.
+// Beat is a heartbeat from a host's agent.
 type Beat struct {
 	Provider tree.UUID
-	// Every is how many seconds pass until its next one; 0 for the last one.
+	// Every is the number of seconds until the next heartbeat, or 0 if the agent is stopping.
 	Every uint32
 }
 
-// host is what a leader has heard of an agent while it leads.
-type host struct {
-	every uint32
-	at    time.Duration // of its last call, or since when one is waited for
-	back  time.Duration // since when it calls again; 0 if it has not called
+// hostState tracks one host's heartbeats during a leader's term. Times are leaseClock times.
+type hostState struct {
+	intervalSeconds uint32
+	lastHeartbeat   time.Duration // or when this leader started waiting for one
+	aliveSince      time.Duration // start of the current run of heartbeats; 0 if none yet
 }
 
-// beat notes calls.
-func (t *term) beat(beats []Beat) {
+func (t *term) recordHeartbeats(beats []Beat) {
 	now := t.clock.now()
 	for _, b := range beats {
 		h := t.hosts[b.Provider]
 		if h == nil {
-			h = &host{}
+			h = &hostState{}
 			t.hosts[b.Provider] = h
 		}
-		if h.back == 0 || t.silent(h, now) {
-			h.back = max(now, 1)
+		if h.aliveSince == 0 || t.isSilent(h, now) {
+			h.aliveSince = max(now, 1)
 		}
-		h.every, h.at = b.Every, now
+		h.intervalSeconds, h.lastHeartbeat = b.Every, now
 	}
 }
 
-func (t *term) silent(h *host, now time.Duration) bool {
-	return now > h.at+missed*time.Duration(h.every)*time.Second+late
+func (t *term) isSilent(h *hostState, now time.Duration) bool {
+	return now > h.lastHeartbeat+maxMissedHeartbeats*time.Duration(h.intervalSeconds)*time.Second+heartbeatSlack
 }
 
-// changes are the hosts of which the state says something else than what was heard, and who is
-// silent. at is the cluster's time.
-func (t *term) changes(s *tree.State, at tree.Time) ([]tree.PulseOf, Silence) {
-	now := t.clock.passed
-	var all, fell []tree.PulseOf
-	out := Silence{Of: s.NumPulses()}
-	// Agents call at different times. Before the first of those that the network took away is
-	// silent, all of them have been quiet for half as long.
-	quiet := 0
-	for p, known := range s.Pulses() {
+// hostChanges returns the updates that bring s in line with the heartbeats received, and a summary of
+// the silent hosts. at is the cluster time.
+func (t *term) hostChanges(s *tree.State, at tree.Time) ([]tree.PulseOf, Silence) {
+	now := t.clock.elapsed
+	var updates, newlySilent []tree.PulseOf
+	summary := Silence{Of: s.NumPulses()}
+	// Heartbeats are staggered, so hosts cut off by a network fault go silent one by one. By the time
+	// the first is silent, all have passed half the timeout, so count those.
+	overdue := 0
+	for p, stored := range s.Pulses() {
 		h := t.hosts[p.UUID()]
-		if h == nil { // each leader waits for the full time
-			h = &host{every: known.Every, at: now}
+		if h == nil { // a new leader grants the full timeout
+			h = &hostState{intervalSeconds: stored.Every, lastHeartbeat: now}
 			t.hosts[p.UUID()] = h
 		}
-		if known.SilentSince == 0 && h.every != 0 && now > h.at+missed*time.Duration(h.every)*time.Second/2 {
-			quiet++
+		if stored.SilentSince == 0 && h.intervalSeconds != 0 && now > h.lastHeartbeat+maxMissedHeartbeats*time.Duration(h.intervalSeconds)*time.Second/2 {
+			overdue++
 		}
-		next := tree.Pulse{Every: h.every, SilentSince: known.SilentSince}
+		next := tree.Pulse{Every: h.intervalSeconds, SilentSince: stored.SilentSince}
 		switch {
-		case h.every == 0: // its agent has ended
+		case h.intervalSeconds == 0: // the agent has stopped
 			next = tree.Pulse{}
-		case t.silent(h, now):
-			if known.SilentSince == 0 && t.listened {
-				next.SilentSince = at - tree.Time((now - h.at).Microseconds())
-				fell = append(fell, tree.PulseOf{Provider: p.UUID(), Pulse: next})
+		case t.isSilent(h, now):
+			if stored.SilentSince == 0 && t.responsive {
+				next.SilentSince = at - tree.Time((now - h.lastHeartbeat).Microseconds())
+				newlySilent = append(newlySilent, tree.PulseOf{Provider: p.UUID(), Pulse: next})
 			}
-			if known.SilentSince != 0 {
-				out.add(known.SilentSince)
+			if stored.SilentSince != 0 {
+				summary.add(stored.SilentSince)
 			}
 			continue
-		case known.SilentSince != 0 && h.back != 0 && now >= h.back+backAfter:
+		case stored.SilentSince != 0 && h.aliveSince != 0 && now >= h.aliveSince+recoveryDelay:
 			next.SilentSince = 0
 		}
-		if next != known {
-			all = append(all, tree.PulseOf{Provider: p.UUID(), Pulse: next})
+		if next != stored {
+			updates = append(updates, tree.PulseOf{Provider: p.UUID(), Pulse: next})
 		}
 	}
-	if quiet < silentTogether || quiet*oneIn <= s.NumPulses() {
-		all = append(all, fell...)
-	} else if len(fell) > 0 {
-		out = Silence{Of: s.NumPulses(), InService: true}
-		for _, p := range fell {
-			out.add(p.SilentSince)
+	if overdue < networkFaultMinHosts || overdue*networkFaultOneIn <= s.NumPulses() {
+		updates = append(updates, newlySilent...)
+	} else if len(newlySilent) > 0 {
+		summary = Silence{Of: s.NumPulses(), InService: true}
+		for _, p := range newlySilent {
+			summary.add(p.SilentSince)
 		}
 	}
 	for provider, h := range t.hosts {
-		p, there := s.Find(tree.ByUUID(provider))
-		if !there {
+		p, exists := s.Find(tree.ByUUID(provider))
+		if !exists {
 			delete(t.hosts, provider)
 			continue
 		}
-		if _, known := p.Pulse(); !known {
-			if h.every == 0 {
+		if _, stored := p.Pulse(); !stored {
+			if h.intervalSeconds == 0 {
 				delete(t.hosts, provider)
 			} else {
-				all = append(all, tree.PulseOf{Provider: provider, Pulse: tree.Pulse{Every: h.every}})
+				updates = append(updates, tree.PulseOf{Provider: provider, Pulse: tree.Pulse{Every: h.intervalSeconds}})
 			}
 		}
 	}
-	return all[:min(len(all), notedTogether)], out
+	return updates[:min(len(updates), maxHostsPerEntry)], summary
 }
 
 func (s *Silence) add(since tree.Time) {
@@ -139,9 +139,9 @@ func (s *Silence) add(since tree.Time) {
 	}
 }
 
-// noteHosts writes what has changed. What can't be written is looked at again.
-func (k *Keeper) noteHosts(t *term, at tree.Time) {
-	changes, silence := t.changes(k.View().Tree, at)
+// writeHostChanges writes changes in host status to the log. If that fails, the next scan retries.
+func (k *Keeper) writeHostChanges(t *term, at tree.Time) {
+	changes, silence := t.hostChanges(k.View().Tree, at)
 	k.silence.Store(&silence)
 	if len(changes) == 0 {
 		return

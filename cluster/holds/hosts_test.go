@@ -8,13 +8,13 @@ import (
 	"github.com/treenode/treenode/fsm/tree"
 )
 
-func (w *world) host(n int) tree.UUID {
+func (w *testCluster) addHost(n int) tree.UUID {
 	w.t.Helper()
 	w.apply(tree.CreateProvider{UUID: id(n), Name: id(n).String()})
 	return id(n)
 }
 
-func (w *world) wantSilent(what string, provider tree.UUID, want bool) {
+func (w *testCluster) wantSilent(what string, provider tree.UUID, want bool) {
 	w.t.Helper()
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -24,32 +24,32 @@ func (w *world) wantSilent(what string, provider tree.UUID, want bool) {
 	}
 }
 
-func (n *node) beats(provider tree.UUID, every uint32) {
+func (n *node) sendHeartbeat(provider tree.UUID, every uint32) {
 	n.t.Helper()
 	if err := n.Beat(n.t.Context(), Beat{provider, every}); err != nil {
 		n.t.Error(err)
 	}
 }
 
-// A host whose agent stops calling is out of service after three calls that it missed, and back
-// a minute after it calls again. One whose agent has ended is not silent.
+// A host goes out of service after three missed heartbeats, and returns a minute after they resume. A
+// host whose agent stopped cleanly is not silent.
 func TestSilentHosts(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t)
+		w := newTestCluster(t)
 		a, b := w.join("a"), w.join("b")
 		w.elect(a)
 		time.Sleep(time.Millisecond)
-		dies, lives, ends, none := w.host(1), w.host(2), w.host(3), w.host(4)
+		dies, lives, ends, none := w.addHost(1), w.addHost(2), w.addHost(3), w.addHost(4)
 		for range 3 {
 			for _, p := range []tree.UUID{dies, lives, ends} {
-				b.beats(p, 10)
+				b.sendHeartbeat(p, 10)
 			}
 			time.Sleep(10 * time.Second)
 		}
-		b.beats(ends, 0)
+		b.sendHeartbeat(ends, 0)
 		calls := func(d time.Duration) {
 			for ; d > 0; d -= 10 * time.Second {
-				a.beats(lives, 10)
+				a.sendHeartbeat(lives, 10)
 				time.Sleep(10 * time.Second)
 			}
 		}
@@ -70,12 +70,12 @@ func TestSilentHosts(t *testing.T) {
 			t.Errorf("%d entries in an hour, want one", n-revision)
 		}
 		for range 5 {
-			a.beats(dies, 10)
+			a.sendHeartbeat(dies, 10)
 			w.wantSilent("heard again", dies, true)
 			calls(10 * time.Second)
 		}
 		for range 3 {
-			a.beats(dies, 10)
+			a.sendHeartbeat(dies, 10)
 			calls(10 * time.Second)
 		}
 		w.wantSilent("heard for a minute", dies, false)
@@ -83,21 +83,21 @@ func TestSilentHosts(t *testing.T) {
 	})
 }
 
-// Many hosts that fall silent at once are behind a network that is broken.
-func TestNetworkOfHosts(t *testing.T) {
+// If many hosts go silent at once, a network fault is assumed and they stay in service.
+func TestNetworkFaultThreshold(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		for _, silent := range []int{9, 10, 20} {
-			w := newWorld(t)
+			w := newTestCluster(t)
 			a := w.join("a")
 			w.elect(a)
 			time.Sleep(time.Millisecond)
 			for n := range 30 {
-				w.host(n)
+				w.addHost(n)
 			}
 			for range 10 {
 				for n := range 30 {
 					if n >= silent || time.Since(w.start) < 20*time.Second {
-						a.beats(id(n), 10)
+						a.sendHeartbeat(id(n), 10)
 					}
 				}
 				time.Sleep(10 * time.Second)

@@ -15,16 +15,15 @@ import (
 )
 
 const (
-	// walkInterval is how often a leader looks which claims are over.
-	walkInterval = time.Second
-	// endedTogether is how many claims one entry ends.
-	endedTogether = 1000
-	// unknownPause is how long a leader waits before it tries again to learn what became of
-	// an entry.
-	unknownPause = 100 * time.Millisecond
+	// scanInterval is how often the leader checks for expired claims.
+	scanInterval = time.Second
+	// maxExpiredPerEntry limits the claims released by one log entry.
+	maxExpiredPerEntry = 1000
+	// writeRetryDelay is the delay before retrying a write whose outcome is unknown.
+	writeRetryDelay = 100 * time.Millisecond
 )
 
-// Replica is this node's copy, as package replica has it.
+// Replica is the part of package replica that a Keeper uses.
 type Replica interface {
 	View() *fsm.View
 	Leader() (addr string, self, ok bool)
@@ -32,57 +31,58 @@ type Replica interface {
 	Usable() error
 }
 
-// Others are the other nodes, as package roster asks them.
+// Others is the part of package roster that a Keeper uses to reach other nodes and read the cluster
+// time.
 type Others interface {
 	Call(ctx context.Context, addr string, verb peer.Verb, body []byte) ([]byte, error)
 	UntilReplaced(ctx context.Context, leader string) (context.Context, context.CancelFunc)
 	Stamp() (tree.Time, error)
 }
 
-// Config is what a Keeper works with.
+// Config holds a Keeper's dependencies.
 type Config struct {
 	Replica
 	Others
-	// Confirm returns nil once a majority has said, to a question put from now on, that this
-	// node leads.
+	// Confirm returns nil once a majority has confirmed this node's leadership, in a round that started
+	// after the call.
 	Confirm func(context.Context) error
-	// Write has this node, as the leader, put an operation into its log, or not at all, and
-	// returns once that is applied here. The error is an *errs.Error.
+	// Write appends an operation to this leader's log, never forwarding it, and returns once it is
+	// applied locally. The error is an *errs.Error.
 	Write func(tree.Op) error
-	// Heartbeat is Write for an empty entry, which shows that the cluster works (see
+	// Heartbeat is like Write for an empty entry, which records that the cluster is available (see
 	// fsm.View.NeedsHeartbeat). Without it, idle time counts as an outage.
 	Heartbeat func() error
 	Log       hclog.Logger
 	Observe   func(event.Event)
-	// Timeout bounds a renewal whose context has no end.
+	// Timeout limits a renewal whose context has no deadline.
 	Timeout time.Duration
 }
 
-// Keeper knows which holders are there, where its node leads, and passes on what they say
-// where another one does.
+// Keeper tracks leases and host heartbeats on the leader. On a follower it forwards renewals and
+// heartbeats to the leader.
 type Keeper struct {
 	Config
 	queue queue
-	// turn is a lock that is waited for as for anything else, since it is held until an entry
-	// is applied: of term and all in it.
-	turn chan struct{}
-	term *term // nil while this node does not lead
-	// silence is that of the last look; nil before the first.
+	// termLock guards term and its contents. It is a channel rather than a mutex so that waiting can be
+	// canceled, since it is held until a log entry is applied.
+	termLock chan struct{}
+	term     *term // nil while this node does not lead
+	// silence is the result of the last scan, or nil before the first.
 	silence atomic.Pointer[Silence]
 }
 
-// New makes the Keeper of a node.
+// New returns a node's Keeper.
 func New(c Config) *Keeper {
-	k := &Keeper{Config: c, turn: make(chan struct{}, 1)}
-	k.queue.send = k.pass
+	k := &Keeper{Config: c, termLock: make(chan struct{}, 1)}
+	k.queue.send = k.sendToLeader
 	return k
 }
 
-// lock takes the turn, unless the context ends first: whoever led a term that is over must
-// not come behind its next one.
+// lock acquires termLock. It returns false if ctx has ended, so that a goroutine from an old term
+// cannot act after the next term has started.
 func (k *Keeper) lock(ctx context.Context) bool {
 	select {
-	case k.turn <- struct{}{}:
+	case k.termLock <- struct{}{}:
 	case <-ctx.Done():
 		return false
 	}
@@ -93,10 +93,10 @@ func (k *Keeper) lock(ctx context.Context) bool {
 	return true
 }
 
-func (k *Keeper) unlock() { <-k.turn }
+func (k *Keeper) unlock() { <-k.termLock }
 
-// Silence tells of hosts whose agents don't call, by the last look. It has none where this node
-// does not lead.
+// Silence returns the summary of silent hosts from the last scan. It is empty if this node is not the
+// leader.
 func (k *Keeper) Silence() Silence {
 	if s := k.silence.Load(); s != nil {
 		if _, self, _ := k.Leader(); self {
@@ -106,70 +106,70 @@ func (k *Keeper) Silence() Silence {
 	return Silence{}
 }
 
-// Keep ends what is over until the context ends with the leadership. The term's first entry
-// is applied.
+// Keep releases expired claims and monitors hosts until ctx ends, which must happen when the node loses
+// leadership. The first entry of the term must already be applied.
 func (k *Keeper) Keep(ctx context.Context) {
-	mine := newTerm(ctx)
+	t := newTerm(ctx)
 	if !k.lock(ctx) {
 		return
 	}
-	k.term = mine
-	k.walk(ctx, mine) // all leases begin
+	k.term = t
+	k.scan(ctx, t) // starts all leases
 	k.unlock()
-	tick := time.NewTicker(walkInterval)
+	tick := time.NewTicker(scanInterval)
 	defer tick.Stop()
 	for {
 		select {
 		case <-tick.C:
 			if k.lock(ctx) {
-				k.walk(ctx, mine)
+				k.scan(ctx, t)
 				k.unlock()
 			}
 		case <-ctx.Done():
-			return // renewals see that, too
+			return // renewals check the same context
 		}
 	}
 }
 
-// walk looks once at all that may be over. The caller has the turn: no renewal is answered
-// before it is known what became of the claims that it was for.
-func (k *Keeper) walk(ctx context.Context, t *term) {
+// scan releases expired claims and updates host status. The caller must hold termLock, so that no
+// renewal is acknowledged while the release of its claim is undecided.
+func (k *Keeper) scan(ctx context.Context, t *term) {
 	now, err := k.Stamp()
 	if err != nil {
-		now = 0 // no claim is over by a time that nobody knows
+		now = 0 // cluster time is unknown: expire no timed claims
 	}
 	timed := now
 	if k.Heartbeat != nil && k.View().NeedsHeartbeat(now) {
 		if err := k.Heartbeat(); err != nil {
-			timed = 0 // this may be an outage; the next walk tries again
+			timed = 0 // this may be an outage; the next scan retries
 		}
 	}
-	k.endWhatIsOver(ctx, t.walk(k.View(), timed))
+	k.releaseExpired(ctx, t.findExpired(k.View(), timed))
 	if err == nil && ctx.Err() == nil {
-		k.noteHosts(t, now)
+		k.writeHostChanges(t, now)
 	}
 }
 
-func (k *Keeper) endWhatIsOver(ctx context.Context, over over) {
-	for ctx.Err() == nil && len(over.ended) > 0 {
-		part := over.ended[:min(len(over.ended), endedTogether)]
-		err := k.Write(tree.EndHolds{Holds: part})
+func (k *Keeper) releaseExpired(ctx context.Context, e expired) {
+	for ctx.Err() == nil && len(e.holds) > 0 {
+		chunk := e.holds[:min(len(e.holds), maxExpiredPerEntry)]
+		err := k.Write(tree.EndHolds{Holds: chunk})
 		switch code := errs.CodeIn(err); {
 		case err == nil:
-			over.ended = over.ended[len(part):]
+			e.holds = e.holds[len(chunk):]
 		case code == errs.NoLeader || code == errs.Busy:
-			return // nothing was written: the next walk looks again
+			return // nothing was written; the next scan retries
 		default:
-			// An entry behind it tells what became of it: whoever is released already is
-			// passed over.
+			// The outcome is unknown, so write the entry again. That is safe because claims that are
+			// already released are skipped.
 			select {
-			case <-time.After(unknownPause):
+			case <-time.After(writeRetryDelay):
 			case <-ctx.Done():
 			}
 		}
 	}
-	if ctx.Err() == nil && over.silent+over.timed > 0 {
-		k.Log.Info("released claims that were over", "holder silent", over.silent, "time over", over.timed)
-		k.Observe(event.Event{Kind: event.Silence, Count: over.silent})
+	if ctx.Err() == nil && e.byLease+e.byTime > 0 {
+		k.Log.Info("released claims that were over", "holder silent", e.byLease, "time over", e.byTime)
+		k.Observe(event.Event{Kind: event.Silence, Count: e.byLease})
 	}
 }

@@ -10,31 +10,31 @@ import (
 )
 
 const (
-	// passTimeout bounds one attempt to reach a leader.
-	passTimeout = 2 * time.Second
-	// passedTogether bounds the holders and hosts that wait for the next attempt: a call has room for
-	// them, and a hundred times as many holders as anybody had would not fill it.
-	passedTogether = 150_000
+	// sendTimeout limits one attempt to send a batch to the leader.
+	sendTimeout = 2 * time.Second
+	// maxBatchSize limits the renewals and heartbeats in one batch. That many fit in one peer call, and
+	// it is far above any expected load.
+	maxBatchSize = 150_000
 )
 
-// queue passes renewals on, all that wait at once, and one such group after the other: a
-// renewal goes with a group that leaves after it came.
+// queue sends renewals and heartbeats in batches, one batch at a time. A renewal always joins a batch
+// that is sent after the renewal arrived.
 type queue struct {
-	send func(context.Context, signs) (Renewed, error)
+	send func(context.Context, keepalives) (Renewed, error)
 
 	mu      sync.Mutex
-	next    *group
+	next    *batch
 	running bool
 }
 
-// signs are those of holders and of hosts.
-type signs struct {
+// keepalives holds lease renewals and host heartbeats.
+type keepalives struct {
 	consumers []tree.UUID
 	beats     []Beat
 }
 
-type group struct {
-	signs
+type batch struct {
+	keepalives
 	done chan struct{}
 	// Set before done closes.
 	index uint64
@@ -42,33 +42,33 @@ type group struct {
 	err   error
 }
 
-func (q *queue) join(ctx context.Context, s signs) (Renewed, error) {
+func (q *queue) submit(ctx context.Context, s keepalives) (Renewed, error) {
 	q.mu.Lock()
 	if q.next == nil {
-		q.next = &group{done: make(chan struct{})}
+		q.next = &batch{done: make(chan struct{})}
 	}
-	mine := q.next
-	if waiting := len(mine.consumers) + len(mine.beats); waiting+len(s.consumers)+len(s.beats) > passedTogether {
+	b := q.next
+	if waiting := len(b.consumers) + len(b.beats); waiting+len(s.consumers)+len(s.beats) > maxBatchSize {
 		q.mu.Unlock()
 		return Renewed{}, errs.New(errs.Busy, nil, "%d renewals are waiting already", waiting)
 	}
-	mine.consumers, mine.beats = append(mine.consumers, s.consumers...), append(mine.beats, s.beats...)
+	b.consumers, b.beats = append(b.consumers, s.consumers...), append(b.beats, s.beats...)
 	if !q.running {
 		q.running = true
 		go q.run()
 	}
 	q.mu.Unlock()
 	select {
-	case <-mine.done:
+	case <-b.done:
 	case <-ctx.Done():
 		return Renewed{}, errs.New(errs.Deadline, ctx.Err(), "the renewal has no answer yet")
 	}
-	if mine.err != nil {
-		return Renewed{}, mine.err
+	if b.err != nil {
+		return Renewed{}, b.err
 	}
-	r := Renewed{Index: mine.index}
+	r := Renewed{Index: b.index}
 	for _, consumer := range s.consumers {
-		if _, gone := mine.gone[consumer]; gone {
+		if _, gone := b.gone[consumer]; gone {
 			r.Gone = append(r.Gone, consumer)
 		}
 	}
@@ -86,8 +86,8 @@ func (q *queue) run() {
 			return
 		}
 		q.mu.Unlock()
-		ctx, cancel := context.WithTimeout(context.Background(), passTimeout)
-		renewed, err := q.send(ctx, current.signs)
+		ctx, cancel := context.WithTimeout(context.Background(), sendTimeout)
+		renewed, err := q.send(ctx, current.keepalives)
 		cancel()
 		current.index, current.err = renewed.Index, err
 		if len(renewed.Gone) > 0 {

@@ -12,35 +12,33 @@ import (
 	"github.com/treenode/treenode/fsm/tree"
 )
 
-// Renewed is the answer to a renewal.
+// Renewed is the result of a renewal.
 type Renewed struct {
-	// Gone are the consumers that have no claim with a lease any more. All others have their
-	// full lease again.
+	// Gone lists the consumers that no longer have a leased claim. All other leases were renewed in
+	// full.
 	Gone []tree.UUID
-	// Index is that of the state which says so.
+	// Index is the log index of the state that the result reflects.
 	Index uint64
 }
 
-// Renew tells whichever node leads that the holders of these consumers are there. It tries
-// until the context ends. The error is an *errs.Error: errs.NotReady where the leader has a
-// program that knows no holds.
+// Renew renews the consumers' leases at the leader, retrying until ctx ends. The error is an
+// *errs.Error, with code errs.NotReady if the leader's version does not support holds.
 func (k *Keeper) Renew(ctx context.Context, consumers []tree.UUID) (Renewed, error) {
-	return k.tell(ctx, signs{consumers: consumers})
+	return k.submitWithRetry(ctx, keepalives{consumers: consumers})
 }
 
-// Beat tells whichever node leads that the agent of a host is there. The error is as that of
-// Renew.
+// Beat sends a host's heartbeat to the leader. It returns the same errors as Renew.
 func (k *Keeper) Beat(ctx context.Context, b Beat) error {
-	_, err := k.tell(ctx, signs{beats: []Beat{b}})
+	_, err := k.submitWithRetry(ctx, keepalives{beats: []Beat{b}})
 	return err
 }
 
-func (k *Keeper) tell(ctx context.Context, s signs) (Renewed, error) {
+func (k *Keeper) submitWithRetry(ctx context.Context, s keepalives) (Renewed, error) {
 	ctx, cancel := retry.WithDeadline(ctx, k.Timeout)
 	defer cancel()
 	for {
 		changed := k.LeaderChanged()
-		renewed, err := k.queue.join(ctx, s)
+		renewed, err := k.queue.submit(ctx, s)
 		if err == nil {
 			return renewed, nil
 		}
@@ -57,49 +55,48 @@ func (k *Keeper) tell(ctx context.Context, s signs) (Renewed, error) {
 	}
 }
 
-// pass brings what waits together to the leader.
-func (k *Keeper) pass(ctx context.Context, s signs) (Renewed, error) {
+// sendToLeader delivers one batch to the leader, which may be this node.
+func (k *Keeper) sendToLeader(ctx context.Context, s keepalives) (Renewed, error) {
 	leader, self, ok := k.Leader()
 	switch {
 	case !ok:
 		return Renewed{}, errs.New(errs.NoLeader, nil, "no leader is known")
 	case self:
-		return k.renewHere(ctx, s)
+		return k.renewAsLeader(ctx, s)
 	}
 	ctx, cancel := k.UntilReplaced(ctx, leader)
 	defer cancel()
-	answer, err := k.Call(ctx, leader, peer.VerbRenew, s.encoded())
-	var refused *peer.Error
-	if errors.As(err, &refused) && refused.Code == peer.CodeBadRequest {
+	resp, err := k.Call(ctx, leader, peer.VerbRenew, s.encode())
+	var peerErr *peer.Error
+	if errors.As(err, &peerErr) && peerErr.Code == peer.CodeBadRequest {
 		return Renewed{}, errs.New(errs.NotReady, err, "the node that leads has an older program, which knows no claims that end: upgrade it first")
 	}
 	if err != nil {
 		return Renewed{}, errs.New(errs.NoLeader, err, "the leader did not take it")
 	}
-	if len(answer) < 8 {
-		return Renewed{}, errs.New(errs.Internal, nil, "the leader's answer has %d bytes", len(answer))
+	if len(resp) < 8 {
+		return Renewed{}, errs.New(errs.Internal, nil, "the leader's answer has %d bytes", len(resp))
 	}
-	gone, err := readIDs(answer[8:])
-	return Renewed{gone, binary.BigEndian.Uint64(answer)}, err
+	gone, err := readIDs(resp[8:])
+	return Renewed{gone, binary.BigEndian.Uint64(resp)}, err
 }
 
-// Answer answers peer.VerbRenew.
+// Answer handles a peer.VerbRenew call from another node.
 func (k *Keeper) Answer(ctx context.Context, body []byte) ([]byte, error) {
-	s, err := readSigns(body)
+	s, err := decodeKeepalives(body)
 	if err != nil {
 		return nil, &peer.Error{Code: peer.CodeBadRequest, Message: err.Error()}
 	}
-	renewed, err := k.renewHere(ctx, s)
+	renewed, err := k.renewAsLeader(ctx, s)
 	if err != nil {
 		return nil, &peer.Error{Code: peer.CodeNotLeader, Message: err.Error()}
 	}
 	return appendIDs(binary.BigEndian.AppendUint64(nil, renewed.Index), renewed.Gone), nil
 }
 
-// renewHere takes renewals where this node leads. They came before the question to the
-// majority was put: a leader that comes after this one begins later, and knows of nobody who
-// has been silent since.
-func (k *Keeper) renewHere(ctx context.Context, s signs) (Renewed, error) {
+// renewAsLeader applies a batch on the leader. It confirms leadership after the batch has arrived, so
+// any later leader starts its leases after these renewals were sent.
+func (k *Keeper) renewAsLeader(ctx context.Context, s keepalives) (Renewed, error) {
 	if err := k.Confirm(ctx); err != nil {
 		return Renewed{}, errs.New(errs.NoLeader, err, "this node does not lead, or not surely")
 	}
@@ -110,41 +107,41 @@ func (k *Keeper) renewHere(ctx context.Context, s signs) (Renewed, error) {
 	if k.term == nil || k.term.ctx.Err() != nil {
 		return Renewed{}, errs.New(errs.NoLeader, nil, "this node does not lead, or not yet surely")
 	}
-	k.term.beat(s.beats)
+	k.term.recordHeartbeats(s.beats)
 	view := k.View()
 	return Renewed{k.term.renew(view.Tree, s.consumers), view.Index}, nil
 }
 
-// encoded is the number of consumers, these, and for each host its provider and how many seconds
-// pass until its next call.
-func (s signs) encoded() []byte {
-	b := appendIDs(binary.BigEndian.AppendUint32(nil, uint32(len(s.consumers))), s.consumers) //nolint:gosec // bounded by passedTogether
+// encode returns the wire format: the number of consumers, their UUIDs, and then each host's provider
+// UUID and heartbeat interval in seconds.
+func (s keepalives) encode() []byte {
+	b := appendIDs(binary.BigEndian.AppendUint32(nil, uint32(len(s.consumers))), s.consumers) //nolint:gosec // bounded by maxBatchSize
 	for _, beat := range s.beats {
 		b = binary.BigEndian.AppendUint32(append(b, beat.Provider[:]...), beat.Every)
 	}
 	return b
 }
 
-func readSigns(b []byte) (s signs, err error) {
-	const id, beat = len(tree.UUID{}), len(tree.UUID{}) + 4
+func decodeKeepalives(b []byte) (s keepalives, err error) {
+	const idSize, beatSize = len(tree.UUID{}), len(tree.UUID{}) + 4
 	if len(b) < 4 {
 		return s, errs.New(errs.Invalid, nil, "the renewals are cut off")
 	}
 	consumers := int(binary.BigEndian.Uint32(b))
-	if b = b[4:]; len(b)/id < consumers || (len(b)-consumers*id)%beat != 0 {
+	if b = b[4:]; len(b)/idSize < consumers || (len(b)-consumers*idSize)%beatSize != 0 {
 		return s, errs.New(errs.Invalid, nil, "%d bytes are not %d consumers and some hosts", len(b), consumers)
 	}
-	s.consumers, err = readIDs(b[:consumers*id])
-	for b = b[consumers*id:]; len(b) > 0; b = b[beat:] {
-		s.beats = append(s.beats, Beat{tree.UUID(b[:id]), binary.BigEndian.Uint32(b[id:])})
+	s.consumers, err = readIDs(b[:consumers*idSize])
+	for b = b[consumers*idSize:]; len(b) > 0; b = b[beatSize:] {
+		s.beats = append(s.beats, Beat{tree.UUID(b[:idSize]), binary.BigEndian.Uint32(b[idSize:])})
 	}
 	return s, err
 }
 
-func appendIDs(b []byte, all []tree.UUID) []byte {
-	b = slices.Grow(b, len(all)*len(tree.UUID{}))
-	for i := range all {
-		b = append(b, all[i][:]...)
+func appendIDs(b []byte, ids []tree.UUID) []byte {
+	b = slices.Grow(b, len(ids)*len(tree.UUID{}))
+	for i := range ids {
+		b = append(b, ids[i][:]...)
 	}
 	return b
 }
@@ -154,9 +151,9 @@ func readIDs(b []byte) ([]tree.UUID, error) {
 	if len(b)%size != 0 {
 		return nil, errs.New(errs.Invalid, nil, "%d bytes are no list of UUIDs", len(b))
 	}
-	all := make([]tree.UUID, 0, len(b)/size)
+	ids := make([]tree.UUID, 0, len(b)/size)
 	for ; len(b) > 0; b = b[size:] {
-		all = append(all, tree.UUID(b[:size]))
+		ids = append(ids, tree.UUID(b[:size]))
 	}
-	return all, nil
+	return ids, nil
 }

@@ -8,80 +8,79 @@ import (
 	"github.com/treenode/treenode/fsm/tree"
 )
 
-// term is what a leader knows of the holders while it leads.
+// term holds a leader's lease and heartbeat state for one Raft term.
 type term struct {
-	ctx   context.Context //nolint:containedctx // that of the leadership: it ends with it
-	clock clock
-	heard map[tree.UUID]heard
-	hosts map[tree.UUID]*host // by provider
-	walks uint64
-	// listened is whether the last look at the clock was in time.
-	listened bool
+	ctx    context.Context //nolint:containedctx // ends when leadership does
+	clock  leaseClock
+	leases map[tree.UUID]lease
+	hosts  map[tree.UUID]*hostState // by provider
+	scans  uint64
+	// responsive is false if the node stalled before the last clock tick.
+	responsive bool
 }
 
-// heard is the last sign of a holder: a renewal, or that the claim was there, or that it got
-// another end.
-type heard struct {
-	revision uint64 // of its hold
-	walk     uint64 // that has met it last
-	at       time.Duration
+// lease records when a lease last started: at a renewal, when this leader first saw the claim, or when
+// its hold changed.
+type lease struct {
+	revision  uint64 // revision of the hold
+	scan      uint64 // last scan that saw the hold
+	renewedAt time.Duration
 }
 
 func newTerm(ctx context.Context) *term {
-	return &term{ctx: ctx, clock: clock{looked: time.Now()}, heard: map[tree.UUID]heard{}, hosts: map[tree.UUID]*host{}}
+	return &term{ctx: ctx, clock: leaseClock{lastTick: time.Now()}, leases: map[tree.UUID]lease{}, hosts: map[tree.UUID]*hostState{}}
 }
 
-// over are claims to end: so many because their holder is silent, and so many at their time.
-type over struct {
-	ended         []tree.EndedHold
-	silent, timed int
+// expired lists the holds to release, and counts them by cause.
+type expired struct {
+	holds           []tree.EndedHold
+	byLease, byTime int
 }
 
-// walk looks at all claims that end, at a time of the cluster.
-func (t *term) walk(v *fsm.View, at tree.Time) over {
-	now, listened := t.clock.look()
-	t.listened = listened
-	t.walks++
-	var o over
+// findExpired returns the holds whose lease has run out, or whose expiry is before the cluster time at.
+func (t *term) findExpired(v *fsm.View, at tree.Time) expired {
+	now, responsive := t.clock.tick()
+	t.responsive = responsive
+	t.scans++
+	var o expired
 	leased := 0
 	for consumer, h := range v.Tree.Holds(tree.UUID{}) {
 		if h.Lease == 0 {
 			if max(h.Until, v.GraceUntil(h)) < at {
-				o.ended = append(o.ended, tree.EndedHold{Consumer: consumer, Revision: h.Revision})
-				o.timed++
+				o.holds = append(o.holds, tree.EndedHold{Consumer: consumer, Revision: h.Revision})
+				o.byTime++
 			}
 			continue
 		}
 		leased++
-		last, known := t.heard[consumer]
+		last, known := t.leases[consumer]
 		if !known || last.revision != h.Revision {
-			last = heard{revision: h.Revision, at: now}
+			last = lease{revision: h.Revision, renewedAt: now}
 		}
-		last.walk = t.walks
-		t.heard[consumer] = last
-		// After a pause what holders have sent meanwhile is heard first.
-		if listened && now > last.at+time.Duration(h.Lease)*time.Second {
-			o.ended = append(o.ended, tree.EndedHold{Consumer: consumer, Revision: h.Revision})
-			o.silent++
+		last.scan = t.scans
+		t.leases[consumer] = last
+		// After a stall, skip one scan so that pending renewals are processed first.
+		if responsive && now > last.renewedAt+time.Duration(h.Lease)*time.Second {
+			o.holds = append(o.holds, tree.EndedHold{Consumer: consumer, Revision: h.Revision})
+			o.byLease++
 		}
 	}
-	if len(t.heard) > leased {
-		for consumer, last := range t.heard {
-			if last.walk != t.walks {
-				delete(t.heard, consumer)
+	if len(t.leases) > leased {
+		for consumer, last := range t.leases {
+			if last.scan != t.scans {
+				delete(t.leases, consumer)
 			}
 		}
 	}
 	return o
 }
 
-// renew notes a sign of each holder, and returns the consumers that have no claim with a
-// lease.
+// renew restarts the consumers' leases, and returns the consumers that have no leased claim.
 func (t *term) renew(s *tree.State, consumers []tree.UUID) (gone []tree.UUID) {
 	now := t.clock.now()
 	for _, consumer := range consumers {
 		if h, _ := s.HoldOf(consumer); h.Lease != 0 {
-			t.heard[consumer] = heard{revision: h.Revision, walk: t.walks, at: now}
+			t.leases[consumer] = lease{revision: h.Revision, scan: t.scans, renewedAt: now}
 		} else {
 			gone = append(gone, consumer)
 		}
