@@ -1,6 +1,12 @@
-// Package gate decides which kinds of entries may be in the log: those that all members read.
+// Package gate keeps entries out of the log until every member's version can decode them.
 //
-// A member could join, or get an older program, between the question and the entry. So the
-// members are asked under the lock that changes of the members take as well, and the entry is
-// applied before it is given free. Answers of before do not count.
+// Each kind of log entry belongs to a format level (fsm.Level), and a node halts on a kind that it does
+// not know. Before an entry above the first level is proposed, every member must therefore confirm that
+// it supports that level. A member that does not respond counts as not supporting it, because it may
+// have been downgraded. Once the log has an entry of a level, only nodes that support it can join, so
+// the check is never needed again.
+//
+// A member could join or be downgraded between the check and the write. So the members are queried
+// under the lock that membership changes also take, the lock is held until the entry is applied, and
+// earlier responses are never reused.
 package gate

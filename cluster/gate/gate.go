@@ -18,108 +18,97 @@ import (
 	"github.com/treenode/treenode/fsm/tree"
 )
 
-// A program halts at a kind of entry that it does not know (see fsm.Level). So
-// before an entry above the first level is proposed, every member has to say
-// that it reads that level; once there is one in the log, only such members are
-// taken in. A member that does not answer may have an older program by now, or
-// be given one: it counts as one that does not know.
-//
-// So an entry of a level in the log says for good that all members read it: whoever
-// has applied one asks nobody any more (Reads).
-
-// raiseTimeout bounds one attempt to bring a level into the log.
+// raiseTimeout limits one attempt to raise the log's level.
 const raiseTimeout = 2 * peer.HelloTimeout
 
-// Pause is the one after an attempt that failed, doubled up to PauseMax.
+// Pause is the delay after a failed attempt to raise the level. It doubles up to PauseMax.
 const (
 	Pause    = time.Second
 	PauseMax = 15 * time.Second
 )
 
-// Replica is this node's copy, as package replica has it.
+// Replica is the part of package replica that a Gate uses.
 type Replica interface {
 	Append(entry []byte) (wait func() (replica.Applied, error))
 	Leads() *replica.Term
 	Stopped() <-chan struct{}
 }
 
-// Members are the others, as package roster has them.
+// Members is the part of package roster that a Gate uses.
 type Members interface {
-	// AllRead asks each other member now.
+	// AllRead queries every other member and returns nil if all of them support level.
 	AllRead(ctx context.Context, level int) error
-	// Stamp is the time for an entry.
+	// Stamp returns the cluster time for a new entry.
 	Stamp() (tree.Time, error)
 }
 
-// Config is what a Gate works with.
+// Config holds a Gate's dependencies and initial state.
 type Config struct {
 	Replica
 	Members
 	Owner   *datadir.Owner
 	DataDir string
 	Log     hclog.Logger
-	Newest  int // the newest level that this node says it reads
-	Reached int // the newest that the log has had, as far as is known
+	Newest  int // highest level that this node advertises support for
+	Reached int // highest level known to have been in the log
 }
 
-// Gate lets entries of a level into the log once all members read it, and members into the
-// cluster that read what is there.
+// Gate admits entries of a level to the log once all members support it. Its lock serializes this with
+// membership changes, so that new members support every level in the log.
 type Gate struct {
 	Config
-	// turn is a lock that is waited for as for anything else: in a simulation, time goes
-	// on meanwhile.
-	turn chan struct{}
+	// membershipLock is a channel rather than a mutex so that, in simulations, virtual time advances
+	// while a goroutine waits for it.
+	membershipLock chan struct{}
 
 	reached atomic.Int64
-	writing sync.Mutex // of level.json
+	saveMu  sync.Mutex // serializes writes of level.json
 	saving  sync.WaitGroup
 
 	mu sync.Mutex
-	// The newest attempt of a leader to bring a level into the log.
-	term  uint64
-	level int
-	done  chan struct{}
-	next  time.Time     // no other one before
-	pause time.Duration // after it
+	// State of this leader's latest attempt to raise the level.
+	term        uint64
+	level       int
+	done        chan struct{}
+	nextAttempt time.Time     // earliest time of the next attempt
+	backoff     time.Duration // delay after the next failure
 }
 
-// New makes the Gate of a node.
+// New returns a node's Gate.
 func New(c Config) *Gate {
-	g := &Gate{Config: c, turn: make(chan struct{}, 1)}
+	g := &Gate{Config: c, membershipLock: make(chan struct{}, 1)}
 	g.reached.Store(int64(c.Reached))
 	return g
 }
 
-// Lock keeps the members and the levels in the log as they are, until Unlock. Whoever adds or
-// removes a member holds it, and so does whoever writes an entry that all members have to read,
-// from the question until the entry is applied.
-func (g *Gate) Lock() { g.turn <- struct{}{} }
+// Lock blocks membership changes and level changes until Unlock. Hold it while adding or removing a
+// member, and from checking the members' support for an entry until that entry is applied.
+func (g *Gate) Lock() { g.membershipLock <- struct{}{} }
 
-// Unlock ends it.
-func (g *Gate) Unlock() { <-g.turn }
+// Unlock releases the lock taken by Lock.
+func (g *Gate) Unlock() { <-g.membershipLock }
 
-// Wait waits for what is being written into the data directory. Nothing is applied any more.
+// Wait waits for pending writes to the data directory. Call it only after the node has stopped applying
+// entries.
 func (g *Gate) Wait() { g.saving.Wait() }
 
-// Level is the highest level of an entry that was applied to this
-// directory.
+// Level returns the highest level of any entry applied to this data directory.
 func (g *Gate) Level() int { return int(g.reached.Load()) }
 
-// Reach notes that an entry of a level was applied. It is called from the
-// goroutine that applies.
+// Reach records that an entry of the given level was applied. It is called from the apply goroutine.
 func (g *Gate) Reach(level int) {
 	if level <= g.Level() {
 		return
 	}
 	g.reached.Store(int64(level))
-	// A snapshot may take the entry out of the log. Nothing waits for the disk: a
-	// node that forgets asks the others again.
+	// Persist the level, because log compaction may remove the entry. The write is asynchronous: if it
+	// is lost, the node just queries the members again.
 	record := datadir.Level{ClusterID: g.Owner.ClusterID(), Level: level}
 	g.saving.Go(func() {
-		g.writing.Lock()
-		defer g.writing.Unlock()
+		g.saveMu.Lock()
+		defer g.saveMu.Unlock()
 		if record.Level < g.Level() {
-			return // another one is on its way
+			return // a write of a higher level is pending
 		}
 		if err := record.Save(g.DataDir); err != nil {
 			g.Log.Warn("the note about which kinds of entries the log has can't be written", "error", err)
@@ -127,12 +116,12 @@ func (g *Gate) Reach(level int) {
 	})
 }
 
-// Reads reports whether every member reads entries up to a level, for a leader that
-// is about to propose one. It brings the level into the log by the entry given,
-// which changes nothing. The first time in a term that takes as long as the
-// members need to answer; later attempts go on beside, with growing pauses.
+// Reads reports whether every member supports the given level. A leader calls it before proposing an
+// entry of that level. If necessary, Reads raises the log's level by writing entry, which must not
+// change the state. The first call in a term waits for the members to respond; later attempts run in
+// the background, with exponential backoff.
 //
-// The error says that this node does not lead, or not yet surely.
+// It returns an error if this node is not an established leader.
 func (g *Gate) Reads(level int, entry func(tree.Time) []byte) (bool, error) {
 	if g.Level() >= level {
 		return true, nil
@@ -140,16 +129,16 @@ func (g *Gate) Reads(level int, entry func(tree.Time) []byte) (bool, error) {
 	if g.Config.Newest < level {
 		return false, nil
 	}
-	l := g.Leads()
-	if l == nil {
+	term := g.Leads()
+	if term == nil {
 		return false, errs.New(errs.NoLeader, replica.ErrNotLeader, "whether all members read this is not known yet")
 	}
 	g.mu.Lock()
-	first := g.term != l.Number || g.level != level
+	first := g.term != term.Number || g.level != level
 	if first {
-		g.term, g.level, g.done, g.next, g.pause = l.Number, level, nil, time.Time{}, Pause
+		g.term, g.level, g.done, g.nextAttempt, g.backoff = term.Number, level, nil, time.Time{}, Pause
 	}
-	if g.done == nil || signal.Closed(g.done) && time.Now().After(g.next) {
+	if g.done == nil || signal.Closed(g.done) && time.Now().After(g.nextAttempt) {
 		g.done = make(chan struct{})
 		go g.raise(level, entry, g.done)
 	}
@@ -165,7 +154,7 @@ func (g *Gate) Reads(level int, entry func(tree.Time) []byte) (bool, error) {
 	return g.Level() >= level, nil
 }
 
-// raise is one attempt.
+// raise makes one attempt to raise the log's level, and then closes done.
 func (g *Gate) raise(level int, entry func(tree.Time) []byte, done chan<- struct{}) {
 	defer close(done)
 	ctx, cancel := context.WithTimeout(context.Background(), raiseTimeout)
@@ -174,41 +163,42 @@ func (g *Gate) raise(level int, entry func(tree.Time) []byte, done chan<- struct
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if err != nil {
-		g.Log.Info("the log keeps to the kinds of entries that all members read", "level", level, "reason", err, "again", g.pause)
-		g.next = time.Now().Add(g.pause)
-		g.pause = min(2*g.pause, PauseMax)
+		g.Log.Info("the log keeps to the kinds of entries that all members read", "level", level, "reason", err, "again", g.backoff)
+		g.nextAttempt = time.Now().Add(g.backoff)
+		g.backoff = min(2*g.backoff, PauseMax)
 	}
 }
 
-// targets are the levels that a leader brings into the log by itself, the best first. The
-// second has the third rules: a cluster uses them even while a member reads nothing newer.
-var targets = [...]int{fsm.Level, fsm.LevelCordons}
+// targetLevels lists the levels that a leader raises the log to on its own, highest first. The second
+// enables version 3 of the state machine's rules, so that a cluster uses those even while some member
+// supports nothing newer.
+var targetLevels = [...]int{fsm.Level, fsm.LevelCordons}
 
-// KeepNewest brings a note of this program's level into the log as soon as every
-// member reads it, so that the state machine goes by its newest rules.
+// KeepNewest raises the log to this version's level as soon as every member supports it, so that the
+// state machine uses its newest rules. It retries until it succeeds or ctx ends.
 func (g *Gate) KeepNewest(ctx context.Context) {
-	told := ""
-	for pause := Pause; ; pause = min(2*pause, PauseMax) {
+	lastLogged := ""
+	for backoff := Pause; ; backoff = min(2*backoff, PauseMax) {
 		err := g.raiseToNewest(ctx)
 		if err == nil || ctx.Err() != nil {
 			return
 		}
-		if err.Error() != told {
-			told = err.Error()
+		if err.Error() != lastLogged {
+			lastLogged = err.Error()
 			g.Log.Info("the state machine keeps to its older rules until all members read the newest entries", "level", fsm.Level, "reason", err)
 		}
 		select {
 		case <-ctx.Done():
 			return
-		case <-time.After(pause):
+		case <-time.After(backoff):
 		}
 	}
 }
 
-// raiseToNewest writes the best target that all members read. The error tells why that is not
-// the best one that this node may use.
-func (g *Gate) raiseToNewest(ctx context.Context) (first error) {
-	for _, level := range targets {
+// raiseToNewest raises the log to the highest target level that all members support. If this node
+// supports a higher one, the error says why that level was not reached.
+func (g *Gate) raiseToNewest(ctx context.Context) (firstErr error) {
+	for _, level := range targetLevels {
 		if g.Level() >= level {
 			break
 		}
@@ -221,26 +211,26 @@ func (g *Gate) raiseToNewest(ctx context.Context) (first error) {
 		if err == nil {
 			break
 		}
-		if first == nil {
-			first = err
+		if firstErr == nil {
+			firstErr = err
 		}
 	}
-	return first
+	return firstErr
 }
 
-// BeginByNewest is one attempt of KeepNewest, before anything is changed in a new
-// cluster. The caller leads, but does not say so yet.
+// BeginByNewest makes one attempt to raise the level of a new cluster, before its first mutation. The
+// caller must have won the election but not yet announced its leadership.
 func (g *Gate) BeginByNewest(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, peer.HelloTimeout)
 	defer cancel()
 	g.Lock()
 	defer g.Unlock()
 	at, err := g.Stamp()
-	for _, level := range targets {
+	for _, level := range targetLevels {
 		if err != nil || g.Level() >= level {
 			return
 		}
-		if g.allRead(ctx, level) != nil {
+		if g.checkSupported(ctx, level) != nil {
 			continue
 		}
 		if _, err := g.Append(fsm.EncodeLevel(at, level))(); err != nil {
@@ -250,9 +240,9 @@ func (g *Gate) BeginByNewest(ctx context.Context) {
 	}
 }
 
-// CommandRead returns nil if every member reads the command, which encoded is, for a
-// leader that is about to propose it. Where it is the first of its level, a note of
-// the level comes into the log before it: nobody has to look into batches.
+// CommandRead returns nil if every member can decode cmd, whose encoding is encoded. A leader calls it
+// before proposing cmd. If cmd is the first command of its level, a level entry is written first, so
+// that the log's level can be determined without decoding batches.
 func (g *Gate) CommandRead(ctx context.Context, cmd fsm.Command, encoded []byte) error {
 	level := cmd.Level()
 	if fsm.IsPacked(encoded) {
@@ -264,16 +254,16 @@ func (g *Gate) CommandRead(ctx context.Context, cmd fsm.Command, encoded []byte)
 	_, err := g.Write(ctx, level, func(at tree.Time) []byte { return fsm.EncodeLevel(at, level) })
 	var e *errs.Error
 	if errors.As(err, &e) && e.Code == errs.OutcomeUnknown {
-		// Of the note, not of the command, which was not proposed.
+		// Only the level entry's outcome is unknown. The command was not proposed, so it can be
+		// retried.
 		return errs.New(errs.NoLeader, e, "whether all members read this is not known yet")
 	}
 	return err
 }
 
-// allRead returns nil if every member reads entries up to the level. Whoever
-// proposes on the strength of it holds g.changing meanwhile, so that no member
-// is taken in between.
-func (g *Gate) allRead(ctx context.Context, level int) error {
+// checkSupported returns nil if every member supports the given level. A caller that proposes an entry
+// based on the result must hold the lock, so that no member joins in between.
+func (g *Gate) checkSupported(ctx context.Context, level int) error {
 	if g.Level() >= level {
 		return nil
 	}
@@ -283,20 +273,20 @@ func (g *Gate) allRead(ctx context.Context, level int) error {
 	return g.Members.AllRead(ctx, level)
 }
 
-// Write puts an entry of a level above the first into the log, if all
-// members read that, and returns its index once it is applied here.
+// Write appends an entry of a level above the first, provided that all members support that level. It
+// returns the entry's index once it is applied locally.
 func (g *Gate) Write(ctx context.Context, level int, entry func(at tree.Time) []byte) (uint64, error) {
 	g.Lock()
 	defer g.Unlock()
 	return g.WriteLocked(ctx, level, entry)
 }
 
-// WriteLocked is propose for a caller that holds g.changing.
+// WriteLocked is like Write, for a caller that has called Lock.
 func (g *Gate) WriteLocked(ctx context.Context, level int, entry func(at tree.Time) []byte) (uint64, error) {
 	if g.Leads() == nil {
 		return 0, errs.New(errs.NoLeader, nil, "this node does not lead")
 	}
-	if err := g.allRead(ctx, level); err != nil {
+	if err := g.checkSupported(ctx, level); err != nil {
 		return 0, err
 	}
 	at, err := g.Stamp()

@@ -14,56 +14,56 @@ import (
 	"github.com/treenode/treenode/fsm/tree"
 )
 
-// cluster is a log and its members.
-type cluster struct {
-	mu   sync.Mutex
-	did  []string
-	asks func() // called while the members are asked
+// fakeCluster implements Replica and Members, and records the order of events.
+type fakeCluster struct {
+	mu        sync.Mutex
+	events    []string
+	onAllRead func() // called while the members are queried
 }
 
-func (c *cluster) do(what string) {
+func (c *fakeCluster) record(what string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.did = append(c.did, what)
+	c.events = append(c.events, what)
 }
 
-func (*cluster) Leads() *replica.Term                 { return &replica.Term{Number: 1} }
-func (*cluster) Stopped() <-chan struct{}             { return nil }
-func (*cluster) Stamp() (tree.Time, error)            { return 1, nil }
-func (c *cluster) AllRead(context.Context, int) error { c.asks(); return nil }
+func (*fakeCluster) Leads() *replica.Term                 { return &replica.Term{Number: 1} }
+func (*fakeCluster) Stopped() <-chan struct{}             { return nil }
+func (*fakeCluster) Stamp() (tree.Time, error)            { return 1, nil }
+func (c *fakeCluster) AllRead(context.Context, int) error { c.onAllRead(); return nil }
 
-func (c *cluster) Append([]byte) func() (replica.Applied, error) {
+func (c *fakeCluster) Append([]byte) func() (replica.Applied, error) {
 	return func() (replica.Applied, error) {
-		c.do("applied")
+		c.record("applied")
 		return replica.Applied{Index: 1}, nil
 	}
 }
 
-// A member with an old program that asks to join while the others say that they read an entry
-// is taken in after that entry, when it is seen to be too old, and not before.
-func TestNobodyJoinsBeforeTheEntry(t *testing.T) {
-	c := &cluster{}
+// A node that tries to join while the members are being queried must wait until the entry is applied,
+// so that its version is checked against the new level.
+func TestJoinWaitsForGatedEntry(t *testing.T) {
+	c := &fakeCluster{}
 	g := New(Config{Replica: c, Members: c, Owner: datadir.NewOwner(t.TempDir(), datadir.Identity{}), Log: hclog.NewNullLogger(), Newest: fsm.Level})
-	var joined, begun chan struct{}
-	c.asks = func() {
+	var joined, started chan struct{}
+	c.onAllRead = func() {
 		go func() {
-			close(begun)
+			close(started)
 			g.Lock()
 			defer g.Unlock()
-			c.do("joined")
+			c.record("joined")
 			close(joined)
 		}()
-		<-begun
+		<-started
 	}
-	for range 1000 { // or the new one might be slow by chance
-		joined, begun = make(chan struct{}), make(chan struct{})
-		c.did = nil
+	for range 1000 { // repeat, because the joiner could be slow by chance
+		joined, started = make(chan struct{}), make(chan struct{})
+		c.events = nil
 		if _, err := g.Write(t.Context(), fsm.Level, func(at tree.Time) []byte { return fsm.EncodeLevel(at, fsm.Level) }); err != nil {
 			t.Fatal(err)
 		}
 		<-joined
-		if !slices.Equal(c.did, []string{"applied", "joined"}) {
-			t.Fatalf("what happened: %v", c.did)
+		if !slices.Equal(c.events, []string{"applied", "joined"}) {
+			t.Fatalf("what happened: %v", c.events)
 		}
 	}
 }
