@@ -41,7 +41,7 @@ func TestNoAuth(t *testing.T) {
 		t.Errorf("%s %v", got, err)
 	}
 	if _, err := (NoAuth{}).Authenticate(request()); err == nil {
-		t.Error("no token is somebody's")
+		t.Error("a request without a token was accepted")
 	}
 	if id, err := (NoAuth{Missing: Admin()}).Authenticate(request()); err != nil || !id.HasRole("admin") {
 		t.Errorf("%+v %v", id, err)
@@ -70,7 +70,7 @@ func TestToken(t *testing.T) {
 func TestDigests(t *testing.T) {
 	a, b := NewDigester(), NewDigester()
 	if one, again := a.Of("x"), a.Of("x"); one != again || one == a.Of("y") || one == b.Of("x") {
-		t.Error("digests do not tell tokens, or processes, apart")
+		t.Error("digests must be stable, and differ between tokens and between keys")
 	}
 }
 
@@ -95,7 +95,7 @@ func TestAttempts(t *testing.T) {
 		t.Errorf("%v", err)
 	}
 	if err := a.Begin(requestFrom("[::ffff:192.0.2.1]:3")); err == nil {
-		t.Error("the same address in another form is another")
+		t.Error("an IPv4-mapped address was counted separately")
 	}
 	if err := a.Begin(requestFrom("192.0.2.2:1")); err != nil {
 		t.Error(err)
@@ -113,7 +113,7 @@ func TestAttempts(t *testing.T) {
 	var unlimited *Attempts
 	unlimited.Failed(request(), "x")
 	if unlimited.Begin(request()) != nil {
-		t.Error("nil bounds something")
+		t.Error("a nil Attempts rejected a request")
 	}
 }
 
@@ -127,7 +127,7 @@ func TestAttemptsWithIPv6(t *testing.T) {
 		a.Failed(requestFrom("[2001:db8::1]:1"), fmt.Sprint(i))
 	}
 	if a.Begin(requestFrom("[2001:db8::1]:1")) == nil {
-		t.Error("an address tries on")
+		t.Error("an address over its limit was not rejected")
 	}
 	if err := a.Begin(requestFrom("[2001:db8::2]:1")); err != nil {
 		t.Errorf("its neighbour: %v", err)
@@ -136,7 +136,7 @@ func TestAttemptsWithIPv6(t *testing.T) {
 		a.Failed(requestFrom(fmt.Sprintf("[2001:db8::1:%x]:1", i)), fmt.Sprint("n", i))
 	}
 	if a.Begin(requestFrom("[2001:db8::ffff]:1")) == nil {
-		t.Error("a network tries on, with one address after the other")
+		t.Error("a network that rotates its addresses was not rejected")
 	}
 	if err := a.Begin(requestFrom("[2001:db8:0:1::1]:1")); err != nil {
 		t.Errorf("another network: %v", err)
@@ -156,7 +156,7 @@ func TestRepeatedBadTokenCountsOnce(t *testing.T) {
 		}
 	}
 	if lines != 3 {
-		t.Errorf("three tokens are worth %d lines of the log", lines)
+		t.Errorf("three tokens caused %d log lines, want 3", lines)
 	}
 	if err := a.Begin(requestFrom("192.0.2.1:1")); err != nil {
 		t.Error(err)
@@ -165,7 +165,7 @@ func TestRepeatedBadTokenCountsOnce(t *testing.T) {
 		a.Failed(requestFrom("192.0.2.1:1"), fmt.Sprint("guess", i))
 	}
 	if a.Begin(requestFrom("192.0.2.1:1")) == nil {
-		t.Error("three tokens more are no guesses")
+		t.Error("three more bad tokens did not reach the limit")
 	}
 }
 
@@ -190,7 +190,7 @@ func TestLimited(t *testing.T) {
 		t.Errorf("%v", err)
 	}
 	if authenticate("jane:other") != nil || authenticate("john:demo") != nil {
-		t.Error("others are held up")
+		t.Error("other principals were rate-limited")
 	}
 	at = at.Add(500 * time.Millisecond)
 	if authenticate("jane:demo") != nil || authenticate("jane:demo") == nil {

@@ -23,9 +23,9 @@ func ReadPrivate(path string, maxBytes int64) ([]byte, error) {
 	case err != nil:
 		return nil, err
 	case !info.Mode().IsRegular():
-		return nil, fmt.Errorf("%s is no file", path)
+		return nil, fmt.Errorf("%s is not a regular file", path)
 	case !isPrivate(info):
-		return nil, fmt.Errorf("%s holds secrets, and others than its owner may use it (mode %04o): chmod 0600 %s", path, info.Mode().Perm(), path)
+		return nil, fmt.Errorf("%s holds secrets but is accessible to other users (mode %04o): chmod 0600 %s", path, info.Mode().Perm(), path)
 	}
 	data, err := io.ReadAll(io.LimitReader(f, maxBytes+1))
 	if err != nil {

@@ -79,15 +79,15 @@ func parse(path string, text []byte) (*Authenticator, error) {
 		_, duplicate := index[name]
 		switch {
 		case (m.CommonName == "") == (m.URI == ""):
-			return nil, item.Refuse("common_name: it is needed, or uri")
+			return nil, item.Refuse("common_name: exactly one of common_name and uri is required")
 		case duplicate:
-			return nil, item.Refuse("%q is there twice", name)
+			return nil, item.Refuse("%q is listed twice", name)
 		case m.User == "":
-			return nil, item.Refuse("user: it is needed")
+			return nil, item.Refuse("user: required")
 		case len(m.Roles) == 0:
-			return nil, item.Refuse("roles: one is needed at least")
+			return nil, item.Refuse("roles: at least one is required")
 		case m.System == (m.Project != ""):
-			return nil, item.Refuse("project: it is needed, or system: true")
+			return nil, item.Refuse("project: set either project or system: true")
 		}
 		index[name] = auth.Identity{User: m.User, Project: m.Project, Roles: m.Roles, System: m.System, Method: "certificate"}
 	}
@@ -104,7 +104,7 @@ func (a *Authenticator) Authenticate(r *http.Request) (auth.Identity, error) {
 	if a.next != nil {
 		return a.next.Authenticate(r)
 	}
-	return auth.Identity{}, auth.Unauthenticated("a client certificate that stands for somebody is needed", "")
+	return auth.Identity{}, auth.Unauthenticated("a client certificate that maps to a user is required", "")
 }
 
 // identityOf returns the identity mapped to c. URIs are more specific than the common name, so they

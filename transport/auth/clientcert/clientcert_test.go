@@ -63,9 +63,9 @@ func TestCertificates(t *testing.T) {
 		{"not verified", certificate(t, "nova"), false, "", nil, ""},
 		{"a node's", certificate(t, "nova", "treenode://peer/n1"), true, "", nil, ""},
 		{"another URI, the name known", certificate(t, "nova", "spiffe://example/x"), true, "", nil, "nova"},
-		{"beside a token", certificate(t, "nova"), true, "good", fakeTokenAuth{}, "by-token"},
-		{"beside a bad token", certificate(t, "nova"), true, "bad", fakeTokenAuth{}, ""},
-		{"unknown, beside a token", certificate(t, "other"), true, "good", fakeTokenAuth{}, "by-token"},
+		{"with a token", certificate(t, "nova"), true, "good", fakeTokenAuth{}, "by-token"},
+		{"with a bad token", certificate(t, "nova"), true, "bad", fakeTokenAuth{}, ""},
+		{"unknown, with a token", certificate(t, "other"), true, "good", fakeTokenAuth{}, "by-token"},
 		{"none", nil, false, "good", fakeTokenAuth{}, "by-token"},
 	} {
 		a, err := Open(path, c.next)

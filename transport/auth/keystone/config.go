@@ -95,18 +95,18 @@ var unsupportedKeys = map[string]string{ //nolint:gosec // names of keys
 	"memcache_security_strategy":  "the cache is in this process; memcached is not supported",
 	"memcache_secret_key":         "the cache is in this process; memcached is not supported",
 	"cache":                       "the cache is in this process",
-	"insecure":                    "Keystone's certificate is always checked; name its authority with cafile",
-	"delay_auth_decision":         "requests without a valid token are always refused",
-	"include_service_catalog":     "the catalog is never asked for",
+	"insecure":                    "Keystone's certificate is always verified; set its CA with cafile",
+	"delay_auth_decision":         "requests without a valid token are always rejected",
+	"include_service_catalog":     "the catalog is never requested",
 	"enforce_token_bind":          "token binding is not supported",
-	"region_name":                 "auth_url says which Keystone is asked",
-	"interface":                   "auth_url says which Keystone is asked",
-	"auth_version":                "version 3 is spoken",
-	"auth_section":                "the keys are in this file",
-	"http_request_max_retries":    "Keystone is asked three times",
-	"auth_uri":                    "it is called www_authenticate_uri",
-	"identity_uri":                "it is called auth_url",
-	"application_credential_name": "name it by application_credential_id",
+	"region_name":                 "auth_url selects the Keystone server",
+	"interface":                   "auth_url selects the Keystone server",
+	"auth_version":                "only version 3 is supported",
+	"auth_section":                "all keys are read from this file",
+	"http_request_max_retries":    "requests to Keystone are always attempted three times",
+	"auth_uri":                    "use www_authenticate_uri",
+	"identity_uri":                "use auth_url",
+	"application_credential_name": "use application_credential_id",
 }
 
 // Load reads a configuration file. Because it may hold a password, the file must be accessible only to
@@ -122,7 +122,7 @@ func Load(path string) (Config, error) {
 	}
 	if c.PasswordFile != "" {
 		if c.Password != "" || c.ApplicationCredentialSecret != "" {
-			return c, fmt.Errorf("%s: password_file: there is a password or secret besides", path)
+			return c, fmt.Errorf("%s: password_file: cannot be combined with a password or secret", path)
 		}
 		text, err := auth.ReadPrivate(c.PasswordFile, maxConfigBytes)
 		if err != nil {
@@ -163,7 +163,7 @@ func parse(path string, text []byte) (Config, error) {
 	}
 	for key, value := range keys {
 		if reason, ok := unsupportedKeys[key]; ok {
-			return c, value.Refuse("%s: leave the key out", reason)
+			return c, value.Refuse("%s: remove this key", reason)
 		}
 	}
 	return c, doc.Into(&c)
@@ -186,7 +186,7 @@ func (c *Config) check() error {
 		parsed, err := url.Parse(*u.value)
 		if err != nil || parsed.Host == "" || parsed.Scheme != "http" && parsed.Scheme != "https" ||
 			parsed.User != nil || parsed.RawQuery != "" || parsed.Fragment != "" || strings.ContainsAny(*u.value, "\"\\ ") {
-			return fmt.Errorf("%s: it has to be http://host… or https://host…, without a user or query", u.key)
+			return fmt.Errorf("%s: must be http://host… or https://host…, without a user or query", u.key)
 		}
 	}
 	c.AuthURL = strings.TrimRight(c.AuthURL, "/")
@@ -203,7 +203,7 @@ func (c *Config) check() error {
 		return err
 	}
 	if (c.CertFile == "") != (c.KeyFile == "") {
-		return errors.New("certfile, keyfile: one goes with the other")
+		return errors.New("certfile, keyfile: both must be set, or neither")
 	}
 	if c.ServiceType == "" {
 		c.ServiceType = defaultServiceType
@@ -220,14 +220,14 @@ func (c *Config) check() error {
 			*s.value = s.fallback
 		}
 		if !(*s.value > 0 && *s.value <= 600) {
-			return fmt.Errorf("%s: it has to be above 0 and 600 seconds at most", s.key)
+			return fmt.Errorf("%s: must be greater than 0 and at most 600 seconds", s.key)
 		}
 	}
 	if c.TokenCacheTime == 0 {
 		c.TokenCacheTime = defaultCacheTime
 	}
 	if c.TokenCacheTime > 24*3600 {
-		return errors.New("token_cache_time: it has to be a day at most")
+		return errors.New("token_cache_time: must be at most one day (86400 seconds)")
 	}
 	return nil
 }
@@ -237,26 +237,26 @@ func (c *Config) checkLogin() error {
 	case passwordAuth:
 		switch {
 		case c.UserID == "" && c.Username == "":
-			return errors.New("username: it is needed, or user_id")
+			return errors.New("username: required, unless user_id is set")
 		case c.UserID == "" && c.UserDomainName == "" && c.UserDomainID == "":
-			return errors.New("user_domain_name: it is needed, or user_domain_id")
+			return errors.New("user_domain_name: required, unless user_domain_id is set")
 		case c.Password == "":
-			return fmt.Errorf("password: it is needed, or password_file, or %s in the environment", PasswordVariable)
+			return fmt.Errorf("password: required, unless password_file or the environment variable %s is set", PasswordVariable)
 		case c.SystemScope != "" && c.SystemScope != "all":
-			return errors.New("system_scope: it has to be all")
+			return errors.New("system_scope: must be all")
 		case c.SystemScope != "" && (c.ProjectID != "" || c.ProjectName != ""):
-			return errors.New("system_scope: there is a project besides")
+			return errors.New("system_scope: cannot be combined with a project")
 		case c.SystemScope == "" && c.ProjectID == "" && c.ProjectName == "":
-			return errors.New("project_name: it is needed, or project_id, or system_scope")
+			return errors.New("project_name: required, unless project_id or system_scope is set")
 		case c.ProjectName != "" && c.ProjectID == "" && c.ProjectDomainName == "" && c.ProjectDomainID == "":
-			return errors.New("project_domain_name: it is needed, or project_domain_id")
+			return errors.New("project_domain_name: required, unless project_domain_id is set")
 		}
 	case applicationCredential:
 		switch {
 		case c.ApplicationCredentialID == "":
-			return errors.New("application_credential_id: it is needed")
+			return errors.New("application_credential_id: required")
 		case c.ApplicationCredentialSecret == "":
-			return fmt.Errorf("application_credential_secret: it is needed, or password_file, or %s in the environment", PasswordVariable)
+			return fmt.Errorf("application_credential_secret: required, unless password_file or the environment variable %s is set", PasswordVariable)
 		}
 	default:
 		return fmt.Errorf("auth_type: %q is neither %s nor %s", c.AuthType, passwordAuth, applicationCredential)

@@ -46,7 +46,7 @@ func TestLoadRejectsInvalidConfig(t *testing.T) {
 	for text, part := range map[string]string{
 		"":                                                   "auth_url",
 		"- a":                                                "keys with values are needed",
-		minimalConfig:                                        "password: it is needed",
+		minimalConfig:                                        "password: required",
 		full + "memcached_servers: a:1":                      "memcached is not supported",
 		full + "insecure: true":                              "insecure",
 		full + "delay_auth_decision: true":                   "delay_auth_decision",
@@ -58,7 +58,7 @@ func TestLoadRejectsInvalidConfig(t *testing.T) {
 		full + "cafile: /none":                               "",
 		full + "certfile: /none":                             "keyfile",
 		full + "system_scope: all":                           "system_scope",
-		full + "password_file: /none":                        "password_file: there is a password",
+		full + "password_file: /none":                        "password_file: cannot be combined",
 		strings.Replace(full, "http://k:5000/", "k", 1):      "auth_url",
 		strings.Replace(full, "k:5000", "u:p@k", 1):          "auth_url",
 		strings.Replace(full, "5000/", "5000/v2.0", 1):       "2.0",

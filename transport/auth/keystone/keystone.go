@@ -66,7 +66,7 @@ func newAuthenticator(c Config, attempts *auth.Attempts, log hclog.Logger, now f
 		log = hclog.NewNullLogger()
 	}
 	if !c.rolesRequired() {
-		log.Warn("any valid token passes for a service's: service_token_roles_required is false")
+		log.Warn("any valid token is accepted as a service token: service_token_roles_required is false")
 	}
 	cache, err := lru.New[auth.Digest, cachedToken](maxCachedTokens)
 	if err != nil {
@@ -89,7 +89,7 @@ func (a *Authenticator) Authenticate(r *http.Request) (auth.Identity, error) {
 	id, lastToken, err := a.authenticate(r)
 	if errors.Is(err, errInvalid) {
 		if !errors.Is(err, errNoLongerValid) && a.attempts.Failed(r, lastToken) {
-			a.log.Warn("a request came with a token that is not valid", "from", r.RemoteAddr)
+			a.log.Warn("rejected a request with an invalid token", "from", r.RemoteAddr)
 		}
 		return auth.Identity{}, a.unauthenticated()
 	}
@@ -167,8 +167,8 @@ func (a *Authenticator) lookUp(r *http.Request, rawToken string, allowExpired bo
 var (
 	// errNoLongerValid is errInvalid for a token that has expired or was valid before.
 	errNoLongerValid = fmt.Errorf("%w any more", errInvalid)
-	errQueueFull     = errors.New("too many requests wait for Keystone")
-	errTimeout       = errors.New("keystone did not answer in time")
+	errQueueFull     = errors.New("too many requests are waiting for Keystone")
+	errTimeout       = errors.New("keystone did not respond in time")
 )
 
 // validateShared validates a token with Keystone, sharing one request among concurrent callers. If ctx
@@ -220,11 +220,11 @@ func (a *Authenticator) recordResult(key auth.Digest, t *token, err error) {
 		return
 	case err != nil && !errors.Is(err, errInvalid):
 		if a.failing.CompareAndSwap(false, true) {
-			a.log.Error("Keystone can't be asked about tokens: only those that are known count", "error", err)
+			a.log.Error("cannot validate tokens with Keystone; only cached tokens are accepted", "error", err)
 		}
 		return
 	case a.failing.CompareAndSwap(true, false):
-		a.log.Info("Keystone can be asked about tokens again")
+		a.log.Info("Keystone is available again")
 	}
 	if err == nil && a.cacheTime > 0 {
 		a.cache.Add(key, cachedToken{t, a.now().Add(a.cacheTime)})

@@ -223,15 +223,15 @@ func TestExpiry(t *testing.T) {
 	w.wantStatus("valid", request(token), 200)
 	w.clock.advance(time.Minute)
 	w.wantStatus("expired in the cache", request(token), 401)
-	w.wantStatus("expired, beside a service's", request(token, auth.ServiceTokenHeader, service), 200)
-	w.wantStatus("expired, beside a member's", request(token, auth.ServiceTokenHeader, member), 401)
-	w.wantStatus("expired, beside itself", request(token, auth.ServiceTokenHeader, token), 401)
-	w.wantStatus("expired, beside a forged one", request(token, auth.ServiceTokenHeader, "forged"), 401)
+	w.wantStatus("expired, with a service's", request(token, auth.ServiceTokenHeader, service), 200)
+	w.wantStatus("expired, with a member's", request(token, auth.ServiceTokenHeader, member), 401)
+	w.wantStatus("expired, with itself", request(token, auth.ServiceTokenHeader, token), 401)
+	w.wantStatus("expired, with a forged one", request(token, auth.ServiceTokenHeader, "forged"), 401)
 	w.wantStatus("expired, alone again", request(token), 401)
 
 	unseen := w.Issue(authtest.Grant{User: "v", Project: "p", Expires: w.read().Add(-time.Minute)})
 	w.wantStatus("expired before it was seen", request(unseen), 401)
-	w.wantStatus("the same beside a service's", request(unseen, auth.ServiceTokenHeader, service), 200)
+	w.wantStatus("the same with a service's", request(unseen, auth.ServiceTokenHeader, service), 200)
 	w.wantStatus("the same alone again", request(unseen), 401)
 	asked := strings.Join(w.Asked(), "\n")
 	if !strings.Contains(asked, "GET /v3/auth/tokens?nocatalog&allow_expired=1") {
@@ -246,10 +246,10 @@ func TestServiceTokens(t *testing.T) {
 		token := w.Issue(authtest.Grant{User: "u", Project: "p"})
 		service := w.Issue(authtest.Grant{User: "nova", Project: "service", Roles: []string{"service"}})
 		member := w.Issue(authtest.Grant{User: "m", Project: "p", Roles: []string{"member"}})
-		w.wantStatus("beside a service's", request(token, auth.ServiceTokenHeader, service), 200)
-		w.wantStatus("beside a forged one", request(token, auth.ServiceTokenHeader, "forged"), 401)
+		w.wantStatus("with a service's", request(token, auth.ServiceTokenHeader, service), 200)
+		w.wantStatus("with a forged one", request(token, auth.ServiceTokenHeader, "forged"), 401)
 		w.wantStatus("a service's alone", request("", auth.ServiceTokenHeader, service), 401)
-		w.wantStatus("beside a member's", request(token, auth.ServiceTokenHeader, member), map[bool]int{false: 200, true: 401}[required != &no])
+		w.wantStatus("with a member's", request(token, auth.ServiceTokenHeader, member), map[bool]int{false: 200, true: 401}[required != &no])
 		id, err := w.Authenticate(request(token, auth.ServiceTokenHeader, service))
 		if err != nil || id.User != "u" || len(id.Roles) != 0 || !id.HasAttribute(auth.ServiceRoles, "service") || id.Attribute(auth.ServiceUser) != "nova" {
 			t.Errorf("a service's roles count for the user: %+v %v", id, err)
@@ -311,7 +311,7 @@ func TestKeystoneUnavailable(t *testing.T) {
 	w.Before(nil)
 	w.wantStatus("unknown, once Keystone is back", request(unknown), 200)
 	w.wantStatus("known, once Keystone is back", request(known), 200)
-	if text := w.log.String(); strings.Count(text, "can't be asked") != 1 || strings.Count(text, "again") != 1 {
+	if text := w.log.String(); strings.Count(text, "cannot validate tokens") != 1 || strings.Count(text, "again") != 1 {
 		t.Errorf("logged %s", text)
 	}
 }
@@ -600,7 +600,7 @@ func TestSecretsAreNotLogged(t *testing.T) {
 			t.Errorf("%q is told: %s", secret, all)
 		}
 	}
-	if !strings.Contains(all, "can't be asked") {
+	if !strings.Contains(all, "cannot validate tokens") {
 		t.Errorf("nothing was logged: %s", all)
 	}
 }

@@ -39,7 +39,7 @@ const (
 var errInvalid = errors.New("keystone does not know the token")
 
 // errLoginRejected means that Keystone rejected this node's login.
-var errLoginRejected = errors.New("it refused")
+var errLoginRejected = errors.New("login rejected")
 
 // service is a Keystone API client. It is safe for concurrent use. Errors other than errInvalid mean
 // that the token's validity is unknown; they are meant for the log, and contain neither tokens nor
@@ -163,7 +163,7 @@ func (s *service) validate(ctx context.Context, subject string, allowExpired boo
 		case status == http.StatusOK:
 			t, err := decodeToken(body)
 			if err != nil {
-				return nil, fmt.Errorf("keystone's answer about a token: %w", err)
+				return nil, fmt.Errorf("keystone's token response: %w", err)
 			}
 			s.onTokenAccepted(nodeToken)
 			return t, nil
@@ -174,11 +174,11 @@ func (s *service) validate(ctx context.Context, subject string, allowExpired boo
 			s.dropToken(nodeToken) // the node's token may have been revoked
 		case status == http.StatusUnauthorized:
 			s.onTokenRejected(nodeToken)
-			return nil, errors.New("keystone rejects the token that it has just given to this node")
+			return nil, errors.New("keystone rejected the token that it just issued to this node")
 		case status == http.StatusForbidden:
-			return nil, errors.New("keystone does not allow this node to look into tokens (403): its user needs the role service or admin")
+			return nil, errors.New("keystone does not allow this node to validate tokens (403): its user needs the role service or admin")
 		default:
-			return nil, fmt.Errorf("keystone answered %d when asked about a token", status)
+			return nil, fmt.Errorf("keystone returned status %d for a token validation", status)
 		}
 	}
 }
@@ -241,7 +241,7 @@ func (s *service) sendOnce(r *http.Request) (response, error) {
 	defer resp.Body.Close() //nolint:errcheck // read-only
 	body, err := io.ReadAll(io.LimitReader(resp.Body, maxResponseBytes+1))
 	if err == nil && len(body) > maxResponseBytes {
-		err = fmt.Errorf("keystone's answer is larger than %d bytes", maxResponseBytes)
+		err = fmt.Errorf("keystone's response is larger than %d bytes", maxResponseBytes)
 	}
 	return response{resp.StatusCode, resp.Header, body}, err
 }
@@ -270,7 +270,7 @@ func (s *service) currentToken(ctx context.Context) (nodeToken string, fresh boo
 	case longLived, usable && backingOff:
 		return nodeToken, false, nil
 	case backingOff:
-		return "", false, errors.New("this node could not log in at Keystone, and waits before it tries again")
+		return "", false, errors.New("this node could not log in to Keystone and is waiting to retry")
 	}
 	done := s.inFlight.DoChan("", func() (any, error) { return s.logIn() })
 	select {
@@ -293,7 +293,7 @@ func (s *service) logIn() (string, error) {
 		if errors.Is(err, errLoginRejected) { // after other errors, retry as soon as Keystone is back
 			s.backOff()
 		}
-		return "", fmt.Errorf("this node can't log in at Keystone: %w", err)
+		return "", fmt.Errorf("this node cannot log in to Keystone: %w", err)
 	}
 	s.nodeToken, s.expires = nodeToken, expires
 	return nodeToken, nil
@@ -311,9 +311,9 @@ func (s *service) requestToken() (string, time.Time, error) {
 	case err != nil:
 		return "", time.Time{}, err
 	case resp.status >= http.StatusInternalServerError:
-		return "", time.Time{}, fmt.Errorf("it answered %d", resp.status)
+		return "", time.Time{}, fmt.Errorf("status %d", resp.status)
 	case resp.status != http.StatusCreated:
-		return "", time.Time{}, fmt.Errorf("%w with %d", errLoginRejected, resp.status)
+		return "", time.Time{}, fmt.Errorf("%w with status %d", errLoginRejected, resp.status)
 	}
 	nodeToken := resp.header.Get("X-Subject-Token")
 	t, err := decodeToken(resp.body)
@@ -321,7 +321,7 @@ func (s *service) requestToken() (string, time.Time, error) {
 	case err != nil:
 		return "", time.Time{}, err
 	case nodeToken == "":
-		return "", time.Time{}, errors.New("it gave no token")
+		return "", time.Time{}, errors.New("the response has no token")
 	}
 	return nodeToken, t.expires, nil
 }

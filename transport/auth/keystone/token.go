@@ -65,14 +65,14 @@ func (o *entityRef) domain() string {
 func decodeToken(body []byte) (*token, error) {
 	var resp tokenResponse
 	if err := json.Unmarshal(body, &resp); err != nil {
-		return nil, errors.New("it is not the JSON expected")
+		return nil, errors.New("invalid JSON")
 	}
 	if resp.Token == nil || resp.Token.User.id() == "" {
-		return nil, errors.New("it names no user")
+		return nil, errors.New("missing user")
 	}
 	expires, err := time.Parse(time.RFC3339, resp.Token.Expires)
 	if err != nil {
-		return nil, errors.New("it does not say when the token expires")
+		return nil, errors.New("missing or invalid expires_at")
 	}
 	t := &token{expires: expires, identity: auth.Identity{
 		User: resp.Token.User.id(), Project: resp.Token.Project.id(),
@@ -91,7 +91,7 @@ func decodeToken(body []byte) (*token, error) {
 	}
 	t.restricted = true
 	if len(*credential.AccessRules) > maxAccessRules {
-		return nil, errors.New("it has too many access rules")
+		return nil, errors.New("too many access rules")
 	}
 	for _, r := range *credential.AccessRules {
 		if len(r.Path) > maxAccessPathBytes {
@@ -99,7 +99,7 @@ func decodeToken(body []byte) (*token, error) {
 		}
 		path, err := pathPattern(r.Path)
 		if err != nil {
-			return nil, errors.New("an access rule's path can't be read")
+			return nil, errors.New("an access rule's path is invalid")
 		}
 		t.rules = append(t.rules, accessRule{r.Service, r.Method, path})
 	}

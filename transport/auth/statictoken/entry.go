@@ -45,7 +45,7 @@ func New() (token string, e Entry) {
 func Of(token string) (Entry, error) {
 	id, ok := parseID(token)
 	if !ok {
-		return Entry{}, errors.New("a token is tn_ID_SECRET, with a secret of 20 characters at least")
+		return Entry{}, errors.New("a token must have the form tn_ID_SECRET, with a secret of at least 20 characters")
 	}
 	return Entry{ID: id, Hash: hash(token)}, nil
 }
@@ -66,13 +66,13 @@ func (e Entry) Check() error {
 func (e Entry) validate() (*entry, error) {
 	switch {
 	case e.ID == "" || strings.ContainsAny(e.ID, "_ "):
-		return nil, errors.New("id: it is needed, without blanks and underscores")
+		return nil, errors.New("id: required, and must not contain spaces or underscores")
 	case e.User == "":
-		return nil, errors.New("user: it is needed")
+		return nil, errors.New("user: required")
 	case len(e.Roles) == 0:
-		return nil, errors.New("roles: one is needed at least")
+		return nil, errors.New("roles: at least one is required")
 	case e.System == (e.Project != ""):
-		return nil, errors.New("project: it is needed, or system: true")
+		return nil, errors.New("project: set either project or system: true")
 	}
 	h, err := parseHash(e.Hash)
 	if err != nil {

@@ -28,7 +28,7 @@ func parse(path string, text []byte) (map[string]*entry, error) {
 		return nil, err
 	}
 	if len(list) > maxEntries {
-		return nil, doc.Refuse("it has %d entries, over %d", len(list), maxEntries)
+		return nil, doc.Refuse("%d entries exceed the limit of %d", len(list), maxEntries)
 	}
 	entries := make(map[string]*entry, len(list))
 	for _, item := range list {
@@ -41,7 +41,7 @@ func parse(path string, text []byte) (map[string]*entry, error) {
 			return nil, item.Refuse("%w", err)
 		}
 		if entries[e.ID] != nil {
-			return nil, item.Refuse("the id %q is there twice", e.ID)
+			return nil, item.Refuse("the id %q is listed twice", e.ID)
 		}
 		entries[e.ID] = validated
 	}

@@ -46,7 +46,7 @@ func hash(token string) string {
 		encoding.EncodeToString(salt), encoding.EncodeToString(sum))
 }
 
-var errHash = errors.New("it is not $argon2id$v=19$m=…,t=…,p=…$SALT$HASH within the limits")
+var errHash = errors.New("must be $argon2id$v=19$m=…,t=…,p=…$SALT$HASH with parameters within the limits")
 
 func parseHash(text string) (argon2Hash, error) {
 	var h argon2Hash

@@ -118,11 +118,11 @@ func (a *Authenticator) current() *tokenFile {
 				a.formerlyValid.Add(key, struct{}{})
 			}
 			a.file = fresh
-			a.log.Info("the file of tokens was read again", "tokens", len(fresh.entries))
+			a.log.Info("reloaded the token file", "tokens", len(fresh.entries))
 			return a.file
 		}
 	}
-	a.log.Error("the file of tokens can't be read: those of before go on", "error", err)
+	a.log.Error("cannot read the token file; the previous tokens stay valid", "error", err)
 	return a.file
 }
 
@@ -147,7 +147,7 @@ func (a *Authenticator) Authenticate(r *http.Request) (auth.Identity, error) {
 			limiter = a.secretAttempts
 		}
 		if !errors.Is(err, errNoLongerValid) && limiter.Failed(r, auth.Token(r)) {
-			a.log.Warn("a request came with a token that is not valid", "from", r.RemoteAddr)
+			a.log.Warn("rejected a request with an invalid token", "from", r.RemoteAddr)
 		}
 		return auth.Identity{}, auth.Unauthenticated("a valid token is needed", `Bearer realm="treenode"`)
 	case err != nil:
@@ -213,7 +213,7 @@ func (a *Authenticator) lookUp(r *http.Request) (*entry, error) {
 	}
 }
 
-var errQueueFull = errors.New("too many wait")
+var errQueueFull = errors.New("too many verifications are queued")
 
 // verify waits for a hash slot and reports whether token matches e.
 func (a *Authenticator) verify(e *entry, token string) (bool, error) {

@@ -136,7 +136,7 @@ func TestReload(t *testing.T) {
 	}
 	w.at = w.at.Add(reloadInterval)
 	w.wantStatus("second, with a broken file", second, 200)
-	if !strings.Contains(w.log.String(), "can't be read") {
+	if !strings.Contains(w.log.String(), "cannot read the token file") {
 		t.Errorf("logged %s", w.log.String())
 	}
 	if err := os.Remove(w.path); err != nil {
