@@ -148,13 +148,13 @@ func (k *Keeper) writeHostChanges(t *term, at tree.Time) {
 	}
 	if err := k.Write(tree.SetPulses{Pulses: changes}); err != nil {
 		if errs.CodeIn(err) != errs.NotReady {
-			k.Log.Debug("which hosts are silent is not written yet", "error", err)
+			k.Log.Debug("cannot write host status changes; will retry", "error", err)
 		}
 		return
 	}
 	for _, c := range changes {
 		if c.SilentSince != 0 {
-			k.Log.Warn("a host is silent, and not offered until its agent calls again", "provider", c.Provider)
+			k.Log.Warn("a host missed its heartbeats and is out of service until they resume", "provider", c.Provider)
 		}
 	}
 }

@@ -169,7 +169,7 @@ func (k *Keeper) releaseExpired(ctx context.Context, e expired) {
 		}
 	}
 	if ctx.Err() == nil && e.byLease+e.byTime > 0 {
-		k.Log.Info("released claims that were over", "holder silent", e.byLease, "time over", e.byTime)
+		k.Log.Info("released expired claims", "holder silent", e.byLease, "time over", e.byTime)
 		k.Observe(event.Event{Kind: event.Silence, Count: e.byLease})
 	}
 }

@@ -50,7 +50,7 @@ func (k *Keeper) submitWithRetry(ctx context.Context, s keepalives) (Renewed, er
 		}
 		retry.Pause(ctx, changed)
 		if ctx.Err() != nil {
-			return Renewed{}, errs.New(errs.NoLeader, err, "no leader has taken the renewal in time")
+			return Renewed{}, errs.New(errs.NoLeader, err, "no leader accepted the renewal in time")
 		}
 	}
 }
@@ -69,13 +69,13 @@ func (k *Keeper) sendToLeader(ctx context.Context, s keepalives) (Renewed, error
 	resp, err := k.Call(ctx, leader, peer.VerbRenew, s.encode())
 	var peerErr *peer.Error
 	if errors.As(err, &peerErr) && peerErr.Code == peer.CodeBadRequest {
-		return Renewed{}, errs.New(errs.NotReady, err, "the node that leads has an older program, which knows no claims that end: upgrade it first")
+		return Renewed{}, errs.New(errs.NotReady, err, "the leader runs an older version that does not support expiring claims: upgrade it first")
 	}
 	if err != nil {
-		return Renewed{}, errs.New(errs.NoLeader, err, "the leader did not take it")
+		return Renewed{}, errs.New(errs.NoLeader, err, "the leader did not accept the renewal")
 	}
 	if len(resp) < 8 {
-		return Renewed{}, errs.New(errs.Internal, nil, "the leader's answer has %d bytes", len(resp))
+		return Renewed{}, errs.New(errs.Internal, nil, "the leader's response has only %d bytes", len(resp))
 	}
 	gone, err := readIDs(resp[8:])
 	return Renewed{gone, binary.BigEndian.Uint64(resp)}, err
@@ -98,14 +98,14 @@ func (k *Keeper) Answer(ctx context.Context, body []byte) ([]byte, error) {
 // any later leader starts its leases after these renewals were sent.
 func (k *Keeper) renewAsLeader(ctx context.Context, s keepalives) (Renewed, error) {
 	if err := k.Confirm(ctx); err != nil {
-		return Renewed{}, errs.New(errs.NoLeader, err, "this node does not lead, or not surely")
+		return Renewed{}, errs.New(errs.NoLeader, err, "this node could not confirm its leadership")
 	}
 	if !k.lock(ctx) {
-		return Renewed{}, errs.New(errs.NoLeader, ctx.Err(), "it is not known yet which claims are over")
+		return Renewed{}, errs.New(errs.NoLeader, ctx.Err(), "the leader is still releasing expired claims")
 	}
 	defer k.unlock()
 	if k.term == nil || k.term.ctx.Err() != nil {
-		return Renewed{}, errs.New(errs.NoLeader, nil, "this node does not lead, or not yet surely")
+		return Renewed{}, errs.New(errs.NoLeader, nil, "this node is not an established leader")
 	}
 	k.term.recordHeartbeats(s.beats)
 	view := k.View()
@@ -125,11 +125,11 @@ func (s keepalives) encode() []byte {
 func decodeKeepalives(b []byte) (s keepalives, err error) {
 	const idSize, beatSize = len(tree.UUID{}), len(tree.UUID{}) + 4
 	if len(b) < 4 {
-		return s, errs.New(errs.Invalid, nil, "the renewals are cut off")
+		return s, errs.New(errs.Invalid, nil, "the renewal request is truncated")
 	}
 	consumers := int(binary.BigEndian.Uint32(b))
 	if b = b[4:]; len(b)/idSize < consumers || (len(b)-consumers*idSize)%beatSize != 0 {
-		return s, errs.New(errs.Invalid, nil, "%d bytes are not %d consumers and some hosts", len(b), consumers)
+		return s, errs.New(errs.Invalid, nil, "invalid renewal request: %d bytes for %d consumers", len(b), consumers)
 	}
 	s.consumers, err = readIDs(b[:consumers*idSize])
 	for b = b[consumers*idSize:]; len(b) > 0; b = b[beatSize:] {
@@ -149,7 +149,7 @@ func appendIDs(b []byte, ids []tree.UUID) []byte {
 func readIDs(b []byte) ([]tree.UUID, error) {
 	const size = len(tree.UUID{})
 	if len(b)%size != 0 {
-		return nil, errs.New(errs.Invalid, nil, "%d bytes are no list of UUIDs", len(b))
+		return nil, errs.New(errs.Invalid, nil, "invalid UUID list of %d bytes", len(b))
 	}
 	ids := make([]tree.UUID, 0, len(b)/size)
 	for ; len(b) > 0; b = b[size:] {
