@@ -111,7 +111,7 @@ func (g *Gate) Reach(level int) {
 			return // a write of a higher level is pending
 		}
 		if err := record.Save(g.DataDir); err != nil {
-			g.Log.Warn("the note about which kinds of entries the log has can't be written", "error", err)
+			g.Log.Warn("cannot save the log's format level", "error", err)
 		}
 	})
 }
@@ -131,7 +131,7 @@ func (g *Gate) Reads(level int, entry func(tree.Time) []byte) (bool, error) {
 	}
 	term := g.Leads()
 	if term == nil {
-		return false, errs.New(errs.NoLeader, replica.ErrNotLeader, "whether all members read this is not known yet")
+		return false, errs.New(errs.NoLeader, replica.ErrNotLeader, "it is not yet known whether all members support this entry")
 	}
 	g.mu.Lock()
 	first := g.term != term.Number || g.level != level
@@ -163,7 +163,7 @@ func (g *Gate) raise(level int, entry func(tree.Time) []byte, done chan<- struct
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if err != nil {
-		g.Log.Info("the log keeps to the kinds of entries that all members read", "level", level, "reason", err, "again", g.backoff)
+		g.Log.Info("not raising the log's format level until all members support it", "level", level, "reason", err, "again", g.backoff)
 		g.nextAttempt = time.Now().Add(g.backoff)
 		g.backoff = min(2*g.backoff, PauseMax)
 	}
@@ -185,7 +185,7 @@ func (g *Gate) KeepNewest(ctx context.Context) {
 		}
 		if err.Error() != lastLogged {
 			lastLogged = err.Error()
-			g.Log.Info("the state machine keeps to its older rules until all members read the newest entries", "level", fsm.Level, "reason", err)
+			g.Log.Info("the state machine uses its older rules until all members support the newest format level", "level", fsm.Level, "reason", err)
 		}
 		select {
 		case <-ctx.Done():
@@ -234,7 +234,7 @@ func (g *Gate) BeginByNewest(ctx context.Context) {
 			continue
 		}
 		if _, err := g.Append(fsm.EncodeLevel(at, level))(); err != nil {
-			g.Log.Debug("a new cluster begins by the older rules", "reason", err)
+			g.Log.Debug("the new cluster starts with the older rules", "reason", err)
 		}
 		return
 	}
@@ -256,7 +256,7 @@ func (g *Gate) CommandRead(ctx context.Context, cmd fsm.Command, encoded []byte)
 	if errors.As(err, &e) && e.Code == errs.OutcomeUnknown {
 		// Only the level entry's outcome is unknown. The command was not proposed, so it can be
 		// retried.
-		return errs.New(errs.NoLeader, e, "whether all members read this is not known yet")
+		return errs.New(errs.NoLeader, e, "it is not yet known whether all members support this entry")
 	}
 	return err
 }
@@ -268,7 +268,7 @@ func (g *Gate) checkSupported(ctx context.Context, level int) error {
 		return nil
 	}
 	if g.Config.Newest < level {
-		return errs.New(errs.NotReady, nil, "this node is told not to use entries of level %d", level)
+		return errs.New(errs.NotReady, nil, "this node is configured not to use entries of level %d", level)
 	}
 	return g.Members.AllRead(ctx, level)
 }
