@@ -18,9 +18,9 @@ const benchHosts = 100
 
 // fleet is a machine with n providers with inventories and traits each, in
 // trees of ten.
-func fleet(t testing.TB, n int) *journal {
+func fleet(t testing.TB, n int) *testLog {
 	t.Helper()
-	j := newJournal(t, nil)
+	j := newTestLog(t, nil)
 	inventories := []tree.InventoryOf{inventory("VCPU"), inventory("MEMORY_MB")}
 	inventories[0].Total = 1<<31 - 1 // never full
 	traits := []string{"HW_CPU_X86_AVX", "HW_CPU_X86_SSE"}
@@ -33,12 +33,12 @@ func fleet(t testing.TB, n int) *journal {
 			}
 			op.Providers = append(op.Providers, p)
 		}
-		j.do(op)
+		j.mustApply(op)
 	}
 	return j
 }
 
-// TestFleet keeps the benchmarks' world honest.
+// TestFleet checks the benchmarks' fixture.
 func TestFleet(t *testing.T) {
 	v := fleet(t, 250).m.View()
 	if v.Tree.NumProviders() != 250 {
@@ -52,7 +52,7 @@ func TestFleet(t *testing.T) {
 	}
 }
 
-func forSizes(b *testing.B, f func(b *testing.B, j *journal, providers int)) {
+func forSizes(b *testing.B, f func(b *testing.B, j *testLog, providers int)) {
 	for _, n := range benchSizes {
 		b.Run(fmt.Sprintf("providers=%d", n), func(b *testing.B) { f(b, fleet(b, n), n) })
 	}
@@ -61,10 +61,10 @@ func forSizes(b *testing.B, f func(b *testing.B, j *journal, providers int)) {
 // BenchmarkApplyClaim claims from one provider after the other, one command
 // per entry; each consumer is new.
 func BenchmarkApplyClaim(b *testing.B) {
-	forSizes(b, func(b *testing.B, j *journal, providers int) {
+	forSizes(b, func(b *testing.B, j *testLog, providers int) {
 		b.ReportAllocs()
 		for n := 0; b.Loop(); n++ {
-			j.do(tree.Claim{Consumers: []tree.ConsumerClaim{{
+			j.mustApply(tree.Claim{Consumers: []tree.ConsumerClaim{{
 				Consumer: uuid(1_000_000 + n), Project: "project", User: "user",
 				Allocations: []tree.AllocationOf{{Provider: tree.ByUUID(uuid(n%providers + 1)), Class: "VCPU", Amount: 1}},
 			}}})
@@ -72,11 +72,10 @@ func BenchmarkApplyClaim(b *testing.B) {
 	})
 }
 
-// BenchmarkApplyClaims claims with 64 commands an entry, as a busy leader makes
-// them; a time is that of one command.
+// BenchmarkApplyClaims applies 64 commands per entry, as a busy leader does. Times are per command.
 func BenchmarkApplyClaims(b *testing.B) {
 	const commandsPerEntry = 64
-	forSizes(b, func(b *testing.B, j *journal, providers int) {
+	forSizes(b, func(b *testing.B, j *testLog, providers int) {
 		b.ReportAllocs()
 		n := 0
 		for b.Loop() {
@@ -155,7 +154,7 @@ func BenchmarkDecode(b *testing.B) {
 }
 
 func BenchmarkSnapshotWrite(b *testing.B) {
-	forSizes(b, func(b *testing.B, j *journal, providers int) {
+	forSizes(b, func(b *testing.B, j *testLog, providers int) {
 		size := len(snapshot(b, j.m.View()))
 		b.SetBytes(int64(size))
 		b.ReportAllocs()
@@ -171,7 +170,7 @@ func BenchmarkSnapshotWrite(b *testing.B) {
 // BenchmarkSnapshotRead also reports how much memory a restored provider
 // keeps.
 func BenchmarkSnapshotRead(b *testing.B) {
-	forSizes(b, func(b *testing.B, j *journal, providers int) {
+	forSizes(b, func(b *testing.B, j *testLog, providers int) {
 		written := snapshot(b, j.m.View())
 		b.SetBytes(int64(len(written)))
 		b.ReportAllocs()
@@ -181,18 +180,18 @@ func BenchmarkSnapshotRead(b *testing.B) {
 			}
 		}
 		b.ReportMetric(float64(len(written))/float64(providers), "bytes/provider")
-		before := inUse()
+		before := heapInUse()
 		v, err := ReadSnapshot(bytes.NewReader(written))
 		if err != nil {
 			b.Fatal(err)
 		}
-		b.ReportMetric((inUse()-before)/float64(providers), "heap-bytes/provider")
+		b.ReportMetric((heapInUse()-before)/float64(providers), "heap-bytes/provider")
 		runtime.KeepAlive(v)
 	})
 }
 
-// inUse is the size of the heap after a collection.
-func inUse() float64 {
+// heapInUse is the size of the heap after a collection.
+func heapInUse() float64 {
 	runtime.GC()
 	var m runtime.MemStats
 	runtime.ReadMemStats(&m)

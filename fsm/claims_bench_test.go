@@ -13,13 +13,13 @@ const (
 	busyConsumers = 100_000
 )
 
-// busyClaim is the n-th claim of a busy cluster, for one of so many users: a new instance
-// takes three classes of one provider, as PUT /allocations proposes it.
+// busyClaim returns the n-th claim, for one of the given number of users. A new instance takes three
+// classes of one provider, as in PUT /allocations.
 func busyClaim(n, users int) tree.Txn {
 	c := tree.ConsumerClaim{
-		Consumer: scattered('c', n), Project: owner('o', n%users%1000), User: owner('u', n%users), Type: "INSTANCE",
+		Consumer: scatteredUUID('c', n), Project: owner('o', n%users%1000), User: owner('u', n%users), Type: "INSTANCE",
 	}
-	provider := tree.ByUUID(scattered('p', n*7919%busyProviders))
+	provider := tree.ByUUID(scatteredUUID('p', n*7919%busyProviders))
 	for _, class := range []string{"VCPU", "MEMORY_MB", "DISK_GB"} {
 		c.Allocations = append(c.Allocations, tree.AllocationOf{Provider: provider, Class: class, Amount: 1})
 	}
@@ -29,11 +29,10 @@ func busyClaim(n, users int) tree.Txn {
 	}
 }
 
-// busy is a machine with many consumers by providers with plenty of three
-// classes.
-func busy(t testing.TB, users int) *journal {
+// busy returns a machine with many consumers, on providers with ample capacity of three classes.
+func busy(t testing.TB, users int) *testLog {
 	t.Helper()
-	j := newJournal(t, nil)
+	j := newTestLog(t, nil)
 	var inventories []tree.InventoryOf
 	for _, class := range []string{"VCPU", "MEMORY_MB", "DISK_GB"} {
 		i := inventory(class)
@@ -44,27 +43,26 @@ func busy(t testing.TB, users int) *journal {
 	var op tree.Populate
 	for i := range busyProviders {
 		op.Providers = append(op.Providers, tree.PopulateProvider{
-			UUID: scattered('p', i), Name: fmt.Sprintf("compute-%04d", i), Inventories: &inventories, Traits: &traits,
+			UUID: scatteredUUID('p', i), Name: fmt.Sprintf("compute-%04d", i), Inventories: &inventories, Traits: &traits,
 		})
 	}
-	j.do(op)
+	j.mustApply(op)
 	for first := 0; first < busyConsumers; first += scaleBatch {
 		var op tree.Claim
 		for n := first; n < first+scaleBatch; n++ {
 			claim, _ := busyClaim(n, users).Ops[0].(tree.Claim)
 			op.Consumers = append(op.Consumers, claim.Consumers...)
 		}
-		j.do(op)
+		j.mustApply(op)
 	}
 	return j
 }
 
-// busyRound is how many consumers claim before the machine is put back to where it began,
-// so that it is as large for the last as for the first.
+// busyRound is the number of claims after which the machine is reset, to keep its size constant.
 const busyRound = 1 << 14
 
-// BenchmarkApplyBusy applies entries of so many commands that claim for so many consumers
-// each, of many users or of one; a time is that of one consumer.
+// BenchmarkApplyBusy varies the commands per entry, consumers per command, and number of users. Times
+// are per consumer.
 func BenchmarkApplyBusy(b *testing.B) {
 	for _, users := range []int{5000, 1} {
 		b.Run(fmt.Sprintf("users=%d", users), func(b *testing.B) { applyBusy(b, users) })

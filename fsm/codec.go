@@ -9,37 +9,31 @@ import (
 	"github.com/treenode/treenode/fsm/tree"
 )
 
-// codec reads or writes a fixed sequence of fields. The same walk serves both
-// directions, so that what is written can always be read: a field method reads
-// into its argument when decoding, and appends it when encoding. Encoding never
-// writes to its argument: it may be part of a published state, or of a command
-// that another goroutine encodes too.
+// codec encodes or decodes a fixed sequence of fields. The same code serves both directions, so they
+// cannot diverge: a field method reads into its argument when decoding, and appends it when encoding.
+// Encoding never writes to its argument, which may be part of a published state or of a command that
+// another goroutine is encoding.
 //
-// Unsigned numbers are LEB128 varints in their shortest form, signed ones are
-// zig-zag varints (both as in encoding/binary), strings have their length
-// before them, UUIDs are 16 bytes, lists have their count before them. The
-// first error sticks; later calls do nothing.
+// Unsigned numbers are LEB128 varints in their shortest form, and signed ones are zig-zag varints, both
+// as in encoding/binary. Strings and lists are length-prefixed. UUIDs are 16 bytes. Only the first
+// error is kept.
 type codec struct {
 	buf      []byte // encoding: what was written; decoding: what is left
 	decoding bool
 	err      error
-	// known, unless nil, has strings that were decoded before: equal ones take
-	// no more memory.
-	known map[string]string
-	// claims, unless nil, is memory for the claims of the operation that is
-	// decoded next.
+	// interned, if not nil, deduplicates decoded strings.
+	interned map[string]string
+	// claims, if not nil, is reusable storage for the next decoded Claim operation.
 	claims *[]tree.ConsumerClaim
-	// named, unless nil, has what a packed command has named so far: see
-	// codecpacked.go.
-	named *named
+	// dict is the dictionary of a packed command, or nil; see codecpacked.go.
+	dict *packedDict
 }
 
 const (
-	// knownMax bounds known.
-	knownMax = 1 << 14
-	// knownLenMax is up to how many bytes a string is looked for in known, and
-	// so what it can hold at most. Longer ones are seldom equal.
-	knownLenMax = 256
+	// maxInterned is the maximum number of entries in codec.interned.
+	maxInterned = 1 << 14
+	// maxInternedLen is the length of the longest interned string. Longer strings rarely repeat.
+	maxInternedLen = 256
 )
 
 var errTruncated = errors.New("the bytes end early")
@@ -56,7 +50,7 @@ func (c *codec) uint64(v *uint64) {
 		c.buf = binary.AppendUvarint(c.buf, *v)
 		return
 	}
-	if len(c.buf) > 0 && c.buf[0] < 0x80 { // most are small
+	if len(c.buf) > 0 && c.buf[0] < 0x80 { // fast path for one-byte values
 		*v, c.buf = uint64(c.buf[0]), c.buf[1:]
 		return
 	}
@@ -133,7 +127,7 @@ func (c *codec) uint8(v *uint8) {
 	*v, c.buf = c.buf[0], c.buf[1:]
 }
 
-// enum is a uint8 below limit.
+// enum encodes or decodes a uint8 that must be less than limit.
 func (c *codec) enum(v *uint8, limit uint8) {
 	c.uint8(v)
 	if *v >= limit {
@@ -167,15 +161,15 @@ func (c *codec) bytes(v *[]byte) {
 }
 
 func (c *codec) string(v *string) {
-	if c.named != nil {
-		once(c, &c.named.texts, v, (*codec).text)
+	if c.dict != nil {
+		dictValue(c, &c.dict.strings, v, (*codec).stringLiteral)
 		return
 	}
-	c.text(v)
+	c.stringLiteral(v)
 }
 
-// text is a string that is written out.
-func (c *codec) text(v *string) {
+// stringLiteral encodes or decodes a string without using the dictionary.
+func (c *codec) stringLiteral(v *string) {
 	if !c.decoding {
 		n := uint64(len(*v))
 		c.uint64(&n)
@@ -184,20 +178,20 @@ func (c *codec) text(v *string) {
 	}
 	var b []byte
 	c.bytes(&b)
-	if c.known == nil || len(b) > knownLenMax {
+	if c.interned == nil || len(b) > maxInternedLen {
 		*v = string(b)
 		return
 	}
-	if string(b) == *v { // memory that is used again has often had the same
+	if string(b) == *v { // a reused struct often holds the same value already
 		return
 	}
-	s, ok := c.known[string(b)]
+	s, ok := c.interned[string(b)]
 	if !ok {
-		if len(c.known) == knownMax {
-			clear(c.known)
+		if len(c.interned) == maxInterned {
+			clear(c.interned)
 		}
 		s = string(b)
-		c.known[s] = s
+		c.interned[s] = s
 	}
 	*v = s
 }
@@ -218,8 +212,8 @@ func (c *codec) fixed(v []byte) {
 func (c *codec) uuid(v *tree.UUID) { c.fixed(v[:]) }
 
 func (c *codec) ref(v *tree.Ref) {
-	if c.named != nil {
-		once(c, &c.named.refs, v, (*codec).refFields)
+	if c.dict != nil {
+		dictValue(c, &c.dict.refs, v, (*codec).refFields)
 		return
 	}
 	c.refFields(v)
@@ -230,13 +224,12 @@ func (c *codec) refFields(v *tree.Ref) {
 	c.string(&v.Name)
 }
 
-// listRoom is for how many elements a list is given room before any is read.
-// Elements are far larger in memory than the byte each takes at least.
-const listRoom = 64
+// maxListPrealloc limits the capacity allocated for a list before its elements are read, because an
+// element can be far larger in memory than its one-byte minimum encoding.
+const maxListPrealloc = 64
 
-// list walks a list; decoding uses the memory of the one that is there. Every
-// element takes at least a byte, so a count over what is left is refused before
-// anything is allocated for it.
+// list encodes or decodes a list. Decoding reuses the existing slice. Every element takes at least one
+// byte, so a count above the remaining length is rejected before allocating.
 func list[T any](c *codec, v *[]T, element func(*codec, *T)) {
 	n := uint64(len(*v))
 	c.uint64(&n)
@@ -249,7 +242,7 @@ func list[T any](c *codec, v *[]T, element func(*codec, *T)) {
 			return
 		}
 		if *v = (*v)[:0]; n > 0 && cap(*v) == 0 {
-			*v = make([]T, 0, min(n, listRoom))
+			*v = make([]T, 0, min(n, maxListPrealloc))
 		}
 	}
 	for i := range int(n) { //nolint:gosec // a length
@@ -263,9 +256,9 @@ func list[T any](c *codec, v *[]T, element func(*codec, *T)) {
 	}
 }
 
-// plainList is list for elements whose walk sets every field. Where it decodes,
-// it also uses what memory those have that were there before.
-func plainList[T any](c *codec, v *[]T, element func(*codec, *T)) {
+// reusedList is like list, but decoding also reuses the old elements' own storage. element must
+// overwrite every field.
+func reusedList[T any](c *codec, v *[]T, element func(*codec, *T)) {
 	if !c.decoding {
 		list(c, v, element)
 		return
@@ -276,7 +269,7 @@ func plainList[T any](c *codec, v *[]T, element func(*codec, *T)) {
 		c.fail(errTruncated)
 	}
 	if *v = (*v)[:0]; c.err == nil && n > uint64(cap(*v)) {
-		*v = slices.Grow(*v, int(min(n, listRoom)))
+		*v = slices.Grow(*v, int(min(n, maxListPrealloc)))
 	}
 	for i := 0; c.err == nil && uint64(i) < n; i++ {
 		if i < cap(*v) {
@@ -288,7 +281,7 @@ func plainList[T any](c *codec, v *[]T, element func(*codec, *T)) {
 	}
 }
 
-// optional walks a list that may be absent.
+// optional encodes or decodes a list that may be nil.
 func optional[T any](c *codec, v **[]T, element func(*codec, *T)) {
 	has := *v != nil
 	c.bool(&has)
@@ -301,7 +294,7 @@ func optional[T any](c *codec, v **[]T, element func(*codec, *T)) {
 	list(c, *v, element)
 }
 
-// end refuses bytes after the last field.
+// end returns the first error, or an error if bytes remain after the last field.
 func (c *codec) end() error {
 	if c.err == nil && c.decoding && len(c.buf) > 0 {
 		c.fail(fmt.Errorf("%d bytes after the last field", len(c.buf)))

@@ -12,14 +12,13 @@ import (
 	"github.com/treenode/treenode/fsm/tree"
 )
 
-// filler sets every field to a value that no other field has, so that a field
-// forgotten by a walk, or read into another, shows.
+// filler sets every field to a unique value, to expose fields that a codec omits or swaps.
 type filler struct{ n int64 }
 
 func (f *filler) fill(t testing.TB, v reflect.Value) {
 	t.Helper()
 	f.n++
-	// Enums have few values: not the first, which is also the zero value.
+	// Enums have few values; use one other than zero.
 	switch v.Interface().(type) {
 	case tree.ChangeMode, tree.PutMode:
 		v.SetUint(2)
@@ -70,8 +69,8 @@ func filled[T any](t testing.TB) T {
 	return v
 }
 
-// roundTrip checks that what the walk writes it also reads, all of it, and
-// nothing else: neither a prefix nor with a byte behind. It returns the bytes.
+// roundTrip checks that a value decodes from its encoding, and that truncated or extended input is
+// rejected. It returns the encoding.
 func roundTrip[T any](t *testing.T, v T, fields func(*codec, *T)) []byte {
 	t.Helper()
 	w := &codec{}
@@ -133,7 +132,7 @@ func TestPrimitives(t *testing.T) {
 	roundTrip(t, []byte("x"), (*codec).bytes)
 }
 
-func TestOptionalListTellsNoneFromEmpty(t *testing.T) {
+func TestOptionalListNilVersusEmpty(t *testing.T) {
 	fields := func(c *codec, v **[]string) { optional(c, v, (*codec).string) }
 	var none, empty, one *[]string = nil, new([]string), &[]string{"a"}
 	seen := map[string]bool{}
@@ -145,9 +144,9 @@ func TestOptionalListTellsNoneFromEmpty(t *testing.T) {
 	}
 }
 
-// TestStrict has bytes that a lenient reader would accept. Whoever accepts two
-// encodings of one value can't tell bodies apart by their hash.
-func TestStrict(t *testing.T) {
+// TestDecodeRejectsNonCanonical uses input that a lenient decoder would accept. Fingerprints require
+// exactly one encoding per value.
+func TestDecodeRejectsNonCanonical(t *testing.T) {
 	decoder := func(fields func(*codec)) func([]byte) error {
 		return func(b []byte) error {
 			c := &codec{buf: b, decoding: true}
@@ -220,7 +219,7 @@ func allocatedBy(f func()) uint64 {
 // grows allocates up to five times that in all.
 const allocationFactor = 128
 
-// TestHugeCountsDoNotAllocate gives counts that promise far more than follows.
+// TestHugeCountsDoNotAllocate uses list counts far larger than the input.
 func TestHugeCountsDoNotAllocate(t *testing.T) {
 	count := func(n uint64) []byte {
 		c := &codec{}

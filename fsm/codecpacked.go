@@ -7,93 +7,93 @@ import (
 	"github.com/treenode/treenode/fsm/tree"
 )
 
-// A packed command has each text and each reference to a provider once. Ten thousand
-// consumers of one project, on a few providers, take a quarter of their plain bytes.
+// A packed command is dictionary-encoded: it contains each string and provider reference once.
+// A claim for ten thousand consumers of one project, on a few providers, shrinks to a quarter.
 //
-//	packedMark  16 bytes, where a plain command has its request id
-//	packedForm  1 byte
-//	            the plain command's fields, but for each text and reference a number:
-//	            0 with the value behind it where it comes for the first time, from
-//	            then on its place among those that came, from 1 on
+//	packedMark     16 bytes, in place of a plain command's request ID
+//	packedVersion  1 byte
+//	               the plain command's fields, with a number for each string and reference:
+//	               0 followed by the value on its first occurrence, and afterwards its
+//	               position in the dictionary, starting at 1
 //
-// Texts and references are counted apart. The same command always packs to the same
-// bytes, and only those are read.
+// Strings and references have separate dictionaries. Each command has exactly one packed
+// encoding, and the decoder accepts no other.
 
-// packedMark is the UUID with all bits set (RFC 9562, 5.10), which is no request's id.
+// packedMark is the Max UUID (RFC 9562, section 5.10), which is never a valid request ID.
 var packedMark = tree.UUID{255, 255, 255, 255, 255, 255, 255, 255, 255, 255, 255, 255, 255, 255, 255, 255}
 
-// packedForm is the number of the form.
-const packedForm = 1
+// packedVersion is the version of the packed encoding.
+const packedVersion = 1
 
 var errPackedMark = errors.New("the request id is the UUID with all bits set, which names no request")
 
-// IsPacked reports whether an encoded command is a packed one. LevelRules and those
-// after it read such.
+// IsPacked reports whether an encoded command is packed. Reading one requires LevelRules.
 func IsPacked(command []byte) bool {
 	return len(command) >= len(packedMark) && command[0] == packedMark[0] && tree.UUID(command[:len(packedMark)]) == packedMark
 }
 
-// Pack is Encode in the form for large commands.
+// Pack is like Encode, but uses the dictionary encoding for large commands.
 func (cmd Command) Pack() ([]byte, error) {
-	c := &codec{named: newNamed()}
+	c := &codec{dict: newPackedDict()}
 	c.packed(&cmd)
 	return c.buf, c.err
 }
 
 func (c *codec) packed(cmd *Command) {
-	mark, form := packedMark, uint8(packedForm)
+	mark, version := packedMark, uint8(packedVersion)
 	c.uuid(&mark)
-	c.uint8(&form)
-	if c.err == nil && form != packedForm {
-		c.fail(fmt.Errorf("unknown form %d of a packed command", form))
+	c.uint8(&version)
+	if c.err == nil && version != packedVersion {
+		c.fail(fmt.Errorf("unknown form %d of a packed command", version))
 	}
 	c.command(cmd)
 }
 
-// named has what a packed command has named so far.
-type named struct {
-	texts names[string]
-	refs  names[tree.Ref]
+// packedDict holds the strings and references seen so far in a packed command.
+type packedDict struct {
+	strings dictionary[string]
+	refs    dictionary[tree.Ref]
 }
 
-func newNamed() *named {
-	return &named{names[string]{numbers: map[string]uint64{}}, names[tree.Ref]{numbers: map[tree.Ref]uint64{}}}
+func newPackedDict() *packedDict {
+	return &packedDict{dictionary[string]{numbers: map[string]uint64{}}, dictionary[tree.Ref]{numbers: map[tree.Ref]uint64{}}}
 }
 
-// names numbers values in the order in which they come first, from 1 on.
-type names[T comparable] struct {
+// dictionary numbers values from 1, in order of first occurrence.
+type dictionary[T comparable] struct {
 	numbers map[T]uint64
 	values  []T // while decoding
 }
 
-// once walks a value that is written out where it comes first, and is a number then.
-func once[T comparable](c *codec, known *names[T], v *T, whole func(*codec, *T)) {
+// dictValue encodes or decodes a value: as a literal the first time, and as its dictionary number
+// afterwards.
+func dictValue[T comparable](c *codec, dict *dictionary[T], v *T, literal func(*codec, *T)) {
 	number := uint64(0)
 	if !c.decoding {
-		number = known.numbers[*v]
+		number = dict.numbers[*v]
 	}
 	c.uint64(&number)
 	switch {
 	case c.err != nil:
 		return
-	case number > uint64(len(known.numbers)):
+	case number > uint64(len(dict.numbers)):
 		c.fail(fmt.Errorf("there is no name %d yet", number))
 		return
 	case number > 0:
 		if c.decoding {
-			*v = known.values[number-1]
+			*v = dict.values[number-1]
 		}
 		return
 	}
-	if whole(c, v); c.err != nil {
+	if literal(c, v); c.err != nil {
 		return
 	}
 	if c.decoding {
-		if known.numbers[*v] > 0 {
+		if dict.numbers[*v] > 0 {
 			c.fail(errors.New("a name is written out twice"))
 			return
 		}
-		known.values = append(known.values, *v)
+		dict.values = append(dict.values, *v)
 	}
-	known.numbers[*v] = uint64(len(known.numbers) + 1)
+	dict.numbers[*v] = uint64(len(dict.numbers) + 1)
 }

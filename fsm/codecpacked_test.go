@@ -19,7 +19,7 @@ func packed(t testing.TB, cmd Command) []byte {
 	return b
 }
 
-// repack writes a plain command packed, after it has checked that both are the same one.
+// repack converts a plain command to the packed encoding and checks that both decode equally.
 func repack(t testing.TB, plain []byte) []byte {
 	t.Helper()
 	cmd, err := DecodeCommand(plain)
@@ -37,8 +37,8 @@ func repack(t testing.TB, plain []byte) []byte {
 	return b
 }
 
-// A log of packed commands leads to what the same log of plain ones does.
-func TestPackedMeansTheSame(t *testing.T) {
+// Packed and plain commands produce the same state.
+func TestPackedLogMatchesPlain(t *testing.T) {
 	r := random(t)
 	h := newHistory(t, r, 600, LevelRules)
 	other := New(nil)
@@ -60,7 +60,7 @@ func TestPackedMeansTheSame(t *testing.T) {
 	repack(t, full)
 }
 
-// manyConsumers is what Placement's API makes of a claim for many consumers.
+// manyConsumers returns the command that the Placement API builds for a claim with n consumers.
 func manyConsumers(n int) Command {
 	cmd := Command{RequestID: clusterID(start, 1)}
 	claim := tree.Claim{}
@@ -76,8 +76,8 @@ func manyConsumers(n int) Command {
 	return cmd
 }
 
-// Each provider, class and owner is there once, so that a consumer is little more than
-// its UUID, here and in its precondition.
+// Providers, classes and owners are encoded once, so each consumer costs little more than its UUID in
+// the claim and in its precondition.
 func TestPackedSize(t *testing.T) {
 	const n = 10_000
 	cmd := manyConsumers(n)
@@ -92,7 +92,7 @@ func TestPackedSize(t *testing.T) {
 
 func TestPackedIsStrict(t *testing.T) {
 	id := requestID(start, 1)
-	begin := append(bytes.Clone(packedMark[:]), packedForm)
+	begin := append(bytes.Clone(packedMark[:]), packedVersion)
 	begin = append(begin, id[:]...)
 	begin = append(begin, 0, 2) // no preconditions, two operations
 	with := func(rest ...byte) []byte { return append(bytes.Clone(begin), rest...) }
@@ -127,7 +127,7 @@ func FuzzDecodePacked(f *testing.F) {
 	}
 	f.Add(packed(f, fullCommand(f)))
 	f.Fuzz(func(t *testing.T, b []byte) {
-		b = append(append(bytes.Clone(packedMark[:]), packedForm), b[min(len(b), len(packedMark)+1):]...)
+		b = append(append(bytes.Clone(packedMark[:]), packedVersion), b[min(len(b), len(packedMark)+1):]...)
 		var cmd Command
 		var err error
 		bounded(t, b, 64<<10, func() { cmd, err = DecodeCommand(b) })

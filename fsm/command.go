@@ -7,18 +7,18 @@ import (
 	"github.com/treenode/treenode/fsm/tree"
 )
 
-// Command is one mutation: a transaction under the request id that makes it
-// happen once, however often it is proposed.
+// Command is a transaction with a request ID. It is executed at most once, however often it is
+// proposed.
 type Command struct {
-	// RequestID is a UUID (RFC 9562) whose first 48 bits are the time in
-	// milliseconds at which it was made: by the caller's clock in version 7, by the
-	// cluster's time in version 8, which the second rules know. See the package's doc.
+	// RequestID is a UUID (RFC 9562) whose first 48 bits are its creation time in milliseconds. Version
+	// 7 uses the caller's clock. Version 8 uses cluster time and requires tree.RulesSecond. See the
+	// package documentation.
 	RequestID tree.UUID
 	Txn       tree.Txn
 }
 
-// Encode returns the command's bytes: the request id, then the transaction.
-// The error names an operation that has no number in the log.
+// Encode returns the command's bytes: the request ID, then the transaction. It fails if an operation
+// has no log encoding.
 func (cmd Command) Encode() ([]byte, error) {
 	c := &codec{}
 	c.command(&cmd)
@@ -30,7 +30,7 @@ func DecodeCommand(b []byte) (Command, error) {
 	c := &codec{buf: b, decoding: true}
 	var cmd Command
 	if IsPacked(b) {
-		c.named = newNamed()
+		c.dict = newPackedDict()
 		c.packed(&cmd)
 	} else {
 		c.command(&cmd)
@@ -46,40 +46,40 @@ func (c *codec) command(cmd *Command) {
 	c.txn(&cmd.Txn)
 }
 
-// decoderKeep is up to how many bytes of a command a decoder keeps the memory that it
-// was decoded into, which is up to six times as much.
-const decoderKeep = 1 << 17
+// maxReusedCommandBytes is the size of the largest command whose decoded storage is reused. That
+// storage is up to six times as large.
+const maxReusedCommandBytes = 1 << 17
 
-// decoder reads commands one after the other, on one goroutine, each into the
-// memory of the one before. Its strings have memory of their own.
+// decoder decodes a sequence of commands, reusing storage between them. Decoded strings are copies and
+// may be retained. It is not safe for concurrent use.
 type decoder struct {
-	c      codec
-	cmd    Command
-	claims []tree.ConsumerClaim
-	known  map[string]string
+	c        codec
+	cmd      Command
+	claims   []tree.ConsumerClaim
+	interned map[string]string
 }
 
-// decode is DecodeCommand; what it returns is valid until it is called again.
+// decode is like DecodeCommand, but the result is valid only until the next call.
 func (d *decoder) decode(b []byte) (*Command, error) {
-	if IsPacked(b) { // far larger than its bytes: nothing of it is kept
+	if IsPacked(b) { // too large when decoded to keep for reuse
 		cmd, err := DecodeCommand(b)
 		return &cmd, err
 	}
-	if d.known == nil {
-		d.known = map[string]string{}
+	if d.interned == nil {
+		d.interned = map[string]string{}
 	}
-	d.c = codec{buf: b, decoding: true, known: d.known, claims: &d.claims}
+	d.c = codec{buf: b, decoding: true, interned: d.interned, claims: &d.claims}
 	d.c.uuid(&d.cmd.RequestID)
 	d.c.txn(&d.cmd.Txn)
 	cmd, err := &d.cmd, d.c.end()
-	if len(b) > decoderKeep {
+	if len(b) > maxReusedCommandBytes {
 		cmd = &Command{cmd.RequestID, cmd.Txn}
 		d.cmd, d.claims = Command{}, nil
 	}
 	return cmd, err
 }
 
-// fingerprint tells bodies under one request id apart.
+// fingerprint detects different commands with the same request ID.
 type fingerprint [16]byte
 
 // fingerprintOf is the start of the SHA-256 of an encoded command.
@@ -88,29 +88,28 @@ func fingerprintOf(command []byte) fingerprint {
 	return fingerprint(sum[:16])
 }
 
-// Result is what became of a command.
+// Result is the outcome of a command.
 type Result struct {
-	// Index is the log index of the entry that executed the command: for a
-	// replay, the first one's.
+	// Index is the log index of the entry that executed the command. For a replay it is that of the
+	// original execution.
 	Index uint64
 	// Revision is the state's revision after the command.
 	Revision uint64
-	// Replayed is true when the request id had been executed before, and
-	// this is the answer remembered from then.
+	// Replayed is true if the request ID was executed earlier and this is the stored result.
 	Replayed bool
-	// Omitted is how many elements of the lists below are missing: of a long answer
-	// only the beginning is remembered.
+	// Omitted is the number of list elements missing from a replayed result, because long results are
+	// stored truncated.
 	Omitted int
-	// Effect is what the transaction touched, when it was not refused.
+	// Effect lists the records that the transaction wrote, unless it was rejected.
 	Effect tree.Effect
-	// Touched is what it changed, where this machine executed it just then: it is not
-	// remembered, and not part of the encoding.
+	// Touched is the transaction's write set. It is set only on the original execution, and is neither
+	// stored nor encoded.
 	Touched *tree.Touched
-	// Refused is the refusal; nil when the transaction happened.
+	// Refused is the rejection, or nil if the transaction was applied.
 	Refused *tree.Error
 }
 
-// Encode returns the result's bytes, as nodes pass them on to each other.
+// Encode returns the result's encoding for the peer protocol.
 func (r Result) Encode() []byte {
 	c := &codec{}
 	c.result(&r)
@@ -132,20 +131,19 @@ func (c *codec) result(r *Result) {
 	c.outcome(&r.Effect, &r.Refused)
 }
 
-// replayed is 0 for no, 1 for yes, and 2 for yes with less in the lists, whose number
-// follows. No node sends a 2 before all know it: by the first rules nothing is left
-// out.
+// replayed encodes 0 for a new result, 1 for a replay, and 2 for a truncated replay, followed by
+// Omitted. Older nodes never receive a 2, because nothing is truncated under tree.RulesFirst.
 func (c *codec) replayed(r *Result) {
-	how := uint8(0)
+	flag := uint8(0)
 	switch {
 	case r.Omitted > 0:
-		how = 2
+		flag = 2
 	case r.Replayed:
-		how = 1
+		flag = 1
 	}
-	c.enum(&how, 3)
-	r.Replayed = how > 0
-	if how == 2 {
+	c.enum(&flag, 3)
+	r.Replayed = flag > 0
+	if flag == 2 {
 		c.int(&r.Omitted)
 		if c.err == nil && r.Omitted <= 0 {
 			c.fail(fmt.Errorf("%d elements are left out", r.Omitted))
@@ -153,20 +151,20 @@ func (c *codec) replayed(r *Result) {
 	}
 }
 
-// outcome is the part of a result that is remembered.
-func (c *codec) outcome(e *tree.Effect, refused **tree.Error) {
-	no := *refused != nil
-	c.bool(&no)
-	if !no {
+// outcome encodes or decodes the stored part of a result: its effect or its rejection.
+func (c *codec) outcome(e *tree.Effect, rejected **tree.Error) {
+	isRejected := *rejected != nil
+	c.bool(&isRejected)
+	if !isRejected {
 		list(c, &e.Created, (*codec).uuid)
 		list(c, &e.Providers, (*codec).generation)
 		list(c, &e.Consumers, (*codec).generation)
 		return
 	}
 	if c.decoding {
-		*refused = &tree.Error{}
+		*rejected = &tree.Error{}
 	}
-	r := *refused
+	r := *rejected
 	c.uint16((*uint16)(&r.Code))
 	c.string(&r.Message)
 	c.int(&r.Op)

@@ -44,7 +44,7 @@ func TestCommandRoundTrips(t *testing.T) {
 	}
 }
 
-func TestFingerprintTellsBodiesApart(t *testing.T) {
+func TestFingerprintDistinguishesCommands(t *testing.T) {
 	b, err := fullCommand(t).Encode()
 	if err != nil {
 		t.Fatal(err)
@@ -84,8 +84,8 @@ func TestResultRoundTrips(t *testing.T) {
 	}
 }
 
-// TestResultRefusesWhatCannotBe has results that no node writes.
-func TestResultRefusesWhatCannotBe(t *testing.T) {
+// TestDecodeResultRejectsInvalid uses encodings that no node produces.
+func TestDecodeResultRejectsInvalid(t *testing.T) {
 	for _, c := range []struct {
 		name  string
 		bytes []byte
@@ -104,7 +104,7 @@ func TestResultRefusesWhatCannotBe(t *testing.T) {
 	}
 }
 
-func TestRefusalCodesSurvive(t *testing.T) {
+func TestRejectionCodesRoundTrip(t *testing.T) {
 	for _, code := range tree.Codes() {
 		back, err := DecodeResult(Result{Refused: &tree.Error{Code: code}}.Encode())
 		if err != nil || back.Refused == nil || back.Refused.Code != code {
@@ -113,9 +113,8 @@ func TestRefusalCodesSurvive(t *testing.T) {
 	}
 }
 
-// A decoder uses its memory again: nothing of one command, or of one claim,
-// may show in the next.
-func TestDecoderReadsAsDecodeCommand(t *testing.T) {
+// A decoder reuses storage, so no data may leak from one command or claim into the next.
+func TestDecoderMatchesDecodeCommand(t *testing.T) {
 	two := claim(101, "b", "DISK_GB", 2)
 	two.Allocations = append(two.Allocations, tree.AllocationOf{Provider: tree.ByUUID(uuid(7)), Class: "VCPU", Amount: 300})
 	commands := [][]byte{
@@ -125,7 +124,7 @@ func TestDecoderReadsAsDecodeCommand(t *testing.T) {
 			Ops:           []tree.Op{tree.Claim{Consumers: []tree.ConsumerClaim{{Consumer: uuid(100)}}}},
 		}),
 	}
-	for _, d := range deeds() {
+	for _, d := range opSamples() {
 		commands = append(commands, encoded(t, uuid(3), txn(d.op)))
 	}
 	var d decoder

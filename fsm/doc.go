@@ -1,107 +1,103 @@
-// Package fsm is the replicated state machine: it turns log entries into
-// states, one after the other, the same way on every node.
+// Package fsm is the replicated state machine. It applies log entries in order and
+// produces the same states on every node.
 //
 // # Guarantees
 //
 //   - Machine.Apply is a pure function of the state and the entry. It reads no
-//     clock (the entry carries the proposer's), no randomness, no environment.
-//   - One entry publishes one View with one atomic store, after all of its
-//     commands are done. Readers never wait and never see a half-made state.
-//   - Each command of an entry is all or nothing for itself, and is executed at
-//     most once: the machine remembers the answer of every request id (see
-//     requests.go) and gives it again when the id comes back. An id that is too
-//     old to be remembered is refused as expired, never executed a second time.
-//   - An entry that can't be read, or that makes the code panic, halts the
-//     machine with the entry's index and hash. Nothing of it is published, and
-//     nothing is applied or restored after.
-//   - A snapshot captures a View, which costs one pointer. It is written in a
-//     fixed order with a SHA-256 at its end; a restore verifies all of it, and
-//     every invariant of the state, before anything is replaced.
+//     clock (the entry carries the proposer's time), randomness or environment.
+//   - Each entry publishes one View with one atomic store, after all of its
+//     commands have run. Readers never block and never see a partial state.
+//   - Each command is atomic and is executed at most once. The machine stores the
+//     result of every request ID (see requests.go) and replays it on a retry. An ID
+//     whose result may have been evicted is rejected as expired.
+//   - An entry that is unreadable or causes a panic halts the machine, which reports
+//     the entry's index and hash. Nothing of the entry is published, and nothing is
+//     applied or restored afterwards.
+//   - Capturing a snapshot copies one View pointer. A snapshot is written in a fixed
+//     order and ends with a SHA-256. A restore verifies all of it, and every
+//     invariant of the state, before replacing anything.
 //
 // # Encodings
 //
-// codec.go describes the bytes. Kinds are numbers that are never reused, and
-// each kind's fields are fixed for good: a change is a new kind. A reader that
-// meets what it does not know halts rather than guess, so level.go numbers what
-// a program knows, for a cluster to tell whether all of it knows a new kind. The
-// golden files below testdata are never edited.
+// codec.go describes the byte format. Kind numbers are never reused, and a kind's
+// fields never change: any change needs a new kind. A reader halts on an unknown
+// kind rather than guess, so level.go defines format levels, by which a cluster
+// checks that all members support a new kind. The golden files in testdata are never
+// edited.
 //
 // # Rules
 //
-// What a log led to it leads to for good, refusals included: a node that starts
-// applies entries again which others applied with an older program. So a rule never
-// changes for entries that are there. A note of a level in the log (KindLevel)
-// switches to the level's rules; entries before it are executed by the older ones.
-// The state carries its rules (tree.Rules), and so do its digest and its snapshots
-// from the second on. testdata/released has a log of each release, with all that it led
-// to.
+// A log must always produce the same results, including rejections, because a
+// restarting node replays entries that other nodes applied with an older binary.
+// Semantics therefore never change for existing entries. A KindLevel entry switches
+// to that level's rules; earlier entries are executed under the older ones. The state
+// records its rules (tree.Rules), as do digests and snapshots from tree.RulesSecond
+// on. testdata/released holds a log from each release, with its expected results.
 //
-// # Request ids
+// # Request IDs
 //
-// An id is executed at most once, for which its answer has to be remembered as long as
-// it may come again. Memory is bounded, so some ids are forgotten; one that may be among
-// those is refused. To tell, ids carry a time, are forgotten in its order, and the
-// greatest one that was forgotten is kept as a floor: what is below it may have been
-// executed, what is above it and not in memory has not. Whose clock that time is of
-// decides what may be concluded from it.
+// To execute an ID at most once, the machine must keep its result for as long as it
+// may be retried. Memory is limited, so results are evicted, and an ID that may have
+// been evicted is rejected. IDs start with a timestamp and are evicted in that order.
+// The greatest evicted ID is kept as a floor: an ID at or below it may have been
+// executed, and an unknown ID above it has not. What else the timestamp implies
+// depends on whose clock it comes from.
 //
-// A UUID of version 8 has the cluster's own time, that of the log, in its first 48
-// bits (milliseconds, as version 7 has them). Answers and clients tell each other that
-// time, and nobody's clock has a part in it. So an id that is over an hour behind the
-// log is old, and it is refused and forgotten for that alone.
+// A version 8 UUID has cluster time (log time) in its first 48 bits, in milliseconds
+// as in version 7. Clients learn that time from responses, so no local clock is
+// involved. An ID that is more than an hour behind the log really is old, and is
+// rejected and evicted for that reason alone.
 //
-// A UUID of version 7 has the clock of whoever made it, as all ids by the first rules.
-// The log may be hours away from all of these clocks, and one of them from the others.
-// So nothing is concluded from how far behind the log an id is:
+// A version 7 UUID has the caller's clock, as do all IDs under tree.RulesFirst. Such
+// clocks may differ by hours from log time and from each other, so being behind the
+// log implies nothing:
 //
-//   - It is remembered for an hour of log time after its execution, and longer if its
-//     own time is not an hour behind the log by then.
-//   - It is refused as expired at or below the floor only, which is then behind every
-//     clock that was used within the last hour and behind the log. A clock that runs
-//     ahead of the others does not raise it before the log has passed the time that
-//     it showed.
-//   - It is refused as coming from the future when it is more than a week ahead, for it
-//     would be remembered for as long.
+//   - The result is retained for an hour of log time after execution, and until the
+//     ID's own timestamp is an hour behind the log.
+//   - The ID is rejected as expired only at or below the floor. The floor thus stays
+//     behind the log and behind every clock used within the last hour. A fast clock
+//     does not raise it until log time has passed that clock's timestamps.
+//   - The ID is rejected if it is more than a week ahead, because its result would
+//     have to be retained for that long.
 //
-// Each kind has a memory and a floor of its own: however many ids come of one, those of
-// the other stay.
+// Each version has its own table and floor, so IDs of one never evict the other's.
 //
-// Of a long answer only the beginning is remembered (answer.go), and Result.Omitted
-// says how much is missing. By the first rules long ones displaced others.
+// Long results are stored truncated (storedresult.go), and Result.Omitted reports how
+// much is missing. Under tree.RulesFirst they are stored in full and can evict others.
 //
-// A claim whose places its proposer chooses is remembered by what was asked, too; see
-// question.go.
+// A claim whose providers the proposer chooses is also deduplicated by the original
+// scheduling request; see question.go.
 //
-// # Versions of the snapshot
+// # Snapshot versions
 //
-//	1  the first; commit badf218 writes it
-//	2  the header ends with join tokens, written where there are some; badf218 too
-//	3  by the second rules or later ones, written where the state goes by them: their
-//	   number, deleted records, two kinds of answers; commit ab146f6 is the first that
-//	   writes it so
-//	4  with names of aggregates or consumers, written where there are some; commit
-//	   8bbd835 is the first that does
-//	5  with cordons or claims that end, written where there are some; new since 6ad4155
+//	1  the original format; written by commit badf218
+//	2  adds join tokens to the header; written if there are any; also badf218
+//	3  adds the rules, tombstones and the second request table; written from
+//	   tree.RulesSecond on; first written in this form by commit ab146f6
+//	4  adds names of aggregates and consumers; written if there are any; first
+//	   written by commit 8bbd835
+//	5  adds cordons, holds, limits and heartbeats; written if there are any; added
+//	   after 6ad4155
 //
-// Entries of level 5 are in logs of badf218 already, those of level 6 from ab146f6 on.
-// Level 7, and the third rules with it, is new since 6ad4155; level 8 since c0e6fce.
+// Logs contain entries of level 5 since badf218, and of level 6 since ab146f6. Level 7
+// and tree.RulesThird were added after 6ad4155, and level 8 after c0e6fce.
 //
 // # Origins
 //
-// A batch may say of each command who asked for it (origin.go). That is for whoever
-// reads the log: nothing that the machine decides, answers or remembers depends on
-// it, and an origin that this program can't read is none, not a halt. One with the
-// client's address or its request's global id is for members that know LevelRules. The same
-// request id with the same command is the same change, whoever sends it again.
+// A batch may record the caller of each command (origin.go), for readers of the log.
+// Origins never affect the state, results or deduplication: the same request ID with
+// the same command is the same change, regardless of who retries it. An unreadable
+// origin is treated as absent and does not halt the machine. An origin with a client
+// address or global request ID requires LevelRules.
 //
 // # Known limits
 //
-// Each memory of answers holds requestsMax ids or requestsBytesMax bytes; a client that
-// retries after its answer was forgotten is told so. Over the bounds the smallest ids go
-// first: a caller whose clock is hours ahead and who makes more ids than fit displaces
-// those of the others.
+// Each request table holds up to maxStoredResults IDs or maxStoredResultBytes bytes. A
+// client that retries after its result was evicted gets an error. The smallest IDs are
+// evicted first, so a caller whose clock is hours ahead and who sends more IDs than fit
+// evicts those of other callers.
 //
-// Log time never goes back. By the first rules entries that were stamped far ahead have
-// the ids of all callers expired until their clocks have caught up. So whoever stamps
-// must not believe one clock; package cluster does not.
+// Log time never goes back. Under tree.RulesFirst, an entry stamped far in the future
+// makes all callers' IDs expire until their clocks catch up. A proposer must therefore
+// not trust a single clock; package cluster does not.
 package fsm

@@ -16,31 +16,27 @@ type EntryKind uint8
 
 // The kinds of log entries.
 const (
-	// KindBatch has the proposer's time, then encoded commands that were
-	// waiting together. Each is executed for itself. An empty one is how a
-	// leader marks the start of its term.
+	// KindBatch holds the proposer's time and a list of encoded commands, which are executed
+	// independently. A leader writes an empty batch at the start of its term.
 	KindBatch EntryKind = 1
-	// KindMark has the proposer's time. It changes nothing: it names the
-	// state whose digest every node is to compute.
+	// KindMark holds the proposer's time. It changes nothing, but asks every node to compute the digest
+	// of its state at this index.
 	KindMark EntryKind = 2
-	// KindCheckpoint has the proposer's time, the index of a mark, and the
-	// digest of the state there that more than half of the voters have. It
-	// changes nothing: a node whose own digest is another one halts.
+	// KindCheckpoint holds the proposer's time, the index of a mark, and the digest that a majority of
+	// voters computed there. It changes nothing, but a node with a different digest halts.
 	KindCheckpoint EntryKind = 3
-	// KindOrigins is a batch whose commands say where they come from. The origins
-	// change nothing: not the state, not an answer, and not what makes two
-	// commands the same. See origin.go.
+	// KindOrigins is a batch that also records each command's caller. Origins do not affect the state,
+	// results or deduplication. See origin.go.
 	KindOrigins EntryKind = 4
-	// KindJoinToken has the proposer's time and a change of a join token. It leaves
-	// the tree alone. See jointoken.go.
+	// KindJoinToken holds the proposer's time and a change to a join token. It does not affect the
+	// tree. See jointoken.go.
 	KindJoinToken EntryKind = 5
-	// KindLevel has the proposer's time and a level that all members read. Kinds
-	// of operations of that level may be in batches after it, so that nobody has to
-	// look for them in there, and the state machine goes by the level's rules from
-	// here on. It changes nothing else. See level.go.
+	// KindLevel holds the proposer's time and a level that all members support. Only later batches may
+	// contain operations of that level, so readers need not inspect batches to find their level. It
+	// also switches the state to the level's rules. See level.go.
 	KindLevel EntryKind = 6
-	// KindGiveUp has the proposer's time and the id of another cluster, for which
-	// this one gives itself up if it is empty. See giveup.go.
+	// KindGiveUp holds the proposer's time and the ID of another cluster. If this cluster is empty, it
+	// retires in favor of that one. See giveup.go.
 	KindGiveUp EntryKind = 7
 )
 
@@ -65,26 +61,25 @@ func (k EntryKind) String() string {
 	return fmt.Sprintf("kind %d", uint8(k))
 }
 
-// Entry is a log entry that was read. Fields that its kind does not have are
-// zero.
+// Entry is a decoded log entry. Fields that do not apply to its kind are zero.
 type Entry struct {
 	Kind EntryKind
 	// At is the proposer's time.
 	At tree.Time
-	// Commands are encoded, and part of the bytes that were read.
+	// Commands are still encoded, and alias the decoded buffer.
 	Commands [][]byte
-	// Marked is the index of the mark that Digest is of.
+	// Marked is the index of the mark at which Digest was computed.
 	Marked uint64
 	Digest [sha256.Size]byte
-	// JoinToken is what becomes of a join token.
+	// JoinToken is the change made by a KindJoinToken entry.
 	JoinToken JoinTokenChange
-	// Level is what all members read.
+	// Level is the level that all members support.
 	Level uint64
 	// GiveUpFor is the id of the other cluster.
 	GiveUpFor string
 
-	askers  [][]byte // encoded; who the commands below are of
-	origins []originOf
+	callers [][]byte // encoded, deduplicated callers to which origins refer
+	origins []originRef
 }
 
 // EncodeBatch makes a log entry of encoded commands, stamped with the
@@ -99,7 +94,7 @@ func EncodeBatch(at tree.Time, commands [][]byte) []byte {
 	return c.buf
 }
 
-// EncodeMark makes a mark.
+// EncodeMark returns a KindMark entry.
 func EncodeMark(at tree.Time) []byte {
 	c := &codec{}
 	c.entry(&Entry{Kind: KindMark, At: at})
@@ -113,14 +108,14 @@ func EncodeCheckpoint(at tree.Time, marked uint64, digest [sha256.Size]byte) []b
 	return c.buf
 }
 
-// EncodeLevel makes a note that all members read a level, from LevelGenerations on.
+// EncodeLevel returns a KindLevel entry. level must be at least LevelGenerations.
 func EncodeLevel(at tree.Time, level int) []byte {
 	c := &codec{}
 	c.entry(&Entry{Kind: KindLevel, At: at, Level: uint64(level)}) //nolint:gosec // a small number
 	return c.buf
 }
 
-// DecodeEntry reads a log entry. Its commands are not looked into.
+// DecodeEntry decodes a log entry, but not the commands in it.
 func DecodeEntry(b []byte) (Entry, error) {
 	c := &codec{buf: b, decoding: true}
 	var e Entry

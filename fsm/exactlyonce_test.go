@@ -11,8 +11,7 @@ import (
 	"github.com/treenode/treenode/fsm/tree"
 )
 
-// oracle says what must become of a command, from everything that it has seen.
-// It is written for being obvious.
+// oracle predicts the outcome of each command from the full history. It favors simplicity over speed.
 type oracle struct {
 	executed map[tree.UUID]bool // ever
 	bodies   map[tree.UUID]string
@@ -29,7 +28,7 @@ func newOracle() *oracle {
 
 func compareID(a, b tree.UUID) int { return bytes.Compare(a[:], b[:]) }
 
-// verdict is what becomes of a command.
+// verdict is the predicted outcome of a command.
 type verdict string
 
 const (
@@ -37,7 +36,7 @@ const (
 	replay  verdict = "replay"
 )
 
-func (o *oracle) judge(id tree.UUID, body string) verdict {
+func (o *oracle) predict(id tree.UUID, body string) verdict {
 	if _, ok := slices.BinarySearchFunc(o.known, id, compareID); ok {
 		if o.bodies[id] != body {
 			return verdict(tree.CodeRequestIDReused.String())
@@ -59,7 +58,7 @@ func (o *oracle) size(id tree.UUID) int {
 	r := o.answers[id]
 	c := &codec{}
 	c.outcome(&r.Effect, &r.Refused)
-	return len(c.buf) + answerOverhead
+	return len(c.buf) + resultOverhead
 }
 
 func (o *oracle) remember(id tree.UUID, body string, r Result) {
@@ -74,14 +73,13 @@ func (o *oracle) remember(id tree.UUID, body string, r Result) {
 	}
 }
 
-// attempt is a command as a client makes it, again and again.
+// attempt is a command that a client may send repeatedly.
 type attempt struct {
 	id   tree.UUID
 	body string // the name of a trait to create
 }
 
-// clients make attempts with clocks that are wrong, out of order, and repeat
-// old ones.
+// clients generates attempts with skewed clocks, reordering and retries.
 type clients struct {
 	r   *rand.Rand
 	n   int
@@ -114,10 +112,10 @@ func (c *clients) next(now tree.Time) attempt {
 	return a
 }
 
-// compete applies random attempts to the machine and compares each result with
+// runAttempts applies random attempts to the machine and compares each result with
 // the oracle's verdict. Log time jumps ahead now and then, by up to jump. It
 // returns how many attempts had each verdict.
-func compete(t *testing.T, r *rand.Rand, m *Machine, o *oracle, entries int, jump tree.Time, restore func(i int) bool) (*Machine, map[verdict]int) {
+func runAttempts(t *testing.T, r *rand.Rand, m *Machine, o *oracle, entries int, jump tree.Time, restore func(i int) bool) (*Machine, map[verdict]int) {
 	t.Helper()
 	verdicts := map[verdict]int{}
 	c := &clients{r: r}
@@ -146,9 +144,9 @@ func compete(t *testing.T, r *rand.Rand, m *Machine, o *oracle, entries int, jum
 		if err != nil {
 			t.Fatal(err)
 		}
-		for k, have := range remembered(results) {
+		for k, have := range withoutTouched(results) {
 			id := batch[k].id
-			want := o.judge(id, batch[k].body)
+			want := o.predict(id, batch[k].body)
 			verdicts[want]++
 			ran := have.Revision == revision+1
 			switch {
@@ -187,9 +185,8 @@ func compete(t *testing.T, r *rand.Rand, m *Machine, o *oracle, entries int, jum
 	return m, verdicts
 }
 
-// TestExactlyOnce has clients with skewed clocks, reordered commands and
-// retries. No id is executed twice, ever, and nothing is refused that need not
-// be. The machine is restored from snapshots now and then.
+// TestExactlyOnce uses skewed clocks, reordered commands, retries and occasional snapshot restores. No
+// ID may be executed twice or rejected unnecessarily.
 func TestExactlyOnce(t *testing.T) {
 	r := random(t)
 	o := newOracle()
@@ -199,7 +196,7 @@ func TestExactlyOnce(t *testing.T) {
 	if _, err := m.Apply(1, EncodeBatch(start, nil)); err != nil {
 		t.Fatal(err)
 	}
-	_, verdicts := compete(t, r, m, o, 3000, 40*minute, func(int) bool { return r.Intn(50) == 0 })
+	_, verdicts := runAttempts(t, r, m, o, 3000, 40*minute, func(int) bool { return r.Intn(50) == 0 })
 	t.Log(verdicts)
 	for _, v := range []verdict{execute, replay, "request_id_reused", "request_id_expired", "request_id_in_future", "invalid"} {
 		if verdicts[v] < 20 {
@@ -211,29 +208,29 @@ func TestExactlyOnce(t *testing.T) {
 	}
 }
 
-// TestExactlyOnceWithFullMemory does the same where every execution makes an
-// id go, with as many answers as a machine ever holds.
-func TestExactlyOnceWithFullMemory(t *testing.T) {
+// TestExactlyOnceWithFullRequestTable repeats the test with a full table, so every execution evicts an
+// ID.
+func TestExactlyOnceWithFullRequestTable(t *testing.T) {
 	r := random(t)
 	o := newOracle()
 	o.logTime = start
-	v := &View{Index: 1, Tree: tree.New(), requests: newRequests(), clusterRequests: newRequests(), logTime: start}
+	v := &View{Index: 1, Tree: tree.New(), requests: newRequestTable(), clusterRequests: newRequestTable(), logTime: start}
 	var nothing Result
 	c := &codec{}
 	c.outcome(&nothing.Effect, &nothing.Refused)
-	for i := range requestsMax - 50 {
+	for i := range maxStoredResults - 50 {
 		// Two in a millisecond, over the last two minutes.
-		id := requestID(start-tree.Time(requestsMax-i)/2*1000, i)
-		v.requests.remember(answer{id: id, outcome: c.buf}, start)
+		id := requestID(start-tree.Time(maxStoredResults-i)/2*1000, i)
+		v.requests.add(storedResult{id: id, outcome: c.buf}, start)
 		o.executed[id], o.answers[id] = true, nothing
 		o.known = append(o.known, id)
-		o.bytes += len(c.buf) + answerOverhead
+		o.bytes += len(c.buf) + resultOverhead
 	}
 	m := New(nil)
 	m.view.Store(v)
-	m, verdicts := compete(t, r, m, o, 500, second, func(i int) bool { return i == 250 })
+	m, verdicts := runAttempts(t, r, m, o, 500, second, func(i int) bool { return i == 250 })
 	t.Log(verdicts)
-	if n := m.View().requests.byID.Len(); n != requestsMax {
+	if n := m.View().requests.byID.Len(); n != maxStoredResults {
 		t.Errorf("%d answers are remembered in the end", n)
 	}
 	if o.floor.IsZero() || verdicts[execute] < 100 || verdicts["request_id_expired"] == 0 {

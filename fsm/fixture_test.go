@@ -11,8 +11,7 @@ import (
 	"github.com/treenode/treenode/fsm/tree"
 )
 
-// What the tests of this package share: names, ids, and a log that feeds a
-// machine.
+// Shared test fixtures: names, IDs, and a log that feeds a machine.
 
 const (
 	second tree.Time = 1e6
@@ -44,8 +43,7 @@ func uuid(n int) tree.UUID {
 	return u
 }
 
-// requestID is a UUID version 7 made at the given time. The number tells apart
-// those of one millisecond, and orders them.
+// requestID returns a version 7 UUID for the given time. n orders the IDs within a millisecond.
 func requestID(at tree.Time, n int) tree.UUID {
 	var u tree.UUID
 	millis := uint64(at / 1000) //nolint:gosec // not negative
@@ -74,8 +72,8 @@ func encoded(t testing.TB, id tree.UUID, txn tree.Txn) []byte {
 
 func txn(ops ...tree.Op) tree.Txn { return tree.Txn{Ops: ops} }
 
-// journal appends entries to a machine, one second after the other.
-type journal struct {
+// testLog applies entries to a machine, one second apart.
+type testLog struct {
 	t     testing.TB
 	m     *Machine
 	index uint64
@@ -83,24 +81,24 @@ type journal struct {
 	ids   int
 }
 
-func newJournal(t testing.TB, hook tree.StepHook) *journal {
-	return &journal{t: t, m: New(hook), at: start}
+func newTestLog(t testing.TB, hook tree.StepHook) *testLog {
+	return &testLog{t: t, m: New(hook), at: start}
 }
 
-// id is a new request id of the present.
-func (j *journal) id() tree.UUID {
+// id returns a new request ID for the current time.
+func (j *testLog) id() tree.UUID {
 	j.ids++
 	return requestID(j.at, j.ids)
 }
 
-// command encodes the operations under a new request id.
-func (j *journal) command(ops ...tree.Op) []byte {
+// command encodes the operations under a new request ID.
+func (j *testLog) command(ops ...tree.Op) []byte {
 	j.t.Helper()
 	return encoded(j.t, j.id(), txn(ops...))
 }
 
 // apply makes one entry of the commands and returns their results.
-func (j *journal) apply(commands ...[]byte) []Result {
+func (j *testLog) apply(commands ...[]byte) []Result {
 	j.t.Helper()
 	j.index++
 	j.at += second
@@ -111,19 +109,19 @@ func (j *journal) apply(commands ...[]byte) []Result {
 	if len(results) != len(commands) {
 		j.t.Fatalf("entry %d: %d results of %d commands", j.index, len(results), len(commands))
 	}
-	return remembered(results)
+	return withoutTouched(results)
 }
 
-// remembered are results without what is not remembered of them.
-func remembered(results []Result) []Result {
+// withoutTouched returns the results without the parts that are not stored.
+func withoutTouched(results []Result) []Result {
 	for i := range results {
 		results[i].Touched = nil
 	}
 	return results
 }
 
-// level appends a note of a level.
-func (j *journal) level(level int) {
+// level appends a KindLevel entry.
+func (j *testLog) level(level int) {
 	j.t.Helper()
 	j.index++
 	j.at += second
@@ -132,8 +130,8 @@ func (j *journal) level(level int) {
 	}
 }
 
-// do executes the operations as one transaction, which must happen.
-func (j *journal) do(ops ...tree.Op) Result {
+// mustApply executes the operations as one transaction, which must succeed.
+func (j *testLog) mustApply(ops ...tree.Op) Result {
 	j.t.Helper()
 	r := j.apply(j.command(ops...))[0]
 	if r.Refused != nil {
@@ -142,15 +140,15 @@ func (j *journal) do(ops ...tree.Op) Result {
 	return r
 }
 
-// refuse executes the operations as one transaction, which must be refused.
-func (j *journal) refuse(want tree.Code, ops ...tree.Op) Result {
+// mustReject executes the operations as one transaction, which must be rejected.
+func (j *testLog) mustReject(want tree.Code, ops ...tree.Op) Result {
 	j.t.Helper()
 	r := j.apply(j.command(ops...))[0]
-	wantRefusal(j.t, r, want)
+	wantRejection(j.t, r, want)
 	return r
 }
 
-func wantRefusal(t testing.TB, r Result, want tree.Code) {
+func wantRejection(t testing.TB, r Result, want tree.Code) {
 	t.Helper()
 	if r.Refused == nil || r.Refused.Code != want {
 		t.Fatalf("refusal %v, want %s", r.Refused, want)
@@ -166,7 +164,7 @@ func snapshot(t testing.TB, v *View) []byte {
 	return b.Bytes()
 }
 
-// inventory is plenty of a class.
+// inventory returns a large inventory of a class.
 func inventory(class string) tree.InventoryOf {
 	return tree.InventoryOf{Class: class, Inventory: tree.Inventory{
 		Total: 100, MinUnit: 1, MaxUnit: 100, StepSize: 1, Ratio: tree.One,
@@ -180,13 +178,13 @@ func claim(consumer int, provider, class string, amount int64) tree.ConsumerClai
 	}
 }
 
-// furnish builds the small world that the tests of single operations need:
+// seedState builds the small state that the tests of single operations need:
 //
 //	host ── numa0 ── disk     spare
 //
 // with a custom class and trait, a device, aggregates, a cordon of disk, and consumer
-// 100 that holds VCPU of numa0. The claims of 102 and 103 end.
-func (j *journal) furnish() {
+// 100 that holds VCPU of numa0. Consumers 102 and 103 have holds.
+func (j *testLog) seedState() {
 	j.t.Helper()
 	for _, op := range []tree.Op{
 		tree.CreateResourceClass{Class: "CUSTOM_GOLD"},
@@ -205,31 +203,31 @@ func (j *journal) furnish() {
 		tree.Claim{Consumers: []tree.ConsumerClaim{claim(100, "numa0", "VCPU", 4)}},
 		tree.CordonProvider{Provider: tree.ByName("disk"), Reason: "fan broken", By: "ann"},
 	} {
-		j.do(op)
+		j.mustApply(op)
 	}
-	j.do(
+	j.mustApply(
 		tree.Claim{Consumers: []tree.ConsumerClaim{claim(102, "numa0", "MEMORY_MB", 7), claim(103, "numa0", "MEMORY_MB", 7)}},
 		tree.SetHold{Consumer: uuid(102), Lease: 30}, tree.SetHold{Consumer: uuid(103), For: 60_000_000},
 	)
 }
 
-// furnished is the revision that furnish leaves.
-const furnished = 16
+// seededRevision is the revision after seedState.
+const seededRevision = 16
 
-// deed is an operation that succeeds on what furnish builds.
-type deed struct {
+// opSample is an operation that succeeds on the state built by seedState.
+type opSample struct {
 	name string
 	op   tree.Op
 }
 
-// deeds has operations of every kind that change something, modes included.
-func deeds() []deed {
+// opSamples returns operations of every kind that change something, modes included.
+func opSamples() []opSample {
 	inventories := []tree.InventoryOf{inventory("VCPU"), inventory("DISK_GB")}
 	traits := []string{"HW_CPU_X86_SSE"}
 	aggregates := []tree.UUID{uuid(52)}
 	devices := []tree.Device{{Class: "CUSTOM_GOLD", Identifier: "bar", Metadata: "{}"}}
 	spare := tree.ByName("spare")
-	return []deed{
+	return []opSample{
 		{"create root", tree.CreateProvider{UUID: uuid(10), Name: "new"}},
 		{"create child", tree.CreateProvider{UUID: uuid(10), Name: "new", Parent: tree.ByName("disk")}},
 		{"remove provider", tree.RemoveProvider{Provider: spare}},
@@ -281,7 +279,7 @@ func deeds() []deed {
 		{"cordon", tree.CordonProvider{Provider: spare, Reason: "fan broken", By: "ann"}},
 		{"uncordon", tree.UncordonProvider{Provider: tree.ByName("disk")}},
 		{"extend a claim", tree.SetHold{Consumer: uuid(103), For: 3_600_000_000}},
-		{"end a claim", tree.EndHolds{Holds: []tree.EndedHold{{Consumer: uuid(102), Revision: furnished}}}},
+		{"end a claim", tree.EndHolds{Holds: []tree.EndedHold{{Consumer: uuid(102), Revision: seededRevision}}}},
 		{"silence", tree.SetPulses{Pulses: []tree.PulseOf{{Provider: uuid(4), Pulse: tree.Pulse{Every: 60, SilentSince: start}}}}},
 		{"set a limit", tree.SetLimit{Project: "project", Class: "VCPU", Amount: 3}},
 	}

@@ -10,10 +10,10 @@ import (
 	"testing"
 )
 
-// Every decoder takes any bytes without a panic and without much memory, and
-// what it accepts has one encoding: that from which it came.
+// Every decoder must handle any input without panicking or using much memory, and accepted input must
+// re-encode to the same bytes.
 
-// goldenSeeds are the golden bytes whose names start like that.
+// goldenSeeds returns the golden files whose names have the prefix.
 func goldenSeeds(f *testing.F, prefix string) [][]byte {
 	f.Helper()
 	paths, err := filepath.Glob(filepath.Join(goldenDir, prefix+"*.hex"))
@@ -35,8 +35,8 @@ func goldenSeeds(f *testing.F, prefix string) [][]byte {
 	return seeds
 }
 
-// bounded runs a decoder and complains about its memory. The base is for what
-// does not depend on the input.
+// bounded runs a decoder and fails if it allocates too much. base is the allowance that does not depend
+// on the input.
 func bounded(t *testing.T, input []byte, base uint64, decode func()) {
 	t.Helper()
 	if allocated := allocatedBy(decode); allocated > base+allocationFactor*uint64(len(input)) {
@@ -118,8 +118,8 @@ func FuzzApply(f *testing.F) {
 		id := requestID(start, 1)
 		f.Add(EncodeBatch(start, [][]byte{append(append(id[:], 0, 1), op...)}))
 	}
-	j := newJournal(f, nil)
-	j.furnish()
+	j := newTestLog(f, nil)
+	j.seedState()
 	base := snapshot(f, j.m.View())
 	f.Fuzz(func(t *testing.T, b []byte) {
 		m := New(nil)
@@ -158,8 +158,7 @@ func FuzzDecodeResult(f *testing.F) {
 	})
 }
 
-// FuzzReadSnapshot puts the right sum behind every input, or nothing would get
-// past it.
+// FuzzReadSnapshot appends a valid checksum to every input, so that it reaches the decoder.
 func FuzzReadSnapshot(f *testing.F) {
 	for _, b := range goldenSeeds(f, "snapshot") {
 		f.Add(b[:len(b)-sha256.Size])
@@ -167,22 +166,22 @@ func FuzzReadSnapshot(f *testing.F) {
 	f.Fuzz(func(t *testing.T, b []byte) {
 		var v *View
 		var err error
-		b = sealed(b)
-		bounded(t, b, 16*snapshotPiece, func() { v, err = ReadSnapshot(bytes.NewReader(b)) })
+		b = withChecksum(b)
+		bounded(t, b, 16*snapshotChunkSize, func() { v, err = ReadSnapshot(bytes.NewReader(b)) })
 		if err != nil {
 			return
 		}
 		if again := snapshot(t, v); !bytes.Equal(again, b) {
 			t.Errorf("%x is read, but written as %x", b, again)
 		}
-		if v.requests.bytes < 0 || v.requests.byID.Len()*answerOverhead > v.requests.bytes {
+		if v.requests.bytes < 0 || v.requests.byID.Len()*resultOverhead > v.requests.bytes {
 			t.Errorf("%d answers of %d bytes", v.requests.byID.Len(), v.requests.bytes)
 		}
 	})
 }
 
-// sealed is a snapshot's records with their sum behind them.
-func sealed(records []byte) []byte {
+// withChecksum appends the checksum to a snapshot's records.
+func withChecksum(records []byte) []byte {
 	sum := sha256.Sum256(records)
 	return append(bytes.Clone(records), sum[:]...)
 }

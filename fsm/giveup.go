@@ -2,21 +2,20 @@ package fsm
 
 import "github.com/treenode/treenode/fsm/tree"
 
-// A cluster of one node that has nothing yet may give itself up for another one,
-// which its node was told to join. It says so in its own log: if nothing has come in
-// by then, nothing can afterwards, so no acknowledged change is ever lost by it.
+// An empty single-node cluster can retire ("give up") so that its node can join another cluster. The
+// decision goes through its own log: it takes effect only if the state is still empty, and all later
+// writes are rejected, so no acknowledged change is lost.
 
-// EncodeGiveUp makes a log entry by which a cluster gives itself up for another one,
-// from LevelRules on. Whether it did is seen in the view after the entry: nothing
-// happens if there is a provider, a consumer, or a custom class or trait.
+// EncodeGiveUp returns an entry that retires the cluster in favor of another one. It requires
+// LevelRules, and has no effect unless the state is empty. Check View.GivenUpFor afterwards.
 func EncodeGiveUp(at tree.Time, clusterID string) []byte {
 	c := &codec{}
 	c.entry(&Entry{Kind: KindGiveUp, At: at, GiveUpFor: clusterID})
 	return c.buf
 }
 
-// GivenUpFor is the cluster for which this one has given itself up: every later
-// change is refused with tree.CodeGivenUp. It is empty if that did not happen.
+// GivenUpFor returns the ID of the cluster in whose favor this one has retired, or "". A retired
+// cluster rejects every write with tree.CodeGivenUp.
 func (v *View) GivenUpFor() string { return v.givenUpFor }
 
 func (v *View) giveUp(clusterID string) {

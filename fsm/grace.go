@@ -6,34 +6,34 @@ import (
 	"github.com/treenode/treenode/fsm/tree"
 )
 
-// Nobody can extend a timed hold during an outage, so holds get extra time after one: as long
-// as the outage lasted, and graceMax at most.
+// Clients cannot extend a timed hold during an outage, so holds get a grace period after one: as long
+// as the outage lasted, up to maxGrace.
 //
-// An outage is a gap in the log's time. An idle cluster has gaps too, so the leader writes an
-// empty entry every few seconds while a hold is within graceMax of its end (NeedsHeartbeat),
-// and only that part of a gap counts. The result is never longer than the real outage. Every
-// node computes it from the same entries, so it survives elections, and they add nothing to it.
-// A leader of an older version writes no such entries, so its idle time counts as an outage.
+// An outage is a gap in log time. An idle cluster has gaps too, so the leader writes an empty entry
+// every few seconds while a hold is within maxGrace of its end (NeedsHeartbeat), and only that part of
+// a gap counts. The result is never longer than the real outage. Every node computes it from the same
+// entries, so elections neither reset nor extend it. A leader of an older version writes no such
+// entries, so its idle time counts as an outage.
 //
-// No command's result depends on the grace: it only tells the leader when to propose the end of
-// a hold. It is therefore not in snapshots or digests. A node that starts from a snapshot taken
-// during a grace ends holds at their own time.
+// No command's result depends on the grace period: it only determines when the leader proposes the end
+// of a hold. It is therefore not in snapshots or digests. A node that starts from a snapshot taken
+// during a grace period ends holds at their normal time.
 
 // In microseconds.
 const (
-	graceMax = 5 * 60 * 1_000_000
-	// outageMin is the shortest outage that counts. An election is shorter.
-	outageMin = 5_000_000
-	// heartbeatAfter is the age of the newest entry at which a heartbeat is due, and quietMax
-	// the longest gap that this leaves, since the leader checks once a second.
+	maxGrace = 5 * 60 * 1_000_000
+	// minOutage is the shortest outage that counts. An election is shorter.
+	minOutage = 5_000_000
+	// heartbeatAfter is the age of the newest entry at which a heartbeat is due. maxIdleGap is the
+	// longest resulting gap, since the leader checks once a second.
 	heartbeatAfter = 2_000_000
-	quietMax       = heartbeatAfter + 1_000_000
+	maxIdleGap     = heartbeatAfter + 1_000_000
 )
 
 // grace is the extra time after one outage.
 type grace struct {
 	from, until tree.Time
-	// revision is the state's during the outage.
+	// revision is the state's revision during the outage.
 	revision uint64
 }
 
@@ -58,33 +58,33 @@ func (v *View) GraceUntil(h tree.Hold) tree.Time {
 // NeedsHeartbeat reports whether the leader must write an entry now, so that idle time is not
 // mistaken for an outage. It must do so before it ends a timed hold.
 func (v *View) NeedsHeartbeat(now tree.Time) bool {
-	return now-v.logTime >= heartbeatAfter && v.silentFor(now) > 0
+	return now-v.logTime >= heartbeatAfter && v.gapNearExpiry(now) > 0
 }
 
-// silentFor returns how much of the time from the newest entry to now a timed hold was within
-// graceMax of its end, or past it.
-func (v *View) silentFor(now tree.Time) tree.Time {
+// gapNearExpiry returns for how long, between the newest entry and now, some timed hold was within
+// maxGrace of its end or past it.
+func (v *View) gapNearExpiry(now tree.Time) tree.Time {
 	since := now
 	for _, h := range v.Tree.Holds(tree.UUID{}) {
 		if h.Lease == 0 {
-			since = min(since, h.Until-graceMax)
+			since = min(since, h.Until-maxGrace)
 		}
 	}
 	return now - max(since, v.logTime)
 }
 
-// gracesAt returns the graces after an entry with the given time, the one that ends last first.
-// An earlier outage's grace is kept only if it ends after the new one, so all of them began
-// within graceMax, and there are few.
+// gracesAt returns the grace periods after an entry with the given time, sorted by descending end. An
+// earlier one is kept only if it ends after the new one, so all began within maxGrace and the list is
+// short.
 func (v *View) gracesAt(now tree.Time) []grace {
-	if now-v.logTime < quietMax+outageMin { // spares most entries the pass over all holds
+	if now-v.logTime < maxIdleGap+minOutage { // most entries can skip the scan of all holds
 		return v.graces
 	}
-	outage := v.silentFor(now) - quietMax
-	if outage < outageMin {
+	outage := v.gapNearExpiry(now) - maxIdleGap
+	if outage < minOutage {
 		return v.graces
 	}
-	latest := grace{from: now, until: now + min(outage, graceMax), revision: v.Tree.Revision()}
+	latest := grace{from: now, until: now + min(outage, maxGrace), revision: v.Tree.Revision()}
 	longer := slices.DeleteFunc(slices.Clone(v.graces), func(g grace) bool { return g.until <= latest.until })
 	return append(longer, latest)
 }

@@ -6,15 +6,14 @@ import (
 	"fmt"
 )
 
-// Halt is the end of a machine: an entry that it could not read or that broke
-// an invariant. A node that may differ from the others must not go on.
+// Halt is the fatal error of a Machine: an entry was unreadable or violated an invariant. A node whose
+// state may have diverged must not continue.
 type Halt struct {
 	// Index is the entry's log index.
 	Index uint64
-	// Hash is the SHA-256 of the entry, in hexadecimal. It is empty where no
-	// entry is at fault.
+	// Hash is the entry's SHA-256 in hexadecimal, or "" if no entry caused the halt.
 	Hash string
-	// Cause says what happened; Stack is where, for a panic.
+	// Cause describes the failure. Stack is the stack trace of a panic.
 	Cause string
 	Stack string
 	// Err is the cause of a Machine.Stop.

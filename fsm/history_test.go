@@ -10,11 +10,10 @@ import (
 	"github.com/treenode/treenode/fsm/tree"
 )
 
-// history is a random log: commands of every kind over a small world, so that
-// many meet each other and many are refused. The generator looks at a machine
-// that it feeds, so that many also happen.
+// history is a random log of all kinds of commands over a small set of names, so that many interact and
+// many are rejected. The generator consults its own machine, so that many also succeed.
 type history struct {
-	level int // of the note that the log begins with
+	level int // of the initial KindLevel entry
 	r     *rand.Rand
 	m     *Machine
 	now   tree.Time
@@ -37,7 +36,7 @@ func newHistory(t testing.TB, r *rand.Rand, n, level int) *history {
 	}
 	for len(h.commands) < n {
 		switch k := r.Intn(100); {
-		case k == 0: // a quiet time: answers are forgotten
+		case k == 0: // an idle period, so results expire
 			h.now += tree.Time(r.Intn(40)) * minute
 		case k < 40:
 			h.now += tree.Time(r.Int63n(int64(second)))
@@ -93,11 +92,10 @@ func (h *history) name() string         { return fmt.Sprintf("p%d", h.r.Intn(20)
 func (h *history) aggregate() tree.UUID { return uuid(50 + h.r.Intn(4)) }
 func (h *history) custom() string       { return fmt.Sprintf("CUSTOM_%d", h.r.Intn(4)) }
 
-// spare is a resource class that no inventory asks for, so that removing one
-// is not always refused: those of custom are in use nearly all the time.
+// spare returns a class that no inventory uses, so that removing a class sometimes succeeds.
 func (h *history) spare() string { return fmt.Sprintf("CUSTOM_SPARE_%d", h.r.Intn(2)) }
 
-// provider is mostly one that exists, by name or UUID.
+// provider usually returns an existing provider, by name or UUID.
 func (h *history) provider() tree.Ref {
 	p, ok := choose(h.r, h.m.View().Tree.Providers(0))
 	if !ok || h.r.Intn(8) == 0 {
@@ -106,7 +104,7 @@ func (h *history) provider() tree.Ref {
 	return pick(h.r, tree.ByName(p.Name()), tree.ByUUID(p.UUID()), tree.ParseRef(p.Name()))
 }
 
-// consumer is as often one that has allocations as any.
+// consumer returns an existing consumer half of the time.
 func (h *history) consumer() tree.UUID {
 	c, ok := choose(h.r, h.m.View().Tree.Consumers(tree.UUID{}))
 	if !ok || h.r.Intn(2) == 0 {
@@ -115,7 +113,7 @@ func (h *history) consumer() tree.UUID {
 	return c.UUID()
 }
 
-// allocation is mostly of an inventory that exists.
+// allocation usually refers to an existing inventory.
 func (h *history) allocation() tree.AllocationOf {
 	a := tree.AllocationOf{Provider: h.provider(), Class: h.class(), Amount: pick[int64](h.r, 0, 1, 1, 2, 2, 2, 3, 4)}
 	if p, ok := h.m.View().Tree.Find(a.Provider); ok && h.r.Intn(8) > 0 {
@@ -145,7 +143,7 @@ func (h *history) trait() string {
 	return pick(h.r, "HW_CPU_X86_AVX", "HW_CPU_X86_SSE", "STORAGE_DISK_SSD", h.custom())
 }
 
-// parent is a provider or, as often, none.
+// parent returns a provider half of the time, and otherwise none.
 func (h *history) parent() tree.Ref {
 	if h.r.Intn(2) == 0 {
 		return tree.Ref{}
@@ -153,7 +151,7 @@ func (h *history) parent() tree.Ref {
 	return h.provider()
 }
 
-// fresh is a UUID that mostly no provider has had.
+// fresh returns a UUID that is usually unused.
 func (h *history) fresh() tree.UUID {
 	if p, ok := choose(h.r, h.m.View().Tree.Providers(0)); ok && h.r.Intn(10) == 0 {
 		return p.UUID()
@@ -162,7 +160,7 @@ func (h *history) fresh() tree.UUID {
 	return uuid(10_000 + h.uuids)
 }
 
-// some is up to n of what f gives.
+// some returns up to n results of f.
 func some[T any](h *history, n int, f func() T) []T {
 	var list []T
 	for range h.r.Intn(n + 1) {
@@ -255,7 +253,7 @@ func (h *history) op() tree.Op {
 	case 11:
 		return tree.ChangeResources{Mode: mode, Provider: h.provider(), Devices: some(h, 2, h.device)}
 	case 12:
-		return tree.Claim{Consumers: some(h, 2, h.claim)} // none is refused
+		return tree.Claim{Consumers: some(h, 2, h.claim)} // an empty list is rejected
 	case 13:
 		return tree.Release{Consumers: some(h, 2, h.consumer)}
 	case 14:

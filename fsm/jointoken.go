@@ -10,16 +10,14 @@ import (
 	"github.com/treenode/treenode/fsm/tree"
 )
 
-// JoinToken lets one new node into the cluster. The secret is known to whoever
-// carries it to that node; here is only its hash. A plain SHA-256 is enough: a
-// memory-hard one slows the guessing of what people choose, and this is 256 random
-// bits.
+// JoinToken admits one new node to the cluster. Only the hash of its secret is stored. Plain SHA-256 is
+// enough, because the secret is 256 random bits and not a password.
 type JoinToken struct {
 	ID   string            `json:"ID"`
 	Hash [sha256.Size]byte `json:"Hash"`
-	// Node is the node id that it is bound to; empty for any.
+	// Node is the node ID that it is bound to; empty for any.
 	Node string `json:"Node"`
-	// By is the user who made it.
+	// By is the user who created the token.
 	By      string    `json:"By"`
 	Made    tree.Time `json:"Made"`
 	Expires tree.Time `json:"Expires"`
@@ -28,46 +26,44 @@ type JoinToken struct {
 	Used   tree.Time `json:"Used"`
 }
 
-// Bounds of join tokens.
+// Limits for join tokens.
 const (
-	// JoinTokensMax is how many there are at once, used ones included.
+	// JoinTokensMax is the maximum number of tokens, including used ones.
 	JoinTokensMax = 1024
-	// JoinTokenFieldMax bounds each text of one, in bytes.
+	// JoinTokenFieldMax is the maximum length of each string field, in bytes.
 	JoinTokenFieldMax = 255
-	// joinTokenKeep is how long after its end a token is still listed: a week.
-	joinTokenKeep = tree.Time(7 * 24 * 3600 * 1_000_000)
+	// joinTokenRetention is how long an expired token is still listed: one week.
+	joinTokenRetention = tree.Time(7 * 24 * 3600 * 1_000_000)
 )
 
-// Ids of tokens whose secret nobody has: they note who may join without one.
+// IDs of tokens without a secret, which record who may join without presenting one.
 const (
-	// FoundersID is that of a restored or recovered cluster. Until it is whole, it takes in the
-	// nodes that its members were told to form a cluster with.
-	FoundersID = "founders"
-	returnID   = "rejoin-"
+	// FoundersID is the token of a restored or recovered cluster. Until the cluster is complete, it
+	// admits the nodes that its members were configured to bootstrap with.
+	FoundersID   = "founders"
+	rejoinPrefix = "rejoin-"
 )
 
-// ReturnID is the token's id for one node, which was a member and is to be one again.
-func ReturnID(node string) string { return returnID + node }
+// ReturnID returns the ID of the token that lets a former member rejoin.
+func ReturnID(node string) string { return rejoinPrefix + node }
 
 // JoinTokenOp is what an entry does with a token. Append only.
 type JoinTokenOp uint8
 
-// What an entry does with a token.
+// The operations on join tokens.
 const (
-	// JoinTokenMake adds one; nothing happens if its id is taken or there are
-	// JoinTokensMax.
+	// JoinTokenMake adds a token. It has no effect if the ID is taken or JoinTokensMax is reached.
 	JoinTokenMake JoinTokenOp = 1
-	// JoinTokenRevoke removes the one with the id.
+	// JoinTokenRevoke removes the token with the given ID.
 	JoinTokenRevoke JoinTokenOp = 2
-	// JoinTokenUse marks one as used by the server UsedBy, whose node id is Node,
-	// if Hash is its hash, it has not ended, is bound to no other node and used by
-	// no other server.
+	// JoinTokenUse marks a token as used by the server UsedBy, whose node ID is Node. It has no effect
+	// unless JoinToken.Admits is true.
 	JoinTokenUse JoinTokenOp = 3
 )
 
 var errUnknownJoinTokenOp = errors.New("unknown change of a join token")
 
-// String returns the name of what is done.
+// String returns the operation's name.
 func (op JoinTokenOp) String() string {
 	switch op {
 	case JoinTokenMake:
@@ -80,15 +76,14 @@ func (op JoinTokenOp) String() string {
 	return fmt.Sprintf("change %d", uint8(op))
 }
 
-// JoinTokenChange is what an entry of KindJoinToken holds. Whether it took effect
-// is seen in the view after it.
+// JoinTokenChange is the content of a KindJoinToken entry. Read the resulting view to see whether it
+// took effect.
 type JoinTokenChange struct {
 	Op    JoinTokenOp
 	Token JoinToken
 }
 
-// EncodeJoinToken makes a log entry of a change. Its texts are bounded by who
-// proposes it.
+// EncodeJoinToken returns a KindJoinToken entry. The caller must enforce JoinTokenFieldMax.
 func EncodeJoinToken(at tree.Time, change JoinTokenChange) []byte {
 	c := &codec{}
 	c.entry(&Entry{Kind: KindJoinToken, At: at, JoinToken: change})
@@ -115,11 +110,11 @@ func (c *codec) joinToken(t *JoinToken) {
 	c.time(&t.Used)
 }
 
-// JoinTokens are sorted by id. The slice is the view's: it must not be changed.
+// JoinTokens returns the tokens sorted by ID. The caller must not modify the slice.
 func (v *View) JoinTokens() []JoinToken { return v.joinTokens }
 
-// WithJoinTokens returns the view with more tokens, made at a time, for the state that a new
-// cluster begins with.
+// WithJoinTokens returns a copy of the view with the tokens added at the given time. It is used to
+// build a new cluster's initial state.
 func (v *View) WithJoinTokens(at tree.Time, tokens ...JoinToken) *View {
 	next := *v
 	for _, t := range tokens {
@@ -146,7 +141,7 @@ func (t JoinToken) Admits(hash [sha256.Size]byte, node, server string, at tree.T
 	return t.Hash == hash && at < t.Expires && (t.Node == "" || t.Node == node) && (t.UsedBy == "" || t.UsedBy == server)
 }
 
-// checkJoinTokens refuses tokens that no log leads to.
+// checkJoinTokens validates the tokens of a snapshot.
 func checkJoinTokens(tokens []JoinToken, version int) error {
 	if len(tokens) > JoinTokensMax || version == snapshotTokens && len(tokens) == 0 {
 		return fmt.Errorf("it has %d join tokens", len(tokens))
@@ -155,23 +150,22 @@ func checkJoinTokens(tokens []JoinToken, version int) error {
 		if a.ID < b.ID {
 			return -1
 		}
-		return 1 // none stands twice
+		return 1 // equal IDs count as unsorted
 	}) {
 		return errors.New("its join tokens are not sorted")
 	}
 	return nil
 }
 
-// changeJoinTokens returns the tokens after a change. What it is given stays as
-// it is.
+// changeJoinTokens returns the tokens after a change. It does not modify its argument.
 func changeJoinTokens(tokens []JoinToken, change JoinTokenChange, now tree.Time) []JoinToken {
-	next := slices.DeleteFunc(slices.Clone(tokens), func(t JoinToken) bool { return t.Expires+joinTokenKeep <= now })
+	next := slices.DeleteFunc(slices.Clone(tokens), func(t JoinToken) bool { return t.Expires+joinTokenRetention <= now })
 	i, found := findJoinToken(next, change.Token.ID)
 	switch {
 	case change.Op == JoinTokenMake && !found && len(next) < JoinTokensMax:
-		made := change.Token
-		made.Made, made.UsedBy, made.Used = now, "", 0
-		next = slices.Insert(next, i, made)
+		created := change.Token
+		created.Made, created.UsedBy, created.Used = now, "", 0
+		next = slices.Insert(next, i, created)
 	case change.Op == JoinTokenRevoke && found:
 		next = slices.Delete(next, i, i+1)
 	case change.Op == JoinTokenUse && found && next[i].Admits(change.Token.Hash, change.Token.Node, change.Token.UsedBy, now):

@@ -10,9 +10,8 @@ import (
 	"github.com/treenode/treenode/fsm/tree"
 )
 
-// token changes a join token at a time after the start, in an entry of its own,
-// and returns what is known of that token then.
-func (j *journal) token(after tree.Time, op JoinTokenOp, change JoinToken) (JoinToken, bool) {
+// token applies a join token change at start+after, and returns the resulting token.
+func (j *testLog) token(after tree.Time, op JoinTokenOp, change JoinToken) (JoinToken, bool) {
 	j.t.Helper()
 	j.index++
 	if results, err := j.m.Apply(j.index, EncodeJoinToken(start+after, JoinTokenChange{op, change})); err != nil || len(results) != 0 {
@@ -22,7 +21,7 @@ func (j *journal) token(after tree.Time, op JoinTokenOp, change JoinToken) (Join
 }
 
 func TestJoinTokens(t *testing.T) {
-	j := newJournal(t, nil)
+	j := newTestLog(t, nil)
 	hash, other := sha256.Sum256([]byte("right")), sha256.Sum256([]byte("wrong"))
 	digest := j.m.View().Digest()
 	if made, ok := j.token(1, JoinTokenMake, JoinToken{ID: "a", Hash: hash, Expires: start + 100, By: "ann", UsedBy: "forged"}); !ok || made.UsedBy != "" || made.Made != start+1 {
@@ -61,7 +60,7 @@ func TestJoinTokens(t *testing.T) {
 	if j.m.View().Digest() != digest {
 		t.Error("tokens are in the tree's digest")
 	}
-	// Snapshots carry them, and those without any are as they were before.
+	// Snapshots include the tokens, and keep the older format if there are none.
 	kept := snapshot(t, j.m.View())
 	back, err := ReadSnapshot(bytes.NewReader(kept))
 	if err != nil || !reflect.DeepEqual(back.JoinTokens(), j.m.View().JoinTokens()) || len(back.JoinTokens()) != 1 {
@@ -73,7 +72,7 @@ func TestJoinTokens(t *testing.T) {
 	if kept[len(snapshotMagic)] != snapshotTokens {
 		t.Errorf("it has version %d", kept[len(snapshotMagic)])
 	}
-	if _, ok := j.token(100+joinTokenKeep, JoinTokenRevoke, JoinToken{ID: "nobody"}); ok || len(j.m.View().JoinTokens()) != 0 {
+	if _, ok := j.token(100+joinTokenRetention, JoinTokenRevoke, JoinToken{ID: "nobody"}); ok || len(j.m.View().JoinTokens()) != 0 {
 		t.Errorf("left are %+v", j.m.View().JoinTokens())
 	}
 	if plain := snapshot(t, j.m.View()); plain[len(snapshotMagic)] != snapshotVersion {
@@ -81,13 +80,12 @@ func TestJoinTokens(t *testing.T) {
 	}
 }
 
-// Entries of other kinds leave the tokens alone, and the views before a change
-// keep what they had.
-func TestJoinTokensStay(t *testing.T) {
-	j := newJournal(t, nil)
+// Other entries do not change the tokens, and a change does not affect earlier views.
+func TestJoinTokensUnaffectedByOtherEntries(t *testing.T) {
+	j := newTestLog(t, nil)
 	j.token(1, JoinTokenMake, JoinToken{ID: "a", Expires: start + 1<<40})
 	before := j.m.View()
-	j.furnish()
+	j.seedState()
 	j.token(3, JoinTokenUse, JoinToken{ID: "a", UsedBy: "n4@x"})
 	if now, _ := j.m.View().JoinToken("a"); now.UsedBy != "n4@x" {
 		t.Errorf("used by %q", now.UsedBy)
@@ -98,7 +96,7 @@ func TestJoinTokensStay(t *testing.T) {
 }
 
 func TestJoinTokensAreBounded(t *testing.T) {
-	j := newJournal(t, nil)
+	j := newTestLog(t, nil)
 	for i := range JoinTokensMax {
 		j.token(1, JoinTokenMake, JoinToken{ID: fmt.Sprint(i), Expires: start + 1000})
 	}

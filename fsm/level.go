@@ -2,41 +2,38 @@ package fsm
 
 import "github.com/treenode/treenode/fsm/tree"
 
-// A program that meets a kind it does not know halts. So a new kind may be
-// proposed only once every member of the cluster knows it. Levels say that in
-// one number, which nodes tell each other: each level adds kinds, and none
-// takes one away.
+// Levels are versions of the log format. A node halts on an unknown kind of entry or operation, so a
+// new kind may be proposed only when every member supports its level. Nodes report their level to each
+// other. A level only adds kinds.
 const (
-	// LevelFirst has batches, and what is in them, as the first version did.
+	// LevelFirst has the batches and operations of the first release.
 	LevelFirst = 1
 	// LevelMarks adds marks and checkpoints.
 	LevelMarks = 2
-	// LevelOrigins adds batches whose commands say where they come from.
+	// LevelOrigins adds batches that record each command's caller.
 	LevelOrigins = 3
 	// LevelJoinTokens adds changes of join tokens, and snapshots with some.
 	LevelJoinTokens = 4
-	// LevelGenerations adds notes of levels, and the operation that raises
-	// generations.
+	// LevelGenerations adds KindLevel entries and tree.RaiseGenerations.
 	LevelGenerations = 5
-	// LevelRules adds the second rules: from the first note of it on, the state
-	// machine goes by them. See tree.Rules. It also adds packed commands, and the
-	// operations that name aggregates and consumers and that add standard names.
+	// LevelRules adds tree.RulesSecond, which applies from the first KindLevel entry of this level. It
+	// also adds packed commands, tree.SetName and tree.AddStandardNames.
 	LevelRules = 6
-	// LevelCordons adds the third rules, and the operations about cordons and about claims that end.
+	// LevelCordons adds tree.RulesThird and the operations for cordons, holds, limits and heartbeats.
 	LevelCordons = 7
-	// LevelOwnHolds adds the fourth rules, and the precondition tree.OwnHolds.
+	// LevelOwnHolds adds tree.RulesFourth and the precondition tree.OwnHolds.
 	LevelOwnHolds = 8
-	// Level is the level of this program.
+	// Level is the highest level that this binary supports.
 	Level = LevelOwnHolds
 )
 
-// levels has the greatest number of each kind, by level. A new kind is a new
-// level: a row, and a check before the kind is proposed.
+// levels lists the highest entry, operation and precondition kind of each level. A new kind needs a new
+// level: add a row, and check the level before proposing the kind.
 var levels = [...]struct {
 	entry        EntryKind
 	op           opKind
 	precondition tree.PreconditionKind
-	// rules are those that a note of the level switches to.
+	// rules are the rules that a KindLevel entry of this level switches to.
 	rules tree.Rules
 }{
 	LevelFirst:       {KindBatch, 19, tree.ProviderParent, tree.RulesFirst},
@@ -49,9 +46,8 @@ var levels = [...]struct {
 	LevelOwnHolds:    {KindGiveUp, 28, tree.OwnHolds, tree.RulesFourth},
 }
 
-// LevelOf returns the level that reading a log entry takes, for a kind that
-// this program knows. Batches are not looked into: before the first one with an
-// operation of a later level comes a note of that level.
+// LevelOf returns the level required to read a log entry of a known kind. It does not inspect batches,
+// because a KindLevel entry precedes the first operation of each newer level.
 func LevelOf(entry []byte) int {
 	if KindOf(entry) == KindLevel {
 		if e, err := DecodeEntry(entry); err == nil {
@@ -65,7 +61,7 @@ func LevelOf(entry []byte) int {
 	return level
 }
 
-// Level returns the level that reading a snapshot of the view takes.
+// Level returns the level required to read a snapshot of the view.
 func (v *View) Level() int {
 	level := LevelFirst
 	switch {
@@ -82,8 +78,8 @@ func (v *View) Level() int {
 	return level
 }
 
-// Level returns the level that reading the command takes, unless it is packed. One
-// above LevelFirst may be in a batch only behind a note of its level.
+// Level returns the level required to read the command, ignoring packing. A command above LevelFirst
+// may be proposed only after a KindLevel entry of its level.
 func (cmd *Command) Level() int {
 	level := LevelFirst
 	for i := range cmd.Txn.Preconditions {

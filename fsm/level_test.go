@@ -9,8 +9,8 @@ import (
 	"github.com/treenode/treenode/fsm/tree"
 )
 
-// A kind that no level names would be proposed to nodes that halt at it.
-func TestLevelsNameEveryKind(t *testing.T) {
+// A kind without a level would be proposed to nodes that halt on it.
+func TestLevelsCoverEveryKind(t *testing.T) {
 	if len(levels) != Level+1 {
 		t.Fatalf("this program's level is %d, the table ends with %d", Level, len(levels)-1)
 	}
@@ -63,8 +63,7 @@ func TestLevelOf(t *testing.T) {
 	}
 }
 
-// An operation in a batch is not found by LevelOf: what it takes has to be known
-// from the command, before it is proposed.
+// LevelOf does not inspect batches, so Command.Level must report the level before proposing.
 func TestLevelOfCommand(t *testing.T) {
 	for i, op := range Ops() {
 		want := LevelFirst
@@ -78,7 +77,7 @@ func TestLevelOfCommand(t *testing.T) {
 	}
 }
 
-// A note of a level that this program does not know must not be passed over.
+// An unknown level must not be ignored.
 func TestLevelsOutOfRange(t *testing.T) {
 	for _, level := range []int{0, LevelJoinTokens, Level + 1, 1 << 40} {
 		if _, err := DecodeEntry(EncodeLevel(start, level)); err == nil {
@@ -89,8 +88,8 @@ func TestLevelsOutOfRange(t *testing.T) {
 
 // Marks and checkpoints move the index and the log's time, and nothing else.
 func TestMarksChangeNothing(t *testing.T) {
-	j := newJournal(t, nil)
-	j.furnish()
+	j := newTestLog(t, nil)
+	j.seedState()
 	before := j.m.View()
 	at := before.logTime + 5
 	for i, entry := range [][]byte{EncodeMark(at), EncodeCheckpoint(at, before.Index+1, [32]byte{1}), EncodeLevel(at, LevelGenerations)} {
@@ -109,11 +108,11 @@ func TestMarksChangeNothing(t *testing.T) {
 	}
 }
 
-// From a note of its level on, and through snapshots, the state goes by new rules.
-func TestSwitchOfRules(t *testing.T) {
+// A KindLevel entry switches the rules, and snapshots preserve them.
+func TestLevelEntrySwitchesRules(t *testing.T) {
 	for level, rules := range map[int]tree.Rules{LevelRules: tree.RulesSecond, LevelCordons: tree.RulesThird, LevelOwnHolds: tree.RulesFourth} {
-		j := newJournal(t, nil)
-		j.do(tree.CreateTrait{Trait: "CUSTOM_BEFORE"})
+		j := newTestLog(t, nil)
+		j.mustApply(tree.CreateTrait{Trait: "CUSTOM_BEFORE"})
 		before := j.m.View()
 		j.level(level)
 		v := j.m.View()
@@ -126,8 +125,8 @@ func TestSwitchOfRules(t *testing.T) {
 		if v.Tree.Revision() != before.Tree.Revision() {
 			t.Error("the switch counts as a transaction")
 		}
-		j.do(tree.CreateTrait{Trait: "CUSTOM_AFTER"})
-		j.level(LevelGenerations) // a leader that is told not to use newer ones
+		j.mustApply(tree.CreateTrait{Trait: "CUSTOM_AFTER"})
+		j.level(LevelGenerations) // a leader configured to use an older level
 		v = j.m.View()
 		if v.Tree.Rules() != rules {
 			t.Errorf("rules %d in the end", v.Tree.Rules())

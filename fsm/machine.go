@@ -19,22 +19,20 @@ type Machine struct {
 	halted atomic.Pointer[Halt]
 	hook   tree.StepHook
 
-	// Of the goroutine that applies, for their memory.
-	reading  decoder
-	writing  codec
-	planning tree.Memory
+	// Reusable buffers, owned by the goroutine that calls Apply.
+	decoder     decoder
+	encoder     codec
+	batchMemory tree.Memory
 }
 
-// New returns a machine in the first state of every cluster. The hook is nil
-// outside of tests; see tree.StepHook.
+// New returns a machine in the initial state. hook is nil except in tests; see tree.StepHook.
 func New(hook tree.StepHook) *Machine {
 	m := &Machine{hook: hook}
-	m.view.Store(&View{Tree: tree.New(), requests: newRequests(), clusterRequests: newRequests()})
+	m.view.Store(&View{Tree: tree.New(), requests: newRequestTable(), clusterRequests: newRequestTable()})
 	return m
 }
 
-// NewFrom returns a machine that goes on from a view, to apply a log to it
-// again.
+// NewFrom returns a machine that starts from a view, for replaying a log.
 func NewFrom(v *View) *Machine {
 	m := &Machine{}
 	m.view.Store(v)
@@ -47,9 +45,8 @@ func (m *Machine) View() *View { return m.view.Load() }
 // Halted returns why the machine has stopped, or nil.
 func (m *Machine) Halted() *Halt { return m.halted.Load() }
 
-// Apply executes one log entry and returns one result for each of its
-// commands. The error is a *Halt: nothing of the entry was published and the
-// machine takes nothing more.
+// Apply executes one log entry and returns one result per command. An error is always a *Halt: nothing
+// of the entry was published, and the machine accepts no more entries.
 func (m *Machine) Apply(index uint64, entry []byte) (results []Result, err error) {
 	if h := m.halted.Load(); h != nil {
 		return nil, h
@@ -82,7 +79,7 @@ func (m *Machine) Apply(index uint64, entry []byte) (results []Result, err error
 		next.requests, next.clusterRequests = old.requests.edit(), old.clusterRequests.edit()
 	}
 	results = make([]Result, len(e.Commands))
-	batch := old.Tree.Next(&m.planning)
+	batch := old.Tree.Next(&m.batchMemory)
 	for i, command := range e.Commands {
 		if err := m.execute(next, batch, command, &results[i]); err != nil {
 			return nil, m.halt(haltAt(index, entry, fmt.Sprintf("command %d: %v", i, err), ""))
@@ -96,26 +93,25 @@ func (m *Machine) Apply(index uint64, entry []byte) (results []Result, err error
 	return results, nil
 }
 
-// execute runs one command on a view that is not published yet, whose tree is
-// what the batch will lead to.
+// execute runs one command in the batch and stores its result in the unpublished view v.
 func (m *Machine) execute(v *View, batch *tree.Batch, command []byte, r *Result) error {
-	cmd, err := m.reading.decode(command)
+	cmd, err := m.decoder.decode(command)
 	if err != nil {
 		return err
 	}
-	print := fingerprintOf(command)
-	known, replay, refused := v.find(cmd.RequestID, print)
-	if refused != nil {
-		*r = Result{Index: v.Index, Revision: batch.Revision(), Refused: refused}
+	fp := fingerprintOf(command)
+	stored, replay, rejected := v.find(cmd.RequestID, fp)
+	if rejected != nil {
+		*r = Result{Index: v.Index, Revision: batch.Revision(), Refused: rejected}
 		return nil
 	}
 	if replay {
-		*r, err = known.result()
+		*r, err = stored.result()
 		return err
 	}
 	if v.givenUpFor != "" {
-		refused := refusal(tree.CodeGivenUp, "this cluster has given itself up for cluster %s", v.givenUpFor)
-		*r = Result{Index: v.Index, Revision: batch.Revision(), Refused: refused}
+		rejected := rejection(tree.CodeGivenUp, "this cluster has given itself up for cluster %s", v.givenUpFor)
+		*r = Result{Index: v.Index, Revision: batch.Revision(), Refused: rejected}
 		return nil
 	}
 	r.Index = v.Index
@@ -124,12 +120,12 @@ func (m *Machine) execute(v *View, batch *tree.Batch, command []byte, r *Result)
 		return err
 	}
 	r.Revision, r.Touched = batch.Revision(), batch.Touched()
-	v.remember(&m.writing, answer{id: cmd.RequestID, print: print, index: r.Index, revision: r.Revision}, r)
+	v.storeResult(&m.encoder, storedResult{id: cmd.RequestID, fingerprint: fp, index: r.Index, revision: r.Revision}, r)
 	return nil
 }
 
-// Advance notes that the log has passed an entry that is not the machine's,
-// such as a configuration change.
+// Advance moves the index past an entry that is not for the state machine, such as a configuration
+// change.
 func (m *Machine) Advance(index uint64) {
 	old := m.view.Load()
 	if index <= old.Index || m.halted.Load() != nil {
@@ -140,16 +136,16 @@ func (m *Machine) Advance(index uint64) {
 	m.view.Store(&next)
 }
 
-// Restore replaces everything by a snapshot, after all of it was read and
-// verified. On an error the machine is as it was.
+// Restore replaces the state with a snapshot, after reading and verifying all of it. On error the
+// machine is unchanged.
 func (m *Machine) Restore(r io.Reader) error { return m.RestoreBeside(r, tree.InTurn) }
 
-// RestoreBeside is Restore with help from other processors.
-func (m *Machine) RestoreBeside(r io.Reader, beside tree.Beside) error {
+// RestoreBeside is like Restore, but uses runTask to do parts of the work concurrently.
+func (m *Machine) RestoreBeside(r io.Reader, runTask tree.Beside) error {
 	if h := m.halted.Load(); h != nil {
 		return h
 	}
-	v, err := ReadSnapshotBeside(r, beside)
+	v, err := ReadSnapshotBeside(r, runTask)
 	if err != nil {
 		return err
 	}
@@ -157,10 +153,9 @@ func (m *Machine) RestoreBeside(r io.Reader, beside tree.Beside) error {
 	return nil
 }
 
-// Stop halts the machine for a cause from outside: what it has applied up to
-// an index was found to be wrong. It returns the halt that stands, which is an
-// earlier one if there was one. It may be called from any goroutine; an entry
-// that is being applied is still published.
+// Stop halts the machine because the state at index was found to be wrong. It returns the first halt,
+// which may be an earlier one. It may be called from any goroutine; an entry that is being applied is
+// still published.
 func (m *Machine) Stop(index uint64, cause error) *Halt {
 	return m.halt(&Halt{Index: index, Cause: cause.Error(), Err: cause})
 }
@@ -170,6 +165,6 @@ func (m *Machine) halt(h *Halt) *Halt {
 	return m.halted.Load()
 }
 
-func refusal(code tree.Code, format string, args ...any) *tree.Error {
+func rejection(code tree.Code, format string, args ...any) *tree.Error {
 	return &tree.Error{Code: code, Op: -1, Message: fmt.Sprintf(format, args...)}
 }

@@ -12,15 +12,15 @@ import (
 	"github.com/treenode/treenode/fsm/tree"
 )
 
-// TestBatch has good and bad commands in one entry: each is all or nothing for
-// itself and gets its own result, in order.
+// TestBatch mixes valid and invalid commands in one entry. Each is atomic and gets its own result, in
+// order.
 func TestBatch(t *testing.T) {
-	j := newJournal(t, nil)
+	j := newTestLog(t, nil)
 	before := j.m.View()
 	again := j.command(tree.CreateProvider{UUID: uuid(2), Name: "b"})
 	results := j.apply(
 		j.command(tree.CreateProvider{UUID: uuid(1), Name: "a"}),
-		// Its first half would work, but for its second.
+		// The first operation is valid, but the second is not.
 		j.command(tree.CreateProvider{UUID: uuid(9), Name: "x"}, tree.RemoveProvider{Provider: tree.ByName("nobody")}),
 		again,
 		j.command(tree.CreateProvider{UUID: uuid(3), Name: "a"}),
@@ -29,9 +29,9 @@ func TestBatch(t *testing.T) {
 		// It builds on a command of the same entry.
 		j.command(tree.CreateProvider{UUID: uuid(4), Name: "c", Parent: tree.ByName("a")}),
 	)
-	wantRefusal(t, results[1], tree.CodeProviderNotFound)
-	wantRefusal(t, results[3], tree.CodeDuplicateName)
-	wantRefusal(t, results[5], tree.CodeInvalid)
+	wantRejection(t, results[1], tree.CodeProviderNotFound)
+	wantRejection(t, results[3], tree.CodeDuplicateName)
+	wantRejection(t, results[5], tree.CodeInvalid)
 	for i, revision := range []uint64{1, 1, 2, 2, 2, 2, 3} {
 		if r := results[i]; r.Revision != revision || r.Index != j.index || r.Replayed != (i == 4) {
 			t.Errorf("result %d is %+v, want revision %d", i, r, revision)
@@ -60,9 +60,9 @@ func TestBatch(t *testing.T) {
 // TestOneViewPerEntry looks at the published view from within every step of a
 // batch: it must be the one from before the entry.
 func TestOneViewPerEntry(t *testing.T) {
-	var j *journal
+	var j *testLog
 	var seen []*View
-	j = newJournal(t, func(int, string) error {
+	j = newTestLog(t, func(int, string) error {
 		seen = append(seen, j.m.View())
 		return nil
 	})
@@ -85,8 +85,8 @@ func TestOneViewPerEntry(t *testing.T) {
 }
 
 func TestRefusedCommandLeavesTheState(t *testing.T) {
-	j := newJournal(t, nil)
-	j.furnish()
+	j := newTestLog(t, nil)
+	j.seedState()
 	// Each begins with something that would change the state.
 	for code, op := range map[tree.Code]tree.Op{
 		tree.CodeProviderNotFound:  tree.RemoveProvider{Provider: tree.ByName("nobody")},
@@ -100,7 +100,7 @@ func TestRefusedCommandLeavesTheState(t *testing.T) {
 		tree.CodeInventoryNotFound: tree.RemoveInventories{Provider: tree.ByName("spare"), Classes: []string{"VCPU", "DISK_GB"}},
 	} {
 		before := j.m.View()
-		r := j.refuse(code, tree.CreateProvider{UUID: uuid(90), Name: "first"}, tree.ChangeTraits{Provider: tree.ByName("spare")}, tree.ChangeTraits{Provider: tree.ByName("spare"), Traits: []string{"CUSTOM_FAST"}}, op)
+		r := j.mustReject(code, tree.CreateProvider{UUID: uuid(90), Name: "first"}, tree.ChangeTraits{Provider: tree.ByName("spare")}, tree.ChangeTraits{Provider: tree.ByName("spare"), Traits: []string{"CUSTOM_FAST"}}, op)
 		after := j.m.View()
 		if after.Digest() != before.Digest() || r.Revision != before.Tree.Revision() || after.Tree != before.Tree {
 			t.Errorf("%s: the state has changed", code)
@@ -113,8 +113,8 @@ func TestRefusedCommandLeavesTheState(t *testing.T) {
 
 // TestFailedPreconditions shows that the machine passes them on, all of them.
 func TestFailedPreconditions(t *testing.T) {
-	j := newJournal(t, nil)
-	j.furnish()
+	j := newTestLog(t, nil)
+	j.seedState()
 	before := j.m.View()
 	r := j.apply(encoded(t, j.id(), tree.Txn{
 		Preconditions: []tree.Precondition{
@@ -124,7 +124,7 @@ func TestFailedPreconditions(t *testing.T) {
 		},
 		Ops: []tree.Op{tree.CreateTrait{Trait: "CUSTOM_A"}},
 	}))[0]
-	wantRefusal(t, r, tree.CodeConflict)
+	wantRejection(t, r, tree.CodeConflict)
 	if len(r.Refused.Conflicts) != 2 || r.Refused.Conflicts[0].Precondition != 1 || r.Refused.Conflicts[1].Want != 77 {
 		t.Errorf("conflicts %+v", r.Refused.Conflicts)
 	}
@@ -167,8 +167,8 @@ func TestLogTimeNeverGoesBack(t *testing.T) {
 }
 
 func TestEmptyBatch(t *testing.T) {
-	j := newJournal(t, nil)
-	j.furnish()
+	j := newTestLog(t, nil)
+	j.seedState()
 	before := j.m.View()
 	if results := j.apply(); len(results) != 0 {
 		t.Errorf("results %v of no command", results)
@@ -181,12 +181,12 @@ func TestEmptyBatch(t *testing.T) {
 }
 
 func TestAdvance(t *testing.T) {
-	j := newJournal(t, nil)
-	j.furnish()
+	j := newTestLog(t, nil)
+	j.seedState()
 	before := j.m.View()
 	j.m.Advance(before.Index + 5)
 	v := j.m.View()
-	if v.Index != before.Index+5 || v.Tree != before.Tree || v.logTime != before.logTime || !reflect.DeepEqual(answers(v), answers(before)) {
+	if v.Index != before.Index+5 || v.Tree != before.Tree || v.logTime != before.logTime || !reflect.DeepEqual(storedResults(v), storedResults(before)) {
 		t.Errorf("view %+v after %+v", v, before)
 	}
 	if before.Index == v.Index {
@@ -199,11 +199,11 @@ func TestAdvance(t *testing.T) {
 		}
 	}
 	j.index = v.Index
-	j.do(tree.CreateTrait{Trait: "CUSTOM_A"})
+	j.mustApply(tree.CreateTrait{Trait: "CUSTOM_A"})
 }
 
-// wantHalted checks that the machine has stopped for good with the view from
-// before: that it applies, advances and restores nothing.
+// wantHalted checks that the machine has halted with the previous view, and that Apply, Advance and
+// Restore do nothing.
 func wantHalted(t *testing.T, m *Machine, before *View, index uint64, entry []byte, err error, cause string) {
 	t.Helper()
 	var halt *Halt
@@ -234,10 +234,10 @@ func wantHalted(t *testing.T, m *Machine, before *View, index uint64, entry []by
 	}
 }
 
-func TestIndexMustRise(t *testing.T) {
+func TestIndexMustIncrease(t *testing.T) {
 	for _, back := range []uint64{0, 1} {
-		j := newJournal(t, nil)
-		j.furnish()
+		j := newTestLog(t, nil)
+		j.seedState()
 		before := j.m.View()
 		entry := EncodeBatch(start, [][]byte{j.command(tree.CreateTrait{Trait: "CUSTOM_A"})})
 		results, err := j.m.Apply(before.Index-back, entry)
@@ -269,8 +269,8 @@ func TestUnreadableEntryHalts(t *testing.T) {
 		{"operation from the future", EncodeBatch(start, [][]byte{good(1), unknown}), "command 1: unknown kind of operation"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			j := newJournal(t, nil)
-			j.furnish()
+			j := newTestLog(t, nil)
+			j.seedState()
 			before := j.m.View()
 			results, err := j.m.Apply(before.Index+1, c.entry)
 			if results != nil {
@@ -281,11 +281,11 @@ func TestUnreadableEntryHalts(t *testing.T) {
 	}
 }
 
-// TestEntryIsNotKept overwrites an entry after it was applied, as a log store
+// TestEntryBufferIsNotRetained overwrites an entry after it was applied, as a log store
 // that reuses its buffers would.
-func TestEntryIsNotKept(t *testing.T) {
-	j := newJournal(t, nil)
-	j.furnish()
+func TestEntryBufferIsNotRetained(t *testing.T) {
+	j := newTestLog(t, nil)
+	j.seedState()
 	j.index++
 	entry := EncodeBatch(j.at, [][]byte{
 		j.command(tree.CreateProvider{UUID: uuid(10), Name: "kept"}),

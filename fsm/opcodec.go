@@ -6,30 +6,30 @@ import (
 	"github.com/treenode/treenode/fsm/tree"
 )
 
-// opKind is the number of an operation in the log. Append only: a number is
-// never reused, and the fields behind it never change.
+// opKind is the number of an operation in the log. Append only: a number is never reused, and its
+// fields never change.
 type opKind uint8
 
-// opCodecs are the operations by kind, from 1 on.
+// opCodecs holds the codec of each operation, indexed by opKind from 1.
 var opCodecs = [...]opCodec{
-	1: of(func(c *codec, o *tree.CreateProvider) {
+	1: newOpCodec(func(c *codec, o *tree.CreateProvider) {
 		c.uuid(&o.UUID)
 		c.string(&o.Name)
 		c.ref(&o.Parent)
 	}),
-	2: of(func(c *codec, o *tree.RemoveProvider) {
+	2: newOpCodec(func(c *codec, o *tree.RemoveProvider) {
 		c.ref(&o.Provider)
 		c.bool(&o.Subtree)
 	}),
-	3: of(func(c *codec, o *tree.RenameProvider) {
+	3: newOpCodec(func(c *codec, o *tree.RenameProvider) {
 		c.ref(&o.Provider)
 		c.string(&o.NewName)
 	}),
-	4: of(func(c *codec, o *tree.MoveProvider) {
+	4: newOpCodec(func(c *codec, o *tree.MoveProvider) {
 		c.ref(&o.Provider)
 		c.ref(&o.Parent)
 	}),
-	5: of(func(c *codec, o *tree.Populate) {
+	5: newOpCodec(func(c *codec, o *tree.Populate) {
 		list(c, &o.Providers, func(c *codec, p *tree.PopulateProvider) {
 			c.uuid(&p.UUID)
 			c.uuid(&p.NewUUID)
@@ -41,100 +41,100 @@ var opCodecs = [...]opCodec{
 			optional(c, &p.Resources, (*codec).device)
 		})
 	}),
-	6: of(func(c *codec, o *tree.SetInventories) {
+	6: newOpCodec(func(c *codec, o *tree.SetInventories) {
 		c.ref(&o.Provider)
 		list(c, &o.Inventories, (*codec).inventory)
 	}),
-	7: of(func(c *codec, o *tree.PutInventories) {
+	7: newOpCodec(func(c *codec, o *tree.PutInventories) {
 		c.ref(&o.Provider)
 		list(c, &o.Inventories, (*codec).inventory)
 		c.enum((*uint8)(&o.Mode), 3)
 	}),
-	8: of(func(c *codec, o *tree.RemoveInventories) {
+	8: newOpCodec(func(c *codec, o *tree.RemoveInventories) {
 		c.ref(&o.Provider)
 		list(c, &o.Classes, (*codec).string)
 	}),
-	9: of(func(c *codec, o *tree.ChangeTraits) {
+	9: newOpCodec(func(c *codec, o *tree.ChangeTraits) {
 		c.enum((*uint8)(&o.Mode), 3)
 		c.ref(&o.Provider)
 		list(c, &o.Traits, (*codec).string)
 	}),
-	10: of(func(c *codec, o *tree.ChangeAggregates) {
+	10: newOpCodec(func(c *codec, o *tree.ChangeAggregates) {
 		c.enum((*uint8)(&o.Mode), 3)
 		c.ref(&o.Provider)
 		list(c, &o.Aggregates, (*codec).uuid)
 		c.bool(&o.KeepGeneration)
 	}),
-	11: of(func(c *codec, o *tree.ChangeResources) {
+	11: newOpCodec(func(c *codec, o *tree.ChangeResources) {
 		c.enum((*uint8)(&o.Mode), 3)
 		c.ref(&o.Provider)
 		list(c, &o.Devices, (*codec).device)
 	}),
-	12: of(func(c *codec, o *tree.Claim) {
+	12: newOpCodec(func(c *codec, o *tree.Claim) {
 		if c.claims == nil {
 			list(c, &o.Consumers, (*codec).claim)
 			return
 		}
-		memory := c.claims
+		reused := c.claims
 		c.claims = nil // a second claim must not write over the first
-		plainList(c, memory, (*codec).claim)
-		o.Consumers = *memory
+		reusedList(c, reused, (*codec).claim)
+		o.Consumers = *reused
 	}),
-	13: of(func(c *codec, o *tree.Release) {
+	13: newOpCodec(func(c *codec, o *tree.Release) {
 		list(c, &o.Consumers, (*codec).uuid)
 	}),
-	14: of(func(c *codec, o *tree.Reshape) {
+	14: newOpCodec(func(c *codec, o *tree.Reshape) {
 		list(c, &o.Inventories, func(c *codec, r *tree.ReshapeInventories) {
 			c.ref(&r.Provider)
 			list(c, &r.Inventories, (*codec).inventory)
 		})
 		list(c, &o.Consumers, (*codec).claim)
 	}),
-	15: of(func(c *codec, o *tree.CreateResourceClass) { c.string(&o.Class) }),
-	16: of(func(c *codec, o *tree.RenameResourceClass) {
+	15: newOpCodec(func(c *codec, o *tree.CreateResourceClass) { c.string(&o.Class) }),
+	16: newOpCodec(func(c *codec, o *tree.RenameResourceClass) {
 		c.string(&o.Class)
 		c.string(&o.NewName)
 	}),
-	17: of(func(c *codec, o *tree.RemoveResourceClass) { c.string(&o.Class) }),
-	18: of(func(c *codec, o *tree.CreateTrait) { c.string(&o.Trait) }),
-	19: of(func(c *codec, o *tree.RemoveTrait) { c.string(&o.Trait) }),
-	20: of(func(c *codec, o *tree.RaiseGenerations) { // LevelGenerations
+	17: newOpCodec(func(c *codec, o *tree.RemoveResourceClass) { c.string(&o.Class) }),
+	18: newOpCodec(func(c *codec, o *tree.CreateTrait) { c.string(&o.Trait) }),
+	19: newOpCodec(func(c *codec, o *tree.RemoveTrait) { c.string(&o.Trait) }),
+	20: newOpCodec(func(c *codec, o *tree.RaiseGenerations) { // LevelGenerations
 		list(c, &o.Providers, (*codec).generation)
 		list(c, &o.Consumers, (*codec).generation)
 	}),
-	21: of(func(c *codec, o *tree.SetName) { // LevelRules
+	21: newOpCodec(func(c *codec, o *tree.SetName) { // LevelRules
 		c.enum((*uint8)(&o.Of), 2)
 		c.uuid(&o.UUID)
 		c.string(&o.Name)
 	}),
-	22: of(func(c *codec, o *tree.AddStandardNames) { // LevelRules
+	22: newOpCodec(func(c *codec, o *tree.AddStandardNames) { // LevelRules
 		list(c, &o.Classes, (*codec).string)
 		list(c, &o.Traits, (*codec).string)
 	}),
-	23: of(func(c *codec, o *tree.CordonProvider) { // LevelCordons
+	23: newOpCodec(func(c *codec, o *tree.CordonProvider) { // LevelCordons
 		c.ref(&o.Provider)
 		c.string(&o.Reason)
 		c.string(&o.By)
 		c.time(&o.Since)
 	}),
-	24: of(func(c *codec, o *tree.UncordonProvider) { c.ref(&o.Provider) }), // LevelCordons
-	25: of(func(c *codec, o *tree.SetHold) { // LevelCordons
+	24: newOpCodec(func(c *codec, o *tree.UncordonProvider) { c.ref(&o.Provider) }), // LevelCordons
+	25: newOpCodec(func(c *codec, o *tree.SetHold) { // LevelCordons
 		c.uuid(&o.Consumer)
 		c.int64(&o.For)
 		c.uint32(&o.Lease)
 	}),
-	26: of(func(c *codec, o *tree.EndHolds) { // LevelCordons
+	26: newOpCodec(func(c *codec, o *tree.EndHolds) { // LevelCordons
 		list(c, &o.Holds, func(c *codec, h *tree.EndedHold) {
 			c.uuid(&h.Consumer)
 			c.uint64(&h.Revision)
 		})
 	}),
-	27: of(func(c *codec, o *tree.SetLimit) { // LevelCordons
+	27: newOpCodec(func(c *codec, o *tree.SetLimit) { // LevelCordons
 		c.string(&o.Project)
 		c.string(&o.Class)
 		c.int64(&o.Amount)
 	}),
-	28: of(func(c *codec, o *tree.SetPulses) { // LevelCordons
+	28: newOpCodec(func(c *codec, o *tree.SetPulses) { // LevelCordons
 		list(c, &o.Pulses, func(c *codec, p *tree.PulseOf) {
 			c.uuid(&p.Provider)
 			c.uint32(&p.Every)
@@ -168,7 +168,7 @@ func (c *codec) claim(v *tree.ConsumerClaim) {
 	c.string(&v.Project)
 	c.string(&v.User)
 	c.string(&v.Type)
-	plainList(c, &v.Allocations, (*codec).allocation)
+	reusedList(c, &v.Allocations, (*codec).allocation)
 }
 
 func (c *codec) allocation(a *tree.AllocationOf) {
@@ -177,18 +177,18 @@ func (c *codec) allocation(a *tree.AllocationOf) {
 	c.int64(&a.Amount)
 }
 
-// opCodec walks the fields of one operation type.
+// opCodec encodes and decodes one operation type.
 type opCodec struct {
-	zero tree.Op
-	is   func(tree.Op) bool
-	walk func(*codec, tree.Op) tree.Op
+	zero    tree.Op
+	matches func(tree.Op) bool
+	walk    func(*codec, tree.Op) tree.Op
 }
 
-func of[T tree.Op](fields func(*codec, *T)) opCodec {
+func newOpCodec[T tree.Op](fields func(*codec, *T)) opCodec {
 	var zero T
 	return opCodec{
-		zero: zero,
-		is:   func(op tree.Op) bool { _, ok := op.(T); return ok },
+		zero:    zero,
+		matches: func(op tree.Op) bool { _, ok := op.(T); return ok },
 		walk: func(c *codec, op tree.Op) tree.Op {
 			v, _ := op.(T)
 			fields(c, &v)
@@ -209,7 +209,7 @@ func Ops() []tree.Op {
 
 func kindOf(op tree.Op) opKind {
 	for kind := 1; kind < len(opCodecs); kind++ {
-		if opCodecs[kind].is(op) {
+		if opCodecs[kind].matches(op) {
 			return opKind(kind)
 		}
 	}

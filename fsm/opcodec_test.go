@@ -54,10 +54,10 @@ func TestEveryOpRoundTrips(t *testing.T) {
 	}
 }
 
-// TestOperationsOfDeedsRoundTrip has operations as they are in use.
-func TestOperationsOfDeedsRoundTrip(t *testing.T) {
+// TestOpSamplesRoundTrip uses realistic operations.
+func TestOpSamplesRoundTrip(t *testing.T) {
 	seen := map[reflect.Type]bool{}
-	for _, d := range deeds() {
+	for _, d := range opSamples() {
 		roundTrip(t, d.op, (*codec).op)
 		seen[reflect.TypeOf(d.op)] = true
 	}
@@ -111,9 +111,8 @@ func TestEveryOpHasANumber(t *testing.T) {
 	}
 }
 
-// TestOpsThatCannotBeWritten has a pointer among them: a kind is told by its
-// exact type.
-func TestOpsThatCannotBeWritten(t *testing.T) {
+// TestEncodeRejectsUnknownOps includes a pointer to an operation, since kinds match the exact type.
+func TestEncodeRejectsUnknownOps(t *testing.T) {
 	for _, c := range []struct {
 		name string
 		op   tree.Op
@@ -135,8 +134,7 @@ func TestOpsThatCannotBeWritten(t *testing.T) {
 	}
 }
 
-// TestModesOutOfRange changes the mode in the bytes of each operation that has
-// one: it must be refused on reading too.
+// TestModesOutOfRange corrupts the mode in each encoded operation that has one. Decoding must fail.
 func TestModesOutOfRange(t *testing.T) {
 	found := 0
 	for _, typ := range opTypes(t) {
@@ -226,9 +224,9 @@ func TestPreconditionsRoundTrip(t *testing.T) {
 	}
 }
 
-// TestEncodingLeavesItsArgument encodes one command from two goroutines: the
+// TestEncodeDoesNotModifyCommand encodes one command from two goroutines: the
 // race detector objects when encoding writes to what it was given.
-func TestEncodingLeavesItsArgument(t *testing.T) {
+func TestEncodeDoesNotModifyCommand(t *testing.T) {
 	var all tree.Txn
 	for _, typ := range opTypes(t) {
 		all.Ops = append(all.Ops, filledOp(t, typ))

@@ -7,39 +7,37 @@ import (
 	"github.com/treenode/treenode/fsm/tree"
 )
 
-// Origin is where a command comes from. A proposer bounds it; see
-// Origin.Check.
+// Origin identifies the caller and request behind a command. The proposer must validate it with Check.
 type Origin struct {
-	// User and Project are the ids of who asked. A request in the scope of the
-	// whole deployment has System and no project.
+	// User and Project are the caller's IDs. A system-scoped request has System set and no project.
 	User, Project string
 	System        bool
-	// Action is the policy's rule by which it was allowed.
+	// Action is the policy rule that allowed the request.
 	Action string
-	// Request is the API's id of the request.
+	// Request is the API's ID of the request.
 	Request string
-	// Client is the address that the request came from, and GlobalRequest the id that
-	// its sender has for all that one thing leads to. Both take LevelRules to read.
+	// Client is the request's source address. GlobalRequest is the caller's correlation ID, shared by
+	// related requests. Reading either requires LevelRules.
 	Client, GlobalRequest string
 }
 
-// Bounds of an origin's fields, in bytes.
+// Maximum lengths of an origin's fields, in bytes.
 const (
-	originIDMax      = 255
-	originActionMax  = 128
-	originRequestMax = 128
-	originClientMax  = 64
+	maxOriginIDLen      = 255
+	maxOriginActionLen  = 128
+	maxOriginRequestLen = 128
+	maxOriginClientLen  = 64
 )
 
-// Check returns an error that names the field that is over its bound.
+// Check returns an error that names a field that is too long.
 func (o *Origin) Check() error {
 	for _, f := range []struct {
 		name, value string
 		limit       int
 	}{
-		{"user", o.User, originIDMax}, {"project", o.Project, originIDMax},
-		{"action", o.Action, originActionMax}, {"request", o.Request, originRequestMax},
-		{"client", o.Client, originClientMax}, {"global request", o.GlobalRequest, originRequestMax},
+		{"user", o.User, maxOriginIDLen}, {"project", o.Project, maxOriginIDLen},
+		{"action", o.Action, maxOriginActionLen}, {"request", o.Request, maxOriginRequestLen},
+		{"client", o.Client, maxOriginClientLen}, {"global request", o.GlobalRequest, maxOriginRequestLen},
 	} {
 		if len(f.value) > f.limit {
 			return fmt.Errorf("%s has %d bytes, the limit is %d", f.name, len(f.value), f.limit)
@@ -48,44 +46,43 @@ func (o *Origin) Check() error {
 	return nil
 }
 
-// Size is about how many bytes it takes in the log, at most.
+// Size returns an approximate upper bound on the origin's encoded size.
 func (o *Origin) Size() int {
 	return len(o.User) + len(o.Project) + len(o.Action) + len(o.Request) + len(o.Client) + len(o.GlobalRequest) + 16
 }
 
-// An entry of KindOrigins has, after its commands, everyone who asked, each once,
-// and then for each command its asker's number from 1 on, or 0 for none, and the
-// id of the request. Requests that wait together are often of few.
+// After its commands, a KindOrigins entry lists the distinct callers, since a batch usually has few.
+// Then follow, for each command, the caller's number (from 1, or 0 for none) and the request ID.
 //
-// Who asked is bytes to the machine. They begin with the number of their form: one
-// that a program does not know is an origin that it can't tell, and nothing else.
+// The machine treats a caller as opaque bytes that start with a form number. An unknown form makes the
+// origin unreadable, but has no other effect.
 
-// The forms of an asker. By the second one it has the client's address too, and the
-// request is two ids, each with its length. An origin without either is of the first.
+// The encodings of a caller. originFormClient adds the client address, and encodes the request as two
+// length-prefixed IDs. It is used only if Client or GlobalRequest is set.
 const (
-	originFirst  = 1
-	originClient = 2
+	originFormBasic  = 1
+	originFormClient = 2
 )
 
 func (o *Origin) form() uint8 {
 	if o.Client == "" && o.GlobalRequest == "" {
-		return originFirst
+		return originFormBasic
 	}
-	return originClient
+	return originFormClient
 }
 
-type originOf struct {
-	asker   uint64
+type originRef struct {
+	caller  uint64
 	request []byte
 }
 
 func (c *codec) origins(e *Entry) {
-	list(c, &e.askers, (*codec).bytes)
-	list(c, &e.origins, func(c *codec, o *originOf) {
-		c.uint64(&o.asker)
+	list(c, &e.callers, (*codec).bytes)
+	list(c, &e.origins, func(c *codec, o *originRef) {
+		c.uint64(&o.caller)
 		c.bytes(&o.request)
-		if o.asker > uint64(len(e.askers)) {
-			c.fail(fmt.Errorf("there is no asker %d", o.asker))
+		if o.caller > uint64(len(e.callers)) {
+			c.fail(fmt.Errorf("there is no asker %d", o.caller))
 		}
 	})
 	if len(e.origins) != len(e.Commands) {
@@ -93,39 +90,39 @@ func (c *codec) origins(e *Entry) {
 	}
 }
 
-// EncodeOrigins makes a log entry like EncodeBatch whose commands say where they
-// come from. There is one origin for each command; nil for a node's own.
+// EncodeOrigins is like EncodeBatch, but also records one origin per command. The origin is nil for a
+// node's own commands.
 func EncodeOrigins(at tree.Time, commands [][]byte, origins []*Origin) []byte {
-	e := Entry{Kind: KindOrigins, At: at, Commands: commands, origins: make([]originOf, len(commands))}
+	e := Entry{Kind: KindOrigins, At: at, Commands: commands, origins: make([]originRef, len(commands))}
 	size := 16
-	type asking struct {
-		asker Origin
-		form  uint8
+	type callerKey struct {
+		origin Origin
+		form   uint8
 	}
-	known := map[asking]uint64{}
+	numbers := map[callerKey]uint64{}
 	for i, o := range origins {
 		size += len(commands[i]) + 8
 		if o == nil {
 			continue
 		}
-		who := asking{*o, o.form()}
-		who.asker.Request, who.asker.GlobalRequest = "", ""
-		number, ok := known[who]
+		key := callerKey{*o, o.form()}
+		key.origin.Request, key.origin.GlobalRequest = "", ""
+		number, ok := numbers[key]
 		if !ok {
 			c := &codec{}
-			c.asker(&who.asker, &who.form)
-			e.askers = append(e.askers, c.buf)
+			c.caller(&key.origin, &key.form)
+			e.callers = append(e.callers, c.buf)
 			size += len(c.buf) + 4
-			number = uint64(len(e.askers))
-			known[who] = number
+			number = uint64(len(e.callers))
+			numbers[key] = number
 		}
 		request := []byte(o.Request)
-		if who.form == originClient {
+		if key.form == originFormClient {
 			c := &codec{}
-			c.requests(o)
+			c.requestIDs(o)
 			request = c.buf
 		}
-		e.origins[i] = originOf{number, request}
+		e.origins[i] = originRef{number, request}
 		size += len(request)
 	}
 	c := &codec{buf: make([]byte, 0, size)}
@@ -133,26 +130,26 @@ func EncodeOrigins(at tree.Time, commands [][]byte, origins []*Origin) []byte {
 	return c.buf
 }
 
-// Origin returns where a command of the entry comes from; false if it does not say.
-// The error says that it does in a form that this program does not know.
+// Origin returns the origin of the entry's command with the given index, or false if it has none. It
+// returns an error if the origin's encoding is unknown.
 func (e *Entry) Origin(command int) (Origin, bool, error) {
-	if command >= len(e.origins) || e.origins[command].asker == 0 {
+	if command >= len(e.origins) || e.origins[command].caller == 0 {
 		return Origin{}, false, nil
 	}
 	from := e.origins[command]
-	c := &codec{buf: e.askers[from.asker-1], decoding: true}
+	c := &codec{buf: e.callers[from.caller-1], decoding: true}
 	var o Origin
 	var form uint8
-	c.asker(&o, &form)
+	c.caller(&o, &form)
 	if err := c.end(); err != nil {
 		return Origin{}, false, err
 	}
-	if form == originFirst {
+	if form == originFormBasic {
 		o.Request = string(from.request)
 		return o, true, nil
 	}
 	c = &codec{buf: from.request, decoding: true}
-	c.requests(&o)
+	c.requestIDs(&o)
 	if err := c.end(); err != nil {
 		return Origin{}, false, err
 	}
@@ -161,10 +158,10 @@ func (e *Entry) Origin(command int) (Origin, bool, error) {
 
 var errOriginForm = errors.New("the origin has a form that this program does not know")
 
-// asker walks all but the requests.
-func (c *codec) asker(o *Origin, form *uint8) {
+// caller encodes or decodes an origin without its request IDs.
+func (c *codec) caller(o *Origin, form *uint8) {
 	c.uint8(form)
-	if c.err == nil && *form != originFirst && *form != originClient {
+	if c.err == nil && *form != originFormBasic && *form != originFormClient {
 		c.fail(errOriginForm)
 		return
 	}
@@ -172,39 +169,38 @@ func (c *codec) asker(o *Origin, form *uint8) {
 	c.string(&o.Project)
 	c.bool(&o.System)
 	c.string(&o.Action)
-	if *form == originClient {
+	if *form == originFormClient {
 		c.string(&o.Client)
 	}
 }
 
-// requests walks the ids of the request by the second form.
-func (c *codec) requests(o *Origin) {
+// requestIDs encodes or decodes the request IDs of originFormClient.
+func (c *codec) requestIDs(o *Origin) {
 	c.string(&o.Request)
 	c.string(&o.GlobalRequest)
 }
 
-// origin walks all of it.
+// origin encodes or decodes a complete origin.
 func (c *codec) origin(o *Origin) {
 	form := o.form()
-	c.asker(o, &form)
-	if form == originFirst {
+	c.caller(o, &form)
+	if form == originFormBasic {
 		c.string(&o.Request)
 		return
 	}
-	if c.requests(o); c.err == nil && o.form() != form {
+	if c.requestIDs(o); c.err == nil && o.form() != form {
 		c.fail(errOriginForm)
 	}
 }
 
-// Encode returns the origin's bytes, as nodes pass them on to each other.
+// Encode returns the origin's encoding for the peer protocol.
 func (o *Origin) Encode() []byte {
 	c := &codec{buf: make([]byte, 0, o.Size())}
 	c.origin(o)
 	return c.buf
 }
 
-// DecodeOrigin reads what Encode wrote. The error also names a field that is over
-// its bound.
+// DecodeOrigin decodes the output of Encode and validates it with Check.
 func DecodeOrigin(b []byte) (Origin, error) {
 	c := &codec{buf: b, decoding: true}
 	var o Origin

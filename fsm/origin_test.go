@@ -34,8 +34,8 @@ func originsOf(t *testing.T, e Entry) []*Origin {
 	return all
 }
 
-// Who asked twice is there once.
-func TestAskersAreSharedInAnEntry(t *testing.T) {
+// A caller with two commands is encoded once.
+func TestCallersAreDeduplicatedInEntry(t *testing.T) {
 	entry := EncodeOrigins(start, [][]byte{{1}, {2}, {3}, {4}}, goldenOrigins())
 	if n := bytes.Count(entry, []byte("nova")); n != 1 {
 		t.Errorf("the same asker is in the entry %d times", n)
@@ -51,7 +51,7 @@ func TestAskersAreSharedInAnEntry(t *testing.T) {
 	}
 }
 
-// clientOrigins are those of commands whose clients are told; one says nothing of it.
+// clientOrigins returns origins with client addresses, and one without.
 func clientOrigins() []*Origin {
 	return []*Origin{
 		{User: "nova", Request: "req-1", Client: "192.0.2.7", GlobalRequest: "req-a"},
@@ -61,8 +61,8 @@ func clientOrigins() []*Origin {
 	}
 }
 
-// An origin with a client's address has a form of its own, and one without is written
-// as members write it that know no other.
+// An origin with a client address uses originFormClient. One without keeps the form that older members
+// write.
 func TestOriginsWithClients(t *testing.T) {
 	entry := EncodeOrigins(start, [][]byte{{1}, {2}, {3}, {4}}, clientOrigins())
 	if n := bytes.Count(entry, []byte("192.0.2.7")); n != 1 {
@@ -86,8 +86,7 @@ func TestOriginsWithClients(t *testing.T) {
 	}
 }
 
-// Two machines, one of which is told the origins, are the same afterwards: in
-// their states, their answers and their memory of request ids.
+// Origins affect neither the state, the results, nor the request table.
 func TestOriginsChangeNothing(t *testing.T) {
 	with, without := New(nil), New(nil)
 	commands := [][]byte{
@@ -99,7 +98,7 @@ func TestOriginsChangeNothing(t *testing.T) {
 	for index := uint64(1); index <= 2; index++ { // the second time all are repeated
 		a, errA := with.Apply(index, EncodeOrigins(start, commands, goldenOrigins()))
 		b, errB := without.Apply(index, EncodeBatch(start, commands))
-		if errA != nil || errB != nil || !reflect.DeepEqual(remembered(a), remembered(b)) {
+		if errA != nil || errB != nil || !reflect.DeepEqual(withoutTouched(a), withoutTouched(b)) {
 			t.Fatalf("with origins %+v, %v\nwithout %+v, %v", a, errA, b, errB)
 		}
 		if !a[2].Replayed || a[3].Refused == nil || a[3].Refused.Code != tree.CodeRequestIDReused {
@@ -111,9 +110,8 @@ func TestOriginsChangeNothing(t *testing.T) {
 	}
 }
 
-// An origin in a form from the future is none; an entry that is built wrongly is
-// no entry.
-func TestOriginsThatCannotBeRead(t *testing.T) {
+// An unknown origin form affects only that origin. A malformed entry fails to decode.
+func TestUnreadableOrigins(t *testing.T) {
 	command := encoded(t, requestID(start, 1), txn(tree.CreateTrait{Trait: "CUSTOM_A"}))
 	later := EncodeOrigins(start, [][]byte{command}, []*Origin{{User: "somebody"}})
 	later = bytes.Replace(later, []byte("\x01\x08somebody"), []byte("\x03\x08somebody"), 1)
@@ -130,7 +128,7 @@ func TestOriginsThatCannotBeRead(t *testing.T) {
 	for what, bad := range map[string]*Entry{
 		"no origin of a command": {Kind: KindOrigins, At: start, Commands: [][]byte{command}},
 		"an asker that is not there": {Kind: KindOrigins, At: start, Commands: [][]byte{command},
-			origins: []originOf{{asker: 1}}},
+			origins: []originRef{{caller: 1}}},
 	} {
 		c := &codec{}
 		bad.Kind = KindOrigins

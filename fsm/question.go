@@ -7,121 +7,121 @@ import (
 	"github.com/treenode/treenode/fsm/tree"
 )
 
-// A question is a claim that does not say where: whoever proposes it chooses the places,
-// and the log has an ordinary claim. What the machine remembers under the request id is
-// the fingerprint of that claim then, not of what was asked. So a choice goes into the log
-// with a note: a command that changes nothing, under an id that follows from the request
-// id, the question and the fingerprint of the choice. That it was executed proves which
-// question the request id was used for. It takes a place in the memory of answers, too.
+// A Question identifies a scheduling request: a claim for which the proposer chooses the providers. The
+// log holds an ordinary claim, so the fingerprint stored under the request ID is that of the choice and
+// not of the request. The first choice is therefore accompanied by a marker ("note"): an empty command
+// whose ID is derived from the request ID, the Question and the choice's fingerprint. A stored result
+// for the marker proves which Question the request ID was used for. The marker takes up an entry in the
+// request table.
 //
-// A choice that another change overtook is refused, and a refusal is remembered as any
-// answer. The next choice goes by an id that follows from the request id and the question,
-// and so on: at most one of them is ever accepted, whoever proposes, since none is proposed
-// before the one before it was refused.
+// A choice that loses a race with another change is rejected, and the rejection is stored like any
+// result. Each further attempt uses an ID derived from the request ID, the Question and the attempt
+// number. An attempt is proposed only after the previous one was rejected, so at most one is accepted,
+// whichever node proposes it.
 
-// NoteName is what a note is called where a command's operations are listed.
+// NoteName is the name shown for a marker in lists of operations.
 const NoteName = "question"
 
-// Question is the fingerprint of what was asked.
+// Question is the fingerprint of a scheduling request.
 type Question [32]byte
 
-// derive makes a request id that is remembered as long as the given one is.
-func (q Question) derive(id tree.UUID, what byte, of []byte) tree.UUID {
-	b := append(append(append([]byte{what}, id[:]...), q[:]...), of...)
+// derive returns a request ID with the same timestamp and version as id, so both expire together.
+func (q Question) derive(id tree.UUID, purpose byte, data []byte) tree.UUID {
+	b := append(append(append([]byte{purpose}, id[:]...), q[:]...), data...)
 	sum := sha256.Sum256(b)
-	made := tree.UUID(sum[:16])
-	copy(made[:6], id[:6]) // its time
-	made[6] = id[6]&0xf0 | made[6]&0x0f
-	made[8] = 0x80 | made[8]&0x3f
-	return made
+	derived := tree.UUID(sum[:16])
+	copy(derived[:6], id[:6]) // timestamp
+	derived[6] = id[6]&0xf0 | derived[6]&0x0f
+	derived[8] = 0x80 | derived[8]&0x3f
+	return derived
 }
 
-// The first byte of what ids are derived from.
+// Domain separators for derive.
 const (
-	ofNote  = 1
-	ofAgain = 2
+	deriveMarker = 1
+	deriveRetry  = 2
 )
 
-func (q Question) noteID(id tree.UUID, choice fingerprint) tree.UUID {
-	return q.derive(id, ofNote, choice[:])
+func (q Question) markerID(id tree.UUID, choice fingerprint) tree.UUID {
+	return q.derive(id, deriveMarker, choice[:])
 }
 
-// Note returns the encoded command that goes into the same entry as the first choice
-// made for a request id, which choice is, encoded.
+// Note returns the encoded marker that must be in the same entry as the first choice for a request ID.
+// choice is the encoded command.
 func (q Question) Note(id tree.UUID, choice []byte) []byte {
 	c := &codec{}
-	c.command(&Command{RequestID: q.noteID(id, fingerprintOf(choice))})
+	c.command(&Command{RequestID: q.markerID(id, fingerprintOf(choice))})
 	return c.buf
 }
 
-// IsNote reports whether a command is such a note. No other is without an operation.
+// IsNote reports whether the command is a marker, the only kind of command without operations.
 func (cmd *Command) IsNote() bool { return len(cmd.Txn.Ops) == 0 }
 
-// Asked tells what became of a question that came under a request id: the answer, which
-// may be a refusal of the id, or the id to propose a choice by. Where that is the request
-// id itself, a note has to go with the choice.
-func (v *View) Asked(id tree.UUID, q Question) (answer *Result, next tree.UUID, err error) {
-	refuse := func(e *tree.Error) (*Result, tree.UUID, error) {
+// Asked looks up a scheduling request. It returns either its result, which may be a rejection of the
+// ID, or the ID to use for the next attempt. If next equals id, the choice must be proposed together
+// with its Note.
+func (v *View) Asked(id tree.UUID, q Question) (result *Result, next tree.UUID, err error) {
+	reject := func(e *tree.Error) (*Result, tree.UUID, error) {
 		return &Result{Index: v.Index, Revision: v.Tree.Revision(), Refused: e}, id, nil
 	}
-	known, refused := v.lookUp(id)
+	stored, rejected := v.lookup(id)
 	switch {
-	case refused != nil:
-		return refuse(refused)
-	case known == nil:
+	case rejected != nil:
+		return reject(rejected)
+	case stored == nil:
 		return nil, id, nil
 	}
-	note, refused := v.lookUp(q.noteID(id, known.print))
+	marker, rejected := v.lookup(q.markerID(id, stored.fingerprint))
 	switch {
-	case refused != nil:
-		return refuse(refused)
-	case note == nil:
-		return refuse(reused(id))
+	case rejected != nil:
+		return reject(rejected)
+	case marker == nil:
+		return reject(errIDReused(id))
 	}
-	for again := uint64(1); ; again++ {
-		r, err := known.result()
+	for attempt := uint64(1); ; attempt++ {
+		r, err := stored.result()
 		if err != nil || r.Refused == nil {
 			return &r, id, err
 		}
-		next = q.derive(id, ofAgain, binary.BigEndian.AppendUint64(nil, again))
-		if known, refused = v.lookUp(next); refused != nil {
-			return refuse(refused)
+		next = q.derive(id, deriveRetry, binary.BigEndian.AppendUint64(nil, attempt))
+		if stored, rejected = v.lookup(next); rejected != nil {
+			return reject(rejected)
 		}
-		if known == nil {
+		if stored == nil {
 			return nil, next, nil
 		}
 	}
 }
 
-// Executed reports whether the view remembers that exactly this encoded command was executed
-// under the request id, so that proposing it again only repeats the result.
+// Executed reports whether exactly this encoded command has a stored result under the request ID, so
+// that proposing it again only replays the result.
 func (v *View) Executed(id tree.UUID, encoded []byte) bool {
-	known, _ := v.lookUp(id)
-	return known != nil && known.print == fingerprintOf(encoded)
+	stored, _ := v.lookup(id)
+	return stored != nil && stored.fingerprint == fingerprintOf(encoded)
 }
 
-// lookUp returns the answer of an id whatever its command was, or a refusal, or neither
-// for one that was certainly not executed.
-func (v *View) lookUp(id tree.UUID) (*answer, *tree.Error) {
-	for _, of := range [...]*requests{&v.requests, &v.clusterRequests} {
-		if a, known := of.byID.Get(id); known {
+// lookup returns the stored result of an ID regardless of its fingerprint, or a rejection of the ID. It
+// returns neither if the ID has definitely not been executed.
+func (v *View) lookup(id tree.UUID) (*storedResult, *tree.Error) {
+	for _, table := range [...]*requestTable{&v.requests, &v.clusterRequests} {
+		if a, known := table.byID.Get(id); known {
 			return a, nil
 		}
 	}
-	_, _, refused := v.find(id, fingerprint{})
-	if refused != nil && refused.Code == tree.CodeRequestIDInFuture {
-		return nil, nil // the log's time stands still while nothing is written; see TooEarly
+	_, _, rejected := v.find(id, fingerprint{})
+	if rejected != nil && rejected.Code == tree.CodeRequestIDInFuture {
+		return nil, nil // log time does not advance while the log is idle; see TooEarly
 	}
-	return nil, refused
+	return nil, rejected
 }
 
-// TooEarly returns the rejection of a request id that is too far ahead of the cluster's time now,
-// or nil. Asked cannot tell, because a view knows only the time of its last entry.
+// TooEarly returns the rejection of a request ID that is too far ahead of now, or nil. Asked cannot
+// check this, because a view knows only the time of its last entry.
 func (v *View) TooEarly(id tree.UUID, now tree.Time) *tree.Error {
 	later := *v
 	later.logTime = max(v.logTime, now)
-	if _, _, refused := later.find(id, fingerprint{}); refused != nil && refused.Code == tree.CodeRequestIDInFuture {
-		return refused
+	if _, _, rejected := later.find(id, fingerprint{}); rejected != nil && rejected.Code == tree.CodeRequestIDInFuture {
+		return rejected
 	}
 	return nil
 }

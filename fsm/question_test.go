@@ -7,8 +7,8 @@ import (
 	"github.com/treenode/treenode/fsm/tree"
 )
 
-// choose proposes a claim for what was asked under a request id, with its note.
-func (j *journal) choose(id tree.UUID, q Question, ops ...tree.Op) Result {
+// choose proposes a choice for a scheduling request, with its marker.
+func (j *testLog) choose(id tree.UUID, q Question, ops ...tree.Op) Result {
 	j.t.Helper()
 	answer, next, err := j.m.View().Asked(id, q)
 	if answer != nil || err != nil {
@@ -21,17 +21,17 @@ func (j *journal) choose(id tree.UUID, q Question, ops ...tree.Op) Result {
 	return j.apply(commands...)[0]
 }
 
-// A question has one answer, whatever was refused before it, and its request id is of no use
-// for anything else.
+// A scheduling request has one result, regardless of rejected attempts, and its ID cannot be reused for
+// another request.
 func TestAsked(t *testing.T) {
-	j := newJournal(t, nil)
-	j.furnish()
+	j := newTestLog(t, nil)
+	j.seedState()
 	q, other, id := Question{1}, Question{2}, j.id()
 	much := tree.Claim{Consumers: []tree.ConsumerClaim{claim(200, "spare", "VCPU", 100), claim(201, "spare", "VCPU", 1)}}
 	little := tree.Claim{Consumers: []tree.ConsumerClaim{claim(200, "spare", "VCPU", 1)}}
 
-	for range 3 { // others were faster
-		wantRefusal(t, j.choose(id, q, much), tree.CodeCapacityExceeded)
+	for range 3 { // attempts that lose a race
+		wantRejection(t, j.choose(id, q, much), tree.CodeCapacityExceeded)
 	}
 	// Two leaders may propose the next one.
 	_, next, err := j.m.View().Asked(id, q)
@@ -43,7 +43,7 @@ func TestAsked(t *testing.T) {
 		t.Fatal(first.Refused)
 	}
 	late := tree.Claim{Consumers: []tree.ConsumerClaim{claim(201, "spare", "VCPU", 1)}}
-	wantRefusal(t, j.apply(encoded(t, next, tree.Txn{Ops: []tree.Op{late}}))[0], tree.CodeRequestIDReused)
+	wantRejection(t, j.apply(encoded(t, next, tree.Txn{Ops: []tree.Op{late}}))[0], tree.CodeRequestIDReused)
 
 	check := func() {
 		t.Helper()
@@ -54,8 +54,8 @@ func TestAsked(t *testing.T) {
 		if again, _, err = j.m.View().Asked(id, other); err != nil || again == nil {
 			t.Fatal(again, err)
 		}
-		wantRefusal(t, *again, tree.CodeRequestIDReused)
-		wantRefusal(t, j.apply(encoded(t, id, tree.Txn{Ops: []tree.Op{little}}))[0], tree.CodeRequestIDReused)
+		wantRejection(t, *again, tree.CodeRequestIDReused)
+		wantRejection(t, j.apply(encoded(t, id, tree.Txn{Ops: []tree.Op{little}}))[0], tree.CodeRequestIDReused)
 	}
 	check()
 	restored := New(nil)
@@ -65,7 +65,7 @@ func TestAsked(t *testing.T) {
 	j.m = restored
 	check()
 
-	// An id of an ordinary claim, refused or not, is none for a question.
+	// The ID of an ordinary claim, rejected or not, cannot be used for a scheduling request.
 	for _, op := range []tree.Op{much, late} {
 		used := j.id()
 		j.apply(encoded(t, used, tree.Txn{Ops: []tree.Op{op}}))
@@ -73,23 +73,23 @@ func TestAsked(t *testing.T) {
 		if err != nil || answer == nil {
 			t.Fatal(answer, err)
 		}
-		wantRefusal(t, *answer, tree.CodeRequestIDReused)
+		wantRejection(t, *answer, tree.CodeRequestIDReused)
 	}
 }
 
-// What may have been executed and is forgotten is never chosen again.
-func TestAskedTooLate(t *testing.T) {
-	j := newJournal(t, nil)
-	j.furnish()
+// An evicted ID may have been executed, so it never gets a new attempt.
+func TestAskedWithExpiredID(t *testing.T) {
+	j := newTestLog(t, nil)
+	j.seedState()
 	q, id := Question{1}, j.id()
 	if r := j.choose(id, q, tree.Claim{Consumers: []tree.ConsumerClaim{claim(200, "spare", "VCPU", 1)}}); r.Refused != nil {
 		t.Fatal(r.Refused)
 	}
 	v := *j.m.View()
-	for _, of := range []*requests{&v.requests, &v.clusterRequests} {
+	for _, of := range []*requestTable{&v.requests, &v.clusterRequests} {
 		*of = of.edit()
 		for oldest, ok := of.byID.Min(); ok; oldest, ok = of.byID.Min() {
-			of.byID.Delete(of.mark, oldest.Key)
+			of.byID.Delete(of.writer, oldest.Key)
 			of.floor = oldest.Key
 		}
 	}
@@ -97,5 +97,5 @@ func TestAskedTooLate(t *testing.T) {
 	if err != nil || answer == nil {
 		t.Fatal(answer, err)
 	}
-	wantRefusal(t, *answer, tree.CodeRequestIDExpired)
+	wantRejection(t, *answer, tree.CodeRequestIDExpired)
 }

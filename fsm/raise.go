@@ -7,9 +7,9 @@ import (
 	"github.com/treenode/treenode/fsm/tree"
 )
 
-// Raise is how much higher the numbers of a view become that another cluster
-// begins with. Numbers are what clients remember of a state: where a state goes
-// back to an earlier one, the same number must not come to mean something else.
+// Raise holds the offsets added to a view's counters when a new cluster starts from it. Clients
+// remember indexes and generations, so after a rollback to an earlier state the same number must not be
+// reused.
 type Raise struct {
 	// Index is added to the log index and to the revision.
 	Index uint64
@@ -17,10 +17,8 @@ type Raise struct {
 	Generations uint64
 }
 
-// Raised returns the view with higher numbers, and all else as it is: also the
-// answers that are remembered, with the numbers that were told to their callers.
-// The view that it is called on stays. The error names the number that would be
-// too large.
+// Raised returns a copy of the view with the offsets added. Stored results keep the numbers that their
+// callers received. The error names the number that would overflow.
 func (v *View) Raised(r Raise) (*View, error) {
 	var tooLarge error
 	add := func(what string, n, by uint64) uint64 {
@@ -37,8 +35,8 @@ func (v *View) Raised(r Raise) (*View, error) {
 		requests: v.requests, clusterRequests: v.clusterRequests, logTime: v.logTime,
 	}
 	var err error
-	next.Tree, err = v.Tree.Renumbered(add("the revision", v.Tree.Revision(), r.Index), func(what string, of tree.Generation) uint64 {
-		return add("the generation of "+what+" "+of.UUID.String(), of.Generation, r.Generations)
+	next.Tree, err = v.Tree.Renumbered(add("the revision", v.Tree.Revision(), r.Index), func(what string, g tree.Generation) uint64 {
+		return add("the generation of "+what+" "+g.UUID.String(), g.Generation, r.Generations)
 	})
 	if tooLarge != nil {
 		return nil, tooLarge

@@ -10,8 +10,8 @@ import (
 )
 
 func TestRaised(t *testing.T) {
-	j := newJournal(t, nil)
-	j.furnish()
+	j := newTestLog(t, nil)
+	j.seedState()
 	last := j.command(tree.CreateTrait{Trait: "CUSTOM_LAST"})
 	first := j.apply(last)[0]
 	before := j.m.View()
@@ -43,7 +43,7 @@ func TestRaised(t *testing.T) {
 		t.Error("the digest does not see generations")
 	}
 	minus := func(n uint64) uint64 { return -n }
-	// Raised by nothing, providers that were made again have the generation of their first change.
+	// Even with zero offsets, recreated providers get the generation of their first change.
 	same, err := before.Raised(Raise{})
 	if err != nil {
 		t.Fatal(err)
@@ -52,7 +52,7 @@ func TestRaised(t *testing.T) {
 		t.Error("more than numbers differ")
 	}
 
-	// It goes on: old ids get their old answers, old generations conflict.
+	// The machine continues: old IDs replay their results, and old generations conflict.
 	m := NewFrom(raised)
 	again, err := m.Apply(raised.Index+1, EncodeBatch(j.at, [][]byte{last}))
 	if err != nil {
@@ -74,7 +74,7 @@ func TestRaised(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	wantRefusal(t, results[0], tree.CodeConflict)
+	wantRejection(t, results[0], tree.CodeConflict)
 }
 
 // unraised is the digest of a view with other numbers, which may wrap around.
@@ -110,9 +110,9 @@ func unraised(t *testing.T, v *View, index, generations uint64) [32]byte {
 	return (&View{Tree: s}).Digest()
 }
 
-func TestRaisedTooFar(t *testing.T) {
-	j := newJournal(t, nil)
-	j.furnish()
+func TestRaisedOverflow(t *testing.T) {
+	j := newTestLog(t, nil)
+	j.seedState()
 	for want, r := range map[string]Raise{
 		"the index": {Index: math.MaxInt64}, "generation of": {Generations: math.MaxInt64}, "by 18446744073709551615": {Index: math.MaxUint64},
 	} {

@@ -11,8 +11,7 @@ import (
 	"github.com/treenode/treenode/fsm/tree"
 )
 
-// released reads a file that the program of a release wrote. Such files are never
-// edited.
+// released reads a file written by a released binary. These files are never edited.
 func released(t testing.TB, name string) []byte {
 	t.Helper()
 	f, err := os.Open("testdata/released/" + name + ".gz")
@@ -53,8 +52,8 @@ func (r *logReader) take(n int) []byte {
 	return b
 }
 
-// A log of a release leads to the same answers, digests and snapshot for good: a node
-// that starts with this program applies it again, beside nodes that applied it before.
+// A released log must always produce the same results, digests and snapshot, because an upgraded node
+// replays entries that other nodes applied with the older binary.
 func TestReleasedLog(t *testing.T) {
 	t.Run("badf218", func(t *testing.T) {
 		refused := testReleasedLog(t, "badf218", tree.RulesFirst)

@@ -7,9 +7,8 @@ import (
 	"github.com/treenode/treenode/fsm/tree"
 )
 
-// run applies a history to a new machine. The command at i is in the entry of
-// the one before it where joined says so, which needs equal times. The machine
-// goes through a snapshot before each entry for which restored says so.
+// run applies a history to a new machine. If joined(i), command i shares the previous command's entry,
+// which requires equal times. If restored(i), the machine is first restored from a snapshot.
 func (h *history) run(t *testing.T, joined, restored func(i int) bool) (*View, []Result) {
 	t.Helper()
 	m := New(nil)
@@ -58,9 +57,8 @@ func withoutIndex(results []Result) []string {
 	return list
 }
 
-// TestReplay applies one random history in several ways: straight, through
-// snapshots at random points, in other batches. Digests and answers must be
-// the same.
+// TestReplay applies one random history directly, with random snapshot restores, and with different
+// batching. Digests and results must match.
 func TestReplay(t *testing.T) {
 	for name, level := range map[string]int{"first rules": LevelGenerations, "second rules": LevelRules, "third rules": LevelCordons, "fourth rules": LevelOwnHolds} {
 		t.Run(name, func(t *testing.T) { testReplay(t, level) })
@@ -119,7 +117,7 @@ func testReplay(t *testing.T, level int) {
 	}
 }
 
-// wantVaried makes sure that a history is worth its name.
+// wantVaried checks that a history covers enough kinds of operations and outcomes.
 func (h *history) wantVaried(t *testing.T, results []Result) {
 	t.Helper()
 	happened, refused := map[opKind]int{}, map[opKind]int{}
@@ -137,7 +135,7 @@ func (h *history) wantVaried(t *testing.T, results []Result) {
 		}
 	}
 	t.Logf("happened %v, refused %v, replayed %d, codes %v", happened, refused, replayed, codes)
-	// What is asked for here is met many times over by every seed.
+	// Every seed exceeds these minimums by a wide margin.
 	for kind := range opKind(len(opCodecs)) { //nolint:gosec // a short table
 		if happened[kind] == 0 {
 			t.Errorf("kind %d never happened", kind)

@@ -7,46 +7,44 @@ import (
 	"github.com/treenode/treenode/fsm/tree/persistent"
 )
 
-// Bounds of the memory of answers. They decide what is refused as expired, so
-// they are part of the replicated behaviour: every node has the same.
+// Limits of a request table. They determine which IDs are rejected as expired, so they are part of the
+// replicated behavior and must be equal on all nodes.
 const (
-	requestsMax      = 1 << 18
-	requestsBytesMax = 64 << 20
-	// RequestWindow is how long an answer is remembered at most.
+	maxStoredResults     = 1 << 18
+	maxStoredResultBytes = 64 << 20
+	// RequestWindow is how long a result is retained for retries.
 	RequestWindow tree.Time = 3600 * 1e6
-	// requestFuture is how far a caller's clock may run ahead.
-	requestFuture tree.Time = 300 * 1e6
-	// callerFuture is how far ahead of log time an id by a caller's own clock may be:
-	// so much longer it is remembered.
-	callerFuture tree.Time = 7 * 24 * 3600 * 1e6
-	// answerOverhead is what an answer costs beside its outcome, in bytes.
-	answerOverhead = 96
+	// maxClockSkew is how far ahead of log time an ID may be in checkWindow.
+	maxClockSkew tree.Time = 300 * 1e6
+	// maxCallerClockSkew is how far ahead of log time a version 7 ID may be from tree.RulesSecond on.
+	// Its result is retained for that much longer.
+	maxCallerClockSkew tree.Time = 7 * 24 * 3600 * 1e6
+	// resultOverhead is the size of a stored result without its outcome, in bytes.
+	resultOverhead = 96
 )
 
-// requests remembers the answers of executed request ids, whose time is that of one
-// kind of clock.
+// requestTable stores the results of executed request IDs of one UUID version.
 //
-// Ids carry their caller's time and are forgotten in their order, the order of
-// that time, whatever the order of execution was. floor is the greatest id
-// forgotten: an id at or below it that is not in memory may have been executed
-// and is refused as expired. An id above it that is not in memory has certainly
-// not been executed. So forgetting never lets anything run twice.
-type requests struct {
-	byID  persistent.Ledger[tree.UUID, *answer]
-	line  persistent.Line
-	mark  *persistent.Edit // of the entry that is being applied
-	bytes int
-	floor tree.UUID
+// IDs start with a timestamp and are evicted in ID order, regardless of execution order. floor is the
+// greatest evicted ID. An unknown ID at or below floor may have been executed, and is rejected as
+// expired. An unknown ID above it has definitely not been executed. Eviction therefore never lets a
+// command run twice.
+type requestTable struct {
+	byID   persistent.Ledger[tree.UUID, *storedResult]
+	line   persistent.Line
+	writer *persistent.Edit // for the entry being applied
+	bytes  int
+	floor  tree.UUID
 }
 
-func newRequests() requests {
-	byID := persistent.NewLedger[tree.UUID, *answer](tree.SearchUUID, tree.SearchUUID)
-	return requests{byID: byID, line: persistent.NewLine(), mark: &persistent.Edit{}}
+func newRequestTable() requestTable {
+	byID := persistent.NewLedger[tree.UUID, *storedResult](tree.SearchUUID, tree.SearchUUID)
+	return requestTable{byID: byID, line: persistent.NewLine(), writer: &persistent.Edit{}}
 }
 
-// edit returns requests that may be changed while r stays, and take its place.
-func (r requests) edit() requests {
-	r.mark = r.line.Next()
+// edit returns a writable successor of r. r itself is unaffected by its writes.
+func (r requestTable) edit() requestTable {
+	r.writer = r.line.Next()
 	return r
 }
 
@@ -59,114 +57,113 @@ func timeOf(id tree.UUID) tree.Time {
 	return tree.Time(millis * 1000)
 }
 
-// The versions of UUIDs that request ids have: by their caller's clock, and by the
-// cluster's time.
+// The UUID versions of request IDs, by the clock that their timestamp comes from.
 const (
-	byCaller  = 7
-	byCluster = 8
+	versionCallerClock  = 7
+	versionClusterClock = 8
 )
 
-// find returns the answer to a repeated id, or a refusal, or neither for an id that
-// is to be executed. See the package's doc for the reasons.
-func (v *View) find(id tree.UUID, print fingerprint) (*answer, bool, *tree.Error) {
+// find returns the stored result of a repeated ID, or a rejection of the ID, or neither if the command
+// should be executed. See the package documentation.
+func (v *View) find(id tree.UUID, fp fingerprint) (*storedResult, bool, *tree.Error) {
 	if v.Tree.Rules() < tree.RulesSecond {
-		return v.requests.find(id, print, v.logTime)
+		return v.requests.find(id, fp, v.logTime)
 	}
-	of, judge := &v.requests, (*requests).judgeCaller
-	if id[6]>>4 == byCluster {
-		of, judge = &v.clusterRequests, (*requests).judge
+	table, check := &v.requests, (*requestTable).checkCallerID
+	if id[6]>>4 == versionClusterClock {
+		table, check = &v.clusterRequests, (*requestTable).checkWindow
 	}
-	a, known, refused := of.recall(id, print)
-	if !known && refused == nil {
-		refused = judge(of, id, v.logTime)
+	a, known, rejected := table.get(id, fp)
+	if !known && rejected == nil {
+		rejected = check(table, id, v.logTime)
 	}
-	return a, known, refused
+	return a, known, rejected
 }
 
-// remember adds the answer of an id that was executed. It encodes with the memory of w.
-func (v *View) remember(w *codec, a answer, r *Result) {
+// storeResult stores the result of an executed command, using w as a scratch buffer.
+func (v *View) storeResult(w *codec, a storedResult, r *Result) {
 	if v.Tree.Rules() < tree.RulesSecond {
-		a.outcome = outcomeOf(w, &r.Effect, r.Refused)
-		v.requests.remember(a, v.logTime)
+		a.outcome = encodeOutcome(w, &r.Effect, r.Refused)
+		v.requests.add(a, v.logTime)
 		return
 	}
-	a.shorten(w, r)
-	if a.id[6]>>4 == byCluster {
-		v.clusterRequests.remember(a, v.logTime)
+	a.setOutcome(w, r)
+	if a.id[6]>>4 == versionClusterClock {
+		v.clusterRequests.add(a, v.logTime)
 		return
 	}
 	a.at = v.logTime
-	v.requests.remember(a, v.logTime)
+	v.requests.add(a, v.logTime)
 }
 
-// find is View.find by the first rules, which know one kind of id.
-func (r *requests) find(id tree.UUID, print fingerprint, now tree.Time) (*answer, bool, *tree.Error) {
-	a, known, refused := r.recall(id, print)
+// find implements View.find for tree.RulesFirst, which allows only version 7 IDs.
+func (r *requestTable) find(id tree.UUID, fp fingerprint, now tree.Time) (*storedResult, bool, *tree.Error) {
+	a, known, rejected := r.get(id, fp)
 	switch {
-	case known || refused != nil:
-	case id[6]>>4 != byCaller:
-		refused = refusal(tree.CodeInvalid, "request id %s is not a UUID of version 7", id)
+	case known || rejected != nil:
+	case id[6]>>4 != versionCallerClock:
+		rejected = rejection(tree.CodeInvalid, "request id %s is not a UUID of version 7", id)
 	default:
-		refused = r.judge(id, now)
+		rejected = r.checkWindow(id, now)
 	}
-	return a, known, refused
+	return a, known, rejected
 }
 
-// recall looks an id up in memory.
-func (r *requests) recall(id tree.UUID, print fingerprint) (*answer, bool, *tree.Error) {
+// get returns the stored result of an ID, or a rejection if the fingerprint differs.
+func (r *requestTable) get(id tree.UUID, fp fingerprint) (*storedResult, bool, *tree.Error) {
 	a, known := r.byID.Get(id)
-	if known && a.print != print {
-		return nil, false, reused(id)
+	if known && a.fingerprint != fp {
+		return nil, false, errIDReused(id)
 	}
 	return a, known, nil
 }
 
-// judge refuses an id whose time is not about that of the log.
-func (r *requests) judge(id tree.UUID, now tree.Time) *tree.Error {
-	switch made := timeOf(id); {
-	case bytes.Compare(id[:], r.floor[:]) <= 0 || made < now-RequestWindow:
-		return expired(id)
-	case made > now+requestFuture:
-		return refusal(tree.CodeRequestIDInFuture, "request id %s comes from a clock more than 5 minutes ahead", id)
+// checkWindow rejects an ID that may have been evicted or is too far from log time.
+func (r *requestTable) checkWindow(id tree.UUID, now tree.Time) *tree.Error {
+	switch created := timeOf(id); {
+	case bytes.Compare(id[:], r.floor[:]) <= 0 || created < now-RequestWindow:
+		return errIDExpired(id)
+	case created > now+maxClockSkew:
+		return rejection(tree.CodeRequestIDInFuture, "request id %s comes from a clock more than 5 minutes ahead", id)
 	}
 	return nil
 }
 
-// judgeCaller refuses an id that may have been executed, and one that would be
-// remembered for too long.
-func (r *requests) judgeCaller(id tree.UUID, now tree.Time) *tree.Error {
+// checkCallerID rejects a caller-clock ID that may have been evicted, or that would have to be retained
+// for too long.
+func (r *requestTable) checkCallerID(id tree.UUID, now tree.Time) *tree.Error {
 	switch {
-	case id[6]>>4 != byCaller:
-		return refusal(tree.CodeInvalid, "request id %s is not a UUID of version 7 or 8", id)
+	case id[6]>>4 != versionCallerClock:
+		return rejection(tree.CodeInvalid, "request id %s is not a UUID of version 7 or 8", id)
 	case bytes.Compare(id[:], r.floor[:]) <= 0:
-		return expired(id)
-	case timeOf(id) > now+callerFuture:
-		return refusal(tree.CodeRequestIDInFuture, "request id %s comes from a clock more than a week ahead", id)
+		return errIDExpired(id)
+	case timeOf(id) > now+maxCallerClockSkew:
+		return rejection(tree.CodeRequestIDInFuture, "request id %s comes from a clock more than a week ahead", id)
 	}
 	return nil
 }
 
-func reused(id tree.UUID) *tree.Error {
-	return refusal(tree.CodeRequestIDReused, "request id %s was used for another request", id)
+func errIDReused(id tree.UUID) *tree.Error {
+	return rejection(tree.CodeRequestIDReused, "request id %s was used for another request", id)
 }
 
-func expired(id tree.UUID) *tree.Error {
-	return refusal(tree.CodeRequestIDExpired,
+func errIDExpired(id tree.UUID) *tree.Error {
+	return rejection(tree.CodeRequestIDExpired,
 		"request id %s is older than the answers that are remembered; whether it was executed is not known", id)
 }
 
-// remember adds an answer and forgets the oldest ids over the bounds. Those that were
-// executed at a time that is noted stay for the window after that, too.
-func (r *requests) remember(a answer, now tree.Time) {
-	r.byID.Add(r.mark, a.id, &a)
+// add stores a result and evicts the smallest IDs while they are expired or the table is over its
+// limits. A result with an execution time does not expire until RequestWindow after that time.
+func (r *requestTable) add(a storedResult, now tree.Time) {
+	r.byID.Add(r.writer, a.id, &a)
 	r.bytes += a.size()
 	for {
 		oldest, ok := r.byID.Min()
-		if !ok || r.byID.Len() <= requestsMax && r.bytes <= requestsBytesMax &&
+		if !ok || r.byID.Len() <= maxStoredResults && r.bytes <= maxStoredResultBytes &&
 			max(timeOf(oldest.Key), oldest.Value.at) >= now-RequestWindow {
 			return
 		}
-		r.byID.Delete(r.mark, oldest.Key)
+		r.byID.Delete(r.writer, oldest.Key)
 		r.bytes -= oldest.Value.size()
 		r.floor = oldest.Key
 	}

@@ -8,9 +8,8 @@ import (
 	"github.com/treenode/treenode/fsm/tree"
 )
 
-// again applies a command for the second time and checks that its first
-// answer comes back and nothing else happens.
-func (j *journal) again(command []byte, first Result) {
+// wantReplay applies a command again and checks that it only returns the first result.
+func (j *testLog) wantReplay(command []byte, first Result) {
 	j.t.Helper()
 	before := j.m.View()
 	r := j.apply(command)[0]
@@ -24,32 +23,31 @@ func (j *journal) again(command []byte, first Result) {
 	}
 }
 
-func TestReplayGivesTheFirstAnswer(t *testing.T) {
-	for _, d := range deeds() {
+func TestReplayReturnsFirstResult(t *testing.T) {
+	for _, d := range opSamples() {
 		t.Run(d.name, func(t *testing.T) {
-			j := newJournal(t, nil)
-			j.furnish()
+			j := newTestLog(t, nil)
+			j.seedState()
 			command := j.command(d.op)
 			first := j.apply(command)[0]
 			if first.Refused != nil || first.Replayed || first.Index != j.index {
 				t.Fatalf("first result %+v", first)
 			}
-			j.again(command, first)
-			j.do(tree.CreateTrait{Trait: "CUSTOM_BETWEEN"})
-			j.again(command, first)
+			j.wantReplay(command, first)
+			j.mustApply(tree.CreateTrait{Trait: "CUSTOM_BETWEEN"})
+			j.wantReplay(command, first)
 		})
 	}
 }
 
-// TestReplayGivesTheFirstRefusal holds even where the operation would succeed
-// by now.
-func TestReplayGivesTheFirstRefusal(t *testing.T) {
-	j := newJournal(t, nil)
+// A rejection is replayed even if the operation would now succeed.
+func TestReplayReturnsFirstRejection(t *testing.T) {
+	j := newTestLog(t, nil)
 	command := j.command(tree.CreateProvider{UUID: uuid(1), Name: "child", Parent: tree.ByName("host")})
 	first := j.apply(command)[0]
-	wantRefusal(t, first, tree.CodeProviderNotFound)
-	j.do(tree.CreateProvider{UUID: uuid(2), Name: "host"})
-	j.again(command, first)
+	wantRejection(t, first, tree.CodeProviderNotFound)
+	j.mustApply(tree.CreateProvider{UUID: uuid(2), Name: "host"})
+	j.wantReplay(command, first)
 
 	conflicting := encoded(t, j.id(), tree.Txn{
 		Preconditions: []tree.Precondition{{Kind: tree.StateRevision, Value: 77}, {Kind: tree.ProviderAbsent, Provider: tree.ByName("host")}},
@@ -59,11 +57,11 @@ func TestReplayGivesTheFirstRefusal(t *testing.T) {
 	if first.Refused == nil || len(first.Refused.Conflicts) != 2 {
 		t.Fatalf("first result %+v", first)
 	}
-	j.again(conflicting, first)
+	j.wantReplay(conflicting, first)
 }
 
 func TestReplayWithinOneEntry(t *testing.T) {
-	j := newJournal(t, nil)
+	j := newTestLog(t, nil)
 	command := j.command(tree.CreateProvider{UUID: uuid(1), Name: "a"})
 	results := j.apply(command, command, command)
 	for i, r := range results {
@@ -78,8 +76,8 @@ func TestReplayWithinOneEntry(t *testing.T) {
 	}
 }
 
-func TestOtherBodyUnderOneID(t *testing.T) {
-	j := newJournal(t, nil)
+func TestRequestIDReuse(t *testing.T) {
+	j := newTestLog(t, nil)
 	id := j.id()
 	body := func(name string) []byte {
 		return encoded(t, id, txn(tree.CreateProvider{UUID: uuid(1), Name: name}))
@@ -87,16 +85,16 @@ func TestOtherBodyUnderOneID(t *testing.T) {
 	first := j.apply(body("a"))[0]
 	before := j.m.View()
 	r := j.apply(body("b"))[0]
-	wantRefusal(t, r, tree.CodeRequestIDReused)
+	wantRejection(t, r, tree.CodeRequestIDReused)
 	if r.Replayed || r.Index != j.index || r.Revision != first.Revision || j.m.View().Tree != before.Tree {
 		t.Errorf("result %+v", r)
 	}
 	// The first one is still remembered.
-	j.again(body("a"), first)
+	j.wantReplay(body("a"), first)
 }
 
 func TestIDsThatAreNotVersion7(t *testing.T) {
-	j := newJournal(t, nil)
+	j := newTestLog(t, nil)
 	for version := range byte(16) {
 		id := j.id()
 		id[6] = version<<4 | id[6]&0xf
@@ -107,18 +105,18 @@ func TestIDsThatAreNotVersion7(t *testing.T) {
 			}
 			continue
 		}
-		wantRefusal(t, r, tree.CodeInvalid)
+		wantRejection(t, r, tree.CodeInvalid)
 	}
 	j.at += second
 	r := j.apply(encoded(t, tree.UUID{}, txn(tree.CreateTrait{Trait: "CUSTOM_A"})))[0]
-	wantRefusal(t, r, tree.CodeInvalid)
+	wantRejection(t, r, tree.CodeInvalid)
 	if n := j.m.View().requests.byID.Len(); n != 1 {
 		t.Errorf("%d answers are remembered", n)
 	}
 }
 
-// TestWindow walks the edges of the times that an id may have.
-func TestWindow(t *testing.T) {
+// TestRequestIDWindow tests the boundaries of valid ID timestamps.
+func TestRequestIDWindow(t *testing.T) {
 	for _, c := range []struct {
 		name string
 		made tree.Time // before the entry
@@ -133,17 +131,17 @@ func TestWindow(t *testing.T) {
 		{"at the end of time", 1<<47*1000 - start - second, tree.CodeRequestIDInFuture},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			j := newJournal(t, nil)
+			j := newTestLog(t, nil)
 			command := encoded(t, requestID(j.at+second+c.made, 1), txn(tree.CreateTrait{Trait: "CUSTOM_A"}))
 			r := j.apply(command)[0]
 			if c.want == 0 {
 				if r.Refused != nil {
 					t.Fatal(r.Refused)
 				}
-				j.again(command, r)
+				j.wantReplay(command, r)
 				return
 			}
-			wantRefusal(t, r, c.want)
+			wantRejection(t, r, c.want)
 			if r.Index != j.index || r.Revision != 0 || j.m.View().Tree.Revision() != 0 || j.m.View().requests.byID.Len() != 0 {
 				t.Errorf("result %+v", r)
 			}
@@ -151,40 +149,38 @@ func TestWindow(t *testing.T) {
 	}
 }
 
-// TestFromTheFutureMayComeAgain: such a refusal is no answer, so that the same
-// id can be executed once log time has caught up.
-func TestFromTheFutureMayComeAgain(t *testing.T) {
-	j := newJournal(t, nil)
+// The rejection of a future ID is not stored, so the ID can be executed once log time has caught up.
+func TestFutureIDCanBeRetried(t *testing.T) {
+	j := newTestLog(t, nil)
 	command := encoded(t, requestID(j.at+10*minute, 1), txn(tree.CreateTrait{Trait: "CUSTOM_A"}))
-	wantRefusal(t, j.apply(command)[0], tree.CodeRequestIDInFuture)
+	wantRejection(t, j.apply(command)[0], tree.CodeRequestIDInFuture)
 	j.at += 6 * minute
 	if r := j.apply(command)[0]; r.Refused != nil || r.Replayed {
 		t.Errorf("result %+v", r)
 	}
 }
 
-// TestExpiredByTime: answers are forgotten in the order of their ids when a
-// later command is executed, and what is forgotten is refused.
+// Results are evicted in ID order when a later command is executed, and evicted IDs are rejected.
 func TestExpiredByTime(t *testing.T) {
-	j := newJournal(t, nil)
+	j := newTestLog(t, nil)
 	older := encoded(t, requestID(start-minute, 1), txn(tree.CreateTrait{Trait: "CUSTOM_A"}))
 	newer := encoded(t, requestID(start+minute, 1), txn(tree.CreateTrait{Trait: "CUSTOM_B"}))
 	// The newer id is executed first.
 	second := j.apply(newer)[0]
 	first := j.apply(older)[0]
 	j.at = start + 59*minute - 1e6
-	j.do(tree.CreateTrait{Trait: "CUSTOM_C"})
-	j.again(older, first)
+	j.mustApply(tree.CreateTrait{Trait: "CUSTOM_C"})
+	j.wantReplay(older, first)
 
-	j.do(tree.CreateTrait{Trait: "CUSTOM_D"})
+	j.mustApply(tree.CreateTrait{Trait: "CUSTOM_D"})
 	v := j.m.View()
 	if v.requests.floor != requestID(start-minute, 1) {
 		t.Fatalf("floor %s", v.requests.floor)
 	}
-	wantRefusal(t, j.apply(older)[0], tree.CodeRequestIDExpired)
-	j.again(newer, second)
+	wantRejection(t, j.apply(older)[0], tree.CodeRequestIDExpired)
+	j.wantReplay(newer, second)
 	// An id that was never used, but is below the floor, might have been.
-	wantRefusal(t, j.apply(encoded(t, requestID(start-minute, 0), txn(tree.CreateTrait{Trait: "CUSTOM_E"})))[0], tree.CodeRequestIDExpired)
+	wantRejection(t, j.apply(encoded(t, requestID(start-minute, 0), txn(tree.CreateTrait{Trait: "CUSTOM_E"})))[0], tree.CodeRequestIDExpired)
 	if r := j.apply(encoded(t, requestID(start-minute+1e5, 0), txn(tree.CreateTrait{Trait: "CUSTOM_E"})))[0]; r.Refused == nil {
 		t.Error("an id older than the window was executed")
 	}
@@ -193,27 +189,27 @@ func TestExpiredByTime(t *testing.T) {
 // fillID is the n-th id of fillRequests: one per millisecond.
 func fillID(n int) tree.UUID { return requestID(start+tree.Time(n)*1000, 0) }
 
-// fillRequests remembers n answers of size bytes, one id per millisecond from
-// start on, and returns how many bytes they count.
-func fillRequests(r *requests, n, size int) int {
+// fillRequests stores n results of the given size, one per millisecond from start, and returns their
+// total size.
+func fillRequests(r *requestTable, n, size int) int {
 	outcome := make([]byte, size)
 	for i := range n {
-		r.remember(answer{id: fillID(i), outcome: outcome}, start)
+		r.add(storedResult{id: fillID(i), outcome: outcome}, start)
 	}
-	return n * (size + answerOverhead)
+	return n * (size + resultOverhead)
 }
 
-func TestForgottenByCount(t *testing.T) {
-	r := newRequests()
-	if have, want := fillRequests(&r, requestsMax, 0), r.bytes; have != want || r.byID.Len() != requestsMax || !r.floor.IsZero() {
-		t.Fatalf("%d answers of %d bytes, want %d of %d; floor %s", r.byID.Len(), r.bytes, requestsMax, want, r.floor)
+func TestEvictionByCount(t *testing.T) {
+	r := newRequestTable()
+	if have, want := fillRequests(&r, maxStoredResults, 0), r.bytes; have != want || r.byID.Len() != maxStoredResults || !r.floor.IsZero() {
+		t.Fatalf("%d answers of %d bytes, want %d of %d; floor %s", r.byID.Len(), r.bytes, maxStoredResults, want, r.floor)
 	}
 	full := r
 	r = r.edit()
 	for i := range 10 {
 		id := fillID(i)
-		r.remember(answer{id: fillID(requestsMax + i)}, start)
-		if r.byID.Len() != requestsMax || r.floor != id || r.bytes != requestsMax*answerOverhead {
+		r.add(storedResult{id: fillID(maxStoredResults + i)}, start)
+		if r.byID.Len() != maxStoredResults || r.floor != id || r.bytes != maxStoredResults*resultOverhead {
 			t.Fatalf("%d answers of %d bytes, floor %s, want %s", r.byID.Len(), r.bytes, r.floor, id)
 		}
 		_, found, refused := r.find(id, fingerprint{}, start)
@@ -227,14 +223,14 @@ func TestForgottenByCount(t *testing.T) {
 	if _, found, _ := full.find(requestID(start, 0), fingerprint{}, start); !found {
 		t.Error("a copy from before has forgotten too")
 	}
-	// Whatever order they come in, the smallest ids go first: this one at once.
+	// The smallest ID is evicted first regardless of arrival order, so this one is evicted immediately.
 	oldest := fillID(10)
 	late := fillID(9)
 	late[15] |= 1
 	if bytes.Compare(late[:], r.floor[:]) <= 0 {
 		t.Fatal("the late id is below the floor")
 	}
-	r.remember(answer{id: late}, start)
+	r.add(storedResult{id: late}, start)
 	if _, found, refused := r.find(late, fingerprint{}, start); found || refused == nil || r.floor != late {
 		t.Errorf("the late id: found %t, %v, floor %s", found, refused, r.floor)
 	}
@@ -243,47 +239,47 @@ func TestForgottenByCount(t *testing.T) {
 	}
 }
 
-func TestForgottenByBytes(t *testing.T) {
-	const size = 1<<20 - answerOverhead
-	r := newRequests()
-	if have := fillRequests(&r, requestsBytesMax>>20, size); have != requestsBytesMax || r.bytes != have || !r.floor.IsZero() {
+func TestEvictionByBytes(t *testing.T) {
+	const size = 1<<20 - resultOverhead
+	r := newRequestTable()
+	if have := fillRequests(&r, maxStoredResultBytes>>20, size); have != maxStoredResultBytes || r.bytes != have || !r.floor.IsZero() {
 		t.Fatalf("%d bytes of %d, floor %s", r.bytes, have, r.floor)
 	}
-	// The smallest answer there can be makes one go; there is then room for more.
+	// Even the smallest result evicts one entry, which frees space for more.
 	n := r.byID.Len()
-	r.remember(answer{id: fillID(n)}, start)
-	if r.byID.Len() != n || r.bytes != requestsBytesMax-1<<20+answerOverhead || r.floor != requestID(start, 0) {
+	r.add(storedResult{id: fillID(n)}, start)
+	if r.byID.Len() != n || r.bytes != maxStoredResultBytes-1<<20+resultOverhead || r.floor != requestID(start, 0) {
 		t.Fatalf("%d answers of %d bytes, floor %s", r.byID.Len(), r.bytes, r.floor)
 	}
-	r.remember(answer{id: fillID(n + 1), outcome: make([]byte, 1<<20-3*answerOverhead)}, start)
+	r.add(storedResult{id: fillID(n + 1), outcome: make([]byte, 1<<20-3*resultOverhead)}, start)
 	if r.byID.Len() != n+1 || r.floor != requestID(start, 0) {
 		t.Fatalf("%d answers of %d bytes, floor %s", r.byID.Len(), r.bytes, r.floor)
 	}
-	// A large one makes several go.
-	r.remember(answer{id: fillID(n + 2), outcome: make([]byte, 5<<20)}, start)
-	if r.floor != fillID(5) || r.bytes > requestsBytesMax {
+	// A large result evicts several.
+	r.add(storedResult{id: fillID(n + 2), outcome: make([]byte, 5<<20)}, start)
+	if r.floor != fillID(5) || r.bytes > maxStoredResultBytes {
 		t.Errorf("%d answers of %d bytes, floor %s", r.byID.Len(), r.bytes, r.floor)
 	}
-	// One that is over the bound by itself leaves nothing, and is not kept.
+	// A result above the limit evicts everything, including itself.
 	last := fillID(n + 3)
-	r.remember(answer{id: last, outcome: make([]byte, requestsBytesMax)}, start)
+	r.add(storedResult{id: last, outcome: make([]byte, maxStoredResultBytes)}, start)
 	if r.byID.Len() != 0 || r.bytes != 0 || r.floor != last {
 		t.Errorf("%d answers of %d bytes, floor %s", r.byID.Len(), r.bytes, r.floor)
 	}
 }
 
-func TestForgottenByTime(t *testing.T) {
-	r := newRequests()
+func TestEvictionByTime(t *testing.T) {
+	r := newRequestTable()
 	fillRequests(&r, 1000, 10)
-	r.remember(answer{id: fillID(1000)}, start+RequestWindow+500*1000)
-	if r.byID.Len() != 501 || r.floor != fillID(499) || r.bytes != 500*(10+answerOverhead)+answerOverhead {
+	r.add(storedResult{id: fillID(1000)}, start+RequestWindow+500*1000)
+	if r.byID.Len() != 501 || r.floor != fillID(499) || r.bytes != 500*(10+resultOverhead)+resultOverhead {
 		t.Errorf("%d answers of %d bytes, floor %s", r.byID.Len(), r.bytes, r.floor)
 	}
 }
 
 // TestMemorySurvivesSnapshots restores a machine in the middle of a retry.
 func TestMemorySurvivesSnapshots(t *testing.T) {
-	j := newJournal(t, nil)
+	j := newTestLog(t, nil)
 	expired := j.command(tree.CreateTrait{Trait: "CUSTOM_EXPIRED"})
 	j.apply(expired)
 	j.at += 61 * minute
@@ -299,14 +295,14 @@ func TestMemorySurvivesSnapshots(t *testing.T) {
 	}
 	j.m = restored
 	wantSameRequests(t, before, restored.View())
-	j.again(command, results[0])
-	j.again(refused, results[1])
-	wantRefusal(t, j.apply(expired)[0], tree.CodeRequestIDExpired)
+	j.wantReplay(command, results[0])
+	j.wantReplay(refused, results[1])
+	wantRejection(t, j.apply(expired)[0], tree.CodeRequestIDExpired)
 }
 
-func answers(v *View) (all []answer) {
-	for _, r := range []requests{v.requests, v.clusterRequests} {
-		r.byID.All(func(_ tree.UUID, a *answer) bool { all = append(all, *a); return true })
+func storedResults(v *View) (all []storedResult) {
+	for _, r := range []requestTable{v.requests, v.clusterRequests} {
+		r.byID.All(func(_ tree.UUID, a *storedResult) bool { all = append(all, *a); return true })
 	}
 	return all
 }
@@ -319,7 +315,7 @@ func wantSameRequests(t testing.TB, want, have *View) {
 	if w, h := want.clusterRequests, have.clusterRequests; w.floor != h.floor || w.bytes != h.bytes || want.givenUpFor != have.givenUpFor {
 		t.Fatalf("by the cluster's time: floor %s and %d bytes, want %s and %d", h.floor, h.bytes, w.floor, w.bytes)
 	}
-	if !reflect.DeepEqual(answers(want), answers(have)) {
+	if !reflect.DeepEqual(storedResults(want), storedResults(have)) {
 		t.Fatal("the answers differ")
 	}
 }

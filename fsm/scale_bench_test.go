@@ -29,13 +29,12 @@ var (
 
 const (
 	scaleTree   = 10  // providers of a tree
-	scaleMarked = 100 // of so many trees, one root has the mark: 0.1% of all providers
+	scaleMarked = 100 // one root in this many trees is marked: 0.1% of all providers
 	scaleBatch  = 500 // providers or consumers of one command
 )
 
-// scattered is the n-th of the UUIDs of BenchmarkScale: in no order, as random
-// ones are.
-func scattered(kind byte, n int) tree.UUID {
+// scatteredUUID returns the n-th UUID of a deterministic but unordered sequence.
+func scatteredUUID(kind byte, n int) tree.UUID {
 	var u tree.UUID
 	r := rand.NewPCG(uint64(kind), uint64(n))            //nolint:gosec // a small number
 	binary.BigEndian.PutUint64(u[:8], r.Uint64())        // 2^-64 that two are equal
@@ -45,17 +44,17 @@ func scattered(kind byte, n int) tree.UUID {
 
 // owner is a project or a user as OpenStack names them.
 func owner(kind byte, n int) string {
-	u := scattered(kind, n)
+	u := scatteredUUID(kind, n)
 	return hex.EncodeToString(u[:])
 }
 
 // scaleHosts makes trees of ten: a host with three inventories, twenty traits
 // and two aggregates, and nine devices with an inventory and two traits each.
-func scaleHosts(j *journal, providers int) {
+func scaleHosts(j *testLog, providers int) {
 	standard := tree.StandardTraits()
 	hostTraits, deviceTraits := standard[100:120], standard[10:12]
 	markedTraits := append(slices.Clone(hostTraits), "CUSTOM_MARK")
-	j.do(tree.CreateTrait{Trait: "CUSTOM_MARK"})
+	j.mustApply(tree.CreateTrait{Trait: "CUSTOM_MARK"})
 	large := func(class string) tree.InventoryOf {
 		i := inventory(class)
 		i.Total, i.MaxUnit = 1<<31-1, 1<<31-1
@@ -67,22 +66,22 @@ func scaleHosts(j *journal, providers int) {
 		var op tree.Populate
 		for i := first; i < min(first+scaleBatch, providers); i++ {
 			host := i / scaleTree
-			p := tree.PopulateProvider{UUID: scattered('p', i)}
+			p := tree.PopulateProvider{UUID: scatteredUUID('p', i)}
 			if i%scaleTree == 0 {
-				aggregates := []tree.UUID{scattered('a', host%100), scattered('z', host%3)}
+				aggregates := []tree.UUID{scatteredUUID('a', host%100), scatteredUUID('z', host%3)}
 				p.Name, p.Inventories, p.Traits = fmt.Sprintf("compute-%06d.example.org", host), &hostInventories, &hostTraits
 				if host%scaleMarked == 0 {
-					p.Traits, aggregates = &markedTraits, append(aggregates, scattered('m', 0))
+					p.Traits, aggregates = &markedTraits, append(aggregates, scatteredUUID('m', 0))
 				}
 				p.Aggregates = &aggregates
 			} else {
 				p.Name = fmt.Sprintf("compute-%06d.example.org_device_%d", host, i%scaleTree)
-				p.Parent = tree.ByUUID(scattered('p', host*scaleTree))
+				p.Parent = tree.ByUUID(scatteredUUID('p', host*scaleTree))
 				p.Inventories, p.Traits = &deviceInventories, &deviceTraits
 			}
 			op.Providers = append(op.Providers, p)
 		}
-		j.do(op)
+		j.mustApply(op)
 	}
 }
 
@@ -94,25 +93,25 @@ func scaleClaim(n, providers int) tree.ConsumerClaim {
 		class = "VCPU"
 	}
 	return tree.ConsumerClaim{
-		Consumer: scattered('c', n), Project: owner('o', n%1000), User: owner('u', n%5000), Type: "INSTANCE",
-		Allocations: []tree.AllocationOf{{Provider: tree.ByUUID(scattered('p', i)), Class: class, Amount: 1}},
+		Consumer: scatteredUUID('c', n), Project: owner('o', n%1000), User: owner('u', n%5000), Type: "INSTANCE",
+		Allocations: []tree.AllocationOf{{Provider: tree.ByUUID(scatteredUUID('p', i)), Class: class, Amount: 1}},
 	}
 }
 
-func scaleClaims(j *journal, from, n, providers int) {
+func scaleClaims(j *testLog, from, n, providers int) {
 	for first := from; first < from+n; first += scaleBatch {
 		var op tree.Claim
 		for i := first; i < min(first+scaleBatch, from+n); i++ {
 			op.Consumers = append(op.Consumers, scaleClaim(i, providers))
 		}
-		j.do(op)
+		j.mustApply(op)
 	}
 }
 
-// forget lets the machine forget its answers: they have a bound of their own.
-func forget(j *journal) {
+// expireResults evicts the stored results, which have their own size limit.
+func expireResults(j *testLog) {
 	j.at += 2 * RequestWindow
-	j.do(tree.CreateTrait{Trait: "CUSTOM_MARK"})
+	j.mustApply(tree.CreateTrait{Trait: "CUSTOM_MARK"})
 }
 
 // BenchmarkScale reports what a large state costs: memory, claims, a search,
@@ -120,14 +119,14 @@ func forget(j *journal) {
 func BenchmarkScale(b *testing.B) {
 	providers := *scaleProviders
 	for b.Loop() {
-		empty, j := inUse(), newJournal(b, nil)
+		empty, j := heapInUse(), newTestLog(b, nil)
 		scaleHosts(j, providers)
-		forget(j)
-		hosts := inUse()
+		expireResults(j)
+		hosts := heapInUse()
 		b.ReportMetric((hosts-empty)/float64(providers), "heap-B/provider")
 		scaleClaims(j, 0, 2*providers, providers)
-		forget(j)
-		full := inUse()
+		expireResults(j)
+		full := heapInUse()
 		b.ReportMetric((full-hosts)/float64(2*providers), "heap-B/allocation")
 		b.ReportMetric((full-empty)/1e6, "MB-heap")
 		if *scaleHeap != "" {
@@ -163,14 +162,14 @@ func BenchmarkScale(b *testing.B) {
 		b.ReportMetric(float64(len(written))/1e6, "MB/snapshot")
 		runtime.KeepAlive(j)
 		j = nil
-		before := inUse()
+		before := heapInUse()
 		began = time.Now()
 		v, err := ReadSnapshot(bytes.NewReader(written))
 		if err != nil {
 			b.Fatal(err)
 		}
 		b.ReportMetric(time.Since(began).Seconds(), "s/read")
-		b.ReportMetric((inUse()-before)/1e6, "MB-heap/read")
+		b.ReportMetric((heapInUse()-before)/1e6, "MB-heap/read")
 		runtime.KeepAlive(v)
 		runtime.KeepAlive(written)
 	}
@@ -182,7 +181,7 @@ func scaleSearch(b *testing.B, s *tree.State, providers int) time.Duration {
 	r := &candidates.Request{
 		Groups: []candidates.Group{{
 			Suffix: "1", Resources: []candidates.Resource{{Class: "VCPU", Amount: 1}},
-			Required: [][]string{{"CUSTOM_MARK"}}, MemberOf: [][]tree.UUID{{scattered('m', 0)}},
+			Required: [][]string{{"CUSTOM_MARK"}}, MemberOf: [][]tree.UUID{{scatteredUUID('m', 0)}},
 		}},
 		Nested: true, Limit: 100,
 	}

@@ -12,23 +12,23 @@ import (
 
 const hour = 60 * minute
 
-// secondRules returns a journal whose log begins with a note of the second rules.
-func secondRules(t testing.TB) *journal {
+// secondRules returns a log that starts by switching to tree.RulesSecond.
+func secondRules(t testing.TB) *testLog {
 	t.Helper()
-	j := newJournal(t, nil)
+	j := newTestLog(t, nil)
 	j.level(LevelRules)
 	return j
 }
 
 // trait is a command that creates a trait under an id.
-func (j *journal) trait(id tree.UUID, n int) []byte {
+func (j *testLog) trait(id tree.UUID, n int) []byte {
 	j.t.Helper()
 	return encoded(j.t, id, txn(tree.CreateTrait{Trait: fmt.Sprintf("CUSTOM_%d", n)}))
 }
 
-// A caller with a clock of its own goes on working whatever log time does, exactly
-// once all the same; and one whose clock is wrong too does not stop the others.
-func TestClocksOfCallers(t *testing.T) {
+// Callers keep exactly-once semantics however far log time is from their clocks, and one wrong clock
+// does not block other callers.
+func TestSkewedCallerClocks(t *testing.T) {
 	for name, off := range map[string]tree.Time{
 		"log time is right": 0, "log time is 8 hours ahead": -8 * hour, "log time is 2 days behind": 48 * hour,
 	} {
@@ -71,7 +71,7 @@ func TestClocksOfCallers(t *testing.T) {
 					t.Fatalf("again after %d s: %+v (%v), want %+v", (j.at-old.at)/second, again, again.Refused, want)
 				}
 			}
-			// What is ahead of the log is remembered until the log has passed it.
+			// An ID ahead of log time is retained until log time passes it.
 			v := j.m.View()
 			if forgot := v.requests.byID.Len() < len(all); forgot != (off <= 0) || forgot == v.requests.floor.IsZero() {
 				t.Errorf("of %d answers %d are remembered, floor %s", len(all), v.requests.byID.Len(), v.requests.floor)
@@ -80,7 +80,7 @@ func TestClocksOfCallers(t *testing.T) {
 	}
 }
 
-// The ids by the cluster's time have the window that all had by the first rules.
+// Cluster-time IDs have the window that all IDs had under tree.RulesFirst.
 func TestWindowOfClusterTime(t *testing.T) {
 	for _, c := range []struct {
 		made tree.Time // before the entry
@@ -97,7 +97,7 @@ func TestWindowOfClusterTime(t *testing.T) {
 			}
 			continue
 		}
-		wantRefusal(t, r, c.want)
+		wantRejection(t, r, c.want)
 	}
 }
 
@@ -117,45 +117,45 @@ func TestWindowOfCallers(t *testing.T) {
 			}
 			continue
 		}
-		wantRefusal(t, r, c.want)
+		wantRejection(t, r, c.want)
 	}
 	j := secondRules(t)
 	for _, version := range []byte{0, 1, 4, 6, 9} {
 		id := j.id()
 		id[6] = version << 4
-		wantRefusal(t, j.apply(j.trait(id, 1))[0], tree.CodeInvalid)
+		wantRejection(t, j.apply(j.trait(id, 1))[0], tree.CodeInvalid)
 	}
 }
 
-// Ids of one kind never push out those of the other.
-func TestKindsOfIDsApart(t *testing.T) {
+// Version 7 and version 8 IDs never evict each other.
+func TestIDVersionsEvictIndependently(t *testing.T) {
 	j := secondRules(t)
 	command := j.trait(clusterID(j.at, 1), 1)
 	first := j.apply(command)[0]
 	v := *j.m.View()
 	v.requests = v.requests.edit()
-	fillRequests(&v.requests, requestsMax+10, 0)
+	fillRequests(&v.requests, maxStoredResults+10, 0)
 	if v.requests.floor.IsZero() {
 		t.Fatal("nothing was forgotten")
 	}
 	j.m.view.Store(&v)
-	j.again(command, first)
+	j.wantReplay(command, first)
 }
 
-// What was remembered by the first rules is given again after the switch.
-func TestAnswersOutliveTheSwitch(t *testing.T) {
-	j := newJournal(t, nil)
+// Results stored under tree.RulesFirst are still replayed after the switch.
+func TestResultsSurviveRulesSwitch(t *testing.T) {
+	j := newTestLog(t, nil)
 	command := j.trait(j.id(), 1)
 	first := j.apply(command)[0]
 	j.level(LevelRules)
-	j.again(command, first)
+	j.wantReplay(command, first)
 	j.at += 61 * minute
-	j.do(tree.CreateTrait{Trait: "CUSTOM_B"})
-	wantRefusal(t, j.apply(command)[0], tree.CodeRequestIDExpired)
+	j.mustApply(tree.CreateTrait{Trait: "CUSTOM_B"})
+	wantRejection(t, j.apply(command)[0], tree.CodeRequestIDExpired)
 }
 
-// Of a long answer only the beginning is remembered, and the replay says so.
-func TestLongAnswersAreShort(t *testing.T) {
+// A long result is stored truncated, and its replay reports that in Omitted.
+func TestLongResultsAreTruncated(t *testing.T) {
 	j := secondRules(t)
 	long := tree.Txn{Ops: []tree.Op{tree.CreateTrait{Trait: "CUSTOM_A"}}}
 	for i := range 10_000 {
@@ -169,15 +169,15 @@ func TestLongAnswersAreShort(t *testing.T) {
 		txn     tree.Txn
 		omitted int
 	}{
-		"conflicts": {long, 10_000 - conflictsMax},
-		"effect":    {txn(many), 2 * (1000 - generationsMax)},
+		"conflicts": {long, 10_000 - maxStoredConflicts},
+		"effect":    {txn(many), 2 * (1000 - maxStoredGenerations)},
 		"text":      {txn(tree.RemoveProvider{Provider: tree.ByName(strings.Repeat("é", 5000))}), 0},
 	} {
 		t.Run(name, func(t *testing.T) {
 			command := encoded(t, j.id(), c.txn)
 			before := j.m.View().requests.bytes
 			first := j.apply(command)[0]
-			if grown := j.m.View().requests.bytes - before; grown > 3*outcomeMax {
+			if grown := j.m.View().requests.bytes - before; grown > 3*maxOutcomeBytes {
 				t.Errorf("the answer takes %d bytes", grown)
 			}
 			again := j.apply(command)[0]
@@ -200,7 +200,7 @@ func TestLongAnswersAreShort(t *testing.T) {
 	}
 }
 
-func (j *journal) giveUp(clusterID string) {
+func (j *testLog) giveUp(clusterID string) {
 	j.t.Helper()
 	j.index++
 	if _, err := j.m.Apply(j.index, EncodeGiveUp(j.at, clusterID)); err != nil {
@@ -208,7 +208,7 @@ func (j *journal) giveUp(clusterID string) {
 	}
 }
 
-// An empty cluster that gave itself up takes no change any more; one with data stays.
+// An empty cluster retires and rejects all writes. A cluster with data does not retire.
 func TestGiveUp(t *testing.T) {
 	j := secondRules(t)
 	refused := j.trait(j.id(), 1)
@@ -217,7 +217,7 @@ func TestGiveUp(t *testing.T) {
 		t.Fatalf("given up for %q", j.m.View().GivenUpFor())
 	}
 	r := j.apply(refused)[0]
-	wantRefusal(t, r, tree.CodeGivenUp)
+	wantRejection(t, r, tree.CodeGivenUp)
 	if !strings.Contains(r.Refused.Message, "for cluster other") {
 		t.Error(r.Refused)
 	}
@@ -234,14 +234,14 @@ func TestGiveUp(t *testing.T) {
 		t.Error("it was given up twice")
 	}
 
-	for name, j := range map[string]*journal{"with data": secondRules(t), "by the first rules": newJournal(t, nil)} {
+	for name, j := range map[string]*testLog{"with data": secondRules(t), "by the first rules": newTestLog(t, nil)} {
 		if name == "with data" {
-			j.do(tree.CreateTrait{Trait: "CUSTOM_A"})
+			j.mustApply(tree.CreateTrait{Trait: "CUSTOM_A"})
 		}
 		j.giveUp("other")
 		if j.m.View().GivenUpFor() != "" {
 			t.Errorf("%s it gives itself up", name)
 		}
-		j.do(tree.CreateTrait{Trait: "CUSTOM_B"})
+		j.mustApply(tree.CreateTrait{Trait: "CUSTOM_B"})
 	}
 }

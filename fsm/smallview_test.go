@@ -6,9 +6,8 @@ import (
 	"github.com/treenode/treenode/fsm/tree"
 )
 
-// smallView is a view with records of every kind but without the standard
-// vocabulary, so that its snapshot is small enough to be damaged at every
-// byte. The golden snapshot is made of it: it never changes.
+// smallView has records of every kind but no standard vocabulary, so its snapshot is small enough to
+// corrupt at every byte. The golden snapshot is made from it, so it must not change.
 func smallView(t testing.TB) *View {
 	t.Helper()
 	b := tree.NewBuilder(tree.Meta{Revision: 700, NextProvider: 4, NextClass: 10002, NextTrait: 10002}, tree.InTurn)
@@ -40,7 +39,7 @@ func smallView(t testing.TB) *View {
 	if err != nil {
 		t.Fatal(err)
 	}
-	v := &View{Index: 900, Tree: state, requests: newRequests(), clusterRequests: newRequests(), logTime: start}
+	v := &View{Index: 900, Tree: state, requests: newRequestTable(), clusterRequests: newRequestTable(), logTime: start}
 	v.requests.floor = requestID(start-minute, 0)
 	for i, r := range []Result{
 		{Effect: tree.Effect{Created: []tree.UUID{uuid(1)}, Providers: []tree.Generation{{UUID: uuid(1), Generation: 300}}}},
@@ -49,13 +48,13 @@ func smallView(t testing.TB) *View {
 		c := &codec{}
 		c.outcome(&r.Effect, &r.Refused)
 		id := requestID(start, i)
-		v.requests.remember(answer{id: id, print: fingerprintOf(id[:]), index: uint64(800 + i), revision: uint64(600 + i), outcome: c.buf}, start)
+		v.requests.add(storedResult{id: id, fingerprint: fingerprintOf(id[:]), index: uint64(800 + i), revision: uint64(600 + i), outcome: c.buf}, start)
 	}
 	return v
 }
 
-// smallViewByRules is a view by the second rules, with all that only they have.
-func smallViewByRules(t testing.TB) *View {
+// smallViewSecondRules is a view with everything that tree.RulesSecond adds.
+func smallViewSecondRules(t testing.TB) *View {
 	t.Helper()
 	v := smallView(t)
 	meta := v.Tree.Meta()
@@ -79,8 +78,8 @@ func smallViewByRules(t testing.TB) *View {
 	v.clusterRequests.floor = clusterID(start-minute, 0)
 	var w codec
 	r := Result{Effect: tree.Effect{Created: make([]tree.UUID, 100)}}
-	v.remember(&w, answer{id: clusterID(start, 1), index: 850, revision: 650}, &r)
-	v.remember(&w, answer{id: requestID(start, 9), index: 851, revision: 651}, &r)
+	v.storeResult(&w, storedResult{id: clusterID(start, 1), index: 850, revision: 650}, &r)
+	v.storeResult(&w, storedResult{id: requestID(start, 9), index: 851, revision: 651}, &r)
 	return v
 }
 
@@ -98,8 +97,7 @@ func smallViewWithNames(t testing.TB) *View {
 	return v
 }
 
-// smallViewWithCordons is smallViewWithNames with cordons and claims that end, by the third
-// rules.
+// smallViewWithCordons is smallViewWithNames with cordons and holds, under tree.RulesThird.
 func smallViewWithCordons(t testing.TB) *View {
 	t.Helper()
 	v := smallViewWithNames(t)

@@ -18,17 +18,14 @@ import (
 const (
 	snapshotMagic   = "treenode snapshot\n"
 	snapshotVersion = 1
-	// snapshotTokens is the version of snapshots whose header ends with join
-	// tokens. Without any they are as before, for programs from before there were.
+	// snapshotTokens adds join tokens to the header. Each newer version is written only if the state
+	// needs it, so that older binaries can read the snapshot otherwise.
 	snapshotTokens = 2
-	// snapshotRules is the version of snapshots whose state goes by other rules
-	// than the first. All before the switch are as before.
+	// snapshotRules is for states with rules newer than tree.RulesFirst.
 	snapshotRules = 3
-	// snapshotNames is the version of snapshots that have names of aggregates or
-	// consumers. Without any they are as before.
+	// snapshotNames adds the names of aggregates and consumers.
 	snapshotNames = 4
-	// snapshotCordons is the version of snapshots that have cordons or claims that end.
-	// Without any they are as before.
+	// snapshotCordons adds cordons, holds, limits and heartbeats.
 	snapshotCordons = 5
 
 	recordHeader   = 1
@@ -36,15 +33,15 @@ const (
 	recordTrait    = 3
 	recordProvider = 4
 	recordConsumer = 5
-	recordAnswer   = 6
+	recordResult   = 6
 	recordFooter   = 7
-	// From version snapshotRules on, whose footer has a number of its own so that it
-	// comes last.
-	recordGoneProvider  = 8
-	recordGoneConsumer  = 9
-	recordClusterAnswer = 10
-	recordFooterLater   = 11
-	// From version snapshotNames on, with a footer of its own again.
+	// From version snapshotRules on. Each version has its own footer kind, so that the footer sorts
+	// last.
+	recordProviderTombstone = 8
+	recordConsumerTombstone = 9
+	recordClusterResult     = 10
+	recordFooterRules       = 11
+	// From version snapshotNames on.
 	recordName        = 12
 	recordFooterNames = 13
 	// From version snapshotCordons on.
@@ -98,7 +95,7 @@ func (c *codec) headerWithNames(h *snapshotHeader) {
 	c.string(&h.givenUpFor)
 }
 
-// rules are never the first: what goes by those is written as it always was.
+// rules encodes or decodes any rules except tree.RulesFirst, for which the older formats are used.
 func (c *codec) rules(r *tree.Rules) {
 	c.enum((*uint8)(r), uint8(tree.RulesNewest)+1)
 	if c.err == nil && *r == tree.RulesFirst {
@@ -112,17 +109,17 @@ type recordCounts [recordFooterCordons]uint64
 // snapshotFormat is what differs between versions of the format.
 type snapshotFormat struct {
 	header func(*codec, *snapshotHeader)
-	answer func(*codec, *answer)
+	result func(*codec, *storedResult)
 	counts func(*codec, *recordCounts)
 	footer uint8
 }
 
 var snapshotFormats = [...]snapshotFormat{
-	snapshotVersion: {(*codec).header, (*codec).answer, (*codec).counts, recordFooter},
-	snapshotTokens:  {(*codec).headerWithTokens, (*codec).answer, (*codec).counts, recordFooter},
-	snapshotRules:   {(*codec).headerWithRules, (*codec).answerWithTime, (*codec).countsLater, recordFooterLater},
-	snapshotNames:   {(*codec).headerWithNames, (*codec).answerWithTime, (*codec).countsWithNames, recordFooterNames},
-	snapshotCordons: {(*codec).headerWithNames, (*codec).answerWithTime, (*codec).countsOfAll, recordFooterCordons},
+	snapshotVersion: {(*codec).header, (*codec).storedResult, (*codec).counts, recordFooter},
+	snapshotTokens:  {(*codec).headerWithTokens, (*codec).storedResult, (*codec).counts, recordFooter},
+	snapshotRules:   {(*codec).headerWithRules, (*codec).storedResultWithTime, (*codec).countsWithRules, recordFooterRules},
+	snapshotNames:   {(*codec).headerWithNames, (*codec).storedResultWithTime, (*codec).countsWithNames, recordFooterNames},
+	snapshotCordons: {(*codec).headerWithNames, (*codec).storedResultWithTime, (*codec).countsOfAll, recordFooterCordons},
 }
 
 func (c *codec) meta(m *tree.Meta) {
@@ -132,8 +129,8 @@ func (c *codec) meta(m *tree.Meta) {
 	c.uint32(&m.NextTrait)
 }
 
-// digestedMeta is what a digest covers beside the records. The rules count from the
-// second on: states by the first have the digest that they always had.
+// digestedMeta encodes the metadata that a digest covers. It omits tree.RulesFirst, so that the digests
+// of older states are unchanged.
 func (c *codec) digestedMeta(m *tree.Meta) {
 	c.meta(m)
 	if m.Rules != tree.RulesFirst {
@@ -186,22 +183,22 @@ func (c *codec) consumer(r *tree.ConsumerRecord) {
 	})
 }
 
-func (c *codec) answer(a *answer) {
+func (c *codec) storedResult(a *storedResult) {
 	c.uuid(&a.id)
-	c.fixed(a.print[:])
+	c.fixed(a.fingerprint[:])
 	c.uint64(&a.index)
 	c.uint64(&a.revision)
 	c.bytes(&a.outcome)
 }
 
-// answerWithTime is an answer from version snapshotRules on.
-func (c *codec) answerWithTime(a *answer) {
-	c.answer(a)
+// storedResultWithTime is the result record from version snapshotRules on.
+func (c *codec) storedResultWithTime(a *storedResult) {
+	c.storedResult(a)
 	c.time(&a.at)
 	c.int(&a.omitted)
 }
 
-func (c *codec) gone(r *tree.GoneRecord) {
+func (c *codec) tombstone(r *tree.GoneRecord) {
 	c.bool(&r.Newer)
 	c.uuid(&r.UUID)
 	c.uint64(&r.Generation)
@@ -240,22 +237,22 @@ func (c *codec) limit(r *tree.LimitRecord) {
 	c.int64(&r.Amount)
 }
 
-// recordsGathered is how many bytes are hashed and written at once.
-const recordsGathered = 1 << 18
+// recordFlushBytes is the buffer size at which records are hashed and written.
+const recordFlushBytes = 1 << 18
 
 // recordWriter writes records and hashes what it writes.
 type recordWriter struct {
 	w      io.Writer
 	sum    hash.Hash
-	digest hash.Hash // gets what is flushed as well, unless it is nil
-	c      codec     // of one record
-	buf    []byte    // what is to be written
+	digest hash.Hash // if not nil, also receives flushed bytes
+	c      codec     // scratch buffer for one record
+	buf    []byte    // unflushed output
 	counts recordCounts
 	err    error
 }
 
 func newRecordWriter(to io.Writer) *recordWriter {
-	return &recordWriter{w: to, sum: sha256.New(), buf: make([]byte, 0, 2*recordsGathered)}
+	return &recordWriter{w: to, sum: sha256.New(), buf: make([]byte, 0, 2*recordFlushBytes)}
 }
 
 func (w *recordWriter) flush() {
@@ -269,14 +266,14 @@ func (w *recordWriter) flush() {
 	w.buf = w.buf[:0]
 }
 
-// put writes one record. It takes a pointer since the fields' walk would have a copy of its
-// own on the heap: for millions of records that is what a snapshot would cost others.
+// put writes one record. It takes a pointer because a value would escape to the heap, and millions of
+// such allocations would slow down concurrent requests.
 func put[T any](w *recordWriter, kind uint8, v *T, fields func(*codec, *T)) bool {
 	w.c.buf = w.c.buf[:0]
 	fields(&w.c, v)
 	w.buf = binary.AppendUvarint(append(w.buf, kind), uint64(len(w.c.buf)))
 	w.buf = append(w.buf, w.c.buf...)
-	if len(w.buf) >= recordsGathered {
+	if len(w.buf) >= recordFlushBytes {
 		w.flush()
 	}
 	if int(kind) < len(w.counts) {
@@ -285,11 +282,11 @@ func put[T any](w *recordWriter, kind uint8, v *T, fields func(*codec, *T)) bool
 	return w.err == nil
 }
 
-// putAll writes records, each in the memory of the one before it.
+// putAll writes a sequence of records, reusing one heap allocation.
 func putAll[T any](w *recordWriter, kind uint8, all iter.Seq[T], fields func(*codec, *T)) {
-	one := new(T)
+	current := new(T)
 	for r := range all {
-		if *one = r; !put(w, kind, one, fields) {
+		if *current = r; !put(w, kind, current, fields) {
 			return
 		}
 	}
@@ -302,50 +299,44 @@ func (w *recordWriter) records(t *tree.State) {
 	putAll(w, recordConsumer, t.ConsumerRecords(), (*codec).consumer)
 }
 
-// gone writes the deleted records that are remembered: none by the first rules.
-func (w *recordWriter) gone(t *tree.State) {
-	putAll(w, recordGoneProvider, t.GoneProviderRecords(), (*codec).gone)
-	putAll(w, recordGoneConsumer, t.GoneConsumerRecords(), (*codec).gone)
+// tombstones writes the generations of deleted records. There are none under tree.RulesFirst.
+func (w *recordWriter) tombstones(t *tree.State) {
+	putAll(w, recordProviderTombstone, t.GoneProviderRecords(), (*codec).tombstone)
+	putAll(w, recordConsumerTombstone, t.GoneConsumerRecords(), (*codec).tombstone)
 }
 
-// names writes what aggregates and consumers are called.
 func (w *recordWriter) names(t *tree.State) { putAll(w, recordName, t.NameRecords(), (*codec).name) }
 
-// cordons writes what was taken out of service.
 func (w *recordWriter) cordons(t *tree.State) {
 	putAll(w, recordCordon, t.CordonRecords(), (*codec).cordon)
 }
 
-// holds writes which claims end.
 func (w *recordWriter) holds(t *tree.State) {
 	putAll(w, recordHold, t.HoldRecords(), (*codec).hold)
 }
 
-// pulses writes which hosts have an agent, and which of them are silent.
 func (w *recordWriter) pulses(t *tree.State) {
 	putAll(w, recordPulse, t.PulseRecords(), (*codec).pulse)
 }
 
-// limits writes what projects may hold.
 func (w *recordWriter) limits(t *tree.State) {
 	putAll(w, recordLimit, t.LimitRecords(), (*codec).limit)
 }
 
-// WriteSnapshot writes the view. It may run beside Apply: a view never changes.
+// WriteSnapshot writes the view. It may run concurrently with Apply, because a view is immutable.
 func (v *View) WriteSnapshot(to io.Writer) error { return v.writeSnapshot(to, nil) }
 
-// WriteSnapshotDigest is WriteSnapshot and Digest in one walk.
+// WriteSnapshotDigest combines WriteSnapshot and Digest in one pass.
 func (v *View) WriteSnapshotDigest(to io.Writer) ([sha256.Size]byte, error) {
 	meta := newRecordWriter(io.Discard)
-	of := v.Tree.Meta()
-	put(meta, recordHeader, &of, (*codec).digestedMeta)
+	treeMeta := v.Tree.Meta()
+	put(meta, recordHeader, &treeMeta, (*codec).digestedMeta)
 	meta.flush()
 	err := v.writeSnapshot(to, meta.sum)
 	return [sha256.Size]byte(meta.sum.Sum(nil)), err
 }
 
-// snapshotVersion is the oldest version of the format that has room for all of the
-// view.
+// snapshotVersion returns the oldest format version that can represent the view.
 func (v *View) snapshotVersion() uint8 {
 	switch {
 	case v.Tree.NumCordons()+v.Tree.NumHolds()+v.Tree.NumLimits()+v.Tree.NumPulses() > 0:
@@ -369,15 +360,15 @@ func (v *View) writeSnapshot(to io.Writer, digest hash.Hash) error {
 	put(w, recordHeader, &snapshotHeader{
 		v.Index, v.logTime, v.Tree.Meta(), v.requests.floor, v.joinTokens, v.clusterRequests.floor, v.givenUpFor,
 	}, format.header)
-	w.digested(digest, func() { w.records(v.Tree) })
-	v.requests.byID.All(func(_ tree.UUID, a *answer) bool { return put(w, recordAnswer, a, format.answer) })
-	w.digested(digest, func() { w.gone(v.Tree) })
-	v.clusterRequests.byID.All(func(_ tree.UUID, a *answer) bool { return put(w, recordClusterAnswer, a, format.answer) })
-	w.digested(digest, func() { w.names(v.Tree) })
-	w.digested(digest, func() { w.cordons(v.Tree) })
-	w.digested(digest, func() { w.holds(v.Tree) })
-	w.digested(digest, func() { w.limits(v.Tree) })
-	w.digested(digest, func() { w.pulses(v.Tree) })
+	w.withDigest(digest, func() { w.records(v.Tree) })
+	v.requests.byID.All(func(_ tree.UUID, a *storedResult) bool { return put(w, recordResult, a, format.result) })
+	w.withDigest(digest, func() { w.tombstones(v.Tree) })
+	v.clusterRequests.byID.All(func(_ tree.UUID, a *storedResult) bool { return put(w, recordClusterResult, a, format.result) })
+	w.withDigest(digest, func() { w.names(v.Tree) })
+	w.withDigest(digest, func() { w.cordons(v.Tree) })
+	w.withDigest(digest, func() { w.holds(v.Tree) })
+	w.withDigest(digest, func() { w.limits(v.Tree) })
+	w.withDigest(digest, func() { w.pulses(v.Tree) })
 	put(w, format.footer, &w.counts, format.counts)
 	w.flush()
 	if w.err == nil {
@@ -386,8 +377,8 @@ func (v *View) writeSnapshot(to io.Writer, digest hash.Hash) error {
 	return w.err
 }
 
-// digested has what is written meanwhile go to a digest as well, unless it is nil.
-func (w *recordWriter) digested(digest hash.Hash, write func()) {
+// withDigest calls write and copies its output to digest, if that is not nil.
+func (w *recordWriter) withDigest(digest hash.Hash, write func()) {
 	if digest == nil {
 		write()
 		return
@@ -399,15 +390,15 @@ func (w *recordWriter) digested(digest hash.Hash, write func()) {
 	w.digest = nil
 }
 
-// counts are those of the kinds up to recordFooter.
+// counts encodes or decodes the record counts of the kinds below recordFooter.
 func (c *codec) counts(v *recordCounts) {
 	for i := range recordFooter {
 		c.uint64(&v[i])
 	}
 }
 
-func (c *codec) countsLater(v *recordCounts) {
-	for i := range recordFooterLater {
+func (c *codec) countsWithRules(v *recordCounts) {
+	for i := range recordFooterRules {
 		c.uint64(&v[i])
 	}
 }
@@ -424,23 +415,21 @@ func (c *codec) countsOfAll(v *recordCounts) {
 	}
 }
 
-// Digest is the SHA-256 of the canonical bytes of the tree's state: equal on
-// all nodes that have applied the same log, whatever their memory of answers.
-// It walks everything.
+// Digest returns the SHA-256 of the tree's canonical encoding. It is equal on all nodes that have
+// applied the same log, and does not cover stored results. It scans the entire state.
 func (v *View) Digest() [sha256.Size]byte {
-	digest, _ := v.DigestThrough(io.Discard) // which takes everything
+	digest, _ := v.DigestThrough(io.Discard) // io.Discard never fails
 	return digest
 }
 
-// DigestThrough is Digest, and writes the bytes as well: to a writer that
-// waits now and then, so that others have the processor, or that ends the walk
-// with an error.
+// DigestThrough is like Digest, but also writes the encoded bytes to a writer, which can throttle the
+// scan by blocking or cancel it by returning an error.
 func (v *View) DigestThrough(to io.Writer) ([sha256.Size]byte, error) {
 	w := newRecordWriter(to)
-	of := v.Tree.Meta()
-	put(w, recordHeader, &of, (*codec).digestedMeta)
+	treeMeta := v.Tree.Meta()
+	put(w, recordHeader, &treeMeta, (*codec).digestedMeta)
 	w.records(v.Tree)
-	w.gone(v.Tree)
+	w.tombstones(v.Tree)
 	w.names(v.Tree)
 	w.cordons(v.Tree)
 	w.holds(v.Tree)

@@ -35,17 +35,17 @@ func TestRecordsRoundTrip(t *testing.T) {
 	tokens := []JoinToken{{ID: "a", Hash: [32]byte{0: 1, 31: 2}, Node: "n4", By: "ann", Made: start, Expires: start + 1, UsedBy: "n4@x", Used: start + 2}}
 	roundTrip(t, snapshotHeader{1000, start, first, uuid(7), tokens, tree.UUID{}, ""}, (*codec).headerWithTokens)
 	roundTrip(t, snapshotHeader{1000, start, later, uuid(7), tokens, uuid(8), "other"}, (*codec).headerWithRules)
-	roundTrip(t, answer{id: uuid(1), print: fingerprint{0: 1, 15: 2}, index: 3000, revision: 4000, outcome: []byte("outcome")}, (*codec).answer)
+	roundTrip(t, storedResult{id: uuid(1), fingerprint: fingerprint{0: 1, 15: 2}, index: 3000, revision: 4000, outcome: []byte("outcome")}, (*codec).storedResult)
 	roundTrip(t, recordCounts{0, 1, 2, 300, 4, 5, 6}, (*codec).counts)
 }
 
 func TestSnapshotRoundTrips(t *testing.T) {
-	j := newJournal(t, nil)
+	j := newTestLog(t, nil)
 	for _, furnish := range []func(){
 		func() {},
-		j.furnish,
-		func() { j.refuse(tree.CodeTraitNotFound, tree.RemoveTrait{Trait: "CUSTOM_NOBODY"}) },
-		func() { j.at += 61 * minute; j.do(tree.CreateTrait{Trait: "CUSTOM_LATE"}) },
+		j.seedState,
+		func() { j.mustReject(tree.CodeTraitNotFound, tree.RemoveTrait{Trait: "CUSTOM_NOBODY"}) },
+		func() { j.at += 61 * minute; j.mustApply(tree.CreateTrait{Trait: "CUSTOM_LATE"}) },
 		func() { j.index += 100; j.m.Advance(j.index) },
 	} {
 		furnish()
@@ -78,43 +78,42 @@ func TestSnapshotRoundTrips(t *testing.T) {
 
 // TestRestoreReplacesEverything restores over a machine that has other things.
 func TestRestoreReplacesEverything(t *testing.T) {
-	j := newJournal(t, nil)
-	j.furnish()
+	j := newTestLog(t, nil)
+	j.seedState()
 	v := smallView(t)
 	if err := j.m.Restore(bytes.NewReader(snapshot(t, v))); err != nil {
 		t.Fatal(err)
 	}
 	wantSameView(t, v, j.m.View())
 	j.index = v.Index
-	j.do(tree.CreateTrait{Trait: "CUSTOM_A"})
+	j.mustApply(tree.CreateTrait{Trait: "CUSTOM_A"})
 }
 
-// TestDigestSeesEverything changes one thing after the other. The digests also
-// differ from each other: the count of transactions alone would tell each of
-// the states from the one before it.
+// TestDigestSeesEverything makes one change at a time. The digests must differ from each other and not
+// just from the original, which the revision alone would ensure.
 func TestDigestSeesEverything(t *testing.T) {
 	seen := map[[32]byte]string{}
 	sameEffect := map[[2]string]bool{
 		{"remove subtree", "remove provider"}:     true,
 		{"upsert inventories", "add inventories"}: true,
 	}
-	for _, d := range deeds() {
-		j := newJournal(t, nil)
-		j.furnish()
+	for _, d := range opSamples() {
+		j := newTestLog(t, nil)
+		j.seedState()
 		digest := j.m.View().Digest()
 		seen[digest] = "nothing"
-		j.do(d.op)
+		j.mustApply(d.op)
 		digest = j.m.View().Digest()
 		if other, ok := seen[digest]; ok && !sameEffect[[2]string{d.name, other}] && !sameEffect[[2]string{other, d.name}] {
 			t.Errorf("%s and %s lead to the same digest", d.name, other)
 		}
 		seen[digest] = d.name
 	}
-	// The memory of answers, the index and log time have no part in it.
-	j := newJournal(t, nil)
-	j.furnish()
+	// Stored results, the index and log time do not affect the digest.
+	j := newTestLog(t, nil)
+	j.seedState()
 	before := j.m.View().Digest()
-	j.refuse(tree.CodeTraitNotFound, tree.RemoveTrait{Trait: "CUSTOM_NOBODY"})
+	j.mustReject(tree.CodeTraitNotFound, tree.RemoveTrait{Trait: "CUSTOM_NOBODY"})
 	if j.m.View().Digest() != before {
 		t.Error("a refusal changed the digest")
 	}
@@ -124,12 +123,12 @@ func TestDigestSeesEverything(t *testing.T) {
 // restored on the way.
 func TestDeterministicBytes(t *testing.T) {
 	log := func(m *Machine, half func() *Machine) *Machine {
-		j := newJournal(t, nil)
+		j := newTestLog(t, nil)
 		j.m = m
-		j.furnish()
+		j.seedState()
 		j.m = half()
-		for i, d := range deeds() {
-			j.apply(j.command(d.op)) // some are refused, by what went before
+		for i, d := range opSamples() {
+			j.apply(j.command(d.op)) // earlier operations cause some to be rejected
 			if i%5 == 0 {
 				j.at += 10 * minute
 			}
@@ -153,17 +152,17 @@ func TestDeterministicBytes(t *testing.T) {
 	}
 }
 
-// TestCapture writes a view after the machine has gone on: deeds of every kind
-// leave what was captured as it was.
-func TestCapture(t *testing.T) {
-	for _, d := range deeds() {
-		j := newJournal(t, nil)
-		j.furnish()
+// TestSnapshotOfOldView checks that later operations of every kind do not affect an earlier view's
+// snapshot.
+func TestSnapshotOfOldView(t *testing.T) {
+	for _, d := range opSamples() {
+		j := newTestLog(t, nil)
+		j.seedState()
 		captured := j.m.View()
 		before := snapshot(t, captured)
-		j.do(d.op)
-		j.at += 2 * 60 * minute // everything is forgotten
-		j.do(tree.CreateProvider{UUID: uuid(99), Name: "later"})
+		j.mustApply(d.op)
+		j.at += 2 * 60 * minute // all results expire
+		j.mustApply(tree.CreateProvider{UUID: uuid(99), Name: "later"})
 		if !bytes.Equal(snapshot(t, captured), before) {
 			t.Errorf("%s: the captured view has changed", d.name)
 		}
@@ -176,8 +175,8 @@ func TestCapture(t *testing.T) {
 // TestWriteWhileApplying writes captures and reads views while entries are
 // applied. The race detector watches.
 func TestWriteWhileApplying(t *testing.T) {
-	j := newJournal(t, nil)
-	j.furnish()
+	j := newTestLog(t, nil)
+	j.seedState()
 	type capture struct {
 		view   *View
 		digest [32]byte
@@ -214,7 +213,7 @@ func TestWriteWhileApplying(t *testing.T) {
 			tree.ChangeAggregates{Provider: tree.ByName("spare"), Mode: tree.ChangeMode(n % 3), Aggregates: []tree.UUID{uuid(50)}},             //nolint:gosec // below 3
 			tree.Claim{Consumers: []tree.ConsumerClaim{claim(100+n, "numa0", "VCPU", 1)}},
 		} {
-			j.do(op)
+			j.mustApply(op)
 		}
 		j.at += minute * 2
 	}
@@ -229,14 +228,14 @@ func TestWriteWhileApplying(t *testing.T) {
 // TestLargeRecord has a provider with more devices than fit into any one
 // buffer: what grew by many commands must be restored as well.
 func TestLargeRecord(t *testing.T) {
-	j := newJournal(t, nil)
-	j.do(tree.CreateProvider{UUID: uuid(1), Name: "host"})
+	j := newTestLog(t, nil)
+	j.mustApply(tree.CreateProvider{UUID: uuid(1), Name: "host"})
 	var devices []tree.Device
 	metadata := string(bytes.Repeat([]byte("x"), 4096))
 	for n := range 4500 {
 		devices = append(devices, tree.Device{Class: "PCI_DEVICE", Identifier: fmt.Sprint(n), Metadata: metadata})
 	}
-	j.do(tree.ChangeResources{Provider: tree.ByName("host"), Devices: devices})
+	j.mustApply(tree.ChangeResources{Provider: tree.ByName("host"), Devices: devices})
 	b := snapshot(t, j.m.View())
 	if len(b) < 17<<20 {
 		t.Fatalf("the snapshot has %d bytes only", len(b))
@@ -262,9 +261,9 @@ func (d *fullDisk) Write(b []byte) (int, error) {
 }
 
 func TestWriteErrorsAreReturned(t *testing.T) {
-	j := newJournal(t, nil)
+	j := newTestLog(t, nil)
 	for n := range 400 { // more than one buffer
-		j.do(tree.CreateProvider{UUID: uuid(n + 1), Name: fmt.Sprintf("%0200d", n)})
+		j.mustApply(tree.CreateProvider{UUID: uuid(n + 1), Name: fmt.Sprintf("%0200d", n)})
 	}
 	size := len(snapshot(t, j.m.View()))
 	for _, n := range []int{0, 1, size / 4, size / 2, size - 1} {
@@ -288,9 +287,9 @@ func TestReadErrorsAreReturned(t *testing.T) {
 	}
 }
 
-// Help from others changes nothing about what is read, or refused.
+// Concurrency affects neither the result nor the errors.
 func TestReadSnapshotBeside(t *testing.T) {
-	beside := func(task func()) func() {
+	runTask := func(task func()) func() {
 		done := make(chan struct{})
 		go func() {
 			defer close(done)
@@ -300,7 +299,7 @@ func TestReadSnapshotBeside(t *testing.T) {
 	}
 	v := smallView(t)
 	b := snapshot(t, v)
-	back, err := ReadSnapshotBeside(bytes.NewReader(b), beside)
+	back, err := ReadSnapshotBeside(bytes.NewReader(b), runTask)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -313,16 +312,16 @@ func TestReadSnapshotBeside(t *testing.T) {
 	for i := range b {
 		bad := bytes.Clone(b)
 		bad[i] ^= 1
-		if _, err := ReadSnapshotBeside(bytes.NewReader(bad), beside); !errors.Is(err, ErrSnapshot) {
+		if _, err := ReadSnapshotBeside(bytes.NewReader(bad), runTask); !errors.Is(err, ErrSnapshot) {
 			t.Errorf("byte %d was altered: %v", i, err)
 		}
 	}
 }
 
-// Snapshots and digests of a large state are made beside claims: garbage for each record
-// would have the collector take its time from those.
-func TestWritingMakesNothingForRecords(t *testing.T) {
-	j := newJournal(t, nil)
+// Snapshots and digests run concurrently with claims, which garbage collection of per-record
+// allocations would slow down.
+func TestSnapshotDoesNotAllocatePerRecord(t *testing.T) {
+	j := newTestLog(t, nil)
 	scaleHosts(j, 1000)
 	scaleClaims(j, 0, 2000, 1000)
 	v := j.m.View()

@@ -16,12 +16,12 @@ import (
 // ErrSnapshot.
 func ReadSnapshot(from io.Reader) (*View, error) { return ReadSnapshotBeside(from, tree.InTurn) }
 
-// ReadSnapshotBeside is ReadSnapshot with help from other processors. What it returns
-// does not depend on that.
-func ReadSnapshotBeside(from io.Reader, beside tree.Beside) (*View, error) {
-	r := &recordReader{bytes: newSnapshotBytes(from, beside), owners: map[string]string{}}
+// ReadSnapshotBeside is like ReadSnapshot, but uses runTask to do parts of the work concurrently. The
+// result is the same.
+func ReadSnapshotBeside(from io.Reader, runTask tree.Beside) (*View, error) {
+	r := &recordReader{bytes: newChunkReader(from, runTask), owners: map[string]string{}}
 	v, err := r.snapshot()
-	r.bytes.hashed()
+	r.bytes.waitHash()
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrSnapshot, err)
 	}
@@ -29,18 +29,17 @@ func ReadSnapshotBeside(from io.Reader, beside tree.Beside) (*View, error) {
 }
 
 type recordReader struct {
-	bytes  *snapshotBytes
+	bytes  *chunkReader
 	format snapshotFormat
 	kind   uint8
-	body   []byte // until the next record is read
+	body   []byte // valid until the next record is read
 
-	keyKind uint8 // the kind that key is of
+	keyKind uint8 // record kind of key, the previous sort key
 	key     []byte
-	codec   codec   // of one record
-	number  [4]byte // of one record, as a key
+	codec   codec   // reused for each record
+	number  [4]byte // buffer for a numeric sort key
 
-	// Most records are of these two kinds: each uses the memory of the one
-	// before it.
+	// Most records are providers or consumers, so their storage is reused.
 	provider tree.ProviderRecord
 	consumer tree.ConsumerRecord
 	owners   map[string]string
@@ -66,9 +65,9 @@ func (r *recordReader) snapshot() (*View, error) {
 	if err := decode(r, recordHeader, &h, r.format.header); err != nil {
 		return nil, err
 	}
-	b := tree.NewBuilder(h.meta, r.bytes.beside)
+	b := tree.NewBuilder(h.meta, r.bytes.runTask)
 	v := &View{
-		Index: h.index, logTime: h.logTime, requests: newRequests(), clusterRequests: newRequests(),
+		Index: h.index, logTime: h.logTime, requests: newRequestTable(), clusterRequests: newRequestTable(),
 		joinTokens: h.tokens, givenUpFor: h.givenUpFor,
 	}
 	if err := checkJoinTokens(h.tokens, version); err != nil {
@@ -106,7 +105,7 @@ func (r *recordReader) snapshot() (*View, error) {
 	return v, err
 }
 
-// add puts one record into what is being built.
+// add decodes the current record and adds it to the builder or the view.
 func (r *recordReader) add(b *tree.Builder, v *View) error {
 	if r.kind > r.format.footer {
 		return fmt.Errorf("unknown record kind %d", r.kind)
@@ -117,7 +116,7 @@ func (r *recordReader) add(b *tree.Builder, v *View) error {
 		if err := decode(r, r.kind, &t, (*codec).term); err != nil {
 			return err
 		}
-		if err := r.rising(binary.BigEndian.AppendUint32(r.number[:0], t.Number)); err != nil {
+		if err := r.checkOrder(binary.BigEndian.AppendUint32(r.number[:0], t.Number)); err != nil {
 			return err
 		}
 		if r.kind == recordClass {
@@ -130,7 +129,7 @@ func (r *recordReader) add(b *tree.Builder, v *View) error {
 		if err := decode(r, r.kind, p, (*codec).provider); err != nil {
 			return err
 		}
-		if err := r.rising(binary.BigEndian.AppendUint32(r.number[:0], p.Number)); err != nil {
+		if err := r.checkOrder(binary.BigEndian.AppendUint32(r.number[:0], p.Number)); err != nil {
 			return err
 		}
 		b.AddProvider(*p)
@@ -139,27 +138,27 @@ func (r *recordReader) add(b *tree.Builder, v *View) error {
 		if err := decode(r, r.kind, c, (*codec).consumer); err != nil {
 			return err
 		}
-		if err := r.rising(c.UUID[:]); err != nil {
+		if err := r.checkOrder(c.UUID[:]); err != nil {
 			return err
 		}
 		b.AddConsumer(*c)
-	case recordAnswer:
-		return r.addAnswer(&v.requests)
-	case recordClusterAnswer:
-		return r.addAnswer(&v.clusterRequests)
-	case recordGoneProvider, recordGoneConsumer:
+	case recordResult:
+		return r.addResult(&v.requests)
+	case recordClusterResult:
+		return r.addResult(&v.clusterRequests)
+	case recordProviderTombstone, recordConsumerTombstone:
 		var g tree.GoneRecord
-		if err := decode(r, r.kind, &g, (*codec).gone); err != nil {
+		if err := decode(r, r.kind, &g, (*codec).tombstone); err != nil {
 			return err
 		}
 		key := append([]byte{0}, g.UUID[:]...)
 		if g.Newer {
 			key[0] = 1
 		}
-		if err := r.rising(key); err != nil {
+		if err := r.checkOrder(key); err != nil {
 			return err
 		}
-		if r.kind == recordGoneProvider {
+		if r.kind == recordProviderTombstone {
 			b.AddGoneProvider(g)
 		} else {
 			b.AddGoneConsumer(g)
@@ -169,7 +168,7 @@ func (r *recordReader) add(b *tree.Builder, v *View) error {
 		if err := decode(r, r.kind, &n, (*codec).name); err != nil {
 			return err
 		}
-		if err := r.rising(append([]byte{byte(n.Of)}, n.UUID[:]...)); err != nil {
+		if err := r.checkOrder(append([]byte{byte(n.Of)}, n.UUID[:]...)); err != nil {
 			return err
 		}
 		b.AddName(n)
@@ -178,7 +177,7 @@ func (r *recordReader) add(b *tree.Builder, v *View) error {
 		if err := decode(r, r.kind, &c, (*codec).cordon); err != nil {
 			return err
 		}
-		if err := r.rising(binary.BigEndian.AppendUint32(r.number[:0], c.Provider)); err != nil {
+		if err := r.checkOrder(binary.BigEndian.AppendUint32(r.number[:0], c.Provider)); err != nil {
 			return err
 		}
 		b.AddCordon(c)
@@ -187,7 +186,7 @@ func (r *recordReader) add(b *tree.Builder, v *View) error {
 		if err := decode(r, r.kind, &p, (*codec).pulse); err != nil {
 			return err
 		}
-		if err := r.rising(binary.BigEndian.AppendUint32(r.number[:0], p.Provider)); err != nil {
+		if err := r.checkOrder(binary.BigEndian.AppendUint32(r.number[:0], p.Provider)); err != nil {
 			return err
 		}
 		b.AddPulse(p)
@@ -196,7 +195,7 @@ func (r *recordReader) add(b *tree.Builder, v *View) error {
 		if err := decode(r, r.kind, &h, (*codec).hold); err != nil {
 			return err
 		}
-		if err := r.rising(h.Consumer[:]); err != nil {
+		if err := r.checkOrder(h.Consumer[:]); err != nil {
 			return err
 		}
 		b.AddHold(h)
@@ -205,7 +204,7 @@ func (r *recordReader) add(b *tree.Builder, v *View) error {
 		if err := decode(r, r.kind, &l, (*codec).limit); err != nil {
 			return err
 		}
-		if err := r.rising(binary.BigEndian.AppendUint32(append([]byte(l.Project), 0), l.Class)); err != nil {
+		if err := r.checkOrder(binary.BigEndian.AppendUint32(append([]byte(l.Project), 0), l.Class)); err != nil {
 			return err
 		}
 		b.AddLimit(l)
@@ -215,12 +214,12 @@ func (r *recordReader) add(b *tree.Builder, v *View) error {
 	return nil
 }
 
-func (r *recordReader) addAnswer(to *requests) error {
-	var a answer
-	if err := decode(r, r.kind, &a, r.format.answer); err != nil {
+func (r *recordReader) addResult(to *requestTable) error {
+	var a storedResult
+	if err := decode(r, r.kind, &a, r.format.result); err != nil {
 		return err
 	}
-	if err := r.rising(a.id[:]); err != nil {
+	if err := r.checkOrder(a.id[:]); err != nil {
 		return err
 	}
 	if bytes.Compare(a.id[:], to.floor[:]) <= 0 {
@@ -233,13 +232,13 @@ func (r *recordReader) addAnswer(to *requests) error {
 		return fmt.Errorf("answer to %s leaves out %d", a.id, a.omitted)
 	}
 	a.outcome = append([]byte(nil), a.outcome...)
-	to.byID.Set(to.mark, a.id, &a)
+	to.byID.Set(to.writer, a.id, &a)
 	to.bytes += a.size()
 	return nil
 }
 
-// rising refuses a record that is not behind the one before it, by key.
-func (r *recordReader) rising(key []byte) error {
+// checkOrder rejects a key that is not greater than the previous key of the same record kind.
+func (r *recordReader) checkOrder(key []byte) error {
 	if r.keyKind == r.kind && bytes.Compare(key, r.key) <= 0 {
 		return fmt.Errorf("record kind %d: key %x after %x", r.kind, key, r.key)
 	}
@@ -287,7 +286,7 @@ func decode[T any](r *recordReader, kind uint8, v *T, fields func(*codec, *T)) e
 	c := &r.codec
 	*c = codec{buf: r.body, decoding: true}
 	if kind == recordConsumer {
-		c.known = r.owners
+		c.interned = r.owners
 	}
 	fields(c, v)
 	if err := c.end(); err != nil {
@@ -304,6 +303,6 @@ func (r *recordReader) trailer() error {
 	if _, err := r.bytes.take(1); !errors.Is(err, io.EOF) {
 		return errors.New("bytes follow its end")
 	}
-	r.bytes.hashed()
+	r.bytes.waitHash()
 	return r.bytes.sum.Check()
 }

@@ -9,8 +9,8 @@ import (
 	"github.com/treenode/treenode/fsm/tree"
 )
 
-// breaker is a step hook that breaks one step after it was armed.
-type breaker struct {
+// faultInjector is a step hook that fails one step after it is armed.
+type faultInjector struct {
 	armed bool
 	at    int // the step to break, from 0 on
 	steps int // met since it was armed
@@ -19,7 +19,7 @@ type breaker struct {
 
 var errInjected = errors.New("injected")
 
-func (b *breaker) step(int, string) error {
+func (b *faultInjector) step(int, string) error {
 	if !b.armed {
 		return nil
 	}
@@ -33,24 +33,24 @@ func (b *breaker) step(int, string) error {
 	return errInjected
 }
 
-// eachStep calls f for every step of every deed, with a furnished machine
-// whose breaker waits for that step.
-func eachStep(t *testing.T, f func(t *testing.T, j *journal, b *breaker, op tree.Op)) {
+// eachStep calls f for every step of every sample operation, with a seeded machine whose injector fails
+// that step.
+func eachStep(t *testing.T, f func(t *testing.T, j *testLog, b *faultInjector, op tree.Op)) {
 	total := 0
-	for _, d := range deeds() {
+	for _, d := range opSamples() {
 		t.Run(d.name, func(t *testing.T) {
-			b := &breaker{at: -1}
-			j := newJournal(t, b.step)
-			j.furnish()
+			b := &faultInjector{at: -1}
+			j := newTestLog(t, b.step)
+			j.seedState()
 			b.armed = true
-			j.do(d.op)
+			j.mustApply(d.op)
 			if b.steps == 0 {
 				t.Fatal("no step is made")
 			}
 			for at := range b.steps {
-				b := &breaker{at: at}
-				j := newJournal(t, b.step)
-				j.furnish()
+				b := &faultInjector{at: at}
+				j := newTestLog(t, b.step)
+				j.seedState()
 				b.armed = true
 				f(t, j, b, d.op)
 			}
@@ -61,14 +61,14 @@ func eachStep(t *testing.T, f func(t *testing.T, j *journal, b *breaker, op tree
 }
 
 func TestPanicAtEveryStepHalts(t *testing.T) {
-	count := &breaker{armed: true, at: -1}
-	newJournal(t, count.step).do(tree.CreateProvider{UUID: uuid(80), Name: "first"})
+	count := &faultInjector{armed: true, at: -1}
+	newTestLog(t, count.step).mustApply(tree.CreateProvider{UUID: uuid(80), Name: "first"})
 	stepsOfFirst := count.steps
-	eachStep(t, func(t *testing.T, j *journal, b *breaker, op tree.Op) {
+	eachStep(t, func(t *testing.T, j *testLog, b *faultInjector, op tree.Op) {
 		b.panic = true
 		before := j.m.View()
 		written := snapshot(t, before)
-		// The command before it in the entry goes with it.
+		// The preceding command of the entry is discarded too.
 		first := j.command(tree.CreateProvider{UUID: uuid(80), Name: "first"})
 		b.at += stepsOfFirst
 		entry := EncodeBatch(j.at, [][]byte{first, j.command(op)})
@@ -86,27 +86,27 @@ func TestPanicAtEveryStepHalts(t *testing.T) {
 	})
 }
 
-func TestErrorAtEveryStepRefuses(t *testing.T) {
-	eachStep(t, func(t *testing.T, j *journal, b *breaker, op tree.Op) {
+func TestErrorAtEveryStepRejects(t *testing.T) {
+	eachStep(t, func(t *testing.T, j *testLog, b *faultInjector, op tree.Op) {
 		before := j.m.View()
 		digest := before.Digest()
 		command := j.command(op)
 		r := j.apply(command)[0]
-		wantRefusal(t, r, tree.CodeFault)
+		wantRejection(t, r, tree.CodeFault)
 		after := j.m.View()
 		if after.Digest() != digest || after.Tree != before.Tree || r.Revision != before.Tree.Revision() {
 			t.Fatalf("step %d: the state has changed", b.at)
 		}
-		// The refusal is the answer for good.
+		// The rejection is stored and replayed.
 		if again := j.apply(command)[0]; !again.Replayed {
 			t.Errorf("step %d: %+v on the second time", b.at, again)
 		}
-		wantRefusal(t, j.apply(command)[0], tree.CodeFault)
-		// Under another id it happens, as if nothing had been.
-		j.do(op)
-		straight := newJournal(t, nil)
-		straight.furnish()
-		straight.do(op)
+		wantRejection(t, j.apply(command)[0], tree.CodeFault)
+		// With a new ID the operation succeeds normally.
+		j.mustApply(op)
+		straight := newTestLog(t, nil)
+		straight.seedState()
+		straight.mustApply(op)
 		if have, want := summary(j.m.View()), summary(straight.m.View()); have != want {
 			t.Errorf("step %d: the state is\n%s\nwant\n%s", b.at, have, want)
 		}
@@ -134,9 +134,9 @@ func summary(v *View) string {
 	return b.String()
 }
 
-func TestEveryKindIsBroken(t *testing.T) {
+func TestOpSamplesCoverEveryKind(t *testing.T) {
 	kinds := map[opKind]bool{}
-	for _, d := range deeds() {
+	for _, d := range opSamples() {
 		kinds[kindOf(d.op)] = true
 	}
 	if len(kinds) != len(opCodecs)-1 {

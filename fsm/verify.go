@@ -7,22 +7,21 @@ import (
 	"hash"
 )
 
-// SnapshotSum verifies a snapshot's bytes as they pass, without building the
-// state: that they begin like a snapshot and end with the SHA-256 of all before.
-// Whoever keeps or sends a snapshot uses it; ReadSnapshot checks all else.
+// SnapshotSum verifies a snapshot's magic and trailing SHA-256 as a stream, without building the state.
+// Use it when storing or sending a snapshot; ReadSnapshot checks everything else.
 type SnapshotSum struct {
-	sum  hash.Hash
-	head []byte
-	tail []byte // the last bytes so far, not in the sum: they may be the sum
+	sum    hash.Hash
+	header []byte
+	tail   []byte // the last bytes seen, not yet hashed because they may be the checksum
 }
 
-// NewSnapshotSum returns a sum of nothing yet.
+// NewSnapshotSum returns an empty SnapshotSum.
 func NewSnapshotSum() *SnapshotSum { return &SnapshotSum{sum: sha256.New()} }
 
 // Write implements io.Writer. It never fails.
 func (s *SnapshotSum) Write(b []byte) (int, error) {
-	if missing := len(snapshotMagic) - len(s.head); missing > 0 {
-		s.head = append(s.head, b[:min(missing, len(b))]...)
+	if missing := len(snapshotMagic) - len(s.header); missing > 0 {
+		s.header = append(s.header, b[:min(missing, len(b))]...)
 	}
 	n := len(b)
 	if over := len(s.tail) + n - sha256.Size; over > 0 {
@@ -36,11 +35,10 @@ func (s *SnapshotSum) Write(b []byte) (int, error) {
 	return n, nil
 }
 
-// Check returns nil if all that was written is a whole snapshot. Its error
-// wraps ErrSnapshot.
+// Check returns nil if the bytes written are a complete snapshot. The error wraps ErrSnapshot.
 func (s *SnapshotSum) Check() error {
 	switch {
-	case string(s.head) != snapshotMagic:
+	case string(s.header) != snapshotMagic:
 		return fmt.Errorf("%w: it does not begin like one", ErrSnapshot)
 	case !bytes.Equal(s.tail, s.sum.Sum(nil)):
 		return fmt.Errorf("%w: its SHA-256 is not the one it ends with", ErrSnapshot)

@@ -7,8 +7,8 @@ import (
 	"testing"
 )
 
-// Whatever the pieces it comes in, a snapshot passes and one with a byte
-// changed, cut off or added does not.
+// However it is split into writes, a valid snapshot passes, and one with a changed, missing or extra
+// byte fails.
 func TestSnapshotSum(t *testing.T) {
 	whole := snapshot(t, New(nil).View())
 	seed := rand.Uint64()

@@ -10,19 +10,18 @@ type View struct {
 	// Tree is the state after it.
 	Tree *tree.State
 
-	requests        requests // by the clocks of callers
-	clusterRequests requests // by the cluster's time; none by the first rules
+	requests        requestTable // version 7 IDs (caller's clock)
+	clusterRequests requestTable // version 8 IDs (cluster time); empty under tree.RulesFirst
 	logTime         tree.Time
 	joinTokens      []JoinToken // sorted by id; never changed
 	givenUpFor      string
 	graces          []grace // never changed
 }
 
-// Remembered is how many answers are kept for requests that come again, and their
-// bytes.
-func (v *View) Remembered() (answers, bytes int) {
+// Remembered returns the number and total size of the results stored for retries.
+func (v *View) Remembered() (results, bytes int) {
 	return v.requests.byID.Len() + v.clusterRequests.byID.Len(), v.requests.bytes + v.clusterRequests.bytes
 }
 
-// RememberedMax bounds what Remembered returns.
-func RememberedMax() (answers, bytes int) { return 2 * requestsMax, 2 * requestsBytesMax }
+// RememberedMax returns the maximum values of Remembered.
+func RememberedMax() (results, bytes int) { return 2 * maxStoredResults, 2 * maxStoredResultBytes }

@@ -7,20 +7,20 @@ import (
 	"github.com/treenode/treenode/fsm/tree"
 )
 
-// TestViewsStay keeps views of a machine while it goes on, others try things on them and a
-// second machine goes on from one of them: each stays as it was, to the byte.
-func TestViewsStay(t *testing.T) {
+// TestViewsAreImmutable keeps views while the machine continues, dry runs use them, and a second
+// machine starts from one. Each view must stay byte-identical.
+func TestViewsAreImmutable(t *testing.T) {
 	r := random(t)
-	j := newJournal(t, nil)
+	j := newTestLog(t, nil)
 	j.level(LevelRules)
 	classes := []tree.InventoryOf{inventory("VCPU")}
 	classes[0].Total, classes[0].MaxUnit = 1<<31-1, 1<<31-1
-	j.do(tree.Populate{Providers: []tree.PopulateProvider{
+	j.mustApply(tree.Populate{Providers: []tree.PopulateProvider{
 		{UUID: uuid(1), Name: "a", Inventories: &classes}, {UUID: uuid(2), Name: "b", Inventories: &classes},
 	}})
 	const consumers = 600
 	ops := func(s *tree.State) tree.Op {
-		id := scattered('c', r.Intn(consumers))
+		id := scatteredUUID('c', r.Intn(consumers))
 		if _, there := s.FindConsumer(id); there && r.Intn(3) == 0 {
 			return tree.Release{Consumers: []tree.UUID{id}}
 		}

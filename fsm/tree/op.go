@@ -22,7 +22,7 @@ import "strconv"
 // get a route, a client method and a command.
 //
 // Add samples to the tests that cover all operations: kindsOf, faultCases, model_ops_test.go and
-// random_test.go here; deeds, goldenOps and history.op in package fsm; mutations in
+// random_test.go here; opSamples, goldenOps and history.op in package fsm; mutations in
 // cluster/fault_test.go. "go test ./fsm -run TestGolden -add-golden" writes the new golden file
 // without touching the others.
 type Op interface {

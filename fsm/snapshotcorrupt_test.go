@@ -12,9 +12,9 @@ import (
 	"github.com/treenode/treenode/fsm/tree"
 )
 
-// wantDamage restores from the bytes and checks that they are refused by the
-// typed error, with the machine as it was. Want is a part of the error's text.
-func wantDamage(t *testing.T, m *Machine, b []byte, want string) {
+// wantCorrupt checks that restoring the bytes fails with ErrSnapshot and a message containing want, and
+// leaves the machine unchanged.
+func wantCorrupt(t *testing.T, m *Machine, b []byte, want string) {
 	t.Helper()
 	before := m.View()
 	err := m.Restore(bytes.NewReader(b))
@@ -26,9 +26,9 @@ func wantDamage(t *testing.T, m *Machine, b []byte, want string) {
 	}
 }
 
-// TestDamagedBits flips each bit of a snapshot, each byte as a whole, and
+// TestSnapshotBitFlips flips each bit of a snapshot, each byte as a whole, and
 // cuts it at every length.
-func TestDamagedBits(t *testing.T) {
+func TestSnapshotBitFlips(t *testing.T) {
 	m := New(nil)
 	digest := m.View().Digest()
 	good := snapshot(t, smallView(t))
@@ -36,9 +36,9 @@ func TestDamagedBits(t *testing.T) {
 		for _, flip := range []byte{1, 2, 4, 8, 16, 32, 64, 128, 255} {
 			bad := bytes.Clone(good)
 			bad[i] ^= flip
-			wantDamage(t, m, bad, "")
+			wantCorrupt(t, m, bad, "")
 		}
-		wantDamage(t, m, good[:i], "")
+		wantCorrupt(t, m, good[:i], "")
 	}
 	if m.View().Digest() != digest {
 		t.Error("the state has changed")
@@ -51,8 +51,8 @@ func TestDamagedBits(t *testing.T) {
 func TestAppendedBytes(t *testing.T) {
 	good := snapshot(t, smallView(t))
 	m := New(nil)
-	wantDamage(t, m, append(bytes.Clone(good), 0), "bytes follow")
-	wantDamage(t, m, append(bytes.Clone(good), good...), "bytes follow")
+	wantCorrupt(t, m, append(bytes.Clone(good), 0), "bytes follow")
+	wantCorrupt(t, m, append(bytes.Clone(good), good...), "bytes follow")
 }
 
 // record is one record of a snapshot.
@@ -61,8 +61,8 @@ type record struct {
 	body []byte
 }
 
-// take splits a snapshot into records.
-func take(t *testing.T, b []byte) []record {
+// splitRecords splits a snapshot into records.
+func splitRecords(t *testing.T, b []byte) []record {
 	t.Helper()
 	b = b[len(snapshotMagic)+1 : len(b)-sha256.Size]
 	var all []record
@@ -77,14 +77,14 @@ func take(t *testing.T, b []byte) []record {
 	return all
 }
 
-// join is the reverse of take, with a right sum.
-func join(all []record) []byte {
+// joinRecords is the inverse of splitRecords, and appends a valid checksum.
+func joinRecords(all []record) []byte {
 	b := append([]byte(snapshotMagic), snapshotVersion)
 	for _, r := range all {
 		b = binary.AppendUvarint(append(b, r.kind), uint64(len(r.body)))
 		b = append(b, r.body...)
 	}
-	return sealed(b)
+	return withChecksum(b)
 }
 
 // recount gives the footer the right counts.
@@ -117,11 +117,10 @@ func edit[T any](t *testing.T, r *record, fields func(*codec, *T), change func(*
 	r.body = bytesOf(v, fields)
 }
 
-// TestWrongRecords has snapshots with a right sum that are wrong all the same,
-// as a bug would make them.
-func TestWrongRecords(t *testing.T) {
+// TestSnapshotInvalidRecords uses invalid snapshots with a valid checksum, as a bug would produce.
+func TestSnapshotInvalidRecords(t *testing.T) {
 	good := snapshot(t, smallView(t))
-	if !bytes.Equal(join(recount(take(t, good))), good) {
+	if !bytes.Equal(joinRecords(recount(splitRecords(t, good))), good) {
 		t.Fatal("a snapshot taken apart and joined is another")
 	}
 	// at is where the n-th record of a kind stands.
@@ -169,9 +168,9 @@ func TestWrongRecords(t *testing.T) {
 		{"traits swapped", swapped(nth(recordTrait, 0), nth(recordTrait, 1)), "after"},
 		{"providers swapped", swapped(nth(recordProvider, 0), nth(recordProvider, 1)), "after"},
 		{"consumers swapped", swapped(nth(recordConsumer, 0), nth(recordConsumer, 1)), "after"},
-		{"answers swapped", swapped(nth(recordAnswer, 0), nth(recordAnswer, 1)), "after"},
+		{"answers swapped", swapped(nth(recordResult, 0), nth(recordResult, 1)), "after"},
 		{"class after traits", swapped(nth(recordClass, 1), nth(recordTrait, 0)), "record kind 2 after 3"},
-		{"answer before consumers", swapped(nth(recordConsumer, 1), nth(recordAnswer, 0)), "record kind 5 after 6"},
+		{"answer before consumers", swapped(nth(recordConsumer, 1), nth(recordResult, 0)), "record kind 5 after 6"},
 		{"header is not first", swapped(nth(recordHeader, 0), nth(recordClass, 0)), "record kind 2 where 1 belongs"},
 		{"no header", func(all []record) []record { return all[1:] }, "record kind 2 where 1 belongs"},
 		{"no footer", func(all []record) []record { return all[:len(all)-1] }, ""},
@@ -180,7 +179,7 @@ func TestWrongRecords(t *testing.T) {
 		{"trait twice", twice(recordTrait), "after"},
 		{"provider twice", twice(recordProvider), "after"},
 		{"consumer twice", twice(recordConsumer), "after"},
-		{"answer twice", twice(recordAnswer), "after"},
+		{"answer twice", twice(recordResult), "after"},
 		{"header twice", twice(recordHeader), "unknown record kind 1"},
 		{"footer twice", func(all []record) []record { return append(all, all[len(all)-1]) }, ""},
 		{"kind 0", func(all []record) []record { return slices.Insert(all, 1, record{0, nil}) }, "record kind 0 after 1"},
@@ -210,7 +209,7 @@ func TestWrongRecords(t *testing.T) {
 			return all
 		}, "max_unit is 4294967301"},
 		{"answer that can't be read", func(all []record) []record {
-			edit(t, &all[at(all, recordAnswer, 1)], (*codec).answer, func(a *answer) { a.outcome = append(a.outcome, 0) })
+			edit(t, &all[at(all, recordResult, 1)], (*codec).storedResult, func(a *storedResult) { a.outcome = append(a.outcome, 0) })
 			return all
 		}, "answer to"},
 		{"answer below the floor", func(all []record) []record {
@@ -243,15 +242,14 @@ func TestWrongRecords(t *testing.T) {
 	}
 	for _, c := range changes {
 		t.Run(c.name, func(t *testing.T) {
-			wantDamage(t, New(nil), join(c.change(take(t, good))), c.want)
+			wantCorrupt(t, New(nil), joinRecords(c.change(splitRecords(t, good))), c.want)
 		})
 	}
 }
 
-// TestSealedDamage flips each byte and puts the right sum behind it, so that
-// what is behind the sum gets to see it: no panic, and what is accepted is
-// what was written.
-func TestSealedDamage(t *testing.T) {
+// TestCorruptionWithValidChecksum flips each byte and fixes the checksum, so that the decoder sees the
+// corruption. It must not panic, and accepted input must re-encode to the same bytes.
+func TestCorruptionWithValidChecksum(t *testing.T) {
 	good := snapshot(t, smallView(t))
 	records := good[:len(good)-sha256.Size]
 	accepted := 0
@@ -259,7 +257,7 @@ func TestSealedDamage(t *testing.T) {
 		for _, flip := range []byte{1, 2, 4, 8, 16, 32, 64, 128} {
 			bad := bytes.Clone(records)
 			bad[i] ^= flip
-			b := sealed(bad)
+			b := withChecksum(bad)
 			v, err := ReadSnapshot(bytes.NewReader(b))
 			if err != nil {
 				if !errors.Is(err, ErrSnapshot) {
@@ -281,17 +279,16 @@ func TestNotASnapshot(t *testing.T) {
 	good := snapshot(t, smallView(t))
 	version := bytes.Clone(good[:len(good)-sha256.Size])
 	version[len(snapshotMagic)] = snapshotCordons + 1
-	wantDamage(t, m, sealed(version), "it has format version 6, this program reads up to 5")
+	wantCorrupt(t, m, withChecksum(version), "it has format version 6, this program reads up to 5")
 	version[len(snapshotMagic)] = 0
-	wantDamage(t, m, sealed(version), "format version 0")
-	wantDamage(t, m, nil, "")
-	wantDamage(t, m, sealed(nil), "does not begin")
-	wantDamage(t, m, bytes.Repeat([]byte("something else entirely "), 10), "does not begin")
-	wantDamage(t, m, sealed(good[:len(snapshotMagic)+1]), "")
+	wantCorrupt(t, m, withChecksum(version), "format version 0")
+	wantCorrupt(t, m, nil, "")
+	wantCorrupt(t, m, withChecksum(nil), "does not begin")
+	wantCorrupt(t, m, bytes.Repeat([]byte("something else entirely "), 10), "does not begin")
+	wantCorrupt(t, m, withChecksum(good[:len(snapshotMagic)+1]), "")
 }
 
-// TestRecordLengths has lengths that promise far more than follows, or that
-// are written in more bytes than they need.
+// TestRecordLengths uses lengths that exceed the input or are not minimally encoded.
 func TestRecordLengths(t *testing.T) {
 	prefix := append([]byte(snapshotMagic), snapshotVersion, recordHeader)
 	for _, c := range []struct {
@@ -306,9 +303,9 @@ func TestRecordLengths(t *testing.T) {
 		{"padded", []byte{0x81, 0x80, 0}, "shortest"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			b := sealed(append(append(bytes.Clone(prefix), c.length...), make([]byte, 100)...))
+			b := withChecksum(append(append(bytes.Clone(prefix), c.length...), make([]byte, 100)...))
 			m := New(nil)
-			if allocated := allocatedBy(func() { wantDamage(t, m, b, c.want) }); allocated > 16*snapshotPiece {
+			if allocated := allocatedBy(func() { wantCorrupt(t, m, b, c.want) }); allocated > 16*snapshotChunkSize {
 				t.Errorf("%d bytes were allocated", allocated)
 			}
 		})

@@ -19,20 +19,20 @@ import (
 var besideTrace = flag.String("beside-trace", "", "file for what the runtime did in the longest wait of BenchmarkBeside: go tool trace FILE")
 
 const (
-	besideEvery   = 500 * time.Microsecond // between two claims
-	besideAtLeast = 4 * time.Second        // for each kind of work, and until it ends
-	besideShown   = 5                      // of the longest executions of each
-	besideTraced  = 10 * time.Millisecond
+	claimInterval    = 500 * time.Microsecond // between two claims
+	minPhaseDuration = 4 * time.Second        // each phase also runs until its work is done
+	slowestShown     = 5                      // slowest claims reported per phase
+	besideTraced     = 10 * time.Millisecond
 )
 
-// wait is how long a claim took, at what time, and what the collector did meanwhile.
-type wait struct {
+// latencySample is a claim's latency and start time, with the garbage collector's activity during it.
+type latencySample struct {
 	took, after       time.Duration
 	cycles            uint64
-	assisted, stopped time.Duration // by goroutines that allocate, and with all of them held up
+	assisted, stopped time.Duration // GC assist time and stop-the-world time
 }
 
-func (w wait) String() string {
+func (w latencySample) String() string {
 	return fmt.Sprintf("%v after %v (%d collections ended, %v of assists, all stopped for %v)",
 		w.took.Round(10*time.Microsecond), w.after.Round(time.Millisecond), w.cycles, w.assisted.Round(10*time.Microsecond), w.stopped.Round(10*time.Microsecond))
 }
@@ -46,10 +46,10 @@ func newCollector() collector {
 	}
 }
 
-func (c collector) read() wait {
+func (c collector) read() latencySample {
 	metrics.Read(c)
 	seconds := func(i int) time.Duration { return time.Duration(c[i].Value.Float64() * float64(time.Second)) }
-	return wait{cycles: c[0].Value.Uint64(), assisted: seconds(1), stopped: seconds(2)}
+	return latencySample{cycles: c[0].Value.Uint64(), assisted: seconds(1), stopped: seconds(2)}
 }
 
 func writeTrace(b *testing.B, r *trace.FlightRecorder) {
@@ -66,17 +66,15 @@ func writeTrace(b *testing.B, r *trace.FlightRecorder) {
 	}
 }
 
-// BenchmarkBeside makes claims at a steady rate on a large state, while nothing else is
-// done, while a snapshot is written and while a digest is made, and reports the longest
-// waits of each, with what the collector did at that time: it runs once in each.
-//
-//	go test ./fsm -run xxx -bench Beside -benchtime 1x -scale-providers 1000000
+// BenchmarkBeside applies claims at a steady rate to a large state in three phases: idle, during a
+// snapshot, and during a digest. The garbage collector runs once per phase. It reports the highest
+// latencies of each phase with the collector's activity.
 func BenchmarkBeside(b *testing.B) {
 	providers := *scaleProviders
-	j := newJournal(b, nil)
+	j := newTestLog(b, nil)
 	scaleHosts(j, providers)
 	scaleClaims(j, 0, 2*providers, providers)
-	forget(j)
+	expireResults(j)
 	defer debug.SetGCPercent(debug.SetGCPercent(50))
 	runtime.GC() // else the first claim pays for it
 	longest, recorder := besideTraced, trace.NewFlightRecorder(trace.FlightRecorderConfig{MinAge: 2 * time.Second, MaxBytes: 64 << 20})
@@ -107,12 +105,12 @@ func BenchmarkBeside(b *testing.B) {
 				<-collected
 				done <- err
 			}()
-			var waits []wait
+			var waits []latencySample
 			gc := newCollector()
 			began := time.Now()
-			for due := began; ; due = due.Add(besideEvery) {
+			for due := began; ; due = due.Add(claimInterval) {
 				time.Sleep(time.Until(due))
-				if time.Since(began) > besideAtLeast && len(done) > 0 {
+				if time.Since(began) > minPhaseDuration && len(done) > 0 {
 					break
 				}
 				claims++
@@ -124,7 +122,7 @@ func BenchmarkBeside(b *testing.B) {
 					b.Fatal(err, r)
 				}
 				took, w := time.Since(start), gc.read()
-				waits = append(waits, wait{took, start.Sub(began), w.cycles - before.cycles, w.assisted - before.assisted, w.stopped - before.stopped})
+				waits = append(waits, latencySample{took, start.Sub(began), w.cycles - before.cycles, w.assisted - before.assisted, w.stopped - before.stopped})
 				if recorder.Enabled() && took > longest {
 					longest = took
 					writeTrace(b, recorder)
@@ -134,10 +132,10 @@ func BenchmarkBeside(b *testing.B) {
 			if err := <-done; err != nil {
 				b.Fatal(err)
 			}
-			slices.SortFunc(waits, func(a, b wait) int { return int(b.took - a.took) })
+			slices.SortFunc(waits, func(a, b latencySample) int { return int(b.took - a.took) })
 			b.ReportMetric(float64(waits[0].took.Microseconds())/1000, "ms-longest/"+work.name)
 			b.ReportMetric(float64(waits[len(waits)/100].took.Microseconds())/1000, "ms-p99/"+work.name)
-			b.Logf("%d claims beside %s, the longest: %v", len(waits), work.name, waits[:min(besideShown, len(waits))])
+			b.Logf("%d claims beside %s, the longest: %v", len(waits), work.name, waits[:min(slowestShown, len(waits))])
 		}
 	}
 }
