@@ -29,8 +29,8 @@ const (
 // UsagesMax is the maximum UsageQuery.Limit.
 const UsagesMax = 10_000
 
-// Usages is the response to a UsageQuery. Rows are sorted in descending order: by amount for a single
-// class, and by number of consumers for several.
+// Usages is the response to a UsageQuery. Rows are sorted by class, then by amount and by number of
+// consumers, largest first.
 type Usages struct {
 	State
 	Usages []Usage `json:"usages"`
