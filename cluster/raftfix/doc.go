@@ -33,7 +33,7 @@
 //     them. See limitMessageSize. TestLimitMessageSize.
 //   - A leader accepts no commands for as long as the target of a leadership
 //     transfer does not respond. Transport.TimeoutNow has a timeout.
-//     TestHandOverToWhoIsGone in package cluster/simulation.
+//     TestTransferToUnreachableNode in package cluster/simulation.
 //   - Installing the leader's snapshot deletes acknowledged entries that follow it.
 //     See store.DeleteRange. TestSnapshotKeepsLaterEntries,
 //     TestSnapshotReplacesConflictingLog.
@@ -68,7 +68,8 @@
 //
 // Some workarounds depend on the library's internal names: functions on the call
 // stack (caller) and a field of its futures (EndWith). If a new version renames
-// them, the tests above fail, but the code still compiles.
+// them, the code still compiles, but TestCallStackNamesExist or
+// TestFuturesHaveShutdownChannel fails.
 //
 // Package replica watches for a leadership transfer that hangs (issue 696) and
 // stops the node. It also avoids a transfer to a follower that may still have the
