@@ -1,17 +1,17 @@
-// Package storetest is a cluster without Raft, for the tests of what stands on
-// one: the real state machine in memory, behind the methods of cluster.Node.
+// Package storetest fakes a cluster for tests of the layers above it. It runs the
+// real state machine in memory, without Raft, behind the methods of cluster.Node.
 //
 // Guarantees:
 //
-//   - What is refused, and with which code, is what a cluster of real nodes would
-//     say. A command is applied as a whole before Propose returns.
-//   - All methods may be called concurrently. Set the fields before use.
+//   - Commands are rejected exactly as by a real cluster, with the same codes. A
+//     command is applied atomically before Propose returns.
+//   - All methods are safe for concurrent use. Set the fields before first use.
 //
 // Known limits:
 //
-//   - Every node shares one state, and none is ever behind but for Node.Behind.
-//   - Changes of members and join tokens are remembered, and change nothing.
-//   - A request id from the future is taken: the cluster's time goes there.
-//   - No program may import it, and it may change with any version. Whoever tests a
-//     program against package client uses client/clienttest.
+//   - All nodes share one state, and never lag except as set by Node.Behind.
+//   - Membership and join token calls are recorded but have no effect.
+//   - A request ID from the future is accepted, and advances the cluster's time.
+//   - The package is only for treenode's own tests, and may change in any version. To
+//     test code that uses package client, use client/clienttest.
 package storetest

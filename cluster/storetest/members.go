@@ -8,25 +8,25 @@ import (
 	"github.com/treenode/treenode/cluster"
 )
 
-// Calls lists the changes of members and join tokens that were asked for.
+// Calls returns the recorded membership and join token calls.
 func (n *Node) Calls() []string {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	return slices.Clone(n.calls)
 }
 
-func (n *Node) call(text string) error {
+func (n *Node) recordCall(description string) error {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	n.calls = append(n.calls, text)
-	return n.failed()
+	n.calls = append(n.calls, description)
+	return n.injectedError()
 }
 
-// Members are the nodes of the cluster, or what Describe has.
+// Members returns Describe if it is set, and the cluster's nodes otherwise.
 func (n *Node) Members(context.Context) ([]cluster.Member, error) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	if err := n.failed(); err != nil || n.Describe != nil {
+	if err := n.injectedError(); err != nil || n.Describe != nil {
 		return n.Describe, err
 	}
 	var all []cluster.Member
@@ -39,38 +39,38 @@ func (n *Node) Members(context.Context) ([]cluster.Member, error) {
 	return all, nil
 }
 
-// AddMember remembers the call.
+// AddMember only records the call; see Calls.
 func (n *Node) AddMember(_ context.Context, raftID, peer string, voter bool) error {
 	role := " as nonvoter"
 	if voter {
 		role = " as voter"
 	}
-	return n.call("add " + raftID + " at " + peer + role)
+	return n.recordCall("add " + raftID + " at " + peer + role)
 }
 
-// RemoveMember remembers the call.
-func (n *Node) RemoveMember(_ context.Context, id string) error { return n.call("remove " + id) }
+// RemoveMember only records the call; see Calls.
+func (n *Node) RemoveMember(_ context.Context, id string) error { return n.recordCall("remove " + id) }
 
-// TransferLeadership remembers the call.
+// TransferLeadership only records the call; see Calls.
 func (n *Node) TransferLeadership(_ context.Context, to string) error {
-	return n.call("transfer to " + to)
+	return n.recordCall("transfer to " + to)
 }
 
-// MakeJoinToken remembers the call. The token is always the same.
-func (n *Node) MakeJoinToken(_ context.Context, node string, life time.Duration) (cluster.JoinToken, string, error) {
+// MakeJoinToken records the call and returns a fixed token.
+func (n *Node) MakeJoinToken(_ context.Context, node string, ttl time.Duration) (cluster.JoinToken, string, error) {
 	made := time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC)
-	token := cluster.JoinToken{ID: "0123", Node: node, Made: made, Expires: made.Add(life)}
-	return token, "tnj-0123-secret", n.call("make a join token for " + node)
+	token := cluster.JoinToken{ID: "0123", Node: node, Made: made, Expires: made.Add(ttl)}
+	return token, "tnj-0123-secret", n.recordCall("make a join token for " + node)
 }
 
-// RevokeJoinToken remembers the call.
+// RevokeJoinToken only records the call; see Calls.
 func (n *Node) RevokeJoinToken(_ context.Context, id string) error {
-	return n.call("revoke join token " + id)
+	return n.recordCall("revoke join token " + id)
 }
 
-// JoinTokens are those that Tokens has.
+// JoinTokens returns Tokens.
 func (n *Node) JoinTokens(context.Context) ([]cluster.JoinToken, error) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	return n.Tokens, n.failed()
+	return n.Tokens, n.injectedError()
 }

@@ -17,42 +17,42 @@ import (
 	"github.com/treenode/treenode/fsm/tree"
 )
 
-// Node is a node of a cluster without Raft.
+// Node is an in-memory fake of cluster.Node.
 type Node struct {
-	// API is the URL that the node's API is said to have.
+	// API is the API URL that the node reports.
 	API string
-	// Describe, where not nil, stands in for the members.
+	// Describe, if not nil, overrides the result of Members.
 	Describe []cluster.Member
-	// Tokens are the join tokens that are listed.
+	// Tokens is the result of JoinTokens.
 	Tokens []cluster.JoinToken
-	// Cluster is the cluster's id; empty for "c1".
+	// Cluster is the cluster ID. The default is "c1".
 	Cluster string
-	// Clock, where not nil, says when an entry is made; else it is now.
+	// Clock, if not nil, returns the timestamp of the entry at index. The default is the current time.
 	Clock func(index uint64) tree.Time
-	// Behind is by how many commands a stale read is behind.
+	// Behind is the number of commands by which stale reads lag.
 	Behind int
 
 	id string
 	*shared
 }
 
-// shared is what the nodes of a cluster have in common.
+// shared is the state that all nodes of a fake cluster share.
 type shared struct {
-	requests []string
-	mu       sync.Mutex
-	machine  *fsm.Machine
-	feed     *feed.Feed
-	index    uint64
-	views    []*fsm.View // the newest ones, as many as Behind needs
-	nodes    []*Node
-	leader   *Node
-	failure  *cluster.Error
-	before   func(fsm.Command)
-	calls    []string
+	requests   []string
+	mu         sync.Mutex
+	machine    *fsm.Machine
+	feed       *feed.Feed
+	index      uint64
+	views      []*fsm.View // recent views, for stale reads; see Behind
+	nodes      []*Node
+	leader     *Node
+	failure    *cluster.Error
+	beforeNext func(fsm.Command)
+	calls      []string
 }
 
-// New makes a cluster of one node, which leads. It goes by the newest rules, as new
-// clusters do.
+// New returns the leader of a new single-node cluster. Like a real new cluster, it uses the newest
+// rules.
 func New() *Node {
 	first := *fsm.New(nil).View()
 	first.Tree = first.Tree.WithRules(tree.RulesNewest)
@@ -61,7 +61,7 @@ func New() *Node {
 	return n
 }
 
-// Join makes one more node of the cluster, which follows.
+// Join adds a follower to the cluster and returns it.
 func (n *Node) Join() *Node {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -73,7 +73,7 @@ func (n *Node) Join() *Node {
 // Lead makes the node the leader.
 func (n *Node) Lead() { n.elect(n) }
 
-// LoseLeader leaves the cluster without a leader until a node leads.
+// LoseLeader leaves the cluster without a leader until Lead is called.
 func (n *Node) LoseLeader() { n.elect(nil) }
 
 func (n *Node) elect(leader *Node) {
@@ -82,7 +82,7 @@ func (n *Node) elect(leader *Node) {
 	n.leader = leader
 }
 
-// Fail has every call to the cluster fail with the code, until it is empty.
+// Fail makes every call to the cluster fail with code. An empty code clears the failure.
 func (n *Node) Fail(code cluster.Code, message string) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -92,42 +92,41 @@ func (n *Node) Fail(code cluster.Code, message string) {
 	}
 }
 
-// BeforeNext runs f once, before the next command is applied. It may propose
-// others.
+// BeforeNext runs f once, before the next command is applied. f may propose other commands.
 func (n *Node) BeforeNext(f func(fsm.Command)) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	n.before = f
+	n.beforeNext = f
 }
 
-// failed needs the lock. An untyped nil, since a nil *cluster.Error is an error.
-func (n *Node) failed() error {
+// injectedError returns the error set by Fail, or an untyped nil. The caller must hold n.mu.
+func (n *Node) injectedError() error {
 	if n.failure != nil {
 		return n.failure
 	}
 	return nil
 }
 
-// led needs the lock: it is failed, or the lack of a leader.
-func (n *Node) led() error {
+// leaderError is like injectedError, but also fails if there is no leader.
+func (n *Node) leaderError() error {
 	if n.failure == nil && n.leader == nil {
 		return &cluster.Error{Code: cluster.CodeNoLeader, Message: "no leader is known"}
 	}
-	return n.failed()
+	return n.injectedError()
 }
 
 // Propose applies a command.
 func (n *Node) Propose(ctx context.Context, c fsm.Command) (fsm.Result, error) {
 	n.mu.Lock()
-	before := n.before
-	n.before = nil
+	before := n.beforeNext
+	n.beforeNext = nil
 	n.mu.Unlock()
 	if before != nil {
 		before(c)
 	}
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	if err := n.led(); err != nil {
+	if err := n.leaderError(); err != nil {
 		return fsm.Result{}, err
 	}
 	var origin *fsm.Origin
@@ -137,11 +136,11 @@ func (n *Node) Propose(ctx context.Context, c fsm.Command) (fsm.Result, error) {
 	return n.apply(c, origin, func([]byte) []byte { return nil })
 }
 
-// Choose answers a question.
+// Choose selects providers for q and claims them.
 func (n *Node) Choose(_ context.Context, q cluster.Question) (fsm.Result, error) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	if err := n.led(); err != nil {
+	if err := n.leaderError(); err != nil {
 		return fsm.Result{}, err
 	}
 	view := n.machine.View()
@@ -155,32 +154,31 @@ func (n *Node) Choose(_ context.Context, q cluster.Question) (fsm.Result, error)
 	return n.apply(chosen.Command, nil, func(encoded []byte) []byte { return q.Note(&chosen, encoded) })
 }
 
-// Renew tells which claims are gone. No silence ends the others: EndHolds does.
+// Renew reports which consumers have no leased claim. Leases never expire on their own; see EndHolds.
 func (n *Node) Renew(_ context.Context, consumers []tree.UUID) (cluster.Renewed, error) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	if err := n.led(); err != nil {
+	if err := n.leaderError(); err != nil {
 		return cluster.Renewed{}, err
 	}
 	view := n.machine.View()
-	told := cluster.Renewed{Index: view.Index}
+	result := cluster.Renewed{Index: view.Index}
 	for _, consumer := range consumers {
 		if h, _ := view.Tree.HoldOf(consumer); h.Lease == 0 {
-			told.Gone = append(told.Gone, consumer)
+			result.Gone = append(result.Gone, consumer)
 		}
 	}
-	return told, nil
+	return result, nil
 }
 
-// Beat is of no consequence: nobody is ever silent here.
+// Beat ignores the heartbeat, because hosts never time out here.
 func (n *Node) Beat(context.Context, cluster.Beat) error {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	return n.led()
+	return n.leaderError()
 }
 
-// EndHolds ends all claims that end by themselves, as if their holders had been silent and
-// their time was over.
+// EndHolds ends all leased and timed claims, as if they had expired.
 func (n *Node) EndHolds() error {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -199,7 +197,7 @@ func (n *Node) EndHolds() error {
 	if txn.Ops == nil {
 		return nil
 	}
-	id, err := cluster.RequestIDAt(max(n.now(fsm.Command{}), n.machine.View().LogTime()), n.machine.View().Tree.Rules())
+	id, err := cluster.RequestIDAt(max(n.entryTime(fsm.Command{}), n.machine.View().LogTime()), n.machine.View().Tree.Rules())
 	if err != nil {
 		return err
 	}
@@ -207,15 +205,15 @@ func (n *Node) EndHolds() error {
 	return err
 }
 
-// ChooseInTurn answers a question, or tells after a moment that there is no room: nobody waits
-// behind others here.
+// ChooseInTurn retries Choose briefly, and returns a Waiting response if capacity is still lacking.
+// There is no queue, so requests are not ordered.
 func (n *Node) ChooseInTurn(ctx context.Context, q cluster.Question, t cluster.Turn) (fsm.Result, *cluster.Waiting, error) {
-	for until := time.Now().Add(min(t.For, turnWait)); ; time.Sleep(turnPause) {
+	for deadline := time.Now().Add(min(t.For, maxQueueWait)); ; time.Sleep(queuePollInterval) {
 		r, err := n.Choose(ctx, q)
 		if err != nil || r.Refused == nil || r.Refused.Code != tree.CodeCapacityExceeded && r.Refused.Code != tree.CodeLimitExceeded {
 			return r, nil, err
 		}
-		if ctx.Err() != nil || !time.Now().Before(until) {
+		if ctx.Err() != nil || !time.Now().Before(deadline) {
 			w := &cluster.Waiting{Ticket: cmp.Or(t.Ticket, "0-"+q.RequestID.String()), Cause: "room", Limit: r.Refused.Limit}
 			if w.Limit != nil {
 				w.Cause = "limit"
@@ -226,27 +224,27 @@ func (n *Node) ChooseInTurn(ctx context.Context, q cluster.Question, t cluster.T
 }
 
 const (
-	turnWait  = 100 * time.Millisecond
-	turnPause = 5 * time.Millisecond
+	maxQueueWait      = 100 * time.Millisecond
+	queuePollInterval = 5 * time.Millisecond
 )
 
-// apply needs the lock. A command's note goes into the same entry.
+// apply executes c, and its note in the same entry. The caller must hold n.mu.
 func (n *Node) apply(c fsm.Command, origin *fsm.Origin, note func([]byte) []byte) (fsm.Result, error) {
 	command, err := c.Encode()
 	if err != nil {
 		return fsm.Result{}, &cluster.Error{Code: cluster.CodeInvalid, Message: err.Error()}
 	}
 	commands := [][]byte{command}
-	if more := note(command); more != nil {
-		commands = append(commands, more)
+	if noteCommand := note(command); noteCommand != nil {
+		commands = append(commands, noteCommand)
 	}
 	if n.views = append(n.views, n.machine.View()); len(n.views) > n.Behind {
 		n.views = n.views[len(n.views)-max(n.Behind, 1):]
 	}
 	n.index++
-	entry := fsm.EncodeBatch(n.now(c), commands)
+	entry := fsm.EncodeBatch(n.entryTime(c), commands)
 	if origin != nil {
-		entry = fsm.EncodeOrigins(n.now(c), commands, slices.Repeat([]*fsm.Origin{origin}, len(commands)))
+		entry = fsm.EncodeOrigins(n.entryTime(c), commands, slices.Repeat([]*fsm.Origin{origin}, len(commands)))
 	}
 	results, err := n.machine.Apply(n.index, entry)
 	if err != nil {
@@ -257,17 +255,17 @@ func (n *Node) apply(c fsm.Command, origin *fsm.Origin, note func([]byte) []byte
 	return results[0], nil
 }
 
-// Changes are those that were applied.
+// Changes returns the changes applied after the given index.
 func (n *Node) Changes(after uint64) (feed.Page, error) { return n.feed.After(after) }
 
-// Changed is what a request has changed.
+// Changed returns what the request executed at index changed.
 func (n *Node) Changed(_ context.Context, index uint64, requestID tree.UUID) *tree.Touched {
 	return n.feed.Changed(index, requestID)
 }
 
-// now is when the command's entry is made. A test's own clock may stand before
-// that of the tests that ran earlier, and package uuid never goes back in time.
-func (n *Node) now(c fsm.Command) tree.Time {
+// entryTime returns the timestamp for c's entry. It is never before the time in c's request ID: package
+// uuid is monotonic, so its time may be ahead of a test's virtual clock.
+func (n *Node) entryTime(c fsm.Command) tree.Time {
 	if n.Clock != nil {
 		return n.Clock(n.index)
 	}
@@ -278,12 +276,12 @@ func (n *Node) now(c fsm.Command) tree.Time {
 	return tree.Time(now)
 }
 
-// RequestID makes an id for a command.
+// RequestID generates a request ID.
 func (n *Node) RequestID() (tree.UUID, error) {
 	return cluster.RequestIDAt(n.Now(), n.machine.View().Tree.Rules())
 }
 
-// Now is the cluster's time.
+// Now returns the cluster's time.
 func (n *Node) Now() tree.Time {
 	if n.Clock != nil {
 		return n.Clock(n.View().Index)
@@ -291,13 +289,13 @@ func (n *Node) Now() tree.Time {
 	return max(n.View().LogTime(), tree.Time(time.Now().UnixMicro()))
 }
 
-// Read returns the newest state, or for a stale read that of Behind commands ago.
+// Read returns the newest state. A stale read returns the state from Behind commands ago.
 func (n *Node) Read(_ context.Context, level cluster.Level, index uint64) (*fsm.View, error) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	err := n.failed()
+	err := n.injectedError()
 	if level == cluster.Linearizable {
-		err = n.led()
+		err = n.leaderError()
 	}
 	if err != nil {
 		return nil, err
@@ -312,40 +310,40 @@ func (n *Node) Read(_ context.Context, level cluster.Level, index uint64) (*fsm.
 	return view, nil
 }
 
-// View is the newest state, whatever fails.
+// View returns the newest state, ignoring injected failures.
 func (n *Node) View() *fsm.View { return n.machine.View() }
 
-// Ready is nil while there is a leader and nothing fails.
+// Ready returns nil if there is a leader and no injected failure.
 func (n *Node) Ready(context.Context) error {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	return n.led()
+	return n.leaderError()
 }
 
-// Digest is that of the view's tree.
+// Digest returns the digest of the view's tree.
 func (n *Node) Digest(_ context.Context, v *fsm.View) ([32]byte, error) { return v.Digest(), nil }
 
-// NoteRequest notes for Requests what the audit would say.
-func (n *Node) NoteRequest(o cluster.Origin, what, outcome string) {
+// NoteRequest records an audit line; see Requests.
+func (n *Node) NoteRequest(o cluster.Origin, request, outcome string) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	n.requests = append(n.requests, o.User+": "+what+": "+outcome)
+	n.requests = append(n.requests, o.User+": "+request+": "+outcome)
 }
 
-// Requests are what the audit would say of requests, as "user: method path: outcome".
+// Requests returns the recorded audit lines, as "user: method path: outcome".
 func (n *Node) Requests() []string {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	return slices.Clone(n.requests)
 }
 
-// ClusterID is that of Cluster, or c1.
+// ClusterID returns Cluster, or "c1" if that is empty.
 func (n *Node) ClusterID() string { return cmp.Or(n.Cluster, "c1") }
 
-// LeaderAPI is the URL of the leader's API.
+// LeaderAPI returns the URL of the leader's API.
 func (n *Node) LeaderAPI() string { return n.Status().LeaderAPI }
 
-// Status is what the node knows of the cluster.
+// Status returns the node's view of the cluster.
 func (n *Node) Status() cluster.Status {
 	n.mu.Lock()
 	defer n.mu.Unlock()
