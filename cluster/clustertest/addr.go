@@ -8,23 +8,22 @@ import (
 	"testing"
 )
 
-// The ports below those that the kernel gives to outgoing connections.
+// This port range is below the kernel's ephemeral ports.
 const (
-	portFirst = 10000
-	portLast  = 32000
+	minPort = 10000
+	maxPort = 32000
 )
 
-var ports atomic.Uint32
+var portCounter atomic.Uint32
 
-// FreeAddr returns a loopback address that a node can listen on, stop, and
-// listen on again. No other call of this process returns it, other processes
-// have other hosts, and no outgoing connection gets such a port.
+// FreeAddr returns a loopback address that stays free while its node restarts. It is unique within this
+// process, other processes use other hosts, and the port is not ephemeral.
 func FreeAddr(t testing.TB) string {
 	t.Helper()
 	pid := os.Getpid()
 	hosts := []string{fmt.Sprintf("127.%d.%d.1", 1+pid>>8%250, pid%256), "127.0.0.1"}
-	for range portLast - portFirst {
-		port := portFirst + ports.Add(1)%(portLast-portFirst)
+	for range maxPort - minPort {
+		port := minPort + portCounter.Add(1)%(maxPort-minPort)
 		for _, host := range hosts {
 			addr := net.JoinHostPort(host, fmt.Sprint(port))
 			if l, err := net.Listen("tcp", addr); err == nil {

@@ -1,6 +1,5 @@
-// Package clustertest has what tests of clusters share.
+// Package clustertest provides helpers for tests that run clusters.
 //
-// Guarantee: an address of FreeAddr stays free while its node is down. Known
-// limit: where 127.0.0.0/8 is not all loopback, as it is on Linux, another
-// process may take it.
+// An address from FreeAddr stays free while its node is down. On systems where, unlike on Linux, not
+// all of 127.0.0.0/8 is loopback, another process may take it.
 package clustertest

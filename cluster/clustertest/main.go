@@ -7,20 +7,19 @@ import (
 	"testing"
 )
 
-// Main runs a package's tests, of the parallel ones four times as many side by side as there
-// are processors: most of their time goes by in elections, flushes and time-outs. With the
-// race detector, which needs the processors more, it is twice as many. The flag -parallel wins.
-// It returns the exit code.
+// Main runs a package's tests and returns the exit code. Unless -parallel is given, it runs four
+// parallel tests per CPU, because they mostly wait for elections, flushes and timeouts. With the race
+// detector it runs two per CPU.
 func Main(m *testing.M) int {
 	flag.Parse()
-	given := false
-	flag.Visit(func(f *flag.Flag) { given = given || f.Name == "test.parallel" })
-	if !given {
-		each := 4
+	explicit := false
+	flag.Visit(func(f *flag.Flag) { explicit = explicit || f.Name == "test.parallel" })
+	if !explicit {
+		perCPU := 4
 		if Race {
-			each = 2
+			perCPU = 2
 		}
-		if err := flag.Set("test.parallel", strconv.Itoa(each*runtime.GOMAXPROCS(0))); err != nil {
+		if err := flag.Set("test.parallel", strconv.Itoa(perCPU*runtime.GOMAXPROCS(0))); err != nil {
 			panic(err)
 		}
 	}

@@ -2,5 +2,6 @@
 
 package clustertest
 
-// Race tells that the race detector is on, and all takes ten times as long.
+// Race reports whether the race detector is enabled, which makes tests about ten
+// times slower.
 const Race = false
