@@ -11,20 +11,20 @@ import (
 	"github.com/treenode/treenode/fsm"
 )
 
-// between draws a time.
-func between(random *rand.Rand, least, most time.Duration) time.Duration {
-	return least + time.Duration(random.Int64N(int64(most-least)))
+// between returns a random duration in [low, high).
+func between(random *rand.Rand, low, high time.Duration) time.Duration {
+	return low + time.Duration(random.Int64N(int64(high-low)))
 }
 
-// pick returns a node that is up, or nil.
-func (h *history) pick(random *rand.Rand) (*cluster.Node, string) {
+// randomNode returns a random node and its ID. The node is nil if it is down.
+func (h *history) randomNode(random *rand.Rand) (*cluster.Node, string) {
 	s := h.nodes[random.IntN(len(h.nodes))]
 	return s.node.Load(), s.config.NodeID
 }
 
-// patienceOf draws how long a client waits for an answer: mostly not long, so
-// that it asks another node while the first still believes something.
-func (h *history) patienceOf(random *rand.Rand) time.Duration {
+// randomTimeout returns a client's request timeout. It is usually short, so that the client tries
+// another node while the first still has an outdated view.
+func (h *history) randomTimeout(random *rand.Rand) time.Duration {
 	if random.IntN(4) == 0 {
 		return between(random, time.Second, 4*time.Second)
 	}
@@ -33,8 +33,7 @@ func (h *history) patienceOf(random *rand.Rand) time.Duration {
 
 var errDown = errors.New("the node is down")
 
-// client proposes and reads until the history heals. What has no outcome by
-// then is learned at the end.
+// client proposes and reads until the faults end. Unknown outcomes are resolved afterwards, by end.
 func (h *history) client(number int, first *cluster.View) {
 	random := h.random(100 + uint64(number)) //nolint:gosec // small
 	session := first.Index
@@ -42,24 +41,23 @@ func (h *history) client(number int, first *cluster.View) {
 		if number < writers && random.IntN(2) == 0 {
 			w := &write{client: number, register: random.IntN(registers), value: firstTotal + n*clients + int64(number)}
 			w.command = writeOf(requestID(random), w.register, w.value)
-			w.begun = h.record.now()
+			w.startTick = h.record.now()
 			h.record.addWrite(w)
-			if h.insist(random, w) {
+			if h.proposeWithRetries(random, w) {
 				session = max(session, w.index)
 			}
-		} else if view := h.look(random, number, session); view != nil {
+		} else if view := h.randomRead(random, number, session); view != nil {
 			session = max(session, view.Index)
 		}
 		time.Sleep(between(random, time.Millisecond, 80*time.Millisecond))
 	}
 }
 
-// insist proposes a write again and again, here and there, until its outcome is
-// known or the client has enough of it.
-func (h *history) insist(random *rand.Rand, w *write) bool {
+// proposeWithRetries retries a write on random nodes until its outcome is known or the client gives up.
+func (h *history) proposeWithRetries(random *rand.Rand, w *write) bool {
 	for !h.healing.Load() {
-		ctx, cancel := context.WithTimeout(context.Background(), h.patienceOf(random))
-		err := h.try(ctx, random, w)
+		ctx, cancel := context.WithTimeout(context.Background(), h.randomTimeout(random))
+		err := h.proposeOnce(ctx, random, w)
 		cancel()
 		if err == nil {
 			return true
@@ -72,10 +70,11 @@ func (h *history) insist(random *rand.Rand, w *write) bool {
 	return false
 }
 
-// try proposes a write once. A second answer must be the first one.
-func (h *history) try(ctx context.Context, random *rand.Rand, w *write) error {
+// proposeOnce proposes a write on a random node. Sometimes it also checks that a repetition gets the
+// same result.
+func (h *history) proposeOnce(ctx context.Context, random *rand.Rand, w *write) error {
 	again := random.IntN(8) == 0
-	node, name := h.pick(random)
+	node, name := h.randomNode(random)
 	if node == nil {
 		return errDown
 	}
@@ -88,14 +87,14 @@ func (h *history) try(ctx context.Context, random *rand.Rand, w *write) error {
 	if result.Refused != nil {
 		h.t.Errorf("%v was refused by %s: %v", w, name, result.Refused)
 	}
-	w.revision, w.index, w.ended = result.Revision, result.Index, h.record.now()
-	if node, name = h.pick(random); again && node != nil {
-		h.tryAgain(node, name, w, result)
+	w.revision, w.index, w.endTick = result.Revision, result.Index, h.record.now()
+	if node, name = h.randomNode(random); again && node != nil {
+		h.checkReplay(node, name, w, result)
 	}
 	return nil
 }
 
-func (h *history) tryAgain(node *cluster.Node, name string, w *write, was fsm.Result) {
+func (h *history) checkReplay(node *cluster.Node, name string, w *write, original fsm.Result) {
 	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 	defer cancel()
 	result, err := node.Propose(ctx, w.command)
@@ -103,12 +102,12 @@ func (h *history) tryAgain(node *cluster.Node, name string, w *write, was fsm.Re
 		h.checkError(name, err)
 		return
 	}
-	if !result.Replayed || result.Index != was.Index || result.Revision != was.Revision || result.Refused != nil {
+	if !result.Replayed || result.Index != original.Index || result.Revision != original.Revision || result.Refused != nil {
 		h.t.Errorf("%v: %s answers again with %+v", w, name, result)
 	}
 }
 
-// checkError fails the history for errors that no fault here explains.
+// checkError fails the test for errors that no injected fault explains.
 func (h *history) checkError(name string, err error) {
 	var e *cluster.Error
 	if !errors.As(err, &e) {
@@ -122,15 +121,15 @@ func (h *history) checkError(name string, err error) {
 	}
 }
 
-// look reads at some level on some node.
-func (h *history) look(random *rand.Rand, number int, session uint64) *cluster.View {
+// randomRead reads from a random node at a random consistency level.
+func (h *history) randomRead(random *rand.Rand, number int, session uint64) *cluster.View {
 	level := []cluster.Level{cluster.Linearizable, cluster.Linearizable, cluster.Session, cluster.Stale}[random.IntN(4)]
-	wait := h.patienceOf(random)
-	node, name := h.pick(random)
+	wait := h.randomTimeout(random)
+	node, name := h.randomNode(random)
 	if node == nil {
 		return nil
 	}
-	x := &read{client: number, level: level, node: name, index: session, begun: h.record.now()}
+	x := &read{client: number, level: level, node: name, index: session, startTick: h.record.now()}
 	ctx, cancel := context.WithTimeout(context.Background(), wait)
 	defer cancel()
 	view, err := node.Read(ctx, level, session)
@@ -138,10 +137,10 @@ func (h *history) look(random *rand.Rand, number int, session uint64) *cluster.V
 		h.checkError(fmt.Sprintf("%s, level %d", name, level), err)
 		return nil
 	}
-	x.view, x.ended = view, h.record.now()
+	x.view, x.endTick = view, h.record.now()
 	h.record.addRead(x)
 	if level == cluster.Stale {
-		return nil // a session does not go on from a stale read, which may be behind it
+		return nil // a stale read may be behind the session, so it does not advance it
 	}
 	return view
 }

@@ -1,47 +1,42 @@
-// Package simulation holds a test that runs whole clusters, of the real packages
-// cluster and fsm with hashicorp/raft and the log stores below them, in virtual
-// time and on a network in this process.
+// Package simulation tests whole clusters in virtual time, on an in-process network.
+// It uses the real packages cluster and fsm, hashicorp/raft and the log stores.
 //
-// A history is made from a seed: which nodes there are, what clients propose and
-// read, and which faults come when. It runs in a bubble of testing/synctest, where
-// time moves on only when all goroutines wait: an election takes no longer than the
-// work that it is, so that minutes hold thousands of them.
+// One run is called a history. Its seed determines the nodes, the clients' writes and
+// reads, and the faults. It runs in a testing/synctest bubble, where time advances only
+// when all goroutines are blocked. An election therefore costs only its CPU time, and
+// thousands can be simulated in minutes.
 //
 // # What is checked
 //
-//   - Every acknowledged command has the revision of the state that it led to, and
-//     every read the one that it showed. That is an order of all of them, so that
-//     linearizability is one comparison for each: nothing has a revision before
-//     that of an operation that had ended when it began.
-//   - Every read shows, of every register, exactly the last write up to its
-//     revision, and the generation that so many writes make. A write changes its
-//     register twice and by a value of its own, so that one that is applied twice
-//     shows at once.
-//   - All commands are proposed again under their request ids until their outcome is
-//     known; one that is asked for again gives the same answer. None was lost at
-//     the end, and each happened once.
-//   - Watchers go from node to node with what they have seen. Behind each list they are
-//     told of every write once and in order, or to list again.
-//   - No term has two leaders. No node halts. All nodes have the same digest in the
-//     end, and tree.Check finds nothing.
+//   - Every acknowledged write and every read has a revision, which orders them all.
+//     Linearizability is then one comparison per operation: its revision must not be
+//     lower than that of any operation that completed before it started.
+//   - For every register, a read shows exactly the last write up to its revision, and
+//     the matching generation. Each write changes its register twice and has a unique
+//     value, so a duplicate execution is detected.
+//   - Every command is retried with its request ID until its outcome is known, and a
+//     repetition gets the same result. In the end each was executed exactly once.
+//   - Watchers resume on different nodes. After each list they receive every write once
+//     and in order, or are asked to list again.
+//   - No term has two leaders, and no node halts. In the end all nodes have the same
+//     digest and pass tree.Check.
 //
-// # Fitness of synctest
+// # Limits of synctest
 //
-// Goroutines that do file I/O hold time still, so that a disk takes no virtual
-// time. A goroutine that waits for a sync.Mutex holds it still as well, so a mutex
-// that is held over a wait for time, or for the network, would stop a history for
-// good. Package cluster has such: checkpoints.taking. A history has one leadership's
-// checkpoint at most.
+// Time does not advance during file I/O, so disks take no virtual time. Nor does it
+// advance while a goroutine waits for a sync.Mutex, so contention for a mutex that is
+// held across a timer or a network call would hang the history. Taking a checkpoint
+// holds such a mutex, so only one leadership's checkpoint may be in progress at a time.
 //
-// # Clusters that find each other
+// # Merging clusters
 //
-// TestLoneClusters begins with clusters of one node each, which are told of each other.
+// TestLoneClusters starts single-node clusters and then gives them each other's addresses.
 //
 // # Waiting clients
 //
 // TestWaitingClients adds the HTTP API and the real client, whose ClaimInTurn and Hold compete
 // for a small farm. Requests are duplicated up to 20 s late, responses are lost, clients leave,
-// and some present served or made-up tickets. It checks that:
+// and some present used or forged tickets. It checks that:
 //
 //   - no node panics, and no call fails unless its client gives up;
 //   - each call makes at most one claim;
@@ -51,10 +46,9 @@
 //
 // # Known limits
 //
-// A seed repeats the plan of a history, not each step: hashicorp/raft draws its
-// time-outs from a source of its own, and the order of goroutines that can run at
-// the same moment is the scheduler's.
+// A seed reproduces the plan of a history, not every step: hashicorp/raft randomizes its
+// timeouts from its own source, and the Go scheduler orders the runnable goroutines.
 //
-// Disks are honest here, clocks agree, and a node ends by Close: what power cuts,
-// damage, pauses and skew do is for scripts/faults.
+// Disks are reliable here, clocks agree except in TestHolders, and nodes stop by Close.
+// scripts/faults covers power cuts, corruption, pauses and clock skew.
 package simulation

@@ -33,10 +33,10 @@ type gateway struct {
 // parallel with each other.
 func withGateway(t *testing.T, seed uint64, f func(*gateway)) {
 	t.Helper()
-	dir := directory(t)
+	dir := dataDir(t)
 	synctest.Test(t, func(t *testing.T) {
-		// The times in the client's request ids never go back within a process, whereas each
-		// bubble starts at the same time.
+		// The timestamps in the client's request IDs are monotonic within a process, but every synctest
+		// bubble starts at the same time. Advance the clock past them.
 		time.Sleep(time.Until(time.Unix(uuid.Must(uuid.NewV7()).Time().UnixTime())) + time.Second)
 		g := &gateway{history: newHistory(t, seed, dir), handlers: map[*cluster.Node]http.Handler{}}
 		defer g.close()
@@ -52,7 +52,7 @@ type roundTripper func(*http.Request) (*http.Response, error)
 func (f roundTripper) RoundTrip(r *http.Request) (*http.Response, error) { return f(r) }
 
 // newClient returns a client of the given nodes, or of all. The caller must close it.
-func (g *gateway) newClient(transport roundTripper, nodes []*simulated, options ...client.Option) *client.Client {
+func (g *gateway) newClient(transport roundTripper, nodes []*simNode, options ...client.Option) *client.Client {
 	if nodes == nil {
 		nodes = g.nodes
 	}
@@ -100,8 +100,8 @@ func unavailable() *http.Response {
 	return w.Result()
 }
 
-// copier reads a request's body, and returns a function that makes copies of the request.
-func copier(r *http.Request) func(context.Context) *http.Request {
+// requestCloner reads a request's body, and returns a function that makes copies of the request.
+func requestCloner(r *http.Request) func(context.Context) *http.Request {
 	var body []byte
 	if r.Body != nil {
 		body, _ = io.ReadAll(r.Body)

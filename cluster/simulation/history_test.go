@@ -24,55 +24,55 @@ import (
 const (
 	registers = 3
 	clients   = 7
-	writers   = 4 // of the clients, the first; they read as well
-	// chaos is how long faults are injected.
-	chaos = time.Minute
-	// patience bounds what must happen in a healed cluster. Virtual time.
-	patience = time.Minute
-	// traceMax bounds the lines that a failure shows.
-	traceMax = 500
+	writers   = 4 // the first clients write as well as read
+	// faultDuration is how long faults are injected.
+	faultDuration = time.Minute
+	// waitTimeout limits waits in a healed cluster, in virtual time.
+	waitTimeout = time.Minute
+	// maxTraceLines limits the trace printed on failure.
+	maxTraceLines = 500
 )
 
-// history is one simulated cluster and what happens to it.
+// history is one simulation run: a cluster, its faults and the recorded operations.
 type history struct {
 	t       *testing.T
 	seed    uint64
 	network *network
-	nodes   []*simulated
+	nodes   []*simNode
 	record  record
-	began   time.Time
-	healing atomic.Bool // no client begins anything new
+	start   time.Time
+	healing atomic.Bool // set when clients must stop
 
 	mu      sync.Mutex
 	trace   []string
 	leaders map[uint64]string // by term
 
-	// By the goroutine that injects faults: what it did, and how often it saw two
-	// nodes at once that took themselves for the leader.
-	faults map[string]int
-	rivals int
+	// Owned by the goroutine that injects faults: the number of each fault, and how often two nodes
+	// claimed leadership at once.
+	faults      map[string]int
+	dualLeaders int
 }
 
-// simulated is a node, or a place for one while it is down.
-type simulated struct {
+// simNode is a simulated node. Its node field is nil while it is down.
+type simNode struct {
 	h      *history
 	config cluster.Config
 	node   atomic.Pointer[cluster.Node]
 }
 
-// Accept implements hclog.SinkAdapter: the program's log is part of the trace.
-func (s *simulated) Accept(name string, level hclog.Level, msg string, args ...any) {
+// Accept implements hclog.SinkAdapter. It adds the node's log to the trace.
+func (s *simNode) Accept(name string, level hclog.Level, msg string, args ...any) {
 	if level < hclog.Info {
 		return
 	}
-	s.h.say("%s %s %s: %s %v", s.config.NodeID, level, name, msg, args)
+	s.h.logf("%s %s %s: %s %v", s.config.NodeID, level, name, msg, args)
 	if msg == "leading" {
-		s.h.lead(s.config.NodeID, args)
+		s.h.recordLeader(s.config.NodeID, args)
 	}
 }
 
-// lead notes who leads a term.
-func (h *history) lead(node string, args []any) {
+// recordLeader records the leader of a term, and checks that there is only one.
+func (h *history) recordLeader(node string, args []any) {
 	i := slices.Index(args, any("term"))
 	if i < 0 || i+1 == len(args) {
 		h.t.Errorf("the log line of a new leader has no term: %v", args)
@@ -87,39 +87,39 @@ func (h *history) lead(node string, args []any) {
 	h.leaders[term] = node
 }
 
-func (h *history) say(format string, args ...any) {
-	line := fmt.Sprintf("%9.3fs ", time.Since(h.began).Seconds()) + fmt.Sprintf(format, args...)
+func (h *history) logf(format string, args ...any) {
+	line := fmt.Sprintf("%9.3fs ", time.Since(h.start).Seconds()) + fmt.Sprintf(format, args...)
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	if h.trace = append(h.trace, line); len(h.trace) > 2*traceMax {
-		h.trace = slices.Delete(h.trace, 0, traceMax)
+	if h.trace = append(h.trace, line); len(h.trace) > 2*maxTraceLines {
+		h.trace = slices.Delete(h.trace, 0, maxTraceLines)
 	}
 }
 
 func (h *history) lastLines() []string {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	return slices.Clone(h.trace[max(0, len(h.trace)-traceMax):])
+	return slices.Clone(h.trace[max(0, len(h.trace)-maxTraceLines):])
 }
 
 func (h *history) random(stream uint64) *rand.Rand {
-	return rand.New(rand.NewPCG(h.seed, stream)) //nolint:gosec // a simulation is repeatable
+	return rand.New(rand.NewPCG(h.seed, stream)) //nolint:gosec // the simulation must be reproducible
 }
 
-// newHistory prepares the nodes that the seed asks for.
+// newHistory configures a cluster from the seed.
 func newHistory(t *testing.T, seed uint64, dir string) *history {
 	h := &history{
-		t: t, seed: seed, network: newNetwork(seed), began: time.Now(),
+		t: t, seed: seed, network: newNetwork(seed), start: time.Now(),
 		leaders: map[uint64]string{}, faults: map[string]int{},
 	}
 	random := h.random(2)
 	size := 3 + 2*random.IntN(2)
 	engine := logstore.EngineBolt
-	if random.IntN(8) == 0 { // seldom: it reserves and reads 32 MiB at each start
+	if random.IntN(8) == 0 { // rarely, because it allocates and reads 32 MiB at each start
 		engine = logstore.EngineWAL
 	}
 	for i := range size {
-		s := &simulated{h: h}
+		s := &simNode{h: h}
 		logger := hclog.NewInterceptLogger(&hclog.LoggerOptions{Level: hclog.Off})
 		logger.RegisterSink(s)
 		s.config = cluster.Config{
@@ -133,11 +133,11 @@ func newHistory(t *testing.T, seed uint64, dir string) *history {
 	for _, s := range h.nodes {
 		s.config.Join = h.addresses()
 	}
-	h.say("%d nodes, log %s", size, engine)
+	h.logf("%d nodes, log %s", size, engine)
 	return h
 }
 
-func (s *simulated) addr() string { return s.config.NodeID + ":1" }
+func (s *simNode) addr() string { return s.config.NodeID + ":1" }
 
 func (h *history) addresses() []string {
 	all := make([]string, len(h.nodes))
@@ -147,7 +147,7 @@ func (h *history) addresses() []string {
 	return all
 }
 
-func (s *simulated) open() {
+func (s *simNode) open() {
 	config := s.config
 	config.Network = s.h.network.listen(s.addr())
 	node, err := cluster.Open(config)
@@ -158,7 +158,7 @@ func (s *simulated) open() {
 	s.node.Store(node)
 }
 
-func (s *simulated) close() {
+func (s *simNode) close() {
 	node := s.node.Swap(nil)
 	if node == nil {
 		return
@@ -175,7 +175,7 @@ func (s *simulated) close() {
 
 // await calls f until it returns nil, or fails the history.
 func (h *history) await(what string, f func(context.Context) error) bool {
-	deadline := time.Now().Add(patience)
+	deadline := time.Now().Add(waitTimeout)
 	for {
 		ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
 		err := f(ctx)
@@ -200,7 +200,7 @@ func (h *history) awaitReady() bool {
 	return true
 }
 
-// requestID makes a UUID of version 7 for this moment.
+// requestID returns a version 7 UUID with the current time.
 func requestID(random *rand.Rand) tree.UUID {
 	var id tree.UUID
 	for i := range id {
@@ -215,7 +215,7 @@ func requestID(random *rand.Rand) tree.UUID {
 	return id
 }
 
-// begin opens the nodes and makes the registers.
+// begin opens the nodes and creates the registers.
 func (h *history) begin() (*cluster.View, bool) {
 	for _, s := range h.nodes {
 		s.open()
@@ -245,22 +245,22 @@ func (h *history) begin() (*cluster.View, bool) {
 	return first, ok
 }
 
-// end heals everything, learns every outcome and compares the nodes.
+// end heals all faults, resolves unknown outcomes and compares the nodes.
 func (h *history) end(first *cluster.View) {
 	random := h.random(4)
-	h.network.relink(nil, nil)
-	h.network.setWeather(weather{})
+	h.network.setPartitions(nil, nil)
+	h.network.setConditions(netConditions{})
 	for _, s := range h.nodes {
 		if s.node.Load() == nil {
 			s.open()
 		}
 	}
-	h.say("healed")
+	h.logf("healed")
 	if !h.awaitReady() {
 		return
 	}
-	for _, w := range h.record.open() {
-		if !h.await(w.String()+" has an outcome", func(ctx context.Context) error { return h.try(ctx, random, w) }) {
+	for _, w := range h.record.unresolved() {
+		if !h.await(w.String()+" has an outcome", func(ctx context.Context) error { return h.proposeOnce(ctx, random, w) }) {
 			return
 		}
 	}
@@ -287,7 +287,7 @@ func (h *history) end(first *cluster.View) {
 	h.record.check(h.t, first, views[0], registers)
 }
 
-// close ends the nodes, and tells what happened if that was wrong.
+// close stops the nodes, and prints the trace if the test failed.
 func (h *history) close() {
 	for _, s := range h.nodes {
 		s.close()
@@ -295,13 +295,12 @@ func (h *history) close() {
 	if h.t.Failed() {
 		h.t.Logf("seed %d; the last of what happened, in virtual time:\n%s", h.seed, strings.Join(h.lastLines(), "\n"))
 	}
-	// What is still under way ends by then. The bubble fails for goroutines
-	// that do not.
-	time.Sleep(patience)
+	// Let pending operations finish. synctest fails the test if goroutines remain.
+	time.Sleep(waitTimeout)
 }
 
-// run is the whole history. It returns what it was made of.
-func (h *history) run() (s sums) {
+// run runs the simulation and returns its statistics.
+func (h *history) run() (s simStats) {
 	defer h.close()
 	first, ok := h.begin()
 	if !ok {
@@ -320,7 +319,7 @@ func (h *history) run() (s sums) {
 	}
 	h.inject()
 	h.healing.Store(true)
-	h.network.relink(nil, nil)
+	h.network.setPartitions(nil, nil)
 	working.Wait()
 	h.end(first)
 	until.Store(first.Index)
@@ -329,10 +328,10 @@ func (h *history) run() (s sums) {
 	}
 	watching.Wait()
 	if !h.t.Failed() {
-		s.told, s.lists = h.checkWatchers(all)
+		s.changes, s.relists = h.checkWatchers(all)
 	}
 	s.histories, s.writes, s.reads = 1, len(h.record.writes), len(h.record.reads)
-	s.elections, s.virtual, s.faults, s.rivals = len(h.leaders), time.Since(h.began), h.faults, h.rivals
+	s.elections, s.virtual, s.faults, s.dualLeaders = len(h.leaders), time.Since(h.start), h.faults, h.dualLeaders
 	h.network.mu.Lock() // nodes still call each other
 	s.calls, s.lost, s.duplicated, s.reset = h.network.counts.calls, h.network.counts.lost, h.network.counts.duplicated, h.network.counts.reset
 	h.network.mu.Unlock()
@@ -349,8 +348,8 @@ func (h *history) run() (s sums) {
 	return s
 }
 
-// directory is where the nodes keep their data: in memory if it can be.
-func directory(t *testing.T) string {
+// dataDir returns a temporary directory for the nodes, in memory if possible.
+func dataDir(t *testing.T) string {
 	dir, err := os.MkdirTemp("/dev/shm", "simulation")
 	if err != nil {
 		return t.TempDir()

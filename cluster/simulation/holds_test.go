@@ -16,39 +16,39 @@ import (
 	"github.com/treenode/treenode/fsm/tree"
 )
 
-// holder has a claim that ends with it.
+// holder is a client with a leased claim.
 type holder struct {
 	h        *history
 	consumer tree.UUID
 	lease    time.Duration
-	// valid is until when the holder may rely on its claim: one lease from when the last
-	// renewal that succeeded was sent.
-	valid   time.Time
-	index   uint64 // of the state that has the claim first
-	renewed int
-	dies    bool
+	// validUntil is how long the holder may rely on its claim: one lease after it sent its last
+	// successful renewal.
+	validUntil time.Time
+	index      uint64 // log index at which the claim was made
+	renewed    int
+	dies       bool
 }
 
-// holders is how many of them a history has. One in three dies.
+// holders is the number of holders in a history. One in three dies.
 const holders = 9
 
-// TestHolders has holders live and die through all faults, and through what lasts for longer
-// than any lease: no majority, the restart of all nodes, clocks that jump. No living one ever
-// loses its claim, and no dead one keeps it.
+// TestHolders runs lease holders through all faults, including some that outlast any lease: loss of
+// quorum, a restart of all nodes and clock jumps. A live holder never loses its claim, and a dead one
+// never keeps it.
 func TestHolders(t *testing.T) {
 	first := *seed
 	if first == 0 {
-		first = uint64(time.Now().UnixNano()) //nolint:gosec // any number does
+		first = uint64(time.Now().UnixNano()) //nolint:gosec // any seed will do
 	}
 	t.Logf("seeds from %d", first)
-	for i := range uint64(*histories) { //nolint:gosec // as many as the flag says
+	for i := range uint64(*histories) { //nolint:gosec // a small count
 		seed := first + i
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			t.Parallel()
-			dir := directory(t)
+			dir := dataDir(t)
 			synctest.Test(t, func(t *testing.T) { newHistory(t, seed, dir).runHolders() })
 			if t.Failed() {
-				t.Logf("once more: go test ./cluster/simulation -run TestHolders -simulation.histories=1 -simulation.seed=%d", seed)
+				t.Logf("to repeat: go test ./cluster/simulation -run TestHolders -simulation.histories=1 -simulation.seed=%d", seed)
 			}
 		})
 	}
@@ -64,7 +64,7 @@ func (h *history) runHolders() {
 		return
 	}
 	random := h.random(300)
-	all, over := make([]*holder, holders), make(chan struct{})
+	all, done := make([]*holder, holders), make(chan struct{})
 	var living sync.WaitGroup
 	for i := range all {
 		own := h.random(301 + uint64(i)) //nolint:gosec // small
@@ -72,47 +72,47 @@ func (h *history) runHolders() {
 		if !all[i].claim(own) {
 			return
 		}
-		living.Go(func() { all[i].live(own, over) })
+		living.Go(func() { all[i].renewLoop(own, done) })
 	}
 	for range 3 {
 		h.inject()
 		h.heal()
 		switch random.IntN(3) {
 		case 0:
-			h.say("nobody leads for long")
-			h.network.relink(h.addresses(), func(string, string) bool { return true })
+			h.logf("nobody leads for long")
+			h.network.setPartitions(h.addresses(), func(string, string) bool { return true })
 			time.Sleep(between(random, time.Minute, 5*time.Minute))
 			h.heal()
 		case 1:
-			h.say("all are restarted")
+			h.logf("all are restarted")
 			h.restart(random, h.nodes...)
 		case 2:
 			for i := range clocks {
 				clocks[i].Store(int64(between(random, -24*time.Hour, 24*time.Hour)))
 			}
-			h.say("the clocks jump")
+			h.logf("the clocks jump")
 		}
 	}
-	h.network.setWeather(weather{})
+	h.network.setConditions(netConditions{})
 	if !h.awaitReady() {
-		close(over)
+		close(done)
 		living.Wait()
 		return
 	}
-	time.Sleep(2 * time.Minute) // of a leader that nobody is in the way of
+	time.Sleep(2 * time.Minute) // give a healthy leader time to expire the dead holders' claims
 	h.await("only the living hold something", func(ctx context.Context) error {
 		view, err := h.nodes[0].node.Load().Read(ctx, cluster.Linearizable, 0)
 		if err != nil {
 			return err
 		}
 		for _, o := range all {
-			if _, there := view.Tree.FindConsumer(o.consumer); there == o.dies {
-				return fmt.Errorf("a holder with a lease of %v, renewed %d times, dies %t and holds %t", o.lease, o.renewed, o.dies, there)
+			if _, exists := view.Tree.FindConsumer(o.consumer); exists == o.dies {
+				return fmt.Errorf("a holder with a lease of %v, renewed %d times, dies %t and holds %t", o.lease, o.renewed, o.dies, exists)
 			}
 		}
 		return view.Tree.Check()
 	})
-	close(over)
+	close(done)
 	living.Wait()
 }
 
@@ -126,7 +126,7 @@ func (o *holder) claim(random *rand.Rand) bool {
 		tree.SetHold{Consumer: o.consumer, Lease: uint32(o.lease / time.Second)}, //nolint:gosec // below a minute
 	}}}
 	return o.h.await("a holder has its claim", func(ctx context.Context) error {
-		o.valid = time.Now().Add(o.lease)
+		o.validUntil = time.Now().Add(o.lease)
 		result, err := o.h.nodes[0].node.Load().Propose(ctx, command)
 		if err == nil && result.Refused != nil {
 			err = result.Refused
@@ -136,8 +136,8 @@ func (o *holder) claim(random *rand.Rand) bool {
 	})
 }
 
-// live renews the claim, here and there, until the holder dies or the history is over.
-func (o *holder) live(random *rand.Rand, over <-chan struct{}) {
+// renewLoop renews the claim on random nodes until the holder dies or done is closed.
+func (o *holder) renewLoop(random *rand.Rand, done <-chan struct{}) {
 	dies := time.Now().Add(between(random, 0, 4*time.Minute))
 	for !o.dies || time.Now().Before(dies) {
 		pause := o.lease / 3
@@ -145,30 +145,30 @@ func (o *holder) live(random *rand.Rand, over <-chan struct{}) {
 			pause = between(random, 10*time.Millisecond, time.Second)
 		}
 		select {
-		case <-over:
+		case <-done:
 			return
 		case <-time.After(pause):
 		}
 	}
-	o.h.say("a holder with a lease of %v died, which was valid until %v", o.lease, o.valid.Sub(o.h.began))
-	if o.valid.Before(time.Now()) {
+	o.h.logf("a holder with a lease of %v died, which was valid until %v", o.lease, o.validUntil.Sub(o.h.start))
+	if o.validUntil.Before(time.Now()) {
 		return
 	}
-	time.Sleep(time.Until(o.valid) - time.Millisecond)
+	time.Sleep(time.Until(o.validUntil) - time.Millisecond)
 	for _, s := range o.h.nodes {
 		if node := s.node.Load(); node != nil {
-			o.lookAt(node, s.config.NodeID)
+			o.checkClaimExists(node, s.config.NodeID)
 		}
 	}
 }
 
-// lookAt looks that the claim is there on a node which has applied it once.
-func (o *holder) lookAt(node *cluster.Node, name string) {
+// checkClaimExists checks that a node which has applied the claim still has it.
+func (o *holder) checkClaimExists(node *cluster.Node, name string) {
 	view, err := node.Read(context.Background(), cluster.Stale, 0)
 	if err != nil || view.Index < o.index {
 		return
 	}
-	if _, there := view.Tree.FindConsumer(o.consumer); !there {
+	if _, exists := view.Tree.FindConsumer(o.consumer); !exists {
 		o.h.t.Errorf("on %s the claim of a holder is gone while it is valid", name)
 	}
 }
@@ -176,11 +176,11 @@ func (o *holder) lookAt(node *cluster.Node, name string) {
 var errGone = errors.New("the claim is gone")
 
 func (o *holder) renew(random *rand.Rand) error {
-	node, name := o.h.pick(random)
+	node, name := o.h.randomNode(random)
 	if node == nil {
 		return errDown
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), o.h.patienceOf(random))
+	ctx, cancel := context.WithTimeout(context.Background(), o.h.randomTimeout(random))
 	defer cancel()
 	sent := time.Now()
 	renewed, err := node.Renew(ctx, []tree.UUID{o.consumer})
@@ -189,10 +189,10 @@ func (o *holder) renew(random *rand.Rand) error {
 		return err
 	}
 	if len(renewed.Gone) > 0 {
-		o.h.t.Errorf("%s: a living holder with a lease of %v has lost its claim, which was valid until %v", name, o.lease, o.valid.Sub(o.h.began))
+		o.h.t.Errorf("%s: a living holder with a lease of %v has lost its claim, which was valid until %v", name, o.lease, o.validUntil.Sub(o.h.start))
 		return errGone
 	}
-	o.valid = sent.Add(o.lease)
+	o.validUntil = sent.Add(o.lease)
 	o.renewed++
 	return nil
 }

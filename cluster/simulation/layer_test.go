@@ -12,7 +12,7 @@ import (
 	"github.com/treenode/treenode/cluster/peer"
 )
 
-// layer is the stream layer of an endpoint.
+// layer is an endpoint's raft.StreamLayer.
 type layer struct {
 	*endpoint
 	closing sync.Once
@@ -38,11 +38,11 @@ func (l *layer) Accept() (net.Conn, error) {
 	return nil, net.ErrClosed
 }
 
-// Dial implements raft.StreamLayer. The other end must be the server that is meant.
+// Dial implements raft.StreamLayer. It fails unless the other end has the expected server ID.
 func (l *layer) Dial(target raft.ServerAddress, timeout time.Duration) (net.Conn, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), timeout)
 	defer cancel()
-	to, meant := peer.SplitStreamTarget(target)
+	to, wantServer := peer.SplitStreamTarget(target)
 	l.mu.Lock()
 	ours := l.clusterID
 	l.mu.Unlock()
@@ -57,7 +57,7 @@ func (l *layer) Dial(target raft.ServerAddress, timeout time.Duration) (net.Conn
 	other.mu.Lock()
 	theirs, server := other.clusterID, other.server
 	other.mu.Unlock()
-	if ours == "" || ours != theirs || meant != server {
+	if ours == "" || ours != theirs || wantServer != server {
 		return nil, errRefused
 	}
 	near, far := connect(l.network, l.addr, to)
@@ -66,9 +66,9 @@ func (l *layer) Dial(target raft.ServerAddress, timeout time.Duration) (net.Conn
 	default:
 		return nil, errRefused
 	}
-	l.keep(near)
-	other.keep(far)
-	// Either may have closed since it was looked at, and nobody would close these.
+	l.addStream(near)
+	other.addStream(far)
+	// If either endpoint closed after the check above, nothing else would close these streams.
 	if l.isClosed() || other.isClosed() {
 		near.reset()
 		return nil, errRefused

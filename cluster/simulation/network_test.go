@@ -11,47 +11,47 @@ import (
 	"github.com/treenode/treenode/cluster/peer"
 )
 
-// weather is what the network does to everything that passes.
-type weather struct {
-	delayMax        time.Duration
-	loss, duplicate float64 // of calls: chances of each leg, and of the request
+// netConditions describes the delay, loss and duplication that apply to all traffic.
+type netConditions struct {
+	maxDelay        time.Duration
+	loss, duplicate float64 // probabilities: of losing each request or response, and of duplicating a request
 }
 
-// network joins the endpoints of one history.
+// network connects the endpoints of one history.
 type network struct {
-	mu        sync.Mutex
-	random    *rand.Rand
-	weather   weather
-	cut       map[[2]string]bool       // from, to
-	lag       map[string]time.Duration // more delay of what an address gets
-	changed   chan struct{}            // closed when cut changes
-	endpoints map[string]*endpoint
-	counts    struct{ calls, lost, duplicated, reset int }
+	mu         sync.Mutex
+	random     *rand.Rand
+	conditions netConditions
+	cut        map[[2]string]bool       // from, to
+	lag        map[string]time.Duration // extra delay of traffic to an address
+	changed    chan struct{}            // closed when cut changes
+	endpoints  map[string]*endpoint
+	counts     struct{ calls, lost, duplicated, reset int }
 }
 
 func newNetwork(seed uint64) *network {
 	return &network{
-		random: rand.New(rand.NewPCG(seed, 1)), cut: map[[2]string]bool{}, lag: map[string]time.Duration{}, //nolint:gosec // a simulation is repeatable
+		random: rand.New(rand.NewPCG(seed, 1)), cut: map[[2]string]bool{}, lag: map[string]time.Duration{}, //nolint:gosec // the simulation must be reproducible
 		changed: make(chan struct{}), endpoints: map[string]*endpoint{},
 	}
 }
 
-// linked reports whether anything passes from one address to another.
+// linked reports whether traffic can flow from one address to another.
 func (n *network) linked(from, to string) bool {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	return !n.cut[[2]string{from, to}]
 }
 
-// relinked returns a channel that the next change of a link closes.
-func (n *network) relinked() <-chan struct{} {
+// linksChanged returns a channel that is closed at the next call of setPartitions.
+func (n *network) linksChanged() <-chan struct{} {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	return n.changed
 }
 
-// relink cuts the links that broken names and mends all others.
-func (n *network) relink(addresses []string, broken func(from, to string) bool) {
+// setPartitions cuts the links for which broken returns true, and restores all others.
+func (n *network) setPartitions(addresses []string, broken func(from, to string) bool) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.cut = map[[2]string]bool{}
@@ -66,20 +66,20 @@ func (n *network) relink(addresses []string, broken func(from, to string) bool) 
 	n.changed = make(chan struct{})
 }
 
-func (n *network) setWeather(w weather) {
+func (n *network) setConditions(w netConditions) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	n.weather = w
+	n.conditions = w
 }
 
-// setLag delays what an address gets beside the weather.
+// setLag adds a fixed delay to all traffic to addr.
 func (n *network) setLag(addr string, lag time.Duration) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.lag[addr] = lag
 }
 
-// delay draws how long something is under way to an address.
+// delay returns a random latency for a message to an address.
 func (n *network) delay(to string) time.Duration {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -87,10 +87,10 @@ func (n *network) delay(to string) time.Duration {
 }
 
 func (n *network) delayLocked(to string) time.Duration {
-	if n.weather.delayMax == 0 {
+	if n.conditions.maxDelay == 0 {
 		return n.lag[to]
 	}
-	return n.lag[to] + time.Duration(n.random.Int64N(int64(n.weather.delayMax)))
+	return n.lag[to] + time.Duration(n.random.Int64N(int64(n.conditions.maxDelay)))
 }
 
 func (n *network) at(addr string) *endpoint {
@@ -111,24 +111,24 @@ func (n *network) resetStreams(addr string) {
 	}
 }
 
-// fate is what happens to one call.
-type fate struct {
-	there, back, again             time.Duration
-	lostThere, lostBack, duplicate bool
-	// detached calls go on at the other end when their caller gives up.
+// callPlan holds the randomly chosen delays and faults of one call.
+type callPlan struct {
+	requestDelay, responseDelay, duplicateDelay time.Duration
+	requestLost, responseLost, duplicate        bool
+	// detached means that the handler keeps running after the caller gives up.
 	detached bool
 }
 
-func (n *network) draw(from, to string) fate {
+func (n *network) planCall(from, to string) callPlan {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	f := fate{
-		there: n.delayLocked(to), back: n.delayLocked(from), again: time.Duration(n.random.Int64N(int64(3 * time.Second))),
-		lostThere: n.random.Float64() < n.weather.loss, lostBack: n.random.Float64() < n.weather.loss,
-		duplicate: n.random.Float64() < n.weather.duplicate, detached: n.random.IntN(2) == 0,
+	f := callPlan{
+		requestDelay: n.delayLocked(to), responseDelay: n.delayLocked(from), duplicateDelay: time.Duration(n.random.Int64N(int64(3 * time.Second))),
+		requestLost: n.random.Float64() < n.conditions.loss, responseLost: n.random.Float64() < n.conditions.loss,
+		duplicate: n.random.Float64() < n.conditions.duplicate, detached: n.random.IntN(2) == 0,
 	}
 	n.counts.calls++
-	if f.lostThere || f.lostBack {
+	if f.requestLost || f.responseLost {
 		n.counts.lost++
 	}
 	if f.duplicate {
@@ -138,20 +138,20 @@ func (n *network) draw(from, to string) fate {
 }
 
 const (
-	// linkPatience is how long a call waits for a link that is cut.
-	linkPatience = 2 * time.Second
-	// handlerPatience bounds a call that its caller has given up.
-	handlerPatience = 10 * time.Second
-	acceptMax       = 128
+	// linkTimeout is how long a call waits for a cut link.
+	linkTimeout = 2 * time.Second
+	// handlerTimeout limits the handling of a call, even a detached one.
+	handlerTimeout = 10 * time.Second
+	acceptBacklog  = 128
 )
 
 var (
 	errLink    = errors.New("the link is cut")
 	errLost    = errors.New("a message was lost")
-	errRefused = errors.New("nobody listens there")
+	errRefused = errors.New("connection refused")
 )
 
-// endpoint is a node's peer port, a peer.Network.
+// endpoint is a node's peer port. It implements peer.Network.
 type endpoint struct {
 	network  *network
 	addr     string
@@ -169,7 +169,7 @@ type endpoint struct {
 var _ peer.Network = (*endpoint)(nil)
 
 func (n *network) listen(addr string) *endpoint {
-	e := &endpoint{network: n, addr: addr, closed: make(chan struct{}), accepted: make(chan *stream, acceptMax)}
+	e := &endpoint{network: n, addr: addr, closed: make(chan struct{}), accepted: make(chan *stream, acceptBacklog)}
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if n.endpoints[addr] != nil {
@@ -207,7 +207,7 @@ func (e *endpoint) takeStreams() []*stream {
 	return all
 }
 
-func (e *endpoint) keep(s *stream) {
+func (e *endpoint) addStream(s *stream) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	e.streams = append(e.streams, s)
@@ -235,7 +235,7 @@ func (e *endpoint) isClosed() bool {
 	}
 }
 
-// sleep waits for a time that something under way takes.
+// sleep waits for d, unless ctx ends or the endpoint closes.
 func (e *endpoint) sleep(ctx context.Context, d time.Duration) error {
 	if d <= 0 {
 		return nil
@@ -252,17 +252,17 @@ func (e *endpoint) sleep(ctx context.Context, d time.Duration) error {
 	}
 }
 
-// awaitLinks waits until all the links are there.
+// awaitLinks waits until none of the links is cut.
 func (e *endpoint) awaitLinks(ctx context.Context, links ...[2]string) error {
-	ctx, cancel := context.WithTimeout(ctx, linkPatience)
+	ctx, cancel := context.WithTimeout(ctx, linkTimeout)
 	defer cancel()
 	for {
-		relinked := e.network.relinked()
+		linksChanged := e.network.linksChanged()
 		if !slices.ContainsFunc(links, func(l [2]string) bool { return !e.network.linked(l[0], l[1]) }) {
 			return nil
 		}
 		select {
-		case <-relinked:
+		case <-linksChanged:
 		case <-ctx.Done():
 			return errLink
 		case <-e.closed:
@@ -273,73 +273,73 @@ func (e *endpoint) awaitLinks(ctx context.Context, links ...[2]string) error {
 
 // Call implements peer.Network.
 func (e *endpoint) Call(ctx context.Context, addr string, verb peer.Verb, body []byte) ([]byte, error) {
-	f := e.network.draw(e.addr, addr)
-	if err := errors.Join(e.awaitLinks(ctx, [2]string{e.addr, addr}), e.sleep(ctx, f.there)); err != nil {
+	f := e.network.planCall(e.addr, addr)
+	if err := errors.Join(e.awaitLinks(ctx, [2]string{e.addr, addr}), e.sleep(ctx, f.requestDelay)); err != nil {
 		return nil, &peer.CallError{Addr: addr, Err: err}
 	}
-	if f.lostThere {
-		return nil, &peer.CallError{Addr: addr, Sent: true, Err: errors.Join(errLost, e.sleep(ctx, linkPatience))}
+	if f.requestLost {
+		return nil, &peer.CallError{Addr: addr, Sent: true, Err: errors.Join(errLost, e.sleep(ctx, linkTimeout))}
 	}
 	target := e.network.at(addr)
 	if target == nil || e.isClosed() {
 		return nil, &peer.CallError{Addr: addr, Err: errRefused}
 	}
 	if f.duplicate {
-		go e.network.callAgain(e, addr, verb, body, f.again)
+		go e.network.deliverDuplicate(e, addr, verb, body, f.duplicateDelay)
 	}
-	handling, cancel := context.WithTimeout(ctx, handlerPatience)
+	handling, cancel := context.WithTimeout(ctx, handlerTimeout)
 	if f.detached {
 		cancel()
-		handling, cancel = context.WithTimeout(context.WithoutCancel(ctx), handlerPatience)
+		handling, cancel = context.WithTimeout(context.WithoutCancel(ctx), handlerTimeout)
 	}
-	type answer struct {
+	type response struct {
 		body []byte
 		err  error
 	}
-	answers := make(chan answer, 1)
+	responses := make(chan response, 1)
 	go func() {
 		defer cancel()
 		b, err := target.handle(handling, e, verb, body)
-		answers <- answer{b, err}
+		responses <- response{b, err}
 	}()
-	unanswered := func(err error) error { return &peer.CallError{Addr: addr, Sent: true, Err: err} }
+	noResponse := func(err error) error { return &peer.CallError{Addr: addr, Sent: true, Err: err} }
 	select {
-	case a := <-answers:
+	case a := <-responses:
 		var refused *peer.Error
 		switch {
-		case f.lostBack:
-			return nil, unanswered(errors.Join(errLost, e.sleep(ctx, linkPatience)))
+		case f.responseLost:
+			return nil, noResponse(errors.Join(errLost, e.sleep(ctx, linkTimeout)))
 		case target.isClosed():
-			return nil, unanswered(errRefused)
+			return nil, noResponse(errRefused)
 		case a.err != nil && !errors.As(a.err, &refused):
 			a.err = &peer.Error{Code: peer.CodeInternal, Message: a.err.Error()}
 		}
-		if err := errors.Join(e.awaitLinks(ctx, [2]string{addr, e.addr}), e.sleep(ctx, f.back)); err != nil {
-			return nil, unanswered(err)
+		if err := errors.Join(e.awaitLinks(ctx, [2]string{addr, e.addr}), e.sleep(ctx, f.responseDelay)); err != nil {
+			return nil, noResponse(err)
 		}
 		return a.body, a.err
 	case <-ctx.Done():
-		return nil, unanswered(ctx.Err())
+		return nil, noResponse(ctx.Err())
 	case <-e.closed:
-		return nil, unanswered(errRefused)
+		return nil, noResponse(errRefused)
 	case <-target.closed:
-		return nil, unanswered(errRefused)
+		return nil, noResponse(errRefused)
 	}
 }
 
-// callAgain delivers a request a second time, to whoever is there by then.
-func (n *network) callAgain(from *endpoint, addr string, verb peer.Verb, body []byte, after time.Duration) {
-	ctx, cancel := context.WithTimeout(context.Background(), handlerPatience)
+// deliverDuplicate delivers a request again after a delay, to the endpoint that then has the address.
+func (n *network) deliverDuplicate(from *endpoint, addr string, verb peer.Verb, body []byte, after time.Duration) {
+	ctx, cancel := context.WithTimeout(context.Background(), handlerTimeout)
 	defer cancel()
 	t := time.NewTimer(after)
 	defer t.Stop()
 	<-t.C
 	if target := n.at(addr); target != nil && n.linked(from.addr, addr) {
-		_, _ = target.handle(ctx, from, verb, body) // nobody waits for it
+		_, _ = target.handle(ctx, from, verb, body) // the response is discarded
 	}
 }
 
-// handle answers a call from a peer, until the endpoint closes.
+// handle serves a call from a peer. The call is canceled if the endpoint closes.
 func (e *endpoint) handle(ctx context.Context, from *endpoint, verb peer.Verb, body []byte) ([]byte, error) {
 	from.mu.Lock()
 	theirs := from.clusterID

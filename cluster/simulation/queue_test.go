@@ -20,8 +20,8 @@ import (
 	"github.com/treenode/treenode/transport/wire"
 )
 
-// These tests play single scenarios of the wait queue through the HTTP API. Time is virtual and
-// the network has no delay, so durations are exact.
+// These tests run individual wait queue scenarios through the HTTP API. Time is virtual and the network
+// has no delay, so durations are exact.
 
 // scenario is a cluster with one machine.
 type scenario struct {
@@ -39,7 +39,7 @@ func withMachine(t *testing.T, gpus int, f func(s *scenario)) {
 	})
 }
 
-func (s *scenario) leaderAndFollower() (leader, follower *simulated) {
+func (s *scenario) leaderAndFollower() (leader, follower *simNode) {
 	leader = s.leader(s.random(0))
 	return leader, s.nodes[(slices.Index(s.nodes, leader)+1)%len(s.nodes)]
 }
@@ -52,8 +52,8 @@ func (s *scenario) changeLeader() {
 	s.awaitReady()
 }
 
-// take claims GPUs without waiting, and returns the function that releases them.
-func (s *scenario) take(n int64) (release func()) {
+// claimGPUs claims GPUs without waiting, and returns the function that releases them.
+func (s *scenario) claimGPUs(n int64) (release func()) {
 	result, err := s.ClaimFound(s.t.Context(), gpus(n))
 	if err != nil {
 		s.t.Fatal(err)
@@ -68,7 +68,7 @@ func (s *scenario) release(result wire.Result) {
 }
 
 // send makes one request to a node, with no retry. It returns the result, or the error's code.
-func (s *scenario) send(ctx context.Context, to *simulated, id string, f wire.FindClaim) (wire.Result, wire.Code) {
+func (s *scenario) send(ctx context.Context, to *simNode, id string, f wire.FindClaim) (wire.Result, wire.Code) {
 	body, _ := json.Marshal(wire.ClaimRequest{Find: &f})
 	r, _ := http.NewRequestWithContext(ctx, http.MethodPost, "http://"+to.addr()+"/v1/claims", bytes.NewReader(body))
 	r.Header.Set("Content-Type", "application/json")
@@ -98,7 +98,7 @@ func waitingFor(f wire.FindClaim, ticket string) wire.FindClaim {
 }
 
 // ticket returns the ticket of a request that has to wait.
-func (s *scenario) ticket(to *simulated, id string, f wire.FindClaim) string {
+func (s *scenario) ticket(to *simNode, id string, f wire.FindClaim) string {
 	result, code := s.send(s.t.Context(), to, id, f)
 	if result.Waiting == nil {
 		s.t.Fatalf("the request does not wait: %+v, %s", result, code)
@@ -129,14 +129,14 @@ func (s *scenario) wantClaims(want int) {
 
 func TestDuplicateWaitingRequestsShareOneClaim(t *testing.T) {
 	withMachine(t, 3, func(s *scenario) {
-		release := s.take(3)
+		release := s.claimGPUs(3)
 		leader, follower := s.leaderAndFollower()
 		f, id := waitingFor(gpus(1), s.ticket(leader, newID(), waitingFor(gpus(1), ""))), newID()
 		original, leave := context.WithCancel(s.t.Context())
 		var all sync.WaitGroup
 		all.Go(func() { s.send(original, leader, id, f) })
 		time.Sleep(time.Second)
-		for _, to := range []*simulated{leader, follower} {
+		for _, to := range []*simNode{leader, follower} {
 			all.Go(func() {
 				if result, code := s.send(s.t.Context(), to, id, f); len(result.Chosen) != 1 {
 					s.t.Errorf("a duplicate got %+v, %s", result, code)
@@ -151,12 +151,13 @@ func TestDuplicateWaitingRequestsShareOneClaim(t *testing.T) {
 	})
 }
 
-// A request that was told to wait is never executed, since its client has taken another id.
+// A request that got a Waiting response is never executed, because its client has moved on to another
+// request ID.
 func TestLateDuplicateMakesNoClaim(t *testing.T) {
 	for _, when := range []string{"between requests", "after the claim", "after minutes", "at a new leader"} {
 		t.Run(when, func(t *testing.T) {
 			withMachine(t, 4, func(s *scenario) {
-				release := s.take(4)
+				release := s.claimGPUs(4)
 				leader, follower := s.leaderAndFollower()
 				first := newID()
 				ticket := s.ticket(leader, first, waitingFor(gpus(1), ""))
@@ -186,7 +187,7 @@ func TestLateDuplicateMakesNoClaim(t *testing.T) {
 
 func TestClientThatKeepsItsRequestID(t *testing.T) {
 	withMachine(t, 1, func(s *scenario) {
-		time.AfterFunc(20*time.Second, s.take(1))
+		time.AfterFunc(20*time.Second, s.claimGPUs(1))
 		time.AfterFunc(8*time.Second, s.changeLeader)
 		responses := 0
 		_, err := s.ClaimInTurn(client.WithRequestID(s.t.Context(), newID()), gpus(1), time.Minute, func(wire.Waiting) { responses++ })
@@ -223,7 +224,7 @@ func TestLostResponseThenOutage(t *testing.T) {
 
 func TestWaitEndsOnTimeAndLeavesReservation(t *testing.T) {
 	withMachine(t, 4, func(s *scenario) {
-		release := s.take(1)
+		release := s.claimGPUs(1)
 		large := s.background(gpus(4))
 		for _, wait := range []time.Duration{0, time.Second, 3 * time.Second, 12 * time.Second} {
 			start, f := time.Now(), gpus(1)
@@ -255,7 +256,7 @@ func TestShortWaitAtNewLeader(t *testing.T) {
 
 func TestShortRequestTimeoutKeepsPlace(t *testing.T) {
 	withMachine(t, 1, func(s *scenario) {
-		release := s.take(1)
+		release := s.claimGPUs(1)
 		c := s.newClient(s.deliver, nil, client.WithTimeout(300*time.Millisecond))
 		defer c.Close()
 		time.AfterFunc(time.Second, func() { s.background(gpus(1)) })
@@ -266,9 +267,9 @@ func TestShortRequestTimeoutKeepsPlace(t *testing.T) {
 	})
 }
 
-func TestVoidTicketsGainNoPlace(t *testing.T) {
+func TestInvalidTicketsDoNotJumpQueue(t *testing.T) {
 	withMachine(t, 1, func(s *scenario) {
-		release := s.take(1)
+		release := s.claimGPUs(1)
 		leader, _ := s.leaderAndFollower()
 		served := s.ticket(leader, newID(), waitingFor(gpus(1), ""))
 		release()
@@ -284,7 +285,7 @@ func TestVoidTicketsGainNoPlace(t *testing.T) {
 
 func TestReleaseWakesQueue(t *testing.T) {
 	withMachine(t, 1, func(s *scenario) {
-		release := s.take(1)
+		release := s.claimGPUs(1)
 		var waiters []<-chan wire.Result
 		for range 20 {
 			waiters = append(waiters, s.background(gpus(1)))
@@ -301,9 +302,9 @@ func TestReleaseWakesQueue(t *testing.T) {
 	})
 }
 
-// One project fills its share of the queue and leaves. Other projects can wait meanwhile, and
-// changes and waits at a follower go on.
-func TestFullProjectBlocksNobody(t *testing.T) {
+// One project fills its share of the queue and leaves. Meanwhile other projects can still wait, and a
+// follower still serves writes and waiting claims.
+func TestFullProjectDoesNotBlockOthers(t *testing.T) {
 	withMachine(t, 3, func(s *scenario) {
 		if _, err := s.SetLimit(s.t.Context(), "array", "PGPU", 1); err != nil {
 			s.t.Fatal(err)
@@ -316,7 +317,7 @@ func TestFullProjectBlocksNobody(t *testing.T) {
 		leader, follower := s.leaderAndFollower()
 		var all sync.WaitGroup
 		for i := range queue.Max {
-			all.Go(func() { s.ticket([]*simulated{follower, leader, leader, leader}[i%4], newID(), waitingFor(f, "")) })
+			all.Go(func() { s.ticket([]*simNode{follower, leader, leader, leader}[i%4], newID(), waitingFor(f, "")) })
 		}
 		time.Sleep(time.Second)
 		if _, code := s.send(s.t.Context(), leader, newID(), waitingFor(f, "")); code != wire.CodeBusy {
@@ -325,7 +326,7 @@ func TestFullProjectBlocksNobody(t *testing.T) {
 		if stats := leader.node.Load().Stats(); stats.Waiting != queue.Max || stats.ProposingBytes != 0 {
 			s.t.Errorf("%d claims wait, and take %d bytes of the budget of changes", stats.Waiting, stats.ProposingBytes)
 		}
-		for _, to := range []*simulated{leader, follower} {
+		for _, to := range []*simNode{leader, follower} {
 			if result, code := s.send(s.t.Context(), to, newID(), waitingFor(gpus(1), "")); len(result.Chosen) != 1 {
 				s.t.Errorf("another project got %+v, %s", result, code)
 			}
@@ -342,9 +343,9 @@ func TestFullProjectBlocksNobody(t *testing.T) {
 func TestManyWaitersAtFollower(t *testing.T) {
 	withMachine(t, 1, func(s *scenario) {
 		const waiters = 160
-		release := s.take(1)
+		release := s.claimGPUs(1)
 		_, follower := s.leaderAndFollower()
-		c := s.newClient(s.deliver, []*simulated{follower})
+		c := s.newClient(s.deliver, []*simNode{follower})
 		defer c.Close()
 		var all sync.WaitGroup
 		order := make(chan int, waiters)
@@ -375,7 +376,7 @@ func TestManyWaitersAtFollower(t *testing.T) {
 
 func TestInterruptedClientFreesItsReservation(t *testing.T) {
 	withMachine(t, 2, func(s *scenario) {
-		s.take(1)
+		s.claimGPUs(1)
 		leader, _ := s.leaderAndFollower()
 		ctx, interrupt := context.WithCancel(s.t.Context())
 		time.AfterFunc(time.Second, interrupt)
@@ -407,9 +408,9 @@ func TestLongSearchSucceedsWithWait(t *testing.T) {
 func TestWaitThatEndsDuringElection(t *testing.T) {
 	withMachine(t, 1, func(s *scenario) {
 		_, follower := s.leaderAndFollower()
-		c := s.newClient(s.deliver, []*simulated{follower})
+		c := s.newClient(s.deliver, []*simNode{follower})
 		defer c.Close()
-		s.network.relink(s.addresses(), func(from, to string) bool { return from != to })
+		s.network.setPartitions(s.addresses(), func(from, to string) bool { return from != to })
 		time.Sleep(2 * time.Second)
 		time.AfterFunc(time.Second, s.heal)
 		if _, err := c.ClaimInTurn(s.t.Context(), gpus(1), time.Second, nil); err != nil {
@@ -437,7 +438,7 @@ func TestNextInTurnAtBusyFollower(t *testing.T) {
 		c := s.newClient(func(r *http.Request) (*http.Response, error) {
 			requests.Add(1)
 			return s.deliver(r)
-		}, []*simulated{follower})
+		}, []*simNode{follower})
 		defer c.Close()
 		var all sync.WaitGroup
 		defer all.Wait()

@@ -14,33 +14,32 @@ import (
 	"github.com/treenode/treenode/fsm/tree"
 )
 
-// class is what registers have an inventory of.
+// class is the resource class of the registers. A register is a provider whose inventory total holds a
+// value.
 const class = "VCPU"
 
-// firstTotal is what a register holds before the first write. A write's own
-// value is above it.
+// firstTotal is a register's initial value. All written values are larger.
 const firstTotal = 1
 
-// registerName is the provider that register i is.
+// registerName returns the provider name of register i.
 func registerName(i int) string { return fmt.Sprintf("register%d", i) }
 
 func total(n int64) []tree.InventoryOf {
 	return []tree.InventoryOf{{Class: class, Inventory: tree.Inventory{Total: n, MinUnit: 1, MaxUnit: n, StepSize: 1, Ratio: tree.One}}}
 }
 
-// write is a command that changes one register. begun and ended are ticks;
-// ended is 0 while its outcome is unknown.
+// write is a command that changes one register. endTick is 0 while its outcome is unknown.
 type write struct {
-	client, register int
-	value            int64
-	command          fsm.Command
-	begun, ended     uint64
-	revision, index  uint64
-	tries            int
+	client, register   int
+	value              int64
+	command            fsm.Command
+	startTick, endTick uint64
+	revision, index    uint64
+	tries              int
 }
 
-// writeOf changes the register twice: were it applied two times in a row, the
-// generation would tell.
+// writeOf returns a command that changes the register twice, so that a duplicate execution shows in the
+// generation.
 func writeOf(id tree.UUID, register int, value int64) fsm.Command {
 	p := tree.ByName(registerName(register))
 	return fsm.Command{RequestID: id, Txn: tree.Txn{Ops: []tree.Op{
@@ -49,18 +48,17 @@ func writeOf(id tree.UUID, register int, value int64) fsm.Command {
 	}}}
 }
 
-// read is what a read showed.
+// read is a completed read and its result.
 type read struct {
-	client       int
-	level        cluster.Level
-	node         string
-	begun, ended uint64
-	index        uint64 // asked for
-	view         *cluster.View
+	client             int
+	level              cluster.Level
+	node               string
+	startTick, endTick uint64
+	index              uint64 // the requested minimum index
+	view               *cluster.View
 }
 
-// record is everything that clients saw. All methods may be called
-// concurrently.
+// record holds all operations that the clients observed. It is safe for concurrent use.
 type record struct {
 	tick atomic.Uint64
 
@@ -69,7 +67,7 @@ type record struct {
 	reads  []*read
 }
 
-// now is a time that no two events share.
+// now returns the next tick of a logical clock.
 func (r *record) now() uint64 { return r.tick.Add(1) }
 
 func (r *record) addWrite(w *write) {
@@ -84,27 +82,27 @@ func (r *record) addRead(x *read) {
 	r.reads = append(r.reads, x)
 }
 
-// open returns the writes whose outcome is unknown.
-func (r *record) open() []*write {
+// unresolved returns the writes whose outcome is unknown.
+func (r *record) unresolved() []*write {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	var open []*write
 	for _, w := range r.writes {
-		if w.ended == 0 {
+		if w.endTick == 0 {
 			open = append(open, w)
 		}
 	}
 	return open
 }
 
-// check judges the record of a history that has ended, with all outcomes known.
-// first is the state that it began with, last the one at its end.
+// check verifies a finished history whose outcomes are all known. first and last are its initial and
+// final state.
 func (r *record) check(t testing.TB, first, last *cluster.View, registers int) {
 	t.Helper()
 	byRevision := slices.SortedFunc(slices.Values(r.writes), func(a, b *write) int { return cmp.Compare(a.revision, b.revision) })
 	for i, w := range byRevision {
 		switch {
-		case w.ended == 0:
+		case w.endTick == 0:
 			t.Errorf("the outcome of %v is not known", w)
 		case w.revision <= first.Tree.Revision():
 			t.Errorf("%v has a revision from before it began", w)
@@ -123,15 +121,15 @@ func (r *record) check(t testing.TB, first, last *cluster.View, registers int) {
 
 func (w *write) String() string {
 	return fmt.Sprintf("write of client %d to register %d (value %d, ticks %d to %d, index %d, revision %d, %d tries)",
-		w.client, w.register, w.value, w.begun, w.ended, w.index, w.revision, w.tries)
+		w.client, w.register, w.value, w.startTick, w.endTick, w.index, w.revision, w.tries)
 }
 
 func (x *read) String() string {
 	return fmt.Sprintf("read of client %d on %s (level %d, ticks %d to %d, index %d, revision %d)",
-		x.client, x.node, x.level, x.begun, x.ended, x.view.Index, x.view.Tree.Revision())
+		x.client, x.node, x.level, x.startTick, x.endTick, x.view.Index, x.view.Tree.Revision())
 }
 
-// checkContent compares each view with what the writes up to its revision make.
+// checkContent compares each view with the result of the writes up to its revision.
 func (r *record) checkContent(t testing.TB, writes []*write, first *cluster.View, reads []*read, registers int) {
 	t.Helper()
 	slices.SortFunc(reads, func(a, b *read) int { return cmp.Compare(a.view.Tree.Revision(), b.view.Tree.Revision()) })
@@ -165,29 +163,29 @@ func (r *record) checkContent(t testing.TB, writes []*write, first *cluster.View
 	}
 }
 
-// event is the begin or the end of an operation.
+// event is the start or the end of an operation.
 type event struct {
 	tick, revision uint64
 	begins         bool
-	// above is by how much the revision must be above those of what has ended.
-	above uint64
-	what  fmt.Stringer
+	// minIncrease is how much the revision must exceed that of every completed operation.
+	minIncrease uint64
+	op          fmt.Stringer
 }
 
-// checkOrder compares the revisions with the order of what did not overlap.
+// checkOrder checks that revisions respect the real-time order of operations that do not overlap.
 func (r *record) checkOrder(t testing.TB) {
 	t.Helper()
 	var events []event
 	for _, w := range r.writes {
-		events = append(events, event{w.begun, w.revision, true, 1, w}, event{w.ended, w.revision, false, 0, w})
+		events = append(events, event{w.startTick, w.revision, true, 1, w}, event{w.endTick, w.revision, false, 0, w})
 	}
 	for _, x := range r.reads {
 		revision := x.view.Tree.Revision()
-		// Whatever a read shows is committed, so what begins later is not below.
-		events = append(events, event{x.ended, revision, false, 0, x})
+		// Any read shows committed state, so later operations must not have a lower revision.
+		events = append(events, event{x.endTick, revision, false, 0, x})
 		switch x.level {
 		case cluster.Linearizable:
-			events = append(events, event{x.begun, revision, true, 0, x})
+			events = append(events, event{x.startTick, revision, true, 0, x})
 		case cluster.Session:
 			if x.view.Index < x.index {
 				t.Errorf("%v shows less than index %d", x, x.index)
@@ -196,13 +194,13 @@ func (r *record) checkOrder(t testing.TB) {
 		}
 	}
 	slices.SortFunc(events, func(a, b event) int { return cmp.Compare(a.tick, b.tick) })
-	floor, of := uint64(0), fmt.Stringer(&bytes.Buffer{})
+	floor, floorOp := uint64(0), fmt.Stringer(&bytes.Buffer{})
 	for _, e := range events {
-		if e.begins && e.revision < floor+e.above {
-			t.Errorf("%v began after the end of %v", e.what, of)
+		if e.begins && e.revision < floor+e.minIncrease {
+			t.Errorf("%v began after the end of %v", e.op, floorOp)
 		}
 		if !e.begins && e.revision > floor {
-			floor, of = e.revision, e.what
+			floor, floorOp = e.revision, e.op
 		}
 	}
 }

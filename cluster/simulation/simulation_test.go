@@ -13,25 +13,25 @@ import (
 
 var (
 	histories = flag.Int("simulation.histories", 6, "how many histories are simulated")
-	seed      = flag.Uint64("simulation.seed", 0, "the seed of the first one; the next has the next. 0 draws one from the time")
+	seed      = flag.Uint64("simulation.seed", 0, "seed of the first history, incremented for each further one; 0 derives it from the time")
 )
 
-// sums is what histories were made of.
-type sums struct {
+// simStats holds the statistics of one or more histories.
+type simStats struct {
 	histories, elections, terms    int
-	rivals                         int
+	dualLeaders                    int
 	writes, retried, reads         int
 	calls, lost, duplicated, reset int
-	told, lists                    int
+	changes, relists               int
 	virtual                        time.Duration
 	faults                         map[string]int
 }
 
-func (s *sums) add(o sums) {
+func (s *simStats) add(o simStats) {
 	s.histories += o.histories
 	s.elections += o.elections
 	s.terms += o.terms
-	s.rivals += o.rivals
+	s.dualLeaders += o.dualLeaders
 	s.writes += o.writes
 	s.retried += o.retried
 	s.reads += o.reads
@@ -39,8 +39,8 @@ func (s *sums) add(o sums) {
 	s.lost += o.lost
 	s.duplicated += o.duplicated
 	s.reset += o.reset
-	s.told += o.told
-	s.lists += o.lists
+	s.changes += o.changes
+	s.relists += o.relists
 	s.virtual += o.virtual
 	if s.faults == nil {
 		s.faults = map[string]int{}
@@ -50,26 +50,25 @@ func (s *sums) add(o sums) {
 	}
 }
 
-// TestHistories simulates as many histories as the flags ask for, and prints
-// what they were made of.
+// TestHistories runs -simulation.histories simulations and prints their statistics.
 func TestHistories(t *testing.T) {
 	first, began := *seed, time.Now()
 	if first == 0 {
-		first = uint64(began.UnixNano()) //nolint:gosec // any number does
+		first = uint64(began.UnixNano()) //nolint:gosec // any seed will do
 	}
 	t.Logf("seeds from %d", first)
 	var mu sync.Mutex
-	var all sums
+	var all simStats
 	t.Run("seed", func(t *testing.T) {
-		for i := range uint64(*histories) { //nolint:gosec // as many as the flag says
+		for i := range uint64(*histories) { //nolint:gosec // a small count
 			seed := first + i
 			t.Run(fmt.Sprint(seed), func(t *testing.T) {
 				t.Parallel()
-				dir := directory(t)
-				var one sums
+				dir := dataDir(t)
+				var one simStats
 				synctest.Test(t, func(t *testing.T) { one = newHistory(t, seed, dir).run() })
 				if t.Failed() {
-					t.Logf("once more: go test ./cluster/simulation -simulation.histories=1 -simulation.seed=%d", seed)
+					t.Logf("to repeat: go test ./cluster/simulation -simulation.histories=1 -simulation.seed=%d", seed)
 				}
 				mu.Lock()
 				defer mu.Unlock()
@@ -79,14 +78,14 @@ func TestHistories(t *testing.T) {
 	})
 	took := time.Since(began)
 	t.Logf("%d histories in %v: %v of virtual time (%.0f in each second), %d leaders elected in %d terms, %d times two at once",
-		all.histories, took.Round(time.Millisecond), all.virtual.Round(time.Second), all.virtual.Seconds()/took.Seconds(), all.elections, all.terms, all.rivals)
+		all.histories, took.Round(time.Millisecond), all.virtual.Round(time.Second), all.virtual.Seconds()/took.Seconds(), all.elections, all.terms, all.dualLeaders)
 	t.Logf("%d writes (%d tried more than once), %d reads; %d calls, %d lost, %d duplicated; %d streams reset",
 		all.writes, all.retried, all.reads, all.calls, all.lost, all.duplicated, all.reset)
-	t.Logf("watchers were told of %d changes, and %d times to list again", all.told, all.lists)
+	t.Logf("watchers received %d changes and relisted %d times", all.changes, all.relists)
 	for _, name := range slices.Sorted(maps.Keys(all.faults)) {
 		t.Logf("%4d times: %s", all.faults[name], name)
 	}
-	if all.elections <= all.histories || all.writes == 0 || all.reads == 0 || all.told == 0 {
+	if all.elections <= all.histories || all.writes == 0 || all.reads == 0 || all.changes == 0 {
 		t.Error("next to nothing happened")
 	}
 }

@@ -10,38 +10,38 @@ import (
 	"time"
 )
 
-// address is where a node is in the network.
+// address is a net.Addr in the simulated network.
 type address string
 
 func (address) Network() string  { return "simulated" }
 func (a address) String() string { return string(a) }
 
-// segment is what one Write put on its way.
+// segment is the data of one Write.
 type segment struct {
-	at   time.Time // not there earlier
+	at   time.Time // earliest arrival time
 	data []byte
 	end  bool // the writer has closed
 }
 
-// way is one direction of a connection. Like TCP it keeps the order, and what is
-// under way while the link is cut arrives when it is not.
-type way struct {
+// pipe is one direction of a connection. Like TCP, it preserves order, and delivers data sent during a
+// partition once the link is restored.
+type pipe struct {
 	network  *network
 	from, to string
 
 	mu       sync.Mutex
 	segments []segment
-	deadline time.Time // of reads
-	failure  error     // of reads and writes
+	deadline time.Time // read deadline
+	failure  error     // returned by all further reads and writes
 	changed  chan struct{}
 }
 
-func newWay(n *network, from, to string) *way {
-	return &way{network: n, from: from, to: to, changed: make(chan struct{})}
+func newPipe(n *network, from, to string) *pipe {
+	return &pipe{network: n, from: from, to: to, changed: make(chan struct{})}
 }
 
-// edit changes the way and wakes its reader.
-func (w *way) edit(f func()) {
+// edit runs f under the lock and wakes the reader.
+func (w *pipe) edit(f func()) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	f()
@@ -49,7 +49,7 @@ func (w *way) edit(f func()) {
 	w.changed = make(chan struct{})
 }
 
-func (w *way) fail(err error) {
+func (w *pipe) fail(err error) {
 	w.edit(func() {
 		if w.failure == nil {
 			w.failure = err
@@ -57,7 +57,7 @@ func (w *way) fail(err error) {
 	})
 }
 
-func (w *way) write(s segment) (err error) {
+func (w *pipe) write(s segment) (err error) {
 	s.at = time.Now().Add(w.network.delay(w.to))
 	w.edit(func() {
 		if err = w.failure; err != nil {
@@ -71,10 +71,10 @@ func (w *way) write(s segment) (err error) {
 	return err
 }
 
-func (w *way) read(b []byte) (int, error) {
+func (w *pipe) read(b []byte) (int, error) {
 	for {
-		relinked := w.network.relinked()
-		n, wait, changed, err := w.take(b)
+		linksChanged := w.network.linksChanged()
+		n, wait, changed, err := w.tryRead(b)
 		if n > 0 || err != nil {
 			return n, err
 		}
@@ -82,15 +82,15 @@ func (w *way) read(b []byte) (int, error) {
 		select {
 		case <-t.C:
 		case <-changed:
-		case <-relinked:
+		case <-linksChanged:
 		}
 		t.Stop()
 	}
 }
 
-// take reads what has arrived, or says how long nothing will: 0 is for ever,
-// unless something changes.
-func (w *way) take(b []byte) (n int, wait time.Duration, changed <-chan struct{}, err error) {
+// tryRead reads the data that has arrived. If there is none, wait is the time until the next arrival or
+// the deadline; 0 means until changed is closed.
+func (w *pipe) tryRead(b []byte) (n int, wait time.Duration, changed <-chan struct{}, err error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	now := time.Now()
@@ -122,12 +122,12 @@ func (w *way) take(b []byte) (n int, wait time.Duration, changed <-chan struct{}
 
 // stream is one end of a connection.
 type stream struct {
-	in, out *way
+	in, out *pipe
 	closing sync.Once
 }
 
 func connect(n *network, from, to string) (*stream, *stream) {
-	there, back := newWay(n, from, to), newWay(n, to, from)
+	there, back := newPipe(n, from, to), newPipe(n, to, from)
 	return &stream{in: back, out: there}, &stream{in: there, out: back}
 }
 
@@ -148,7 +148,7 @@ func (s *stream) Write(b []byte) (int, error) {
 // Close lets the other end read what was written before.
 func (s *stream) Close() error {
 	s.closing.Do(func() {
-		_ = s.out.write(segment{end: true}) // it may be reset
+		_ = s.out.write(segment{end: true}) // fails if the stream was reset
 		s.in.fail(net.ErrClosed)
 	})
 	return nil

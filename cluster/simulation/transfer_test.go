@@ -14,18 +14,18 @@ import (
 	"github.com/treenode/treenode/cluster/logstore"
 )
 
-// A leader that tried to hand over to a node that is cut off, again and again, and lost its
-// leadership then, takes commands when it leads again.
-func TestHandOverToWhoIsGone(t *testing.T) {
-	dir := directory(t)
+// A leader repeatedly fails to transfer leadership to a partitioned node, and then loses leadership. It
+// must accept commands when it is elected again.
+func TestTransferToUnreachableNode(t *testing.T) {
+	dir := dataDir(t)
 	synctest.Test(t, func(t *testing.T) {
-		random := rand.New(rand.NewPCG(1, 1)) //nolint:gosec // a simulation is repeatable
+		random := rand.New(rand.NewPCG(1, 1)) //nolint:gosec // the simulation must be reproducible
 		net := newNetwork(1)
-		nodes := make([]*lone, 3)
+		nodes := make([]*soloNode, 3)
 		var addresses []string
 		for i := range nodes {
 			id := fmt.Sprintf("n%d", i+1)
-			nodes[i] = &lone{t: t, network: net, config: cluster.Config{
+			nodes[i] = &soloNode{t: t, network: net, config: cluster.Config{
 				NodeID: id, DataDir: filepath.Join(dir, id), Version: "simulated", RaftLog: logstore.EngineBolt, DiskReserve: 1, BootstrapExpect: 3,
 			}}
 			addresses = append(addresses, nodes[i].addr())
@@ -38,10 +38,10 @@ func TestHandOverToWhoIsGone(t *testing.T) {
 			for _, l := range nodes {
 				l.close()
 			}
-			time.Sleep(patience) // what is still under way ends by then
+			time.Sleep(waitTimeout) // let pending operations finish
 		}()
 		for _, l := range nodes {
-			awaitLone(t, l.config.NodeID+" is ready", l.node.Ready)
+			eventually(t, l.config.NodeID+" is ready", l.node.Ready)
 		}
 		old, gone := nodes[0], nodes[1]
 		leads := func(ctx context.Context) error {
@@ -53,24 +53,24 @@ func TestHandOverToWhoIsGone(t *testing.T) {
 			}
 			return old.node.Ready(ctx)
 		}
-		awaitLone(t, "n1 leads", leads)
+		eventually(t, "n1 leads", leads)
 
-		net.relink(addresses, func(from, to string) bool { return from == gone.addr() || to == gone.addr() })
-		for i := range 4 { // at first, that node has all of the log
+		net.setPartitions(addresses, func(from, to string) bool { return from == gone.addr() || to == gone.addr() })
+		for i := range 4 { // initially that node's log is up to date
 			ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
 			if err := old.node.TransferLeadership(ctx, gone.config.NodeID); err == nil {
 				t.Error("a node that is cut off took over")
 			}
 			cancel()
-			if !old.take(random, fmt.Sprint("while one is gone ", i)) {
+			if !old.createProvider(random, fmt.Sprint("while one is gone ", i)) {
 				t.Errorf("the leader takes nothing after it could not hand over, %d times", i+1)
 			}
 		}
-		net.relink(addresses, func(from, to string) bool { return from == old.addr() || to == old.addr() })
-		awaitLone(t, "another one leads", func(ctx context.Context) error { return nodes[2].node.TransferLeadership(ctx, "n3") })
-		net.relink(nil, nil)
-		awaitLone(t, "n1 leads again", leads)
-		if !old.take(random, "again") {
+		net.setPartitions(addresses, func(from, to string) bool { return from == old.addr() || to == old.addr() })
+		eventually(t, "another one leads", func(ctx context.Context) error { return nodes[2].node.TransferLeadership(ctx, "n3") })
+		net.setPartitions(nil, nil)
+		eventually(t, "n1 leads again", leads)
+		if !old.createProvider(random, "again") {
 			t.Error("the leader takes nothing")
 		}
 	})

@@ -24,24 +24,24 @@ import (
 )
 
 const (
-	// serviceBound is how long a feasible claim may wait while the cluster is healthy. Other
+	// maxServiceTime is how long a feasible claim may wait while the cluster is healthy. Other
 	// claims keep arriving for longer than that, so one that starves exceeds it.
-	serviceBound = 100 * time.Second
+	maxServiceTime = 100 * time.Second
 	// maxReplayDelay is how late a duplicate of a request arrives.
 	maxReplayDelay = 20 * time.Second
 	waiterLease    = 12 * time.Second
 )
 
-// A role is what some clients of a history claim, again and again.
+// role describes a kind of client and the claim that it makes repeatedly.
 type role struct {
 	name    string
 	clients int
 	claim   wire.FindClaim
 	project string
 	count   int64
-	hold    bool // by Client.Hold, and otherwise as a timed claim
-	cheats  bool // with a ticket that was served, or made up
-	leaves  bool // gives up at any moment
+	hold    bool // uses Client.Hold instead of a timed claim
+	cheats  bool // presents a used or forged ticket
+	leaves  bool // gives up at a random time
 }
 
 // The farm has three machines with four GPUs each, and one NET_BW_EGR_KILOBIT_PER_SEC as a
@@ -59,24 +59,24 @@ var roles = []role{
 	{name: "licence cheat", clients: 3, claim: find(licence, 1), cheats: true},
 }
 
-// waitingHistory is a history of clients that wait for room and hold it.
+// waitingHistory is a history whose clients wait for resources and hold them.
 type waitingHistory struct {
 	*gateway
 	replays sync.WaitGroup
 
-	mu        sync.Mutex
-	healthy   time.Time                     // since when; zero during the cluster's faults
-	consumers map[string]map[tree.UUID]bool // ever seen, by call
-	holders   map[*client.Held]string       // that are using their claims, with their calls
-	served    map[string]int                // by role
-	longest   time.Duration                 // wait in the healthy cluster
+	mu           sync.Mutex
+	healthySince time.Time                     // zero while faults are injected
+	consumers    map[string]map[tree.UUID]bool // all consumers ever seen, by call
+	holders      map[*client.Held]string       // claims in use, and the calls that made them
+	served       map[string]int                // by role
+	longest      time.Duration                 // longest wait in the healthy cluster
 }
 
 // TestWaitingClients runs the real client's ClaimInTurn and Hold against the HTTP API of a
 // cluster that suffers all faults, while requests are duplicated, responses are lost, clients
 // leave and tickets are replayed. The package's documentation lists what it checks.
 func TestWaitingClients(t *testing.T) {
-	first := cmp.Or(*seed, uint64(time.Now().UnixNano())) //nolint:gosec // any number does
+	first := cmp.Or(*seed, uint64(time.Now().UnixNano())) //nolint:gosec // any seed will do
 	t.Logf("seeds from %d", first)
 	n := (*histories + 2) / 3 // these histories are longer
 	if clustertest.Race {
@@ -125,12 +125,12 @@ func (h *waitingHistory) run() {
 	})
 	h.inject()
 	h.heal()
-	h.network.setWeather(weather{delayMax: 5 * time.Millisecond, duplicate: 0.05})
+	h.network.setConditions(netConditions{maxDelay: 5 * time.Millisecond, duplicate: 0.05})
 	h.awaitReady()
 	h.mu.Lock()
-	h.healthy = time.Now()
+	h.healthySince = time.Now()
 	h.mu.Unlock()
-	time.Sleep(serviceBound + 10*time.Second)
+	time.Sleep(maxServiceTime + 10*time.Second)
 	stop() // all clients leave, most of them while they wait
 	left := make(chan struct{})
 	go func() {
@@ -179,10 +179,10 @@ func sleep(ctx context.Context, d time.Duration) bool {
 	}
 }
 
-// unreliable returns one client's way to the nodes. It duplicates requests, and loses responses,
-// sometimes at the start of an outage that lasts for longer than the client's timeout.
+// unreliable returns a transport for one client. It duplicates requests and loses responses, sometimes
+// followed by an outage longer than the client's timeout.
 //
-// It sets resumed to when the client can learn of a claim whose response was lost.
+// It sets resumed to the time when the client can learn of a claim whose response was lost.
 func (h *waitingHistory) unreliable(random *rand.Rand, resumed *atomic.Pointer[time.Time]) roundTripper {
 	var mu sync.Mutex
 	var downUntil time.Time
@@ -194,12 +194,12 @@ func (h *waitingHistory) unreliable(random *rand.Rand, resumed *atomic.Pointer[t
 		if random.IntN(2) == 0 && strings.HasSuffix(r.URL.Path, "/claims") {
 			outage = between(random, 5*time.Second, 25*time.Second)
 		}
-		other := h.any(random).addr()
+		other := h.anyNode(random).addr()
 		mu.Unlock()
 		if down {
 			return unavailable(), nil
 		}
-		again := copier(r)
+		again := requestCloner(r)
 		if duplicate {
 			h.replays.Go(func() {
 				time.Sleep(delay)
@@ -214,7 +214,7 @@ func (h *waitingHistory) unreliable(random *rand.Rand, resumed *atomic.Pointer[t
 		if err != nil || !lose {
 			return resp, err
 		}
-		if body := readBody(resp); strings.Contains(body, `"chosen"`) { // an outage while waiting would cost the place
+		if body := readBody(resp); strings.Contains(body, `"chosen"`) { // an outage while waiting would lose the queue position
 			mu.Lock()
 			downUntil = time.Now().Add(outage)
 			resumed.Store(new(downUntil))
@@ -226,7 +226,7 @@ func (h *waitingHistory) unreliable(random *rand.Rand, resumed *atomic.Pointer[t
 
 func (h *waitingHistory) runClient(ctx context.Context, r role, id uint64) {
 	random := h.random(id)
-	// A wait starts with the call, and again if the client was served but did not hear of it.
+	// A wait starts with the call, and restarts if the successful response was lost.
 	var start atomic.Pointer[time.Time]
 	c := h.newClient(h.unreliable(h.random(1000+id), &start), nil, client.WithTimeout(between(random, 2*time.Second, 9*time.Second)))
 	defer c.Close()
@@ -249,14 +249,14 @@ func (h *waitingHistory) runClient(ctx context.Context, r role, id uint64) {
 		if r.hold {
 			var held *client.Held
 			held, err = c.Hold(callCtx, f, client.HoldOptions{Lease: waiterLease, Wait: wait})
-			if h.returned(r, f.User, *start.Load(), err); err == nil {
+			if h.checkWaitTime(r, f.User, *start.Load(), err); err == nil {
 				h.use(held, f.User, use)
 			}
 		} else {
 			var result wire.Result
 			f.ForSeconds = int64(waiterLease / time.Second)
 			result, err = c.ClaimInTurn(callCtx, f, wait, func(w wire.Waiting) { ticket = cmp.Or(w.Ticket, ticket) })
-			if h.returned(r, f.User, *start.Load(), err); err == nil {
+			if h.checkWaitTime(r, f.User, *start.Load(), err); err == nil {
 				h.useTimed(c, result, f.User, use)
 			}
 		}
@@ -269,18 +269,18 @@ func (h *waitingHistory) runClient(ctx context.Context, r role, id uint64) {
 	}
 }
 
-// returned checks how long a call has waited, whether it was served or the history is over.
-func (h *waitingHistory) returned(r role, call string, start time.Time, err error) {
+// checkWaitTime checks how long a call waited, whether it was served or the history ended.
+func (h *waitingHistory) checkWaitTime(r role, call string, start time.Time, err error) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if err == nil {
 		h.served[r.name]++
 	}
-	if h.healthy.IsZero() {
+	if h.healthySince.IsZero() {
 		return
 	}
-	waited := min(time.Since(start), time.Since(h.healthy))
-	if h.longest = max(h.longest, waited); waited > serviceBound {
+	waited := min(time.Since(start), time.Since(h.healthySince))
+	if h.longest = max(h.longest, waited); waited > maxServiceTime {
 		h.t.Errorf("%s waited for %v in a healthy cluster", call, waited)
 	}
 }

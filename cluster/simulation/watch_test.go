@@ -15,38 +15,38 @@ import (
 	"github.com/treenode/treenode/fsm/tree"
 )
 
-// watchers follow the changes of a history, on one node after the other.
+// watchers is the number of watchers in a history.
 const watchers = 3
 
-// watcher is one of them. It goes on from where it was, whichever node it asks, and lists
-// again where it is told to.
+// watcher follows the changes on random nodes, resuming from its last index. It lists the state again
+// if the changes are no longer available.
 type watcher struct {
 	h     *history
 	spans []*span
-	// until is the index up to which it has to get; 0 while nobody knows.
+	// until is the index that the watcher must reach, or 0 while that is unknown.
 	until *atomic.Uint64
 }
 
-// span is what a watcher was told behind a list.
+// span holds the changes that a watcher received after one list.
 type span struct {
 	from, to uint64
-	told     []news
+	changes  []change
 }
 
-// news is a change as a watcher saw it.
-type news struct {
+// change is a write as a watcher received it.
+type change struct {
 	index, revision uint64
 	id              tree.UUID
-	totals          []int64 // that registers have since
+	totals          []int64 // new values of the changed registers
 }
 
-// run watches until all has been seen, or says what is missing.
+// run watches until it has reached w.until, and fails the test if it cannot.
 func (w *watcher) run(random *rand.Rand, first *cluster.View) {
 	at := &span{from: first.Index, to: first.Index}
 	w.spans = append(w.spans, at)
-	deadline := time.Now().Add(chaos + 10*patience)
+	deadline := time.Now().Add(faultDuration + 10*waitTimeout)
 	for {
-		node, name := w.h.pick(random)
+		node, name := w.h.randomNode(random)
 		for leave := time.Now().Add(between(random, time.Millisecond, 3*time.Second)); node != nil && time.Now().Before(leave); {
 			if until := w.until.Load(); until > 0 && at.to >= until {
 				return
@@ -63,7 +63,7 @@ func (w *watcher) run(random *rand.Rand, first *cluster.View) {
 				w.h.checkError(name, err)
 				break
 			}
-			w.take(at, page)
+			w.recordPage(at, page)
 			if page.More != nil {
 				select {
 				case <-page.More:
@@ -76,16 +76,16 @@ func (w *watcher) run(random *rand.Rand, first *cluster.View) {
 			return
 		}
 		away := 100 * time.Millisecond
-		if random.IntN(8) == 0 { // long enough for a node that was started anew to know no more
+		if random.IntN(8) == 0 { // long enough for a restarted node to have dropped the changes
 			away = 20 * time.Second
 		}
 		time.Sleep(between(random, time.Millisecond, away))
 	}
 }
 
-// list reads everything, and gives up after a while.
+// list reads the whole state from a random node. It returns nil on failure.
 func (w *watcher) list(random *rand.Rand) *cluster.View {
-	node, name := w.h.pick(random)
+	node, name := w.h.randomNode(random)
 	if node == nil {
 		return nil
 	}
@@ -99,8 +99,8 @@ func (w *watcher) list(random *rand.Rand) *cluster.View {
 	return view
 }
 
-// take notes what a page tells.
-func (w *watcher) take(at *span, page feed.Page) {
+// recordPage appends the changes in page to a span.
+func (w *watcher) recordPage(at *span, page feed.Page) {
 	for _, e := range page.Entries {
 		entry, err := fsm.DecodeEntry(e.Data)
 		if err != nil {
@@ -116,40 +116,40 @@ func (w *watcher) take(at *span, page feed.Page) {
 				w.h.t.Errorf("a command of entry %d can't be read: %v", e.Index, err)
 				return
 			}
-			n := news{index: e.Index, revision: e.Results[i].Revision, id: cmd.RequestID}
+			n := change{index: e.Index, revision: e.Results[i].Revision, id: cmd.RequestID}
 			for _, after := range e.Results[i].Touched.Providers() {
 				inventory, _ := after.Inventory(class)
 				n.totals = append(n.totals, inventory.Total)
 			}
-			at.told = append(at.told, n)
+			at.changes = append(at.changes, n)
 		}
 	}
 	at.to = page.Reached
 }
 
-// checkWatchers compares what watchers were told with the writes, all of whose outcomes
-// are known: behind each list everything, once and in order.
-func (h *history) checkWatchers(all []*watcher) (told, lists int) {
+// checkWatchers checks that after each list, every watcher received every write exactly once and in
+// order. All outcomes must be known.
+func (h *history) checkWatchers(all []*watcher) (changes, relists int) {
 	writes := slices.SortedFunc(slices.Values(h.record.writes), func(a, b *write) int { return cmp.Compare(a.revision, b.revision) })
 	for number, w := range all {
-		lists += len(w.spans) - 1
+		relists += len(w.spans) - 1
 		for _, s := range w.spans {
-			told += len(s.told)
+			changes += len(s.changes)
 			var want []*write
 			for _, x := range writes {
 				if s.from < x.index && x.index <= s.to {
 					want = append(want, x)
 				}
 			}
-			for i := range max(len(want), len(s.told)) {
+			for i := range max(len(want), len(s.changes)) {
 				switch {
 				case i >= len(want):
-					h.t.Errorf("watcher %d, from index %d to %d: was told of %+v, which nobody wrote, or again", number, s.from, s.to, s.told[i])
-				case i >= len(s.told):
+					h.t.Errorf("watcher %d, from index %d to %d: was told of %+v, which nobody wrote, or again", number, s.from, s.to, s.changes[i])
+				case i >= len(s.changes):
 					h.t.Errorf("watcher %d, from index %d to %d: was not told of %v", number, s.from, s.to, want[i])
-				case s.told[i].id != want[i].command.RequestID || s.told[i].index != want[i].index || s.told[i].revision != want[i].revision ||
-					!slices.Equal(s.told[i].totals, []int64{want[i].value}):
-					h.t.Errorf("watcher %d, from index %d to %d: was told of %+v in place of %v", number, s.from, s.to, s.told[i], want[i])
+				case s.changes[i].id != want[i].command.RequestID || s.changes[i].index != want[i].index || s.changes[i].revision != want[i].revision ||
+					!slices.Equal(s.changes[i].totals, []int64{want[i].value}):
+					h.t.Errorf("watcher %d, from index %d to %d: was told of %+v in place of %v", number, s.from, s.to, s.changes[i], want[i])
 				default:
 					continue
 				}
@@ -157,5 +157,5 @@ func (h *history) checkWatchers(all []*watcher) (told, lists int) {
 			}
 		}
 	}
-	return told, lists
+	return changes, relists
 }
