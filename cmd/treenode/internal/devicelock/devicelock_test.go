@@ -13,34 +13,34 @@ import (
 )
 
 const (
-	box  = "0b0c5a1e-9d1f-4c57-8a53-6c1d2e3f4a5b"
-	card = "0b0c5a1e-9d1f-4c57-8a53-6c1d2e3f4a5c"
+	hostUUID = "0b0c5a1e-9d1f-4c57-8a53-6c1d2e3f4a5b"
+	cardUUID = "0b0c5a1e-9d1f-4c57-8a53-6c1d2e3f4a5c"
 )
 
-func published(t *testing.T) Dir {
+func newDir(t *testing.T) Dir {
 	t.Helper()
 	d := Dir(filepath.Join(t.TempDir(), "treenode"))
 	if host, err := d.Host(); host != "" || err != nil {
 		t.Fatalf("without an agent: %q, %v", host, err)
 	}
 	for range 2 {
-		if err := d.Publish(box, []string{box, card}, true); err != nil {
+		if err := d.Publish(hostUUID, []string{hostUUID, cardUUID}, true); err != nil {
 			t.Fatal(err)
 		}
 	}
-	if host, err := d.Host(); host != box || err != nil {
+	if host, err := d.Host(); host != hostUUID || err != nil {
 		t.Fatalf("%q, %v", host, err)
 	}
 	return d
 }
 
-func TestHostOfAnother(t *testing.T) {
+func TestHostChangesAndInvalidFile(t *testing.T) {
 	t.Parallel()
-	d := published(t)
-	if err := d.Publish(card, nil, true); err != nil {
+	d := newDir(t)
+	if err := d.Publish(cardUUID, nil, true); err != nil {
 		t.Fatal(err)
 	}
-	if host, err := d.Host(); host != card || err != nil {
+	if host, err := d.Host(); host != cardUUID || err != nil {
 		t.Errorf("%q, %v", host, err)
 	}
 	if err := os.WriteFile(d.path(hostFile), []byte("gpu-1\n"), 0o600); err != nil {
@@ -51,7 +51,7 @@ func TestHostOfAnother(t *testing.T) {
 	}
 }
 
-var whole = []Device{{Provider: card, Amount: 1, Capacity: 1}}
+var exclusiveCard = []Device{{Provider: cardUUID, Amount: 1, Capacity: 1}}
 
 // open opens the locks of devices and tries to take them.
 func open(t *testing.T, d Dir, devices []Device) (l *Locks, locked bool) {
@@ -71,15 +71,15 @@ func open(t *testing.T, d Dir, devices []Device) (l *Locks, locked bool) {
 // A lock lasts until the last process that inherited it is gone, and those processes are named.
 // The test is not parallel, because the child would inherit other tests' locks.
 func TestInheritedLock(t *testing.T) {
-	d := published(t)
-	first, _ := open(t, d, whole)
+	d := newDir(t)
+	first, _ := open(t, d, exclusiveCard)
 	child := exec.Command("sleep", "1000")
 	if err := child.Start(); err != nil {
 		t.Fatal(err)
 	}
 	first.Close()
-	second, locked := open(t, d, whole)
-	if who := Holders(card); locked || !strings.Contains(who, "(sleep)") || strings.Contains(who, "machine.test") {
+	second, locked := open(t, d, exclusiveCard)
+	if who := Holders(cardUUID); locked || !strings.Contains(who, "(sleep)") || strings.Contains(who, "devicelock.test") {
 		t.Errorf("locked: %v; %q is named", locked, who)
 	}
 	ended, cancel := context.WithCancel(t.Context())
@@ -98,10 +98,10 @@ func TestInheritedLock(t *testing.T) {
 
 func TestTryLockTakesAllOrNone(t *testing.T) {
 	t.Parallel()
-	d := published(t)
-	open(t, d, whole)
-	other := []Device{{Provider: box, Amount: 1, Capacity: 1}}
-	if _, locked := open(t, d, append(other, whole...)); locked {
+	d := newDir(t)
+	open(t, d, exclusiveCard)
+	other := []Device{{Provider: hostUUID, Amount: 1, Capacity: 1}}
+	if _, locked := open(t, d, append(other, exclusiveCard...)); locked {
 		t.Fatal("a lock has two holders")
 	}
 	if busy, err := d.Busy(other); len(busy) != 0 || err != nil {
@@ -111,10 +111,10 @@ func TestTryLockTakesAllOrNone(t *testing.T) {
 
 func TestSharedDevice(t *testing.T) {
 	t.Parallel()
-	d := published(t)
+	d := newDir(t)
 	try := func(amount int64, want bool) *Locks {
 		t.Helper()
-		l, locked := open(t, d, []Device{{Provider: card, Amount: amount, Capacity: 4}})
+		l, locked := open(t, d, []Device{{Provider: cardUUID, Amount: amount, Capacity: 4}})
 		if locked != want {
 			t.Fatalf("%d of 4: locked is %v", amount, locked)
 		}
@@ -130,23 +130,23 @@ func TestSharedDevice(t *testing.T) {
 	try(1, true)
 }
 
-// Where others use the devices as well, there are no locks; those that are held stay.
+// Turning locking off keeps the lock files, which running jobs may hold.
 func TestNoLocks(t *testing.T) {
 	t.Parallel()
-	d := published(t)
-	if err := d.Publish(box, []string{card}, false); err != nil {
+	d := newDir(t)
+	if err := d.Publish(hostUUID, []string{cardUUID}, false); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := d.Locks(whole); !errors.Is(err, ErrNoLocks) {
+	if _, err := d.Locks(exclusiveCard); !errors.Is(err, ErrNoLocks) {
 		t.Errorf("%v", err)
 	}
-	if _, err := os.Stat(d.path(locksDir, card)); err != nil {
+	if _, err := os.Stat(d.path(locksDir, cardUUID)); err != nil {
 		t.Error(err)
 	}
-	if err := d.Publish(box, []string{card}, true); err != nil {
+	if err := d.Publish(hostUUID, []string{cardUUID}, true); err != nil {
 		t.Fatal(err)
 	}
-	l, err := d.Locks(whole)
+	l, err := d.Locks(exclusiveCard)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -190,7 +190,7 @@ func TestGPUs(t *testing.T) {
 	}
 }
 
-func TestHoldersOfAnother(t *testing.T) {
+func TestHoldersNotVisible(t *testing.T) {
 	if got := Holders("no-such-file"); got != "a process of another user" {
 		t.Errorf("%q", got)
 	}

@@ -11,27 +11,27 @@ import (
 	"github.com/google/uuid"
 )
 
-// Default is where a machine has its directory.
+// Default is the usual path of the directory.
 const Default = "/run/treenode"
 
 const (
 	hostFile = "host"
 	locksDir = "locks"
-	// offFile is beside the locks of a machine where others use the devices, too. The locks
-	// stay: who has one still needs it.
-	offFile = "no-locks"
+	// disabledFile turns locking off, on a machine whose devices other programs use too. The lock
+	// files stay, because running jobs may hold them.
+	disabledFile = "no-locks"
 
-	hostBytesMax = 100
+	maxHostBytes = 100
 )
 
-// Dir is the directory of a machine.
+// Dir is the path of a machine's run directory.
 type Dir string
 
 func (d Dir) path(names ...string) string {
 	return filepath.Join(append([]string{string(d)}, names...)...)
 }
 
-// Host is the UUID of the machine's provider; empty if no agent has told it.
+// Host returns the UUID of the machine's provider, or "" if no agent has written it.
 func (d Dir) Host() (string, error) {
 	file, err := os.Open(d.path(hostFile))
 	if errors.Is(err, fs.ErrNotExist) {
@@ -40,7 +40,7 @@ func (d Dir) Host() (string, error) {
 		return "", err
 	}
 	defer file.Close() //nolint:errcheck // it was only read
-	text := make([]byte, hostBytesMax)
+	text := make([]byte, maxHostBytes)
 	n, err := file.Read(text)
 	if err != nil {
 		return "", fmt.Errorf("%s: %w", file.Name(), err)
@@ -52,53 +52,53 @@ func (d Dir) Host() (string, error) {
 	return id.String(), nil
 }
 
-// Publish tells which provider the machine is, and makes a lock for each of its providers, if
-// the machine has locks.
+// Publish records the UUID of the machine's provider. If locks is set, it also creates a lock
+// file for each of the providers; otherwise it turns locking off.
 func (d Dir) Publish(host string, providers []string, locks bool) error {
-	if err := readable(string(d)); err != nil {
+	if err := createDir(string(d)); err != nil {
 		return err
 	}
 	if locks {
-		if err := readable(d.path(locksDir)); err != nil {
+		if err := createDir(d.path(locksDir)); err != nil {
 			return err
 		}
 		for _, id := range providers {
-			if err := create(d.path(locksDir, id)); err != nil {
+			if err := createFile(d.path(locksDir, id)); err != nil {
 				return err
 			}
 		}
-		if err := os.Remove(d.path(offFile)); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		if err := os.Remove(d.path(disabledFile)); err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return err
 		}
-	} else if err := create(d.path(offFile)); err != nil {
+	} else if err := createFile(d.path(disabledFile)); err != nil {
 		return err
 	}
-	if now, err := d.Host(); err == nil && now == host {
+	if current, err := d.Host(); err == nil && current == host {
 		return nil
 	}
-	// Whoever reads it meanwhile sees the old one or the new one, whole.
-	fresh := d.path(hostFile + ".new")
-	if err := os.WriteFile(fresh, []byte(host+"\n"), 0o600); err != nil {
+	// The rename is atomic, so a reader never sees a partial file.
+	tempPath := d.path(hostFile + ".new")
+	if err := os.WriteFile(tempPath, []byte(host+"\n"), 0o600); err != nil {
 		return err
 	}
-	if err := os.Chmod(fresh, 0o644); err != nil { //nolint:gosec // for everybody to read, whatever the umask
+	if err := os.Chmod(tempPath, 0o644); err != nil { //nolint:gosec // world-readable regardless of the umask
 		return err
 	}
-	return os.Rename(fresh, d.path(hostFile))
+	return os.Rename(tempPath, d.path(hostFile))
 }
 
-// readable makes a directory that everybody can read, unless it's there.
-func readable(dir string) error {
+// createDir creates a world-readable directory, unless it exists.
+func createDir(dir string) error {
 	if err := os.Mkdir(dir, 0o700); errors.Is(err, fs.ErrExist) {
 		return nil
 	} else if err != nil {
 		return err
 	}
-	return os.Chmod(dir, 0o755) //nolint:gosec // whatever the umask
+	return os.Chmod(dir, 0o755) //nolint:gosec // regardless of the umask
 }
 
-// create makes an empty file that everybody can read, unless it's there.
-func create(path string) error {
+// createFile creates an empty world-readable file, unless it exists.
+func createFile(path string) error {
 	file, err := os.OpenFile(path, os.O_CREATE|os.O_EXCL|os.O_WRONLY, 0o600)
 	if errors.Is(err, fs.ErrExist) {
 		return nil

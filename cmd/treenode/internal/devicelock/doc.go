@@ -1,5 +1,5 @@
-// Package devicelock holds what the programs of one machine share without the store: which
-// provider the machine is, and who uses which of its devices.
+// Package devicelock manages a machine's run directory, which records the machine's
+// provider and which devices are in use. It works while the cluster is unreachable.
 //
 // The directory has a file "host" with the UUID of the machine's provider, and a directory
 // "locks" with one file per provider, named by its UUID. "treenode agent" creates them. A job
@@ -7,8 +7,8 @@
 // inherits the descriptor. If an allocation ratio lets N jobs share a device, each holds a shared
 // flock and one of N slots.
 //
-// Guarantees: a device's lock never has more holders than the device's capacity, whatever the
-// store says, and whatever became of the process that took the lock. Files are never removed,
+// Guarantees: a device's lock never has more holders than the device's capacity, regardless of
+// the cluster's state, and even if the process that took the lock has died. Files are never removed,
 // because a new file would be a second lock.
 //
 // Known limits: locks are a convention. They do not stop a program that takes none.

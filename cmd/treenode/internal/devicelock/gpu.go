@@ -21,13 +21,13 @@ const (
 // gpuClasses are those of graphics processors.
 var gpuClasses = []string{"PGPU", "VGPU"}
 
-// Claimed is what was claimed of a provider.
+// Claimed is a provider with the amounts that a claim holds of it.
 type Claimed struct {
 	wire.Provider
 	Amounts map[string]int64 // by class
 }
 
-// Device returns the share that was claimed of the provider, if the provider is a single device
+// Device returns the claimed share of the provider, if the provider is a single device
 // and so has a lock.
 func (c Claimed) Device() (Device, bool) {
 	for _, class := range slices.Sorted(maps.Keys(c.Amounts)) {

@@ -9,17 +9,17 @@ import (
 	"strings"
 )
 
-// maxHolders is how many processes are named.
+// maxHolders is how many processes Holders lists.
 const maxHolders = 5
 
-// Holders names the processes that have the lock of a provider, as far as this user may see
-// them.
+// Holders describes the processes that hold a provider's lock, for a message. It finds only
+// those whose descriptors this user may read.
 func Holders(provider string) string {
 	var found []string
-	all, _ := filepath.Glob("/proc/[0-9]*") // the pattern is right
+	all, _ := filepath.Glob("/proc/[0-9]*") // the pattern is valid
 	for _, dir := range all {
 		if hasLock(dir, provider) {
-			found = append(found, fmt.Sprintf("%s (%s)", filepath.Base(dir), commandOf(dir)))
+			found = append(found, fmt.Sprintf("%s (%s)", filepath.Base(dir), commandName(dir)))
 		}
 	}
 	slices.SortFunc(found, func(a, b string) int {
@@ -39,12 +39,12 @@ func Holders(provider string) string {
 	}
 }
 
-// hasLock reports whether a process has the lock, and not just its file. The directory may
-// have another path there, but the file has the same name.
+// hasLock reports whether a process holds the lock, and has not merely opened its file. Only
+// the file's name is compared, because a container may mount the directory elsewhere.
 func hasLock(process, provider string) bool {
 	links, err := os.ReadDir(process + "/fd")
 	if err != nil {
-		return false // another user's, or gone
+		return false // the process is another user's, or has exited
 	}
 	for _, link := range links {
 		target, err := os.Readlink(process + "/fd/" + link.Name())
@@ -59,8 +59,8 @@ func hasLock(process, provider string) bool {
 	return false
 }
 
-// commandOf is what a process was started as, in short.
-func commandOf(process string) string {
+// commandName returns the short command name of a process.
+func commandName(process string) string {
 	text, err := os.ReadFile(process + "/comm")
 	if err != nil {
 		return "?"

@@ -43,7 +43,7 @@ type Locks struct {
 // Locks opens the locks of devices, but does not take them. It returns ErrNoLocks if the machine
 // has none. It skips devices without a lock that this user can open; see Missing.
 func (d Dir) Locks(devices []Device) (*Locks, error) {
-	if _, err := os.Stat(d.path(offFile)); err == nil {
+	if _, err := os.Stat(d.path(disabledFile)); err == nil {
 		return nil, ErrNoLocks
 	}
 	if _, err := os.Stat(d.path(locksDir)); errors.Is(err, fs.ErrNotExist) {
@@ -72,8 +72,8 @@ func (l *Locks) Missing(provider string) bool {
 
 func openLock(path string) (int, error) {
 	first, err := unix.Open(path, unix.O_RDONLY|unix.O_CLOEXEC, 0)
-	if errors.Is(err, unix.ENOENT) { // a user who may write to the directory does what the agent would
-		if err := create(path); err != nil {
+	if errors.Is(err, unix.ENOENT) { // try to create it, in case this user may write to the directory
+		if err := createFile(path); err != nil {
 			return 0, err
 		}
 		first, err = unix.Open(path, unix.O_RDONLY|unix.O_CLOEXEC, 0)
@@ -139,7 +139,7 @@ func tryLock(descriptor int, device Device) (bool, error) {
 	return true, nil
 }
 
-// Busy returns those of the devices whose locks can't be taken now.
+// Busy returns the devices whose locks can't be taken now.
 func (d Dir) Busy(devices []Device) ([]Device, error) {
 	l, err := d.Locks(devices)
 	if errors.Is(err, ErrNoLocks) {
