@@ -11,14 +11,17 @@ import (
 
 // Reasons for the agent's own cordons.
 const (
-	reasonMissing   = wire.AgentReason + "missing from the machine"
-	reasonAmbiguous = wire.AgentReason + "it may be a device that is missing: "
+	reasonMissing       = wire.AgentReason + "missing from the machine"
+	reasonAmbiguous     = wire.AgentReason + "it may be a device that is missing: "
+	reasonRepartitioned = wire.AgentReason + "it was repartitioned, and a former part is claimed or reserved: "
 )
 
 // cordonChanges lists the cordons that the agent must add and remove.
 type cordonChanges struct {
 	add    []wire.CordonProvider
 	remove []string
+	// addNew are for providers that do not exist before the commit.
+	addNew []wire.CordonProvider
 }
 
 func byAgent(c *wire.Cordon) bool { return c != nil && strings.HasPrefix(c.Reason, wire.AgentReason) }
@@ -59,6 +62,20 @@ func reservedByAgent(current client.ProviderData) bool {
 func (p *plan) uncordon(current client.ProviderData) {
 	if byAgent(current.Cordon) {
 		p.cordons.remove = append(p.cordons.remove, current.UUID)
+	}
+}
+
+// planCordons takes the detected components out of service, or puts them back.
+func (p *plan) planCordons() {
+	for _, w := range p.components {
+		switch {
+		case w.stored != nil && w.outOfService != "":
+			w.withheld = !p.cordon(w.stored.ProviderData, w.outOfService)
+		case w.stored != nil:
+			p.uncordon(w.stored.ProviderData)
+		case w.outOfService != "":
+			p.cordons.addNew = append(p.cordons.addNew, wire.CordonProvider{Provider: w.UUID, Reason: w.outOfService})
+		}
 	}
 }
 

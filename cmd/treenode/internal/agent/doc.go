@@ -19,7 +19,8 @@
 //     agent's own notes;
 //   - the traits HW_ARCH_*, HW_CPU_*, HW_NUMA_ROOT, HW_NIC_SRIOV,
 //     HW_NIC_OFFLOAD_RDMA, STORAGE_DISK_SSD, STORAGE_DISK_HDD and
-//     CUSTOM_PCI_<vendor>_<device>.
+//     CUSTOM_PCI_<vendor>_<device>;
+//   - the GPU facts that it wrote: see package gpu.
 //
 // The agent adds the trait COMPUTE_NODE, which searches use to find machine
 // boundaries, once to each host, including hosts published earlier. If an operator
@@ -64,6 +65,18 @@
 // published while the missing one is in use or an operator has taken it out of
 // service. Otherwise, if the missing one has operator settings, the new device
 // takes over its provider.
+//
+// # GPUs
+//
+// A GPU on which a process computes is cordoned if it has no claim and no running job
+// holds its lock. The reason names the process, and the cordon is lifted when the
+// last such process has ended.
+//
+// If nvidia-smi fails, the published facts and MIG instances stay as they are.
+//
+// While a claim or a reservation remains on a card's previous layout, its new MIG
+// instances or partitions are not published, and a card that is whole again is
+// cordoned.
 //
 // # Agents of older releases
 //

@@ -44,11 +44,14 @@ func intersects(a, b []string) bool {
 // component is a detected NUMA node or device, with its match in the cluster.
 type component struct {
 	wire.PopulateProvider
-	part        string          // its name without the host prefix
-	stored      *storedProvider // nil if it is new
-	matchedByID bool            // matched by a hardware identifier, not only by location
-	// withheld means that the component must be fully reserved, because it is
-	// ambiguous and cannot be cordoned.
+	part        string              // its name without the host prefix
+	stored      *storedProvider     // nil if it is new
+	matchedByID bool                // matched by a hardware identifier, not only by location
+	gpu         *hardware.GPUDevice // nil unless it is a GPU or a part of one
+	// outOfService is the reason for the cordon that the component needs, if any.
+	outOfService string
+	// withheld means that the component must be fully reserved, because it needs a
+	// cordon and cannot get one.
 	withheld bool
 }
 
@@ -78,6 +81,9 @@ func model(traits []string, inventories map[string]wire.Inventory) string {
 // compatibleWith reports whether w could be k: neither their identifiers nor their
 // models conflict.
 func (w *component) compatibleWith(k *storedProvider) bool {
+	if partSuffix(w.part) != partSuffix(k.part) {
+		return false
+	}
 	for _, a := range idsOf(w.Resources) {
 		for _, b := range idsOf(k.Resources) {
 			if kindOf(a) == kindOf(b) && a != b {
@@ -94,8 +100,10 @@ func (w *component) compatibleWith(k *storedProvider) bool {
 // from the machine.
 func (p *plan) matchComponents() error {
 	hostName := p.wanted[0].Name
+	gpus := p.machine.GPUs()
 	for _, w := range p.wanted[1:] {
-		p.components = append(p.components, &component{PopulateProvider: w, part: strings.TrimPrefix(w.Name, hostName+"_")})
+		part := strings.TrimPrefix(w.Name, hostName+"_")
+		p.components = append(p.components, &component{PopulateProvider: w, part: part, gpu: gpus[part]})
 	}
 	if p.root == "" {
 		return nil

@@ -153,15 +153,16 @@ func (p *plan) withholdAmbiguous(retained []wire.PopulateProvider) error {
 		}
 		return nil
 	}
-	moved := map[string]bool{}
+	moved, omitted := map[string]bool{}, map[string]bool{}
 	p.components = slices.DeleteFunc(p.components, func(w *component) bool {
 		if w.stored != nil {
 			return false
 		}
 		other := possibleMatch(w)
 		if other == nil {
-			return false
+			return omitted[w.Parent] // the parts of a card follow the card
 		}
+		omitted[w.UUID] = true
 		moved[model(w.Traits, w.Inventories)] = true
 		p.addNote("%s is not offered: it may be %s, which is gone, and in use or out of service. Once it is neither, this one is", w.Name, other.Name)
 		return true
@@ -172,10 +173,8 @@ func (p *plan) withholdAmbiguous(retained []wire.PopulateProvider) error {
 		}
 		if other := possibleMatch(w); other != nil && moved[model(w.Traits, w.Inventories)] && !w.matchedByID {
 			p.addNote("%s is offered no further: it may be %s, which is gone, and in use or out of service", w.Name, other.Name)
-			w.withheld = !p.cordon(w.stored.ProviderData, reasonAmbiguous+other.Name)
-			continue
+			w.outOfService = reasonAmbiguous + other.Name
 		}
-		p.uncordon(w.stored.ProviderData)
 	}
 	return nil
 }

@@ -18,6 +18,9 @@ const (
 	// settings. Older agents overwrote `reserved`.
 	noteAgentVersion = "agent"
 	agentVersionNote = noteAgentVersion + ":2"
+	// gpuTraitsNote lists, as metadata, the GPU traits that the agent wrote. It has a
+	// kind that older agents know, so they do not take it for a hardware identifier.
+	gpuTraitsNote = noteAgentVersion + ":gpu_traits"
 	// noteLocation records the hardware location of a provider that an operator
 	// renamed.
 	noteLocation = "place"
@@ -60,8 +63,11 @@ func locationOf(current client.ProviderData) string {
 }
 
 // writeNotes replaces the notes in w's devices with those it needs now, plus extra.
+// It leaves gpuTraitsNote, which completeGPUs writes.
 func (p *plan) writeNotes(w *wire.PopulateProvider, extra ...string) {
-	ids := slices.DeleteFunc(slices.Clone(w.Resources[hardware.ClassID]), func(d wire.Device) bool { return isNote(d.Identifier) })
+	ids := slices.DeleteFunc(slices.Clone(w.Resources[hardware.ClassID]), func(d wire.Device) bool {
+		return isNote(d.Identifier) && d.Identifier != gpuTraitsNote
+	})
 	for _, id := range extra {
 		ids = append(ids, wire.Device{Identifier: id})
 	}

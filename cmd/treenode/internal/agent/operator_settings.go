@@ -81,7 +81,7 @@ func (s operatorSettings) customized(i wire.Inventory) bool {
 // hasOperatorData reports whether an agent-created provider has operator settings,
 // which would be lost if it were removed.
 func (p *plan) hasOperatorData(k *storedProvider) (bool, error) {
-	if k.renamed || len(k.Aggregates) > 0 || slices.ContainsFunc(k.Traits, func(t string) bool { return !ownsTrait(t) }) {
+	if k.renamed || len(k.Aggregates) > 0 || slices.ContainsFunc(k.Traits, func(t string) bool { return isOperatorTrait(k.ProviderData, t) }) {
 		return true, nil
 	}
 	for class := range k.Resources {

@@ -7,6 +7,7 @@ import (
 	"github.com/google/uuid"
 
 	"github.com/treenode/treenode/cmd/treenode/internal/hardware"
+	"github.com/treenode/treenode/internal/gpu"
 	"github.com/treenode/treenode/internal/lazyregexp"
 )
 
@@ -19,7 +20,7 @@ var (
 	}
 	pciModelPattern = lazyregexp.New(`^CUSTOM_PCI_[0-9A-F]{4}_[0-9A-F]{4}$`)
 
-	partPattern = lazyregexp.New(`^(NUMA[0-9]+|pci_[0-9a-f]+_[0-9a-f]{2}_[0-9a-f]{2}_[0-7]|disk_.+)(_gone_[0-9a-f]{8})?$`)
+	partPattern = lazyregexp.New(`^(NUMA[0-9]+|pci_[0-9a-f]+_[0-9a-f]{2}_[0-9a-f]{2}_[0-7](_mig[0-9]+|_part[0-9]+of[0-9]+)?|disk_.+)(_gone_[0-9a-f]{8})?$`)
 )
 
 // goneSeparator joins a missing provider's name and a prefix of its UUID, if other
@@ -34,10 +35,11 @@ func divisible(class string) bool {
 
 // ownsClass reports whether the agent manages the inventories and devices of class.
 func ownsClass(class string) bool {
-	return class == hardware.ClassID || slices.Contains(ownedClasses, class) || hugePagesPattern.MatchString(class)
+	return class == hardware.ClassID || class == gpu.RecordClass || slices.Contains(ownedClasses, class) || hugePagesPattern.MatchString(class)
 }
 
-// ownsTrait reports whether the agent manages trait.
+// ownsTrait reports whether the agent manages trait on every provider. See also
+// gpuTraitsOf.
 func ownsTrait(trait string) bool {
 	return strings.HasPrefix(trait, "HW_ARCH_") || strings.HasPrefix(trait, "HW_CPU_") ||
 		slices.Contains(ownedTraits, trait) || pciModelPattern.MatchString(trait)

@@ -18,6 +18,8 @@ type plan struct {
 	ctx        context.Context
 	client     *client.Client
 	tree       *client.Tree
+	machine    *hardware.Machine
+	runDir     string
 	root       string // the host's UUID in the cluster; empty for a new host
 	parent     string // the UUID of the host's parent; empty for a root
 	wanted     []wire.PopulateProvider
@@ -46,7 +48,11 @@ func (p *plan) desiredProviders() ([]wire.PopulateProvider, error) {
 	if err := p.matchComponents(); err != nil {
 		return nil, err
 	}
+	p.completeGPUs()
 	p.assignUUIDs()
+	if err := p.withholdRepartitioned(); err != nil {
+		return nil, err
+	}
 	retained, err := p.retainedProviders()
 	if err != nil {
 		return nil, err
@@ -54,6 +60,10 @@ func (p *plan) desiredProviders() ([]wire.PopulateProvider, error) {
 	if err := p.withholdAmbiguous(retained); err != nil {
 		return nil, err
 	}
+	if err := p.withholdUnclaimed(); err != nil {
+		return nil, err
+	}
+	p.planCordons()
 	hostProvider, err := p.buildHost()
 	if err != nil {
 		return nil, err
@@ -125,13 +135,13 @@ func (p *plan) merge(w wire.PopulateProvider, current client.ProviderData) (wire
 		kinds[kindOf(id)] = true
 	}
 	for _, d := range current.Resources[hardware.ClassID] {
-		if !kinds[kindOf(d.Identifier)] {
+		if !kinds[kindOf(d.Identifier)] && !isNote(d.Identifier) {
 			resources[hardware.ClassID] = append(slices.Clone(resources[hardware.ClassID]), d)
 		}
 	}
 	traits := slices.Clone(w.Traits)
 	for _, trait := range current.Traits {
-		if !ownsTrait(trait) && !slices.Contains(traits, trait) {
+		if isOperatorTrait(current, trait) && !slices.Contains(traits, trait) {
 			traits = append(traits, trait)
 		}
 	}

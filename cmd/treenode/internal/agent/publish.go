@@ -25,11 +25,13 @@ type Report struct {
 	Attempts  int // transactions tried
 	RequestID string
 	Index     uint64
-	// Notes explain, for display, what was kept although the machine no longer has
-	// it.
+	// Notes explain, for display, which GPUs were left out or taken out of service,
+	// and what was kept although the machine no longer has it.
 	Notes []string
 	// Providers lists the UUIDs of the host's provider and all its descendants.
 	Providers []string
+	// GPUs has the current memory use and processes of each GPU, by provider UUID.
+	GPUs map[string]*hardware.GPUDevice
 }
 
 // Nothing reports whether there was nothing to change.
@@ -57,7 +59,7 @@ func Publish(ctx context.Context, c *client.Client, m *hardware.Machine, o hardw
 	noCordons := false
 	for {
 		report.Attempts++
-		t, cordons, err := prepare(ctx, c, wanted, o, noCordons, &report)
+		t, cordons, err := prepare(ctx, c, m, wanted, o, noCordons, &report)
 		if err != nil {
 			return Report{}, err
 		}
@@ -73,6 +75,10 @@ func Publish(ctx context.Context, c *client.Client, m *hardware.Machine, o hardw
 				report.RequestID, report.Index = result.RequestID, result.Index
 			}
 			if report.Providers, err = t.UUIDs(report.UUID); err != nil {
+				return report, err
+			}
+			// If these are rejected, the next call reserves the devices.
+			if _, err := (cordonChanges{add: cordons.addNew}).applyCordons(ctx, c, &report); err != nil {
 				return report, err
 			}
 			err = cordons.applyUncordons(ctx, c, &report)
@@ -98,7 +104,7 @@ func isConflict(err error) bool {
 
 // prepare returns the desired tree, ready to commit, with the cordons to add before
 // the commit and to lift after it.
-func prepare(ctx context.Context, c *client.Client, wanted []wire.PopulateProvider, o hardware.Options, noCordons bool, report *Report) (*client.Tree, cordonChanges, error) {
+func prepare(ctx context.Context, c *client.Client, m *hardware.Machine, wanted []wire.PopulateProvider, o hardware.Options, noCordons bool, report *Report) (*client.Tree, cordonChanges, error) {
 	t, root, err := loadHost(ctx, c, wanted, o)
 	if err != nil {
 		return nil, cordonChanges{}, err
@@ -107,7 +113,7 @@ func prepare(ctx context.Context, c *client.Client, wanted []wire.PopulateProvid
 	if err != nil {
 		return nil, cordonChanges{}, err
 	}
-	p := &plan{ctx: ctx, client: c, tree: t, root: root, parent: parent, wanted: slices.Clone(wanted), noCordons: noCordons}
+	p := &plan{ctx: ctx, client: c, tree: t, machine: m, runDir: o.RunDir, root: root, parent: parent, wanted: slices.Clone(wanted), noCordons: noCordons}
 	list, err := p.desiredProviders()
 	if err != nil {
 		return nil, cordonChanges{}, err
@@ -115,7 +121,7 @@ func prepare(ctx context.Context, c *client.Client, wanted []wire.PopulateProvid
 	if err := t.Populate(list...); err != nil {
 		return nil, cordonChanges{}, err
 	}
-	report.Notes, report.UUID = p.notes, list[0].UUID
+	report.Notes, report.UUID, report.GPUs = slices.Concat(m.GPUNotes, p.notes), list[0].UUID, p.offeredGPUs()
 	report.count(t.Diff(client.CreateMissing()), p.cordons.providers())
 	return t, p.cordons, nil
 }

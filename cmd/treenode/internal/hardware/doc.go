@@ -21,6 +21,9 @@
 //   - A device with SR-IOV virtual functions offers each as one unit and one named
 //     device. Any other device offers itself as one unit. The trait
 //     CUSTOM_PCI_<vendor>_<device> gives its model.
+//   - A GPU has the traits and the record of package gpu. Consoles and integrated
+//     graphics are omitted. A card that is split has no inventory; its MIG instances
+//     (…_mig0) or partitions (…_part0of8) are children with one PGPU each.
 //   - Identifiers that do not depend on the slot (serial numbers, permanent
 //     addresses, world wide names) are listed as devices of class ClassID.
 //   - A disk's DISK_GB is its raw size in GiB, and at least 1.

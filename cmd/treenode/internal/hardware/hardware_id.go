@@ -26,6 +26,8 @@ const (
 	kindPCI    = "pci"   // the PCI Express serial number
 	KindDisk   = "disk"  // the world wide name
 	kindSerial = "serial"
+	// kindPartition is the unique ID of an AMD card and the name of one of its partitions.
+	kindPartition = "partition"
 )
 
 // uuidPattern matches the UUID in a driver's device ID, such as GPU-5ca1ab1e-….

@@ -14,6 +14,7 @@ import (
 
 	"github.com/google/uuid"
 
+	"github.com/treenode/treenode/internal/gpu"
 	"github.com/treenode/treenode/transport/wire"
 )
 
@@ -125,7 +126,7 @@ func checkTree(t *testing.T, providers []wire.PopulateProvider) {
 			}
 		}
 		for class, devices := range p.Resources {
-			if class != ClassID && int64(len(devices)) != p.Inventories[class].Total {
+			if class != ClassID && class != gpu.RecordClass && int64(len(devices)) != p.Inventories[class].Total {
 				t.Errorf("%s: %d devices for %d %s", p.Name, len(devices), p.Inventories[class].Total, class)
 			}
 		}

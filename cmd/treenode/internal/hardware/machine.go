@@ -1,11 +1,14 @@
 package hardware
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"strings"
 
 	"github.com/google/uuid"
+
+	"github.com/treenode/treenode/cmd/treenode/internal/nvsmi"
 )
 
 // Machine is a machine's hardware as its kernel reports it.
@@ -31,6 +34,12 @@ type Machine struct {
 
 	// Notes explain, for display, what was omitted and why.
 	Notes []string
+	// GPUNotes are the Notes about GPUs.
+	GPUNotes []string
+	// NVIDIADriver is the version that nvidia-smi reports, if it ran.
+	NVIDIADriver string
+
+	root Root
 
 	// seed is the hash of the machine-id from which UUIDs derive, or zero if there
 	// is no machine-id.
@@ -45,8 +54,9 @@ const noNode = -1
 // scanner fills in a Machine from the files under root.
 type scanner struct {
 	*Machine
-	root     Root
-	numNotes int // includes notes dropped beyond maxNotes
+	ctx      context.Context
+	smi      *nvsmi.Runner // nil if nvidia-smi must not run
+	numNotes int           // includes notes dropped beyond maxNotes
 }
 
 // maxNotes limits the notes for a machine with thousands of unusual devices.
@@ -62,8 +72,12 @@ func (r *scanner) note(format string, args ...any) {
 // required file is missing or invalid, and reports other omissions in
 // Machine.Notes. It takes a few milliseconds, or a few hundred on a large machine.
 // It writes nothing and is safe for concurrent use.
-func Read(root Root) (*Machine, error) {
-	r := &scanner{Machine: &Machine{}, root: root}
+func Read(root Root) (*Machine, error) { return Sample(context.Background(), root, nil) }
+
+// Sample is like Read, but also runs nvidia-smi if the machine has NVIDIA's driver.
+// That can take seconds. If it fails, the cards are marked as Incomplete.
+func Sample(ctx context.Context, root Root, smi *nvsmi.Runner) (*Machine, error) {
+	r := &scanner{Machine: &Machine{root: root}, ctx: ctx, smi: smi}
 	r.readHostName()
 	r.readMachineID()
 	for _, part := range []func() *FileError{r.readCPUs, r.readMemory, r.readNodes} {
@@ -72,6 +86,7 @@ func Read(root Root) (*Machine, error) {
 		}
 	}
 	r.readPCI()
+	r.readGPUs()
 	r.readDisks()
 	r.readBoard()
 	r.dropDuplicateIDs()

@@ -2,8 +2,10 @@ package hardware
 
 import (
 	"fmt"
+	"math"
 	"path"
 	"slices"
+	"strconv"
 
 	"github.com/treenode/treenode/internal/lazyregexp"
 )
@@ -29,6 +31,13 @@ type PCIDevice struct {
 	TotalVFs int64         // maximum number of virtual functions
 	VFs      []PCIFunction // existing virtual functions, sorted by address
 	IDs      []string      // slot-independent identifiers, each "<kind>:<value>"
+	Driver   string        // empty if the device is bound to none
+
+	GPU *GPUDevice // set if Kind is GPU
+	// Parts are a GPU's MIG instances or partitions, which are offered in its place.
+	Parts []*GPUDevice
+	// Module is the number by which programs select a Gaudi accelerator.
+	Module string
 }
 
 // PCIFunction identifies a PCI device or one of its virtual functions.
@@ -118,8 +127,10 @@ const (
 	pciAMD      = 0x1002
 	pciAchronix = 0x1b59
 	pciAltera   = 0x1172
+	pciHabana   = 0x1da3
 	pciIntel    = 0x8086
 	pciLattice  = 0x1204
+	pciNVIDIA   = 0x10de
 	pciXilinx   = 0x10ee
 )
 
@@ -127,26 +138,12 @@ const (
 // and vendor as other accelerators.
 var intelFPGAs = []uint16{0x09c4, 0x09c5, 0x0b2b, 0x0b30, 0x0b31, 0xaf00, 0xbcc0, 0xbcc1, 0xbcce}
 
-// consoleVendors lists vendors whose display adapters only provide a console, in
-// management controllers and virtual machines.
-var consoleVendors = map[uint16]string{
-	0x1013: "Cirrus Logic",
-	0x102b: "Matrox",
-	0x1234: "QEMU",
-	0x1414: "Hyper-V",
-	0x15ad: "VMware",
-	0x1a03: "ASPEED",
-	0x1af4: "virtio",
-	0x1b36: "QXL",
-	0x80ee: "VirtualBox",
-}
-
 // kindOf returns the kind of a device, or false if it is not offered.
 func (r *scanner) kindOf(f PCIFunction) (PCIKind, bool) {
 	switch f.Class >> 8 {
 	case 0x0300, 0x0302, 0x0380: // VGA controller, 3D controller, other display
-		if vendor, ok := consoleVendors[f.Vendor]; ok {
-			r.note("%s/%s: a display adapter of %s, which is no GPU to offer", pciDir, f.Address, vendor)
+		if what := notAGPU(f); what != "" {
+			r.noteGPU("display adapter %s (%04x:%04x) is left out: it is %s, not a GPU", f.Address, f.Vendor, f.Device, what)
 			return "", false
 		}
 		return GPU, true
@@ -188,7 +185,11 @@ func (r *scanner) addPCI(f PCIFunction, kind PCIKind) {
 		RDMA:        r.root.exists(dir + "/infiniband"),
 		TotalVFs:    total,
 		IDs:         r.pciIDs(f),
+		Driver:      r.driverOf(f.Address),
 	})
+	if module, err := r.root.number(dir+"/module_id", 0, math.MaxInt16); err == nil && f.Vendor == pciHabana {
+		r.PCI[len(r.PCI)-1].Module = strconv.FormatInt(module, 10)
+	}
 }
 
 // numaNode reads a device's NUMA node. It returns noNode if the kernel does not

@@ -45,6 +45,8 @@ type Options struct {
 	// Adopt declares that this machine is the host in the cluster with the same
 	// name, machine-id or hardware, despite any evidence to the contrary.
 	Adopt bool
+	// RunDir is the directory with the machine's device locks, if it has any.
+	RunDir string
 }
 
 // OptionError reports a missing or invalid option.
@@ -99,11 +101,14 @@ func (m *Machine) Providers(o Options) ([]wire.PopulateProvider, error) {
 		f.add(p)
 	}
 	for _, d := range m.PCI {
-		part := "pci_" + strings.NewReplacer(":", "_", ".", "_").Replace(d.Address)
+		part := partName(d.Address)
 		p := f.newProvider(f.host+"_"+part, part, parentByNode[d.Node])
 		d.fill(&p)
 		addIdentifiers(&p, d.IDs)
 		f.add(p)
+		for _, g := range d.Parts {
+			f.addGPUPart(d, g, p.UUID)
+		}
 	}
 	for _, d := range m.Disks {
 		p := f.newProvider(f.host+"_disk_"+sanitizeName(d.Name), d.key(), parentByNode[d.Node])
@@ -139,6 +144,20 @@ func (f *treeBuilder) newProvider(name, part, parent string) wire.PopulateProvid
 func (f *treeBuilder) add(p wire.PopulateProvider) {
 	slices.Sort(p.Traits)
 	f.providers = append(f.providers, p)
+}
+
+// addGPUPart adds a MIG instance or a partition as a child of its card.
+func (f *treeBuilder) addGPUPart(card PCIDevice, g *GPUDevice, parent string) {
+	part := partName(g.Location)
+	p := f.newProvider(f.host+"_"+part, part, parent)
+	p.Traits = append(p.Traits, card.modelTrait())
+	p.Inventories[classPGPU] = newInventory(1)
+	p.Resources[classPGPU] = []wire.Device{{Identifier: g.Location, Metadata: card.String()}}
+	SetFacts(&p, &g.Facts)
+	if g.ID != "" {
+		addIdentifiers(&p, []string{g.ID})
+	}
+	f.add(p)
 }
 
 // newInventory returns an inventory of total units. One consumer may claim all of
@@ -190,14 +209,27 @@ func (d PCIDevice) fill(p *wire.PopulateProvider) {
 	if d.RDMA {
 		p.Traits = append(p.Traits, traitRDMA)
 	}
-	p.Traits = append(p.Traits, fmt.Sprintf("%sPCI_%04X_%04X", customPrefix, d.Vendor, d.Device))
-	if len(units) == 0 {
+	p.Traits = append(p.Traits, d.modelTrait())
+	if len(units) == 0 || len(d.Parts) > 0 {
 		return
+	}
+	if d.GPU != nil && class == classPGPU {
+		SetFacts(p, &d.GPU.Facts)
 	}
 	p.Inventories[class] = newInventory(int64(len(units)))
 	for _, u := range units {
 		p.Resources[class] = append(p.Resources[class], wire.Device{Identifier: u.Address, Metadata: u.String()})
 	}
+	if d.Module != "" && len(d.VFs) == 0 {
+		p.Resources[class][0].Metadata += ModuleSeparator + d.Module
+	}
+}
+
+// ModuleSeparator precedes PCIDevice.Module in the metadata of a named device.
+const ModuleSeparator = " module "
+
+func (f PCIFunction) modelTrait() string {
+	return fmt.Sprintf("%sPCI_%04X_%04X", customPrefix, f.Vendor, f.Device)
 }
 
 // Needs returns the custom resource classes and custom traits that the providers

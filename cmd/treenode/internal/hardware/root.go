@@ -7,6 +7,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 )
@@ -120,6 +121,22 @@ func (r Root) list(path string) ([]string, *FileError) {
 	}
 	return names, nil
 }
+
+// numberedEntries returns the names in a directory that are numbers, in ascending
+// order. It returns none if the directory cannot be read.
+func (r Root) numberedEntries(path string) []int {
+	names, _ := r.list(path)
+	var numbers []int
+	for _, name := range names {
+		if n, err := strconv.Atoi(name); err == nil {
+			numbers = append(numbers, n)
+		}
+	}
+	slices.Sort(numbers)
+	return numbers
+}
+
+func (r Root) readLink(path string) (string, error) { return os.Readlink(r.fullPath(path)) }
 
 // exists reports whether path exists.
 func (r Root) exists(path string) bool {

@@ -43,7 +43,7 @@ func TestNamesAreStandard(t *testing.T) {
 		t.Fatal(err)
 	}
 	found := map[string]bool{}
-	ast.Inspect(parsed["host"], func(n ast.Node) bool {
+	ast.Inspect(parsed["hardware"], func(n ast.Node) bool {
 		literal, ok := n.(*ast.BasicLit)
 		if !ok || literal.Kind != token.STRING {
 			return true
@@ -57,9 +57,13 @@ func TestNamesAreStandard(t *testing.T) {
 		}
 		return true
 	})
-	delete(found, "QEMU")   // makers of display adapters
-	delete(found, "ASPEED") //
-	delete(found, "QXL")    //
+	for _, vendor := range consoleVendors {
+		delete(found, vendor)
+	}
+	for _, model := range instinctModels {
+		delete(found, model)
+	}
+	delete(found, "Z") // a process's state
 	for name := range found {
 		if !known[name] {
 			t.Errorf("%s is no standard class or trait", name)

@@ -15,14 +15,15 @@ import (
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/remote"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/render"
 	"github.com/treenode/treenode/cmd/treenode/internal/hardware"
+	"github.com/treenode/treenode/cmd/treenode/internal/nvsmi"
 	"github.com/treenode/treenode/cmd/treenode/internal/treeview"
 	"github.com/treenode/treenode/transport/wire"
 )
 
 const (
-	leastInterval = time.Second
-	// agentRetry is the longest pause after a failure.
-	agentRetry = 10 * time.Second
+	minInterval = time.Second
+	// maxRetryDelay is the longest pause after a failure.
+	maxRetryDelay = 10 * time.Second
 )
 
 type agentOptions struct {
@@ -31,23 +32,26 @@ type agentOptions struct {
 	interval time.Duration
 	once     bool
 	dryRun   bool
-	dir      string
+	smi      *nvsmi.Runner
 	noLocks  bool
 }
 
 // NewAgent returns the "agent" command.
 func NewAgent() *cobra.Command {
-	var o agentOptions
+	o := agentOptions{smi: new(nvsmi.Runner)}
 	cmd := &cobra.Command{
 		Use:   "agent",
 		Short: "Publish this host's hardware as a tree, and keep it up to date",
 		Long: "Publish this host's CPUs, memory, NUMA nodes, devices and disks, and keep them up to date until SIGTERM.\n" +
-			"Each look sends only what changed, as one transaction.\n\n" +
+			"Each pass sends only what changed, as one transaction.\n\n" +
 			"What you set stays: reserved amounts, limits and ratios, names of devices, aggregates, providers that you\n" +
 			"added below the host, classes other than those of hardware, and traits other than HW_ARCH_*, HW_CPU_*,\n" +
 			"HW_NUMA_ROOT, HW_NIC_SRIOV, HW_NIC_OFFLOAD_RDMA, STORAGE_DISK_SSD, STORAGE_DISK_HDD and\n" +
 			"CUSTOM_PCI_<vendor>_<device>. The agent adds the trait COMPUTE_NODE once, which marks a machine; if you\n" +
 			"remove it, it stays away.\n\n" +
+			"Each GPU gets its model, memory and links as CUSTOM_GPU_* traits, from /proc, /sys and nvidia-smi. MIG\n" +
+			"instances and AMD partitions replace their card. A GPU that a process uses without a claim is cordoned\n" +
+			"until the process ends. --dry-run shows what the agent has read.\n\n" +
 			"If the cluster misses three calls of the agent, the host is silent: nobody gets anything new there until a\n" +
 			"minute after the next call. A host that was published with --once never counts as silent. If a device is\n" +
 			"gone, the agent removes it. If it is in use, or you gave it anything, the agent cordons it until it is\n" +
@@ -61,8 +65,8 @@ func NewAgent() *cobra.Command {
 			"  treenode agent --dry-run",
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			if o.interval < leastInterval {
-				return cmdutil.Usagef("interval: %v is less than %v", o.interval, leastInterval)
+			if o.interval < minInterval {
+				return cmdutil.Usagef("interval: %v is less than %v", o.interval, minInterval)
 			}
 			s, err := remote.Connect(cmd)
 			if err != nil {
@@ -77,24 +81,24 @@ func NewAgent() *cobra.Command {
 	}
 	f := cmd.Flags()
 	f.BoolVar(&o.once, "once", false, "publish once and exit")
-	f.DurationVar(&o.interval, "interval", time.Minute, "how often to look")
+	f.DurationVar(&o.interval, "interval", time.Minute, "how often to read the hardware")
 	f.StringVar(&o.HostName, "host-name", "", "name of the host's provider (default: the host's name)")
 	f.StringVar(&o.Parent, "parent", "", "parent of the host's provider (default: the one it has; a new host is a root)")
 	f.StringVar(&o.Identity, "identity", "", "text that identifies this host (default: its machine-id)")
 	f.BoolVar(&o.Adopt, "adopt", false, "take over the provider that the cluster has for this host, even if it looks like another machine's")
 	f.StringVar(&o.root, "root", "/", "directory in which to find /proc, /sys and /etc")
 	onMachineFlags(f, &o)
-	f.BoolVar(&o.dryRun, "dry-run", false, "only print what would be published")
+	f.BoolVar(&o.dryRun, "dry-run", false, "only print what would be published, and details of each GPU")
 	return remote.AddFlags(cmd)
 }
 
 // publish publishes once or until the context ends.
 func publish(ctx context.Context, s *remote.Session, o agentOptions) error {
-	said, known := "", ""
+	printed, known := "", ""
 	for {
 		report, err := publishOnce(ctx, s, o)
 		if ctx.Err() != nil {
-			return nil // told to stop; what was under way happened whole or not at all
+			return nil // stopped; a transaction in flight is applied completely or not at all
 		}
 		var option *hardware.OptionError
 		if errors.As(err, &option) {
@@ -107,8 +111,8 @@ func publish(ctx context.Context, s *remote.Session, o agentOptions) error {
 			return err
 		}
 		if client.CodeOf(err) == wire.CodeClusterMismatch {
-			// Nothing is left of its cluster, such as after a restore. The next round
-			// publishes the host in the one that there is.
+			// The cluster was replaced, for example by a restore. The next pass
+			// publishes the host in the new one.
 			fresh, failed := remote.Connect(s.Cmd)
 			if failed != nil {
 				return failed
@@ -121,17 +125,17 @@ func publish(ctx context.Context, s *remote.Session, o agentOptions) error {
 		}
 		pause := o.interval
 		if err != nil {
-			pause = min(pause, agentRetry)
+			pause = min(pause, maxRetryDelay)
 			fmt.Fprintln(s.Cmd.ErrOrStderr(), "treenode:", err)
-			said = ""
-		} else if text := report.String(); text != said {
+			printed = ""
+		} else if text := fmt.Sprint(report, report.Notes); text != printed {
 			if err := printReport(s, report); err != nil {
 				return err
 			}
-			said = text
+			printed = text
 		}
 		if err == nil {
-			o.Adopt = false // once: whoever comes later has to ask again
+			o.Adopt = false // a later conflict needs a new --adopt
 		}
 		if o.once {
 			return nil
@@ -146,21 +150,21 @@ func publish(ctx context.Context, s *remote.Session, o agentOptions) error {
 	}
 }
 
-// heartbeat says that this agent is there and goes on. After one that does not, nobody waits for
-// the next call; whoever is told to stop says nothing, since the host may be about to.
+// heartbeat tells the cluster when to expect the next one; with --once, it expects none. An agent
+// that is stopped sends no final heartbeat, because the host may be shutting down.
 func heartbeat(ctx context.Context, s *remote.Session, host string, o agentOptions) {
 	every := o.interval
 	if o.once {
 		every = 0
 	}
 	_, err := s.Heartbeat(ctx, host, every)
-	if err != nil && ctx.Err() == nil && client.CodeOf(err) != wire.CodeNotFound { // which an older node says
+	if err != nil && ctx.Err() == nil && client.CodeOf(err) != wire.CodeNotFound { // an older node has no such route
 		fmt.Fprintln(s.Cmd.ErrOrStderr(), "treenode: the cluster was not told that this agent is there:", err)
 	}
 }
 
 func publishOnce(ctx context.Context, s *remote.Session, o agentOptions) (agent.Report, error) {
-	m, err := hardware.Read(hardware.Root(o.root))
+	m, err := hardware.Sample(ctx, hardware.Root(o.root), o.smi)
 	if err != nil {
 		return agent.Report{}, err
 	}
@@ -194,9 +198,9 @@ func printReport(s *remote.Session, r agent.Report) error {
 	return s.Show(shown, nil)
 }
 
-// wouldPublish prints the host's tree and asks nobody.
+// wouldPublish prints the host's tree without contacting the cluster.
 func wouldPublish(s *remote.Session, o agentOptions) error {
-	m, err := hardware.Read(hardware.Root(o.root))
+	m, err := hardware.Sample(s.Cmd.Context(), hardware.Root(o.root), o.smi)
 	if err != nil {
 		return err
 	}
@@ -220,5 +224,8 @@ func wouldPublish(s *remote.Session, o agentOptions) error {
 		}
 	}
 	out := s.Cmd.OutOrStdout()
-	return treeview.Tree(out, providers, treeview.Options{Traits: true, Colour: render.UseColor(out)})
+	if err := treeview.Tree(out, providers, treeview.Options{Traits: true, Colour: render.UseColor(out)}); err != nil {
+		return err
+	}
+	return printGPUs(out, m)
 }

@@ -1,0 +1,217 @@
+package agent
+
+import (
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/treenode/treenode/client"
+	"github.com/treenode/treenode/cmd/treenode/internal/devicelock"
+	"github.com/treenode/treenode/cmd/treenode/internal/hardware"
+	"github.com/treenode/treenode/internal/gpu"
+	"github.com/treenode/treenode/transport/wire"
+)
+
+// partSuffix returns the end of the name of a MIG instance or partition, such as
+// "_mig2", or "" for any other provider.
+func partSuffix(part string) string {
+	if match := partPattern.FindStringSubmatch(part); match != nil {
+		return match[2]
+	}
+	return ""
+}
+
+// gpuTraitsOf returns the GPU traits that an agent wrote. Operators may set others
+// with the same prefixes.
+func gpuTraitsOf(current client.ProviderData) []string {
+	if text, ok := noteOf(current, gpuTraitsNote); ok || len(current.Resources[gpu.RecordClass]) == 0 {
+		return strings.Fields(text)
+	}
+	// An older agent has removed the note.
+	return slices.DeleteFunc(slices.Clone(current.Traits), func(t string) bool { return !gpu.IsTrait(t) })
+}
+
+// isOperatorTrait reports whether an operator owns a trait of current.
+func isOperatorTrait(current client.ProviderData, trait string) bool {
+	return !ownsTrait(trait) && !slices.Contains(gpuTraitsOf(current), trait)
+}
+
+// storedFacts returns the GPU facts that an agent last published.
+func storedFacts(current client.ProviderData) gpu.Facts {
+	for _, record := range current.Resources[gpu.RecordClass] {
+		return gpu.Read(gpuTraitsOf(current), record.Identifier, record.Metadata)
+	}
+	return gpu.Facts{}
+}
+
+// completeGPUs keeps what was published earlier and cannot be read now, so that a
+// failure of nvidia-smi changes nothing.
+func (p *plan) completeGPUs() {
+	for _, w := range p.components { // does not visit those that keepInstances adds
+		if w.gpu == nil || w.stored == nil || len(w.Resources[gpu.RecordClass]) == 0 {
+			continue
+		}
+		if w.gpu.Incomplete && p.keepInstances(w) {
+			continue
+		}
+		facts, old := w.gpu.Facts, storedFacts(w.stored.ProviderData)
+		// A card keeps its model and memory while it is lost or a virtual machine has it.
+		if (w.gpu.Incomplete || facts.Unusable != "") && facts.MemoryMiB == 0 && old.Model != "" {
+			facts.Model, facts.MemoryMiB = old.Model, old.MemoryMiB
+		}
+		if w.gpu.Incomplete {
+			facts.Index = old.Index
+		}
+		if facts.Unusable == hardware.NoUUID && valueOf(idsOf(w.stored.Resources), hardware.KindGPU) != "" {
+			facts.Unusable = ""
+		}
+		if w.gpu.LinkUnknown {
+			facts.Link = old.Link
+		}
+		hardware.SetFacts(&w.PopulateProvider, &facts)
+	}
+	for _, w := range p.components {
+		if len(w.Resources[gpu.RecordClass]) > 0 {
+			traits := slices.DeleteFunc(slices.Sorted(slices.Values(w.Traits)), func(t string) bool { return !gpu.IsTrait(t) })
+			w.Resources = maps.Clone(w.Resources)
+			w.Resources[hardware.ClassID] = append(slices.Clone(w.Resources[hardware.ClassID]), wire.Device{Identifier: gpuTraitsNote, Metadata: strings.Join(traits, " ")})
+		}
+	}
+}
+
+// keepInstances treats a card's published MIG instances as present, and reports
+// whether it has any.
+func (p *plan) keepInstances(card *component) bool {
+	found := false
+	for _, k := range p.partsOf(card) {
+		if k.Cordon != nil && k.Cordon.Reason == reasonMissing || reservedByAgent(k.ProviderData) {
+			continue
+		}
+		facts, suffix := storedFacts(k.ProviderData), partSuffix(k.part)
+		w := &component{part: card.part + suffix, stored: k, matchedByID: true, gpu: &hardware.GPUDevice{Facts: facts, Utilization: -1, Incomplete: true}}
+		w.PopulateProvider = wire.PopulateProvider{
+			UUID: k.UUID, Name: card.Name + suffix, Parent: card.UUID, Traits: []string{model(card.Traits, nil)},
+			Inventories: map[string]wire.Inventory{gpu.Class: {Total: 1, MaxUnit: 1}},
+			Resources:   map[string][]wire.Device{gpu.Class: k.Resources[gpu.Class]},
+		}
+		hardware.SetFacts(&w.PopulateProvider, &facts)
+		k.component, found = w, true
+		p.components = append(p.components, w)
+	}
+	if found {
+		hardware.SetFacts(&card.PopulateProvider, nil)
+		card.Inventories = map[string]wire.Inventory{}
+		delete(card.Resources, gpu.Class) // SetFacts made a copy
+	}
+	return found
+}
+
+// partsOf returns the stored MIG instances or partitions of a card that match no
+// detected hardware.
+func (p *plan) partsOf(card *component) []*storedProvider {
+	var parts []*storedProvider
+	for _, k := range p.stored {
+		if card.stored != nil && k.Parent == card.stored.UUID && k.component == nil && partSuffix(k.part) != "" {
+			parts = append(parts, k)
+		}
+	}
+	return parts
+}
+
+// withholdRepartitioned keeps a card from being given out twice. While a claim on
+// its previous layout lasts, the new parts are not published, and a card that is
+// whole again is taken out of service.
+func (p *plan) withholdRepartitioned() error {
+	withheld := map[string]bool{} // by the card's UUID
+	for _, card := range p.components {
+		if card.gpu == nil || card.stored == nil {
+			continue
+		}
+		blocker, err := p.previousLayoutInUse(card)
+		if err != nil {
+			return err
+		}
+		if blocker == "" {
+			continue
+		}
+		withheld[card.UUID] = true
+		if _, whole := card.Inventories[gpu.Class]; whole {
+			card.outOfService = reasonRepartitioned + blocker
+		}
+		p.addNote("%s was repartitioned: nothing new of it is offered while %s is claimed or reserved", card.Name, blocker)
+	}
+	p.components = slices.DeleteFunc(p.components, func(w *component) bool { return w.stored == nil && withheld[w.Parent] })
+	return nil
+}
+
+// previousLayoutInUse returns the name of a claimed or reserved device that the card
+// no longer has, or "".
+func (p *plan) previousLayoutInUse(card *component) (string, error) {
+	gone := p.partsOf(card)
+	_, wasWhole := card.stored.Inventories[gpu.Class]
+	if _, isWhole := card.Inventories[gpu.Class]; wasWhole && !isWhole && len(card.Inventories) == 0 {
+		gone = append(gone, card.stored)
+	}
+	for _, k := range gone {
+		if free, err := p.isFree(k); err != nil || !free {
+			return k.Name, err
+		}
+	}
+	return "", nil
+}
+
+// withholdUnclaimed takes GPUs out of service that a process uses without a claim.
+func (p *plan) withholdUnclaimed() error {
+	for _, w := range p.components {
+		if w.gpu == nil || w.gpu.Unusable != "" || w.outOfService != "" {
+			continue
+		}
+		processes := slices.Clone(w.gpu.Processes)
+		named, wasCordoned := namedProcess(w)
+		if wasCordoned && w.gpu.Incomplete && p.machine.Running(named.PID) {
+			processes = []gpu.Process{named}
+		}
+		if len(processes) == 0 {
+			continue
+		}
+		if w.stored != nil {
+			if used, err := p.usedOf(w.UUID, gpu.Class); err != nil {
+				return err
+			} else if used > 0 || p.runDir != "" && devicelock.Dir(p.runDir).HeldByJob(w.UUID) {
+				continue // after an outage, a job has its lock before it has its claim again
+			}
+		}
+		// A job may have ended and released its claim since the machine was read. A
+		// process without a user is hidden from the agent, so it cannot be checked.
+		processes = slices.DeleteFunc(processes, func(q gpu.Process) bool { return q.User != "" && !p.machine.Running(q.PID) })
+		if len(processes) == 0 {
+			continue
+		}
+		// The reason stays while the process that it names runs, whatever others do.
+		if !wasCordoned || !slices.ContainsFunc(processes, func(q gpu.Process) bool { return q.PID == named.PID }) {
+			named = processes[0]
+		}
+		w.outOfService = wire.AgentReason + named.UnclaimedReason()
+		p.addNote("%s is out of service: it is %s", w.Name, named.UnclaimedReason())
+	}
+	return nil
+}
+
+// namedProcess returns the process for which the agent has cordoned w, if any.
+func namedProcess(w *component) (gpu.Process, bool) {
+	if w.stored == nil || !byAgent(w.stored.Cordon) {
+		return gpu.Process{}, false
+	}
+	return gpu.ParseUnclaimed(strings.TrimPrefix(w.stored.Cordon.Reason, wire.AgentReason))
+}
+
+// offeredGPUs returns the detected GPUs that have a PGPU, by provider UUID.
+func (p *plan) offeredGPUs() map[string]*hardware.GPUDevice {
+	all := map[string]*hardware.GPUDevice{}
+	for _, w := range p.components {
+		if _, offered := w.Inventories[gpu.Class]; offered && w.gpu != nil {
+			all[w.UUID] = w.gpu
+		}
+	}
+	return all
+}

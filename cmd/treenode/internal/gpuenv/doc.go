@@ -1,0 +1,7 @@
+// Package gpuenv prepares a job's GPUs: it checks the claimed ones against the driver,
+// and sets the variables that make programs see them and no others.
+//
+// An index is valid only for the process that reads it, because a container numbers
+// its own GPUs from 0. So indices come from the driver just before the job starts, and
+// UUIDs replace them if there is any doubt.
+package gpuenv

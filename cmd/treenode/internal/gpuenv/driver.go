@@ -1,0 +1,105 @@
+package gpuenv
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/treenode/treenode/cmd/treenode/internal/hardware"
+	"github.com/treenode/treenode/cmd/treenode/internal/nvsmi"
+)
+
+const notListed = "the driver does not list it here; it may have been repartitioned, or be hidden from this container"
+
+// Driver asks this machine's GPU drivers. It is not safe for concurrent use.
+type Driver struct {
+	Root hardware.Root
+	SMI  nvsmi.Runner
+}
+
+// Check returns the GPUs with the index, processes and faults that their driver
+// reports now. If nvidia-smi fails, Check also returns its error, and the GPUs can
+// still be used by UUID.
+func (d *Driver) Check(ctx context.Context, gpus []GPU) (_ []GPU, err error) {
+	gpus = slices.Clone(gpus)
+	has := func(v vendor) bool { return slices.ContainsFunc(gpus, func(g GPU) bool { return g.vendor == v }) }
+	var report nvsmi.Report
+	if has(nvidia) {
+		if report, err = d.SMI.Query(ctx); errors.Is(err, nvsmi.ErrNotInstalled) {
+			err = nil
+		}
+	}
+	var kfd map[string][]*hardware.GPUDevice
+	if has(amd) {
+		kfd = hardware.ReadKFD(d.Root)
+	}
+	for i := range gpus {
+		g := &gpus[i]
+		g.Unusable, g.Processes = g.facts.Unusable, nil
+		switch {
+		case g.Unusable != "":
+		case g.vendor == nvidia:
+			d.checkNVIDIA(g, report)
+		case g.vendor == amd:
+			checkAMD(g, kfd)
+		}
+		if g.shared {
+			g.Processes = nil // they may be those of other claims
+		}
+	}
+	return gpus, err
+}
+
+// TrustIndices returns the GPUs with their published indices taken as certain. It
+// replaces Driver.Check for GPUs that are simulated.
+func TrustIndices(gpus []GPU) []GPU {
+	gpus = slices.Clone(gpus)
+	for i, g := range gpus {
+		_, err := strconv.Atoi(g.index)
+		gpus[i].indexCertain = err == nil
+	}
+	return gpus
+}
+
+func (d *Driver) checkNVIDIA(g *GPU, report nvsmi.Report) {
+	if address, _, _ := strings.Cut(g.location, "/"); address != "" && slices.Contains(report.Lost, address) {
+		g.Unusable = hardware.LostGPU
+		return
+	}
+	for index, card := range report.Cards {
+		if card.UUID == g.uuid {
+			g.index, g.indexCertain = strconv.Itoa(index), report.IndicesAreCUDAs()
+			g.Unusable, g.Processes = card.Unusable, d.Root.ComputeProcesses(card.Processes)
+			if card.MIG {
+				g.Unusable = "it is in MIG mode"
+			}
+			return
+		}
+		for _, instance := range card.Instances {
+			if instance.UUID == g.uuid {
+				g.Unusable, g.Processes = card.Unusable, d.Root.ComputeProcesses(instance.Processes)
+				return
+			}
+		}
+	}
+	// A GPU without a published index was never seen by nvidia-smi, so its absence
+	// proves nothing.
+	if len(report.Cards) > 0 && g.facts.Index != "" {
+		g.Unusable = notListed
+	}
+}
+
+func checkAMD(g *GPU, kfd map[string][]*hardware.GPUDevice) {
+	address, _, _ := strings.Cut(g.location, "/")
+	for _, device := range kfd[address] {
+		if device.Location == g.location {
+			g.index, g.Processes = device.Index, device.Processes
+			return
+		}
+	}
+	if len(kfd) > 0 && g.facts.Index != "" {
+		g.Unusable = notListed
+	}
+}

@@ -1,0 +1,216 @@
+package gpuenv
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/treenode/treenode/cmd/treenode/internal/devicelock"
+	"github.com/treenode/treenode/cmd/treenode/internal/hardware"
+	"github.com/treenode/treenode/internal/gpu"
+)
+
+type vendor uint8
+
+const (
+	otherVendor vendor = iota
+	nvidia
+	amd
+	gaudi
+)
+
+// gpuClasses are the resource classes of GPUs.
+var gpuClasses = []string{gpu.Class, "VGPU"}
+
+// HasGPU reports whether amounts, by class, include a GPU.
+func HasGPU(amounts map[string]int64) bool {
+	return slices.ContainsFunc(gpuClasses, func(class string) bool { return amounts[class] > 0 })
+}
+
+// GPU is a claimed GPU or Gaudi accelerator.
+type GPU struct {
+	Provider string // UUID
+	Name     string
+	// Unusable is why a job cannot run on it; empty if it can.
+	Unusable string
+	// Processes compute on it now. Driver.Check sets them, unless jobs share the GPU.
+	Processes []gpu.Process
+
+	vendor   vendor
+	facts    gpu.Facts
+	shared   bool
+	location string // as in hardware.GPUDevice
+	uuid     string // as the vendor's libraries write it; empty if it has none
+	// index is the best known index, and indexCertain is set if the vendor's libraries
+	// are sure to use it.
+	index        string
+	indexCertain bool
+}
+
+// Problem returns why a new job must not start on the GPU, or "".
+func (g GPU) Problem() string {
+	switch {
+	case g.Unusable != "":
+		return g.Name + " is not usable: " + g.Unusable
+	case len(g.Processes) > 0:
+		return g.Name + " is " + g.Processes[0].UnclaimedReason()
+	}
+	return ""
+}
+
+// FromClaim returns the GPUs among the claimed providers. It returns an error if
+// programs could not tell one of them from other GPUs.
+func FromClaim(claimed []devicelock.Claimed) ([]GPU, error) {
+	var gpus []GPU
+	for _, c := range claimed {
+		if module := gaudiModule(c); module != "" {
+			gpus = append(gpus, GPU{Provider: c.UUID, Name: c.Name, vendor: gaudi, index: module})
+		}
+		if !HasGPU(c.Amounts) {
+			continue
+		}
+		g, err := newGPU(c)
+		if err != nil {
+			return nil, err
+		}
+		gpus = append(gpus, g)
+	}
+	return gpus, nil
+}
+
+func gaudiModule(c devicelock.Claimed) string {
+	const class = "PCI_DEVICE"
+	if c.Amounts[class] == 0 || len(c.Resources[class]) != 1 {
+		return ""
+	}
+	_, module, _ := strings.Cut(c.Resources[class][0].Metadata, hardware.ModuleSeparator)
+	return module
+}
+
+func newGPU(c devicelock.Claimed) (GPU, error) {
+	var units int64
+	for _, class := range gpuClasses {
+		if c.Amounts[class] > 0 {
+			units += c.Inventories[class].Total
+		}
+	}
+	if units > 1 {
+		return GPU{}, fmt.Errorf("%s has %d GPUs, and the claim does not say which of them it holds", c.Name, units)
+	}
+	g := GPU{Provider: c.UUID, Name: c.Name, facts: gpu.Read(c.Traits, "", "")}
+	for _, record := range c.Resources[gpu.RecordClass] {
+		g.facts = gpu.Read(c.Traits, record.Identifier, record.Metadata)
+	}
+	for _, device := range c.Resources[gpu.Class] {
+		g.location = device.Identifier
+	}
+	if device, ok := c.Device(); ok {
+		g.shared = device.Amount < device.Capacity
+	}
+	g.Unusable, g.index = g.facts.Unusable, g.facts.Index
+	if slices.ContainsFunc(c.Traits, func(t string) bool { return strings.HasPrefix(t, "CUSTOM_PCI_1002_") }) {
+		g.vendor = amd
+	}
+	for _, device := range c.Resources[hardware.ClassID] {
+		switch id, ok := strings.CutPrefix(device.Identifier, hardware.KindGPU+":"); {
+		case !ok:
+		case strings.HasPrefix(id, "GPU-") || strings.HasPrefix(id, "MIG-"):
+			g.vendor, g.uuid = nvidia, id
+		case g.vendor == amd:
+			g.uuid = "GPU-" + strings.TrimPrefix(id, "0x")
+		}
+	}
+	if g.uuid == "" && g.Unusable == "" && (g.vendor != amd || g.index == "") {
+		return GPU{}, fmt.Errorf("%s has no UUID that its driver would know it by (a device gpu:… of the class %s)", c.Name, hardware.ClassID)
+	}
+	return g, nil
+}
+
+// Naming says how the variables name GPUs.
+type Naming uint8
+
+// The namings.
+const (
+	// UUIDs uses an index only for an AMD GPU that has no UUID of its own.
+	UUIDs Naming = iota
+	// Auto uses indices for NVIDIA's GPUs if they are certain, and otherwise UUIDs.
+	// AMD's get UUIDs, because programs read HIP's variable, which always has indices.
+	Auto
+	// Indices uses indices even if they are uncertain.
+	Indices
+)
+
+// The variables that select GPUs.
+const (
+	cudaVisible   = "CUDA_VISIBLE_DEVICES"
+	cudaOrder     = "CUDA_DEVICE_ORDER"
+	nvidiaVisible = "NVIDIA_VISIBLE_DEVICES" // of the container toolkit
+	rocrVisible   = "ROCR_VISIBLE_DEVICES"
+	hipVisible    = "HIP_VISIBLE_DEVICES" // counts within what ROCr has left
+	openCLVisible = "GPU_DEVICE_ORDINAL"
+	gaudiVisible  = "HABANA_VISIBLE_MODULES"
+)
+
+// Environ returns env with the variables that select exactly the given GPUs, and
+// without inherited ones that would contradict them.
+func Environ(env []string, gpus []GPU, naming Naming) ([]string, error) {
+	var uuids, indices, ordinals, modules []string
+	maker, certain := otherVendor, true
+	for _, g := range gpus {
+		switch {
+		case g.Unusable != "":
+			return nil, errors.New(g.Problem())
+		case g.vendor == gaudi:
+			modules = append(modules, g.index)
+			continue
+		case maker != otherVendor && g.vendor != maker:
+			return nil, errors.New("GPUs of two makers were claimed: no program sees both and nothing else")
+		case naming == Indices && (g.index == "" || g.facts.Part == gpu.MIG):
+			return nil, fmt.Errorf("%s has no index that programs know it by; use UUIDs", g.Name)
+		}
+		maker, certain = g.vendor, certain && g.indexCertain
+		uuids, indices, ordinals = append(uuids, g.uuid), append(indices, g.index), append(ordinals, fmt.Sprint(len(ordinals)))
+	}
+	var set []string
+	add := func(name string, values ...string) { set = append(set, name+"="+strings.Join(values, ",")) }
+	switch maker {
+	case nvidia:
+		// An MPS server renumbers the GPUs if it was itself given a list.
+		underMPS := slices.ContainsFunc(env, func(s string) bool { return nameOf(s) == "CUDA_MPS_PIPE_DIRECTORY" })
+		if naming == Indices || naming == Auto && certain && !underMPS {
+			add(cudaVisible, indices...)
+			add(cudaOrder, "PCI_BUS_ID")
+		} else {
+			add(cudaVisible, uuids...)
+		}
+		add(nvidiaVisible, uuids...)
+	case amd:
+		for i := range uuids {
+			if naming == Indices || uuids[i] == "" {
+				uuids[i] = indices[i]
+			}
+		}
+		add(rocrVisible, uuids...)
+		add(hipVisible, ordinals...)
+	default:
+		add(cudaVisible)
+		add(rocrVisible)
+		add(nvidiaVisible, "void")
+	}
+	cleared := []string{cudaVisible, nvidiaVisible, rocrVisible, hipVisible, openCLVisible}
+	if len(modules) > 0 {
+		add(gaudiVisible, modules...)
+		cleared = append(cleared, "HABANA_VISIBLE_DEVICES")
+	}
+	for _, setting := range set {
+		cleared = append(cleared, nameOf(setting))
+	}
+	kept := slices.DeleteFunc(slices.Clone(env), func(s string) bool { return slices.Contains(cleared, nameOf(s)) })
+	return append(kept, set...), nil
+}
+
+func nameOf(setting string) string {
+	name, _, _ := strings.Cut(setting, "=")
+	return name
+}

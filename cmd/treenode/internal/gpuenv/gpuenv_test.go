@@ -1,0 +1,137 @@
+package gpuenv
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/treenode/treenode/cmd/treenode/internal/devicelock"
+	"github.com/treenode/treenode/cmd/treenode/internal/hardware"
+	"github.com/treenode/treenode/cmd/treenode/internal/nvsmi"
+	"github.com/treenode/treenode/cmd/treenode/internal/nvsmi/nvsmitest"
+	"github.com/treenode/treenode/internal/gpu"
+	"github.com/treenode/treenode/transport/wire"
+)
+
+const traitAMD = "CUSTOM_PCI_1002_740F"
+
+// claimed returns a claim of a GPU at 0000:02:00.0, with an optional ID and published index.
+func claimed(id, index string, traits ...string) devicelock.Claimed {
+	identifier, metadata := gpu.Facts{Index: index}.Record()
+	return devicelock.Claimed{Amounts: map[string]int64{"PGPU": 1}, Provider: wire.Provider{
+		Name: "card", Traits: traits, Inventories: map[string]wire.InventoryUsage{"PGPU": {Inventory: wire.Inventory{Total: 1}, Capacity: 1}},
+		Resources: map[string][]wire.Device{
+			hardware.ClassID: {{Identifier: "pci:1"}, {Identifier: id}}, "PGPU": {{Identifier: "0000:02:00.0"}},
+			gpu.RecordClass: {{Identifier: identifier, Metadata: metadata}},
+		},
+	}}
+}
+
+// prepare returns the environment, the first problem or the error as one line.
+func prepare(t *testing.T, d *Driver, naming Naming, all ...devicelock.Claimed) string {
+	t.Helper()
+	gpus, err := FromClaim(all)
+	if err != nil {
+		return err.Error()
+	}
+	gpus, _ = d.Check(t.Context(), gpus)
+	for _, g := range gpus {
+		if g.Problem() != "" {
+			return g.Problem()
+		}
+	}
+	inherited := "CUDA_VISIBLE_DEVICES=7 NVIDIA_VISIBLE_DEVICES=all ROCR_VISIBLE_DEVICES=7 HIP_VISIBLE_DEVICES=7 GPU_DEVICE_ORDINAL=7 A=1"
+	env, err := Environ(strings.Fields(inherited), gpus, naming)
+	if err != nil {
+		return err.Error()
+	}
+	return strings.ReplaceAll(strings.Join(env, " "), "_VISIBLE_DEVICES", "")
+}
+
+func TestEnvironWithoutDriver(t *testing.T) {
+	d := &Driver{Root: hardware.Root(t.TempDir()), SMI: nvsmi.Runner{Program: "/no/such/program"}}
+	several, cpu, module := claimed("gpu:GPU-a", ""), claimed("", ""), claimed("", "")
+	several.Inventories["PGPU"] = wire.InventoryUsage{Inventory: wire.Inventory{Total: 4}}
+	cpu.Amounts = map[string]int64{"VCPU": 1}
+	module.Amounts, module.Resources["PCI_DEVICE"] = map[string]int64{"PCI_DEVICE": 1}, []wire.Device{{Metadata: "1da3:1020 120000 module 3"}}
+	type list = []devicelock.Claimed
+	for _, tt := range []struct {
+		claimed list
+		naming  Naming
+		want    string
+	}{
+		{list{cpu}, Auto, "A=1 CUDA= ROCR= NVIDIA=void"},
+		{list{module}, Auto, "A=1 CUDA= ROCR= NVIDIA=void HABANA_VISIBLE_MODULES=3"},
+		{list{claimed("gpu:GPU-a", "0"), cpu, claimed("gpu:GPU-b", "1")}, Auto, "A=1 CUDA=GPU-a,GPU-b NVIDIA=GPU-a,GPU-b"},
+		{list{claimed("gpu:GPU-a", "3")}, Indices, "A=1 CUDA=3 CUDA_DEVICE_ORDER=PCI_BUS_ID NVIDIA=GPU-a"},
+		{list{claimed("gpu:MIG-a", "0:1", gpu.TraitMIG)}, Indices, "card has no index"},
+		{list{claimed("gpu:0x1f", "2", traitAMD), claimed("", "5", traitAMD)}, Auto, "A=1 ROCR=GPU-1f,5 HIP=0,1"},
+		{list{claimed("gpu:1f", "2", traitAMD)}, Indices, "A=1 ROCR=2 HIP=0"},
+		{list{claimed("gpu:1f", "", traitAMD), claimed("gpu:GPU-a", "")}, UUIDs, "GPUs of two makers"},
+		{list{several}, UUIDs, "card has 4 GPUs"},
+		{list{claimed("", "")}, UUIDs, "card has no UUID"},
+		{list{claimed("gpu:1f", "", "CUSTOM_PCI_8086_0BD5")}, UUIDs, "card has no UUID"},
+		{list{claimed("", "", gpu.TraitUnusable)}, UUIDs, "card is not usable"},
+	} {
+		if got := prepare(t, d, tt.naming, tt.claimed...); got != tt.want && (strings.HasPrefix(got, "A=1") || !strings.HasPrefix(got, tt.want)) {
+			t.Errorf("got %q, want %q", got, tt.want)
+		}
+	}
+}
+
+func TestCheckNVIDIA(t *testing.T) {
+	fake := nvsmitest.New(t)
+	d := &Driver{Root: "/", SMI: nvsmi.Runner{Program: fake.Program}}
+	expect := func(c devicelock.Claimed, naming Naming, want string) {
+		t.Helper()
+		if got := prepare(t, d, naming, c); !strings.Contains(got, want) {
+			t.Errorf("got %q, want %q", got, want)
+		}
+	}
+	first, second := nvsmitest.Card{Address: "0000:01:00.0", UUID: "GPU-a"}, nvsmitest.Card{Address: "0000:02:00.0", UUID: "GPU-b"}
+	mine := claimed("gpu:GPU-b", "5")
+	fake.Set(first, second)
+	expect(mine, Auto, "CUDA=1 CUDA_DEVICE_ORDER=PCI_BUS_ID") // as in a container, not the published index
+	expect(mine, UUIDs, "CUDA=GPU-b")
+	fake.Set(first)
+	expect(mine, Auto, "does not list it")
+
+	first.Instances, first.Processes = []string{"MIG-x", "MIG-y"}, nvsmitest.Process(os.Getpid(), "C", "train", 0)
+	fake.Set(first, second)
+	expect(mine, Auto, "CUDA=GPU-b")
+	expect(claimed("gpu:GPU-a", "0"), Auto, "MIG mode")
+	expect(claimed("gpu:MIG-y", "0:1"), Auto, "CUDA=MIG-y")
+	busy := claimed("gpu:MIG-x", "0:0")
+	expect(busy, Auto, "card is in use without a claim by ")
+	busy.Inventories["PGPU"] = wire.InventoryUsage{Inventory: wire.Inventory{Total: 1}, Capacity: 2}
+	expect(busy, Auto, "CUDA=MIG-x") // the process may be another job's
+
+	fake.Fail("Failed to initialize NVML: Unknown Error")
+	expect(mine, Auto, "CUDA=GPU-b")
+	fake.Fail("Unable to determine the device handle for GPU0000:02:00.0: Unknown Error")
+	expect(mine, Auto, "does not respond")
+}
+
+func TestCheckAMD(t *testing.T) {
+	root := t.TempDir()
+	d := &Driver{Root: hardware.Root(root)}
+	for _, step := range []struct{ path, content, want string }{
+		{"topology/nodes/1/properties", "simd_count 8\nlocation_id 256\n", "does not list it"},
+		{"topology/nodes/2/properties", "simd_count 8\nlocation_id 512\n", "ROCR=1 HIP=0"},
+		{"topology/nodes/2/gpu_id", "42", "ROCR=1 HIP=0"},
+		{"proc/1/queues/0/gpuid", "42", "in use without a claim"},
+		{"topology/nodes/3/properties", "simd_count 8\nlocation_id 513\n", "repartitioned"},
+	} {
+		path := filepath.Join(root, "sys/class/kfd/kfd", step.path)
+		if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
+			t.Fatal(err)
+		}
+		if err := os.WriteFile(path, []byte(step.content), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		if got := prepare(t, d, Auto, claimed("", "5", traitAMD)); !strings.Contains(got, step.want) {
+			t.Errorf("with %s: got %q, want %q", step.path, got, step.want)
+		}
+	}
+}

@@ -1,0 +1,123 @@
+package hardware
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/treenode/treenode/cmd/treenode/internal/nvsmi"
+	"github.com/treenode/treenode/internal/gpu"
+)
+
+const nvidiaDir = "/proc/driver/nvidia"
+
+// LostGPU is why a card is unusable after nvidia-smi has lost contact with it.
+const LostGPU = "it does not respond; it may have fallen off the bus"
+
+// readNVIDIA reads what /proc knows about a card. That is enough to use it by UUID.
+func (r *scanner) readNVIDIA(d *PCIDevice) {
+	g := d.GPU
+	text, err := r.root.text(nvidiaDir + "/gpus/" + d.Address + "/information")
+	if err != nil {
+		g.Unusable = wrongDriver(d, "nvidia")
+		return
+	}
+	fields := map[string]string{}
+	for line := range strings.Lines(text) {
+		key, value, _ := strings.Cut(line, ":")
+		fields[key] = strings.TrimSpace(value)
+	}
+	if g.Model = fields["Model"]; g.Model == "" || g.Model == "Unknown" {
+		g.Model = fmt.Sprintf("NVIDIA %04X", d.Device)
+	}
+	if fields["GPU Excluded"] == "Yes" || fields["Blacklisted"] == "Yes" {
+		g.Unusable = "the driver excludes it"
+		return
+	}
+	g.Incomplete, g.LinkUnknown = true, true
+	names, _ := r.root.list(nvidiaDir + "/capabilities/gpu" + fields["Device Minor"] + "/mig") // most cards have none
+	if slices.ContainsFunc(names, func(name string) bool { return strings.HasPrefix(name, "gi") }) {
+		g.Unusable = "it is split into MIG instances, which only nvidia-smi can name"
+	} else if !d.hasGPUID() {
+		g.Unusable = NoUUID
+	}
+}
+
+// queryNVIDIA completes the cards from nvidia-smi.
+func (r *scanner) queryNVIDIA() {
+	cards := map[string]*PCIDevice{}
+	for i, d := range r.PCI {
+		if d.GPU != nil && d.GPU.Incomplete {
+			cards[d.Address] = &r.PCI[i]
+		}
+	}
+	if r.smi == nil || len(cards) == 0 {
+		return
+	}
+	report, err := r.smi.Query(r.ctx)
+	if err == nil && !slices.ContainsFunc(report.Cards, func(c nvsmi.Card) bool { return cards[c.Address] != nil }) {
+		err = fmt.Errorf("nvidia-smi lists none of the cards in %s", nvidiaDir)
+	}
+	if err != nil {
+		r.noteGPU("%v: the memory, links, MIG instances and processes of NVIDIA's GPUs were not read", err)
+	} else {
+		r.NVIDIADriver = report.DriverVersion
+		r.addReport(cards, report)
+	}
+	for _, address := range report.Lost {
+		if d := cards[address]; d != nil {
+			d.GPU.Unusable, d.GPU.Incomplete = LostGPU, false
+		}
+	}
+}
+
+func (r *scanner) addReport(cards map[string]*PCIDevice, report nvsmi.Report) {
+	var groups [][]int
+	var err error
+	if len(report.Cards) > 1 {
+		if groups, err = r.smi.Links(r.ctx); err != nil {
+			r.noteGPU("%v: the links of NVIDIA's GPUs were not read", err)
+		}
+	}
+	for _, d := range cards {
+		d.GPU.Unusable, d.GPU.Incomplete, d.GPU.LinkUnknown = "nvidia-smi does not list it", false, err != nil
+	}
+	for index, card := range report.Cards {
+		d := cards[card.Address]
+		if d == nil {
+			continue
+		}
+		d.addGPUID(card.UUID)
+		g := d.GPU
+		g.Model, g.Index, g.Unusable = cmp.Or(card.Model, g.Model), strconv.Itoa(index), card.Unusable
+		g.Link = 1 + slices.IndexFunc(groups, func(group []int) bool { return slices.Contains(group, index) })
+		g.MemoryMiB, g.UsedMiB, g.Utilization = card.MemoryMiB, card.UsedMiB, card.Utilization
+		g.Processes = r.root.ComputeProcesses(card.Processes)
+		if !card.MIG || g.Unusable != "" {
+			continue
+		}
+		g.Unusable = "it is in MIG mode"
+		for _, in := range card.Instances {
+			d.Parts = append(d.Parts, &GPUDevice{
+				Facts: gpu.Facts{
+					Model: g.Model + " MIG " + in.Profile, MemoryMiB: in.MemoryMiB, Index: fmt.Sprintf("%d:%d", index, in.Index), Part: gpu.MIG,
+				},
+				Location: fmt.Sprintf("%s/mig%d", d.Address, in.Index), ID: KindGPU + ":" + in.UUID,
+				UsedMiB: in.UsedMiB, Utilization: -1, Processes: r.root.ComputeProcesses(in.Processes),
+			})
+		}
+	}
+}
+
+// ComputeProcesses returns the processes that occupy their GPU, with their users.
+func (r Root) ComputeProcesses(all []nvsmi.Process) []gpu.Process {
+	var list []gpu.Process
+	for _, p := range all {
+		if p.Computes() {
+			list = append(list, r.describeProcess(p.PID, p.Name, p.MemoryMiB))
+		}
+	}
+	return sortedByPID(list)
+}

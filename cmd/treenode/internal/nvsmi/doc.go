@@ -1,0 +1,9 @@
+// Package nvsmi runs nvidia-smi and parses its output.
+//
+// It reads three formats: "-q -x" for cards and processes, "-L" for the UUIDs of MIG
+// instances, and "topo -m" for NVLink. The parsers skip what they do not know, and
+// treat values such as "N/A" as absent, because the output varies between drivers.
+//
+// nvidia-smi can hang in the kernel, where SIGKILL does not end it. A Runner
+// therefore never waits for the process to exit, and starts no other while it hangs.
+package nvsmi

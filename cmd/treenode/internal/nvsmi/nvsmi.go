@@ -1,0 +1,133 @@
+package nvsmi
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"os/exec"
+	"slices"
+	"strings"
+	"time"
+)
+
+const (
+	// DefaultTimeout is enough for eight cards that the driver must first initialize.
+	DefaultTimeout = 8 * time.Second
+	// maxOutputBytes allows for 64 cards with long lists of supported clocks.
+	maxOutputBytes = 16 << 20
+)
+
+// ErrNotInstalled means that there is no nvidia-smi in PATH.
+var ErrNotInstalled = errors.New("nvidia-smi is not installed")
+
+// Runner runs nvidia-smi. The zero value is ready to use. It is not safe for
+// concurrent use.
+type Runner struct {
+	// Program replaces nvidia-smi from PATH.
+	Program string
+	// Timeout limits each method call. The default is DefaultTimeout.
+	Timeout time.Duration
+	// Sibling starts nvidia-smi as a child of this process's parent, on Linux. A
+	// process that waits for all its children needs that, in case nvidia-smi hangs.
+	Sibling bool
+
+	// done is closed when the most recent process has closed its output.
+	done chan struct{}
+}
+
+// Query returns the cards, their MIG instances and their processes. After an error,
+// the report has only Lost.
+func (r *Runner) Query(ctx context.Context) (Report, error) {
+	ctx, cancel := r.withTimeout(ctx)
+	defer cancel()
+	out, err := r.output(ctx, "-q", "-x")
+	if err != nil {
+		return Report{}, err
+	}
+	report, err := ParseReport(out)
+	if err != nil || !slices.ContainsFunc(report.Cards, func(c Card) bool { return c.MIG }) {
+		return report, err
+	}
+	if out, err = r.output(ctx, "-L"); err == nil {
+		err = report.AddInstances(out)
+	}
+	if err != nil {
+		return Report{Lost: report.Lost}, err
+	}
+	return report, nil
+}
+
+// Links returns the groups of cards that NVLink connects; see ParseLinks.
+func (r *Runner) Links(ctx context.Context) ([][]int, error) {
+	ctx, cancel := r.withTimeout(ctx)
+	defer cancel()
+	out, err := r.output(ctx, "topo", "-m")
+	if err != nil {
+		return nil, err
+	}
+	return ParseLinks(out)
+}
+
+func (r *Runner) withTimeout(ctx context.Context) (context.Context, context.CancelFunc) {
+	timeout := cmp.Or(r.Timeout, DefaultTimeout)
+	return context.WithTimeoutCause(ctx, timeout, fmt.Errorf("nvidia-smi did not finish within %v", timeout))
+}
+
+// output returns nvidia-smi's standard output, which also carries its errors. The
+// exit code is ignored: a sibling's is not available, and output can be usable
+// although one card failed.
+func (r *Runner) output(ctx context.Context, args ...string) (string, error) {
+	if r.done != nil {
+		select {
+		case <-r.done:
+		default:
+			return "", errors.New("an earlier nvidia-smi still hangs")
+		}
+	}
+	program, err := exec.LookPath(cmp.Or(r.Program, "nvidia-smi"))
+	if err != nil {
+		return "", ErrNotInstalled
+	}
+	reader, writer, err := os.Pipe()
+	if err != nil {
+		return "", fmt.Errorf("nvidia-smi: %w", err)
+	}
+	cmd := exec.Command(program, args...) //nolint:gosec // the arguments are constants
+	cmd.Stdout = writer
+	sibling := r.Sibling && makeSibling(cmd)
+	if err := errors.Join(cmd.Start(), writer.Close()); err != nil {
+		return "", fmt.Errorf("nvidia-smi: %w", errors.Join(err, reader.Close()))
+	}
+	if sibling {
+		defer cmd.Process.Release() //nolint:errcheck // the parent reaps it
+	} else {
+		go cmd.Wait() //nolint:errcheck // only reaps it
+	}
+	var out bytes.Buffer
+	var readErr error
+	done := make(chan struct{})
+	r.done = done
+	go func() {
+		defer close(done)
+		_, readErr = out.ReadFrom(io.LimitReader(reader, maxOutputBytes))
+		readErr = errors.Join(readErr, reader.Close())
+	}()
+	select {
+	case <-done:
+		return out.String(), readErr
+	case <-ctx.Done():
+		_ = cmd.Process.Kill() // fails if it has just exited
+		return "", context.Cause(ctx)
+	}
+}
+
+// outputError returns the error for output that is not in the expected format. Its
+// first line is usually nvidia-smi's own message.
+func outputError(out string) error {
+	line, _, _ := strings.Cut(strings.TrimSpace(out), "\n")
+	return fmt.Errorf("nvidia-smi failed: %.160s", cmp.Or(strings.TrimSpace(line), "no output"))
+}

@@ -1,0 +1,169 @@
+package nvsmi
+
+import (
+	"context"
+	"errors"
+	"os"
+	"path/filepath"
+	"reflect"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/treenode/treenode/cmd/treenode/internal/nvsmi/nvsmitest"
+)
+
+const oddReport = "WARNING: infoROM is corrupted at gpu 0000:3B:00.0\r\n" + `<?xml version="1.0" ?>
+<!DOCTYPE nvidia_smi_log SYSTEM "nvsmi_device_v99.dtd">
+<nvidia_smi_log>
+	<driver_version>999.1</driver_version>
+	<gpu id="0000:3B:00.0">
+		<product_name>Tesla T4</product_name>
+		<new_element><uuid>GPU-wrong</uuid></new_element>
+		<uuid>GPU-aa</uuid>
+		<fb_memory_usage><total>15360 MiB</total><used>7 MiB</used></fb_memory_usage>
+		<bar1_memory_usage><total>256 MiB</total></bar1_memory_usage>
+		<utilization><gpu_util>42 %</gpu_util></utilization>
+		<processes>
+			<process_info><pid>12</pid><type>C</type>
+				<process_name>a&b </gpu> ` + "\x01\xff" + `</process_name>
+				<used_memory>N/A</used_memory></process_info>
+			<process_info><pid>[Insufficient Permissions]</pid></process_info>
+		</processes>
+	</gpu>
+Unable to determine the device handle for GPU1: 0000:5E:00.0: Unknown Error
+	<gpu id="0000000F:01:00.0">
+		<product_name>NVIDIA GB10</product_name>
+		<uuid>GPU-bb</uuid>
+		<fb_memory_usage><total>N/A</total></fb_memory_usage>
+		<compute_mode>Prohibited</compute_mode>
+		<processes>None</processes>
+	</gpu>
+</nvidia_smi_log>
+`
+
+func TestParseReportToleratesOddOutput(t *testing.T) {
+	want := Report{DriverVersion: "999.1", Lost: []string{"0000:5e:00.0"}, Cards: []Card{
+		{Address: "0000:3b:00.0", UUID: "GPU-aa", Model: "Tesla T4", Utilization: 42, Usage: Usage{
+			MemoryMiB: 15360, UsedMiB: 7, Processes: []Process{{PID: 12, Type: "C", Name: "a&b </gpu> \uFFFD\uFFFD"}},
+		}},
+		{Address: "000f:01:00.0", UUID: "GPU-bb", Model: "NVIDIA GB10", Utilization: -1, Unusable: "its compute mode is Prohibited"},
+	}}
+	if got, err := ParseReport(oddReport); err != nil || !reflect.DeepEqual(got, want) || got.IndicesAreCUDAs() {
+		t.Errorf("got %+v, %v\nwant %+v", got, err, want)
+	}
+	for out, want := range map[string]string{
+		"":                                     "no output",
+		"Failed to initialize NVML: x\nmore\n": "failed: Failed to initialize NVML: x",
+		oddReport[:len(oddReport)/2]:           "EOF",
+	} {
+		if got, err := ParseReport(out); err == nil || !strings.Contains(err.Error(), want) || len(got.Cards) > 0 {
+			t.Errorf("%.30q: %+v, %v; want an error with %q", out, got, err, want)
+		}
+	}
+}
+
+func TestComputes(t *testing.T) {
+	for p, want := range map[Process]bool{
+		{Type: "C"}: true, {Type: "M+C"}: true, {Type: "G", MemoryMiB: 4000}: false,
+		{Type: "C+G", MemoryMiB: 200}: false, {Type: "C+G", MemoryMiB: 4000}: true,
+		{Type: "C", Name: "/usr/bin/nvidia-cuda-mps-server"}: false,
+	} {
+		if p.Computes() != want {
+			t.Errorf("%+v: want %v", p, want)
+		}
+	}
+}
+
+func TestParseLinks(t *testing.T) {
+	for name, tt := range map[string]struct {
+		out  string
+		want [][]int
+	}{
+		"one card, with escape codes": {"\t\x1b[4mGPU0\tCPU Affinity\x1b[0m\nGPU0\t X \t0-3\n\nLegend:\n  X    = Self\n", [][]int{}},
+		"crossed pairs and a NIC": {
+			"GPU0 GPU1 GPU2 GPU3 NIC0\nGPU0 X SYS NV4 SYS PIX\nGPU1 SYS X SYS NV4 SYS\r\nGPU2 NV4 SYS X SYS SYS\nGPU3 SYS NV4 SYS X SYS\nNIC0 PIX SYS SYS SYS X\n",
+			[][]int{{0, 2}, {1, 3}},
+		},
+		"a chain is not one group": {"GPU0 X NV1 SYS\n\nGPU1 NV1 X NV1\n\nGPU2 SYS NV1 X\n", [][]int{{0, 1}}},
+		"short rows":               {"GPU0 X\nGPU1 X\nGPU2 X\n", [][]int{}},
+	} {
+		if got, err := ParseLinks(tt.out); err != nil || !reflect.DeepEqual(got, tt.want) {
+			t.Errorf("%s: %v, %v; want %v", name, got, err, tt.want)
+		}
+	}
+	if _, err := ParseLinks("Failed to run topology matrix"); err == nil {
+		t.Error("an error message was accepted")
+	}
+}
+
+func TestQueryJoinsInstances(t *testing.T) {
+	fake := nvsmitest.New(t, nvsmitest.Card{Address: "0000:01:00.0", UUID: "GPU-a"}, nvsmitest.Card{
+		Address: "0000:02:00.0", UUID: "GPU-b", Instances: []string{"MIG-x", "MIG-GPU-b/8/0"}, Processes: nvsmitest.Process(5, "C", "train", 1),
+	})
+	report, err := (&Runner{Program: fake.Program}).Query(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+	want := []Instance{
+		{UUID: "MIG-x", Profile: "1g.10gb", Usage: Usage{MemoryMiB: 9728}},
+		{Index: 1, UUID: "MIG-GPU-b/8/0", Profile: "1g.10gb", Usage: Usage{MemoryMiB: 9728, Processes: []Process{{5, "C", "train", 300}}}},
+	}
+	if got := report.Cards[1].Instances; !reflect.DeepEqual(got, want) || len(report.Cards[0].Instances) > 0 || report.IndicesAreCUDAs() {
+		t.Errorf("%+v", report)
+	}
+	if _, err := (&Runner{Program: fake.Program + "-missing"}).Query(t.Context()); !errors.Is(err, ErrNotInstalled) {
+		t.Errorf("without the program: %v", err)
+	}
+}
+
+// A child that holds the output open stands in for a process that cannot be killed.
+func TestHangStartsNoSecondProcess(t *testing.T) {
+	program := filepath.Join(t.TempDir(), "nvidia-smi")
+	if err := errors.Join(syscall.Mkfifo(program+".fifo", 0o600), os.WriteFile(program, []byte("#!/bin/sh\ncat \"$0.fifo\" &\nwait\n"), 0o700)); err != nil {
+		t.Fatal(err)
+	}
+	r := &Runner{Program: program, Timeout: time.Hour}
+	ctx, cancel := context.WithCancel(t.Context())
+	opened := make(chan *os.File)
+	go func() {
+		fifo, _ := os.OpenFile(program+".fifo", os.O_WRONLY, 0) // returns once the child runs
+		cancel()
+		opened <- fifo
+	}()
+	if _, err := r.Query(ctx); !errors.Is(err, context.Canceled) {
+		t.Errorf("the first call: %v", err)
+	}
+	if _, err := r.Query(t.Context()); err == nil || !strings.Contains(err.Error(), "still hangs") {
+		t.Errorf("the second call: %v", err)
+	}
+	(<-opened).Close()
+	<-r.done
+	r.Timeout = time.Millisecond
+	r.Program = filepath.Join(t.TempDir(), "slow")
+	if err := os.WriteFile(r.Program, []byte("#!/bin/sh\nexec sleep 1000\n"), 0o700); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := r.Query(t.Context()); err == nil || !strings.Contains(err.Error(), "within 1ms") {
+		t.Errorf("after the hang has ended: %v", err)
+	}
+}
+
+func FuzzParsers(f *testing.F) {
+	f.Add(oddReport)
+	f.Add("GPU 0: x\n MIG 1g.5gb Device 0: (UUID: MIG-a)\nGPU0 X NV1\nGPU1 NV1 X\n")
+	f.Fuzz(func(t *testing.T, out string) {
+		report, err := ParseReport(out)
+		if err != nil && len(report.Cards) > 0 {
+			t.Errorf("cards despite %v", err)
+		}
+		_ = report.AddInstances(out)
+		groups, _ := ParseLinks(out)
+		for _, group := range groups {
+			if len(group) < 2 {
+				t.Errorf("the group %v", group)
+			}
+		}
+	})
+}

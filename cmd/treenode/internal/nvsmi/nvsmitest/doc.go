@@ -1,0 +1,2 @@
+// Package nvsmitest provides a fake nvidia-smi for tests.
+package nvsmitest

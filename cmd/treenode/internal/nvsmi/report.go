@@ -1,0 +1,266 @@
+package nvsmi
+
+import (
+	"cmp"
+	"encoding/xml"
+	"fmt"
+	"path"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/treenode/treenode/internal/lazyregexp"
+)
+
+// Report is what nvidia-smi knows about a machine.
+type Report struct {
+	DriverVersion string
+	Cards         []Card   // in the order of their indices
+	Lost          []string // the addresses of cards that no longer respond
+}
+
+// Card is a physical GPU. Unknown values are zero, unless stated otherwise.
+type Card struct {
+	Address string // as in sysfs: "0000:3b:00.0"
+	UUID    string
+	Model   string
+	Usage
+	// Utilization is in percent; -1 if unknown.
+	Utilization int
+	// Unusable is why the card runs no programs; empty if it does.
+	Unusable string
+	// MIG is set if the card is in MIG mode. Only its instances then run programs.
+	MIG       bool
+	Instances []Instance
+}
+
+// Instance is a MIG instance.
+type Instance struct {
+	Index   int    // within the card
+	UUID    string // set by AddInstances, as is Profile
+	Profile string // such as "1g.20gb"
+	Usage
+}
+
+// Usage is the memory and the processes of a card or an instance.
+type Usage struct {
+	MemoryMiB, UsedMiB int64
+	Processes          []Process
+}
+
+// Process is a process that has opened a GPU.
+type Process struct {
+	PID       int
+	Type      string // C for compute, G for graphics, M for MPS, or several joined by "+"
+	Name      string
+	MemoryMiB int64
+}
+
+// minMixedMiB separates simulators and renderers from browsers and desktops, which
+// have a compute context too.
+const minMixedMiB = 1000
+
+// Computes reports whether the process occupies its GPU. Display servers, desktop
+// programs and an idle MPS server do not.
+func (p Process) Computes() bool {
+	if strings.Contains(p.Type, "G") {
+		return strings.Contains(p.Type, "C") && p.MemoryMiB >= minMixedMiB
+	}
+	return path.Base(p.Name) != "nvidia-cuda-mps-server"
+}
+
+// IndicesAreCUDAs reports whether CUDA, with CUDA_DEVICE_ORDER=PCI_BUS_ID, is certain
+// to number the cards as nvidia-smi does. It may skip a card that is lost, broken or
+// in MIG mode.
+func (r Report) IndicesAreCUDAs() bool {
+	return len(r.Cards) > 0 && len(r.Lost) == 0 &&
+		!slices.ContainsFunc(r.Cards, func(c Card) bool { return c.MIG || c.Unusable != "" }) &&
+		slices.IsSortedFunc(r.Cards, func(a, b Card) int {
+			return cmp.Or(cmp.Compare(len(a.Address), len(b.Address)), cmp.Compare(a.Address, b.Address))
+		})
+}
+
+// The elements of "nvidia-smi -q -x" that are read. All are text, because any value
+// can be "N/A" or an error message.
+type (
+	xmlLog struct {
+		DriverVersion string    `xml:"driver_version"`
+		Cards         []xmlCard `xml:"gpu"`
+	}
+	xmlCard struct {
+		Address        string        `xml:"id,attr"`
+		Model          string        `xml:"product_name"`
+		UUID           string        `xml:"uuid"`
+		MIG            string        `xml:"mig_mode>current_mig"`
+		Virtualization string        `xml:"gpu_virtualization_mode>virtualization_mode"`
+		ComputeMode    string        `xml:"compute_mode"`
+		Recovery       string        `xml:"gpu_recovery_action"`
+		Utilization    string        `xml:"utilization>gpu_util"`
+		Memory         xmlMemory     `xml:"fb_memory_usage"`
+		Instances      []xmlInstance `xml:"mig_devices>mig_device"`
+		Processes      []xmlProcess  `xml:"processes>process_info"`
+	}
+	xmlMemory struct {
+		Total string `xml:"total"`
+		Used  string `xml:"used"`
+	}
+	xmlInstanceID struct {
+		GPU     string `xml:"gpu_instance_id"`
+		Compute string `xml:"compute_instance_id"`
+	}
+	xmlInstance struct {
+		xmlInstanceID
+		Index  string    `xml:"index"`
+		Memory xmlMemory `xml:"fb_memory_usage"`
+	}
+	xmlProcess struct {
+		xmlInstanceID
+		PID    string `xml:"pid"`
+		Type   string `xml:"type"`
+		Name   string `xml:"process_name"`
+		Memory string `xml:"used_memory"`
+	}
+)
+
+var (
+	addressPattern = lazyregexp.New(`(?i)([0-9a-f]{4,8}):([0-9a-f]{2}:[0-9a-f]{2}\.[0-7])`)
+	uuidPattern    = lazyregexp.New(`^GPU-[0-9A-Za-z-]+$`)
+	unescaper      = strings.NewReplacer("&amp;", "&", "&lt;", "<", "&gt;", ">")
+)
+
+// ParseReport parses the output of "nvidia-smi -q -x". After an error, the report has
+// only Lost.
+func ParseReport(out string) (Report, error) {
+	var report Report
+	var document strings.Builder
+	for line := range strings.Lines(out) {
+		if strings.HasPrefix(strings.TrimSpace(line), "Unable to determine the device handle") {
+			report.Lost = append(report.Lost, parseAddress(line))
+		} else if document.Len() > 0 {
+			writeEscapingName(&document, line)
+		} else if i := strings.Index(line, "<nvidia_smi_log"); i >= 0 { // warnings may come first
+			document.WriteString(line[i:])
+		}
+	}
+	if document.Len() == 0 {
+		return report, outputError(out)
+	}
+	decoder := xml.NewDecoder(strings.NewReader(document.String()))
+	decoder.Strict = false
+	var log xmlLog
+	if err := decoder.Decode(&log); err != nil {
+		return report, fmt.Errorf("nvidia-smi -q -x: %w", err)
+	}
+	report.DriverVersion = strings.TrimSpace(log.DriverVersion)
+	for _, c := range log.Cards {
+		report.Cards = append(report.Cards, c.convert())
+	}
+	return report, nil
+}
+
+// writeEscapingName copies a line. Users choose the names of their processes, and
+// nvidia-smi may print them unescaped.
+func writeEscapingName(document *strings.Builder, line string) {
+	const open, end = "<process_name>", "</process_name>"
+	first, last := strings.Index(line, open)+len(open), strings.LastIndex(line, end)
+	if first < len(open) || last < first || strings.Count(line, open) > 1 {
+		document.WriteString(line)
+		return
+	}
+	document.WriteString(line[:first])
+	_ = xml.EscapeText(document, []byte(unescaper.Replace(line[first:last]))) // a Builder never fails
+	document.WriteString(line[last:])
+}
+
+func (c xmlCard) convert() Card {
+	card := Card{
+		Address: parseAddress(c.Address), MIG: strings.TrimSpace(c.MIG) == "Enabled",
+		Usage: c.Memory.convert(), Utilization: int(parseNumber(c.Utilization, -1)),
+	}
+	if id := strings.TrimSpace(c.UUID); uuidPattern.MatchString(id) {
+		card.UUID = id
+	}
+	if model := strings.TrimSpace(c.Model); model != "N/A" && model != "Unknown Error" {
+		card.Model = model
+	}
+	switch recovery := strings.TrimSpace(c.Recovery); {
+	case card.UUID == "":
+		card.Unusable = "nvidia-smi reports no UUID"
+	case strings.HasPrefix(strings.ToLower(strings.TrimSpace(c.Virtualization)), "host v"):
+		card.Unusable = "the driver keeps it for vGPUs"
+	case strings.TrimSpace(c.ComputeMode) == "Prohibited":
+		card.Unusable = "its compute mode is Prohibited"
+	case strings.HasSuffix(recovery, "Reset") || strings.HasSuffix(recovery, "Reboot"):
+		card.Unusable = "the driver asks for a recovery action: " + recovery
+	}
+	for i, instance := range c.Instances {
+		card.Instances = append(card.Instances, Instance{Index: int(parseNumber(instance.Index, int64(i))), Usage: instance.Memory.convert()})
+	}
+	for _, p := range c.Processes {
+		usage := &card.Usage // also for a process whose instance this user may not see
+		if i := slices.IndexFunc(c.Instances, func(in xmlInstance) bool { return in.xmlInstanceID == p.xmlInstanceID }); i >= 0 {
+			usage = &card.Instances[i].Usage
+		}
+		if pid := parseNumber(p.PID, -1); pid >= 0 {
+			usage.Processes = append(usage.Processes, Process{
+				PID: int(pid), Type: strings.TrimSpace(p.Type), Name: strings.TrimSpace(p.Name), MemoryMiB: parseNumber(p.Memory, 0),
+			})
+		}
+	}
+	return card
+}
+
+func (m xmlMemory) convert() Usage {
+	return Usage{MemoryMiB: parseNumber(m.Total, 0), UsedMiB: parseNumber(m.Used, 0)}
+}
+
+// parseNumber parses a value such as "81559 MiB" or "97 %".
+func parseNumber(text string, unknown int64) int64 {
+	digits, _, _ := strings.Cut(strings.TrimSpace(text), " ")
+	if n, err := strconv.ParseInt(digits, 10, 32); err == nil && n >= 0 {
+		return n
+	}
+	return unknown
+}
+
+// parseAddress returns the first PCI address in text as sysfs writes it, or "".
+func parseAddress(text string) string {
+	match := addressPattern.FindStringSubmatch(text)
+	if match == nil {
+		return ""
+	}
+	domain, _ := strconv.ParseUint(match[1], 16, 32) // the pattern checked it
+	return fmt.Sprintf("%04x:%s", domain, strings.ToLower(match[2]))
+}
+
+var (
+	listedCard     = lazyregexp.New(`^\s*GPU\s+(\d+):`)
+	listedInstance = lazyregexp.New(`^\s*MIG\s+(\S+)\s+Device\s+(\d+):\s*\(UUID:\s*(MIG-[^\s)]+)\)`)
+)
+
+// AddInstances adds the UUIDs and profiles of MIG instances from the output of
+// "nvidia-smi -L". Instances that the output lacks are dropped.
+func (r *Report) AddInstances(out string) error {
+	listed := map[int][]Instance{} // by the card's index
+	card := -1
+	for line := range strings.Lines(out) {
+		if match := listedCard.FindStringSubmatch(line); match != nil {
+			card = int(parseNumber(match[1], -1))
+		} else if match := listedInstance.FindStringSubmatch(line); match != nil {
+			listed[card] = append(listed[card], Instance{Index: int(parseNumber(match[2], 0)), Profile: match[1], UUID: match[3]})
+		}
+	}
+	if card < 0 {
+		return outputError(out)
+	}
+	for i := range r.Cards {
+		known := r.Cards[i].Instances
+		for j, instance := range listed[i] {
+			if k := slices.IndexFunc(known, func(in Instance) bool { return in.Index == instance.Index }); k >= 0 {
+				listed[i][j].Usage = known[k].Usage
+			}
+		}
+		r.Cards[i].Instances = listed[i]
+	}
+	return nil
+}
