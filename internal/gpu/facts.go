@@ -1,19 +1,3 @@
-// Package gpu defines what is known about a GPU, and how that is stored on its
-// provider. It imports only the standard library.
-//
-// Everything that a search needs is a trait, so it is indexed, Placement clients can
-// require it, and operators can set it by hand:
-//
-//	CUSTOM_GPU_MODEL_NVIDIA_H100_80GB_HBM3   the words of the model's name
-//	CUSTOM_GPU_MEMORY_80GB                   the nominal memory
-//	CUSTOM_GPU_LINK_1                        the host's first NVLink or XGMI group
-//	CUSTOM_GPU_MIG, CUSTOM_GPU_PARTITION     a part of a card
-//	CUSTOM_GPU_UNUSABLE                      programs on the host cannot use it
-//
-// The rest is in one optional named device of class RecordClass. Its identifier is
-// the model's exact name, and its metadata is a JSON object.
-//
-// These traits describe the provider that has them. Children do not inherit them.
 package gpu
 
 import (
@@ -40,6 +24,10 @@ const (
 	TraitPartition = TraitPrefix + "PARTITION"
 	TraitUnusable  = TraitPrefix + "UNUSABLE"
 )
+
+// TraitSimulated marks the GPUs of an example, which no machine has. It is not one of
+// the Facts, and the agent never sets it.
+const TraitSimulated = TraitPrefix + "SIMULATED"
 
 // maxModelBytes keeps a model's trait and identifier within the store's 255 bytes.
 const maxModelBytes = 200
