@@ -1,0 +1,11 @@
+// Package login reads and writes the login that "treenode login" stores: a cluster's
+// endpoints, its CA and a user's token.
+//
+// A program uses the login of the user who runs it like this:
+//
+//	c, err := login.NewClient()
+//
+// A login has two encodings. [Login.Line] is one line of text that an administrator
+// sends to a user. [Login.Save] writes a file that only its owner can read. Both
+// contain the token.
+package login

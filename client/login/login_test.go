@@ -1,0 +1,142 @@
+package login
+
+import (
+	"encoding/pem"
+	"errors"
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"reflect"
+	"strings"
+	"testing"
+)
+
+const testToken = "tn_0123456789abcdef_secret"
+
+// testLogin returns a login for a TLS server that runs handler.
+func testLogin(t testing.TB, handler http.HandlerFunc) Login {
+	server := httptest.NewTLSServer(handler)
+	t.Cleanup(server.Close)
+	ca := pem.EncodeToMemory(&pem.Block{Type: pemCertificate, Bytes: server.Certificate().Raw})
+	return Login{Endpoints: []string{server.Listener.Addr().String()}, CA: string(ca), User: "ann", Token: testToken}
+}
+
+func mustLine(t testing.TB, l Login) string {
+	line, err := l.Line()
+	if err != nil {
+		t.Fatal(err)
+	}
+	return line
+}
+
+func wrap(line string, width int, separator string) string {
+	var parts []string
+	for ; len(line) > width; line = line[width:] {
+		parts = append(parts, line[:width])
+	}
+	return strings.Join(append(parts, line), separator)
+}
+
+func TestParseUndoesWrapping(t *testing.T) {
+	want := testLogin(t, nil)
+	line := mustLine(t, want)
+	for name, text := range map[string]string{
+		"plain":            line,
+		"wrapped":          wrap(line, 72, "\r\n"),
+		"narrow":           wrap(line, 7, "\n  "),
+		"quoted":           "> > " + wrap(line, 60, "\n> > "),
+		"quoted-printable": wrap(line, 75, "=\r\n"),
+		"zero-width":       wrap(line, 30, "\u200b"),
+		"in a mail":        "Hi Ann. Paste this:\n\n`" + line + "`\n\nBye.\n",
+	} {
+		if got, err := Parse(text); err != nil || !reflect.DeepEqual(got, want) {
+			t.Errorf("%s: got %v, %v", name, got, err)
+		}
+	}
+}
+
+func TestParseRejectsTruncationAndChanges(t *testing.T) {
+	line := mustLine(t, testLogin(t, nil))
+	for n := len(linePrefix); n < len(line); n++ {
+		if _, err := Parse(line[:n]); !errors.Is(err, ErrTruncated) {
+			t.Fatalf("first %d bytes: %v", n, err)
+		}
+	}
+	for text, want := range map[string]error{
+		"":                            ErrNoLine,
+		testToken:                     ErrNoLine,
+		line[72:]:                     ErrNoLine,
+		line[:72] + line[144:]:        ErrCorrupt,
+		line[:72] + "!" + line[73:]:   ErrCorrupt,
+		line[:len(line)-1] + "z more": ErrCorrupt,
+	} {
+		if _, err := Parse(text); !errors.Is(err, want) {
+			t.Errorf("%.20q: got %v, want %v", text, err, want)
+		}
+	}
+}
+
+func TestLineOmitsKeysInCAFile(t *testing.T) {
+	l := testLogin(t, nil)
+	want := mustLine(t, l)
+	l.CA += string(pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: []byte("secret")}))
+	if mustLine(t, l) != want {
+		t.Error("the key changed the line")
+	}
+	if strings.Contains(fmt.Sprintf("%v %+v", l, l), testToken) {
+		t.Error("formatting shows the token")
+	}
+}
+
+func TestStoredLogin(t *testing.T) {
+	t.Setenv("XDG_CONFIG_HOME", t.TempDir())
+	if _, err := NewClient(); !errors.Is(err, ErrNotLoggedIn) {
+		t.Fatalf("before Save: %v", err)
+	}
+	tokens := make(chan string, 1)
+	l := testLogin(t, func(w http.ResponseWriter, r *http.Request) {
+		tokens <- r.Header.Get("X-Auth-Token")
+		w.Header().Set("Content-Type", "application/json")
+		fmt.Fprint(w, "{}")
+	})
+	if err := l.Save(); err != nil {
+		t.Fatal(err)
+	}
+	c, err := NewClient()
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer c.Close()
+	if _, err := c.JoinTokens(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	if got := <-tokens; got != testToken {
+		t.Errorf("the server got token %q", got)
+	}
+
+	path, _ := Path()
+	os.Chmod(path, 0o644)
+	if _, err := Load(); err == nil || !strings.Contains(err.Error(), "chmod 600") {
+		t.Errorf("readable by others: %v", err)
+	}
+	if err := Forget(); err != nil {
+		t.Fatal(err)
+	}
+	if err := Forget(); !errors.Is(err, ErrNotLoggedIn) {
+		t.Errorf("second Forget: %v", err)
+	}
+}
+
+func FuzzParse(f *testing.F) {
+	f.Add(mustLine(f, Login{Endpoints: []string{"a:1", "b:1"}, User: "ann", Token: testToken}))
+	f.Fuzz(func(t *testing.T, text string) {
+		l, err := Parse(text)
+		if err != nil {
+			return
+		}
+		if again, err := Parse(mustLine(t, l)); err != nil || !reflect.DeepEqual(again, l) {
+			t.Errorf("round trip of %v: %v, %v", l, again, err)
+		}
+	})
+}
