@@ -46,7 +46,7 @@ func TestRooms(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	rooms, _, _ := strings.Cut(string(page), "\n## The way of a claim")
+	rooms, _, _ := strings.Cut(string(page), "\n## The path of a claim")
 	var all []string
 	for _, p := range packages(t) {
 		all = append(all, p.room())
