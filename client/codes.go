@@ -54,10 +54,13 @@ const (
 	CodeChangesGone       = wire.CodeChangesGone       // a watch cannot resume from its cursor: list again
 	CodeMemberNotFound    = wire.CodeMemberNotFound
 	CodeMemberExists      = wire.CodeMemberExists
-	CodeClusterMismatch   = wire.CodeClusterMismatch // the peer belongs to another cluster
-	CodeLastVoter         = wire.CodeLastVoter       // the cluster's last voter cannot be removed
-	CodeUnauthenticated   = wire.CodeUnauthenticated // the caller could not be authenticated
-	CodeForbidden         = wire.CodeForbidden       // the policy denies the request to this caller
+	CodeClusterMismatch   = wire.CodeClusterMismatch   // the peer belongs to another cluster
+	CodeLastVoter         = wire.CodeLastVoter         // the cluster's last voter cannot be removed
+	CodeUnauthenticated   = wire.CodeUnauthenticated   // the caller could not be authenticated
+	CodeForbidden         = wire.CodeForbidden         // the policy denies the request to this caller
+	CodeUserNotFound      = wire.CodeUserNotFound      // no such stored user or token
+	CodeUserExists        = wire.CodeUserExists        // the user name is taken
+	CodeLastAdministrator = wire.CodeLastAdministrator // no stored administrator would remain
 )
 
 // Codes of kind NotApplied.
