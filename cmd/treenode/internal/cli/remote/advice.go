@@ -14,17 +14,17 @@ import (
 	"github.com/treenode/treenode/transport/wire"
 )
 
-// AdviceTimeout bounds the search for names after an error.
+// AdviceTimeout limits the extra lookups that are made only to improve a message.
 const AdviceTimeout = 2 * time.Second
 
-// QuotedName is a name in an error of the server.
+// QuotedName matches a quoted name in a server error.
 var QuotedName = lazyregexp.New(`"([^"]+)"`)
 
-// advice is a line that says how to go on after a refusal; empty if nobody knows. It
-// only proposes: what was named wrongly is never guessed.
+// advice returns a hint on what to do about a rejected request, or "". It only suggests: a
+// misspelled name is never corrected automatically.
 func (s *Session) advice(e *client.WireError) string {
 	if strings.Contains(e.Message, "did you mean") {
-		return "" // the server has proposed something
+		return "" // the server already made a suggestion
 	}
 	about := func(words string) string { return render.ShellCommand(words, []string{s.nameOf(e.Provider)}) }
 	named := ""
@@ -49,7 +49,7 @@ func (s *Session) advice(e *client.WireError) string {
 		if name, ok := s.unknownConsumer(e); ok {
 			return cmp.Or(s.Suggest(name, ConsumerNames), "To see them all: treenode claim list")
 		}
-		if strings.HasPrefix(e.Message, "there is no field") && s.Cmd.Flags().Lookup("file") == nil { // this command wrote it
+		if strings.HasPrefix(e.Message, "there is no field") && s.Cmd.Flags().Lookup("file") == nil { // the field came from this command, not from the user
 			return "The node that answered has an older program than this one, which can't do that yet."
 		}
 	case wire.CodeChangesGone:
@@ -84,12 +84,12 @@ func (s *Session) advice(e *client.WireError) string {
 		if e.Consumer != "" {
 			return "What it holds: " + render.ShellCommand("treenode claim show", []string{named})
 		}
-	default: // what the refusal says is enough
+	default: // the message needs no hint
 	}
 	return ""
 }
 
-// unknownConsumer is the name that a refusal is about, if it is about one that no consumer has.
+// unknownConsumer returns the name in e if e means that no consumer has that name.
 func (s *Session) unknownConsumer(e *client.WireError) (name string, ok bool) {
 	found := QuotedName.FindStringSubmatch(e.Message)
 	if found == nil || e.Code != wire.CodeInvalid || !strings.HasSuffix(e.Message, "is not a UUID") || !strings.HasPrefix(s.Cmd.CommandPath(), "treenode claim ") {
@@ -98,7 +98,7 @@ func (s *Session) unknownConsumer(e *client.WireError) (name string, ok bool) {
 	return found[1], true
 }
 
-// Suggest proposes names that are near to one that isn't there.
+// Suggest returns a "Did you mean" hint with the names closest to word, or "".
 func (s *Session) Suggest(word string, ask NameLister) string {
 	ctx, cancel := context.WithTimeout(client.WithConsistency(s.Cmd.Context(), wire.Stale), AdviceTimeout)
 	defer cancel()
@@ -109,8 +109,8 @@ func (s *Session) Suggest(word string, ask NameLister) string {
 	return strings.ToUpper(text[:1]) + text[1:]
 }
 
-// SuggestTerm is the class or trait that a word may have meant: one that there is, or one that
-// users make.
+// SuggestTerm returns the existing class or trait that word probably means, or else word as a
+// custom name.
 func (s *Session) SuggestTerm(word string) string {
 	ctx, cancel := context.WithTimeout(client.WithConsistency(s.Cmd.Context(), wire.Stale), AdviceTimeout)
 	defer cancel()
@@ -121,7 +121,8 @@ func (s *Session) SuggestTerm(word string) string {
 	return customName(word)
 }
 
-// meantOrNew also says how to create a class or trait, where a change needs it.
+// suggestOrCreate is like Suggest, but for a mutation it falls back to a hint on creating the class
+// or trait.
 func (s *Session) meantOrNew(word string, ask NameLister, what string, changes bool) string {
 	if near := s.Suggest(word, ask); near != "" || word == "" || !changes || s.Cmd.Name() == "delete" {
 		return near
@@ -131,7 +132,7 @@ func (s *Session) meantOrNew(word string, ask NameLister, what string, changes b
 
 var notInNames = lazyregexp.New(`[^A-Z0-9_]+`)
 
-// customName is a name as one that users make has to be.
+// customName converts name to a valid CUSTOM_ name.
 func customName(name string) string {
 	return "CUSTOM_" + notInNames.ReplaceAllString(strings.TrimPrefix(strings.ToUpper(name), "CUSTOM_"), "_")
 }

@@ -5,12 +5,12 @@ import (
 	"time"
 )
 
-// rereadAfter is how long what was read from files counts as current.
+// reloadInterval is how long a value read from a file is cached.
 const rereadAfter = time.Second
 
-// lastGood reads something again for whoever runs for long, such as the agent: certificates
-// and tokens are replaced while it does. What can't be read, such as a file that is half
-// written, leaves the last one that could.
+// reloading returns a function that calls read at most once per reloadInterval, so that
+// long-running commands such as the agent pick up rotated certificates and tokens. If read fails,
+// for example on a half-written file, the last good value is returned.
 func lastGood[T any](first T, read func() (T, error)) func() (T, error) {
 	var mu sync.Mutex
 	current, at := first, time.Now()

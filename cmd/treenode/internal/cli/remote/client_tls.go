@@ -10,7 +10,7 @@ import (
 	"github.com/treenode/treenode/transport/certs"
 )
 
-// AddTLSFlags gives a command, and those below it, the flags for TLS to the API.
+// AddTLSFlags adds the client TLS flags to cmd and its subcommands.
 func AddTLSFlags(cmd *cobra.Command) {
 	f := cmd.PersistentFlags()
 	f.String("cacert", "", "PEM file with the CAs that signed the nodes' certificates (default: the system's); host:port then means https")
@@ -18,7 +18,7 @@ func AddTLSFlags(cmd *cobra.Command) {
 	f.String("key", "", "PEM file with that certificate's key")
 }
 
-// TLSConfig is what the flags say. Nil if they say nothing.
+// TLSConfig builds a TLS configuration from the flags. It returns nil if none is set.
 func TLSConfig(cmd *cobra.Command) (*tls.Config, error) {
 	var files [3]string
 	for i, flag := range []string{"cacert", "cert", "key"} {
@@ -37,7 +37,7 @@ func TLSConfig(cmd *cobra.Command) (*tls.Config, error) {
 	return config, nil
 }
 
-// Scheme is what an endpoint without one means.
+// Scheme returns the default URL scheme for endpoints.
 func Scheme(config *tls.Config) string {
 	if config != nil {
 		return "https"
@@ -45,7 +45,7 @@ func Scheme(config *tls.Config) string {
 	return "http"
 }
 
-// HTTPClient is net/http's with a configuration of TLS; nil for its own.
+// HTTPClient returns an HTTP client that uses config, or the default client if config is nil.
 func HTTPClient(config *tls.Config) *http.Client {
 	if config == nil {
 		return http.DefaultClient

@@ -15,15 +15,15 @@ import (
 // MaxTokenFileBytes limits the size of a token file.
 const MaxTokenFileBytes = 64 << 10
 
-// tokenFlags gives a command the flags that say by which token it is known. There
-// is none for the token itself: everybody could read it in the list of processes.
+// addTokenFlags adds the token flags to cmd. No flag takes the token itself, because it would be
+// visible in the process list.
 func tokenFlags(cmd *cobra.Command) {
 	f := cmd.PersistentFlags()
 	f.String("token-file", "", "file with your token; only you may have access to it (also the token itself in $"+cmdutil.TokenVariable+")")
 	f.Bool("token-over-http", false, "send the token to other machines even without TLS")
 }
 
-// tokenOptions are the client's options by a command's flags.
+// tokenOptions returns the client options for the token flags.
 func tokenOptions(cmd *cobra.Command) ([]client.Option, error) {
 	f := cmd.Flags()
 	if f.Lookup("token-file") == nil {
@@ -53,8 +53,8 @@ func tokenOptions(cmd *cobra.Command) ([]client.Option, error) {
 	return options, nil
 }
 
-// readToken returns the token in a file or, without a path, that of the environment; empty
-// for none.
+// readToken reads the token from path or, if path is empty, from the environment. It returns "" if
+// there is none.
 func readToken(path string) (string, error) {
 	token, from := input.Variable(os.Getenv(cmdutil.TokenVariable)), cmdutil.TokenVariable
 	if path != "" {

@@ -6,7 +6,7 @@ import (
 	"strings"
 )
 
-// Confirm asks whoever sits there.
+// Confirm asks the user a yes/no question. The default is no.
 func (s *Session) Confirm(question string) bool {
 	s.StopProgress()
 	fmt.Fprint(s.Cmd.OutOrStdout(), question+" [y/N] ")

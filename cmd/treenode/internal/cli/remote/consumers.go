@@ -23,8 +23,8 @@ func AllocationText(a wire.Allocation) string {
 	return strings.Join(parts, ",")
 }
 
-// ListConsumers are the first consumers that a filter lets through, all for a limit of 0,
-// and whether there are more.
+// ListConsumers returns up to limit consumers that match filter, and whether there are more. A
+// limit of 0 means all.
 func (s *Session) ListConsumers(ctx context.Context, filter client.ConsumerFilter, limit int) (list []wire.Consumer, more bool, err error) {
 	list = []wire.Consumer{}
 	if limit > 0 && limit <= wire.PageConsumersMax {
@@ -43,8 +43,8 @@ func (s *Session) ListConsumers(ctx context.Context, filter client.ConsumerFilte
 	return list, false, nil
 }
 
-// PrintClaims prints a line for each provider that a consumer claims something of. What
-// was asked for is not repeated in each.
+// PrintClaims prints one row per consumer and provider. Columns that the filter fixes appear only
+// with -o wide.
 func PrintClaims(out io.Writer, list []wire.Consumer, names NameIndex, filter client.ConsumerFilter, uuids bool) error {
 	var rows [][]string
 	now, ending := time.Now(), false
@@ -74,7 +74,7 @@ func PrintClaims(out io.Writer, list []wire.Consumer, names NameIndex, filter cl
 	return err
 }
 
-// ConsumerType is a consumer's type as the Placement API has it: a claim may have come without one.
+// ConsumerType returns the consumer's type, or "unknown" if it has none, as the Placement API does.
 func ConsumerType(c client.Consumer) string {
 	if slices.Contains(c.Unset, wire.UnsetType) {
 		return "unknown"
@@ -82,8 +82,9 @@ func ConsumerType(c client.Consumer) string {
 	return c.Type
 }
 
-// LookupConsumer reads a consumer. Members of a project may read its claims that end, and no others:
-// they get the names of its providers, too, which they can't ask for.
+// LookupConsumer reads a consumer. Project members may read only their project's holds, so if the
+// read is forbidden it falls back to the hold. It then also returns the provider names, which
+// members cannot look up.
 func (s *Session) LookupConsumer(ctx context.Context, ref string) (wire.Consumer, NameIndex, error) {
 	found, err := s.Consumer(ctx, ref)
 	if client.CodeOf(err) != wire.CodeForbidden {
@@ -100,7 +101,7 @@ func (s *Session) LookupConsumer(ctx context.Context, ref string) (wire.Consumer
 	return ConsumerWithHold(held), names, nil
 }
 
-// ConsumerWithHold is what a member may know of a consumer.
+// ConsumerWithHold converts a hold to a consumer, with the fields that a project member may see.
 func ConsumerWithHold(h wire.Hold) wire.Consumer {
 	c := wire.Consumer{
 		UUID: h.Consumer, Name: h.Name, Project: h.Project, User: h.User, Allocations: []wire.Allocation{},
@@ -112,7 +113,7 @@ func ConsumerWithHold(h wire.Hold) wire.Consumer {
 	return c
 }
 
-// EndText says when a claim ends: "in 3h10m", "with its holder", or nothing.
+// EndText describes when a claim ends: "in 3h10m", "with its holder", or "" for never.
 func EndText(c *wire.Consumer, now time.Time) string {
 	if c.GraceUntil != nil {
 		return EndText(&wire.Consumer{Until: c.GraceUntil}, now) + " (grace)"
@@ -129,9 +130,9 @@ func EndText(c *wire.Consumer, now time.Time) string {
 	return "now"
 }
 
-// endBefore is how long a claim lasts that is made anew: as long as the old one would have, and
-// an hour if that ended with its holder, who is gone. It is 0 where the old one had no end, and
-// negative where its time is over.
+// remainingDuration returns the duration for re-creating a released claim: the time it had left, or
+// an hour if it had a lease, whose holder is now gone. The result is 0 if the claim had no end, and
+// negative if it has expired.
 func endBefore(changes []wire.Change, now time.Time) time.Duration {
 	for i := range changes {
 		switch c := &changes[i]; {

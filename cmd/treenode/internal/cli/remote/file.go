@@ -2,7 +2,8 @@ package remote
 
 import "github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
 
-// ReadFile is cmdutil.ReadFile for what goes to the cluster. What that refuses is told with its place.
+// ReadFile is like cmdutil.ReadFile, but keeps the document so that server errors can name a
+// position in it.
 func (s *Session) ReadFile(path string, into any) error {
 	v, err := cmdutil.ReadDocument(s.Cmd, path, cmdutil.MaxFileBytes)
 	if err != nil {

@@ -17,7 +17,7 @@ const (
 	notReady       = "not ready: "
 )
 
-// CheckReady is nil when the node says that it is.
+// CheckReady returns nil if the node reports that it is ready.
 func CheckReady(ctx context.Context, c *http.Client, url string) error {
 	r, err := http.NewRequestWithContext(ctx, http.MethodGet, url, http.NoBody)
 	if err != nil {
@@ -27,7 +27,7 @@ func CheckReady(ctx context.Context, c *http.Client, url string) error {
 	if err != nil {
 		return fmt.Errorf(notReady+"%w", err)
 	}
-	defer answer.Body.Close() //nolint:errcheck // all that is wanted of it was read
+	defer answer.Body.Close() //nolint:errcheck // the body is only read
 	if answer.StatusCode == http.StatusOK {
 		return nil
 	}

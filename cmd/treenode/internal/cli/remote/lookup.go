@@ -15,7 +15,7 @@ const (
 	MaxCompletions = 1000
 )
 
-// NameLister asks the cluster for names. The arguments before are known.
+// NameLister fetches names from the cluster. args are the preceding command-line arguments.
 type NameLister func(ctx context.Context, s *Session, args []string) []string
 
 // ProviderNames is a NameLister for providers.

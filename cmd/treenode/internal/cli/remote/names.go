@@ -10,15 +10,14 @@ import (
 	"github.com/treenode/treenode/transport/wire"
 )
 
-// askedSingly is up to how many providers are asked for one by one, to learn
-// their names.
+// maxIndividualLookups is the most providers to fetch one by one. For more, all providers are
+// listed.
 const askedSingly = 20
 
-// NameIndex has names of providers by UUID.
+// NameIndex maps provider UUIDs to names.
 type NameIndex map[string]string
 
-// Name is how people read a provider: by its name, or by its UUID if nobody knows
-// the name.
+// Name returns the provider's name, or its UUID if the name is unknown.
 func (b NameIndex) Name(id string) string {
 	if name := b[id]; name != "" {
 		return name
@@ -26,7 +25,7 @@ func (b NameIndex) Name(id string) string {
 	return id
 }
 
-// Label is how people read a provider who asked for UUIDs, too.
+// Label is like Name, but appends the UUID if uuids is true.
 func (b NameIndex) Label(id string, uuids bool) string {
 	if name := b.Name(id); name != id && uuids {
 		return name + " (" + id + ")"
@@ -34,13 +33,13 @@ func (b NameIndex) Label(id string, uuids bool) string {
 	return b.Name(id)
 }
 
-// AddUUIDsFlag gives a command the flag that shows UUIDs beside names.
+// AddUUIDsFlag adds --uuids to cmd.
 func AddUUIDsFlag(cmd *cobra.Command, uuids *bool) {
 	cmd.Flags().BoolVar(uuids, "uuids", false, "show the UUIDs, too")
 }
 
-// LookupNames looks up the names of providers that are not among those known. One that
-// can't be had, because it has gone or may not be seen, is left out.
+// LookupNames returns the names of the known providers and fetches those of uuids. It omits
+// providers that were deleted or that the caller may not read.
 func (s *Session) LookupNames(ctx context.Context, known []wire.Provider, uuids ...string) NameIndex {
 	b := NameIndex{}
 	for _, p := range known {
@@ -81,13 +80,13 @@ type namedAllocation struct {
 	ProviderName string `json:"provider_name,omitempty"`
 }
 
-// NamedConsumer is a consumer whose allocations have names.
+// NamedConsumer is a consumer whose allocations include provider names.
 type NamedConsumer struct {
 	wire.Consumer
 	Allocations []namedAllocation `json:"allocations"`
 }
 
-// WithNames puts names to what a consumer claims.
+// WithNames adds provider names to the allocations of c.
 func (b NameIndex) WithNames(c wire.Consumer) NamedConsumer {
 	named := NamedConsumer{c, make([]namedAllocation, len(c.Allocations))}
 	for i, a := range c.Allocations {
@@ -96,7 +95,7 @@ func (b NameIndex) WithNames(c wire.Consumer) NamedConsumer {
 	return named
 }
 
-// ProvidersOf are the UUIDs that a consumer claims something of.
+// ProvidersOf returns the UUIDs of the providers that c has allocations on.
 func ProvidersOf(c wire.Consumer) []string {
 	uuids := make([]string, len(c.Allocations))
 	for i, a := range c.Allocations {
@@ -105,10 +104,10 @@ func ProvidersOf(c wire.Consumer) []string {
 	return uuids
 }
 
-// nameOf is the name of a provider that an error is about.
+// nameOf resolves a provider reference to a name for use in a message.
 func (s *Session) nameOf(provider string) string {
 	if _, err := uuid.Parse(provider); err != nil {
-		return provider // it was given by name
+		return provider // already a name
 	}
 	ctx, cancel := context.WithTimeout(s.Cmd.Context(), AdviceTimeout)
 	defer cancel()

@@ -12,13 +12,14 @@ import (
 	"github.com/treenode/treenode/transport/wire"
 )
 
-// aggregatesAsked is up to how many aggregates are looked through for names.
+// maxAggregatesScanned limits how many aggregates are listed to find names.
 const aggregatesAsked = 1000
 
-// ChangeNames is render.NamesIn with the names of other aggregates that changes are about.
+// ChangeNames is like render.NamesIn, but also looks up the names of the aggregates that changes
+// mention.
 func (s *Session) ChangeNames(changes []wire.Change) map[string]string {
 	called := render.NamesIn(changes, s.Names)
-	if s.Client == nil { // it reads files
+	if s.Client == nil { // an offline command
 		return called
 	}
 	if !slices.ContainsFunc(changes, func(c wire.Change) bool { return c.Kind == "aggregate" && called[cmp.Or(c.After, c.Before)] == "" }) {
@@ -29,14 +30,14 @@ func (s *Session) ChangeNames(changes []wire.Change) map[string]string {
 	seen := 0
 	for a, err := range s.Aggregates(ctx, "") {
 		if seen++; err != nil || seen > aggregatesAsked {
-			break // what has no name by then goes by its UUID
+			break // the remaining aggregates are shown by UUID
 		}
 		called[a.UUID] = a.Name
 	}
 	return called
 }
 
-// Show prints a value: as JSON or YAML for programs, else as people draws it.
+// Show prints value as JSON or YAML if --output asks for it, and otherwise calls printText.
 func (s *Session) Show(value any, people func(out io.Writer) error) error {
 	s.StopProgress()
 	out := s.Cmd.OutOrStdout()
@@ -74,7 +75,7 @@ func (s *Session) ShowResult(result wire.Result, err error) error {
 			_, err := io.WriteString(out, b.String())
 			return err
 		}
-		if result.Changes != nil && len(result.Changes) == 0 && !result.Replayed { // nil says that nobody knows
+		if result.Changes != nil && len(result.Changes) == 0 && !result.Replayed { // nil means that the changes are unknown
 			b.WriteString("nothing changed: it was so already\n")
 		}
 		for _, created := range result.Created {

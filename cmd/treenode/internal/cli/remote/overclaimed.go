@@ -12,9 +12,8 @@ import (
 	"github.com/treenode/treenode/transport/wire"
 )
 
-// overclaimed warns of inventories that a change made, or would make, smaller than what is
-// claimed of them. That is allowed, since hardware does break; it is also what a digit too
-// few looks like.
+// overclaimWarning warns about inventories that the change shrinks below their current usage. That
+// is allowed, because hardware fails, but it may also be a typo.
 func (s *Session) overclaimed(result *wire.Result) string {
 	smaller := map[string]map[string]bool{} // classes by provider
 	for i := range result.Changes {
@@ -34,7 +33,7 @@ func (s *Session) overclaimed(result *wire.Result) string {
 	for _, id := range slices.Sorted(maps.Keys(smaller)) {
 		p, err := s.Provider(ctx, id)
 		if err != nil {
-			continue // the change is done, and this was only advice
+			continue // the change succeeded; the warning is optional
 		}
 		for _, class := range slices.Sorted(maps.Keys(smaller[id])) {
 			now := p.Inventories[class]
@@ -46,7 +45,7 @@ func (s *Session) overclaimed(result *wire.Result) string {
 	return b.String()
 }
 
-// lessFree reports whether a change of an inventory makes its capacity smaller.
+// reducesCapacity reports whether an inventory change lowers the capacity.
 func lessFree(c *wire.Change) bool {
 	before, _ := strconv.ParseFloat(c.Before, 64)
 	after, _ := strconv.ParseFloat(c.After, 64)
@@ -59,8 +58,8 @@ func lessFree(c *wire.Change) bool {
 	return false
 }
 
-// capacityAfter is the capacity that an inventory has after the changes, which are not
-// done where they were only tried.
+// capacityAfter returns an inventory's capacity after the changes. After a dry run it has to apply
+// them itself.
 func capacityAfter(now wire.InventoryUsage, result *wire.Result, provider, class string) int64 {
 	if !result.DryRun {
 		return now.Capacity

@@ -20,15 +20,15 @@ import (
 
 const customPrefix = "CUSTOM_"
 
-// terms are the names that there are of one kind, such as traits. People leave out capitals or
-// CUSTOM_, and add blanks: a word stands for the one name that it can mean.
+// terms resolves user input to the names of one kind, such as traits. It tolerates wrong case, a
+// missing CUSTOM_ prefix and surrounding spaces, as long as exactly one name matches.
 type terms struct {
-	certain  func(word string) bool // which need no question
-	standard []string               // nor do these
+	certain  func(word string) bool // such words need no lookup
+	standard []string               // nor do these names
 	ask      NameLister
-	// plain is what words for the same name have in common.
+	// normalize maps all spellings of a name to the same string.
 	plain func(word string) string
-	// made is the name that a word makes which means none so far; nil where a word makes none.
+	// newName, if not nil, returns the name to use for a word that matches no existing name.
 	made func(word string) string
 
 	there []string
@@ -60,7 +60,7 @@ func newTerms() map[string]*terms {
 	}
 }
 
-// ResolveTerms are the names that words stand for. Of each kind the cluster is asked once.
+// ResolveTerms returns the names that words refer to. It queries the cluster at most once per kind.
 func (s *Session) ResolveTerms(ctx context.Context, kind string, words []string) []string {
 	if s.terms == nil {
 		s.terms = newTerms()
@@ -111,7 +111,7 @@ func (t *terms) learn(ctx context.Context, s *Session, w string) {
 	}
 }
 
-// owners asks for the projects, users or types that consumers have.
+// ownerLister returns a NameLister for the projects, users or types of consumers.
 func owners(by string) NameLister {
 	return func(ctx context.Context, s *Session, _ []string) []string {
 		told, err := s.Client.Usage(ctx, wire.UsageQuery{By: []string{by}, Limit: wire.UsagesMax})
@@ -120,12 +120,12 @@ func owners(by string) NameLister {
 		}
 		all := make([]string, len(told.Usages))
 		for i, u := range told.Usages {
-			all[i] = u.Project + u.User + u.Type // one of them
+			all[i] = u.Project + u.User + u.Type // only one of them is set
 		}
 		if by != wire.ByProject {
 			return all
 		}
-		for l, err := range s.Limits(ctx, "") { // which a project has before it holds anything
+		for l, err := range s.Limits(ctx, "") { // a project can have limits before it has claims
 			if err != nil {
 				break
 			}
@@ -137,20 +137,20 @@ func owners(by string) NameLister {
 	}
 }
 
-// termFields are the fields of package wire, and of filters, that have names of a kind.
+// termFields maps field names in wire types and filters to the kind of term they hold.
 var termFields = map[string]string{
 	"Traits": "trait", "AnyTraits": "trait", "Forbidden": "trait", "RootTraits": "trait", "RootForbidden": "trait",
 	"Classes": "class", "ResourceClass": "class", "Type": "type", "Project": "project", "User": "user",
 }
 
-// ResolveTermsIn puts the names in place of the words that a change or a question has for them,
-// wherever it came from: files and flags mean the same.
+// ResolveTermsIn resolves, in place, all terms in the request that in points to, so that files and
+// flags accept the same spellings.
 func (s *Session) ResolveTermsIn(ctx context.Context, in any) error {
 	return s.spellValue(ctx, reflect.ValueOf(in).Elem(), "")
 }
 
 func (s *Session) spellValue(ctx context.Context, v reflect.Value, kind string) error {
-	switch v.Kind() { //nolint:exhaustive // the others have no names
+	switch v.Kind() { //nolint:exhaustive // other kinds hold no names
 	case reflect.Pointer:
 		if !v.IsNil() {
 			return s.spellValue(ctx, v.Elem(), kind)
@@ -168,7 +168,7 @@ func (s *Session) spellValue(ctx context.Context, v reflect.Value, kind string) 
 	case reflect.Map:
 		return s.spellMap(ctx, v)
 	case reflect.Struct:
-		if v.Type() == reflect.TypeFor[wire.StandardNames]() { // they are new
+		if v.Type() == reflect.TypeFor[wire.StandardNames]() { // these names do not exist yet
 			return nil
 		}
 		for i := range v.NumField() {
@@ -182,7 +182,7 @@ func (s *Session) spellValue(ctx context.Context, v reflect.Value, kind string) 
 	return nil
 }
 
-// spellMap spells the keys of what is by class, and the values of other maps.
+// resolveMap resolves the keys of a map keyed by class, and recurses into other maps.
 func (s *Session) spellMap(ctx context.Context, v reflect.Value) error {
 	switch v.Interface().(type) {
 	case map[string]wire.Inventory, map[string]int64, map[string][]wire.Device:
@@ -210,7 +210,7 @@ func (s *Session) spellMap(ctx context.Context, v reflect.Value) error {
 	return nil
 }
 
-// spelled asks the cluster, or has it change something, with the names that are meant.
+// callResolved resolves the terms in q and then passes it to call.
 func spelled[Q, A any](ctx context.Context, s *Session, q Q, ask func(context.Context, Q) (A, error)) (A, error) {
 	if err := s.ResolveTermsIn(ctx, &q); err != nil {
 		var none A
@@ -219,48 +219,49 @@ func spelled[Q, A any](ctx context.Context, s *Session, q Q, ask func(context.Co
 	return ask(ctx, q)
 }
 
-// These stand before the client's own, so that no command forgets to spell.
+// The following methods shadow those of the embedded Client, so that no command can forget to
+// resolve terms.
 
-// Txn is Client.Txn.
+// Txn resolves terms and calls Client.Txn.
 func (s *Session) Txn(ctx context.Context, q wire.Txn) (wire.Result, error) {
 	return spelled(ctx, s, q, s.Client.Txn)
 }
 
-// Reshape is Client.Reshape.
+// Reshape resolves terms and calls Client.Reshape.
 func (s *Session) Reshape(ctx context.Context, q wire.Reshape) (wire.Result, error) {
 	return spelled(ctx, s, q, s.Client.Reshape)
 }
 
-// Populate is Client.Populate.
+// Populate resolves terms and calls Client.Populate.
 func (s *Session) Populate(ctx context.Context, q ...wire.PopulateProvider) (wire.Result, error) {
 	return spelled(ctx, s, q, func(ctx context.Context, q []wire.PopulateProvider) (wire.Result, error) {
 		return s.Client.Populate(ctx, q...)
 	})
 }
 
-// Claim is Client.Claim.
+// Claim resolves terms and calls Client.Claim.
 func (s *Session) Claim(ctx context.Context, q ...wire.ConsumerClaim) (wire.Result, error) {
 	return spelled(ctx, s, q, func(ctx context.Context, q []wire.ConsumerClaim) (wire.Result, error) {
 		return s.Client.Claim(ctx, q...)
 	})
 }
 
-// Find is Client.Find.
+// Find resolves terms and calls Client.Find.
 func (s *Session) Find(ctx context.Context, q wire.Question) (wire.Candidates, error) {
 	return spelled(ctx, s, q, s.Client.Find)
 }
 
-// Explain is Client.Explain.
+// Explain resolves terms and calls Client.Explain.
 func (s *Session) Explain(ctx context.Context, q wire.Question) (wire.Explanation, error) {
 	return spelled(ctx, s, q, s.Client.Explain)
 }
 
-// Usage is Client.Usage.
+// Usage resolves terms and calls Client.Usage.
 func (s *Session) Usage(ctx context.Context, q wire.UsageQuery) (wire.Usages, error) {
 	return spelled(ctx, s, q, s.Client.Usage)
 }
 
-// FitAfter is Client.FitAfter.
+// FitAfter resolves terms and calls Client.FitAfter.
 func (s *Session) FitAfter(ctx context.Context, change *wire.Txn, questions ...wire.Question) (wire.Fittings, error) {
 	if err := s.ResolveTermsIn(ctx, &change); err != nil {
 		return wire.Fittings{}, err
@@ -270,7 +271,7 @@ func (s *Session) FitAfter(ctx context.Context, change *wire.Txn, questions ...w
 	})
 }
 
-// Providers is Client.Providers.
+// Providers resolves terms and calls Client.Providers.
 func (s *Session) Providers(ctx context.Context, filter client.ProviderFilter) iter.Seq2[wire.Provider, error] {
 	if err := s.ResolveTermsIn(ctx, &filter); err != nil {
 		return func(yield func(wire.Provider, error) bool) { yield(wire.Provider{}, err) }

@@ -14,9 +14,9 @@ import (
 	"github.com/treenode/treenode/transport/wire"
 )
 
-// undo is the command that brings back what a change took away or replaced, where that were
-// claims of one consumer or inventories of one provider. Both commands replace what they name as
-// a whole, so that a slip costs more than was typed.
+// undoHint returns a command that restores the claims, cordons or inventories that a change removed
+// or replaced, or "" if there is no such command. "claim replace" and "inventory put" replace whole
+// objects, so a small mistake can lose a lot.
 func (s *Session) undo(result *wire.Result) string {
 	if result.DryRun || result.MoreChanges > 0 || len(result.Changes) == 0 {
 		return ""
@@ -35,7 +35,7 @@ func (s *Session) undo(result *wire.Result) string {
 			lost = lost || c.Before != ""
 		case c.Kind == "consumer" && c.Consumer == first.Consumer:
 		default:
-			return "" // more than this happened
+			return "" // too complex to undo with one command
 		}
 	}
 	if !lost {
@@ -53,7 +53,8 @@ func (s *Session) undo(result *wire.Result) string {
 	return "To undo it:\n  " + line + "\n"
 }
 
-// undoCordons makes the cordons anew that were removed or replaced, all for one reason.
+// undoCordons returns a hint that restores removed or replaced cordons, if they all had the same
+// reason.
 func undoCordons(changes []wire.Change) string {
 	var names, flags []string
 	reason := changes[0].Before
@@ -70,12 +71,12 @@ func undoCordons(changes []wire.Change) string {
 	return "To undo it:\n  " + render.ShellCommand("treenode cordon", names, flags...) + "\n"
 }
 
-// claimBefore claims for a consumer what it had before the changes.
+// undoClaim returns the command that restores a consumer's previous allocations.
 func (s *Session) claimBefore(ctx context.Context, changes []wire.Change) string {
 	id := changes[0].Consumer
 	now, names, err := s.LookupConsumer(ctx, id)
 	if e, ok := errors.AsType[*client.Error](err); err != nil && (!ok || e.Code != wire.CodeConsumerNotFound && e.Code != wire.CodeForbidden) {
-		return "" // the change is done, and this was only advice
+		return "" // the change succeeded; the hint is optional
 	}
 	had := map[string]map[string]int64{}
 	for _, a := range now.Allocations {
@@ -114,7 +115,8 @@ func (s *Session) claimBefore(ctx context.Context, changes []wire.Change) string
 	return render.ShellCommand("treenode claim replace", what, flags...)
 }
 
-// exactDuration is render.Duration to the second: that rounds a long duration by up to half an hour.
+// exactDuration is like render.Duration but exact to the second. render.Duration can be off by half
+// an hour.
 func exactDuration(d time.Duration) string {
 	const day = 24 * time.Hour
 	d = d.Round(time.Second)
@@ -131,11 +133,11 @@ func exactDuration(d time.Duration) string {
 	return text
 }
 
-// inventoriesBefore puts the inventories that were changed or removed as they were.
+// undoInventories returns the command that restores changed or removed inventories.
 func (s *Session) inventoriesBefore(ctx context.Context, changes []wire.Change) string {
 	now, err := s.Provider(ctx, changes[0].Provider)
 	if err != nil {
-		return "" // the change is done, and this was only advice
+		return "" // the change succeeded; the hint is optional
 	}
 	had, added := map[string]wire.Inventory{}, map[string]bool{}
 	for i := range changes {
@@ -174,10 +176,10 @@ func (s *Session) inventoriesBefore(ctx context.Context, changes []wire.Change) 
 	return render.ShellCommand("treenode inventory put", what)
 }
 
-// unitMax is the max_unit of an inventory that none was given for.
+// defaultMaxUnit is the default max_unit of an inventory.
 const unitMax = 1<<31 - 1
 
-// inventoryText is an inventory as "treenode inventory put" takes it, without its defaults.
+// inventoryText formats i for "treenode inventory put", omitting default values.
 func inventoryText(i wire.Inventory) string {
 	text := render.Number(i.Total)
 	for _, part := range []struct {

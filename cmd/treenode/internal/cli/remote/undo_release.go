@@ -10,8 +10,8 @@ import (
 	"github.com/treenode/treenode/transport/wire"
 )
 
-// releasedBefore is the command that claims again what several consumers held, each for as long
-// as it had left; empty if the changes are anything else.
+// undoReleases returns the command that restores the claims of several released consumers, each for
+// the time it had left. It returns "" for any other change.
 func releasedBefore(changes []wire.Change, now time.Time) string {
 	var order []string
 	of := map[string][]wire.Change{} // by consumer
@@ -51,7 +51,7 @@ func releasedBefore(changes []wire.Change, now time.Time) string {
 	for _, id := range order {
 		lasts := endBefore(of[id], now)
 		if lasts < 0 {
-			continue // its time is over
+			continue // already expired
 		}
 		txn.Ops[0].Claim.Consumers = append(txn.Ops[0].Claim.Consumers, *merged(had[id]))
 		if lasts > 0 {
@@ -73,7 +73,7 @@ func releasedBefore(changes []wire.Change, now time.Time) string {
 	return "printf %s " + render.ShellQuote(string(bytes.TrimSpace(b.Bytes()))) + " | treenode txn -f -"
 }
 
-// merged has one allocation for each provider.
+// mergeAllocations combines the claim's allocations so that each provider appears once.
 func merged(claim *wire.ConsumerClaim) *wire.ConsumerClaim {
 	at, all := map[string]int{}, []wire.Allocation{}
 	for _, a := range claim.Allocations {

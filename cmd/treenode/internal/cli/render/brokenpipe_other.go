@@ -4,5 +4,5 @@ package render
 
 import "io"
 
-// WaitBrokenPipe can't be told here; the next write does.
+// WaitBrokenPipe returns false: on this platform only a write detects a closed pipe.
 func WaitBrokenPipe(io.Writer) bool { return false }

@@ -9,10 +9,10 @@ import (
 	"github.com/treenode/treenode/transport/wire"
 )
 
-// ChangeLine is a change for people: "+ host-17 trait HW_NUMA_ROOT", "~ host-17 VCPU 8 → 16",
-// "- host-17". Consumers and aggregates that are called something go by that.
-func ChangeLine(c *wire.Change, called map[string]string) string {
-	named := func(id string) string { return cmp.Or(called[id], id) }
+// ChangeLine formats a change as one line: "+ host-17 trait HW_NUMA_ROOT", "~ host-17 VCPU 8 → 16",
+// "- host-17". names maps consumer and aggregate UUIDs to the names to show instead.
+func ChangeLine(c *wire.Change, names map[string]string) string {
+	named := func(id string) string { return cmp.Or(names[id], id) }
 	sign, value := "~", c.Before+" → "+c.After
 	switch {
 	case c.Before == "":
@@ -59,9 +59,9 @@ func ChangeLine(c *wire.Change, called map[string]string) string {
 	return treeview.Printable(strings.Join(words, " "))
 }
 
-// NamesIn adds the names that changes give to consumers and aggregates, or take away.
-func NamesIn(changes []wire.Change, called map[string]string) map[string]string {
-	all := maps.Clone(called)
+// NamesIn returns a copy of names plus the consumer and aggregate names that changes set or remove.
+func NamesIn(changes []wire.Change, names map[string]string) map[string]string {
+	all := maps.Clone(names)
 	if all == nil {
 		all = map[string]string{}
 	}
@@ -76,7 +76,7 @@ func NamesIn(changes []wire.Change, called map[string]string) map[string]string 
 	return all
 }
 
-// DryRunHeader stands before what a dry run would change.
+// DryRunHeader returns the line that precedes the changes of a dry run.
 func DryRunHeader(r wire.Result) string {
 	if len(r.Changes) == 0 {
 		return "Nothing would change."

@@ -1,4 +1,3 @@
-// Package render formats results for the terminal and for programs: tables, JSON, YAML,
-// progress lines, and shell commands that are safe to paste. It knows nothing of flags
-// or connections.
+// Package render formats results for the terminal and for scripts: tables, JSON, YAML, progress
+// lines, and shell commands that are safe to paste. It does not depend on flags or connections.
 package render

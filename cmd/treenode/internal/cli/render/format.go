@@ -20,7 +20,8 @@ func Timestamp(t time.Time) string {
 	return t.UTC().Format(time.RFC3339)
 }
 
-// OutageCause says why something is out of service: "cordoned by ann since 13:02: fan broken".
+// OutageCause describes why a provider is out of service: "cordoned by ann since 13:02: fan
+// broken".
 func OutageCause(o *wire.Outage) string {
 	if o.Cause == wire.OutageDisabled {
 		return "disabled by Nova"
@@ -41,7 +42,7 @@ func OutageCause(o *wire.Outage) string {
 	return text
 }
 
-// OutOfService warns of what a change is about that is out of service.
+// OutOfService returns a warning for each out-of-service provider that a change affects.
 func OutOfService(result *wire.Result) string {
 	var b strings.Builder
 	for i := range result.OutOfService {
@@ -77,7 +78,7 @@ func QuotedList(names []string) string {
 // Amounts formats amounts as CLASS=AMOUNT, separated by commas.
 func Amounts(amounts map[string]int64) string { return strings.Join(AmountList(amounts), ",") }
 
-// AmountList are amounts in order of their classes, each as people type it.
+// AmountList formats amounts as CLASS=AMOUNT, sorted by class.
 func AmountList(amounts map[string]int64) []string {
 	var parts []string
 	for _, class := range slices.Sorted(maps.Keys(amounts)) {
@@ -86,7 +87,7 @@ func AmountList(amounts map[string]int64) []string {
 	return parts
 }
 
-// Duration is a duration as --for takes it, with its two largest units: 3h10m, 6d4h, 45s.
+// Duration formats d with its two largest units, in the syntax of --for: 3h10m, 6d4h, 45s.
 func Duration(d time.Duration) string {
 	const day = 24 * time.Hour
 	unit := time.Second
@@ -113,7 +114,8 @@ func Duration(d time.Duration) string {
 	return text
 }
 
-// FirstLabel is a name before the first of several lines.
+// FirstLabel returns the label for row i of a group: name and the formatted text for the first row,
+// "" for the others.
 func FirstLabel(i int, name, format string, args ...any) string {
 	switch {
 	case i > 0:
@@ -147,7 +149,7 @@ func Notes(out io.Writer, lines []string) error {
 	return nil
 }
 
-// Clock is a time as --since takes it: of today only the clock.
+// Clock formats t in the syntax of --since, omitting the date if it is today.
 func Clock(t, now time.Time) string {
 	t = t.In(now.Location())
 	if t.Format(time.DateOnly) == now.Format(time.DateOnly) {
@@ -156,10 +158,10 @@ func Clock(t, now time.Time) string {
 	return t.Format("2006-01-02 15:04")
 }
 
-// Count is a number with what it counts.
-func Count(n int64, what string) string {
+// Count formats n with a noun, in the plural unless n is 1.
+func Count(n int64, noun string) string {
 	if n == 1 {
-		return "1 " + what
+		return "1 " + noun
 	}
-	return Number(n) + " " + what + "s"
+	return Number(n) + " " + noun + "s"
 }

@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// Of another day, a time has its date.
+// A time on another day includes its date.
 func TestClockText(t *testing.T) {
 	now := time.Date(2026, 1, 31, 12, 0, 0, 0, time.FixedZone("", 3600))
 	for at, want := range map[time.Time]string{

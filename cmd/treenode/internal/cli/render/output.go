@@ -15,21 +15,21 @@ import (
 	"github.com/treenode/treenode/cmd/treenode/internal/treeview"
 )
 
-// Page is where results are printed for people.
+// Page is a writer for human-readable output, with table layout options.
 type Page struct {
 	io.Writer
-	Wide bool // with everything, however long the lines get
-	rows bool // each row of a table stays on one line
+	Wide   bool // show all columns and never wrap
+	noWrap bool // keep each table row on one line
 }
 
-// NoWrap is a page for a table whose rows stay on one line each, however long.
+// NoWrap returns a Page that writes to to and never wraps table rows. It inherits Wide from out.
 func NoWrap(out, to io.Writer) *Page {
 	p, ok := out.(*Page)
 	return &Page{to, ok && p.Wide, true}
 }
 
-// beneath is what a page is printed to.
-func beneath(w io.Writer) io.Writer {
+// unwrapPage is what a page is printed to.
+func unwrapPage(w io.Writer) io.Writer {
 	if p, ok := w.(*Page); ok {
 		return p.Writer
 	}
@@ -44,16 +44,16 @@ func JSON(out io.Writer, value any) error {
 	return e.Encode(value)
 }
 
-// Table prints rows below a head, in columns that fit the width. The columns
-// named last are only there with -o wide.
-func Table(out io.Writer, head []string, rows [][]string, wide ...string) error {
+// Table prints a header and rows, wrapped to the output width. The columns named in wide appear
+// only with -o wide.
+func Table(out io.Writer, header []string, rows [][]string, wide ...string) error {
 	p, ok := out.(*Page)
 	all := ok && p.Wide
 	if !all && len(wide) > 0 {
 		narrow := func(cells []string) []string {
 			var kept []string
 			for i, cell := range cells {
-				if i >= len(head) || !slices.Contains(wide, head[i]) {
+				if i >= len(header) || !slices.Contains(wide, header[i]) {
 					kept = append(kept, cell)
 				}
 			}
@@ -63,12 +63,12 @@ func Table(out io.Writer, head []string, rows [][]string, wide ...string) error 
 		for i, r := range rows {
 			shown[i] = narrow(r)
 		}
-		head, rows = narrow(head), shown
+		header, rows = narrow(header), shown
 	}
 	t := columns(rows)
-	t.AppendHeader(row(head))
-	if !all && !(ok && p.rows) {
-		t.SetColumnConfigs(columnsThatFit(append([][]string{head}, rows...), Width(out)))
+	t.AppendHeader(row(header))
+	if !all && !(ok && p.noWrap) {
+		t.SetColumnConfigs(fitColumns(append([][]string{header}, rows...), Width(out)))
 	}
 	_, err := io.WriteString(out, t.Render()+"\n")
 	return err
@@ -77,26 +77,26 @@ func Table(out io.Writer, head []string, rows [][]string, wide ...string) error 
 // columnGap is how many spaces are between columns.
 const columnGap = 2
 
-// brokenFrom is the width from which on a cell may be broken: "with its holder" reads as one word.
-const brokenFrom = 16
+// minWrapWidth is the width from which on a cell may be broken: "with its holder" reads as one word.
+const minWrapWidth = 16
 
-// columnsThatFit makes columns narrower until a line fits, the widest ones first. Cells are
+// fitColumns makes columns narrower until a line fits, the widest ones first. Cells are
 // broken between words only: nothing is cut off.
-func columnsThatFit(rows [][]string, width int) []table.ColumnConfig {
-	most := 0
+func fitColumns(rows [][]string, width int) []table.ColumnConfig {
+	columnCount := 0
 	for _, r := range rows {
-		most = max(most, len(r))
+		columnCount = max(columnCount, len(r))
 	}
-	widths, least := make([]int, most), make([]int, most)
+	widths, minWidths := make([]int, columnCount), make([]int, columnCount)
 	for _, r := range rows {
 		for i, cell := range r {
 			cell = treeview.Printable(cell)
 			widths[i] = max(widths[i], text.StringWidth(cell))
-			if short := text.StringWidth(cell); short < brokenFrom {
-				least[i] = max(least[i], short)
+			if short := text.StringWidth(cell); short < minWrapWidth {
+				minWidths[i] = max(minWidths[i], short)
 			}
 			for word := range strings.FieldsSeq(cell) {
-				least[i] = max(least[i], text.StringWidth(word))
+				minWidths[i] = max(minWidths[i], text.StringWidth(word))
 			}
 		}
 	}
@@ -108,7 +108,7 @@ func columnsThatFit(rows [][]string, width int) []table.ColumnConfig {
 	for total > width {
 		widest := -1
 		for i, w := range widths {
-			if w > least[i] && (widest < 0 || w > widths[widest]) {
+			if w > minWidths[i] && (widest < 0 || w > widths[widest]) {
 				widest = i
 			}
 		}
@@ -128,7 +128,7 @@ func columnsThatFit(rows [][]string, width int) []table.ColumnConfig {
 	return configs
 }
 
-// Pairs prints what something has, a name and a value in a line.
+// Pairs prints one name and value per line, aligned.
 func Pairs(out io.Writer, pairs [][]string) error {
 	_, err := io.WriteString(out, columns(pairs).Render()+"\n")
 	return err
@@ -155,7 +155,7 @@ func row(cells []string) table.Row {
 	return r
 }
 
-// Names prints one name in a line.
+// Names prints one name per line.
 func Names(out io.Writer, names []string) error {
 	var b strings.Builder
 	for _, name := range names {
@@ -165,13 +165,13 @@ func Names(out io.Writer, names []string) error {
 	return err
 }
 
-// IsTerminal reports whether people watch what is written there.
+// IsTerminal reports whether w is a terminal.
 func IsTerminal(w io.Writer) bool {
-	f, ok := beneath(w).(*os.File)
+	f, ok := unwrapPage(w).(*os.File)
 	return ok && term.IsTerminal(int(f.Fd()))
 }
 
-// UseColor reports whether colours may be used there.
+// UseColor reports whether output to w may use color.
 func UseColor(w io.Writer) bool {
 	return IsTerminal(w) && os.Getenv("NO_COLOR") == "" && os.Getenv("TERM") != "dumb"
 }
@@ -189,10 +189,9 @@ const (
 	MaxWidth = 120
 )
 
-// Width is how many characters a line may have there: the terminal's width,
-// or 80.
+// Width returns the terminal width of w, or DefaultWidth.
 func Width(w io.Writer) int {
-	if f, ok := beneath(w).(*os.File); ok {
+	if f, ok := unwrapPage(w).(*os.File); ok {
 		if width, _, err := term.GetSize(int(f.Fd())); err == nil && width > 0 {
 			return width
 		}

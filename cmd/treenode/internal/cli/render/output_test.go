@@ -7,19 +7,18 @@ import (
 	"unicode/utf8"
 )
 
-// Tables fit 80 columns where nobody knows a width. Words are never cut, and with -o
-// wide everything is on one line.
+// Tables fit 80 columns by default. Words are never split, and -o wide keeps each row on one line.
 func TestTableFits(t *testing.T) {
 	classes := strings.Repeat("CUSTOM_RESOURCE_CLASS ", 6)
 	rows := [][]string{{"host-1", strings.Repeat("x", 36), classes}, {"host-2", "-", "VCPU"}}
-	head := []string{"name", "uuid", "inventories"}
+	header := []string{"name", "uuid", "inventories"}
 	for _, c := range []struct {
 		wide  bool
 		lines int
 		uuids bool
 	}{{false, 4, false}, {true, 3, true}} {
 		var out bytes.Buffer
-		if err := Table(&Page{Writer: &out, Wide: c.wide}, head, rows, "uuid"); err != nil {
+		if err := Table(&Page{Writer: &out, Wide: c.wide}, header, rows, "uuid"); err != nil {
 			t.Fatal(err)
 		}
 		lines := strings.Split(strings.TrimSpace(out.String()), "\n")

@@ -11,8 +11,8 @@ import (
 	"github.com/treenode/treenode/internal/lazyregexp"
 )
 
-// YAML prints what JSON prints, in the same order. Whatever is a text there is one
-// for every reader of YAML, with whatever characters.
+// YAML prints the same data as JSON, in the same order. Strings are quoted so that every YAML
+// parser reads them as strings.
 func YAML(out io.Writer, value any) error {
 	var b bytes.Buffer
 	if err := JSON(&b, value); err != nil {
@@ -36,18 +36,18 @@ func WriteYAML(out io.Writer, doc *yaml.Node) error {
 	return e.Close()
 }
 
-// notText is what readers of YAML 1.1, such as Python's, take for a number or for true, and
+// yaml11NonString is what readers of YAML 1.1, such as Python's, take for a number or for true, and
 // the library does not: 0000:18:00.0 is 1080 to them.
-var notText = lazyregexp.New(`^([-+]?[0-9][0-9_]*(:[0-5]?[0-9])+(\.[0-9_]*)?|[-+]?[0-9][0-9_]*(\.[0-9_]*)?([eE][-+]?[0-9]+)?|[-+]?\.[0-9_]+([eE][-+]?[0-9]+)?|` +
+var yaml11NonString = lazyregexp.New(`^([-+]?[0-9][0-9_]*(:[0-5]?[0-9])+(\.[0-9_]*)?|[-+]?[0-9][0-9_]*(\.[0-9_]*)?([eE][-+]?[0-9]+)?|[-+]?\.[0-9_]+([eE][-+]?[0-9]+)?|` +
 	`[-+]?0(b[01_]+|x[0-9a-fA-F_]+)|(?i:y|n|yes|no|on|off|true|false|null)|=|<<)$`)
 
-// BlockStyle takes the style of JSON from a document, but for the quotes that are needed.
+// BlockStyle converts a document from JSON style to block style, keeping only necessary quotes.
 func BlockStyle(n *yaml.Node) {
 	n.Style = 0
-	if n.Tag == "!!str" && notText.MatchString(n.Value) {
+	if n.Tag == "!!str" && yaml11NonString.MatchString(n.Value) {
 		n.Style = yaml.DoubleQuotedStyle
 	}
-	for _, below := range n.Content {
-		BlockStyle(below)
+	for _, child := range n.Content {
+		BlockStyle(child)
 	}
 }

@@ -8,8 +8,8 @@ import (
 	"github.com/treenode/treenode/cluster/input/document"
 )
 
-// What is a text stays one for readers of YAML 1.1, and can be read again by us.
-func TestYAMLKeepsTexts(t *testing.T) {
+// Strings stay strings for YAML 1.1 parsers, and survive a round trip.
+func TestYAMLQuotesAmbiguousStrings(t *testing.T) {
 	for text, want := range map[string]string{
 		"0000:18:00.1": `"0000:18:00.1"`, "0000:3b:00.1": "0000:3b:00.1", "12:30": `"12:30"`, "Off": `"Off"`, "y": `"y"`, "1_000": `"1_000"`, "0017": `"0017"`, "1e5": `"1e5"`, ".5": `".5"`,
 		"host-1": "host-1", "6f9619ff-8b86-4011-b42d-00c04fc964ff": "6f9619ff-8b86-4011-b42d-00c04fc964ff", "bell\a": `"bell\a"`, "esc\x1b[0m": `"esc\e[0m"`, "del\x7f": `"del\x7F"`,

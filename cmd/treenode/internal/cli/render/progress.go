@@ -8,21 +8,21 @@ import (
 )
 
 const (
-	// progressAfter is how long a command may take without a word.
-	progressAfter = time.Second
-	progressEvery = 200 * time.Millisecond
+	// progressDelay is how long a command may take without a word.
+	progressDelay    = time.Second
+	progressInterval = 200 * time.Millisecond
 )
 
 var spinner = []rune("⠋⠙⠹⠸⠼⠴⠦⠧⠇⠏")
 
-// Progress shows that something goes on, where a terminal watches. The
-// function returned ends it and takes the line away; it may be called often.
-func Progress(w io.Writer, what string) (quiet func()) {
+// Progress shows a spinner if w is a terminal. The returned function stops and erases it, and may
+// be called more than once.
+func Progress(w io.Writer, what string) (stop func()) {
 	return ProgressFunc(w, func() string { return what })
 }
 
-// ProgressFunc is progress of something that changes.
-func ProgressFunc(w io.Writer, what func() string) (quiet func()) {
+// ProgressFunc is like Progress, but calls what for the text on each update.
+func ProgressFunc(w io.Writer, what func() string) (stop func()) {
 	if !IsTerminal(w) {
 		return func() {}
 	}
@@ -41,8 +41,8 @@ func ProgressFunc(w io.Writer, what func() string) (quiet func()) {
 }
 
 func spin(w io.Writer, what func() string, done <-chan struct{}) {
-	began := time.Now()
-	next := time.NewTimer(progressAfter)
+	start := time.Now()
+	next := time.NewTimer(progressDelay)
 	defer next.Stop()
 	for i := 0; ; i++ {
 		select {
@@ -52,8 +52,8 @@ func spin(w io.Writer, what func() string, done <-chan struct{}) {
 			}
 			return
 		case <-next.C:
-			fmt.Fprintf(w, "\r\x1b[K%c %s, %d s", spinner[i%len(spinner)], what(), int(time.Since(began).Seconds()))
-			next.Reset(progressEvery)
+			fmt.Fprintf(w, "\r\x1b[K%c %s, %d s", spinner[i%len(spinner)], what(), int(time.Since(start).Seconds()))
+			next.Reset(progressInterval)
 		}
 	}
 }

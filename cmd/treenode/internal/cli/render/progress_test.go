@@ -8,8 +8,7 @@ import (
 	"time"
 )
 
-// The line comes after a second and goes away; before, and where no
-// terminal watches, there is none.
+// The line appears after a second, only on a terminal, and is erased at the end.
 func TestProgress(t *testing.T) {
 	for _, c := range []struct {
 		after time.Duration
@@ -29,9 +28,9 @@ func TestProgress(t *testing.T) {
 		})
 	}
 	var out bytes.Buffer
-	quiet := Progress(&out, "waiting")
-	quiet()
-	quiet()
+	stop := Progress(&out, "waiting")
+	stop()
+	stop()
 	if out.Len() != 0 {
 		t.Errorf("a buffer is no terminal: %q", out.String())
 	}

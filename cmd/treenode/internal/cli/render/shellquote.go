@@ -8,22 +8,21 @@ import (
 	"unicode/utf8"
 )
 
-// ShellCommand is a command line that people may paste. Names are what others have chosen: none is
-// taken for a flag, none ends the line, and none moves the cursor. Flags are each followed by
-// its value.
-func ShellCommand(words string, names []string, flags ...string) string {
+// ShellCommand returns a command line that is safe to paste. names may be untrusted: none can be
+// parsed as a flag, end the line or move the cursor. flags alternates names and values.
+func ShellCommand(command string, names []string, flags ...string) string {
 	all := slices.Concat(names, flags)
 	if slices.ContainsFunc(names, func(name string) bool { return strings.HasPrefix(name, "-") }) {
 		all = slices.Concat(flags, []string{"--"}, names)
 	}
 	for _, word := range all {
-		words += " " + ShellQuote(word)
+		command += " " + ShellQuote(word)
 	}
-	return words
+	return command
 }
 
-// ShellQuote is a word as a shell reads it: any POSIX shell or, where the word has characters that
-// a terminal does not show, one that knows $'…', as most do.
+// ShellQuote quotes word for a POSIX shell. For unprintable characters it uses $'…', which most
+// shells support.
 func ShellQuote(word string) string {
 	special := func(r rune) bool {
 		return !(r >= 'a' && r <= 'z' || r >= 'A' && r <= 'Z' || r >= '0' && r <= '9' || strings.ContainsRune("@%+=:,./_-", r))
