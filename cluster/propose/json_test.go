@@ -12,6 +12,6 @@ import (
 func TestPeerJSON(t *testing.T) {
 	jsontest.Golden(t, "testdata/json.golden", map[string]any{
 		"askedQuestion": chooseMessage{}, "turn": waitParams{}, "Waiting": waitqueue.Waiting{}, "BeyondLimit": tree.BeyondLimit{},
-		"Request": candidates.Request{}, "Group": candidates.Group{}, "Resource": candidates.Resource{},
+		"Request": candidates.Request{}, "Group": candidates.Group{}, "Resource": candidates.Resource{}, "GPUs": candidates.GPUs{},
 	})
 }

@@ -93,25 +93,18 @@ func (m *Chooser) Choose(s *tree.State, at tree.Time, c *Choice) (claim tree.Cla
 	if err := c.check(s); err != nil {
 		return claim, nil, err
 	}
+	if c.needsOneModel() {
+		return chooseOneModel(s, at, c)
+	}
 	p := &choiceBuilder{choice: c, at: at, state: s, stepsLeft: c.Request.MaxSteps}
 	if c.Level == "" && s == m.lastState && reflect.DeepEqual(c.Request, m.lastRequest) {
 		p.lastAllocations, p.lastRequest = m.lastAllocations, &c.Request
 	}
-	switch {
-	case c.Level == "":
-		for p.remaining() > 0 {
-			if ok, err := p.placeNext(&c.Request); err != nil || !ok {
-				return claim, nil, p.noRoomError(err, &c.Request)
-			}
-		}
-		m.lastState, m.lastRequest, m.lastAllocations = p.state, c.Request, p.lastAllocations
-	case c.Together:
-		err = p.placeTogether()
-	default:
-		err = p.placeEvenly()
-	}
-	if err != nil {
+	if err := p.placeAll(); err != nil {
 		return claim, nil, err
+	}
+	if c.Level == "" {
+		m.lastState, m.lastRequest, m.lastAllocations = p.state, c.Request, p.lastAllocations
 	}
 	return p.claim, p.state, nil
 }
@@ -167,6 +160,39 @@ func (p *choiceBuilder) noRoomError(err error, r *Request) error {
 	return &NoRoom{len(p.claim.Consumers), p.state, *r}
 }
 
+// placeAll places all consumers.
+func (p *choiceBuilder) placeAll() error {
+	c := p.choice
+	switch {
+	case c.Level != "" && c.Together:
+		return p.placeTogether()
+	case c.Level != "":
+		return p.placeEvenly()
+	}
+	for p.remaining() > 0 {
+		if ok, err := p.placeNext(&c.Request); err != nil || !ok {
+			return p.noRoomError(err, &c.Request)
+		}
+	}
+	return nil
+}
+
+// findFirst stores the best candidate for r in found, and reports whether there is
+// one.
+func (p *choiceBuilder) findFirst(r *Request, found *Candidate) (bool, error) {
+	one := *r
+	one.Limit, one.MaxSteps = 1, p.stepsLeft
+	search, err := New(p.state, &one, nil)
+	if err != nil {
+		return false, err
+	}
+	ok := search.Into(found)
+	if err := p.spend(search.Stats().Steps); err != nil || !ok && search.GaveUp() {
+		return false, ErrTooHard
+	}
+	return ok, nil
+}
+
 // placeNext places the next consumer, and reports whether it fit.
 func (p *choiceBuilder) placeNext(r *Request) (bool, error) {
 	if p.lastRequest == r && r.Prefer != Spread {
@@ -176,19 +202,10 @@ func (p *choiceBuilder) placeNext(r *Request) (bool, error) {
 			return ok, err
 		}
 	}
-	one := *r
-	one.Limit, one.MaxSteps = 1, p.stepsLeft
-	search, err := New(p.state, &one, nil)
-	if err != nil {
-		return false, err
-	}
 	var found Candidate
-	ok := search.Into(&found)
-	if err := p.spend(search.Stats().Steps); err != nil || !ok && search.GaveUp() {
-		return false, ErrTooHard
-	}
+	ok, err := p.findFirst(r, &found)
 	if !ok {
-		return false, nil
+		return false, err
 	}
 	allocations := make([]tree.AllocationOf, len(found.Allocations))
 	for i, a := range found.Allocations {

@@ -79,6 +79,15 @@
 // provider supplies all of a class. They are the results of a Placement search on
 // the machine. TestMachines checks all of this against brute force.
 //
+// # GPUs (gpu*.go)
+//
+// A GPU's model, memory and links are traits of its provider; see package
+// internal/gpu. Request.GPUs adds filters to the slots that need PGPU (gpu.go).
+// Under machine rules, a request for several GPUs never gets MIG instances, and a
+// machine's GPUs are tried one group at a time: the smallest model first, and linked
+// GPUs before others (gpu_select.go). Models are mixed last, and never with
+// GPUs.OneModel, which also orders the machines in this way (gpu_order.go).
+//
 // # Random choice
 //
 // With Options.Random and MaxGenerated, that many candidates are generated from

@@ -32,6 +32,9 @@ type Explanation struct {
 	// Nearest are the trees that come closest to matching, closest first. Under
 	// machine rules, taken machines come first, then those out of service.
 	Nearest []Miss
+	// GPUModels lists the usable GPUs, under machine rules, if none of them has the
+	// requested model and memory.
+	GPUModels []GPUModel
 	// GaveUp reports that Request.MaxSteps was reached, so the counts may be too
 	// low.
 	GaveUp bool

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/treenode/treenode/fsm/tree"
+	"github.com/treenode/treenode/internal/gpu"
 )
 
 // maxCriteria limits the conditions in an Explanation, because each is one bit of a
@@ -70,6 +71,9 @@ func (p *plan) criteria() ([]criterion, []kindCriteria, *Error) {
 		}
 		indexes := map[Stage]int{} // next index for each stage, since a group may have several
 		for _, f := range p.kinds[from].filters {
+			if stage, _ := f.Rejects(); stage.aboutGPUs() {
+				continue // only some kinds of the group have it
+			}
 			at := len(all)
 			if p.service != nil && f == filter(p.service) { // one criterion shared by all groups
 				if at = slices.IndexFunc(all, func(c criterion) bool { return c.Stage == StageService }); at < 0 {
@@ -91,6 +95,7 @@ func (p *plan) criteria() ([]criterion, []kindCriteria, *Error) {
 		}
 		from = to
 	}
+	all = p.addGPUCriteria(all, kinds)
 	if len(all) > maxCriteria {
 		return nil, nil, invalid("groups", "more than %d conditions can't be explained", maxCriteria)
 	}
@@ -179,7 +184,7 @@ func (p *plan) setDropMask(all []criterion, kinds []kindCriteria, i int) {
 	}
 	c.essential = !others
 	for j := range all {
-		if only && all[j].group == c.group {
+		if only && all[j].group == c.group || c.Detail == gpu.Class && all[j].Stage.aboutGPUs() {
 			c.dropMask |= 1 << j
 		}
 	}
@@ -192,6 +197,10 @@ func (c *criterion) without(r *Request) *Request { return c.withAmount(r, 0) }
 // removes the criterion.
 func (c *criterion) withAmount(r *Request, amount int64) *Request {
 	next := *r
+	if c.Stage.aboutGPUs() {
+		next.GPUs = r.GPUs.without(c.Stage)
+		return &next
+	}
 	if c.group < 0 {
 		if c.Not {
 			next.RootForbidden = withoutIndex(r.RootForbidden, c.index)

@@ -22,6 +22,11 @@ const (
 	StageDomain                         // the tree has no provider for a group
 	StageTogether                       // each group has a provider, but not all at once
 	StageService                        // out of service
+	StageGPUUsable                      // programs on the host cannot use the GPU
+	StageGPUModel                       // the GPU is of another model
+	StageGPUMemory                      // the GPU has too little memory
+	StageGPUNotMIG                      // a MIG instance, but several GPUs are requested
+	StageGPUOneModel                    // the GPUs would be of different models
 )
 
 // String returns the stage's name.
@@ -29,6 +34,7 @@ func (s Stage) String() string {
 	names := [...]string{
 		"", "root_traits", "in_tree", "class", "amount", "capacity", "traits",
 		"forbidden_traits", "aggregates", "forbidden_aggregates", "no_provider", "together", "service",
+		"gpu_usable", "gpu_model", "gpu_memory", "gpu_not_mig", "gpu_one_model",
 	}
 	if int(s) < len(names) {
 		return names[s]

@@ -11,9 +11,14 @@ import (
 type inheritedFilter struct {
 	filter
 	negated bool
+	// ownOnly disables inheritance: the filter applies to the provider alone.
+	ownOnly bool
 }
 
 func (f *inheritedFilter) Check(p tree.Provider) bool {
+	if f.ownOnly {
+		return f.filter.Check(p)
+	}
 	for up, ok := p, true; ok; up, ok = up.Parent() {
 		if f.filter.Check(up) != f.negated {
 			return !f.negated
@@ -44,10 +49,10 @@ func (p *plan) inherit(filters []filter, unsuffixed bool) []filter {
 	for _, f := range filters {
 		switch f := f.(type) {
 		case *traitFilter:
-			all = append(all, &inheritedFilter{f, f.negated})
+			all = append(all, &inheritedFilter{filter: f, negated: f.negated})
 		case *memberFilter:
 			if f.forbidden != nil {
-				all = append(all, &inheritedFilter{&memberFilter{forbidden: f.forbidden, stage: f.stage}, true})
+				all = append(all, &inheritedFilter{filter: &memberFilter{forbidden: f.forbidden, stage: f.stage}, negated: true})
 			}
 			for _, choice := range f.anyOf {
 				one := &inheritedFilter{filter: &memberFilter{anyOf: [][]tree.UUID{choice}, stage: f.stage}}
@@ -93,7 +98,7 @@ func (p *plan) inServiceFilter() filter {
 	if v := p.state.Service(); p.service == nil && (!v.Full() || len(p.request.Avoid) > 0) {
 		f := &serviceFilter{v, p.request.mentionsTrait(tree.DisabledTrait), p.request.Avoid}
 		if !f.cordonsOnly || p.state.NumCordons() > 0 || len(f.avoid) > 0 {
-			p.service = &inheritedFilter{f, true}
+			p.service = &inheritedFilter{filter: f, negated: true}
 		}
 	}
 	if p.service == nil {

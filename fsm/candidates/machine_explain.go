@@ -69,6 +69,7 @@ func explainMachines(s *tree.State, r *Request) (*Explanation, error) {
 	if e.out.Found > 0 {
 		return e.out, nil
 	}
+	e.out.GPUModels = e.view.existingGPUModels()
 	if !r.Below.IsZero() {
 		anywhere := *r
 		anywhere.Below = tree.UUID{}
@@ -124,7 +125,7 @@ func (e *machineExplainer) fits(with Suppose) bool {
 	} else {
 		v.assume(with)
 	}
-	return v.hasEnoughInTotal() && v.findOpenRequirements() && v.satisfy(v.from, true, nil)
+	return v.hasEnoughInTotal() && v.findOpenRequirements() && v.satisfiable()
 }
 
 // examineMachine examines one machine, and adds it to the counts.

@@ -107,25 +107,46 @@ func (v *machineView) upperBounds() (bounds []int64, simple bool) {
 		s := &v.slots[i]
 		w := int32(slices.IndexFunc(v.demands, func(w demand) bool { return w.slot == int32(i) })) //nolint:gosec // bounded by check
 		for _, n := range s.needs {
-			var sum int64
-			for nodeIdx := range int32(len(v.nodes)) { //nolint:gosec // provider numbers have 32 bits
-				supply := v.supplyOf(nodeIdx, n.class)
-				if supply.maxAmount < supply.minAmount || !v.passesAll(nodeIdx, s.kind) || w >= 0 && !v.canSupply(nodeIdx, w) {
-					continue
-				}
-				v.loadRooms(v.nodes[nodeIdx].provider, v.rooms)
-				free, inside := v.rooms[n.class].Free, v.within(v.from, nodeIdx)
-				simple = simple && inside && supply.minAmount == 1 && supply.step == 1 && free == supply.maxAmount
-				if w < 0 || v.demands[w].indivisible || !inside { // each claim must come from a single provider
-					free -= free % n.amount
-				}
-				sum += free
+			var times int64
+			add := func() {
+				bound, exact := v.needBound(s, n, w)
+				times, simple = times+bound, simple && exact
 			}
-			bounds[n.class] = min(bounds[n.class], sum/n.amount)
+			if v.gpuTest >= 0 && n.class == v.gpus.class {
+				for _, model := range v.gpuModels() {
+					v.selectGPUs(&model)
+					add()
+				}
+				v.selectGPUs(nil)
+			} else {
+				add()
+			}
+			bounds[n.class] = min(bounds[n.class], times)
 		}
 	}
 	v.requirementOwners = v.requirementOwners[:0]
 	return bounds, simple
+}
+
+// needBound returns how many times one need of a slot can fit at most, and whether
+// that is exact. demandIdx is -1 for a suffixed group.
+func (v *machineView) needBound(s *slot, n need, demandIdx int32) (times int64, exact bool) {
+	var sum int64
+	exact = true
+	for nodeIdx := range int32(len(v.nodes)) { //nolint:gosec // provider numbers have 32 bits
+		supply := v.supplyOf(nodeIdx, n.class)
+		if supply.maxAmount < supply.minAmount || !v.passesAll(nodeIdx, s.kind) || demandIdx >= 0 && !v.canSupply(nodeIdx, demandIdx) {
+			continue
+		}
+		v.loadRooms(v.nodes[nodeIdx].provider, v.rooms)
+		free, inside := v.rooms[n.class].Free, v.within(v.from, nodeIdx)
+		exact = exact && inside && supply.minAmount == 1 && supply.step == 1 && free == supply.maxAmount
+		if demandIdx < 0 || v.demands[demandIdx].indivisible || !inside { // each claim must come from a single provider
+			free -= free % n.amount
+		}
+		sum += free
+	}
+	return sum / n.amount, exact
 }
 
 // assignForcedRequirements assigns each open requirement to the only demand that

@@ -29,6 +29,11 @@ type machinePlan struct {
 	sharedClass bool
 	// wanted is the total requested, by class.
 	wanted []int64
+
+	// gpuTest is the test that selects among a machine's GPUs, or -1 if there is none.
+	gpuTest int32
+	// hostTraits mark hosts, whatever Request.InOne says.
+	hostTraits []uint32
 }
 
 // demand is an amount that several providers may supply together.
@@ -48,10 +53,11 @@ func newMachinePlan(s *tree.State, r *Request) (*machinePlan, *Error) {
 		return nil, err
 	}
 	m := &machinePlan{plan: p, wholeTrees: r.InOne == Tree, wanted: make([]int64, len(p.classes))}
+	m.gpuTest, m.hostTraits = -1, traitNumbers(s, computeNodeTrait, customHostTrait)
 	if r.hasLevel() {
 		m.markerTraits = r.levelTraits(s, r.InOne)
 	} else if !m.wholeTrees {
-		m.markerTraits, m.useUnmarked = traitNumbers(s, computeNodeTrait, customHostTrait), true
+		m.markerTraits, m.useUnmarked = m.hostTraits, true
 	}
 	for k := range p.kinds {
 		var tests []int32
@@ -59,6 +65,9 @@ func newMachinePlan(s *tree.State, r *Request) (*machinePlan, *Error) {
 			tests = append(tests, m.testIndex(f))
 		}
 		m.kindTests = append(m.kindTests, tests)
+	}
+	if p.gpus != nil && p.gpus.sameModel != nil {
+		m.gpuTest = int32(slices.IndexFunc(m.tests, func(f *inheritedFilter) bool { return f.filter == filter(p.gpus.sameModel) })) //nolint:gosec // bounded by check
 	}
 	for _, f := range p.requirements {
 		m.requirementTests = append(m.requirementTests, m.testIndex(f))
@@ -140,6 +149,7 @@ type machineIter struct {
 	seen        []branch
 	childWalker tree.Kin
 	below       []tree.Provider
+	skipped     bitset // tops that next does not return
 }
 
 // branch is a provider visited in the search for marked providers.
@@ -170,6 +180,9 @@ func (l *machineIter) next() (tree.Provider, bool) {
 		}
 		l.found, l.at = l.found[:0], 0
 		l.findMachines(root)
+		if l.skipped != nil {
+			l.found = slices.DeleteFunc(l.found, func(top tree.Provider) bool { return l.skipped.has(top.Number()) })
+		}
 	}
 	l.at++
 	return l.found[l.at-1], true

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/treenode/treenode/fsm/tree"
+	"github.com/treenode/treenode/internal/gpu"
 )
 
 // The explainers represent a set of criteria as a uint64 mask, in which bit i stands
@@ -63,7 +64,11 @@ func (e *machineExplainer) recordRelaxations(top tree.Provider, rootFails uint64
 		if crit.Amount < 2 || blockers&^(1<<i) != 0 {
 			continue
 		}
-		if amount := min(crit.Amount-1, e.totals[v.classOf(crit.Detail)]); amount > 0 {
+		amount := min(crit.Amount-1, e.totals[v.classOf(crit.Detail)])
+		if v.gpuTest >= 0 && crit.Detail == gpu.Class {
+			amount = min(amount, e.freeOfOneModel())
+		}
+		if amount > 0 {
 			e.lowerable[i] = appendDoubling(e.lowerable[i], reducedAmount{top.Number(), amount})
 		}
 	}

@@ -41,12 +41,24 @@ func newMachineSearch(s *tree.State, r *Request, w *stepBudget) (*machineSearch,
 	if err != nil {
 		return nil, err
 	}
-	l := &machineSearch{plan: m, work: w, view: newMachineView(m, w), trees: m.machines()}
-	l.nextMachine = l.trees.next
-	if r.Prefer != Any {
-		l.nextMachine = l.ranked()
+	m.addGPUTest()
+	l := &machineSearch{plan: m, work: w, view: newMachineView(m, w)}
+	if m.gpuTest >= 0 && m.gpus.OneModel {
+		l.nextMachine = l.byGPUSize()
+	} else {
+		l.trees = m.machines()
+		l.nextMachine = l.inPreferredOrder()
 	}
 	return l, nil
+}
+
+// inPreferredOrder returns an iterator over the machines of l.trees, in the order
+// that Request.Prefer selects.
+func (l *machineSearch) inPreferredOrder() func() (tree.Provider, bool) {
+	if l.plan.request.Prefer == Any {
+		return l.trees.next
+	}
+	return l.ranked()
 }
 
 // next stores the next candidate in c, and reports whether there is one.

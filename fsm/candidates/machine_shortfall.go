@@ -33,6 +33,7 @@ func (e *machineExplainer) findFailures(rootFails uint64, verdict Verdict) (fail
 	v := e.view
 	e.shortfalls, e.restrictions = e.shortfalls[:0], e.restrictions[:0]
 	failsAlways = rootFails
+	e.selectNearestModel()
 	if v.suffixedPlan != nil {
 		before := slices.Clone(e.current)
 		defer func() { e.current = before }()
@@ -48,6 +49,10 @@ func (e *machineExplainer) findFailures(rootFails uint64, verdict Verdict) (fail
 			continue
 		}
 		if m.maxAmount < d.amount {
+			if fails := e.failedGPUCriterion(d); fails != 0 {
+				failsAlways |= fails
+				continue
+			}
 			if fails := e.restrictingCriteria(demandIdx); fails != 0 {
 				failsAlways |= fails
 				e.restrictions = append(e.restrictions, restriction{fails, m.maxAmount})

@@ -7,12 +7,23 @@ import (
 )
 
 // bestCandidate stores the best candidate of the current machine in c, and reports
-// whether there is one. It descends while a subtree, together with its ancestors,
-// can satisfy the whole request. Among several such subtrees, it picks the one that
-// ends up fullest.
+// whether there is one.
 func (v *machineView) bestCandidate(c *Candidate) bool {
+	switch {
+	case !v.hasEnoughInTotal():
+		return false
+	case v.gpuTest >= 0:
+		return v.bestWithGPUs(c)
+	}
+	return v.descend(c)
+}
+
+// descend is bestCandidate for the selected GPUs. It descends while a subtree,
+// together with its ancestors, can satisfy the whole request. Among several such
+// subtrees, it picks the one that ends up fullest.
+func (v *machineView) descend(c *Candidate) bool {
 	subtree := v.from
-	if !v.hasEnoughInTotal() || !v.satisfy(subtree, true, nil) {
+	if !v.satisfy(subtree, true, nil) {
 		return false
 	}
 	for {

@@ -22,6 +22,10 @@ type machineView struct {
 	// requirementOwners has the demand assigned to each.
 	openRequirements, requirementOwners []int32
 
+	// gpuNodes is set if the plan has a gpuTest. pass, if not nil, restricts them further.
+	gpuNodes []gpuNode
+	pass     *gpuPass
+
 	// The following fields are scratch space, reused for the next machine.
 	childWalker   tree.Kin
 	members       []tree.Provider
@@ -33,6 +37,7 @@ type machineView struct {
 	offers        []offer
 	trial         []grant
 	chosen        []grant
+	gpuGroups     []gpuGroup
 
 	// allSlots is the search space for candidates with one provider per class, and
 	// suffixedSlots is the one for the suffixed groups alone.
@@ -172,7 +177,7 @@ func (v *machineView) examine() {
 		passes := v.passes[i*nt : (i+1)*nt]
 		for t, f := range v.tests {
 			switch {
-			case i >= int(v.to):
+			case i >= int(v.to), f.ownOnly:
 				passes[t] = f.Check(s.provider)
 			case s.parent < 0:
 				passes[t] = f.filter.Check(s.provider)
@@ -190,6 +195,9 @@ func (v *machineView) examine() {
 			}
 			v.supplies[i*nc+c] = newSupply(r, present)
 		}
+	}
+	if v.gpuTest >= 0 {
+		v.loadGPUs()
 	}
 }
 

@@ -66,7 +66,7 @@ func (m *machineChecker) all() iter.Seq[tree.Provider] {
 func (m *machineChecker) hasCandidate(top tree.Provider) bool {
 	v := m.view
 	v.assumption = AsIs
-	return v.enter(top) && v.satisfy(v.from, true, nil)
+	return v.enter(top) && v.satisfiable()
 }
 
 func (v *machineView) anyNode(passes func(nodeIdx int32) bool) bool {

@@ -37,6 +37,8 @@ type plan struct {
 
 	service *inheritedFilter // rejects providers that are out of service; nil if there are none
 
+	gpus *gpuPlan // nil if the request has no PGPU, or follows Placement alone
+
 	taken map[uint32][]int64 // by provider and class: what Fit has claimed so far
 }
 
@@ -85,6 +87,7 @@ func compile(s *tree.State, r *Request, o Observer) (*plan, *Error) {
 			return nil, err
 		}
 	}
+	p.addGPUFilters()
 	for i := range p.slots {
 		p.allSlotIndexes = append(p.allSlotIndexes, int32(i))
 		p.numNeeds += len(p.slots[i].needs)

@@ -36,6 +36,8 @@ type Request struct {
 	Avoid []tree.UUID `json:"Avoid,omitzero"`
 	// InService skips providers that are out of service under PerClass, as the other Rules do.
 	InService bool `json:"InService,omitzero"`
+	// GPUs, if not nil, restricts the providers of PGPU.
+	GPUs *GPUs `json:"GPUs,omitzero"`
 	// Rules determines which providers may serve the request together.
 	Rules Rules `json:"Rules,omitzero"`
 	// Nested lets a candidate use several providers of one tree.
@@ -174,6 +176,9 @@ func (r *Request) check() *Error {
 	}
 	if !some {
 		return invalid("groups", "no group has resources")
+	}
+	if err := r.checkGPUs(); err != nil {
+		return err
 	}
 	return r.checkSubtrees(suffixes)
 }

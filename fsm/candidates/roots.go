@@ -136,6 +136,9 @@ type rootIter struct {
 	returned int
 	deferred []treeSource // intersected after deferIntersection trees
 	allowed  []bitset
+	// accepts, if not nil, skips providers of the source that cannot be part of a
+	// candidate.
+	accepts func(tree.Provider) bool
 }
 
 func (p *plan) roots() *rootIter {
@@ -220,7 +223,7 @@ func (r *rootIter) restrictTo(list []uint32) {
 		}
 	}
 	slices.Sort(r.batch)
-	r.parts = nil
+	r.parts, r.accepts = nil, nil // a tree's first provider stands for all of them
 }
 
 // next returns the next top, or false after the last.
@@ -231,7 +234,7 @@ func (r *rootIter) next() (tree.Provider, bool) {
 			r.at++
 			top, _ := r.plan.state.ByNumber(number)
 			area := top.RootNumber()
-			if !r.isAllowed(area) {
+			if !r.isAllowed(area) || r.accepts != nil && !r.accepts(top) {
 				continue
 			}
 			if r.plan.selectsSubtrees() {

@@ -49,9 +49,9 @@ func (r Request) PerClass() Request {
 
 // isFlat reports whether every provider is a root and none is a sharing provider.
 // All rules then give the same candidates, apart from providers that are out of
-// service, and the Placement search is the fastest.
+// service and the choice of GPUs, and the Placement search is the fastest.
 func (r *Request) isFlat(s *tree.State) bool {
-	if r.hasLevel() || s.IndexOfRoots().Len() < s.NumProviders() {
+	if r.hasLevel() || r.GPUs != nil || s.IndexOfRoots().Len() < s.NumProviders() {
 		return false
 	}
 	sharing, ok := s.TraitNumber(sharingTrait)

@@ -80,7 +80,7 @@ var rules = []rule{
 	},
 	{
 		room:       "fsm",
-		only:       []string{module + "/fsm"},
+		only:       []string{module + "/fsm", module + "/internal/gpu"},
 		onlyReason: pure + "it knows the domain alone",
 		forbidden: map[string]string{
 			"crypto/rand":               pure + "randomness is stamped by the proposer",
@@ -103,8 +103,13 @@ var rules = []rule{
 	},
 	{
 		room:       "fsm/candidates",
-		only:       []string{module + "/fsm/tree", module + "/fsm/candidates"},
+		only:       []string{module + "/fsm/tree", module + "/fsm/candidates", module + "/internal/gpu"},
 		onlyReason: "the search is a function of a tree.State and a request",
+	},
+	{
+		room:       "internal/gpu",
+		only:       []string{},
+		onlyReason: "the search, the agent and the client all import it",
 	},
 	{
 		room: "cluster",

@@ -97,6 +97,10 @@ func trait(name string) option {
 	return func(c *testClaim) { c.choice.Request.Groups[0].Required = [][]string{{name}} }
 }
 
+func oneModel(model string) option {
+	return func(c *testClaim) { c.choice.Request.GPUs = &candidates.GPUs{Model: model, OneModel: true} }
+}
+
 func also(class string, amount int64) option {
 	return func(c *testClaim) {
 		group := &c.choice.Request.Groups[0]

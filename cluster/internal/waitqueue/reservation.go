@@ -179,8 +179,9 @@ func (r *round) newReservation(c *Claim, placed tree.Claim) *reservation {
 			if slices.Contains(p.usable, provider.UUID()) {
 				continue
 			}
+			substitutes := candidates.Substitutes(r.state, request, a.Class, provider)
 			for _, other := range scope.Subtree() {
-				if other.HasClass(a.Class) && interchangeable(provider, other, request) && !slices.Contains(p.usable, other.UUID()) {
+				if other.HasClass(a.Class) && substitutes(other) && interchangeable(provider, other, request) && !slices.Contains(p.usable, other.UUID()) {
 					p.usable = append(p.usable, other.UUID())
 				}
 			}

@@ -187,6 +187,24 @@ func TestReservationsPerModel(t *testing.T) {
 	}
 }
 
+func TestWaitingForGPUsOfOneModel(t *testing.T) {
+	f := newFarm(t, 1, 3)
+	for i, model := range []string{"CUSTOM_GPU_MODEL_A100", "CUSTOM_GPU_MODEL_A100", "CUSTOM_GPU_MODEL_T4"} {
+		f.apply(tree.CreateTrait{Trait: model}, tree.ChangeTraits{Provider: tree.ByName(fmt.Sprint("m1-gpu", i)), Traits: []string{model}})
+	}
+	f.join("a100", 1, oneModel("a100"))
+	f.join("pair", 2, oneModel(""))
+	f.join("late a100", 1, oneModel("a100"))
+	f.join("any", 1, oneModel(""))
+	f.want("the pair reserves only the A100s", f.serve(), "a100 any")
+	f.release("a100")
+	f.want("after a100 has ended", f.serve(), "pair")
+	f.join("three", 3, oneModel(""))
+	f.join("three consumers", 1, oneModel(""), count(3))
+	f.join("h100", 1, oneModel("h100"))
+	f.want("claims that can never fit", f.serve(), "-three -three consumers -h100")
+}
+
 // A claim that waits for GPUs reserves only as many processors as it needs.
 func TestReservationLeavesSpareCapacity(t *testing.T) {
 	f := newFarm(t, 1, 1)
