@@ -280,6 +280,7 @@ type NameConsumer = wire.NameConsumer
 //
 //	Groups        []Group
 //	Query         string
+//	GPUs          *GPUs
 //	Isolate       bool
 //	SameSubtree   [][]string
 //	RootTraits    []string
@@ -292,6 +293,22 @@ type NameConsumer = wire.NameConsumer
 //	Limit         int64
 //	After         *Txn
 type Question = wire.Question
+
+// GPUs asks for usable GPUs of one model: the smallest that qualify, and linked if
+// possible. Model has whole words of the name, such as "a100". MemoryMiB is the
+// minimum nominal memory of each. With a Count of 0, the other fields apply to the PGPU
+// in the Question's groups.
+//
+//	Count     int64
+//	Model     string
+//	MemoryMiB int64
+type GPUs = wire.GPUs
+
+// GPUModel counts the usable GPUs of one model, such as "H100 80GB".
+//
+//	Name  string
+//	Count int64
+type GPUModel = wire.GPUModel
 
 // Group lists the requirements that one provider must meet. In the unnamed group, each
 // class may come from a different provider of the tree.
@@ -345,6 +362,7 @@ type Untaken = wire.Untaken
 //	Name      string
 //	Resources map[string]int64
 //	Free      map[string]int64
+//	GPU       string
 type CandidateAllocation = wire.CandidateAllocation
 
 // Audit is a page of a node's audit log, newest first.

@@ -7,6 +7,7 @@ import (
 
 	"github.com/treenode/treenode/fsm/candidates"
 	"github.com/treenode/treenode/fsm/tree"
+	"github.com/treenode/treenode/internal/gpu"
 	"github.com/treenode/treenode/transport/monitoring"
 	"github.com/treenode/treenode/transport/wire"
 )
@@ -146,6 +147,9 @@ func showCandidate(s *tree.State, found *candidates.Candidate) wire.Candidate {
 		}
 		alloc := &candidate.Allocations[n-1]
 		alloc.Resources[a.Class] = a.Amount
+		if a.Class == gpu.Class {
+			alloc.GPU = candidates.GPUName(a.Provider)
+		}
 		if number, ok := s.ClassNumber(a.Class); ok {
 			usage, _ := a.Provider.RoomOf(number)
 			alloc.Free[a.Class] = usage.Free

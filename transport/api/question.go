@@ -23,15 +23,19 @@ func (c *call) decodeQuestion() (wire.Question, error) {
 }
 
 // expandQuestion parses the Placement query of q, if it has one, into groups. Query stays set, to
-// select Placement's search rules.
+// select Placement's search rules. The number of GPUs becomes an amount in the groups, too.
 func expandQuestion(q wire.Question) (wire.Question, error) {
 	if q.Query == "" {
-		return q, nil
+		return addGPUCount(q)
 	}
 	if q.Groups != nil || q.SameSubtree != nil || q.RootTraits != nil || q.RootForbidden != nil || q.Isolate {
 		return q, reject(wire.CodeInvalid, "query", "query can't be combined with groups, same_subtree, isolate or traits of the root")
 	}
-	return parsePlacementQuery(q)
+	q, err := parsePlacementQuery(q)
+	if err != nil {
+		return q, err
+	}
+	return addGPUCount(q)
 }
 
 // parsePlacementQuery parses q.Query and copies from q the fields that a Placement query can't express.
@@ -41,7 +45,7 @@ func parsePlacementQuery(q wire.Question) (wire.Question, error) {
 		return q, err
 	}
 	parsed.Query, parsed.Below, parsed.InOne, parsed.Prefer, parsed.After = q.Query, q.Below, q.InOne, q.Prefer, q.After
-	parsed.Avoid = q.Avoid
+	parsed.Avoid, parsed.GPUs = q.Avoid, q.GPUs
 	if q.Limit != 0 {
 		parsed.Limit = q.Limit
 	}
@@ -74,6 +78,11 @@ func requestOf(s *tree.State, q wire.Question) (*candidates.Request, error) {
 	}
 	if r.Avoid, err = avoidedProviders(s, q.Avoid); err != nil {
 		return nil, err
+	}
+	if q.GPUs != nil {
+		if r.GPUs, err = gpusOf(s, *q.GPUs); err != nil {
+			return nil, err
+		}
 	}
 	for i, g := range q.Groups {
 		group, err := groupOf(s, g)

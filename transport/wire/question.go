@@ -7,12 +7,15 @@ package wire
 type Question struct {
 	// Groups lists the requested resources.
 	//
-	// Query is an alternative to Groups and to all fields below except Below, InOne, Prefer and After.
+	// Query is an alternative to Groups and to all fields below except GPUs, Below, InOne, Prefer and After.
 	// It is the query string of a Placement allocation_candidates request, or a log line that contains
 	// one. Placement's semantics then apply: each class comes from a single provider, which may be
 	// anywhere in the tree.
 	Groups []Group `json:"groups,omitempty"`
 	Query  string  `json:"query,omitempty"`
+	// GPUs asks for GPUs by number, model and memory, in addition to Groups, which may then be empty.
+	// A cluster rejects it until all of its members know it.
+	GPUs *GPUs `json:"gpus,omitempty"`
 	// Isolate requires a different provider for each named group.
 	Isolate bool `json:"isolate,omitempty"`
 	// SameSubtree lists sets of group names. Among the providers that satisfy the groups of a set, one
@@ -115,6 +118,8 @@ type CandidateAllocation struct {
 	Name      string           `json:"name"`
 	Resources map[string]int64 `json:"resources"`
 	Free      map[string]int64 `json:"free"`
+	// GPU is the model and memory of the allocated PGPU, such as "H100 80GB", if they are known.
+	GPU string `json:"gpu,omitempty"`
 }
 
 // Claim returns a claim of the candidate's allocations for the given consumer.
