@@ -13,12 +13,15 @@ const machine = 'machine';
 
 const again = 15_000; // milliseconds: a node counts its flavors no more often
 
+// asks reports whether the form requests anything.
+const asks = (parameters) => ['resources', 'gpus', 'model', 'gpu_memory'].some((name) => parameters.get(name));
+
 export async function draw(place, parameters, signal) {
   const names = vocabulary(signal);
-  const answer = h('section', { class: parameters.get('resources') ? 'asked' : null, 'aria-live': 'polite' }), others = h('div');
+  const answer = h('section', { class: asks(parameters) ? 'asked' : null, 'aria-live': 'polite' }), others = h('div');
   place.append(h('h1', {}, 'Where does it fit?'), formOf(parameters, names), answer, others);
   await names.flavors();
-  const asked = parameters.get('resources') && keep(async () => {
+  const asked = asks(parameters) && keep(async () => {
     try {
       const { index, parts } = await answerTo(questionOf(parameters, names.known), signal);
       update(answer, parts);
@@ -63,7 +66,7 @@ function formOf(parameters, names) {
   const field = (name, label, words, more = {}) => {
     const input = h('input', { id: 'find-' + name, name, value: parameters.get(name) || '', ...more });
     const made = h('div', { class: 'field' }, h('label', { for: 'find-' + name }, label), input);
-    complete(input, { words, several: name !== 'below', eager: true });
+    if (words) complete(input, { words, several: name !== 'below', eager: true });
     return made;
   };
   const choice = (name, label, all) => h('div', { class: 'field' }, h('label', { for: 'find-' + name }, label),
@@ -75,7 +78,10 @@ function formOf(parameters, names) {
       location.hash = address('find', Object.fromEntries(new FormData(event.target)));
     },
   },
-  field('resources', 'Resources, or a flavor', names.classes, { placeholder: 'VCPU=2, MEMORY_MB=4GiB', required: true }),
+  field('resources', 'Resources, or a flavor', names.classes, { placeholder: 'VCPU=2, MEMORY_MB=4GiB' }),
+  field('gpus', 'GPUs of one model', null, { placeholder: 'none', type: 'number', min: 1 }),
+  field('model', 'GPU model', null, { placeholder: 'any, or a100' }),
+  field('gpu_memory', 'GPU memory', null, { placeholder: 'any, or 40GiB' }),
   field('traits', 'With traits', names.traits, { placeholder: 'any, or !TRAIT' }),
   field('aggregates', 'In aggregates', names.aggregates, { placeholder: 'any' }),
   field('below', 'Below', providers, { placeholder: 'any provider' }),
@@ -90,7 +96,7 @@ const split = (text) => (text || '').split(',').map((t) => t.trim()).filter(Bool
 // asks for.
 function questionOf(parameters, flavors) {
   const resources = {};
-  const { flavor, question: text } = flavors.find((f) => f.flavor === parameters.get('resources').trim()) || {};
+  const { flavor, question: text } = flavors.find((f) => f.flavor === parameters.get('resources')?.trim()) || {};
   const question = text && JSON.parse(text);
   for (const part of flavor ? [] : split(parameters.get('resources'))) {
     const [cls, text] = part.split(/[=:]/).map((t) => t.trim());
@@ -105,7 +111,22 @@ function questionOf(parameters, flavors) {
   const group = { ...base, ...Object.fromEntries(Object.entries(more).map(([key, all]) => [key, [...(base[key] || []), ...all]])) };
   const groups = question?.query ? undefined : [group, ...(question?.groups || []).filter((g) => g.name)];
   const inOne = parameters.get('in_one') || question?.in_one || (question?.query ? undefined : machine); // the Placement API knows no machines
-  return { ...question, query, groups, in_one: inOne, below: parameters.get('below') || undefined, prefer: parameters.get('prefer') || undefined, limit: question?.query ? undefined : shown };
+  return { ...question, query, groups, gpus: gpusOf(parameters, question?.gpus, groups), in_one: inOne, below: parameters.get('below') || undefined, prefer: parameters.get('prefer') || undefined, limit: question?.query ? undefined : shown };
+}
+
+// gpusOf adds the form's GPU fields to those of a flavor. A model or a size alone means one GPU, unless
+// the resources have PGPU. GB means GiB, as in the names of GPUs.
+function gpusOf(parameters, base, groups) {
+  const [count, model, memory] = ['gpus', 'model', 'gpu_memory'].map((name) => parameters.get(name)?.trim());
+  if (!count && !model && !memory) return base;
+  if (count && !/^[1-9]\d*$/.test(count)) throw unclear(`"${count}" is not a number of GPUs.`);
+  const [, size, unit] = /^(\d+(?:\.\d+)?)\s*([mgt])i?b?$/i.exec(memory || '') || [];
+  if (memory && !size) throw unclear(`"${memory}" is not a size with a unit, such as 40GiB.`);
+  const counted = !groups || groups.some((g) => g.resources?.PGPU);
+  return {
+    count: Number(count) || base?.count || (counted ? undefined : 1), model: model || base?.model,
+    memory_mib: size ? unitsOf('MEMORY_MB', `${size}${unit}iB`) : base?.memory_mib,
+  };
 }
 
 const unclear = (message) => Object.assign(new Error(message), { code: 'invalid' });
@@ -133,7 +154,7 @@ async function answerTo(question, signal) {
     h('h2', {}, `It fits ${fit.exact ? '' : 'at least '}${plural(fit.times, 'time')}`, ' ', h('small', {}, `on ${plural(fit.trees, place)}${ends}`)),
     table(['', 'Provider', 'Takes', 'Of free'], candidates.flatMap((c, i) => alike(c.allocations).map((all, j) => [
       j ? '' : String(i + 1), all.map((a, n) => [n ? ', ' : '', link('capacity', { at: a.name }, a.name)]),
-      amounts(all[0].resources) + (all.length > 1 ? ' each' : ''), amounts(all[0].free) + (all.length > 1 ? ' each' : ''),
+      amounts(all[0].resources) + (all.length > 1 ? ' each' : '') + (all[0].gpu ? `, ${all[0].gpu}` : ''), amounts(all[0].free) + (all.length > 1 ? ' each' : ''),
     ]))),
     found.complete ? '' : h('p', { class: 'hint' }, `The first ${shown}; there are more.`),
     h('p', {}, 'To claim the first:'),
@@ -144,7 +165,7 @@ async function answerTo(question, signal) {
 }
 
 // alike puts allocations together that take the same of as much, such as those of eight GPUs.
-const alike = (allocations) => [...Map.groupBy(allocations, (a) => JSON.stringify([a.resources, a.free])).values()];
+const alike = (allocations) => [...Map.groupBy(allocations, (a) => JSON.stringify([a.resources, a.free, a.gpu])).values()];
 
 // remarks are what people should know of an answer: it may be on two machines, or without the
 // devices whose trait was asked for.

@@ -15,6 +15,7 @@ export function why(e, place = 'tree') {
   return [
     h('h2', {}, 'Nothing fits', ' ', h('small', {}, e.trees ? `on any of ${places(e.trees)}${verdicts.length ? ': ' : ''}${verdicts.map(([n, what]) => `${n} ${what}`).join(', ')}` : 'as there is nothing to look at')),
     e.cut ? h('p', { class: 'hint' }, 'There was too much to look at: the numbers are too low.') : '',
+    e.gpu_models ? h('p', {}, `No GPU matches. There are: ${e.gpu_models.map((m) => `${m.count} × ${m.name || 'unknown model'}`).join(', ')}.`) : '',
     e.nearest.length ? table(['Nearest', 'In the way', 'Held by'], e.nearest.map((m) => [
       link('capacity', { at: m.name }, m.name), m.lacks.map((l, i) => [i ? '; ' : '', ...lackOf(l, m, e.conditions[l.condition])]), m.lacks.map((l) => heldOf(l, e.conditions[l.condition])),
     ])) : '',
@@ -39,6 +40,7 @@ function conditionOf(c) {
   const words = {
     class: 'somebody has', traits: 'trait', forbidden_traits: 'without', aggregates: 'in', forbidden_aggregates: 'not in',
     in_tree: 'in the tree of', root_traits: 'root with', service: 'in service', together: 'all of it at once',
+    gpu_usable: 'usable GPUs', gpu_model: 'GPU model', gpu_memory: 'GPU memory', gpu_not_mig: 'GPUs other than MIG instances', gpu_one_model: 'GPUs of one model',
   };
   const text = c.kind === 'capacity' ? `${c.detail} ${amount(c.detail, c.amount)}` : `${words[c.kind] || c.kind} ${c.detail || ''}`.trim();
   return c.group ? `${text} for ${c.group}` : text;
@@ -48,6 +50,7 @@ function conditionOf(c) {
 function lackOf(lack, miss, c) {
   const on = lack.name && lack.name !== miss.name ? `${lack.name}: ` : '';
   if (lack.outage) return [on, ...causeOf(lack.outage, lack.name)];
+  if (c.kind.startsWith('gpu_')) return [`${on}${conditionOf(c)}: has ${lack.most || 'none'}`];
   if (!lack.missing) return [`${on}not ${conditionOf(c)}`];
   const has = (n) => (n ? amount(c.detail, n) : 'none');
   return [`${on}${conditionOf(c)}, has ${lack.most ? `${has(lack.most)} at most` : `${has(lack.free)} free`}`];
