@@ -21,7 +21,7 @@ func TestQuestionExamples(t *testing.T) {
 	for _, cmd := range []*cobra.Command{findcmd.NewFind(), findcmd.NewWhy(), claimNew} {
 		for _, line := range strings.Split(cmd.Example, "\n") {
 			words := strings.Fields(line)[1:]
-			if words[0] == "claim" && words[2] != "--find" || strings.Contains(line, "--request") {
+			if words[0] == "claim" && !strings.HasPrefix(words[2], "--") || strings.Contains(line, "--request") {
 				continue // about what this host has, or had
 			}
 			succeed(t, n, words...)

@@ -12,6 +12,7 @@ import (
 	"github.com/jedib0t/go-pretty/v6/list"
 	"github.com/jedib0t/go-pretty/v6/text"
 
+	"github.com/treenode/treenode/internal/gpu"
 	"github.com/treenode/treenode/transport/wire"
 )
 
@@ -150,6 +151,9 @@ func (d *renderer) appendChildren(l list.Writer, p *wire.Provider) {
 // traits and aggregates.
 func (d *renderer) formatProvider(p *wire.Provider, hasChildren bool) string {
 	header := d.colorize(Printable(p.Name), text.Bold)
+	if label := gpuLabel(p); label != "" {
+		header += "  " + Printable(label)
+	}
 	var details []string
 	if n := len(p.Traits); n > 0 && !d.Traits {
 		details = append(details, pluralize(n, "trait"))
@@ -191,6 +195,27 @@ func (d *renderer) formatProvider(p *wire.Provider, hasChildren bool) string {
 		}
 	}
 	return strings.Join(lines, "\n")
+}
+
+// gpuLabel returns a GPU's model, memory and index, and why it is unusable, as far
+// as they are known.
+func gpuLabel(p *wire.Provider) string {
+	var record wire.Device
+	if records := p.Resources[gpu.RecordClass]; len(records) > 0 {
+		record = records[0]
+	}
+	facts := gpu.Read(p.Traits, record.Identifier, record.Metadata)
+	var parts []string
+	if name := facts.ShortName(); name != "" {
+		parts = append(parts, name)
+	}
+	if facts.Index != "" {
+		parts = append(parts, "index "+facts.Index)
+	}
+	if facts.Unusable != "" {
+		parts = append(parts, "unusable: "+facts.Unusable)
+	}
+	return strings.Join(parts, ", ")
 }
 
 // formatOutage describes why a provider is out of service.

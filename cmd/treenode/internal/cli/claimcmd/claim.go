@@ -48,13 +48,13 @@ func claimNew() *cobra.Command {
 			"the consumer holds something. With --for, the claim ends by itself; \"treenode claim extend\" changes when.\n" +
 			"To run a command on the claim's GPUs, use \"treenode run --claim\" on their machine.\n\n" +
 			claimSyntax + "\n\n" +
-			"With --find, treenode chooses the places, for all --count consumers or for none. The flags are those of\n" +
+			"With --find or --gpus, treenode chooses the places, for all --count consumers or none. The flags are those of\n" +
 			"\"treenode find\". If there is no room, the command explains why, as \"treenode why\" does. With --wait, it\n" +
 			"waits for room, in order of arrival.",
 		Example: "  treenode claim new node1_NUMA0:VCPU=2,MEMORY_MB=4GiB --name train-7 --project web\n" +
 			"  treenode claim new --find VCPU=2,MEMORY_MB=4GiB --count 20 --spread rack\n" +
-			"  treenode claim new --find VCPU=8,PGPU=2 --name train-8 --wait 10m\n" +
-			"  treenode claim new --find PGPU=1 --for 4h --name eva-notebook",
+			"  treenode claim new --gpus 2 --model h100 --count 2 --name train-8 --wait 10m\n" +
+			"  treenode claim new --gpus 1 --gpu-memory 40GiB --for 4h --name eva-notebook",
 		Args:              cobra.ArbitraryArgs,
 		ValidArgsFunction: completion.Providers(0, 0, ":"),
 		RunE: remote.Run(func(ctx context.Context, s *remote.Session, args []string) error {

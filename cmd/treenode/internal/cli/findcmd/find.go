@@ -27,15 +27,16 @@ func NewFind() *cobra.Command {
 	var limit int
 	var prefer, after, project string
 	cmd := &cobra.Command{
-		Use:   "find CLASS=AMOUNT[,CLASS=AMOUNT]...",
+		Use:   "find [CLASS=AMOUNT[,CLASS=AMOUNT]...]",
 		Short: "Find where resources are free, and how to claim them",
 		Long: "Find where resources are free, and how to claim them. Nothing is claimed.\n" +
 			"The exit code is 1 where nothing fits; \"treenode why\" with the same arguments says why.\n\n" + search.Syntax + "\n\n" + search.AfterHelp,
 		Example: "  treenode find VCPU=2,MEMORY_MB=4GiB\n" +
-			"  treenode find VCPU=8,PGPU=2 --trait CUSTOM_GPU_80GB\n" +
+			"  treenode find --gpus 4 --model h100\n" +
+			"  treenode find VCPU=8 --gpus 2 --gpu-memory 40GiB\n" +
 			"  treenode find PGPU=5 --in-one rack\n" +
 			"  treenode find VCPU=2,MEMORY_MB=4GiB --below rack-1 --prefer spread\n" +
-			"  treenode find VCPU=8 --group gpu:PGPU=1,CUSTOM_GPU_80GB",
+			"  treenode find VCPU=8 --group gpu:PGPU=1,CUSTOM_GPU_MEMORY_80GB",
 		Args: cobra.ArbitraryArgs,
 		RunE: remote.Run(func(ctx context.Context, s *remote.Session, args []string) error {
 			asked, err := q.Question(args)
@@ -89,15 +90,22 @@ func printCandidates(out io.Writer, found wire.Candidates, now bool) error {
 			if j == 0 {
 				mark = render.Number(i + 1)
 			}
-			rows = append(rows, []string{mark, a.Name, render.Amounts(a.Resources), render.Amounts(a.Free), render.OrDash(groupsOn(c, a.Name))})
+			rows = append(rows, []string{mark, a.Name, render.Amounts(a.Resources), render.Amounts(a.Free), a.GPU, render.OrDash(groupsOn(c, a.Name))})
 		}
 	}
-	head := []string{"", "provider", "takes", "of free", "for"}
-	if len(found.Candidates[0].Groups) == 1 {
-		head = head[:4]
+	head := []string{"", "provider", "takes", "of free", "gpu", "for"}
+	const gpuColumn, groupColumn = 4, 5
+	drop := func(column int) {
+		head = slices.Delete(head, column, column+1)
 		for i := range rows {
-			rows[i] = rows[i][:4]
+			rows[i] = slices.Delete(rows[i], column, column+1)
 		}
+	}
+	if len(found.Candidates[0].Groups) == 1 {
+		drop(groupColumn)
+	}
+	if !slices.ContainsFunc(rows, func(row []string) bool { return row[gpuColumn] != "" }) {
+		drop(gpuColumn)
 	}
 	if err := render.Table(out, head, rows); err != nil {
 		return err

@@ -34,9 +34,9 @@ func NewFit() *cobra.Command {
 			"The file is the output of \"openstack flavor list --all --long -f json\", or a list in the words of\n" +
 			"\"treenode find\":\n\n" +
 			"  flavors:\n  - name: small\n    resources: VCPU=2,MEMORY_MB=4GiB\n" +
-			"  - name: gpus\n    resources: VCPU=8,MEMORY_MB=64GiB,PGPU=2\n    traits: [CUSTOM_GPU_80GB]\n\n" +
+			"  - name: gpus\n    resources: VCPU=8,MEMORY_MB=64GiB\n    gpus: 2\n    model: h100\n    gpu_memory: 80GiB\n\n" +
 			"Flavors of OpenStack are counted as Nova places servers.\n\n" + search.AfterHelp,
-		Example: "  treenode fit VCPU=2,MEMORY_MB=4GiB\n  treenode fit -f flavors.yaml\n  openstack flavor list --all --long -f json | treenode fit -f -\n" +
+		Example: "  treenode fit VCPU=2,MEMORY_MB=4GiB\n  treenode fit --gpus 8\n  treenode fit -f flavors.yaml\n  openstack flavor list --all --long -f json | treenode fit -f -\n" +
 			"  treenode fit -f flavors.yaml --below rack-1\n  treenode fit -f flavors.yaml --after new-rack.yaml",
 		Args: cobra.ArbitraryArgs,
 		RunE: remote.Run(func(ctx context.Context, s *remote.Session, args []string) error {
@@ -120,13 +120,13 @@ func printFittings(out io.Writer, list []namedFitting) error {
 
 // flavorsToFit are those of a file, or the one that the command line asks about.
 func flavorsToFit(cmd *cobra.Command, q *search.Flags, path string, args []string) (names []string, questions []wire.Question, err error) {
-	asked := len(args) > 0 || q.Groups != nil
+	asked := len(args) > 0 || q.Groups != nil || q.AsksForGPUs()
 	switch {
 	case path == "" && !asked:
 		return nil, nil, cmdutil.Usagef("say what is asked for, such as VCPU=2,MEMORY_MB=4GiB, or give a file of flavors with -f")
 	case path == "":
 		one, err := q.Question(args)
-		return []string{strings.Join(append(slices.Clone(args), q.Groups...), " ")}, []wire.Question{one}, err
+		return []string{strings.Join(slices.Concat(args, q.Groups, q.Words()), " ")}, []wire.Question{one}, err
 	case asked || q.Traits != nil || q.Members != nil || q.Roots != nil || q.Subtrees != nil || q.InTree != "" || q.Isolate:
 		return nil, nil, cmdutil.Usagef("file: it says all that a flavor needs; only --below and --in-one can stand beside it")
 	}

@@ -21,7 +21,7 @@ func NewWhy() *cobra.Command {
 	var q search.Flags
 	var request, after, project string
 	cmd := &cobra.Command{
-		Use:   "why CLASS=AMOUNT[,CLASS=AMOUNT]...",
+		Use:   "why [CLASS=AMOUNT[,CLASS=AMOUNT]...]",
 		Short: "Explain why nothing fits, and what would help",
 		Long: "Explain why nothing fits: who has the machines, which are out of service, and which single change would\n" +
 			"help. With --request, explain why a request to the Placement API found nothing: pass its id, or the one\n" +
@@ -29,12 +29,12 @@ func NewWhy() *cobra.Command {
 			search.Syntax + "\n\n" +
 			search.AfterHelp,
 		Example: "  treenode why VCPU=2,MEMORY_MB=512GiB\n" +
-			"  treenode why VCPU=8,PGPU=6 --in-one host\n" +
+			"  treenode why --gpus 4 --model a100\n" +
 			"  treenode why --request req-3c1d2a60-9a3e-4a53-b6ba-5b8f5e3a2c11",
 		Args: cobra.ArbitraryArgs,
 		RunE: remote.Run(func(ctx context.Context, s *remote.Session, args []string) error {
 			if s.Cmd.Flags().Changed("request") {
-				if len(args) > 0 || s.Cmd.Flags().Changed("after") {
+				if len(args) > 0 || q.AsksForGPUs() || s.Cmd.Flags().Changed("after") {
 					return cmdutil.Usagef("a question and --request were given: one of them is needed")
 				}
 				return explainUnmet(ctx, s, request)

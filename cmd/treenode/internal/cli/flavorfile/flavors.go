@@ -21,6 +21,9 @@ const flavorBytesMax = 1 << 20
 type flavor struct {
 	Name        string   `yaml:"name"`
 	Resources   string   `yaml:"resources"`
+	GPUs        string   `yaml:"gpus"`
+	Model       string   `yaml:"model"`
+	GPUMemory   string   `yaml:"gpu_memory"`
 	Traits      []string `yaml:"traits"`
 	MemberOf    []string `yaml:"member_of"`
 	Groups      []string `yaml:"groups"`
@@ -31,6 +34,7 @@ type flavor struct {
 
 func (f flavor) question() (wire.Question, error) {
 	q := search.Flags{Traits: f.Traits, Members: f.MemberOf, Groups: f.Groups, Subtrees: f.SameSubtree, Isolate: f.Isolate, InOne: f.InOne}
+	q.GPUFlags = search.GPUFlags{GPUs: f.GPUs, Model: f.Model, GPUMemory: f.GPUMemory}
 	var args []string
 	if f.Resources != "" {
 		args = append(args, f.Resources)

@@ -36,7 +36,13 @@ var (
 // acquire waits for room, claims it and takes the locks. It holds nothing if it fails. The
 // context limits only the wait: the claim lasts until Release.
 func acquire(ctx context.Context, s *remote.Session, o claimFlags) (*jobClaim, error) {
-	if err := o.resolve(s.Cmd); err != nil {
+	err := o.resolve(s.Cmd)
+	if errors.Is(err, errNoHost) {
+		if o.found.Below = simulatedHost(ctx, s, &o); o.found.Below != "" {
+			err = o.resolve(s.Cmd)
+		}
+	}
+	if err != nil {
 		return nil, err
 	}
 	c := &jobClaim{session: s, flags: o, locks: &devicelock.Locks{}}
@@ -61,6 +67,7 @@ func acquire(ctx context.Context, s *remote.Session, o claimFlags) (*jobClaim, e
 	default:
 	}
 	c.warnAtStart()
+	c.warnIfSimulated()
 	warn(s, "got %s", strings.Join(allocationNames(c.held.Chosen().Allocations), " "))
 	return c, nil
 }
@@ -189,12 +196,14 @@ func (w *roomWait) hold(ctx context.Context) (*client.Held, error) {
 			}
 		}
 		held, retry, err := w.holdUntilUnlocked(ctx)
-		switch {
+		switch refused, _ := errors.AsType[*client.Error](err); {
 		case err == nil:
 			return held, nil
 		case ctx.Err() != nil:
 			return nil, s.ExplainError(err)
 		case retry:
+		case rejectsUsableOnly(w.request.Question, refused):
+			w.request.Question.GPUs = nil
 		case client.CodeOf(err) == wire.CodeConflict && len(w.request.Consumers) > 0:
 			// A cancelled request did make the claim.
 			if _, err := s.Release(ctx, w.request.Consumers...); err != nil {

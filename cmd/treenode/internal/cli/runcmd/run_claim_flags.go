@@ -3,11 +3,13 @@ package runcmd
 import (
 	"cmp"
 	"context"
+	"errors"
 	"time"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"github.com/treenode/treenode/client"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/search"
 	"github.com/treenode/treenode/cmd/treenode/internal/devicelock"
@@ -24,10 +26,13 @@ const claimHelp = "Wait for room on this machine, claim it, run the command, and
 	"\"treenode agent\" has to run on this machine: it tells which provider the machine is. Without it, name\n" +
 	"this machine's provider with --below."
 
-const runExamples = "  treenode run --find PGPU=2 -- python train.py\n" +
-	"  treenode run --find PGPU=1,VCPU=8 --wait 10m --for 4h --name eva -- jupyter lab\n" +
+const runExamples = "  treenode run --gpus 2 -- python train.py\n" +
+	"  treenode run --gpus 1 --model a100 --gpu-memory 40GiB -- jupyter lab\n" +
+	"  treenode run --gpus 1 --find VCPU=8 --wait 10m --for 4h --name eva -- jupyter lab\n" +
 	"  treenode run --claim eva-notebook -- python evaluate.py\n" +
 	"  treenode run --anywhere --find CUSTOM_LICENCE=1 -- make synthesis"
+
+var errNoHost = errors.New("nothing says which provider this machine is")
 
 const defaultLease = 30 * time.Second
 
@@ -76,8 +81,8 @@ func (o *claimFlags) resolve(cmd *cobra.Command) error {
 		}
 		// The claim has no lease, so drain can't know of a longer time to stop.
 		o.lease = defaultLease
-	case o.found.Find == "" && len(o.found.Groups) == 0:
-		return cmdutil.Usagef("what the command needs is missing: --find CLASS=AMOUNT, or --claim NAME")
+	case o.found.Find == "" && len(o.found.Groups) == 0 && !o.found.AsksForGPUs():
+		return cmdutil.Usagef("what the command needs is missing: --gpus N, --find CLASS=AMOUNT, or --claim NAME")
 	case o.found.Count != 1 || o.found.Spread != "" || o.found.Together != "":
 		return cmdutil.Usagef("a command has one claim. For several machines, use \"treenode claim new --count\", and \"treenode run --claim\" on each")
 	case o.anywhere && o.found.Below != "":
@@ -89,7 +94,7 @@ func (o *claimFlags) resolve(cmd *cobra.Command) error {
 			return err
 		}
 		if own == "" {
-			return cmdutil.Usagef("nothing says which provider this machine is: %s has no file \"host\". Start \"treenode agent\" on it, or name its provider with --below", o.dir)
+			return cmdutil.Usagef("%w: %s has no file \"host\". Start \"treenode agent\" on it, or name its provider with --below", errNoHost, o.dir)
 		}
 		o.found.Below = own
 	}
@@ -126,7 +131,16 @@ func (o *claimFlags) request() (wire.FindClaim, error) {
 	}
 	q, err := o.found.Question(amounts)
 	q.Prefer = o.found.Prefer
+	if q.GPUs == nil && search.HasPGPU(q) {
+		q.GPUs = &wire.GPUs{} // only usable ones
+	}
 	return wire.FindClaim{Question: q, Name: o.name, Project: o.owner.Project, User: o.owner.User, Type: o.owner.Type}, err
+}
+
+// rejectsUsableOnly reports whether a cluster may have rejected q only because it is too old to
+// leave out unusable GPUs. The user asked for nothing more, so q can be sent again without GPUs.
+func rejectsUsableOnly(q wire.Question, rejection *client.Error) bool {
+	return rejection != nil && rejection.Code == wire.CodeInvalid && q.GPUs != nil && *q.GPUs == wire.GPUs{}
 }
 
 // remainingWait returns what is left of --wait. It is negative if there is no limit.

@@ -13,6 +13,7 @@ import (
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/remote"
 	"github.com/treenode/treenode/cmd/treenode/internal/devicelock"
+	"github.com/treenode/treenode/internal/gpu"
 	"github.com/treenode/treenode/transport/wire"
 )
 
@@ -91,7 +92,12 @@ func (c *jobClaim) refuseNestedWait(ctx context.Context, request wire.FindClaim,
 		}
 	}
 	q := request.Question
-	switch refused := dryRun(q); {
+	refused := dryRun(q)
+	if rejectsUsableOnly(q, refused) {
+		q.GPUs = nil
+		refused = dryRun(q)
+	}
+	switch {
 	case refused == nil:
 		return nil
 	case refused.Limit != nil:
@@ -103,7 +109,7 @@ func (c *jobClaim) refuseNestedWait(ctx context.Context, request wire.FindClaim,
 	case !fitsLater(refused):
 		return nil
 	}
-	refused := dryRun(besideClaims(q, outer, true))
+	refused = dryRun(besideClaims(q, outer, true))
 	if refused != nil && refused.Code == wire.CodeInvalid { // a member of the cluster is too old to avoid providers
 		refused = dryRun(besideClaims(q, outer, false))
 	}
@@ -161,6 +167,9 @@ func besideClaims(q wire.Question, claims []devicelock.Claimed, avoid bool) wire
 			// A sum above max_unit would be refused although the two claims fit.
 			if inventory := claimed.Inventories[class]; amounts[class] > 0 && (inventory.MaxUnit >= inventory.Capacity || amount >= inventory.Capacity) {
 				amounts[class] += amount
+				if class == gpu.Class && q.GPUs != nil {
+					q.GPUs = &wire.GPUs{} // the sum may be of several models
+				}
 			}
 		}
 	}

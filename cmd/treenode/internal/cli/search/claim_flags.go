@@ -1,6 +1,8 @@
 package search
 
 import (
+	"slices"
+
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
@@ -18,16 +20,20 @@ func (q *ClaimFlags) Add(cmd *cobra.Command) {
 	cmdutil.CompleteFlag(cmd, "prefer", "pack", "spread")
 	own := pflag.NewFlagSet("", pflag.ContinueOnError)
 	q.Flags.Add(own)
-	own.VisitAll(func(flag *pflag.Flag) { flag.Usage = "with --find: " + flag.Usage })
+	own.VisitAll(func(flag *pflag.Flag) {
+		if !slices.Contains(gpuFlagNames, flag.Name) {
+			flag.Usage = "with --find: " + flag.Usage
+		}
+	})
 	f.AddFlagSet(own)
 }
 
 // Given reports whether places are to be chosen, and refuses what does not go together.
 func (q *ClaimFlags) Given(cmd *cobra.Command, args []string) (bool, error) {
 	f := cmd.Flags()
-	if f.Changed("find") || f.Changed("group") {
+	if f.Changed("find") || f.Changed("group") || q.AsksForGPUs() {
 		if len(args) > 0 {
-			return true, cmdutil.Usagef("%q and --find: either says where, or has the place chosen", args[0])
+			return true, cmdutil.Usagef("%q and --find or --gpus: either says where, or has the place chosen", args[0])
 		}
 		return true, nil
 	}

@@ -1,6 +1,7 @@
 package search
 
 import (
+	"cmp"
 	"fmt"
 	"io"
 	"strings"
@@ -89,7 +90,7 @@ func ofGroup(c wire.Condition) string {
 
 // conditionText says what a condition wants.
 func conditionText(c wire.Condition) string {
-	text := c.Kind + " " + c.Detail
+	text := cmp.Or(gpuConditionText(c), c.Kind+" "+c.Detail)
 	switch c.Kind {
 	case "capacity", "class":
 		text = fmt.Sprintf("%s=%d", c.Detail, c.Amount)

@@ -19,6 +19,7 @@ const Syntax = "All CLASS=AMOUNT must be free on one machine, or on what serves 
 	"providers of a machine can supply a class together: PGPU=2 finds two GPUs, close to each other. A machine\n" +
 	"is a provider with the trait COMPUTE_NODE, with everything below it; a tree without this trait counts as\n" +
 	"one machine. --in-one rack and --in-one tree allow several machines.\n\n" +
+	"--gpus asks for usable GPUs of one model, in place of PGPU. --model and --gpu-memory alone mean one GPU.\n\n" +
 	"Each --group is one provider that has all of it: NAME:CLASS=AMOUNT, with more amounts, TRAIT and !TRAIT\n" +
 	"after commas. Amounts of memory and disk take a unit, such as 4GiB.\n\n" +
 	"You can also pass a request for allocation_candidates from a log, as one argument."
@@ -28,6 +29,7 @@ const oneMachine = "machine"
 
 // Flags are what a question has besides its amounts.
 type Flags struct {
+	GPUFlags
 	Traits, Members, Roots, Groups, Subtrees []string
 	InTree, Below, InOne                     string
 	Isolate                                  bool
@@ -35,6 +37,7 @@ type Flags struct {
 
 // Add adds the flags to a command.
 func (q *Flags) Add(f *pflag.FlagSet) {
+	q.GPUFlags.add(f)
 	f.StringSliceVar(&q.Traits, "trait", nil, "a trait that is needed; !TRAIT must not be there, A|B is one of the two")
 	f.StringSliceVar(&q.Members, "member-of", nil, "an aggregate to be in, with ! and | as for traits")
 	f.StringVar(&q.InTree, "in-tree", "", "only the tree that this provider is in")
@@ -50,7 +53,7 @@ func (q *Flags) Add(f *pflag.FlagSet) {
 func (q *Flags) Question(args []string) (wire.Question, error) {
 	asked := wire.Question{Below: q.Below, InOne: cmp.Or(q.InOne, oneMachine), Isolate: q.Isolate}
 	if len(args) == 1 && strings.Contains(args[0], "allocation_candidates?") {
-		if q.Groups != nil || q.Traits != nil || q.Members != nil || q.Roots != nil || q.Subtrees != nil || q.InTree != "" || q.Isolate {
+		if q.Groups != nil || q.Traits != nil || q.Members != nil || q.Roots != nil || q.Subtrees != nil || q.InTree != "" || q.Isolate || q.AsksForGPUs() {
 			return asked, cmdutil.Usagef("the line of a log says all: of the flags for what is looked for, only --below and --in-one can stand beside it")
 		}
 		if asked.Query = args[0]; asked.InOne == oneMachine {
@@ -58,8 +61,8 @@ func (q *Flags) Question(args []string) (wire.Question, error) {
 		}
 		return asked, nil
 	}
-	if len(args) == 0 && len(q.Groups) == 0 {
-		return asked, cmdutil.Usagef("an amount to look for is needed, such as VCPU=2")
+	if len(args) == 0 && len(q.Groups) == 0 && !q.AsksForGPUs() {
+		return asked, cmdutil.Usagef("an amount to look for is needed, such as VCPU=2 or --gpus 1")
 	}
 	if len(args) > 0 {
 		g := wire.Group{InTree: q.InTree}
@@ -78,6 +81,12 @@ func (q *Flags) Question(args []string) (wire.Question, error) {
 			return asked, err
 		}
 		asked.Groups = append(asked.Groups, g)
+	}
+	if len(args) == 0 && q.AsksForGPUs() && !HasPGPU(asked) {
+		asked.Groups = slices.Insert(asked.Groups, 0, wire.Group{InTree: q.InTree, Resources: map[string]int64{}})
+	}
+	if err := q.addTo(&asked); err != nil {
+		return asked, err
 	}
 	first := &asked.Groups[0] // all flags are about it; more is said in a --group
 	for _, text := range q.Traits {

@@ -168,7 +168,7 @@ func heldLines(l wire.Lack, c wire.Condition) []string {
 // neverText says what a machine will never have.
 func neverText(l wire.Lack, c wire.Condition) string {
 	detail := strings.ReplaceAll(c.Detail, ",", "|")
-	text := "not all of it together"
+	text := cmp.Or(gpuNeverText(l, c), "not all of it together")
 	switch c.Kind {
 	case "capacity", "class":
 		if text = "no " + c.Detail; l.Most > 0 {

@@ -25,8 +25,9 @@ var exampleFiles embed.FS
 var Examples = map[string][]string{
 	"gpu-farm": {
 		"treenode claim list --class PGPU          # who has which GPU",
-		"treenode find PGPU=2                      # two that are free, in one machine",
-		"treenode claim new --find VCPU=8,PGPU=2,CUSTOM_LICENCE=1 --name my-job",
+		"treenode find --gpus 2 --model h100       # two that are free, in one machine",
+		"treenode run --gpus 2 -- printenv CUDA_VISIBLE_DEVICES",
+		"treenode claim new --gpus 2 --find VCPU=8,CUSTOM_LICENCE=1 --name my-job",
 		"treenode claim release my-job",
 	},
 }
