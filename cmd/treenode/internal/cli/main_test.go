@@ -26,6 +26,9 @@ func TestMain(m *testing.M) {
 	if err == nil {
 		err = os.Setenv("TREENODE_RUN_DIR", dir)
 	}
+	if err == nil {
+		err = os.Setenv("XDG_CONFIG_HOME", dir) // hides the developer's login
+	}
 	if err != nil {
 		panic(err)
 	}

@@ -31,18 +31,14 @@ func NewHealth() *cobra.Command {
 			"  treenode health --endpoint https://10.0.0.1:8778 --cacert /etc/treenode/api-ca.crt",
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			endpoints, err := remote.Endpoints(cmd)
+			found, err := remote.FindTarget(cmd, true)
 			if err != nil {
 				return err
 			}
 			if timeout <= 0 {
 				return cmdutil.Usagef("timeout: %v is not above 0", timeout)
 			}
-			secure, err := remote.TLSConfig(cmd)
-			if err != nil {
-				return err
-			}
-			target := endpoints[0]
+			target, secure := found.Endpoints[0], found.TLS
 			plain := !strings.Contains(target, "://") && secure == nil // or nobody said
 			if !strings.Contains(target, "://") {
 				target = remote.Scheme(secure) + "://" + target

@@ -80,6 +80,8 @@ type Session struct {
 	PartialResult string
 	// terms are what words for classes, traits and types mean, as far as they were asked for.
 	terms map[string]*terms
+	// target is what flags, variables and the stored login say about the cluster.
+	target Target
 }
 
 // Run makes a RunE of a function that talks to a cluster.
@@ -139,16 +141,8 @@ func connectBy(cmd *cobra.Command, by func(*tls.Config, []string) *http.Client) 
 	if wide {
 		format = Formats[0]
 	}
-	endpoints, err := Endpoints(cmd)
-	if err != nil {
-		return nil, err
-	}
 	options := []client.Option{
 		client.WithTimeout(timeout), client.WithDefaultConsistency(wire.Consistency(level)), client.WithUserAgent("treenode/" + cmdutil.Version),
-	}
-	secure, err := TLSConfig(cmd)
-	if err != nil {
-		return nil, err
 	}
 	token, err := tokenOptions(cmd)
 	if err != nil {
@@ -158,7 +152,18 @@ func connectBy(cmd *cobra.Command, by func(*tls.Config, []string) *http.Client) 
 	if err != nil {
 		return nil, err
 	}
-	if cloud != nil && !endpointGiven(cmd) && cmd.Flags().Lookup("from") == nil { // an import's cloud has the source
+	inCloud := cloud != nil && cmd.Flags().Lookup("from") == nil // an import's cloud has the source
+	target, err := FindTarget(cmd, !inCloud)
+	if err != nil {
+		return nil, err
+	}
+	endpoints, secure := target.Endpoints, target.TLS
+	if len(token) > 0 {
+		target.storedToken = ""
+	} else if target.storedToken != "" {
+		token = []client.Option{client.WithToken(target.storedToken)}
+	}
+	if inCloud && !endpointGiven(cmd) {
 		if endpoints, err = cloud.Find(cmd, timeout, endpoints); err != nil {
 			return nil, err
 		}
@@ -181,13 +186,13 @@ func connectBy(cmd *cobra.Command, by func(*tls.Config, []string) *http.Client) 
 		}
 		options = append(options, client.WithHTTPClient(web))
 	} else if secure != nil {
-		options = append(options, client.WithTLSSource(lastGood(secure, func() (*tls.Config, error) { return TLSConfig(cmd) })))
+		options = append(options, client.WithTLSSource(target.tlsSource(cmd)))
 	}
 	c, err := client.New(endpoints, append(options, token...)...)
 	if err != nil {
 		return nil, cmdutil.Usagef("endpoint: %w", err)
 	}
-	return &Session{Client: c, Cmd: cmd, Addresses: endpoints, Cloud: cloud, Format: format, Wide: wide, StopProgress: func() {}, Names: map[string]string{}}, nil
+	return &Session{Client: c, Cmd: cmd, Addresses: endpoints, Cloud: cloud, Format: format, Wide: wide, StopProgress: func() {}, Names: map[string]string{}, target: target}, nil
 }
 
 // endpointGiven reports whether somebody said where the nodes are.

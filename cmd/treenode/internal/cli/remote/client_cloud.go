@@ -186,7 +186,10 @@ func (s *Session) whereTokensComeFrom() string {
 			return "A token of Keystone's was wanted, and there is none: " + s.Cloud.err.Error()
 		}
 	}
-	return "A token comes from --token-file or $" + cmdutil.TokenVariable + ", or from Keystone: name a cloud of clouds.yaml by --os-cloud\n" +
+	if s.UsesLogin() {
+		return "The cluster rejects the token of your login. Ask an administrator for a new line, and run \"treenode login\"."
+	}
+	return "A token comes from \"treenode login\", --token-file or $" + cmdutil.TokenVariable + ", or from Keystone: name a cloud of clouds.yaml by --os-cloud\n" +
 		"or $OS_CLOUD, or set $OS_AUTH_URL, $OS_USERNAME and so on, as for the openstack command."
 }
 

@@ -38,7 +38,7 @@ func (s *Session) ExplainError(err error) error {
 	why := s.whyUnanswered(failed)
 	b.WriteString(why)
 	if why != "" && e.Kind == wire.NotApplied { // what each node says is all there is to say
-		fmt.Fprintf(&b, "%s after %d attempts%s\n%s", e.Code, failed.Attempts, whereToLook(s.Cmd, why), cmp.Or(s.PartialResult, nothingHappened))
+		fmt.Fprintf(&b, "%s after %d attempts%s\n%s", e.Code, failed.Attempts, s.whereToLook(why), cmp.Or(s.PartialResult, nothingHappened))
 		return &MessageError{b.String(), err}
 	}
 	provider := s.nameOf(e.Provider)

@@ -11,8 +11,6 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/spf13/cobra"
-
 	"github.com/treenode/treenode/client"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/render"
@@ -46,10 +44,7 @@ func (l lookedAt) answers() bool {
 func (s *Session) Probe(ctx context.Context) ProbeResult {
 	ctx, cancel := context.WithTimeout(ctx, lookMost)
 	defer cancel()
-	secure, err := TLSConfig(s.Cmd)
-	if err != nil {
-		return nil // the command would not have come so far
-	}
+	secure := s.target.TLS
 	asking := HTTPClient(secure)
 	all := make(ProbeResult, len(s.Addresses))
 	var wg sync.WaitGroup
@@ -186,8 +181,11 @@ func (s *Session) whyUnanswered(failed *client.Error) string {
 }
 
 // whereToLook helps whoever never said where the nodes are, if none answers.
-func whereToLook(cmd *cobra.Command, why string) string {
-	if endpointGiven(cmd) || !strings.HasPrefix(why, nodeSilent) {
+func (s *Session) whereToLook(why string) string {
+	if s.target.storedEndpoints && strings.HasPrefix(why, nodeSilent) {
+		return "\nThese endpoints are those of your login: see \"treenode login --status\"."
+	}
+	if endpointGiven(s.Cmd) || !strings.HasPrefix(why, nodeSilent) {
 		return ""
 	}
 	return "\nNeither --endpoint nor " + cmdutil.EndpointsVariable + " says where the nodes are. To start some on this machine: treenode dev"

@@ -13,13 +13,13 @@ import (
 func TestWhereToLook(t *testing.T) {
 	t.Setenv(cmdutil.EndpointsVariable, "")
 	cmd := AddFlags(&cobra.Command{Use: "tree"})
-	if got := whereToLook(cmd, nodeSilent+"\n"); !strings.Contains(got, cmdutil.EndpointsVariable) {
+	if got := (&Session{Cmd: cmd}).whereToLook(nodeSilent + "\n"); !strings.Contains(got, cmdutil.EndpointsVariable) {
 		t.Errorf("told %q", got)
 	}
 	if err := cmd.ParseFlags([]string{"--endpoint", "127.0.0.1:1"}); err != nil {
 		t.Fatal(err)
 	}
-	if got := whereToLook(cmd, nodeSilent+"\n"); got != "" {
+	if got := (&Session{Cmd: cmd}).whereToLook(nodeSilent + "\n"); got != "" {
 		t.Errorf("told %q, though it was said where", got)
 	}
 }

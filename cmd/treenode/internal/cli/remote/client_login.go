@@ -1,0 +1,103 @@
+package remote
+
+import (
+	"crypto/tls"
+	"errors"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/treenode/treenode/client/login"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
+)
+
+// Target is the cluster that a command connects to.
+type Target struct {
+	Endpoints []string
+	TLS       *tls.Config // nil for plain text, or the system's CAs
+	// storedCA is the stored login's CA, if TLS was made from it.
+	storedCA string
+	// storedToken is the stored login's token, if it may be sent to Endpoints.
+	storedToken string
+	// storedEndpoints is set if Endpoints are those of the stored login.
+	storedEndpoints bool
+}
+
+// FindTarget returns the cluster that flags and variables name. With useLogin, the stored
+// login fills in what they leave open.
+func FindTarget(cmd *cobra.Command, useLogin bool) (t Target, err error) {
+	if t.Endpoints, err = Endpoints(cmd); err != nil {
+		return t, err
+	}
+	if t.TLS, err = TLSConfig(cmd); err != nil || !useLogin {
+		return t, err
+	}
+	stored, err := login.Load()
+	switch {
+	case errors.Is(err, login.ErrNotLoggedIn), err != nil && endpointGiven(cmd):
+		return t, nil
+	case err != nil:
+		return t, cmdutil.Usagef("%w", err)
+	case !endpointGiven(cmd):
+		t.Endpoints, t.storedEndpoints = slices.Clone(stored.Endpoints), true
+	}
+	return t, t.applyLogin(stored)
+}
+
+// applyLogin adds the login's CA for the login's own endpoints. It adds the token only if
+// every server has to present a certificate of that CA.
+func (t *Target) applyLogin(stored login.Login) error {
+	config, err := stored.TLSConfig()
+	if err != nil {
+		return err
+	}
+	bare := func(e string) string { return strings.TrimRight(strings.TrimPrefix(e, "https://"), "/") }
+	known, plain := true, false
+	for _, e := range t.Endpoints {
+		known = known && slices.ContainsFunc(stored.Endpoints, func(s string) bool { return bare(s) == bare(e) })
+		plain = plain || strings.Contains(bare(e), "://")
+	}
+	if known && t.TLS == nil {
+		t.TLS = config
+	}
+	if known && t.TLS.RootCAs == nil || t.TLS == config {
+		t.TLS.RootCAs, t.storedCA = config.RootCAs, stored.CA
+	}
+	sameCA := t.TLS != nil && t.TLS.RootCAs.Equal(config.RootCAs)
+	// A client certificate names a user, as a token does.
+	if sameCA && t.TLS.GetClientCertificate == nil && (known || stored.CA != "" && !plain) {
+		t.storedToken = stored.Token
+	}
+	return nil
+}
+
+// tlsSource returns the target's TLS configuration, with CA files read again as they change.
+func (t Target) tlsSource(cmd *cobra.Command) func() (*tls.Config, error) {
+	if path, _ := cmd.Flags().GetString("cacert"); path == "" {
+		return func() (*tls.Config, error) { return t.TLS, nil }
+	}
+	return lastGood(t.TLS, func() (*tls.Config, error) { return TLSConfig(cmd) })
+}
+
+// LoginLine returns the line with which a user logs in to the session's cluster.
+func (s *Session) LoginLine(user, token string) (string, error) {
+	l := login.Login{CA: s.target.storedCA, User: user, Token: token}
+	if path, _ := s.Cmd.Flags().GetString("cacert"); path != "" {
+		ca, err := cmdutil.ReadSmallFile(path, 1<<20)
+		if err != nil {
+			return "", cmdutil.Usagef("cacert: %w", err)
+		}
+		l.CA = string(ca)
+	}
+	for _, e := range s.Addresses {
+		if s.target.TLS == nil && !strings.Contains(e, "://") {
+			e = "http://" + e // in a login, host:port means https
+		}
+		l.Endpoints = append(l.Endpoints, e)
+	}
+	return l.Line()
+}
+
+// UsesLogin reports whether the session sends the stored login's token.
+func (s *Session) UsesLogin() bool { return s.target.storedToken != "" }
