@@ -11,8 +11,7 @@ import (
 	"github.com/treenode/treenode/cmd/treenode/internal/treeview"
 )
 
-// adviseHost turns a refusal to take one host for another into what the operator
-// can do, as commands that work as they stand.
+// explainHostConflict adds ready-to-run commands to an error about a host identity conflict.
 func adviseHost(s *remote.Session, err error) error {
 	var e *agent.HostError
 	if !errors.As(err, &e) {

@@ -30,9 +30,9 @@ const (
 	apiFile     = "api"
 	peerCRLFile = "peer-ca.crl"
 
-	caDaysDefault   = 3650
-	leafDaysDefault = 365
-	daysMax         = 36500
+	defaultCADays   = 3650
+	defaultLeafDays = 365
+	maxDays         = 36500
 )
 
 // NewCert returns the "cert" command.
@@ -50,15 +50,15 @@ func NewCert() *cobra.Command {
 	}, newCertCA(), newCertNode(), newCertClient(), newCertRevoke(), newCertShow())
 }
 
-// certFlags gives a command the flags of those that make something.
-func certFlags(cmd *cobra.Command, dir *string, days *int, daysDefault int) {
+// addCertFlags adds --dir and --days to cmd.
+func addCertFlags(cmd *cobra.Command, dir *string, days *int, defaultDays int) {
 	cmd.Flags().StringVar(dir, "dir", "certs", "directory of the CAs, below which the others go")
-	cmd.Flags().IntVar(days, "days", daysDefault, "how many days it is valid; never longer than its CA")
+	cmd.Flags().IntVar(days, "days", defaultDays, "how many days it is valid; never longer than its CA")
 }
 
-func untilDays(days int) (time.Time, error) {
-	if days < 1 || days > daysMax {
-		return time.Time{}, cmdutil.Usagef("days: %d; it must be from 1 to %d", days, daysMax)
+func expiryAfterDays(days int) (time.Time, error) {
+	if days < 1 || days > maxDays {
+		return time.Time{}, cmdutil.Usagef("days: %d; it must be from 1 to %d", days, maxDays)
 	}
 	return time.Now().Add(time.Duration(days) * 24 * time.Hour), nil
 }
@@ -74,7 +74,7 @@ func newCertCA() *cobra.Command {
 		Example: "  treenode cert ca --dir certs",
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			until, err := untilDays(days)
+			until, err := expiryAfterDays(days)
 			if err != nil {
 				return err
 			}
@@ -90,7 +90,7 @@ func newCertCA() *cobra.Command {
 			return writeFiles(cmd.OutOrStdout(), files)
 		},
 	}
-	certFlags(cmd, &dir, &days, caDaysDefault)
+	addCertFlags(cmd, &dir, &days, defaultCADays)
 	cmd.Flags().StringVar(&name, "name", "treenode", "first word of the CAs' names")
 	return cmd
 }
@@ -107,7 +107,7 @@ func newCertNode() *cobra.Command {
 		Example: "  treenode cert node n1 --dir certs --host 10.0.0.1,n1.example.org",
 		Args:    cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			until, err := untilDays(days)
+			until, err := expiryAfterDays(days)
 			if err != nil {
 				return err
 			}
@@ -144,7 +144,7 @@ func newCertNode() *cobra.Command {
 			return writeFiles(cmd.OutOrStdout(), files)
 		},
 	}
-	certFlags(cmd, &dir, &days, leafDaysDefault)
+	addCertFlags(cmd, &dir, &days, defaultLeafDays)
 	cmd.Flags().StringSliceVar(&hosts, "host", nil, "host name or address by which clients reach the node's API, comma-separated")
 	cmd.Flags().StringVar(&out, "out", "", "directory for the node's files (default: the node's id below --dir)")
 	return cmd
@@ -161,7 +161,7 @@ func newCertClient() *cobra.Command {
 		Example: "  treenode cert client ops --dir certs",
 		Args:    cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			until, err := untilDays(days)
+			until, err := expiryAfterDays(days)
 			if err != nil {
 				return err
 			}
@@ -183,7 +183,7 @@ func newCertClient() *cobra.Command {
 			return writeFiles(cmd.OutOrStdout(), files)
 		},
 	}
-	certFlags(cmd, &dir, &days, leafDaysDefault)
+	addCertFlags(cmd, &dir, &days, defaultLeafDays)
 	cmd.Flags().StringSliceVar(&organizations, "organization", nil, "organizations in the certificate's subject, comma-separated")
 	cmd.Flags().StringVar(&out, "out", "", "directory for the client's files (default: client-NAME below --dir)")
 	return cmd
@@ -200,7 +200,7 @@ func newCertRevoke() *cobra.Command {
 		Example: "  treenode cert revoke certs/n2/peer.crt --dir certs",
 		Args:    cobra.MinimumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			until, err := untilDays(days)
+			until, err := expiryAfterDays(days)
 			if err != nil {
 				return err
 			}
@@ -232,7 +232,7 @@ func newCertRevoke() *cobra.Command {
 			return err
 		},
 	}
-	certFlags(cmd, &dir, &days, leafDaysDefault)
+	addCertFlags(cmd, &dir, &days, defaultLeafDays)
 	return cmd
 }
 
@@ -248,7 +248,7 @@ func newCertShow() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			all := []shownCert{}
+			all := []certInfo{}
 			for _, name := range args {
 				b, err := os.ReadFile(name)
 				if err != nil {
@@ -259,7 +259,7 @@ func newCertShow() *cobra.Command {
 					return cmdutil.Usagef("%s: %w", name, err)
 				}
 				for _, d := range found {
-					all = append(all, shownCert{name, d})
+					all = append(all, certInfo{name, d})
 				}
 			}
 			s := remote.Session{Cmd: cmd, Format: format, StopProgress: func() {}}
@@ -271,13 +271,13 @@ func newCertShow() *cobra.Command {
 	return cmd
 }
 
-// shownCert is one block of a file.
-type shownCert struct {
+// certInfo describes one PEM block of a file.
+type certInfo struct {
 	File string `json:"file"`
 	certs.Description
 }
 
-func printCerts(out io.Writer, all []shownCert) error {
+func printCerts(out io.Writer, all []certInfo) error {
 	for i, c := range all {
 		if i > 0 {
 			if _, err := fmt.Fprintln(out); err != nil {
@@ -326,13 +326,12 @@ type certFile struct {
 	content []byte
 }
 
-// pairFiles are a certificate's and its key's.
+// pairFiles returns the files for a certificate and its key.
 func pairFiles(base string, p certs.Pair) []certFile {
 	return []certFile{{base + ".crt", p.Cert}, {base + ".key", p.Key}}
 }
 
-// writeFiles writes files that only their owner reads, all or, where one is there
-// already, none.
+// writeFiles writes files with owner-only permissions. If any of them exists, it writes none.
 func writeFiles(out io.Writer, files []certFile) error {
 	for _, f := range files {
 		if _, err := os.Lstat(f.path); err == nil {
@@ -353,7 +352,7 @@ func writeFiles(out io.Writer, files []certFile) error {
 	return nil
 }
 
-// loadAuthority reads a CA of the directory, and its certificate as it is there.
+// loadAuthority loads a CA from dir, and also returns its certificate as PEM.
 func loadAuthority(dir, name string) (*certs.Authority, []byte, error) {
 	base := filepath.Join(dir, name)
 	cert, err := os.ReadFile(base + ".crt")

@@ -14,7 +14,7 @@ import (
 	"github.com/treenode/treenode/transport/auth/statictoken"
 )
 
-// NewToken is about the tokens of serve --auth-tokens-file.
+// NewToken returns the "token" command, which manages entries for serve --auth-tokens-file.
 func NewToken() *cobra.Command {
 	return cmdutil.Group(&cobra.Command{
 		Use:     "token",
@@ -23,15 +23,15 @@ func NewToken() *cobra.Command {
 	}, newTokenNew(), newTokenHash())
 }
 
-// bearer is who a token stands for, by flags.
-type bearer struct {
+// identityFlags holds the flags that describe a token's user.
+type identityFlags struct {
 	user, project string
 	roles         []string
 	system        bool
 	lifetime      time.Duration
 }
 
-func (b *bearer) add(cmd *cobra.Command) {
+func (b *identityFlags) add(cmd *cobra.Command) {
 	f := cmd.Flags()
 	f.StringVar(&b.user, "user", "", "id of the token's user")
 	f.StringVar(&b.project, "project", "", "id of the project that the roles are in")
@@ -40,7 +40,7 @@ func (b *bearer) add(cmd *cobra.Command) {
 	f.DurationVar(&b.lifetime, "lifetime", 0, "how long the token is valid; 0 for ever")
 }
 
-func (b *bearer) complete(e statictoken.Entry) (statictoken.Entry, error) {
+func (b *identityFlags) fillEntry(e statictoken.Entry) (statictoken.Entry, error) {
 	e.User, e.Project, e.Roles, e.System = b.user, b.project, b.roles, b.system
 	if b.lifetime < 0 {
 		return e, cmdutil.Usagef("lifetime: %v is negative", b.lifetime)
@@ -56,7 +56,7 @@ func (b *bearer) complete(e statictoken.Entry) (statictoken.Entry, error) {
 }
 
 func newTokenNew() *cobra.Command {
-	var b bearer
+	var b identityFlags
 	var file string
 	cmd := &cobra.Command{
 		Use:   "new",
@@ -69,7 +69,7 @@ func newTokenNew() *cobra.Command {
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			token, e := statictoken.New()
-			e, err := b.complete(e)
+			e, err := b.fillEntry(e)
 			if err != nil {
 				return err
 			}
@@ -90,7 +90,7 @@ func newTokenNew() *cobra.Command {
 }
 
 func newTokenHash() *cobra.Command {
-	var b bearer
+	var b identityFlags
 	cmd := &cobra.Command{
 		Use:     "hash",
 		Short:   "Make the entry for a token read from standard input",
@@ -109,7 +109,7 @@ func newTokenHash() *cobra.Command {
 			if err != nil {
 				return cmdutil.Usagef("%w", err)
 			}
-			if e, err = b.complete(e); err != nil {
+			if e, err = b.fillEntry(e); err != nil {
 				return err
 			}
 			return WriteTokenEntry(cmd.OutOrStdout(), e)
@@ -119,7 +119,7 @@ func newTokenHash() *cobra.Command {
 	return cmd
 }
 
-// WriteTokenEntry writes an entry as a list of one, which is what a file consists of.
+// WriteTokenEntry writes e as a one-element YAML list, so that it can be appended to a tokens file.
 func WriteTokenEntry(w io.Writer, e statictoken.Entry) error {
 	text, err := yaml.Marshal([]statictoken.Entry{e})
 	if err != nil {

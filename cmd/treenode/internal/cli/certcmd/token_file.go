@@ -12,56 +12,55 @@ import (
 	"github.com/treenode/treenode/transport/auth/statictoken"
 )
 
-// tokensFileMax bounds a file of tokens, as serve does.
-const tokensFileMax = 8 << 20
+// maxTokensFileBytes is the size limit that serve applies to a tokens file.
+const maxTokensFileBytes = 8 << 20
 
-// firstEntry is the begin of a list's first entry, with what it is indented by.
+// firstEntry matches the start of the first list entry and captures its indentation.
 var firstEntry = lazyregexp.New(`(?m)^\x{feff}?( *)- `)
 
-// appendEntry puts an entry at the end of a file of tokens. What is there already stays
-// as it is, byte for byte. The file is read again afterwards: where it would not do, it
-// is put back, and the error says why.
+// appendEntry appends e to a tokens file without changing the existing bytes. If the result does
+// not load, it restores the file and returns the reason.
 func appendEntry(path string, e statictoken.Entry) error {
-	before, err := auth.ReadPrivate(path, tokensFileMax)
+	before, err := auth.ReadPrivate(path, maxTokensFileBytes)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
 	if err := statictoken.Check(path, before); err != nil {
-		return err // it would stay wrong
+		return err // appending would not fix the file
 	}
 	var entry bytes.Buffer
 	if err := WriteTokenEntry(&entry, e); err != nil {
 		return err
 	}
-	more := entry.Bytes()
+	addition := entry.Bytes()
 	if found := firstEntry.FindSubmatch(before); found != nil && len(found[1]) > 0 {
-		more = shifted(more, found[1])
+		addition = indentLines(addition, found[1])
 	}
 	if len(before) > 0 && before[len(before)-1] != '\n' {
-		more = append([]byte("\n"), more...)
+		addition = append([]byte("\n"), addition...)
 	}
-	if err := statictoken.Check(path, append(bytes.Clone(before), more...)); err != nil {
+	if err := statictoken.Check(path, append(bytes.Clone(before), addition...)); err != nil {
 		return fmt.Errorf("the entry does not fit at the end of the file, which stays as it is: %w", err)
 	}
-	return appendTo(path, int64(len(before)), more)
+	return appendTo(path, int64(len(before)), addition)
 }
 
-func shifted(text, by []byte) []byte {
+func indentLines(text, indent []byte) []byte {
 	var all []byte
 	for line := range bytes.Lines(text) {
-		all = append(append(all, by...), line...)
+		all = append(append(all, indent...), line...)
 	}
 	return all
 }
 
-// appendTo writes behind the bytes that a file has, and takes that back if it fails or
-// if the file can't be read then.
-func appendTo(path string, size int64, more []byte) error {
+// appendTo writes addition at offset size. It truncates the file back to size if the write fails or
+// the file then does not load.
+func appendTo(path string, size int64, addition []byte) error {
 	f, err := os.OpenFile(path, os.O_CREATE|os.O_WRONLY, 0o600)
 	if err != nil {
 		return err
 	}
-	_, err = f.WriteAt(more, size)
+	_, err = f.WriteAt(addition, size)
 	if err == nil {
 		err = f.Sync()
 	}

@@ -12,29 +12,29 @@ import (
 )
 
 const (
-	// EnvPrefix begins the name of every environment variable that sets a flag.
+	// EnvPrefix is the prefix of every environment variable that sets a flag.
 	EnvPrefix      = "TREENODE_"
-	configBytesMax = 1 << 20
-	// listType is what pflag calls a flag that holds a list.
+	maxConfigBytes = 1 << 20
+	// listType is pflag's type name for a list flag.
 	listType = "stringSlice"
 )
 
-// ApplyEnvironment sets the flags that the command line left alone from TREENODE_
-// variables. One that is empty is as good as none.
+// ApplyEnvironment sets flags that are not on the command line from TREENODE_ variables. An empty
+// variable counts as unset.
 func ApplyEnvironment(cmd *cobra.Command) error {
-	var failed error
+	var firstErr error
 	cmd.Flags().VisitAll(func(f *pflag.Flag) {
 		variable := variableOf(f.Name)
 		value := input.Variable(os.Getenv(variable))
-		if value == "" || f.Changed || f.Name == "help" || failed != nil || IsJobVariable(variable) {
+		if value == "" || f.Changed || f.Name == "help" || firstErr != nil || IsJobVariable(variable) {
 			return
 		}
-		if err := setTyped(cmd, f, value); err != nil {
-			failed = Usagef("%s: %w", variable, err)
+		if err := parseAndSet(cmd, f, value); err != nil {
+			firstErr = Usagef("%s: %w", variable, err)
 		}
 	})
-	if failed != nil {
-		return failed
+	if firstErr != nil {
+		return firstErr
 	}
 	return trimLists(cmd)
 }
@@ -43,27 +43,27 @@ func variableOf(flag string) string {
 	return EnvPrefix + strings.ToUpper(strings.ReplaceAll(flag, "-", "_"))
 }
 
-// ConfigKey is what a flag is called in a file.
+// ConfigKey returns the key for a flag in a configuration file.
 func ConfigKey(flag string) string { return strings.ReplaceAll(flag, "-", "_") }
 
-// trimLists has blanks around the entries of lists not count, wherever they come from.
+// trimLists trims spaces around the entries of all list flags.
 func trimLists(cmd *cobra.Command) error {
-	var failed error
+	var firstErr error
 	cmd.Flags().VisitAll(func(f *pflag.Flag) {
-		if list, ok := f.Value.(pflag.SliceValue); ok && f.Changed && f.Value.Type() == listType && failed == nil {
-			failed = list.Replace(input.List(list.GetSlice()...))
+		if list, ok := f.Value.(pflag.SliceValue); ok && f.Changed && f.Value.Type() == listType && firstErr == nil {
+			firstErr = list.Replace(input.List(list.GetSlice()...))
 		}
 	})
-	return failed
+	return firstErr
 }
 
-// ApplyConfigFile sets the flags that neither the command line nor the environment
-// set from a YAML file. An unknown key is an error, an empty value the default.
+// ApplyConfigFile reads a YAML file and sets the flags that neither the command line nor the
+// environment has set. An unknown key is an error; an empty value keeps the default.
 func ApplyConfigFile(cmd *cobra.Command, path string) error {
 	if path == "" {
 		return nil
 	}
-	text, err := ReadSmallFile(path, configBytesMax)
+	text, err := ReadSmallFile(path, maxConfigBytes)
 	if err != nil {
 		return Usagef("config: %w", err)
 	}
@@ -96,7 +96,7 @@ func ApplyConfigFile(cmd *cobra.Command, path string) error {
 	return trimLists(cmd)
 }
 
-// setFlag sets a flag to what a file says.
+// setFlag sets a flag to a value from a configuration file.
 func setFlag(cmd *cobra.Command, f *pflag.Flag, value document.Value) error {
 	var text string
 	switch list, isList := value.List(); {
@@ -105,9 +105,9 @@ func setFlag(cmd *cobra.Command, f *pflag.Flag, value document.Value) error {
 		if err := value.Into(&words); err != nil {
 			return err
 		}
-		if len(list) == 0 { // which says that none is meant, whatever the default
+		if len(list) == 0 { // an explicit empty list overrides the default
 			f.Changed = true
-			return f.Value.(pflag.SliceValue).Replace(nil) //nolint:errcheck // by its type
+			return f.Value.(pflag.SliceValue).Replace(nil) //nolint:errcheck // every listType flag is a SliceValue
 		}
 		text = strings.Join(input.List(words...), ",")
 	default:
@@ -116,23 +116,23 @@ func setFlag(cmd *cobra.Command, f *pflag.Flag, value document.Value) error {
 		}
 	}
 	if text == "" && f.DefValue != "" {
-		return nil // "" says none only where that is possible
+		return nil // "" does not clear a flag that has a default
 	}
-	if err := setTyped(cmd, f, text); err != nil {
+	if err := parseAndSet(cmd, f, text); err != nil {
 		return value.Refuse("%w", err)
 	}
 	return nil
 }
 
-// setTyped sets a flag to a text that is not of the command line, and the error says
-// nothing of that.
-func setTyped(cmd *cobra.Command, f *pflag.Flag, text string) error {
-	if read := readers[f.Value.Type()]; read != nil {
-		plain, err := read(text)
+// parseAndSet sets a flag from the environment or a file. It parses text first, so that errors do
+// not refer to the command line.
+func parseAndSet(cmd *cobra.Command, f *pflag.Flag, text string) error {
+	if read := flagParsers[f.Value.Type()]; read != nil {
+		canonical, err := read(text)
 		if err != nil {
 			return err
 		}
-		text = plain
+		text = canonical
 	}
 	return cmd.Flags().Set(f.Name, text)
 }

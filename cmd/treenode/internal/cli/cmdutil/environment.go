@@ -13,46 +13,46 @@ import (
 	"github.com/treenode/treenode/transport/auth/keystone"
 )
 
-// ofKubernetes are the settings that pods get for each service; those of one whose name
-// begins with treenode begin as ours do. A port is a URL there, and so is told from one
-// that an operator has set.
-var ofKubernetes = lazyregexp.New(`^TREENODE_(SERVICE_|.*_SERVICE_(HOST|PORT)|(.*_)?PORT(=[a-z]+://|_\d+_(TCP|UDP|SCTP)))`)
+// kubernetesServiceVariable matches the variables that Kubernetes injects for a service whose name
+// starts with treenode. Their PORT value is a URL, which distinguishes it from one set by an
+// operator.
+var kubernetesServiceVariable = lazyregexp.New(`^TREENODE_(SERVICE_|.*_SERVICE_(HOST|PORT)|(.*_)?PORT(=[a-z]+://|_\d+_(TCP|UDP|SCTP)))`)
 
-// WarnUnknownVariables names the variables that look like ours and do nothing: an option
-// that is misspelt there is missed by nobody else.
+// WarnUnknownVariables logs TREENODE_ variables that have no effect, since nothing else would catch
+// a typo in them.
 func WarnUnknownVariables(cmd *cobra.Command, log hclog.Logger) {
 	known := map[string]bool{
 		KeysVariable: true, TokenVariable: true, EndpointsVariable: true, keystone.PasswordVariable: true,
 		ProvidersVariable: true, ConsumerVariable: true, FenceVariable: true, OuterVariable: true,
-		"TREENODE_FAILPOINT_FILE": true, "TREENODE_CLOCK_FILE": true, // of builds for tests
+		"TREENODE_FAILPOINT_FILE": true, "TREENODE_CLOCK_FILE": true, // used by test builds
 	}
-	knowFlags(cmd.Root(), known)
+	addFlagVariables(cmd.Root(), known)
 	var unknown []string
 	for _, setting := range os.Environ() {
 		name, _, _ := strings.Cut(setting, "=")
-		if strings.HasPrefix(name, EnvPrefix) && !known[name] && !ofKubernetes.MatchString(setting) {
+		if strings.HasPrefix(name, EnvPrefix) && !known[name] && !kubernetesServiceVariable.MatchString(setting) {
 			unknown = append(unknown, name)
 		}
 	}
 	slices.Sort(unknown)
 	for _, name := range unknown {
-		log.Warn("this environment variable is not known and does nothing", "name", name, "similar", similar(name, known))
+		log.Warn("this environment variable is not known and does nothing", "name", name, "similar", similarVariables(name, known))
 	}
 }
 
-// knowFlags adds the variables of all flags of a command and those below it: clients on
-// the same machine have theirs in the same environment.
-func knowFlags(cmd *cobra.Command, known map[string]bool) {
+// addFlagVariables adds the variables for all flags of cmd and its subcommands. Client commands
+// count too, because they may share the server's environment.
+func addFlagVariables(cmd *cobra.Command, known map[string]bool) {
 	add := func(f *pflag.Flag) { known[variableOf(f.Name)] = true }
 	cmd.Flags().VisitAll(add)
 	cmd.PersistentFlags().VisitAll(add)
-	for _, below := range cmd.Commands() {
-		knowFlags(below, known)
+	for _, sub := range cmd.Commands() {
+		addFlagVariables(sub, known)
 	}
 }
 
-// similar are the known names that begin with the name, or that it begins with.
-func similar(name string, known map[string]bool) string {
+// similarVariables lists the known names that are a prefix of name or have name as a prefix.
+func similarVariables(name string, known map[string]bool) string {
 	var all []string
 	for k := range known {
 		if strings.HasPrefix(k, name) || strings.HasPrefix(name, k) {
@@ -63,14 +63,13 @@ func similar(name string, known map[string]bool) string {
 	return strings.Join(all, ", ")
 }
 
-// EndpointsVariable stands in for TREENODE_ENDPOINT, since there may be
-// several.
+// EndpointsVariable is the plural alternative to TREENODE_ENDPOINT.
 const EndpointsVariable = EnvPrefix + "ENDPOINTS"
 
 // TokenVariable holds a token for commands that talk to a cluster.
 const TokenVariable = EnvPrefix + "TOKEN"
 
-// Variables of the command's environment.
+// Variables that "treenode run" sets for a job.
 const (
 	ProvidersVariable = EnvPrefix + "PROVIDERS"
 	ConsumerVariable  = EnvPrefix + "CONSUMER"

@@ -8,15 +8,14 @@ import (
 	"github.com/treenode/treenode/transport/wire"
 )
 
-// Exit codes. They follow the four kinds of error, so that a script can tell
-// what may be tried again.
+// Exit codes. They mirror the four error kinds, so that a script knows whether it may retry.
 const (
 	ExitOK         = 0
-	ExitFailure    = 1  // anything without a code of its own
-	ExitUsage      = 2  // the command line or a file it names is wrong
-	ExitRejected   = 3  // the cluster refused the request
-	ExitNotApplied = 4  // it certainly did not happen; try again
-	ExitUnknown    = 5  // it may have happened; try again with the same request id
+	ExitFailure    = 1  // any other error
+	ExitUsage      = 2  // invalid command line or input file
+	ExitRejected   = 3  // the cluster rejected the request
+	ExitNotApplied = 4  // the change was not applied; safe to retry
+	ExitUnknown    = 5  // the change may have been applied; retry with the same request ID
 	ExitInternal   = 70 // a bug or corruption (EX_SOFTWARE)
 )
 
@@ -35,7 +34,7 @@ func Usagef(format string, args ...any) error {
 	return &CodeError{ExitUsage, fmt.Errorf(format, args...)}
 }
 
-// ExitCode says how the process ends for an error.
+// ExitCode returns the process exit code for err.
 func ExitCode(err error) int {
 	if err == nil {
 		return ExitOK
@@ -60,5 +59,5 @@ func ExitCode(err error) int {
 	return ExitFailure
 }
 
-// ExitCorrupt is inspect's: something in a directory can't be read.
+// ExitCorrupt is the exit code of inspect if a data directory has unreadable files.
 const ExitCorrupt = 3

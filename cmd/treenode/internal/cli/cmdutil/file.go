@@ -11,22 +11,22 @@ import (
 	"github.com/treenode/treenode/transport/wire"
 )
 
-// MaxFileBytes is the most that is read of a file; as a request it may have
-// wire.BodyBytesMax only, but comments and spaces don't count there.
+// MaxFileBytes limits input files. It exceeds wire.BodyBytesMax because comments and whitespace are
+// not sent.
 const MaxFileBytes = 8 << 20
 
-// AddFileFlag gives a command the flag -f, which it needs.
+// AddFileFlag adds the required flag -f to cmd.
 func AddFileFlag(cmd *cobra.Command, path *string) {
 	cmd.Flags().StringVarP(path, "file", "f", "", "YAML or JSON file; - for standard input")
 }
 
-// AddFilesFlag is AddFileFlag for what may be in several files.
+// AddFilesFlag is like AddFileFlag, but the flag can be repeated.
 func AddFilesFlag(cmd *cobra.Command, paths *[]string) {
 	cmd.Flags().StringArrayVarP(paths, "file", "f", nil, "YAML or JSON file; - for standard input; may be given several times")
 }
 
-// ReadFile reads one YAML or JSON document into a value of package wire. What the file
-// leaves out or has too much is an error that names file, line and key.
+// ReadFile decodes one YAML or JSON document into a wire type. Missing and unknown keys are errors
+// that name the file, line and key.
 func ReadFile(cmd *cobra.Command, path string, into any) error {
 	v, err := ReadDocument(cmd, path, MaxFileBytes)
 	if err != nil {
@@ -38,8 +38,8 @@ func ReadFile(cmd *cobra.Command, path string, into any) error {
 	return nil
 }
 
-// ReadDocument reads the document of a file that a flag names. All commands read theirs so.
-func ReadDocument(cmd *cobra.Command, path string, bytesMax int) (document.Value, error) {
+// ReadDocument parses the file at path, or standard input if path is "-".
+func ReadDocument(cmd *cobra.Command, path string, maxBytes int) (document.Value, error) {
 	var in io.Reader
 	name := path
 	switch path {
@@ -52,23 +52,23 @@ func ReadDocument(cmd *cobra.Command, path string, bytesMax int) (document.Value
 		if err != nil {
 			return document.Value{}, Usagef("file: %w", err)
 		}
-		defer f.Close() //nolint:errcheck // it was only read
+		defer f.Close() //nolint:errcheck // opened read-only
 		in = f
 	}
-	return ParseDocument(name, in, bytesMax)
+	return ParseDocument(name, in, maxBytes)
 }
 
-// ParseDocument reads one YAML or JSON document of at most bytesMax bytes. Errors begin with name.
-func ParseDocument(name string, in io.Reader, bytesMax int) (document.Value, error) {
-	text, err := io.ReadAll(io.LimitReader(in, int64(bytesMax)+1))
+// ParseDocument parses one YAML or JSON document of at most maxBytes. Errors begin with name.
+func ParseDocument(name string, in io.Reader, maxBytes int) (document.Value, error) {
+	text, err := io.ReadAll(io.LimitReader(in, int64(maxBytes)+1))
 	if err != nil {
 		return document.Value{}, Usagef("%s: %w", name, err)
 	}
-	if len(text) > bytesMax {
-		return document.Value{}, Usagef("%s: larger than %d bytes", name, bytesMax)
+	if len(text) > maxBytes {
+		return document.Value{}, Usagef("%s: larger than %d bytes", name, maxBytes)
 	}
 	v, err := document.Read(name, text, document.OneOf[wire.Op]("operation"), document.OneOf[wire.Precondition]("precondition"),
-		document.By(inventoriesIn), document.By(resourcesIn), document.By(limitIn))
+		document.By(decodeInventories), document.By(decodeResources), document.By(decodeLimit))
 	if err != nil {
 		return document.Value{}, Usagef("%w", err)
 	}
@@ -90,15 +90,15 @@ func DecodeStrict(name string, in io.Reader, into any) error {
 	return nil
 }
 
-// ReadSmallFile reads a file, and fails if it is larger than the given number of bytes.
-func ReadSmallFile(path string, most int64) ([]byte, error) {
-	f, err := os.Open(path) //nolint:gosec // what OS_CACERT names is the operator's choice
+// ReadSmallFile reads a file, and fails if it is larger than maxBytes.
+func ReadSmallFile(path string, maxBytes int64) ([]byte, error) {
+	f, err := os.Open(path) //nolint:gosec // the operator chooses the path
 	if err != nil {
 		return nil, err
 	}
-	defer func() { _ = f.Close() }() // it was only read
-	text, err := io.ReadAll(io.LimitReader(f, most+1))
-	if err == nil && int64(len(text)) > most {
+	defer func() { _ = f.Close() }() // opened read-only
+	text, err := io.ReadAll(io.LimitReader(f, maxBytes+1))
+	if err == nil && int64(len(text)) > maxBytes {
 		err = errors.New("it is larger than what it should hold")
 	}
 	return text, err

@@ -8,22 +8,23 @@ import (
 	"github.com/treenode/treenode/transport/wire"
 )
 
-// ClassAliases are what resource classes are called in talk.
+// ClassAliases maps colloquial names to resource classes, for suggestions.
 var ClassAliases = map[string]string{
 	"CPU": "VCPU", "CPUS": "VCPU", "VCPUS": "VCPU", "CORE": "VCPU", "CORES": "VCPU", "GPU": "PGPU", "GPUS": "PGPU",
 	"RAM": "MEMORY_MB", "MEM": "MEMORY_MB", "MEMORY": "MEMORY_MB", "DISK": "DISK_GB", "STORAGE": "DISK_GB",
 }
 
-// AmountError tells what is wrong with an amount; where its class is none, that first.
+// AmountError returns the usage error for an invalid amount. If the class looks wrong too, it
+// reports that instead.
 func AmountError(class string, err error) error {
-	if other := otherClass(class); other != "" {
+	if other := suggestClass(class); other != "" {
 		return Usagef("there is no resource class %s%s", class, other)
 	}
 	return Usagef("%w", err)
 }
 
-// otherClass asks whether another class was meant.
-func otherClass(class string) string {
+// suggestClass returns a "did you mean" suffix for an alias or a lower-case class, or "".
+func suggestClass(class string) string {
 	if other := ClassAliases[strings.ToUpper(class)]; other != "" {
 		return "; did you mean " + other + "?"
 	}
@@ -33,18 +34,18 @@ func otherClass(class string) string {
 	return ""
 }
 
-// ParseInventory reads an inventory: an amount alone, or its fields. What it leaves out
-// stays as it was or, if whole, gets its default.
-func ParseInventory(class string, value document.Value, was wire.Inventory, whole bool) (wire.Inventory, error) {
-	i := was
+// ParseInventory decodes an inventory given as a total or as a map of fields. Omitted fields keep
+// their value from base or, if replace is true, get their default.
+func ParseInventory(class string, value document.Value, base wire.Inventory, replace bool) (wire.Inventory, error) {
+	i := base
 	if other := ClassAliases[strings.ToUpper(class)]; other != "" {
-		return i, value.Refuse("there is no resource class %s%s", class, otherClass(class))
+		return i, value.Refuse("there is no resource class %s%s", class, suggestClass(class))
 	}
-	if whole {
+	if replace {
 		i = wire.Inventory{}
 	}
 	amount := func(v document.Value, into *int64) (err error) {
-		*into, err = amountOf(class, v, quantity.Down)
+		*into, err = parseAmount(class, v, quantity.Down)
 		return err
 	}
 	if _, single := value.Text(); single || value.Empty() {
@@ -59,7 +60,7 @@ func ParseInventory(class string, value document.Value, was wire.Inventory, whol
 	}
 	for key, v := range fields {
 		switch {
-		case v.Empty() && (into[key] != nil || key == "no_ratio" || key == "allocation_ratio"): // the default
+		case v.Empty() && (into[key] != nil || key == "no_ratio" || key == "allocation_ratio"): // keep the default
 		case into[key] != nil:
 			if err := amount(v, into[key]); err != nil {
 				return i, err
@@ -83,8 +84,8 @@ func ParseInventory(class string, value document.Value, was wire.Inventory, whol
 	return i, nil
 }
 
-// amountOf is the amount of a class that a file has.
-func amountOf(class string, v document.Value, round quantity.Rounding) (int64, error) {
+// parseAmount parses an amount of class, which may have a unit.
+func parseAmount(class string, v document.Value, round quantity.Rounding) (int64, error) {
 	text, ok := v.Text()
 	switch {
 	case v.Empty():
@@ -99,20 +100,20 @@ func amountOf(class string, v document.Value, round quantity.Rounding) (int64, e
 	return n, nil
 }
 
-// inventoriesIn and resourcesIn read what package wire has numbers for as a farm's file is
-// read, so that an amount means the same in all files.
-func inventoriesIn(v document.Value, all *map[string]wire.Inventory) error {
-	return byClass(v, all, func(class string, v document.Value) (wire.Inventory, error) {
+// decodeInventories and decodeResources accept units where the wire types have plain numbers, so
+// that amounts mean the same in every file.
+func decodeInventories(v document.Value, all *map[string]wire.Inventory) error {
+	return decodeByClass(v, all, func(class string, v document.Value) (wire.Inventory, error) {
 		return ParseInventory(class, v, wire.Inventory{}, true)
 	})
 }
 
-func resourcesIn(v document.Value, all *map[string]int64) error {
-	return byClass(v, all, func(class string, v document.Value) (int64, error) { return amountOf(class, v, quantity.DownToOne) })
+func decodeResources(v document.Value, all *map[string]int64) error {
+	return decodeByClass(v, all, func(class string, v document.Value) (int64, error) { return parseAmount(class, v, quantity.DownToOne) })
 }
 
-// byClass reads what has classes for keys, whose letters may be small ones.
-func byClass[T any](v document.Value, all *map[string]T, read func(string, document.Value) (T, error)) error {
+// decodeByClass decodes a map keyed by resource class, converting the keys to upper case.
+func decodeByClass[T any](v document.Value, all *map[string]T, read func(string, document.Value) (T, error)) error {
 	keys, err := v.Keys()
 	if err != nil {
 		return err
@@ -120,7 +121,7 @@ func byClass[T any](v document.Value, all *map[string]T, read func(string, docum
 	*all = map[string]T{}
 	for key, value := range keys {
 		class := strings.ToUpper(key)
-		if _, twice := (*all)[class]; twice {
+		if _, duplicate := (*all)[class]; duplicate {
 			return value.Refuse("%s is given twice", class)
 		}
 		if (*all)[class], err = read(class, value); err != nil {
@@ -130,21 +131,21 @@ func byClass[T any](v document.Value, all *map[string]T, read func(string, docum
 	return nil
 }
 
-// limitIn reads a project's limit, an amount as all others.
-func limitIn(v document.Value, l *wire.SetLimit) error {
-	var as struct {
+// decodeLimit decodes a project limit, whose amount may have a unit.
+func decodeLimit(v document.Value, l *wire.SetLimit) error {
+	var raw struct {
 		Project       string         `json:"project"`
 		ResourceClass string         `json:"resource_class"`
 		Limit         document.Value `json:"limit,omitempty"`
 	}
-	if err := v.Into(&as); err != nil {
+	if err := v.Into(&raw); err != nil {
 		return err
 	}
-	l.Project, l.ResourceClass = as.Project, as.ResourceClass
-	if as.Limit.Empty() {
+	l.Project, l.ResourceClass = raw.Project, raw.ResourceClass
+	if raw.Limit.Empty() {
 		return nil
 	}
-	limit, err := amountOf(as.ResourceClass, as.Limit, quantity.Down)
+	limit, err := parseAmount(raw.ResourceClass, raw.Limit, quantity.Down)
 	l.Limit = &limit
 	return err
 }

@@ -10,7 +10,7 @@ import (
 	"github.com/treenode/treenode/transport/wire"
 )
 
-// AddOwnerFlags are whom a consumer belongs to.
+// AddOwnerFlags adds --project, --user and --type to cmd.
 func AddOwnerFlags(cmd *cobra.Command, claim *wire.ConsumerClaim) {
 	f := cmd.Flags()
 	f.StringVar(&claim.Project, "project", "", "project of the consumer (default: as it is; unknown for a new one)")
@@ -18,11 +18,11 @@ func AddOwnerFlags(cmd *cobra.Command, claim *wire.ConsumerClaim) {
 	f.StringVar(&claim.Type, "type", "", "type of the consumer (default: as it is; INSTANCE for a new one)")
 }
 
-// Group makes a command that only holds others.
-func Group(cmd *cobra.Command, below ...*cobra.Command) *cobra.Command {
+// Group makes cmd a parent command that only prints its help.
+func Group(cmd *cobra.Command, subcommands ...*cobra.Command) *cobra.Command {
 	cmd.Args = cobra.NoArgs
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error { return cmd.Help() }
-	cmd.AddCommand(below...)
+	cmd.AddCommand(subcommands...)
 	return cmd
 }
 
@@ -38,12 +38,12 @@ func OneOf(cmd *cobra.Command, flag string, values []string) (string, error) {
 	return "", Usagef("%s: %q is not one of %s", flag, value, strings.Join(values, ", "))
 }
 
-// CompleteFlag lets the shell complete a flag that the command has.
+// CompleteFlag registers fixed shell completions for a flag. It panics if cmd has no such flag.
 func CompleteFlag(cmd *cobra.Command, flag string, values ...string) {
 	if err := cmd.RegisterFlagCompletionFunc(flag, cobra.FixedCompletions(values, cobra.ShellCompDirectiveNoFileComp)); err != nil {
-		panic(err) // the flag was defined a line before
+		panic(err) // programming error
 	}
 }
 
-// NameSeparators stand between the name of a host and that of a part of it.
+// NameSeparators are the characters that can follow a host's name in the names of its children.
 const NameSeparators = "-_.:/ "

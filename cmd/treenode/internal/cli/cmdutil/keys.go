@@ -9,8 +9,8 @@ import (
 	"github.com/treenode/treenode/cluster/input"
 )
 
-// KeysVariable holds encryption keys themselves. There is no flag for them: the
-// command line is for everybody to read.
+// KeysVariable holds the encryption keys. No flag takes them, because command lines are visible to
+// all users.
 const KeysVariable = EnvPrefix + "ENCRYPTION_KEYS"
 
 const keyFileFlag = "encryption-key-file"
@@ -21,12 +21,12 @@ func AddKeyFileFlag(f *pflag.FlagSet, path *string) {
 		"the active one first; "+KeysVariable+" may hold the same instead (default: nothing is encrypted)")
 }
 
-// KeysFromEnvironment are the keys in the environment, nil for none. What is
-// started from here does not inherit them.
+// KeysFromEnvironment returns the keys in KeysVariable, or nil. It unsets the variable so that
+// child processes do not inherit it. path is the key file, which must not be set as well.
 func KeysFromEnvironment(path string) (*atrest.Keys, error) {
 	text := input.Variable(os.Getenv(KeysVariable))
 	if text == "" {
-		return nil, nil //nolint:nilnil // none
+		return nil, nil //nolint:nilnil // no keys
 	}
 	if path != "" {
 		return nil, Usagef("%s: the keys are either in a file or in %s", keyFileFlag, KeysVariable)
@@ -41,7 +41,7 @@ func KeysFromEnvironment(path string) (*atrest.Keys, error) {
 	return keys, nil
 }
 
-// LoadKeys are the keys of a command that looks into a directory.
+// LoadKeys returns the encryption keys from the environment or from path.
 func LoadKeys(path string) (*atrest.Keys, error) {
 	keys, err := KeysFromEnvironment(path)
 	if err == nil && path != "" {

@@ -14,18 +14,17 @@ import (
 )
 
 const (
-	// nearestMax is how many names are proposed at most.
-	nearestMax = 3
-	// nearestLeast is how long a part of a name must be to propose the whole.
-	nearestLeast = 3
+	// maxSuggestions limits the names in a "did you mean" hint.
+	maxSuggestions = 3
+	// minSubstringLength is the shortest input that matches a name as a substring.
+	minSubstringLength = 3
 )
 
-// Nearest are the names that somebody may have meant who wrote word, the
-// likeliest first.
+// Nearest returns the names most similar to word, for a "did you mean" hint.
 func Nearest(word string, names []string) []string {
 	type candidate struct {
-		name string
-		far  int
+		name     string
+		distance int
 	}
 	plain := func(s string) string {
 		return strings.TrimPrefix(strings.NewReplacer("_", "", "-", "", ".", "").Replace(strings.ToLower(s)), "custom")
@@ -37,25 +36,25 @@ func Nearest(word string, names []string) []string {
 	var found []candidate
 	for _, name := range names {
 		other := plain(name)
-		far := levenshtein.ComputeDistance(given, other)
-		if len(given) >= nearestLeast && strings.Contains(other, given) {
-			far = min(far, 2)
+		distance := levenshtein.ComputeDistance(given, other)
+		if len(given) >= minSubstringLength && strings.Contains(other, given) {
+			distance = min(distance, 2)
 		}
-		if far <= 1+len(given)/5 && name != word {
-			found = append(found, candidate{name, far})
+		if distance <= 1+len(given)/5 && name != word {
+			found = append(found, candidate{name, distance})
 		}
 	}
-	slices.SortFunc(found, func(a, b candidate) int { return cmp.Or(a.far-b.far, strings.Compare(a.name, b.name)) })
+	slices.SortFunc(found, func(a, b candidate) int { return cmp.Or(a.distance-b.distance, strings.Compare(a.name, b.name)) })
 	var best []string
-	for _, c := range found[:min(len(found), nearestMax)] {
-		if c.far == found[0].far {
+	for _, c := range found[:min(len(found), maxSuggestions)] {
+		if c.distance == found[0].distance {
 			best = append(best, c.name)
 		}
 	}
 	return best
 }
 
-// DidYouMean asks it, after an error's text. Empty if nothing is near.
+// DidYouMean formats names as a hint to append to an error. It returns "" for no names.
 func DidYouMean(names []string) string {
 	if len(names) == 0 {
 		return ""
@@ -67,8 +66,8 @@ func DidYouMean(names []string) string {
 	return "did you mean " + strings.Join(names[:last], ", ") + " or " + names[last] + "?"
 }
 
-// otherFlags are what flags are called elsewhere.
-var otherFlags = map[string][]string{
+// flagSynonyms maps flag names from other tools to ours.
+var flagSynonyms = map[string][]string{
 	"json": {"-o json"}, "yaml": {"-o yaml"}, "wide": {"-o wide"}, "format": {"--output"},
 	"server": {"--endpoint"}, "host": {"--endpoint"}, "address": {"--endpoint"}, "addr": {"--endpoint"}, "url": {"--endpoint"}, "endpoints": {"--endpoint"},
 	"under": {"--parent", "--in-tree"}, "below": {"--parent", "--in-tree"}, "in": {"--parent", "--in-tree"}, "to": {"--parent"},
@@ -76,22 +75,21 @@ var otherFlags = map[string][]string{
 	"expires": {"--lifetime", "--days"}, "lifetime": {"--expires", "--days"}, "days": {"--expires", "--lifetime"}, "ttl": {"--expires", "--lifetime", "--days"},
 }
 
-// otherCommands are what people type for a command whose name is nothing like it.
-var otherCommands = map[string]string{
+// commandSynonyms maps commonly guessed commands to the real ones.
+var commandSynonyms = map[string]string{
 	"treenode reserve": "treenode claim new", "treenode allocate": "treenode claim new", "treenode free": "treenode find", "treenode search": "treenode find",
 	"treenode capacity": "treenode tree", "treenode node": "treenode cluster", "treenode nodes": "treenode cluster status", "treenode status": "treenode cluster status",
 	"treenode cluster drain": "treenode cluster transfer", "treenode cluster leave": "treenode cluster remove",
 }
 
-// FlagError says what is wrong with a command's flags, and which one may have
-// been meant.
+// FlagError turns a flag parsing error into a usage error, with a suggestion if possible.
 func FlagError(cmd *cobra.Command, err error) error {
 	if before := cmd.Flags().Args(); cmd.HasSubCommands() && len(before) > 0 {
-		return ArgsError(cmd, before, err) // the flag is of a command that isn't there
+		return ArgsError(cmd, before, err) // the real problem is an unknown subcommand
 	}
-	var wrong *pflag.InvalidValueError
-	if errors.As(err, &wrong) && readers[wrong.GetFlag().Value.Type()] != nil {
-		return Usagef("--%s: %w; see \"%s --help\"", wrong.GetFlag().Name, wrong.Unwrap(), cmd.CommandPath())
+	var invalid *pflag.InvalidValueError
+	if errors.As(err, &invalid) && flagParsers[invalid.GetFlag().Value.Type()] != nil {
+		return Usagef("--%s: %w; see \"%s --help\"", invalid.GetFlag().Name, invalid.Unwrap(), cmd.CommandPath())
 	}
 	var unknown *pflag.NotExistError
 	if !errors.As(err, &unknown) || unknown.GetSpecifiedShortnames() != "" {
@@ -103,26 +101,26 @@ func FlagError(cmd *cobra.Command, err error) error {
 			names = append(names, f.Name)
 		}
 	})
-	var meant []string
-	for _, other := range otherFlags[unknown.GetSpecifiedName()] {
+	var suggestions []string
+	for _, other := range flagSynonyms[unknown.GetSpecifiedName()] {
 		name := strings.TrimLeft(other, "-")
-		if meant == nil && (slices.Contains(names, name) || strings.HasPrefix(name, "o ") && slices.Contains(names, "output")) {
-			meant = []string{other}
+		if suggestions == nil && (slices.Contains(names, name) || strings.HasPrefix(name, "o ") && slices.Contains(names, "output")) {
+			suggestions = []string{other}
 		}
 	}
-	if meant == nil {
+	if suggestions == nil {
 		for _, name := range Nearest(unknown.GetSpecifiedName(), names) {
-			meant = append(meant, "--"+name)
+			suggestions = append(suggestions, "--"+name)
 		}
 	}
-	if meant == nil {
+	if suggestions == nil {
 		return Usagef("%w; see \"%s --help\"", err, cmd.CommandPath())
 	}
-	return Usagef("%w; %s", err, DidYouMean(meant))
+	return Usagef("%w; %s", err, DidYouMean(suggestions))
 }
 
-// ArgsError says what is wrong with a command's arguments: which one is missing,
-// which one is too much, or which command may have been meant.
+// ArgsError turns an argument error into a usage error that names the missing or extra argument, or
+// suggests a command.
 func ArgsError(cmd *cobra.Command, args []string, err error) error {
 	var coded *CodeError
 	if errors.As(err, &coded) {
@@ -132,82 +130,82 @@ func ArgsError(cmd *cobra.Command, args []string, err error) error {
 		return Usagef("nothing is undone by itself: a change prints the command that undoes it, and \"treenode history NAME\" what was there before")
 	}
 	if cmd.HasSubCommands() && len(args) > 0 {
-		meant := commandsNear(cmd, args[0])
-		for i, line := range meant {
-			meant[i] = "\"" + line + "\""
+		suggestions := suggestCommands(cmd, args[0])
+		for i, line := range suggestions {
+			suggestions[i] = "\"" + line + "\""
 		}
-		if meant == nil {
+		if suggestions == nil {
 			return Usagef("unknown command %q; see \"%s --help\"", args[0], cmd.CommandPath())
 		}
-		return Usagef("unknown command %q; %s", args[0], DidYouMean(meant))
+		return Usagef("unknown command %q; %s", args[0], DidYouMean(suggestions))
 	}
-	least, most := wanted(cmd.Use)
+	required, maxArgs := argCounts(cmd.Use)
 	_, form, _ := strings.Cut(cmd.Use, " ")
 	switch {
-	case len(args) < len(least):
-		return Usagef("%s is missing: %s %s", least[len(args)], cmd.CommandPath(), form)
-	case most >= 0 && len(args) > most && cmd.Flags().Lookup("file") != nil && !cmd.Flags().Changed("file") && !strings.Contains(args[most], "="):
-		return Usagef("there is no place for the argument %q; did you mean -f %s?", args[most], render.ShellQuote(args[most]))
-	case most >= 0 && len(args) > most && cmd.Flags().Lookup("below") != nil && !cmd.Flags().Changed("below"):
-		return Usagef("there is no place for the argument %q; did you mean --below %s?", args[most], render.ShellQuote(args[most]))
-	case most >= 0 && len(args) > most:
-		return Usagef("there is no place for the argument %q; see \"%s --help\"", args[most], cmd.CommandPath())
+	case len(args) < len(required):
+		return Usagef("%s is missing: %s %s", required[len(args)], cmd.CommandPath(), form)
+	case maxArgs >= 0 && len(args) > maxArgs && cmd.Flags().Lookup("file") != nil && !cmd.Flags().Changed("file") && !strings.Contains(args[maxArgs], "="):
+		return Usagef("there is no place for the argument %q; did you mean -f %s?", args[maxArgs], render.ShellQuote(args[maxArgs]))
+	case maxArgs >= 0 && len(args) > maxArgs && cmd.Flags().Lookup("below") != nil && !cmd.Flags().Changed("below"):
+		return Usagef("there is no place for the argument %q; did you mean --below %s?", args[maxArgs], render.ShellQuote(args[maxArgs]))
+	case maxArgs >= 0 && len(args) > maxArgs:
+		return Usagef("there is no place for the argument %q; see \"%s --help\"", args[maxArgs], cmd.CommandPath())
 	default:
 		return Usagef("%w; see \"%s --help\"", err, cmd.CommandPath())
 	}
 }
 
-// wanted reads from a command's form which arguments it needs, and how many it
-// takes at most; -1 if there is no limit.
-func wanted(use string) (least []string, most int) {
+// argCounts derives the required arguments and the maximum number of arguments from a Use line. The
+// maximum is -1 if there is none.
+func argCounts(use string) (required []string, maxArgs int) {
 	words := strings.Fields(use)[1:]
 	for i, word := range words {
 		switch {
 		case strings.HasPrefix(word, "-") || i > 0 && strings.HasPrefix(words[i-1], "-"): // a flag and its value
 			continue
 		case !strings.HasPrefix(word, "["):
-			least = append(least, strings.TrimSuffix(word, "..."))
+			required = append(required, strings.TrimSuffix(word, "..."))
 		}
 		if strings.HasSuffix(word, "...") || strings.HasSuffix(word, "...]") {
-			return least, -1
+			return required, -1
 		}
-		most++
+		maxArgs++
 	}
-	return least, most
+	return required, maxArgs
 }
 
-// commandsNear are the commands that somebody may have meant who wrote word after a
-// command: one with a name like it or, where that was left out, one below another.
-func commandsNear(cmd *cobra.Command, word string) []string {
-	if other := otherCommands[cmd.CommandPath()+" "+word]; other != "" {
+// suggestCommands returns the commands that "cmd word" may have meant: a subcommand with a similar
+// name, or a deeper one whose parent was left out.
+func suggestCommands(cmd *cobra.Command, word string) []string {
+	if other := commandSynonyms[cmd.CommandPath()+" "+word]; other != "" {
 		return []string{other}
 	}
 	var names []string
-	for _, below := range cmd.Commands() {
-		if below.IsAvailableCommand() || below.DisableFlagParsing { // that is one with the verb first
-			names = append(names, below.Name())
+	for _, sub := range cmd.Commands() {
+		if sub.IsAvailableCommand() || sub.DisableFlagParsing { // a verb-first alias
+			names = append(names, sub.Name())
 		}
 	}
-	meant := Nearest(word, names)
-	for i, name := range meant {
-		meant[i] = cmd.CommandPath() + " " + name
+	suggestions := Nearest(word, names)
+	for i, name := range suggestions {
+		suggestions[i] = cmd.CommandPath() + " " + name
 	}
-	if meant != nil {
-		return meant
+	if suggestions != nil {
+		return suggestions
 	}
-	for _, below := range cmd.Commands() {
-		if one, rest, err := below.Find([]string{word}); err == nil && len(rest) == 0 && one != below && one.Name() == word {
-			meant = append(meant, one.CommandPath())
+	for _, sub := range cmd.Commands() {
+		if one, rest, err := sub.Find([]string{word}); err == nil && len(rest) == 0 && one != sub && one.Name() == word {
+			suggestions = append(suggestions, one.CommandPath())
 		}
 	}
-	if meant == nil && cmd.HasParent() { // a name in place of a verb
+	if suggestions == nil && cmd.HasParent() { // the verb was probably left out
 		verb := "show"
 		if strings.Contains(word, "=") {
 			verb = "new"
 		}
 		if one, rest, err := cmd.Find([]string{verb}); err == nil && len(rest) == 0 && one != cmd {
-			meant = []string{one.CommandPath() + " " + word}
+			suggestions = []string{one.CommandPath() + " " + word}
 		}
 	}
-	return meant[:min(len(meant), nearestMax)]
+	return suggestions[:min(len(suggestions), maxSuggestions)]
 }

@@ -11,7 +11,8 @@ import (
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/render"
 )
 
-// Owner is whose a directory is; nil for one that is not there.
+// Owner is the user and group that own a directory. A nil *Owner means that the directory did not
+// exist.
 type Owner struct{ User, Group int }
 
 // OwnerOf returns the owner of dir, or nil if it is unknown.
@@ -20,16 +21,16 @@ func OwnerOf(dir string) *Owner {
 	if err != nil {
 		return nil
 	}
-	of, ok := info.Sys().(*syscall.Stat_t)
+	stat, ok := info.Sys().(*syscall.Stat_t)
 	if !ok {
 		return nil
 	}
-	return &Owner{int(of.Uid), int(of.Gid)}
+	return &Owner{int(stat.Uid), int(stat.Gid)}
 }
 
-// Restore gives what root has written into a data directory to the one whose directory
-// it was before, so that the node can read it. Where that was root, or nobody yet, it
-// returns what to run instead; nothing where there is nothing to do.
+// Restore returns a data directory that root has written to to its previous owner o, so that the
+// node can read it. If o is root or nil, it changes nothing and returns the chown command as
+// advice. It does nothing unless the process runs as root.
 func (o *Owner) Restore(dir string) (advice string, err error) {
 	switch {
 	case os.Geteuid() != 0:
@@ -40,7 +41,7 @@ func (o *Owner) Restore(dir string) (advice string, err error) {
 	if dir, err = filepath.EvalSymlinks(dir); err != nil {
 		return "", err
 	}
-	root, err := os.OpenRoot(dir) // no link leads out of it
+	root, err := os.OpenRoot(dir) // symlinks cannot escape it
 	if err != nil {
 		return "", err
 	}
@@ -56,23 +57,23 @@ func (o *Owner) Restore(dir string) (advice string, err error) {
 	return "", err
 }
 
-// WithOwnerHint adds to an error about a file of another user how to get it back: one that root
-// has left in a service's directory.
+// WithOwnerHint adds a chown hint to a permission error on another user's file, typically one that
+// root left in a service's directory.
 func WithOwnerHint(err error, dataDir string) error {
 	var file *fs.PathError
 	if !errors.Is(err, fs.ErrPermission) || !errors.As(err, &file) {
 		return err
 	}
-	of, me := OwnerOf(file.Path), os.Geteuid()
+	owner, uid := OwnerOf(file.Path), os.Geteuid()
 	dir := filepath.Dir(file.Path)
-	if below, err := filepath.Rel(dataDir, dir); err == nil && filepath.IsLocal(below) {
-		if dir = dataDir; of == nil { // all of it is hidden from others than its owner
-			of = OwnerOf(dir)
+	if rel, err := filepath.Rel(dataDir, dir); err == nil && filepath.IsLocal(rel) {
+		if dir = dataDir; owner == nil { // only the owner can look inside
+			owner = OwnerOf(dir)
 		}
 	}
-	if of == nil || of.User == me {
+	if owner == nil || owner.User == uid {
 		return err
 	}
 	return fmt.Errorf("%w\nThe file belongs to user %d, and this program runs as user %d. If the directory is this node's, run: sudo chown -R %d:%d %s",
-		err, of.User, me, me, os.Getegid(), render.ShellQuote(dir))
+		err, owner.User, uid, uid, os.Getegid(), render.ShellQuote(dir))
 }

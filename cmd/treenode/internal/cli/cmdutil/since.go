@@ -8,17 +8,18 @@ import (
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/render"
 )
 
-// SinceHelp is how --since is explained.
+// SinceHelp is the help text of --since.
 const SinceHelp = "how long ago (90m, 24h, 7d), or a time (2026-01-31, \"2026-01-31 12:00\", 12:00), local unless it has a zone"
 
-// sinceAhead is how far a clock may be behind those of the nodes, whose times people copy.
-const sinceAhead = 5 * time.Minute
+// maxClockSkew is how far in the future --since may be. Users copy times from nodes whose clocks
+// may be ahead.
+const maxClockSkew = 5 * time.Minute
 
-// ParseRecent reads from when on records are wanted, and checks how many.
+// ParseRecent parses --since and validates --last.
 func ParseRecent(since string, last int) (from time.Time, err error) {
 	now := time.Now()
 	if from, err = parseSince(since, now); err == nil {
-		err = come(from, now)
+		err = rejectFuture(from, now)
 	}
 	if err == nil && last < 0 {
 		err = Usagef("last: %d; it must not be negative", last)
@@ -26,27 +27,27 @@ func ParseRecent(since string, last int) (from time.Time, err error) {
 	return from, err
 }
 
-// parseSince reads a time or how long ago it is.
+// parseSince parses a time, or a duration before now.
 func parseSince(text string, now time.Time) (time.Time, error) {
 	if text == "" {
 		return time.Time{}, nil
 	}
-	t, ok := timeOf(text, now)
+	t, ok := parseTime(text, now)
 	if !ok {
 		return t, Usagef("since: %q is neither how long ago, such as 24h or 7d, nor a time, such as 2026-01-31, \"2026-01-31 12:00\" or 2026-01-31T12:00:00Z", text)
 	}
 	return t, nil
 }
 
-// come refuses a time that is still to come.
-func come(since, now time.Time) error {
-	if since.After(now.Add(sinceAhead)) {
+// rejectFuture returns a usage error if since is in the future.
+func rejectFuture(since, now time.Time) error {
+	if since.After(now.Add(maxClockSkew)) {
 		return Usagef("since: %s is still to come; now it is %s", render.Timestamp(since), render.Timestamp(now))
 	}
 	return nil
 }
 
-func timeOf(text string, now time.Time) (t time.Time, ok bool) {
+func parseTime(text string, now time.Time) (t time.Time, ok bool) {
 	midnight := time.Date(now.Year(), now.Month(), now.Day(), 0, 0, 0, 0, now.Location())
 	switch text {
 	case "now":
@@ -69,7 +70,7 @@ func timeOf(text string, now time.Time) (t time.Time, ok bool) {
 		}
 	}
 	if utc, named := strings.CutSuffix(text, " UTC"); named {
-		return timeOf(utc+"Z", now)
+		return parseTime(utc+"Z", now)
 	}
 	if t, err := time.ParseInLocation(time.DateOnly, text, now.Location()); err == nil {
 		return t, true

@@ -16,7 +16,7 @@ func TestSince(t *testing.T) {
 		"2026-01-30": "2026-01-29T22:00:00Z", "2026-01-30 08:00": "2026-01-30T06:00:00Z", "2026-01-30T08:00:30": "2026-01-30T06:00:30Z",
 		"2026-01-30T08:00:00Z": "2026-01-30T08:00:00Z", "2026-01-30T08:00:00.5+01:00": "2026-01-30T07:00:00Z", "2026-01-30 08:00 +0100": "2026-01-30T07:00:00Z",
 		"2026-01-30 08:00:00Z": "2026-01-30T08:00:00Z", "2026-01-30 08:00 UTC": "2026-01-30T08:00:00Z", "08:15": "2026-01-31T06:15:00Z",
-		"2026-01-31T14:34:00+02:00": "2026-01-31T12:34:00Z", // by the clock of a node
+		"2026-01-31T14:34:00+02:00": "2026-01-31T12:34:00Z", // as a node prints it
 	} {
 		if have, err := parseSince(text, now); err != nil || have.UTC().Format(time.RFC3339) != want {
 			t.Errorf("%s: %v %v, want %s", text, have, err, want)
@@ -28,7 +28,7 @@ func TestSince(t *testing.T) {
 	} {
 		have, err := parseSince(text, now)
 		if err == nil {
-			err = come(have, now)
+			err = rejectFuture(have, now)
 		}
 		if err == nil || !strings.HasPrefix(err.Error(), "since: ") || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: %v %v, want %q", text, have, err, want)

@@ -2,11 +2,11 @@ package cmdutil
 
 import "time"
 
-// StartTimeout bounds the start of all nodes.
+// StartTimeout limits how long all nodes may take to start.
 const StartTimeout = 60 * time.Second
 
-// RolesTimeout bounds the look at who has which role.
+// RolesTimeout limits the lookup of role assignments.
 const RolesTimeout = 10 * time.Second
 
-// ShutdownTimeout bounds a stop by signal.
+// ShutdownTimeout limits a graceful shutdown.
 const ShutdownTimeout = 15 * time.Second

@@ -11,19 +11,19 @@ import (
 	"github.com/treenode/treenode/cluster/input"
 )
 
-// readers read the values of flags by their type, as files are read: pflag takes 010 for
-// eight, knows no days, and of the ways to say yes only some.
-var readers = map[string]func(string) (string, error){
-	"int":      plainly(input.Whole),
-	"int64":    plainly(input.Whole),
-	"uint64":   plainly(input.Natural),
-	"float64":  plainly(input.Ratio),
-	"duration": plainly(input.Duration),
-	"bool":     plainly(input.Bool),
+// flagParsers parse flag values, by pflag type, with the same rules as files. pflag itself reads
+// 010 as eight, has no unit for days, and rejects "yes".
+var flagParsers = map[string]func(string) (string, error){
+	"int":      canonicalize(input.Whole),
+	"int64":    canonicalize(input.Whole),
+	"uint64":   canonicalize(input.Natural),
+	"float64":  canonicalize(input.Ratio),
+	"duration": canonicalize(input.Duration),
+	"bool":     canonicalize(input.Bool),
 }
 
-// plainly is a reader whose result is written again as pflag reads it.
-func plainly[T int64 | uint64 | float64 | time.Duration | bool](read func(string) (T, error)) func(string) (string, error) {
+// canonicalize wraps a parser so that it returns the value in the form that pflag accepts.
+func canonicalize[T int64 | uint64 | float64 | time.Duration | bool](read func(string) (T, error)) func(string) (string, error) {
 	return func(text string) (string, error) {
 		value, err := read(text)
 		if f, is := any(value).(float64); is {
@@ -33,7 +33,7 @@ func plainly[T int64 | uint64 | float64 | time.Duration | bool](read func(string
 	}
 }
 
-// typedValue is a flag's value that is set to what people type.
+// typedValue is a flag value that runs its input through one of flagParsers.
 type typedValue struct {
 	pflag.Value
 	read func(string) (string, error)
@@ -41,27 +41,27 @@ type typedValue struct {
 
 // Set implements pflag.Value.
 func (v typedValue) Set(text string) error {
-	plain, err := v.read(text)
+	canonical, err := v.read(text)
 	if err != nil {
 		return err
 	}
-	return v.Value.Set(plain)
+	return v.Value.Set(canonical)
 }
 
-// AcceptTypedValues has all flags of a command, and of those below it, read as people type them,
-// whether they come from the command line, the environment or a file.
+// AcceptTypedValues makes all flags of cmd and its subcommands use flagParsers, whether a value
+// comes from the command line, the environment or a file.
 func AcceptTypedValues(cmd *cobra.Command) {
 	wrap := func(f *pflag.Flag) {
 		if _, done := f.Value.(typedValue); done {
 			return
 		}
-		if read := readers[f.Value.Type()]; read != nil {
+		if read := flagParsers[f.Value.Type()]; read != nil {
 			f.Value = typedValue{f.Value, read}
 		}
 	}
 	cmd.Flags().VisitAll(wrap)
 	cmd.PersistentFlags().VisitAll(wrap)
-	for _, below := range cmd.Commands() {
-		AcceptTypedValues(below)
+	for _, sub := range cmd.Commands() {
+		AcceptTypedValues(sub)
 	}
 }

@@ -5,13 +5,13 @@ import (
 	"strings"
 )
 
-// versionDefault is what a build from a checkout calls itself.
-const versionDefault = "0.2.0-dev"
+// defaultVersion is the version of a build from a checkout.
+const defaultVersion = "0.2.0-dev"
 
 // released and revision are set by the release build (-ldflags -X).
 var released, revision string
 
-// Version is what this program calls itself.
+// Version is the version of this binary.
 var Version = versionOf(released, buildInfo())
 
 func buildInfo() *debug.BuildInfo {
@@ -22,18 +22,18 @@ func buildInfo() *debug.BuildInfo {
 	return info
 }
 
-// untagged begins what the go command calls a commit that no tag comes before.
-const untagged = "v0.0.0-"
+// pseudoVersionPrefix starts the version that the go command gives a commit with no earlier tag.
+const pseudoVersionPrefix = "v0.0.0-"
 
-// versionOf is the release's version, or the one that "go install …@VERSION" was
-// told. Only a checkout has a revision; what the go command calls that is no version.
+// versionOf returns the release version, or the version given to "go install …@VERSION". A build
+// from a checkout or an untagged commit gets defaultVersion.
 func versionOf(released string, info *debug.BuildInfo) string {
 	installed := info.Main.Version
 	switch {
 	case released != "":
 		return released
-	case installed == "" || installed == "(devel)" || strings.HasPrefix(installed, untagged) || revisionOf(info) != "":
-		return versionDefault
+	case installed == "" || installed == "(devel)" || strings.HasPrefix(installed, pseudoVersionPrefix) || revisionOf(info) != "":
+		return defaultVersion
 	default:
 		return strings.TrimPrefix(installed, "v")
 	}
@@ -45,13 +45,13 @@ func revisionOf(info *debug.BuildInfo) string {
 			return s.Value
 		}
 	}
-	if commit, is := strings.CutPrefix(info.Main.Version, untagged); is {
+	if commit, is := strings.CutPrefix(info.Main.Version, pseudoVersionPrefix); is {
 		return commit[strings.LastIndex(commit, "-")+1:]
 	}
 	return ""
 }
 
-// Revision is the commit that the program was built from.
+// Revision returns the commit that the binary was built from.
 func Revision() string {
 	if revision != "" {
 		return revision

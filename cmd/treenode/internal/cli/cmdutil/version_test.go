@@ -13,10 +13,10 @@ func TestVersionOf(t *testing.T) {
 		want     string
 	}{
 		{"1.2.3", checkout, "1.2.3"},
-		{"", checkout, versionDefault},
-		{"", &debug.BuildInfo{Main: debug.Module{Version: "(devel)"}}, versionDefault},
-		{"", &debug.BuildInfo{}, versionDefault},
-		{"", &debug.BuildInfo{Main: debug.Module{Version: "v0.0.0-20261218000000-0123456789ab"}}, versionDefault}, // go install …@main
+		{"", checkout, defaultVersion},
+		{"", &debug.BuildInfo{Main: debug.Module{Version: "(devel)"}}, defaultVersion},
+		{"", &debug.BuildInfo{}, defaultVersion},
+		{"", &debug.BuildInfo{Main: debug.Module{Version: "v0.0.0-20261218000000-0123456789ab"}}, defaultVersion}, // go install …@main
 		{"", &debug.BuildInfo{Main: debug.Module{Version: "v1.4.0"}}, "1.4.0"},
 	} {
 		if got := versionOf(c.released, c.info); got != c.want {

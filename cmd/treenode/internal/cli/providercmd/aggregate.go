@@ -84,7 +84,7 @@ func aggregateCreate() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			// A repetition must name the same aggregate.
+			// A retry must use the same UUID.
 			s.RetryCommand = []string{"treenode", "aggregate", "rename", id.String(), args[0]}
 			result, err := s.NameAggregate(ctx, id.String(), args[0])
 			if err != nil {
@@ -116,7 +116,7 @@ func aggregateRename() *cobra.Command {
 	})
 }
 
-// aggregatesCalled are the UUIDs of aggregates that are given by those or by name.
+// resolveAggregates converts aggregate names or UUIDs to UUIDs.
 func aggregatesCalled(ctx context.Context, s *remote.Session, refs []string) ([]string, error) {
 	uuids := make([]string, len(refs))
 	for i, ref := range refs {
@@ -137,12 +137,12 @@ func aggregatesCalled(ctx context.Context, s *remote.Session, refs []string) ([]
 	return uuids, nil
 }
 
-// noAggregate is the refusal of a name that no aggregate has.
+// unknownAggregateError returns the error for an unknown aggregate name, with a suggestion.
 func noAggregate(ctx context.Context, c *client.Client, ref string) error {
 	var names []string
 	for a, err := range c.Aggregates(ctx, "") {
 		if err != nil {
-			break // what is known by then serves
+			break // suggest from the names seen so far
 		}
 		if a.Name != "" {
 			names = append(names, a.Name)

@@ -55,9 +55,9 @@ func NewUncordon() *cobra.Command {
 	}))
 }
 
-// setCordon takes all of the providers out of service, or none.
+// setCordon cordons all the providers atomically.
 func setCordon(ctx context.Context, s *remote.Session, names []string, reason string) (wire.Result, error) {
-	if len(names) == 1 { // which takes no right to make transactions
+	if len(names) == 1 { // needs no permission for transactions
 		return s.Cordon(ctx, names[0], reason)
 	}
 	s.GeneratedOps = true

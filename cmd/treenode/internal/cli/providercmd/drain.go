@@ -22,33 +22,33 @@ import (
 )
 
 const (
-	// drainLook is the pause between two looks at who still holds something; where a look
-	// takes long, the pause is as long as drainLooks of them.
+	// drainPollInterval is the pause between polls for holders. After a slow poll, the pause is
+	// drainPollBackoff times its duration.
 	drainLook  = time.Second
 	drainLooks = 5
 	// drainGrace is how long programs have to stop before their claims are released.
 	drainGrace = 5 * time.Minute
-	// drainNamed is how many holders are named in a line.
+	// maxHoldersNamed limits the names in a status line.
 	drainNamed = 5
 )
 
 // drain is one run of the command.
 type drain struct {
 	s       *remote.Session
-	id      string // the provider's UUID, whatever it is called meanwhile
+	id      string // the provider's UUID, which survives a rename
 	name    string
 	reason  string
 	release bool
 	yes     bool
-	wait    time.Duration // 0: for ever
+	wait    time.Duration // 0 means no limit
 }
 
-// drained is the result as JSON.
+// drainResult is the JSON output of drain.
 type drained struct {
 	Provider string `json:"provider"`
-	// Holders are who held something at first, with what they held there.
+	// Holders are the consumers at the start, with their allocations in the subtree.
 	Holders []remote.NamedConsumer `json:"holders"`
-	// Released are those whose claims this command released.
+	// Released lists the consumers whose claims this command released.
 	Released []string `json:"released"`
 	DryRun   bool     `json:"dry_run,omitempty"`
 }
@@ -129,13 +129,14 @@ func (d *drain) run(ctx context.Context) error {
 	})
 }
 
-// holders are who holds something of the provider or below it, with what they hold there.
+// holders returns the consumers with allocations in the provider's subtree, and only those
+// allocations.
 func (d *drain) holders(ctx context.Context) ([]wire.Consumer, error) {
 	list, _, err := d.s.ListConsumers(ctx, client.ConsumerFilter{Below: d.id}, 0)
 	return list, err
 }
 
-// tell prints the holders for people.
+// printHolders prints the holders if the output format is a table.
 func (d *drain) tell(holders []wire.Consumer, names remote.NameIndex, dry bool) error {
 	if d.s.Format != remote.Formats[0] {
 		return nil
@@ -152,7 +153,7 @@ func (d *drain) tell(holders []wire.Consumer, names remote.NameIndex, dry bool) 
 	})
 }
 
-// empty waits until nobody holds anything, and releases what is left where that is wanted.
+// waitAndRelease waits until there are no holders and, with --release, releases those that remain.
 func (d *drain) empty(ctx context.Context, first []wire.Consumer, done *drained) error {
 	if d.release && !d.yes {
 		if !render.IsTerminal(d.s.Cmd.OutOrStdout()) {
@@ -170,7 +171,7 @@ func (d *drain) empty(ctx context.Context, first []wire.Consumer, done *drained)
 		var stopping []stoppingHolder
 		for _, c := range left {
 			if !slices.ContainsFunc(first, func(f wire.Consumer) bool { return f.UUID == c.UUID }) {
-				continue // nobody was asked about it
+				continue // not covered by the confirmation
 			}
 			before, hasRest, err := d.releaseOf(ctx, c.UUID)
 			if err != nil {
@@ -191,7 +192,7 @@ func (d *drain) empty(ctx context.Context, first []wire.Consumer, done *drained)
 	return &cmdutil.CodeError{cmdutil.ExitFailure, fmt.Errorf("%s; %s stays cordoned", stillHold(left), d.name)}
 }
 
-// awaitNobody returns who holds something at the end: nobody, unless there was a time to wait.
+// awaitEmpty polls until there are no holders or --wait expires, and returns the remaining holders.
 func (d *drain) awaitNobody(ctx context.Context, left []wire.Consumer) ([]wire.Consumer, error) {
 	waiting := ctx
 	if d.wait > 0 {
@@ -234,7 +235,7 @@ func (d *drain) awaitNobody(ctx context.Context, left []wire.Consumer) ([]wire.C
 	return nil, nil
 }
 
-// stillHold names some of the holders.
+// describeHolders returns a status line that names the first few holders.
 func stillHold(left []wire.Consumer) string {
 	var names []string
 	for _, c := range left[:min(len(left), drainNamed)] {
@@ -250,9 +251,9 @@ func stillHold(left []wire.Consumer) string {
 	return text + " still hold something"
 }
 
-// releaseOf takes away what a consumer holds of the provider and below it, and leaves what it
-// holds elsewhere. It returns the consumer as it was, and whether anything is left. It retries if
-// the consumer changes meanwhile.
+// releaseSubtree releases a consumer's allocations in the provider's subtree and keeps the others.
+// It returns the consumer's previous state, and whether any allocations remain. It retries if the
+// consumer changes concurrently.
 func (d *drain) releaseOf(ctx context.Context, uuid string) (before wire.Consumer, hasRest bool, _ error) {
 	for {
 		below, err := d.s.Subtree(ctx, d.id)

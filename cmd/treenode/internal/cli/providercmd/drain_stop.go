@@ -24,7 +24,7 @@ const (
 	leaseEndDelay = 3 * time.Second
 )
 
-// stoppingHolder is a consumer from which drain has taken something that a job may still use.
+// stoppingHolder is a consumer whose job may still be using resources that drain has released.
 type stoppingHolder struct {
 	uuid, name string
 	deadline   time.Time

@@ -190,8 +190,8 @@ func providerRename() *cobra.Command {
 	return remote.AddMutationFlags(cmd)
 }
 
-// renameAll gives a provider a name, and the same beginning to those below it that have its
-// old one: host-1-gpu-0 becomes node-7-gpu-0 where host-1 becomes node-7.
+// renameWithChildren renames a provider and the descendants whose names start with its name:
+// renaming host-1 to node-7 turns host-1-gpu-0 into node-7-gpu-0.
 func renameAll(t *client.Tree, ref, name string) error {
 	top, err := t.Data(ref)
 	if err != nil {
@@ -207,7 +207,7 @@ func renameAll(t *client.Tree, ref, name string) error {
 			return err
 		}
 		rest, is := strings.CutPrefix(p.Name, top.Name)
-		if !is || rest != "" && !strings.ContainsAny(rest[:1], cmdutil.NameSeparators) { // host-10 is no part of host-1
+		if !is || rest != "" && !strings.ContainsAny(rest[:1], cmdutil.NameSeparators) { // "host-1" must not match "host-10"
 			continue
 		}
 		if err := t.Rename(id, name+rest); err != nil {
@@ -229,7 +229,7 @@ func providerMove() *cobra.Command {
 		ValidArgsFunction: completion.Providers(0, 2, ""),
 		RunE: remote.Run(func(ctx context.Context, s *remote.Session, args []string) error {
 			to := cmd.Flags().Changed("parent")
-			if len(args) == 2 && !to { // the parent's other place
+			if len(args) == 2 && !to { // the parent may be a positional argument
 				parent, to = args[1], true
 			} else if len(args) == 2 {
 				return cmdutil.Usagef("the parent is given twice: %s and %s", args[1], parent)

@@ -18,7 +18,7 @@ import (
 	"github.com/treenode/treenode/transport/wire"
 )
 
-// nameList is what lists of names are as JSON.
+// nameList is the JSON output for a list of names.
 type nameList struct {
 	Names []string `json:"names"`
 }
@@ -38,8 +38,8 @@ func NewTrait() *cobra.Command {
 		nameChange("delete NAME", "Delete a custom trait itself; no provider may have it", "treenode trait delete CUSTOM_GOLD", (*client.Client).RemoveTrait)))
 }
 
-// traitAddition makes the command that adds traits, to several providers in one step if there
-// are several: what can't be a trait's name is a provider's.
+// traitAdd returns the "trait add" command, which updates one or more providers atomically. Leading
+// arguments that are not valid trait names are providers.
 func traitAddition() *cobra.Command {
 	cmd := partChange("trait", "add", "Add traits to providers", (*client.Client).AddTraits)
 	toOne := cmd.RunE
@@ -104,7 +104,8 @@ func showNames(s *remote.Session, names []string, custom bool, err error) error 
 	return s.Show(nameList{names}, func(out io.Writer) error { return render.Names(out, names) })
 }
 
-// partChange makes a command that sets, adds or removes traits or aggregates.
+// membershipCommand returns a command that replaces, adds or removes a provider's traits or
+// aggregates.
 func partChange(what, verb, short string, change func(*client.Client, context.Context, string, []string, ...client.WriteOption) (wire.Result, error)) *cobra.Command {
 	example, least := "CUSTOM_GOLD COMPUTE_NODE", 2
 	if what == "aggregate" {
@@ -138,7 +139,7 @@ func partChange(what, verb, short string, change func(*client.Client, context.Co
 	return remote.AddMutationFlags(cmd)
 }
 
-// nameCreation makes a command that creates a trait or class.
+// createNameCommand returns the command that creates a trait or class.
 func nameCreation(what, custom, standard string, create func(*client.Client, context.Context, string) (wire.Result, error), names func(string) wire.StandardNames) *cobra.Command {
 	cmd := nameChange("create NAME", "Create a custom "+what+" (CUSTOM_...); one that exists stays as it is",
 		fmt.Sprintf("treenode %s create %s\n  treenode %[1]s create --standard %[3]s", what, custom, standard), nil)
@@ -154,7 +155,7 @@ func nameCreation(what, custom, standard string, create func(*client.Client, con
 	return cmd
 }
 
-// nameChange makes a command that creates or deletes a trait or class.
+// nameCommand returns a command that calls change with the name of a trait or class.
 func nameChange(use, short, example string, change func(*client.Client, context.Context, string) (wire.Result, error)) *cobra.Command {
 	return remote.AddMutationFlags(&cobra.Command{
 		Use:     use,

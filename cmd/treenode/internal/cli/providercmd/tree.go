@@ -15,7 +15,7 @@ import (
 	"github.com/treenode/treenode/transport/wire"
 )
 
-// providerList is what lists of providers are as JSON.
+// providerList is the JSON output for a list of providers.
 type providerList struct {
 	Providers []wire.Provider `json:"providers"`
 }
@@ -78,7 +78,7 @@ func treeOf(ctx context.Context, s *remote.Session, args []string, whole bool) (
 	return answer.Providers, err
 }
 
-// listProviders is all pages of a list; never nil.
+// listProviders fetches all pages. The result is never nil.
 func listProviders(ctx context.Context, s *remote.Session, filter client.ProviderFilter) ([]wire.Provider, error) {
 	list := []wire.Provider{}
 	for p, err := range s.Providers(ctx, filter) {

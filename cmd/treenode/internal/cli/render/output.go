@@ -28,7 +28,7 @@ func NoWrap(out, to io.Writer) *Page {
 	return &Page{to, ok && p.Wide, true}
 }
 
-// unwrapPage is what a page is printed to.
+// unwrapPage returns the writer underlying w if w is a Page, and otherwise w.
 func unwrapPage(w io.Writer) io.Writer {
 	if p, ok := w.(*Page); ok {
 		return p.Writer
@@ -77,11 +77,12 @@ func Table(out io.Writer, header []string, rows [][]string, wide ...string) erro
 // columnGap is how many spaces are between columns.
 const columnGap = 2
 
-// minWrapWidth is the width from which on a cell may be broken: "with its holder" reads as one word.
+// minWrapWidth is the shortest cell that may be wrapped, so that "with its holder" stays on one
+// line.
 const minWrapWidth = 16
 
-// fitColumns makes columns narrower until a line fits, the widest ones first. Cells are
-// broken between words only: nothing is cut off.
+// fitColumns narrows the widest columns until a row fits in width. Cells wrap only between words
+// and are never truncated.
 func fitColumns(rows [][]string, width int) []table.ColumnConfig {
 	columnCount := 0
 	for _, r := range rows {

@@ -36,8 +36,8 @@ func WriteYAML(out io.Writer, doc *yaml.Node) error {
 	return e.Close()
 }
 
-// yaml11NonString is what readers of YAML 1.1, such as Python's, take for a number or for true, and
-// the library does not: 0000:18:00.0 is 1080 to them.
+// yaml11NonString matches strings that the library leaves unquoted but YAML 1.1 parsers, such as
+// Python's, read as numbers or booleans. To them, 0000:18:00.0 is 1080.
 var yaml11NonString = lazyregexp.New(`^([-+]?[0-9][0-9_]*(:[0-5]?[0-9])+(\.[0-9_]*)?|[-+]?[0-9][0-9_]*(\.[0-9_]*)?([eE][-+]?[0-9]+)?|[-+]?\.[0-9_]+([eE][-+]?[0-9]+)?|` +
 	`[-+]?0(b[01_]+|x[0-9a-fA-F_]+)|(?i:y|n|yes|no|on|off|true|false|null)|=|<<)$`)
 

@@ -8,7 +8,7 @@ import (
 )
 
 const (
-	// progressDelay is how long a command may take without a word.
+	// progressDelay is how long a command runs before the progress line appears.
 	progressDelay    = time.Second
 	progressInterval = 200 * time.Millisecond
 )

@@ -27,9 +27,9 @@ import (
 
 const (
 	devBasePort = 8778
-	// devRestart is how long a node that ended stays away, so that one can
-	// watch the others go on without it.
-	devRestart = 3 * time.Second
+	// devRestartDelay is how long an exited node stays down, so that the user can watch the others
+	// continue without it.
+	devRestartDelay = 3 * time.Second
 )
 
 type devOptions struct {
@@ -74,14 +74,14 @@ func NewDev() *cobra.Command {
 }
 
 func runDev(cmd *cobra.Command, o devOptions) (err error) {
-	ctx, out, errs := cmd.Context(), cmd.OutOrStdout(), cmd.ErrOrStderr()
+	ctx, out, stderr := cmd.Context(), cmd.OutOrStdout(), cmd.ErrOrStderr()
 	if o.dir == "" {
 		if o.dir, err = os.MkdirTemp("", "treenode-dev-"); err != nil {
 			return err
 		}
 		defer func() { err = errors.Join(err, os.RemoveAll(o.dir)) }()
 	}
-	cluster, err := devCluster(o, cmd.Flags().Changed("base-port"), errs)
+	cluster, err := devCluster(o, cmd.Flags().Changed("base-port"), stderr)
 	if err != nil {
 		return err
 	}
@@ -90,7 +90,7 @@ func runDev(cmd *cobra.Command, o devOptions) (err error) {
 		defer cancel()
 		err = errors.Join(err, cluster.Stop(stop))
 	}()
-	render.Linef(errs, "starting %d nodes below %s", o.nodes, o.dir)
+	render.Linef(stderr, "starting %d nodes below %s", o.nodes, o.dir)
 	if err := cluster.Start(); err != nil {
 		return err
 	}
@@ -107,7 +107,7 @@ func runDev(cmd *cobra.Command, o devOptions) (err error) {
 	if o.example != "" {
 		err = devExample(ctx, c, o.example, out)
 	} else {
-		err = devPublish(ctx, c, out, errs)
+		err = devPublish(ctx, c, out, stderr)
 	}
 	if err != nil {
 		return err
@@ -118,14 +118,14 @@ func runDev(cmd *cobra.Command, o devOptions) (err error) {
 	if err := devGuide(ctx, c, cluster, o.example, out); err != nil {
 		return err
 	}
-	watchNodes(ctx, cluster, errs)
-	render.Linef(errs, "stopping")
+	superviseNodes(ctx, cluster, stderr)
+	render.Linef(stderr, "stopping")
 	return nil
 }
 
-// devCluster lays the cluster out; where the usual ports are taken and nobody
-// asked for them, on free ones.
-func devCluster(o devOptions, portsAsked bool, errs io.Writer) (*local.Cluster, error) {
+// devCluster configures the cluster. If the default ports are in use and --base-port was not given,
+// it picks free ones.
+func devCluster(o devOptions, portsExplicit bool, stderr io.Writer) (*local.Cluster, error) {
 	binary, err := os.Executable()
 	if err != nil {
 		return nil, err
@@ -139,25 +139,25 @@ func devCluster(o devOptions, portsAsked bool, errs io.Writer) (*local.Cluster, 
 		ArgsOf: func(id string) []string { return []string{"--default-audit-dir", filepath.Join(dir, id, "audit")} },
 	}
 	if o.verbose {
-		options.Log = errs
+		options.Log = stderr
 	}
 	cluster, err := local.New(options)
-	if err != nil && o.basePort != 0 && !portsAsked {
-		render.Linef(errs, "%v; taking free ports", err)
+	if err != nil && o.basePort != 0 && !portsExplicit {
+		render.Linef(stderr, "%v; taking free ports", err)
 		options.BasePort = 0
 		cluster, err = local.New(options)
 	}
 	return cluster, err
 }
 
-// devPublish puts this host into the cluster and draws it.
-func devPublish(ctx context.Context, c *client.Client, out, errs io.Writer) error {
+// devPublish publishes this host's hardware and prints its tree.
+func devPublish(ctx context.Context, c *client.Client, out, stderr io.Writer) error {
 	machine, err := hardware.Read(hardware.Root("/"))
 	if err != nil {
 		return err
 	}
 	for _, note := range machine.Notes {
-		render.Linef(errs, "host: %s", note)
+		render.Linef(stderr, "host: %s", note)
 	}
 	report, err := agent.Publish(ctx, c, machine, hardware.Options{})
 	if err != nil {
@@ -191,13 +191,13 @@ func devGuide(ctx context.Context, c *client.Client, cluster *local.Cluster, exa
 	if err != nil {
 		return err
 	}
-	setUp, name := howToCall(binary, exec.LookPath)
+	setUp, name := shellInvocation(binary, exec.LookPath)
 	commands := Examples[example]
 	if commands == nil {
 		commands = []string{"treenode claim new " + devHost(ctx, c) + ":VCPU=1,MEMORY_MB=512"}
 	}
 	commands = slices.Concat([]string{"treenode tree"}, commands, []string{
-		fmt.Sprintf("%-41s # the leader; it comes back after %v", "kill -9 "+strconv.Itoa(leader.PID()), devRestart),
+		fmt.Sprintf("%-41s # the leader; it comes back after %v", "kill -9 "+strconv.Itoa(leader.PID()), devRestartDelay),
 		"treenode cluster status",
 		"treenode audit show                       # who changed what",
 		"treenode watch                            # changes, as they happen",
@@ -217,9 +217,9 @@ func devGuide(ctx context.Context, c *client.Client, cluster *local.Cluster, exa
 	return err
 }
 
-// howToCall says how a shell anywhere on this machine calls a program: what to type
-// once, and the name after that. What "go run" built is in no PATH, for example.
-func howToCall(binary string, lookPath func(string) (string, error)) (setUp []string, name string) {
+// shellInvocation returns the setup commands and the name with which a shell can run binary. Setup
+// is needed if binary is not in PATH, as after "go run".
+func shellInvocation(binary string, lookPath func(string) (string, error)) (setUp []string, name string) {
 	name = filepath.Base(binary)
 	if found, err := lookPath(name); err == nil {
 		one, oneErr := os.Stat(found)
@@ -231,7 +231,7 @@ func howToCall(binary string, lookPath func(string) (string, error)) (setUp []st
 	return []string{"export PATH=" + render.ShellQuote(filepath.Dir(binary)) + ":$PATH"}, name
 }
 
-// devHost is a provider with VCPU to claim from, for the guide.
+// devHost returns the name of a provider with VCPU, for the guide's example claim.
 func devHost(ctx context.Context, c *client.Client) string {
 	for p, err := range c.Providers(ctx, client.ProviderFilter{ResourceClass: "VCPU"}) {
 		if err == nil {
@@ -242,8 +242,8 @@ func devHost(ctx context.Context, c *client.Client) string {
 	return "PROVIDER"
 }
 
-// watchNodes starts nodes that end again, until the context ends.
-func watchNodes(ctx context.Context, cluster *local.Cluster, errs io.Writer) {
+// superviseNodes restarts nodes that exit, until ctx is done.
+func superviseNodes(ctx context.Context, cluster *local.Cluster, stderr io.Writer) {
 	ended := make(chan *local.Node)
 	watch := func(n *local.Node) {
 		select {
@@ -263,19 +263,19 @@ func watchNodes(ctx context.Context, cluster *local.Cluster, errs io.Writer) {
 		case <-ctx.Done():
 			return
 		case n := <-ended:
-			render.Linef(errs, "%s has ended (%s); the others go on. Starting it again in %v", n.ID, n.Exit(), devRestart)
+			render.Linef(stderr, "%s has ended (%s); the others go on. Starting it again in %v", n.ID, n.Exit(), devRestartDelay)
 			go func() {
 				select {
-				case <-time.After(devRestart):
+				case <-time.After(devRestartDelay):
 				case <-ctx.Done():
 					return
 				}
 				if err := n.Start(); err != nil {
-					render.Linef(errs, "%v", err)
+					render.Linef(stderr, "%v", err)
 					return
 				}
 				if n.WaitReady(ctx) == nil {
-					render.Linef(errs, "%s is back, pid %d", n.ID, n.PID())
+					render.Linef(stderr, "%s is back, pid %d", n.ID, n.PID())
 				}
 				watch(n)
 			}()

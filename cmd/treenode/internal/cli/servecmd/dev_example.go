@@ -21,7 +21,7 @@ import (
 //go:embed examples/*.yaml
 var exampleFiles embed.FS
 
-// Examples are what "treenode dev --example" may load, with commands to try.
+// Examples maps the values of "treenode dev --example" to commands to try.
 var Examples = map[string][]string{
 	"gpu-farm": {
 		"treenode claim list --class PGPU          # who has which GPU",
@@ -34,7 +34,7 @@ var Examples = map[string][]string{
 
 func exampleNames() []string { return slices.Sorted(maps.Keys(Examples)) }
 
-// LoadExample fills a cluster with an example, unless it is there already.
+// LoadExample loads an example into a cluster, unless it is already loaded.
 func LoadExample(ctx context.Context, c *client.Client, name string) error {
 	path := "examples/" + name + ".yaml"
 	text, err := exampleFiles.ReadFile(path)
@@ -47,12 +47,12 @@ func LoadExample(ctx context.Context, c *client.Client, name string) error {
 	}
 	_, err = c.Txn(ctx, txn)
 	if code := client.CodeOf(err); code == wire.CodeTraitExists || code == wire.CodeClassExists || code == wire.CodeDuplicateName || code == wire.CodeProviderExists {
-		return nil // from the last time, in a directory that was kept
+		return nil // loaded by an earlier run with the same --dir
 	}
 	return err
 }
 
-// devExample loads an example and draws it.
+// devExample loads an example and prints its trees.
 func devExample(ctx context.Context, c *client.Client, name string, out io.Writer) error {
 	if err := LoadExample(ctx, c, name); err != nil {
 		return err

@@ -8,8 +8,8 @@ import (
 	"testing"
 )
 
-// What dev tells people to type finds the program, wherever it is.
-func TestHowToCall(t *testing.T) {
+// The commands that dev prints must find the binary wherever it is.
+func TestShellInvocation(t *testing.T) {
 	dir := t.TempDir()
 	binary, other := filepath.Join(dir, "treenode"), filepath.Join(dir, "other")
 	for _, path := range []string{binary, other} {
@@ -25,7 +25,7 @@ func TestHowToCall(t *testing.T) {
 		{other, []string{"export PATH=" + dir + ":$PATH"}}, // another version is installed
 		{"", []string{"export PATH=" + dir + ":$PATH"}},
 	} {
-		setUp, name := howToCall(binary, func(string) (string, error) {
+		setUp, name := shellInvocation(binary, func(string) (string, error) {
 			if c.found == "" {
 				return "", errors.New("not found")
 			}

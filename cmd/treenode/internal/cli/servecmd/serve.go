@@ -21,26 +21,26 @@ import (
 	"github.com/treenode/treenode/transport/forwarded"
 )
 
-// Bounds of --request-head-kib: a token of Keystone's fits, and every connection may
-// take as much memory.
+// Range of --request-head-kib. The minimum fits a Keystone token; the maximum limits memory per
+// connection.
 const (
-	headKiBMin = 8
-	headKiBMax = 1024
+	minHeaderKiB = 8
+	maxHeaderKiB = 1024
 )
 
-// reserveMiBMax bounds --disk-reserve: a pebibyte.
-const reserveMiBMax = 1 << 30
+// maxReserveMiB limits --disk-reserve to one pebibyte.
+const maxReserveMiB = 1 << 30
 
 // NewServe returns the "serve" command.
 func NewServe() *cobra.Command {
 	var c server.Config
 	var p placementFlags
 	var a authFlags
-	var audited auditFlags
+	var auditOpts auditFlags
 	var t tracingFlags
 	var configFile, logLevel, logFormat, flavorsFile string
-	var reserveMiB, headKiB uint64
-	var exits bool
+	var reserveMiB, headerKiB uint64
+	var exitWhenRemoved bool
 	var proxies []string
 	cmd := &cobra.Command{
 		Use:   "serve",
@@ -59,7 +59,7 @@ func NewServe() *cobra.Command {
 			"    --bootstrap-expect 3 --join 10.0.0.1:8779,10.0.0.2:8779,10.0.0.3:8779",
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			named := cmd.Flags().Changed("node-id")
+			nodeIDGiven := cmd.Flags().Changed("node-id")
 			if err := cmdutil.ApplyConfigFile(cmd, configFile); err != nil {
 				return err
 			}
@@ -71,11 +71,11 @@ func NewServe() *cobra.Command {
 			if c.DataDir == "" {
 				return cmdutil.Usagef("data-dir: a data directory is needed")
 			}
-			if !named && c.NodeID != "" {
+			if !nodeIDGiven && c.NodeID != "" {
 				c.NodeID = cmdutil.NodeID(c.DataDir, c.NodeID, logger)
 			}
-			if reserveMiB > reserveMiBMax {
-				return cmdutil.Usagef("disk-reserve: %d MiB is over %d", reserveMiB, uint64(reserveMiBMax))
+			if reserveMiB > maxReserveMiB {
+				return cmdutil.Usagef("disk-reserve: %d MiB is over %d", reserveMiB, uint64(maxReserveMiB))
 			}
 			c.DiskReserve = reserveMiB << 20
 			if c.NodeID == "" {
@@ -89,10 +89,10 @@ func NewServe() *cobra.Command {
 			if c.ConnectionsPerAddress < 0 {
 				return cmdutil.Usagef("connections-per-address: %d; it must not be negative", c.ConnectionsPerAddress)
 			}
-			if headKiB < headKiBMin || headKiB > headKiBMax {
-				return cmdutil.Usagef("request-head-kib: %d; it must be from %d to %d", headKiB, headKiBMin, headKiBMax)
+			if headerKiB < minHeaderKiB || headerKiB > maxHeaderKiB {
+				return cmdutil.Usagef("request-head-kib: %d; it must be from %d to %d", headerKiB, minHeaderKiB, maxHeaderKiB)
 			}
-			c.HeadBytes = int(headKiB) << 10
+			c.HeadBytes = int(headerKiB) << 10
 			if c.TrustedProxies, err = forwarded.Trust(proxies...); err != nil {
 				return cmdutil.Usagef("trusted-proxies: %w", err)
 			}
@@ -113,7 +113,7 @@ func NewServe() *cobra.Command {
 			if c.EncryptionKeys, err = cmdutil.KeysFromEnvironment(c.EncryptionKeyFile); err != nil {
 				return err
 			}
-			if err := audited.apply(cmd.Flags(), &c); err != nil {
+			if err := auditOpts.apply(cmd.Flags(), &c); err != nil {
 				return err
 			}
 			if c.CheckpointInterval <= 0 {
@@ -124,11 +124,11 @@ func NewServe() *cobra.Command {
 			if err := t.apply(&c); err != nil {
 				return err
 			}
-			return runServer(cmd.Context(), c, exits)
+			return runServer(cmd.Context(), c, exitWhenRemoved)
 		},
 	}
 	f := cmd.Flags()
-	f.SortFlags = false // as they belong together
+	f.SortFlags = false // keep related flags together
 	f.StringVar(&c.NodeID, "node-id", "", "name of this node (default: the host's name at the first start)")
 	f.StringVar(&c.DataDir, "data-dir", "", "directory for this node's data; made if missing")
 	f.StringVar(&c.Listen, "listen", "127.0.0.1:8778", "host:port of the HTTP API")
@@ -140,12 +140,12 @@ func NewServe() *cobra.Command {
 	f.StringVar(&c.Replaces, "replace", "", "node id of a member that is lost: this node takes its place when it joins")
 	f.StringVar(&c.RaftLog, "raft-log", "", "format of the log on disk: wal or bolt (default: the one that the data directory has; wal in a new one)")
 	f.Uint64Var(&reserveMiB, "disk-reserve", 0, "MiB of disk to keep free: with less, the node stops leading (default: a twentieth of the file system, 256 at most)")
-	tlsFlags(f, &c)
+	addTLSFlags(f, &c)
 	f.BoolVar(&c.Insecure, "insecure-listen", false, "listen on other addresses than loopback where TLS or authentication is missing")
 	f.DurationVar(&c.RequestTimeout, "request-timeout", cluster.DefaultTiming().Request, "how long a request may take")
 	f.IntVar(&c.ConnectionsPerAddress, "connections-per-address", server.ConnectionsPerAddress, "connections to the API from one address at a time; loopback and --trusted-proxies have no limit; 0 for no limit")
 	f.StringSliceVar(&proxies, "trusted-proxies", nil, "addresses and prefixes (10.0.0.0/24) of load balancers in front of the API: their headers Forwarded and X-Forwarded-* are believed")
-	f.Uint64Var(&headKiB, "request-head-kib", server.HeadBytes>>10, "most KiB that the URL and headers of a request may have")
+	f.Uint64Var(&headerKiB, "request-head-kib", server.HeadBytes>>10, "most KiB that the URL and headers of a request may have")
 	f.DurationVar(&c.CheckpointInterval, "checkpoint-interval", time.Minute, "how often the nodes' states are compared while they change; 0 for never")
 	f.IntVar(&c.EntryLevel, "entry-level", 0, "newest level of log entries to use: a lower one than treenode version says keeps the way back to an older version open (default: all)")
 	f.DurationVar(&c.ScrubInterval, "scrub-interval", time.Hour, "pause between two searches for damage in the files on disk")
@@ -153,10 +153,10 @@ func NewServe() *cobra.Command {
 	a.add(cmd)
 	cmdutil.AddKeyFileFlag(f, &c.EncryptionKeyFile)
 	p.add(f)
-	audited.add(f)
+	auditOpts.add(f)
 	t.add(f)
 	f.StringVar(&flavorsFile, "flavors-file", "", "file of flavors as for \"treenode fit\": the metric treenode_flavor_fits and the page tell how many more of each fit")
-	f.BoolVar(&exits, "exit-when-removed", true, "exit with code 70 once the cluster has removed this node, or its state differs; if false, stay down and say so, for supervisors that start everything again")
+	f.BoolVar(&exitWhenRemoved, "exit-when-removed", true, "exit with code 70 once the cluster has removed this node, or its state differs; if false, stay down and say so, for supervisors that start everything again")
 	f.BoolVar(&c.Page, "ui", true, "serve a page for people at /ui: capacity, claims, changes and the cluster; it only reads")
 	f.StringVar(&c.Pprof, "pprof", "", "host:port on loopback for Go's profiles (default: off)")
 	f.StringVar(&configFile, "config", "", "YAML file with any of these flags as keys (node_id: n1)")
@@ -165,45 +165,45 @@ func NewServe() *cobra.Command {
 	return cmd
 }
 
-// exitFor is how the process ends when its server failed: with cmdutil.ExitInternal only where starting
-// it again can't help.
-func exitFor(err error) int {
-	var differs *cluster.Divergence
-	var refused *cluster.Error
-	if errors.Is(err, cluster.ErrRemoved) || errors.As(err, &differs) || errors.As(err, &refused) && refused.Code == cluster.CodeHalted {
+// exitCodeFor returns the exit code for a server failure. It is cmdutil.ExitInternal only if a
+// restart cannot help.
+func exitCodeFor(err error) int {
+	var divergence *cluster.Divergence
+	var clusterErr *cluster.Error
+	if errors.Is(err, cluster.ErrRemoved) || errors.As(err, &divergence) || errors.As(err, &clusterErr) && clusterErr.Code == cluster.CodeHalted {
 		return cmdutil.ExitInternal
 	}
 	return cmdutil.ExitFailure
 }
 
-// returnFiles gives a directory back to the one whose it was before root started the node, so
-// that the service starts again.
-func returnFiles(before *cmdutil.Owner, dir string, log hclog.Logger) {
-	if before == nil {
+// restoreOwnership returns dir to its previous owner after root ran the node, so that the service
+// can start again.
+func restoreOwnership(owner *cmdutil.Owner, dir string, log hclog.Logger) {
+	if owner == nil {
 		return
 	}
-	if _, err := before.Restore(dir); err != nil {
+	if _, err := owner.Restore(dir); err != nil {
 		log.Warn("a service may be unable to use the directory", "cause", err)
 	}
 }
 
-// runServer serves until the context ends or the node fails. Unless it exits then, a node that
-// is of no use any more stays, and says why.
-func runServer(ctx context.Context, c server.Config, exits bool) error {
+// runServer serves until ctx is done or the node fails. If exitWhenRemoved is false, a permanently
+// failed node logs the cause and waits for ctx.
+func runServer(ctx context.Context, c server.Config, exitWhenRemoved bool) error {
 	stop := make(chan struct{})
 	defer close(stop)
-	steerCollector(c.DataDir, stop)
+	tuneGC(c.DataDir, stop)
 	for _, dir := range []string{c.DataDir, c.AuditDir} {
-		defer returnFiles(cmdutil.OwnerOf(dir), dir, c.Logger)
+		defer restoreOwnership(cmdutil.OwnerOf(dir), dir, c.Logger)
 	}
 	hangup := make(chan os.Signal, 1)
 	signal.Notify(hangup, syscall.SIGHUP)
 	defer signal.Stop(hangup)
 	s, err := server.Start(c)
-	var refused *cluster.Error
+	var clusterErr *cluster.Error
 	switch {
-	case errors.As(err, &refused) && refused.Code == cluster.CodeHalted:
-		if !exits {
+	case errors.As(err, &clusterErr) && clusterErr.Code == cluster.CodeHalted:
+		if !exitWhenRemoved {
 			c.Logger.Error("this node does not start; waiting to be stopped", "cause", err)
 			<-ctx.Done()
 		}
@@ -212,12 +212,12 @@ func runServer(ctx context.Context, c server.Config, exits bool) error {
 		return &cmdutil.CodeError{cmdutil.ExitUsage, cmdutil.WithOwnerHint(err, c.DataDir)}
 	}
 	c.Logger.Info("serving", "node", c.NodeID, "api", s.URL(), "data", c.DataDir)
-	tellSystemd(c.Logger, daemon.SdNotifyReady)
+	notifySystemd(c.Logger, daemon.SdNotifyReady)
 	failed := s.Failed()
 	for running := true; running; {
 		select {
 		case <-failed:
-			if code := exitFor(s.Err()); exits || code != cmdutil.ExitInternal {
+			if code := exitCodeFor(s.Err()); exitWhenRemoved || code != cmdutil.ExitInternal {
 				c.Logger.Error("stopping for a failure", "cause", s.Err())
 				return &cmdutil.CodeError{code, s.Err()}
 			}
@@ -230,7 +230,7 @@ func runServer(ctx context.Context, c server.Config, exits bool) error {
 		}
 	}
 	c.Logger.Info("stopping: handing over and finishing requests")
-	tellSystemd(c.Logger, daemon.SdNotifyStopping)
+	notifySystemd(c.Logger, daemon.SdNotifyStopping)
 	shutdown, cancel := context.WithTimeout(context.Background(), cmdutil.ShutdownTimeout)
 	defer cancel()
 	if err := s.Shutdown(shutdown); err != nil {
@@ -240,10 +240,10 @@ func runServer(ctx context.Context, c server.Config, exits bool) error {
 	return nil
 }
 
-// tellSystemd tells the service manager, if one waits for it, how far the node is:
-// that its ports are open, not that it has found a leader (/readyz), so that
-// "systemctl start" on the first of three machines does not wait for the others.
-func tellSystemd(log hclog.Logger, state string) {
+// notifySystemd reports a state to the service manager, if there is one. Ready means that the ports
+// are open, not that there is a leader (/readyz), so that "systemctl start" on the first of three
+// machines does not wait for the others.
+func notifySystemd(log hclog.Logger, state string) {
 	if _, err := daemon.SdNotify(false, state); err != nil {
 		log.Warn("the service manager was not told", "state", state, "error", err)
 	}

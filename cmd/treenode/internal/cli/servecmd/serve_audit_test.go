@@ -12,12 +12,11 @@ import (
 	"github.com/treenode/treenode/cmd/treenode/internal/server"
 )
 
-// What anybody said about an audit counts more than the default of a package, and what is
-// to be encrypted is in no audit that nobody asked for.
+// --audit-dir overrides a package's default, and an encrypted node writes no default audit log.
 func TestDefaultAuditDir(t *testing.T) {
 	for _, c := range []struct {
 		file, keys, dir string
-		spare           bool
+		defaultDir      bool
 	}{
 		{"", "", "/default", true}, {"audit_dir: /asked", "", "/asked", false}, {`audit_dir: ""`, "", "", false},
 		{"", "/keys", "", false}, {"audit_dir: /asked", "/keys", "/asked", false},
@@ -32,7 +31,7 @@ func TestDefaultAuditDir(t *testing.T) {
 		if err := errors.Join(cmdutil.ApplyEnvironment(cmd), cmdutil.ApplyConfigFile(cmd, path), a.apply(cmd.Flags(), &have)); err != nil {
 			t.Fatal(err)
 		}
-		if have.AuditDir != c.dir || have.AuditSpare != c.spare {
+		if have.AuditDir != c.dir || have.AuditSpare != c.defaultDir {
 			t.Errorf("%q with keys %q: %q, spare %v", c.file, c.keys, have.AuditDir, have.AuditSpare)
 		}
 	}

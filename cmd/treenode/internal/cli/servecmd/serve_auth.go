@@ -24,13 +24,13 @@ const (
 
 var authModes = []string{authNone, authKeystone, authTokens, authCertificates}
 
-// Vain attempts that an address may make: this many at once, and in the long run.
+// Rate limit for failed authentication attempts per address.
 const (
-	attemptsBurst     = 20
-	attemptsPerSecond = 1
+	failedAttemptsBurst     = 20
+	failedAttemptsPerSecond = 1
 )
 
-// authFlags are the flags of serve that are about who calls the APIs.
+// authFlags holds the authentication and rate limit flags of serve.
 type authFlags struct {
 	mode, keystoneFile, tokensFile, certsFile string
 	rate                                      float64
@@ -48,7 +48,7 @@ func (a *authFlags) add(cmd *cobra.Command) {
 	cmdutil.CompleteFlag(cmd, "auth", authModes...)
 }
 
-// apply checks the flags and hands on what they make.
+// apply validates the flags and stores the authenticator and rate limiter in c.
 func (a *authFlags) apply(c *server.Config, log hclog.Logger) error {
 	if !slices.Contains(authModes, a.mode) {
 		return cmdutil.Usagef("auth: %q is not one of %s", a.mode, strings.Join(authModes, ", "))
@@ -68,18 +68,18 @@ func (a *authFlags) apply(c *server.Config, log hclog.Logger) error {
 	case !(a.rate >= 0 && a.rate <= 1e6) || a.burst < 0:
 		return cmdutil.Usagef("rate-limit: it must be from 0 to a million, and --rate-limit-burst not negative")
 	}
-	who, err := a.authenticator(log)
+	authn, err := a.authenticator(log)
 	if err != nil {
 		return err
 	}
-	c.Auth, c.Authenticated = who, who != nil
+	c.Auth, c.Authenticated = authn, authn != nil
 	return a.limit(c)
 }
 
-// authenticator makes what the mode asks for, nil for noauth2.
+// authenticator returns the authenticator for the mode, or nil for noauth2.
 func (a *authFlags) authenticator(log hclog.Logger) (auth.Authenticator, error) {
-	attempts := auth.NewAttempts(attemptsPerSecond, attemptsBurst)
-	var who auth.Authenticator
+	attempts := auth.NewAttempts(failedAttemptsPerSecond, failedAttemptsBurst)
+	var authn auth.Authenticator
 	switch a.mode {
 	case authKeystone:
 		config, err := keystone.Load(a.keystoneFile)
@@ -89,37 +89,37 @@ func (a *authFlags) authenticator(log hclog.Logger) (auth.Authenticator, error) 
 		if config.Plain() {
 			log.Warn("this node's password and everybody's tokens go to Keystone unencrypted: auth_url is http", "auth_url", config.AuthURL)
 		}
-		if who, err = keystone.New(config, attempts, log.Named("keystone")); err != nil {
+		if authn, err = keystone.New(config, attempts, log.Named("keystone")); err != nil {
 			return nil, cmdutil.Usagef("auth-keystone-file: %w", err)
 		}
 	case authTokens:
 		var err error
-		if who, err = statictoken.Open(a.tokensFile, attempts, log.Named("tokens")); err != nil {
+		if authn, err = statictoken.Open(a.tokensFile, attempts, log.Named("tokens")); err != nil {
 			return nil, cmdutil.Usagef("auth-tokens-file: %w", err)
 		}
 	}
 	if a.certsFile == "" {
-		return who, nil
+		return authn, nil
 	}
-	certs, err := clientcert.Open(a.certsFile, who)
+	certs, err := clientcert.Open(a.certsFile, authn)
 	if err != nil {
 		return nil, cmdutil.Usagef("auth-client-certs: %w", err)
 	}
 	return certs, nil
 }
 
-// limit bounds the rate of each principal. The APIs differ in what a request
-// without a token is where everybody is believed, and make that up themselves.
+// limit sets up the rate limit per principal. It is a wrapper because, under noauth2, each API
+// supplies its own authenticator: they treat requests without a token differently.
 func (a *authFlags) limit(c *server.Config) error {
 	if a.rate == 0 {
 		return nil
 	}
-	c.Limit = func(who auth.Authenticator) (auth.Authenticator, error) {
+	c.Limit = func(authn auth.Authenticator) (auth.Authenticator, error) {
 		burst := a.burst
 		if burst == 0 {
 			burst = int(2*a.rate) + 1
 		}
-		return auth.NewLimited(who, a.rate, burst)
+		return auth.NewLimited(authn, a.rate, burst)
 	}
 	return nil
 }

@@ -13,79 +13,76 @@ import (
 	"github.com/treenode/treenode/cluster/snapstore"
 )
 
-// Go lets the heap grow to twice what is live before it collects: a gigabyte of
-// state would take two. And it collects a small heap so often that collections
-// cost more than they need to. So the room for garbage is set by what is live:
-// about half of it, and at least garbageMin.
+// By default Go lets the heap grow to twice the live data, so a gigabyte of state needs two, and it
+// collects a small heap needlessly often. The headroom for garbage is therefore set from the live
+// size: about half of it, and at least minHeadroom.
 const (
-	garbageMin       = 160 << 20
-	garbagePercent   = 60
-	garbageMost      = 300 // percent; bounds what a heap can grow to between two looks
-	collectorLooks   = 250 * time.Millisecond
-	collectorInertia = 10 // percent
+	minHeadroom    = 160 << 20
+	minGCPercent   = 60
+	maxGCPercent   = 300 // limits heap growth between two samples
+	gcTuneInterval = 250 * time.Millisecond
+	gcHysteresis   = 10 // ignore changes smaller than 1/gcHysteresis
 )
 
-// While a large heap is collected, what is allocated takes up the rest of the room, and once
-// that is full, whoever needs memory has to collect first: claims stand still. Go begins
-// between 70% of the room and 4 MiB before its end, as late as the collections before let
-// it, of which those of a quiet hour say that nothing is allocated meanwhile. So a large heap
-// is collected from here, before Go thinks of it. Between two looks the heap grows by less
-// than what lies between the two bounds, or Go has seen in time how fast it grows.
+// While a large heap is collected, new allocations use up the remaining headroom. Once it is gone,
+// allocating goroutines must assist the collector, and claims stall. The runtime starts a cycle
+// between 70% of the headroom and 4 MiB before its end, based on earlier cycles, so after a quiet
+// hour it starts too late. tuneGC therefore starts the cycle earlier. If the heap grows past both
+// thresholds between two samples, the runtime has seen the growth in time.
 const (
-	roomBegin   = 58 // percent
-	roomGoBegin = 70
+	earlyGCPercent   = 58 // of the headroom
+	runtimeGCPercent = 70
 )
 
-// isDue reports whether a collection has to be begun, of a heap with so much alive, which may
-// grow to goal and has so much now.
-func isDue(live, goal, now uint64) bool {
-	if live < garbageMin || goal <= live || now <= live {
+// gcDue reports whether to start a collection, given the live, goal and current heap sizes.
+func gcDue(live, goal, now uint64) bool {
+	if live < minHeadroom || goal <= live || now <= live {
 		return false
 	}
 	used := (now - live) * 100 / (goal - live)
-	return used >= roomBegin && used < roomGoBegin
+	return used >= earlyGCPercent && used < runtimeGCPercent
 }
 
-// collectorPercent is the value of GOGC for a heap with so much alive.
-func collectorPercent(live uint64) int {
-	percent := uint64(garbageMost)
+// gcPercentFor returns the GOGC value for a live heap size.
+func gcPercentFor(live uint64) int {
+	percent := uint64(maxGCPercent)
 	if live > 0 {
-		percent = min(percent, garbageMin*100/live)
+		percent = min(percent, minHeadroom*100/live)
 	}
-	return int(max(percent, garbagePercent))
+	return int(max(percent, minGCPercent))
 }
 
-// heapExpected is about what the heap of a node with that data grows to: a state takes three
-// times what its snapshot does, and garbage has room beside it.
-func heapExpected(dataDir string) int {
+// expectedHeapSize estimates a node's heap: three times its snapshot size, plus headroom for
+// garbage.
+func expectedHeapSize(dataDir string) int {
 	largest := int64(0)
-	states, _ := filepath.Glob(filepath.Join(dataDir, datadir.SnapshotDir, "*", snapstore.StateFile)) // the pattern is right
+	states, _ := filepath.Glob(filepath.Join(dataDir, datadir.SnapshotDir, "*", snapstore.StateFile)) // the pattern is valid
 	for _, name := range states {
-		if about, err := os.Stat(name); err == nil { // one that is not there any more has no size
-			largest = max(largest, about.Size())
+		if info, err := os.Stat(name); err == nil { // the snapshot may have been deleted
+			largest = max(largest, info.Size())
 		}
 	}
-	return int(3*largest) + 2*garbageMin
+	return int(3*largest) + 2*minHeadroom
 }
 
-// hugePagesAsked is once for a process: the advice stays with the heap.
-var hugePagesAsked sync.Once
+// hugePagesOnce limits the advice to once per process, because it persists.
+var hugePagesOnce sync.Once
 
-// steerCollector keeps the collector's pace right until stop closes. An
-// operator's own GOGC or GOMEMLIMIT is left alone.
-func steerCollector(dataDir string, stop <-chan struct{}) {
+// tuneGC adjusts the garbage collector until stop is closed. It does nothing if GOGC or GOMEMLIMIT
+// is set.
+func tuneGC(dataDir string, stop <-chan struct{}) {
 	if os.Getenv("GOGC") != "" || os.Getenv("GOMEMLIMIT") != "" {
 		return
 	}
-	keepWithinMemory()
-	hugePagesAsked.Do(func() { adviseHugePages(heapExpected(dataDir)) })
+	applyCgroupMemoryLimit()
+	hugePagesOnce.Do(func() { adviseHugePages(expectedHeapSize(dataDir)) })
 	go func() {
-		tick := time.NewTicker(collectorLooks)
+		tick := time.NewTicker(gcTuneInterval)
 		defer tick.Stop()
 		heap := []metrics.Sample{{Name: "/gc/heap/live:bytes"}, {Name: "/gc/heap/goal:bytes"}, {Name: "/memory/classes/heap/objects:bytes"}}
-		before := debug.SetGCPercent(garbageMost)
+		before := debug.SetGCPercent(maxGCPercent)
 		defer func() { debug.SetGCPercent(before) }()
-		for now := garbageMost; ; {
+		for current := maxGCPercent; ; {
 			select {
 			case <-stop:
 				return
@@ -93,14 +90,14 @@ func steerCollector(dataDir string, stop <-chan struct{}) {
 			}
 			metrics.Read(heap)
 			live := heap[0].Value.Uint64()
-			if isDue(live, heap[1].Value.Uint64(), heap[2].Value.Uint64()) {
+			if gcDue(live, heap[1].Value.Uint64(), heap[2].Value.Uint64()) {
 				runtime.GC()
 				continue
 			}
-			percent := collectorPercent(live)
-			if diff := percent - now; diff*collectorInertia > now || -diff*collectorInertia > now || percent == garbagePercent && now != percent {
+			percent := gcPercentFor(live)
+			if diff := percent - current; diff*gcHysteresis > current || -diff*gcHysteresis > current || percent == minGCPercent && current != percent {
 				debug.SetGCPercent(percent)
-				now = percent
+				current = percent
 			}
 		}
 	}()

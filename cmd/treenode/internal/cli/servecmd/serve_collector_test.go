@@ -13,7 +13,7 @@ func TestCollectorPercent(t *testing.T) {
 	}{
 		{0, 300}, {40 << 20, 300}, {80 << 20, 200}, {160 << 20, 100}, {200 << 20, 80}, {320 << 20, 60}, {1 << 30, 60}, {1 << 40, 60},
 	} {
-		if got := collectorPercent(c.live); got != c.want {
+		if got := gcPercentFor(c.live); got != c.want {
 			t.Errorf("with %d MiB alive: %d, want %d", c.live>>20, got, c.want)
 		}
 	}
@@ -21,7 +21,7 @@ func TestCollectorPercent(t *testing.T) {
 
 func TestHeapExpected(t *testing.T) {
 	dir := t.TempDir()
-	if got := heapExpected(dir); got != 2*garbageMin {
+	if got := expectedHeapSize(dir); got != 2*minHeadroom {
 		t.Errorf("%d without a snapshot", got)
 	}
 	for name, size := range map[string]int{"older": 1000, "newer": 3000} {
@@ -32,26 +32,26 @@ func TestHeapExpected(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if got := heapExpected(dir); got != 2*garbageMin+9000 {
+	if got := expectedHeapSize(dir); got != 2*minHeadroom+9000 {
 		t.Errorf("%d", got)
 	}
 }
 
-func TestCollectionIsDue(t *testing.T) {
+func TestGCDue(t *testing.T) {
 	const mib = 1 << 20
 	for _, c := range []struct {
 		live, goal, now uint64
 		want            bool
 	}{
-		{0, 4 * mib, 3 * mib, false},            // none has been yet
-		{50 * mib, 150 * mib, 110 * mib, false}, // soon done
+		{0, 4 * mib, 3 * mib, false},            // no collection yet
+		{50 * mib, 150 * mib, 110 * mib, false}, // a small heap is collected quickly
 		{800 * mib, 1200 * mib, 1000 * mib, false},
 		{800 * mib, 1200 * mib, 1050 * mib, true},
-		{800 * mib, 1200 * mib, 1100 * mib, false}, // Go may have begun
+		{800 * mib, 1200 * mib, 1100 * mib, false}, // the runtime may have started already
 		{800 * mib, 700 * mib, 900 * mib, false},
 		{800 * mib, 1200 * mib, 700 * mib, false},
 	} {
-		if got := isDue(c.live, c.goal, c.now); got != c.want {
+		if got := gcDue(c.live, c.goal, c.now); got != c.want {
 			t.Errorf("%d of %d MiB, %d alive: %v", c.now/mib, c.goal/mib, c.live/mib, got)
 		}
 	}

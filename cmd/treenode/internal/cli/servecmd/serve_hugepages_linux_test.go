@@ -16,13 +16,12 @@ import (
 
 const freshProcess = "TREENODE_TEST_FRESH_PROCESS"
 
-// The advice covers the addresses that it was asked for, and takes no memory: no pages are
-// written to, even where the heap has been used before.
+// The advice covers the requested range and touches no pages, even if the heap was used before.
 func TestAdviseHugePages(t *testing.T) {
 	if _, err := os.Stat("/sys/kernel/mm/transparent_hugepage"); err != nil {
 		t.Skip("a kernel without large pages")
 	}
-	if os.Getenv(freshProcess) == "" { // others have used the heap of this one
+	if os.Getenv(freshProcess) == "" { // other tests have used this process's heap
 		again := exec.CommandContext(t.Context(), os.Args[0], "-test.run", "^"+t.Name()+"$")
 		again.Env = append(os.Environ(), freshProcess+"=1")
 		if out, err := again.CombinedOutput(); err != nil {
@@ -31,7 +30,7 @@ func TestAdviseHugePages(t *testing.T) {
 		return
 	}
 	const size = 256 << 20
-	for range 3 { // what a start leaves behind
+	for range 3 { // simulate garbage from startup
 		clear(make([]byte, size/16))
 		runtime.GC()
 	}
@@ -40,7 +39,7 @@ func TestAdviseHugePages(t *testing.T) {
 	adviseHugePages(size)
 	written = pagesWritten(t) - written
 	resident, advised := advisedMemory(t)
-	// The race detector writes notes of its own about each allocation.
+	// The race detector writes shadow memory for each allocation.
 	if most := int64(size / 4 / os.Getpagesize()); written > most && !clustertest.Race {
 		t.Errorf("%d pages were written to, want at most %d", written, most)
 	}
@@ -52,8 +51,7 @@ func TestAdviseHugePages(t *testing.T) {
 	}
 }
 
-// advisedMemory is how many addresses of this process are advised, and how many of these
-// have memory.
+// advisedMemory returns the resident and total size of this process's advised ranges.
 func advisedMemory(t *testing.T) (resident, advised int) {
 	t.Helper()
 	f, err := os.Open("/proc/self/smaps")
@@ -78,7 +76,7 @@ func advisedMemory(t *testing.T) (resident, advised int) {
 	return resident, advised
 }
 
-// pagesWritten is how many pages this process has asked memory for.
+// pagesWritten returns the number of page faults of this process.
 func pagesWritten(t *testing.T) int64 {
 	t.Helper()
 	var used unix.Rusage

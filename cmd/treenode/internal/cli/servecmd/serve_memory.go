@@ -10,43 +10,43 @@ import (
 	"strings"
 )
 
-// memoryShare is how much of the memory that a container or service may have Go takes before it
-// collects without regard to speed, in percent. The rest is for what Go does not count.
-const memoryShare = 90
+// memoryLimitPercent is the share of the cgroup's memory limit that becomes Go's soft limit. The
+// rest is for memory that Go does not count.
+const memoryLimitPercent = 90
 
-// keepWithinMemory has the collector respect the limit of the control group, which the kernel
-// enforces by killing the process.
-func keepWithinMemory() {
-	if most := memoryLimit(os.DirFS("/")); most < math.MaxInt64 {
-		debug.SetMemoryLimit(most / 100 * memoryShare)
+// applyCgroupMemoryLimit makes the collector respect the cgroup's limit, which the kernel enforces
+// by killing the process.
+func applyCgroupMemoryLimit() {
+	if limit := memoryLimit(os.DirFS("/")); limit < math.MaxInt64 {
+		debug.SetMemoryLimit(limit / 100 * memoryLimitPercent)
 	}
 }
 
-// memoryLimit is the least limit of the process's control group and those above it, in bytes;
-// math.MaxInt64 where there is none. Both versions of control groups are known.
+// memoryLimit returns the lowest memory limit of the process's cgroup and its ancestors in bytes,
+// or math.MaxInt64 if there is none. It supports cgroup v1 and v2.
 func memoryLimit(root fs.FS) int64 {
-	least := int64(math.MaxInt64)
+	limit := int64(math.MaxInt64)
 	groups, err := fs.ReadFile(root, "proc/self/cgroup")
 	if err != nil {
-		return least
+		return limit
 	}
 	for line := range strings.Lines(string(groups)) {
 		_, group, _ := strings.Cut(strings.TrimSpace(line), ":") // hierarchy:controllers:path
 		controllers, group, _ := strings.Cut(group, ":")
-		at, file := "sys/fs/cgroup", "memory.max"
+		mount, file := "sys/fs/cgroup", "memory.max"
 		switch {
 		case controllers == "":
 		case strings.Contains(","+controllers+",", ",memory,"):
-			at, file = "sys/fs/cgroup/memory", "memory.limit_in_bytes"
+			mount, file = "sys/fs/cgroup/memory", "memory.limit_in_bytes"
 		default:
 			continue
 		}
-		// In a container the group's path may be the host's, and its files be at the top.
+		// In a container the path may be the host's while the files are at the mount's root.
 		for ; ; group = path.Dir(group) {
-			text, err := fs.ReadFile(root, path.Join(at, group, file))
+			text, err := fs.ReadFile(root, path.Join(mount, group, file))
 			if err == nil {
 				if bytes, err := strconv.ParseInt(strings.TrimSpace(string(text)), 10, 64); err == nil { // else "max"
-					least = min(least, bytes)
+					limit = min(limit, bytes)
 				}
 			}
 			if group == "/" || group == "." || group == "" {
@@ -54,5 +54,5 @@ func memoryLimit(root fs.FS) int64 {
 			}
 		}
 	}
-	return least
+	return limit
 }

@@ -10,10 +10,10 @@ import (
 	"github.com/hashicorp/go-hclog"
 )
 
-// A service manager that waits for it is told, and without one nothing happens.
-func TestTellSystemd(t *testing.T) {
+// notifySystemd writes to the notification socket, and does nothing without one.
+func TestNotifySystemd(t *testing.T) {
 	t.Setenv("NOTIFY_SOCKET", "")
-	tellSystemd(hclog.NewNullLogger(), daemon.SdNotifyReady)
+	notifySystemd(hclog.NewNullLogger(), daemon.SdNotifyReady)
 
 	path := filepath.Join(t.TempDir(), "notify")
 	l, err := net.ListenUnixgram("unixgram", &net.UnixAddr{Name: path, Net: "unixgram"})
@@ -22,7 +22,7 @@ func TestTellSystemd(t *testing.T) {
 	}
 	defer func() { _ = l.Close() }()
 	t.Setenv("NOTIFY_SOCKET", path)
-	tellSystemd(hclog.NewNullLogger(), daemon.SdNotifyReady)
+	notifySystemd(hclog.NewNullLogger(), daemon.SdNotifyReady)
 	if err := l.SetReadDeadline(time.Now().Add(10 * time.Second)); err != nil {
 		t.Fatal(err)
 	}

@@ -22,8 +22,8 @@ import (
 	"github.com/treenode/treenode/cmd/treenode/internal/server"
 )
 
-// tracingBy is the configuration that serve makes of the environment and the flags.
-func tracingBy(t *testing.T, environment map[string]string, flags ...string) (server.Config, string, error) {
+// tracingConfig returns the configuration that serve builds from the environment and flags.
+func tracingConfig(t *testing.T, environment map[string]string, flags ...string) (server.Config, string, error) {
 	t.Helper()
 	for name, value := range environment {
 		t.Setenv(name, value)
@@ -40,8 +40,8 @@ func tracingBy(t *testing.T, environment map[string]string, flags ...string) (se
 	return c, log.String(), err
 }
 
-// OpenTelemetry's variables mean here what they mean elsewhere; serve's own flags win.
-func TestOpenTelemetrysVariables(t *testing.T) {
+// The standard OpenTelemetry variables work, and serve's flags override them.
+func TestOTelVariables(t *testing.T) {
 	var got struct {
 		path, service, instance, key string
 		spans                        int
@@ -86,7 +86,7 @@ func TestOpenTelemetrysVariables(t *testing.T) {
 	for name, c := range map[string]struct {
 		environment map[string]string
 		flags       []string
-		path        string // empty where nothing is sent
+		path        string // empty if nothing is sent
 		service     string
 		key         string
 	}{
@@ -113,7 +113,7 @@ func TestOpenTelemetrysVariables(t *testing.T) {
 			t.Setenv("OTEL_TRACES_SAMPLER", "always_on")
 			t.Setenv("OTEL_EXPORTER_OTLP_CERTIFICATE", ca)
 			got.path, got.service, got.instance, got.key, got.spans = "", "", "", "", 0
-			config, _, err := tracingBy(t, c.environment, c.flags...)
+			config, _, err := tracingConfig(t, c.environment, c.flags...)
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -132,9 +132,9 @@ func TestOpenTelemetrysVariables(t *testing.T) {
 	}
 }
 
-// What can't be read is told by its variable, without what it holds. The variables may be
-// meant for other programs, so that the node starts, without traces where it has to.
-func TestOpenTelemetrysVariablesAreChecked(t *testing.T) {
+// An invalid variable is logged by name, without its value. It may be meant for another program, so
+// the node still starts, without tracing if necessary.
+func TestInvalidOTelVariables(t *testing.T) {
 	for variable, c := range map[string]struct {
 		value string
 		none  bool // no traces are sent
@@ -150,14 +150,14 @@ func TestOpenTelemetrysVariablesAreChecked(t *testing.T) {
 	} {
 		t.Run(variable, func(t *testing.T) {
 			t.Setenv("OTEL_EXPORTER_OTLP_ENDPOINT", "http://127.0.0.1:1")
-			config, log, err := tracingBy(t, map[string]string{variable: c.value})
+			config, log, err := tracingConfig(t, map[string]string{variable: c.value})
 			if err != nil || (config.Tracing == nil) != c.none || !strings.Contains(log, variable) || strings.Contains(log, "secret") {
 				t.Errorf("%v, log %q", err, log)
 			}
 		})
 	}
 	t.Setenv("OTEL_EXPORTER_OTLP_CERTIFICATE", "/nowhere/certificate.crt")
-	if _, _, err := tracingBy(t, nil, "--otlp-endpoint", "https://127.0.0.1:1"); cmdutil.ExitCode(err) != cmdutil.ExitUsage {
+	if _, _, err := tracingConfig(t, nil, "--otlp-endpoint", "https://127.0.0.1:1"); cmdutil.ExitCode(err) != cmdutil.ExitUsage {
 		t.Errorf("traces that a flag asks for, without their CA: %v", err)
 	}
 }

@@ -11,7 +11,7 @@ import (
 	"github.com/treenode/treenode/transport/policy"
 )
 
-// placementFlags are the flags of serve that are about the Placement API.
+// placementFlags holds the Placement API flags of serve.
 type placementFlags struct {
 	policyMode, policyFile     string
 	policyDirs                 []string
@@ -20,7 +20,7 @@ type placementFlags struct {
 	order, prefer              string
 	random, metricsForAll      bool
 	maxGenerated, compressFrom int
-	searchesMax                int
+	maxSearches                int
 }
 
 func (p *placementFlags) add(f *pflag.FlagSet) {
@@ -33,13 +33,13 @@ func (p *placementFlags) add(f *pflag.FlagSet) {
 	f.StringVar(&p.user, "incomplete-user", "", "user of what Placement microversions below 1.8 claim (default: the zero UUID)")
 	f.BoolVar(&p.random, "candidates-random", false, "choose allocation candidates at random before a request's limit cuts them")
 	f.IntVar(&p.maxGenerated, "candidates-max", 0, "most allocation candidates to generate for a request; 0 for no limit")
-	f.IntVar(&p.searchesMax, "searches-max", 0, "most searches at a time, of the Placement API and of /v1 each; one more waits 2 s, then gets 503 (default: twice the processors)")
+	f.IntVar(&p.maxSearches, "searches-max", 0, "most searches at a time, of the Placement API and of /v1 each; one more waits 2 s, then gets 503 (default: twice the processors)")
 	f.StringVar(&p.order, "candidates-order", "depth-first", "depth-first: all candidates of a tree, then the next tree's; breadth-first: trees take turns")
 	f.StringVar(&p.prefer, "candidates-prefer", "", "best allocation candidates first, one of each tree: pack (fullest afterwards) or spread (emptiest); --candidates-order and --candidates-random are ignored then")
 	f.IntVar(&p.compressFrom, "compress-from", 0, "size in bytes from which Placement answers are compressed for clients that accept gzip; 0 for never")
 }
 
-// apply checks the flags and hands them on. The policy's defaults depend on the mode of --auth.
+// apply validates the flags and stores them in c. The default policy depends on authMode.
 func (p *placementFlags) apply(c *server.Config, authMode string) error {
 	load := policy.Load
 	if authMode == authKeystone {
@@ -54,10 +54,10 @@ func (p *placementFlags) apply(c *server.Config, authMode string) error {
 			return cmdutil.Usagef("cors-origin: %q is not scheme://host[:port]", origin)
 		}
 	}
-	if p.searchesMax < 0 {
-		return cmdutil.Usagef("searches-max: %d; it must not be negative", p.searchesMax)
+	if p.maxSearches < 0 {
+		return cmdutil.Usagef("searches-max: %d; it must not be negative", p.maxSearches)
 	}
-	c.SearchesMax = p.searchesMax
+	c.SearchesMax = p.maxSearches
 	if p.maxGenerated < 0 {
 		return cmdutil.Usagef("candidates-max: %d; it must not be negative", p.maxGenerated)
 	}

@@ -10,7 +10,7 @@ import (
 	"github.com/treenode/treenode/transport/policy"
 )
 
-// With Keystone a member may claim only if the operator says so.
+// With Keystone, members may claim only if the operator allows it.
 func TestMembersClaimByAuthMode(t *testing.T) {
 	member := auth.Identity{User: "eva", Project: "ml", Roles: []string{"member", "reader"}}
 	granted := filepath.Join(t.TempDir(), "policy.yaml")
@@ -32,7 +32,7 @@ func TestMembersClaimByAuthMode(t *testing.T) {
 		if err := flags.apply(&config, c.auth); err != nil {
 			t.Fatal(err)
 		}
-		for range 2 { // also after the files were read again
+		for range 2 { // also after a reload
 			if got := config.Policy.Allows(policy.WriteHolds, member, ""); got != c.want {
 				t.Errorf("%+v: allowed is %v", c, got)
 			}

@@ -6,9 +6,8 @@ import (
 	"github.com/treenode/treenode/cmd/treenode/internal/server"
 )
 
-// tlsFlags are the flags of serve that are about certificates. The files are read
-// again when they change.
-func tlsFlags(f *pflag.FlagSet, c *server.Config) {
+// addTLSFlags adds the certificate flags of serve. The files are reloaded when they change.
+func addTLSFlags(f *pflag.FlagSet, c *server.Config) {
 	f.StringVar(&c.TLS.Cert, "tls-cert", "", "PEM file with the API's certificate and its intermediate CAs; read again when it changes, as all of these files are")
 	f.StringVar(&c.TLS.Key, "tls-key", "", "PEM file with that certificate's key")
 	f.StringVar(&c.TLS.ClientCA, "tls-client-ca", "", "PEM file with the CAs of clients' certificates; clients may still connect without a certificate")

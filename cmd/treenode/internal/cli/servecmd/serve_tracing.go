@@ -10,7 +10,7 @@ import (
 	"github.com/treenode/treenode/transport/tracing"
 )
 
-// tracingFlags are the flags of serve that are about traces.
+// tracingFlags holds the tracing flags of serve.
 type tracingFlags struct {
 	endpoint string
 	sample   float64
@@ -23,11 +23,11 @@ func (t *tracingFlags) add(f *pflag.FlagSet) {
 	f.Float64Var(&t.sample, "trace-sample", 0.01, "share of the requests that are traced, from 0 to 1; a request with a traceparent follows that (also $OTEL_TRACES_SAMPLER)")
 }
 
-// apply checks the flags and starts the sending of traces. It needs the logger. What
-// OpenTelemetry's own variables say counts where the flags are silent.
+// apply validates the flags and starts the trace exporter. c.Logger must be set. OpenTelemetry's
+// variables apply if the flags are not given.
 func (t *tracingFlags) apply(c *server.Config) error {
 	log := c.Logger.Named("tracing")
-	to := tracing.Config{
+	config := tracing.Config{
 		Endpoint: t.endpoint, Sample: t.sample, NodeID: c.NodeID, Version: cmdutil.Version, Logger: log,
 		SampleFromEnvironment: os.Getenv("OTEL_TRACES_SAMPLER") != "" && !t.flags.Changed("trace-sample"),
 	}
@@ -37,26 +37,26 @@ func (t *tracingFlags) apply(c *server.Config) error {
 		}
 		return nil
 	}
-	// The variables may be there for other programs of the host. What only they want does
-	// not keep a node from starting.
+	// The variables may be meant for other programs on the host, so errors in them must not stop
+	// the node.
 	var err error
-	if to.Endpoint == "" {
-		to.AsIs = true
-		if to.Endpoint, err = otelEndpoint(); err == nil && to.Endpoint == "" {
+	if config.Endpoint == "" {
+		config.AsIs = true
+		if config.Endpoint, err = otelEndpoint(); err == nil && config.Endpoint == "" {
 			return nil
 		}
 	}
 	if err == nil {
-		err = otelExporter(&to, log)
+		err = otelExporter(&config, log)
 	}
-	if err != nil && to.AsIs {
+	if err != nil && config.AsIs {
 		log.Warn("no traces are sent", "cause", err)
 		return nil
 	}
 	if err != nil {
 		return err
 	}
-	if c.Tracing, err = tracing.New(to); err != nil {
+	if c.Tracing, err = tracing.New(config); err != nil {
 		return cmdutil.Usagef("%w", err)
 	}
 	return nil
