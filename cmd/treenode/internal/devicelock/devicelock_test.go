@@ -156,37 +156,13 @@ func TestNoLocks(t *testing.T) {
 	}
 }
 
-func TestGPUs(t *testing.T) {
+func TestOnlySingleDevicesHaveLocks(t *testing.T) {
 	t.Parallel()
-	gpu := func(total int64, id string, traits ...string) Claimed {
-		p := wire.Provider{Name: "gpu-1", Traits: traits, Inventories: map[string]wire.InventoryUsage{"PGPU": {Inventory: wire.Inventory{Total: total}}}}
-		if id != "" {
-			p.Resources = map[string][]wire.Device{"CUSTOM_HARDWARE_ID": {{Identifier: "pci:1"}, {Identifier: id}}}
+	for total, want := range map[int64]bool{1: true, 2: false} {
+		p := wire.Provider{Inventories: map[string]wire.InventoryUsage{"PGPU": {Inventory: wire.Inventory{Total: total}}}}
+		if _, got := (Claimed{p, map[string]int64{"PGPU": 1}}).Device(); got != want {
+			t.Errorf("a provider with %d GPUs has a lock: %v", total, got)
 		}
-		return Claimed{p, map[string]int64{"PGPU": 1}}
-	}
-	cpu := Claimed{gpu(8, "").Provider, map[string]int64{"VCPU": 1}} // of a host that has GPUs, too
-	for _, c := range []struct {
-		name    string
-		claimed []Claimed
-		want    string
-	}{
-		{"none", []Claimed{cpu}, "A=1 CUDA_VISIBLE_DEVICES= ROCR_VISIBLE_DEVICES="},
-		{"nvidia", []Claimed{gpu(1, "gpu:GPU-a"), cpu, gpu(1, "gpu:GPU-b")}, "A=1 CUDA_VISIBLE_DEVICES=GPU-a,GPU-b"},
-		{"amd", []Claimed{gpu(1, "gpu:0x1f", "CUSTOM_PCI_1002_740F")}, "A=1 ROCR_VISIBLE_DEVICES=GPU-1f"},
-		{"both", []Claimed{gpu(1, "gpu:1f", "CUSTOM_PCI_1002_740F"), gpu(1, "gpu:GPU-a")}, "two makers"},
-		{"several", []Claimed{gpu(4, "gpu:GPU-a")}, "has 4 GPUs"},
-		{"nameless", []Claimed{gpu(1, "")}, "no UUID"},
-		{"other maker", []Claimed{gpu(1, "gpu:1f", "CUSTOM_PCI_8086_0BD5")}, "no UUID"},
-	} {
-		got, err := GPUs(c.claimed, []string{"CUDA_VISIBLE_DEVICES=7", "A=1"})
-		if text := strings.Join(got, " "); err == nil && text != c.want || err != nil && !strings.Contains(err.Error(), c.want) {
-			t.Errorf("%s: %q, %v; want %q", c.name, text, err, c.want)
-		}
-	}
-	hasLock := func(c Claimed) bool { _, ok := c.Device(); return ok }
-	if !hasLock(gpu(1, "")) || hasLock(cpu) || hasLock(gpu(2, "")) {
-		t.Error("one device has a lock, and no others")
 	}
 }
 

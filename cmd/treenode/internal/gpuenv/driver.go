@@ -9,6 +9,7 @@ import (
 
 	"github.com/treenode/treenode/cmd/treenode/internal/hardware"
 	"github.com/treenode/treenode/cmd/treenode/internal/nvsmi"
+	"github.com/treenode/treenode/internal/gpu"
 )
 
 const notListed = "the driver does not list it here; it may have been repartitioned, or be hidden from this container"
@@ -24,7 +25,9 @@ type Driver struct {
 // still be used by UUID.
 func (d *Driver) Check(ctx context.Context, gpus []GPU) (_ []GPU, err error) {
 	gpus = slices.Clone(gpus)
-	has := func(v vendor) bool { return slices.ContainsFunc(gpus, func(g GPU) bool { return g.vendor == v }) }
+	has := func(v vendor) bool {
+		return slices.ContainsFunc(gpus, func(g GPU) bool { return g.vendor == v && !g.simulated })
+	}
 	var report nvsmi.Report
 	if has(nvidia) {
 		if report, err = d.SMI.Query(ctx); errors.Is(err, nvsmi.ErrNotInstalled) {
@@ -40,6 +43,8 @@ func (d *Driver) Check(ctx context.Context, gpus []GPU) (_ []GPU, err error) {
 		g.Unusable, g.Processes = g.facts.Unusable, nil
 		switch {
 		case g.Unusable != "":
+		case g.simulated:
+			g.indexCertain = g.index != "" && g.facts.Part != gpu.MIG
 		case g.vendor == nvidia:
 			d.checkNVIDIA(g, report)
 		case g.vendor == amd:
@@ -50,17 +55,6 @@ func (d *Driver) Check(ctx context.Context, gpus []GPU) (_ []GPU, err error) {
 		}
 	}
 	return gpus, err
-}
-
-// TrustIndices returns the GPUs with their published indices taken as certain. It
-// replaces Driver.Check for GPUs that are simulated.
-func TrustIndices(gpus []GPU) []GPU {
-	gpus = slices.Clone(gpus)
-	for i, g := range gpus {
-		_, err := strconv.Atoi(g.index)
-		gpus[i].indexCertain = err == nil
-	}
-	return gpus
 }
 
 func (d *Driver) checkNVIDIA(g *GPU, report nvsmi.Report) {

@@ -20,14 +20,6 @@ const (
 	gaudi
 )
 
-// gpuClasses are the resource classes of GPUs.
-var gpuClasses = []string{gpu.Class, "VGPU"}
-
-// HasGPU reports whether amounts, by class, include a GPU.
-func HasGPU(amounts map[string]int64) bool {
-	return slices.ContainsFunc(gpuClasses, func(class string) bool { return amounts[class] > 0 })
-}
-
 // GPU is a claimed GPU or Gaudi accelerator.
 type GPU struct {
 	Provider string // UUID
@@ -37,11 +29,12 @@ type GPU struct {
 	// Processes compute on it now. Driver.Check sets them, unless jobs share the GPU.
 	Processes []gpu.Process
 
-	vendor   vendor
-	facts    gpu.Facts
-	shared   bool
-	location string // as in hardware.GPUDevice
-	uuid     string // as the vendor's libraries write it; empty if it has none
+	vendor    vendor
+	facts     gpu.Facts
+	shared    bool
+	simulated bool   // no driver knows it
+	location  string // as in hardware.GPUDevice
+	uuid      string // as the vendor's libraries write it; empty if it has none
 	// index is the best known index, and indexCertain is set if the vendor's libraries
 	// are sure to use it.
 	index        string
@@ -67,7 +60,7 @@ func FromClaim(claimed []devicelock.Claimed) ([]GPU, error) {
 		if module := gaudiModule(c); module != "" {
 			gpus = append(gpus, GPU{Provider: c.UUID, Name: c.Name, vendor: gaudi, index: module})
 		}
-		if !HasGPU(c.Amounts) {
+		if !devicelock.HasGPU(c.Amounts) {
 			continue
 		}
 		g, err := newGPU(c)
@@ -90,7 +83,7 @@ func gaudiModule(c devicelock.Claimed) string {
 
 func newGPU(c devicelock.Claimed) (GPU, error) {
 	var units int64
-	for _, class := range gpuClasses {
+	for _, class := range devicelock.GPUClasses {
 		if c.Amounts[class] > 0 {
 			units += c.Inventories[class].Total
 		}
@@ -98,7 +91,7 @@ func newGPU(c devicelock.Claimed) (GPU, error) {
 	if units > 1 {
 		return GPU{}, fmt.Errorf("%s has %d GPUs, and the claim does not say which of them it holds", c.Name, units)
 	}
-	g := GPU{Provider: c.UUID, Name: c.Name, facts: gpu.Read(c.Traits, "", "")}
+	g := GPU{Provider: c.UUID, Name: c.Name, facts: gpu.Read(c.Traits, "", ""), simulated: slices.Contains(c.Traits, gpu.TraitSimulated)}
 	for _, record := range c.Resources[gpu.RecordClass] {
 		g.facts = gpu.Read(c.Traits, record.Identifier, record.Metadata)
 	}

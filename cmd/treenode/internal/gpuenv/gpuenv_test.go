@@ -96,6 +96,7 @@ func TestCheckNVIDIA(t *testing.T) {
 	expect(mine, UUIDs, "CUDA=GPU-b")
 	fake.Set(first)
 	expect(mine, Auto, "does not list it")
+	expect(claimed("gpu:GPU-b", "5", gpu.TraitSimulated), Auto, "CUDA=5")
 
 	first.Instances, first.Processes = []string{"MIG-x", "MIG-y"}, nvsmitest.Process(os.Getpid(), "C", "train", 0)
 	fake.Set(first, second)

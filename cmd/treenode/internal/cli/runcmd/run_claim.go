@@ -15,6 +15,7 @@ import (
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/remote"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/search"
 	"github.com/treenode/treenode/cmd/treenode/internal/devicelock"
+	"github.com/treenode/treenode/cmd/treenode/internal/gpuenv"
 	"github.com/treenode/treenode/transport/wire"
 )
 
@@ -29,8 +30,8 @@ const (
 )
 
 var (
-	errLost     = errors.New("the claim was lost before the command began")
-	errLockFree = errors.New("a lock has become free")
+	errLost       = errors.New("the claim was lost before the command began")
+	errDeviceFree = errors.New("an excluded device has become free")
 )
 
 // acquire waits for room, claims it and takes the locks. It holds nothing if it fails. The
@@ -45,7 +46,7 @@ func acquire(ctx context.Context, s *remote.Session, o claimFlags) (*jobClaim, e
 	if err != nil {
 		return nil, err
 	}
-	c := &jobClaim{session: s, flags: o, locks: &devicelock.Locks{}}
+	c := &jobClaim{session: s, flags: o, locks: &devicelock.Locks{}, driver: newDriver()}
 	claim := c.claimNew
 	if o.existing != "" {
 		claim = c.useExisting
@@ -77,7 +78,8 @@ func acquire(ctx context.Context, s *remote.Session, o claimFlags) (*jobClaim, e
 // A busy lock means that a process uses a device that the store takes for free: usually a job
 // whose lease ran out during an outage. That job must be able to claim the device again, so
 // claimNew never keeps a claim while it waits for a lock. It releases the claim and asks again,
-// for other devices, until the lock is free.
+// for other devices, until the lock is free. It does the same for a GPU that is broken, or that a
+// process uses without a claim.
 func (c *jobClaim) claimNew(ctx context.Context) error {
 	request, err := c.flags.request()
 	if err != nil {
@@ -104,7 +106,7 @@ func (c *jobClaim) claimNew(ctx context.Context) error {
 		attempt, cancel := context.WithTimeout(ctx, lockTimeout)
 		busy, err := c.locks.Lock(attempt)
 		cancel()
-		if err != nil || len(busy) == 0 {
+		if err != nil || len(busy)+len(c.rejected) == 0 {
 			return err
 		}
 		c.Release()
@@ -168,18 +170,22 @@ type roomWait struct {
 	// nested is set if an enclosing job holds a device.
 	nested bool
 	// locked are the devices that the store handed out although their locks are busy, and
-	// lockedText says who uses them.
-	locked     []devicelock.Device
-	lockedText string
-	lastText   string
-	suggested  bool
+	// rejected the GPUs that failed the driver's check. excludedText describes the latest.
+	locked       []devicelock.Device
+	rejected     []gpuenv.GPU
+	excludedText string
+	lastText     string
+	suggested    bool
 }
 
-// exclude leaves devices out of the next requests, until their locks are free.
+// exclude leaves devices out of the next requests, until they are free.
 func (w *roomWait) exclude(busy []devicelock.Device) {
-	w.locked = append(w.locked, busy...)
-	w.lockedText = w.job.place.describeBusy(busy)
-	warn(w.job.session, "%s; looking for another device", w.lockedText)
+	if len(busy) > 0 { // the process on such a GPU usually belongs to the lock's holder
+		w.locked, w.excludedText = append(w.locked, busy...), w.job.place.describeBusy(busy)
+	} else {
+		w.rejected, w.excludedText = append(w.rejected, w.job.rejected...), describeProblems(w.job.rejected)
+	}
+	warn(w.job.session, "%s; looking for another device", w.excludedText)
 	// From now on a request may be cancelled. A fixed consumer reveals whether it made a claim.
 	w.request.Consumers = []string{uuid.NewString()}
 	w.request.Ticket = "" // it was served
@@ -195,7 +201,7 @@ func (w *roomWait) hold(ctx context.Context) (*client.Held, error) {
 				return nil, err
 			}
 		}
-		held, retry, err := w.holdUntilUnlocked(ctx)
+		held, retry, err := w.holdAvoiding(ctx)
 		switch refused, _ := errors.AsType[*client.Error](err); {
 		case err == nil:
 			return held, nil
@@ -215,15 +221,19 @@ func (w *roomWait) hold(ctx context.Context) (*client.Held, error) {
 	}
 }
 
-// holdUntilUnlocked requests a claim that avoids the locked devices. It gives up, and asks for a
-// retry, as soon as one of their locks is free.
-func (w *roomWait) holdUntilUnlocked(ctx context.Context) (_ *client.Held, retry bool, _ error) {
+// holdAvoiding requests a claim that avoids the excluded devices. It gives up, and asks for a
+// retry, as soon as one of them is free.
+func (w *roomWait) holdAvoiding(ctx context.Context) (_ *client.Held, retry bool, _ error) {
 	o, request := &w.job.flags, w.request
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	for _, device := range w.locked {
 		request.Question.Avoid = append(request.Question.Avoid, device.Provider)
 	}
+	for _, g := range w.rejected {
+		request.Question.Avoid = append(request.Question.Avoid, g.Provider)
+	}
+	defer w.watchRejected(ctx, func() { cancel(errDeviceFree) })()
 	if len(w.locked) > 0 {
 		go cancelWhenUnlocked(ctx, cancel, devicelock.Dir(o.dir), w.locked)
 	}
@@ -247,14 +257,14 @@ func (w *roomWait) holdUntilUnlocked(ctx context.Context) (_ *client.Held, retry
 	if bypassed != nil || bypassErr != nil {
 		held, err = bypassed, bypassErr
 	}
-	if len(w.locked) > 0 && client.CodeOf(err) == wire.CodeInvalid {
+	if len(request.Question.Avoid) > len(w.request.Question.Avoid) && client.CodeOf(err) == wire.CodeInvalid {
 		// A member of the cluster is too old to avoid providers, so wait for the locks here.
 		wait, stop := o.waitContext(ctx)
 		defer stop()
 		<-wait.Done()
-		err = &cmdutil.CodeError{ExitNoRoom, errors.New(w.lockedText)}
+		err = &cmdutil.CodeError{ExitNoRoom, errors.New(w.excludedText)}
 	}
-	return held, errors.Is(context.Cause(ctx), errLockFree), err
+	return held, errors.Is(context.Cause(ctx), errDeviceFree), err
 }
 
 func cancelWhenUnlocked(ctx context.Context, cancel context.CancelCauseFunc, dir devicelock.Dir, locked []devicelock.Device) {
@@ -268,7 +278,7 @@ func cancelWhenUnlocked(ctx context.Context, cancel context.CancelCauseFunc, dir
 		}
 		// After an error, the retry probes again and reports it.
 		if busy, err := dir.Busy(locked); err != nil || len(busy) < len(locked) {
-			cancel(errLockFree)
+			cancel(errDeviceFree)
 			return
 		}
 	}
@@ -297,8 +307,8 @@ func (w *roomWait) explain(ctx context.Context, err error) error {
 		return err
 	case refused.Code != wire.CodeNothingFits && refused.Code != wire.CodeLimitExceeded:
 		return s.ExplainError(err)
-	case refused.Code == wire.CodeNothingFits && len(w.locked) > 0:
-		err = fmt.Errorf("%s, and nothing else is free", w.lockedText)
+	case refused.Code == wire.CodeNothingFits && len(w.locked)+len(w.rejected) > 0:
+		err = fmt.Errorf("%s, and nothing else is free", w.excludedText)
 	default:
 		if refused.Explanation != nil && s.Format == "table" {
 			if err := search.PrintExplanation(s.Cmd.ErrOrStderr(), *refused.Explanation, search.PlaceNoun(w.request.Question)); err != nil {

@@ -20,6 +20,7 @@ import (
 const claimHelp = "Wait for room on this machine, claim it, run the command, and release everything when the command ends,\n" +
 	"however it ends. If this machine dies, the store releases it after --lease. With --claim, use a claim\n" +
 	"that you made with \"treenode claim new\", and keep it afterwards.\n\n" +
+	"If a process uses a claimed GPU without a claim, run gives that GPU back and takes another.\n\n" +
 	"The command finds its GPUs, and no others, by CUDA_VISIBLE_DEVICES or ROCR_VISIBLE_DEVICES. It also gets\n" +
 	"TREENODE_PROVIDERS (names, with commas), TREENODE_CONSUMER and TREENODE_FENCE. If somebody takes any part of\n" +
 	"the claim away, the command gets SIGTERM and soon after SIGKILL. \"treenode claim extend\" moves its end.\n\n" +
@@ -46,6 +47,7 @@ type claimFlags struct {
 	most, wait time.Duration
 	anywhere   bool
 	dir        string
+	gpuIDs     string
 
 	// Set by resolve.
 	host     string    // this machine's provider; empty if unknown
@@ -66,6 +68,8 @@ func (o *claimFlags) add(cmd *cobra.Command) {
 	f.DurationVar(&o.most, "for", 0, "stop the command after that time (default: never)")
 	f.DurationVar(&o.wait, "wait", 0, "how long to wait for room and for locks; 0 not at all (default: as long as it takes)")
 	f.BoolVar(&o.anywhere, "anywhere", false, "claim wherever there is room, without locks: for licences and the like, not for GPUs")
+	f.StringVar(&o.gpuIDs, "gpu-ids", "", "name GPUs in the command's variables by index or uuid (default: index with --gpus, if that is unambiguous)")
+	cmdutil.CompleteFlag(cmd, "gpu-ids", gpuIDsIndex, gpuIDsUUID)
 	f.StringVar(&o.dir, "run-dir", devicelock.Default, "directory where the agent tells which provider this machine is")
 	for _, name := range []string{"for", "wait"} {
 		f.Lookup(name).DefValue = "" // the text says what it is
@@ -75,6 +79,8 @@ func (o *claimFlags) add(cmd *cobra.Command) {
 // resolve checks the flags, finds out which provider this machine is, and starts the wait.
 func (o *claimFlags) resolve(cmd *cobra.Command) error {
 	switch {
+	case o.gpuIDs != "" && o.gpuIDs != gpuIDsIndex && o.gpuIDs != gpuIDsUUID:
+		return cmdutil.Usagef("--gpu-ids: %q is neither %s nor %s", o.gpuIDs, gpuIDsIndex, gpuIDsUUID)
 	case o.existing != "":
 		if err := rejectNewClaimFlags(cmd); err != nil {
 			return err
@@ -112,7 +118,7 @@ func rejectNewClaimFlags(cmd *cobra.Command) (err error) {
 	new(claimFlags).add(all)
 	all.Flags().VisitAll(func(flag *pflag.Flag) {
 		switch flag.Name {
-		case "claim", "below", "for", "wait", "run-dir":
+		case "claim", "below", "for", "wait", "run-dir", "gpu-ids":
 		case "project", "user", "type", "lease": // often set for all commands by a variable
 		default:
 			if err == nil && cmd.Flags().Changed(flag.Name) {

@@ -11,6 +11,7 @@ import (
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/render"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/search"
 	"github.com/treenode/treenode/cmd/treenode/internal/devicelock"
+	"github.com/treenode/treenode/cmd/treenode/internal/gpuenv"
 	"github.com/treenode/treenode/transport/wire"
 )
 
@@ -33,6 +34,9 @@ type jobClaim struct {
 	place   claimPlace
 	locks   *devicelock.Locks
 	env     []string
+	driver  *gpuenv.Driver
+	// rejected are the GPUs of a new claim that the command must not start on.
+	rejected []gpuenv.GPU
 	// expired replaces held.Expired if --for limits a job on an existing claim.
 	expired chan struct{}
 }

@@ -102,8 +102,8 @@ func (c *jobClaim) locate(ctx context.Context, consumer string) error {
 		}
 		visible = newClaimPlace(below).here
 	}
-	if c.env, err = devicelock.GPUs(visible, c.env); err != nil {
-		return fmt.Errorf("the command could not tell its GPUs from others: %w. \"treenode agent\" publishes each GPU as a provider with its UUID", err)
+	if err := c.prepareGPUs(ctx, visible); err != nil {
+		return err
 	}
 	var devices []devicelock.Device
 	for _, claimed := range c.place.here {
