@@ -13,6 +13,7 @@ import (
 	"github.com/treenode/treenode/cluster/disk"
 	"github.com/treenode/treenode/cluster/gate"
 	"github.com/treenode/treenode/cluster/holds"
+	"github.com/treenode/treenode/cluster/internal/live"
 	"github.com/treenode/treenode/cluster/membership"
 	"github.com/treenode/treenode/cluster/propose"
 	"github.com/treenode/treenode/cluster/quorum"
@@ -38,6 +39,7 @@ type Node struct {
 	quorum      *quorum.Quorum
 	proposer    *propose.Proposer
 	holds       *holds.Keeper
+	live        *live.Service
 	membership  *membership.Membership
 
 	closing atomic.Bool

@@ -11,6 +11,7 @@ import (
 	"github.com/treenode/treenode/cluster/errs"
 	"github.com/treenode/treenode/cluster/gate"
 	"github.com/treenode/treenode/cluster/holds"
+	"github.com/treenode/treenode/cluster/internal/live"
 	"github.com/treenode/treenode/cluster/membership"
 	"github.com/treenode/treenode/cluster/propose"
 	"github.com/treenode/treenode/cluster/quorum"
@@ -116,6 +117,7 @@ func open(config Config) (_ *Node, err error) {
 		Replica: n.replica, Others: n.roster, Confirm: n.quorum.Confirm, Write: n.appendLocal, Heartbeat: n.writeHeartbeat,
 		Log: n.log, Observe: config.observe, Timeout: config.Timing.Request,
 	})
+	n.live = live.New(live.Config{Leader: n.replica.Leader, Call: n.roster.Call, View: n.replica.View, Now: n.roster.Now, Queue: n.proposer.Queue})
 	n.membership = membership.New(membership.Config{
 		Replica: n.replica, Roster: n.roster, Gate: n.gate, Quorum: n.quorum, Owner: n.owner, Self: n.raftID, Log: n.log,
 		NodeID: config.NodeID, DataDir: config.DataDir, Network: config.Network, Join: config.Join, BootstrapExpect: config.BootstrapExpect,

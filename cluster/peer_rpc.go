@@ -52,6 +52,8 @@ func (n *Node) HandlePeer(ctx context.Context, verb peer.Verb, body []byte) ([]b
 		return n.roster.AnswerSeat(ctx, body)
 	case peer.VerbChoose:
 		return n.proposer.AnswerChoose(ctx, body)
+	case peer.VerbLive:
+		return n.live.HandlePeer(ctx, body)
 	case peer.VerbRenew:
 		return n.holds.Answer(ctx, body)
 	}

@@ -38,6 +38,8 @@ type Stats struct {
 	Waiting int
 	// WaitingBytes is the approximate memory of the waiting requests here and, on a leader, of the queue.
 	WaitingBytes int64
+	// GPUSamples is the number of GPUs of which this node received a measurement as the leader.
+	GPUSamples int
 	// Snapshot is the newest snapshot that this process has written or found.
 	Snapshot SnapshotStats
 	// Checkpoint is the newest checkpoint that this process has applied.
@@ -77,7 +79,7 @@ func (n *Node) Stats() Stats {
 		Status: n.Status(), LastLog: n.replica.LastIndex(), FirstLog: n.replica.FirstIndex(),
 		Proposing: proposals.Proposing, Queued: proposals.Queued, Forwarding: proposals.Forwarding, QueueMax: propose.QueueMax,
 		ProposingBytes: proposals.ProposingBytes, QueuedBytes: proposals.QueuedBytes, ForwardingBytes: proposals.ForwardingBytes, QueueBytesMax: propose.QueueBytesMax,
-		Waiting: proposals.Waiting, WaitingBytes: proposals.WaitingBytes,
+		Waiting: proposals.Waiting, WaitingBytes: proposals.WaitingBytes, GPUSamples: n.live.Samples(),
 		Disk: n.disk.Stats(),
 	}
 	s.Snapshot = n.replica.NewestSnapshot()

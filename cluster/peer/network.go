@@ -25,6 +25,7 @@ const (
 	VerbSeat      Verb = 10 // report the caller's state, to check that it has lost none
 	VerbChoose    Verb = 11 // to the leader: find and claim resources for this request
 	VerbRenew     Verb = 12 // to the leader: renew the leases of these claims
+	VerbLive      Verb = 13 // to the leader: read or change the wait queue and the samples of GPUs
 )
 
 const (

@@ -26,6 +26,8 @@ const (
 	// pollDelayPerClaim is the delay of such a request for each claim ahead of it, so that it polls
 	// more often as it nears the front of the queue.
 	pollDelayPerClaim = 50 * time.Millisecond
+	// firstPollTimeout limits the first request of a wait, so that the client soon learns its place.
+	firstPollTimeout = 250 * time.Millisecond
 )
 
 // Turn specifies how a claim waits in the queue.
@@ -79,6 +81,9 @@ func (pr *Proposer) ChooseInTurn(ctx context.Context, q Question, t Turn) (fsm.R
 	defer cancel()
 	deadline, _ := ctx.Deadline()
 	timeout := min(waitqueue.PollTimeout, time.Until(deadline)*2/3) // the rest is for the response
+	if t.Ticket == "" && t.For > time.Second {
+		timeout = min(timeout, firstPollTimeout)
+	}
 	end := time.Now().Add(min(t.For, timeout))
 
 	type outcome struct {
@@ -91,7 +96,7 @@ func (pr *Proposer) ChooseInTurn(ctx context.Context, q Question, t Turn) (fsm.R
 		q.wait = &waitParams{Ticket: ticket, Timeout: max(0, time.Until(end)), Last: t.For <= timeout, NoWait: t.For <= 0}
 		result, err := pr.poll(ctx, &q, from)
 		if w, ok := errors.AsType[*stillWaiting](err); ok {
-			return outcome{waiting: &Waiting{Ticket: w.Ticket, Ahead: w.Ahead, Cause: queue.Cause(w.Cause), Machine: w.Machine, Limit: w.Limit}}, nil
+			return outcome{waiting: &Waiting{Ticket: w.Ticket, Ahead: w.Ahead, Cause: queue.Cause(w.Cause), Machine: w.Machine, Limit: w.Limit, CanceledBy: w.CanceledBy}}, nil
 		}
 		if e, ok := errors.AsType[*errs.Error](err); ok {
 			mayBeProposed = mayBeProposed || e.Code == errs.OutcomeUnknown
@@ -131,7 +136,7 @@ func (pr *Proposer) poll(ctx context.Context, q *Question, from *source) (fsm.Re
 	}
 	q.wait.Timeout, q.wait.Last = 0, false
 	result, err := pr.chooseOnce(ctx, q, from)
-	if w, ok := errors.AsType[*stillWaiting](err); ok {
+	if w, ok := errors.AsType[*stillWaiting](err); ok && w.Cause != waitqueue.Canceled {
 		pr.delayCheckIn(ctx, q, w.Waiting, maxDelay)
 	}
 	return result, err
@@ -181,6 +186,9 @@ func (pr *Proposer) KeepQueue(ctx context.Context) {
 	defer pr.queue.CompareAndSwap(q, nil)
 	q.Run(ctx)
 }
+
+// Queue returns the wait queue, or nil unless this node is the leader.
+func (pr *Proposer) Queue() *waitqueue.Queue { return pr.queue.Load() }
 
 // waitAsLeader queues a claim on this node, which is the leader.
 func (pr *Proposer) waitAsLeader(ctx context.Context, q *Question, from *source) (fsm.Result, error) {

@@ -32,6 +32,8 @@ const (
 	ForTurn  = Cause(waitqueue.ForTurn)  // the claim has not been evaluated yet, or is about to be served
 	ForRoom  = Cause(waitqueue.ForRoom)  // other claims have to end
 	ForLimit = Cause(waitqueue.ForLimit) // the project has to hold less, or get a higher limit
+	// Canceled is final: somebody took the claim out of a node's queue.
+	Canceled = Cause(waitqueue.Canceled)
 )
 
 // Waiting is the response to a request whose claim still waits.
@@ -44,4 +46,6 @@ type Waiting struct {
 	Machine tree.UUID
 	// Limit is the project's limit, if Cause is ForLimit.
 	Limit *tree.BeyondLimit
+	// CanceledBy is the user who canceled the claim, if known.
+	CanceledBy string
 }

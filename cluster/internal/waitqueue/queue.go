@@ -2,6 +2,7 @@ package waitqueue
 
 import (
 	"context"
+	"maps"
 	"sync/atomic"
 	"time"
 
@@ -44,6 +45,8 @@ type Queue struct {
 	due       []*call               // timed out, and waiting for their first round
 	// spent holds the request ids that got a Waiting response, and served tickets.
 	spent idSet
+	// canceled holds the tickets of recently canceled claims, by their id.
+	canceled map[tree.UUID]canceledTicket
 
 	start       time.Time
 	startedAt   tree.Time
@@ -64,7 +67,8 @@ func New(c Config) *Queue {
 		config: c, events: make(chan func()), stopped: make(chan struct{}),
 		scheduler: NewScheduler(time.Now, hasHold),
 		waiters:   map[*Entry]*waiter{}, byTicket: map[tree.UUID]*waiter{}, byRequest: map[tree.UUID]*waiter{},
-		spent: idSet{started: now}, start: time.Now(), startedAt: now, firstTerm: c.View().Tree.Revision() == 0,
+		canceled: map[tree.UUID]canceledTicket{},
+		spent:    idSet{started: now}, start: time.Now(), startedAt: now, firstTerm: c.View().Tree.Revision() == 0,
 	}
 	if !q.firstTerm {
 		q.spent.horizon = now
@@ -152,6 +156,7 @@ func (q *Queue) sweep() {
 		}
 	}
 	q.spent.expire(q.config.Now())
+	maps.DeleteFunc(q.canceled, func(_ tree.UUID, c canceledTicket) bool { return now.After(c.expires) })
 	q.dirty = q.dirty || len(q.waiters) > 0
 }
 

@@ -179,15 +179,22 @@ func (g *group) before(t Ticket) int {
 	return i
 }
 
+// cause returns the fields of Waiting that say why an entry waits.
+func (e *Entry) cause() (_ Cause, machine tree.UUID, _ *tree.BeyondLimit) {
+	g := e.group
+	if g == nil || e.Skip {
+		return ForTurn, machine, nil
+	}
+	if sh := g.shape; sh.owner == e && sh.reserved != nil && g.cause == ForRoom {
+		machine = sh.reserved.machine
+	}
+	return g.cause, machine, g.limit
+}
+
 // Status returns what an entry waits for, as of the last round.
 func (s *Scheduler) Status(e *Entry) Waiting {
-	w := Waiting{Ticket: e.ticket.String(), Cause: ForTurn}
-	if g := e.group; g != nil && !e.Skip {
-		w.Cause, w.Limit = g.cause, g.limit
-		if sh := g.shape; sh.owner == e && sh.reserved != nil && g.cause == ForRoom {
-			w.Machine = sh.reserved.machine
-		}
-	}
+	w := Waiting{Ticket: e.ticket.String()}
+	w.Cause, w.Machine, w.Limit = e.cause()
 	for key, g := range s.groups {
 		if (g.cause != ForLimit || key.project == e.claim.project) && g.entries[0].claim.competes(e.claim) {
 			w.Ahead += g.before(e.ticket)

@@ -44,6 +44,8 @@ const (
 	ForTurn  Cause = "turn"  // the claim has not been evaluated yet, or is about to be served
 	ForRoom  Cause = "room"  // other claims have to end
 	ForLimit Cause = "limit" // the project has to hold less, or get a higher limit
+	// Canceled is final: somebody took the claim out of the queue.
+	Canceled Cause = "canceled"
 )
 
 // Waiting is the response to a request whose claim still waits. Its JSON is part of the peer
@@ -57,4 +59,6 @@ type Waiting struct {
 	Machine tree.UUID `json:"Machine"`
 	// Limit is the project's limit, if Cause is ForLimit.
 	Limit *tree.BeyondLimit `json:"Limit"`
+	// CanceledBy is the user who canceled the claim, if known.
+	CanceledBy string `json:"CanceledBy,omitzero"`
 }

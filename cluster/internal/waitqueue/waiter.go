@@ -69,6 +69,9 @@ func (q *Queue) admit(c *call) (*waiter, *response) {
 		}
 		return nil, &response{result: *result}
 	}
+	if canceled, ok := q.canceled[c.Ticket.ID]; ok {
+		return nil, new(canceled.response(c.Ticket))
+	}
 	if w := q.byRequest[c.ID]; w != nil {
 		switch {
 		case w.request.Fingerprint != c.Fingerprint || w.entry.claim.project != c.Claim.project:

@@ -1,0 +1,142 @@
+package live
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+
+	"github.com/treenode/treenode/cluster/errs"
+	"github.com/treenode/treenode/cluster/internal/waitqueue"
+	"github.com/treenode/treenode/cluster/peer"
+	"github.com/treenode/treenode/cluster/retry"
+	"github.com/treenode/treenode/fsm"
+	"github.com/treenode/treenode/fsm/tree"
+)
+
+// MaxProviders limits Request.UsageOf, so that the samples fit into a peer call.
+const MaxProviders = 16384
+
+// Request holds any combination of requests to the leader. Its JSON is part of the peer protocol.
+type Request struct {
+	// Report stores samples.
+	Report []Sample `json:"Report,omitzero"`
+	// UsageOf asks for the latest samples of providers.
+	UsageOf []tree.UUID `json:"UsageOf,omitzero"`
+	// QueueLimit, if positive, asks for up to that many waiting claims of Owner.
+	QueueLimit int             `json:"QueueLimit,omitzero"`
+	Owner      waitqueue.Owner `json:"Owner,omitzero"`
+	// Cancel ends the wait of a claim. The caller must have checked the policy.
+	Cancel *waitqueue.Cancellation `json:"Cancel,omitzero"`
+}
+
+// Response is the leader's response to a Request. Its JSON is part of the peer protocol.
+type Response struct {
+	Usage []Sample         `json:"Usage,omitzero"`
+	Queue []waitqueue.Item `json:"Queue,omitzero"`
+	// Waiting is the number of the owner's waiting claims, including those beyond the limit.
+	Waiting int `json:"Waiting,omitzero"`
+	// Canceled is nil if the claim was not in the queue.
+	Canceled *waitqueue.Item `json:"Canceled,omitzero"`
+}
+
+// Config holds what a Service needs of its node.
+type Config struct {
+	Leader func() (addr string, self, ok bool)
+	Call   func(ctx context.Context, addr string, verb peer.Verb, body []byte) ([]byte, error)
+	View   func() *fsm.View
+	Now    func() tree.Time
+	// Queue returns nil unless this node is the leader.
+	Queue func() *waitqueue.Queue
+}
+
+// Service serves Requests on the leader, and forwards them on a follower. It is safe for concurrent
+// use.
+type Service struct {
+	config  Config
+	samples samples
+}
+
+// New returns the Service of a node.
+func New(c Config) *Service { return &Service{config: c} }
+
+// Samples returns the number of providers of which this node has a sample.
+func (s *Service) Samples() int { return s.samples.len() }
+
+// Do makes one attempt to have the leader serve req. An error is an *errs.Error; its code is
+// errs.NotReady if the leader's version is too old.
+func (s *Service) Do(ctx context.Context, req Request) (Response, error) {
+	leader, self, ok := s.config.Leader()
+	switch {
+	case !ok:
+		return Response{}, errs.New(errs.NoLeader, nil, "no leader is known")
+	case self:
+		return s.serve(ctx, req)
+	}
+	body, err := json.Marshal(req)
+	if err != nil {
+		return Response{}, errs.New(errs.Internal, err, "cannot encode the request")
+	}
+	body, err = s.config.Call(ctx, leader, peer.VerbLive, body)
+	if e, ok := errors.AsType[*peer.Error](err); ok && e.Code == peer.CodeBadRequest {
+		return Response{}, errs.New(errs.NotReady, nil, "the leader runs an older version")
+	}
+	if err != nil {
+		e := retry.CallError(err)
+		if e.Code == errs.OutcomeUnknown && req.Cancel == nil { // all else is safe to repeat
+			e.Code = errs.NoLeader
+		}
+		return Response{}, e
+	}
+	var resp Response
+	if err := json.Unmarshal(body, &resp); err != nil {
+		return Response{}, errs.New(errs.Internal, err, "cannot decode the leader's response")
+	}
+	return resp, nil
+}
+
+func (s *Service) serve(ctx context.Context, req Request) (resp Response, err error) {
+	queue := s.config.Queue()
+	if queue == nil {
+		return resp, errs.New(errs.NoLeader, nil, "this node is not the confirmed leader")
+	}
+	if len(req.Report) > 0 {
+		s.samples.put(s.config.View().Tree, s.config.Now(), req.Report)
+	}
+	resp.Usage = s.samples.get(req.UsageOf[:min(len(req.UsageOf), MaxProviders)])
+	if req.Cancel != nil {
+		if resp.Canceled, err = queue.Cancel(ctx, *req.Cancel); err != nil {
+			return resp, err
+		}
+	}
+	if req.QueueLimit > 0 {
+		resp.Queue, resp.Waiting, err = queue.List(ctx, req.Owner, req.QueueLimit)
+	}
+	return resp, err
+}
+
+// HandlePeer handles a call of peer.VerbLive.
+func (s *Service) HandlePeer(ctx context.Context, body []byte) ([]byte, error) {
+	var req Request
+	if err := json.Unmarshal(body, &req); err != nil {
+		return nil, &peer.Error{Code: peer.CodeBadRequest, Message: err.Error()}
+	}
+	resp, err := s.serve(ctx, req)
+	if e, ok := errors.AsType[*errs.Error](err); ok {
+		code := peer.CodeBusy
+		switch e.Code {
+		case errs.NoLeader:
+			code = peer.CodeNotLeader
+		case errs.Forbidden:
+			code = peer.CodeForbidden
+		default:
+		}
+		return nil, &peer.Error{Code: code, Message: e.Message}
+	}
+	for {
+		body, err := json.Marshal(resp)
+		if err != nil || len(body) <= peer.CallBytesMax || len(resp.Queue) == 0 {
+			return body, err
+		}
+		resp.Queue = resp.Queue[:len(resp.Queue)/2] // Waiting still counts the rest
+	}
+}

@@ -1,0 +1,34 @@
+package cluster
+
+import (
+	"context"
+
+	"github.com/treenode/treenode/cluster/internal/live"
+	"github.com/treenode/treenode/cluster/internal/waitqueue"
+)
+
+type (
+	// LiveRequest reads or changes what the leader keeps in memory: GPU usage and the wait queue.
+	LiveRequest = live.Request
+	// LiveResponse is the response to a LiveRequest.
+	LiveResponse = live.Response
+	// Sample is one measurement of a GPU.
+	Sample = live.Sample
+	// QueueItem describes a waiting claim.
+	QueueItem = waitqueue.Item
+	// Owner selects claims by person.
+	Owner = waitqueue.Owner
+	// Cancellation asks to end the wait of a claim.
+	Cancellation = waitqueue.Cancellation
+)
+
+// Live makes one attempt to have the leader serve req. It writes nothing to the log. An error is an
+// *Error; its code is CodeNotReady if the leader's version is too old.
+func (n *Node) Live(ctx context.Context, req LiveRequest) (LiveResponse, error) {
+	return n.live.Do(ctx, req)
+}
+
+// Live calls [Node.Live] on the active node.
+func (s *Supervised) Live(ctx context.Context, req LiveRequest) (LiveResponse, error) {
+	return delegate(s, func(n *Node) (LiveResponse, error) { return n.Live(ctx, req) })
+}
