@@ -51,6 +51,7 @@ const (
 	CodeClaimWithoutEnd   = wire.CodeClaimWithoutEnd   // the claim's owner relies on it never expiring
 	CodeLimitExceeded     = wire.CodeLimitExceeded     // a project would exceed a limit; see Limit
 	CodeNothingFits       = wire.CodeNothingFits       // no capacity matches the query; see Explanation
+	CodeCanceled          = wire.CodeCanceled          // somebody took the waiting claim out of the queue
 	CodeChangesGone       = wire.CodeChangesGone       // a watch cannot resume from its cursor: list again
 	CodeMemberNotFound    = wire.CodeMemberNotFound
 	CodeMemberExists      = wire.CodeMemberExists

@@ -2,6 +2,7 @@ package client
 
 import (
 	"context"
+	"errors"
 	"net/http"
 	"time"
 
@@ -13,11 +14,27 @@ import (
 // service, with its descendants, until a minute after its next one. An agent that is
 // shutting down passes zero, which stops the monitoring.
 func (c *Client) Heartbeat(ctx context.Context, provider string, every time.Duration) (HeartbeatAnswer, error) {
+	return c.heartbeat(ctx, provider, every, nil)
+}
+
+// HeartbeatWithUsage is like Heartbeat, and also reports measurements of the host's
+// GPUs for Status. A node that is too old for them gets the heartbeat alone.
+func (c *Client) HeartbeatWithUsage(ctx context.Context, provider string, every time.Duration, gpus []GPUSample) (HeartbeatAnswer, error) {
+	if len(gpus) > 0 {
+		resp, err := c.heartbeat(ctx, provider, every, &wire.HostUsage{GPUs: gpus})
+		if e, ok := errors.AsType[*Error](err); !ok || e.Field != "usage" {
+			return resp, err
+		}
+	}
+	return c.heartbeat(ctx, provider, every, nil)
+}
+
+func (c *Client) heartbeat(ctx context.Context, provider string, every time.Duration, usage *wire.HostUsage) (HeartbeatAnswer, error) {
 	var resp HeartbeatAnswer
 	if err := need("provider", provider); err != nil {
 		return resp, err
 	}
-	body, err := encode(wire.Heartbeat{EverySeconds: int64((every + time.Second - 1) / time.Second)})
+	body, err := encode(wire.Heartbeat{EverySeconds: int64((every + time.Second - 1) / time.Second), Usage: usage})
 	if err != nil {
 		return resp, err
 	}

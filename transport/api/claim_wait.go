@@ -21,6 +21,9 @@ func (c *call) chooseInQueue(req *findRequest, choice *candidates.Choice) (fsm.R
 	if waiting == nil {
 		return result, nil, err
 	}
+	if waiting.Cause == queue.Canceled {
+		return fsm.Result{}, nil, canceledError(waiting.CanceledBy)
+	}
 	if c.s.now().Before(req.waitUntil) || c.needsLastRequest(req, choice, waiting) {
 		return fsm.Result{}, waiting, nil
 	}

@@ -204,8 +204,13 @@ func (c *call) heartbeat() (response, error) {
 	if err != nil {
 		return response{}, err
 	}
+	samples, err := parseSamples(view.Tree, p, body.Usage)
+	if err != nil {
+		return response{}, err
+	}
 	if err := c.s.node.Beat(c.r.Context(), cluster.Beat{Provider: p.UUID(), Every: uint32(body.EverySeconds)}); err != nil {
 		return response{}, err
 	}
+	c.reportSamples(samples)
 	return response{body: wire.HeartbeatAnswer{State: stateOf(view), OutOfService: showOutage(view.Tree.Service(), p)}}, nil
 }

@@ -47,7 +47,7 @@ type route struct {
 }
 
 // repeatableParams are the query parameters that may be given more than once.
-var repeatableParams = []string{"trait", "resource_class"}
+var repeatableParams = []string{"host", "trait", "resource_class"}
 
 // parameters returns all query parameters that the route accepts.
 func (r route) parameters() []string {
@@ -74,6 +74,7 @@ func routes() []route {
 		withActions(policy.ReadVocabulary, policy.WriteVocabulary, vocabularyRoutes()),
 		withActions(policy.ReadConsumers, policy.WriteConsumers, consumerRoutes()),
 		withActions(policy.ReadConsumers, policy.WriteConsumers, holdRoutes()),
+		withActions(policy.ReadConsumers, policy.WriteConsumers, statusRoutes()),
 		withActions(policy.ReadCluster, policy.WriteCluster, clusterRoutes()),
 		withActions(policy.ReadCluster, policy.WriteCluster, nodeRoutes()),
 		withActions(policy.Backup, policy.Backup, backupRoutes()),

@@ -7,6 +7,28 @@ type Heartbeat struct {
 	// considered silent and is out of service. An agent that shuts down sends 0, which stops the
 	// monitoring.
 	EverySeconds int64 `json:"every_seconds"`
+	// Usage is kept in the leader's memory, for GET /v1/status. Older versions reject it.
+	Usage *HostUsage `json:"usage,omitempty"`
+}
+
+// HostUsage holds the measurements of a host's GPUs.
+type HostUsage struct {
+	GPUs []GPUSample `json:"gpus"`
+}
+
+const (
+	// MaxHeartbeatGPUs limits HostUsage.GPUs.
+	MaxHeartbeatGPUs = 1024
+	// MaxSampleMiB limits GPUSample.MemoryMiB, so that sums cannot overflow.
+	MaxSampleMiB = 1 << 30
+)
+
+// GPUSample is a measurement of one GPU.
+type GPUSample struct {
+	Provider  string `json:"provider"` // UUID
+	MemoryMiB int64  `json:"memory_mib"`
+	// Utilization is in percent, or nil if unknown.
+	Utilization *int64 `json:"utilization,omitempty"`
 }
 
 // HeartbeatSecondsMax is the maximum heartbeat interval: one day.

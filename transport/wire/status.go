@@ -43,6 +43,7 @@ var codes = map[Code]struct {
 	CodeClaimWithoutEnd:   {Rejected, http.StatusConflict},
 	CodeLimitExceeded:     {Rejected, http.StatusConflict},
 	CodeNothingFits:       {Rejected, http.StatusConflict},
+	CodeCanceled:          {Rejected, http.StatusConflict},
 	CodeChangesGone:       {Rejected, http.StatusGone},
 	CodeMemberNotFound:    {Rejected, http.StatusNotFound},
 	CodeMemberExists:      {Rejected, http.StatusConflict},

@@ -1,0 +1,134 @@
+package api
+
+import (
+	"cmp"
+	"context"
+	"net/http"
+	"time"
+
+	"github.com/treenode/treenode/cluster"
+	"github.com/treenode/treenode/fsm/tree"
+	"github.com/treenode/treenode/transport/policy"
+	"github.com/treenode/treenode/transport/wire"
+)
+
+// liveNode is a Node that can reach what the leader keeps in memory. It is separate because Node is
+// released, and cannot gain methods.
+type liveNode interface {
+	Live(ctx context.Context, req cluster.LiveRequest) (cluster.LiveResponse, error)
+}
+
+var (
+	_ liveNode = (*cluster.Node)(nil)
+	_ liveNode = (*cluster.Supervised)(nil)
+)
+
+// leaderTimeout limits the wait for the leader in requests that can do without it.
+const leaderTimeout = 2 * time.Second
+
+// live passes a request to the leader. A node without liveNode has no queue and no samples.
+func (c *call) live(ctx context.Context, req cluster.LiveRequest) (cluster.LiveResponse, error) {
+	if node, ok := c.s.node.(liveNode); ok {
+		return node.Live(ctx, req)
+	}
+	return cluster.LiveResponse{}, nil
+}
+
+// statusRoutes show who has what and who waits, and cancel waiting claims.
+func statusRoutes() []route {
+	return []route{
+		readRoute("/v1/status", wire.Status{}, (*call).status, "host", "user", "mine", "login", "free", "limit"),
+		{method: http.MethodGet, path: "/v1/queue", query: []string{"user", "mine", "login", "limit"}, response: wire.Queue{}, serve: (*call).listQueue},
+		{method: http.MethodDelete, path: "/v1/queue/{id}", audited: true, response: wire.QueuedClaim{}, serve: (*call).cancelWaiting},
+	}
+}
+
+// ownerParams reads the query parameters that select claims by person.
+func (c *call) ownerParams() (cluster.Owner, error) {
+	user, login := c.query.Get("user"), c.query.Get("login")
+	mine, err := c.boolParam("mine")
+	switch {
+	case err != nil:
+		return cluster.Owner{}, err
+	case mine && user != "":
+		return cluster.Owner{}, reject(wire.CodeInvalid, "mine", "mine and user can't be combined")
+	case mine && c.out.identity.User == "" && login == "":
+		return cluster.Owner{}, reject(wire.CodeInvalid, "mine", "the request has no user; pass login too")
+	case mine:
+		user = c.out.identity.User
+	}
+	return cluster.Owner{User: user, Login: cmp.Or(login, user)}, nil
+}
+
+func (c *call) listQueue() (response, error) {
+	owner, err := c.ownerParams()
+	if err != nil {
+		return response{}, err
+	}
+	limit, err := c.limitParam(wire.MaxQueueLimit)
+	if err != nil {
+		return response{}, err
+	}
+	view, err := c.s.node.Read(c.r.Context(), cluster.Linearizable, 0) // also waits for a leader
+	if err != nil {
+		return response{}, err
+	}
+	live, err := c.live(c.r.Context(), cluster.LiveRequest{Owner: owner, QueueLimit: limit})
+	if err != nil {
+		return response{}, err
+	}
+	return response{body: showQueue(view.Tree, live)}, nil
+}
+
+func (c *call) cancelWaiting() (response, error) {
+	view, err := c.s.node.Read(c.r.Context(), cluster.Linearizable, 0)
+	if err != nil {
+		return response{}, err
+	}
+	if view.Tree.Rules() < tree.RulesFourth { // an older node would tell the client to keep waiting
+		return response{}, reject(wire.CodeNotReady, "", "waiting claims can be canceled once all members of the cluster are upgraded; until then, stop the waiting program")
+	}
+	id := c.r.PathValue("id")
+	cancel := &cluster.Cancellation{ID: excerpt(id), By: c.out.identity.User, OwnOnly: c.action != policy.WriteConsumers}
+	live, err := c.live(c.r.Context(), cluster.LiveRequest{Cancel: cancel})
+	if err != nil {
+		return response{}, err
+	}
+	if live.Canceled == nil {
+		return response{}, reject(wire.CodeConsumerNotFound, "", "no claim with the ID %q is waiting; it may have been served or canceled", excerpt(id))
+	}
+	return response{body: showQueued(view.Tree, live.Canceled)}, nil
+}
+
+// canceledError is the rejection of a waiting claim that somebody canceled.
+func canceledError(by string) *wire.Error {
+	if by == "" {
+		return reject(wire.CodeCanceled, "", "the waiting claim was canceled")
+	}
+	return reject(wire.CodeCanceled, "", "the waiting claim was canceled by %s", by)
+}
+
+func showQueue(s *tree.State, live cluster.LiveResponse) wire.Queue {
+	q := wire.Queue{Claims: make([]wire.QueuedClaim, len(live.Queue)), Omitted: int64(live.Waiting - len(live.Queue))}
+	for i := range live.Queue {
+		q.Claims[i] = showQueued(s, &live.Queue[i])
+	}
+	return q
+}
+
+func showQueued(s *tree.State, item *cluster.QueueItem) wire.QueuedClaim {
+	claim := wire.QueuedClaim{
+		ID: item.ID, Position: int64(item.Position), Since: timeOf(item.Since), Name: item.Name, Project: item.Project,
+		User: cmp.Or(item.User, item.Login), Command: item.Command, Resources: map[string]int64{}, Cause: string(item.Cause),
+	}
+	for _, r := range item.Amounts {
+		claim.Resources[r.Class] = r.Amount
+	}
+	if machine, ok := s.Find(tree.ByUUID(item.Machine)); ok {
+		claim.Machine = machine.Name()
+	}
+	if item.Limit != nil {
+		claim.Exceeds = fromTree(&tree.Error{Code: tree.CodeLimitExceeded, Limit: item.Limit}).Limit
+	}
+	return claim
+}

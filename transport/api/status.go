@@ -1,0 +1,167 @@
+package api
+
+import (
+	"context"
+	"fmt"
+	"path"
+	"strings"
+
+	"github.com/treenode/treenode/cluster"
+	"github.com/treenode/treenode/fsm"
+	"github.com/treenode/treenode/fsm/tree"
+	"github.com/treenode/treenode/transport/internal/status"
+	"github.com/treenode/treenode/transport/policy"
+	"github.com/treenode/treenode/transport/wire"
+)
+
+const (
+	// maxStatusWaiting limits the waiting claims in a status. GET /v1/queue has the rest.
+	maxStatusWaiting = 50
+	// maxHostFilters limits how often the query parameter host may be given.
+	maxHostFilters = 100
+	// statusEntryBytes is the approximate memory of one GPU in a status.
+	statusEntryBytes = 512
+)
+
+// status shows who has what, from one state, and adds the leader's queue and samples if it can.
+func (c *call) status() (response, error) {
+	if !c.s.policy.Allows(policy.ReadProviders, c.out.identity, "") {
+		return response{}, forbidden(policy.ReadProviders)
+	}
+	owner, err := c.ownerParams()
+	if err != nil {
+		return response{}, err
+	}
+	view, leaderErr, err := c.viewOrStale()
+	if err != nil {
+		return response{}, err
+	}
+	filter, err := c.statusFilter(view, owner)
+	if err != nil {
+		return response{}, err
+	}
+	release, err := c.acquireSearchSlot()
+	if err != nil {
+		return response{}, err
+	}
+	resp := status.Build(view.Tree, filter)
+	release()
+	resp.State, resp.Caller, resp.Stale = stateOf(view), c.out.identity.User, leaderErr != nil
+
+	gpus := status.Providers(resp)
+	var live cluster.LiveResponse
+	if leaderErr == nil {
+		ctx, cancel := context.WithTimeout(c.r.Context(), leaderTimeout)
+		defer cancel()
+		live, leaderErr = c.live(ctx, cluster.LiveRequest{UsageOf: gpus, Owner: owner, QueueLimit: maxStatusWaiting})
+	}
+	if leaderErr != nil {
+		resp.LeaderError = wireError(leaderErr).Message
+	}
+	resp.Now, resp.Queue = timeOf(c.s.node.Now()), showQueue(view.Tree, live)
+	status.AddUsage(resp, view.Tree, live.Usage)
+	return c.compressed(resp, statusEntryBytes*len(gpus)), nil
+}
+
+// viewOrStale is like view. But if the request names no consistency and no leader confirms the read in
+// time, it returns this node's state, and the reason as leaderErr.
+func (c *call) viewOrStale() (view *fsm.View, leaderErr, err error) {
+	if c.query.Has(wire.ParamConsistency) || c.query.Has(wire.ParamIndex) {
+		view, err = c.view()
+		return view, nil, err
+	}
+	ctx, cancel := context.WithTimeout(c.r.Context(), leaderTimeout)
+	defer cancel()
+	if view, err = c.s.node.Read(ctx, cluster.Linearizable, 0); err != nil {
+		if code := wireError(err).Code; code != wire.CodeNoLeader && code != wire.CodeDeadline {
+			return nil, nil, err
+		}
+		leaderErr = reject(wire.CodeNoLeader, "", "no leader responds")
+		if view, err = c.s.node.Read(c.r.Context(), cluster.Stale, 0); err != nil {
+			return nil, nil, err
+		}
+	}
+	c.setIndexHeader(view.Index)
+	return view, leaderErr, nil
+}
+
+func (c *call) statusFilter(view *fsm.View, owner cluster.Owner) (f status.Filter, err error) {
+	f = status.Filter{Owner: owner, MaxHosts: wire.DefaultStatusHosts}
+	if c.query.Has("limit") {
+		if f.MaxHosts, err = c.limitParam(wire.MaxStatusHosts); err != nil {
+			return f, err
+		}
+	}
+	if f.Free, err = c.boolParam("free"); err != nil {
+		return f, err
+	}
+	if f.Free && owner != (cluster.Owner{}) {
+		return f, reject(wire.CodeInvalid, "free", "what is free has no user")
+	}
+	if len(c.query["host"]) > maxHostFilters {
+		return f, reject(wire.CodeInvalid, "host", "at most %d hosts can be named; use a pattern such as gpu-*", maxHostFilters)
+	}
+	for _, host := range c.query["host"] {
+		p, err := findProvider(view, "host", host)
+		switch {
+		case err == nil:
+			f.Below = append(f.Below, p)
+		case !strings.ContainsAny(host, "*?[") || len(host) > maxPatternBytes:
+			return f, err
+		default:
+			if _, err := path.Match(host, ""); err != nil {
+				return f, reject(wire.CodeInvalid, "host", "%q is not a valid pattern", excerpt(host))
+			}
+			f.Patterns = append(f.Patterns, host)
+		}
+	}
+	return f, nil
+}
+
+// maxPatternBytes limits a pattern for host names.
+const maxPatternBytes = 255
+
+// parseSamples validates the measurements in a host's heartbeat. It skips providers that are not in the
+// host's subtree, because they may have been removed or moved since.
+func parseSamples(s *tree.State, host tree.Provider, usage *wire.HostUsage) ([]cluster.Sample, error) {
+	if usage == nil {
+		return nil, nil
+	}
+	if len(usage.GPUs) > wire.MaxHeartbeatGPUs {
+		return nil, reject(wire.CodeInvalid, "usage.gpus", "there are %d GPUs, the limit is %d", len(usage.GPUs), wire.MaxHeartbeatGPUs)
+	}
+	var samples []cluster.Sample
+	for i, g := range usage.GPUs {
+		field := fmt.Sprintf("usage.gpus[%d].", i)
+		id, rejected := parseUUID(field+"provider", g.Provider)
+		sample := cluster.Sample{Provider: id, MemoryMiB: g.MemoryMiB, Utilization: -1}
+		switch {
+		case rejected != nil:
+			return nil, rejected
+		case g.MemoryMiB < 0 || g.MemoryMiB > wire.MaxSampleMiB:
+			return nil, reject(wire.CodeInvalid, field+"memory_mib", "the memory must be from 0 to %d MiB", wire.MaxSampleMiB)
+		case g.Utilization == nil:
+		case *g.Utilization < 0 || *g.Utilization > 100:
+			return nil, reject(wire.CodeInvalid, field+"utilization", "the utilization must be from 0 to 100")
+		default:
+			sample.Utilization = *g.Utilization
+		}
+		if p, ok := s.Find(tree.ByUUID(id)); ok && status.IsBelow(p, []tree.Provider{host}) {
+			samples = append(samples, sample)
+		}
+	}
+	return samples, nil
+}
+
+// reportSamples passes measurements to the leader. A failure must not fail the heartbeat, which the
+// leader already has. Users see its effect: the status shows the age of the last sample.
+func (c *call) reportSamples(samples []cluster.Sample) {
+	if len(samples) == 0 {
+		return
+	}
+	ctx, cancel := context.WithTimeout(c.r.Context(), leaderTimeout)
+	defer cancel()
+	if _, err := c.live(ctx, cluster.LiveRequest{Report: samples}); err != nil {
+		c.s.log.Debug("the leader did not take the GPU samples", "error", err)
+	}
+}

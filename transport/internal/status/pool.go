@@ -1,0 +1,86 @@
+package status
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/treenode/treenode/cluster"
+	"github.com/treenode/treenode/fsm/tree"
+	"github.com/treenode/treenode/internal/gpu"
+	"github.com/treenode/treenode/transport/wire"
+)
+
+const (
+	maxPools      = 50
+	maxPoolShares = 20
+	sharingTrait  = "MISC_SHARES_VIA_AGGREGATE"
+)
+
+// pools returns the first selected pools in order of their names, and the number of the others.
+func (b *builder) pools() (pools []wire.PoolStatus, omitted int64) {
+	providers := slices.Collect(b.state.ProvidersWithTrait(sharingTrait, 0))
+	for p := range b.state.Roots(0) {
+		if b.isStandalonePool(p) {
+			providers = append(providers, p)
+		}
+	}
+	providers = slices.DeleteFunc(providers, func(p tree.Provider) bool { return !b.selects(p, p) })
+	slices.SortFunc(providers, func(a, b tree.Provider) int { return compareNames(a.Name(), b.Name()) })
+
+	pools = []wire.PoolStatus{}
+	for _, p := range providers {
+		for _, inventory := range p.Inventories() {
+			if inventory.Class == gpu.Class || b.Free && (inventory.Used >= inventory.Capacity() || b.service.Out(p)) {
+				continue
+			}
+			pool := wire.PoolStatus{
+				Provider: p.UUID().String(), Name: p.Name(), ResourceClass: inventory.Class,
+				Capacity: inventory.Capacity(), Used: inventory.Used, Reason: b.outageOf(p), Shares: []wire.PoolShare{},
+			}
+			if !b.Free && inventory.Used > 0 {
+				b.addShares(&pool, p)
+			}
+			switch {
+			case b.Owner != cluster.Owner{} && len(pool.Shares) == 0:
+			case len(pools) < maxPools:
+				pools = append(pools, pool)
+			default:
+				omitted++
+			}
+		}
+	}
+	return pools, omitted
+}
+
+// isStandalonePool reports whether a root is a pool although it lacks the sharing trait: it is no
+// machine, has no children, and has only custom classes.
+func (b *builder) isStandalonePool(p tree.Provider) bool {
+	custom := !b.hosts.isMarked(p)
+	p.EachInventory(func(class uint32, _, _ int64) {
+		custom = custom && strings.HasPrefix(b.state.ClassName(class), "CUSTOM_")
+	})
+	if !custom || p.HasTrait(sharingTrait) {
+		return false
+	}
+	for range p.Children() {
+		return false
+	}
+	return true
+}
+
+func (b *builder) addShares(pool *wire.PoolStatus, p tree.Provider) {
+	for c := range p.Claims(tree.UUID{}) {
+		if !b.owns(c) {
+			continue
+		}
+		amount := amountOf(c, p, pool.ResourceClass)
+		if amount == 0 {
+			continue
+		}
+		if pool.More = len(pool.Shares) == maxPoolShares; pool.More {
+			break
+		}
+		pool.Shares = append(pool.Shares, wire.PoolShare{Amount: amount, Holder: holderOf(c)})
+	}
+	slices.SortStableFunc(pool.Shares, func(a, b wire.PoolShare) int { return a.Holder.Since.Compare(b.Holder.Since) })
+}
