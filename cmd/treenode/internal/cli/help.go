@@ -24,7 +24,7 @@ type section struct {
 // sections are the commands that people need in their first month, as "treenode --help"
 // lists them. It has the others by name, and "treenode help" has all.
 var sections = []section{
-	{"Look", []string{"tree", "find", "why", "usage", "history"}},
+	{"Look", []string{"status", "tree", "find", "why", "usage", "history"}},
 	{"Claim and change", []string{"claim", "run", "provider", "inventory", "trait", "apply", "diff"}},
 	{"Run a cluster", []string{"dev", "serve", "agent", "cluster", "doctor", "cert", "backup"}},
 }

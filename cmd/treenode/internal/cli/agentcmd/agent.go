@@ -121,7 +121,7 @@ func publish(ctx context.Context, s *remote.Session, o agentOptions) error {
 			s.Client = fresh.Client
 		}
 		if known = cmp.Or(report.UUID, known); known != "" {
-			heartbeat(ctx, s, known, o)
+			heartbeat(ctx, s, known, o, samplesOf(report))
 		}
 		pause := o.interval
 		if err != nil {
@@ -150,14 +150,32 @@ func publish(ctx context.Context, s *remote.Session, o agentOptions) error {
 	}
 }
 
+// samplesOf returns the measurements of the GPUs in a report. It leaves out what cannot be right,
+// because the cluster would reject the whole heartbeat.
+func samplesOf(r agent.Report) []wire.GPUSample {
+	var samples []wire.GPUSample
+	for provider, g := range r.GPUs {
+		measured := g.UsedMiB > 0 || g.Utilization >= 0
+		if g.Incomplete || !measured || g.UsedMiB < 0 || g.UsedMiB > wire.MaxSampleMiB || len(samples) == wire.MaxHeartbeatGPUs {
+			continue
+		}
+		sample := wire.GPUSample{Provider: provider, MemoryMiB: g.UsedMiB}
+		if g.Utilization >= 0 && g.Utilization <= 100 {
+			sample.Utilization = new(int64(g.Utilization))
+		}
+		samples = append(samples, sample)
+	}
+	return samples
+}
+
 // heartbeat tells the cluster when to expect the next one; with --once, it expects none. An agent
 // that is stopped sends no final heartbeat, because the host may be shutting down.
-func heartbeat(ctx context.Context, s *remote.Session, host string, o agentOptions) {
+func heartbeat(ctx context.Context, s *remote.Session, host string, o agentOptions, samples []wire.GPUSample) {
 	every := o.interval
 	if o.once {
 		every = 0
 	}
-	_, err := s.Heartbeat(ctx, host, every)
+	_, err := s.HeartbeatWithUsage(ctx, host, every, samples)
 	if err != nil && ctx.Err() == nil && client.CodeOf(err) != wire.CodeNotFound { // an older node has no such route
 		fmt.Fprintln(s.Cmd.ErrOrStderr(), "treenode: the cluster was not told that this agent is there:", err)
 	}

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"io"
 	"math"
@@ -31,8 +30,6 @@ const (
 	fullestPage  = 1000
 	fullestEvery = 10 * time.Second
 )
-
-var errQuit = errors.New("a key was pressed")
 
 // watching is "treenode top" from one look to the next.
 type watching struct {
@@ -89,15 +86,13 @@ func (f fullProvider) share() float64 {
 	return float64(f.Used) / float64(f.Capacity)
 }
 
-// rest ends with the time, or with an error when the context or a key ends it.
-func rest(ctx context.Context, d time.Duration, quit <-chan struct{}) error {
+// rest waits for d, or until ctx ends.
+func rest(ctx context.Context, d time.Duration) error {
 	t := time.NewTimer(d)
 	defer t.Stop()
 	select {
 	case <-t.C:
 		return nil
-	case <-quit:
-		return errQuit
 	case <-ctx.Done():
 		return ctx.Err()
 	}

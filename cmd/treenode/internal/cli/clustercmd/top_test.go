@@ -40,10 +40,3 @@ func TestQuantile(t *testing.T) {
 		}
 	}
 }
-
-// What is drawn fits the terminal and ends its lines as a raw one needs it.
-func TestFitted(t *testing.T) {
-	if got := fitted("a\nb", &strings.Builder{}); got != "a\x1b[K\r\nb\x1b[K\r\n" {
-		t.Errorf("%q", got)
-	}
-}

@@ -38,6 +38,7 @@ func argCompletions() map[string]cobra.CompletionFunc {
 		"claim new":         claimed,
 		"claim replace":     first(consumer, claimed),
 		"claim show":        consumer,
+		"status":            words("", remote.ProviderNames),
 		"claim release":     consumer,
 		"find":              words("=", remote.ClassNames),
 		"why":               words("=", remote.ClassNames),

@@ -1,0 +1,88 @@
+package render
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"io"
+	"os"
+	"strings"
+	"time"
+
+	"github.com/jedib0t/go-pretty/v6/text"
+	"golang.org/x/term"
+
+	"github.com/treenode/treenode/cmd/treenode/internal/treeview"
+)
+
+// keyInterrupt is what a terminal in raw mode sends for Ctrl-C.
+const keyInterrupt = 3
+
+// Watch draws on the terminal's alternate screen, and calls refresh after each interval, until the user
+// types q or Ctrl-C or ctx ends. An error of refresh is shown above the previous drawing.
+func Watch(ctx context.Context, in io.Reader, out io.Writer, interval time.Duration, refresh func(context.Context) error, draw func(io.Writer) error) error {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	if f, ok := in.(*os.File); ok && term.IsTerminal(int(f.Fd())) {
+		saved, err := term.MakeRaw(int(f.Fd()))
+		if err != nil {
+			return fmt.Errorf("the terminal: %w", err)
+		}
+		defer func() { _ = term.Restore(int(f.Fd()), saved) }()
+		go func() {
+			waitForQuit(f)
+			cancel()
+		}()
+	}
+	fmt.Fprint(out, "\x1b[?1049h\x1b[?25l") // alternate screen, no cursor
+	defer fmt.Fprint(out, "\x1b[?25h\x1b[?1049l")
+	var failure error
+	for ctx.Err() == nil {
+		var b bytes.Buffer
+		if failure != nil {
+			fmt.Fprintf(&b, "not up to date: %s\n\n", treeview.Printable(failure.Error()))
+		}
+		if err := draw(&b); err != nil {
+			return err
+		}
+		width, height := 0, 0
+		if f, ok := out.(*os.File); ok {
+			width, height, _ = term.GetSize(int(f.Fd())) // without a size, nothing is cut
+		}
+		fmt.Fprint(out, "\x1b[H"+fitScreen(b.String(), width, height)+"\x1b[J")
+		select {
+		case <-time.After(interval):
+			failure = refresh(ctx)
+		case <-ctx.Done():
+		}
+	}
+	return nil
+}
+
+// waitForQuit returns when q or Ctrl-C is typed. A read of a terminal cannot be canceled, so it may
+// outlive Watch.
+func waitForQuit(in io.Reader) {
+	key := make([]byte, 1)
+	for {
+		if n, err := in.Read(key); err != nil || n == 1 && (key[0] == 'q' || key[0] == keyInterrupt) {
+			return
+		}
+	}
+}
+
+// fitScreen cuts s to a screen, and ends its lines as a terminal in raw mode needs it. A size of 0
+// means no limit.
+func fitScreen(s string, width, height int) string {
+	lines := strings.Split(strings.TrimSuffix(s, "\n"), "\n")
+	if shown := height - 2; shown > 0 && len(lines) >= height {
+		lines = append(lines[:shown], fmt.Sprintf("(%d more lines)", len(lines)-shown))
+	}
+	var b strings.Builder
+	for _, line := range lines {
+		if width > 0 {
+			line = text.Trim(line, width)
+		}
+		b.WriteString(line + "\x1b[K\r\n")
+	}
+	return b.String()
+}

@@ -1,0 +1,330 @@
+package statuscmd
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/treenode/treenode/client"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/render"
+	"github.com/treenode/treenode/cmd/treenode/internal/treeview"
+	"github.com/treenode/treenode/internal/gpu"
+	"github.com/treenode/treenode/transport/wire"
+)
+
+// screen formats one status.
+type screen struct {
+	*wire.Status
+	filter client.StatusFilter
+	wide   bool
+}
+
+// format returns the text of a status that was requested with the filter.
+func format(status *wire.Status, filter client.StatusFilter, wide bool) string {
+	s := screen{status, filter, wide}
+	sections := []string{s.gpus(), s.summary(), s.pools(), s.waiting(), s.notes()}
+	if len(s.Hosts) == 0 && (len(s.Pools) == 0 || s.filter.Free) {
+		sections[0] = s.nothing() + "\n"
+	}
+	return strings.Join(slices.DeleteFunc(sections, func(text string) bool { return text == "" }), "\n")
+}
+
+func (s screen) nothing() string {
+	switch f := s.filter; {
+	case f.Free:
+		return "No GPU is free."
+	case f.Mine:
+		return "You have no GPU and no share of a pool."
+	case f.User != "":
+		return treeview.Printable(f.User) + " has no GPU and no share of a pool."
+	case len(f.Hosts) > 0:
+		return "There are no GPUs or shared pools there."
+	}
+	return `There are no GPUs or shared pools. "treenode agent" publishes a host's GPUs; "treenode tree" shows everything else.`
+}
+
+// summaryOnly reports whether the hosts are too many to list, and the user asked for no particular ones.
+func (s screen) summaryOnly() bool {
+	f := s.filter
+	return s.OmittedHosts > 0 && f.Limit == 0 && len(f.Hosts) == 0 && !f.Free && f.OwnerFilter == client.OwnerFilter{}
+}
+
+func (s screen) gpus() string {
+	if len(s.Hosts) == 0 || s.summaryOnly() {
+		return ""
+	}
+	rows := [][]string{slices.Concat([]string{"HOST", "GPU", "MODEL", "USER", "RUNNING", "ENDS", "IN USE"}, s.claimHeader())}
+	if s.filter.Free {
+		rows[0] = []string{"HOST", "GPU", "MODEL", "STATE"}
+	}
+	for _, h := range s.Hosts {
+		for _, g := range group(h.GPUs) {
+			rows = append(rows, append([]string{h.Name, indices(g), render.OrDash(g[0].Model)}, s.stateCells(g)...))
+		}
+		if h.Omitted > 0 {
+			rows = append(rows, []string{h.Name, fmt.Sprintf("and %d more", h.Omitted)})
+		}
+	}
+	return table(rows)
+}
+
+// group collects the GPUs that share a row, in the order of each row's first GPU.
+func group(gpus []wire.GPUStatus) [][]wire.GPUStatus {
+	type key struct {
+		model, state, reason, consumer string
+		pid                            int64
+	}
+	var groups [][]wire.GPUStatus
+	rowOf := map[key]int{}
+	for _, g := range gpus {
+		k := key{model: g.Model, state: g.State, reason: g.Reason}
+		if g.Holder != nil {
+			k.consumer, k.pid = g.Holder.Consumer, g.Holder.PID
+		}
+		row, ok := rowOf[k]
+		if !ok {
+			row, rowOf[k], groups = len(groups), len(groups), append(groups, nil)
+		}
+		groups[row] = append(groups[row], g)
+	}
+	return groups
+}
+
+// indices names GPUs as in "0-3,6". An amount of a provider with several GPUs is "2x".
+func indices(gpus []wire.GPUStatus) string {
+	var parts []string
+	first, last := 0, -2 // of the range in the last part
+	for _, g := range gpus {
+		n, err := strconv.Atoi(g.Index)
+		switch {
+		case g.Index == "" || g.Count != 1:
+			parts, last = append(parts, strings.TrimSpace(fmt.Sprintf("%dx %s", g.Count, g.Index))), -2
+		case err != nil || n < 0:
+			parts, last = append(parts, g.Index), -2
+		case n == last+1:
+			parts[len(parts)-1], last = fmt.Sprintf("%d-%d", first, n), n
+		default:
+			parts, first, last = append(parts, g.Index), n, n
+		}
+	}
+	return strings.Join(parts, ",")
+}
+
+// stateCells returns the cells of a row from USER on.
+func (s screen) stateCells(gpus []wire.GPUStatus) []string {
+	g := gpus[0]
+	switch {
+	case g.Holder != nil:
+		cells := slices.Concat(s.holderCells(g.Holder), []string{s.usage(gpus)}, s.claimCells(g.Holder))
+		if g.Reason != "" {
+			cells[len(cells)-1] += " (out of service: " + g.Reason + ")"
+		}
+		return cells
+	case g.State == wire.GPUOutOfService:
+		return []string{"out of service: " + g.Reason}
+	}
+	return []string{g.State}
+}
+
+// holderCells returns USER, RUNNING and ENDS.
+func (s screen) holderCells(h *wire.StatusHolder) []string {
+	ends := "never"
+	switch {
+	case h.Consumer == "":
+		ends = "no claim"
+	case h.Until != nil && h.Until.After(s.Now):
+		ends = "in " + duration(h.Until.Sub(s.Now))
+	case h.Until != nil:
+		ends = "now"
+	case h.LeaseSeconds > 0:
+		ends = "on exit"
+	}
+	return []string{cmp.Or(h.User, "unknown"), duration(s.Now.Sub(h.Since)), ends}
+}
+
+func (s screen) claimHeader() []string {
+	if s.wide {
+		return []string{"PROJECT", "CLAIM", "COMMAND"}
+	}
+	return []string{"COMMAND"}
+}
+
+// claimCells returns the cells below claimHeader.
+func (s screen) claimCells(h *wire.StatusHolder) []string {
+	command := label(h.Name, h.Command)
+	if h.PID != 0 && (h.Consumer == "" || s.wide) {
+		command = strings.TrimSpace(fmt.Sprintf("%s (pid %d)", command, h.PID))
+	}
+	if s.wide {
+		return []string{render.OrDash(h.Project), render.OrDash(h.Consumer), render.OrDash(command)}
+	}
+	return []string{render.OrDash(command)}
+}
+
+func label(name, command string) string {
+	if name != "" && command != "" {
+		return command + " [" + name + "]"
+	}
+	return cmp.Or(command, name)
+}
+
+// usage returns the mean memory and utilization per GPU, and the age of the oldest stale measurement.
+func (s screen) usage(gpus []wire.GPUStatus) string {
+	var memory, measured, utilization, utilized int64
+	var age time.Duration
+	for _, g := range gpus {
+		if g.Usage == nil {
+			continue
+		}
+		memory, measured = memory+g.Usage.MemoryMiB, measured+1
+		if u := g.Usage.Utilization; u != nil {
+			utilization, utilized = utilization+*u, utilized+1
+		}
+		if g.Usage.Stale {
+			age = max(age, s.Now.Sub(g.Usage.At))
+		}
+	}
+	if measured == 0 {
+		return "-"
+	}
+	text := fmt.Sprintf("%d GiB", (memory/measured+512)/1024)
+	if memory/measured < 1024 {
+		text = fmt.Sprintf("%d MiB", memory/measured)
+	}
+	if utilized > 0 {
+		text += fmt.Sprintf(", %d%%", (utilization+utilized/2)/utilized)
+	}
+	if age > 0 {
+		text += " (" + duration(age) + " ago)"
+	}
+	return text
+}
+
+// duration omits the seconds from a minute on.
+func duration(d time.Duration) string {
+	if d >= time.Minute {
+		d = d.Round(time.Minute)
+	}
+	return render.Duration(max(d, 0))
+}
+
+// summary counts the GPUs if some hosts are not listed.
+func (s screen) summary() string {
+	if s.OmittedHosts == 0 {
+		return ""
+	}
+	rows := [][]string{{"MODEL", "GPUS", "FREE", "CLAIMED", "NO CLAIM", "OUT OF SERVICE"}}
+	for _, m := range s.Summary.Models {
+		rows = append(rows, []string{
+			cmp.Or(m.Model, "unknown"), render.Number(m.Total), render.Number(m.Free), render.Number(m.Claimed), render.Number(m.Unclaimed), render.Number(m.OutOfService),
+		})
+	}
+	text := table(rows)
+	if len(s.Summary.Users) > 0 {
+		rows = [][]string{{"USER", "GPUS"}}
+		for _, u := range s.Summary.Users {
+			rows = append(rows, []string{cmp.Or(u.User, "unknown"), render.Number(u.GPUs)})
+		}
+		text += "\n" + table(rows)
+	}
+	return text
+}
+
+func (s screen) pools() string {
+	if len(s.Pools) == 0 {
+		return ""
+	}
+	header := []string{"POOL", "CLASS", "AMOUNT", "USER", "RUNNING", "ENDS"}
+	rows := [][]string{append(header, s.claimHeader()...)}
+	if s.filter.Free {
+		rows[0] = []string{"POOL", "CLASS", "AMOUNT", "STATE"}
+	}
+	for _, p := range s.Pools {
+		add := func(amount string, cells ...string) {
+			rows = append(rows, append([]string{p.Name, strings.TrimPrefix(p.ResourceClass, "CUSTOM_"), amount}, cells...))
+		}
+		listed := int64(0)
+		for _, share := range p.Shares {
+			listed += share.Amount
+			add(render.Number(share.Amount), append(s.holderCells(&share.Holder), s.claimCells(&share.Holder)...)...)
+		}
+		everyone := s.filter.OwnerFilter == client.OwnerFilter{}
+		if p.More && everyone {
+			add(render.Number(p.Used-listed), "other claims")
+		} else if p.More {
+			add("", "and more claims")
+		}
+		if free := fmt.Sprintf("%d of %d", max(0, p.Capacity-p.Used), p.Capacity); everyone && p.Reason != "" {
+			add(free, "out of service: "+p.Reason)
+		} else if everyone {
+			add(free, "free")
+		}
+	}
+	if s.OmittedPools > 0 {
+		rows = append(rows, []string{"and " + render.Count(s.OmittedPools, "more pool")})
+	}
+	return table(rows)
+}
+
+func (s screen) waiting() string {
+	if len(s.Queue.Claims) == 0 {
+		return ""
+	}
+	var rows [][]string
+	for _, c := range s.Queue.Claims {
+		rows = append(rows, []string{
+			render.Number(c.Position), cmp.Or(c.User, "unknown"), amounts(c.Resources), duration(s.Now.Sub(c.Since)),
+			cause(&c), label(c.Name, c.Command), "ID " + c.ID,
+		})
+	}
+	if s.Queue.Omitted > 0 {
+		rows = append(rows, []string{fmt.Sprintf("and %d more", s.Queue.Omitted)})
+	}
+	return "Waiting:\n" + table(rows)
+}
+
+// amounts formats what a claim waits for, GPUs first.
+func amounts(resources map[string]int64) string {
+	var parts []string
+	others := maps.Clone(resources)
+	if n, ok := others[gpu.Class]; ok {
+		parts = append(parts, render.Count(n, "GPU"))
+		delete(others, gpu.Class)
+	}
+	return strings.Join(append(parts, render.AmountList(others)...), ", ")
+}
+
+func cause(c *wire.QueuedClaim) string {
+	switch {
+	case c.Exceeds != nil:
+		return fmt.Sprintf("over a limit of %d %s", c.Exceeds.Limit.Limit, c.Exceeds.ResourceClass)
+	case c.Machine != "":
+		return c.Machine + " is reserved for this job"
+	case c.Cause == wire.WaitingForRoom:
+		return "not enough is free"
+	}
+	return "waits for its turn"
+}
+
+func (s screen) notes() string {
+	var lines []string
+	if s.OmittedHosts > 0 {
+		start := fmt.Sprintf("%d of %d hosts are listed.", len(s.Hosts), s.Summary.Hosts)
+		if s.summaryOnly() {
+			start = fmt.Sprintf("%d hosts are too many to list.", s.Summary.Hosts)
+		}
+		lines = append(lines, start+" Name hosts, a rack or a pattern, or use --mine, --user, --free or --limit:",
+			"  "+render.ShellCommand("treenode status", []string{s.Hosts[0].Name}))
+	}
+	if s.Stale {
+		lines = append(lines, "Note: this is one node's copy, which may be out of date.")
+	}
+	if s.LeaderError != "" {
+		lines = append(lines, "Note: the waiting claims and IN USE are missing: "+treeview.Printable(s.LeaderError))
+	}
+	return strings.Join(append(lines, ""), "\n")
+}

@@ -1,0 +1,105 @@
+package statuscmd
+
+import (
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/treenode/treenode/client"
+	"github.com/treenode/treenode/transport/wire"
+)
+
+var now = time.Date(2026, 1, 31, 12, 0, 0, 0, time.UTC)
+
+func lab() *wire.Status {
+	eva := &wire.StatusHolder{Consumer: "e", User: "eva", Command: "python train.py", PID: 7, Since: now.Add(-130 * time.Minute), Until: new(now.Add(110 * time.Minute))}
+	one, two := wire.HostStatus{Name: "gpu-1"}, wire.HostStatus{Name: "gpu-2"}
+	for i := range 8 {
+		g := wire.GPUStatus{Index: strconv.Itoa(i), Model: "H100 80GB", Count: 1, State: wire.GPUFree}
+		if i < 4 {
+			g.State, g.Holder, g.Usage = wire.GPUClaimed, eva, &wire.GPUUsage{MemoryMiB: 61 << 10, Utilization: new(int64(96 + i%2*2))}
+		} else if i == 4 {
+			g.State, g.Usage = wire.GPUUnclaimed, &wire.GPUUsage{MemoryMiB: 12 << 10, Utilization: new(int64)}
+			g.Holder = &wire.StatusHolder{User: "bob", Command: "python", PID: 4242, Since: now.Add(-5 * time.Hour)}
+		}
+		one.GPUs = append(one.GPUs, g)
+		two.GPUs = append(two.GPUs, wire.GPUStatus{Index: g.Index, Model: "A100 40GB", Count: 1, State: wire.GPUOutOfService, Reason: "fan broken"})
+	}
+	return &wire.Status{
+		Now: now, Hosts: []wire.HostStatus{one, two},
+		Pools: []wire.PoolStatus{{Name: "licences", ResourceClass: "CUSTOM_MATLAB", Capacity: 10, Used: 4, Shares: []wire.PoolShare{{Amount: 4, Holder: *eva}}}},
+		Queue: wire.Queue{Claims: []wire.QueuedClaim{
+			{ID: "hp2k8w0c4f", Position: 1, User: "ida", Resources: map[string]int64{"PGPU": 8}, Since: now.Add(-12 * time.Minute), Machine: "gpu-1"},
+		}},
+	}
+}
+
+func TestFormat(t *testing.T) {
+	const want = `HOST   GPU  MODEL      USER  RUNNING  ENDS      IN USE       COMMAND
+gpu-1  0-3  H100 80GB  eva   2h10m    in 1h50m  61 GiB, 97%  python train.py
+gpu-1  4    H100 80GB  bob   5h       no claim  12 GiB, 0%   python (pid 4242)
+gpu-1  5-7  H100 80GB  free
+gpu-2  0-7  A100 40GB  out of service: fan broken
+
+POOL      CLASS   AMOUNT   USER  RUNNING  ENDS      COMMAND
+licences  MATLAB  4        eva   2h10m    in 1h50m  python train.py
+licences  MATLAB  6 of 10  free
+
+Waiting:
+1  ida  8 GPUs  12m  gpu-1 is reserved for this job  ID hp2k8w0c4f
+`
+	if got := format(lab(), client.StatusFilter{}, false); got != want {
+		t.Errorf("got\n%s\nwant\n%s", got, want)
+	}
+}
+
+func TestFormatDegraded(t *testing.T) {
+	s := lab()
+	s.Hosts[0].GPUs[1].Usage = &wire.GPUUsage{MemoryMiB: 61 << 10, At: now.Add(-7 * time.Minute), Stale: true}
+	s.Stale, s.LeaderError = true, "no leader responds"
+	got := format(s, client.StatusFilter{}, false)
+	for _, want := range []string{"61 GiB, 97% (7m ago)", "may be out of date", "are missing: no leader responds"} {
+		if !strings.Contains(got, want) {
+			t.Errorf("%q is missing in\n%s", want, got)
+		}
+	}
+}
+
+func TestFormatLargeFarm(t *testing.T) {
+	s := lab()
+	s.OmittedHosts, s.Summary = 98, wire.StatusSummary{Hosts: 100, Models: []wire.ModelCount{{Model: "L40S", Total: 800, Free: 800}}}
+	if got := format(s, client.StatusFilter{}, false); strings.Contains(got, "H100") || !strings.Contains(got, "L40S") || !strings.Contains(got, "100 hosts are too many") {
+		t.Errorf("without a filter:\n%s", got)
+	}
+	if got := format(s, client.StatusFilter{Hosts: []string{"gpu-*"}}, false); !strings.Contains(got, "H100") || !strings.Contains(got, "2 of 100 hosts") {
+		t.Errorf("with a filter:\n%s", got)
+	}
+}
+
+func TestFormatEscapesUserText(t *testing.T) {
+	const text = "a\x1b[2J\r\nb\u202e\u009b"
+	s := lab()
+	g, pool, waiting := &s.Hosts[0].GPUs[0], &s.Pools[0], &s.Queue.Claims[0]
+	for _, field := range []*string{
+		&s.Hosts[0].Name, &g.Index, &g.Model, &g.Reason, &g.Holder.User, &g.Holder.Name, &g.Holder.Command, &g.Holder.Project,
+		&pool.Name, &pool.Reason, &waiting.User, &waiting.Command, &waiting.Machine, &s.LeaderError,
+	} {
+		*field = text
+	}
+	s.OmittedHosts, s.Summary.Users = 1, []wire.UserCount{{User: text}}
+	got := format(s, client.StatusFilter{Limit: 2}, true) + format(&wire.Status{}, client.StatusFilter{OwnerFilter: client.OwnerFilter{User: text}}, false)
+	if strings.ContainsAny(got, "\x1b\r\u202e\u009b") || strings.Contains(got, "\nb") {
+		t.Errorf("%q", got)
+	}
+}
+
+func TestIndices(t *testing.T) {
+	var gpus []wire.GPUStatus
+	for index := range strings.FieldsSeq("0 1 3 4:0 4:1 5 6 7") {
+		gpus = append(gpus, wire.GPUStatus{Index: index, Count: 1})
+	}
+	if got := indices(append(gpus, wire.GPUStatus{Count: 2})); got != "0-1,3,4:0,4:1,5-7,2x" {
+		t.Error(got)
+	}
+}

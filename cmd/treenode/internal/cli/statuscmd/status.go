@@ -1,0 +1,125 @@
+package statuscmd
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os/user"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/treenode/treenode/client"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/remote"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/render"
+	"github.com/treenode/treenode/cmd/treenode/internal/treeview"
+	"github.com/treenode/treenode/transport/wire"
+)
+
+const minInterval = 200 * time.Millisecond
+
+type options struct {
+	filter   client.StatusFilter
+	watch    bool
+	interval time.Duration
+}
+
+// NewStatus returns the "status" command.
+func NewStatus() *cobra.Command {
+	var o options
+	cmd := &cobra.Command{
+		Use:   "status [HOST...]",
+		Short: "Show who has which GPU and licence, and who waits",
+		Long: "Show each GPU with its user, command, end and load, then licences and other shared pools, then the\n" +
+			"claims that wait. HOST is a host, a rack or a pattern. A large farm gets a summary.\n\n" +
+			"IN USE is what the host's agent last measured; an old measurement shows its age. To cancel a waiting\n" +
+			"claim, pass its ID to \"treenode claim release\". For the cluster's nodes, see \"treenode cluster status\".",
+		Example: "  treenode status\n  treenode status gpu-1 'a100-*'\n  treenode status --mine -o wide    # with the claims' UUIDs\n" +
+			"  treenode status --free --watch",
+		RunE: remote.Run(func(ctx context.Context, s *remote.Session, hosts []string) error {
+			o.filter.Hosts = hosts
+			return o.run(ctx, s)
+		}),
+	}
+	f := cmd.Flags()
+	f.StringVar(&o.filter.User, "user", "", "only what this user has or waits for")
+	f.BoolVar(&o.filter.Mine, "mine", false, "only what you have or wait for")
+	f.BoolVar(&o.filter.Free, "free", false, "only what is free")
+	f.IntVar(&o.filter.Limit, "limit", 0, fmt.Sprintf("list this many hosts, up to %d (default: %d, or a summary)", wire.MaxStatusHosts, wire.DefaultStatusHosts))
+	f.BoolVarP(&o.watch, "watch", "w", false, "refresh until you type q or Ctrl-C")
+	f.DurationVar(&o.interval, "every", 2*time.Second, "time between two refreshes")
+	return remote.AddFlags(cmd)
+}
+
+func (o *options) check() error {
+	switch f := o.filter; {
+	case f.Mine && f.User != "", f.Free && (f.Mine || f.User != ""):
+		return cmdutil.Usagef("use only one of --user, --mine and --free")
+	case f.Limit < 0 || f.Limit > wire.MaxStatusHosts:
+		return cmdutil.Usagef("limit: %d is not from 1 to %d", f.Limit, wire.MaxStatusHosts)
+	case o.interval < minInterval:
+		return cmdutil.Usagef("every: %v is below %v", o.interval, minInterval)
+	}
+	return nil
+}
+
+func (o *options) run(ctx context.Context, s *remote.Session) error {
+	if err := o.check(); err != nil {
+		return err
+	}
+	if o.filter.Mine {
+		if u, err := user.Current(); err == nil { // otherwise the token alone says who is meant
+			o.filter.Login = u.Username
+		}
+	}
+	var status wire.Status
+	refresh := func(ctx context.Context) error {
+		next, err := s.Status(ctx, o.filter)
+		if client.CodeOf(err) == wire.CodeNotFound {
+			return errors.New(`the node runs a version without "status"; until it is upgraded, use "treenode claim list --class PGPU"`)
+		}
+		if err == nil {
+			status = next
+		}
+		return err
+	}
+	draw := func(out io.Writer) error {
+		_, err := io.WriteString(out, format(&status, o.filter, s.Wide || s.Format == "wide"))
+		return err
+	}
+	if err := refresh(ctx); err != nil {
+		return err
+	}
+	if !o.watch {
+		return s.Show(&status, draw)
+	}
+	s.StopProgress()
+	out := s.Cmd.OutOrStdout()
+	if render.IsTerminal(out) && s.Format != "json" && s.Format != "yaml" {
+		return render.Watch(ctx, s.Cmd.InOrStdin(), out, o.interval, refresh, draw)
+	}
+	// Without a screen to redraw, print one status after the other.
+	separator := map[string]string{"json": "", "yaml": "---\n", "table": "\n", "wide": "\n"}[s.Format]
+	for {
+		if err := s.Show(&status, draw); err != nil {
+			return err
+		}
+		fmt.Fprint(out, separator)
+		for {
+			select {
+			case <-time.After(o.interval):
+			case <-ctx.Done():
+				return nil
+			}
+			err := refresh(ctx)
+			if err == nil {
+				break
+			}
+			if ctx.Err() == nil {
+				fmt.Fprintln(s.Cmd.ErrOrStderr(), "treenode:", treeview.Printable(err.Error()))
+			}
+		}
+	}
+}
