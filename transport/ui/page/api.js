@@ -3,6 +3,11 @@
 const root = new URL('../v1/', document.baseURI);
 const kept = 'treenode-token'; // in this tab's own storage, which ends with the tab
 
+const keptMode = 'treenode-auth';
+
+// authMode returns 'keystone' or 'tokens', according to the node's last challenge.
+export const authMode = () => sessionStorage.getItem(keptMode) || 'tokens';
+
 export class Refused extends Error {
   constructor(status, error) {
     super(error.message || `the node answered ${status}`);
@@ -53,6 +58,11 @@ async function send(path, { query, body, signal }) {
     }
     const said = (await answer.json().catch(() => ({}))).error || {};
     if (answer.status === 401) {
+      const challenge = answer.headers.get('WWW-Authenticate') || '';
+      if (!challenge && /certificate/.test(said.message)) {
+        throw new Refused(401, { message: 'This cluster identifies you by a client certificate. Import yours into the browser, and reload the page.' });
+      }
+      sessionStorage.setItem(keptMode, challenge.startsWith('Keystone') ? 'keystone' : 'tokens');
       await login(token ? 'The token is not valid, or not any more.' : '');
       signal?.throwIfAborted();
     } else if (!old && shows && [...leaderless, 'not_ready'].includes(said.code)) {
@@ -87,6 +97,16 @@ export function failed(error) {
   else tell('down', error.message);
 }
 
+// tokenOf returns the token in a login line (see package client/login), or else the text itself.
+function tokenOf(text) {
+  const payload = /treenode-login-1\.([\w-]+)\./.exec(text.replace(/\s/g, ''))?.[1];
+  try {
+    return (payload && atob(payload.replaceAll('-', '+').replaceAll('_', '/')).split('\n')[2]) || text.trim();
+  } catch {
+    return text.trim(); // the node will reject it
+  }
+}
+
 let asking = null;
 
 // login asks for a token, once for all requests that wait for it.
@@ -95,9 +115,10 @@ export function login(why) {
     const dialog = document.getElementById('login');
     const field = document.getElementById('token');
     if (why) document.getElementById('login-why').textContent = why;
+    for (const hint of dialog.querySelectorAll('[data-auth]')) hint.hidden = hint.dataset.auth !== authMode();
     field.value = '';
     dialog.addEventListener('close', () => {
-      sessionStorage.setItem(kept, field.value.trim());
+      sessionStorage.setItem(kept, tokenOf(field.value));
       field.value = '';
       asking = null;
       done();
@@ -169,12 +190,14 @@ export async function keep(look, signal) {
 
 // every looks again and again, for what no change tells.
 export async function every(milliseconds, look, signal) {
+  let took = 0;
   for (;;) {
-    await look().catch((error) => {
+    const began = performance.now();
+    await look().then(() => { took = performance.now() - began; }, (error) => {
       if (signal.aborted || !(error.status >= 500)) throw error;
       failed(error);
     });
-    await pause(milliseconds, signal);
+    await pause(Math.min(unwatched, Math.max(milliseconds, share * took)), signal);
     await seen(signal);
     signal.throwIfAborted();
   }

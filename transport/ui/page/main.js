@@ -1,12 +1,13 @@
 // The page's frame: its address chooses the view, so that what is seen can be shared.
 
 import { h, address, link } from './dom.js';
-import { ask, failed, login, provider, Refused } from './api.js';
+import { ask, authMode, failed, login, provider, Refused } from './api.js';
 import { complete, providers } from './complete.js';
 import { pageOf } from './cluster.js';
 import { consumerOf } from './projects.js';
 
 const views = {
+  status: () => import('./status.js'),
   capacity: () => import('./capacity.js'),
   find: () => import('./find.js'),
   projects: () => import('./projects.js'),
@@ -24,7 +25,7 @@ async function show() {
   ending = new AbortController();
   const { signal } = ending;
   const [name, query] = location.hash.replace(/^#\/?/, '').split('?');
-  const view = Object.hasOwn(views, name) ? name : 'capacity';
+  const view = Object.hasOwn(views, name) ? name : 'status';
   const parameters = new URLSearchParams(query);
   const place = h('div', { class: 'view ' + view });
   for (const a of document.querySelectorAll('nav a')) {
@@ -81,12 +82,16 @@ function refocus(place, id, href, signal) {
 function trouble(error, subject) {
   if (!(error instanceof Refused)) console.error(error); // the page's own fault
   return h('div', { class: 'trouble', role: 'alert' }, h('p', {}, error.message),
-    error.status === 403 ? h('p', { class: 'hint' }, 'Unless your policy says otherwise, it takes an administrator or, for all but the audit, a reader of the whole system: ',
-      h('code', {}, 'openstack --os-system-scope all token issue -f value -c id')) : '',
+    error.status === 403 ? h('p', { class: 'hint' }, whoMay()) : '',
     h('p', {}, h('button', { onclick: show }, 'Try again'), ' ',
       error.status === 403 ? h('button', { onclick: () => login('Somebody else may see more.').then(show) }, 'Use another token') : '',
       error.status === 404 && subject ? link('changes', { target: subject }, `What happened to ${subject}`) : ''));
 }
+
+// whoMay says which credentials the default policy accepts.
+const whoMay = () => (authMode() === 'keystone'
+  ? ['This needs an administrator or, except for the audit, a reader of the whole system: ', h('code', {}, 'openstack --os-system-scope all token issue -f value -c id')]
+  : 'The role user may see Status, Capacity, Find and Projects. The rest needs an administrator.');
 
 // The line under the head says how it is with the node, while it is not well.
 let since = null, others = [];

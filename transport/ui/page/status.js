@@ -1,0 +1,172 @@
+// Who has which GPU and which share of a pool, and who waits: the content of "treenode status".
+
+import { h, address, amount, link, number, plural, sum, table, update } from './dom.js';
+import { ask, every } from './api.js';
+import { hoursChart } from './hours.js';
+
+const refreshMillis = 3000;
+// With more hosts than this, tiles are compact, and the waiting list comes first.
+const maxRoomyHosts = 6;
+// The number of person-N classes in style.css.
+const colours = 8;
+
+export async function draw(place, parameters, signal) {
+  const query = Object.fromEntries(['host', 'user', 'mine', 'free'].map((key) => [key, parameters.get(key) || '']));
+  const to = (changed) => address('status', { ...query, ...changed });
+  const head = h('div'), filters = h('nav', { class: 'filters', 'aria-label': 'Filters' }), hosts = h('div', { class: 'hosts' });
+  const waiting = h('section', { class: 'waiting' }), pools = h('section', { class: 'pools' }), hours = h('section', { class: 'hours' });
+  const models = h('div', { class: 'models' });
+  const hostField = h('input', {
+    id: 'host', type: 'search', value: query.host, placeholder: 'Host, rack or gpu-*', 'aria-label': 'Show only these hosts',
+    onchange: (event) => { location.hash = to({ host: event.target.value.trim() }); },
+  });
+  let shown = false;
+  await every(refreshMillis, async () => {
+    const status = await ask('status', { query, signal }).catch((error) => {
+      if (!query.host || ![400, 404].includes(error.status)) throw error;
+      return { hosts: [], pools: [], queue: { claims: [] }, summary: { hosts: 0, models: [] } }; // no such host
+    });
+    // The start page of a cloud without GPUs is the map.
+    if (!location.hash && !status.hosts.length) return location.replace(address('capacity'));
+    if (!shown) {
+      shown = true;
+      place.append(h('div', { class: 'top' }, head, filters, hostField), models, hosts, waiting, h('div', { class: 'panels' }, pools, hours));
+      hoursChart(hours, { colourOf, to: (user) => to({ user, mine: '', free: '' }) }, signal);
+    }
+    const many = status.hosts.length > maxRoomyHosts;
+    place.classList.toggle('many', many);
+    place.classList.toggle('few', status.hosts.length <= 2);
+    if (many !== (waiting.nextSibling === hosts)) (many ? hosts : waiting).before(many ? waiting : hosts);
+    update(head, heading(status, query));
+    update(filters, filterLinks(status, query, to));
+    update(models, status.summary.models.map(modelCard));
+    update(hosts, notes(status, query), status.hosts.map((host) => hostCard(host, status, to)));
+    update(waiting, waitingList(status));
+    update(pools, poolList(status));
+  }, signal);
+}
+
+function heading({ summary }, { user, mine, free }) {
+  const total = sum(summary.models.map((m) => m.total)), where = ` on ${plural(summary.hosts, 'host')}`;
+  const count = user || mine || free ? plural(total, free ? 'free GPU' : 'GPU') : `${number(sum(summary.models.map((m) => m.free)))} of ${plural(total, 'GPU')} free`;
+  return h('h1', {}, 'Status ', total ? h('small', {}, count + where) : '');
+}
+
+function filterLinks({ caller }, query, to) {
+  const none = { user: '', mine: '', free: '' };
+  const choice = (title, current, changed) => h('a', { href: to({ ...none, ...changed }), 'aria-current': current ? 'true' : null }, title);
+  return [
+    choice('All', !query.user && !query.mine && !query.free), choice('Free', query.free, { free: true }),
+    caller && choice('Mine', query.mine, { mine: true }), query.user && choice(query.user, true, { user: query.user }),
+  ];
+}
+
+function modelCard(m) {
+  const rest = [m.unclaimed && `${number(m.unclaimed)} without a claim`, m.out_of_service && `${number(m.out_of_service)} out of service`].filter(Boolean);
+  return h('div', { class: 'model' }, h('strong', {}, m.model || 'Unknown model'), ' ', h('span', {}, `${number(m.free)} of ${number(m.total)} free`),
+    h('meter', { max: Math.max(m.total, 1), value: m.total - m.free, 'aria-hidden': 'true' }), h('small', {}, [`${number(m.claimed)} claimed`, ...rest].join(' · ')));
+}
+
+function notes(status, query) {
+  const filtered = Object.values(query).some(Boolean);
+  return [
+    status.leader_error && h('p', { class: 'trouble' }, status.stale ? 'This may be out of date. ' : '', `The waiting list and the GPUs' load are missing: ${status.leader_error}.`),
+    status.omitted_hosts && h('p', { class: 'hint' }, `These are the first ${status.hosts.length} of ${plural(status.summary.hosts, 'host')}. Enter a host, a rack or a pattern to see others.`),
+    !status.hosts.length && h('p', {}, filtered ? 'No GPU matches.' : ['There are no GPUs yet. ', h('code', {}, 'treenode agent'), ' publishes those of a host.']),
+  ];
+}
+
+function hostCard(host, status, to) {
+  const count = (gpus) => sum(gpus.map((g) => g.count));
+  const reserved = status.queue.claims.filter((c) => c.machine === host.name);
+  const free = count(host.gpus.filter((g) => g.state === 'free'));
+  return h('section', { class: 'host' },
+    h('div', { class: 'name' }, h('h2', {}, link('capacity', { at: host.name }, host.name)),
+      h('span', { class: free ? 'available' : null }, `${free} of ${count(host.gpus)} free`),
+      reserved.map((c) => h('span', { class: 'reserved' }, 'reserved for ', h('bdi', {}, c.user || 'a waiting job')))),
+    h('ul', {}, host.gpus.map((g) => tile(g, new Date(status.now), to)), host.omitted && h('li', { class: 'gpu' }, `and ${number(host.omitted)} more`)));
+}
+
+function tile(g, now, to) {
+  const { holder } = g;
+  const index = g.index && g.count === 1 ? g.index : `${g.count}× ${g.index || ''}`;
+  const title = h('div', { class: 'device' }, h('a', { href: address('capacity', { at: g.name }), title: g.name }, index), ' ', line('span', null, g.model || ''));
+  if (!holder) {
+    return h('li', { class: 'gpu ' + g.state }, title, h('b', {}, g.state === 'free' ? 'free' : 'out of service'), g.reason && line('div', 'reason', g.reason));
+  }
+  const command = holder.consumer ? label(holder) : `${holder.command || 'process'} (pid ${holder.pid})`;
+  return h('li', { class: `gpu ${g.state} ${colourOf(holder.user)}` }, title,
+    h('div', { class: 'who' }, holder.user ? h('a', { href: to({ user: holder.user, mine: '', free: '' }), title: holder.user }, holder.user) : h('b', {}, 'unknown'),
+      ' ', h('span', { title: `running since ${new Date(holder.since).toLocaleString()}` }, duration(now - new Date(holder.since)))),
+    h('div', { class: 'command', title: command }, holder.consumer ? link('projects', { consumer: holder.consumer }, command || 'claim') : h('bdi', {}, command)),
+    h('div', { class: 'ends' }, endOf(holder, now)),
+    g.reason && line('div', 'reason', 'out of service: ' + g.reason),
+    g.usage && load(g, now));
+}
+
+// line shows text that may be cut off, in full on hover.
+const line = (element, cls, text) => h(element, { class: cls, title: text }, text);
+
+const label = ({ name, command }) => (name && command ? `${command} [${name}]` : command || name || '');
+
+function load({ usage, memory_mib: total }, now) {
+  const memory = usage.memory_mib < 1024 ? `${usage.memory_mib} MiB` : `${Math.round(usage.memory_mib / 1024)} GiB`;
+  const text = memory + (usage.utilization === undefined ? '' : `, ${usage.utilization}%`) + (usage.stale ? ` (${duration(now - new Date(usage.at))} ago)` : '');
+  return h('div', { class: usage.stale ? 'load stale' : 'load', title: 'Memory in use, and utilization' }, text,
+    total && h('meter', { max: total, value: usage.memory_mib, 'aria-hidden': 'true' }));
+}
+
+function endOf(holder, now) {
+  if (!holder.consumer) return 'no claim';
+  if (holder.until) return `ends in ${duration(new Date(holder.until) - now)}`;
+  return holder.lease_seconds ? 'ends on exit' : 'no end';
+}
+
+// duration formats milliseconds as the command line does: 45s, 12m, 2h10m, 3d4h.
+function duration(millis) {
+  const seconds = Math.max(0, Math.round(millis / 1000)), minutes = Math.round(seconds / 60), hours = Math.round(minutes / 60);
+  const pair = (large, unit, small, smallUnit) => `${Math.floor(large)}${unit}${small ? small + smallUnit : ''}`;
+  if (seconds < 60) return `${seconds}s`;
+  if (minutes < 60) return `${minutes}m`;
+  return minutes < 1440 ? pair(minutes / 60, 'h', minutes % 60, 'm') : pair(hours / 24, 'd', hours % 24, 'h');
+}
+
+// colourOf returns a person's class. The first people on the page get different colours, and keep them.
+const colourIndex = new Map();
+function colourOf(user = '') {
+  if (!colourIndex.has(user)) colourIndex.set(user, colourIndex.size % colours);
+  return 'person-' + colourIndex.get(user);
+}
+
+function waitingList({ queue, leader_error: missing, now }) {
+  if (missing) return [];
+  const wants = ({ PGPU: gpus, ...others }) => [gpus && plural(gpus, 'GPU'), ...Object.entries(others).sort().map(([cls, n]) => `${cls} ${amount(cls, n)}`)].filter(Boolean).join(', ');
+  const cause = (c) => {
+    if (c.exceeds) return `over a limit of ${c.exceeds.limit} ${c.exceeds.resource_class}`;
+    if (c.machine) return `${c.machine} is reserved for this job`;
+    return c.cause === 'room' ? 'not enough is free' : 'waits for its turn';
+  };
+  if (!queue.claims.length) return [h('h2', {}, 'Waiting ', h('small', {}, 'nobody'))];
+  return [
+    h('h2', {}, 'Waiting ', h('small', {}, 'To cancel: ', h('code', {}, 'treenode claim release ID'))),
+    table(['>#', 'User', 'Wants', 'Waited', 'Why', 'Command', 'ID'], queue.claims.map((c) => [
+      c.position, h('b', {}, c.user || 'unknown'), wants(c.resources), duration(new Date(now) - new Date(c.since)), cause(c), h('bdi', {}, label(c)), h('code', {}, c.id),
+    ])),
+    queue.omitted && h('p', { class: 'hint' }, `and ${number(queue.omitted)} more`),
+  ];
+}
+
+function poolList({ pools, omitted_pools: omitted, now }) {
+  if (!pools.length) return [];
+  const share = (cls, { amount: n, holder }) => h('li', {}, h('b', {}, holder.user || 'unknown'), ` ${amount(cls, n)} · `,
+    link('projects', { consumer: holder.consumer }, label(holder) || 'claim'), ' ', h('small', {}, endOf(holder, new Date(now))));
+  return [
+    h('h2', {}, 'Shared pools'),
+    pools.map((p) => h('div', { class: 'pool' },
+      h('div', { class: 'name' }, link('capacity', { at: p.name }, p.name), h('small', {}, p.resource_class),
+        h('span', {}, p.reason ? `out of service: ${p.reason}` : `${amount(p.resource_class, Math.max(0, p.capacity - p.used))} of ${amount(p.resource_class, p.capacity)} free`)),
+      h('meter', { max: Math.max(p.capacity, 1), value: p.used, 'aria-hidden': 'true' }),
+      h('ul', {}, p.shares.map((s) => share(p.resource_class, s)), p.more && h('li', { class: 'hint' }, 'and more')))),
+    omitted && h('p', { class: 'hint' }, `and ${plural(omitted, 'more pool')}`),
+  ];
+}
