@@ -74,7 +74,7 @@ func NewAgent() *cobra.Command {
 			}
 			defer s.Close()
 			if o.dryRun {
-				return wouldPublish(s, o)
+				return printDryRun(s, o)
 			}
 			return publish(cmd.Context(), s, o)
 		},
@@ -87,14 +87,14 @@ func NewAgent() *cobra.Command {
 	f.StringVar(&o.Identity, "identity", "", "text that identifies this host (default: its machine-id)")
 	f.BoolVar(&o.Adopt, "adopt", false, "take over the provider that the cluster has for this host, even if it looks like another machine's")
 	f.StringVar(&o.root, "root", "/", "directory in which to find /proc, /sys and /etc")
-	onMachineFlags(f, &o)
+	addRunDirFlags(f, &o)
 	f.BoolVar(&o.dryRun, "dry-run", false, "only print what would be published, and details of each GPU")
 	return remote.AddFlags(cmd)
 }
 
 // publish publishes once or until the context ends.
 func publish(ctx context.Context, s *remote.Session, o agentOptions) error {
-	printed, known := "", ""
+	printed, hostUUID := "", ""
 	for {
 		report, err := publishOnce(ctx, s, o)
 		if ctx.Err() != nil {
@@ -105,7 +105,7 @@ func publish(ctx context.Context, s *remote.Session, o agentOptions) error {
 			return cmdutil.Usagef("%w", err)
 		}
 		if err != nil {
-			err = adviseHost(s, err)
+			err = explainHostConflict(s, err)
 		}
 		if o.once && err != nil {
 			return err
@@ -113,15 +113,15 @@ func publish(ctx context.Context, s *remote.Session, o agentOptions) error {
 		if client.CodeOf(err) == wire.CodeClusterMismatch {
 			// The cluster was replaced, for example by a restore. The next pass
 			// publishes the host in the new one.
-			fresh, failed := remote.Connect(s.Cmd)
-			if failed != nil {
-				return failed
+			fresh, connectErr := remote.Connect(s.Cmd)
+			if connectErr != nil {
+				return connectErr
 			}
 			s.Close()
 			s.Client = fresh.Client
 		}
-		if known = cmp.Or(report.UUID, known); known != "" {
-			heartbeat(ctx, s, known, o, samplesOf(report))
+		if hostUUID = cmp.Or(report.UUID, hostUUID); hostUUID != "" {
+			heartbeat(ctx, s, hostUUID, o, samplesOf(report))
 		}
 		pause := o.interval
 		if err != nil {
@@ -168,8 +168,8 @@ func samplesOf(r agent.Report) []wire.GPUSample {
 	return samples
 }
 
-// heartbeat tells the cluster when to expect the next one; with --once, it expects none. An agent
-// that is stopped sends no final heartbeat, because the host may be shutting down.
+// heartbeat sends a heartbeat with the interval until the next one, or 0 with --once. A stopping
+// agent sends no final heartbeat, because the host may be shutting down.
 func heartbeat(ctx context.Context, s *remote.Session, host string, o agentOptions, samples []wire.GPUSample) {
 	every := o.interval
 	if o.once {
@@ -188,7 +188,7 @@ func publishOnce(ctx context.Context, s *remote.Session, o agentOptions) (agent.
 	}
 	report, err := agent.Publish(ctx, s.Client, m, o.Options)
 	if err == nil {
-		report.Notes = append(report.Notes, o.onMachine(report)...)
+		report.Notes = append(report.Notes, o.writeRunDir(report)...)
 	}
 	return report, err
 }
@@ -216,8 +216,8 @@ func printReport(s *remote.Session, r agent.Report) error {
 	return s.Show(shown, nil)
 }
 
-// wouldPublish prints the host's tree without contacting the cluster.
-func wouldPublish(s *remote.Session, o agentOptions) error {
+// printDryRun prints the host's tree without contacting the cluster.
+func printDryRun(s *remote.Session, o agentOptions) error {
 	m, err := hardware.Sample(s.Cmd.Context(), hardware.Root(o.root), o.smi)
 	if err != nil {
 		return err

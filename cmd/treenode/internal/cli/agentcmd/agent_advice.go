@@ -12,18 +12,18 @@ import (
 )
 
 // explainHostConflict adds ready-to-run commands to an error about a host identity conflict.
-func adviseHost(s *remote.Session, err error) error {
+func explainHostConflict(s *remote.Session, err error) error {
 	var e *agent.HostError
 	if !errors.As(err, &e) {
 		return s.ExplainError(err)
 	}
-	own := e.Host + "-" + e.Machine
-	var apart []string
+	uniqueName := e.Host + "-" + e.Machine
+	var distinguishingFlags []string
 	if e.SameIdentity || e.SameHardware {
-		apart = append(apart, "--identity", own)
+		distinguishingFlags = append(distinguishingFlags, "--identity", uniqueName)
 	}
 	if e.SameName {
-		apart = append(apart, "--host-name", own)
+		distinguishingFlags = append(distinguishingFlags, "--host-name", uniqueName)
 	}
 	var b strings.Builder
 	b.WriteString(treeview.Printable(e.Error()))
@@ -31,8 +31,8 @@ func adviseHost(s *remote.Session, err error) error {
 	if !e.Taken {
 		fmt.Fprintf(&b, " If they are one host, go on with that provider and all that is claimed of it:\n  %s", s.CommandLine("--once", "true", "--adopt", "true"))
 	}
-	if len(apart) > 0 {
-		fmt.Fprintf(&b, "\nIf they are two, let this one differ, now and at every later start:\n  %s", s.CommandLine(apart...))
+	if len(distinguishingFlags) > 0 {
+		fmt.Fprintf(&b, "\nIf they are two, let this one differ, now and at every later start:\n  %s", s.CommandLine(distinguishingFlags...))
 	}
 	if e.SameIdentity {
 		b.WriteString("\nor give it a machine-id of its own (man machine-id), which other programs need too.")

@@ -20,12 +20,12 @@ const farmSyntax = "  providers:\n  - name: rack-1\n    children:\n    - name: h
 	"      inventories: {VCPU: 64, MEMORY_MB: 512GiB}\n      aggregates: [licences]\n      children:\n" +
 	"      - {name: host-1-gpu-0, inventories: {PGPU: 1}}\n      - {name: host-1-gpu-1, inventories: {PGPU: 1}}"
 
-const farmText = "A provider is known by its name, or by its uuid, and stands below the one that has it among its children, or\n" +
+const farmFileHelp = "A provider is known by its name, or by its uuid, and stands below the one that has it among its children, or\n" +
 	"below its parent. An inventory is an amount, or {total: 64, reserved: 2, allocation_ratio: 4}. What \"provider populate\"\n" +
 	"reads is read here too.\n\n" + farmSyntax
 
-// applying are the flags of apply and diff.
-type applying struct {
+// applyFlags holds the flags of apply and diff.
+type applyFlags struct {
 	paths    []string
 	prune    bool
 	yes      bool
@@ -34,13 +34,13 @@ type applying struct {
 
 // NewApply returns the "apply" command.
 func NewApply() *cobra.Command {
-	var a applying
+	var a applyFlags
 	cmd := &cobra.Command{
 		Use:   "apply -f FILE",
 		Short: "Make the trees as a file has them, and leave the rest alone",
 		Long: "Make providers as a YAML or JSON file has them, in one step: what is missing is added, what differs is changed.\n" +
 			"What the file does not name stays as it is, and is listed; --prune removes it, after it has shown what goes.\n" +
-			"\"treenode diff\" only shows.\n\n" + farmText,
+			"\"treenode diff\" only shows.\n\n" + farmFileHelp,
 		Example: "  treenode apply -f farm.yaml\n  treenode apply -f farm.yaml --prune\n  generate | treenode apply -f - --dry-run",
 		Args:    cobra.NoArgs,
 		RunE:    remote.Run(func(ctx context.Context, s *remote.Session, _ []string) error { return apply(ctx, s, a) }),
@@ -53,11 +53,11 @@ func NewApply() *cobra.Command {
 
 // NewDiff returns the "diff" command.
 func NewDiff() *cobra.Command {
-	var a applying
+	var a applyFlags
 	cmd := &cobra.Command{
 		Use:   "diff -f FILE",
 		Short: "Show what \"treenode apply\" would change",
-		Long:  "Show what \"treenode apply\" would change, and change nothing.\n\n" + farmText,
+		Long:  "Show what \"treenode apply\" would change, and change nothing.\n\n" + farmFileHelp,
 		Example: "  treenode diff -f farm.yaml\n  treenode diff -f farm.yaml --prune      # and what it would remove\n" +
 			"  treenode diff -f farm.yaml --exit-code  # 1 if there is a difference",
 		Args: cobra.NoArgs,
@@ -69,8 +69,8 @@ func NewDiff() *cobra.Command {
 	return remote.AddFlags(cmd)
 }
 
-// apply makes the trees of a file so.
-func apply(ctx context.Context, s *remote.Session, a applying) error {
+// apply changes the cluster to match the files.
+func apply(ctx context.Context, s *remote.Session, a applyFlags) error {
 	f, txn, err := loadFarm(ctx, s, a)
 	if err != nil {
 		return err
@@ -80,24 +80,24 @@ func apply(ctx context.Context, s *remote.Session, a applying) error {
 	}
 	dry := s.Cmd.Flags().Lookup("dry-run").Value.String() == "true"
 	if a.prune && !dry && !a.yes {
-		if err := askToRemove(ctx, s, txn); err != nil {
+		if err := confirmRemoval(ctx, s, txn); err != nil {
 			return err
 		}
 	}
-	result, err := inSteps(ctx, s, txn)
+	result, err := sendInSteps(ctx, s, txn)
 	if s.Format == "table" {
-		result.Created = nil // people know them by their names
+		result.Created = nil // the changes already list them by name
 	}
 	if err := s.ShowResult(result, err); err != nil {
 		return err
 	}
-	if err := tellUnmarked(s, f); err != nil {
+	if err := printUnmarked(s, f); err != nil {
 		return err
 	}
-	return tellKept(s, f)
+	return printKept(s, f)
 }
 
-func diff(ctx context.Context, s *remote.Session, a applying) error {
+func diff(ctx context.Context, s *remote.Session, a applyFlags) error {
 	f, txn, err := loadFarm(ctx, s, a)
 	if err != nil {
 		return err
@@ -105,11 +105,11 @@ func diff(ctx context.Context, s *remote.Session, a applying) error {
 	if len(txn.Ops) == 0 {
 		return printUnchanged(s, f)
 	}
-	result, err := inSteps(client.WithDistinctNames(client.WithDryRun(ctx)), s, txn)
+	result, err := sendInSteps(client.WithDistinctNames(client.WithDryRun(ctx)), s, txn)
 	if err := s.ShowResult(result, err); err != nil {
 		return err
 	}
-	if err := tellKept(s, f); err != nil {
+	if err := printKept(s, f); err != nil {
 		return err
 	}
 	if a.exitCode && len(result.Changes) > 0 {
@@ -118,27 +118,27 @@ func diff(ctx context.Context, s *remote.Session, a applying) error {
 	return nil
 }
 
-// loadFarm reads a file, and returns the transaction that makes it so.
-func loadFarm(ctx context.Context, s *remote.Session, a applying) (*Farm, wire.Txn, error) {
-	f := &Farm{Session: s, tree: client.NewTree(s.Client), prune: a.prune, named: map[string]bool{}, aggregates: map[string]string{},
-		was: map[string]string{}, missing: map[string]bool{}, removed: map[string]bool{}}
+// loadFarm reads the files and returns the transaction that makes the cluster match them.
+func loadFarm(ctx context.Context, s *remote.Session, a applyFlags) (*Farm, wire.Txn, error) {
+	f := &Farm{Session: s, tree: client.NewTree(s.Client), prune: a.prune, inFile: map[string]bool{}, aggregates: map[string]string{},
+		oldNames: map[string]string{}, missing: map[string]bool{}, removed: map[string]bool{}}
 	if len(a.paths) == 0 {
-		a.paths = []string{""} // which is refused as elsewhere
+		a.paths = []string{""} // ReadFile reports the missing flag
 	}
 	for _, path := range a.paths {
 		if err := f.Read(path); err != nil {
 			return nil, wire.Txn{}, err
 		}
 	}
-	if err := f.plant(ctx); err != nil {
+	if err := f.reconcile(ctx); err != nil {
 		return nil, wire.Txn{}, err
 	}
-	s.GeneratedOps, s.Locate = true, f.where
+	s.GeneratedOps, s.Locate = true, f.locate
 	for name, id := range f.aggregates {
 		s.Names[id] = name
 	}
 	txn := f.tree.Diff(client.CreateMissing())
-	var named []wire.Op // first, so that a repetition after an interruption finds them
+	var named []wire.Op // first, so that a rerun after an interruption finds them
 	for _, name := range f.newAggregates {
 		named = append(named, wire.Op{NameAggregate: &wire.NameAggregate{Aggregate: f.aggregates[name], Name: name}})
 	}
@@ -153,11 +153,11 @@ func fileName(s *remote.Session, path string) string {
 	return path
 }
 
-// printUnchanged is the answer where the file changes nothing.
+// printUnchanged reports that the file changes nothing.
 func printUnchanged(s *remote.Session, f *Farm) error {
 	err := s.Show(wire.Result{}, func(out io.Writer) error {
 		text := "Nothing to change: all is as the file has it.\n"
-		if len(f.kept)+len(f.unsaid) > 0 {
+		if len(f.kept)+len(f.unspecified) > 0 {
 			text = "The file changes nothing. There is more than it has:\n"
 		}
 		_, err := io.WriteString(out, text)
@@ -166,31 +166,31 @@ func printUnchanged(s *remote.Session, f *Farm) error {
 	if err != nil {
 		return err
 	}
-	return tellKept(s, f)
+	return printKept(s, f)
 }
 
-// keptMax bounds how many things are listed that the file does not name.
-const keptMax = 10
+// maxKeptListed limits each list that printKept prints.
+const maxKeptListed = 10
 
-// tellKept lists what the file does not name, for people.
-func tellKept(s *remote.Session, f *Farm) error {
+// printKept lists what the cluster has and the file does not name.
+func printKept(s *remote.Session, f *Farm) error {
 	if s.Format != "table" {
 		return nil
 	}
 	var b strings.Builder
 	for _, part := range []struct {
-		head string
-		all  []string
+		header string
+		all    []string
 	}{
 		{"Left as it is, since the file does not name it (--prune removes it):", f.kept},
-		{"Kept in any case, since the file says nothing of the kind:", f.unsaid},
+		{"Kept in any case, since the file says nothing of the kind:", f.unspecified},
 	} {
 		if len(part.all) == 0 {
 			continue
 		}
-		b.WriteString(part.head + "\n")
+		b.WriteString(part.header + "\n")
 		for i, what := range part.all {
-			if i == keptMax {
+			if i == maxKeptListed {
 				fmt.Fprintf(&b, "  and %d more\n", len(part.all)-i)
 				break
 			}
@@ -203,16 +203,15 @@ func tellKept(s *remote.Session, f *Farm) error {
 	return render.Notes(s.Cmd.OutOrStdout(), f.notes)
 }
 
-// askToRemove shows what would happen, and ends the command unless somebody agrees.
-// Where nothing would be removed there is nothing to ask.
-func askToRemove(ctx context.Context, s *remote.Session, txn wire.Txn) error {
-	if !slices.ContainsFunc(txn.Ops, removes) {
+// confirmRemoval shows a dry run and asks for confirmation, if txn removes anything.
+func confirmRemoval(ctx context.Context, s *remote.Session, txn wire.Txn) error {
+	if !slices.ContainsFunc(txn.Ops, isRemoval) {
 		return nil
 	}
 	if !render.IsTerminal(s.Cmd.OutOrStdout()) {
 		return cmdutil.Usagef("prune: it would remove something (treenode diff --prune shows it), and nobody can be asked here: add --yes")
 	}
-	if err := s.ShowResult(inSteps(client.WithDryRun(ctx), s, txn)); err != nil {
+	if err := s.ShowResult(sendInSteps(client.WithDryRun(ctx), s, txn)); err != nil {
 		return err
 	}
 	if s.Confirm("Do it?") {
@@ -221,7 +220,7 @@ func askToRemove(ctx context.Context, s *remote.Session, txn wire.Txn) error {
 	return &cmdutil.CodeError{cmdutil.ExitFailure, fmt.Errorf("nothing was changed")}
 }
 
-// removes reports whether an operation of a difference takes something away.
-func removes(o wire.Op) bool {
+// isRemoval reports whether o removes something.
+func isRemoval(o wire.Op) bool {
 	return o.RemoveProvider != nil || o.RemoveInventories != nil || o.RemoveTraits != nil || o.RemoveAggregates != nil || o.RemoveResources != nil
 }

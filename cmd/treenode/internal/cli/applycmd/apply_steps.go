@@ -10,18 +10,17 @@ import (
 	"github.com/treenode/treenode/transport/wire"
 )
 
-// inSteps sends a transaction that may have more operations than one can: each step happens
-// whole or not at all, and the command can be repeated where it was interrupted. What only
-// would change is shown of the first step.
-func inSteps(ctx context.Context, s *remote.Session, all wire.Txn) (wire.Result, error) {
-	steps := stepsOf(all, wire.OpsPerTxnMax)
+// sendInSteps sends a transaction, split into steps if it has too many operations. Each step is
+// atomic, and an interrupted command can be rerun. A dry run covers only the first step.
+func sendInSteps(ctx context.Context, s *remote.Session, all wire.Txn) (wire.Result, error) {
+	steps := splitTxn(all, wire.OpsPerTxnMax)
 	if len(steps) == 1 {
-		return placed(ctx, s, all)
+		return sendTxn(ctx, s, all)
 	}
-	var told wire.Result
+	var total wire.Result
 	done := 0
 	for i, step := range steps {
-		result, err := placed(ctx, s, step)
+		result, err := sendTxn(ctx, s, step)
 		if err != nil {
 			if i > 0 {
 				s.PartialResult = fmt.Sprintf("%d of %d operations are done; the same command does the rest.", done, len(all.Ops))
@@ -29,24 +28,24 @@ func inSteps(ctx context.Context, s *remote.Session, all wire.Txn) (wire.Result,
 			return result, err
 		}
 		done += len(step.Ops)
-		result.Changes, result.MoreChanges = append(told.Changes, result.Changes...), told.MoreChanges+result.MoreChanges
-		result.Created = append(told.Created, result.Created...)
-		told = result
+		result.Changes, result.MoreChanges = append(total.Changes, result.Changes...), total.MoreChanges+result.MoreChanges
+		result.Created = append(total.Created, result.Created...)
+		total = result
 		s.StopProgress()
-		if told.DryRun {
+		if total.DryRun {
 			fmt.Fprintf(s.Cmd.ErrOrStderr(), "These are the first %d of %d operations.\n", done, len(all.Ops))
-			return told, nil
+			return total, nil
 		}
 		fmt.Fprintf(s.Cmd.ErrOrStderr(), "%d of %d operations are done.\n", done, len(all.Ops))
-		if ctx, err = withNewRequestID(ctx); err != nil { // each step is a request of its own
-			return told, err
+		if ctx, err = withNewRequestID(ctx); err != nil { // each step is a separate request
+			return total, err
 		}
 	}
-	return told, nil
+	return total, nil
 }
 
-// placed is Txn. It keeps the place in the file of what was refused.
-func placed(ctx context.Context, s *remote.Session, txn wire.Txn) (wire.Result, error) {
+// sendTxn sends txn and, if it is rejected, records the file position of the failing operation.
+func sendTxn(ctx context.Context, s *remote.Session, txn wire.Txn) (wire.Result, error) {
 	result, err := s.Txn(ctx, txn)
 	if e, ok := errors.AsType[*client.Error](err); ok && s.Locate != nil {
 		var i int
@@ -65,16 +64,16 @@ func withNewRequestID(ctx context.Context) (context.Context, error) {
 	return client.WithRequestID(ctx, id), nil
 }
 
-// stepsOf parts a transaction. What must be so of a provider goes with the first operation on it:
-// after that, its generation is another one.
-func stepsOf(all wire.Txn, most int) []wire.Txn {
-	if len(all.Ops) <= most {
+// splitTxn splits a transaction into steps of at most maxOps. A provider's preconditions go with
+// the first step that touches it, since that step changes its generation.
+func splitTxn(all wire.Txn, maxOps int) []wire.Txn {
+	if len(all.Ops) <= maxOps {
 		return []wire.Txn{all}
 	}
-	first := map[string]int{} // the step that touches a provider first
+	first := map[string]int{} // the first step that touches each provider
 	var steps []wire.Txn
-	for i := 0; i < len(all.Ops); i += most {
-		step := wire.Txn{Ops: all.Ops[i:min(i+most, len(all.Ops))]}
+	for i := 0; i < len(all.Ops); i += maxOps {
+		step := wire.Txn{Ops: all.Ops[i:min(i+maxOps, len(all.Ops))]}
 		for _, o := range step.Ops {
 			for _, p := range providersOfOp(o) {
 				if _, known := first[p]; !known {
@@ -99,8 +98,8 @@ func stepsOf(all wire.Txn, most int) []wire.Txn {
 	return steps
 }
 
-// providersOfOp is what preconditions call the provider that an operation of a difference makes or
-// changes.
+// providersOfOp returns the references by which preconditions may name the provider that o creates
+// or changes.
 func providersOfOp(o wire.Op) []string {
 	if c := o.CreateProvider; c != nil {
 		return []string{c.UUID, c.Name}

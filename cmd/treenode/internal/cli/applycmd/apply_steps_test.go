@@ -8,7 +8,7 @@ import (
 	"github.com/treenode/treenode/transport/wire"
 )
 
-// Each provider's precondition stands in the step that changes it first.
+// Each provider's precondition is in the first step that changes it.
 func TestSteps(t *testing.T) {
 	all := wire.Txn{}
 	for _, p := range []string{"a", "b", "a", "c"} {
@@ -22,7 +22,7 @@ func TestSteps(t *testing.T) {
 		all.Preconditions = append(all.Preconditions, wire.Precondition{ProviderAbsent: &p})
 	}
 	var got strings.Builder
-	for _, step := range stepsOf(all, 2) {
+	for _, step := range splitTxn(all, 2) {
 		for _, p := range step.Preconditions {
 			if p.ProviderAbsent != nil {
 				got.WriteString("no " + *p.ProviderAbsent + " ")

@@ -17,28 +17,28 @@ import (
 	"github.com/treenode/treenode/transport/wire"
 )
 
-// alikeMax is how many trees are looked at for a host under another name.
-const alikeMax = 20
+// maxRenameCandidates limits how many trees are checked for a renamed host.
+const maxRenameCandidates = 20
 
-// recognise refuses to make a provider anew that the cluster has under another name: a host that
-// was renamed, here or there, and the devices that are named after it. Twice there, one piece of
-// hardware would be claimed twice.
-func (f *Farm) recognise(ctx context.Context) error {
-	if !slices.ContainsFunc(f.Providers, func(p *plant) bool { return p.isNew }) {
+// detectRenames rejects a new provider that the cluster already has under another name: a host
+// renamed in the file or in the cluster, or a device named after it. With two providers, the same
+// hardware could be claimed twice.
+func (f *Farm) detectRenames(ctx context.Context) error {
+	if !slices.ContainsFunc(f.Providers, func(p *providerSpec) bool { return p.isNew }) {
 		return nil
 	}
-	if err := f.byHardware(ctx); err != nil {
+	if err := f.checkSerialNumbers(ctx); err != nil {
 		return err
 	}
 	fresh := map[string]bool{}
 	for _, p := range f.Providers {
 		fresh[p.id] = fresh[p.id] || p.isNew
 	}
-	strangers, err := f.strangers()
+	unmanaged, err := f.unmanagedProviders()
 	if err != nil {
 		return err
 	}
-	rootsAsked := false
+	rootsLoaded := false
 	for _, p := range f.Providers {
 		d, err := f.tree.Data(p.id)
 		if err != nil {
@@ -47,37 +47,37 @@ func (f *Farm) recognise(ctx context.Context) error {
 		if !p.isNew || fresh[d.Parent] {
 			continue
 		}
-		if d.Parent == "" && !rootsAsked {
-			rootsAsked = true
-			if err := f.loadAlike(ctx); err != nil {
+		if d.Parent == "" && !rootsLoaded {
+			rootsLoaded = true
+			if err := f.loadSimilarTrees(ctx); err != nil {
 				return err
 			}
-			if strangers, err = f.strangers(); err != nil {
+			if unmanaged, err = f.unmanagedProviders(); err != nil {
 				return err
 			}
 		}
-		if len(strangers[d.Parent]) == 0 {
+		if len(unmanaged[d.Parent]) == 0 {
 			continue
 		}
-		if err := f.deviceOfRenamed(p, d, strangers[d.Parent]); err != nil {
+		if err := f.checkRenamedDevice(p, d, unmanaged[d.Parent]); err != nil {
 			return err
 		}
-		if err := f.renamedHost(ctx, p, d, strangers[d.Parent]); err != nil {
+		if err := f.checkRenamedHost(ctx, p, d, unmanaged[d.Parent]); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// strangers are the providers that the file does not name, by their parents.
-func (f *Farm) strangers() (map[string][]client.ProviderData, error) {
+// unmanagedProviders returns the loaded providers that are not in the file, by parent UUID.
+func (f *Farm) unmanagedProviders() (map[string][]client.ProviderData, error) {
 	all, err := f.tree.UUIDs("")
 	if err != nil {
 		return nil, err
 	}
 	found := map[string][]client.ProviderData{}
 	for _, id := range all {
-		if f.named[id] {
+		if f.inFile[id] {
 			continue
 		}
 		d, err := f.tree.Data(id)
@@ -89,8 +89,8 @@ func (f *Farm) strangers() (map[string][]client.ProviderData, error) {
 	return found, nil
 }
 
-// loadAlike brings other trees that have as many providers as that of a new root.
-func (f *Farm) loadAlike(ctx context.Context) error {
+// loadSimilarTrees loads the other trees that have the same size as a new tree in the file.
+func (f *Farm) loadSimilarTrees(ctx context.Context) error {
 	sizes := map[int64]bool{}
 	for _, p := range f.Providers {
 		if p.isNew && p.Parent == "" {
@@ -110,7 +110,7 @@ func (f *Farm) loadAlike(ctx context.Context) error {
 		if !sizes[all.Sizes[i]] || f.tree.Exists(name) {
 			continue
 		}
-		if loaded++; loaded > alikeMax {
+		if loaded++; loaded > maxRenameCandidates {
 			return nil
 		}
 		if err := f.load(ctx, name); err != nil {
@@ -120,104 +120,106 @@ func (f *Farm) loadAlike(ctx context.Context) error {
 	return nil
 }
 
-// afterHost is what stands in a name behind that of a provider above.
-func afterHost(name, above string) string {
-	rest, is := strings.CutPrefix(name, above)
+// nameSuffix returns what follows the parent's name in name, or "" if name does not start with it
+// and a separator.
+func nameSuffix(name, parentRef string) string {
+	rest, is := strings.CutPrefix(name, parentRef)
 	if !is || rest == "" || !strings.ContainsAny(rest[:1], cmdutil.NameSeparators) {
 		return ""
 	}
 	return rest
 }
 
-// deviceOfRenamed refuses a new device below a host that has it under the host's old name.
-func (f *Farm) deviceOfRenamed(p *plant, d client.ProviderData, others []client.ProviderData) error {
-	above, err := f.tree.Data(d.Parent)
+// checkRenamedDevice rejects a new device if its host already has it under the host's old name.
+func (f *Farm) checkRenamedDevice(p *providerSpec, d client.ProviderData, others []client.ProviderData) error {
+	parentRef, err := f.tree.Data(d.Parent)
 	if d.Parent == "" || err != nil {
-		return nil //nolint:nilerr // the parent is not loaded: nobody knows its name
+		return nil //nolint:nilerr // the parent is not loaded, so its name is unknown
 	}
-	rest := afterHost(d.Name, above.Name)
+	rest := nameSuffix(d.Name, parentRef.Name)
 	if rest == "" {
 		return nil
 	}
 	for _, o := range others {
 		old, is := strings.CutSuffix(o.Name, rest)
-		if !is || old == "" || old == above.Name || !sameAmounts(o.Inventories, d.Inventories) {
+		if !is || old == "" || old == parentRef.Name || !sameAmounts(o.Inventories, d.Inventories) {
 			continue
 		}
-		advice := render.ShellCommand("treenode provider rename", []string{old, above.Name}) + " --children"
-		if now := cmp.Or(f.was[above.UUID], above.Name); now != old {
+		advice := render.ShellCommand("treenode provider rename", []string{old, parentRef.Name}) + " --children"
+		if now := cmp.Or(f.oldNames[parentRef.UUID], parentRef.Name); now != old {
 			advice = render.ShellCommand("treenode provider rename", []string{now, old}) + "\n  " + advice
 		}
-		return f.refuseTwice(p, fmt.Sprintf("%s has it under the host's old name, %s", above.Name, o.Name), o.Name,
+		return f.duplicateError(p, fmt.Sprintf("%s has it under the host's old name, %s", parentRef.Name, o.Name), o.Name,
 			"Give what is below the host its new name first:\n  "+advice)
 	}
 	return nil
 }
 
-// renamedHost refuses a new host that the cluster has under another name, or seems to: the only
-// one of the same build that a file leaves out which has what is around it. Where a file has no
-// more than that host, it may well be another one, and that is only told.
-func (f *Farm) renamedHost(ctx context.Context, p *plant, d client.ProviderData, others []client.ProviderData) error {
-	own, err := f.build(d)
+// checkRenamedHost rejects a new host that the cluster has, or seems to have, under another name.
+// It seems to if exactly one identical host is missing from a file that lists its parent or
+// siblings. If the file lists neither, the host may really be new, so it only gets a note.
+func (f *Farm) checkRenamedHost(ctx context.Context, p *providerSpec, d client.ProviderData, others []client.ProviderData) error {
+	own, err := f.hardwareSignature(d)
 	if err != nil || len(own) == 0 {
 		return err
 	}
-	var alike []client.ProviderData
+	var similar []client.ProviderData
 	for _, o := range others {
-		build, err := f.build(o)
+		signature, err := f.hardwareSignature(o)
 		if err != nil {
 			return err
 		}
-		if f.takesFrom(p, o) || maps.Equal(own, build) {
-			alike = append(alike, o)
+		if f.adoptsChildrenOf(p, o) || maps.Equal(own, signature) {
+			similar = append(similar, o)
 		}
 	}
-	if len(alike) == 0 || len(alike) > alikeMax {
+	if len(similar) == 0 || len(similar) > maxRenameCandidates {
 		return nil
 	}
-	for _, o := range alike {
-		if f.takesFrom(p, o) || f.wasCalled(ctx, o.UUID, d.Name) {
-			return f.refuseTwice(p, "the cluster has it as "+o.Name+", its name by now", o.Name,
+	for _, o := range similar {
+		if f.adoptsChildrenOf(p, o) || f.hadName(ctx, o.UUID, d.Name) {
+			return f.duplicateError(p, "the cluster has it as "+o.Name+", its name by now", o.Name,
 				"Write "+o.Name+" in the file, or give it its old name back:\n  "+render.ShellCommand("treenode provider rename", []string{o.Name, d.Name})+" --children")
 		}
 	}
-	if len(alike) > 1 {
+	if len(similar) > 1 {
 		return nil
 	}
-	o := alike[0]
+	o := similar[0]
 	rename := render.ShellCommand("treenode provider rename", []string{o.Name, d.Name}) + " --children"
-	if f.named[d.Parent] || f.namesBeside(d) { // the file has this part of the farm
-		return f.refuseTwice(p, "it is new, and "+o.Name+", which has the same, is not in the file", o.Name, "If that is its old name:\n  "+rename)
+	if f.inFile[d.Parent] || f.listsSiblings(d) { // the file covers this part of the tree
+		return f.duplicateError(p, "it is new, and "+o.Name+", which has the same, is not in the file", o.Name, "If that is its old name:\n  "+rename)
 	}
-	if len(own) == 1 { // whatever has no devices below it is often like another
+	if len(own) == 1 { // single providers often look identical
 		return nil
 	}
 	f.notes = append(f.notes, fmt.Sprintf("%s is new, and has the same as %s, which is not in the file. If that is its old name, rename it instead: %s", d.Name, o.Name, rename))
 	return nil
 }
 
-func (f *Farm) refuseTwice(p *plant, why, other, advice string) error {
-	return cmdutil.Usagef("%w", p.at.Refuse("%s: %s. Nothing was changed: one piece of hardware would be there twice.\n%s\nIf both are there, name %s in the file, too.",
+func (f *Farm) duplicateError(p *providerSpec, why, other, advice string) error {
+	return cmdutil.Usagef("%w", p.source.Refuse("%s: %s. Nothing was changed: one piece of hardware would be there twice.\n%s\nIf both are there, name %s in the file, too.",
 		p.Name, why, advice, other))
 }
 
-// build is what a provider and those below it have, by their names behind its own.
-func (f *Farm) build(d client.ProviderData) (map[string]string, error) {
+// hardwareSignature returns the inventory totals in a provider's subtree, keyed by name without the
+// provider's prefix.
+func (f *Farm) hardwareSignature(d client.ProviderData) (map[string]string, error) {
 	all, err := f.tree.UUIDs(d.UUID)
 	if err != nil {
 		return nil, err
 	}
-	build := map[string]string{}
+	signature := map[string]string{}
 	for _, id := range all {
 		part, err := f.tree.Data(id)
 		if err != nil {
 			return nil, err
 		}
 		if len(part.Inventories) > 0 {
-			build[strings.TrimPrefix(part.Name, d.Name)] = amountsOf(part.Inventories)
+			signature[strings.TrimPrefix(part.Name, d.Name)] = amountsOf(part.Inventories)
 		}
 	}
-	return build, nil
+	return signature, nil
 }
 
 func amountsOf(inventories map[string]wire.Inventory) string {
@@ -230,26 +232,27 @@ func amountsOf(inventories map[string]wire.Inventory) string {
 
 func sameAmounts(a, b map[string]wire.Inventory) bool { return amountsOf(a) == amountsOf(b) }
 
-// takesFrom reports whether what stands below a new host in the file stands below another one
-// of the same size in the cluster.
-func (f *Farm) takesFrom(p *plant, o client.ProviderData) bool {
+// adoptsChildrenOf reports whether the file moves children to the new host p from o, and both have
+// the same inventory.
+func (f *Farm) adoptsChildrenOf(p *providerSpec, o client.ProviderData) bool {
 	d, err := f.tree.Data(p.id)
 	if err != nil || len(d.Inventories) == 0 || !sameAmounts(d.Inventories, o.Inventories) {
 		return false
 	}
-	return slices.ContainsFunc(f.Providers, func(c *plant) bool { return c.wasBelow == o.UUID && c.Parent == p.Name })
+	return slices.ContainsFunc(f.Providers, func(c *providerSpec) bool { return c.oldParent == o.UUID && c.Parent == p.Name })
 }
 
-// namesBeside reports whether the file names others that stand beside a new provider already.
-func (f *Farm) namesBeside(d client.ProviderData) bool {
-	return slices.ContainsFunc(f.Providers, func(p *plant) bool {
-		beside, err := f.tree.Data(p.id)
-		return err == nil && !p.isNew && beside.Parent == d.Parent && sameAmounts(beside.Inventories, d.Inventories)
+// listsSiblings reports whether the file lists an existing sibling of d with the same inventory.
+func (f *Farm) listsSiblings(d client.ProviderData) bool {
+	return slices.ContainsFunc(f.Providers, func(p *providerSpec) bool {
+		sibling, err := f.tree.Data(p.id)
+		return err == nil && !p.isNew && sibling.Parent == d.Parent && sameAmounts(sibling.Inventories, d.Inventories)
 	})
 }
 
-// wasCalled asks the audit whether a provider had a name before. Who may not ask it is not told.
-func (f *Farm) wasCalled(ctx context.Context, id, name string) bool {
+// hadName reports whether the audit log shows that a provider once had name. It returns false if
+// the log cannot be read.
+func (f *Farm) hadName(ctx context.Context, id, name string) bool {
 	ctx, cancel := context.WithTimeout(ctx, remote.AdviceTimeout)
 	defer cancel()
 	for r, err := range f.Session.History(ctx, id, time.Time{}) {
@@ -265,19 +268,19 @@ func (f *Farm) wasCalled(ctx context.Context, id, name string) bool {
 	return false
 }
 
-// byHardware refuses new providers with a serial number that the cluster knows.
-func (f *Farm) byHardware(ctx context.Context) error {
-	numbers := map[string]*plant{}
+// checkSerialNumbers rejects a new provider whose serial number another provider has.
+func (f *Farm) checkSerialNumbers(ctx context.Context) error {
+	serials := map[string]*providerSpec{}
 	for _, p := range f.Providers {
 		for class, devices := range p.Resources {
 			for _, d := range devices {
 				if p.isNew && hardware.IsUnique(class, d.Identifier) {
-					numbers[d.Identifier] = p
+					serials[d.Identifier] = p
 				}
 			}
 		}
 	}
-	if len(numbers) == 0 {
+	if len(serials) == 0 {
 		return nil
 	}
 	check := func(filter client.ProviderFilter) error {
@@ -290,8 +293,8 @@ func (f *Farm) byHardware(ctx context.Context) error {
 			}
 			for _, devices := range o.Resources {
 				for _, d := range devices {
-					if p := numbers[d.Identifier]; p != nil && f.keeps(o.UUID, d.Identifier) {
-						return f.refuseTwice(p, "the cluster has it as "+o.Name+", with "+d.Identifier, o.Name,
+					if p := serials[d.Identifier]; p != nil && f.keepsDevice(o.UUID, d.Identifier) {
+						return f.duplicateError(p, "the cluster has it as "+o.Name+", with "+d.Identifier, o.Name,
 							"If that is its old name:\n  "+render.ShellCommand("treenode provider rename", []string{o.Name, p.Name}))
 					}
 				}
@@ -299,9 +302,9 @@ func (f *Farm) byHardware(ctx context.Context) error {
 		}
 		return nil
 	}
-	if len(numbers) > alikeMax {
+	if len(serials) > maxRenameCandidates {
 		classes := map[string]bool{}
-		for _, p := range numbers {
+		for _, p := range serials {
 			for class := range p.Resources {
 				classes[class] = true
 			}
@@ -313,7 +316,7 @@ func (f *Farm) byHardware(ctx context.Context) error {
 		}
 		return nil
 	}
-	for _, number := range slices.Sorted(maps.Keys(numbers)) {
+	for _, number := range slices.Sorted(maps.Keys(serials)) {
 		if err := check(client.ProviderFilter{Device: number}); err != nil {
 			return err
 		}
@@ -321,11 +324,11 @@ func (f *Farm) byHardware(ctx context.Context) error {
 	return nil
 }
 
-// keeps reports whether a provider still has a device after the file was applied.
-func (f *Farm) keeps(id, identifier string) bool {
+// keepsDevice reports whether a provider still has a device after the file is applied.
+func (f *Farm) keepsDevice(id, identifier string) bool {
 	d, err := f.tree.Data(id)
 	if err != nil {
-		return !f.removed[id] // another tree's
+		return !f.removed[id] // in a tree that is not loaded
 	}
 	for _, devices := range d.Resources {
 		if slices.ContainsFunc(devices, func(d wire.Device) bool { return d.Identifier == identifier }) {

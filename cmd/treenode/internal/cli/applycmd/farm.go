@@ -15,34 +15,35 @@ import (
 	"github.com/treenode/treenode/transport/wire"
 )
 
-// Farm is a file of providers on its way into the trees that there are.
+// Farm applies the providers of a file to a local copy of the cluster's trees.
 type Farm struct {
 	Session *remote.Session
 	tree    *client.Tree
 	prune   bool
 
-	// missing are names that nothing has, and there, if not nil, all that anything has.
-	missing, there map[string]bool
+	// missing caches references that were not found. existing, if not nil, has the names and UUIDs
+	// of all providers.
+	missing, existing map[string]bool
 
-	Providers []*plant
-	named     map[string]bool // providers of the file, by UUID
-	// aggregates has the UUID of each name that the file uses; newAggregates are the
-	// names that nothing had.
+	Providers []*providerSpec
+	inFile    map[string]bool // UUIDs of the file's providers
+	// aggregates maps the file's aggregate names to UUIDs. newAggregates lists the names that do
+	// not exist yet.
 	aggregates    map[string]string
 	newAggregates []string
-	// was has the names that providers of the file have in the cluster, and removed what
-	// --prune takes away, by UUID.
-	was     map[string]string
-	removed map[string]bool
-	// kept is what the file does not name, unsaid what it has no part for, and notes what looks
-	// like a slip.
-	kept, unsaid, notes []string
-	// aggregateNames are those of the cluster, by UUID, once somebody wants to know.
+	// oldNames has the cluster's current names of the file's providers, and removed the providers
+	// that --prune deletes, both by UUID.
+	oldNames map[string]string
+	removed  map[string]bool
+	// Lines for the report: kept is what only --prune would remove, unspecified is what the file
+	// has no section for, and notes are likely mistakes.
+	kept, unspecified, notes []string
+	// aggregateNames maps the cluster's aggregate UUIDs to names. It is loaded on first use.
 	aggregateNames map[string]string
 }
 
-// plant is one provider of the file.
-type plant struct {
+// providerSpec is one provider of the file.
+type providerSpec struct {
 	UUID        string                    `yaml:"uuid"`
 	Name        string                    `yaml:"name"`
 	Parent      string                    `yaml:"parent"`
@@ -52,11 +53,12 @@ type plant struct {
 	Resources   map[string][]wire.Device  `yaml:"resources"`
 	Children    []document.Value          `yaml:"children"`
 
-	at document.Value
-	id string // its UUID in the tree
-	// isNew says that the cluster has no such provider, wasBelow below which one it has it.
-	isNew    bool
-	wasBelow string
+	source document.Value
+	id     string // its UUID in the tree
+	// isNew is true if the cluster does not have the provider. Otherwise oldParent is its current
+	// parent.
+	isNew     bool
+	oldParent string
 }
 
 // Read adds the providers of the file at path.
@@ -73,12 +75,12 @@ func (f *Farm) Read(path string) error {
 	return f.add(file.Providers, nil)
 }
 
-// add takes providers and their children, parents first.
-func (f *Farm) add(list []document.Value, parent *plant) error {
+// add appends providers and their children, parents first.
+func (f *Farm) add(list []document.Value, parent *providerSpec) error {
 	for _, at := range list {
-		p := &plant{at: at}
+		p := &providerSpec{source: at}
 		if err := at.Into(p); err != nil {
-			if keys, failed := at.Keys(); failed == nil {
+			if keys, keysErr := at.Keys(); keysErr == nil {
 				for key := range keys {
 					if key == "generation" {
 						return cmdutil.Usagef("%w\nThat is a list of what there is. \"treenode farm\" writes it as a file for \"treenode apply\".", err)
@@ -104,8 +106,8 @@ func (f *Farm) add(list []document.Value, parent *plant) error {
 	return nil
 }
 
-// plant changes the trees so that they have what the file has.
-func (f *Farm) plant(ctx context.Context) error {
+// reconcile changes the local trees to match the file.
+func (f *Farm) reconcile(ctx context.Context) error {
 	for _, p := range f.Providers {
 		if err := f.load(ctx, p.ref()); err != nil {
 			return err
@@ -116,163 +118,163 @@ func (f *Farm) plant(ctx context.Context) error {
 			}
 		}
 	}
-	// A provider may stand in the file before its parent.
+	// A provider may appear in the file before its parent.
 	for todo := f.Providers; len(todo) > 0; {
-		var later []*plant
+		var later []*providerSpec
 		for _, p := range todo {
 			if p.Parent != "" && !f.tree.Exists(p.Parent) {
 				later = append(later, p)
 				continue
 			}
-			if err := f.place(p); err != nil {
+			if err := f.createOrMove(p); err != nil {
 				return err
 			}
 		}
 		if len(later) == len(todo) {
-			return cmdutil.Usagef("%w", later[0].at.Refuse("%s: its parent %s is neither in the cluster nor in the file", later[0].Name, later[0].Parent))
+			return cmdutil.Usagef("%w", later[0].source.Refuse("%s: its parent %s is neither in the cluster nor in the file", later[0].Name, later[0].Parent))
 		}
 		todo = later
 	}
 	for _, p := range f.Providers {
-		if err := f.spell(ctx, p); err != nil {
+		if err := f.resolveTerms(ctx, p); err != nil {
 			return err
 		}
-		if err := f.furnish(ctx, p); err != nil {
+		if err := f.applyAttributes(ctx, p); err != nil {
 			return err
 		}
 	}
-	if err := f.rest(); err != nil {
+	if err := f.pruneUnlisted(); err != nil {
 		return err
 	}
-	return f.recognise(ctx)
+	return f.detectRenames(ctx)
 }
 
-func (p *plant) ref() string {
+func (p *providerSpec) ref() string {
 	if p.UUID != "" {
 		return p.UUID
 	}
 	return p.Name
 }
 
-// spell puts the names of classes and traits in place of the words that the file has for them.
-func (f *Farm) spell(ctx context.Context, p *plant) error {
+// resolveTerms replaces the file's spellings of classes and traits with their real names.
+func (f *Farm) resolveTerms(ctx context.Context, p *providerSpec) error {
 	if p.Traits != nil {
 		p.Traits = f.Session.ResolveTerms(ctx, "trait", p.Traits)
 	}
 	for _, class := range slices.Collect(maps.Keys(p.Inventories)) {
-		meant := f.Session.ResolveTerms(ctx, "class", []string{class})[0]
-		if meant == class {
+		resolved := f.Session.ResolveTerms(ctx, "class", []string{class})[0]
+		if resolved == class {
 			continue
 		}
 		value := p.Inventories[class]
-		if _, twice := p.Inventories[meant]; twice {
-			return cmdutil.Usagef("%w", value.Refuse("%s is there twice, also as %s", meant, class))
+		if _, duplicate := p.Inventories[resolved]; duplicate {
+			return cmdutil.Usagef("%w", value.Refuse("%s is there twice, also as %s", resolved, class))
 		}
 		delete(p.Inventories, class)
-		p.Inventories[meant] = value
+		p.Inventories[resolved] = value
 	}
 	if err := f.Session.ResolveTermsIn(ctx, &p.Resources); err != nil {
-		return cmdutil.Usagef("%w", p.at.Refuse("%w", err))
+		return cmdutil.Usagef("%w", p.source.Refuse("%w", err))
 	}
 	return nil
 }
 
-// missesMax is after how many names that nothing has all names are asked for at once.
-const missesMax = 200
+// maxMisses is the number of failed lookups after which load lists all providers instead.
+const maxMisses = 200
 
-// load brings the tree of a provider, if there is one and it is not here.
+// load fetches the tree of a provider, if it exists and is not loaded yet.
 func (f *Farm) load(ctx context.Context, ref string) error {
-	if f.tree.Exists(ref) || f.missing[ref] || f.there != nil && !f.there[ref] {
+	if f.tree.Exists(ref) || f.missing[ref] || f.existing != nil && !f.existing[ref] {
 		return nil
 	}
 	err := f.tree.Load(ctx, ref)
 	if e, ok := errors.AsType[*client.Error](err); !ok || e.Code != wire.CodeProviderNotFound {
 		return err
 	}
-	if f.missing[ref] = true; len(f.missing) != missesMax {
+	if f.missing[ref] = true; len(f.missing) != maxMisses {
 		return nil
 	}
-	f.there = map[string]bool{}
+	f.existing = map[string]bool{}
 	for p, err := range f.Session.Client.Providers(ctx, client.ProviderFilter{}) {
 		if err != nil {
 			return err
 		}
-		f.there[p.Name], f.there[p.UUID] = true, true
+		f.existing[p.Name], f.existing[p.UUID] = true, true
 	}
 	return nil
 }
 
-// place makes or moves a provider, and names it.
-func (f *Farm) place(p *plant) error {
-	refuse := func(err error) error { return f.refuse(p, err) }
+// createOrMove creates a provider, or renames and moves an existing one.
+func (f *Farm) createOrMove(p *providerSpec) error {
+	fail := func(err error) error { return f.providerError(p, err) }
 	if !f.tree.Exists(p.ref()) {
-		if err := f.unquoted(p, p.Name); err != nil {
+		if err := f.checkCurlyQuotes(p, p.Name); err != nil {
 			return err
 		}
 		id, err := f.tree.Create(wire.CreateProvider{UUID: p.UUID, Name: p.Name, Parent: p.Parent})
 		if err != nil {
-			return refuse(err)
+			return fail(err)
 		}
 		p.id, p.isNew = id, true
 	} else {
 		data, err := f.tree.Data(p.ref())
 		if err != nil {
-			return refuse(err)
+			return fail(err)
 		}
-		p.id, p.wasBelow, f.was[data.UUID] = data.UUID, data.Parent, data.Name
+		p.id, p.oldParent, f.oldNames[data.UUID] = data.UUID, data.Parent, data.Name
 		if err := f.tree.Rename(p.id, p.Name); err != nil {
-			return refuse(err)
+			return fail(err)
 		}
 		if p.Parent != "" {
 			if err := f.tree.Move(p.id, p.Parent); err != nil {
-				return refuse(err)
+				return fail(err)
 			}
 		}
 	}
-	if f.named[p.id] {
-		return refuse(errors.New("it is in the file twice"))
+	if f.inFile[p.id] {
+		return fail(errors.New("it is in the file twice"))
 	}
-	f.named[p.id] = true
+	f.inFile[p.id] = true
 	return nil
 }
 
-// furnish gives a provider what the file says that it has.
-func (f *Farm) furnish(ctx context.Context, p *plant) error {
-	had, err := f.tree.Data(p.id)
+// applyAttributes sets a provider's inventories, traits, aggregates and devices from the file.
+func (f *Farm) applyAttributes(ctx context.Context, p *providerSpec) error {
+	current, err := f.tree.Data(p.id)
 	if err != nil {
 		return err
 	}
-	if had.Cordon != nil {
-		f.unsaid = append(f.unsaid, p.Name+" cordoned: "+had.Cordon.Reason)
+	if current.Cordon != nil {
+		f.unspecified = append(f.unspecified, p.Name+" cordoned: "+current.Cordon.Reason)
 	}
-	if p.Parent == "" && had.Parent != "" {
-		f.unsaid = append(f.unsaid, p.Name+" stands below "+f.nameOf(had.Parent))
+	if p.Parent == "" && current.Parent != "" {
+		f.unspecified = append(f.unspecified, p.Name+" stands below "+f.nameOf(current.Parent))
 	}
 	inventories := map[string]wire.Inventory{}
 	for class, value := range p.Inventories {
-		if inventories[class], err = cmdutil.ParseInventory(class, value, had.Inventories[class], f.prune); err != nil {
+		if inventories[class], err = cmdutil.ParseInventory(class, value, current.Inventories[class], f.prune); err != nil {
 			return cmdutil.Usagef("%w", err)
 		}
-		if had, there := had.Inventories[class]; there && !f.prune {
-			for _, field := range besides(class, value, had) {
+		if current, exists := current.Inventories[class]; exists && !f.prune {
+			for _, field := range unlistedFields(class, value, current) {
 				f.kept = append(f.kept, p.Name+" "+field)
 			}
 		}
 	}
 	aggregates := make([]string, len(p.Aggregates))
 	for i, ref := range p.Aggregates {
-		had := len(f.newAggregates)
+		current := len(f.newAggregates)
 		if aggregates[i], err = f.aggregate(ctx, ref); err != nil {
 			return err
 		}
-		if len(f.newAggregates) > had {
-			if err := f.unquoted(p, ref); err != nil {
+		if len(f.newAggregates) > current {
+			if err := f.checkCurlyQuotes(p, ref); err != nil {
 				return err
 			}
 		}
 	}
-	f.keepMetadata(p, had.Resources)
-	hadAggregates, err := f.aggregatesNamed(ctx, had.Aggregates, aggregates)
+	f.keepMetadata(p, current.Resources)
+	hadAggregates, err := f.aggregateLabels(ctx, current.Aggregates, aggregates)
 	if err != nil {
 		return err
 	}
@@ -286,12 +288,12 @@ func (f *Farm) furnish(ctx context.Context, p *plant) error {
 		{
 			p.Inventories != nil,
 			func() error { return f.tree.SetInventory(p.id, inventories) }, func() error { return f.tree.PutInventory(p.id, inventories) },
-			slices.Sorted(maps.Keys(had.Inventories)), slices.Sorted(maps.Keys(inventories)), "",
+			slices.Sorted(maps.Keys(current.Inventories)), slices.Sorted(maps.Keys(inventories)), "",
 		},
 		{
 			p.Traits != nil,
 			func() error { return f.tree.SetTraits(p.id, p.Traits...) }, func() error { return f.tree.AddTraits(p.id, p.Traits...) },
-			had.Traits, p.Traits, "trait ",
+			current.Traits, p.Traits, "trait ",
 		},
 		{
 			p.Aggregates != nil,
@@ -301,12 +303,12 @@ func (f *Farm) furnish(ctx context.Context, p *plant) error {
 		{
 			p.Resources != nil,
 			func() error { return f.tree.SetResources(p.id, p.Resources) }, func() error { return f.tree.AddResources(p.id, p.Resources) },
-			deviceWords(had.Resources), deviceWords(p.Resources), "device ",
+			deviceNames(current.Resources), deviceNames(p.Resources), "device ",
 		},
 	} {
 		if !step.given {
 			if len(step.have) > 0 {
-				f.unsaid = append(f.unsaid, p.Name+" "+step.noun+fewOf(step.have))
+				f.unspecified = append(f.unspecified, p.Name+" "+step.noun+abbreviateList(step.have))
 			}
 			continue
 		}
@@ -315,7 +317,7 @@ func (f *Farm) furnish(ctx context.Context, p *plant) error {
 			change = step.set
 		}
 		if err := change(); err != nil {
-			return f.refuse(p, err)
+			return f.providerError(p, err)
 		}
 		for _, one := range step.have {
 			if !f.prune && !slices.Contains(step.want, one) {
@@ -326,9 +328,10 @@ func (f *Farm) furnish(ctx context.Context, p *plant) error {
 	return nil
 }
 
-// rest looks at the providers below those of the file that are not in it themselves.
-func (f *Farm) rest() error {
-	told := map[string]bool{}
+// pruneUnlisted handles descendants that are not in the file: it removes them with --prune, and
+// otherwise reports them as kept.
+func (f *Farm) pruneUnlisted() error {
+	reported := map[string]bool{}
 	for _, p := range f.Providers {
 		if !f.tree.Exists(p.id) {
 			continue
@@ -338,7 +341,7 @@ func (f *Farm) rest() error {
 			return err
 		}
 		for _, u := range below {
-			if f.named[u] || told[u] || !f.tree.Exists(u) {
+			if f.inFile[u] || reported[u] || !f.tree.Exists(u) {
 				continue
 			}
 			data, err := f.tree.Data(u)
@@ -346,13 +349,13 @@ func (f *Farm) rest() error {
 				return err
 			}
 			if !f.prune {
-				told[u] = true
+				reported[u] = true
 				f.kept = append(f.kept, "provider "+data.Name)
 				continue
 			}
 			inside, err := f.tree.UUIDs(u)
-			if err != nil || slices.ContainsFunc(inside, func(u string) bool { return f.named[u] }) {
-				return cmdutil.Usagef("%w", p.at.Refuse("%s is not in the file, and can't be removed: a provider of the file stands below it", data.Name))
+			if err != nil || slices.ContainsFunc(inside, func(u string) bool { return f.inFile[u] }) {
+				return cmdutil.Usagef("%w", p.source.Refuse("%s is not in the file, and can't be removed: a provider of the file stands below it", data.Name))
 			}
 			if err := f.tree.Remove(u); err != nil {
 				return err
@@ -365,8 +368,7 @@ func (f *Farm) rest() error {
 	return nil
 }
 
-// aggregate is the UUID of an aggregate that is given by that or by its name. A name
-// that nothing has gets an aggregate of its own.
+// aggregate resolves an aggregate name or UUID to a UUID. An unknown name gets a new aggregate.
 func (f *Farm) aggregate(ctx context.Context, ref string) (string, error) {
 	if _, err := uuid.Parse(ref); err == nil {
 		return ref, nil

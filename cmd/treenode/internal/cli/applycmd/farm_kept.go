@@ -13,41 +13,41 @@ import (
 	"github.com/treenode/treenode/transport/wire"
 )
 
-// fewOf names the first of a list, and counts the rest.
-func fewOf(all []string) string {
-	const most = 3
-	if len(all) <= most+1 {
+// abbreviateList joins the first few items and counts the rest.
+func abbreviateList(all []string) string {
+	const maxShown = 3
+	if len(all) <= maxShown+1 {
 		return strings.Join(all, ", ")
 	}
-	return strings.Join(all[:most], ", ") + " and " + render.Number(len(all)-most) + " more"
+	return strings.Join(all[:maxShown], ", ") + " and " + render.Number(len(all)-maxShown) + " more"
 }
 
-// besides lists the fields of an inventory that are not as usual, and that the file leaves
-// out: somebody has set them by hand, and they stay.
-func besides(class string, given document.Value, i wire.Inventory) []string {
-	said := map[string]bool{}
+// unlistedFields returns the non-default inventory fields that the file omits. They were set by
+// hand, and are kept.
+func unlistedFields(class string, given document.Value, i wire.Inventory) []string {
+	listed := map[string]bool{}
 	if _, single := given.Text(); !single {
 		if keys, err := given.Keys(); err == nil {
 			for key, value := range keys {
-				said[key] = !value.Empty()
+				listed[key] = !value.Empty()
 			}
 		}
 	}
 	var all []string
-	tell := func(key string, usual bool, value string) {
-		if !usual && !said[key] {
+	addField := func(key string, standard bool, value string) {
+		if !standard && !listed[key] {
 			all = append(all, class+" "+key+" "+value)
 		}
 	}
-	tell("reserved", i.Reserved == 0, render.Number(i.Reserved))
-	tell("min_unit", i.MinUnit <= 1, render.Number(i.MinUnit))
-	tell("max_unit", i.MaxUnit == 0 || i.MaxUnit == math.MaxInt32, render.Number(i.MaxUnit))
-	tell("step_size", i.StepSize <= 1, render.Number(i.StepSize))
-	tell("allocation_ratio", i.AllocationRatio == 1 || i.AllocationRatio == 0 && !i.NoRatio || said["no_ratio"], render.Ratio(i.AllocationRatio))
+	addField("reserved", i.Reserved == 0, render.Number(i.Reserved))
+	addField("min_unit", i.MinUnit <= 1, render.Number(i.MinUnit))
+	addField("max_unit", i.MaxUnit == 0 || i.MaxUnit == math.MaxInt32, render.Number(i.MaxUnit))
+	addField("step_size", i.StepSize <= 1, render.Number(i.StepSize))
+	addField("allocation_ratio", i.AllocationRatio == 1 || i.AllocationRatio == 0 && !i.NoRatio || listed["no_ratio"], render.Ratio(i.AllocationRatio))
 	return all
 }
 
-func deviceWords(all map[string][]wire.Device) []string {
+func deviceNames(all map[string][]wire.Device) []string {
 	var list []string
 	for _, class := range slices.Sorted(maps.Keys(all)) {
 		for _, d := range all[class] {
@@ -57,27 +57,27 @@ func deviceWords(all map[string][]wire.Device) []string {
 	return list
 }
 
-// keepMetadata leaves what a device is called besides where the file says nothing of it.
-func (f *Farm) keepMetadata(p *plant, had map[string][]wire.Device) {
+// keepMetadata preserves device metadata that the file omits, unless --prune is set.
+func (f *Farm) keepMetadata(p *providerSpec, current map[string][]wire.Device) {
 	if f.prune {
 		return
 	}
 	for class, devices := range p.Resources {
 		for i, d := range devices {
-			at := slices.IndexFunc(had[class], func(h wire.Device) bool { return h.Identifier == d.Identifier })
-			if d.Metadata == "" && at >= 0 && had[class][at].Metadata != "" {
-				devices[i].Metadata = had[class][at].Metadata
+			at := slices.IndexFunc(current[class], func(h wire.Device) bool { return h.Identifier == d.Identifier })
+			if d.Metadata == "" && at >= 0 && current[class][at].Metadata != "" {
+				devices[i].Metadata = current[class][at].Metadata
 				f.kept = append(f.kept, p.Name+" metadata of device "+render.Device(class, devices[i]))
 			}
 		}
 	}
 }
 
-// aggregatesNamed are a provider's aggregates as people call them. Those of the file go by what
-// they are called there.
-func (f *Farm) aggregatesNamed(ctx context.Context, had, wanted []string) ([]string, error) {
-	all := make([]string, 0, len(had))
-	for _, id := range had {
+// aggregateLabels returns display names for a provider's aggregates, preferring the file's
+// spelling.
+func (f *Farm) aggregateLabels(ctx context.Context, current, wanted []string) ([]string, error) {
+	all := make([]string, 0, len(current))
+	for _, id := range current {
 		name := ""
 		for ref, of := range f.aggregates {
 			if of == id {
@@ -85,7 +85,7 @@ func (f *Farm) aggregatesNamed(ctx context.Context, had, wanted []string) ([]str
 			}
 		}
 		if name == "" && !slices.Contains(wanted, id) {
-			if err := f.learnAggregates(ctx); err != nil {
+			if err := f.loadAggregateNames(ctx); err != nil {
 				return nil, err
 			}
 			name = f.aggregateNames[id]
@@ -95,7 +95,7 @@ func (f *Farm) aggregatesNamed(ctx context.Context, had, wanted []string) ([]str
 	return all, nil
 }
 
-func (f *Farm) learnAggregates(ctx context.Context) error {
+func (f *Farm) loadAggregateNames(ctx context.Context) error {
 	if f.aggregateNames != nil {
 		return nil
 	}

@@ -13,8 +13,8 @@ import (
 	"github.com/treenode/treenode/transport/wire"
 )
 
-// refuse says what is wrong with a provider, and where it stands.
-func (f *Farm) refuse(p *plant, err error) error {
+// providerError returns a usage error about a provider, with its position in the file.
+func (f *Farm) providerError(p *providerSpec, err error) error {
 	why := err.Error()
 	e, ok := errors.AsType[*client.Error](err)
 	if ok {
@@ -24,32 +24,32 @@ func (f *Farm) refuse(p *plant, err error) error {
 		}
 	}
 	if e != nil {
-		if class := ofClass.FindStringSubmatch(e.Field); class != nil {
-			if at, there := p.Inventories[class[1]]; there {
+		if class := inventoryField.FindStringSubmatch(e.Field); class != nil {
+			if at, exists := p.Inventories[class[1]]; exists {
 				return cmdutil.Usagef("%w", at.Refuse("%s", why))
 			}
 		}
 	}
-	return cmdutil.Usagef("%w", p.at.Refuse("%s: %s", p.Name, why))
+	return cmdutil.Usagef("%w", p.source.Refuse("%s: %s", p.Name, why))
 }
 
-// ofClass is the class that the field of an error is about.
-var ofClass = lazyregexp.New(`^inventories\.([A-Z0-9_]+)`)
+// inventoryField captures the class in an error's field path.
+var inventoryField = lazyregexp.New(`^inventories\.([A-Z0-9_]+)`)
 
-// where is the place in the file of a provider, by its UUID.
-func (f *Farm) where(id string) string {
+// locate returns the file position of the provider with the given UUID.
+func (f *Farm) locate(id string) string {
 	for _, p := range f.Providers {
-		if at, ok := errors.AsType[*input.Error](p.at.Refuse("")); ok && p.id == id {
+		if at, ok := errors.AsType[*input.Error](p.source.Refuse("")); ok && p.id == id {
 			return fmt.Sprintf("%s:%d", at.File, at.Line)
 		}
 	}
 	return ""
 }
 
-// unquoted refuses a new name within a word processor's quotes.
-func (f *Farm) unquoted(p *plant, name string) error {
+// checkCurlyQuotes rejects a new name that is enclosed in typographic quotes.
+func (f *Farm) checkCurlyQuotes(p *providerSpec, name string) error {
 	if !strings.HasPrefix(name, "“") || !strings.HasSuffix(name, "”") {
 		return nil
 	}
-	return cmdutil.Usagef("%w", p.at.Refuse("the quotes around %s are a word processor's, and would be part of the name: write %q", name, strings.Trim(name, "“”")))
+	return cmdutil.Usagef("%w", p.source.Refuse("the quotes around %s are a word processor's, and would be part of the name: write %q", name, strings.Trim(name, "“”")))
 }

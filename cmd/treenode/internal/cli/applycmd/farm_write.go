@@ -29,11 +29,11 @@ func NewFarm() *cobra.Command {
 		Args:              cobra.MaximumNArgs(1),
 		ValidArgsFunction: completion.OneProvider,
 		RunE: remote.Run(func(ctx context.Context, s *remote.Session, args []string) error {
-			all, err := farmOf(ctx, s, args)
+			all, err := fetchProviders(ctx, s, args)
 			if err != nil {
 				return err
 			}
-			file := keyed("providers", growing(all))
+			file := mappingNode("providers", forestNode(all))
 			if s.Format == "json" {
 				var doc any
 				if err := file.Decode(&doc); err != nil {
@@ -47,11 +47,11 @@ func NewFarm() *cobra.Command {
 	})
 }
 
-// farmOf reads the providers that a file is to have.
-func farmOf(ctx context.Context, s *remote.Session, args []string) ([]wire.Provider, error) {
+// fetchProviders returns all providers, or the subtree that args names.
+func fetchProviders(ctx context.Context, s *remote.Session, args []string) ([]wire.Provider, error) {
 	if len(args) == 1 {
-		told, err := s.Subtree(ctx, args[0])
-		return told.Providers, err
+		resp, err := s.Subtree(ctx, args[0])
+		return resp.Providers, err
 	}
 	var all []wire.Provider
 	for p, err := range s.Providers(ctx, client.ProviderFilter{}) {
@@ -63,25 +63,25 @@ func farmOf(ctx context.Context, s *remote.Session, args []string) ([]wire.Provi
 	return all, nil
 }
 
-// growing is a list of providers with their children within them, by name.
-func growing(all []wire.Provider) *yaml.Node {
+// forestNode returns the providers as nested YAML lists, sorted by name.
+func forestNode(all []wire.Provider) *yaml.Node {
 	slices.SortFunc(all, func(a, b wire.Provider) int { return strings.Compare(a.Name, b.Name) })
-	there, children := map[string]bool{}, map[string][]wire.Provider{}
+	exists, children := map[string]bool{}, map[string][]wire.Provider{}
 	for _, p := range all {
-		there[p.UUID] = true
+		exists[p.UUID] = true
 	}
 	for _, p := range all {
-		above := p.Parent
-		if !there[above] {
-			above = "" // of one that is not asked for: it stays where it is
+		parentRef := p.Parent
+		if !exists[parentRef] {
+			parentRef = "" // the parent is outside the subtree; omitting it leaves it unchanged
 		}
-		children[above] = append(children[above], p)
+		children[parentRef] = append(children[parentRef], p)
 	}
 	var below func(parent string) *yaml.Node
 	below = func(parent string) *yaml.Node {
 		list := &yaml.Node{Kind: yaml.SequenceNode}
 		for _, p := range children[parent] {
-			n := written(p)
+			n := providerNode(p)
 			if len(children[p.UUID]) > 0 {
 				n.Content = append(n.Content, textNode("children"), below(p.UUID))
 			}
@@ -92,10 +92,10 @@ func growing(all []wire.Provider) *yaml.Node {
 	return below("")
 }
 
-// written is one provider without its children.
-func written(p wire.Provider) *yaml.Node {
-	n := keyed("name", textNode(p.Name))
-	if _, err := uuid.Parse(p.Name); err == nil { // it would be taken for another's
+// providerNode returns the YAML for one provider, without its children.
+func providerNode(p wire.Provider) *yaml.Node {
+	n := mappingNode("name", textNode(p.Name))
+	if _, err := uuid.Parse(p.Name); err == nil { // the name alone would be read as a UUID
 		n.Content = append(n.Content, textNode("uuid"), textNode(p.UUID))
 	}
 	add := func(key string, value *yaml.Node) {
@@ -106,10 +106,10 @@ func written(p wire.Provider) *yaml.Node {
 	}
 	inventories := &yaml.Node{Kind: yaml.MappingNode}
 	for _, class := range slices.Sorted(maps.Keys(p.Inventories)) {
-		inventories.Content = append(inventories.Content, textNode(class), writtenInventory(p.Inventories[class].Inventory))
+		inventories.Content = append(inventories.Content, textNode(class), inventoryNode(p.Inventories[class].Inventory))
 	}
 	add("inventories", inventories)
-	add("traits", texts(p.Traits))
+	add("traits", stringsNode(p.Traits))
 	aggregates := make([]string, len(p.Aggregates))
 	for i, a := range p.Aggregates {
 		if aggregates[i] = p.AggregateNames[a]; aggregates[i] == "" {
@@ -118,12 +118,12 @@ func written(p wire.Provider) *yaml.Node {
 			aggregates[i] = a
 		}
 	}
-	add("aggregates", texts(aggregates))
+	add("aggregates", stringsNode(aggregates))
 	resources := &yaml.Node{Kind: yaml.MappingNode}
 	for _, class := range slices.Sorted(maps.Keys(p.Resources)) {
 		list := &yaml.Node{Kind: yaml.SequenceNode}
 		for _, d := range p.Resources[class] {
-			one := keyed("identifier", textNode(d.Identifier))
+			one := mappingNode("identifier", textNode(d.Identifier))
 			if d.Metadata != "" {
 				one.Content = append(one.Content, textNode("metadata"), textNode(d.Metadata))
 			}
@@ -135,20 +135,21 @@ func written(p wire.Provider) *yaml.Node {
 	return n
 }
 
-// writtenInventory is an amount alone where all else is as usual.
-func writtenInventory(i wire.Inventory) *yaml.Node {
-	whole := func(n int64) *yaml.Node {
+// inventoryNode returns the YAML for an inventory: just the total if all other fields have their
+// defaults.
+func inventoryNode(i wire.Inventory) *yaml.Node {
+	intNode := func(n int64) *yaml.Node {
 		return &yaml.Node{Kind: yaml.ScalarNode, Tag: "!!int", Value: render.Number(n)}
 	}
-	n := keyed("total", whole(i.Total))
+	n := mappingNode("total", intNode(i.Total))
 	for _, of := range []struct {
-		key          string
-		value, usual int64
+		key             string
+		value, standard int64
 	}{
 		{"reserved", i.Reserved, 0}, {"min_unit", i.MinUnit, 1}, {"max_unit", i.MaxUnit, math.MaxInt32}, {"step_size", i.StepSize, 1},
 	} {
-		if of.value != of.usual {
-			n.Content = append(n.Content, textNode(of.key), whole(of.value))
+		if of.value != of.standard {
+			n.Content = append(n.Content, textNode(of.key), intNode(of.value))
 		}
 	}
 	switch i.AllocationRatio {
@@ -164,11 +165,11 @@ func writtenInventory(i wire.Inventory) *yaml.Node {
 	return n
 }
 
-func keyed(key string, value *yaml.Node) *yaml.Node {
+func mappingNode(key string, value *yaml.Node) *yaml.Node {
 	return &yaml.Node{Kind: yaml.MappingNode, Content: []*yaml.Node{textNode(key), value}}
 }
 
-func texts(all []string) *yaml.Node {
+func stringsNode(all []string) *yaml.Node {
 	list := &yaml.Node{Kind: yaml.SequenceNode}
 	for _, one := range all {
 		list.Content = append(list.Content, textNode(one))
@@ -176,7 +177,7 @@ func texts(all []string) *yaml.Node {
 	return list
 }
 
-// textNode is a text, with quotes where a reader needs them.
+// textNode returns a YAML string, quoted if necessary.
 func textNode(text string) *yaml.Node {
 	n := &yaml.Node{Kind: yaml.ScalarNode, Tag: "!!str", Value: text}
 	render.BlockStyle(n)

@@ -10,9 +10,9 @@ import (
 	"github.com/treenode/treenode/transport/wire"
 )
 
-// tellUnmarked says where an answer may take from several hosts of a file, since nobody has
-// marked any.
-func tellUnmarked(s *remote.Session, f *Farm) error {
+// printUnmarked warns if a claim could span several of the file's hosts because none is marked as a
+// machine.
+func printUnmarked(s *remote.Session, f *Farm) error {
 	if s.Format != "table" {
 		return nil
 	}
@@ -44,7 +44,7 @@ func tellUnmarked(s *remote.Session, f *Farm) error {
 	return render.Notes(s.Cmd.OutOrStdout(), lines)
 }
 
-// isHost reports whether something has what a host itself has.
+// isHost reports whether the inventories include CPU or memory.
 func isHost(inventories map[string]wire.Inventory) bool {
 	for _, class := range []string{"VCPU", "PCPU", "MEMORY_MB"} {
 		if _, ok := inventories[class]; ok {
@@ -54,7 +54,7 @@ func isHost(inventories map[string]wire.Inventory) bool {
 	return false
 }
 
-// isMarked reports whether the tree of a provider has a machine that is marked.
+// isMarked reports whether any provider in the same tree is marked as a machine.
 func (f *Farm) isMarked(id string) bool {
 	all, err := f.tree.UUIDsInTree(id)
 	return err != nil || slices.ContainsFunc(all, func(id string) bool {

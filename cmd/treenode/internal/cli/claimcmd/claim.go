@@ -32,14 +32,14 @@ func NewClaim() *cobra.Command {
 			"its name.\n\n" + claimSyntax,
 		Example: "  treenode claim new node1_NUMA0:VCPU=2,MEMORY_MB=4096 node1_disk_sda:DISK_GB=20\n" +
 			"  treenode claim list node1_NUMA0\n  treenode claim release 6f9619ff-8b86-4011-b42d-00c04fc964ff",
-	}, claimNew(), claimSet(), claimExtend(), claimShow(), claimListing(), claimRelease()))
+	}, claimNew(), claimReplace(), claimExtend(), claimShow(), claimList(), claimRelease()))
 }
 
 func claimNew() *cobra.Command {
 	var claim wire.ConsumerClaim
 	var name string
 	var end time.Duration
-	var found search.ClaimFlags
+	var searchFlags search.ClaimFlags
 	var wait time.Duration
 	cmd := &cobra.Command{
 		Use:   "new [PROVIDER:CLASS=AMOUNT[,CLASS=AMOUNT]...]",
@@ -58,14 +58,14 @@ func claimNew() *cobra.Command {
 		Args:              cobra.ArbitraryArgs,
 		ValidArgsFunction: completion.Providers(0, 0, ":"),
 		RunE: remote.Run(func(ctx context.Context, s *remote.Session, args []string) error {
-			lasts, err := secondsOf(s.Cmd, end)
+			forSeconds, err := forFlagSeconds(s.Cmd, end)
 			if err != nil {
 				return err
 			}
-			if choose, err := found.Given(s.Cmd, args); err != nil {
+			if choose, err := searchFlags.Given(s.Cmd, args); err != nil {
 				return err
 			} else if choose {
-				return claimFound(ctx, s, &found, claim, name, lasts, wait)
+				return findAndClaim(ctx, s, &searchFlags, claim, name, forSeconds, wait)
 			}
 			if wait != 0 {
 				return cmdutil.Usagef("wait: it goes with --find only")
@@ -75,20 +75,20 @@ func claimNew() *cobra.Command {
 				return err
 			}
 			claim.UUID = id.String()
-			// A repetition must name the same consumer.
+			// A retry must use the same consumer.
 			s.RetryCommand = append([]string{"treenode", "claim", "set", claim.UUID}, args...)
-			return sendClaim(ctx, s, claim, name, lasts, args)
+			return sendClaim(ctx, s, claim, name, forSeconds, args)
 		}),
 	}
 	cmdutil.AddOwnerFlags(cmd, &claim)
-	found.Add(cmd)
+	searchFlags.Add(cmd)
 	cmd.Flags().DurationVar(&wait, "wait", 0, "with --find: how long to wait for room, such as 10m (default: not at all)")
-	forFlag(cmd, &end, "when it is released")
+	addForFlag(cmd, &end, "when it is released")
 	cmd.Flags().StringVar(&name, "name", "", "a name for the consumer that no other has; several get NAME-1, NAME-2 and so on")
 	return remote.AddMutationFlags(cmd)
 }
 
-func claimSet() *cobra.Command {
+func claimReplace() *cobra.Command {
 	var claim wire.ConsumerClaim
 	var name string
 	var end time.Duration
@@ -101,7 +101,7 @@ func claimSet() *cobra.Command {
 		Args:              cobra.MinimumNArgs(2),
 		ValidArgsFunction: completion.Providers(1, 0, ":"),
 		RunE: remote.Run(func(ctx context.Context, s *remote.Session, args []string) error {
-			lasts, err := secondsOf(s.Cmd, end)
+			forSeconds, err := forFlagSeconds(s.Cmd, end)
 			if err != nil {
 				return err
 			}
@@ -109,16 +109,16 @@ func claimSet() *cobra.Command {
 				return err
 			}
 			s.RetryCommand = append([]string{"treenode", "claim", "set", claim.UUID}, args[1:]...)
-			return sendClaim(ctx, s, claim, name, lasts, args[1:])
+			return sendClaim(ctx, s, claim, name, forSeconds, args[1:])
 		}),
 	}
 	cmdutil.AddOwnerFlags(cmd, &claim)
-	forFlag(cmd, &end, "as it is; for a new claim when it is released")
+	addForFlag(cmd, &end, "as it is; for a new claim when it is released")
 	cmd.Flags().StringVar(&name, "name", "", "a name for the consumer that no other has (default: as it is)")
 	return remote.AddMutationFlags(cmd)
 }
 
-func sendClaim(ctx context.Context, s *remote.Session, claim wire.ConsumerClaim, name string, lasts int64, args []string) error {
+func sendClaim(ctx context.Context, s *remote.Session, claim wire.ConsumerClaim, name string, forSeconds int64, args []string) error {
 	for _, arg := range args {
 		a, err := parseAllocation(arg)
 		if err != nil {
@@ -128,12 +128,12 @@ func sendClaim(ctx context.Context, s *remote.Session, claim wire.ConsumerClaim,
 	}
 	var result wire.Result
 	var err error
-	if name == "" && lasts == 0 {
+	if name == "" && forSeconds == 0 {
 		result, err = s.Claim(ctx, claim)
 	} else {
 		txn := wire.Txn{Ops: []wire.Op{{Claim: &wire.Claim{Consumers: []wire.ConsumerClaim{claim}}}}}
-		if lasts != 0 {
-			txn.Ops = append(txn.Ops, wire.Op{Hold: &wire.HoldConsumer{Consumer: claim.UUID, ForSeconds: lasts}})
+		if forSeconds != 0 {
+			txn.Ops = append(txn.Ops, wire.Op{Hold: &wire.HoldConsumer{Consumer: claim.UUID, ForSeconds: forSeconds}})
 		}
 		if name != "" {
 			txn.Ops = append(txn.Ops, wire.Op{NameConsumer: &wire.NameConsumer{Consumer: claim.UUID, Name: name}})
@@ -163,8 +163,8 @@ func sendClaim(ctx context.Context, s *remote.Session, claim wire.ConsumerClaim,
 	return s.ShowResult(result, nil)
 }
 
-// parseAllocation reads PROVIDER:CLASS=AMOUNT[,CLASS=AMOUNT]... A provider's
-// name may hold colons, a class can't.
+// parseAllocation parses PROVIDER:CLASS=AMOUNT[,CLASS=AMOUNT]... It splits at the last colon,
+// because provider names may contain colons and classes may not.
 func parseAllocation(arg string) (wire.Allocation, error) {
 	at := strings.LastIndexByte(arg, ':')
 	if at <= 0 {
@@ -181,7 +181,7 @@ func parseAllocation(arg string) (wire.Allocation, error) {
 		if err != nil {
 			return wire.Allocation{}, cmdutil.AmountError(class, err)
 		}
-		if _, twice := a.Resources[class]; twice {
+		if _, duplicate := a.Resources[class]; duplicate {
 			return wire.Allocation{}, cmdutil.Usagef("%q: %s is given twice", arg, class)
 		}
 		a.Resources[class] = amount
@@ -209,7 +209,7 @@ func claimShow() *cobra.Command {
 					{"consumer", c.UUID}, {"project", c.Project}, {"user", c.User}, {"type", remote.ConsumerType(c)}, {"generation", render.Number(c.Generation)},
 					{"created", c.CreatedAt.Format(time.RFC3339)}, {"updated", c.UpdatedAt.Format(time.RFC3339)},
 				}
-				if c.CreatedAt.IsZero() { // members are told no more
+				if c.CreatedAt.IsZero() { // project members see only the first fields
 					rows = rows[:3]
 				}
 				if c.Name != "" {

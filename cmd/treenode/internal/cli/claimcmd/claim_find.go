@@ -18,42 +18,42 @@ import (
 	"github.com/treenode/treenode/transport/wire"
 )
 
-// claimFound claims wherever there is room.
-func claimFound(ctx context.Context, s *remote.Session, q *search.ClaimFlags, of wire.ConsumerClaim, name string, lasts int64, wait time.Duration) error {
+// findAndClaim lets the server choose the providers for a claim.
+func findAndClaim(ctx context.Context, s *remote.Session, q *search.ClaimFlags, owner wire.ConsumerClaim, name string, forSeconds int64, wait time.Duration) error {
 	var args []string
 	if q.Find != "" {
 		args = []string{q.Find}
 	}
-	asked, err := q.Question(args)
+	query, err := q.Question(args)
 	if err != nil {
 		return err
 	}
 	if q.Count < 1 || q.Count > wire.FindClaimMax {
 		return cmdutil.Usagef("count: %d is not from 1 to %d", q.Count, wire.FindClaimMax)
 	}
-	asked.Prefer = q.Prefer
+	query.Prefer = q.Prefer
 	if wait < 0 {
 		return cmdutil.Usagef("wait: %v is below 0", wait)
 	}
-	told := ""
+	lastStatus := ""
 	claim := wire.FindClaim{
-		Question: asked, Count: int64(q.Count), Name: name, Project: of.Project, User: of.User, Type: of.Type, Spread: q.Spread, Together: q.Together,
-		ForSeconds: lasts,
+		Question: query, Count: int64(q.Count), Name: name, Project: owner.Project, User: owner.User, Type: owner.Type, Spread: q.Spread, Together: q.Together,
+		ForSeconds: forSeconds,
 	}
 	if err := s.ResolveTermsIn(ctx, &claim); err != nil {
 		return err
 	}
 	result, err := s.ClaimInTurn(ctx, claim, wait, func(w wire.Waiting) {
-		if text := search.WaitingText(w); text != told {
+		if text := search.WaitingText(w); text != lastStatus {
 			s.StopProgress()
-			told = text
+			lastStatus = text
 			fmt.Fprintln(s.Cmd.ErrOrStderr(), treeview.Printable(text))
 		}
 	})
-	var refused *client.Error
-	if errors.As(err, &refused) && refused.Explanation != nil && s.Format == "table" {
+	var rejection *client.Error
+	if errors.As(err, &rejection) && rejection.Explanation != nil && s.Format == "table" {
 		s.StopProgress()
-		if err := search.PrintExplanation(s.Cmd.OutOrStdout(), *refused.Explanation, search.PlaceNoun(asked)); err != nil {
+		if err := search.PrintExplanation(s.Cmd.OutOrStdout(), *rejection.Explanation, search.PlaceNoun(query)); err != nil {
 			return err
 		}
 		fmt.Fprintln(s.Cmd.OutOrStdout())
@@ -74,16 +74,16 @@ func claimFound(ctx context.Context, s *remote.Session, q *search.ClaimFlags, of
 	if err := printRunHints(ctx, s, s.Cmd.OutOrStdout(), withGPUs); err != nil {
 		return err
 	}
-	result.Changes, result.MoreChanges = nil, 0 // the table says the same
+	result.Changes, result.MoreChanges = nil, 0 // already shown in the table
 	return s.ShowResult(result, nil)
 }
 
 func printChosen(out io.Writer, all []wire.Chosen) error {
 	var rows [][]string
-	head := []string{"consumer", "name", "claims"}
+	header := []string{"consumer", "name", "claims"}
 	named := slices.ContainsFunc(all, func(c wire.Chosen) bool { return c.Name != "" })
 	if !named {
-		head = slices.Delete(head, 1, 2)
+		header = slices.Delete(header, 1, 2)
 	}
 	for _, c := range all {
 		var claims []string
@@ -96,7 +96,7 @@ func printChosen(out io.Writer, all []wire.Chosen) error {
 		}
 		rows = append(rows, cells)
 	}
-	if err := render.Table(out, head, rows); err != nil {
+	if err := render.Table(out, header, rows); err != nil {
 		return err
 	}
 	var lines []string

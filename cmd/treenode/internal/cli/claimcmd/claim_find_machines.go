@@ -13,7 +13,7 @@ import (
 	"github.com/treenode/treenode/cmd/treenode/internal/treeview"
 )
 
-// maxRunHints is for how many new claims "treenode claim new" prints how to use them.
+// maxRunHints limits the new claims for which "treenode claim new" prints a usage hint.
 const maxRunHints = 16
 
 // printRunHints prints, for new claims of GPUs, which machine they are on and the command that

@@ -12,12 +12,12 @@ import (
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/remote"
 )
 
-// consumerList is what lists of consumers are as JSON.
+// consumerList is the JSON output for a list of consumers.
 type consumerList struct {
 	Consumers []remote.NamedConsumer `json:"consumers"`
 }
 
-func claimListing() *cobra.Command {
+func claimList() *cobra.Command {
 	var uuids bool
 	var filter client.ConsumerFilter
 	var limit int
@@ -56,7 +56,7 @@ func claimListing() *cobra.Command {
 			for _, c := range list {
 				providers = append(providers, remote.ProvidersOf(c)...)
 			}
-			if len(list) == 0 && filter.Provider != "" && s.Format == "table" { // a rack's hosts are meant
+			if len(list) == 0 && filter.Provider != "" && s.Format == "table" { // for a rack, the user means its hosts
 				filter.Provider, filter.Below = "", filter.Provider
 				if list, more, err = s.ListConsumers(ctx, filter, limit); err != nil {
 					return err
@@ -86,7 +86,7 @@ func claimListing() *cobra.Command {
 		}),
 	}
 	f := cmd.Flags()
-	ownerFilter(f, &filter.Project, &filter.User, &filter.Type, &filter.ResourceClass, &filter.Below)
+	addConsumerFilterFlags(f, &filter.Project, &filter.User, &filter.Type, &filter.ResourceClass, &filter.Below)
 	f.IntVar(&limit, "limit", 0, "most consumers to show (default: all)")
 	remote.AddUUIDsFlag(cmd, &uuids)
 	return cmd

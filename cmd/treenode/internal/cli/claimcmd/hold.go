@@ -15,13 +15,13 @@ import (
 	"github.com/treenode/treenode/transport/wire"
 )
 
-// forFlag is when a claim ends.
-func forFlag(cmd *cobra.Command, end *time.Duration, otherwise string) {
-	cmd.Flags().DurationVar(end, "for", 0, "when the claim ends by itself, from now on: 4h, 90m, 7d (default: "+otherwise+")")
+// addForFlag adds --for to cmd. defaultText describes its default in the help.
+func addForFlag(cmd *cobra.Command, end *time.Duration, defaultText string) {
+	cmd.Flags().DurationVar(end, "for", 0, "when the claim ends by itself, from now on: 4h, 90m, 7d (default: "+defaultText+")")
 }
 
-// secondsOf returns --for in whole seconds, or 0 if it was not given.
-func secondsOf(cmd *cobra.Command, end time.Duration) (int64, error) {
+// forFlagSeconds returns --for in whole seconds, or 0 if it was not given.
+func forFlagSeconds(cmd *cobra.Command, end time.Duration) (int64, error) {
 	if !cmd.Flags().Changed("for") {
 		return 0, nil
 	}
@@ -43,7 +43,7 @@ func claimExtend() *cobra.Command {
 		Example: "  treenode claim extend eva-notebook --for 2h",
 		Args:    cobra.ExactArgs(1),
 		RunE: remote.Run(func(ctx context.Context, s *remote.Session, args []string) error {
-			seconds, err := secondsOf(s.Cmd, end)
+			seconds, err := forFlagSeconds(s.Cmd, end)
 			if err != nil {
 				return err
 			}
@@ -55,24 +55,24 @@ func claimExtend() *cobra.Command {
 				return err
 			}
 			s.RetryCommand = []string{"treenode", "claim", "extend", consumer, "--for", render.Duration(end)}
-			// A running job keeps its lease. If the store rejects the read, the write says why.
+			// A running job keeps its lease. If the read is rejected, the write reports the reason.
 			hold, _, err := s.HoldOf(ctx, consumer, "")
 			if err != nil && !client.IsRejected(err) {
 				return err
 			}
 			result, err := s.ExtendHold(ctx, consumer, wire.HoldRequest{ForSeconds: seconds, LeaseSeconds: hold.LeaseSeconds})
-			if refused, ok := errors.AsType[*client.Error](err); ok && refused.Code == wire.CodeInvalid && hold.LeaseSeconds != 0 {
-				refused.Field, refused.Message = "", "the end of a running job can be moved once all members of the cluster are upgraded"
+			if rejection, ok := errors.AsType[*client.Error](err); ok && rejection.Code == wire.CodeInvalid && hold.LeaseSeconds != 0 {
+				rejection.Field, rejection.Message = "", "the end of a running job can be moved once all members of the cluster are upgraded"
 			}
 			return s.ShowResult(result, err)
 		}),
 	}
-	forFlag(cmd, &end, "it is needed")
+	addForFlag(cmd, &end, "it is needed")
 	return remote.AddMutationFlags(cmd)
 }
 
-// consumerUUID is the UUID of a consumer that is given by that or by its name. A change
-// always goes by the UUID: the name may be another's when it is tried again.
+// consumerUUID resolves a consumer name or UUID to a UUID. Changes always use the UUID, because the
+// name may belong to another consumer by the time of a retry.
 func consumerUUID(ctx context.Context, s *remote.Session, ref string) (string, error) {
 	if _, err := uuid.Parse(ref); err == nil {
 		return ref, nil
@@ -82,10 +82,10 @@ func consumerUUID(ctx context.Context, s *remote.Session, ref string) (string, e
 	return found.UUID, err
 }
 
-// ownHolds are the claims that members of a project may see, in place of a list that is refused
-// to them. It is false where they may see none, or ask for more than whose the claims are.
-func ownHolds(ctx context.Context, s *remote.Session, filter client.ConsumerFilter, refused error) ([]wire.Consumer, remote.NameIndex, bool) {
-	if client.CodeOf(refused) != wire.CodeForbidden || filter != (client.ConsumerFilter{Project: filter.Project, User: filter.User}) {
+// ownHolds lists the holds that a project member may see, after listing consumers was forbidden. It
+// returns false if that fails too, or if the filter uses more than project and user.
+func ownHolds(ctx context.Context, s *remote.Session, filter client.ConsumerFilter, rejection error) ([]wire.Consumer, remote.NameIndex, bool) {
+	if client.CodeOf(rejection) != wire.CodeForbidden || filter != (client.ConsumerFilter{Project: filter.Project, User: filter.User}) {
 		return nil, nil, false
 	}
 	list, names := []wire.Consumer{}, remote.NameIndex{}

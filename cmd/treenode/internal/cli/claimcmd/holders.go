@@ -17,8 +17,8 @@ import (
 	"github.com/treenode/treenode/transport/wire"
 )
 
-// ownerFilter gives a command the flags that choose consumers.
-func ownerFilter(f *pflag.FlagSet, project, user, kind, class, below *string) {
+// addConsumerFilterFlags adds the flags that filter consumers.
+func addConsumerFilterFlags(f *pflag.FlagSet, project, user, kind, class, below *string) {
 	f.StringVar(project, "project", "", "only consumers of this project")
 	f.StringVar(user, "user", "", "only consumers of this user")
 	f.StringVar(kind, "type", "", "only consumers of this type, such as INSTANCE")
@@ -58,12 +58,12 @@ func NewUsage() *cobra.Command {
 			if q.After, err = search.ReadChange(s.Cmd, after); err != nil {
 				return err
 			}
-			told, err := s.Usage(ctx, q)
+			resp, err := s.Usage(ctx, q)
 			if err != nil {
 				return err
 			}
-			return s.Show(told, func(out io.Writer) error {
-				if err := printUsages(out, q, told); err != nil {
+			return s.Show(resp, func(out io.Writer) error {
+				if err := printUsages(out, q, resp); err != nil {
 					return err
 				}
 				return search.PrintWhatIfNote(out, q.After, after)
@@ -72,14 +72,14 @@ func NewUsage() *cobra.Command {
 	}
 	f := cmd.Flags()
 	f.StringSliceVar(&q.By, "by", nil, "what to tell apart, with commas: "+strings.Join(parts, ", ")+" (default: "+wire.ByClass+")")
-	ownerFilter(f, &q.Project, &q.User, &q.Type, &q.ResourceClass, &q.Below)
+	addConsumerFilterFlags(f, &q.Project, &q.User, &q.Type, &q.ResourceClass, &q.Below)
 	f.IntVar(&limit, "limit", 1000, "most lines to show")
 	search.AddAfterFlag(cmd, &after)
 	cmdutil.CompleteFlag(cmd, "by", parts...)
 	return remote.AddFlags(cmd)
 }
 
-func printUsages(out io.Writer, q wire.UsageQuery, told wire.Usages) error {
+func printUsages(out io.Writer, q wire.UsageQuery, resp wire.Usages) error {
 	by, what := q.By, "held"
 	if q.ResourceClass != "" && len(by) > 0 && !slices.Contains(by, wire.ByClass) {
 		what = q.ResourceClass
@@ -87,19 +87,19 @@ func printUsages(out io.Writer, q wire.UsageQuery, told wire.Usages) error {
 	if len(by) == 0 {
 		by = []string{wire.ByClass}
 	}
-	capacity := slices.ContainsFunc(told.Usages, func(u wire.Usage) bool { return u.Capacity > 0 })
-	head := append(slices.Clone(by), "consumers", what)
+	capacity := slices.ContainsFunc(resp.Usages, func(u wire.Usage) bool { return u.Capacity > 0 })
+	header := append(slices.Clone(by), "consumers", what)
 	if capacity {
-		head = append(head, "of", "%")
+		header = append(header, "of", "%")
 	}
-	rows := make([][]string, len(told.Usages))
-	for i, u := range told.Usages {
+	rows := make([][]string, len(resp.Usages))
+	for i, u := range resp.Usages {
 		for _, part := range by {
 			rows[i] = append(rows[i], map[string]string{
 				wire.ByProject: u.Project, wire.ByUser: u.User, wire.ByType: u.Type, wire.ByClass: u.Class,
 			}[part])
 		}
-		held := strings.Join(render.AmountList(u.Resources), " ") // a line may be broken there
+		held := strings.Join(render.AmountList(u.Resources), " ") // the table may wrap at the spaces
 		if u.Class != "" {
 			held = render.Number(u.Resources[u.Class])
 		}
@@ -112,7 +112,7 @@ func printUsages(out io.Writer, q wire.UsageQuery, told wire.Usages) error {
 			rows[i] = append(rows[i], render.Number(u.Capacity), share)
 		}
 	}
-	if err := render.Table(out, head, rows); err != nil || told.Complete {
+	if err := render.Table(out, header, rows); err != nil || resp.Complete {
 		return err
 	}
 	_, err := fmt.Fprintln(out, "\nThere are more; --limit shows them.")

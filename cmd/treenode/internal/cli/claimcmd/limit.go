@@ -68,14 +68,14 @@ func limitRemove() *cobra.Command {
 	})
 }
 
-// changeLimits does all or none.
+// changeLimits applies ops atomically.
 func changeLimits(ctx context.Context, s *remote.Session, ops []wire.Op) error {
 	if err := s.ResolveTermsIn(ctx, &ops); err != nil {
 		return err
 	}
 	if only := ops[0].SetLimit; len(ops) == 1 && only.Limit == nil {
 		return s.ShowResult(s.RemoveLimit(ctx, only.Project, only.ResourceClass))
-	} else if len(ops) == 1 { // which takes no right to make transactions
+	} else if len(ops) == 1 { // needs no permission for transactions
 		return s.ShowResult(s.SetLimit(ctx, only.Project, only.ResourceClass, *only.Limit))
 	}
 	s.GeneratedOps = true

@@ -17,55 +17,55 @@ import (
 	"github.com/treenode/treenode/transport/wire"
 )
 
-// argCompletions are what the arguments of commands may be, by the command's path.
+// argCompletions maps command paths to the completion of their arguments.
 func argCompletions() map[string]cobra.CompletionFunc {
-	consumer := words("", remote.ConsumerNames)
+	consumer := fromCluster("", remote.ConsumerNames)
 	return map[string]cobra.CompletionFunc{
-		"inventory put":     first(OneProvider, words("=", remote.ClassNames)),
-		"inventory replace": first(OneProvider, words("=", remote.ClassNames)),
-		"inventory remove":  first(OneProvider, words("", has(func(p wire.Provider) []string { return slices.Sorted(maps.Keys(p.Inventories)) }))),
-		"trait replace":     first(OneProvider, words("", remote.TraitNames)),
-		"trait add":         first(OneProvider, words("", remote.TraitNames)),
-		"trait remove":      first(OneProvider, words("", has(func(p wire.Provider) []string { return p.Traits }))),
-		"trait delete":      words("", custom(remote.TraitNames)),
-		"class delete":      words("", custom(remote.ClassNames)),
-		"aggregate replace": first(OneProvider, words("", aggregates)),
-		"aggregate add":     first(OneProvider, words("", aggregates)),
-		"aggregate remove":  first(OneProvider, words("", has(aggregatesOf))),
-		"device replace":    first(OneProvider, words(":", remote.ClassNames)),
-		"device add":        first(OneProvider, words(":", remote.ClassNames)),
-		"device remove":     first(OneProvider, words("", has(devicesOf))),
-		"claim new":         claimed,
-		"claim replace":     first(consumer, claimed),
+		"inventory put":     firstThen(OneProvider, fromCluster("=", remote.ClassNames)),
+		"inventory replace": firstThen(OneProvider, fromCluster("=", remote.ClassNames)),
+		"inventory remove":  firstThen(OneProvider, fromCluster("", ofProvider(func(p wire.Provider) []string { return slices.Sorted(maps.Keys(p.Inventories)) }))),
+		"trait replace":     firstThen(OneProvider, fromCluster("", remote.TraitNames)),
+		"trait add":         firstThen(OneProvider, fromCluster("", remote.TraitNames)),
+		"trait remove":      firstThen(OneProvider, fromCluster("", ofProvider(func(p wire.Provider) []string { return p.Traits }))),
+		"trait delete":      fromCluster("", customOnly(remote.TraitNames)),
+		"class delete":      fromCluster("", customOnly(remote.ClassNames)),
+		"aggregate replace": firstThen(OneProvider, fromCluster("", aggregateNames)),
+		"aggregate add":     firstThen(OneProvider, fromCluster("", aggregateNames)),
+		"aggregate remove":  firstThen(OneProvider, fromCluster("", ofProvider(aggregatesOf))),
+		"device replace":    firstThen(OneProvider, fromCluster(":", remote.ClassNames)),
+		"device add":        firstThen(OneProvider, fromCluster(":", remote.ClassNames)),
+		"device remove":     firstThen(OneProvider, fromCluster("", ofProvider(devicesOf))),
+		"claim new":         completeAllocation,
+		"claim replace":     firstThen(consumer, completeAllocation),
 		"claim show":        consumer,
-		"status":            words("", remote.ProviderNames),
+		"status":            fromCluster("", remote.ProviderNames),
 		"claim release":     consumer,
-		"find":              words("=", remote.ClassNames),
-		"why":               words("=", remote.ClassNames),
-		"cluster remove":    words("", members),
-		"cluster transfer":  words("", members),
+		"find":              fromCluster("=", remote.ClassNames),
+		"why":               fromCluster("=", remote.ClassNames),
+		"cluster remove":    fromCluster("", memberIDs),
+		"cluster transfer":  fromCluster("", memberIDs),
 	}
 }
 
-// flagCompletions are what flags may be that name something, by the flag.
+// flagCompletions maps flag names to the completion of their values.
 func flagCompletions() map[string]cobra.CompletionFunc {
-	provider := func(cmd *cobra.Command, _ []string, begun string) ([]cobra.Completion, cobra.ShellCompDirective) {
-		return Providers(0, 0, "")(cmd, nil, begun)
+	provider := func(cmd *cobra.Command, _ []string, prefix string) ([]cobra.Completion, cobra.ShellCompDirective) {
+		return Providers(0, 0, "")(cmd, nil, prefix)
 	}
 	return map[string]cobra.CompletionFunc{
 		"parent": provider, "in-tree": provider, "below": provider,
-		"class": words("", remote.ClassNames), "trait": words("", remote.TraitNames), "member-of": words("", aggregates),
+		"class": fromCluster("", remote.ClassNames), "trait": fromCluster("", remote.TraitNames), "member-of": fromCluster("", aggregateNames),
 	}
 }
 
-// aFile is what the form of a command calls a file or directory.
-var aFile = lazyregexp.New(`FILE|DIR|ARCHIVE|DATA|PATH`)
+// filePlaceholder matches a file or directory argument in a Use line.
+var filePlaceholder = lazyregexp.New(`FILE|DIR|ARCHIVE|DATA|PATH`)
 
-// fileFlags are flags whose values are files, beside those whose name says so.
+// fileFlags are the flags that take a path although their name does not show it.
 var fileFlags = []string{"cacert", "cert", "key", "config", "out", "save", "compare", "cpu-profile", "root", "audit"}
 
-// Register gives the commands what the shell asks for. What is no file is never
-// completed with files.
+// Register adds shell completion to root and its subcommands. Only path arguments and flags
+// complete to file names.
 func Register(root *cobra.Command) {
 	args, flags := argCompletions(), flagCompletions()
 	var visit func(*cobra.Command)
@@ -73,11 +73,11 @@ func Register(root *cobra.Command) {
 		path := strings.TrimPrefix(cmd.CommandPath(), root.Name()+" ")
 		if f := args[path]; f != nil {
 			cmd.ValidArgsFunction = f
-		} else if cmd.ValidArgsFunction == nil && !cmd.DisableFlagParsing && !aFile.MatchString(cmd.Use) {
+		} else if cmd.ValidArgsFunction == nil && !cmd.DisableFlagParsing && !filePlaceholder.MatchString(cmd.Use) {
 			cmd.ValidArgsFunction = cobra.NoFileCompletions
 		}
 		set := func(f *pflag.Flag) {
-			if _, there := cmd.GetFlagCompletionFunc(f.Name); there || f.Value.Type() == "bool" {
+			if _, registered := cmd.GetFlagCompletionFunc(f.Name); registered || f.Value.Type() == "bool" {
 				return
 			}
 			complete := flags[f.Name]
@@ -89,25 +89,25 @@ func Register(root *cobra.Command) {
 				complete = cobra.NoFileCompletions
 			}
 			if err := cmd.RegisterFlagCompletionFunc(f.Name, complete); err != nil {
-				panic(err) // it has none, and the flag is there
+				panic(err) // programming error
 			}
 		}
 		cmd.LocalFlags().VisitAll(set)
-		for _, below := range cmd.Commands() {
-			visit(below)
+		for _, sub := range cmd.Commands() {
+			visit(sub)
 		}
 	}
 	visit(root)
 }
 
-// Providers completes the arguments from the one at "from" to before
-// the one at "to" (0: all that follow) with names of providers and a suffix.
+// Providers completes the arguments at positions [from, to) with provider names followed by suffix.
+// A to of 0 means no end.
 func Providers(from, to int, suffix string) cobra.CompletionFunc {
-	return func(cmd *cobra.Command, args []string, begun string) ([]cobra.Completion, cobra.ShellCompDirective) {
-		if len(args) < from || to > 0 && len(args) >= to || suffix != "" && strings.Contains(begun, suffix) {
+	return func(cmd *cobra.Command, args []string, prefix string) ([]cobra.Completion, cobra.ShellCompDirective) {
+		if len(args) < from || to > 0 && len(args) >= to || suffix != "" && strings.Contains(prefix, suffix) {
 			return nil, directive(suffix)
 		}
-		return words(suffix, remote.ProviderNames)(cmd, args, begun)
+		return fromCluster(suffix, remote.ProviderNames)(cmd, args, prefix)
 	}
 }
 
@@ -121,12 +121,11 @@ func directive(suffix string) cobra.ShellCompDirective {
 	return cobra.ShellCompDirectiveNoFileComp
 }
 
-// words completes an argument with names that begin as it does, and a suffix. A
-// shell has no use for an error, so that there are just no names when the cluster
-// can't be asked.
-func words(suffix string, ask remote.NameLister) cobra.CompletionFunc {
-	return func(cmd *cobra.Command, args []string, begun string) ([]cobra.Completion, cobra.ShellCompDirective) {
-		if cmdutil.ApplyEnvironment(cmd) != nil { // a completion runs no PersistentPreRunE
+// fromCluster completes an argument with the matching names from list, followed by suffix. If the
+// cluster is unreachable it offers nothing, since a shell cannot show an error.
+func fromCluster(suffix string, list remote.NameLister) cobra.CompletionFunc {
+	return func(cmd *cobra.Command, args []string, prefix string) ([]cobra.Completion, cobra.ShellCompDirective) {
+		if cmdutil.ApplyEnvironment(cmd) != nil { // completion skips PersistentPreRunE
 			return nil, directive(suffix)
 		}
 		s, err := remote.Connect(cmd)
@@ -137,8 +136,8 @@ func words(suffix string, ask remote.NameLister) cobra.CompletionFunc {
 		ctx, cancel := context.WithTimeout(client.WithConsistency(cmd.Context(), wire.Stale), remote.CompletionTimeout)
 		defer cancel()
 		var found []cobra.Completion
-		for _, name := range ask(ctx, s, args) {
-			if strings.HasPrefix(name, begun) && !slices.Contains(args, name) && len(found) < remote.MaxCompletions {
+		for _, name := range list(ctx, s, args) {
+			if strings.HasPrefix(name, prefix) && !slices.Contains(args, name) && len(found) < remote.MaxCompletions {
 				found = append(found, name+suffix)
 			}
 		}
@@ -146,40 +145,40 @@ func words(suffix string, ask remote.NameLister) cobra.CompletionFunc {
 	}
 }
 
-// first completes the first argument in one way and the others in another.
-func first(one, others cobra.CompletionFunc) cobra.CompletionFunc {
-	return func(cmd *cobra.Command, args []string, begun string) ([]cobra.Completion, cobra.ShellCompDirective) {
+// firstThen completes the first argument with one and the rest with others.
+func firstThen(one, others cobra.CompletionFunc) cobra.CompletionFunc {
+	return func(cmd *cobra.Command, args []string, prefix string) ([]cobra.Completion, cobra.ShellCompDirective) {
 		if len(args) == 0 {
-			return one(cmd, args, begun)
+			return one(cmd, args, prefix)
 		}
-		return others(cmd, args, begun)
+		return others(cmd, args, prefix)
 	}
 }
 
-// claimed completes PROVIDER:CLASS=AMOUNT: providers first, and after the colon
-// the classes that the provider has.
-func claimed(cmd *cobra.Command, args []string, begun string) ([]cobra.Completion, cobra.ShellCompDirective) {
-	colon := strings.LastIndexByte(begun, ':')
+// completeAllocation completes PROVIDER:CLASS=AMOUNT: first the provider and, after the colon, its
+// classes.
+func completeAllocation(cmd *cobra.Command, args []string, prefix string) ([]cobra.Completion, cobra.ShellCompDirective) {
+	colon := strings.LastIndexByte(prefix, ':')
 	if colon < 0 {
-		return words(":", remote.ProviderNames)(cmd, nil, begun)
+		return fromCluster(":", remote.ProviderNames)(cmd, nil, prefix)
 	}
-	provider, at := begun[:colon], max(colon, strings.LastIndexByte(begun, ','))+1
-	return words("=", func(ctx context.Context, s *remote.Session, _ []string) []string {
+	provider, at := prefix[:colon], max(colon, strings.LastIndexByte(prefix, ','))+1
+	return fromCluster("=", func(ctx context.Context, s *remote.Session, _ []string) []string {
 		p, err := s.Provider(ctx, provider)
 		if err != nil {
 			return nil
 		}
 		var left []string
 		for _, class := range slices.Sorted(maps.Keys(p.Inventories)) {
-			if !strings.Contains(begun[:at], class+"=") {
-				left = append(left, begun[:at]+class)
+			if !strings.Contains(prefix[:at], class+"=") {
+				left = append(left, prefix[:at]+class)
 			}
 		}
 		return left
-	})(cmd, nil, begun)
+	})(cmd, nil, prefix)
 }
 
-func members(ctx context.Context, s *remote.Session, _ []string) []string {
+func memberIDs(ctx context.Context, s *remote.Session, _ []string) []string {
 	c, err := s.Members(ctx)
 	if err != nil {
 		return nil
@@ -191,7 +190,7 @@ func members(ctx context.Context, s *remote.Session, _ []string) []string {
 	return all
 }
 
-func aggregates(ctx context.Context, s *remote.Session, _ []string) []string {
+func aggregateNames(ctx context.Context, s *remote.Session, _ []string) []string {
 	var all []string
 	for a, err := range s.Aggregates(ctx, "") {
 		if err != nil {
@@ -202,15 +201,15 @@ func aggregates(ctx context.Context, s *remote.Session, _ []string) []string {
 	return all
 }
 
-// custom is those names only that users made.
-func custom(all remote.NameLister) remote.NameLister {
+// customOnly filters a NameLister to CUSTOM_ names.
+func customOnly(all remote.NameLister) remote.NameLister {
 	return func(ctx context.Context, s *remote.Session, args []string) []string {
 		return slices.DeleteFunc(all(ctx, s, args), func(name string) bool { return !strings.HasPrefix(name, "CUSTOM_") })
 	}
 }
 
-// has is what the provider has that the first argument names.
-func has(part func(wire.Provider) []string) remote.NameLister {
+// ofProvider returns a NameLister for a part of the provider that the first argument names.
+func ofProvider(part func(wire.Provider) []string) remote.NameLister {
 	return func(ctx context.Context, s *remote.Session, args []string) []string {
 		p, err := s.Provider(ctx, args[0])
 		if err != nil {

@@ -18,7 +18,7 @@ import (
 	"github.com/treenode/treenode/transport/wire"
 )
 
-// errNothingFits ends a search that found nothing, after its answer was printed.
+// errNothingFits is returned after printing an empty result.
 var errNothingFits = errors.New("nothing fits")
 
 // NewFind returns the "find" command.
@@ -39,26 +39,26 @@ func NewFind() *cobra.Command {
 			"  treenode find VCPU=8 --group gpu:PGPU=1,CUSTOM_GPU_MEMORY_80GB",
 		Args: cobra.ArbitraryArgs,
 		RunE: remote.Run(func(ctx context.Context, s *remote.Session, args []string) error {
-			asked, err := q.Question(args)
+			query, err := q.Question(args)
 			if err != nil {
 				return err
 			}
 			if limit < 1 || limit > wire.CandidatesMax {
 				return cmdutil.Usagef("limit: %d is not from 1 to %d", limit, wire.CandidatesMax)
 			}
-			asked.Limit, asked.Prefer, asked.Project = int64(limit), prefer, project
-			if asked.After, err = search.ReadChange(s.Cmd, after); err != nil {
+			query.Limit, query.Prefer, query.Project = int64(limit), prefer, project
+			if query.After, err = search.ReadChange(s.Cmd, after); err != nil {
 				return err
 			}
-			found, err := s.Find(ctx, asked)
+			found, err := s.Find(ctx, query)
 			if err != nil {
 				return err
 			}
 			err = s.Show(found, func(out io.Writer) error {
-				if err := printCandidates(out, found, asked.After == nil); err != nil || len(found.Candidates) == 0 {
+				if err := printCandidates(out, found, query.After == nil); err != nil || len(found.Candidates) == 0 {
 					return err
 				}
-				return search.PrintWhatIfNote(out, asked.After, after)
+				return search.PrintWhatIfNote(out, query.After, after)
 			})
 			if err == nil && found.Exceeds != nil {
 				return fmt.Errorf("%w: %s", errNothingFits, search.ExceedsText(found.Exceeds))
@@ -78,8 +78,9 @@ func NewFind() *cobra.Command {
 	return remote.AddFlags(cmd)
 }
 
-// printCandidates says how to claim the first one where that can be done now.
-func printCandidates(out io.Writer, found wire.Candidates, now bool) error {
+// printCandidates prints the candidates and, if claimable is true, the command that claims the
+// first.
+func printCandidates(out io.Writer, found wire.Candidates, claimable bool) error {
 	if len(found.Candidates) == 0 {
 		return nil
 	}
@@ -90,13 +91,13 @@ func printCandidates(out io.Writer, found wire.Candidates, now bool) error {
 			if j == 0 {
 				mark = render.Number(i + 1)
 			}
-			rows = append(rows, []string{mark, a.Name, render.Amounts(a.Resources), render.Amounts(a.Free), a.GPU, render.OrDash(groupsOn(c, a.Name))})
+			rows = append(rows, []string{mark, a.Name, render.Amounts(a.Resources), render.Amounts(a.Free), a.GPU, render.OrDash(groupsServedBy(c, a.Name))})
 		}
 	}
-	head := []string{"", "provider", "takes", "of free", "gpu", "for"}
+	header := []string{"", "provider", "takes", "of free", "gpu", "for"}
 	const gpuColumn, groupColumn = 4, 5
 	drop := func(column int) {
-		head = slices.Delete(head, column, column+1)
+		header = slices.Delete(header, column, column+1)
 		for i := range rows {
 			rows[i] = slices.Delete(rows[i], column, column+1)
 		}
@@ -107,7 +108,7 @@ func printCandidates(out io.Writer, found wire.Candidates, now bool) error {
 	if !slices.ContainsFunc(rows, func(row []string) bool { return row[gpuColumn] != "" }) {
 		drop(gpuColumn)
 	}
-	if err := render.Table(out, head, rows); err != nil {
+	if err := render.Table(out, header, rows); err != nil {
 		return err
 	}
 	if err := search.PrintRemarks(out, found.Candidates); err != nil {
@@ -117,7 +118,7 @@ func printCandidates(out io.Writer, found wire.Candidates, now bool) error {
 	if !found.Complete {
 		more = "\nThere are more; --limit shows them."
 	}
-	if !now {
+	if !claimable {
 		if more != "" {
 			more += "\n"
 		}
@@ -128,29 +129,29 @@ func printCandidates(out io.Writer, found wire.Candidates, now bool) error {
 	for _, a := range found.Candidates[0].Allocations {
 		what = append(what, a.Name+":"+render.Amounts(a.Resources))
 	}
-	_, err := fmt.Fprintf(out, "%s\nTo claim the first:\n  %s\n%s", more, render.ShellCommand("treenode claim new", what), togetherAdvice(found))
+	_, err := fmt.Fprintf(out, "%s\nTo claim the first:\n  %s\n%s", more, render.ShellCommand("treenode claim new", what), groupHint(found))
 	return err
 }
 
-// togetherAdvice says how to have amounts from one provider, where one answer takes them from
-// one and another from several: a processor of one host and memory of another.
-func togetherAdvice(found wire.Candidates) string {
+// groupHint suggests --group if one candidate takes several classes from one provider while another
+// splits them, for example CPU from one host and memory from another.
+func groupHint(found wire.Candidates) string {
 	for _, c := range found.Candidates {
-		for _, whole := range c.Allocations {
-			if len(whole.Resources) < 2 || groupsOn(c, whole.Name) != "" {
+		for _, alloc := range c.Allocations {
+			if len(alloc.Resources) < 2 || groupsServedBy(c, alloc.Name) != "" {
 				continue
 			}
-			if slices.ContainsFunc(found.Candidates, func(other wire.Candidate) bool { return takesApart(other, whole.Resources) }) {
+			if slices.ContainsFunc(found.Candidates, func(other wire.Candidate) bool { return splitsClasses(other, alloc.Resources) }) {
 				return "\nSome answers take from several providers what others have in one. What has to come from one\n" +
-					"belongs in a group: --group NAME:" + render.Amounts(whole.Resources) + "\n"
+					"belongs in a group: --group NAME:" + render.Amounts(alloc.Resources) + "\n"
 			}
 		}
 	}
 	return ""
 }
 
-// takesApart reports whether a candidate takes some, but not all, of these classes from a provider.
-func takesApart(c wire.Candidate, classes map[string]int64) bool {
+// splitsClasses reports whether c takes some, but not all, of classes from one provider.
+func splitsClasses(c wire.Candidate, classes map[string]int64) bool {
 	return slices.ContainsFunc(c.Allocations, func(a wire.CandidateAllocation) bool {
 		have := 0
 		for class := range classes {
@@ -158,12 +159,12 @@ func takesApart(c wire.Candidate, classes map[string]int64) bool {
 				have++
 			}
 		}
-		return have > 0 && have < len(classes) && groupsOn(c, a.Name) == ""
+		return have > 0 && have < len(classes) && groupsServedBy(c, a.Name) == ""
 	})
 }
 
-// groupsOn are the names of the groups that a provider meets.
-func groupsOn(c wire.Candidate, provider string) string {
+// groupsServedBy returns the names of the groups that a provider satisfies.
+func groupsServedBy(c wire.Candidate, provider string) string {
 	var names []string
 	for _, name := range slices.Sorted(maps.Keys(c.Groups)) {
 		if name != "" && slices.Contains(c.Groups[name], provider) {

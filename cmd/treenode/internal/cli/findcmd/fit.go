@@ -16,7 +16,7 @@ import (
 	"github.com/treenode/treenode/transport/wire"
 )
 
-// namedFitting is an answer with the flavor that it is about.
+// namedFitting is the result for one flavor.
 type namedFitting struct {
 	Flavor string `json:"flavor"`
 	wire.Fitting
@@ -57,18 +57,18 @@ func NewFit() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			told, err := fitInParts(ctx, s, change, questions)
+			resp, err := fitInBatches(ctx, s, change, questions)
 			if err != nil {
 				return err
 			}
-			list := make([]namedFitting, len(told.Fittings))
-			for i, f := range told.Fittings {
+			list := make([]namedFitting, len(resp.Fittings))
+			for i, f := range resp.Fittings {
 				list[i] = namedFitting{names[i], f}
 			}
 			return s.Show(struct {
 				wire.State
 				Flavors []namedFitting `json:"flavors"`
-			}{told.State, list}, func(out io.Writer) error {
+			}{resp.State, list}, func(out io.Writer) error {
 				if err := printFittings(out, list); err != nil {
 					return err
 				}
@@ -83,19 +83,19 @@ func NewFit() *cobra.Command {
 	return remote.AddFlags(cmd)
 }
 
-// fitPart is how many questions are asked at once. With 10,000 hosts that takes a node less than a
-// second, so that a long list runs into no timeout, and keeps nobody else waiting.
-const fitPart = 50
+// fitBatchSize is the number of queries per request. With 10,000 hosts a batch takes under a
+// second, so a long list neither times out nor delays other clients.
+const fitBatchSize = 50
 
-func fitInParts(ctx context.Context, s *remote.Session, change *wire.Txn, questions []wire.Question) (wire.Fittings, error) {
+func fitInBatches(ctx context.Context, s *remote.Session, change *wire.Txn, questions []wire.Question) (wire.Fittings, error) {
 	var all wire.Fittings
-	for part := range slices.Chunk(questions, fitPart) {
-		told, err := s.FitAfter(ctx, change, part...)
+	for batch := range slices.Chunk(questions, fitBatchSize) {
+		resp, err := s.FitAfter(ctx, change, batch...)
 		if err != nil {
 			return all, err
 		}
-		all.State = told.State
-		all.Fittings = append(all.Fittings, told.Fittings...)
+		all.State = resp.State
+		all.Fittings = append(all.Fittings, resp.Fittings...)
 	}
 	return all, nil
 }
@@ -118,16 +118,16 @@ func printFittings(out io.Writer, list []namedFitting) error {
 	return render.Table(out, []string{"flavor", "fit", "in trees", "ends first"}, rows)
 }
 
-// flavorsToFit are those of a file, or the one that the command line asks about.
+// flavorsToFit returns the flavors in the file, or the single one on the command line.
 func flavorsToFit(cmd *cobra.Command, q *search.Flags, path string, args []string) (names []string, questions []wire.Question, err error) {
-	asked := len(args) > 0 || q.Groups != nil || q.AsksForGPUs()
+	hasQuery := len(args) > 0 || q.Groups != nil || q.AsksForGPUs()
 	switch {
-	case path == "" && !asked:
+	case path == "" && !hasQuery:
 		return nil, nil, cmdutil.Usagef("say what is asked for, such as VCPU=2,MEMORY_MB=4GiB, or give a file of flavors with -f")
 	case path == "":
 		one, err := q.Question(args)
 		return []string{strings.Join(slices.Concat(args, q.Groups, q.Words()), " ")}, []wire.Question{one}, err
-	case asked || q.Traits != nil || q.Members != nil || q.Roots != nil || q.Subtrees != nil || q.InTree != "" || q.Isolate:
+	case hasQuery || q.Traits != nil || q.Members != nil || q.Roots != nil || q.Subtrees != nil || q.InTree != "" || q.Isolate:
 		return nil, nil, cmdutil.Usagef("file: it says all that a flavor needs; only --below and --in-one can stand beside it")
 	}
 	return flavorfile.Read(cmd, path)

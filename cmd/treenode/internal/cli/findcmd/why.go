@@ -39,28 +39,28 @@ func NewWhy() *cobra.Command {
 				}
 				return explainUnmet(ctx, s, request)
 			}
-			asked, err := q.Question(args)
+			query, err := q.Question(args)
 			if err != nil {
 				return err
 			}
-			asked.Project = project
-			if asked.After, err = search.ReadChange(s.Cmd, after); err != nil {
+			query.Project = project
+			if query.After, err = search.ReadChange(s.Cmd, after); err != nil {
 				return err
 			}
-			told, err := s.Explain(ctx, asked)
+			resp, err := s.Explain(ctx, query)
 			if err != nil {
 				return err
 			}
-			return s.Show(told, func(out io.Writer) error {
-				if err := search.PrintExplanation(out, told, search.PlaceNoun(asked)); err != nil {
+			return s.Show(resp, func(out io.Writer) error {
+				if err := search.PrintExplanation(out, resp, search.PlaceNoun(query)); err != nil {
 					return err
 				}
-				if told.Exceeds != nil {
-					fmt.Fprintf(out, "\nBut %s.\n", treeview.Printable(search.ExceedsText(told.Exceeds)))
-				} else if told.Found > 0 {
+				if resp.Exceeds != nil {
+					fmt.Fprintf(out, "\nBut %s.\n", treeview.Printable(search.ExceedsText(resp.Exceeds)))
+				} else if resp.Found > 0 {
 					fmt.Fprintf(out, "\nTo see where:\n  %s\n", search.CommandLine(s.Cmd, "find", args))
 				}
-				return search.PrintWhatIfNote(out, asked.After, after)
+				return search.PrintWhatIfNote(out, query.After, after)
 			})
 		}),
 	}
@@ -71,7 +71,7 @@ func NewWhy() *cobra.Command {
 	return remote.AddFlags(cmd)
 }
 
-// explainUnmet tells about questions that had no answer when they were asked.
+// explainUnmet explains past requests that found no candidates.
 func explainUnmet(ctx context.Context, s *remote.Session, request string) error {
 	found, err := s.Unmet(ctx, request)
 	if err != nil && len(found) == 0 {

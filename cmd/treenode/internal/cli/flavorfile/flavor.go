@@ -14,24 +14,23 @@ import (
 	"github.com/treenode/treenode/transport/wire"
 )
 
-// novaFlavor is what Nova knows of a flavor.
+// novaFlavor is an OpenStack Nova flavor.
 type novaFlavor struct {
 	RAM, Disk, Ephemeral, VCPUs int64
 	Swap                        int64 // MiB
 	Specs                       map[string]string
 }
 
-// specKey is an extra spec that names a class or a trait, perhaps of a group.
+// specKey matches an extra spec that names a class or a trait, with an optional group suffix.
 var specKey = lazyregexp.New(`^(resources|trait)([a-zA-Z0-9_-]{1,64})?:(.+)$`)
 
-// specPair is the first of key='value', key='value'; some clients leave out the quotes.
+// specPair matches the first pair of key='value', key='value'. Some clients omit the quotes.
 var specPair = lazyregexp.New(`^\s*([^\s,=][^,=]*)=(?:'([^']*)'|"([^"]*)"|([^'",=]*))\s*(?:,|$)`)
 
-// question is what Nova asks the Placement API for a server of the flavor that boots from
-// an image without properties: what its extra specs say of classes, traits and groups
-// first, and what they leave open by the flavor's own amounts.
+// question returns the query that Nova sends to Placement for a server of this flavor, booted from
+// an image without properties. Extra specs take precedence over the flavor's own amounts.
 func (f novaFlavor) question() (wire.Question, error) {
-	var asked wire.Question
+	var query wire.Question
 	specs := f.Specs
 	groups := map[string]*wire.Group{}
 	group := func(name string) *wire.Group {
@@ -56,18 +55,18 @@ func (f novaFlavor) question() (wire.Question, error) {
 		default:
 			amount, err := input.Whole(specs[key])
 			if err != nil || amount < 0 {
-				return asked, fmt.Errorf("%s: %q is not an amount", key, specs[key])
+				return query, fmt.Errorf("%s: %q is not an amount", key, specs[key])
 			}
 			add(parts[2], parts[3], amount)
 		}
 	}
-	asked.Isolate = specs["group_policy"] == "isolate"
-	if err := f.pinned(specs, add); err != nil {
-		return asked, err
+	query.Isolate = specs["group_policy"] == "isolate"
+	if err := f.addPinnedCPUs(specs, add); err != nil {
+		return query, err
 	}
 	for name, amount := range map[string]int64{"VCPUs": f.VCPUs, "RAM": f.RAM, "Disk": f.Disk, "Ephemeral": f.Ephemeral, "Swap": f.Swap} {
 		if amount < 0 {
-			return asked, fmt.Errorf("%s: %d is not an amount", name, amount)
+			return query, fmt.Errorf("%s: %d is not an amount", name, amount)
 		}
 	}
 	if !given["VCPU"] && !given["PCPU"] {
@@ -82,7 +81,7 @@ func (f novaFlavor) question() (wire.Question, error) {
 	if isTrue(specs["hw:mem_encryption"]) {
 		add("", "MEM_ENCRYPTION_CONTEXT", 1)
 	}
-	group("").Traits = append(group("").Traits, traitsOf(specs)...)
+	group("").Traits = append(group("").Traits, impliedTraits(specs)...)
 	if specs["hw:cpu_thread_policy"] == "isolate" {
 		group("").Forbidden = append(group("").Forbidden, "HW_CPU_HYPERTHREADING")
 	}
@@ -90,14 +89,14 @@ func (f novaFlavor) question() (wire.Question, error) {
 		g := groups[name]
 		maps.DeleteFunc(g.Resources, func(_ string, amount int64) bool { return amount == 0 })
 		if len(g.Resources) > 0 {
-			asked.Groups = append(asked.Groups, *g)
+			query.Groups = append(query.Groups, *g)
 		}
 	}
-	return asked, nil
+	return query, nil
 }
 
-// placementQuery is the question of a flavor as Nova sends it to the Placement API: that is
-// how it is to be answered, too.
+// placementQuery encodes q as a Placement query string, so that it is evaluated with Placement's
+// semantics, as Nova's request would be.
 func placementQuery(q wire.Question) string {
 	values := url.Values{}
 	for _, g := range q.Groups {
@@ -122,8 +121,8 @@ func placementQuery(q wire.Question) string {
 	return values.Encode()
 }
 
-// traitsOf are those that extra specs without a trait's name need.
-func traitsOf(specs map[string]string) []string {
+// impliedTraits returns the traits that extra specs require without naming them.
+func impliedTraits(specs map[string]string) []string {
 	var all []string
 	if specs["hw:cpu_thread_policy"] == "require" {
 		all = append(all, "HW_CPU_HYPERTHREADING")
@@ -143,44 +142,44 @@ func traitsOf(specs map[string]string) []string {
 	return all
 }
 
-// pinned asks for processors of their own where the extra specs want them.
-func (f novaFlavor) pinned(specs map[string]string, add func(group, class string, amount int64)) error {
-	var own int64
+// addPinnedCPUs requests dedicated CPUs if the extra specs ask for them.
+func (f novaFlavor) addPinnedCPUs(specs map[string]string, add func(group, class string, amount int64)) error {
+	var dedicated int64
 	switch specs["hw:cpu_policy"] {
 	case "dedicated":
-		own = f.VCPUs
+		dedicated = f.VCPUs
 	case "mixed":
 		mask := specs["hw:cpu_dedicated_mask"]
 		if mask == "" {
 			mask = specs["hw:cpu_realtime_mask"]
 		}
 		var err error
-		if own, err = maskSize(mask, f.VCPUs); err != nil {
+		if dedicated, err = maskSize(mask, f.VCPUs); err != nil {
 			return err
 		}
-		add("", "VCPU", f.VCPUs-own)
+		add("", "VCPU", f.VCPUs-dedicated)
 	default:
 		return nil
 	}
 	if specs["hw:emulator_threads_policy"] == "isolate" {
-		own++
+		dedicated++
 	}
-	add("", "PCPU", own)
+	add("", "PCPU", dedicated)
 	return nil
 }
 
-// maskSize counts the processors of a mask such as 0-3,^2; one that begins with ^ leaves
-// some out of all.
-func maskSize(mask string, all int64) (int64, error) {
-	in := map[int64]bool{}
+// maskSize counts the CPUs in a mask such as 0-3,^2. A mask that starts with ^ excludes from all
+// CPUs.
+func maskSize(mask string, cpus int64) (int64, error) {
+	selected := map[int64]bool{}
 	mask = strings.TrimSpace(mask)
 	if strings.HasPrefix(mask, "^") {
-		mask = fmt.Sprintf("0-%d,%s", all-1, mask)
+		mask = fmt.Sprintf("0-%d,%s", cpus-1, mask)
 	}
-	for _, out := range []bool{false, true} {
+	for _, excludePass := range []bool{false, true} {
 		for part := range strings.SplitSeq(mask, ",") {
-			part, not := strings.CutPrefix(strings.TrimSpace(part), "^")
-			if not != out {
+			part, excluded := strings.CutPrefix(strings.TrimSpace(part), "^")
+			if excluded != excludePass {
 				continue
 			}
 			first, last, isRange := strings.Cut(part, "-")
@@ -189,16 +188,16 @@ func maskSize(mask string, all int64) (int64, error) {
 			}
 			from, err := strconv.ParseInt(strings.TrimSpace(first), 10, 64)
 			to, otherErr := strconv.ParseInt(strings.TrimSpace(last), 10, 64)
-			if err != nil || otherErr != nil || from < 0 || to >= all || from > to {
-				return 0, fmt.Errorf("mask %q: %q is not within the %d processors", mask, part, all)
+			if err != nil || otherErr != nil || from < 0 || to >= cpus || from > to {
+				return 0, fmt.Errorf("mask %q: %q is not within the %d processors", mask, part, cpus)
 			}
 			for n := from; n <= to; n++ {
-				in[n] = !out
+				selected[n] = !excludePass
 			}
 		}
 	}
 	var size int64
-	for _, is := range in {
+	for _, is := range selected {
 		if is {
 			size++
 		}
@@ -206,8 +205,8 @@ func maskSize(mask string, all int64) (int64, error) {
 	return size, nil
 }
 
-// specsOf reads extra specs: a map, or one text in older clients.
-func specsOf(v document.Value) (map[string]string, error) {
+// parseExtraSpecs parses extra specs: a map, or a single string from older clients.
+func parseExtraSpecs(v document.Value) (map[string]string, error) {
 	text, isText := v.Text()
 	if !isText {
 		specs := map[string]string{}

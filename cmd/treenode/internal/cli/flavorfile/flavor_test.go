@@ -10,7 +10,7 @@ import (
 	"github.com/treenode/treenode/transport/placement"
 )
 
-// What Nova asks Placement for a flavor, by its extra specs.
+// A flavor's extra specs produce the query that Nova would send.
 func TestNovaFlavors(t *testing.T) {
 	for _, c := range []struct {
 		flavor novaFlavor
@@ -48,7 +48,7 @@ func TestNovaFlavors(t *testing.T) {
 		if got, err := json.Marshal(q); err != nil || string(got) != c.want {
 			t.Errorf("%+v:\ngot  %s\nwant %s", c.flavor, got, c.want)
 		}
-		// The Placement API reads the same from the query.
+		// The Placement API parses the query string to the same request.
 		read, refused := placement.Question(placementQuery(q))
 		if refused != nil {
 			t.Errorf("%+v: %v", c.flavor, refused)
@@ -67,8 +67,8 @@ func TestNovaFlavors(t *testing.T) {
 	}
 }
 
-// Every pair of a text counts, with its quotes or without.
-func TestSpecsOfText(t *testing.T) {
+// Every pair is parsed, with or without quotes.
+func TestParseExtraSpecs(t *testing.T) {
 	for text, want := range map[string]string{
 		"": "map[]", "a='1', b:c='0-3,^2'": "map[a:1 b:c:0-3,^2]", "resources:PGPU=4, x='1'": "map[resources:PGPU:4 x:1]", `a="x y"`: "map[a:x y]", "a=, b=2": "map[a: b:2]",
 		"nothing": "", "a='1' b='2'": "", "a=0-3,^2": "", "a='1": "", "a='it's'": "",
@@ -77,7 +77,7 @@ func TestSpecsOfText(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if specs, err := specsOf(v); (err == nil) != (want != "") || err == nil && fmt.Sprint(specs) != want {
+		if specs, err := parseExtraSpecs(v); (err == nil) != (want != "") || err == nil && fmt.Sprint(specs) != want {
 			t.Errorf("%s: %v, %v; want %s", text, specs, err, want)
 		}
 	}

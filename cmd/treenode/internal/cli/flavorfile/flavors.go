@@ -13,11 +13,11 @@ import (
 	"github.com/treenode/treenode/transport/wire"
 )
 
-// flavorBytesMax is the largest file of flavors. It is read in half a second, and has room for
-// as many as can be asked about, with a page of extra specs each.
-const flavorBytesMax = 1 << 20
+// maxFileBytes limits a flavors file. It parses in half a second, and fits the maximum number of
+// flavors with a page of extra specs each.
+const maxFileBytes = 1 << 20
 
-// flavor is what is asked for again and again, in the words of the command line.
+// flavor is a named query. Its fields use the syntax of the command-line flags.
 type flavor struct {
 	Name        string   `yaml:"name"`
 	Resources   string   `yaml:"resources"`
@@ -42,10 +42,10 @@ func (f flavor) question() (wire.Question, error) {
 	return q.Question(args)
 }
 
-// Read reads a file with a list of flavors, in our words or as the openstack
-// command prints them; the list may stand behind the key flavors.
+// Read reads a list of flavors in treenode's format or as the openstack command prints them. The
+// list may be at the top level or under the key "flavors".
 func Read(cmd *cobra.Command, path string) (names []string, questions []wire.Question, err error) {
-	file, err := cmdutil.ReadDocument(cmd, path, flavorBytesMax)
+	file, err := cmdutil.ReadDocument(cmd, path, maxFileBytes)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -92,8 +92,8 @@ func readFlavor(v document.Value) (name string, q wire.Question, err error) {
 	return f.Name, q, nil
 }
 
-// readNovaFlavor reads one of a list that the openstack command printed. Without --long
-// such a list says nothing of the extra specs, and everything would seem to fit.
+// readNovaFlavor reads a flavor printed by the openstack command. It rejects output made without
+// --long, which lacks the extra specs, so that too much would seem to fit.
 func readNovaFlavor(v document.Value) (name string, q wire.Question, err error) {
 	var f struct {
 		Name        string         `yaml:"Name"`
@@ -128,7 +128,7 @@ func readNovaFlavor(v document.Value) (name string, q wire.Question, err error) 
 			return "", q, err
 		}
 	}
-	if nova.Specs, err = specsOf(f.Properties); err != nil {
+	if nova.Specs, err = parseExtraSpecs(f.Properties); err != nil {
 		return "", q, err
 	}
 	if q, err = nova.question(); err != nil {
@@ -140,24 +140,24 @@ func readNovaFlavor(v document.Value) (name string, q wire.Question, err error) 
 	return f.Name, wire.Question{Query: placementQuery(q)}, nil
 }
 
-// Loader returns what reads the flavors that a node tells of again and again, after
-// the file was found to be good; nil without a file.
+// Loader validates a flavors file and returns a function with which a node reloads it. It returns
+// nil if path is empty.
 func Loader(cmd *cobra.Command, path string) (func() ([]api.Flavor, error), error) {
 	if path == "" {
-		return nil, nil //nolint:nilnil // there are none
+		return nil, nil //nolint:nilnil // no flavors file
 	}
-	read := func() ([]api.Flavor, error) { return flavorsToServe(cmd, path) }
+	read := func() ([]api.Flavor, error) { return readServerFlavors(cmd, path) }
 	first, err := read()
 	if err != nil {
 		return nil, err
 	}
-	if path == "-" { // it can be read only once
+	if path == "-" { // standard input can be read only once
 		return func() ([]api.Flavor, error) { return first, nil }, nil
 	}
 	return read, nil
 }
 
-func flavorsToServe(cmd *cobra.Command, path string) ([]api.Flavor, error) {
+func readServerFlavors(cmd *cobra.Command, path string) ([]api.Flavor, error) {
 	names, questions, err := Read(cmd, path)
 	if err != nil {
 		return nil, fmt.Errorf("flavors-file: %w", err)

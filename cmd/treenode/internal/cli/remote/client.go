@@ -30,8 +30,7 @@ var (
 	consistencies = []string{string(wire.Linearizable), string(wire.Session), string(wire.Stale)}
 )
 
-// AddFlags gives a command, and those below it, the flags of all that talk
-// to a cluster.
+// AddFlags adds the connection and output flags to cmd and its subcommands.
 func AddFlags(cmd *cobra.Command) *cobra.Command {
 	f := cmd.PersistentFlags()
 	f.StringSlice("endpoint", []string{DefaultEndpoint}, "host:port or URL of one or more nodes, comma-separated (also $"+cmdutil.EndpointsVariable+")")
@@ -46,7 +45,7 @@ func AddFlags(cmd *cobra.Command) *cobra.Command {
 	return cmd
 }
 
-// AddMutationFlags gives a command the flags of those that change something.
+// AddMutationFlags adds --dry-run and --request-id to cmd.
 func AddMutationFlags(cmd *cobra.Command) *cobra.Command {
 	cmd.Flags().Bool("dry-run", false, "change nothing, and print what would change")
 	cmd.Flags().String("request-id", "", "UUID of version 7 or 8; a change that is repeated with the same one happens only once (default: a new one)")
@@ -57,39 +56,39 @@ func AddMutationFlags(cmd *cobra.Command) *cobra.Command {
 type Session struct {
 	*client.Client
 	Cmd          *cobra.Command
-	Addresses    []string // as they were given
-	Cloud        *Cloud   // that may give a token; nil for none
+	Addresses    []string // the endpoints as the user gave them
+	Cloud        *Cloud   // source of Keystone tokens; may be nil
 	Format       string
-	Wide         bool   // tables have all columns
-	StopProgress func() // ends the progress line; before anything is printed
-	// RetryCommand, where not nil, stands in for the command and its arguments in
-	// the advice after an unknown outcome.
+	Wide         bool   // show all table columns
+	StopProgress func() // clears the progress line; call it before printing
+	// RetryCommand, if not nil, replaces the command and its arguments in the retry hint after an
+	// unknown outcome.
 	RetryCommand []string
-	// Names has the names by which consumers and aggregates were given, by UUID.
+	// Names maps UUIDs of consumers and aggregates to the names that the user gave.
 	Names map[string]string
-	// GeneratedOps says that the command made the operations that it sends: nobody knows what
-	// a field of them is.
+	// GeneratedOps is true if the command built the operations itself, so their field paths mean
+	// nothing to the user.
 	GeneratedOps bool
-	// Locate, where not nil, is the place in a file of a provider that an operation of the
-	// command's own is about; place is that of the one that was refused.
+	// Locate, if not nil, returns the position in the input file that defines a provider. Location
+	// is the position that the rejected operation came from.
 	Locate   func(provider string) string
 	Location string
-	// file is what the command sends, as it was read; it may be empty.
+	// file is the parsed input file that the command sends, if any.
 	file document.Value
-	// PartialResult says how much of a change in several steps was done when one of them failed.
+	// PartialResult describes what a multi-step change had completed when a step failed.
 	PartialResult string
-	// terms are what words for classes, traits and types mean, as far as they were asked for.
+	// terms caches, by kind, the names that the user's words resolved to.
 	terms map[string]*terms
 	// target is what flags, variables and the stored login say about the cluster.
 	target Target
 }
 
-// Run makes a RunE of a function that talks to a cluster.
+// Run adapts run to a cobra RunE that connects to the cluster first.
 func Run(run func(ctx context.Context, s *Session, args []string) error) func(*cobra.Command, []string) error {
 	return RunWithHTTP(nil, run)
 }
 
-// RunWithHTTP is like Run, but sends requests with the HTTP client that by returns.
+// RunWithHTTP is like Run, but sends requests with the client that newHTTPClient returns.
 func RunWithHTTP(by func(*tls.Config, []string) *http.Client, run func(ctx context.Context, s *Session, args []string) error) func(*cobra.Command, []string) error {
 	return func(cmd *cobra.Command, args []string) error {
 		s, err := connectBy(cmd, by)
@@ -101,9 +100,9 @@ func RunWithHTTP(by func(*tls.Config, []string) *http.Client, run func(ctx conte
 		if err != nil {
 			return err
 		}
-		if dry := cmd.Flags().Lookup("dry-run"); dry != nil { // it changes something
+		if dry := cmd.Flags().Lookup("dry-run"); dry != nil { // a mutation
 			ctx = client.WithChanges(ctx)
-			if cmd.Flags().Lookup("request-id") != nil { // and no import, which takes what its source has
+			if cmd.Flags().Lookup("request-id") != nil { // not import, which must accept the names that its source has
 				ctx = client.WithDistinctNames(ctx)
 			}
 			if dry.Value.String() == "true" {
@@ -116,10 +115,10 @@ func RunWithHTTP(by func(*tls.Config, []string) *http.Client, run func(ctx conte
 	}
 }
 
-// Connect makes a client by the command's flags. It sends nothing to the cluster.
+// Connect creates a Session from the command's flags. It sends nothing to the cluster.
 func Connect(cmd *cobra.Command) (*Session, error) { return connectBy(cmd, nil) }
 
-// connectBy is connect with an HTTP client of its own, if there is what makes one.
+// connect implements Connect. newHTTPClient may be nil.
 func connectBy(cmd *cobra.Command, by func(*tls.Config, []string) *http.Client) (*Session, error) {
 	f := cmd.Flags()
 	timeout, err := f.GetDuration("timeout")
@@ -152,7 +151,7 @@ func connectBy(cmd *cobra.Command, by func(*tls.Config, []string) *http.Client) 
 	if err != nil {
 		return nil, err
 	}
-	inCloud := cloud != nil && cmd.Flags().Lookup("from") == nil // an import's cloud has the source
+	inCloud := cloud != nil && cmd.Flags().Lookup("from") == nil // for import, the cloud is the source
 	target, err := FindTarget(cmd, !inCloud)
 	if err != nil {
 		return nil, err
@@ -195,7 +194,7 @@ func connectBy(cmd *cobra.Command, by func(*tls.Config, []string) *http.Client) 
 	return &Session{Client: c, Cmd: cmd, Addresses: endpoints, Cloud: cloud, Format: format, Wide: wide, StopProgress: func() {}, Names: map[string]string{}, target: target}, nil
 }
 
-// endpointGiven reports whether somebody said where the nodes are.
+// endpointGiven reports whether a flag or the environment sets the endpoints.
 func endpointGiven(cmd *cobra.Command) bool {
 	return cmd.Flags().Changed("endpoint") || input.Variable(os.Getenv(cmdutil.EndpointsVariable)) != ""
 }

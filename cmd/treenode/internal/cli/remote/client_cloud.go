@@ -21,28 +21,27 @@ import (
 	"github.com/treenode/treenode/transport/auth"
 )
 
-// Cloud is what the variables and files of OpenStack's own client say: a Keystone that
-// gives tokens, and whose catalogue has the cluster. It is asked only when a node wants
-// a token, or nobody said where the nodes are, and its token is forgotten with the
-// process.
+// Cloud is an OpenStack cloud, configured by clouds.yaml or OS_* variables. Its Keystone issues
+// tokens and lists the cluster in its catalog. Keystone is contacted only if a node requires a
+// token or no endpoint was given. The token is never stored on disk.
 type Cloud struct {
 	Login    *openstack.Login
 	Keystone *http.Client      // for Keystone
 	next     http.RoundTripper // for the cluster
-	plain    bool              // a token may go unencrypted
-	named    bool              // by a flag: what is wrong with it is a mistake
+	plain    bool              // tokens may be sent without TLS
+	named    bool              // named by --os-cloud, so configuration errors are fatal
 
 	mu    sync.Mutex
 	token string
-	err   error // why a node that wanted a token got none
+	err   error // why no token could be obtained
 }
 
 func cloudFlag(cmd *cobra.Command) {
 	cmd.PersistentFlags().String("os-cloud", "", "cloud of clouds.yaml whose Keystone gives a token, and whose catalogue has the endpoint, where neither is given (also $OS_CLOUD, or $OS_AUTH_URL, $OS_USERNAME and so on)")
 }
 
-// CloudFromFlags returns the cloud that flags and variables name, nil for none. Variables
-// that are not enough to log in are nobody's mistake here: many shells have some.
+// CloudFromFlags returns the cloud that the flags and environment configure, or nil. Incomplete
+// OS_* variables are not an error here, because many shells have some set.
 func CloudFromFlags(cmd *cobra.Command) (*Cloud, error) {
 	name, err := cmd.Flags().GetString("os-cloud")
 	if err != nil {
@@ -50,7 +49,7 @@ func CloudFromFlags(cmd *cobra.Command) (*Cloud, error) {
 	}
 	login, err := openstack.Find(os.Getenv, name)
 	if err == nil && login == nil {
-		return nil, nil //nolint:nilnil // as said
+		return nil, nil //nolint:nilnil // no cloud is configured
 	}
 	c := &Cloud{Login: login, err: err, named: name != ""}
 	if c.plain, err = cmd.Flags().GetBool("token-over-http"); err != nil {
@@ -68,10 +67,9 @@ func CloudFromFlags(cmd *cobra.Command) (*Cloud, error) {
 	return c, nil
 }
 
-// Find returns the endpoint that the catalogue has. Where it can't be had, a command that
-// reads asks those that there are without it, and says so; one that changes something
-// ends, since they may be another cluster. The native API is at the root of the nodes,
-// whatever path the Placement API has there.
+// Find returns the cluster's endpoint from the Keystone catalog. If the lookup fails, a read-only
+// command warns and uses fallback; a mutating command fails, because fallback may be a different
+// cluster. The native API is always at the root path, wherever the Placement API is mounted.
 func (c *Cloud) Find(cmd *cobra.Command, timeout time.Duration, others []string) ([]string, error) {
 	err := c.err
 	if c.Keystone != nil && err == nil {
@@ -93,17 +91,17 @@ func (c *Cloud) Find(cmd *cobra.Command, timeout time.Duration, others []string)
 	return others, err
 }
 
-// changes reports whether a command changes something in a cluster.
+// isMutatingCommand reports whether cmd changes the cluster.
 func changes(cmd *cobra.Command) bool {
 	return cmd.Flags().Lookup("request-id") != nil || slices.Contains(alsoChange, strings.TrimPrefix(cmd.CommandPath(), "treenode "))
 }
 
-// alsoChange are the commands that change something without a request's id.
+// otherMutatingCommands change the cluster but have no --request-id flag.
 var alsoChange = []string{
 	"agent", "import", "run", "cluster add", "cluster remove", "cluster transfer", "cluster log-level", "cluster token new", "cluster token revoke",
 }
 
-// client returns an HTTP client that proves who asks once a node wants to know.
+// client returns a copy of base that authenticates when a node requires it.
 func (c *Cloud) client(of *http.Client) *http.Client {
 	c.next = cmp.Or(of.Transport, http.DefaultTransport)
 	proving := *of
@@ -122,7 +120,7 @@ func (c *Cloud) RoundTrip(r *http.Request) (*http.Response, error) {
 	}
 	token, err := c.prove(r, known)
 	if err != nil {
-		return answer, nil //nolint:nilerr // the node's answer stands, and explain has the error
+		return answer, nil //nolint:nilerr // return the 401; ExplainError reports c.err
 	}
 	again := r
 	if r.GetBody != nil {
@@ -151,7 +149,7 @@ func (c *Cloud) send(r *http.Request, token string) (*http.Response, error) {
 	return c.next.RoundTrip(r)
 }
 
-// prove gets a token for a request that was refused with the one known.
+// authenticate gets a new token after a node rejected the cached one.
 func (c *Cloud) prove(r *http.Request, known string) (string, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -174,10 +172,10 @@ func (c *Cloud) mayGo(u *url.URL) bool {
 	return c.plain || u.Scheme == "https" || u.Hostname() == "localhost" || ip != nil && ip.IsLoopback()
 }
 
-// Authenticated reports whether Keystone gave a token that a node wanted.
+// Authenticated reports whether a token was obtained from Keystone.
 func (c *Cloud) Authenticated() bool { return c != nil && c.known() != "" }
 
-// whereTokensComeFrom is what somebody is told whom the cluster does not know.
+// tokenHint returns the advice for an unauthenticated request.
 func (s *Session) whereTokensComeFrom() string {
 	if s.Cloud != nil {
 		s.Cloud.mu.Lock()
@@ -193,7 +191,7 @@ func (s *Session) whereTokensComeFrom() string {
 		"or $OS_CLOUD, or set $OS_AUTH_URL, $OS_USERNAME and so on, as for the openstack command."
 }
 
-// clusterHTTP is an HTTP client for the cluster's nodes.
+// clusterHTTP returns an HTTP client for the cluster's nodes.
 func clusterHTTP(secure *tls.Config) *http.Client {
 	return &http.Client{Transport: &http.Transport{
 		Proxy: http.ProxyFromEnvironment, DialContext: (&net.Dialer{Timeout: 3 * time.Second}).DialContext,

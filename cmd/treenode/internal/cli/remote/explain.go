@@ -15,7 +15,7 @@ import (
 	"github.com/treenode/treenode/transport/wire"
 )
 
-// MessageError is an error with a text for people in place of its own.
+// MessageError wraps an error and replaces its message.
 type MessageError struct {
 	Text string
 	Err  error
@@ -27,7 +27,8 @@ func (e *MessageError) Unwrap() error { return e.Err }
 
 const nothingHappened = "Nothing happened; it is safe to try again."
 
-// ExplainError tells a client's error in full: what it is about, and what to do.
+// ExplainError expands a client error with details and a hint on what to do. It returns other
+// errors unchanged.
 func (s *Session) ExplainError(err error) error {
 	var failed *client.Error
 	if !errors.As(err, &failed) {
@@ -37,7 +38,7 @@ func (s *Session) ExplainError(err error) error {
 	var b strings.Builder
 	why := s.whyUnanswered(failed)
 	b.WriteString(why)
-	if why != "" && e.Kind == wire.NotApplied { // what each node says is all there is to say
+	if why != "" && e.Kind == wire.NotApplied { // the per-node status is the whole explanation
 		fmt.Fprintf(&b, "%s after %d attempts%s\n%s", e.Code, failed.Attempts, s.whereToLook(why), cmp.Or(s.PartialResult, nothingHappened))
 		return &MessageError{b.String(), err}
 	}
@@ -61,7 +62,7 @@ func (s *Session) ExplainError(err error) error {
 	}
 	refused := e.Kind == wire.Rejected
 	ofFile := s.Cmd.Flags().Lookup("file") != nil && !s.GeneratedOps || strings.HasPrefix(e.Field, "after.")
-	if !refused || ofFile { // arguments have no fields
+	if !refused || ofFile { // field paths make sense only for files
 		line("field", e.Field)
 	}
 	if s.Location == "" && e.Field != "" {
@@ -74,7 +75,7 @@ func (s *Session) ExplainError(err error) error {
 	if !strings.Contains(e.Message, e.Consumer) {
 		line("consumer", e.Consumer)
 	}
-	if conflict == nil && len(e.Conflicts) > 1 { // of one, the message has it all
+	if conflict == nil && len(e.Conflicts) > 1 { // a single conflict is already in the message
 		for _, c := range e.Conflicts {
 			line(fmt.Sprintf("precondition %d", c.Precondition), conflictText(c))
 		}
@@ -99,7 +100,7 @@ func (s *Session) ExplainError(err error) error {
 		b.WriteString("\n" + s.PartialResult)
 	case e.Kind == wire.NotApplied:
 		b.WriteString("\n" + nothingHappened)
-	case e.Kind == wire.Unknown && e.RequestID != "" && s.Cmd.Flags().Lookup("request-id") == nil: // it looks first what there is
+	case e.Kind == wire.Unknown && e.RequestID != "" && s.Cmd.Flags().Lookup("request-id") == nil: // such commands check the current state first
 		fmt.Fprintf(&b, "\nIt may have happened or not. To make sure that it happens, run it again; what is done already is left alone:\n  %s", s.CommandLine())
 	case e.Kind == wire.Unknown && e.RequestID != "":
 		fmt.Fprintf(&b, "\nIt may have happened or not. To make sure that it happens, and only once, repeat it with its request id:\n  %s",
@@ -110,7 +111,7 @@ func (s *Session) ExplainError(err error) error {
 	return &MessageError{b.String(), err}
 }
 
-// causeOf is what is beneath an error besides what the server said.
+// causeOf returns the underlying error, unless the server's message already includes it.
 func causeOf(failed *client.Error) string {
 	for _, err := range failed.Unwrap() {
 		var said *wire.Error
@@ -138,11 +139,11 @@ func conflictText(c wire.Conflict) string {
 	return strings.Join(words, ", ")
 }
 
-// repeat is the command line that repeats this one under a request id.
+// retryCommandLine returns the current command line with --request-id set to id.
 func (s *Session) repeat(id string) string { return s.CommandLine("--request-id", id) }
 
-// CommandLine is this command line with other values of some flags: each flag is
-// followed by its value.
+// CommandLine returns the current command line with some flags overridden. flags alternates names
+// and values.
 func (s *Session) CommandLine(flags ...string) string {
 	words, args := strings.Fields(s.Cmd.CommandPath()), s.Cmd.Flags().Args()
 	if s.RetryCommand != nil {
@@ -152,7 +153,7 @@ func (s *Session) CommandLine(flags ...string) string {
 		list, isList := f.Value.(pflag.SliceValue)
 		switch {
 		case slices.Contains(flags, "--"+f.Name):
-		case isList && f.Value.Type() == "stringArray": // its values may have commas
+		case isList && f.Value.Type() == "stringArray": // its values may contain commas
 			for _, value := range list.GetSlice() {
 				words = append(words, "--"+f.Name, value)
 			}
@@ -166,7 +167,7 @@ func (s *Session) CommandLine(flags ...string) string {
 	})
 	for i := 0; i < len(flags); i += 2 {
 		if f := s.Cmd.Flags().Lookup(strings.TrimPrefix(flags[i], "--")); f != nil && f.Value.Type() == "bool" {
-			words = append(words, flags[i]) // true, as all that is advised
+			words = append(words, flags[i]) // hints only ever turn a boolean flag on
 			continue
 		}
 		words = append(words, flags[i], flags[i+1])

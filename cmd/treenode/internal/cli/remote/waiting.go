@@ -19,28 +19,28 @@ import (
 )
 
 const (
-	// lookMost is how long a node has to say whether it is ready.
+	// probeTimeout limits a readiness probe.
 	lookMost  = 1500 * time.Millisecond
 	lookEvery = time.Second
-	// lookFirst is after which time without an answer somebody wants to know why.
+	// firstProbeDelay is how long a request may take before the nodes are probed.
 	lookFirst = 300 * time.Millisecond
 )
 
-// ProbeResult is what the nodes at a command's endpoints say, each of itself.
+// ProbeResult holds the readiness of each of the command's endpoints.
 type ProbeResult []lookedAt
 
 type lookedAt struct {
 	endpoint string
-	err      error // nil for one that is ready
+	err      error // nil if the node is ready
 }
 
-// answers reports whether the node said anything.
+// responded reports whether the node sent any response.
 func (l lookedAt) answers() bool {
 	var none *url.Error
 	return !errors.As(l.err, &none)
 }
 
-// Probe asks all nodes at once.
+// Probe checks the readiness of all endpoints concurrently.
 func (s *Session) Probe(ctx context.Context) ProbeResult {
 	ctx, cancel := context.WithTimeout(ctx, lookMost)
 	defer cancel()
@@ -58,15 +58,15 @@ func (s *Session) Probe(ctx context.Context) ProbeResult {
 	return all
 }
 
-// refused reports whether nothing listens at any of the endpoints.
+// allRefused reports whether every endpoint refused the connection.
 func (l ProbeResult) refused() bool {
 	return len(l) > 0 && !slices.ContainsFunc(l, func(n lookedAt) bool { return !errors.Is(n.err, syscall.ECONNREFUSED) })
 }
 
-// nodeSilent is the cause where the only node there is does not answer.
+// nodeUnresponsive is the Cause if the only endpoint does not respond.
 const nodeSilent = "the node does not answer"
 
-// Cause says in a few words why the cluster does not answer; nothing where a node is ready.
+// Cause summarizes why the cluster is unavailable. It returns "" if any node is ready.
 func (l ProbeResult) Cause() string {
 	answer, leaderless := 0, false
 	for _, n := range l {
@@ -100,7 +100,7 @@ func (l ProbeResult) Cause() string {
 	}
 }
 
-// Details has a line for each node.
+// Details returns one line per node.
 func (l ProbeResult) Details() string {
 	var b strings.Builder
 	for _, n := range l {
@@ -117,7 +117,7 @@ func (l ProbeResult) Details() string {
 	return b.String()
 }
 
-// waiting shows what the command waits for, where a terminal watches.
+// startProgress shows on a terminal what the command is waiting for.
 func (s *Session) waiting() (quiet func()) {
 	var mu sync.Mutex
 	what := "waiting for the cluster"
@@ -128,7 +128,7 @@ func (s *Session) waiting() (quiet func()) {
 		return what
 	})
 	watched := render.IsTerminal(s.Cmd.ErrOrStderr())
-	if !watched && s.Format != Formats[0] { // a program reads what is wrong, at the end
+	if !watched && s.Format != Formats[0] { // scripts get only the final error
 		cancel()
 		return end
 	}
@@ -160,8 +160,8 @@ func (s *Session) waiting() (quiet func()) {
 	}
 }
 
-// whyUnanswered says why a call got no answer that settles it, first in a few words and
-// then for each node. Empty where the nodes don't know either.
+// diagnoseUnavailable probes the nodes to explain why a request got no definite response. It
+// returns a summary and one line per node, or "" if the probe finds no cause.
 func (s *Session) whyUnanswered(failed *client.Error) string {
 	switch failed.Code {
 	case wire.CodeNoLeader, wire.CodeNotReady, wire.CodeDeadline, wire.CodeOutcomeUnknown:
@@ -171,7 +171,7 @@ func (s *Session) whyUnanswered(failed *client.Error) string {
 	if s.Client == nil {
 		return ""
 	}
-	// Also after an interrupt: it is what was waited for.
+	// Probe even after an interrupt: the user wants to know what the command was waiting for.
 	l := s.Probe(context.WithoutCancel(s.Cmd.Context()))
 	cause := l.Cause()
 	if cause == "" {
@@ -180,7 +180,7 @@ func (s *Session) whyUnanswered(failed *client.Error) string {
 	return cause + l.Details() + "\n  "
 }
 
-// whereToLook helps whoever never said where the nodes are, if none answers.
+// endpointHint explains how to set the endpoint if the default one does not respond.
 func (s *Session) whereToLook(why string) string {
 	if s.target.storedEndpoints && strings.HasPrefix(why, nodeSilent) {
 		return "\nThese endpoints are those of your login: see \"treenode login --status\"."

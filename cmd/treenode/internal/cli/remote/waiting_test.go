@@ -9,7 +9,7 @@ import (
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
 )
 
-// Whoever forgot to say where the nodes are is told how.
+// The hint appears only if no endpoint was configured.
 func TestWhereToLook(t *testing.T) {
 	t.Setenv(cmdutil.EndpointsVariable, "")
 	cmd := AddFlags(&cobra.Command{Use: "tree"})

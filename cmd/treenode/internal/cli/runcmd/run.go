@@ -16,19 +16,19 @@ import (
 	"github.com/treenode/treenode/cmd/treenode/internal/treeview"
 )
 
-// Exit codes of "treenode run" itself; all others are the command's. Those of a command that
-// can't be started are job's.
+// Exit codes of "treenode run" itself. Package job defines those for a command that cannot be
+// started; any other code is the command's.
 const (
 	ExitNoRoom  = 122
 	ExitLost    = job.CodeLost
 	ExitTimeout = job.CodeExpired
-	ExitFailed  = job.CodeFailed // anything else
+	ExitFailed  = job.CodeFailed // any other error
 )
 
 // defaultGrace is the time between SIGTERM and SIGKILL.
 const defaultGrace = 10 * time.Second
 
-// ExitError is the end of the command, with its exit code. There is nothing to say about it.
+// ExitError carries the command's exit code. It is not printed.
 type ExitError struct{ Code int }
 
 func (e *ExitError) Error() string { return fmt.Sprintf("the command ended with %d", e.Code) }
@@ -59,11 +59,11 @@ func NewRun() *cobra.Command {
 	}
 	o.add(cmd)
 	cmd.Flags().DurationVar(&grace, "grace", defaultGrace, "time between SIGTERM and SIGKILL when the job is stopped; a lost claim allows at most a twelfth of --lease")
-	cmd.Flags().SetInterspersed(false) // what follows the command is the command's
+	cmd.Flags().SetInterspersed(false) // flags after the command belong to the command
 	return remote.AddFlags(cmd)
 }
 
-// MapError gives errors of "treenode run" exit codes that a command rarely has.
+// MapError gives errors of "treenode run" exit codes that are unlikely to clash with the command's.
 func MapError(cmd *cobra.Command, err error) error {
 	if err == nil || cmd == nil || cmd.CommandPath() != "treenode run" {
 		return err
@@ -75,7 +75,7 @@ func MapError(cmd *cobra.Command, err error) error {
 	return &cmdutil.CodeError{ExitFailed, err}
 }
 
-// warn tells on the error output what happens; the other one is the command's.
+// warn prints a message to standard error. Standard output belongs to the command.
 func warn(s *remote.Session, format string, args ...any) {
 	fmt.Fprintln(s.Cmd.ErrOrStderr(), "treenode:", treeview.Printable(fmt.Sprintf(format, args...)))
 }
@@ -85,26 +85,26 @@ func supervise(cmd *cobra.Command, flags claimFlags, command job.Command) error 
 	if command.Grace < 0 {
 		return cmdutil.Usagef("--grace: %v is below 0", command.Grace)
 	}
-	supervisor, waiting := job.Supervise(cmd.Context())
+	supervisor, waitCtx := job.Supervise(cmd.Context())
 	defer supervisor.Close()
-	cmd.SetContext(waiting)
+	cmd.SetContext(waitCtx)
 	cmd.SetErr(supervisor.Stderr())
 	s, err := remote.Connect(cmd)
 	if err != nil {
-		return startFailure(waiting, err)
+		return startFailure(waitCtx, err)
 	}
 	defer s.Close()
-	claim, err := acquire(waiting, s, flags)
+	claim, err := acquire(waitCtx, s, flags)
 	if err != nil {
-		return startFailure(waiting, err)
+		return startFailure(waitCtx, err)
 	}
 	defer claim.Release()
 
-	command.Env = (&exec.Cmd{Env: claim.Env()}).Environ() // the last value of a variable counts
+	command.Env = (&exec.Cmd{Env: claim.Env()}).Environ() // the last value of a variable wins
 	result, err := supervisor.Run(command, printableClaim{claim})
 	switch {
 	case err != nil:
-		return startFailure(waiting, err)
+		return startFailure(waitCtx, err)
 	case result.Cause == job.Lost:
 		return &cmdutil.CodeError{result.Code, errors.New("the claim was lost, and the command was stopped")}
 	case result.Cause == job.Expired:
@@ -114,10 +114,10 @@ func supervise(cmd *cobra.Command, flags claimFlags, command job.Command) error 
 }
 
 // startFailure returns the error, with its exit code, for a command that was not started.
-func startFailure(waiting context.Context, err error) error {
+func startFailure(waitCtx context.Context, err error) error {
 	var signaled *job.SignalError
 	var notStarted *job.StartError
-	switch cause := context.Cause(waiting); {
+	switch cause := context.Cause(waitCtx); {
 	case errors.As(cause, &signaled):
 		return &cmdutil.CodeError{job.CodeSignal + int(signaled.Signal), signaled}
 	case cause != nil:

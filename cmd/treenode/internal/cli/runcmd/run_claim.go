@@ -19,7 +19,7 @@ import (
 	"github.com/treenode/treenode/transport/wire"
 )
 
-// This file gets a job its claim and its locks.
+// This file acquires a job's claim and device locks.
 
 const (
 	// lockTimeout is how long a job keeps a new claim while a lock is busy. It only has to
@@ -34,12 +34,12 @@ var (
 	errDeviceFree = errors.New("an excluded device has become free")
 )
 
-// acquire waits for room, claims it and takes the locks. It holds nothing if it fails. The
-// context limits only the wait: the claim lasts until Release.
+// acquire waits for free resources, claims them and takes the locks. It holds nothing if it fails.
+// The context limits only the wait: the claim lasts until Release.
 func acquire(ctx context.Context, s *remote.Session, o claimFlags) (*jobClaim, error) {
 	err := o.resolve(s.Cmd)
 	if errors.Is(err, errNoHost) {
-		if o.found.Below = simulatedHost(ctx, s, &o); o.found.Below != "" {
+		if o.query.Below = simulatedHost(ctx, s, &o); o.query.Below != "" {
 			err = o.resolve(s.Cmd)
 		}
 	}
@@ -55,10 +55,10 @@ func acquire(ctx context.Context, s *remote.Session, o claimFlags) (*jobClaim, e
 		c.Release()
 		return nil, err
 	}
-	c.held.SetFenced(c.place.fenced())
-	if o.existing == "" && o.most > 0 {
+	c.held.SetFenced(c.location.fenced())
+	if o.existing == "" && o.maxDuration > 0 {
 		// The end applies even if this fails, and the client retries the write.
-		_ = c.held.SetEnd(ctx, o.most)
+		_ = c.held.SetEnd(ctx, o.maxDuration)
 	}
 	select {
 	case <-c.held.Lost():
@@ -88,10 +88,10 @@ func (c *jobClaim) claimNew(ctx context.Context) error {
 	if err := c.session.ResolveTermsIn(ctx, &request); err != nil {
 		return err
 	}
-	w := &roomWait{job: c, request: request}
+	w := &capacityWait{job: c, request: request}
 	if c.flags.wait != 0 {
 		outer := outerClaims(ctx, c.session)
-		if err := c.refuseNestedWait(ctx, request, outer); err != nil {
+		if err := c.checkNestedWait(ctx, request, outer); err != nil {
 			return err
 		}
 		w.nested = slices.ContainsFunc(outer, isDevice)
@@ -121,7 +121,7 @@ func (c *jobClaim) useExisting(ctx context.Context) error {
 	if err := c.locate(ctx, name); err != nil {
 		return err
 	}
-	details := c.place.details
+	details := c.location.details
 	switch {
 	case len(details.Machines) == 0: // such a node would not report the loss of the claim either
 		return errors.New("the cluster runs a version without \"run --claim\": upgrade it first")
@@ -138,10 +138,10 @@ func (c *jobClaim) useExisting(ctx context.Context) error {
 	if err != nil || len(busy) == 0 {
 		return err
 	}
-	if err := c.refuseNestedLock(ctx, busy); err != nil {
+	if err := c.checkNestedLock(ctx, busy); err != nil {
 		return err
 	}
-	warn(c.session, "%s; waiting", c.place.describeBusy(busy))
+	warn(c.session, "%s; waiting", c.location.describeBusy(busy))
 	wait, cancel := c.flags.waitContext(ctx)
 	defer cancel()
 	go func() {
@@ -158,13 +158,14 @@ func (c *jobClaim) useExisting(ctx context.Context) error {
 	case ctx.Err() != nil:
 		return context.Cause(ctx)
 	case c.flags.remainingWait() == 0:
-		return &cmdutil.CodeError{ExitNoRoom, errors.New(c.place.describeBusy(busy))}
+		return &cmdutil.CodeError{ExitNoRoom, errors.New(c.location.describeBusy(busy))}
 	}
 	return &cmdutil.CodeError{ExitLost, errLost}
 }
 
-// roomWait is a job's wait for room, across the claims that it gives up because of busy locks.
-type roomWait struct {
+// capacityWait is the state of a job's wait for resources. It outlives the claims that the job
+// releases because of busy locks.
+type capacityWait struct {
 	job     *jobClaim
 	request wire.FindClaim
 	// nested is set if an enclosing job holds a device.
@@ -179,20 +180,20 @@ type roomWait struct {
 }
 
 // exclude leaves devices out of the next requests, until they are free.
-func (w *roomWait) exclude(busy []devicelock.Device) {
+func (w *capacityWait) exclude(busy []devicelock.Device) {
 	if len(busy) > 0 { // the process on such a GPU usually belongs to the lock's holder
-		w.locked, w.excludedText = append(w.locked, busy...), w.job.place.describeBusy(busy)
+		w.locked, w.excludedText = append(w.locked, busy...), w.job.location.describeBusy(busy)
 	} else {
 		w.rejected, w.excludedText = append(w.rejected, w.job.rejected...), describeProblems(w.job.rejected)
 	}
 	warn(w.job.session, "%s; looking for another device", w.excludedText)
 	// From now on a request may be cancelled. A fixed consumer reveals whether it made a claim.
 	w.request.Consumers = []string{uuid.NewString()}
-	w.request.Ticket = "" // it was served
+	w.request.Ticket = "" // the ticket is used up
 }
 
-// hold waits for room and claims it.
-func (w *roomWait) hold(ctx context.Context) (*client.Held, error) {
+// hold waits for free resources and claims them.
+func (w *capacityWait) hold(ctx context.Context) (*client.Held, error) {
 	s := w.job.session
 	for {
 		var err error
@@ -202,13 +203,13 @@ func (w *roomWait) hold(ctx context.Context) (*client.Held, error) {
 			}
 		}
 		held, retry, err := w.holdAvoiding(ctx)
-		switch refused, _ := errors.AsType[*client.Error](err); {
+		switch rejection, _ := errors.AsType[*client.Error](err); {
 		case err == nil:
 			return held, nil
 		case ctx.Err() != nil:
 			return nil, s.ExplainError(err)
 		case retry:
-		case rejectsUsableOnly(w.request.Question, refused):
+		case rejectsUsableOnly(w.request.Question, rejection):
 			w.request.Question.GPUs = nil
 		case client.CodeOf(err) == wire.CodeConflict && len(w.request.Consumers) > 0:
 			// A cancelled request did make the claim.
@@ -223,7 +224,7 @@ func (w *roomWait) hold(ctx context.Context) (*client.Held, error) {
 
 // holdAvoiding requests a claim that avoids the excluded devices. It gives up, and asks for a
 // retry, as soon as one of them is free.
-func (w *roomWait) holdAvoiding(ctx context.Context) (_ *client.Held, retry bool, _ error) {
+func (w *capacityWait) holdAvoiding(ctx context.Context) (_ *client.Held, retry bool, _ error) {
 	o, request := &w.job.flags, w.request
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
@@ -285,7 +286,7 @@ func cancelWhenUnlocked(ctx context.Context, cancel context.CancelCauseFunc, dir
 }
 
 // progress reports what the job waits for.
-func (w *roomWait) progress(ctx context.Context, status wire.Waiting) {
+func (w *capacityWait) progress(ctx context.Context, status wire.Waiting) {
 	if status.Ticket != "" {
 		w.request.Ticket = status.Ticket // a retry keeps the place in the queue
 	}
@@ -298,38 +299,38 @@ func (w *roomWait) progress(ctx context.Context, status wire.Waiting) {
 	}
 }
 
-// explain turns the error of a claim into that of "treenode run".
-func (w *roomWait) explain(ctx context.Context, err error) error {
+// explain converts a claim error to the error and exit code of "treenode run".
+func (w *capacityWait) explain(ctx context.Context, err error) error {
 	s := w.job.session
-	refused, ok := errors.AsType[*client.Error](err)
+	rejection, ok := errors.AsType[*client.Error](err)
 	switch {
 	case !ok:
 		return err
-	case refused.Code != wire.CodeNothingFits && refused.Code != wire.CodeLimitExceeded:
+	case rejection.Code != wire.CodeNothingFits && rejection.Code != wire.CodeLimitExceeded:
 		return s.ExplainError(err)
-	case refused.Code == wire.CodeNothingFits && len(w.locked)+len(w.rejected) > 0:
+	case rejection.Code == wire.CodeNothingFits && len(w.locked)+len(w.rejected) > 0:
 		err = fmt.Errorf("%s, and nothing else is free", w.excludedText)
 	default:
-		if refused.Explanation != nil && s.Format == "table" {
-			if err := search.PrintExplanation(s.Cmd.ErrOrStderr(), *refused.Explanation, search.PlaceNoun(w.request.Question)); err != nil {
+		if rejection.Explanation != nil && s.Format == "table" {
+			if err := search.PrintExplanation(s.Cmd.ErrOrStderr(), *rejection.Explanation, search.PlaceNoun(w.request.Question)); err != nil {
 				return err
 			}
 		}
 		err = s.ExplainError(err)
 	}
-	if refused.Code == wire.CodeNothingFits {
+	if rejection.Code == wire.CodeNothingFits {
 		w.suggestMachines(ctx)
 	}
 	return &cmdutil.CodeError{ExitNoRoom, err}
 }
 
-// suggestMachines names other machines that have room, once.
-func (w *roomWait) suggestMachines(ctx context.Context) {
+// suggestMachines prints, once, other machines that have enough free.
+func (w *capacityWait) suggestMachines(ctx context.Context) {
 	if w.suggested || w.job.flags.anywhere || w.job.session.Format != "table" {
 		return
 	}
 	w.suggested = true
-	if names := machinesWithRoom(ctx, w.job.session, w.request.Question); len(names) > 0 {
+	if names := machinesWithCapacity(ctx, w.job.session, w.request.Question); len(names) > 0 {
 		warn(w.job.session, "other machines have room now: %s", strings.Join(names, ", "))
 	}
 }

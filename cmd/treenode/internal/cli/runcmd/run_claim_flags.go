@@ -39,40 +39,40 @@ const defaultLease = 30 * time.Second
 
 // claimFlags are the flags of "treenode run" that describe the claim.
 type claimFlags struct {
-	found      search.ClaimFlags
-	owner      wire.ConsumerClaim
-	name       string
-	existing   string
-	lease      time.Duration
-	most, wait time.Duration
-	anywhere   bool
-	dir        string
-	gpuIDs     string
+	query             search.ClaimFlags
+	owner             wire.ConsumerClaim
+	name              string
+	existing          string
+	lease             time.Duration
+	maxDuration, wait time.Duration
+	anywhere          bool
+	dir               string
+	gpuIDs            string
 
 	// Set by resolve.
 	host     string    // this machine's provider; empty if unknown
-	deadline time.Time // of the wait, unless wait is negative
+	deadline time.Time // end of the wait, unless wait is negative
 }
 
 func (o *claimFlags) add(cmd *cobra.Command) {
 	cmdutil.AddOwnerFlags(cmd, &o.owner)
-	o.found.Add(cmd)
+	o.query.Add(cmd)
 	f := cmd.Flags()
 	for _, name := range []string{"count", "spread", "together"} {
-		f.Lookup(name).Hidden = true // they are about several consumers
+		f.Lookup(name).Hidden = true // they apply only to multiple consumers
 	}
 	f.Lookup("find").Usage = "what the command needs: CLASS=AMOUNT[,CLASS=AMOUNT]..."
 	f.StringVar(&o.existing, "claim", "", "in place of --find: use this claim of yours on this machine, and do not release it")
 	f.StringVar(&o.name, "name", "", "a name for the claim that no other has")
 	f.DurationVar(&o.lease, "lease", defaultLease, "how long the store may hear nothing of this machine before others get what was claimed")
-	f.DurationVar(&o.most, "for", 0, "stop the command after that time (default: never)")
+	f.DurationVar(&o.maxDuration, "for", 0, "stop the command after that time (default: never)")
 	f.DurationVar(&o.wait, "wait", 0, "how long to wait for room and for locks; 0 not at all (default: as long as it takes)")
 	f.BoolVar(&o.anywhere, "anywhere", false, "claim wherever there is room, without locks: for licences and the like, not for GPUs")
 	f.StringVar(&o.gpuIDs, "gpu-ids", "", "name GPUs in the command's variables by index or uuid (default: index with --gpus, if that is unambiguous)")
 	cmdutil.CompleteFlag(cmd, "gpu-ids", gpuIDsIndex, gpuIDsUUID)
 	f.StringVar(&o.dir, "run-dir", devicelock.Default, "directory where the agent tells which provider this machine is")
 	for _, name := range []string{"for", "wait"} {
-		f.Lookup(name).DefValue = "" // the text says what it is
+		f.Lookup(name).DefValue = "" // the usage text states the default
 	}
 }
 
@@ -87,24 +87,24 @@ func (o *claimFlags) resolve(cmd *cobra.Command) error {
 		}
 		// The claim has no lease, so drain can't know of a longer time to stop.
 		o.lease = defaultLease
-	case o.found.Find == "" && len(o.found.Groups) == 0 && !o.found.AsksForGPUs():
+	case o.query.Find == "" && len(o.query.Groups) == 0 && !o.query.AsksForGPUs():
 		return cmdutil.Usagef("what the command needs is missing: --gpus N, --find CLASS=AMOUNT, or --claim NAME")
-	case o.found.Count != 1 || o.found.Spread != "" || o.found.Together != "":
+	case o.query.Count != 1 || o.query.Spread != "" || o.query.Together != "":
 		return cmdutil.Usagef("a command has one claim. For several machines, use \"treenode claim new --count\", and \"treenode run --claim\" on each")
-	case o.anywhere && o.found.Below != "":
+	case o.anywhere && o.query.Below != "":
 		return cmdutil.Usagef("--anywhere and --below: give one of them")
 	}
 	own, err := devicelock.Dir(o.dir).Host()
-	if o.found.Below == "" && !o.anywhere {
+	if o.query.Below == "" && !o.anywhere {
 		if err != nil {
 			return err
 		}
 		if own == "" {
 			return cmdutil.Usagef("%w: %s has no file \"host\". Start \"treenode agent\" on it, or name its provider with --below", errNoHost, o.dir)
 		}
-		o.found.Below = own
+		o.query.Below = own
 	}
-	o.host = cmp.Or(own, o.found.Below)
+	o.host = cmp.Or(own, o.query.Below)
 	if !cmd.Flags().Changed("wait") {
 		o.wait = -1
 	}
@@ -132,11 +132,11 @@ func rejectNewClaimFlags(cmd *cobra.Command) (err error) {
 // request returns the new claim that the flags describe.
 func (o *claimFlags) request() (wire.FindClaim, error) {
 	var amounts []string
-	if o.found.Find != "" {
-		amounts = []string{o.found.Find}
+	if o.query.Find != "" {
+		amounts = []string{o.query.Find}
 	}
-	q, err := o.found.Question(amounts)
-	q.Prefer = o.found.Prefer
+	q, err := o.query.Question(amounts)
+	q.Prefer = o.query.Prefer
 	if q.GPUs == nil && search.HasPGPU(q) {
 		q.GPUs = &wire.GPUs{} // only usable ones
 	}

@@ -16,25 +16,25 @@ import (
 )
 
 const (
-	// lostGraceDivisor gives the part of a lease that a job has to exit once the claim is lost:
-	// half of what is left then.
+	// lostGraceDivisor gives the fraction of a lease that a job has to exit after losing its claim.
+	// That is half of the time that remains then.
 	lostGraceDivisor = 12
 	// releaseTimeout limits the attempt to release the claim. After that, the lease ends it.
 	releaseTimeout = 10 * time.Second
-	// assumedJobLength stands in for the length of a job without an end, in the warning about
-	// the token's expiry.
+	// assumedJobLength is the length assumed for a job without --for, when warning about token
+	// expiry.
 	assumedJobLength = 7 * 24 * time.Hour
 )
 
 // jobClaim is the claim and the device locks of one job.
 type jobClaim struct {
-	session *remote.Session
-	flags   claimFlags
-	held    *client.Held
-	place   claimPlace
-	locks   *devicelock.Locks
-	env     []string
-	driver  *gpuenv.Driver
+	session  *remote.Session
+	flags    claimFlags
+	held     *client.Held
+	location claimLocation
+	locks    *devicelock.Locks
+	env      []string
+	driver   *gpuenv.Driver
 	// rejected are the GPUs of a new claim that the command must not start on.
 	rejected []gpuenv.GPU
 	// expired replaces held.Expired if --for limits a job on an existing claim.
@@ -49,13 +49,13 @@ func (c *jobClaim) LockDescriptors() []int { return c.locks.Descriptors() }
 
 // Started records that the command has started. Call it before Expired.
 func (c *jobClaim) Started() {
-	if c.flags.existing == "" || c.flags.most <= 0 {
+	if c.flags.existing == "" || c.flags.maxDuration <= 0 {
 		return
 	}
 	c.expired = make(chan struct{})
 	go func() {
 		select {
-		case <-time.After(c.flags.most):
+		case <-time.After(c.flags.maxDuration):
 		case <-c.held.Expired():
 		case <-c.held.Lost():
 			return
@@ -79,7 +79,7 @@ func errorText(err error) string {
 // LostGrace returns the longest time between SIGTERM and SIGKILL once the claim is lost.
 func (c *jobClaim) LostGrace() time.Duration { return c.flags.lease / lostGraceDivisor }
 
-// Expired is closed when the job's time is over. A leased claim lasts until Release all the same.
+// Expired is closed when the job reaches its time limit. A leased claim still lasts until Release.
 func (c *jobClaim) Expired() <-chan struct{} {
 	if c.expired != nil {
 		return c.expired
@@ -109,9 +109,9 @@ func (c *jobClaim) Release() {
 	}
 }
 
-// warnAtStart reports what could surprise the user later.
+// warnAtStart warns about conditions that could stop the job later.
 func (c *jobClaim) warnAtStart() {
-	s, o, p := c.session, &c.flags, &c.place
+	s, o, p := c.session, &c.flags, &c.location
 	switch remote := p.remoteGPUs(); {
 	case len(remote) > 0 && o.host == "":
 		warn(s, "warning: the GPUs are on %s; if that is not this machine, the command can't use them", search.MachineNames(p.details, remote))
@@ -125,11 +125,11 @@ func (c *jobClaim) warnAtStart() {
 	length := assumedJobLength
 	if until := p.details.Hold.Until; o.existing != "" && until != nil {
 		length = time.Until(*until)
-		if o.most > 0 {
-			length = min(length, o.most)
+		if o.maxDuration > 0 {
+			length = min(length, o.maxDuration)
 		}
-	} else if o.most > 0 {
-		length = o.most
+	} else if o.maxDuration > 0 {
+		length = o.maxDuration
 	}
 	if expires := p.details.TokenExpires; !expires.IsZero() && time.Until(expires) < length {
 		warn(s, "warning: your token expires in %s; if the command still runs then, its claim can't be renewed. %s", render.Duration(time.Until(expires)), c.tokenAdvice())
@@ -143,7 +143,8 @@ func (c *jobClaim) tokenAdvice() string {
 	return "With --token-file, you can replace the token while a command runs"
 }
 
-// reportUnconfirmed tells the user that the job runs without a confirmed claim, or has one again.
+// reportUnconfirmed reports that the job runs without a confirmed claim or, if err is nil, that the
+// claim is confirmed again.
 func (c *jobClaim) reportUnconfirmed(err error) {
 	s := c.session
 	switch code := client.CodeOf(err); {

@@ -39,7 +39,7 @@ func outerClaims(ctx context.Context, s *remote.Session) []devicelock.Claimed {
 		if err != nil {
 			continue
 		}
-		for _, claimed := range newClaimPlace(details).here {
+		for _, claimed := range newClaimLocation(details).local {
 			i := slices.IndexFunc(all, func(c devicelock.Claimed) bool { return c.UUID == claimed.UUID })
 			if i < 0 {
 				all = append(all, claimed)
@@ -57,8 +57,8 @@ func errNestedWait(what string) error {
 	return fmt.Errorf("this command runs inside a job, and would wait forever for what that job holds (%s). Run it without \"treenode run\" to use the job's devices", what)
 }
 
-// refuseNestedLock returns an error if an enclosing job has all of a device whose lock is busy.
-func (c *jobClaim) refuseNestedLock(ctx context.Context, busy []devicelock.Device) error {
+// checkNestedLock returns an error if a lock is busy because an enclosing job holds the device.
+func (c *jobClaim) checkNestedLock(ctx context.Context, busy []devicelock.Device) error {
 	for _, claimed := range outerClaims(ctx, c.session) {
 		device, ok := claimed.Device()
 		if ok && slices.ContainsFunc(busy, func(d devicelock.Device) bool {
@@ -70,18 +70,18 @@ func (c *jobClaim) refuseNestedLock(ctx context.Context, busy []devicelock.Devic
 	return nil
 }
 
-// refuseNestedWait returns an error if a request can only be met after an enclosing job has
-// ended. It uses dry runs, which everybody who may claim can make. The real request reports any
-// other problem.
-func (c *jobClaim) refuseNestedWait(ctx context.Context, request wire.FindClaim, outer []devicelock.Claimed) error {
+// checkNestedWait returns an error if a request can be met only after an enclosing job has ended.
+// It uses dry runs, which need no more permission than claiming. The real request reports any other
+// problem.
+func (c *jobClaim) checkNestedWait(ctx context.Context, request wire.FindClaim, outer []devicelock.Claimed) error {
 	if len(outer) == 0 {
 		return nil
 	}
 	dryRun := func(q wire.Question) *client.Error {
 		request.Question, request.LeaseSeconds = q, wire.LeaseSecondsMin
 		_, err := c.session.Client.ClaimFound(client.WithDryRun(ctx), request)
-		refused, _ := errors.AsType[*client.Error](err)
-		return refused
+		rejection, _ := errors.AsType[*client.Error](err)
+		return rejection
 	}
 	var names []string
 	totals := map[string]int64{}
@@ -92,28 +92,28 @@ func (c *jobClaim) refuseNestedWait(ctx context.Context, request wire.FindClaim,
 		}
 	}
 	q := request.Question
-	refused := dryRun(q)
-	if rejectsUsableOnly(q, refused) {
+	rejection := dryRun(q)
+	if rejectsUsableOnly(q, rejection) {
 		q.GPUs = nil
-		refused = dryRun(q)
+		rejection = dryRun(q)
 	}
 	switch {
-	case refused == nil:
+	case rejection == nil:
 		return nil
-	case refused.Limit != nil:
-		limit := refused.Limit
-		if most := limit.Limit.Limit; limit.More <= most && limit.More+totals[limit.ResourceClass] > most {
-			return errNestedWait(fmt.Sprintf("%s=%d of the project's limit of %d", limit.ResourceClass, totals[limit.ResourceClass], most))
+	case rejection.Limit != nil:
+		limit := rejection.Limit
+		if maxAmount := limit.Limit.Limit; limit.More <= maxAmount && limit.More+totals[limit.ResourceClass] > maxAmount {
+			return errNestedWait(fmt.Sprintf("%s=%d of the project's limit of %d", limit.ResourceClass, totals[limit.ResourceClass], maxAmount))
 		}
 		return nil
-	case !fitsLater(refused):
+	case !fitsLater(rejection):
 		return nil
 	}
-	refused = dryRun(besideClaims(q, outer, true))
-	if refused != nil && refused.Code == wire.CodeInvalid { // a member of the cluster is too old to avoid providers
-		refused = dryRun(besideClaims(q, outer, false))
+	rejection = dryRun(queryWithClaims(q, outer, true))
+	if rejection != nil && rejection.Code == wire.CodeInvalid { // a member of the cluster is too old to avoid providers
+		rejection = dryRun(queryWithClaims(q, outer, false))
 	}
-	if refused != nil && refused.Explanation != nil && !refused.Explanation.Cut && !fitsLater(refused) {
+	if rejection != nil && rejection.Explanation != nil && !rejection.Explanation.Cut && !fitsLater(rejection) {
 		return errNestedWait(strings.Join(names, ", "))
 	}
 	return nil
@@ -124,12 +124,12 @@ func isDevice(c devicelock.Claimed) bool {
 	return ok
 }
 
-// bypassQueue claims what is free, even if it is reserved. It returns nil if there is no room.
+// bypassQueue claims free resources even if they are reserved. It returns nil if nothing fits.
 //
 // A claim ahead in the queue may wait for an enclosing job's devices, and reserve the rest of the
-// machine meanwhile. If the nested job waited behind that claim, none of the three would ever end.
-// It does wait for one poll first, so a claim that can be served still goes first.
-func (w *roomWait) bypassQueue(ctx context.Context, request wire.FindClaim, o client.HoldOptions) (*client.Held, error) {
+// machine meanwhile. If the nested job waited for that claim, all three would deadlock. The job
+// does wait for one poll first, so a claim that can be served still goes first.
+func (w *capacityWait) bypassQueue(ctx context.Context, request wire.FindClaim, o client.HoldOptions) (*client.Held, error) {
 	request.Ticket, o.Wait, o.BypassQueue = "", 0, true
 	held, err := w.job.session.Hold(ctx, request, o)
 	if e, ok := errors.AsType[*client.Error](err); ok && !e.IsUnknown() {
@@ -138,15 +138,15 @@ func (w *roomWait) bypassQueue(ctx context.Context, request wire.FindClaim, o cl
 	return held, err
 }
 
-// fitsLater reports whether a refused claim would fit once other claims are released.
-func fitsLater(refused *client.Error) bool {
-	return refused.Explanation != nil && refused.Explanation.Taken > 0
+// fitsLater reports whether a rejected claim would fit once other claims are released.
+func fitsLater(rejection *client.Error) bool {
+	return rejection.Explanation != nil && rejection.Explanation.Taken > 0
 }
 
-// besideClaims returns a question that an empty machine can meet only if it can meet q while the
-// given claims last. If avoid is set, it avoids the providers that the claims use up. It adds the
-// other amounts to those of q, unless q may be met on another machine.
-func besideClaims(q wire.Question, claims []devicelock.Claimed, avoid bool) wire.Question {
+// queryWithClaims returns a query that an empty machine satisfies only if it can hold q and claims
+// at the same time. If avoid is set, the query avoids the providers that claims use up. Other
+// claimed amounts are added to those of q, unless q may be met on another machine.
+func queryWithClaims(q wire.Question, claims []devicelock.Claimed, avoid bool) wire.Question {
 	q.Groups = slices.Clone(q.Groups)
 	var amounts map[string]int64
 	if i := slices.IndexFunc(q.Groups, func(g wire.Group) bool { return g.Name == "" }); i >= 0 && q.Below != "" {
@@ -156,7 +156,7 @@ func besideClaims(q wire.Question, claims []devicelock.Claimed, avoid bool) wire
 	for _, claimed := range claims {
 		usedUp := true
 		for class, inventory := range claimed.Inventories {
-			// Nobody claims a device's hardware ID.
+			// A device's hardware ID is never claimed.
 			usedUp = usedUp && (claimed.Amounts[class] >= inventory.Capacity || len(claimed.Resources[class]) > 0 && claimed.Amounts[class] == 0)
 		}
 		if device, ok := claimed.Device(); avoid && (ok && device.Amount >= device.Capacity || usedUp && amounts == nil) {
@@ -164,7 +164,7 @@ func besideClaims(q wire.Question, claims []devicelock.Claimed, avoid bool) wire
 			continue
 		}
 		for class, amount := range claimed.Amounts {
-			// A sum above max_unit would be refused although the two claims fit.
+			// A sum above max_unit would be rejected although the two claims fit.
 			if inventory := claimed.Inventories[class]; amounts[class] > 0 && (inventory.MaxUnit >= inventory.Capacity || amount >= inventory.Capacity) {
 				amounts[class] += amount
 				if class == gpu.Class && q.GPUs != nil {

@@ -25,23 +25,23 @@ const (
 	maxSuggested = 5
 )
 
-// claimPlace is a claim, divided by where its providers are.
-type claimPlace struct {
+// claimLocation splits a claim into the providers on this machine and those elsewhere.
+type claimLocation struct {
 	details   client.ClaimDetails
-	here      []devicelock.Claimed
+	local     []devicelock.Claimed
 	elsewhere []wire.ChosenAllocation
 	// locked is set if the job takes this machine's locks.
 	locked bool
-	// unprotected is what a job with locks has no lock for: all that is elsewhere, and devices
-	// that the agent has not seen.
+	// unprotected lists the allocations that no lock covers: those elsewhere, and devices that the
+	// agent has not seen.
 	unprotected []wire.ChosenAllocation
 }
 
-func newClaimPlace(details client.ClaimDetails) claimPlace {
-	p := claimPlace{details: details}
+func newClaimLocation(details client.ClaimDetails) claimLocation {
+	p := claimLocation{details: details}
 	for _, a := range details.Hold.Allocations {
 		if i := slices.IndexFunc(details.Providers, func(p wire.Provider) bool { return p.UUID == a.Provider }); i >= 0 {
-			p.here = append(p.here, devicelock.Claimed{Provider: details.Providers[i], Amounts: a.Resources})
+			p.local = append(p.local, devicelock.Claimed{Provider: details.Providers[i], Amounts: a.Resources})
 		} else {
 			p.elsewhere = append(p.elsewhere, a)
 		}
@@ -49,16 +49,16 @@ func newClaimPlace(details client.ClaimDetails) claimPlace {
 	return p
 }
 
-// fenced reports whether this machine's kernel keeps other holders away from the whole claim.
-func (p *claimPlace) fenced() bool { return p.locked && len(p.unprotected) == 0 }
+// fenced reports whether kernel locks on this machine protect the whole claim.
+func (p *claimLocation) fenced() bool { return p.locked && len(p.unprotected) == 0 }
 
 // remoteGPUs returns the claimed GPUs that are not on this machine.
-func (p *claimPlace) remoteGPUs() []wire.ChosenAllocation { return search.GPUs(p.elsewhere) }
+func (p *claimLocation) remoteGPUs() []wire.ChosenAllocation { return search.GPUs(p.elsewhere) }
 
-// describeBusy says who uses some of the claimed devices.
-func (p *claimPlace) describeBusy(busy []devicelock.Device) string {
+// describeBusy describes which processes use the busy devices.
+func (p *claimLocation) describeBusy(busy []devicelock.Device) string {
 	var parts []string
-	for _, c := range p.here {
+	for _, c := range p.local {
 		if slices.ContainsFunc(busy, func(d devicelock.Device) bool { return d.Provider == c.UUID }) {
 			parts = append(parts, fmt.Sprintf("%s is in use by %s", c.Name, devicelock.Holders(c.UUID)))
 		}
@@ -71,8 +71,8 @@ func (p *claimPlace) describeBusy(busy []devicelock.Device) string {
 func (c *jobClaim) locate(ctx context.Context, consumer string) error {
 	s, o := c.session, &c.flags
 	details, err := s.DescribeClaim(ctx, consumer, o.host)
-	if client.CodeOf(err) == wire.CodeProviderNotFound && (o.anywhere || o.found.Below != o.host) {
-		o.host = o.found.Below // the agent's file is from another cluster, and the flags do not need it
+	if client.CodeOf(err) == wire.CodeProviderNotFound && (o.anywhere || o.query.Below != o.host) {
+		o.host = o.query.Below // the agent's file is from another cluster, and the flags do not need it
 		details, err = s.DescribeClaim(ctx, consumer, o.host)
 	}
 	if o.existing != "" && client.CodeOf(err) == wire.CodeForbidden {
@@ -83,30 +83,30 @@ func (c *jobClaim) locate(ctx context.Context, consumer string) error {
 	if o.host == "" {
 		details.Providers = nil // nothing is known to be on this machine
 	}
-	c.place, c.env = newClaimPlace(details), os.Environ()
+	c.location, c.env = newClaimLocation(details), os.Environ()
 	if o.anywhere {
 		return nil
 	}
-	visible := c.place.here
-	switch remote := c.place.remoteGPUs(); {
+	visible := c.location.local
+	switch remote := c.location.remoteGPUs(); {
 	case o.existing != "" && (len(remote) > 0 || len(visible) == 0):
 		if len(remote) == 0 {
-			remote = c.place.elsewhere
+			remote = c.location.elsewhere
 		}
 		return fmt.Errorf("the claim %s is on %s, not on this machine: run the command there", o.existing, search.MachineNames(details, remote))
-	case len(remote) > 0 && o.found.Below != o.host:
-		// The user says that these GPUs are the command's, whatever the agent says.
-		below, err := s.DescribeClaim(ctx, consumer, o.found.Below)
+	case len(remote) > 0 && o.query.Below != o.host:
+		// An explicit --below overrides the agent's view of which GPUs are local.
+		below, err := s.DescribeClaim(ctx, consumer, o.query.Below)
 		if err != nil {
 			return s.ExplainError(err)
 		}
-		visible = newClaimPlace(below).here
+		visible = newClaimLocation(below).local
 	}
 	if err := c.prepareGPUs(ctx, visible); err != nil {
 		return err
 	}
 	var devices []devicelock.Device
-	for _, claimed := range c.place.here {
+	for _, claimed := range c.location.local {
 		if device, ok := claimed.Device(); ok {
 			devices = append(devices, device)
 		}
@@ -117,18 +117,18 @@ func (c *jobClaim) locate(ctx context.Context, consumer string) error {
 	} else if err != nil {
 		return err
 	}
-	c.locks, c.place.locked, c.place.unprotected = locks, true, slices.Clone(c.place.elsewhere)
+	c.locks, c.location.locked, c.location.unprotected = locks, true, slices.Clone(c.location.elsewhere)
 	for _, a := range details.Hold.Allocations {
 		if locks.Missing(a.Provider) {
-			c.place.unprotected = append(c.place.unprotected, a)
+			c.location.unprotected = append(c.location.unprotected, a)
 		}
 	}
 	return nil
 }
 
-// machinesWithRoom names some machines outside q.Below that have room for q. It returns none if
+// machinesWithCapacity returns a few machines outside q.Below on which q fits. It returns none if
 // the caller may not read providers, or the search fails.
-func machinesWithRoom(ctx context.Context, s *remote.Session, q wire.Question) []string {
+func machinesWithCapacity(ctx context.Context, s *remote.Session, q wire.Question) []string {
 	ctx, cancel := context.WithTimeout(ctx, suggestTimeout)
 	defer cancel()
 	below := q.Below

@@ -66,9 +66,9 @@ func likelyProviders(ctx context.Context, s *remote.Session, o *claimFlags) (pro
 	return providers
 }
 
-// warnIfSimulated says so if the claimed GPUs are those of an example.
+// warnIfSimulated warns if the claimed GPUs come from an example.
 func (c *jobClaim) warnIfSimulated() {
-	if slices.ContainsFunc(c.place.here, func(p devicelock.Claimed) bool { return slices.Contains(p.Traits, gpu.TraitSimulated) }) {
+	if slices.ContainsFunc(c.location.local, func(p devicelock.Claimed) bool { return slices.Contains(p.Traits, gpu.TraitSimulated) }) {
 		warn(c.session, "these GPUs are simulated: the command runs on this machine, with the variables that real ones would get")
 	}
 }

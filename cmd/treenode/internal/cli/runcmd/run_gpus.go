@@ -33,7 +33,7 @@ func (o *claimFlags) naming() gpuenv.Naming {
 	switch {
 	case o.gpuIDs == gpuIDsIndex:
 		return gpuenv.Indices
-	case o.gpuIDs == "" && o.found.AsksForGPUs():
+	case o.gpuIDs == "" && o.query.AsksForGPUs():
 		return gpuenv.Auto
 	}
 	return gpuenv.UUIDs
@@ -48,7 +48,7 @@ func (c *jobClaim) prepareGPUs(ctx context.Context, claimed []devicelock.Claimed
 	if err != nil {
 		return fmt.Errorf("the command could not tell its GPUs from others: %w. \"treenode agent\" publishes each GPU as a provider with its UUID", err)
 	}
-	if len(c.place.remoteGPUs()) == 0 {
+	if len(c.location.remoteGPUs()) == 0 {
 		if gpus, err = c.driver.Check(ctx, gpus); ctx.Err() != nil {
 			return context.Cause(ctx)
 		} else if err != nil {
@@ -79,7 +79,7 @@ func describeProblems(gpus []gpuenv.GPU) string {
 
 // watchRejected calls onChange once the problem of a rejected GPU is over, and removes the GPU
 // from w.rejected. The caller must not use w.rejected until it has called stop.
-func (w *roomWait) watchRejected(ctx context.Context, onChange func()) (stop func()) {
+func (w *capacityWait) watchRejected(ctx context.Context, onChange func()) (stop func()) {
 	ctx, cancel := context.WithCancel(ctx)
 	done := make(chan struct{})
 	go func() {

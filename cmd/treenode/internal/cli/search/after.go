@@ -20,11 +20,11 @@ func AddAfterFlag(cmd *cobra.Command, path *string) {
 	cmd.Flags().StringVar(path, "after", "", "file of a change as \"treenode txn\" takes it: answer as if it were made")
 	files := cobra.FixedCompletions(nil, cobra.ShellCompDirectiveDefault) // "treenode watch" has another --after
 	if err := cmd.RegisterFlagCompletionFunc("after", files); err != nil {
-		panic(err) // the flag was defined a line before
+		panic(err) // programming error
 	}
 }
 
-// ReadChange reads what --after names; nil where it names nothing.
+// ReadChange reads the transaction that --after names. It returns nil if the flag is not set.
 func ReadChange(cmd *cobra.Command, path string) (*wire.Txn, error) {
 	if !cmd.Flags().Changed("after") {
 		return nil, nil
@@ -42,7 +42,7 @@ func ReadChange(cmd *cobra.Command, path string) (*wire.Txn, error) {
 	return &txn, nil
 }
 
-// PrintWhatIfNote says that an answer is no more than it would be, if it is.
+// PrintWhatIfNote prints a reminder that the result is hypothetical, unless change is nil.
 func PrintWhatIfNote(out io.Writer, change *wire.Txn, path string) error {
 	if change == nil {
 		return nil

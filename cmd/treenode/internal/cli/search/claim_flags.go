@@ -28,7 +28,8 @@ func (q *ClaimFlags) Add(cmd *cobra.Command) {
 	f.AddFlagSet(own)
 }
 
-// Given reports whether places are to be chosen, and refuses what does not go together.
+// Given reports whether the flags ask for a search instead of explicit providers. It rejects
+// invalid combinations.
 func (q *ClaimFlags) Given(cmd *cobra.Command, args []string) (bool, error) {
 	f := cmd.Flags()
 	if f.Changed("find") || f.Changed("group") || q.AsksForGPUs() {
@@ -51,7 +52,7 @@ func (q *ClaimFlags) Given(cmd *cobra.Command, args []string) (bool, error) {
 	return false, alone
 }
 
-// ClaimFlags are those of a claim whose places are chosen.
+// ClaimFlags are the flags of a claim whose providers the server chooses.
 type ClaimFlags struct {
 	Flags
 	Find, Prefer, Spread, Together string

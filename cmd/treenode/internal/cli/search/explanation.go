@@ -11,7 +11,8 @@ import (
 	"github.com/treenode/treenode/transport/wire"
 )
 
-// PrintExplanation tells what is in the way of a question; place is as in printVerdicts.
+// PrintExplanation prints why a query does or does not fit. unit is the noun for what was searched;
+// see PlaceNoun.
 func PrintExplanation(out io.Writer, e wire.Explanation, place string) error {
 	var b strings.Builder
 	switch {
@@ -68,7 +69,7 @@ func PrintExplanation(out io.Writer, e wire.Explanation, place string) error {
 	return render.Pairs(out, rows)
 }
 
-// printConditions tells what each condition leaves.
+// printConditions prints how many trees and providers remain after each condition.
 func printConditions(out io.Writer, e wire.Explanation, place string) error {
 	var rows [][]string
 	for _, c := range e.Conditions {
@@ -88,7 +89,7 @@ func ofGroup(c wire.Condition) string {
 	return " for " + c.Group
 }
 
-// conditionText says what a condition wants.
+// conditionText describes a condition.
 func conditionText(c wire.Condition) string {
 	text := cmp.Or(gpuConditionText(c), c.Kind+" "+c.Detail)
 	switch c.Kind {
@@ -114,7 +115,7 @@ func conditionText(c wire.Condition) string {
 	return text + ofGroup(c)
 }
 
-// lackText says what a provider lacks for a condition.
+// shortfallText describes why a provider fails a condition.
 func lackText(m wire.Miss, l wire.Lack, c wire.Condition) string {
 	on := ""
 	if l.Provider != m.Provider {

@@ -68,7 +68,7 @@ func (g *GPUFlags) addTo(q *wire.Question) (err error) {
 	if q.GPUs.Count, err = quantity.Parse(gpu.Class, cmp.Or(g.GPUs, "1"), quantity.Down); err != nil || q.GPUs.Count < 1 {
 		return cmdutil.Usagef("gpus: %q is not a whole number of at least 1", g.GPUs)
 	}
-	q.Groups[0].Resources[gpu.Class] = q.GPUs.Count // for those who read only the groups
+	q.Groups[0].Resources[gpu.Class] = q.GPUs.Count // for code that reads only the groups
 	return nil
 }
 

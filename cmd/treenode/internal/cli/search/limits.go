@@ -12,12 +12,12 @@ import (
 	"github.com/treenode/treenode/transport/wire"
 )
 
-// AddProjectFlag gives a question the project whose claim it would be.
+// AddProjectFlag adds --project, which makes a search respect that project's limits.
 func AddProjectFlag(cmd *cobra.Command, project *string) {
 	cmd.Flags().StringVar(project, "project", "", "whose claim it would be: the project's limits count")
 }
 
-// ExceedsText says which limit is in the way, and who holds what the project has.
+// ExceedsText describes an exceeded limit and the project's current holders.
 func ExceedsText(l *wire.LimitExceeded) string {
 	text := fmt.Sprintf("project %s may hold %d of %s and holds %d", l.Project, l.Limit.Limit, l.ResourceClass, l.Used)
 	var held []string
@@ -33,7 +33,7 @@ func ExceedsText(l *wire.LimitExceeded) string {
 	return text
 }
 
-// WaitingText says what a claim waits for.
+// WaitingText describes what a queued claim is waiting for.
 func WaitingText(w wire.Waiting) string {
 	text := fmt.Sprintf("waiting, %d before you", w.Ahead)
 	switch {

@@ -15,7 +15,7 @@ func GPUs(allocations []wire.ChosenAllocation) []wire.ChosenAllocation {
 	return slices.DeleteFunc(slices.Clone(allocations), func(a wire.ChosenAllocation) bool { return !devicelock.HasGPU(a.Resources) })
 }
 
-// MachineNames names the machines that some of a claim's providers are on.
+// MachineNames returns the names of the machines that allocations are on, joined by "and".
 func MachineNames(details client.ClaimDetails, allocations []wire.ChosenAllocation) string {
 	var names []string
 	for _, a := range allocations {

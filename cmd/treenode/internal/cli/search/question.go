@@ -24,10 +24,10 @@ const Syntax = "All CLASS=AMOUNT must be free on one machine, or on what serves 
 	"after commas. Amounts of memory and disk take a unit, such as 4GiB.\n\n" +
 	"You can also pass a request for allocation_candidates from a log, as one argument."
 
-// oneMachine is where all of an answer is, unless a flag says otherwise.
+// defaultScope is the default of --in-one.
 const oneMachine = "machine"
 
-// Flags are what a question has besides its amounts.
+// Flags are the constraints of a search other than its amounts.
 type Flags struct {
 	GPUFlags
 	Traits, Members, Roots, Groups, Subtrees []string
@@ -49,7 +49,7 @@ func (q *Flags) Add(f *pflag.FlagSet) {
 	f.StringSliceVar(&q.Roots, "root-trait", nil, "a trait of the tree's root, with ! as for traits")
 }
 
-// Question is what the arguments and flags ask.
+// Question builds the query from the arguments and flags.
 func (q *Flags) Question(args []string) (wire.Question, error) {
 	asked := wire.Question{Below: q.Below, InOne: cmp.Or(q.InOne, oneMachine), Isolate: q.Isolate}
 	if len(args) == 1 && strings.Contains(args[0], "allocation_candidates?") {
@@ -57,7 +57,7 @@ func (q *Flags) Question(args []string) (wire.Question, error) {
 			return asked, cmdutil.Usagef("the line of a log says all: of the flags for what is looked for, only --below and --in-one can stand beside it")
 		}
 		if asked.Query = args[0]; asked.InOne == oneMachine {
-			asked.InOne = "" // the Placement API knows no machines
+			asked.InOne = "" // the Placement API has no notion of machines
 		}
 		return asked, nil
 	}
@@ -88,7 +88,7 @@ func (q *Flags) Question(args []string) (wire.Question, error) {
 	if err := q.addTo(&asked); err != nil {
 		return asked, err
 	}
-	first := &asked.Groups[0] // all flags are about it; more is said in a --group
+	first := &asked.Groups[0] // the flags apply to the first group only
 	for _, text := range q.Traits {
 		addName(text, &first.Traits, &first.AnyTraits, &first.Forbidden)
 	}
@@ -104,7 +104,7 @@ func (q *Flags) Question(args []string) (wire.Question, error) {
 	return asked, nil
 }
 
-// addItems reads CLASS=AMOUNT and, where a group takes them, traits.
+// addItems parses CLASS=AMOUNT items into g, and trait names too if traits is true.
 func addItems(g *wire.Group, text string, traits bool) error {
 	g.Resources = map[string]int64{}
 	for _, item := range quantity.Split(text) {
@@ -132,7 +132,7 @@ func addItems(g *wire.Group, text string, traits bool) error {
 	return nil
 }
 
-// addName puts a name where it belongs: !NAME is unwanted, A|B are a choice.
+// addName sorts text into a list: !NAME is forbidden, A|B is a choice, anything else is required.
 func addName(text string, wanted *[]string, choices *[][]string, unwanted *[]string) {
 	if name, no := strings.CutPrefix(text, "!"); no {
 		*unwanted = append(*unwanted, name)
@@ -143,7 +143,7 @@ func addName(text string, wanted *[]string, choices *[][]string, unwanted *[]str
 	}
 }
 
-// CommandLine is the command line of another command with this one's question.
+// CommandLine returns the command line that runs the command other with the same query as cmd.
 func CommandLine(cmd *cobra.Command, other string, args []string) string {
 	words := append([]string{"treenode", other}, args...)
 	own := pflag.NewFlagSet("", pflag.ContinueOnError)

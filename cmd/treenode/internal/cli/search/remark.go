@@ -11,13 +11,13 @@ import (
 )
 
 const (
-	// MaxRemarks is how many remarks follow an answer.
+	// MaxRemarks limits the notes printed after a result.
 	MaxRemarks = 3
-	// branchesMax is how many names a command that is proposed has.
+	// maxNamesInHint limits the provider names in a suggested command.
 	branchesMax = 10
 )
 
-// PrintRemarks says below answers what one should know of them.
+// PrintRemarks prints warnings about candidates that may not be what the user meant.
 func PrintRemarks(out io.Writer, all []wire.Candidate) error {
 	var lines []string
 	for _, c := range all {
@@ -34,7 +34,7 @@ func PrintRemarks(out io.Writer, all []wire.Candidate) error {
 	return render.Notes(out, lines)
 }
 
-// AppendApart adds that an answer may be one of several machines.
+// AppendApart appends a warning that a candidate may span several unmarked machines.
 func AppendApart(lines []string, of *wire.Apart) []string {
 	if of == nil {
 		return lines
@@ -53,7 +53,7 @@ func appendOnce(lines []string, line string) []string {
 	return append(lines, line)
 }
 
-// MarkCommand marks providers as machines.
+// MarkCommand returns the command that marks providers as machines.
 func MarkCommand(names []string) string {
 	var marked []string
 	for i, name := range names {
