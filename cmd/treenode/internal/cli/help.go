@@ -25,8 +25,8 @@ type section struct {
 // lists them. It has the others by name, and "treenode help" has all.
 var sections = []section{
 	{"Look", []string{"status", "tree", "find", "why", "usage", "history"}},
-	{"Claim and change", []string{"claim", "run", "provider", "inventory", "trait", "apply", "diff"}},
-	{"Run a cluster", []string{"dev", "serve", "agent", "cluster", "doctor", "cert", "backup"}},
+	{"Claim and change", []string{"login", "claim", "run", "provider", "inventory", "trait", "apply"}},
+	{"Run a cluster", []string{"dev", "init", "invite", "join", "cluster", "doctor"}},
 }
 
 // rare are commands of a group that others do as well, or that few people need. --help has
@@ -54,7 +54,8 @@ func newConnection() *cobra.Command {
 	return remote.AddFlags(&cobra.Command{
 		Use:   "connection",
 		Short: "How commands find the cluster, and what proves who you are",
-		Long: "Commands that talk to a cluster take these flags. Set them once for a whole shell:\n\n" +
+		Long: "Commands that talk to a cluster use what \"treenode login\" has stored. These flags and their variables take\n" +
+			"precedence. To set them for a whole shell:\n\n" +
 			"  export TREENODE_ENDPOINTS=10.0.0.1:8778,10.0.0.2:8778,10.0.0.3:8778\n" +
 			"  export TREENODE_CACERT=/etc/treenode/api-ca.crt TREENODE_TOKEN_FILE=~/.treenode-token\n\n" +
 			"Name several nodes: when one doesn't answer, the next is asked.\n\n" +

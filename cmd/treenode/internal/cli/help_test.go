@@ -63,7 +63,7 @@ func TestExamplesParse(t *testing.T) {
 		for line := range strings.Lines(strings.ReplaceAll(cmd.Example, "\\\n", "")) {
 			line, _, _ = strings.Cut(line, "#")
 			words := word.FindAllString(line, -1)
-			if len(words) == 0 || words[0] != "treenode" || strings.ContainsAny(line, "|") {
+			if len(words) == 0 || words[0] != "treenode" || strings.ContainsAny(line, "|<>") {
 				continue
 			}
 			found, rest, err := newRoot().Find(words[1:])

@@ -26,6 +26,7 @@ import (
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/render"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/runcmd"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/servecmd"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/setupcmd"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/statuscmd"
 )
 
@@ -104,6 +105,7 @@ func newRoot() *cobra.Command {
 	root := newEmptyRoot()
 	root.AddCommand(servecmd.NewServe(), certcmd.NewCert(), servecmd.NewDev(), benchcmd.NewBench(), datacmd.NewInspect(), datacmd.NewRestore(), datacmd.NewRecover(), datacmd.NewTrust(), newVersion(), newMan())
 	root.AddCommand(auditcmd.NewAudit(), certcmd.NewToken(), newConnection())
+	root.AddCommand(setupcmd.NewInit(), setupcmd.NewInvite(), setupcmd.NewJoin(), setupcmd.NewLogin())
 	root.AddCommand(clientCommands()...)
 	alias(root)
 	root.AddCommand(verbFirst()...)

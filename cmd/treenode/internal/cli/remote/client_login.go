@@ -3,6 +3,7 @@ package remote
 import (
 	"crypto/tls"
 	"errors"
+	"os"
 	"slices"
 	"strings"
 
@@ -101,3 +102,12 @@ func (s *Session) LoginLine(user, token string) (string, error) {
 
 // UsesLogin reports whether the session sends the stored login's token.
 func (s *Session) UsesLogin() bool { return s.target.storedToken != "" }
+
+// LoginOverrides returns the set variables that take precedence over the stored login.
+func LoginOverrides() []string {
+	names := []string{cmdutil.EndpointsVariable, cmdutil.TokenVariable, "OS_CLOUD", "OS_AUTH_URL", "OS_CLIENT_CONFIG_FILE"}
+	for _, name := range []string{"ENDPOINT", "TOKEN_FILE", "CACERT", "CERT", "OS_CLOUD"} {
+		names = append(names, cmdutil.EnvPrefix+name)
+	}
+	return slices.DeleteFunc(names, func(name string) bool { return os.Getenv(name) == "" })
+}

@@ -1,0 +1,251 @@
+package setupcmd
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/treenode/treenode/client/login"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/render"
+	"github.com/treenode/treenode/cmd/treenode/internal/setup"
+)
+
+type initOptions struct {
+	nodes                 []string
+	address, admin, caDir string
+	machine               machineOptions
+}
+
+// NewInit returns the "init" command.
+func NewInit() *cobra.Command {
+	var o initOptions
+	cmd := &cobra.Command{
+		Use:   "init",
+		Short: "Create a cluster's CAs and its administrator",
+		Long: "Create a cluster's CAs and its first administrator in your configuration directory, and log you in. Name\n" +
+			"one, three or five nodes, then give each machine its invitation: see \"treenode invite\". A node uses port 8778\n" +
+			"for the API, or the port of its address, and the next port for the other nodes. TLS, authentication and the\n" +
+			"audit are on.\n\n" +
+			"Without --node, this machine becomes the only node and joins at once, which needs root.\n\n" +
+			"If the cluster exists, init changes nothing and describes it.",
+		Example: "  treenode init --node gpu-1=10.0.0.1 --node gpu-2=10.0.0.2 --node gpu-3=10.0.0.3\n" +
+			"  sudo treenode init    # a single server",
+		Args: cobra.NoArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error { return o.run(cmd) },
+	}
+	f := cmd.Flags()
+	f.StringSliceVar(&o.nodes, "node", nil, "a node as NAME=ADDRESS or NAME=ADDRESS:PORT; repeat it for each")
+	f.StringVar(&o.address, "address", "", "without --node: the address at which others reach this machine (default: that of its default route)")
+	f.StringVar(&o.admin, "admin", "", "name of the first administrator (default: your login name)")
+	addCADirFlag(cmd, &o.caDir)
+	o.machine.addFlags(cmd)
+	return cmd
+}
+
+func addCADirFlag(cmd *cobra.Command, dir *string) {
+	cmd.Flags().StringVar(dir, "ca-dir", "", "directory of the cluster's CA keys (default: treenode/cluster in your configuration directory)")
+}
+
+func (o *initOptions) run(cmd *cobra.Command) error {
+	nodes, err := o.parseNodes(cmd)
+	if err != nil {
+		return err
+	}
+	invoker, err := setup.FindInvoker(cmd.Context())
+	if err != nil {
+		return err
+	}
+	if o.caDir == "" {
+		if o.caDir, err = setup.DefaultDir(); err != nil {
+			return err
+		}
+	}
+	var exists bool
+	err = invoker.Do(func() (err error) {
+		exists, err = o.describeExisting(cmd.OutOrStdout(), nodes)
+		return err
+	})
+	if exists || err != nil {
+		return err
+	}
+	admin := cmp.Or(o.admin, invoker.Name)
+	if o.admin == "" && (admin == "root" || setup.CheckName(admin) != nil) {
+		admin = "admin"
+	}
+	if setup.CheckName(admin) != nil {
+		return cmdutil.Usagef("admin: %q is not 1 to 64 letters, digits, dots, dashes and underscores", admin)
+	}
+	if len(nodes) == 0 {
+		return o.initSingle(cmd, invoker, admin)
+	}
+	c, err := setup.NewCluster(admin, nodes)
+	if err != nil {
+		return cmdutil.Usagef("node: %w", err)
+	}
+	if err := invoker.Do(func() error { return o.create(c) }); err != nil {
+		return err
+	}
+	out := cmd.OutOrStdout()
+	render.Linef(out, "Created the cluster's CAs in %s. Keep a copy: every invitation needs them.", o.caDir)
+	render.Linef(out, "You are logged in as the administrator %s.", admin)
+	if len(nodes)%2 == 0 {
+		render.Linef(out, "Note: %d nodes survive no more failures than %d.", len(nodes), len(nodes)-1)
+	}
+	render.Linef(out, "\nNext, let each node join, and then any other machine in the same way:")
+	for _, n := range nodes {
+		render.Linef(out, "  %s", o.inviteCommand(cmd, n.Name)+" | ssh "+n.Name+" sudo treenode join")
+	}
+	return nil
+}
+
+func (o *initOptions) inviteCommand(cmd *cobra.Command, name string) string {
+	if cmd.Flags().Changed("ca-dir") {
+		return "treenode invite " + name + " --ca-dir " + render.ShellQuote(o.caDir)
+	}
+	return "treenode invite " + name
+}
+
+func (o *initOptions) parseNodes(cmd *cobra.Command) (nodes []setup.Node, err error) {
+	for _, flag := range []string{"address", "dir", "foreground"} {
+		if len(o.nodes) > 0 && cmd.Flags().Changed(flag) {
+			return nil, cmdutil.Usagef("%s: it is for a single server, without --node", flag)
+		}
+	}
+	for _, text := range o.nodes {
+		name, address, ok := strings.Cut(text, "=")
+		if !ok {
+			return nil, cmdutil.Usagef("node: %q is not NAME=ADDRESS, as in gpu-1=10.0.0.1", text)
+		}
+		n, err := setup.ParseNode(name, address)
+		if err != nil {
+			return nil, cmdutil.Usagef("node %s: %w", text, err)
+		}
+		nodes = append(nodes, n)
+	}
+	return nodes, nil
+}
+
+// create stores a new cluster and its administrator's login, or neither.
+func (o *initOptions) create(c *setup.Cluster) error {
+	if err := c.Create(o.caDir); err != nil {
+		return err
+	}
+	if err := c.AdminLogin().Save(); err != nil {
+		return errors.Join(err, c.Remove())
+	}
+	return nil
+}
+
+// initSingle makes this machine a cluster of one node.
+func (o *initOptions) initSingle(cmd *cobra.Command, invoker setup.Invoker, admin string) error {
+	ctx, out := cmd.Context(), cmd.OutOrStdout()
+	if err := o.machine.check(ctx); err != nil {
+		return fmt.Errorf("%w\nWithout --node, init installs a node on this machine. For other machines, use --node NAME=ADDRESS", err)
+	}
+	self, err := setup.LocalNode(o.address)
+	if err != nil {
+		return cmdutil.Usagef("%w. Use --address, or --node NAME=ADDRESS and \"treenode invite\"", err)
+	}
+	c, err := setup.NewCluster(admin, []setup.Node{self})
+	if err != nil {
+		return err
+	}
+	inv, err := c.Invite(ctx, setup.InviteRequest{Name: self.Name})
+	if err != nil {
+		return err
+	}
+	in, err := o.machine.prepare(cmd, inv)
+	if err != nil {
+		return err
+	}
+	if err := invoker.Do(func() error { return o.create(c) }); err != nil {
+		return err
+	}
+	if err := install(ctx, in); err != nil {
+		return errors.Join(err, invoker.Do(func() error { return errors.Join(c.Remove(), login.Forget()) }))
+	}
+	render.Linef(out, "You are logged in as the administrator %s. Add people with \"treenode user add NAME --project PROJECT\".", admin)
+	render.Linef(out, "The cluster's CA keys are in %s. Whoever reads them controls the cluster, so move that\n"+
+		"directory to your own computer. It is needed only there, for \"treenode invite NAME --ca-dir DIR\".", o.caDir)
+	return o.machine.finish(cmd, in)
+}
+
+// describeExisting prints the cluster of the CA directory, if there is one. Otherwise it
+// makes sure that a new login would not replace another, which may be a token's only copy.
+func (o *initOptions) describeExisting(out io.Writer, wanted []setup.Node) (exists bool, err error) {
+	stored, loginErr := login.Load()
+	c, err := setup.OpenCluster(o.caDir)
+	switch {
+	case errors.Is(err, setup.ErrNoCluster) && errors.Is(loginErr, login.ErrNotLoggedIn):
+		return false, nil
+	case errors.Is(err, setup.ErrNoCluster) && loginErr == nil:
+		return false, cmdutil.Usagef("you are logged in to a cluster already, as %v, whose CA keys are not in %s. Nothing was changed.\n"+
+			"To create another cluster, run \"treenode login --forget\" first", stored, o.caDir)
+	case errors.Is(err, setup.ErrNoCluster):
+		return false, loginErr
+	case err != nil:
+		return false, err
+	}
+	defer c.Close()
+	render.Linef(out, "The cluster in %s exists already. Nothing was changed.\n", o.caDir)
+	if err := render.Table(out, []string{"machine", "node at", "invited"}, machineRows(c)); err != nil {
+		return true, err
+	}
+	if loginErr != nil || stored.CA != c.CA() {
+		render.Linef(out, "\nTo log in as %s: treenode login < %s", c.Admin, render.ShellQuote(filepath.Join(o.caDir, setup.AdminLoginFile)))
+	}
+	for _, n := range wanted {
+		if !slices.Contains(c.Nodes, n) {
+			return true, cmdutil.Usagef("it has no node %s at %s. To add that node or change its address: treenode invite %s --node %s", n.Name, n.API(), n.Name, n.API())
+		}
+	}
+	if o.machine.foreground {
+		return true, cmdutil.Usagef("foreground: to start the machine again, run: treenode invite %s | treenode join --dir %s --foreground", c.Nodes[0].Name, render.ShellQuote(o.machine.dir))
+	}
+	return true, nil
+}
+
+func machineRows(c *setup.Cluster) (rows [][]string) {
+	for name, m := range c.Machines {
+		row := []string{name, "-", "not yet"}
+		if i := slices.IndexFunc(c.Nodes, func(n setup.Node) bool { return n.Name == name }); i >= 0 {
+			row[1] = c.Nodes[i].API()
+		}
+		if !m.Invited.IsZero() {
+			row[2] = m.Invited.Format(time.DateOnly)
+		}
+		rows = append(rows, row)
+	}
+	slices.SortFunc(rows, slices.Compare)
+	return rows
+}
+
+// readUntilDone returns the result of read, or the error of ctx if that ends first. The
+// program handles SIGINT, so a signal does not interrupt a read of standard input.
+func readUntilDone[T any](ctx context.Context, read func() (T, error)) (T, error) {
+	type result struct {
+		value T
+		err   error
+	}
+	done := make(chan result, 1)
+	go func() {
+		value, err := read()
+		done <- result{value, err}
+	}()
+	select {
+	case r := <-done:
+		return r.value, r.err
+	case <-ctx.Done():
+		var zero T
+		return zero, context.Cause(ctx)
+	}
+}

@@ -1,0 +1,165 @@
+package setupcmd
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/treenode/treenode/client"
+	"github.com/treenode/treenode/client/login"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/remote"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/render"
+	"github.com/treenode/treenode/cmd/treenode/internal/treeview"
+	"github.com/treenode/treenode/transport/wire"
+)
+
+type loginOptions struct {
+	status, forget bool
+	endpoints      []string
+	timeout        time.Duration
+}
+
+// NewLogin returns the "login" command.
+func NewLogin() *cobra.Command {
+	var o loginOptions
+	cmd := &cobra.Command{
+		Use:   "login",
+		Short: "Log in with the line that an administrator gave you",
+		Long: "Read the line of \"treenode user add\" from a prompt or standard input, try it, and store the cluster's\n" +
+			"endpoints, its CA and your token in your configuration directory, where only you can read them. The line may\n" +
+			"have been wrapped by a mail program.\n\n" +
+			"All commands then use this login. Flags and variables, including OS_CLOUD and OS_AUTH_URL, take precedence.\n" +
+			"The token is never sent to a server with another CA.",
+		Example: "  treenode login\n  treenode login < ci.login\n  treenode login --status",
+		// The usual error about arguments would repeat the secret.
+		Args: cobra.ArbitraryArgs,
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if len(args) > 0 {
+				return cmdutil.Usagef("login takes no argument, because other users and your shell's history would see it.\n" +
+					"Run \"treenode login\" and paste the line. If you passed a real one, ask for a new token")
+			}
+			return o.run(cmd)
+		},
+	}
+	f := cmd.Flags()
+	f.BoolVar(&o.status, "status", false, "show who and where you are, and whether the cluster accepts the login")
+	f.BoolVar(&o.forget, "forget", false, "log out: delete the stored login")
+	f.StringSliceVar(&o.endpoints, "set-endpoints", nil, "change the stored login's nodes to these, comma-separated")
+	f.DurationVar(&o.timeout, "timeout", 10*time.Second, "how long to try to reach the cluster")
+	f.StringP("output", "o", remote.Formats[0], strings.Join(remote.Formats, ", "))
+	cmdutil.CompleteFlag(cmd, "output", remote.Formats...)
+	return cmd
+}
+
+func (o *loginOptions) run(cmd *cobra.Command) error {
+	format, err := cmdutil.OneOf(cmd, "output", remote.Formats)
+	switch {
+	case err != nil:
+		return err
+	case o.timeout <= 0:
+		return cmdutil.Usagef("timeout: %v is not above 0", o.timeout)
+	case o.status && o.forget, len(o.endpoints) > 0 && (o.status || o.forget):
+		return cmdutil.Usagef("give only one of --status, --forget and --set-endpoints")
+	case o.forget:
+		return forget(cmd.OutOrStdout())
+	}
+	l, err := login.Load()
+	previous := l
+	if !o.status && len(o.endpoints) == 0 {
+		l, err = readLogin(cmd)
+	}
+	if err != nil {
+		return err
+	}
+	if len(o.endpoints) > 0 {
+		l.Endpoints = o.endpoints
+		for _, e := range l.Endpoints {
+			if strings.HasPrefix(e, "http://") || l.CA == "" {
+				return cmdutil.Usagef("set-endpoints: only the login's own CA can prove that %s is the same cluster: ask for a new login line", e)
+			}
+		}
+	}
+	who, err := o.verify(cmd, l)
+	if err != nil {
+		if o.status {
+			return fmt.Errorf("you are logged in as %v, but %w", l, err)
+		}
+		return fmt.Errorf("%w\nNothing was stored", err)
+	}
+	if !o.status {
+		if err := l.Save(); err != nil {
+			return err
+		}
+		if previous.Token != "" && previous.Token != l.Token {
+			render.Linef(cmd.ErrOrStderr(), "This replaces your login as %v.", previous)
+		}
+	}
+	return showLogin(cmd, format, l, who)
+}
+
+// verify asks the cluster who the login's token belongs to.
+func (o *loginOptions) verify(cmd *cobra.Command, l login.Login) (client.Identity, error) {
+	c, err := l.NewClient(client.WithUserAgent("treenode/" + cmdutil.Version))
+	if err != nil {
+		return client.Identity{}, cmdutil.Usagef("%w", err)
+	}
+	defer c.Close()
+	ctx, cancel := context.WithTimeout(cmd.Context(), o.timeout)
+	defer cancel()
+	defer render.Progress(cmd.ErrOrStderr(), "asking the cluster")()
+	who, err := c.WhoAmI(ctx)
+	switch {
+	case client.CodeOf(err) == wire.CodeUnauthenticated:
+		err = &cmdutil.CodeError{Code: cmdutil.ExitRejected, Err: errors.New("the cluster rejects the token: it was replaced, or its user was removed. Ask an administrator for a new line")}
+	case err != nil:
+		err = fmt.Errorf("the cluster at %s can't be used from this machine: %w", strings.Join(l.Endpoints, ","), err)
+	}
+	return who, err
+}
+
+func showLogin(cmd *cobra.Command, format string, l login.Login, who client.Identity) error {
+	path, err := login.Path()
+	if err != nil {
+		return err
+	}
+	if overrides := remote.LoginOverrides(); len(overrides) > 0 {
+		render.Linef(cmd.ErrOrStderr(), "Note: in this shell, the login gives way to %s.", strings.Join(overrides, ", "))
+	}
+	status := struct {
+		client.Identity
+		Endpoints []string `json:"endpoints"`
+		File      string   `json:"file"`
+	}{who, l.Endpoints, path}
+	if format == "wide" {
+		format = remote.Formats[0]
+	}
+	s := remote.Session{Cmd: cmd, Format: format, StopProgress: func() {}}
+	return s.Show(status, func(out io.Writer) error {
+		return render.Pairs(out, [][]string{
+			{"logged in as", treeview.Printable(who.User)},
+			{"project", treeview.Printable(cmp.Or(who.Project, "-"))},
+			{"roles", treeview.Printable(strings.Join(who.Roles, ", "))},
+			{"cluster", strings.Join(l.Endpoints, ",")},
+			{"stored in", path},
+		})
+	})
+}
+
+func forget(out io.Writer) error {
+	switch err := login.Forget(); {
+	case errors.Is(err, login.ErrNotLoggedIn):
+		render.Linef(out, "You were not logged in.")
+	case err != nil:
+		return err
+	default:
+		render.Linef(out, "Logged out. The token stays valid until an administrator replaces or removes it.")
+	}
+	return nil
+}

@@ -1,0 +1,179 @@
+package setup
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"net"
+	"os"
+	"slices"
+	"strconv"
+	"strings"
+	"syscall"
+	"time"
+
+	"github.com/treenode/treenode/client"
+	"github.com/treenode/treenode/cluster/datadir"
+	"github.com/treenode/treenode/transport/wire"
+)
+
+// Check returns an error if the invitation can't work on this machine, or would overwrite
+// another setup. It changes nothing.
+func (in *Installation) Check(ctx context.Context) error {
+	if err := in.checkPrevious(); err != nil {
+		return err
+	}
+	inv := in.Invitation
+	if err := inv.checkDates(time.Now()); err != nil {
+		return err
+	}
+	if inv.Node != nil {
+		if err := in.checkData(); err != nil {
+			return err
+		}
+		files, settings := in.nodeConfig(inv)
+		options, err := mergeSettings(in.nodeOptions(), settings, ": ")
+		if err != nil {
+			return err
+		}
+		in.nodeFiles = slices.Concat(files, []file{{path: in.nodeOptions(), content: options}})
+		if err := in.checkAddress(ctx); err != nil {
+			return err
+		}
+	}
+	files, settings := in.agentConfig(inv)
+	if in.Root != "" && in.Root != "/" {
+		settings = append(settings, setting{"TREENODE_ROOT", in.Root})
+	}
+	options, err := mergeSettings(in.agentOptions(), settings, "=")
+	if err != nil {
+		return err
+	}
+	in.agentFiles = slices.Concat(files, []file{{path: in.agentOptions(), content: options}})
+	return in.checkCluster(ctx)
+}
+
+// checkPrevious compares the invitation with the one that is installed.
+func (in *Installation) checkPrevious() error {
+	f, err := os.Open(in.invitation())
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	defer f.Close() //nolint:errcheck // only read
+	if in.previous, err = ReadInvitation(f); err != nil {
+		return fmt.Errorf("%s: %w", in.invitation(), err)
+	}
+	switch old, inv := in.previous, in.Invitation; {
+	case old.CA != inv.CA:
+		return fmt.Errorf("this machine belongs to another cluster, at %s. %s", strings.Join(Endpoints(old.Nodes), ","), in.howToLeave())
+	case old.Name != inv.Name:
+		return fmt.Errorf("this machine has joined as %s, and the invitation is for %s. %s", old.Name, inv.Name, in.howToLeave())
+	case old.Issued.After(inv.Issued):
+		in.Report("A newer invitation, of %s, is installed and stays in use.", old.Issued.Format(time.RFC3339))
+		in.Invitation = old
+	}
+	return nil
+}
+
+func (in *Installation) howToLeave() string {
+	if in.dir != "" {
+		return "Use another --dir."
+	}
+	return fmt.Sprintf("To give that up, run \"systemctl disable --now %s %s\", and move %s, %s and %s away.",
+		nodeService.name, agentService.name, in.Data, in.NodeConfig, in.AgentConfig)
+}
+
+// checkData rejects a data directory of another node. The installed peer CA identifies the
+// cluster, because a cluster has no ID yet when its founding invitations are made.
+func (in *Installation) checkData() error {
+	id, err := datadir.ReadAny(in.Data)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	ca, err := os.ReadFile(in.nodeFile(peerCAName + ".crt"))
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	if string(ca) != in.Invitation.Node.PeerCA {
+		return fmt.Errorf("%s holds the data of node %s of another cluster. %s", in.Data, id.NodeID, in.howToLeave())
+	}
+	if id.NodeID != in.Invitation.Name {
+		return fmt.Errorf("%s holds the data of node %s, and the invitation is for %s. %s", in.Data, id.NodeID, in.Invitation.Name, in.howToLeave())
+	}
+	return nil
+}
+
+// checkAddress returns an error unless the node's address is this machine's and its ports
+// are free, or held by the node itself.
+func (in *Installation) checkAddress(ctx context.Context) error {
+	self := in.Invitation.Self()
+	addresses, err := net.DefaultResolver.LookupHost(ctx, self.Host)
+	if err != nil {
+		return fmt.Errorf("the address of %s can't be resolved: %w", self.Name, err)
+	}
+	if !slices.ContainsFunc(addresses, func(a string) bool { return tryListen(ctx, a, 0) == nil }) {
+		return fmt.Errorf("the invitation is for %s at %s, but this machine has no such address (it has %s).\n"+
+			"Is this the right machine? To correct the address: treenode invite %s --node ADDRESS",
+			self.Name, self.Host, cmp.Or(strings.Join(localAddresses(""), ", "), "only loopback"), self.Name)
+	}
+	if in.previous != nil && in.previous.Self().Port == self.Port && in.running(ctx) {
+		return nil
+	}
+	for _, port := range []int{self.Port, self.Port + 1} {
+		err := tryListen(ctx, self.listenHost(), port)
+		if errors.Is(err, syscall.EADDRINUSE) {
+			return fmt.Errorf("port %d of %s is in use. Stop the program that has it (ss -ltnp shows which), or give the node another port, as in %s",
+				port, self.Host, Node{Host: self.Host, Port: min(self.Port+10, 65534)}.API())
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func tryListen(ctx context.Context, host string, port int) error {
+	l, err := new(net.ListenConfig).Listen(ctx, "tcp", net.JoinHostPort(host, strconv.Itoa(port)))
+	if err != nil {
+		return err
+	}
+	return l.Close()
+}
+
+// checkCluster makes sure that a new machine can use the running cluster. Founding nodes
+// have no cluster yet, and a renewal must work while the cluster is down.
+func (in *Installation) checkCluster(ctx context.Context) error {
+	inv := in.Invitation
+	others := slices.DeleteFunc(slices.Clone(inv.Nodes), func(n Node) bool { return n.Name == inv.Name })
+	if in.previous != nil || inv.isFounder() || len(others) == 0 {
+		return nil
+	}
+	err := checkAgentToken(ctx, inv, Endpoints(others))
+	switch {
+	case client.CodeOf(err) == wire.CodeUnauthenticated:
+		return fmt.Errorf("the cluster rejects the invitation's token, which was revoked or replaced: invite %s again", inv.Name)
+	case err != nil:
+		return fmt.Errorf("the cluster at %s can't be used from this machine: %w", strings.Join(Endpoints(others), ","), err)
+	}
+	return nil
+}
+
+// running reports whether this installation's node, or its foreground process, runs.
+func (in *Installation) running(ctx context.Context) bool {
+	if in.dir == "" {
+		return nodeService.is(ctx, "active")
+	}
+	lock, err := in.lockDir()
+	if err == nil {
+		_ = lock.Close()
+	}
+	return errors.Is(err, syscall.EWOULDBLOCK)
+}

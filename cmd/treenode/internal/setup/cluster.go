@@ -1,0 +1,207 @@
+package setup
+
+import (
+	"crypto/rand"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"strings"
+	"syscall"
+	"time"
+
+	"github.com/treenode/treenode/client/login"
+	"github.com/treenode/treenode/cluster/wholefile"
+	"github.com/treenode/treenode/internal/founding"
+	"github.com/treenode/treenode/internal/usertoken"
+	"github.com/treenode/treenode/transport/certs"
+)
+
+// Files of a cluster's directory. The CAs have the names that "treenode cert --dir" expects.
+const (
+	clusterFile = "cluster.json"
+	peerCAName  = "peer-ca"
+	apiCAName   = "api-ca"
+	// APICAFile holds the certificate that clients trust.
+	APICAFile = apiCAName + ".crt"
+	// AdminLoginFile holds the first administrator's login line.
+	AdminLoginFile = "admin.login"
+)
+
+const (
+	caLifetime   = 3650 * 24 * time.Hour
+	certLifetime = 365 * 24 * time.Hour
+)
+
+// ErrNoCluster means that a directory holds no cluster.
+var ErrNoCluster = errors.New("no cluster")
+
+// Cluster is the administrator's record of a cluster.
+type Cluster struct {
+	// Admin is the first administrator's name.
+	Admin string `json:"admin"`
+	Nodes []Node `json:"nodes"`
+	// Founding holds the hashes that the founding nodes bring into the cluster. It is
+	// cleared when a node is added: from then on, a node that has lost its data must join
+	// the others and never found a cluster.
+	Founding []founding.Credential `json:"founding,omitempty"`
+	Machines map[string]Machine    `json:"machines"`
+
+	dir           string
+	peerCA, apiCA certs.Pair
+	adminToken    string // known only after NewCluster
+	lock          *os.File
+}
+
+// Machine is the record of a machine that is a node or was invited.
+type Machine struct {
+	// AgentToken is kept so that a new invitation does not lock out the running agent,
+	// and can be written while the cluster is down.
+	AgentToken string `json:"agent_token"`
+	// Invited is the time of the latest invitation, or zero.
+	Invited time.Time `json:"invited,omitzero"`
+	// Replaces is the lost node whose place this one takes.
+	Replaces string `json:"replaces,omitempty"`
+}
+
+// DefaultDir returns the cluster's directory in the user's configuration directory.
+func DefaultDir() (string, error) {
+	path, err := login.Path()
+	return filepath.Join(filepath.Dir(path), "cluster"), err
+}
+
+// NewCluster generates the CAs and the founding tokens in memory.
+func NewCluster(admin string, nodes []Node) (c *Cluster, err error) {
+	if err := checkNodes(nodes); err != nil {
+		return nil, err
+	}
+	c = &Cluster{Admin: admin, Nodes: nodes, Machines: map[string]Machine{}, adminToken: usertoken.New()}
+	c.Founding = []founding.Credential{founding.Admin(admin, c.adminToken)}
+	for _, n := range nodes {
+		token := usertoken.New()
+		c.Machines[n.Name] = Machine{AgentToken: token}
+		c.Founding = append(c.Founding, founding.Agent(n.Name, token))
+	}
+	// A unique name makes another cluster's certificate fail as "unknown authority".
+	name, until := "treenode "+strings.ToLower(rand.Text()[:8]), time.Now().Add(caLifetime)
+	if c.peerCA, err = certs.NewAuthority(name+" peers", until); err != nil {
+		return nil, err
+	}
+	c.apiCA, err = certs.NewAuthority(name+" API", until)
+	return c, err
+}
+
+// AdminLogin returns the first administrator's login. It is valid only after NewCluster.
+func (c *Cluster) AdminLogin() login.Login {
+	return login.Login{Endpoints: Endpoints(c.Nodes), CA: c.CA(), User: c.Admin, Token: c.adminToken}
+}
+
+// CA returns the API's CA certificate in PEM.
+func (c *Cluster) CA() string { return string(c.apiCA.Cert) }
+
+// Create writes a new cluster to dir, completely or not at all. dir must be missing or empty.
+func (c *Cluster) Create(dir string) (err error) {
+	line, err := c.AdminLogin().Line()
+	if err != nil {
+		return err
+	}
+	if entries, _ := os.ReadDir(dir); len(entries) > 0 {
+		return fmt.Errorf("%s is not empty, and holds no %s", dir, clusterFile)
+	}
+	var changes undoLog
+	defer func() { err = changes.undoOnError(err) }()
+	if err := changes.mkdir(dir, 0o700, noGroup); err != nil {
+		return err
+	}
+	// The record comes last, because it marks the directory as complete.
+	for _, f := range []struct {
+		name    string
+		content []byte
+	}{
+		{peerCAName + ".key", c.peerCA.Key}, {peerCAName + ".crt", c.peerCA.Cert},
+		{apiCAName + ".key", c.apiCA.Key}, {APICAFile, c.apiCA.Cert},
+		{AdminLoginFile, []byte(line + "\n")}, {clusterFile, c.record()},
+	} {
+		path := filepath.Join(dir, f.name)
+		if err := wholefile.Create(path, f.content); err != nil {
+			return err
+		}
+		changes.add(func() error { return os.Remove(path) })
+	}
+	c.dir = dir
+	return nil
+}
+
+// Remove deletes the files that Create wrote, and the directory if it is then empty.
+func (c *Cluster) Remove() (err error) {
+	for _, name := range []string{clusterFile, AdminLoginFile, APICAFile, apiCAName + ".key", peerCAName + ".crt", peerCAName + ".key"} {
+		err = errors.Join(err, os.Remove(filepath.Join(c.dir, name)))
+	}
+	_ = os.Remove(c.dir) // it may be a mount point
+	return err
+}
+
+// OpenCluster reads the cluster in dir, and locks it against other processes until Close.
+func OpenCluster(dir string) (_ *Cluster, err error) {
+	path := filepath.Join(dir, clusterFile)
+	if _, err := os.Stat(path); errors.Is(err, fs.ErrNotExist) {
+		return nil, fmt.Errorf("%w in %s", ErrNoCluster, dir)
+	}
+	c := &Cluster{dir: dir}
+	if c.lock, err = os.Open(dir); err != nil {
+		return nil, err
+	}
+	defer func() {
+		if err != nil {
+			c.Close()
+		}
+	}()
+	// Some network file systems can't lock a directory. Only concurrent invitations need it.
+	_ = syscall.Flock(int(c.lock.Fd()), syscall.LOCK_EX) //nolint:gosec // a descriptor fits an int
+	text, err := os.ReadFile(path)
+	if err != nil {
+		return nil, err
+	}
+	if err = json.Unmarshal(text, c); err == nil {
+		err = checkNodes(c.Nodes)
+	}
+	if err == nil && c.Machines == nil {
+		err = errors.New("machines: missing")
+	}
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", path, err)
+	}
+	if c.peerCA, err = readPair(filepath.Join(dir, peerCAName)); err != nil {
+		return nil, err
+	}
+	if c.apiCA, err = readPair(filepath.Join(dir, apiCAName)); err != nil {
+		return nil, err
+	}
+	return c, nil
+}
+
+// Close releases the lock of OpenCluster.
+func (c *Cluster) Close() { _ = c.lock.Close() }
+
+// Save stores the changes that Invite made.
+func (c *Cluster) Save() error { return wholefile.Write(filepath.Join(c.dir, clusterFile), c.record()) }
+
+func (c *Cluster) record() []byte {
+	text, _ := json.MarshalIndent(c, "", "  ") // has no value that can fail
+	return append(text, '\n')
+}
+
+func readPair(base string) (p certs.Pair, err error) {
+	if p.Cert, err = os.ReadFile(base + ".crt"); err != nil {
+		return p, err
+	}
+	if p.Key, err = os.ReadFile(base + ".key"); err != nil {
+		return p, err
+	}
+	if _, err = certs.LoadAuthority(p); err != nil {
+		return p, fmt.Errorf("%s.crt, %s.key: %w", base, base, err)
+	}
+	return p, nil
+}

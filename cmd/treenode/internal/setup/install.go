@@ -1,0 +1,111 @@
+package setup
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"runtime"
+	"strings"
+)
+
+// Installation puts one invitation onto this machine. Call Check, then Install.
+type Installation struct {
+	Layout
+	// Invitation is what gets installed. Check replaces it with the installed one if that
+	// is newer, so that an old invitation never undoes a renewal.
+	Invitation *Invitation
+	// Root, unless it is "" or "/", is where the agent finds /proc, /sys and /etc.
+	Root string
+	// Report prints a line of progress.
+	Report func(format string, args ...any)
+
+	dir      string      // empty for the system's directories and systemd
+	previous *Invitation // installed before; nil if none
+	// The files to write. Each list ends with the file of options.
+	nodeFiles, agentFiles []file
+}
+
+// NewInstallation returns an installation below dir, or with systemd if dir is empty.
+func NewInstallation(inv *Invitation, dir string, report func(string, ...any)) (*Installation, error) {
+	in := &Installation{Layout: systemLayout, Invitation: inv, Report: report}
+	if dir == "" {
+		return in, nil
+	}
+	dir, err := filepath.Abs(dir)
+	if strings.ContainsFunc(dir, func(r rune) bool { return r < ' ' }) {
+		return nil, fmt.Errorf("dir: %q has a control character", dir)
+	}
+	in.dir, in.Layout = dir, layoutBelow(dir)
+	return in, err
+}
+
+// CheckSystem returns an error if this process can't install below dir, or with systemd if
+// dir is empty.
+func CheckSystem(ctx context.Context, dir string) error {
+	const alternative = "With --dir DIR --foreground, it needs neither root nor systemd"
+	switch {
+	case runtime.GOOS != "linux":
+		return errors.New("a machine of a cluster needs Linux. On this system, \"treenode init --node\", \"invite\" and the client commands work")
+	case dir != "":
+		return nil
+	case os.Geteuid() != 0:
+		return errors.New("installing needs root: use sudo. " + alternative)
+	}
+	if _, err := command(ctx, "systemctl", "show", "--property=Version"); err != nil {
+		return fmt.Errorf("systemd does not run here: %w\n%s", err, alternative)
+	}
+	return nil
+}
+
+// Install writes the files. With systemd, it also creates the users and the units, and
+// starts the services. After an error, the machine is as it was before.
+func (in *Installation) Install(ctx context.Context) (err error) {
+	var changes undoLog
+	defer func() { err = changes.undoOnError(err) }()
+	if in.dir == "" {
+		return in.installServices(ctx, &changes)
+	}
+	// Other users must be able to reach the run directory.
+	if err := changes.mkdir(in.Run, 0o755, noGroup); err != nil {
+		return err
+	}
+	restart := false
+	for _, files := range [][]file{in.nodeFiles, in.agentFiles} {
+		changed, err := writeFiles(&changes, files, noGroup)
+		if err != nil {
+			return err
+		}
+		restart = restart || changed
+	}
+	if restart && in.running(ctx) {
+		in.Report("The options changed: restart the join that runs in %s to use them.", in.dir)
+	}
+	return in.recordInvitation(&changes)
+}
+
+func (in *Installation) recordInvitation(changes *undoLog) error {
+	_, err := changes.write(file{in.invitation(), in.Invitation.Encode(), 0o600, noGroup})
+	return err
+}
+
+// writeFiles writes files that only their owner and group can read. It reports whether
+// the last one, the options, changed. A service rereads the others without a restart.
+func writeFiles(changes *undoLog, files []file, group int) (optionsChanged bool, err error) {
+	dirMode, fileMode := fs.FileMode(0o750), fs.FileMode(0o640)
+	if group == noGroup {
+		dirMode, fileMode = 0o700, 0o600
+	}
+	for _, f := range files {
+		f.mode, f.group = fileMode, group
+		if err := changes.mkdir(filepath.Dir(f.path), dirMode, group); err != nil {
+			return false, err
+		}
+		if optionsChanged, err = changes.write(f); err != nil {
+			return false, err
+		}
+	}
+	return optionsChanged, nil
+}

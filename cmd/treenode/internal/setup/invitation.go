@@ -1,0 +1,182 @@
+package setup
+
+import (
+	"bytes"
+	"crypto/sha256"
+	"crypto/x509"
+	"encoding/hex"
+	"encoding/json"
+	"encoding/pem"
+	"errors"
+	"fmt"
+	"io"
+	"time"
+
+	"github.com/treenode/treenode/client/login"
+	"github.com/treenode/treenode/cluster/input"
+	"github.com/treenode/treenode/internal/founding"
+	"github.com/treenode/treenode/transport/auth"
+)
+
+// An invitation is JSON in one PEM block, whose headers have a version and a checksum.
+const (
+	invitationType     = "TREENODE INVITATION"
+	invitationVersion  = "1"
+	maxInvitationBytes = 1 << 20
+)
+
+// Invitation holds all that one machine needs.
+type Invitation struct {
+	// Name is the machine's node ID, and the name of its provider.
+	Name   string    `json:"name"`
+	Issued time.Time `json:"issued"`
+	Nodes  []Node    `json:"nodes"`
+	// CA is the API's CA certificate.
+	CA         string `json:"ca"`
+	AgentToken string `json:"agent_token"`
+	// Node is nil for a machine that runs only an agent.
+	Node *NodeSecrets `json:"node,omitempty"`
+}
+
+// NodeSecrets is the part of an invitation that only a node gets.
+type NodeSecrets struct {
+	PeerCA   string `json:"peer_ca"`
+	PeerCert string `json:"peer_cert"`
+	PeerKey  string `json:"peer_key"`
+	APICert  string `json:"api_cert"`
+	APIKey   string `json:"api_key"`
+	// Founding is set if all of Invitation.Nodes found the cluster together.
+	Founding  []founding.Credential `json:"founding,omitempty"`
+	JoinToken string                `json:"join_token,omitempty"`
+	Replaces  string                `json:"replaces,omitempty"`
+}
+
+// Self returns the invited node. It is the zero Node for a machine that is not one.
+func (inv *Invitation) Self() Node {
+	n, _ := findNode(inv.Nodes, inv.Name)
+	return n
+}
+
+func (inv *Invitation) isFounder() bool { return inv.Node != nil && len(inv.Node.Founding) > 0 }
+
+func (inv *Invitation) agentLogin() login.Login {
+	return login.Login{Endpoints: Endpoints(inv.Nodes), CA: inv.CA, Token: inv.AgentToken}
+}
+
+// Encode returns the invitation as text.
+func (inv *Invitation) Encode() []byte {
+	payload, _ := json.Marshal(inv) //nolint:gosec // an invitation exists to carry secrets; no value can fail
+	headers := map[string]string{"Machine": inv.Name, "Version": invitationVersion, "SHA-256": checksum(payload)}
+	return pem.EncodeToMemory(&pem.Block{Type: invitationType, Headers: headers, Bytes: payload})
+}
+
+func checksum(payload []byte) string {
+	sum := sha256.Sum256(payload)
+	return hex.EncodeToString(sum[:])
+}
+
+// ReadInvitation decodes and validates an invitation. Its errors never quote a secret.
+func ReadInvitation(r io.Reader) (*Invitation, error) {
+	text, err := io.ReadAll(io.LimitReader(r, maxInvitationBytes+1))
+	if err != nil {
+		return nil, err
+	}
+	begin := []byte("-----BEGIN " + invitationType)
+	start := bytes.Index(text, begin)
+	_, lineErr := login.Parse(string(text))
+	switch {
+	case len(bytes.TrimSpace(text)) == 0:
+		return nil, errors.New("there is no invitation: the input is empty. Check whether \"treenode invite\" failed")
+	case len(text) > maxInvitationBytes:
+		return nil, fmt.Errorf("this is not an invitation: it has more than %d bytes", maxInvitationBytes)
+	case start < 0 && lineErr != nil:
+		return nil, errors.New("this is not an invitation, or its start is missing: \"treenode invite\" writes one")
+	case start < 0:
+		return nil, errors.New("this is a login line, not an invitation: give it to \"treenode login\"")
+	case bytes.Count(text, begin) > 1:
+		return nil, errors.New("the input has several invitations: give each machine its own")
+	case !bytes.Contains(text, []byte("-----END "+invitationType+"-----")):
+		return nil, fmt.Errorf("the invitation is truncated: it ends after %d bytes, before its END line. Copy it again", len(text))
+	}
+	block, _ := pem.Decode(text[start:])
+	if block == nil || block.Headers["SHA-256"] != checksum(block.Bytes) {
+		return nil, errors.New("the invitation was changed on its way, or a part is missing: its checksum is wrong. Copy it again")
+	}
+	if block.Headers["Version"] != invitationVersion {
+		return nil, errors.New("the invitation has a format that this version of treenode does not know: upgrade it")
+	}
+	inv := new(Invitation)
+	if err = json.Unmarshal(block.Bytes, inv); err == nil {
+		err = inv.check()
+	}
+	if err != nil {
+		return nil, fmt.Errorf("invitation: %w", err)
+	}
+	return inv, nil
+}
+
+// check validates every value that is written into a configuration file.
+func (inv *Invitation) check() error {
+	if err := CheckName(inv.Name); err != nil {
+		return fmt.Errorf("name: %w", err)
+	}
+	if err := checkNodes(inv.Nodes); err != nil {
+		return fmt.Errorf("nodes: %w", err)
+	}
+	if !auth.Plausible(inv.AgentToken) {
+		return errors.New("agent_token: it is not a token")
+	}
+	if _, isNode := findNode(inv.Nodes, inv.Name); isNode != (inv.Node != nil) {
+		return errors.New("node: it must be set for nodes, and only for them")
+	}
+	if inv.Node != nil && inv.Node.Replaces != "" {
+		if err := CheckName(inv.Node.Replaces); err != nil {
+			return fmt.Errorf("replaces: %w", err)
+		}
+	}
+	_, err := inv.certificates()
+	return err
+}
+
+// certificates parses the CA and a node's own certificates.
+func (inv *Invitation) certificates() ([]*x509.Certificate, error) {
+	all, err := input.Certificates("ca", []byte(inv.CA))
+	if err != nil || inv.Node == nil {
+		return all, err
+	}
+	peer, err := input.KeyPair("peer_cert", []byte(inv.Node.PeerCert), "peer_key", []byte(inv.Node.PeerKey))
+	if err != nil {
+		return nil, err
+	}
+	api, err := input.KeyPair("api_cert", []byte(inv.Node.APICert), "api_key", []byte(inv.Node.APIKey))
+	if err != nil {
+		return nil, err
+	}
+	return append(all, peer.Leaf, api.Leaf), nil
+}
+
+// Expires returns when the first of the invitation's certificates expires.
+func (inv *Invitation) Expires() (end time.Time) {
+	all, _ := inv.certificates() // validated when the invitation was made or read
+	for _, c := range all {
+		if end.IsZero() || c.NotAfter.Before(end) {
+			end = c.NotAfter
+		}
+	}
+	return end
+}
+
+// checkDates returns an error unless all certificates are valid at now.
+func (inv *Invitation) checkDates(now time.Time) error {
+	all, err := inv.certificates()
+	for _, c := range all {
+		switch {
+		case now.Before(c.NotBefore):
+			return fmt.Errorf("the invitation was made at %s, but this machine's clock says %s: correct the wrong clock",
+				inv.Issued.Format(time.RFC3339), now.UTC().Format(time.RFC3339))
+		case now.After(c.NotAfter):
+			return fmt.Errorf("a certificate of the invitation expired on %s: invite %s again", c.NotAfter.Format(time.DateOnly), inv.Name)
+		}
+	}
+	return err
+}

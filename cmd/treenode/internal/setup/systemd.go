@@ -1,0 +1,243 @@
+package setup
+
+import (
+	"bytes"
+	"context"
+	"embed"
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+)
+
+// units are also the ones that the Debian package installs.
+//
+//go:embed units/*.service
+var units embed.FS
+
+const (
+	unitDir        = "/etc/systemd/system"
+	packageUnitDir = "/usr/lib/systemd/system"
+	packageProgram = "/usr/bin/treenode"
+	localProgram   = "/usr/local/bin/treenode"
+	// undoTimeout limits a command that reverses a change. It exceeds the node's TimeoutStopSec.
+	undoTimeout = 40 * time.Second
+)
+
+// service is a systemd service, and the user and group of the same name.
+type service struct{ name, home string }
+
+var (
+	nodeService  = service{"treenode", systemLayout.Data}
+	agentService = service{"treenode-agent", "/nonexistent"}
+)
+
+// installServices installs and starts the node, if the machine is one, and then the agent.
+func (in *Installation) installServices(ctx context.Context, changes *undoLog) error {
+	// These run after the files are restored.
+	var restarted []service
+	changes.add(func() error {
+		err := undoCommand(ctx, "systemctl", "daemon-reload")()
+		for _, s := range restarted {
+			err = errors.Join(err, undoCommand(ctx, "systemctl", "restart", s.name)())
+		}
+		return err
+	})
+	for _, s := range []service{nodeService, agentService} {
+		files := in.agentFiles
+		if s == nodeService {
+			files = in.nodeFiles
+		}
+		if len(files) == 0 {
+			continue
+		}
+		account, err := s.ensureUser(ctx, changes)
+		if err != nil {
+			return err
+		}
+		if s == nodeService {
+			if err := in.makeStateDirs(changes, account); err != nil {
+				return err
+			}
+		}
+		changed, err := writeFiles(changes, files, account.gid)
+		if err != nil {
+			return err
+		}
+		unitChanged, err := in.installUnit(ctx, changes, s)
+		if err != nil {
+			return err
+		}
+		active := s.is(ctx, "active")
+		if active && !changed && !unitChanged {
+			in.Report("The service %s runs already.", s.name)
+			continue
+		}
+		if active {
+			restarted = append(restarted, s)
+		} else {
+			changes.add(undoCommand(ctx, "systemctl", "stop", s.name))
+		}
+		if _, err := command(ctx, "systemctl", "restart", s.name); err != nil {
+			return fmt.Errorf("the service %s did not start: %w%s", s.name, err, s.journal(ctx))
+		}
+		in.Report("Started the service %s.", s.name)
+	}
+	return in.recordInvitation(changes)
+}
+
+// makeStateDirs creates the directories that systemd would, so that a failure removes them.
+func (in *Installation) makeStateDirs(changes *undoLog, owner account) error {
+	for dir, mode := range map[string]os.FileMode{in.Data: 0o700, filepath.Dir(in.Audit): 0o750} {
+		if _, err := os.Stat(dir); err == nil {
+			continue // systemd corrects its owner
+		}
+		if err := changes.mkdir(dir, mode, owner.gid); err != nil {
+			return err
+		}
+		if err := os.Chown(dir, owner.uid, owner.gid); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// installUnit enables a service. Unless the package provides the unit, it writes the unit
+// first, and copies this program to where the service may run it.
+func (in *Installation) installUnit(ctx context.Context, changes *undoLog, s service) (changed bool, err error) {
+	name := s.name + ".service"
+	if _, err := os.Stat(filepath.Join(packageUnitDir, name)); err != nil {
+		program, err := in.installProgram(changes)
+		if err != nil {
+			return false, err
+		}
+		text, err := units.ReadFile("units/" + name)
+		if err != nil {
+			return false, err
+		}
+		text = bytes.ReplaceAll(text, []byte(packageProgram+" "), []byte(program+" "))
+		if changed, err = changes.write(file{filepath.Join(unitDir, name), text, 0o644, noGroup}); err != nil {
+			return false, err
+		}
+		if _, err := command(ctx, "systemctl", "daemon-reload"); err != nil {
+			return false, err
+		}
+	}
+	if s.is(ctx, "enabled") {
+		return changed, nil
+	}
+	if _, err = command(ctx, "systemctl", "enable", s.name); err == nil {
+		changes.add(undoCommand(ctx, "systemctl", "disable", s.name))
+	}
+	return changed, err
+}
+
+// installProgram returns the program's path for a unit. Services can't run it from a home
+// directory, and must not run a file that an ordinary user can replace.
+func (in *Installation) installProgram(changes *undoLog) (string, error) {
+	self, err := os.Executable()
+	if err != nil || self == packageProgram {
+		return self, err
+	}
+	content, err := os.ReadFile(self)
+	if err != nil {
+		return "", err
+	}
+	if err := changes.mkdir(filepath.Dir(localProgram), 0o755, noGroup); err != nil {
+		return "", err
+	}
+	changed, err := changes.write(file{localProgram, content, 0o755, 0})
+	if changed {
+		in.Report("Copied the program to %s.", localProgram)
+	}
+	return localProgram, err
+}
+
+// ensureUser creates the service's user and group unless they exist.
+func (s service) ensureUser(ctx context.Context, changes *undoLog) (account, error) {
+	if a, err := lookupAccount(ctx, s.name); err == nil {
+		return a, nil
+	}
+	group := "--user-group"
+	if _, err := command(ctx, "getent", "group", s.name); err == nil {
+		group = "--gid=" + s.name
+	}
+	if _, err := command(ctx, "useradd", "--system", group, "--no-create-home", "--home-dir", s.home, "--shell", "/usr/sbin/nologin", s.name); err != nil {
+		return account{}, err
+	}
+	changes.add(undoCommand(ctx, "userdel", s.name))
+	return lookupAccount(ctx, s.name)
+}
+
+// is reports whether the service is "active" or "enabled".
+func (s service) is(ctx context.Context, state string) bool {
+	_, err := command(ctx, "systemctl", "is-"+state, "--quiet", s.name)
+	return err == nil
+}
+
+// journal returns the end of the service's log after a newline, or "".
+func (s service) journal(ctx context.Context) string {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), undoTimeout)
+	defer cancel()
+	out, err := command(ctx, "journalctl", "--unit", s.name, "--lines", "10", "--no-pager", "--output", "cat")
+	if err != nil || out == "" {
+		return ""
+	}
+	return "\nThe end of \"journalctl -u " + s.name + "\":\n  " + strings.ReplaceAll(out, "\n", "\n  ")
+}
+
+// account is an entry of the user database.
+type account struct {
+	name, home string
+	uid, gid   int
+}
+
+// lookupAccount finds a user by name or ID. Unlike os/user in a static binary, getent also
+// finds users of LDAP and other directories.
+func lookupAccount(ctx context.Context, user string) (account, error) {
+	out, err := command(ctx, "getent", "passwd", user)
+	if err != nil {
+		return account{}, err
+	}
+	fields := strings.Split(out, ":")
+	if len(fields) < 7 {
+		return account{}, fmt.Errorf("getent passwd %s: %q is not an entry", user, out)
+	}
+	uid, uidErr := strconv.Atoi(fields[2])
+	gid, gidErr := strconv.Atoi(fields[3])
+	return account{name: fields[0], home: fields[5], uid: uid, gid: gid}, errors.Join(uidErr, gidErr)
+}
+
+// command runs a system program and returns its output.
+func command(ctx context.Context, name string, args ...string) (string, error) {
+	path := name
+	if _, err := exec.LookPath(name); err != nil && slices.Contains([]string{"useradd", "userdel"}, name) {
+		path = "/usr/sbin/" + name // su leaves it out of PATH
+	}
+	var stderr strings.Builder
+	cmd := exec.CommandContext(ctx, path, args...) //nolint:gosec // fixed programs
+	cmd.Stderr = &stderr
+	out, err := cmd.Output()
+	if err != nil {
+		err = fmt.Errorf("%s %s: %w", name, strings.Join(args, " "), err)
+		if message := strings.TrimSpace(stderr.String()); message != "" {
+			err = fmt.Errorf("%w: %s", err, message)
+		}
+	}
+	return strings.TrimSpace(string(out)), err
+}
+
+// undoCommand returns a function that runs a program, even after ctx has ended.
+func undoCommand(ctx context.Context, name string, args ...string) func() error {
+	return func() error {
+		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), undoTimeout)
+		defer cancel()
+		_, err := command(ctx, name, args...)
+		return err
+	}
+}

@@ -1,0 +1,104 @@
+package setup
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"syscall"
+
+	"github.com/treenode/treenode/cluster/wholefile"
+)
+
+// noGroup leaves a file to the group that the system gives it.
+const noGroup = -1
+
+// undoLog records how to reverse the changes made so far.
+type undoLog []func() error
+
+func (u *undoLog) add(undo func() error) { *u = append(*u, undo) }
+
+// undoOnError reverses all changes, newest first, unless cause is nil. It returns cause.
+func (u *undoLog) undoOnError(cause error) error {
+	if cause == nil {
+		return nil
+	}
+	var failed error
+	for _, undo := range slices.Backward(*u) {
+		failed = errors.Join(failed, undo())
+	}
+	if failed != nil {
+		return fmt.Errorf("%w\nNot all changes could be undone: %w", cause, failed)
+	}
+	return cause
+}
+
+// mkdir creates a directory and its parents. It leaves existing ones as they are.
+func (u *undoLog) mkdir(path string, mode fs.FileMode, group int) error {
+	if _, err := os.Stat(path); !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	if err := u.mkdir(filepath.Dir(path), mode, group); err != nil {
+		return err
+	}
+	if err := os.Mkdir(path, mode); err != nil {
+		return err
+	}
+	u.add(func() error { return os.RemoveAll(path) })
+	return errors.Join(os.Chown(path, -1, group), os.Chmod(path, mode))
+}
+
+// file is the desired state of a file.
+type file struct {
+	path    string
+	content []byte
+	mode    fs.FileMode
+	group   int
+}
+
+// write atomically replaces a file, and reports whether its content changed.
+func (u *undoLog) write(f file) (changed bool, err error) {
+	old := file{path: f.path}
+	info, err := os.Stat(f.path)
+	if errors.Is(err, fs.ErrNotExist) {
+		if err := f.place(); err != nil {
+			return false, err
+		}
+		u.add(func() error { return os.Remove(f.path) })
+		return true, nil
+	}
+	if err == nil {
+		old.content, err = os.ReadFile(f.path)
+	}
+	if err != nil {
+		return false, err
+	}
+	old.mode, old.group = info.Mode().Perm(), noGroup
+	if owner, ok := info.Sys().(*syscall.Stat_t); ok && f.group != noGroup {
+		old.group = int(owner.Gid)
+	}
+	changed = !bytes.Equal(old.content, f.content)
+	if !changed && old.mode == f.mode && old.group == f.group {
+		return false, nil
+	}
+	if err := f.place(); err != nil {
+		return false, err
+	}
+	u.add(old.place)
+	return changed, nil
+}
+
+func (f file) place() error {
+	w, err := wholefile.Begin(f.path)
+	if err != nil {
+		return err
+	}
+	_, err = w.Write(f.content)
+	if err = errors.Join(err, w.Chown(-1, f.group), w.Chmod(f.mode)); err == nil {
+		err = w.Place()
+	}
+	return errors.Join(err, w.Drop())
+}

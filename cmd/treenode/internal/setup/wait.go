@@ -1,0 +1,136 @@
+package setup
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/treenode/treenode/cluster/datadir"
+	"github.com/treenode/treenode/cmd/treenode/internal/devicelock"
+	"github.com/treenode/treenode/transport/wire"
+)
+
+const (
+	pollInterval  = 100 * time.Millisecond
+	probeTimeout  = 2 * time.Second
+	maxProbeBytes = 64 << 10
+)
+
+// errNotReady marks the response of a node that runs and is not ready.
+var errNotReady = errors.New("not ready")
+
+// Wait blocks until the node, if any, is ready and the agent has published the machine. If
+// the cluster can't be founded because other nodes do not run yet, it returns those nodes
+// at once.
+func (in *Installation) Wait(ctx context.Context) (missing []Node, err error) {
+	config, err := in.Invitation.agentLogin().TLSConfig()
+	if err != nil {
+		return nil, err
+	}
+	web := &http.Client{Timeout: probeTimeout, Transport: &http.Transport{TLSClientConfig: config}}
+	defer web.CloseIdleConnections()
+	if in.Invitation.Node != nil {
+		err := poll(ctx, func() error {
+			err := probe(ctx, web, in.Invitation.Self())
+			if errors.Is(err, errNotReady) {
+				if missing = in.missingFounders(ctx, web); len(missing) > 0 {
+					return nil
+				}
+			}
+			return err
+		})
+		if err != nil {
+			return nil, fmt.Errorf("the node is installed and keeps trying, but: %w%s", err, in.journal(ctx, nodeService))
+		}
+		if len(missing) > 0 {
+			return missing, nil
+		}
+	}
+	err = poll(ctx, func() error {
+		if err := checkAgentToken(ctx, in.Invitation, Endpoints(in.Invitation.Nodes)); err != nil {
+			return err
+		}
+		host, err := devicelock.Dir(in.Run).Host()
+		if err == nil && host == "" {
+			return errors.New("it has not published this machine")
+		}
+		return err
+	})
+	if err != nil {
+		return nil, fmt.Errorf("the agent is installed and keeps trying, but: %w%s", err, in.journal(ctx, agentService))
+	}
+	return nil, nil
+}
+
+func (in *Installation) journal(ctx context.Context, s service) string {
+	if in.dir != "" {
+		return ""
+	}
+	return s.journal(ctx)
+}
+
+// missingFounders returns the founding nodes that do not respond, as long as this node
+// belongs to no cluster.
+func (in *Installation) missingFounders(ctx context.Context, web *http.Client) []Node {
+	if id, err := datadir.ReadAny(in.Data); !in.Invitation.isFounder() || err != nil || id.ClusterID != "" {
+		return nil
+	}
+	nodes := slices.Clone(in.Invitation.Nodes)
+	var wg sync.WaitGroup
+	for i, n := range nodes {
+		wg.Go(func() {
+			if err := probe(ctx, web, n); err == nil || errors.Is(err, errNotReady) || n.Name == in.Invitation.Name {
+				nodes[i] = Node{}
+			}
+		})
+	}
+	wg.Wait()
+	return slices.DeleteFunc(nodes, func(n Node) bool { return n == Node{} })
+}
+
+// probe returns nil if the node is ready.
+func probe(ctx context.Context, web *http.Client, n Node) error {
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "https://"+n.API()+"/readyz", http.NoBody)
+	if err != nil {
+		return err
+	}
+	resp, err := web.Do(req)
+	if err != nil {
+		return err
+	}
+	defer resp.Body.Close() //nolint:errcheck // only read
+	var ready wire.Ready
+	if err := json.NewDecoder(io.LimitReader(resp.Body, maxProbeBytes)).Decode(&ready); err != nil {
+		ready.Reason = resp.Status
+	}
+	if resp.StatusCode != http.StatusOK {
+		return fmt.Errorf("%w: %s", errNotReady, ready.Reason)
+	}
+	return nil
+}
+
+// poll calls check until it succeeds or ctx ends. It then returns the last error that the
+// end of ctx did not cause.
+func poll(ctx context.Context, check func() error) error {
+	var last error
+	for {
+		err := check()
+		if err == nil {
+			return nil
+		}
+		if ctx.Err() == nil || last == nil {
+			last = err
+		}
+		select {
+		case <-ctx.Done():
+			return last
+		case <-time.After(pollInterval):
+		}
+	}
+}
