@@ -134,6 +134,10 @@ func TestPage(t *testing.T) {
 	b.sees("Nothing fits", "PGPU 4 in place of 5: 1 machine")
 	b.do(chromedp.SetValue(chromedp.CSS(`input[name=resources]`), "PGPU=some"), chromedp.Click(chromedp.CSS(`.question button`)))
 	b.sees(`"some" is no amount of PGPU`)
+	b.do(chromedp.Navigate(follower + "/ui/#/find?gpus=2&gpu_memory=40GB"))
+	b.sees("It fits 4 times", "A100 40GB", "treenode claim new host-4-gpu-0")
+	b.do(chromedp.SetValue(chromedp.CSS(`input[name=model]`), "b200"), chromedp.Click(chromedp.CSS(`.question button`)))
+	b.sees("Nothing fits", "There are: 8 × H100 80GB, 4 × A100 40GB")
 
 	b.do(chromedp.Click(`//nav/a[text()="Changes"]`))
 	b.sees("New ones appear on top", "new provider")

@@ -34,6 +34,9 @@ func Explain(s *tree.State, r *candidates.Request, add Details) (*wire.Explanati
 			Lower: c.Lower, LowerTrees: int64(c.LowerTrees),
 		})
 	}
+	for _, m := range explanation.GPUModels {
+		out.GPUModels = append(out.GPUModels, wire.GPUModel(m))
+	}
 	for _, m := range explanation.Nearest {
 		miss := wire.Miss{Provider: m.Top.UUID().String(), Name: m.Top.Name(), Verdict: m.Verdict.String()}
 		for i := range m.Lacks {

@@ -26,6 +26,9 @@ type Explanation struct {
 	// Nearest lists the trees with the smallest shortfall, closest first. Trees that are in use come
 	// before those that are out of service.
 	Nearest []Miss `json:"nearest"`
+	// GPUModels lists up to 50 models that exist, largest first, if no GPU has the requested model and
+	// memory.
+	GPUModels []GPUModel `json:"gpu_models,omitempty"`
 	// Cut is true if the search reached its work limit. The counts are then lower bounds.
 	Cut bool `json:"cut,omitempty"`
 	// Exceeds is the project limit that would reject the claim, regardless of the candidates.
@@ -35,8 +38,8 @@ type Explanation struct {
 // Condition is one constraint of a Question, with the number of trees and providers that pass it.
 type Condition struct {
 	// Kind is one of capacity, class (no provider has the class), traits, forbidden_traits, aggregates,
-	// forbidden_aggregates, in_tree, root_traits, service and together (all conditions must be
-	// satisfiable at once).
+	// forbidden_aggregates, in_tree, root_traits, service, gpu_usable, gpu_model, gpu_memory,
+	// gpu_not_mig, gpu_one_model and together (all conditions must be satisfiable at once).
 	Kind   string `json:"kind"`
 	Group  string `json:"group,omitempty"`
 	Detail string `json:"detail,omitempty"` // the class, traits or aggregates concerned

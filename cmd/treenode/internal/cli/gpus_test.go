@@ -23,6 +23,7 @@ func TestGPUFlags(t *testing.T) {
 		"find PGPU=1 --model a100":                  "A100 40GB",
 		"find --gpus 1 --group cpu:VCPU=2":          "claim new host-3:VCPU=2 host-3-gpu-1:PGPU=1\n",
 		"fit --gpus 2 --gpu-memory 40GiB":           "--gpus 2 --gpu-memory 40GiB  4 ",
+		"why --gpus 1 --model a10":                  "No GPU matches. There are: 8 × H100 80GB, 4 × A100 40GB, 4 × RTX 4090 24GB.\n",
 		"why --gpus 1 --gpu-memory 81GB":            "never: no GPU with 81GiB",
 		"why --gpus 4 --model 4090":                 "taken: PGPU=1 on host-3-gpu-0 by chat",
 		"why --gpus 5 --in-one rack --below rack-2": "never: only 4 GPUs of one model",
@@ -67,7 +68,7 @@ func TestRunOnSimulatedGPUs(t *testing.T) {
 			t.Errorf("%s: exit code %d\n%s%s", flags, code, out, errs)
 		}
 	}
-	if _, errs, code := job("--model b200"); code != runcmd.ExitNoRoom || !strings.Contains(errs, "no GPU of model b200") {
+	if _, errs, code := job("--model b200"); code != runcmd.ExitNoRoom || !strings.Contains(errs, "No GPU matches") {
 		t.Errorf("an unknown model: exit code %d\n%s", code, errs)
 	}
 }

@@ -37,6 +37,9 @@ func printVerdicts(out io.Writer, e wire.Explanation, place string) error {
 	if _, err := io.WriteString(out, head); err != nil {
 		return err
 	}
+	if err := printGPUModels(out, e.GPUModels); err != nil {
+		return err
+	}
 	var rows [][]string
 	for _, m := range e.Nearest {
 		name := m.Name
