@@ -17,8 +17,8 @@ import (
 )
 
 var (
-	errBrokenAudit = errors.New("the audit is broken")
-	errAuditsPart  = errors.New("the audits differ")
+	errBrokenAudit  = errors.New("the audit is broken")
+	errAuditsDiffer = errors.New("the audits differ")
 )
 
 // NewAudit returns the "audit" command.
@@ -34,15 +34,15 @@ func NewAudit() *cobra.Command {
 	return cmdutil.Group(cmd, newAuditVerify(), newAuditShow())
 }
 
-// auditOutput gives a command the flags of all that print.
-func auditOutput(cmd *cobra.Command) *cobra.Command {
+// addOutputFlag adds --output to an offline command.
+func addOutputFlag(cmd *cobra.Command) *cobra.Command {
 	cmd.Flags().StringP("output", "o", remote.Formats[0], strings.Join(remote.Formats, ", "))
 	cmdutil.CompleteFlag(cmd, "output", remote.Formats...)
 	return cmd
 }
 
 func newAuditVerify() *cobra.Command {
-	return auditOutput(&cobra.Command{
+	return addOutputFlag(&cobra.Command{
 		Use:   "verify DIR [DIR2]",
 		Short: "Check that an audit is unchanged, or compare those of two nodes",
 		Long: "Check that nobody has changed an audit: each line has a checksum of the line before. The first line\n" +
@@ -55,7 +55,7 @@ func newAuditVerify() *cobra.Command {
 			"  treenode audit verify n1/audit n2/audit -o json",
 		Args: cobra.RangeArgs(1, 2),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			s, err := quietSession(cmd)
+			s, err := offlineSession(cmd)
 			if err != nil {
 				return err
 			}
@@ -65,8 +65,8 @@ func newAuditVerify() *cobra.Command {
 	})
 }
 
-// quietSession is a session that talks to nobody.
-func quietSession(cmd *cobra.Command) (*remote.Session, error) {
+// offlineSession returns a session without a cluster connection.
+func offlineSession(cmd *cobra.Command) (*remote.Session, error) {
 	format, err := cmdutil.OneOf(cmd, "output", remote.Formats)
 	if err != nil {
 		return nil, err
@@ -111,7 +111,7 @@ func verifyAudits(s *remote.Session, dirs []string) error {
 	case broken:
 		return &cmdutil.CodeError{cmdutil.ExitCorrupt, errBrokenAudit}
 	case v.Comparison != nil && v.Comparison.Difference != nil:
-		return errAuditsPart
+		return errAuditsDiffer
 	}
 	return nil
 }
@@ -167,16 +167,16 @@ func comparisonPairs(c *audit.Comparison) [][]string {
 	if d := c.Difference; d != nil {
 		pairs = append(pairs,
 			[]string{"THEY DIFFER", fmt.Sprintf("at index %d, command %d", d.Index, d.Command)},
-			[]string{"the first", auditSays(d.A)}, []string{"the second", auditSays(d.B)})
+			[]string{"the first", recordSummary(d.A)}, []string{"the second", recordSummary(d.B)})
 	}
 	return pairs
 }
 
-// auditSays is a record in one line.
-func auditSays(r *audit.Record) string {
+// recordSummary formats a record as one line.
+func recordSummary(r *audit.Record) string {
 	if r == nil {
 		return "has nothing there"
 	}
-	told := api.ShowAudit(r)
-	return strings.Join(append(auditRow(&told), changeLines(&told, nil)...), "  ")
+	resp := api.ShowAudit(r)
+	return strings.Join(append(auditRow(&resp), changeLines(&resp, nil)...), "  ")
 }

@@ -21,10 +21,10 @@ import (
 )
 
 const (
-	// auditShown is how many lines "audit show" prints unless told otherwise.
-	auditShown = 100
-	// changesShown is how many changes of each are for people.
-	changesShown = 12
+	// defaultLast is the default of --last.
+	defaultLast = 100
+	// maxChangesShown limits the changes printed per record in table output.
+	maxChangesShown = 12
 )
 
 var errNoAudit = errors.New("no node that was asked keeps an audit: see \"treenode serve --audit-dir\"")
@@ -49,28 +49,30 @@ func newAuditShow() *cobra.Command {
 				return err
 			}
 			if len(args) == 0 {
-				return remote.Run(func(ctx context.Context, s *remote.Session, _ []string) error { return showNodesAudit(ctx, s, f, last) })(cmd, args)
+				return remote.Run(func(ctx context.Context, s *remote.Session, _ []string) error {
+					return showRemoteAudit(ctx, s, f, last)
+				})(cmd, args)
 			}
-			s, err := quietSession(cmd)
+			s, err := offlineSession(cmd)
 			if err != nil {
 				return err
 			}
 			defer s.StopProgress()
-			return showAudit(s, args[0], f, last)
+			return showLocalAudit(s, args[0], f, last)
 		},
 	})
 	flags := cmd.Flags()
 	flags.StringVar(&since, "since", "", "only changes since then: "+cmdutil.SinceHelp)
 	flags.StringVar(&f.User, "user", "", "only changes by the user with this id")
 	flags.StringVar(&f.Target, "target", "", "only changes of this name or UUID, also as kind:name (provider:compute1)")
-	flags.IntVar(&last, "last", auditShown, "how many lines to show, the newest; 0 for all")
+	flags.IntVar(&last, "last", defaultLast, "how many lines to show, the newest; 0 for all")
 	return cmd
 }
 
-// showNodesAudit shows the audit of the first node that keeps one.
-func showNodesAudit(ctx context.Context, s *remote.Session, f client.AuditFilter, last int) error {
+// showRemoteAudit prints the audit log of the first node that keeps one.
+func showRemoteAudit(ctx context.Context, s *remote.Session, f client.AuditFilter, last int) error {
 	var records []wire.AuditRecord
-	err := askAudit(ctx, s, func(ctx context.Context) (err error) {
+	err := callAuditNode(ctx, s, func(ctx context.Context) (err error) {
 		records, err = lastRecords(last, func(limit int, after string) ([]wire.AuditRecord, string, error) {
 			page, err := s.AuditPage(ctx, f, limit, after)
 			return page.Records, page.Next, err
@@ -83,14 +85,14 @@ func showNodesAudit(ctx context.Context, s *remote.Session, f client.AuditFilter
 	return showRecords(s, records)
 }
 
-// askAudit asks one node after the other until one keeps an audit.
-func askAudit(ctx context.Context, s *remote.Session, ask func(context.Context) error) error {
-	err := ask(ctx)
+// callAuditNode tries call on each node in turn until it finds one that keeps an audit log.
+func callAuditNode(ctx context.Context, s *remote.Session, call func(context.Context) error) error {
+	err := call(ctx)
 	for _, endpoint := range s.Endpoints() {
 		if client.CodeOf(err) != wire.CodeNotFound {
 			break
 		}
-		err = ask(client.WithEndpoint(ctx, endpoint))
+		err = call(client.WithEndpoint(ctx, endpoint))
 	}
 	if client.CodeOf(err) == wire.CodeNotFound {
 		return errNoAudit
@@ -98,8 +100,8 @@ func askAudit(ctx context.Context, s *remote.Session, ask func(context.Context) 
 	return err
 }
 
-// lastRecords reads pages until there are so many records, or all for 0, and returns them
-// with the newest last.
+// lastRecords reads pages until it has last records, or all if last is 0, and returns them oldest
+// first.
 func lastRecords(last int, read func(limit int, after string) ([]wire.AuditRecord, string, error)) ([]wire.AuditRecord, error) {
 	records := []wire.AuditRecord{}
 	for after := ""; ; {
@@ -115,7 +117,7 @@ func lastRecords(last int, read func(limit int, after string) ([]wire.AuditRecor
 	}
 }
 
-func showAudit(s *remote.Session, dir string, f client.AuditFilter, last int) error {
+func showLocalAudit(s *remote.Session, dir string, f client.AuditFilter, last int) error {
 	q := audit.Query{Target: f.Target, User: f.User, Since: f.Since}
 	records := []wire.AuditRecord{}
 	var failed error
@@ -145,32 +147,32 @@ func showAudit(s *remote.Session, dir string, f client.AuditFilter, last int) er
 	return errors.Join(err, failed)
 }
 
-// showRecords prints the records, for people each with what it changed below it.
+// showRecords prints records. In a table, each is followed by its changes.
 func showRecords(s *remote.Session, records []wire.AuditRecord) error {
-	head := []string{"INDEX", "TIME", "USER", "PROJECT", "OPERATION", "TARGETS", "OUTCOME", "CLIENT", "REQUEST"}
-	return s.Show(records, func(out io.Writer) error { return printRecords(s, out, head, auditRow, records) })
+	header := []string{"INDEX", "TIME", "USER", "PROJECT", "OPERATION", "TARGETS", "OUTCOME", "CLIENT", "REQUEST"}
+	return s.Show(records, func(out io.Writer) error { return printRecords(s, out, header, auditRow, records) })
 }
 
-func printRecords(s *remote.Session, out io.Writer, head []string, row func(*wire.AuditRecord) []string, records []wire.AuditRecord) error {
+func printRecords(s *remote.Session, out io.Writer, header []string, row func(*wire.AuditRecord) []string, records []wire.AuditRecord) error {
 	rows := make([][]string, len(records))
 	for i := range records {
 		rows[i] = row(&records[i])
 	}
 	var table strings.Builder
-	if err := render.Table(render.NoWrap(out, &table), head, rows, "PROJECT", "REQUEST"); err != nil {
+	if err := render.Table(render.NoWrap(out, &table), header, rows, "PROJECT", "REQUEST"); err != nil {
 		return err
 	}
 	var changes []wire.Change
 	for i := range records {
 		changes = append(changes, records[i].Changes...)
 	}
-	called := s.ChangeNames(changes) // a name is told once, and the thing often
+	names := s.ChangeNames(changes) // a name appears in one record but applies to all
 	var b strings.Builder
-	i := -1 // the head
+	i := -1 // the header line
 	for line := range strings.Lines(table.String()) {
 		b.WriteString(line)
 		if i >= 0 && i < len(records) {
-			for _, change := range changeLines(&records[i], called) {
+			for _, change := range changeLines(&records[i], names) {
 				b.WriteString("    " + change + "\n")
 			}
 		}
@@ -180,12 +182,12 @@ func printRecords(s *remote.Session, out io.Writer, head []string, row func(*wir
 	return err
 }
 
-// changeLines says what a record changed.
-func changeLines(r *wire.AuditRecord, called map[string]string) []string {
+// changeLines formats the changes of a record.
+func changeLines(r *wire.AuditRecord, names map[string]string) []string {
 	var lines []string
-	called = render.NamesIn(r.Changes, called)
-	for _, c := range r.Changes[:min(len(r.Changes), changesShown)] {
-		lines = append(lines, render.ChangeLine(&c, called))
+	names = render.NamesIn(r.Changes, names)
+	for _, c := range r.Changes[:min(len(r.Changes), maxChangesShown)] {
+		lines = append(lines, render.ChangeLine(&c, names))
 	}
 	if more := len(r.Changes) - len(lines); more > 0 {
 		lines = append(lines, fmt.Sprintf("… %d more (-o json)", more))
@@ -209,13 +211,13 @@ func auditRow(r *wire.AuditRecord) []string {
 		outcome += fmt.Sprintf(" before, at %d", r.FirstIndex)
 	}
 	if r.Kind != string(audit.Change) && r.Kind != string(audit.Request) {
-		operation = otherRecord(r)
+		operation = describeMarker(r)
 	}
 	return []string{render.Number(r.Index), render.Timestamp(r.Time), render.OrDash(r.User), render.OrDash(project), operation, render.OrDash(targets), render.OrDash(outcome), render.OrDash(r.Client), render.OrDash(requestOf(r))}
 }
 
-// otherRecord says what a record is that is no change.
-func otherRecord(r *wire.AuditRecord) string {
+// describeMarker describes a record that is not a change, such as a gap.
+func describeMarker(r *wire.AuditRecord) string {
 	if len(r.Gap) == 2 {
 		return fmt.Sprintf("gap: %d to %d came as a snapshot", r.Gap[0], r.Gap[1])
 	}

@@ -46,73 +46,72 @@ func NewHistory() *cobra.Command {
 		}),
 	})
 	cmd.Flags().StringVar(&since, "since", "", "only what happened since then: "+cmdutil.SinceHelp)
-	cmd.Flags().IntVar(&last, "last", auditShown, "how many changes to show, the newest; 0 for all")
+	cmd.Flags().IntVar(&last, "last", defaultLast, "how many changes to show, the newest; 0 for all")
 	return cmd
 }
 
-func showHistory(ctx context.Context, s *remote.Session, of string, since time.Time, last int) error {
-	var told wire.History
-	err := askAudit(ctx, s, func(ctx context.Context) error {
+func showHistory(ctx context.Context, s *remote.Session, subject string, since time.Time, last int) error {
+	var resp wire.History
+	err := callAuditNode(ctx, s, func(ctx context.Context) error {
 		records, err := lastRecords(last, func(limit int, after string) ([]wire.AuditRecord, string, error) {
 			var err error
-			told, err = s.HistoryPage(ctx, of, since, limit, after)
-			return told.Records, told.Next, err
+			resp, err = s.HistoryPage(ctx, subject, since, limit, after)
+			return resp.Records, resp.Next, err
 		})
-		told.Records = records
+		resp.Records = records
 		return err
 	})
 	if err != nil {
 		return err
 	}
-	return s.Show(told, func(out io.Writer) error {
-		if told.Of == nil && !told.KnownSince.IsZero() && !slices.ContainsFunc(told.Records, surelyAbout) {
-			return unheardOf(s, out, of, &told, since)
+	return s.Show(resp, func(out io.Writer) error {
+		if resp.Of == nil && !resp.KnownSince.IsZero() && !slices.ContainsFunc(resp.Records, isDefiniteChange) {
+			return printUnknownSubject(s, out, subject, &resp, since)
 		}
-		if len(told.Records) > 0 {
-			for i := range told.Records {
-				told.Records[i].Changes = itsOwnFirst(of, told.Of, told.Records[i].Changes)
+		if len(resp.Records) > 0 {
+			for i := range resp.Records {
+				resp.Records[i].Changes = subjectChangesFirst(subject, resp.Of, resp.Records[i].Changes)
 			}
-			if err := printRecords(s, out, []string{"INDEX", "TIME", "WHAT", "USER", "PROJECT", "CLIENT", "REQUEST"}, historyRow, told.Records); err != nil {
+			if err := printRecords(s, out, []string{"INDEX", "TIME", "WHAT", "USER", "PROJECT", "CLIENT", "REQUEST"}, historyRow, resp.Records); err != nil {
 				return err
 			}
 		}
-		_, err := fmt.Fprintln(out, knownSince(of, &told, since))
+		_, err := fmt.Fprintln(out, coverageNote(subject, &resp, since))
 		return err
 	})
 }
 
-// surelyAbout reports whether a record has anything that was asked about, and not only room for
-// it among what the audit does not have.
-func surelyAbout(r wire.AuditRecord) bool {
+// isDefiniteChange reports whether r is known to concern the subject, as opposed to a gap or a
+// truncated record that might.
+func isDefiniteChange(r wire.AuditRecord) bool {
 	return r.Kind == string(audit.Change) && !slices.Contains(r.Did, audit.Unknown)
 }
 
-// unheardOf answers who asks about a name that nothing has, and had as far as is known.
-func unheardOf(s *remote.Session, out io.Writer, of string, h *wire.History, since time.Time) error {
-	text := fmt.Sprintf("There is no provider, consumer or project %s, and was none since %s", of, render.Timestamp(since))
+// printUnknownSubject reports that no object has, or is known to have had, the requested name.
+func printUnknownSubject(s *remote.Session, out io.Writer, subject string, h *wire.History, since time.Time) error {
+	text := fmt.Sprintf("There is no provider, consumer or project %s, and was none since %s", subject, render.Timestamp(since))
 	if !since.After(h.KnownSince) {
 		text = fmt.Sprintf("There is no provider, consumer or project %s, and was none since %s (index %d), where the audit of node %s begins",
-			of, render.Timestamp(h.KnownSince), h.KnownIndex, h.Node)
+			subject, render.Timestamp(h.KnownSince), h.KnownIndex, h.Node)
 	}
 	text += ".\n"
 	if unsure := len(h.Records); unsure > 0 {
 		text += fmt.Sprintf("Of %d changes and gaps since then the audit does not have everything: -o json lists them.\n", unsure)
 	}
-	if near := s.Suggest(of, remote.ProviderNames); near != "" {
+	if near := s.Suggest(subject, remote.ProviderNames); near != "" {
 		text += near + "\n"
 	}
 	_, err := io.WriteString(out, text)
 	return err
 }
 
-// itsOwnFirst puts the values of the thing itself before others that changed with them, where
-// not all are shown.
-func itsOwnFirst(of string, is *wire.HistoryOf, changes []wire.Change) []wire.Change {
-	if len(changes) <= changesShown {
+// subjectChangesFirst moves the subject's own changes to the front if the list will be truncated.
+func subjectChangesFirst(subject string, resolved *wire.HistoryOf, changes []wire.Change) []wire.Change {
+	if len(changes) <= maxChangesShown {
 		return changes
 	}
 	own := func(c wire.Change) bool {
-		return c.Name == of || is != nil && is.UUID != "" && (c.Provider == is.UUID || c.Consumer == is.UUID)
+		return c.Name == subject || resolved != nil && resolved.UUID != "" && (c.Provider == resolved.UUID || c.Consumer == resolved.UUID)
 	}
 	others := func(c wire.Change) bool { return !own(c) }
 	return slices.Concat(slices.DeleteFunc(slices.Clone(changes), others), slices.DeleteFunc(slices.Clone(changes), own))
@@ -125,26 +124,26 @@ func historyRow(r *wire.AuditRecord) []string {
 	}
 	switch {
 	case r.Kind != string(audit.Change):
-		what = otherRecord(r)
+		what = describeMarker(r)
 	case what == audit.Unknown:
 		what = "perhaps " + strings.Join(r.Ops, ", ")
 	}
 	return []string{render.Number(r.Index), render.Timestamp(r.Time), what, render.OrDash(r.User), render.OrDash(project), render.OrDash(r.Client), render.OrDash(requestOf(r))}
 }
 
-// knownSince says how far back the answer is all there is.
-func knownSince(of string, h *wire.History, since time.Time) string {
+// coverageNote states how far back the history is complete.
+func coverageNote(subject string, h *wire.History, since time.Time) string {
 	switch {
 	case h.KnownSince.IsZero():
 		return "Node " + h.Node + " knows of no change yet."
 	case h.Next != "":
 		return "There is more before that: --last 0 shows all."
 	case since.After(h.KnownSince) && len(h.Records) == 0:
-		return fmt.Sprintf("Nothing happened to %s since %s.", of, render.Timestamp(since))
+		return fmt.Sprintf("Nothing happened to %s since %s.", subject, render.Timestamp(since))
 	case since.After(h.KnownSince):
 		return "That is all since " + render.Timestamp(since) + "."
 	case len(h.Records) == 0:
-		return fmt.Sprintf("Nothing happened to %s since %s (index %d), where the audit of node %s begins.", of, render.Timestamp(h.KnownSince), h.KnownIndex, h.Node)
+		return fmt.Sprintf("Nothing happened to %s since %s (index %d), where the audit of node %s begins.", subject, render.Timestamp(h.KnownSince), h.KnownIndex, h.Node)
 	}
 	return fmt.Sprintf("Node %s knows of changes since %s (index %d).", h.Node, render.Timestamp(h.KnownSince), h.KnownIndex)
 }

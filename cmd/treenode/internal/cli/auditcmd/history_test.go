@@ -9,7 +9,7 @@ import (
 	"github.com/treenode/treenode/transport/wire"
 )
 
-// What was named once is called so in all lines.
+// A name that appears in one record is used in all of them.
 func TestRecordsHaveNames(t *testing.T) {
 	records := []wire.AuditRecord{
 		{Kind: "change", Changes: []wire.Change{{Kind: "consumer", Consumer: "c1", Field: "name", After: "train-7"}, {Kind: "aggregate_name", Field: "a1", After: "farm"}}},
@@ -28,19 +28,19 @@ func TestRecordsHaveNames(t *testing.T) {
 	}
 }
 
-// Of a change of many things the lines of the one that was asked about are not those left out.
-func TestItsOwnFirst(t *testing.T) {
+// When a large change is truncated, the subject's own lines are kept.
+func TestSubjectChangesFirst(t *testing.T) {
 	var changes []wire.Change
-	for i := range 2 * changesShown {
+	for i := range 2 * maxChangesShown {
 		changes = append(changes, wire.Change{Kind: "allocation", Provider: fmt.Sprintf("p%d", i), Name: fmt.Sprintf("host-%d", i)})
 	}
 	last := changes[len(changes)-1]
-	for _, is := range []*wire.HistoryOf{nil, {Kind: "provider", UUID: last.Provider, Name: "renamed"}} {
+	for _, resolved := range []*wire.HistoryOf{nil, {Kind: "provider", UUID: last.Provider, Name: "renamed"}} {
 		of := last.Name
-		if is != nil {
+		if resolved != nil {
 			of = "renamed"
 		}
-		if have := itsOwnFirst(of, is, changes); len(have) != len(changes) || have[0] != last || have[1] != changes[0] {
+		if have := subjectChangesFirst(of, resolved, changes); len(have) != len(changes) || have[0] != last || have[1] != changes[0] {
 			t.Errorf("%s: %v", of, have)
 		}
 	}

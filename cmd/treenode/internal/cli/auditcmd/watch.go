@@ -33,13 +33,13 @@ func NewWatch() *cobra.Command {
 		Args:    cobra.NoArgs,
 		RunE: remote.Run(func(ctx context.Context, s *remote.Session, _ []string) error {
 			s.StopProgress()
-			silence := tellSilence(ctx, s)
-			defer silence.end()
-			ctx, enough := context.WithCancel(ctx)
-			defer enough()
+			stalls := newStallReporter(ctx, s)
+			defer stalls.stop()
+			ctx, cancel := context.WithCancel(ctx)
+			defer cancel()
 			go func() {
 				if render.WaitBrokenPipe(s.Cmd.OutOrStdout()) {
-					enough()
+					cancel()
 				}
 			}()
 			for e, err := range s.Watch(ctx, o) {
@@ -47,7 +47,7 @@ func NewWatch() *cobra.Command {
 					return nil
 				}
 				if err == nil {
-					silence.over()
+					stalls.gotEvent()
 					err = printEvent(s, &e)
 				}
 				if err != nil {
@@ -67,7 +67,6 @@ func NewWatch() *cobra.Command {
 	return remote.AddFlags(cmd)
 }
 
-// printEvent prints one event.
 func printEvent(s *remote.Session, e *wire.Event) error {
 	out := s.Cmd.OutOrStdout()
 	switch s.Format {
@@ -97,22 +96,22 @@ func printEvent(s *remote.Session, e *wire.Event) error {
 		b.WriteString("  from " + e.Change.Client + "  request " + treeview.Printable(requestOf(e.Change)))
 	}
 	b.WriteString("\n")
-	shown := changesShown
+	shown := maxChangesShown
 	if wide {
 		shown = len(e.Change.Changes)
 	}
-	called := s.ChangeNames(e.Change.Changes)
-	for i := range e.Change.Changes { // what has no name is not asked for again
+	names := s.ChangeNames(e.Change.Changes)
+	for i := range e.Change.Changes { // cache unnamed aggregates too, to avoid repeated lookups
 		switch c := &e.Change.Changes[i]; c.Kind {
 		case "aggregate":
 			id := cmp.Or(c.After, c.Before)
-			s.Names[id] = cmp.Or(called[id], id)
+			s.Names[id] = cmp.Or(names[id], id)
 		case "aggregate_name":
 			s.Names[c.Field] = cmp.Or(c.After, c.Field)
 		}
 	}
 	for i := range e.Change.Changes[:min(len(e.Change.Changes), shown)] {
-		b.WriteString("  " + render.ChangeLine(&e.Change.Changes[i], called) + "\n")
+		b.WriteString("  " + render.ChangeLine(&e.Change.Changes[i], names) + "\n")
 	}
 	if more := len(e.Change.Changes) - shown; more > 0 {
 		fmt.Fprintf(&b, "  … %d more (-o wide)\n", more)

@@ -11,69 +11,69 @@ import (
 )
 
 const (
-	// silenceFirst is how long a watch may take to begin before somebody is told why it has
-	// not, and silenceLater how long it may hear nothing then: a node that is well says
-	// every three seconds how far it is.
-	silenceFirst = 2 * time.Second
-	silenceLater = 5 * time.Second
+	// firstStallTimeout is how long a watch may take to start before the user is told why.
+	// stallTimeout is how long it may then receive nothing; a healthy node sends a progress event
+	// every three seconds.
+	firstStallTimeout = 2 * time.Second
+	stallTimeout      = 5 * time.Second
 )
 
-// silence tells people once why a watch hears nothing, and when it does again.
-type silence struct {
+// stallReporter reports once why a watch receives nothing, and again when it resumes.
+type stallReporter struct {
 	s     *remote.Session
-	ctx   context.Context //nolint:containedctx // that of the command
+	ctx   context.Context //nolint:containedctx // the command's context
 	timer *time.Timer
 
-	mu    sync.Mutex
-	heard int // how often something was
-	told  bool
-	// ready says that a node was, at the last look: the watch may be on its way there.
+	mu       sync.Mutex
+	events   int // number of events received
+	reported bool
+	// ready is true if a node was ready at the last probe, so the watch may be reconnecting to it.
 	ready bool
 }
 
-func tellSilence(ctx context.Context, s *remote.Session) *silence {
-	w := &silence{s: s, ctx: ctx}
+func newStallReporter(ctx context.Context, s *remote.Session) *stallReporter {
+	w := &stallReporter{s: s, ctx: ctx}
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.timer = time.AfterFunc(silenceFirst, w.tell)
+	w.timer = time.AfterFunc(firstStallTimeout, w.check)
 	return w
 }
 
-func (w *silence) tell() {
+func (w *stallReporter) check() {
 	w.mu.Lock()
-	before := w.heard
+	before := w.events
 	w.mu.Unlock()
 	nodes := w.s.Probe(w.ctx)
 	cause := nodes.Cause()
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if w.heard != before || w.ctx.Err() != nil {
+	if w.events != before || w.ctx.Err() != nil {
 		return
 	}
 	if cause == "" && !w.ready {
 		w.ready = true
-		w.timer.Reset(silenceLater)
+		w.timer.Reset(stallTimeout)
 		return
 	}
 	details := "; does a proxy hold answers back?"
 	if cause != "" {
 		details = nodes.Details()
 	}
-	w.told = true
+	w.reported = true
 	fmt.Fprintf(w.s.Cmd.ErrOrStderr(), "treenode: waiting: %s%s\n", cmp.Or(cause, "nothing is heard of changes, though nodes are ready"), details)
 }
 
-// over says that something was heard.
-func (w *silence) over() {
+// gotEvent records an event and restarts the timer.
+func (w *stallReporter) gotEvent() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.heard++
+	w.events++
 	w.ready = false
-	if w.told {
+	if w.reported {
 		fmt.Fprintln(w.s.Cmd.ErrOrStderr(), "treenode: going on; nothing was missed")
-		w.told = false
+		w.reported = false
 	}
-	w.timer.Reset(silenceLater)
+	w.timer.Reset(stallTimeout)
 }
 
-func (w *silence) end() { w.timer.Stop() }
+func (w *stallReporter) stop() { w.timer.Stop() }

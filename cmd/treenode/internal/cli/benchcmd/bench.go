@@ -34,7 +34,7 @@ type benchFlags struct {
 	list          bool
 	leaderOnly    bool
 	nodeArgs      []string
-	tls           *tls.Config // of the targets
+	tls           *tls.Config // for the targets
 }
 
 // NewBench returns the "bench" command.
@@ -108,8 +108,8 @@ func NewBench() *cobra.Command {
 
 var benchFormats = []string{"table", "json", "markdown"}
 
-// nodesMax bounds a cluster of bench's own.
-const nodesMax = 9
+// maxNodes limits --nodes.
+const maxNodes = 9
 
 func (o *benchFlags) check() error {
 	if err := o.Check(); err != nil {
@@ -120,8 +120,8 @@ func (o *benchFlags) check() error {
 			return cmdutil.Usagef("skip: %w", err)
 		}
 	}
-	if o.nodes < 1 || o.nodes > nodesMax {
-		return cmdutil.Usagef("nodes: %d; it must be from 1 to %d", o.nodes, nodesMax)
+	if o.nodes < 1 || o.nodes > maxNodes {
+		return cmdutil.Usagef("nodes: %d; it must be from 1 to %d", o.nodes, maxNodes)
 	}
 	if len(o.targets) > 0 && (o.profile != "" || o.dir != "" || o.leaderOnly || len(o.nodeArgs) > 0) {
 		return cmdutil.Usagef("cpu-profile, dir, node-arg and leader-only are for a cluster of its own, not for a --target")
@@ -137,17 +137,17 @@ func (o *benchFlags) check() error {
 	return nil
 }
 
-// Report is all that a run prints.
+// Report is the output of "treenode bench".
 type Report struct {
 	Machine bench.Machine  `json:"machine"`
 	Options bench.Options  `json:"options"`
 	Results []bench.Result `json:"results"`
-	// Ratios say how many times better the first is than the second.
+	// Ratios compare the first service with the second.
 	Ratios []bench.Ratio `json:"ratios,omitempty"`
 }
 
 func runBench(cmd *cobra.Command, o benchFlags) error {
-	ctx, errs := cmd.Context(), cmd.ErrOrStderr()
+	ctx, stderr := cmd.Context(), cmd.ErrOrStderr()
 	dir := o.dir
 	if dir == "" {
 		dir = os.TempDir()
@@ -160,14 +160,14 @@ func runBench(cmd *cobra.Command, o benchFlags) error {
 		return err
 	}
 	report := Report{Machine: machine, Options: o.Options}
-	quiet := o.watch(errs)
-	defer quiet()
-	failed := o.measure(ctx, &report)
-	quiet()
+	stopProgress := o.startProgress(stderr)
+	defer stopProgress()
+	runErr := o.measure(ctx, &report)
+	stopProgress()
 	if len(report.Results) == 2 {
 		report.Ratios = bench.Compare(report.Results[0], report.Results[1])
 	}
-	if len(report.Results) > 0 { // what was seen before a failure too
+	if len(report.Results) > 0 { // print partial results after a failure too
 		print := printBench
 		switch o.output {
 		case "markdown":
@@ -176,11 +176,11 @@ func runBench(cmd *cobra.Command, o benchFlags) error {
 			print = func(out io.Writer, r Report) error { return render.JSON(out, r) }
 		}
 		if err := errors.Join(print(cmd.OutOrStdout(), report), saveBench(o.save, report)); err != nil {
-			return errors.Join(err, failed)
+			return errors.Join(err, runErr)
 		}
 	}
-	if failed != nil {
-		return failed
+	if runErr != nil {
+		return runErr
 	}
 	n := 0
 	for _, r := range report.Results {
@@ -192,7 +192,7 @@ func runBench(cmd *cobra.Command, o benchFlags) error {
 	return nil
 }
 
-// saveBench writes the report to a file, if one is named.
+// saveBench writes the report to path as JSON, unless path is empty.
 func saveBench(path string, r Report) error {
 	if path == "" {
 		return nil
@@ -204,30 +204,30 @@ func saveBench(path string, r Report) error {
 	return os.WriteFile(path, b.Bytes(), 0o600)
 }
 
-// watch shows people what goes on and each row as it comes.
-func (o *benchFlags) watch(errs io.Writer) (quiet func()) {
+// startProgress shows the current activity and each finished row on a terminal.
+func (o *benchFlags) startProgress(stderr io.Writer) (stopProgress func()) {
 	var now atomic.Pointer[string]
 	started := "starting"
 	now.Store(&started)
 	o.Progress = func(text string) { now.Store(&text) }
-	if !render.IsTerminal(errs) {
+	if !render.IsTerminal(stderr) {
 		return func() {}
 	}
 	o.Done = func(target string, r bench.Row) {
-		fmt.Fprintf(errs, "\r\x1b[K%s: %s\n", target, strings.Join(benchCells(r), "  "))
+		fmt.Fprintf(stderr, "\r\x1b[K%s: %s\n", target, strings.Join(benchCells(r), "  "))
 	}
-	return render.ProgressFunc(errs, func() string { return *now.Load() })
+	return render.ProgressFunc(stderr, func() string { return *now.Load() })
 }
 
-// measure measures the targets in turn. A cluster of its own has stopped before
-// the second begins.
+// measure benchmarks the targets in turn. A temporary cluster is stopped before the second target
+// starts.
 func (o *benchFlags) measure(ctx context.Context, report *Report) error {
 	first := func() (bench.Result, error) {
 		if len(o.targets) == 0 {
-			return o.own(ctx)
+			return o.measureLocalCluster(ctx)
 		}
 		t := bench.Target{Name: strings.Join(o.targets, ","), URLs: o.targets, Token: o.token, TLS: o.tls, Skip: o.skip}
-		if t.Client = o.clientOf(ctx, o.targets); t.Client != nil {
+		if t.Client = o.nativeClient(ctx, o.targets); t.Client != nil {
 			defer t.Client.Close()
 		}
 		return bench.Run(ctx, &t, o.Options)

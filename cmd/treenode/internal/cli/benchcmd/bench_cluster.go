@@ -17,21 +17,21 @@ import (
 	"github.com/treenode/treenode/cmd/treenode/local"
 )
 
-// profileBytesMax bounds a profile.
-const profileBytesMax = 64 << 20
+// maxProfileBytes limits the size of a downloaded profile.
+const maxProfileBytes = 64 << 20
 
-// probeTimeout is how long a service may take to say that it is a treenode.
+// probeTimeout limits the request that detects whether a target is a treenode.
 const probeTimeout = 2 * time.Second
 
-// own measures a cluster that it starts and stops.
-func (o *benchFlags) own(ctx context.Context) (result bench.Result, err error) {
+// measureLocalCluster starts a temporary cluster, benchmarks it, and stops it.
+func (o *benchFlags) measureLocalCluster(ctx context.Context) (result bench.Result, err error) {
 	dir, err := os.MkdirTemp(o.dir, "treenode-bench-")
 	if err != nil {
 		return result, err
 	}
 	started := false
 	defer func() {
-		if started { // else the nodes' logs say why not
+		if started { // otherwise keep the logs, which show why
 			err = errors.Join(err, os.RemoveAll(dir))
 		}
 	}()
@@ -80,7 +80,7 @@ func (o *benchFlags) own(ctx context.Context) (result bench.Result, err error) {
 	}
 	run := o.Options
 	if len(run.Workloads) == 1 {
-		run.Keep = true // nothing is measured after it, and the cluster goes with all that it holds
+		run.Keep = true // skip cleanup: nothing runs afterwards, and the cluster is deleted
 	}
 	if o.profile != "" {
 		run.Measuring = func(ctx context.Context, row string, d time.Duration) func() error {
@@ -91,8 +91,8 @@ func (o *benchFlags) own(ctx context.Context) (result bench.Result, err error) {
 	return bench.Run(ctx, &t, run)
 }
 
-// clientOf is a Go client of a service that is a treenode; nil of any other.
-func (o *benchFlags) clientOf(ctx context.Context, urls []string) *client.Client {
+// nativeClient returns a client for the target, or nil if it is not a treenode.
+func (o *benchFlags) nativeClient(ctx context.Context, urls []string) *client.Client {
 	options := []client.Option{client.WithToken(o.token), client.WithTokenOverHTTP()}
 	if o.tls != nil {
 		options = append(options, client.WithTLS(o.tls))
@@ -110,8 +110,8 @@ func (o *benchFlags) clientOf(ctx context.Context, urls []string) *client.Client
 	return c
 }
 
-// leaderFirst is the leader's id and the URLs of all nodes, its own first, so
-// that where there is one client it talks to the leader.
+// leaderFirst returns the leader's ID and the URLs of all nodes, the leader's first, so that a
+// single client talks to the leader.
 func leaderFirst(ctx context.Context, c *client.Client, cluster *local.Cluster) (leader string, urls []string, err error) {
 	status, err := c.Cluster(ctx)
 	if err != nil {
@@ -127,7 +127,7 @@ func leaderFirst(ctx context.Context, c *client.Client, cluster *local.Cluster) 
 	return status.LeaderID, urls, nil
 }
 
-// profileAddresses finds a free port for each node's profiles.
+// profileAddresses picks a free pprof address for each node.
 func profileAddresses(nodes int) (map[string]string, error) {
 	ports, err := local.FreePorts(nodes)
 	all := map[string]string{}
@@ -137,8 +137,8 @@ func profileAddresses(nodes int) (map[string]string, error) {
 	return all, err
 }
 
-// profileFile is the file of a row's profile: the one asked for, with the row's
-// name in it where there may be several.
+// profileFile returns the path for a row's profile. It includes the row's name unless only that row
+// runs.
 func (o *benchFlags) profileFile(row string) string {
 	if len(o.Only) == 1 && o.Only[0] == row {
 		return o.profile
@@ -147,8 +147,7 @@ func (o *benchFlags) profileFile(row string) string {
 	return strings.TrimSuffix(o.profile, ext) + "-" + row + ext
 }
 
-// startProfile takes a CPU profile for a time. The function returned waits for
-// it and writes it.
+// startProfile starts a CPU profile of duration d. The returned function waits until it is written.
 func startProfile(ctx context.Context, address, file string, d time.Duration) func() error {
 	done := make(chan error, 1)
 	go func() { done <- fetchProfile(ctx, address, file, d) }()
@@ -162,15 +161,15 @@ func fetchProfile(ctx context.Context, address, file string, d time.Duration) (e
 	if err != nil {
 		return err
 	}
-	answer, err := http.DefaultClient.Do(request)
+	resp, err := http.DefaultClient.Do(request)
 	if err != nil {
 		return err
 	}
-	defer func() { err = errors.Join(err, answer.Body.Close()) }()
-	if answer.StatusCode != http.StatusOK {
-		return fmt.Errorf("%s: %s", url, answer.Status)
+	defer func() { err = errors.Join(err, resp.Body.Close()) }()
+	if resp.StatusCode != http.StatusOK {
+		return fmt.Errorf("%s: %s", url, resp.Status)
 	}
-	profile, err := io.ReadAll(io.LimitReader(answer.Body, profileBytesMax))
+	profile, err := io.ReadAll(io.LimitReader(resp.Body, maxProfileBytes))
 	if err != nil {
 		return err
 	}

@@ -10,42 +10,42 @@ import (
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/render"
 )
 
-var benchHead = []string{"row", "per second", "", "p50 ms", "p99 ms", "p99.9 ms", "answer kB", "runs", "errors"}
+var benchHeader = []string{"row", "per second", "", "p50 ms", "p99 ms", "p99.9 ms", "answer kB", "runs", "errors"}
 
-// benchCells are a row's cells below benchHead.
+// benchCells formats a row for the columns in benchHeader.
 func benchCells(r bench.Row) []string {
 	switch {
 	case r.Skipped:
 		return []string{r.Row, "skipped"}
 	case r.LongerThanMillis > 0:
-		return []string{r.Row, "no answer", "", "> " + figure(r.LongerThanMillis), "", "", "", render.Number(r.Runs), render.Number(r.Errors)}
+		return []string{r.Row, "no answer", "", "> " + formatNumber(r.LongerThanMillis), "", "", "", render.Number(r.Runs), render.Number(r.Errors)}
 	}
 	size := ""
 	if r.AnswerBytes > 0 {
-		size = figure(float64(r.AnswerBytes) / 1000)
+		size = formatNumber(float64(r.AnswerBytes) / 1000)
 	}
 	return []string{
-		r.Row, figure(r.PerSecond), r.Unit, figure(r.P50Millis), figure(r.P99Millis), figure(r.P999Millis),
+		r.Row, formatNumber(r.PerSecond), r.Unit, formatNumber(r.P50Millis), formatNumber(r.P99Millis), formatNumber(r.P999Millis),
 		size, render.Number(r.Runs), render.Number(r.Errors),
 	}
 }
 
-// figure has three digits that say something, or all before the point.
-func figure(f float64) string {
+// formatNumber formats f with three significant digits, or as an integer from 100 up.
+func formatNumber(f float64) string {
 	if f >= 100 {
 		return strconv.FormatFloat(f, 'f', 0, 64)
 	}
 	return strconv.FormatFloat(f, 'g', 3, 64)
 }
 
-// printBench prints the report for people.
+// printBench prints the report as tables.
 func printBench(out io.Writer, r Report) error {
 	m := r.Machine
 	if err := render.Pairs(out, [][]string{
 		{"machine", fmt.Sprintf("%d cores, %s", m.Cores, m.CPU)},
 		{"memory", fmt.Sprintf("%.1f GiB", float64(m.MemoryBytes)/(1<<30))},
 		{"kernel", m.Kernel},
-		{"fdatasync", fmt.Sprintf("%s ms in %s", figure(m.FdatasyncMillis), m.FdatasyncMeasured)},
+		{"fdatasync", fmt.Sprintf("%s ms in %s", formatNumber(m.FdatasyncMillis), m.FdatasyncMeasured)},
 		{"go", m.Go},
 		{"treenode", m.Treenode},
 		{"runs", fmt.Sprintf("medians of %d, %v each, after %v; figures in milliseconds", r.Options.Runs, r.Options.Duration, r.Options.WarmUp)},
@@ -58,7 +58,7 @@ func printBench(out io.Writer, r Report) error {
 		for _, row := range result.Rows {
 			rows = append(rows, benchCells(row))
 		}
-		if err := render.Table(out, benchHead, rows); err != nil {
+		if err := render.Table(out, benchHeader, rows); err != nil {
 			return err
 		}
 		for _, row := range result.Rows {
@@ -73,36 +73,36 @@ func printBench(out io.Writer, r Report) error {
 	fmt.Fprintf(out, "\nhow many times better %s is than %s\n", r.Results[0].Name, r.Results[1].Name)
 	var rows [][]string
 	for _, ratio := range r.Ratios {
-		least := ""
+		prefix := ""
 		if ratio.AtLeast {
-			least = "> "
+			prefix = "> "
 		}
-		rows = append(rows, []string{ratio.Row, least + figure(ratio.PerSecond), least + figure(ratio.Latency)})
+		rows = append(rows, []string{ratio.Row, prefix + formatNumber(ratio.PerSecond), prefix + formatNumber(ratio.Latency)})
 	}
 	return render.Table(out, []string{"row", "rate", "p50"}, rows)
 }
 
-// printBenchMarkdown prints the tables that docs/figures.md takes over: milliseconds, and
-// beside a second service how many times better the first is.
+// printBenchMarkdown prints the tables for docs/figures.md, with a ratio column if there is a
+// second service.
 func printBenchMarkdown(out io.Writer, r Report) error {
 	var b strings.Builder
 	line := func(cells ...string) { b.WriteString("| " + strings.Join(cells, " | ") + " |\n") }
-	head, second, ratios := []string{"row"}, map[string]bench.Row{}, map[string]string{}
-	head = append(head, "treenode/s", "p50 ms", "p99 ms")
+	header, second, ratios := []string{"row"}, map[string]bench.Row{}, map[string]string{}
+	header = append(header, "treenode/s", "p50 ms", "p99 ms")
 	if len(r.Results) == 2 {
-		head = append(head, "the other/s", "p50 ms", "p99 ms", "ratio")
+		header = append(header, "the other/s", "p50 ms", "p99 ms", "ratio")
 		for _, row := range r.Results[1].Rows {
 			second[row.Row] = row
 		}
 	}
 	for _, ratio := range r.Ratios {
-		ratios[ratio.Row] = figure(ratio.PerSecond) + "x"
+		ratios[ratio.Row] = formatNumber(ratio.PerSecond) + "x"
 		if ratio.AtLeast {
 			ratios[ratio.Row] = "> " + ratios[ratio.Row]
 		}
 	}
-	line(head...)
-	b.WriteString("|---" + strings.Repeat("|---:", len(head)-1) + "|\n")
+	line(header...)
+	b.WriteString("|---" + strings.Repeat("|---:", len(header)-1) + "|\n")
 	for _, row := range r.Results[0].Rows {
 		cells := append([]string{row.Row}, rateAndLatency(row)...)
 		if len(r.Results) == 2 {
@@ -110,23 +110,23 @@ func printBenchMarkdown(out io.Writer, r Report) error {
 		}
 		line(cells...)
 	}
-	fmt.Fprintf(&b, "\n- medians of %d runs of %v; fdatasync %s ms\n", r.Options.Runs, r.Options.Duration, figure(r.Machine.FdatasyncMillis))
+	fmt.Fprintf(&b, "\n- medians of %d runs of %v; fdatasync %s ms\n", r.Options.Runs, r.Options.Duration, formatNumber(r.Machine.FdatasyncMillis))
 	_, err := io.WriteString(out, b.String())
 	return err
 }
 
-// rateAndLatency are three cells; "-" stands for what was not measured.
+// rateAndLatency returns the rate, p50 and p99 cells. "-" means not measured.
 func rateAndLatency(r bench.Row) []string {
 	switch {
 	case r.LongerThanMillis > 0:
-		return []string{"-", "> " + figure(r.LongerThanMillis), "-"}
+		return []string{"-", "> " + formatNumber(r.LongerThanMillis), "-"}
 	case r.Runs == 0:
 		return []string{"-", "-", "-"}
 	}
-	return []string{figure(r.PerSecond), figure(r.P50Millis), figure(r.P99Millis)}
+	return []string{formatNumber(r.PerSecond), formatNumber(r.P50Millis), formatNumber(r.P99Millis)}
 }
 
-// listWorkloads prints what --list asks for.
+// listWorkloads implements --list.
 func listWorkloads(out io.Writer, o benchFlags) error {
 	all := bench.Workloads(o.Options)
 	if o.output == "json" {

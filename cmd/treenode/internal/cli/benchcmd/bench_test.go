@@ -7,8 +7,7 @@ import (
 	"github.com/treenode/treenode/cmd/treenode/internal/bench"
 )
 
-// The tables of docs/figures.md have a row for each workload, and the second service
-// beside the first.
+// The Markdown table has a row per workload, and columns for both services.
 func TestBenchMarkdown(t *testing.T) {
 	of := func(name string, rows ...bench.Row) bench.Result { return bench.Result{Name: name, Rows: rows} }
 	fast := bench.Row{Row: "claims@1", Clients: 1, Runs: 3, PerSecond: 1311, P50Millis: 0.7, P99Millis: 2.91}

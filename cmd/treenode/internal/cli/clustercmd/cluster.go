@@ -14,8 +14,8 @@ import (
 	"github.com/treenode/treenode/transport/wire"
 )
 
-// behindFrom is how many entries a member that works may lack: what is on its way.
-const behindFrom = 1000
+// maxNormalLag is how many entries a healthy member may lag, because they are still in flight.
+const maxNormalLag = 1000
 
 // NewCluster returns the "cluster" command.
 func NewCluster() *cobra.Command {
@@ -35,15 +35,15 @@ func clusterStatus() *cobra.Command {
 		Example: "  treenode cluster status\n  treenode cluster status --endpoint 10.0.0.2:8778 -o json",
 		Args:    cobra.NoArgs,
 		RunE: remote.Run(func(ctx context.Context, s *remote.Session, _ []string) error {
-			// A node that is down, or has not joined, knows no members, but what is wrong with it:
-			// it is shown only if no other endpoint knows more.
-			all := askEndpoints(ctx, s)
-			at, asked, unknown := fetchMembers(ctx, s, all)
-			c, err := s.Cluster(at)
+			// A node that is down or has not joined knows only its own problem, not the members.
+			// Use it only if no other endpoint knows more.
+			all := queryEndpoints(ctx, s)
+			pinnedCtx, members, membersErr := fetchMembers(ctx, s, all)
+			c, err := s.Cluster(pinnedCtx)
 			if err != nil {
 				return err
 			}
-			c.Members, c.Findings = asked.Members, asked.Findings
+			c.Members, c.Findings = members.Members, members.Findings
 			return s.Show(c, func(out io.Writer) error {
 				pairs := [][]string{
 					{"cluster", c.ClusterID}, {"node", c.NodeID}, {"state", c.State}, {"leader", render.OrDash(c.LeaderID)}, {"leader's api", render.OrDash(c.LeaderAPI)},
@@ -61,10 +61,10 @@ func clusterStatus() *cobra.Command {
 						pairs = append(pairs, []string{"", "some of what it has is not encrypted yet"})
 					}
 				}
-				if unknown != nil {
-					pairs = append(pairs, []string{"members", "not known: " + unknown.Error()})
+				if membersErr != nil {
+					pairs = append(pairs, []string{"members", "not known: " + membersErr.Error()})
 				}
-				if err := render.Pairs(out, pairs); err != nil || unknown != nil {
+				if err := render.Pairs(out, pairs); err != nil || membersErr != nil {
 					return err
 				}
 				if _, err := io.WriteString(out, "\n"); err != nil {
@@ -72,22 +72,22 @@ func clusterStatus() *cobra.Command {
 				}
 				var rows [][]string
 				for _, m := range c.Members {
-					rows = append(rows, []string{m.ID, roleOf(m), render.OrDash(m.Version), conditionOf(m, asked.Commit, asked.Findings...)})
+					rows = append(rows, []string{m.ID, roleOf(m), render.OrDash(m.Version), conditionOf(m, members.Commit, members.Findings...)})
 				}
 				if err := render.Table(out, []string{"member", "role", "version", "condition"}, rows); err != nil {
 					return err
 				}
-				return printWrong(out, asked.Findings)
+				return printFailureCount(out, members.Findings)
 			})
 		}),
 	}
 }
 
-// printWrong says what "treenode doctor" would call wrong, where something fails.
-func printWrong(out io.Writer, all []wire.Finding) error {
+// printFailureCount refers to "treenode doctor" if any check failed.
+func printFailureCount(out io.Writer, all []wire.Finding) error {
 	failed := 0
 	for _, f := range all {
-		if f.Verdict == failing {
+		if f.Verdict == verdictFail {
 			failed++
 		}
 	}
@@ -105,28 +105,28 @@ func roleOf(m wire.Member) string {
 	return m.Role
 }
 
-// conditionOf says how a member is, worst first. Findings may have more of it that fails.
+// conditionOf summarizes a member's problems, worst first, including failed checks in findings.
 func conditionOf(m wire.Member, commit uint64, findings ...wire.Finding) string {
-	var said []string
+	var problems []string
 	if !m.Healthy {
-		said = append(said, "no answer from "+m.Peer+": "+m.Error)
+		problems = append(problems, "no answer from "+m.Peer+": "+m.Error)
 	}
 	if m.Trouble != "" {
-		said = append(said, m.Trouble)
+		problems = append(problems, m.Trouble)
 	}
-	if m.Healthy && m.Applied+behindFrom < commit {
-		said = append(said, render.Number(commit-m.Applied)+" entries behind")
+	if m.Healthy && m.Applied+maxNormalLag < commit {
+		problems = append(problems, render.Number(commit-m.Applied)+" entries behind")
 	}
 	for _, f := range findings {
-		told := f.Check == "certificate" && m.Trouble != ""
-		if f.About == m.ID && f.Verdict == failing && f.Check != "member" && !told {
-			said = append(said, f.Check+": "+f.Found)
+		reported := f.Check == "certificate" && m.Trouble != ""
+		if f.About == m.ID && f.Verdict == verdictFail && f.Check != "member" && !reported {
+			problems = append(problems, f.Check+": "+f.Found)
 		}
 	}
-	if len(said) == 0 {
+	if len(problems) == 0 {
 		return "ok"
 	}
-	return strings.Join(said, "; ")
+	return strings.Join(problems, "; ")
 }
 
 func clusterMembers() *cobra.Command {
@@ -173,7 +173,7 @@ func clusterAdd() *cobra.Command {
 		Args:    cobra.ExactArgs(2),
 		RunE: remote.Run(func(ctx context.Context, s *remote.Session, args []string) error {
 			m.RaftID, m.Peer = args[0], args[1]
-			return administered(s, s.AddMember(ctx, m), "added %s", args[0])
+			return showDone(s, s.AddMember(ctx, m), "added %s", args[0])
 		}),
 	}
 	cmd.Flags().BoolVar(&m.NonVoter, "nonvoter", false, "never give it a vote")
@@ -187,7 +187,7 @@ func clusterRemove() *cobra.Command {
 		Example: "  treenode cluster remove n3",
 		Args:    cobra.ExactArgs(1),
 		RunE: remote.Run(func(ctx context.Context, s *remote.Session, args []string) error {
-			return administered(s, s.RemoveMember(ctx, args[0]), "removed %s", args[0])
+			return showDone(s, s.RemoveMember(ctx, args[0]), "removed %s", args[0])
 		}),
 	}
 }
@@ -203,13 +203,13 @@ func clusterTransfer() *cobra.Command {
 			if len(args) == 1 {
 				to = args[0]
 			}
-			return administered(s, s.TransferLeadership(ctx, to), "handed leadership over")
+			return showDone(s, s.TransferLeadership(ctx, to), "handed leadership over")
 		}),
 	}
 }
 
-// administered prints what a change of the cluster did.
-func administered(s *remote.Session, err error, format string, args ...any) error {
+// showDone prints a confirmation of a cluster change, or returns err.
+func showDone(s *remote.Session, err error, format string, args ...any) error {
 	if err != nil {
 		return err
 	}

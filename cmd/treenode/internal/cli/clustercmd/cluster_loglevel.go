@@ -18,13 +18,13 @@ import (
 	"github.com/treenode/treenode/transport/wire"
 )
 
-// nodeLevels are the levels of one node.
+// nodeLevels are the log levels of one node.
 type nodeLevels struct {
 	Endpoint string `json:"endpoint"`
 	wire.LogLevels
 }
 
-// subsystems are the parts of a node that have a level of their own.
+// subsystems are the parts of a node that have their own log level.
 var subsystems = []string{"raft", "transport", "snapshot", "api", "placement", "http", "policy", "tracing"}
 
 func clusterLogLevel() *cobra.Command {

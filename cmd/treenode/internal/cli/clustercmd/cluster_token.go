@@ -18,12 +18,12 @@ func clusterToken() *cobra.Command {
 		Use:     "token",
 		Short:   "Make, list and revoke the tokens with which new nodes join",
 		Example: "  treenode cluster token new --node n4\n  treenode cluster token list",
-	}, clusterTokenMake(), clusterTokenList(), clusterTokenRevoke())
+	}, clusterTokenNew(), clusterTokenList(), clusterTokenRevoke())
 }
 
-func clusterTokenMake() *cobra.Command {
+func clusterTokenNew() *cobra.Command {
 	var node string
-	var life time.Duration
+	var lifetime time.Duration
 	cmd := &cobra.Command{
 		Use:   "new",
 		Short: "Make a token that lets one new node join",
@@ -33,7 +33,7 @@ func clusterTokenMake() *cobra.Command {
 			"  treenode cluster token new --expires 10m -o json",
 		Args: cobra.NoArgs,
 		RunE: remote.Run(func(ctx context.Context, s *remote.Session, _ []string) error {
-			made, err := s.MakeJoinToken(ctx, node, life)
+			made, err := s.MakeJoinToken(ctx, node, lifetime)
 			if err != nil {
 				return err
 			}
@@ -45,7 +45,7 @@ func clusterTokenMake() *cobra.Command {
 		}),
 	}
 	cmd.Flags().StringVar(&node, "node", "", "only this node may use it")
-	cmd.Flags().DurationVar(&life, "expires", time.Hour, "how long it is valid, from a minute to 30 days")
+	cmd.Flags().DurationVar(&lifetime, "expires", time.Hour, "how long it is valid, from a minute to 30 days")
 	return cmd
 }
 
@@ -82,7 +82,7 @@ func clusterTokenRevoke() *cobra.Command {
 		Example: "  treenode cluster token revoke 0123456789abcdef",
 		Args:    cobra.ExactArgs(1),
 		RunE: remote.Run(func(ctx context.Context, s *remote.Session, args []string) error {
-			return administered(s, s.RevokeJoinToken(ctx, args[0]), "revoked %s", args[0])
+			return showDone(s, s.RevokeJoinToken(ctx, args[0]), "revoked %s", args[0])
 		}),
 	}
 }

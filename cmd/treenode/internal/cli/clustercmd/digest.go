@@ -18,14 +18,14 @@ import (
 )
 
 const (
-	// digestRounds bounds how often members are asked anew because they
-	// answered at different indexes, which happens while others write.
-	digestRounds = 10
-	// digestWait bounds the wait for one member.
-	digestWait = 10 * time.Second
+	// maxDigestRounds limits the retries when members respond at different indexes, which happens
+	// during writes.
+	maxDigestRounds = 10
+	// digestTimeout limits the request to one member.
+	digestTimeout = 10 * time.Second
 )
 
-// memberDigest is the state that one member has.
+// memberDigest is one member's state digest, or the error from fetching it.
 type memberDigest struct {
 	ID     string `json:"id"`
 	API    string `json:"api,omitempty"`
@@ -77,11 +77,11 @@ func clusterDigest() *cobra.Command {
 	}
 }
 
-// compareDigests asks the members until all that answer do so at one index, or two
-// contradict each other. It returns nil when all members have the same state.
+// compareDigests polls the members until all that respond are at the same index, or two digests
+// conflict. It returns nil if all members have the same state.
 func compareDigests(ctx context.Context, s *remote.Session, index uint64, members []memberDigest) error {
 	seen := map[uint64]string{} // digest by index
-	for range digestRounds {
+	for range maxDigestRounds {
 		var wait sync.WaitGroup
 		for i := range members {
 			if m := &members[i]; m.API != "" {
@@ -89,11 +89,11 @@ func compareDigests(ctx context.Context, s *remote.Session, index uint64, member
 			}
 		}
 		wait.Wait()
-		silent, same := 0, true
+		unreachable, same := 0, true
 		first := uint64(0)
 		for _, m := range members {
 			if m.Error != "" {
-				silent++
+				unreachable++
 				continue
 			}
 			if other, known := seen[m.Index]; known && other != m.Digest {
@@ -106,8 +106,8 @@ func compareDigests(ctx context.Context, s *remote.Session, index uint64, member
 			same = same && m.Index == first
 			index = max(index, m.Index)
 		}
-		if same && silent > 0 {
-			return &cmdutil.CodeError{cmdutil.ExitNotApplied, fmt.Errorf("%d of %d members did not answer; the others have the same state", silent, len(members))}
+		if same && unreachable > 0 {
+			return &cmdutil.CodeError{cmdutil.ExitNotApplied, fmt.Errorf("%d of %d members did not answer; the others have the same state", unreachable, len(members))}
 		}
 		if same {
 			return nil
@@ -117,11 +117,11 @@ func compareDigests(ctx context.Context, s *remote.Session, index uint64, member
 }
 
 func fetchDigest(ctx context.Context, s *remote.Session, index uint64, m *memberDigest) {
-	ctx, cancel := context.WithTimeout(ctx, digestWait)
+	ctx, cancel := context.WithTimeout(ctx, digestTimeout)
 	defer cancel()
 	ctx = client.WithMinIndex(client.WithConsistency(client.WithEndpoint(ctx, m.API), wire.Session), index)
-	answer, err := s.Digest(ctx)
-	m.Index, m.Digest, m.Error = answer.Index, answer.Digest, ""
+	resp, err := s.Digest(ctx)
+	m.Index, m.Digest, m.Error = resp.Index, resp.Digest, ""
 	if err != nil {
 		m.Error = err.Error()
 	}

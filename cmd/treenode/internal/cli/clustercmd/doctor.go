@@ -15,11 +15,11 @@ import (
 	"github.com/treenode/treenode/transport/wire"
 )
 
-// How a finding is meant.
+// Verdicts of a finding.
 const (
-	fine    = wire.FindingOK
-	warning = wire.FindingWarn
-	failing = wire.FindingFail
+	verdictOK   = wire.FindingOK
+	verdictWarn = wire.FindingWarn
+	verdictFail = wire.FindingFail
 )
 
 type findings = diagnosis.Findings
@@ -40,19 +40,19 @@ func NewDoctor() *cobra.Command {
 			"  treenode doctor --data-dir /var/lib/treenode\n" +
 			"  treenode doctor -o json",
 		Args: cobra.NoArgs,
-		RunE: remote.RunWithHTTP(byServiceName, func(ctx context.Context, s *remote.Session, _ []string) error {
+		RunE: remote.RunWithHTTP(doctorHTTPClient, func(ctx context.Context, s *remote.Session, _ []string) error {
 			var f findings
-			examineCluster(ctx, s, &f)
-			examineRoles(ctx, s, &f)
+			checkCluster(ctx, s, &f)
+			checkRoles(ctx, s, &f)
 			if dataDir != "" {
-				examineDirectory(dataDir, &f)
+				checkDirectory(dataDir, &f)
 			}
 			err := s.Show(struct {
 				Findings findings `json:"findings"`
 			}{f}, func(out io.Writer) error { return printFindings(out, f) })
 			failures := 0
 			for _, one := range f {
-				if one.Verdict == failing {
+				if one.Verdict == verdictFail {
 					failures++
 				}
 			}
@@ -66,8 +66,7 @@ func NewDoctor() *cobra.Command {
 	return remote.AddFlags(cmd)
 }
 
-// printFindings shows a line for each finding, and what to do below those that are not
-// fine.
+// printFindings prints one line per finding, followed by its fix if there is one.
 func printFindings(out io.Writer, f findings) error {
 	var rows [][]string
 	for _, one := range f {
@@ -76,6 +75,6 @@ func printFindings(out io.Writer, f findings) error {
 			rows = append(rows, []string{"", "", "", "→ " + one.Fix})
 		}
 	}
-	// A command in what to do stays on one line, so that it can be copied.
+	// Fixes are not wrapped, so that commands in them can be copied.
 	return render.Table(render.NoWrap(out, out), []string{"", "check", "about", "found"}, rows)
 }

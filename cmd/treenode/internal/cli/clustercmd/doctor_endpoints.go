@@ -13,116 +13,115 @@ import (
 	"github.com/treenode/treenode/transport/wire"
 )
 
-// endpoint is what one that was given says of itself.
-type endpoint struct {
-	url  string
-	told wire.Cluster
-	err  error
+// endpointStatus is the status that one endpoint reports.
+type endpointStatus struct {
+	url    string
+	status wire.Cluster
+	err    error
 }
 
-// isMember reports whether it belongs to a cluster. One that waits to be taken in may know the
-// cluster's id, and nothing else of it.
-func (e *endpoint) isMember() bool {
-	return e.err == nil && e.told.State != "down" && e.told.ClusterID != "" && (e.told.Commit > 0 || e.told.LeaderID != "")
+// isMember reports whether the node belongs to a cluster. A node that is waiting to join may know
+// the cluster ID but nothing else.
+func (e *endpointStatus) isMember() bool {
+	return e.err == nil && e.status.State != "down" && e.status.ClusterID != "" && (e.status.Commit > 0 || e.status.LeaderID != "")
 }
 
-// askEndpoints asks every endpoint that was given what it is.
-func askEndpoints(ctx context.Context, s *remote.Session) []endpoint {
-	all := make([]endpoint, len(s.Addresses))
-	var asking sync.WaitGroup
+// queryEndpoints fetches the status of all endpoints concurrently.
+func queryEndpoints(ctx context.Context, s *remote.Session) []endpointStatus {
+	all := make([]endpointStatus, len(s.Addresses))
+	var wg sync.WaitGroup
 	for i, url := range s.Addresses {
-		asking.Go(func() {
-			ask, cancel := context.WithTimeout(client.WithEndpoint(ctx, url), doctorAsk)
+		wg.Go(func() {
+			reqCtx, cancel := context.WithTimeout(client.WithEndpoint(ctx, url), doctorTimeout)
 			defer cancel()
-			told, err := s.Cluster(ask)
-			all[i] = endpoint{url, told, err}
+			status, err := s.Cluster(reqCtx)
+			all[i] = endpointStatus{url, status, err}
 		})
 	}
-	asking.Wait()
+	wg.Wait()
 	return all
 }
 
-// ofMost returns a member of the cluster that most endpoints belong to, one with a leader if
-// there is one, so that the order in which they were given does not matter. Among equals it is the
-// cluster that has written more. Nil if none belongs to a cluster.
-func ofMost(all []endpoint) *endpoint {
-	members, led, commits := map[string]int{}, map[string]int{}, map[string]uint64{}
+// majorityEndpoint returns an endpoint of the cluster that most endpoints belong to, or nil if none
+// is a member. Ties go to a cluster with a leader, then to the higher commit index, so the order of
+// the endpoints does not matter.
+func majorityEndpoint(all []endpointStatus) *endpointStatus {
+	members, hasLeader, commits := map[string]int{}, map[string]int{}, map[string]uint64{}
 	for i := range all {
 		if e := &all[i]; e.isMember() {
-			members[e.told.ClusterID]++
-			commits[e.told.ClusterID] = max(commits[e.told.ClusterID], e.told.Commit)
-			if e.told.LeaderID != "" {
-				led[e.told.ClusterID] = 1
+			members[e.status.ClusterID]++
+			commits[e.status.ClusterID] = max(commits[e.status.ClusterID], e.status.Commit)
+			if e.status.LeaderID != "" {
+				hasLeader[e.status.ClusterID] = 1
 			}
 		}
 	}
-	var best *endpoint
+	var best *endpointStatus
 	for i := range all {
 		e := &all[i]
 		if !e.isMember() {
 			continue
 		}
 		if best == nil || cmp.Or(
-			cmp.Compare(members[e.told.ClusterID], members[best.told.ClusterID]), cmp.Compare(led[e.told.ClusterID], led[best.told.ClusterID]),
-			cmp.Compare(commits[e.told.ClusterID], commits[best.told.ClusterID]), cmp.Compare(best.told.ClusterID, e.told.ClusterID),
-		) > 0 || best.told.ClusterID == e.told.ClusterID && best.told.LeaderID == "" && e.told.LeaderID != "" {
+			cmp.Compare(members[e.status.ClusterID], members[best.status.ClusterID]), cmp.Compare(hasLeader[e.status.ClusterID], hasLeader[best.status.ClusterID]),
+			cmp.Compare(commits[e.status.ClusterID], commits[best.status.ClusterID]), cmp.Compare(best.status.ClusterID, e.status.ClusterID),
+		) > 0 || best.status.ClusterID == e.status.ClusterID && best.status.LeaderID == "" && e.status.LeaderID != "" {
 			best = e
 		}
 	}
 	return best
 }
 
-// fetchMembers asks the cluster that most endpoints belong to for its members. The context asks
-// the same node again. Without any such cluster it asks whoever answers.
-func fetchMembers(ctx context.Context, s *remote.Session, all []endpoint) (context.Context, wire.Cluster, error) {
-	if best := ofMost(all); best != nil {
+// fetchMembers returns the members of the cluster that most endpoints belong to, and a context
+// pinned to the node it used. If there is no such cluster, it uses any node that responds.
+func fetchMembers(ctx context.Context, s *remote.Session, all []endpointStatus) (context.Context, wire.Cluster, error) {
+	if best := majorityEndpoint(all); best != nil {
 		ctx = client.WithEndpoint(ctx, best.url)
 	}
-	ask, cancel := context.WithTimeout(ctx, doctorAsk)
+	reqCtx, cancel := context.WithTimeout(ctx, doctorTimeout)
 	defer cancel()
-	c, err := s.Members(ask)
+	c, err := s.Members(reqCtx)
 	return ctx, c, err
 }
 
-// examineEndpoints looks which cluster each endpoint belongs to, and tells why one can't be
-// asked. Members are those of the cluster that is examined.
-func examineEndpoints(all []endpoint, c wire.Cluster, f *findings) {
-	alike := 0
+// checkEndpoints checks that every endpoint responds and belongs to the cluster c.
+func checkEndpoints(all []endpointStatus, c wire.Cluster, f *findings) {
+	matching := 0
 	for _, e := range all {
-		found, fix := hidden(e.err, e.url)
+		found, fix := diagnoseConnection(e.err, e.url)
 		switch {
 		case found != "":
-			f.Bad(failing, "endpoint", e.url, found, fix)
+			f.Bad(verdictFail, "endpoint", e.url, found, fix)
 		case e.err != nil:
-			f.Bad(warning, "endpoint", e.url, "no answer: "+e.err.Error(), "look at that node, or take it out of --endpoint")
-		case e.told.State == "down": // the other nodes can't tell why
-			whyDown(e.told, f)
-		case !e.isMember() && (e.told.Trouble != "" || !slices.ContainsFunc(c.Members, func(m wire.Member) bool { return m.ID == e.told.NodeID })):
-			diagnosis.Trouble(e.told.NodeID, cmp.Or(e.told.Trouble, notJoined), f)
-		case e.told.ClusterID != c.ClusterID && diagnosis.HasNothing(e.told.Trouble):
-			diagnosis.Trouble(e.told.NodeID, e.told.Trouble, f)
-		case e.told.ClusterID != c.ClusterID:
-			f.Bad(failing, "endpoint", e.url, "it belongs to another cluster, "+e.told.ClusterID+": what is claimed there is not claimed here",
+			f.Bad(verdictWarn, "endpoint", e.url, "no answer: "+e.err.Error(), "look at that node, or take it out of --endpoint")
+		case e.status.State == "down": // only the node itself knows why
+			reportDown(e.status, f)
+		case !e.isMember() && (e.status.Trouble != "" || !slices.ContainsFunc(c.Members, func(m wire.Member) bool { return m.ID == e.status.NodeID })):
+			diagnosis.Trouble(e.status.NodeID, cmp.Or(e.status.Trouble, notJoined), f)
+		case e.status.ClusterID != c.ClusterID && diagnosis.HasNothing(e.status.Trouble):
+			diagnosis.Trouble(e.status.NodeID, e.status.Trouble, f)
+		case e.status.ClusterID != c.ClusterID:
+			f.Bad(verdictFail, "endpoint", e.url, "it belongs to another cluster, "+e.status.ClusterID+": what is claimed there is not claimed here",
 				"find out which of the two your services use, and stop the nodes of the other (see docs/trouble.md, \"Two clusters\")")
 		default:
-			alike++
+			matching++
 		}
 	}
-	if alike == len(all) && alike > 1 {
-		f.OK("endpoints", "", "all %d belong to this cluster", alike)
+	if matching == len(all) && matching > 1 {
+		f.OK("endpoints", "", "all %d belong to this cluster", matching)
 	}
 }
 
-// notJoined is said of a node of an older version, which does not say more.
+// notJoined is the fallback reason for an older node, which reports none.
 const notJoined = "it belongs to no cluster yet"
 
-// whyDown passes on what a node that is down says of it.
-func whyDown(own wire.Cluster, f *findings) {
-	diagnosis.Trouble(own.NodeID, cmp.Or(own.Trouble, "it is starting"), f)
+// reportDown adds a finding with the reason that a down node gives.
+func reportDown(status wire.Cluster, f *findings) {
+	diagnosis.Trouble(status.NodeID, cmp.Or(status.Trouble, "it is starting"), f)
 }
 
-// refusedToken tells a node that wants to know who asks.
-func refusedToken(err error) (found, fix string) {
+// diagnoseAuth returns a finding and a fix if err is an authentication or authorization error.
+func diagnoseAuth(err error) (found, fix string) {
 	var failed *client.Error
 	if !errors.As(err, &failed) || failed.WireError == nil {
 		return "", ""

@@ -8,26 +8,25 @@ import (
 	"strings"
 )
 
-// How crypto/tls begins to say that a certificate is not taken, and that the other side
-// speaks something else.
+// The crypto/tls messages for an untrusted certificate and for a peer that does not speak TLS.
 var (
 	notVerified = (&tls.CertificateVerificationError{Err: errors.New("")}).Error()
 	notTLS      = "first record does not look like a TLS handshake"
 )
 
-// hidden tells a node that does not answer from one that something hides: a certificate that
-// is not taken, or a proxy. Empty for neither.
-func hidden(err error, endpoints ...string) (found, fix string) {
+// diagnoseConnection returns a finding and a fix if a node may be running but is unreachable
+// because of authentication, TLS or a proxy. Otherwise it returns empty strings.
+func diagnoseConnection(err error, endpoints ...string) (found, fix string) {
 	if err == nil {
 		return "", ""
 	}
-	if found, fix := refusedToken(err); found != "" {
+	if found, fix := diagnoseAuth(err); found != "" {
 		return found, fix
 	}
-	// The client tells the last attempt's error as text.
-	_, certificate, refused := strings.Cut(err.Error(), notVerified)
+	// The client includes the last attempt's error only as text.
+	_, certificate, untrusted := strings.Cut(err.Error(), notVerified)
 	switch {
-	case refused:
+	case untrusted:
 		certificate, _, _ = strings.Cut(certificate, " from http")
 		certificate, _, _ = strings.Cut(certificate, "; then ")
 		if strings.Contains(certificate, "has expired") {
@@ -42,11 +41,11 @@ func hidden(err error, endpoints ...string) (found, fix string) {
 		return "what answers does not speak TLS", "a node, or what stands before it, runs there; ask it at http://, or give it a certificate"
 	}
 	for _, e := range endpoints {
-		u, bad := url.Parse(e)
-		if bad != nil || u.Host == "" {
+		u, parseErr := url.Parse(e)
+		if parseErr != nil || u.Host == "" {
 			continue
 		}
-		if proxy, bad := http.ProxyFromEnvironment(&http.Request{URL: u}); bad == nil && proxy != nil {
+		if proxy, parseErr := http.ProxyFromEnvironment(&http.Request{URL: u}); parseErr == nil && proxy != nil {
 			return "the proxy " + proxy.Redacted() + " stands before " + u.Host + ": " + err.Error(),
 				"the node may run: set NO_PROXY=" + u.Hostname() + ", and ask again"
 		}

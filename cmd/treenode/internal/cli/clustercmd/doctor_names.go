@@ -14,32 +14,32 @@ import (
 	"github.com/treenode/treenode/cmd/treenode/internal/migrate"
 )
 
-// examineNames looks for hosts whose names people, and databases that don't mind
-// case, take for one.
-func examineNames(ctx context.Context, s *remote.Session, f *findings) {
-	ask, cancel := context.WithTimeout(ctx, 3*doctorAsk)
+// checkNames warns about root names that differ only in case or spaces, which people and
+// case-insensitive databases confuse.
+func checkNames(ctx context.Context, s *remote.Session, f *findings) {
+	reqCtx, cancel := context.WithTimeout(ctx, 3*doctorTimeout)
 	defer cancel()
 	var names []string
-	for p, err := range s.Roots(ask) {
+	for p, err := range s.Roots(reqCtx) {
 		if err != nil {
-			f.Bad(warning, "names", "", "not all names were read: "+err.Error(), "try again when less is asked of the cluster")
+			f.Bad(verdictWarn, "names", "", "not all names were read: "+err.Error(), "try again when less is asked of the cluster")
 			return
 		}
 		names = append(names, p.Name)
 	}
-	alike := migrate.Alike(names)
-	for _, group := range alike {
-		f.Bad(warning, "names", group[0], "differ in letters' case or blanks only: "+render.QuotedList(group),
+	similar := migrate.Alike(names)
+	for _, group := range similar {
+		f.Bad(verdictWarn, "names", group[0], "differ in letters' case or blanks only: "+render.QuotedList(group),
 			"see which of them is the host's (treenode provider show), and remove or rename the other")
 	}
-	if len(alike) == 0 {
+	if len(similar) == 0 {
 		f.OK("names", "", "no two names are alike, of %s", render.Count(int64(len(names)), "tree"))
 	}
 }
 
-// byServiceName is an HTTP client that takes a node's certificate where it is for
-// the node's own address or, as behind a balancer, for a name that clients use.
-func byServiceName(config *tls.Config, endpoints []string) *http.Client {
+// doctorHTTPClient returns an HTTP client that accepts a node's certificate for the node's own
+// address or for any endpoint's host name, as is common behind a load balancer.
+func doctorHTTPClient(config *tls.Config, endpoints []string) *http.Client {
 	if config == nil {
 		config = &tls.Config{MinVersion: tls.VersionTLS12}
 	}

@@ -11,31 +11,31 @@ import (
 	"github.com/treenode/treenode/transport/wire"
 )
 
-func TestDoctorOfADirectory(t *testing.T) {
+func TestCheckDirectory(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "data")
-	look := func() map[string]string {
+	sample := func() map[string]string {
 		var f diagnosis.Findings
-		examineDirectory(dir, &f)
+		checkDirectory(dir, &f)
 		worst := map[string]string{}
 		for _, one := range f {
 			worst[one.Check] = one.Verdict
 		}
 		return worst
 	}
-	if worst := look(); worst["directory"] != wire.FindingFail {
+	if worst := sample(); worst["directory"] != wire.FindingFail {
 		t.Errorf("none: %v", worst)
 	}
 	if err := os.Mkdir(dir, 0o700); err != nil {
 		t.Fatal(err)
 	}
-	if worst := look(); worst["directory"] != wire.FindingOK || worst["disk"] == "" || worst["room"] == "" || len(worst) != 3 {
+	if worst := sample(); worst["directory"] != wire.FindingOK || worst["disk"] == "" || worst["room"] == "" || len(worst) != 3 {
 		t.Errorf("a new one: %v", worst)
 	}
 	left, err := os.ReadDir(dir)
 	if err != nil || len(left) > 0 {
 		t.Errorf("it left %v, %v", left, err)
 	}
-	if err := os.Chmod(dir, 0o755); err != nil { //nolint:gosec // what the doctor has to find
+	if err := os.Chmod(dir, 0o755); err != nil { //nolint:gosec // the mode that doctor must report
 		t.Fatal(err)
 	}
 	for _, note := range []string{"diverged.json", "damaged-20260101T000000Z-1"} {
@@ -43,25 +43,25 @@ func TestDoctorOfADirectory(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if worst := look(); worst["directory"] != wire.FindingWarn || worst["divergence"] != wire.FindingFail || worst["damage"] != wire.FindingWarn {
+	if worst := sample(); worst["directory"] != wire.FindingWarn || worst["divergence"] != wire.FindingFail || worst["damage"] != wire.FindingWarn {
 		t.Errorf("%v", worst)
 	}
 }
 
-func TestHiddenNodeAdvice(t *testing.T) {
-	for said, want := range map[string]string{
+func TestDiagnoseConnection(t *testing.T) {
+	for problems, want := range map[string]string{
 		notVerified + "x509: certificate has expired or is not yet valid: it is later; then the context ended": "renew its certificate",
 		notVerified + "x509: certificate signed by unknown authority":                                          "give --cacert",
 		`status 400 without an error of treenode's: "This port speaks HTTPS.\n"`:                               "give --cacert",
 		notTLS: "ask it at http://",
 	} {
-		if found, fix := hidden(errors.New(said)); found == "" || strings.Contains(found, "context") || !strings.Contains(fix, want) {
-			t.Errorf("%s: %q, %q, want %q", said, found, fix, want)
+		if found, fix := diagnoseConnection(errors.New(problems)); found == "" || strings.Contains(found, "context") || !strings.Contains(fix, want) {
+			t.Errorf("%s: %q, %q, want %q", problems, found, fix, want)
 		}
 	}
 }
 
-func TestConditionOfAMember(t *testing.T) {
+func TestMemberCondition(t *testing.T) {
 	for _, c := range []struct {
 		m    wire.Member
 		want string

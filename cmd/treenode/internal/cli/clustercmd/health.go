@@ -38,10 +38,10 @@ func NewHealth() *cobra.Command {
 			if timeout <= 0 {
 				return cmdutil.Usagef("timeout: %v is not above 0", timeout)
 			}
-			target, secure := found.Endpoints[0], found.TLS
-			plain := !strings.Contains(target, "://") && secure == nil // or nobody said
+			target, tlsConfig := found.Endpoints[0], found.TLS
+			plain := !strings.Contains(target, "://") && tlsConfig == nil // the user chose no scheme
 			if !strings.Contains(target, "://") {
-				target = remote.Scheme(secure) + "://" + target
+				target = remote.Scheme(tlsConfig) + "://" + target
 			}
 			u, err := url.Parse(target)
 			if err != nil || u.Host == "" || u.Scheme != "http" && u.Scheme != "https" {
@@ -50,7 +50,7 @@ func NewHealth() *cobra.Command {
 			ctx, cancel := context.WithTimeout(cmd.Context(), timeout)
 			defer cancel()
 			u = u.JoinPath("readyz")
-			err = remote.CheckReady(ctx, remote.HTTPClient(secure), u.String())
+			err = remote.CheckReady(ctx, remote.HTTPClient(tlsConfig), u.String())
 			if ip := net.ParseIP(u.Hostname()); err != nil && plain && ip != nil && ip.IsLoopback() {
 				err = readyWithTLS(ctx, *u, err)
 			}
@@ -67,9 +67,9 @@ func NewHealth() *cobra.Command {
 	return cmd
 }
 
-// readyWithTLS asks a node of this machine that may want TLS: the health check of an image knows
-// neither that nor the authority. Nothing secret is told to whoever answers. Where nobody speaks
-// TLS there, the error is that of the plain request.
+// readyWithTLS retries a loopback health check over TLS, because an image's health check knows
+// neither the scheme nor the CA. Verification is skipped; no secrets are sent. If the port does not
+// speak TLS, it returns plain, the first error.
 func readyWithTLS(ctx context.Context, u url.URL, plain error) error {
 	u.Scheme = "https"
 	err := remote.CheckReady(ctx, remote.HTTPClient(&tls.Config{InsecureSkipVerify: true}), u.String()) //nolint:gosec // see above

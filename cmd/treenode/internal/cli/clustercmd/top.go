@@ -12,7 +12,7 @@ import (
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/render"
 )
 
-const topEveryLeast = 200 * time.Millisecond
+const minTopInterval = 200 * time.Millisecond
 
 // NewTop returns the "top" command.
 func NewTop() *cobra.Command {
@@ -28,24 +28,24 @@ func NewTop() *cobra.Command {
 		Example: "  treenode top\n  treenode top --every 5s\n  treenode top --once -o json",
 		Args:    cobra.NoArgs,
 		RunE: remote.Run(func(ctx context.Context, s *remote.Session, _ []string) error {
-			if every < topEveryLeast {
-				return cmdutil.Usagef("every: %v is below %v", every, topEveryLeast)
+			if every < minTopInterval {
+				return cmdutil.Usagef("every: %v is below %v", every, minTopInterval)
 			}
-			w := &watching{s: s}
-			if err := w.look(ctx); err != nil {
+			w := &topSampler{s: s}
+			if err := w.sample(ctx); err != nil {
 				return err
 			}
 			if !render.IsTerminal(s.Cmd.OutOrStdout()) || once || s.Format != remote.Formats[0] {
-				if err := rest(ctx, every); err != nil {
+				if err := sleep(ctx, every); err != nil {
 					return err
 				}
-				if err := w.look(ctx); err != nil {
+				if err := w.sample(ctx); err != nil {
 					return err
 				}
-				return s.Show(w.seen, func(out io.Writer) error { return w.seen.print(out) })
+				return s.Show(w.latest, func(out io.Writer) error { return w.latest.print(out) })
 			}
 			s.StopProgress()
-			return render.Watch(ctx, s.Cmd.InOrStdin(), s.Cmd.OutOrStdout(), every, w.look, func(out io.Writer) error { return w.seen.print(out) })
+			return render.Watch(ctx, s.Cmd.InOrStdin(), s.Cmd.OutOrStdout(), every, w.sample, func(out io.Writer) error { return w.latest.print(out) })
 		}),
 	}
 	cmd.Flags().DurationVar(&every, "every", 2*time.Second, "time between two looks")

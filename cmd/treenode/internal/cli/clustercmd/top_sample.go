@@ -23,33 +23,33 @@ import (
 )
 
 const (
-	// fullestShown is how many providers are listed, of fullestOf that are looked
-	// at, every fullestEvery.
-	fullestShown = 10
-	fullestOf    = 5000
-	fullestPage  = 1000
-	fullestEvery = 10 * time.Second
+	// top lists the fullestShown fullest of the first maxProvidersScanned providers, refreshed
+	// every scanInterval.
+	fullestShown        = 10
+	maxProvidersScanned = 5000
+	scanPageSize        = 1000
+	scanInterval        = 10 * time.Second
 )
 
-// watching is "treenode top" from one look to the next.
-type watching struct {
-	s     *remote.Session
-	at    time.Time
-	nodes map[string]counters // by node id, at the last look
-	seen  TopSample
+// topSampler holds the state of "treenode top" between samples.
+type topSampler struct {
+	s      *remote.Session
+	at     time.Time
+	nodes  map[string]counters // by node ID, at the last sample
+	latest TopSample
 
 	fullest   []fullProvider
 	fullestAt time.Time
 }
 
-// counters are what a node has counted up to a moment.
+// counters are a node's cumulative metrics at one time.
 type counters struct {
 	revision, requests, failed float64
 	// buckets counts requests by the upper bound of their duration in seconds.
 	buckets map[float64]float64
 }
 
-// TopSample is what one look shows.
+// TopSample is one refresh of "treenode top".
 type TopSample struct {
 	ClusterID string         `json:"cluster_id"`
 	Leader    string         `json:"leader"`
@@ -66,7 +66,7 @@ type topNode struct {
 	Version  string  `json:"version"`
 	Lag      uint64  `json:"lag_entries"`
 	Requests float64 `json:"requests_per_second"`
-	Failed   float64 `json:"failed_per_second"` // answered with 500 and above
+	Failed   float64 `json:"failed_per_second"` // status 500 and above
 	P50      float64 `json:"p50_seconds"`
 	P99      float64 `json:"p99_seconds"`
 	Error    string  `json:"error,omitempty"`
@@ -81,13 +81,13 @@ type fullProvider struct {
 
 func (f fullProvider) share() float64 {
 	if f.Capacity <= 0 {
-		return math.Inf(1) // in use, and nothing to give
+		return math.Inf(1) // in use with no capacity
 	}
 	return float64(f.Used) / float64(f.Capacity)
 }
 
-// rest waits for d, or until ctx ends.
-func rest(ctx context.Context, d time.Duration) error {
+// sleep waits for d, or until ctx ends.
+func sleep(ctx context.Context, d time.Duration) error {
 	t := time.NewTimer(d)
 	defer t.Stop()
 	select {
@@ -98,9 +98,8 @@ func rest(ctx context.Context, d time.Duration) error {
 	}
 }
 
-// look asks the cluster and each member, and works out what happened since the
-// look before.
-func (w *watching) look(ctx context.Context) error {
+// sample queries the cluster and each member, and computes rates since the previous sample.
+func (w *topSampler) sample(ctx context.Context) error {
 	c, err := w.s.Members(ctx)
 	if err != nil {
 		return err
@@ -109,7 +108,7 @@ func (w *watching) look(ctx context.Context) error {
 	var wait sync.WaitGroup
 	for i, m := range c.Members {
 		if m.Healthy && m.API != "" {
-			wait.Go(func() { counted[i], failures[i] = w.count(ctx, m.API) })
+			wait.Go(func() { counted[i], failures[i] = w.readCounters(ctx, m.API) })
 		}
 	}
 	wait.Wait()
@@ -127,7 +126,7 @@ func (w *watching) look(ctx context.Context) error {
 			node.Error = failures[i].Error()
 		}
 		if before, known := w.nodes[m.ID]; known && counted[i].buckets != nil {
-			node.since(before, counted[i], seconds)
+			node.setRates(before, counted[i], seconds)
 			seen.Writes = max(seen.Writes, (counted[i].revision-before.revision)/seconds)
 		}
 		if counted[i].buckets != nil {
@@ -135,20 +134,20 @@ func (w *watching) look(ctx context.Context) error {
 		}
 		seen.Nodes = append(seen.Nodes, node)
 	}
-	if now.Sub(w.fullestAt) >= fullestEvery {
-		if w.fullest, err = w.fill(ctx); err != nil {
+	if now.Sub(w.fullestAt) >= scanInterval {
+		if w.fullest, err = w.fullestProviders(ctx); err != nil {
 			return err
 		}
 		w.fullestAt = now
 	}
 	seen.Fullest = w.fullest
-	w.at, w.nodes, w.seen = now, nodes, seen
+	w.at, w.nodes, w.latest = now, nodes, seen
 	return nil
 }
 
-// since works out rates from two moments. A node that was started again counts
-// from nothing: then what it has counted is all there was.
-func (n *topNode) since(before, now counters, seconds float64) {
+// setRates computes rates between two samples. If the counters went down, the node has restarted
+// and they count from zero.
+func (n *topNode) setRates(before, now counters, seconds float64) {
 	if now.requests < before.requests {
 		before = counters{}
 	}
@@ -158,8 +157,8 @@ func (n *topNode) since(before, now counters, seconds float64) {
 	n.P99 = quantile(0.99, before.buckets, now.buckets)
 }
 
-// quantile is the upper bound of the bucket that the quantile of what came
-// between falls into; 0 where nothing came.
+// quantile returns the upper bound of the bucket that holds quantile q of the requests between two
+// samples, or 0 if there were none.
 func quantile(q float64, before, now map[float64]float64) float64 {
 	bounds := make([]float64, 0, len(now))
 	for bound := range now {
@@ -177,7 +176,7 @@ func quantile(q float64, before, now map[float64]float64) float64 {
 	for i, bound := range bounds {
 		if now[bound]-before[bound] >= q*total {
 			if math.IsInf(bound, 1) && i > 0 {
-				return bounds[i-1] // it was longer than any bucket tells
+				return bounds[i-1] // above the largest finite bucket
 			}
 			return bound
 		}
@@ -185,8 +184,8 @@ func quantile(q float64, before, now map[float64]float64) float64 {
 	return last
 }
 
-// count reads a node's metrics.
-func (w *watching) count(ctx context.Context, api string) (counters, error) {
+// readCounters fetches and parses a node's metrics.
+func (w *topSampler) readCounters(ctx context.Context, api string) (counters, error) {
 	text, err := w.s.Metrics(client.WithEndpoint(ctx, api))
 	if err != nil {
 		return counters{}, err
@@ -223,13 +222,12 @@ func label(m *dto.Metric, name string) string {
 	return ""
 }
 
-// fill finds the providers that are the fullest in any class, as the node asked
-// has them.
-func (w *watching) fill(ctx context.Context) ([]fullProvider, error) {
+// fullestProviders returns the inventories with the highest usage, from a stale read.
+func (w *topSampler) fullestProviders(ctx context.Context) ([]fullProvider, error) {
 	all := []fullProvider{}
 	ctx = client.WithConsistency(ctx, wire.Stale)
-	for after, looked := "", 0; looked < fullestOf; {
-		page, err := w.s.ProvidersPage(ctx, client.ProviderFilter{}, fullestPage, after)
+	for after, scanned := "", 0; scanned < maxProvidersScanned; {
+		page, err := w.s.ProvidersPage(ctx, client.ProviderFilter{}, scanPageSize, after)
 		if err != nil {
 			return nil, err
 		}
@@ -240,7 +238,7 @@ func (w *watching) fill(ctx context.Context) ([]fullProvider, error) {
 				}
 			}
 		}
-		looked += len(page.Providers)
+		scanned += len(page.Providers)
 		if after = page.Next; after == "" {
 			break
 		}
@@ -254,21 +252,21 @@ func (w *watching) fill(ctx context.Context) ([]fullProvider, error) {
 func (l TopSample) print(out io.Writer) error {
 	fmt.Fprintf(out, "leader %s   %.0f writes/s   term %d   commit %d   cluster %s\n\n", render.OrDash(l.Leader), l.Writes, l.Term, l.Commit, render.OrDash(l.ClusterID))
 	var rows [][]string
-	troubles := ""
+	errorLines := ""
 	for _, n := range l.Nodes {
 		row := []string{n.ID, n.Role, render.Number(n.Lag), fmt.Sprintf("%.0f", n.Requests), fmt.Sprintf("%.0f", n.Failed), duration(n.P50), duration(n.P99), render.OrDash(n.Version)}
-		if n.Error != "" { // what it does is not known: no zeros
+		if n.Error != "" { // show dashes instead of misleading zeros
 			for i := 2; i < 7; i++ {
 				row[i] = "-"
 			}
-			troubles += n.ID + ": " + treeview.Printable(n.Error) + "\n"
+			errorLines += n.ID + ": " + treeview.Printable(n.Error) + "\n"
 		}
 		rows = append(rows, row)
 	}
 	if err := render.Table(out, []string{"node", "role", "lag", "requests/s", "failed/s", "p50 up to", "p99 up to", "version"}, rows); err != nil {
 		return err
 	}
-	if _, err := io.WriteString(out, troubles); err != nil || len(l.Fullest) == 0 {
+	if _, err := io.WriteString(out, errorLines); err != nil || len(l.Fullest) == 0 {
 		return err
 	}
 	rows = nil

@@ -6,9 +6,8 @@ import (
 	"testing"
 )
 
-// Of a node that does not answer nothing is known: it has no numbers, and its error does not
-// squeeze those of the others.
-func TestTopWithANodeDown(t *testing.T) {
+// A node that does not respond shows no numbers, and its error does not squeeze the other rows.
+func TestTopNodeDown(t *testing.T) {
 	why := "peer 10.0.0.3:8779: context deadline exceeded (no answer to the greeting)"
 	l := TopSample{ClusterID: "c", Leader: "n1", Nodes: []topNode{{ID: "n1", Role: "leader", Requests: 7}, {ID: "n3", Role: "voter", Error: why}}}
 	var out strings.Builder
@@ -32,7 +31,7 @@ func TestQuantile(t *testing.T) {
 		{.5, before, 0},
 		{.5, map[float64]float64{.001: 110, .01: 110, inf: 110}, .001},
 		{.99, map[float64]float64{.001: 108, .01: 110, inf: 110}, .01},
-		{.99, map[float64]float64{.001: 10, .01: 10, inf: 12}, .01}, // beyond every bound
+		{.99, map[float64]float64{.001: 10, .01: 10, inf: 12}, .01}, // above the largest finite bucket
 		{.5, nil, 0},
 	} {
 		if got := quantile(c.q, before, c.now); got != c.want {

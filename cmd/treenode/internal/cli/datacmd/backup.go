@@ -19,10 +19,10 @@ import (
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/render"
 )
 
-// standardStream stands for standard input or output where a file is named.
+// standardStream is the file name that means standard input or output.
 const standardStream = "-"
 
-// BackupResult is what became of a backup.
+// BackupResult is the output of "treenode backup".
 type BackupResult struct {
 	File string `json:"file"`
 	archive.Content
@@ -68,7 +68,7 @@ func backupToStream(ctx context.Context, s *remote.Session) error {
 	if render.IsTerminal(out) {
 		return cmdutil.Usagef("an archive is not for a terminal: name a file, or pipe it on")
 	}
-	c, err := receive(ctx, s, out)
+	c, err := download(ctx, s, out)
 	if err != nil {
 		return err
 	}
@@ -76,10 +76,9 @@ func backupToStream(ctx context.Context, s *remote.Session) error {
 	return showArchive(s, BackupResult{standardStream, c})
 }
 
-// backupToFile has the file there when the archive is whole and on disk, or not
-// at all.
+// backupToFile writes the archive atomically: path appears only once it is complete and synced.
 func backupToFile(ctx context.Context, s *remote.Session, path string, force bool) (err error) {
-	if err := mayWrite(path, force); err != nil {
+	if err := checkOverwrite(path, force); err != nil {
 		return err
 	}
 	f, err := wholefile.Begin(path)
@@ -87,14 +86,14 @@ func backupToFile(ctx context.Context, s *remote.Session, path string, force boo
 		return cmdutil.Usagef("%w", err)
 	}
 	defer func() { err = errors.Join(err, f.Drop()) }()
-	c, err := receive(ctx, s, f)
+	c, err := download(ctx, s, f)
 	if err != nil {
 		return err
 	}
 	if err := f.Sync(); err != nil {
 		return fmt.Errorf("writing %s: %w", path, err)
 	}
-	if err := mayWrite(path, force); err != nil { // somebody may have been faster
+	if err := checkOverwrite(path, force); err != nil { // the file may have appeared meanwhile
 		return err
 	}
 	if err := f.Place(); err != nil {
@@ -103,8 +102,8 @@ func backupToFile(ctx context.Context, s *remote.Session, path string, force boo
 	return showArchive(s, BackupResult{path, c})
 }
 
-// mayWrite refuses to replace a file unless told to.
-func mayWrite(path string, force bool) error {
+// checkOverwrite returns an error if path exists, unless it is a regular file and force is set.
+func checkOverwrite(path string, force bool) error {
 	info, err := os.Lstat(path)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
@@ -119,13 +118,13 @@ func mayWrite(path string, force bool) error {
 	return cmdutil.Usagef("%s is not a regular file", path)
 }
 
-// receive writes an archive, and checks its sums as it comes.
-func receive(ctx context.Context, s *remote.Session, to io.Writer) (archive.Content, error) {
+// download streams an archive to a writer, verifying its checksums on the way.
+func download(ctx context.Context, s *remote.Session, to io.Writer) (archive.Content, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	var bytes atomic.Int64
-	quiet := render.ProgressFunc(s.Cmd.ErrOrStderr(), func() string { return "receiving: " + sizeText(bytes.Load()) })
-	defer quiet()
+	stopProgress := render.ProgressFunc(s.Cmd.ErrOrStderr(), func() string { return "receiving: " + sizeText(bytes.Load()) })
+	defer stopProgress()
 	from, into := io.Pipe()
 	received := make(chan error, 1)
 	go func() {
@@ -133,31 +132,31 @@ func receive(ctx context.Context, s *remote.Session, to io.Writer) (archive.Cont
 		_ = into.CloseWithError(err) // never fails
 		received <- err
 	}()
-	kept := &keeper{to: to, bytes: &bytes}
-	c, err := archive.Verify(io.TeeReader(from, kept))
+	counter := &countingWriter{to: to, bytes: &bytes}
+	c, err := archive.Verify(io.TeeReader(from, counter))
 	_ = from.CloseWithError(errors.New("no more is wanted")) // never fails
-	failed := <-received
-	var refused *client.Error
+	downloadErr := <-received
+	var clientErr *client.Error
 	switch {
-	case kept.err != nil:
-		return c, fmt.Errorf("writing the archive: %w", kept.err)
-	case errors.As(failed, &refused) && errors.Is(err, failed):
-		return c, s.ExplainError(failed)
+	case counter.err != nil:
+		return c, fmt.Errorf("writing the archive: %w", counter.err)
+	case errors.As(downloadErr, &clientErr) && errors.Is(err, downloadErr):
+		return c, s.ExplainError(downloadErr)
 	case errors.Is(err, archive.ErrDamaged), errors.Is(err, archive.ErrVersion):
 		return c, fmt.Errorf("what the node sent: %w", err)
 	}
 	return c, err
 }
 
-// keeper counts what it writes, and keeps why it could not.
-type keeper struct {
+// countingWriter counts the bytes written and remembers the last write error.
+type countingWriter struct {
 	to    io.Writer
 	bytes *atomic.Int64
 	err   error
 }
 
 // Write implements io.Writer.
-func (k *keeper) Write(b []byte) (int, error) {
+func (k *countingWriter) Write(b []byte) (int, error) {
 	n, err := k.to.Write(b)
 	k.bytes.Add(int64(n))
 	if err != nil {
@@ -182,7 +181,7 @@ func (a BackupResult) pairs() [][]string {
 	}
 }
 
-// sizeText is a size for people.
+// sizeText formats a byte count with a binary unit.
 func sizeText(bytes int64) string {
 	const kib = 1 << 10
 	units := []string{"KiB", "MiB", "GiB", "TiB"}

@@ -20,10 +20,10 @@ import (
 )
 
 var (
-	errParted       = errors.New("the directories differ")
-	errContradicted = errors.New("the directory contradicts itself")
-	errViolated     = errors.New("the state breaks an invariant")
-	errDamaged      = errors.New("the directory is damaged")
+	errDirectoriesDiffer = errors.New("the directories differ")
+	errInconsistent      = errors.New("the directory contradicts itself")
+	errInvariant         = errors.New("the state breaks an invariant")
+	errCorrupt           = errors.New("the directory is damaged")
 )
 
 // NewInspect returns the "inspect" command.
@@ -69,13 +69,13 @@ func NewInspect() *cobra.Command {
 			case entries != "" && len(args) == 2:
 				return cmdutil.Usagef("entries: only one directory can be given with it")
 			case entries != "":
-				return inspecting(args[0], keys, func(d *offline.Directory) error { return listEntries(s, d, entries) })
+				return withDirectory(args[0], keys, func(d *offline.Directory) error { return listEntries(s, d, entries) })
 			case len(args) == 2:
-				return inspecting(args[0], keys, func(a *offline.Directory) error {
-					return inspecting(args[1], keys, func(b *offline.Directory) error { return compareDirectories(s, a, b) })
+				return withDirectory(args[0], keys, func(a *offline.Directory) error {
+					return withDirectory(args[1], keys, func(b *offline.Directory) error { return compareDirectories(s, a, b) })
 				})
 			}
-			return inspecting(args[0], keys, func(d *offline.Directory) error { return inspectDirectory(s, d) })
+			return withDirectory(args[0], keys, func(d *offline.Directory) error { return inspectDirectory(s, d) })
 		},
 	}
 	f := cmd.Flags()
@@ -86,8 +86,8 @@ func NewInspect() *cobra.Command {
 	return cmd
 }
 
-// inspecting opens a directory for f and gives errors their exit codes.
-func inspecting(path string, keys *atrest.Keys, f func(*offline.Directory) error) error {
+// withDirectory opens a data directory, calls f, and maps errors to exit codes.
+func withDirectory(path string, keys *atrest.Keys, f func(*offline.Directory) error) error {
 	d, err := offline.OpenDirectory(path, keys)
 	if errors.Is(err, logstore.ErrLocked) {
 		return cmdutil.Usagef("%s is in use: stop the node first", path)
@@ -104,18 +104,18 @@ func inspectDirectory(s *remote.Session, d *offline.Directory) error {
 	if err := s.Show(r, func(out io.Writer) error { return printDirectory(out, r) }); err != nil {
 		return err
 	}
-	return verdictOn(r)
+	return reportError(r)
 }
 
-// verdictOn is the error, and with it the exit code, for what a directory holds.
-func verdictOn(r offline.DirectoryReport) error {
+// reportError returns the error, with its exit code, for the worst problem in a report.
+func reportError(r offline.DirectoryReport) error {
 	switch {
 	case len(r.Damage) > 0:
-		return &cmdutil.CodeError{cmdutil.ExitCorrupt, errDamaged}
+		return &cmdutil.CodeError{cmdutil.ExitCorrupt, errCorrupt}
 	case len(r.Contradictions) > 0:
-		return &cmdutil.CodeError{cmdutil.ExitFailure, errContradicted}
+		return &cmdutil.CodeError{cmdutil.ExitFailure, errInconsistent}
 	case r.State != nil && r.State.Violation != "":
-		return &cmdutil.CodeError{cmdutil.ExitFailure, errViolated}
+		return &cmdutil.CodeError{cmdutil.ExitFailure, errInvariant}
 	}
 	return nil
 }
@@ -127,10 +127,10 @@ func printDirectory(out io.Writer, r offline.DirectoryReport) error {
 	}
 	pairs := [][]string{
 		{"directory", r.Path}, {"node", r.NodeID + " (" + r.RaftID + ")"}, {"cluster", render.OrDash(r.ClusterID)},
-		{"term", render.Number(r.Term)}, {"vote", render.OrDash(voteOf(r))}, {"log", log}, {"committed at least", render.Number(r.Committed)},
+		{"term", render.Number(r.Term)}, {"vote", render.OrDash(voteText(r))}, {"log", log}, {"committed at least", render.Number(r.Committed)},
 	}
 	if len(r.Keys) > 0 {
-		pairs = append(pairs, []string{"encrypted with", keysOf(r)})
+		pairs = append(pairs, []string{"encrypted with", keyNames(r)})
 	}
 	for i, m := range r.Members {
 		role := "voter"
@@ -183,8 +183,8 @@ func printDirectory(out io.Writer, r offline.DirectoryReport) error {
 	return render.Pairs(out, pairs)
 }
 
-// keysOf names the keys that a directory needs.
-func keysOf(r offline.DirectoryReport) string {
+// keyNames lists the encryption keys that a directory needs.
+func keyNames(r offline.DirectoryReport) string {
 	var names []string
 	for _, k := range r.Keys {
 		names = append(names, fmt.Sprintf("%s (%s)", k.Name, k.Fingerprint))
@@ -195,7 +195,7 @@ func keysOf(r offline.DirectoryReport) string {
 	return strings.Join(names, ", ")
 }
 
-func voteOf(r offline.DirectoryReport) string {
+func voteText(r offline.DirectoryReport) string {
 	if r.Vote == "" {
 		return ""
 	}
@@ -211,7 +211,7 @@ func compareDirectories(s *remote.Session, a, b *offline.Directory) error {
 		return err
 	}
 	if !c.Same {
-		return &cmdutil.CodeError{cmdutil.ExitFailure, errParted}
+		return &cmdutil.CodeError{cmdutil.ExitFailure, errDirectoriesDiffer}
 	}
 	return nil
 }
@@ -257,7 +257,7 @@ func printComparison(out io.Writer, c offline.Comparison) error {
 	return err
 }
 
-// parseRange reads FROM:TO; both ends are included, and may be left out.
+// parseRange parses FROM:TO. Both ends are inclusive and optional.
 func parseRange(s string) (from, to uint64, err error) {
 	first, last, found := strings.Cut(s, ":")
 	if !found {

@@ -15,14 +15,14 @@ import (
 	"github.com/treenode/treenode/fsm"
 )
 
-// ArchiveReport is an archive, and the state in it.
+// ArchiveReport is the output of "treenode inspect" for an archive.
 type ArchiveReport struct {
 	BackupResult
 	State *offline.DirectoryState `json:"state"`
 }
 
-// isFile reports whether a path, or what it leads to, is a file: an archive to
-// inspect, since nodes keep their data in directories.
+// isFile reports whether path is a regular file, following symlinks. A file is treated as an
+// archive.
 func isFile(path string) bool {
 	info, err := os.Stat(path)
 	return err == nil && info.Mode().IsRegular()
@@ -58,9 +58,9 @@ func readArchive(s *remote.Session, path string) (archive.Content, *fsm.View, er
 		from = f
 	}
 	var bytes atomic.Int64
-	quiet := render.ProgressFunc(s.Cmd.ErrOrStderr(), func() string { return "reading: " + sizeText(bytes.Load()) })
-	defer quiet()
-	c, v, err := archive.Read(io.TeeReader(from, &keeper{to: io.Discard, bytes: &bytes}))
+	stopProgress := render.ProgressFunc(s.Cmd.ErrOrStderr(), func() string { return "reading: " + sizeText(bytes.Load()) })
+	defer stopProgress()
+	c, v, err := archive.Read(io.TeeReader(from, &countingWriter{to: io.Discard, bytes: &bytes}))
 	switch {
 	case errors.Is(err, archive.ErrDamaged):
 		err = &cmdutil.CodeError{cmdutil.ExitCorrupt, fmt.Errorf("%s: %w", path, err)}

@@ -15,8 +15,8 @@ import (
 	"github.com/treenode/treenode/cmd/treenode/internal/treeview"
 )
 
-// listEntries prints entries one after the other: a log may be larger than the
-// memory. As JSON it is one entry in a line.
+// listEntries streams log entries, because a log may not fit in memory. JSON output has one entry
+// per line.
 func listEntries(s *remote.Session, d *offline.Directory, wanted string) error {
 	from, to, err := parseRange(wanted)
 	if err != nil {
@@ -51,7 +51,7 @@ func listEntries(s *remote.Session, d *offline.Directory, wanted string) error {
 	return err
 }
 
-// writeEntry is an entry for people: a line for it, and one for each command.
+// writeEntry formats an entry as a header line and one line per command.
 func writeEntry(b *strings.Builder, e offline.LogEntry) {
 	fmt.Fprintf(b, "%d  term %d  %s", e.Index, e.Term, e.Kind)
 	if !e.Time.IsZero() {

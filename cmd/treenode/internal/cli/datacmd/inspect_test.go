@@ -8,7 +8,7 @@ import (
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
 )
 
-// Damage counts more than a contradiction: what could not be read may explain it.
+// Corruption takes precedence over a contradiction, because it may be the cause.
 func TestInspectVerdict(t *testing.T) {
 	whole := &offline.DirectoryState{Index: 7}
 	broken := &offline.DirectoryState{Index: 7, Violation: "state invariant: provider 1"}
@@ -23,7 +23,7 @@ func TestInspectVerdict(t *testing.T) {
 		{"damage", offline.DirectoryReport{State: broken, Contradictions: []string{"a snapshot"}, Damage: []string{"entry 3"}}, cmdutil.ExitCorrupt},
 	} {
 		got := cmdutil.ExitOK
-		if err := verdictOn(c.r); err != nil {
+		if err := reportError(c.r); err != nil {
 			var coded *cmdutil.CodeError
 			if !errors.As(err, &coded) {
 				t.Fatalf("%s: %v has no exit code", c.name, err)

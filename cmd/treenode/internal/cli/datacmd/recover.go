@@ -13,7 +13,7 @@ import (
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/render"
 )
 
-// survivor is what a member has that is left of its cluster.
+// survivor describes the data of the remaining member of a lost cluster.
 type survivor struct {
 	DataDir   string                    `json:"data_dir"`
 	RaftID    string                    `json:"raft_id"`
@@ -22,15 +22,15 @@ type survivor struct {
 	Term      uint64                    `json:"term"`
 	Last      uint64                    `json:"last"`
 	LastTerm  uint64                    `json:"last_term"`
-	// Committed is an index that was certainly committed: of the Uncertain entries
-	// after it, some may have been acknowledged.
+	// Committed is an index that is known to be committed. Some of the Uncertain entries after it
+	// may have been acknowledged.
 	Committed uint64                  `json:"committed_at_least"`
 	Uncertain uint64                  `json:"uncertain"`
 	LastTime  time.Time               `json:"last_time"`
 	State     *offline.DirectoryState `json:"state"`
 }
 
-// RecoverResult is what a recovery does, or did.
+// RecoverResult is the output of "treenode recover".
 type RecoverResult struct {
 	Survivor  survivor         `json:"survivor"`
 	Recovered *offline.Founded `json:"recovered"` // null until data loss is accepted
@@ -69,7 +69,7 @@ func NewRecover() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			return inspecting(n.dataDir, keys, func(d *offline.Directory) error { return recoverDirectory(s, d, n, accept) })
+			return withDirectory(n.dataDir, keys, func(d *offline.Directory) error { return recoverDirectory(s, d, n, accept) })
 		},
 	}
 	cmd.Flags().BoolVar(&accept, "accept-data-loss", false, "accept that writes are lost which only the lost members had")
@@ -79,36 +79,36 @@ func NewRecover() *cobra.Command {
 
 func recoverDirectory(s *remote.Session, d *offline.Directory, n newClusterFlags, accept bool) error {
 	r := d.Report()
-	if err := verdictOn(r); err != nil {
+	if err := reportError(r); err != nil {
 		return fmt.Errorf("%s: %w; see treenode inspect", n.dataDir, err)
 	}
 	v, err := d.Last()
 	if err != nil {
 		return err
 	}
-	told := RecoverResult{Survivor: survivor{
+	result := RecoverResult{Survivor: survivor{
 		DataDir: r.Path, RaftID: r.RaftID, ClusterID: r.ClusterID, Members: r.Members, Term: r.Term, Last: max(r.Last, r.State.Index), LastTerm: r.LastTerm,
 		Committed: r.Committed, LastTime: offline.LastTime(v), State: r.State,
 	}}
-	told.Survivor.Uncertain = told.Survivor.Last - min(told.Survivor.Last, r.Committed)
+	result.Survivor.Uncertain = result.Survivor.Last - min(result.Survivor.Last, r.Committed)
 	advice := ""
 	if accept {
-		raise, err := n.raise(s.Cmd.Flags(), told.Survivor.LastTime)
+		raise, err := n.raise(s.Cmd.Flags(), result.Survivor.LastTime)
 		if err != nil {
 			return err
 		}
-		before := cmdutil.OwnerOf(n.dataDir)
-		how := offline.Recovery{Advertise: n.advertise, Raise: raise, Now: time.Now()}
-		founded, err := writing(s, &how.Progress, func() (offline.Founded, error) { return d.Recover(how) })
+		owner := cmdutil.OwnerOf(n.dataDir)
+		recovery := offline.Recovery{Advertise: n.advertise, Raise: raise, Now: time.Now()}
+		founded, err := withWriteProgress(s, &recovery.Progress, func() (offline.Founded, error) { return d.Recover(recovery) })
 		if err != nil {
 			return err
 		}
-		told.Recovered = &founded
-		if advice, err = before.Restore(n.dataDir); err != nil {
+		result.Recovered = &founded
+		if advice, err = owner.Restore(n.dataDir); err != nil {
 			return err
 		}
 	}
-	if err := s.Show(told, func(out io.Writer) error { return printRecovery(out, told, advice) }); err != nil {
+	if err := s.Show(result, func(out io.Writer) error { return printRecovery(out, result, advice) }); err != nil {
 		return err
 	}
 	if !accept {
@@ -145,9 +145,9 @@ func printRecovery(out io.Writer, r RecoverResult, advice string) error {
 		[]string{"lost", "what others acknowledged and this one has not"},
 	)
 	if r.Recovered != nil {
-		pairs = append(pairs, foundedPairs(*r.Recovered)...)
+		pairs = append(pairs, newClusterPairs(*r.Recovered)...)
 		pairs = append(pairs, []string{"before", render.OrDash(r.Recovered.Replaced)})
-		pairs = append(pairs, nextPairs(*r.Recovered, advice)...)
+		pairs = append(pairs, nextStepPairs(*r.Recovered, advice)...)
 	}
 	return render.Pairs(out, pairs)
 }

@@ -20,8 +20,7 @@ import (
 	"github.com/treenode/treenode/fsm"
 )
 
-// newClusterFlags are those of commands that make a cluster of one node in a data
-// directory.
+// newClusterFlags are the flags shared by restore and recover.
 type newClusterFlags struct {
 	dataDir, advertise, keyFile string
 	generationStep              uint64
@@ -30,7 +29,7 @@ type newClusterFlags struct {
 func (n *newClusterFlags) add(cmd *cobra.Command, dir string) {
 	f := cmd.Flags()
 	f.StringVar(&n.dataDir, "data-dir", "", dir)
-	f.StringVar(&n.advertise, "advertise", "", "host:port at which other nodes reach this one; its first start corrects it (default: "+advertiseDefault(cmd)+")")
+	f.StringVar(&n.advertise, "advertise", "", "host:port at which other nodes reach this one; its first start corrects it (default: "+defaultAdvertise(cmd)+")")
 	f.Uint64Var(&n.generationStep, "generation-step", 0, fmt.Sprintf("how much to raise generations; indexes and revisions go %d times as far (default: %d, and %d for each second since)",
 		offline.RaiseIndexFactor, offline.RaiseLeast, offline.RaisePerSecond))
 	cmdutil.AddKeyFileFlag(f, &n.keyFile)
@@ -38,14 +37,14 @@ func (n *newClusterFlags) add(cmd *cobra.Command, dir string) {
 	cmdutil.CompleteFlag(cmd, "output", remote.Formats...)
 }
 
-func advertiseDefault(cmd *cobra.Command) string {
+func defaultAdvertise(cmd *cobra.Command) string {
 	if cmd.Name() == "recover" {
 		return "where it was"
 	}
 	return "127.0.0.1:8779"
 }
 
-// raise is how far to raise the numbers of a state that was taken at a time.
+// raise returns how far to raise the generations and indexes of a state from the given time.
 func (n *newClusterFlags) raise(f *pflag.FlagSet, taken time.Time) (fsm.Raise, error) {
 	switch {
 	case !f.Changed("generation-step"):
@@ -58,7 +57,7 @@ func (n *newClusterFlags) raise(f *pflag.FlagSet, taken time.Time) (fsm.Raise, e
 	return offline.RaiseBy(n.generationStep), nil
 }
 
-// RestoreResult is what a restore did.
+// RestoreResult is the output of "treenode restore".
 type RestoreResult struct {
 	Archive BackupResult    `json:"archive"`
 	Cluster offline.Founded `json:"cluster"`
@@ -112,12 +111,12 @@ func NewRestore() *cobra.Command {
 				DataDir: n.dataDir, NodeID: nodeID, Advertise: n.advertise, RaftLog: logstore.Engine(raftLog),
 				View: v, Term: c.Term, Raise: raise, Keys: keys,
 			}
-			before := cmdutil.OwnerOf(n.dataDir)
-			founded, err := writing(s, &r.Progress, func() (offline.Founded, error) { return offline.Restore(r) })
+			owner := cmdutil.OwnerOf(n.dataDir)
+			founded, err := withWriteProgress(s, &r.Progress, func() (offline.Founded, error) { return offline.Restore(r) })
 			if err != nil {
 				return offlineError(err)
 			}
-			advice, err := before.Restore(n.dataDir)
+			advice, err := owner.Restore(n.dataDir)
 			if err != nil {
 				return err
 			}
@@ -131,7 +130,7 @@ func NewRestore() *cobra.Command {
 	return cmd
 }
 
-// offlineSession is the session of a command that talks to no cluster.
+// offlineSession returns a session without a cluster connection.
 func offlineSession(cmd *cobra.Command) (*remote.Session, error) {
 	format, err := cmdutil.OneOf(cmd, "output", remote.Formats)
 	if err != nil {
@@ -140,16 +139,16 @@ func offlineSession(cmd *cobra.Command) (*remote.Session, error) {
 	return &remote.Session{Cmd: cmd, Format: format, StopProgress: func() {}}, nil
 }
 
-// writing runs what takes a while with a line of progress.
-func writing[T any](s *remote.Session, progress *func(int64), do func() (T, error)) (T, error) {
+// withWriteProgress calls do and shows the bytes reported through *progress.
+func withWriteProgress[T any](s *remote.Session, progress *func(int64), do func() (T, error)) (T, error) {
 	var bytes atomic.Int64
 	*progress = func(n int64) { bytes.Add(n) }
-	quiet := render.ProgressFunc(s.Cmd.ErrOrStderr(), func() string { return "writing: " + sizeText(bytes.Load()) })
-	defer quiet()
+	stopProgress := render.ProgressFunc(s.Cmd.ErrOrStderr(), func() string { return "writing: " + sizeText(bytes.Load()) })
+	defer stopProgress()
 	return do()
 }
 
-// offlineError gives an error about a directory its exit code.
+// offlineError maps an error about a data directory to its exit code.
 func offlineError(err error) error {
 	var e *cluster.Error
 	var coded *cmdutil.CodeError
@@ -168,11 +167,11 @@ func showRestored(s *remote.Session, r RestoreResult, advice string) error {
 		return render.Pairs(out, append(append([][]string{
 			{"archive", fmt.Sprintf("%s, taken %s", r.Archive.File, r.Archive.Time.Format(time.RFC3339))},
 			{"", fmt.Sprintf("of cluster %s, index %d, digest %s", render.OrDash(r.Archive.ClusterID), r.Archive.Index, r.Archive.Digest)},
-		}, foundedPairs(r.Cluster)...), nextPairs(r.Cluster, advice)...))
+		}, newClusterPairs(r.Cluster)...), nextStepPairs(r.Cluster, advice)...))
 	})
 }
 
-func foundedPairs(f offline.Founded) [][]string {
+func newClusterPairs(f offline.Founded) [][]string {
 	return [][]string{
 		{"data directory", f.DataDir},
 		{"new cluster", f.ClusterID},
@@ -183,8 +182,8 @@ func foundedPairs(f offline.Founded) [][]string {
 	}
 }
 
-// nextPairs are what to do then, the advice of Restore first.
-func nextPairs(f offline.Founded, advice string) [][]string {
+// nextStepPairs lists the operator's next steps, starting with advice from Owner.Restore.
+func nextStepPairs(f offline.Founded, advice string) [][]string {
 	var steps [][]string
 	for _, step := range []string{
 		advice,

@@ -38,13 +38,13 @@ func NewTrust() *cobra.Command {
 			case !accept:
 				return cmdutil.Usagef("nothing was changed: say --accept-data-loss if no newer copy of this directory is left")
 			}
-			told, err := offline.TrustDirectory(dir)
+			result, err := offline.TrustDirectory(dir)
 			if err != nil {
 				return err
 			}
-			return s.Show(told, func(out io.Writer) error {
-				pairs := [][]string{{"directory", told.DataDir}, {"node", told.RaftID}, {"it did not vote because", told.Reason}, {"now", "it votes after its next start"}}
-				if told.Reason == "" {
+			return s.Show(result, func(out io.Writer) error {
+				pairs := [][]string{{"directory", result.DataDir}, {"node", result.RaftID}, {"it did not vote because", result.Reason}, {"now", "it votes after its next start"}}
+				if result.Reason == "" {
 					pairs[2][1] = "nothing is written down; see the node's log"
 				}
 				return render.Pairs(out, pairs)

@@ -18,9 +18,9 @@ import (
 	"github.com/treenode/treenode/transport/wire"
 )
 
-// exportGarbage is how much memory that is not used any more an export leaves, in percent
-// of what it uses: most of that is a table that costs the collector nothing.
-const exportGarbage = 33
+// exportGCPercent is the GOGC value during an export. It can be low because most of the heap is one
+// table that is cheap to scan.
+const exportGCPercent = 33
 
 // NewExport returns the "export" command.
 func NewExport() *cobra.Command {
@@ -40,10 +40,10 @@ func NewExport() *cobra.Command {
 
 func exportTo(cmd *cobra.Command, args []string) error {
 	if len(args) == 0 || args[0] == "-" {
-		return exportThrough(cmd, func() (io.WriteCloser, error) { return unclosed{cmd.OutOrStdout()}, nil })
+		return exportSpooled(cmd, func() (io.WriteCloser, error) { return nopCloser{cmd.OutOrStdout()}, nil })
 	}
-	if there, err := os.Stat(args[0]); err == nil && !there.Mode().IsRegular() { // a pipe or a device
-		return exportThrough(cmd, func() (io.WriteCloser, error) { return os.OpenFile(args[0], os.O_WRONLY, 0) })
+	if info, err := os.Stat(args[0]); err == nil && !info.Mode().IsRegular() { // a pipe or a device
+		return exportSpooled(cmd, func() (io.WriteCloser, error) { return os.OpenFile(args[0], os.O_WRONLY, 0) })
 	}
 	f, err := wholefile.Begin(args[0])
 	if err != nil {
@@ -59,10 +59,11 @@ func exportTo(cmd *cobra.Command, args []string) error {
 	return errors.Join(err, f.Drop())
 }
 
-// exportThrough writes to what can't be begun again: nothing comes out before all is there.
-func exportThrough(cmd *cobra.Command, open func() (io.WriteCloser, error)) error {
+// exportSpooled exports to a destination that cannot be rewound, by buffering the whole export
+// first.
+func exportSpooled(cmd *cobra.Command, open func() (io.WriteCloser, error)) error {
 	var all migrate.Spool
-	defer all.Close() //nolint:errcheck // nobody reads it any more
+	defer all.Close() //nolint:errcheck // the spool is no longer needed
 	if err := export(cmd, func() (io.Writer, error) { all.Empty(); return &all, nil }); err != nil {
 		return err
 	}
@@ -74,12 +75,13 @@ func exportThrough(cmd *cobra.Command, open func() (io.WriteCloser, error)) erro
 	return errors.Join(err, to.Close())
 }
 
-// unclosed is a writer that others go on using.
-type unclosed struct{ io.Writer }
+// nopCloser is a writer whose Close does nothing.
+type nopCloser struct{ io.Writer }
 
-func (unclosed) Close() error { return nil }
+func (nopCloser) Close() error { return nil }
 
-// export writes to what begin returns, which is called again where the cluster changed.
+// export writes to the writer that begin returns. It calls begin again to restart if the cluster
+// changed.
 func export(cmd *cobra.Command, begin func() (io.Writer, error)) error {
 	s, err := remote.Connect(cmd)
 	if err != nil {
@@ -87,14 +89,14 @@ func export(cmd *cobra.Command, begin func() (io.Writer, error)) error {
 	}
 	defer s.Close()
 	if os.Getenv("GOGC") == "" {
-		defer debug.SetGCPercent(debug.SetGCPercent(exportGarbage))
+		defer debug.SetGCPercent(debug.SetGCPercent(exportGCPercent))
 	}
-	var doing atomic.Pointer[string]
-	says := func(what string) { doing.Store(&what) }
-	says("reading the cluster")
-	s.StopProgress = render.ProgressFunc(cmd.ErrOrStderr(), func() string { return *doing.Load() })
+	var status atomic.Pointer[string]
+	setStatus := func(what string) { status.Store(&what) }
+	setStatus("reading the cluster")
+	s.StopProgress = render.ProgressFunc(cmd.ErrOrStderr(), func() string { return *status.Load() })
 	defer s.StopProgress()
-	err = migrate.Export(client.WithConsistency(cmd.Context(), wire.Linearizable), s.Client, says, begin)
+	err = migrate.Export(client.WithConsistency(cmd.Context(), wire.Linearizable), s.Client, setStatus, begin)
 	var moved *migrate.MovedError
 	if errors.As(err, &moved) {
 		return &cmdutil.CodeError{cmdutil.ExitNotApplied, err}

@@ -25,8 +25,8 @@ type importer struct {
 	migrate.PlanOptions
 	verify, dryRun, live bool
 
-	s     *remote.Session
-	doing atomic.Pointer[string] // what the progress line shows
+	s      *remote.Session
+	status atomic.Pointer[string] // what the progress line shows
 }
 
 // NewImport returns the "import" command.
@@ -52,7 +52,7 @@ func NewImport() *cobra.Command {
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error { return o.run(cmd) },
 	}
-	o.flags(cmd)
+	o.addFlags(cmd)
 	f := cmd.Flags()
 	f.BoolVar(&o.Resume, "resume", false, "continue an interrupted import; refused if the cluster has anything that the source lacks")
 	f.BoolVar(&o.Merge, "merge", false, "add to a cluster that is not empty; nothing is removed from it")
@@ -72,14 +72,14 @@ func (o *importer) run(cmd *cobra.Command) error {
 	if err := o.check(cloud); err != nil {
 		return err
 	}
-	chosen := 0
+	modes := 0
 	for _, b := range []bool{o.Resume, o.Merge, o.Prune} {
 		if b {
-			chosen++
+			modes++
 		}
 	}
 	switch {
-	case chosen > 1:
+	case modes > 1:
 		return cmdutil.Usagef("resume, merge and prune exclude each other")
 	case o.verify && (o.Resume || o.Prune || o.dryRun):
 		return cmdutil.Usagef("verify: it only compares, and can be combined with --merge only (then the cluster may have more than the source)")
@@ -92,19 +92,19 @@ func (o *importer) run(cmd *cobra.Command) error {
 	}
 	defer s.Close()
 	o.s = s
-	o.says("reading")
-	s.StopProgress = render.ProgressFunc(cmd.ErrOrStderr(), func() string { return *o.doing.Load() })
+	o.setStatus("reading")
+	s.StopProgress = render.ProgressFunc(cmd.ErrOrStderr(), func() string { return *o.status.Load() })
 	defer s.StopProgress()
 	ctx := client.WithConsistency(cmd.Context(), wire.Linearizable)
-	began := time.Now()
-	target, known, _, err := migrate.ReadCluster(ctx, s.Client, o.says)
+	start := time.Now()
+	target, known, _, err := migrate.ReadCluster(ctx, s.Client, o.setStatus)
 	if err != nil {
 		return s.ExplainError(err)
 	}
-	if err := o.PlanOptions.Refuse(target); err != nil && !o.verify { // before the long way through the source
+	if err := o.PlanOptions.Refuse(target); err != nil && !o.verify { // fail early: reading the source is slow
 		return &cmdutil.CodeError{cmdutil.ExitRejected, err}
 	}
-	read, err := o.read(ctx, cmd.InOrStdin(), o.says)
+	read, err := o.read(ctx, cmd.InOrStdin(), o.setStatus)
 	if err != nil {
 		return err
 	}
@@ -119,32 +119,32 @@ func (o *importer) run(cmd *cobra.Command) error {
 	if err != nil {
 		return &cmdutil.CodeError{cmdutil.ExitRejected, err}
 	}
-	return o.write(ctx, read, plan, began)
+	return o.write(ctx, read, plan, start)
 }
 
-func (o *importer) says(what string) { o.doing.Store(&what) }
+func (o *importer) setStatus(what string) { o.status.Store(&what) }
 
-// imported is what import prints.
-type imported struct {
+// importResult is the output of "treenode import".
+type importResult struct {
 	migrate.Summary
 	DryRun    bool    `json:"dry_run,omitempty"`
 	Unsettled string  `json:"unsettled,omitempty"`
 	Index     uint64  `json:"index,omitempty"`
 	Seconds   float64 `json:"seconds"`
-	// Alike are providers' names that a database may have taken for one.
+	// Alike lists provider names that a case-insensitive database may have treated as one.
 	Alike [][]string `json:"alike,omitempty"`
-	// Advice is what else has to be done before Nova starts.
+	// Advice lists what remains to be done before Nova starts.
 	Advice []string `json:"advice,omitempty"`
 }
 
-func (o *importer) write(ctx context.Context, read migrate.Read, plan *migrate.Plan, began time.Time) error {
-	result := imported{Summary: plan.Summary, DryRun: o.dryRun, Unsettled: read.Unsettled, Alike: read.Contents.Alike()}
+func (o *importer) write(ctx context.Context, read migrate.Read, plan *migrate.Plan, start time.Time) error {
+	result := importResult{Summary: plan.Summary, DryRun: o.dryRun, Unsettled: read.Unsettled, Alike: read.Contents.Alike()}
 	if !o.dryRun {
-		if err := plan.Apply(ctx, o.s.Client, o.says); err != nil {
+		if err := plan.Apply(ctx, o.s.Client, o.setStatus); err != nil {
 			o.s.StopProgress()
 			return &remote.MessageError{err.Error() + "\nWhat was written stays. The same command with --resume goes on from there.", err}
 		}
-		written, _, at, err := migrate.ReadCluster(ctx, o.s.Client, o.says)
+		written, _, at, err := migrate.ReadCluster(ctx, o.s.Client, o.setStatus)
 		if err != nil {
 			return o.s.ExplainError(err)
 		}
@@ -156,12 +156,12 @@ func (o *importer) write(ctx context.Context, read migrate.Read, plan *migrate.P
 		}
 		result.Index, result.Alike = at.Index, written.Alike()
 	}
-	result.Seconds = time.Since(began).Seconds()
-	result.Advice = o.advice(ctx)
+	result.Seconds = time.Since(start).Seconds()
+	result.Advice = o.roleAdvice(ctx)
 	return o.s.Show(result, func(out io.Writer) error { return printImported(out, result) })
 }
 
-func printImported(out io.Writer, r imported) error {
+func printImported(out io.Writer, r importResult) error {
 	rows := [][]string{
 		{"providers", render.Number(r.ProvidersCreated), render.Number(r.ProvidersChanged), render.Number(r.ProvidersRemoved), render.Number(r.ProvidersEqual)},
 		{"consumers", render.Number(r.ConsumersCreated), render.Number(r.ConsumersChanged), render.Number(r.ConsumersRemoved), render.Number(r.ConsumersEqual)},
@@ -198,7 +198,7 @@ func (o *importer) compareOptions() migrate.CompareOptions {
 	return migrate.CompareOptions{Extra: o.Merge, Usages: o.file == "" && !o.Merge && !o.live, Resources: o.file != "", Behind: !o.NoGenerations}
 }
 
-// Comparison is what import --verify prints.
+// Comparison is the output of "treenode import --verify".
 type Comparison struct {
 	Source      string               `json:"source"`
 	Target      string               `json:"target"`

@@ -17,10 +17,10 @@ import (
 )
 
 const (
-	// noauthToken is who Placement's noauth2 takes for an administrator.
+	// noauthToken is the token that Placement's noauth2 treats as an administrator.
 	noauthToken   = "admin"
-	tokenBytesMax = 64 << 10
-	caBytesMax    = 4 << 20
+	maxTokenBytes = 64 << 10
+	maxCABytes    = 4 << 20
 )
 
 // importSource is where an import comes from: a service or a file.
@@ -28,10 +28,10 @@ type importSource struct {
 	url, tokenFile, ca, file string
 	noauth                   bool
 	concurrency              int
-	login                    *openstack.Login // with the source's Keystone; nil for none
+	login                    *openstack.Login // Keystone login for the source; may be nil
 }
 
-func (o *importSource) flags(cmd *cobra.Command) {
+func (o *importSource) addFlags(cmd *cobra.Command) {
 	f := cmd.Flags()
 	f.StringVar(&o.url, "from", "", "URL of the Placement service to read (default: the one in Keystone's catalogue)")
 	f.StringVar(&o.tokenFile, "from-token-file", "", "file that holds a token for the source")
@@ -41,8 +41,8 @@ func (o *importSource) flags(cmd *cobra.Command) {
 	f.StringVar(&o.file, "file", "", "read what \"treenode export\" wrote instead of a service; - for standard input")
 }
 
-// check refuses choices that exclude each other. What authenticates comes
-// from flags, else from what OpenStack's client goes by.
+// check rejects conflicting flags and picks the authentication: the flags if given, otherwise the
+// OpenStack client's settings.
 func (o *importSource) check(cloud string) error {
 	if o.file == "" && !o.noauth && o.tokenFile == "" {
 		var err error
@@ -65,7 +65,7 @@ func (o *importSource) check(cloud string) error {
 	return nil
 }
 
-// read reads everything, and says of which moment it is.
+// read reads the whole source. The result records whether it changed meanwhile.
 func (o *importSource) read(ctx context.Context, in io.Reader, progress func(string)) (migrate.Read, error) {
 	if o.file != "" {
 		c, err := o.readFile(in, progress)
@@ -99,7 +99,7 @@ func (o *importSource) readFile(in io.Reader, progress func(string)) (*migrate.C
 		if err != nil {
 			return nil, cmdutil.Usagef("file: %w", err)
 		}
-		defer func() { _ = f.Close() }() // it was only read
+		defer func() { _ = f.Close() }() // opened read-only
 		in = f
 	}
 	progress("reading " + name)
@@ -115,7 +115,7 @@ func (o *importSource) authenticator() (migrate.Authenticator, error) {
 	case o.noauth:
 		return migrate.StaticToken(noauthToken), nil
 	case o.tokenFile != "":
-		text, err := cmdutil.ReadSmallFile(o.tokenFile, tokenBytesMax)
+		text, err := cmdutil.ReadSmallFile(o.tokenFile, maxTokenBytes)
 		if err != nil {
 			return nil, cmdutil.Usagef("from-token-file: %w", err)
 		}
@@ -131,9 +131,9 @@ func (o *importSource) authenticator() (migrate.Authenticator, error) {
 	return o.login, nil
 }
 
-// advice says whether Nova's user may do all that it has to, before Nova finds out. A
-// source without Keystone has no roles.
-func (o *importSource) advice(ctx context.Context) []string {
+// roleAdvice warns about roles that Nova's user lacks, before Nova runs into it. It returns nil for
+// a source without Keystone.
+func (o *importSource) roleAdvice(ctx context.Context) []string {
 	if o.file != "" || o.noauth {
 		return nil
 	}
@@ -142,12 +142,12 @@ func (o *importSource) advice(ctx context.Context) []string {
 	}
 	ctx, cancel := context.WithTimeout(ctx, cmdutil.RolesTimeout)
 	defer cancel()
-	web, err := o.login.HTTP()
+	httpClient, err := o.login.HTTP()
 	if err != nil {
 		return []string{openstack.Reminder}
 	}
-	lacking, err := o.login.Unserving(ctx, web)
-	if err != nil { // it takes an administrator of Keystone
+	lacking, err := o.login.Unserving(ctx, httpClient)
+	if err != nil { // requires a Keystone administrator
 		return []string{openstack.Reminder}
 	}
 	var all []string
@@ -167,7 +167,7 @@ func (o *importSource) roots() (*x509.CertPool, error) {
 	if path == "" {
 		return nil, nil
 	}
-	text, err := cmdutil.ReadSmallFile(path, caBytesMax)
+	text, err := cmdutil.ReadSmallFile(path, maxCABytes)
 	if err != nil {
 		return nil, cmdutil.Usagef("from-cacert: %w", err)
 	}

@@ -26,25 +26,25 @@ func (s *Session) advice(e *client.WireError) string {
 	if strings.Contains(e.Message, "did you mean") {
 		return "" // the server already made a suggestion
 	}
-	about := func(words string) string { return render.ShellCommand(words, []string{s.nameOf(e.Provider)}) }
-	named := ""
+	forProvider := func(words string) string { return render.ShellCommand(words, []string{s.nameOf(e.Provider)}) }
+	name := ""
 	if found := QuotedName.FindStringSubmatch(e.Message); found != nil {
-		named = found[1]
+		name = found[1]
 	}
-	changes := s.Cmd.Flags().Lookup("request-id") != nil
+	isMutation := s.Cmd.Flags().Lookup("request-id") != nil
 	switch e.Code {
 	case wire.CodeProviderNotFound:
 		return s.Suggest(e.Provider, ProviderNames)
 	case wire.CodeClassNotFound:
-		if other := cmdutil.ClassAliases[strings.ToUpper(named)]; other != "" {
+		if other := cmdutil.ClassAliases[strings.ToUpper(name)]; other != "" {
 			return "Did you mean " + other + "?"
 		}
-		return s.meantOrNew(named, ClassNames, "class", changes)
+		return s.suggestOrCreate(name, ClassNames, "class", isMutation)
 	case wire.CodeTraitNotFound:
-		return s.meantOrNew(named, TraitNames, "trait", changes)
+		return s.suggestOrCreate(name, TraitNames, "trait", isMutation)
 	case wire.CodeInvalid:
 		if strings.Contains(e.Message, "CUSTOM_[") {
-			return "Did you mean " + customName(named) + "?"
+			return "Did you mean " + customName(name) + "?"
 		}
 		if name, ok := s.unknownConsumer(e); ok {
 			return cmp.Or(s.Suggest(name, ConsumerNames), "To see them all: treenode claim list")
@@ -55,7 +55,7 @@ func (s *Session) advice(e *client.WireError) string {
 	case wire.CodeChangesGone:
 		return "Without --after it begins with now. What was: treenode history NAME"
 	case wire.CodeManagedByNova:
-		return "Tell Nova, whose schedulers then pass over it:\n  " + about("openstack compute service set --disable --disable-reason REASON") + " nova-compute"
+		return "Tell Nova, whose schedulers then pass over it:\n  " + forProvider("openstack compute service set --disable --disable-reason REASON") + " nova-compute"
 	case wire.CodeProviderHasChild:
 		if s.Cmd.Flags().Lookup("subtree") != nil {
 			return "To remove them too, add --subtree."
@@ -66,7 +66,7 @@ func (s *Session) advice(e *client.WireError) string {
 			return "To retire it, have it emptied first, and then remove it:\n  treenode drain " + name + "\n  treenode provider remove " + name + " --subtree"
 		}
 		if e.Provider != "" {
-			return "Who uses it: " + about("treenode claim list")
+			return "Who uses it: " + forProvider("treenode claim list")
 		}
 	case wire.CodeClassInUse, wire.CodeTraitInUse:
 		if args := s.Cmd.Flags().Args(); s.Cmd.Name() == "delete" && len(args) == 1 {
@@ -74,7 +74,7 @@ func (s *Session) advice(e *client.WireError) string {
 		}
 	case wire.CodeCapacityExceeded:
 		if e.Provider != "" {
-			return "What is left: " + about("treenode inventory list")
+			return "What is left: " + forProvider("treenode inventory list")
 		}
 	case wire.CodeLimitExceeded:
 		if l := e.Limit; l != nil && len(l.Holders) > 0 {
@@ -82,7 +82,7 @@ func (s *Session) advice(e *client.WireError) string {
 		}
 	case wire.CodeDuplicateName:
 		if e.Consumer != "" {
-			return "What it holds: " + render.ShellCommand("treenode claim show", []string{named})
+			return "What it holds: " + render.ShellCommand("treenode claim show", []string{name})
 		}
 	default: // the message needs no hint
 	}
@@ -99,10 +99,10 @@ func (s *Session) unknownConsumer(e *client.WireError) (name string, ok bool) {
 }
 
 // Suggest returns a "Did you mean" hint with the names closest to word, or "".
-func (s *Session) Suggest(word string, ask NameLister) string {
+func (s *Session) Suggest(word string, list NameLister) string {
 	ctx, cancel := context.WithTimeout(client.WithConsistency(s.Cmd.Context(), wire.Stale), AdviceTimeout)
 	defer cancel()
-	text := cmdutil.DidYouMean(cmdutil.Nearest(word, ask(ctx, s, nil)))
+	text := cmdutil.DidYouMean(cmdutil.Nearest(word, list(ctx, s, nil)))
 	if text == "" {
 		return ""
 	}
@@ -123,16 +123,16 @@ func (s *Session) SuggestTerm(word string) string {
 
 // suggestOrCreate is like Suggest, but for a mutation it falls back to a hint on creating the class
 // or trait.
-func (s *Session) meantOrNew(word string, ask NameLister, what string, changes bool) string {
-	if near := s.Suggest(word, ask); near != "" || word == "" || !changes || s.Cmd.Name() == "delete" {
+func (s *Session) suggestOrCreate(word string, list NameLister, kind string, isMutation bool) string {
+	if near := s.Suggest(word, list); near != "" || word == "" || !isMutation || s.Cmd.Name() == "delete" {
 		return near
 	}
-	return "If it is a new one, create it first: treenode " + what + " create " + customName(word)
+	return "If it is a new one, create it first: treenode " + kind + " create " + customName(word)
 }
 
-var notInNames = lazyregexp.New(`[^A-Z0-9_]+`)
+var invalidNameChars = lazyregexp.New(`[^A-Z0-9_]+`)
 
 // customName converts name to a valid CUSTOM_ name.
 func customName(name string) string {
-	return "CUSTOM_" + notInNames.ReplaceAllString(strings.TrimPrefix(strings.ToUpper(name), "CUSTOM_"), "_")
+	return "CUSTOM_" + invalidNameChars.ReplaceAllString(strings.TrimPrefix(strings.ToUpper(name), "CUSTOM_"), "_")
 }

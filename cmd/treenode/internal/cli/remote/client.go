@@ -21,7 +21,7 @@ import (
 const (
 	// DefaultEndpoint is used if neither a flag nor the environment names a node.
 	DefaultEndpoint = "127.0.0.1:8778"
-	timeoutDefault  = 30 * time.Second
+	defaultTimeout  = 30 * time.Second
 )
 
 var (
@@ -34,12 +34,12 @@ var (
 func AddFlags(cmd *cobra.Command) *cobra.Command {
 	f := cmd.PersistentFlags()
 	f.StringSlice("endpoint", []string{DefaultEndpoint}, "host:port or URL of one or more nodes, comma-separated (also $"+cmdutil.EndpointsVariable+")")
-	f.Duration("timeout", timeoutDefault, "how long to try, all attempts together")
+	f.Duration("timeout", defaultTimeout, "how long to try, all attempts together")
 	f.String("consistency", consistencies[0], "what reads show: "+strings.Join(consistencies, ", "))
 	f.StringP("output", "o", Formats[0], strings.Join(Formats, ", "))
 	AddTLSFlags(cmd)
-	tokenFlags(cmd)
-	cloudFlag(cmd)
+	addTokenFlags(cmd)
+	addCloudFlag(cmd)
 	cmdutil.CompleteFlag(cmd, "consistency", consistencies...)
 	cmdutil.CompleteFlag(cmd, "output", Formats...)
 	return cmd
@@ -89,9 +89,9 @@ func Run(run func(ctx context.Context, s *Session, args []string) error) func(*c
 }
 
 // RunWithHTTP is like Run, but sends requests with the client that newHTTPClient returns.
-func RunWithHTTP(by func(*tls.Config, []string) *http.Client, run func(ctx context.Context, s *Session, args []string) error) func(*cobra.Command, []string) error {
+func RunWithHTTP(newHTTPClient func(*tls.Config, []string) *http.Client, run func(ctx context.Context, s *Session, args []string) error) func(*cobra.Command, []string) error {
 	return func(cmd *cobra.Command, args []string) error {
-		s, err := connectBy(cmd, by)
+		s, err := connect(cmd, newHTTPClient)
 		if err != nil {
 			return err
 		}
@@ -109,17 +109,17 @@ func RunWithHTTP(by func(*tls.Config, []string) *http.Client, run func(ctx conte
 				ctx = client.WithDryRun(ctx)
 			}
 		}
-		s.StopProgress = s.waiting()
+		s.StopProgress = s.startProgress()
 		defer s.StopProgress()
 		return s.ExplainError(run(ctx, s, args))
 	}
 }
 
 // Connect creates a Session from the command's flags. It sends nothing to the cluster.
-func Connect(cmd *cobra.Command) (*Session, error) { return connectBy(cmd, nil) }
+func Connect(cmd *cobra.Command) (*Session, error) { return connect(cmd, nil) }
 
 // connect implements Connect. newHTTPClient may be nil.
-func connectBy(cmd *cobra.Command, by func(*tls.Config, []string) *http.Client) (*Session, error) {
+func connect(cmd *cobra.Command, newHTTPClient func(*tls.Config, []string) *http.Client) (*Session, error) {
 	f := cmd.Flags()
 	timeout, err := f.GetDuration("timeout")
 	if err != nil {
@@ -156,7 +156,7 @@ func connectBy(cmd *cobra.Command, by func(*tls.Config, []string) *http.Client) 
 	if err != nil {
 		return nil, err
 	}
-	endpoints, secure := target.Endpoints, target.TLS
+	endpoints, tlsConfig := target.Endpoints, target.TLS
 	if len(token) > 0 {
 		target.storedToken = ""
 	} else if target.storedToken != "" {
@@ -170,21 +170,21 @@ func connectBy(cmd *cobra.Command, by func(*tls.Config, []string) *http.Client) 
 	if len(token) > 0 {
 		cloud = nil
 	}
-	if cloud != nil && by == nil {
-		by = func(secure *tls.Config, _ []string) *http.Client { return clusterHTTP(secure) }
+	if cloud != nil && newHTTPClient == nil {
+		newHTTPClient = func(tlsConfig *tls.Config, _ []string) *http.Client { return clusterHTTP(tlsConfig) }
 	}
-	if by != nil {
+	if newHTTPClient != nil {
 		for i, e := range endpoints {
 			if !strings.Contains(e, "://") {
-				endpoints[i] = Scheme(secure) + "://" + e
+				endpoints[i] = Scheme(tlsConfig) + "://" + e
 			}
 		}
-		web := by(secure, endpoints)
+		httpClient := newHTTPClient(tlsConfig, endpoints)
 		if cloud != nil {
-			web = cloud.client(web)
+			httpClient = cloud.client(httpClient)
 		}
-		options = append(options, client.WithHTTPClient(web))
-	} else if secure != nil {
+		options = append(options, client.WithHTTPClient(httpClient))
+	} else if tlsConfig != nil {
 		options = append(options, client.WithTLSSource(target.tlsSource(cmd)))
 	}
 	c, err := client.New(endpoints, append(options, token...)...)
@@ -205,8 +205,8 @@ func Endpoints(cmd *cobra.Command) ([]string, error) {
 	if err != nil {
 		return nil, err
 	}
-	if several := input.Variable(os.Getenv(cmdutil.EndpointsVariable)); several != "" && !cmd.Flags().Changed("endpoint") {
-		endpoints = []string{several}
+	if fromEnv := input.Variable(os.Getenv(cmdutil.EndpointsVariable)); fromEnv != "" && !cmd.Flags().Changed("endpoint") {
+		endpoints = []string{fromEnv}
 	}
 	endpoints = input.List(endpoints...)
 	if len(endpoints) == 0 {

@@ -25,18 +25,18 @@ import (
 // tokens and lists the cluster in its catalog. Keystone is contacted only if a node requires a
 // token or no endpoint was given. The token is never stored on disk.
 type Cloud struct {
-	Login    *openstack.Login
-	Keystone *http.Client      // for Keystone
-	next     http.RoundTripper // for the cluster
-	plain    bool              // tokens may be sent without TLS
-	named    bool              // named by --os-cloud, so configuration errors are fatal
+	Login     *openstack.Login
+	Keystone  *http.Client      // for Keystone
+	next      http.RoundTripper // for the cluster
+	allowHTTP bool              // tokens may be sent without TLS
+	fromFlag  bool              // named by --os-cloud, so configuration errors are fatal
 
 	mu    sync.Mutex
 	token string
 	err   error // why no token could be obtained
 }
 
-func cloudFlag(cmd *cobra.Command) {
+func addCloudFlag(cmd *cobra.Command) {
 	cmd.PersistentFlags().String("os-cloud", "", "cloud of clouds.yaml whose Keystone gives a token, and whose catalogue has the endpoint, where neither is given (also $OS_CLOUD, or $OS_AUTH_URL, $OS_USERNAME and so on)")
 }
 
@@ -51,8 +51,8 @@ func CloudFromFlags(cmd *cobra.Command) (*Cloud, error) {
 	if err == nil && login == nil {
 		return nil, nil //nolint:nilnil // no cloud is configured
 	}
-	c := &Cloud{Login: login, err: err, named: name != ""}
-	if c.plain, err = cmd.Flags().GetBool("token-over-http"); err != nil {
+	c := &Cloud{Login: login, err: err, fromFlag: name != ""}
+	if c.allowHTTP, err = cmd.Flags().GetBool("token-over-http"); err != nil {
 		return nil, err
 	}
 	if login != nil {
@@ -61,7 +61,7 @@ func CloudFromFlags(cmd *cobra.Command) (*Cloud, error) {
 			fmt.Fprintf(cmd.ErrOrStderr(), "clouds.yaml: %s is not supported, and is passed over\n", ignored)
 		}
 	}
-	if c.err != nil && c.named {
+	if c.err != nil && c.fromFlag {
 		return nil, cmdutil.Usagef("os-cloud: %w", c.err)
 	}
 	return c, nil
@@ -70,79 +70,79 @@ func CloudFromFlags(cmd *cobra.Command) (*Cloud, error) {
 // Find returns the cluster's endpoint from the Keystone catalog. If the lookup fails, a read-only
 // command warns and uses fallback; a mutating command fails, because fallback may be a different
 // cluster. The native API is always at the root path, wherever the Placement API is mounted.
-func (c *Cloud) Find(cmd *cobra.Command, timeout time.Duration, others []string) ([]string, error) {
+func (c *Cloud) Find(cmd *cobra.Command, timeout time.Duration, fallback []string) ([]string, error) {
 	err := c.err
 	if c.Keystone != nil && err == nil {
 		ctx, cancel := context.WithTimeout(cmd.Context(), timeout)
 		defer cancel()
-		found, failed := c.Login.Endpoint(ctx, c.Keystone)
-		if failed == nil {
+		found, findErr := c.Login.Endpoint(ctx, c.Keystone)
+		if findErr == nil {
 			return []string{strings.TrimSuffix(strings.TrimRight(found, "/"), "/placement")}, nil
 		}
-		err = failed
+		err = findErr
 	}
 	switch {
-	case c.named:
+	case c.fromFlag:
 		return nil, fmt.Errorf("no --endpoint is given, and none is found: %w", err)
-	case changes(cmd):
+	case isMutatingCommand(cmd):
 		return nil, cmdutil.Usagef("the settings of OpenStack name a cluster, and it is not found: %w\nNothing was changed. Say with --endpoint which cluster is meant, or mend or unset the variables OS_…", err)
 	}
-	_, err = fmt.Fprintf(cmd.ErrOrStderr(), "asking %s: no --endpoint is given, and none is found: %v\n", strings.Join(others, ","), err)
-	return others, err
+	_, err = fmt.Fprintf(cmd.ErrOrStderr(), "asking %s: no --endpoint is given, and none is found: %v\n", strings.Join(fallback, ","), err)
+	return fallback, err
 }
 
 // isMutatingCommand reports whether cmd changes the cluster.
-func changes(cmd *cobra.Command) bool {
-	return cmd.Flags().Lookup("request-id") != nil || slices.Contains(alsoChange, strings.TrimPrefix(cmd.CommandPath(), "treenode "))
+func isMutatingCommand(cmd *cobra.Command) bool {
+	return cmd.Flags().Lookup("request-id") != nil || slices.Contains(otherMutatingCommands, strings.TrimPrefix(cmd.CommandPath(), "treenode "))
 }
 
 // otherMutatingCommands change the cluster but have no --request-id flag.
-var alsoChange = []string{
+var otherMutatingCommands = []string{
 	"agent", "import", "run", "cluster add", "cluster remove", "cluster transfer", "cluster log-level", "cluster token new", "cluster token revoke",
 }
 
 // client returns a copy of base that authenticates when a node requires it.
-func (c *Cloud) client(of *http.Client) *http.Client {
-	c.next = cmp.Or(of.Transport, http.DefaultTransport)
-	proving := *of
-	proving.Transport = c
-	proving.CheckRedirect = func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
-	return &proving
+func (c *Cloud) client(base *http.Client) *http.Client {
+	c.next = cmp.Or(base.Transport, http.DefaultTransport)
+	authClient := *base
+	authClient.Transport = c
+	authClient.CheckRedirect = func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
+	return &authClient
 }
 
 // RoundTrip implements http.RoundTripper.
 func (c *Cloud) RoundTrip(r *http.Request) (*http.Response, error) {
-	known := c.known()
-	answer, err := c.send(r, known)
-	if err != nil || answer.StatusCode != http.StatusUnauthorized || !strings.HasPrefix(answer.Header.Get("Www-Authenticate"), "Keystone ") ||
+	cached := c.cachedToken()
+	resp, err := c.send(r, cached)
+	if err != nil || resp.StatusCode != http.StatusUnauthorized || !strings.HasPrefix(resp.Header.Get("Www-Authenticate"), "Keystone ") ||
 		r.Header.Get(auth.TokenHeader) != "" || r.Body != nil && r.GetBody == nil {
-		return answer, err
+		return resp, err
 	}
-	token, err := c.prove(r, known)
+	token, err := c.authenticate(r, cached)
 	if err != nil {
-		return answer, nil //nolint:nilerr // return the 401; ExplainError reports c.err
+		return resp, nil //nolint:nilerr // return the 401; ExplainError reports c.err
 	}
-	again := r
+	retry := r
 	if r.GetBody != nil {
-		again = r.Clone(r.Context())
-		if again.Body, err = r.GetBody(); err != nil {
-			return answer, nil //nolint:nilerr // as above
+		retry = r.Clone(r.Context())
+		if retry.Body, err = r.GetBody(); err != nil {
+			return resp, nil //nolint:nilerr // as above
 		}
 	}
-	if err := answer.Body.Close(); err != nil {
+	if err := resp.Body.Close(); err != nil {
 		return nil, err
 	}
-	return c.send(again, token)
+	return c.send(retry, token)
 }
 
-func (c *Cloud) known() string {
+func (c *Cloud) cachedToken() string {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.token
 }
 
 func (c *Cloud) send(r *http.Request, token string) (*http.Response, error) {
-	if token != "" && c.mayGo(r.URL) && r.Header.Get(auth.TokenHeader) == "" {
+	if token != "" && c.maySendToken(r.URL) && r.Header.Get(auth.TokenHeader) == "" {
 		r = r.Clone(r.Context())
 		r.Header.Set(auth.TokenHeader, token)
 	}
@@ -150,33 +150,33 @@ func (c *Cloud) send(r *http.Request, token string) (*http.Response, error) {
 }
 
 // authenticate gets a new token after a node rejected the cached one.
-func (c *Cloud) prove(r *http.Request, known string) (string, error) {
+func (c *Cloud) authenticate(r *http.Request, rejected string) (string, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.Login == nil || c.Keystone == nil {
 		return "", c.err
 	}
-	if !c.mayGo(r.URL) {
+	if !c.maySendToken(r.URL) {
 		c.err = fmt.Errorf("it would go to %s unencrypted: use https, or --token-over-http", r.URL.Host)
 		return "", c.err
 	}
-	if known != "" && c.token == known {
+	if rejected != "" && c.token == rejected {
 		c.Login.Renew()
 	}
 	c.token, c.err = c.Login.Token(r.Context(), c.Keystone)
 	return c.token, c.err
 }
 
-func (c *Cloud) mayGo(u *url.URL) bool {
+func (c *Cloud) maySendToken(u *url.URL) bool {
 	ip := net.ParseIP(u.Hostname())
-	return c.plain || u.Scheme == "https" || u.Hostname() == "localhost" || ip != nil && ip.IsLoopback()
+	return c.allowHTTP || u.Scheme == "https" || u.Hostname() == "localhost" || ip != nil && ip.IsLoopback()
 }
 
 // Authenticated reports whether a token was obtained from Keystone.
-func (c *Cloud) Authenticated() bool { return c != nil && c.known() != "" }
+func (c *Cloud) Authenticated() bool { return c != nil && c.cachedToken() != "" }
 
 // tokenHint returns the advice for an unauthenticated request.
-func (s *Session) whereTokensComeFrom() string {
+func (s *Session) tokenHint() string {
 	if s.Cloud != nil {
 		s.Cloud.mu.Lock()
 		defer s.Cloud.mu.Unlock()
@@ -192,9 +192,9 @@ func (s *Session) whereTokensComeFrom() string {
 }
 
 // clusterHTTP returns an HTTP client for the cluster's nodes.
-func clusterHTTP(secure *tls.Config) *http.Client {
+func clusterHTTP(tlsConfig *tls.Config) *http.Client {
 	return &http.Client{Transport: &http.Transport{
 		Proxy: http.ProxyFromEnvironment, DialContext: (&net.Dialer{Timeout: 3 * time.Second}).DialContext,
-		TLSClientConfig: secure, TLSHandshakeTimeout: 5 * time.Second, IdleConnTimeout: 90 * time.Second,
+		TLSClientConfig: tlsConfig, TLSHandshakeTimeout: 5 * time.Second, IdleConnTimeout: 90 * time.Second,
 	}}
 }

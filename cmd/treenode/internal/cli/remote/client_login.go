@@ -78,7 +78,7 @@ func (t Target) tlsSource(cmd *cobra.Command) func() (*tls.Config, error) {
 	if path, _ := cmd.Flags().GetString("cacert"); path == "" {
 		return func() (*tls.Config, error) { return t.TLS, nil }
 	}
-	return lastGood(t.TLS, func() (*tls.Config, error) { return TLSConfig(cmd) })
+	return reloading(t.TLS, func() (*tls.Config, error) { return TLSConfig(cmd) })
 }
 
 // LoginLine returns the line with which a user logs in to the session's cluster.

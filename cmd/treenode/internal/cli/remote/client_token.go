@@ -17,7 +17,7 @@ const MaxTokenFileBytes = 64 << 10
 
 // addTokenFlags adds the token flags to cmd. No flag takes the token itself, because it would be
 // visible in the process list.
-func tokenFlags(cmd *cobra.Command) {
+func addTokenFlags(cmd *cobra.Command) {
 	f := cmd.PersistentFlags()
 	f.String("token-file", "", "file with your token; only you may have access to it (also the token itself in $"+cmdutil.TokenVariable+")")
 	f.Bool("token-over-http", false, "send the token to other machines even without TLS")
@@ -33,7 +33,7 @@ func tokenOptions(cmd *cobra.Command) ([]client.Option, error) {
 	if err != nil {
 		return nil, err
 	}
-	plain, err := f.GetBool("token-over-http")
+	allowHTTP, err := f.GetBool("token-over-http")
 	if err != nil {
 		return nil, err
 	}
@@ -44,10 +44,10 @@ func tokenOptions(cmd *cobra.Command) ([]client.Option, error) {
 	}
 	options := []client.Option{client.WithToken(token)}
 	if path != "" {
-		current := lastGood(token, read)
+		current := reloading(token, read)
 		options = []client.Option{client.WithTokenSource(func(context.Context) (string, error) { return current() })}
 	}
-	if plain {
+	if allowHTTP {
 		options = append(options, client.WithTokenOverHTTP())
 	}
 	return options, nil

@@ -47,10 +47,10 @@ func (s *Session) ListConsumers(ctx context.Context, filter client.ConsumerFilte
 // with -o wide.
 func PrintClaims(out io.Writer, list []wire.Consumer, names NameIndex, filter client.ConsumerFilter, uuids bool) error {
 	var rows [][]string
-	now, ending := time.Now(), false
+	now, anyExpires := time.Now(), false
 	for _, c := range list {
 		ends := EndText(&c, now)
-		ending = ending || ends != ""
+		anyExpires = anyExpires || ends != ""
 		for _, a := range c.Allocations {
 			claimed := AllocationText(a)
 			if filter.Provider == "" {
@@ -60,10 +60,10 @@ func PrintClaims(out io.Writer, list []wire.Consumer, names NameIndex, filter cl
 		}
 	}
 	var wide []string
-	for column, known := range map[string]bool{
-		"uuid": !uuids, "project": filter.Project != "", "user": filter.User != "", "type": filter.Type != "", "ends": !ending,
+	for column, hidden := range map[string]bool{
+		"uuid": !uuids, "project": filter.Project != "", "user": filter.User != "", "type": filter.Type != "", "ends": !anyExpires,
 	} {
-		if known {
+		if hidden {
 			wide = append(wide, column)
 		}
 	}
@@ -90,8 +90,8 @@ func (s *Session) LookupConsumer(ctx context.Context, ref string) (wire.Consumer
 	if client.CodeOf(err) != wire.CodeForbidden {
 		return found, nil, err
 	}
-	held, _, refused := s.HoldOf(ctx, ref, "")
-	if refused != nil {
+	held, _, holdErr := s.HoldOf(ctx, ref, "")
+	if holdErr != nil {
 		return found, nil, err
 	}
 	names := NameIndex{}
@@ -133,7 +133,7 @@ func EndText(c *wire.Consumer, now time.Time) string {
 // remainingDuration returns the duration for re-creating a released claim: the time it had left, or
 // an hour if it had a lease, whose holder is now gone. The result is 0 if the claim had no end, and
 // negative if it has expired.
-func endBefore(changes []wire.Change, now time.Time) time.Duration {
+func remainingDuration(changes []wire.Change, now time.Time) time.Duration {
 	for i := range changes {
 		switch c := &changes[i]; {
 		case c.Kind != "consumer" || c.Before == "":

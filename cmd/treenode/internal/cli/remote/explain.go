@@ -25,7 +25,7 @@ func (e *MessageError) Error() string { return e.Text }
 
 func (e *MessageError) Unwrap() error { return e.Err }
 
-const nothingHappened = "Nothing happened; it is safe to try again."
+const safeToRetry = "Nothing happened; it is safe to try again."
 
 // ExplainError expands a client error with details and a hint on what to do. It returns other
 // errors unchanged.
@@ -36,10 +36,10 @@ func (s *Session) ExplainError(err error) error {
 	}
 	e := failed.WireError
 	var b strings.Builder
-	why := s.whyUnanswered(failed)
+	why := s.diagnoseUnavailable(failed)
 	b.WriteString(why)
 	if why != "" && e.Kind == wire.NotApplied { // the per-node status is the whole explanation
-		fmt.Fprintf(&b, "%s after %d attempts%s\n%s", e.Code, failed.Attempts, s.whereToLook(why), cmp.Or(s.PartialResult, nothingHappened))
+		fmt.Fprintf(&b, "%s after %d attempts%s\n%s", e.Code, failed.Attempts, s.endpointHint(why), cmp.Or(s.PartialResult, safeToRetry))
 		return &MessageError{b.String(), err}
 	}
 	provider := s.nameOf(e.Provider)
@@ -60,9 +60,9 @@ func (s *Session) ExplainError(err error) error {
 			fmt.Fprintf(&b, "\n  %s: %s", what, treeview.Printable(value))
 		}
 	}
-	refused := e.Kind == wire.Rejected
-	ofFile := s.Cmd.Flags().Lookup("file") != nil && !s.GeneratedOps || strings.HasPrefix(e.Field, "after.")
-	if !refused || ofFile { // field paths make sense only for files
+	rejected := e.Kind == wire.Rejected
+	fromFile := s.Cmd.Flags().Lookup("file") != nil && !s.GeneratedOps || strings.HasPrefix(e.Field, "after.")
+	if !rejected || fromFile { // field paths make sense only for files
 		line("field", e.Field)
 	}
 	if s.Location == "" && e.Field != "" {
@@ -81,16 +81,16 @@ func (s *Session) ExplainError(err error) error {
 		}
 	}
 	line("cause", causeOf(failed))
-	if failed.Attempts > 1 && !refused {
+	if failed.Attempts > 1 && !rejected {
 		line("attempts", fmt.Sprintf("%d, the last at %s", failed.Attempts, failed.Endpoint))
-	} else if !refused {
+	} else if !rejected {
 		line("endpoint", failed.Endpoint)
 	}
-	if !refused {
+	if !rejected {
 		line("request id", e.RequestID)
 	}
 	if e.Code == wire.CodeUnauthenticated {
-		b.WriteString("\n" + s.whereTokensComeFrom())
+		b.WriteString("\n" + s.tokenHint())
 	}
 	if advice := s.advice(e); advice != "" {
 		b.WriteString("\n" + advice)
@@ -99,12 +99,12 @@ func (s *Session) ExplainError(err error) error {
 	case s.PartialResult != "":
 		b.WriteString("\n" + s.PartialResult)
 	case e.Kind == wire.NotApplied:
-		b.WriteString("\n" + nothingHappened)
+		b.WriteString("\n" + safeToRetry)
 	case e.Kind == wire.Unknown && e.RequestID != "" && s.Cmd.Flags().Lookup("request-id") == nil: // such commands check the current state first
 		fmt.Fprintf(&b, "\nIt may have happened or not. To make sure that it happens, run it again; what is done already is left alone:\n  %s", s.CommandLine())
 	case e.Kind == wire.Unknown && e.RequestID != "":
 		fmt.Fprintf(&b, "\nIt may have happened or not. To make sure that it happens, and only once, repeat it with its request id:\n  %s",
-			s.repeat(e.RequestID))
+			s.retryCommandLine(e.RequestID))
 	case e.Kind == wire.Unknown:
 		b.WriteString("\nIt may have happened or not. To find out, ask:\n  treenode cluster members")
 	}
@@ -114,8 +114,8 @@ func (s *Session) ExplainError(err error) error {
 // causeOf returns the underlying error, unless the server's message already includes it.
 func causeOf(failed *client.Error) string {
 	for _, err := range failed.Unwrap() {
-		var said *wire.Error
-		if !errors.As(err, &said) && !strings.Contains(failed.Message, err.Error()) {
+		var serverErr *wire.Error
+		if !errors.As(err, &serverErr) && !strings.Contains(failed.Message, err.Error()) {
 			return err.Error()
 		}
 	}
@@ -140,7 +140,7 @@ func conflictText(c wire.Conflict) string {
 }
 
 // retryCommandLine returns the current command line with --request-id set to id.
-func (s *Session) repeat(id string) string { return s.CommandLine("--request-id", id) }
+func (s *Session) retryCommandLine(id string) string { return s.CommandLine("--request-id", id) }
 
 // CommandLine returns the current command line with some flags overridden. flags alternates names
 // and values.

@@ -13,7 +13,7 @@ import (
 )
 
 const (
-	healthBytesMax = 64 << 10
+	maxHealthBytes = 64 << 10
 	notReady       = "not ready: "
 )
 
@@ -23,18 +23,18 @@ func CheckReady(ctx context.Context, c *http.Client, url string) error {
 	if err != nil {
 		return err
 	}
-	answer, err := c.Do(r)
+	resp, err := c.Do(r)
 	if err != nil {
 		return fmt.Errorf(notReady+"%w", err)
 	}
-	defer answer.Body.Close() //nolint:errcheck // the body is only read
-	if answer.StatusCode == http.StatusOK {
+	defer resp.Body.Close() //nolint:errcheck // the body is only read
+	if resp.StatusCode == http.StatusOK {
 		return nil
 	}
-	var said wire.Ready
-	body, err := io.ReadAll(io.LimitReader(answer.Body, healthBytesMax))
-	if err != nil || json.Unmarshal(body, &said) != nil || said.Reason == "" {
-		return fmt.Errorf(notReady+"status %d", answer.StatusCode)
+	var ready wire.Ready
+	body, err := io.ReadAll(io.LimitReader(resp.Body, maxHealthBytes))
+	if err != nil || json.Unmarshal(body, &ready) != nil || ready.Reason == "" {
+		return fmt.Errorf(notReady+"status %d", resp.StatusCode)
 	}
-	return errors.New(notReady + treeview.Printable(said.Reason))
+	return errors.New(notReady + treeview.Printable(ready.Reason))
 }

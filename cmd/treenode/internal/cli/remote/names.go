@@ -12,7 +12,7 @@ import (
 
 // maxIndividualLookups is the most providers to fetch one by one. For more, all providers are
 // listed.
-const askedSingly = 20
+const maxIndividualLookups = 20
 
 // NameIndex maps provider UUIDs to names.
 type NameIndex map[string]string
@@ -47,11 +47,11 @@ func (s *Session) LookupNames(ctx context.Context, known []wire.Provider, uuids 
 	}
 	missing := map[string]bool{}
 	for _, id := range uuids {
-		if _, there := b[id]; id != "" && !there {
+		if _, ok := b[id]; id != "" && !ok {
 			missing[id] = true
 		}
 	}
-	if len(missing) > askedSingly {
+	if len(missing) > maxIndividualLookups {
 		for p, err := range s.Providers(ctx, client.ProviderFilter{}) {
 			if err != nil {
 				break

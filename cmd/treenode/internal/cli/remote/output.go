@@ -13,32 +13,32 @@ import (
 )
 
 // maxAggregatesScanned limits how many aggregates are listed to find names.
-const aggregatesAsked = 1000
+const maxAggregatesScanned = 1000
 
 // ChangeNames is like render.NamesIn, but also looks up the names of the aggregates that changes
 // mention.
 func (s *Session) ChangeNames(changes []wire.Change) map[string]string {
-	called := render.NamesIn(changes, s.Names)
+	names := render.NamesIn(changes, s.Names)
 	if s.Client == nil { // an offline command
-		return called
+		return names
 	}
-	if !slices.ContainsFunc(changes, func(c wire.Change) bool { return c.Kind == "aggregate" && called[cmp.Or(c.After, c.Before)] == "" }) {
-		return called
+	if !slices.ContainsFunc(changes, func(c wire.Change) bool { return c.Kind == "aggregate" && names[cmp.Or(c.After, c.Before)] == "" }) {
+		return names
 	}
 	ctx, cancel := context.WithTimeout(s.Cmd.Context(), AdviceTimeout)
 	defer cancel()
 	seen := 0
 	for a, err := range s.Aggregates(ctx, "") {
-		if seen++; err != nil || seen > aggregatesAsked {
+		if seen++; err != nil || seen > maxAggregatesScanned {
 			break // the remaining aggregates are shown by UUID
 		}
-		called[a.UUID] = a.Name
+		names[a.UUID] = a.Name
 	}
-	return called
+	return names
 }
 
 // Show prints value as JSON or YAML if --output asks for it, and otherwise calls printText.
-func (s *Session) Show(value any, people func(out io.Writer) error) error {
+func (s *Session) Show(value any, printText func(out io.Writer) error) error {
 	s.StopProgress()
 	out := s.Cmd.OutOrStdout()
 	switch s.Format {
@@ -47,7 +47,7 @@ func (s *Session) Show(value any, people func(out io.Writer) error) error {
 	case "yaml":
 		return render.YAML(out, value)
 	default:
-		return people(&render.Page{Writer: out, Wide: s.Wide || s.Format == "wide"})
+		return printText(&render.Page{Writer: out, Wide: s.Wide || s.Format == "wide"})
 	}
 }
 
@@ -61,16 +61,16 @@ func (s *Session) ShowResult(result wire.Result, err error) error {
 		if result.DryRun {
 			b.WriteString(render.DryRunHeader(result) + "\n")
 		}
-		called := s.ChangeNames(result.Changes)
+		names := s.ChangeNames(result.Changes)
 		for i := range result.Changes {
-			b.WriteString(render.ChangeLine(&result.Changes[i], called) + "\n")
+			b.WriteString(render.ChangeLine(&result.Changes[i], names) + "\n")
 		}
 		if result.MoreChanges > 0 {
 			fmt.Fprintf(&b, "and %d more\n", result.MoreChanges)
 		}
-		b.WriteString(s.overclaimed(&result))
+		b.WriteString(s.overclaimWarning(&result))
 		b.WriteString(render.OutOfService(&result))
-		b.WriteString(s.undo(&result))
+		b.WriteString(s.undoHint(&result))
 		if result.DryRun {
 			_, err := io.WriteString(out, b.String())
 			return err
@@ -81,11 +81,11 @@ func (s *Session) ShowResult(result wire.Result, err error) error {
 		for _, created := range result.Created {
 			b.WriteString("provider " + created + "\n")
 		}
-		once := ""
+		replayNote := ""
 		if result.Replayed {
-			once = ", had been done before"
+			replayNote = ", had been done before"
 		}
-		fmt.Fprintf(&b, "done at index %d, revision %d, request id %s%s\n", result.Index, result.Revision, result.RequestID, once)
+		fmt.Fprintf(&b, "done at index %d, revision %d, request id %s%s\n", result.Index, result.Revision, result.RequestID, replayNote)
 		_, err := io.WriteString(out, b.String())
 		return err
 	})

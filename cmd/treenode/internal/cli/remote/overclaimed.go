@@ -14,28 +14,28 @@ import (
 
 // overclaimWarning warns about inventories that the change shrinks below their current usage. That
 // is allowed, because hardware fails, but it may also be a typo.
-func (s *Session) overclaimed(result *wire.Result) string {
-	smaller := map[string]map[string]bool{} // classes by provider
+func (s *Session) overclaimWarning(result *wire.Result) string {
+	reduced := map[string]map[string]bool{} // classes by provider
 	for i := range result.Changes {
-		if c := &result.Changes[i]; c.Kind == "inventory" && c.Before != "" && c.After != "" && lessFree(c) {
-			if smaller[c.Provider] == nil {
-				smaller[c.Provider] = map[string]bool{}
+		if c := &result.Changes[i]; c.Kind == "inventory" && c.Before != "" && c.After != "" && reducesCapacity(c) {
+			if reduced[c.Provider] == nil {
+				reduced[c.Provider] = map[string]bool{}
 			}
-			smaller[c.Provider][c.Class] = true
+			reduced[c.Provider][c.Class] = true
 		}
 	}
-	if len(smaller) == 0 || len(smaller) > askedSingly {
+	if len(reduced) == 0 || len(reduced) > maxIndividualLookups {
 		return ""
 	}
 	ctx, cancel := context.WithTimeout(s.Cmd.Context(), AdviceTimeout)
 	defer cancel()
 	var b strings.Builder
-	for _, id := range slices.Sorted(maps.Keys(smaller)) {
+	for _, id := range slices.Sorted(maps.Keys(reduced)) {
 		p, err := s.Provider(ctx, id)
 		if err != nil {
 			continue // the change succeeded; the warning is optional
 		}
-		for _, class := range slices.Sorted(maps.Keys(smaller[id])) {
+		for _, class := range slices.Sorted(maps.Keys(reduced[id])) {
 			now := p.Inventories[class]
 			if capacity := capacityAfter(now, result, id, class); now.Used > capacity {
 				fmt.Fprintf(&b, "Note: %d of %s are claimed on %s, more than its capacity of %d.\n", now.Used, class, treeview.Printable(p.Name), capacity)
@@ -46,7 +46,7 @@ func (s *Session) overclaimed(result *wire.Result) string {
 }
 
 // reducesCapacity reports whether an inventory change lowers the capacity.
-func lessFree(c *wire.Change) bool {
+func reducesCapacity(c *wire.Change) bool {
 	before, _ := strconv.ParseFloat(c.Before, 64)
 	after, _ := strconv.ParseFloat(c.After, 64)
 	switch c.Field {
@@ -60,9 +60,9 @@ func lessFree(c *wire.Change) bool {
 
 // capacityAfter returns an inventory's capacity after the changes. After a dry run it has to apply
 // them itself.
-func capacityAfter(now wire.InventoryUsage, result *wire.Result, provider, class string) int64 {
+func capacityAfter(inventory wire.InventoryUsage, result *wire.Result, provider, class string) int64 {
 	if !result.DryRun {
-		return now.Capacity
+		return inventory.Capacity
 	}
 	for i := range result.Changes {
 		c := &result.Changes[i]
@@ -71,12 +71,12 @@ func capacityAfter(now wire.InventoryUsage, result *wire.Result, provider, class
 		}
 		switch after, _ := strconv.ParseFloat(c.After, 64); c.Field {
 		case "total":
-			now.Total = int64(after)
+			inventory.Total = int64(after)
 		case "reserved":
-			now.Reserved = int64(after)
+			inventory.Reserved = int64(after)
 		case "allocation_ratio":
-			now.AllocationRatio = after
+			inventory.AllocationRatio = after
 		}
 	}
-	return int64(float64(now.Total-now.Reserved) * now.AllocationRatio)
+	return int64(float64(inventory.Total-inventory.Reserved) * inventory.AllocationRatio)
 }

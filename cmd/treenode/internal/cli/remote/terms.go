@@ -23,17 +23,17 @@ const customPrefix = "CUSTOM_"
 // terms resolves user input to the names of one kind, such as traits. It tolerates wrong case, a
 // missing CUSTOM_ prefix and surrounding spaces, as long as exactly one name matches.
 type terms struct {
-	certain  func(word string) bool // such words need no lookup
-	standard []string               // nor do these names
-	ask      NameLister
+	isCanonical func(word string) bool // such words need no lookup
+	standard    []string               // nor do these names
+	list        NameLister
 	// normalize maps all spellings of a name to the same string.
-	plain func(word string) string
+	normalize func(word string) string
 	// newName, if not nil, returns the name to use for a word that matches no existing name.
-	made func(word string) string
+	newName func(word string) string
 
-	there []string
-	asked bool
-	found map[string]string
+	existing []string
+	fetched  bool
+	resolved map[string]string
 }
 
 func newTerms() map[string]*terms {
@@ -41,22 +41,22 @@ func newTerms() map[string]*terms {
 	upper := func(w string) string { return strings.ToUpper(input.Trim(w)) }
 	withoutCustom := func(w string) string { return strings.TrimPrefix(upper(w), customPrefix) }
 	isUpper := func(w string) bool { return w == upper(w) }
-	madeUpper := func(w string) string {
-		if termForm.MatchString(upper(w)) {
+	upperIfValid := func(w string) string {
+		if termPattern.MatchString(upper(w)) {
 			return upper(w)
 		}
 		return w
 	}
 	composed := func(w string) string { return norm.NFC.String(input.Trim(w)) }
-	isPlain := func(w string) bool {
+	isTrimmedASCII := func(w string) bool {
 		return input.Trim(w) == w && !strings.ContainsFunc(w, func(r rune) bool { return r > unicode.MaxASCII })
 	}
 	return map[string]*terms{
-		"class":   {certain: isCustom, standard: tree.StandardResourceClasses(), ask: ClassNames, plain: withoutCustom},
-		"trait":   {certain: isCustom, standard: tree.StandardTraits(), ask: TraitNames, plain: withoutCustom},
-		"type":    {certain: isUpper, standard: []string{"unknown"}, ask: owners(wire.ByType), plain: upper, made: madeUpper},
-		"project": {certain: isPlain, ask: owners(wire.ByProject), plain: composed, made: composed},
-		"user":    {certain: isPlain, ask: owners(wire.ByUser), plain: composed, made: composed},
+		"class":   {isCanonical: isCustom, standard: tree.StandardResourceClasses(), list: ClassNames, normalize: withoutCustom},
+		"trait":   {isCanonical: isCustom, standard: tree.StandardTraits(), list: TraitNames, normalize: withoutCustom},
+		"type":    {isCanonical: isUpper, standard: []string{"unknown"}, list: ownerLister(wire.ByType), normalize: upper, newName: upperIfValid},
+		"project": {isCanonical: isTrimmedASCII, list: ownerLister(wire.ByProject), normalize: composed, newName: composed},
+		"user":    {isCanonical: isTrimmedASCII, list: ownerLister(wire.ByUser), normalize: composed, newName: composed},
 	}
 }
 
@@ -66,60 +66,60 @@ func (s *Session) ResolveTerms(ctx context.Context, kind string, words []string)
 		s.terms = newTerms()
 	}
 	t := s.terms[kind]
-	meant := slices.Clone(words)
+	resolved := slices.Clone(words)
 	for i, w := range words {
-		if t.found[w] == "" {
-			t.learn(ctx, s, w)
+		if t.resolved[w] == "" {
+			t.resolve(ctx, s, w)
 		}
-		meant[i] = t.found[w]
+		resolved[i] = t.resolved[w]
 	}
-	return meant
+	return resolved
 }
 
-var termForm = lazyregexp.New(`^[A-Z0-9_]+$`)
+var termPattern = lazyregexp.New(`^[A-Z0-9_]+$`)
 
-func (t *terms) learn(ctx context.Context, s *Session, w string) {
-	if t.found == nil {
-		t.found = map[string]string{}
+func (t *terms) resolve(ctx context.Context, s *Session, w string) {
+	if t.resolved == nil {
+		t.resolved = map[string]string{}
 	}
-	t.found[w] = w
-	if w == "" || t.certain(w) || slices.Contains(t.standard, w) {
+	t.resolved[w] = w
+	if w == "" || t.isCanonical(w) || slices.Contains(t.standard, w) {
 		return
 	}
-	if !t.asked {
+	if !t.fetched {
 		ctx, cancel := context.WithTimeout(ctx, AdviceTimeout)
 		defer cancel()
-		t.there, t.asked = t.ask(ctx, s, nil), true
-		if t.there == nil {
-			t.there = t.standard
+		t.existing, t.fetched = t.list(ctx, s, nil), true
+		if t.existing == nil {
+			t.existing = t.standard
 		}
 	}
-	if slices.Contains(t.there, w) {
+	if slices.Contains(t.existing, w) {
 		return
 	}
 	var all []string
-	for _, name := range t.there {
-		if t.plain(name) == t.plain(w) {
+	for _, name := range t.existing {
+		if t.normalize(name) == t.normalize(w) {
 			all = append(all, name)
 		}
 	}
 	switch {
 	case len(all) == 1:
-		t.found[w] = all[0]
-	case len(all) == 0 && t.made != nil:
-		t.found[w] = t.made(w)
+		t.resolved[w] = all[0]
+	case len(all) == 0 && t.newName != nil:
+		t.resolved[w] = t.newName(w)
 	}
 }
 
 // ownerLister returns a NameLister for the projects, users or types of consumers.
-func owners(by string) NameLister {
+func ownerLister(by string) NameLister {
 	return func(ctx context.Context, s *Session, _ []string) []string {
-		told, err := s.Client.Usage(ctx, wire.UsageQuery{By: []string{by}, Limit: wire.UsagesMax})
+		usage, err := s.Client.Usage(ctx, wire.UsageQuery{By: []string{by}, Limit: wire.UsagesMax})
 		if err != nil {
 			return nil
 		}
-		all := make([]string, len(told.Usages))
-		for i, u := range told.Usages {
+		all := make([]string, len(usage.Usages))
+		for i, u := range usage.Usages {
 			all[i] = u.Project + u.User + u.Type // only one of them is set
 		}
 		if by != wire.ByProject {
@@ -146,14 +146,14 @@ var termFields = map[string]string{
 // ResolveTermsIn resolves, in place, all terms in the request that in points to, so that files and
 // flags accept the same spellings.
 func (s *Session) ResolveTermsIn(ctx context.Context, in any) error {
-	return s.spellValue(ctx, reflect.ValueOf(in).Elem(), "")
+	return s.resolveValue(ctx, reflect.ValueOf(in).Elem(), "")
 }
 
-func (s *Session) spellValue(ctx context.Context, v reflect.Value, kind string) error {
+func (s *Session) resolveValue(ctx context.Context, v reflect.Value, kind string) error {
 	switch v.Kind() { //nolint:exhaustive // other kinds hold no names
 	case reflect.Pointer:
 		if !v.IsNil() {
-			return s.spellValue(ctx, v.Elem(), kind)
+			return s.resolveValue(ctx, v.Elem(), kind)
 		}
 	case reflect.String:
 		if kind != "" {
@@ -161,19 +161,19 @@ func (s *Session) spellValue(ctx context.Context, v reflect.Value, kind string) 
 		}
 	case reflect.Slice:
 		for i := range v.Len() {
-			if err := s.spellValue(ctx, v.Index(i), kind); err != nil {
+			if err := s.resolveValue(ctx, v.Index(i), kind); err != nil {
 				return err
 			}
 		}
 	case reflect.Map:
-		return s.spellMap(ctx, v)
+		return s.resolveMap(ctx, v)
 	case reflect.Struct:
 		if v.Type() == reflect.TypeFor[wire.StandardNames]() { // these names do not exist yet
 			return nil
 		}
 		for i := range v.NumField() {
 			if f := v.Type().Field(i); f.IsExported() {
-				if err := s.spellValue(ctx, v.Field(i), termFields[f.Name]); err != nil {
+				if err := s.resolveValue(ctx, v.Field(i), termFields[f.Name]); err != nil {
 					return err
 				}
 			}
@@ -183,13 +183,13 @@ func (s *Session) spellValue(ctx context.Context, v reflect.Value, kind string) 
 }
 
 // resolveMap resolves the keys of a map keyed by class, and recurses into other maps.
-func (s *Session) spellMap(ctx context.Context, v reflect.Value) error {
+func (s *Session) resolveMap(ctx context.Context, v reflect.Value) error {
 	switch v.Interface().(type) {
 	case map[string]wire.Inventory, map[string]int64, map[string][]wire.Device:
 	default:
 		for _, value := range v.Seq2() {
 			if value.Kind() == reflect.Map {
-				if err := s.spellMap(ctx, value); err != nil {
+				if err := s.resolveMap(ctx, value); err != nil {
 					return err
 				}
 			}
@@ -211,12 +211,12 @@ func (s *Session) spellMap(ctx context.Context, v reflect.Value) error {
 }
 
 // callResolved resolves the terms in q and then passes it to call.
-func spelled[Q, A any](ctx context.Context, s *Session, q Q, ask func(context.Context, Q) (A, error)) (A, error) {
+func callResolved[Q, A any](ctx context.Context, s *Session, q Q, call func(context.Context, Q) (A, error)) (A, error) {
 	if err := s.ResolveTermsIn(ctx, &q); err != nil {
 		var none A
 		return none, err
 	}
-	return ask(ctx, q)
+	return call(ctx, q)
 }
 
 // The following methods shadow those of the embedded Client, so that no command can forget to
@@ -224,41 +224,41 @@ func spelled[Q, A any](ctx context.Context, s *Session, q Q, ask func(context.Co
 
 // Txn resolves terms and calls Client.Txn.
 func (s *Session) Txn(ctx context.Context, q wire.Txn) (wire.Result, error) {
-	return spelled(ctx, s, q, s.Client.Txn)
+	return callResolved(ctx, s, q, s.Client.Txn)
 }
 
 // Reshape resolves terms and calls Client.Reshape.
 func (s *Session) Reshape(ctx context.Context, q wire.Reshape) (wire.Result, error) {
-	return spelled(ctx, s, q, s.Client.Reshape)
+	return callResolved(ctx, s, q, s.Client.Reshape)
 }
 
 // Populate resolves terms and calls Client.Populate.
 func (s *Session) Populate(ctx context.Context, q ...wire.PopulateProvider) (wire.Result, error) {
-	return spelled(ctx, s, q, func(ctx context.Context, q []wire.PopulateProvider) (wire.Result, error) {
+	return callResolved(ctx, s, q, func(ctx context.Context, q []wire.PopulateProvider) (wire.Result, error) {
 		return s.Client.Populate(ctx, q...)
 	})
 }
 
 // Claim resolves terms and calls Client.Claim.
 func (s *Session) Claim(ctx context.Context, q ...wire.ConsumerClaim) (wire.Result, error) {
-	return spelled(ctx, s, q, func(ctx context.Context, q []wire.ConsumerClaim) (wire.Result, error) {
+	return callResolved(ctx, s, q, func(ctx context.Context, q []wire.ConsumerClaim) (wire.Result, error) {
 		return s.Client.Claim(ctx, q...)
 	})
 }
 
 // Find resolves terms and calls Client.Find.
 func (s *Session) Find(ctx context.Context, q wire.Question) (wire.Candidates, error) {
-	return spelled(ctx, s, q, s.Client.Find)
+	return callResolved(ctx, s, q, s.Client.Find)
 }
 
 // Explain resolves terms and calls Client.Explain.
 func (s *Session) Explain(ctx context.Context, q wire.Question) (wire.Explanation, error) {
-	return spelled(ctx, s, q, s.Client.Explain)
+	return callResolved(ctx, s, q, s.Client.Explain)
 }
 
 // Usage resolves terms and calls Client.Usage.
 func (s *Session) Usage(ctx context.Context, q wire.UsageQuery) (wire.Usages, error) {
-	return spelled(ctx, s, q, s.Client.Usage)
+	return callResolved(ctx, s, q, s.Client.Usage)
 }
 
 // FitAfter resolves terms and calls Client.FitAfter.
@@ -266,7 +266,7 @@ func (s *Session) FitAfter(ctx context.Context, change *wire.Txn, questions ...w
 	if err := s.ResolveTermsIn(ctx, &change); err != nil {
 		return wire.Fittings{}, err
 	}
-	return spelled(ctx, s, questions, func(ctx context.Context, q []wire.Question) (wire.Fittings, error) {
+	return callResolved(ctx, s, questions, func(ctx context.Context, q []wire.Question) (wire.Fittings, error) {
 		return s.Client.FitAfter(ctx, change, q...)
 	})
 }

@@ -17,7 +17,7 @@ import (
 // undoHint returns a command that restores the claims, cordons or inventories that a change removed
 // or replaced, or "" if there is no such command. "claim replace" and "inventory put" replace whole
 // objects, so a small mistake can lose a lot.
-func (s *Session) undo(result *wire.Result) string {
+func (s *Session) undoHint(result *wire.Result) string {
 	if result.DryRun || result.MoreChanges > 0 || len(result.Changes) == 0 {
 		return ""
 	}
@@ -25,7 +25,7 @@ func (s *Session) undo(result *wire.Result) string {
 	if first.Kind == "cordon" {
 		return undoCordons(result.Changes)
 	}
-	if line := releasedBefore(result.Changes, time.Now()); line != "" {
+	if line := undoReleases(result.Changes, time.Now()); line != "" {
 		return "To undo it:\n  " + line + "\n"
 	}
 	for i := range result.Changes {
@@ -43,9 +43,9 @@ func (s *Session) undo(result *wire.Result) string {
 	}
 	ctx, cancel := context.WithTimeout(s.Cmd.Context(), AdviceTimeout)
 	defer cancel()
-	line := s.claimBefore(ctx, result.Changes)
+	line := s.undoClaim(ctx, result.Changes)
 	if first.Kind == "inventory" {
-		line = s.inventoriesBefore(ctx, result.Changes)
+		line = s.undoInventories(ctx, result.Changes)
 	}
 	if line == "" {
 		return ""
@@ -72,47 +72,47 @@ func undoCordons(changes []wire.Change) string {
 }
 
 // undoClaim returns the command that restores a consumer's previous allocations.
-func (s *Session) claimBefore(ctx context.Context, changes []wire.Change) string {
+func (s *Session) undoClaim(ctx context.Context, changes []wire.Change) string {
 	id := changes[0].Consumer
-	now, names, err := s.LookupConsumer(ctx, id)
+	current, names, err := s.LookupConsumer(ctx, id)
 	if e, ok := errors.AsType[*client.Error](err); err != nil && (!ok || e.Code != wire.CodeConsumerNotFound && e.Code != wire.CodeForbidden) {
 		return "" // the change succeeded; the hint is optional
 	}
-	had := map[string]map[string]int64{}
-	for _, a := range now.Allocations {
+	previous := map[string]map[string]int64{}
+	for _, a := range current.Allocations {
 		name := names[a.Provider] // a member may not read providers, but the hold names its own
 		if name == "" {
 			name = s.nameOf(a.Provider)
 		}
-		had[name] = a.Resources
+		previous[name] = a.Resources
 	}
 	var flags []string
 	for i := range changes {
 		switch c := &changes[i]; {
 		case c.Kind == "allocation" && c.Before == "":
-			delete(had[c.Name], c.Class)
+			delete(previous[c.Name], c.Class)
 		case c.Kind == "allocation":
-			if had[c.Name] == nil {
-				had[c.Name] = map[string]int64{}
+			if previous[c.Name] == nil {
+				previous[c.Name] = map[string]int64{}
 			}
-			had[c.Name][c.Class], _ = strconv.ParseInt(c.Before, 10, 64)
+			previous[c.Name][c.Class], _ = strconv.ParseInt(c.Before, 10, 64)
 		case c.Before != "" && slices.Contains([]string{"name", "project", "user", "type"}, c.Field):
 			flags = append(flags, "--"+c.Field, c.Before)
 		}
 	}
-	switch lasts := endBefore(changes, time.Now()); {
-	case lasts < 0:
+	switch remaining := remainingDuration(changes, time.Now()); {
+	case remaining < 0:
 		return ""
-	case lasts > 0:
-		flags = append(flags, "--for", exactDuration(lasts))
+	case remaining > 0:
+		flags = append(flags, "--for", exactDuration(remaining))
 	}
-	what := []string{id}
-	for _, name := range slices.Sorted(maps.Keys(had)) {
-		if len(had[name]) > 0 {
-			what = append(what, name+":"+render.Amounts(had[name]))
+	args := []string{id}
+	for _, name := range slices.Sorted(maps.Keys(previous)) {
+		if len(previous[name]) > 0 {
+			args = append(args, name+":"+render.Amounts(previous[name]))
 		}
 	}
-	return render.ShellCommand("treenode claim replace", what, flags...)
+	return render.ShellCommand("treenode claim replace", args, flags...)
 }
 
 // exactDuration is like render.Duration but exact to the second. render.Duration can be off by half
@@ -134,59 +134,59 @@ func exactDuration(d time.Duration) string {
 }
 
 // undoInventories returns the command that restores changed or removed inventories.
-func (s *Session) inventoriesBefore(ctx context.Context, changes []wire.Change) string {
-	now, err := s.Provider(ctx, changes[0].Provider)
+func (s *Session) undoInventories(ctx context.Context, changes []wire.Change) string {
+	current, err := s.Provider(ctx, changes[0].Provider)
 	if err != nil {
 		return "" // the change succeeded; the hint is optional
 	}
-	had, added := map[string]wire.Inventory{}, map[string]bool{}
+	previous, added := map[string]wire.Inventory{}, map[string]bool{}
 	for i := range changes {
 		c := &changes[i]
 		added[c.Class] = added[c.Class] || c.Field == "total" && c.Before == ""
-		was, seen := had[c.Class]
+		old, seen := previous[c.Class]
 		if !seen {
-			was = wire.Inventory{MinUnit: 1, MaxUnit: unitMax, StepSize: 1, AllocationRatio: 1}
-			if is, ok := now.Inventories[c.Class]; ok {
-				was = is.Inventory
+			old = wire.Inventory{MinUnit: 1, MaxUnit: defaultMaxUnit, StepSize: 1, AllocationRatio: 1}
+			if inventory, ok := current.Inventories[c.Class]; ok {
+				old = inventory.Inventory
 			}
 		}
-		whole, _ := strconv.ParseInt(c.Before, 10, 64)
+		before, _ := strconv.ParseInt(c.Before, 10, 64)
 		switch c.Field {
 		case "total":
-			was.Total = whole
+			old.Total = before
 		case "reserved":
-			was.Reserved = whole
+			old.Reserved = before
 		case "min_unit":
-			was.MinUnit = whole
+			old.MinUnit = before
 		case "max_unit":
-			was.MaxUnit = whole
+			old.MaxUnit = before
 		case "step_size":
-			was.StepSize = whole
+			old.StepSize = before
 		case "allocation_ratio":
-			was.AllocationRatio, _ = strconv.ParseFloat(c.Before, 64)
+			old.AllocationRatio, _ = strconv.ParseFloat(c.Before, 64)
 		}
-		had[c.Class] = was
+		previous[c.Class] = old
 	}
-	what := []string{now.Name}
-	for _, class := range slices.Sorted(maps.Keys(had)) {
+	args := []string{current.Name}
+	for _, class := range slices.Sorted(maps.Keys(previous)) {
 		if !added[class] {
-			what = append(what, class+"="+inventoryText(had[class]))
+			args = append(args, class+"="+inventoryText(previous[class]))
 		}
 	}
-	return render.ShellCommand("treenode inventory put", what)
+	return render.ShellCommand("treenode inventory put", args)
 }
 
 // defaultMaxUnit is the default max_unit of an inventory.
-const unitMax = 1<<31 - 1
+const defaultMaxUnit = 1<<31 - 1
 
 // inventoryText formats i for "treenode inventory put", omitting default values.
 func inventoryText(i wire.Inventory) string {
 	text := render.Number(i.Total)
 	for _, part := range []struct {
-		key            string
-		value, without int64
-	}{{"reserved", i.Reserved, 0}, {"min", i.MinUnit, 1}, {"max", i.MaxUnit, unitMax}, {"step", i.StepSize, 1}} {
-		if part.value != part.without {
+		key                 string
+		value, defaultValue int64
+	}{{"reserved", i.Reserved, 0}, {"min", i.MinUnit, 1}, {"max", i.MaxUnit, defaultMaxUnit}, {"step", i.StepSize, 1}} {
+		if part.value != part.defaultValue {
 			text += "," + part.key + "=" + render.Number(part.value)
 		}
 	}

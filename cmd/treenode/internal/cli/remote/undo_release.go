@@ -12,20 +12,20 @@ import (
 
 // undoReleases returns the command that restores the claims of several released consumers, each for
 // the time it had left. It returns "" for any other change.
-func releasedBefore(changes []wire.Change, now time.Time) string {
+func undoReleases(changes []wire.Change, now time.Time) string {
 	var order []string
-	of := map[string][]wire.Change{} // by consumer
-	had, names := map[string]*wire.ConsumerClaim{}, map[string]string{}
+	byConsumer := map[string][]wire.Change{} // by consumer
+	previous, names := map[string]*wire.ConsumerClaim{}, map[string]string{}
 	for i := range changes {
 		c := &changes[i]
 		if c.Kind != "allocation" && c.Kind != "consumer" || c.After != "" {
 			return ""
 		}
-		of[c.Consumer] = append(of[c.Consumer], *c)
-		claim := had[c.Consumer]
+		byConsumer[c.Consumer] = append(byConsumer[c.Consumer], *c)
+		claim := previous[c.Consumer]
 		if claim == nil {
 			claim = &wire.ConsumerClaim{UUID: c.Consumer}
-			had[c.Consumer], order = claim, append(order, c.Consumer)
+			previous[c.Consumer], order = claim, append(order, c.Consumer)
 		}
 		switch {
 		case c.Kind == "allocation":
@@ -49,13 +49,13 @@ func releasedBefore(changes []wire.Change, now time.Time) string {
 	}
 	txn := wire.Txn{Ops: []wire.Op{{Claim: &wire.Claim{}}}}
 	for _, id := range order {
-		lasts := endBefore(of[id], now)
-		if lasts < 0 {
+		remaining := remainingDuration(byConsumer[id], now)
+		if remaining < 0 {
 			continue // already expired
 		}
-		txn.Ops[0].Claim.Consumers = append(txn.Ops[0].Claim.Consumers, *merged(had[id]))
-		if lasts > 0 {
-			txn.Ops = append(txn.Ops, wire.Op{Hold: &wire.HoldConsumer{Consumer: id, ForSeconds: int64(lasts.Round(time.Second) / time.Second)}})
+		txn.Ops[0].Claim.Consumers = append(txn.Ops[0].Claim.Consumers, *mergeAllocations(previous[id]))
+		if remaining > 0 {
+			txn.Ops = append(txn.Ops, wire.Op{Hold: &wire.HoldConsumer{Consumer: id, ForSeconds: int64(remaining.Round(time.Second) / time.Second)}})
 		}
 		if names[id] != "" {
 			txn.Ops = append(txn.Ops, wire.Op{NameConsumer: &wire.NameConsumer{Consumer: id, Name: names[id]}})
@@ -74,12 +74,12 @@ func releasedBefore(changes []wire.Change, now time.Time) string {
 }
 
 // mergeAllocations combines the claim's allocations so that each provider appears once.
-func merged(claim *wire.ConsumerClaim) *wire.ConsumerClaim {
-	at, all := map[string]int{}, []wire.Allocation{}
+func mergeAllocations(claim *wire.ConsumerClaim) *wire.ConsumerClaim {
+	indexOf, all := map[string]int{}, []wire.Allocation{}
 	for _, a := range claim.Allocations {
-		i, known := at[a.Provider]
+		i, known := indexOf[a.Provider]
 		if !known {
-			at[a.Provider] = len(all)
+			indexOf[a.Provider] = len(all)
 			all = append(all, a)
 			continue
 		}

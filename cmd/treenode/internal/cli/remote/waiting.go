@@ -20,83 +20,83 @@ import (
 
 const (
 	// probeTimeout limits a readiness probe.
-	lookMost  = 1500 * time.Millisecond
-	lookEvery = time.Second
+	probeTimeout  = 1500 * time.Millisecond
+	probeInterval = time.Second
 	// firstProbeDelay is how long a request may take before the nodes are probed.
-	lookFirst = 300 * time.Millisecond
+	firstProbeDelay = 300 * time.Millisecond
 )
 
 // ProbeResult holds the readiness of each of the command's endpoints.
-type ProbeResult []lookedAt
+type ProbeResult []nodeProbe
 
-type lookedAt struct {
+type nodeProbe struct {
 	endpoint string
 	err      error // nil if the node is ready
 }
 
 // responded reports whether the node sent any response.
-func (l lookedAt) answers() bool {
-	var none *url.Error
-	return !errors.As(l.err, &none)
+func (l nodeProbe) responded() bool {
+	var urlErr *url.Error
+	return !errors.As(l.err, &urlErr)
 }
 
 // Probe checks the readiness of all endpoints concurrently.
 func (s *Session) Probe(ctx context.Context) ProbeResult {
-	ctx, cancel := context.WithTimeout(ctx, lookMost)
+	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
-	secure := s.target.TLS
-	asking := HTTPClient(secure)
+	tlsConfig := s.target.TLS
+	httpClient := HTTPClient(tlsConfig)
 	all := make(ProbeResult, len(s.Addresses))
 	var wg sync.WaitGroup
 	for i, e := range s.Addresses {
 		if !strings.Contains(e, "://") {
-			e = Scheme(secure) + "://" + e
+			e = Scheme(tlsConfig) + "://" + e
 		}
-		wg.Go(func() { all[i] = lookedAt{e, CheckReady(ctx, asking, strings.TrimRight(e, "/")+"/readyz")} })
+		wg.Go(func() { all[i] = nodeProbe{e, CheckReady(ctx, httpClient, strings.TrimRight(e, "/")+"/readyz")} })
 	}
 	wg.Wait()
 	return all
 }
 
 // allRefused reports whether every endpoint refused the connection.
-func (l ProbeResult) refused() bool {
-	return len(l) > 0 && !slices.ContainsFunc(l, func(n lookedAt) bool { return !errors.Is(n.err, syscall.ECONNREFUSED) })
+func (l ProbeResult) allRefused() bool {
+	return len(l) > 0 && !slices.ContainsFunc(l, func(n nodeProbe) bool { return !errors.Is(n.err, syscall.ECONNREFUSED) })
 }
 
 // nodeUnresponsive is the Cause if the only endpoint does not respond.
-const nodeSilent = "the node does not answer"
+const nodeUnresponsive = "the node does not answer"
 
 // Cause summarizes why the cluster is unavailable. It returns "" if any node is ready.
 func (l ProbeResult) Cause() string {
-	answer, leaderless := 0, false
+	responding, leaderless := 0, false
 	for _, n := range l {
 		if n.err == nil {
 			return ""
 		}
-		if n.answers() {
-			answer++
+		if n.responded() {
+			responding++
 			leaderless = leaderless || strings.Contains(n.err.Error(), string(wire.CodeNoLeader)+":")
 		}
 	}
 	verb := "answer"
-	if answer == 1 {
+	if responding == 1 {
 		verb = "answers"
 	}
 	switch {
 	case len(l) == 0:
 		return ""
-	case answer == 0 && len(l) == 1:
-		return nodeSilent
-	case answer == 0:
+	case responding == 0 && len(l) == 1:
+		return nodeUnresponsive
+	case responding == 0:
 		return fmt.Sprintf("none of %d nodes answers", len(l))
 	case leaderless && len(l) == 1:
 		return "no leader"
 	case leaderless:
-		return fmt.Sprintf("no leader: %d of %d nodes %s", answer, len(l), verb)
+		return fmt.Sprintf("no leader: %d of %d nodes %s", responding, len(l), verb)
 	case len(l) == 1:
 		return "the node is not ready"
 	default:
-		return fmt.Sprintf("no node is ready: %d of %d %s", answer, len(l), verb)
+		return fmt.Sprintf("no node is ready: %d of %d %s", responding, len(l), verb)
 	}
 }
 
@@ -105,10 +105,10 @@ func (l ProbeResult) Details() string {
 	var b strings.Builder
 	for _, n := range l {
 		why := strings.TrimPrefix(n.err.Error(), notReady)
-		var none *url.Error
-		if errors.As(n.err, &none) {
-			why = none.Err.Error() // the rest repeats the endpoint
-			if none.Timeout() {
+		var urlErr *url.Error
+		if errors.As(n.err, &urlErr) {
+			why = urlErr.Err.Error() // the rest repeats the endpoint
+			if urlErr.Timeout() {
 				why = "no answer in time"
 			}
 		}
@@ -118,7 +118,7 @@ func (l ProbeResult) Details() string {
 }
 
 // startProgress shows on a terminal what the command is waiting for.
-func (s *Session) waiting() (quiet func()) {
+func (s *Session) startProgress() (stop func()) {
 	var mu sync.Mutex
 	what := "waiting for the cluster"
 	ctx, cancel := context.WithCancel(s.Cmd.Context())
@@ -127,21 +127,21 @@ func (s *Session) waiting() (quiet func()) {
 		defer mu.Unlock()
 		return what
 	})
-	watched := render.IsTerminal(s.Cmd.ErrOrStderr())
-	if !watched && s.Format != Formats[0] { // scripts get only the final error
+	isTerminal := render.IsTerminal(s.Cmd.ErrOrStderr())
+	if !isTerminal && s.Format != Formats[0] { // scripts get only the final error
 		cancel()
 		return end
 	}
-	var told sync.WaitGroup
-	told.Go(func() {
-		for wait := lookFirst; ; wait = lookEvery {
+	var wg sync.WaitGroup
+	wg.Go(func() {
+		for wait := firstProbeDelay; ; wait = probeInterval {
 			select {
 			case <-ctx.Done():
 				return
 			case <-time.After(wait):
 			}
-			if !watched {
-				if l := s.Probe(ctx); l.refused() && ctx.Err() == nil {
+			if !isTerminal {
+				if l := s.Probe(ctx); l.allRefused() && ctx.Err() == nil {
 					fmt.Fprintf(s.Cmd.ErrOrStderr(), "%s refuses connections; trying until --timeout\n", strings.Join(s.Addresses, ", "))
 				}
 				return
@@ -155,14 +155,14 @@ func (s *Session) waiting() (quiet func()) {
 	})
 	return func() {
 		cancel()
-		told.Wait()
+		wg.Wait()
 		end()
 	}
 }
 
 // diagnoseUnavailable probes the nodes to explain why a request got no definite response. It
 // returns a summary and one line per node, or "" if the probe finds no cause.
-func (s *Session) whyUnanswered(failed *client.Error) string {
+func (s *Session) diagnoseUnavailable(failed *client.Error) string {
 	switch failed.Code {
 	case wire.CodeNoLeader, wire.CodeNotReady, wire.CodeDeadline, wire.CodeOutcomeUnknown:
 	default:
@@ -181,11 +181,11 @@ func (s *Session) whyUnanswered(failed *client.Error) string {
 }
 
 // endpointHint explains how to set the endpoint if the default one does not respond.
-func (s *Session) whereToLook(why string) string {
-	if s.target.storedEndpoints && strings.HasPrefix(why, nodeSilent) {
+func (s *Session) endpointHint(why string) string {
+	if s.target.storedEndpoints && strings.HasPrefix(why, nodeUnresponsive) {
 		return "\nThese endpoints are those of your login: see \"treenode login --status\"."
 	}
-	if endpointGiven(s.Cmd) || !strings.HasPrefix(why, nodeSilent) {
+	if endpointGiven(s.Cmd) || !strings.HasPrefix(why, nodeUnresponsive) {
 		return ""
 	}
 	return "\nNeither --endpoint nor " + cmdutil.EndpointsVariable + " says where the nodes are. To start some on this machine: treenode dev"

@@ -10,16 +10,16 @@ import (
 )
 
 // The hint appears only if no endpoint was configured.
-func TestWhereToLook(t *testing.T) {
+func TestEndpointHint(t *testing.T) {
 	t.Setenv(cmdutil.EndpointsVariable, "")
 	cmd := AddFlags(&cobra.Command{Use: "tree"})
-	if got := (&Session{Cmd: cmd}).whereToLook(nodeSilent + "\n"); !strings.Contains(got, cmdutil.EndpointsVariable) {
+	if got := (&Session{Cmd: cmd}).endpointHint(nodeUnresponsive + "\n"); !strings.Contains(got, cmdutil.EndpointsVariable) {
 		t.Errorf("told %q", got)
 	}
 	if err := cmd.ParseFlags([]string{"--endpoint", "127.0.0.1:1"}); err != nil {
 		t.Fatal(err)
 	}
-	if got := (&Session{Cmd: cmd}).whereToLook(nodeSilent + "\n"); got != "" {
+	if got := (&Session{Cmd: cmd}).endpointHint(nodeUnresponsive + "\n"); got != "" {
 		t.Errorf("told %q, though it was said where", got)
 	}
 }
