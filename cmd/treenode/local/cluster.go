@@ -15,13 +15,12 @@ import (
 
 // Options describe a cluster of processes.
 type Options struct {
-	// Binary and Env start a node: Binary gets "serve" and its flags. Env is
-	// added to this process's environment.
+	// Binary is run with "serve" and its flags. Env is added to this process's environment.
 	Binary string
 	Env    []string
-	// Args are further flags of every node.
+	// Args are extra flags for every node.
 	Args []string
-	// ArgsOf, where not nil, gives a node flags of its own.
+	// ArgsOf, if not nil, returns extra flags for one node.
 	ArgsOf func(id string) []string
 	// Dir holds the nodes' directories, their logs and the ports in use.
 	Dir   string
@@ -29,19 +28,19 @@ type Options struct {
 	// BasePort is the first API port; node i uses BasePort+2i and the port
 	// after it. 0 takes free ports.
 	BasePort int
-	// Log gets every node's output, a line each with the node's id before it.
-	// Nil writes to Dir/<node>.log only.
+	// Log receives every node's output, each line prefixed with the node ID. If nil, output goes only
+	// to Dir/<node>.log.
 	Log io.Writer
 }
 
-// Cluster is a set of node processes. Its methods may be called concurrently,
-// those of one Node not.
+// Cluster is a set of node processes. Its methods are safe for concurrent use; those of a single Node
+// are not.
 type Cluster struct {
 	Nodes []*Node
 }
 
-// New lays out a cluster and starts nothing. A directory that held a cluster
-// before gets the same ports again.
+// New configures a cluster without starting it. A directory that held a cluster before gets the same
+// ports again.
 func New(o Options) (*Cluster, error) {
 	if err := os.MkdirAll(o.Dir, 0o700); err != nil {
 		return nil, err
@@ -79,7 +78,7 @@ func (c *Cluster) Start() error {
 	return nil
 }
 
-// Endpoints are the API addresses of all nodes.
+// Endpoints returns the API addresses of all nodes.
 func (c *Cluster) Endpoints() []string {
 	all := make([]string, len(c.Nodes))
 	for i, n := range c.Nodes {
@@ -98,11 +97,11 @@ func (c *Cluster) Node(id string) *Node {
 	return nil
 }
 
-// readyInterval is how often a starting node is asked whether it is ready.
+// readyInterval is the polling interval of WaitReady.
 const readyInterval = 20 * time.Millisecond
 
-// WaitReady returns once every running node is ready, or with the reason of
-// one that is not when the context ends, or at once when one has exited.
+// WaitReady waits until every node is ready. It fails as soon as a node exits, or with the reason why a
+// node is not ready when ctx ends.
 func (c *Cluster) WaitReady(ctx context.Context) error {
 	for _, n := range c.Nodes {
 		if err := n.WaitReady(ctx); err != nil {
@@ -129,28 +128,27 @@ func (n *Node) WaitReady(ctx context.Context) error {
 	}
 }
 
-// Ready asks the node at an API address, and returns why it is not ready.
+// Ready returns nil if the node at the API address is ready, and otherwise the reason.
 func Ready(ctx context.Context, api string) error {
 	request, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+api+"/readyz", nil)
 	if err != nil {
 		return err
 	}
-	answer, err := http.DefaultClient.Do(request)
+	resp, err := http.DefaultClient.Do(request)
 	if err != nil {
 		return err
 	}
-	body, err := io.ReadAll(io.LimitReader(answer.Body, 4096))
-	if closed := answer.Body.Close(); err == nil {
-		err = closed
+	body, err := io.ReadAll(io.LimitReader(resp.Body, 4096))
+	if closeErr := resp.Body.Close(); err == nil {
+		err = closeErr
 	}
-	if err == nil && answer.StatusCode != http.StatusOK {
-		err = fmt.Errorf("%s: %s", answer.Status, strings.TrimSpace(string(body)))
+	if err == nil && resp.StatusCode != http.StatusOK {
+		err = fmt.Errorf("%s: %s", resp.Status, strings.TrimSpace(string(body)))
 	}
 	return err
 }
 
-// Stop ends every node in good order: SIGTERM, and SIGKILL for those that are
-// still there when the context ends.
+// Stop sends SIGTERM to every node, and SIGKILL to those still running when ctx ends.
 func (c *Cluster) Stop(ctx context.Context) error {
 	var errs []error
 	for _, n := range c.Nodes {

@@ -1,9 +1,9 @@
-// Package local runs a cluster of real processes on the loopback addresses of
-// this machine: for "treenode dev", for benchmarks, for tests, and for scripts/stage.
+// Package local runs a cluster of real processes on loopback addresses, for "treenode dev", benchmarks,
+// tests and scripts/stage.
 //
-// Guarantees: nodes keep their ports and directories over restarts; Kill is
-// SIGKILL; a node's process dies with the one that started it; Stop ends all.
+// Guarantees: nodes keep their ports and directories across restarts; Kill sends SIGKILL; Stop stops
+// all nodes; on Linux, a node dies with its parent process.
 //
-// Known limits: free ports are found by opening and closing them, so another
-// program may take one in between; the node then fails to start and says so.
+// Known limits: free ports are found by opening and closing them, so another process may take one in
+// between. The node then fails to start with an error.
 package local

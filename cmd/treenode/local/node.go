@@ -14,27 +14,27 @@ import (
 	"syscall"
 )
 
-// Node is one node's process, and its place when none runs. What is exported is set
-// before the first Start; later only by Use.
+// Node is a node's configuration and, while it runs, its process. Set the exported fields before the
+// first Start; afterwards change them only with Use.
 type Node struct {
 	ID   string
 	API  string // host:port
 	Peer string // host:port
 	Dir  string // its data directory
 
-	// Join are peer addresses of the cluster, and Expect is how many nodes form it;
-	// 0 for a node that joins one.
+	// Join lists the cluster's peer addresses. Expect is the number of nodes that bootstrap it, or 0
+	// for a node that joins an existing cluster.
 	Join   []string
 	Expect int
-	// Binary gets "serve" and its flags, Args after the usual ones. Env is added to
-	// this process's environment.
+	// Binary is run with "serve", the standard flags and then Args. Env is added to this process's
+	// environment.
 	Binary string
 	Env    []string
 	Args   []string
-	// Wrap, where not nil, makes a command line run where the node is.
+	// Wrap, if not nil, rewrites the command line, for example to enter a network namespace.
 	Wrap func(args []string) []string
-	// LogFile gets the node's output; empty for the data directory's name with
-	// ".log". Log, where not nil, gets it too, with the id before each line.
+	// LogFile receives the node's output; the default is Dir + ".log". Log, if not nil, also receives
+	// it, each line prefixed with the node ID.
 	LogFile string
 	Log     io.Writer
 
@@ -47,7 +47,7 @@ type process struct {
 	exited chan struct{}
 }
 
-// LogPath is where the node's output goes.
+// LogPath returns the path of the node's log file.
 func (n *Node) LogPath() string {
 	if n.LogFile != "" {
 		return n.LogFile
@@ -89,7 +89,7 @@ func (n *Node) Start() error {
 	}
 	p := &process{cmd: cmd, exited: make(chan struct{})}
 	go func() {
-		_ = cmd.Wait() // how it ended is in ProcessState
+		_ = cmd.Wait() // ProcessState has the exit status
 		_ = log.Close()
 		close(p.exited)
 	}()
@@ -97,15 +97,14 @@ func (n *Node) Start() error {
 	return nil
 }
 
-// Use has the node started from another program from now on, with these variables
-// in place of Env. A process that runs goes on.
+// Use sets the binary and Env for later starts. It does not affect a running process.
 func (n *Node) Use(binary string, env ...string) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.Binary, n.Env = binary, env
 }
 
-// prefixed writes whole lines with the node's id before them.
+// prefixed returns a writer that prefixes each line with the node ID.
 func (n *Node) prefixed(to io.Writer) io.Writer {
 	r, w := io.Pipe()
 	go func() {
@@ -113,7 +112,7 @@ func (n *Node) prefixed(to io.Writer) io.Writer {
 		for lines.Scan() {
 			fmt.Fprintf(to, "%s  %s\n", n.ID, lines.Text())
 		}
-		_, _ = io.Copy(io.Discard, r) // an overlong line: keep the process going
+		_, _ = io.Copy(io.Discard, r) // after an overlong line, keep draining so that the process does not block
 	}()
 	return w
 }
@@ -130,14 +129,14 @@ func (n *Node) running() bool {
 	}
 }
 
-// Running reports whether the node's process is there.
+// Running reports whether the node's process is running.
 func (n *Node) Running() bool {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	return n.running()
 }
 
-// PID is the process id, 0 if the node was never started.
+// PID returns the process ID, or 0 if the node was never started.
 func (n *Node) PID() int {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -147,7 +146,7 @@ func (n *Node) PID() int {
 	return n.process.cmd.Process.Pid
 }
 
-// Exited is closed when the process that was started last has ended.
+// Exited returns a channel that is closed when the most recently started process has exited.
 func (n *Node) Exited() <-chan struct{} {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -159,7 +158,7 @@ func (n *Node) Exited() <-chan struct{} {
 	return n.process.exited
 }
 
-// Exit says how the process ended. Call it after Exited.
+// Exit describes how the process ended. Call it only after the Exited channel is closed.
 func (n *Node) Exit() string {
 	n.mu.Lock()
 	defer n.mu.Unlock()

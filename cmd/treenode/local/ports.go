@@ -12,36 +12,35 @@ import (
 	"sync/atomic"
 )
 
-// The ports below those that the kernel gives to outgoing connections: one of a
-// node that is down stays free.
+// This range is below the kernel's ephemeral ports, so a stopped node's port stays free.
 const (
-	portFirst = 10000
-	portLast  = 32000
+	firstPort = 10000
+	lastPort  = 32000
 )
 
-// ports counts on, so that clusters made side by side have different ones. Each
-// program begins elsewhere.
-var ports atomic.Uint32
+// portCounter gives concurrently created clusters different ports. Each process starts at a random
+// offset.
+var portCounter atomic.Uint32
 
-func init() { ports.Store(rand.Uint32N(portLast - portFirst)) } //nolint:gosec // not secret
+func init() { portCounter.Store(rand.Uint32N(lastPort - firstPort)) } //nolint:gosec // not secret
 
-// FreePorts finds ports of 127.0.0.1 that nobody listens on.
+// FreePorts returns n unused ports on 127.0.0.1.
 func FreePorts(n int) ([]int, error) {
 	var found []int
-	for range portLast - portFirst {
+	for range lastPort - firstPort {
 		if len(found) == n {
 			return found, nil
 		}
-		port := int(portFirst + ports.Add(1)%(portLast-portFirst))
-		if free(port) == nil {
+		port := int(firstPort + portCounter.Add(1)%(lastPort-firstPort))
+		if checkPortFree(port) == nil {
 			found = append(found, port)
 		}
 	}
 	return nil, errors.New("no port of 127.0.0.1 is free")
 }
 
-// free returns an error where somebody has the port.
-func free(port int) error {
+// checkPortFree returns an error if the port is in use.
+func checkPortFree(port int) error {
 	l, err := net.Listen("tcp", Loopback(port))
 	if err != nil {
 		return err
@@ -49,12 +48,12 @@ func free(port int) error {
 	return l.Close()
 }
 
-// Loopback is the address of a port of 127.0.0.1.
+// Loopback returns the address of a port on 127.0.0.1.
 func Loopback(port int) string { return fmt.Sprintf("127.0.0.1:%d", port) }
 
 const portsFile = "ports.json"
 
-// loadPorts are those that the directory's cluster had before, or new ones.
+// loadPorts returns the ports saved in the cluster's directory, or allocates and saves new ones.
 func loadPorts(o Options) ([]int, error) {
 	path := filepath.Join(o.Dir, portsFile)
 	b, err := os.ReadFile(path)
@@ -78,7 +77,7 @@ func newPorts(o Options, path string) (ports []int, err error) {
 		}
 	} else {
 		for i := range 2 * o.Nodes {
-			if err := free(o.BasePort + i); err != nil {
+			if err := checkPortFree(o.BasePort + i); err != nil {
 				return nil, err
 			}
 			ports = append(ports, o.BasePort+i)

@@ -7,9 +7,9 @@ import (
 	"syscall"
 )
 
-// Pdeathsig speaks of the thread that started the process, not of the whole
-// program. So one thread starts them all, and lives as long as the program.
-var starts = sync.OnceValue(func() chan<- func() {
+// starterThread runs functions on one thread that lives as long as the process. Pdeathsig fires when
+// the parent thread exits, not the parent process, so all children are started there.
+var starterThread = sync.OnceValue(func() chan<- func() {
 	all := make(chan func())
 	go func() {
 		runtime.LockOSThread()
@@ -20,15 +20,15 @@ var starts = sync.OnceValue(func() chan<- func() {
 	return all
 })
 
-// StartBound starts a command that gets a signal when this program ends, however
-// that ends. A Ctrl-C at the terminal is for this program to pass on, unless the command's
-// attributes have it in the foreground.
-func StartBound(cmd *exec.Cmd, atEnd syscall.Signal) error {
+// StartBound starts a command that, on Linux, receives deathSignal when this process exits for any
+// reason. The command gets its own process group, so the caller must forward Ctrl-C unless the
+// command's attributes put it in the foreground.
+func StartBound(cmd *exec.Cmd, deathSignal syscall.Signal) error {
 	if cmd.SysProcAttr == nil {
 		cmd.SysProcAttr = &syscall.SysProcAttr{}
 	}
-	cmd.SysProcAttr.Pdeathsig, cmd.SysProcAttr.Setpgid = atEnd, true
+	cmd.SysProcAttr.Pdeathsig, cmd.SysProcAttr.Setpgid = deathSignal, true
 	done := make(chan error)
-	starts() <- func() { done <- cmd.Start() }
+	starterThread() <- func() { done <- cmd.Start() }
 	return <-done
 }

@@ -12,51 +12,51 @@ import (
 	"time"
 )
 
-// Options say what is run, how often and how long.
+// Options select the workloads and set how often and how long they run.
 type Options struct {
-	Workloads []string      `json:"workloads,omitempty"` // names; none for all that run unasked
-	Only      []string      `json:"only,omitempty"`      // patterns of rows; none for all
-	Clients   []int         `json:"clients"`             // of claims
-	Hosts     int           `json:"hosts"`               // flat ones
-	Trees     int           `json:"trees"`               // of candidates-tree
-	Sizes     []int         `json:"sizes"`               // of scale, ascending
+	Workloads []string      `json:"workloads,omitempty"` // names; empty for the default workloads
+	Only      []string      `json:"only,omitempty"`      // row patterns; empty for all rows
+	Clients   []int         `json:"clients"`             // client counts of the claim workloads
+	Hosts     int           `json:"hosts"`               // number of flat hosts
+	Trees     int           `json:"trees"`               // number of trees in candidates-tree
+	Sizes     []int         `json:"sizes"`               // sizes for the scale workload, ascending
 	Runs      int           `json:"runs"`
 	WarmUp    time.Duration `json:"warm_up_nanos"`
-	Duration  time.Duration `json:"duration_nanos"` // of a run
-	// RequestTimeout bounds a request, RowBudget all of a row.
+	Duration  time.Duration `json:"duration_nanos"` // length of one run
+	// RequestTimeout limits one request; RowBudget limits all runs of a row.
 	RequestTimeout time.Duration `json:"request_timeout_nanos"`
 	RowBudget      time.Duration `json:"row_budget_nanos"`
-	Keep           bool          `json:"keep"` // leave behind what was made
+	Keep           bool          `json:"keep"` // skip the cleanup
 	Seed           uint64        `json:"seed"`
 
-	// Progress is told what goes on, often.
+	// Progress, if set, is called frequently with a status line.
 	Progress func(string) `json:"-"`
-	// Done is told each row.
+	// Done, if set, is called with each finished row.
 	Done func(target string, r Row) `json:"-"`
-	// Measuring, where there is one, is called when a row's first run begins;
-	// what it returns, when that run has ended.
+	// Measuring, if set, is called when a row's first run starts. The function it returns is called
+	// when that run ends.
 	Measuring func(ctx context.Context, row string, d time.Duration) func() error `json:"-"`
 }
 
 // Limits of the options.
 const (
-	clientsMax  = 10_000
-	hostsMax    = 100_000
-	sizeMax     = 1_000_000
-	runsMax     = 100
-	durationMax = 10 * time.Minute
-	budgetMax   = time.Hour
+	maxClients  = 10_000
+	maxHosts    = 100_000
+	maxSize     = 1_000_000
+	maxRuns     = 100
+	maxDuration = 10 * time.Minute
+	maxBudget   = time.Hour
 )
 
-// Check refuses options that make no sense; the error names the flag.
+// Check validates the options. The error names the offending flag.
 func (o *Options) Check() error {
-	chosen, err := choose(o.Workloads)
+	chosen, err := selectWorkloads(o.Workloads)
 	if err != nil {
 		return fmt.Errorf("workload: %w", err)
 	}
 	var rows []row
 	for _, l := range chosen {
-		rows = append(rows, l.rows(&world{target: &Target{}}, *o)...)
+		rows = append(rows, l.rows(&fixture{target: &Target{}}, *o)...)
 	}
 	for _, pattern := range o.Only {
 		if err := CheckPattern(pattern); err != nil {
@@ -70,7 +70,7 @@ func (o *Options) Check() error {
 		flag           string
 		value, min, to int
 	}{
-		{"hosts", o.Hosts, 10, hostsMax}, {"trees", o.Trees, 1, hostsMax}, {"runs", o.Runs, 1, runsMax},
+		{"hosts", o.Hosts, 10, maxHosts}, {"trees", o.Trees, 1, maxHosts}, {"runs", o.Runs, 1, maxRuns},
 		{"number of --clients", len(o.Clients), 1, 100}, {"number of --sizes", len(o.Sizes), 1, 100},
 	} {
 		if r.value < r.min || r.value > r.to {
@@ -78,13 +78,13 @@ func (o *Options) Check() error {
 		}
 	}
 	for _, n := range o.Clients {
-		if n < 1 || n > clientsMax {
-			return fmt.Errorf("clients: %d is not from 1 to %d", n, clientsMax)
+		if n < 1 || n > maxClients {
+			return fmt.Errorf("clients: %d is not from 1 to %d", n, maxClients)
 		}
 	}
 	for i, n := range o.Sizes {
-		if n < treeSize*markedOf || n > sizeMax || i > 0 && n <= o.Sizes[i-1] {
-			return fmt.Errorf("sizes: %d is not from %d to %d and above the one before", n, treeSize*markedOf, sizeMax)
+		if n < treeSize*markEvery || n > maxSize || i > 0 && n <= o.Sizes[i-1] {
+			return fmt.Errorf("sizes: %d is not from %d to %d and above the one before", n, treeSize*markEvery, maxSize)
 		}
 	}
 	for _, d := range []struct {
@@ -92,8 +92,8 @@ func (o *Options) Check() error {
 		value    time.Duration
 		min, max time.Duration
 	}{
-		{"warm-up", o.WarmUp, time.Millisecond, durationMax}, {"duration", o.Duration, time.Millisecond, durationMax},
-		{"request-timeout", o.RequestTimeout, time.Millisecond, budgetMax}, {"row-budget", o.RowBudget, time.Millisecond, budgetMax},
+		{"warm-up", o.WarmUp, time.Millisecond, maxDuration}, {"duration", o.Duration, time.Millisecond, maxDuration},
+		{"request-timeout", o.RequestTimeout, time.Millisecond, maxBudget}, {"row-budget", o.RowBudget, time.Millisecond, maxBudget},
 	} {
 		if d.value < d.min || d.value > d.max {
 			return fmt.Errorf("%s: %v is not from %v to %v", d.flag, d.value, d.min, d.max)
@@ -102,7 +102,7 @@ func (o *Options) Check() error {
 	return nil
 }
 
-// CheckPattern refuses patterns that can't be read.
+// CheckPattern returns an error if pattern is malformed.
 func CheckPattern(pattern string) error {
 	if _, err := path.Match(pattern, ""); err != nil {
 		return fmt.Errorf("%q is not a pattern such as claims@*", pattern)
@@ -110,30 +110,30 @@ func CheckPattern(pattern string) error {
 	return nil
 }
 
-// Row is what was measured of one row: medians over its runs.
+// Row holds the measurements of one row, as medians over its runs.
 type Row struct {
 	Workload      string    `json:"workload"`
 	Row           string    `json:"row"`
 	Clients       int       `json:"clients"`
-	Providers     int       `json:"providers"` // in the workload's world
+	Providers     int       `json:"providers"` // providers in the workload's fixture
 	Unit          string    `json:"unit"`
 	Runs          int       `json:"runs"`
-	Work          int       `json:"work"` // in all runs
+	Work          int       `json:"work"` // units of work in all runs
 	PerSecond     float64   `json:"per_second"`
 	PerSecondRuns []float64 `json:"per_second_runs"`
 	P50Millis     float64   `json:"p50_millis"`
 	P99Millis     float64   `json:"p99_millis"`
 	P999Millis    float64   `json:"p999_millis"`
 	MaxMillis     float64   `json:"max_millis"`
-	AnswerBytes   int64     `json:"answer_bytes,omitempty"` // mean, where answers are large
+	AnswerBytes   int64     `json:"answer_bytes,omitempty"` // mean response size, for rows with large responses
 	Errors        int       `json:"errors"`                 // warm-up included
 	ErrorTexts    []string  `json:"error_texts,omitempty"`
-	// LongerThanMillis, where not 0, is the time in which there was no answer.
+	// LongerThanMillis, if not 0, is the timeout that expired without any response.
 	LongerThanMillis float64 `json:"longer_than_millis,omitempty"`
 	Skipped          bool    `json:"skipped,omitempty"`
 }
 
-// Result is what was measured of one target.
+// Result holds the measurements of one target.
 type Result struct {
 	Name string   `json:"name"`
 	URLs []string `json:"urls"`
@@ -151,8 +151,8 @@ func (r Result) Errors() int {
 
 type bench struct {
 	Options
-	// shared is the world of flat hosts, once a workload needed it.
-	shared *world
+	// shared is the fixture of flat hosts; nil until a workload needs it.
+	shared *fixture
 }
 
 func (b *bench) progress(format string, args ...any) {
@@ -161,17 +161,17 @@ func (b *bench) progress(format string, args ...any) {
 	}
 }
 
-// cleanUp bounds the removal of a world after the context has ended.
-const cleanUp = 30 * time.Second
+// cleanupTimeout limits the removal of a fixture after the context is canceled.
+const cleanupTimeout = 30 * time.Second
 
-// Run runs the workloads against a target. Rows with errors are part of the
-// result; the error says what kept it from going on.
+// Run runs the workloads against a target. Failed requests are counted in the result's rows; an error
+// means that the benchmark could not continue.
 func Run(ctx context.Context, t *Target, o Options) (result Result, err error) {
 	result = Result{Name: t.Name, URLs: t.URLs}
 	if err := errors.Join(o.Check(), t.Check()); err != nil {
 		return result, err
 	}
-	chosen, err := choose(o.Workloads)
+	chosen, err := selectWorkloads(o.Workloads)
 	if err != nil {
 		return result, err
 	}
@@ -202,22 +202,21 @@ func (o *Options) wants(row string) bool {
 	return len(o.Only) == 0
 }
 
-// world makes the workload's, or finds the one it shares. The function returned
-// puts it back as it was, or removes it.
-func (b *bench) world(ctx context.Context, t *Target, l workload) (w *world, done func() error, err error) {
-	note := func(text string) { b.progress("%s: %s: %s", t.Name, l.name, text) }
-	if l.shares && b.shared != nil {
-		b.shared.note = note
+// fixtureFor creates the workload's fixture or returns the shared one. done resets or removes it.
+func (b *bench) fixtureFor(ctx context.Context, t *Target, l workload) (w *fixture, done func() error, err error) {
+	progress := func(text string) { b.progress("%s: %s: %s", t.Name, l.name, text) }
+	if l.sharedFixture && b.shared != nil {
+		b.shared.progress = progress
 		return b.shared, func() error { return b.release(ctx, b.shared) }, nil
 	}
-	var word [4]byte
-	if _, err := rand.Read(word[:]); err != nil {
+	var id [4]byte
+	if _, err := rand.Read(id[:]); err != nil {
 		return nil, nil, err
 	}
-	w = &world{target: t, word: hex.EncodeToString(word[:]), note: note}
-	w.upper = strings.ToUpper(w.word)
+	w = &fixture{target: t, id: hex.EncodeToString(id[:]), progress: progress}
+	w.upperID = strings.ToUpper(w.id)
 	switch {
-	case l.shares:
+	case l.sharedFixture:
 		b.shared = w
 		done = func() error { return b.release(ctx, w) }
 	case b.Keep:
@@ -225,23 +224,23 @@ func (b *bench) world(ctx context.Context, t *Target, l workload) (w *world, don
 	default:
 		done = func() error { return b.clear(ctx, w) }
 	}
-	if l.lay != nil {
-		l.lay(w, b.Options)
+	if l.setup != nil {
+		l.setup(w, b.Options)
 	}
 	return w, done, w.build(ctx, 0)
 }
 
-// workload makes a world, runs the rows, and removes the world.
+// workload creates a fixture, runs the rows, and cleans up.
 func (b *bench) workload(ctx context.Context, t *Target, l workload) (results []Row, err error) {
-	w := &world{target: t} // for names alone
+	w := &fixture{target: t} // only used to list row names
 	rows, run := l.rows(w, b.Options), false
-	skips := func(r row) bool { return t.skips(r.name) || l.inGo && t.Client == nil }
+	skips := func(r row) bool { return t.skips(r.name) || l.usesGoClient && t.Client == nil }
 	for _, r := range rows {
 		run = run || b.wants(r.name) && !skips(r)
 	}
 	if run {
 		var done func() error
-		w, done, err = b.world(ctx, t, l)
+		w, done, err = b.fixtureFor(ctx, t, l)
 		if done != nil {
 			defer func() { err = errors.Join(err, done()) }()
 		}
@@ -280,17 +279,17 @@ func (b *bench) workload(ctx context.Context, t *Target, l workload) (results []
 	return results, nil
 }
 
-// bounded is the context, or, where that has ended, another for a short time.
-func bounded(ctx context.Context) (context.Context, context.CancelFunc) {
+// cleanupContext returns ctx or, if ctx is done, a new context with a short timeout.
+func cleanupContext(ctx context.Context) (context.Context, context.CancelFunc) {
 	if ctx.Err() == nil {
 		return ctx, func() {}
 	}
-	return context.WithTimeout(context.WithoutCancel(ctx), cleanUp)
+	return context.WithTimeout(context.WithoutCancel(ctx), cleanupTimeout)
 }
 
-// release takes back what was claimed of a world.
-func (b *bench) release(ctx context.Context, w *world) error {
-	ctx, cancel := bounded(ctx)
+// release deletes all claims on a fixture.
+func (b *bench) release(ctx context.Context, w *fixture) error {
+	ctx, cancel := cleanupContext(ctx)
 	defer cancel()
 	if err := w.release(ctx); err != nil {
 		return fmt.Errorf("cleaning up: %w", err)
@@ -298,9 +297,9 @@ func (b *bench) release(ctx context.Context, w *world) error {
 	return nil
 }
 
-// clear removes a world and what was claimed of it.
-func (b *bench) clear(ctx context.Context, w *world) error {
-	ctx, cancel := bounded(ctx)
+// clear removes a fixture and its claims.
+func (b *bench) clear(ctx context.Context, w *fixture) error {
+	ctx, cancel := cleanupContext(ctx)
 	defer cancel()
 	if err := errors.Join(w.release(ctx), w.remove(ctx)); err != nil {
 		return fmt.Errorf("cleaning up: %w", err)

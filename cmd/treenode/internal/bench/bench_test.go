@@ -15,16 +15,16 @@ import (
 	"github.com/treenode/treenode/cmd/treenode/internal/server"
 )
 
-// small are options for a world and a time as small as can be.
-func small() Options {
+// smallOptions returns the smallest useful fixture and duration.
+func smallOptions() Options {
 	return Options{
 		Clients: []int{1, 3}, Hosts: 20, Trees: 3, Sizes: []int{1000}, Runs: 2,
 		WarmUp: time.Millisecond, Duration: 20 * time.Millisecond, RequestTimeout: 30 * time.Second, RowBudget: time.Minute, Seed: 1,
 	}
 }
 
-// node starts a cluster of one.
-func node(t *testing.T) *Target {
+// startNode starts a single-node cluster.
+func startNode(t *testing.T) *Target {
 	t.Helper()
 	s, err := server.Start(server.Config{
 		NodeID: "n1", DataDir: t.TempDir(), Listen: "127.0.0.1:0", PeerListen: "127.0.0.1:0",
@@ -56,7 +56,7 @@ func get(t *testing.T, target *Target, path string) string {
 	t.Helper()
 	c := target.connect(t.Context(), 0, 10*time.Second)
 	defer c.close()
-	a, err := c.want(http.StatusOK, request{http.MethodGet, path, nil})
+	a, err := c.expect(http.StatusOK, request{http.MethodGet, path, nil})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -65,8 +65,8 @@ func get(t *testing.T, target *Target, path string) string {
 
 // Every workload runs without an error, and leaves nothing behind.
 func TestEveryWorkload(t *testing.T) {
-	target := node(t)
-	o := small()
+	target := startNode(t)
+	o := smallOptions()
 	want := 0
 	for _, l := range Workloads(o) {
 		o.Workloads = append(o.Workloads, l.Name)
@@ -93,11 +93,11 @@ func TestEveryWorkload(t *testing.T) {
 	}
 }
 
-// Only the rows asked for run, those to skip are told, and --keep keeps.
-func TestChoice(t *testing.T) {
-	target := node(t)
+// Only selected rows run, skipped rows are reported, and --keep skips the cleanup.
+func TestRowSelection(t *testing.T) {
+	target := startNode(t)
 	target.Skip = []string{"claims@3"}
-	o := small()
+	o := smallOptions()
 	o.Only, o.Keep = []string{"claims@*"}, true
 	result, err := Run(t.Context(), target, o)
 	if err != nil {
@@ -111,11 +111,11 @@ func TestChoice(t *testing.T) {
 	}
 }
 
-// A run that is interrupted still takes its world away.
+// An interrupted run still removes its fixture.
 func TestInterrupted(t *testing.T) {
-	target := node(t)
+	target := startNode(t)
 	ctx, cancel := context.WithCancel(t.Context())
-	o := small()
+	o := smallOptions()
 	o.Workloads, o.Duration = []string{"claims"}, time.Minute
 	o.Progress = func(text string) {
 		if strings.Contains(text, "run 1") {
@@ -131,7 +131,7 @@ func TestInterrupted(t *testing.T) {
 	}
 }
 
-// What can't be cleaned up is told.
+// A failed cleanup is reported.
 func TestCleanUpFails(t *testing.T) {
 	target := serve(t, func(w http.ResponseWriter, r *http.Request) {
 		switch r.Method {
@@ -141,7 +141,7 @@ func TestCleanUpFails(t *testing.T) {
 			w.WriteHeader(http.StatusCreated)
 		}
 	})
-	o := small()
+	o := smallOptions()
 	for _, workload := range []string{"groups", "claims"} { // a world of its own, and a shared one
 		o.Workloads, o.RequestTimeout = []string{workload}, time.Second
 		if _, err := Run(t.Context(), target, o); err == nil || !strings.Contains(err.Error(), "cleaning up") {
@@ -150,11 +150,10 @@ func TestCleanUpFails(t *testing.T) {
 	}
 }
 
-// Traits are replaced by others each time, also where inventories were written
-// in between.
-func TestWritesInTurn(t *testing.T) {
-	target := node(t)
-	o := small()
+// Every traits write changes the set, even if inventories were written in between.
+func TestAlternatingWrites(t *testing.T) {
+	target := startNode(t)
+	o := smallOptions()
 	o.Workloads = []string{"writes"}
 	o.Duration, o.Runs = 5*time.Millisecond, 10
 	result, err := Run(t.Context(), target, o)
@@ -168,11 +167,11 @@ func TestWritesInTurn(t *testing.T) {
 	}
 }
 
-// Claims that can't be taken back together are taken back one by one.
+// If a batch release conflicts, claims are released one by one.
 func TestReleaseAfterConflict(t *testing.T) {
 	var mu sync.Mutex
 	left := map[string]bool{"a": true, "b": true, "c": true}
-	w := &world{note: func(string) {}, target: serve(t, func(w http.ResponseWriter, r *http.Request) {
+	w := &fixture{progress: func(string) {}, target: serve(t, func(w http.ResponseWriter, r *http.Request) {
 		mu.Lock()
 		defer mu.Unlock()
 		switch r.Method {
@@ -185,7 +184,7 @@ func TestReleaseAfterConflict(t *testing.T) {
 			w.WriteHeader(http.StatusNoContent)
 		}
 	})}
-	w.root("host", nil)
+	w.addRoot("host", nil)
 	if err := w.release(t.Context()); err != nil || len(left) != 0 {
 		t.Errorf("%v; left %v", err, left)
 	}
@@ -195,17 +194,17 @@ func TestCheck(t *testing.T) {
 	for name, change := range map[string]func(*Options){
 		"workload:": func(o *Options) { o.Workloads = []string{"nothing"} }, "row:": func(o *Options) { o.Only = []string{"["} },
 		"hosts:": func(o *Options) { o.Hosts = 1 }, "trees:": func(o *Options) { o.Trees = 0 }, "runs:": func(o *Options) { o.Runs = 0 },
-		"clients:": func(o *Options) { o.Clients = []int{clientsMax + 1} }, "sizes:": func(o *Options) { o.Sizes = []int{2000, 1000} },
+		"clients:": func(o *Options) { o.Clients = []int{maxClients + 1} }, "sizes:": func(o *Options) { o.Sizes = []int{2000, 1000} },
 		"warm-up:": func(o *Options) { o.WarmUp = 0 }, "duration:": func(o *Options) { o.Duration = time.Hour },
 		"request-timeout:": func(o *Options) { o.RequestTimeout = -1 }, "row-budget:": func(o *Options) { o.RowBudget = 0 },
 	} {
-		o := small()
+		o := smallOptions()
 		change(&o)
 		if err := o.Check(); err == nil || !strings.HasPrefix(err.Error(), name) {
 			t.Errorf("%s %v", name, err)
 		}
 	}
-	o := small()
+	o := smallOptions()
 	if err := o.Check(); err != nil {
 		t.Error(err)
 	}

@@ -9,22 +9,23 @@ import (
 	"strings"
 )
 
-// query asks for candidates.
+// query is an allocation candidates request and its expected result.
 type query struct {
-	// wants are the resources by group; "" is the group without suffix.
-	wants map[string]map[string]int
-	// rest is the rest of the query, with a leading "&".
-	rest string
-	// candidates is how many there must be, providers how many each takes from.
+	// resources holds the amounts by group suffix; "" is the unsuffixed group.
+	resources map[string]map[string]int
+	// extraParams is appended to the query string and starts with "&".
+	extraParams string
+	// candidates is the expected number of candidates; providers is the expected number of providers in
+	// each.
 	candidates, providers int
-	// together are groups whose providers must have one parent, or be it.
-	together []string
+	// sameSubtree lists groups whose providers must be the first group's provider or its children.
+	sameSubtree []string
 }
 
-// path is the query's, the same each time.
-func (w *world) path(q query) string {
+// path returns the request path of q, with parameters in a stable order.
+func (w *fixture) path(q query) string {
 	var parts []string
-	for group, amounts := range q.wants {
+	for group, amounts := range q.resources {
 		var resources []string
 		for class, amount := range amounts {
 			resources = append(resources, fmt.Sprintf("%s:%d", w.class(class), amount))
@@ -33,25 +34,24 @@ func (w *world) path(q query) string {
 		parts = append(parts, "resources"+group+"="+strings.Join(resources, ","))
 	}
 	slices.Sort(parts)
-	return "/allocation_candidates?" + strings.Join(parts, "&") + q.rest
+	return "/allocation_candidates?" + strings.Join(parts, "&") + q.extraParams
 }
 
-// candidateRow asks the same from so many clients.
-func (w *world) candidateRow(name string, clients int, ask func() query) row {
+// candidateRow returns a row in which every client sends the same query.
+func (w *fixture) candidateRow(name string, clients int, newQuery func() query) row {
 	return row{name: name, clients: clients, unit: "searches", do: func(c *caller) (int, error) {
-		q := ask()
-		a, err := c.want(http.StatusOK, request{http.MethodGet, w.path(q), nil})
+		q := newQuery()
+		a, err := c.expect(http.StatusOK, request{http.MethodGet, w.path(q), nil})
 		if err != nil {
 			return 0, err
 		}
 		c.bytes += int64(len(a.body))
-		if !c.parsed {
-			// In all parts once for each client: it takes the client longer
-			// than the answer took.
+		if !c.validated {
+			// Validate fully only once per client: parsing takes longer than the request.
 			if err := w.checkCandidates(a.body, q); err != nil {
 				return 0, fmt.Errorf("candidates: %w", err)
 			}
-			c.parsed = true
+			c.validated = true
 			return 1, nil
 		}
 		if n := bytes.Count(a.body, []byte(`"mappings":`)); n != q.candidates || !bytes.HasSuffix(bytes.TrimSpace(a.body), []byte("}")) {
@@ -68,15 +68,15 @@ type candidate struct {
 	Mappings map[string][]string `json:"mappings"`
 }
 
-type candidatesAnswer struct {
+type candidatesResponse struct {
 	Candidates []candidate                `json:"allocation_requests"`
 	Summaries  map[string]json.RawMessage `json:"provider_summaries"`
 }
 
-// checkCandidates checks the number of candidates, that no two are the same,
-// and that each has the amounts wanted, of this world's providers.
-func (w *world) checkCandidates(body []byte, q query) error {
-	var a candidatesAnswer
+// checkCandidates checks the number of candidates, that they are distinct, and that each allocates the
+// requested amounts from this fixture's providers.
+func (w *fixture) checkCandidates(body []byte, q query) error {
+	var a candidatesResponse
 	if err := json.Unmarshal(body, &a); err != nil {
 		return err
 	}
@@ -88,7 +88,7 @@ func (w *world) checkCandidates(body []byte, q query) error {
 		parents[p.uuid] = p.parent
 	}
 	want := map[string]int{}
-	for _, amounts := range q.wants {
+	for _, amounts := range q.resources {
 		for class, amount := range amounts {
 			want[w.class(class)] += amount
 		}
@@ -113,23 +113,23 @@ func (w *world) checkCandidates(body []byte, q query) error {
 		if len(one.Allocations) != q.providers {
 			return fmt.Errorf("one is of %d providers, want %d", len(one.Allocations), q.providers)
 		}
-		if len(one.Mappings) != len(q.wants) {
-			return fmt.Errorf("one maps %d groups, want %d", len(one.Mappings), len(q.wants))
+		if len(one.Mappings) != len(q.resources) {
+			return fmt.Errorf("one maps %d groups, want %d", len(one.Mappings), len(q.resources))
 		}
 		key := fmt.Sprint(one.Mappings, one.Allocations)
 		if seen[key] {
 			return fmt.Errorf("one is there twice: %s", key)
 		}
 		seen[key] = true
-		if err := together(one, q.together, parents); err != nil {
+		if err := checkSameSubtree(one, q.sameSubtree, parents); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// together checks that the groups' providers are the first group's, or below.
-func together(one candidate, groups []string, parents map[string]string) error {
+// checkSameSubtree checks that each group's provider is the first group's provider or a child of it.
+func checkSameSubtree(one candidate, groups []string, parents map[string]string) error {
 	if len(groups) == 0 {
 		return nil
 	}
@@ -143,45 +143,45 @@ func together(one candidate, groups []string, parents map[string]string) error {
 }
 
 func flatQuery(o Options) query {
-	return query{wants: map[string]map[string]int{"": {"VCPU": 2, "MEMORY": 2048, "DISK": 20}}, candidates: o.Hosts, providers: 1}
+	return query{resources: map[string]map[string]int{"": {"VCPU": 2, "MEMORY": 2048, "DISK": 20}}, candidates: o.Hosts, providers: 1}
 }
 
 var candidatesFlat = workload{
-	name: "candidates-flat", about: "GET /allocation_candidates of three classes: every flat host is returned", lay: hosts, shares: true,
-	rows: func(w *world, o Options) []row {
-		ask := func() query { return flatQuery(o) }
-		return []row{w.candidateRow("candidates-flat@1", 1, ask), w.candidateRow("candidates-flat@10", 10, ask)}
+	name: "candidates-flat", description: "GET /allocation_candidates of three classes: every flat host is returned", setup: addFlatHosts, sharedFixture: true,
+	rows: func(w *fixture, o Options) []row {
+		newQuery := func() query { return flatQuery(o) }
+		return []row{w.candidateRow("candidates-flat@1", 1, newQuery), w.candidateRow("candidates-flat@10", 10, newQuery)}
 	},
 }
 
-// treeWorld lays trees of seven out: a root with a disk, two NUMA nodes below
-// it, an FPGA and a GPU below each.
-func treeWorld(w *world, o Options) {
+// addTrees adds trees of seven providers: a root with a disk, two NUMA nodes, and an FPGA and a GPU
+// under each NUMA node.
+func addTrees(w *fixture, o Options) {
 	for i := range o.Trees {
 		name := fmt.Sprintf("host-%d", i)
-		root := w.root(name, map[string]int{"DISK": 2000})
+		root := w.addRoot(name, map[string]int{"DISK": 2000})
 		for n := range 2 {
 			name := fmt.Sprintf("%s-numa-%d", name, n)
-			node := w.below(root, name, map[string]int{"VCPU": 32, "MEMORY": 1 << 17})
-			w.below(node, name+"-fpga", map[string]int{"FPGA": 1})
-			w.below(node, name+"-gpu", map[string]int{"GPU": 1})
+			node := w.addChild(root, name, map[string]int{"VCPU": 32, "MEMORY": 1 << 17})
+			w.addChild(node, name+"-fpga", map[string]int{"FPGA": 1})
+			w.addChild(node, name+"-gpu", map[string]int{"GPU": 1})
 		}
 	}
 }
 
 var candidatesTree = workload{
-	name: "candidates-tree", about: "GET /allocation_candidates over trees of 7 with same_subtree: two of each tree are returned", lay: treeWorld,
-	rows: func(w *world, o Options) []row {
-		ask := func() query {
+	name: "candidates-tree", description: "GET /allocation_candidates over trees of 7 with same_subtree: two of each tree are returned", setup: addTrees,
+	rows: func(w *fixture, o Options) []row {
+		newQuery := func() query {
 			return query{
-				wants: map[string]map[string]int{
+				resources: map[string]map[string]int{
 					"": {"DISK": 20}, "_C": {"VCPU": 2, "MEMORY": 2048}, "_F": {"FPGA": 1}, "_G": {"GPU": 1},
 				},
-				rest:       "&group_policy=none&same_subtree=_C,_F,_G",
-				candidates: 2 * o.Trees, providers: 4, together: []string{"_C", "_F", "_G"},
+				extraParams: "&group_policy=none&same_subtree=_C,_F,_G",
+				candidates:  2 * o.Trees, providers: 4, sameSubtree: []string{"_C", "_F", "_G"},
 			}
 		}
-		return []row{w.candidateRow("candidates-tree@1", 1, ask), w.candidateRow("candidates-tree@10", 10, ask)}
+		return []row{w.candidateRow("candidates-tree@1", 1, newQuery), w.candidateRow("candidates-tree@10", 10, newQuery)}
 	},
 }
 
@@ -189,12 +189,12 @@ var candidatesTree = workload{
 const bootLimit = 10
 
 var boot = workload{
-	name: "boot", about: fmt.Sprintf("GET /allocation_candidates with limit %d, then PUT /allocations of one of them", bootLimit), lay: hosts, shares: true,
-	rows: func(w *world, o Options) []row {
+	name: "boot", description: fmt.Sprintf("GET /allocation_candidates with limit %d, then PUT /allocations of one of them", bootLimit), setup: addFlatHosts, sharedFixture: true,
+	rows: func(w *fixture, o Options) []row {
 		q := flatQuery(o)
-		q.candidates, q.rest = min(bootLimit, o.Hosts), fmt.Sprintf("&limit=%d", bootLimit)
+		q.candidates, q.extraParams = min(bootLimit, o.Hosts), fmt.Sprintf("&limit=%d", bootLimit)
 		return []row{{name: "boot@10", clients: 10, unit: "boots", do: func(c *caller) (int, error) {
-			a, err := c.want(http.StatusOK, request{http.MethodGet, w.path(q), nil})
+			a, err := c.expect(http.StatusOK, request{http.MethodGet, w.path(q), nil})
 			if err != nil {
 				return 0, err
 			}

@@ -6,14 +6,14 @@ import (
 )
 
 func TestCheckCandidates(t *testing.T) {
-	w := &world{word: "w"}
-	root := w.root("r", map[string]int{"DISK": 1})
-	node := w.below(root, "n", map[string]int{"VCPU": 1})
-	leaf := w.below(node, "l", map[string]int{"GPU": 1})
-	other := w.root("o", map[string]int{"GPU": 1})
+	w := &fixture{id: "w"}
+	root := w.addRoot("r", map[string]int{"DISK": 1})
+	node := w.addChild(root, "n", map[string]int{"VCPU": 1})
+	leaf := w.addChild(node, "l", map[string]int{"GPU": 1})
+	other := w.addRoot("o", map[string]int{"GPU": 1})
 	q := query{
-		wants:      map[string]map[string]int{"_C": {"VCPU": 1}, "_G": {"GPU": 1}},
-		candidates: 1, providers: 2, together: []string{"_C", "_G"},
+		resources:  map[string]map[string]int{"_C": {"VCPU": 1}, "_G": {"GPU": 1}},
+		candidates: 1, providers: 2, sameSubtree: []string{"_C", "_G"},
 	}
 	fine := `{"allocation_requests": [{"allocations": {"NODE": {"resources": {"VCPU": 1}}, "LEAF": {"resources": {"GPU": 1}}},
 		"mappings": {"_C": ["NODE"], "_G": ["LEAF"]}}], "provider_summaries": {"NODE": {}, "LEAF": {}, "OTHER": {}}}`

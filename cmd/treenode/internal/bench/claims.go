@@ -8,25 +8,25 @@ import (
 	"github.com/google/uuid"
 )
 
-// plenty is a total that no run uses up.
-const plenty = 1 << 30
+// hugeTotal is an inventory total that no run can exhaust.
+const hugeTotal = 1 << 30
 
 // postConsumers is how many consumers claims-post claims for in one request.
 const postConsumers = 100
 
-// hosts lays so many flat hosts out that never fill up.
-func hosts(w *world, o Options) {
+// addFlatHosts adds o.Hosts hosts without children that never fill up.
+func addFlatHosts(w *fixture, o Options) {
 	for i := range o.Hosts {
-		w.root(fmt.Sprintf("host-%d", i), map[string]int{"VCPU": plenty, "MEMORY": plenty, "DISK": plenty})
+		w.addRoot(fmt.Sprintf("host-%d", i), map[string]int{"VCPU": hugeTotal, "MEMORY": hugeTotal, "DISK": hugeTotal})
 	}
 }
 
 var claims = workload{
-	name: "claims", about: "PUT /allocations of a new consumer and three classes, spread over the hosts", lay: hosts, shares: true,
-	rows: func(w *world, o Options) []row {
+	name: "claims", description: "PUT /allocations of a new consumer and three classes, spread over the hosts", setup: addFlatHosts, sharedFixture: true,
+	rows: func(w *fixture, o Options) []row {
 		var all []row
 		for _, n := range o.Clients {
-			all = append(all, row{name: named("claims", n), clients: n, unit: "claims", do: func(c *caller) (int, error) {
+			all = append(all, row{name: rowName("claims", n), clients: n, unit: "claims", do: func(c *caller) (int, error) {
 				return 1, w.claim(c, w.providers[c.random.IntN(len(w.providers))])
 			}})
 		}
@@ -34,43 +34,42 @@ var claims = workload{
 	},
 }
 
-// appendClaim appends the body of a claim of a host for a new consumer, as
-// claimBody has it. It is put together by hand: encoding it cost as much as all
-// else that a client does.
-func (w *world) appendClaim(b []byte, p *provider) []byte {
+// appendClaim appends the same JSON as claimBody for a new consumer on p. It avoids encoding/json,
+// which doubled the client's CPU time.
+func (w *fixture) appendClaim(b []byte, p *provider) []byte {
 	b = append(append(b, `{"allocations":{"`...), p.uuid...)
 	before := `":{"resources":{"`
 	for _, name := range [...]string{"DISK", "MEMORY", "VCPU"} {
-		b = append(append(append(b, before...), classPrefix...), w.upper...)
+		b = append(append(append(b, before...), classPrefix...), w.upperID...)
 		b = append(append(b, '_'), name...)
 		before = `":1,"`
 	}
 	return append(b, `":1}}},"consumer_generation":null,"consumer_type":"INSTANCE","project_id":"bench-project","user_id":"bench-user"}`...)
 }
 
-// claim claims of a provider, for a new consumer.
-func (w *world) claim(c *caller, p *provider) error {
-	c.text = w.appendClaim(c.text[:0], p)
-	_, err := c.want(http.StatusNoContent, request{http.MethodPut, "/allocations/" + uuid.NewString(), c.text})
+// claim allocates from p for a new consumer.
+func (w *fixture) claim(c *caller, p *provider) error {
+	c.bodyBuf = w.appendClaim(c.bodyBuf[:0], p)
+	_, err := c.expect(http.StatusNoContent, request{http.MethodPut, "/allocations/" + uuid.NewString(), c.bodyBuf})
 	return err
 }
 
-func (w *world) claimAll(c *caller, allocations jsonObject) error {
+func (w *fixture) claimAll(c *caller, allocations jsonObject) error {
 	b, err := json.Marshal(claimBody(allocations, nil))
 	if err != nil {
 		return err
 	}
-	_, err = c.want(http.StatusNoContent, request{http.MethodPut, "/allocations/" + uuid.NewString(), b})
+	_, err = c.expect(http.StatusNoContent, request{http.MethodPut, "/allocations/" + uuid.NewString(), b})
 	return err
 }
 
 var claimsPost = workload{
-	name: "claims-post", about: fmt.Sprintf("POST /allocations of %d new consumers, spread over the hosts", postConsumers), lay: hosts, shares: true,
-	rows: func(w *world, _ Options) []row {
+	name: "claims-post", description: fmt.Sprintf("POST /allocations of %d new consumers, spread over the hosts", postConsumers), setup: addFlatHosts, sharedFixture: true,
+	rows: func(w *fixture, _ Options) []row {
 		var all []row
 		for _, n := range []int{1, 10} {
-			all = append(all, row{name: named("claims-post", n), clients: n, unit: "consumers", do: func(c *caller) (int, error) {
-				b := append(c.text[:0], '{')
+			all = append(all, row{name: rowName("claims-post", n), clients: n, unit: "consumers", do: func(c *caller) (int, error) {
+				b := append(c.bodyBuf[:0], '{')
 				for i := range postConsumers {
 					if i > 0 {
 						b = append(b, ',')
@@ -78,8 +77,8 @@ var claimsPost = workload{
 					b = append(append(append(b, '"'), uuid.NewString()...), `":`...)
 					b = w.appendClaim(b, w.providers[c.random.IntN(len(w.providers))])
 				}
-				c.text = append(b, '}')
-				_, err := c.want(http.StatusNoContent, request{http.MethodPost, "/allocations", c.text})
+				c.bodyBuf = append(b, '}')
+				_, err := c.expect(http.StatusNoContent, request{http.MethodPost, "/allocations", c.bodyBuf})
 				return postConsumers, err
 			}})
 		}
@@ -88,12 +87,12 @@ var claimsPost = workload{
 }
 
 var claimsOne = workload{
-	name: "claims-one", about: "PUT /allocations of a new consumer and three classes, all on one provider",
-	lay: func(w *world, o Options) { o.Hosts = 1; hosts(w, o) },
-	rows: func(w *world, _ Options) []row {
+	name: "claims-one", description: "PUT /allocations of a new consumer and three classes, all on one provider",
+	setup: func(w *fixture, o Options) { o.Hosts = 1; addFlatHosts(w, o) },
+	rows: func(w *fixture, _ Options) []row {
 		var all []row
 		for _, n := range []int{10, 64} {
-			all = append(all, row{name: named("claims-one", n), clients: n, unit: "claims", do: func(c *caller) (int, error) {
+			all = append(all, row{name: rowName("claims-one", n), clients: n, unit: "claims", do: func(c *caller) (int, error) {
 				return 1, w.claim(c, w.providers[0])
 			}})
 		}
@@ -102,13 +101,13 @@ var claimsOne = workload{
 }
 
 var reads = workload{
-	name: "reads", about: "GET /resource_providers/{uuid}/inventories of hosts at random, linearizable", lay: hosts, shares: true,
-	rows: func(w *world, _ Options) []row {
+	name: "reads", description: "GET /resource_providers/{uuid}/inventories of hosts at random, linearizable", setup: addFlatHosts, sharedFixture: true,
+	rows: func(w *fixture, _ Options) []row {
 		var all []row
 		for _, n := range []int{1, 256} {
-			all = append(all, row{name: named("reads", n), clients: n, unit: "reads", do: func(c *caller) (int, error) {
+			all = append(all, row{name: rowName("reads", n), clients: n, unit: "reads", do: func(c *caller) (int, error) {
 				p := w.providers[c.random.IntN(len(w.providers))]
-				a, err := c.want(http.StatusOK, request{http.MethodGet, "/resource_providers/" + p.uuid + "/inventories", nil})
+				a, err := c.expect(http.StatusOK, request{http.MethodGet, "/resource_providers/" + p.uuid + "/inventories", nil})
 				if err != nil {
 					return 0, err
 				}
@@ -120,7 +119,7 @@ var reads = workload{
 	},
 }
 
-func (w *world) checkInventories(body []byte, p *provider) error {
+func (w *fixture) checkInventories(body []byte, p *provider) error {
 	var found struct {
 		Inventories map[string]struct {
 			Total int `json:"total"`

@@ -8,15 +8,15 @@ import (
 	"github.com/treenode/treenode/transport/wire"
 )
 
-// clientClaims and clientReads are the work of claims and reads, done as a program in Go does it:
-// all goroutines share one client of package client.
+// clientClaims and clientReads repeat the claims and reads workloads through package client, with all
+// goroutines sharing one Client.
 var clientClaims = workload{
-	name: "client-claims", about: "claims as in the workload claims, by goroutines that share one Go client", lay: hosts, shares: true, inGo: true,
-	rows: func(w *world, o Options) []row {
+	name: "client-claims", description: "claims as in the workload claims, by goroutines that share one Go client", setup: addFlatHosts, sharedFixture: true, usesGoClient: true,
+	rows: func(w *fixture, o Options) []row {
 		resources := map[string]int64{w.class("DISK"): 1, w.class("MEMORY"): 1, w.class("VCPU"): 1}
 		var all []row
 		for _, n := range o.Clients {
-			all = append(all, row{name: named("client-claims", n), clients: n, unit: "claims", do: func(c *caller) (int, error) {
+			all = append(all, row{name: rowName("client-claims", n), clients: n, unit: "claims", do: func(c *caller) (int, error) {
 				_, err := w.target.Client.PutConsumer(c.ctx, uuid.NewString(), wire.PutConsumer{
 					Project: "bench-project", User: "bench-user", Type: "INSTANCE",
 					Allocations: []wire.Allocation{{Provider: w.providers[c.random.IntN(len(w.providers))].uuid, Resources: resources}},
@@ -30,11 +30,11 @@ var clientClaims = workload{
 }
 
 var clientReads = workload{
-	name: "client-reads", about: "inventories of hosts at random, linearizable, by goroutines that share one Go client", lay: hosts, shares: true, inGo: true,
-	rows: func(w *world, _ Options) []row {
+	name: "client-reads", description: "inventories of hosts at random, linearizable, by goroutines that share one Go client", setup: addFlatHosts, sharedFixture: true, usesGoClient: true,
+	rows: func(w *fixture, _ Options) []row {
 		var all []row
 		for _, n := range []int{1, 16, 64, 256, 1000} {
-			all = append(all, row{name: named("client-reads", n), clients: n, unit: "reads", do: func(c *caller) (int, error) {
+			all = append(all, row{name: rowName("client-reads", n), clients: n, unit: "reads", do: func(c *caller) (int, error) {
 				p := w.providers[c.random.IntN(len(w.providers))]
 				found, err := w.target.Client.ProviderInventories(c.ctx, p.uuid)
 				if err != nil {

@@ -1,18 +1,18 @@
 package bench
 
-// Ratio compares a row of two targets: how many times better the first is.
+// Ratio compares one row of two targets. Values above 1 mean that the first target is better.
 type Ratio struct {
 	Row string `json:"row"`
-	// PerSecond is the first's rate over the second's, Latency the second's
-	// p50 over the first's. 0 where one of them has none.
+	// PerSecond is the first target's rate divided by the second's. Latency is the second's p50 divided
+	// by the first's. Each is 0 if a value is missing.
 	PerSecond float64 `json:"per_second"`
 	Latency   float64 `json:"latency"`
-	// AtLeast: the second gave no answer in time, so both are lower bounds.
+	// AtLeast is set if the second target timed out, so both ratios are lower bounds.
 	AtLeast bool `json:"at_least,omitempty"`
 }
 
-// Compare compares the rows that both targets have. Where the second gave no
-// answer in time, that time stands for its latency.
+// Compare compares the rows that both targets have. If the second target timed out, the timeout is used
+// as its latency.
 func Compare(first, second Result) []Ratio {
 	others := map[string]Row{}
 	for _, r := range second.Rows {

@@ -14,30 +14,30 @@ import (
 	"time"
 )
 
-// connection is one client's way to a target: one request at a time, kept open
-// between them while the target allows. net/http's client costs two more
-// goroutines for each connection, which on a shared machine the target pays.
+// connection is one client's HTTP/1.1 connection to a target. It sends one request at a time and uses
+// keep-alive if the target allows it. net/http's client needs two more goroutines per connection, which
+// takes CPU from a target on the same machine.
 type connection struct {
 	ctx     context.Context
 	target  *Target
 	base    *url.URL
 	timeout time.Duration
 
-	conn   net.Conn // nil when none is open
-	until  time.Time
-	closes bool // the target closes without a word; don't keep connections
-	reader *bufio.Reader
-	common []byte // what the heads of all requests have, behind the path
-	sent   []byte // a request, reused
-	body   []byte // of an answer, reused
-	unhook func() bool
+	conn          net.Conn // nil when none is open
+	deadline      time.Time
+	noKeepAlive   bool // the target closes idle connections unannounced, so do not reuse them
+	reader        *bufio.Reader
+	commonHeader  []byte // the part of every request header that follows the path
+	requestBuf    []byte // reused between requests
+	body          []byte // response body, reused
+	stopAfterFunc func() bool
 }
 
 func (t *Target) connect(ctx context.Context, client int, timeout time.Duration) *connection {
 	base := t.bases[client%len(t.bases)]
 	return &connection{
 		ctx: ctx, target: t, base: base, timeout: timeout,
-		common: []byte(" HTTP/1.1\r\nHost: " + base.Host + "\r\nX-Auth-Token: " + t.Token + "\r\nOpenStack-API-Version: placement " +
+		commonHeader: []byte(" HTTP/1.1\r\nHost: " + base.Host + "\r\nX-Auth-Token: " + t.Token + "\r\nOpenStack-API-Version: placement " +
 			microversion + "\r\nAccept: application/json\r\nUser-Agent: treenode-bench\r\n"),
 	}
 }
@@ -45,7 +45,7 @@ func (t *Target) connect(ctx context.Context, client int, timeout time.Duration)
 // close drops the connection; the next call makes a new one.
 func (c *connection) close() {
 	if c.conn != nil {
-		c.unhook()
+		c.stopAfterFunc()
 		_ = c.conn.Close()
 		c.conn = nil
 	}
@@ -70,11 +70,11 @@ func (c *connection) open(deadline time.Time) error {
 	}
 	if raw, ok := conn.(syscall.Conn); ok {
 		if r, err := raw.SyscallConn(); err == nil {
-			conn = &asking{Conn: conn, raw: r}
+			conn = &deferredWriteConn{Conn: conn, raw: r}
 		}
 	}
-	c.conn, c.until = conn, time.Time{}
-	c.unhook = context.AfterFunc(c.ctx, func() { _ = conn.Close() })
+	c.conn, c.deadline = conn, time.Time{}
+	c.stopAfterFunc = context.AfterFunc(c.ctx, func() { _ = conn.Close() })
 	if c.reader == nil {
 		c.reader = bufio.NewReaderSize(conn, 64<<10)
 	} else {
@@ -83,8 +83,7 @@ func (c *connection) open(deadline time.Time) error {
 	return nil
 }
 
-// deadlineSlack is the part of the time-out by which a hanging request may
-// outlast it.
+// deadlineSlack lets a hanging request exceed its timeout by timeout/deadlineSlack.
 const deadlineSlack = 8
 
 func minTime(a, b time.Time) time.Time {
@@ -94,32 +93,32 @@ func minTime(a, b time.Time) time.Time {
 	return b
 }
 
-// call sends a request and reads the whole answer.
-func (c *connection) call(r request) (answer, error) {
+// call sends a request and reads the complete response.
+func (c *connection) call(r request) (response, error) {
 	deadline := time.Now().Add(c.timeout)
-	kept := c.conn != nil
-	a, began, err := c.try(r, deadline)
-	if err != nil && kept && !began && !errors.Is(err, os.ErrDeadlineExceeded) && c.ctx.Err() == nil {
-		// Closed while it was idle: not kept again, so that this happens once.
-		c.closes = true
+	reused := c.conn != nil
+	a, start, err := c.try(r, deadline)
+	if err != nil && reused && !start && !errors.Is(err, os.ErrDeadlineExceeded) && c.ctx.Err() == nil {
+		// The target closed the idle connection. Disable keep-alive so that this happens only once.
+		c.noKeepAlive = true
 		a, _, err = c.try(r, deadline)
 	}
 	switch {
 	case err == nil && time.Now().Before(deadline):
 		return a, nil
 	case err == nil:
-		return answer{}, fmt.Errorf("%s: %w", r.method, errTimeout)
+		return response{}, fmt.Errorf("%s: %w", r.method, errTimeout)
 	case c.ctx.Err() != nil:
-		return answer{}, context.Cause(c.ctx)
+		return response{}, context.Cause(c.ctx)
 	case errors.Is(err, os.ErrDeadlineExceeded) || errors.Is(err, context.DeadlineExceeded):
-		return answer{}, fmt.Errorf("%s: %w", r.method, errTimeout)
+		return response{}, fmt.Errorf("%s: %w", r.method, errTimeout)
 	default:
-		return answer{}, fmt.Errorf("%s: %w", r.method, err)
+		return response{}, fmt.Errorf("%s: %w", r.method, err)
 	}
 }
 
-// try does it once; began reports whether an answer had begun.
-func (c *connection) try(r request, deadline time.Time) (a answer, began bool, err error) {
+// try makes one attempt. responseStarted reports whether any byte of the response arrived.
+func (c *connection) try(r request, deadline time.Time) (a response, responseStarted bool, err error) {
 	defer func() {
 		if err != nil {
 			c.close()
@@ -127,52 +126,52 @@ func (c *connection) try(r request, deadline time.Time) (a answer, began bool, e
 	}()
 	if c.conn == nil {
 		if err := c.open(deadline); err != nil {
-			return answer{}, false, err
+			return response{}, false, err
 		}
 	}
-	// A deadline costs more than the rest of a request: one is for many, and
-	// ends what hangs. Whether an answer was in time, call tells.
-	if c.until.Before(deadline) {
-		c.until = deadline.Add(c.timeout / deadlineSlack)
-		if err := c.conn.SetDeadline(c.until); err != nil {
-			return answer{}, false, err
+	// Setting a deadline costs more than the rest of a request, so one deadline covers many requests
+	// and only aborts those that hang. call checks the exact timeout.
+	if c.deadline.Before(deadline) {
+		c.deadline = deadline.Add(c.timeout / deadlineSlack)
+		if err := c.conn.SetDeadline(c.deadline); err != nil {
+			return response{}, false, err
 		}
 	}
 	if err := c.send(r); err != nil {
-		return answer{}, false, err
+		return response{}, false, err
 	}
 	if _, err := c.reader.Peek(1); err != nil {
-		return answer{}, false, err
+		return response{}, false, err
 	}
 	a, closes, err := c.receive(r.method)
 	if err != nil {
-		return answer{}, true, err
+		return response{}, true, err
 	}
-	if closes || c.closes {
+	if closes || c.noKeepAlive {
 		c.close()
 	}
 	return a, true, nil
 }
 
-// send writes the request in one piece.
+// send writes the request with a single Write.
 func (c *connection) send(r request) error {
-	b := append(c.sent[:0], r.method...)
+	b := append(c.requestBuf[:0], r.method...)
 	b = append(b, ' ')
 	b = append(append(b, c.base.EscapedPath()...), r.path...)
-	b = append(b, c.common...)
+	b = append(b, c.commonHeader...)
 	if r.body != nil {
 		b = append(b, "Content-Type: application/json\r\nContent-Length: "...)
 		b = strconv.AppendInt(b, int64(len(r.body)), 10)
 		b = append(b, "\r\n"...)
 	}
 	b = append(append(b, "\r\n"...), r.body...)
-	c.sent = b
+	c.requestBuf = b
 	_, err := c.conn.Write(b)
 	return err
 }
 
-// want calls and refuses every status but the one wanted.
-func (c *connection) want(status int, r request) (answer, error) {
+// expect sends r and returns an error unless the response has the given status.
+func (c *connection) expect(status int, r request) (response, error) {
 	a, err := c.call(r)
 	if err == nil && a.status != status {
 		err = statusError(r, a)

@@ -10,23 +10,23 @@ import (
 )
 
 const (
-	// fewOf is how many consumers the small project has, and how many hosts the trait.
-	fewOf = 10
-	// crowdPerHost is how many other consumers claim of a host.
-	crowdPerHost = 100
+	// fewCount is the number of consumers in the small project, and of hosts with the rare trait.
+	fewCount = 10
+	// consumersPerHost is the number of background consumers on each host.
+	consumersPerHost = 100
 )
 
-// few asks about few of many: the answers are the same at every size.
+// few queries a small subset of a growing data set. The responses are the same at every size.
 var few = workload{
-	name: "few", asked: true,
-	about: fmt.Sprintf("GET /usages of a project with %d consumers, and GET /resource_providers with a trait that %d hosts have, by number of other consumers, %d a host",
-		fewOf, fewOf, crowdPerHost),
-	rows: func(w *world, o Options) []row {
-		claimed := 0 // for others
+	name: "few", optIn: true,
+	description: fmt.Sprintf("GET /usages of a project with %d consumers, and GET /resource_providers with a trait that %d hosts have, by number of other consumers, %d a host",
+		fewCount, fewCount, consumersPerHost),
+	rows: func(w *fixture, o Options) []row {
+		claimed := 0 // background consumers created so far
 		var all []row
 		for _, size := range o.Sizes {
 			grow := func(ctx context.Context) error {
-				err := w.crowd(ctx, claimed, size)
+				err := w.addConsumers(ctx, claimed, size)
 				claimed = size
 				return err
 			}
@@ -36,23 +36,23 @@ var few = workload{
 					if claimed == size {
 						return nil
 					}
-					return grow(ctx) // the row before was not wanted
+					return grow(ctx) // the previous row was not selected
 				}, do: w.fewProviders})
 		}
 		return all
 	},
 }
 
-// smallProject is that of few consumers.
-func (w *world) smallProject() string { return w.name("few") }
+// smallProject returns the name of the project that has fewCount consumers.
+func (w *fixture) smallProject() string { return w.name("few") }
 
-// crowd makes hosts and consumers until there are so many; from is how many there are. The
-// first time it makes the few, too.
-func (w *world) crowd(ctx context.Context, from, to int) error {
+// addConsumers grows the number of background consumers from from to to, adding hosts as needed. The
+// first call also creates the small project's consumers.
+func (w *fixture) addConsumers(ctx context.Context, from, to int) error {
 	first := len(w.providers)
-	for i := first; i < max(fewOf, to/crowdPerHost); i++ {
-		p := w.root(fmt.Sprintf("host-%d", i), map[string]int{"VCPU": plenty, "MEMORY": plenty, "DISK": plenty})
-		if i < fewOf {
+	for i := first; i < max(fewCount, to/consumersPerHost); i++ {
+		p := w.addRoot(fmt.Sprintf("host-%d", i), map[string]int{"VCPU": hugeTotal, "MEMORY": hugeTotal, "DISK": hugeTotal})
+		if i < fewCount {
 			p.traits = []string{w.trait("FEW")}
 		}
 	}
@@ -60,13 +60,13 @@ func (w *world) crowd(ctx context.Context, from, to int) error {
 		return err
 	}
 	if first == 0 {
-		for _, p := range w.providers[:fewOf] {
+		for _, p := range w.providers[:fewCount] {
 			if err := w.claimFew(ctx, p); err != nil {
 				return err
 			}
 		}
 	}
-	return w.each(ctx, "making consumers, batch", (to-from+postConsumers-1)/postConsumers, func(c *connection, i int) error {
+	return w.forEach(ctx, "making consumers, batch", (to-from+postConsumers-1)/postConsumers, func(c *connection, i int) error {
 		b := []byte{'{'}
 		begin := from + i*postConsumers
 		for n := begin; n < min(begin+postConsumers, to); n++ {
@@ -76,13 +76,13 @@ func (w *world) crowd(ctx context.Context, from, to int) error {
 			b = append(append(append(b, '"'), uuid.NewString()...), `":`...)
 			b = w.appendClaim(b, w.providers[n%len(w.providers)])
 		}
-		_, err := c.want(http.StatusNoContent, request{http.MethodPost, "/allocations", append(b, '}')})
+		_, err := c.expect(http.StatusNoContent, request{http.MethodPost, "/allocations", append(b, '}')})
 		return err
 	})
 }
 
-// claimFew claims of a host for a consumer of the small project.
-func (w *world) claimFew(ctx context.Context, p *provider) error {
+// claimFew allocates from p for a new consumer of the small project.
+func (w *fixture) claimFew(ctx context.Context, p *provider) error {
 	c := w.target.connect(ctx, 0, builderTimeout)
 	defer c.close()
 	body := claimBody(jsonObject{p.uuid: jsonObject{"resources": jsonObject{w.class("VCPU"): 1}}}, nil)
@@ -90,8 +90,8 @@ func (w *world) claimFew(ctx context.Context, p *provider) error {
 	return c.send2xx(http.MethodPut, "/allocations/"+uuid.NewString(), body)
 }
 
-func (w *world) fewUsages(c *caller) (int, error) {
-	a, err := c.want(http.StatusOK, request{http.MethodGet, "/usages?project_id=" + w.smallProject(), nil})
+func (w *fixture) fewUsages(c *caller) (int, error) {
+	a, err := c.expect(http.StatusOK, request{http.MethodGet, "/usages?project_id=" + w.smallProject(), nil})
 	if err != nil {
 		return 0, err
 	}
@@ -101,14 +101,14 @@ func (w *world) fewUsages(c *caller) (int, error) {
 	if err := json.Unmarshal(a.body, &found); err != nil {
 		return 0, fmt.Errorf("usages: %w", err)
 	}
-	if got := found.Usages["INSTANCE"][w.class("VCPU")]; got != fewOf {
-		return 0, fmt.Errorf("usages: %d of the class, want %d", got, fewOf)
+	if got := found.Usages["INSTANCE"][w.class("VCPU")]; got != fewCount {
+		return 0, fmt.Errorf("usages: %d of the class, want %d", got, fewCount)
 	}
 	return 1, nil
 }
 
-func (w *world) fewProviders(c *caller) (int, error) {
-	a, err := c.want(http.StatusOK, request{http.MethodGet, "/resource_providers?required=" + w.trait("FEW"), nil})
+func (w *fixture) fewProviders(c *caller) (int, error) {
+	a, err := c.expect(http.StatusOK, request{http.MethodGet, "/resource_providers?required=" + w.trait("FEW"), nil})
 	if err != nil {
 		return 0, err
 	}
@@ -118,8 +118,8 @@ func (w *world) fewProviders(c *caller) (int, error) {
 	if err := json.Unmarshal(a.body, &found); err != nil {
 		return 0, fmt.Errorf("providers: %w", err)
 	}
-	if len(found.Providers) != fewOf {
-		return 0, fmt.Errorf("providers: %d, want %d", len(found.Providers), fewOf)
+	if len(found.Providers) != fewCount {
+		return 0, fmt.Errorf("providers: %d, want %d", len(found.Providers), fewCount)
 	}
 	return 1, nil
 }

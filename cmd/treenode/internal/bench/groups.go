@@ -2,31 +2,30 @@ package bench
 
 import "fmt"
 
-// groupsLimit is the limit that the rows of groups give.
+// groupsLimit is the limit parameter of the groups workload's queries.
 const groupsLimit = 1000
 
-// groups asks for like devices, each in a group of its own, of roots with like
-// children. The number of ways is a factorial, and where one device is missing
-// there is none at all.
+// groups requests identical devices, one per group, from roots with identical children. The number of
+// assignments is factorial, and is zero if one device is missing.
 var groups = workload{
-	name: "groups", about: fmt.Sprintf("GET /allocation_candidates, limit %d, one group for each of many like devices", groupsLimit),
-	lay: func(w *world, _ Options) {
+	name: "groups", description: fmt.Sprintf("GET /allocation_candidates, limit %d, one group for each of many like devices", groupsLimit),
+	setup: func(w *fixture, _ Options) {
 		devices := func(host, class string, n int) {
-			root := w.root(host, nil)
+			root := w.addRoot(host, nil)
 			for i := range n {
-				w.below(root, fmt.Sprintf("%s-%d", host, i), map[string]int{class: 1})
+				w.addChild(root, fmt.Sprintf("%s-%d", host, i), map[string]int{class: 1})
 			}
 		}
 		devices("one", "FEW", 8)
 		devices("left", "MANY", 48)
 		devices("right", "MANY", 48)
 	},
-	rows: func(w *world, _ Options) []row {
+	rows: func(w *fixture, _ Options) []row {
 		of := func(name, class string, n, candidates int) row {
 			return w.candidateRow(name, 1, func() query {
-				q := query{wants: map[string]map[string]int{}, rest: fmt.Sprintf("&group_policy=none&limit=%d", groupsLimit), candidates: candidates, providers: n}
+				q := query{resources: map[string]map[string]int{}, extraParams: fmt.Sprintf("&group_policy=none&limit=%d", groupsLimit), candidates: candidates, providers: n}
 				for i := range n {
-					q.wants[fmt.Sprint(i+1)] = map[string]int{class: 1}
+					q.resources[fmt.Sprint(i+1)] = map[string]int{class: 1}
 				}
 				return q
 			})

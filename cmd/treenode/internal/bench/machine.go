@@ -11,7 +11,7 @@ import (
 	"time"
 )
 
-// Machine is what figures depend on.
+// Machine describes the hardware and software that results depend on.
 type Machine struct {
 	Cores             int     `json:"cores"`
 	CPU               string  `json:"cpu"`
@@ -23,17 +23,17 @@ type Machine struct {
 	Treenode          string  `json:"treenode"`
 }
 
-// ReadMachine reads the facts, and measures the disk of a directory.
+// ReadMachine describes this machine and measures the sync latency of the disk that holds dir.
 func ReadMachine(dir, version string) (Machine, error) {
 	flush, err := fdatasync(dir)
 	return Machine{
-		Cores: runtime.NumCPU(), CPU: field("/proc/cpuinfo", "model name"), Kernel: firstLine("/proc/sys/kernel/osrelease"),
+		Cores: runtime.NumCPU(), CPU: readField("/proc/cpuinfo", "model name"), Kernel: firstLine("/proc/sys/kernel/osrelease"),
 		MemoryBytes: memory(), FdatasyncMillis: millis(flush), FdatasyncMeasured: dir, Go: runtime.Version(), Treenode: version,
 	}, err
 }
 
-// field is the value of the first line "name : value" of a file, or "unknown".
-func field(path, name string) string {
+// readField returns the value of the first "name : value" line in a file, or "unknown".
+func readField(path, name string) string {
 	b, err := os.ReadFile(path)
 	if err != nil {
 		return "unknown"
@@ -57,19 +57,19 @@ func firstLine(path string) string {
 
 func memory() int64 {
 	var kib int64
-	if n, _ := fmt.Sscanf(field("/proc/meminfo", "MemTotal"), "%d kB", &kib); n != 1 {
+	if n, _ := fmt.Sscanf(readField("/proc/meminfo", "MemTotal"), "%d kB", &kib); n != 1 {
 		return 0
 	}
 	return kib << 10
 }
 
-// Limits of the measurement of the disk.
+// Limits of the disk measurement.
 const (
 	flushes     = 200
 	flushBudget = 3 * time.Second
 )
 
-// fdatasync is the median time of appending and flushing 4 KiB.
+// fdatasync returns the median time to append and sync 4 KiB.
 func fdatasync(dir string) (median time.Duration, err error) {
 	f, err := os.Create(filepath.Join(dir, "fdatasync-probe"))
 	if err != nil {
@@ -81,20 +81,20 @@ func fdatasync(dir string) (median time.Duration, err error) {
 			err = removed
 		}
 	}()
-	var took []time.Duration
+	var elapsed []time.Duration
 	block := make([]byte, 4096)
-	for end := time.Now().Add(flushBudget); len(took) < flushes && (len(took) == 0 || time.Now().Before(end)); {
-		began := time.Now()
+	for end := time.Now().Add(flushBudget); len(elapsed) < flushes && (len(elapsed) == 0 || time.Now().Before(end)); {
+		start := time.Now()
 		if _, err := f.Write(block); err != nil {
 			return 0, err
 		}
 		if err := syscall.Fdatasync(int(f.Fd())); err != nil {
 			return 0, fmt.Errorf("measure the disk: fdatasync: %w", err)
 		}
-		took = append(took, time.Since(began))
+		elapsed = append(elapsed, time.Since(start))
 	}
-	slices.Sort(took)
-	return took[len(took)/2], nil
+	slices.Sort(elapsed)
+	return elapsed[len(elapsed)/2], nil
 }
 
 func millis(d time.Duration) float64 { return float64(d.Microseconds()) / 1000 }

@@ -10,16 +10,16 @@ import (
 	"time"
 )
 
-// errorTextsMax is how many different errors of a row are reported.
-const errorTextsMax = 5
+// maxErrorTexts caps the distinct error messages reported per row.
+const maxErrorTexts = 5
 
-// run is what one run of a row saw.
+// run holds the measurements of one run of a row.
 type run struct {
-	took      time.Duration
-	latencies []time.Duration // of what succeeded
+	elapsed   time.Duration
+	latencies []time.Duration // successful requests only
 	work      int
 	bytes     int64
-	errors    map[string]int // by text
+	errors    map[string]int // count by message
 	timeouts  int
 }
 
@@ -31,18 +31,17 @@ func (r *run) failed() int {
 	return n
 }
 
-// runOnce lets the callers work until the duration is over; what they have
-// begun by then is finished and counts.
+// runOnce runs the callers for duration. Requests in flight at the end are completed and counted.
 func runOnce(ctx context.Context, callers []*caller, do func(*caller) (int, error), duration time.Duration) run {
 	parts := make([]run, len(callers))
-	began := time.Now()
-	end := began.Add(duration)
-	var wait sync.WaitGroup
+	start := time.Now()
+	end := start.Add(duration)
+	var wg sync.WaitGroup
 	for i, c := range callers {
-		wait.Go(func() { parts[i] = runCaller(ctx, c, do, end) })
+		wg.Go(func() { parts[i] = runCaller(ctx, c, do, end) })
 	}
-	wait.Wait()
-	all := run{took: time.Since(began), errors: map[string]int{}}
+	wg.Wait()
+	all := run{elapsed: time.Since(start), errors: map[string]int{}}
 	for _, p := range parts {
 		all.latencies = append(all.latencies, p.latencies...)
 		all.work += p.work
@@ -60,18 +59,18 @@ func runCaller(ctx context.Context, c *caller, do func(*caller) (int, error), en
 	r := run{errors: map[string]int{}}
 	c.bytes = 0
 	for {
-		began := time.Now()
-		if !began.Before(end) || ctx.Err() != nil {
+		start := time.Now()
+		if !start.Before(end) || ctx.Err() != nil {
 			r.bytes = c.bytes
 			return r
 		}
 		work, err := do(c)
 		switch {
 		case err == nil:
-			r.latencies = append(r.latencies, time.Since(began))
+			r.latencies = append(r.latencies, time.Since(start))
 			r.work += work
 		case ctx.Err() != nil:
-			// Given up from outside: neither work nor the target's fault.
+			// Canceled: this counts neither as work nor as an error.
 		default:
 			if errors.Is(err, errTimeout) {
 				r.timeouts++
@@ -81,11 +80,11 @@ func runCaller(ctx context.Context, c *caller, do func(*caller) (int, error), en
 	}
 }
 
-// measure warms a row up and runs it so often. It stops early when the target
-// does not answer in time at all, or when the row's budget is used up.
+// measure warms up a row and runs it b.Runs times. It stops early if every request times out or the
+// row's budget is spent.
 func (b *bench) measure(ctx context.Context, t *Target, r row) Row {
 	result := Row{Row: r.name, Clients: r.clients, Unit: r.unit}
-	began := time.Now()
+	start := time.Now()
 	ctx, cancel := context.WithTimeout(ctx, b.RowBudget)
 	defer cancel()
 	callers := make([]*caller, r.clients)
@@ -128,43 +127,43 @@ func (b *bench) measure(ctx context.Context, t *Target, r row) Row {
 		if n > 0 {
 			runs = append(runs, one)
 		}
-		// Another run takes as long as this one did.
-		if n > 0 && time.Since(began)+one.took > b.RowBudget {
+		// Assume that the next run would take as long as this one.
+		if n > 0 && time.Since(start)+one.elapsed > b.RowBudget {
 			break
 		}
 	}
 	result.fill(runs)
 	result.ErrorTexts = slices.Sorted(maps.Keys(errorsSeen))
-	result.ErrorTexts = result.ErrorTexts[:min(len(result.ErrorTexts), errorTextsMax)]
+	result.ErrorTexts = result.ErrorTexts[:min(len(result.ErrorTexts), maxErrorTexts)]
 	return result
 }
 
 // fill takes the median of each figure over the runs.
 func (r *Row) fill(runs []run) {
-	var p50, p99, p999, greatest []float64
-	var bytes, answers int64
+	var p50, p99, p999, maxima []float64
+	var bytes, responses int64
 	for _, one := range runs {
 		r.Runs++
 		r.Work += one.work
-		r.PerSecondRuns = append(r.PerSecondRuns, float64(one.work)/one.took.Seconds())
+		r.PerSecondRuns = append(r.PerSecondRuns, float64(one.work)/one.elapsed.Seconds())
 		bytes += one.bytes
-		answers += int64(len(one.latencies))
+		responses += int64(len(one.latencies))
 		if len(one.latencies) == 0 {
 			continue
 		}
 		p50 = append(p50, millis(quantile(one.latencies, 0.5)))
 		p99 = append(p99, millis(quantile(one.latencies, 0.99)))
 		p999 = append(p999, millis(quantile(one.latencies, 0.999)))
-		greatest = append(greatest, millis(one.latencies[len(one.latencies)-1]))
+		maxima = append(maxima, millis(one.latencies[len(one.latencies)-1]))
 	}
 	r.PerSecond = median(r.PerSecondRuns)
-	r.P50Millis, r.P99Millis, r.P999Millis, r.MaxMillis = median(p50), median(p99), median(p999), median(greatest)
-	if answers > 0 {
-		r.AnswerBytes = bytes / answers
+	r.P50Millis, r.P99Millis, r.P999Millis, r.MaxMillis = median(p50), median(p99), median(p999), median(maxima)
+	if responses > 0 {
+		r.AnswerBytes = bytes / responses
 	}
 }
 
-// quantile is the smallest of the sorted values that so many of them do not
+// quantile returns the smallest value in sorted that at least the fraction q of the values do not
 // exceed.
 func quantile(sorted []time.Duration, q float64) time.Duration {
 	i := int(q * float64(len(sorted)))
@@ -174,7 +173,7 @@ func quantile(sorted []time.Duration, q float64) time.Duration {
 	return sorted[max(0, min(i, len(sorted)-1))]
 }
 
-// median of no value is 0.
+// median returns the median of values, or 0 if there are none.
 func median(values []float64) float64 {
 	if len(values) == 0 {
 		return 0

@@ -14,7 +14,7 @@ import (
 	"time"
 )
 
-// serve answers all requests with a handler.
+// serve returns a target that is served by handler.
 func serve(t *testing.T, handler http.HandlerFunc) *Target {
 	t.Helper()
 	s := httptest.NewServer(handler)
@@ -26,24 +26,24 @@ func serve(t *testing.T, handler http.HandlerFunc) *Target {
 	return target
 }
 
-// measureRow measures one row of a world that nobody has made.
-func measureRow(t *testing.T, target *Target, o Options, of func(*world) row) Row {
+// measureRow measures one row without creating its fixture.
+func measureRow(t *testing.T, target *Target, o Options, of func(*fixture) row) Row {
 	t.Helper()
-	w := &world{target: target, word: "w"}
-	hosts(w, o)
+	w := &fixture{target: target, id: "w"}
+	addFlatHosts(w, o)
 	b := &bench{Options: o}
 	return b.measure(t.Context(), target, of(w))
 }
 
-func claimRow(w *world) row { return claims.rows(w, Options{Clients: []int{2}})[0] }
-func flatRow(w *world) row  { return candidatesFlat.rows(w, Options{Hosts: 2})[0] }
+func claimRow(w *fixture) row { return claims.rows(w, Options{Clients: []int{2}})[0] }
+func flatRow(w *fixture) row  { return candidatesFlat.rows(w, Options{Hosts: 2})[0] }
 
-// What is not right is an error, and never work.
+// A wrong response counts as an error, never as work.
 func TestErrorsAreNotWork(t *testing.T) {
-	o := small()
+	o := smallOptions()
 	for _, c := range []struct {
 		name    string
-		of      func(*world) row
+		of      func(*fixture) row
 		handler http.HandlerFunc
 		want    string
 	}{
@@ -69,15 +69,15 @@ func TestErrorsAreNotWork(t *testing.T) {
 	}
 }
 
-// Later answers are only counted; that must see a wrong number too.
-func TestLaterAnswers(t *testing.T) {
-	o := small()
+// After the first response, candidates are only counted. A wrong count must still be detected.
+func TestLaterResponsesAreCounted(t *testing.T) {
+	o := smallOptions()
 	o.Hosts = 2
-	var made *world
-	var answers atomic.Int64
+	var made *fixture
+	var responses atomic.Int64
 	target := serve(t, func(w http.ResponseWriter, _ *http.Request) {
 		n := 2
-		if answers.Add(1) > 1 {
+		if responses.Add(1) > 1 {
 			n = 1
 		}
 		var requests, summaries []string
@@ -88,15 +88,15 @@ func TestLaterAnswers(t *testing.T) {
 		}
 		fmt.Fprintf(w, `{"allocation_requests": [%s], "provider_summaries": {%s}}`, strings.Join(requests, ","), strings.Join(summaries, ","))
 	})
-	r := measureRow(t, target, o, func(w *world) row { made = w; return flatRow(w) })
-	if r.Errors == 0 || r.Errors != int(answers.Load())-1 {
-		t.Errorf("%d answers: %+v", answers.Load(), r)
+	r := measureRow(t, target, o, func(w *fixture) row { made = w; return flatRow(w) })
+	if r.Errors == 0 || r.Errors != int(responses.Load())-1 {
+		t.Errorf("%d answers: %+v", responses.Load(), r)
 	}
 }
 
-// A target that never answers is told as such, once, and is no error.
-func TestNoAnswer(t *testing.T) {
-	o := small()
+// A target that never responds is reported once as a timeout, not as an error.
+func TestTargetTimesOut(t *testing.T) {
+	o := smallOptions()
 	o.RequestTimeout = 50 * time.Millisecond
 	asked := make(chan struct{}, 100)
 	release := make(chan struct{})
@@ -111,20 +111,20 @@ func TestNoAnswer(t *testing.T) {
 	}
 }
 
-// A row ends with its budget, with what it has seen by then.
+// A row stops when its budget is spent and reports what it measured until then.
 func TestRowBudget(t *testing.T) {
-	o := small()
+	o := smallOptions()
 	o.Runs, o.Duration, o.RowBudget = 100, 100*time.Millisecond, time.Second
 	target := serve(t, func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusNoContent) })
-	began := time.Now()
+	start := time.Now()
 	r := measureRow(t, target, o, claimRow)
-	if r.Runs == 0 || r.Runs > 10 || r.Work == 0 || time.Since(began) > 20*time.Second {
-		t.Errorf("%v: %+v", time.Since(began), r)
+	if r.Runs == 0 || r.Runs > 10 || r.Work == 0 || time.Since(start) > 20*time.Second {
+		t.Errorf("%v: %+v", time.Since(start), r)
 	}
 }
 
-// A service that closes each connection without a word about it is asked
-// again, once, on a new one; then connections are no longer kept.
+// If a service closes connections unannounced, the request is retried once on a new connection and
+// keep-alive is disabled.
 func TestClosedConnections(t *testing.T) {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -154,7 +154,7 @@ func TestClosedConnections(t *testing.T) {
 	c := target.connect(t.Context(), 0, 10*time.Second)
 	defer c.close()
 	for range 5 {
-		if _, err := c.want(http.StatusNoContent, request{http.MethodGet, "/", nil}); err != nil {
+		if _, err := c.expect(http.StatusNoContent, request{http.MethodGet, "/", nil}); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -163,7 +163,7 @@ func TestClosedConnections(t *testing.T) {
 	}
 }
 
-func TestKeptConnection(t *testing.T) {
+func TestKeepAlive(t *testing.T) {
 	addresses := map[string]bool{}
 	target := serve(t, func(w http.ResponseWriter, r *http.Request) {
 		addresses[r.RemoteAddr] = true
@@ -177,7 +177,7 @@ func TestKeptConnection(t *testing.T) {
 	defer c.close()
 	for i := range 10 {
 		text := strings.Repeat("x", i*10_000)
-		a, err := c.want(http.StatusOK, request{http.MethodPut, "/", []byte(text)})
+		a, err := c.expect(http.StatusOK, request{http.MethodPut, "/", []byte(text)})
 		if err != nil || string(a.body) != text {
 			t.Fatalf("%d bytes: %d back, %v", len(text), len(a.body), err)
 		}

@@ -14,44 +14,44 @@ const (
 	fitFlavors = 50
 )
 
-// questions are those of people, which the native API of a treenode answers.
+// questions measures the native API's interactive queries: candidates, explain and fit.
 var questions = workload{
-	name: "questions", asked: true,
-	about: fmt.Sprintf("the native API's POST /v1/candidates for the best %d hosts, /v1/explain where nothing fits, and /v1/fit of %d flavors; "+
+	name: "questions", optIn: true,
+	description: fmt.Sprintf("the native API's POST /v1/candidates for the best %d hosts, /v1/explain where nothing fits, and /v1/fit of %d flavors; "+
 		"then as many machines with 8 GPUs in 2 NUMA nodes, and the first and the best %[1]d with 2 that are free", bestLimit, fitFlavors),
-	lay: func(w *world, o Options) {
+	setup: func(w *fixture, o Options) {
 		for i := range o.Hosts {
-			w.root(fmt.Sprintf("host-%d", i), map[string]int{"VCPU": 64 + i%7*16, "MEMORY": 1 << 18, "DISK": 2000 + i%5*500})
+			w.addRoot(fmt.Sprintf("host-%d", i), map[string]int{"VCPU": 64 + i%7*16, "MEMORY": 1 << 18, "DISK": 2000 + i%5*500})
 		}
 	},
-	rows: func(w *world, o Options) []row {
-		ask := func(vcpus, memory int64) wire.Question {
+	rows: func(w *fixture, o Options) []row {
+		newQuery := func(vcpus, memory int64) wire.Question {
 			return wire.Question{Groups: []wire.Group{{Resources: map[string]int64{
 				w.class("VCPU"): vcpus, w.class("MEMORY"): memory, w.class("DISK"): 20,
 			}}}}
 		}
-		question := func(name, path string, body func() any, enough func([]byte) error) row {
+		question := func(name, path string, body func() any, check func([]byte) error) row {
 			return row{name: name, clients: 1, unit: "questions", do: func(c *caller) (int, error) {
 				text, err := json.Marshal(body())
 				if err != nil {
 					return 0, err
 				}
-				a, err := c.want(http.StatusOK, request{http.MethodPost, path, text})
+				a, err := c.expect(http.StatusOK, request{http.MethodPost, path, text})
 				if err != nil {
 					return 0, err
 				}
-				return 1, enough(a.body)
+				return 1, check(a.body)
 			}}
 		}
 		best := func() any {
-			q := ask(2, 2048)
+			q := newQuery(2, 2048)
 			q.Prefer, q.Limit = "pack", bestLimit
 			return q
 		}
 		fit := func() any {
 			var f wire.Fit
 			for i := range int64(fitFlavors) {
-				f.Questions = append(f.Questions, ask(1+i, 1024*(1+i)))
+				f.Questions = append(f.Questions, newQuery(1+i, 1024*(1+i)))
 			}
 			return f
 		}
@@ -62,35 +62,35 @@ var questions = workload{
 			}
 		}
 		found := func(body []byte) error {
-			var told wire.Candidates
-			if err := json.Unmarshal(body, &told); err != nil || len(told.Candidates) != min(bestLimit, o.Hosts) || len(told.Candidates[0].Allocations) != 3 {
-				return fmt.Errorf("gpus: %d candidates: %w", len(told.Candidates), err)
+			var resp wire.Candidates
+			if err := json.Unmarshal(body, &resp); err != nil || len(resp.Candidates) != min(bestLimit, o.Hosts) || len(resp.Candidates[0].Allocations) != 3 {
+				return fmt.Errorf("gpus: %d candidates: %w", len(resp.Candidates), err)
 			}
 			return nil
 		}
 		machines := question("gpus@1", "/v1/candidates", gpus(""), found)
-		machines.prepare = func(ctx context.Context) error { return w.machines(ctx, o.Hosts) }
+		machines.prepare = func(ctx context.Context) error { return w.addMachines(ctx, o.Hosts) }
 		bestMachines := question("gpus-best@1", "/v1/candidates", gpus("pack"), found)
 		bestMachines.prepare = machines.prepare
 		return []row{
 			question("best@1", "/v1/candidates", best, func(body []byte) error {
-				var told wire.Candidates
-				if err := json.Unmarshal(body, &told); err != nil || len(told.Candidates) != min(bestLimit, o.Hosts) {
-					return fmt.Errorf("best: %d candidates: %w", len(told.Candidates), err)
+				var resp wire.Candidates
+				if err := json.Unmarshal(body, &resp); err != nil || len(resp.Candidates) != min(bestLimit, o.Hosts) {
+					return fmt.Errorf("best: %d candidates: %w", len(resp.Candidates), err)
 				}
 				return nil
 			}),
-			question("why@1", "/v1/explain", func() any { return ask(2, 1<<19) }, func(body []byte) error {
-				var told wire.Explanation
-				if err := json.Unmarshal(body, &told); err != nil || told.Found != 0 || told.Trees < int64(o.Hosts) {
-					return fmt.Errorf("why: %d of %d trees: %w", told.Found, told.Trees, err)
+			question("why@1", "/v1/explain", func() any { return newQuery(2, 1<<19) }, func(body []byte) error {
+				var resp wire.Explanation
+				if err := json.Unmarshal(body, &resp); err != nil || resp.Found != 0 || resp.Trees < int64(o.Hosts) {
+					return fmt.Errorf("why: %d of %d trees: %w", resp.Found, resp.Trees, err)
 				}
 				return nil
 			}),
 			question("fit@1", "/v1/fit", fit, func(body []byte) error {
-				var told wire.Fittings
-				if err := json.Unmarshal(body, &told); err != nil || len(told.Fittings) != fitFlavors || told.Fittings[0].Times == 0 {
-					return fmt.Errorf("fit: %d answers: %w", len(told.Fittings), err)
+				var resp wire.Fittings
+				if err := json.Unmarshal(body, &resp); err != nil || len(resp.Fittings) != fitFlavors || resp.Fittings[0].Times == 0 {
+					return fmt.Errorf("fit: %d answers: %w", len(resp.Fittings), err)
 				}
 				return nil
 			}),
@@ -99,20 +99,20 @@ var questions = workload{
 	},
 }
 
-// machines adds machines with GPUs as "treenode agent" publishes them, unless they are there.
-func (w *world) machines(ctx context.Context, n int) error {
+// addMachines adds GPU machines as "treenode agent" publishes them, unless they already exist.
+func (w *fixture) addMachines(ctx context.Context, n int) error {
 	if len(w.providers) > n {
 		return nil
 	}
 	first := len(w.providers)
 	for i := range n {
-		host := w.root(fmt.Sprintf("machine-%d", i), nil)
+		host := w.addRoot(fmt.Sprintf("machine-%d", i), nil)
 		host.traits = []string{"COMPUTE_NODE"}
 		for j := range 2 {
-			node := w.below(host, fmt.Sprintf("machine-%d-numa-%d", i, j), map[string]int{"CORE": 32, "RAM": 1 << 18})
+			node := w.addChild(host, fmt.Sprintf("machine-%d-numa-%d", i, j), map[string]int{"CORE": 32, "RAM": 1 << 18})
 			node.traits = []string{"HW_NUMA_ROOT"}
 			for k := range 4 {
-				w.below(node, fmt.Sprintf("machine-%d-gpu-%d", i, 4*j+k), map[string]int{"GPU": 1})
+				w.addChild(node, fmt.Sprintf("machine-%d-gpu-%d", i, 4*j+k), map[string]int{"GPU": 1})
 			}
 		}
 	}

@@ -10,46 +10,45 @@ import (
 	"strconv"
 )
 
-// receive reads a whole answer, and whether the connection ends with it.
-func (c *connection) receive(method string) (a answer, closes bool, err error) {
-	if status, head, length, ok := plainHead(c.reader); ok && method != http.MethodHead {
-		if length > answerBytesMax {
-			return answer{}, false, errTooLong
+// receive reads a complete response and reports whether the server will close the connection.
+func (c *connection) receive(method string) (a response, closes bool, err error) {
+	if status, head, length, ok := peekSimpleHeader(c.reader); ok && method != http.MethodHead {
+		if length > maxResponseBytes {
+			return response{}, false, errTooLong
 		}
 		if _, err := c.reader.Discard(head); err != nil {
-			return answer{}, false, err
+			return response{}, false, err
 		}
 		c.body = slices.Grow(c.body[:0], length)[:length]
 		_, err := io.ReadFull(c.reader, c.body)
 		if err == io.EOF {
 			err = io.ErrUnexpectedEOF
 		}
-		return answer{status, c.body}, false, err
+		return response{status, c.body}, false, err
 	}
-	response, err := http.ReadResponse(c.reader, &http.Request{Method: method})
+	resp, err := http.ReadResponse(c.reader, &http.Request{Method: method})
 	if err != nil {
-		return answer{}, false, err
+		return response{}, false, err
 	}
 	body := bytes.NewBuffer(c.body[:0])
-	n, err := io.Copy(body, io.LimitReader(response.Body, answerBytesMax+1))
-	if closed := response.Body.Close(); err == nil {
+	n, err := io.Copy(body, io.LimitReader(resp.Body, maxResponseBytes+1))
+	if closed := resp.Body.Close(); err == nil {
 		err = closed
 	}
-	if err == nil && n > answerBytesMax {
+	if err == nil && n > maxResponseBytes {
 		err = errTooLong
 	}
 	c.body = body.Bytes()
-	return answer{response.StatusCode, c.body}, response.Close, err
+	return response{resp.StatusCode, c.body}, resp.Close, err
 }
 
-var errTooLong = fmt.Errorf("an answer of over %d bytes", answerBytesMax)
+var errTooLong = fmt.Errorf("an answer of over %d bytes", maxResponseBytes)
 
-// plainHead looks at the head of an answer that has come in whole. It is plain
-// where the version is 1.1, the body, if any, has a length, and nothing is said
-// of the connection: what nearly all answers are. It returns the status, and
-// how long head and body are. For any other head, net/http has to be asked,
-// which costs several times as much; nothing was taken from the reader then.
-func plainHead(r *bufio.Reader) (status, head, length int, ok bool) {
+// peekSimpleHeader parses a fully buffered response header without consuming it, and returns the status
+// and the lengths of header and body. It handles the common case: HTTP/1.1, a known body length and no
+// Connection header. Otherwise ok is false and the caller must use net/http, which is several times
+// slower.
+func peekSimpleHeader(r *bufio.Reader) (status, head, length int, ok bool) {
 	text, err := r.Peek(r.Buffered())
 	if err != nil {
 		return 0, 0, 0, false
@@ -64,7 +63,7 @@ func plainHead(r *bufio.Reader) (status, head, length int, ok bool) {
 	if len(line) < 3 || len(line) > 3 && line[3] != ' ' {
 		return 0, 0, 0, false
 	}
-	status, ok = digits(line[:3])
+	status, ok = parseDigits(line[:3])
 	if !ok || status < 200 || status == http.StatusNotModified {
 		return 0, 0, 0, false
 	}
@@ -75,7 +74,7 @@ func plainHead(r *bufio.Reader) (status, head, length int, ok bool) {
 		if !found || !isHeaderName(name) {
 			return 0, 0, 0, false
 		}
-		switch len(name) { // most differ by it
+		switch len(name) { // the length rules out most names cheaply
 		case len("Connection"):
 			if bytes.EqualFold(name, []byte("Connection")) {
 				return 0, 0, 0, false
@@ -88,7 +87,7 @@ func plainHead(r *bufio.Reader) (status, head, length int, ok bool) {
 			if !bytes.EqualFold(name, []byte("Content-Length")) {
 				continue
 			}
-			n, number := digits(bytes.TrimSpace(value))
+			n, number := parseDigits(bytes.TrimSpace(value))
 			if !number || length >= 0 {
 				return 0, 0, 0, false
 			}
@@ -101,10 +100,10 @@ func plainHead(r *bufio.Reader) (status, head, length int, ok bool) {
 	return status, head, length, length == 0 || length > 0 && status != http.StatusNoContent
 }
 
-// digits reads a number that is nothing but digits, and not too many.
-func digits(text []byte) (int, bool) {
-	const most = 15
-	if len(text) == 0 || len(text) > most {
+// parseDigits parses an unsigned decimal number of limited length.
+func parseDigits(text []byte) (int, bool) {
+	const maxDigits = 15
+	if len(text) == 0 || len(text) > maxDigits {
 		return 0, false
 	}
 	for _, c := range text {
@@ -116,7 +115,8 @@ func digits(text []byte) (int, bool) {
 	return n, err == nil
 }
 
-// isHeaderName takes letters, digits and dashes: others are rare.
+// isHeaderName reports whether text consists of letters, digits and dashes. Other valid characters are
+// rare and left to net/http.
 func isHeaderName(text []byte) bool {
 	for _, c := range text {
 		if c != '-' && (c < '0' || c > '9') && (c|0x20 < 'a' || c|0x20 > 'z') {

@@ -13,9 +13,8 @@ import (
 	"time"
 )
 
-// What is read by hand is what net/http reads, and whatever is unusual is left
-// to it.
-func TestPlainHead(t *testing.T) {
+// peekSimpleHeader agrees with net/http and leaves unusual headers to it.
+func TestPeekSimpleHeader(t *testing.T) {
 	const date = "Date: Thu, 01 Jan 1970 00:00:00 GMT\r\n"
 	for text, plain := range map[string]bool{
 		"HTTP/1.1 204 No Content\r\n" + date + "\r\n":                               true,
@@ -47,7 +46,7 @@ func TestPlainHead(t *testing.T) {
 		if _, err := reader.Peek(1); err != nil {
 			t.Fatal(err)
 		}
-		if _, _, _, ok := plainHead(reader); ok != plain {
+		if _, _, _, ok := peekSimpleHeader(reader); ok != plain {
 			t.Errorf("%q: plain %v, want %v", text, ok, plain)
 		}
 		c := &connection{reader: reader}
@@ -67,9 +66,8 @@ func TestPlainHead(t *testing.T) {
 	}
 }
 
-// An answer that comes in pieces is read like one that comes whole, and so is
-// the one after it.
-func TestAnswerInPieces(t *testing.T) {
+// A fragmented response is read correctly, and so is the next one.
+func TestFragmentedResponse(t *testing.T) {
 	client, server := net.Pipe()
 	defer client.Close()
 	c := &connection{reader: bufio.NewReader(client)}
@@ -92,8 +90,8 @@ func TestAnswerInPieces(t *testing.T) {
 	}
 }
 
-// An answer after the time-out is none, even where it comes.
-func TestLateAnswer(t *testing.T) {
+// A response that arrives after the timeout counts as a timeout.
+func TestLateResponse(t *testing.T) {
 	target := serve(t, func(w http.ResponseWriter, _ *http.Request) {
 		time.Sleep(110 * time.Millisecond) // later than the time-out, and sooner than the deadline
 		w.WriteHeader(http.StatusNoContent)
@@ -105,10 +103,10 @@ func TestLateAnswer(t *testing.T) {
 	}
 }
 
-// A body that is put together by hand says what an encoded one says.
+// appendClaim produces the same JSON as encoding claimBody.
 func TestAppendClaim(t *testing.T) {
-	w := &world{word: "ab12", upper: "AB12"}
-	p := w.root("host", nil)
+	w := &fixture{id: "ab12", upperID: "AB12"}
+	p := w.addRoot("host", nil)
 	want, err := json.Marshal(claimBody(jsonObject{p.uuid: jsonObject{"resources": jsonObject{w.class("VCPU"): 1, w.class("MEMORY"): 1, w.class("DISK"): 1}}}, nil))
 	if err != nil {
 		t.Fatal(err)
@@ -118,8 +116,8 @@ func TestAppendClaim(t *testing.T) {
 	}
 }
 
-// BenchmarkClaim sends claims to a target that costs next to nothing: what is
-// left is mostly the load's own cost, and the network's.
+// BenchmarkClaim sends claims to a trivial target, to measure the cost of the load generator and the
+// network.
 func BenchmarkClaim(b *testing.B) {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -148,10 +146,10 @@ func BenchmarkClaim(b *testing.B) {
 	if err := target.Check(); err != nil {
 		b.Fatal(err)
 	}
-	w := &world{target: target, word: "ab12", upper: "AB12"}
+	w := &fixture{target: target, id: "ab12", upperID: "AB12"}
 	c := &caller{connection: target.connect(b.Context(), 0, 10*time.Second)}
 	defer c.close()
-	p := w.root("host", nil)
+	p := w.addRoot("host", nil)
 	b.ReportAllocs()
 	for b.Loop() {
 		if err := w.claim(c, p); err != nil {

@@ -8,20 +8,20 @@ import (
 )
 
 const (
-	// treeSize is how many providers a tree of scale has.
+	// treeSize is the number of providers per tree in the scale workload.
 	treeSize = 10
-	// markedOf: one root of so many trees has the trait and the aggregate, one
-	// provider of a thousand.
-	markedOf    = 100
+	// markEvery gives the trait and the aggregate to the root of every 100th tree, that is, to one
+	// provider in 1,000.
+	markEvery   = 100
 	scaleLimit  = 100
 	scaleClaims = 16
 )
 
 // scale shows how cost grows with size.
 var scale = workload{
-	name: "scale", asked: true,
-	about: fmt.Sprintf("PUT /allocations, and GET /allocation_candidates with a trait and an aggregate that 0.1%% have, by number of providers in trees of %d", treeSize),
-	rows: func(w *world, o Options) []row {
+	name: "scale", optIn: true,
+	description: fmt.Sprintf("PUT /allocations, and GET /allocation_candidates with a trait and an aggregate that 0.1%% have, by number of providers in trees of %d", treeSize),
+	rows: func(w *fixture, o Options) []row {
 		aggregate := uuid.NewString()
 		var all []row
 		for _, size := range o.Sizes {
@@ -34,12 +34,12 @@ var scale = workload{
 				i := c.random.IntN(len(w.providers)/treeSize)*treeSize + 1 + c.random.IntN(treeSize-1)
 				return 1, w.claim(c, w.providers[i])
 			}
-			marked := size / treeSize / markedOf
+			marked := size / treeSize / markEvery
 			selective := w.candidateRow(fmt.Sprintf("scale-selective-%d", size), 1, func() query {
 				return query{
-					wants:      map[string]map[string]int{"1": {"VCPU": 1, "DISK": 1}},
-					rest:       fmt.Sprintf("&required1=%s&member_of1=%s&limit=%d", w.trait("MARK"), aggregate, scaleLimit),
-					candidates: min(marked, scaleLimit), providers: 1,
+					resources:   map[string]map[string]int{"1": {"VCPU": 1, "DISK": 1}},
+					extraParams: fmt.Sprintf("&required1=%s&member_of1=%s&limit=%d", w.trait("MARK"), aggregate, scaleLimit),
+					candidates:  min(marked, scaleLimit), providers: 1,
 				}
 			})
 			all = append(all,
@@ -51,18 +51,18 @@ var scale = workload{
 	},
 }
 
-// grow lays trees out until there are so many providers. All have the classes
-// that claims take, roots alone a mark.
-func (w *world) grow(size int, aggregate string) {
-	totals := map[string]int{"VCPU": plenty, "MEMORY": plenty, "DISK": plenty}
+// grow adds trees until there are size providers. All providers have the claimed classes; only roots
+// are marked.
+func (w *fixture) grow(size int, aggregate string) {
+	totals := map[string]int{"VCPU": hugeTotal, "MEMORY": hugeTotal, "DISK": hugeTotal}
 	for len(w.providers)+treeSize <= size {
 		tree := len(w.providers) / treeSize
-		root := w.root(fmt.Sprintf("host-%d", tree), totals)
-		if tree%markedOf == 0 {
+		root := w.addRoot(fmt.Sprintf("host-%d", tree), totals)
+		if tree%markEvery == 0 {
 			root.traits, root.aggregates = []string{w.trait("MARK")}, []string{aggregate}
 		}
 		for i := range treeSize - 1 {
-			w.below(root, fmt.Sprintf("host-%d-%d", tree, i), totals)
+			w.addChild(root, fmt.Sprintf("host-%d-%d", tree, i), totals)
 		}
 	}
 }

@@ -11,32 +11,31 @@ import (
 	"github.com/treenode/treenode/client"
 )
 
-// microversion is the one that all requests ask for.
+// microversion is the Placement API version of all requests.
 const microversion = "1.39"
 
 // Target is a service to measure.
 type Target struct {
-	// Name stands in the report.
+	// Name identifies the target in the report.
 	Name string
-	// URLs are the service's; clients take them in turn.
+	// URLs are the service's endpoints, assigned to clients round-robin.
 	URLs []string
 	// Token is sent as X-Auth-Token.
 	Token string
-	// TLS is how https is spoken, and what URLs without a scheme mean, where it is
-	// not nil.
+	// TLS, if not nil, configures https and makes it the default scheme.
 	TLS *tls.Config
-	// Native, where not nil, speaks to the same service's native API: worlds
-	// are made in fewer, larger steps. Nothing measured goes through it.
+	// Native, if not nil, is a client of the same service's native API, used to create fixtures in
+	// bulk. No measured request uses it.
 	Native *client.Client
-	// Client, where not nil, does the workloads of programs in Go. The service is a treenode then.
+	// Client, if not nil, runs the Go client workloads. The service must then be treenode.
 	Client *client.Client
-	// Skip says which rows are left out, by patterns; see Match.
+	// Skip lists patterns of rows to skip; see Match.
 	Skip []string
 
 	bases []*url.URL
 }
 
-// Check parses what the target has. The error names what is at fault.
+// Check validates the target and parses its URLs.
 func (t *Target) Check() error {
 	if len(t.URLs) == 0 {
 		return errors.New("a URL is needed")
@@ -78,8 +77,8 @@ type request struct {
 	body         []byte
 }
 
-// answer is a whole answer. The body is valid until the connection's next call.
-type answer struct {
+// response is a complete HTTP response. The body is valid until the connection's next call.
+type response struct {
 	status int
 	body   []byte
 }
@@ -87,18 +86,18 @@ type answer struct {
 // errTimeout is wrapped by the error of a request that took too long.
 var errTimeout = errors.New("no answer in time")
 
-// statusError is an answer with another status than the one wanted.
-func statusError(r request, a answer) error {
+// statusError returns the error for a response with an unexpected status.
+func statusError(r request, a response) error {
 	route, _, _ := strings.Cut(r.path, "?")
 	if parts := strings.SplitN(route, "/", 4); len(parts) > 2 {
-		parts[2] = "{}" // errors that differ in an id only are one
+		parts[2] = "{}" // so that errors that differ only in an ID are counted together
 		route = strings.Join(parts, "/")
 	}
 	return fmt.Errorf("%s %s: status %d: %.300s", r.method, route, a.status, a.body)
 }
 
-// limits of every request.
+// Limits of every request.
 const (
-	answerBytesMax = 256 << 20
-	dialTimeout    = 10 * time.Second
+	maxResponseBytes = 256 << 20
+	dialTimeout      = 10 * time.Second
 )

@@ -8,19 +8,19 @@ import (
 	"slices"
 )
 
-// workload is one kind of work and the world that it needs.
+// workload is one kind of load and the fixture that it needs.
 type workload struct {
-	name, about string
-	// asked is for workloads that run only when they are named.
-	asked bool
-	// shares: the world is the one of flat hosts that others share. Nothing
-	// but claims may change in it, and those are taken back.
-	shares bool
-	// inGo: the work is that of Target.Client, and left out where there is none.
-	inGo bool
-	// lay lays the world out, if rows do not do it themselves.
-	lay  func(w *world, o Options)
-	rows func(w *world, o Options) []row
+	name, description string
+	// optIn workloads run only when named explicitly.
+	optIn bool
+	// sharedFixture workloads share one fixture of flat hosts. They may only add claims to it, which
+	// are deleted afterwards.
+	sharedFixture bool
+	// usesGoClient workloads need Target.Client and are skipped if it is nil.
+	usesGoClient bool
+	// setup adds the fixture's providers. It is nil if the rows do that themselves.
+	setup func(w *fixture, o Options)
+	rows  func(w *fixture, o Options) []row
 }
 
 // row is one line of the table: requests from a number of clients.
@@ -28,12 +28,12 @@ type row struct {
 	name    string
 	clients int
 	unit    string
-	// prepare, where there is one, comes before the first request.
+	// prepare, if set, runs before the first request.
 	prepare func(ctx context.Context) error
-	// after, where there is one, ends what prepare has begun.
+	// after, if set, stops what prepare started.
 	after func() error
-	// do sends one request, or a few that belong together, checks what comes
-	// back and returns how many units of work were done.
+	// do performs one operation of one or more requests, checks the responses, and returns the units of
+	// work done.
 	do func(c *caller) (int, error)
 }
 
@@ -42,34 +42,33 @@ type caller struct {
 	*connection
 	index  int
 	random *rand.Rand
-	// parsed is set once an answer of the row was checked in all parts.
-	parsed bool
-	bytes  int64
-	text   []byte // of a body, reused
+	// validated is set once this caller has fully checked a response.
+	validated bool
+	bytes     int64
+	bodyBuf   []byte // request body, reused
 }
 
-// named makes the name of a row that differs from others by its clients.
-func named(workload string, clients int) string { return fmt.Sprintf("%s@%d", workload, clients) }
+// rowName returns the name of a workload's row for the given number of clients.
+func rowName(workload string, clients int) string { return fmt.Sprintf("%s@%d", workload, clients) }
 
-// Workload is what --list tells of one.
+// Workload describes a workload for --list.
 type Workload struct {
 	Name  string   `json:"name"`
 	About string   `json:"about"`
 	Rows  []string `json:"rows"`
-	// Asked: it only runs when it is named.
+	// Asked is set if the workload runs only when named explicitly.
 	Asked bool `json:"asked,omitempty"`
 }
 
 var workloads = []workload{writes, claims, claimsPost, claimsOne, reads, clientClaims, clientReads, candidatesFlat, candidatesTree, boot, groups, scale, questions, claimsFound, claimsHeld, claimsLimited, few}
 
-// Workloads are all there are, in the order in which they run. The groups come
-// last of those that run unasked: a service that never answers them may still
-// be busy with them afterwards.
+// Workloads returns all workloads in the order in which they run. groups is the last default workload,
+// because a service that times out on it may stay busy afterwards.
 func Workloads(o Options) []Workload {
 	var all []Workload
 	for _, l := range workloads {
-		of := Workload{Name: l.name, About: l.about, Asked: l.asked}
-		for _, r := range l.rows(&world{}, o) {
+		of := Workload{Name: l.name, About: l.description, Asked: l.optIn}
+		for _, r := range l.rows(&fixture{}, o) {
 			of.Rows = append(of.Rows, r.name)
 		}
 		all = append(all, of)
@@ -77,11 +76,11 @@ func Workloads(o Options) []Workload {
 	return all
 }
 
-// choose returns the workloads named, all that run unasked for no name.
-func choose(names []string) ([]workload, error) {
+// selectWorkloads returns the named workloads, or the default ones if names is empty.
+func selectWorkloads(names []string) ([]workload, error) {
 	var chosen []workload
 	for _, l := range workloads {
-		if len(names) == 0 && !l.asked || slices.Contains(names, l.name) {
+		if len(names) == 0 && !l.optIn || slices.Contains(names, l.name) {
 			chosen = append(chosen, l)
 		}
 	}
@@ -93,8 +92,7 @@ func choose(names []string) ([]workload, error) {
 	return chosen, nil
 }
 
-// Match reports whether a row has a name of the pattern: "claims@64",
-// "claims@*", "groups-*".
+// Match reports whether a row name matches a pattern such as "claims@64", "claims@*" or "groups-*".
 func Match(pattern, row string) bool {
 	matched, err := path.Match(pattern, row)
 	return err == nil && matched

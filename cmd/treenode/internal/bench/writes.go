@@ -7,40 +7,40 @@ import (
 	"net/http"
 )
 
-// writers is how many clients write at once where it is not one.
+// writers is the number of clients in the concurrent rows.
 const writers = 10
 
-// writes has a provider for each client, so that nobody is in another's way.
+// writes gives each client its own provider, so that writes never conflict.
 var writes = workload{
-	name: "writes", about: "PUT inventories of three classes, and PUT of three traits, each client on its own provider",
-	lay: func(w *world, _ Options) {
+	name: "writes", description: "PUT inventories of three classes, and PUT of three traits, each client on its own provider",
+	setup: func(w *fixture, _ Options) {
 		for i := range writers {
-			p := w.root(fmt.Sprintf("host-%d", i), map[string]int{"VCPU": 1, "MEMORY": 1, "DISK": 1})
+			p := w.addRoot(fmt.Sprintf("host-%d", i), map[string]int{"VCPU": 1, "MEMORY": 1, "DISK": 1})
 			p.traits = []string{w.trait("A"), w.trait("B"), w.trait("C"), w.trait("D")}
 		}
 	},
-	rows: func(w *world, _ Options) []row {
+	rows: func(w *fixture, _ Options) []row {
 		generations := make([]int, writers) // of each client's provider; -1 is unknown
-		turns := make([]int, writers)
+		iterations := make([]int, writers)
 		for i := range generations {
 			generations[i] = -1
 		}
 		var all []row
 		for _, n := range []int{1, writers} {
 			all = append(all,
-				row{name: named("writes-inventories", n), clients: n, unit: "writes", do: func(c *caller) (int, error) {
+				row{name: rowName("writes-inventories", n), clients: n, unit: "writes", do: func(c *caller) (int, error) {
 					total := 1 + c.random.IntN(1<<20)
 					return 1, w.write(c, &generations[c.index], "inventories", jsonObject{
 						w.class("VCPU"): inventory(total), w.class("MEMORY"): inventory(total), w.class("DISK"): inventory(total),
 					})
 				}},
-				row{name: named("writes-traits", n), clients: n, unit: "writes", do: func(c *caller) (int, error) {
+				row{name: rowName("writes-traits", n), clients: n, unit: "writes", do: func(c *caller) (int, error) {
 					traits := w.providers[c.index].traits
-					leave := turns[c.index] % len(traits) // another set each time, else nothing changes
-					turns[c.index]++
+					omit := iterations[c.index] % len(traits) // vary the set, or the write would be a no-op
+					iterations[c.index]++
 					var set []string
 					for i, t := range traits {
-						if i != leave {
+						if i != omit {
 							set = append(set, t)
 						}
 					}
@@ -51,15 +51,15 @@ var writes = workload{
 	},
 }
 
-// write replaces one part of the client's provider and checks that this counted
-// one generation.
-func (w *world) write(c *caller, generation *int, part string, value any) error {
+// write replaces the inventories or traits of the client's provider and checks that the generation
+// increased by one.
+func (w *fixture) write(c *caller, generation *int, part string, value any) error {
 	path := "/resource_providers/" + w.providers[c.index].uuid + "/" + part
 	var found struct {
 		Generation *int `json:"resource_provider_generation"`
 	}
 	if *generation < 0 {
-		a, err := c.want(http.StatusOK, request{http.MethodGet, path, nil})
+		a, err := c.expect(http.StatusOK, request{http.MethodGet, path, nil})
 		if err == nil {
 			err = json.Unmarshal(a.body, &found)
 		}
@@ -76,8 +76,8 @@ func (w *world) write(c *caller, generation *int, part string, value any) error 
 		return err
 	}
 	want := *generation + 1
-	*generation = -1 // until the answer tells
-	a, err := c.want(http.StatusOK, request{http.MethodPut, path, b})
+	*generation = -1 // unknown until the response arrives
+	a, err := c.expect(http.StatusOK, request{http.MethodPut, path, b})
 	if err != nil {
 		return err
 	}

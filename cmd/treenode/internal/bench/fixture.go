@@ -16,17 +16,17 @@ import (
 )
 
 const (
-	// builders is how many clients make and remove worlds.
+	// builders is the number of clients that create and remove fixtures.
 	builders = 16
-	// builderTimeout bounds each of their requests.
+	// builderTimeout limits each setup or cleanup request.
 	builderTimeout = 2 * time.Minute
-	// nativeBatch is how many providers the native API is given at once.
+	// nativeBatch is the number of providers per native API request.
 	nativeBatch = 500
 	// removeBatch is how many consumers are removed by one request.
 	removeBatch = 100
 )
 
-// provider is one to make.
+// provider is a provider to create.
 type provider struct {
 	uuid, name, parent string
 	totals             map[string]int // by class
@@ -34,12 +34,12 @@ type provider struct {
 	depth              int
 }
 
-// world is what one workload works on.
-type world struct {
-	target *Target
-	word   string // in all names
-	upper  string // the same for classes
-	note   func(string)
+// fixture is the set of providers, classes and traits that a workload runs against.
+type fixture struct {
+	target   *Target
+	id       string // random; part of every name
+	upperID  string // id in upper case, for class names
+	progress func(string)
 
 	providers []*provider
 	classes   []string
@@ -48,34 +48,33 @@ type world struct {
 
 const classPrefix = "CUSTOM_BENCH_"
 
-// class, trait and name make names that no other world has.
-func (w *world) class(name string) string { return classPrefix + strings.ToUpper(w.word+"_"+name) }
-func (w *world) trait(name string) string { return w.class(name) }
-func (w *world) name(name string) string  { return "bench-" + w.word + "-" + name }
+// class, trait and name return names that are unique to this fixture.
+func (w *fixture) class(name string) string { return classPrefix + strings.ToUpper(w.id+"_"+name) }
+func (w *fixture) trait(name string) string { return w.class(name) }
+func (w *fixture) name(name string) string  { return "bench-" + w.id + "-" + name }
 
-// root and below add a provider to those to be made. The classes of totals are
-// short: class makes them whole.
-func (w *world) root(name string, totals map[string]int) *provider {
+// addRoot and addChild add a provider for build to create. The keys of totals are short class names,
+// which class expands.
+func (w *fixture) addRoot(name string, totals map[string]int) *provider {
 	p := &provider{uuid: uuid.NewString(), name: w.name(name), totals: totals}
 	w.providers = append(w.providers, p)
 	return p
 }
 
-func (w *world) below(parent *provider, name string, totals map[string]int) *provider {
-	p := w.root(name, totals)
+func (w *fixture) addChild(parent *provider, name string, totals map[string]int) *provider {
+	p := w.addRoot(name, totals)
 	p.parent, p.depth = parent.uuid, parent.depth+1
 	return p
 }
 
-// each calls for every index from several connections, and returns the first
-// error.
-func (w *world) each(ctx context.Context, what string, n int, call func(c *connection, i int) error) error {
+// forEach runs call for each index below n, on several connections, and returns the first error.
+func (w *fixture) forEach(ctx context.Context, what string, n int, call func(c *connection, i int) error) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	var next, done atomic.Int64
-	var wait sync.WaitGroup
+	var wg sync.WaitGroup
 	for b := range min(builders, n) {
-		wait.Go(func() {
+		wg.Go(func() {
 			c := w.target.connect(ctx, b, builderTimeout)
 			defer c.close()
 			for ctx.Err() == nil {
@@ -87,18 +86,17 @@ func (w *world) each(ctx context.Context, what string, n int, call func(c *conne
 					cancel(fmt.Errorf("%s: %w", what, err))
 					return
 				}
-				w.note(fmt.Sprintf("%s %d of %d", what, done.Add(1), n))
+				w.progress(fmt.Sprintf("%s %d of %d", what, done.Add(1), n))
 			}
 		})
 	}
-	wait.Wait()
+	wg.Wait()
 	return context.Cause(ctx)
 }
 
-// build makes the providers from the given one on; earlier calls have made
-// those before it.
-func (w *world) build(ctx context.Context, first int) error {
-	if err := w.vocabulary(ctx); err != nil {
+// build creates w.providers[first:]. The earlier providers must already exist.
+func (w *fixture) build(ctx context.Context, first int) error {
+	if err := w.createClassesAndTraits(ctx); err != nil {
 		return err
 	}
 	if w.target.Native != nil {
@@ -114,14 +112,14 @@ func (w *world) build(ctx context.Context, first int) error {
 		if len(level) == 0 {
 			return nil
 		}
-		if err := w.each(ctx, "making providers", len(level), func(c *connection, i int) error { return w.make(c, level[i]) }); err != nil {
+		if err := w.forEach(ctx, "making providers", len(level), func(c *connection, i int) error { return w.createProvider(c, level[i]) }); err != nil {
 			return err
 		}
 	}
 }
 
-// vocabulary makes the classes and traits that providers name.
-func (w *world) vocabulary(ctx context.Context) error {
+// createClassesAndTraits creates the custom classes and traits that the providers use.
+func (w *fixture) createClassesAndTraits(ctx context.Context) error {
 	known := map[string]bool{}
 	for _, name := range append(w.classes, w.traits...) {
 		known[name] = true
@@ -134,7 +132,7 @@ func (w *world) vocabulary(ctx context.Context) error {
 		}
 		known[name] = true
 		*names = append(*names, name)
-		_, err := c.want(http.StatusCreated, request{http.MethodPut, route + name, nil})
+		_, err := c.expect(http.StatusCreated, request{http.MethodPut, route + name, nil})
 		return err
 	}
 	for _, p := range w.providers {
@@ -145,7 +143,7 @@ func (w *world) vocabulary(ctx context.Context) error {
 		}
 		for _, trait := range p.traits {
 			if !strings.HasPrefix(trait, classPrefix) {
-				continue // a standard one
+				continue // a standard trait
 			}
 			if err := declare("/traits/", trait, &w.traits); err != nil {
 				return err
@@ -157,10 +155,10 @@ func (w *world) vocabulary(ctx context.Context) error {
 
 type jsonObject = map[string]any
 
-// inventory is a plain one; the defaults are those of the API.
+// inventory returns an inventory with the given total and the API's defaults.
 func inventory(total int) jsonObject { return jsonObject{"total": total} }
 
-func (w *world) inventories(p *provider) jsonObject {
+func (w *fixture) inventories(p *provider) jsonObject {
 	all := jsonObject{}
 	for class, total := range p.totals {
 		all[w.class(class)] = inventory(total)
@@ -168,7 +166,7 @@ func (w *world) inventories(p *provider) jsonObject {
 	return all
 }
 
-// send2xx calls with a JSON body and takes any success.
+// send2xx sends a JSON body and accepts any 2xx status.
 func (c *connection) send2xx(method, path string, body any) error {
 	b, err := json.Marshal(body)
 	if err != nil {
@@ -182,7 +180,7 @@ func (c *connection) send2xx(method, path string, body any) error {
 	return err
 }
 
-func (w *world) make(c *connection, p *provider) error {
+func (w *fixture) createProvider(c *connection, p *provider) error {
 	body := jsonObject{"name": p.name, "uuid": p.uuid}
 	if p.parent != "" {
 		body["parent_provider_uuid"] = p.parent
@@ -209,7 +207,7 @@ func (w *world) make(c *connection, p *provider) error {
 	return nil
 }
 
-func (w *world) buildNative(ctx context.Context, providers []*provider) error {
+func (w *fixture) buildNative(ctx context.Context, providers []*provider) error {
 	for first := 0; first < len(providers); first += nativeBatch {
 		var all []wire.PopulateProvider
 		for _, p := range providers[first:min(first+nativeBatch, len(providers))] {
@@ -223,20 +221,20 @@ func (w *world) buildNative(ctx context.Context, providers []*provider) error {
 		if _, err := w.target.Native.Populate(ctx, all...); err != nil {
 			return fmt.Errorf("making providers: %w", err)
 		}
-		w.note(fmt.Sprintf("making providers %d of %d", first+len(all), len(providers)))
+		w.progress(fmt.Sprintf("making providers %d of %d", first+len(all), len(providers)))
 	}
 	return nil
 }
 
-// release removes what was claimed from the world's providers.
-func (w *world) release(ctx context.Context) error {
+// release deletes all claims on the fixture's providers.
+func (w *fixture) release(ctx context.Context) error {
 	var mu sync.Mutex
 	generations := map[string]*int{} // by consumer
-	err := w.each(ctx, "finding claims", len(w.providers), func(c *connection, i int) error {
+	err := w.forEach(ctx, "finding claims", len(w.providers), func(c *connection, i int) error {
 		r := request{http.MethodGet, "/resource_providers/" + w.providers[i].uuid + "/allocations", nil}
 		a, err := c.call(r)
 		if err == nil && a.status == http.StatusNotFound {
-			return nil // making it had failed
+			return nil // the provider was never created
 		}
 		if err == nil && a.status != http.StatusOK {
 			err = statusError(r, a)
@@ -269,7 +267,7 @@ func (w *world) release(ctx context.Context) error {
 		}
 		bodies[len(bodies)-1][consumer] = claimBody(jsonObject{}, generation)
 	}
-	return w.each(ctx, "removing claims, batch", len(bodies), func(c *connection, i int) error {
+	return w.forEach(ctx, "removing claims, batch", len(bodies), func(c *connection, i int) error {
 		b, err := json.Marshal(bodies[i])
 		if err != nil {
 			return err
@@ -282,7 +280,7 @@ func (w *world) release(ctx context.Context) error {
 		case a.status != http.StatusConflict:
 			return statusError(r, a)
 		}
-		// Some services let two such requests meet at a provider's generation.
+		// On some services, concurrent batches conflict on a provider's generation. Delete one by one.
 		for consumer := range bodies[i] {
 			r := request{http.MethodDelete, "/allocations/" + consumer, nil}
 			if a, err := c.call(r); err != nil {
@@ -295,8 +293,8 @@ func (w *world) release(ctx context.Context) error {
 	})
 }
 
-// remove removes the world. Claims must have been released.
-func (w *world) remove(ctx context.Context) error {
+// remove deletes the fixture. Its claims must have been released.
+func (w *fixture) remove(ctx context.Context) error {
 	deepest := 0
 	for _, p := range w.providers {
 		deepest = max(deepest, p.depth)
@@ -318,8 +316,8 @@ func (w *world) remove(ctx context.Context) error {
 	return w.removeEach(ctx, "removing classes", "/resource_classes/", w.classes)
 }
 
-func (w *world) removeEach(ctx context.Context, what, route string, names []string) error {
-	return w.each(ctx, what, len(names), func(c *connection, i int) error {
+func (w *fixture) removeEach(ctx context.Context, what, route string, names []string) error {
+	return w.forEach(ctx, what, len(names), func(c *connection, i int) error {
 		r := request{http.MethodDelete, route + names[i], nil}
 		a, err := c.call(r)
 		if err == nil && a.status != http.StatusNoContent && a.status != http.StatusNotFound {
@@ -329,8 +327,8 @@ func (w *world) removeEach(ctx context.Context, what, route string, names []stri
 	})
 }
 
-// claimBody is the body of PUT /allocations/{consumer}, or one consumer's part
-// of POST /allocations.
+// claimBody returns the body of PUT /allocations/{consumer}, which is also one consumer's part of POST
+// /allocations.
 func claimBody(allocations jsonObject, generation *int) jsonObject {
 	body := jsonObject{
 		"allocations": allocations, "project_id": "bench-project", "user_id": "bench-user", "consumer_generation": nil, "consumer_type": "INSTANCE",

@@ -8,11 +8,11 @@ import (
 	"github.com/treenode/treenode/transport/wire"
 )
 
-// claimsFound has the store find the places, of the same amounts as claims.
+// claimsFound claims the same amounts as the claims workload, but lets the server choose the providers.
 var claimsFound = workload{
-	name: "claims-found", about: "the native API's POST /v1/claims of a new consumer and three classes, wherever there is room",
-	lay: hosts, shares: true, asked: true,
-	rows: func(w *world, _ Options) []row {
+	name: "claims-found", description: "the native API's POST /v1/claims of a new consumer and three classes, wherever there is room",
+	setup: addFlatHosts, sharedFixture: true, optIn: true,
+	rows: func(w *fixture, _ Options) []row {
 		var all []row
 		for _, prefer := range []string{"", "pack"} {
 			for _, n := range []int{1, 64} {
@@ -20,7 +20,7 @@ var claimsFound = workload{
 				if prefer != "" {
 					name += "-" + prefer
 				}
-				all = append(all, row{name: named(name, n), clients: n, unit: "claims", do: func(c *caller) (int, error) {
+				all = append(all, row{name: rowName(name, n), clients: n, unit: "claims", do: func(c *caller) (int, error) {
 					return 1, w.findClaim(c, prefer)
 				}})
 			}
@@ -29,7 +29,7 @@ var claimsFound = workload{
 	},
 }
 
-func (w *world) findClaim(c *caller, prefer string) error {
+func (w *fixture) findClaim(c *caller, prefer string) error {
 	body, err := json.Marshal(wire.ClaimRequest{Find: &wire.FindClaim{
 		Question: wire.Question{Prefer: prefer, Groups: []wire.Group{{Resources: map[string]int64{
 			w.class("VCPU"): 1, w.class("MEMORY"): 1, w.class("DISK"): 1,
@@ -39,14 +39,14 @@ func (w *world) findClaim(c *caller, prefer string) error {
 	if err != nil {
 		return err
 	}
-	a, err := c.want(http.StatusOK, request{http.MethodPost, "/v1/claims", body})
+	a, err := c.expect(http.StatusOK, request{http.MethodPost, "/v1/claims", body})
 	if err != nil {
 		return err
 	}
-	var told struct {
+	var resp struct {
 		Chosen []wire.Chosen `json:"chosen"`
 	}
-	if err := json.Unmarshal(a.body, &told); err != nil || len(told.Chosen) != 1 || len(told.Chosen[0].Allocations) != 1 {
+	if err := json.Unmarshal(a.body, &resp); err != nil || len(resp.Chosen) != 1 || len(resp.Chosen[0].Allocations) != 1 {
 		return fmt.Errorf("claims-found: %.200s: %w", a.body, err)
 	}
 	return nil
