@@ -27,7 +27,8 @@ func StartBound(cmd *exec.Cmd, deathSignal syscall.Signal) error {
 	if cmd.SysProcAttr == nil {
 		cmd.SysProcAttr = &syscall.SysProcAttr{}
 	}
-	cmd.SysProcAttr.Pdeathsig, cmd.SysProcAttr.Setpgid = deathSignal, true
+	cmd.SysProcAttr.Setpgid = true
+	setDeathSignal(cmd.SysProcAttr, deathSignal)
 	done := make(chan error)
 	starterThread() <- func() { done <- cmd.Start() }
 	return <-done

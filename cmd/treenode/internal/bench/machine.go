@@ -7,7 +7,6 @@ import (
 	"runtime"
 	"slices"
 	"strings"
-	"syscall"
 	"time"
 )
 
@@ -88,7 +87,7 @@ func fdatasync(dir string) (median time.Duration, err error) {
 		if _, err := f.Write(block); err != nil {
 			return 0, err
 		}
-		if err := syscall.Fdatasync(int(f.Fd())); err != nil {
+		if err := syncData(f); err != nil {
 			return 0, fmt.Errorf("measure the disk: fdatasync: %w", err)
 		}
 		elapsed = append(elapsed, time.Since(start))
