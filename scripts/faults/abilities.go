@@ -12,7 +12,6 @@ import (
 // abilities says what can be injected here.
 type abilities struct {
 	network, wires, disk, trace string // why not; empty if it can
-	inside                      string // the same of faults inside of the program
 	previous                    string // the same of faults that need an earlier version
 	help                        string // of "treenode serve"
 }
@@ -22,10 +21,6 @@ func abilitiesOf(o options) abilities {
 	if o.loopback {
 		a.network = "plain processes were asked for"
 		a.wires = a.network
-	}
-	if o.compose {
-		a.network, a.wires = stage.ContainersNetworkUnable(), stage.ContainersPlainLinks
-		a.disk, a.trace, a.inside = stage.ContainersShareDisk, stage.ContainersUntraced, "a program in a container reads no files of the driver"
 	}
 	help, err := exec.Command(o.treenode, "serve", "--help").Output() //nolint:gosec // the program that was asked for
 	if err == nil {
@@ -50,8 +45,6 @@ func (a abilities) refuses(f fault) string {
 		return a.disk
 	case f.needs == stage.Trace && a.trace != "":
 		return a.trace
-	case f.inside && a.inside != "":
-		return a.inside
 	case f.older != nil && a.previous != "":
 		return a.previous
 	case f.flag != "" && !strings.Contains(a.help, "--"+f.flag+" "):

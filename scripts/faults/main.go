@@ -47,7 +47,6 @@ Examples:
   scripts/fault-campaign -runs 200 -jobs 3 -o json > campaign.json
   scripts/fault-campaign -for 9m -jobs 2                 # a slice, as CI plays
   scripts/fault-campaign -previous v1.0.0 -faults rolling-upgrade,mixed-versions
-  scripts/fault-campaign -compose -faults kill-leader,loss     # in containers
   scripts/fault-campaign -sum campaign.json other.json   # statistics of both
 
 After the last run comes a table: for each fault the outcomes, how long no write
@@ -84,7 +83,6 @@ type options struct {
 	out          string
 	keep         bool
 	loopback     bool
-	compose      bool
 	previous     string
 	entryLevel   int
 	repository   string
@@ -129,8 +127,7 @@ func parse(args []string, out io.Writer) (options, error) {
 	flags.BoolVar(&o.loopback, "loopback", false, "plain processes on loopback, even where network namespaces would be possible")
 	flags.StringVar(&o.previous, "previous", "", "an earlier `version`, for faults that mix both: a program or a git ref; the newest tag where none is named")
 	flags.IntVar(&o.entryLevel, "entry-level", 2, "newest `level` of log entries that the earlier version reads (its treenode version)")
-	flags.BoolVar(&o.compose, "compose", false, "containers of the project's docker-compose.yml; no fault can touch their disks")
-	flags.StringVar(&o.repository, "repository", "../..", "the project's `directory`, for -compose and to build the program")
+	flags.StringVar(&o.repository, "repository", "../..", "the project's `directory`, to build the program")
 	flags.BoolVar(&o.list, "list", false, "list the faults, and whether they can be injected here")
 	flags.StringVar(&o.output, "o", "text", "`form` of what is printed: text, json (one object per run, then the statistics) or markdown (the table)")
 	if err := flags.Parse(withTag(args)); err != nil {
@@ -179,9 +176,6 @@ func parse(args []string, out io.Writer) (options, error) {
 		if n.value < n.from || n.value > n.to {
 			return o, fmt.Errorf("%s: %d is not from %d to %d: %w", n.name, n.value, n.from, n.to, errWrong)
 		}
-	}
-	if o.compose && o.loopback {
-		return o, fmt.Errorf("compose and loopback are two kinds of fleets: %w", errWrong)
 	}
 	if !slices.Contains([]string{"text", "json", "markdown"}, o.output) {
 		return o, fmt.Errorf("o: %q is none of text, json, markdown: %w", o.output, errWrong)
@@ -232,21 +226,6 @@ func campaignOf(args []string, out, errs io.Writer) int {
 	if err := stage.Sweep(); err != nil {
 		fmt.Fprintln(errs, "faults:", err)
 		return exitUnable
-	}
-	if o.compose {
-		if unable := stage.ContainersUnable(); unable != "" {
-			fmt.Fprintln(errs, "faults:", unable)
-			return exitUnable
-		}
-		if err := stage.SweepContainers(); err != nil {
-			fmt.Fprintln(errs, "faults:", err)
-			return exitUnable
-		}
-		defer func() {
-			if err := stage.RemoveImages(); err != nil {
-				fmt.Fprintln(errs, "faults:", err)
-			}
-		}()
 	}
 	a := abilitiesOf(o)
 	if o.list {

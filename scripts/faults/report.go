@@ -164,9 +164,6 @@ func (p plan) again() string {
 	if slices.ContainsFunc(p.Faults, func(name string) bool { return faultNamed(name).older != nil }) {
 		command += fmt.Sprintf(" -previous %s -entry-level %d", p.previous, p.entryLevel)
 	}
-	if p.Compose {
-		command += " -compose"
-	}
 	return command
 }
 

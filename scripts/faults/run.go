@@ -33,14 +33,11 @@ type plan struct {
 	Duration time.Duration `json:"duration_nanos"`
 	Clients  int           `json:"clients"`
 	Rate     int           `json:"rate"`
-	// Compose is whether the nodes are containers.
-	Compose bool `json:"compose,omitempty"`
 
 	program      string
 	failpoints   string // the program with failpoints, where a fault needs it
 	previous     string // the program of an earlier version
 	entryLevel   int    // the newest level of log entries that it reads
-	repository   string
 	dir          string // for this run only
 	loopback     bool
 	checkTimeout time.Duration
@@ -149,9 +146,6 @@ func execute(ctx context.Context, p plan) (_ *report, err error) {
 		return nil, err
 	}
 	config := stage.Config{Program: p.program, Dir: p.dir, Nodes: p.Nodes, Loopback: p.loopback}
-	if p.Compose {
-		config.Compose = filepath.Join(p.repository, "docker-compose.yml")
-	}
 	for _, name := range p.Faults {
 		f := faultNamed(name)
 		config.Disks = config.Disks || f.needs == stage.Disk

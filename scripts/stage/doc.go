@@ -1,7 +1,7 @@
 // Package stage runs the nodes of a cluster and lets things happen to them:
 // real processes of the real program, each in a network namespace of its own
 // where that is possible, with its data on a file system of its own where that
-// is asked for; or containers of the project's docker-compose.yml. All scripts stand
+// is asked for. All scripts stand
 // on it: it builds the program, of an earlier commit too (build.go), starts, stops
 // and kills nodes (Fleet), and asks them how they are (Cluster).
 //
@@ -11,11 +11,6 @@
 //
 // Guarantees: what a fleet can't do here it refuses with an *Unable that says
 // why; nothing is left out silently. Close ends every process and removes
-// every namespace, mount, loop device, container and volume that the fleet made;
-// Sweep and SweepContainers remove what a driver that was killed has left.
-//
-// # Known limits
-//
-// A container gets its network when it starts, and the packet filter a moment
-// later: a node that starts while it is cut off is heard for that moment.
+// every namespace, mount, and loop device that the fleet made;
+// Sweep removes what a driver that was killed has left.
 package stage

@@ -26,9 +26,6 @@ type Config struct {
 	Nodes, Spare int
 	// Loopback keeps to plain processes where namespaces would be possible.
 	Loopback bool
-	// Compose is the path of docker-compose.yml, with the Dockerfile beside it,
-	// for nodes in containers; empty for processes.
-	Compose string
 	// Disks gives every node a file system of its own.
 	Disks bool
 	// Args are more flags for every node.
@@ -93,9 +90,6 @@ type Processes struct {
 
 // Open makes a fleet of nodes that do not run yet.
 func Open(c Config) (Fleet, error) {
-	if c.Compose != "" {
-		return openContainers(c)
-	}
 	return openProcesses(c)
 }
 
