@@ -80,7 +80,7 @@ func startCluster(ctx context.Context, nodes int) ([]string, func() error, error
 	if err != nil {
 		return nil, nil, errors.Join(err, remove())
 	}
-	cluster, err := stage.Begin(ctx, stage.Config{
+	cluster, err := stage.StartCluster(ctx, stage.Config{
 		Program: binary, Dir: dir, Nodes: nodes, Loopback: true, Args: []string{"--policy-mode", string(policy.Legacy)},
 	})
 	if err != nil {

@@ -9,15 +9,15 @@ import (
 	"github.com/treenode/treenode/scripts/stage"
 )
 
-// abilities says what can be injected here.
+// abilities records which faults can be injected in this environment.
 type abilities struct {
-	network, wires, disk, trace string // why not; empty if it can
-	previous                    string // the same of faults that need an earlier version
+	network, wires, disk, trace string // why each class is unsupported; "" if it is supported
+	previous                    string // likewise for faults that need an earlier version
 	help                        string // of "treenode serve"
 }
 
-func abilitiesOf(o options) abilities {
-	a := abilities{network: stage.NetworkUnable(), wires: stage.WiresUnable(), disk: stage.DisksUnable(), trace: stage.TraceUnable()}
+func detectAbilities(o options) abilities {
+	a := abilities{network: stage.NetworkUnsupported(), wires: stage.WiresUnsupported(), disk: stage.DisksUnsupported(), trace: stage.TraceUnsupported()}
 	if o.loopback {
 		a.network = "plain processes were asked for"
 		a.wires = a.network
@@ -27,17 +27,17 @@ func abilitiesOf(o options) abilities {
 		a.help = string(help)
 	}
 	help, err = exec.Command(o.previous, "serve", "--help").Output() //nolint:gosec // likewise
-	a.previous = refusesPrevious(o, string(help))
+	a.previous = previousUnsupportedReason(o, string(help))
 	if o.previous != "" && err != nil {
 		a.previous = fmt.Sprintf("the previous program does not run: %v", err)
 	}
 	return a
 }
 
-// refuses says why a fault can't be injected here; empty if it can.
-func (a abilities) refuses(f fault) string {
+// unsupportedReason returns why f cannot be injected here, or "" if it can.
+func (a abilities) unsupportedReason(f fault) string {
 	switch {
-	case (f.needs == stage.Network || f.cuts) && a.network != "":
+	case (f.needs == stage.Network || f.partitions) && a.network != "":
 		return a.network
 	case f.needs == stage.Wires && a.wires != "":
 		return a.wires
@@ -56,13 +56,13 @@ func (a abilities) refuses(f fault) string {
 func (a abilities) list(out io.Writer) {
 	for _, f := range faults() {
 		fmt.Fprintf(out, "%-18s %s\n", f.name, f.summary)
-		if most := f.bounds.orUsual(); most.wrote != usual.wrote || most.well != usual.well {
-			fmt.Fprintf(out, "%-18s   a write within %v, all well within %v\n", "", most.wrote, most.well)
+		if most := f.bounds.withDefaults(); most.writeGap != defaultBounds.writeGap || most.catchUp != defaultBounds.catchUp {
+			fmt.Fprintf(out, "%-18s   a write within %v, all well within %v\n", "", most.writeGap, most.catchUp)
 		}
 		if f.bounds.p99 > 0 {
 			fmt.Fprintf(out, "%-18s   a write within %v for half, %v for 99%% of %d and more\n", "", f.bounds.p50, f.bounds.p99, manyRecoveries)
 		}
-		if why := a.refuses(f); why != "" {
+		if why := a.unsupportedReason(f); why != "" {
 			fmt.Fprintf(out, "%-18s   not here: %s\n", "", why)
 		}
 	}

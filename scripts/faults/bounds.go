@@ -5,61 +5,55 @@ import (
 	"time"
 )
 
-// bounds are how soon a cluster must be as before. A fault's row has those that
-// the product promises something else for; zero is the usual one.
+// bounds are a fault's recovery time limits. Zero fields take the defaults.
 type bounds struct {
-	// wrote is the longest time without an acknowledged write, from the fault
-	// on, or from its healing where the quorum was lost.
-	wrote time.Duration
-	// well is how long after the healing all nodes must have caught up.
-	well time.Duration
-	// p50 and p99 are promised of the time without a write where the fault
-	// struck often enough; zero for nothing.
+	// writeGap limits the time without an acknowledged write, measured from the injection or, if the
+	// quorum was lost, from the healing.
+	writeGap time.Duration
+	// catchUp limits the time from the healing until all nodes have caught up.
+	catchUp time.Duration
+	// p50 and p99 limit percentiles of the write gap, given enough samples. Zero means no limit.
 	p50, p99 time.Duration
 }
 
-// usual is what is promised of every fault that has no bounds of its own.
-var usual = bounds{wrote: 3 * time.Second, well: 5 * time.Second}
+// defaultBounds apply to faults that set none.
+var defaultBounds = bounds{writeGap: 3 * time.Second, catchUp: 5 * time.Second}
 
-// Bounds of several faults.
+// Bounds shared by several faults.
 var (
-	// restarted is for nodes that a quorum needs and that all start anew: they
-	// wait for each other before one can campaign.
-	restarted = bounds{wrote: 5 * time.Second}
-	// reopened is for a node whose disk failed: it sees each second whether it
-	// takes a write again, reads its log anew, and gets what it missed, which is
-	// a hundred megabytes where a client fills the disk.
-	reopened = bounds{wrote: 5 * time.Second, well: 10 * time.Second}
-	// rebuilt is for a node that lost what it kept and gets all of it from the
-	// others.
-	rebuilt = bounds{well: time.Minute}
+	// restartBounds apply if nodes needed for a quorum all restart: they wait for each other before one
+	// can campaign.
+	restartBounds = bounds{writeGap: 5 * time.Second}
+	// reopenBounds apply to a node whose disk failed. It probes the disk every second, rereads its log
+	// and catches up, which takes 100 MB if a client is filling the disk.
+	reopenBounds = bounds{writeGap: 5 * time.Second, catchUp: 10 * time.Second}
+	// rebuildBounds apply to a node that lost its data and fetches all of it from the others.
+	rebuildBounds = bounds{catchUp: time.Minute}
 )
 
-// orUsual fills in what a row leaves out.
-func (b bounds) orUsual() bounds {
-	if b.wrote == 0 {
-		b.wrote = usual.wrote
+// withDefaults fills in the zero fields.
+func (b bounds) withDefaults() bounds {
+	if b.writeGap == 0 {
+		b.writeGap = defaultBounds.writeGap
 	}
-	if b.well == 0 {
-		b.well = usual.well
+	if b.catchUp == 0 {
+		b.catchUp = defaultBounds.catchUp
 	}
 	return b
 }
 
-// lateAllowed is how late the driver's own ticks may come at most while a bound
-// is measured, a sixth of a short bound; later, the machine had no time for
-// the cluster, either.
-const lateAllowed = 500 * time.Millisecond
+// maxDriverLag caps the scheduling delay that the driver may see during a measurement; for short bounds
+// the cap is a sixth of the bound. A longer delay means that the cluster was starved of CPU too.
+const maxDriverLag = 500 * time.Millisecond
 
-// excusedUpTo is how many times a bound a recovery may take and be put down to
-// the machine. A driver that was late for a moment explains no more.
-const excusedUpTo = 2
+// maxExcusedFactor is the largest multiple of a bound that a busy machine can excuse. A brief driver
+// delay cannot explain more.
+const maxExcusedFactor = 2
 
-// lateAgainst is how late the driver may be to judge a bound.
-func lateAgainst(most time.Duration) time.Duration { return min(lateAllowed, most/6) }
+// allowedLag returns the driver delay up to which a bound can be judged.
+func allowedLag(most time.Duration) time.Duration { return min(maxDriverLag, most/6) }
 
-// boundsOf are the bounds of a fault by its name. One that is not in the table
-// any more, as in an older campaign, has the usual ones.
+// boundsOf returns a fault's bounds. An unknown fault, as from an older campaign, gets the defaults.
 func boundsOf(name string) bounds {
 	for _, f := range faults() {
 		if f.name == name {
@@ -69,36 +63,36 @@ func boundsOf(name string) bounds {
 	return bounds{}
 }
 
-// bound compares one measured time with its bound. A breach is a finding, or
-// makes the run invalid where the machine was too busy to tell.
-func (p *report) bound(b *band, what string, took, most time.Duration, never bool) {
+// checkBound compares a measured time with its bound. A violation is a finding, or makes the run
+// invalid if the machine was too busy.
+func (p *report) checkBound(b *injection, what string, took, most time.Duration, never bool) {
 	if took <= most && !never {
 		return
 	}
 	text := fmt.Sprintf("%s (%s): %s %v, %v is promised", b.Fault, b.What, what, seconds(took), most)
 	late := b.Late
-	if !never && late > lateAgainst(most) && took <= excusedUpTo*most {
+	if !never && late > allowedLag(most) && took <= maxExcusedFactor*most {
 		p.Reasons = append(p.Reasons, fmt.Sprintf("%s; but the driver itself was late by %v", text, late.Round(time.Millisecond)))
 		return
 	}
-	p.find("recovery takes too long", text)
+	p.addFinding("recovery takes too long", text)
 }
 
-// boundAll compares all that was measured.
-func (p *report) boundAll(of func(fault string) bounds) {
+// checkBounds checks the recovery times of all injections.
+func (p *report) checkBounds(of func(fault string) bounds) {
 	for _, b := range p.Bands {
 		if b.Well == 0 {
-			continue // a finding of its own: the cluster does not recover
+			continue // already reported: the cluster did not recover
 		}
 		most := of(b.Fault)
 		if b.Refused {
-			most.wrote = 0
+			most.writeGap = 0
 		}
-		most = most.orUsual()
-		p.bound(b, "no write for", b.Gap, most.wrote, b.Wrote == 0)
-		p.bound(b, "after the healing, all was well in", b.wellIn(), most.well, false)
+		most = most.withDefaults()
+		p.checkBound(b, "no write for", b.Gap, most.writeGap, b.Wrote == 0)
+		p.checkBound(b, "after the healing, all was well in", b.catchUpTime(), most.catchUp, false)
 	}
 }
 
-// end is when the band's last thing happened.
-func (b *band) end() int64 { return max(b.Well, b.Healed, b.Wrote) }
+// end returns the time of the injection's last event.
+func (b *injection) end() int64 { return max(b.Well, b.Healed, b.Wrote) }

@@ -5,12 +5,12 @@ import (
 	"time"
 )
 
-// banded is a run of one fault that took so long to write and to be well again.
-func banded(wrote, well time.Duration, ticks ...late) *report {
-	b := &band{Fault: "any", What: "n1", Begin: 10e9, Struck: 10e9, Healed: 12e9, Wrote: 10e9 + wrote.Nanoseconds(), Gap: wrote}
+// reportWithRecovery returns the report of one fault with the given write gap and catch-up time.
+func reportWithRecovery(wrote, well time.Duration, ticks ...late) *report {
+	b := &injection{Fault: "any", What: "n1", Begin: 10e9, Struck: 10e9, Healed: 12e9, Wrote: 10e9 + wrote.Nanoseconds(), Gap: wrote}
 	b.Well = b.Healed + well.Nanoseconds()
 	b.Late = (&lateness{ticks: ticks}).within(b.Begin, b.end())
-	return &report{RateBefore: 300, RateDuring: 300, RateAfter: 300, Bands: []*band{b}}
+	return &report{RateBefore: 300, RateDuring: 300, RateAfter: 300, Bands: []*injection{b}}
 }
 
 func TestBounds(t *testing.T) {
@@ -22,38 +22,38 @@ func TestBounds(t *testing.T) {
 		of   bounds
 		want string
 	}{
-		{"as usual", banded(3000*ms, 5000*ms), bounds{}, passed},
-		{"late write", banded(3001*ms, 100*ms), bounds{}, failed},
-		{"late to be well", banded(100*ms, 5001*ms), bounds{}, failed},
-		{"own bounds, wider", banded(4900*ms, 59_000*ms), bounds{wrote: 5 * time.Second, well: time.Minute}, passed},
-		{"own bound, narrower", banded(301*ms, 100*ms), bounds{wrote: 300 * ms}, failed},
-		{"the machine was busy", banded(3500*ms, 100*ms, during), bounds{}, invalid},
-		{"busy, but well in time", banded(3000*ms, 5000*ms, during), bounds{}, passed},
-		{"busy at another time", banded(3500*ms, 100*ms, late{At: 9e9, By: 600 * ms}), bounds{}, failed},
-		{"busy, as machines are", banded(3500*ms, 100*ms, late{At: 11e9, By: 500 * ms}), bounds{}, failed},
-		{"that busy explains no such recovery", banded(6001*ms, 100*ms, during), bounds{}, failed},
-		{"a short bound is disturbed by less", banded(350*ms, 100*ms, late{At: 11e9, By: 60 * ms}), bounds{wrote: 300 * ms}, invalid},
+		{"as usual", reportWithRecovery(3000*ms, 5000*ms), bounds{}, passed},
+		{"late write", reportWithRecovery(3001*ms, 100*ms), bounds{}, failed},
+		{"late to be well", reportWithRecovery(100*ms, 5001*ms), bounds{}, failed},
+		{"own bounds, wider", reportWithRecovery(4900*ms, 59_000*ms), bounds{writeGap: 5 * time.Second, catchUp: time.Minute}, passed},
+		{"own bound, narrower", reportWithRecovery(301*ms, 100*ms), bounds{writeGap: 300 * ms}, failed},
+		{"the machine was busy", reportWithRecovery(3500*ms, 100*ms, during), bounds{}, invalid},
+		{"busy, but well in time", reportWithRecovery(3000*ms, 5000*ms, during), bounds{}, passed},
+		{"busy at another time", reportWithRecovery(3500*ms, 100*ms, late{At: 9e9, By: 600 * ms}), bounds{}, failed},
+		{"busy, as machines are", reportWithRecovery(3500*ms, 100*ms, late{At: 11e9, By: 500 * ms}), bounds{}, failed},
+		{"that busy explains no such recovery", reportWithRecovery(6001*ms, 100*ms, during), bounds{}, failed},
+		{"a short bound is disturbed by less", reportWithRecovery(350*ms, 100*ms, late{At: 11e9, By: 60 * ms}), bounds{writeGap: 300 * ms}, invalid},
 	} {
-		c.p.boundAll(func(string) bounds { return c.of })
+		c.p.checkBounds(func(string) bounds { return c.of })
 		if c.p.decide(); c.p.Outcome != c.want {
 			t.Errorf("%s: %s, want %s: %v %v", c.name, c.p.Outcome, c.want, c.p.Findings, c.p.Reasons)
 		}
 	}
-	p := banded(900*ms, 100*ms)
+	p := reportWithRecovery(900*ms, 100*ms)
 	p.Bands[0].Refused = true
-	p.boundAll(func(string) bounds { return bounds{wrote: 300 * ms} })
+	p.checkBounds(func(string) bounds { return bounds{writeGap: 300 * ms} })
 	if p.decide(); p.Outcome != passed {
 		t.Errorf("a refused transfer, which is no planned one: %s", p.Outcome)
 	}
-	p = banded(100*ms, 100*ms, during)
+	p = reportWithRecovery(100*ms, 100*ms, during)
 	p.Bands[0].Wrote = 0
-	p.boundAll(func(string) bounds { return bounds{} })
+	p.checkBounds(func(string) bounds { return bounds{} })
 	if p.decide(); p.Outcome != failed {
 		t.Errorf("without any write: %s", p.Outcome)
 	}
 }
 
-// A tick counts where the time it came too late by touches the fault.
+// A late tick counts if its delay overlaps the fault.
 func TestLatenessWithin(t *testing.T) {
 	l := &lateness{ticks: []late{{At: 10e9, By: 2 * time.Second}, {At: 20e9, By: time.Second}}}
 	for _, c := range []struct {

@@ -11,36 +11,35 @@ import (
 	"time"
 )
 
-// campaign is many runs.
+// campaign is a series of runs.
 type campaign struct {
 	options
-	chosen    []string // the faults
+	chosen    []string // fault names
 	out, errs io.Writer
 	progress  *progress
-	// execute makes a run.
+	// execute performs one run.
 	execute func(context.Context, plan) (*report, error)
 }
 
-// result is what came of one run: a report, an error, or both.
+// result is the outcome of one run: a report, an error, or both.
 type result struct {
 	plan   plan
 	report *report
 	err    error
 }
 
-// waitingMost is how many results may wait for an earlier one, as a multiple of
-// the runs at a time.
-const waitingMost = 4
+// maxPendingPerJob caps the results, per job, that may wait for an earlier run to finish.
+const maxPendingPerJob = 4
 
-// choose takes the faults that are asked for and possible. The code is not 0 if
-// one that was asked for by name can't be injected.
-func choose(o options, a abilities, errs io.Writer) (chosen []string, code int) {
+// selectFaults returns the requested faults that are supported. code is non-zero if an explicitly named
+// fault is unsupported.
+func selectFaults(o options, a abilities, errs io.Writer) (chosen []string, code int) {
 	for _, f := range faults() {
 		asked := slices.Contains(o.faults, f.name)
 		if !asked && len(o.faults) > 0 {
 			continue
 		}
-		if why := a.refuses(f); why != "" {
+		if why := a.unsupportedReason(f); why != "" {
 			fmt.Fprintf(errs, "faults: %s is refused: %s\n", f.name, why)
 			if asked {
 				code = exitUnable
@@ -55,8 +54,7 @@ func choose(o options, a abilities, errs io.Writer) (chosen []string, code int) 
 	return chosen, code
 }
 
-// run makes all runs, several at a time, tells of each in the order of their
-// seeds, and returns the exit code.
+// run executes the runs concurrently, prints their results in seed order, and returns the exit code.
 func (c *campaign) run(ctx context.Context) int {
 	fmt.Fprintf(c.errs, "faults: seeds from %d on\n", c.seed)
 	watching, stop := context.WithCancel(ctx)
@@ -65,13 +63,13 @@ func (c *campaign) run(ctx context.Context) int {
 	var runs []*report
 	code := 0
 	for waiting := range c.begin(ctx) {
-		r := <-waiting
-		if ctx.Err() != nil && r.report == nil {
+		rng := <-waiting
+		if ctx.Err() != nil && rng.report == nil {
 			continue
 		}
-		c.progress.aside(func() { code = max(code, c.tell(r)) })
-		if r.report != nil {
-			runs = append(runs, r.report)
+		c.progress.suspend(func() { code = max(code, c.printResult(rng)) })
+		if rng.report != nil {
+			runs = append(runs, rng.report)
 		}
 	}
 	c.progress.end()
@@ -84,14 +82,14 @@ func (c *campaign) run(ctx context.Context) int {
 		fmt.Fprintln(c.errs, "faults:", err)
 		code = exitUnable
 	}
-	return worse(s.code(), code)
+	return worseExitCode(s.code(), code)
 }
 
-// begin begins the runs. It sends a channel for each, in order.
+// begin starts the runs and sends one result channel per run, in order.
 func (c *campaign) begin(ctx context.Context) <-chan chan result {
-	over := time.Now().Add(c.lasting)
+	over := time.Now().Add(c.timeLimit)
 	free := make(chan struct{}, c.jobs)
-	ordered := make(chan chan result, waitingMost*c.jobs)
+	ordered := make(chan chan result, maxPendingPerJob*c.jobs)
 	go func() {
 		defer close(ordered)
 		for i := range c.runs {
@@ -100,7 +98,7 @@ func (c *campaign) begin(ctx context.Context) <-chan chan result {
 			case <-ctx.Done():
 				return
 			}
-			if i > 0 && c.lasting > 0 && time.Now().After(over) {
+			if i > 0 && c.timeLimit > 0 && time.Now().After(over) {
 				return
 			}
 			p := c.plan(i)
@@ -108,7 +106,7 @@ func (c *campaign) begin(ctx context.Context) <-chan chan result {
 			go func() {
 				defer func() { <-free }()
 				c.progress.begin(p)
-				r := c.one(ctx, p)
+				r := c.runOne(ctx, p)
 				c.progress.done(p, r.report)
 				slot <- r
 			}()
@@ -118,9 +116,8 @@ func (c *campaign) begin(ctx context.Context) <-chan chan result {
 	return ordered
 }
 
-// plan is that of one run. Which fault comes first depends on the seed, so that
-// campaigns cut short have had all of them in time; faults meet other numbers
-// of nodes each time they come.
+// plan returns the plan of run i. The first fault depends on the seed, so that short campaigns cover
+// all faults over time. Each pass pairs a fault with a different cluster size.
 func (c *campaign) plan(i int) plan {
 	n := len(c.chosen)
 	turn := (int(c.seed%uint64(n)) + i) % n //nolint:gosec // below the number of faults
@@ -133,7 +130,7 @@ func (c *campaign) plan(i int) plan {
 		p.Faults = c.chosen
 	}
 	for _, name := range p.Faults {
-		if faultNamed(name).inside {
+		if faultNamed(name).usesFailpoints {
 			p.failpoints = c.failpoints
 		}
 	}
@@ -141,8 +138,8 @@ func (c *campaign) plan(i int) plan {
 	return p
 }
 
-// one makes a run in a directory of its own, which goes if nothing is to see.
-func (c *campaign) one(ctx context.Context, p plan) result {
+// runOne executes a run in its own directory, which is deleted if the run passes and -keep is not set.
+func (c *campaign) runOne(ctx context.Context, p plan) result {
 	dir, err := filepath.Abs(p.dir)
 	if err == nil {
 		p.dir = dir
@@ -159,11 +156,10 @@ func (c *campaign) one(ctx context.Context, p plan) result {
 	return r
 }
 
-// tell prints what came of a run. The code is not 0 if it could not be made, or
-// told of.
-func (c *campaign) tell(r result) (code int) {
+// printResult prints a run's result. code is non-zero if the run or the printing failed.
+func (c *campaign) printResult(r result) (code int) {
 	if r.err != nil {
-		fmt.Fprintf(c.errs, "faults: seed %d, %s: %v\n  again: %s\n  kept: %s\n", r.plan.Seed, r.plan.label(), r.err, r.plan.again(), r.plan.dir)
+		fmt.Fprintf(c.errs, "faults: seed %d, %s: %v\n  again: %s\n  kept: %s\n", r.plan.Seed, r.plan.label(), r.err, r.plan.reproCommand(), r.plan.dir)
 		code = exitUnable
 	}
 	if r.report == nil {
@@ -173,7 +169,7 @@ func (c *campaign) tell(r result) (code int) {
 	switch c.output {
 	case "json":
 		err = json.NewEncoder(c.out).Encode(r.report)
-	case "markdown": // is to be pasted: only the table goes there
+	case "markdown": // stdout gets only the table, for pasting
 		err = r.report.text(c.errs)
 	default:
 		err = r.report.text(c.out)
@@ -185,9 +181,8 @@ func (c *campaign) tell(r result) (code int) {
 	return code
 }
 
-// worse is the exit code that matters more: of a failed run before all, then of
-// what could not be made.
-func worse(a, b int) int {
+// worseExitCode returns the more severe exit code: failed, then unable, then undecided.
+func worseExitCode(a, b int) int {
 	for _, code := range []int{exitFailed, exitUnable, exitUndecided} {
 		if a == code || b == code {
 			return code

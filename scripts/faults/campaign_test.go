@@ -40,7 +40,7 @@ func TestParse(t *testing.T) {
 		switch {
 		case c.bad == "" && err != nil:
 			t.Errorf("%q: %v", c.args, err)
-		case c.bad != "" && (!errors.Is(err, errWrong) || !strings.Contains(err.Error(), c.bad)):
+		case c.bad != "" && (!errors.Is(err, errUsage) || !strings.Contains(err.Error(), c.bad)):
 			t.Errorf("%q: %v, want an error that names %q", c.args, err, c.bad)
 		}
 	}
@@ -50,27 +50,26 @@ func TestParse(t *testing.T) {
 }
 
 // The command in a report repeats the run.
-func TestAgain(t *testing.T) {
+func TestReproCommand(t *testing.T) {
 	p := plan{Seed: 9, Nodes: 5, Faults: []string{"loss"}, Duration: 20 * time.Second, Clients: 6, Rate: 300}
-	words := strings.Fields(p.again())
+	words := strings.Fields(p.reproCommand())
 	o, err := parse(words[3:], io.Discard)
 	if err != nil || o.seed != 9 || !slices.Equal(o.nodes, []int{5}) || !slices.Equal(o.faults, p.Faults) ||
 		o.duration != p.Duration || o.clients != 6 || o.rate != 300 || o.runs != 1 || o.mix {
-		t.Errorf("%q: %+v, %v", p.again(), o, err)
+		t.Errorf("%q: %+v, %v", p.reproCommand(), o, err)
 	}
 	p.Faults = []string{"loss", "kill-all"}
-	if o, err := parse(strings.Fields(p.again())[3:], io.Discard); err != nil || !o.mix || !slices.Equal(o.faults, p.Faults) {
-		t.Errorf("%q: %+v, %v", p.again(), o, err)
+	if o, err := parse(strings.Fields(p.reproCommand())[3:], io.Discard); err != nil || !o.mix || !slices.Equal(o.faults, p.Faults) {
+		t.Errorf("%q: %+v, %v", p.reproCommand(), o, err)
 	}
 }
 
-// Where calls take longer, there are more clients, at one rate and in the
-// command that repeats the run.
-func TestCrowd(t *testing.T) {
+// Slow faults get more clients at the same total rate, also when the run is repeated.
+func TestClientFactor(t *testing.T) {
 	for faults, want := range map[string]int{"loss": 6, "delay": 24, "loss,delay,reorder": 24} {
 		p := plan{Clients: 6, Faults: strings.Split(faults, ",")}
-		if got := p.clients(); got != want || !strings.Contains(p.again(), "-clients 6") {
-			t.Errorf("%s: %d clients, want %d: %s", faults, got, want, p.again())
+		if got := p.clients(); got != want || !strings.Contains(p.reproCommand(), "-clients 6") {
+			t.Errorf("%s: %d clients, want %d: %s", faults, got, want, p.reproCommand())
 		}
 	}
 }
@@ -83,35 +82,35 @@ func TestFaults(t *testing.T) {
 		}
 		seen[f.name] = true
 	}
-	// What can't be injected is refused by name, with a reason.
+	// An unsupported fault is reported by name, with a reason.
 	a := abilities{network: "no network", wires: "no TUN", disk: "no disk", trace: "no strace"}
 	for name, why := range map[string]string{
 		"partition-leader": "no network", "delay": "no TUN", "power-cut-all": "no disk", "disk-hung": "no disk", "fsync-error": "no strace",
 		"snapshot-install": "treenode serve has no flag --snapshot-threshold",
 		"kill-leader":      "",
 	} {
-		if got := a.refuses(faultNamed(name)); got != why {
+		if got := a.unsupportedReason(faultNamed(name)); got != why {
 			t.Errorf("%s is refused for %q, want %q", name, got, why)
 		}
 	}
 }
 
-// A fault that is asked for and can't be injected is no pass.
-func TestRefusedFault(t *testing.T) {
+// Requesting an unsupported fault is not a pass.
+func TestUnsupportedFault(t *testing.T) {
 	var errs strings.Builder
 	o := options{faults: []string{"partition-leader"}, runs: 1}
-	if chosen, code := choose(o, abilities{network: "no network"}, &errs); code != exitUnable || len(chosen) > 0 ||
+	if chosen, code := selectFaults(o, abilities{network: "no network"}, &errs); code != exitUnable || len(chosen) > 0 ||
 		!strings.Contains(errs.String(), "partition-leader is refused: no network") {
 		t.Errorf("code %d: %s", code, errs.String())
 	}
 }
 
-// sample is a run of 20 s, 300 operations a second but for a gap of 3 s.
-func sample() *report {
+// sampleReport returns a 20 s run at 300 operations per second, with a gap of 3 s.
+func sampleReport() *report {
 	p := &report{
 		Plan: plan{Seed: 1, Nodes: 3, Faults: []string{"kill-all"}}, Warm: 5e9, Healed: 15e9, Done: 20e9,
-		Bands: []*band{{Fault: "kill-all", What: "<all>", QuorumLost: true, Begin: 6e9, Struck: 6e9, Healed: 8e9, Wrote: 9e9, Well: 10e9}},
-		looks: []look{{At: 1e9, Node: 0, State: "leader"}, {At: 1e9, Node: 2, State: "candidate"}, {At: 2e9, Node: 1}},
+		Bands:   []*injection{{Fault: "kill-all", What: "<all>", QuorumLost: true, Begin: 6e9, Struck: 6e9, Healed: 8e9, Wrote: 9e9, Well: 10e9}},
+		samples: []statusSample{{At: 1e9, Node: 0, State: "leader"}, {At: 1e9, Node: 2, State: "candidate"}, {At: 2e9, Node: 1}},
 	}
 	for i := range 6000 {
 		at := int64(i) * 20e9 / 6000
@@ -123,7 +122,7 @@ func sample() *report {
 }
 
 func TestMeasure(t *testing.T) {
-	p := sample()
+	p := sampleReport()
 	p.measure()
 	for _, rate := range []float64{p.RateBefore, p.RateDuring, p.RateAfter} {
 		if rate < 299 || rate > 301 {
@@ -133,7 +132,7 @@ func TestMeasure(t *testing.T) {
 	if gap := p.Bands[0].Gap; gap != time.Second {
 		t.Errorf("gap %v, want the second from heal to write", gap)
 	}
-	// A write that was refused was answered; a read and an open write were not.
+	// A rejected write ends a gap; a read or a write of unknown outcome does not.
 	p.ops = append(p.ops, &check.Op{Kind: check.Claim, Outcome: check.Rejected, Return: 8.4e9},
 		&check.Op{Kind: check.Claim, Outcome: check.Unknown, Return: 8.7e9}, &check.Op{Kind: check.ReadTree, Outcome: check.OK, Return: 8.8e9})
 	p.measure()
@@ -161,7 +160,7 @@ func TestDecide(t *testing.T) {
 			p.History.Undecided = true
 			p.History.Findings = []check.Finding{{Rule: check.RuleHalf}}
 		}, failed},
-		{"nodes differ", func(p *report) { p.find("nodes differ", "n1 and n2") }, failed},
+		{"nodes differ", func(p *report) { p.addFinding("nodes differ", "n1 and n2") }, failed},
 	} {
 		p := &report{RateBefore: 300, RateDuring: 300, RateAfter: 300}
 		c.with(p)
@@ -172,10 +171,10 @@ func TestDecide(t *testing.T) {
 }
 
 func TestReportFiles(t *testing.T) {
-	p := sample()
+	p := sampleReport()
 	p.Plan.dir = t.TempDir()
 	p.Outcome = failed
-	p.find("nodes differ", "n1 and n2")
+	p.addFinding("nodes differ", "n1 and n2")
 	p.measure()
 	if err := p.write(); err != nil {
 		t.Fatal(err)

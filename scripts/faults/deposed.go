@@ -6,20 +6,19 @@ import (
 	"github.com/treenode/treenode/scripts/faults/check"
 )
 
-// deposers are the faults that take the leader away while its process lives.
+// deposers are the faults that depose the leader without killing it.
 var deposers = []string{"pause-leader", "partition-leader"}
 
-func (b *band) deposes() bool { return slices.Contains(deposers, b.Fault) }
+func (b *injection) deposes() bool { return slices.Contains(deposers, b.Fault) }
 
-// countDeposed counts the linearizable reads of certain nodes that were
-// answered from the fault on until all was well, by nodes other than the newest
-// leader. That is the one of the highest term that was seen leading by then.
-func countDeposed(bands []*band, looks []look, ops []*check.Op, endpoints []string) {
-	looks = slices.Clone(looks)
-	slices.SortStableFunc(looks, func(a, b look) int { return int(min(1, max(-1, a.At-b.At))) })
+// countDeposed counts the linearizable reads that a node other than the newest leader served between
+// injection and recovery. The newest leader is the one with the highest term sampled until then.
+func countDeposed(injections []*injection, samples []statusSample, ops []*check.Op, endpoints []string) {
+	samples = slices.Clone(samples)
+	slices.SortStableFunc(samples, func(a, b statusSample) int { return int(min(1, max(-1, a.At-b.At))) })
 	newest := func(at int64) int {
 		leader, term := -1, uint64(0)
-		for _, l := range looks {
+		for _, l := range samples {
 			if l.At > at {
 				break
 			}
@@ -29,7 +28,7 @@ func countDeposed(bands []*band, looks []look, ops []*check.Op, endpoints []stri
 		}
 		return leader
 	}
-	for _, b := range bands {
+	for _, b := range injections {
 		b.OtherReads, b.FormerReads = 0, 0
 		if !b.deposes() {
 			continue

@@ -13,12 +13,10 @@ import (
 	"github.com/treenode/treenode/transport/wire"
 )
 
-// inspectTimeout bounds the look into one data directory. Some logs have a
-// hundred megabytes.
+// inspectTimeout limits the inspection of one data directory. Some logs reach 100 MB.
 const inspectTimeout = 2 * time.Minute
 
-// inspection is what "treenode inspect" says of a data directory, as far as it
-// is judged.
+// inspection is the part of the output of "treenode inspect" that is checked.
 type inspection struct {
 	State *struct {
 		Index     uint64 `json:"index"`
@@ -29,9 +27,9 @@ type inspection struct {
 	Damage         []string `json:"damage"`
 }
 
-// directories ends all nodes at once and looks into what they leave: every
-// directory must lead to a state that is whole and that all nodes last showed.
-// What was acknowledged is on each disk then, not only in memory.
+// directories kills all nodes and inspects their data. Each directory must replay to the consistent
+// state that the nodes last reported, which shows that acknowledged writes are on every disk and not
+// only in memory.
 func (r *run) directories(ctx context.Context, p *report) error {
 	if err := r.fleet.Kill(r.fleet.Members()...); err != nil {
 		return err
@@ -41,44 +39,44 @@ func (r *run) directories(ctx context.Context, p *report) error {
 		if err != nil {
 			return fmt.Errorf("%s: %w", r.fleet.Name(n), err)
 		}
-		p.directory(r.fleet.Name(n), i, r.shown, r.damages())
+		p.directory(r.fleet.Name(n), i, r.finalDigest, r.corrupts())
 	}
 	return nil
 }
 
-// directory judges one directory. Damage that the run has done itself, in what
-// the node has not read since, is told and no finding.
+// directory checks one directory. Injected corruption that the node has not read since is reported, but
+// is not a finding.
 func (p *report) directory(name string, i inspection, shown wire.Digest, damaged bool) {
 	for _, text := range i.Contradictions {
-		p.find("directory contradicts itself", name+": "+text)
+		p.addFinding("directory contradicts itself", name+": "+text)
 	}
 	for _, text := range i.Damage {
 		if damaged {
 			p.Unread = append(p.Unread, name+": "+text)
 		} else {
-			p.find("directory is damaged", name+": "+text)
+			p.addFinding("directory is damaged", name+": "+text)
 		}
 	}
 	switch s := i.State; {
 	case s == nil && damaged && len(i.Damage) > 0:
 	case s == nil:
-		p.find("directory leads to no state", name)
+		p.addFinding("directory leads to no state", name)
 	case s.Violation != "":
-		p.find("state breaks an invariant", name+": "+s.Violation)
-	case damaged && len(i.Damage) > 0 && s.Index < shown.Index: // the damage ends it
+		p.addFinding("state breaks an invariant", name+": "+s.Violation)
+	case damaged && len(i.Damage) > 0 && s.Index < shown.Index: // replay stops at the corruption
 	case s.Index < shown.Index:
-		p.find("acknowledged change not on disk", fmt.Sprintf("%s: the directory leads to index %d, the node was at %d", name, s.Index, shown.Index))
+		p.addFinding("acknowledged change not on disk", fmt.Sprintf("%s: the directory leads to index %d, the node was at %d", name, s.Index, shown.Index))
 	case s.Digest != shown.Digest:
-		// No client works any more: what came after is of the cluster's own.
-		p.find("directory differs", fmt.Sprintf("%s: the directory leads to the digest %s at index %d, the nodes showed %s at %d",
+		// The clients have stopped, so any later entries are internal.
+		p.addFinding("directory differs", fmt.Sprintf("%s: the directory leads to the digest %s at index %d, the nodes showed %s at %d",
 			name, s.Digest, s.Index, shown.Digest, shown.Index))
 	}
 }
 
-// damages tells whether the run alters files.
-func (r *run) damages() bool {
+// corrupts reports whether any of the run's faults corrupts files.
+func (r *run) corrupts() bool {
 	for _, name := range r.Faults {
-		if faultNamed(name).damages {
+		if faultNamed(name).corrupts {
 			return true
 		}
 	}
@@ -97,7 +95,7 @@ func (r *run) inspect(ctx context.Context, dir string) (i inspection, err error)
 	if err != nil && !errors.As(err, &exit) {
 		return i, err
 	}
-	if told := json.Unmarshal(out.Bytes(), &i); told != nil {
+	if parseErr := json.Unmarshal(out.Bytes(), &i); parseErr != nil {
 		return i, errors.Join(err, fmt.Errorf("treenode inspect %s: %s", dir, bytes.TrimSpace(errs.Bytes())), ctx.Err())
 	}
 	return i, nil

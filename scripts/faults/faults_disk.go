@@ -14,16 +14,16 @@ import (
 func diskFaults() []fault {
 	all := []fault{
 		{name: "power-cut-one", summary: "one node ends and loses what it has not synced", inject: powerCutOne},
-		{name: "power-cut-majority", summary: "the same for a majority at once", bounds: restarted, inject: powerCutMajority},
-		{name: "power-cut-all", summary: "the same for all nodes at once", bounds: restarted, inject: powerCutAll},
-		{name: "disk-full", summary: "no space on one node's disk, the leader's as likely as not, for 4 to 9 s", stuff: true,
-			bounds: reopened, inject: diskFull},
+		{name: "power-cut-majority", summary: "the same for a majority at once", bounds: restartBounds, inject: powerCutMajority},
+		{name: "power-cut-all", summary: "the same for all nodes at once", bounds: restartBounds, inject: powerCutAll},
+		{name: "disk-full", summary: "no space on one node's disk, the leader's as likely as not, for 4 to 9 s", fillsLog: true,
+			bounds: reopenBounds, inject: diskFull},
 		{name: "disk-hung", summary: "one node's disk, the leader's as likely as not, hangs for 4 to 12 s",
-			bounds: bounds{wrote: 10 * time.Second, well: reopened.well}, inject: diskHung},
+			bounds: bounds{writeGap: 10 * time.Second, catchUp: reopenBounds.catchUp}, inject: diskHung},
 		{name: "disk-readonly", summary: "the same disk is read-only for 2 to 6 s, then checked while the node is down",
-			bounds: reopened, inject: diskReadOnly},
+			bounds: reopenBounds, inject: diskReadOnly},
 		{name: "fsync-error", summary: "one node's flushes, the leader's as likely as not, fail with EIO for 2 to 5 s", needs: stage.Trace,
-			bounds: reopened, inject: syncFails},
+			bounds: reopenBounds, inject: syncFails},
 	}
 	for i := range all {
 		if all[i].needs == "" {
@@ -33,142 +33,141 @@ func diskFaults() []fault {
 	return all
 }
 
-func powerCutOne(ctx context.Context, r *run, note noting) error {
-	return r.powerCut(ctx, note, false, 1)
+func powerCutOne(ctx context.Context, r *run, record recordFunc) error {
+	return r.powerCut(ctx, record, false, 1)
 }
 
-func powerCutMajority(ctx context.Context, r *run, note noting) error {
-	return r.powerCut(ctx, note, true, len(r.fleet.Members())/2+1)
+func powerCutMajority(ctx context.Context, r *run, record recordFunc) error {
+	return r.powerCut(ctx, record, true, len(r.fleet.Members())/2+1)
 }
 
-func powerCutAll(ctx context.Context, r *run, note noting) error {
-	return r.powerCut(ctx, note, true, len(r.fleet.Members()))
+func powerCutAll(ctx context.Context, r *run, record recordFunc) error {
+	return r.powerCut(ctx, record, true, len(r.fleet.Members()))
 }
 
-func (r *run) powerCut(ctx context.Context, note noting, quorumLost bool, n int) error {
-	nodes := r.some(r.fleet.Members(), n)
-	note(quorumLost, "power cut of %v", r.names(nodes))
+func (r *run) powerCut(ctx context.Context, record recordFunc, quorumLost bool, n int) error {
+	nodes := r.pickNodes(r.fleet.Members(), n)
+	record(quorumLost, "power cut of %v", r.names(nodes))
 	if err := r.fleet.PowerCut(nodes...); err != nil {
 		return err
 	}
-	r.struck()
-	if err := r.hold(ctx, 300*time.Millisecond, 2*time.Second); err != nil {
+	r.markInjected()
+	if err := r.sleepBetween(ctx, 300*time.Millisecond, 2*time.Second); err != nil {
 		return err
 	}
 	return r.start(nodes...)
 }
 
-// leaderOrFollower draws a node: the leader in half of all cases.
+// leaderOrFollower picks the leader or a random follower with equal probability.
 func (r *run) leaderOrFollower(ctx context.Context) (node int, who string, err error) {
 	leader, err := r.fleet.Leader(ctx)
 	if err != nil {
 		return 0, "", err
 	}
-	if r.r.IntN(2) == 0 {
-		node = r.some(r.followers(leader), 1)[0]
+	if r.rng.IntN(2) == 0 {
+		node = r.pickNodes(r.followers(leader), 1)[0]
 		return node, "follower " + r.fleet.Name(node), nil
 	}
 	return leader, "leader " + r.fleet.Name(leader), nil
 }
 
-func diskFull(ctx context.Context, r *run, note noting) error {
+func diskFull(ctx context.Context, r *run, record recordFunc) error {
 	node, who, err := r.leaderOrFollower(ctx)
 	if err != nil {
 		return err
 	}
-	note(false, "disk of %s full", who)
+	record(false, "disk of %s full", who)
 	if err := r.fleet.Fill(node); err != nil {
 		return err
 	}
-	r.struck()
-	if err := r.lives(ctx, node, 4*time.Second, 9*time.Second); err != nil {
+	r.markInjected()
+	if err := r.holdDiskFault(ctx, node, 4*time.Second, 9*time.Second); err != nil {
 		return err
 	}
-	r.mended()
+	r.markHealed()
 	return r.fleet.Free(node)
 }
 
-func diskHung(ctx context.Context, r *run, note noting) error {
+func diskHung(ctx context.Context, r *run, record recordFunc) error {
 	node, who, err := r.leaderOrFollower(ctx)
 	if err != nil {
 		return err
 	}
-	note(false, "disk of %s hangs", who)
+	record(false, "disk of %s hangs", who)
 	if err := r.fleet.Hang(node); err != nil {
 		return err
 	}
-	r.struck()
-	err = r.lives(ctx, node, 4*time.Second, 12*time.Second)
-	r.mended()
-	return errors.Join(err, r.fleet.GoOn(node))
+	r.markInjected()
+	err = r.holdDiskFault(ctx, node, 4*time.Second, 12*time.Second)
+	r.markHealed()
+	return errors.Join(err, r.fleet.Unhang(node))
 }
 
-// diskReadOnly ends the node before the disk is repaired: it keeps a file open
-// for what a crash prints, so that the file system could not be unmounted.
-func diskReadOnly(ctx context.Context, r *run, note noting) error {
+// diskReadOnly stops the node before the repair, because its open crash log would block the unmount.
+func diskReadOnly(ctx context.Context, r *run, record recordFunc) error {
 	node, who, err := r.leaderOrFollower(ctx)
 	if err != nil {
 		return err
 	}
-	note(false, "disk of %s read-only", who)
+	record(false, "disk of %s read-only", who)
 	if err := r.fleet.ReadOnly(node); err != nil {
 		return err
 	}
-	r.struck()
-	if err := r.lives(ctx, node, 2*time.Second, 6*time.Second); err != nil {
+	r.markInjected()
+	if err := r.holdDiskFault(ctx, node, 2*time.Second, 6*time.Second); err != nil {
 		return err
 	}
 	if r.fleet.Running(node) {
 		stopping, cancel := context.WithTimeout(ctx, stopTimeout)
 		err := r.fleet.Stop(stopping, node)
 		cancel()
-		if bad := new(stage.BadEnd); err != nil && !errors.As(err, &bad) { // it can't write any more
-			return &notWell{err}
+		if bad := new(stage.ExitError); err != nil && !errors.As(err, &bad) { // a non-zero exit is expected, since it cannot write
+			return &unhealthyError{err}
 		}
 	}
 	if err := r.fleet.Repair(node); err != nil {
 		return err
 	}
-	r.mended()
+	r.markHealed()
 	return r.start(node)
 }
 
-func syncFails(ctx context.Context, r *run, note noting) error {
+func syncFails(ctx context.Context, r *run, record recordFunc) error {
 	node, who, err := r.leaderOrFollower(ctx)
 	if err != nil {
 		return err
 	}
-	note(false, "flushes of %s fail", who)
+	record(false, "flushes of %s fail", who)
 	if err := r.fleet.FailSyncs(node); err != nil {
 		return err
 	}
-	r.struck()
-	err = r.lives(ctx, node, 2*time.Second, 5*time.Second)
-	r.mended()
+	r.markInjected()
+	err = r.holdDiskFault(ctx, node, 2*time.Second, 5*time.Second)
+	r.markHealed()
 	return errors.Join(err, r.fleet.Sync(node))
 }
 
-// lives holds a fault of a node's disk. Whatever its disk does, the node's
-// process is to stay, and to answer stale reads.
-func (r *run) lives(ctx context.Context, node int, least, most time.Duration) error {
-	if err := r.hold(ctx, least, most); err != nil {
+// holdDiskFault waits while a disk fault is active. The node must stay running and keep serving stale
+// reads.
+func (r *run) holdDiskFault(ctx context.Context, node int, lo, most time.Duration) error {
+	if err := r.sleepBetween(ctx, lo, most); err != nil {
 		return err
 	}
 	if !r.fleet.Running(node) {
-		return &notWell{fmt.Errorf("%s ended for its disk: %s", r.fleet.Name(node), lastLine(r.fleet.LastWords(node)))}
+		return &unhealthyError{fmt.Errorf("%s ended for its disk: %s", r.fleet.Name(node), lastLine(r.fleet.LogTail(node)))}
 	}
 	err := stage.Until(ctx, readsBound, func() error {
-		asking, cancel := context.WithTimeout(client.WithEndpoint(ctx, r.fleet.Endpoint(node)), stage.AskTimeout)
+		reqCtx, cancel := context.WithTimeout(client.WithEndpoint(ctx, r.fleet.Endpoint(node)), stage.RequestTimeout)
 		defer cancel()
-		_, err := r.fleet.Client.Digest(client.WithConsistency(asking, wire.Stale))
+		_, err := r.fleet.Client.Digest(client.WithConsistency(reqCtx, wire.Stale))
 		return err
 	})
 	if err != nil && ctx.Err() == nil {
-		r.find("stale reads stop", "%s, while its disk takes no writes: %v", r.fleet.Name(node), err)
+		r.addFinding("stale reads stop", "%s, while its disk takes no writes: %v", r.fleet.Name(node), err)
 	}
 	return ctx.Err()
 }
 
-// readsBound is how long a node may answer no stale read while its disk takes no
-// writes: it may be between two of its lives.
+// readsBound is how long stale reads may fail during a disk fault, since the node may be reopening its
+// storage.
 const readsBound = 3 * time.Second

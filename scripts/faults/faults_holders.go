@@ -18,33 +18,33 @@ import (
 )
 
 const (
-	holdersSide  = 12 // commands side by side, most of them waiting
-	holdersShare = 6  // devices
-	holdersLease = 10 * time.Second
-	holdersWork  = 20 * time.Second // how long new ones begin
-	holdersEach  = 200 * time.Millisecond
-	// inUse is the exit code of a command whose device another one uses.
-	inUse = 99
+	holderCount        = 12 // concurrent commands, most of them waiting
+	holderDevices      = 6
+	holdersLease       = 10 * time.Second
+	holderDuration     = 20 * time.Second // how long new commands are started
+	holderPollInterval = 200 * time.Millisecond
+	// exitDeviceInUse is the exit code of a command whose device is locked by another.
+	exitDeviceInUse = 99
 )
 
 func holderFaults() []fault {
 	return []fault{{
 		name: "holders", once: true, inject: holders,
-		summary: fmt.Sprintf("%d commands of \"treenode run\" share %d devices of a second cluster; they and its leaders are killed and paused", holdersSide, holdersShare),
+		summary: fmt.Sprintf("%d commands of \"treenode run\" share %d devices of a second cluster; they and its leaders are killed and paused", holderCount, holderDevices),
 	}}
 }
 
-// holder is one "treenode run". Its command locks a file for each device, so that the kernel
-// says whether two have one.
+// holder is one "treenode run". Its command locks one file per device, so the kernel detects double
+// allocation.
 type holder struct {
-	cmd   *exec.Cmd
-	says  bytes.Buffer
-	hurt  bool // it need not end well
-	ended chan struct{}
+	cmd    *exec.Cmd
+	stderr bytes.Buffer
+	killed bool // killed on purpose, so any exit code is fine
+	ended  chan struct{}
 }
 
-// holding is a cluster whose devices are held by commands.
-type holding struct {
+// holderTest is a cluster whose devices are claimed by commands.
+type holderTest struct {
 	r       *run
 	fleet   *stage.Cluster
 	dir     string
@@ -53,10 +53,10 @@ type holding struct {
 	begun   int
 }
 
-// holders does not touch the run's own cluster: its history has no place for others' claims.
-func holders(ctx context.Context, r *run, note noting) (err error) {
-	note(false, "commands hold devices of another cluster")
-	h := &holding{r: r, dir: filepath.Join(r.dir, "holders"), random: r.r}
+// holders uses a second cluster, because the run's history cannot account for these claims.
+func holders(ctx context.Context, r *run, record recordFunc) (err error) {
+	record(false, "commands hold devices of another cluster")
+	h := &holderTest{r: r, dir: filepath.Join(r.dir, "holders"), random: r.rng}
 	if err := os.MkdirAll(h.dir, 0o700); err != nil {
 		return err
 	}
@@ -65,7 +65,7 @@ func holders(ctx context.Context, r *run, note noting) (err error) {
 		return err
 	}
 	defer func() { err = errors.Join(err, opened.Close()) }()
-	if h.fleet, err = stage.Gather(opened, 3); err != nil {
+	if h.fleet, err = stage.NewCluster(opened, 3); err != nil {
 		return err
 	}
 	if err := h.form(ctx); err != nil {
@@ -73,36 +73,36 @@ func holders(ctx context.Context, r *run, note noting) (err error) {
 	}
 	defer h.end()
 	next := time.Now().Add(time.Second)
-	for until := time.Now().Add(holdersWork); time.Now().Before(until) || len(h.running) > 0; {
-		for time.Now().Before(until) && len(h.running) < holdersSide {
+	for until := time.Now().Add(holderDuration); time.Now().Before(until) || len(h.running) > 0; {
+		for time.Now().Before(until) && len(h.running) < holderCount {
 			if err := h.begin(); err != nil {
 				return err
 			}
 		}
 		if time.Now().Before(until) && time.Now().After(next) {
-			if err := h.accident(ctx); err != nil {
+			if err := h.injectFault(ctx); err != nil {
 				return err
 			}
-			next = time.Now().Add(r.between(500*time.Millisecond, 2*time.Second))
+			next = time.Now().Add(r.randomDuration(500*time.Millisecond, 2*time.Second))
 		}
-		h.look()
-		if err := pause(ctx, holdersEach); err != nil {
+		h.reap()
+		if err := pause(ctx, holderPollInterval); err != nil {
 			return err
 		}
 	}
 	return h.allFree(ctx)
 }
 
-func (h *holding) form(ctx context.Context) error {
+func (h *holderTest) form(ctx context.Context) error {
 	for n := range 3 {
 		if err := h.fleet.Start(n); err != nil {
 			return err
 		}
 	}
-	if err := h.fleet.Well(ctx, stage.Patience); err != nil {
+	if err := h.fleet.WaitHealthy(ctx, stage.WaitTimeout); err != nil {
 		return err
 	}
-	for i := range holdersShare {
+	for i := range holderDevices {
 		name := "device-" + strconv.Itoa(i)
 		if _, err := h.fleet.Client.Populate(ctx, client.PopulateProvider{Name: name, Inventories: map[string]client.Inventory{"PGPU": {Total: 1}}}); err != nil {
 			return err
@@ -114,28 +114,28 @@ func (h *holding) form(ctx context.Context) error {
 	return nil
 }
 
-// begin starts a command that works for a moment.
-func (h *holding) begin() error {
+// begin starts a short-lived command.
+func (h *holderTest) begin() error {
 	h.begun++
 	one := &holder{ended: make(chan struct{})}
 	one.cmd = exec.Command(h.r.program, "run", "--anywhere", "--find", "PGPU=1", "--lease", holdersLease.String(), //nolint:gosec // the program under test
 		"--endpoint", strings.Join(h.fleet.Endpoints(), ","), "--name", "job-"+strconv.Itoa(h.begun), "--",
-		"sh", "-c", `exec flock --nonblock --no-fork --conflict-exit-code `+strconv.Itoa(inUse)+` "$0/$TREENODE_PROVIDERS" sleep "$1"`,
+		"sh", "-c", `exec flock --nonblock --no-fork --conflict-exit-code `+strconv.Itoa(exitDeviceInUse)+` "$0/$TREENODE_PROVIDERS" sleep "$1"`,
 		h.dir, fmt.Sprintf("%.1f", 0.2+2*h.random.Float64()))
-	one.cmd.Stderr = &one.says
+	one.cmd.Stderr = &one.stderr
 	if err := one.cmd.Start(); err != nil {
 		return err
 	}
 	go func() {
-		_ = one.cmd.Wait() // its code is looked at
+		_ = one.cmd.Wait() // reap checks the exit code
 		close(one.ended)
 	}()
 	h.running = append(h.running, one)
 	return nil
 }
 
-// accident happens to a holder or to the leader.
-func (h *holding) accident(ctx context.Context) error {
+// injectFault kills a holder, or kills or pauses the leader.
+func (h *holderTest) injectFault(ctx context.Context) error {
 	one := h.running[h.random.IntN(len(h.running))]
 	switch h.random.IntN(4) {
 	case 0:
@@ -146,31 +146,31 @@ func (h *holding) accident(ctx context.Context) error {
 		if err := h.fleet.Kill(leader); err != nil {
 			return err
 		}
-		return errors.Join(h.r.hold(ctx, 200*time.Millisecond, time.Second), h.fleet.Start(leader), h.fleet.Well(ctx, stage.Patience))
+		return errors.Join(h.r.sleepBetween(ctx, 200*time.Millisecond, time.Second), h.fleet.Start(leader), h.fleet.WaitHealthy(ctx, stage.WaitTimeout))
 	case 1:
 		leader, err := h.fleet.Leader(ctx)
 		if err != nil {
 			return err
 		}
-		return errors.Join(h.fleet.Pause(leader), h.r.hold(ctx, time.Second, 4*time.Second), h.fleet.Resume(leader), h.fleet.Well(ctx, stage.Patience))
+		return errors.Join(h.fleet.Pause(leader), h.r.sleepBetween(ctx, time.Second, 4*time.Second), h.fleet.Resume(leader), h.fleet.WaitHealthy(ctx, stage.WaitTimeout))
 	default:
-		one.hurt = true
+		one.killed = true
 		_ = one.cmd.Process.Kill() // it may just have ended
 		return nil
 	}
 }
 
-// look finds out how commands have ended.
-func (h *holding) look() {
+// reap checks the exit codes of finished commands and forgets them.
+func (h *holderTest) reap() {
 	var left []*holder
 	for _, one := range h.running {
 		select {
 		case <-one.ended:
 			switch code := one.cmd.ProcessState.ExitCode(); {
-			case code == inUse:
-				h.r.find("device has two holders", "%s", one.says.String())
-			case code != 0 && !one.hurt:
-				h.r.find("holder is stopped without a cause", "exit code %d: %s", code, one.says.String())
+			case code == exitDeviceInUse:
+				h.r.addFinding("device has two holders", "%s", one.stderr.String())
+			case code != 0 && !one.killed:
+				h.r.addFinding("holder is stopped without a cause", "exit code %d: %s", code, one.stderr.String())
 			}
 		default:
 			left = append(left, one)
@@ -179,9 +179,9 @@ func (h *holding) look() {
 	h.running = left
 }
 
-// allFree waits until the store has released what the dead held.
-func (h *holding) allFree(ctx context.Context) error {
-	err := stage.Until(ctx, holdersLease+stage.Patience/2, func() error {
+// allFree waits until the claims of killed holders have been released.
+func (h *holderTest) allFree(ctx context.Context) error {
+	err := stage.Until(ctx, holdersLease+stage.WaitTimeout/2, func() error {
 		page, err := h.fleet.Client.ConsumersPage(ctx, 1, "")
 		if err == nil && len(page.Consumers) > 0 {
 			err = fmt.Errorf("%s still holds something", page.Consumers[0].Name)
@@ -189,14 +189,14 @@ func (h *holding) allFree(ctx context.Context) error {
 		return err
 	})
 	if err != nil && ctx.Err() == nil {
-		h.r.find("claim outlives its holder", "%v", err)
+		h.r.addFinding("claim outlives its holder", "%v", err)
 		return nil
 	}
 	return err
 }
 
-// end ends the commands that are left after an error.
-func (h *holding) end() {
+// end kills the commands that remain after an error.
+func (h *holderTest) end() {
 	for _, one := range h.running {
 		_ = one.cmd.Process.Kill() // the kernel ends its command
 		<-one.ended

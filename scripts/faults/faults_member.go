@@ -18,39 +18,38 @@ const leaveTimeout = 20 * time.Second
 
 func memberFaults() []fault {
 	return []fault{
-		{name: "transfer-leader", summary: "leadership handed to another node, three times", bounds: bounds{wrote: 300 * time.Millisecond}, inject: transferLeader},
-		{name: "replace-node", summary: "a node killed and its data removed; it joins anew", bounds: rebuilt, inject: replaceNode},
-		{name: "remove-leader", summary: "the leader removed from the cluster; it joins anew", bounds: rebuilt, inject: removeLeader},
+		{name: "transfer-leader", summary: "leadership handed to another node, three times", bounds: bounds{writeGap: 300 * time.Millisecond}, inject: transferLeader},
+		{name: "replace-node", summary: "a node killed and its data removed; it joins anew", bounds: rebuildBounds, inject: replaceNode},
+		{name: "remove-leader", summary: "the leader removed from the cluster; it joins anew", bounds: rebuildBounds, inject: removeLeader},
 		{name: "grow-shrink", summary: "two nodes join, then any two are removed", spare: 2, inject: growShrink},
 		{name: "change-members", summary: "members removed and replaced at random while others are down", spare: 1, flag: "exit-when-removed",
-			bounds: rebuilt, inject: changeMembers},
+			bounds: rebuildBounds, inject: changeMembers},
 		{name: "snapshot-install", summary: "a node that was down for 4 to 8 s gets a snapshot, as the log is short", flag: "snapshot-threshold",
 			args: []string{"--snapshot-threshold", "200"}, inject: installSnapshot},
 	}
 }
 
-// memberOf is the entry of a node in the cluster's configuration: the newest,
-// where it has been there before.
-func (r *run) memberOf(ctx context.Context, node int, but string) (wire.Member, error) {
+// memberOf returns a node's entry in the cluster configuration, ignoring the entry whose Raft ID is
+// except.
+func (r *run) memberOf(ctx context.Context, node int, except string) (wire.Member, error) {
 	c, err := r.fleet.Client.Members(ctx)
 	if err != nil {
 		return wire.Member{}, err
 	}
-	return r.memberIn(c.Members, node, but)
+	return r.memberIn(c.Members, node, except)
 }
 
-func (r *run) memberIn(members []wire.Member, node int, but string) (wire.Member, error) {
+func (r *run) memberIn(members []wire.Member, node int, except string) (wire.Member, error) {
 	for _, m := range members {
-		if m.ID == r.fleet.Name(node) && m.RaftID != but {
+		if m.ID == r.fleet.Name(node) && m.RaftID != except {
 			return m, nil
 		}
 	}
 	return wire.Member{}, fmt.Errorf("%s is no member", r.fleet.Name(node))
 }
 
-// joinAnew wipes a node that does not run, starts it, and waits until it votes.
-// Its old entry goes.
-func (r *run) joinAnew(ctx context.Context, node int, old string) error {
+// rejoin wipes a stopped node, starts it, waits until it is a voter and removes its old entry.
+func (r *run) rejoin(ctx context.Context, node int, old string) error {
 	if err := r.fleet.Wipe(node); err != nil {
 		return err
 	}
@@ -58,15 +57,14 @@ func (r *run) joinAnew(ctx context.Context, node int, old string) error {
 		return err
 	}
 	r.fleet.Member[node] = true
-	return r.votes(ctx, node, old)
+	return r.awaitVoter(ctx, node, old)
 }
 
-// votes waits until a node that was started without data is a voter, and
-// removes its old entry.
-func (r *run) votes(ctx context.Context, node int, old string) error {
-	err := stage.Until(ctx, stage.Patience, func() error {
+// awaitVoter waits until a node that started without data is a voter, and removes its old entry.
+func (r *run) awaitVoter(ctx context.Context, node int, old string) error {
+	err := stage.Until(ctx, stage.WaitTimeout, func() error {
 		if !r.fleet.Running(node) {
-			return fmt.Errorf("%s does not run: %s", r.fleet.Name(node), r.fleet.LastWords(node))
+			return fmt.Errorf("%s does not run: %s", r.fleet.Name(node), r.fleet.LogTail(node))
 		}
 		m, err := r.memberOf(ctx, node, old)
 		switch {
@@ -78,17 +76,17 @@ func (r *run) votes(ctx context.Context, node int, old string) error {
 		return nil
 	})
 	if err != nil {
-		return &notWell{err}
+		return &unhealthyError{err}
 	}
-	return r.forget(ctx, old)
+	return r.removeMember(ctx, old)
 }
 
-// forget removes an entry, if it is there.
-func (r *run) forget(ctx context.Context, raftID string) error {
+// removeMember removes a member if it exists.
+func (r *run) removeMember(ctx context.Context, raftID string) error {
 	if raftID == "" {
 		return nil
 	}
-	err := stage.Until(ctx, stage.Patience, func() error {
+	err := stage.Until(ctx, stage.WaitTimeout, func() error {
 		err := r.fleet.Client.RemoveMember(ctx, raftID)
 		if client.CodeOf(err) == wire.CodeMemberNotFound {
 			return nil
@@ -96,90 +94,90 @@ func (r *run) forget(ctx context.Context, raftID string) error {
 		return err
 	})
 	if err != nil {
-		return &notWell{err}
+		return &unhealthyError{err}
 	}
 	return nil
 }
 
-func transferLeader(ctx context.Context, r *run, note noting) error {
+func transferLeader(ctx context.Context, r *run, record recordFunc) error {
 	for range 3 {
 		leader, err := r.fleet.Leader(ctx)
 		if err != nil {
 			return err
 		}
-		to := r.some(r.followers(leader), 1)[0]
-		b := note(false, "%s hands over to %s", r.fleet.Name(leader), r.fleet.Name(to))
+		to := r.pickNodes(r.followers(leader), 1)[0]
+		b := record(false, "%s hands over to %s", r.fleet.Name(leader), r.fleet.Name(to))
 		if err := r.fleet.Client.TransferLeadership(ctx, r.fleet.Name(to)); err != nil {
 			b.What += ": " + err.Error()
 			b.Refused = true
 		}
 		b.Healed = r.rec.Now()
-		if err := r.recover(ctx, []*band{b}); err != nil {
+		if err := r.recover(ctx, []*injection{b}); err != nil {
 			return err
 		}
-		if err := r.hold(ctx, 500*time.Millisecond, 1500*time.Millisecond); err != nil {
+		if err := r.sleepBetween(ctx, 500*time.Millisecond, 1500*time.Millisecond); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-func replaceNode(ctx context.Context, r *run, note noting) error {
-	node := r.some(r.fleet.Members(), 1)[0]
+func replaceNode(ctx context.Context, r *run, record recordFunc) error {
+	node := r.pickNodes(r.fleet.Members(), 1)[0]
 	m, err := r.memberOf(ctx, node, "")
 	if err != nil {
-		return &notWell{err}
+		return &unhealthyError{err}
 	}
-	note(false, "%s loses all and joins anew", m.RaftID)
+	record(false, "%s loses all and joins anew", m.RaftID)
 	if err := r.fleet.Kill(node); err != nil {
 		return err
 	}
-	r.struck()
-	if err := r.hold(ctx, 200*time.Millisecond, 2*time.Second); err != nil {
+	r.markInjected()
+	if err := r.sleepBetween(ctx, 200*time.Millisecond, 2*time.Second); err != nil {
 		return err
 	}
-	r.mended()
-	return r.joinAnew(ctx, node, m.RaftID)
+	r.markHealed()
+	return r.rejoin(ctx, node, m.RaftID)
 }
 
-// remove removes a node from the cluster and waits for its end.
+// remove removes a node from the cluster and waits for it to exit.
 func (r *run) remove(ctx context.Context, node int) error {
 	m, err := r.memberOf(ctx, node, "")
 	if err != nil {
-		return &notWell{err}
+		return &unhealthyError{err}
 	}
-	if err := r.forget(ctx, m.RaftID); err != nil {
+	if err := r.removeMember(ctx, m.RaftID); err != nil {
 		return err
 	}
 	r.fleet.Member[node] = false
 	select {
 	case <-r.fleet.Exited(node):
 	case <-time.After(leaveTimeout):
-		return &notWell{fmt.Errorf("%s was removed and still runs %v later", m.RaftID, leaveTimeout)}
+		return &unhealthyError{fmt.Errorf("%s was removed and still runs %v later", m.RaftID, leaveTimeout)}
 	case <-ctx.Done():
 		return ctx.Err()
 	}
 	return nil
 }
 
-func removeLeader(ctx context.Context, r *run, note noting) error {
+func removeLeader(ctx context.Context, r *run, record recordFunc) error {
 	leader, err := r.fleet.Leader(ctx)
 	if err != nil {
 		return err
 	}
-	note(false, "leader %s is removed and joins anew", r.fleet.Name(leader))
+	record(false, "leader %s is removed and joins anew", r.fleet.Name(leader))
 	if err := r.remove(ctx, leader); err != nil {
 		return err
 	}
-	r.struck()
-	if err := r.hold(ctx, 200*time.Millisecond, 2*time.Second); err != nil {
+	r.markInjected()
+	if err := r.sleepBetween(ctx, 200*time.Millisecond, 2*time.Second); err != nil {
 		return err
 	}
-	r.mended()
-	return r.joinAnew(ctx, leader, "")
+	r.markHealed()
+	return r.rejoin(ctx, leader, "")
 }
 
-func growShrink(ctx context.Context, r *run, note noting) error {
+func growShrink(ctx context.Context, r *run, record recordFunc) error {
 	var fresh []int
 	for i, member := range r.fleet.Member {
 		if !member && len(fresh) < 2 {
@@ -189,17 +187,17 @@ func growShrink(ctx context.Context, r *run, note noting) error {
 	if len(fresh) < 2 {
 		return errors.New("there are no spare nodes")
 	}
-	note(false, "%v join", r.names(fresh))
+	record(false, "%v join", r.names(fresh))
 	for _, n := range fresh {
-		if err := r.joinAnew(ctx, n, ""); err != nil {
+		if err := r.rejoin(ctx, n, ""); err != nil {
 			return err
 		}
 	}
-	if err := r.hold(ctx, 500*time.Millisecond, 2*time.Second); err != nil {
+	if err := r.sleepBetween(ctx, 500*time.Millisecond, 2*time.Second); err != nil {
 		return err
 	}
-	gone := r.some(r.fleet.Members(), 2)
-	r.bands[len(r.bands)-1].What += fmt.Sprintf(", then %v are removed", r.names(gone))
+	gone := r.pickNodes(r.fleet.Members(), 2)
+	r.injections[len(r.injections)-1].What += fmt.Sprintf(", then %v are removed", r.names(gone))
 	for _, n := range gone {
 		if err := r.remove(ctx, n); err != nil {
 			return err
@@ -211,20 +209,20 @@ func growShrink(ctx context.Context, r *run, note noting) error {
 // snapshotCopied is what Raft logs once a follower has got the leader's snapshot.
 const snapshotCopied = "copied to local snapshot"
 
-func installSnapshot(ctx context.Context, r *run, note noting) error {
+func installSnapshot(ctx context.Context, r *run, record recordFunc) error {
 	leader, err := r.fleet.Leader(ctx)
 	if err != nil {
 		return err
 	}
-	one := r.some(r.followers(leader), 1)
-	b := note(false, "kill -9 %v, a snapshot is needed", r.names(one))
-	if err := r.killed(ctx, 4*time.Second, 8*time.Second, one...); err != nil {
+	one := r.pickNodes(r.followers(leader), 1)
+	b := record(false, "kill -9 %v, a snapshot is needed", r.names(one))
+	if err := r.killFor(ctx, 4*time.Second, 8*time.Second, one...); err != nil {
 		return err
 	}
-	if err := r.fleet.Well(ctx, stage.Patience); err != nil {
-		return &notWell{err}
+	if err := r.fleet.WaitHealthy(ctx, stage.WaitTimeout); err != nil {
+		return &unhealthyError{err}
 	}
-	words := r.fleet.LastWords(one[0])
+	words := r.fleet.LogTail(one[0])
 	if !strings.Contains(words[max(0, strings.LastIndex(words, stage.Started)):], snapshotCopied) {
 		b.What += ", but the log reached"
 	}

@@ -23,16 +23,16 @@ func networkFaults() []fault {
 	return all
 }
 
-// apart cuts every node of one side off from every one of the other.
-func (r *run) apart(ctx context.Context, a, b []int) error {
-	if err := r.sever(a, b); err != nil {
+// partitionFor partitions a from b for 2 to 6 seconds.
+func (r *run) partitionFor(ctx context.Context, a, b []int) error {
+	if err := r.partition(a, b); err != nil {
 		return err
 	}
-	return r.joined(ctx, 2*time.Second, 6*time.Second)
+	return r.holdPartition(ctx, 2*time.Second, 6*time.Second)
 }
 
-// sever is apart without the end.
-func (r *run) sever(a, b []int) error {
+// partition cuts all links between a and b, in both directions.
+func (r *run) partition(a, b []int) error {
 	for _, x := range a {
 		for _, y := range b {
 			if err := errors.Join(r.fleet.Cut(x, y), r.fleet.Cut(y, x)); err != nil {
@@ -43,17 +43,17 @@ func (r *run) sever(a, b []int) error {
 	return nil
 }
 
-// joined holds a partition and takes it back.
-func (r *run) joined(ctx context.Context, least, most time.Duration) error {
-	r.struck()
-	return errors.Join(r.hold(ctx, least, most), r.fleet.Join())
+// holdPartition waits for a random time and then heals the network.
+func (r *run) holdPartition(ctx context.Context, lo, most time.Duration) error {
+	r.markInjected()
+	return errors.Join(r.sleepBetween(ctx, lo, most), r.fleet.Join())
 }
 
-func others(all, but []int) []int {
+func others(all, except []int) []int {
 	var rest []int
 	for _, n := range all {
 		in := false
-		for _, m := range but {
+		for _, m := range except {
 			in = in || n == m
 		}
 		if !in {
@@ -63,31 +63,31 @@ func others(all, but []int) []int {
 	return rest
 }
 
-func partitionMinority(ctx context.Context, r *run, note noting) error {
-	few := r.some(r.fleet.Members(), 1+r.r.IntN((len(r.fleet.Members())-1)/2))
-	note(false, "%v apart from the rest", r.names(few))
-	return r.apart(ctx, few, others(r.fleet.Members(), few))
+func partitionMinority(ctx context.Context, r *run, record recordFunc) error {
+	few := r.pickNodes(r.fleet.Members(), 1+r.rng.IntN((len(r.fleet.Members())-1)/2))
+	record(false, "%v apart from the rest", r.names(few))
+	return r.partitionFor(ctx, few, others(r.fleet.Members(), few))
 }
 
-func partitionLeader(ctx context.Context, r *run, note noting) error {
+func partitionLeader(ctx context.Context, r *run, record recordFunc) error {
 	leader, err := r.fleet.Leader(ctx)
 	if err != nil {
 		return err
 	}
-	note(false, "leader %s apart from the rest", r.fleet.Name(leader))
-	return r.apart(ctx, []int{leader}, r.followers(leader))
+	record(false, "leader %s apart from the rest", r.fleet.Name(leader))
+	return r.partitionFor(ctx, []int{leader}, r.followers(leader))
 }
 
-func partitionOneWay(ctx context.Context, r *run, note noting) error {
+func partitionOneWay(ctx context.Context, r *run, record recordFunc) error {
 	leader, err := r.fleet.Leader(ctx)
 	if err != nil {
 		return err
 	}
-	deaf := r.r.IntN(2) == 0
+	deaf := r.rng.IntN(2) == 0
 	if deaf {
-		note(false, "leader %s hears nobody", r.fleet.Name(leader))
+		record(false, "leader %s hears nobody", r.fleet.Name(leader))
 	} else {
-		note(false, "nobody hears leader %s", r.fleet.Name(leader))
+		record(false, "nobody hears leader %s", r.fleet.Name(leader))
 	}
 	for _, n := range r.followers(leader) {
 		from, to := leader, n
@@ -98,43 +98,43 @@ func partitionOneWay(ctx context.Context, r *run, note noting) error {
 			return err
 		}
 	}
-	return r.joined(ctx, 2*time.Second, 6*time.Second)
+	return r.holdPartition(ctx, 2*time.Second, 6*time.Second)
 }
 
-func partitionBridge(ctx context.Context, r *run, note noting) error {
-	bridge := r.some(r.fleet.Members(), 1)
+func partitionBridge(ctx context.Context, r *run, record recordFunc) error {
+	bridge := r.pickNodes(r.fleet.Members(), 1)
 	rest := others(r.fleet.Members(), bridge)
-	left := r.some(rest, len(rest)/2)
+	left := r.pickNodes(rest, len(rest)/2)
 	right := others(rest, left)
-	note(false, "%v and %v see only %v", r.names(left), r.names(right), r.names(bridge))
-	return r.apart(ctx, left, right)
+	record(false, "%v and %v see only %v", r.names(left), r.names(right), r.names(bridge))
+	return r.partitionFor(ctx, left, right)
 }
 
-func partitionFlap(ctx context.Context, r *run, note noting) error {
-	note(false, "pairs cut and joined")
-	for range 6 + r.r.IntN(7) {
-		pair := r.some(r.fleet.Members(), 2)
+func partitionFlap(ctx context.Context, r *run, record recordFunc) error {
+	record(false, "pairs cut and joined")
+	for range 6 + r.rng.IntN(7) {
+		pair := r.pickNodes(r.fleet.Members(), 2)
 		cut := r.fleet.Cut(pair[0], pair[1])
-		if r.r.IntN(3) > 0 {
+		if r.rng.IntN(3) > 0 {
 			cut = errors.Join(cut, r.fleet.Cut(pair[1], pair[0]))
 		}
 		if cut != nil {
 			return cut
 		}
-		if err := r.joined(ctx, 100*time.Millisecond, 800*time.Millisecond); err != nil {
+		if err := r.holdPartition(ctx, 100*time.Millisecond, 800*time.Millisecond); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-func packetLoss(ctx context.Context, r *run, note noting) error {
-	percent := 2 + r.r.IntN(7)
-	note(false, "%d%% of packets lost", percent)
+func packetLoss(ctx context.Context, r *run, record recordFunc) error {
+	percent := 2 + r.rng.IntN(7)
+	record(false, "%d%% of packets lost", percent)
 	for _, n := range r.fleet.Members() {
 		if err := r.fleet.Lose(n, percent); err != nil {
 			return err
 		}
 	}
-	return r.joined(ctx, 3*time.Second, 6*time.Second)
+	return r.holdPartition(ctx, 3*time.Second, 6*time.Second)
 }

@@ -13,31 +13,31 @@ func oldFaults() []fault {
 	return []fault{{
 		name:    "old-directory",
 		summary: "the directories of as many nodes as the leader needs are put back from copies; the leader is down, the rest has been behind",
-		needs:   stage.Network, bounds: bounds{wrote: restarted.wrote, well: rebuilt.well}, inject: putBack,
+		needs:   stage.Network, bounds: bounds{writeGap: restartBounds.writeGap, catchUp: rebuildBounds.catchUp}, inject: restoreOldCopies,
 	}}
 }
 
-// putBack is forgetful where nothing is missing: the directories are whole, and from
-// before the newest changes. Of three nodes it is one, of five two.
-func putBack(ctx context.Context, r *run, note noting) error {
+// restoreOldCopies is like loseAcknowledgedState, but replaces directories with intact older copies:
+// one in a three-node cluster, two in a five-node cluster.
+func restoreOldCopies(ctx context.Context, r *run, record recordFunc) error {
 	leader, err := r.fleet.Leader(ctx)
 	if err != nil {
 		return err
 	}
-	behind := r.some(r.followers(leader), (len(r.fleet.Members())-1)/2)
+	behind := r.pickNodes(r.followers(leader), (len(r.fleet.Members())-1)/2)
 	old := others(r.followers(leader), behind)
 	servers := make([]string, len(old))
 	for i, node := range old {
 		m, err := r.memberOf(ctx, node, "")
 		if err != nil {
-			return &notWell{err}
+			return &unhealthyError{err}
 		}
 		servers[i] = m.RaftID
 		copied := r.fleet.DataDir(node) + ".copy"
 		if err := errors.Join(os.RemoveAll(copied), r.fleet.Kill(node), os.CopyFS(copied, os.DirFS(r.fleet.DataDir(node))), r.start(node)); err != nil {
 			return err
 		}
-		if err := r.votes(ctx, node, ""); err != nil {
+		if err := r.awaitVoter(ctx, node, ""); err != nil {
 			return err
 		}
 	}
@@ -45,13 +45,13 @@ func putBack(ctx context.Context, r *run, note noting) error {
 		return err
 	}
 	if behind = others(r.followers(leader), old); len(behind) != (len(r.fleet.Members())-1)/2 {
-		return nil // one of those leads: what is to be shown needs another one
+		return nil // a copied node now leads, so the scenario does not apply
 	}
-	note(true, "%v behind, leader %s down, %v are put back", r.names(behind), r.fleet.Name(leader), servers)
-	if err := r.sever(behind, others(r.fleet.Members(), behind)); err != nil {
+	record(true, "%v behind, leader %s down, %v are put back", r.names(behind), r.fleet.Name(leader), servers)
+	if err := r.partition(behind, others(r.fleet.Members(), behind)); err != nil {
 		return err
 	}
-	if err := r.hold(ctx, 300*time.Millisecond, time.Second); err != nil {
+	if err := r.sleepBetween(ctx, 300*time.Millisecond, time.Second); err != nil {
 		return err
 	}
 	if err := errors.Join(r.fleet.Kill(append([]int{leader}, old...)...), r.fleet.Join()); err != nil {
@@ -59,7 +59,7 @@ func putBack(ctx context.Context, r *run, note noting) error {
 	}
 	for _, node := range old {
 		dir := r.fleet.DataDir(node)
-		// What was there stays for a while, so that no inode is used again.
+		// Keep the newer directory for now, so that its inodes are not reused.
 		if err := errors.Join(os.RemoveAll(dir+".newer"), os.Rename(dir, dir+".newer"), os.Rename(dir+".copy", dir)); err != nil {
 			return err
 		}
@@ -67,16 +67,16 @@ func putBack(ctx context.Context, r *run, note noting) error {
 	if err := r.start(old...); err != nil {
 		return err
 	}
-	r.struck()
-	if err := r.hold(ctx, 2*time.Second, 4*time.Second); err != nil {
+	r.markInjected()
+	if err := r.sleepBetween(ctx, 2*time.Second, 4*time.Second); err != nil {
 		return err
 	}
-	r.mended()
+	r.markHealed()
 	if err := r.start(leader); err != nil {
 		return err
 	}
 	for i, node := range old {
-		if err := errors.Join(r.votes(ctx, node, servers[i]), os.RemoveAll(r.fleet.DataDir(node)+".newer")); err != nil {
+		if err := errors.Join(r.awaitVoter(ctx, node, servers[i]), os.RemoveAll(r.fleet.DataDir(node)+".newer")); err != nil {
 			return err
 		}
 	}

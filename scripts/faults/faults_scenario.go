@@ -19,39 +19,38 @@ import (
 	"github.com/treenode/treenode/scripts/stage"
 )
 
-// scenarioFaults are histories made for one way to go wrong each, where a fault
-// at a random time would have to be lucky.
+// scenarioFaults each target one specific failure that randomly timed faults would rarely hit.
 func scenarioFaults() []fault {
 	return []fault{
-		{name: "flip-command", summary: "bits flipped in commands of the log of one node, on the engine without checksums, while it is down", bounds: rebuilt, damages: true,
+		{name: "flip-command", summary: "bits flipped in commands of the log of one node, on the engine without checksums, while it is down", bounds: rebuildBounds, corrupts: true,
 			flag: "raft-log", args: []string{"--raft-log", "bolt"},
-			inject: func(ctx context.Context, r *run, note noting) error {
-				return r.damage(ctx, note, isLog, flipCommands)
+			inject: func(ctx context.Context, r *run, record recordFunc) error {
+				return r.corruptStopped(ctx, record, isLog, flipCommands)
 			}},
 		{name: "forget-tail", summary: "as forget-log, where a node loses the last entries only", needs: stage.Network,
-			bounds: bounds{wrote: restarted.wrote, well: rebuilt.well}, damages: true, inject: forgetTail},
-		{name: "restart-snapshot", summary: "kill-all, where all start from snapshots, as the log is short", bounds: restarted,
+			bounds: bounds{writeGap: restartBounds.writeGap, catchUp: rebuildBounds.catchUp}, corrupts: true, inject: forgetTail},
+		{name: "restart-snapshot", summary: "kill-all, where all start from snapshots, as the log is short", bounds: restartBounds,
 			flag: "snapshot-threshold", args: []string{"--snapshot-threshold", "50"}, inject: killAll},
 		{name: "hung-then-swap", summary: "the leader's disk hangs, it is killed, and goes on with a follower that was away", needs: stage.Disk,
-			cuts: true, bounds: restarted, inject: hungThenSwap},
-		{name: "late-answers", summary: "followers' answers reach a leader 250 ms late while another one is elected; it is asked for reads", needs: stage.Wires, crowd: 12, inject: lateAnswers},
+			partitions: true, bounds: restartBounds, inject: hungThenSwap},
+		{name: "late-answers", summary: "followers' answers reach a leader 250 ms late while another one is elected; it is asked for reads", needs: stage.Wires, clientFactor: 12, inject: lateResponses},
 	}
 }
 
-// commandsFlipped bounds in how many places flipCommands flips a bit. Most are
-// in pages that are no longer part of the log.
+// commandsFlipped caps the bits that flipCommands flips. Most land in pages that are no longer part of
+// the log.
 const commandsFlipped = 40
 
-// flipCommands makes commands speak of other consumers: all of it can be read,
-// and only a checksum over the entry shows that it is another one.
-func flipCommands(r *run, path string) (wound, error) {
+// flipCommands changes consumer IDs inside commands. They still decode, so only the entry's checksum
+// can detect it.
+func flipCommands(r *run, path string) (corruption, error) {
 	b, err := os.ReadFile(path)
 	if err != nil {
-		return wound{}, err
+		return corruption{}, err
 	}
 	id, err := hex.DecodeString(strings.ReplaceAll(check.ConsumerUUID(0), "-", ""))
 	if err != nil {
-		return wound{}, err
+		return corruption{}, err
 	}
 	prefix := id[:len(id)-1] // the last byte is the consumer's number
 	var at []int
@@ -63,23 +62,23 @@ func flipCommands(r *run, path string) (wound, error) {
 		from += i + len(prefix)
 		at = append(at, from)
 	}
-	r.r.Shuffle(len(at), func(i, j int) { at[i], at[j] = at[j], at[i] })
+	r.rng.Shuffle(len(at), func(i, j int) { at[i], at[j] = at[j], at[i] })
 	flipped := at[:min(len(at), commandsFlipped)]
 	f, err := os.OpenFile(path, os.O_WRONLY, 0)
 	if err != nil {
-		return wound{}, err
+		return corruption{}, err
 	}
 	for _, i := range flipped {
 		if _, err := f.WriteAt([]byte{b[i] ^ 1}, int64(i)); err != nil {
-			return wound{}, errors.Join(err, f.Close())
+			return corruption{}, errors.Join(err, f.Close())
 		}
 	}
-	return wound{what: fmt.Sprintf("%d of %d consumers exchanged in", len(flipped), len(at))}, f.Close()
+	return corruption{what: fmt.Sprintf("%d of %d consumers exchanged in", len(flipped), len(at))}, f.Close()
 }
 
-// forgetTail is forgetful with the last entries: those that the node wrote
-// while another one was away. What is left looks like a log that ends there.
-func forgetTail(ctx context.Context, r *run, note noting) error {
+// forgetTail is loseAcknowledgedState for only the entries written while another node was partitioned.
+// The rest looks like a valid shorter log.
+func forgetTail(ctx context.Context, r *run, record recordFunc) error {
 	before := map[int]int{}
 	for _, n := range r.fleet.Members() {
 		_, written, err := r.endOfLog(n)
@@ -88,7 +87,7 @@ func forgetTail(ctx context.Context, r *run, note noting) error {
 		}
 		before[n] = written
 	}
-	return r.forgetful(ctx, note, "the end of its log", func(node int) error {
+	return r.loseAcknowledgedState(ctx, record, "the end of its log", func(node int) error {
 		path, written, err := r.endOfLog(node)
 		if err != nil {
 			return err
@@ -97,19 +96,19 @@ func forgetTail(ctx context.Context, r *run, note noting) error {
 		if since <= 0 {
 			return fmt.Errorf("%s has written nothing", r.fleet.Name(node))
 		}
-		// The very last entries may not be acknowledged: at least a third goes.
-		cut := since - r.r.IntN(since*2/3+1)
+		// Cut at least a third, because the very last entries may be unacknowledged.
+		cut := since - r.rng.IntN(since*2/3+1)
 		f, err := os.OpenFile(path, os.O_WRONLY, 0)
 		if err != nil {
 			return err
 		}
 		_, err = f.WriteAt(make([]byte, cut), int64(written-cut))
-		r.bands[len(r.bands)-1].What += fmt.Sprintf(": %d bytes of %d since", cut, since)
+		r.injections[len(r.injections)-1].What += fmt.Sprintf(": %d bytes of %d since", cut, since)
 		return errors.Join(err, f.Close())
 	})
 }
 
-// endOfLog is the last file of a node's log, and how much is written of it.
+// endOfLog returns a node's last log segment and the number of bytes written to it.
 func (r *run) endOfLog(node int) (path string, written int, err error) {
 	dir := r.fleet.DataDir(node)
 	files, err := regularFiles(dir)
@@ -122,102 +121,99 @@ func (r *run) endOfLog(node int) (path string, written int, err error) {
 	}
 	path = filepath.Join(dir, slices.Max(files)) // they are named by their first entry
 	b, err := os.ReadFile(path)
-	return path, len(writtenOf(b)), err
+	return path, len(trimPadding(b)), err
 }
 
-// hungThenSwap has a majority of all but the leader's disk, and takes it away
-// with that disk: what was acknowledged meanwhile is lost, if anything was. The
-// leader comes back to those that know nothing of it.
-func hungThenSwap(ctx context.Context, r *run, note noting) error {
+// hungThenSwap hangs the leader's disk while the leader is needed for the majority, then kills that
+// majority and restarts only the leader, with the lagging nodes. Any write acknowledged during the hang
+// would be lost.
+func hungThenSwap(ctx context.Context, r *run, record recordFunc) error {
 	leader, err := r.fleet.Leader(ctx)
 	if err != nil {
 		return err
 	}
-	behind := r.some(r.followers(leader), (len(r.fleet.Members())-1)/2)
-	note(true, "disk of leader %s hangs, %v behind; both go on without the rest", r.fleet.Name(leader), r.names(behind))
-	if err := r.sever(behind, others(r.fleet.Members(), behind)); err != nil {
+	behind := r.pickNodes(r.followers(leader), (len(r.fleet.Members())-1)/2)
+	record(true, "disk of leader %s hangs, %v behind; both go on without the rest", r.fleet.Name(leader), r.names(behind))
+	if err := r.partition(behind, others(r.fleet.Members(), behind)); err != nil {
 		return err
 	}
 	if err := r.fleet.Hang(leader); err != nil {
 		return err
 	}
-	if err := r.hold(ctx, time.Second, 2*time.Second); err != nil {
-		return errors.Join(err, r.fleet.GoOn(leader))
+	if err := r.sleepBetween(ctx, time.Second, 2*time.Second); err != nil {
+		return errors.Join(err, r.fleet.Unhang(leader))
 	}
-	// A process that waits for its disk does not end. Stopped, it writes no more
-	// than what it waits for.
+	// A process blocked on its disk cannot exit. Pause it, so that only the blocked write completes.
 	if r.fleet.Running(leader) {
 		err = r.fleet.Pause(leader)
 	}
 	rest := others(r.followers(leader), behind)
-	err = errors.Join(err, r.fleet.GoOn(leader), r.fleet.Kill(append(rest, leader)...), r.fleet.Join())
+	err = errors.Join(err, r.fleet.Unhang(leader), r.fleet.Kill(append(rest, leader)...), r.fleet.Join())
 	if err != nil {
 		return err
 	}
-	r.struck()
+	r.markInjected()
 	if err := r.start(leader); err != nil {
 		return err
 	}
-	if err := r.hold(ctx, 2*time.Second, 4*time.Second); err != nil {
+	if err := r.sleepBetween(ctx, 2*time.Second, 4*time.Second); err != nil {
 		return err
 	}
-	r.mended()
+	r.markHealed()
 	return r.start(rest...)
 }
 
-// Times of lateAnswers. A leader that gets no answer for half a second gives up,
-// and one that does not know within half a second that the other has all its
-// entries does not hand over.
+// Parameters of lateResponses. A leader steps down after half a second without responses, and transfers
+// leadership only if it learns within half a second that the target has all its entries.
 const (
-	answersLate   = 250 * time.Millisecond
-	answersTimes  = 3
-	answersJudged = 1200 * time.Millisecond
-	answersAsked  = 700 * time.Millisecond
-	answersReads  = 8 // at once
-	answersPace   = 5 * time.Millisecond
-	// answersClient is the first number of those that ask.
-	answersClient = 1000
+	responseDelay       = 250 * time.Millisecond
+	lateRounds          = 3
+	lateRoundTimeout    = 1200 * time.Millisecond
+	lateRequestTimeout  = 700 * time.Millisecond
+	lateReaders         = 8 // concurrent readers
+	lateRequestInterval = 5 * time.Millisecond
+	// firstLateClient is the first client number of these requests.
+	firstLateClient = 1000
 )
 
-// lateAnswers lets a leader hear from followers what they said before they had
-// another one. That one is chosen at once, as the leader hands over; the leader
-// does not hear of it for as long. A read that takes an answer from before for
-// a confirmation shows less than the new leader has acknowledged.
-func lateAnswers(ctx context.Context, r *run, note noting) error {
-	b := note(false, "answers reach leaders that hand over %v late", answersLate)
-	for range answersTimes {
+// lateResponses delays followers' responses while the leader transfers leadership, so the old leader
+// receives acknowledgements sent before the new one was elected. A read that accepted those as
+// confirmation would miss writes that the new leader has acknowledged.
+func lateResponses(ctx context.Context, r *run, record recordFunc) error {
+	b := record(false, "answers reach leaders that hand over %v late", responseDelay)
+	for range lateRounds {
 		leader, err := r.fleet.Leader(ctx)
 		if err != nil {
 			return err
 		}
-		w := stage.Wire{Delay: answersLate, Seed: r.r.Uint64()}
+		w := stage.Wire{Delay: responseDelay, Seed: r.rng.Uint64()}
 		for _, n := range r.followers(leader) {
 			w.Pairs = append(w.Pairs, [2]int{n, leader})
 		}
 		if err := r.fleet.Shape(w); err != nil {
 			return err
 		}
-		if err := r.hold(ctx, answersLate, 3*answersLate); err != nil {
+		if err := r.sleepBetween(ctx, responseDelay, 3*responseDelay); err != nil {
 			return err
 		}
-		r.struck()
-		next := r.some(r.followers(leader), 1)[0]
+		r.markInjected()
+		next := r.pickNodes(r.followers(leader), 1)[0]
 		b.What += fmt.Sprintf(", %s to %s", r.fleet.Name(leader), r.fleet.Name(next))
-		if err := r.askBoth(ctx, leader, next); err != nil {
+		if err := r.transferUnderLoad(ctx, leader, next); err != nil {
 			b.What += fmt.Sprintf(" (%s)", client.CodeOf(err))
 		}
-		// Clients whose answers were late, too, catch up before the next one.
-		if err := errors.Join(ctx.Err(), r.fleet.Join(), r.hold(ctx, answersLate, 3*answersLate)); err != nil {
+		// Let delayed clients catch up before the next round.
+		if err := errors.Join(ctx.Err(), r.fleet.Join(), r.sleepBetween(ctx, responseDelay, 3*responseDelay)); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// askBoth lets a leader hand over, and asks it for reads and the next one for
-// writes meanwhile. The error is the answer to the former.
-func (r *run) askBoth(ctx context.Context, leader, next int) (handedOver error) {
-	ctx, cancel := context.WithTimeout(ctx, answersJudged)
+// transferUnderLoad transfers leadership while reading from the old leader and writing to the new one.
+// It returns the transfer's error.
+func (r *run) transferUnderLoad(ctx context.Context, leader, next int) (handedOver error) {
+	ctx, cancel := context.WithTimeout(ctx, lateRoundTimeout)
 	defer cancel()
 	var wait sync.WaitGroup
 	ask := func(number, node int, o check.Op) {
@@ -227,18 +223,18 @@ func (r *run) askBoth(ctx context.Context, leader, next int) (handedOver error) 
 				if !o.Kind.Reads() {
 					asked.Args.Total = i
 				}
-				asked.Client, asked.Node = answersClient+number, r.fleet.Endpoint(node)
-				asking, cancel := context.WithTimeout(client.WithEndpoint(context.WithoutCancel(ctx), asked.Node), answersAsked)
-				load.Record(asking, r.fleet.Client, r.rec, &asked)
+				asked.Client, asked.Node = firstLateClient+number, r.fleet.Endpoint(node)
+				reqCtx, cancel := context.WithTimeout(client.WithEndpoint(context.WithoutCancel(ctx), asked.Node), lateRequestTimeout)
+				load.Record(reqCtx, r.fleet.Client, r.rec, &asked)
 				cancel()
-				_ = pause(ctx, answersPace) // the loop ends with the context
+				_ = pause(ctx, lateRequestInterval) // the loop ends with the context
 			}
 		})
 	}
-	for i := range answersReads {
+	for i := range lateReaders {
 		ask(i, leader, check.Op{Kind: check.ReadProviders, Level: check.Linearizable})
 	}
-	ask(answersReads, next, check.Op{Kind: check.WritePair})
+	ask(lateReaders, next, check.Op{Kind: check.WritePair})
 	handedOver = r.fleet.Client.TransferLeadership(client.WithEndpoint(ctx, r.fleet.Endpoint(leader)), r.fleet.Name(next))
 	wait.Wait()
 	return handedOver

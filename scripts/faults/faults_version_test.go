@@ -9,17 +9,16 @@ import (
 	"github.com/treenode/treenode/scripts/stage"
 )
 
-// Without a previous program that can be mixed, faults of versions are refused
-// by name; with one, they are not.
-func TestRefusesPrevious(t *testing.T) {
+// Version faults are supported only with a suitable previous binary.
+func TestPreviousUnsupported(t *testing.T) {
 	const knows = "  --checkpoint-interval duration"
 	for _, c := range []struct{ previous, help, want string }{
 		{"", knows, "no -previous program is given"},
 		{"treenode", "  --listen string", "the previous program's serve has no flag --checkpoint-interval"},
 		{"treenode", knows, ""},
 	} {
-		why := refusesPrevious(options{previous: c.previous}, c.help)
-		if got := (abilities{previous: why}).refuses(fault{older: someOlder}); got != c.want {
+		why := previousUnsupportedReason(options{previous: c.previous}, c.help)
+		if got := (abilities{previous: why}).unsupportedReason(fault{older: someOlder}); got != c.want {
 			t.Errorf("%q: %q, want %q", c.previous, got, c.want)
 		}
 	}
@@ -41,38 +40,38 @@ func TestClashes(t *testing.T) {
 	}
 }
 
-// Both versions are always there.
+// Both versions are always present.
 func TestSomeOlder(t *testing.T) {
 	for seed := range uint64(50) {
-		r := &run{r: rand.New(rand.NewPCG(seed, 0)), fleet: &stage.Cluster{Member: slices.Repeat([]bool{true}, 3)}} //nolint:gosec // repeatable, not secret
+		r := &run{rng: rand.New(rand.NewPCG(seed, 0)), fleet: &stage.Cluster{Member: slices.Repeat([]bool{true}, 3)}} //nolint:gosec // repeatable, not secret
 		if n := len(someOlder(r)); n < 1 || n > 2 {
 			t.Errorf("seed %d: %d of 3", seed, n)
 		}
 	}
 }
 
-// A node that may have to go back writes no entries that the previous program can't
-// read; one that need not go back is as shipped.
-func TestWayBack(t *testing.T) {
+// A node that may be downgraded writes no entries that the previous version cannot read. Other nodes
+// run with the defaults.
+func TestRollbackEnv(t *testing.T) {
 	r := &run{plan: plan{Faults: []string{rollingUpgradeName}, previous: "old", entryLevel: 3}, older: map[int]bool{0: true}}
 	for _, c := range []struct {
-		node    int
-		forGood bool
-		program string
-		env     []string
+		node         int
+		finalUpgrade bool
+		program      string
+		env          []string
 	}{
 		{0, false, "old", nil},
 		{1, false, "", []string{"TREENODE_ENTRY_LEVEL=3"}},
 		{1, true, "", nil},
 	} {
-		r.forGood = c.forGood
+		r.finalUpgrade = c.finalUpgrade
 		if program, env := r.programOf(c.node); program != c.program || !slices.Equal(env, c.env) {
-			t.Errorf("node %d, for good %v: %q %q", c.node, c.forGood, program, env)
+			t.Errorf("node %d, for good %v: %q %q", c.node, c.finalUpgrade, program, env)
 		}
 	}
 }
 
-// The newest tag is meant where no version is named.
+// A bare -previous means the newest tag.
 func TestWithTag(t *testing.T) {
 	for args, want := range map[string]string{
 		"-runs 1":              "-runs 1",

@@ -14,19 +14,17 @@ import (
 
 const (
 	slowThreshold = 200
-	// slowBehind is how many entries the slow receiver lacks. The log reaches
-	// two thresholds back from the last snapshot, and that may be a few seconds
-	// old.
+	// slowBehind is how many entries the slow receiver lags by. The log retains two thresholds before
+	// the last snapshot, which may be a few seconds old.
 	slowBehind = 5 * slowThreshold
 	slowWait   = 20 * time.Second
-	// slowTry is over when a leader has tried once more to replicate to a node
-	// that was away.
+	// slowTry is long enough for the leader to retry replication to a node that was down.
 	slowTry = 11 * time.Second
 )
 
 func wireFaults() []fault {
 	all := []fault{
-		{name: "delay", summary: "every packet between nodes delayed by 10 to 200 ms, up to half of it more or less, for 3 to 6 s", crowd: 4, inject: delayPackets},
+		{name: "delay", summary: "every packet between nodes delayed by 10 to 200 ms, up to half of it more or less, for 3 to 6 s", clientFactor: 4, inject: delayPackets},
 		{name: "reorder", summary: "5 to 30 percent of packets held back, 1 to 5 percent doubled, for 3 to 6 s", inject: reorderPackets},
 		{name: "slow-receiver", summary: "a follower behind a link of 256 kbit/s to 2 Mbit/s gets a snapshot", flag: "snapshot-threshold",
 			args: []string{"--snapshot-threshold", fmt.Sprint(slowThreshold)}, inject: slowReceiver},
@@ -37,46 +35,45 @@ func wireFaults() []fault {
 	return all
 }
 
-// shaped holds packets up and lets them go, and adds to the band what came of
-// them.
-func (r *run) shaped(ctx context.Context, b *band, w stage.Wire, least, most time.Duration) error {
-	w.Seed = r.r.Uint64()
+// shapeFor shapes traffic for a random time and adds the packet counts to b.
+func (r *run) shapeFor(ctx context.Context, b *injection, w stage.Wire, lo, most time.Duration) error {
+	w.Seed = r.rng.Uint64()
 	if err := r.fleet.Shape(w); err != nil {
 		return err
 	}
-	r.struck()
-	return errors.Join(r.hold(ctx, least, most), r.unshaped(b))
+	r.markInjected()
+	return errors.Join(r.sleepBetween(ctx, lo, most), r.stopShaping(b))
 }
 
-func (r *run) unshaped(b *band) error {
+func (r *run) stopShaping(b *injection) error {
 	b.What += fmt.Sprintf(": %v", r.fleet.Traffic())
 	return r.fleet.Join()
 }
 
-func delayPackets(ctx context.Context, r *run, note noting) error {
-	w := stage.Wire{Delay: r.between(10*time.Millisecond, 200*time.Millisecond)}
-	w.Jitter = r.between(0, w.Delay/2)
-	// A leader steps down that does not hear from a majority within its lease.
+func delayPackets(ctx context.Context, r *run, record recordFunc) error {
+	w := stage.Wire{Delay: r.randomDuration(10*time.Millisecond, 200*time.Millisecond)}
+	w.Jitter = r.randomDuration(0, w.Delay/2)
+	// A leader steps down if no majority responds within its lease.
 	unled := 2*(w.Delay+w.Jitter) >= cluster.DefaultTiming().Lease
-	b := note(unled, "packets delayed by %v, more or less by %v", w.Delay.Round(time.Millisecond), w.Jitter.Round(time.Millisecond))
-	return r.shaped(ctx, b, w, 3*time.Second, 6*time.Second)
+	b := record(unled, "packets delayed by %v, more or less by %v", w.Delay.Round(time.Millisecond), w.Jitter.Round(time.Millisecond))
+	return r.shapeFor(ctx, b, w, 3*time.Second, 6*time.Second)
 }
 
-func reorderPackets(ctx context.Context, r *run, note noting) error {
+func reorderPackets(ctx context.Context, r *run, record recordFunc) error {
 	w := stage.Wire{
-		Delay: r.between(0, 3*time.Millisecond), HoldBack: r.between(5*time.Millisecond, 30*time.Millisecond),
-		Reorder: 5 + r.r.IntN(26), Duplicate: 1 + r.r.IntN(5),
+		Delay: r.randomDuration(0, 3*time.Millisecond), HoldBack: r.randomDuration(5*time.Millisecond, 30*time.Millisecond),
+		Reorder: 5 + r.rng.IntN(26), Duplicate: 1 + r.rng.IntN(5),
 	}
-	b := note(false, "%d%% of packets held back by up to %v, %d%% doubled", w.Reorder, w.HoldBack.Round(time.Millisecond), w.Duplicate)
-	return r.shaped(ctx, b, w, 3*time.Second, 6*time.Second)
+	b := record(false, "%d%% of packets held back by up to %v, %d%% doubled", w.Reorder, w.HoldBack.Round(time.Millisecond), w.Duplicate)
+	return r.shapeFor(ctx, b, w, 3*time.Second, 6*time.Second)
 }
 
-// committed waits for more entries, and returns how many there were when there
-// were enough or the time was over: clients may be few.
+// committed waits for the given number of new entries and returns how many were committed. A timeout is
+// not an error, because the load may be light.
 func (r *run) committed(ctx context.Context, node int, entries uint64, most time.Duration) (more uint64, err error) {
 	first := uint64(0)
 	err = stage.Until(ctx, most, func() error {
-		c, err := r.fleet.At(ctx, node)
+		c, err := r.fleet.Status(ctx, node)
 		if err != nil {
 			return err
 		}
@@ -94,14 +91,14 @@ func (r *run) committed(ctx context.Context, node int, entries uint64, most time
 	return more, err
 }
 
-func slowReceiver(ctx context.Context, r *run, note noting) error {
+func slowReceiver(ctx context.Context, r *run, record recordFunc) error {
 	leader, err := r.fleet.Leader(ctx)
 	if err != nil {
 		return err
 	}
-	one := r.some(r.followers(leader), 1)[0]
-	w := stage.Wire{Nodes: []int{one}, Rate: 256_000 + r.r.IntN(1_744_001), Queue: 16_000 + r.r.IntN(48_001), Seed: r.r.Uint64()}
-	b := note(false, "%s behind %d kbit/s, %d kB may wait", r.fleet.Name(one), w.Rate/1000, w.Queue/1000)
+	one := r.pickNodes(r.followers(leader), 1)[0]
+	w := stage.Wire{Nodes: []int{one}, Rate: 256_000 + r.rng.IntN(1_744_001), Queue: 16_000 + r.rng.IntN(48_001), Seed: r.rng.Uint64()}
+	b := record(false, "%s behind %d kbit/s, %d kB may wait", r.fleet.Name(one), w.Rate/1000, w.Queue/1000)
 	if err := r.fleet.Kill(one); err != nil {
 		return err
 	}
@@ -120,20 +117,20 @@ func slowReceiver(ctx context.Context, r *run, note noting) error {
 	if err := r.start(one); err != nil {
 		return err
 	}
-	r.struck()
-	comes, err := r.snapshotComes(ctx, one, before)
+	r.markInjected()
+	comes, err := r.awaitSnapshot(ctx, one, before)
 	if err != nil {
 		return err
 	}
 	if !comes {
 		b.What += ", no snapshot began"
 	}
-	return errors.Join(r.hold(ctx, 4*time.Second, 8*time.Second), r.unshaped(b))
+	return errors.Join(r.sleepBetween(ctx, 4*time.Second, 8*time.Second), r.stopShaping(b))
 }
 
-// snapshotComes waits until a node has begun to write another snapshot than
-// those before: it would not get one from its leader at once.
-func (r *run) snapshotComes(ctx context.Context, node int, before []string) (bool, error) {
+// awaitSnapshot waits until a node starts writing a snapshot that is not in before. The leader does not
+// send one immediately.
+func (r *run) awaitSnapshot(ctx context.Context, node int, before []string) (bool, error) {
 	err := stage.Until(ctx, slowTry, func() error {
 		now, err := r.snapshots(node)
 		if err != nil {
@@ -147,7 +144,7 @@ func (r *run) snapshotComes(ctx context.Context, node int, before []string) (boo
 	return err == nil, ctx.Err()
 }
 
-// snapshots are the names of those that a node has, whole or not.
+// snapshots returns the paths of a node's snapshots, including incomplete ones.
 func (r *run) snapshots(node int) ([]string, error) {
 	return filepath.Glob(filepath.Join(r.fleet.DataDir(node), "snapshots", "*"))
 }

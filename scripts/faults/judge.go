@@ -19,17 +19,17 @@ const (
 	undecided = "undecided"
 )
 
-// rateLeast is how many operations a second make a run say something.
-const rateLeast = 100
+// minRate is the fewest operations per second for a valid run.
+const minRate = 100
 
-// finals reads everything once more from every node, as part of the history:
-// what was acknowledged last would be seen by nobody else.
-func (r *run) finals(ctx context.Context) error {
+// finalReads reads everything from every node as part of the history. Otherwise no read would verify
+// the last acknowledged writes.
+func (r *run) finalReads(ctx context.Context) error {
 	for _, n := range r.fleet.Members() {
 		for _, kind := range []check.Kind{check.ReadProviders, check.ReadConsumers} {
 			o := &check.Op{Client: r.clients() + n, Kind: kind, Level: check.Linearizable, Node: r.fleet.Endpoint(n)}
-			asking, cancel := context.WithTimeout(client.WithEndpoint(ctx, o.Node), stage.Patience)
-			load.Record(asking, r.fleet.Client, r.rec, o)
+			reqCtx, cancel := context.WithTimeout(client.WithEndpoint(ctx, o.Node), stage.WaitTimeout)
+			load.Record(reqCtx, r.fleet.Client, r.rec, o)
 			cancel()
 			if o.Outcome != check.OK {
 				return fmt.Errorf("%s does not answer a last read", r.fleet.Name(n))
@@ -44,36 +44,36 @@ func (r *run) serveWaiters(ctx context.Context) error {
 	if !r.waiters {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, stage.Patience)
+	ctx, cancel := context.WithTimeout(ctx, stage.WaitTimeout)
 	defer cancel()
 	return load.ServeWaiters(ctx, r.loadConfig())
 }
 
-// digests compares what all members have at one index.
+// digests checks that all members have the same state at the same index.
 func (r *run) digests(ctx context.Context) (err error) {
-	r.shown, err = r.fleet.Digest(ctx)
+	r.finalDigest, err = r.fleet.Digest(ctx)
 	return err
 }
 
 // judge checks what was recorded and writes the report.
 func (r *run) judge(ctx context.Context) (*report, error) {
-	p := &report{Plan: r.plan, Bands: r.bands, Findings: r.broken, Warm: r.warm, Healed: r.healed, Done: r.done}
-	if r.unwell != nil {
-		p.find("cluster does not recover", r.unwell.Error())
+	p := &report{Plan: r.plan, Bands: r.injections, Findings: r.findings, Warm: r.warm, Healed: r.healed, Done: r.done}
+	if r.unhealthy != nil {
+		p.addFinding("cluster does not recover", r.unhealthy.Error())
 	} else {
 		for _, c := range []struct {
 			rule string
 			look func(context.Context) error
 		}{
-			{"cluster does not settle", func(ctx context.Context) error { return r.fleet.Well(ctx, stage.Patience) }},
+			{"cluster does not settle", func(ctx context.Context) error { return r.fleet.WaitHealthy(ctx, stage.WaitTimeout) }},
 			{"waiter starves", r.serveWaiters},
-			{"node does not answer", r.finals},
+			{"node does not answer", r.finalReads},
 			{"nodes differ", r.digests},
-			{"watcher falls behind", r.watched},
+			{"watcher falls behind", r.awaitWatchers},
 			{"directory can't be read", func(ctx context.Context) error { return r.directories(ctx, p) }},
 		} {
 			if err := c.look(ctx); err != nil {
-				p.find(c.rule, err.Error())
+				p.addFinding(c.rule, err.Error())
 			}
 		}
 	}
@@ -90,23 +90,23 @@ func (r *run) judge(ctx context.Context) (*report, error) {
 			p.Limited++
 		}
 	}
-	spans := r.watchers.told()
+	spans := r.watchers.spans()
 	p.Findings = append(p.Findings, check.Watched(h.Ops, spans)...)
 	for _, s := range spans {
 		p.Told += len(s.Changes)
 	}
 	p.ListedAgain = len(spans) - watchersPerRun
 	for _, s := range r.rec.Strange() {
-		p.find("strange answer", s)
+		p.addFinding("strange answer", s)
 	}
 	p.Internal = r.rec.Internal()
 	p.NotApplied = r.rec.NotApplied()
-	p.looks = r.watch.all()
+	p.samples = r.sampler.all()
 	p.ops = h.Ops
 	p.late = r.late
 	p.measure()
-	countDeposed(p.Bands, p.looks, p.ops, r.fleet.Endpoints())
-	p.boundAll(boundsOf)
+	countDeposed(p.Bands, p.samples, p.ops, r.fleet.Endpoints())
+	p.checkBounds(boundsOf)
 	p.decide()
 	return p, errors.Join(r.save("history.json", h), p.write())
 }

@@ -6,20 +6,19 @@ import (
 	"time"
 )
 
-// Times of the probe.
+// Timing of the probe.
 const (
-	probeInterval = 10 * time.Millisecond
-	probeNoted    = 20 * time.Millisecond // what is late by less is not kept
+	probeInterval  = 10 * time.Millisecond
+	minRecordedLag = 20 * time.Millisecond // shorter delays are ignored
 )
 
-// late is one tick of the driver that came too late.
+// late is one delayed tick of the driver.
 type late struct {
-	At int64         `json:"at"` // when it came
+	At int64         `json:"at"` // when it fired
 	By time.Duration `json:"by_nanos"`
 }
 
-// lateness shows how busy the machine was: what the driver's own goroutine
-// waited for a processor, a node has waited, too.
+// lateness measures how busy the machine was: if the driver waited for a CPU, the nodes did too.
 type lateness struct {
 	now func() int64
 
@@ -39,7 +38,7 @@ func (l *lateness) run(ctx context.Context) {
 			return
 		case <-t.C:
 		}
-		if by := time.Since(due); by >= probeNoted {
+		if by := time.Since(due); by >= minRecordedLag {
 			l.mu.Lock()
 			l.ticks = append(l.ticks, late{l.now(), by})
 			l.mu.Unlock()
@@ -47,8 +46,7 @@ func (l *lateness) run(ctx context.Context) {
 	}
 }
 
-// within is by how much the latest tick came late that was due, or came, in the
-// time from begin to end.
+// within returns the largest delay of any tick that was due or fired between begin and end.
 func (l *lateness) within(begin, end int64) (worst time.Duration) {
 	if l == nil {
 		return 0

@@ -20,8 +20,8 @@ import (
 
 var limitRounds = flag.Int("limit-rounds", 3, "how often TestLimitWhileLeaderDies has its claims made")
 
-// A thousand claims of a project that may hold ten are made at once, at all nodes and in every
-// way that there is, while the leader is killed. Exactly ten succeed, each time.
+// A project limited to ten makes a thousand concurrent claims, on all nodes and through every API,
+// while the leader is killed. Exactly ten succeed each time.
 func TestLimitWhileLeaderDies(t *testing.T) {
 	if testing.Short() {
 		t.Skip("it builds the program and starts three nodes")
@@ -36,7 +36,7 @@ func TestLimitWhileLeaderDies(t *testing.T) {
 	}
 	seed := rand.Uint64()
 	t.Log("seed", seed)
-	r := &run{plan: plan{Nodes: 3, program: program, dir: dir}, r: rand.New(rand.NewPCG(seed, 0))}
+	r := &run{plan: plan{Nodes: 3, program: program, dir: dir}, rng: rand.New(rand.NewPCG(seed, 0))}
 	nodes, err := stage.Open(stage.Config{Program: program, Dir: dir, Nodes: 3, Loopback: true})
 	if err != nil {
 		t.Fatal(err)
@@ -46,7 +46,7 @@ func TestLimitWhileLeaderDies(t *testing.T) {
 			t.Error(err)
 		}
 	})
-	if r.fleet, err = stage.Gather(nodes, 3); err != nil {
+	if r.fleet, err = stage.NewCluster(nodes, 3); err != nil {
 		t.Fatal(err)
 	}
 	if err := r.form(ctx); err != nil {
@@ -73,7 +73,7 @@ func TestLimitWhileLeaderDies(t *testing.T) {
 			t.Fatal(err)
 		}
 		ways := []func(ctx context.Context, i int) error{
-			func(ctx context.Context, i int) error { // that says where
+			func(ctx context.Context, i int) error { // names the provider
 				_, err := c.Claim(ctx, client.ConsumerClaim{
 					UUID: fmt.Sprintf("%08x-0000-4000-8000-%012x", round+1, i+1), Project: project,
 					Allocations: []client.Allocation{{Provider: fmt.Sprintf("limited-%d", i%hosts), Resources: map[string]int64{"PGPU": 1}}},
@@ -84,7 +84,7 @@ func TestLimitWhileLeaderDies(t *testing.T) {
 				_, err := c.ClaimInTurn(ctx, client.FindClaim{Question: question, Project: project}, 0, nil)
 				return err
 			},
-			func(ctx context.Context, _ int) error { // as "treenode run" does; nobody renews it, so it has a long lease
+			func(ctx context.Context, _ int) error { // like "treenode run", but with a long lease because it is never renewed
 				_, err := c.ClaimFound(ctx, client.FindClaim{Question: question, Project: project, LeaseSeconds: 600})
 				return err
 			},
@@ -125,7 +125,7 @@ func TestLimitWhileLeaderDies(t *testing.T) {
 				}
 			})
 		}
-		if err := r.hold(ctx, 0, 400*time.Millisecond); err != nil {
+		if err := r.sleepBetween(ctx, 0, 400*time.Millisecond); err != nil {
 			t.Fatal(err)
 		}
 		if err := nodes.Kill(leader); err != nil {
@@ -142,7 +142,7 @@ func TestLimitWhileLeaderDies(t *testing.T) {
 		if made.Load() != most || held != most || refused.Load() != callers-most {
 			t.Errorf("round %d: %d claims were made and %d refused, the project holds %d of %d", round, made.Load(), refused.Load(), held, most)
 		}
-		if err := errors.Join(r.start(leader), r.fleet.Well(ctx, stage.Patience)); err != nil {
+		if err := errors.Join(r.start(leader), r.fleet.WaitHealthy(ctx, stage.WaitTimeout)); err != nil {
 			t.Fatal(err)
 		}
 	}

@@ -26,8 +26,8 @@ const (
 	exitUnable    = 4
 )
 
-// runsMost bounds the runs of one campaign.
-const runsMost = 100_000
+// maxRuns caps the runs of one campaign.
+const maxRuns = 100_000
 
 const usage = `Runs a cluster of the real program, lets clients work on it while faults are
 injected, and checks that nothing was lost, done twice or shown wrongly.
@@ -69,7 +69,7 @@ Flags:
 type options struct {
 	runs         int
 	jobs         int
-	lasting      time.Duration // 0 for as long as it takes
+	timeLimit    time.Duration // 0 for no limit
 	seed         uint64
 	nodes        []int
 	faults       []string
@@ -91,9 +91,9 @@ type options struct {
 	sum          []string // files
 }
 
-var errWrong = errors.New("see --help")
+var errUsage = errors.New("see --help")
 
-// parse reads the flags; what is wrong with them is told on out.
+// parse parses the flags and prints flag errors to out.
 func parse(args []string, out io.Writer) (options, error) {
 	var o options
 	var nodes, chosen string
@@ -105,7 +105,7 @@ func parse(args []string, out io.Writer) (options, error) {
 	}
 	flags.IntVar(&o.runs, "runs", 10, "`how many` runs")
 	flags.IntVar(&o.jobs, "jobs", 1, "`how many` runs at a time; each takes about half a processor")
-	flags.DurationVar(&o.lasting, "for", 0, "begin no run after this `time`; -runs then has no default")
+	flags.DurationVar(&o.timeLimit, "for", 0, "begin no run after this `time`; -runs then has no default")
 	flags.Func("seed", "`seed` of the first run; the next have the next ones (default fresh: one that nobody has tried)", func(s string) (err error) {
 		if o.seed = 0; s != "fresh" {
 			o.seed, err = strconv.ParseUint(s, 10, 63)
@@ -134,9 +134,9 @@ func parse(args []string, out io.Writer) (options, error) {
 		return o, err
 	}
 	if o.sum = flags.Args(); *summing && len(o.sum) == 0 {
-		return o, fmt.Errorf("sum: no file is named: %w", errWrong)
+		return o, fmt.Errorf("sum: no file is named: %w", errUsage)
 	} else if !*summing && len(o.sum) > 0 {
-		return o, fmt.Errorf("%q is no flag: %w", flags.Arg(0), errWrong)
+		return o, fmt.Errorf("%q is no flag: %w", flags.Arg(0), errUsage)
 	}
 	for n := range strings.SplitSeq(nodes, ",") {
 		switch n {
@@ -145,40 +145,40 @@ func parse(args []string, out io.Writer) (options, error) {
 		case "5":
 			o.nodes = append(o.nodes, 5)
 		default:
-			return o, fmt.Errorf("nodes: %q is neither 3 nor 5: %w", n, errWrong)
+			return o, fmt.Errorf("nodes: %q is neither 3 nor 5: %w", n, errUsage)
 		}
 	}
 	named := map[string]bool{}
 	flags.Visit(func(f *flag.Flag) { named[f.Name] = true })
-	if o.lasting > 0 && !named["runs"] {
-		o.runs = runsMost
+	if o.timeLimit > 0 && !named["runs"] {
+		o.runs = maxRuns
 	}
 	if chosen != "all" {
 		o.faults = strings.Split(chosen, ",")
 	}
 	for _, name := range o.faults {
 		if !slices.ContainsFunc(faults(), func(f fault) bool { return f.name == name }) {
-			return o, fmt.Errorf("faults: there is no fault %q: %w", name, errWrong)
+			return o, fmt.Errorf("faults: there is no fault %q: %w", name, errUsage)
 		}
 	}
 	for _, n := range []struct {
 		name            string
 		value, from, to int64
 	}{
-		{"runs", int64(o.runs), 1, runsMost},
+		{"runs", int64(o.runs), 1, maxRuns},
 		{"jobs", int64(o.jobs), 1, 64},
-		{"for", int64(o.lasting.Seconds()), 0, 7 * 24 * 3600},
+		{"for", int64(o.timeLimit.Seconds()), 0, 7 * 24 * 3600},
 		{"duration", int64(o.duration.Seconds()), 5, 600},
 		{"clients", int64(o.clients), 2, 100},
 		{"rate", int64(o.rate), 10, 2000},
 		{"check-timeout", int64(o.checkTimeout.Seconds()), 1, 3600},
 	} {
 		if n.value < n.from || n.value > n.to {
-			return o, fmt.Errorf("%s: %d is not from %d to %d: %w", n.name, n.value, n.from, n.to, errWrong)
+			return o, fmt.Errorf("%s: %d is not from %d to %d: %w", n.name, n.value, n.from, n.to, errUsage)
 		}
 	}
 	if !slices.Contains([]string{"text", "json", "markdown"}, o.output) {
-		return o, fmt.Errorf("o: %q is none of text, json, markdown: %w", o.output, errWrong)
+		return o, fmt.Errorf("o: %q is none of text, json, markdown: %w", o.output, errUsage)
 	}
 	for o.seed == 0 {
 		o.seed = rand.Uint64N(1 << 32) //nolint:gosec // short enough to type
@@ -186,7 +186,7 @@ func parse(args []string, out io.Writer) (options, error) {
 	return o, nil
 }
 
-// withTag names the newest tag where -previous stands alone.
+// withTag gives a bare -previous the newest tag as its value.
 func withTag(args []string) []string {
 	i := slices.IndexFunc(args, func(a string) bool { return a == "-previous" || a == "--previous" })
 	if i < 0 || i+1 < len(args) && !strings.HasPrefix(args[i+1], "-") {
@@ -195,15 +195,15 @@ func withTag(args []string) []string {
 	return slices.Insert(slices.Clone(args), i+1, stage.NewestTag)
 }
 
-func main() { os.Exit(campaignOf(os.Args[1:], os.Stdout, os.Stderr)) }
+func main() { os.Exit(runMain(os.Args[1:], os.Stdout, os.Stderr)) }
 
-func campaignOf(args []string, out, errs io.Writer) int {
+func runMain(args []string, out, errs io.Writer) int {
 	o, err := parse(args, errs)
 	switch {
 	case errors.Is(err, flag.ErrHelp):
 		return 0
 	case err != nil:
-		if errors.Is(err, errWrong) {
+		if errors.Is(err, errUsage) {
 			fmt.Fprintln(errs, "faults:", err)
 		}
 		return exitUsage
@@ -227,12 +227,12 @@ func campaignOf(args []string, out, errs io.Writer) int {
 		fmt.Fprintln(errs, "faults:", err)
 		return exitUnable
 	}
-	a := abilitiesOf(o)
+	a := detectAbilities(o)
 	if o.list {
 		a.list(out)
 		return 0
 	}
-	chosen, code := choose(o, a, errs)
+	chosen, code := selectFaults(o, a, errs)
 	if len(chosen) == 0 {
 		return code
 	}
@@ -241,12 +241,12 @@ func campaignOf(args []string, out, errs io.Writer) int {
 		return exitUsage
 	}
 	c := &campaign{options: o, chosen: chosen, out: out, errs: errs, execute: execute}
-	if f, ok := errs.(*os.File); ok && watched(f) {
+	if f, ok := errs.(*os.File); ok && isTerminal(f) {
 		runs := o.runs
-		if runs == runsMost {
+		if runs == maxRuns {
 			runs = 0
 		}
 		c.progress = newProgress(errs, runs)
 	}
-	return worse(c.run(ctx), code)
+	return worseExitCode(c.run(ctx), code)
 }

@@ -13,21 +13,21 @@ import (
 	"time"
 )
 
-// pretending is a campaign whose runs do what they are told.
-func pretending(o options, out io.Writer, execute func(context.Context, plan) (*report, error)) *campaign {
+// fakeCampaign returns a campaign whose runs call execute.
+func fakeCampaign(o options, out io.Writer, execute func(context.Context, plan) (*report, error)) *campaign {
 	o.seed, o.nodes = max(o.seed, 1), []int{3, 5}
 	return &campaign{options: o, chosen: []string{"kill-leader", "kill-all"}, out: out, errs: io.Discard, execute: execute}
 }
 
-// Runs overlap, as many as are allowed, and are told of in order and whole.
+// Runs overlap up to the job limit, and all results are printed in order.
 func TestJobs(t *testing.T) {
 	dir := t.TempDir()
 	synctest.Test(t, func(t *testing.T) {
 		var out strings.Builder
 		var now, most atomic.Int32
-		c := pretending(options{runs: 20, jobs: 3, output: "json"}, &out, func(_ context.Context, p plan) (*report, error) {
+		c := fakeCampaign(options{runs: 20, jobs: 3, output: "json"}, &out, func(_ context.Context, p plan) (*report, error) {
 			most.Store(max(most.Load(), now.Add(1)))
-			time.Sleep(time.Duration(p.Seed*7%5+1) * time.Second) // in another order than they began
+			time.Sleep(time.Duration(p.Seed*7%5+1) * time.Second) // finish out of order
 			now.Add(-1)
 			return &report{Plan: p, Outcome: passed, Done: int64(p.Seed)}, nil
 		})
@@ -50,12 +50,12 @@ func TestJobs(t *testing.T) {
 	})
 }
 
-// No run begins once the time is over; what has begun is told of.
-func TestFor(t *testing.T) {
+// No run starts after the time limit, but started runs are reported.
+func TestTimeLimit(t *testing.T) {
 	dir := t.TempDir()
 	synctest.Test(t, func(t *testing.T) {
 		begun := 0
-		c := pretending(options{runs: runsMost, jobs: 1, lasting: time.Minute, output: "text"}, io.Discard, func(_ context.Context, p plan) (*report, error) {
+		c := fakeCampaign(options{runs: maxRuns, jobs: 1, timeLimit: time.Minute, output: "text"}, io.Discard, func(_ context.Context, p plan) (*report, error) {
 			begun++
 			time.Sleep(25 * time.Second)
 			return &report{Plan: p, Outcome: passed}, nil
@@ -74,7 +74,7 @@ func TestInterrupted(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), 25*time.Second)
 		defer cancel()
 		var out strings.Builder
-		c := pretending(options{runs: 100, jobs: 2, output: "json"}, &out, func(ctx context.Context, p plan) (*report, error) {
+		c := fakeCampaign(options{runs: 100, jobs: 2, output: "json"}, &out, func(ctx context.Context, p plan) (*report, error) {
 			if err := pause(ctx, 10*time.Second); err != nil {
 				return nil, err
 			}
@@ -90,7 +90,7 @@ func TestInterrupted(t *testing.T) {
 	})
 }
 
-// A run that can't be made is no pass; one that failed counts more.
+// A run that cannot be executed is not a pass, and a failed run takes precedence over it.
 func TestCampaignCode(t *testing.T) {
 	for _, c := range []struct {
 		outcome string
@@ -101,9 +101,9 @@ func TestCampaignCode(t *testing.T) {
 		{"", errors.New("no space"), exitUnable},
 		{failed, errors.New("no space"), exitFailed},
 		{undecided, nil, exitUndecided},
-		{invalid, nil, exitUndecided}, // all of one
+		{invalid, nil, exitUndecided}, // one of one is invalid
 	} {
-		campaign := pretending(options{runs: 1, jobs: 1, output: "text"}, io.Discard, func(_ context.Context, p plan) (*report, error) {
+		campaign := fakeCampaign(options{runs: 1, jobs: 1, output: "text"}, io.Discard, func(_ context.Context, p plan) (*report, error) {
 			if c.outcome == "" {
 				return nil, c.err
 			}
@@ -116,10 +116,10 @@ func TestCampaignCode(t *testing.T) {
 	}
 }
 
-// Every fault meets every number of nodes, whichever comes first.
-func TestTurns(t *testing.T) {
+// Every fault is paired with every cluster size, whichever fault comes first.
+func TestPlanRotation(t *testing.T) {
 	met := map[string][]int{}
-	c := pretending(options{seed: 41}, io.Discard, nil)
+	c := fakeCampaign(options{seed: 41}, io.Discard, nil)
 	for i := range 4 {
 		p := c.plan(i)
 		met[p.label()] = append(met[p.label()], p.Nodes)
@@ -152,9 +152,9 @@ func TestProgress(t *testing.T) {
 	}
 }
 
-// What a campaign prints as JSON is read again as it was.
-func TestPrintedIsRead(t *testing.T) {
-	p := sample()
+// A campaign's JSON output can be read back unchanged.
+func TestJSONRoundTrip(t *testing.T) {
+	p := sampleReport()
 	p.Outcome = passed
 	p.measure()
 	b, err := json.Marshal(p)

@@ -12,11 +12,11 @@ import (
 	"time"
 )
 
-// progress is a line for people that is written anew every second: how many
-// runs are done, and which are under way. A nil one shows nothing.
+// progress is a status line, redrawn every second, that shows finished and active runs. A nil *progress
+// shows nothing.
 type progress struct {
 	out  io.Writer
-	runs int // 0 for no certain number
+	runs int // 0 if unknown
 
 	mu      sync.Mutex
 	all     int
@@ -31,8 +31,8 @@ type running struct {
 	since time.Time
 }
 
-// watched reports whether a person may be looking.
-func watched(f *os.File) bool {
+// isTerminal reports whether f is a terminal.
+func isTerminal(f *os.File) bool {
 	info, err := f.Stat()
 	return err == nil && info.Mode()&os.ModeCharDevice != 0 && os.Getenv("TERM") != ""
 }
@@ -63,7 +63,7 @@ func (p *progress) done(of plan, r *report) {
 	}
 }
 
-// line is what is shown.
+// line formats the status line.
 func (p *progress) line(now time.Time) string {
 	var s strings.Builder
 	fmt.Fprintf(&s, "%d", p.all)
@@ -83,7 +83,7 @@ func (p *progress) line(now time.Time) string {
 	return s.String()
 }
 
-// Control sequences: back to the begin of the line, and clear it.
+// clearLine moves the cursor to the start of the line and erases it.
 const clearLine = "\r\x1b[K"
 
 // show writes the line every second until the context ends.
@@ -110,8 +110,8 @@ func (p *progress) show(ctx context.Context) {
 	}()
 }
 
-// aside lets others write where the line was.
-func (p *progress) aside(write func()) {
+// suspend clears the status line and calls write.
+func (p *progress) suspend(write func()) {
 	if p == nil {
 		write()
 		return
@@ -125,11 +125,11 @@ func (p *progress) aside(write func()) {
 	write()
 }
 
-// end takes the line away for good.
+// end removes the status line and stops redrawing it.
 func (p *progress) end() {
 	if p == nil {
 		return
 	}
 	close(p.stopped)
-	p.aside(func() {})
+	p.suspend(func() {})
 }

@@ -12,54 +12,52 @@ import (
 	"github.com/treenode/treenode/scripts/faults/check"
 )
 
-// report is what one run came to.
+// report is the result of one run.
 type report struct {
 	Plan     plan            `json:"plan"`
 	Outcome  string          `json:"outcome"`
-	Reasons  []string        `json:"reasons,omitempty"` // for invalid
+	Reasons  []string        `json:"reasons,omitempty"` // why the run is invalid
 	Findings []check.Finding `json:"findings,omitempty"`
 	History  check.Verdict   `json:"history"`
-	Bands    []*band         `json:"faults"`
-	// Warm, Healed and Done end the phases, in nanoseconds.
+	Bands    []*injection    `json:"faults"`
+	// Warm, Healed and Done are the end times of the phases, in nanoseconds.
 	Warm   int64 `json:"warm"`
 	Healed int64 `json:"healed"`
 	Done   int64 `json:"done"`
-	// Rates are operations a second, those without answer not counted.
+	// The rates are in operations per second and exclude those without a response.
 	RateBefore float64 `json:"rate_before"`
 	RateDuring float64 `json:"rate_during"`
 	RateAfter  float64 `json:"rate_after"`
 	// NotApplied counts calls that certainly did not happen.
 	NotApplied int `json:"not_applied"`
-	// Told counts the changes that watchers were told of, ListedAgain how often one was told
-	// to list again.
+	// Told counts the changes that watchers received; ListedAgain counts how often one had to relist.
 	Told        int `json:"told"`
 	ListedAgain int `json:"listed_again"`
 	// Served counts the claims that went through the queue, Limited those that named their
 	// provider and were rejected for their project's limit.
 	Served  int `json:"served"`
 	Limited int `json:"limited"`
-	// Internal has answers by which a node calls itself damaged.
+	// Internal lists the internal errors that nodes returned.
 	Internal []string `json:"internal,omitempty"`
-	// Unread is damage of the run's own that no node has noticed, since it has
-	// not read it again.
+	// Unread lists injected corruption that no node noticed because none read it again.
 	Unread []string `json:"unread_damage,omitempty"`
-	// Late is the latest tick of the driver's own.
+	// Late is the driver's largest scheduling delay.
 	Late time.Duration `json:"driver_late_nanos"`
 
-	looks []look
-	ops   []*check.Op
-	late  *lateness
+	samples []statusSample
+	ops     []*check.Op
+	late    *lateness
 }
 
-func (p *report) find(rule, text string) {
+func (p *report) addFinding(rule, text string) {
 	p.Findings = append(p.Findings, check.Finding{Rule: check.Rule(rule), Text: text})
 }
 
-// judgedLeast is the time in seconds from which on a rate says something.
-const judgedLeast = 0.5
+// minRateSeconds is the shortest period for which a rate is meaningful.
+const minRateSeconds = 0.5
 
-// lost returns the time from begin to end in which no quorum could be
-// expected: from the fault to the first write after it.
+// lost returns how much of the time from begin to end had no quorum, counting from each such fault to
+// the first write after it.
 func (p *report) lost(begin, end int64) (sum int64) {
 	for _, b := range p.Bands {
 		if !b.QuorumLost {
@@ -84,8 +82,8 @@ func (p *report) measure() {
 				n++
 			}
 		}
-		if seconds < judgedLeast {
-			return rateLeast // too little time with a quorum to tell
+		if seconds < minRateSeconds {
+			return minRate // too little time with a quorum to judge
 		}
 		return float64(n) / seconds
 	}
@@ -104,18 +102,17 @@ func (p *report) measure() {
 	p.Late = p.late.within(0, p.Done)
 }
 
-// from is when writes can be expected again at the earliest.
-func (b *band) from() int64 {
+// from returns the earliest time at which writes can be expected again.
+func (b *injection) from() int64 {
 	if b.QuorumLost {
 		return b.Healed
 	}
 	return b.Struck
 }
 
-// gapIn finds the longest time without an acknowledged write. The times of
-// acknowledgement are sorted. It counts from when the fault was there: to cut many
-// nodes off takes the driver a while, in which some of them are.
-func (b *band) gapIn(writes []int64) time.Duration {
+// gapIn returns the longest time without an acknowledged write, given sorted acknowledgement times. It
+// counts from when the fault was fully injected, because partitioning many nodes takes a while.
+func (b *injection) gapIn(writes []int64) time.Duration {
 	begin, end := b.from(), b.end()
 	gap, last := int64(0), begin
 	for _, at := range writes {
@@ -126,20 +123,20 @@ func (b *band) gapIn(writes []int64) time.Duration {
 	return time.Duration(max(gap, end-last))
 }
 
-// wellIn is how long all nodes took to be well after the fault was healed.
-func (b *band) wellIn() time.Duration { return time.Duration(max(0, b.Well-b.Healed)) }
+// catchUpTime returns the time from the healing until all nodes had caught up.
+func (b *injection) catchUpTime() time.Duration { return time.Duration(max(0, b.Well-b.Healed)) }
 
 func seconds(d time.Duration) time.Duration { return d.Round(10 * time.Millisecond) }
 
-// decide names the outcome. What is broken comes before what is not known.
+// decide sets the outcome. A failure takes precedence over an undecided or invalid run.
 func (p *report) decide() {
 	p.Findings = append(p.Findings, p.History.Findings...)
 	for _, phase := range []struct {
 		name string
 		rate float64
 	}{{"before the faults", p.RateBefore}, {"during the faults", p.RateDuring}, {"after the faults", p.RateAfter}} {
-		if phase.rate < rateLeast {
-			p.Reasons = append(p.Reasons, fmt.Sprintf("%.0f operations a second %s, %d are needed", phase.rate, phase.name, rateLeast))
+		if phase.rate < minRate {
+			p.Reasons = append(p.Reasons, fmt.Sprintf("%.0f operations a second %s, %d are needed", phase.rate, phase.name, minRate))
 		}
 	}
 	switch {
@@ -154,8 +151,8 @@ func (p *report) decide() {
 	}
 }
 
-// again is the command that repeats the run.
-func (p plan) again() string {
+// reproCommand returns the command that repeats the run.
+func (p plan) reproCommand() string {
 	command := fmt.Sprintf("go run . -runs 1 -seed %d -nodes %d -faults %s -duration %v -clients %d -rate %d",
 		p.Seed, p.Nodes, strings.Join(p.Faults, ","), p.Duration, p.Clients, p.Rate)
 	if len(p.Faults) > 1 {
@@ -167,7 +164,7 @@ func (p plan) again() string {
 	return command
 }
 
-// text writes the report for people.
+// text writes the human-readable report.
 func (p *report) text(to io.Writer) error {
 	out := &strings.Builder{}
 	fmt.Fprintf(out, "%s  seed %d, %d nodes, %s\n", p.Outcome, p.Plan.Seed, p.Plan.Nodes, strings.Join(p.Plan.Faults, ","))
@@ -179,7 +176,7 @@ func (p *report) text(to io.Writer) error {
 	}
 	for _, b := range p.Bands {
 		fmt.Fprintf(out, "  %6.2fs %-18s %-40s %5.2fs long, no write for %5.2fs, well %5.2fs after\n", float64(b.Begin)/1e9, b.Fault, b.What,
-			float64(b.Healed-b.Begin)/1e9, b.Gap.Seconds(), b.wellIn().Seconds())
+			float64(b.Healed-b.Begin)/1e9, b.Gap.Seconds(), b.catchUpTime().Seconds())
 	}
 	for _, s := range p.Internal {
 		fmt.Fprintf(out, "  internal: %s\n", s)
@@ -194,13 +191,13 @@ func (p *report) text(to io.Writer) error {
 		fmt.Fprintf(out, "  BROKEN: %s: %s\n", f.Rule, strings.ReplaceAll(f.Text, "\n", "\n    "))
 	}
 	if p.Outcome != passed {
-		fmt.Fprintf(out, "  again: %s\n  kept: %s\n", p.Plan.again(), p.Plan.dir)
+		fmt.Fprintf(out, "  again: %s\n  kept: %s\n", p.Plan.reproCommand(), p.Plan.dir)
 	}
 	_, err := io.WriteString(to, out.String())
 	return err
 }
 
-// write saves the report in its three forms.
+// write saves the report as text, SVG and JSON.
 func (p *report) write() error {
 	var text strings.Builder
 	if err := p.text(&text); err != nil {

@@ -19,13 +19,13 @@ import (
 	"github.com/treenode/treenode/transport/wire"
 )
 
-// The shares of a run's duration in which nothing is injected.
+// The fractions of a run's duration without faults.
 const (
 	warmUpShare   = 0.15
 	coolDownShare = 0.2
 )
 
-// plan is what one run is made from.
+// plan holds the parameters of one run.
 type plan struct {
 	Seed     uint64        `json:"seed"`
 	Nodes    int           `json:"nodes"`
@@ -35,71 +35,69 @@ type plan struct {
 	Rate     int           `json:"rate"`
 
 	program      string
-	failpoints   string // the program with failpoints, where a fault needs it
-	previous     string // the program of an earlier version
-	entryLevel   int    // the newest level of log entries that it reads
+	failpoints   string // binary with failpoints, if a fault needs it
+	previous     string // binary of an earlier version
+	entryLevel   int    // newest log entry level that the earlier version reads
 	dir          string // for this run only
 	loopback     bool
 	checkTimeout time.Duration
 }
 
-// clients are how many there are, at the same rate of operations together.
+// clients returns the number of clients. Their combined rate does not depend on it.
 func (p *plan) clients() int {
 	times := 1
 	for _, name := range p.Faults {
-		times = max(times, faultNamed(name).crowd)
+		times = max(times, faultNamed(name).clientFactor)
 	}
 	return times * p.Clients
 }
 
-// run is one run under way.
+// run is the state of a run in progress.
 type run struct {
 	plan
 	fleet   *stage.Cluster
-	r       *rand.Rand
+	rng     *rand.Rand
 	rec     *load.Recorder
 	initial check.State
-	since   uint64 // the index that shows it
-	watch   *watch
+	since   uint64 // index of the initial state
+	sampler *sampler
 	late    *lateness
 	// watchers follow all changes until the run is judged.
 	watchers watchers
-	// older tells which nodes are, or were last, started from the previous
-	// program.
+	// older records which nodes were last started with the previous version.
 	older map[int]bool
 	// waiters is set if the load has waiting clients and a project limit. A run with a
 	// previous version has neither: that version may not know them.
 	waiters bool
-	// forGood is set once the nodes need no way back to it.
-	forGood bool
-	// still is locked while the clients pause.
-	still sync.RWMutex
+	// finalUpgrade is set once the nodes no longer need to be able to downgrade.
+	finalUpgrade bool
+	// pauseLoad is locked to pause the clients.
+	pauseLoad sync.RWMutex
 
-	// shown is the state that all nodes showed in the end.
-	shown wire.Digest
+	// finalDigest is the state that all nodes reported at the end.
+	finalDigest wire.Digest
 
-	bands []*band
-	// broken are promises that a fault itself saw broken.
-	broken []check.Finding
-	// phases are the ends of warm-up and fault window, and of all.
+	injections []*injection
+	// findings are violations that the faults themselves detected.
+	findings []check.Finding
+	// End times of the warm-up, the fault window and the run.
 	warm, healed, done int64
-	// unwell is why the cluster did not recover; nil if it did.
-	unwell error
+	// unhealthy is why the cluster did not recover; nil if it did.
+	unhealthy error
 }
 
-// band is one fault from its begin to everything well.
-type band struct {
+// injection records one fault from its start until the cluster has recovered.
+type injection struct {
 	Fault string `json:"fault"`
 	What  string `json:"what"`
-	// QuorumLost is set where no write can be expected meanwhile.
+	// QuorumLost is set if no write can be expected during the fault.
 	QuorumLost bool `json:"quorum_lost,omitempty"`
-	// Refused is set where the cluster did not do what it was asked for: what is
-	// promised of it then counts no more than of any fault.
+	// Refused is set if the cluster rejected the requested operation. The default write gap bound then
+	// applies.
 	Refused bool `json:"refused,omitempty"`
-	// In nanoseconds since the history began; 0 for never. Struck is when the
-	// fault was there for certain. Wrote is when the first write called after
-	// that (after Healed, where the quorum was lost) was acknowledged; Well when
-	// all nodes had caught up.
+	// Times are in nanoseconds since the history began; 0 means never. Struck is when the fault was
+	// fully injected. Wrote is when the first write sent after that (after Healed, if the quorum was
+	// lost) was acknowledged. Well is when all nodes had caught up.
 	Begin  int64 `json:"begin"`
 	Struck int64 `json:"struck"`
 	Healed int64 `json:"healed"`
@@ -108,40 +106,40 @@ type band struct {
 	// Gap is the longest time without an acknowledged write from Struck (from
 	// Healed, where the quorum was lost) to Well.
 	Gap time.Duration `json:"gap_nanos"`
-	// Late is the latest tick of the driver meanwhile.
+	// Late is the driver's largest scheduling delay during the injection.
 	Late time.Duration `json:"driver_late_nanos,omitempty"`
 	// OtherReads and FormerReads are what countDeposed counts.
 	OtherReads  int `json:"other_reads,omitempty"`
 	FormerReads int `json:"former_reads,omitempty"`
 }
 
-// begin notes a fault.
-func (r *run) begin(fault string, quorumLost bool, format string, args ...any) *band {
-	b := &band{Fault: fault, What: fmt.Sprintf(format, args...), QuorumLost: quorumLost, Begin: r.rec.Now()}
-	r.bands = append(r.bands, b)
+// begin records the start of an injection.
+func (r *run) begin(fault string, quorumLost bool, format string, args ...any) *injection {
+	b := &injection{Fault: fault, What: fmt.Sprintf(format, args...), QuorumLost: quorumLost, Begin: r.rec.Now()}
+	r.injections = append(r.injections, b)
 	return b
 }
 
-// struck notes that the last fault is there.
-func (r *run) struck() {
-	r.bands[len(r.bands)-1].Struck = r.rec.Now()
+// markInjected records that the current fault is fully in effect.
+func (r *run) markInjected() {
+	r.injections[len(r.injections)-1].Struck = r.rec.Now()
 }
 
-// mended notes that the last fault is taken away from now on, where that is
-// before the end of its injection.
-func (r *run) mended() {
-	r.bands[len(r.bands)-1].Healed = r.rec.Now()
+// markHealed records that the current fault is being removed, for faults that heal before inject
+// returns.
+func (r *run) markHealed() {
+	r.injections[len(r.injections)-1].Healed = r.rec.Now()
 }
 
-// find notes a promise that a fault saw broken.
-func (r *run) find(rule, format string, args ...any) {
-	r.broken = append(r.broken, check.Finding{Rule: check.Rule(rule), Text: fmt.Sprintf(format, args...)})
+// addFinding records a violation that a fault detected.
+func (r *run) addFinding(rule, format string, args ...any) {
+	r.findings = append(r.findings, check.Finding{Rule: check.Rule(rule), Text: fmt.Sprintf(format, args...)})
 }
 
-// execute does the whole run. The error is of the driver or its surroundings;
-// what the cluster did wrong is in the report.
+// execute performs a run. An error means that the driver or its environment failed; misbehaviour of the
+// cluster is in the report.
 func execute(ctx context.Context, p plan) (_ *report, err error) {
-	r := &run{plan: p, r: rand.New(rand.NewPCG(p.Seed, 0))} //nolint:gosec // repeatable, not secret
+	r := &run{plan: p, rng: rand.New(rand.NewPCG(p.Seed, 0))} //nolint:gosec // repeatable, not secret
 	if err := os.MkdirAll(p.dir, 0o700); err != nil {
 		return nil, err
 	}
@@ -157,7 +155,7 @@ func execute(ctx context.Context, p plan) (_ *report, err error) {
 		return nil, err
 	}
 	defer func() { err = errors.Join(err, opened.Close()) }()
-	if r.fleet, err = stage.Gather(opened, p.Nodes); err != nil {
+	if r.fleet, err = stage.NewCluster(opened, p.Nodes); err != nil {
 		return nil, err
 	}
 	for _, name := range p.Faults {
@@ -178,7 +176,7 @@ func execute(ctx context.Context, p plan) (_ *report, err error) {
 	return r.judge(ctx)
 }
 
-// form starts the nodes and makes the world.
+// form starts the nodes and creates the initial state.
 func (r *run) form(ctx context.Context) error {
 	r.beginOlder()
 	for i := range r.Nodes {
@@ -187,7 +185,7 @@ func (r *run) form(ctx context.Context) error {
 		}
 	}
 	r.rec = load.NewRecorder()
-	if err := r.fleet.Well(ctx, stage.Patience); err != nil {
+	if err := r.fleet.WaitHealthy(ctx, stage.WaitTimeout); err != nil {
 		return fmt.Errorf("the cluster does not form: %w", err)
 	}
 	var err error
@@ -197,10 +195,10 @@ func (r *run) form(ctx context.Context) error {
 	return err
 }
 
-// work lets clients, faults and the watch run side by side.
+// work runs the clients, the faults and the sampler concurrently.
 func (r *run) work(ctx context.Context) error {
 	r.rec = load.NewRecorder()
-	r.watch = newWatch(r.fleet, r.rec)
+	r.sampler = newSampler(r.fleet, r.rec)
 	watching, stopWatch := context.WithCancel(ctx)
 	defer stopWatch()
 	loading, stopLoad := context.WithCancel(ctx)
@@ -211,7 +209,7 @@ func (r *run) work(ctx context.Context) error {
 		return err
 	}
 	r.late = &lateness{now: r.rec.Now}
-	wait.Go(func() { r.watch.run(watching) })
+	wait.Go(func() { r.sampler.run(watching) })
 	wait.Go(func() { r.late.run(watching) })
 	loaded := make(chan struct{})
 	go func() {
@@ -219,9 +217,9 @@ func (r *run) work(ctx context.Context) error {
 		loadErr = load.Run(loading, r.loadConfig())
 	}()
 	err := r.schedule(ctx)
-	var unwell *notWell
-	if errors.As(err, &unwell) {
-		r.unwell, err = unwell, nil
+	var unhealthy *unhealthyError
+	if errors.As(err, &unhealthy) {
+		r.unhealthy, err = unhealthy, nil
 		r.healed = r.rec.Now()
 	}
 	r.done = r.rec.Now()
@@ -235,12 +233,12 @@ func (r *run) work(ctx context.Context) error {
 func (r *run) loadConfig() load.Config {
 	return load.Config{
 		Endpoints: r.fleet.Endpoints(), Clients: r.clients(), Rate: r.Rate, Seed: r.Seed, Since: r.since,
-		Stuff:   slices.ContainsFunc(r.Faults, func(name string) bool { return faultNamed(name).stuff }),
-		Waiters: r.waiters, Recorder: r.rec, Running: r.fleet.Running, Still: &r.still,
+		Stuff:   slices.ContainsFunc(r.Faults, func(name string) bool { return faultNamed(name).fillsLog }),
+		Waiters: r.waiters, Recorder: r.rec, Running: r.fleet.Running, Still: &r.pauseLoad,
 	}
 }
 
-// save writes a value as JSON beside the logs.
+// save writes v as JSON to the run's directory.
 func (p plan) save(name string, v any) error {
 	b, err := json.MarshalIndent(v, "", " ")
 	if err != nil {

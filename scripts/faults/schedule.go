@@ -10,31 +10,31 @@ import (
 	"github.com/treenode/treenode/scripts/stage"
 )
 
-// fault is a row of the table.
+// fault describes one kind of fault.
 type fault struct {
-	name    string
-	summary string
-	needs   stage.Ability
-	cuts    bool     // stage.Network beside that
-	spare   int      // nodes beside those that form the cluster
-	args    []string // more flags of the nodes
-	stuff   bool     // a client fills the log
-	crowd   int      // times as many clients, where each waits longer
-	damages bool     // files are altered
-	flag    string   // a flag that the program must have
-	inside  bool     // it happens inside of a program that has failpoints
-	once    bool     // at most once in a run
-	// older draws the nodes that begin with the previous program; nil for none.
+	name           string
+	summary        string
+	needs          stage.Ability
+	partitions     bool     // also needs stage.Network
+	spare          int      // nodes needed in addition to the initial members
+	args           []string // extra flags for the nodes
+	fillsLog       bool     // a client fills the log
+	clientFactor   int      // multiplies the clients, for faults that slow each one down
+	corrupts       bool     // corrupts files
+	flag           string   // a serve flag that the binary must support
+	usesFailpoints bool     // needs the binary built with failpoints
+	once           bool     // at most once in a run
+	// older picks the nodes that start with the previous version; nil for none.
 	older  func(*run) []int
-	bounds bounds // how soon all must be as before
-	// inject does all of it once: it notes a band, holds the fault, and heals
-	// it. It fails only where the driver can't go on.
-	inject func(ctx context.Context, r *run, b func(quorumLost bool, format string, args ...any) *band) error
+	bounds bounds // recovery time limits
+	// inject records, injects, holds and heals the fault once. It fails only if the driver cannot
+	// continue.
+	inject func(ctx context.Context, r *run, b func(quorumLost bool, format string, args ...any) *injection) error
 }
 
-// faults is the table, in the order of -list.
+// faults returns all faults in the order of -list.
 func faults() []fault {
-	return slices.Concat(processFaults(), networkFaults(), wireFaults(), memberFaults(), diskFaults(), damageFaults(), oldFaults(), scenarioFaults(), failpointFaults(), clockFaults(), holderFaults(), versionFaults())
+	return slices.Concat(processFaults(), networkFaults(), wireFaults(), memberFaults(), diskFaults(), corruptionFaults(), oldFaults(), scenarioFaults(), failpointFaults(), clockFaults(), holderFaults(), versionFaults())
 }
 
 func faultNamed(name string) fault {
@@ -46,9 +46,8 @@ func faultNamed(name string) fault {
 	panic("no fault " + name) // names are checked when the flags are read
 }
 
-// schedule lets the clients work without faults, then injects faults drawn
-// from the plan's, one after the other, and leaves the rest of the time to the
-// healed cluster.
+// schedule warms up without faults, injects random faults from the plan one at a time, and then lets
+// the healed cluster run for the remaining time.
 func (r *run) schedule(ctx context.Context) error {
 	begin := time.Now()
 	share := func(x float64) time.Duration { return time.Duration(float64(r.Duration) * x) }
@@ -59,26 +58,26 @@ func (r *run) schedule(ctx context.Context) error {
 	end := begin.Add(share(1 - coolDownShare))
 	names := slices.Clone(r.Faults)
 	for first := true; len(names) > 0 && (first || time.Now().Before(end)); first = false {
-		name := names[r.r.IntN(len(names))]
-		before := len(r.bands)
-		err := faultNamed(name).inject(ctx, r, func(quorumLost bool, format string, args ...any) *band {
+		name := names[r.rng.IntN(len(names))]
+		before := len(r.injections)
+		err := faultNamed(name).inject(ctx, r, func(quorumLost bool, format string, args ...any) *injection {
 			return r.begin(name, quorumLost, format, args...)
 		})
 		if err != nil {
-			for _, b := range r.bands[before:] {
+			for _, b := range r.injections[before:] {
 				if b.Healed == 0 {
-					b.Healed = r.rec.Now() // as far as it came
+					b.Healed = r.rec.Now() // the injection ended here at the latest
 				}
 			}
 			return fmt.Errorf("%s: %w", name, err)
 		}
-		if err := r.recover(ctx, r.bands[before:]); err != nil {
+		if err := r.recover(ctx, r.injections[before:]); err != nil {
 			return err
 		}
 		if faultNamed(name).once {
 			names = slices.DeleteFunc(names, func(n string) bool { return n == name })
 		}
-		if err := r.hold(ctx, 300*time.Millisecond, 1200*time.Millisecond); err != nil {
+		if err := r.sleepBetween(ctx, 300*time.Millisecond, 1200*time.Millisecond); err != nil {
 			return err
 		}
 	}
@@ -86,26 +85,26 @@ func (r *run) schedule(ctx context.Context) error {
 	return pause(ctx, max(share(1)-time.Since(begin), share(coolDownShare)))
 }
 
-// recover waits until all is well after a fault, and measures. That it does
-// not become well is a finding, not an error: the report says it.
-func (r *run) recover(ctx context.Context, bands []*band) error {
-	bands = slices.DeleteFunc(slices.Clone(bands), func(b *band) bool { return b.Well != 0 }) // the fault has waited itself
-	for _, b := range bands {
+// recover waits for the cluster to recover from a fault and records the times. A failure to recover
+// becomes a finding in the report.
+func (r *run) recover(ctx context.Context, injections []*injection) error {
+	injections = slices.DeleteFunc(slices.Clone(injections), func(b *injection) bool { return b.Well != 0 }) // skip those that the fault already waited for
+	for _, b := range injections {
 		if b.Healed == 0 {
 			b.Healed = r.rec.Now()
 		}
 	}
-	err := r.fleet.Well(ctx, stage.Patience)
+	err := r.fleet.WaitHealthy(ctx, stage.WaitTimeout)
 	now := r.rec.Now()
-	patience := stage.Patience
-	for _, b := range bands {
+	timeout := stage.WaitTimeout
+	for _, b := range injections {
 		if err == nil {
 			b.Well = now
 		}
 		if b.Struck == 0 {
 			b.Struck = b.Begin
 		}
-		waited := stage.Until(ctx, patience, func() error {
+		waited := stage.Until(ctx, timeout, func() error {
 			at, ok := r.rec.WrittenAfter(b.from())
 			if !ok {
 				return errNoWrite
@@ -115,33 +114,33 @@ func (r *run) recover(ctx context.Context, bands []*band) error {
 		})
 		switch {
 		case errors.Is(waited, errNoWrite):
-			patience = 0 // later ones have waited as well
+			timeout = 0 // this wait also covered the later injections
 		case waited != nil:
 			return waited
 		}
 	}
 	if err != nil && ctx.Err() == nil {
-		return &notWell{err}
+		return &unhealthyError{err}
 	}
 	return ctx.Err()
 }
 
 var errNoWrite = errors.New("no write was acknowledged")
 
-// notWell is a cluster that does not recover from a healed fault.
-type notWell struct{ err error }
+// unhealthyError reports that the cluster did not recover from a healed fault.
+type unhealthyError struct{ err error }
 
-func (e *notWell) Error() string { return "the cluster does not become well: " + e.err.Error() }
-func (e *notWell) Unwrap() error { return e.err }
+func (e *unhealthyError) Error() string { return "the cluster does not become well: " + e.err.Error() }
+func (e *unhealthyError) Unwrap() error { return e.err }
 
-// hold lets a fault last, for a time drawn from the seed.
-func (r *run) hold(ctx context.Context, least, most time.Duration) error {
-	return pause(ctx, r.between(least, most))
+// sleepBetween sleeps for a random time drawn from the seed.
+func (r *run) sleepBetween(ctx context.Context, lo, most time.Duration) error {
+	return pause(ctx, r.randomDuration(lo, most))
 }
 
-// between draws a time.
-func (r *run) between(least, most time.Duration) time.Duration {
-	return least + time.Duration(r.r.Int64N(int64(most-least)+1))
+// randomDuration returns a random duration in the given range.
+func (r *run) randomDuration(lo, most time.Duration) time.Duration {
+	return lo + time.Duration(r.rng.Int64N(int64(most-lo)+1))
 }
 
 func pause(ctx context.Context, d time.Duration) error {
@@ -155,16 +154,16 @@ func pause(ctx context.Context, d time.Duration) error {
 	}
 }
 
-// some draws n of the nodes.
-func (r *run) some(nodes []int, n int) []int {
+// pickNodes returns n random nodes, sorted.
+func (r *run) pickNodes(nodes []int, n int) []int {
 	drawn := slices.Clone(nodes)
-	r.r.Shuffle(len(drawn), func(i, j int) { drawn[i], drawn[j] = drawn[j], drawn[i] })
+	r.rng.Shuffle(len(drawn), func(i, j int) { drawn[i], drawn[j] = drawn[j], drawn[i] })
 	drawn = drawn[:n]
 	slices.Sort(drawn)
 	return drawn
 }
 
-// followers are the members but one.
+// followers returns all members except leader.
 func (r *run) followers(leader int) []int {
 	return slices.DeleteFunc(r.fleet.Members(), func(n int) bool { return n == leader })
 }
@@ -177,7 +176,7 @@ func (r *run) names(nodes []int) []string {
 	return all
 }
 
-// start starts nodes, each from its program.
+// start starts nodes, each with its own binary.
 func (r *run) start(nodes ...int) error {
 	for _, n := range nodes {
 		program, env := r.programOf(n)

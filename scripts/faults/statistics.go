@@ -10,21 +10,21 @@ import (
 	"github.com/treenode/treenode/scripts/faults/check"
 )
 
-// statistics is what many runs came to.
+// statistics aggregates many runs.
 type statistics struct {
 	Faults []*faultStatistics `json:"faults"` // by name
 	// Deposed counts the reads while the leader was paused or cut off.
 	Deposed deposedReads `json:"deposed"`
 	// Others are the runs that did not pass.
 	Others []otherRun `json:"not_passed,omitempty"`
-	// Broken are promises about many runs that were not kept.
+	// Broken lists the percentile bounds that were violated.
 	Broken []string `json:"broken,omitempty"`
 
-	silences, wells map[string][]recovery // by fault
+	writeGaps, catchUps map[string][]recovery // by fault
 }
 
-// faultStatistics is the row of one fault. A run of several counts as one of
-// "mix", what it injected with each.
+// faultStatistics is one fault's table row. A run with several faults counts under "mix", and its
+// injections count under each fault.
 type faultStatistics struct {
 	Fault      string `json:"fault"`
 	Runs       int    `json:"runs"`
@@ -35,18 +35,18 @@ type faultStatistics struct {
 	Injected   int    `json:"injected"`
 	Refused    int    `json:"refused,omitempty"` // transfers that did not happen
 	Operations int    `json:"operations"`
-	// Disturbed recoveries are not measured: the machine was busy. Never are
-	// those that did not end.
+	// Disturbed counts recoveries that were not measured because the machine was busy. Never counts
+	// those that did not finish.
 	Disturbed int `json:"disturbed,omitempty"`
 	Never     int `json:"never,omitempty"`
-	// NoWrite is the longest time without an acknowledged write, Well the time
-	// from the healing until all was well.
-	NoWrite spread `json:"no_write"`
-	Well    spread `json:"well"`
+	// NoWrite is the longest time without an acknowledged write. Well is the time from the healing
+	// until all nodes had caught up.
+	NoWrite distribution `json:"no_write"`
+	Well    distribution `json:"well"`
 }
 
-// spread describes the times of one kind.
-type spread struct {
+// distribution summarizes a set of durations.
+type distribution struct {
 	Count int           `json:"count"`
 	P50   time.Duration `json:"p50_nanos"`
 	P99   time.Duration `json:"p99_nanos"`
@@ -60,7 +60,7 @@ type recovery struct {
 	seed uint64
 }
 
-// otherRun is one that did not pass.
+// otherRun is a run that did not pass.
 type otherRun struct {
 	Seed    uint64 `json:"seed"`
 	Nodes   int    `json:"nodes"`
@@ -69,36 +69,35 @@ type otherRun struct {
 	Why     string `json:"why"` // the first reason
 }
 
-// deposedReads are linearizable reads that were answered while the leader was
-// paused or cut off, or until all was well again. Had one been stale, the check
-// of the history would say so.
+// deposedReads counts linearizable reads served from when the leader was paused or partitioned until
+// recovery. The history check reports any that were stale.
 type deposedReads struct {
 	Faults int `json:"faults"`
-	// Others were answered by a node that was not the newest leader, Former of
-	// these by the one that was paused or cut off.
+	// Others counts reads served by a node other than the newest leader; Former counts those among them
+	// served by the deposed leader.
 	Others int `json:"by_others"`
 	Former int `json:"by_the_former_leader"`
 	Stale  int `json:"stale"` // findings
 }
 
-// manyRecoveries is how many are needed to judge a promise about most of them.
+// manyRecoveries is the number of samples needed to check a percentile bound.
 const manyRecoveries = 50
 
-// statisticsOf counts runs. The bounds are those of a fault by its name.
+// statisticsOf aggregates runs. of returns a fault's bounds.
 func statisticsOf(runs []*report, of func(fault string) bounds) *statistics {
-	s := &statistics{silences: map[string][]recovery{}, wells: map[string][]recovery{}}
+	s := &statistics{writeGaps: map[string][]recovery{}, catchUps: map[string][]recovery{}}
 	for _, p := range runs {
 		s.add(p, of)
 	}
 	for _, f := range s.Faults {
-		f.NoWrite, f.Well = spreadOf(s.silences[f.Fault]), spreadOf(s.wells[f.Fault])
+		f.NoWrite, f.Well = distributionOf(s.writeGaps[f.Fault]), distributionOf(s.catchUps[f.Fault])
 		s.judge(f, of(f.Fault))
 	}
 	slices.SortFunc(s.Faults, func(a, b *faultStatistics) int { return cmp.Compare(a.Fault, b.Fault) })
 	return s
 }
 
-// fault is the row of a fault.
+// fault returns a fault's row, creating it if needed.
 func (s *statistics) fault(name string) *faultStatistics {
 	for _, f := range s.Faults {
 		if f.Fault == name {
@@ -140,11 +139,11 @@ func (s *statistics) add(p *report, of func(fault string) bounds) {
 			f.Never++
 		case b.Refused:
 			f.Refused++
-		case b.Late > lateAgainst(of(b.Fault).orUsual().wrote):
+		case b.Late > allowedLag(of(b.Fault).withDefaults().writeGap):
 			f.Disturbed++
 		default:
-			s.silences[b.Fault] = append(s.silences[b.Fault], recovery{b.Gap, p.Plan.Seed})
-			s.wells[b.Fault] = append(s.wells[b.Fault], recovery{b.wellIn(), p.Plan.Seed})
+			s.writeGaps[b.Fault] = append(s.writeGaps[b.Fault], recovery{b.Gap, p.Plan.Seed})
+			s.catchUps[b.Fault] = append(s.catchUps[b.Fault], recovery{b.catchUpTime(), p.Plan.Seed})
 		}
 	}
 	for _, found := range p.Findings {
@@ -154,7 +153,7 @@ func (s *statistics) add(p *report, of func(fault string) bounds) {
 	}
 }
 
-// why is the first reason for an outcome.
+// why returns the first reason for the outcome.
 func (p *report) why() string {
 	switch {
 	case len(p.Findings) > 0:
@@ -167,21 +166,21 @@ func (p *report) why() string {
 	return ""
 }
 
-// spreadOf orders times.
-func spreadOf(all []recovery) spread {
+// distributionOf sorts and summarizes recovery times.
+func distributionOf(all []recovery) distribution {
 	if len(all) == 0 {
-		return spread{}
+		return distribution{}
 	}
 	slices.SortFunc(all, func(a, b recovery) int { return cmp.Or(cmp.Compare(a.took, b.took), cmp.Compare(a.seed, b.seed)) })
-	// The smallest time that so much of all does not exceed.
+	// Nearest-rank percentile.
 	at := func(share float64) time.Duration {
 		return all[max(1, int(math.Ceil(share*float64(len(all)))))-1].took
 	}
 	last := all[len(all)-1]
-	return spread{Count: len(all), P50: at(0.5), P99: at(0.99), Max: last.took, Seed: last.seed}
+	return distribution{Count: len(all), P50: at(0.5), P99: at(0.99), Max: last.took, Seed: last.seed}
 }
 
-// judge compares what is promised of most recoveries, if there are enough.
+// judge checks the percentile bounds if there are enough samples.
 func (s *statistics) judge(f *faultStatistics, most bounds) {
 	if f.NoWrite.Count < manyRecoveries {
 		return
@@ -212,8 +211,8 @@ func (s *statistics) total() faultStatistics {
 	return t
 }
 
-// invalidMost is the share of runs that may be invalid, as one in so many.
-const invalidMost = 4
+// maxInvalidOneIn allows one run in four to be invalid.
+const maxInvalidOneIn = 4
 
 // code is the exit code for all runs.
 func (s *statistics) code() int {
@@ -221,7 +220,7 @@ func (s *statistics) code() int {
 	switch {
 	case t.Failed > 0 || len(s.Broken) > 0:
 		return exitFailed
-	case t.Undecided > 0 || t.Invalid*invalidMost > t.Runs:
+	case t.Undecided > 0 || t.Invalid*maxInvalidOneIn > t.Runs:
 		return exitUndecided
 	}
 	return 0

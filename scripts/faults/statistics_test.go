@@ -10,27 +10,27 @@ import (
 	"github.com/treenode/treenode/scripts/faults/check"
 )
 
-// recovered is a run of one fault with recoveries of so many milliseconds.
+// recovered returns a run of one fault with the given write gaps in milliseconds.
 func recovered(seed uint64, fault, outcome string, gaps ...int64) *report {
 	p := &report{Plan: plan{Seed: seed, Nodes: 3, Faults: []string{fault}}, Outcome: outcome, Done: int64(seed), History: check.Verdict{Operations: 10}}
 	for _, gap := range gaps {
-		p.Bands = append(p.Bands, &band{Fault: fault, Begin: 1e9, Struck: 1e9, Healed: 2e9, Wrote: 1e9 + gap*1e6, Well: 2e9 + 2*gap*1e6, Gap: time.Duration(gap) * time.Millisecond})
+		p.Bands = append(p.Bands, &injection{Fault: fault, Begin: 1e9, Struck: 1e9, Healed: 2e9, Wrote: 1e9 + gap*1e6, Well: 2e9 + 2*gap*1e6, Gap: time.Duration(gap) * time.Millisecond})
 	}
 	return p
 }
 
-func TestSpread(t *testing.T) {
+func TestDistribution(t *testing.T) {
 	var all []recovery
 	for i := range 200 {
 		all = append(all, recovery{time.Duration((i*77)%200+1) * time.Millisecond, uint64((i*77)%200 + 1)})
 	}
-	if got, want := spreadOf(all), (spread{200, 100 * time.Millisecond, 198 * time.Millisecond, 200 * time.Millisecond, 200}); got != want {
+	if got, want := distributionOf(all), (distribution{200, 100 * time.Millisecond, 198 * time.Millisecond, 200 * time.Millisecond, 200}); got != want {
 		t.Errorf("%+v, want %+v", got, want)
 	}
-	if got, want := spreadOf(all[:1]), (spread{1, all[0].took, all[0].took, all[0].took, all[0].seed}); got != want {
+	if got, want := distributionOf(all[:1]), (distribution{1, all[0].took, all[0].took, all[0].took, all[0].seed}); got != want {
 		t.Errorf("of one: %+v, want %+v", got, want)
 	}
-	if got := spreadOf(nil); got != (spread{}) {
+	if got := distributionOf(nil); got != (distribution{}) {
 		t.Errorf("of none: %+v", got)
 	}
 }
@@ -40,7 +40,7 @@ func TestStatistics(t *testing.T) {
 	busy.Bands[0].Late, busy.Reasons = time.Second, []string{"the driver was late"}
 	never := recovered(6, "kill-all", failed, 10)
 	never.Bands[0].Well = 0
-	never.find("cluster does not recover", "n1")
+	never.addFinding("cluster does not recover", "n1")
 	refused := recovered(7, "transfer-leader", passed, 20, 2000)
 	refused.Bands[1].Refused = true
 	mixed := recovered(8, "kill-all", passed, 700)
@@ -73,7 +73,7 @@ func TestStatistics(t *testing.T) {
 	}
 }
 
-// What is promised of most recoveries is judged where there are enough.
+// Percentile bounds are checked only with enough samples.
 func TestManyRecoveries(t *testing.T) {
 	of := func(string) bounds { return bounds{p50: time.Second, p99: 2500 * time.Millisecond} }
 	for _, c := range []struct {
@@ -135,7 +135,7 @@ func TestSum(t *testing.T) {
 		}
 		c := &campaign{options: options{output: "json"}, out: f}
 		for _, p := range runs {
-			if code := c.tell(result{report: p}); code != 0 {
+			if code := c.printResult(result{report: p}); code != 0 {
 				t.Fatalf("code %d", code)
 			}
 		}
@@ -147,7 +147,7 @@ func TestSum(t *testing.T) {
 		}
 	}
 	var got, want, errs strings.Builder
-	if code := campaignOf([]string{"-o", "markdown", "-sum", files[0], files[1]}, &got, &errs); code != exitFailed || errs.Len() > 0 {
+	if code := runMain([]string{"-o", "markdown", "-sum", files[0], files[1]}, &got, &errs); code != exitFailed || errs.Len() > 0 {
 		t.Errorf("code %d: %s", code, errs.String())
 	}
 	if err := statisticsOf(append(all[0], all[1]...), boundsOf).markdown(&want); err != nil {
@@ -157,19 +157,18 @@ func TestSum(t *testing.T) {
 		t.Errorf("%s\nwant\n%s", got.String(), want.String())
 	}
 	// The same file twice would make the figures wrong.
-	if code := campaignOf([]string{"-sum", files[0], files[0]}, &got, &errs); code != exitUsage || !strings.Contains(errs.String(), "twice") {
+	if code := runMain([]string{"-sum", files[0], files[0]}, &got, &errs); code != exitUsage || !strings.Contains(errs.String(), "twice") {
 		t.Errorf("the same file twice: code %d: %s", code, errs.String())
 	}
-	if code := campaignOf([]string{"-sum", os.DevNull}, &got, &errs); code != exitUsage {
+	if code := runMain([]string{"-sum", os.DevNull}, &got, &errs); code != exitUsage {
 		t.Errorf("an empty file: code %d", code)
 	}
 }
 
-// Counted is who answered a linearizable read and did not lead any more, or not
-// yet, as far as it was seen.
+// A linearizable read is counted if the node that served it was not the newest sampled leader.
 func TestCountDeposed(t *testing.T) {
 	nodes := []string{"http://n1", "http://n2", "http://n3"}
-	looks := []look{{At: 3e9, Node: 1, State: "leader", Term: 5}, {At: 1e9, Node: 0, State: "leader", Term: 4}, {At: 3.1e9, Node: 0, State: "leader", Term: 4}}
+	samples := []statusSample{{At: 3e9, Node: 1, State: "leader", Term: 5}, {At: 1e9, Node: 0, State: "leader", Term: 4}, {At: 3.1e9, Node: 0, State: "leader", Term: 4}}
 	read := func(at int64, node string, with func(*check.Op)) *check.Op {
 		o := &check.Op{Kind: check.ReadTree, Level: check.Linearizable, Outcome: check.OK, Node: node, Return: at}
 		if with != nil {
@@ -184,14 +183,14 @@ func TestCountDeposed(t *testing.T) {
 		read(3.2e9, "http://n1", nil), // counted: the former leader
 		read(3.3e9, "http://n2", nil), // leads by now
 		read(3.4e9, "http://n3", nil), // counted
-		read(3.5e9, "", nil),          // nobody knows who answered
+		read(3.5e9, "", nil),          // unknown node
 		read(3.5e9, "http://n3", func(o *check.Op) { o.Level = check.Stale }),
 		read(3.5e9, "http://n3", func(o *check.Op) { o.Outcome = check.Rejected }),
 		read(9.9e9, "http://n3", nil), // long after
 	}
-	b := &band{Fault: "pause-leader", Begin: 2e9, Struck: 2e9, Healed: 4e9, Wrote: 3e9, Well: 5e9}
-	other := &band{Fault: "kill-leader", Begin: 2e9, Struck: 2e9, Healed: 4e9, Wrote: 3e9, Well: 5e9}
-	countDeposed([]*band{b, other}, looks, ops, nodes)
+	b := &injection{Fault: "pause-leader", Begin: 2e9, Struck: 2e9, Healed: 4e9, Wrote: 3e9, Well: 5e9}
+	other := &injection{Fault: "kill-leader", Begin: 2e9, Struck: 2e9, Healed: 4e9, Wrote: 3e9, Well: 5e9}
+	countDeposed([]*injection{b, other}, samples, ops, nodes)
 	if b.OtherReads != 3 || b.FormerReads != 1 || other.OtherReads != 0 {
 		t.Errorf("%d by others, %d of them by the former leader, %d of a fault that leaves no leader alive", b.OtherReads, b.FormerReads, other.OtherReads)
 	}

@@ -8,14 +8,14 @@ import (
 	"os"
 )
 
-// printed is one object of what "-o json" prints: a run, or what came last.
+// printed is one object of "-o json" output: a run or the final statistics.
 type printed struct {
 	report
 	Statistics *statistics `json:"statistics"`
 }
 
-// sameRun tells runs apart: no two take the same number of nanoseconds.
-type sameRun struct {
+// runKey identifies a run; no two take the same number of nanoseconds.
+type runKey struct {
 	seed uint64
 	done int64
 }
@@ -23,7 +23,7 @@ type sameRun struct {
 // readRuns collects the runs that campaigns have printed.
 func readRuns(files []string) ([]*report, error) {
 	var runs []*report
-	seen := map[sameRun]bool{}
+	seen := map[runKey]bool{}
 	for _, name := range files {
 		f, err := os.Open(name)
 		if err != nil {
@@ -34,7 +34,7 @@ func readRuns(files []string) ([]*report, error) {
 			return nil, fmt.Errorf("%s: %w", name, err)
 		}
 		for _, p := range of {
-			key := sameRun{p.Plan.Seed, p.Done}
+			key := runKey{p.Plan.Seed, p.Done}
 			if seen[key] {
 				return nil, fmt.Errorf("%s: the run of seed %d is there twice", name, p.Plan.Seed)
 			}
@@ -83,7 +83,7 @@ func sum(o options, out, errs io.Writer) int {
 	return s.code()
 }
 
-// print prints the statistics in one of the forms.
+// print prints the statistics as text, JSON or Markdown.
 func (s *statistics) print(form string, out io.Writer) error {
 	switch form {
 	case "json":

@@ -36,7 +36,7 @@ func (s *statistics) rows() [][]string {
 	return append(rows, t.cells())
 }
 
-// notes are what does not fit into the table.
+// notes returns the footnotes of the table.
 func (s *statistics) notes() []string {
 	var notes []string
 	for _, f := range s.Faults {
@@ -66,7 +66,7 @@ func (s *statistics) notes() []string {
 	return notes
 }
 
-// text prints the table for people.
+// text prints the table as aligned text.
 func (s *statistics) text(out io.Writer) error {
 	rows := append([][]string{header}, s.rows()...)
 	width := make([]int, len(header))
@@ -88,14 +88,14 @@ func (s *statistics) text(out io.Writer) error {
 		}
 		b.WriteString(strings.TrimRight(line.String(), " ") + "\n")
 	}
-	for _, note := range s.notes() {
-		b.WriteString(note + "\n")
+	for _, record := range s.notes() {
+		b.WriteString(record + "\n")
 	}
 	_, err := io.WriteString(out, b.String())
 	return err
 }
 
-// markdown prints what docs/figures.md takes over: how long each fault was felt, in seconds.
+// markdown prints the table for docs/figures.md: recovery times per fault, in seconds.
 func (s *statistics) markdown(out io.Writer) error {
 	var b strings.Builder
 	b.WriteString("| fault | injected | no write, p50 | max | all well, p50 | max |\n|---|---:|---:|---:|---:|---:|\n")
@@ -107,8 +107,8 @@ func (s *statistics) markdown(out io.Writer) error {
 	}
 	t := s.total()
 	fmt.Fprintf(&b, "\n- %d runs with %d operations: %d passed, %d failed, %d undecided, %d invalid\n", t.Runs, t.Operations, t.Passed, t.Failed, t.Undecided, t.Invalid)
-	for _, note := range s.notes() {
-		b.WriteString("- " + note + "\n")
+	for _, record := range s.notes() {
+		b.WriteString("- " + record + "\n")
 	}
 	_, err := io.WriteString(out, b.String())
 	return err

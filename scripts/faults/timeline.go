@@ -9,7 +9,7 @@ import (
 	"github.com/treenode/treenode/scripts/faults/check"
 )
 
-// Measures of the picture, in its own units.
+// Dimensions of the picture, in SVG units.
 const (
 	pictureWidth = 1200
 	leftEdge     = 70
@@ -19,11 +19,10 @@ const (
 	slot         = 100 * 1000 * 1000 // nanoseconds of one column
 )
 
-// colours of nodes that lead, by node.
+// colours holds each node's colour while it leads.
 var colours = []string{"#1b6ca8", "#c8553d", "#3a7d44", "#8a4fa3", "#b8860b"}
 
-// timeline draws the run: operations per 100 ms, faults as bands, who led, and
-// how long operations took.
+// timeline draws the run as SVG: operations per 100 ms, faults, leadership and latency.
 func (p *report) timeline() string {
 	end := max(p.Done, 1)
 	x := func(at int64) float64 { return leftEdge + float64(at)/float64(end)*(pictureWidth-leftEdge-20) }
@@ -42,7 +41,7 @@ func (p *report) timeline() string {
 		latency[i] = append(latency[i], o.Return-o.Call)
 	}
 	nodes := 0
-	for _, l := range p.looks {
+	for _, l := range p.samples {
 		nodes = max(nodes, l.Node+1)
 	}
 	lanes := topEdge + panelHeight + 30
@@ -75,8 +74,8 @@ func (p *report) timeline() string {
 	}
 	fmt.Fprintf(&s, "\n"+`<text x="4" y="%d">per 100 ms</text><text x="4" y="%d">%d</text><text x="4" y="%d" fill="#d62728">unknown</text>`+"\n",
 		topEdge+panelHeight, topEdge+10, most, topEdge+24)
-	// Who led.
-	for _, l := range p.looks {
+	// Leadership.
+	for _, l := range p.samples {
 		y, fill := lanes+l.Node*laneHeight, "#e8e8e8"
 		switch l.State {
 		case "leader":

@@ -9,16 +9,16 @@ import (
 	"github.com/treenode/treenode/scripts/stage"
 )
 
-// watchersPerRun is how many clients watch beside those that read and write.
+// watchersPerRun is the number of watching clients, in addition to those that read and write.
 const watchersPerRun = 3
 
 // watchers are the clients of a run that watch all changes.
 type watchers struct {
 	all  []*load.Watcher
-	stop func() // and wait for them
+	stop func() // cancels the watchers and waits for them
 }
 
-// beginWatching has watchers follow what happens behind an index.
+// beginWatching starts watchers that follow all changes after the initial state.
 func (r *run) beginWatching(ctx context.Context) error {
 	ctx, cancel := context.WithCancel(ctx)
 	var wait sync.WaitGroup
@@ -35,9 +35,8 @@ func (r *run) beginWatching(ctx context.Context) error {
 	return nil
 }
 
-// watched waits until the watchers have seen the last write, if there is a node that they
-// can watch.
-func (r *run) watched(ctx context.Context) error {
+// awaitWatchers waits until the watchers have seen the last write, unless no node supports watching.
+func (r *run) awaitWatchers(ctx context.Context) error {
 	able := false
 	for _, n := range r.fleet.Members() {
 		able = able || !r.older[n]
@@ -51,7 +50,7 @@ func (r *run) watched(ctx context.Context) error {
 			last = max(last, o.Index)
 		}
 	}
-	ctx, cancel := context.WithTimeout(ctx, stage.Patience)
+	ctx, cancel := context.WithTimeout(ctx, stage.WaitTimeout)
 	defer cancel()
 	for _, w := range r.watchers.all {
 		if err := w.Reaches(ctx, last); err != nil {
@@ -61,8 +60,8 @@ func (r *run) watched(ctx context.Context) error {
 	return nil
 }
 
-// told is what the watchers were told, when they watch no more.
-func (w *watchers) told() (all []check.Span) {
+// spans stops the watchers and returns what they received.
+func (w *watchers) spans() (all []check.Span) {
 	w.stop()
 	for _, one := range w.all {
 		all = append(all, one.Spans()...)

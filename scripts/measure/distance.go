@@ -26,7 +26,7 @@ func distance(ctx context.Context, w workload) (failed error) {
 	if err != nil {
 		return err
 	}
-	cluster, err := stage.Begin(ctx, stage.Config{Program: w.binary, Dir: dir, Nodes: w.nodes})
+	cluster, err := stage.StartCluster(ctx, stage.Config{Program: w.binary, Dir: dir, Nodes: w.nodes})
 	if err != nil {
 		return err
 	}

@@ -46,7 +46,7 @@ func failover(ctx context.Context, w workload) (failed error) {
 		if err := cluster.Start(victim); err != nil {
 			return err
 		}
-		if err := cluster.Ready(ctx, stage.Patience, cluster.Members()...); err != nil {
+		if err := cluster.Ready(ctx, stage.WaitTimeout, cluster.Members()...); err != nil {
 			return err
 		}
 	}

@@ -114,7 +114,7 @@ func startEtcd(ctx context.Context, w workload) (endpoints string, stop func(), 
 		members.Go(func() { _ = cmd.Wait() })
 	}
 	endpoints = strings.Join(clients, ",")
-	for deadline := time.Now().Add(stage.Patience); ; time.Sleep(200 * time.Millisecond) {
+	for deadline := time.Now().Add(stage.WaitTimeout); ; time.Sleep(200 * time.Millisecond) {
 		out, err := command(ctx, nil, "etcdctl", "--endpoints", endpoints, "endpoint", "health").CombinedOutput()
 		if err == nil {
 			return endpoints, stop, nil

@@ -113,7 +113,7 @@ func (w workload) start(ctx context.Context) (*stage.Cluster, error) {
 	if err != nil {
 		return nil, err
 	}
-	return stage.Begin(ctx, stage.Config{Program: w.binary, Dir: dir, Nodes: w.nodes, Spare: 1, Loopback: true})
+	return stage.StartCluster(ctx, stage.Config{Program: w.binary, Dir: dir, Nodes: w.nodes, Spare: 1, Loopback: true})
 }
 
 // residentKB is a process's resident memory.

@@ -171,14 +171,14 @@ func (a *audience) gather(ctx context.Context, f *forest, cluster *stage.Cluster
 			}
 		})
 	}
-	late := time.After(stage.Patience)
+	late := time.After(stage.WaitTimeout)
 	for i := range n {
 		select {
 		case <-began:
 		case <-ctx.Done():
 			return nil, errors.Join(ctx.Err(), c.leave())
 		case <-late:
-			return nil, errors.Join(fmt.Errorf("only %d of %d watch after %v", i, n, stage.Patience), c.leave())
+			return nil, errors.Join(fmt.Errorf("only %d of %d watch after %v", i, n, stage.WaitTimeout), c.leave())
 		}
 	}
 	return c, nil
@@ -198,7 +198,7 @@ func (c *crowd) saw(index uint64) {
 
 // until waits until everybody who is to see the change has.
 func (c *crowd) until(ctx context.Context, index uint64) (time.Time, error) {
-	late := time.After(stage.Patience)
+	late := time.After(stage.WaitTimeout)
 	for {
 		c.mu.Lock()
 		when, all := c.all[index]
@@ -209,7 +209,7 @@ func (c *crowd) until(ctx context.Context, index uint64) (time.Time, error) {
 		select {
 		case <-c.news:
 		case <-late:
-			return when, fmt.Errorf("not all have seen the change at %d after %v", index, stage.Patience)
+			return when, fmt.Errorf("not all have seen the change at %d after %v", index, stage.WaitTimeout)
 		case <-ctx.Done():
 			return when, ctx.Err()
 		}

@@ -50,7 +50,7 @@ func (m *mover) all() (failed error) {
 		if err := os.Mkdir(dir, 0o700); err != nil {
 			return err
 		}
-		node, err := stage.Begin(m.ctx, stage.Config{Program: m.binary, Dir: dir, Nodes: 1, Loopback: true, Args: c.args})
+		node, err := stage.StartCluster(m.ctx, stage.Config{Program: m.binary, Dir: dir, Nodes: 1, Loopback: true, Args: c.args})
 		if err != nil {
 			return err
 		}

@@ -82,7 +82,7 @@ func playCloud(ctx context.Context, c commands, dir string) (string, error) {
 // onCluster makes a player of one that plays a client to the nodes of a new cluster.
 func onCluster(play func(context.Context, commands, *stage.Cluster) (string, error)) player {
 	return func(ctx context.Context, c commands, dir string) (what string, err error) {
-		nodes, err := stage.Begin(ctx, stage.Config{Program: c.treenode, Args: []string{"--policy-mode", "legacy"}, Dir: dir, Nodes: 3, Loopback: true})
+		nodes, err := stage.StartCluster(ctx, stage.Config{Program: c.treenode, Args: []string{"--policy-mode", "legacy"}, Dir: dir, Nodes: 3, Loopback: true})
 		if err != nil {
 			return "", err
 		}

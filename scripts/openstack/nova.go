@@ -59,7 +59,7 @@ func playNova(ctx context.Context, c commands, nodes *stage.Cluster) (string, er
 	if err := <-killed; err != nil {
 		return "", err
 	}
-	if err := errors.Join(nodes.Start(victim), nodes.Well(ctx, stage.Patience)); err != nil {
+	if err := errors.Join(nodes.Start(victim), nodes.WaitHealthy(ctx, stage.WaitTimeout)); err != nil {
 		return "", err
 	}
 	return "the report client's calls", nil

@@ -72,7 +72,7 @@ func (s *story) play() error {
 	}
 	s.endpoint = s.nodes.Endpoint(survivor)
 	s.old()
-	if err := s.nodes.Well(s.ctx, stage.Patience); err != nil {
+	if err := s.nodes.WaitHealthy(s.ctx, stage.WaitTimeout); err != nil {
 		return err
 	}
 	now, err := s.nodes.Leader(s.ctx)

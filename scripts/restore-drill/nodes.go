@@ -33,7 +33,7 @@ func (d *drill) begin(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if d.nodes, err = stage.Gather(fleet, size); err != nil {
+	if d.nodes, err = stage.NewCluster(fleet, size); err != nil {
 		return errors.Join(err, fleet.Close())
 	}
 	certs := filepath.Join(d.dir, "certs")
@@ -47,7 +47,7 @@ func (d *drill) begin(ctx context.Context) error {
 		}
 	}
 	if made == nil {
-		made = d.nodes.Well(ctx, stage.Patience)
+		made = d.nodes.WaitHealthy(ctx, stage.WaitTimeout)
 	}
 	if made != nil {
 		d.showLogs()
@@ -86,7 +86,7 @@ func (d *drill) killAll() error {
 
 func (d *drill) showLogs() {
 	for i := range size {
-		lines := strings.Split(strings.TrimSpace(d.nodes.LastWords(i)), "\n")
+		lines := strings.Split(strings.TrimSpace(d.nodes.LogTail(i)), "\n")
 		fmt.Fprintf(os.Stderr, "--- the end of %s's log\n%s\n", d.nodes.Name(i), strings.Join(lines[max(0, len(lines)-20):], "\n"))
 	}
 }

@@ -48,7 +48,7 @@ func (d *drill) play(ctx context.Context) error {
 		return err
 	}
 	// A client stays with its cluster: whoever goes on after a restore makes a new one.
-	if d.nodes, err = stage.Gather(d.nodes.Fleet, size); err != nil {
+	if d.nodes, err = stage.NewCluster(d.nodes.Fleet, size); err != nil {
 		return err
 	}
 	founded, err := d.restore(ctx, p)

@@ -11,9 +11,8 @@ import (
 	"strings"
 )
 
-// Build makes the program of a source tree as it is shipped: without a need for
-// libraries. The path of the tree is not in it, so that what was compiled for one
-// tree serves for the next.
+// Build builds a static binary from a source tree, as for a release. It uses -trimpath, so different
+// trees share the build cache.
 func Build(ctx context.Context, tree, program string, tags ...string) error {
 	program, err := filepath.Abs(program)
 	if err != nil {
@@ -27,8 +26,7 @@ func Build(ctx context.Context, tree, program string, tags ...string) error {
 	return nil
 }
 
-// Program returns the program that was given, or builds the one of the tree that
-// the command was called in, below a directory.
+// Program returns given or, if that is empty, builds the current directory's tree into dir.
 func Program(ctx context.Context, given, dir string) (string, error) {
 	if given != "" {
 		return given, nil
@@ -37,16 +35,15 @@ func Program(ctx context.Context, given, dir string) (string, error) {
 	return built, Build(ctx, ".", built)
 }
 
-// NewestTag is the ref that Previous takes for the newest tag.
+// NewestTag is the ref that makes Previous use the newest tag.
 const NewestTag = "newest"
 
-// errNoTag says what to do where there is nothing to compare with.
+// errNoTag means that there is no earlier version to compare with.
 var errNoTag = errors.New("there is no tag yet: name a git ref or a program")
 
-// Previous returns the path of an earlier version's program: of a git ref of the
-// tree, built unless it is there, or of one that is named itself. What it builds it
-// keeps in a directory.
-func Previous(ctx context.Context, tree, ref, kept string) (string, error) {
+// Previous returns the path of an earlier version's binary. ref is either a binary or a git ref, which
+// is built and cached in cacheDir.
+func Previous(ctx context.Context, tree, ref, cacheDir string) (string, error) {
 	if info, err := os.Stat(ref); err == nil && info.Mode().IsRegular() {
 		return filepath.Abs(ref)
 	}
@@ -61,7 +58,7 @@ func Previous(ctx context.Context, tree, ref, kept string) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	program, err := filepath.Abs(filepath.Join(kept, "treenode-"+commit))
+	program, err := filepath.Abs(filepath.Join(cacheDir, "treenode-"+commit))
 	if err != nil {
 		return "", err
 	}
@@ -71,7 +68,7 @@ func Previous(ctx context.Context, tree, ref, kept string) (string, error) {
 	return program, buildCommit(ctx, tree, commit, program)
 }
 
-// buildCommit builds a commit in a directory that it removes.
+// buildCommit builds a commit in a temporary directory.
 func buildCommit(ctx context.Context, tree, commit, program string) (err error) {
 	sources, err := os.MkdirTemp("", "treenode-sources-")
 	if err != nil {

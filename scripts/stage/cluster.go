@@ -13,26 +13,26 @@ import (
 	"github.com/treenode/treenode/transport/wire"
 )
 
-// Times of a cluster.
+// Timeouts and intervals.
 const (
-	// Patience bounds a wait for what a healthy cluster does within seconds.
-	Patience = 60 * time.Second
-	// AskTimeout bounds a question to one node.
-	AskTimeout   = time.Second
-	pollInterval = 50 * time.Millisecond
+	// WaitTimeout limits waits for something that a healthy cluster does within seconds.
+	WaitTimeout = 60 * time.Second
+	// RequestTimeout limits a request to one node.
+	RequestTimeout = time.Second
+	pollInterval   = 50 * time.Millisecond
 )
 
-// Cluster is a fleet, and what its nodes say of themselves.
+// Cluster is a Fleet with a client and helpers that wait for cluster states.
 type Cluster struct {
 	Fleet
-	// Client asks all nodes, those included that do not run.
+	// Client uses all nodes' endpoints, including those of stopped nodes.
 	Client *client.Client
-	// Member tells of each node whether it belongs to the cluster.
+	// Member records, by node, whether it belongs to the cluster.
 	Member []bool
 }
 
-// Gather makes a cluster of the first nodes of a fleet. It starts none.
-func Gather(f Fleet, nodes int, options ...client.Option) (*Cluster, error) {
+// NewCluster returns a cluster whose members are the first nodes of f. It starts none.
+func NewCluster(f Fleet, nodes int, options ...client.Option) (*Cluster, error) {
 	c := &Cluster{Fleet: f, Member: make([]bool, f.Len())}
 	for i := range nodes {
 		c.Member[i] = true
@@ -45,9 +45,9 @@ func Gather(f Fleet, nodes int, options ...client.Option) (*Cluster, error) {
 	return c, err
 }
 
-// Begin opens a fleet, starts the nodes that form the cluster, and waits until all
-// is well. After an error nothing runs.
-func Begin(ctx context.Context, config Config) (_ *Cluster, err error) {
+// StartCluster opens a fleet, starts the members and waits until they are healthy. On error, nothing is
+// left running.
+func StartCluster(ctx context.Context, config Config) (_ *Cluster, err error) {
 	f, err := Open(config)
 	if err != nil {
 		return nil, err
@@ -57,7 +57,7 @@ func Begin(ctx context.Context, config Config) (_ *Cluster, err error) {
 			err = errors.Join(err, f.Close())
 		}
 	}()
-	c, err := Gather(f, config.Nodes, config.Client...)
+	c, err := NewCluster(f, config.Nodes, config.Client...)
 	if err != nil {
 		return nil, err
 	}
@@ -66,17 +66,17 @@ func Begin(ctx context.Context, config Config) (_ *Cluster, err error) {
 			return nil, err
 		}
 	}
-	return c, c.Well(ctx, Patience)
+	return c, c.WaitHealthy(ctx, WaitTimeout)
 }
 
-// End asks all nodes to stop, at the same time, and closes the fleet.
+// End stops all nodes gracefully and closes the fleet.
 func (c *Cluster) End(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), Patience)
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), WaitTimeout)
 	defer cancel()
 	return errors.Join(c.StopAll(ctx), c.Close())
 }
 
-// StopAll asks all nodes to stop, at the same time, and waits for that.
+// StopAll stops all nodes gracefully and concurrently, and waits for them.
 func (c *Cluster) StopAll(ctx context.Context) error {
 	failed := make([]error, c.Len())
 	var wait sync.WaitGroup
@@ -95,7 +95,7 @@ func (c *Cluster) Close() error {
 	return c.Fleet.Close()
 }
 
-// Endpoints are all nodes' URLs, those of spare ones included.
+// Endpoints returns the URLs of all nodes, including spares.
 func (c *Cluster) Endpoints() []string {
 	all := make([]string, c.Len())
 	for i := range all {
@@ -104,7 +104,7 @@ func (c *Cluster) Endpoints() []string {
 	return all
 }
 
-// Members are the nodes that belong to the cluster.
+// Members returns the nodes that belong to the cluster.
 func (c *Cluster) Members() []int {
 	var all []int
 	for i, member := range c.Member {
@@ -115,15 +115,14 @@ func (c *Cluster) Members() []int {
 	return all
 }
 
-// At is what one node says of the cluster.
-func (c *Cluster) At(ctx context.Context, node int) (wire.Cluster, error) {
-	ctx, cancel := context.WithTimeout(ctx, AskTimeout)
+// Status returns one node's view of the cluster.
+func (c *Cluster) Status(ctx context.Context, node int) (wire.Cluster, error) {
+	ctx, cancel := context.WithTimeout(ctx, RequestTimeout)
 	defer cancel()
 	return c.Client.Cluster(client.WithEndpoint(ctx, c.Endpoint(node)))
 }
 
-// Until asks again until there is no error; the one that is returned has what was
-// said last.
+// Until polls condition until it returns nil. On timeout it returns the last error.
 func Until(ctx context.Context, timeout time.Duration, condition func() error) error {
 	deadline := time.Now().Add(timeout)
 	for {
@@ -138,13 +137,13 @@ func Until(ctx context.Context, timeout time.Duration, condition func() error) e
 	}
 }
 
-// Well waits until every member follows one leader and has applied what was
+// WaitHealthy waits until every member follows the same leader and has applied everything that was
 // committed when the wait began.
-func (c *Cluster) Well(ctx context.Context, timeout time.Duration) error {
+func (c *Cluster) WaitHealthy(ctx context.Context, timeout time.Duration) error {
 	target := uint64(0)
 	for _, i := range c.Members() {
 		if c.Running(i) {
-			if s, err := c.At(ctx, i); err == nil {
+			if s, err := c.Status(ctx, i); err == nil {
 				target = max(target, s.Commit)
 			}
 		}
@@ -153,9 +152,9 @@ func (c *Cluster) Well(ctx context.Context, timeout time.Duration) error {
 		leader := ""
 		for _, i := range c.Members() {
 			if !c.Running(i) {
-				return fmt.Errorf("%s does not run: %s", c.Name(i), c.LastWords(i))
+				return fmt.Errorf("%s does not run: %s", c.Name(i), c.LogTail(i))
 			}
-			s, err := c.At(ctx, i)
+			s, err := c.Status(ctx, i)
 			switch {
 			case err != nil:
 				return fmt.Errorf("%s: %w", c.Name(i), err)
@@ -177,10 +176,10 @@ func (c *Cluster) Ready(ctx context.Context, timeout time.Duration, nodes ...int
 	return Until(ctx, timeout, func() error {
 		for _, i := range nodes {
 			if !c.Running(i) {
-				return fmt.Errorf("%s does not run: %s", c.Name(i), c.LastWords(i))
+				return fmt.Errorf("%s does not run: %s", c.Name(i), c.LogTail(i))
 			}
-			asking, cancel := context.WithTimeout(ctx, AskTimeout)
-			err := local.Ready(asking, strings.TrimPrefix(c.Endpoint(i), "http://"))
+			reqCtx, cancel := context.WithTimeout(ctx, RequestTimeout)
+			err := local.Ready(reqCtx, strings.TrimPrefix(c.Endpoint(i), "http://"))
 			cancel()
 			if err != nil {
 				return fmt.Errorf("%s is not ready: %w", c.Name(i), err)
@@ -190,10 +189,9 @@ func (c *Cluster) Ready(ctx context.Context, timeout time.Duration, nodes ...int
 	})
 }
 
-// Voters waits until the cluster's configuration has so many members, and each has a
-// vote and answers.
+// Voters waits until the cluster has n members, all of them healthy voters.
 func (c *Cluster) Voters(ctx context.Context, n int) error {
-	return Until(ctx, Patience, func() error {
+	return Until(ctx, WaitTimeout, func() error {
 		s, err := c.Client.Members(ctx)
 		if err != nil {
 			return err
@@ -210,17 +208,17 @@ func (c *Cluster) Voters(ctx context.Context, n int) error {
 	})
 }
 
-// Leader waits for a node that leads; where several say so, it is that of the
-// newest term.
+// Leader waits for a leader and returns it. If several nodes claim to lead, it returns the one with the
+// highest term.
 func (c *Cluster) Leader(ctx context.Context) (leader int, err error) {
-	err = Until(ctx, Patience, func() error {
+	err = Until(ctx, WaitTimeout, func() error {
 		term := uint64(0)
 		found := false
 		for _, i := range c.Members() {
 			if !c.Running(i) {
 				continue
 			}
-			if s, err := c.At(ctx, i); err == nil && s.State == "leader" && s.Term > term {
+			if s, err := c.Status(ctx, i); err == nil && s.State == "leader" && s.Term > term {
 				leader, term, found = i, s.Term, true
 			}
 		}
@@ -232,14 +230,14 @@ func (c *Cluster) Leader(ctx context.Context) (leader int, err error) {
 	return leader, err
 }
 
-// Digest waits until all members are at one index, and returns what they have
-// there. They must not differ.
+// Digest waits until all members are at the same index and returns their digest. It fails if the
+// digests differ.
 func (c *Cluster) Digest(ctx context.Context) (all wire.Digest, err error) {
 	var differ error
-	err = Until(ctx, Patience, func() error {
+	err = Until(ctx, WaitTimeout, func() error {
 		for i, n := range c.Members() {
-			asking, cancel := context.WithTimeout(ctx, AskTimeout)
-			d, err := c.Client.Digest(client.WithConsistency(client.WithEndpoint(asking, c.Endpoint(n)), wire.Stale))
+			reqCtx, cancel := context.WithTimeout(ctx, RequestTimeout)
+			d, err := c.Client.Digest(client.WithConsistency(client.WithEndpoint(reqCtx, c.Endpoint(n)), wire.Stale))
 			cancel()
 			switch {
 			case err != nil:
@@ -250,7 +248,7 @@ func (c *Cluster) Digest(ctx context.Context) (all wire.Digest, err error) {
 				return fmt.Errorf("%s is at index %d, another node at %d", c.Name(n), d.Index, all.Index)
 			case d.Digest != all.Digest:
 				differ = fmt.Errorf("at index %d %s has the digest %s, another node %s", d.Index, c.Name(n), d.Digest, all.Digest)
-				return nil // no time mends that
+				return nil // retrying cannot fix this
 			}
 		}
 		return nil

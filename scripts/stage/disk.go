@@ -12,21 +12,21 @@ import (
 	"unsafe"
 )
 
-// plainDisk is directories beside each other.
+// plainDisk keeps the nodes' data in ordinary directories and supports no disk faults.
 type plainDisk struct{ base string }
 
 func (d plainDisk) can() error {
-	return &Unable{Disk, "the nodes have no file systems of their own"}
+	return &UnsupportedError{Disk, "the nodes have no file systems of their own"}
 }
 func (d plainDisk) dir(node int) string {
 	return filepath.Join(d.base, fmt.Sprintf("n%d", node+1), "data")
 }
 func (d plainDisk) powerCut(int) error { return d.can() }
-func (d plainDisk) revive(int) error   { return nil }
+func (d plainDisk) remount(int) error  { return nil }
 func (d plainDisk) fill(int) error     { return d.can() }
 func (d plainDisk) free(int) error     { return d.can() }
 func (d plainDisk) hang(int) error     { return d.can() }
-func (d plainDisk) goOn(int) error     { return nil }
+func (d plainDisk) unhang(int) error   { return nil }
 func (d plainDisk) readOnly(int) error { return d.can() }
 func (d plainDisk) repair(int) error   { return d.can() }
 func (d plainDisk) close() error       { return nil }
@@ -34,16 +34,15 @@ func (d plainDisk) close() error       { return nil }
 // diskBytes is the size of a node's file system. It is sparse.
 const diskBytes = 768 << 20
 
-// loops is an ext4 in a file for each node.
-type loops struct {
+// loopDisks gives each node a loop-mounted ext4 image.
+type loopDisks struct {
 	base   string
 	nodes  int
-	frozen map[int]*hung
+	frozen map[int]*freezer
 }
 
-// DisksUnable says why nodes can't have file systems of their own here; empty
-// if they can.
-func DisksUnable() string {
+// DisksUnsupported returns why nodes cannot have their own file systems here, or "" if they can.
+func DisksUnsupported() string {
 	if os.Geteuid() != 0 {
 		return "loop-mounted file systems need root"
 	}
@@ -55,24 +54,26 @@ func DisksUnable() string {
 	return ""
 }
 
-func openLoops(base string, nodes int) (*loops, error) {
-	l := &loops{base, nodes, map[int]*hung{}}
-	if unable := DisksUnable(); unable != "" {
-		return nil, &Unable{Disk, unable}
+func openLoopDisks(base string, nodes int) (*loopDisks, error) {
+	l := &loopDisks{base, nodes, map[int]*freezer{}}
+	if reason := DisksUnsupported(); reason != "" {
+		return nil, &UnsupportedError{Disk, reason}
 	}
 	for i := range nodes {
-		if err := l.make(i); err != nil {
+		if err := l.create(i); err != nil {
 			return nil, errors.Join(err, l.close())
 		}
 	}
 	return l, nil
 }
 
-func (l *loops) image(node int) string { return filepath.Join(l.base, fmt.Sprintf("n%d.ext4", node+1)) }
-func (l *loops) mount(node int) string { return filepath.Join(l.base, fmt.Sprintf("n%d", node+1)) }
-func (l *loops) stuff(node int) string { return filepath.Join(l.mount(node), "stuff") }
+func (l *loopDisks) image(node int) string {
+	return filepath.Join(l.base, fmt.Sprintf("n%d.ext4", node+1))
+}
+func (l *loopDisks) mount(node int) string      { return filepath.Join(l.base, fmt.Sprintf("n%d", node+1)) }
+func (l *loopDisks) fillerPath(node int) string { return filepath.Join(l.mount(node), "stuff") }
 
-func (l *loops) make(node int) error {
+func (l *loopDisks) create(node int) error {
 	if err := os.MkdirAll(l.mount(node), 0o700); err != nil {
 		return err
 	}
@@ -85,21 +86,20 @@ func (l *loops) make(node int) error {
 	if err := run("", "mkfs.ext4", "-q", "-F", "-m", "0", l.image(node)); err != nil {
 		return err
 	}
-	return l.revive(node)
+	return l.remount(node)
 }
 
-func (l *loops) can() error          { return nil }
-func (l *loops) dir(node int) string { return filepath.Join(l.mount(node), "data") }
+func (l *loopDisks) can() error          { return nil }
+func (l *loopDisks) dir(node int) string { return filepath.Join(l.mount(node), "data") }
 
-// shutdownRequest is EXT4_IOC_SHUTDOWN, and noLogFlush the flag that keeps the
-// journal from being written first: what was not synced is gone, as when the
-// power fails.
+// shutdownRequest is EXT4_IOC_SHUTDOWN. noLogFlush skips the journal flush, so unsynced data is lost as
+// in a power failure.
 const (
 	shutdownRequest = 0x8004587d
 	noLogFlush      = 2
 )
 
-func (l *loops) powerCut(node int) error {
+func (l *loopDisks) powerCut(node int) error {
 	f, err := os.Open(l.mount(node))
 	if err != nil {
 		return err
@@ -112,14 +112,13 @@ func (l *loops) powerCut(node int) error {
 	return errors.Join(err, f.Close())
 }
 
-// reviveWait bounds the wait for everybody to let go of a disk.
-const reviveWait = 10 * time.Second
+// remountTimeout limits the wait for other processes to release a disk.
+const remountTimeout = 10 * time.Second
 
-// revive mounts the disk anew, which replays its journal. While anybody on the
-// machine still holds the old mount, the new one is the same dead file system:
-// then it is tried again.
-func (l *loops) revive(node int) error {
-	deadline := time.Now().Add(reviveWait)
+// remount mounts the disk again, which replays its journal. While any process still holds the old
+// mount, the new mount is the same shut-down file system, so remount retries.
+func (l *loopDisks) remount(node int) error {
+	deadline := time.Now().Add(remountTimeout)
 	for {
 		if l.mounted(node) {
 			if err := run("", "umount", l.mount(node)); err != nil {
@@ -136,12 +135,12 @@ func (l *loops) revive(node int) error {
 		if err == nil || time.Now().After(deadline) {
 			return err
 		}
-		time.Sleep(reviveWait / 100)
+		time.Sleep(remountTimeout / 100)
 	}
 }
 
-// writable writes to the disk, durably.
-func (l *loops) writable(node int) error {
+// writable checks that a file can be written and synced on the disk.
+func (l *loopDisks) writable(node int) error {
 	f, err := os.Create(filepath.Join(l.mount(node), "probe"))
 	if err != nil {
 		return err
@@ -150,21 +149,21 @@ func (l *loops) writable(node int) error {
 	return errors.Join(err, f.Sync(), f.Close(), os.Remove(f.Name()))
 }
 
-func (l *loops) mounted(node int) bool {
+func (l *loopDisks) mounted(node int) bool {
 	b, err := os.ReadFile("/proc/self/mounts")
 	return err == nil && strings.Contains(string(b), " "+l.mount(node)+" ")
 }
 
-func (l *loops) fill(node int) error {
+func (l *loopDisks) fill(node int) error {
 	var s syscall.Statfs_t
 	if err := syscall.Statfs(l.mount(node), &s); err != nil {
 		return err
 	}
-	f, err := os.OpenFile(l.stuff(node), os.O_CREATE|os.O_WRONLY, 0o600)
+	f, err := os.OpenFile(l.fillerPath(node), os.O_CREATE|os.O_WRONLY, 0o600)
 	if err != nil {
 		return err
 	}
-	// As much as there is; what the node takes meanwhile is less to take.
+	// Take all free space, and less if the node allocates some meanwhile.
 	size := int64(s.Bavail) * s.Bsize //nolint:gosec // far below 2^63
 	for size > 0 {
 		err = syscall.Fallocate(int(f.Fd()), 0, 0, size)
@@ -176,12 +175,12 @@ func (l *loops) fill(node int) error {
 	return errors.Join(err, f.Close())
 }
 
-func (l *loops) free(node int) error { return os.Remove(l.stuff(node)) }
+func (l *loopDisks) free(node int) error { return os.Remove(l.fillerPath(node)) }
 
-func (l *loops) close() error {
+func (l *loopDisks) close() error {
 	var failed error
 	for i := range l.nodes {
-		failed = errors.Join(failed, l.goOn(i))
+		failed = errors.Join(failed, l.unhang(i))
 		if l.mounted(i) {
 			failed = errors.Join(failed, run("", "umount", l.mount(i)))
 		}

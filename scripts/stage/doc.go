@@ -1,16 +1,14 @@
-// Package stage runs the nodes of a cluster and lets things happen to them:
-// real processes of the real program, each in a network namespace of its own
-// where that is possible, with its data on a file system of its own where that
-// is asked for. All scripts stand
-// on it: it builds the program, of an earlier commit too (build.go), starts, stops
-// and kills nodes (Fleet), and asks them how they are (Cluster).
+// Package stage runs a cluster of real treenode processes and injects faults into it. Each node gets
+// its own network namespace if possible, and its own file system on request. The other scripts use it
+// to build the binary, also from an earlier commit (build.go), to start, stop and kill nodes (Fleet),
+// and to query their status (Cluster).
 //
-// Packets between nodes can be delayed, reordered, doubled, lost and held to a
-// rate without help of the kernel's: they are routed to TUN devices and come out
-// of a schedule in this program (wire.go says what, wire_schedule.go when).
+// Packets between nodes can be delayed, reordered, duplicated, dropped and rate-limited in user space:
+// they are routed to TUN devices and released by a scheduler in this process. wire.go has the settings
+// and wire_schedule.go the timing.
 //
-// Guarantees: what a fleet can't do here it refuses with an *Unable that says
-// why; nothing is left out silently. Close ends every process and removes
-// every namespace, mount, and loop device that the fleet made;
-// Sweep removes what a driver that was killed has left.
+// Guarantees: a fault that the environment does not support returns an *UnsupportedError with the
+// reason; nothing is skipped silently. Close stops every process and removes every namespace, mount and
+// loop device that the fleet created. Sweep removes the namespaces that a killed driver (the process
+// that uses this package) left behind.
 package stage

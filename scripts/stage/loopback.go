@@ -2,7 +2,7 @@ package stage
 
 import "github.com/treenode/treenode/cmd/treenode/local"
 
-// loopback is nodes on ports of 127.0.0.1, which nothing keeps apart.
+// loopback runs nodes on ports of 127.0.0.1 and supports no network faults.
 type loopback struct {
 	reason string
 	ports  []int // two for each node
@@ -13,7 +13,7 @@ func openLoopback(nodes int, reason string) (*loopback, error) {
 	return &loopback{reason, ports}, err
 }
 
-func (l *loopback) can() error { return &Unable{Network, l.reason} }
+func (l *loopback) can() error { return &UnsupportedError{Network, l.reason} }
 
 func (l *loopback) addresses(node int) (api, peer string) {
 	return local.Loopback(l.ports[2*node]), local.Loopback(l.ports[2*node+1])
@@ -28,10 +28,10 @@ func (l *loopback) rules(drops map[[2]int]bool, loss map[int]int) error {
 	return l.can()
 }
 
-func (l *loopback) canShape() error { return &Unable{Wires, l.reason} }
+func (l *loopback) canShape() error { return &UnsupportedError{Wires, l.reason} }
 
 func (l *loopback) shape(w Wire) error {
-	if w.none() {
+	if w.isZero() {
 		return nil
 	}
 	return l.canShape()

@@ -18,32 +18,31 @@ const (
 	peerPort = 8779
 )
 
-// prefix begins the names of all namespaces and devices, before the driver's
-// process id.
+// prefix starts the name of every namespace and device. The driver's process ID follows it.
 const prefix = "tnf"
 
 // opened counts the fleets of this driver.
 var opened atomic.Int32
 
-// uniqueName is the name of what is made for one fleet.
+// uniqueName returns the name prefix for a new fleet's resources.
 func uniqueName() string { return fmt.Sprintf("%s%dr%d", prefix, os.Getpid(), opened.Add(1)) }
 
-// namespaces is nodes in network namespaces. A bridge joins them in a
-// namespace of its own, so that no packet filter of the machine sees what they
-// say; one more link leads from there to the driver.
+// namespaces runs each node in a network namespace. The bridge that connects them has its own
+// namespace, so the host's packet filter never sees their traffic. One more link connects the bridge to
+// the driver.
 type namespaces struct {
-	tag   string // begins every name
-	net   string // first three numbers of the addresses
+	tag   string // prefix of every name
+	net   string // first three octets of the addresses
 	nodes int
-	// tables are the rules that each node has; a cut between many takes long
-	// enough without writing those that stay.
+	// tables caches each node's nftables rules. Skipping unchanged ones makes large partitions faster
+	// to set up.
 	tables map[int]string
-	// wires are nil until a Wire is asked for.
+	// wires is nil until traffic is first shaped.
 	wires *wires
 }
 
-// namespacesUnable says why there can be none here; empty if they can.
-func namespacesUnable() string {
+// namespacesUnsupported returns why namespaces cannot be used here, or "" if they can.
+func namespacesUnsupported() string {
 	if os.Geteuid() != 0 {
 		return "network namespaces need root"
 	}
@@ -56,8 +55,7 @@ func namespacesUnable() string {
 }
 
 func openNamespaces(nodes int) (*namespaces, error) {
-	// The kernel takes its time to remove a namespace, so the next fleet's
-	// have other names.
+	// The kernel removes namespaces asynchronously, so each fleet uses new names.
 	n := &namespaces{tag: uniqueName(), nodes: nodes, tables: map[int]string{}}
 	unlock, err := lockNets()
 	if err != nil {
@@ -78,14 +76,14 @@ func openNamespaces(nodes int) (*namespaces, error) {
 		{"ip", "link", "set", n.tag, "up"},
 	}
 	for i := range nodes {
-		space := n.space(i)
+		netns := n.netns(i)
 		batch = append(batch,
-			[]string{"ip", "netns", "add", space},
-			[]string{"ip", "-n", space, "link", "add", "eth0", "type", "veth", "peer", "name", fmt.Sprintf("n%d", i), "netns", hub},
+			[]string{"ip", "netns", "add", netns},
+			[]string{"ip", "-n", netns, "link", "add", "eth0", "type", "veth", "peer", "name", fmt.Sprintf("n%d", i), "netns", hub},
 			[]string{"ip", "-n", hub, "link", "set", fmt.Sprintf("n%d", i), "master", "joint", "up"},
-			[]string{"ip", "-n", space, "address", "add", n.host(i) + "/24", "dev", "eth0"},
-			[]string{"ip", "-n", space, "link", "set", "eth0", "up"},
-			[]string{"ip", "-n", space, "link", "set", "lo", "up"},
+			[]string{"ip", "-n", netns, "address", "add", n.host(i) + "/24", "dev", "eth0"},
+			[]string{"ip", "-n", netns, "link", "set", "eth0", "up"},
+			[]string{"ip", "-n", netns, "link", "set", "lo", "up"},
 		)
 	}
 	for _, c := range batch {
@@ -96,8 +94,8 @@ func openNamespaces(nodes int) (*namespaces, error) {
 	return n, nil
 }
 
-// netsLock is held from the choice of a network until it is taken, so that no
-// fleet that is opened beside, by this driver or another, chooses the same.
+// netsLock is held from choosing a subnet until it is assigned, so that concurrent fleets, also of
+// other drivers, never choose the same one.
 const netsLock = "/run/treenode-faults.lock"
 
 func lockNets() (unlock func(), err error) {
@@ -136,11 +134,11 @@ func freeNet(tag string) (string, error) {
 	return "", errors.New("no network of the form 10.x.y.0/24 is free")
 }
 
-func (n *namespaces) space(node int) string { return fmt.Sprintf("%sn%d", n.tag, node) }
+func (n *namespaces) netns(node int) string { return fmt.Sprintf("%sn%d", n.tag, node) }
 
 func (n *namespaces) host(node int) string { return hostOf(n.net, node) }
 
-// hostOf is the address of a node in a network.
+// hostOf returns a node's IP address in a subnet.
 func hostOf(net string, node int) string { return fmt.Sprintf("%s.%d", net, 11+node) }
 
 func (n *namespaces) can() error { return nil }
@@ -150,14 +148,14 @@ func (n *namespaces) addresses(node int) (api, peer string) {
 }
 
 func (n *namespaces) wrap(node int, args []string) []string {
-	// nsenter becomes the program, so that signals reach it.
-	return append([]string{"nsenter", "--net=/run/netns/" + n.space(node)}, args...)
+	// nsenter execs the command, so signals reach it directly.
+	return append([]string{"nsenter", "--net=/run/netns/" + n.netns(node)}, args...)
 }
 
 func (n *namespaces) rules(drops map[[2]int]bool, loss map[int]int) error {
 	for to := range n.nodes {
-		// Not "ip netns exec": for a moment it holds on to every mount of the
-		// machine, and a disk that is to be mounted anew stays the old one.
+		// Avoid "ip netns exec": it briefly holds every mount on the machine, which would defeat a
+		// concurrent remount.
 		table := dropTable(n.net, n.nodes, to, drops, loss)
 		if n.tables[to] == table {
 			continue
@@ -170,9 +168,8 @@ func (n *namespaces) rules(drops map[[2]int]bool, loss map[int]int) error {
 	return nil
 }
 
-// dropTable is the table of a node that drops what comes from others. Only
-// nodes are cut off from each other: the driver, and with it the clients,
-// always reaches all of them.
+// dropTable returns the nftables rules that drop a node's incoming packets. Only traffic between nodes
+// is dropped: the driver and its clients always reach every node.
 func dropTable(net string, nodes, to int, drops map[[2]int]bool, loss map[int]int) string {
 	var rules strings.Builder
 	rules.WriteString("table ip faults\ndelete table ip faults\n")
@@ -199,8 +196,7 @@ func (n *namespaces) close() error {
 	}))
 }
 
-// sweepNamespaces removes the namespaces whose names are chosen, and with them
-// every device in them or tied to one in them.
+// sweepNamespaces removes the chosen namespaces, with their devices and those devices' peers.
 func sweepNamespaces(choose func(string) bool) error {
 	entries, err := os.ReadDir("/run/netns")
 	if errors.Is(err, os.ErrNotExist) {
@@ -218,7 +214,7 @@ func sweepNamespaces(choose func(string) bool) error {
 	return failed
 }
 
-// run runs a command and returns what it complained of.
+// run runs a command. The error includes its output.
 func run(stdin string, args ...string) error {
 	cmd := exec.Command(args[0], args[1:]...) //nolint:gosec // commands of this package
 	cmd.Stdin = strings.NewReader(stdin)
@@ -228,6 +224,5 @@ func run(stdin string, args ...string) error {
 	return nil
 }
 
-// NetworkUnable says why nodes can't be cut off from each other here; empty if
-// they can.
-func NetworkUnable() string { return namespacesUnable() }
+// NetworkUnsupported returns why nodes cannot be partitioned here, or "" if they can.
+func NetworkUnsupported() string { return namespacesUnsupported() }

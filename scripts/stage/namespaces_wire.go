@@ -6,31 +6,30 @@ import (
 	"strings"
 )
 
-// WiresUnable says why packets can't be held up here; empty if they can.
-func WiresUnable() string { return tunUnable() }
+// WiresUnsupported returns why traffic cannot be shaped here, or "" if it can.
+func WiresUnsupported() string { return tunUnsupported() }
 
 func (n *namespaces) canShape() error {
-	if unable := tunUnable(); unable != "" {
-		return &Unable{Wires, unable}
+	if reason := tunUnsupported(); reason != "" {
+		return &UnsupportedError{Wires, reason}
 	}
 	return nil
 }
 
-// shape routes packets between nodes through the wires, or back. The addresses
-// stay, so connections do as well. What the driver says, and what nodes answer
-// to it, never takes the wires.
+// shape routes traffic between nodes through the TUN devices, or back to the bridge if w is zero.
+// Addresses do not change, so connections survive. Traffic to and from the driver is never shaped.
 func (n *namespaces) shape(w Wire) error {
 	if n.wires == nil {
-		if w.none() {
+		if w.isZero() {
 			return nil
 		}
 		if err := n.openWires(); err != nil {
 			return err
 		}
 	}
-	// Packets that go where they are not meant to for a moment are better off
-	// on the bridge: so the schedule is the first to come and the last to go.
-	if !w.none() {
+	// Set the schedule before adding routes and clear it after removing them, so that during the switch
+	// packets take the bridge rather than a wrong schedule.
+	if !w.isZero() {
 		if err := n.wires.set(w); err != nil {
 			return err
 		}
@@ -39,15 +38,15 @@ func (n *namespaces) shape(w Wire) error {
 		var routes strings.Builder
 		fmt.Fprintf(&routes, "route flush dev %s\n", tunName)
 		for peer := range n.nodes {
-			if peer != node && !w.none() && w.shapes(node, peer) {
+			if peer != node && !w.isZero() && w.affects(node, peer) {
 				fmt.Fprintf(&routes, "route replace %s/32 dev %s src %s\n", n.host(peer), tunName, n.host(node))
 			}
 		}
-		if err := run(routes.String(), "ip", "-n", n.space(node), "-batch", "-"); err != nil {
+		if err := run(routes.String(), "ip", "-n", n.netns(node), "-batch", "-"); err != nil {
 			return err
 		}
 	}
-	if w.none() {
+	if w.isZero() {
 		return n.wires.set(w)
 	}
 	return nil
@@ -57,10 +56,10 @@ func (n *namespaces) openWires() error {
 	if err := n.canShape(); err != nil {
 		return err
 	}
-	var spaces []string
+	var names []string
 	at := map[[4]byte]int{}
 	for node := range n.nodes {
-		spaces = append(spaces, n.space(node))
+		names = append(names, n.netns(node))
 		ip, err := netip.ParseAddr(n.host(node))
 		if err != nil {
 			return err
@@ -68,7 +67,7 @@ func (n *namespaces) openWires() error {
 		at[ip.As4()] = node
 	}
 	var err error
-	n.wires, err = openWires(spaces, func(ip [4]byte) (int, bool) {
+	n.wires, err = openWires(names, func(ip [4]byte) (int, bool) {
 		node, ok := at[ip]
 		return node, ok
 	})

@@ -22,32 +22,32 @@ type Config struct {
 	Program string
 	// Dir is for data and logs. It must exist.
 	Dir string
-	// Nodes form the cluster; Spare more have addresses and join when started.
+	// Nodes is the number of initial members. Spare nodes also get addresses, and join when started.
 	Nodes, Spare int
-	// Loopback keeps to plain processes where namespaces would be possible.
+	// Loopback uses plain processes even if namespaces are available.
 	Loopback bool
 	// Disks gives every node a file system of its own.
 	Disks bool
-	// Args are more flags for every node.
+	// Args are extra flags for every node.
 	Args []string
-	// Client is what Begin gives the cluster's client besides: a token, say.
+	// Client holds extra options, such as a token, for the client that StartCluster creates.
 	Client []client.Option
 }
 
-// stopWait is how long a node that was killed may take to be gone.
-const stopWait = 30 * time.Second
+// killTimeout limits the wait for a killed node to exit.
+const killTimeout = 30 * time.Second
 
-// lastWordsBytes is how much of a log LastWords shows.
-const lastWordsBytes = 16 << 10
+// logTailBytes is how much of a log LogTail returns.
+const logTailBytes = 16 << 10
 
-// network gives nodes addresses, and keeps them apart.
+// network assigns addresses to nodes and injects network faults.
 type network interface {
 	can() error
-	// addresses are host:port of the API and the peer port.
+	// addresses returns the API and peer addresses as host:port.
 	addresses(node int) (api, peer string)
-	// wrap makes a command run where the node is.
+	// wrap returns a command line that runs args in the node's network.
 	wrap(node int, args []string) []string
-	// rules replaces what is dropped.
+	// rules replaces the packet drop rules.
 	rules(drops map[[2]int]bool, loss map[int]int) error
 	canShape() error
 	shape(Wire) error
@@ -60,19 +60,19 @@ type disks interface {
 	can() error
 	dir(node int) string
 	powerCut(node int) error
-	// revive makes the disk of a node without process usable after a power cut.
-	revive(node int) error
+	// remount makes a stopped node's disk usable after a power cut.
+	remount(node int) error
 	fill(node int) error
 	free(node int) error
 	hang(node int) error
-	goOn(node int) error
+	unhang(node int) error
 	readOnly(node int) error
-	// repair is for a node without process.
+	// repair checks and remounts a stopped node's disk.
 	repair(node int) error
 	close() error
 }
 
-// Started begins the line of a node's log that comes before each start's.
+// Started begins the marker line that is written to a node's log before each start.
 const Started = "--- started"
 
 // Processes is a Fleet of processes on this machine.
@@ -88,7 +88,7 @@ type Processes struct {
 	tracers map[int]*exec.Cmd
 }
 
-// Open makes a fleet of nodes that do not run yet.
+// Open creates a fleet without starting any node.
 func Open(c Config) (Fleet, error) {
 	return openProcesses(c)
 }
@@ -99,11 +99,11 @@ func openProcesses(c Config) (*Processes, error) {
 		drops: map[[2]int]bool{}, loss: map[int]int{}, cut: map[int]bool{}, tracers: map[int]*exec.Cmd{},
 	}
 	var err error
-	if unable := namespacesUnable(); c.Loopback || unable != "" {
+	if reason := namespacesUnsupported(); c.Loopback || reason != "" {
 		if c.Loopback {
-			unable = "plain processes were asked for"
+			reason = "plain processes were asked for"
 		}
-		p.net, err = openLoopback(len(p.nodes), unable)
+		p.net, err = openLoopback(len(p.nodes), reason)
 	} else {
 		p.net, err = openNamespaces(len(p.nodes))
 	}
@@ -111,19 +111,19 @@ func openProcesses(c Config) (*Processes, error) {
 		return nil, err
 	}
 	if c.Disks {
-		p.disks, err = openLoops(c.Dir, len(p.nodes))
+		p.disks, err = openLoopDisks(c.Dir, len(p.nodes))
 	} else {
 		p.disks = plainDisk{c.Dir}
 	}
 	if err != nil {
 		return nil, errors.Join(err, p.net.close())
 	}
-	p.place()
+	p.configureNodes()
 	return p, nil
 }
 
-// place says of each node where it is and how it is started.
-func (p *Processes) place() {
+// configureNodes sets each node's addresses, directory and command line.
+func (p *Processes) configureNodes() {
 	join := make([]string, len(p.nodes))
 	for i := range p.nodes {
 		_, join[i] = p.net.addresses(i)
@@ -153,12 +153,12 @@ func (p *Processes) Can(a Ability) error {
 	case Disk:
 		return p.disks.can()
 	case Trace:
-		if unable := TraceUnable(); unable != "" {
-			return &Unable{Trace, unable}
+		if reason := TraceUnsupported(); reason != "" {
+			return &UnsupportedError{Trace, reason}
 		}
 		return nil
 	}
-	return &Unable{a, "there is no such ability"}
+	return &UnsupportedError{a, "there is no such ability"}
 }
 
 // Len implements Fleet.
@@ -200,7 +200,7 @@ func (p *Processes) Start(node int) error {
 	}
 	if p.cut[node] {
 		delete(p.cut, node)
-		if err := p.disks.revive(node); err != nil {
+		if err := p.disks.remount(node); err != nil {
 			return err
 		}
 	}
@@ -221,15 +221,15 @@ func (p *Processes) Running(node int) bool { return p.nodes[node].Running() }
 // Exited implements Fleet.
 func (p *Processes) Exited(node int) <-chan struct{} { return p.nodes[node].Exited() }
 
-// LastWords implements Fleet.
-func (p *Processes) LastWords(node int) string {
+// LogTail implements Fleet.
+func (p *Processes) LogTail(node int) string {
 	f, err := os.Open(p.nodes[node].LogPath())
 	if err != nil {
 		return err.Error()
 	}
 	defer f.Close() //nolint:errcheck // it was only read
 	if size, err := f.Seek(0, io.SeekEnd); err == nil {
-		_, _ = f.Seek(max(0, size-lastWordsBytes), io.SeekStart)
+		_, _ = f.Seek(max(0, size-logTailBytes), io.SeekStart)
 	}
 	b, err := io.ReadAll(f)
 	if err != nil {
@@ -254,8 +254,8 @@ func (p *Processes) Kill(nodes ...int) error {
 	for _, node := range nodes {
 		select {
 		case <-p.Exited(node):
-		case <-time.After(stopWait):
-			failed = errors.Join(failed, fmt.Errorf("%s is still there %v after SIGKILL", p.Name(node), stopWait))
+		case <-time.After(killTimeout):
+			failed = errors.Join(failed, fmt.Errorf("%s is still there %v after SIGKILL", p.Name(node), killTimeout))
 		}
 	}
 	return failed
@@ -268,7 +268,7 @@ func (p *Processes) Stop(ctx context.Context, node int) error {
 	}
 	code, err := p.nodes[node].Terminate(ctx)
 	if err == nil && code != 0 {
-		err = &BadEnd{Node: p.Name(node), Code: code}
+		err = &ExitError{Node: p.Name(node), Code: code}
 	}
 	return err
 }
@@ -325,7 +325,7 @@ func (p *Processes) PowerCut(nodes ...int) error {
 		}
 		p.cut[node] = true
 	}
-	// One that noticed may have stopped by itself.
+	// A node that noticed the failure may have exited already.
 	return p.Kill(slices.DeleteFunc(slices.Clone(nodes), func(n int) bool { return !p.Running(n) })...)
 }
 
@@ -338,8 +338,8 @@ func (p *Processes) Free(node int) error { return p.disks.free(node) }
 // Hang implements Fleet.
 func (p *Processes) Hang(node int) error { return p.disks.hang(node) }
 
-// GoOn implements Fleet.
-func (p *Processes) GoOn(node int) error { return p.disks.goOn(node) }
+// Unhang implements Fleet.
+func (p *Processes) Unhang(node int) error { return p.disks.unhang(node) }
 
 // ReadOnly implements Fleet.
 func (p *Processes) ReadOnly(node int) error { return p.disks.readOnly(node) }
@@ -383,7 +383,7 @@ func (p *Processes) Close() error {
 	var running []int
 	var failed error
 	for i := range p.nodes {
-		failed = errors.Join(failed, p.Sync(i), p.GoOn(i))
+		failed = errors.Join(failed, p.Sync(i), p.Unhang(i))
 		if p.Running(i) {
 			running = append(running, i)
 		}

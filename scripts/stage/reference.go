@@ -13,25 +13,25 @@ import (
 	"github.com/treenode/treenode/cmd/treenode/local"
 )
 
-// ExitMissing is the exit code of a script, Go or not, that lacks Debian packages.
+// ExitMissing is the exit code of any script whose Debian packages are not installed.
 const ExitMissing = 3
 
-// ErrMissing says that Debian packages are not installed.
+// ErrMissing reports that required Debian packages are not installed.
 var ErrMissing = errors.New("packages are not installed")
 
-// referenceWords is how much of what the reference wrote an error has.
-const referenceWords = 1000
+// referenceTailBytes is how much of the reference's output an error includes.
+const referenceTailBytes = 1000
 
 // Reference is the reference Placement service that scripts/placement-oracle runs.
 type Reference struct {
 	URL     string
 	process *exec.Cmd
 	exited  chan struct{}
-	output  bytes.Buffer // whole once exited is closed
+	output  bytes.Buffer // complete once exited is closed
 }
 
-// StartReference starts the service by its script, and waits until it answers. The
-// error is ErrMissing where its packages are.
+// StartReference runs script and waits until the service responds. The error wraps ErrMissing if its
+// packages are not installed.
 func StartReference(ctx context.Context, script string) (*Reference, error) {
 	ports, err := local.FreePorts(1)
 	if err != nil {
@@ -43,14 +43,14 @@ func StartReference(ctx context.Context, script string) (*Reference, error) {
 	if err := local.StartBound(r.process, syscall.SIGTERM); err != nil {
 		return nil, fmt.Errorf("the reference does not start: %w", err)
 	}
-	go func() { defer close(r.exited); _ = r.process.Wait() }() // the state tells
-	ctx, cancel := context.WithTimeout(ctx, Patience)
+	go func() { defer close(r.exited); _ = r.process.Wait() }() // ProcessState has the exit status
+	ctx, cancel := context.WithTimeout(ctx, WaitTimeout)
 	defer cancel()
-	for !answers(ctx, r.URL) {
+	for !responds(ctx, r.URL) {
 		select {
 		case <-r.exited:
-			said := r.output.Bytes()
-			err := fmt.Errorf("the reference ended: %s\n%s", r.process.ProcessState, said[max(0, len(said)-referenceWords):])
+			output := r.output.Bytes()
+			err := fmt.Errorf("the reference ended: %s\n%s", r.process.ProcessState, output[max(0, len(output)-referenceTailBytes):])
 			if r.process.ProcessState.ExitCode() == ExitMissing {
 				err = fmt.Errorf("%w: %w", ErrMissing, err)
 			}
@@ -64,12 +64,12 @@ func StartReference(ctx context.Context, script string) (*Reference, error) {
 	return r, nil
 }
 
-func answers(ctx context.Context, url string) bool {
+func responds(ctx context.Context, url string) bool {
 	r, err := http.NewRequestWithContext(ctx, http.MethodGet, url+"/", nil)
 	if err != nil {
 		return false
 	}
-	r.Close = true // the service closes connections without a word
+	r.Close = true // the service closes connections unannounced
 	response, err := http.DefaultClient.Do(r)
 	if err != nil {
 		return false
@@ -78,12 +78,12 @@ func answers(ctx context.Context, url string) bool {
 	return response.StatusCode == http.StatusOK
 }
 
-// Stop ends the service; its script removes what it left.
+// Stop stops the service. Its script cleans up.
 func (r *Reference) Stop() {
 	_ = r.process.Process.Signal(syscall.SIGTERM) // it may have ended by itself
 	select {
 	case <-r.exited:
-	case <-time.After(Patience):
+	case <-time.After(WaitTimeout):
 		_ = r.process.Process.Kill()
 	}
 }

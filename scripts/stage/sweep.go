@@ -6,16 +6,15 @@ import (
 	"strings"
 )
 
-// Sweep removes the namespaces of drivers that are no more.
+// Sweep removes namespaces whose driver process has exited.
 func Sweep() error {
-	if namespacesUnable() != "" {
+	if namespacesUnsupported() != "" {
 		return nil
 	}
 	return sweepNamespaces(abandoned)
 }
 
-// abandoned reports whether a name is that of a fleet, or begins with it, whose
-// driver is no more.
+// abandoned reports whether name belongs to a fleet whose driver process has exited.
 func abandoned(name string) bool {
 	rest, ok := strings.CutPrefix(name, prefix)
 	if !ok {

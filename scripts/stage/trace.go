@@ -12,9 +12,8 @@ import (
 	"github.com/treenode/treenode/cmd/treenode/local"
 )
 
-// TraceUnable says why system calls of the nodes can't be made to fail here;
-// empty if they can.
-func TraceUnable() string {
+// TraceUnsupported returns why system call errors cannot be injected here, or "" if they can.
+func TraceUnsupported() string {
 	if _, err := exec.LookPath("strace"); err != nil {
 		return "flushes that fail need the program strace (Debian's package strace)"
 	}
@@ -24,32 +23,31 @@ func TraceUnable() string {
 	return ""
 }
 
-// traceWait bounds the wait for a tracer to have all threads of a node.
-const traceWait = 5 * time.Second
+// attachTimeout limits the wait for strace to attach to all threads of a node.
+const attachTimeout = 5 * time.Second
 
-// failSyncs makes every flush of a process, by whichever thread, fail with EIO
-// and reach no disk.
+// failSyncs makes every fsync and fdatasync of a process fail with EIO without reaching the disk.
 func failSyncs(pid int) (*exec.Cmd, error) {
 	cmd := exec.Command("strace", "-f", "-qq", "-o", "/dev/null", //nolint:gosec // a number
 		"-e", "trace=fsync,fdatasync", "-e", "inject=fsync,fdatasync:error=EIO", "-p", fmt.Sprint(pid))
-	var complaint strings.Builder
-	cmd.Stderr = &complaint
+	var stderr strings.Builder
+	cmd.Stderr = &stderr
 	if err := local.StartBound(cmd, syscall.SIGTERM); err != nil {
 		return nil, err
 	}
-	for deadline := time.Now().Add(traceWait); ; time.Sleep(traceWait / 1000) {
+	for deadline := time.Now().Add(attachTimeout); ; time.Sleep(attachTimeout / 1000) {
 		traced, err := allTraced(pid, cmd.Process.Pid)
 		if err == nil && traced {
 			return cmd, nil
 		}
 		if time.Now().After(deadline) {
 			err = errors.Join(err, stopTracing(cmd))
-			return nil, fmt.Errorf("strace does not have process %d: %w: %s", pid, err, complaint.String())
+			return nil, fmt.Errorf("strace does not have process %d: %w: %s", pid, err, stderr.String())
 		}
 	}
 }
 
-// allTraced reports whether a tracer has every thread of a process.
+// allTraced reports whether tracer is attached to every thread of a process.
 func allTraced(pid, tracer int) (bool, error) {
 	threads, err := os.ReadDir(fmt.Sprintf("/proc/%d/task", pid))
 	if err != nil {
@@ -58,7 +56,7 @@ func allTraced(pid, tracer int) (bool, error) {
 	for _, t := range threads {
 		b, err := os.ReadFile(fmt.Sprintf("/proc/%d/task/%s/status", pid, t.Name()))
 		if errors.Is(err, os.ErrNotExist) {
-			continue // it has ended since
+			continue // the thread has exited
 		}
 		if err != nil || !strings.Contains(string(b), fmt.Sprintf("\nTracerPid:\t%d\n", tracer)) {
 			return false, err
@@ -67,11 +65,11 @@ func allTraced(pid, tracer int) (bool, error) {
 	return true, nil
 }
 
-// stopTracing lets a process go on without its tracer.
+// stopTracing detaches strace and leaves the traced process running.
 func stopTracing(cmd *exec.Cmd) error {
 	if err := cmd.Process.Signal(syscall.SIGTERM); err != nil && !errors.Is(err, os.ErrProcessDone) {
 		return err
 	}
-	_ = cmd.Wait() // it ends by the signal, or with its process
+	_ = cmd.Wait() // it exits on the signal, or with the traced process
 	return nil
 }

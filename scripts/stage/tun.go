@@ -17,10 +17,10 @@ const (
 	tunName = "tn0"
 )
 
-// tunUnable says why there can be no TUN devices here; empty if they can.
-func tunUnable() string {
-	if unable := namespacesUnable(); unable != "" {
-		return unable
+// tunUnsupported returns why TUN devices cannot be used here, or "" if they can.
+func tunUnsupported() string {
+	if reason := namespacesUnsupported(); reason != "" {
+		return reason
 	}
 	f, err := os.OpenFile(tunPath, os.O_RDWR, 0)
 	if err != nil {
@@ -32,9 +32,9 @@ func tunUnable() string {
 	return ""
 }
 
-// wires carry packets between nodes through this program. Each namespace has a
-// TUN device; what is routed there comes out of a schedule into the device of
-// the node that it is for. No route leads there until a node is shaped.
+// wires forwards packets between nodes through this process. Each namespace has a TUN device. Packets
+// routed to it are scheduled and then written to the destination node's device. No route uses the
+// devices until traffic is shaped.
 type wires struct {
 	devices []*os.File
 	// nodeAt finds the node of an address.
@@ -46,19 +46,19 @@ type wires struct {
 
 	mu     sync.Mutex
 	sched  *schedule
-	failed error // the first that went wrong; wires carry nothing reliably from then on
+	failed error // first error; forwarding is unreliable after it
 }
 
-func openWires(spaces []string, nodeAt func([4]byte) (int, bool)) (*wires, error) {
+func openWires(names []string, nodeAt func([4]byte) (int, bool)) (*wires, error) {
 	w := &wires{nodeAt: nodeAt, wake: make(chan struct{}, 1), closed: make(chan struct{}), sched: newSchedule(Wire{})}
-	for _, space := range spaces {
-		f, err := openTUN(space)
+	for _, netns := range names {
+		f, err := openTUN(netns)
 		if err == nil {
 			w.devices = append(w.devices, f)
-			err = run("", "ip", "-n", space, "link", "set", tunName, "mtu", fmt.Sprint(packetBytes), "up")
+			err = run("", "ip", "-n", netns, "link", "set", tunName, "mtu", fmt.Sprint(packetBytes), "up")
 		}
 		if err != nil {
-			return nil, errors.Join(fmt.Errorf("a TUN device in namespace %s: %w", space, err), w.close())
+			return nil, errors.Join(fmt.Errorf("a TUN device in namespace %s: %w", netns, err), w.close())
 		}
 	}
 	for from := range w.devices {
@@ -68,10 +68,9 @@ func openWires(spaces []string, nodeAt func([4]byte) (int, bool)) (*wires, error
 	return w, nil
 }
 
-// openTUN makes a device. It is gone when the file is closed, and the routes to
-// it with it.
-func openTUN(space string) (f *os.File, err error) {
-	err = inSpace(space, func() error {
+// openTUN creates a TUN device. Closing the file removes the device and its routes.
+func openTUN(netns string) (f *os.File, err error) {
+	err = inNamespace(netns, func() error {
 		fd, err := unix.Open(tunPath, unix.O_RDWR|unix.O_CLOEXEC|unix.O_NONBLOCK, 0)
 		if err != nil {
 			return err
@@ -84,10 +83,10 @@ func openTUN(space string) (f *os.File, err error) {
 		if err != nil {
 			return errors.Join(err, unix.Close(fd))
 		}
-		// Only now can the runtime wait for it.
+		// The runtime can poll the descriptor only after TUNSETIFF.
 		f = os.NewFile(uintptr(fd), tunPath)
-		// A node's address belongs to another device, and routes back may lead
-		// elsewhere while they change.
+		// Disable reverse path filtering: the node's address belongs to another device, and routes are
+		// asymmetric while they change.
 		for _, device := range []string{"all", tunName} {
 			path := "/proc/sys/net/ipv4/conf/" + device + "/rp_filter"
 			now, err := os.ReadFile(path)
@@ -106,15 +105,15 @@ func openTUN(space string) (f *os.File, err error) {
 	return f, nil
 }
 
-// inSpace does something on a thread that is in a network namespace.
-func inSpace(space string, do func() error) error {
+// inNamespace runs do on a thread in the given network namespace.
+func inNamespace(netns string, do func() error) error {
 	done := make(chan error)
-	go func() { done <- onThreadIn(space, do) }()
+	go func() { done <- runOnThreadIn(netns, do) }()
 	return <-done
 }
 
-func onThreadIn(space string, do func() error) (err error) {
-	target, err := os.Open("/run/netns/" + space)
+func runOnThreadIn(netns string, do func() error) (err error) {
+	target, err := os.Open("/run/netns/" + netns)
 	if err != nil {
 		return err
 	}
@@ -134,13 +133,13 @@ func onThreadIn(space string, do func() error) (err error) {
 		back := unix.Setns(int(home.Fd()), unix.CLONE_NEWNET)
 		if back == nil {
 			runtime.UnlockOSThread()
-		} // or the thread ends with the goroutine
+		} // otherwise the thread exits with the goroutine
 		err = errors.Join(err, back)
 	}()
 	return do()
 }
 
-// read takes what one node sends.
+// read schedules the packets that one node sends.
 func (w *wires) read(from int) {
 	for {
 		packet := make([]byte, packetBytes)
@@ -158,13 +157,13 @@ func (w *wires) read(from int) {
 		w.mu.Unlock()
 		select {
 		case w.wake <- struct{}{}:
-		default: // it is awake
+		default: // a wake-up is already pending
 		}
 	}
 }
 
-// destination finds the node that a packet is for. Of others there are only
-// what a kernel says to a fresh device by itself.
+// destination returns the node that a packet is addressed to. The only other packets are those that the
+// kernel sends on a new device.
 func (w *wires) destination(packet []byte) (int, bool) {
 	const addressAt, headerBytes = 16, 20
 	if len(packet) < headerBytes || packet[0]>>4 != 4 {
@@ -173,7 +172,7 @@ func (w *wires) destination(packet []byte) (int, bool) {
 	return w.nodeAt([4]byte(packet[addressAt:headerBytes]))
 }
 
-// write delivers what has arrived until the wires are closed.
+// write delivers due packets until the wires are closed.
 func (w *wires) write() {
 	timer := time.NewTimer(0)
 	defer timer.Stop()
@@ -196,7 +195,7 @@ func (w *wires) write() {
 	}
 }
 
-// deliver is called with the lock held, so that the order stays.
+// deliver writes all due packets. The caller holds w.mu, which preserves their order.
 func (w *wires) deliver(now time.Time) {
 	for p, ok := w.sched.arrived(now); ok; p, ok = w.sched.arrived(now) {
 		if _, err := w.devices[p.to].Write(p.packet); err != nil {
@@ -211,14 +210,14 @@ func (w *wires) fail(err error) {
 	}
 }
 
-// set delivers what is under way, and does what it is told with all that
-// follows. The counts go on if that is nothing.
+// set delivers all queued packets and applies wire to later ones. A zero wire keeps the traffic
+// counters.
 func (w *wires) set(wire Wire) error {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.sched.rush()
+	w.sched.flush()
 	w.deliver(time.Now())
-	if !wire.none() {
+	if !wire.isZero() {
 		w.sched = newSchedule(wire)
 	}
 	return w.failed

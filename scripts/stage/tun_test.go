@@ -12,7 +12,7 @@ import (
 	"time"
 )
 
-// echo answers each line of one connection with the same line.
+// echo accepts one connection and echoes its input.
 func echo(l net.Listener) {
 	c, err := l.Accept()
 	if err != nil {
@@ -22,11 +22,10 @@ func echo(l net.Listener) {
 	_ = c.Close()
 }
 
-// A connection between two nodes lives on while packets begin to take the TUN
-// devices, are delayed and doubled there, and go back to the bridge. Rules
-// that drop packets work there as well, and nothing is left behind.
+// A connection survives switching to the TUN devices, delay and duplication there, and switching back.
+// Drop rules also apply to shaped traffic, and closing leaves nothing behind.
 func TestShapedConnection(t *testing.T) {
-	if why := WiresUnable(); why != "" {
+	if why := WiresUnsupported(); why != "" {
 		t.Skip(why)
 	}
 	n, err := openNamespaces(3)
@@ -41,7 +40,7 @@ func TestShapedConnection(t *testing.T) {
 	}()
 	var l net.Listener
 	var c net.Conn
-	if err := inSpace(n.space(1), func() (err error) {
+	if err := inNamespace(n.netns(1), func() (err error) {
 		l, err = net.Listen("tcp", n.host(1)+":7")
 		return err
 	}); err != nil {
@@ -49,7 +48,7 @@ func TestShapedConnection(t *testing.T) {
 	}
 	defer l.Close() //nolint:errcheck // the test is over
 	go echo(l)
-	if err := inSpace(n.space(0), func() (err error) {
+	if err := inNamespace(n.netns(0), func() (err error) {
 		c, err = net.DialTimeout("tcp", l.Addr().String(), 5*time.Second)
 		return err
 	}); err != nil {
@@ -72,13 +71,13 @@ func TestShapedConnection(t *testing.T) {
 		}
 		return time.Since(began), nil
 	}
-	must := func(what string, least, most time.Duration) {
+	must := func(what string, least, limit time.Duration) {
 		t.Helper()
-		took, err := ask(10 * time.Second)
-		if err != nil || took < least || took > most {
-			t.Fatalf("%s: an answer took %v, want %v to %v: %v", what, took, least, most, err)
+		elapsed, err := ask(10 * time.Second)
+		if err != nil || elapsed < least || elapsed > limit {
+			t.Fatalf("%s: an answer took %v, want %v to %v: %v", what, elapsed, least, limit, err)
 		}
-		t.Log(what, took)
+		t.Log(what, elapsed)
 	}
 	shape := func(w Wire) {
 		t.Helper()
@@ -102,13 +101,13 @@ func TestShapedConnection(t *testing.T) {
 	if err := n.rules(map[[2]int]bool{{0, 1}: true}, nil); err != nil {
 		t.Fatal(err)
 	}
-	if took, err := ask(500 * time.Millisecond); !errors.Is(err, os.ErrDeadlineExceeded) {
-		t.Fatalf("cut off, an answer came after %v: %v", took, err)
+	if elapsed, err := ask(500 * time.Millisecond); !errors.Is(err, os.ErrDeadlineExceeded) {
+		t.Fatalf("cut off, an answer came after %v: %v", elapsed, err)
 	}
 	if err := n.rules(nil, nil); err != nil {
 		t.Fatal(err)
 	}
-	// The answer to what was sent meanwhile comes late.
+	// The reply to data sent meanwhile arrives late.
 	if err := c.SetDeadline(time.Now().Add(10 * time.Second)); err != nil {
 		t.Fatal(err)
 	}
@@ -116,7 +115,7 @@ func TestShapedConnection(t *testing.T) {
 		t.Fatal(err)
 	}
 	shape(Wire{Delay: time.Minute})
-	shape(Wire{}) // what is under way is not forgotten
+	shape(Wire{}) // queued packets are still delivered
 	must("bridge again", 0, 5*time.Second)
 	before := n.traffic()
 	must("bridge still", 0, 5*time.Second)

@@ -6,38 +6,35 @@ import (
 	"time"
 )
 
-// Wire is what the links between nodes do to packets. The zero value leaves
-// them alone.
+// Wire describes how to shape traffic between nodes. The zero value changes nothing.
 type Wire struct {
-	// Nodes are those whose links are meant, in both directions; none for all.
+	// Nodes selects the nodes whose links are shaped, in both directions. Empty means all.
 	Nodes []int
-	// Pairs are the links meant in one direction, from the first to the second,
-	// in place of the Nodes'.
+	// Pairs, if set, overrides Nodes and selects one-way links as {from, to}.
 	Pairs [][2]int
-	// Delay is added to every packet, more or less by up to Jitter. What one
-	// node sends to another keeps its order.
+	// Delay, plus or minus Jitter, is added to every packet. Packets on one link stay in order.
 	Delay, Jitter time.Duration
-	// Reorder is how many percent of the packets are held back on top of that,
-	// by up to HoldBack, while later ones pass.
+	// Reorder is the percentage of packets delayed by up to HoldBack more, so that later ones overtake
+	// them.
 	Reorder  int
 	HoldBack time.Duration
-	// Duplicate is how many percent arrive a second time, up to HoldBack later.
+	// Duplicate is the percentage of packets delivered again, up to HoldBack later.
 	Duplicate int
-	// Loss is how many percent never arrive.
+	// Loss is the percentage of packets dropped.
 	Loss int
-	// Rate is the bits per second of a node's link, in each direction, 0 for no
-	// bound. Up to Queue bytes wait for it; what comes on top is dropped.
+	// Rate limits a node's link to that many bits per second in each direction; 0 is unlimited. Up to
+	// Queue bytes are buffered and the excess is dropped.
 	Rate, Queue int
-	// Seed draws which packets, and how much.
+	// Seed seeds the random choices.
 	Seed uint64
 }
 
-func (w *Wire) none() bool {
+func (w *Wire) isZero() bool {
 	return w.Delay == 0 && w.Jitter == 0 && w.Reorder == 0 && w.Duplicate == 0 && w.Loss == 0 && w.Rate == 0
 }
 
-// shapes reports whether packets from one node to another are meant.
-func (w *Wire) shapes(from, to int) bool {
+// affects reports whether packets from one node to another are shaped.
+func (w *Wire) affects(from, to int) bool {
 	if len(w.Pairs) > 0 {
 		return slices.Contains(w.Pairs, [2]int{from, to})
 	}
@@ -50,11 +47,11 @@ func (w *Wire) check(nodes int) error {
 			return fmt.Errorf("wire: %d is no percentage", percent)
 		}
 	}
-	meant := slices.Clone(w.Nodes)
+	affected := slices.Clone(w.Nodes)
 	for _, pair := range w.Pairs {
-		meant = append(meant, pair[:]...)
+		affected = append(affected, pair[:]...)
 	}
-	for _, n := range meant {
+	for _, n := range affected {
 		if n < 0 || n >= nodes {
 			return fmt.Errorf("wire: there is no node %d", n)
 		}
@@ -70,15 +67,14 @@ func (w *Wire) check(nodes int) error {
 	return nil
 }
 
-// Traffic counts packets that a Wire got, and what became of them.
+// Traffic counts shaped packets by outcome.
 type Traffic struct {
 	Sent, Delivered, Duplicated, Lost, Dropped int
-	// Overtaken were delivered after one that was sent later by the same node
-	// to the same node. Second copies do not count.
+	// Overtaken counts packets delivered after a later one on the same link, excluding duplicates.
 	Overtaken int
-	// Bytes were delivered.
+	// Bytes counts delivered bytes.
 	Bytes int
-	// Mean and Longest are the time from sent to delivered.
+	// Mean and Longest are delivery latencies.
 	Mean, Longest time.Duration
 }
 

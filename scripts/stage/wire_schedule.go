@@ -9,45 +9,44 @@ import (
 const (
 	// packetBytes is the longest packet, the MTU of the devices.
 	packetBytes = 1500
-	// heldBytes is how much is under way at once, on all wires together.
-	heldBytes = 8 << 20
+	// maxQueuedBytes caps the bytes in flight on all links together.
+	maxQueuedBytes = 8 << 20
 )
 
-// parcel is a packet under way.
-type parcel struct {
+// queuedPacket is a packet in flight.
+type queuedPacket struct {
 	from, to int
 	packet   []byte
 	sent     time.Time
 	due      time.Time
-	number   uint64 // in the order of sending, and of parcels due at one time
+	number   uint64 // send order; breaks ties between equal due times
 	copied   bool
 }
 
-// schedule decides when the packets of a Wire arrive. It knows no clock: it is
-// told the time, which must not go back, and what it does is fixed by that, by
-// the Seed and by what is sent.
+// schedule decides when shaped packets arrive. It reads no clock: callers pass the time, which must not
+// decrease. Its output depends only on those times, the seed and the packets.
 type schedule struct {
 	wire Wire
 	r    *rand.Rand
 	held queue
-	// bytes are those of the parcels held.
+	// bytes is the total size of the queued packets.
 	bytes  int
 	number uint64
 	pairs  map[[2]int]*pair
-	// up and down are when the last packet leaves a node's link.
+	// up and down hold the time until which each node's link is busy.
 	up, down map[int]time.Time
 	traffic  Traffic
-	took     time.Duration // of all that was delivered
+	elapsed  time.Duration // sum of all delivery latencies
 }
 
-// pair is what is known of packets from one node to another.
+// pair is the state of a one-way link between two nodes.
 type pair struct {
-	// delay is that of packets sent before redraw. Were it drawn for each, most
-	// would wait for the slowest of those just before.
+	// delay applies to packets sent before redraw. With a new random delay per packet, most packets
+	// would wait for the slowest recent one.
 	delay   time.Duration
 	redraw  time.Time
-	last    time.Time // due of the last packet that was not held back
-	highest uint64    // number of the latest sent that was delivered
+	last    time.Time // due time of the last packet that was not reordered
+	highest uint64    // highest packet number delivered
 }
 
 func newSchedule(w Wire) *schedule {
@@ -57,22 +56,22 @@ func newSchedule(w Wire) *schedule {
 	}
 }
 
-func (s *schedule) hits(percent int) bool { return percent > 0 && s.r.IntN(100) < percent }
+func (s *schedule) chance(percent int) bool { return percent > 0 && s.r.IntN(100) < percent }
 
-// upTo draws a time from 0 to the most.
-func (s *schedule) upTo(most time.Duration) time.Duration {
-	return time.Duration(s.r.Int64N(int64(most) + 1))
+// upTo returns a random duration from 0 to limit.
+func (s *schedule) upTo(limit time.Duration) time.Duration {
+	return time.Duration(s.r.Int64N(int64(limit) + 1))
 }
 
-// send takes a packet, which it keeps.
+// send schedules a packet and takes ownership of it.
 func (s *schedule) send(now time.Time, from, to int, packet []byte) {
 	s.traffic.Sent++
-	if s.hits(s.wire.Loss) {
+	if s.chance(s.wire.Loss) {
 		s.traffic.Lost++
 		return
 	}
-	leaves, ok := s.pass(now, from, to, len(packet))
-	if !ok || s.bytes+len(packet) > heldBytes {
+	leaves, ok := s.rateLimit(now, from, to, len(packet))
+	if !ok || s.bytes+len(packet) > maxQueuedBytes {
 		s.traffic.Dropped++
 		return
 	}
@@ -89,30 +88,30 @@ func (s *schedule) send(now time.Time, from, to int, packet []byte) {
 	if due.Before(at.last) {
 		due = at.last
 	}
-	if s.hits(s.wire.Reorder) {
+	if s.chance(s.wire.Reorder) {
 		due = due.Add(s.upTo(s.wire.HoldBack))
 	} else {
 		at.last = due
 	}
-	p := parcel{from: from, to: to, packet: packet, sent: now, due: due}
+	p := queuedPacket{from: from, to: to, packet: packet, sent: now, due: due}
 	s.hold(p)
-	if s.hits(s.wire.Duplicate) {
+	if s.chance(s.wire.Duplicate) {
 		s.traffic.Duplicated++
 		p.copied, p.due = true, due.Add(s.upTo(s.wire.HoldBack))
 		s.hold(p)
 	}
 }
 
-func (s *schedule) hold(p parcel) {
+func (s *schedule) hold(p queuedPacket) {
 	s.number++
 	p.number = s.number
 	s.bytes += len(p.packet)
 	heap.Push(&s.held, p)
 }
 
-// pass returns when a packet has left the links with a bound that it takes. A
-// packet that finds a queue full is dropped.
-func (s *schedule) pass(now time.Time, from, to, size int) (time.Time, bool) {
+// rateLimit returns when a packet has passed the rate-limited links on its path, or false if a full
+// queue drops it.
+func (s *schedule) rateLimit(now time.Time, from, to, size int) (time.Time, bool) {
 	if s.wire.Rate == 0 {
 		return now, true
 	}
@@ -121,28 +120,28 @@ func (s *schedule) pass(now time.Time, from, to, size int) (time.Time, bool) {
 		busy map[int]time.Time
 		node int
 	}{{s.up, from}, {s.down, to}} {
-		if !s.wire.shapes(l.node, l.node) {
+		if !s.wire.affects(l.node, l.node) {
 			continue
 		}
 		begin := at
 		if busy := l.busy[l.node]; busy.After(at) {
 			begin = busy
 		}
-		if begin.Sub(at) > s.onLink(s.wire.Queue-size) {
+		if begin.Sub(at) > s.transmitTime(s.wire.Queue-size) {
 			return at, false
 		}
-		at = begin.Add(s.onLink(size))
+		at = begin.Add(s.transmitTime(size))
 		l.busy[l.node] = at
 	}
 	return at, true
 }
 
-// onLink is how long a link is busy with so many bytes.
-func (s *schedule) onLink(size int) time.Duration {
+// transmitTime returns how long a link takes to send size bytes.
+func (s *schedule) transmitTime(size int) time.Duration {
 	return time.Duration(int64(size) * 8 * int64(time.Second) / int64(s.wire.Rate))
 }
 
-// next is when the next packet arrives.
+// next returns when the next packet is due.
 func (s *schedule) next() (time.Time, bool) {
 	if len(s.held) == 0 {
 		return time.Time{}, false
@@ -150,9 +149,8 @@ func (s *schedule) next() (time.Time, bool) {
 	return s.held[0].due, true
 }
 
-// rush lets all that is under way arrive at once, in the order it was sent, and
-// leaves alone what comes after.
-func (s *schedule) rush() {
+// flush makes all queued packets due now, in send order, and stops shaping.
+func (s *schedule) flush() {
 	s.wire = Wire{}
 	for _, at := range s.pairs {
 		at.last, at.redraw = time.Time{}, time.Time{}
@@ -163,19 +161,19 @@ func (s *schedule) rush() {
 	heap.Init(&s.held)
 }
 
-// arrived returns a packet that has arrived by now, the earliest first.
-func (s *schedule) arrived(now time.Time) (parcel, bool) {
+// arrived removes and returns the earliest packet that is due by now.
+func (s *schedule) arrived(now time.Time) (queuedPacket, bool) {
 	if due, ok := s.next(); !ok || due.After(now) {
-		return parcel{}, false
+		return queuedPacket{}, false
 	}
-	p := heap.Pop(&s.held).(parcel) //nolint:errcheck // only parcels are pushed
+	p := heap.Pop(&s.held).(queuedPacket) //nolint:errcheck // only parcels are pushed
 	s.bytes -= len(p.packet)
-	took := now.Sub(p.sent)
-	s.took += took
+	elapsed := now.Sub(p.sent)
+	s.elapsed += elapsed
 	t := &s.traffic
 	t.Delivered++
 	t.Bytes += len(p.packet)
-	t.Mean, t.Longest = s.took/time.Duration(t.Delivered), max(t.Longest, took)
+	t.Mean, t.Longest = s.elapsed/time.Duration(t.Delivered), max(t.Longest, elapsed)
 	if at := s.pairs[[2]int{p.from, p.to}]; !p.copied {
 		if p.number < at.highest {
 			t.Overtaken++
@@ -185,9 +183,8 @@ func (s *schedule) arrived(now time.Time) (parcel, bool) {
 	return p, true
 }
 
-// queue is a heap of parcels: what is due first, or was sent first, is in front.
-// It implements heap.Interface.
-type queue []parcel
+// queue is a heap.Interface of packets, ordered by due time and then by send order.
+type queue []queuedPacket
 
 func (q queue) Len() int { return len(q) }
 
@@ -200,12 +197,12 @@ func (q queue) Less(i, j int) bool {
 
 func (q queue) Swap(i, j int) { q[i], q[j] = q[j], q[i] }
 
-func (q *queue) Push(p any) { *q = append(*q, p.(parcel)) } //nolint:errcheck // only parcels are pushed
+func (q *queue) Push(p any) { *q = append(*q, p.(queuedPacket)) } //nolint:errcheck // only parcels are pushed
 
 func (q *queue) Pop() any {
 	last := len(*q) - 1
 	p := (*q)[last]
-	(*q)[last] = parcel{} // lets go of the packet
+	(*q)[last] = queuedPacket{} // let the packet be garbage collected
 	*q = (*q)[:last]
 	return p
 }

@@ -7,53 +7,52 @@ import (
 	"github.com/anishathalye/porcupine"
 )
 
-// Rule names a promise.
+// Rule names a guarantee of the store.
 type Rule string
 
-// The promises that a history can break.
+// The rules that a history can violate.
 const (
-	RuleLost          Rule = "acknowledged change lost"
-	RuleTwice         Rule = "change done twice or by nobody"
-	RuleStale         Rule = "stale linearizable answer"
-	RuleSession       Rule = "session read older than asked for"
-	RuleIndex         Rule = "index and revision contradict each other"
-	RuleCapacity      Rule = "over capacity"
-	RuleHalf          Rule = "half a transaction"
-	RuleRefusal       Rule = "unforeseen refusal"
-	RuleLinearizable  Rule = "not linearizable"
-	findingsOfRuleMax      = 3
+	RuleLost           Rule = "acknowledged change lost"
+	RuleTwice          Rule = "change done twice or by nobody"
+	RuleStale          Rule = "stale linearizable answer"
+	RuleSession        Rule = "session read older than asked for"
+	RuleIndex          Rule = "index and revision contradict each other"
+	RuleCapacity       Rule = "over capacity"
+	RuleHalf           Rule = "half a transaction"
+	RuleRefusal        Rule = "unforeseen refusal"
+	RuleLinearizable   Rule = "not linearizable"
+	maxFindingsPerRule      = 3
 )
 
-// Finding is a broken promise.
+// Finding is a violation of a rule.
 type Finding struct {
 	Rule Rule   `json:"rule"`
 	Text string `json:"text"`
 }
 
-// Verdict is what the check of one history came to.
+// Verdict is the result of checking one history.
 type Verdict struct {
 	Findings []Finding `json:"findings,omitempty"`
-	// Undecided is set where the search for an order ran out of time: the
-	// history then is neither good nor bad.
+	// Undecided is set if the search for a linearization timed out. The history then neither passes nor
+	// fails.
 	Undecided bool `json:"undecided,omitempty"`
-	// Operations is the number that took part, Unknown of them open for ever.
+	// Operations is the number of operations checked; Unknown counts those with an unknown outcome.
 	Operations int `json:"operations"`
 	Unknown    int `json:"unknown"`
-	// Earlier is the number of stale and session reads that show a state from
-	// before the history, of which nothing is known; they took no part.
+	// Earlier counts stale and session reads of a state from before the history, which cannot be
+	// checked.
 	Earlier int           `json:"earlier"`
 	Took    time.Duration `json:"took_nanos"`
 }
 
-// Good reports whether every promise was kept.
+// Good reports whether the history passed every check.
 func (v *Verdict) Good() bool { return len(v.Findings) == 0 && !v.Undecided }
 
-// Check looks at every promise. The search for an order takes the timeout at
-// most; then the verdict is undecided.
+// Check checks every rule. If the search for a linearization exceeds timeout, the verdict is undecided.
 func Check(h *History, timeout time.Duration) Verdict {
 	begin := time.Now()
-	c := &checking{found: map[Rule]int{}}
-	h = c.within(h)
+	c := &checker{found: map[Rule]int{}}
+	h = c.dropEarlierReads(h)
 	c.h, c.owners = h, ownersOf(h)
 	c.verdict.Operations = len(h.Ops)
 	for _, o := range h.Ops {
@@ -61,16 +60,16 @@ func Check(h *History, timeout time.Duration) Verdict {
 			c.verdict.Unknown++
 		}
 	}
-	c.revisions()
-	c.realTime()
-	c.sessions()
-	c.indexes()
-	c.reads()
-	c.refusals()
+	c.checkRevisions()
+	c.checkRealTime()
+	c.checkSessions()
+	c.checkIndexes()
+	c.checkReads()
+	c.checkRejections()
 	switch result, text := linearizable(h, c.owners, timeout); result {
 	case porcupine.Ok:
 	case porcupine.Illegal:
-		c.find(RuleLinearizable, "%s", text)
+		c.addFinding(RuleLinearizable, "%s", text)
 	case porcupine.Unknown:
 		c.verdict.Undecided = true
 	}
@@ -78,18 +77,18 @@ func Check(h *History, timeout time.Duration) Verdict {
 	return c.verdict
 }
 
-// within leaves out the reads that show a state from before the history. Only
-// stale and session reads may.
-func (c *checking) within(h *History) *History {
+// dropEarlierReads removes reads of a state from before the history. Only stale and session reads may
+// return such a state.
+func (c *checker) dropEarlierReads(h *History) *History {
 	kept := &History{Initial: h.Initial}
 	for _, o := range h.Ops {
 		if o.Kind.Reads() && !floating(o) && o.Outcome == OK && o.Revision < h.Initial.Revision {
 			c.verdict.Earlier++
 			if o.Level == Linearizable {
-				c.find(RuleStale, "a linearizable read shows revision %d, and the history began at %d:\n  %s", o.Revision, h.Initial.Revision, o)
+				c.addFinding(RuleStale, "a linearizable read shows revision %d, and the history began at %d:\n  %s", o.Revision, h.Initial.Revision, o)
 			}
 			if o.Level == Session && o.Index < o.MinIndex {
-				c.find(RuleSession, "index %d was asked for:\n  %s", o.MinIndex, o)
+				c.addFinding(RuleSession, "index %d was asked for:\n  %s", o.MinIndex, o)
 			}
 			continue
 		}
@@ -98,17 +97,17 @@ func (c *checking) within(h *History) *History {
 	return kept
 }
 
-type checking struct {
+type checker struct {
 	h       *History
 	owners  *owners
 	found   map[Rule]int
 	verdict Verdict
 }
 
-// find notes a finding, unless enough of the same rule are noted.
-func (c *checking) find(rule Rule, format string, args ...any) {
+// addFinding records a finding, up to maxFindingsPerRule for each rule.
+func (c *checker) addFinding(rule Rule, format string, args ...any) {
 	c.found[rule]++
-	if c.found[rule] <= findingsOfRuleMax {
+	if c.found[rule] <= maxFindingsPerRule {
 		c.verdict.Findings = append(c.verdict.Findings, Finding{rule, fmt.Sprintf(format, args...)})
 	}
 }

@@ -10,8 +10,8 @@ import (
 
 const timeout = time.Minute
 
-// start is a world with all hosts below RackA, of 6 each, and a pair of 1.
-func start() State {
+// initialState has all hosts under RackA with a total of 6, and the pair with a total of 1.
+func initialState() State {
 	s := State{Revision: 100}
 	for p := range Providers {
 		s.Providers[p] = ProviderState{Exists: true, Parent: NoParent}
@@ -25,8 +25,7 @@ func start() State {
 	return s
 }
 
-// script plays operations one after the other, each right, with 10 units of
-// time for each.
+// script builds a correct sequential history, with 10 time units per operation.
 type script struct {
 	t     *testing.T
 	state State
@@ -36,7 +35,7 @@ type script struct {
 
 func newScript(t *testing.T) *script {
 	t.Helper()
-	s := start()
+	s := initialState()
 	return &script{t: t, state: s, h: &History{Initial: s}}
 }
 
@@ -47,11 +46,11 @@ func (s *script) add(o Op) *Op {
 	return &o
 }
 
-// write plays a write and answers it rightly.
+// write adds a write with its correct response.
 func (s *script) write(kind Kind, a Args) *Op {
 	o := s.add(Op{Kind: kind, Args: a, Outcome: OK})
-	if refusal := s.state.Apply(kind, &a); refusal != "" {
-		o.Outcome, o.Code = Rejected, refusal
+	if rejection := s.state.Apply(kind, &a); rejection != "" {
+		o.Outcome, o.Code = Rejected, rejection
 		return o
 	}
 	o.Revision, o.Index = s.state.Revision, s.state.Revision*10
@@ -118,7 +117,7 @@ func TestGoodHistory(t *testing.T) {
 	wantRules(t, s.h)
 }
 
-// An acknowledged write that no later answer shows.
+// An acknowledged write that no later response reflects.
 func TestLostUpdate(t *testing.T) {
 	s := newScript(t)
 	s.write(WritePair, Args{Total: 7})
@@ -161,7 +160,7 @@ func TestStaleLinearizableRead(t *testing.T) {
 	wantRules(t, s.h, RuleStale)
 }
 
-// The same answer is a good one for a stale read.
+// The same response is valid for a stale read.
 func TestStaleReadMayBeOld(t *testing.T) {
 	s := newScript(t)
 	s.write(WritePair, Args{Total: 7})
@@ -197,8 +196,8 @@ func TestDoneTwice(t *testing.T) {
 	wantRules(t, s.h, RuleTwice)
 }
 
-// A second execution is not excused by somebody else's unknown outcome.
-func TestDoneTwiceBesideUnknown(t *testing.T) {
+// An unrelated unknown outcome does not excuse a second execution.
+func TestDoneTwiceWithUnrelatedUnknown(t *testing.T) {
 	s := newScript(t)
 	s.add(Op{Kind: Claim, Args: claimOf(3, VariedHost, 1), Outcome: Unknown})
 	s.write(SetInventory, Args{Provider: VariedHost, Total: 9})
@@ -207,7 +206,7 @@ func TestDoneTwiceBesideUnknown(t *testing.T) {
 	wantRules(t, s.h, RuleLinearizable)
 }
 
-// A second execution that the store does not count shows by the generation.
+// A second execution without a new revision is detected by the generation.
 func TestDoneTwiceUncounted(t *testing.T) {
 	s := newScript(t)
 	s.write(SetInventory, Args{Provider: VariedHost, Total: 9})
@@ -231,7 +230,7 @@ func TestOverCapacity(t *testing.T) {
 	for _, level := range []Level{Linearizable, Session, Stale} {
 		s := newScript(t)
 		s.write(Claim, claimOf(0, FixedHost, 5))
-		// The store takes a claim that does not fit.
+		// The store accepts a claim that does not fit.
 		s.state.Consumers[1] = ConsumerState{Held: [2]Amount{{FixedHost, 3}}, Generation: 1}
 		s.state.Providers[FixedHost].Used += 3
 		s.state.Providers[FixedHost].Generation++
@@ -252,7 +251,7 @@ func TestSessionReadTooOld(t *testing.T) {
 	wantRules(t, s.h, RuleSession)
 }
 
-// What was before the history is judged by its level alone.
+// A read of a state from before the history is judged only by its level.
 func TestReadFromBefore(t *testing.T) {
 	for _, level := range []Level{Stale, Session, Linearizable} {
 		s := newScript(t)
@@ -281,19 +280,19 @@ func TestIndexesContradict(t *testing.T) {
 	wantRules(t, s.h, RuleIndex)
 }
 
-func TestRefusalWithoutReason(t *testing.T) {
+func TestUnjustifiedRejection(t *testing.T) {
 	s := newScript(t)
 	s.add(Op{Kind: Claim, Args: claimOf(0, FixedHost, 1), Outcome: Rejected, Code: codeCapacityExceeded})
 	wantRules(t, s.h, RuleLinearizable)
 }
 
-func TestUnforeseenRefusal(t *testing.T) {
+func TestUnexpectedRejectionCode(t *testing.T) {
 	s := newScript(t)
 	s.add(Op{Kind: Claim, Args: claimOf(0, FixedHost, 1), Outcome: Rejected, Code: "request_id_expired"})
 	wantRules(t, s.h, RuleRefusal)
 }
 
-func TestWrongGenerationTold(t *testing.T) {
+func TestWrongGenerationInResponse(t *testing.T) {
 	s := newScript(t)
 	o := s.write(Claim, claimOf(19, FixedHost, 1))
 	o.Told = []Told{{Consumer: true, Number: 19, Generation: 1}, {Number: FixedHost, Generation: 2}}
@@ -314,7 +313,7 @@ func TestUnknownStaysOpen(t *testing.T) {
 			s.state.Apply(Claim, &a)
 		}
 		s.read(Linearizable)
-		s.write(Claim, claimOf(1, FixedHost, 3)) // refused if it happened
+		s.write(Claim, claimOf(1, FixedHost, 3)) // rejected if the unknown write took effect
 		s.read(Linearizable)
 		wantRules(t, s.h)
 	}
@@ -332,10 +331,10 @@ func TestUnknownTwice(t *testing.T) {
 	wantRules(t, s.h, RuleTwice)
 }
 
-// Random operations by twenty clients at once, some answers of which are lost.
+// randomHistory returns random operations of twenty concurrent clients, with some responses lost.
 func randomHistory(seed uint64, n int) *History {
 	r := rand.New(rand.NewPCG(seed, 1))
-	state := start()
+	state := initialState()
 	h := &History{Initial: state}
 	states := []State{state}
 	for i := range n {
@@ -394,7 +393,7 @@ func TestRandomHistory(t *testing.T) {
 		t.Fatalf("good history: %+v", v)
 	}
 	t.Logf("%v for %d operations, %d unknown", v.Took, v.Operations, v.Unknown)
-	// One linearizable read is put back by a change it must have seen.
+	// Make one linearizable read miss a change that it must have seen.
 	reads := slices.DeleteFunc(slices.Clone(h.Ops), func(o *Op) bool {
 		return o.Level != Linearizable || o.Providers[VariedHost].Total < 2
 	})
@@ -405,7 +404,7 @@ func TestRandomHistory(t *testing.T) {
 	}
 }
 
-// Out of time is never a pass.
+// A timeout is never a pass.
 func TestUndecided(t *testing.T) {
 	v := Check(randomHistory(1, 4000), time.Nanosecond)
 	if !v.Undecided || v.Good() {

@@ -1,34 +1,34 @@
-// Package check decides whether a recorded history of a cluster keeps the
-// store's promises.
+// Package check decides whether a recorded history of a cluster satisfies the
+// store's guarantees.
 //
 // # What is checked
 //
-//   - The history of writes, refusals and linearizable reads is linearizable:
-//     porcupine finds an order that a model of the store (State) explains. All
-//     providers and consumers are one object, so that an operation that spans
-//     several is never taken apart. An operation of unknown outcome stays open
-//     for ever: it may take effect at any later time, or never.
-//   - Stale and session reads show some state of that same order, one that was
-//     there before they returned. A session read is as new as the index it
-//     asked for.
-//   - No acknowledged change is lost and none is done twice, no provider of
-//     constant inventory is seen over its capacity, and of a transaction that
-//     writes a pair nobody sees one half. These are looked for directly too,
-//     because such a finding says more than "not linearizable".
-//   - A claim that waited in the queue is a write like any other: one call makes at
-//     most one claim, within the pool's capacity and its project's limit. The order in
-//     which waiters are served is not checked.
+//   - Writes, rejections and linearizable reads are linearizable: porcupine
+//     finds an order that a model of the store (State) explains. All providers
+//     and consumers form one object, so an operation that spans several stays
+//     atomic. An operation of unknown outcome may take effect at any later
+//     time, or never.
+//   - Stale and session reads return a state of that same order that existed
+//     before they returned. A session read is at least as new as its minimum
+//     index.
+//   - No acknowledged change is lost or applied twice, no provider with a
+//     constant inventory exceeds its capacity, and no read sees half of a
+//     transaction. These are also checked directly, because such a finding is
+//     more useful than "not linearizable".
+//   - A claim that waited in the queue is an ordinary write: one call makes at
+//     most one claim, within the pool's capacity and its project's limit. The
+//     order in which waiters are served is not checked.
 //
 // # How the search stays short
 //
-// Every answer carries the revision it shows, which counts accepted changes.
-// The model counts too, so that an acknowledged change fits at one place only,
-// and one of unknown outcome fits only where a revision has no acknowledged
-// owner. This makes the check stricter, never laxer: whatever order is found
-// is an order without revisions as well.
+// Every response carries a revision, which counts accepted changes. The model
+// counts them too, so an acknowledged change fits exactly one position, and one
+// of unknown outcome fits only a revision that no acknowledged write created.
+// This only makes the check stricter: any order found is also valid without
+// revisions.
 //
 // # Known limits
 //
-// Time-outs of the search are told as undecided. Wall-clock times, names,
-// traits and aggregates are not part of the model.
+// A search that times out is reported as undecided. Wall-clock times, names,
+// traits and aggregates are not modelled.
 package check

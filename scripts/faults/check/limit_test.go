@@ -11,7 +11,7 @@ func TestWaitersAndLimits(t *testing.T) {
 		kind             Kind
 		consumer, amount int8
 		code             string // of a rejection
-		// unreported is a change that the store made and no client was told of.
+		// unreported is a change that the store made but no client saw acknowledged.
 		unreported bool
 	}
 	for _, c := range []struct {

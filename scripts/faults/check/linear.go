@@ -7,18 +7,17 @@ import (
 	"github.com/anishathalye/porcupine"
 )
 
-// secondOpinionTimeout bounds porcupine's own search for an order where it has
-// been found that there is none.
+// secondOpinionTimeout limits porcupine's own search after findWitness has shown that no order exists.
 const secondOpinionTimeout = time.Second
 
-// owners says which acknowledged write made each revision.
+// owners maps each revision to the acknowledged write that created it.
 type owners struct {
 	first uint64 // the first revision after the initial state
-	last  uint64 // the last that any answer shows
-	// of has the write that made revision first+i; nil where none is known.
+	last  uint64 // the highest revision in any response
+	// of[i] is the write that created revision first+i, or nil if unknown.
 	of []*Op
-	// twice are pairs of writes that claim the same revision.
-	twice [][2]*Op
+	// duplicates are pairs of writes that report the same revision.
+	duplicates [][2]*Op
 }
 
 func ownersOf(h *History) *owners {
@@ -32,7 +31,7 @@ func ownersOf(h *History) *owners {
 			continue
 		}
 		if have := w.of[o.Revision-w.first]; have != nil {
-			w.twice = append(w.twice, [2]*Op{have, o})
+			w.duplicates = append(w.duplicates, [2]*Op{have, o})
 			continue
 		}
 		w.of[o.Revision-w.first] = o
@@ -40,8 +39,7 @@ func ownersOf(h *History) *owners {
 	return w
 }
 
-// unowned reports whether a revision was made by no write that was
-// acknowledged.
+// unowned reports whether no acknowledged write created the revision.
 func (w *owners) unowned(revision uint64) bool {
 	return revision >= w.first && revision <= w.last && w.of[revision-w.first] == nil
 }
@@ -56,8 +54,8 @@ func (w *owners) gaps() (n int) {
 	return n
 }
 
-// earliest returns when each revision can have come into being at the
-// earliest: not before the calls of the writes up to it.
+// earliest returns the earliest time at which each revision can have existed: the latest call among the
+// writes up to it.
 func (w *owners) earliest() []int64 {
 	at, all := int64(0), make([]int64, len(w.of)+1)
 	for i, o := range w.of {
@@ -69,8 +67,7 @@ func (w *owners) earliest() []int64 {
 	return all
 }
 
-// linearizable searches the order. First a witness is looked for, then
-// porcupine judges whether it is one.
+// linearizable searches for a witness order and has porcupine verify it.
 func linearizable(h *History, w *owners, timeout time.Duration) (porcupine.CheckResult, string) {
 	found, why := findWitness(h, w, time.Now().Add(timeout))
 	switch {
@@ -83,15 +80,15 @@ func linearizable(h *History, w *owners, timeout time.Duration) (porcupine.Check
 	case why == "":
 		return porcupine.Unknown, ""
 	}
-	// That there is no witness is proof enough. Porcupine is asked too, for a
-	// while: if it found an order, the proof would be wrong.
+	// The absence of a witness is already proof. Run porcupine briefly as a cross-check: if it finds an
+	// order, the search has a bug.
 	if porcupine.CheckOperationsTimeout(modelOf(h, w, nil), operationsOf(h, w), min(timeout, secondOpinionTimeout)) == porcupine.Ok {
 		return porcupine.Illegal, "porcupine finds an order, but the search for one came to this: " + why
 	}
 	return porcupine.Illegal, "no order explains the history. The best gets as far as " + why
 }
 
-// operationsOf is the history in porcupine's form.
+// operationsOf converts the history for porcupine.
 func operationsOf(h *History, w *owners) []porcupine.Operation {
 	earliest := w.earliest()
 	operations := make([]porcupine.Operation, len(h.Ops))
@@ -101,8 +98,8 @@ func operationsOf(h *History, w *owners) []porcupine.Operation {
 		case o.Outcome == Unknown:
 			end = math.MaxInt64
 		case o.Level == Session, o.Level == Stale:
-			// It may show a state from before it was called, so it can be put
-			// as early as that state; never later than its return.
+			// Such a read may return a state from before its call, so it may be placed as early as that
+			// state, but never after its return.
 			call = 0
 			if o.Revision >= w.first-1 && o.Revision <= w.last {
 				call = min(o.Call, earliest[o.Revision+1-w.first])
@@ -113,17 +110,16 @@ func operationsOf(h *History, w *owners) []porcupine.Operation {
 	return operations
 }
 
-// moment is a state, and how many operations that fit no other revision have
-// shown it so far. Only when all have can the next revision come: without this
-// porcupine learns only at a read's return that it went on too early, and by
-// then there is much to take back.
-type moment struct {
+// modelState is a state and the number of operations bound to its revision that have been placed so
+// far. The revision may advance only after all of them. Otherwise porcupine would notice an early
+// advance only at a read's return, and backtrack a long way.
+type modelState struct {
 	state *State
 	shown int
 }
 
-// modelOf is the store as porcupine knows it. With a witness, everything has
-// one place only.
+// modelOf returns the porcupine model of the store. With a witness, each operation fits exactly one
+// position.
 func modelOf(h *History, w *owners, found *witness) porcupine.Model {
 	bound := func(o *Op) (uint64, bool) { // the only revision that a no-op fits
 		switch {
@@ -144,9 +140,9 @@ func modelOf(h *History, w *owners, found *witness) porcupine.Model {
 		}
 	}
 	return porcupine.Model{
-		Init: func() any { return moment{state: &h.Initial} },
+		Init: func() any { return modelState{state: &h.Initial} },
 		Step: func(was, input, _ any) (bool, any) {
-			m, o := was.(moment), input.(*Op) //nolint:errcheck // this model makes no others
+			m, o := was.(modelState), input.(*Op) //nolint:errcheck // this model makes no others
 			if !mayStep(m.state, o, w, found) {
 				return false, m
 			}
@@ -155,7 +151,7 @@ func modelOf(h *History, w *owners, found *witness) porcupine.Model {
 			case !ok, next.Revision != m.state.Revision && m.shown != shows[m.state.Revision]:
 				return false, m
 			case next.Revision != m.state.Revision:
-				return true, moment{state: &next}
+				return true, modelState{state: &next}
 			}
 			if _, ok := bound(o); ok {
 				m.shown++
@@ -163,15 +159,15 @@ func modelOf(h *History, w *owners, found *witness) porcupine.Model {
 			return true, m
 		},
 		Equal: func(a, b any) bool {
-			x, y := a.(moment), b.(moment) //nolint:errcheck // this model makes no others
+			x, y := a.(modelState), b.(modelState) //nolint:errcheck // this model makes no others
 			return x.shown == y.shown && *x.state == *y.state
 		},
-		Hash: func(s any) uint64 { return s.(moment).state.Revision }, //nolint:errcheck // this model makes no others
+		Hash: func(s any) uint64 { return s.(modelState).state.Revision }, //nolint:errcheck // this model makes no others
 	}
 }
 
-// mayStep is false where the revision alone shows that the operation does not
-// fit the state, which is what most tries come to.
+// mayStep cheaply rules out operations whose revision does not fit the state, which is true of most
+// attempts.
 func mayStep(s *State, o *Op, w *owners, found *witness) bool {
 	switch {
 	case found != nil && floating(o):
@@ -192,21 +188,20 @@ func mayStep(s *State, o *Op, w *owners, found *witness) bool {
 	}
 }
 
-// step is one step of the model: whether the operation fits the state, which
-// it then changes.
+// step reports whether o is valid in state s, and applies it.
 func step(s *State, o *Op, w *owners) bool {
 	switch {
 	case o.Kind.Reads():
 		return s.Explains(o)
 	case o.Outcome == Rejected:
-		// A refusal changes nothing, so the state is not asked to be another.
+		// A rejection changes nothing, so apply it to a copy.
 		probe := *s
 		return probe.Apply(o.Kind, &o.Args) == o.Code
 	case o.Outcome == OK:
-		return o.Revision == s.Revision+1 && s.Leads(o.Kind, &o.Args, func(s *State) bool { return s.tells(o.Told) })
+		return o.Revision == s.Revision+1 && s.Leads(o.Kind, &o.Args, func(s *State) bool { return s.hasGenerations(o.Told) })
 	case s.Revision >= w.last:
-		// Nobody saw what came after, so it may as well not have happened. A
-		// refusal, which changes nothing, counts as not having happened too.
+		// No later state was observed, so the operation can be treated as if it never happened. So can
+		// one that was rejected.
 		return true
 	default:
 		return w.unowned(s.Revision+1) && s.Apply(o.Kind, &o.Args) == ""

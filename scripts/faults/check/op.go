@@ -14,14 +14,14 @@ type Kind string
 const (
 	Create        Kind = "create"         // a host with its inventory, as one transaction
 	Remove        Kind = "remove"         // a host
-	Move          Kind = "move"           // a host below another parent
+	Move          Kind = "move"           // a host to another parent
 	SetInventory  Kind = "set-inventory"  // of a host
 	Claim         Kind = "claim"          // replaces what consumers hold
 	Wait          Kind = "wait"           // a claim of the pool for a new consumer, which waits in the queue; may be several requests
 	Release       Kind = "release"        // of consumers
 	Reshape       Kind = "reshape"        // inventories and claims together
 	WritePair     Kind = "write-pair"     // both halves of the pair, perhaps with a precondition
-	WriteStuff    Kind = "write-stuff"    // 400 kB of devices put and taken away, as one transaction
+	WriteStuff    Kind = "write-stuff"    // adds and removes 400 kB of devices in one transaction
 	ReadProviders Kind = "read-providers" // all of them
 	ReadTree      Kind = "read-tree"      // the tree of one root
 	ReadConsumers Kind = "read-consumers" // all of them
@@ -41,7 +41,7 @@ const (
 	Stale        Level = "stale"
 )
 
-// Outcome is what the client was told.
+// Outcome is the result that the client saw.
 type Outcome string
 
 // The outcomes. A call that certainly did not happen is not part of a history.
@@ -51,19 +51,19 @@ const (
 	Unknown  Outcome = "unknown"
 )
 
-// Amount is a part of a claim: how much of which provider.
+// Amount is one allocation: a provider and a quantity.
 type Amount struct {
 	Provider int8 `json:"p"`
 	Amount   int8 `json:"n"`
 }
 
-// ConsumerClaim is what a consumer is to hold: two amounts at most.
+// ConsumerClaim sets a consumer's allocations, at most two.
 type ConsumerClaim struct {
 	Consumer int8     `json:"c"`
 	Amounts  []Amount `json:"amounts,omitempty"`
 }
 
-// Inventory is what a provider has from now on.
+// Inventory is a provider's new total.
 type Inventory struct {
 	Provider int8  `json:"p"`
 	Total    int32 `json:"total"`
@@ -76,11 +76,11 @@ type Args struct {
 	Total       int32           `json:"total,omitempty"`
 	Claims      []ConsumerClaim `json:"claims,omitempty"`
 	Inventories []Inventory     `json:"inventories,omitempty"` // ascending
-	// Generation is the one that PairLeft must have; nil for any.
+	// Generation is the expected generation of PairLeft; nil for any.
 	Generation *int32 `json:"generation,omitempty"`
 }
 
-// ProviderState is one provider as it is shown, or as the model has it.
+// ProviderState is one provider, as read or as modelled.
 type ProviderState struct {
 	Exists     bool  `json:"exists,omitempty"`
 	Parent     int8  `json:"parent,omitempty"`
@@ -98,7 +98,7 @@ type ConsumerState struct {
 // Exists reports whether the consumer holds something.
 func (c ConsumerState) Exists() bool { return c.Held[0].Amount != 0 }
 
-// Told is a generation that a write's answer has.
+// Told is a generation reported in a write's response.
 type Told struct {
 	Consumer   bool  `json:"consumer,omitempty"`
 	Number     int8  `json:"number"`
@@ -110,22 +110,22 @@ type Op struct {
 	Client int    `json:"client"`
 	Kind   Kind   `json:"kind"`
 	Level  Level  `json:"level,omitempty"`
-	Node   string `json:"node,omitempty"` // the one asked, if it was a certain one
+	Node   string `json:"node,omitempty"` // set if the request was pinned to one node
 	Args   Args   `json:"args"`
 
-	// Call and Return are in nanoseconds since the history's begin. Return is
-	// when the client gave up for an unknown outcome, which binds nobody.
+	// Call and Return are in nanoseconds since the history began. For an unknown outcome, Return is
+	// when the client gave up; the operation may still take effect later.
 	Call   int64 `json:"call"`
 	Return int64 `json:"return"`
 
 	Outcome Outcome `json:"outcome"`
-	Code    string  `json:"code,omitempty"` // of a refusal
-	// Index and Revision are what the answer shows; 0 where it has none.
+	Code    string  `json:"code,omitempty"` // error code of a rejection
+	// Index and Revision come from the response; 0 if absent.
 	Index    uint64 `json:"index,omitempty"`
 	Revision uint64 `json:"revision,omitempty"`
 	// MinIndex is the index that a session read asked for.
 	MinIndex uint64 `json:"min_index,omitempty"`
-	// Replayed is set where the store says that it had done this before.
+	// Replayed is set if the store returned the stored result of an earlier attempt.
 	Replayed bool `json:"replayed,omitempty"`
 
 	Providers *[Providers]ProviderState `json:"providers,omitempty"`
@@ -133,11 +133,11 @@ type Op struct {
 	Told      []Told                    `json:"told,omitempty"`
 }
 
-// Written reports whether the operation is a write that was answered. A refusal
-// counts: it is decided where entries are applied, so the entry was committed.
+// Written reports whether the operation is a write that was committed. That includes rejections, which
+// are decided when the committed entry is applied.
 func (o *Op) Written() bool { return !o.Kind.Reads() && (o.Outcome == OK || o.Outcome == Rejected) }
 
-// String is the operation in one line.
+// String formats the operation on one line.
 func (o *Op) String() string {
 	var s strings.Builder
 	fmt.Fprintf(&s, "[%.3fs-%.3fs] client %d %s", float64(o.Call)/1e9, float64(o.Return)/1e9, o.Client, o.Kind)
@@ -160,8 +160,7 @@ func (o *Op) String() string {
 	return s.String()
 }
 
-// History is what was seen: the state that the world was in when it began, and
-// every operation since that may have happened, in any order.
+// History is the initial state and every later operation that may have taken effect, in any order.
 type History struct {
 	Initial State `json:"initial"`
 	Ops     []*Op `json:"ops"`

@@ -5,11 +5,11 @@ import (
 	"slices"
 )
 
-// revisions: every acknowledged change has a revision of its own, and every
-// revision is some operation's.
-func (c *checking) revisions() {
-	for _, pair := range c.owners.twice {
-		c.find(RuleLost, "two acknowledged changes have one revision:\n  %s\n  %s", pair[0], pair[1])
+// checkRevisions checks that every acknowledged change has its own revision, and that every revision
+// can be attributed to an operation.
+func (c *checker) checkRevisions() {
+	for _, pair := range c.owners.duplicates {
+		c.addFinding(RuleLost, "two acknowledged changes have one revision:\n  %s\n  %s", pair[0], pair[1])
 	}
 	unknown := 0
 	for _, o := range c.h.Ops {
@@ -18,17 +18,16 @@ func (c *checking) revisions() {
 		case o.Outcome == Unknown:
 			unknown++
 		case o.Outcome == OK && o.Revision < c.owners.first:
-			c.find(RuleLost, "an acknowledged change has a revision from before the history:\n  %s", o)
+			c.addFinding(RuleLost, "an acknowledged change has a revision from before the history:\n  %s", o)
 		}
 	}
 	if gaps := c.owners.gaps(); gaps > unknown {
-		c.find(RuleTwice, "%d revisions were made by no acknowledged change, and only %d outcomes are unknown", gaps, unknown)
+		c.addFinding(RuleTwice, "%d revisions were made by no acknowledged change, and only %d outcomes are unknown", gaps, unknown)
 	}
 }
 
-// realTime: what returned before a call is part of what the call's answer
-// shows.
-func (c *checking) realTime() {
+// checkRealTime checks that each response reflects every operation that returned before its call.
+func (c *checker) checkRealTime() {
 	var calls, returns []*Op
 	for _, o := range c.h.Ops {
 		if o.Outcome != OK || o.Revision == 0 {
@@ -52,25 +51,25 @@ func (c *checking) realTime() {
 		switch {
 		case newest == nil:
 		case o.Kind.Reads() && o.Revision < newest.Revision:
-			c.find(RuleStale, "a linearizable read shows less than was known before it was called:\n  known %s\n  read  %s", newest, o)
+			c.addFinding(RuleStale, "a linearizable read shows less than was known before it was called:\n  known %s\n  read  %s", newest, o)
 		case !o.Kind.Reads() && o.Revision <= newest.Revision && newest != o:
-			c.find(RuleLost, "a change has a revision that was known before it was called:\n  known  %s\n  change %s", newest, o)
+			c.addFinding(RuleLost, "a change has a revision that was known before it was called:\n  known  %s\n  change %s", newest, o)
 		}
 	}
 }
 
-// sessions: a session read shows at least the index it asked for.
-func (c *checking) sessions() {
+// checkSessions checks that each session read is at least as new as its minimum index.
+func (c *checker) checkSessions() {
 	for _, o := range c.h.Ops {
 		if o.Level == Session && o.Outcome == OK && o.Index < o.MinIndex {
-			c.find(RuleSession, "index %d was asked for:\n  %s", o.MinIndex, o)
+			c.addFinding(RuleSession, "index %d was asked for:\n  %s", o.MinIndex, o)
 		}
 	}
 }
 
-// indexes: a greater index never shows an older revision, and all reads at one
-// index show one.
-func (c *checking) indexes() {
+// checkIndexes checks that revisions never decrease with the index, and that all reads at one index
+// have the same revision.
+func (c *checker) checkIndexes() {
 	var all []*Op
 	for _, o := range c.h.Ops {
 		if o.Outcome == OK && o.Index != 0 && o.Revision != 0 {
@@ -84,11 +83,11 @@ func (c *checking) indexes() {
 	for i, o := range all {
 		switch {
 		case newest != nil && o.Index > newest.Index && o.Revision < newest.Revision:
-			c.find(RuleIndex, "a greater index shows an older revision:\n  %s\n  %s", newest, o)
+			c.addFinding(RuleIndex, "a greater index shows an older revision:\n  %s\n  %s", newest, o)
 		case i > 0 && all[i-1].Index == o.Index && all[i-1].Kind.Reads() && all[i-1].Revision != o.Revision:
-			// A write's answer may be from the middle of its log entry; a
-			// read sees whole ones.
-			c.find(RuleIndex, "one index shows two revisions:\n  %s\n  %s", all[i-1], o)
+			// A write's revision may be from the middle of its log entry, but reads see only complete
+			// entries.
+			c.addFinding(RuleIndex, "one index shows two revisions:\n  %s\n  %s", all[i-1], o)
 		}
 		if newest == nil || o.Revision > newest.Revision {
 			newest = o
@@ -96,29 +95,28 @@ func (c *checking) indexes() {
 	}
 }
 
-// reads: at whatever level, nothing is over capacity and no transaction shows
-// one half.
-func (c *checking) reads() {
+// checkReads checks that no read, at any level, shows exceeded capacity or half a transaction.
+func (c *checker) checkReads() {
 	for _, o := range c.h.Ops {
 		if o.Providers == nil {
 			continue
 		}
 		for p, at := range o.Providers {
 			if IsFixed(p) && at.Exists && at.Used > FixedTotal {
-				c.find(RuleCapacity, "%s has %d, and %d are in use:\n  %s", ProviderName(p), at.Total, at.Used, o)
+				c.addFinding(RuleCapacity, "%s has %d, and %d are in use:\n  %s", ProviderName(p), at.Total, at.Used, o)
 			}
 		}
 		if left, right := o.Providers[PairLeft], o.Providers[PairRight]; left.Total != right.Total || left.Exists != right.Exists {
-			c.find(RuleHalf, "the halves of the pair are %d and %d:\n  %s", left.Total, right.Total, o)
+			c.addFinding(RuleHalf, "the halves of the pair are %d and %d:\n  %s", left.Total, right.Total, o)
 		}
 	}
 }
 
-// refusals: the model knows every code that clients are to see.
-func (c *checking) refusals() {
+// checkRejections checks that every rejection has a code that the model knows.
+func (c *checker) checkRejections() {
 	for _, o := range c.h.Ops {
-		if o.Outcome == Rejected && !foreseen[o.Code] {
-			c.find(RuleRefusal, "%s", o)
+		if o.Outcome == Rejected && !expectedCodes[o.Code] {
+			c.addFinding(RuleRefusal, "%s", o)
 		}
 	}
 }

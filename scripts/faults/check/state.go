@@ -5,25 +5,24 @@ import (
 	"strings"
 )
 
-// State is the model of the store: what the operations of a history can change
-// or see. It is a value; two that are equal are one state.
+// State models the part of the store that a history can change or read. It is a comparable value.
 type State struct {
 	Revision  uint64                   `json:"revision"`
 	Providers [Providers]ProviderState `json:"providers"`
 	Consumers [Consumers]ConsumerState `json:"consumers"`
-	// GoesOn is whether all deletions are remembered: what is made again goes on from the
-	// generation that it had. Clusters with older versions remember some only from a moment
-	// on that nobody sees.
+	// GoesOn is set if the store remembers all deletions, so that a recreated object continues from its
+	// old generation. Clusters with older versions start remembering at a point that clients cannot
+	// observe.
 	GoesOn bool `json:"goes_on,omitempty"`
-	// Gone has the last generations of what was deleted, less than 0 where it may be
-	// forgotten, and 0 for what was never there.
+	// Gone holds the last generation of each deleted object: negative if the store may have forgotten
+	// it, and 0 if it never existed.
 	Gone struct {
 		Providers [Providers]int32 `json:"providers"`
 		Consumers [Consumers]int32 `json:"consumers"`
 	} `json:"gone"`
 }
 
-// Codes of refusals that the model foresees, as the store's answers have them.
+// The rejection codes that the model can produce, as in the store's responses.
 const (
 	codeProviderNotFound  = "provider_not_found"
 	codeProviderExists    = "provider_exists"
@@ -37,54 +36,54 @@ const (
 	codeLimitExceeded     = "limit_exceeded"
 )
 
-var foreseen = map[string]bool{
+var expectedCodes = map[string]bool{
 	codeProviderNotFound: true, codeProviderExists: true, codeHasChildren: true, codeInUse: true, codeLoop: true,
 	codeInventoryNotFound: true, codeCapacityExceeded: true, codeConsumerNotFound: true, codeConflict: true,
 	codeLimitExceeded: true,
 }
 
-// Apply executes a write. A refusal returns its code and leaves the state as
-// it was.
-func (s *State) Apply(kind Kind, a *Args) (refusal string) {
+// Apply executes a write. If it is rejected, Apply returns the code and leaves the state unchanged.
+func (s *State) Apply(kind Kind, a *Args) (rejection string) {
 	next := *s
 	switch kind {
 	case Create:
-		refusal = next.create(a.Provider, a.Parent, a.Total)
+		rejection = next.create(a.Provider, a.Parent, a.Total)
 	case Remove:
-		refusal = next.remove(a.Provider)
+		rejection = next.remove(a.Provider)
 	case Move:
-		refusal = next.move(a.Provider, a.Parent)
+		rejection = next.move(a.Provider, a.Parent)
 	case SetInventory:
-		refusal = next.setInventory(a.Provider, a.Total)
+		rejection = next.setInventory(a.Provider, a.Total)
 	case Claim, Wait:
 		if kind == Wait && s.Consumers[a.Claims[0].Consumer].Exists() {
 			return codeConflict
 		}
-		if refusal = next.claim(a.Claims, true); refusal == "" && next.limited() > ProjectLimit {
-			refusal = codeLimitExceeded
+		if rejection = next.claim(a.Claims, true); rejection == "" && next.limitedUsage() > ProjectLimit {
+			rejection = codeLimitExceeded
 		}
 	case Release:
-		refusal = next.release(a.Claims)
+		rejection = next.release(a.Claims)
 	case Reshape:
-		refusal = next.reshape(a.Inventories, a.Claims)
+		rejection = next.reshape(a.Inventories, a.Claims)
 	case WritePair:
-		refusal = next.writePair(a.Total, a.Generation)
-	case WriteStuff: // each of its two operations counts a generation
+		rejection = next.writePair(a.Total, a.Generation)
+	case WriteStuff: // each of its two operations increments the generation
 		next.Providers[Stuff].Generation += 2
 	default:
 		panic("not a write: " + kind)
 	}
-	if refusal != "" {
-		return refusal
+	if rejection != "" {
+		return rejection
 	}
 	next.Revision++
 	*s = next
 	return ""
 }
 
-// Leads applies a write that was accepted if the state after it is as it has to be. Each
-// deletion of what it makes again may be remembered or not, where that is open.
-func (s *State) Leads(kind Kind, a *Args, is func(*State) bool) bool {
+// Leads applies an accepted write and reports whether accept approves the resulting state; if not, s is
+// unchanged. If the store may have forgotten a deletion of something the write recreates, both cases
+// are tried.
+func (s *State) Leads(kind Kind, a *Args, accept func(*State) bool) bool {
 	var open []*int32
 	next := *s
 	if kind == Create && next.Gone.Providers[a.Provider] < 0 {
@@ -102,14 +101,14 @@ func (s *State) Leads(kind Kind, a *Args, is func(*State) bool) bool {
 				*gone = -*gone
 			}
 		}
-		again := kind == Create && next.Gone.Providers[a.Provider] > 0
+		recreated := kind == Create && next.Gone.Providers[a.Provider] > 0
 		if next.Apply(kind, a) != "" {
 			continue
 		}
-		good := is(&next)
-		if !good && again && !s.GoesOn { // the rules may be the newer ones by now: see create
+		good := accept(&next)
+		if !good && recreated && !s.GoesOn { // the cluster may have switched to the newer rules; see create
 			next.Providers[a.Provider].Generation--
-			good = is(&next)
+			good = accept(&next)
 		}
 		if good {
 			*s = next
@@ -119,8 +118,8 @@ func (s *State) Leads(kind Kind, a *Args, is func(*State) bool) bool {
 	return false
 }
 
-// limited returns how much LimitedProject holds.
-func (s *State) limited() (sum int) {
+// limitedUsage returns how much LimitedProject holds.
+func (s *State) limitedUsage() (sum int) {
 	for c := int8(SharedConsumers); c < Consumers; c++ {
 		if ProjectOf(c) == LimitedProject {
 			sum += int(s.Consumers[c].Held[0].Amount)
@@ -138,25 +137,25 @@ func (s *State) create(p, parent int8, total int32) string {
 	case s.exists(p):
 		return codeProviderExists
 	}
-	// The inventory set in the same transaction counts a generation.
-	generation := first(s.Gone.Providers[p]) + 1
+	// Setting the inventory in the same transaction increments the generation.
+	generation := firstGeneration(s.Gone.Providers[p]) + 1
 	if s.GoesOn && s.Gone.Providers[p] > 0 {
-		generation-- // it begins with 0, and what it was before counts from its first change on
+		generation-- // it starts at 0 and resumes the old generation only with its first change
 	}
 	s.Providers[p] = ProviderState{Exists: true, Parent: parent, Total: total, Generation: generation}
 	s.Gone.Providers[p] = 0
 	return ""
 }
 
-// first is the generation that what is made begins with, after the one that it had.
-func first(gone int32) int32 {
+// firstGeneration returns the initial generation of an object whose last generation was gone.
+func firstGeneration(gone int32) int32 {
 	if gone <= 0 {
 		return 0
 	}
 	return gone + 1
 }
 
-// deleted is what is kept of a generation.
+// deleted returns the value to store in Gone for a deleted object's generation.
 func (s *State) deleted(generation int32) int32 {
 	if s.GoesOn {
 		return generation
@@ -207,9 +206,9 @@ func (s *State) setInventory(p int8, total int32) string {
 	return ""
 }
 
-// claim replaces what the consumers hold. With judge, more use of a provider
-// must fit its capacity; without, the caller judges the end.
-func (s *State) claim(claims []ConsumerClaim, judge bool) string {
+// claim replaces the consumers' allocations. With checkCapacity, increased usage must fit the provider;
+// otherwise the caller checks the final state.
+func (s *State) claim(claims []ConsumerClaim, checkCapacity bool) string {
 	var delta [Providers]int32
 	var bump [Providers]bool
 	for _, c := range claims {
@@ -233,7 +232,7 @@ func (s *State) claim(claims []ConsumerClaim, judge bool) string {
 			continue
 		}
 		next := ConsumerState{Generation: old.Generation + 1}
-		if gone := first(s.Gone.Consumers[c.Consumer]); !old.Exists() && gone != 0 {
+		if gone := firstGeneration(s.Gone.Consumers[c.Consumer]); !old.Exists() && gone != 0 {
 			next.Generation = gone
 		}
 		s.Gone.Consumers[c.Consumer] = 0
@@ -253,7 +252,7 @@ func (s *State) claim(claims []ConsumerClaim, judge bool) string {
 	}
 	for p := range delta {
 		here := &s.Providers[p]
-		if judge && delta[p] > 0 && here.Used+delta[p] > here.Total {
+		if checkCapacity && delta[p] > 0 && here.Used+delta[p] > here.Total {
 			return codeCapacityExceeded
 		}
 		here.Used += delta[p]
@@ -264,7 +263,7 @@ func (s *State) claim(claims []ConsumerClaim, judge bool) string {
 	return ""
 }
 
-// Sort orders what is held, as states have it.
+// Sort puts the allocations in canonical order.
 func (c *ConsumerState) Sort() {
 	if c.Held[1].Amount != 0 && c.Held[1].Provider < c.Held[0].Provider {
 		c.Held[0], c.Held[1] = c.Held[1], c.Held[0]
@@ -273,10 +272,10 @@ func (c *ConsumerState) Sort() {
 
 func (s *State) release(claims []ConsumerClaim) string {
 	generations := s.generations()
-	if refusal := s.claim(claims, true); refusal != "" {
-		return refusal
+	if rejection := s.claim(claims, true); rejection != "" {
+		return rejection
 	}
-	for p := range s.Providers { // a release counts none
+	for p := range s.Providers { // a release does not change provider generations
 		s.Providers[p].Generation = generations[p]
 	}
 	return ""
@@ -289,8 +288,7 @@ func (s *State) generations() (g [Providers]int32) {
 	return g
 }
 
-// reshape counts a generation of each provider whose inventory is given before
-// the claims move, and one more after.
+// reshape increments the generation of each listed provider twice: before and after the claims move.
 func (s *State) reshape(inventories []Inventory, claims []ConsumerClaim) string {
 	for _, i := range inventories {
 		if !s.exists(i.Provider) {
@@ -302,8 +300,8 @@ func (s *State) reshape(inventories []Inventory, claims []ConsumerClaim) string 
 		s.Providers[i.Provider].Generation += 2
 	}
 	before := s.Providers
-	if refusal := s.claim(claims, false); refusal != "" {
-		return refusal
+	if rejection := s.claim(claims, false); rejection != "" {
+		return rejection
 	}
 	for p := range s.Providers {
 		if s.Providers[p].Used > before[p].Used && s.Providers[p].Used > s.Providers[p].Total {
@@ -331,7 +329,7 @@ func (s *State) rootOf(p int8) int8 {
 	return p
 }
 
-// Explains reports whether a read of this state answers as the operation was.
+// Explains reports whether reading this state would return o's result.
 func (s *State) Explains(o *Op) bool {
 	if o.Revision != 0 && o.Revision != s.Revision {
 		return false
@@ -363,8 +361,8 @@ func (s *State) Explains(o *Op) bool {
 	return true
 }
 
-// tells reports whether the generations in a write's answer are the state's.
-func (s *State) tells(told []Told) bool {
+// hasGenerations reports whether the generations in a write's response match the state.
+func (s *State) hasGenerations(told []Told) bool {
 	for _, t := range told {
 		have := int32(0)
 		if t.Consumer {

@@ -7,7 +7,7 @@ func TestWatched(t *testing.T) {
 		{Kind: Claim, Outcome: OK, Index: 5}, {Kind: Claim, Outcome: OK, Index: 5}, {Kind: Claim, Outcome: OK, Index: 7},
 		{Kind: Claim, Outcome: OK, Index: 7, Replayed: true}, {Kind: Claim, Outcome: Rejected, Index: 8}, {Kind: Claim, Outcome: Unknown},
 	}
-	whole := []Place{{5, 0}, {5, 2}, {6, 0}, {7, 0}} // one at 6 that nobody heard of
+	whole := []Place{{5, 0}, {5, 2}, {6, 0}, {7, 0}} // the change at 6 was never acknowledged
 	for _, c := range []struct {
 		what  string
 		spans []Span

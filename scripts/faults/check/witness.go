@@ -9,31 +9,29 @@ import (
 	"time"
 )
 
-// witness is an order that explains a history, as far as it is not plain from
-// the revisions in the answers: porcupine then has no choice left to make, and
-// its time does not grow with the number of outcomes that are unknown.
+// witness fixes the positions that the revisions in the responses leave open. With it, porcupine has no
+// choices to make, so its running time does not grow with the number of unknown outcomes.
 type witness struct {
-	// made has the revision that an operation of unknown outcome made. One
-	// that is not in it did not happen, as far as anybody saw.
+	// made maps an operation of unknown outcome to the revision it created. The others had no observed
+	// effect.
 	made map[*Op]uint64
-	// at has the revision at which an operation without one of its own took
-	// place: a refusal, or a read whose answer does not tell.
+	// at maps each floating operation to the revision at which it took place.
 	at map[*Op]uint64
 }
 
-// searching looks for a witness. It is complete: what it asks of an order
-// every order must have, so that if it finds none there is none.
-type searching struct {
+// witnessSearch searches for a witness. It is complete: it applies only constraints that every valid
+// order satisfies, so if it finds no witness, none exists.
+type witnessSearch struct {
 	h        *History
 	w        *owners
 	deadline time.Time
-	late     bool
+	timedOut bool
 
-	unknown []*Op
-	floats  []*Op // by call
-	reads   map[uint64][]*Op
-	known   timeline
-	begun   []int64 // see owners.earliest
+	unknown  []*Op
+	floats   []*Op // sorted by call time
+	reads    map[uint64][]*Op
+	known    timeline
+	earliest []int64 // see owners.earliest
 
 	states []State // by revision, from the initial one
 	found  witness
@@ -42,16 +40,16 @@ type searching struct {
 	why     string
 }
 
-// floating reports whether only its time tells where the operation took place.
+// floating reports whether o's response has no revision, so that only its timing constrains its
+// position.
 func floating(o *Op) bool {
 	return o.Outcome == Rejected || o.Kind == ReadConsumer && o.Outcome == OK
 }
 
-// findWitness returns a witness; or why there is none; or neither, when it ran
-// out of time.
+// findWitness returns a witness or the reason why none exists. On timeout it returns neither.
 func findWitness(h *History, w *owners, deadline time.Time) (*witness, string) {
-	f := &searching{
-		h: h, w: w, deadline: deadline, reads: map[uint64][]*Op{}, known: timelineOf(h.Ops), begun: w.earliest(),
+	f := &witnessSearch{
+		h: h, w: w, deadline: deadline, reads: map[uint64][]*Op{}, known: timelineOf(h.Ops), earliest: w.earliest(),
 		states: make([]State, len(w.of)+1), found: witness{made: map[*Op]uint64{}, at: map[*Op]uint64{}},
 	}
 	for _, o := range h.Ops {
@@ -68,17 +66,17 @@ func findWitness(h *History, w *owners, deadline time.Time) (*witness, string) {
 	f.states[0] = h.Initial
 	switch {
 	case !f.matches(&f.states[0]):
-	case f.from(w.first):
+	case f.explainFrom(w.first):
 		return &f.found, ""
 	}
-	if f.late {
+	if f.timedOut {
 		return nil, ""
 	}
 	return nil, f.why
 }
 
-// from explains the revisions from r on, given the states before.
-func (f *searching) from(r uint64) bool {
+// explainFrom explains the revisions from r on, given the earlier states.
+func (f *witnessSearch) explainFrom(r uint64) bool {
 	for ; r <= f.w.last; r++ {
 		owner := f.w.of[r-f.w.first]
 		if owner == nil {
@@ -89,7 +87,7 @@ func (f *searching) from(r uint64) bool {
 			f.fail(r, "it should have been refused as %s:\n  %s", s.Apply(owner.Kind, &owner.Args), owner)
 			return false
 		}
-		if !s.Leads(owner.Kind, &owner.Args, func(s *State) bool { return s.tells(owner.Told) }) {
+		if !s.Leads(owner.Kind, &owner.Args, func(s *State) bool { return s.hasGenerations(owner.Told) }) {
 			f.fail(r, "other generations were expected than %+v in the answer of\n  %s\nwhich leads to %s", owner.Told, owner, s.String())
 			return false
 		}
@@ -98,21 +96,21 @@ func (f *searching) from(r uint64) bool {
 		}
 		f.states[r+1-f.w.first] = s
 	}
-	return f.place()
+	return f.placeFloating()
 }
 
-// guess tries the unknown outcomes as the one that made a revision.
-func (f *searching) guess(r uint64) bool {
+// guess tries each operation of unknown outcome as the creator of revision r.
+func (f *witnessSearch) guess(r uint64) bool {
 	if time.Now().After(f.deadline) {
-		f.late = true
+		f.timedOut = true
 		return false
 	}
 	candidates := slices.DeleteFunc(slices.Clone(f.unknown), func(o *Op) bool {
 		_, used := f.found.made[o]
 		return used || f.known.before(o.Call) >= r
 	})
-	// One whose client was still waiting is the likelier.
-	at := f.begun[r-f.w.first]
+	// Try first those whose client was still waiting.
+	at := f.earliest[r-f.w.first]
 	slices.SortStableFunc(candidates, func(a, b *Op) int {
 		return cmp.Compare(likelihood(b, at), likelihood(a, at))
 	})
@@ -123,11 +121,11 @@ func (f *searching) guess(r uint64) bool {
 		}
 		f.states[r+1-f.w.first] = s
 		f.found.made[o] = r
-		if f.from(r + 1) {
+		if f.explainFrom(r + 1) {
 			return true
 		}
 		delete(f.found.made, o)
-		if f.late {
+		if f.timedOut {
 			return false
 		}
 	}
@@ -142,8 +140,8 @@ func likelihood(o *Op, at int64) int {
 	return 0
 }
 
-// matches reports whether all reads of the state's revision show it.
-func (f *searching) matches(s *State) bool {
+// matches reports whether s agrees with all reads at its revision.
+func (f *witnessSearch) matches(s *State) bool {
 	for _, o := range f.reads[s.Revision] {
 		if !s.Explains(o) {
 			f.fail(s.Revision, "a read shows something else:\n  %s%s", o, difference(s, o))
@@ -153,9 +151,9 @@ func (f *searching) matches(s *State) bool {
 	return true
 }
 
-// place finds a place for what floats. Each is put as early as may be, by
-// order of call, which leaves the most room to those after it.
-func (f *searching) place() bool {
+// placeFloating assigns a revision to each floating operation. It goes by call order and picks the
+// earliest fit, which leaves the most room for later ones.
+func (f *witnessSearch) placeFloating() bool {
 	clear(f.found.at)
 	limits := timelineOf(nil)
 	for _, o := range f.h.Ops {
@@ -170,13 +168,13 @@ func (f *searching) place() bool {
 			limits.addLimit(o.Call, o.Revision)
 		}
 	}
-	limits.finish()
+	limits.sortLimits()
 	placed := timelineOf(nil)
 	for _, o := range f.floats {
-		least := max(f.w.first-1, f.known.before(o.Call), placed.before(o.Call))
-		most := min(f.w.last, limits.after(o.Return))
+		lo := max(f.w.first-1, f.known.before(o.Call), placed.before(o.Call))
+		hi := min(f.w.last, limits.after(o.Return))
 		ok := false
-		for r := least; r <= most && !ok; r++ {
+		for r := lo; r <= hi && !ok; r++ {
 			s := f.states[r+1-f.w.first]
 			if o.Kind.Reads() {
 				ok = s.Explains(o)
@@ -189,22 +187,22 @@ func (f *searching) place() bool {
 			}
 		}
 		if !ok {
-			f.fail(f.w.last+1, "no state from revision %d to %d explains\n  %s\nwhere the first is %s", least, most, o, f.states[least+1-f.w.first].String())
+			f.fail(f.w.last+1, "no state from revision %d to %d explains\n  %s\nwhere the first is %s", lo, hi, o, f.states[lo+1-f.w.first].String())
 			return false
 		}
 	}
 	return true
 }
 
-// fail notes why the search turned back, if it never came further.
-func (f *searching) fail(r uint64, format string, args ...any) {
+// fail records why the search backtracked, if this is the furthest it got.
+func (f *witnessSearch) fail(r uint64, format string, args ...any) {
 	if r >= f.deepest {
 		f.deepest = r
 		f.why = fmt.Sprintf("revision %d: %s", r, fmt.Sprintf(format, args...))
 	}
 }
 
-// difference tells what a read shows otherwise than a state is.
+// difference describes how a read differs from a state.
 func difference(s *State, o *Op) string {
 	var text strings.Builder
 	if o.Providers != nil && o.Kind == ReadProviders {
@@ -227,7 +225,7 @@ func difference(s *State, o *Op) string {
 	return text.String()
 }
 
-// timeline is revisions by time.
+// timeline maps times to revisions.
 type timeline struct {
 	points []point // for before: by time, revisions rising
 	limits []point // for after: by time, revisions rising
@@ -238,7 +236,7 @@ type point struct {
 	revision uint64
 }
 
-// timelineOf knows the revisions that the answers show, by their return.
+// timelineOf indexes the revisions in the responses by return time.
 func timelineOf(ops []*Op) timeline {
 	var all []point
 	for _, o := range ops {
@@ -256,7 +254,7 @@ func timelineOf(ops []*Op) timeline {
 	return t
 }
 
-// add notes a revision. Those with a later time already must be no smaller.
+// add records a revision at a time and drops later points that are not greater.
 func (t *timeline) add(at int64, revision uint64) {
 	i, _ := slices.BinarySearchFunc(t.points, at, func(p point, at int64) int { return cmp.Compare(p.time, at) })
 	if i > 0 && t.points[i-1].revision >= revision {
@@ -270,7 +268,7 @@ func (t *timeline) add(at int64, revision uint64) {
 	t.points = slices.Delete(t.points, i+1, after)
 }
 
-// before is the greatest revision known before a time; 0 if there is none.
+// before returns the greatest revision known before a time, or 0.
 func (t *timeline) before(at int64) uint64 {
 	i, _ := slices.BinarySearchFunc(t.points, at, func(p point, at int64) int { return cmp.Compare(p.time, at) })
 	if i == 0 {
@@ -279,20 +277,20 @@ func (t *timeline) before(at int64) uint64 {
 	return t.points[i-1].revision
 }
 
-// addLimit notes that from a time on only greater revisions can take place.
+// addLimit records that operations that returned before at cannot be placed after revision.
 func (t *timeline) addLimit(at int64, revision uint64) {
 	t.limits = append(t.limits, point{at, revision})
 }
 
-// finish makes after work.
-func (t *timeline) finish() {
+// sortLimits must be called before the method after.
+func (t *timeline) sortLimits() {
 	slices.SortFunc(t.limits, func(a, b point) int { return cmp.Compare(a.time, b.time) })
 	for i := len(t.limits) - 2; i >= 0; i-- {
 		t.limits[i].revision = min(t.limits[i].revision, t.limits[i+1].revision)
 	}
 }
 
-// after is the least limit noted after a time.
+// after returns the smallest limit recorded after a time.
 func (t *timeline) after(at int64) uint64 {
 	i, _ := slices.BinarySearchFunc(t.limits, at+1, func(p point, at int64) int { return cmp.Compare(p.time, at) })
 	if i == len(t.limits) {

@@ -6,8 +6,8 @@ import (
 	"github.com/treenode/treenode/scripts/faults/check"
 )
 
-// chooser draws operations. It remembers a little of what its client has seen,
-// so that not all are in vain.
+// chooser generates random operations. It tracks a little of what its client has seen, so that some
+// preconditions succeed.
 type chooser struct {
 	r *rand.Rand
 	// pair is the next value for the pair: no two clients write the same.
@@ -46,7 +46,7 @@ func (c *chooser) total(host int8) int32 {
 	return 2 + c.r.Int32N(12)
 }
 
-// amounts draws what one consumer claims: of one host, or of two.
+// amounts returns random allocations on one or two hosts.
 func (c *chooser) amounts() []check.Amount {
 	all := []check.Amount{{Provider: c.host(), Amount: 1 + int8(c.r.IntN(3))}} //nolint:gosec // small
 	if second := c.host(); c.r.IntN(3) == 0 && second != all[0].Provider {
@@ -55,7 +55,7 @@ func (c *chooser) amounts() []check.Amount {
 	return all
 }
 
-// consumers draws up to two consumers.
+// consumers returns one or two random consumers.
 func (c *chooser) consumers() []check.ConsumerClaim {
 	all := []check.ConsumerClaim{{Consumer: c.consumer()}}
 	if second := c.consumer(); c.r.IntN(4) == 0 && second != all[0].Consumer {
@@ -75,7 +75,7 @@ func (c *chooser) level() check.Level {
 	}
 }
 
-// read draws a read.
+// read returns a random read.
 func (c *chooser) read() *check.Op {
 	o := &check.Op{Level: c.level()}
 	switch n := c.r.IntN(10); {
@@ -87,14 +87,14 @@ func (c *chooser) read() *check.Op {
 	case n < 8:
 		o.Kind = check.ReadConsumers
 	default:
-		// Its answer has no revision, so only one level can be judged.
+		// The response has no revision, so only linearizable reads can be checked.
 		o.Kind, o.Level = check.ReadConsumer, check.Linearizable
 		o.Args.Claims = []check.ConsumerClaim{{Consumer: c.consumer()}}
 	}
 	return o
 }
 
-// write draws a write.
+// write returns a random write.
 func (c *chooser) write() *check.Op {
 	o := &check.Op{}
 	switch n := c.r.IntN(100); {
@@ -106,7 +106,7 @@ func (c *chooser) write() *check.Op {
 	case n < 50:
 		o.Kind, o.Args.Claims = check.Release, c.consumers()
 		if c.r.IntN(3) == 0 {
-			o.Kind = check.Claim // of nothing
+			o.Kind = check.Claim // an empty claim also releases
 		}
 	case n < 58:
 		o.Kind, o.Args.Provider, o.Args.Parent = check.Move, c.host(), c.parent()
@@ -140,8 +140,8 @@ func (c *chooser) write() *check.Op {
 	return o
 }
 
-// see takes in what an answer shows.
-func (c *chooser) see(o *check.Op) {
+// observe updates the known generation from a response.
+func (c *chooser) observe(o *check.Op) {
 	if o.Providers != nil && o.Providers[check.PairLeft].Exists {
 		c.left = o.Providers[check.PairLeft].Generation
 	}

@@ -13,44 +13,42 @@ import (
 	"github.com/treenode/treenode/transport/wire"
 )
 
-// Times of a client. They are short, so that there are many tries during a
-// fault, but for the patient ones, who wait for a paused node to go on.
+// Client timeouts are short, to get many attempts during a fault. Only patient clients wait long enough
+// for a paused node to resume.
 const (
 	callTimeout    = 4 * time.Second
 	attemptTimeout = 1200 * time.Millisecond
 	pinnedTimeout  = 1000 * time.Millisecond
-	patience       = 12 * time.Second
-	// avoidFor is how long a node that did not answer a call that was meant
-	// for it alone gets no more of them from the same client.
+	patientTimeout = 12 * time.Second
+	// avoidFor is how long a client stops pinning calls to a node that failed to respond to one.
 	avoidFor = 5 * time.Second
-	// stuffInterval is between two big writes.
-	stuffInterval = 40 * time.Millisecond
+	// largeWriteInterval is the time between large writes.
+	largeWriteInterval = 40 * time.Millisecond
 )
 
 // Config describes the load.
 type Config struct {
 	Endpoints []string
 	Clients   int
-	// Rate is operations a second, of all clients together.
+	// Rate is the combined operations per second of all clients.
 	Rate int
 	Seed uint64
 	// Stuff adds a client that writes several megabytes a second.
 	Stuff bool
 	// Waiters adds the clients that wait in the queue. Prepare must have set their limit.
 	Waiters bool
-	// Since is the index at which the history begins. All session reads ask
-	// for it, or for more.
+	// Since is the index at which the history begins, and the minimum index of all session reads.
 	Since    uint64
 	Recorder *Recorder
-	// Running tells whether the node at an endpoint runs, as far as the driver
-	// knows. Clients seldom wait for one that does not.
+	// Running reports whether the driver believes that the node at an endpoint is running. Clients
+	// rarely call one that is not.
 	Running func(endpoint int) bool
-	// Still is locked by whoever wants no calls for a while.
+	// Still is locked to pause all calls.
 	Still *sync.RWMutex
 }
 
-// Prepare makes the world, and returns it as the state that a history begins
-// with, and its index. The limit of the waiters' project needs nodes that know limits.
+// Prepare creates the initial data and returns its state and index. withLimit sets the waiters' project
+// limit, which the nodes must support.
 func Prepare(ctx context.Context, endpoints []string, withLimit bool) (s check.State, since uint64, err error) {
 	c, err := client.New(endpoints)
 	if err != nil {
@@ -86,15 +84,15 @@ func Prepare(ctx context.Context, endpoints []string, withLimit bool) (s check.S
 		}
 	}
 	o := &check.Op{Kind: check.ReadProviders, Level: check.Linearizable}
-	if err := ask(ctx, c, o); err != nil {
+	if err := send(ctx, c, o); err != nil {
 		return s, 0, fmt.Errorf("read the world: %w", err)
 	}
 	s.Revision, s.Providers = o.Revision, *o.Providers
 	return s, o.Index, nil
 }
 
-// Run lets the clients work until the context ends, and returns when each has
-// its last answer or has given up.
+// Run runs the clients until the context ends, and returns when their last calls have completed or
+// timed out.
 func Run(ctx context.Context, c Config) error {
 	var wait sync.WaitGroup
 	clients := make([]*worker, c.Clients)
@@ -106,15 +104,15 @@ func Run(ctx context.Context, c Config) error {
 		clients[i] = w
 	}
 	for _, w := range clients {
-		wait.Go(func() { w.work(ctx, w.once) })
+		wait.Go(func() { w.work(ctx, w.callOnce) })
 	}
 	if c.Stuff {
 		w, err := newWorker(c.Clients, c)
 		if err != nil {
 			return err
 		}
-		w.interval = stuffInterval
-		wait.Go(func() { w.work(ctx, w.stuff) })
+		w.interval = largeWriteInterval
+		wait.Go(func() { w.work(ctx, w.writeLarge) })
 	}
 	var err error
 	if c.Waiters {
@@ -126,18 +124,18 @@ func Run(ctx context.Context, c Config) error {
 
 // worker is one client.
 type worker struct {
-	number   int
-	config   Config
-	client   *client.Client
-	r        *rand.Rand
-	choose   chooser
-	patient  bool
-	avoid    map[string]time.Time
-	interval time.Duration
-	answered []answered // in the order of their return
+	number    int
+	config    Config
+	client    *client.Client
+	r         *rand.Rand
+	choose    chooser
+	patient   bool
+	avoid     map[string]time.Time
+	interval  time.Duration
+	completed []completedWrite // in the order of their return
 }
 
-// patientEvery makes one client in so many patient.
+// patientEvery makes every seventh client patient.
 const patientEvery = 7
 
 func newWorker(i int, c Config) (*worker, error) {
@@ -148,11 +146,11 @@ func newWorker(i int, c Config) (*worker, error) {
 		interval: time.Duration(c.Clients) * time.Second / time.Duration(c.Rate),
 	}
 	w.choose = chooser{r: w.r, pair: int32(1000 + i), pairStep: int32(c.Clients)} //nolint:gosec // small
-	// Each begins at another node.
+	// Each client starts with a different node.
 	endpoints := append(append([]string{}, c.Endpoints[i%len(c.Endpoints):]...), c.Endpoints[:i%len(c.Endpoints)]...)
 	attempt := attemptTimeout
 	if w.patient {
-		attempt = patience
+		attempt = patientTimeout
 	}
 	var err error
 	w.client, err = client.New(endpoints, client.WithTimeout(callTimeout), client.WithAttemptTimeout(attempt),
@@ -171,7 +169,7 @@ func (w *worker) work(ctx context.Context, once func()) {
 			return
 		case <-wait.C:
 		}
-		// No catching up: a client that waited does not hurry.
+		// A delayed client does not speed up to catch up.
 		next = time.Now().Add(w.interval/2 + time.Duration(w.r.Int64N(int64(w.interval))))
 		w.config.Still.RLock()
 		once()
@@ -179,17 +177,17 @@ func (w *worker) work(ctx context.Context, once func()) {
 	}
 }
 
-// stuff makes one big write.
-func (w *worker) stuff() {
+// writeLarge makes one large write.
+func (w *worker) writeLarge() {
 	ctx, cancel := context.WithTimeout(context.Background(), callTimeout)
 	defer cancel()
 	Record(ctx, w.client, w.config.Recorder, &check.Op{Client: w.number, Kind: check.WriteStuff})
 }
 
-// once makes one call. It has its own bound, not the run's: a call that is cut
-// off tells nothing.
-func (w *worker) once() {
-	if !w.patient && w.r.IntN(100) < againPercent && w.again() {
+// callOnce makes one call. It uses its own timeout instead of the run's context, because a canceled
+// call proves nothing.
+func (w *worker) callOnce() {
+	if !w.patient && w.r.IntN(100) < replayPercent && w.replay() {
 		return
 	}
 	o := w.choose.write()
@@ -199,7 +197,7 @@ func (w *worker) once() {
 	o.Client = w.number
 	ctx, cancel := context.WithTimeout(context.Background(), callTimeout)
 	if w.patient {
-		ctx, cancel = context.WithTimeout(context.Background(), patience)
+		ctx, cancel = context.WithTimeout(context.Background(), patientTimeout)
 	}
 	defer cancel()
 	if node, ok := w.pin(o); ok {
@@ -220,14 +218,14 @@ func (w *worker) once() {
 	if err == nil && !o.Kind.Reads() {
 		w.remember(o, id)
 	}
-	w.choose.see(o)
+	w.choose.observe(o)
 	if o.Node != "" && o.Outcome != check.OK && o.Outcome != check.Rejected {
 		w.avoid[o.Node] = time.Now().Add(avoidFor)
 	}
 }
 
-// pin chooses a node to ask, if it is to be a certain one: all calls of the
-// patient, most stale reads, and some of the rest.
+// pin decides whether to send o to one specific node, and returns it. Most stale reads and calls of
+// patient clients are pinned, and some of the others.
 func (w *worker) pin(o *check.Op) (string, bool) {
 	at := w.r.IntN(len(w.config.Endpoints))
 	node := w.config.Endpoints[at]
@@ -241,20 +239,18 @@ func (w *worker) pin(o *check.Op) (string, bool) {
 	return node, w.r.IntN(100) < chance && time.Now().After(w.avoid[node])
 }
 
-// Record makes one call and records what became of it. A session read asks for
-// the operation's MinIndex at least.
+// Record makes one call and records its outcome. A session read requests at least o.MinIndex.
 func Record(ctx context.Context, c *client.Client, r *Recorder, o *check.Op) {
 	o.MinIndex = max(o.MinIndex, c.Index())
 	o.Call = r.Now()
-	err := ask(ctx, c, o)
+	err := send(ctx, c, o)
 	o.Return = r.Now()
 	var strange *Strange
 	switch {
 	case err == nil:
 		o.Outcome = check.OK
 	case o.Level == check.Stale && client.CodeOf(err) == wire.CodeProviderNotFound:
-		// A node that was started just now knows nothing yet, not even the
-		// roots, and a stale read may show that.
+		// A node that has just started may not have the roots yet, and a stale read may show that.
 		r.skip()
 		return
 	case notServed(o, err):

@@ -1,9 +1,8 @@
-// Package load runs clients on the small world of package check and records
-// everything that they ask and are told.
+// Package load runs clients against the small data set of package check and records every request and
+// response.
 //
-// Guarantees: an operation is recorded as unknown unless the client library
-// said what became of it; one that the library calls certainly not applied is
-// left out of the history, so that it shows as a change by nobody if it
-// happened after all. What clients ask is drawn from the seed; when they ask
-// depends on the machine.
+// Guarantees: an operation is recorded as unknown unless the client library reported its outcome. One
+// that the library reports as not applied is left out of the history, so it shows up as an unexplained
+// change if it took effect after all. The seed determines the requests; their timing depends on the
+// machine.
 package load

@@ -21,7 +21,7 @@ type Recorder struct {
 // NewRecorder begins a history.
 func NewRecorder() *Recorder { return &Recorder{begin: time.Now()} }
 
-// Now is the time since the history began, in nanoseconds.
+// Now returns the nanoseconds since the history began.
 func (r *Recorder) Now() int64 { return time.Since(r.begin).Nanoseconds() }
 
 func (r *Recorder) add(o *check.Op) {
@@ -30,13 +30,13 @@ func (r *Recorder) add(o *check.Op) {
 	r.ops = append(r.ops, o)
 }
 
-// keptMax bounds the answers that are kept word by word.
-const keptMax = 20
+// maxKeptMessages caps the error messages kept per list.
+const maxKeptMessages = 20
 
 func (r *Recorder) keep(list *[]string, text string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if len(*list) < keptMax {
+	if len(*list) < maxKeptMessages {
 		*list = append(*list, text)
 	}
 }
@@ -61,22 +61,22 @@ func (r *Recorder) NotApplied() int {
 	return r.notApplied
 }
 
-// Internal has answers by which a node says that it is damaged or has a bug.
+// Internal returns the responses in which a node reported corruption or a bug.
 func (r *Recorder) Internal() []string {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return append([]string(nil), r.internal...)
 }
 
-// Strange has answers that show what nobody made, or that no client should get.
+// Strange returns the responses that contain something no client created, or that no client should get.
 func (r *Recorder) Strange() []string {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return append([]string(nil), r.strange...)
 }
 
-// WrittenAfter returns when the first write that was called after a time was
-// answered; false if none was.
+// WrittenAfter returns the first completion time of a write called at or after at, or false if there is
+// none.
 func (r *Recorder) WrittenAfter(at int64) (int64, bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -84,7 +84,7 @@ func (r *Recorder) WrittenAfter(at int64) (int64, bool) {
 	for i := len(r.ops) - 1; i >= 0; i-- {
 		o := r.ops[i]
 		if o.Return < at {
-			break // they are in the order of their return, but for a hair
+			break // ops are sorted by return time, apart from tiny races
 		}
 		if o.Written() && o.Call >= at && (!ok || o.Return < first) {
 			first, ok = o.Return, true
@@ -93,7 +93,7 @@ func (r *Recorder) WrittenAfter(at int64) (int64, bool) {
 	return first, ok
 }
 
-// Written counts the writes that were called after a time and answered.
+// Written counts the completed writes that were called at or after at.
 func (r *Recorder) Written(at int64) (n int) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

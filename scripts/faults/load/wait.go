@@ -13,17 +13,17 @@ import (
 	"github.com/treenode/treenode/transport/wire"
 )
 
-// Times of a waiting client.
+// Parameters of a waiting client.
 const (
 	// waitFor is how long one call waits in the queue, and waitTimeout limits the whole call.
 	waitFor     = 2 * time.Second
 	waitTimeout = waitFor + callTimeout
-	// holdMax is the longest time between a claim and its release, and pauseMax between a
+	// maxHold is the longest time between a claim and its release, and pauseMax between a
 	// release and the next claim. The pool is in demand most of the time.
-	holdMax  = 200 * time.Millisecond
-	pauseMax = 200 * time.Millisecond
-	// claimSeconds gives a waiter's claim an end, so that the queue reserves what it holds. No
-	// run reaches it, whatever the clocks do: an end would be a change that no client made.
+	maxHold  = 200 * time.Millisecond
+	maxPause = 200 * time.Millisecond
+	// claimSeconds gives a waiter's claim an expiry, so that the queue can reserve its capacity. No run
+	// reaches it, even under clock faults: an expiry would be a change that no client made.
 	claimSeconds = 5 * 365 * 24 * 60 * 60
 	// directPercent is how many of a waiter's claims name the pool instead of waiting. Their
 	// rejections are exact, so the model verifies that the limit refuses no more than it must.
@@ -67,12 +67,12 @@ func eachWaiter(c Config, work func(*waiter) error) error {
 // runWaiters lets the waiters claim and release until the context ends.
 func runWaiters(ctx context.Context, c Config) error {
 	return eachWaiter(c, func(w *waiter) error {
-		for w.sleep(ctx, pauseMax) {
+		for w.sleep(ctx, maxPause) {
 			kind := check.Wait
 			if w.r.IntN(100) < directPercent {
 				kind = check.Claim
 			}
-			w.turn(ctx, kind)
+			w.claimAndRelease(ctx, kind)
 		}
 		return nil
 	})
@@ -82,9 +82,9 @@ func runWaiters(ctx context.Context, c Config) error {
 // that were not served before the context ended. The cluster must be healthy.
 func ServeWaiters(ctx context.Context, c Config) error {
 	return eachWaiter(c, func(w *waiter) error {
-		w.release(ctx) // what the end of the load has left
-		for w.sleep(ctx, pauseMax) {
-			if w.turn(ctx, check.Wait) {
+		w.release(ctx) // release anything left from the load phase
+		for w.sleep(ctx, maxPause) {
+			if w.claimAndRelease(ctx, check.Wait) {
 				return nil
 			}
 		}
@@ -92,13 +92,13 @@ func ServeWaiters(ctx context.Context, c Config) error {
 	})
 }
 
-// turn claims a part of the pool, holds it for a moment and releases it. It reports whether the
+// claimAndRelease claims a part of the pool, holds it for a moment and releases it. It reports whether the
 // claim was acknowledged.
-func (w *waiter) turn(ctx context.Context, kind check.Kind) bool {
+func (w *waiter) claimAndRelease(ctx context.Context, kind check.Kind) bool {
 	amount := int8(1 + w.r.IntN(check.ProjectLimit)) //nolint:gosec // small
 	o := w.call(kind, check.Amount{Provider: check.Pool, Amount: amount})
 	if o.Outcome == check.OK {
-		w.sleep(ctx, holdMax)
+		w.sleep(ctx, maxHold)
 	}
 	w.release(ctx) // whatever the outcome: an earlier unknown one may have left a claim
 	return o.Outcome == check.OK
@@ -106,12 +106,12 @@ func (w *waiter) turn(ctx context.Context, kind check.Kind) bool {
 
 // release tries until the consumer is known to be gone, or the context ends.
 func (w *waiter) release(ctx context.Context) {
-	for !w.call(check.Release).Written() && w.sleep(ctx, pauseMax) {
+	for !w.call(check.Release).Written() && w.sleep(ctx, maxPause) {
 		continue
 	}
 }
 
-// call makes and records one call. Its bound is its own: one that is cut off tells nothing.
+// call makes and records one call. It uses its own timeout, because a canceled call proves nothing.
 func (w *waiter) call(kind check.Kind, amounts ...check.Amount) *check.Op {
 	w.config.Still.RLock()
 	defer w.config.Still.RUnlock()
@@ -143,9 +143,8 @@ func waitInQueue(ctx context.Context, c *client.Client, claim check.ConsumerClai
 	}, waitFor, nil)
 }
 
-// notServed reports whether a wait ended without a claim. The queue decides that, not the log,
-// so no state has to explain it. As with a call that was not applied, a claim that is made all
-// the same shows as a change by nobody.
+// notServed reports whether a wait ended without a claim. The queue decides that, not the log, so no
+// state has to explain it. A claim made despite this shows up as an unexplained change.
 func notServed(o *check.Op, err error) bool {
 	code := client.CodeOf(err)
 	return o.Kind == check.Wait && client.IsRejected(err) &&

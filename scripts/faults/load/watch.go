@@ -15,22 +15,22 @@ import (
 	"github.com/treenode/treenode/transport/wire"
 )
 
-// stayMost is how long a watcher stays at one node.
-const stayMost = 4 * time.Second
+// maxWatchTime caps how long a watcher stays on one node.
+const maxWatchTime = 4 * time.Second
 
-// Watcher follows all changes, on one node after the other, each time from where it was.
+// Watcher follows all changes, moving from node to node and resuming where it left off.
 type Watcher struct {
 	endpoints []string
 	client    *client.Client
 	r         *rand.Rand
-	// objects has it told whole things, too: a watch of another form than the others'.
+	// objects requests full objects as well, to cover both forms of watch.
 	objects bool
 
 	mu    sync.Mutex
 	spans []check.Span
 }
 
-// NewWatcher makes a watcher that begins behind an index.
+// NewWatcher returns a watcher that starts after index since.
 func NewWatcher(number int, endpoints []string, seed, since uint64) (*Watcher, error) {
 	c, err := client.New(endpoints, client.WithTimeout(callTimeout), client.WithAttemptTimeout(attemptTimeout))
 	return &Watcher{
@@ -43,7 +43,7 @@ func NewWatcher(number int, endpoints []string, seed, since uint64) (*Watcher, e
 func (w *Watcher) Run(ctx context.Context) {
 	defer w.client.Close()
 	for ctx.Err() == nil {
-		w.visit(ctx)
+		w.watchOneNode(ctx)
 		select {
 		case <-ctx.Done():
 		case <-time.After(time.Duration(w.r.Int64N(int64(100 * time.Millisecond)))):
@@ -51,64 +51,64 @@ func (w *Watcher) Run(ctx context.Context) {
 	}
 }
 
-// visit watches at one node for a while.
-func (w *Watcher) visit(ctx context.Context) {
+// watchOneNode watches a random node for a random time.
+func (w *Watcher) watchOneNode(ctx context.Context) {
 	node := w.endpoints[w.r.IntN(len(w.endpoints))]
-	staying, leave := context.WithTimeout(client.WithEndpoint(ctx, node), time.Duration(w.r.Int64N(int64(stayMost))))
-	defer leave()
-	var told []check.Place // behind the last cursor: they come again from there
-	for e, err := range w.client.Watch(staying, client.WatchOptions{After: strconv.FormatUint(w.Reached(), 10), Objects: w.objects}) {
+	watchCtx, cancel := context.WithTimeout(client.WithEndpoint(ctx, node), time.Duration(w.r.Int64N(int64(maxWatchTime))))
+	defer cancel()
+	var changes []check.Place // changes after the last cursor; a resumed watch repeats them
+	for e, err := range w.client.Watch(watchCtx, client.WatchOptions{After: strconv.FormatUint(w.Reached(), 10), Objects: w.objects}) {
 		if client.CodeOf(err) == wire.CodeChangesGone {
-			w.list(ctx)
+			w.relist(ctx)
 		}
 		if err != nil {
-			return // the node is down, or older than this; the next one goes on
+			return // the node is down or too old; continue on the next one
 		}
 		if e.Change != nil {
-			told = append(told, check.Place{Index: e.Change.Index, Command: e.Change.Command})
+			changes = append(changes, check.Place{Index: e.Change.Index, Command: e.Change.Command})
 		}
 		if _, number, found := strings.Cut(e.Cursor, ":"); found {
 			if to, err := strconv.ParseUint(number, 10, 64); err == nil {
-				w.reach(to, told)
-				told = nil
+				w.advance(to, changes)
+				changes = nil
 			}
 		}
 	}
 }
 
-func (w *Watcher) reach(to uint64, told []check.Place) {
+func (w *Watcher) advance(to uint64, changes []check.Place) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	s := &w.spans[len(w.spans)-1]
-	s.To, s.Changes = to, append(s.Changes, told...)
+	s.To, s.Changes = to, append(s.Changes, changes...)
 }
 
-// list begins anew where a list of all things is.
-func (w *Watcher) list(ctx context.Context) {
+// relist starts a new span at the index of a fresh list.
+func (w *Watcher) relist(ctx context.Context) {
 	page, err := w.client.ConsumersPage(ctx, 1, "")
 	if err != nil {
-		return // the next node says again that changes are gone
+		return // the next watch will report changes_gone again
 	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.spans = append(w.spans, check.Span{Watcher: w.spans[0].Watcher, From: page.Index, To: page.Index})
 }
 
-// Reached is up to which index the watcher was told everything.
+// Reached returns the index up to which the watcher has received everything.
 func (w *Watcher) Reached() uint64 {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return w.spans[len(w.spans)-1].To
 }
 
-// Spans are what it was told.
+// Spans returns what the watcher has received.
 func (w *Watcher) Spans() []check.Span {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return slices.Clone(w.spans)
 }
 
-// Reaches waits until the watcher was told everything up to an index.
+// Reaches waits until the watcher has received everything up to index.
 func (w *Watcher) Reaches(ctx context.Context, index uint64) error {
 	tick := time.NewTicker(10 * time.Millisecond)
 	defer tick.Stop()

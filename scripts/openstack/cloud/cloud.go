@@ -88,7 +88,7 @@ func (s *cloud) serve(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	s.nodes, err = stage.Begin(ctx, stage.Config{
+	s.nodes, err = stage.StartCluster(ctx, stage.Config{
 		Program: s.treenode, Dir: s.Dir, Nodes: 3, Loopback: true,
 		Args:   []string{"--auth", "keystone", "--auth-keystone-file", s.path("treenode.yaml"), "--trusted-proxies", "127.0.0.1"},
 		Client: []client.Option{client.WithToken(provider.Token())},
@@ -255,7 +255,7 @@ func (s *cloud) kills(ctx context.Context) error {
 	if err := errors.Join(s.agrees(ctx, 0), s.nodes.Start(leader)); err != nil {
 		return err
 	}
-	return s.nodes.Well(ctx, stage.Patience)
+	return s.nodes.WaitHealthy(ctx, stage.WaitTimeout)
 }
 
 // schedulesAnew starts Nova's scheduler again, which asks Placement for its versions

@@ -282,7 +282,7 @@ func (p *plane) serveNeutron() error {
 	if err != nil {
 		return err
 	}
-	server := &http.Server{ReadHeaderTimeout: stage.Patience, Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	server := &http.Server{ReadHeaderTimeout: stage.WaitTimeout, Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.Method != http.MethodGet {
 			http.Error(w, "{}", http.StatusNotImplemented)
 			return

@@ -58,7 +58,7 @@ func (p *processes) stop(name string) error {
 	group := -s.cmd.Process.Pid
 	_ = syscall.Kill(group, syscall.SIGKILL) // it may have ended by itself
 	<-s.exited
-	return stage.Until(context.Background(), stage.Patience, func() error {
+	return stage.Until(context.Background(), stage.WaitTimeout, func() error {
 		if err := syscall.Kill(group, 0); !errors.Is(err, syscall.ESRCH) {
 			return fmt.Errorf("a process of %s is still there: %w", name, err)
 		}

@@ -10,8 +10,8 @@ import (
 	"github.com/treenode/treenode/transport/wire"
 )
 
-// ask makes one request and fills in what was answered.
-func ask(ctx context.Context, c *client.Client, o *check.Op) error {
+// send makes o's request and stores the response in o.
+func send(ctx context.Context, c *client.Client, o *check.Op) error {
 	if o.Kind.Reads() {
 		return read(client.WithConsistency(ctx, wire.Consistency(o.Level)), c, o)
 	}
@@ -66,7 +66,7 @@ func write(ctx context.Context, c *client.Client, o *check.Op) (wire.Result, err
 		}
 		return c.Reshape(ctx, r)
 	case check.WriteStuff:
-		return c.Txn(ctx, stuff())
+		return c.Txn(ctx, largeTxn())
 	case check.WritePair:
 		var t wire.Txn
 		left, right := check.ProviderUUID(check.PairLeft), check.ProviderUUID(check.PairRight)
@@ -83,17 +83,17 @@ func write(ctx context.Context, c *client.Client, o *check.Op) (wire.Result, err
 	panic("not a write: " + o.Kind)
 }
 
-// Big writes are near the limit of one command.
+// Large writes are close to the size limit of one command.
 const (
-	stuffDevices = 100
-	stuffBytes   = 4000
+	largeTxnDevices       = 100
+	largeTxnMetadataBytes = 4000
 )
 
-// stuff puts a lot in and takes it out again.
-func stuff() wire.Txn {
+// largeTxn returns a transaction that adds many devices and removes them again.
+func largeTxn() wire.Txn {
 	var devices []wire.Device
-	for i := range stuffDevices {
-		devices = append(devices, wire.Device{Identifier: fmt.Sprintf("device-%d", i), Metadata: strings.Repeat("x", stuffBytes)})
+	for i := range largeTxnDevices {
+		devices = append(devices, wire.Device{Identifier: fmt.Sprintf("device-%d", i), Metadata: strings.Repeat("x", largeTxnMetadataBytes)})
 	}
 	provider := check.ProviderUUID(check.Stuff)
 	return wire.Txn{Ops: []wire.Op{
@@ -127,7 +127,7 @@ func claims(given []check.ConsumerClaim) []wire.ConsumerClaim {
 	return all
 }
 
-// Strange is an answer that shows something which nobody made.
+// Strange is the error for a response that contains something no client created.
 type Strange struct{ What string }
 
 func (e *Strange) Error() string { return "the answer shows " + e.What }
@@ -139,31 +139,31 @@ func read(ctx context.Context, c *client.Client, o *check.Op) error {
 		if err != nil {
 			return err
 		}
-		return showProviders(o, page)
+		return recordProviders(o, page)
 	case check.ReadTree:
 		tree, err := c.Tree(ctx, check.ProviderUUID(int(o.Args.Provider)))
 		if err != nil {
 			return err
 		}
-		return showProviders(o, tree)
+		return recordProviders(o, tree)
 	case check.ReadConsumers:
 		page, err := c.ConsumersPage(ctx, 0, "")
 		if err != nil {
 			return err
 		}
 		o.Index, o.Revision = page.Index, page.Revision
-		return showConsumers(o, page.Consumers...)
+		return recordConsumers(o, page.Consumers...)
 	case check.ReadConsumer:
 		consumer, err := c.Consumer(ctx, check.ConsumerUUID(int(o.Args.Claims[0].Consumer)))
 		if err != nil {
 			return err
 		}
-		return showConsumers(o, consumer)
+		return recordConsumers(o, consumer)
 	}
 	panic("not a read: " + o.Kind)
 }
 
-func showProviders(o *check.Op, page wire.Providers) error {
+func recordProviders(o *check.Op, page wire.Providers) error {
 	o.Index, o.Revision, o.Providers = page.Index, page.Revision, &[check.Providers]check.ProviderState{}
 	for _, shown := range page.Providers {
 		p, ok := check.ProviderOf(shown.UUID)
@@ -192,7 +192,7 @@ func showProviders(o *check.Op, page wire.Providers) error {
 	return nil
 }
 
-func showConsumers(o *check.Op, consumers ...wire.Consumer) error {
+func recordConsumers(o *check.Op, consumers ...wire.Consumer) error {
 	o.Consumers = &[check.Consumers]check.ConsumerState{}
 	for _, shown := range consumers {
 		n, ok := check.ConsumerOf(shown.UUID)

@@ -15,9 +15,8 @@ import (
 	"github.com/treenode/treenode/transport/wire"
 )
 
-// Entries of the log are damaged on a majority, then on all nodes. What is left
-// may lack something: nobody may serve, every damaged node says which file and
-// index, and nothing is moved.
+// Log entries are corrupted on a majority, then on all nodes. The remaining data may be incomplete, so
+// no node may serve or quarantine anything, and each corrupt node must report the file and index.
 func TestDamageOfAllCopies(t *testing.T) {
 	if testing.Short() {
 		t.Skip("it builds the program and starts three nodes")
@@ -31,7 +30,7 @@ func TestDamageOfAllCopies(t *testing.T) {
 	}
 	seed := rand.Uint64()
 	t.Log("seed", seed)
-	r := &run{plan: plan{Nodes: 3, program: program, dir: dir}, r: rand.New(rand.NewPCG(seed, 0))}
+	r := &run{plan: plan{Nodes: 3, program: program, dir: dir}, rng: rand.New(rand.NewPCG(seed, 0))}
 	nodes, err := stage.Open(stage.Config{Program: program, Dir: dir, Nodes: 3, Loopback: true})
 	if err != nil {
 		t.Fatal(err)
@@ -41,7 +40,7 @@ func TestDamageOfAllCopies(t *testing.T) {
 			t.Error(err)
 		}
 	})
-	if r.fleet, err = stage.Gather(nodes, 3); err != nil {
+	if r.fleet, err = stage.NewCluster(nodes, 3); err != nil {
 		t.Fatal(err)
 	}
 	if err := r.form(ctx); err != nil {
@@ -53,7 +52,7 @@ func TestDamageOfAllCopies(t *testing.T) {
 			t.Fatal(err)
 		}
 		for n := from; n < to; n++ {
-			w, err := r.wound(n, isLog, flipEntry)
+			w, err := r.corruptFile(n, isLog, flipEntry)
 			if err != nil || !w.used {
 				t.Fatalf("%+v: %v", w, err)
 			}
@@ -65,9 +64,9 @@ func TestDamageOfAllCopies(t *testing.T) {
 	}
 	refused := func(damaged int) {
 		t.Helper()
-		if err := stage.Until(ctx, stage.Patience, func() error {
+		if err := stage.Until(ctx, stage.WaitTimeout, func() error {
 			for n := range damaged {
-				c, err := r.fleet.At(ctx, n)
+				c, err := r.fleet.Status(ctx, n)
 				if err != nil {
 					return err
 				}
@@ -85,12 +84,12 @@ func TestDamageOfAllCopies(t *testing.T) {
 			if n < damaged {
 				level = wire.Stale
 			}
-			asking, cancel := context.WithTimeout(client.WithConsistency(at, level), stage.AskTimeout)
-			if _, err := r.fleet.Client.Digest(asking); err == nil {
+			reqCtx, cancel := context.WithTimeout(client.WithConsistency(at, level), stage.RequestTimeout)
+			if _, err := r.fleet.Client.Digest(reqCtx); err == nil {
 				t.Errorf("%s answers a %s read", nodes.Name(n), level)
 			}
 			cancel()
-			if aside, err := r.asides(n); err != nil || len(aside) > 0 {
+			if aside, err := r.quarantineDirs(n); err != nil || len(aside) > 0 {
 				t.Errorf("%s has set aside %v, %v", nodes.Name(n), aside, err)
 			}
 		}
@@ -107,10 +106,10 @@ func TestDamageOfAllCopies(t *testing.T) {
 	refused(3)
 }
 
-// decided reports whether a write comes to anything. It makes the world a second
-// time, which a cluster that works refuses.
+// decided reports whether the cluster can commit a write. It recreates the initial state, which a
+// working cluster rejects.
 func decided(ctx context.Context, r *run) bool {
-	writing, cancel := context.WithTimeout(ctx, stage.AskTimeout)
+	writing, cancel := context.WithTimeout(ctx, stage.RequestTimeout)
 	defer cancel()
 	_, _, err := load.Prepare(writing, r.fleet.Endpoints(), false)
 	return err == nil || client.IsRejected(err)

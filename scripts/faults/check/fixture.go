@@ -2,11 +2,10 @@ package check
 
 import "fmt"
 
-// The world that clients work on is small, so that they meet. It is made
-// before the history begins; the racks and the pair always stay.
+// The data set is small, so that clients conflict. It is created before the history begins. The racks
+// and the pair are never removed.
 const (
-	// RackA and RackB are roots. Hosts hang below them, below each other, or
-	// are roots themselves.
+	// RackA and RackB are roots. A host is a child of a rack or of another host, or is a root itself.
 	RackA = iota
 	RackB
 	// FixedHost is the first of the hosts whose inventory is always FixedTotal
@@ -24,7 +23,7 @@ const (
 	PairRoot
 	PairLeft
 	PairRight
-	// Stuff is a root that big writes go to, which leave nothing behind.
+	// Stuff is the root that large writes go to. They leave no data behind.
 	Stuff
 	// Pool is a root with a constant inventory of PoolTotal, on which the waiters take turns.
 	Pool
@@ -46,20 +45,20 @@ const (
 	Class = "VCPU"
 )
 
-// ProviderUUID is the UUID of a provider of the world.
+// ProviderUUID returns the UUID of provider p.
 func ProviderUUID(p int) string { return fmt.Sprintf("0fa00000-0000-4000-8000-0000000000%02x", p) }
 
-// ConsumerUUID is the UUID of a consumer of the world.
+// ConsumerUUID returns the UUID of consumer c.
 func ConsumerUUID(c int) string { return fmt.Sprintf("0fc00000-0000-4000-8000-0000000000%02x", c) }
 
 var providerNames = [Providers]string{
 	"rack-a", "rack-b", "fixed-0", "fixed-1", "fixed-2", "varied-0", "varied-1", "varied-2", "pair", "pair-left", "pair-right", "stuff", "pool",
 }
 
-// ProviderName is the name of a provider of the world.
+// ProviderName returns the name of provider p.
 func ProviderName(p int) string { return providerNames[p] }
 
-// ProviderOf and ConsumerOf find the number that belongs to a UUID.
+// ProviderOf returns the number of the provider with the UUID.
 func ProviderOf(uuid string) (int, bool) {
 	for p := range Providers {
 		if ProviderUUID(p) == uuid {
@@ -69,7 +68,7 @@ func ProviderOf(uuid string) (int, bool) {
 	return 0, false
 }
 
-// ConsumerOf is ProviderOf for consumers.
+// ConsumerOf returns the number of the consumer with the UUID.
 func ConsumerOf(uuid string) (int, bool) {
 	for c := range Consumers {
 		if ConsumerUUID(c) == uuid {

@@ -13,21 +13,20 @@ import (
 	"time"
 )
 
-// hung is a program that holds a file system frozen until its input ends. That
-// is also when the driver dies: nobody could kill a process that waits for a
-// frozen disk.
-type hung struct {
+// freezer is a helper process that keeps a file system frozen until its stdin closes. That also happens
+// if the driver dies, which matters because a process blocked on a frozen disk cannot be killed.
+type freezer struct {
 	cmd   *exec.Cmd
 	input io.Closer
 }
 
 const freezeScript = `fsfreeze --freeze "$0" || exit; echo frozen; cat >/dev/null; fsfreeze --unfreeze "$0"`
 
-func (l *loops) hang(node int) error {
+func (l *loopDisks) hang(node int) error {
 	cmd := exec.Command("sh", "-c", freezeScript, l.mount(node)) //nolint:gosec // this package's own
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
-	var complaint strings.Builder
-	cmd.Stderr = &complaint
+	var stderr strings.Builder
+	cmd.Stderr = &stderr
 	input, err := cmd.StdinPipe()
 	if err != nil {
 		return err
@@ -40,13 +39,13 @@ func (l *loops) hang(node int) error {
 		return err
 	}
 	if _, err := bufio.NewReader(output).ReadString('\n'); err != nil {
-		return errors.Join(fmt.Errorf("freeze %s: %w", l.mount(node), err), input.Close(), cmd.Wait(), errors.New(complaint.String()))
+		return errors.Join(fmt.Errorf("freeze %s: %w", l.mount(node), err), input.Close(), cmd.Wait(), errors.New(stderr.String()))
 	}
-	l.frozen[node] = &hung{cmd, input}
+	l.frozen[node] = &freezer{cmd, input}
 	return nil
 }
 
-func (l *loops) goOn(node int) error {
+func (l *loopDisks) unhang(node int) error {
 	h := l.frozen[node]
 	if h == nil {
 		return nil
@@ -55,9 +54,8 @@ func (l *loops) goOn(node int) error {
 	return errors.Join(h.input.Close(), h.cmd.Wait())
 }
 
-// readOnly tells ext4 that it has met an error, to which it was mounted to take
-// no more writes.
-func (l *loops) readOnly(node int) error {
+// readOnly injects an ext4 error. With errors=remount-ro, the file system then rejects writes.
+func (l *loopDisks) readOnly(node int) error {
 	device, err := l.device(node)
 	if err != nil {
 		return err
@@ -65,8 +63,8 @@ func (l *loops) readOnly(node int) error {
 	return os.WriteFile(filepath.Join("/sys/fs/ext4", filepath.Base(device), "trigger_fs_error"), []byte("injected"), 0)
 }
 
-// device is what the disk of a node is mounted from.
-func (l *loops) device(node int) (string, error) {
+// device returns the loop device of a node's disk.
+func (l *loopDisks) device(node int) (string, error) {
 	b, err := os.ReadFile("/proc/self/mounts")
 	if err != nil {
 		return "", err
@@ -79,10 +77,10 @@ func (l *loops) device(node int) (string, error) {
 	return "", fmt.Errorf("%s is not mounted", l.mount(node))
 }
 
-// fsckRepaired is the exit code of a check that has repaired all it found.
+// fsckRepaired is fsck's exit code if it repaired all errors.
 const fsckRepaired = 1
 
-func (l *loops) repair(node int) error {
+func (l *loopDisks) repair(node int) error {
 	if err := l.unmount(node); err != nil {
 		return err
 	}
@@ -91,12 +89,11 @@ func (l *loops) repair(node int) error {
 	if err != nil && (!errors.As(err, &exit) || exit.ExitCode() != fsckRepaired) {
 		return err
 	}
-	return l.revive(node)
+	return l.remount(node)
 }
 
-// unmount waits for the loop device as well: a check of the image beside it would
-// see another state.
-func (l *loops) unmount(node int) error {
+// unmount also waits for the loop device to detach; until then fsck could see a stale image.
+func (l *loopDisks) unmount(node int) error {
 	device, err := l.device(node)
 	if err != nil {
 		return err
@@ -104,7 +101,7 @@ func (l *loops) unmount(node int) error {
 	if err := run("", "umount", l.mount(node)); err != nil {
 		return err
 	}
-	deadline := time.Now().Add(reviveWait)
+	deadline := time.Now().Add(remountTimeout)
 	for {
 		b, err := os.ReadFile(filepath.Join("/sys/block", filepath.Base(device), "loop/backing_file"))
 		if err != nil || strings.TrimSpace(string(b)) != l.image(node) {
@@ -113,6 +110,6 @@ func (l *loops) unmount(node int) error {
 		if time.Now().After(deadline) {
 			return fmt.Errorf("%s still has %s", device, l.image(node))
 		}
-		time.Sleep(reviveWait / 1000)
+		time.Sleep(remountTimeout / 1000)
 	}
 }

@@ -11,21 +11,20 @@ import (
 	"strings"
 )
 
-// wound is damage done to one file.
-type wound struct {
-	what string // in words
-	file string // below the data directory; empty where there was none to damage
-	// index is the entry, or that of the snapshot, if it is known.
+// corruption describes what was done to one file.
+type corruption struct {
+	what string // description
+	file string // relative to the data directory; empty if there was no suitable file
+	// index is the index of the corrupted entry or snapshot, if known.
 	index uint64
-	// used is whether the node can't do without what was damaged, or will read it
-	// at least.
+	// used is set if the node needs the corrupted data, or at least will read it.
 	used bool
-	// up is whether the node ran.
+	// up is set if the node was running.
 	up bool
 }
 
-// injure damages a file.
-type injure func(r *run, path string) (wound, error)
+// corruptFunc corrupts the file at path.
+type corruptFunc func(r *run, path string) (corruption, error)
 
 func isSnapshot(path string) bool {
 	return strings.HasPrefix(path, "snapshots") && !strings.Contains(path, ".tmp")
@@ -39,12 +38,12 @@ func isMetadata(path string) bool {
 	return !strings.HasPrefix(path, "snapshots") && !isLog(path)
 }
 
-// isKept is the metadata that a node could not write anew from what it knows.
-func isKept(path string) bool {
+// isIrreplaceable reports whether path is metadata that a node cannot regenerate.
+func isIrreplaceable(path string) bool {
 	return path == identityFile || filepath.Base(path) == "wal-meta.db"
 }
 
-// snapshotIndex is the index of the snapshot that a file is of, or 0.
+// snapshotIndex returns the index of the snapshot that a file belongs to, or 0.
 func snapshotIndex(path string) (index uint64) {
 	var term uint64
 	if _, err := fmt.Sscanf(filepath.Base(filepath.Dir(path)), "%d-%d-", &term, &index); err != nil {
@@ -53,12 +52,11 @@ func snapshotIndex(path string) (index uint64) {
 	return index
 }
 
-// regularFiles lists the files that a node works with, as paths below its
-// directory.
+// regularFiles lists a node's files relative to dir, skipping quarantined directories.
 func regularFiles(dir string) ([]string, error) {
 	var files []string
 	err := filepath.WalkDir(dir, func(path string, d fs.DirEntry, err error) error {
-		if err == nil && d.IsDir() && strings.HasPrefix(d.Name(), asidePrefix) {
+		if err == nil && d.IsDir() && strings.HasPrefix(d.Name(), quarantinePrefix) {
 			return fs.SkipDir
 		}
 		if err != nil || !d.Type().IsRegular() {
@@ -71,13 +69,13 @@ func regularFiles(dir string) ([]string, error) {
 	return files, err
 }
 
-// entry is where an entry's sealed record lies in a file of the log.
+// entry is the position of an entry's sealed record in a log segment.
 type entry struct {
 	index    uint64
 	from, to int
 }
 
-// Frames of a file of the log: kind(1) zero(3) length(4), the bytes, padding.
+// A log segment's frame is kind(1) zero(3) length(4), the payload, and padding.
 const (
 	fileHeaderBytes  = 32
 	frameHeaderBytes = 8
@@ -85,7 +83,7 @@ const (
 	commitFrame      = 3
 )
 
-// entriesOf reads the frames of a file of the log, and where its batches end.
+// entriesOf parses a log segment and returns its entries and the end offsets of its batches.
 func entriesOf(path string, b []byte) (entries []entry, batches []int) {
 	var next uint64
 	if _, err := fmt.Sscanf(filepath.Base(path), "%d-", &next); err != nil {
@@ -102,7 +100,7 @@ func entriesOf(path string, b []byte) (entries []entry, batches []int) {
 		case b[at] != entryFrame || record+length > len(b):
 			return entries, batches
 		}
-		// The record is index, term, kind and length of what is sealed, and that.
+		// A record is index, term, kind and length, followed by the sealed data.
 		var head [4]uint64
 		from := record
 		for i := range head {
@@ -123,74 +121,74 @@ func entriesOf(path string, b []byte) (entries []entry, batches []int) {
 	return entries, batches
 }
 
-// flipEntry flips bits of one entry of the log. The newest quarter is left alone:
-// another leader may take some of it back, so that nobody would miss it.
-func flipEntry(r *run, path string) (wound, error) {
+// flipEntry flips bits in one log entry. It skips the newest quarter, which a new leader may truncate
+// before the corruption is noticed.
+func flipEntry(r *run, path string) (corruption, error) {
 	b, err := os.ReadFile(path)
 	if err != nil {
-		return wound{}, err
+		return corruption{}, err
 	}
 	entries, _ := entriesOf(path, b)
 	if entries = entries[:(len(entries)+1)*3/4]; len(entries) == 0 {
 		return flip(r, path)
 	}
-	e := entries[r.r.IntN(len(entries))]
+	e := entries[r.rng.IntN(len(entries))]
 	w, err := flipIn(r, path, b, e.from, e.to)
 	w.index, w.used = e.index, true
 	w.what += fmt.Sprintf(" entry %d of", e.index)
 	return w, err
 }
 
-// flip flips bits of what is written of a file.
-func flip(r *run, path string) (wound, error) {
+// flip flips bits in the written part of a file.
+func flip(r *run, path string) (corruption, error) {
 	b, err := os.ReadFile(path)
 	if err != nil {
-		return wound{}, err
+		return corruption{}, err
 	}
-	used := len(writtenOf(b))
+	used := len(trimPadding(b))
 	if used == 0 {
-		return wound{what: "nothing to flip in"}, nil
+		return corruption{what: "nothing to flip in"}, nil
 	}
 	return flipIn(r, path, b, 0, used)
 }
 
 // flipIn flips one to three bits of a part of a file.
-func flipIn(r *run, path string, b []byte, from, to int) (wound, error) {
+func flipIn(r *run, path string, b []byte, from, to int) (corruption, error) {
 	f, err := os.OpenFile(path, os.O_WRONLY, 0)
 	if err != nil {
-		return wound{}, err
+		return corruption{}, err
 	}
 	did := "flipped"
-	for _, at := range r.r.Perm(to - from)[:min(1+r.r.IntN(3), to-from)] {
-		at, bit := from+at, r.r.IntN(8)
+	for _, at := range r.rng.Perm(to - from)[:min(1+r.rng.IntN(3), to-from)] {
+		at, bit := from+at, r.rng.IntN(8)
 		b[at] ^= 1 << bit
 		if _, err := f.WriteAt(b[at:at+1], int64(at)); err != nil {
-			return wound{}, errors.Join(err, f.Close())
+			return corruption{}, errors.Join(err, f.Close())
 		}
 		did += fmt.Sprintf(" bit %d of byte %d,", bit, at)
 	}
-	return wound{what: fmt.Sprintf("%s of %d used, in", did, len(writtenOf(b)))}, f.Close()
+	return corruption{what: fmt.Sprintf("%s of %d used, in", did, len(trimPadding(b)))}, f.Close()
 }
 
-// writtenOf is a file's content without the room that a log has taken for later.
-func writtenOf(b []byte) []byte { return bytes.TrimRight(b, "\x00") }
+// trimPadding strips a log segment's preallocated space.
+func trimPadding(b []byte) []byte { return bytes.TrimRight(b, "\x00") }
 
-// truncate cuts off the end of what is written of a file. The last batch of a log
-// may not have been acknowledged to anybody, those before it were.
-func truncate(r *run, path string) (wound, error) {
+// truncate cuts off the end of a file's written part. A log's last batch may be unacknowledged, but all
+// earlier ones were acknowledged.
+func truncate(r *run, path string) (corruption, error) {
 	b, err := os.ReadFile(path)
 	if err != nil {
-		return wound{}, err
+		return corruption{}, err
 	}
-	used := len(writtenOf(b))
-	left := r.r.IntN(max(used, 1))
-	w := wound{what: fmt.Sprintf("%d bytes left of %d used, of", left, used)}
+	used := len(trimPadding(b))
+	left := r.rng.IntN(max(used, 1))
+	w := corruption{what: fmt.Sprintf("%d bytes left of %d used, of", left, used)}
 	if _, batches := entriesOf(path, b); len(batches) > 1 {
 		w.used = left < batches[len(batches)-2]
 	}
 	return w, os.Truncate(path, int64(left))
 }
 
-func remove(_ *run, path string) (wound, error) {
-	return wound{what: "deleted", used: strings.HasSuffix(path, ".wal")}, os.Remove(path)
+func remove(_ *run, path string) (corruption, error) {
+	return corruption{what: "deleted", used: strings.HasSuffix(path, ".wal")}, os.Remove(path)
 }

@@ -8,37 +8,35 @@ import (
 	"github.com/treenode/treenode/scripts/stage"
 )
 
-// A program that was built with the tag failpoints reads two files again and
-// again: at which point it is to end itself, and how wrong its clock is. See
-// packages cluster/failpoint and cluster/clock.
+// A binary built with the failpoints tag polls two control files: one names the failpoint to crash at,
+// the other its clock offset. See cluster/failpoint and cluster/clock.
 const (
 	failpointFile = "failpoint"
 	clockFile     = "clock"
 )
 
-// environment names a node's files to it.
+// environment returns the variables that point a node at its control files.
 func (r *run) environment(node int) []string {
 	return []string{
-		"TREENODE_FAILPOINT_FILE=" + r.instruction(node, failpointFile),
-		"TREENODE_CLOCK_FILE=" + r.instruction(node, clockFile),
+		"TREENODE_FAILPOINT_FILE=" + r.controlFile(node, failpointFile),
+		"TREENODE_CLOCK_FILE=" + r.controlFile(node, clockFile),
 	}
 }
 
-func (r *run) instruction(node int, kind string) string {
+func (r *run) controlFile(node int, kind string) string {
 	return filepath.Join(r.dir, r.fleet.Name(node)+"."+kind)
 }
 
-// instruct changes one of a node's files, all at once.
-func (r *run) instruct(node int, kind, text string) error {
-	path := r.instruction(node, kind)
+// writeControlFile atomically replaces one of a node's control files.
+func (r *run) writeControlFile(node int, kind, text string) error {
+	path := r.controlFile(node, kind)
 	if err := os.WriteFile(path+".new", []byte(text), 0o600); err != nil {
 		return err
 	}
 	return os.Rename(path+".new", path)
 }
 
-// buildMissing builds the programs that are needed and were not given, in a
-// directory, and notes where they are.
+// buildMissing builds the needed binaries that were not given into dir, and stores their paths in o.
 func (o *options) buildMissing(ctx context.Context, dir string) error {
 	if o.treenode == "" {
 		o.treenode = filepath.Join(dir, "treenode")
@@ -54,7 +52,7 @@ func (o *options) buildMissing(ctx context.Context, dir string) error {
 	}
 	inside := len(o.faults) == 0
 	for _, name := range o.faults {
-		inside = inside || faultNamed(name).inside
+		inside = inside || faultNamed(name).usesFailpoints
 	}
 	if o.failpoints != "" || !inside || o.list {
 		return nil
