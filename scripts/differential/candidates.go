@@ -7,9 +7,8 @@ import (
 	"strings"
 )
 
-// populate makes a world in which there are candidates: trees of NUMA nodes
-// and devices, providers that share, inventories in part used. Its requests
-// are well formed, and few.
+// populate returns a few valid requests that create data with candidates: trees of NUMA nodes and
+// devices, sharing providers, and partly used inventories.
 func (g generator) populate() []step {
 	var steps []step
 	for _, class := range []string{ownClass, ownClass2} {
@@ -22,7 +21,7 @@ func (g generator) populate() []step {
 	roots := 1 + g.IntN(3)
 	var stocked []string
 	stocks := map[string]object{}
-	for i := range g.world.providers {
+	for i := range g.size.providers {
 		p := provider(i)
 		body := object{"name": fmt.Sprintf("n-{ns}-%d", i), "uuid": p}
 		shares := i < roots && i > 0 && g.oneIn(2)
@@ -38,7 +37,7 @@ func (g generator) populate() []step {
 		generation := 0
 		var traits []string
 		if g.oneIn(2) {
-			traits = some(g, 1+g.IntN(2), ownTrait, ownTrait2, "HW_CPU_X86_VMX")
+			traits = sample(g, 1+g.IntN(2), ownTrait, ownTrait2, "HW_CPU_X86_VMX")
 		}
 		if shares {
 			traits = append(traits, sharing)
@@ -49,7 +48,7 @@ func (g generator) populate() []step {
 			generation++
 		}
 		if shares || g.oneIn(3) {
-			aggregates := some(g, 1+g.IntN(2), identifier("e", 0), identifier("e", 1), identifier("e", 2))
+			aggregates := sample(g, 1+g.IntN(2), identifier("e", 0), identifier("e", 1), identifier("e", 2))
 			steps = append(steps, step{method: "PUT", path: "/resource_providers/" + p + "/aggregates", version: "1.39"}.with(
 				object{"resource_provider_generation": generation, "aggregates": aggregates}))
 			generation++
@@ -58,8 +57,8 @@ func (g generator) populate() []step {
 			continue
 		}
 		stock := object{}
-		for _, class := range some(g, 1+g.IntN(3), ownClass, ownClass2, "VCPU", "DISK_GB") {
-			stock[class] = g.stock()
+		for _, class := range sample(g, 1+g.IntN(3), ownClass, ownClass2, "VCPU", "DISK_GB") {
+			stock[class] = g.randomInventory()
 		}
 		inventories[p] = object{"resource_provider_generation": generation, "inventories": stock}
 		stocked, stocks[p] = append(stocked, p), stock
@@ -84,7 +83,7 @@ func (g generator) populate() []step {
 	return append(steps, step{method: "POST", path: "/reshaper", version: "1.39"}.with(object{"inventories": inventories, "allocations": allocations}))
 }
 
-func (g generator) stock() object {
+func (g generator) randomInventory() object {
 	inv := object{"total": pick(g, 1, 2, 4, 4, 8)}
 	if g.oneIn(8) {
 		inv["reserved"] = 1
@@ -104,9 +103,8 @@ func (g generator) stock() object {
 	return inv
 }
 
-// candidates is a query for them, mostly one of that minor version. One group
-// at least asks for a class of the history's own, so that others have no part
-// in the answer.
+// candidates returns a candidates query, usually valid for the minor version. At least one group
+// requests a class of this history, so that other histories do not affect the response.
 func (g generator) candidates(version int) string {
 	for {
 		if q := g.candidateQuery(version); ownResources.MatchString(q) || g.oneIn(4) && !strings.Contains(q, "resources") {
@@ -124,11 +122,11 @@ func (g generator) candidateQuery(version int) string {
 	for i, suffix := range suffixes {
 		bare := version >= 36 && i > 0 && g.oneIn(6)
 		if !bare {
-			add("resources"+suffix, g.ask(i == 0))
+			add("resources"+suffix, g.resourcesParam(i == 0))
 		}
 		if version >= 17 && (g.oneIn(4) || bare && g.often()) {
 			for range 1 + g.IntN(2) {
-				add("required"+suffix, g.wish(version))
+				add("required"+suffix, g.requiredParam(version))
 				if version < 39 {
 					break
 				}
@@ -136,14 +134,14 @@ func (g generator) candidateQuery(version int) string {
 		}
 		if version >= 21 && g.oneIn(7) {
 			for range 1 + g.IntN(2) {
-				add("member_of"+suffix, g.kin(version))
+				add("member_of"+suffix, g.memberOfParam(version))
 				if version < 24 {
 					break
 				}
 			}
 		}
 		if version >= 31 && g.oneIn(10) {
-			add("in_tree"+suffix, g.written(g.provider()))
+			add("in_tree"+suffix, g.uuidVariant(g.provider()))
 		}
 	}
 	if version >= 25 && (len(suffixes) > 2 && g.IntN(20) > 0 || g.oneIn(8)) {
@@ -157,7 +155,7 @@ func (g generator) candidateQuery(version int) string {
 	}
 	if version >= 36 && g.oneIn(4) {
 		for range 1 + g.IntN(2) {
-			sets := some(g, 1+g.IntN(3), slices.Clone(suffixes)...)
+			sets := sample(g, 1+g.IntN(3), slices.Clone(suffixes)...)
 			add("same_subtree", strings.Trim(strings.Join(sets, ","), ","))
 		}
 	}
@@ -165,12 +163,12 @@ func (g generator) candidateQuery(version int) string {
 		g.Shuffle(len(all), func(i, j int) { all[i], all[j] = all[j], all[i] })
 	}
 	if g.oneIn(8) {
-		g.spoilCandidates(&all)
+		g.mutateCandidateQuery(&all)
 	}
-	return g.spoilQuery(all)
+	return g.joinQuery(all)
 }
 
-// suffixes are those of the groups of a query.
+// suffixes returns the group suffixes for a query.
 func (g generator) suffixes(version int) []string {
 	var all []string
 	if g.IntN(10) < 7 {
@@ -181,7 +179,7 @@ func (g generator) suffixes(version int) []string {
 		if version >= 33 && g.oneIn(2) {
 			names = []string{"_A", "-b", "1", "x_1-Y"}
 		}
-		all = append(all, some(g, pick(g, 0, 1, 1, 2, 2, 3), names...)...)
+		all = append(all, sample(g, pick(g, 0, 1, 1, 2, 2, 3), names...)...)
 	}
 	if all == nil {
 		all = []string{""}
@@ -189,8 +187,8 @@ func (g generator) suffixes(version int) []string {
 	return all
 }
 
-func (g generator) ask(own bool) string {
-	if g.seldom() {
+func (g generator) resourcesParam(own bool) string {
+	if g.rarely() {
 		return g.amounts()
 	}
 	classes := []string{ownClass, ownClass, ownClass2, "VCPU", "DISK_GB"}
@@ -204,8 +202,8 @@ func (g generator) ask(own bool) string {
 	return strings.Join(all, ",")
 }
 
-func (g generator) wish(version int) string {
-	if g.seldom() {
+func (g generator) requiredParam(version int) string {
+	if g.rarely() {
 		return g.traits()
 	}
 	forms := []string{ownTrait, ownTrait2, ownTrait, "HW_CPU_X86_VMX", ownTrait + "," + ownTrait2}
@@ -218,8 +216,8 @@ func (g generator) wish(version int) string {
 	return pick(g, forms...)
 }
 
-func (g generator) kin(version int) string {
-	if g.seldom() {
+func (g generator) memberOfParam(version int) string {
+	if g.rarely() {
 		return g.members()
 	}
 	forms := []string{g.aggregate(), "in:" + g.aggregate() + "," + g.aggregate()}
@@ -229,8 +227,8 @@ func (g generator) kin(version int) string {
 	return pick(g, forms...)
 }
 
-// spoilCandidates breaks one of the rules of a query for candidates.
-func (g generator) spoilCandidates(all *[]string) {
+// mutateCandidateQuery breaks one validation rule of a candidates query.
+func (g generator) mutateCandidateQuery(all *[]string) {
 	p := *all
 	i := g.IntN(len(p))
 	name, value, _ := strings.Cut(p[i], "=")
@@ -240,7 +238,7 @@ func (g generator) spoilCandidates(all *[]string) {
 	case 1:
 		p[i] = name + "=" + g.escape(pick(g, "", " ", "x", "0", "-1", "1.5", "!", ",", "in:", "%", "null", ":"))
 	case 2:
-		p[i] = name + pick(g, "0", "01", "_", "-", "é", "!", text('x', 64), text('x', 65), "%20", ".", "9") + "=" + value
+		p[i] = name + pick(g, "0", "01", "_", "-", "é", "!", repeat('x', 64), repeat('x', 65), "%20", ".", "9") + "=" + value
 	case 3:
 		p = append(p, "limit="+pick(g, "0", "-1", "x", "", "1", "01", "+1", "1.0", "99999999999999999999", "%201", "1%20", "1&limit=2", "x&limit=1", "1&limit=x"))
 	case 4:
@@ -252,7 +250,7 @@ func (g generator) spoilCandidates(all *[]string) {
 	case 7:
 		p = append(p, p[i])
 	case 8:
-		p = append(p, pick(g, "in_tree=", "required=", "member_of=", "resources=", "in_tree1=", "required1=", "member_of1=", "resources1=")+g.escape(pick(g, g.wish(39), g.kin(39), g.ask(false), g.provider())))
+		p = append(p, pick(g, "in_tree=", "required=", "member_of=", "resources=", "in_tree1=", "required1=", "member_of1=", "resources1=")+g.escape(pick(g, g.requiredParam(39), g.memberOfParam(39), g.resourcesParam(false), g.provider())))
 	}
 	*all = p
 }

@@ -9,15 +9,15 @@ import (
 	"strings"
 )
 
-// step is a request in which {ns} stands for the digits of a history, and
-// "{gen:UUID}" for a generation as of then.
+// step is a request template. {ns} stands for the history's namespace digits, and "{gen:UUID}" for a
+// provider's current generation.
 type step struct {
 	method, path, version string
 	headers               map[string]string
 	body                  string
 }
 
-func (s step) words() []string {
+func (s step) fields() []string {
 	words := []string{s.method, s.path, s.version}
 	for _, name := range slices.Sorted(maps.Keys(s.headers)) {
 		words = append(words, name+":"+s.headers[name])
@@ -36,28 +36,28 @@ func (s step) with(body any) step {
 
 type object = map[string]any
 
-// generator makes histories: mostly sensible, sometimes not.
+// generator creates histories of mostly valid requests.
 type generator struct {
 	*rand.Rand
-	world world
+	size population
 }
 
-// world is what there is to name in a history.
-type world struct{ providers, consumers, aggregates int }
+// population is how many objects of each kind a history refers to.
+type population struct{ providers, consumers, aggregates int }
 
 func (g generator) often() bool      { return g.IntN(10) < 8 }
-func (g generator) seldom() bool     { return g.IntN(16) == 0 }
+func (g generator) rarely() bool     { return g.IntN(16) == 0 }
 func (g generator) oneIn(n int) bool { return g.IntN(n) == 0 }
 
 func pick[T any](g generator, from ...T) T { return from[g.IntN(len(from))] }
 
-// some are up to n of them, apart, in random order.
-func some[T any](g generator, n int, from ...T) []T {
+// sample returns up to n distinct elements in random order.
+func sample[T any](g generator, n int, from ...T) []T {
 	g.Shuffle(len(from), func(i, j int) { from[i], from[j] = from[j], from[i] })
 	return from[:min(n, len(from))]
 }
 
-// version prefers those that changed something.
+// version returns a microversion, preferring those that changed the API.
 func (g generator) version() string {
 	if g.often() {
 		return fmt.Sprintf("1.%d", pick(g, 0, 5, 7, 8, 12, 14, 19, 20, 25, 26, 28, 30, 34, 37, 38, 39, 39))
@@ -65,15 +65,15 @@ func (g generator) version() string {
 	return fmt.Sprintf("1.%d", g.IntN(40))
 }
 
-// since is a microversion that is seldom below one.
-func (g generator) since(least int) string {
+// versionAtLeast returns a microversion that is only rarely below minMinor.
+func (g generator) versionAtLeast(minMinor int) string {
 	if g.oneIn(20) {
 		return g.version()
 	}
 	if g.oneIn(3) {
 		return "1.39"
 	}
-	return fmt.Sprintf("1.%d", least+g.IntN(40-least))
+	return fmt.Sprintf("1.%d", minMinor+g.IntN(40-minMinor))
 }
 
 func minor(version string) int {
@@ -88,12 +88,12 @@ func identifier(kind string, n int) string {
 
 func provider(n int) string { return identifier("a", n) }
 
-func (g generator) provider() string  { return provider(g.IntN(g.world.providers)) }
-func (g generator) consumer() string  { return identifier("c", g.IntN(g.world.consumers)) }
-func (g generator) aggregate() string { return identifier("e", g.IntN(g.world.aggregates)) }
+func (g generator) provider() string  { return provider(g.IntN(g.size.providers)) }
+func (g generator) consumer() string  { return identifier("c", g.IntN(g.size.consumers)) }
+func (g generator) aggregate() string { return identifier("e", g.IntN(g.size.aggregates)) }
 
-// written is a UUID in any of the forms in which people write them.
-func (g generator) written(uuid string) string {
+// uuidVariant returns uuid, occasionally in another notation or malformed.
+func (g generator) uuidVariant(uuid string) string {
 	switch g.IntN(40) {
 	case 0:
 		return strings.ReplaceAll(uuid, "-", "")
@@ -109,7 +109,7 @@ func (g generator) written(uuid string) string {
 	return uuid
 }
 
-// upper leaves the place of the history's digits alone.
+// upper converts s to upper case but keeps the {ns} placeholder.
 func upper(s string) string { return strings.ReplaceAll(strings.ToUpper(s), "{NS}", "{ns}") }
 
 const (
@@ -123,63 +123,63 @@ const (
 )
 
 func (g generator) class() string {
-	if g.seldom() {
+	if g.rarely() {
 		return pick(g, "NOPE", "CUSTOM_{ns}_NOPE", "vcpu", "CUSTOM_{ns}_É", "CUSTOM_{ns}-A", "")
 	}
 	return pick(g, "VCPU", "VCPU", "MEMORY_MB", "DISK_GB", ownClass, ownClass, ownClass2)
 }
 
 func (g generator) trait() string {
-	if g.seldom() {
+	if g.rarely() {
 		return pick(g, "NOPE", "CUSTOM_{ns}_NOPE", "custom_{ns}_t", "CUSTOM_{ns}_É", "")
 	}
 	return pick(g, "HW_CPU_X86_VMX", "HW_CPU_X86_SGX", ownTrait, ownTrait, ownTrait2, ownTrait3)
 }
 
 func (g generator) name() string {
-	if g.seldom() {
+	if g.rarely() {
 		return pick(g, "", "{ns}"+strings.Repeat("n", 192), "{ns}"+strings.Repeat("n", 193), "{ns}"+strings.Repeat("é", 192),
 			"{ns}"+strings.Repeat("é", 193), "名-{ns}-\U0001F600", " n-{ns}-0 ", "N-{ns}-0", "{ns}<&>\"'\\/", "{ns}\u0000", "{ns}\n\t\u2028")
 	}
-	return fmt.Sprintf("n-{ns}-%d", g.IntN(g.world.providers))
+	return fmt.Sprintf("n-{ns}-%d", g.IntN(g.size.providers))
 }
 
-// generation is the right one, mostly.
+// generation usually returns the placeholder for the current generation, and rarely a bad value.
 func (g generator) generation(kind, of string) any {
-	if g.seldom() {
+	if g.rarely() {
 		return pick[any](g, 0, 1, 99, nil, "x", -1, 1.5, true, json.Number("9223372036854775808"))
 	}
 	return "{" + kind + ":" + of + "}"
 }
 
-// history makes one: the whole API over a few providers, candidates over a world that
-// has some, or what becomes of few things that come and go.
+// history returns one of three kinds of history: the whole API on a few providers, candidate queries on
+// populated trees, or object lifecycles.
 func (g generator) history(length int) []step {
 	var steps []step
 	if g.oneIn(5) {
-		return g.lives(length)
+		return g.lifecycleHistory(length)
 	}
 	if g.oneIn(2) {
-		g.world = world{providers: 5, consumers: 4, aggregates: 3}
+		g.size = population{providers: 5, consumers: 4, aggregates: 3}
 		steps = []step{
 			{method: "PUT", path: "/resource_classes/" + ownClass, version: "1.39"},
 			{method: "PUT", path: "/traits/" + ownTrait, version: "1.39"},
 		}
 		early := length / 4
 		for len(steps) < length {
-			steps = append(steps, g.disturb(g.step(len(steps) < early)))
+			steps = append(steps, g.maybeMutate(g.step(len(steps) < early)))
 		}
 		return steps
 	}
-	g.world = world{providers: 3 + g.IntN(7), consumers: 3, aggregates: 3}
+	g.size = population{providers: 3 + g.IntN(7), consumers: 3, aggregates: 3}
 	steps = g.populate()
 	for queries := length / 2; queries > 0; queries-- {
-		s := step{method: "GET", version: g.since(10)}
+		s := step{method: "GET", version: g.versionAtLeast(10)}
 		s.path = "/allocation_candidates?" + g.candidates(minor(s.version))
 		if g.oneIn(6) {
 			s = g.step(false)
 		}
-		steps = append(steps, g.disturb(s))
+		steps = append(steps, g.maybeMutate(s))
 	}
 	return steps
 }

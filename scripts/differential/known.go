@@ -10,18 +10,17 @@ import (
 	"github.com/treenode/treenode/transport/placement/placementtest"
 )
 
-// verdict tells what to make of answers that are not the same.
+// verdict classifies a pair of unequal responses.
 type verdict int
 
 const (
-	differs verdict = iota
-	same            // a known difference, or none that matters; both go on from the same state
-	parted          // a known difference after which the states are not the same
+	differs    verdict = iota
+	equivalent         // a known or irrelevant difference; the states are still equal
+	diverged           // a known difference after which the states differ
 )
 
-// knownDifferences are the reference's faults, and what this service does
-// instead on purpose. Those about allocation candidates are in
-// known_candidates.go.
+// knownDifferences lists the reference's bugs and what this service deliberately does instead. Those
+// about allocation candidates are in known_candidates.go.
 var knownDifferences = []struct {
 	reason   string
 	evidence string
@@ -35,7 +34,7 @@ var knownDifferences = []struct {
 			path, _, _ := strings.Cut(s.path, "?")
 			return strings.Contains(path, "//") && reference.Status == http.StatusNotFound
 		},
-		verdict: parted,
+		verdict: diverged,
 	},
 	{
 		reason:   "The reference leaves a consumer of generation 0 behind when allocations of an unknown consumer are wiped, or when a reshape is refused; from then on nobody can name that consumer's generation.",
@@ -43,7 +42,7 @@ var knownDifferences = []struct {
 		matches: func(_ step, reference, _ placementtest.Answer) bool {
 			return strings.Contains(reference.Body, "consumer generation conflict - expected 0 but got")
 		},
-		verdict: parted,
+		verdict: diverged,
 	},
 	{
 		reason:   "The same, seen from the other side: the reference takes generation 0 of the consumer that is not there.",
@@ -51,7 +50,7 @@ var knownDifferences = []struct {
 		matches: func(_ step, _, ours placementtest.Answer) bool {
 			return strings.Contains(ours.Body, "consumer generation conflict - expected null but got 0")
 		},
-		verdict: parted,
+		verdict: diverged,
 	},
 	{
 		reason:   "The reference does not look at inventories whose names can't be those of classes before it uses them, and fails with an internal error, or with another refusal on the way there; here they have to be objects.",
@@ -59,7 +58,7 @@ var knownDifferences = []struct {
 		matches: func(_ step, reference, ours placementtest.Answer) bool {
 			return reference.Status >= 400 && ours.Status == 400 && strings.Contains(ours.Body, "['inventories']['additionalProperties']")
 		},
-		verdict: same,
+		verdict: equivalent,
 	},
 	{
 		reason:   "The reference fails with an internal error on some searches with nested sharing providers before it comes to names that there are not; here those are told.",
@@ -68,25 +67,25 @@ var knownDifferences = []struct {
 			return strings.HasPrefix(s.path, "/allocation_candidates?") && reference.Status == http.StatusInternalServerError &&
 				ours.Status == http.StatusBadRequest && strings.Contains(ours.Body, "No such ")
 		},
-		verdict: same,
+		verdict: equivalent,
 	},
 	{
-		reason:   goesOn,
+		reason:   reasonGenerations,
 		evidence: "DELETE and POST a provider, PUT its inventories: generation 1; here one that it never had. Right after the POST both have 0.",
 		matches:  onlyHigher,
-		verdict:  same,
+		verdict:  equivalent,
 	},
 	{
-		reason:   goesOn,
+		reason:   reasonGenerations,
 		evidence: `The same, then PUT with "resource_provider_generation": 1, which somebody read before: 200; here 409.`,
 		matches:  outdated,
-		verdict:  parted,
+		verdict:  diverged,
 	},
 	{
-		reason:   toPage,
+		reason:   reasonRedirect,
 		evidence: "GET / with Accept: text/html, and neither a token nor a microversion: 200 with the versions; here 303 to ui/.",
-		matches:  sentToThePage,
-		verdict:  same,
+		matches:  redirectedToUI,
+		verdict:  equivalent,
 	},
 	{
 		reason:   "Who refuses a body repeats it: the reference with its members as they came, here sorted by name.",
@@ -95,13 +94,13 @@ var knownDifferences = []struct {
 			letters := func(a placementtest.Answer) string { return string(slices.Sorted(slices.Values([]byte(a.Body)))) }
 			return reference.Status == 400 && ours.Status == 400 && strings.Contains(ours.Body, "JSON does not validate") && letters(reference) == letters(ours)
 		},
-		verdict: same,
+		verdict: equivalent,
 	},
 	{
 		reason:   "The reference looks at the values of member_of=in: in no order, and names any that is no UUID; here it is the first.",
 		evidence: `member_of=in:A,B: "Got: A" or "Got: B".`,
 		matches:  anotherMember,
-		verdict:  same,
+		verdict:  equivalent,
 	},
 	{
 		reason:   "The reference lets a provider be renamed to the empty name, which it refuses to a new one; here every provider keeps a name.",
@@ -109,7 +108,7 @@ var knownDifferences = []struct {
 		matches: func(s step, _, ours placementtest.Answer) bool {
 			return s.method == http.MethodPut && ours.Status == 400 && strings.Contains(ours.Body, "a name is needed")
 		},
-		verdict: parted,
+		verdict: diverged,
 	},
 	{
 		reason:   "The reference does not compare reserved with total in a reshape, as it does wherever else an inventory is written.",
@@ -117,7 +116,7 @@ var knownDifferences = []struct {
 		matches: func(s step, _, ours placementtest.Answer) bool {
 			return s.path == "/reshaper" && ours.Status == 400 && strings.Contains(ours.Body, "is more than total")
 		},
-		verdict: parted,
+		verdict: diverged,
 	},
 	{
 		reason:   "The reference accepts reserved above total where a negative allocation_ratio makes the capacity positive again.",
@@ -126,7 +125,7 @@ var knownDifferences = []struct {
 			return reference.Status < 300 && ours.Status == 400 && strings.Contains(ours.Body, "is more than total") &&
 				strings.Contains(s.body, `"allocation_ratio":-`)
 		},
-		verdict: parted,
+		verdict: diverged,
 	},
 	{
 		reason:   "The reference stores a NUL in a name, which other databases than its SQLite refuse or cut; here it is refused.",
@@ -134,7 +133,7 @@ var knownDifferences = []struct {
 		matches: func(s step, reference, ours placementtest.Answer) bool {
 			return reference.Status < 300 && ours.Status == 400 && strings.Contains(s.body, `\u0000`) && strings.Contains(ours.Body, "NUL")
 		},
-		verdict: parted,
+		verdict: diverged,
 	},
 	{
 		reason:   "The reference's patterns let a newline at the end through, in names of classes and traits that nobody can then ask for.",
@@ -143,23 +142,23 @@ var knownDifferences = []struct {
 			stored := reference.Status < 300 || reference.Status == 500 && strings.Contains(reference.Body, "control characters")
 			return stored && ours.Status == 400 && (strings.HasSuffix(strings.ToUpper(s.path), "%0A") || strings.Contains(s.body, `\n"`))
 		},
-		verdict: parted,
+		verdict: diverged,
 	},
 	{
 		reason:   "The reference answers some malformed requests with an internal error; here they are refused as what they are.",
 		evidence: `PUT inventories with {"inventories": {"x": 1}}: 500 "'int' object is not iterable"; 400 nested arrays: 500 "maximum recursion depth exceeded"; GET /usages?consumer_type=%E2: 500 "'utf-8' codec can't decode".`,
 		matches: func(_ step, reference, ours placementtest.Answer) bool {
-			return reference.Status == 500 && ours.Status == 400 && malformedMeansCrash.MatchString(reference.Body)
+			return reference.Status == 500 && ours.Status == 400 && crashOnMalformed.MatchString(reference.Body)
 		},
-		verdict: same,
+		verdict: equivalent,
 	},
 	{
 		reason:   "The reference shows what a path has beyond ASCII byte by byte, as if it were Latin-1.",
 		evidence: "GET /resource_classes/%C3%89: 404 No such resource class \u00c3\u0089.",
 		matches: func(s step, reference, ours placementtest.Answer) bool {
-			return strings.Contains(s.path, "%C3%") && reference.Body != ours.Body && sameHeaders(reference, ours) && plain(reference.Body) == latin1(plain(ours.Body))
+			return strings.Contains(s.path, "%C3%") && reference.Body != ours.Body && sameHeaders(reference, ours) && unescapeHTML(reference.Body) == latin1(unescapeHTML(ours.Body))
 		},
-		verdict: same,
+		verdict: equivalent,
 	},
 	{
 		reason:   "The reference stops looking once nothing can match, and does not tell of unknown names in what it did not look at; here all names are looked at first.",
@@ -169,7 +168,7 @@ var knownDifferences = []struct {
 				(reference.Body == `{"resource_providers":[]}` || reference.Body == `{"allocation_requests":[],"provider_summaries":{}}`) &&
 				(strings.Contains(ours.Body, "No such trait(s): ") || strings.Contains(ours.Body, "No such resource class "))
 		},
-		verdict: same,
+		verdict: equivalent,
 	},
 	{
 		reason:   "Of several unknown traits the reference tells any one.",
@@ -178,7 +177,7 @@ var knownDifferences = []struct {
 			name := unknownTrait.FindStringSubmatch(reference.Body)
 			return reference.Status == 400 && ours.Status == 400 && name != nil && strings.Contains(s.path, name[1]) && strings.Contains(ours.Body, "No such trait(s): ") && sameHeaders(reference, ours)
 		},
-		verdict: same,
+		verdict: equivalent,
 	},
 	{
 		reason:   "The reference reads amounts in the digits of any script; here ASCII's count.",
@@ -186,24 +185,24 @@ var knownDifferences = []struct {
 		matches: func(s step, reference, ours placementtest.Answer) bool {
 			return ours.Status == 400 && strings.Contains(s.path, "%D9%A3") && strings.Contains(ours.Body, "expected positive integer amount. Got: ٣.")
 		},
-		verdict: same,
+		verdict: equivalent,
 	},
 	{
-		reason:   oddForms,
+		reason:   reasonUUIDForms,
 		evidence: "GET /resource_providers?member_of=, GET and DELETE /allocations/ of a UUID without dashes that was written with dashes: nothing is found.",
 		matches: func(s step, reference, ours placementtest.Answer) bool {
 			return s.method == http.MethodGet && reference.Status == 200 && ours.Status == 200 && sameHeaders(reference, ours) &&
 				(strings.Contains(s.path, "member_of") && oddUUID("e").MatchString(s.path) || oddUUID("c").MatchString(s.path))
 		},
-		verdict: same,
+		verdict: equivalent,
 	},
 	{
-		reason:   oddForms,
+		reason:   reasonUUIDForms,
 		evidence: "DELETE /allocations/ of a UUID without dashes that was written with dashes: 404.",
 		matches: func(s step, reference, ours placementtest.Answer) bool {
 			return oddUUID("c").MatchString(s.path+s.body) && (reference.Status == 404 && ours.Status == 204 || strings.Contains(ours.Body, "consumer"))
 		},
-		verdict: parted,
+		verdict: diverged,
 	},
 	{
 		reason:   "The reference reads numbers beyond all floats as infinite, and no integer; here they are integers, and too large.",
@@ -211,7 +210,7 @@ var knownDifferences = []struct {
 		matches: func(s step, reference, ours placementtest.Answer) bool {
 			return strings.Contains(s.body, "1E400") && reference.Status == 400 && ours.Status >= 400 && ours.Status < 500 && strings.Contains(reference.Body, " inf is not of type")
 		},
-		verdict: same,
+		verdict: equivalent,
 	},
 	{
 		reason:   "The reference takes NaN and Infinity for numbers, which JSON has not; here they are no JSON.",
@@ -219,7 +218,7 @@ var knownDifferences = []struct {
 		matches: func(s step, reference, ours placementtest.Answer) bool {
 			return reference.Status < 300 && notANumber(s, ours)
 		},
-		verdict: parted,
+		verdict: diverged,
 	},
 	{
 		reason:   "The reference takes NaN and Infinity for numbers, which JSON has not; here they are no JSON.",
@@ -227,7 +226,7 @@ var knownDifferences = []struct {
 		matches: func(s step, reference, ours placementtest.Answer) bool {
 			return reference.Status >= 400 && notANumber(s, ours)
 		},
-		verdict: same,
+		verdict: equivalent,
 	},
 	{
 		reason:   "The reference keeps half of a surrogate pair as it is, and can neither store it nor show it as UTF-8; here it is the replacement character.",
@@ -235,7 +234,7 @@ var knownDifferences = []struct {
 		matches: func(s step, reference, ours placementtest.Answer) bool {
 			return strings.Contains(s.body, `\ud800`) && (reference.Status == 500 || reference.Status == 400 && ours.Status == 400 && strings.Contains(ours.Body, "\ufffd"))
 		},
-		verdict: parted,
+		verdict: diverged,
 	},
 	{
 		reason:   "The reference knows media types in small letters only; here, as RFC 9110 has it, case does not matter.",
@@ -243,7 +242,7 @@ var knownDifferences = []struct {
 		matches: func(s step, reference, _ placementtest.Answer) bool {
 			return reference.Status == 415 && strings.Contains(reference.Body, "APPLICATION/JSON is not supported")
 		},
-		verdict: parted,
+		verdict: diverged,
 	},
 	{
 		reason:   "The reference leaves out last-modified where a PUT of a provider changes nothing, though its reference says that every body has it.",
@@ -252,7 +251,7 @@ var knownDifferences = []struct {
 			return s.method == http.MethodPut && reference.Status == 200 && ours.Status == 200 && reference.Body == ours.Body &&
 				reference.Headers["last-modified"] == "" && ours.Headers["last-modified"] != ""
 		},
-		verdict: same,
+		verdict: equivalent,
 	},
 	{
 		reason:   "The reference's message of a duplicate inventory is the database's, with SQL and parameters.",
@@ -262,7 +261,7 @@ var knownDifferences = []struct {
 				strings.Contains(reference.Body, "UNIQUE constraint failed") &&
 				strings.Contains(ours.Body, "placement.concurrent_update") == strings.Contains(reference.Body, "placement.concurrent_update")
 		},
-		verdict: same,
+		verdict: equivalent,
 	},
 }
 
@@ -273,9 +272,9 @@ func notANumber(s step, ours placementtest.Answer) bool {
 		strings.Contains(ours.Body, "Malformed JSON: Expecting value")
 }
 
-const oddForms = "The reference takes UUIDs of consumers and aggregates in any form, and takes forms of one for different ones; here a UUID is the same in every form."
+const reasonUUIDForms = "The reference takes UUIDs of consumers and aggregates in any form, and takes forms of one for different ones; here a UUID is the same in every form."
 
-// oddUUID finds UUIDs of a kind that are not in the usual form.
+// oddUUID matches UUIDs of a kind that are not in canonical form.
 func oddUUID(kind string) *regexp.Regexp { return oddUUIDs[kind] }
 
 var oddUUIDs = map[string]*regexp.Regexp{"c": oddForm("c"), "e": oddForm("e")}
@@ -285,8 +284,8 @@ func oddForm(kind string) *regexp.Regexp {
 	return regexp.MustCompile(`(?:\{|urn:uuid:)` + usual + kind + `|` + usual + strings.ToUpper(kind) + `|\{ns\}0000-?4000-?8000-?000000000` + kind)
 }
 
-// partsInSilence reports whether states are not the same after equal answers.
-func partsInSilence(s step, ours placementtest.Answer) bool {
+// divergesSilently reports whether the states differ although the responses were equal.
+func divergesSilently(s step, ours placementtest.Answer) bool {
 	if ours.Status >= 300 || s.method != http.MethodPut && s.method != http.MethodPost {
 		return false
 	}
@@ -296,9 +295,9 @@ func partsInSilence(s step, ours placementtest.Answer) bool {
 	return oddUUID("c").MatchString(s.path + s.body)
 }
 
-var malformedMeansCrash = regexp.MustCompile(`object is not iterable|maximum recursion depth exceeded|'utf-8' codec can't decode|invalid literal for int`)
+var crashOnMalformed = regexp.MustCompile(`object is not iterable|maximum recursion depth exceeded|'utf-8' codec can't decode|invalid literal for int`)
 
-// latin1 is what becomes of a text whose UTF-8 is read as Latin-1.
+// latin1 returns body's UTF-8 bytes decoded as Latin-1.
 func latin1(body string) string {
 	var b strings.Builder
 	for _, c := range []byte(body) {
@@ -309,8 +308,8 @@ func latin1(body string) string {
 
 var charRef = regexp.MustCompile(`&#[0-9]{3,6};`)
 
-// plain has characters in place of the numbers that HTML has.
-func plain(body string) string {
+// unescapeHTML replaces numeric character references with their characters.
+func unescapeHTML(body string) string {
 	return charRef.ReplaceAllStringFunc(body, func(ref string) string {
 		n, err := strconv.ParseInt(ref[2:len(ref)-1], 10, 32)
 		if err != nil {
@@ -320,28 +319,27 @@ func plain(body string) string {
 	})
 }
 
-// judge returns the reason of a known difference, and what to make of it. It
-// puts better answers to compare in the place of those given, if there are.
-func (p *pair) judge(space string, s step, reference, ours *placementtest.Answer) (string, verdict, error) {
+// judge returns the reason and verdict for a difference. It may replace the two responses with ones
+// that are easier to compare.
+func (p *pair) judge(namespace string, s step, reference, ours *placementtest.Answer) (string, verdict, error) {
 	for _, k := range knownDifferences {
 		if k.matches(s, *reference, *ours) {
 			return k.reason, k.verdict, nil
 		}
 	}
 	if s.method == http.MethodGet && strings.HasPrefix(s.path, "/allocation_candidates?") {
-		return p.judgeCandidates(space, s, reference, ours)
+		return p.judgeCandidates(namespace, s, reference, ours)
 	}
 	if strings.HasPrefix(s.path, "/allocations") || s.path == "/reshaper" {
-		return p.judgeClaim(space, s, reference, ours)
+		return p.judgeClaim(namespace, s, reference, ours)
 	}
 	return "", differs, nil
 }
 
-// wrongMember is what a refusal of member_of names.
+// wrongMember matches the value named in a member_of error.
 var wrongMember = regexp.MustCompile(`Expected 'member_of' parameter to contain valid UUID\(s\)\. Got: (.*?)  "`)
 
-// anotherMember reports whether two answers differ only in which of the values
-// of member_of they name.
+// anotherMember reports whether two errors differ only in which member_of value they name.
 func anotherMember(_ step, reference, ours placementtest.Answer) bool {
 	const any = "Got: ?"
 	return reference.Status == http.StatusBadRequest && ours.Status == reference.Status && wrongMember.MatchString(reference.Body) &&

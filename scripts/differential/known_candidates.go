@@ -13,8 +13,8 @@ import (
 	"github.com/treenode/treenode/transport/placement/placementtest"
 )
 
-// candidateBody is an answer with candidates; the requests are texts, which are
-// equal where the candidates are.
+// candidateBody is a candidates response. Requests stay normalised JSON, so equal candidates have equal
+// text.
 type candidateBody struct {
 	Requests  []json.RawMessage          `json:"allocation_requests"`
 	Summaries map[string]json.RawMessage `json:"provider_summaries"`
@@ -35,7 +35,7 @@ func (b candidateBody) texts() map[string]bool {
 
 var limits = regexp.MustCompile(`(?:^|([?&;]))limit=[^&;]*`)
 
-// unlimited is the request without its limit, and the limit; 0 for none.
+// unlimited returns the request without its limit, and the limit or 0.
 func unlimited(s step) (step, int) {
 	_, rest, found := strings.Cut(s.path, "limit=")
 	if !found {
@@ -49,9 +49,8 @@ func unlimited(s step) (step, int) {
 	return s, n
 }
 
-// judgeCandidates compares answers to a request for candidates that are not
-// the same text.
-func (p *pair) judgeCandidates(space string, s step, reference, ours *placementtest.Answer) (string, verdict, error) {
+// judgeCandidates compares two candidates responses whose text differs.
+func (p *pair) judgeCandidates(namespace string, s step, reference, ours *placementtest.Answer) (string, verdict, error) {
 	if _, ok := parseCandidates(*ours); !ok {
 		return "", differs, nil
 	}
@@ -59,26 +58,26 @@ func (p *pair) judgeCandidates(space string, s step, reference, ours *placementt
 	if limit > 0 {
 		var err error
 		limitedReference, limited := *reference, *ours
-		if *reference, err = p.send(p.real, space, all); err != nil {
+		if *reference, err = p.send(p.real, namespace, all); err != nil {
 			return "", differs, err
 		}
-		if *ours, err = p.send(p.ours[p.turn%len(p.ours)], space, all); err != nil {
+		if *ours, err = p.send(p.ours[p.turn%len(p.ours)], namespace, all); err != nil {
 			return "", differs, err
 		}
 		failed := limitedReference.Status == http.StatusInternalServerError
-		if !isChoice(limited, *ours, limit) || !failed && !sameHeaders(limitedReference, limited) {
+		if !isValidSubset(limited, *ours, limit) || !failed && !sameHeaders(limitedReference, limited) {
 			return "", differs, nil
 		}
 		if reference.String() == ours.String() {
-			if !isChoice(limitedReference, *reference, limit) {
+			if !isValidSubset(limitedReference, *reference, limit) {
 				return "", differs, nil
 			}
-			return "", same, nil
+			return "", equivalent, nil
 		}
 	}
 	for _, k := range knownCandidateDifferences {
 		if k.matches(newCandidateDifference(all, *reference, *ours)) {
-			return k.reason, same, nil
+			return k.reason, equivalent, nil
 		}
 	}
 	return "", differs, nil
@@ -89,15 +88,15 @@ func sameHeaders(a, b placementtest.Answer) bool {
 	return a.String() == b.String()
 }
 
-// isChoice reports whether an answer has as many candidates as the limit lets
-// through of all there are, and says of them what the whole answer says.
-func isChoice(chosen, whole placementtest.Answer, limit int) bool {
+// isValidSubset reports whether chosen has as many of whole's candidates as the limit allows, with the
+// same provider summaries.
+func isValidSubset(chosen, whole placementtest.Answer, limit int) bool {
 	c, ok := parseCandidates(chosen)
 	w, alsoOK := parseCandidates(whole)
 	if !ok || !alsoOK || len(c.Requests) != min(limit, len(w.Requests)) {
 		return false
 	}
-	// Candidates that differ in their mappings only have one text below 1.34.
+	// Before 1.34, candidates that differ only in their mappings have the same text.
 	left := map[string]int{}
 	for _, r := range w.Requests {
 		left[string(r)]++
@@ -122,20 +121,20 @@ func isChoice(chosen, whole placementtest.Answer, limit int) bool {
 
 var anyOwnUUID = regexp.MustCompile(`\{ns\}-[0-9a-f-]{27}`)
 
-// candidateDifference is what there is to say about two answers.
+// candidateDifference summarizes how two candidates responses differ.
 type candidateDifference struct {
 	step            step
 	query           url.Values
 	reference, ours placementtest.Answer
-	// bothOK: both are candidates, and these fields are set.
-	bothOK    bool
-	lacks     []string // requests of ours that the reference has not
-	more      []string // requests of the reference that ours has not
-	summaries bool     // those of providers that both have are equal
-	moreThan  bool     // each request in more has more of a class than was asked for
-	shared    bool     // each request in lacks meets the group without suffix from one sharing provider
-	headersOK bool
-	plausible bool // each request in lacks has what was asked for, and it fits
+	// bothOK is set if both responses are candidate lists. The fields below are valid only then.
+	bothOK        bool
+	onlyOurs      []string // candidates that only this service returned
+	onlyReference []string // candidates that only the reference returned
+	summaries     bool     // the summaries of common providers are equal
+	moreThan      bool     // each of onlyReference allocates other amounts than requested
+	shared        bool     // each of onlyOurs satisfies the unsuffixed group from one sharing provider
+	headersOK     bool
+	plausible     bool // each of onlyOurs allocates the requested amounts and fits
 }
 
 func newCandidateDifference(s step, reference, ours placementtest.Answer) candidateDifference {
@@ -153,14 +152,14 @@ func newCandidateDifference(s step, reference, ours placementtest.Answer) candid
 	d.moreThan, d.shared, d.plausible = true, true, true
 	for text := range inReference {
 		if !inOurs[text] {
-			d.more = append(d.more, text)
-			d.moreThan = d.moreThan && sums(text) != asked(d.query)
+			d.onlyReference = append(d.onlyReference, text)
+			d.moreThan = d.moreThan && sums(text) != requestedAmounts(d.query)
 		}
 	}
 	for text := range inOurs {
 		if !inReference[text] {
-			d.lacks = append(d.lacks, text)
-			d.plausible = d.plausible && sums(text) == asked(d.query) && fits(text, o.Summaries)
+			d.onlyOurs = append(d.onlyOurs, text)
+			d.plausible = d.plausible && sums(text) == requestedAmounts(d.query) && fits(text, o.Summaries)
 			d.shared = d.shared && oneShares(text, o.Summaries)
 		}
 	}
@@ -179,7 +178,7 @@ type allocation struct {
 	Resources map[string]int
 }
 
-// allocationsOf reads a candidate, in either form.
+// allocationsOf parses a candidate in list or dictionary form.
 func allocationsOf(request string) []allocation {
 	var body struct{ Allocations json.RawMessage }
 	if json.Unmarshal([]byte(request), &body) != nil {
@@ -198,7 +197,7 @@ func allocationsOf(request string) []allocation {
 	return listed
 }
 
-// sums is how much of each class a candidate takes.
+// sums formats a candidate's total amount per class.
 func sums(request string) string {
 	total := map[string]int{}
 	for _, a := range allocationsOf(request) {
@@ -209,8 +208,8 @@ func sums(request string) string {
 	return fmt.Sprint(total)
 }
 
-// oneShares reports whether a candidate meets the group without suffix from
-// one sharing provider or, where it does not say, takes from one at all.
+// oneShares reports whether a candidate satisfies the unsuffixed group from one sharing provider or,
+// without mappings, uses any sharing provider.
 func oneShares(request string, summaries map[string]json.RawMessage) bool {
 	var body struct{ Mappings map[string][]string }
 	if json.Unmarshal([]byte(request), &body) != nil {
@@ -225,7 +224,7 @@ func oneShares(request string, summaries map[string]json.RawMessage) bool {
 	return slices.ContainsFunc(from, func(u string) bool { return strings.Contains(string(summaries[u]), sharing) })
 }
 
-// fits reports whether the summaries have room for a candidate.
+// fits reports whether the summaries show enough free capacity for a candidate.
 func fits(request string, summaries map[string]json.RawMessage) bool {
 	for _, a := range allocationsOf(request) {
 		var summary struct {
@@ -243,8 +242,8 @@ func fits(request string, summaries map[string]json.RawMessage) bool {
 	return true
 }
 
-// asked is how much of each class a query asks for.
-func asked(query url.Values) string {
+// requestedAmounts formats a query's total amount per class.
+func requestedAmounts(query url.Values) string {
 	total := map[string]int{}
 	for name, values := range query {
 		if !strings.HasPrefix(name, "resources") {
@@ -281,21 +280,18 @@ func (d candidateDifference) positive(suffix string) bool {
 	return false
 }
 
-// onlyLacks reports whether the reference has fewer candidates, and all else
-// is the same.
-func (d candidateDifference) onlyLacks() bool {
-	return d.bothOK && d.headersOK && d.summaries && d.plausible && len(d.lacks) > 0 && len(d.more) == 0
+// referenceHasFewer reports whether the only difference is that the reference lacks candidates.
+func (d candidateDifference) referenceHasFewer() bool {
+	return d.bothOK && d.headersOK && d.summaries && d.plausible && len(d.onlyOurs) > 0 && len(d.onlyReference) == 0
 }
 
-// onlyMore reports whether the reference has more candidates, and all else is
-// the same.
-func (d candidateDifference) onlyMore() bool {
-	return d.bothOK && d.headersOK && d.summaries && len(d.lacks) == 0 && len(d.more) > 0
+// referenceHasMore reports whether the only difference is that the reference has extra candidates.
+func (d candidateDifference) referenceHasMore() bool {
+	return d.bothOK && d.headersOK && d.summaries && len(d.onlyOurs) == 0 && len(d.onlyReference) > 0
 }
 
-// meets reports whether the group without suffix and another ask for the same
-// class.
-func (d candidateDifference) meets() bool {
+// sharesClass reports whether the unsuffixed group and another group request the same class.
+func (d candidateDifference) sharesClass() bool {
 	for name := range d.query {
 		if name == "resources" || !strings.HasPrefix(name, "resources") {
 			continue
@@ -322,7 +318,7 @@ func (d candidateDifference) suffixes() []string {
 	return all
 }
 
-// knownCandidateDifferences are those of package candidates' documentation.
+// knownCandidateDifferences are the differences documented in package candidates.
 var knownCandidateDifferences = []struct {
 	reason   string
 	evidence string
@@ -336,7 +332,7 @@ var knownCandidateDifferences = []struct {
 				if d.query.Has("resources" + suffix) {
 					continue
 				}
-				if !d.positive(suffix) && d.onlyLacks() || d.query.Has("in_tree"+suffix) && d.onlyMore() {
+				if !d.positive(suffix) && d.referenceHasFewer() || d.query.Has("in_tree"+suffix) && d.referenceHasMore() {
 					return true
 				}
 			}
@@ -347,7 +343,7 @@ var knownCandidateDifferences = []struct {
 		reason:   "Where a tree is nested and there are several groups, the reference does not find a sharing provider that meets the group without suffix alone; here it does, as where several meet it.",
 		evidence: "GET /allocation_candidates?resources=B:1&resources1=A:1: each candidate that the reference lacks has one sharing provider for B.",
 		matches: func(d candidateDifference) bool {
-			return d.onlyLacks() && d.shared && len(d.suffixes()) > 1 && d.query.Has("resources")
+			return d.referenceHasFewer() && d.shared && len(d.suffixes()) > 1 && d.query.Has("resources")
 		},
 	},
 	{
@@ -361,7 +357,7 @@ var knownCandidateDifferences = []struct {
 		reason:   "The reference answers with amounts that sum up to more than was asked for, where a group without suffix and one with a suffix meet on shared classes.",
 		evidence: "GET /allocation_candidates?resources=B:1,D:1&resources1=A:1,B:1: candidates that take 4 of B; where so many do not fit, there is none, though what was asked for fits.",
 		matches: func(d candidateDifference) bool {
-			return d.bothOK && d.headersOK && d.summaries && d.moreThan && d.plausible && d.meets()
+			return d.bothOK && d.headersOK && d.summaries && d.moreThan && d.plausible && d.sharesClass()
 		},
 	},
 }

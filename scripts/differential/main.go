@@ -69,7 +69,7 @@ func main() {
 	if err := compare(ctx, o); err != nil {
 		fmt.Fprintln(os.Stderr, "differential:", err)
 		code = 2
-		var c coded
+		var c exitError
 		if errors.As(err, &c) {
 			code = c.code
 		}
@@ -78,8 +78,8 @@ func main() {
 	os.Exit(code)
 }
 
-// coded is an error with an exit code of its own.
-type coded struct {
+// exitError is an error with its own exit code.
+type exitError struct {
 	error
 	code int
 }
@@ -90,8 +90,8 @@ func compare(ctx context.Context, o options) (failed error) {
 		return err
 	}
 	defer func() { failed = errors.Join(failed, stop()) }()
-	c := &comparison{options: o, known: map[string]int{}, kinds: map[string]int{}, began: time.Now()}
-	c.space.Store(time.Now().UnixMilli() % 1e8)
+	c := &comparison{options: o, known: map[string]int{}, kinds: map[string]int{}, start: time.Now()}
+	c.namespace.Store(time.Now().UnixMilli() % 1e8)
 	c.next.Store(o.first)
 	var pairs []*pair
 	for i := range max(o.oracles, len(o.references)) {
@@ -101,28 +101,28 @@ func compare(ctx context.Context, o options) (failed error) {
 			if err := p.oracle.start(ctx); err != nil {
 				return err
 			}
-			defer func() { p.oracle.Stop() }() // the one that runs then
+			defer func() { p.oracle.Stop() }() // the oracle may have been restarted by then
 			p.real = p.oracle.URL
 		} else {
 			p.real = o.references[i]
 		}
 		pairs = append(pairs, p)
 	}
-	watched := term.IsTerminal(int(os.Stderr.Fd()))
-	if watched {
+	interactive := term.IsTerminal(int(os.Stderr.Fd()))
+	if interactive {
 		done := make(chan struct{})
 		defer close(done)
 		go c.showProgress(done)
 	}
 	err = c.run(ctx, pairs)
-	if watched {
+	if interactive {
 		fmt.Fprintln(os.Stderr)
 	}
 	c.report()
 	return err
 }
 
-// newClient shows redirects as what they are.
+// newClient returns a client that does not follow redirects.
 func newClient() *http.Client {
 	return &http.Client{Timeout: time.Minute, CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }}
 }

@@ -28,21 +28,21 @@ func newPair(t *testing.T, o options, reference func(http.Handler) http.Handler)
 	}
 }
 
-func TestAServerAgreesWithItself(t *testing.T) {
+func TestServerAgreesWithItself(t *testing.T) {
 	p := newPair(t, options{seed: 7, steps: 2000, length: 40, all: true}, func(h http.Handler) http.Handler { return h })
 	if err := p.run(t.Context(), []*pair{p}); err != nil {
 		t.Errorf("seed 7: %v", err)
 	}
 }
 
-// Of a life after another one only the generations that were counted on are known.
+// After an object is recreated, only higher generations are a known difference.
 func TestOnlyHigherGenerations(t *testing.T) {
 	for _, c := range []struct {
 		reference, ours string
 		known           bool
 	}{
 		{`{"generation":1,"resource_provider_generation":2}`, `{"generation":7,"resource_provider_generation":2}`, true},
-		{`{"generation":0}`, `{"generation":7}`, false}, // it has just been made
+		{`{"generation":0}`, `{"generation":7}`, false}, // just created
 		{`{"generation":5}`, `{"generation":2}`, false},
 		{`{"generation":1,"name":"a"}`, `{"generation":7,"name":"b"}`, false},
 		{`{"used":1}`, `{"used":7}`, false},
@@ -54,7 +54,7 @@ func TestOnlyHigherGenerations(t *testing.T) {
 	}
 }
 
-// A reference that forgets traits is found out, with what it takes to see it.
+// A reference that mishandles a trait is detected, and the history shrinks to that request.
 func TestADifferenceIsFoundAndShrunk(t *testing.T) {
 	p := newPair(t, options{}, func(h http.Handler) http.Handler {
 		return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {

@@ -8,16 +8,15 @@ import (
 	"strings"
 )
 
-// disturb breaks a request now and then: its body's values, its body's text,
-// or its headers.
-func (g generator) disturb(s step) step {
+// maybeMutate occasionally corrupts a request's headers, JSON values or body text.
+func (g generator) maybeMutate(s step) step {
 	switch {
 	case g.oneIn(25):
 		s = g.header(s)
 	case s.body != "" && g.oneIn(7):
-		s.body = g.spoilValues(s.body)
+		s.body = g.mutateValues(s.body)
 	case s.body != "" && g.oneIn(25):
-		s.body = g.spoilText(s.body)
+		s.body = g.mutateText(s.body)
 	case s.body == "" && g.oneIn(60):
 		s.body = pick(g, "{}", "x", "[]", `{"name": "CUSTOM_{ns}_A"}`)
 	}
@@ -43,8 +42,8 @@ func (g generator) header(s step) step {
 	return s
 }
 
-// values are what may stand in place of another. Texts have the history's
-// digits, so that what gets stored is its own.
+// value returns a replacement JSON value. Strings include the namespace, so that anything stored
+// belongs to this history.
 func (g generator) value() any {
 	deep := any(1)
 	for range 30 {
@@ -52,12 +51,12 @@ func (g generator) value() any {
 	}
 	return pick[any](g, nil, true, false, 0, 1, -1, 2.0, 1.5, 2147483647, 2147483648, json.Number("9223372036854775807"), json.Number("9223372036854775808"),
 		json.Number("-9223372036854775809"), json.Number("1e2"), json.Number("1E400"), json.Number("-0"), json.Number("1.0e0"), json.Number("100000000000000000000000"),
-		"", "x{ns}", "{ns}é\U0001F600", "{ns}'\"\\", "{ns}\u0000\u007f\n", "{ns}"+text('x', 192), "{ns}"+text('x', 193), "{ns}"+text('x', 247), "{ns}"+text('x', 248),
+		"", "x{ns}", "{ns}é\U0001F600", "{ns}'\"\\", "{ns}\u0000\u007f\n", "{ns}"+repeat('x', 192), "{ns}"+repeat('x', 193), "{ns}"+repeat('x', 247), "{ns}"+repeat('x', 248),
 		[]any{}, []any{nil}, []any{"x{ns}", "x{ns}"}, object{}, object{"x": 1}, object{"": nil}, deep, g.provider(), g.class(), g.trait(), "{ns}-0000-4000-8000-00000000zzzz")
 }
 
-// spoilValues changes a value somewhere in a body, or several.
-func (g generator) spoilValues(body string) string {
+// mutateValues changes one or more values in a JSON body.
+func (g generator) mutateValues(body string) string {
 	d := json.NewDecoder(strings.NewReader(body))
 	d.UseNumber()
 	var v any
@@ -65,7 +64,7 @@ func (g generator) spoilValues(body string) string {
 		return body
 	}
 	for range pick(g, 1, 1, 1, 1, 2, 3) {
-		v = g.spoil(v)
+		v = g.mutate(v)
 	}
 	text, err := json.Marshal(v)
 	if err != nil {
@@ -74,7 +73,7 @@ func (g generator) spoilValues(body string) string {
 	return string(text)
 }
 
-func (g generator) spoil(v any) any {
+func (g generator) mutate(v any) any {
 	switch in := v.(type) {
 	case map[string]any:
 		names := slices.Sorted(maps.Keys(in))
@@ -92,7 +91,7 @@ func (g generator) spoil(v any) any {
 		case g.oneIn(12):
 			return g.value()
 		default:
-			in[name] = g.spoil(in[name])
+			in[name] = g.mutate(in[name])
 		}
 		return in
 	case []any:
@@ -105,14 +104,14 @@ func (g generator) spoil(v any) any {
 			return g.value()
 		}
 		i := g.IntN(len(in))
-		in[i] = g.spoil(in[i])
+		in[i] = g.mutate(in[i])
 		return in
 	}
 	return g.value()
 }
 
-// spoilText changes the text of a body.
-func (g generator) spoilText(body string) string {
+// mutateText corrupts the text of a body.
+func (g generator) mutateText(body string) string {
 	at := g.IntN(len(body))
 	switch g.IntN(12) {
 	case 0, 1:
@@ -125,7 +124,7 @@ func (g generator) spoilText(body string) string {
 		return strings.ReplaceAll(body, `"`, "'")
 	case 5:
 		return strings.Replace(body, "{", `{"foo":1,"foo":2,`, 1)
-	case 6: // the last of two members counts
+	case 6: // the last duplicate key wins
 		return strings.Replace(body, `"name":`, `"name":"other-{ns}","name":`, 1)
 	case 7:
 		return strings.Replace(body, `"total":`, `"total":`+pick(g, "NaN,\"total\":", "Infinity,\"total\":", "01,\"total\":", "1.,\"total\":", "+1,\"total\":", "0x1,\"total\":", "-,\"total\":"), 1)

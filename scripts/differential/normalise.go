@@ -18,14 +18,13 @@ var (
 
 const zeroUUID = "00000000-0000-0000-0000-000000000000"
 
-// own leaves of an answer what is of the history: its digits are {ns}, UUIDs
-// that the server made up are {made}, and lists of all there is have only what
-// has those digits, or none.
-func own(a placementtest.Answer, space string, r placementtest.Request) placementtest.Answer {
+// normalise makes a response comparable: the namespace becomes {ns}, server-generated UUIDs become
+// {made}, and other histories' objects are removed from lists.
+func normalise(a placementtest.Answer, namespace string, r placementtest.Request) placementtest.Answer {
 	made := false
 	rename := func(text string) string {
 		return anyUUID.ReplaceAllStringFunc(text, func(u string) string {
-			if strings.HasPrefix(u, space) || u == zeroUUID || strings.Contains(r.Path, u) || strings.Contains(r.Body, u) {
+			if strings.HasPrefix(u, namespace) || u == zeroUUID || strings.Contains(r.Path, u) || strings.Contains(r.Body, u) {
 				return u
 			}
 			made = true
@@ -34,26 +33,26 @@ func own(a placementtest.Answer, space string, r placementtest.Request) placemen
 	}
 	path, _, _ := strings.Cut(r.Path, "?")
 	if path == "/allocation_candidates" && a.Status == http.StatusOK {
-		a.Body = onlyOwnCandidates(a.Body, space)
+		a.Body = onlyOwnCandidates(a.Body, namespace)
 	}
 	a.Body = rename(a.Body)
 	if a.Status == http.StatusOK && r.Method == http.MethodGet {
 		switch path {
 		case "/resource_classes", "/traits", "/resource_providers":
-			a.Body = onlyOwn(a.Body, space, strings.Contains(r.Path, "associated"))
+			a.Body = onlyOwn(a.Body, namespace, strings.Contains(r.Path, "associated"))
 		}
 	}
-	a.Body = strings.ReplaceAll(a.Body, space, "{ns}")
+	a.Body = strings.ReplaceAll(a.Body, namespace, "{ns}")
 	if methods := a.Headers["allow"]; methods != "" {
 		all := strings.Split(methods, ", ")
 		slices.Sort(all)
 		a.Headers["allow"] = strings.Join(all, ", ")
 	}
 	for name, value := range a.Headers {
-		a.Headers[name] = strings.ReplaceAll(rename(value), space, "{ns}")
+		a.Headers[name] = strings.ReplaceAll(rename(value), namespace, "{ns}")
 	}
 	if made {
-		a.Body = placementtest.Normal(a.Body, a.Headers["content-type"]) // lists have another order now
+		a.Body = placementtest.Normal(a.Body, a.Headers["content-type"]) // the replacements changed the sort order
 	}
 	return a
 }
@@ -66,16 +65,16 @@ func compact(v any) string {
 	return string(text)
 }
 
-// onlyOwn leaves what other histories made out of a list.
-// Which standard traits have providers depends on those too.
-func onlyOwn(body, space string, strict bool) string {
+// onlyOwn removes other histories' objects from a list. strict also removes standard names, because
+// other histories affect which traits are associated.
+func onlyOwn(body, namespace string, strict bool) string {
 	var lists map[string][]json.RawMessage
 	if json.Unmarshal([]byte(body), &lists) != nil {
 		return body
 	}
 	for name, list := range lists {
 		lists[name] = slices.DeleteFunc(list, func(entry json.RawMessage) bool {
-			if strings.Contains(string(entry), space) {
+			if strings.Contains(string(entry), namespace) {
 				return false
 			}
 			if strict || name == "resource_providers" {
@@ -86,24 +85,23 @@ func onlyOwn(body, space string, strict bool) string {
 			if json.Unmarshal(entry, &class) != nil && json.Unmarshal(entry, &trait) != nil {
 				return false
 			}
-			// The standard traits are those of a release, and each has its own.
+			// The set of standard traits depends on the release.
 			return foreign.MatchString(class.Name) || trait != "" && trait != "HW_CPU_X86_VMX" && trait != "HW_CPU_X86_SGX"
 		})
 	}
 	return compact(lists)
 }
 
-// onlyOwnCandidates leaves out candidates of what other histories made: a
-// query that was spoiled may have none but those.
-func onlyOwnCandidates(body, space string) string {
-	strange := func(text string) bool {
-		return slices.ContainsFunc(anyUUID.FindAllString(text, -1), func(u string) bool { return !strings.HasPrefix(u, space) })
+// onlyOwnCandidates removes candidates from other histories, which a mutated query may match.
+func onlyOwnCandidates(body, namespace string) string {
+	hasForeignUUID := func(text string) bool {
+		return slices.ContainsFunc(anyUUID.FindAllString(text, -1), func(u string) bool { return !strings.HasPrefix(u, namespace) })
 	}
 	var b candidateBody
-	if !strange(body) || json.Unmarshal([]byte(body), &b) != nil {
+	if !hasForeignUUID(body) || json.Unmarshal([]byte(body), &b) != nil {
 		return body
 	}
-	b.Requests = slices.DeleteFunc(b.Requests, func(r json.RawMessage) bool { return strange(string(r)) })
-	maps.DeleteFunc(b.Summaries, func(u string, _ json.RawMessage) bool { return strange(u) })
+	b.Requests = slices.DeleteFunc(b.Requests, func(r json.RawMessage) bool { return hasForeignUUID(string(r)) })
+	maps.DeleteFunc(b.Summaries, func(u string, _ json.RawMessage) bool { return hasForeignUUID(u) })
 	return compact(b)
 }

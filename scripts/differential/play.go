@@ -21,16 +21,16 @@ import (
 
 // comparison is what all workers share.
 type comparison struct {
-	options options
-	began   time.Time
-	space   atomic.Int64  // digits of the last history
-	next    atomic.Uint64 // number of the next history
-	played  atomic.Int64
-	found   atomic.Int64
+	options   options
+	start     time.Time
+	namespace atomic.Int64  // namespace of the last history
+	next      atomic.Uint64 // number of the next history
+	played    atomic.Int64
+	found     atomic.Int64
 
 	mu    sync.Mutex
-	known map[string]int // how often each known difference was met
-	kinds map[string]int // how often differences that look alike were met
+	known map[string]int // count by reason
+	kinds map[string]int // count by difference.kind
 }
 
 // pair is a reference service and this one, for one worker.
@@ -39,11 +39,11 @@ type pair struct {
 	real   string
 	ours   []string
 	turn   int
-	oracle *oracle // where this program started it
+	oracle *oracle // nil unless this command started the reference
 	client *http.Client
 }
 
-// difference is a step whose answers differ.
+// difference is a step whose responses differ.
 type difference struct {
 	at         int
 	step       step
@@ -51,7 +51,7 @@ type difference struct {
 }
 
 func (d *difference) String() string {
-	return fmt.Sprintf("%s\nreference: %sours:      %s", strings.Join(d.step.words(), " "), d.real, d.ours)
+	return fmt.Sprintf("%s\nreference: %sours:      %s", strings.Join(d.step.fields(), " "), d.real, d.ours)
 }
 
 var (
@@ -59,7 +59,7 @@ var (
 	shape = regexp.MustCompile(`[0-9]+|'[^']*'|"[^"]*"`)
 )
 
-// kind is the same for differences that look alike.
+// kind returns a key that groups similar differences.
 func (d *difference) kind() string {
 	path, _, _ := strings.Cut(d.step.path, "?")
 	text := func(a placementtest.Answer) string {
@@ -72,7 +72,7 @@ func (d *difference) kind() string {
 	return d.step.method + " " + named.ReplaceAllString(path, "X") + "\n" + text(d.real) + "\n" + text(d.ours)
 }
 
-// generatorOf makes the same histories of the same numbers.
+// generatorOf returns the deterministic generator for a seed and history number.
 func generatorOf(seed, number uint64) generator {
 	return generator{Rand: rand.New(rand.NewPCG(seed, number))} //nolint:gosec // repeatable on purpose
 }
@@ -100,12 +100,12 @@ func (c *comparison) run(ctx context.Context, pairs []*pair) error {
 		return err
 	}
 	if n := c.found.Load(); n > 0 {
-		return coded{fmt.Errorf("%d differences after %d requests; seed %d", n, c.played.Load(), c.options.seed), 1}
+		return exitError{fmt.Errorf("%d differences after %d requests; seed %d", n, c.played.Load(), c.options.seed), 1}
 	}
 	return nil
 }
 
-// playNext plays one history and tells about a difference.
+// playNext plays one history and prints any difference.
 func (p *pair) playNext(ctx context.Context) error {
 	if p.oracle != nil && p.oracle.histories >= historiesPerOracle {
 		p.oracle.Stop()
@@ -141,13 +141,13 @@ func (p *pair) playNext(ctx context.Context) error {
 	defer p.mu.Unlock()
 	fmt.Printf("history %d of seed %d\n", number, p.options.seed)
 	for _, s := range short {
-		fmt.Println("  " + strings.Join(s.words(), " "))
+		fmt.Println("  " + strings.Join(s.fields(), " "))
 	}
 	fmt.Println(d)
 	return errDifference
 }
 
-// isNew reports whether no difference before looked like this one.
+// isNew counts d and reports whether it is the first of its kind.
 func (c *comparison) isNew(d *difference) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -155,7 +155,7 @@ func (c *comparison) isNew(d *difference) bool {
 	return c.kinds[d.kind()] == 1
 }
 
-// report says what was met.
+// report prints the totals.
 func (c *comparison) report() {
 	total := 0
 	for _, reason := range slices.Sorted(maps.Keys(c.known)) {
@@ -168,37 +168,37 @@ func (c *comparison) report() {
 		}
 	}
 	fmt.Printf("%d requests in %d histories, %d differences and %d known ones in %s; seed %d\n",
-		c.played.Load(), c.next.Load()-c.options.first, c.found.Load(), total, time.Since(c.began).Round(time.Second), c.options.seed)
+		c.played.Load(), c.next.Load()-c.options.first, c.found.Load(), total, time.Since(c.start).Round(time.Second), c.options.seed)
 }
 
 // play plays a history to both and stops at the first difference.
 func (p *pair) play(ctx context.Context, history []step) (*difference, error) {
-	space := fmt.Sprintf("%08d", p.space.Add(1)%1e8)
+	namespace := fmt.Sprintf("%08d", p.namespace.Add(1)%1e8)
 	for i, s := range history {
 		if err := ctx.Err(); err != nil {
 			return nil, err
 		}
 		p.played.Add(1)
-		r, err := p.send(p.real, space, s)
+		r, err := p.send(p.real, namespace, s)
 		if err != nil {
 			return nil, err
 		}
 		p.turn++
-		o, err := p.send(p.ours[p.turn%len(p.ours)], space, s)
+		o, err := p.send(p.ours[p.turn%len(p.ours)], namespace, s)
 		if err != nil {
 			return nil, err
 		}
-		if r.Headers["vary"] == "" { // it forgets it in some errors
+		if r.Headers["vary"] == "" { // the reference omits Vary in some errors
 			delete(o.Headers, "vary")
 		}
 		if r.String() == o.String() {
-			if partsInSilence(s, o) {
-				p.countKnown(oddForms)
+			if divergesSilently(s, o) {
+				p.countKnown(reasonUUIDForms)
 				return nil, nil
 			}
 			continue
 		}
-		reason, v, err := p.judge(space, s, &r, &o)
+		reason, v, err := p.judge(namespace, s, &r, &o)
 		if err != nil {
 			return nil, err
 		}
@@ -206,8 +206,8 @@ func (p *pair) play(ctx context.Context, history []step) (*difference, error) {
 			p.countKnown(reason)
 		}
 		switch v {
-		case same:
-		case parted:
+		case equivalent:
+		case diverged:
 			return nil, nil
 		case differs:
 			return &difference{i, s, r, o}, nil
@@ -222,38 +222,38 @@ func (c *comparison) countKnown(reason string) {
 	c.known[reason]++
 }
 
-func (p *pair) send(base, space string, s step) (placementtest.Answer, error) {
-	body, err := p.generations(base, space, s.body)
+func (p *pair) send(base, namespace string, s step) (placementtest.Answer, error) {
+	body, err := p.generations(base, namespace, s.body)
 	if err != nil {
 		return placementtest.Answer{}, err
 	}
 	r := placementtest.Request{
-		Method: s.method, Path: strings.ReplaceAll(s.path, "{ns}", space), Version: s.version,
-		Headers: map[string]string{}, Body: strings.ReplaceAll(body, "{ns}", space),
+		Method: s.method, Path: strings.ReplaceAll(s.path, "{ns}", namespace), Version: s.version,
+		Headers: map[string]string{}, Body: strings.ReplaceAll(body, "{ns}", namespace),
 	}
 	for name, value := range s.headers {
-		r.Headers[name] = strings.ReplaceAll(value, "{ns}", space)
+		r.Headers[name] = strings.ReplaceAll(value, "{ns}", namespace)
 	}
 	a, err := placementtest.Send(p.client, base, r, "vary", "www-authenticate")
 	if err != nil {
-		return a, fmt.Errorf("%s: %w", strings.Join(s.words(), " "), err)
+		return a, fmt.Errorf("%s: %w", strings.Join(s.fields(), " "), err)
 	}
-	return own(a, space, r), nil
+	return normalise(a, namespace, r), nil
 }
 
-// wanted is a place in a body for the generation that a server has now.
-var wanted = regexp.MustCompile(`"{(gen|cgen):({ns}-[0-9a-f-]{27})}"`)
+// anyPlaceholder matches a placeholder for a provider's or consumer's current generation.
+var anyPlaceholder = regexp.MustCompile(`"{(gen|cgen):({ns}-[0-9a-f-]{27})}"`)
 
-func (p *pair) generations(base, space, body string) (string, error) {
+func (p *pair) generations(base, namespace, body string) (string, error) {
 	var failed error
-	filled := wanted.ReplaceAllStringFunc(body, func(place string) string {
-		m := wanted.FindStringSubmatch(place)
+	filled := anyPlaceholder.ReplaceAllStringFunc(body, func(place string) string {
+		m := anyPlaceholder.FindStringSubmatch(place)
 		path, member := "/resource_providers/"+m[2], "generation"
 		if m[1] == "cgen" {
 			path, member = "/allocations/"+m[2], "consumer_generation"
 		}
 		a, err := placementtest.Send(p.client, base, placementtest.Request{
-			Method: http.MethodGet, Path: strings.ReplaceAll(path, "{ns}", space), Version: "1.39",
+			Method: http.MethodGet, Path: strings.ReplaceAll(path, "{ns}", namespace), Version: "1.39",
 		})
 		if err != nil {
 			failed = err

@@ -5,9 +5,9 @@ import (
 	"strings"
 )
 
-// members is a value of member_of.
+// members returns a value for member_of.
 func (g generator) members() string {
-	one := func() string { return g.written(g.aggregate()) }
+	one := func() string { return g.uuidVariant(g.aggregate()) }
 	several := func() string {
 		all := []string{one()}
 		for range g.IntN(3) {
@@ -15,13 +15,13 @@ func (g generator) members() string {
 		}
 		return strings.Join(all, ",")
 	}
-	if g.seldom() {
+	if g.rarely() {
 		return pick(g, "", "in:", "!", "!in:", several(), "in:"+several()+",", "!!"+one(), "in:!"+one(), "not:"+one(), "IN:"+one(), "in: "+one(), " "+one(), "!in"+one())
 	}
 	return pick(g, one(), one(), "in:"+several(), "!"+one(), "!in:"+several())
 }
 
-// traits is a value of required.
+// traits returns a value for required.
 func (g generator) traits() string {
 	var all []string
 	for range 1 + g.IntN(2) {
@@ -39,7 +39,7 @@ func (g generator) traits() string {
 	return list
 }
 
-// amounts is a value of resources.
+// amounts returns a value for resources.
 func (g generator) amounts() string {
 	var all []string
 	for range 1 + g.IntN(2) {
@@ -57,15 +57,15 @@ func (g generator) amounts() string {
 func (g generator) providerQuery() string {
 	var all []string
 	add := func(name, value string) { all = append(all, name+"="+g.escape(value)) }
-	// Something that only a history's own providers can meet.
+	// Use filters that only this history's providers can match.
 	for range 1 + g.IntN(3) {
 		switch g.IntN(8) {
 		case 0:
 			add("name", g.name())
 		case 1:
-			add("uuid", g.written(g.provider()))
+			add("uuid", g.uuidVariant(g.provider()))
 		case 2:
-			add("in_tree", g.written(g.provider()))
+			add("in_tree", g.uuidVariant(g.provider()))
 		case 3, 4:
 			add("member_of", g.members())
 		case 5, 6:
@@ -74,7 +74,7 @@ func (g generator) providerQuery() string {
 			add("resources", g.amounts())
 		}
 	}
-	return "?" + g.spoilQuery(all)
+	return "?" + g.joinQuery(all)
 }
 
 func (g generator) traitQuery() string {
@@ -90,32 +90,31 @@ func (g generator) traitQuery() string {
 			add("associated", pick(g, "true", "false", "True", "FALSE", "yes", "1", "0", "", "t"))
 		}
 	}
-	return "?" + g.spoilQuery(all)
+	return "?" + g.joinQuery(all)
 }
 
 func (g generator) usageQuery() string {
 	all := []string{"project_id=project-{ns}"}
 	add := func(name, value string) { all = append(all, name+"="+g.escape(value)) }
 	if g.oneIn(3) {
-		add("user_id", pick(g, "u1", "u2", "u3", "", text('u', 255), text('u', 256), "é"))
+		add("user_id", pick(g, "u1", "u2", "u3", "", repeat('u', 255), repeat('u', 256), "é"))
 	}
 	if g.oneIn(2) {
-		add("consumer_type", pick(g, "all", "unknown", "INSTANCE", "MIGRATION", "X_{ns}", "X", "", "instance", "ALL", "all2", text('A', 255), text('A', 256)))
+		add("consumer_type", pick(g, "all", "unknown", "INSTANCE", "MIGRATION", "X_{ns}", "X", "", "instance", "ALL", "all2", repeat('A', 255), repeat('A', 256)))
 	}
-	if g.seldom() {
-		all[0] = "project_id=" + g.escape(pick(g, "", "é{ns}", text('p', 255), text('p', 256)))
+	if g.rarely() {
+		all[0] = "project_id=" + g.escape(pick(g, "", "é{ns}", repeat('p', 255), repeat('p', 256)))
 	}
-	return "?" + g.spoilQuery(all)
+	return "?" + g.joinQuery(all)
 }
 
-// escape writes a value so that it can be in a query; some clients escape what
-// need not be.
+// escape escapes a query value, sometimes more than necessary, as some clients do.
 func (g generator) escape(value string) string {
 	all := g.oneIn(12)
 	var b strings.Builder
 	for i := 0; i < len(value); i++ {
 		switch c := value[i]; {
-		case c == '{' || c == '}': // places to fill in
+		case c == '{' || c == '}': // keep placeholders
 			b.WriteByte(c)
 		case c == ' ' && !all:
 			b.WriteByte('+')
@@ -128,8 +127,8 @@ func (g generator) escape(value string) string {
 	return b.String()
 }
 
-// spoilQuery joins the pairs of a query, mostly as one should.
-func (g generator) spoilQuery(all []string) string {
+// joinQuery joins query parameters, occasionally malformed.
+func (g generator) joinQuery(all []string) string {
 	between := "&"
 	if g.oneIn(12) && len(all) > 0 {
 		i := g.IntN(len(all))

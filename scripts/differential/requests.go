@@ -5,7 +5,7 @@ import (
 	"fmt"
 )
 
-// step makes a request; early in a history rather one that adds something.
+// step returns a random request. Early in a history it prefers requests that create something.
 func (g generator) step(early bool) step {
 	v := g.version()
 	p := g.provider()
@@ -19,7 +19,7 @@ func (g generator) step(early bool) step {
 		})
 	}
 	if g.oneIn(20) {
-		one = "/resource_providers/" + pathText(g.written(p))
+		one = "/resource_providers/" + pathText(g.uuidVariant(p))
 	}
 	switch g.IntN(24) {
 	case 0:
@@ -39,15 +39,15 @@ func (g generator) step(early bool) step {
 	case 9, 10, 11, 12:
 		return g.claimStep(v)
 	case 13:
-		return step{method: "DELETE", path: "/allocations/" + pathText(g.written(g.consumer())), version: v}
+		return step{method: "DELETE", path: "/allocations/" + pathText(g.uuidVariant(g.consumer())), version: v}
 	case 14:
 		return g.reshapeStep()
 	case 15, 16:
 		return step{method: "GET", path: "/resource_providers" + g.providerQuery(), version: v}
 	case 17:
-		return step{method: "GET", path: "/usages" + g.usageQuery(), version: g.since(9)}
+		return step{method: "GET", path: "/usages" + g.usageQuery(), version: g.versionAtLeast(9)}
 	case 18, 19:
-		return step{method: "GET", path: "/allocations/" + pathText(g.written(g.consumer())), version: v}
+		return step{method: "GET", path: "/allocations/" + pathText(g.uuidVariant(g.consumer())), version: v}
 	case 20:
 		return g.oddRoute(v, one)
 	case 21:
@@ -56,7 +56,7 @@ func (g generator) step(early bool) step {
 	return step{method: "GET", path: one + pick(g, "/inventories", "/usages", "/aggregates", "/allocations", "/traits", "/inventories/"+pathText(g.class())), version: v}
 }
 
-// oddRoute is a path or method that there is not, or is seldom used.
+// oddRoute returns a request with an unknown or rare path or method.
 func (g generator) oddRoute(v, one string) step {
 	routes := []string{
 		"/", "", "/resource_classes", "/resource_classes/VCPU", "/resource_providers", one, one + "/inventories",
@@ -82,11 +82,11 @@ func (g generator) oddRoute(v, one string) step {
 }
 
 func (g generator) createProvider(v string) step {
-	body := object{"name": g.name(), "uuid": g.written(g.provider())}
+	body := object{"name": g.name(), "uuid": g.uuidVariant(g.provider())}
 	if minor(v) >= 14 && g.IntN(2) == 0 {
-		body["parent_provider_uuid"] = pick[any](g, g.provider(), g.written(g.provider()), nil)
+		body["parent_provider_uuid"] = pick[any](g, g.provider(), g.uuidVariant(g.provider()), nil)
 	}
-	if g.seldom() {
+	if g.rarely() {
 		delete(body, pick(g, "name", "uuid"))
 	}
 	return step{method: "POST", path: "/resource_providers", version: v}.with(body)
@@ -95,7 +95,7 @@ func (g generator) createProvider(v string) step {
 func (g generator) changeProvider(v, one string) step {
 	body := object{"name": g.name()}
 	if g.IntN(2) == 0 {
-		body["parent_provider_uuid"] = pick[any](g, g.provider(), g.written(g.provider()), nil)
+		body["parent_provider_uuid"] = pick[any](g, g.provider(), g.uuidVariant(g.provider()), nil)
 	}
 	return step{method: "PUT", path: one, version: v}.with(body)
 }
@@ -117,10 +117,10 @@ func (g generator) inventory() object {
 	if g.IntN(4) == 0 {
 		inv["allocation_ratio"] = pick(g, 1.0, 1.5, 4, 0.5, 16.0)
 	}
-	if g.seldom() {
+	if g.rarely() {
 		inv[pick(g, "total", "reserved", "min_unit", "max_unit", "step_size", "allocation_ratio")] = pick[any](g, 0, 1, -1, 2147483647, 2147483648)
 	}
-	if g.seldom() {
+	if g.rarely() {
 		inv["allocation_ratio"] = pick[any](g, 0, 0.0, -1.5, 0.1, 1e-9, 3.40282e38, 3.5e38, 1e308, 1000000, 0.30000000000000004, "1.0")
 	}
 	return inv
@@ -172,7 +172,7 @@ func (g generator) traitStep(v, p, one string) step {
 func (g generator) aggregateStep(v, p, one string) step {
 	aggregates := []any{}
 	for range g.IntN(4) {
-		aggregates = append(aggregates, g.written(g.aggregate()))
+		aggregates = append(aggregates, g.uuidVariant(g.aggregate()))
 	}
 	s := step{method: "PUT", path: one + "/aggregates", version: v}
 	if (minor(v) < 19) == g.often() {
@@ -182,7 +182,7 @@ func (g generator) aggregateStep(v, p, one string) step {
 }
 
 func (g generator) vocabularyStep(v string) step {
-	longest := "CUSTOM_{ns}_" + pick(g, text('A', 239), text('A', 240))
+	longest := "CUSTOM_{ns}_" + pick(g, repeat('A', 239), repeat('A', 240))
 	switch g.IntN(10) {
 	case 0:
 		return step{method: "POST", path: "/resource_classes", version: v}.with(object{
@@ -202,10 +202,10 @@ func (g generator) vocabularyStep(v string) step {
 	case 6:
 		return step{method: "GET", path: "/resource_classes" + pick(g, "", "", "?foo=1", "?name=VCPU"), version: v}
 	}
-	return step{method: "GET", path: "/traits" + g.traitQuery(), version: g.since(6)}
+	return step{method: "GET", path: "/traits" + g.traitQuery(), version: g.versionAtLeast(6)}
 }
 
-func text(r rune, n int) string {
+func repeat(r rune, n int) string {
 	all := make([]rune, n)
 	for i := range all {
 		all[i] = r
@@ -218,42 +218,42 @@ func (g generator) resources() object {
 	for range 1 + g.IntN(2) {
 		r[g.class()] = 1 + g.IntN(6)
 	}
-	if g.seldom() {
+	if g.rarely() {
 		r[g.class()] = pick[any](g, 0, 100, "1", -1, 2147483647, 2147483648, 1.5, 2.0)
 	}
-	if g.seldom() {
+	if g.rarely() {
 		return object{}
 	}
 	return r
 }
 
-// claim is what one consumer asks for in the dictionary form.
+// claim returns one consumer's allocations in dictionary form.
 func (g generator) claim(version int, of string) object {
 	allocations := object{}
 	for range pick(g, 0, 1, 1, 1, 2, 3) {
 		one := object{"resources": g.resources()}
-		if g.seldom() {
+		if g.rarely() {
 			one["generation"] = pick[any](g, 0, 1, -1, "x", nil)
 		}
 		allocations[g.provider()] = one
 	}
-	if g.seldom() {
-		allocations[g.written(g.provider())] = object{"resources": g.resources()}
+	if g.rarely() {
+		allocations[g.uuidVariant(g.provider())] = object{"resources": g.resources()}
 	}
 	body := object{"allocations": allocations, "project_id": "project-{ns}", "user_id": pick(g, "u1", "u2")}
 	if g.oneIn(30) {
-		body[pick(g, "project_id", "user_id")] = pick(g, "", "{ns}"+text('p', 247), "{ns}"+text('p', 248), "{ns}é名", " ", "{ns}'\"\\")
+		body[pick(g, "project_id", "user_id")] = pick(g, "", "{ns}"+repeat('p', 247), "{ns}"+repeat('p', 248), "{ns}é名", " ", "{ns}'\"\\")
 	}
-	if version >= 28 || g.seldom() {
+	if version >= 28 || g.rarely() {
 		body["consumer_generation"] = g.generation("cgen", of)
 	}
 	if version >= 34 && g.oneIn(4) {
-		body["mappings"] = pick[any](g, object{"": []any{g.provider()}}, object{"1": []any{g.provider()}}, object{"_A-z": []any{g.written(g.provider()), g.provider()}}, object{}, object{"x": []any{}}, object{"é": []any{g.provider()}}, nil)
+		body["mappings"] = pick[any](g, object{"": []any{g.provider()}}, object{"1": []any{g.provider()}}, object{"_A-z": []any{g.uuidVariant(g.provider()), g.provider()}}, object{}, object{"x": []any{}}, object{"é": []any{g.provider()}}, nil)
 	}
-	if version >= 38 || g.seldom() {
+	if version >= 38 || g.rarely() {
 		body["consumer_type"] = pick(g, "INSTANCE", "MIGRATION", "INSTANCE", "X_{ns}")
-		if g.seldom() {
-			body["consumer_type"] = pick(g, "", "unknown", "all", "instance", text('T', 255), text('T', 256), "A-B")
+		if g.rarely() {
+			body["consumer_type"] = pick(g, "", "unknown", "all", "instance", repeat('T', 255), repeat('T', 256), "A-B")
 		}
 	}
 	return body
@@ -262,7 +262,7 @@ func (g generator) claim(version int, of string) object {
 func (g generator) list() any {
 	all := []object{}
 	for range g.IntN(4) {
-		all = append(all, object{"resource_provider": object{"uuid": g.written(g.provider())}, "resources": g.resources()})
+		all = append(all, object{"resource_provider": object{"uuid": g.uuidVariant(g.provider())}, "resources": g.resources()})
 	}
 	return all
 }
@@ -280,7 +280,7 @@ func (g generator) claimStep(v string) step {
 	}
 	path := c
 	if g.oneIn(4) {
-		path = pathText(g.written(c))
+		path = pathText(g.uuidVariant(c))
 	}
 	s := step{method: "PUT", path: "/allocations/" + path, version: v}
 	switch {
@@ -292,9 +292,9 @@ func (g generator) claimStep(v string) step {
 	return s.with(object{"allocations": g.list()})
 }
 
-// reshapeStep moves inventories and what is claimed of them, or tries to.
+// reshapeStep returns a reshape that moves inventories and their allocations, and may be invalid.
 func (g generator) reshapeStep() step {
-	v := g.since(30)
+	v := g.versionAtLeast(30)
 	inventories, allocations := object{}, object{}
 	for range 1 + g.IntN(3) {
 		p := g.provider()
@@ -315,7 +315,7 @@ func (g generator) reshapeStep() step {
 	return step{method: "POST", path: "/reshaper", version: v}.with(object{"inventories": inventories, "allocations": allocations})
 }
 
-// pathText escapes what a request line cannot have.
+// pathText escapes the bytes that a request line cannot contain.
 func pathText(s string) string {
 	out := ""
 	for _, b := range []byte(s) {

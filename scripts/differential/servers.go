@@ -14,11 +14,10 @@ import (
 	"github.com/treenode/treenode/transport/ui"
 )
 
-// historiesPerOracle bounds what a reference holds: it gets slow with all that was
-// there before.
+// historiesPerOracle limits the histories per reference process, which slows down as data accumulates.
 const historiesPerOracle = 120
 
-// oracle is a reference service that this program starts, again and again.
+// oracle is a reference service that this command starts and periodically restarts.
 type oracle struct {
 	*stage.Reference
 	script    string
@@ -29,12 +28,12 @@ func (o *oracle) start(ctx context.Context) (err error) {
 	o.histories = 0
 	o.Reference, err = stage.StartReference(ctx, o.script)
 	if errors.Is(err, stage.ErrMissing) {
-		return coded{err, stage.ExitMissing}
+		return exitError{err, stage.ExitMissing}
 	}
 	return err
 }
 
-// startOurs returns the URLs of this service, and how to end it.
+// startOurs returns this service's URLs and a function that stops it.
 func startOurs(ctx context.Context, o options) ([]string, func() error, error) {
 	switch {
 	case len(o.ours) > 0:
@@ -50,7 +49,8 @@ func startOurs(ctx context.Context, o options) ([]string, func() error, error) {
 	return []string{server.URL}, func() error { server.Close(); return nil }, nil
 }
 
-// inProcess is this service on a store without Raft, with the page before it.
+// inProcess returns this service's handler on a store without Raft, including the redirect to the web
+// UI.
 func inProcess() (http.Handler, error) {
 	policy, err := policy.New(policy.Legacy, nil)
 	if err != nil {

@@ -1,21 +1,19 @@
-// Command etcd-load measures three members of etcd and three nodes of treenode
-// in turn on this machine, and prints how many times better the second is.
-// scripts/side-by-side-etcd builds what it needs and runs it.
+// Command etcd-load measures three etcd members and three treenode nodes in turn on this machine, and
+// prints the ratio of their results. scripts/side-by-side-etcd builds and runs it.
 //
-// Both sides get the same numbers of goroutines, the same time, data in the same
-// directory and their default durability, and are asked by one process through their
-// Go clients. Each goroutine asks again once it is answered. etcd's connections are
-// spread evenly over the members; with -leader-only all go to the leader, as those of
-// treenode's client do by themselves. Each round starts both afresh, one after the other, so that neither
-// runs beside the other's idle nodes; figures are medians over the rounds.
+// Both sides get the same number of goroutines, the same duration, the same data directory and their
+// default durability, and are driven by one process through their Go clients. Each goroutine sends its
+// next request when it has the previous response. etcd's connections are spread evenly over the
+// members; with -leader-only they all go to the leader, as those of treenode's client always do. Each
+// round starts both sides afresh, one after the other, so that neither competes with the other's idle
+// nodes. Results are medians over the rounds.
 //
-// A row writes, as claims@N: etcd puts 256 bytes under a random key, treenode
-// claims three classes of a random host. Or it reads, as reads@N: a linearizable
-// range of one key, and the inventories of a random host.
+// In claims@N, etcd puts 256 bytes under a random key and treenode claims three classes on a random
+// host. In reads@N, etcd does a linearizable range of one key and treenode reads the inventories of a
+// random host.
 //
-// Known limits: the load runs on the same machine as the nodes and takes its
-// share of the processors. etcd's client has a connection for about a hundred
-// goroutines, as etcd's own benchmark has.
+// Known limits: the load generator shares the machine's CPUs with the nodes. etcd's client uses one
+// connection per hundred or so goroutines, as etcd's own benchmark does.
 //
-// It is a module of its own, so that gRPC is no dependency of treenode.
+// This is a separate module, so that treenode does not depend on gRPC.
 package main

@@ -18,15 +18,15 @@ import (
 
 const (
 	valueBytes = 256
-	// keys is how many there are to choose from.
-	keys = 100_000
+	// keyCount is the size of the key space for writes.
+	keyCount = 100_000
 	// readKey is the one that is read.
 	readKey = "read"
-	// clientsPerConnection is how many share one of gRPC, about.
+	// clientsPerConnection is roughly how many clients share one gRPC connection.
 	clientsPerConnection = 100
-	// answerTimeout bounds what is still unanswered at the end of a row.
-	answerTimeout = 30 * time.Second
-	dialTimeout   = 10 * time.Second
+	// drainTimeout limits the wait for requests in flight at the end of a row.
+	drainTimeout = 30 * time.Second
+	dialTimeout  = 10 * time.Second
 )
 
 // measureEtcd starts members, runs the rows, and stops the members.
@@ -67,7 +67,7 @@ func measureEtcd(ctx context.Context, o options) (rows []row, version string, er
 type load struct {
 	options
 	value     string
-	endpoints []string // of the members that are talked to
+	endpoints []string // members that receive requests
 	version   string
 }
 
@@ -77,8 +77,8 @@ func connect(ctx context.Context, endpoint string) (*clientv3.Client, error) {
 	})
 }
 
-// prepare writes the key that is read, and sees that each member answers reads.
-// With LeaderOnly the leader is the only endpoint left.
+// prepare writes the key for reads and checks that each member serves it. With LeaderOnly, it keeps
+// only the leader's endpoint.
 func (l *load) prepare(ctx context.Context) error {
 	var leader []string
 	for _, endpoint := range l.endpoints {
@@ -120,12 +120,11 @@ func (l *load) prepare(ctx context.Context) error {
 }
 
 func (l *load) put(ctx context.Context, c *clientv3.Client, random *mathrand.Rand) error {
-	_, err := c.Put(ctx, fmt.Sprintf("key-%012d", random.IntN(keys)), l.value)
+	_, err := c.Put(ctx, fmt.Sprintf("key-%012d", random.IntN(keyCount)), l.value)
 	return err
 }
 
-// read ranges over one key; a range is linearizable unless something else is
-// asked for.
+// read gets one key. etcd's reads are linearizable by default.
 func (l *load) read(ctx context.Context, c *clientv3.Client, _ *mathrand.Rand) error {
 	r, err := c.Get(ctx, readKey)
 	if err != nil {
@@ -137,14 +136,14 @@ func (l *load) read(ctx context.Context, c *clientv3.Client, _ *mathrand.Rand) e
 	return nil
 }
 
-// connections is how many a number of clients share. Each member that is talked
-// to has the same number of clients, but for one.
+// connections returns the number of connections for the clients. Clients are spread evenly over the
+// members.
 func connections(clients, members int) int {
 	perMember := (clients + members - 1) / members
 	return min(clients, members*((perMember+clientsPerConnection-1)/clientsPerConnection))
 }
 
-// row runs so many clients, first to warm up, then for the duration.
+// row warms up and then measures the given number of clients.
 func (l *load) row(ctx context.Context, rows []row, name string, clients int, do func(context.Context, *clientv3.Client, *mathrand.Rand) error) (_ []row, err error) {
 	open := make([]*clientv3.Client, connections(clients, len(l.endpoints)))
 	for i := range open {
@@ -157,10 +156,10 @@ func (l *load) row(ctx context.Context, rows []row, name string, clients int, do
 	}
 	r := row{Row: fmt.Sprintf("%s@%d", name, clients), Clients: clients}
 	for _, d := range []time.Duration{l.WarmUp, l.Duration} {
-		began := time.Now()
-		all := make([]callerSaw, clients)
-		end := began.Add(d)
-		ctx, cancel := context.WithDeadline(ctx, end.Add(answerTimeout))
+		start := time.Now()
+		all := make([]clientResult, clients)
+		end := start.Add(d)
+		ctx, cancel := context.WithDeadline(ctx, end.Add(drainTimeout))
 		var wait sync.WaitGroup
 		for i := range all {
 			wait.Go(func() {
@@ -169,9 +168,9 @@ func (l *load) row(ctx context.Context, rows []row, name string, clients int, do
 			})
 		}
 		wait.Wait()
-		took := time.Since(began)
+		elapsed := time.Since(start)
 		cancel()
-		r.fill(all, took)
+		r.fill(all, elapsed)
 	}
 	if err := ctx.Err(); err != nil {
 		return nil, err
@@ -179,43 +178,43 @@ func (l *load) row(ctx context.Context, rows []row, name string, clients int, do
 	return append(rows, r), nil
 }
 
-// callerSaw is what one client did.
-type callerSaw struct {
-	latencies []time.Duration // of what succeeded
+// clientResult holds one client's measurements.
+type clientResult struct {
+	latencies []time.Duration // successful requests only
 	errors    int
-	text      string // of one error
+	lastError string
 }
 
-// loop calls do until the end; what has begun by then is finished and counts.
-func (s *callerSaw) loop(end time.Time, do func() error) {
-	for began := time.Now(); began.Before(end); began = time.Now() {
+// loop calls do until end. A call in flight at the end is completed and counted.
+func (s *clientResult) loop(end time.Time, do func() error) {
+	for start := time.Now(); start.Before(end); start = time.Now() {
 		if err := do(); err != nil {
 			s.errors++
-			s.text = err.Error()
+			s.lastError = err.Error()
 			continue
 		}
-		s.latencies = append(s.latencies, time.Since(began))
+		s.latencies = append(s.latencies, time.Since(start))
 	}
 }
 
-// fill sets the row's figures, and adds the errors to those it has.
-func (r *row) fill(all []callerSaw, took time.Duration) {
+// fill sets the row's results and adds to its errors.
+func (r *row) fill(all []clientResult, elapsed time.Duration) {
 	var latencies []time.Duration
 	for _, s := range all {
 		latencies = append(latencies, s.latencies...)
 		r.Errors += s.errors
-		if s.text != "" && !slices.Contains(r.ErrorTexts, s.text) && len(r.ErrorTexts) < errorTextsMax {
-			r.ErrorTexts = append(r.ErrorTexts, s.text)
+		if s.lastError != "" && !slices.Contains(r.ErrorTexts, s.lastError) && len(r.ErrorTexts) < maxErrorTexts {
+			r.ErrorTexts = append(r.ErrorTexts, s.lastError)
 		}
 	}
 	slices.Sort(latencies)
-	r.PerSecond = float64(len(latencies)) / took.Seconds()
+	r.PerSecond = float64(len(latencies)) / elapsed.Seconds()
 	if len(latencies) > 0 {
 		r.P50Millis, r.P99Millis = quantile(latencies, 0.5), quantile(latencies, 0.99)
 	}
 }
 
-// quantile of sorted values, in milliseconds.
+// quantile returns the q-quantile of sorted, in milliseconds.
 func quantile(sorted []time.Duration, q float64) float64 {
 	return float64(sorted[min(int(q*float64(len(sorted))), len(sorted)-1)].Microseconds()) / 1000
 }

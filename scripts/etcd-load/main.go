@@ -24,13 +24,13 @@ const (
 	exitMissing = 3
 )
 
-// errMissing is wrapped where a program to measure isn't there.
+// errMissing is wrapped if a binary to measure is not found.
 var errMissing = errors.New("it is missing")
 
-// errWrong is wrapped where a flag is.
-var errWrong = errors.New("see --help")
+// errUsage is wrapped by errors about flags.
+var errUsage = errors.New("see --help")
 
-// errRows says that some answers were wrong or did not come.
+// errRows reports that some requests failed.
 var errRows = errors.New("some requests failed, see the report")
 
 // options are the flags.
@@ -48,9 +48,9 @@ type options struct {
 
 // Limits of the options.
 const (
-	clientsMax  = 10_000
-	roundsMax   = 100
-	durationMax = 10 * time.Minute
+	maxClients  = 10_000
+	maxRounds   = 100
+	maxDuration = 10 * time.Minute
 )
 
 const usage = `Measures three etcd members and three treenode nodes in turn, on this machine,
@@ -69,7 +69,7 @@ usage, 3 etcd or treenode is missing.
 Flags:
 `
 
-// parse reads the flags; what is wrong with them is told on out.
+// parse parses the flags and prints flag errors to out.
 func parse(args []string, out io.Writer) (options, error) {
 	var o options
 	var writers, readers string
@@ -102,27 +102,27 @@ func parse(args []string, out io.Writer) (options, error) {
 	}
 	for _, n := range o.Readers {
 		if !slices.Contains([]int{1, 16, 64, 256, 1000}, n) {
-			return o, fmt.Errorf("readers: %d is not 1, 16, 64, 256 or 1000, for which \"treenode bench\" has rows: %w", n, errWrong)
+			return o, fmt.Errorf("readers: %d is not 1, 16, 64, 256 or 1000, for which \"treenode bench\" has rows: %w", n, errUsage)
 		}
 	}
 	switch {
 	case flags.NArg() > 0:
-		return o, fmt.Errorf("%q is no flag: %w", flags.Arg(0), errWrong)
+		return o, fmt.Errorf("%q is no flag: %w", flags.Arg(0), errUsage)
 	case len(o.Writers)+len(o.Readers) == 0:
-		return o, fmt.Errorf("writers, readers: there are neither: %w", errWrong)
-	case o.Rounds < 1 || o.Rounds > roundsMax:
-		return o, fmt.Errorf("rounds: %d is not from 1 to %d: %w", o.Rounds, roundsMax, errWrong)
-	case o.Duration < time.Millisecond || o.Duration > durationMax:
-		return o, fmt.Errorf("duration: %v is not from 1ms to %v: %w", o.Duration, durationMax, errWrong)
-	case o.WarmUp < time.Millisecond || o.WarmUp > durationMax:
-		return o, fmt.Errorf("warm-up: %v is not from 1ms to %v: %w", o.WarmUp, durationMax, errWrong)
+		return o, fmt.Errorf("writers, readers: there are neither: %w", errUsage)
+	case o.Rounds < 1 || o.Rounds > maxRounds:
+		return o, fmt.Errorf("rounds: %d is not from 1 to %d: %w", o.Rounds, maxRounds, errUsage)
+	case o.Duration < time.Millisecond || o.Duration > maxDuration:
+		return o, fmt.Errorf("duration: %v is not from 1ms to %v: %w", o.Duration, maxDuration, errUsage)
+	case o.WarmUp < time.Millisecond || o.WarmUp > maxDuration:
+		return o, fmt.Errorf("warm-up: %v is not from 1ms to %v: %w", o.WarmUp, maxDuration, errUsage)
 	case o.output != "table" && o.output != "json":
-		return o, fmt.Errorf("o: %q is neither table nor json: %w", o.output, errWrong)
+		return o, fmt.Errorf("o: %q is neither table nor json: %w", o.output, errUsage)
 	}
 	return o, nil
 }
 
-// numbers reads a list of numbers of clients.
+// numbers parses a list of client counts.
 func numbers(text string) ([]int, error) {
 	if text == "none" {
 		return nil, nil
@@ -130,8 +130,8 @@ func numbers(text string) ([]int, error) {
 	var all []int
 	for part := range strings.SplitSeq(text, ",") {
 		n, err := strconv.Atoi(strings.TrimSpace(part))
-		if err != nil || n < 1 || n > clientsMax || slices.Contains(all, n) {
-			return nil, fmt.Errorf("%q is not a number from 1 to %d that isn't there already: %w", part, clientsMax, errWrong)
+		if err != nil || n < 1 || n > maxClients || slices.Contains(all, n) {
+			return nil, fmt.Errorf("%q is not a number from 1 to %d that isn't there already: %w", part, maxClients, errUsage)
 		}
 		all = append(all, n)
 	}
@@ -145,7 +145,7 @@ func main() {
 	switch {
 	case err == nil || errors.Is(err, flag.ErrHelp):
 		return
-	case errors.Is(err, errWrong):
+	case errors.Is(err, errUsage):
 		fmt.Fprintln(os.Stderr, "side-by-side-etcd:", err)
 		os.Exit(exitUsage)
 	case errors.Is(err, errMissing):
@@ -162,8 +162,8 @@ func run(ctx context.Context, args []string, out, log io.Writer) (err error) {
 	switch {
 	case errors.Is(err, flag.ErrHelp):
 		return err
-	case err != nil && !errors.Is(err, errWrong): // the flag package's, and told
-		return fmt.Errorf("%w: %w", err, errWrong)
+	case err != nil && !errors.Is(err, errUsage): // the flag package has already printed it
+		return fmt.Errorf("%w: %w", err, errUsage)
 	case err != nil:
 		return err
 	}
@@ -195,11 +195,11 @@ func run(ctx context.Context, args []string, out, log io.Writer) (err error) {
 		}
 		rounds = append(rounds, one)
 	}
-	return tell(newReport(o, rounds), o, out)
+	return printReport(newReport(o, rounds), o, out)
 }
 
-// tell prints the report and saves it.
-func tell(r report, o options, out io.Writer) error {
+// printReport prints the report, and saves it if -save is set.
+func printReport(r report, o options, out io.Writer) error {
 	b, err := json.MarshalIndent(r, "", "  ")
 	if err != nil {
 		return err

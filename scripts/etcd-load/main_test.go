@@ -31,16 +31,16 @@ func TestParse(t *testing.T) {
 		"-o yaml":                     "o: ",
 		"-writers 1 64":               `"64"`,
 	} {
-		if _, err := parse(strings.Fields(args), &bytes.Buffer{}); !errors.Is(err, errWrong) || !strings.Contains(err.Error(), want) {
+		if _, err := parse(strings.Fields(args), &bytes.Buffer{}); !errors.Is(err, errUsage) || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: %v, want one about %q", args, err, want)
 		}
 	}
 }
 
-func TestRunRefuses(t *testing.T) {
+func TestRunRejectsBadSetup(t *testing.T) {
 	for args, want := range map[string]error{
 		"--help":                     flag.ErrHelp,
-		"-nonsense":                  errWrong,
+		"-nonsense":                  errUsage,
 		"-etcd /nowhere/etcd":        errMissing,
 		"-etcd sh -treenode /no/one": errMissing,
 	} {
@@ -81,8 +81,8 @@ func TestMedianAndQuantile(t *testing.T) {
 
 func TestFillCountsErrorsOfTheWarmUp(t *testing.T) {
 	var r row
-	r.fill([]callerSaw{{errors: 2, text: "no"}}, time.Second)
-	r.fill([]callerSaw{{latencies: []time.Duration{time.Millisecond, 3 * time.Millisecond}}, {errors: 1, text: "no"}}, 2*time.Second)
+	r.fill([]clientResult{{errors: 2, lastError: "no"}}, time.Second)
+	r.fill([]clientResult{{latencies: []time.Duration{time.Millisecond, 3 * time.Millisecond}}, {errors: 1, lastError: "no"}}, 2*time.Second)
 	if r.PerSecond != 1 || r.Errors != 3 || !slices.Equal(r.ErrorTexts, []string{"no"}) {
 		t.Errorf("%+v", r)
 	}
@@ -104,7 +104,7 @@ func TestReport(t *testing.T) {
 		t.Errorf("%+v", r)
 	}
 	var out bytes.Buffer
-	if err := tell(r, options{output: "table"}, &out); err != nil {
+	if err := printReport(r, options{output: "table"}, &out); err != nil {
 		t.Fatal(err)
 	}
 	for _, want := range []string{"| 2.00x |", "etcd 3.4.23", "treenode 5.0 fdatasync, etcd 10.0"} {
@@ -114,7 +114,7 @@ func TestReport(t *testing.T) {
 	}
 	save := t.TempDir() + "/report.json"
 	bad := newReport(options{Rounds: 1}, []round{turn(100, 300, 0.1, 1)})
-	if err := tell(bad, options{output: "json", save: save}, &out); !errors.Is(err, errRows) {
+	if err := printReport(bad, options{output: "json", save: save}, &out); !errors.Is(err, errRows) {
 		t.Errorf("a report with an error: %v", err)
 	}
 	if b, err := os.ReadFile(save); err != nil || !bytes.Contains(b, []byte(`"per_second_ratio": 3`)) {
@@ -122,7 +122,7 @@ func TestReport(t *testing.T) {
 	}
 }
 
-func TestEtcdTakesNoSettingsFromOutside(t *testing.T) {
+func TestEtcdEnvironmentIsFiltered(t *testing.T) {
 	got := withoutSettings([]string{"PATH=/bin", "ETCD_UNSAFE_NO_FSYNC=true", "ETCD_UNSUPPORTED_ARCH=arm64"})
 	if !slices.Equal(got, []string{"PATH=/bin", "ETCD_UNSUPPORTED_ARCH=arm64"}) {
 		t.Errorf("%q is left", got)

@@ -13,15 +13,15 @@ import (
 	"time"
 )
 
-// membersWanted is how many members etcd has, as many as treenode has nodes.
-const membersWanted = 3
+// memberCount is the size of both clusters.
+const memberCount = 3
 
-// Bounds of starting and stopping etcd.
+// Limits for starting and stopping etcd.
 const (
-	startTimeout = 30 * time.Second
-	stopTimeout  = 10 * time.Second
-	pollInterval = 50 * time.Millisecond
-	logTailMax   = 600 // bytes of a member's log that an error has
+	startTimeout    = 30 * time.Second
+	stopTimeout     = 10 * time.Second
+	pollInterval    = 50 * time.Millisecond
+	maxLogTailBytes = 600 // how much of a member's log an error includes
 )
 
 // members are the processes of one etcd.
@@ -29,24 +29,23 @@ type members struct {
 	endpoints []string
 	commands  []*exec.Cmd
 	logs      []string
-	ended     chan string // the name of each that has
+	ended     chan string // receives the name of each member that exits
 }
 
-// startMembers starts etcd on free ports of loopback. What of it runs must be
-// stopped, also after an error.
+// startMembers starts etcd on free loopback ports. The caller must call stop even after an error.
 func startMembers(program, dir string) (*members, error) {
-	m := &members{ended: make(chan string, membersWanted)}
-	ports, err := freePorts(2 * membersWanted)
+	m := &members{ended: make(chan string, memberCount)}
+	ports, err := freePorts(2 * memberCount)
 	if err != nil {
 		return m, err
 	}
 	var cluster []string
-	for i := range membersWanted {
-		cluster = append(cluster, fmt.Sprintf("m%d=http://127.0.0.1:%d", i, ports[membersWanted+i]))
+	for i := range memberCount {
+		cluster = append(cluster, fmt.Sprintf("m%d=http://127.0.0.1:%d", i, ports[memberCount+i]))
 	}
-	for i := range membersWanted {
+	for i := range memberCount {
 		name := fmt.Sprintf("m%d", i)
-		client, peer := fmt.Sprintf("http://127.0.0.1:%d", ports[i]), fmt.Sprintf("http://127.0.0.1:%d", ports[membersWanted+i])
+		client, peer := fmt.Sprintf("http://127.0.0.1:%d", ports[i]), fmt.Sprintf("http://127.0.0.1:%d", ports[memberCount+i])
 		logName := filepath.Join(dir, name+".log")
 		log, err := os.Create(logName)
 		if err != nil {
@@ -78,8 +77,8 @@ func startMembers(program, dir string) (*members, error) {
 	return m, nil
 }
 
-// withoutSettings leaves out what etcd would take for flags: its defaults are
-// measured. Debian's port to some processors needs the one that stays.
+// withoutSettings removes etcd's configuration variables, so that its defaults are measured.
+// ETCD_UNSUPPORTED_ARCH stays, because Debian's build needs it on some CPUs.
 func withoutSettings(environ []string) []string {
 	var left []string
 	for _, v := range environ {
@@ -90,7 +89,7 @@ func withoutSettings(environ []string) []string {
 	return left
 }
 
-// freePorts finds ports that nobody listened on a moment ago.
+// freePorts returns ports that were unused a moment ago.
 func freePorts(n int) (ports []int, err error) {
 	for range n {
 		l, err := net.Listen("tcp", "127.0.0.1:0")
@@ -103,7 +102,7 @@ func freePorts(n int) (ports []int, err error) {
 	return ports, nil
 }
 
-// wait calls ready until it is, or a member has ended.
+// wait polls ready until it succeeds, a member exits or the timeout expires.
 func (m *members) wait(ctx context.Context, ready func(context.Context) error) error {
 	ctx, cancel := context.WithTimeout(ctx, startTimeout)
 	defer cancel()
@@ -125,7 +124,7 @@ func (m *members) wait(ctx context.Context, ready func(context.Context) error) e
 	}
 }
 
-// logTail is the end of a member's log.
+// logTail returns the end of a member's log.
 func (m *members) logTail(name string) string {
 	for _, path := range m.logs {
 		if filepath.Base(path) != name+".log" {
@@ -135,15 +134,15 @@ func (m *members) logTail(name string) string {
 		if err != nil {
 			return err.Error()
 		}
-		return strings.TrimSpace(string(b[max(0, len(b)-logTailMax):]))
+		return strings.TrimSpace(string(b[max(0, len(b)-maxLogTailBytes):]))
 	}
 	return "no log"
 }
 
-// stop ends all members and waits until they have.
+// stop stops all members and waits for them.
 func (m *members) stop() error {
 	for _, cmd := range m.commands {
-		_ = cmd.Process.Signal(syscall.SIGTERM) // one that has ended is no error
+		_ = cmd.Process.Signal(syscall.SIGTERM) // it may have exited already
 	}
 	late := time.After(stopTimeout)
 	for left := len(m.commands); left > 0; {

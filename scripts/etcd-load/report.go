@@ -11,10 +11,10 @@ import (
 	"golang.org/x/text/message"
 )
 
-// errorTextsMax is how many different errors of a row are kept.
-const errorTextsMax = 5
+// maxErrorTexts caps the distinct error messages kept per row.
+const maxErrorTexts = 5
 
-// row is what one side did in one round.
+// row is one side's result in one round.
 type row struct {
 	Row        string   `json:"row"`
 	Clients    int      `json:"clients"`
@@ -25,7 +25,7 @@ type row struct {
 	ErrorTexts []string `json:"error_texts"`
 }
 
-// round is one turn of both.
+// round is one measurement of both sides.
 type round struct {
 	etcd     []row
 	version  string
@@ -42,8 +42,8 @@ type side struct {
 	ErrorTexts      []string  `json:"error_texts,omitempty"`
 }
 
-// line compares the two. A ratio is how many times better treenode is, 0 where
-// one side has no figure.
+// line compares the two sides. A ratio above 1 means that treenode is better; it is 0 if one side has
+// no result.
 type line struct {
 	Row            string  `json:"row"`
 	Clients        int     `json:"clients"`
@@ -72,8 +72,8 @@ func newReport(o options, rounds []round) report {
 	for _, first := range rounds[0].etcd {
 		var etcd, treenode []row
 		for _, one := range rounds {
-			etcd = append(etcd, named(one.etcd, first.Row)...)
-			treenode = append(treenode, named(one.treenode.Results[0].Rows, first.Row)...)
+			etcd = append(etcd, rowsNamed(one.etcd, first.Row)...)
+			treenode = append(treenode, rowsNamed(one.treenode.Results[0].Rows, first.Row)...)
 		}
 		l := line{Row: first.Row, Clients: first.Clients, Treenode: newSide(treenode), Etcd: newSide(etcd)}
 		l.PerSecondRatio = ratio(l.Treenode.PerSecond, l.Etcd.PerSecond)
@@ -83,7 +83,7 @@ func newReport(o options, rounds []round) report {
 	return r
 }
 
-func named(rows []row, name string) []row {
+func rowsNamed(rows []row, name string) []row {
 	return slices.DeleteFunc(slices.Clone(rows), func(r row) bool { return r.Row != name })
 }
 
@@ -93,7 +93,7 @@ func newSide(rows []row) (s side) {
 		s.PerSecondRounds = append(s.PerSecondRounds, r.PerSecond)
 		s.Errors += r.Errors
 		for _, text := range r.ErrorTexts {
-			if !slices.Contains(s.ErrorTexts, text) && len(s.ErrorTexts) < errorTextsMax {
+			if !slices.Contains(s.ErrorTexts, text) && len(s.ErrorTexts) < maxErrorTexts {
 				s.ErrorTexts = append(s.ErrorTexts, text)
 			}
 		}
@@ -105,7 +105,7 @@ func newSide(rows []row) (s side) {
 	return s
 }
 
-// ratio is 0 where there is none.
+// ratio returns a/b, or 0 if b is 0.
 func ratio(a, b float64) float64 {
 	if b == 0 {
 		return 0
@@ -113,7 +113,7 @@ func ratio(a, b float64) float64 {
 	return a / b
 }
 
-// median of no value is 0.
+// median returns the median of values, or 0 if there are none.
 func median(values []float64) float64 {
 	sorted := slices.Sorted(slices.Values(values))
 	n := len(sorted)
@@ -127,16 +127,16 @@ func median(values []float64) float64 {
 	}
 }
 
-// failed reports whether a request of either side did.
+// failed reports whether any request on either side failed.
 func (r report) failed() bool {
 	return slices.ContainsFunc(r.Lines, func(l line) bool { return l.Treenode.Errors+l.Etcd.Errors > 0 })
 }
 
-// table is of Markdown, which docs/figures.md takes over.
+// table prints the Markdown table for docs/figures.md.
 func (r report) table(out io.Writer) error {
 	var b strings.Builder
 	fmt.Fprintln(&b, "| row | treenode/s | p50 ms | p99 ms | etcd/s | p50 ms | p99 ms | ratio |\n|---|---:|---:|---:|---:|---:|---:|---:|")
-	in := message.NewPrinter(language.English) // which parts thousands
+	in := message.NewPrinter(language.English) // adds thousands separators
 	errors := 0
 	for _, l := range r.Lines {
 		b.WriteString(in.Sprintf("| %s | %.0f | %.2f | %.2f | %.0f | %.2f | %.2f | %.2fx |\n", l.Row, l.Treenode.PerSecond, l.Treenode.P50Millis,

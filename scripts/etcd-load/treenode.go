@@ -13,7 +13,7 @@ import (
 	"time"
 )
 
-// benchReport is what is read of "treenode bench"'s.
+// benchReport is the needed part of the report of "treenode bench".
 type benchReport struct {
 	Machine json.RawMessage `json:"machine"`
 	Results []struct {
@@ -23,15 +23,15 @@ type benchReport struct {
 	fdatasyncMillis float64
 }
 
-// stopWait is how long "treenode bench" has to stop its nodes.
-const stopWait = 60 * time.Second
+// benchStopTimeout is how long "treenode bench" has to stop its nodes.
+const benchStopTimeout = 60 * time.Second
 
 // measureTreenode lets "treenode bench" start nodes, run the rows, and stop
 // the nodes.
 func measureTreenode(ctx context.Context, o options) (r benchReport, err error) {
 	file := filepath.Join(o.Dir, "treenode.json")
 	defer func() { _ = os.Remove(file) }()
-	args := []string{"bench", "--nodes", fmt.Sprint(membersWanted), "--runs", "1", "--dir", o.Dir, "--save", file,
+	args := []string{"bench", "--nodes", fmt.Sprint(memberCount), "--runs", "1", "--dir", o.Dir, "--save", file,
 		"--duration", o.Duration.String(), "--warm-up", o.WarmUp.String(), "--keep"}
 	for _, n := range o.Writers {
 		args = append(args, "--clients", fmt.Sprint(n), "--row", fmt.Sprintf("client-claims@%d", n))
@@ -42,12 +42,12 @@ func measureTreenode(ctx context.Context, o options) (r benchReport, err error) 
 	cmd := exec.CommandContext(ctx, o.treenode, args...) //nolint:gosec // the program that was asked for
 	cmd.Stderr = os.Stderr
 	cmd.Cancel = func() error { return cmd.Process.Signal(syscall.SIGTERM) }
-	cmd.WaitDelay = stopWait
-	ran := cmd.Run()
+	cmd.WaitDelay = benchStopTimeout
+	runErr := cmd.Run()
 	b, err := os.ReadFile(file)
 	if err != nil {
-		// It tells the rest on stderr.
-		return r, fmt.Errorf("bench: %w", errors.Join(ran, err))
+		// bench has printed the details to stderr.
+		return r, fmt.Errorf("bench: %w", errors.Join(runErr, err))
 	}
 	if err := json.Unmarshal(b, &r); err != nil {
 		return r, fmt.Errorf("bench: %w", err)
@@ -60,7 +60,7 @@ func measureTreenode(ctx context.Context, o options) (r benchReport, err error) 
 	}
 	r.fdatasyncMillis = machine.FdatasyncMillis
 	if len(r.Results) != 1 || len(r.Results[0].Rows) != len(o.Writers)+len(o.Readers) {
-		return r, fmt.Errorf("bench: rows are missing in its report: %w", errors.Join(ran, errRows))
+		return r, fmt.Errorf("bench: rows are missing in its report: %w", errors.Join(runErr, errRows))
 	}
 	for i := range r.Results[0].Rows {
 		of := &r.Results[0].Rows[i]

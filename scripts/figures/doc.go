@@ -1,14 +1,15 @@
-// Command figures measures what docs/figures.md tells, and writes it there:
+// Command figures runs the measurements in docs/figures.md and writes their
+// results into that page:
 //
-//	go run ./scripts/figures                     # all sections, about an hour
-//	go run ./scripts/figures watchers distance   # these
+//	go run ./scripts/figures                    # all sections, about an hour
+//	go run ./scripts/figures watchers distance  # only these
 //
-// A section is a heading, some words, the command in a block, and its results. The
-// command's rows of Markdown tables and notes ("- ") take the place of the old results;
-// what else it prints is shown, and goes nowhere. If it fails, the page stays as it is.
-// The README's table gets the same figures.
+// A section has a heading, a description, a command in a code block, and
+// results. The Markdown table rows and notes ("- ") that the command prints
+// replace the old results; its other output is only displayed. If the command
+// fails, the section is unchanged. The README's table is updated to match.
 //
 // # Known limits
 //
-// It does not look whether other work goes on beside: measure on a quiet machine.
+// It does not detect other load: measure on an idle machine.
 package main

@@ -16,14 +16,14 @@ import (
 	"time"
 )
 
-const page = "docs/figures.md"
+const figuresPage = "docs/figures.md"
 
 func main() {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt)
 	defer stop()
 	err := build(ctx)
 	if err == nil {
-		err = errors.Join(run(ctx, page, os.Args[1:], os.Stdout), updateREADME(page))
+		err = errors.Join(run(ctx, figuresPage, os.Args[1:], os.Stdout), updateREADME(figuresPage))
 	}
 	if err != nil {
 		fmt.Fprintln(os.Stderr, "figures:", err)
@@ -31,7 +31,7 @@ func main() {
 	}
 }
 
-// build makes "treenode" that of this tree, for the commands.
+// build builds this tree's treenode and puts it first in PATH.
 func build(ctx context.Context) error {
 	dir, err := filepath.Abs("dist/bench")
 	if err != nil {
@@ -43,20 +43,20 @@ func build(ctx context.Context) error {
 	return os.Setenv("PATH", dir+":"+os.Getenv("PATH"))
 }
 
-// section is one of the page that has a command.
+// section is a section of the page that has a command.
 type section struct {
 	name    string
 	command string
-	results string // with the line of when and where
+	results string // including the line with the date and machine
 }
 
-// sections are those of the page with a command that measures.
+// sections returns the sections that have a measuring command.
 func sections(text string) []section {
 	var all []section
 	for _, part := range strings.Split(text, "\n## ")[1:] {
-		_, rest, there := strings.Cut(part, "\n```sh measures\n")
+		_, rest, found := strings.Cut(part, "\n```sh measures\n")
 		command, results, closed := strings.Cut(rest, "\n```\n")
-		if there && closed {
+		if found && closed {
 			heading, _, _ := strings.Cut(part, "\n")
 			all = append(all, section{strings.ToLower(strings.ReplaceAll(heading, " ", "-")), command, results})
 		}
@@ -90,7 +90,7 @@ func run(ctx context.Context, page string, names []string, log io.Writer) error 
 			failed = errors.Join(failed, fmt.Errorf("%s: %w", s.name, err))
 			continue
 		}
-		now := fmt.Sprintf("\n%s, %d cores, %s:\n\n%s", time.Now().Format("2 January 2006"), runtime.NumCPU(), processor(), found)
+		now := fmt.Sprintf("\n%s, %d cores, %s:\n\n%s", time.Now().Format("2 January 2006"), runtime.NumCPU(), cpuModel(), found)
 		text = bytes.Replace(text, []byte("\n"+s.command+"\n```\n"+s.results), []byte("\n"+s.command+"\n```\n"+now), 1)
 		if err := os.WriteFile(page, text, 0o644); err != nil { //nolint:gosec // for everybody to read
 			return err
@@ -114,7 +114,7 @@ func measure(ctx context.Context, command string, log io.Writer) (string, error)
 	return found, nil
 }
 
-// results are the tables, and the notes below them, of what was printed.
+// results extracts the tables and notes from a command's output.
 func results(printed string) string {
 	var b strings.Builder
 	kind := byte(0)
@@ -131,7 +131,7 @@ func results(printed string) string {
 	return b.String()
 }
 
-func processor() string {
+func cpuModel() string {
 	b, err := os.ReadFile("/proc/cpuinfo")
 	if err != nil {
 		return runtime.GOARCH

@@ -8,7 +8,7 @@ import (
 	"testing"
 )
 
-const small = `# Figures
+const samplePage = `# Figures
 
 ## One thing
 
@@ -31,7 +31,7 @@ Long ago:
 
 func TestRun(t *testing.T) {
 	page := filepath.Join(t.TempDir(), "figures.md")
-	if err := os.WriteFile(page, []byte(small), 0o600); err != nil {
+	if err := os.WriteFile(page, []byte(samplePage), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	if err := run(t.Context(), page, []string{"one-thing"}, io.Discard); err != nil {
@@ -53,9 +53,9 @@ func TestRun(t *testing.T) {
 	}
 }
 
-// Every section of the page has a command, and what it printed.
+// Every section of the page has a command and its results.
 func TestPage(t *testing.T) {
-	b, err := os.ReadFile("../../" + page)
+	b, err := os.ReadFile("../../" + figuresPage)
 	if err != nil {
 		t.Fatal(err)
 	}

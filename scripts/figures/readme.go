@@ -8,10 +8,10 @@ import (
 	"strings"
 )
 
-// headline is a row of the README's table that repeats one of the page.
+// headline identifies a row of the page that the README's table repeats.
 type headline struct{ section, row, other string }
 
-// headlines are those that compare treenode with another program.
+// headlines are the README rows that compare treenode with another system.
 var headlines = map[string]headline{
 	"claims of a Go program, 256 goroutines": {"Beside etcd", "claims@256", "etcd"},
 	"reads of a Go program, 256 goroutines":  {"Beside etcd", "reads@256", "etcd"},
@@ -20,7 +20,7 @@ var headlines = map[string]headline{
 
 const failover = "next write after the leader is killed, median"
 
-// updateREADME gives the README beside the page's directory the page's figures.
+// updateREADME copies the page's headline figures into the README.
 func updateREADME(page string) error {
 	figures, err := os.ReadFile(page)
 	if err != nil {
@@ -37,7 +37,7 @@ func updateREADME(page string) error {
 	return os.WriteFile(path, []byte(withHeadlines(string(text), string(figures))), 0o644) //nolint:gosec // for everybody to read
 }
 
-// withHeadlines is the README with the newest figures of the page.
+// withHeadlines returns the README with the page's current figures.
 func withHeadlines(readme, page string) string {
 	rows := map[string]string{}
 	for _, part := range strings.Split(page, "\n## ")[1:] {

@@ -8,7 +8,7 @@ import (
 
 // The README's figures are those of the page.
 func TestREADME(t *testing.T) {
-	figures, err := os.ReadFile("../../" + page)
+	figures, err := os.ReadFile("../../" + figuresPage)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -19,7 +19,7 @@ func TestREADME(t *testing.T) {
 	now := strings.Split(withHeadlines(string(text), string(figures)), "\n")
 	for i, line := range strings.Split(string(text), "\n") {
 		if line != now[i] {
-			t.Errorf("README.md:%d has\n%s\nand by %s it is\n%s", i+1, line, page, now[i])
+			t.Errorf("README.md:%d has\n%s\nand by %s it is\n%s", i+1, line, figuresPage, now[i])
 		}
 	}
 	for row := range headlines {

@@ -13,14 +13,13 @@ import (
 	"github.com/treenode/treenode/scripts/stage"
 )
 
-// distances are the round trips between any two nodes that are tried.
+// distances are the round-trip times between nodes to measure.
 var distances = []time.Duration{0, 2 * time.Millisecond, 10 * time.Millisecond, 40 * time.Millisecond, 100 * time.Millisecond, 200 * time.Millisecond}
 
-// distanceClients are enough to fill the time of a round trip.
+// distanceClients is enough clients to keep the cluster busy during a round trip.
 const distanceClients = 64
 
-// distance measures what clients wait for where the nodes are in different sites, each
-// client next to the node that it asks.
+// distance measures latencies with nodes in different sites, each client being next to its node.
 func distance(ctx context.Context, w workload) (failed error) {
 	dir, err := os.MkdirTemp(w.dir, "")
 	if err != nil {
@@ -38,7 +37,7 @@ func distance(ctx context.Context, w workload) (failed error) {
 	if err := f.grow(ctx, wideProviders); err != nil {
 		return err
 	}
-	head("round trip", "claim, at the leader", "claim, at another node", "up-to-date read, at another", "stale read", fmt.Sprintf("claims/s, %d clients", distanceClients))
+	printHeader("round trip", "claim, at the leader", "claim, at another node", "up-to-date read, at another", "stale read", fmt.Sprintf("claims/s, %d clients", distanceClients))
 	for _, trip := range distances {
 		if err := cluster.Shape(stage.Wire{Delay: trip / 2}); err != nil {
 			return err
@@ -53,25 +52,25 @@ func distance(ctx context.Context, w workload) (failed error) {
 		for _, call := range []func(int64) error{
 			func(i int64) error { return f.claim(here, i) },
 			func(i int64) error { return f.claim(there, i) },
-			func(i int64) error { return f.look(there, i) },
-			func(i int64) error { return f.look(client.WithConsistency(there, client.Stale), i) },
+			func(i int64) error { return f.read(there, i) },
+			func(i int64) error { return f.read(client.WithConsistency(there, client.Stale), i) },
 		} {
-			latencies, _, err := hammer(ctx, 1, w.duration, call)
+			latencies, _, err := runLoad(ctx, 1, w.duration, call)
 			if err != nil {
 				return err
 			}
-			cells = append(cells, at(latencies, 0.5))
+			cells = append(cells, percentile(latencies, 0.5))
 		}
-		latencies, took, err := hammer(ctx, distanceClients, w.duration, func(i int64) error { return f.claim(here, i) })
+		latencies, elapsed, err := runLoad(ctx, distanceClients, w.duration, func(i int64) error { return f.claim(here, i) })
 		if err != nil {
 			return err
 		}
-		row(append(cells, int(float64(len(latencies))/took.Seconds()))...)
+		printRow(append(cells, int(float64(len(latencies))/elapsed.Seconds()))...)
 	}
 	return nil
 }
 
-func (f *forest) look(ctx context.Context, i int64) error {
+func (f *forest) read(ctx context.Context, i int64) error {
 	_, err := f.c.Provider(ctx, f.providers[i%int64(len(f.providers))])
 	return err
 }

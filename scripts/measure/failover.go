@@ -14,8 +14,7 @@ import (
 // failoverProviders is how many providers the claims are spread over.
 const failoverProviders = 1000
 
-// failover measures from SIGKILL of the leader to the next write that a client
-// is told of.
+// failover measures the time from SIGKILL of the leader to the next acknowledged write.
 func failover(ctx context.Context, w workload) (failed error) {
 	cluster, err := w.start(ctx)
 	if err != nil {
@@ -51,7 +50,7 @@ func failover(ctx context.Context, w workload) (failed error) {
 		}
 	}
 	slices.Sort(times)
-	head("kills", "p50", "p90", "max")
-	row(len(times), at(times, 0.5), at(times, 0.9), at(times, 1))
+	printHeader("kills", "p50", "p90", "max")
+	printRow(len(times), percentile(times, 0.5), percentile(times, 0.9), percentile(times, 1))
 	return nil
 }

@@ -30,8 +30,8 @@ const (
 	jobScript = `echo ${EPOCHREALTIME/[.,]/} >>"$0"; sleep 0.05; echo ${EPOCHREALTIME/[.,]/} >>"$0"`
 )
 
-// handover measures how long one GPU is idle between two of its users: for jobs, beside
-// "etcdctl lock" and flock, and for callers of the Go client, by the length of the queue.
+// handover measures how long a GPU is idle between two users: for jobs, compared with "etcdctl lock"
+// and flock, and for the Go client, by queue length.
 func handover(ctx context.Context, w workload) (failed error) {
 	cluster, err := w.start(ctx)
 	if err != nil {
@@ -62,10 +62,10 @@ func handover(ctx context.Context, w workload) (failed error) {
 			gaps[i] = append(gaps[i], more...)
 		}
 	}
-	head("handover", "waiting", "p50", "p90")
+	printHeader("handover", "waiting", "p50", "p90")
 	report := func(name string, waiting int, gaps []time.Duration) {
 		slices.Sort(gaps)
-		row(name, waiting, at(gaps, 0.5), at(gaps, 0.9))
+		printRow(name, waiting, percentile(gaps, 0.5), percentile(gaps, 0.9))
 	}
 	for i, name := range names {
 		report("`"+name+"`, end of a job to start of the next", handoverJobs, gaps[i])
@@ -126,7 +126,7 @@ func startEtcd(ctx context.Context, w workload) (endpoints string, stop func(), 
 	}
 }
 
-// jobGaps runs jobs behind a prefix that makes them exclusive, and returns the gaps between them.
+// jobGaps runs jobs under a locking command prefix, and returns the gaps between them.
 func jobGaps(ctx context.Context, env, prefix []string, times string) ([]time.Duration, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()

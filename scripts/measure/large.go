@@ -22,15 +22,15 @@ import (
 
 const (
 	largeTree    = 10
-	largeMarked  = 100 // of so many trees, the root of one has the trait and the aggregate
-	largeBatch   = 500 // providers or consumers of one request
+	largeMarked  = 100 // the root of every 100th tree has the trait and the aggregate
+	largeBatch   = 500 // providers or consumers per request
 	largeClients = 16
 	markTrait    = "COMPUTE_TRUSTED_CERTS"
-	// largePatience bounds a start with all of that.
-	largePatience = 5 * time.Minute
+	// largeStartTimeout limits a node's start with the full data set.
+	largeStartTimeout = 5 * time.Minute
 )
 
-// forest is what large makes.
+// forest is the set of provider trees that a measurement creates.
 type forest struct {
 	c         *client.Client
 	aggregate string
@@ -69,8 +69,8 @@ func (f *forest) grow(ctx context.Context, n int) error {
 	return nil
 }
 
-// holder is a new consumer of one unit of the i-th provider.
-func (f *forest) holder(i int) wire.ConsumerClaim {
+// newClaim returns a claim of one unit of provider i for a new consumer.
+func (f *forest) newClaim(i int) wire.ConsumerClaim {
 	i %= len(f.providers)
 	class := "VGPU"
 	if i%largeTree == 0 {
@@ -82,11 +82,11 @@ func (f *forest) holder(i int) wire.ConsumerClaim {
 	}
 }
 
-func (f *forest) occupy(ctx context.Context, n int) error {
+func (f *forest) addConsumers(ctx context.Context, n int) error {
 	for first := 0; first < n; first += largeBatch {
 		var all []wire.ConsumerClaim
 		for i := first; i < min(n, first+largeBatch); i++ {
-			all = append(all, f.holder(i))
+			all = append(all, f.newClaim(i))
 		}
 		if _, err := f.c.Claim(ctx, all...); err != nil {
 			return err
@@ -96,11 +96,11 @@ func (f *forest) occupy(ctx context.Context, n int) error {
 }
 
 func (f *forest) claim(ctx context.Context, i int64) error {
-	_, err := f.c.Claim(ctx, f.holder(int(i)*7919))
+	_, err := f.c.Claim(ctx, f.newClaim(int(i)*7919))
 	return err
 }
 
-// large measures what docs/figures.md tells of one million providers.
+// large measures the figures for one million providers in docs/figures.md.
 func large(ctx context.Context, w workload) (failed error) {
 	cluster, err := w.start(ctx)
 	if err != nil {
@@ -108,45 +108,45 @@ func large(ctx context.Context, w workload) (failed error) {
 	}
 	defer func() { failed = errors.Join(failed, cluster.End(ctx)) }()
 	f := &forest{c: cluster.Client, aggregate: uuid.NewString()}
-	head("", "")
+	printHeader("", "")
 	for _, n := range []int{1000, w.providers} {
 		began := time.Now()
-		if err := errors.Join(f.grow(ctx, n), f.occupy(ctx, 2*n)); err != nil {
+		if err := errors.Join(f.grow(ctx, n), f.addConsumers(ctx, 2*n)); err != nil {
 			return err
 		}
-		row(fmt.Sprintf("%d providers with %d consumers, made in", n, 2*n), time.Since(began).Round(time.Second))
-		tellResident(cluster, "with these")
+		printRow(fmt.Sprintf("%d providers with %d consumers, made in", n, 2*n), time.Since(began).Round(time.Second))
+		printMemory(cluster, "with these")
 		for _, clients := range []int{1, largeClients} {
-			latencies, elapsed, err := hammer(ctx, clients, w.duration, func(i int64) error { return f.claim(ctx, i) })
+			latencies, elapsed, err := runLoad(ctx, clients, w.duration, func(i int64) error { return f.claim(ctx, i) })
 			if err != nil {
 				return err
 			}
-			row(fmt.Sprintf("claims, %d clients", clients), fmt.Sprintf("%.0f/s, p50 %v, p99 %v", float64(len(latencies))/elapsed.Seconds(), at(latencies, 0.5), at(latencies, 0.99)))
+			printRow(fmt.Sprintf("claims, %d clients", clients), fmt.Sprintf("%.0f/s, p50 %v, p99 %v", float64(len(latencies))/elapsed.Seconds(), percentile(latencies, 0.5), percentile(latencies, 0.99)))
 		}
 		if err := f.search(ctx, cluster, min(n/largeTree/largeMarked, 100)); err != nil {
 			return err
 		}
 	}
-	if err := f.besideSnapshots(ctx, cluster); err != nil {
+	if err := f.claimDuringSnapshots(ctx, cluster); err != nil {
 		return err
 	}
-	tellResident(cluster, "after claims beside snapshots")
+	printMemory(cluster, "after claims beside snapshots")
 	if err := f.join(ctx, cluster); err != nil {
 		return fmt.Errorf("a node that joins: %w", err)
 	}
 	return restart(ctx, cluster)
 }
 
-// tellResident tells of the node that takes most.
-func tellResident(cluster *stage.Cluster, when string) {
-	var most int64
+// printMemory prints the largest resident size of any node.
+func printMemory(cluster *stage.Cluster, when string) {
+	var maxMiB int64
 	for _, n := range cluster.Members() {
-		most = max(most, residentKB(cluster.PID(n))>>10)
+		maxMiB = max(maxMiB, residentKB(cluster.PID(n))>>10)
 	}
-	row("memory of a node, "+when, fmt.Sprintf("%d MiB", most))
+	printRow("memory of a node, "+when, fmt.Sprintf("%d MiB", maxMiB))
 }
 
-// search asks for what few trees have.
+// search measures a query that matches few trees.
 func (f *forest) search(ctx context.Context, cluster *stage.Cluster, want int) error {
 	url := fmt.Sprintf("%s/allocation_candidates?resources1=VCPU:1&required1=%s&member_of1=%s&limit=100",
 		cluster.Endpoint(0), markTrait, f.aggregate)
@@ -163,7 +163,7 @@ func (f *forest) search(ctx context.Context, cluster *stage.Cluster, want int) e
 		}
 	}
 	slices.Sort(times)
-	row(fmt.Sprintf("search for a trait and an aggregate that one in a thousand has, %d found", want), fmt.Sprintf("p50 %v, p99 %v", at(times, 0.5), at(times, 0.99)))
+	printRow(fmt.Sprintf("search for a trait and an aggregate that one in a thousand has, %d found", want), fmt.Sprintf("p50 %v, p99 %v", percentile(times, 0.5), percentile(times, 0.99)))
 	return nil
 }
 
@@ -186,16 +186,15 @@ func get(ctx context.Context, url string) (body string, err error) {
 	return string(b), err
 }
 
-// besideSnapshots claims until snapshots were seen to begin and to end, and
-// compares what happened while one was written with what happened while none
-// was.
-func (f *forest) besideSnapshots(ctx context.Context, cluster *stage.Cluster) error {
-	var began [2]time.Time // of both kinds of time
+// claimDuringSnapshots claims until it has seen snapshots start and finish, and compares latencies with
+// and without a snapshot in progress.
+func (f *forest) claimDuringSnapshots(ctx context.Context, cluster *stage.Cluster) error {
+	var began [2]time.Time // indexed by writing: 1 during a snapshot, otherwise 0
 	var spent [2]time.Duration
 	var requests [2][]request
 	var mu sync.Mutex
 	writing := 0
-	watched, err := watchHalts()
+	monitor, err := monitorStalls()
 	if err != nil {
 		fmt.Printf("whether the machine itself stands still can't be told: %v\n", err)
 	}
@@ -212,15 +211,15 @@ func (f *forest) besideSnapshots(ctx context.Context, cluster *stage.Cluster) er
 				mu.Unlock()
 				start := time.Now()
 				err := f.claim(work, int64(i))
-				took := time.Since(start)
+				elapsed := time.Since(start)
 				mu.Lock()
 				switch {
 				case work.Err() != nil:
 				case err != nil:
 					failure = err
 					cancel()
-				case before == writing: // else it belongs to neither
-					requests[writing] = append(requests[writing], request{start, took})
+				case before == writing: // skip requests that span a transition
+					requests[writing] = append(requests[writing], request{start, elapsed})
 				}
 				mu.Unlock()
 			}
@@ -247,24 +246,24 @@ func (f *forest) besideSnapshots(ctx context.Context, cluster *stage.Cluster) er
 	cancel()
 	wg.Wait()
 	spent[writing] += time.Since(began[writing])
-	halts, slow := watched.end()
+	stalls, slow := monitor.end()
 	if failure != nil {
 		return failure
 	}
 	for i, what := range []string{"no node writes a snapshot", "some node writes a snapshot"} {
-		latencies, own := withoutHalts(requests[i], nil), withoutHalts(requests[i], halts)
-		undisturbed := withoutHalts(requests[i], slices.Concat(halts, slow))
-		row(fmt.Sprintf("claims, %d clients, while %s, for %v", largeClients, what, spent[i].Round(time.Second)),
-			fmt.Sprintf("%.0f/s, p50 %v, p99 %v", float64(len(latencies))/spent[i].Seconds(), at(latencies, 0.5), at(latencies, 0.99)))
-		row("the longest of them; while all processors ran; and the disk flushed other files quickly",
-			fmt.Sprintf("%v; %v; %v", at(latencies, 1), at(own, 1), at(undisturbed, 1)))
+		latencies, own := withoutStalls(requests[i], nil), withoutStalls(requests[i], stalls)
+		undisturbed := withoutStalls(requests[i], slices.Concat(stalls, slow))
+		printRow(fmt.Sprintf("claims, %d clients, while %s, for %v", largeClients, what, spent[i].Round(time.Second)),
+			fmt.Sprintf("%.0f/s, p50 %v, p99 %v", float64(len(latencies))/spent[i].Seconds(), percentile(latencies, 0.5), percentile(latencies, 0.99)))
+		printRow("the longest of them; while all processors ran; and the disk flushed other files quickly",
+			fmt.Sprintf("%v; %v; %v", percentile(latencies, 1), percentile(own, 1), percentile(undisturbed, 1)))
 	}
 	fmt.Printf("a processor of this machine stood still %d times; its disk took over %v to flush a few bytes of another file %d times\n",
-		len(halts), diskLeast, len(slow))
+		len(stalls), minDiskStall, len(slow))
 	return nil
 }
 
-// join starts the spare node beside claims, until it is ready, and removes it.
+// join starts the spare node under load, waits until it is ready, and removes it.
 func (f *forest) join(ctx context.Context, cluster *stage.Cluster) error {
 	spare := cluster.Len() - 1
 	work, cancel := context.WithCancel(ctx)
@@ -286,20 +285,20 @@ func (f *forest) join(ctx context.Context, cluster *stage.Cluster) error {
 			}
 		})
 	}
-	err := cluster.Ready(ctx, largePatience, spare)
-	took := time.Since(began)
+	err := cluster.Ready(ctx, largeStartTimeout, spare)
+	elapsed := time.Since(began)
 	cancel()
 	wg.Wait()
 	if err != nil {
 		return err
 	}
-	row(fmt.Sprintf("one more node beside %d claims, %d of them failed, until ready", claims.Load()+failed.Load(), failed.Load()), took.Round(10*time.Millisecond))
-	// Before it is removed: a node that is removed stops with an error.
+	printRow(fmt.Sprintf("one more node beside %d claims, %d of them failed, until ready", claims.Load()+failed.Load(), failed.Load()), elapsed.Round(10*time.Millisecond))
+	// Stop it first, because a removed node exits with an error.
 	return errors.Join(cluster.Stop(ctx, spare), f.c.RemoveMember(ctx, cluster.Name(spare)))
 }
 
 func restart(ctx context.Context, cluster *stage.Cluster) error {
-	// One alone first, as an upgrade does; then all, so that nobody lends a hand.
+	// Restart one node, as an upgrade does, and then all, so that none can get help from a peer.
 	all := cluster.Members()
 	for _, nodes := range [][]int{all[:1], all} {
 		for _, n := range nodes {
@@ -313,11 +312,11 @@ func restart(ctx context.Context, cluster *stage.Cluster) error {
 				return err
 			}
 		}
-		if err := cluster.Ready(ctx, largePatience, nodes...); err != nil {
+		if err := cluster.Ready(ctx, largeStartTimeout, nodes...); err != nil {
 			return err
 		}
-		row(fmt.Sprintf("restart of %d of %d nodes, until ready", len(nodes), len(all)), time.Since(began).Round(10*time.Millisecond))
+		printRow(fmt.Sprintf("restart of %d of %d nodes, until ready", len(nodes), len(all)), time.Since(began).Round(10*time.Millisecond))
 	}
-	tellResident(cluster, "after a restart")
+	printMemory(cluster, "after a restart")
 	return nil
 }

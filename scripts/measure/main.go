@@ -14,7 +14,7 @@ import (
 	"github.com/treenode/treenode/scripts/stage"
 )
 
-// workload is what the flags chose.
+// workload holds the flag values.
 type workload struct {
 	binary    string
 	dir       string
@@ -79,13 +79,13 @@ func run() error {
 	return nil
 }
 
-// head begins a table of Markdown, which docs/figures.md takes over; row adds to it.
-func head(names ...any) {
-	row(names...)
+// printHeader starts a Markdown table for docs/figures.md; printRow adds to it.
+func printHeader(names ...any) {
+	printRow(names...)
 	fmt.Println("|---" + strings.Repeat("|---:", len(names)-1) + "|")
 }
 
-func row(cells ...any) {
+func printRow(cells ...any) {
 	line := "|"
 	for _, c := range cells {
 		line += fmt.Sprintf(" %v |", c)
@@ -106,8 +106,8 @@ func cpuModel() string {
 	return runtime.GOARCH
 }
 
-// start starts a cluster, with one more node that may join it. Its data goes with
-// all that the command has made.
+// start starts a cluster with one spare node. Its data is removed with the command's temporary
+// directory.
 func (w workload) start(ctx context.Context) (*stage.Cluster, error) {
 	dir, err := os.MkdirTemp(w.dir, "")
 	if err != nil {
@@ -116,7 +116,7 @@ func (w workload) start(ctx context.Context) (*stage.Cluster, error) {
 	return stage.StartCluster(ctx, stage.Config{Program: w.binary, Dir: dir, Nodes: w.nodes, Spare: 1, Loopback: true})
 }
 
-// residentKB is a process's resident memory.
+// residentKB returns a process's resident memory.
 func residentKB(pid int) int64 {
 	b, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", pid))
 	if err != nil {

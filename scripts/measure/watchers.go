@@ -21,13 +21,13 @@ import (
 const (
 	watchersChanges = 100
 	watchersPause   = 50 * time.Millisecond // between two changes
-	watchersClients = 16                    // that claim
+	watchersClients = 16                    // clients that claim
 	// watchersProviders has a host, and a project, for each of 1,000 watchers.
 	watchersProviders = 1000 * largeTree
 )
 
-// audience are some who watch: who of them watches what, and how many see a change.
-type audience struct {
+// watchScenario describes what each watcher watches, and how many of them see a given change.
+type watchScenario struct {
 	what  string
 	watch func(f *forest, i int) client.WatchOptions
 	sees  func(n int) int
@@ -35,7 +35,7 @@ type audience struct {
 
 func one(int) int { return 1 }
 
-var audiences = []audience{
+var watchScenarios = []watchScenario{
 	{"another project", func(*forest, int) client.WatchOptions { return client.WatchOptions{Project: "nobody"} }, nil},
 	{"a project each", func(_ *forest, i int) client.WatchOptions {
 		return client.WatchOptions{Project: fmt.Sprintf("%032x", i)}
@@ -46,8 +46,8 @@ var audiences = []audience{
 	{"everything", func(*forest, int) client.WatchOptions { return client.WatchOptions{} }, func(n int) int { return n }},
 }
 
-// watchers measures how long it takes until everybody who watches has seen a change, and
-// what it takes from those who write.
+// watchers measures how long a change takes to reach all its watchers, and how much they slow down
+// writers.
 func watchers(ctx context.Context, w workload) (failed error) {
 	cluster, err := w.start(ctx)
 	if err != nil {
@@ -58,54 +58,54 @@ func watchers(ctx context.Context, w workload) (failed error) {
 	if err := f.grow(ctx, watchersProviders); err != nil {
 		return err
 	}
-	head("they watch", "claims/s", "processor time of all nodes for a claim", "until all have seen a lone claim, p50", "p99")
-	cells, err := f.beside(ctx, cluster, w, "nothing")
+	printHeader("they watch", "claims/s", "processor time of all nodes for a claim", "until all have seen a lone claim, p50", "p99")
+	cells, err := f.measureClaims(ctx, cluster, w, "nothing")
 	if err != nil {
 		return err
 	}
-	row(append(cells, "", "")...)
-	for _, a := range audiences {
+	printRow(append(cells, "", "")...)
+	for _, a := range watchScenarios {
 		if w.watch != "" && w.watch != a.what {
 			continue
 		}
-		c, err := a.gather(ctx, f, cluster, w.watchers)
+		c, err := a.startWatchers(ctx, f, cluster, w.watchers)
 		if err != nil {
 			return err
 		}
-		cells, err := f.beside(ctx, cluster, w, a.what)
+		cells, err := f.measureClaims(ctx, cluster, w, a.what)
 		p50, p99 := any(""), any("")
 		if err == nil && a.sees != nil {
-			p50, p99, err = c.see(ctx, f)
+			p50, p99, err = c.measureLatency(ctx, f)
 		}
-		row(append(cells, p50, p99)...)
-		if err := errors.Join(err, c.leave()); err != nil {
+		printRow(append(cells, p50, p99)...)
+		if err := errors.Join(err, c.stop()); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// beside claims for a while, and returns what that took.
-func (f *forest) beside(ctx context.Context, cluster *stage.Cluster, w workload, who string) ([]any, error) {
+// measureClaims claims for a while and returns table cells with the rate and the CPU time per claim.
+func (f *forest) measureClaims(ctx context.Context, cluster *stage.Cluster, w workload, who string) ([]any, error) {
 	var claims atomic.Int64
-	before := processorTime(cluster)
-	latencies, took, err := hammer(ctx, watchersClients, w.duration, func(i int64) error {
+	before := cpuTime(cluster)
+	latencies, elapsed, err := runLoad(ctx, watchersClients, w.duration, func(i int64) error {
 		claims.Add(1)
 		return f.claim(ctx, i)
 	})
-	spent := processorTime(cluster) - before
-	return []any{who, int(float64(len(latencies)) / took.Seconds()), (spent / time.Duration(max(claims.Load(), 1))).Round(time.Microsecond)}, err
+	spent := cpuTime(cluster) - before
+	return []any{who, int(float64(len(latencies)) / elapsed.Seconds()), (spent / time.Duration(max(claims.Load(), 1))).Round(time.Microsecond)}, err
 }
 
-// processorTime is what all members have taken, of users' and the system's.
-func processorTime(cluster *stage.Cluster) (all time.Duration) {
-	const tick = time.Second / 100 // the kernel's for user space, on every architecture
+// cpuTime returns the user and system CPU time of all members.
+func cpuTime(cluster *stage.Cluster) (all time.Duration) {
+	const tick = time.Second / 100 // USER_HZ, the same on every architecture
 	for _, n := range cluster.Members() {
 		b, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", cluster.PID(n)))
 		if err != nil {
 			continue
 		}
-		// The name, in parentheses, may hold anything. Behind it the state is the third field.
+		// The command name, in parentheses, may contain anything. The state, field 3, follows it.
 		fields := bytes.Fields(b[bytes.LastIndexByte(b, ')')+1:])
 		for _, field := range fields[14-3 : 16-3] {
 			if ticks, err := strconv.Atoi(string(field)); err == nil {
@@ -116,29 +116,29 @@ func processorTime(cluster *stage.Cluster) (all time.Duration) {
 	return all
 }
 
-// crowd are all who watch.
-type crowd struct {
-	sees  int
-	leave func() error
-	// counting is off while many claim: then it would take more than what it counts.
+// watcherGroup is a set of running watchers.
+type watcherGroup struct {
+	sees int
+	stop func() error
+	// counting is off under heavy load, when it would cost more than what it measures.
 	counting atomic.Bool
 
-	mu   sync.Mutex
-	seen map[uint64]int       // by how many, by index
-	all  map[uint64]time.Time // when the last one has
-	news chan struct{}
+	mu     sync.Mutex
+	seen   map[uint64]int       // number of watchers, by index
+	all    map[uint64]time.Time // when the last watcher saw the index
+	notify chan struct{}
 }
 
-// gather has so many watch, the nodes in turn, and returns when all do.
-func (a *audience) gather(ctx context.Context, f *forest, cluster *stage.Cluster, n int) (*crowd, error) {
+// startWatchers starts n watchers, spread over the nodes, and returns when all are watching.
+func (a *watchScenario) startWatchers(ctx context.Context, f *forest, cluster *stage.Cluster, n int) (*watcherGroup, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	var wait sync.WaitGroup
-	c := &crowd{seen: map[uint64]int{}, all: map[uint64]time.Time{}, news: make(chan struct{}, 1)}
+	c := &watcherGroup{seen: map[uint64]int{}, all: map[uint64]time.Time{}, notify: make(chan struct{}, 1)}
 	if a.sees != nil {
 		c.sees = a.sees(n)
 	}
 	failures := make(chan error, n)
-	c.leave = func() error {
+	c.stop = func() error {
 		cancel()
 		wait.Wait()
 		select {
@@ -176,28 +176,28 @@ func (a *audience) gather(ctx context.Context, f *forest, cluster *stage.Cluster
 		select {
 		case <-began:
 		case <-ctx.Done():
-			return nil, errors.Join(ctx.Err(), c.leave())
+			return nil, errors.Join(ctx.Err(), c.stop())
 		case <-late:
-			return nil, errors.Join(fmt.Errorf("only %d of %d watch after %v", i, n, stage.WaitTimeout), c.leave())
+			return nil, errors.Join(fmt.Errorf("only %d of %d watch after %v", i, n, stage.WaitTimeout), c.stop())
 		}
 	}
 	return c, nil
 }
 
-func (c *crowd) saw(index uint64) {
+func (c *watcherGroup) saw(index uint64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.seen[index]++; c.seen[index] == c.sees {
 		c.all[index] = time.Now()
 		select {
-		case c.news <- struct{}{}:
+		case c.notify <- struct{}{}:
 		default:
 		}
 	}
 }
 
-// until waits until everybody who is to see the change has.
-func (c *crowd) until(ctx context.Context, index uint64) (time.Time, error) {
+// until waits until all expected watchers have seen the change.
+func (c *watcherGroup) until(ctx context.Context, index uint64) (time.Time, error) {
 	late := time.After(stage.WaitTimeout)
 	for {
 		c.mu.Lock()
@@ -207,7 +207,7 @@ func (c *crowd) until(ctx context.Context, index uint64) (time.Time, error) {
 			return when, nil
 		}
 		select {
-		case <-c.news:
+		case <-c.notify:
 		case <-late:
 			return when, fmt.Errorf("not all have seen the change at %d after %v", index, stage.WaitTimeout)
 		case <-ctx.Done():
@@ -216,14 +216,13 @@ func (c *crowd) until(ctx context.Context, index uint64) (time.Time, error) {
 	}
 }
 
-// see makes one change after the other, and returns how long it takes until everybody has
-// seen it.
-func (c *crowd) see(ctx context.Context, f *forest) (p50, p99 any, err error) {
+// measureLatency makes changes one at a time and returns how long they take to reach all watchers.
+func (c *watcherGroup) measureLatency(ctx context.Context, f *forest) (p50, p99 any, err error) {
 	c.counting.Store(true)
 	var seen []time.Duration
 	for i := range watchersChanges + 1 {
 		began := time.Now()
-		result, err := f.c.Claim(ctx, f.holder(i*7919))
+		result, err := f.c.Claim(ctx, f.newClaim(i*7919))
 		if err != nil {
 			return "", "", err
 		}
@@ -231,11 +230,11 @@ func (c *crowd) see(ctx context.Context, f *forest) (p50, p99 any, err error) {
 		if err != nil {
 			return "", "", err
 		}
-		if i > 0 { // with the first one they catch up with what was before
+		if i > 0 { // the first change includes catching up
 			seen = append(seen, when.Sub(began))
 		}
 		time.Sleep(watchersPause)
 	}
 	slices.Sort(seen)
-	return at(seen, 0.5), at(seen, 0.99), nil
+	return percentile(seen, 0.5), percentile(seen, 0.99), nil
 }

@@ -19,8 +19,8 @@ const (
 	wideWrites    = 5 // of each size
 )
 
-// wide measures what one change of very many consumers takes, and what others wait who
-// write beside it.
+// wide measures the latency of one change to very many consumers, and its effect on a concurrent
+// writer.
 func wide(ctx context.Context, w workload) (failed error) {
 	c, err := w.client(ctx, &failed)
 	if err != nil {
@@ -31,13 +31,13 @@ func wide(ctx context.Context, w workload) (failed error) {
 	if err := f.grow(ctx, wideProviders); err != nil {
 		return err
 	}
-	head("consumers", "the change, p50", "max", "a claim beside it, p50", "max", "elections")
+	printHeader("consumers", "the change, p50", "max", "a claim beside it, p50", "max", "elections")
 	for _, consumers := range []int{0, 1000, w.consumers, 2 * w.consumers} {
 		before, err := f.c.Cluster(ctx)
 		if err != nil {
 			return err
 		}
-		var beside []time.Duration
+		var concurrent []time.Duration
 		var written atomic.Bool
 		done := make(chan error, 1)
 		go func() {
@@ -47,19 +47,19 @@ func wide(ctx context.Context, w workload) (failed error) {
 					done <- err
 					return
 				}
-				beside = append(beside, time.Since(began))
+				concurrent = append(concurrent, time.Since(began))
 			}
 			done <- nil
 		}()
 		var times []time.Duration
 		for range wideWrites {
 			if consumers == 0 {
-				time.Sleep(300 * time.Millisecond) // the other one alone
+				time.Sleep(300 * time.Millisecond) // baseline: only the concurrent writer
 				continue
 			}
 			all := make([]wire.ConsumerClaim, consumers)
 			for i := range all {
-				all[i] = f.holder(i * largeTree) // roots, which have all three classes
+				all[i] = f.newClaim(i * largeTree) // roots, which have all three classes
 				all[i].Allocations[0].Resources = map[string]int64{"VCPU": 1, "MEMORY_MB": 1, "DISK_GB": 1}
 			}
 			began := time.Now()
@@ -77,19 +77,19 @@ func wide(ctx context.Context, w workload) (failed error) {
 			return err
 		}
 		slices.Sort(times)
-		slices.Sort(beside)
-		row(consumers, at(times, 0.5), at(times, 1), at(beside, 0.5), at(beside, 1), after.Term-before.Term)
+		slices.Sort(concurrent)
+		printRow(consumers, percentile(times, 0.5), percentile(times, 1), percentile(concurrent, 0.5), percentile(concurrent, 1), after.Term-before.Term)
 	}
 	return nil
 }
 
-// target is a cluster to measure, and what ends it.
+// target is a cluster to measure and a function that stops it.
 type target struct {
 	*client.Client
 	end func()
 }
 
-// client starts a cluster, or takes the one that was given, which stays.
+// client starts a cluster, or connects to -target, which is left running.
 func (w workload) client(ctx context.Context, failed *error) (*target, error) {
 	if w.target != "" {
 		c, err := client.New(strings.Split(w.target, ","))

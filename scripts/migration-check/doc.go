@@ -1,17 +1,17 @@
-// Command migration-check moves everything from the reference Placement service
-// into this one, as an operator would, and fails if anything is lost.
+// Command migration-check migrates everything from the reference Placement
+// service to this one, as an operator would, and fails if anything is lost.
 //
 //	go run ./scripts/migration-check
 //
-// It fills the reference with trees, sharing providers, custom names, aggregates,
-// names in several scripts, a provider that shrank below what is claimed of it,
-// and consumers of several providers, with types and without. Then it runs
-// "treenode import" against a node, kills it at a transaction whose answer it
-// never gets, refuses it without --resume, finishes it with --resume, and compares
-// with --verify: with the reference, and through this service's own Placement API.
-// It plants differences and wants --verify to find just those. At last the node's
-// export is imported into another node and compared.
+// It fills the reference with trees, sharing providers, custom names,
+// aggregates, names in several writing systems, a provider whose inventory
+// shrank below its usage, and consumers of several providers, with and without
+// types. It runs "treenode import" against a node and kills it before it sees
+// a transaction's response. It checks that a rerun is rejected without
+// --resume, finishes with --resume, and runs --verify against the reference
+// and against this service's own Placement API. It then makes changes that
+// --verify must report exactly. Finally it imports the node's export into
+// another node and compares the two.
 //
-// Exit codes: 1 when something is lost or found wrongly, 3 when the packages of
-// the reference are missing.
+// Exit codes: 1 if a check fails, 3 if the reference's packages are missing.
 package main

@@ -32,7 +32,7 @@ func main() {
 }
 
 func run(ctx context.Context, script, binary string) error {
-	began := time.Now()
+	start := time.Now()
 	dir, err := os.MkdirTemp("", "migration-check-")
 	if err != nil {
 		return err
@@ -47,15 +47,15 @@ func run(ctx context.Context, script, binary string) error {
 	}
 	defer reference.Stop()
 	o := &oracle{reference}
-	ready := time.Since(began)
-	if err := furnish(ctx, o); err != nil {
+	ready := time.Since(start)
+	if err := populate(ctx, o); err != nil {
 		return fmt.Errorf("filling the reference: %w", err)
 	}
-	fmt.Printf("the reference is filled (after %.1f s); %.1f s\n", ready.Seconds(), time.Since(began).Seconds())
-	m := &mover{ctx: ctx, binary: binary, dir: dir, oracle: o.URL}
-	if err := m.all(); err != nil {
+	fmt.Printf("the reference is filled (after %.1f s); %.1f s\n", ready.Seconds(), time.Since(start).Seconds())
+	m := &migration{ctx: ctx, binary: binary, dir: dir, oracle: o.URL}
+	if err := m.run(); err != nil {
 		return err
 	}
-	fmt.Printf("nothing was lost; %.1f s\n", time.Since(began).Seconds())
+	fmt.Printf("nothing was lost; %.1f s\n", time.Since(start).Seconds())
 	return nil
 }

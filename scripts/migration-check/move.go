@@ -23,24 +23,24 @@ import (
 	"github.com/treenode/treenode/transport/wire"
 )
 
-// kills are how many transactions happen until an import is killed, for each
-// time: names and providers, then some of the consumers.
+// kills lists after how many transactions each import is killed: first after names and providers, then
+// after some consumers.
 var kills = []int64{2, 1}
 
 const exitRefused = 3
 
-// errKilled stands for the answer that the import does not get.
+// errKilled replaces the response that the import never receives.
 var errKilled = errors.New("the import is killed")
 
-// mover plays the operator.
-type mover struct {
+// migration runs the commands that an operator would.
+type migration struct {
 	ctx         context.Context
 	binary, dir string
 	oracle      string // URL
 	node        string // URL of the node in use
 }
 
-func (m *mover) all() (failed error) {
+func (m *migration) run() (failed error) {
 	var at []string
 	for _, c := range []struct {
 		dir  string
@@ -67,7 +67,7 @@ func (m *mover) all() (failed error) {
 			}
 			args = append(slices.Clone(from), "--resume")
 		}
-		if err := m.killed(n, args...); err != nil {
+		if err := m.killImport(n, args...); err != nil {
 			return fmt.Errorf("import to be killed for the %d. time: %w", i+1, err)
 		}
 	}
@@ -81,22 +81,22 @@ func (m *mover) all() (failed error) {
 		{"and shown by the node's own Placement API", 0, []string{"import", "--verify", "--from", m.node + "/placement", "--from-noauth"}},
 	}
 	for _, s := range steps {
-		began := time.Now()
+		start := time.Now()
 		out, err := m.treenode(s.want, s.args...)
 		if err != nil {
 			return fmt.Errorf("%s: %w", s.what, err)
 		}
 		lines := strings.Split(strings.TrimSpace(out), "\n")
-		fmt.Printf("%s: %s; %.1f s\n", s.what, lines[len(lines)-1], time.Since(began).Seconds())
+		fmt.Printf("%s: %s; %.1f s\n", s.what, lines[len(lines)-1], time.Since(start).Seconds())
 	}
-	if err := m.plantDifferences(from); err != nil {
+	if err := m.checkVerifyFindsChanges(from); err != nil {
 		return fmt.Errorf("planted differences: %w", err)
 	}
 	return m.exportAndBack(at[1])
 }
 
-// treenode runs the program against the node in use, and wants an exit code.
-func (m *mover) treenode(want int, args ...string) (stdout string, err error) {
+// treenode runs the binary against the current node and checks its exit code.
+func (m *migration) treenode(want int, args ...string) (stdout string, err error) {
 	cmd := exec.CommandContext(m.ctx, m.binary, append(args, "--endpoint", m.node)...) //nolint:gosec // our own binary
 	var out, errs bytes.Buffer
 	cmd.Stdout, cmd.Stderr = &out, &errs
@@ -109,21 +109,21 @@ func (m *mover) treenode(want int, args ...string) (stdout string, err error) {
 	return out.String(), nil
 }
 
-// killed runs an import and kills it once its n-th transaction has happened,
-// of which it does not hear. One more does not get through.
-func (m *mover) killed(n int64, args ...string) error {
+// killImport runs an import and kills it after its n-th transaction commits, before it sees the
+// response. Later transactions are blocked.
+func (m *migration) killImport(n int64, args ...string) error {
 	node, err := url.Parse(m.node)
 	if err != nil {
 		return err
 	}
 	ctx, kill := context.WithCancel(m.ctx)
 	defer kill()
-	var happened atomic.Int64
+	var committed atomic.Int64
 	proxy := &httputil.ReverseProxy{
 		Rewrite: func(r *httputil.ProxyRequest) { r.SetURL(node) },
 		ModifyResponse: func(r *http.Response) error {
-			r.Header.Del(wire.HeaderLeader) // it would be asked directly from then on
-			if strings.HasSuffix(r.Request.URL.Path, "/txn") && happened.Add(1) == n {
+			r.Header.Del(wire.HeaderLeader) // otherwise the client would bypass the proxy
+			if strings.HasSuffix(r.Request.URL.Path, "/txn") && committed.Add(1) == n {
 				kill()
 				return errKilled
 			}
@@ -132,20 +132,20 @@ func (m *mover) killed(n int64, args ...string) error {
 	}
 	proxy.ErrorHandler = func(http.ResponseWriter, *http.Request, error) { panic(http.ErrAbortHandler) }
 	var writes atomic.Int64
-	between := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	front := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if strings.HasSuffix(r.URL.Path, "/txn") && writes.Add(1) > n {
 			<-ctx.Done()
 			panic(http.ErrAbortHandler)
 		}
 		proxy.ServeHTTP(w, r)
 	}))
-	defer between.Close()
-	cmd := exec.CommandContext(ctx, m.binary, append(slices.Clone(args), "--endpoint", between.URL)...) //nolint:gosec // our own binary
+	defer front.Close()
+	cmd := exec.CommandContext(ctx, m.binary, append(slices.Clone(args), "--endpoint", front.URL)...) //nolint:gosec // our own binary
 	out, err := cmd.CombinedOutput()
 	switch {
 	case m.ctx.Err() != nil:
 		return m.ctx.Err()
-	case happened.Load() < n:
+	case committed.Load() < n:
 		return fmt.Errorf("it ended by itself: %s\n%s", cmd.ProcessState, out)
 	case err == nil:
 		return errors.New("it ended well although an answer was missing")
@@ -153,8 +153,8 @@ func (m *mover) killed(n int64, args ...string) error {
 	return nil
 }
 
-// plantDifferences changes the node and wants exactly that to be found.
-func (m *mover) plantDifferences(from []string) error {
+// checkVerifyFindsChanges changes the node and checks that --verify reports exactly those changes.
+func (m *migration) checkVerifyFindsChanges(from []string) error {
 	for _, args := range [][]string{
 		{"provider", "rename", uuidOf(hosts, 3), "renamed"},
 		{"trait", "add", uuidOf(numaNodes, 4), "CUSTOM_RACK_7"},
@@ -168,14 +168,14 @@ func (m *mover) plantDifferences(from []string) error {
 	if err != nil {
 		return err
 	}
-	var answer struct {
+	var result struct {
 		Differences []struct{ Kind, ID, Field, Source, Target string }
 	}
-	if err := json.Unmarshal([]byte(out), &answer); err != nil {
+	if err := json.Unmarshal([]byte(out), &result); err != nil {
 		return err
 	}
 	found := map[string]bool{}
-	for _, d := range answer.Differences {
+	for _, d := range result.Differences {
 		found[d.Kind+" "+d.ID+" "+d.Field] = true
 	}
 	want := []string{
@@ -185,15 +185,15 @@ func (m *mover) plantDifferences(from []string) error {
 		"provider " + uuidOf(numaNodes, 7) + " used.PCPU",
 		"provider " + uuidOf(numaNodes, 7) + " used.VCPU",
 	}
-	if have := slices.Sorted(maps.Keys(found)); !slices.Equal(have, want) || len(answer.Differences) != len(want) {
+	if have := slices.Sorted(maps.Keys(found)); !slices.Equal(have, want) || len(result.Differences) != len(want) {
 		return fmt.Errorf("found %q, want %q", have, want)
 	}
 	fmt.Printf("three changes were made, and found: %d differences\n", len(want))
 	return nil
 }
 
-// exportAndBack carries the node's contents to another node by a file.
-func (m *mover) exportAndBack(to string) error {
+// exportAndBack exports the node to a file and imports that into another node.
+func (m *migration) exportAndBack(to string) error {
 	file := filepath.Join(m.dir, "export.jsonl")
 	if _, err := m.treenode(0, "export", file); err != nil {
 		return err

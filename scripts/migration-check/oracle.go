@@ -11,10 +11,10 @@ import (
 	"github.com/treenode/treenode/scripts/stage"
 )
 
-// oracle is the reference service, which takes requests.
+// oracle sends requests to the reference service.
 type oracle struct{ *stage.Reference }
 
-// request makes a request, which has to succeed.
+// request sends a request and returns an error unless it succeeds.
 func (o *oracle) request(ctx context.Context, method, version, path string, body any) ([]byte, error) {
 	var b []byte
 	if body != nil {
@@ -27,7 +27,7 @@ func (o *oracle) request(ctx context.Context, method, version, path string, body
 	if err != nil {
 		return nil, err
 	}
-	r.Close = true // the service closes connections without a word
+	r.Close = true // the service closes connections unannounced
 	r.Header.Set("X-Auth-Token", "admin")
 	r.Header.Set("OpenStack-API-Version", "placement "+version)
 	if body != nil {
@@ -37,7 +37,7 @@ func (o *oracle) request(ctx context.Context, method, version, path string, body
 	if err != nil {
 		return nil, err
 	}
-	defer func() { _ = resp.Body.Close() }() // it was read to its end
+	defer func() { _ = resp.Body.Close() }() // fully read
 	text, err := io.ReadAll(resp.Body)
 	if err == nil && resp.StatusCode >= http.StatusMultipleChoices {
 		err = fmt.Errorf("%s %s: %s: %s", method, path, resp.Status, text)

@@ -42,7 +42,7 @@ func rules(t *testing.T) []rule {
 }
 
 func TestAlerts(t *testing.T) {
-	all, names := known(t), map[string]bool{}
+	all, names := documentedMetrics(t), map[string]bool{}
 	for _, r := range rules(t) {
 		if names[r.Alert] || !strings.HasPrefix(r.Alert, "Treenode") {
 			t.Errorf("alert %q is there twice, or has no name of ours", r.Alert)
@@ -65,7 +65,8 @@ func TestAlerts(t *testing.T) {
 	}
 }
 
-// unitTests are the unit tests of all alerts, by the set of alerts that they expect.
+// unitTests returns the alerts that some unit test expects to fire, and those that one expects to stay
+// quiet.
 func unitTests(t *testing.T) (fires, quiet map[string]bool) {
 	t.Helper()
 	fires, quiet = map[string]bool{}, map[string]bool{}
@@ -102,8 +103,8 @@ func unitTests(t *testing.T) (fires, quiet map[string]bool) {
 	return fires, quiet
 }
 
-// Every alert has a unit test in which it fires, and one about it in which it does
-// not; the one for when nothing is scraped is quiet in all others.
+// Every alert has a unit test in which it fires and one in which it does not. The alert for missing
+// scrapes is quiet in all other tests.
 func TestAlertsAreTested(t *testing.T) {
 	fires, quiet := unitTests(t)
 	for _, r := range rules(t) {

@@ -1,8 +1,6 @@
-// Package monitoring checks what is handed to Prometheus and Grafana: that every
-// query of docs/monitoring is PromQL, that each metric and label in it is one that
-// the program has, and that every alert is tested and described.
+// Package monitoring checks the Prometheus and Grafana files in docs/monitoring: every query is valid
+// PromQL, uses only metrics and labels that treenode has, and every alert is tested and described.
 //
-// It is a module of its own because of Prometheus' parser, which the product must
-// not depend on. That the alerts fire when they should is tested by promtool, with
-// docs/monitoring/alerts_test.yml.
+// It is a separate module because the product must not depend on Prometheus' parser. promtool tests
+// that the alerts fire when they should, using docs/monitoring/alerts_test.yml.
 package monitoring

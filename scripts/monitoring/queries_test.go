@@ -34,9 +34,9 @@ var (
 	quoted    = regexp.MustCompile("`([^`]+)`")
 )
 
-// known are the metrics that the program has, by name: a test of the program
-// compares the document with it.
-func known(t *testing.T) map[string]metric {
+// documentedMetrics returns the metrics in metrics.md by name. Another test checks that document
+// against the product.
+func documentedMetrics(t *testing.T) map[string]metric {
 	t.Helper()
 	all := map[string]metric{}
 	for _, row := range metricRow.FindAllStringSubmatch(load(t, directory+"metrics.md"), -1) {
@@ -52,21 +52,21 @@ func known(t *testing.T) map[string]metric {
 	return all
 }
 
-// fromElsewhere are metrics that Prometheus and its client library add.
-var fromElsewhere = []string{
+// externalMetrics are metrics that Prometheus and its client library add.
+var externalMetrics = []string{
 	"up", "ALERTS", "process_start_time_seconds", "process_resident_memory_bytes", "process_cpu_seconds_total", "go_memstats_heap_alloc_bytes",
 }
 
-// atEveryTarget are labels that a scrape adds to every series.
-var atEveryTarget = []string{"__name__", "job", "instance"}
+// targetLabels are labels that a scrape adds to every series.
+var targetLabels = []string{"__name__", "job", "instance"}
 
-// selectorFindings says what is wrong with one selector of a query.
+// selectorFindings returns the problems of one selector.
 func selectorFindings(all map[string]metric, s *parser.VectorSelector) []string {
 	name := s.Name
-	if slices.Contains(fromElsewhere, name) {
+	if slices.Contains(externalMetrics, name) {
 		return nil
 	}
-	labels := slices.Clone(atEveryTarget)
+	labels := slices.Clone(targetLabels)
 	m, ok := all[name]
 	for _, part := range []string{"_bucket", "_sum", "_count"} {
 		base, cut := strings.CutSuffix(name, part)
@@ -91,7 +91,7 @@ func selectorFindings(all map[string]metric, s *parser.VectorSelector) []string 
 	return found
 }
 
-// queryFindings says what is wrong with a query.
+// queryFindings returns the problems of a query.
 func queryFindings(all map[string]metric, query string) []string {
 	expr, err := parser.ParseExpr(query)
 	if err != nil {
@@ -99,7 +99,7 @@ func queryFindings(all map[string]metric, query string) []string {
 	}
 	var found []string
 	selectors, grouped := 0, []string(nil)
-	possible := append(slices.Clone(atEveryTarget), "le")
+	possible := append(slices.Clone(targetLabels), "le")
 	parser.Inspect(expr, func(node parser.Node, _ []parser.Node) error {
 		switch n := node.(type) {
 		case *parser.VectorSelector:
@@ -145,7 +145,7 @@ func TestQueryFindings(t *testing.T) {
 	}
 }
 
-// panel is what these tests need of a panel of Grafana's.
+// panel is the part of a Grafana panel that these tests need.
 type panel struct {
 	Title   string
 	Type    string
@@ -154,7 +154,7 @@ type panel struct {
 	Targets []struct{ Expr string }
 }
 
-// variables stand for what Grafana puts in their place.
+// variables substitutes sample values for Grafana's variables.
 var variables = strings.NewReplacer("$__rate_interval", "5m", "$job", "treenode", "$instance", ".*")
 
 func TestDashboard(t *testing.T) {
@@ -165,7 +165,7 @@ func TestDashboard(t *testing.T) {
 	if err := json.Unmarshal([]byte(load(t, directory+"grafana-dashboard.json")), &dashboard); err != nil {
 		t.Fatal(err)
 	}
-	all := known(t)
+	all := documentedMetrics(t)
 	queries, ids := 0, map[int]bool{}
 	for _, p := range dashboard.Panels {
 		if ids[p.ID] || p.ID == 0 {

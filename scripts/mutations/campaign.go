@@ -19,10 +19,10 @@ import (
 type campaign struct {
 	options
 	root string
-	dir  string // of the programs
-	// harness and plain are the campaign's program and the one without
-	// a mutation, built when the first campaign needs them.
-	harness, plain string
+	dir  string // for the built binaries
+	// harness is the scripts/faults binary and unmutated is treenode without a mutation. Both are built
+	// on first use.
+	harness, unmutated string
 }
 
 // Exit codes of the campaign.
@@ -31,18 +31,17 @@ const (
 	campaignUndecided = 3
 )
 
-// failpoints is the tag that all programs are built with: faults inside of the
-// program need it, and to others it makes no difference.
+// failpoints is the build tag of all binaries. Failpoint faults need it, and it does not affect the
+// others.
 const failpoints = "failpoints"
 
-// harnessPatience is how long the campaign may take to end its nodes when it is
-// interrupted.
-const harnessPatience = 15 * time.Second
+// harnessStopTimeout is how long an interrupted campaign may take to stop its nodes.
+const harnessStopTimeout = 15 * time.Second
 
-// outcome is what came of one run of the campaign.
+// outcome is the result of one campaign run.
 type outcome struct {
-	// passed and failed are neither set where the run says nothing: text then
-	// has why. For one that failed it has the finding.
+	// If neither passed nor failed is set, the run was inconclusive and text is the reason. If it
+	// failed, text is the finding.
 	passed, failed bool
 	text           string
 }
@@ -59,12 +58,12 @@ func (c *campaign) build(ctx context.Context) error {
 	if _, err := goCommand(ctx, c.root, "build", "-tags", failpoints, "-o", plain, "./cmd/treenode"); err != nil {
 		return err
 	}
-	c.harness, c.plain = harness, plain
+	c.harness, c.unmutated = harness, plain
 	return nil
 }
 
-// catch runs the campaign with the mutated program, one fault after the other,
-// until it notices something that it does not with the program as it is.
+// catch runs the campaign on the mutated binary, one fault at a time, until a run fails that passes
+// without the mutation.
 func (c *campaign) catch(ctx context.Context, m mutation, overlay string) (how string, seed uint64, tried []string, err error) {
 	if err := c.build(ctx); err != nil {
 		return "", 0, nil, err
@@ -89,7 +88,7 @@ func (c *campaign) catch(ctx context.Context, m mutation, overlay string) (how s
 				tried = append(tried, what+"says nothing: "+with.text)
 				continue
 			}
-			without, err := c.run(ctx, c.plain, fault, seed)
+			without, err := c.run(ctx, c.unmutated, fault, seed)
 			if err != nil {
 				return "", 0, tried, err
 			}
@@ -113,10 +112,10 @@ func (c *campaign) run(ctx context.Context, program, fault string, seed uint64) 
 	h := exec.CommandContext(ctx, c.harness, "-treenode", program, "-treenode-failpoints", program, "-runs", "1", "-seed", strconv.FormatUint(seed, 10),
 		"-nodes", strconv.Itoa(c.nodes), "-faults", fault, "-duration", c.duration.String(), "-out", out, "-o", "json")
 	h.Dir = filepath.Join(c.root, "scripts", "faults")
-	// It has nodes to end.
-	h.Cancel, h.WaitDelay = func() error { return h.Process.Signal(syscall.SIGTERM) }, harnessPatience
-	var complaint strings.Builder
-	h.Stderr = &complaint
+	// Use SIGTERM, so that it can stop its nodes.
+	h.Cancel, h.WaitDelay = func() error { return h.Process.Signal(syscall.SIGTERM) }, harnessStopTimeout
+	var stderr strings.Builder
+	h.Stderr = &stderr
 	report, err := h.Output()
 	if ctx.Err() != nil {
 		return outcome{}, ctx.Err()
@@ -129,7 +128,7 @@ func (c *campaign) run(ctx context.Context, program, fault string, seed uint64) 
 	case 0:
 		return outcome{passed: true}, nil
 	case campaignFailed:
-		// The run comes first, then what all runs came to.
+		// The first JSON object is the run; the statistics follow.
 		var r struct {
 			Findings []struct{ Rule, Text string } `json:"findings"`
 		}
@@ -141,12 +140,12 @@ func (c *campaign) run(ctx context.Context, program, fault string, seed uint64) 
 	case campaignUndecided:
 		return outcome{text: "the run was invalid or undecided"}, nil
 	}
-	return outcome{text: lastLine(complaint.String())}, nil
+	return outcome{text: lastLine(stderr.String())}, nil
 }
 
 var errNoFinding = errors.New("it has no finding")
 
-// lastLine is the last line that does not tell how to repeat the run.
+// lastLine returns the last line, ignoring the indented hints on repeating the run.
 func lastLine(text string) string {
 	last := ""
 	for line := range strings.Lines(text) {

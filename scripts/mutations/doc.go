@@ -1,23 +1,22 @@
-// Command mutations proves the proof: it puts known bugs back into the program,
-// one at a time, and shows that the project's own checks notice each.
+// Command mutations tests the tests: it reintroduces known bugs, one at a
+// time, and shows that the project's own checks detect each.
 //
 //	go run ./scripts/mutations -list
 //	go run ./scripts/mutations -by test
 //	go run ./scripts/mutations -only no-dedupe,two-steps -seed 7
 //
-// A mutation (table.go) is one or a few replacements of text that occurs
-// exactly once; a text that no longer does ends the program with the name of
-// the mutation, which then has to be brought up to date. The go command gets
-// the changed files by its overlay (overlay.go): the tree is never touched.
+// A mutation (table.go) is one or more replacements of text that occurs
+// exactly once. If the text no longer matches, the command exits and names the
+// mutation to update. The go command reads the changed files through an
+// overlay (overlay.go), so the tree is never modified.
 //
 // A mutation is caught by the fault campaign (campaign.go), which runs
-// clusters of the mutated program, or else by one test of the repository
-// (target.go). Neither counts where the program as it is fails the same way:
-// each test has to pass without the mutation, and so has a campaign run with
-// the same seed and fault.
+// clusters of the mutated binary, or else by one of the repository's tests
+// (target.go). A failure counts only if the same test, or the campaign run
+// with the same seed and fault, passes without the mutation.
 //
 // # Known limits
 //
-// That a mutation is caught with one seed does not say that it is with every
-// other. And a list of bugs says nothing about those that are not on it.
+// A mutation that one seed catches may be missed by another. The list says
+// nothing about bugs that are not on it.
 package main

@@ -52,9 +52,9 @@ type options struct {
 	output   string
 }
 
-var errWrong = errors.New("see --help")
+var errUsage = errors.New("see --help")
 
-// parse reads the flags; what is wrong with them is told on errs.
+// parse parses the flags and prints flag errors to errs.
 func parse(args []string, errs io.Writer) (options, error) {
 	var o options
 	var only, by string
@@ -76,7 +76,7 @@ func parse(args []string, errs io.Writer) (options, error) {
 		return o, err
 	}
 	if flags.NArg() > 0 {
-		return o, fmt.Errorf("%q is no flag: %w", flags.Arg(0), errWrong)
+		return o, fmt.Errorf("%q is no flag: %w", flags.Arg(0), errUsage)
 	}
 	o.chosen = mutations()
 	if only != "" {
@@ -85,7 +85,7 @@ func parse(args []string, errs io.Writer) (options, error) {
 		for name := range strings.SplitSeq(only, ",") {
 			i := slices.IndexFunc(all, func(m mutation) bool { return m.name == name })
 			if i < 0 {
-				return o, fmt.Errorf("only: there is no mutation %q: %w", name, errWrong)
+				return o, fmt.Errorf("only: there is no mutation %q: %w", name, errUsage)
 			}
 			o.chosen = append(o.chosen, all[i])
 		}
@@ -93,18 +93,18 @@ func parse(args []string, errs io.Writer) (options, error) {
 	o.by = strings.Split(by, ",")
 	for _, b := range o.by {
 		if b != byCampaign && b != byTest {
-			return o, fmt.Errorf("by: %q is neither campaign nor test: %w", b, errWrong)
+			return o, fmt.Errorf("by: %q is neither campaign nor test: %w", b, errUsage)
 		}
 	}
 	switch {
 	case o.runs < 1 || o.runs > 1000:
-		return o, fmt.Errorf("runs: %d is not from 1 to 1000: %w", o.runs, errWrong)
+		return o, fmt.Errorf("runs: %d is not from 1 to 1000: %w", o.runs, errUsage)
 	case o.nodes != 3 && o.nodes != 5:
-		return o, fmt.Errorf("nodes: %d is neither 3 nor 5: %w", o.nodes, errWrong)
+		return o, fmt.Errorf("nodes: %d is neither 3 nor 5: %w", o.nodes, errUsage)
 	case o.duration < 5*time.Second || o.duration > 10*time.Minute:
-		return o, fmt.Errorf("duration: %v is not from 5s to 10m: %w", o.duration, errWrong)
+		return o, fmt.Errorf("duration: %v is not from 5s to 10m: %w", o.duration, errUsage)
 	case o.output != "text" && o.output != "json":
-		return o, fmt.Errorf("o: %q is neither text nor json: %w", o.output, errWrong)
+		return o, fmt.Errorf("o: %q is neither text nor json: %w", o.output, errUsage)
 	}
 	for o.seed == 0 {
 		o.seed = rand.Uint64N(1 << 32) //nolint:gosec // short enough to type
@@ -120,7 +120,7 @@ func run(args []string, out, errs io.Writer) int {
 	case errors.Is(err, flag.ErrHelp):
 		return 0
 	case err != nil:
-		if errors.Is(err, errWrong) {
+		if errors.Is(err, errUsage) {
 			fmt.Fprintln(errs, "mutations:", err)
 		}
 		return exitUsage
@@ -140,13 +140,13 @@ func run(args []string, out, errs io.Writer) int {
 		fmt.Fprintln(errs, "mutations:", err)
 		return exitUnable
 	}
-	if slices.ContainsFunc(all, func(r result) bool { return r.bad() }) {
+	if slices.ContainsFunc(all, func(r result) bool { return r.unexpectedMiss() }) {
 		return exitUncaught
 	}
 	return 0
 }
 
-// check tries the mutations. With an error come the results so far.
+// check tries the mutations. On error it also returns the results so far.
 func check(ctx context.Context, o options, errs io.Writer) ([]result, error) {
 	root, err := repository(ctx)
 	if err != nil {
@@ -157,10 +157,10 @@ func check(ctx context.Context, o options, errs io.Writer) ([]result, error) {
 		return nil, err
 	}
 	defer os.RemoveAll(dir) //nolint:errcheck // in the temporary directory
-	// All have to fit, before the first is tried.
+	// Check that all mutations apply before trying any.
 	overlays := make([]string, len(o.chosen))
 	for i, m := range o.chosen {
-		if overlays[i], err = mutated(m, root, dir); err != nil {
+		if overlays[i], err = writeOverlay(m, root, dir); err != nil {
 			return nil, err
 		}
 	}
@@ -179,7 +179,7 @@ func check(ctx context.Context, o options, errs io.Writer) ([]result, error) {
 	return all, nil
 }
 
-// try lets one after the other look for a mutation, until it is noticed.
+// try runs each enabled detector until one catches the mutation.
 func (c *campaign) try(ctx context.Context, m mutation, overlay string) (result, error) {
 	r := result{Mutation: m.name, CaughtBy: byNothing, Known: m.miss}
 	for _, by := range c.by {

@@ -12,8 +12,7 @@ import (
 	"testing"
 )
 
-// A mutation that no longer fits is noticed with the change that moved its
-// text, and not when somebody next runs them all.
+// A mutation that no longer applies is caught by the change that broke it, not at the next full run.
 func TestEveryMutationFits(t *testing.T) {
 	root, err := repository(t.Context())
 	if err != nil {
@@ -25,7 +24,7 @@ func TestEveryMutationFits(t *testing.T) {
 			t.Errorf("there are two mutations %s", m.name)
 		}
 		names[m.name] = true
-		overlay, err := mutated(m, root, t.TempDir())
+		overlay, err := writeOverlay(m, root, t.TempDir())
 		if err != nil {
 			t.Error(err)
 			continue
@@ -49,7 +48,7 @@ func TestEveryMutationFits(t *testing.T) {
 	}
 }
 
-// Every mutation has something that should notice it, or says why not.
+// Every mutation has an expected detector, or explains why it has none.
 func TestEveryMutationHasACatcher(t *testing.T) {
 	root, err := repository(t.Context())
 	if err != nil {
@@ -83,7 +82,7 @@ func TestEveryMutationHasACatcher(t *testing.T) {
 	}
 }
 
-func TestAnEditNeedsItsTextOnce(t *testing.T) {
+func TestEditRequiresUniqueMatch(t *testing.T) {
 	e := edit{file: "x.go", old: "b", new: "c"}
 	if got, err := e.apply("m", "abd"); err != nil || got != "acd" {
 		t.Errorf("applied: %q, %v", got, err)
@@ -102,7 +101,7 @@ func TestParse(t *testing.T) {
 		t.Errorf("parsed: %+v, %v", o, err)
 	}
 	for _, wrong := range []string{"-only=none", "-by=luck", "-runs=0", "-nodes=4", "-duration=1s", "-o=yaml", "more"} {
-		if _, err := parse([]string{wrong}, io.Discard); !errors.Is(err, errWrong) {
+		if _, err := parse([]string{wrong}, io.Discard); !errors.Is(err, errUsage) {
 			t.Errorf("%s: %v", wrong, err)
 		}
 	}
@@ -123,7 +122,7 @@ func TestReport(t *testing.T) {
 			t.Errorf("%q is not in\n%s", want, b.String())
 		}
 	}
-	if all[0].bad() || !all[1].bad() || all[2].bad() {
+	if all[0].unexpectedMiss() || !all[1].unexpectedMiss() || all[2].unexpectedMiss() {
 		t.Error("only b should have been noticed and was not")
 	}
 }

@@ -8,11 +8,11 @@ import (
 // mutation is a known bug and what should notice it.
 type mutation struct {
 	name string
-	// bug says what is wrong with the mutated program.
+	// bug describes what the mutation breaks.
 	bug   string
 	edits []edit
-	// faults are those of the campaign that should reveal it, the most
-	// promising one first. With none, blind says why the campaign can't.
+	// faults are the campaign faults that should reveal it, most promising first. If there are none,
+	// blind explains why.
 	faults []string
 	blind  string
 	test   target
@@ -20,8 +20,8 @@ type mutation struct {
 	miss string
 }
 
-// edit replaces a text that occurs exactly once in a file of this repository:
-// the go command takes no overlay for other modules' files.
+// edit replaces text that occurs exactly once in a file of this repository. The go command does not
+// support overlays for other modules' files.
 type edit struct {
 	file     string
 	old, new string
@@ -32,7 +32,7 @@ type target struct{ dir, name string }
 
 func (t target) String() string { return t.dir + " " + t.name }
 
-// fitError is an edit that can't be made any more.
+// fitError reports an edit that no longer applies.
 type fitError struct {
 	mutation, file string
 	found          int

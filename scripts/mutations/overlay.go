@@ -10,9 +10,9 @@ import (
 	"strings"
 )
 
-// mutated is a mutation's overlay: a file that tells the go command what to
-// read instead of which source.
-func mutated(m mutation, root, dir string) (overlay string, err error) {
+// writeOverlay writes the mutated sources and an overlay file for the go command, and returns that
+// file's path.
+func writeOverlay(m mutation, root, dir string) (overlay string, err error) {
 	replace := map[string]string{}
 	for i, e := range m.edits {
 		path := filepath.Join(root, filepath.FromSlash(e.file))
@@ -42,22 +42,20 @@ func mutated(m mutation, root, dir string) (overlay string, err error) {
 	return overlay, os.WriteFile(overlay, b, 0o600)
 }
 
-// goCommand runs the go command and returns what it prints. The error has what
-// it complained about.
+// goCommand runs the go command and returns its stdout. The error includes its stderr.
 func goCommand(ctx context.Context, dir string, args ...string) (string, error) {
 	c := exec.CommandContext(ctx, "go", args...) //nolint:gosec // arguments of this program's own
 	c.Dir = dir
-	var complaint strings.Builder
-	c.Stderr = &complaint
+	var stderr strings.Builder
+	c.Stderr = &stderr
 	out, err := c.Output()
 	if err != nil {
-		return string(out), fmt.Errorf("go %s: %w\n%s", strings.Join(args, " "), err, complaint.String())
+		return string(out), fmt.Errorf("go %s: %w\n%s", strings.Join(args, " "), err, stderr.String())
 	}
 	return string(out), nil
 }
 
-// repository is the directory of the main module, from wherever in it this
-// program is started.
+// repository returns the main module's directory.
 func repository(ctx context.Context) (string, error) {
 	out, err := goCommand(ctx, ".", "list", "-m", "-f", "{{.Dir}}", modulePath)
 	return strings.TrimSpace(out), err

@@ -16,7 +16,7 @@ const (
 	byNothing  = "nothing"
 )
 
-// result is what became of one mutation.
+// result is the outcome of one mutation.
 type result struct {
 	Mutation string `json:"mutation"`
 	CaughtBy string `json:"caught_by"`
@@ -25,23 +25,23 @@ type result struct {
 	// Seed is the campaign's.
 	Seed    uint64  `json:"seed,omitempty"`
 	Seconds float64 `json:"seconds"`
-	// Tried is what noticed nothing.
+	// Tried lists the checks that did not catch it.
 	Tried []string `json:"tried,omitempty"`
 	// Known is why nothing was expected to notice it.
 	Known string `json:"known_miss,omitempty"`
 }
 
-// bad reports whether a bug went unnoticed that should not have.
-func (r *result) bad() bool { return r.CaughtBy == byNothing && r.Known == "" }
+// unexpectedMiss reports whether a mutation that should have been caught was not.
+func (r *result) unexpectedMiss() bool { return r.CaughtBy == byNothing && r.Known == "" }
 
 func writeJSON(out io.Writer, all []result) error {
 	e := json.NewEncoder(out)
-	e.SetEscapeHTML(false) // nothing of it is for a page
+	e.SetEscapeHTML(false) // the output is not HTML
 	e.SetIndent("", "  ")
 	return e.Encode(all)
 }
 
-const howLenMax = 110
+const maxHowLen = 110
 
 func writeText(out io.Writer, all []result) error {
 	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
@@ -52,8 +52,8 @@ func writeText(out io.Writer, all []result) error {
 			seed = fmt.Sprint(r.Seed)
 		}
 		how := []rune(r.How)
-		if len(how) > howLenMax {
-			how = append(how[:howLenMax], '…')
+		if len(how) > maxHowLen {
+			how = append(how[:maxHowLen], '…')
 		}
 		fmt.Fprintf(w, "%s\t%s\t%s\t%.0f\t%s\n", r.Mutation, r.CaughtBy, seed, r.Seconds, string(how))
 	}
@@ -75,7 +75,7 @@ func writeText(out io.Writer, all []result) error {
 			fmt.Fprintf(out, "  %s: %s\n", r.Mutation, t)
 		}
 		switch {
-		case r.bad():
+		case r.unexpectedMiss():
 			fmt.Fprintf(out, "  NOT CAUGHT: %s\n", r.Mutation)
 		case r.CaughtBy == byNothing:
 			fmt.Fprintf(out, "  known miss: %s: %s\n", r.Mutation, r.Known)

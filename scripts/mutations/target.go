@@ -11,13 +11,12 @@ import (
 	"time"
 )
 
-// testTimeout bounds a test of a mutated program, which may hang.
+// testTimeout limits a test of mutated code, which may hang.
 const testTimeout = 100 * time.Second
 
-// catch runs the test with the mutation. It returns how the test failed, or ""
-// where it passed.
+// catch runs the test with the mutation. It returns the failure, or "" if the test passed.
 func (t target) catch(ctx context.Context, root, overlay, dir string) (string, error) {
-	// As the program is, the test has to pass: the go command remembers that.
+	// The test must pass without the mutation. The go command caches that result.
 	if _, err := goCommand(ctx, root, "test", "-run", t.pattern(), t.dir); err != nil {
 		return "", fmt.Errorf("%s fails without the mutation, too: %w", t, err)
 	}
@@ -46,15 +45,15 @@ func (t target) catch(ctx context.Context, root, overlay, dir string) (string, e
 
 func (t target) pattern() string { return "^" + t.name + "$" }
 
-// seedAlone matches a line that ends with a seed.
-var seedAlone = regexp.MustCompile(`seed[ =]\d+$`)
+// seedOnlyLine matches a line that ends with a seed.
+var seedOnlyLine = regexp.MustCompile(`seed[ =]\d+$`)
 
-// failure is the first line of a failed test's output that says what is wrong;
-// lines with the seed alone only tell how to repeat it.
+// failure returns the first line of a failed test's output that describes the failure, skipping lines
+// that only print the seed.
 func failure(out string) string {
 	for line := range strings.Lines(out) {
 		line = strings.TrimSpace(line)
-		if strings.HasPrefix(line, "panic: ") || strings.Contains(line, "_test.go:") && !seedAlone.MatchString(line) {
+		if strings.HasPrefix(line, "panic: ") || strings.Contains(line, "_test.go:") && !seedOnlyLine.MatchString(line) {
 			return line
 		}
 	}

@@ -15,22 +15,22 @@ import (
 	"github.com/treenode/treenode/scripts/stage"
 )
 
-// pluginGroup is the plugin's commands in the CLI's own list.
+// pluginGroup is the command group of the Placement plugin.
 const pluginGroup = "openstack.placement.v1"
 
-// cli runs the CLI. The first check that fails is in err, and ends the rest.
+// cli runs the openstack CLI. The first failure is stored in err, and later commands are skipped.
 type cli struct {
-	ctx      context.Context
-	command  string
-	endpoint string
-	version  string
-	watched  bool
-	played   map[string]bool
-	count    int
-	err      error
+	ctx         context.Context
+	command     string
+	endpoint    string
+	version     string
+	interactive bool
+	covered     map[string]bool
+	count       int
+	err         error
 }
 
-// row is one row of a list, or the one of a single thing.
+// row is one row of a list, or a single object.
 type row map[string]any
 
 // plugin lists the commands of the plugin that is installed.
@@ -52,11 +52,11 @@ func (c *cli) plugin() ([]string, error) {
 	return groups[0].Commands, nil
 }
 
-func (c *cli) notPlayed(plugin []string) []string {
-	return slices.DeleteFunc(slices.Clone(plugin), func(name string) bool { return c.played[name] })
+func (c *cli) uncovered(plugin []string) []string {
+	return slices.DeleteFunc(slices.Clone(plugin), func(name string) bool { return c.covered[name] })
 }
 
-// exec runs the CLI to its end, away from the user's own clouds.
+// exec runs the CLI without the user's OS_* variables, so that it cannot reach their clouds.
 func (c *cli) exec(args ...string) (stdout, stderr []byte, err error) {
 	cmd := exec.CommandContext(c.ctx, c.command, args...) //nolint:gosec // the CLI under test
 	cmd.Env = slices.DeleteFunc(os.Environ(), func(v string) bool { return strings.HasPrefix(v, "OS_") })
@@ -66,14 +66,14 @@ func (c *cli) exec(args ...string) (stdout, stderr []byte, err error) {
 	return out.Bytes(), errs.Bytes(), err
 }
 
-// play runs one command. Its name is the words before the first argument.
-func (c *cli) play(name string, args ...string) (stdout, stderr string, failed bool) {
+// run runs one command. name is the subcommand, without arguments.
+func (c *cli) run(name string, args ...string) (stdout, stderr string, failed bool) {
 	if c.err != nil {
 		return "", "", false
 	}
 	c.count++
-	c.played[name] = true
-	if c.watched {
+	c.covered[name] = true
+	if c.interactive {
 		fmt.Fprintf(os.Stderr, "\r\033[K%d %s", c.count, name)
 		defer fmt.Fprint(os.Stderr, "\r\033[K")
 	}
@@ -98,20 +98,20 @@ func (c *cli) fail(format string, args ...any) {
 
 // do runs a command that prints nothing.
 func (c *cli) do(name string, args ...string) {
-	out, errs, failed := c.play(name, args...)
+	out, errs, failed := c.run(name, args...)
 	if failed || out != "" {
 		c.fail("%s %s: output %q, errors %q", name, strings.Join(args, " "), out, errs)
 	}
 }
 
-// refuse runs a command that must fail with all these words.
-func (c *cli) refuse(words []string, name string, args ...string) {
-	out, errs, failed := c.play(name, args...)
+// expectError runs a command that must fail with all the substrings in its error output.
+func (c *cli) expectError(substrings []string, name string, args ...string) {
+	out, errs, failed := c.run(name, args...)
 	if c.err != nil {
 		return
 	}
-	if !failed || slices.ContainsFunc(words, func(w string) bool { return !strings.Contains(errs, w) }) {
-		c.fail("%s %s: output %q, errors %q; it should fail with %q", name, strings.Join(args, " "), out, errs, words)
+	if !failed || slices.ContainsFunc(substrings, func(w string) bool { return !strings.Contains(errs, w) }) {
+		c.fail("%s %s: output %q, errors %q; it should fail with %q", name, strings.Join(args, " "), out, errs, substrings)
 	}
 }
 
@@ -122,7 +122,7 @@ func (c *cli) list(name string, args ...string) []row {
 	return rows
 }
 
-// show runs a command that prints one thing.
+// show runs a command that prints one object.
 func (c *cli) show(name string, args ...string) row {
 	var one row
 	c.decode(&one, name, args)
@@ -130,7 +130,7 @@ func (c *cli) show(name string, args ...string) row {
 }
 
 func (c *cli) decode(into any, name string, args []string) {
-	out, errs, failed := c.play(name, append(args, "-f", "json")...)
+	out, errs, failed := c.run(name, append(args, "-f", "json")...)
 	if c.err != nil {
 		return
 	}
@@ -139,9 +139,9 @@ func (c *cli) decode(into any, name string, args []string) {
 	}
 }
 
-// same compares some columns of the rows, in any order, with what they should
-// be. Numbers are compared as they print.
-func (c *cli) same(what string, rows []row, columns []string, want ...[]any) {
+// expectRows compares the given columns of the rows, in any order, with want. Values are compared as
+// formatted text.
+func (c *cli) expectRows(what string, rows []row, columns []string, want ...[]any) {
 	if c.err != nil {
 		return
 	}

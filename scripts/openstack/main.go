@@ -16,13 +16,13 @@ import (
 	"github.com/treenode/treenode/scripts/stage"
 )
 
-// player plays in a directory of its own. What it returns says what was played.
-type player func(ctx context.Context, c commands, dir string) (string, error)
+// scenario runs in its own directory and returns a summary.
+type scenario func(ctx context.Context, c commands, dir string) (string, error)
 
-// players are what there is to play.
-var players = map[string]player{"cli": onCluster(playCLI), "nova": onCluster(playNova), "cloud": playCloud}
+// scenarios are the scenarios by name.
+var scenarios = map[string]scenario{"cli": onCluster(runCLI), "nova": onCluster(runNova), "cloud": runCloud}
 
-// commands are the programs that run.
+// commands holds the paths of the executables.
 type commands struct{ treenode, openstack, python string }
 
 func main() {
@@ -32,7 +32,7 @@ func main() {
 	flag.StringVar(&c.python, "python", "/usr/bin/python3", "the `interpreter` that has Nova")
 	flag.Parse()
 	names := flag.Args()
-	if len(names) == 0 || slices.ContainsFunc(names, func(name string) bool { return players[name] == nil }) {
+	if len(names) == 0 || slices.ContainsFunc(names, func(name string) bool { return scenarios[name] == nil }) {
 		fmt.Fprintln(os.Stderr, "usage: openstack [flags] cli|nova|cloud...")
 		flag.PrintDefaults()
 		os.Exit(2)
@@ -61,26 +61,26 @@ func run(ctx context.Context, c commands, names []string) error {
 		return err
 	}
 	for _, name := range names {
-		began := time.Now()
-		place := filepath.Join(dir, name)
-		if err := os.Mkdir(place, 0o700); err != nil {
+		start := time.Now()
+		subdir := filepath.Join(dir, name)
+		if err := os.Mkdir(subdir, 0o700); err != nil {
 			return err
 		}
-		what, err := players[name](ctx, c, place)
+		what, err := scenarios[name](ctx, c, subdir)
 		if err != nil {
 			return fmt.Errorf("%s: %w", name, err)
 		}
-		fmt.Printf("%s: %s; %.0f s\n", name, what, time.Since(began).Seconds())
+		fmt.Printf("%s: %s; %.0f s\n", name, what, time.Since(start).Seconds())
 	}
 	return nil
 }
 
-func playCloud(ctx context.Context, c commands, dir string) (string, error) {
+func runCloud(ctx context.Context, c commands, dir string) (string, error) {
 	return cloud.Play(ctx, c.treenode, c.python, dir)
 }
 
-// onCluster makes a player of one that plays a client to the nodes of a new cluster.
-func onCluster(play func(context.Context, commands, *stage.Cluster) (string, error)) player {
+// onCluster returns a scenario that runs play against a new cluster.
+func onCluster(play func(context.Context, commands, *stage.Cluster) (string, error)) scenario {
 	return func(ctx context.Context, c commands, dir string) (what string, err error) {
 		nodes, err := stage.StartCluster(ctx, stage.Config{Program: c.treenode, Args: []string{"--policy-mode", "legacy"}, Dir: dir, Nodes: 3, Loopback: true})
 		if err != nil {
@@ -90,13 +90,13 @@ func onCluster(play func(context.Context, commands, *stage.Cluster) (string, err
 		if what, err = play(ctx, c, nodes); err != nil {
 			return "", err
 		}
-		same, err := nodes.Digest(ctx)
-		return fmt.Sprintf("%s, with the leader killed in the middle; all nodes have digest %.12s", what, same.Digest), err
+		digest, err := nodes.Digest(ctx)
+		return fmt.Sprintf("%s, with the leader killed in the middle; all nodes have digest %.12s", what, digest.Digest), err
 	}
 }
 
-// roles are the leader, which is going to be killed, and a node that is not.
-func roles(ctx context.Context, nodes *stage.Cluster) (victim, survivor int, err error) {
+// pickVictim returns the leader, to be killed, and another node.
+func pickVictim(ctx context.Context, nodes *stage.Cluster) (victim, survivor int, err error) {
 	victim, err = nodes.Leader(ctx)
 	return victim, (victim + 1) % nodes.Len(), err
 }

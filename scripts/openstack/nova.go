@@ -20,9 +20,9 @@ var novaReport string
 // novaMissing is the exit code of nova_report.py where Nova is not installed.
 const novaMissing = 3
 
-// playNova runs nova_report.py, which is made to go on while its leader dies.
-func playNova(ctx context.Context, c commands, nodes *stage.Cluster) (string, error) {
-	victim, survivor, err := roles(ctx, nodes)
+// runNova runs nova_report.py and kills the leader halfway through.
+func runNova(ctx context.Context, c commands, nodes *stage.Cluster) (string, error) {
+	victim, survivor, err := pickVictim(ctx, nodes)
 	if err != nil {
 		return "", err
 	}
@@ -40,10 +40,10 @@ func playNova(ctx context.Context, c commands, nodes *stage.Cluster) (string, er
 	if err := cmd.Start(); err != nil {
 		return "", fmt.Errorf("%w: %w", stage.ErrMissing, err)
 	}
-	said, readErr := bufio.NewReader(output).ReadString('\n')
+	line, readErr := bufio.NewReader(output).ReadString('\n')
 	killed := make(chan error, 1)
-	if said == "half way\n" {
-		go func() { killed <- nodes.Kill(victim) }() // beside the next request
+	if line == "half way\n" {
+		go func() { killed <- nodes.Kill(victim) }() // concurrently with the next request
 		_, readErr = io.WriteString(input, "go on\n")
 	}
 	err = cmd.Wait()
@@ -53,8 +53,8 @@ func playNova(ctx context.Context, c commands, nodes *stage.Cluster) (string, er
 		return "", fmt.Errorf("%w: %s", stage.ErrMissing, strings.TrimSpace(errs.String()))
 	case err != nil:
 		return "", fmt.Errorf("%w\n%s", err, errs.String())
-	case readErr != nil || said != "half way\n":
-		return "", fmt.Errorf("it said %q and no more: %w", said, readErr)
+	case readErr != nil || line != "half way\n":
+		return "", fmt.Errorf("it said %q and no more: %w", line, readErr)
 	}
 	if err := <-killed; err != nil {
 		return "", err

@@ -1,15 +1,16 @@
-// Restore-drill plays the loss of a whole cluster on one machine: three nodes, which have
-// certificates and ask new nodes for join tokens, take writes, an archive is made meanwhile, all nodes are killed, and a new cluster of
-// three begins with the archive. It checks
+// Restore-drill simulates the loss of a whole cluster on one machine. Three
+// nodes with certificates and join tokens accept writes while an archive is
+// taken. Then all are killed, and a new cluster of three is restored from the
+// archive. It checks that:
 //
-//   - that every write which was acknowledged before the archive's index is there;
-//   - that all three nodes have the archive's state, but for the numbers that a restore
-//     raises;
-//   - that a client which goes by a generation from before gets a conflict, and a
-//     request that the archive knows is not executed again;
-//   - that an archive with one bit changed, and a directory that is not empty, are
-//     refused, and leave nothing behind.
+//   - every write acknowledged up to the archive's index is present;
+//   - all three nodes have the archive's state, except for the numbers that a
+//     restore raises;
+//   - a client that uses an old generation gets a conflict, and a request
+//     recorded in the archive is not executed again;
+//   - an archive with one flipped bit and a non-empty directory are rejected,
+//     and leave nothing behind.
 //
-// Run it as "go run ./scripts/restore-drill". It needs no network but loopback, and
-// removes what it made.
+// Run it as "go run ./scripts/restore-drill". It uses only loopback and
+// removes what it creates.
 package main

@@ -13,13 +13,13 @@ import (
 	"github.com/treenode/treenode/transport/wire"
 )
 
-// acknowledged is a write that the cluster has said is done.
+// acknowledged is a write that the cluster has acknowledged.
 type acknowledged struct {
-	provider, consumer string // one of them
+	provider, consumer string // only one is set
 	index              uint64
 }
 
-// load writes until it is stopped: each writer makes hosts and claims of them.
+// load creates hosts and claims from several writers until it is stopped.
 type load struct {
 	c       *client.Client
 	writes  atomic.Int64
@@ -49,8 +49,8 @@ func startLoad(c *client.Client) *load {
 	return l
 }
 
-// write makes a host with inventory, and a claim of it. What is not acknowledged
-// does not count, whatever became of it.
+// write creates a host with inventory and claims from it. Unacknowledged writes are ignored, whatever
+// their outcome.
 func (l *load) write(host string) {
 	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
 	defer cancel()
@@ -58,7 +58,7 @@ func (l *load) write(host string) {
 	if err != nil {
 		return
 	}
-	l.note(acknowledged{provider: host, index: r.Index})
+	l.record(acknowledged{provider: host, index: r.Index})
 	if _, err := l.c.SetInventories(ctx, host, map[string]wire.Inventory{"VCPU": {Total: 8}}); err != nil {
 		return
 	}
@@ -66,11 +66,11 @@ func (l *load) write(host string) {
 	r, err = l.c.Claim(ctx, wire.ConsumerClaim{UUID: consumer, Project: "p", User: "u", Type: "INSTANCE",
 		Allocations: []wire.Allocation{{Provider: host, Resources: map[string]int64{"VCPU": 2}}}})
 	if err == nil {
-		l.note(acknowledged{consumer: consumer, index: r.Index})
+		l.record(acknowledged{consumer: consumer, index: r.Index})
 	}
 }
 
-func (l *load) note(a acknowledged) {
+func (l *load) record(a acknowledged) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.done = append(l.done, a)
@@ -78,8 +78,8 @@ func (l *load) note(a acknowledged) {
 	l.writes.Add(1)
 }
 
-// until waits for so many acknowledged writes in all, and returns the newest index.
-func (l *load) until(ctx context.Context, writes int64) (uint64, error) {
+// awaitWrites waits for a total number of acknowledged writes and returns the newest index.
+func (l *load) awaitWrites(ctx context.Context, writes int64) (uint64, error) {
 	for l.writes.Load() < writes {
 		select {
 		case <-ctx.Done():

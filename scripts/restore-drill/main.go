@@ -16,14 +16,14 @@ import (
 func main() {
 	binary := flag.String("binary", "", "the `program` to drill; built from the source where none is given")
 	keep := flag.Bool("keep", false, "leave the directory for a look")
-	most := flag.Duration("timeout", 2*time.Minute, "how long it may take, once the program is built")
+	timeout := flag.Duration("timeout", 2*time.Minute, "how long it may take, once the program is built")
 	flag.Parse()
 	if flag.NArg() > 0 {
 		flag.Usage()
 		os.Exit(2)
 	}
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
-	err := run(ctx, *binary, *keep, *most)
+	err := run(ctx, *binary, *keep, *timeout)
 	stop()
 	if err != nil {
 		fmt.Fprintln(os.Stderr, "restore-drill:", err)
@@ -31,7 +31,7 @@ func main() {
 	}
 }
 
-func run(ctx context.Context, binary string, keep bool, most time.Duration) (err error) {
+func run(ctx context.Context, binary string, keep bool, timeout time.Duration) (err error) {
 	dir, err := os.MkdirTemp("", "treenode-drill-")
 	if err != nil {
 		return err
@@ -46,7 +46,7 @@ func run(ctx context.Context, binary string, keep bool, most time.Duration) (err
 	if binary, err = stage.Program(ctx, binary, dir); err != nil {
 		return err
 	}
-	ctx, cancel := context.WithTimeout(ctx, most)
+	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	d := &drill{binary: binary, dir: dir, began: time.Now()}
 	if err := d.begin(ctx); err != nil {
@@ -61,6 +61,6 @@ func run(ctx context.Context, binary string, keep bool, most time.Duration) (err
 	if err := d.play(ctx); err != nil {
 		return err
 	}
-	d.say("done")
+	d.logf("done")
 	return nil
 }

@@ -17,31 +17,31 @@ import (
 	"github.com/treenode/treenode/transport/wire"
 )
 
-const size = 3
+const clusterSize = 3
 
-// drill is one cluster after the other, of the same nodes.
+// drill runs two successive clusters on the same nodes.
 type drill struct {
 	binary, dir string
 	began       time.Time
 	nodes       *stage.Cluster
 }
 
-// begin forms the first cluster as the manual does: each node has a peer certificate, so that new
-// nodes need join tokens.
+// begin forms the first cluster as the manual describes: with peer certificates, so that new nodes need
+// join tokens.
 func (d *drill) begin(ctx context.Context) error {
-	fleet, err := stage.Open(stage.Config{Program: d.binary, Dir: d.dir, Nodes: size, Loopback: true})
+	fleet, err := stage.Open(stage.Config{Program: d.binary, Dir: d.dir, Nodes: clusterSize, Loopback: true})
 	if err != nil {
 		return err
 	}
-	if d.nodes, err = stage.NewCluster(fleet, size); err != nil {
+	if d.nodes, err = stage.NewCluster(fleet, clusterSize); err != nil {
 		return errors.Join(err, fleet.Close())
 	}
 	certs := filepath.Join(d.dir, "certs")
-	made := d.must(ctx, "cert", "ca", "--dir", certs)
-	for i := 0; i < size && made == nil; i++ {
+	made := d.mustRun(ctx, "cert", "ca", "--dir", certs)
+	for i := 0; i < clusterSize && made == nil; i++ {
 		name := d.nodes.Name(i)
 		own := filepath.Join(certs, name)
-		if made = d.must(ctx, "cert", "node", name, "--dir", certs, "--host", "127.0.0.1"); made == nil {
+		if made = d.mustRun(ctx, "cert", "node", name, "--dir", certs, "--host", "127.0.0.1"); made == nil {
 			made = d.nodes.StartWith(i, "", "TREENODE_PEER_CA="+filepath.Join(own, "peer-ca.crt"),
 				"TREENODE_PEER_CERT="+filepath.Join(own, "peer.crt"), "TREENODE_PEER_KEY="+filepath.Join(own, "peer.key"))
 		}
@@ -56,28 +56,28 @@ func (d *drill) begin(ctx context.Context) error {
 	return nil
 }
 
-// must runs the program, which has to succeed.
-func (d *drill) must(ctx context.Context, args ...string) error {
+// mustRun runs treenode and returns an error unless it succeeds.
+func (d *drill) mustRun(ctx context.Context, args ...string) error {
 	if out, errs, code := d.command(ctx, args...); code != 0 {
 		return fmt.Errorf("treenode %s: exit code %d\n%s%s", strings.Join(args, " "), code, out, errs)
 	}
 	return nil
 }
 
-func (d *drill) say(format string, args ...any) {
+func (d *drill) logf(format string, args ...any) {
 	fmt.Printf("%5.1f s  %s\n", time.Since(d.began).Seconds(), fmt.Sprintf(format, args...))
 }
 
-// lost is where a node's data of the first cluster is once that is gone.
-func (d *drill) lost(i int) string { return filepath.Join(d.dir, "lost-"+d.nodes.Name(i)) }
+// lostDir returns where killAll moves a node's data.
+func (d *drill) lostDir(i int) string { return filepath.Join(d.dir, "lost-"+d.nodes.Name(i)) }
 
-// killAll ends all nodes as a power cut would, and takes away what they kept.
+// killAll kills all nodes and moves their data away.
 func (d *drill) killAll() error {
 	if err := d.nodes.Kill(d.nodes.Members()...); err != nil {
 		return err
 	}
 	for _, i := range d.nodes.Members() {
-		if err := os.Rename(d.nodes.DataDir(i), d.lost(i)); err != nil {
+		if err := os.Rename(d.nodes.DataDir(i), d.lostDir(i)); err != nil {
 			return err
 		}
 	}
@@ -85,13 +85,13 @@ func (d *drill) killAll() error {
 }
 
 func (d *drill) showLogs() {
-	for i := range size {
+	for i := range clusterSize {
 		lines := strings.Split(strings.TrimSpace(d.nodes.LogTail(i)), "\n")
 		fmt.Fprintf(os.Stderr, "--- the end of %s's log\n%s\n", d.nodes.Name(i), strings.Join(lines[max(0, len(lines)-20):], "\n"))
 	}
 }
 
-// command runs the program to its end.
+// command runs treenode and returns its output and exit code.
 func (d *drill) command(ctx context.Context, args ...string) (out, errs string, code int) {
 	var o, e bytes.Buffer
 	cmd := exec.CommandContext(ctx, d.binary, args...) //nolint:gosec // what was built, or named
@@ -104,7 +104,7 @@ func (d *drill) command(ctx context.Context, args ...string) (out, errs string, 
 	return o.String(), e.String(), cmd.ProcessState.ExitCode()
 }
 
-// commandJSON runs the program, which must succeed, and reads what it prints.
+// commandJSON runs treenode, which must succeed, and decodes its JSON output.
 func (d *drill) commandJSON(ctx context.Context, into any, args ...string) error {
 	args = append(args, "-o", "json")
 	out, errs, code := d.command(ctx, args...)
@@ -114,7 +114,7 @@ func (d *drill) commandJSON(ctx context.Context, into any, args ...string) error
 	return json.Unmarshal([]byte(out), into)
 }
 
-// isConflict reports whether a change was refused for a generation.
+// isConflict reports whether err is a generation conflict.
 func isConflict(err error) bool {
 	var e *client.Error
 	return errors.As(err, &e) && e.Code == wire.CodeConflict

@@ -22,33 +22,33 @@ const (
 	writesBefore = 200 // acknowledged when the archive is taken
 	writesAfter  = 100 // and more, which are lost
 
-	exitUsage, exitDamaged = 2, 3
+	exitUsage, exitCorrupt = 2, 3
 )
 
-// past is what is known of the first cluster when it is gone.
-type past struct {
+// lostCluster is what is known about the first cluster after its loss.
+type lostCluster struct {
 	archive    archive.Content
 	view       *fsm.View
 	path       string
 	writes     []acknowledged
-	requestID  string // of a change that the archive has
-	generation uint64 // of the provider watched, as a client knew it at the end
+	requestID  string // of a change that is in the archive
+	generation uint64 // of trackedProvider, as a client last saw it
 }
 
-// watched is the provider that a client keeps in mind.
-const watched = "watched"
+// trackedProvider is the provider whose generation a client remembers.
+const trackedProvider = "watched"
 
 func (d *drill) play(ctx context.Context) error {
 	c := d.nodes.Client
-	p, err := d.lose(ctx, c)
+	p, err := d.runAndLoseCluster(ctx, c)
 	if err != nil {
 		return err
 	}
-	if err := d.refusals(ctx, p); err != nil {
+	if err := d.checkRejections(ctx, p); err != nil {
 		return err
 	}
-	// A client stays with its cluster: whoever goes on after a restore makes a new one.
-	if d.nodes, err = stage.NewCluster(d.nodes.Fleet, size); err != nil {
+	// A client is pinned to its cluster's ID, so a restore needs a new client.
+	if d.nodes, err = stage.NewCluster(d.nodes.Fleet, clusterSize); err != nil {
 		return err
 	}
 	founded, err := d.restore(ctx, p)
@@ -58,18 +58,18 @@ func (d *drill) play(ctx context.Context) error {
 	return d.check(ctx, d.nodes.Client, p, founded)
 }
 
-// lose runs the first cluster to its end.
-func (d *drill) lose(ctx context.Context, c *client.Client) (p past, err error) {
-	if err := d.nodes.Voters(ctx, size); err != nil {
+// runAndLoseCluster writes to the first cluster, backs it up and destroys it.
+func (d *drill) runAndLoseCluster(ctx context.Context, c *client.Client) (p lostCluster, err error) {
+	if err := d.nodes.Voters(ctx, clusterSize); err != nil {
 		return p, err
 	}
 	if p.requestID, err = client.NewRequestID(); err != nil {
 		return p, err
 	}
-	if _, err := c.CreateProvider(client.WithRequestID(ctx, p.requestID), wire.CreateProvider{Name: watched}); err != nil {
+	if _, err := c.CreateProvider(client.WithRequestID(ctx, p.requestID), wire.CreateProvider{Name: trackedProvider}); err != nil {
 		return p, err
 	}
-	d.say("three nodes take writes")
+	d.logf("three nodes take writes")
 	l := startLoad(c)
 	stopped := false
 	defer func() {
@@ -77,7 +77,7 @@ func (d *drill) lose(ctx context.Context, c *client.Client) (p past, err error) 
 			l.stop()
 		}
 	}()
-	newest, err := l.until(ctx, writesBefore)
+	newest, err := l.awaitWrites(ctx, writesBefore)
 	if err != nil {
 		return p, err
 	}
@@ -88,18 +88,18 @@ func (d *drill) lose(ctx context.Context, c *client.Client) (p past, err error) 
 	if p.archive.Index < newest {
 		return p, fmt.Errorf("the archive is of index %d, but index %d was acknowledged before it was asked for", p.archive.Index, newest)
 	}
-	d.say("an archive of index %d, %d providers, %d consumers, %d bytes, taken while writes go on",
+	d.logf("an archive of index %d, %d providers, %d consumers, %d bytes, taken while writes go on",
 		p.archive.Index, p.archive.Providers, p.archive.Consumers, p.archive.Bytes)
-	if newest, err = l.until(ctx, l.writes.Load()+writesAfter); err != nil {
+	if newest, err = l.awaitWrites(ctx, l.writes.Load()+writesAfter); err != nil {
 		return p, err
 	}
 	if newest <= p.archive.Index {
 		return p, fmt.Errorf("nothing was written after the archive of index %d", p.archive.Index)
 	}
-	if _, err := c.SetTraits(ctx, watched, []string{"HW_CPU_X86_AVX"}); err != nil {
+	if _, err := c.SetTraits(ctx, trackedProvider, []string{"HW_CPU_X86_AVX"}); err != nil {
 		return p, err
 	}
-	known, err := c.Provider(ctx, watched)
+	known, err := c.Provider(ctx, trackedProvider)
 	if err != nil {
 		return p, err
 	}
@@ -109,7 +109,7 @@ func (d *drill) lose(ctx context.Context, c *client.Client) (p past, err error) 
 	if err := d.killAll(); err != nil {
 		return p, err
 	}
-	d.say("all three are killed, %d writes were acknowledged", len(p.writes))
+	d.logf("all three are killed, %d writes were acknowledged", len(p.writes))
 	p.archive, p.view, err = readArchive(p.path)
 	return p, err
 }
@@ -123,56 +123,56 @@ func readArchive(path string) (archive.Content, *fsm.View, error) {
 	return archive.Read(f)
 }
 
-// refusals are what a restore does not take.
-func (d *drill) refusals(ctx context.Context, p past) error {
+// checkRejections checks that restore rejects a corrupt archive and a non-empty directory.
+func (d *drill) checkRejections(ctx context.Context, p lostCluster) error {
 	b, err := os.ReadFile(p.path)
 	if err != nil {
 		return err
 	}
 	b[len(b)/2] ^= 1
-	harmed := filepath.Join(d.dir, "harmed.archive")
-	if err := os.WriteFile(harmed, b, 0o600); err != nil { //nolint:gosec // in a directory of our own
+	corrupt := filepath.Join(d.dir, "harmed.archive")
+	if err := os.WriteFile(corrupt, b, 0o600); err != nil { //nolint:gosec // in a directory of our own
 		return err
 	}
 	to := d.nodes.DataDir(0)
-	if _, errs, code := d.command(ctx, "restore", harmed, "--node-id", d.nodes.Name(0), "--data-dir", to); code != exitDamaged || !strings.Contains(errs, "damaged") {
+	if _, errs, code := d.command(ctx, "restore", corrupt, "--node-id", d.nodes.Name(0), "--data-dir", to); code != exitCorrupt || !strings.Contains(errs, "damaged") {
 		return fmt.Errorf("an archive with one bit changed: exit code %d, %s", code, errs)
 	}
-	if _, _, code := d.command(ctx, "inspect", harmed); code != exitDamaged {
+	if _, _, code := d.command(ctx, "inspect", corrupt); code != exitCorrupt {
 		return fmt.Errorf("inspect of an archive with one bit changed: exit code %d", code)
 	}
 	if _, err := os.Stat(to); !errors.Is(err, os.ErrNotExist) {
 		return fmt.Errorf("what was refused left %s", to)
 	}
-	if _, errs, code := d.command(ctx, "restore", p.path, "--node-id", d.nodes.Name(0), "--data-dir", d.lost(0)); code != exitUsage || !strings.Contains(errs, "not empty") {
+	if _, errs, code := d.command(ctx, "restore", p.path, "--node-id", d.nodes.Name(0), "--data-dir", d.lostDir(0)); code != exitUsage || !strings.Contains(errs, "not empty") {
 		return fmt.Errorf("a directory that is not empty: exit code %d, %s", code, errs)
 	}
-	d.say("an archive with one bit changed and a directory that is not empty are refused")
+	d.logf("an archive with one bit changed and a directory that is not empty are refused")
 	return nil
 }
 
-// restore makes the second cluster: one node, and two that join it.
-func (d *drill) restore(ctx context.Context, p past) (offline.Founded, error) {
+// restore creates the second cluster: one restored node and two that join it.
+func (d *drill) restore(ctx context.Context, p lostCluster) (offline.Founded, error) {
 	var made struct {
 		Cluster offline.Founded `json:"cluster"`
 	}
 	if err := d.commandJSON(ctx, &made, "restore", p.path, "--node-id", d.nodes.Name(0), "--data-dir", d.nodes.DataDir(0)); err != nil {
 		return made.Cluster, err
 	}
-	for i := range size {
+	for i := range clusterSize {
 		if err := d.nodes.Start(i); err != nil {
 			return made.Cluster, err
 		}
 	}
-	if err := d.nodes.Voters(ctx, size); err != nil {
+	if err := d.nodes.Voters(ctx, clusterSize); err != nil {
 		return made.Cluster, err
 	}
-	d.say("a new cluster of three has begun with it, generations raised by %d", made.Cluster.RaisedBy.Generations)
+	d.logf("a new cluster of three has begun with it, generations raised by %d", made.Cluster.RaisedBy.Generations)
 	return made.Cluster, nil
 }
 
 // check compares the second cluster with what was archived of the first.
-func (d *drill) check(ctx context.Context, c *client.Client, p past, founded offline.Founded) error {
+func (d *drill) check(ctx context.Context, c *client.Client, p lostCluster, founded offline.Founded) error {
 	var digests struct {
 		Equal   bool `json:"equal"`
 		Members []struct {
@@ -183,7 +183,7 @@ func (d *drill) check(ctx context.Context, c *client.Client, p past, founded off
 		return err
 	}
 	for _, m := range digests.Members {
-		if !digests.Equal || len(digests.Members) != size || m.Digest != founded.Digest.String() {
+		if !digests.Equal || len(digests.Members) != clusterSize || m.Digest != founded.Digest.String() {
 			return fmt.Errorf("the nodes have %+v, and %v was restored", digests, founded.Digest)
 		}
 	}
@@ -195,7 +195,7 @@ func (d *drill) check(ctx context.Context, c *client.Client, p past, founded off
 	if err != nil {
 		return err
 	}
-	digest, err := lowered(view, founded.RaisedBy)
+	digest, err := originalDigest(view, founded.RaisedBy)
 	switch {
 	case err != nil:
 		return err
@@ -206,7 +206,7 @@ func (d *drill) check(ctx context.Context, c *client.Client, p past, founded off
 	case digest.String() != p.archive.Digest:
 		return fmt.Errorf("with the numbers lowered again the digest is %v, the archive's is %s", digest, p.archive.Digest)
 	}
-	d.say("all three have the archive's state, but for the numbers raised")
+	d.logf("all three have the archive's state, but for the numbers raised")
 	if err := d.checkWrites(view, p); err != nil {
 		return err
 	}
@@ -215,51 +215,51 @@ func (d *drill) check(ctx context.Context, c *client.Client, p past, founded off
 
 // checkWrites looks for every write that was acknowledged before the archive was
 // taken.
-func (d *drill) checkWrites(view *fsm.View, p past) error {
-	there := 0
+func (d *drill) checkWrites(view *fsm.View, p lostCluster) error {
+	found := 0
 	for _, w := range p.writes {
 		if w.index > p.archive.Index {
 			continue
 		}
-		there++
+		found++
 		if err := find(view, w); err != nil {
 			return err
 		}
 	}
-	if there < writesBefore {
-		return fmt.Errorf("only %d writes were acknowledged before the archive", there)
+	if found < writesBefore {
+		return fmt.Errorf("only %d writes were acknowledged before the archive", found)
 	}
-	d.say("each of the %d writes acknowledged up to index %d is there, %d that came later are lost", there, p.archive.Index, len(p.writes)-there)
+	d.logf("each of the %d writes acknowledged up to index %d is there, %d that came later are lost", found, p.archive.Index, len(p.writes)-found)
 	return nil
 }
 
-// checkClients does what clients of the first cluster do that know of nothing.
-func (d *drill) checkClients(ctx context.Context, c *client.Client, p past) error {
-	switch _, err := c.SetTraits(ctx, watched, []string{"HW_CPU_X86_AVX2"}, client.IfGeneration(p.generation)); {
+// checkClients acts as clients that are unaware of the restore.
+func (d *drill) checkClients(ctx context.Context, c *client.Client, p lostCluster) error {
+	switch _, err := c.SetTraits(ctx, trackedProvider, []string{"HW_CPU_X86_AVX2"}, client.IfGeneration(p.generation)); {
 	case err == nil:
 		return fmt.Errorf("a write by generation %d, from before, was done", p.generation)
 	case !isConflict(err):
 		return fmt.Errorf("a write by generation %d, from before, is no conflict: %w", p.generation, err)
 	}
-	known, err := c.Provider(ctx, watched)
+	known, err := c.Provider(ctx, trackedProvider)
 	if err != nil {
 		return err
 	}
-	if _, err := c.SetTraits(ctx, watched, []string{"HW_CPU_X86_AVX2"}, client.IfGeneration(known.Generation)); err != nil {
+	if _, err := c.SetTraits(ctx, trackedProvider, []string{"HW_CPU_X86_AVX2"}, client.IfGeneration(known.Generation)); err != nil {
 		return err
 	}
-	again, err := c.CreateProvider(client.WithRequestID(ctx, p.requestID), wire.CreateProvider{Name: watched})
+	again, err := c.CreateProvider(client.WithRequestID(ctx, p.requestID), wire.CreateProvider{Name: trackedProvider})
 	switch {
 	case err != nil:
 		return fmt.Errorf("a request that the archive knows: %w", err)
 	case !again.Replayed:
 		return fmt.Errorf("a request that the archive knows was executed again: %+v", again)
 	}
-	d.say("generation %d from before gives a conflict, a request from before its first answer", p.generation)
+	d.logf("generation %d from before gives a conflict, a request from before its first answer", p.generation)
 	return nil
 }
 
-// find looks for what a write made.
+// find checks that a write's object exists.
 func find(v *fsm.View, w acknowledged) error {
 	if w.provider != "" {
 		if _, ok := v.Tree.Find(tree.ByName(w.provider)); !ok {
@@ -277,8 +277,9 @@ func find(v *fsm.View, w acknowledged) error {
 	return nil
 }
 
-// lowered is the digest of a state with the numbers that it had before they were raised.
-func lowered(v *fsm.View, by offline.Raised) (cluster.Digest, error) {
+// originalDigest returns the digest of a restored state with its revision and generations lowered to
+// their archived values.
+func originalDigest(v *fsm.View, by offline.Raised) (cluster.Digest, error) {
 	s, err := v.Tree.Renumbered(v.Tree.Revision()-by.Revision, func(_ string, of tree.Generation) uint64 { return of.Generation - by.Generations })
 	if err != nil {
 		return cluster.Digest{}, err

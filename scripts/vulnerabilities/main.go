@@ -1,10 +1,9 @@
-// Command vulnerabilities looks for known vulnerabilities in what the program
-// calls, with govulncheck.
+// Command vulnerabilities runs govulncheck to find known vulnerabilities in the code that treenode
+// calls.
 //
-// The database is that of vuln.go.dev, taken as a Go module (golang.org/x/vulndb):
-// so its state is pinned as any dependency is, and the module proxy is all the
-// network that it needs. The standard library that is judged is the one of the
-// toolchain that go.mod names, with which releases are built.
+// It fetches the vuln.go.dev database as a Go module (golang.org/x/vulndb), so the database is pinned
+// like any dependency and only the module proxy is needed. It checks the standard library of the
+// toolchain in go.mod, which releases are built with.
 package main
 
 import (
@@ -46,7 +45,7 @@ func main() {
 }
 
 func run(version string, packages []string) error {
-	toolchain, err := toolchainOf()
+	toolchain, err := moduleToolchain()
 	if err != nil {
 		return err
 	}
@@ -69,7 +68,7 @@ func run(version string, packages []string) error {
 		return err
 	}
 	defer func() { _ = os.RemoveAll(dir) }() // below the system's temporary directory
-	count, err := index(entries, dir)
+	count, err := writeDatabase(entries, dir)
 	if err != nil {
 		return err
 	}
@@ -83,7 +82,7 @@ func run(version string, packages []string) error {
 	return nil
 }
 
-func toolchainOf() (string, error) {
+func moduleToolchain() (string, error) {
 	var mod struct{ Toolchain string }
 	out, err := exec.Command("go", "mod", "edit", "-json").Output()
 	if err != nil {
@@ -98,7 +97,7 @@ func toolchainOf() (string, error) {
 	return mod.Toolchain, nil
 }
 
-// download returns where the reports are, one file each, and of which version.
+// download fetches the database module and returns its directory of reports and its version.
 func download(version string) (dir, found string, err error) {
 	var errs bytes.Buffer
 	get := exec.Command("go", "mod", "download", "-json", vulndb+"@"+version) //nolint:gosec // a version that the caller gives
@@ -116,7 +115,7 @@ func download(version string) (dir, found string, err error) {
 	return filepath.Join(m.Dir, "data", "osv"), m.Version, nil
 }
 
-// report is what the index needs of a report in OSV's form (ossf.github.io/osv-schema).
+// report is the part of an OSV report (ossf.github.io/osv-schema) that the index needs.
 type report struct {
 	ID       string    `json:"id"`
 	Modified time.Time `json:"modified"`
@@ -128,21 +127,20 @@ type report struct {
 	} `json:"affected"`
 }
 
-type indexed struct {
+type indexEntry struct {
 	ID       string    `json:"id"`
 	Modified time.Time `json:"modified"`
 	Aliases  []string  `json:"aliases,omitempty"`
 }
 
 type module struct {
-	Path  string    `json:"path"`
-	Vulns []indexed `json:"vulns"`
+	Path  string       `json:"path"`
+	Vulns []indexEntry `json:"vulns"`
 }
 
-// index writes the reports as a database of version 1 (go.dev/security/vuln/database)
-// and returns how many there are. Of an index by versions, which saves a client
-// that asks over the network some questions, it has none.
-func index(from, to string) (int, error) {
+// writeDatabase writes the reports as a version 1 database (go.dev/security/vuln/database) and returns
+// their number. It omits the fixed versions from the index, which only save network requests.
+func writeDatabase(from, to string) (int, error) {
 	paths, err := filepath.Glob(filepath.Join(from, "*.json"))
 	if err != nil {
 		return 0, err
@@ -156,21 +154,21 @@ func index(from, to string) (int, error) {
 		}
 	}
 	var newest time.Time
-	var all []indexed
-	modules := map[string][]indexed{}
+	var all []indexEntry
+	modules := map[string][]indexEntry{}
 	for _, path := range paths {
-		r, err := copied(path, filepath.Join(to, "ID", filepath.Base(path)))
+		r, err := copyReport(path, filepath.Join(to, "ID", filepath.Base(path)))
 		if err != nil {
 			return 0, err
 		}
 		if r.Modified.After(newest) {
 			newest = r.Modified
 		}
-		all = append(all, indexed{r.ID, r.Modified, r.Aliases})
+		all = append(all, indexEntry{r.ID, r.Modified, r.Aliases})
 		for _, a := range r.Affected {
 			of := modules[a.Package.Name]
 			if len(of) == 0 || of[len(of)-1].ID != r.ID {
-				modules[a.Package.Name] = append(of, indexed{ID: r.ID, Modified: r.Modified})
+				modules[a.Package.Name] = append(of, indexEntry{ID: r.ID, Modified: r.Modified})
 			}
 		}
 	}
@@ -192,8 +190,8 @@ func index(from, to string) (int, error) {
 	return len(all), nil
 }
 
-// copied copies a report and returns what the index needs of it.
-func copied(from, to string) (r report, err error) {
+// copyReport copies a report and returns its parsed fields.
+func copyReport(from, to string) (r report, err error) {
 	f, err := os.Open(from)
 	if err != nil {
 		return r, err

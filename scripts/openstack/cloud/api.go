@@ -30,16 +30,16 @@ const (
 )
 
 // logIn authenticates the administrator.
-func (p *plane) logIn(ctx context.Context) (*gophercloud.ProviderClient, error) {
+func (p *controlPlane) logIn(ctx context.Context) (*gophercloud.ProviderClient, error) {
 	return openstack.AuthenticatedClient(ctx, gophercloud.AuthOptions{
 		IdentityEndpoint: "http://" + p.At("keystone") + "/v3", Username: "admin", Password: p.Password,
 		DomainID: "default", TenantName: "admin", AllowReauth: true,
 	})
 }
 
-// furnishKeystone fills the catalogue and makes the administrator a service too: all
-// services log in as one user.
-func (p *plane) furnishKeystone(ctx context.Context) error {
+// populateKeystone fills the catalogue and gives the administrator the service role, since all services
+// log in as that user.
+func (p *controlPlane) populateKeystone(ctx context.Context) error {
 	provider, err := p.logIn(ctx)
 	if err != nil {
 		return err
@@ -88,8 +88,8 @@ type apis struct {
 	image           string
 }
 
-// connect logs in anew, for the catalogue is in the token, and trusts the proxy.
-func (p *plane) connect(ctx context.Context) (*apis, error) {
+// connect logs in again, because the token carries the catalogue, and trusts the proxy's CA.
+func (p *controlPlane) connect(ctx context.Context) (*apis, error) {
 	provider, err := p.logIn(ctx)
 	if err != nil {
 		return nil, err
@@ -127,8 +127,8 @@ func (p *plane) connect(ctx context.Context) (*apis, error) {
 	return &apis{nova, placement, image.ID}, nil
 }
 
-// waitForHosts waits until each nova-compute reports, and lets the scheduler know them.
-func (p *plane) waitForHosts(ctx context.Context, nova *gophercloud.ServiceClient) error {
+// waitForHosts waits until every nova-compute is up, and then registers the hosts with the scheduler.
+func (p *controlPlane) waitForHosts(ctx context.Context, nova *gophercloud.ServiceClient) error {
 	if err := p.until(ctx, func() error {
 		all, err := list(ctx, services.List(nova, services.ListOpts{Binary: "nova-compute"}), services.ExtractServices)
 		up := 0

@@ -14,36 +14,35 @@ import (
 )
 
 const (
-	// settles bounds what a control plane on a busy machine takes for one step.
-	settles = 3 * time.Minute
-	// many is how many servers are asked for at the same time.
-	many = 30
+	// stepTimeout limits one step of the control plane on a busy machine.
+	stepTimeout = 3 * time.Minute
+	// bootCount is the number of servers requested concurrently.
+	bootCount = 30
 )
 
-// cloud is what operators do to a control plane.
+// cloud runs an operator's actions against a control plane.
 type cloud struct {
-	*plane
+	*controlPlane
 	*apis
 	nodes *stage.Cluster
 	made  int
 }
 
-// Play starts a control plane and uses it, in an empty directory. It is for the
-// tree's root, where the handbook is. Python is the interpreter that has Nova. What
-// it returns says what was played; the error is stage.ErrMissing where Debian's
-// packages are.
+// Play starts a control plane in the empty directory dir, exercises it and returns a summary. It must
+// run from the repository's root, because it reads the docs. python is the interpreter that has Nova.
+// The error wraps stage.ErrMissing if Debian packages are missing.
 func Play(ctx context.Context, treenode, python, dir string) (_ string, err error) {
-	p, err := newPlane(treenode, python, dir)
+	p, err := newControlPlane(treenode, python, dir)
 	if err != nil {
 		return "", err
 	}
 	defer func() {
 		if err != nil && !errors.Is(err, stage.ErrMissing) && ctx.Err() == nil {
-			err = fmt.Errorf("%w\n%s", err, p.troubles())
+			err = fmt.Errorf("%w\n%s", err, p.recentErrors())
 		}
 		err = errors.Join(err, p.stopAll())
 	}()
-	s := &cloud{plane: p}
+	s := &cloud{controlPlane: p}
 	defer func() {
 		if s.nodes != nil {
 			err = errors.Join(err, s.nodes.End(ctx))
@@ -55,20 +54,20 @@ func Play(ctx context.Context, treenode, python, dir string) (_ string, err erro
 	}{
 		{"database, message queue, Keystone", s.begin},
 		{"three nodes behind haproxy, Glance, Nova", s.serve},
-		{fmt.Sprintf("%d servers at once through haproxy", many), s.boots},
-		{"resized, moved back, moved live", s.moves},
-		{fmt.Sprintf("%d servers while the leader is killed", many), s.kills},
-		{fmt.Sprintf("a new scheduler that asks a node itself, %d servers at once", many), s.schedulesAnew},
-		{"all servers deleted", s.deletes},
+		{fmt.Sprintf("%d servers at once through haproxy", bootCount), s.bootServers},
+		{"resized, moved back, moved live", s.moveServers},
+		{fmt.Sprintf("%d servers while the leader is killed", bootCount), s.bootWhileLeaderDies},
+		{fmt.Sprintf("a new scheduler that asks a node itself, %d servers at once", bootCount), s.restartScheduler},
+		{"all servers deleted", s.deleteServers},
 	} {
-		began := time.Now()
+		start := time.Now()
 		if err := step.do(ctx); err != nil {
 			return "", fmt.Errorf("%s: %w", step.name, err)
 		}
-		fmt.Printf("%4.0f s  %s\n", time.Since(began).Seconds(), step.name)
+		fmt.Printf("%4.0f s  %s\n", time.Since(start).Seconds(), step.name)
 	}
-	same, err := s.nodes.Digest(ctx)
-	return fmt.Sprintf("%d servers of Nova's agreed with their allocations after each step, and the nodes with each other (digest %.12s)", s.made, same.Digest), err
+	digest, err := s.nodes.Digest(ctx)
+	return fmt.Sprintf("%d servers of Nova's agreed with their allocations after each step, and the nodes with each other (digest %.12s)", s.made, digest.Digest), err
 }
 
 func (s *cloud) begin(ctx context.Context) error {
@@ -79,7 +78,7 @@ func (s *cloud) begin(ctx context.Context) error {
 		return err
 	}
 	return s.install(ctx, func(ctx context.Context) error {
-		return errors.Join(s.startKeystone(ctx), s.furnishKeystone(ctx))
+		return errors.Join(s.startKeystone(ctx), s.populateKeystone(ctx))
 	})
 }
 
@@ -108,18 +107,18 @@ func (s *cloud) serve(ctx context.Context) error {
 	if s.apis, err = s.connect(ctx); err != nil {
 		return err
 	}
-	return errors.Join(s.waitForHosts(ctx, s.nova), s.agrees(ctx, 0))
+	return errors.Join(s.waitForHosts(ctx, s.nova), s.awaitConsistent(ctx, 0))
 }
 
-// agrees waits until Nova has told Placement of all that it did: it frees a place
-// after the server has gone.
-func (s *cloud) agrees(ctx context.Context, migrations int) error {
-	return s.until(ctx, func() error { return s.agree(ctx, migrations) })
+// awaitConsistent waits until the allocations match Nova's servers. Nova frees an allocation only after
+// the server is gone.
+func (s *cloud) awaitConsistent(ctx context.Context, migrations int) error {
+	return s.until(ctx, func() error { return s.checkAllocations(ctx, migrations) })
 }
 
-// boot asks for many servers, each by a request of its own, and returns their ids.
+// boot creates bootCount servers with concurrent requests and returns their IDs.
 func (s *cloud) boot(ctx context.Context) (map[string]bool, error) {
-	ids := make([]string, many)
+	ids := make([]string, bootCount)
 	requests, ctx := errgroup.WithContext(ctx)
 	for i := range ids {
 		s.made++
@@ -143,8 +142,9 @@ func (s *cloud) boot(ctx context.Context) (map[string]bool, error) {
 	return all, nil
 }
 
-// active waits until servers are, and counts on the way: for nil it is all there are.
-func (s *cloud) active(ctx context.Context, which map[string]bool, enough int) (int, error) {
+// awaitActive waits until enough of the given servers (all, if nil) are active, and returns how many
+// are.
+func (s *cloud) awaitActive(ctx context.Context, which map[string]bool, enough int) (int, error) {
 	active := 0
 	var failed error
 	err := s.until(ctx, func() error {
@@ -170,20 +170,19 @@ func (s *cloud) active(ctx context.Context, which map[string]bool, enough int) (
 	return active, errors.Join(err, failed)
 }
 
-func (s *cloud) boots(ctx context.Context) error {
+func (s *cloud) bootServers(ctx context.Context) error {
 	made, err := s.boot(ctx)
 	if err != nil {
 		return err
 	}
-	if _, err := s.active(ctx, made, many); err != nil {
+	if _, err := s.awaitActive(ctx, made, bootCount); err != nil {
 		return err
 	}
-	return s.agrees(ctx, 0)
+	return s.awaitConsistent(ctx, 0)
 }
 
-// moves changes three servers at the same time: one gets a bigger flavor, one another
-// host and then its old one again, and one moves while it runs.
-func (s *cloud) moves(ctx context.Context) error {
+// moveServers concurrently resizes one server, migrates and reverts another, and live-migrates a third.
+func (s *cloud) moveServers(ctx context.Context) error {
 	all, err := s.servers(ctx)
 	if err != nil {
 		return err
@@ -200,26 +199,26 @@ func (s *cloud) moves(ctx context.Context) error {
 		before servers.Server
 		status string
 	}{{resized, "VERIFY_RESIZE"}, {moved, "VERIFY_RESIZE"}, {live, "ACTIVE"}} {
-		if err := s.becomes(ctx, wait.before.ID, wait.status, func(host string) bool { return host != wait.before.Host }); err != nil {
+		if err := s.awaitStatus(ctx, wait.before.ID, wait.status, func(host string) bool { return host != wait.before.Host }); err != nil {
 			return err
 		}
 	}
-	if err := s.agrees(ctx, 2); err != nil { // the old places of two
+	if err := s.awaitConsistent(ctx, 2); err != nil { // two migrations hold their source allocations
 		return err
 	}
 	if err := errors.Join(
 		servers.ConfirmResize(ctx, s.nova, resized.ID).ExtractErr(),
 		servers.RevertResize(ctx, s.nova, moved.ID).ExtractErr(),
-		s.becomes(ctx, resized.ID, "ACTIVE", func(host string) bool { return host != resized.Host }),
-		s.becomes(ctx, moved.ID, "ACTIVE", func(host string) bool { return host == moved.Host }),
+		s.awaitStatus(ctx, resized.ID, "ACTIVE", func(host string) bool { return host != resized.Host }),
+		s.awaitStatus(ctx, moved.ID, "ACTIVE", func(host string) bool { return host == moved.Host }),
 	); err != nil {
 		return err
 	}
-	return s.agrees(ctx, 0)
+	return s.awaitConsistent(ctx, 0)
 }
 
-// becomes waits until a server has a status on a host that is right.
-func (s *cloud) becomes(ctx context.Context, id, status string, right func(host string) bool) error {
+// awaitStatus waits until a server has the status on an acceptable host.
+func (s *cloud) awaitStatus(ctx context.Context, id, status string, right func(host string) bool) error {
 	return s.until(ctx, func() error {
 		now, err := servers.Get(ctx, s.nova, id).Extract()
 		if err == nil && (now.Status != status || !right(now.Host)) {
@@ -229,8 +228,8 @@ func (s *cloud) becomes(ctx context.Context, id, status string, right func(host 
 	})
 }
 
-// kills ends the leader when the first of many servers is there.
-func (s *cloud) kills(ctx context.Context) error {
+// bootWhileLeaderDies kills the leader once the first of many new servers is active.
+func (s *cloud) bootWhileLeaderDies(ctx context.Context) error {
 	leader, err := s.nodes.Leader(ctx)
 	if err != nil {
 		return err
@@ -239,29 +238,29 @@ func (s *cloud) kills(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	before, err := s.active(ctx, made, 1)
+	before, err := s.awaitActive(ctx, made, 1)
 	if err != nil {
 		return err
 	}
 	if err := s.nodes.Kill(leader); err != nil {
 		return err
 	}
-	if before == many {
+	if before == bootCount {
 		return errors.New("all servers were there before the leader was killed")
 	}
-	if _, err := s.active(ctx, made, many); err != nil {
+	if _, err := s.awaitActive(ctx, made, bootCount); err != nil {
 		return err
 	}
-	if err := errors.Join(s.agrees(ctx, 0), s.nodes.Start(leader)); err != nil {
+	if err := errors.Join(s.awaitConsistent(ctx, 0), s.nodes.Start(leader)); err != nil {
 		return err
 	}
 	return s.nodes.WaitHealthy(ctx, stage.WaitTimeout)
 }
 
-// schedulesAnew starts Nova's scheduler again, which asks Placement for its versions
-// and then forks: where the connection lived on, its workers would share it and read
-// each other's answers. The first one asked haproxy, this one asks a node.
-func (s *cloud) schedulesAnew(ctx context.Context) error {
+// restartScheduler restarts Nova's scheduler, this time pointed directly at a node instead of haproxy.
+// The scheduler requests Placement's versions and then forks; if that connection stayed open, its
+// workers would share it and read each other's responses.
+func (s *cloud) restartScheduler(ctx context.Context) error {
 	if err := s.stop("scheduler"); err != nil {
 		return err
 	}
@@ -271,10 +270,10 @@ func (s *cloud) schedulesAnew(ctx context.Context) error {
 	if err := s.start("scheduler", nil, s.program("nova", "scheduler", "--config-file", s.path("scheduler.conf"))...); err != nil {
 		return err
 	}
-	return s.boots(ctx)
+	return s.bootServers(ctx)
 }
 
-func (s *cloud) deletes(ctx context.Context) error {
+func (s *cloud) deleteServers(ctx context.Context) error {
 	all, err := s.servers(ctx)
 	if err != nil {
 		return err
@@ -293,5 +292,5 @@ func (s *cloud) deletes(ctx context.Context) error {
 	}); err != nil {
 		return err
 	}
-	return s.agrees(ctx, 0)
+	return s.awaitConsistent(ctx, 0)
 }

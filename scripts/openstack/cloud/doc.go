@@ -1,11 +1,10 @@
-// Package cloud runs a control plane of OpenStack on loopback, Keystone, Glance and
-// Nova with fake hypervisors, whose Placement service is three nodes of treenode
-// behind haproxy, which ends TLS. It does what operators do and compares every
-// server of Nova's with its allocation after each step.
+// Package cloud runs an OpenStack control plane on loopback: Keystone, Glance, and Nova with fake
+// hypervisors. Its Placement service is three treenode nodes behind haproxy, which terminates TLS. The
+// package performs typical operator actions, and compares every Nova server with its allocation after
+// each step.
 //
-// haproxy's configuration is the handbook's example, so that this shows the example
-// to be right.
+// haproxy's configuration is the example from docs/load-balancer.md, so this also tests that example.
 //
-// Known limits: Neutron is a stand-in, servers have no network; one user stands for
-// all services and the administrator; MariaDB and RabbitMQ are single processes.
+// Known limits: Neutron is a stub and servers have no network; all services and the administrator share
+// one user; MariaDB and RabbitMQ are single processes.
 package cloud

@@ -25,15 +25,15 @@ import (
 //go:embed configurations
 var configurations embed.FS
 
-// unpacked are packages that would start services, or make users, where they are
-// installed.
+// unpacked are the packages to unpack rather than install, because installing them starts services or
+// creates users.
 var unpacked = []string{"glance-common", "haproxy", "nova-common", "rabbitmq-server"}
 
 // hosts have a nova-compute each.
 var hosts = []string{"c1", "c2", "c3"}
 
-// plane is the services of a control plane on loopback. The exported methods are for templates.
-type plane struct {
+// controlPlane is the set of OpenStack services on loopback. The exported methods are for templates.
+type controlPlane struct {
 	Dir      string
 	Unpacked string
 	Password string
@@ -43,8 +43,8 @@ type plane struct {
 	processes
 }
 
-func newPlane(treenode, python, dir string) (*plane, error) {
-	p := &plane{
+func newControlPlane(treenode, python, dir string) (*controlPlane, error) {
+	p := &controlPlane{
 		Dir: dir, Unpacked: filepath.Join(dir, "unpacked"), Password: rand.Text(), treenode: treenode, python: python,
 		ports: map[string]int{}, processes: processes{filepath.Join(dir, "log"), map[string]*service{}},
 	}
@@ -64,21 +64,21 @@ func newPlane(treenode, python, dir string) (*plane, error) {
 	return p, p.configure()
 }
 
-// Port is where a service listens.
-func (p *plane) Port(name string) string { return strconv.Itoa(p.ports[name]) }
+// Port returns a service's port.
+func (p *controlPlane) Port(name string) string { return strconv.Itoa(p.ports[name]) }
 
-// At is the address of a service.
-func (p *plane) At(name string) string { return local.Loopback(p.ports[name]) }
+// At returns a service's address.
+func (p *controlPlane) At(name string) string { return local.Loopback(p.ports[name]) }
 
-// Database is how a service finds one.
-func (p *plane) Database(name string) string {
+// Database returns the connection URL of a database.
+func (p *controlPlane) Database(name string) string {
 	return "mysql+pymysql://root@localhost/" + name + "?unix_socket=" + p.path("mysql.sock")
 }
 
-func (p *plane) path(name string) string { return filepath.Join(p.Dir, name) }
+func (p *controlPlane) path(name string) string { return filepath.Join(p.Dir, name) }
 
-// configure writes all configurations, and the keys of tokens.
-func (p *plane) configure() error {
+// configure writes the configuration files and token keys.
+func (p *controlPlane) configure() error {
 	all, err := template.ParseFS(configurations, "configurations/*")
 	if err != nil {
 		return err
@@ -102,12 +102,12 @@ func (p *plane) configure() error {
 	return nil
 }
 
-func (p *plane) write(name, text string) error {
+func (p *controlPlane) write(name, text string) error {
 	return os.WriteFile(p.path(name), []byte(text), 0o600) //nolint:gosec // names of this package's own
 }
 
-// unpack gets the packages that are not installed.
-func (p *plane) unpack(ctx context.Context) error {
+// unpack downloads and extracts the packages in unpacked.
+func (p *controlPlane) unpack(ctx context.Context) error {
 	script := `cd "$0" && apt-get download "$@" && for package in *.deb; do dpkg -x "$package" . || exit; done`
 	if err := run(ctx, nil, append([]string{"sh", "-c", script, p.Unpacked}, unpacked...)...); err != nil {
 		return fmt.Errorf("%w: %w", stage.ErrMissing, err)
@@ -116,7 +116,7 @@ func (p *plane) unpack(ctx context.Context) error {
 }
 
 // startStores starts the database and the message queue.
-func (p *plane) startStores(ctx context.Context) error {
+func (p *controlPlane) startStores(ctx context.Context) error {
 	me, err := user.Current()
 	if err != nil {
 		return err
@@ -142,7 +142,7 @@ func (p *plane) startStores(ctx context.Context) error {
 	})
 }
 
-func (p *plane) startRabbit() error {
+func (p *controlPlane) startRabbit() error {
 	servers, err := filepath.Glob(filepath.Join(p.Unpacked, "usr/lib/rabbitmq/lib/rabbitmq_server-*/sbin/rabbitmq-server"))
 	if err != nil || len(servers) != 1 {
 		return fmt.Errorf("the package has %d programs rabbitmq-server: %w", len(servers), err)
@@ -170,15 +170,14 @@ func (p *plane) startRabbit() error {
 	), servers[0])
 }
 
-// program is the command of one of Nova's or Glance's programs.
-func (p *plane) program(project, name string, args ...string) []string {
+// program returns the command line of a Nova or Glance program.
+func (p *controlPlane) program(project, name string, args ...string) []string {
 	main := fmt.Sprintf("import sys; from %s.cmd import %s as program; sys.argv[0] = '%[1]s-%[2]s'; sys.exit(program.main())", project, name)
 	return append([]string{p.python, "-W", "ignore", "-c", main, "--config-file", p.path(project + ".conf")}, args...)
 }
 
-// install makes the schemas, all at the same time. When Keystone's is there, the
-// function is called.
-func (p *plane) install(ctx context.Context, keystone func(context.Context) error) error {
+// install creates the database schemas concurrently, and calls keystone once Keystone's is ready.
+func (p *controlPlane) install(ctx context.Context, keystone func(context.Context) error) error {
 	all, ctx := errgroup.WithContext(ctx)
 	manage := func(project string, args ...string) error {
 		return run(ctx, nil, p.program(project, "manage", args...)...)
@@ -212,17 +211,17 @@ func (p *plane) install(ctx context.Context, keystone func(context.Context) erro
 	return all.Wait()
 }
 
-func (p *plane) startKeystone(ctx context.Context) error {
+func (p *controlPlane) startKeystone(ctx context.Context) error {
 	if err := p.start("keystone", []string{"OS_KEYSTONE_CONFIG_DIR=" + p.Dir}, "uwsgi", "--plugin", "python3", "--http-socket", p.At("keystone"),
 		"--wsgi-file", "/usr/bin/keystone-wsgi-public", "--need-app", "--die-on-term", "--master", "--lazy-apps", "--processes", "2",
 		"--buffer-size", "65535", "--post-buffering", "1048576", "--disable-logging", "--add-header", "Connection: close"); err != nil {
 		return err
 	}
-	return p.answers(ctx, "keystone", "/v3")
+	return p.awaitService(ctx, "keystone", "/v3")
 }
 
-// startCompute starts what is left when Keystone and Placement are there.
-func (p *plane) startCompute(ctx context.Context) error {
+// startCompute starts Glance and Nova. Keystone and Placement must be running.
+func (p *controlPlane) startCompute(ctx context.Context) error {
 	if err := p.start("glance", nil, p.program("glance", "api")...); err != nil {
 		return err
 	}
@@ -239,11 +238,11 @@ func (p *plane) startCompute(ctx context.Context) error {
 			return err
 		}
 	}
-	return errors.Join(p.answers(ctx, "glance", "/healthcheck"), p.answers(ctx, "nova", "/"))
+	return errors.Join(p.awaitService(ctx, "glance", "/healthcheck"), p.awaitService(ctx, "nova", "/"))
 }
 
-// answers waits for a service.
-func (p *plane) answers(ctx context.Context, name, path string) error {
+// awaitService waits until a service responds.
+func (p *controlPlane) awaitService(ctx context.Context, name, path string) error {
 	return p.until(ctx, func() error {
 		request, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+p.At(name)+path, nil)
 		if err != nil {
@@ -261,12 +260,12 @@ func (p *plane) answers(ctx context.Context, name, path string) error {
 	})
 }
 
-// until waits for a condition as long as all services are there.
-func (p *plane) until(ctx context.Context, condition func() error) error {
+// until polls condition, and fails early if a service exits.
+func (p *controlPlane) until(ctx context.Context, condition func() error) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	err := stage.Until(ctx, settles, func() error {
-		if err := p.ended(); err != nil {
+	err := stage.Until(ctx, stepTimeout, func() error {
+		if err := p.checkRunning(); err != nil {
 			cancel(err)
 			return err
 		}
@@ -275,9 +274,9 @@ func (p *plane) until(ctx context.Context, condition func() error) error {
 	return err
 }
 
-// serveNeutron stands in for Neutron, which Nova asks for the ports of servers that
-// have none: every list is empty.
-func (p *plane) serveNeutron() error {
+// serveNeutron serves a stub of Neutron that returns empty lists. Nova queries it even for servers
+// without ports.
+func (p *controlPlane) serveNeutron() error {
 	listener, err := net.Listen("tcp", p.At("neutron"))
 	if err != nil {
 		return err
@@ -291,6 +290,6 @@ func (p *plane) serveNeutron() error {
 		w.Header().Set("Content-Type", "application/json")
 		fmt.Fprintf(w, "{%q: []}", list) //nolint:gosec // JSON, for Nova
 	})}
-	go func() { _ = server.Serve(listener) }() // as long as this program
+	go func() { _ = server.Serve(listener) }() // until the process exits
 	return nil
 }

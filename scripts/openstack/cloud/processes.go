@@ -17,10 +17,10 @@ import (
 	"github.com/treenode/treenode/scripts/stage"
 )
 
-// How much of what a command or a service has written an error shows.
+// How much of a command's or service's output an error includes.
 const (
-	commandWords = 2000
-	serviceLines = 8
+	commandTailBytes = 2000
+	serviceLines     = 8
 )
 
 // processes are services that run until they are stopped, each with a log.
@@ -34,7 +34,7 @@ type service struct {
 	exited chan struct{}
 }
 
-// start starts a service with more variables than this program has.
+// start starts a service with extra environment variables.
 func (p *processes) start(name string, env []string, command ...string) error {
 	log, err := os.OpenFile(filepath.Join(p.logs, name+".log"), os.O_CREATE|os.O_WRONLY|os.O_APPEND, 0o600)
 	if err != nil {
@@ -46,12 +46,12 @@ func (p *processes) start(name string, env []string, command ...string) error {
 	if err := local.StartBound(s.cmd, syscall.SIGTERM); err != nil {
 		return fmt.Errorf("%s does not start: %w", name, err)
 	}
-	go func() { defer close(s.exited); _ = s.cmd.Wait() }() // the log tells
+	go func() { defer close(s.exited); _ = s.cmd.Wait() }() // the log has the details
 	p.running[name] = s
 	return nil
 }
 
-// stop ends a service at once, with all processes that it has started.
+// stop kills a service's process group.
 func (p *processes) stop(name string) error {
 	s := p.running[name]
 	delete(p.running, name)
@@ -74,8 +74,8 @@ func (p *processes) stopAll() error {
 	return failed
 }
 
-// ended names the services that are not there any more.
-func (p *processes) ended() error {
+// checkRunning returns an error if a service has exited.
+func (p *processes) checkRunning() error {
 	for name, s := range p.running {
 		select {
 		case <-s.exited:
@@ -86,8 +86,8 @@ func (p *processes) ended() error {
 	return nil
 }
 
-// troubles are the last errors in each log.
-func (p *processes) troubles() string {
+// recentErrors returns the last error lines of each log.
+func (p *processes) recentErrors() string {
 	files, err := filepath.Glob(filepath.Join(p.logs, "*.log"))
 	if err != nil {
 		return err.Error()
@@ -108,19 +108,19 @@ func (p *processes) troubles() string {
 	return all.String()
 }
 
-// run runs a command to its end, with more variables than this program has.
+// run runs a command with extra environment variables.
 func run(ctx context.Context, env []string, command ...string) error {
 	cmd := exec.CommandContext(ctx, command[0], command[1:]...) //nolint:gosec // Debian's programs, and our own
 	cmd.Env, cmd.WaitDelay = environment(env...), time.Second
 	out, err := cmd.CombinedOutput()
 	if err != nil {
 		out = bytes.TrimSpace(out)
-		return fmt.Errorf("%s: %w\n%s", filepath.Base(command[0]), err, out[max(0, len(out)-commandWords):])
+		return fmt.Errorf("%s: %w\n%s", filepath.Base(command[0]), err, out[max(0, len(out)-commandTailBytes):])
 	}
 	return nil
 }
 
-// environment is this program's, without the user's own clouds and with more.
+// environment returns this process's environment without the user's OS_* variables, plus more.
 func environment(more ...string) []string {
 	own := slices.DeleteFunc(os.Environ(), func(v string) bool { return strings.HasPrefix(v, "OS_") })
 	return append(own, more...)

@@ -11,16 +11,16 @@ import (
 	"github.com/treenode/treenode/scripts/stage"
 )
 
-// The handbook, and what its example of haproxy begins and ends with.
+// The manual page, and the text around its haproxy example.
 const (
 	handbook     = "docs/load-balancer.md"
 	exampleBegin = "TLS in front, plain HTTP behind:\n\n```\n"
 	exampleEnd   = "```\n"
 )
 
-// startProxy starts haproxy as the handbook says, with addresses and certificate of
-// this run in place of the example's.
-func (p *plane) startProxy(ctx context.Context, nodes *stage.Cluster) error {
+// startProxy starts haproxy with the manual's example, substituting this run's addresses and
+// certificate.
+func (p *controlPlane) startProxy(ctx context.Context, nodes *stage.Cluster) error {
 	text, err := os.ReadFile(handbook)
 	if err != nil {
 		return err
@@ -41,14 +41,14 @@ func (p *plane) startProxy(ctx context.Context, nodes *stage.Cluster) error {
 		}
 		example = strings.Replace(example, change[0], change[1], 1)
 	}
-	if err := errors.Join(p.certify(ctx, certificate), p.write("haproxy.cfg", example)); err != nil {
+	if err := errors.Join(p.createProxyCert(ctx, certificate), p.write("haproxy.cfg", example)); err != nil {
 		return err
 	}
 	return p.start("haproxy", nil, filepath.Join(p.Unpacked, "usr/sbin/haproxy"), "-db", "-f", p.path("haproxy.cfg"))
 }
 
-// certify makes the proxy's certificate, and puts its key into the same file.
-func (p *plane) certify(ctx context.Context, file string) error {
+// createProxyCert writes the proxy's certificate and key to one file.
+func (p *controlPlane) createProxyCert(ctx context.Context, file string) error {
 	certs := p.path("certs")
 	if err := run(ctx, nil, p.treenode, "cert", "ca", "--dir", certs); err != nil {
 		return err

@@ -13,15 +13,15 @@ import (
 // resources are amounts by resource class.
 type resources = map[string]int
 
-// servers lists all there are.
+// servers lists the servers of all projects.
 func (a *apis) servers(ctx context.Context) ([]servers.Server, error) {
 	return list(ctx, servers.List(a.nova, servers.ListOpts{AllTenants: true}), servers.ExtractServers)
 }
 
-// agree compares each server of Nova's with its allocation: on the server's host, and
-// nowhere else, what its flavor says. So many allocations are migrations': they hold a
-// place while a move waits to be confirmed. Each host's usage has to be the sum.
-func (a *apis) agree(ctx context.Context, migrations int) error {
+// checkAllocations checks that each Nova server has exactly its flavor's resources allocated on its
+// host. migrations is the expected number of other allocations, which unconfirmed moves hold. Each
+// host's usage must equal the sum of its allocations.
+func (a *apis) checkAllocations(ctx context.Context, migrations int) error {
 	all, err := a.servers(ctx)
 	if err != nil {
 		return err
@@ -30,7 +30,7 @@ func (a *apis) agree(ctx context.Context, migrations int) error {
 	if err != nil {
 		return err
 	}
-	var wrong error
+	var errs error
 	for _, s := range all {
 		want := map[string]resources{s.Host: {}}
 		for class, property := range map[string]string{"VCPU": "vcpus", "MEMORY_MB": "ram", "DISK_GB": "disk"} {
@@ -41,17 +41,17 @@ func (a *apis) agree(ctx context.Context, migrations int) error {
 			want[s.Host][class] = int(amount)
 		}
 		if got := claimed[s.ID]; !maps.EqualFunc(got, want, maps.Equal[resources, resources]) {
-			wrong = errors.Join(wrong, fmt.Errorf("%s (%s, %s) has the allocation %v, not %v", s.Name, s.ID, s.Status, got, want))
+			errs = errors.Join(errs, fmt.Errorf("%s (%s, %s) has the allocation %v, not %v", s.Name, s.ID, s.Status, got, want))
 		}
 		delete(claimed, s.ID)
 	}
 	if len(claimed) != migrations {
-		wrong = errors.Join(wrong, fmt.Errorf("%d allocations are no server's, not %d: %v", len(claimed), migrations, claimed))
+		errs = errors.Join(errs, fmt.Errorf("%d allocations are no server's, not %d: %v", len(claimed), migrations, claimed))
 	}
-	return wrong
+	return errs
 }
 
-// claimed are the allocations: by consumer, then by the provider's name.
+// claimed returns the allocations by consumer and provider name.
 func (a *apis) claimed(ctx context.Context) (map[string]map[string]resources, error) {
 	providers, err := list(ctx, resourceproviders.List(a.placement, nil), resourceproviders.ExtractResourceProviders)
 	if err != nil {
@@ -62,8 +62,7 @@ func (a *apis) claimed(ctx context.Context) (map[string]map[string]resources, er
 	}
 	all := map[string]map[string]resources{}
 	for _, provider := range providers {
-		// The usage comes first: what is claimed in between shows as a difference, and
-		// whoever asks compares again.
+		// Read the usage first. A claim made in between shows up as a mismatch, and the caller retries.
 		usage, errUsage := resourceproviders.GetUsages(ctx, a.placement, provider.UUID).Extract()
 		found, errFound := resourceproviders.GetAllocations(ctx, a.placement, provider.UUID).Extract()
 		if err := errors.Join(errUsage, errFound); err != nil {

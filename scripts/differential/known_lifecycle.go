@@ -10,27 +10,28 @@ import (
 	"github.com/treenode/treenode/transport/placement/placementtest"
 )
 
-// What is different about things that come back, shrink, or are looked at by browsers.
+// Reasons for differences about recreated objects, shrunk inventories and browsers.
 const (
-	goesOn = "In the reference a provider or consumer that is made again has the generations that its UUID had before; here its first change goes on above them, so that no old one matches."
-	leaves = "The reference refuses allocations that exceed an inventory which has shrunk, even where they use no more than before; here a consumer can be moved off such a host."
-	toPage = "Browsers are sent from the root to the page."
+	reasonGenerations = "In the reference a provider or consumer that is made again has the generations that its UUID had before; here its first change goes on above them, so that no old one matches."
+	reasonShrunk      = "The reference refuses allocations that exceed an inventory which has shrunk, even where they use no more than before; here a consumer can be moved off such a host."
+	reasonRedirect    = "Browsers are sent from the root to the page."
 )
 
 var (
 	generations = regexp.MustCompile(`("(?:resource_provider_|consumer_)?generation": ?|expected |actual: |given: |but got )([0-9]+)`)
-	// remembered finds a generation that the history gives itself. Every new provider has 0.
-	remembered = regexp.MustCompile(`"(?:resource_provider_|consumer_)?generation":[1-9]`)
-	unable     = regexp.MustCompile(`Unable to create allocation for '(\w+)' on resource provider '([0-9a-z{}-]+)'\. The requested amount would (violate|exceed)`)
+	// explicitGeneration matches a literal non-zero generation in a request. Every new provider starts
+	// at 0.
+	explicitGeneration = regexp.MustCompile(`"(?:resource_provider_|consumer_)?generation":[1-9]`)
+	allocationRejected = regexp.MustCompile(`Unable to create allocation for '(\w+)' on resource provider '([0-9a-z{}-]+)'\. The requested amount would (violate|exceed)`)
 )
 
-// placeOf finds the place for a provider's generation in a body.
-func placeOf(provider string) *regexp.Regexp {
+// generationPlaceholder matches the placeholder for a provider's generation.
+func generationPlaceholder(provider string) *regexp.Regexp {
 	return regexp.MustCompile(`"{gen:` + regexp.QuoteMeta(provider) + `}"`)
 }
 
-// onlyHigher reports whether answers differ in generations alone, none of which is the
-// reference's 0, and all of which are above the reference's.
+// onlyHigher reports whether the responses differ only in generations, and each differing one is higher
+// here and non-zero in the reference.
 func onlyHigher(_ step, reference, ours placementtest.Answer) bool {
 	if generations.ReplaceAllString(reference.String(), "$1") != generations.ReplaceAllString(ours.String(), "$1") {
 		return false
@@ -46,13 +47,13 @@ func onlyHigher(_ step, reference, ours placementtest.Answer) bool {
 	return true
 }
 
-// outdated reports whether only the reference took a generation for today's that was
-// another life's.
+// outdated reports whether only the reference accepted a generation from before the object was
+// recreated.
 func outdated(s step, reference, ours placementtest.Answer) bool {
-	return reference.Status < 300 && ours.Status == http.StatusConflict && remembered.MatchString(s.body) && strings.Contains(ours.Body, "generation")
+	return reference.Status < 300 && ours.Status == http.StatusConflict && explicitGeneration.MatchString(s.body) && strings.Contains(ours.Body, "generation")
 }
 
-func sentToThePage(s step, reference, ours placementtest.Answer) bool {
+func redirectedToUI(s step, reference, ours placementtest.Answer) bool {
 	token, given := s.headers["X-Auth-Token"]
 	return s.method == http.MethodGet && s.path == "/" && ours.Status == http.StatusSeeOther && reference.Status == http.StatusOK &&
 		given && token == "" && s.version == "" && s.headers["OpenStack-API-Version"] == "" &&
@@ -64,11 +65,11 @@ const (
 	mediaJSON = "application/json"
 )
 
-// judgeClaim compares answers to a claim that only the reference refuses: it may be
-// known where no more is used than before, which the reference still has. A reshape
-// suits the units of the inventories that it sets, for both.
-func (p *pair) judgeClaim(space string, s step, reference, ours *placementtest.Answer) (string, verdict, error) {
-	refused := unable.FindStringSubmatch(reference.Body)
+// judgeClaim compares responses to a claim that only the reference rejected. That is a known difference
+// if usage did not grow beyond the reference's. In both services, a reshape must respect the units of
+// the inventories that it sets.
+func (p *pair) judgeClaim(namespace string, s step, reference, ours *placementtest.Answer) (string, verdict, error) {
+	refused := allocationRejected.FindStringSubmatch(reference.Body)
 	if refused == nil || ours.Status >= 300 {
 		return "", differs, nil
 	}
@@ -83,7 +84,7 @@ func (p *pair) judgeClaim(space string, s step, reference, ours *placementtest.A
 	}
 	var used [2]int64
 	for i, base := range []string{p.real, p.ours[p.turn%len(p.ours)]} {
-		a, err := p.send(base, space, step{method: http.MethodGet, path: "/resource_providers/" + of + "/usages", version: "1.39"})
+		a, err := p.send(base, namespace, step{method: http.MethodGet, path: "/resource_providers/" + of + "/usages", version: "1.39"})
 		if err != nil {
 			return "", differs, err
 		}
@@ -96,5 +97,5 @@ func (p *pair) judgeClaim(space string, s step, reference, ours *placementtest.A
 	if used[1] > used[0] {
 		return "", differs, nil
 	}
-	return leaves, parted, nil
+	return reasonShrunk, diverged, nil
 }

@@ -7,7 +7,7 @@ import (
 	"net/http"
 )
 
-// What the reference is filled with.
+// The size of the reference's data set.
 const (
 	hostCount     = 12
 	poolCount     = 2
@@ -18,7 +18,7 @@ const (
 
 type object = map[string]any
 
-// The kinds of things, in their UUIDs.
+// Object kinds, which are encoded in their UUIDs.
 const (
 	hosts = iota + 1
 	numaNodes
@@ -30,9 +30,9 @@ const (
 
 func uuidOf(kind, i int) string { return fmt.Sprintf("%08x-0000-4000-8000-%012x", kind, i) }
 
-var scripts = []string{"host", "Wirt-größe", "ホスト", "хост", "مضيف", "🖥 <&>\"'\\"}
+var hostNames = []string{"host", "Wirt-größe", "ホスト", "хост", "مضيف", "🖥 <&>\"'\\"}
 
-// filler fills the reference; the first error ends it.
+// filler populates the reference. After the first error it does nothing.
 type filler struct {
 	o   *oracle
 	ctx context.Context
@@ -45,7 +45,7 @@ func (f *filler) do(method, version, path string, body any) {
 	}
 }
 
-// read reads an answer.
+// read sends a GET request and decodes the response.
 func (f *filler) read(path string, into any) {
 	if f.err != nil {
 		return
@@ -56,7 +56,7 @@ func (f *filler) read(path string, into any) {
 	}
 }
 
-// provider makes a provider with all that it has.
+// provider creates a provider with its inventories, traits and aggregates.
 func (f *filler) provider(uuid, name, parent string, inventories object, traits, groups []string) {
 	body := object{"uuid": uuid, "name": name}
 	if parent != "" {
@@ -77,7 +77,7 @@ func (f *filler) provider(uuid, name, parent string, inventories object, traits,
 	}
 }
 
-func furnish(ctx context.Context, o *oracle) error {
+func populate(ctx context.Context, o *oracle) error {
 	f := &filler{o: o, ctx: ctx}
 	for _, class := range []string{"CUSTOM_FPGA", "CUSTOM_BAREMETAL_GOLD", "CUSTOM_UNUSED"} {
 		f.do(http.MethodPut, "1.39", "/resource_classes/"+class, nil)
@@ -92,7 +92,7 @@ func furnish(ctx context.Context, o *oracle) error {
 	}
 	for i := range hostCount {
 		host, numa := uuidOf(hosts, i), uuidOf(numaNodes, i)
-		f.provider(host, fmt.Sprintf("%s-%d", scripts[i%len(scripts)], i), "",
+		f.provider(host, fmt.Sprintf("%s-%d", hostNames[i%len(hostNames)], i), "",
 			object{"MEMORY_MB": object{"total": 1 << 24, "reserved": 4096, "allocation_ratio": 1.5, "min_unit": 128, "max_unit": 1 << 20, "step_size": 128}},
 			[]string{"HW_CPU_X86_AVX2", "COMPUTE_NODE"}, []string{uuidOf(aggregates, i%poolCount), uuidOf(aggregates, 100+i)})
 		f.provider(numa, fmt.Sprintf("numa-%d", i), host,
@@ -102,7 +102,7 @@ func furnish(ctx context.Context, o *oracle) error {
 			object{"CUSTOM_FPGA": object{"total": 64, "max_unit": 8}}, nil, nil)
 	}
 	f.claims()
-	// It has less than is claimed by now, in other steps: a ratio turned down.
+	// Shrink one provider below its current usage, and change its step size.
 	var p struct{ Generation uint64 }
 	f.read("/resource_providers/"+uuidOf(numaNodes, 0), &p)
 	f.do(http.MethodPut, "1.39", "/resource_providers/"+uuidOf(numaNodes, 0)+"/inventories", object{
@@ -110,7 +110,7 @@ func furnish(ctx context.Context, o *oracle) error {
 			"VCPU": object{"total": 2, "step_size": 2, "min_unit": 2}, "PCPU": object{"total": 1, "max_unit": 1},
 		},
 	})
-	// One that was made before consumers had types, and one before projects.
+	// Add one consumer from before consumer types existed, and one from before projects.
 	f.do(http.MethodPut, "1.12", "/allocations/"+uuidOf(instances, 9001), object{
 		"project_id": "старый", "user_id": "u", "allocations": object{uuidOf(pools, 0): object{"resources": object{"DISK_GB": 1}}},
 	})
@@ -120,7 +120,7 @@ func furnish(ctx context.Context, o *oracle) error {
 	return f.err
 }
 
-// claims makes the consumers: each holds something of one to four providers.
+// claims creates the consumers, each with allocations on one to four providers.
 func (f *filler) claims() {
 	for first := 0; first < consumerCount; first += consumersPerRequest {
 		body := object{}

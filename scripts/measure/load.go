@@ -9,9 +9,9 @@ import (
 	"time"
 )
 
-// hammer calls f from that many goroutines for a while, after a warm-up of a
-// second, and returns the sorted latencies. Any error ends it.
-func hammer(ctx context.Context, clients int, duration time.Duration, f func(i int64) error) ([]time.Duration, time.Duration, error) {
+// runLoad calls f from concurrent clients for duration, after a one-second warm-up, and returns the
+// sorted latencies. A client stops at its first error.
+func runLoad(ctx context.Context, clients int, duration time.Duration, f func(i int64) error) ([]time.Duration, time.Duration, error) {
 	var next atomic.Int64
 	var counting, done atomic.Bool
 	perClient := make([][]time.Duration, clients)
@@ -43,8 +43,8 @@ func hammer(ctx context.Context, clients int, duration time.Duration, f func(i i
 	return all, elapsed, errors.Join(failures...)
 }
 
-// at is the value at that share of sorted durations.
-func at(sorted []time.Duration, share float64) time.Duration {
+// percentile returns the value at the given fraction of sorted.
+func percentile(sorted []time.Duration, share float64) time.Duration {
 	if len(sorted) == 0 {
 		return 0
 	}
