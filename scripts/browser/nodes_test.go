@@ -18,7 +18,7 @@ import (
 	"time"
 )
 
-// built is where treenode is for all tests, once one of them needs it.
+// built is the treenode binary that all tests share, built on first use.
 var built struct {
 	once sync.Once
 	dir  string
@@ -147,7 +147,7 @@ func (s shell) run(t *testing.T, args ...string) string {
 	return strings.TrimSpace(string(out))
 }
 
-// freeAddress is one of loopback where nobody listens.
+// freeAddress returns an unused loopback address.
 func freeAddress(t *testing.T) string {
 	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
@@ -160,7 +160,7 @@ func freeAddress(t *testing.T) string {
 	return l.Addr().String()
 }
 
-// waitFor returns once a URL answers with success.
+// waitFor returns once a URL responds successfully.
 func waitFor(t *testing.T, url string) {
 	t.Helper()
 	for began := time.Now(); time.Since(began) < patience; time.Sleep(50 * time.Millisecond) {

@@ -18,7 +18,7 @@ func serve(t *testing.T, dir string) (url string, pid int) {
 	return "http://" + address, pid
 }
 
-// A node that is down is when people open its page: it says why, and what mends that.
+// The page of a node that is down shows the reason and the fix.
 func TestNodeThatIsDown(t *testing.T) {
 	dir := t.TempDir()
 	if err := os.WriteFile(filepath.Join(dir, "damage.json"), []byte("{}"), 0o600); err != nil {
@@ -32,7 +32,7 @@ func TestNodeThatIsDown(t *testing.T) {
 	b.sees("is down: it can't tell how the others are", "this may be the only copy")
 }
 
-// A machine that stands still keeps its connections open. What was seen of it is not well.
+// A hung node keeps its connections open, and must not be shown as healthy.
 func TestNodeThatHangs(t *testing.T) {
 	url, pid := serve(t, t.TempDir())
 	b := open(t, "Failed to load resource: ")

@@ -1,11 +1,11 @@
-// Package lint holds the house's own rules as tests, so that "go test ./..."
+// Package lint holds the project's own rules as tests, so that "go test ./..."
 // checks them everywhere and nobody needs another tool:
 //
-//   - imports_test.go: which room may import what, and why not;
+//   - imports_test.go: which package may import what, and why not;
 //   - determinism_test.go: no goroutine, no float arithmetic, no random order
 //     of maps or selects in package fsm and below;
 //   - layout_test.go: every package has a doc.go, no file is too long;
-//   - rooms_test.go: docs/architecture.md names every package;
+//   - architecture_test.go: docs/architecture.md names every package;
 //   - words_test.go: words that have no place in the repository;
 //   - links_test.go: documents link to files that exist;
 //   - commands_test.go: every command in a document is tried somewhere;

@@ -18,7 +18,7 @@ func linkFindings(document, content string, headings func(string) (map[string]bo
 	var found []string
 	for i, line := range strings.Split(content, "\n") {
 		for _, m := range link.FindAllStringSubmatch(line, -1) {
-			if strings.Contains(m[1], ":") { // elsewhere
+			if strings.Contains(m[1], ":") { // an external link
 				continue
 			}
 			target, heading, _ := strings.Cut(m[1], "#")
@@ -55,7 +55,7 @@ func TestLinks(t *testing.T) {
 				_, err = os.Stat(filepath.Join(dir, filepath.FromSlash(p))) // a directory
 				return nil, err == nil
 			}
-			// What was released links to the pages as they were; they lead on.
+			// Released notes link to old pages, which redirect.
 			if !strings.HasSuffix(p, ".md") || document == "CHANGELOG.md" {
 				return nil, true
 			}

@@ -37,7 +37,7 @@ func root(t *testing.T) string {
 	}
 }
 
-// goPackage is what these rules need of go list's answer.
+// goPackage is the part of go list's output that these rules need.
 type goPackage struct {
 	ImportPath     string
 	Name           string
@@ -117,7 +117,7 @@ func packages(t *testing.T) []goPackage {
 	return all
 }
 
-// notOurs are directories that nobody writes by hand (see .gitignore).
+// notOurs are generated and tool directories (see .gitignore).
 var notOurs = []string{".git", "dist", ".idea", ".vscode"}
 
 // files returns the path of every file of the repository, relative to root,

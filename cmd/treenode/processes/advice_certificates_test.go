@@ -15,8 +15,8 @@ import (
 	"github.com/treenode/treenode/transport/wire"
 )
 
-// outdate gives nodes peer certificates that have ended.
-func (w *ward) outdate(nodes []*local.Node) {
+// expireCerts gives nodes expired peer certificates.
+func (w *adviceCluster) expireCerts(nodes []*local.Node) {
 	w.t.Helper()
 	cert, missing := os.ReadFile(filepath.Join(w.certs, "peer-ca.crt"))
 	key, noKey := os.ReadFile(filepath.Join(w.certs, "peer-ca.key"))
@@ -33,8 +33,8 @@ func (w *ward) outdate(nodes []*local.Node) {
 	}
 }
 
-// renew runs what the doctor prints for nodes whose certificates end or have ended.
-func (w *ward) renew(nodes []*local.Node) {
+// renew runs the doctor's advice for nodes with expiring or expired certificates.
+func (w *adviceCluster) renew(nodes []*local.Node) {
 	w.t.Helper()
 	fixes := map[string]string{}
 	w.until("that their certificates end", func(all []wire.Finding, _ int) bool {
@@ -50,7 +50,7 @@ func (w *ward) renew(nodes []*local.Node) {
 	})
 	for _, n := range nodes {
 		for _, command := range commands.FindAllStringSubmatch(fixes[n.ID], -1) {
-			w.obey(n, command[1])
+			w.runAdvice(n, command[1])
 		}
 	}
 	w.until("that no certificate ends", func(all []wire.Finding, code int) bool {
@@ -62,21 +62,21 @@ func (w *ward) renew(nodes []*local.Node) {
 		}
 		return code == 0 && good == 3
 	})
-	// The next ones are made another day.
+	// The next renewal starts with an empty directory.
 	if err := os.RemoveAll(filepath.Join(w.certs, "new")); err != nil {
 		w.t.Fatal(err)
 	}
 }
 
-// The certificates of all nodes end together, and are renewed by what the doctor prints; then a
-// node joins that had no token.
+// All certificates expire together and are renewed by following the doctor's advice. Then a node
+// without a token joins.
 func TestAdviceOnCertificates(t *testing.T) {
 	t.Parallel()
 	if clustertest.Race {
 		t.Skip("with the race detector, the tests of each package look at the same code")
 	}
 	dir := t.TempDir()
-	w := &ward{t: t, certs: filepath.Join(dir, "certs")}
+	w := &adviceCluster{t: t, certs: filepath.Join(dir, "certs")}
 	made := func(args ...string) {
 		t.Helper()
 		if _, errs, code := run(t, append(append([]string{"cert"}, args...), "--dir", w.certs)...); code != 0 {
@@ -94,7 +94,7 @@ func TestAdviceOnCertificates(t *testing.T) {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() {
-		ctx, cancel := context.WithTimeout(context.Background(), patience)
+		ctx, cancel := context.WithTimeout(context.Background(), waitTimeout)
 		defer cancel()
 		if err := w.cluster.Stop(ctx); err != nil {
 			t.Error(err)
@@ -107,18 +107,18 @@ func TestAdviceOnCertificates(t *testing.T) {
 	}
 	w.renew(three)
 
-	// While they run, their connections stand. After that nobody hears another.
-	w.outdate(three)
-	w.finds(three[0], "it has ended, and the node can't connect")
+	// Existing connections survive the expiry. After a restart no node can reach another.
+	w.expireCerts(three)
+	w.adviceFor(three[0], "it has ended, and the node can't connect")
 	for _, n := range three {
 		w.stop(n)
 	}
 	for _, n := range three {
 		w.start(n)
 	}
-	w.advises(three[2], "its peer certificate has ended", "make a new one before anything is restarted")
-	w.cure(three[0], "it has ended, and the node can't connect")
-	w.advises(three[0], "(a certificate is not taken)", "nothing is lost")
+	w.wantAdvice(three[2], "its peer certificate has ended", "make a new one before anything is restarted")
+	w.followAdvice(three[0], "it has ended, and the node can't connect")
+	w.wantAdvice(three[0], "(a certificate is not taken)", "nothing is lost")
 	if err := os.RemoveAll(filepath.Join(w.certs, "new")); err != nil {
 		t.Fatal(err)
 	}
@@ -126,9 +126,9 @@ func TestAdviceOnCertificates(t *testing.T) {
 
 	fourth.Expect = 0
 	w.start(fourth)
-	w.advises(fourth, "has no join token", "`treenode cluster token new`")
+	w.wantAdvice(fourth, "has no join token", "`treenode cluster token new`")
 	w.stop(fourth)
-	// The same of one that was started alone before.
+	// The same for a node that was first started on its own.
 	if err := os.RemoveAll(fourth.Dir); err != nil {
 		t.Fatal(err)
 	}
@@ -139,7 +139,7 @@ func TestAdviceOnCertificates(t *testing.T) {
 	w.stop(fourth)
 	fourth.Join, fourth.Expect = all, 0
 	w.start(fourth)
-	w.advises(fourth, "it can't join the other one", "`treenode cluster token new`")
+	w.wantAdvice(fourth, "it can't join the other one", "`treenode cluster token new`")
 
 	text, errs, code := run(t, "cluster", "token", "new", "--endpoint", three[0].API)
 	if code != 0 {
@@ -150,5 +150,5 @@ func TestAdviceOnCertificates(t *testing.T) {
 		t.Fatal(err)
 	}
 	w.restart(fourth, "--join-token-file", token)
-	w.well("after a node had no token")
+	w.waitHealthy("after a node had no token")
 }

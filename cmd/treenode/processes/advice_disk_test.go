@@ -16,9 +16,9 @@ import (
 	"github.com/treenode/treenode/transport/wire"
 )
 
-// ail makes system calls of a node fail or wait, as strace's "inject" says, until the returned
-// function is called; those on one path only, if it is not empty.
-func (w *ward) ail(n *local.Node, inject, path string) (mend func()) {
+// injectSyscallFault applies an strace "inject" expression to a node until the returned function is
+// called. A non-empty path limits it to that path.
+func (w *adviceCluster) injectSyscallFault(n *local.Node, inject, path string) (undo func()) {
 	w.t.Helper()
 	calls, _, _ := strings.Cut(inject, ":")
 	args := []string{"-f", "-qq", "-o", "/dev/null", "-e", "trace=" + calls, "-e", "inject=" + inject, "-p", fmt.Sprint(n.PID())}
@@ -29,7 +29,7 @@ func (w *ward) ail(n *local.Node, inject, path string) (mend func()) {
 	if err := local.StartBound(cmd, syscall.SIGTERM); err != nil {
 		w.t.Fatal(err)
 	}
-	for deadline := time.Now().Add(patience); !traced(w.t, n.PID()); time.Sleep(10 * time.Millisecond) {
+	for deadline := time.Now().Add(waitTimeout); !traced(w.t, n.PID()); time.Sleep(10 * time.Millisecond) {
 		if time.Now().After(deadline) {
 			w.t.Fatalf("strace does not reach %s", n.ID)
 		}
@@ -42,7 +42,7 @@ func (w *ward) ail(n *local.Node, inject, path string) (mend func()) {
 	}
 }
 
-// traced tells whether a process has all its threads traced.
+// traced reports whether all threads of a process are traced.
 func traced(t *testing.T, pid int) bool {
 	t.Helper()
 	threads, err := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/status", pid))
@@ -55,8 +55,8 @@ func traced(t *testing.T, pid int) bool {
 	})
 }
 
-// busy writes until the returned function is called: a disk that is not asked shows no fault.
-func (w *ward) busy() (rest func()) {
+// busy writes until the returned function is called, because an idle disk shows no fault.
+func (w *adviceCluster) busy() (rest func()) {
 	ctx, cancel := context.WithCancel(w.t.Context())
 	done := make(chan struct{})
 	go func() {
@@ -71,14 +71,14 @@ func (w *ward) busy() (rest func()) {
 	return func() { cancel(); <-done }
 }
 
-// Disks that are full, read-only, broken, slow or hang, and an audit that can't be written: the
-// doctor names the fault, and says that the node is back by itself once it has been mended.
+// For full, read-only, broken, slow and hung disks, and an unwritable audit log, the doctor names the
+// fault and reports that the node recovers by itself once it is fixed.
 func TestAdviceOnDisks(t *testing.T) {
 	t.Parallel()
 	if _, err := exec.LookPath("strace"); err != nil || os.Geteuid() != 0 {
 		t.Skip("disks are made to fail by root with strace")
 	}
-	w := admit(t, 3)
+	w := startAdviceCluster(t, 3)
 	audit := filepath.Join(t.TempDir(), "audit")
 	audited := w.cluster.Nodes[2]
 	w.restart(audited, "--audit-dir", audit)
@@ -90,14 +90,14 @@ func TestAdviceOnDisks(t *testing.T) {
 		{"a disk hangs", "fsync,fdatasync:delay_enter=8000000", "", "has been in flight for", "It opens again once the call has come back"},
 		{"a disk is slow", "fsync,fdatasync:delay_enter=1500000", "", "is slow: a flush takes", "another node leads meanwhile"},
 	} {
-		ill := audited
+		faulty := audited
 		if c.fault == "a disk is slow" {
-			ill = leader(t, w.cluster, w.client)
+			faulty = leader(t, w.cluster, w.client)
 		}
-		mend, rest := w.ail(ill, c.inject, c.path), w.busy()
-		w.advises(ill, c.found, c.advice)
-		mend()
-		w.well("after " + c.fault)
+		undo, rest := w.injectSyscallFault(faulty, c.inject, c.path), w.busy()
+		w.wantAdvice(faulty, c.found, c.advice)
+		undo()
+		w.waitHealthy("after " + c.fault)
 		rest()
 	}
 }

@@ -16,7 +16,7 @@ import (
 // One clock is wrong: it is named, and no other, whichever node is asked. Then a node panics.
 func TestAdviceOnClocksAndPanics(t *testing.T) {
 	t.Parallel()
-	w := admit(t, 3)
+	w := startAdviceCluster(t, 3)
 	n3, clock := w.cluster.Nodes[2], filepath.Join(t.TempDir(), "clock")
 	set := func(text string) {
 		t.Helper()
@@ -33,7 +33,7 @@ func TestAdviceOnClocksAndPanics(t *testing.T) {
 	for _, offset := range []string{"2h", "-2h", "10s"} {
 		set(time.Now().Format(time.RFC3339Nano) + " " + offset + " 1")
 		for range w.cluster.Nodes { // each is asked first
-			w.advises(n3, " most clocks", "run chrony or systemd-timesyncd on all nodes")
+			w.wantAdvice(n3, " most clocks", "run chrony or systemd-timesyncd on all nodes")
 		}
 		for i := range w.cluster.Nodes {
 			all, _ := w.doctor(i)
@@ -45,15 +45,15 @@ func TestAdviceOnClocksAndPanics(t *testing.T) {
 		}
 	}
 	set("")
-	w.well("after a clock was wrong")
+	w.waitHealthy("after a clock was wrong")
 
 	set("no time")
 	<-n3.Exited()
 	set("")
 	w.start(n3)
-	w.advises(n3, "panic: ", "keep last-crash.log of its data directory")
+	w.wantAdvice(n3, "panic: ", "keep last-crash.log of its data directory")
 	if b, err := os.ReadFile(filepath.Join(n3.Dir, "last-crash.log")); err != nil || !strings.Contains(string(b), "no time") {
 		t.Errorf("%v: last-crash.log says %q", err, b)
 	}
-	w.well("after a panic")
+	w.waitHealthy("after a panic")
 }

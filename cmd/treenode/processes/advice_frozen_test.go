@@ -17,22 +17,22 @@ import (
 	"github.com/treenode/treenode/transport/wire"
 )
 
-// signal stops a process, or has it go on.
-func (w *ward) signal(n *local.Node, s os.Signal) {
+// signal sends a signal to a node, to pause or resume it.
+func (w *adviceCluster) signal(n *local.Node, s os.Signal) {
 	w.t.Helper()
 	if err := n.Signal(s); err != nil {
 		w.t.Error(err)
 	}
 }
 
-// A member that was frozen and writes slowly is far behind, until its disk is fast again.
+// A member that was paused and has a slow disk lags until the disk is fast again.
 func TestAdviceOnLag(t *testing.T) {
 	t.Parallel()
 	if _, err := exec.LookPath("strace"); err != nil || os.Geteuid() != 0 {
 		t.Skip("a disk is made slow by root with strace")
 	}
-	const entries = 12_000 // the doctor minds 10,000
-	w := admit(t, 3)
+	const entries = 12_000 // the doctor's threshold is 10,000
+	w := startAdviceCluster(t, 3)
 	leads := leader(t, w.cluster, w.client)
 	slow := w.cluster.Nodes[0]
 	if slow == leads {
@@ -41,7 +41,7 @@ func TestAdviceOnLag(t *testing.T) {
 	w.signal(slow, syscall.SIGSTOP)
 	at := client.WithEndpoint(t.Context(), leads.API)
 	for begun := uint64(0); ; {
-		for range 100 { // one after the other: those that come together share an entry
+		for range 100 { // sequentially, because concurrent writes share an entry
 			if _, err := w.client.Claim(at, wire.ConsumerClaim{UUID: uuid.NewString(), Project: "p", User: "u"}); err != nil && !client.IsRejected(err) {
 				t.Fatal(err)
 			}
@@ -57,22 +57,22 @@ func TestAdviceOnLag(t *testing.T) {
 			break
 		}
 	}
-	w.advises(slow, "no answer from", "`systemctl restart treenode`")
-	mend := w.ail(slow, "fsync,fdatasync:delay_enter=1500000", "")
+	w.wantAdvice(slow, "no answer from", "`systemctl restart treenode`")
+	undo := w.injectSyscallFault(slow, "fsync,fdatasync:delay_enter=1500000", "")
 	w.signal(slow, syscall.SIGCONT)
-	w.advises(slow, " entries behind", "`treenode doctor --data-dir /var/lib/treenode`")
+	w.wantAdvice(slow, " entries behind", "`treenode doctor --data-dir /var/lib/treenode`")
 	if out, errs, _ := run(t, "doctor", "--data-dir", slow.Dir, "--endpoint", leads.API); !strings.Contains(out, "a flush of 4 KiB takes") {
 		t.Errorf("it says nothing of the disk:\n%s%s", out, errs)
 	}
-	mend()
-	w.well("after a member was far behind")
+	undo()
+	w.waitHealthy("after a member was far behind")
 }
 
-// The leader is frozen while it hands leadership over: Raft may then refuse everything for good, so
-// the node is opened again.
+// If the leader is paused during a leadership transfer, Raft may reject all requests forever, so the
+// node reopens itself.
 func TestAdviceOnHandOver(t *testing.T) {
 	t.Parallel()
-	w := admit(t, 3)
+	w := startAdviceCluster(t, 3)
 	var frozen *local.Node
 	found := func() bool {
 		all, _ := w.doctor(0)
@@ -80,7 +80,7 @@ func TestAdviceOnHandOver(t *testing.T) {
 			return frozen != nil && f.About == frozen.ID && strings.Contains(f.Found, "a hand-over of leadership hangs")
 		})
 	}
-	for deadline := time.Now().Add(patience); !found(); {
+	for deadline := time.Now().Add(waitTimeout); !found(); {
 		if time.Now().After(deadline) {
 			t.Fatal("no hand-over hangs")
 		}
@@ -94,15 +94,15 @@ func TestAdviceOnHandOver(t *testing.T) {
 		done := make(chan struct{})
 		go func() {
 			defer close(done)
-			_ = w.client.TransferLeadership(client.WithEndpoint(t.Context(), frozen.API), next.ID) // it fails, or is not answered
+			_ = w.client.TransferLeadership(client.WithEndpoint(t.Context(), frozen.API), next.ID) // it fails or times out
 		}()
-		time.Sleep(time.Duration(rand.IntN(300)) * time.Millisecond) // the hand-over begins meanwhile, or not: then it is tried again
+		time.Sleep(time.Duration(rand.IntN(300)) * time.Millisecond) // the transfer may or may not have started; if not, the loop retries
 		w.signal(frozen, syscall.SIGSTOP)
 		w.signal(next, syscall.SIGCONT)
 		time.Sleep(5 * time.Second) // longer than any hand-over may take
 		w.signal(frozen, syscall.SIGCONT)
 		<-done
 	}
-	w.advises(frozen, "a hand-over of leadership hangs", "look for a disk or a link that is slow")
-	w.well("after a hand-over hung")
+	w.wantAdvice(frozen, "a hand-over of leadership hangs", "look for a disk or a link that is slow")
+	w.waitHealthy("after a hand-over hung")
 }

@@ -9,12 +9,12 @@ import (
 	"github.com/treenode/treenode/transport/wire"
 )
 
-// All agents fall silent at once: the doctor says so, once, and that nothing is released. Nothing is
-// left of it once they call again.
+// When all agents stop sending heartbeats, the doctor reports it once and notes that nothing is
+// released. The finding clears when they resume.
 func TestAdviceOnSilentHosts(t *testing.T) {
 	t.Parallel()
 	const hosts = 12
-	w := admit(t, 3)
+	w := startAdviceCluster(t, 3)
 	for i := range hosts {
 		w.write(fmt.Sprintf("farm-%d", i))
 	}

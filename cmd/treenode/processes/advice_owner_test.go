@@ -12,14 +12,13 @@ import (
 	"testing"
 )
 
-// A directory belongs to somebody else than the user that the node runs as: the log says so, and
-// what it advises helps.
+// If another user owns the data directory, the node logs that with advice that works.
 func TestAdviceOnOwners(t *testing.T) {
 	t.Parallel()
 	if _, err := exec.LookPath("setpriv"); err != nil || os.Geteuid() != 0 {
 		t.Skip("it takes root and setpriv to run a node as somebody else")
 	}
-	w := admit(t, 3)
+	w := startAdviceCluster(t, 3)
 	n3 := w.cluster.Nodes[2]
 	w.stop(n3)
 	above := filepath.Dir(n3.Dir)
@@ -43,11 +42,12 @@ func TestAdviceOnOwners(t *testing.T) {
 	if out, err := exec.Command(command[0], command[1:]...).CombinedOutput(); err != nil || command[0] != "chown" || command[3] != n3.Dir { //nolint:gosec // of the program under test
 		t.Fatalf("%q: %v, %s", command, err, out)
 	}
-	w.cure(n3, "no answer from")
-	w.well("after a directory was somebody else's")
+	w.followAdvice(n3, "no answer from")
+	w.waitHealthy("after a directory was somebody else's")
 }
 
-// Somebody starts a service's node as root. Once it ends, the service can read all of it again.
+// A service's node is started as root. After it exits, the service's user can read the whole directory
+// again.
 func TestRootGivesTheDirectoryBack(t *testing.T) {
 	t.Parallel()
 	if os.Geteuid() != 0 {
@@ -62,7 +62,7 @@ func TestRootGivesTheDirectoryBack(t *testing.T) {
 		t.Fatal(err)
 	}
 	cluster := startIn(t, dir, 1)
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), waitTimeout)
 	defer cancel()
 	if _, err := cluster.Nodes[0].Terminate(ctx); err != nil {
 		t.Fatal(err)

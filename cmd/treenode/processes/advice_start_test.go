@@ -10,11 +10,11 @@ import (
 	"github.com/treenode/treenode/cluster/datadir"
 )
 
-// All directories were copied, and one node is lost for good: the others are told to be trusted,
-// and fill an empty one.
+// All directories were restored from copies and one node is lost. The others are marked as trusted and
+// rebuild an empty node.
 func TestAdviceOnCopies(t *testing.T) {
 	t.Parallel()
-	w := admit(t, 3)
+	w := startAdviceCluster(t, 3)
 	for _, n := range w.cluster.Nodes {
 		w.stop(n)
 	}
@@ -25,20 +25,20 @@ func TestAdviceOnCopies(t *testing.T) {
 	for _, n := range left {
 		w.start(n)
 	}
-	w.cure(left[0], "all voters have to answer")
-	w.cure(left[1], "it does not vote yet")
+	w.followAdvice(left[0], "all voters have to answer")
+	w.followAdvice(left[1], "it does not vote yet")
 	if err := os.RemoveAll(lost.Dir); err != nil {
 		t.Fatal(err)
 	}
-	w.cure(lost, "no answer from")
-	w.well("after all directories were copied and one was lost")
+	w.followAdvice(lost, "no answer from")
+	w.waitHealthy("after all directories were copied and one was lost")
 }
 
-// Options and files that are wrong, ports that others have, and processes that are killed: each
-// is named, and mended as the doctor says.
+// The doctor identifies bad options and files, ports in use and killed processes, and its advice fixes
+// each.
 func TestAdviceOnStarts(t *testing.T) {
 	t.Parallel()
-	w := admit(t, 3)
+	w := startAdviceCluster(t, 3)
 	n2, n3 := w.cluster.Nodes[1], w.cluster.Nodes[2]
 
 	policy := filepath.Join(t.TempDir(), "policy.yaml")
@@ -52,9 +52,9 @@ func TestAdviceOnStarts(t *testing.T) {
 	w.restart(n3, "--policy-file", policy)
 	ready(t, w.cluster)
 	rule(`treenode:metrics: "role:admin or`)
-	w.advises(n3, "the policy's files are not taken", "mend that file")
+	w.wantAdvice(n3, "the policy's files are not taken", "mend that file")
 	rule(`treenode:metrics: "role:admin"`)
-	w.well("after a policy was wrong")
+	w.waitHealthy("after a policy was wrong")
 
 	w.stop(n3)
 	other, err := net.Listen("tcp", n3.Peer)
@@ -69,8 +69,8 @@ func TestAdviceOnStarts(t *testing.T) {
 	if err := other.Close(); err != nil {
 		t.Fatal(err)
 	}
-	w.cure(n3, "no answer from")
-	w.well("after a port was taken")
+	w.followAdvice(n3, "no answer from")
+	w.waitHealthy("after a port was taken")
 
 	for range 6 {
 		if err := n3.Kill(); err != nil {
@@ -79,8 +79,8 @@ func TestAdviceOnStarts(t *testing.T) {
 		w.start(n3)
 		ready(t, w.cluster)
 	}
-	w.advises(n3, "the process ended without saying why", "find out who killed it")
-	w.well("after a process was killed again and again")
+	w.wantAdvice(n3, "the process ended without saying why", "find out who killed it")
+	w.waitHealthy("after a process was killed again and again")
 
 	w.stop(n3)
 	for _, c := range []struct {
@@ -105,21 +105,21 @@ func TestAdviceOnStarts(t *testing.T) {
 	if err := os.Rename(n3.Dir, n3.Dir+".kept"); err != nil {
 		t.Fatal(err)
 	}
-	w.cure(n3, "no answer from")
-	w.well("after a state differed")
+	w.followAdvice(n3, "no answer from")
+	w.waitHealthy("after a state differed")
 
 	// It can't lose its vote while another is down.
 	w.stop(n2)
 	w.restart(n3, "--nonvoter")
-	w.advises(n3, "and still votes", "start the members that are down")
+	w.wantAdvice(n3, "and still votes", "start the members that are down")
 	w.start(n2)
-	w.well("after a voter was to vote no more")
+	w.waitHealthy("after a voter was to vote no more")
 }
 
-// The only copy is damaged: it is kept, and an archive takes its place.
+// If the only copy is corrupt, it is kept and an archive is restored in its place.
 func TestAdviceOnTheOnlyCopy(t *testing.T) {
 	t.Parallel()
-	w := admit(t, 1)
+	w := startAdviceCluster(t, 1)
 	only, archive := w.cluster.Nodes[0], filepath.Join(t.TempDir(), "archive")
 	if _, errs, code := run(t, "backup", archive, "--endpoint", only.API); code != 0 {
 		t.Fatal(errs)
@@ -127,7 +127,7 @@ func TestAdviceOnTheOnlyCopy(t *testing.T) {
 	if err := w.damage(only); err != nil {
 		t.Fatal(err)
 	}
-	w.advises(only, "no other member is known that could have another copy", "keep its data directory, and start an empty one from the newest archive")
+	w.wantAdvice(only, "no other member is known that could have another copy", "keep its data directory, and start an empty one from the newest archive")
 	w.stop(only)
 	if err := os.Rename(only.Dir, only.Dir+".kept"); err != nil {
 		t.Fatal(err)
@@ -136,14 +136,14 @@ func TestAdviceOnTheOnlyCopy(t *testing.T) {
 		t.Fatal(errs)
 	}
 	w.start(only)
-	w.well("after the only copy was damaged")
+	w.waitHealthy("after the only copy was damaged")
 }
 
-// A node that was begun without --join has a cluster of its own, with data in it. Started with
-// --join, it says that there are two.
+// A node first started without --join has its own cluster and data. Restarted with --join, it reports
+// two clusters.
 func TestAdviceOnTwoClusters(t *testing.T) {
 	t.Parallel()
-	w := admit(t, 4)
+	w := startAdviceCluster(t, 4)
 	n4 := w.cluster.Nodes[3]
 	if err := w.client.RemoveMember(t.Context(), n4.ID); err != nil {
 		t.Fatal(err)
@@ -166,8 +166,8 @@ func TestAdviceOnTwoClusters(t *testing.T) {
 	w.stop(n4)
 	n4.Join, n4.Expect = all, 0
 	w.start(n4)
-	w.advises(n4, "it belongs to another cluster", "stop the nodes of the other")
+	w.wantAdvice(n4, "it belongs to another cluster", "stop the nodes of the other")
 	w.stop(n4)
 	emptied()
-	w.well("after there were two clusters")
+	w.waitHealthy("after there were two clusters")
 }

@@ -18,20 +18,21 @@ import (
 	"github.com/treenode/treenode/transport/wire"
 )
 
-// commands are those that an advice prints to be run as they are.
+// commands matches the runnable commands in the doctor's advice.
 var commands = regexp.MustCompile("`([^`]+)`")
 
-// ward is a cluster whose nodes fall ill, and are cured by what the doctor prints.
-type ward struct {
+// adviceCluster is a cluster whose faults are fixed by following the doctor's advice.
+type adviceCluster struct {
 	t       *testing.T
 	cluster *local.Cluster
 	client  *client.Client
-	count   int    // of what was written to keep disks busy
-	certs   string // where the keys of the CAs are, and each node's files below; empty for none
+	count   int    // writes made by busy
+	certs   string // directory of the CA keys and the nodes' certificates; empty for none
 }
 
-// doctor asks it with the endpoints from each one on in turn: the order must not matter.
-func (w *ward) doctor(first int) (all []wire.Finding, code int) {
+// doctor runs "treenode doctor" with the endpoints rotated to start at first. Their order must not
+// matter.
+func (w *adviceCluster) doctor(first int) (all []wire.Finding, code int) {
 	w.t.Helper()
 	e := w.cluster.Endpoints()
 	e = append(e[first%len(e):len(e):len(e)], e[:first%len(e)]...)
@@ -43,10 +44,10 @@ func (w *ward) doctor(first int) (all []wire.Finding, code int) {
 	return told.Findings, code
 }
 
-// until asks the doctor until it says what is wanted.
-func (w *ward) until(what string, is func(all []wire.Finding, code int) bool) {
+// until runs the doctor until its findings satisfy the condition.
+func (w *adviceCluster) until(what string, is func(all []wire.Finding, code int) bool) {
 	w.t.Helper()
-	for i, deadline := 0, time.Now().Add(patience); ; i++ {
+	for i, deadline := 0, time.Now().Add(waitTimeout); ; i++ {
 		all, code := w.doctor(i)
 		if is(all, code) {
 			return
@@ -58,8 +59,8 @@ func (w *ward) until(what string, is func(all []wire.Finding, code int) bool) {
 	}
 }
 
-// obey runs a command of an advice on a node's machine, where the package put its data.
-func (w *ward) obey(n *local.Node, command string) {
+// runAdvice runs an advised command for a node, mapping the package's paths to the node's.
+func (w *adviceCluster) runAdvice(n *local.Node, command string) {
 	w.t.Helper()
 	at := strings.NewReplacer("/var/lib/treenode", n.Dir, " new/", " "+filepath.Join(w.certs, "new")+"/", "/etc/treenode/certs", filepath.Join(w.certs, n.ID))
 	words := strings.Fields(at.Replace(command))
@@ -109,39 +110,39 @@ func copyFiles(pattern, to string) error {
 	return err
 }
 
-func (w *ward) stop(n *local.Node) {
+func (w *adviceCluster) stop(n *local.Node) {
 	w.t.Helper()
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	ctx, cancel := context.WithTimeout(context.Background(), waitTimeout)
 	defer cancel()
 	if _, err := n.Terminate(ctx); err != nil {
 		w.t.Fatal(err)
 	}
 }
 
-func (w *ward) start(n *local.Node) {
+func (w *adviceCluster) start(n *local.Node) {
 	w.t.Helper()
 	if err := n.Start(); err != nil {
 		w.t.Fatal(err)
 	}
 }
 
-// restart gives a node further options.
-func (w *ward) restart(n *local.Node, args ...string) {
+// restart restarts a node with extra options.
+func (w *adviceCluster) restart(n *local.Node, args ...string) {
 	w.t.Helper()
 	w.stop(n)
 	n.Args = append(n.Args, args...)
 	w.start(n)
 }
 
-func (w *ward) write(name string) {
+func (w *adviceCluster) write(name string) {
 	w.t.Helper()
 	if _, err := w.client.CreateProvider(w.t.Context(), wire.CreateProvider{Name: name}); err != nil {
 		w.t.Fatal(err)
 	}
 }
 
-// putBack gives a node an older copy of its directory.
-func (w *ward) putBack(n *local.Node) error {
+// restoreOldCopy replaces a node's directory with an older copy.
+func (w *adviceCluster) restoreOldCopy(n *local.Node) error {
 	copied := filepath.Join(w.t.TempDir(), "copy")
 	w.stop(n)
 	if err := errors.Join(os.CopyFS(copied, os.DirFS(n.Dir)), n.Start()); err != nil {
@@ -153,8 +154,8 @@ func (w *ward) putBack(n *local.Node) error {
 	return errors.Join(os.RemoveAll(n.Dir), os.Rename(copied, n.Dir), n.Start())
 }
 
-// damage changes a byte of a node's log.
-func (w *ward) damage(n *local.Node) error {
+// damage corrupts one byte of a node's log.
+func (w *adviceCluster) damage(n *local.Node) error {
 	w.stop(n)
 	segments, err := filepath.Glob(filepath.Join(n.Dir, "raft-wal", "*.wal"))
 	if err != nil || len(segments) == 0 {
@@ -168,39 +169,39 @@ func (w *ward) damage(n *local.Node) error {
 	return errors.Join(os.WriteFile(segments[0], b, 0o600), n.Start()) //nolint:gosec // of the test
 }
 
-// finds returns what the doctor advises for a node of which it says that.
-func (w *ward) finds(ill *local.Node, found string) (fix string) {
+// adviceFor waits for the given finding about a node and returns its advice.
+func (w *adviceCluster) adviceFor(faulty *local.Node, found string) (fix string) {
 	w.t.Helper()
-	w.until(ill.ID+": "+found, func(all []wire.Finding, _ int) bool {
+	w.until(faulty.ID+": "+found, func(all []wire.Finding, _ int) bool {
 		for _, f := range all {
-			if (f.About == ill.ID || f.About == "http://"+ill.API) && f.Verdict != wire.FindingOK && strings.Contains(f.Found, found) {
+			if (f.About == faulty.ID || f.About == "http://"+faulty.API) && f.Verdict != wire.FindingOK && strings.Contains(f.Found, found) {
 				fix = f.Fix
 			}
 		}
 		return fix != ""
 	})
-	w.t.Logf("%s: %s: %s", ill.ID, found, fix)
+	w.t.Logf("%s: %s: %s", faulty.ID, found, fix)
 	return fix
 }
 
-// advises wants certain words in what the doctor advises for a node of which it says that.
-func (w *ward) advises(ill *local.Node, found, advice string) {
+// wantAdvice checks that the advice for the given finding contains the text.
+func (w *adviceCluster) wantAdvice(faulty *local.Node, found, advice string) {
 	w.t.Helper()
-	if fix := w.finds(ill, found); !strings.Contains(fix, advice) {
+	if fix := w.adviceFor(faulty, found); !strings.Contains(fix, advice) {
 		w.t.Errorf("%s: the advice is %q, want %q", found, fix, advice)
 	}
 }
 
-// cure runs the commands that the doctor prints for a node of which it says that.
-func (w *ward) cure(ill *local.Node, found string) {
+// followAdvice runs the commands that the doctor advises for the given finding.
+func (w *adviceCluster) followAdvice(faulty *local.Node, found string) {
 	w.t.Helper()
-	for _, command := range commands.FindAllStringSubmatch(w.finds(ill, found), -1) {
-		w.obey(ill, command[1])
+	for _, command := range commands.FindAllStringSubmatch(w.adviceFor(faulty, found), -1) {
+		w.runAdvice(faulty, command[1])
 	}
 }
 
-// well waits until every node is a healthy member and nothing fails.
-func (w *ward) well(when string) {
+// waitHealthy waits until every node is a healthy member and no check fails.
+func (w *adviceCluster) waitHealthy(when string) {
 	w.t.Helper()
 	ready(w.t, w.cluster)
 	w.until("that all is well "+when, func(all []wire.Finding, code int) bool {
@@ -217,13 +218,13 @@ func (w *ward) well(when string) {
 	})
 }
 
-// admit starts the nodes of a ward.
-func admit(t *testing.T, nodes int, args ...string) *ward {
+// startAdviceCluster starts the nodes of an adviceCluster.
+func startAdviceCluster(t *testing.T, nodes int, args ...string) *adviceCluster {
 	t.Helper()
 	if clustertest.Race {
 		t.Skip("with the race detector, the tests of each package look at the same code")
 	}
-	w := &ward{t: t, cluster: startIn(t, t.TempDir(), nodes, args...)}
+	w := &adviceCluster{t: t, cluster: startIn(t, t.TempDir(), nodes, args...)}
 	var err error
 	if w.client, err = client.New(w.cluster.Endpoints()); err != nil {
 		t.Fatal(err)
@@ -233,31 +234,31 @@ func admit(t *testing.T, nodes int, args ...string) *ward {
 	return w
 }
 
-// Each fault is caused; then what the doctor prints is run as it stands, and all has to be well.
+// After each fault, running the doctor's advice verbatim must make the cluster healthy.
 func TestAdvice(t *testing.T) {
 	t.Parallel()
-	w := admit(t, 3, "--exit-when-removed=false")
+	w := startAdviceCluster(t, 3, "--exit-when-removed=false")
 	n2, n3 := w.cluster.Nodes[1], w.cluster.Nodes[2]
 	for i, c := range []struct {
-		fault string
-		found string // by the doctor, of each ill node
-		ill   []*local.Node
-		cause func() error
+		fault  string
+		found  string // the expected finding for each faulty node
+		faulty []*local.Node
+		cause  func() error
 	}{
 		{"a process was killed", "no answer from", []*local.Node{n3}, n3.Kill},
 		{"most processes were killed", "no answer from", []*local.Node{n2, n3}, func() error { return errors.Join(n2.Kill(), n3.Kill()) }},
 		{"a data directory was deleted", "was deleted or unmounted while the node ran", []*local.Node{n2}, func() error { return os.RemoveAll(n2.Dir) }},
 		{"a member was removed by mistake", "removed from the cluster", []*local.Node{n3}, func() error { return w.client.RemoveMember(t.Context(), n3.ID) }},
 		{"a file was damaged", " is damaged", []*local.Node{n3}, func() error { return w.damage(n3) }},
-		{"an old copy was put back", "may not be used", []*local.Node{n2}, func() error { return w.putBack(n2) }},
+		{"an old copy was put back", "may not be used", []*local.Node{n2}, func() error { return w.restoreOldCopy(n2) }},
 	} {
 		if err := c.cause(); err != nil {
 			t.Fatalf("%s: %v", c.fault, err)
 		}
-		for _, ill := range c.ill {
-			w.cure(ill, c.found)
+		for _, faulty := range c.faulty {
+			w.followAdvice(faulty, c.found)
 		}
-		w.well("after " + c.fault)
+		w.waitHealthy("after " + c.fault)
 		w.write(fmt.Sprintf("host-after-%d", i))
 	}
 }

@@ -10,36 +10,36 @@ import (
 )
 
 // copyDirectory puts a copy of a node's directory in its place, as a restore does.
-func (w *ward) copyDirectory(n *local.Node) {
+func (w *adviceCluster) copyDirectory(n *local.Node) {
 	w.t.Helper()
 	if err := errors.Join(os.Rename(n.Dir, n.Dir+".old"), os.CopyFS(n.Dir, os.DirFS(n.Dir+".old"))); err != nil {
 		w.t.Fatal(err)
 	}
 }
 
-// Nodes that can't vote before they have heard others say whom they wait for, and why.
+// Nodes that must hear from others before voting report which nodes they wait for, and why.
 func TestAdviceOnWaiting(t *testing.T) {
 	t.Parallel()
-	w := admit(t, 3)
+	w := startAdviceCluster(t, 3)
 	n1, n2, n3 := w.cluster.Nodes[0], w.cluster.Nodes[1], w.cluster.Nodes[2]
 	for _, n := range w.cluster.Nodes {
 		w.stop(n)
 	}
 	w.start(n1)
-	w.advises(n1, "of the other voters whether its directory is up to date", "start the silent nodes")
+	w.wantAdvice(n1, "of the other voters whether its directory is up to date", "start the silent nodes")
 	w.start(n2)
 	w.start(n3)
-	w.well("after one was started alone")
+	w.waitHealthy("after one was started alone")
 
 	w.stop(n2)
 	w.stop(n3)
 	w.copyDirectory(n3)
 	w.start(n3)
-	w.advises(n3, "for a majority of the others to have a leader", "start the other nodes")
+	w.wantAdvice(n3, "for a majority of the others to have a leader", "start the other nodes")
 	w.start(n2)
-	w.well("after a directory was copied while there was no leader")
+	w.waitHealthy("after a directory was copied while there was no leader")
 
-	// Somebody starts a copy of a node beside it.
+	// A copy of a node is started alongside the original.
 	w.stop(n3)
 	spare, err := local.New(local.Options{Binary: n3.Binary, Env: n3.Env, Dir: t.TempDir(), Nodes: 1})
 	if err != nil {
@@ -54,17 +54,16 @@ func TestAdviceOnWaiting(t *testing.T) {
 	ready(t, w.cluster)
 	w.cluster.Nodes = append(w.cluster.Nodes, twin)
 	w.start(twin)
-	w.advises(twin, "this is a copy of its directory", "stop this copy")
+	w.wantAdvice(twin, "this is a copy of its directory", "stop this copy")
 	w.stop(twin)
 	w.cluster.Nodes = w.cluster.Nodes[:3]
-	w.well("after a copy of a node was stopped")
+	w.waitHealthy("after a copy of a node was stopped")
 }
 
-// A node of its own that finds the others later: it does not find them, and it was to join them,
-// but is not told so any more.
+// A node that should join a cluster cannot find it, or is restarted without --join.
 func TestAdviceOnJoining(t *testing.T) {
 	t.Parallel()
-	w := admit(t, 4)
+	w := startAdviceCluster(t, 4)
 	n1, n4 := w.cluster.Nodes[0], w.cluster.Nodes[3]
 	if err := w.client.RemoveMember(t.Context(), n4.ID); err != nil {
 		t.Fatal(err)
@@ -76,7 +75,7 @@ func TestAdviceOnJoining(t *testing.T) {
 	all := n4.Join
 	n4.Join, n4.Expect = []string{"127.0.0.1:1"}, 0
 	w.start(n4)
-	w.advises(n4, "it belongs to no cluster yet", "correct its --join")
+	w.wantAdvice(n4, "it belongs to no cluster yet", "correct its --join")
 	w.stop(n4)
 
 	n4.ID, n4.Join, n4.Expect = n1.ID, []string{n4.Peer}, 1
@@ -92,15 +91,15 @@ func TestAdviceOnJoining(t *testing.T) {
 	alone()
 	n4.Join, n4.Expect = []string{n1.Peer}, 0
 	w.start(n4)
-	w.advises(n4, "it can't join the other one", "a taken node id needs another --node-id")
+	w.wantAdvice(n4, "it can't join the other one", "a taken node id needs another --node-id")
 	w.stop(n4)
 	n4.ID, n4.Join, n4.Expect = "n4", []string{n4.Peer}, 1
 	alone()
 	n4.Join, n4.Expect = all, 0
 	w.start(n4)
-	w.well("after an empty cluster became part of the other")
+	w.waitHealthy("after an empty cluster became part of the other")
 
-	// What it was before is put back, and started without --join.
+	// Restore its earlier directory and start it without --join.
 	if err := w.client.RemoveMember(t.Context(), n4.ID); err != nil {
 		t.Fatal(err)
 	}
@@ -114,9 +113,9 @@ func TestAdviceOnJoining(t *testing.T) {
 	}
 	n4.Join = nil
 	w.start(n4)
-	w.advises(n4, "has given itself up for cluster", "start it with --join")
+	w.wantAdvice(n4, "has given itself up for cluster", "start it with --join")
 	w.stop(n4)
 	n4.Join = all
 	w.start(n4)
-	w.well("after a cluster had given itself up")
+	w.waitHealthy("after a cluster had given itself up")
 }

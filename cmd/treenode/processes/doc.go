@@ -1,7 +1,6 @@
-// Package processes holds tests that run treenode as its users do, as processes on this
-// machine: nodes that are killed, asked by clients of OpenStack, and started on what the
-// first release has written.
+// Package processes holds tests that run treenode as real processes, as its users do: nodes are killed,
+// queried by OpenStack clients, and started on data from the first release.
 //
-// They are not beside the program's main function: that has a profile for the compiler, and
-// for tests there everything would be compiled a third time, the standard library included.
+// They are not in package main, because its compiler profile would make the tests compile everything a
+// third time, including the standard library.
 package processes

@@ -35,8 +35,8 @@ func TestMain(m *testing.M) {
 	os.Exit(clustertest.Main(m))
 }
 
-// patience bounds waits for conditions; nothing is judged by time below it.
-const patience = 180 * time.Second
+// waitTimeout limits waits for conditions. No test depends on a shorter time.
+const waitTimeout = 180 * time.Second
 
 func self(t *testing.T) string {
 	t.Helper()
@@ -50,7 +50,7 @@ func self(t *testing.T) string {
 // run runs treenode to its end and returns what it wrote and its exit code.
 func run(t *testing.T, args ...string) (stdout, stderr string, code int) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	ctx, cancel := context.WithTimeout(context.Background(), waitTimeout)
 	defer cancel()
 	cmd := exec.CommandContext(ctx, self(t), args...)
 	cmd.Env = append(os.Environ(), asTreenode+"=1")
@@ -84,7 +84,7 @@ func startIn(t *testing.T, dir string, nodes int, args ...string) *local.Cluster
 		t.Fatal(err)
 	}
 	t.Cleanup(func() {
-		ctx, cancel := context.WithTimeout(context.Background(), patience)
+		ctx, cancel := context.WithTimeout(context.Background(), waitTimeout)
 		defer cancel()
 		if err := cluster.Stop(ctx); err != nil {
 			t.Error(err)
@@ -105,17 +105,17 @@ func startIn(t *testing.T, dir string, nodes int, args ...string) *local.Cluster
 
 func ready(t *testing.T, cluster *local.Cluster) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	ctx, cancel := context.WithTimeout(context.Background(), waitTimeout)
 	defer cancel()
 	if err := cluster.WaitReady(ctx); err != nil {
 		t.Fatal(err)
 	}
 }
 
-// leader is the node that leads, asked of any.
+// leader returns the current leader, according to any node.
 func leader(t *testing.T, cluster *local.Cluster, c *client.Client) *local.Node {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	ctx, cancel := context.WithTimeout(context.Background(), waitTimeout)
 	defer cancel()
 	for {
 		s, err := c.Cluster(ctx)
@@ -131,7 +131,7 @@ func leader(t *testing.T, cluster *local.Cluster, c *client.Client) *local.Node 
 	}
 }
 
-// claims is what the load has been told.
+// claims records the acknowledged claims of the load.
 type claims struct {
 	mu           sync.Mutex
 	acknowledged map[string]wire.ConsumerClaim
@@ -166,7 +166,7 @@ func load(ctx context.Context, t *testing.T, c *client.Client, seed uint64, host
 // digestsAgree compares all nodes at one index and returns the digest.
 func digestsAgree(t *testing.T, cluster *local.Cluster, c *client.Client) string {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	ctx, cancel := context.WithTimeout(context.Background(), waitTimeout)
 	defer cancel()
 	first, err := c.Digest(ctx)
 	if err != nil {
@@ -185,8 +185,7 @@ func digestsAgree(t *testing.T, cluster *local.Cluster, c *client.Client) string
 	return first.Digest
 }
 
-// The promise, shown on real processes: the leader is killed with -9 again and
-// again in the middle of claims, and every acknowledged claim is there, whole,
+// The leader is repeatedly killed with -9 during claims, and every acknowledged claim must be complete
 // on every node.
 func TestLeaderKilledUnderLoad(t *testing.T) {
 	t.Parallel()
@@ -213,7 +212,7 @@ func TestLeaderKilledUnderLoad(t *testing.T) {
 	more := func(n int64) {
 		t.Helper()
 		want := told.count.Load() + n
-		for deadline := time.Now().Add(patience); told.count.Load() < want; time.Sleep(5 * time.Millisecond) {
+		for deadline := time.Now().Add(waitTimeout); told.count.Load() < want; time.Sleep(5 * time.Millisecond) {
 			if time.Now().After(deadline) {
 				t.Fatalf("%d claims were acknowledged, %d were expected by now", told.count.Load(), want)
 			}
@@ -240,7 +239,7 @@ func TestLeaderKilledUnderLoad(t *testing.T) {
 		verifyClaims(t, client.WithEndpoint(context.Background(), n.API), c, hosts, told.acknowledged)
 	}
 
-	// All at once: nothing that was acknowledged lives in memory only.
+	// Kill all nodes at once: no acknowledged write may exist only in memory.
 	before := digestsAgree(t, cluster, c)
 	for _, n := range cluster.Nodes {
 		if err := n.Kill(); err != nil {
@@ -256,8 +255,8 @@ func TestLeaderKilledUnderLoad(t *testing.T) {
 	}
 }
 
-// verifyClaims compares what one node tells of every host with what was
-// acknowledged: nothing lost, nothing twice, nothing over capacity.
+// verifyClaims compares one node's view of every host with the acknowledged claims: nothing lost,
+// duplicated or over capacity.
 func verifyClaims(t *testing.T, ctx context.Context, c *client.Client, hosts int, acknowledged map[string]wire.ConsumerClaim) { //nolint:revive // the testing.T first, as everywhere here
 	t.Helper()
 	found := map[string]int64{}
@@ -295,7 +294,7 @@ func TestSigtermHandsOverAndExitsClean(t *testing.T) {
 		t.Fatal(err)
 	}
 	old := leader(t, cluster, c)
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	ctx, cancel := context.WithTimeout(context.Background(), waitTimeout)
 	defer cancel()
 	code, err := old.Terminate(ctx)
 	if err != nil || code != 0 {
@@ -363,8 +362,7 @@ func TestServeRefuses(t *testing.T) {
 	}
 }
 
-// A disk that is full or read-only is told with its directory, and nothing
-// that was there is lost.
+// A full or read-only disk is reported with its directory, and no existing data is lost.
 func TestServeOnBadDisks(t *testing.T) {
 	t.Parallel()
 	mount := func(t *testing.T, flags uintptr, data string) string {

@@ -19,7 +19,7 @@ func (c *cloud) candidates(version string, opts allocationcandidates.ListOpts) *
 	return value[*allocationcandidates.AllocationCandidates](c, "candidates")(allocationcandidates.ExtractAllocationCandidates(page))
 }
 
-// claims takes what candidates offer, for one consumer and for two at once.
+// claims allocates candidates, for one consumer and for two at once.
 func (c *cloud) claims() {
 	c.searches()
 	offer := c.candidates("1.39", allocationcandidates.ListOpts{
@@ -50,7 +50,7 @@ func (c *cloud) claims() {
 	c.same("owner", []string{*got.ProjectID, *got.UserID, *got.ConsumerType}, []string{c.project, c.user, "INSTANCE"})
 	c.counts(consumer)
 
-	// The consumer moves, in the same entry in which another comes.
+	// Move the consumer and add another in the same request.
 	other := uuid.NewString()
 	move := claim
 	move.ConsumerGeneration = got.ConsumerGeneration
@@ -71,7 +71,7 @@ func (c *cloud) claims() {
 	c.ok("empty allocations", allocations.Update(c.ctx, c.client, consumer, move).ExtractErr())
 }
 
-// searches asks for candidates in the forms that microversions have.
+// searches requests candidates in each microversion's format.
 func (c *cloud) searches() {
 	page, err := allocationcandidates.List(c.at("1.10"), allocationcandidates.ListOpts{Resources: c.class + ":1"}).AllPages(c.ctx)
 	c.ok("list candidates at 1.10", err)
@@ -100,7 +100,7 @@ func (c *cloud) searches() {
 	c.refused("candidates of no class", err, 400)
 }
 
-// counts compares the usages with the claim of the one consumer there is.
+// counts compares the usages with the only consumer's claim.
 func (c *cloud) counts(consumer string) {
 	c.Helper()
 	used := value[*resourceproviders.ResourceProviderUsage](c, "get usages")(resourceproviders.GetUsages(c.ctx, c.client, c.numa1).Extract())
@@ -115,7 +115,7 @@ func (c *cloud) counts(consumer string) {
 	c.refused("delete an inventory in use", resourceproviders.DeleteInventory(c.ctx, c.client, c.numa0, c.class).ExtractErr(), 409)
 }
 
-// removes takes everything away again.
+// removes deletes everything.
 func (c *cloud) removes() {
 	c.refused("delete a parent", resourceproviders.Delete(c.ctx, c.client, c.host).ExtractErr(), 409)
 	c.refused("delete a trait in use", traits.Delete(c.ctx, c.client, c.trait).ExtractErr(), 409)

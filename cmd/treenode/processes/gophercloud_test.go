@@ -18,9 +18,8 @@ import (
 	"github.com/treenode/treenode/cmd/treenode/local"
 )
 
-// Every function of gophercloud's placement packages, against a follower of
-// three nodes at both mount points; the second time without the leader, which
-// is killed with -9 half way and comes back at the end.
+// Calls every function of gophercloud's Placement packages on a follower of three nodes, at both mount
+// points. The leader is killed with -9 before the second pass and restarted at the end.
 func TestGophercloud(t *testing.T) {
 	t.Parallel()
 	cluster, c := startCluster(t, 3)
@@ -51,8 +50,7 @@ func TestGophercloud(t *testing.T) {
 	digestsAgree(t, cluster, c)
 }
 
-// cloud is gophercloud's client, and what its calls make: a host with two
-// NUMA nodes.
+// cloud is a gophercloud client and the objects it creates: a host with two NUMA nodes.
 type cloud struct {
 	*testing.T
 	ctx    context.Context
@@ -77,7 +75,7 @@ func newGophercloud(t *testing.T, endpoint string) *cloud {
 	if err != nil {
 		t.Fatal(err)
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	ctx, cancel := context.WithTimeout(context.Background(), waitTimeout)
 	t.Cleanup(cancel)
 	return &cloud{T: t, ctx: ctx, client: client,
 		host: uuid.NewString(), numa0: uuid.NewString(), numa1: uuid.NewString(), aggregate: uuid.NewString(),
@@ -85,7 +83,7 @@ func newGophercloud(t *testing.T, endpoint string) *cloud {
 	}
 }
 
-// at is the client with a microversion.
+// at returns the client for a microversion.
 func (c *cloud) at(version string) *gophercloud.ServiceClient {
 	of := *c.client
 	of.Microversion = version
@@ -106,7 +104,7 @@ func (c *cloud) same(what string, got, want any) {
 	}
 }
 
-// refused wants an error with the status.
+// refused checks that err has the HTTP status.
 func (c *cloud) refused(what string, err error, status int) {
 	c.Helper()
 	if !gophercloud.ResponseCodeIs(err, status) {
@@ -114,7 +112,7 @@ func (c *cloud) refused(what string, err error, status int) {
 	}
 }
 
-// value is what a call returns, without the error, which must be nil.
+// value returns a function that fails the test on an error and otherwise returns the value.
 func value[V any](c *cloud, what string) func(V, error) V {
 	return func(v V, err error) V {
 		c.Helper()
@@ -146,7 +144,7 @@ func (c *cloud) discovers() {
 	}
 }
 
-// describesTrees makes providers and says what they have.
+// describesTrees creates providers and their contents.
 func (c *cloud) describesTrees() {
 	create := func(opts resourceproviders.CreateOpts) *resourceproviders.ResourceProvider {
 		c.Helper()

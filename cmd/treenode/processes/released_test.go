@@ -14,9 +14,9 @@ import (
 	"testing"
 )
 
-// What is here was written by the program of commit badf218, the first release, and
-// is never edited: three data directories with the same content, with a snapshot and
-// entries behind it; the export, the archive and the audit of the first of them.
+// releasedData was written by the first release, commit badf218, and must never be edited. It has three
+// data directories with the same content (a snapshot and later entries), and the export, archive and
+// audit log of the first.
 const releasedData = "testdata/released/badf218"
 
 // unpack puts what an archive of releasedData holds into dir.
@@ -61,8 +61,8 @@ func unzipped(t *testing.T, name string) []byte {
 	return b
 }
 
-// exported is what the lines of an export say, by what each is about. Without
-// generations for what was restored or imported, which raises them.
+// exported parses an export into a map keyed by object. Omit generations for restored or imported data,
+// since those operations raise them.
 func exported(t *testing.T, text string, generations bool) map[string]any {
 	t.Helper()
 	found := map[string]any{}
@@ -88,8 +88,7 @@ func exported(t *testing.T, text string, generations bool) map[string]any {
 	return found
 }
 
-// holds reports whether all that was said is said now. There may be more: a newer
-// program knows further fields.
+// holds reports whether now contains everything in was. A newer version may add fields.
 func holds(now, was any) bool {
 	fields, ok := was.(map[string]any)
 	if !ok {
@@ -119,8 +118,8 @@ func wantReleased(t *testing.T, endpoint string, generations bool) {
 	}
 }
 
-// A node of this version serves what one of the first release has stored, of either
-// kind of log, encrypted too, and goes on with its audit.
+// This version serves data stored by the first release, with either log engine or encrypted, and
+// continues its audit log.
 func TestReleasedDirectories(t *testing.T) {
 	t.Parallel()
 	for _, kind := range []string{"wal", "bolt", "encrypted"} {
@@ -169,7 +168,7 @@ func TestReleasedDirectories(t *testing.T) {
 	}
 }
 
-// An archive of the first release makes a new cluster, and its export fills one.
+// The first release's archive can be restored and its export imported.
 func TestReleasedArchiveAndExport(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()

@@ -7,10 +7,10 @@ import (
 	"testing"
 )
 
-// roomFindings compares the table of rooms in docs/architecture.md with the packages
-// that there are. A room has a row that begins with it, or is named in the row of one
+// architectureFindings compares the table of packages in docs/architecture.md with the packages
+// that there are. A package has a row that begins with it, or is named in the row of one
 // above it by the rest of its path.
-func roomFindings(page string, rooms []string) []string {
+func architectureFindings(page string, rooms []string) []string {
 	var found []string
 	rows := map[string]string{}
 	for line := range strings.Lines(page) {
@@ -41,7 +41,7 @@ func roomFindings(page string, rooms []string) []string {
 	return found
 }
 
-func TestRooms(t *testing.T) {
+func TestArchitecturePage(t *testing.T) {
 	page, err := os.ReadFile(filepath.Join(root(t), "docs", "architecture.md"))
 	if err != nil {
 		t.Fatal(err)
@@ -51,12 +51,12 @@ func TestRooms(t *testing.T) {
 	for _, p := range packages(t) {
 		all = append(all, p.room())
 	}
-	complain(t, roomFindings(rooms, all))
+	complain(t, architectureFindings(rooms, all))
 }
 
-func TestRoomFindings(t *testing.T) {
+func TestArchitectureFindings(t *testing.T) {
 	page := "| package | job |\n|---|---|\n| `a`, `b/c` | `d` and `e/f` |\n"
-	wantFindings(t, roomFindings(page, []string{"a", "a/d", "a/e/f", "b/c"}), nil)
-	wantFindings(t, roomFindings(page, []string{"a", "a/f", "b/c"}), []string{"no row for a/f"})
-	wantFindings(t, roomFindings(page, []string{"a"}), []string{"b/c, which is no package"})
+	wantFindings(t, architectureFindings(page, []string{"a", "a/d", "a/e/f", "b/c"}), nil)
+	wantFindings(t, architectureFindings(page, []string{"a", "a/f", "b/c"}), []string{"no row for a/f"})
+	wantFindings(t, architectureFindings(page, []string{"a"}), []string{"b/c, which is no package"})
 }
