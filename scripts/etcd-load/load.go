@@ -131,7 +131,7 @@ func (l *load) read(ctx context.Context, c *clientv3.Client, _ *mathrand.Rand) e
 		return err
 	}
 	if len(r.Kvs) != 1 || string(r.Kvs[0].Value) != l.value {
-		return errors.New("the answer is not the value that was written")
+		return errors.New("the response is not the value that was written")
 	}
 	return nil
 }

@@ -107,7 +107,7 @@ func parse(args []string, out io.Writer) (options, error) {
 	}
 	switch {
 	case flags.NArg() > 0:
-		return o, fmt.Errorf("%q is no flag: %w", flags.Arg(0), errUsage)
+		return o, fmt.Errorf("unexpected argument %q: %w", flags.Arg(0), errUsage)
 	case len(o.Writers)+len(o.Readers) == 0:
 		return o, fmt.Errorf("writers, readers: there are neither: %w", errUsage)
 	case o.Rounds < 1 || o.Rounds > maxRounds:

@@ -29,15 +29,14 @@ const (
 // maxRuns caps the runs of one campaign.
 const maxRuns = 100_000
 
-const usage = `Runs a cluster of the real program, lets clients work on it while faults are
-injected, and checks that nothing was lost, done twice or shown wrongly.
+const usage = `Runs clients against a real cluster while injecting faults, and checks that
+nothing was lost, applied twice or read incorrectly.
 
 Usage: scripts/fault-campaign [FLAG...]      or, in scripts/faults: go run . [FLAG...]
 
-Each run takes the next of the faults and the next seed; the first seed says with
-which fault it begins. It prints what came of
-it, and keeps report.txt, report.json, timeline.svg, history.json and the nodes'
-logs below -out where it did not pass, or -keep was given.
+Each run uses the next fault and the next seed; the first seed selects the first
+fault. A run prints its result. If it did not pass, or with -keep, report.txt,
+report.json, timeline.svg, history.json and the nodes' logs are kept under -out.
 
 Examples:
   scripts/fault-campaign                                 # 10 runs, faults in turn
@@ -45,21 +44,20 @@ Examples:
   scripts/fault-campaign -runs 3 -faults kill-leader,pause-leader -nodes 5
   scripts/fault-campaign -runs 1 -seed 42 -mix -faults partition-flap,kill-follower
   scripts/fault-campaign -runs 200 -jobs 3 -o json > campaign.json
-  scripts/fault-campaign -for 9m -jobs 2                 # a slice, as CI plays
+  scripts/fault-campaign -for 9m -jobs 2                 # a time-limited campaign, as in CI
   scripts/fault-campaign -previous v1.0.0 -faults rolling-upgrade,mixed-versions
   scripts/fault-campaign -sum campaign.json other.json   # statistics of both
 
 After the last run comes a table: for each fault the outcomes, how long no write
 was acknowledged, and how long it took until all was well after the healing.
 
-A run fails also where the cluster takes too long to recover: usually a write is
-acknowledged within 3 s of the fault (of its healing, where the quorum was lost)
-and all is well 5 s after the healing; -list shows what else a fault has. Where
-the driver's own ticks came late at that time, the machine was too busy to tell:
-the run is invalid.
+A run also fails if recovery takes too long. By default, a write must be
+acknowledged within 3 s of the fault (of its healing, if the quorum was lost), and
+all nodes must catch up within 5 s of the healing; -list shows the exceptions. If
+the driver itself was delayed then, the machine was too busy and the run is invalid.
 
-Exit codes: 0 all is well, 1 a run failed, or what is promised of many did not
-hold, 2 wrong usage, 3 a run was undecided, or more than a quarter were invalid,
+Exit codes: 0 all runs passed, 1 a run failed, or a percentile bound was
+exceeded, 2 wrong usage, 3 a run was undecided, or more than a quarter were invalid,
 4 a run could not be made here.
 
 Flags:
@@ -104,9 +102,9 @@ func parse(args []string, out io.Writer) (options, error) {
 		flags.PrintDefaults()
 	}
 	flags.IntVar(&o.runs, "runs", 10, "`how many` runs")
-	flags.IntVar(&o.jobs, "jobs", 1, "`how many` runs at a time; each takes about half a processor")
+	flags.IntVar(&o.jobs, "jobs", 1, "`how many` runs at a time; each takes about half a CPU")
 	flags.DurationVar(&o.timeLimit, "for", 0, "begin no run after this `time`; -runs then has no default")
-	flags.Func("seed", "`seed` of the first run; the next have the next ones (default fresh: one that nobody has tried)", func(s string) (err error) {
+	flags.Func("seed", "`seed` of the first run; later runs count up from it (default fresh: a random one)", func(s string) (err error) {
 		if o.seed = 0; s != "fresh" {
 			o.seed, err = strconv.ParseUint(s, 10, 63)
 		}
@@ -136,7 +134,7 @@ func parse(args []string, out io.Writer) (options, error) {
 	if o.sum = flags.Args(); *summing && len(o.sum) == 0 {
 		return o, fmt.Errorf("sum: no file is named: %w", errUsage)
 	} else if !*summing && len(o.sum) > 0 {
-		return o, fmt.Errorf("%q is no flag: %w", flags.Arg(0), errUsage)
+		return o, fmt.Errorf("unexpected argument %q: %w", flags.Arg(0), errUsage)
 	}
 	for n := range strings.SplitSeq(nodes, ",") {
 		switch n {

@@ -67,7 +67,7 @@ func parse(args []string, errs io.Writer) (options, error) {
 	flags.BoolVar(&o.list, "list", false, "list the mutations and what should notice them")
 	flags.StringVar(&only, "only", "", "`names` of mutations, comma-separated (default: all)")
 	flags.StringVar(&by, "by", "campaign,test", "`what` may notice them, in this order: campaign, test")
-	flags.Uint64Var(&o.seed, "seed", 0, "`seed` of each fault's first campaign run; the next have the next ones (default: a fresh one)")
+	flags.Uint64Var(&o.seed, "seed", 0, "`seed` of each fault's first campaign run; later runs count up from it (default: a fresh one)")
 	flags.IntVar(&o.runs, "runs", 1, "`how many` campaign runs for each fault of a mutation")
 	flags.IntVar(&o.nodes, "nodes", 3, "`number` of nodes in the campaign: 3 or 5")
 	flags.DurationVar(&o.duration, "duration", 20*time.Second, "`time` that the clients work in each campaign run")
@@ -76,7 +76,7 @@ func parse(args []string, errs io.Writer) (options, error) {
 		return o, err
 	}
 	if flags.NArg() > 0 {
-		return o, fmt.Errorf("%q is no flag: %w", flags.Arg(0), errUsage)
+		return o, fmt.Errorf("unexpected argument %q: %w", flags.Arg(0), errUsage)
 	}
 	o.chosen = mutations()
 	if only != "" {

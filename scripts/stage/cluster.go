@@ -152,7 +152,7 @@ func (c *Cluster) WaitHealthy(ctx context.Context, timeout time.Duration) error 
 		leader := ""
 		for _, i := range c.Members() {
 			if !c.Running(i) {
-				return fmt.Errorf("%s does not run: %s", c.Name(i), c.LogTail(i))
+				return fmt.Errorf("%s is not running: %s", c.Name(i), c.LogTail(i))
 			}
 			s, err := c.Status(ctx, i)
 			switch {
@@ -176,7 +176,7 @@ func (c *Cluster) Ready(ctx context.Context, timeout time.Duration, nodes ...int
 	return Until(ctx, timeout, func() error {
 		for _, i := range nodes {
 			if !c.Running(i) {
-				return fmt.Errorf("%s does not run: %s", c.Name(i), c.LogTail(i))
+				return fmt.Errorf("%s is not running: %s", c.Name(i), c.LogTail(i))
 			}
 			reqCtx, cancel := context.WithTimeout(ctx, RequestTimeout)
 			err := local.Ready(reqCtx, strings.TrimPrefix(c.Endpoint(i), "http://"))

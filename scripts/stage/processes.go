@@ -196,7 +196,7 @@ func (p *Processes) StartWith(node int, program string, env ...string) error {
 // Start implements Fleet.
 func (p *Processes) Start(node int) error {
 	if p.Running(node) {
-		return fmt.Errorf("%s runs already", p.Name(node))
+		return fmt.Errorf("%s is already running", p.Name(node))
 	}
 	if p.cut[node] {
 		delete(p.cut, node)
@@ -240,7 +240,7 @@ func (p *Processes) LogTail(node int) string {
 
 func (p *Processes) signal(node int, s syscall.Signal) error {
 	if !p.Running(node) {
-		return fmt.Errorf("%s does not run", p.Name(node))
+		return fmt.Errorf("%s is not running", p.Name(node))
 	}
 	return p.nodes[node].Signal(s)
 }
@@ -255,7 +255,7 @@ func (p *Processes) Kill(nodes ...int) error {
 		select {
 		case <-p.Exited(node):
 		case <-time.After(killTimeout):
-			failed = errors.Join(failed, fmt.Errorf("%s is still there %v after SIGKILL", p.Name(node), killTimeout))
+			failed = errors.Join(failed, fmt.Errorf("%s is still running %v after SIGKILL", p.Name(node), killTimeout))
 		}
 	}
 	return failed
@@ -264,7 +264,7 @@ func (p *Processes) Kill(nodes ...int) error {
 // Stop implements Fleet.
 func (p *Processes) Stop(ctx context.Context, node int) error {
 	if !p.Running(node) {
-		return fmt.Errorf("%s does not run", p.Name(node))
+		return fmt.Errorf("%s is not running", p.Name(node))
 	}
 	code, err := p.nodes[node].Terminate(ctx)
 	if err == nil && code != 0 {
@@ -282,7 +282,7 @@ func (p *Processes) Resume(node int) error { return p.signal(node, syscall.SIGCO
 // Wipe implements Fleet.
 func (p *Processes) Wipe(node int) error {
 	if p.Running(node) {
-		return fmt.Errorf("%s runs", p.Name(node))
+		return fmt.Errorf("%s is running", p.Name(node))
 	}
 	return os.RemoveAll(p.DataDir(node))
 }
@@ -347,7 +347,7 @@ func (p *Processes) ReadOnly(node int) error { return p.disks.readOnly(node) }
 // Repair implements Fleet.
 func (p *Processes) Repair(node int) error {
 	if p.Running(node) {
-		return fmt.Errorf("%s runs", p.Name(node))
+		return fmt.Errorf("%s is running", p.Name(node))
 	}
 	return p.disks.repair(node)
 }
@@ -358,7 +358,7 @@ func (p *Processes) FailSyncs(node int) error {
 		return err
 	}
 	if !p.Running(node) {
-		return fmt.Errorf("%s does not run", p.Name(node))
+		return fmt.Errorf("%s is not running", p.Name(node))
 	}
 	tracer, err := failSyncs(p.PID(node))
 	if err != nil {

@@ -41,7 +41,7 @@ func StartReference(ctx context.Context, script string) (*Reference, error) {
 	r.process = exec.Command(script, fmt.Sprint(ports[0])) //nolint:gosec // the caller's own program
 	r.process.Stdout, r.process.Stderr = &r.output, &r.output
 	if err := local.StartBound(r.process, syscall.SIGTERM); err != nil {
-		return nil, fmt.Errorf("the reference does not start: %w", err)
+		return nil, fmt.Errorf("the reference failed to start: %w", err)
 	}
 	go func() { defer close(r.exited); _ = r.process.Wait() }() // ProcessState has the exit status
 	ctx, cancel := context.WithTimeout(ctx, WaitTimeout)
@@ -50,14 +50,14 @@ func StartReference(ctx context.Context, script string) (*Reference, error) {
 		select {
 		case <-r.exited:
 			output := r.output.Bytes()
-			err := fmt.Errorf("the reference ended: %s\n%s", r.process.ProcessState, output[max(0, len(output)-referenceTailBytes):])
+			err := fmt.Errorf("the reference exited: %s\n%s", r.process.ProcessState, output[max(0, len(output)-referenceTailBytes):])
 			if r.process.ProcessState.ExitCode() == ExitMissing {
 				err = fmt.Errorf("%w: %w", ErrMissing, err)
 			}
 			return nil, err
 		case <-ctx.Done():
 			r.Stop()
-			return nil, fmt.Errorf("the reference does not answer: %w", ctx.Err())
+			return nil, fmt.Errorf("the reference does not respond: %w", ctx.Err())
 		case <-time.After(pollInterval):
 		}
 	}

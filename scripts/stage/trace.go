@@ -42,7 +42,7 @@ func failSyncs(pid int) (*exec.Cmd, error) {
 		}
 		if time.Now().After(deadline) {
 			err = errors.Join(err, stopTracing(cmd))
-			return nil, fmt.Errorf("strace does not have process %d: %w: %s", pid, err, stderr.String())
+			return nil, fmt.Errorf("strace did not attach to process %d: %w: %s", pid, err, stderr.String())
 		}
 	}
 }

@@ -24,7 +24,7 @@ func tunUnsupported() string {
 	}
 	f, err := os.OpenFile(tunPath, os.O_RDWR, 0)
 	if err != nil {
-		return "packets can't be held up without TUN devices: " + err.Error()
+		return "traffic shaping needs TUN devices: " + err.Error()
 	}
 	if err := f.Close(); err != nil {
 		return err.Error()

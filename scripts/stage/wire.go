@@ -44,7 +44,7 @@ func (w *Wire) affects(from, to int) bool {
 func (w *Wire) check(nodes int) error {
 	for _, percent := range []int{w.Reorder, w.Duplicate, w.Loss} {
 		if percent < 0 || percent > 100 {
-			return fmt.Errorf("wire: %d is no percentage", percent)
+			return fmt.Errorf("wire: %d is not a percentage", percent)
 		}
 	}
 	affected := slices.Clone(w.Nodes)

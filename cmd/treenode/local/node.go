@@ -60,7 +60,7 @@ func (n *Node) Start() error {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if n.running() {
-		return fmt.Errorf("node %s runs already", n.ID)
+		return fmt.Errorf("node %s is already running", n.ID)
 	}
 	args := []string{
 		n.Binary, "serve", "--node-id", n.ID, "--data-dir", n.Dir, "--listen", n.API, "--peer-listen", n.Peer,
@@ -85,7 +85,7 @@ func (n *Node) Start() error {
 		cmd.Stdout, cmd.Stderr = both, both
 	}
 	if err := StartBound(cmd, syscall.SIGKILL); err != nil {
-		return errors.Join(fmt.Errorf("node %s does not start: %w", n.ID, err), log.Close())
+		return errors.Join(fmt.Errorf("node %s failed to start: %w", n.ID, err), log.Close())
 	}
 	p := &process{cmd: cmd, exited: make(chan struct{})}
 	go func() {

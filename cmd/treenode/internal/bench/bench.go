@@ -63,7 +63,7 @@ func (o *Options) Check() error {
 			return fmt.Errorf("row: %w", err)
 		}
 		if !slices.ContainsFunc(rows, func(r row) bool { return Match(pattern, r.name) }) {
-			return fmt.Errorf("row: no row is called %q; --list tells them", pattern)
+			return fmt.Errorf("row: no row matches %q; see --list", pattern)
 		}
 	}
 	for _, r := range []struct {

@@ -98,7 +98,7 @@ func (w *fixture) checkCandidates(body []byte, q query) error {
 		got := map[string]int{}
 		for uuid, of := range one.Allocations {
 			if _, ours := parents[uuid]; !ours {
-				return fmt.Errorf("provider %s is not of this workload", uuid)
+				return fmt.Errorf("provider %s does not belong to this workload", uuid)
 			}
 			if a.Summaries[uuid] == nil {
 				return fmt.Errorf("provider %s has no summary", uuid)
@@ -108,17 +108,17 @@ func (w *fixture) checkCandidates(body []byte, q query) error {
 			}
 		}
 		if fmt.Sprint(got) != fmt.Sprint(want) { // maps are printed in order
-			return fmt.Errorf("one has %v, want %v", got, want)
+			return fmt.Errorf("a candidate has %v, want %v", got, want)
 		}
 		if len(one.Allocations) != q.providers {
-			return fmt.Errorf("one is of %d providers, want %d", len(one.Allocations), q.providers)
+			return fmt.Errorf("a candidate has %d providers, want %d", len(one.Allocations), q.providers)
 		}
 		if len(one.Mappings) != len(q.resources) {
-			return fmt.Errorf("one maps %d groups, want %d", len(one.Mappings), len(q.resources))
+			return fmt.Errorf("a candidate maps %d groups, want %d", len(one.Mappings), len(q.resources))
 		}
 		key := fmt.Sprint(one.Mappings, one.Allocations)
 		if seen[key] {
-			return fmt.Errorf("one is there twice: %s", key)
+			return fmt.Errorf("a candidate appears twice: %s", key)
 		}
 		seen[key] = true
 		if err := checkSameSubtree(one, q.sameSubtree, parents); err != nil {

@@ -26,9 +26,9 @@ func TestCheckCandidates(t *testing.T) {
 		{`, "LEAF": {"resources": {"GPU": 1}}`, ``, "want map"},
 		{`"LEAF": {}, `, ``, "no summary"},
 		{`LEAF`, `OTHER`, "not in one subtree"},
-		{`LEAF`, `f00`, "not of this workload"},
+		{`LEAF`, `f00`, "does not belong to this workload"},
 		{`, "_G": ["LEAF"]`, ``, "maps 1 groups"},
-		{`"LEAF": {"resources": {"GPU": 1}}`, `"LEAF": {"resources": {"GPU": 1}}, "OTHER": {"resources": {}}`, "of 3 providers"},
+		{`"LEAF": {"resources": {"GPU": 1}}`, `"LEAF": {"resources": {"GPU": 1}}, "OTHER": {"resources": {}}`, "has 3 providers"},
 		{`{"allocation_requests": [`, `{"allocation_requests": [{},`, "2, want 1"},
 	} {
 		err := w.checkCandidates([]byte(full.Replace(strings.ReplaceAll(fine, c.old, c.with))), q)

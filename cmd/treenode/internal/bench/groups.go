@@ -8,7 +8,7 @@ const groupsLimit = 1000
 // groups requests identical devices, one per group, from roots with identical children. The number of
 // assignments is factorial, and is zero if one device is missing.
 var groups = workload{
-	name: "groups", description: fmt.Sprintf("GET /allocation_candidates, limit %d, one group for each of many like devices", groupsLimit),
+	name: "groups", description: fmt.Sprintf("GET /allocation_candidates, limit %d, one group for each of many identical devices", groupsLimit),
 	setup: func(w *fixture, _ Options) {
 		devices := func(host, class string, n int) {
 			root := w.addRoot(host, nil)

@@ -90,7 +90,7 @@ var questions = workload{
 			question("fit@1", "/v1/fit", fit, func(body []byte) error {
 				var resp wire.Fittings
 				if err := json.Unmarshal(body, &resp); err != nil || len(resp.Fittings) != fitFlavors || resp.Fittings[0].Times == 0 {
-					return fmt.Errorf("fit: %d answers: %w", len(resp.Fittings), err)
+					return fmt.Errorf("fit: %d results: %w", len(resp.Fittings), err)
 				}
 				return nil
 			}),

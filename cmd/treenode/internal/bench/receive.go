@@ -42,7 +42,7 @@ func (c *connection) receive(method string) (a response, closes bool, err error)
 	return response{resp.StatusCode, c.body}, resp.Close, err
 }
 
-var errTooLong = fmt.Errorf("an answer of over %d bytes", maxResponseBytes)
+var errTooLong = fmt.Errorf("response exceeds %d bytes", maxResponseBytes)
 
 // peekSimpleHeader parses a fully buffered response header without consuming it, and returns the status
 // and the lengths of header and body. It handles the common case: HTTP/1.1, a known body length and no

@@ -41,7 +41,7 @@ func (t *Target) Check() error {
 		return errors.New("a URL is needed")
 	}
 	if strings.ContainsFunc(t.Token, func(r rune) bool { return r < ' ' || r > '~' }) {
-		return errors.New("token: it has characters that can't be in a header")
+		return errors.New("token: contains characters that are not allowed in a header")
 	}
 	t.bases = nil
 	for _, text := range t.URLs {
@@ -84,7 +84,7 @@ type response struct {
 }
 
 // errTimeout is wrapped by the error of a request that took too long.
-var errTimeout = errors.New("no answer in time")
+var errTimeout = errors.New("request timed out")
 
 // statusError returns the error for a response with an unexpected status.
 func statusError(r request, a response) error {

@@ -67,7 +67,7 @@ func (w *fixture) write(c *caller, generation *int, part string, value any) erro
 			return err
 		}
 		if found.Generation == nil {
-			return errors.New(part + ": no generation in the answer")
+			return errors.New(part + ": no generation in the response")
 		}
 		*generation = *found.Generation
 	}
@@ -85,7 +85,7 @@ func (w *fixture) write(c *caller, generation *int, part string, value any) erro
 		return fmt.Errorf("%s: %w", part, err)
 	}
 	if found.Generation == nil || *found.Generation != want {
-		return fmt.Errorf("%s: the answer does not have generation %d", part, want)
+		return fmt.Errorf("%s: the response does not have generation %d", part, want)
 	}
 	*generation = want
 	return nil
