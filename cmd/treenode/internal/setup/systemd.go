@@ -6,6 +6,7 @@ import (
 	"embed"
 	"errors"
 	"fmt"
+	"io/fs"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -13,6 +14,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/treenode/treenode/cluster/datadir"
 )
 
 // units are also the ones that the Debian package installs.
@@ -93,6 +96,10 @@ func (in *Installation) installServices(ctx context.Context, changes *undoLog) e
 
 // makeStateDirs creates the directories that systemd would, so that a failure removes them.
 func (in *Installation) makeStateDirs(changes *undoLog, owner account) error {
+	if _, err := os.Stat(filepath.Join(in.Data, datadir.IdentityFile)); errors.Is(err, fs.ErrNotExist) {
+		// Without its certificates, what a new node wrote would look like another cluster's.
+		changes.watchDir(in.Data)
+	}
 	for dir, mode := range map[string]os.FileMode{in.Data: 0o700, filepath.Dir(in.Audit): 0o750} {
 		if _, err := os.Stat(dir); err == nil {
 			continue // systemd corrects its owner

@@ -51,6 +51,23 @@ func (u *undoLog) mkdir(path string, mode fs.FileMode, group int) error {
 	return errors.Join(os.Chown(path, -1, group), os.Chmod(path, mode))
 }
 
+// watchDir makes undo remove the entries that appear in an existing directory from now on.
+func (u *undoLog) watchDir(path string) {
+	before, err := os.ReadDir(path)
+	if err != nil {
+		return
+	}
+	u.add(func() error {
+		after, err := os.ReadDir(path)
+		for _, entry := range after {
+			if !slices.ContainsFunc(before, func(e fs.DirEntry) bool { return e.Name() == entry.Name() }) {
+				err = errors.Join(err, os.RemoveAll(filepath.Join(path, entry.Name())))
+			}
+		}
+		return err
+	})
+}
+
 // file is the desired state of a file.
 type file struct {
 	path    string
