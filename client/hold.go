@@ -52,8 +52,7 @@ type HoldOptions struct {
 type Held struct {
 	c       *Client
 	opts    HoldOptions
-	owner   wire.ConsumerClaim // project, user and type, for reclaiming
-	watched bool               // made by Client.WatchClaim
+	watched bool // made by Client.WatchClaim
 	lost    chan struct{}
 	expired chan struct{}
 
@@ -62,6 +61,7 @@ type Held struct {
 
 	// The remaining fields are guarded by renewer.mu. Times are readings of renewer.now.
 	chosen     wire.Chosen
+	owner      wire.ConsumerClaim // project, user, type and details, for reclaiming
 	lease      time.Duration
 	fenced     bool
 	renewed    time.Duration // when the last successful renewal was sent
@@ -135,7 +135,10 @@ func (c *Client) Hold(ctx context.Context, f wire.FindClaim, o HoldOptions) (*He
 			return nil, errorf(wire.CodeInternal, "", "the response to a claim has %d consumers", len(result.Chosen))
 		}
 		h := c.newHeld(o, result.Chosen[0], sent, result.Index)
-		h.owner = wire.ConsumerClaim{Project: f.Project, User: f.User, Type: f.Type}
+		h.owner = wire.ConsumerClaim{Project: f.Project, User: f.User, Type: f.Type, Details: f.Details}
+		if limit := h.chosen.ForSeconds; limit > 0 {
+			h.end = c.renewer.now() + time.Duration(limit)*time.Second
+		}
 		ownID := settingsOf(ctx).requestID != ""
 		if ownID && result.Replayed {
 			h.renewed -= o.Lease // an earlier call sent the request, at an unknown time
@@ -190,7 +193,7 @@ func (c *Client) WatchClaim(claim ClaimDetails, o HoldOptions) *Held {
 	chosen := wire.Chosen{Consumer: hold.Consumer, Name: hold.Name, Allocations: hold.Allocations, Fence: hold.Fence}
 	// The first check is due at once: it tells the end by the cluster's time.
 	h := c.newHeld(o, chosen, c.renewer.now()-watchInterval, claim.Index)
-	h.watched, h.owner = true, wire.ConsumerClaim{Project: hold.Project, User: hold.User}
+	h.watched, h.owner = true, wire.ConsumerClaim{Project: hold.Project, User: hold.User, Details: hold.Details}
 	c.renewer.add(h)
 	return h
 }
@@ -204,7 +207,8 @@ func (h *Held) safeLease() time.Duration { return h.lease - h.lease/leaseMargin 
 // end unless HoldOptions.Persistent is set.
 func (h *Held) Lost() <-chan struct{} { return h.lost }
 
-// Expired is closed at the hold's end, if SetEnd or Client.ExtendHold gave it one.
+// Expired is closed at the hold's end, if it has one: from SetEnd, Client.ExtendHold or its user's
+// longest duration.
 func (h *Held) Expired() <-chan struct{} { return h.expired }
 
 // Err returns why the hold was lost. It is nil before that, and after Release. The error is of
@@ -240,7 +244,8 @@ func (h *Held) SetFenced(fenced bool) {
 // SetEnd makes the hold end after d, and records that in the store, where Client.ExtendHold can
 // move it. The end applies even if SetEnd returns an error; the client then retries the write
 // after each renewal. The error has the code CodeInvalid if a member of the cluster runs a
-// version that can't store both a lease and an end.
+// version that can't store both a lease and an end. With CodeLimitExceeded, d is beyond the user's
+// longest duration, and the earlier end stays.
 func (h *Held) SetEnd(ctx context.Context, d time.Duration) error {
 	if d <= 0 || h.watched {
 		return errorf(wire.CodeInvalid, "for", "an end needs a positive duration and a leased claim")
@@ -249,9 +254,16 @@ func (h *Held) SetEnd(ctx context.Context, d time.Duration) error {
 	defer h.writeMu.Unlock()
 	r := h.c.renewer
 	r.mu.Lock()
+	earlier := h.end
 	h.end, h.endUnsaved = r.now()+d, true
 	r.mu.Unlock()
-	return h.saveEnd(ctx)
+	err := h.saveEnd(ctx)
+	if CodeOf(err) == wire.CodeLimitExceeded && earlier != 0 {
+		r.mu.Lock()
+		h.end = min(h.end, earlier)
+		r.mu.Unlock()
+	}
+	return err
 }
 
 // Release releases what is left of the claim, and closes Lost. If it fails, the store ends the

@@ -79,6 +79,9 @@ func (h *Held) adopt(s claimState) {
 	if hold.Fence != 0 {
 		h.chosen.Fence = hold.Fence
 	}
+	if hold.Details != nil {
+		h.owner.Details = hold.Details // with the start, which a reclaim keeps
+	}
 	if hold.LeaseSeconds != 0 {
 		h.lease = time.Duration(hold.LeaseSeconds) * time.Second
 	}
@@ -233,9 +236,8 @@ func (h *Held) saveEnd(ctx context.Context) error {
 func (h *Held) reclaim() {
 	r := h.c.renewer
 	r.mu.Lock()
-	chosen, end, fenced := h.chosen, h.storedEnd(), h.fenced
+	claim, chosen, end, fenced := h.owner, h.chosen, h.storedEnd(), h.fenced
 	r.mu.Unlock()
-	claim := h.owner
 	claim.UUID = chosen.Consumer
 	for _, a := range chosen.Allocations {
 		claim.Allocations = append(claim.Allocations, wire.Allocation{Provider: a.Provider, Resources: a.Resources})
@@ -246,8 +248,8 @@ func (h *Held) reclaim() {
 	defer cancel()
 	sent := r.now()
 	result, err := h.c.Txn(ctx, reclaimTxn(claim, end, chosen.Name))
-	if CodeOf(err) == wire.CodeInvalid && end.LeaseSeconds != 0 && end.ForSeconds != 0 {
-		end.ForSeconds = 0 // a member of the cluster can't store both
+	if code := CodeOf(err); (code == wire.CodeInvalid || code == wire.CodeLimitExceeded) && end.LeaseSeconds != 0 && end.ForSeconds != 0 {
+		end.ForSeconds = 0 // a member can't store both, or the rounded end is beyond the user's longest duration
 		result, err = h.c.Txn(ctx, reclaimTxn(claim, end, chosen.Name))
 	}
 	if CodeOf(err) == wire.CodeDuplicateName { // another consumer has the name now, and keeps it

@@ -140,6 +140,9 @@ func (c *Client) mutateAs(ctx context.Context, r request, body any) (wire.Result
 		}
 	}
 	if err != nil {
+		err = c.retryWithoutDetails(ctx, r, body, &result, err)
+	}
+	if err != nil {
 		return wire.Result{}, err
 	}
 	return result, nil

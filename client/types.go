@@ -81,6 +81,7 @@ type Providers = wire.Providers
 //	Fence        uint64
 //	CreatedAt    time.Time
 //	UpdatedAt    time.Time
+//	Details      *ConsumerDetails
 type Consumer = wire.Consumer
 
 // Consumers is a list of consumers: the claims on a provider, each with its
@@ -529,6 +530,8 @@ type Lack = wire.Lack
 //	Amount   int64
 //	On       []string
 //	Since    time.Time
+//	User     string
+//	Details  *ConsumerDetails
 type Holder = wire.Holder
 
 // Unmet lists the Placement API queries for which one node found no candidates.
@@ -590,6 +593,7 @@ type StandardNames = wire.StandardNames
 //	ForSeconds   int64
 //	WaitSeconds  int64
 //	Ticket       string
+//	Details      *ConsumerDetails
 type FindClaim = wire.FindClaim
 
 // Chosen lists the allocations that FindClaim made for one consumer.
@@ -599,6 +603,7 @@ type FindClaim = wire.FindClaim
 //	Allocations []ChosenAllocation
 //	Apart       *Apart
 //	Fence       uint64
+//	ForSeconds  int64
 type Chosen = wire.Chosen
 
 // ChosenAllocation is a consumer's allocation on one provider.
@@ -779,6 +784,7 @@ type OverviewOutage = wire.OverviewOutage
 //	LeaseSeconds int64
 //	Fence        uint64
 //	Allocations  []ChosenAllocation
+//	Details      *ConsumerDetails
 type Hold = wire.Hold
 
 // HoldRequest is a new end for a claim that has one.

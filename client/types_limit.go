@@ -23,6 +23,7 @@ type SetLimit = wire.SetLimit
 //	More        int64
 //	Holders     []Holder
 //	MoreHolders int64
+//	User        string
 type LimitExceeded = wire.LimitExceeded
 
 // Waiting is what a claim waits for; see ClaimInTurn.

@@ -47,6 +47,8 @@ type Txn = wire.Txn
 //	Uncordon            *UncordonProvider
 //	Hold                *HoldConsumer
 //	SetLimit            *SetLimit
+//	SetUserLimit        *SetUserLimit
+//	SetDetails          *SetDetails
 type Op = wire.Op
 
 // Precondition is a condition on the state before the transaction. Exactly one of its
@@ -170,6 +172,7 @@ type Claim = wire.Claim
 //	User        string
 //	Type        string
 //	Allocations []Allocation
+//	Details     *ConsumerDetails
 type ConsumerClaim = wire.ConsumerClaim
 
 // Allocation is an amount of some classes of one provider.

@@ -112,6 +112,8 @@ var mutations = []tree.Op{
 	tree.SetHold{Consumer: id(22), Lease: 60},
 	tree.EndHolds{Holds: []tree.EndedHold{{Consumer: id(22), Revision: 1}}},
 	tree.SetLimit{Project: "p", Class: "VCPU", Amount: 2},
+	tree.SetDetails{Consumer: id(20), Details: tree.Details{Login: "eva"}},
+	tree.SetUserLimit{User: "ann", Class: "VCPU", Amount: 2},
 	tree.SetPulses{Pulses: []tree.PulseOf{{Provider: id(1), Pulse: tree.Pulse{Every: 60}}}},
 }
 
@@ -247,6 +249,9 @@ func undo(n *testNode) []tree.Op {
 	var ops []tree.Op
 	for c := range s.Consumers(tree.UUID{}) {
 		ops = append(ops, tree.Release{Consumers: []tree.UUID{c.UUID()}})
+	}
+	for _, l := range s.UserLimits() {
+		ops = append(ops, tree.SetUserLimit{User: l.User, Class: l.Class, Amount: tree.NoLimit})
 	}
 	for l := range s.Limits("") {
 		ops = append(ops, tree.SetLimit{Project: l.Project, Class: l.Class, Amount: -1})

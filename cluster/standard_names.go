@@ -56,6 +56,9 @@ func (n *Node) appendLocal(op tree.Op) error {
 	if err != nil {
 		return err
 	}
+	if ending, ok := op.(tree.EndHolds); ok {
+		n.proposer.NoteExpiring(ending)
+	}
 	_, err = n.replica.Append(fsm.EncodeBatch(at, [][]byte{encoded}))()
 	return err
 }

@@ -191,6 +191,9 @@ func (c *codec) outcome(e *tree.Effect, rejected **tree.Error) {
 	c.int64(&r.Limit.Limit)
 	c.int64(&r.Limit.Used)
 	c.int64(&r.Limit.More)
+	if r.Limit.Project == "" && r.Limit.Class != "" { // a user's limit, from LevelOwnHolds on
+		c.string(&r.Limit.User)
+	}
 }
 
 func (c *codec) generation(g *tree.Generation) {

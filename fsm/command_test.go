@@ -65,6 +65,7 @@ func TestFingerprintDistinguishesCommands(t *testing.T) {
 func TestResultRoundTrips(t *testing.T) {
 	limited, other := filled[*tree.Error](t), filled[*tree.Error](t)
 	limited.Code, other.Limit = tree.CodeLimitExceeded, nil // only that one has a limit
+	limited.Limit.User = ""                                 // a limit has a project or a user; TestGolden has the other case
 	for _, r := range []Result{
 		{},
 		{Index: 1, Revision: 2, Replayed: true},

@@ -282,6 +282,8 @@ func opSamples() []opSample {
 		{"end a claim", tree.EndHolds{Holds: []tree.EndedHold{{Consumer: uuid(102), Revision: seededRevision}}}},
 		{"silence", tree.SetPulses{Pulses: []tree.PulseOf{{Provider: uuid(4), Pulse: tree.Pulse{Every: 60, SilentSince: start}}}}},
 		{"set a limit", tree.SetLimit{Project: "project", Class: "VCPU", Amount: 3}},
+		{"set details", tree.SetDetails{Consumer: uuid(100), Details: tree.Details{Login: "eva"}}},
+		{"set a user's limit", tree.SetUserLimit{User: tree.EveryUser, Class: "VCPU", Amount: 3}},
 	}
 }
 

@@ -116,6 +116,8 @@ func goldenOps() []tree.Op {
 		tree.EndHolds{Holds: []tree.EndedHold{{Consumer: uuid(20), Revision: 300}, {Consumer: uuid(21), Revision: 1}}},
 		tree.SetLimit{Project: "ml", Class: "PGPU", Amount: 10},
 		tree.SetPulses{Pulses: []tree.PulseOf{{Provider: uuid(1), Pulse: tree.Pulse{Every: 60, SilentSince: start}}, {Provider: uuid(2)}}},
+		tree.SetDetails{Consumer: uuid(20), Details: tree.Details{Login: "eva", Host: "gpu-1", PID: 4242, Command: "python train.py"}, Started: start},
+		tree.SetUserLimit{User: "ann", Class: "PGPU", Amount: 4},
 	}
 }
 
@@ -134,6 +136,9 @@ func goldenResults() map[string]Result {
 				{Precondition: 2, Consumer: "consumer", Want: 3, Missing: true},
 				{Precondition: 3, Provider: "provider", Structural: true},
 			},
+		}},
+		"result_user_limit": {Index: 301, Revision: 200, Refused: &tree.Error{
+			Code: tree.CodeLimitExceeded, Message: "message", Limit: &tree.BeyondLimit{User: "ann", Class: "PGPU", Limit: 4, Used: 3, More: 2},
 		}},
 		"result_limit": {Index: 301, Revision: 200, Refused: &tree.Error{
 			Code: tree.CodeLimitExceeded, Message: "message", Field: "field", Limit: &tree.BeyondLimit{Project: "ml", Class: "PGPU", Limit: 10, Used: 9, More: 2},
@@ -218,7 +223,7 @@ func TestGolden(t *testing.T) {
 		}
 	}
 
-	for suffix, small := range map[string]*View{"": smallView(t), "_rules": smallViewSecondRules(t), "_names": smallViewWithNames(t), "_cordons": smallViewWithCordons(t), "_limits": smallViewWithLimits(t), "_pulses": smallViewWithPulses(t)} {
+	for suffix, small := range map[string]*View{"": smallView(t), "_rules": smallViewSecondRules(t), "_names": smallViewWithNames(t), "_cordons": smallViewWithCordons(t), "_people": smallViewWithPeople(t), "_limits": smallViewWithLimits(t), "_pulses": smallViewWithPulses(t)} {
 		want := checked(t, "snapshot"+suffix, snapshot(t, small))
 		v, err := ReadSnapshot(bytes.NewReader(want))
 		if err != nil {

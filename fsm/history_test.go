@@ -300,6 +300,10 @@ func (h *history) op() tree.Op {
 			return tree.EndHolds{Holds: []tree.EndedHold{{Consumer: consumer, Revision: hold.Revision}}}
 		}
 		return tree.EndHolds{}
+	case 29:
+		return tree.SetDetails{Consumer: h.consumer(), Details: tree.Details{Login: pick(h.r, "", "eva"), PID: pick(h.r, uint32(0), 7)}}
+	case 30:
+		return tree.SetUserLimit{User: pick(h.r, "u", tree.EveryUser), Class: pick(h.r, h.class(), tree.DurationClass), Amount: int64(h.r.Intn(100) - 1)}
 	case 27:
 		return tree.SetLimit{Project: pick(h.r, "p", "q"), Class: h.class(), Amount: int64(h.r.Intn(12) - 1)}
 	case 28:

@@ -21,7 +21,8 @@ const (
 	LevelRules = 6
 	// LevelCordons adds tree.RulesThird and the operations for cordons, holds, limits and heartbeats.
 	LevelCordons = 7
-	// LevelOwnHolds adds tree.RulesFourth and the precondition tree.OwnHolds.
+	// LevelOwnHolds adds tree.RulesFourth, the preconditions tree.OwnHolds and tree.OwnClaims, and the
+	// operations tree.SetDetails and tree.SetUserLimit.
 	LevelOwnHolds = 8
 	// Level is the highest level that this binary supports.
 	Level = LevelOwnHolds
@@ -43,7 +44,7 @@ var levels = [...]struct {
 	LevelGenerations: {KindLevel, 20, tree.ProviderParent, tree.RulesFirst},
 	LevelRules:       {KindGiveUp, 22, tree.ProviderParent, tree.RulesSecond},
 	LevelCordons:     {KindGiveUp, 28, tree.BeyondLimits, tree.RulesThird},
-	LevelOwnHolds:    {KindGiveUp, 28, tree.OwnHolds, tree.RulesFourth},
+	LevelOwnHolds:    {KindGiveUp, 30, tree.OwnClaims, tree.RulesFourth},
 }
 
 // LevelOf returns the level required to read a log entry of a known kind. It does not inspect batches,
@@ -65,6 +66,8 @@ func LevelOf(entry []byte) int {
 func (v *View) Level() int {
 	level := LevelFirst
 	switch {
+	case v.hasPeople():
+		level = LevelOwnHolds
 	case v.Tree.NumCordons()+v.Tree.NumHolds()+v.Tree.NumLimits()+v.Tree.NumPulses() > 0:
 		level = LevelCordons
 	case v.Tree.NumNames() > 0:

@@ -141,6 +141,17 @@ var opCodecs = [...]opCodec{
 			c.time(&p.SilentSince)
 		})
 	}),
+	29: newOpCodec(func(c *codec, o *tree.SetDetails) { // LevelOwnHolds
+		c.uuid(&o.Consumer)
+		c.details(&o.Details)
+		c.time(&o.Started)
+		c.bool(&o.OnlyNew)
+	}),
+	30: newOpCodec(func(c *codec, o *tree.SetUserLimit) { // LevelOwnHolds
+		c.string(&o.User)
+		c.string(&o.Class)
+		c.int64(&o.Amount)
+	}),
 }
 
 func (c *codec) inventory(i *tree.InventoryOf) {
@@ -257,7 +268,7 @@ func (c *codec) precondition(p *tree.Precondition) {
 		c.uuid(&p.Consumer)
 		c.string(&p.Project)
 	case tree.BeyondLimits:
-	case tree.OwnHolds:
+	case tree.OwnHolds, tree.OwnClaims:
 		c.string(&p.Project)
 		c.string(&p.User)
 	default:

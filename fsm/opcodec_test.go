@@ -190,6 +190,7 @@ func preconditions() map[string]tree.Precondition {
 		"provider_parent":     {Kind: tree.ProviderParent, Provider: provider, Parent: parent},
 		"consumer_held":       {Kind: tree.ConsumerHeld, Consumer: uuid(3), Project: "ml"},
 		"beyond_limits":       {Kind: tree.BeyondLimits},
+		"own_claims":          {Kind: tree.OwnClaims, Project: "ml", User: "eva"},
 		"own_holds":           {Kind: tree.OwnHolds, Project: "ml", User: "eva"},
 	}
 }

@@ -141,3 +141,22 @@ func smallViewWithPulses(t testing.TB) *View {
 	v.Tree = state
 	return v
 }
+
+// smallViewWithPeople is smallViewWithPulses with details of a consumer and limits of users.
+func smallViewWithPeople(t testing.TB) *View {
+	t.Helper()
+	v := smallViewWithPulses(t)
+	ops := []tree.Op{
+		tree.SetUserLimit{User: "user", Class: "CUSTOM_GOLD", Amount: 4}, tree.SetUserLimit{User: tree.EveryUser, Class: "CUSTOM_GOLD", Amount: 2},
+		tree.SetUserLimit{User: "ann", Class: tree.DurationClass, Amount: 3600},
+	}
+	for c := range v.Tree.Consumers(tree.UUID{}) {
+		ops = append(ops, tree.SetDetails{Consumer: c.UUID(), Details: tree.Details{Login: "eva", Host: "gpu-1", PID: 4242, Command: "python train.py"}})
+	}
+	state, _, err := v.Tree.WithRules(tree.RulesFourth).Apply(start+4, tree.Txn{Ops: ops}, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	v.Tree = state
+	return v
+}

@@ -27,6 +27,8 @@ const (
 	snapshotNames = 4
 	// snapshotCordons adds cordons, holds, limits and heartbeats.
 	snapshotCordons = 5
+	// snapshotPeople adds the details of consumers and the limits of users; see snapshotpeople.go.
+	snapshotPeople = 6
 
 	recordHeader   = 1
 	recordClass    = 2
@@ -50,6 +52,10 @@ const (
 	recordLimit         = 16
 	recordPulse         = 17
 	recordFooterCordons = 18
+	// From version snapshotPeople on. The footer counts all kinds below its own, including unused ones.
+	recordDetails      = 19
+	recordUserLimit    = 20
+	recordFooterPeople = 32
 )
 
 // ErrSnapshot is wrapped by every error about a snapshot's content.
@@ -104,7 +110,7 @@ func (c *codec) rules(r *tree.Rules) {
 }
 
 // recordCounts are the numbers of records by kind.
-type recordCounts [recordFooterCordons]uint64
+type recordCounts [recordFooterPeople]uint64
 
 // snapshotFormat is what differs between versions of the format.
 type snapshotFormat struct {
@@ -119,7 +125,8 @@ var snapshotFormats = [...]snapshotFormat{
 	snapshotTokens:  {(*codec).headerWithTokens, (*codec).storedResult, (*codec).counts, recordFooter},
 	snapshotRules:   {(*codec).headerWithRules, (*codec).storedResultWithTime, (*codec).countsWithRules, recordFooterRules},
 	snapshotNames:   {(*codec).headerWithNames, (*codec).storedResultWithTime, (*codec).countsWithNames, recordFooterNames},
-	snapshotCordons: {(*codec).headerWithNames, (*codec).storedResultWithTime, (*codec).countsOfAll, recordFooterCordons},
+	snapshotCordons: {(*codec).headerWithNames, (*codec).storedResultWithTime, (*codec).countsWithCordons, recordFooterCordons},
+	snapshotPeople:  {(*codec).headerWithNames, (*codec).storedResultWithTime, (*codec).countsOfAll, recordFooterPeople},
 }
 
 func (c *codec) meta(m *tree.Meta) {
@@ -339,6 +346,8 @@ func (v *View) WriteSnapshotDigest(to io.Writer) ([sha256.Size]byte, error) {
 // snapshotVersion returns the oldest format version that can represent the view.
 func (v *View) snapshotVersion() uint8 {
 	switch {
+	case v.hasPeople():
+		return snapshotPeople
 	case v.Tree.NumCordons()+v.Tree.NumHolds()+v.Tree.NumLimits()+v.Tree.NumPulses() > 0:
 		return snapshotCordons
 	case v.Tree.NumNames() > 0:
@@ -369,6 +378,7 @@ func (v *View) writeSnapshot(to io.Writer, digest hash.Hash) error {
 	w.withDigest(digest, func() { w.holds(v.Tree) })
 	w.withDigest(digest, func() { w.limits(v.Tree) })
 	w.withDigest(digest, func() { w.pulses(v.Tree) })
+	w.withDigest(digest, func() { w.people(v.Tree) })
 	put(w, format.footer, &w.counts, format.counts)
 	w.flush()
 	if w.err == nil {
@@ -435,6 +445,7 @@ func (v *View) DigestThrough(to io.Writer) ([sha256.Size]byte, error) {
 	w.holds(v.Tree)
 	w.limits(v.Tree)
 	w.pulses(v.Tree)
+	w.people(v.Tree)
 	w.flush()
 	return [sha256.Size]byte(w.sum.Sum(nil)), w.err
 }

@@ -278,8 +278,8 @@ func TestNotASnapshot(t *testing.T) {
 	m := New(nil)
 	good := snapshot(t, smallView(t))
 	version := bytes.Clone(good[:len(good)-sha256.Size])
-	version[len(snapshotMagic)] = snapshotCordons + 1
-	wantCorrupt(t, m, withChecksum(version), "it has format version 6, this program reads up to 5")
+	version[len(snapshotMagic)] = snapshotPeople + 1
+	wantCorrupt(t, m, withChecksum(version), "it has format version 7, this program reads up to 6")
 	version[len(snapshotMagic)] = 0
 	wantCorrupt(t, m, withChecksum(version), "format version 0")
 	wantCorrupt(t, m, nil, "")

@@ -209,7 +209,7 @@ func (r *recordReader) add(b *tree.Builder, v *View) error {
 		}
 		b.AddLimit(l)
 	default:
-		return fmt.Errorf("unknown record kind %d", r.kind)
+		return r.addPeople(b)
 	}
 	return nil
 }

@@ -101,6 +101,9 @@ func (pr *Proposer) chooseOnce(ctx context.Context, q *Question, from *source) (
 // every member can decode q.command, and thus the resulting command; checking later would block all
 // queued questions.
 func (pr *Proposer) chooseAsLeader(ctx context.Context, q *Question, from *source) (fsm.Result, error) {
+	if err := pr.checkQueued(q, from); err != nil {
+		return fsm.Result{}, err
+	}
 	if q.wait != nil {
 		return pr.waitAsLeader(ctx, q, from)
 	}
@@ -347,6 +350,8 @@ func unmarshalQuestion(body []byte) (q *Question, claim fsm.Command, from *sourc
 			q.Choice.Names = append(q.Choice.Names, o.Name)
 		case tree.SetHold:
 			q.Choice.For, q.Choice.Lease = o.For, o.Lease
+		case tree.SetDetails:
+			q.Choice.Details = o.Details
 		}
 	}
 	if !reflect.DeepEqual(q.command().Txn.Ops, claim.Txn.Ops) {

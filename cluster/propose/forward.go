@@ -166,7 +166,7 @@ func (pr *Proposer) enqueueForwarded(ctx context.Context, f forwardedCommand, fo
 	if err := pr.CommandRead(ctx, cmd, f.command); err != nil {
 		return nil, unsupportedError(err)
 	}
-	if f.command, err = pr.restrict(cmd, f.command, from); err != nil {
+	if f.command, err = pr.restrict(ctx, cmd, f.command, from); err != nil {
 		return nil, err
 	}
 	var span Span
@@ -197,8 +197,8 @@ func (pr *Proposer) AnswerForward(ctx context.Context, verb peer.Verb, body []by
 	}
 	var resp []byte
 	for i, p := range proposals {
-		result, err := fsm.Result{}, enqueueErrs[i]
-		if err == nil {
+		result, err := resultOf(enqueueErrs[i])
+		if enqueueErrs[i] == nil {
 			result, err = pr.entries.forCommand(commands[i].command).await(ctx, p)
 			p.trace.end(err)
 		}

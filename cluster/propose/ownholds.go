@@ -1,6 +1,7 @@
 package propose
 
 import (
+	"context"
 	"errors"
 	"slices"
 
@@ -15,12 +16,17 @@ import (
 // the request, so the state machine decides in log order: a claim that follows a cordon in the log is
 // rejected, even if it was sent or chosen earlier.
 
-// restricted reports whether the caller may change only its project's holds.
-func (s *source) restricted() bool { return s != nil && s.logged.Action == tree.WriteHolds }
+// restricted reports whether the caller may change only its project's holds, or only its own.
+func (s *source) restricted() bool {
+	return s != nil && (s.logged.Action == tree.WriteHolds || s.logged.Action == tree.WriteOwnClaims)
+}
 
-// withOwnHolds returns cmd with the tree.OwnHolds precondition for the caller.
+// withOwnHolds returns cmd with the tree.OwnHolds or tree.OwnClaims precondition for the caller.
 func (s *source) withOwnHolds(cmd fsm.Command) fsm.Command {
 	own := tree.Precondition{Kind: tree.OwnHolds, Project: s.logged.Project, User: s.logged.User}
+	if s.logged.Action == tree.WriteOwnClaims {
+		own.Kind = tree.OwnClaims
+	}
 	cmd.Txn.Preconditions = append(slices.Clip(cmd.Txn.Preconditions), own)
 	return cmd
 }
@@ -31,7 +37,7 @@ func (s *source) withOwnHolds(cmd fsm.Command) fsm.Command {
 // While some member cannot decode the precondition, the leader checks it against its current state
 // instead, and returns errs.Forbidden if it fails. That check misses only a cordon that is being
 // committed at the same moment.
-func (pr *Proposer) restrict(cmd fsm.Command, encoded []byte, from *source) ([]byte, error) {
+func (pr *Proposer) restrict(ctx context.Context, cmd fsm.Command, encoded []byte, from *source) ([]byte, error) {
 	if !from.restricted() {
 		return encoded, nil
 	}
@@ -41,6 +47,12 @@ func (pr *Proposer) restrict(cmd fsm.Command, encoded []byte, from *source) ([]b
 	}
 	cmd = from.withOwnHolds(cmd)
 	restricted, _, err := pr.encode(cmd)
+	if err == nil && from.respectsQueue() {
+		if err := pr.CommandRead(ctx, cmd, restricted); err != nil {
+			return nil, err
+		}
+		return restricted, pr.checkReservations(ctx, cmd, restricted)
+	}
 	if err != nil || pr.Level() >= fsm.LevelOwnHolds || view.Executed(cmd.RequestID, restricted) {
 		return restricted, err
 	}

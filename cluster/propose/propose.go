@@ -69,9 +69,9 @@ func (pr *Proposer) proposeOnce(ctx context.Context, cmd fsm.Command, command []
 		if err := pr.CommandRead(ctx, cmd, command); err != nil {
 			return fsm.Result{}, err
 		}
-		command, err := pr.restrict(cmd, command, from)
+		command, err := pr.restrict(ctx, cmd, command, from)
 		if err != nil {
-			return fsm.Result{}, err
+			return resultOf(err)
 		}
 		return pr.entries.forCommand(command).submit(ctx, command, from)
 	}

@@ -2,6 +2,7 @@ package propose
 
 import (
 	"context"
+	"crypto/sha256"
 	"sync/atomic"
 	"time"
 
@@ -78,6 +79,10 @@ type Proposer struct {
 	// Waiting claims have separate budgets, so they cannot cause other writes to fail with errs.Busy.
 	waitingBudget, forwardedWaits budget
 	queue                         atomic.Pointer[waitqueue.Queue] // nil unless this node leads
+
+	// See ownclaims.go.
+	admitted      recent[[sha256.Size]byte, struct{}] // by the hash of the encoded command
+	expiredLeases recent[tree.UUID, expiredLease]
 }
 
 // New starts the Proposer of a node. It runs until the node stops.

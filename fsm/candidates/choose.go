@@ -1,6 +1,7 @@
 package candidates
 
 import (
+	"cmp"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -23,6 +24,8 @@ type Choice struct {
 	// are zero, the claims do not expire.
 	For   int64
 	Lease uint32
+	// Details, if not empty, are recorded for each consumer.
+	Details tree.Details
 	// Level, if not empty, is a trait that marks one level of the trees, such as
 	// racks. The CUSTOM_ prefix may be omitted. Each consumer is placed below one
 	// marked provider, as evenly as capacity allows. With Together, all are placed
@@ -31,13 +34,16 @@ type Choice struct {
 	Together bool
 }
 
-// Ops returns the claim, followed by the operations that set its consumers' holds
-// and names. from is the index in c.Consumers of the claim's first consumer.
+// Ops returns the claim, followed by the operations that set its consumers' holds,
+// details and names. from is the index in c.Consumers of the claim's first consumer.
 func (c *Choice) Ops(claim tree.Claim, from int) []tree.Op {
 	ops := []tree.Op{claim}
 	for i := range claim.Consumers {
 		if c.For != 0 || c.Lease != 0 {
 			ops = append(ops, tree.SetHold{Consumer: claim.Consumers[i].Consumer, For: c.For, Lease: c.Lease})
+		}
+		if c.Details != (tree.Details{}) {
+			ops = append(ops, tree.SetDetails{Consumer: claim.Consumers[i].Consumer, Details: c.Details})
 		}
 		if from+i < len(c.Names) {
 			ops = append(ops, tree.SetName{Of: tree.OfConsumer, UUID: claim.Consumers[i].Consumer, Name: c.Names[from+i]})
@@ -127,9 +133,9 @@ func (c *Choice) check(s *tree.State) error {
 			return rejected
 		}
 	}
-	// Check the project's limit even if nothing fits, since searching would be
-	// pointless.
-	rejected := Beyond(s, c.Consumers[0].Project, &c.Request, int64(len(c.Consumers)))
+	// Check the limits even if nothing fits, since searching would be pointless.
+	owner, times := &c.Consumers[0], int64(len(c.Consumers))
+	rejected := cmp.Or(s.BeyondDuration(owner.User, c.For), beyondUser(s, owner.User, &c.Request, times), Beyond(s, owner.Project, &c.Request, times))
 	if rejected == nil {
 		return nil
 	}

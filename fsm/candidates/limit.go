@@ -23,6 +23,22 @@ func Beyond(s *tree.State, project string, r *Request, times int64) *tree.Error 
 	return nil
 }
 
+// beyondUser is Beyond for the limits of a user.
+func beyondUser(s *tree.State, user string, r *Request, times int64) *tree.Error {
+	if s.NumUserLimits() == 0 {
+		return nil
+	}
+	sums := r.totalsByClass()
+	for _, g := range r.Groups {
+		for _, res := range g.Resources {
+			if rejected := s.BeyondUser(user, res.Class, sums[res.Class]*times); rejected != nil {
+				return rejected
+			}
+		}
+	}
+	return nil
+}
+
 // Allowed returns how many times a project may claim the request, and the limit
 // that determines this, which is nil if none applies.
 func Allowed(s *tree.State, project string, r *Request) (times int64, limit *tree.Limit) {

@@ -103,6 +103,9 @@ func (b *Batch) Apply(at Time, txn Txn, hook StepHook) (Effect, error) {
 			return Effect{}, err
 		}
 	}
+	if err := d.limitDurations(b.ownHoldsChecks != nil); err != nil {
+		return Effect{}, err
+	}
 	b.next, b.tables = next, &next.tables
 	b.freeze() // later writes must not modify the name state
 	b.revision++

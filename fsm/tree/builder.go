@@ -45,6 +45,7 @@ type Builder struct {
 	ownerList    []*loadingOwner // in order of first appearance
 	cordons      []CordonRecord
 	limits       []LimitRecord
+	userLimits   []UserLimitRecord
 }
 
 // loadingOwner collects the consumers of one owner during a build.
@@ -216,10 +217,14 @@ func (b *Builder) Build() (*State, error) {
 	waitClaims()
 	b.addCordons()
 	b.addLimits()
+	b.addUserLimits()
 	if err := cmp.Or(b.err, b.indexErr); err != nil {
 		return nil, err
 	}
-	for _, check := range []func() error{b.s.checkVocabularies, b.s.checkTombstones, b.s.checkNames, b.s.checkCordons, b.s.checkHolds, b.s.checkLimits, b.s.checkPulses, func() error { return usageErr }} {
+	for _, check := range []func() error{
+		b.s.checkVocabularies, b.s.checkTombstones, b.s.checkNames, b.s.checkCordons, b.s.checkHolds, b.s.checkLimits, b.s.checkPulses,
+		b.s.checkDetails, b.s.checkUserLimits, func() error { return usageErr },
+	} {
 		if err := check(); err != nil {
 			return nil, fmt.Errorf("state invariant: %w", err)
 		}

@@ -36,6 +36,8 @@ const (
 	ChangedAggregateName ChangeKind = "aggregate_name"
 	// ChangedLimit is the limit on Class for the project in Field.
 	ChangedLimit ChangeKind = "limit"
+	// ChangedUserLimit is the limit of the user Field on a class, which may be DurationClass.
+	ChangedUserLimit ChangeKind = "user_limit"
 	// ChangedProvider has the fields name, parent (the parent's name) and generation. The name is empty
 	// before creation and after removal.
 	ChangedProvider ChangeKind = "provider"
@@ -56,6 +58,7 @@ const (
 	ChangedSilence ChangeKind = "silence"
 	// ChangedConsumer has the fields name, project, user, type and generation, and the hold fields
 	// until (RFC 3339) and lease_seconds.
+	// Its details are the fields login, host, pid and command.
 	ChangedConsumer ChangeKind = "consumer"
 	// ChangedAllocation is the amount that a consumer has of a provider.
 	ChangedAllocation ChangeKind = "allocation"
@@ -88,6 +91,12 @@ func (t *Touched) Changes() iter.Seq[Change] {
 		}
 		for _, h := range slices.SortedFunc(slices.Values(all.holds), func(a, b write[UUID, Hold]) int { return compareUUID(a.key, b.key) }) {
 			w.hold(h.key, h.before, h.after)
+		}
+		for _, v := range slices.SortedFunc(slices.Values(all.details), func(a, b write[UUID, Details]) int { return compareUUID(a.key, b.key) }) {
+			w.details(v.key, v.before, v.after)
+		}
+		for _, l := range slices.SortedFunc(slices.Values(all.userLimits), func(a, b write[userClass, int64]) int { return a.key.compare(b.key) }) {
+			w.userLimit(l)
 		}
 		for _, p := range slices.SortedFunc(slices.Values(all.pulses), func(a, b write[uint32, Pulse]) int { return cmp.Compare(a.key, b.key) }) {
 			w.silence(p.key, p.before, p.after)

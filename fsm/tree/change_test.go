@@ -101,6 +101,12 @@ func facts(s *State) map[Change]string {
 			put(Change{Kind: ChangedConsumer, Consumer: consumer, Field: "lease_seconds"}, fmt.Sprint(h.Lease))
 		}
 	}
+	for r := range s.DetailsRecords() {
+		put(Change{Kind: ChangedConsumer, Consumer: r.Consumer, Field: "login"}, r.Login)
+	}
+	for _, l := range s.UserLimits() {
+		put(Change{Kind: ChangedUserLimit, Class: l.Class, Field: l.User}, fmt.Sprint(l.Amount))
+	}
 	for l := range s.Limits("") {
 		put(Change{Kind: ChangedLimit, Class: l.Class, Field: l.Project}, fmt.Sprint(l.Amount))
 	}

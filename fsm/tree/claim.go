@@ -54,6 +54,9 @@ func (o Claim) apply(d *draft) error {
 	if err := d.checkLimits(plan); err != nil {
 		return err
 	}
+	if err := d.checkUserLimits(plan); err != nil {
+		return err
+	}
 	if err := d.applyClaim(plan); err != nil {
 		return err
 	}

@@ -160,6 +160,11 @@ func (d *draft) writeConsumer(c consumerPlan) error {
 			d.claims.Delete(d.writer(), claimKey{a.provider, c.uuid})
 		}
 	}
+	if d.details.len() > 0 && c.old != nil && (c.next == nil || c.next.owner.user != c.old.owner.user) {
+		if err := d.dropDetails(c.uuid); err != nil {
+			return err
+		}
+	}
 	if c.next == nil {
 		if err := d.dropConsumer("remove consumer", c.uuid, c.old); err != nil {
 			return err

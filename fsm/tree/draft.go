@@ -16,7 +16,7 @@ type draft struct {
 	// changed is set by the first change.
 	changed bool
 
-	// ignoreLimits disables project limits; see BeyondLimits.
+	// ignoreLimits disables the limits of projects and users; see BeyondLimits.
 	ignoreLimits bool
 
 	created []UUID
@@ -34,12 +34,14 @@ type draft struct {
 // use it at a time. The zero value is ready for use.
 type Memory struct {
 	// The writes of the current transaction, in order; see Touched.
-	providerLog []write[uint32, provider]
-	consumerLog []write[UUID, consumer]
-	nameLog     []write[nameKey, string]
-	holdLog     []write[UUID, Hold]
-	limitLog    []write[limitKey, int64]
-	pulseLog    []write[uint32, Pulse]
+	providerLog  []write[uint32, provider]
+	consumerLog  []write[UUID, consumer]
+	nameLog      []write[nameKey, string]
+	holdLog      []write[UUID, Hold]
+	limitLog     []write[limitKey, int64]
+	pulseLog     []write[uint32, Pulse]
+	detailsLog   []write[UUID, Details]
+	userLimitLog []write[userClass, int64]
 
 	// lookups caches the consumers that the preconditions read. It is valid until the first write.
 	lookups []consumerPlan
@@ -65,7 +67,7 @@ func (m *Memory) forBatch() *Memory {
 func (d *draft) begin(at Time) {
 	d.at, d.changed, d.created = at, false, nil
 	d.providerLog, d.consumerLog, d.nameLog, d.holdLog = d.providerLog[:0], d.consumerLog[:0], d.nameLog[:0], d.holdLog[:0]
-	d.pulseLog = d.pulseLog[:0]
+	d.pulseLog, d.detailsLog = d.pulseLog[:0], d.detailsLog[:0]
 }
 
 func (d *draft) step(name string) error {

@@ -89,6 +89,8 @@ var kindsOf = map[string][]Op{
 	"EndHolds":            {EndHolds{}},
 	"SetLimit":            {SetLimit{}},
 	"SetPulses":           {SetPulses{}},
+	"SetDetails":          {SetDetails{}},
+	"SetUserLimit":        {SetUserLimit{}},
 }
 
 // Kinds are wire names, so they must be unique and stable.
@@ -99,7 +101,7 @@ func TestKinds(t *testing.T) {
 		"remove_trait", "rename_provider", "rename_resource_class", "reshape", "set_inventories",
 		"set_aggregates", "add_aggregates", "remove_aggregates", "set_resources", "add_resources",
 		"remove_resources", "raise_generations", "add_standard_names", "name_aggregate", "name_consumer", "set_traits", "add_traits", "remove_traits",
-		"cordon", "uncordon", "hold", "end_holds", "set_limit", "silence",
+		"cordon", "uncordon", "hold", "end_holds", "set_limit", "silence", "set_details", "set_user_limit",
 	}
 	got := everyKind(t)
 	slices.Sort(got)

@@ -99,6 +99,9 @@ func (m *model) assign(c ConsumerClaim, old *modelConsumer, taking map[UUID]bool
 		next.project = c.Project
 	}
 	if c.User != "" {
+		if next.user != c.User {
+			next.details = Details{}
+		}
 		next.user = c.User
 	}
 	if c.Type != "" {

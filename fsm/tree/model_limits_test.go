@@ -18,8 +18,12 @@ func (m *model) claimWithin(claims []ConsumerClaim) Code {
 	for l := range m.limits {
 		before[l] = m.held(l)
 	}
+	usersBefore := m.userUsage()
 	if code := m.claim(claims, true, nil); code != 0 || m.beyond {
 		return code
+	}
+	if m.exceedsUserLimit(usersBefore) {
+		return CodeLimitExceeded
 	}
 	for l, most := range m.limits {
 		if held := m.held(l); held > before[l] && held > most {

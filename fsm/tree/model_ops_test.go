@@ -52,6 +52,10 @@ func (m *model) execute(op Op) Code {
 			}
 		}
 		return code
+	case SetDetails:
+		return m.setDetails(o)
+	case SetUserLimit:
+		return m.setUserLimit(o)
 	case SetLimit:
 		return m.setLimit(o)
 	case Release:
@@ -65,6 +69,11 @@ func (m *model) execute(op Op) Code {
 	case RenameResourceClass:
 		return m.renameClass(o)
 	case RemoveResourceClass:
+		for l := range m.userLimits {
+			if l.class == o.Class && strings.HasPrefix(o.Class, customPrefix) {
+				return CodeClassInUse
+			}
+		}
 		for l := range m.limits {
 			if l.class == o.Class && strings.HasPrefix(o.Class, customPrefix) {
 				return CodeClassInUse
@@ -513,6 +522,12 @@ func (m *model) renameClass(o RenameResourceClass) Code {
 				delete(p.devices, d)
 				p.devices[modelDevice{o.NewName, d.identifier}] = metadata
 			}
+		}
+	}
+	for l, amount := range maps.Clone(m.userLimits) {
+		if l.class == o.Class {
+			delete(m.userLimits, l)
+			m.userLimits[modelUserLimit{l.user, o.NewName}] = amount
 		}
 	}
 	for l, amount := range maps.Clone(m.limits) {

@@ -27,9 +27,10 @@ type model struct {
 	ends  map[UUID]Hold // of claims
 	base  *model        // before the transaction
 	// limits are the project limits, enforced unless beyond is set.
-	limits map[modelLimit]int64
-	pulses map[UUID]Pulse
-	beyond bool
+	limits     map[modelLimit]int64
+	userLimits map[modelUserLimit]int64
+	pulses     map[UUID]Pulse
+	beyond     bool
 }
 
 type modelLimit struct{ project, class string }
@@ -56,6 +57,7 @@ type modelConsumer struct {
 	generation          uint64
 	created, updated    Time
 	allocations         []modelAllocation
+	details             Details
 }
 
 type modelAllocation struct {
@@ -69,6 +71,7 @@ func newModel() *model {
 		next: 1, classes: map[string]bool{}, traits: map[string]bool{},
 		providers: map[UUID]*modelProvider{}, consumers: map[UUID]*modelConsumer{}, tombstones: map[UUID]uint64{}, ends: map[UUID]Hold{},
 		names: map[NameOf]map[UUID]string{OfAggregate: {}, OfConsumer: {}}, limits: map[modelLimit]int64{}, pulses: map[UUID]Pulse{},
+		userLimits: map[modelUserLimit]int64{},
 	}
 	for _, name := range StandardResourceClasses() {
 		m.classes[name] = true
@@ -85,6 +88,7 @@ func (m *model) clone() *model {
 	c.ends, c.base = maps.Clone(m.ends), m
 	c.names = map[NameOf]map[UUID]string{OfAggregate: maps.Clone(m.names[OfAggregate]), OfConsumer: maps.Clone(m.names[OfConsumer])}
 	c.limits, c.pulses = maps.Clone(m.limits), maps.Clone(m.pulses)
+	c.userLimits = maps.Clone(m.userLimits)
 	c.providers, c.consumers = map[UUID]*modelProvider{}, map[UUID]*modelConsumer{}
 	for uuid, p := range m.providers {
 		q := *p
@@ -186,7 +190,7 @@ func (m *model) holds(c Precondition) bool {
 	case ConsumerHeld:
 		_, ends := m.ends[c.Consumer]
 		return k != nil && ends && k.project == c.Project
-	case BeyondLimits, OwnHolds: // no conditions on the state before
+	case BeyondLimits, OwnHolds, OwnClaims: // no conditions on the state before
 		return true
 	case ProviderParent:
 		if p == nil || c.Parent.IsZero() {
@@ -310,7 +314,7 @@ func (m *model) content() string {
 	}) {
 		fmt.Fprintf(&b, "\nproject %s may hold %d of %s and holds %d", l.project, m.limits[l], l.class, m.held(l))
 	}
-	return b.String()
+	return b.String() + m.peopleContent()
 }
 
 func content(s *State) string {
@@ -357,5 +361,5 @@ func content(s *State) string {
 	for _, l := range slices.SortedFunc(s.Limits(""), func(a, b Limit) int { return cmp.Or(cmp.Compare(a.Project, b.Project), cmp.Compare(a.Class, b.Class)) }) {
 		fmt.Fprintf(&b, "\nproject %s may hold %d of %s and holds %d", l.Project, l.Amount, l.Class, l.Used)
 	}
-	return b.String()
+	return b.String() + peopleContent(s)
 }

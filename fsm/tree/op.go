@@ -15,7 +15,7 @@ import "strconv"
 //   - its JSON in transport/wire/op.go, transport/api/convert.go and
 //     transport/openapi/openapi.json;
 //   - its name for Go in client/types_op.go, and a line of help with an example in
-//     cmd/treenode/internal/cli/txn_help.go.
+//     cmd/treenode/internal/cli/providercmd/txn_help.go.
 //
 // The policy, the audit log and "treenode inspect" need nothing beyond these methods, and
 // /v1/txn, client.Txn and "treenode txn" then support the operation. Frequent operations also

@@ -4,6 +4,18 @@ package tree
 // A transaction that it authorizes gets the OwnHolds precondition.
 const WriteHolds = "treenode:holds:write"
 
+// WriteOwnClaims is the policy rule that allows changing only the caller's own expiring claims. A
+// transaction that it authorizes gets the OwnClaims precondition.
+const WriteOwnClaims = "treenode:holds:own"
+
+// NotOwnClaim returns the rejection of a change to the claim of another user.
+func NotOwnClaim(owner string) *Error {
+	if owner == "" {
+		owner = "unknown"
+	}
+	return reject(CodeForbidden, "the claim belongs to user %s, and you may change only your own; ask them or an administrator", owner)
+}
+
 // checkOwnHolds compares each consumer that the transaction wrote with its previous state, and rejects
 // the result if the caller in the OwnHolds precondition may not cause it. The order and number of
 // operations do not matter.
@@ -16,6 +28,9 @@ func (d *draft) checkOwnHolds(caller *Precondition) error {
 		written = append(written, t.key)
 	}
 	for _, t := range d.holdLog {
+		written = append(written, t.key)
+	}
+	for _, t := range d.detailsLog {
 		written = append(written, t.key)
 	}
 	for _, t := range d.nameLog {
@@ -39,6 +54,9 @@ func (d *draft) checkOwnHolds(caller *Precondition) error {
 
 func (d *draft) checkOwnHold(caller *Precondition, uuid UUID) *Error {
 	before, existed := d.base.consumer(uuid)
+	if existed && caller.Kind == OwnClaims && before.owner.user != caller.User {
+		return NotOwnClaim(before.owner.user)
+	}
 	if _, ended := d.base.holds.get(uuid); existed && (!ended || before.owner.project != caller.Project) {
 		return reject(CodeForbidden, "you may change only claims of your project that end by themselves")
 	}
@@ -49,7 +67,7 @@ func (d *draft) checkOwnHold(caller *Precondition, uuid UUID) *Error {
 	if _, ends := d.holds.get(uuid); !ends {
 		return reject(CodeForbidden, "you may not leave a claim without an end")
 	}
-	if after == before { // only the hold or name changed, which any project member may do
+	if after == before { // only the hold, name or details changed, which any project member may do
 		return nil
 	}
 	if after.owner.project != caller.Project || after.owner.user != caller.User {

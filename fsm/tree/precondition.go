@@ -37,6 +37,8 @@ const (
 	// or a hold of Project afterwards. If its allocations were written, it belongs to User, and
 	// has gained nothing that an operator has cordoned.
 	OwnHolds PreconditionKind = 9
+	// OwnClaims is OwnHolds, and also requires that every changed consumer that existed belonged to User.
+	OwnClaims PreconditionKind = 10
 )
 
 func (b *Batch) checkPreconditions(conditions []Precondition) error {
@@ -70,7 +72,7 @@ func (b *Batch) evaluate(c *Precondition) (Conflict, bool) {
 	case BeyondLimits:
 		b.ignoreLimits = true
 		return Conflict{}, true
-	case OwnHolds:
+	case OwnHolds, OwnClaims:
 		b.ownHoldsChecks = append(b.ownHoldsChecks, *c)
 		return Conflict{}, true
 	}

@@ -249,6 +249,9 @@ type BeyondLimit struct {
 	// Used is what the project held, and More what the claim would have added.
 	Used int64 `json:"Used"`
 	More int64 `json:"More"`
+	// User is set in place of Project for a user's limit. With DurationClass, the numbers are seconds:
+	// Used since the claim's start, and More from now on.
+	User string `json:"User,omitzero"`
 }
 
 func (b *BeyondLimit) toError() *Error {

@@ -73,7 +73,7 @@ func TestLimitsAreListed(t *testing.T) {
 	equal(t, "limits of project", fmt.Sprint(s.LimitsOf("project"), s.NumLimits()), "[{project DISK_GB 90 0}] 3")
 	_, _, err := s.Apply(now, Txn{Ops: []Op{SetLimit{"project", "DISK_GB", 20}, claimOp(absent, alloc("storage", "DISK_GB", 30))}}, nil)
 	e, _ := err.(*Error) //nolint:errorlint // these errors are never wrapped
-	if e == nil || e.Limit == nil || *e.Limit != (BeyondLimit{"project", "DISK_GB", 20, 0, 30}) {
+	if e == nil || e.Limit == nil || *e.Limit != (BeyondLimit{Project: "project", Class: "DISK_GB", Limit: 20, More: 30}) {
 		t.Errorf("refused with %s", describe(err))
 	}
 }

@@ -201,7 +201,7 @@ func (c *generator) knownConsumer() UUID {
 }
 
 func (c *generator) claim() ConsumerClaim {
-	claim := ConsumerClaim{Consumer: c.consumer(), Project: pick(c, "", "p", "q"), User: pick(c, "", "u"), Type: pick(c, "", "T")}
+	claim := ConsumerClaim{Consumer: c.consumer(), Project: pick(c, "", "p", "q"), User: pick(c, "", "u", "v"), Type: pick(c, "", "T")}
 	claim.Allocations = some(c, 2, c.allocation)
 	return claim
 }
@@ -272,7 +272,7 @@ func (c *generator) change() ChangeMode { return pick(c, Set, Add, Remove) }
 func (c *generator) generation(of UUID) Generation { return Generation{of, uint64(c.IntN(20))} }
 
 func (c *generator) op() Op {
-	switch c.IntN(37) {
+	switch c.IntN(39) {
 	case 0, 1, 2, 3:
 		return CreateProvider{c.newUUID(), c.newName(), c.parent()}
 	case 4:
@@ -317,6 +317,10 @@ func (c *generator) op() Op {
 		return EndHolds{some(c, 3, c.endedHold)}
 	case 34, 35:
 		return SetLimit{pick(c, "p", "p", "q", "r"), c.class(), int64(pick(c, NoLimit, 0, 3, 3, 10, 10, 30))}
+	case 37:
+		return SetDetails{Consumer: c.knownConsumer(), Details: Details{Login: pick(c, "", "eva", "bob")}}
+	case 38:
+		return SetUserLimit{pick(c, "u", EveryUser), c.class(), int64(pick(c, NoLimit, 0, 3, 10, 30))}
 	case 36:
 		return SetPulses{some(c, 3, func() PulseOf {
 			return PulseOf{c.uuid(), Pulse{pick[uint32](c, 0, 10, 60, 86401), pick[Time](c, 0, 5, -1)}}

@@ -204,5 +204,11 @@ func (s *State) Renumbered(revision uint64, generation func(what string, of Gene
 	for r := range s.LimitRecords() {
 		b.AddLimit(r)
 	}
+	for r := range s.DetailsRecords() {
+		b.AddDetails(r)
+	}
+	for r := range s.UserLimitRecords() {
+		b.AddUserLimit(r)
+	}
 	return b.Build()
 }

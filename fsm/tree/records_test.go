@@ -20,6 +20,8 @@ type records struct {
 	cordons                      []CordonRecord
 	holds                        []HoldRecord
 	limits                       []LimitRecord
+	userLimits                   []UserLimitRecord
+	details                      []DetailsRecord
 	pulses                       []PulseRecord
 }
 
@@ -29,6 +31,7 @@ func recordsOf(s *State) *records {
 		goneProviders: slices.Collect(s.GoneProviderRecords()), goneConsumers: slices.Collect(s.GoneConsumerRecords()),
 		names: slices.Collect(s.NameRecords()), cordons: slices.Collect(s.CordonRecords()),
 		holds: slices.Collect(s.HoldRecords()), limits: slices.Collect(s.LimitRecords()),
+		userLimits: slices.Collect(s.UserLimitRecords()), details: slices.Collect(s.DetailsRecords()),
 		pulses: slices.Collect(s.PulseRecords()),
 	}
 	for p := range s.ProviderRecords() {
@@ -75,6 +78,12 @@ func (r *records) build() (*State, error) {
 	for _, p := range r.pulses {
 		b.AddPulse(p)
 	}
+	for _, l := range r.userLimits {
+		b.AddUserLimit(l)
+	}
+	for _, d := range r.details {
+		b.AddDetails(d)
+	}
 	for _, l := range r.limits {
 		b.AddLimit(l)
 	}
@@ -91,6 +100,7 @@ func TestRecordsRoundTrip(t *testing.T) {
 		"with cordons":         mustApply(t, sample(t), CordonProvider{Provider: ByName("host"), Reason: "fan", By: "ann"}, CordonProvider{Provider: ByName("nic")}),
 		"with holds":           mustApply(t, sample(t), claimOp(absent, alloc("numa1", "VCPU", 1)), claimOp(198, alloc("numa1", "VCPU", 1)), lease(absent, 30), holdFor(198, 60)),
 		"with pulses":          mustApply(t, sample(t), SetPulses{[]PulseOf{pulse(1, 60, 0), pulse(5, 10, now)}}),
+		"with people":          mustApply(t, sample(t), SetUserLimit{EveryUser, "VCPU", 1}, SetDetails{Consumer: testUUID(guest), Details: Details{PID: 7}}),
 		"with limits":          mustApply(t, sample(t), SetLimit{"project", "VCPU", 1}, SetLimit{"project", "DISK_GB", 100}, SetLimit{"other", "VCPU", 0}),
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -34,6 +34,9 @@ type tables struct {
 	holds  table[UUID, Hold]    // by consumer
 	pulses table[uint32, Pulse] // of providers with an agent
 
+	details    table[UUID, *Details] // by consumer
+	userLimits table[userClass, int64]
+
 	// The indexes below are derived from the records; Check verifies them.
 	byUUID      table[UUID, uint32]
 	byName      table[string, uint32]
@@ -45,6 +48,7 @@ type tables struct {
 	silent      table[uint32, struct{}] // providers whose agent is silent
 	claims      persistent.Ledger[claimKey, struct{}]
 	holdings    table[ownerKey, *holding]
+	userUsage   table[userClass, int64] // only of classes that have a user limit
 
 	quotas    table[string, *quota] // by project
 	numLimits int                   // total over all quotas
@@ -86,6 +90,7 @@ func newTables() tables {
 		silent:      newTable[uint32, struct{}](searchOrdered),
 		pulses:      newTable[uint32, Pulse](searchOrdered),
 		quotas:      newTable[string, *quota](searchOrdered),
+		userLimits:  newTable(searchUserClass),
 		ledgers:     ledgers{line: persistent.NewLine()},
 	}
 	t.dropConsumers()
@@ -97,6 +102,7 @@ func (t *tables) dropConsumers() {
 	t.consumers, t.deletedConsumers = persistent.NewLedger[UUID, *consumer](SearchUUID, SearchUUID), newTombstones()
 	t.claims, t.holdings = persistent.NewLedger(searchClaim[struct{}], searchClaim), newTable(searchOwner)
 	t.holds = newTable[UUID, Hold](SearchUUID)
+	t.details, t.userUsage = newTable[UUID, *Details](SearchUUID), newTable(searchUserClass)
 }
 
 // freeze marks every table as shared, so that the next write copies it.
@@ -106,6 +112,7 @@ func (t *tables) freeze() {
 	t.providers.edit, t.byUUID.edit, t.holdings.edit, t.holds.edit, t.quotas.edit = nil, nil, nil, nil, nil
 	t.ledgers.edit, t.ledgers.permanent = nil, false
 	t.silent.edit, t.pulses.edit = nil, nil
+	t.details.edit, t.userLimits.edit, t.userUsage.edit = nil, nil, nil
 	t.deletedProviders.freeze()
 	t.deletedConsumers.freeze()
 	t.aggregateNames.freeze()
@@ -127,7 +134,7 @@ func (s *State) Revision() uint64 { return s.revision }
 // Empty reports whether the state has no providers, consumers, custom classes or traits, names or
 // limits.
 func (s *State) Empty() bool {
-	return s.providers.len() == 0 && s.consumers.Len() == 0 && !s.classes.hasCustom() && !s.traits.hasCustom() && s.NumNames() == 0 && s.numLimits == 0
+	return s.providers.len() == 0 && s.consumers.Len() == 0 && !s.classes.hasCustom() && !s.traits.hasCustom() && s.NumNames() == 0 && s.numLimits+s.userLimits.len() == 0
 }
 
 // NumProviders returns the number of providers.

@@ -23,6 +23,8 @@ const (
 	AggregateTarget Noun = "aggregate"
 	// ProjectTarget is a project that is given a limit.
 	ProjectTarget Noun = "project"
+	// UserTarget is a user that is given a limit.
+	UserTarget Noun = "user"
 )
 
 // Name is the target's name, or its UUID if the operation has no name.

@@ -196,6 +196,9 @@ func (o RemoveResourceClass) apply(d *draft) error {
 	if project, limited := d.projectWithLimit(number); limited {
 		return reject(CodeClassInUse, "project %s has a limit of resource class %s", project, o.Class).withField("name")
 	}
+	if user, limited := d.limitedUser(number); limited {
+		return reject(CodeClassInUse, "user %s has a limit of resource class %s", user, o.Class).withField("name")
+	}
 	return d.removeTerm("remove resource class", &d.classes, o.Class, number)
 }
 

@@ -29,12 +29,14 @@ type Touched struct {
 }
 
 type writeSet struct {
-	providers []write[uint32, provider]
-	consumers []write[UUID, consumer]
-	names     []write[nameKey, string]
-	holds     []write[UUID, Hold]
-	limits    []write[limitKey, int64]
-	pulses    []write[uint32, Pulse]
+	providers  []write[uint32, provider]
+	consumers  []write[UUID, consumer]
+	names      []write[nameKey, string]
+	holds      []write[UUID, Hold]
+	limits     []write[limitKey, int64]
+	pulses     []write[uint32, Pulse]
+	details    []write[UUID, Details]
+	userLimits []write[userClass, int64]
 }
 
 func (t *Touched) writes() writeSet {
@@ -97,13 +99,16 @@ func (t *Touched) Rules() Rules { return t.cur.rules }
 // finishWrites returns the transaction's write set and effect, with each record listed once.
 func (d *draft) finishWrites(prev, cur *State) (*Touched, Effect) {
 	t := &Touched{prev: prev, cur: cur}
-	all := writeSet{d.providerLog, d.consumerLog, d.nameLog, d.holdLog, d.limitLog, d.pulseLog}
-	if len(all.providers) > 1 || len(all.consumers) > 1 || len(all.names)+len(all.holds)+len(all.limits)+len(all.pulses) > 0 {
+	all := writeSet{d.providerLog, d.consumerLog, d.nameLog, d.holdLog, d.limitLog, d.pulseLog, d.detailsLog, d.userLimitLog}
+	if len(all.providers) > 1 || len(all.consumers) > 1 || len(all.names)+len(all.holds)+len(all.limits)+len(all.pulses)+len(all.details)+len(all.userLimits) > 0 {
 		coalesceProviders, coalesceConsumers := coalesce[uint32, provider], coalesce[UUID, consumer]
 		if d.writesOnce {
 			coalesceProviders, coalesceConsumers = coalesceUnique, coalesceUnique
 		}
-		all = writeSet{coalesceProviders(d.providerLog), coalesceConsumers(d.consumerLog), coalesce(d.nameLog), coalesce(d.holdLog), coalesce(d.limitLog), coalesce(d.pulseLog)}
+		all = writeSet{
+			coalesceProviders(d.providerLog), coalesceConsumers(d.consumerLog), coalesce(d.nameLog), coalesce(d.holdLog), coalesce(d.limitLog), coalesce(d.pulseLog),
+			coalesce(d.detailsLog), coalesce(d.userLimitLog),
+		}
 		t.all = new(all)
 	}
 	if t.all == nil && len(all.providers) > 0 {

@@ -116,7 +116,7 @@ func newServer(node Node, c Config) *server {
 		maxTreeSize: maxTreeProviders, maxNames: maxNames,
 		watchSlots: make(chan struct{}, maxWatches), hub: newWatchHub(node), shutdown: c.Ending,
 		searchSlots: newSearchSlots(c.SearchesMax), dryRunSlots: make(chan struct{}, maxDryRuns), backupSlots: make(chan struct{}, maxBackups), version: c.Version, levels: c.LogLevels, memory: c.Memory,
-		auditDir: c.AuditDir, auditSlot: make(chan struct{}, 1), workers: newWorkerPool(), batchActions: []string{policy.WriteHolds},
+		auditDir: c.AuditDir, auditSlot: make(chan struct{}, 1), workers: newWorkerPool(), batchActions: []string{policy.WriteHolds, policy.WriteOwnClaims},
 		unmet: c.Unmet, flavors: flavorCounts{read: c.Flavors, latest: wire.FlavorFittings{Flavors: []wire.FlavorFitting{}}},
 	}
 	if s.unmet == nil {
@@ -319,12 +319,10 @@ func (b routeHandler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 	mw.found = true
 	out := mw.out
-	action := b.action
-	if action != "" && !b.s.policy.Allows(action, out.identity, "") {
-		if action = policy.WriteHolds; !b.allowsHolds || !b.s.policy.Allows(action, out.identity, "") {
-			b.fail(out, r, action, forbidden(b.action))
-			return
-		}
+	action, ok := b.allowedAction(b.s.policy, out.identity)
+	if !ok {
+		b.fail(out, r, action, b.forbiddenFor(b.s.policy, out.identity))
+		return
 	}
 	if out.batched && !b.batchable {
 		b.s.fail(out, reject(wire.CodeInvalid, "path", "%s %s can't be part of a batch", b.method, b.path))

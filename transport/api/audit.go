@@ -15,7 +15,7 @@ func auditRoutes() []route {
 		action: policy.ReadAudit, response: wire.Audit{}, serve: (*call).audit,
 	}, {
 		method: "GET", path: "/v1/history", query: []string{"of", "since", "limit", "after"},
-		action: policy.ReadAudit, response: wire.History{}, serve: (*call).history,
+		action: policy.ReadAudit, ownAction: policy.ReadOwnHistory, response: wire.History{}, serve: (*call).history,
 	}}
 }
 

@@ -48,8 +48,8 @@ func (c *call) authorizeTxn(txn *tree.Txn) error {
 		return nil
 	}
 	apiErr := forbidden(action)
-	if c.action == policy.WriteHolds {
-		apiErr = c.holdsOnlyError(action)
+	if c.confined() {
+		apiErr = c.holdsOnlyError(action, txn, i)
 	}
 	apiErr.Op = &i
 	return apiErr
@@ -58,9 +58,9 @@ func (c *call) authorizeTxn(txn *tree.Txn) error {
 // Denied returns the index and action of the first operation that the policy does not allow to id. The
 // action is empty if all are allowed. Each operation needs the same action as the route that performs
 // it alone. checked is the action of the request's route, which the caller has already verified. If it
-// is policy.WriteHolds, the transaction may change only holds of id's project.
+// is policy.WriteHolds or policy.WriteOwnClaims, the transaction may change only holds of id's project.
 func Denied(p *policy.Policy, id auth.Identity, checked string, txn *tree.Txn) (op int, action string) {
-	if checked == policy.WriteHolds {
+	if isConfined(checked) {
 		i, ok := ownHolds(id, txn)
 		if ok {
 			return 0, ""

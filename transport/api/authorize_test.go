@@ -46,9 +46,9 @@ func TestEveryRouteHasARule(t *testing.T) {
 	asked := []string{policy.WriteGenerations, policy.WriteStandardNames} // operations without a route of their own
 	var open []string
 	for _, r := range routes() {
-		asked = append(asked, r.action)
+		asked = append(asked, r.action, r.ownAction)
 		if r.allowsHolds {
-			asked = append(asked, policy.WriteHolds)
+			asked = append(asked, policy.WriteHolds, policy.WriteOwnClaims)
 		}
 		switch {
 		case r.isBatch: // each batched call is authorized separately
@@ -173,7 +173,7 @@ func TestEveryOperationHasARule(t *testing.T) {
 		"raise_generations": policy.WriteGenerations, "add_standard_names": policy.WriteStandardNames,
 		"cordon": policy.WriteCordons, "uncordon": policy.WriteCordons,
 		"hold": policy.WriteConsumers, "end_holds": policy.WriteConsumers,
-		"set_limit": policy.WriteLimits, "silence": policy.WriteProviders,
+		"set_limit": policy.WriteLimits, "set_user_limit": policy.WriteLimits, "set_details": policy.WriteConsumers, "silence": policy.WriteProviders,
 	}
 	for _, op := range fsm.Ops() {
 		rule := tree.Action(op)

@@ -23,6 +23,7 @@ type findRequest struct {
 	wire.FindClaim // with the question expanded
 	consumers      []tree.ConsumerClaim
 	fingerprint    fsm.Question
+	details        tree.Details
 	dryRun         bool
 	withChanges    bool
 	waitUntil      time.Time
@@ -43,6 +44,9 @@ type findAttempt struct {
 func (c *call) findClaim(f wire.FindClaim) (response, error) {
 	req, err := c.parseFind(f)
 	if err != nil {
+		return response{}, err
+	}
+	if err := c.requireOwnClaimsSupport(); err != nil {
 		return response{}, err
 	}
 	for range maxFindAttempts {
@@ -73,6 +77,16 @@ func (c *call) parseFind(f wire.FindClaim) (*findRequest, error) {
 	}
 	if err := c.authorizeFind(f, req.consumers); err != nil {
 		return nil, err
+	}
+	if c.action == policy.WriteOwnClaims && req.Ticket == "" {
+		req.Ticket = wire.TicketNew // leave alone what is reserved for waiting claims
+	}
+	if f.Details != nil {
+		op, rejected := parseDetails(*f.Details)
+		if rejected != nil {
+			return nil, prefixField("find", rejected)
+		}
+		req.details = op.Details
 	}
 	if req.dryRun, err = c.boolParam(wire.ParamDryRun); err != nil {
 		return nil, err
@@ -114,6 +128,9 @@ func (c *call) attemptFind(req *findRequest) (findAttempt, error) {
 			return findAttempt{result: *previous}, nil
 		}
 		return findAttempt{}, prefixErrorField("find", err)
+	}
+	if view.Tree.Rules() >= tree.RulesFourth { // older members cannot store details
+		choice.Details = req.details
 	}
 	attempt := findAttempt{choice: choice}
 	switch {
@@ -159,7 +176,7 @@ func (c *call) findResponse(req *findRequest, result fsm.Result) (response, erro
 // fingerprintOf identifies a request for deduplication. It does not depend on the order of keys, on
 // white space, or on the wait time and ticket, which change between retries.
 func fingerprintOf(f wire.FindClaim) (fsm.Question, error) {
-	f.WaitSeconds, f.Ticket = 0, ""
+	f.WaitSeconds, f.Ticket, f.Details = 0, "", nil
 	text, err := json.Marshal(f)
 	return sha256.Sum256(text), err
 }
@@ -197,7 +214,7 @@ func (c *call) claimants(f wire.FindClaim) ([]tree.ConsumerClaim, error) {
 		} else {
 			claim.Consumer = uuidSource{requestID: c.requestID}.derive("consumer %d", i)
 		}
-		if c.action == policy.WriteHolds {
+		if c.confined() {
 			setDefaultOwner(c.out.identity, &claim)
 		}
 		all[i] = claim
@@ -269,6 +286,9 @@ func (c *call) addChosen(resp *wire.Result, claimants []tree.ConsumerClaim, q wi
 		if consumer, ok := view.Tree.FindConsumer(claim.Consumer); ok {
 			if end, ends := consumer.Hold(); ends {
 				chosen.Fence = end.Fence
+				if end.Lease != 0 && end.Until != 0 {
+					chosen.ForSeconds = max(1, int64(timeOf(end.Until).Sub(timeOf(c.s.node.Now())).Round(time.Second)/time.Second))
+				}
 			}
 			var providers []tree.Provider
 			chosen.Allocations = showChosen(consumer)

@@ -83,6 +83,8 @@ func (c *call) endWait(req *findRequest, choice *candidates.Choice, w *cluster.W
 	reason := "there was no room in time"
 	switch {
 	case explained != nil:
+	case w.Limit != nil && w.Limit.User != "":
+		reason = fmt.Sprintf("earlier claims of user %s wait for what is left of their limit on %s", excerpt(w.Limit.User), w.Limit.Class)
 	case w.Limit != nil:
 		reason = fmt.Sprintf("earlier claims of project %s wait for what is left of its limit on %s", excerpt(w.Limit.Project), w.Limit.Class)
 	case w.Ahead > 0:

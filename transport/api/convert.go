@@ -222,6 +222,10 @@ func convertOp(ids uuidSource, o *wire.Op) (tree.Op, *wire.Error) {
 		return tree.UncordonProvider{Provider: tree.ParseRef(o.Uncordon.Provider)}, nil
 	case o.SetLimit != nil:
 		return convertLimit(*o.SetLimit)
+	case o.SetUserLimit != nil:
+		return convertUserLimit(*o.SetUserLimit)
+	case o.SetDetails != nil:
+		return convertDetails(*o.SetDetails)
 	case o.CreateTrait != nil:
 		return tree.CreateTrait{Trait: o.CreateTrait.Name}, nil
 	default:

@@ -100,7 +100,7 @@ func addDeviceHolders(devices []wire.OverviewDevice, providers []tree.Provider, 
 				continue
 			}
 			seen[consumer.UUID()] = true
-			holder := wire.Holder{Consumer: consumer.UUID().String(), Name: consumer.Name()}
+			holder := showHolder(consumer)
 			for _, a := range consumer.Allocations() {
 				if a.Class != class {
 					continue

@@ -4,7 +4,6 @@ import (
 	"github.com/treenode/treenode/cluster"
 	"github.com/treenode/treenode/fsm"
 	"github.com/treenode/treenode/fsm/tree"
-	"github.com/treenode/treenode/transport/policy"
 	"github.com/treenode/treenode/transport/wire"
 )
 
@@ -56,7 +55,7 @@ func (c *call) addChanges(resp *wire.Result, result fsm.Result) {
 	// A caller who may write claims but not read them must not see them here. Callers with
 	// policy.WriteHolds change only their project's holds, which they may see.
 	rights := c.s.rightsOf(c.out.identity)
-	rights.consumers = rights.consumers || c.action == policy.WriteHolds
+	rights.consumers = rights.consumers || c.confined()
 	for change := range touched.Changes() {
 		if !rights.canSee(showChange(change)) {
 			continue

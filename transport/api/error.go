@@ -46,7 +46,7 @@ func fromTree(e *tree.Error) *wire.Error {
 		apiErr.Op = &e.Op
 	}
 	if l := e.Limit; l != nil {
-		apiErr.Limit = &wire.LimitExceeded{Limit: wire.Limit{Project: l.Project, ResourceClass: l.Class, Limit: l.Limit, Used: l.Used}, More: l.More}
+		apiErr.Limit = &wire.LimitExceeded{Limit: wire.Limit{Project: l.Project, ResourceClass: l.Class, Limit: l.Limit, Used: l.Used}, More: l.More, User: l.User}
 	}
 	for _, c := range e.Conflicts {
 		conflict := wire.Conflict{Precondition: c.Precondition, Provider: c.Provider, Consumer: c.Consumer}

@@ -98,7 +98,8 @@ func findHolders(s *tree.State, providers []tree.Provider, class string, budget 
 				i, known := positions[u]
 				if !known {
 					i, positions[u] = len(all), len(all)
-					all = append(all, wire.Holder{Consumer: u.String(), Name: s.NameOf(tree.OfConsumer, u), Since: timeOf(consumer.UpdatedAt())})
+					all = append(all, showHolder(consumer))
+					all[i].Since = timeOf(consumer.UpdatedAt())
 				}
 				all[i].Amount += a.Amount
 				all[i].On = append(all[i].On, p.Name())

@@ -6,6 +6,7 @@ import (
 	"github.com/treenode/treenode/cluster"
 	"github.com/treenode/treenode/cluster/audit"
 	"github.com/treenode/treenode/fsm/tree"
+	"github.com/treenode/treenode/transport/policy"
 	"github.com/treenode/treenode/transport/wire"
 )
 
@@ -26,6 +27,12 @@ func (c *call) history() (response, error) {
 	if err != nil {
 		return response{}, err
 	}
+	ownOnly := c.action == policy.ReadOwnHistory
+	if ownOnly {
+		if subject, err = c.ownHistorySubject(view.Tree, subject); err != nil {
+			return response{}, err
+		}
+	}
 	q, current := historyQuery(view.Tree, subject)
 	q.Since, q.Limit, q.After = since, limit, c.query.Get("after")
 	known := audit.Known{}
@@ -33,6 +40,9 @@ func (c *call) history() (response, error) {
 		var err error
 		if known, err = audit.KnownSince(c.s.auditDir); err != nil {
 			return audit.Page{}, err
+		}
+		if ownOnly {
+			return c.ownHistory(view.Tree, q)
 		}
 		return audit.History(c.r.Context(), c.s.auditDir, q)
 	})

@@ -60,7 +60,7 @@ func (c *call) getHold() (response, error) {
 		_, exists = consumer.Hold()
 	}
 	switch {
-	case c.action == policy.WriteHolds && (!exists || !c.maySeeClaim(consumer)):
+	case c.confined() && (!exists || !c.maySeeClaim(consumer)):
 		return response{}, forbidden(policy.ReadConsumers)
 	case !exists && endless:
 		return response{}, reject(wire.CodeConsumerNotFound, "uuid", "%s has no claim", excerpt(ref))
@@ -96,7 +96,7 @@ func (c *call) getHold() (response, error) {
 // maySeeClaim reports whether the caller may read a claim. A caller who only has
 // policy.WriteHolds sees the holds of their project, and their own claims without an end.
 func (c *call) maySeeClaim(claim tree.Consumer) bool {
-	if c.action != policy.WriteHolds {
+	if !c.confined() {
 		return true
 	}
 	_, ends := claim.Hold()
@@ -125,7 +125,7 @@ func machineOf(p tree.Provider) tree.Provider {
 // listHolds lists holds. A caller who only has policy.WriteHolds sees only those of their project.
 func (c *call) listHolds() (response, error) {
 	project, user := c.query.Get("project"), c.query.Get("user")
-	if ownProject := c.out.identity.Project; c.action == policy.WriteHolds {
+	if ownProject := c.out.identity.Project; c.confined() {
 		if ownProject == "" || project != "" && project != ownProject {
 			return response{}, forbidden(policy.ReadConsumers)
 		}
@@ -161,11 +161,14 @@ func (c *call) listHolds() (response, error) {
 	if more {
 		next = found[len(found)-1].Consumer
 	}
+	if c.confined() {
+		return response{body: wire.HoldsAnswer{State: stateOf(view), Holds: append([]wire.Hold{}, found...), Next: next, OnlyProject: project}}, nil
+	}
 	return listResponse(stateOf(view), "holds", found, func(h wire.Hold) wire.Hold { return h }, next), nil
 }
 
 func showHold(c tree.Consumer) wire.Hold {
-	hold := wire.Hold{Consumer: c.UUID().String(), Name: c.Name(), Allocations: showChosen(c)}
+	hold := wire.Hold{Consumer: c.UUID().String(), Name: c.Name(), Allocations: showChosen(c), Details: showDetails(c)}
 	hold.Project, hold.User, _ = ownerOrDefault(c.Project(), c.User(), "")
 	if h, ends := c.Hold(); ends {
 		hold.Until, hold.LeaseSeconds, hold.Fence = untilOf(h), int64(h.Lease), h.Fence

@@ -46,7 +46,7 @@ func (c *call) renewHolds() (response, error) {
 		}
 		requested[id] = true
 		// A claim that this node has not applied yet is passed on: the leader knows if it exists.
-		if claim, ok := local.Tree.FindConsumer(id); ok && c.ofOtherProject(claim) {
+		if claim, ok := local.Tree.FindConsumer(id); ok && c.offLimits(claim) {
 			resp.Gone = append(resp.Gone, text)
 		} else {
 			allowed = append(allowed, id)
@@ -86,9 +86,10 @@ func (c *call) renewHolds() (response, error) {
 	return response{body: resp}, err
 }
 
-// ofOtherProject reports whether the caller is confined to a project other than the claim's.
-func (c *call) ofOtherProject(claim tree.Consumer) bool {
-	return c.action == policy.WriteHolds && claim.Project() != c.out.identity.Project
+// offLimits reports whether the caller is confined to a project or user other than the claim's.
+func (c *call) offLimits(claim tree.Consumer) bool {
+	id := &c.out.identity
+	return c.confined() && claim.Project() != id.Project || c.action == policy.WriteOwnClaims && claim.User() != id.User
 }
 
 // losses returns, for each consumer, the last change between two log indexes that took resources
@@ -132,7 +133,7 @@ func (c *call) addLosses(found map[tree.UUID]wire.HoldLoss, consumers map[tree.U
 			continue
 		}
 		for before, after := range e.Results[i].Touched.Consumers() {
-			if !before.Exists() || !consumers[before.UUID()] || c.ofOtherProject(before) || !shrunk(before, after) {
+			if !before.Exists() || !consumers[before.UUID()] || c.offLimits(before) || !shrunk(before, after) {
 				continue
 			}
 			loss, err := lossOf(e.Data, i)

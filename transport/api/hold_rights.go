@@ -71,6 +71,8 @@ func pinHolds(id auth.Identity, txn *tree.Txn) {
 			if op.Of == tree.OfConsumer {
 				pin(op.UUID, false)
 			}
+		case tree.SetDetails:
+			pin(op.Consumer, false)
 		}
 	}
 }
@@ -127,6 +129,8 @@ func ownHolds(id auth.Identity, txn *tree.Txn) (op int, ok bool) {
 			delete(endless, op.Consumer)
 		case tree.SetName:
 			ok = op.Of == tree.OfConsumer && pinned[op.UUID]
+		case tree.SetDetails:
+			ok = pinned[op.Consumer]
 		default:
 			ok = false
 		}
@@ -142,15 +146,19 @@ func ownHolds(id auth.Identity, txn *tree.Txn) (op int, ok bool) {
 
 // restricted returns a transaction as the leader would propose it for this caller.
 func (c *call) restricted(txn tree.Txn) tree.Txn {
-	if id := c.out.identity; c.action == policy.WriteHolds {
-		txn.Preconditions = append(slices.Clip(txn.Preconditions), tree.Precondition{Kind: tree.OwnHolds, Project: id.Project, User: id.User})
+	if id := c.out.identity; c.confined() {
+		own := tree.Precondition{Kind: tree.OwnHolds, Project: id.Project, User: id.User}
+		if c.action == policy.WriteOwnClaims {
+			own.Kind = tree.OwnClaims
+		}
+		txn.Preconditions = append(slices.Clip(txn.Preconditions), own)
 	}
 	return txn
 }
 
 // authorizeFind checks a find-and-claim as the transaction that the leader will make of it.
 func (c *call) authorizeFind(f wire.FindClaim, consumers []tree.ConsumerClaim) error {
-	if c.action != policy.WriteHolds {
+	if !c.confined() {
 		if !c.s.policy.Allows(policy.ReadProviders, c.out.identity, "") {
 			return forbidden(policy.ReadProviders)
 		}
@@ -165,8 +173,8 @@ func (c *call) authorizeFind(f wire.FindClaim, consumers []tree.ConsumerClaim) e
 	for _, claim := range consumers {
 		txn.Preconditions = append(txn.Preconditions, tree.Precondition{Kind: tree.ConsumerAbsent, Consumer: claim.Consumer})
 	}
-	if _, ok := ownHolds(c.out.identity, &txn); !ok {
-		return c.holdsOnlyError(policy.WriteConsumers)
+	if i, ok := ownHolds(c.out.identity, &txn); !ok {
+		return c.holdsOnlyError(policy.WriteConsumers, &txn, i)
 	}
 	return nil
 }
@@ -175,24 +183,28 @@ func (c *call) authorizeFind(f wire.FindClaim, consumers []tree.ConsumerClaim) e
 // Placement query otherwise ignores. An older leader would reject that request.
 func (c *call) restrictedChoice(s *tree.State, f wire.FindClaim, consumers []tree.ConsumerClaim) (*candidates.Choice, error) {
 	choice, err := choiceOf(s, f, consumers)
-	if err == nil && c.action == policy.WriteHolds && choice.Request.Rules == candidates.PerClass {
+	if err == nil && c.confined() && choice.Request.Rules == candidates.PerClass {
 		choice.Request.InService = s.Rules() >= tree.RulesFourth
 	}
 	return choice, err
 }
 
-// holdsOnlyError returns the error for a change that fails ownHolds and therefore needs the action.
-func (c *call) holdsOnlyError(action string) *wire.Error {
+// holdsOnlyError returns the error for a change whose operation op fails ownHolds, and so needs the action.
+func (c *call) holdsOnlyError(action string, txn *tree.Txn, op int) *wire.Error {
 	e := forbidden(action)
 	e.Message += fmt.Sprintf("; you may make only claims that end, as user %s of project %s", c.out.identity.User, c.out.identity.Project)
+	e.Message += confinementHint(c.out.identity, txn, op)
 	return e
 }
 
 // notOwnHoldError returns a forbidden error if txn failed because a claim is not a hold of the caller's
-// project, and nil otherwise. It does not reveal whether the claim exists.
-func notOwnHoldError(txn *tree.Txn, r *fsm.Result) *wire.Error {
+// project, and nil otherwise. It reveals whether the claim exists only to callers who may read claims.
+func (c *call) notOwnHoldError(txn *tree.Txn, r *fsm.Result) *wire.Error {
 	for _, conflict := range r.Refused.Conflicts {
-		if txn.Preconditions[conflict.Precondition].Kind == tree.ConsumerHeld {
+		if p := &txn.Preconditions[conflict.Precondition]; p.Kind == tree.ConsumerHeld {
+			if e := c.notOwnClaimError(p.Consumer, r.Index); e != nil {
+				return e
+			}
 			return reject(wire.CodeForbidden, "", "the policy does not allow %s to you, and your project has no claim here that ends by itself", policy.WriteConsumers)
 		}
 	}

@@ -101,7 +101,7 @@ func (c *call) exceededLimit(s *tree.State, q wire.Question, r *candidates.Reque
 	return apiErr.Limit
 }
 
-// addLimitHolders adds the project's largest holders to a limit error, if the caller may read
+// addLimitHolders adds the project's or user's largest holders to a limit error, if the caller may read
 // consumers. It adds none if the state can't be read in time.
 func (c *call) addLimitHolders(rejected *wire.Error) {
 	if rejected.Limit == nil || !c.s.policy.Allows(policy.ReadConsumers, c.out.identity, "") {
@@ -112,7 +112,7 @@ func (c *call) addLimitHolders(rejected *wire.Error) {
 		return
 	}
 	l, budget := rejected.Limit, maxScannedClaims
-	selection, err := resolveConsumerFilter(view.Tree, consumerFilter{project: l.Project, class: l.ResourceClass})
+	selection, err := resolveConsumerFilter(view.Tree, consumerFilter{project: l.Project, user: l.User, class: l.ResourceClass})
 	if err != nil {
 		return
 	}
@@ -123,7 +123,8 @@ func (c *call) addLimitHolders(rejected *wire.Error) {
 		if !selection.Holds(consumer) {
 			continue
 		}
-		holder := wire.Holder{Consumer: consumer.UUID().String(), Name: view.Tree.NameOf(tree.OfConsumer, consumer.UUID()), Since: timeOf(consumer.UpdatedAt())}
+		holder := showHolder(consumer)
+		holder.Since = timeOf(consumer.UpdatedAt())
 		for _, a := range consumer.Allocations() {
 			if a.Class == l.ResourceClass {
 				holder.Amount += a.Amount

@@ -41,12 +41,22 @@ func (c *call) parseRequestID() error {
 // of errors to the route's body.
 func (c *call) mutate(t wire.Txn, rewriteField func(*wire.Error) *wire.Error) (response, error) {
 	txn, rejected := convert(c.requestID, t)
+	var details []tree.Op
 	if rejected == nil {
-		if c.action == policy.WriteHolds {
+		details, rejected = claimDetailOps(t)
+	}
+	if rejected == nil {
+		if c.confined() {
 			pinHolds(c.out.identity, &txn)
 		}
 		if err := c.authorizeTxn(&txn); err != nil {
 			return response{}, err
+		}
+		if err := c.requireOwnClaimsSupport(); err != nil {
+			return response{}, err
+		}
+		if c.action == policy.WriteOwnClaims { // all members support it, so do not rely on the leader alone
+			txn = c.restricted(txn)
 		}
 		if err := c.checkConfusableNames(t); err != nil {
 			if apiErr, ok := errors.AsType[*wire.Error](err); ok && rewriteField != nil {
@@ -67,7 +77,7 @@ func (c *call) mutate(t wire.Txn, rewriteField func(*wire.Error) *wire.Error) (r
 		if dryRun {
 			propose = c.dryRun
 		}
-		result, err := propose(txn)
+		result, err := c.proposeWithDetails(propose, txn, details)
 		if err != nil {
 			return response{}, err
 		}
@@ -80,7 +90,7 @@ func (c *call) mutate(t wire.Txn, rewriteField func(*wire.Error) *wire.Error) (r
 			}
 			return response{body: resp, encoded: encodeResult(&resp)}, nil
 		}
-		if rejected = notOwnHoldError(&txn, &result); rejected != nil {
+		if rejected = c.notOwnHoldError(&txn, &result); rejected != nil {
 			return response{}, rejected
 		}
 		rejected = fromTree(result.Refused)

@@ -27,12 +27,14 @@ var callers = map[string]auth.Identity{
 	"reader":         {User: "rita", Project: "ml", Roles: []string{"reader"}},
 	"member":         {User: "eva", Project: "ml", Roles: []string{"member"}},
 	"other-member":   {User: "bob", Project: "web", Roles: []string{"member"}},
+	"user":           {User: "eva", Project: "ml", Roles: []string{"user"}},
+	"other-user":     {User: "max", Project: "ml", Roles: []string{"user"}},
 	"system-member":  {User: "sam", System: true, Roles: []string{"member"}},
 	"no-role":        {User: "nora", Project: "ml"},
 	"keystone-admin": {User: "root", Project: "ops", Roles: []string{"admin", "member", "reader"}},
 	"keystone-nova":  {User: "nova", Project: "service", Roles: []string{"service"}},
-	// Keystone gives every member the role reader too.
-	"keystone-tenant": {User: "eva", Project: "ml", Roles: []string{"member", "reader"}},
+	// Keystone gives every member the role reader too, and some clouds a role named user.
+	"keystone-tenant": {User: "eva", Project: "ml", Roles: []string{"member", "reader", "user"}},
 }
 
 // Groups of callers. A request without a valid token is "anonymous".
@@ -40,76 +42,81 @@ const (
 	admins   = "admin system-admin keystone-admin "
 	writers  = admins + "service keystone-nova "
 	readers  = writers + "system-reader "
-	owner    = "member " // of the project whose hold the path names
-	members  = owner + "other-member "
+	users    = "user other-user "
+	viewers  = readers + users
+	owner    = "member user " // of the hold that the path names
+	members  = owner + users + "other-member "
 	everyone = readers + members + "domain-admin reader system-member no-role keystone-tenant anonymous"
 )
 
 // routeRights has the callers that the default policy lets into each route. It is written out, not
 // derived from the routes' rules, so that a wrong rule shows.
 var routeRights = map[string]string{
-	"GET /v1/providers":                            readers,
+	"GET /v1/providers":                            viewers,
 	"POST /v1/providers":                           writers,
-	"GET /v1/providers/{p}":                        readers,
+	"GET /v1/providers/{p}":                        viewers,
 	"PATCH /v1/providers/{p}":                      writers,
 	"DELETE /v1/providers/{p}":                     writers,
-	"GET /v1/providers/{p}/subtree":                readers,
-	"GET /v1/providers/{p}/tree":                   readers,
-	"GET /v1/trees":                                readers,
-	"GET /v1/overview":                             readers,
-	"POST /v1/overview":                            readers,
+	"GET /v1/providers/{p}/subtree":                viewers,
+	"GET /v1/providers/{p}/tree":                   viewers,
+	"GET /v1/trees":                                viewers,
+	"GET /v1/overview":                             viewers,
+	"POST /v1/overview":                            viewers,
 	"POST /v1/populate":                            writers,
-	"GET /v1/providers/{p}/inventories":            readers,
+	"GET /v1/providers/{p}/inventories":            viewers,
 	"PUT /v1/providers/{p}/inventories":            writers,
 	"PATCH /v1/providers/{p}/inventories":          writers,
 	"DELETE /v1/providers/{p}/inventories":         writers,
 	"DELETE /v1/providers/{p}/inventories/{class}": writers,
-	"GET /v1/providers/{p}/traits":                 readers,
+	"GET /v1/providers/{p}/traits":                 viewers,
 	"PUT /v1/providers/{p}/traits":                 writers,
 	"POST /v1/providers/{p}/traits":                writers,
 	"DELETE /v1/providers/{p}/traits":              writers,
-	"GET /v1/providers/{p}/aggregates":             readers,
+	"GET /v1/providers/{p}/aggregates":             viewers,
 	"PUT /v1/providers/{p}/aggregates":             writers,
 	"POST /v1/providers/{p}/aggregates":            writers,
 	"DELETE /v1/providers/{p}/aggregates":          writers,
-	"GET /v1/providers/{p}/resources":              readers,
+	"GET /v1/providers/{p}/resources":              viewers,
 	"PUT /v1/providers/{p}/resources":              writers,
 	"POST /v1/providers/{p}/resources":             writers,
 	"DELETE /v1/providers/{p}/resources":           writers,
-	"GET /v1/providers/{p}/allocations":            readers,
-	"GET /v1/providers/{p}/sharing":                readers,
-	"POST /v1/providers/{p}/changed":               readers,
-	"GET /v1/resource-classes":                     readers,
+	"GET /v1/providers/{p}/allocations":            viewers,
+	"GET /v1/providers/{p}/sharing":                viewers,
+	"POST /v1/providers/{p}/changed":               viewers,
+	"GET /v1/resource-classes":                     viewers,
 	"PUT /v1/resource-classes/{name}":              writers,
 	"DELETE /v1/resource-classes/{name}":           writers,
-	"GET /v1/outages":                              readers,
+	"GET /v1/outages":                              viewers,
 	"PUT /v1/providers/{p}/heartbeat":              writers,
 	"PUT /v1/providers/{p}/cordon":                 writers,
 	"DELETE /v1/providers/{p}/cordon":              writers,
-	"GET /v1/limits":                               readers,
+	"GET /v1/limits":                               viewers,
 	"PUT /v1/limits/{project}/{class}":             admins,
 	"DELETE /v1/limits/{project}/{class}":          admins,
-	"GET /v1/aggregates":                           readers,
-	"GET /v1/traits":                               readers,
+	"GET /v1/user-limits":                          viewers,
+	"PUT /v1/user-limits/{user}/{class}":           admins,
+	"DELETE /v1/user-limits/{user}/{class}":        admins,
+	"GET /v1/aggregates":                           viewers,
+	"GET /v1/traits":                               viewers,
 	"PUT /v1/traits/{name}":                        writers,
 	"DELETE /v1/traits/{name}":                     writers,
-	"GET /v1/consumers":                            readers,
-	"GET /v1/consumers/{uuid}":                     readers,
+	"GET /v1/consumers":                            viewers,
+	"GET /v1/consumers/{uuid}":                     viewers,
 	"PUT /v1/consumers/{uuid}":                     writers,
 	"DELETE /v1/consumers/{uuid}":                  writers + owner,
-	"GET /v1/consumers/{uuid}/hold":                readers + owner,
+	"GET /v1/consumers/{uuid}/hold":                viewers + owner,
 	"PUT /v1/consumers/{uuid}/hold":                writers + owner,
 	"GET /v1/holds":                                readers + members,
 	"POST /v1/holds/renew":                         writers + members,
-	"GET /v1/candidates":                           readers,
-	"POST /v1/candidates":                          readers,
+	"GET /v1/candidates":                           viewers,
+	"POST /v1/candidates":                          viewers,
 	"POST /v1/claims":                              writers + members,
-	"POST /v1/explain":                             readers,
-	"GET /v1/fit":                                  readers,
-	"POST /v1/fit":                                 readers,
-	"GET /v1/usage":                                readers,
-	"POST /v1/usage":                               readers,
-	"GET /v1/unmet":                                readers,
+	"POST /v1/explain":                             viewers,
+	"GET /v1/fit":                                  viewers,
+	"POST /v1/fit":                                 viewers,
+	"GET /v1/usage":                                viewers,
+	"POST /v1/usage":                               viewers,
+	"GET /v1/unmet":                                viewers,
 	"POST /v1/reshape":                             writers,
 	"POST /v1/txn":                                 writers + members,
 	"POST /v1/together":                            readers + members,
@@ -123,11 +130,11 @@ var routeRights = map[string]string{
 	"POST /v1/cluster/join-tokens":                 admins,
 	"DELETE /v1/cluster/join-tokens/{id}":          admins,
 	"GET /v1/audit":                                admins,
-	"GET /v1/history":                              admins,
-	"GET /v1/watch":                                readers,
+	"GET /v1/history":                              admins + users,
+	"GET /v1/watch":                                viewers,
 	"GET /v1/node/log-level":                       readers,
 	"PUT /v1/node/log-level":                       admins,
-	"GET /openapi.json":                            readers + "reader keystone-tenant",
+	"GET /openapi.json":                            viewers + "reader keystone-tenant",
 	"GET /healthz":                                 everyone,
 	"GET /readyz":                                  everyone,
 	"GET /metrics":                                 readers,
@@ -162,7 +169,7 @@ func TestRightsOfEveryRoute(t *testing.T) {
 		return w.Code
 	}
 	call("admin", "POST", "/v1/populate", `{"providers": [{"name": "host", "inventories": {"PGPU": {"total": 1}}}]}`)
-	fill := strings.NewReplacer("{uuid}", hold, "{p}", "x", "{name}", "x", "{class}", "x", "{id}", "x", "{project}", "x")
+	fill := strings.NewReplacer("{uuid}", hold, "{p}", "x", "{name}", "x", "{class}", "x", "{id}", "x", "{project}", "x", "{user}", "x")
 	missing := len(routeRights)
 	for _, r := range routes() {
 		name := r.method + " " + r.path

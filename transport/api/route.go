@@ -35,8 +35,10 @@ type route struct {
 	serve   func(*call) (response, error)
 	// action is the policy action that the route requires. Empty means that the route is public.
 	action string
-	// allowsHolds also admits callers who only have policy.WriteHolds.
+	// allowsHolds also admits callers who only have policy.WriteHolds or policy.WriteOwnClaims.
 	allowsHolds bool
+	// ownAction, if set, also admits callers. The handler then serves only what is the caller's own.
+	ownAction string
 	// handler, if set, is used instead of serve.
 	handler func(*server) http.Handler
 	// streams is set if the response is written in chunks, each with its own deadline.
@@ -71,6 +73,7 @@ func routes() []route {
 		withActions(policy.ReadProviders, policy.WriteProviders, []route{heartbeatRoute()}),
 		withActions(policy.ReadProviders, policy.WriteCordons, cordonRoutes()),
 		withActions(policy.ReadConsumers, policy.WriteLimits, limitRoutes()),
+		withActions(policy.ReadConsumers, policy.WriteLimits, userLimitRoutes()),
 		withActions(policy.ReadVocabulary, policy.WriteVocabulary, vocabularyRoutes()),
 		withActions(policy.ReadConsumers, policy.WriteConsumers, consumerRoutes()),
 		withActions(policy.ReadConsumers, policy.WriteConsumers, holdRoutes()),

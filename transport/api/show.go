@@ -80,7 +80,7 @@ func showDevices(p tree.Provider) map[string][]wire.Device {
 func showConsumer(c tree.Consumer, include func(tree.Provider) bool) wire.Consumer {
 	consumer := wire.Consumer{
 		UUID: c.UUID().String(), Name: c.Name(), Project: c.Project(), User: c.User(), Type: c.Type(), Generation: c.Generation(),
-		Allocations: []wire.Allocation{}, CreatedAt: timeOf(c.CreatedAt()), UpdatedAt: timeOf(c.UpdatedAt()),
+		Allocations: []wire.Allocation{}, CreatedAt: timeOf(c.CreatedAt()), UpdatedAt: timeOf(c.UpdatedAt()), Details: showDetails(c),
 	}
 	if h, ends := c.Hold(); ends {
 		consumer.Until, consumer.LeaseSeconds, consumer.Fence = untilOf(h), int64(h.Lease), h.Fence

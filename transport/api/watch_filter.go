@@ -270,7 +270,7 @@ var kindNames = []string{
 	string(tree.ChangedClassName), string(tree.ChangedTraitName), string(tree.ChangedAggregateName),
 	string(tree.ChangedProvider), string(tree.ChangedInventory), string(tree.ChangedTrait), string(tree.ChangedAggregate),
 	string(tree.ChangedDevice), string(tree.ChangedMetadata), string(tree.ChangedConsumer), string(tree.ChangedAllocation),
-	string(tree.ChangedCordon), string(tree.ChangedLimit), string(tree.ChangedSilence),
+	string(tree.ChangedCordon), string(tree.ChangedLimit), string(tree.ChangedSilence), string(tree.ChangedUserLimit),
 }
 
 // parseKinds parses a comma-separated list of kinds.

@@ -55,7 +55,7 @@ type stateCollector struct {
 	answers, maxAnswers, answerBytes, maxAnswerBytes                                  scrapeGauge
 	capacity, used, reserved, capacityAge                                             scrapeGauge
 	expiry                                                                            scrapeGauge
-	limits, waiting                                                                   scrapeGauge
+	limits, userLimits, waiting                                                       scrapeGauge
 }
 
 func newStateCollector(f *families, m *Metrics) *stateCollector {
@@ -120,8 +120,9 @@ func newStateCollector(f *families, m *Metrics) *stateCollector {
 
 		expiry: f.scrapeGauge("treenode_certificate_expiry_timestamp_seconds", "When a certificate in use expires, since 1970.", "use"),
 
-		limits:  f.scrapeGauge("treenode_limits", "Limits of what projects may hold in the node's state."),
-		waiting: f.scrapeGauge("treenode_claims_waiting", "Claims that wait for room; on the leader."),
+		limits:     f.scrapeGauge("treenode_limits", "Limits of what projects may hold in the node's state."),
+		userLimits: f.scrapeGauge("treenode_user_limits", "Limits of users, including defaults, in the node's state."),
+		waiting:    f.scrapeGauge("treenode_claims_waiting", "Claims that wait for room; on the leader."),
 	}
 }
 
@@ -217,6 +218,7 @@ func (c *stateCollector) collectView(out chan<- prometheus.Metric, view *fsm.Vie
 	c.cordons.send(out, float64(view.Tree.NumCordons()))
 	c.holds.send(out, float64(view.Tree.NumHolds()))
 	c.limits.send(out, float64(view.Tree.NumLimits()))
+	c.userLimits.send(out, float64(view.Tree.NumUserLimits()))
 	c.allocations.send(out, float64(view.Tree.NumClaims()))
 	c.revision.send(out, float64(view.Tree.Revision()))
 	c.index.send(out, float64(view.Index))

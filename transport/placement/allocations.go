@@ -208,7 +208,7 @@ func (c *call) claim(requests []consumerRequest, unknownClass func(string) *apiE
 		return c.replyEmpty(http.StatusNoContent)
 	}
 	txn := tree.Txn{Preconditions: plan.conditions, Ops: withHoldsCleared(s, plan.claims, tree.Claim{Consumers: plan.claims})}
-	result, f := c.proposeBeyondLimits(txn, s.NumLimits() > 0)
+	result, f := c.proposeBeyondLimits(txn, s.NumLimits()+s.NumUserLimits() > 0)
 	if f != nil {
 		return f
 	}

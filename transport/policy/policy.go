@@ -73,7 +73,10 @@ func (d defaults) rules() (map[string]string, error) {
 		named = legacyAliases()
 	case Open:
 		for name := range texts {
-			if name != WriteCluster && name != WriteGenerations && name != WriteStandardNames {
+			switch name {
+			case WriteCluster, WriteGenerations, WriteStandardNames:
+			case WriteOwnClaims, ReadOwnHistory: // they follow wider rules, which a file may restrict
+			default:
 				texts[name] = "@"
 			}
 		}
@@ -176,7 +179,7 @@ func (p *Policy) Unknown() []string {
 // Allows reports whether id may perform action. The action's target is the caller's own project and
 // user, except for PlacementUsages, whose target is the given project.
 func (p *Policy) Allows(action string, id auth.Identity, project string) bool {
-	if id.Domain != "" || action == WriteHolds && (id.Project == "" || id.User == "") {
+	if id.Domain != "" || (action == WriteHolds || action == WriteOwnClaims) && (id.Project == "" || id.User == "") {
 		return false
 	}
 	if id.System && !strings.HasPrefix(action, "treenode:") { // Placement's rules are project-scoped

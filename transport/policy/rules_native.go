@@ -8,7 +8,7 @@ const (
 	WriteProviders = "treenode:providers:write"
 	// WriteCordons takes providers out of service and puts them back.
 	WriteCordons = "treenode:cordons:write"
-	// WriteLimits sets project limits.
+	// WriteLimits sets the limits of projects and users.
 	WriteLimits     = "treenode:limits:write"
 	ReadVocabulary  = "treenode:vocabulary:read"
 	WriteVocabulary = "treenode:vocabulary:write"
@@ -19,8 +19,11 @@ const (
 	// WriteHolds creates, extends, releases and lists expiring claims in the caller's own project. It
 	// applies only to callers that have a project.
 	WriteHolds = "treenode:holds:write"
-	Reshape    = "treenode:reshape"
-	Transact   = "treenode:txn"
+	// WriteOwnClaims is WriteHolds for the caller's own claims only. It does not allow taking what is
+	// reserved for a waiting claim.
+	WriteOwnClaims = "treenode:holds:own"
+	Reshape        = "treenode:reshape"
+	Transact       = "treenode:txn"
 	// WriteGenerations raises generations, which are otherwise assigned by the server.
 	WriteGenerations = "treenode:generations:write"
 	// ReadCluster reads the members, their status and the state digest.
@@ -29,6 +32,8 @@ const (
 	WriteCluster = "treenode:cluster:write"
 	// ReadAudit reads the audit log.
 	ReadAudit = "treenode:audit:read"
+	// ReadOwnHistory reads the history of the caller's own claims.
+	ReadOwnHistory = "treenode:history:own"
 	// Backup downloads the entire state.
 	Backup      = "treenode:backup"
 	ReadMetrics = "treenode:metrics"
@@ -48,12 +53,14 @@ var nativeActions = map[string]string{
 	ReadConsumers:      readers,
 	WriteConsumers:     writers,
 	WriteHolds:         writers + " or role:member",
+	WriteOwnClaims:     "rule:" + WriteHolds,
 	Reshape:            writers,
 	Transact:           writers,
 	WriteGenerations:   "rule:admin_api",
 	ReadCluster:        readers,
 	WriteCluster:       "rule:admin_api",
 	ReadAudit:          "rule:admin_api",
+	ReadOwnHistory:     "rule:" + ReadAudit,
 	Backup:             "rule:admin_api",
 	ReadMetrics:        readers,
 	ReadDescription:    "rule:admin_or_service_api or role:reader",

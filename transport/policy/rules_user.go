@@ -14,6 +14,8 @@ var userActions = []string{
 	ReadVocabulary,
 	ReadConsumers,
 	ReadDescription,
+	WriteOwnClaims,
+	ReadOwnHistory,
 }
 
 // grantToUsers adds RoleUser to the expressions of userActions.

@@ -96,6 +96,10 @@ type Holder struct {
 	// On lists the names of the claimed providers. Since is when the consumer's claims last changed.
 	On    []string  `json:"on,omitempty"`
 	Since time.Time `json:"since,omitzero"`
+	// User is set only together with Details.
+	User string `json:"user,omitempty"`
+	// Details say who made the claim and what runs on it, if that was recorded.
+	Details *ConsumerDetails `json:"details,omitempty"`
 }
 
 // Unmet lists the Placement API queries for which one node found no candidates, newest first.

@@ -42,6 +42,8 @@ type FindClaim struct {
 	// Ticket identifies the claim's queue position, and comes from an earlier response. With a ticket
 	// and no WaitSeconds, the claim succeeds only if it is its turn now; see TicketNew.
 	Ticket string `json:"ticket,omitempty"`
+	// Details are recorded for each consumer. Their StartedAt is ignored.
+	Details *ConsumerDetails `json:"details,omitempty"`
 }
 
 // TicketNew is the ticket of a claim that is not queued yet. Without WaitSeconds such a claim does not
@@ -81,6 +83,9 @@ type Chosen struct {
 	Allocations []ChosenAllocation `json:"allocations"`
 	Apart       *Apart             `json:"apart,omitempty"` // see Candidate.Apart
 	Fence       uint64             `json:"fence,omitempty"` // see Hold.Fence
+	// ForSeconds is set for a leased claim whose user has a longest duration. It is the time until the
+	// holder must stop.
+	ForSeconds int64 `json:"for_seconds,omitempty"`
 }
 
 // ChosenAllocation is a consumer's allocation on one provider.

@@ -23,6 +23,8 @@ type Hold struct {
 	// same resource, the later one has the greater value.
 	Fence       uint64             `json:"fence"`
 	Allocations []ChosenAllocation `json:"allocations"`
+	// Details say who made the claim and what runs on it, if that was recorded.
+	Details *ConsumerDetails `json:"details,omitempty"`
 }
 
 // HoldAnswer is the response to a request for one Hold.
@@ -66,6 +68,8 @@ type HoldsAnswer struct {
 	State
 	Holds []Hold `json:"holds"`
 	Next  string `json:"next,omitempty"`
+	// OnlyProject is set if the caller may see only the holds of this project.
+	OnlyProject string `json:"only_project,omitempty"`
 }
 
 // RenewRequest is the body of POST /v1/holds/renew. It lists the UUIDs of the consumers whose leases to

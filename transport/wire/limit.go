@@ -37,4 +37,7 @@ type LimitExceeded struct {
 	// MoreHolders counts those omitted from the list.
 	Holders     []Holder `json:"holders,omitempty"`
 	MoreHolders int64    `json:"more_holders,omitempty"`
+	// User is set, and Project is empty, if the limit is a user's. For DurationClass the numbers are
+	// seconds: Used since the claim's start, and More from now on.
+	User string `json:"user,omitempty"`
 }

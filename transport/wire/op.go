@@ -41,6 +41,8 @@ type Op struct {
 	Uncordon            *UncordonProvider   `json:"uncordon,omitempty"`
 	Hold                *HoldConsumer       `json:"hold,omitempty"`
 	SetLimit            *SetLimit           `json:"set_limit,omitempty"`
+	SetUserLimit        *SetUserLimit       `json:"set_user_limit,omitempty"`
+	SetDetails          *SetDetails         `json:"set_details,omitempty"`
 }
 
 // Precondition is a condition on the state before the transaction. Exactly one field must be set. If
@@ -161,6 +163,8 @@ type ConsumerClaim struct {
 	User        string       `json:"user,omitempty"`
 	Type        string       `json:"type,omitempty"`
 	Allocations []Allocation `json:"allocations"`
+	// Details are recorded if the claim creates the consumer.
+	Details *ConsumerDetails `json:"details,omitempty"`
 }
 
 // Allocation holds the amounts claimed from one provider, by resource class.

@@ -91,6 +91,8 @@ type Consumer struct {
 	Fence        uint64     `json:"fence,omitempty"`
 	CreatedAt    time.Time  `json:"created_at"`
 	UpdatedAt    time.Time  `json:"updated_at"`
+	// Details say who made the claim and what runs on it, if that was recorded.
+	Details *ConsumerDetails `json:"details,omitempty"`
 }
 
 // Values in Consumer.Unset.

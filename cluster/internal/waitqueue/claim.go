@@ -14,8 +14,8 @@ const consumerBytes = 256
 
 // Claim is what a client waits for. It is immutable.
 type Claim struct {
-	choice  *candidates.Choice
-	project string
+	choice        *candidates.Choice
+	project, user string
 	// shape is equal for claims that fit, or do not fit, on the same states.
 	shape   [sha256.Size]byte
 	amounts []candidates.Resource // of all consumers together, each class once
@@ -35,7 +35,7 @@ func NewClaim(choice *candidates.Choice) *Claim {
 	}
 	c := &Claim{choice: choice, shape: sha256.Sum256(encoded), size: len(encoded) + consumerBytes*len(choice.Consumers)}
 	if len(choice.Consumers) > 0 {
-		c.project = choice.Consumers[0].Project
+		c.project, c.user = choice.Consumers[0].Project, choice.Consumers[0].User
 	}
 	index := map[string]int{}
 	for _, group := range choice.Request.Groups {
@@ -76,4 +76,12 @@ func apply(s *tree.State, at tree.Time, ops ...tree.Op) *tree.State {
 		return next
 	}
 	return s
+}
+
+// isUnder reports whether a limit applies to the claim.
+func (c *Claim) isUnder(l *tree.BeyondLimit) bool {
+	if l.User != "" {
+		return l.User == c.user
+	}
+	return l.Project == c.project
 }

@@ -13,11 +13,12 @@
 //   - Claims for the same resources are served in the order of their tickets.
 //   - The first claim of each shape that finds no room reserves the machines that it needs, if
 //     the claims in its way end by themselves. Later claims cannot take what is reserved.
-//   - Within a project, a later claim cannot use the part of a limit that an earlier one needs.
+//   - A later claim cannot use the part of a project's or user's limit that an earlier one needs.
 //     A claim that its limit blocks reserves no machine.
 //   - A claim that would not fit even on idle machines is rejected.
 //
-// Claims that do not wait, such as Placement's, bypass the queue and its reservations.
+// Claims that do not wait, such as Placement's, bypass the queue and its reservations, unless
+// the caller checks them with [Queue.Admit].
 //
 // # At most one claim per wait
 //

@@ -37,12 +37,13 @@ type Queue struct {
 	length, bytes atomic.Int64
 
 	// The remaining fields belong to the goroutine of Run.
-	scheduler *Scheduler
-	waiters   map[*Entry]*waiter
-	byTicket  map[tree.UUID]*waiter // by the id of the issued ticket, and by waiter.origin
-	byRequest map[tree.UUID]*waiter // by the id of the open request
-	proposed  []*waiter             // in the order of their proposals
-	due       []*call               // timed out, and waiting for their first round
+	scheduler  *Scheduler
+	waiters    map[*Entry]*waiter
+	byTicket   map[tree.UUID]*waiter // by the id of the issued ticket, and by waiter.origin
+	byRequest  map[tree.UUID]*waiter // by the id of the open request
+	proposed   []*waiter             // in the order of their proposals
+	due        []*call               // timed out, and waiting for their first round
+	admissions []admission           // waiting for the next round
 	// spent holds the request ids that got a Waiting response, and served tickets.
 	spent idSet
 	// canceled holds the tickets of recently canceled claims, by their id.

@@ -31,17 +31,19 @@ type round struct {
 	state   *tree.State // with the earlier entries' choices and reservations
 	// reserved identifies the reservations in state.
 	reserved checksums
-	// needed is what earlier entries that still wait need of their projects' limits.
-	needed map[projectClass]int64
+	// needed is what earlier entries that still wait need of their projects' and users' limits.
+	needed map[limitKey]int64
 }
 
-type projectClass struct{ project, class string }
+// limitKey identifies a limit. It has either a project or a user.
+type limitKey struct{ project, user, class string }
 
 // Round evaluates the entries in ticket order. The state must include the choices that are
-// proposed but not yet applied, and at is the cluster's time.
-func (s *Scheduler) Round(state *tree.State, at tree.Time, h Handler) {
+// proposed but not yet applied, and at is the cluster's time. Round returns the state with the
+// round's choices, in which the reserved resources are unavailable.
+func (s *Scheduler) Round(state *tree.State, at tree.Time, h Handler) *tree.State {
 	s.rounds++
-	r := round{Scheduler: s, handler: h, at: at, base: state, state: state, needed: map[projectClass]int64{}}
+	r := round{Scheduler: s, handler: h, at: at, base: state, state: state, needed: map[limitKey]int64{}}
 	pending := make(cursors, 0, len(s.groups))
 	for _, g := range s.groups {
 		if c := skip(g.entries); len(c) > 0 {
@@ -61,6 +63,7 @@ func (s *Scheduler) Round(state *tree.State, at tree.Time, h Handler) {
 			heap.Pop(&pending)
 		}
 	}
+	return r.state
 }
 
 // evaluate decides on entries[0], which the remaining entries of its group follow. It reports
@@ -69,13 +72,17 @@ func (r *round) evaluate(entries []*Entry) bool {
 	e := entries[0]
 	g, sh := e.group, e.group.shape
 	g.cause, g.limit = ForTurn, nil
+	if rejected := r.base.BeyondDuration(e.claim.user, e.claim.choice.For); rejected != nil {
+		r.handler.Reject(e, rejected, nil) // the others of its group may have other durations
+		return true
+	}
 	if rejected := r.aboveLimit(e.claim); rejected != nil {
 		r.rejectAll(entries, rejected)
 		return false
 	}
 	if g.limit = r.blockedByLimit(e.claim); g.limit != nil {
 		g.cause = ForLimit
-		r.chargeLimits(e.claim)
+		r.chargeLimits(e.claim, g.limit.User == "") // a user at their limit must not stop the project
 	} else {
 		if sh.blockedIn != r.rounds {
 			if r.try(e) {
@@ -90,7 +97,7 @@ func (r *round) evaluate(entries []*Entry) bool {
 		// Without a reservation the claim may wait for long, for example for a machine that is
 		// out of service, and must not stop the rest of its project.
 		if sh.reserved != nil {
-			r.chargeLimits(e.claim)
+			r.chargeLimits(e.claim, true)
 		}
 	}
 	if r.neverFits(e) {
@@ -149,6 +156,9 @@ func (r *round) aboveLimit(c *Claim) *tree.Error {
 		if rejected := r.base.Beyond(c.project, res.Class, res.Amount); rejected != nil && res.Amount > rejected.Limit.Limit {
 			return rejected
 		}
+		if rejected := r.base.BeyondUser(c.user, res.Class, res.Amount); rejected != nil && res.Amount > rejected.Limit.Limit {
+			return rejected
+		}
 	}
 	return nil
 }
@@ -156,19 +166,31 @@ func (r *round) aboveLimit(c *Claim) *tree.Error {
 // blockedByLimit returns the limit that leaves no room for a claim after the earlier ones.
 func (r *round) blockedByLimit(c *Claim) *tree.BeyondLimit {
 	for _, res := range c.amounts {
-		if rejected := r.state.Beyond(c.project, res.Class, res.Amount+r.needed[projectClass{c.project, res.Class}]); rejected != nil {
+		if rejected := r.state.BeyondUser(c.user, res.Class, res.Amount+r.needed[limitKey{user: c.user, class: res.Class}]); rejected != nil {
+			return rejected.Limit
+		}
+	}
+	for _, res := range c.amounts {
+		if rejected := r.state.Beyond(c.project, res.Class, res.Amount+r.needed[limitKey{project: c.project, class: res.Class}]); rejected != nil {
 			return rejected.Limit
 		}
 	}
 	return nil
 }
 
-func (r *round) chargeLimits(c *Claim) {
-	if r.state.NumLimits() == 0 {
+// chargeLimits keeps what a waiting claim needs of its user's limits, and optionally of its
+// project's, from later claims.
+func (r *round) chargeLimits(c *Claim, project bool) {
+	if r.state.NumLimits()+r.state.NumUserLimits() == 0 {
 		return
 	}
 	for _, res := range c.amounts {
-		r.needed[projectClass{c.project, res.Class}] += res.Amount
+		if c.user != "" {
+			r.needed[limitKey{user: c.user, class: res.Class}] += res.Amount
+		}
+		if project {
+			r.needed[limitKey{project: c.project, class: res.Class}] += res.Amount
+		}
 	}
 }
 

@@ -23,7 +23,7 @@ type Entry struct {
 	group  *group // nil once the entry is removed
 }
 
-// A group is the entries of one shape and one project. If the first of them cannot be served,
+// A group is the entries of one shape, project and user. If the first of them cannot be served,
 // neither can the others, so the cost of a round depends on the number of groups and not on the
 // number of entries.
 type group struct {
@@ -55,9 +55,11 @@ type shape struct {
 }
 
 type groupKey struct {
-	shape   [sha256.Size]byte
-	project string
+	shape         [sha256.Size]byte
+	project, user string
 }
+
+func (c *Claim) groupKey() groupKey { return groupKey{c.shape, c.project, c.user} }
 
 // usage is what some entries take of the queue's limits.
 type usage struct{ claims, bytes int }
@@ -99,7 +101,7 @@ func (s *Scheduler) Add(t Ticket, c *Claim) (*Entry, error) {
 
 // Replace gives an entry another claim, at the same place.
 func (s *Scheduler) Replace(e *Entry, c *Claim) error {
-	if c.shape == e.claim.shape && c.project == e.claim.project {
+	if c.groupKey() == e.claim.groupKey() {
 		e.claim = c
 		return nil
 	}
@@ -125,7 +127,7 @@ func (s *Scheduler) admit(c *Claim, more usage) error {
 
 func (s *Scheduler) insert(e *Entry) {
 	c := e.claim
-	key := groupKey{c.shape, c.project}
+	key := c.groupKey()
 	g := s.groups[key]
 	if g == nil {
 		if s.shapes[c.shape] == nil {
@@ -158,7 +160,7 @@ func (s *Scheduler) Remove(e *Entry) {
 	if len(g.entries) > 0 {
 		return
 	}
-	delete(s.groups, groupKey{e.claim.shape, e.claim.project})
+	delete(s.groups, e.claim.groupKey())
 	if g.shape.groups--; g.shape.groups == 0 {
 		delete(s.shapes, e.claim.shape)
 	}
@@ -195,8 +197,8 @@ func (e *Entry) cause() (_ Cause, machine tree.UUID, _ *tree.BeyondLimit) {
 func (s *Scheduler) Status(e *Entry) Waiting {
 	w := Waiting{Ticket: e.ticket.String()}
 	w.Cause, w.Machine, w.Limit = e.cause()
-	for key, g := range s.groups {
-		if (g.cause != ForLimit || key.project == e.claim.project) && g.entries[0].claim.competes(e.claim) {
+	for _, g := range s.groups {
+		if (g.cause != ForLimit || e.claim.isUnder(g.limit)) && g.entries[0].claim.competes(e.claim) {
 			w.Ahead += g.before(e.ticket)
 		}
 	}

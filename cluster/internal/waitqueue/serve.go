@@ -23,7 +23,8 @@ func (q *Queue) serve(ctx context.Context) {
 	q.rounds++
 	view, at := q.config.View(), q.config.Now()
 	h := &roundHandler{Queue: q, ctx: ctx, input: Input{View: view, At: at, Chooser: new(candidates.Chooser)}}
-	q.scheduler.Round(q.withProposals(view.Tree, at), at, h)
+	base := q.withProposals(view.Tree, at)
+	q.decideAdmissions(base, q.scheduler.Round(base, at, h), at)
 	for _, f := range h.deferred {
 		f()
 	}

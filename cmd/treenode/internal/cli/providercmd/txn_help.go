@@ -47,6 +47,8 @@ var TxnOps = []txnPart{
 	{"uncordon", "put a provider back into service", "{provider: host-1}"},
 	{"hold", "say when a claim ends by itself; one that was made without an end keeps none", "{consumer: 0190b3a4-0000-7000-8000-000000000003, for_seconds: 14400}"},
 	{"set_limit", "limit how much a project may hold; without a limit, it may hold all", "{project: ml, resource_class: PGPU, limit: 10}"},
+	{"set_user_limit", "the same for a user, or * for each; the class duration is a claim's seconds", "{user: ann, resource_class: PGPU, limit: 4}"},
+	{"set_details", "say who made a claim and what runs on it", "{consumer: " + exampleConsumer + ", details: {login: eva, command: jupyter}}"},
 }
 
 // TxnPreconditions are all preconditions.

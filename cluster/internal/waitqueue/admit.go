@@ -1,0 +1,82 @@
+package waitqueue
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/treenode/treenode/cluster/errs"
+	"github.com/treenode/treenode/fsm/tree"
+)
+
+// An admission is a call of [Queue.Admit] that waits for the next round.
+type admission struct {
+	txn  tree.Txn
+	done chan *tree.Error // buffered
+}
+
+// Admit checks a transaction that names its providers against the queue. It returns a rejection if
+// the transaction would take what a waiting claim gets or has reserved, or if it fails anyway.
+//
+// The check is part of a round that starts after the call, so it also protects what was released
+// a moment ago. The caller must not propose a rejected transaction, whatever the reason: by the
+// time it is applied, a release may have freed reserved resources for it.
+func (q *Queue) Admit(ctx context.Context, txn tree.Txn) (*tree.Error, error) {
+	if err := q.Rebuilt(); err != nil || q.Len() == 0 {
+		return nil, err
+	}
+	a := admission{txn, make(chan *tree.Error, 1)}
+	events := q.events
+	for {
+		select {
+		case events <- func() { q.admissions, q.dirty = append(q.admissions, a), true }:
+			events = nil
+		case rejected := <-a.done:
+			return rejected, nil
+		case <-q.stopped:
+			return nil, errs.New(errs.NoLeader, nil, "this node is no longer the leader")
+		case <-ctx.Done():
+			return nil, errs.New(errs.Deadline, ctx.Err(), "the claim was not compared with the queue in time")
+		}
+	}
+}
+
+// Rebuilt returns errs.Busy while the reservations are unknown, because the clients of an earlier
+// leader may still be on their way back.
+func (q *Queue) Rebuilt() error {
+	if q.rebuilding() {
+		return errs.New(errs.Busy, nil, "the new leader does not know yet what is reserved for waiting claims")
+	}
+	return nil
+}
+
+// decideAdmissions responds to the calls of Admit. base is the state before a round, and reserved
+// the state with the round's choices and reservations.
+func (q *Queue) decideAdmissions(base, reserved *tree.State, at tree.Time) {
+	for _, a := range q.admissions {
+		a.done <- admit(base, reserved, at, a.txn)
+	}
+	q.admissions = nil
+}
+
+func admit(base, reserved *tree.State, at tree.Time, txn tree.Txn) *tree.Error {
+	if rejected := rejectionOf(base, at, txn); rejected != nil {
+		return rejected
+	}
+	// The preconditions hold, and those about generations would fail on a hypothetical state.
+	rejected := rejectionOf(reserved, at, tree.Txn{Ops: txn.Ops})
+	if rejected == nil || rejected.Code != tree.CodeCapacityExceeded {
+		return rejected
+	}
+	id, _ := tree.ParseUUID(rejected.Provider)
+	provider, _ := base.Find(tree.ByUUID(id))
+	rejected.Code = tree.CodeForbidden
+	rejected.Message = fmt.Sprintf("what is free on %s is reserved for a waiting claim; to wait for your turn, use --find with --wait", provider.Name())
+	return rejected
+}
+
+func rejectionOf(s *tree.State, at tree.Time, txn tree.Txn) *tree.Error {
+	_, _, err := s.Apply(at, txn, nil)
+	rejected, _ := errors.AsType[*tree.Error](err)
+	return rejected
+}

@@ -1,0 +1,153 @@
+package propose
+
+import (
+	"context"
+	"crypto/sha256"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/treenode/treenode/cluster/errs"
+	"github.com/treenode/treenode/fsm"
+	"github.com/treenode/treenode/fsm/tree"
+)
+
+// A caller whose only permission is tree.WriteOwnClaims must not take what is reserved for a waiting
+// claim. Reservations exist only in the leader's queue, so the leader enforces this before it proposes:
+// a scheduling request always goes through the queue, and the queue admits any other claim.
+
+const (
+	// maxRecent is the number of entries that a recent map keeps at least.
+	maxRecent = 4096
+	// reclaimWindow is how long the holder of an expired lease may claim its resources again
+	// ahead of the queue.
+	reclaimWindow = time.Hour
+)
+
+// respectsQueue reports whether the caller must leave reservations alone.
+func (s *source) respectsQueue() bool { return s != nil && s.logged.Action == tree.WriteOwnClaims }
+
+// unloggedRejection is the error for a command that the leader rejects without proposing it.
+type unloggedRejection struct{ result fsm.Result }
+
+func (r *unloggedRejection) Error() string { return r.result.Refused.Error() }
+
+// resultOf converts an unloggedRejection to its result, and returns any other error as it is.
+func resultOf(err error) (fsm.Result, error) {
+	if r, ok := err.(*unloggedRejection); ok { //nolint:errorlint // it is never wrapped
+		return r.result, nil
+	}
+	return fsm.Result{}, err
+}
+
+// checkReservations returns an *unloggedRejection if cmd must not be proposed. It never rejects a
+// retry of a command that may have been proposed.
+func (pr *Proposer) checkReservations(ctx context.Context, cmd fsm.Command, encoded []byte) error {
+	claims, hash := claimsIn(cmd.Txn), sha256.Sum256(encoded)
+	if _, retry := pr.admitted.get(hash); retry || len(claims) == 0 || pr.View().Executed(cmd.RequestID, encoded) {
+		return nil
+	}
+	if len(claims) > 1 || !pr.isReclaim(&claims[0]) {
+		queue := pr.queue.Load()
+		if queue == nil {
+			return errs.New(errs.NoLeader, nil, "this node is not the confirmed leader")
+		}
+		rejected, err := queue.Admit(ctx, cmd.Txn)
+		if err != nil {
+			return err
+		}
+		if _, duplicate := pr.admitted.get(hash); rejected != nil && !duplicate {
+			view := pr.View()
+			return &unloggedRejection{fsm.Result{Index: view.Index, Revision: view.Tree.Revision(), Refused: rejected}}
+		}
+	}
+	pr.admitted.put(hash, struct{}{})
+	return nil
+}
+
+// claimsIn returns the claims of a transaction that have allocations.
+func claimsIn(txn tree.Txn) []tree.ConsumerClaim {
+	var all []tree.ConsumerClaim
+	for _, op := range txn.Ops {
+		if claim, ok := op.(tree.Claim); ok {
+			all = append(all, claim.Consumers...)
+		}
+	}
+	return slices.DeleteFunc(all, func(c tree.ConsumerClaim) bool { return len(c.Allocations) == 0 })
+}
+
+// checkQueued rejects a scheduling request that would bypass the queue, if its caller must respect it.
+func (pr *Proposer) checkQueued(q *Question, from *source) error {
+	if !from.respectsQueue() || q.wait != nil && !q.wait.NoWait {
+		return nil
+	}
+	if q.wait == nil {
+		return errs.New(errs.Forbidden, nil, "you may not bypass the queue of waiting claims")
+	}
+	if queue := pr.queue.Load(); queue != nil {
+		return queue.Rebuilt()
+	}
+	return nil
+}
+
+// expiredLease is a leased claim that this node ended because its holder was silent.
+type expiredLease struct {
+	at          tree.Time
+	user        string
+	allocations []tree.AllocationOf
+}
+
+// NoteExpiring records the leased claims that op is about to end. Their jobs may still be running,
+// for example behind a network partition, so claiming the same resources again is not a new claim.
+func (pr *Proposer) NoteExpiring(op tree.EndHolds) {
+	s, now := pr.View().Tree, pr.Now()
+	for _, ended := range op.Holds {
+		hold, _ := s.HoldOf(ended.Consumer)
+		claim, ok := s.FindConsumer(ended.Consumer)
+		if !ok || hold.Lease == 0 || hold.Until != 0 && hold.Until <= now {
+			continue
+		}
+		lease := expiredLease{at: now, user: claim.User()}
+		for _, a := range claim.Allocations() {
+			lease.allocations = append(lease.allocations, tree.AllocationOf{Provider: tree.ByUUID(a.Provider.UUID()), Class: a.Class, Amount: a.Amount})
+		}
+		pr.expiredLeases.put(ended.Consumer, lease)
+	}
+}
+
+// isReclaim reports whether a claim takes only what its consumer had when its lease expired.
+func (pr *Proposer) isReclaim(claim *tree.ConsumerClaim) bool {
+	lease, ok := pr.expiredLeases.get(claim.Consumer)
+	if !ok || lease.user != claim.User || pr.Now()-lease.at > tree.Time(reclaimWindow.Microseconds()) {
+		return false
+	}
+	return !slices.ContainsFunc(claim.Allocations, func(a tree.AllocationOf) bool {
+		a.Provider.Name = ""
+		return !slices.Contains(lease.allocations, a)
+	})
+}
+
+// recent is a map that forgets its oldest entries. The zero value is ready for concurrent use.
+type recent[K comparable, V any] struct {
+	mu                sync.Mutex
+	current, previous map[K]V
+}
+
+func (r *recent[K, V]) put(key K, value V) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.current == nil || len(r.current) >= maxRecent {
+		r.current, r.previous = map[K]V{}, r.current
+	}
+	r.current[key] = value
+}
+
+func (r *recent[K, V]) get(key K) (V, bool) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	value, ok := r.current[key]
+	if !ok {
+		value, ok = r.previous[key]
+	}
+	return value, ok
+}

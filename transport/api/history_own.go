@@ -1,0 +1,123 @@
+package api
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/treenode/treenode/cluster/audit"
+	"github.com/treenode/treenode/fsm/tree"
+	"github.com/treenode/treenode/transport/auth"
+	"github.com/treenode/treenode/transport/wire"
+)
+
+// maxOwnHistoryRecords limits the audit records that one request for a user's own history reads.
+const maxOwnHistoryRecords = 10_000
+
+// ownHistory is history for a caller with policy.ReadOwnHistory. The subject must be a claim. Others
+// may have had its name or UUID, so only the records from the time of the caller's ownership count.
+func (c *call) ownHistory(s *tree.State, q audit.HistoryQuery) (audit.Page, error) {
+	limit, after := q.Limit, q.After
+	q.Limit, q.After = wire.PageAuditMax, ""
+	filter := ownerFilter{caller: c.out.identity, state: s, owners: map[string]claimOwner{}}
+	var own []audit.Record
+	for read := 0; read < maxOwnHistoryRecords; {
+		page, err := audit.History(c.r.Context(), c.s.auditDir, q)
+		if err != nil {
+			return audit.Page{}, err
+		}
+		for i := range page.Records {
+			if filter.keep(&page.Records[i]) {
+				own = append(own, page.Records[i])
+			}
+		}
+		if read, q.After = read+len(page.Records), page.Next; q.After == "" {
+			break
+		}
+	}
+	cursor := func(r *audit.Record) string { return fmt.Sprintf("%s-%d-%d", r.Kind, r.Index, r.Command) }
+	if after != "" {
+		i := slices.IndexFunc(own, func(r audit.Record) bool { return cursor(&r) == after })
+		if i < 0 {
+			return audit.Page{}, reject(wire.CodeInvalid, "after", "%q is not the \"next\" of an earlier page", excerpt(after))
+		}
+		own = own[i+1:]
+	}
+	if len(own) > limit {
+		return audit.Page{Records: own[:limit], Next: cursor(&own[limit-1])}, nil
+	}
+	return audit.Page{Records: own}, nil
+}
+
+// ownHistorySubject returns the subject as that of a consumer. It rejects a subject that now refers to
+// anything but a claim of the caller.
+func (c *call) ownHistorySubject(s *tree.State, subject string) (string, error) {
+	kind, name := splitSubject(subject)
+	own := kind == "" || kind == "consumer"
+	id, named := s.Named(tree.OfConsumer, name)
+	if !named {
+		id, _ = tree.ParseUUID(name)
+	}
+	if claim, ok := s.FindConsumer(id); ok {
+		own = own && claimOwner{claim.Project(), claim.User()}.is(c.out.identity)
+	} else if _, current := historyQuery(s, subject); current != nil {
+		own = false
+	}
+	if !own {
+		return "", reject(wire.CodeForbidden, "of", "you may read only the history of your own claims; ask an administrator")
+	}
+	return "consumer:" + name, nil
+}
+
+type claimOwner struct{ project, user string }
+
+func (o claimOwner) is(id auth.Identity) bool {
+	return o.user != "" && o == claimOwner{id.Project, id.User}
+}
+
+// ownerFilter follows the owners of consumers back in time, through records that come newest first.
+type ownerFilter struct {
+	caller auth.Identity
+	state  *tree.State
+	owners map[string]claimOwner // by consumer UUID, before the last record
+}
+
+// keep reduces a record to the caller's claims, and reports whether anything is left.
+func (f *ownerFilter) keep(r *audit.Record) bool {
+	if r.Kind != audit.Change {
+		return true // a gap
+	}
+	own := map[string]bool{}
+	for _, v := range r.Changes {
+		if _, seen := own[v.Consumer]; !seen && v.Consumer != "" {
+			own[v.Consumer] = f.ownedDuring(r, v.Consumer)
+		}
+	}
+	r.Changes = slices.DeleteFunc(r.Changes, func(v audit.Value) bool { return !own[v.Consumer] })
+	r.Targets, r.More, r.MoreChanges = nil, 0, 0
+	if r.User != f.caller.User {
+		r.Client, r.GlobalRequest = "", ""
+	}
+	return len(r.Changes) > 0
+}
+
+// ownedDuring reports whether the caller owned a consumer just before or after a record.
+func (f *ownerFilter) ownedDuring(r *audit.Record, consumer string) bool {
+	after, known := f.owners[consumer]
+	if id, _ := tree.ParseUUID(consumer); !known {
+		if claim, ok := f.state.FindConsumer(id); ok {
+			after = claimOwner{claim.Project(), claim.User()}
+		}
+	}
+	before := after
+	for _, v := range r.Changes {
+		switch {
+		case v.Consumer != consumer || v.Kind != string(tree.ChangedConsumer):
+		case v.Field == "project":
+			before.project, after.project = v.Before, v.After
+		case v.Field == "user":
+			before.user, after.user = v.Before, v.After
+		}
+	}
+	f.owners[consumer] = before
+	return before.is(f.caller) || after.is(f.caller)
+}

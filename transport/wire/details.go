@@ -1,0 +1,68 @@
+package wire
+
+import (
+	"cmp"
+	"time"
+)
+
+// ConsumerDetails describe who made a claim and what runs on it. The client reports them and nothing
+// verifies them, so they are for display only. Each string has at most MaxDetailBytes bytes.
+//
+// While a member of the cluster runs a version without details, a ConsumerClaim or FindClaim succeeds
+// without them.
+type ConsumerDetails struct {
+	// Login is the login name on the client's machine.
+	Login string `json:"login,omitempty"`
+	// Host and PID identify the process that holds the claim.
+	Host string `json:"host,omitempty"`
+	PID  int64  `json:"pid,omitempty"`
+	// Command is a short form of the command line. Everybody who may read claims sees it, so it must
+	// not contain secrets.
+	Command string `json:"command,omitempty"`
+	// StartedAt is when the claim began. In a request, it keeps the start of a claim that is imported
+	// or made again; it is ignored if it lies in the future or the consumer exists.
+	StartedAt time.Time `json:"started_at,omitzero"`
+}
+
+// MaxDetailBytes limits each string of ConsumerDetails.
+const MaxDetailBytes = 255
+
+// SetDetails replaces the details of an existing consumer. Empty details remove them.
+type SetDetails struct {
+	Consumer string          `json:"consumer"` // UUID
+	Details  ConsumerDetails `json:"details"`
+}
+
+// unknownUser is shown for a consumer without a user.
+const unknownUser = "unknown"
+
+// Person returns user or, if that is empty or "unknown", the login name. d may be nil.
+func (d *ConsumerDetails) Person(user string) string {
+	if d != nil && (user == "" || user == unknownUser) {
+		return cmp.Or(d.Login, user)
+	}
+	return user
+}
+
+// Label returns what to call a claim in front of people: its name, or else its person and command, as
+// in "eva: python train.py". Without a command, the start of the UUID tells a person's claims apart. A
+// claim without name and details, such as a server of Nova, is known by its UUID. d may be nil.
+func (d *ConsumerDetails) Label(uuid, name, user string) string {
+	if name != "" || d == nil {
+		return cmp.Or(name, uuid)
+	}
+	person := cmp.Or(d.Person(user), unknownUser)
+	if d.Command != "" {
+		return person + ": " + d.Command
+	}
+	return person + " (" + uuid[:min(len(uuid), 8)] + ")"
+}
+
+// Person returns the consumer's user; see ConsumerDetails.Person.
+func (c *Consumer) Person() string { return c.Details.Person(c.User) }
+
+// Label returns what to call the claim; see ConsumerDetails.Label.
+func (c *Consumer) Label() string { return c.Details.Label(c.UUID, c.Name, c.User) }
+
+// Label returns what to call the claim; see ConsumerDetails.Label.
+func (h *Holder) Label() string { return h.Details.Label(h.Consumer, h.Name, h.User) }
