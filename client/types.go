@@ -485,6 +485,7 @@ type Event = wire.Event
 //	Never        int64
 //	Conditions   []Condition
 //	Nearest      []Miss
+//	GPUModels    []GPUModel
 //	Cut          bool
 //	Exceeds      *LimitExceeded
 type Explanation = wire.Explanation
