@@ -14,7 +14,7 @@ import (
 	"github.com/chromedp/chromedp"
 )
 
-// patience bounds a whole test, which takes some seconds.
+// patience limits a whole test, which takes some seconds.
 const patience = time.Minute
 
 // tab is a browser's window.
@@ -99,7 +99,7 @@ func (b tab) sees(words ...string) {
 }
 
 // A reader finds a place, follows what others claim meanwhile, and does not notice that the
-// leader was killed. What somebody calls a provider is a name, whatever it looks like.
+// leader was killed. Provider names are shown as text, even if they look like HTML.
 func TestPage(t *testing.T) {
 	binary := program(t)
 	nodes := farm(t, binary)
@@ -107,7 +107,7 @@ func TestPage(t *testing.T) {
 	const markup = `<img src=x onerror=alert(1)>`
 	sh.run(t, "provider", "create", markup)
 
-	b := open(t, "Failed to load resource: ") // a node is killed under the page, and names are asked for that nobody has
+	b := open(t, "Failed to load resource: ") // a node is killed, and unknown names are requested
 	follower := nodes[1].url
 	b.do(chromedp.Navigate(follower + "/"))
 	b.sees("Capacity", "PGPU", "31% of 16", "rack-1", "rack-2", markup)

@@ -10,7 +10,7 @@ import (
 // architectureFindings compares the table of packages in docs/architecture.md with the packages
 // that there are. A package has a row that begins with it, or is named in the row of one
 // above it by the rest of its path.
-func architectureFindings(page string, rooms []string) []string {
+func architectureFindings(page string, relPaths []string) []string {
 	var found []string
 	rows := map[string]string{}
 	for line := range strings.Lines(page) {
@@ -23,19 +23,19 @@ func architectureFindings(page string, rooms []string) []string {
 		}
 	}
 	there := map[string]bool{}
-	for _, room := range rooms {
-		_, named := rows[room]
-		for above := room; above != "."; above = filepath.ToSlash(filepath.Dir(above)) {
+	for _, relPath := range relPaths {
+		_, named := rows[relPath]
+		for above := relPath; above != "."; above = filepath.ToSlash(filepath.Dir(above)) {
 			there[above] = true
-			named = named || strings.Contains(rows[above], "`"+strings.TrimPrefix(room, above+"/")+"`")
+			named = named || strings.Contains(rows[above], "`"+strings.TrimPrefix(relPath, above+"/")+"`")
 		}
 		if !named {
-			found = append(found, "docs/architecture.md has no row for "+room+": say what its one job is")
+			found = append(found, "docs/architecture.md has no row for "+relPath+": say what its one job is")
 		}
 	}
-	for room := range rows {
-		if !there[room] {
-			found = append(found, "docs/architecture.md has a row for "+room+", which is no package")
+	for relPath := range rows {
+		if !there[relPath] {
+			found = append(found, "docs/architecture.md has a row for "+relPath+", which is no package")
 		}
 	}
 	return found
@@ -46,12 +46,12 @@ func TestArchitecturePage(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	rooms, _, _ := strings.Cut(string(page), "\n## The path of a claim")
+	relPaths, _, _ := strings.Cut(string(page), "\n## The path of a claim")
 	var all []string
 	for _, p := range packages(t) {
-		all = append(all, p.room())
+		all = append(all, p.relPath())
 	}
-	complain(t, architectureFindings(rooms, all))
+	reportFindings(t, architectureFindings(relPaths, all))
 }
 
 func TestArchitectureFindings(t *testing.T) {

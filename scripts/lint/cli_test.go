@@ -33,7 +33,7 @@ func TestCommandImportRule(t *testing.T) {
 func TestCommandPackageSize(t *testing.T) {
 	checked := 0
 	for _, p := range packages(t) {
-		if !within(p.room(), cliRoot) {
+		if !within(p.relPath(), cliRoot) {
 			continue
 		}
 		checked++
@@ -46,7 +46,7 @@ func TestCommandPackageSize(t *testing.T) {
 			lines += bytes.Count(src, []byte("\n"))
 		}
 		if lines > maxCommandLines {
-			t.Errorf("%s has %d lines, over %d: move a group of commands to its own package", p.room(), lines, maxCommandLines)
+			t.Errorf("%s has %d lines, over %d: move a group of commands to its own package", p.relPath(), lines, maxCommandLines)
 		}
 	}
 	if checked == 0 {

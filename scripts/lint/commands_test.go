@@ -11,7 +11,7 @@ import (
 
 var command = regexp.MustCompile(`^(\$ )?(treenode|go|curl|openstack|scripts/\S+|systemctl|apt|kubectl) `)
 
-// commandFindings are the commands of a page that no test plays: in a block that is neither
+// commandFindings are the commands of a page that no test runs: in a block that is neither
 // of "sh" (scripts/manual) nor of "console" (the command line's own tests). An example that
 // leaves something to its reader ("…") is none.
 func commandFindings(document, content string) []string {
@@ -31,7 +31,7 @@ func commandFindings(document, content string) []string {
 	return found
 }
 
-// Every command of the manual is played, or its block says why not.
+// Every command of the manual is run by a test, or its block explains why not.
 func TestCommands(t *testing.T) {
 	dir := root(t)
 	script, err := os.ReadFile(filepath.Join(dir, "scripts", "manual"))
@@ -48,7 +48,7 @@ func TestCommands(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		complain(t, commandFindings(document, string(content)))
+		reportFindings(t, commandFindings(document, string(content)))
 		name := strings.TrimSuffix(filepath.Base(document), ".md")
 		if strings.Contains(string(content), "```sh\n") && !strings.Contains(" "+pages+" ", " "+name+" ") {
 			t.Errorf("%s has commands, and scripts/manual does not play that page", document)

@@ -116,8 +116,8 @@ func TestDependencies(t *testing.T) {
 	if len(modules) == 0 {
 		t.Fatal("no dependency seen: nothing was checked")
 	}
-	complain(t, dependencyFindings(modules, string(document)))
-	complain(t, staleFindings(requirements(string(mod)), string(document)))
+	reportFindings(t, dependencyFindings(modules, string(document)))
+	reportFindings(t, staleFindings(requirements(string(mod)), string(document)))
 }
 
 func TestDirect(t *testing.T) {

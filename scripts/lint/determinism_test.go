@@ -262,7 +262,7 @@ func TestDeterminism(t *testing.T) {
 	imp := exported(fset, listed)
 	checked, used := 0, map[string]bool{}
 	for _, p := range listed {
-		if p.DepOnly || !within(p.room(), "fsm") {
+		if p.DepOnly || !within(p.relPath(), "fsm") {
 			continue
 		}
 		var parsed []*ast.File
@@ -286,7 +286,7 @@ func TestDeterminism(t *testing.T) {
 			}
 			_, floats := floatFiles[filepath.ToSlash(rel)]
 			used[filepath.ToSlash(rel)] = true
-			complain(t, determinismFindings(fset, f, info, floats))
+			reportFindings(t, determinismFindings(fset, f, info, floats))
 			checked++
 		}
 	}

@@ -1,5 +1,5 @@
 // Package lint holds the project's own rules as tests, so that "go test ./..."
-// checks them everywhere and nobody needs another tool:
+// checks them everywhere without another tool:
 //
 //   - imports_test.go: which package may import what, and why not;
 //   - determinism_test.go: no goroutine, no float arithmetic, no random order

@@ -12,16 +12,16 @@ import (
 	"testing"
 )
 
-// A rule is about a room of the house and everything below it. A package obeys
-// every rule whose room it is in.
+// A rule restricts the imports of a package and of all packages below it. Several
+// rules may apply to one package.
 type rule struct {
-	room string
-	// except are rooms below that the rule leaves alone.
+	relPath string
+	// except lists subpackages that are exempt from the rule.
 	except []string
 	// only, where not nil, lists all that may be imported besides the standard
 	// library; each entry stands for itself and what is below it.
 	only []string
-	// onlyReason says why there is such a list.
+	// onlyReason explains the only list.
 	onlyReason string
 	// forbidden maps an import, and what is below it, to the reason.
 	forbidden map[string]string
@@ -35,8 +35,8 @@ const (
 
 var rules = []rule{
 	{
-		room:   "", // the whole house
-		except: []string{"cmd", "scripts"},
+		relPath: "", // the whole module
+		except:  []string{"cmd", "scripts"},
 		forbidden: map[string]string{
 			module + "/cmd":                wiring,
 			module + "/scripts":            "scripts look at the product, never the other way round",
@@ -47,7 +47,7 @@ var rules = []rule{
 		},
 	},
 	{
-		room: "",
+		relPath: "",
 		forbidden: map[string]string{
 			"C":                           "the binary is static: no cgo",
 			"github.com/pb33f/libopenapi": "for tests only",
@@ -56,30 +56,30 @@ var rules = []rule{
 		},
 	},
 	{
-		room:      "", // but for the script that plays a cloud's operator
+		relPath:   "", // except the script that acts as a cloud operator
 		except:    []string{"scripts/openstack"},
 		forbidden: map[string]string{"github.com/gophercloud/gophercloud": "for tests only"},
 	},
 	{
-		room:   "", // but for the one room that draws
-		except: []string{"transport/tracing"},
+		relPath: "", // except the one package that uses it
+		except:  []string{"transport/tracing"},
 		forbidden: map[string]string{
 			"go.opentelemetry.io": "traces are drawn through cluster.Tracer; only transport/tracing knows OpenTelemetry",
 		},
 	},
 	{
-		room:       "cluster/input",
+		relPath:    "cluster/input",
 		except:     []string{"cluster/input/document"},
 		only:       []string{},
 		onlyReason: "whoever reads a file can use it",
 	},
 	{
-		room:       "cluster/input/document",
+		relPath:    "cluster/input/document",
 		only:       []string{module + "/cluster/input", "go.yaml.in/yaml/v3"},
 		onlyReason: "whoever reads a file can use it",
 	},
 	{
-		room:       "fsm",
+		relPath:    "fsm",
 		only:       []string{module + "/fsm", module + "/internal/gpu"},
 		onlyReason: pure + "it knows the domain alone",
 		forbidden: map[string]string{
@@ -97,22 +97,22 @@ var rules = []rule{
 		},
 	},
 	{
-		room:       "fsm/tree",
+		relPath:    "fsm/tree",
 		only:       []string{module + "/fsm/tree"},
 		onlyReason: "the domain knows nothing above it",
 	},
 	{
-		room:       "fsm/candidates",
+		relPath:    "fsm/candidates",
 		only:       []string{module + "/fsm/tree", module + "/fsm/candidates", module + "/internal/gpu"},
 		onlyReason: "the search is a function of a tree.State and a request",
 	},
 	{
-		room:       "internal/gpu",
+		relPath:    "internal/gpu",
 		only:       []string{},
 		onlyReason: "the search, the agent and the client all import it",
 	},
 	{
-		room: "cluster",
+		relPath: "cluster",
 		forbidden: map[string]string{
 			module + "/transport": "cluster declares the interfaces it consumes; transport implements them, cmd joins them",
 			module + "/client":    "nodes talk over their peer port",
@@ -120,12 +120,12 @@ var rules = []rule{
 		},
 	},
 	{
-		room:       "cluster/peer",
+		relPath:    "cluster/peer",
 		only:       []string{module + "/cluster/peer", "github.com/hashicorp/raft"},
 		onlyReason: "what peers are to each other knows neither a node nor what carries their calls",
 	},
 	{
-		room: "cluster/raftfix",
+		relPath: "cluster/raftfix",
 		only: []string{
 			module + "/cluster/raftfix", module + "/cluster/peer", module + "/cluster/failpoint",
 			"github.com/hashicorp/go-hclog", "github.com/hashicorp/raft",
@@ -133,24 +133,24 @@ var rules = []rule{
 		onlyReason: "repairs of a library know neither a node nor what it stores: they ask by hooks",
 	},
 	{
-		room:       "cluster/archive",
+		relPath:    "cluster/archive",
 		only:       []string{module + "/cluster/archive", module + "/fsm"},
 		onlyReason: "an archive is a state and its sums, whoever writes or reads it",
 	},
 	{
-		room:       "cluster/atrest",
+		relPath:    "cluster/atrest",
 		only:       []string{module + "/cluster/atrest", module + "/cluster/input"},
 		onlyReason: "what encrypts knows nothing of logs and snapshots",
 	},
 	{
-		room:   "cluster",
-		except: []string{"cluster/offline"},
+		relPath: "cluster",
+		except:  []string{"cluster/offline"},
 		forbidden: map[string]string{
 			module + "/cluster/offline": "a node that runs needs nothing of what is done to one that does not",
 		},
 	},
 	{
-		room: "cluster/datadir",
+		relPath: "cluster/datadir",
 		only: []string{
 			module + "/cluster/datadir", module + "/cluster/wholefile", module + "/cluster/logstore", module + "/cluster/failpoint",
 			module + "/cluster/witness", "github.com/google/uuid", "github.com/hashicorp/raft-wal/metadb",
@@ -158,7 +158,7 @@ var rules = []rule{
 		onlyReason: "who a directory belongs to depends on no node and no state",
 	},
 	{
-		room: "cluster/snapstore",
+		relPath: "cluster/snapstore",
 		only: []string{
 			module + "/cluster/snapstore", module + "/cluster/datadir", module + "/cluster/wholefile", module + "/cluster/atrest",
 			module + "/cluster/failpoint", module + "/fsm", "github.com/hashicorp/raft", "github.com/hashicorp/go-hclog",
@@ -166,23 +166,23 @@ var rules = []rule{
 		onlyReason: "snapshots are kept for whoever has the directory, a node or a tool",
 	},
 	{
-		room:       "cluster/witness",
+		relPath:    "cluster/witness",
 		only:       []string{"golang.org/x/sys"},
 		onlyReason: "what a server has forgotten is judged by what it and others say",
 	},
 	{
-		room:       "cluster/wholefile",
+		relPath:    "cluster/wholefile",
 		only:       []string{},
 		onlyReason: "whoever writes a file can use it",
 	},
 	{
-		room: "transport",
+		relPath: "transport",
 		forbidden: map[string]string{
 			module + "/client": "the client depends on the wire, never the server on the client",
 		},
 	},
 	{
-		room: "transport/raftnet",
+		relPath: "transport/raftnet",
 		only: []string{
 			module + "/transport/raftnet", module + "/cluster/peer",
 			"github.com/hashicorp/go-hclog", "github.com/hashicorp/raft", "golang.org/x/sys",
@@ -190,7 +190,7 @@ var rules = []rule{
 		onlyReason: "the peer port carries calls and streams, whatever a node says in them",
 	},
 	{
-		room: "transport/auth",
+		relPath: "transport/auth",
 		only: []string{
 			module + "/transport/auth", "github.com/hashicorp/go-hclog", "github.com/hashicorp/golang-lru/v2",
 			"go.yaml.in/yaml/v3", "golang.org/x/crypto", "golang.org/x/sync", "golang.org/x/time",
@@ -199,80 +199,80 @@ var rules = []rule{
 		onlyReason: "who somebody is does not depend on what they ask for",
 	},
 	{
-		room:       "transport/policy",
+		relPath:    "transport/policy",
 		only:       []string{module + "/transport/policy", module + "/transport/auth", module + "/cluster/input", "go.yaml.in/yaml/v3"},
 		onlyReason: "a decision is a function of the rules, the identity and the action",
 	},
 	{
-		room:       "transport/forwarded",
+		relPath:    "transport/forwarded",
 		only:       []string{},
 		onlyReason: "what proxies say is read alike for every listener",
 	},
 	{
-		room:       "transport/origin",
+		relPath:    "transport/origin",
 		only:       []string{module + "/cluster", module + "/transport/auth"},
 		onlyReason: "where changes come from is told alike by both APIs",
 	},
 	{
-		room:       "transport/diagnosis",
+		relPath:    "transport/diagnosis",
 		only:       []string{module + "/transport/wire"},
 		onlyReason: "it judges what a node tells, wherever that is read",
 	},
 	{
-		room:       "transport/ui",
+		relPath:    "transport/ui",
 		only:       []string{},
 		onlyReason: "the page has no way to the store but the API that everybody has",
 	},
 	{
-		room:       "transport/underway",
+		relPath:    "transport/underway",
 		only:       []string{},
 		onlyReason: "memory is counted alike for every listener",
 	},
 	{
-		room: "transport/monitoring",
+		relPath: "transport/monitoring",
 		forbidden: map[string]string{
 			module + "/transport/api":       "both APIs tell it what they do",
 			module + "/transport/placement": "both APIs tell it what they do",
 		},
 	},
 	{
-		room:       "transport/wire",
+		relPath:    "transport/wire",
 		only:       []string{module + "/transport/wire"},
 		onlyReason: serverDep,
 	},
 	{
-		room:       "transport/certs",
+		relPath:    "transport/certs",
 		only:       []string{module + "/transport/certs", module + "/cluster/input", "github.com/hashicorp/go-hclog"},
 		onlyReason: "who is let in depends on certificates and nothing else",
 	},
 	{
-		room:       "client",
+		relPath:    "client",
 		except:     []string{"client/clienttest", "client/internal/exampleserver"},
 		only:       []string{module + "/client", module + "/transport/wire", "github.com/google/uuid", "github.com/segmentio/encoding/json", "golang.org/x/sys/unix"},
 		onlyReason: serverDep,
 	},
 	{
-		room: "client/clienttest",
+		relPath: "client/clienttest",
 		only: []string{
 			module + "/cluster/storetest", module + "/transport/api", module + "/transport/placement", module + "/transport/unmet", module + "/transport/wire",
 		},
 		onlyReason: "a store for tests is the real handlers on a cluster without Raft, and the client's own tests use it",
 	},
 	{
-		room:      "",
+		relPath:   "",
 		except:    []string{"client/internal/exampleserver"},
 		forbidden: map[string]string{module + "/client/clienttest": "for tests only"},
 	},
 	{
-		room:      "",
+		relPath:   "",
 		except:    []string{"client/clienttest", "scripts"},
 		forbidden: map[string]string{module + "/cluster/storetest": "for tests only"},
 	},
 }
 
-// nodeRooms are the packages that a node is made of, from the bottom up: each may import those
+// nodeLayers are the packages that a node is made of, from the bottom up: each may import those
 // of the lines before its own.
-var nodeRooms = [][]string{
+var nodeLayers = [][]string{
 	{"cluster/signal", "cluster/errs", "cluster/event"},
 	{"cluster/retry", "cluster/internal/waitqueue"},
 	{"cluster/replica"},
@@ -283,14 +283,14 @@ var nodeRooms = [][]string{
 
 func init() {
 	above := map[string]string{}
-	for _, line := range slices.Backward(nodeRooms) {
-		for _, room := range line {
-			above[module+"/"+room] = "a node is built from the bottom up, see nodeRooms"
+	for _, line := range slices.Backward(nodeLayers) {
+		for _, relPath := range line {
+			above[module+"/"+relPath] = "a node is built from the bottom up, see nodeLayers"
 		}
-		for _, room := range line {
+		for _, relPath := range line {
 			forbidden := maps.Clone(above)
-			delete(forbidden, module+"/"+room)
-			rules = append(rules, rule{room: room, forbidden: forbidden})
+			delete(forbidden, module+"/"+relPath)
+			rules = append(rules, rule{relPath: relPath, forbidden: forbidden})
 		}
 	}
 }
@@ -309,24 +309,24 @@ func standardLibrary(path string) bool {
 	return !strings.Contains(first, ".")
 }
 
-// importFindings says which of the imports a package in that room must not
+// importFindings says which of the imports the given package must not
 // have, and why.
-func importFindings(room, imported string) []string {
+func importFindings(relPath, imported string) []string {
 	var found []string
-	if importsCommandPackage(room, imported) {
-		found = append(found, fmt.Sprintf("%s imports %s: only the root of the command line imports command packages", room, imported))
+	if importsCommandPackage(relPath, imported) {
+		found = append(found, fmt.Sprintf("%s imports %s: only the root of the command line imports command packages", relPath, imported))
 	}
 	for _, r := range rules {
-		if !within(room, r.room) || withinAny(room, r.except) {
+		if !within(relPath, r.relPath) || withinAny(relPath, r.except) {
 			continue
 		}
 		for forbidden, reason := range r.forbidden {
 			if within(imported, forbidden) {
-				found = append(found, fmt.Sprintf("%s imports %s: %s", room, imported, reason))
+				found = append(found, fmt.Sprintf("%s imports %s: %s", relPath, imported, reason))
 			}
 		}
 		if r.only != nil && !standardLibrary(imported) && imported != lazyRegexp && !withinAny(imported, r.only) {
-			found = append(found, fmt.Sprintf("%s imports %s: %s", room, imported, r.onlyReason))
+			found = append(found, fmt.Sprintf("%s imports %s: %s", relPath, imported, r.onlyReason))
 		}
 	}
 	slices.Sort(found)
@@ -351,7 +351,7 @@ func TestImports(t *testing.T) {
 					continue
 				}
 				checked++
-				for _, finding := range importFindings(p.room(), imported) {
+				for _, finding := range importFindings(p.relPath(), imported) {
 					t.Errorf("%s:%d: %s", path, fset.Position(spec.Pos()).Line, finding)
 				}
 			}
@@ -364,8 +364,8 @@ func TestImports(t *testing.T) {
 
 func TestImportFindings(t *testing.T) {
 	for _, c := range []struct {
-		room, imported string
-		want           []string // a part of each finding
+		relPath, imported string
+		want              []string // a part of each finding
 	}{
 		{"fsm/tree", "strings", nil},
 		{"fsm/tree", "math/bits", nil},
@@ -435,21 +435,21 @@ func TestImportFindings(t *testing.T) {
 		{"client/clienttest", module + "/client", []string{"own tests"}},
 		{"client/clienttest", module + "/cluster", []string{"without Raft"}},
 		{"cmd/treenode", module + "/cluster/storetest", []string{"tests only"}},
-		{"clients", "github.com/hashicorp/raft", nil}, // another room with a like name
+		{"clients", "github.com/hashicorp/raft", nil}, // another package with a similar name
 		{"cmd/treenode", "github.com/spf13/cobra", nil},
 		{"cmd/treenode", module + "/cluster", nil},
 		{"cmd/treenode", "github.com/pb33f/libopenapi/datamodel", []string{"tests only"}},
 		{"transport/api", "C", []string{"no cgo"}},
 		{"scripts/fault", module + "/client", nil},
 	} {
-		got := importFindings(c.room, c.imported)
+		got := importFindings(c.relPath, c.imported)
 		if len(got) != len(c.want) {
-			t.Errorf("%s importing %s: findings %q, want %q", c.room, c.imported, got, c.want)
+			t.Errorf("%s importing %s: findings %q, want %q", c.relPath, c.imported, got, c.want)
 			continue
 		}
 		for _, part := range c.want {
 			if !slices.ContainsFunc(got, func(s string) bool { return strings.Contains(s, part) }) {
-				t.Errorf("%s importing %s: findings %q, want one with %q", c.room, c.imported, got, part)
+				t.Errorf("%s importing %s: findings %q, want one with %q", c.relPath, c.imported, got, part)
 			}
 		}
 	}

@@ -12,16 +12,16 @@ import (
 	"testing"
 )
 
-// fileLinesMax is where a file certainly has more than one subject. About half
+// maxFileLines is where a file certainly has more than one subject. About half
 // of it is the aim.
-const fileLinesMax = 800
+const maxFileLines = 800
 
 func lengthFindings(path string, src []byte) []string {
 	lines := bytes.Count(src, []byte("\n"))
-	if lines <= fileLinesMax {
+	if lines <= maxFileLines {
 		return nil
 	}
-	return []string{fmt.Sprintf("%s has %d lines, over %d: give each subject its own file", path, lines, fileLinesMax)}
+	return []string{fmt.Sprintf("%s has %d lines, over %d: give each subject its own file", path, lines, maxFileLines)}
 }
 
 func TestFileLength(t *testing.T) {
@@ -35,7 +35,7 @@ func TestFileLength(t *testing.T) {
 			t.Fatal(err)
 		}
 		checked++
-		complain(t, lengthFindings(path, src))
+		reportFindings(t, lengthFindings(path, src))
 	}
 	if checked == 0 {
 		t.Fatal("no file seen: nothing was checked")
@@ -43,8 +43,8 @@ func TestFileLength(t *testing.T) {
 }
 
 func TestLengthFindings(t *testing.T) {
-	wantFindings(t, lengthFindings("a.go", bytes.Repeat([]byte("//\n"), fileLinesMax)), nil)
-	wantFindings(t, lengthFindings("a.go", bytes.Repeat([]byte("//\n"), fileLinesMax+1)), []string{"has 801 lines"})
+	wantFindings(t, lengthFindings("a.go", bytes.Repeat([]byte("//\n"), maxFileLines)), nil)
+	wantFindings(t, lengthFindings("a.go", bytes.Repeat([]byte("//\n"), maxFileLines+1)), []string{"has 801 lines"})
 }
 
 // docFindings looks at a package's doc.go; src is nil when there is none.
@@ -74,7 +74,7 @@ func TestPackageDoc(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		complain(t, docFindings(p.ImportPath, p.Name, src))
+		reportFindings(t, docFindings(p.ImportPath, p.Name, src))
 	}
 }
 

@@ -49,7 +49,7 @@ func TestLinks(t *testing.T) {
 			t.Fatal(err)
 		}
 		checked++
-		complain(t, linkFindings(document, string(content), func(p string) (map[string]bool, bool) {
+		reportFindings(t, linkFindings(document, string(content), func(p string) (map[string]bool, bool) {
 			text, err := os.ReadFile(filepath.Join(dir, filepath.FromSlash(p)))
 			if err != nil {
 				_, err = os.Stat(filepath.Join(dir, filepath.FromSlash(p))) // a directory

@@ -52,8 +52,8 @@ type goPackage struct {
 	DepOnly        bool
 }
 
-// room is the package's path below the module; "" is the module's root.
-func (p goPackage) room() string {
+// relPath is the package's path below the module; "" is the module's root.
+func (p goPackage) relPath() string {
 	return strings.TrimPrefix(strings.TrimPrefix(p.ImportPath, module), "/")
 }
 
@@ -117,8 +117,8 @@ func packages(t *testing.T) []goPackage {
 	return all
 }
 
-// notOurs are generated and tool directories (see .gitignore).
-var notOurs = []string{".git", "dist", ".idea", ".vscode"}
+// ignoredDirs are generated and tool directories (see .gitignore).
+var ignoredDirs = []string{".git", "dist", ".idea", ".vscode"}
 
 // files returns the path of every file of the repository, relative to root,
 // with slashes.
@@ -130,7 +130,7 @@ func files(t *testing.T) []string {
 		if err != nil {
 			return err
 		}
-		if slices.Contains(notOurs, d.Name()) && path != dir {
+		if slices.Contains(ignoredDirs, d.Name()) && path != dir {
 			if d.IsDir() {
 				return fs.SkipDir
 			}
@@ -152,8 +152,8 @@ func files(t *testing.T) []string {
 	return all
 }
 
-// complain reports one line per finding.
-func complain(t *testing.T, findings []string) {
+// reportFindings reports one line per finding.
+func reportFindings(t *testing.T, findings []string) {
 	t.Helper()
 	for _, f := range findings {
 		t.Error(f)

@@ -43,9 +43,9 @@ func TestWords(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		complain(t, wordFindings("file name "+path, []byte(path)))
+		reportFindings(t, wordFindings("file name "+path, []byte(path)))
 		if bytes.IndexByte(content, 0) < 0 { // text
-			complain(t, wordFindings(path, content))
+			reportFindings(t, wordFindings(path, content))
 		}
 	}
 }

@@ -15,7 +15,7 @@
 //	└ supervisor  Runs the command line: claims, starts the command, reaps, and releases.
 //	  └ command
 //
-// All start in the caller's process group, and nobody changes the terminal's foreground group.
+// All start in the caller's process group, and none changes the terminal's foreground group.
 // The supervisor moves to a session of its own once the command has started, so nothing aimed at
 // the shell's job stops its renewals. A group of its own would not do: it would keep the job's
 // group from being orphaned, and a suspended job would outlive its shell.

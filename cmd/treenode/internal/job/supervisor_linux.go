@@ -61,7 +61,7 @@ func Supervise(ctx context.Context) (*Supervisor, context.Context) {
 	s.term.out = s.out
 	keepIgnoredSignals()
 	catch(s.signals, endSignals...)
-	catch(s.signals, syscall.SIGPIPE) // nobody reads the messages, which is no reason to die
+	catch(s.signals, syscall.SIGPIPE) // losing the reader of the messages must not kill it
 	waiting, cancel := context.WithCancelCause(context.WithoutCancel(ctx))
 	s.waiting = waiting
 	go func() {
@@ -193,7 +193,7 @@ func (s *Supervisor) reaped(pid int, status syscall.WaitStatus) {
 func (s *Supervisor) handle(m message, open bool) {
 	switch {
 	case !open:
-		// Whoever killed the front meant to kill the command.
+		// A kill of the front was meant for the command.
 		s.messages, s.following = nil, false
 		if s.command != 0 {
 			signalChild(s.command, syscall.SIGKILL)
