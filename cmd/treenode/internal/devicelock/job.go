@@ -24,11 +24,15 @@ func (d Dir) HeldByJob(provider string) bool {
 	inode := ":" + strconv.FormatUint(stat.Ino, 10)
 	for line := range strings.Lines(string(locks)) {
 		// 1: FLOCK  ADVISORY  WRITE 4711 00:19:1234 0 EOF
-		if f := strings.Fields(line); len(f) > 5 && f[1] == "FLOCK" && strings.HasSuffix(f[5], inode) {
-			if _, err := os.Stat("/proc/" + f[4]); err == nil {
-				return true
-			}
+		if f := strings.Fields(line); len(f) > 5 && f[1] == "FLOCK" && strings.HasSuffix(f[5], inode) && isRunning(f[4]) {
+			return true
 		}
 	}
 	return false
+}
+
+// isRunning reports whether a process exists and is not a zombie.
+func isRunning(pid string) bool {
+	status, err := os.ReadFile("/proc/" + pid + "/status")
+	return err == nil && !strings.Contains(string(status), "\nState:\tZ")
 }
