@@ -5,48 +5,62 @@ import (
 	"fmt"
 	"io"
 	"runtime"
-	"strconv"
 	"strings"
 
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
-	"github.com/treenode/treenode/cmd/treenode/internal/cli/render"
 	"github.com/treenode/treenode/cmd/treenode/internal/hardware"
+	"github.com/treenode/treenode/cmd/treenode/internal/treeview"
 )
 
 // printGPUs prints what the agent has read about each GPU, for a bug report.
 func printGPUs(out io.Writer, m *hardware.Machine) error {
-	var rows [][]string
+	var lines []string
 	for _, card := range m.PCI {
 		if card.GPU == nil {
 			continue
 		}
-		rows = append(rows, gpuRow(card, card.GPU, strings.Join(card.IDs, " ")))
+		lines = append(lines, describeGPU(card.GPU, card.IDs...)...)
+		lines = append(lines, fmt.Sprintf("  PCI ID and class %s, driver %s", card.PCIFunction, cmp.Or(card.Driver, "none")))
 		for _, part := range card.Parts {
-			rows = append(rows, gpuRow(card, part, part.ID))
+			lines = append(lines, describeGPU(part, part.ID)...)
 		}
 	}
-	if len(rows) == 0 {
+	if len(lines) == 0 {
 		return nil
 	}
-	render.Linef(out, "\nGPUs, read by treenode %s on %s/%s; NVIDIA's driver: %s", cmdutil.Version, runtime.GOOS, runtime.GOARCH, cmp.Or(m.NVIDIADriver, "not reported"))
-	return render.Table(out, []string{"LOCATION", "PCI ID, CLASS", "DRIVER", "INDEX", "MODEL", "MEMORY", "LINK", "ID", "STATE"}, rows)
+	var b strings.Builder
+	fmt.Fprintf(&b, "\nGPUs, read by treenode %s on %s/%s", cmdutil.Version, runtime.GOOS, runtime.GOARCH)
+	if m.NVIDIADriver != "" {
+		b.WriteString(" with NVIDIA's driver " + treeview.Printable(m.NVIDIADriver))
+	}
+	b.WriteString(":\n")
+	for _, line := range lines {
+		b.WriteString(treeview.Printable(line) + "\n")
+	}
+	_, err := io.WriteString(out, b.String())
+	return err
 }
 
-func gpuRow(card hardware.PCIDevice, g *hardware.GPUDevice, id string) []string {
-	var memory, link string
+func describeGPU(g *hardware.GPUDevice, ids ...string) []string {
+	facts := []string{cmp.Or(g.Model, "unknown model")}
 	if g.MemoryMiB > 0 {
-		memory = fmt.Sprintf("%d MiB (%d GiB)", g.MemoryMiB, g.NominalGiB())
+		facts = append(facts, fmt.Sprintf("%d MiB (%d GiB)", g.MemoryMiB, g.NominalGiB()))
+	}
+	if g.Index != "" {
+		facts = append(facts, "index "+g.Index)
 	}
 	if g.Link > 0 {
-		link = strconv.Itoa(g.Link)
+		facts = append(facts, fmt.Sprintf("link group %d", g.Link))
 	}
-	state := cmp.Or(g.Unusable, "usable")
+	lines := []string{g.Location + "  " + strings.Join(facts, ", ")}
+	if id := strings.Join(ids, " "); id != "" {
+		lines = append(lines, "  "+id)
+	}
+	if g.Unusable != "" {
+		lines = append(lines, "  not usable: "+g.Unusable)
+	}
 	for _, p := range g.Processes {
-		state += fmt.Sprintf("; pid %d (%s) of %s", p.PID, p.Program, cmp.Or(p.User, "an unknown user"))
+		lines = append(lines, fmt.Sprintf("  used by pid %d (%s) of %s", p.PID, p.Program, cmp.Or(p.User, "an unknown user")))
 	}
-	row := []string{g.Location, card.String(), card.Driver, g.Index, g.Model, memory, link, id, state}
-	for i := range row {
-		row[i] = render.OrDash(row[i])
-	}
-	return row
+	return lines
 }
