@@ -19,6 +19,9 @@ import (
 	"github.com/treenode/treenode/transport/wire"
 )
 
+// AddressError means that the node can't listen at its address on this machine.
+type AddressError struct{ error }
+
 // Check returns an error if the invitation can't work on this machine, or would overwrite
 // another setup. It changes nothing.
 func (in *Installation) Check(ctx context.Context) error {
@@ -117,12 +120,11 @@ func (in *Installation) checkAddress(ctx context.Context) error {
 	self := in.Invitation.Self()
 	addresses, err := net.DefaultResolver.LookupHost(ctx, self.Host)
 	if err != nil {
-		return fmt.Errorf("the address of %s can't be resolved: %w", self.Name, err)
+		return &AddressError{fmt.Errorf("the address of %s can't be resolved: %w", self.Name, err)}
 	}
 	if !slices.ContainsFunc(addresses, func(a string) bool { return tryListen(ctx, a, 0) == nil }) {
-		return fmt.Errorf("the invitation is for %s at %s, but this machine has no such address (it has %s).\n"+
-			"Is this the right machine? To correct the address: treenode invite %s --node ADDRESS",
-			self.Name, self.Host, cmp.Or(strings.Join(localAddresses(""), ", "), "only loopback"), self.Name)
+		return &AddressError{fmt.Errorf("the node %s is to listen at %s, but this machine has no such address (it has %s)",
+			self.Name, self.Host, cmp.Or(strings.Join(localAddresses(""), ", "), "only loopback"))}
 	}
 	if in.previous != nil && in.previous.Self().Port == self.Port && in.running(ctx) {
 		return nil
@@ -130,8 +132,7 @@ func (in *Installation) checkAddress(ctx context.Context) error {
 	for _, port := range []int{self.Port, self.Port + 1} {
 		err := tryListen(ctx, self.listenHost(), port)
 		if errors.Is(err, syscall.EADDRINUSE) {
-			return fmt.Errorf("port %d of %s is in use. Stop the program that has it (ss -ltnp shows which), or give the node another port, as in %s",
-				port, self.Host, Node{Host: self.Host, Port: min(self.Port+10, 65534)}.API())
+			return &AddressError{fmt.Errorf("port %d of %s is in use; \"ss -ltnp\" shows by which program", port, self.Host)}
 		}
 		if err != nil {
 			return err

@@ -1,6 +1,7 @@
 package setup
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -69,7 +70,7 @@ func (c *Cluster) Invite(ctx context.Context, r InviteRequest) (*Invitation, err
 		ctx, cancel := context.WithTimeout(ctx, optionalCallTimeout)
 		defer cancel()
 		if err := c.issueTokens(ctx, r, inv, m.Replaces); err != nil {
-			r.Warn("the cluster could not be asked, so the invitation has the same agent token as before, and no join token: " + err.Error())
+			r.Warn(fmt.Sprintf("the cluster could not be asked (%s), so the agent's token is reused unchecked", cmp.Or(string(client.CodeOf(err)), err.Error())))
 		}
 	}
 	if added {

@@ -3,6 +3,7 @@ package setupcmd
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"os"
@@ -113,6 +114,13 @@ func (o *machineOptions) prepare(cmd *cobra.Command, inv *setup.Invitation) (*se
 	}
 	if err == nil {
 		err = in.Check(ctx)
+	}
+	if errors.As(err, new(*setup.AddressError)) {
+		fix := "treenode invite " + inv.Name + " --node"
+		if cmd.Name() == "init" {
+			fix = "treenode init --address"
+		}
+		return nil, fmt.Errorf("%w\nNothing was changed. To give the node another address or port: %s ADDRESS[:PORT]", err, fix)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("%w\nNothing was changed", err)
