@@ -51,6 +51,7 @@ func vcpu(total int64) []tree.InventoryOf {
 
 // initialOps creates the state that every mutation below starts from.
 var initialOps = []tree.Op{
+	tree.AddUser{Name: "ann", Roles: []string{"user"}, Token: "default", Hash: tree.TokenHash{1}},
 	tree.CreateResourceClass{Class: "CUSTOM_OLD"},
 	tree.CreateTrait{Trait: "CUSTOM_OLD"},
 	tree.CreateProvider{UUID: id(1), Name: "root"},
@@ -114,6 +115,10 @@ var mutations = []tree.Op{
 	tree.SetLimit{Project: "p", Class: "VCPU", Amount: 2},
 	tree.SetDetails{Consumer: id(20), Details: tree.Details{Login: "eva"}},
 	tree.SetUserLimit{User: "ann", Class: "VCPU", Amount: 2},
+	tree.AddUser{Name: "bob", Roles: []string{"user"}, Token: "default", Hash: tree.TokenHash{2}},
+	tree.UpdateUser{Name: "ann", Project: "p"},
+	tree.SetUserToken{User: "ann", Token: "ci", Hash: tree.TokenHash{3}},
+	tree.RemoveUser{Name: "ann"},
 	tree.SetPulses{Pulses: []tree.PulseOf{{Provider: id(1), Pulse: tree.Pulse{Every: 60}}}},
 }
 
@@ -135,7 +140,7 @@ func steps(t *testing.T, op tree.Op) int {
 }
 
 func TestMutationsCoverEveryKind(t *testing.T) {
-	seen := map[string]bool{}
+	seen := map[string]bool{"tree.FoundUsers": true} // it cannot be undone, and has the steps of AddUser
 	for _, op := range mutations {
 		seen[fmt.Sprintf("%T", op)] = true
 	}
@@ -249,6 +254,9 @@ func undo(n *testNode) []tree.Op {
 	var ops []tree.Op
 	for c := range s.Consumers(tree.UUID{}) {
 		ops = append(ops, tree.Release{Consumers: []tree.UUID{c.UUID()}})
+	}
+	for u := range s.Users() {
+		ops = append(ops, tree.RemoveUser{Name: u.Name})
 	}
 	for _, l := range s.UserLimits() {
 		ops = append(ops, tree.SetUserLimit{User: l.User, Class: l.Class, Amount: tree.NoLimit})

@@ -32,6 +32,9 @@ func (f *filler) fill(t testing.TB, v reflect.Value) {
 	case tree.Ratio:
 		v.SetUint(math.Float64bits(1.5) + uint64(f.n)) //nolint:gosec // positive
 		return
+	case tree.TokenHash:
+		v.Set(reflect.ValueOf(tree.TokenHash{byte(f.n), 31: 1}))
+		return
 	case tree.UUID:
 		v.Set(reflect.ValueOf(uuid(int(f.n))))
 		return

@@ -208,6 +208,7 @@ func (j *testLog) seedState() {
 	j.mustApply(
 		tree.Claim{Consumers: []tree.ConsumerClaim{claim(102, "numa0", "MEMORY_MB", 7), claim(103, "numa0", "MEMORY_MB", 7)}},
 		tree.SetHold{Consumer: uuid(102), Lease: 30}, tree.SetHold{Consumer: uuid(103), For: 60_000_000},
+		tree.AddUser{Name: "user", Roles: []string{"user"}, Token: "default", Hash: tree.TokenHash{1}},
 	)
 }
 
@@ -284,6 +285,11 @@ func opSamples() []opSample {
 		{"set a limit", tree.SetLimit{Project: "project", Class: "VCPU", Amount: 3}},
 		{"set details", tree.SetDetails{Consumer: uuid(100), Details: tree.Details{Login: "eva"}}},
 		{"set a user's limit", tree.SetUserLimit{User: tree.EveryUser, Class: "VCPU", Amount: 3}},
+		{"add a user", tree.AddUser{Name: "bob", Roles: []string{"user"}, Token: "default", Hash: tree.TokenHash{2}}},
+		{"found users", tree.FoundUsers{Users: []tree.AddUser{{Name: "root", Roles: []string{"admin"}, Token: "default", Hash: tree.TokenHash{3}}}}},
+		{"update a user", tree.UpdateUser{Name: "user", Project: "other"}},
+		{"replace a token", tree.SetUserToken{User: "user", Token: "default", Hash: tree.TokenHash{4}}},
+		{"remove a user", tree.RemoveUser{Name: "user", Release: true}},
 	}
 }
 

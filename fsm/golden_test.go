@@ -118,6 +118,11 @@ func goldenOps() []tree.Op {
 		tree.SetPulses{Pulses: []tree.PulseOf{{Provider: uuid(1), Pulse: tree.Pulse{Every: 60, SilentSince: start}}, {Provider: uuid(2)}}},
 		tree.SetDetails{Consumer: uuid(20), Details: tree.Details{Login: "eva", Host: "gpu-1", PID: 4242, Command: "python train.py"}, Started: start},
 		tree.SetUserLimit{User: "ann", Class: "PGPU", Amount: 4},
+		tree.AddUser{Name: "ann", Project: "ml", Roles: []string{"user", "reader"}, Token: "default", Hash: tree.TokenHash{1, 31: 2}},
+		tree.FoundUsers{Users: []tree.AddUser{{Name: "root", Project: "admin", Roles: []string{"admin"}, Token: "default", Hash: tree.TokenHash{3}}}},
+		tree.UpdateUser{Name: "ann", Project: "vision", Roles: []string{"member"}},
+		tree.SetUserToken{User: "ann", Token: "ci", Hash: tree.TokenHash{4}},
+		tree.RemoveUser{Name: "ann", Release: true},
 	}
 }
 
@@ -223,7 +228,7 @@ func TestGolden(t *testing.T) {
 		}
 	}
 
-	for suffix, small := range map[string]*View{"": smallView(t), "_rules": smallViewSecondRules(t), "_names": smallViewWithNames(t), "_cordons": smallViewWithCordons(t), "_people": smallViewWithPeople(t), "_limits": smallViewWithLimits(t), "_pulses": smallViewWithPulses(t)} {
+	for suffix, small := range map[string]*View{"": smallView(t), "_rules": smallViewSecondRules(t), "_names": smallViewWithNames(t), "_cordons": smallViewWithCordons(t), "_people": smallViewWithPeople(t), "_users": smallViewWithUsers(t), "_limits": smallViewWithLimits(t), "_pulses": smallViewWithPulses(t)} {
 		want := checked(t, "snapshot"+suffix, snapshot(t, small))
 		v, err := ReadSnapshot(bytes.NewReader(want))
 		if err != nil {

@@ -302,6 +302,12 @@ func (h *history) op() tree.Op {
 		return tree.EndHolds{}
 	case 29:
 		return tree.SetDetails{Consumer: h.consumer(), Details: tree.Details{Login: pick(h.r, "", "eva"), PID: pick(h.r, uint32(0), 7)}}
+	case 31, 32, 33, 34, 35:
+		add := tree.AddUser{Name: pick(h.r, "u", "v", "w"), Roles: []string{pick(h.r, "user", "admin")}, Token: "default", Hash: tree.TokenHash{1, byte(h.r.Intn(256))}}
+		return []tree.Op{
+			add, tree.FoundUsers{Users: []tree.AddUser{add}}, tree.UpdateUser{Name: add.Name, Roles: add.Roles},
+			tree.SetUserToken{User: add.Name, Token: add.Token, Hash: add.Hash}, tree.RemoveUser{Name: add.Name, Release: h.r.Intn(2) == 0},
+		}[kind-31]
 	case 30:
 		return tree.SetUserLimit{User: pick(h.r, "u", tree.EveryUser), Class: pick(h.r, h.class(), tree.DurationClass), Amount: int64(h.r.Intn(100) - 1)}
 	case 27:

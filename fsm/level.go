@@ -21,8 +21,8 @@ const (
 	LevelRules = 6
 	// LevelCordons adds tree.RulesThird and the operations for cordons, holds, limits and heartbeats.
 	LevelCordons = 7
-	// LevelOwnHolds adds tree.RulesFourth, the preconditions tree.OwnHolds and tree.OwnClaims, and the
-	// operations tree.SetDetails and tree.SetUserLimit.
+	// LevelOwnHolds adds tree.RulesFourth, the preconditions tree.OwnHolds, tree.OwnClaims and
+	// tree.OwnHost, tree.SetDetails, tree.SetUserLimit and the operations on stored users.
 	LevelOwnHolds = 8
 	// Level is the highest level that this binary supports.
 	Level = LevelOwnHolds
@@ -44,7 +44,7 @@ var levels = [...]struct {
 	LevelGenerations: {KindLevel, 20, tree.ProviderParent, tree.RulesFirst},
 	LevelRules:       {KindGiveUp, 22, tree.ProviderParent, tree.RulesSecond},
 	LevelCordons:     {KindGiveUp, 28, tree.BeyondLimits, tree.RulesThird},
-	LevelOwnHolds:    {KindGiveUp, 30, tree.OwnClaims, tree.RulesFourth},
+	LevelOwnHolds:    {KindGiveUp, 35, tree.OwnHost, tree.RulesFourth},
 }
 
 // LevelOf returns the level required to read a log entry of a known kind. It does not inspect batches,

@@ -152,6 +152,11 @@ var opCodecs = [...]opCodec{
 		c.string(&o.Class)
 		c.int64(&o.Amount)
 	}),
+	31: newOpCodec((*codec).addUser), // LevelOwnHolds, as are the next four
+	32: newOpCodec((*codec).foundUsers),
+	33: newOpCodec((*codec).updateUser),
+	34: newOpCodec((*codec).setUserToken),
+	35: newOpCodec((*codec).removeUser),
 }
 
 func (c *codec) inventory(i *tree.InventoryOf) {
@@ -268,6 +273,8 @@ func (c *codec) precondition(p *tree.Precondition) {
 		c.uuid(&p.Consumer)
 		c.string(&p.Project)
 	case tree.BeyondLimits:
+	case tree.OwnHost:
+		c.string(&p.Provider.Name)
 	case tree.OwnHolds, tree.OwnClaims:
 		c.string(&p.Project)
 		c.string(&p.User)

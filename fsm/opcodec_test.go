@@ -192,6 +192,7 @@ func preconditions() map[string]tree.Precondition {
 		"beyond_limits":       {Kind: tree.BeyondLimits},
 		"own_claims":          {Kind: tree.OwnClaims, Project: "ml", User: "eva"},
 		"own_holds":           {Kind: tree.OwnHolds, Project: "ml", User: "eva"},
+		"own_host":            {Kind: tree.OwnHost, Provider: tree.ByName("host")},
 	}
 }
 

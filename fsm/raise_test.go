@@ -100,6 +100,9 @@ func unraised(t *testing.T, v *View, index, generations uint64) [32]byte {
 	for r := range v.Tree.CordonRecords() {
 		b.AddCordon(r)
 	}
+	for u := range v.Tree.Users() {
+		b.AddUser(u)
+	}
 	for r := range v.Tree.HoldRecords() {
 		b.AddHold(r)
 	}

@@ -160,3 +160,20 @@ func smallViewWithPeople(t testing.TB) *View {
 	v.Tree = state
 	return v
 }
+
+// smallViewWithUsers is smallViewWithPeople with stored users and a revoked token.
+func smallViewWithUsers(t testing.TB) *View {
+	t.Helper()
+	v := smallViewWithPeople(t)
+	state, _, err := v.Tree.Apply(start+5, tree.Txn{Ops: []tree.Op{
+		tree.AddUser{Name: "user", Project: "project", Roles: []string{"user", "admin"}, Token: "default", Hash: tree.TokenHash{1}},
+		tree.AddUser{Name: "agent:host", Roles: []string{"agent"}, Token: "default", Hash: tree.TokenHash{2}},
+		tree.SetUserToken{User: "user", Token: "default", Hash: tree.TokenHash{3}},
+		tree.SetUserToken{User: "user", Token: "ci", Hash: tree.TokenHash{4}},
+	}}, nil)
+	if err != nil || state.NumRevokedTokens() != 1 {
+		t.Fatalf("no token was revoked: %v", err)
+	}
+	v.Tree = state
+	return v
+}

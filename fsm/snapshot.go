@@ -27,7 +27,7 @@ const (
 	snapshotNames = 4
 	// snapshotCordons adds cordons, holds, limits and heartbeats.
 	snapshotCordons = 5
-	// snapshotPeople adds the details of consumers and the limits of users; see snapshotpeople.go.
+	// snapshotPeople adds details of consumers, limits of users and stored users; see snapshotpeople.go.
 	snapshotPeople = 6
 
 	recordHeader   = 1
@@ -55,6 +55,8 @@ const (
 	// From version snapshotPeople on. The footer counts all kinds below its own, including unused ones.
 	recordDetails      = 19
 	recordUserLimit    = 20
+	recordUser         = 21
+	recordRevokedToken = 22
 	recordFooterPeople = 32
 )
 

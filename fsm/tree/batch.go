@@ -24,6 +24,8 @@ type Batch struct {
 	nameRemoved bool
 	// ownHoldsChecks are the OwnHolds preconditions of the current transaction.
 	ownHoldsChecks []Precondition
+	// ownHostChecks are the hosts of its OwnHost preconditions.
+	ownHostChecks []string
 }
 
 // maxNameStateAge is the number of claims and releases after which nameState is rebuilt.
@@ -79,14 +81,14 @@ func (b *Batch) Touched() *Touched { return b.last }
 // changed. Apply panics if an operation on the shared draft fails after its first write, because that
 // cannot be undone.
 func (b *Batch) Apply(at Time, txn Txn, hook StepHook) (Effect, error) {
-	b.last, b.lookups, b.ignoreLimits, b.ownHoldsChecks = nil, b.lookups[:0], false, nil
+	b.last, b.lookups, b.ignoreLimits, b.ownHoldsChecks, b.ownHostChecks = nil, b.lookups[:0], false, nil, nil
 	if err := b.checkPreconditions(txn.Preconditions); err != nil {
 		return Effect{}, err
 	}
 	if len(txn.Ops) == 0 {
 		return Effect{}, invalid("ops", "a transaction needs at least one operation")
 	}
-	if hook == nil && b.ownHoldsChecks == nil && len(txn.Ops) == 1 && validatesBeforeWriting(txn.Ops[0]) {
+	if hook == nil && b.ownHoldsChecks == nil && b.ownHostChecks == nil && len(txn.Ops) == 1 && validatesBeforeWriting(txn.Ops[0]) {
 		return b.applyShared(at, txn.Ops[0])
 	}
 	b.freeze() // the new draft copies on write, so b's tables stay intact
@@ -96,6 +98,11 @@ func (b *Batch) Apply(at Time, txn Txn, hook StepHook) (Effect, error) {
 		d.op = i
 		if err := op.apply(d); err != nil {
 			return Effect{}, withOpIndex(err, i)
+		}
+	}
+	for _, host := range b.ownHostChecks {
+		if err := d.checkOwnHost(host); err != nil {
+			return Effect{}, err
 		}
 	}
 	for i := range b.ownHoldsChecks {

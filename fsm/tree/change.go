@@ -38,6 +38,8 @@ const (
 	ChangedLimit ChangeKind = "limit"
 	// ChangedUserLimit is the limit of the user Field on a class, which may be DurationClass.
 	ChangedUserLimit ChangeKind = "user_limit"
+	// ChangedUser is the stored user Name, with the fields roles, project and "token NAME".
+	ChangedUser ChangeKind = "user"
 	// ChangedProvider has the fields name, parent (the parent's name) and generation. The name is empty
 	// before creation and after removal.
 	ChangedProvider ChangeKind = "provider"
@@ -97,6 +99,9 @@ func (t *Touched) Changes() iter.Seq[Change] {
 		}
 		for _, l := range slices.SortedFunc(slices.Values(all.userLimits), func(a, b write[userClass, int64]) int { return a.key.compare(b.key) }) {
 			w.userLimit(l)
+		}
+		for _, u := range slices.SortedFunc(slices.Values(all.users), func(a, b write[string, User]) int { return cmp.Compare(a.key, b.key) }) {
+			w.user(u.key, u.before, u.after)
 		}
 		for _, p := range slices.SortedFunc(slices.Values(all.pulses), func(a, b write[uint32, Pulse]) int { return cmp.Compare(a.key, b.key) }) {
 			w.silence(p.key, p.before, p.after)

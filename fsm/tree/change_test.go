@@ -104,6 +104,13 @@ func facts(s *State) map[Change]string {
 	for r := range s.DetailsRecords() {
 		put(Change{Kind: ChangedConsumer, Consumer: r.Consumer, Field: "login"}, r.Login)
 	}
+	for u := range s.Users() {
+		put(Change{Kind: ChangedUser, Name: u.Name, Field: "roles"}, u.Roles[0])
+		put(Change{Kind: ChangedUser, Name: u.Name, Field: "project"}, u.Project)
+		for _, token := range u.Tokens {
+			put(Change{Kind: ChangedUser, Name: u.Name, Field: "token " + token.Name}, token.Issued.rfc3339())
+		}
+	}
 	for _, l := range s.UserLimits() {
 		put(Change{Kind: ChangedUserLimit, Class: l.Class, Field: l.User}, fmt.Sprint(l.Amount))
 	}
@@ -184,7 +191,10 @@ func replayChanges(all map[Change]string, changes []Change) (wrong []string) {
 	}
 	for _, c := range changes {
 		key, before, after := c, c.Before, c.After
-		key.Name, key.Before, key.After = "", "", ""
+		key.Before, key.After = "", ""
+		if c.Kind != ChangedUser { // a provider is identified by its UUID
+			key.Name = ""
+		}
 		switch c.Kind {
 		case ChangedClassName, ChangedTraitName, ChangedTrait, ChangedAggregate, ChangedDevice:
 			if before != "" {

@@ -42,6 +42,7 @@ type Memory struct {
 	pulseLog     []write[uint32, Pulse]
 	detailsLog   []write[UUID, Details]
 	userLimitLog []write[userClass, int64]
+	userLog      []write[string, User]
 
 	// lookups caches the consumers that the preconditions read. It is valid until the first write.
 	lookups []consumerPlan

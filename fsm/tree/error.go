@@ -43,8 +43,12 @@ const (
 	CodeClaimWithoutEnd Code = 27
 	// CodeLimitExceeded rejects a claim that would take a project over its limit.
 	CodeLimitExceeded Code = 28
-	// CodeForbidden rejects a result that the OwnHolds precondition does not allow.
+	// CodeForbidden rejects a result that the OwnHolds, OwnClaims or OwnHost precondition does not allow.
 	CodeForbidden Code = 29
+	// CodeUserNotFound also rejects the removal of a token that a user does not have.
+	CodeUserNotFound      Code = 30
+	CodeUserExists        Code = 31
+	CodeLastAdministrator Code = 32
 )
 
 var codeNames = [...]string{
@@ -77,6 +81,9 @@ var codeNames = [...]string{
 	CodeClaimWithoutEnd:   "claim_without_end",
 	CodeLimitExceeded:     "limit_exceeded",
 	CodeForbidden:         "forbidden",
+	CodeUserNotFound:      "user_not_found",
+	CodeUserExists:        "user_exists",
+	CodeLastAdministrator: "last_administrator",
 }
 
 // String returns the code's name on the wire.

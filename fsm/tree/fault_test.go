@@ -66,6 +66,10 @@ var faultCases = []struct {
 		claimOp(absent, alloc("numa1", "VCPU", 1)), lease(absent, 30), EndHolds{[]EndedHold{{testUUID(absent), 2}, {testUUID(guest), 2}}},
 	}},
 	{"set limits", []Op{SetLimit{"project", "VCPU", 9}, SetLimit{"project", "DISK_GB", 90}, SetLimit{"project", "VCPU", NoLimit}, Release{[]UUID{testUUID(guest)}}}},
+	{"manage users", []Op{
+		FoundUsers{[]AddUser{addUser("root", "admin", 1)}}, addUser("user", "member", 2), UpdateUser{Name: "user", Project: "p"},
+		SetUserToken{"user", "ci", TokenHash{3}}, RemoveUser{"user", true},
+	}},
 	{"set user limits", []Op{SetUserLimit{EveryUser, "VCPU", 9}, SetUserLimit{"ann", DurationClass, 90}, Release{[]UUID{testUUID(guest)}}}},
 	{"set details", []Op{SetDetails{Consumer: testUUID(guest), Details: Details{Login: "eva"}}, Release{[]UUID{testUUID(guest)}}}},
 	{"silence", []Op{SetPulses{[]PulseOf{pulse(1, 60, 0), pulse(1, 60, 5), pulse(3, 60, 5)}}, RemoveProvider{Provider: ByName("numa1")}}},

@@ -91,6 +91,11 @@ var kindsOf = map[string][]Op{
 	"SetPulses":           {SetPulses{}},
 	"SetDetails":          {SetDetails{}},
 	"SetUserLimit":        {SetUserLimit{}},
+	"AddUser":             {AddUser{}},
+	"FoundUsers":          {FoundUsers{}},
+	"UpdateUser":          {UpdateUser{}},
+	"SetUserToken":        {SetUserToken{}},
+	"RemoveUser":          {RemoveUser{}},
 }
 
 // Kinds are wire names, so they must be unique and stable.
@@ -102,6 +107,7 @@ func TestKinds(t *testing.T) {
 		"set_aggregates", "add_aggregates", "remove_aggregates", "set_resources", "add_resources",
 		"remove_resources", "raise_generations", "add_standard_names", "name_aggregate", "name_consumer", "set_traits", "add_traits", "remove_traits",
 		"cordon", "uncordon", "hold", "end_holds", "set_limit", "silence", "set_details", "set_user_limit",
+		"add_user", "found_users", "update_user", "set_user_token", "remove_user",
 	}
 	got := everyKind(t)
 	slices.Sort(got)

@@ -52,6 +52,8 @@ func (m *model) execute(op Op) Code {
 			}
 		}
 		return code
+	case AddUser, FoundUsers, UpdateUser, SetUserToken, RemoveUser:
+		return m.changeUser(o)
 	case SetDetails:
 		return m.setDetails(o)
 	case SetUserLimit:

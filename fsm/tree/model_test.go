@@ -31,6 +31,9 @@ type model struct {
 	userLimits map[modelUserLimit]int64
 	pulses     map[UUID]Pulse
 	beyond     bool
+	// roles and tokens are those of the stored users.
+	roles  map[string]string
+	tokens map[modelToken]TokenHash
 }
 
 type modelLimit struct{ project, class string }
@@ -71,7 +74,7 @@ func newModel() *model {
 		next: 1, classes: map[string]bool{}, traits: map[string]bool{},
 		providers: map[UUID]*modelProvider{}, consumers: map[UUID]*modelConsumer{}, tombstones: map[UUID]uint64{}, ends: map[UUID]Hold{},
 		names: map[NameOf]map[UUID]string{OfAggregate: {}, OfConsumer: {}}, limits: map[modelLimit]int64{}, pulses: map[UUID]Pulse{},
-		userLimits: map[modelUserLimit]int64{},
+		userLimits: map[modelUserLimit]int64{}, roles: map[string]string{}, tokens: map[modelToken]TokenHash{},
 	}
 	for _, name := range StandardResourceClasses() {
 		m.classes[name] = true
@@ -89,6 +92,7 @@ func (m *model) clone() *model {
 	c.names = map[NameOf]map[UUID]string{OfAggregate: maps.Clone(m.names[OfAggregate]), OfConsumer: maps.Clone(m.names[OfConsumer])}
 	c.limits, c.pulses = maps.Clone(m.limits), maps.Clone(m.pulses)
 	c.userLimits = maps.Clone(m.userLimits)
+	c.roles, c.tokens = maps.Clone(m.roles), maps.Clone(m.tokens)
 	c.providers, c.consumers = map[UUID]*modelProvider{}, map[UUID]*modelConsumer{}
 	for uuid, p := range m.providers {
 		q := *p
@@ -190,7 +194,7 @@ func (m *model) holds(c Precondition) bool {
 	case ConsumerHeld:
 		_, ends := m.ends[c.Consumer]
 		return k != nil && ends && k.project == c.Project
-	case BeyondLimits, OwnHolds, OwnClaims: // no conditions on the state before
+	case BeyondLimits, OwnHolds, OwnClaims, OwnHost: // no conditions on the state before
 		return true
 	case ProviderParent:
 		if p == nil || c.Parent.IsZero() {
@@ -314,7 +318,7 @@ func (m *model) content() string {
 	}) {
 		fmt.Fprintf(&b, "\nproject %s may hold %d of %s and holds %d", l.project, m.limits[l], l.class, m.held(l))
 	}
-	return b.String() + m.peopleContent()
+	return b.String() + m.peopleContent() + m.usersContent()
 }
 
 func content(s *State) string {
@@ -361,5 +365,5 @@ func content(s *State) string {
 	for _, l := range slices.SortedFunc(s.Limits(""), func(a, b Limit) int { return cmp.Or(cmp.Compare(a.Project, b.Project), cmp.Compare(a.Class, b.Class)) }) {
 		fmt.Fprintf(&b, "\nproject %s may hold %d of %s and holds %d", l.Project, l.Amount, l.Class, l.Used)
 	}
-	return b.String() + peopleContent(s)
+	return b.String() + peopleContent(s) + usersContent(s)
 }

@@ -39,6 +39,10 @@ const (
 	OwnHolds PreconditionKind = 9
 	// OwnClaims is OwnHolds, and also requires that every changed consumer that existed belonged to User.
 	OwnClaims PreconditionKind = 10
+	// OwnHost is a condition on the result, like OwnHolds. Every provider that the transaction changes
+	// is on the host Provider.Name, before and after. The host keeps its name and parent, or is created as
+	// a root. New names start with the host's, and no operator's cordon is set or lifted.
+	OwnHost PreconditionKind = 11
 )
 
 func (b *Batch) checkPreconditions(conditions []Precondition) error {
@@ -71,6 +75,9 @@ func (b *Batch) evaluate(c *Precondition) (Conflict, bool) {
 		return b.evaluateProvider(c)
 	case BeyondLimits:
 		b.ignoreLimits = true
+		return Conflict{}, true
+	case OwnHost:
+		b.ownHostChecks = append(b.ownHostChecks, c.Provider.Name)
 		return Conflict{}, true
 	case OwnHolds, OwnClaims:
 		b.ownHoldsChecks = append(b.ownHoldsChecks, *c)

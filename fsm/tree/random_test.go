@@ -272,7 +272,7 @@ func (c *generator) change() ChangeMode { return pick(c, Set, Add, Remove) }
 func (c *generator) generation(of UUID) Generation { return Generation{of, uint64(c.IntN(20))} }
 
 func (c *generator) op() Op {
-	switch c.IntN(39) {
+	switch c.IntN(41) {
 	case 0, 1, 2, 3:
 		return CreateProvider{c.newUUID(), c.newName(), c.parent()}
 	case 4:
@@ -317,6 +317,8 @@ func (c *generator) op() Op {
 		return EndHolds{some(c, 3, c.endedHold)}
 	case 34, 35:
 		return SetLimit{pick(c, "p", "p", "q", "r"), c.class(), int64(pick(c, NoLimit, 0, 3, 3, 10, 10, 30))}
+	case 39, 40:
+		return c.userOp()
 	case 37:
 		return SetDetails{Consumer: c.knownConsumer(), Details: Details{Login: pick(c, "", "eva", "bob")}}
 	case 38:

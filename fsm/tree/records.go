@@ -210,5 +210,11 @@ func (s *State) Renumbered(revision uint64, generation func(what string, of Gene
 	for r := range s.UserLimitRecords() {
 		b.AddUserLimit(r)
 	}
+	for u := range s.Users() {
+		b.AddUser(u)
+	}
+	for r := range s.RevokedTokens() {
+		b.AddRevokedToken(r)
+	}
 	return b.Build()
 }

@@ -23,6 +23,8 @@ type records struct {
 	userLimits                   []UserLimitRecord
 	details                      []DetailsRecord
 	pulses                       []PulseRecord
+	users                        []User
+	revoked                      []RevokedToken
 }
 
 func recordsOf(s *State) *records {
@@ -32,7 +34,7 @@ func recordsOf(s *State) *records {
 		names: slices.Collect(s.NameRecords()), cordons: slices.Collect(s.CordonRecords()),
 		holds: slices.Collect(s.HoldRecords()), limits: slices.Collect(s.LimitRecords()),
 		userLimits: slices.Collect(s.UserLimitRecords()), details: slices.Collect(s.DetailsRecords()),
-		pulses: slices.Collect(s.PulseRecords()),
+		pulses: slices.Collect(s.PulseRecords()), users: slices.Collect(s.Users()), revoked: slices.Collect(s.RevokedTokens()),
 	}
 	for p := range s.ProviderRecords() {
 		p.Inventories, p.Devices = slices.Clone(p.Inventories), slices.Clone(p.Devices)
@@ -78,6 +80,12 @@ func (r *records) build() (*State, error) {
 	for _, p := range r.pulses {
 		b.AddPulse(p)
 	}
+	for _, u := range r.users {
+		b.AddUser(u)
+	}
+	for _, token := range r.revoked {
+		b.AddRevokedToken(token)
+	}
 	for _, l := range r.userLimits {
 		b.AddUserLimit(l)
 	}
@@ -101,6 +109,7 @@ func TestRecordsRoundTrip(t *testing.T) {
 		"with holds":           mustApply(t, sample(t), claimOp(absent, alloc("numa1", "VCPU", 1)), claimOp(198, alloc("numa1", "VCPU", 1)), lease(absent, 30), holdFor(198, 60)),
 		"with pulses":          mustApply(t, sample(t), SetPulses{[]PulseOf{pulse(1, 60, 0), pulse(5, 10, now)}}),
 		"with people":          mustApply(t, sample(t), SetUserLimit{EveryUser, "VCPU", 1}, SetDetails{Consumer: testUUID(guest), Details: Details{PID: 7}}),
+		"with users":           mustApply(t, sample(t), addUser("user", "admin", 1), SetUserToken{"user", "default", TokenHash{2}}),
 		"with limits":          mustApply(t, sample(t), SetLimit{"project", "VCPU", 1}, SetLimit{"project", "DISK_GB", 100}, SetLimit{"other", "VCPU", 0}),
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -14,9 +14,10 @@ type rejectionCase struct {
 // TestRejections runs the rejection tables of all test files and checks that they cover every code.
 func TestRejections(t *testing.T) {
 	met := map[Code]bool{
-		CodeConflict:  true, // precondition_test.go
-		CodeForbidden: true, // ownholds_test.go
-		CodeFault:     true, // fault_test.go
+		CodeConflict:     true,                                                    // precondition_test.go
+		CodeForbidden:    true,                                                    // ownholds_test.go
+		CodeFault:        true,                                                    // fault_test.go
+		CodeUserNotFound: true, CodeUserExists: true, CodeLastAdministrator: true, // user_test.go
 		// Package fsm returns these.
 		CodeRequestIDReused: true, CodeRequestIDExpired: true, CodeRequestIDInFuture: true, CodeGivenUp: true,
 	}
@@ -81,5 +82,5 @@ func TestCodes(t *testing.T) {
 	}
 	equal(t, "an unknown code", Code(999).String(), "code_999")
 	equal(t, "code zero", Code(0).String(), "code_0")
-	equal(t, "codes", len(seen), 29)
+	equal(t, "codes", len(seen), 32)
 }

@@ -37,18 +37,23 @@ type tables struct {
 	details    table[UUID, *Details] // by consumer
 	userLimits table[userClass, int64]
 
+	users         table[string, *User]         // by name
+	revokedTokens table[string, *RevokedToken] // by hash
+
 	// The indexes below are derived from the records; Check verifies them.
-	byUUID      table[UUID, uint32]
-	byName      table[string, uint32]
-	children    table[pair, struct{}] // parent (0 for roots), child
-	byClass     table[pair, struct{}] // class, provider with an inventory or device of it
-	byTrait     table[pair, struct{}] // trait, provider
-	byAggregate table[aggregateKey, struct{}]
-	cordoned    table[uint32, struct{}] // providers with a cordon of their own
-	silent      table[uint32, struct{}] // providers whose agent is silent
-	claims      persistent.Ledger[claimKey, struct{}]
-	holdings    table[ownerKey, *holding]
-	userUsage   table[userClass, int64] // only of classes that have a user limit
+	byUUID         table[UUID, uint32]
+	byName         table[string, uint32]
+	children       table[pair, struct{}] // parent (0 for roots), child
+	byClass        table[pair, struct{}] // class, provider with an inventory or device of it
+	byTrait        table[pair, struct{}] // trait, provider
+	byAggregate    table[aggregateKey, struct{}]
+	cordoned       table[uint32, struct{}] // providers with a cordon of their own
+	silent         table[uint32, struct{}] // providers whose agent is silent
+	claims         persistent.Ledger[claimKey, struct{}]
+	holdings       table[ownerKey, *holding]
+	userUsage      table[userClass, int64] // only of classes that have a user limit
+	usersByToken   table[string, *User]    // by hash
+	administrators int                     // users for whom isAdministrator is true
 
 	quotas    table[string, *quota] // by project
 	numLimits int                   // total over all quotas
@@ -80,18 +85,21 @@ func newTables() tables {
 		traits:           newVocabulary(StandardTraits()),
 		deletedProviders: newTombstones(),
 		aggregateNames:   newNames(), consumerNames: newNames(),
-		byUUID:      newTable[UUID, uint32](SearchUUID),
-		byName:      newTable[string, uint32](searchOrdered),
-		children:    newTable[pair, struct{}](searchOrdered),
-		byClass:     newTable[pair, struct{}](searchOrdered),
-		byTrait:     newTable[pair, struct{}](searchOrdered),
-		byAggregate: newTable(searchAggregate),
-		cordoned:    newTable[uint32, struct{}](searchOrdered),
-		silent:      newTable[uint32, struct{}](searchOrdered),
-		pulses:      newTable[uint32, Pulse](searchOrdered),
-		quotas:      newTable[string, *quota](searchOrdered),
-		userLimits:  newTable(searchUserClass),
-		ledgers:     ledgers{line: persistent.NewLine()},
+		byUUID:        newTable[UUID, uint32](SearchUUID),
+		byName:        newTable[string, uint32](searchOrdered),
+		children:      newTable[pair, struct{}](searchOrdered),
+		byClass:       newTable[pair, struct{}](searchOrdered),
+		byTrait:       newTable[pair, struct{}](searchOrdered),
+		byAggregate:   newTable(searchAggregate),
+		cordoned:      newTable[uint32, struct{}](searchOrdered),
+		silent:        newTable[uint32, struct{}](searchOrdered),
+		pulses:        newTable[uint32, Pulse](searchOrdered),
+		quotas:        newTable[string, *quota](searchOrdered),
+		users:         newTable[string, *User](searchOrdered),
+		usersByToken:  newTable[string, *User](searchOrdered),
+		revokedTokens: newTable[string, *RevokedToken](searchOrdered),
+		userLimits:    newTable(searchUserClass),
+		ledgers:       ledgers{line: persistent.NewLine()},
 	}
 	t.dropConsumers()
 	return t
@@ -112,6 +120,7 @@ func (t *tables) freeze() {
 	t.providers.edit, t.byUUID.edit, t.holdings.edit, t.holds.edit, t.quotas.edit = nil, nil, nil, nil, nil
 	t.ledgers.edit, t.ledgers.permanent = nil, false
 	t.silent.edit, t.pulses.edit = nil, nil
+	t.users.edit, t.usersByToken.edit, t.revokedTokens.edit = nil, nil, nil
 	t.details.edit, t.userLimits.edit, t.userUsage.edit = nil, nil, nil
 	t.deletedProviders.freeze()
 	t.deletedConsumers.freeze()
@@ -132,7 +141,7 @@ func New() *State {
 func (s *State) Revision() uint64 { return s.revision }
 
 // Empty reports whether the state has no providers, consumers, custom classes or traits, names or
-// limits.
+// limits. Stored users do not count: a cluster has some from its start.
 func (s *State) Empty() bool {
 	return s.providers.len() == 0 && s.consumers.Len() == 0 && !s.classes.hasCustom() && !s.traits.hasCustom() && s.NumNames() == 0 && s.numLimits+s.userLimits.len() == 0
 }

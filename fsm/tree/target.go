@@ -23,7 +23,7 @@ const (
 	AggregateTarget Noun = "aggregate"
 	// ProjectTarget is a project that is given a limit.
 	ProjectTarget Noun = "project"
-	// UserTarget is a user that is given a limit.
+	// UserTarget is a stored user, or a user that is given a limit.
 	UserTarget Noun = "user"
 )
 

@@ -37,6 +37,7 @@ type writeSet struct {
 	pulses     []write[uint32, Pulse]
 	details    []write[UUID, Details]
 	userLimits []write[userClass, int64]
+	users      []write[string, User]
 }
 
 func (t *Touched) writes() writeSet {
@@ -99,15 +100,15 @@ func (t *Touched) Rules() Rules { return t.cur.rules }
 // finishWrites returns the transaction's write set and effect, with each record listed once.
 func (d *draft) finishWrites(prev, cur *State) (*Touched, Effect) {
 	t := &Touched{prev: prev, cur: cur}
-	all := writeSet{d.providerLog, d.consumerLog, d.nameLog, d.holdLog, d.limitLog, d.pulseLog, d.detailsLog, d.userLimitLog}
-	if len(all.providers) > 1 || len(all.consumers) > 1 || len(all.names)+len(all.holds)+len(all.limits)+len(all.pulses)+len(all.details)+len(all.userLimits) > 0 {
+	all := writeSet{d.providerLog, d.consumerLog, d.nameLog, d.holdLog, d.limitLog, d.pulseLog, d.detailsLog, d.userLimitLog, d.userLog}
+	if len(all.providers) > 1 || len(all.consumers) > 1 || len(all.names)+len(all.holds)+len(all.limits)+len(all.pulses)+len(all.details)+len(all.userLimits)+len(all.users) > 0 {
 		coalesceProviders, coalesceConsumers := coalesce[uint32, provider], coalesce[UUID, consumer]
 		if d.writesOnce {
 			coalesceProviders, coalesceConsumers = coalesceUnique, coalesceUnique
 		}
 		all = writeSet{
 			coalesceProviders(d.providerLog), coalesceConsumers(d.consumerLog), coalesce(d.nameLog), coalesce(d.holdLog), coalesce(d.limitLog), coalesce(d.pulseLog),
-			coalesce(d.detailsLog), coalesce(d.userLimitLog),
+			coalesce(d.detailsLog), coalesce(d.userLimitLog), coalesce(d.userLog),
 		}
 		t.all = new(all)
 	}

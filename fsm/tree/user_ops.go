@@ -1,0 +1,185 @@
+package tree
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+)
+
+// writeUsers is the policy rule for all operations on users. They have routes of their own, and are not
+// available in /v1/txn.
+const writeUsers = "treenode:users:write"
+
+// AddUser stores a new user with one token.
+type AddUser struct {
+	Name, Project string
+	Roles         []string
+	Token         string // the token's name
+	Hash          TokenHash
+}
+
+// Kind implements Op.
+func (AddUser) Kind() string { return "add_user" }
+
+func (AddUser) action() string { return writeUsers }
+
+func (o AddUser) targets(visit visitor) { visit.user(o.Name) }
+
+func (o AddUser) summary() string { return o.Name + " as " + strings.Join(o.Roles, ",") }
+
+func (o AddUser) apply(d *draft) error {
+	if _, exists := d.users.get(o.Name); exists {
+		return reject(CodeUserExists, "user %s already exists", o.Name).withField("name")
+	}
+	if d.users.len() >= MaxUsers {
+		return invalid("name", "there are already %d users, which is the maximum", MaxUsers)
+	}
+	return d.putUser(nil, &User{o.Name, o.Project, slices.Clone(o.Roles), d.at, []UserToken{{o.Token, o.Hash, d.at}}})
+}
+
+// FoundUsers stores a cluster's first users, which must include an administrator. It does nothing if
+// the state already has one. The last administrator cannot be removed, so it takes effect at most once,
+// and never brings back a removed user. A user who already exists is left unchanged.
+type FoundUsers struct {
+	Users []AddUser
+}
+
+// Kind implements Op.
+func (FoundUsers) Kind() string { return "found_users" }
+
+func (FoundUsers) action() string { return writeUsers }
+
+func (o FoundUsers) targets(visit visitor) {
+	for _, u := range o.Users {
+		visit.user(u.Name)
+	}
+}
+
+func (o FoundUsers) summary() string { return formatCount(len(o.Users), "users") }
+
+func (o FoundUsers) apply(d *draft) error {
+	if d.administrators > 0 {
+		return nil
+	}
+	for _, u := range o.Users {
+		if _, exists := d.users.get(u.Name); exists {
+			continue
+		}
+		if err := u.apply(d); err != nil {
+			return err
+		}
+	}
+	if d.administrators == 0 {
+		return invalid("roles", "the founding users must include a new user with the role %s", adminRole)
+	}
+	return nil
+}
+
+// UpdateUser changes a user's project and roles. Empty fields keep their values.
+type UpdateUser struct {
+	Name, Project string
+	Roles         []string
+}
+
+// Kind implements Op.
+func (UpdateUser) Kind() string { return "update_user" }
+
+func (UpdateUser) action() string { return writeUsers }
+
+func (o UpdateUser) targets(visit visitor) { visit.user(o.Name) }
+
+func (o UpdateUser) summary() string { return o.Name }
+
+func (o UpdateUser) apply(d *draft) error {
+	old, err := d.requireUser(o.Name)
+	if err != nil {
+		return err
+	}
+	next := *old
+	next.Project = cmp.Or(o.Project, old.Project)
+	if len(o.Roles) > 0 {
+		next.Roles = slices.Clone(o.Roles)
+	}
+	return d.putUser(old, &next)
+}
+
+// SetUserToken adds or replaces one of a user's tokens. With the zero Hash it removes the token.
+type SetUserToken struct {
+	User, Token string
+	Hash        TokenHash
+}
+
+// Kind implements Op.
+func (SetUserToken) Kind() string { return "set_user_token" }
+
+func (SetUserToken) action() string { return writeUsers }
+
+func (o SetUserToken) targets(visit visitor) { visit.user(o.User) }
+
+func (o SetUserToken) summary() string { return o.Token + " of " + o.User }
+
+func (o SetUserToken) apply(d *draft) error {
+	old, err := d.requireUser(o.User)
+	if err != nil {
+		return err
+	}
+	next := *old
+	next.Tokens = slices.Clone(old.Tokens)
+	i, exists := old.findToken(o.Token)
+	if exists {
+		next.Tokens = slices.Delete(next.Tokens, i, i+1)
+	}
+	switch {
+	case o.Hash != TokenHash{}:
+		next.Tokens = slices.Insert(next.Tokens, i, UserToken{o.Token, o.Hash, d.at})
+	case !exists:
+		return reject(CodeUserNotFound, "user %s has no token named %.64q", o.User, o.Token).withField("token_name")
+	}
+	return d.putUser(old, &next)
+}
+
+// RemoveUser removes a user and their tokens. With Release it also releases every consumer of that
+// user, in all projects.
+type RemoveUser struct {
+	Name    string
+	Release bool
+}
+
+// Kind implements Op.
+func (RemoveUser) Kind() string { return "remove_user" }
+
+func (RemoveUser) action() string { return writeUsers }
+
+func (o RemoveUser) targets(visit visitor) { visit.user(o.Name) }
+
+func (o RemoveUser) summary() string {
+	if o.Release {
+		return o.Name + " and their claims"
+	}
+	return o.Name
+}
+
+func (o RemoveUser) apply(d *draft) error {
+	old, err := d.requireUser(o.Name)
+	if err != nil {
+		return err
+	}
+	if err := d.putUser(old, nil); err != nil || !o.Release {
+		return err
+	}
+	claims := d.consumersOf(o.Name, d.consumers.Len())
+	if len(claims) == 0 {
+		return nil
+	}
+	return d.release(claims)
+}
+
+func (d *draft) requireUser(name string) (*User, error) {
+	u, ok := d.users.get(name)
+	if !ok {
+		return nil, reject(CodeUserNotFound, "there is no stored user %.255q", name).withField("name")
+	}
+	return u, nil
+}
+
+func (visit visitor) user(name string) { visit(Target{UserTarget, ByName(name)}) }

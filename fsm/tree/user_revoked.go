@@ -1,0 +1,86 @@
+package tree
+
+import (
+	"fmt"
+	"iter"
+)
+
+// maxRevokedTokens limits the revoked tokens that are remembered. The oldest is dropped first.
+const maxRevokedTokens = 4096
+
+// RevokedToken is a token that was removed or replaced while its user had claims. Running jobs know only
+// that token. It is remembered so that they can go on renewing those claims, and learn when one is
+// released. Without it they could not tell a release from an outage, and would keep running.
+type RevokedToken struct {
+	Hash          TokenHash
+	User, Project string
+	Roles         []string
+	At            Time
+}
+
+// rememberRevoked records the tokens of old that no user has any more.
+func (d *draft) rememberRevoked(old *User) {
+	if len(d.consumersOf(old.Name, 1)) == 0 {
+		return
+	}
+	for _, t := range old.Tokens {
+		key := string(t.Hash[:])
+		if _, valid := d.usersByToken.get(key); valid {
+			continue
+		}
+		if d.revokedTokens.len() >= maxRevokedTokens {
+			var oldest *RevokedToken
+			d.revokedTokens.ascend("", func(_ string, r *RevokedToken) bool {
+				if oldest == nil || r.At < oldest.At {
+					oldest = r
+				}
+				return true
+			})
+			d.revokedTokens.delete(string(oldest.Hash[:]))
+		}
+		d.revokedTokens.set(key, &RevokedToken{t.Hash, old.Name, old.Project, old.Roles, d.at})
+	}
+}
+
+// consumersOf returns up to limit consumers of a user, without their allocations.
+func (d *draft) consumersOf(user string, limit int) []ConsumerClaim {
+	current, owned := &State{tables: *d.tables}, &Choice{Owned: Owned{Users: []string{user}}}
+	var found []ConsumerClaim
+	for c := range current.ConsumersAmong(owned, UUID{}) {
+		if !owned.Holds(c) {
+			continue
+		}
+		if found = append(found, ConsumerClaim{Consumer: c.UUID()}); len(found) == limit {
+			break
+		}
+	}
+	return found
+}
+
+// FindRevokedToken returns the record of a revoked token. The caller must not modify it.
+func (s *State) FindRevokedToken(hash TokenHash) (*RevokedToken, bool) {
+	return s.revokedTokens.get(string(hash[:]))
+}
+
+// NumRevokedTokens returns the number of revoked tokens that are remembered.
+func (s *State) NumRevokedTokens() int { return s.revokedTokens.len() }
+
+// RevokedTokens iterates over the revoked tokens by hash.
+func (s *State) RevokedTokens() iter.Seq[RevokedToken] {
+	return func(yield func(RevokedToken) bool) {
+		s.revokedTokens.ascend("", func(_ string, r *RevokedToken) bool { return yield(*r) })
+	}
+}
+
+// AddRevokedToken adds a revoked token. The builder retains its slice.
+func (b *Builder) AddRevokedToken(r RevokedToken) { b.s.revokedTokens.set(string(r.Hash[:]), &r) }
+
+func (s *State) checkRevokedTokens() error {
+	for r := range s.RevokedTokens() {
+		u := User{Name: r.User, Project: r.Project, Roles: r.Roles, Tokens: []UserToken{{Name: "revoked", Hash: r.Hash}}}
+		if err := u.check(); err != nil {
+			return fmt.Errorf("revoked token of user %q: %w", r.User, err)
+		}
+	}
+	return nil
+}
