@@ -20,7 +20,10 @@ type Identity = wire.Identity
 
 // NewUser describes a user for AddUser.
 type NewUser struct {
-	Name, Project string
+	Name string
+	// Project defaults to "default". With System the roles apply to the whole deployment instead.
+	Project string
+	System  bool
 	// Roles defaults to "user".
 	Roles []string
 	// TokenName names the first token. It defaults to "default".
@@ -35,7 +38,7 @@ type NewUser struct {
 // (CodeNotReady) while any member runs a version without stored users.
 func (c *Client) AddUser(ctx context.Context, u NewUser) (token string, err error) {
 	token = usertoken.New()
-	body := wire.AddUser{Name: u.Name, Project: u.Project, Roles: u.Roles, TokenName: u.TokenName, TokenSHA256: usertoken.Hash(token)}
+	body := wire.AddUser{Name: u.Name, Project: u.Project, System: u.System, Roles: u.Roles, TokenName: u.TokenName, TokenSHA256: usertoken.Hash(token)}
 	if _, err := c.changeUser(ctx, http.MethodPost, path("users"), nil, body); err != nil {
 		return "", err
 	}
@@ -51,7 +54,7 @@ func (c *Client) UpdateUser(ctx context.Context, user, project string, roles []s
 }
 
 // IssueToken gives a user a new token with the given name, or "default" if that is empty. An earlier
-// token of that name stops working.
+// token of that name stops working, except to renew the claims that exist now.
 func (c *Client) IssueToken(ctx context.Context, user, name string) (token string, err error) {
 	if err := need("user", user); err != nil {
 		return "", err
@@ -93,7 +96,8 @@ func (c *Client) RevokeToken(ctx context.Context, user, name string) (wire.Resul
 }
 
 // RemoveUser removes a user and their tokens. With release, the same transaction ends all their claims.
-// The last administrator cannot be removed (CodeLastAdministrator).
+// Without it, their running jobs can still renew those claims. The last administrator cannot
+// be removed (CodeLastAdministrator).
 func (c *Client) RemoveUser(ctx context.Context, user string, release bool) (wire.Result, error) {
 	if err := need("user", user); err != nil {
 		return wire.Result{}, err

@@ -108,6 +108,9 @@ type Config struct {
 	// Optional.
 	RequireJoinToken bool
 	JoinToken        string
+	// FoundingUsers are stored when this node leads a cluster that has no stored administrator; see
+	// tree.FoundUsers.
+	FoundingUsers []tree.AddUser
 	// StepHook is for tests; see tree.StepHook.
 	StepHook tree.StepHook
 	// Level is the highest log format level that this node advertises and proposes; 0 means fsm.Level.

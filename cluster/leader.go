@@ -13,6 +13,7 @@ func (n *Node) leaderTasks() []func(context.Context) {
 	return []func(context.Context){
 		n.roster.KeepTime,
 		n.upgradeCluster,
+		n.storeFoundingUsers,
 		n.checkpoints.Run,
 		n.membership.TendMembers,
 		n.membership.TakeVotes,

@@ -246,9 +246,12 @@ var rules = []rule{
 		onlyReason: "who is let in depends on certificates and nothing else",
 	},
 	{
-		relPath:    "client",
-		except:     []string{"client/clienttest", "client/internal/exampleserver"},
-		only:       []string{module + "/client", module + "/transport/wire", "github.com/google/uuid", "github.com/segmentio/encoding/json", "golang.org/x/sys/unix"},
+		relPath: "client",
+		except:  []string{"client/clienttest", "client/internal/exampleserver"},
+		only: []string{
+			module + "/client", module + "/transport/wire", module + "/internal/usertoken",
+			"github.com/google/uuid", "github.com/segmentio/encoding/json", "golang.org/x/sys/unix",
+		},
 		onlyReason: serverDep,
 	},
 	{

@@ -61,6 +61,9 @@ type Config struct {
 	Flavors func() ([]Flavor, error)
 	// LogLevels controls the node's log levels. Nil means that they can't be changed.
 	LogLevels LogLevels
+	// OtherUsers must be set if Auth accepts the tokens of stored users; without it none are issued. It
+	// returns which other source of identities uses a name, or "".
+	OtherUsers func(name string) (source string)
 }
 
 const defaultRequestTimeout = 10 * time.Second
@@ -70,14 +73,15 @@ const defaultRequestTimeout = 10 * time.Second
 func New(node Node, c Config) http.Handler { return newServer(node, c) }
 
 type server struct {
-	node    Node
-	timeout time.Duration
-	log     hclog.Logger
-	metrics *monitoring.Metrics
-	auth    auth.Authenticator
-	policy  *policy.Policy
-	mux     *http.ServeMux
-	now     func() time.Time
+	node       Node
+	timeout    time.Duration
+	log        hclog.Logger
+	metrics    *monitoring.Metrics
+	auth       auth.Authenticator
+	policy     *policy.Policy
+	mux        *http.ServeMux
+	now        func() time.Time
+	otherUsers func(name string) string // see Config.OtherUsers
 	// publicPaths need no authentication.
 	publicPaths []string
 	// maxTreeSize and maxNames limit the responses that are not paginated.
@@ -116,8 +120,8 @@ func newServer(node Node, c Config) *server {
 		maxTreeSize: maxTreeProviders, maxNames: maxNames,
 		watchSlots: make(chan struct{}, maxWatches), hub: newWatchHub(node), shutdown: c.Ending,
 		searchSlots: newSearchSlots(c.SearchesMax), dryRunSlots: make(chan struct{}, maxDryRuns), backupSlots: make(chan struct{}, maxBackups), version: c.Version, levels: c.LogLevels, memory: c.Memory,
-		auditDir: c.AuditDir, auditSlot: make(chan struct{}, 1), workers: newWorkerPool(), batchActions: []string{policy.WriteHolds, policy.WriteOwnClaims},
-		unmet: c.Unmet, flavors: flavorCounts{read: c.Flavors, latest: wire.FlavorFittings{Flavors: []wire.FlavorFitting{}}},
+		auditDir: c.AuditDir, auditSlot: make(chan struct{}, 1), workers: newWorkerPool(), batchActions: []string{policy.WriteHolds, policy.WriteOwnClaims, policy.OwnHost},
+		otherUsers: c.OtherUsers, unmet: c.Unmet, flavors: flavorCounts{read: c.Flavors, latest: wire.FlavorFittings{Flavors: []wire.FlavorFitting{}}},
 	}
 	if s.unmet == nil {
 		s.unmet = &unmet.Log{}
@@ -150,7 +154,7 @@ func newServer(node Node, c Config) *server {
 		if c.MetricsForAll && r.action == policy.ReadMetrics {
 			r.action = ""
 		}
-		if r.action == "" && !r.isBatch {
+		if r.action == "" && !r.isBatch && !r.anyCaller {
 			s.publicPaths = append(s.publicPaths, r.path)
 		}
 		if r.batchable && !slices.Contains(s.batchActions, r.action) {

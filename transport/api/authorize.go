@@ -51,6 +51,9 @@ func (c *call) authorizeTxn(txn *tree.Txn) error {
 	if c.confined() {
 		apiErr = c.holdsOnlyError(action, txn, i)
 	}
+	if c.action == policy.OwnHost {
+		apiErr = notOwnHostError(c.out.identity.Host())
+	}
 	apiErr.Op = &i
 	return apiErr
 }
@@ -60,6 +63,9 @@ func (c *call) authorizeTxn(txn *tree.Txn) error {
 // it alone. checked is the action of the request's route, which the caller has already verified. If it
 // is policy.WriteHolds or policy.WriteOwnClaims, the transaction may change only holds of id's project.
 func Denied(p *policy.Policy, id auth.Identity, checked string, txn *tree.Txn) (op int, action string) {
+	if checked == policy.OwnHost {
+		return deniedToAgent(id.Host(), txn)
+	}
 	if isConfined(checked) {
 		i, ok := ownHolds(id, txn)
 		if ok {

@@ -47,10 +47,14 @@ func TestEveryRouteHasARule(t *testing.T) {
 	var open []string
 	for _, r := range routes() {
 		asked = append(asked, r.action, r.ownAction)
+		if r.allowsAgents {
+			asked = append(asked, policy.OwnHost)
+		}
 		if r.allowsHolds {
 			asked = append(asked, policy.WriteHolds, policy.WriteOwnClaims)
 		}
 		switch {
+		case r.anyCaller:
 		case r.isBatch: // each batched call is authorized separately
 		case r.action == "":
 			open = append(open, r.path)
@@ -75,8 +79,10 @@ func TestDefaultPolicyByRole(t *testing.T) {
 	segment := regexp.MustCompile(`\{\w+\}`)
 	for _, r := range routes() {
 		may := map[string]bool{
-			"admin":   true,
-			"service": r.action != policy.WriteCluster && r.action != policy.WriteLimits && r.action != policy.Backup && r.action != policy.ReadAudit,
+			"admin": true,
+			"service": !slices.Contains([]string{
+				policy.WriteCluster, policy.WriteLimits, policy.Backup, policy.ReadAudit, policy.ReadUsers, policy.WriteUsers,
+			}, r.action),
 			"watcher": slices.Contains([]string{
 				policy.ReadProviders, policy.ReadConsumers, policy.ReadVocabulary, policy.ReadCluster, policy.ReadMetrics, policy.ReadDescription,
 			}, r.action),
@@ -99,7 +105,7 @@ func TestDefaultPolicyByRole(t *testing.T) {
 			resp, body := send(t, q)
 			status := resp.StatusCode
 			switch _, known := testIdentities[token]; {
-			case r.action == "" && !r.isBatch || allowed:
+			case r.action == "" && !r.isBatch && (known || !r.anyCaller) || allowed:
 				if status == http.StatusForbidden || status == http.StatusUnauthorized {
 					t.Errorf("%s %s by %q: %d", r.method, r.path, token, status)
 				}
@@ -173,6 +179,8 @@ func TestEveryOperationHasARule(t *testing.T) {
 		"raise_generations": policy.WriteGenerations, "add_standard_names": policy.WriteStandardNames,
 		"cordon": policy.WriteCordons, "uncordon": policy.WriteCordons,
 		"hold": policy.WriteConsumers, "end_holds": policy.WriteConsumers,
+		"add_user": policy.WriteUsers, "found_users": policy.WriteUsers, "update_user": policy.WriteUsers,
+		"set_user_token": policy.WriteUsers, "remove_user": policy.WriteUsers,
 		"set_limit": policy.WriteLimits, "set_user_limit": policy.WriteLimits, "set_details": policy.WriteConsumers, "silence": policy.WriteProviders,
 	}
 	for _, op := range fsm.Ops() {

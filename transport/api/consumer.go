@@ -3,6 +3,7 @@ package api
 import (
 	"github.com/treenode/treenode/fsm"
 	"github.com/treenode/treenode/fsm/tree"
+	"github.com/treenode/treenode/transport/policy"
 	"github.com/treenode/treenode/transport/wire"
 )
 
@@ -82,6 +83,11 @@ func (c *call) listConsumers() (response, error) {
 	selection, err := resolveConsumerFilter(view.Tree, c.consumerFilter())
 	if err != nil {
 		return response{}, err
+	}
+	if c.action == policy.OwnHost {
+		if top, ok := view.Tree.Find(tree.ParseRef(c.query.Get("below"))); !ok || !c.covers(top) {
+			return response{}, notOwnHostError(c.out.identity.Host())
+		}
 	}
 	return c.consumerPage(view, selection)
 }

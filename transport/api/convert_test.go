@@ -12,6 +12,7 @@ import (
 
 	"github.com/treenode/treenode/fsm"
 	"github.com/treenode/treenode/fsm/tree"
+	"github.com/treenode/treenode/transport/policy"
 	"github.com/treenode/treenode/transport/wire"
 )
 
@@ -128,8 +129,9 @@ func TestEveryOperationConverts(t *testing.T) {
 	}
 	known["end_holds"], known["silence"] = true, true // for leaders only
 	for _, op := range fsm.Ops() {
-		if !known[op.Kind()] {
-			t.Errorf("wire.Op has no field for %s", op.Kind())
+		// Operations on users have routes of their own, so that no transaction or import carries them.
+		if want := tree.Action(op) != policy.WriteUsers; known[op.Kind()] != want {
+			t.Errorf("wire.Op has a field for %s: %v, want %v", op.Kind(), !want, want)
 		}
 	}
 }

@@ -76,7 +76,7 @@ func (c *call) renewHolds() (response, error) {
 	}
 	resp.Time = timeOf(c.s.node.Now())
 	for _, id := range allowed {
-		if claim, ok := view.Tree.FindConsumer(id); ok && c.maySeeClaim(claim) {
+		if claim, ok := view.Tree.FindConsumer(id); ok && c.maySeeClaim(claim) && !c.offLimits(claim) {
 			resp.Holds = append(resp.Holds, showHoldWithGrace(view, claim))
 		}
 	}
@@ -86,9 +86,13 @@ func (c *call) renewHolds() (response, error) {
 	return response{body: resp}, err
 }
 
-// offLimits reports whether the caller is confined to a project or user other than the claim's.
+// offLimits reports whether the caller is confined to a project or user other than the claim's, or
+// has a revoked token that predates the claim.
 func (c *call) offLimits(claim tree.Consumer) bool {
 	id := &c.out.identity
+	if !id.Revoked.IsZero() && (claim.User() != id.User || timeOf(claim.CreatedAt()).After(id.Revoked)) {
+		return true
+	}
 	return c.confined() && claim.Project() != id.Project || c.action == policy.WriteOwnClaims && claim.User() != id.User
 }
 

@@ -49,6 +49,7 @@ func (c *call) mutate(t wire.Txn, rewriteField func(*wire.Error) *wire.Error) (r
 		if c.confined() {
 			pinHolds(c.out.identity, &txn)
 		}
+		c.pinHost(&txn)
 		if err := c.authorizeTxn(&txn); err != nil {
 			return response{}, err
 		}

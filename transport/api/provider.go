@@ -16,6 +16,9 @@ func (c *call) provider() (*fsm.View, tree.Provider, error) {
 		return nil, tree.Provider{}, err
 	}
 	p, err := findProvider(view, "provider", c.providerRef())
+	if err == nil && !c.covers(p) {
+		err = notOwnHostError(c.out.identity.Host())
+	}
 	return view, p, err
 }
 
@@ -30,9 +33,16 @@ func findProvider(view *fsm.View, field, name string) (tree.Provider, error) {
 }
 
 func (c *call) getProvider() (response, error) {
-	view, p, err := c.provider()
+	view, err := c.view()
 	if err != nil {
 		return response{}, err
+	}
+	p, err := findProvider(view, "provider", c.providerRef())
+	if err != nil {
+		return response{}, err
+	}
+	if !c.covers(p) && !c.isAboveOwnHost(view.Tree, p) {
+		return response{}, notOwnHostError(c.out.identity.Host())
 	}
 	return response{body: wire.ProviderAnswer{State: stateOf(view), Provider: showProviderWithOutage(view.Tree.Service())(p)}}, nil
 }

@@ -30,6 +30,7 @@ var callers = map[string]auth.Identity{
 	"user":           {User: "eva", Project: "ml", Roles: []string{"user"}},
 	"other-user":     {User: "max", Project: "ml", Roles: []string{"user"}},
 	"system-member":  {User: "sam", System: true, Roles: []string{"member"}},
+	"agent":          {User: "agent:x", Roles: []string{"agent"}},
 	"no-role":        {User: "nora", Project: "ml"},
 	"keystone-admin": {User: "root", Project: "ops", Roles: []string{"admin", "member", "reader"}},
 	"keystone-nova":  {User: "nova", Project: "service", Roles: []string{"service"}},
@@ -46,18 +47,20 @@ const (
 	viewers  = readers + users
 	owner    = "member user " // of the hold that the path names
 	members  = owner + users + "other-member "
-	everyone = readers + members + "domain-admin reader system-member no-role keystone-tenant anonymous"
+	agent    = "agent " // of the host that the path names
+	known    = readers + members + agent + "domain-admin reader system-member no-role keystone-tenant "
+	everyone = known + "anonymous"
 )
 
 // routeRights has the callers that the default policy lets into each route. It is written out, not
 // derived from the routes' rules, so that a wrong rule shows.
 var routeRights = map[string]string{
-	"GET /v1/providers":                            viewers,
+	"GET /v1/providers":                            viewers + agent,
 	"POST /v1/providers":                           writers,
-	"GET /v1/providers/{p}":                        viewers,
+	"GET /v1/providers/{p}":                        viewers + agent,
 	"PATCH /v1/providers/{p}":                      writers,
 	"DELETE /v1/providers/{p}":                     writers,
-	"GET /v1/providers/{p}/subtree":                viewers,
+	"GET /v1/providers/{p}/subtree":                viewers + agent,
 	"GET /v1/providers/{p}/tree":                   viewers,
 	"GET /v1/trees":                                viewers,
 	"GET /v1/overview":                             viewers,
@@ -80,16 +83,16 @@ var routeRights = map[string]string{
 	"PUT /v1/providers/{p}/resources":              writers,
 	"POST /v1/providers/{p}/resources":             writers,
 	"DELETE /v1/providers/{p}/resources":           writers,
-	"GET /v1/providers/{p}/allocations":            viewers,
+	"GET /v1/providers/{p}/allocations":            viewers + agent,
 	"GET /v1/providers/{p}/sharing":                viewers,
 	"POST /v1/providers/{p}/changed":               viewers,
 	"GET /v1/resource-classes":                     viewers,
 	"PUT /v1/resource-classes/{name}":              writers,
 	"DELETE /v1/resource-classes/{name}":           writers,
 	"GET /v1/outages":                              viewers,
-	"PUT /v1/providers/{p}/heartbeat":              writers,
-	"PUT /v1/providers/{p}/cordon":                 writers,
-	"DELETE /v1/providers/{p}/cordon":              writers,
+	"PUT /v1/providers/{p}/heartbeat":              writers + agent,
+	"PUT /v1/providers/{p}/cordon":                 writers + agent,
+	"DELETE /v1/providers/{p}/cordon":              writers + agent,
 	"GET /v1/limits":                               viewers,
 	"PUT /v1/limits/{project}/{class}":             admins,
 	"DELETE /v1/limits/{project}/{class}":          admins,
@@ -118,8 +121,8 @@ var routeRights = map[string]string{
 	"POST /v1/usage":                               viewers,
 	"GET /v1/unmet":                                viewers,
 	"POST /v1/reshape":                             writers,
-	"POST /v1/txn":                                 writers + members,
-	"POST /v1/together":                            readers + members,
+	"POST /v1/txn":                                 writers + members + agent,
+	"POST /v1/together":                            readers + members + agent,
 	"GET /v1/digest":                               readers,
 	"GET /v1/backup":                               admins,
 	"GET /v1/cluster":                              readers,
@@ -129,6 +132,13 @@ var routeRights = map[string]string{
 	"GET /v1/cluster/join-tokens":                  admins,
 	"POST /v1/cluster/join-tokens":                 admins,
 	"DELETE /v1/cluster/join-tokens/{id}":          admins,
+	"GET /v1/users":                                admins,
+	"POST /v1/users":                               admins,
+	"PATCH /v1/users/{user}":                       admins,
+	"DELETE /v1/users/{user}":                      admins,
+	"PUT /v1/users/{user}/tokens/{token}":          admins,
+	"DELETE /v1/users/{user}/tokens/{token}":       admins,
+	"GET /v1/whoami":                               known,
 	"GET /v1/audit":                                admins,
 	"GET /v1/history":                              admins + users,
 	"GET /v1/watch":                                viewers,
@@ -169,7 +179,7 @@ func TestRightsOfEveryRoute(t *testing.T) {
 		return w.Code
 	}
 	call("admin", "POST", "/v1/populate", `{"providers": [{"name": "host", "inventories": {"PGPU": {"total": 1}}}]}`)
-	fill := strings.NewReplacer("{uuid}", hold, "{p}", "x", "{name}", "x", "{class}", "x", "{id}", "x", "{project}", "x", "{user}", "x")
+	fill := strings.NewReplacer("{uuid}", hold, "{p}", "x", "{name}", "x", "{class}", "x", "{id}", "x", "{project}", "x", "{user}", "x", "{token}", "x")
 	missing := len(routeRights)
 	for _, r := range routes() {
 		name := r.method + " " + r.path

@@ -37,6 +37,10 @@ type route struct {
 	action string
 	// allowsHolds also admits callers who only have policy.WriteHolds or policy.WriteOwnClaims.
 	allowsHolds bool
+	// allowsAgents also admits callers with policy.OwnHost; see agentRoutes.
+	allowsAgents bool
+	// anyCaller marks a route without an action that still needs authentication.
+	anyCaller bool
 	// ownAction, if set, also admits callers. The handler then serves only what is the caller's own.
 	ownAction string
 	// handler, if set, is used instead of serve.
@@ -81,6 +85,7 @@ func routes() []route {
 		withActions(policy.ReadCluster, policy.WriteCluster, clusterRoutes()),
 		withActions(policy.ReadCluster, policy.WriteCluster, nodeRoutes()),
 		withActions(policy.Backup, policy.Backup, backupRoutes()),
+		userRoutes(),
 		auditRoutes(),
 		watchRoutes(),
 		monitoringRoutes(),
@@ -88,7 +93,7 @@ func routes() []route {
 	} {
 		all = append(all, group...)
 	}
-	return all
+	return openToAgents(all)
 }
 
 // withActions gives each route that has no action the read or the write action.

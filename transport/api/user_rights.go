@@ -34,6 +34,8 @@ func (r *route) allowedAction(p *policy.Policy, id auth.Identity) (action string
 		return policy.WriteHolds, true
 	case r.allowsHolds && p.Allows(policy.WriteOwnClaims, id, ""):
 		return policy.WriteOwnClaims, true
+	case r.allowsAgents && p.Allows(policy.OwnHost, id, ""):
+		return policy.OwnHost, true
 	case r.ownAction != "" && p.Allows(r.ownAction, id, ""):
 		return r.ownAction, true
 	}
@@ -43,6 +45,9 @@ func (r *route) allowedAction(p *policy.Policy, id auth.Identity) (action string
 // forbiddenFor returns the error for a caller who may not use the route. If it concerns the role user,
 // it says which role would work.
 func (r *route) forbiddenFor(p *policy.Policy, id auth.Identity) *wire.Error {
+	if host := id.Host(); host != "" {
+		return notOwnHostError(host)
+	}
 	e, isUser := forbidden(r.action), id.HasRole(policy.RoleUser)
 	allows := func(role string) bool {
 		id.Roles = []string{role}

@@ -263,7 +263,7 @@ func (f *eventFilter) matchesConsumer(c tree.Consumer) bool {
 }
 
 // kindSet is a bit set of change kinds. The empty set matches all kinds.
-type kindSet uint16
+type kindSet uint32
 
 // kindNames lists the kinds in the order of their bits.
 var kindNames = []string{
@@ -271,6 +271,7 @@ var kindNames = []string{
 	string(tree.ChangedProvider), string(tree.ChangedInventory), string(tree.ChangedTrait), string(tree.ChangedAggregate),
 	string(tree.ChangedDevice), string(tree.ChangedMetadata), string(tree.ChangedConsumer), string(tree.ChangedAllocation),
 	string(tree.ChangedCordon), string(tree.ChangedLimit), string(tree.ChangedSilence), string(tree.ChangedUserLimit),
+	string(tree.ChangedUser),
 }
 
 // parseKinds parses a comma-separated list of kinds.

@@ -187,7 +187,7 @@ func TestHubDropsSlowReader(t *testing.T) {
 				t.Fatal(body)
 			}
 			synctest.Wait()
-			for _, seat := range s.hub.groups[watchFormat{clusterID: "c1", filter: eventFilter{rights: rights{true, true, true}}}].subs {
+			for _, seat := range s.hub.groups[watchFormat{clusterID: "c1", filter: eventFilter{rights: rights{true, true, true, true}}}].subs {
 				if seat.bytes > maxQueuedBytes {
 					t.Fatalf("%d bytes wait", seat.bytes)
 				}

@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"time"
 
+	"github.com/treenode/treenode/fsm/tree"
 	"github.com/treenode/treenode/transport/auth"
 	"github.com/treenode/treenode/transport/policy"
 	"github.com/treenode/treenode/transport/wire"
@@ -16,11 +17,13 @@ import (
 const rightsCheckInterval = 5 * time.Second
 
 // rights are what the policy lets the caller of a watch see.
-type rights struct{ consumers, vocabulary, audit bool }
+type rights struct{ consumers, vocabulary, audit, users bool }
 
 func (s *server) rightsOf(id auth.Identity) rights {
 	allows := func(action string) bool { return s.policy.Allows(action, id, "") }
-	return rights{consumers: allows(policy.ReadConsumers), vocabulary: allows(policy.ReadVocabulary), audit: allows(policy.ReadAudit)}
+	return rights{
+		consumers: allows(policy.ReadConsumers), vocabulary: allows(policy.ReadVocabulary), audit: allows(policy.ReadAudit), users: allows(policy.ReadUsers),
+	}
 }
 
 // canSee reports whether the caller may see a value.
@@ -28,6 +31,8 @@ func (r rights) canSee(c wire.Change) bool {
 	switch c.Kind {
 	case "class_name", "trait_name":
 		return r.vocabulary
+	case string(tree.ChangedUser):
+		return r.users
 	}
 	return c.Consumer == "" || r.consumers
 }

@@ -20,10 +20,23 @@ type Identity struct {
 	// Attributes holds further "name=value" pairs that policy rules can test; see With. The slice is
 	// never modified in place.
 	Attributes []string
-	// Method names the authentication method, for logs: noauth2, keystone, token or certificate.
+	// Method names the authentication method, for logs: noauth2, keystone, token, stored token or
+	// certificate.
 	Method string
 	// Expires is when the caller's token expires; zero if it never does, or that is unknown.
 	Expires time.Time
+	// Revoked, if not zero, is when the caller's token was revoked. Such a caller can only renew
+	// their claims from before that time.
+	Revoked time.Time
+}
+
+// Host returns the host that the caller's credential is restricted to, or "". That is HOST for the user
+// "agent:HOST" whose only role is agent.
+func (i Identity) Host() string {
+	if host, ok := strings.CutPrefix(i.User, "agent:"); ok && len(i.Roles) == 1 && i.Roles[0] == "agent" {
+		return host
+	}
+	return ""
 }
 
 // HasRole reports whether the identity has the role, ignoring case.

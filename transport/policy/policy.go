@@ -22,8 +22,8 @@ const (
 	// Legacy is like Secure, but allows the role admin everything. Aliases such as service_api include
 	// admin, also when a policy file refers to them.
 	Legacy Mode = "legacy"
-	// Open allows any authenticated user everything except WriteCluster, WriteGenerations and
-	// WriteStandardNames.
+	// Open allows any authenticated user everything except WriteCluster, WriteGenerations,
+	// WriteStandardNames, ReadUsers and WriteUsers. An agent stays restricted to its host.
 	Open Mode = "open"
 )
 
@@ -74,7 +74,7 @@ func (d defaults) rules() (map[string]string, error) {
 	case Open:
 		for name := range texts {
 			switch name {
-			case WriteCluster, WriteGenerations, WriteStandardNames:
+			case WriteCluster, WriteGenerations, WriteStandardNames, ReadUsers, WriteUsers, OwnHost:
 			case WriteOwnClaims, ReadOwnHistory: // they follow wider rules, which a file may restrict
 			default:
 				texts[name] = "@"
@@ -180,6 +180,9 @@ func (p *Policy) Unknown() []string {
 // user, except for PlacementUsages, whose target is the given project.
 func (p *Policy) Allows(action string, id auth.Identity, project string) bool {
 	if id.Domain != "" || (action == WriteHolds || action == WriteOwnClaims) && (id.Project == "" || id.User == "") {
+		return false
+	}
+	if (id.Host() != "") != (action == OwnHost) {
 		return false
 	}
 	if id.System && !strings.HasPrefix(action, "treenode:") { // Placement's rules are project-scoped

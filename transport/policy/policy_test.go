@@ -78,7 +78,7 @@ func TestLegacyAllowsAdminEverything(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, action := range Actions() {
-		if !p.Allows(action, auth.Identity{User: "a", Project: "p", Roles: []string{"admin"}}, "q") {
+		if action != OwnHost && !p.Allows(action, auth.Identity{User: "a", Project: "p", Roles: []string{"admin"}}, "q") {
 			t.Errorf("%s is not allowed", action)
 		}
 	}

@@ -30,6 +30,12 @@ const (
 	ReadCluster = "treenode:cluster:read"
 	// WriteCluster changes cluster membership and leadership.
 	WriteCluster = "treenode:cluster:write"
+	// ReadUsers lists the stored users. WriteUsers adds and removes them, and issues their tokens.
+	ReadUsers  = "treenode:users:read"
+	WriteUsers = "treenode:users:write"
+	// OwnHost lets an agent publish and read its own host. It applies only to callers whose credential
+	// is restricted to a host, and no other action applies to them.
+	OwnHost = "treenode:host:own"
 	// ReadAudit reads the audit log.
 	ReadAudit = "treenode:audit:read"
 	// ReadOwnHistory reads the history of the caller's own claims.
@@ -59,6 +65,9 @@ var nativeActions = map[string]string{
 	WriteGenerations:   "rule:admin_api",
 	ReadCluster:        readers,
 	WriteCluster:       "rule:admin_api",
+	ReadUsers:          "rule:" + WriteUsers,
+	WriteUsers:         "rule:admin_api",
+	OwnHost:            "role:" + RoleAgent,
 	ReadAudit:          "rule:admin_api",
 	ReadOwnHistory:     "rule:" + ReadAudit,
 	Backup:             "rule:admin_api",
@@ -66,6 +75,9 @@ var nativeActions = map[string]string{
 	ReadDescription:    "rule:admin_or_service_api or role:reader",
 	WriteStandardNames: "rule:admin_api",
 }
+
+// RoleAgent is the only role of a host's agent; see auth.Identity.Host.
+const RoleAgent = "agent"
 
 // keystoneActions overrides nativeActions on nodes that use Keystone. Every tenant has the role member
 // there, and must not be able to bypass Nova and its quotas.

@@ -10,6 +10,8 @@ type User struct {
 	Name    string   `json:"name"`
 	Project string   `json:"project,omitempty"`
 	Roles   []string `json:"roles"`
+	// System is set if the roles apply to the whole deployment. The user then has no project.
+	System bool `json:"system,omitempty"`
 	// Host is set for an agent, whose credential covers only that host.
 	Host      string      `json:"host,omitempty"`
 	CreatedAt time.Time   `json:"created_at"`
@@ -31,8 +33,10 @@ type Users struct {
 // AddUser is a request to store a new user with one token. The agent of a host has the name
 // "agent:HOST", the single role "agent" and no project.
 type AddUser struct {
-	Name    string `json:"name"`
+	Name string `json:"name"`
+	// Project defaults to "default", unless System is set.
 	Project string `json:"project,omitempty"`
+	System  bool   `json:"system,omitempty"`
 	// Roles defaults to "user".
 	Roles []string `json:"roles,omitempty"`
 	// TokenName defaults to DefaultTokenName.

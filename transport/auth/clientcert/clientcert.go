@@ -123,3 +123,15 @@ func (a *Authenticator) identityOf(c *x509.Certificate) (auth.Identity, bool) {
 	id, ok := a.byName[c.Subject.CommonName]
 	return id, ok && c.Subject.CommonName != ""
 }
+
+// HasUser reports whether a certificate maps to the user.
+func (a *Authenticator) HasUser(name string) bool {
+	for _, index := range [...]map[string]auth.Identity{a.byName, a.byURI} {
+		for _, id := range index {
+			if id.User == name {
+				return true
+			}
+		}
+	}
+	return false
+}

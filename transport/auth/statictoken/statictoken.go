@@ -227,3 +227,13 @@ func (a *Authenticator) verify(e *entry, token string) (bool, error) {
 	a.hashCount.Add(1)
 	return e.hash.matches(token), nil
 }
+
+// HasUser reports whether the file has a token for the user.
+func (a *Authenticator) HasUser(name string) bool {
+	for _, e := range a.current().entries {
+		if e.identity.User == name {
+			return true
+		}
+	}
+	return false
+}

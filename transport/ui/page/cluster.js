@@ -39,7 +39,7 @@ function parts(c) {
     ])) : '',
     c.lately?.length ? h('section', {}, h('h2', {}, `What ${c.node_id} went through in the last day`),
       table(['When', 'What'], [...c.lately].sort((a, b) => (a.last < b.last ? 1 : -1)).map((l) => [ago(l.last), l.count > 1 ? `${l.what} (${l.count} times)` : l.what]))) : '',
-    h('p', { class: 'hint' }, h('code', {}, 'treenode doctor'), ' looks at certificates, names and disks, too.'),
+    h('p', { class: 'hint' }, h('code', {}, 'treenode doctor'), ' looks at certificates, names and disks, too. Administrators can list the ', h('a', { href: '#/users' }, 'users'), '.'),
   ];
 }
 

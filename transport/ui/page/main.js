@@ -13,6 +13,7 @@ const views = {
   projects: () => import('./projects.js'),
   changes: () => import('./changes.js'),
   cluster: () => import('./cluster.js'),
+  users: () => import('./users.js'),
 };
 
 let ending = new AbortController(); // of the view that is shown

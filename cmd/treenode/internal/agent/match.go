@@ -9,6 +9,7 @@ import (
 
 	"github.com/treenode/treenode/client"
 	"github.com/treenode/treenode/cmd/treenode/internal/hardware"
+	"github.com/treenode/treenode/internal/agentscope"
 	"github.com/treenode/treenode/transport/wire"
 )
 
@@ -69,7 +70,7 @@ func (k *storedProvider) isNode() bool { return strings.HasPrefix(k.part, "NUMA"
 // model returns a key shared by interchangeable devices, or "" if the provider is
 // not a device.
 func model(traits []string, inventories map[string]wire.Inventory) string {
-	if i := slices.IndexFunc(traits, pciModelPattern.MatchString); i >= 0 {
+	if i := slices.IndexFunc(traits, agentscope.IsPCIModel); i >= 0 {
 		return traits[i]
 	}
 	if disk, ok := inventories["DISK_GB"]; ok {

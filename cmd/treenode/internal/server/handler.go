@@ -109,7 +109,7 @@ func newHandlers(node *cluster.Supervised, c Config, metrics *monitoring.Metrics
 	}
 	native := api.New(node, api.Config{
 		RequestTimeout: c.RequestTimeout, Metrics: metrics, Logger: c.Logger.Named("api"), Version: c.Version,
-		Auth: nativeAuth, Policy: c.Policy, MetricsForAll: c.MetricsForAll, LogLevels: c.LogLevels, Memory: memory,
+		OtherUsers: c.StoredUsers.otherUsers(), Auth: nativeAuth, Policy: c.Policy, MetricsForAll: c.MetricsForAll, LogLevels: c.LogLevels, Memory: memory,
 		AuditDir: c.AuditDir, Ending: c.stopping, Flavors: c.Flavors, Unmet: unmetLog, SearchesMax: c.SearchesMax,
 	})
 	h := &handlers{native: native, placement: placementAPI, proxies: c.TrustedProxies}

@@ -123,6 +123,11 @@ type Config struct {
 	// Auth authenticates API requests. Nil trusts every caller, as auth.NoAuth
 	// does.
 	Auth auth.Authenticator
+	// StoredUsers, if not nil, also accepts the users that the cluster stores. Auth then handles all other
+	// credentials, and nil accepts none.
+	StoredUsers *StoredUsers
+	// storedTokens is set by Start if there are StoredUsers.
+	storedTokens *storedTokens
 	// Limit, if not nil, wraps each API's authenticator to limit request rates.
 	Limit func(auth.Authenticator) (auth.Authenticator, error)
 	// MetricsForAll serves /metrics to any caller.
@@ -187,6 +192,14 @@ func Start(c Config) (*Server, error) {
 	if c.Policy == nil {
 		c.Policy = policy.Default()
 	}
+	foundingUsers, err := c.StoredUsers.foundingUsers()
+	if err != nil {
+		return nil, fmt.Errorf("auth-founding-file: %w", err)
+	}
+	if u := c.StoredUsers; u != nil {
+		c.storedTokens = &storedTokens{next: c.Auth, attempts: u.Attempts, founds: len(foundingUsers) > 0, log: c.Logger.Named("users")}
+		c.Auth = c.storedTokens
+	}
 	metrics, err := newMetrics(c.Version, keys, c.Policy)
 	if err != nil {
 		return nil, err
@@ -230,11 +243,14 @@ func Start(c Config) (*Server, error) {
 		Observe: metrics.Observe, ObserveLog: metrics.ObserveLog,
 		Tracer:    tracerOf(c.Tracing),
 		Keys:      keys.ringOrNil(),
-		Authorize: c.authorize(), Certificates: ownCerts,
+		Authorize: c.authorize(), Certificates: ownCerts, FoundingUsers: foundingUsers,
 		JoinToken: joinToken, RequireJoinToken: c.RequireJoinToken && c.PeerTLS.Given(),
 	}, newPeerPort(c, peerCerts).listen, lastCrash)
 	if err != nil {
 		return nil, errors.Join(err, s.http.Close())
+	}
+	if c.storedTokens != nil {
+		c.storedTokens.node.Store(s.node)
 	}
 	if err := recordCrashes(c.DataDir); err != nil {
 		c.Logger.Warn("the cause of a crash would not be kept", "error", err)

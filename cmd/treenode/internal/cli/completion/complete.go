@@ -42,6 +42,8 @@ func argCompletions() map[string]cobra.CompletionFunc {
 		"claim release":     consumer,
 		"find":              fromCluster("=", remote.ClassNames),
 		"why":               fromCluster("=", remote.ClassNames),
+		"user set":          fromCluster("", userNames),
+		"user remove":       fromCluster("", userNames),
 		"cluster remove":    fromCluster("", memberIDs),
 		"cluster transfer":  fromCluster("", memberIDs),
 	}
@@ -235,4 +237,14 @@ func aggregatesOf(p wire.Provider) []string {
 		all[i] = cmp.Or(p.AggregateNames[aggregate], aggregate)
 	}
 	return all
+}
+
+// userNames lists the stored users.
+func userNames(ctx context.Context, s *remote.Session, _ []string) []string {
+	users, _ := s.Users(ctx) // a failed lookup completes nothing
+	names := make([]string, len(users))
+	for i := range users {
+		names[i] = users[i].Name
+	}
+	return names
 }

@@ -120,6 +120,10 @@ func NewRestore() *cobra.Command {
 			if err != nil {
 				return err
 			}
+			if n := v.Tree.NumUsers(); n > 0 {
+				fmt.Fprintf(cmd.ErrOrStderr(), "warning: the archive restores its stored users (%d) as they were on %s. Users and tokens that were removed "+
+					"since then work again, and newer ones do not. Check them with: treenode user list\n", n, c.Time.Format(time.RFC3339))
+			}
 			return showRestored(s, RestoreResult{BackupResult{args[0], c}, founded}, advice)
 		},
 	}

@@ -43,6 +43,8 @@ func ChangeLine(c *wire.Change, names map[string]string) string {
 		words = append(words, c.Name, "cordoned:", value)
 	case "limit":
 		words = append(words, "limit of project", c.Field+":", c.Class, value)
+	case "user":
+		words = append(words, "user", c.Name, c.Field, value)
 	case "device":
 		words = append(words, c.Name, "device", c.Class, value)
 	case "device_metadata":

@@ -32,16 +32,17 @@ const (
 
 // authFlags holds the authentication and rate limit flags of serve.
 type authFlags struct {
-	mode, keystoneFile, tokensFile, certsFile string
-	rate                                      float64
-	burst                                     int
+	mode, keystoneFile, tokensFile, certsFile, foundingFile string
+	rate                                                    float64
+	burst                                                   int
 }
 
 func (a *authFlags) add(cmd *cobra.Command) {
 	f := cmd.Flags()
-	f.StringVar(&a.mode, "auth", authNone, "how users prove who they are: noauth2 believes the token (user:project), keystone asks Keystone, tokens and certificates have files")
+	f.StringVar(&a.mode, "auth", authNone, "how users prove who they are: noauth2 believes the token (user:project), keystone asks Keystone, tokens accepts stored users and a token file, certificates has a file")
 	f.StringVar(&a.keystoneFile, "auth-keystone-file", "", "YAML file with the keys of a section keystone_authtoken: auth_url, username, password, …")
-	f.StringVar(&a.tokensFile, "auth-tokens-file", "", "YAML file with the tokens of --auth tokens; see \"treenode token\"")
+	f.StringVar(&a.tokensFile, "auth-tokens-file", "", "YAML file with tokens for --auth tokens, beside the stored users; see \"treenode token\"")
+	f.StringVar(&a.foundingFile, "auth-founding-file", "", "file with the first users of a new cluster, which stores them once; \"treenode join\" writes it")
 	f.StringVar(&a.certsFile, "auth-client-certs", "", "YAML file that maps client certificates to users, beside --auth keystone, tokens or certificates")
 	f.Float64Var(&a.rate, "rate-limit", 0, "requests a second that each user of a project may send; 0 for no limit")
 	f.IntVar(&a.burst, "rate-limit-burst", 0, "requests that may come at once within --rate-limit (default: those of two seconds)")
@@ -54,13 +55,15 @@ func (a *authFlags) apply(c *server.Config, log hclog.Logger) error {
 		return cmdutil.Usagef("auth: %q is not one of %s", a.mode, strings.Join(authModes, ", "))
 	}
 	for _, one := range []struct{ mode, flag, value string }{
-		{authKeystone, "auth-keystone-file", a.keystoneFile}, {authTokens, "auth-tokens-file", a.tokensFile},
+		{authKeystone, "auth-keystone-file", a.keystoneFile}, {authTokens, "auth-tokens-file", a.tokensFile}, {authTokens, "auth-founding-file", a.foundingFile},
 	} {
-		if (a.mode == one.mode) != (one.value != "") {
+		if a.mode != one.mode && one.value != "" {
 			return cmdutil.Usagef("%s: it is for --auth %s only", one.flag, one.mode)
 		}
 	}
 	switch {
+	case a.mode == authKeystone && a.keystoneFile == "":
+		return cmdutil.Usagef("auth-keystone-file: --auth keystone needs it")
 	case a.certsFile == "" && a.mode == authCertificates, a.certsFile != "" && a.mode == authNone:
 		return cmdutil.Usagef("auth-client-certs: it is for --auth certificates, tokens or keystone only")
 	case a.certsFile != "" && c.TLS.ClientCA == "":
@@ -68,44 +71,57 @@ func (a *authFlags) apply(c *server.Config, log hclog.Logger) error {
 	case !(a.rate >= 0 && a.rate <= 1e6) || a.burst < 0:
 		return cmdutil.Usagef("rate-limit: it must be from 0 to a million, and --rate-limit-burst not negative")
 	}
-	authn, err := a.authenticator(log)
-	if err != nil {
+	if err := a.setAuthenticator(c, log); err != nil {
 		return err
 	}
-	c.Auth, c.Authenticated = authn, authn != nil
+	c.Authenticated = a.mode != authNone
 	return a.limit(c)
 }
 
-// authenticator returns the authenticator for the mode, or nil for noauth2.
-func (a *authFlags) authenticator(log hclog.Logger) (auth.Authenticator, error) {
+// setAuthenticator sets c.Auth and c.StoredUsers as the mode requires. Both stay nil for noauth2.
+func (a *authFlags) setAuthenticator(c *server.Config, log hclog.Logger) error {
 	attempts := auth.NewAttempts(failedAttemptsPerSecond, failedAttemptsBurst)
-	var authn auth.Authenticator
-	switch a.mode {
-	case authKeystone:
+	var (
+		tokens *statictoken.Authenticator
+		certs  *clientcert.Authenticator
+		err    error
+	)
+	if a.mode == authKeystone {
 		config, err := keystone.Load(a.keystoneFile)
 		if err != nil {
-			return nil, cmdutil.Usagef("auth-keystone-file: %w", err)
+			return cmdutil.Usagef("auth-keystone-file: %w", err)
 		}
 		if config.Plain() {
 			log.Warn("this node's password and everybody's tokens go to Keystone unencrypted: auth_url is http", "auth_url", config.AuthURL)
 		}
-		if authn, err = keystone.New(config, attempts, log.Named("keystone")); err != nil {
-			return nil, cmdutil.Usagef("auth-keystone-file: %w", err)
-		}
-	case authTokens:
-		var err error
-		if authn, err = statictoken.Open(a.tokensFile, attempts, log.Named("tokens")); err != nil {
-			return nil, cmdutil.Usagef("auth-tokens-file: %w", err)
+		if c.Auth, err = keystone.New(config, attempts, log.Named("keystone")); err != nil {
+			return cmdutil.Usagef("auth-keystone-file: %w", err)
 		}
 	}
-	if a.certsFile == "" {
-		return authn, nil
+	if a.tokensFile != "" {
+		if tokens, err = statictoken.Open(a.tokensFile, attempts, log.Named("tokens")); err != nil {
+			return cmdutil.Usagef("auth-tokens-file: %w", err)
+		}
+		c.Auth = tokens
 	}
-	certs, err := clientcert.Open(a.certsFile, authn)
-	if err != nil {
-		return nil, cmdutil.Usagef("auth-client-certs: %w", err)
+	if a.certsFile != "" {
+		if certs, err = clientcert.Open(a.certsFile, c.Auth); err != nil {
+			return cmdutil.Usagef("auth-client-certs: %w", err)
+		}
+		c.Auth = certs
 	}
-	return certs, nil
+	if a.mode == authTokens {
+		c.StoredUsers = &server.StoredUsers{FoundingFile: a.foundingFile, Attempts: attempts.Apart(), OtherUsers: func(name string) string {
+			switch {
+			case tokens != nil && tokens.HasUser(name):
+				return "this node's token file"
+			case certs != nil && certs.HasUser(name):
+				return "a client certificate"
+			}
+			return ""
+		}}
+	}
+	return nil
 }
 
 // limit sets up the rate limit per principal. It is a wrapper because, under noauth2, each API

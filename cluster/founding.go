@@ -1,0 +1,28 @@
+package cluster
+
+import (
+	"context"
+	"time"
+
+	"github.com/treenode/treenode/cluster/gate"
+	"github.com/treenode/treenode/fsm/tree"
+)
+
+// storeFoundingUsers stores Config.FoundingUsers unless the cluster has a stored administrator. It runs on
+// the leader, and retries until ctx ends. See tree.FoundUsers for why it takes effect only once.
+func (n *Node) storeFoundingUsers(ctx context.Context) {
+	users := n.config.FoundingUsers
+	for backoff := gate.Pause; len(users) > 0 && !n.replica.View().Tree.HasAdministrator(); backoff = min(2*backoff, gate.PauseMax) {
+		err := n.proposeInternal(ctx, tree.FoundUsers{Users: users})
+		if err == nil {
+			n.log.Info("stored the founding users", "users", len(users))
+			return
+		}
+		n.log.Warn("cannot store the founding users yet", "error", err, "again", backoff)
+		select {
+		case <-ctx.Done():
+			return
+		case <-time.After(backoff):
+		}
+	}
+}

@@ -1,0 +1,210 @@
+package server
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+
+	"github.com/treenode/treenode/cluster"
+	"github.com/treenode/treenode/cluster/input/document"
+	"github.com/treenode/treenode/fsm/tree"
+	"github.com/treenode/treenode/internal/founding"
+	"github.com/treenode/treenode/internal/usertoken"
+	"github.com/treenode/treenode/transport/auth"
+	"github.com/treenode/treenode/transport/wire"
+)
+
+// StoredUsers makes a node accept the tokens of the users that the cluster stores.
+type StoredUsers struct {
+	// FoundingFile, if not empty, lists the users that a new cluster starts with; see package founding.
+	FoundingFile string
+	// OtherUsers returns which other source of identities uses a name, or "". It may be nil.
+	OtherUsers func(name string) (source string)
+	// Attempts limits the guesses per address. It may be nil.
+	Attempts *auth.Attempts
+}
+
+// otherUsers returns the function for api.Config.OtherUsers.
+func (u *StoredUsers) otherUsers() func(string) string {
+	switch {
+	case u == nil:
+		return nil
+	case u.OtherUsers == nil:
+		return func(string) string { return "" }
+	}
+	return u.OtherUsers
+}
+
+const maxFoundingFileBytes = 8 << 20
+
+// foundingUsers reads the founding file, and checks it as the state machine will.
+func (u *StoredUsers) foundingUsers() ([]tree.AddUser, error) {
+	if u == nil || u.FoundingFile == "" {
+		return nil, nil
+	}
+	text, err := auth.ReadPrivate(u.FoundingFile, maxFoundingFileBytes)
+	if err != nil {
+		return nil, err
+	}
+	doc, err := document.Read(u.FoundingFile, text, document.Private())
+	if err != nil {
+		return nil, err
+	}
+	var items []document.Value
+	if err := doc.Into(&items); err != nil {
+		return nil, err
+	}
+	users, state := make([]tree.AddUser, len(items)), tree.New()
+	for i, item := range items {
+		var c founding.Credential
+		if err := item.Into(&c); err != nil {
+			return nil, err
+		}
+		hash, err := usertoken.ParseHash(c.TokenHash)
+		if err != nil {
+			return nil, item.Refuse("token_sha256: %w", err)
+		}
+		if c.Host != "" && c.Name != usertoken.AgentName(c.Host) {
+			return nil, item.Refuse("name: the agent of that host must be named %s", usertoken.AgentName(c.Host))
+		}
+		if source := u.otherUsers()(c.Name); source != "" {
+			return nil, item.Refuse("name: %s is used by %s", c.Name, source)
+		}
+		users[i] = tree.AddUser{Name: c.Name, Project: c.Project, Roles: c.Roles, Token: wire.DefaultTokenName, Hash: hash}
+		if state, _, err = state.Apply(0, tree.Txn{Ops: []tree.Op{users[i]}}, nil); err != nil {
+			return nil, item.Refuse("%w", err)
+		}
+	}
+	if !state.HasAdministrator() {
+		return nil, doc.Refuse("no user has the role admin")
+	}
+	return users, nil
+}
+
+const (
+	methodStoredToken = "stored token"
+	// storedUserAttribute marks the identity of a stored user, so that the leader can check again
+	// that the user exists.
+	storedUserAttribute = "stored_user"
+	// confirmTimeout limits the wait for an up-to-date state before a token is rejected.
+	confirmTimeout = 3 * time.Second
+	renewPath      = "/v1/holds/renew"
+)
+
+var storedUserAttributes = []string{storedUserAttribute + "=True"}
+
+// storedTokens authenticates stored users, and passes all other requests on. It caches nothing: a valid
+// token costs one hash and one lookup in the node's current state, so a removal takes effect as soon as
+// the node has applied it.
+type storedTokens struct {
+	node     atomic.Pointer[cluster.Supervised] // nil until the node is open
+	lastSeen atomic.Pointer[tree.State]         // the state of the latest request
+	next     auth.Authenticator                 // may be nil
+	attempts *auth.Attempts
+	founds   bool // this node has founding users
+	log      hclog.Logger
+}
+
+// Authenticate implements auth.Authenticator.
+func (a *storedTokens) Authenticate(r *http.Request) (auth.Identity, error) {
+	token := auth.Token(r)
+	if !strings.HasPrefix(token, usertoken.Prefix) || !auth.Plausible(token) {
+		if a.next != nil {
+			return a.next.Authenticate(r)
+		}
+		return auth.Identity{}, invalidToken("a valid token is needed")
+	}
+	hash := tree.TokenHash(usertoken.Sum(token))
+	if state := a.localState(r); state != nil {
+		if id, ok := identify(state, hash, r); ok {
+			return id, nil
+		}
+	}
+	if err := a.attempts.Begin(r); err != nil {
+		return auth.Identity{}, err
+	}
+	// The token may be newer than this node's state.
+	ctx, cancel := context.WithTimeout(r.Context(), confirmTimeout)
+	defer cancel()
+	state, err := a.read(ctx, cluster.Linearizable)
+	if err != nil || a.founds && !state.HasAdministrator() {
+		return auth.Identity{}, &auth.Error{
+			Status: http.StatusServiceUnavailable, Message: "the token cannot be verified until the cluster has a leader and this node has caught up",
+			RetryAfter: time.Second, Err: err,
+		}
+	}
+	if id, ok := identify(state, hash, r); ok {
+		return id, nil
+	}
+	if a.attempts.Failed(r, token) {
+		a.log.Warn("rejected a request with an invalid token", "from", r.RemoteAddr)
+	}
+	return auth.Identity{}, invalidToken("the token is not valid: it may have been replaced, or its user removed")
+}
+
+// localState returns the node's current state, or nil. A node that is down has none, but must still tell
+// why: for its status and metrics, the last state that it had will do.
+func (a *storedTokens) localState(r *http.Request) *tree.State {
+	state, err := a.read(r.Context(), cluster.Stale)
+	switch {
+	case err == nil && a.lastSeen.Load() != state:
+		a.lastSeen.Store(state)
+	case err != nil && r.Method == http.MethodGet && (r.URL.Path == "/v1/cluster" || r.URL.Path == "/metrics"):
+		return a.lastSeen.Load()
+	}
+	return state
+}
+
+func invalidToken(message string) error {
+	return auth.Unauthenticated(message, `Bearer realm="treenode"`)
+}
+
+func (a *storedTokens) read(ctx context.Context, level cluster.Level) (*tree.State, error) {
+	node := a.node.Load()
+	if node == nil {
+		return nil, errors.New("the node is starting")
+	}
+	view, err := node.Read(ctx, level, 0)
+	if err != nil {
+		return nil, err
+	}
+	return view.Tree, nil
+}
+
+// identify returns the identity that has the token. A revoked token is accepted only for renewing claims;
+// see tree.RevokedToken.
+func identify(s *tree.State, hash tree.TokenHash, r *http.Request) (auth.Identity, bool) {
+	if u, ok := s.UserByToken(hash); ok {
+		return auth.Identity{
+			User: u.Name, Project: u.Project, Roles: u.Roles, System: u.Project == "", Method: methodStoredToken, Attributes: storedUserAttributes,
+		}, true
+	}
+	if t, ok := s.FindRevokedToken(hash); ok && r.Method == http.MethodPost && r.URL.Path == renewPath {
+		return auth.Identity{
+			User: t.User, Project: t.Project, Roles: t.Roles, System: t.Project == "", Method: methodStoredToken, Revoked: time.UnixMicro(int64(t.At)),
+		}, true
+	}
+	return auth.Identity{}, false
+}
+
+// checkExists returns an error if id is a stored user who has been removed. The leader calls it, because the
+// node that forwards a change may not have applied the removal yet. a may be nil.
+func (a *storedTokens) checkExists(id auth.Identity) error {
+	if a == nil || id.Attribute(storedUserAttribute) == "" {
+		return nil
+	}
+	state, err := a.read(context.Background(), cluster.Stale)
+	if err != nil {
+		return err
+	}
+	if _, exists := state.FindUser(id.User); !exists {
+		return fmt.Errorf("user %s has been removed", id.User)
+	}
+	return nil
+}

@@ -1,0 +1,39 @@
+package agentscope
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/treenode/treenode/internal/gpu"
+	"github.com/treenode/treenode/internal/lazyregexp"
+)
+
+// IDClass is the class of the named devices that hold hardware identifiers and the agent's notes.
+const IDClass = "CUSTOM_HARDWARE_ID"
+
+var (
+	classes   = []string{"VCPU", "PCPU", "MEMORY_MB", "DISK_GB", "PGPU", "VGPU", "FPGA", "PCI_DEVICE", "SRIOV_NET_VF", IDClass, gpu.RecordClass}
+	hugePages = lazyregexp.New(`^CUSTOM_HUGEPAGES_[0-9]+KB$`)
+
+	traits   = []string{"HW_NUMA_ROOT", "HW_NIC_SRIOV", "HW_NIC_OFFLOAD_RDMA", "STORAGE_DISK_SSD", "STORAGE_DISK_HDD"}
+	pciModel = lazyregexp.New(`^CUSTOM_PCI_[0-9A-F]{4}_[0-9A-F]{4}$`)
+)
+
+// IsHugePages reports whether class counts huge pages of some size.
+func IsHugePages(class string) bool { return hugePages.MatchString(class) }
+
+// IsPCIModel reports whether trait names a PCI vendor and device.
+func IsPCIModel(trait string) bool { return pciModel.MatchString(trait) }
+
+// OwnsClass reports whether the agent manages the inventories and devices of class.
+func OwnsClass(class string) bool { return slices.Contains(classes, class) || IsHugePages(class) }
+
+// OwnsTrait reports whether the agent manages trait on every provider.
+func OwnsTrait(trait string) bool {
+	return strings.HasPrefix(trait, "HW_ARCH_") || strings.HasPrefix(trait, "HW_CPU_") || slices.Contains(traits, trait) || IsPCIModel(trait)
+}
+
+// MayChangeTrait is OwnsTrait, plus the traits that the agent shares with the operator.
+func MayChangeTrait(trait string) bool {
+	return OwnsTrait(trait) || gpu.IsTrait(trait) || trait == "COMPUTE_NODE"
+}

@@ -1,0 +1,158 @@
+package api
+
+import (
+	"cmp"
+	"net/http"
+	"slices"
+
+	"github.com/treenode/treenode/fsm/tree"
+	"github.com/treenode/treenode/internal/usertoken"
+	"github.com/treenode/treenode/transport/policy"
+	"github.com/treenode/treenode/transport/wire"
+)
+
+// defaultProject is the project of a new user who is given none.
+const defaultProject = "default"
+
+// userRoutes manage stored users. They are the only way to do so: wire.Op has no operation on users.
+func userRoutes() []route {
+	const userPath, tokenPath = "/v1/users/{user}", "/v1/users/{user}/tokens/{token}"
+	return append(withActions(policy.ReadUsers, policy.WriteUsers, []route{
+		readRoute("/v1/users", wire.Users{}, (*call).listUsers),
+		writeRoute(http.MethodPost, "/v1/users", wire.AddUser{}, (*call).addUser),
+		writeRoute(http.MethodPatch, userPath, wire.UpdateUser{}, (*call).updateUser),
+		writeRoute(http.MethodDelete, userPath, nil, (*call).removeUser, "release"),
+		writeRoute(http.MethodPut, tokenPath, wire.PutUserToken{}, (*call).putUserToken),
+		writeRoute(http.MethodDelete, tokenPath, nil, (*call).revokeUserToken),
+	}), route{method: http.MethodGet, path: "/v1/whoami", anyCaller: true, response: wire.Identity{}, serve: (*call).whoAmI})
+}
+
+func (c *call) whoAmI() (response, error) {
+	id := c.out.identity
+	return response{body: wire.Identity{User: id.User, Project: id.Project, Roles: append([]string{}, id.Roles...), Host: id.Host(), Method: id.Method}}, nil
+}
+
+func (c *call) listUsers() (response, error) {
+	view, err := c.view()
+	if err != nil {
+		return response{}, err
+	}
+	return listResponse(stateOf(view), "users", slices.Collect(view.Tree.Users()), showUser, ""), nil
+}
+
+func showUser(u tree.User) wire.User {
+	shown := wire.User{Name: u.Name, Project: u.Project, Roles: u.Roles, Host: u.Host(), CreatedAt: timeOf(u.Created), Tokens: []wire.UserToken{}}
+	shown.System = shown.Project == "" && shown.Host == ""
+	for _, t := range u.Tokens {
+		shown.Tokens = append(shown.Tokens, wire.UserToken{Name: t.Name, IssuedAt: timeOf(t.Issued)})
+	}
+	return shown
+}
+
+func (c *call) addUser() (response, error) {
+	var body wire.AddUser
+	if err := c.decode(&body); err != nil {
+		return response{}, err
+	}
+	hash, err := c.newTokenHash(body.TokenSHA256)
+	if err != nil {
+		return response{}, err
+	}
+	if source := c.s.otherUsers(body.Name); source != "" {
+		return response{}, reject(wire.CodeUserExists, "name", "the name %s is used by %s", excerpt(body.Name), source)
+	}
+	op := tree.AddUser{Name: body.Name, Project: body.Project, Roles: body.Roles, Token: cmp.Or(body.TokenName, wire.DefaultTokenName), Hash: hash}
+	if len(op.Roles) == 0 {
+		op.Roles = []string{policy.RoleUser}
+	}
+	switch {
+	case body.System && body.Project != "":
+		return response{}, reject(wire.CodeInvalid, "project", "a system-scoped user has no project")
+	case !body.System && !slices.Contains(op.Roles, policy.RoleAgent):
+		op.Project = cmp.Or(op.Project, defaultProject)
+	}
+	return c.mutateUser(op)
+}
+
+func (c *call) updateUser() (response, error) {
+	var body wire.UpdateUser
+	if err := c.decode(&body); err != nil {
+		return response{}, err
+	}
+	if body.Project == "" && len(body.Roles) == 0 {
+		return response{}, reject(wire.CodeInvalid, "", "project, roles or both are needed")
+	}
+	return c.mutateUser(tree.UpdateUser{Name: c.r.PathValue("user"), Project: body.Project, Roles: body.Roles})
+}
+
+func (c *call) removeUser() (response, error) {
+	release, err := c.boolParam("release")
+	if err != nil {
+		return response{}, err
+	}
+	if release && !c.s.policy.Allows(policy.WriteConsumers, c.out.identity, "") {
+		return response{}, forbidden(policy.WriteConsumers)
+	}
+	return c.mutateUser(tree.RemoveUser{Name: c.r.PathValue("user"), Release: release})
+}
+
+func (c *call) putUserToken() (response, error) {
+	var body wire.PutUserToken
+	if err := c.decode(&body); err != nil {
+		return response{}, err
+	}
+	hash, err := c.newTokenHash(body.TokenSHA256)
+	if err != nil {
+		return response{}, err
+	}
+	return c.mutateUser(tree.SetUserToken{User: c.r.PathValue("user"), Token: c.r.PathValue("token"), Hash: hash})
+}
+
+func (c *call) revokeUserToken() (response, error) {
+	return c.mutateUser(tree.SetUserToken{User: c.r.PathValue("user"), Token: c.r.PathValue("token")})
+}
+
+// newTokenHash parses the hash of a token that is to be stored. It fails on a node that would not accept
+// the token. Without authentication, anybody could otherwise plant an administrator for later.
+func (c *call) newTokenHash(text string) (tree.TokenHash, error) {
+	if c.s.otherUsers == nil {
+		return tree.TokenHash{}, reject(wire.CodeInvalid, "", "this node does not accept stored users: it must run with --auth tokens")
+	}
+	hash, err := usertoken.ParseHash(text)
+	if err != nil {
+		return hash, reject(wire.CodeInvalid, "token_sha256", "token_sha256 %v", err)
+	}
+	return hash, nil
+}
+
+// mutateUser proposes one operation on a user.
+func (c *call) mutateUser(op tree.Op) (response, error) {
+	dryRun, err := c.boolParam(wire.ParamDryRun)
+	if err != nil {
+		return response{}, err
+	}
+	withChanges, err := c.boolParam(wire.ParamChanges)
+	if err != nil {
+		return response{}, err
+	}
+	propose := c.propose
+	if dryRun {
+		propose = c.dryRun
+	}
+	result, err := propose(tree.Txn{Ops: []tree.Op{op}})
+	if err != nil {
+		return response{}, err
+	}
+	c.setIndexHeader(result.Index)
+	if result.Refused != nil {
+		rejected := fromTree(result.Refused)
+		rejected.Op = nil
+		c.markRequestIDError(rejected)
+		return response{}, rejected
+	}
+	resp := c.result(result)
+	if resp.DryRun = dryRun; withChanges || dryRun {
+		c.addChanges(&resp, result)
+	}
+	return response{body: resp}, nil
+}
