@@ -1,0 +1,2 @@
+// Package usercmd implements "treenode user", which manages the users that the cluster stores.
+package usercmd

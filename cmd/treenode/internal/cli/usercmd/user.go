@@ -1,0 +1,145 @@
+package usercmd
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/treenode/treenode/client"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/remote"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/render"
+	"github.com/treenode/treenode/transport/policy"
+)
+
+// NewUser returns the "user" command.
+func NewUser() *cobra.Command {
+	return remote.AddFlags(cmdutil.Group(&cobra.Command{
+		Use:   "user",
+		Short: "Add, list and remove users",
+		Long: "Manage the users that the cluster stores. Only administrators may, and the nodes must run with --auth tokens.\n" +
+			"The cluster keeps only the hashes of tokens.",
+		Example: "  treenode user add ann --project vision\n  treenode user list\n  treenode user remove ann --release",
+	}, newAdd(), newList(), newSet(), newRemove()))
+}
+
+func newList() *cobra.Command {
+	return &cobra.Command{
+		Use:     "list",
+		Short:   "List the stored users and their tokens",
+		Long:    "List the stored users, including the agents of hosts. Users of token files and client certificates are not shown.",
+		Example: "  treenode user list\n  treenode user list -o json",
+		Args:    cobra.NoArgs,
+		RunE: remote.Run(func(ctx context.Context, s *remote.Session, _ []string) error {
+			users, err := s.Users(ctx)
+			if err != nil {
+				return err
+			}
+			return s.Show(users, func(out io.Writer) error {
+				rows := make([][]string, len(users))
+				for i := range users {
+					rows[i] = userRow(&users[i])
+				}
+				return render.Table(out, []string{"name", "roles", "project", "added", "tokens"}, rows)
+			})
+		}),
+	}
+}
+
+func userRow(u *client.User) []string {
+	project := u.Project
+	if u.System {
+		project = "(system)"
+	}
+	tokens := make([]string, len(u.Tokens))
+	for i, t := range u.Tokens {
+		tokens[i] = fmt.Sprintf("%s (%s)", t.Name, t.IssuedAt.Local().Format(time.DateOnly))
+	}
+	return []string{
+		u.Name, strings.Join(u.Roles, ","), render.OrDash(project), u.CreatedAt.Local().Format(time.DateOnly), render.OrDash(strings.Join(tokens, ", ")),
+	}
+}
+
+func newSet() *cobra.Command {
+	var project string
+	var roles []string
+	cmd := remote.AddMutationFlags(&cobra.Command{
+		Use:     "set NAME",
+		Short:   "Change a user's roles or project",
+		Long:    "Change a user's roles or project. Their tokens stay valid, and their claims stay in the old project.",
+		Example: "  treenode user set ann --roles admin\n  treenode user set ann --project speech",
+		Args:    cobra.ExactArgs(1),
+		RunE: remote.Run(func(ctx context.Context, s *remote.Session, args []string) error {
+			if project == "" && len(roles) == 0 {
+				return cmdutil.Usagef("--roles, --project or both are needed")
+			}
+			warnAboutRoles(s, roles)
+			return s.ShowResult(s.UpdateUser(ctx, args[0], project, roles))
+		}),
+	})
+	cmd.Flags().StringVar(&project, "project", "", "project of the user's new claims")
+	cmd.Flags().StringSliceVar(&roles, "roles", nil, "roles that replace the user's: "+strings.Join(policy.Roles(), ", "))
+	cmdutil.CompleteFlag(cmd, "roles", policy.Roles()...)
+	return cmd
+}
+
+// warnAboutRoles points out likely typos. A policy file may define further roles, so they are no error.
+func warnAboutRoles(s *remote.Session, roles []string) {
+	for _, role := range roles {
+		if role != policy.RoleAgent && !slices.Contains(policy.Roles(), strings.ToLower(role)) {
+			note(s, "warning: the role %q allows nothing unless a policy file names it; the built-in roles are %s", role, strings.Join(policy.Roles(), ", "))
+		}
+	}
+}
+
+// note writes a line for people to standard error, which keeps it apart from a token.
+func note(s *remote.Session, format string, args ...any) {
+	s.StopProgress()
+	fmt.Fprintf(s.Cmd.ErrOrStderr(), format+"\n", args...)
+}
+
+func newRemove() *cobra.Command {
+	var release bool
+	var tokenName string
+	cmd := remote.AddMutationFlags(&cobra.Command{
+		Use:   "remove NAME",
+		Short: "Remove a user, or one of their tokens",
+		Long: "Remove a user. Their tokens stop working on every node, and their open watches end within seconds.\n\n" +
+			"Their claims stay, and their running jobs can finish. With --release the claims end, and the jobs stop with\n" +
+			"exit code 123. The last administrator cannot be removed.",
+		Example: "  treenode user remove ann\n  treenode user remove ann --release\n  treenode user remove ann --token-name ci",
+		Args:    cobra.ExactArgs(1),
+		RunE: remote.Run(func(ctx context.Context, s *remote.Session, args []string) error {
+			if s.Cmd.Flags().Changed("token-name") {
+				return s.ShowResult(s.RevokeToken(ctx, args[0], tokenName))
+			}
+			result, err := s.RemoveUser(ctx, args[0], release)
+			if err := s.ShowResult(result, err); err != nil {
+				return err
+			}
+			if !release && !result.DryRun {
+				noteRemainingClaims(ctx, s, args[0])
+			}
+			return nil
+		}),
+	})
+	cmd.Flags().BoolVar(&release, "release", false, "also end the user's claims, which stops their jobs")
+	cmd.Flags().StringVar(&tokenName, "token-name", "", "remove only the token with this name, and keep the user")
+	cmd.MarkFlagsMutuallyExclusive("release", "token-name")
+	return cmd
+}
+
+// noteRemainingClaims is best effort: the user has been removed, and may have been the caller.
+func noteRemainingClaims(ctx context.Context, s *remote.Session, user string) {
+	for _, err := range s.ConsumersOf(ctx, client.ConsumerFilter{User: user}) {
+		if err == nil {
+			note(s, "%s still has claims. To see them: treenode claim list --user %s", user, render.ShellQuote(user))
+		}
+		return
+	}
+}
