@@ -12,7 +12,7 @@ import (
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
 )
 
-// advised returns the commands that an error tells to run.
+// suggestedCommands returns the commands that an error message suggests.
 func advised(t *testing.T, errs string, count int) [][]string {
 	t.Helper()
 	var commands [][]string
@@ -32,7 +32,7 @@ func follow(t *testing.T, command []string, want string) {
 	}
 }
 
-// Whatever the agent tells to do about two hosts that look like one, works.
+// The commands that the agent suggests for a host identity conflict work.
 func TestAgentAdvice(t *testing.T) {
 	n, root := clienttest.New(t), smallHost(t)
 	agent := func(args ...string) []string { return append([]string{"agent", "--once", "--root", root}, args...) }
@@ -56,8 +56,8 @@ func TestAgentAdvice(t *testing.T) {
 	follow(t, advised(t, errs, 2)[1], "1 created")
 }
 
-// A host that got a new name and machine-id is known by its hardware, and so is a
-// second agent on one machine, as in a container.
+// A host with a new name and machine-id is recognized by its hardware. So is a second agent on the
+// same machine, as in a container.
 func TestAgentKnowsHardware(t *testing.T) {
 	n, root := clienttest.New(t), smallHost(t)
 	put := func(path, text string) {
@@ -88,7 +88,7 @@ func TestAgentKnowsHardware(t *testing.T) {
 	}
 	follow(t, advised(t, fails(t, n, cmdutil.ExitRejected, "agent", "--once", "--root", root), 2)[0], "renamed: 0 created, 1 changed")
 
-	// Another board of a maker that gives all the same UUID.
+	// Another board from a vendor that gives all boards the same UUID.
 	put("sys/class/net/eth0/address", "02:00:00:00:00:02\n")
 	put("etc/machine-id", "11111111111111111111111111111111\n")
 	put("proc/sys/kernel/hostname", "second\n")
@@ -97,8 +97,7 @@ func TestAgentKnowsHardware(t *testing.T) {
 	}
 }
 
-// After an unknown outcome the agent is to be run again, without flags that it
-// does not have.
+// After an unknown outcome, the suggested retry uses only flags that the agent has.
 func TestAgentUnknownOutcome(t *testing.T) {
 	t.Parallel()
 	n := clienttest.New(t)

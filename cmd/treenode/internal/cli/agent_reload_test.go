@@ -17,7 +17,7 @@ import (
 	"github.com/treenode/treenode/client/clienttest"
 )
 
-// An agent goes on where the nodes' CA and its own token are replaced while it runs.
+// The agent keeps working when the CA and its token are rotated.
 func TestAgentReadsFilesAgain(t *testing.T) {
 	t.Parallel()
 	n, root, dir := clienttest.New(t), smallHost(t), t.TempDir()
@@ -34,7 +34,7 @@ func TestAgentReadsFilesAgain(t *testing.T) {
 			w.WriteHeader(http.StatusUnauthorized)
 			return
 		}
-		r.Header.Del("X-Auth-Token") // the store knows no tokens
+		r.Header.Del("X-Auth-Token") // the test store has no authentication
 		store.ServeHTTP(w, r)
 	}))
 	server.TLS = &tls.Config{MinVersion: tls.VersionTLS12, GetCertificate: func(*tls.ClientHelloInfo) (*tls.Certificate, error) { return pair.Load(), nil }}

@@ -14,7 +14,7 @@ import (
 	"github.com/treenode/treenode/cmd/treenode/internal/devicelock"
 )
 
-// smallHost lays out the files of a machine with two CPUs.
+// smallHost creates the /proc and /sys files of a machine with two CPUs.
 func smallHost(t *testing.T) string {
 	t.Helper()
 	root := t.TempDir()
@@ -78,8 +78,8 @@ func TestAgent(t *testing.T) {
 	}
 }
 
-// The agent tells the programs of its machine which provider that is, and makes a lock for
-// each device. Where it can't, the hardware is published all the same.
+// The agent records the host's provider and creates a lock per device. If that fails, it still
+// publishes the hardware.
 func TestAgentOnItsMachine(t *testing.T) {
 	n, root, dir := clienttest.New(t), smallHost(t), t.TempDir()
 	publish := func(args ...string) string {
@@ -109,7 +109,7 @@ func TestAgentOnItsMachine(t *testing.T) {
 	}
 }
 
-// said collects what is written, and tells when a text is among it.
+// outputWaiter collects output and signals when it contains a given text.
 type said struct {
 	want string
 	all  strings.Builder
@@ -125,7 +125,7 @@ func (s *said) Write(b []byte) (int, error) {
 	return len(b), nil
 }
 
-// The agent goes on after a failure, and ends well when told to.
+// The agent retries after a failure, and exits cleanly when stopped.
 func TestAgentGoesOn(t *testing.T) {
 	n, root := clienttest.New(t), smallHost(t)
 	hidden := filepath.Join(root, "proc", "meminfo.hidden")

@@ -10,8 +10,7 @@ import (
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/render"
 )
 
-// aliases are the words under which people look for a command who know
-// other tools. The key is the command's path.
+// aliases maps command paths to the names that users of other tools might try.
 var aliases = map[string][]string{
 	"provider":             {"providers", "rp"},
 	"provider list":        {"ls"},
@@ -55,13 +54,12 @@ var aliases = map[string][]string{
 	"cluster token revoke": {"delete", "remove", "rm"},
 }
 
-// alias gives the commands their other words. A word that is a command's
-// beside it stays that command's.
+// addAliases registers the aliases, except those that a sibling command already uses.
 func alias(root *cobra.Command) {
 	for path, words := range aliases {
 		cmd, rest, err := root.Find(strings.Fields(path))
 		if err != nil || len(rest) > 0 {
-			continue // a test misses it
+			continue // TestAliases catches this
 		}
 		for _, word := range words {
 			taken := func(beside *cobra.Command) bool { return beside.Name() == word || beside.HasAlias(word) }
@@ -72,12 +70,12 @@ func alias(root *cobra.Command) {
 	}
 }
 
-// verbFirst are the commands for people who say the verb first, as in
-// "treenode get providers". Each runs the command that it means.
+// verbFirstCommands returns hidden commands for the kubectl word order, as in "treenode get
+// providers". Each runs the matching noun-first command.
 func verbFirst() []*cobra.Command {
 	var all []*cobra.Command
 	for _, v := range []struct {
-		words   []string // this verb, and others that mean the same
+		words   []string // the verb and its synonyms
 		short   string
 		example string
 	}{
@@ -92,7 +90,7 @@ func verbFirst() []*cobra.Command {
 			Short:              v.short,
 			Example:            "  treenode " + v.words[0] + " " + v.example,
 			Hidden:             true,
-			DisableFlagParsing: true, // they are those of the command that is meant
+			DisableFlagParsing: true, // the target command parses them
 			RunE: func(cmd *cobra.Command, args []string) error {
 				if called := cmd.CalledAs(); len(args) == 0 && (called == "ls" || called == "list") {
 					args = []string{"providers"}
@@ -116,8 +114,8 @@ func verbFirst() []*cobra.Command {
 	return all
 }
 
-// nounFirst is the command line that a verb and its arguments mean. It never
-// guesses what to remove.
+// reorderVerbFirst converts a verb and its arguments to a noun-first command line. It never guesses
+// the kind of object to remove.
 func nounFirst(root *cobra.Command, verb string, args []string) ([]string, error) {
 	what, rest := args[0], args[1:]
 	if strings.HasPrefix(what, "-") {

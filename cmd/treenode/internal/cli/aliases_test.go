@@ -9,7 +9,7 @@ import (
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
 )
 
-// Each other word finds its command.
+// Each alias resolves to its command.
 func TestAliases(t *testing.T) {
 	root := newRoot()
 	for path, words := range aliases {
@@ -24,7 +24,7 @@ func TestAliases(t *testing.T) {
 	}
 }
 
-// The verb may come first. What is removed is always named in full.
+// The verb may come first, but a removal must name the kind of object.
 func TestVerbFirst(t *testing.T) {
 	n := furnished(t)
 	for line, same := range map[string]string{
@@ -48,13 +48,13 @@ func TestVerbFirst(t *testing.T) {
 	if errs := fails(t, n, cmdutil.ExitUsage, "delete", "node1"); !strings.Contains(errs, "treenode provider remove node1") {
 		t.Errorf("%s", errs)
 	}
-	fails(t, n, cmdutil.ExitRejected, "delete", "provider", "node1") // it has children, as "provider remove" says
+	fails(t, n, cmdutil.ExitRejected, "delete", "provider", "node1") // it has children
 	succeed(t, n, "create", "provider", "node2", "--parent", "node1")
 	succeed(t, n, "delete", "claim", consumer)
 	succeed(t, n, "rm", "provider", "node1", "--subtree")
 }
 
-// Near misses are told what was meant, and nothing is guessed.
+// Typos get a suggestion, and are never corrected automatically.
 func TestDidYouMean(t *testing.T) {
 	n := furnished(t)
 	for _, c := range []struct {
@@ -139,7 +139,7 @@ func TestVersionFlag(t *testing.T) {
 	}
 }
 
-// An aggregate goes by its name wherever it is asked for.
+// An aggregate's name is accepted wherever its UUID is.
 func TestAggregateNames(t *testing.T) {
 	n := furnished(t)
 	if out := succeed(t, n, "aggregate", "create", "farm"); !strings.HasPrefix(out, "aggregate ") {

@@ -21,7 +21,7 @@ const farmFile = `providers:
     - {name: gpu-2, inventories: {PGPU: 1}}
 `
 
-// applied runs a command on a file of that text.
+// applied writes text to a temporary file and returns its path.
 func applied(t *testing.T, text string) (path string) {
 	t.Helper()
 	path = filepath.Join(t.TempDir(), "farm.yaml")
@@ -40,7 +40,7 @@ func TestApply(t *testing.T) {
 			t.Errorf("%q is not in:\n%s", line, shown)
 		}
 	}
-	fails(t, n, cmdutil.ExitRejected, "provider", "show", "rack-1") // it was only shown
+	fails(t, n, cmdutil.ExitRejected, "provider", "show", "rack-1") // diff changed nothing
 	fails(t, n, cmdutil.ExitFailure, "diff", "-f", file, "--exit-code")
 	if out := succeed(t, n, "apply", "-f", file); !strings.Contains(out, "+ host-1 VCPU 64") {
 		t.Errorf("%s", out)
@@ -49,7 +49,7 @@ func TestApply(t *testing.T) {
 		t.Errorf("%s", out)
 	}
 
-	// What a file leaves out stays, and is told.
+	// What the file omits is kept and listed.
 	less := applied(t, "providers:\n- name: rack-1\n  traits: [CUSTOM_BLUE]\n- name: host-1\n  inventories: {VCPU: 128}\n")
 	out := succeed(t, n, "apply", "-f", less)
 	for _, line := range []string{"~ host-1 VCPU 64 → 128", "+ rack-1 trait CUSTOM_BLUE", "Left as it is", "rack-1 trait CUSTOM_RACK", "host-1 MEMORY_MB", "provider gpu-1", "provider gpu-2"} {
@@ -59,7 +59,7 @@ func TestApply(t *testing.T) {
 	}
 	succeed(t, n, "provider", "show", "gpu-2")
 
-	// It goes only when somebody agrees.
+	// It is removed only after confirmation.
 	if errs := fails(t, n, cmdutil.ExitUsage, "apply", "-f", less, "--prune"); !strings.Contains(errs, "--yes") {
 		t.Errorf("%s", errs)
 	}
@@ -93,8 +93,7 @@ func TestApplyRefuses(t *testing.T) {
 	fails(t, n, cmdutil.ExitRejected, "provider", "show", "a")
 }
 
-// A farm as people save it: with a byte-order mark, line ends of other systems, and
-// amounts in quotes.
+// A file may have a byte-order mark, foreign line endings, and quoted amounts.
 func TestApplyAsSaved(t *testing.T) {
 	n := furnished(t)
 	text := "\ufeff" + strings.ReplaceAll("providers:\n- name: \"rack 9\"\n  inventories: {VCPU: \"1,024\", MEMORY_MB: \"64 GiB\"}\n", "\n", "\r\n")
@@ -106,7 +105,7 @@ func TestApplyAsSaved(t *testing.T) {
 	}
 }
 
-// What a change prints has the names that were typed, and says what looks like a slip.
+// The output of a change uses the names that were typed, and warns about likely mistakes.
 func TestChangesTell(t *testing.T) {
 	n := furnished(t)
 	succeed(t, n, "claim", "new", "node1_NUMA0:VCPU=4", "--name", "train")

@@ -16,13 +16,14 @@ import (
 	"github.com/treenode/treenode/transport/wire"
 )
 
-// Files and arguments as people have them: each is read as it is meant, or refused by name.
+// Loosely formatted files and arguments are either read as intended or rejected with a specific
+// error.
 func TestReadAsMeant(t *testing.T) {
 	n := furnished(t)
 	succeed(t, n, "apply", "-f", applied(t, "providers: [{name: big, inventories: {VCPU: 1000, MEMORY_MB: 1TiB, DISK_GB: 5000, PGPU: 8}}]"))
 	succeed(t, n, "provider", "create", "Kühlraum 3")
 	const farm = "providers:\n- name: big\n  inventories:\n    "
-	for _, c := range []struct{ name, args, text, says string }{ // says begins with ! where it is refused
+	for _, c := range []struct{ name, args, text, says string }{ // a leading ! means that an error is expected
 		{"grouped within braces", "diff -f", farm + "VCPU: {total: 2,500}\n", "!farm.yaml:4: "},
 		{"grouped twice", "diff -f", farm + "VCPU: {total: 2,000,000}\n", "!within { }"},
 		{"grouped in a line", "diff -f", farm + "VCPU: 2,500\n", "VCPU 1000 → 2500"},
@@ -68,7 +69,7 @@ func TestReadAsMeant(t *testing.T) {
 	}
 }
 
-// However a number is written, every reader takes it for the same one or refuses it.
+// Every parser reads a number in any notation as the same value, or rejects it.
 func TestNumbersMeanTheSame(t *testing.T) {
 	dir := t.TempDir()
 	readers := map[string]func(number string) (int64, error){
@@ -146,7 +147,7 @@ func TestNumbersMeanTheSame(t *testing.T) {
 	}
 }
 
-// A document with a slip is refused, or read like the one without.
+// A document with a typo is rejected, or read like the correct one.
 func TestSlipsAreNeverReadOtherwise(t *testing.T) {
 	const plain = "ops:\n- put_inventories:\n    provider: host\n    inventories:\n      VCPU: {total: 1234, reserved: 5678, allocation_ratio: 4}\n- add_traits: {provider: host, traits: [CUSTOM_A, CUSTOM_B]}\n"
 	var want wire.Txn
@@ -162,14 +163,14 @@ func TestSlipsAreNeverReadOtherwise(t *testing.T) {
 		case 0: // a letter is missing
 			at := random.IntN(len(key))
 			text = strings.Replace(text, key+":", key[:at]+key[at+1:]+":", 1)
-		case 1: // two letters have changed places
+		case 1: // two letters are swapped
 			at := random.IntN(len(key) - 1)
 			if key[at] != key[at+1] {
 				text = strings.Replace(text, key+":", key[:at]+key[at+1:at+2]+key[at:at+1]+key[at+2:]+":", 1)
 			}
-		case 2: // thousands in a group
+		case 2: // a thousands separator
 			text = strings.Replace(strings.Replace(text, "1234", "1,234", 1), "5678", []string{"5678", "5,678", "'5,678'"}[random.IntN(3)], 1)
-		case 3: // no blank behind the colon
+		case 3: // no space after the colon
 			text = strings.Replace(text, key+": ", key+":", 1)
 		}
 		var got wire.Txn

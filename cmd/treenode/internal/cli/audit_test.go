@@ -26,8 +26,7 @@ import (
 	"github.com/treenode/treenode/transport/wire"
 )
 
-// auditedNode has a node keep an audit of two users' changes, and stops it after
-// look.
+// auditedNode runs a node that audits two users' changes, calls inspect, and stops the node.
 func auditedNode(t *testing.T, dir string, look func(auditDir string)) {
 	t.Helper()
 	auditDir := filepath.Join(dir, "audit")
@@ -68,7 +67,7 @@ func TestAudit(t *testing.T) {
 	auditedNode(t, dir, func(string) { // while it runs
 		for deadline := time.Now().Add(20 * time.Second); time.Now().Before(deadline); time.Sleep(5 * time.Millisecond) {
 			if info, err := os.Stat(filepath.Join(auditDir, "audit-000001.jsonl")); err == nil && info.Size() > 0 {
-				break // it is written beside the answer
+				break // the audit is written asynchronously
 			}
 		}
 		if out, errs, code := run(t, "", "audit", "verify", auditDir); code != cmdutil.ExitOK {
@@ -113,8 +112,7 @@ func TestAudit(t *testing.T) {
 		}
 	}
 
-	// Another node that tells the same, one that tells another thing, and one that
-	// was changed by hand.
+	// Compare with an identical log, a different log, and one edited by hand.
 	path := filepath.Join(auditDir, "audit-000001.jsonl")
 	content, err := os.ReadFile(path)
 	if err != nil {
@@ -149,7 +147,7 @@ func TestAudit(t *testing.T) {
 	}
 }
 
-// Who deleted a host is answered by any node that keeps an audit, without a shell there.
+// Any node that keeps an audit log can report who deleted a host, without shell access to it.
 func TestAuditOfNodes(t *testing.T) {
 	start := func(audited bool) string {
 		t.Helper()
@@ -189,7 +187,7 @@ func TestAuditOfNodes(t *testing.T) {
 		must(append(strings.Fields(args), "--endpoint", with)...)
 	}
 	shown := ""
-	for deadline := time.Now().Add(20 * time.Second); !strings.Contains(shown, "\n    - host-17\n") && time.Now().Before(deadline); { // it is written beside the answer
+	for deadline := time.Now().Add(20 * time.Second); !strings.Contains(shown, "\n    - host-17\n") && time.Now().Before(deadline); { // the audit is written asynchronously
 		shown = must("audit", "show", "--target", "host-17", "--since", "1h", "--endpoint", with)
 	}
 	for _, want := range []string{"remove_provider", "127.0.0.1", "    + host-17\n", "    ~ host-17 VCPU 8 → 16\n", "    - host-17 VCPU 16\n"} {
@@ -213,7 +211,7 @@ func TestAuditOfNodes(t *testing.T) {
 	}
 }
 
-// historyOfNodes asks what became of the things that TestAuditOfNodes made.
+// checkHistory checks the history of the objects that TestRemoteAudit created.
 func historyOfNodes(t *testing.T, must func(...string) string, endpoint string) {
 	t.Helper()
 	shown := must("history", "host-17", "--since", "1h", "--endpoint", endpoint)

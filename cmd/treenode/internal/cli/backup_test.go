@@ -57,7 +57,7 @@ func TestBackup(t *testing.T) {
 	if err := json.Unmarshal([]byte(succeed(t, n, "backup", "--force", path, "-o", "json")), &a); err != nil {
 		t.Fatal(err)
 	}
-	// Not as long as the first: the time in it has as many digits as it needs.
+	// The size may differ from the first, because the timestamp has a variable length.
 	if info, err = os.Stat(path); err != nil {
 		t.Fatal(err)
 	}
@@ -78,7 +78,7 @@ func TestBackup(t *testing.T) {
 	}
 }
 
-// What is not whole is not kept.
+// An incomplete archive is not kept.
 func TestBackupFails(t *testing.T) {
 	n := furnished(t)
 	dir := t.TempDir()

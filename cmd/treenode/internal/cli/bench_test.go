@@ -47,7 +47,7 @@ func TestBenchList(t *testing.T) {
 	}
 }
 
-// placementStub takes everything and knows nothing: enough for claims.
+// placementStub accepts every request and stores nothing, which is enough for the claims workload.
 func placementStub(t *testing.T, claim int) string {
 	t.Helper()
 	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -90,7 +90,7 @@ func TestBenchCompare(t *testing.T) {
 	if !strings.Contains(out, "how many times better") || !strings.Contains(out, "fdatasync") {
 		t.Errorf("%s", out)
 	}
-	// Nobody there.
+	// The target is unreachable.
 	_, errs, code = run(t, "", append(short, "--target", "127.0.0.1:1")...)
 	if code != cmdutil.ExitFailure || !strings.Contains(errs, "connection refused") {
 		t.Errorf("exit code %d: %s", code, errs)

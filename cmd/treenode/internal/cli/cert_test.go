@@ -56,7 +56,7 @@ func TestCert(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	// What was made is what the two ports take.
+	// The generated files work for both ports.
 	n1 := filepath.Join(dir, "n1")
 	files := certs.PeerFiles{CA: filepath.Join(n1, "peer-ca.crt"), Cert: filepath.Join(n1, "peer.crt"), Key: filepath.Join(n1, "peer.key")}
 	if _, err := certs.OpenPeer("n1", files, nil); err != nil {

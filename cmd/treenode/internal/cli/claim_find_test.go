@@ -12,7 +12,7 @@ import (
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
 )
 
-// What "claim new --find" prints, and that it claims for all or for none.
+// "claim new --find" prints the chosen providers, and claims for all consumers or none.
 func TestClaimFound(t *testing.T) {
 	n := clienttest.New(t)
 	for _, line := range []string{
@@ -63,7 +63,7 @@ func TestClaimFound(t *testing.T) {
 	}
 }
 
-// A node of an older release does not know what is asked, and nothing happens.
+// An older node rejects the request, and nothing changes.
 func TestOlderNodeCantChoose(t *testing.T) {
 	older := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		w.Header().Set("Content-Type", "application/json")

@@ -7,8 +7,7 @@ import (
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
 )
 
-// A consumer is known by its name wherever a person names it, as long as it holds
-// something.
+// A consumer's name works in every command while it has a claim.
 func TestNamedConsumer(t *testing.T) {
 	n := furnished(t)
 	succeed(t, n, "claim", "new", "node1_NUMA0:VCPU=1", "--name", "train-7")

@@ -17,8 +17,8 @@ import (
 	"github.com/treenode/treenode/transport/wire"
 )
 
-// withKeystone starts a cluster that takes one token only, and the Keystone that gives
-// it for a password, and has the cluster in its catalogue.
+// withKeystone starts a cluster that accepts one token, and a Keystone that issues it and lists the
+// cluster in its catalog.
 func withKeystone(t *testing.T) (n *clienttest.Store, logins *atomic.Int64) {
 	t.Helper()
 	n, logins = clienttest.New(t), &atomic.Int64{}
@@ -57,8 +57,7 @@ func withKeystone(t *testing.T) (n *clienttest.Store, logins *atomic.Int64) {
 	return n, logins
 }
 
-// The variables of the openstack command are enough: they give the token and the
-// endpoint, and a body is sent again with the token.
+// The OS_* variables provide both token and endpoint, and a request body is resent with the token.
 func TestVariablesOfOpenStack(t *testing.T) {
 	n, logins := withKeystone(t)
 	for _, args := range [][]string{
@@ -76,7 +75,7 @@ func TestVariablesOfOpenStack(t *testing.T) {
 	if out, errs, _ := run(t, "", "doctor"); !strings.Contains(out, "openstack role add --project service --user nova service") {
 		t.Errorf("the doctor does not say that Nova's user lacks a role:\n%s%s", out, errs)
 	}
-	// What is treenode's own counts more.
+	// treenode's own settings take precedence.
 	t.Setenv(cmdutil.TokenVariable, "t0ken")
 	logins.Store(0)
 	if succeed(t, n, "provider", "list"); logins.Load() != 0 {
@@ -88,8 +87,8 @@ func TestVariablesOfOpenStack(t *testing.T) {
 	}
 }
 
-// Settings that name a cluster and fail stop a change. A read says which one it asks
-// instead. Only the choice is made here: nothing is sent to an endpoint.
+// If the configured cloud fails, a mutation aborts and a read warns about its fallback. The test
+// only checks the choice; it sends nothing to an endpoint.
 func TestNoFallBackToAnotherCluster(t *testing.T) {
 	withKeystone(t)
 	choose := func(line string) (endpoints []string, errs string, err error) {
@@ -130,8 +129,7 @@ func TestNoFallBackToAnotherCluster(t *testing.T) {
 	}
 }
 
-// An import finds its source by the same variables, and says before Nova finds out that
-// its user may not reshape.
+// import finds its source through the same variables, and warns that Nova's user may not reshape.
 func TestImportTellsWhatNovasUserLacks(t *testing.T) {
 	from, _ := withKeystone(t)
 	succeed(t, from, "provider", "create", "host")
@@ -144,7 +142,7 @@ func TestImportTellsWhatNovasUserLacks(t *testing.T) {
 	}
 }
 
-// Who is not known is told where tokens come from, and why there is none.
+// An authentication error explains how to provide a token, and why there is none.
 func TestUnauthenticatedSaysWhereTokensComeFrom(t *testing.T) {
 	n, _ := withKeystone(t)
 	t.Setenv("OS_PASSWORD", "wr0ng")
@@ -164,7 +162,7 @@ func TestUnauthenticatedSaysWhereTokensComeFrom(t *testing.T) {
 	}
 }
 
-// A cluster that wants no token gets none, whatever variables a shell has.
+// Keystone is not contacted if the cluster requires no token.
 func TestNobodyAsksKeystoneInVain(t *testing.T) {
 	n, logins := withKeystone(t)
 	n.Always(func(store http.Handler, w http.ResponseWriter, r *http.Request) {

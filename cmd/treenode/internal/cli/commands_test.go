@@ -25,7 +25,7 @@ const (
 	consumer = "00000000-0000-4000-8000-0000000000c1"
 )
 
-// furnished is a store with two providers and a claim.
+// furnished returns a store with two providers and a claim.
 func furnished(t *testing.T) *clienttest.Store {
 	t.Helper()
 	n := clienttest.New(t)
@@ -45,7 +45,7 @@ func furnished(t *testing.T) *clienttest.Store {
 	return n
 }
 
-// What each command prints.
+// Each command's output matches its golden file.
 func TestOutput(t *testing.T) {
 	n := furnished(t)
 	made := time.Unix(1e9, 0).UTC()
@@ -103,7 +103,7 @@ func TestOutput(t *testing.T) {
 	}
 }
 
-// What each command changes.
+// Each mutating command has the expected effect.
 func TestMutations(t *testing.T) {
 	n := furnished(t)
 	provider := func(name string) wire.Provider {
@@ -186,7 +186,7 @@ func TestMutations(t *testing.T) {
 	}
 }
 
-// A new claim tells its consumer; the same request id does nothing twice.
+// A new claim prints its consumer, and repeating the request ID has no further effect.
 func TestClaimNew(t *testing.T) {
 	n := furnished(t)
 	out := succeed(t, n, "claim", "new", "node1_NUMA0:VCPU=1")
@@ -234,7 +234,7 @@ func TestFiles(t *testing.T) {
 	}
 }
 
-// Members that have different states, or can't be asked.
+// digest reports members that differ or are unreachable.
 func TestDigest(t *testing.T) {
 	one, other := furnished(t), furnished(t)
 	members, err := one.Node.Members(t.Context())
@@ -252,7 +252,7 @@ func TestDigest(t *testing.T) {
 	}
 }
 
-// A token alone is printed, so that it can go into a file.
+// Only the token goes to standard output, so that it can be redirected to a file.
 func TestClusterTokenMake(t *testing.T) {
 	n := clienttest.New(t)
 	out, errs, code := run(t, "", "cluster", "token", "make", "--node", "n4", "--expires", "10m", "--endpoint", n.URL)

@@ -19,7 +19,7 @@ import (
 
 func saved(name string) string { return filepath.Join("testdata", "files", name) }
 
-// flagOf is a flag of serve as its value's String shows it.
+// flagOf returns the string value of a flag of serve.
 func flagOf(t *testing.T, cmd *cobra.Command, name string) string {
 	t.Helper()
 	f := cmd.Flags().Lookup(name)
@@ -29,7 +29,7 @@ func flagOf(t *testing.T, cmd *cobra.Command, name string) string {
 	return f.Value.String()
 }
 
-// A configuration counts whole, and as it was typed.
+// Every setting in a configuration file takes effect exactly as written.
 func TestConfigurationFiles(t *testing.T) {
 	for _, c := range []struct {
 		file, refused string
@@ -64,8 +64,8 @@ func TestConfigurationFiles(t *testing.T) {
 	}
 }
 
-// The command line wins over the environment, that over the file; what is empty wins
-// over nothing. Lists are split alike in all three.
+// Flags override the environment, which overrides the file. Empty values override nothing. All
+// three split lists the same way.
 func TestWhereOptionsComeFrom(t *testing.T) {
 	t.Setenv("TREENODE_JOIN", "")
 	t.Setenv("TREENODE_NODE_ID", " n8\r")
@@ -91,7 +91,7 @@ func TestWhereOptionsComeFrom(t *testing.T) {
 
 func TestUnknownVariables(t *testing.T) {
 	for name, value := range map[string]string{
-		"TREENODE_ENCRYPTION_KEY": "k1:c2VjcmV0", "TREENODE_NODEID": "n1", "TREENODE_LISTEN_PORT": "1", // which are none
+		"TREENODE_ENCRYPTION_KEY": "k1:c2VjcmV0", "TREENODE_NODEID": "n1", "TREENODE_LISTEN_PORT": "1", // unknown variables
 		"TREENODE_NODE_ID": "n1", "TREENODE_CACERT": "ca.crt", "TREENODE_TOKEN": "t", "TREENODE_ENDPOINTS": "a",
 		"TREENODE_PORT": "tcp://10.0.0.1:8778", "TREENODE_PORT_8778_TCP_ADDR": "10.0.0.1", "TREENODE_SERVICE_HOST": "10.0.0.1",
 		"TREENODE_SERVICE_PORT_API": "8778", "TREENODE_API_SERVICE_HOST": "10.0.0.1", "TREENODE_API_PORT_8778_TCP": "tcp://10.0.0.1:8778",
@@ -115,7 +115,7 @@ func TestUnknownVariables(t *testing.T) {
 	}
 }
 
-// Nodes of badf218 took 1.10 in a configuration for 1.1: a directory from then opens.
+// Version badf218 read the node ID 1.10 as 1.1. Its directories must still open.
 func TestNodeNamedByANumber(t *testing.T) {
 	dir := t.TempDir()
 	if _, err := datadir.Open(dir, "1.1"); err != nil {
@@ -135,7 +135,7 @@ func TestNodeNamedByANumber(t *testing.T) {
 	}
 }
 
-// The machine may have got another name since the first start.
+// The stored node ID wins, because the host name may have changed.
 func TestNameOfADirectoryCounts(t *testing.T) {
 	dir := t.TempDir()
 	if _, err := datadir.Open(dir, "as-it-was-called"); err != nil {
@@ -153,7 +153,7 @@ func TestNameOfADirectoryCounts(t *testing.T) {
 	}
 }
 
-// One start as root leaves files that the service can't read; the error says how to go on.
+// Starting once as root leaves files that the service can't read. The error explains the fix.
 func TestErrorsNameTheOwner(t *testing.T) {
 	dir := t.TempDir()
 	path := filepath.Join(dir, "raft-wal", "node.json")

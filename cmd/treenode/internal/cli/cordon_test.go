@@ -7,7 +7,7 @@ import (
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
 )
 
-// hasInOrder fails the test unless the text has all the parts, in their order.
+// hasInOrder fails the test unless text contains all parts in order.
 func hasInOrder(t *testing.T, text string, parts ...string) {
 	t.Helper()
 	rest := text
@@ -33,7 +33,7 @@ func TestCordon(t *testing.T) {
 	hasInOrder(t, succeed(t, n, "cordon", "node1", "--reason", "fuse"), "To undo it:\n  treenode cordon node1 --reason power")
 	succeed(t, n, "cordon", "node1", "--reason", "power")
 	hasInOrder(t, succeed(t, n, "tree", "node1_NUMA0"), "node1_NUMA0  out of service: power")
-	// By name it can be claimed, to try it.
+	// A claim by name still succeeds, for testing the machine.
 	hasInOrder(t, succeed(t, n, "claim", "new", "node1_NUMA0:VCPU=1", "--name", "trial"), "consumer ", "Note: node1_NUMA0 is out of service", "power")
 	hasInOrder(t, succeed(t, n, "claim", "release", "trial"), "done")
 

@@ -11,7 +11,7 @@ import (
 	"github.com/treenode/treenode/transport/wire"
 )
 
-// farmWith is a rack with hosts of one build.
+// farmWith returns a file with a rack of identical hosts.
 func farmWith(hosts ...string) string {
 	var b strings.Builder
 	b.WriteString("providers:\n- name: rack-1\n  children:\n")
@@ -24,7 +24,7 @@ func farmWith(hosts ...string) string {
 	return b.String()
 }
 
-// However a host was renamed, nothing of it comes to be there twice, and what is advised works.
+// A renamed host is never duplicated, and the suggested command works.
 func TestRenamedHostIsTheSame(t *testing.T) {
 	for _, c := range []struct {
 		name, rename string // on the cluster
@@ -86,7 +86,7 @@ func TestRenamedRootIsTheSame(t *testing.T) {
 	}
 }
 
-// Where several hosts may be meant, the audit says which one had the name.
+// If several hosts are candidates, the audit log identifies the one that had the name.
 func TestAuditKnowsFormerNames(t *testing.T) {
 	n := furnished(t)
 	succeed(t, n, "apply", "-f", applied(t, farmWith("host-1", "host-2", "host-3")))
@@ -107,20 +107,20 @@ func TestAuditKnowsFormerNames(t *testing.T) {
 	succeed(t, n, "diff", "-f", applied(t, farmWith("host-4")))
 }
 
-// A host that is new is added, also beside others of its build.
+// A new host is added, even next to identical ones.
 func TestNewHostIsAdded(t *testing.T) {
 	n := furnished(t)
 	succeed(t, n, "apply", "-f", applied(t, farmWith("host-1", "host-2")))
 	succeed(t, n, "apply", "-f", applied(t, farmWith("host-1", "host-2", "host-3")))
 	succeed(t, n, "apply", "-f", applied(t, farmWith("host-4", "host-5")))
 	succeed(t, n, "apply", "-f", applied(t, "providers: [{name: host-6, parent: rack-1, inventories: {VCPU: 64}}]"))
-	// One that takes the place of another says so.
+	// A host that replaces another gets a warning.
 	fails(t, n, cmdutil.ExitUsage, "apply", "-f", applied(t, farmWith("host-1", "host-2", "host-3", "host-4", "host-7")))
 	succeed(t, n, "apply", "-f", applied(t, farmWith("host-1", "host-2", "host-3", "host-4", "host-7")+"  - name: host-5\n"))
 	succeed(t, n, "apply", "--prune", "--yes", "-f", applied(t, farmWith("host-1", "host-8")))
 }
 
-// A serial number belongs to one device, wherever that is.
+// A serial number may appear only once in the cluster.
 func TestHardwareIsThereOnce(t *testing.T) {
 	n := furnished(t)
 	gpu := func(name, id string) string {

@@ -42,8 +42,7 @@ func behindTLS(t *testing.T, n *clienttest.Store) (port, ca string) {
 	return server.URL[strings.LastIndex(server.URL, ":")+1:], ca
 }
 
-// localhostCertificate makes a certificate for the name localhost, which is its own CA, and
-// its PEM.
+// localhostCertificate returns a self-signed certificate for localhost, and its PEM.
 func localhostCertificate(t *testing.T) (tls.Certificate, []byte) {
 	t.Helper()
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
@@ -61,8 +60,7 @@ func localhostCertificate(t *testing.T) (tls.Certificate, []byte) {
 	return tls.Certificate{Certificate: [][]byte{der}, PrivateKey: key}, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der})
 }
 
-// A node whose certificate is for the service's name is reached, as clients reach
-// it by that name.
+// doctor accepts a node certificate that is valid only for the service name that clients use.
 func TestDoctorByServiceName(t *testing.T) {
 	t.Parallel()
 	n := furnished(t)
@@ -77,7 +75,7 @@ func TestDoctorByServiceName(t *testing.T) {
 	}
 }
 
-// Names that a database took for one are pointed out, by the doctor and by import.
+// doctor and import both warn about names that differ only in case or spaces.
 func TestNamesAlike(t *testing.T) {
 	n, to := furnished(t), clienttest.New(t)
 	if worst := examined(t, cmdutil.ExitOK, "--endpoint", n.URL); worst["names"] != wire.FindingOK {
@@ -93,7 +91,7 @@ func TestNamesAlike(t *testing.T) {
 	}
 }
 
-// A ratio of 0 goes through export and import.
+// A ratio of 0 survives export and import.
 func TestRatioOfZero(t *testing.T) {
 	n, to := clienttest.New(t), clienttest.New(t)
 	succeed(t, n, "provider", "create", "a")

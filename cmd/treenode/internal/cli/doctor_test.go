@@ -14,7 +14,7 @@ import (
 	"github.com/treenode/treenode/transport/wire"
 )
 
-// examined runs the doctor and returns its worst verdict of each check.
+// runDoctor runs doctor and returns the worst verdict of each check.
 func examined(t *testing.T, code int, args ...string) map[string]string {
 	t.Helper()
 	out, errs, got := run(t, "", append([]string{"doctor", "-o", "json"}, args...)...)
@@ -87,7 +87,7 @@ func TestDoctorOfACluster(t *testing.T) {
 	}
 }
 
-// What is claimed in one cluster is free in the other.
+// Endpoints of two clusters are an error, because they do not share claims.
 func TestDoctorOfTwoClusters(t *testing.T) {
 	one, other := furnished(t), furnished(t)
 	given := one.URL + "," + other.URL
@@ -100,7 +100,7 @@ func TestDoctorOfTwoClusters(t *testing.T) {
 	}
 }
 
-// Why a node is down only it can tell: to the others it is silent.
+// doctor reports the reason that only the down node itself knows.
 func TestDoctorOfANodeThatIsDown(t *testing.T) {
 	t.Parallel()
 	n := furnished(t)
@@ -126,8 +126,7 @@ func TestDoctorOfANodeThatIsDown(t *testing.T) {
 	}
 }
 
-// Whichever endpoint comes first, the cluster is the one that most belong to, and the odd ones
-// are named.
+// In any endpoint order, doctor checks the majority's cluster and names the outliers.
 func TestDoctorFromEveryEndpoint(t *testing.T) {
 	t.Parallel()
 	n, second := furnished(t), furnished(t)
@@ -170,7 +169,7 @@ func TestDoctorWithoutACluster(t *testing.T) {
 	}
 }
 
-// A node whose certificate is not taken runs, and one that is gone does not.
+// doctor distinguishes a node with an untrusted certificate from a dead one.
 func TestDoctorTellsHiddenFromDead(t *testing.T) {
 	t.Parallel()
 	server := httptest.NewTLSServer(http.NotFoundHandler())

@@ -68,7 +68,7 @@ func TestExitCodes(t *testing.T) {
 	}
 }
 
-// The four kinds of error, as a node says them.
+// Each of the four error kinds maps to its exit code.
 func TestKinds(t *testing.T) {
 	n := furnished(t)
 	n.Node.Fail(cluster.CodeNoLeader, "nobody leads")
@@ -95,8 +95,8 @@ func TestKinds(t *testing.T) {
 	}
 }
 
-// The advice after an unknown outcome, when followed, does what was asked for
-// once, even for a consumer whose UUID was made up.
+// The command suggested after an unknown outcome applies the change exactly once, even for a
+// generated consumer UUID.
 func TestRepeat(t *testing.T) {
 	n := furnished(t)
 	failing := true
@@ -151,7 +151,7 @@ func TestHealthUnready(t *testing.T) {
 	}
 }
 
-// The health check of an image does not know whether the node wants TLS.
+// health detects TLS, because an image's health check cannot know the scheme.
 func TestHealthFindsTLS(t *testing.T) {
 	status := http.StatusOK
 	node := httptest.NewTLSServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {

@@ -9,8 +9,7 @@ import (
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/findcmd"
 )
 
-// What the help of the questions shows works as typed where "treenode dev --example
-// gpu-farm" runs.
+// The help examples of the search commands work on "treenode dev --example gpu-farm".
 func TestQuestionExamples(t *testing.T) {
 	n := gpuFarm(t)
 	tried := 0
@@ -22,7 +21,7 @@ func TestQuestionExamples(t *testing.T) {
 		for _, line := range strings.Split(cmd.Example, "\n") {
 			words := strings.Fields(line)[1:]
 			if words[0] == "claim" && !strings.HasPrefix(words[2], "--") || strings.Contains(line, "--request") {
-				continue // about what this host has, or had
+				continue // depends on this host's hardware or history
 			}
 			succeed(t, n, words...)
 			tried++
@@ -31,7 +30,7 @@ func TestQuestionExamples(t *testing.T) {
 	if tried < 7 {
 		t.Errorf("%d examples", tried)
 	}
-	// All on one host, though a rack is the tree.
+	// Everything is on one host, although the tree is a whole rack.
 	for _, line := range strings.Split(succeed(t, n, "find", "VCPU=8,PGPU=1", "--in-one", "host", "--limit", "100"), "\n") {
 		words := strings.Fields(line)
 		if len(words) > 1 && words[0] == "treenode" {

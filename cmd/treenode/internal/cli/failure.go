@@ -16,13 +16,13 @@ import (
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/render"
 )
 
-// Kinds of errors that no node said, beside those of the API.
+// Kinds of local errors, in addition to those of the API.
 const (
-	kindUsage  = "usage"  // the command line or a file is wrong
-	kindFailed = "failed" // anything else
+	kindUsage  = "usage"  // invalid command line or input file
+	kindFailed = "failed" // any other error
 )
 
-// failure is an error as programs read it.
+// errorOutput is the JSON or YAML form of an error.
 type failure struct {
 	Error struct {
 		Kind string `json:"kind"`
@@ -32,7 +32,7 @@ type failure struct {
 	} `json:"error"`
 }
 
-// printError tells why a command failed, in the format of its results.
+// printError prints err in the command's output format.
 func printError(out io.Writer, format string, err error) {
 	if format != "json" && format != "yaml" {
 		fmt.Fprintln(out, "treenode:", err)
@@ -56,7 +56,7 @@ func printError(out io.Writer, format string, err error) {
 	}
 }
 
-// errorFormat is the value of --output, even where the command line has errors.
+// errorFormat returns the value of --output, even if the command line is otherwise invalid.
 func errorFormat(cmd *cobra.Command, args []string) string {
 	f := pflag.NewFlagSet("", pflag.ContinueOnError)
 	f.ParseErrorsAllowlist.UnknownFlags = true

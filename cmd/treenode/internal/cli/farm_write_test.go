@@ -8,7 +8,7 @@ import (
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/render"
 )
 
-// What the program writes of a farm, it applies without a change, whatever names there are.
+// Applying the output of "treenode farm" changes nothing, even with unusual names.
 func TestFarmIsItsOwnFile(t *testing.T) {
 	n := furnished(t)
 	succeed(t, n, "apply", "-f", applied(t, farmFile))
@@ -20,11 +20,11 @@ func TestFarmIsItsOwnFile(t *testing.T) {
 	for _, args := range [][]string{{"farm"}, {"farm", "rack-1"}, {"farm", "host-1"}, {"farm", "-o", "json"}} {
 		file := succeed(t, n, args...)
 		out := succeed(t, n, "diff", "-f", applied(t, file), "--exit-code")
-		if !strings.HasPrefix(out, "Nothing to change: ") && args[len(args)-1] != "host-1" { // that one stands below a rack
+		if !strings.HasPrefix(out, "Nothing to change: ") && args[len(args)-1] != "host-1" { // host-1 has a parent
 			t.Errorf("%q:\n%s\n%s", args, out, file)
 		}
 	}
-	// It makes the same farm elsewhere.
+	// The file recreates the same providers in another cluster.
 	file := succeed(t, n, "farm")
 	other := furnished(t)
 	succeed(t, other, "apply", "-f", applied(t, file))
@@ -42,7 +42,7 @@ func quotedYAML(t *testing.T, text string) string {
 	return strings.TrimSpace(b.String())
 }
 
-// What was changed by hand is told, and whether it stays.
+// diff lists manual changes, and whether they are kept.
 func TestDiffShowsManualChanges(t *testing.T) {
 	n := furnished(t)
 	file := applied(t, `providers:

@@ -54,7 +54,7 @@ func TestStrictTxn(t *testing.T) {
 	}
 }
 
-// What is absent, null and empty stays apart.
+// Absent, null and empty values stay distinct.
 func TestStrictParts(t *testing.T) {
 	var p wire.Populate
 	text := `
@@ -84,7 +84,7 @@ providers:
 	}
 }
 
-// Every key of the wire's operations can be read.
+// Every key of every wire operation can be decoded.
 func TestStrictAll(t *testing.T) {
 	text := `
 preconditions:
@@ -126,8 +126,8 @@ func FuzzStrict(f *testing.F) {
 	})
 }
 
-// A list whose lines are commented out takes nothing away, and a guard without its
-// number guards nothing: both are refused, and the state stays.
+// A list whose items are commented out and a precondition without its number are both rejected, and
+// the state is unchanged.
 func TestTxnFiles(t *testing.T) {
 	n := furnished(t)
 	before := succeed(t, n, "tree", "--traits", "-o", "json") + succeed(t, n, "claim", "show", consumer, "-o", "json")

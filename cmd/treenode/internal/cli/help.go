@@ -15,29 +15,28 @@ import (
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/render"
 )
 
-// section is a part of a list in --help.
+// section is a titled group of commands or flags in --help.
 type section struct {
 	title string
 	names []string
 }
 
-// sections are the commands that people need in their first month, as "treenode --help"
-// lists them. It has the others by name, and "treenode help" has all.
+// sections are the common commands that "treenode --help" describes. It only names the others;
+// "treenode help" describes all.
 var sections = []section{
 	{"Look", []string{"status", "tree", "find", "why", "usage", "history"}},
 	{"Claim and change", []string{"login", "claim", "run", "provider", "inventory", "trait", "apply"}},
 	{"Run a cluster", []string{"dev", "init", "invite", "join", "cluster", "doctor"}},
 }
 
-// rare are commands of a group that others do as well, or that few people need. --help has
-// them by name.
+// rareCommands are the subcommands that --help only names.
 var rare = map[string][]string{
 	"treenode provider": {"populate"},
 	"treenode cluster":  {"digest", "members"},
 	"treenode token":    {"hash"},
 }
 
-// flagSections are the same for the flags of commands that have many.
+// flagSections groups the common flags of commands that have many.
 var flagSections = map[string][]section{
 	"treenode serve": {
 		{"Start", []string{"config", "node-id", "data-dir", "listen", "peer-listen", "bootstrap-expect", "join", "join-token-file", "nonvoter", "insecure-listen"}},
@@ -48,8 +47,7 @@ var flagSections = map[string][]section{
 	},
 }
 
-// newConnection is the page about what all commands that talk to a cluster have
-// in common.
+// newConnection returns the help topic on the flags shared by all client commands.
 func newConnection() *cobra.Command {
 	return remote.AddFlags(&cobra.Command{
 		Use:   "connection",
@@ -65,21 +63,21 @@ func newConnection() *cobra.Command {
 	})
 }
 
-// connectionFlags are the flags that newConnection tells about. --output is
-// shown with each command.
+// connectionFlags returns the flags that the connection topic describes. --output is also shown
+// with each command.
 func connectionFlags() *pflag.FlagSet {
 	return remote.AddFlags(&cobra.Command{}).PersistentFlags()
 }
 
-// newHelp is "treenode help", which has every command and flag. --help leaves it at the
-// names of those that are rarely needed.
+// newHelp returns "treenode help", which describes every command and flag. --help only names the
+// rarely needed ones.
 func newHelp() *cobra.Command {
 	return &cobra.Command{
 		Use:               "help [COMMAND]",
 		Short:             "Explain a command with all its flags, or list all commands",
 		Example:           "  treenode help\n  treenode help serve",
 		ValidArgsFunction: completeCommands,
-		PersistentPreRunE: func(*cobra.Command, []string) error { return nil }, // no settings matter
+		PersistentPreRunE: func(*cobra.Command, []string) error { return nil }, // ignore the environment
 		RunE: func(cmd *cobra.Command, args []string) error {
 			about, rest, err := cmd.Root().Find(args)
 			if err != nil || len(rest) > 0 {
@@ -104,7 +102,7 @@ func completeCommands(cmd *cobra.Command, args []string, _ string) (names []cobr
 	return names, cobra.ShellCompDirectiveNoFileComp
 }
 
-// printHelp is what --help prints.
+// printHelp implements --help.
 func printHelp(cmd *cobra.Command, _ []string) { help(cmd, cmd.OutOrStdout(), false) }
 
 func help(cmd *cobra.Command, out io.Writer, all bool) {
@@ -115,7 +113,7 @@ func help(cmd *cobra.Command, out io.Writer, all bool) {
 	fmt.Fprintf(out, "%s\n\n%s", refill(about, min(render.Width(out), render.MaxWidth)), usageText(cmd, min(render.Width(out), render.MaxWidth), all))
 }
 
-// refill breaks the paragraphs of a text anew. Indented lines stay as they are.
+// rewrap wraps paragraphs to width. Paragraphs with indented lines are unchanged.
 func refill(about string, width int) string {
 	var paragraphs []string
 	for paragraph := range strings.SplitSeq(strings.TrimSpace(about), "\n\n") {
@@ -132,7 +130,7 @@ func refill(about string, width int) string {
 	return strings.Join(paragraphs, "\n\n")
 }
 
-// usageText is the form of a command, examples, what is below it, and its flags.
+// usageText returns a command's usage line, examples, subcommands and flags.
 func usageText(cmd *cobra.Command, width int, all bool) string {
 	var b strings.Builder
 	if cmd.Runnable() || cmd.HasAvailableSubCommands() {
@@ -202,7 +200,7 @@ func commandsText(cmd *cobra.Command, width int, everything bool) string {
 	return b.String() + byName(left, strings.Replace(cmd.CommandPath(), "treenode", "treenode help", 1), width)
 }
 
-// byName names commands, and the command that explains them.
+// moreCommandsText lists commands by name, and refers to helpCommand for details.
 func byName(all []*cobra.Command, explained string, width int) string {
 	if len(all) == 0 {
 		return ""
@@ -214,7 +212,7 @@ func byName(all []*cobra.Command, explained string, width int) string {
 	return "\nMore (\"" + explained + "\" explains them):\n" + indented(names, width)
 }
 
-// flagsText has a command's own flags, and names those that all have.
+// flagsText describes a command's own flags, and names the connection flags.
 func flagsText(cmd *cobra.Command, width int, all bool) string {
 	common := connectionFlags()
 	talks := cmd.Flags().Lookup("consistency") != nil || cmd.InheritedFlags().Lookup("consistency") != nil
@@ -245,8 +243,8 @@ func flagsText(cmd *cobra.Command, width int, all bool) string {
 	return text
 }
 
-// inSections has flags by what they are for, and those that are in no section by name
-// only, unless all are wanted: then these are left.
+// sectionedFlagsText describes the flags in parts. It only names the remaining flags or, if all is
+// true, returns them in left.
 func inSections(parts []section, own *pflag.FlagSet, width int, all bool) (text string, left *pflag.FlagSet) {
 	left = pflag.NewFlagSet("", pflag.ContinueOnError)
 	told := map[string]bool{}
@@ -275,7 +273,7 @@ func inSections(parts []section, own *pflag.FlagSet, width int, all bool) (text 
 	return text, left
 }
 
-// indented is words in lines of a width.
+// wrapWords joins words into indented lines of at most width.
 func indented(words []string, width int) string {
 	var b strings.Builder
 	line := " "

@@ -19,7 +19,7 @@ func walk(cmd *cobra.Command, visit func(*cobra.Command)) {
 	}
 }
 
-// Every command says what it does and how, every flag what it is for.
+// Every command has a summary and an example, and every flag a description.
 func TestHelp(t *testing.T) {
 	seen := 0
 	walk(newRoot(), func(cmd *cobra.Command) {
@@ -37,7 +37,7 @@ func TestHelp(t *testing.T) {
 		if !strings.Contains(cmd.Example, "treenode ") {
 			t.Errorf("%s has no example", path)
 		}
-		// The lines of an example that start a command are of this one.
+		// Example lines must invoke the command that they document.
 		for line := range strings.Lines(cmd.Example) {
 			words := strings.TrimSpace(line)
 			if strings.HasPrefix(words, "treenode ") && !strings.HasPrefix(words, path) && cmd.Runnable() {
@@ -55,8 +55,7 @@ func TestHelp(t *testing.T) {
 	}
 }
 
-// Examples that hold no pipe and no file are taken by the parser: their flags
-// exist and the number of arguments fits.
+// Examples without a pipe parse: their flags exist and the argument count is valid.
 func TestExamplesParse(t *testing.T) {
 	word := regexp.MustCompile(`([^\s"]|"[^"]*")+`)
 	walk(newRoot(), func(cmd *cobra.Command) {
@@ -80,8 +79,7 @@ func TestExamplesParse(t *testing.T) {
 	})
 }
 
-// The first screen has what people need first, and everything else by name. "treenode
-// help" explains all.
+// --help describes the common commands and names the rest. "treenode help" describes all.
 func TestHelpBegins(t *testing.T) {
 	short, _, _ := run(t, "", "--help")
 	if lines := strings.Count(short, "\n"); lines > 50 {
@@ -111,7 +109,7 @@ func TestHelpBegins(t *testing.T) {
 	}
 }
 
-// Flags that choose among words say so to the shell.
+// The shell completes flag values and names from the cluster.
 func TestCompletion(t *testing.T) {
 	n := furnished(t)
 	t.Setenv("TREENODE_ENDPOINT", n.URL)
@@ -138,7 +136,7 @@ func TestCompletion(t *testing.T) {
 		{"class delete ", []string{"CUSTOM_LICENCE"}},
 		{"provider list --trait CUSTOM_", []string{"CUSTOM_GOLD"}},
 		{"provider create x --parent node1_", []string{"node1_NUMA0"}},
-		{"provider create ", nil}, // no file has a meaning here
+		{"provider create ", nil}, // no file names either
 	} {
 		words := strings.Split(c.line, " ")
 		out, _, code := run(t, "", append([]string{"__complete"}, words...)...)
@@ -155,7 +153,7 @@ func TestCompletion(t *testing.T) {
 			t.Errorf("%q: exit code %d, %q, want %q", c.line, code, got, c.want)
 		}
 	}
-	// No cluster, no names, and no words about it.
+	// Without a cluster, completion offers nothing and prints no error.
 	t.Setenv("TREENODE_ENDPOINT", "127.0.0.1:1")
 	out, _, code := run(t, "", "__complete", "provider", "show", "")
 	if code != cmdutil.ExitOK || !strings.HasPrefix(out, ":") {

@@ -7,7 +7,7 @@ import (
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
 )
 
-// A value of the wrong form is told with its flag and what is wanted, not how it was parsed.
+// An invalid value is reported with its flag and the expected form, not with parser internals.
 func TestFlagForms(t *testing.T) {
 	for _, c := range []struct{ args, want string }{
 		{"history host --last all", `--last: a whole number is needed, not "all"`}, {"top --every 1", `--every: a duration such as 30s, 5m or 7d is needed, not "1": write 1s`},

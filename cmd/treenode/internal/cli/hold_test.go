@@ -10,8 +10,8 @@ import (
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/render"
 )
 
-// Claims that end by themselves: made with and without a place, extended, listed, and made anew
-// by what is printed to undo a release.
+// Expiring claims can be made with or without --find, extended, listed, and restored by the undo
+// hint of a release.
 func TestClaimsEnd(t *testing.T) {
 	n := furnished(t)
 	ok := func(line string) string { t.Helper(); return succeed(t, n, strings.Fields(line)...) }

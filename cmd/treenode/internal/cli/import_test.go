@@ -52,7 +52,7 @@ func TestImportAndExport(t *testing.T) {
 	}
 }
 
-// refuse has a store refuse whatever comes to a path.
+// rejectPath makes a store reject all requests to path.
 func refuse(n *clienttest.Store, path string) {
 	n.Always(func(store http.Handler, w http.ResponseWriter, r *http.Request) {
 		if r.URL.Path != path {
@@ -64,7 +64,7 @@ func refuse(n *clienttest.Store, path string) {
 	})
 }
 
-// An export that fails leaves the file of an earlier one as it is, and nothing else.
+// A failed export leaves an existing file unchanged, and no temporary files.
 func TestExportFails(t *testing.T) {
 	n := furnished(t)
 	dir := t.TempDir()
@@ -88,7 +88,7 @@ func TestExportFails(t *testing.T) {
 	}
 }
 
-// An import whose transaction fails says how to go on; what was written stays.
+// A failed import explains how to resume, and keeps what it wrote.
 func TestImportFails(t *testing.T) {
 	from, to := furnished(t), clienttest.New(t)
 	refuse(to, "/v1/txn")

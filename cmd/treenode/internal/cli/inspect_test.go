@@ -17,8 +17,8 @@ import (
 	"github.com/treenode/treenode/cmd/treenode/internal/server"
 )
 
-// inspected runs a node on a directory, has it take the command lines, lets the
-// test look at it, and stops it.
+// populateDataDir runs a node on dir, executes the command lines, calls inspect, and stops the
+// node.
 func inspected(t *testing.T, dir string, look func(*cluster.Node), lines ...string) {
 	t.Helper()
 	s, err := server.Start(server.Config{
@@ -107,7 +107,7 @@ func TestInspect(t *testing.T) {
 		}
 	}
 
-	// Two nodes that went on from the same directory by themselves.
+	// Two nodes that continued independently from copies of one directory.
 	other := filepath.Join(t.TempDir(), "two")
 	if err := os.CopyFS(other, os.DirFS(dir)); err != nil {
 		t.Fatal(err)
@@ -127,7 +127,7 @@ func TestInspect(t *testing.T) {
 		t.Errorf("%+v", c)
 	}
 
-	// A node that halted for its state stays halted, with the exit code of that.
+	// A node that halted on divergence stays halted, with the matching exit code.
 	note := filepath.Join(dir, "diverged.json")
 	if err := os.WriteFile(note, []byte(`{"format":1,"index":7,"own":"`+digest.String()+`","agreed":"`+strings.Repeat("ab", 32)+`"}`), 0o600); err != nil {
 		t.Fatal(err)
@@ -140,7 +140,7 @@ func TestInspect(t *testing.T) {
 		t.Errorf("exit code %d\n%s", code, out)
 	}
 
-	// A bit of the snapshot.
+	// Flip a bit in the snapshot.
 	state, err := filepath.Glob(filepath.Join(other, "snapshots", "*", "state.bin"))
 	if err != nil || len(state) == 0 {
 		t.Fatal(state, err)

@@ -15,8 +15,7 @@ import (
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/servecmd"
 )
 
-// manifest is what the test looks at of an object of Kubernetes; the API server
-// checks the rest.
+// manifest holds the fields of a Kubernetes object that the test checks.
 type manifest struct {
 	Kind     string
 	Metadata struct{ Name string }
@@ -73,7 +72,7 @@ func manifests(t *testing.T) map[string]manifest {
 	}
 }
 
-// The manifests fit together, and what they set are options of serve.
+// The manifests are consistent, and set only options that serve has.
 func TestKubernetes(t *testing.T) {
 	all := manifests(t)
 	set, peers, budget := all["StatefulSet/treenode"], all["Service/treenode-peers"], all["PodDisruptionBudget/treenode"]

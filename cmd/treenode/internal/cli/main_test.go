@@ -21,7 +21,7 @@ func TestMain(m *testing.M) {
 	if job.IsSupervisor() {
 		os.Exit(Main(os.Args[1:], os.Stdin, os.Stdout, os.Stderr))
 	}
-	// What agents tell their machine stays with the tests.
+	// Keep the agent's run directory inside the test's.
 	dir, err := os.MkdirTemp("", "run")
 	if err == nil {
 		err = os.Setenv("TREENODE_RUN_DIR", dir)
@@ -37,7 +37,7 @@ func TestMain(m *testing.M) {
 	os.Exit(code)
 }
 
-// run runs a command line to its end.
+// run runs a command line and returns its output and exit code.
 func run(t *testing.T, in string, args ...string) (stdout, stderr string, code int) {
 	t.Helper()
 	var out, errs bytes.Buffer
@@ -59,8 +59,7 @@ func succeed(t *testing.T, n *clienttest.Store, args ...string) string {
 	return out
 }
 
-// fails runs a command line that must fail with the code, and returns what it
-// printed as errors.
+// fails runs a command line that must exit with want, and returns its standard error.
 func fails(t *testing.T, n *clienttest.Store, want int, args ...string) string {
 	t.Helper()
 	out, errs, code := run(t, "", append(args, "--endpoint", n.URL)...)
@@ -70,7 +69,7 @@ func fails(t *testing.T, n *clienttest.Store, want int, args ...string) string {
 	return errs
 }
 
-// changing is what differs from run to run.
+// volatilePatterns match the parts of the output that differ between runs.
 var changing = []struct {
 	re   *regexp.Regexp
 	with string

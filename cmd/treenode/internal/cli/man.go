@@ -12,8 +12,8 @@ import (
 	"github.com/treenode/treenode/internal/lazyregexp"
 )
 
-// newMan makes the manual pages that packages install. The pages carry the date
-// that SOURCE_DATE_EPOCH says, so that a build can be repeated byte by byte.
+// newMan returns the command that writes the manual pages. It honors SOURCE_DATE_EPOCH for
+// reproducible builds.
 func newMan() *cobra.Command {
 	return &cobra.Command{
 		Use:     "man DIR",
@@ -42,10 +42,11 @@ func newMan() *cobra.Command {
 	}
 }
 
-// indentedLine is a line that --help shows as it stands, such as one of YAML.
+// indentedLine matches a preformatted help line, such as YAML.
 var indentedLine = lazyregexp.New(`(?m)^  `)
 
-// asManual indents such lines as Markdown wants them, of which the pages are made.
+// indentForMarkdown turns preformatted help lines into Markdown code blocks, from which the pages
+// are generated.
 func asManual(cmd *cobra.Command) {
 	cmd.Long = indentedLine.ReplaceAllString(cmd.Long, "      ")
 	for _, below := range cmd.Commands() {

@@ -16,7 +16,7 @@ var (
 	shell   = regexp.MustCompile(`(?ms)^ *` + "```" + `(sh[^\n]*|console)?\n(.*?)^ *` + "```")
 )
 
-// mentioned are the command lines of a page: in its text, and in its blocks of commands.
+// commandLinesIn returns the command lines in a page's text and code blocks.
 func mentioned(page string) []string {
 	var all []string
 	for _, block := range shell.FindAllStringSubmatch(page, -1) {
@@ -34,8 +34,8 @@ func mentioned(page string) []string {
 	return all
 }
 
-// wrongWords are the commands and flags of a line that there are none of. What the page
-// left to its reader, in capitals or as "…", is passed over.
+// unknownWords returns the commands and flags in line that do not exist. It ignores placeholders in
+// capitals and "…".
 func wrongWords(line string) []string {
 	cmd, rest, err := newRoot().Find(strings.Fields(line))
 	first, _, _ := strings.Cut(line, " ")
@@ -62,7 +62,7 @@ func hasFlag(cmd *cobra.Command, name string) bool {
 	return cmd.Flags().Lookup(name) != nil || cmd.InheritedFlags().Lookup(name) != nil
 }
 
-// The manual names no command and no flag that there is not.
+// Every command and flag in the manual exists.
 func TestManualNamesWhatThereIs(t *testing.T) {
 	pages, err := filepath.Glob("../../../../docs/*.md")
 	if err != nil {

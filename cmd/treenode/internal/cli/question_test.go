@@ -12,7 +12,7 @@ import (
 	"github.com/treenode/treenode/transport/wire"
 )
 
-// racked is a store with two hosts in a rack's aggregate, one with a GPU, and a third
+// racked returns a store with two hosts in a rack's aggregate, one with a GPU, and a third host
 // that is nearly full.
 func racked(t *testing.T) *clienttest.Store {
 	t.Helper()
@@ -37,7 +37,7 @@ func racked(t *testing.T) *clienttest.Store {
 	return n
 }
 
-// What find, why and fit print.
+// The output of find, why and fit matches the golden files.
 func TestQuestions(t *testing.T) {
 	n := racked(t)
 	for _, c := range []struct{ name, line string }{
@@ -88,7 +88,7 @@ func TestQuestions(t *testing.T) {
 	}
 }
 
-// What usage and claim list print of three projects.
+// The output of usage and claim list for three projects matches the golden files.
 func TestWho(t *testing.T) {
 	n := racked(t)
 	for _, line := range []string{
@@ -122,8 +122,8 @@ func TestWho(t *testing.T) {
 	}
 }
 
-// What the Placement API had no answer to is told by the id that Nova's logs have, from
-// a line of which the question can be asked again.
+// A Placement request without candidates can be explained by its ID in Nova's logs, and its log
+// line can be pasted as a query.
 func TestUnmet(t *testing.T) {
 	n := racked(t)
 	const query = "/placement/allocation_candidates?limit=1000&resources=MEMORY_MB%3A131072%2CVCPU%3A2"

@@ -14,7 +14,7 @@ import (
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/datacmd"
 )
 
-// Root restores into the directory of the node's user, who can read what is there.
+// If root restores into the node user's directory, that user can read the files.
 func TestRestoreByRoot(t *testing.T) {
 	t.Parallel()
 	if os.Geteuid() != 0 {
@@ -103,7 +103,7 @@ func TestRestore(t *testing.T) {
 		}
 	})
 
-	// From a pipe, with the step given.
+	// From a pipe, with --generation-step.
 	other := filepath.Join(dir, "other")
 	out, errs, code = run(t, string(whole), "restore", "-", "--node-id", "n2", "--data-dir", other, "--generation-step", "70", "--raft-log", "bolt")
 	for _, want := range []string{"generations by 70, index and revision by 7000", "bolt", "treenode serve --node-id n2", r.Archive.Digest} {
@@ -154,7 +154,7 @@ func TestRecover(t *testing.T) {
 			t.Errorf("recover %q: exit code %d, %s", c.args, code, errs)
 		}
 	}
-	// Damage in the log.
+	// A corrupt log.
 	if err := os.Truncate(filepath.Join(dir, "raft-wal", "wal-meta.db"), 100); err != nil {
 		t.Fatal(err)
 	}

@@ -85,7 +85,7 @@ func newEmptyRoot() *cobra.Command {
 		RunE:          func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
 		PersistentPreRunE: func(cmd *cobra.Command, _ []string) error {
 			if !cmd.HasParent() {
-				return nil // TREENODE_VERSION is no wish to see the version
+				return nil // TREENODE_VERSION must not act as --version
 			}
 			return cmdutil.ApplyEnvironment(cmd)
 		},
@@ -116,8 +116,7 @@ func newRoot() *cobra.Command {
 	return root
 }
 
-// refuseAsUsage gives wrong arguments, of every command, the exit code of
-// wrong usage, and says what is wrong with them.
+// wrapArgErrors turns the argument errors of cmd and its subcommands into descriptive usage errors.
 func refuseAsUsage(cmd *cobra.Command) {
 	if check := cmd.Args; check != nil {
 		cmd.Args = func(cmd *cobra.Command, args []string) error {
@@ -132,7 +131,7 @@ func refuseAsUsage(cmd *cobra.Command) {
 	}
 }
 
-// clientCommands are the commands that talk to a cluster.
+// clientCommands returns the commands that connect to a cluster.
 func clientCommands() []*cobra.Command {
 	return []*cobra.Command{
 		statuscmd.NewStatus(), providercmd.NewTree(), providercmd.NewProvider(), providercmd.NewInventory(), providercmd.NewTrait(), providercmd.NewClass(), providercmd.NewAggregate(), providercmd.NewDevice(),

@@ -363,7 +363,7 @@ func TestRunInsideJob(t *testing.T) {
 	b.do("limit set ml PGPU=1")
 	b.expect("--find PGPU=1 --project ml", runcmd.ExitFailed, "inside a job")
 	b.do("claim new gpu-1:PGPU=1 --name other")
-	b.expect("--find PGPU=1 --wait 1s", runcmd.ExitNoRoom) // it waits for somebody else
+	b.expect("--find PGPU=1 --wait 1s", runcmd.ExitNoRoom) // another job holds the GPU
 	outer.finish()
 
 	os.Unsetenv(cmdutil.ConsumerVariable) //nolint:errcheck // t.Setenv restores it

@@ -16,7 +16,8 @@ import (
 
 const card = "00000000-0000-4000-8000-0000000000aa"
 
-// withGPUs is a store with a host of two GPUs, on which the tests run.
+// withGPUs returns a store with a two-GPU host, and a run directory that identifies this machine as
+// that host.
 func withGPUs(t *testing.T) (n *clienttest.Store, dir string) {
 	t.Helper()
 	n = clienttest.New(t)
@@ -34,7 +35,7 @@ func withGPUs(t *testing.T) (n *clienttest.Store, dir string) {
 	return n, dir
 }
 
-// claims is how many lines there are of what is claimed, by anybody.
+// claims returns the number of rows in "claim list".
 func claims(t *testing.T, n *clienttest.Store) int {
 	t.Helper()
 	return strings.Count(succeed(t, n, "claim", "list"), "\n") - 1
@@ -73,7 +74,7 @@ func TestRun(t *testing.T) {
 	}
 }
 
-// Who has released the claim has the command stopped.
+// Releasing the claim stops the command.
 func TestRunIsReleased(t *testing.T) {
 	n, dir := withGPUs(t)
 	started, stopped := filepath.Join(t.TempDir(), "started"), filepath.Join(t.TempDir(), "stopped")
@@ -103,7 +104,7 @@ func TestRunIsReleased(t *testing.T) {
 	}
 }
 
-// What a command is told by "treenode run" is no setting for the treenode that it runs.
+// The variables that "treenode run" sets do not act as flags for a nested treenode.
 func TestVariablesOfRun(t *testing.T) {
 	t.Setenv(cmdutil.ConsumerVariable, consumer)
 	if cmdutil.IsJobVariable(cmdutil.ConsumerVariable) {

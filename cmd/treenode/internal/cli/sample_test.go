@@ -20,12 +20,12 @@ var writeSample = flag.Bool("sample.write", false, "write scripts/package/treeno
 
 const samplePath = "../../../../scripts/package/treenode.yaml"
 
-// packaged is what the file says without being asked: a node that is started before
-// anybody configured it does not found a cluster of its own, but asks where the others are.
+// packageDefaults are the settings that the sample enables, so that an unconfigured node waits for
+// its peers instead of founding its own cluster.
 var packaged = map[string]string{"bootstrap-expect": "3"}
 
-// sample is the configuration file with every option of serve. But for those of
-// packaged they are commented out, with their defaults.
+// sample returns a configuration file with every option of serve. All but packageDefaults are
+// commented out, with their defaults.
 func sample() string {
 	var b strings.Builder
 	b.WriteString(`# Configuration of a treenode node: treenode serve --config FILE.
@@ -58,7 +58,7 @@ func sample() string {
 	return b.String()
 }
 
-// folded breaks a text into lines at its spaces.
+// wrapLines wraps text at spaces.
 func folded(text string, width int) []string {
 	var lines []string
 	line := ""
@@ -74,13 +74,12 @@ func folded(text string, width int) []string {
 	return append(lines, line)
 }
 
-// The sample configuration has each option with what it does and its default,
-// and no other: "go test ./cmd/treenode/internal/cli -run Sample -sample.write"
-// makes it so.
+// The sample configuration matches the flags of serve. Regenerate it with "go test
+// ./cmd/treenode/internal/cli -run Sample -sample.write".
 func TestSampleConfiguration(t *testing.T) {
 	want := sample()
 	if *writeSample {
-		if err := os.WriteFile(samplePath, []byte(want), 0o644); err != nil { //nolint:gosec // a sample, for everybody to read
+		if err := os.WriteFile(samplePath, []byte(want), 0o644); err != nil { //nolint:gosec // the sample is public
 			t.Fatal(err)
 		}
 	}
@@ -95,8 +94,7 @@ func TestSampleConfiguration(t *testing.T) {
 
 var commentedOut = regexp.MustCompile(`(?m)^#([a-z][a-z0-9_]*: )`)
 
-// With all comments taken off, the sample is a file that serve takes, and changes
-// nothing but what it is packaged for.
+// With every option uncommented, the sample loads and changes only packageDefaults.
 func TestSampleIsRead(t *testing.T) {
 	text, err := os.ReadFile(samplePath)
 	if err != nil {

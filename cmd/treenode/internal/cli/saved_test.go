@@ -26,7 +26,7 @@ import (
 	"github.com/treenode/treenode/transport/wire"
 )
 
-// The parts of a document that is written in many ways: object, list, text, amount, count, or yes.
+// Nodes of an abstract document that can be written in many styles.
 type (
 	object []entry
 	entry  struct {
@@ -42,7 +42,7 @@ type (
 	yes   bool
 )
 
-// hand writes a document as somebody may have done, in YAML or JSON.
+// docWriter writes a document as YAML or JSON, in a random style.
 type hand struct {
 	*rand.Rand
 	json bool
@@ -53,7 +53,7 @@ func (h hand) one(of ...string) string { return of[h.IntN(len(of))] }
 var bareForm = regexp.MustCompile(`^[\pL\pN][\pL\pN._-]*([ :][\pL\pN]+)*$`)
 
 func (h hand) text(s string) string {
-	quoted, _ := json.Marshal(s) //nolint:errcheck // a string can be
+	quoted, _ := json.Marshal(s) //nolint:errcheck // a string always encodes
 	escaped := string(quoted)
 	if h.IntN(3) == 0 { // as Python's json writes it
 		var b strings.Builder
@@ -73,11 +73,11 @@ func (h hand) text(s string) string {
 	switch {
 	case h.json:
 		return escaped
-	case bareForm.MatchString(s) && s != "null" && h.IntN(2) == 0: // which is no value
+	case bareForm.MatchString(s) && s != "null" && h.IntN(2) == 0: // a bare null is not a string
 		return s
 	case h.IntN(2) == 0:
 		return "'" + strings.ReplaceAll(s, "'", "''") + "'"
-	case strings.Contains(escaped, `\ud`): // which YAML has no pairs for
+	case strings.Contains(escaped, `\ud`): // YAML has no surrogate pairs
 		return string(quoted)
 	}
 	return escaped
@@ -129,7 +129,7 @@ func shuffled(h hand, o object) object {
 	return o
 }
 
-// flow writes a value within brackets.
+// flow writes a value in flow style.
 func (h hand) flow(v any) string {
 	var parts []string
 	switch v := v.(type) {
@@ -151,7 +151,7 @@ func (h hand) end() string {
 	return h.one("", "", "", " ", "\t", " # a note: {", "\n", "\n# 'another") + "\n"
 }
 
-// block writes a value in lines, each indented so.
+// block writes a value in block style, with the given indentation.
 func (h hand) block(v any, indent string) string {
 	var b strings.Builder
 	below := func(v any) {
@@ -185,7 +185,7 @@ func (h hand) block(v any, indent string) string {
 	return b.String()
 }
 
-// saved is a document in the bytes that some program makes of it.
+// saved encodes a document with a random style and character encoding.
 func (h hand) saved(v any) []byte {
 	text := ""
 	if h.json {
@@ -265,7 +265,7 @@ func (h hand) consumers() list {
 	}}
 }
 
-// savedFiles are the files that commands take: what may be in one, and how it is read.
+// savedFiles has, for each kind of input file, a generator and a parser.
 var savedFiles = map[string]struct {
 	make func(h hand) any
 	read func(path string) (any, error)
@@ -350,8 +350,7 @@ var savedFiles = map[string]struct {
 
 var saysWhere = regexp.MustCompile(`f\.yaml:[0-9]+: `)
 
-// However people, editors and other programs write and save a file, every command takes it for
-// what it is, or refuses it and says where.
+// In any style and encoding, a file is either read correctly or rejected with a position.
 func TestSavedFilesMeanTheSame(t *testing.T) {
 	seed := uint64(time.Now().UnixNano())
 	t.Logf("seed %d", seed)
@@ -363,7 +362,7 @@ func TestSavedFilesMeanTheSame(t *testing.T) {
 				t.Fatal(err)
 			}
 			got, err := savedFiles[name].read(path)
-			text, _ := json.Marshal(got) //nolint:errcheck // it is compared
+			text, _ := json.Marshal(got) //nolint:errcheck // a failure shows in the comparison
 			return string(text), err
 		}
 		same := 0
@@ -392,7 +391,7 @@ func TestSavedFilesMeanTheSame(t *testing.T) {
 	}
 }
 
-// plainJSON is a document as programs write it.
+// plainJSON encodes a document as standard JSON.
 func plainJSON(v any) string {
 	var parts []string
 	switch v := v.(type) {
@@ -409,6 +408,6 @@ func plainJSON(v any) string {
 	case amount:
 		return fmt.Sprint(v.n)
 	}
-	text, _ := json.Marshal(v) //nolint:errcheck // the rest can be
+	text, _ := json.Marshal(v) //nolint:errcheck // scalars always encode
 	return string(text)
 }

@@ -10,8 +10,7 @@ import (
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
 )
 
-// What serve can't do it refuses before it makes a data directory, naming the
-// flag or the file.
+// serve rejects invalid settings before it creates a data directory, naming the flag or file.
 func TestServeRefuses(t *testing.T) {
 	dir := t.TempDir()
 	policy := filepath.Join(dir, "policy.yaml")
@@ -19,7 +18,7 @@ func TestServeRefuses(t *testing.T) {
 		t.Fatal(err)
 	}
 	open, bad := filepath.Join(dir, "open"), filepath.Join(dir, "bad")
-	if err := errors.Join(os.WriteFile(open, nil, 0o644), os.WriteFile(bad, []byte("k1:Secret!Secret"), 0o600)); err != nil { //nolint:gosec // that is the point
+	if err := errors.Join(os.WriteFile(open, nil, 0o644), os.WriteFile(bad, []byte("k1:Secret!Secret"), 0o600)); err != nil { //nolint:gosec // the test needs an unsafe mode
 		t.Fatal(err)
 	}
 	data := filepath.Join(dir, "data")
@@ -68,8 +67,8 @@ func TestServeRefuses(t *testing.T) {
 	}
 }
 
-// Keys come from the environment as well, where nothing that is started from here
-// finds them, and no error shows them.
+// Keys can come from the environment. Child processes do not inherit them, and errors do not show
+// them.
 func TestKeysFromTheEnvironment(t *testing.T) {
 	t.Setenv(cmdutil.KeysVariable, "k1:Secret!Secret")
 	_, errs, code := run(t, "", "serve", "--data-dir", filepath.Join(t.TempDir(), "data"))

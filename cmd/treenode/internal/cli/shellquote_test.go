@@ -10,15 +10,14 @@ import (
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/render"
 )
 
-// What is printed for pasting shows all that it has, and a shell reads the names out of it
-// that went in.
+// A suggested command has no hidden characters, and a shell parses it back to the original names.
 func TestCommandsForPasting(t *testing.T) {
 	t.Parallel()
 	bash, err := exec.LookPath("bash")
 	if err != nil {
 		t.Skip("there is no bash to read them")
 	}
-	// As treenode does, it takes "--" for the end of the flags.
+	// Like treenode, it treats "--" as the end of the flags.
 	const program = `show() { [[ $1 != -- ]] || shift; printf '%s\0' "$@"; }; `
 	seed := rand.Uint64()
 	t.Logf("seed %d", seed)

@@ -8,7 +8,7 @@ import (
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
 )
 
-// Capitals and CUSTOM_ may be left out where only one name can be meant.
+// Case and the CUSTOM_ prefix are optional if only one name matches.
 func TestTermsMeant(t *testing.T) {
 	n := furnished(t)
 	succeed(t, n, "trait", "create", "CUSTOM_FAST_DISK")
@@ -29,7 +29,7 @@ func TestTermsMeant(t *testing.T) {
 	fails(t, n, cmdutil.ExitRejected, "trait", "add", "h", "slow_disk")
 }
 
-// Consumer types are one word however they are typed, and so are the classes and traits of files.
+// Consumer types, and the classes and traits in files, are resolved regardless of case.
 func TestTermsOfFiles(t *testing.T) {
 	n := furnished(t)
 	succeed(t, n, "apply", "-f", applied(t, "providers: [{name: h, traits: [compute_node], inventories: {vcpu: 8, memory_mb: 64GiB}}]"))
@@ -53,7 +53,7 @@ func TestTermsOfFiles(t *testing.T) {
 	}
 }
 
-// A project is one project, with a blank behind its name or composed otherwise, and has one limit.
+// Trailing spaces and Unicode composition do not create a second project or limit.
 func TestProjectsAreOne(t *testing.T) {
 	n := furnished(t)
 	succeed(t, n, "apply", "-f", applied(t, "providers: [{name: h, inventories: {VCPU: 8}}]"))
@@ -65,7 +65,7 @@ func TestProjectsAreOne(t *testing.T) {
 	}
 }
 
-// One command takes back the release of several claims.
+// One command undoes the release of several claims.
 func TestUndoOfReleases(t *testing.T) {
 	n := furnished(t)
 	succeed(t, n, "apply", "-f", applied(t, "providers: [{name: h, inventories: {VCPU: 8, PGPU: 2}}]"))

@@ -15,7 +15,7 @@ import (
 	"github.com/treenode/treenode/transport/auth/statictoken"
 )
 
-// A node with tokens, and the commands that make and use them.
+// Tokens created by the token commands authenticate against a node.
 func TestTokens(t *testing.T) {
 	dir := t.TempDir()
 	file := filepath.Join(dir, "tokens.yaml")
@@ -55,7 +55,7 @@ func TestTokens(t *testing.T) {
 	}
 }
 
-// An entry goes behind whatever the file ends with, and the file stays whole.
+// An entry can be appended however the file ends, and the file stays valid.
 func TestTokenIntoFiles(t *testing.T) {
 	t.Parallel()
 	_, first := statictoken.New()
@@ -96,7 +96,7 @@ func TestTokenIntoFiles(t *testing.T) {
 			t.Errorf("%s: %+v, %v", name, id, err)
 		}
 	}
-	// Where no entry can follow, or something is wrong already, nothing changes.
+	// If the entry cannot be appended, or the file is already invalid, nothing changes.
 	for name, c := range map[string]struct{ text, want string }{
 		"a list in brackets": {"[]\n", "does not fit at the end"},
 		"an end":             {plain + "...\n", "does not fit at the end"},
@@ -116,7 +116,7 @@ func TestTokenIntoFiles(t *testing.T) {
 	}
 }
 
-// The token of a file is the one that was meant; what is none is the file's fault.
+// A token file is read as intended, and an invalid one is reported by name.
 func TestTokenFiles(t *testing.T) {
 	var got string
 	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {

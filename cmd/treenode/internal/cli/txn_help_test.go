@@ -9,7 +9,7 @@ import (
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/providercmd"
 )
 
-// Each example of the help works as it stands there.
+// Each example in the help works as written.
 func TestTxnHelpWorks(t *testing.T) {
 	const before = `ops:
 - create_trait: {name: CUSTOM_GOLD}

@@ -7,9 +7,9 @@ import (
 	"github.com/spf13/pflag"
 )
 
-// Every flag of a kind reads what people type, on whatever command it is.
+// Every flag of a given type accepts the same notations, in every command.
 func TestFlagsAsTyped(t *testing.T) {
-	samples := map[string]map[string]string{ // by type, what is typed and what is meant; empty for a refusal
+	samples := map[string]map[string]string{ // type, input, expected value; "" means rejected
 		"int":      {"010": "10", "1,024": "1024", "+7": "7", "0x10": "16", "1e2": "100", "1.000": "", "1,5": "", "0,500": "", "many": ""},
 		"uint64":   {"0017": "17", "2_000": "2000", "-1": ""},
 		"float64":  {"0.50": "0.5", "1,5": "", "nan": "", "inf": "", "1,000": ""},

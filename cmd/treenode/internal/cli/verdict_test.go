@@ -10,8 +10,7 @@ import (
 	"github.com/treenode/treenode/client/clienttest"
 )
 
-// What why prints of machines: who is in the way, what is out of service, and what could never
-// do it, in this order. Names are text, whatever is in them.
+// why lists taken, out-of-service and unsuitable machines, in that order, and escapes names.
 func TestWhyByMachine(t *testing.T) {
 	n := clienttest.New(t)
 	dir := t.TempDir()

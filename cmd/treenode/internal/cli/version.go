@@ -41,7 +41,7 @@ func newVersion() *cobra.Command {
 	return cmd
 }
 
-// versionLine is what --version prints.
+// versionLine returns the output of --version.
 func versionLine() string {
 	return fmt.Sprintf("treenode %s (revision %s, %s %s/%s)\n", cmdutil.Version, cmdutil.Revision(), runtime.Version(), runtime.GOOS, runtime.GOARCH)
 }

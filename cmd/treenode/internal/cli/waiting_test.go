@@ -10,7 +10,7 @@ import (
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
 )
 
-// nobody is an endpoint that nothing listens at.
+// closedEndpoint returns an address on which nothing listens.
 func nobody(t *testing.T) string {
 	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
@@ -39,7 +39,7 @@ func runUntilTimeout(t *testing.T, args []string) (stderr string, code int) {
 	return stderr, code
 }
 
-// A command that got no answer says first why, and then what each node says.
+// A command that got no response prints the cause, and then each node's status.
 func TestWhyNobodyAnswers(t *testing.T) {
 	t.Parallel()
 	leaderless := clienttest.New(t)

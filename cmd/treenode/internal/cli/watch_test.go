@@ -18,7 +18,7 @@ import (
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
 )
 
-// heard is what was written, for others who wait for it.
+// syncBuffer is a buffer that is safe for concurrent use.
 type heard struct {
 	mu   sync.Mutex
 	text bytes.Buffer
@@ -36,8 +36,8 @@ func (h *heard) String() string {
 	return h.text.String()
 }
 
-// A watch that has no node says so, goes on when there is one, and ends when nobody reads
-// what it prints, though nothing more happens.
+// watch reports a missing node, resumes when one appears, and exits when its output is closed, even
+// without further events.
 func TestWatchWaitsAndEnds(t *testing.T) {
 	store := clienttest.New(t)
 	succeed(t, store, "provider", "create", "host")

@@ -26,13 +26,13 @@ func NewAggregate() *cobra.Command {
 			"trait MISC_SHARES_VIA_AGGREGATE shares what it has with the others.\n\n" +
 			"An aggregate has a UUID, and may have a name. Use either.",
 		Example: "  treenode aggregate create farm\n  treenode aggregate add node1 farm\n  treenode aggregate list",
-	}, aggregateListing(), aggregateCreate(), aggregateRename(),
-		partChange("aggregate", "replace", "Replace all aggregates of a provider; give none to take it out of all", (*client.Client).SetAggregates),
-		partChange("aggregate", "add", "Put a provider into aggregates", (*client.Client).AddAggregates),
-		partChange("aggregate", "remove", "Take a provider out of aggregates", (*client.Client).RemoveAggregates)))
+	}, aggregateList(), aggregateCreate(), aggregateRename(),
+		membershipCommand("aggregate", "replace", "Replace all aggregates of a provider; give none to take it out of all", (*client.Client).SetAggregates),
+		membershipCommand("aggregate", "add", "Put a provider into aggregates", (*client.Client).AddAggregates),
+		membershipCommand("aggregate", "remove", "Take a provider out of aggregates", (*client.Client).RemoveAggregates)))
 }
 
-func aggregateListing() *cobra.Command {
+func aggregateList() *cobra.Command {
 	return &cobra.Command{
 		Use:               "list [PROVIDER]",
 		Short:             "List all aggregates, or those that a provider is in",
@@ -107,7 +107,7 @@ func aggregateRename() *cobra.Command {
 		Example: "  treenode aggregate rename 6f9619ff-8b86-4011-b42d-00c04fc964ff farm",
 		Args:    cobra.ExactArgs(2),
 		RunE: remote.Run(func(ctx context.Context, s *remote.Session, args []string) error {
-			found, err := aggregatesCalled(ctx, s, args[:1])
+			found, err := resolveAggregates(ctx, s, args[:1])
 			if err != nil {
 				return err
 			}
@@ -117,7 +117,7 @@ func aggregateRename() *cobra.Command {
 }
 
 // resolveAggregates converts aggregate names or UUIDs to UUIDs.
-func aggregatesCalled(ctx context.Context, s *remote.Session, refs []string) ([]string, error) {
+func resolveAggregates(ctx context.Context, s *remote.Session, refs []string) ([]string, error) {
 	uuids := make([]string, len(refs))
 	for i, ref := range refs {
 		if _, err := uuid.Parse(ref); err == nil {
@@ -131,14 +131,14 @@ func aggregatesCalled(ctx context.Context, s *remote.Session, refs []string) ([]
 			uuids[i], s.Names[a.UUID] = a.UUID, ref
 		}
 		if uuids[i] == "" {
-			return nil, noAggregate(ctx, s.Client, ref)
+			return nil, unknownAggregateError(ctx, s.Client, ref)
 		}
 	}
 	return uuids, nil
 }
 
 // unknownAggregateError returns the error for an unknown aggregate name, with a suggestion.
-func noAggregate(ctx context.Context, c *client.Client, ref string) error {
+func unknownAggregateError(ctx context.Context, c *client.Client, ref string) error {
 	var names []string
 	for a, err := range c.Aggregates(ctx, "") {
 		if err != nil {

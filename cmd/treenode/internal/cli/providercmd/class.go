@@ -17,13 +17,13 @@ func NewClass() *cobra.Command {
 		Use:     "class",
 		Short:   "List, create and delete resource classes",
 		Example: "  treenode class list --custom\n  treenode class create CUSTOM_LICENCE",
-	}, classListing(),
-		nameCreation("class", "CUSTOM_LICENCE", "NET_NEWER_UNITS", (*client.Client).CreateResourceClass,
+	}, classList(),
+		createNameCommand("class", "CUSTOM_LICENCE", "NET_NEWER_UNITS", (*client.Client).CreateResourceClass,
 			func(name string) wire.StandardNames { return wire.StandardNames{ResourceClasses: []string{name}} }),
-		nameChange("delete NAME", "Delete a custom resource class that nothing uses", "treenode class delete CUSTOM_LICENCE", (*client.Client).RemoveResourceClass)))
+		nameCommand("delete NAME", "Delete a custom resource class that nothing uses", "treenode class delete CUSTOM_LICENCE", (*client.Client).RemoveResourceClass)))
 }
 
-func classListing() *cobra.Command {
+func classList() *cobra.Command {
 	var custom bool
 	cmd := &cobra.Command{
 		Use:     "list",
@@ -35,6 +35,6 @@ func classListing() *cobra.Command {
 			return showNames(s, names, custom, err)
 		}),
 	}
-	customFlag(cmd, &custom)
+	addCustomFlag(cmd, &custom)
 	return cmd
 }

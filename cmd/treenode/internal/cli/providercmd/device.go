@@ -26,13 +26,13 @@ func NewDevice() *cobra.Command {
 		Short:   "List and change the named devices of providers",
 		Long:    "List and change the named devices of providers.\n\n" + deviceSyntax,
 		Example: "  treenode device list node1\n  treenode device add node1 PCI_DEVICE:0000:3b:00.0=slot1",
-	}, deviceListing(),
+	}, deviceList(),
 		deviceChange("replace", "Replace all named devices of a provider; give none to remove them all", (*client.Client).SetResources),
 		deviceChange("add", "Add named devices to a provider, or replace their metadata", (*client.Client).AddResources),
 		deviceChange("remove", "Remove named devices from a provider, whatever their metadata", (*client.Client).RemoveResources)))
 }
 
-func deviceListing() *cobra.Command {
+func deviceList() *cobra.Command {
 	return &cobra.Command{
 		Use:               "list PROVIDER",
 		Short:             "List the named devices of a provider",
@@ -65,9 +65,9 @@ func deviceListing() *cobra.Command {
 }
 
 func deviceChange(verb, short string, change func(*client.Client, context.Context, string, map[string][]wire.Device, ...client.WriteOption) (wire.Result, error)) *cobra.Command {
-	use, least := verb+" PROVIDER CLASS:IDENTIFIER[=METADATA]...", 2
+	use, minArgs := verb+" PROVIDER CLASS:IDENTIFIER[=METADATA]...", 2
 	if verb == "replace" {
-		use, least = verb+" PROVIDER [CLASS:IDENTIFIER[=METADATA]...]", 1
+		use, minArgs = verb+" PROVIDER [CLASS:IDENTIFIER[=METADATA]...]", 1
 	}
 	var generation uint64
 	cmd := &cobra.Command{
@@ -75,7 +75,7 @@ func deviceChange(verb, short string, change func(*client.Client, context.Contex
 		Short:             short,
 		Long:              short + ".\n\n" + deviceSyntax,
 		Example:           "  treenode device " + verb + " node1 PCI_DEVICE:0000:3b:00.0",
-		Args:              cobra.MinimumNArgs(least),
+		Args:              cobra.MinimumNArgs(minArgs),
 		ValidArgsFunction: completion.OneProvider,
 	}
 	cmd.RunE = remote.Run(func(ctx context.Context, s *remote.Session, args []string) error {
@@ -93,6 +93,6 @@ func deviceChange(verb, short string, change func(*client.Client, context.Contex
 		}
 		return s.ShowResult(change(s.Client, ctx, args[0], devices, ifGeneration(cmd, generation)...))
 	})
-	generationFlag(cmd, &generation)
+	addGenerationFlag(cmd, &generation)
 	return remote.AddMutationFlags(cmd)
 }

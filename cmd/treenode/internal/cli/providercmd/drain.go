@@ -24,12 +24,12 @@ import (
 const (
 	// drainPollInterval is the pause between polls for holders. After a slow poll, the pause is
 	// drainPollBackoff times its duration.
-	drainLook  = time.Second
-	drainLooks = 5
+	drainPollInterval = time.Second
+	drainPollBackoff  = 5
 	// drainGrace is how long programs have to stop before their claims are released.
 	drainGrace = 5 * time.Minute
 	// maxHoldersNamed limits the names in a status line.
-	drainNamed = 5
+	maxHoldersNamed = 5
 )
 
 // drain is one run of the command.
@@ -44,7 +44,7 @@ type drain struct {
 }
 
 // drainResult is the JSON output of drain.
-type drained struct {
+type drainResult struct {
 	Provider string `json:"provider"`
 	// Holders are the consumers at the start, with their allocations in the subtree.
 	Holders []remote.NamedConsumer `json:"holders"`
@@ -107,16 +107,16 @@ func (d *drain) run(ctx context.Context) error {
 		providers = append(providers, remote.ProvidersOf(c)...)
 	}
 	names := d.s.LookupNames(ctx, nil, providers...)
-	done := drained{Provider: d.name, Holders: make([]remote.NamedConsumer, len(first)), Released: []string{}}
+	done := drainResult{Provider: d.name, Holders: make([]remote.NamedConsumer, len(first)), Released: []string{}}
 	for i, c := range first {
 		done.Holders[i] = names.WithNames(c)
 	}
 	done.DryRun, _ = d.s.Cmd.Flags().GetBool("dry-run")
-	if err := d.tell(first, names, done.DryRun); err != nil {
+	if err := d.printHolders(first, names, done.DryRun); err != nil {
 		return err
 	}
 	if len(first) > 0 && !done.DryRun {
-		if err := d.empty(ctx, first, &done); err != nil {
+		if err := d.waitAndRelease(ctx, first, &done); err != nil {
 			return err
 		}
 	}
@@ -137,7 +137,7 @@ func (d *drain) holders(ctx context.Context) ([]wire.Consumer, error) {
 }
 
 // printHolders prints the holders if the output format is a table.
-func (d *drain) tell(holders []wire.Consumer, names remote.NameIndex, dry bool) error {
+func (d *drain) printHolders(holders []wire.Consumer, names remote.NameIndex, dry bool) error {
 	if d.s.Format != remote.Formats[0] {
 		return nil
 	}
@@ -154,7 +154,7 @@ func (d *drain) tell(holders []wire.Consumer, names remote.NameIndex, dry bool) 
 }
 
 // waitAndRelease waits until there are no holders and, with --release, releases those that remain.
-func (d *drain) empty(ctx context.Context, first []wire.Consumer, done *drained) error {
+func (d *drain) waitAndRelease(ctx context.Context, first []wire.Consumer, done *drainResult) error {
 	if d.release && !d.yes {
 		if !render.IsTerminal(d.s.Cmd.OutOrStdout()) {
 			return cmdutil.Usagef("release: nobody can be asked here: add --yes. %s is cordoned", d.name)
@@ -163,7 +163,7 @@ func (d *drain) empty(ctx context.Context, first []wire.Consumer, done *drained)
 			return &cmdutil.CodeError{cmdutil.ExitFailure, fmt.Errorf("nothing was released; %s is cordoned", d.name)}
 		}
 	}
-	left, err := d.awaitNobody(ctx, first)
+	left, err := d.awaitEmpty(ctx, first)
 	if err != nil || len(left) == 0 {
 		return err
 	}
@@ -173,7 +173,7 @@ func (d *drain) empty(ctx context.Context, first []wire.Consumer, done *drained)
 			if !slices.ContainsFunc(first, func(f wire.Consumer) bool { return f.UUID == c.UUID }) {
 				continue // not covered by the confirmation
 			}
-			before, hasRest, err := d.releaseOf(ctx, c.UUID)
+			before, hasRest, err := d.releaseSubtree(ctx, c.UUID)
 			if err != nil {
 				return err
 			}
@@ -189,29 +189,29 @@ func (d *drain) empty(ctx context.Context, first []wire.Consumer, done *drained)
 			return err
 		}
 	}
-	return &cmdutil.CodeError{cmdutil.ExitFailure, fmt.Errorf("%s; %s stays cordoned", stillHold(left), d.name)}
+	return &cmdutil.CodeError{cmdutil.ExitFailure, fmt.Errorf("%s; %s stays cordoned", describeHolders(left), d.name)}
 }
 
 // awaitEmpty polls until there are no holders or --wait expires, and returns the remaining holders.
-func (d *drain) awaitNobody(ctx context.Context, left []wire.Consumer) ([]wire.Consumer, error) {
-	waiting := ctx
+func (d *drain) awaitEmpty(ctx context.Context, left []wire.Consumer) ([]wire.Consumer, error) {
+	waitCtx := ctx
 	if d.wait > 0 {
-		var enough context.CancelFunc
-		waiting, enough = context.WithTimeout(ctx, d.wait)
-		defer enough()
+		var cancel context.CancelFunc
+		waitCtx, cancel = context.WithTimeout(ctx, d.wait)
+		defer cancel()
 	}
 	d.s.StopProgress()
-	errs := d.s.Cmd.ErrOrStderr()
-	var told atomic.Pointer[string]
-	told.Store(new(string))
-	defer render.ProgressFunc(errs, func() string { return *told.Load() })()
+	stderr := d.s.Cmd.ErrOrStderr()
+	var status atomic.Pointer[string]
+	status.Store(new(string))
+	defer render.ProgressFunc(stderr, func() string { return *status.Load() })()
 	for len(left) > 0 {
-		text := stillHold(left)
-		if text != *told.Load() && !render.IsTerminal(errs) && d.s.Format == remote.Formats[0] {
-			render.Linef(errs, "%s", text)
+		text := describeHolders(left)
+		if text != *status.Load() && !render.IsTerminal(stderr) && d.s.Format == remote.Formats[0] {
+			render.Linef(stderr, "%s", text)
 		}
-		told.Store(&text)
-		began := time.Now()
+		status.Store(&text)
+		start := time.Now()
 		now, err := d.holders(ctx)
 		switch {
 		case ctx.Err() != nil:
@@ -221,14 +221,14 @@ func (d *drain) awaitNobody(ctx context.Context, left []wire.Consumer) ([]wire.C
 		}
 		if err == nil && len(left) > 0 {
 			select {
-			case <-waiting.Done():
-			case <-time.After(max(drainLook, drainLooks*time.Since(began))):
+			case <-waitCtx.Done():
+			case <-time.After(max(drainPollInterval, drainPollBackoff*time.Since(start))):
 			}
 		}
 		if err != nil {
 			return nil, err
 		}
-		if ctx.Err() == nil && waiting.Err() != nil {
+		if ctx.Err() == nil && waitCtx.Err() != nil {
 			return d.holders(ctx)
 		}
 	}
@@ -236,9 +236,9 @@ func (d *drain) awaitNobody(ctx context.Context, left []wire.Consumer) ([]wire.C
 }
 
 // describeHolders returns a status line that names the first few holders.
-func stillHold(left []wire.Consumer) string {
+func describeHolders(left []wire.Consumer) string {
 	var names []string
-	for _, c := range left[:min(len(left), drainNamed)] {
+	for _, c := range left[:min(len(left), maxHoldersNamed)] {
 		names = append(names, treeview.Printable(cmp.Or(c.Name, c.UUID)))
 	}
 	text := strings.Join(names, ", ")
@@ -254,7 +254,7 @@ func stillHold(left []wire.Consumer) string {
 // releaseSubtree releases a consumer's allocations in the provider's subtree and keeps the others.
 // It returns the consumer's previous state, and whether any allocations remain. It retries if the
 // consumer changes concurrently.
-func (d *drain) releaseOf(ctx context.Context, uuid string) (before wire.Consumer, hasRest bool, _ error) {
+func (d *drain) releaseSubtree(ctx context.Context, uuid string) (before wire.Consumer, hasRest bool, _ error) {
 	for {
 		below, err := d.s.Subtree(ctx, d.id)
 		if err != nil {

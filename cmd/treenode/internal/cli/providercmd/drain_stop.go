@@ -89,7 +89,7 @@ func (d *drain) awaitHolder(ctx context.Context, h stoppingHolder) error {
 			continue
 		}
 		select {
-		case <-time.After(min(left, drainLook)):
+		case <-time.After(min(left, drainPollInterval)):
 		case <-ctx.Done():
 			return ctx.Err()
 		}

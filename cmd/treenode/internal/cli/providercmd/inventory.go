@@ -30,10 +30,10 @@ func NewInventory() *cobra.Command {
 		Short:   "List and change what providers have",
 		Long:    "List and change the inventories of providers.\n\n" + inventorySyntax,
 		Example: "  treenode inventory list node1\n  treenode inventory put node1 VCPU=8,reserved=1,ratio=16 MEMORY_MB=16384",
-	}, inventoryListing(), inventoryChange(true), inventoryChange(false), inventoryRemove()))
+	}, inventoryList(), inventoryChange(true), inventoryChange(false), inventoryRemove()))
 }
 
-func inventoryListing() *cobra.Command {
+func inventoryList() *cobra.Command {
 	return &cobra.Command{
 		Use:               "list PROVIDER",
 		Short:             "List the inventories of a provider",
@@ -96,7 +96,7 @@ func inventoryChange(all bool) *cobra.Command {
 		}
 		return s.ShowResult(change(ctx, args[0], inventories, ifGeneration(cmd, generation)...))
 	})
-	generationFlag(cmd, &generation)
+	addGenerationFlag(cmd, &generation)
 	return remote.AddMutationFlags(cmd)
 }
 
@@ -120,11 +120,11 @@ func inventoryRemove() *cobra.Command {
 		return s.ShowResult(s.RemoveInventories(ctx, args[0], s.ResolveTerms(ctx, "class", args[1:]), ifGeneration(cmd, generation)...))
 	})
 	cmd.Flags().BoolVar(&all, "all", false, "remove all inventories")
-	generationFlag(cmd, &generation)
+	addGenerationFlag(cmd, &generation)
 	return remote.AddMutationFlags(cmd)
 }
 
-func generationFlag(cmd *cobra.Command, generation *uint64) {
+func addGenerationFlag(cmd *cobra.Command, generation *uint64) {
 	cmd.Flags().Uint64Var(generation, "if-generation", 0, "only if the provider has this generation")
 }
 
@@ -138,15 +138,15 @@ func ifGeneration(cmd *cobra.Command, generation uint64) []client.WriteOption {
 // parseInventories reads CLASS=TOTAL[,KEY=VALUE]... arguments.
 func parseInventories(args []string) (map[string]wire.Inventory, error) {
 	inventories := make(map[string]wire.Inventory, len(args))
-	for at, arg := range args {
-		if key, _, _ := strings.Cut(arg, "="); at > 0 && slices.Contains([]string{"reserved", "min", "max", "step", "ratio"}, key) {
-			return nil, cmdutil.Usagef("%s: it belongs to the class before, behind a comma: %s,%s", key, args[at-1], arg)
+	for pos, arg := range args {
+		if key, _, _ := strings.Cut(arg, "="); pos > 0 && slices.Contains([]string{"reserved", "min", "max", "step", "ratio"}, key) {
+			return nil, cmdutil.Usagef("%s: it belongs to the class before, behind a comma: %s,%s", key, args[pos-1], arg)
 		}
 		class, i, err := parseInventory(arg)
 		if err != nil {
 			return nil, err
 		}
-		if _, twice := inventories[class]; twice {
+		if _, duplicate := inventories[class]; duplicate {
 			return nil, cmdutil.Usagef("%s: %s is given twice", arg, class)
 		}
 		inventories[class] = i
@@ -161,18 +161,18 @@ func parseInventory(arg string) (string, wire.Inventory, error) {
 		"min_unit": &i.MinUnit, "max_unit": &i.MaxUnit, "step_size": &i.StepSize,
 	}
 	class, given := "", map[any]bool{}
-	for at, part := range quantity.Split(arg) {
+	for pos, part := range quantity.Split(arg) {
 		key, value, ok := strings.Cut(part, "=")
 		switch {
 		case ok && key != "":
-		case at == 0:
+		case pos == 0:
 			return "", i, cmdutil.Usagef("%q is not of the form CLASS=TOTAL, such as VCPU=8", part)
 		default:
 			return "", i, cmdutil.Usagef("%q: %q is not of the form KEY=VALUE, such as reserved=2", arg, part)
 		}
 		var into any
 		switch {
-		case at == 0:
+		case pos == 0:
 			class, into = strings.ToUpper(key), &i.Total
 		case key == "ratio", key == "allocation_ratio":
 			into = &i.AllocationRatio
@@ -195,7 +195,7 @@ func parseInventory(arg string) (string, wire.Inventory, error) {
 		case *int64:
 			var err error
 			if *into, err = quantity.Parse(class, value, quantity.Down); err != nil {
-				if at > 0 {
+				if pos > 0 {
 					return "", i, cmdutil.Usagef("%s: %w", key, err)
 				}
 				return "", i, cmdutil.AmountError(class, err)

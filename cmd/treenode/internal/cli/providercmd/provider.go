@@ -27,10 +27,10 @@ func NewProvider() *cobra.Command {
 		Long:  "List, show and change resource providers. Wherever a PROVIDER is asked for, its UUID or its name serves.",
 		Example: "  treenode provider list --class PGPU\n  treenode provider create rack1\n" +
 			"  treenode provider move node1 --parent rack1",
-	}, providerListing(), providerShow(), providerCreate(), providerRename(), providerMove(), providerRemove(), providerPopulate()))
+	}, providerListCommand(), providerShow(), providerCreate(), providerRename(), providerMove(), providerRemove(), providerPopulate()))
 }
 
-func providerListing() *cobra.Command {
+func providerListCommand() *cobra.Command {
 	var filter client.ProviderFilter
 	var uuids bool
 	cmd := &cobra.Command{
@@ -40,7 +40,7 @@ func providerListing() *cobra.Command {
 		Args:    cobra.NoArgs,
 		RunE: remote.Run(func(ctx context.Context, s *remote.Session, _ []string) error {
 			if filter.MemberOf != "" {
-				found, err := aggregatesCalled(ctx, s, []string{filter.MemberOf})
+				found, err := resolveAggregates(ctx, s, []string{filter.MemberOf})
 				if err != nil {
 					return err
 				}
@@ -180,7 +180,7 @@ func providerRename() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			if err := renameAll(t, args[0], args[1]); err != nil {
+			if err := renameWithChildren(t, args[0], args[1]); err != nil {
 				return err
 			}
 			return s.ShowResult(s.Txn(ctx, t.Diff()))
@@ -192,7 +192,7 @@ func providerRename() *cobra.Command {
 
 // renameWithChildren renames a provider and the descendants whose names start with its name:
 // renaming host-1 to node-7 turns host-1-gpu-0 into node-7-gpu-0.
-func renameAll(t *client.Tree, ref, name string) error {
+func renameWithChildren(t *client.Tree, ref, name string) error {
 	top, err := t.Data(ref)
 	if err != nil {
 		return err
@@ -206,8 +206,8 @@ func renameAll(t *client.Tree, ref, name string) error {
 		if err != nil {
 			return err
 		}
-		rest, is := strings.CutPrefix(p.Name, top.Name)
-		if !is || rest != "" && !strings.ContainsAny(rest[:1], cmdutil.NameSeparators) { // "host-1" must not match "host-10"
+		rest, ok := strings.CutPrefix(p.Name, top.Name)
+		if !ok || rest != "" && !strings.ContainsAny(rest[:1], cmdutil.NameSeparators) { // "host-1" must not match "host-10"
 			continue
 		}
 		if err := t.Rename(id, name+rest); err != nil {
@@ -228,16 +228,16 @@ func providerMove() *cobra.Command {
 		Args:              cobra.RangeArgs(1, 2),
 		ValidArgsFunction: completion.Providers(0, 2, ""),
 		RunE: remote.Run(func(ctx context.Context, s *remote.Session, args []string) error {
-			to := cmd.Flags().Changed("parent")
-			if len(args) == 2 && !to { // the parent may be a positional argument
-				parent, to = args[1], true
+			hasParent := cmd.Flags().Changed("parent")
+			if len(args) == 2 && !hasParent { // the parent may be a positional argument
+				parent, hasParent = args[1], true
 			} else if len(args) == 2 {
 				return cmdutil.Usagef("the parent is given twice: %s and %s", args[1], parent)
 			}
-			if root == to {
+			if root == hasParent {
 				return cmdutil.Usagef("either --parent PARENT or --to-root is needed")
 			}
-			if to && parent == "" {
+			if hasParent && parent == "" {
 				return cmdutil.Usagef("parent: it is empty; say --to-root to make a root")
 			}
 			return s.ShowResult(s.MoveProvider(ctx, args[0], parent))

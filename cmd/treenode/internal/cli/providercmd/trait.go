@@ -29,29 +29,29 @@ func NewTrait() *cobra.Command {
 		Use:     "trait",
 		Short:   "List and change traits, and those of providers",
 		Example: "  treenode trait list node1\n  treenode trait create CUSTOM_GOLD\n  treenode trait add node1 CUSTOM_GOLD",
-	}, traitListing(),
-		partChange("trait", "replace", "Replace all traits of a provider; give none to remove them all", (*client.Client).SetTraits),
-		traitAddition(),
-		partChange("trait", "remove", "Take traits from a provider; the traits themselves stay", (*client.Client).RemoveTraits),
-		nameCreation("trait", "CUSTOM_GOLD", "HW_CPU_X86_NEWER", (*client.Client).CreateTrait,
+	}, traitList(),
+		membershipCommand("trait", "replace", "Replace all traits of a provider; give none to remove them all", (*client.Client).SetTraits),
+		traitAdd(),
+		membershipCommand("trait", "remove", "Take traits from a provider; the traits themselves stay", (*client.Client).RemoveTraits),
+		createNameCommand("trait", "CUSTOM_GOLD", "HW_CPU_X86_NEWER", (*client.Client).CreateTrait,
 			func(name string) wire.StandardNames { return wire.StandardNames{Traits: []string{name}} }),
-		nameChange("delete NAME", "Delete a custom trait itself; no provider may have it", "treenode trait delete CUSTOM_GOLD", (*client.Client).RemoveTrait)))
+		nameCommand("delete NAME", "Delete a custom trait itself; no provider may have it", "treenode trait delete CUSTOM_GOLD", (*client.Client).RemoveTrait)))
 }
 
 // traitAdd returns the "trait add" command, which updates one or more providers atomically. Leading
 // arguments that are not valid trait names are providers.
-func traitAddition() *cobra.Command {
-	cmd := partChange("trait", "add", "Add traits to providers", (*client.Client).AddTraits)
-	toOne := cmd.RunE
+func traitAdd() *cobra.Command {
+	cmd := membershipCommand("trait", "add", "Add traits to providers", (*client.Client).AddTraits)
+	runSingle := cmd.RunE
 	cmd.Use = "add PROVIDER... TRAIT..."
 	cmd.Example += "\n  treenode trait add host-1 host-2 COMPUTE_NODE"
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		n := 1
-		for n < len(args) && !isTraitName.MatchString(args[n]) {
+		for n < len(args) && !traitNamePattern.MatchString(args[n]) {
 			n++
 		}
 		if n == 1 || n == len(args) || cmd.Flags().Changed("if-generation") {
-			return toOne(cmd, args)
+			return runSingle(cmd, args)
 		}
 		return remote.Run(func(ctx context.Context, s *remote.Session, args []string) error {
 			var txn wire.Txn
@@ -64,9 +64,9 @@ func traitAddition() *cobra.Command {
 	return cmd
 }
 
-var isTraitName = lazyregexp.New(`^[A-Z0-9_]+$`)
+var traitNamePattern = lazyregexp.New(`^[A-Z0-9_]+$`)
 
-func traitListing() *cobra.Command {
+func traitList() *cobra.Command {
 	var custom bool
 	cmd := &cobra.Command{
 		Use:               "list [PROVIDER]",
@@ -83,11 +83,11 @@ func traitListing() *cobra.Command {
 			return showNames(s, p.Traits, custom, err)
 		}),
 	}
-	customFlag(cmd, &custom)
+	addCustomFlag(cmd, &custom)
 	return cmd
 }
 
-func customFlag(cmd *cobra.Command, custom *bool) {
+func addCustomFlag(cmd *cobra.Command, custom *bool) {
 	cmd.Flags().BoolVar(custom, "custom", false, "custom names only")
 }
 
@@ -106,28 +106,28 @@ func showNames(s *remote.Session, names []string, custom bool, err error) error 
 
 // membershipCommand returns a command that replaces, adds or removes a provider's traits or
 // aggregates.
-func partChange(what, verb, short string, change func(*client.Client, context.Context, string, []string, ...client.WriteOption) (wire.Result, error)) *cobra.Command {
-	example, least := "CUSTOM_GOLD COMPUTE_NODE", 2
-	if what == "aggregate" {
+func membershipCommand(kind, verb, short string, change func(*client.Client, context.Context, string, []string, ...client.WriteOption) (wire.Result, error)) *cobra.Command {
+	example, minArgs := "CUSTOM_GOLD COMPUTE_NODE", 2
+	if kind == "aggregate" {
 		example = "6f9619ff-8b86-4011-b42d-00c04fc964ff"
 	}
-	use := verb + " PROVIDER " + strings.ToUpper(what) + "..."
+	use := verb + " PROVIDER " + strings.ToUpper(kind) + "..."
 	if verb == "replace" {
-		least, use = 1, verb+" PROVIDER ["+strings.ToUpper(what)+"...]"
+		minArgs, use = 1, verb+" PROVIDER ["+strings.ToUpper(kind)+"...]"
 	}
 	var generation uint64
 	cmd := &cobra.Command{
 		Use:               use,
 		Short:             short,
-		Example:           "  treenode " + what + " " + verb + " node1 " + example,
-		Args:              cobra.MinimumNArgs(least),
+		Example:           "  treenode " + kind + " " + verb + " node1 " + example,
+		Args:              cobra.MinimumNArgs(minArgs),
 		ValidArgsFunction: completion.OneProvider,
 	}
 	cmd.RunE = remote.Run(func(ctx context.Context, s *remote.Session, args []string) error {
 		values := args[1:]
-		if what == "aggregate" {
+		if kind == "aggregate" {
 			var err error
-			if values, err = aggregatesCalled(ctx, s, values); err != nil {
+			if values, err = resolveAggregates(ctx, s, values); err != nil {
 				return err
 			}
 		} else {
@@ -135,14 +135,14 @@ func partChange(what, verb, short string, change func(*client.Client, context.Co
 		}
 		return s.ShowResult(change(s.Client, ctx, args[0], values, ifGeneration(cmd, generation)...))
 	})
-	generationFlag(cmd, &generation)
+	addGenerationFlag(cmd, &generation)
 	return remote.AddMutationFlags(cmd)
 }
 
 // createNameCommand returns the command that creates a trait or class.
-func nameCreation(what, custom, standard string, create func(*client.Client, context.Context, string) (wire.Result, error), names func(string) wire.StandardNames) *cobra.Command {
-	cmd := nameChange("create NAME", "Create a custom "+what+" (CUSTOM_...); one that exists stays as it is",
-		fmt.Sprintf("treenode %s create %s\n  treenode %[1]s create --standard %[3]s", what, custom, standard), nil)
+func createNameCommand(kind, custom, standard string, create func(*client.Client, context.Context, string) (wire.Result, error), names func(string) wire.StandardNames) *cobra.Command {
+	cmd := nameCommand("create NAME", "Create a custom "+kind+" (CUSTOM_...); one that exists stays as it is",
+		fmt.Sprintf("treenode %s create %s\n  treenode %[1]s create --standard %[3]s", kind, custom, standard), nil)
 	isStandard := cmd.Flags().Bool("standard", false, "NAME is a standard one of a newer release of OpenStack that the cluster does not know yet; "+
 		"for administrators, and for good: standard names can't be deleted")
 	cmd.RunE = remote.Run(func(ctx context.Context, s *remote.Session, args []string) error {
@@ -156,7 +156,7 @@ func nameCreation(what, custom, standard string, create func(*client.Client, con
 }
 
 // nameCommand returns a command that calls change with the name of a trait or class.
-func nameChange(use, short, example string, change func(*client.Client, context.Context, string) (wire.Result, error)) *cobra.Command {
+func nameCommand(use, short, example string, change func(*client.Client, context.Context, string) (wire.Result, error)) *cobra.Command {
 	return remote.AddMutationFlags(&cobra.Command{
 		Use:     use,
 		Short:   short,

@@ -36,7 +36,7 @@ func NewTree() *cobra.Command {
 		Args:              cobra.MaximumNArgs(1),
 		ValidArgsFunction: completion.OneProvider,
 		RunE: remote.Run(func(ctx context.Context, s *remote.Session, args []string) error {
-			list, err := treeOf(ctx, s, args, whole)
+			list, err := fetchTree(ctx, s, args, whole)
 			if err != nil {
 				return err
 			}
@@ -63,19 +63,19 @@ func NewTree() *cobra.Command {
 	return remote.AddFlags(cmd)
 }
 
-func treeOf(ctx context.Context, s *remote.Session, args []string, whole bool) ([]wire.Provider, error) {
+func fetchTree(ctx context.Context, s *remote.Session, args []string, whole bool) ([]wire.Provider, error) {
 	if len(args) == 0 {
 		if whole {
 			return nil, cmdutil.Usagef("whole: a PROVIDER is needed")
 		}
 		return listProviders(ctx, s, client.ProviderFilter{})
 	}
-	ask := s.Subtree
+	fetch := s.Subtree
 	if whole {
-		ask = s.Tree
+		fetch = s.Tree
 	}
-	answer, err := ask(ctx, args[0])
-	return answer.Providers, err
+	resp, err := fetch(ctx, args[0])
+	return resp.Providers, err
 }
 
 // listProviders fetches all pages. The result is never nil.

@@ -2,16 +2,16 @@ package providercmd
 
 import "strings"
 
-// txnPart is one thing that a file for "treenode txn" may hold.
+// txnPart documents one operation or precondition of "treenode txn".
 type txnPart struct {
 	Name    string // as in wire.Op or wire.Precondition
 	does    string
-	example string // its value in YAML; a second line is indented by four
+	example string // the value in YAML; continuation lines are indented by four spaces
 }
 
 const exampleConsumer = "6f9619ff-8b86-4011-b42d-00c04fc964ff"
 
-// TxnOps are all operations. The help is made of them, and a test runs each.
+// TxnOps lists all operations. The help is generated from it, and a test runs each example.
 var TxnOps = []txnPart{
 	{"create_provider", "add a provider, below a parent or as a root", "{name: host-2, parent: rack-1}"},
 	{"remove_provider", "remove a provider; with subtree, all below it too", "{provider: rack-2, subtree: true}"},
@@ -51,7 +51,7 @@ var TxnOps = []txnPart{
 	{"set_details", "say who made a claim and what runs on it", "{consumer: " + exampleConsumer + ", details: {login: eva, command: jupyter}}"},
 }
 
-// TxnPreconditions are all preconditions.
+// TxnPreconditions lists all preconditions.
 var TxnPreconditions = []txnPart{
 	{"provider_generation", "nobody changed the provider since you read it", "{provider: host-1, generation: 2}"},
 	{"provider_absent", "there is no provider of that name", "host-2"},
@@ -68,7 +68,7 @@ func (p txnPart) Yaml() string {
 	return "- " + p.Name + ": " + p.example
 }
 
-// txnHelp is the help of "treenode txn".
+// txnHelp returns the long help of "treenode txn".
 func txnHelp() string {
 	var b strings.Builder
 	b.WriteString("Do the operations of a YAML or JSON file in their order: all of them, or none. Wherever a provider is " +

@@ -11,7 +11,7 @@ import (
 
 // The help of txn has every operation and every precondition, in the order of
 // package wire.
-func TestTxnHelpIsWhole(t *testing.T) {
+func TestTxnHelpIsComplete(t *testing.T) {
 	for _, c := range []struct {
 		of    reflect.Type
 		parts []txnPart

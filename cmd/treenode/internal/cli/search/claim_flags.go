@@ -18,14 +18,14 @@ func (q *ClaimFlags) Add(cmd *cobra.Command) {
 	f.StringVar(&q.Together, "together", "", "with --find: all below one provider with this trait")
 	f.StringVar(&q.Prefer, "prefer", "", "with --find: pack for the fullest first that still fits, spread for the emptiest")
 	cmdutil.CompleteFlag(cmd, "prefer", "pack", "spread")
-	own := pflag.NewFlagSet("", pflag.ContinueOnError)
-	q.Flags.Add(own)
-	own.VisitAll(func(flag *pflag.Flag) {
+	searchFlags := pflag.NewFlagSet("", pflag.ContinueOnError)
+	q.Flags.Add(searchFlags)
+	searchFlags.VisitAll(func(flag *pflag.Flag) {
 		if !slices.Contains(gpuFlagNames, flag.Name) {
 			flag.Usage = "with --find: " + flag.Usage
 		}
 	})
-	f.AddFlagSet(own)
+	f.AddFlagSet(searchFlags)
 }
 
 // Given reports whether the flags ask for a search instead of explicit providers. It rejects
@@ -40,16 +40,16 @@ func (q *ClaimFlags) Given(cmd *cobra.Command, args []string) (bool, error) {
 	}
 	all := new(cobra.Command)
 	new(ClaimFlags).Add(all)
-	var alone error
+	var usageErr error
 	all.Flags().VisitAll(func(flag *pflag.Flag) {
-		if alone == nil && f.Changed(flag.Name) {
-			alone = cmdutil.Usagef("%s: it goes with --find only", flag.Name)
+		if usageErr == nil && f.Changed(flag.Name) {
+			usageErr = cmdutil.Usagef("%s: it goes with --find only", flag.Name)
 		}
 	})
-	if alone == nil && len(args) == 0 {
-		alone = cmdutil.Usagef("what to claim is missing: PROVIDER:CLASS=AMOUNT, or --find CLASS=AMOUNT for wherever there is room")
+	if usageErr == nil && len(args) == 0 {
+		usageErr = cmdutil.Usagef("what to claim is missing: PROVIDER:CLASS=AMOUNT, or --find CLASS=AMOUNT for wherever there is room")
 	}
-	return false, alone
+	return false, usageErr
 }
 
 // ClaimFlags are the flags of a claim whose providers the server chooses.

@@ -13,17 +13,17 @@ import (
 
 // PrintExplanation prints why a query does or does not fit. unit is the noun for what was searched;
 // see PlaceNoun.
-func PrintExplanation(out io.Writer, e wire.Explanation, place string) error {
+func PrintExplanation(out io.Writer, e wire.Explanation, unit string) error {
 	var b strings.Builder
 	switch {
 	case e.Found > 0:
-		fmt.Fprintf(&b, "It fits: %s of %d.\n\n", render.Count(e.Found, place), e.Trees)
+		fmt.Fprintf(&b, "It fits: %s of %d.\n\n", render.Count(e.Found, unit), e.Trees)
 	case e.Trees == 0:
 		b.WriteString("Nothing fits: there are no providers to look at.\n")
 	case e.Taken+e.OutOfService+e.Never > 0:
-		return printVerdicts(out, e, place)
+		return printVerdicts(out, e, unit)
 	default:
-		fmt.Fprintf(&b, "Nothing fits in any of %s.\n\n", render.Count(e.Trees, place))
+		fmt.Fprintf(&b, "Nothing fits in any of %s.\n\n", render.Count(e.Trees, unit))
 	}
 	if e.Cut {
 		b.WriteString("There was too much to look at: the numbers are too low.\n\n")
@@ -31,20 +31,20 @@ func PrintExplanation(out io.Writer, e wire.Explanation, place string) error {
 	if _, err := io.WriteString(out, b.String()); err != nil || e.Trees == 0 {
 		return err
 	}
-	if err := printConditions(out, e, place); err != nil {
+	if err := printConditions(out, e, unit); err != nil {
 		return err
 	}
 	b.Reset()
 	for _, c := range e.Conditions {
 		if c.LowerTrees > 0 {
-			fmt.Fprintf(&b, "  %s=%d in place of %d%s: %s\n", treeview.Printable(c.Detail), c.Lower, c.Amount, treeview.Printable(ofGroup(c)), render.Count(c.LowerTrees, place))
+			fmt.Fprintf(&b, "  %s=%d in place of %d%s: %s\n", treeview.Printable(c.Detail), c.Lower, c.Amount, treeview.Printable(groupSuffix(c)), render.Count(c.LowerTrees, unit))
 		}
 		if c.Without > 0 {
-			fmt.Fprintf(&b, "  without %s: %s\n", treeview.Printable(conditionText(c)), render.Count(c.Without, place))
+			fmt.Fprintf(&b, "  without %s: %s\n", treeview.Printable(conditionText(c)), render.Count(c.Without, unit))
 		}
 	}
 	if e.Elsewhere > 0 {
-		fmt.Fprintf(&b, "  without --below: %s\n", render.Count(e.Elsewhere, place))
+		fmt.Fprintf(&b, "  without --below: %s\n", render.Count(e.Elsewhere, unit))
 	}
 	if e.Apart > 0 {
 		fmt.Fprintf(&b, "  without --in-one: %s\n", render.Count(e.Apart, "tree"))
@@ -62,7 +62,7 @@ func PrintExplanation(out io.Writer, e wire.Explanation, place string) error {
 	for _, m := range e.Nearest {
 		name := m.Name
 		for _, l := range m.Lacks {
-			rows = append(rows, []string{"  " + name, lackText(m, l, e.Conditions[l.Condition])})
+			rows = append(rows, []string{"  " + name, shortfallText(m, l, e.Conditions[l.Condition])})
 			name = ""
 		}
 	}
@@ -70,7 +70,7 @@ func PrintExplanation(out io.Writer, e wire.Explanation, place string) error {
 }
 
 // printConditions prints how many trees and providers remain after each condition.
-func printConditions(out io.Writer, e wire.Explanation, place string) error {
+func printConditions(out io.Writer, e wire.Explanation, unit string) error {
 	var rows [][]string
 	for _, c := range e.Conditions {
 		providers := render.Number(c.Providers)
@@ -79,10 +79,10 @@ func printConditions(out io.Writer, e wire.Explanation, place string) error {
 		}
 		rows = append(rows, []string{conditionText(c), render.Number(c.Trees), providers})
 	}
-	return render.Table(out, []string{"condition", place + "s left", "providers"}, rows)
+	return render.Table(out, []string{"condition", unit + "s left", "providers"}, rows)
 }
 
-func ofGroup(c wire.Condition) string {
+func groupSuffix(c wire.Condition) string {
 	if c.Group == "" {
 		return ""
 	}
@@ -112,11 +112,11 @@ func conditionText(c wire.Condition) string {
 	case "together":
 		text = "all of it together"
 	}
-	return text + ofGroup(c)
+	return text + groupSuffix(c)
 }
 
 // shortfallText describes why a provider fails a condition.
-func lackText(m wire.Miss, l wire.Lack, c wire.Condition) string {
+func shortfallText(m wire.Miss, l wire.Lack, c wire.Condition) string {
 	on := ""
 	if l.Provider != m.Provider {
 		on = " on " + l.Name

@@ -106,8 +106,8 @@ func gpuConditionText(c wire.Condition) string {
 	return ""
 }
 
-// gpuNeverText describes the GPUs that a machine lacks, or returns "" for other conditions.
-func gpuNeverText(l wire.Lack, c wire.Condition) string {
+// gpuShortfallText describes the GPUs that a machine lacks, or returns "" for other conditions.
+func gpuShortfallText(l wire.Lack, c wire.Condition) string {
 	gpus := "no GPU"
 	if l.Most == 1 {
 		gpus = "only 1 GPU"

@@ -21,7 +21,7 @@ func AddProjectFlag(cmd *cobra.Command, project *string) {
 func ExceedsText(l *wire.LimitExceeded) string {
 	text := fmt.Sprintf("project %s may hold %d of %s and holds %d", l.Project, l.Limit.Limit, l.ResourceClass, l.Used)
 	var held []string
-	for _, h := range l.Holders[:min(len(l.Holders), holdersShown)] {
+	for _, h := range l.Holders[:min(len(l.Holders), maxHoldersShown)] {
 		held = append(held, fmt.Sprintf("%d by %s", h.Amount, cmp.Or(h.Name, h.Consumer)))
 	}
 	if held != nil {

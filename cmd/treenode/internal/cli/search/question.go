@@ -25,7 +25,7 @@ const Syntax = "All CLASS=AMOUNT must be free on one machine, or on what serves 
 	"You can also pass a request for allocation_candidates from a log, as one argument."
 
 // defaultScope is the default of --in-one.
-const oneMachine = "machine"
+const defaultScope = "machine"
 
 // Flags are the constraints of a search other than its amounts.
 type Flags struct {
@@ -42,7 +42,7 @@ func (q *Flags) Add(f *pflag.FlagSet) {
 	f.StringSliceVar(&q.Members, "member-of", nil, "an aggregate to be in, with ! and | as for traits")
 	f.StringVar(&q.InTree, "in-tree", "", "only the tree that this provider is in")
 	f.StringVar(&q.Below, "below", "", "only this provider and those below it, with what serves them")
-	f.StringVar(&q.InOne, "in-one", oneMachine, "where all of it has to be: in one machine, tree, or provider with a trait, such as rack for CUSTOM_RACK")
+	f.StringVar(&q.InOne, "in-one", defaultScope, "where all of it has to be: in one machine, tree, or provider with a trait, such as rack for CUSTOM_RACK")
 	f.StringArrayVar(&q.Groups, "group", nil, "what one provider has to have: NAME:CLASS=AMOUNT,…,TRAIT,!TRAIT")
 	f.BoolVar(&q.Isolate, "isolate", false, "each --group on a provider of its own")
 	f.StringArrayVar(&q.Subtrees, "same-subtree", nil, "names of groups, with commas, of which one's provider is above the others' or the same")
@@ -51,44 +51,44 @@ func (q *Flags) Add(f *pflag.FlagSet) {
 
 // Question builds the query from the arguments and flags.
 func (q *Flags) Question(args []string) (wire.Question, error) {
-	asked := wire.Question{Below: q.Below, InOne: cmp.Or(q.InOne, oneMachine), Isolate: q.Isolate}
+	query := wire.Question{Below: q.Below, InOne: cmp.Or(q.InOne, defaultScope), Isolate: q.Isolate}
 	if len(args) == 1 && strings.Contains(args[0], "allocation_candidates?") {
 		if q.Groups != nil || q.Traits != nil || q.Members != nil || q.Roots != nil || q.Subtrees != nil || q.InTree != "" || q.Isolate || q.AsksForGPUs() {
-			return asked, cmdutil.Usagef("the line of a log says all: of the flags for what is looked for, only --below and --in-one can stand beside it")
+			return query, cmdutil.Usagef("the line of a log says all: of the flags for what is looked for, only --below and --in-one can stand beside it")
 		}
-		if asked.Query = args[0]; asked.InOne == oneMachine {
-			asked.InOne = "" // the Placement API has no notion of machines
+		if query.Query = args[0]; query.InOne == defaultScope {
+			query.InOne = "" // the Placement API has no notion of machines
 		}
-		return asked, nil
+		return query, nil
 	}
 	if len(args) == 0 && len(q.Groups) == 0 && !q.AsksForGPUs() {
-		return asked, cmdutil.Usagef("an amount to look for is needed, such as VCPU=2 or --gpus 1")
+		return query, cmdutil.Usagef("an amount to look for is needed, such as VCPU=2 or --gpus 1")
 	}
 	if len(args) > 0 {
 		g := wire.Group{InTree: q.InTree}
 		if err := addItems(&g, strings.Join(args, ","), false); err != nil {
-			return asked, err
+			return query, err
 		}
-		asked.Groups = append(asked.Groups, g)
+		query.Groups = append(query.Groups, g)
 	}
 	for _, text := range q.Groups {
 		name, items, ok := strings.Cut(text, ":")
 		if !ok || name == "" {
-			return asked, cmdutil.Usagef("group: %q is not of the form NAME:CLASS=AMOUNT", text)
+			return query, cmdutil.Usagef("group: %q is not of the form NAME:CLASS=AMOUNT", text)
 		}
 		g := wire.Group{Name: name, InTree: q.InTree}
 		if err := addItems(&g, items, true); err != nil {
-			return asked, err
+			return query, err
 		}
-		asked.Groups = append(asked.Groups, g)
+		query.Groups = append(query.Groups, g)
 	}
-	if len(args) == 0 && q.AsksForGPUs() && !HasPGPU(asked) {
-		asked.Groups = slices.Insert(asked.Groups, 0, wire.Group{InTree: q.InTree, Resources: map[string]int64{}})
+	if len(args) == 0 && q.AsksForGPUs() && !HasPGPU(query) {
+		query.Groups = slices.Insert(query.Groups, 0, wire.Group{InTree: q.InTree, Resources: map[string]int64{}})
 	}
-	if err := q.addTo(&asked); err != nil {
-		return asked, err
+	if err := q.addTo(&query); err != nil {
+		return query, err
 	}
-	first := &asked.Groups[0] // the flags apply to the first group only
+	first := &query.Groups[0] // the flags apply to the first group only
 	for _, text := range q.Traits {
 		addName(text, &first.Traits, &first.AnyTraits, &first.Forbidden)
 	}
@@ -96,12 +96,12 @@ func (q *Flags) Question(args []string) (wire.Question, error) {
 		addName(text, &first.Aggregates, &first.AnyAggregates, &first.NotAggregates)
 	}
 	for _, text := range q.Roots {
-		addName(text, &asked.RootTraits, nil, &asked.RootForbidden)
+		addName(text, &query.RootTraits, nil, &query.RootForbidden)
 	}
 	for _, set := range q.Subtrees {
-		asked.SameSubtree = append(asked.SameSubtree, strings.Split(set, ","))
+		query.SameSubtree = append(query.SameSubtree, strings.Split(set, ","))
 	}
-	return asked, nil
+	return query, nil
 }
 
 // addItems parses CLASS=AMOUNT items into g, and trait names too if traits is true.
@@ -117,7 +117,7 @@ func addItems(g *wire.Group, text string, traits bool) error {
 			return cmdutil.Usagef("%q is not of the form CLASS=AMOUNT, such as VCPU=2", item)
 		}
 		class = strings.ToUpper(class)
-		if _, twice := g.Resources[class]; twice {
+		if _, duplicate := g.Resources[class]; duplicate {
 			return cmdutil.Usagef("%s is given twice", class)
 		}
 		n, err := quantity.Parse(class, amount, quantity.DownToOne)
@@ -133,23 +133,23 @@ func addItems(g *wire.Group, text string, traits bool) error {
 }
 
 // addName sorts text into a list: !NAME is forbidden, A|B is a choice, anything else is required.
-func addName(text string, wanted *[]string, choices *[][]string, unwanted *[]string) {
-	if name, no := strings.CutPrefix(text, "!"); no {
-		*unwanted = append(*unwanted, name)
+func addName(text string, required *[]string, choices *[][]string, forbidden *[]string) {
+	if name, negated := strings.CutPrefix(text, "!"); negated {
+		*forbidden = append(*forbidden, name)
 	} else if names := strings.Split(text, "|"); len(names) > 1 && choices != nil {
 		*choices = append(*choices, names)
 	} else {
-		*wanted = append(*wanted, text)
+		*required = append(*required, text)
 	}
 }
 
 // CommandLine returns the command line that runs the command other with the same query as cmd.
 func CommandLine(cmd *cobra.Command, other string, args []string) string {
 	words := append([]string{"treenode", other}, args...)
-	own := pflag.NewFlagSet("", pflag.ContinueOnError)
-	new(Flags).Add(own)
+	searchFlags := pflag.NewFlagSet("", pflag.ContinueOnError)
+	new(Flags).Add(searchFlags)
 	names := []string{"after", "project"}
-	own.VisitAll(func(f *pflag.Flag) { names = append(names, f.Name) })
+	searchFlags.VisitAll(func(f *pflag.Flag) { names = append(names, f.Name) })
 	cmd.Flags().Visit(func(f *pflag.Flag) {
 		if !slices.Contains(names, f.Name) {
 			return

@@ -14,7 +14,7 @@ const (
 	// MaxRemarks limits the notes printed after a result.
 	MaxRemarks = 3
 	// maxNamesInHint limits the provider names in a suggested command.
-	branchesMax = 10
+	maxNamesInHint = 10
 )
 
 // PrintRemarks prints warnings about candidates that may not be what the user meant.
@@ -35,15 +35,15 @@ func PrintRemarks(out io.Writer, all []wire.Candidate) error {
 }
 
 // AppendApart appends a warning that a candidate may span several unmarked machines.
-func AppendApart(lines []string, of *wire.Apart) []string {
-	if of == nil {
+func AppendApart(lines []string, apart *wire.Apart) []string {
+	if apart == nil {
 		return lines
 	}
-	many := "two"
-	if n := len(of.Branches); n > 2 {
-		many = render.Number(n)
+	plural := "two"
+	if n := len(apart.Branches); n > 2 {
+		plural = render.Number(n)
 	}
-	return appendOnce(lines, fmt.Sprintf("no machine is marked in %s, so this may be %s: %s", of.In, many, MarkCommand(of.Branches)))
+	return appendOnce(lines, fmt.Sprintf("no machine is marked in %s, so this may be %s: %s", apart.In, plural, MarkCommand(apart.Branches)))
 }
 
 func appendOnce(lines []string, line string) []string {
@@ -57,7 +57,7 @@ func appendOnce(lines []string, line string) []string {
 func MarkCommand(names []string) string {
 	var marked []string
 	for i, name := range names {
-		if i == branchesMax {
+		if i == maxNamesInHint {
 			marked = append(marked, "…")
 			break
 		}

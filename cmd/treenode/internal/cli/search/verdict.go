@@ -13,28 +13,28 @@ import (
 	"github.com/treenode/treenode/transport/wire"
 )
 
-// holdersShown is how many holders of one thing are listed for people.
-const holdersShown = 3
+// maxHoldersShown limits the holders listed per resource.
+const maxHoldersShown = 3
 
-// printVerdicts tells machine by machine why there is no answer. Place is what people call
-// what was looked at: a machine, or a level of the trees.
-func printVerdicts(out io.Writer, e wire.Explanation, place string) error {
+// printVerdicts prints, for each machine, why it does not fit. unit is the noun for what was
+// searched.
+func printVerdicts(out io.Writer, e wire.Explanation, unit string) error {
 	var parts []string
-	add := func(n int64, one, many string) {
+	add := func(n int64, one, plural string) {
 		if n == 1 {
 			parts = append(parts, "1 "+one)
 		} else if n > 1 {
-			parts = append(parts, render.Number(n)+" "+many)
+			parts = append(parts, render.Number(n)+" "+plural)
 		}
 	}
 	add(e.Taken, "is taken", "are taken")
 	add(e.OutOfService, "is out of service", "are out of service")
 	add(e.Never, "could never do it", "could never do it")
-	head := fmt.Sprintf("Nothing is free on %s: %s.\n", render.Count(e.Trees, place), strings.Join(parts, ", "))
+	header := fmt.Sprintf("Nothing is free on %s: %s.\n", render.Count(e.Trees, unit), strings.Join(parts, ", "))
 	if e.Never == e.Trees {
-		head = fmt.Sprintf("None of %s could ever do it.\n", render.Count(e.Trees, place))
+		header = fmt.Sprintf("None of %s could ever do it.\n", render.Count(e.Trees, unit))
 	}
-	if _, err := io.WriteString(out, head); err != nil {
+	if _, err := io.WriteString(out, header); err != nil {
 		return err
 	}
 	if err := printGPUModels(out, e.GPUModels); err != nil {
@@ -64,37 +64,37 @@ func printVerdicts(out io.Writer, e wire.Explanation, place string) error {
 			return err
 		}
 	}
-	if err := printChanges(out, e, place); err != nil || e.Trees == int64(len(e.Nearest)) {
+	if err := printSuggestions(out, e, unit); err != nil || e.Trees == int64(len(e.Nearest)) {
 		return err
 	}
-	if _, err := io.WriteString(out, "\n"); err != nil { // not all are listed
+	if _, err := io.WriteString(out, "\n"); err != nil { // some machines were not listed
 		return err
 	}
-	return printConditions(out, e, place)
+	return printConditions(out, e, unit)
 }
 
-// printChanges lists the single changes that are enough, those of amounts first.
-func printChanges(out io.Writer, e wire.Explanation, place string) error {
+// printSuggestions lists each single change that would make the query fit, amounts first.
+func printSuggestions(out io.Writer, e wire.Explanation, unit string) error {
 	var lines []string
 	conditions := slices.Clone(e.Conditions)
 	slices.SortStableFunc(conditions, func(a, b wire.Condition) int { return cmp.Compare(min(b.Amount, 1), min(a.Amount, 1)) })
 	for _, c := range conditions {
 		if c.LowerTrees > 0 {
-			lines = append(lines, fmt.Sprintf("%s=%d in place of %d%s: %s", c.Detail, c.Lower, c.Amount, ofGroup(c), render.Count(c.LowerTrees, place)))
+			lines = append(lines, fmt.Sprintf("%s=%d in place of %d%s: %s", c.Detail, c.Lower, c.Amount, groupSuffix(c), render.Count(c.LowerTrees, unit)))
 		}
 		if c.Without > 0 && c.Amount > 0 {
-			lines = append(lines, fmt.Sprintf("without %s: %s", conditionText(c), render.Count(c.Without, place)))
+			lines = append(lines, fmt.Sprintf("without %s: %s", conditionText(c), render.Count(c.Without, unit)))
 		}
 	}
 	if e.Elsewhere > 0 {
-		lines = append(lines, "without --below: "+render.Count(e.Elsewhere, place))
+		lines = append(lines, "without --below: "+render.Count(e.Elsewhere, unit))
 	}
 	if e.Apart > 0 {
 		lines = append(lines, "on several machines, --in-one tree: "+render.Count(e.Apart, "tree"))
 	}
 	for _, c := range conditions {
 		if c.Without > 0 && c.Amount == 0 {
-			lines = append(lines, fmt.Sprintf("without %s: %s", conditionText(c), render.Count(c.Without, place)))
+			lines = append(lines, fmt.Sprintf("without %s: %s", conditionText(c), render.Count(c.Without, unit)))
 		}
 	}
 	if len(lines) == 0 {
@@ -107,12 +107,12 @@ func printChanges(out io.Writer, e wire.Explanation, place string) error {
 	return err
 }
 
-// verdictLines say what is in the way of a machine's answer.
+// verdictLines describes why one machine does not fit.
 func verdictLines(m wire.Miss, conditions []wire.Condition) []string {
 	if m.Verdict == wire.VerdictNever {
 		var all []string
 		for _, l := range m.Lacks {
-			all = append(all, neverText(l, conditions[l.Condition]))
+			all = append(all, permanentShortfallText(l, conditions[l.Condition]))
 		}
 		return []string{strings.Join(all, ", ")}
 	}
@@ -123,7 +123,7 @@ func verdictLines(m wire.Miss, conditions []wire.Condition) []string {
 		case c.Kind == "service":
 			all = append(all, outageText(m, l))
 		case c.Amount > 0:
-			all = append(all, heldLines(l, c)...)
+			all = append(all, holderLines(l, c)...)
 		default:
 			all = append(all, "all of it together is not free")
 		}
@@ -131,7 +131,7 @@ func verdictLines(m wire.Miss, conditions []wire.Condition) []string {
 	return all
 }
 
-// outageText says why something is out of service.
+// outageText describes why a provider is out of service.
 func outageText(m wire.Miss, l wire.Lack) string {
 	text, o := "", l.Outage
 	if l.Provider != m.Provider {
@@ -143,18 +143,18 @@ func outageText(m wire.Miss, l wire.Lack) string {
 	return text + render.OutageCause(o)
 }
 
-// heldLines say who holds what is missing of a class.
-func heldLines(l wire.Lack, c wire.Condition) []string {
+// holderLines lists the holders of the missing amount of a class.
+func holderLines(l wire.Lack, c wire.Condition) []string {
 	var all []string
-	for _, h := range l.Holders[:min(len(l.Holders), holdersShown)] {
-		on := h.On[:min(len(h.On), holdersShown)]
+	for _, h := range l.Holders[:min(len(l.Holders), maxHoldersShown)] {
+		on := h.On[:min(len(h.On), maxHoldersShown)]
 		where := strings.Join(on, ", ")
 		if more := len(h.On) - len(on); more > 0 {
 			where += fmt.Sprintf(" and %d more", more)
 		}
 		all = append(all, fmt.Sprintf("%s=%d on %s by %s since %s", c.Detail, h.Amount, where, cmp.Or(h.Name, h.Consumer), render.Clock(h.Since, time.Now())))
 	}
-	rest := l.MoreHolders + int64(max(0, len(l.Holders)-holdersShown))
+	rest := l.MoreHolders + int64(max(0, len(l.Holders)-maxHoldersShown))
 	switch {
 	case all == nil:
 		return []string{fmt.Sprintf("%d of %s missing on %s, %d free", l.Missing, c.Detail, l.Name, l.Free)}
@@ -168,10 +168,10 @@ func heldLines(l wire.Lack, c wire.Condition) []string {
 	return all
 }
 
-// neverText says what a machine will never have.
-func neverText(l wire.Lack, c wire.Condition) string {
+// permanentShortfallText describes what a machine lacks even when it is empty.
+func permanentShortfallText(l wire.Lack, c wire.Condition) string {
 	detail := strings.ReplaceAll(c.Detail, ",", "|")
-	text := cmp.Or(gpuNeverText(l, c), "not all of it together")
+	text := cmp.Or(gpuShortfallText(l, c), "not all of it together")
 	switch c.Kind {
 	case "capacity", "class":
 		if text = "no " + c.Detail; l.Most > 0 {
@@ -198,10 +198,11 @@ func neverText(l wire.Lack, c wire.Condition) string {
 			text = "has trait " + c.Detail[1:] + " on the root"
 		}
 	}
-	return text + ofGroup(c)
+	return text + groupSuffix(c)
 }
 
-// PlaceNoun is what people call the places that a question is about.
+// PlaceNoun returns the noun for what a query searches: "machine", "tree", or the value of
+// --in-one.
 func PlaceNoun(q wire.Question) string {
 	switch {
 	case q.Query != "" && q.InOne == "":
