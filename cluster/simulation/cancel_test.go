@@ -23,9 +23,9 @@ func TestFirstResponseReportsPlaceWithinSecond(t *testing.T) {
 		leader, follower := s.leaderAndFollower()
 		for ahead, node := range []*simNode{leader, follower} {
 			start := time.Now()
-			result, code := s.send(t.Context(), node, newID(), waitingFor(gpus(1), ""))
+			result, code := s.send(s.t.Context(), node, newID(), waitingFor(gpus(1), ""))
 			if w := result.Waiting; w == nil || w.Ahead != int64(ahead) || time.Since(start) >= time.Second {
-				t.Errorf("after %v: %+v, %s; want %d ahead", time.Since(start), w, code, ahead)
+				s.t.Errorf("after %v: %+v, %s; want %d ahead", time.Since(start), w, code, ahead)
 			}
 		}
 	})
@@ -41,25 +41,25 @@ func TestCancelAfterChangeOfLeader(t *testing.T) {
 		time.Sleep(10 * time.Second)
 		for i, c := range s.queued(2) {
 			if c.ID != before[i].ID || c.Position != int64(i+1) || c.Resources["PGPU"] != int64(2-i) {
-				t.Errorf("claim %d is %+v, and was %+v", i, c, before[i])
+				s.t.Errorf("claim %d is %+v, and was %+v", i, c, before[i])
 			}
 		}
 
-		if _, err := s.CancelWaiting(t.Context(), before[0].ID); err != nil {
-			t.Fatal(err)
+		if _, err := s.CancelWaiting(s.t.Context(), before[0].ID); err != nil {
+			s.t.Fatal(err)
 		}
 		if result, served := <-first; served {
-			t.Errorf("the canceled claim got %+v", result)
+			s.t.Errorf("the canceled claim got %+v", result)
 		}
-		if _, err := s.CancelWaiting(t.Context(), before[0].ID); client.CodeOf(err) != wire.CodeConsumerNotFound {
-			t.Errorf("a second cancellation: %v", err)
+		if _, err := s.CancelWaiting(s.t.Context(), before[0].ID); client.CodeOf(err) != wire.CodeConsumerNotFound {
+			s.t.Errorf("a second cancellation: %v", err)
 		}
 		if rest := s.queued(1)[0]; rest.ID != before[1].ID || rest.Position != 1 {
-			t.Errorf("the remaining claim is %+v", rest)
+			s.t.Errorf("the remaining claim is %+v", rest)
 		}
 		release()
 		if _, served := <-second; !served {
-			t.Error("the remaining claim was not served")
+			s.t.Error("the remaining claim was not served")
 		}
 		s.wantClaims(1)
 	})
@@ -73,13 +73,13 @@ func TestCancelBetweenRequests(t *testing.T) {
 		_, follower := s.leaderAndFollower()
 		firstID := newID()
 		ticket := s.ticket(follower, firstID, waitingFor(gpus(1), ""))
-		if _, err := s.CancelWaiting(t.Context(), s.queued(1)[0].ID); err != nil {
-			t.Fatal(err)
+		if _, err := s.CancelWaiting(s.t.Context(), s.queued(1)[0].ID); err != nil {
+			s.t.Fatal(err)
 		}
 		release()
 		for id, ticket := range map[string]string{newID(): ticket, firstID: ""} {
-			if result, code := s.send(t.Context(), follower, id, waitingFor(gpus(1), ticket)); code != wire.CodeCanceled {
-				t.Errorf("ticket %q: %+v, %s", ticket, result, code)
+			if result, code := s.send(s.t.Context(), follower, id, waitingFor(gpus(1), ticket)); code != wire.CodeCanceled {
+				s.t.Errorf("ticket %q: %+v, %s", ticket, result, code)
 			}
 		}
 		s.queued(0)
