@@ -10,6 +10,7 @@ import (
 	"github.com/google/uuid"
 	"github.com/spf13/cobra"
 
+	"github.com/treenode/treenode/client"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/completion"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/remote"
@@ -31,7 +32,8 @@ func NewClaim() *cobra.Command {
 		Long: "Claim resources for consumers, show and release them. A CONSUMER is a UUID or, once it has one,\n" +
 			"its name.\n\n" + claimSyntax,
 		Example: "  treenode claim new node1_NUMA0:VCPU=2,MEMORY_MB=4096 node1_disk_sda:DISK_GB=20\n" +
-			"  treenode claim list node1_NUMA0\n  treenode claim release 6f9619ff-8b86-4011-b42d-00c04fc964ff",
+			"  treenode claim list node1_NUMA0\n  treenode claim release 6f9619ff-8b86-4011-b42d-00c04fc964ff\n" +
+			"  treenode claim release hp2k8w0c4f    # a waiting claim, by its ID in \"treenode status\"",
 	}, claimNew(), claimReplace(), claimExtend(), claimShow(), claimList(), claimRelease()))
 }
 
@@ -232,13 +234,17 @@ func claimShow() *cobra.Command {
 func claimRelease() *cobra.Command {
 	return remote.AddMutationFlags(&cobra.Command{
 		Use:     "release CONSUMER...",
-		Short:   "Release everything that consumers have claimed",
+		Short:   "Release everything that consumers have claimed, or cancel waiting claims",
 		Example: "  treenode claim release 6f9619ff-8b86-4011-b42d-00c04fc964ff",
 		Args:    cobra.MinimumNArgs(1),
 		RunE: remote.Run(func(ctx context.Context, s *remote.Session, args []string) error {
 			s.RetryCommand = []string{"treenode", "claim", "release"}
+			refs := slices.Clone(args)
 			for i, ref := range args {
 				uuid, err := consumerUUID(ctx, s, ref)
+				if client.CodeOf(err) == wire.CodeConsumerNotFound {
+					return cancelWaiting(ctx, s, refs, err)
+				}
 				if err != nil {
 					return err
 				}

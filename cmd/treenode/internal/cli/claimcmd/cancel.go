@@ -1,0 +1,67 @@
+package claimcmd
+
+import (
+	"cmp"
+	"context"
+	"io"
+
+	"github.com/treenode/treenode/client"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/remote"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/render"
+	"github.com/treenode/treenode/cmd/treenode/internal/treeview"
+	"github.com/treenode/treenode/transport/wire"
+)
+
+// cancelWaiting handles "claim release" after a reference turned out to name no consumer, which
+// notFound reports. If all references are IDs or names of waiting claims, it cancels those.
+func cancelWaiting(ctx context.Context, s *remote.Session, refs []string, notFound error) error {
+	queue, err := s.Queue(ctx, client.OwnerFilter{})
+	if err != nil { // the node is too old, or the caller may not see the queue
+		return notFound
+	}
+	var claims []wire.QueuedClaim
+	seen, unmatched := map[string]bool{}, ""
+	for _, ref := range refs {
+		matches := 0
+		for _, c := range queue.Claims {
+			if c.ID != ref && c.Name != ref {
+				continue
+			}
+			if matches++; !seen[c.ID] {
+				claims, seen[c.ID] = append(claims, c), true
+			}
+		}
+		if matches > 1 {
+			return cmdutil.Usagef("%d waiting claims are named %q; use an ID from \"treenode status\"", matches, ref)
+		}
+		if matches == 0 {
+			unmatched = ref
+		}
+	}
+	if len(claims) == 0 {
+		return notFound
+	}
+	if unmatched != "" {
+		return cmdutil.Usagef("%q is not a waiting claim; cancel waiting claims and release others in separate commands", unmatched)
+	}
+	verb := "would cancel"
+	if s.Cmd.Flag("dry-run").Value.String() != "true" {
+		verb = "canceled"
+		for i := range claims {
+			if _, err = s.CancelWaiting(ctx, claims[i].ID); err != nil {
+				claims = claims[:i]
+				break
+			}
+		}
+	}
+	if len(claims) == 0 {
+		return err
+	}
+	return cmp.Or(err, s.Show(wire.Queue{Claims: claims}, func(out io.Writer) error {
+		for _, c := range claims {
+			render.Linef(out, "%s the waiting claim %s of %s for %s", verb, c.ID, treeview.Printable(cmp.Or(c.User, "unknown")), render.Amounts(c.Resources))
+		}
+		return nil
+	}))
+}
