@@ -58,7 +58,7 @@ func typedIn(lines []string) []typed {
 }
 
 // varies is what differs between two people who follow a document.
-var varies = regexp.MustCompile(`[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}|20\d\d-\d\d-\d\dT[0-9:.]+Z|127\.0\.0\.1:\d+|index \d+, revision \d+|since \d\d:\d\d`)
+var varies = regexp.MustCompile(`[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}|20\d\d-\d\d-\d\dT[0-9:.]+Z|127\.0\.0\.1:\d+|index \d+, revision \d+|since \d\d:\d\d|  \d+[sm]  +`)
 
 func same(a, b string) bool {
 	return varies.ReplaceAllString(a, "…") == varies.ReplaceAllString(b, "…")

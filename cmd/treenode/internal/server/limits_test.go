@@ -71,6 +71,7 @@ func limits() [][2]string {
 		{"encryption keys", formatCount(atrest.KeysMax)},
 		{"limits of projects", formatCount(state.ProjectLimits)},
 		{"claims that wait for room: of one project; of all", formatCount(c.WaitingPerProject) + " and " + formatSize(c.WaitingBytesPerProject) + "; " + formatCount(c.Waiting) + " and " + formatSize(c.WaitingBytes)},
+		{"hosts in a status; GPUs in a heartbeat", formatCount(wire.MaxStatusHosts) + "; " + formatCount(wire.MaxHeartbeatGPUs)},
 		{"a claim with an end", "1 second to " + formatCount(wire.ForSecondsMax/(366*24*3600)) + " years"},
 		{"how long a holder may be silent", formatCount(wire.LeaseSecondsMin) + " seconds to " + formatCount(wire.LeaseSecondsMax/60) + " minutes"},
 		{"claims in one renewal", formatCount(wire.RenewMax)},
