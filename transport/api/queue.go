@@ -39,7 +39,7 @@ func statusRoutes() []route {
 	return []route{
 		readRoute("/v1/status", wire.Status{}, (*call).status, "host", "user", "mine", "login", "free", "limit"),
 		{method: http.MethodGet, path: "/v1/queue", query: []string{"user", "mine", "login", "limit"}, response: wire.Queue{}, serve: (*call).listQueue},
-		{method: http.MethodDelete, path: "/v1/queue/{id}", audited: true, response: wire.QueuedClaim{}, serve: (*call).cancelWaiting},
+		{method: http.MethodDelete, path: "/v1/queue/{id}", audited: true, ownAction: policy.WriteOwnClaims, response: wire.QueuedClaim{}, serve: (*call).cancelWaiting},
 	}
 }
 

@@ -55,7 +55,7 @@ type stateCollector struct {
 	answers, maxAnswers, answerBytes, maxAnswerBytes                                  scrapeGauge
 	capacity, used, reserved, capacityAge                                             scrapeGauge
 	expiry                                                                            scrapeGauge
-	limits, userLimits, waiting                                                       scrapeGauge
+	limits, userLimits, samples, waiting                                              scrapeGauge
 }
 
 func newStateCollector(f *families, m *Metrics) *stateCollector {
@@ -122,6 +122,7 @@ func newStateCollector(f *families, m *Metrics) *stateCollector {
 
 		limits:     f.scrapeGauge("treenode_limits", "Limits of what projects may hold in the node's state."),
 		userLimits: f.scrapeGauge("treenode_user_limits", "Limits of users, including defaults, in the node's state."),
+		samples:    f.scrapeGauge("treenode_gpus_measured", "GPUs whose memory and utilization an agent has reported; on the leader."),
 		waiting:    f.scrapeGauge("treenode_claims_waiting", "Claims that wait for room; on the leader."),
 	}
 }
@@ -190,6 +191,7 @@ func (c *stateCollector) collectStats(out chan<- prometheus.Metric, s cluster.St
 	}
 	c.pending.send(out, float64(s.Proposing))
 	c.waiting.send(out, float64(s.Waiting))
+	c.samples.send(out, float64(s.GPUSamples))
 	c.queued.send(out, float64(s.Queued), "propose")
 	c.queued.send(out, float64(s.Forwarding), "forward")
 	c.maxQueue.send(out, float64(s.QueueMax), "propose")

@@ -74,6 +74,7 @@ func (w *waiter) item() Item {
 	if len(choice.Names) > 0 {
 		item.Name = choice.Names[0]
 	}
+	item.Login, item.Command = choice.Details.Login, choice.Details.Command
 	item.Cause, item.Machine, item.Limit = e.cause()
 	return item
 }

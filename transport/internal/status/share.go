@@ -56,7 +56,11 @@ func (b *builder) appendShares(shares []share, p tree.Provider) []share {
 }
 
 func (b *builder) owns(c tree.Consumer) bool {
-	return b.Owner == cluster.Owner{} || b.Owner.Matches(c.User(), loginOf(c))
+	if b.Owner == (cluster.Owner{}) {
+		return true
+	}
+	details, _ := c.Details()
+	return b.Owner.Matches(c.User(), details.Login)
 }
 
 func unclaimedProcess(c *tree.Cordon) (gpu.Process, bool) {
@@ -87,7 +91,7 @@ func (s *share) addTo(count *wire.ModelCount, users map[string]int64) {
 		count.Free += s.amount
 	case wire.GPUClaimed:
 		count.Claimed += s.amount
-		users[personOf(s.consumer)] += s.amount
+		users[s.consumer.Person()] += s.amount
 	case wire.GPUUnclaimed:
 		count.Unclaimed += s.amount
 		users[s.process.User] += s.amount
@@ -106,12 +110,12 @@ func (s *share) holder() *wire.StatusHolder {
 	return nil
 }
 
-func loginOf(c tree.Consumer) string { return "" } //DETAILS
-
-func personOf(c tree.Consumer) string { return c.User() } //DETAILS
-
 func holderOf(c tree.Consumer) wire.StatusHolder {
-	h := wire.StatusHolder{Consumer: c.UUID().String(), Name: c.Name(), Project: c.Project(), User: personOf(c), Since: timeOf(c.CreatedAt())}
+	details, _ := c.Details()
+	h := wire.StatusHolder{
+		Consumer: c.UUID().String(), Name: c.Name(), Project: c.Project(), User: c.Person(),
+		Command: details.Command, PID: int64(details.PID), Since: timeOf(c.CreatedAt()),
+	}
 	if hold, ok := c.Hold(); ok {
 		if h.LeaseSeconds = int64(hold.Lease); hold.Until != 0 {
 			h.Until = new(timeOf(hold.Until))
