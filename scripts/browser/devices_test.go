@@ -53,7 +53,7 @@ func TestDevices(t *testing.T) {
 	sh.run(t, "claim", "new", "--name", strange, "node-1-gpu-3:PGPU=1")
 
 	b := open(t, "Failed to load resource: the server responded with a status of 404") // racks are asked for, and none is marked
-	b.do(chromedp.Navigate(url+"/"), chromedp.Evaluate[chromedp.Void](written))
+	b.do(chromedp.Navigate(url+"/ui/#/capacity"), chromedp.Evaluate[chromedp.Void](written))
 	b.sees("PGPU", "50% of 6 taken", "node-3", "as it has no PGPU")
 	b.do(chromedp.Click(`//a[strong="VCPU"]`))
 	b.sees("0% of 192 taken")

@@ -110,6 +110,8 @@ func TestPage(t *testing.T) {
 	b := open(t, "Failed to load resource: ") // a node is killed, and unknown names are requested
 	follower := nodes[1].url
 	b.do(chromedp.Navigate(follower + "/"))
+	b.sees("Status", "train-7")
+	b.do(chromedp.Click(`//nav/a[text()="Capacity"]`))
 	b.sees("Capacity", "PGPU", "31% of 16", "rack-1", "rack-2", markup)
 	if images, err := chromedp.Run(b.ctx, chromedp.Evaluate[int](`document.images.length`)); err != nil || images != 0 {
 		t.Errorf("the name of a provider became %d images: %v", images, err)
@@ -239,7 +241,7 @@ func TestLogin(t *testing.T) {
 
 	b := open(t, "Failed to load resource: the server responded with a status of 40")
 	b.do(chromedp.Navigate("http://" + address + "/ui/#/cluster"))
-	b.sees("Who are you?")
+	b.sees("Sign in")
 	b.do(chromedp.SendKeys(chromedp.CSS(`#token`), "guessed\r"))
 	b.sees("The token is not valid")
 	b.do(chromedp.SendKeys(chromedp.CSS(`#token`), narrow+"\r"))

@@ -1,0 +1,203 @@
+package browser
+
+import (
+	"bytes"
+	"encoding/json"
+	"errors"
+	"flag"
+	"fmt"
+	"io"
+	"net/http"
+	"os"
+	"path/filepath"
+	"strconv"
+	"testing"
+	"time"
+
+	"github.com/chromedp/chromedp"
+)
+
+var screenshots = flag.String("screenshots", "", "directory for pictures of the Status tab; status-4.png is docs/page.png")
+
+type object = map[string]any
+
+// lab is a node with tokens, which a test fills through the API.
+type lab struct {
+	t                *testing.T
+	url, admin, user string
+}
+
+func newLab(t *testing.T) lab {
+	t.Helper()
+	sh, tokens, address := shell{binary: program(t)}, filepath.Join(t.TempDir(), "tokens.yaml"), freeAddress(t)
+	l := lab{
+		t: t, url: "http://" + address,
+		admin: sh.run(t, "token", "new", "--user", "root", "--project", "lab", "--roles", "admin", "--file", tokens),
+		user:  sh.run(t, "token", "new", "--user", "eva", "--project", "lab", "--roles", "user", "--file", tokens),
+	}
+	start(t, sh.binary, "serve", "--data-dir", t.TempDir(), "--listen", address, "--peer-listen", freeAddress(t),
+		"--auth", "tokens", "--auth-tokens-file", tokens, "--log-level", "error")
+	waitFor(t, l.url+"/readyz")
+	return l
+}
+
+// try sends a request as the administrator, and decodes the response into result.
+func (l lab) try(method, path string, body object, result any) error {
+	encoded, err := json.Marshal(body)
+	if err != nil {
+		return err
+	}
+	req, err := http.NewRequestWithContext(l.t.Context(), method, l.url+"/v1/"+path, bytes.NewReader(encoded))
+	if err != nil {
+		return err
+	}
+	req.Header = http.Header{"Content-Type": {"application/json"}, "X-Auth-Token": {l.admin}}
+	resp, err := http.DefaultClient.Do(req)
+	if err != nil {
+		return err
+	}
+	text, err := io.ReadAll(resp.Body)
+	if err := errors.Join(err, resp.Body.Close()); err != nil {
+		return err
+	}
+	if resp.StatusCode != http.StatusOK {
+		return fmt.Errorf("%s %s: %s", method, path, text)
+	}
+	return json.Unmarshal(text, result)
+}
+
+func (l lab) send(method, path string, body object) {
+	l.t.Helper()
+	if err := l.try(method, path, body, &object{}); err != nil {
+		l.t.Fatal(err)
+	}
+}
+
+func uuidOf(kind, host, n int) string {
+	return fmt.Sprintf("%08d-0000-4000-8000-%06d%06d", kind, host, n)
+}
+
+// job is a claim of some GPUs of a host.
+type job struct {
+	first, count  int
+	user, command string
+	age, left     time.Duration
+}
+
+// jobs has the claims of four hosts. Further hosts repeat them.
+var jobs = [4][]job{
+	{{0, 4, "eva", "python train.py", 130 * time.Minute, 110 * time.Minute}},
+	{{0, 2, "ann", "vllm", 27 * time.Hour, 45 * time.Hour}, {2, 1, "li", "jupyter-lab", 40 * time.Minute, 200 * time.Minute}, {4, 4, "omar", "torchrun finetune.py", 9 * time.Hour, 3 * time.Hour}},
+	{{0, 1, "li", "python eval.py", 6 * time.Minute, 54 * time.Minute}, {1, 2, "eva", "python sweep.py", 3 * time.Hour, 9 * time.Hour}},
+	{{0, 6, "ann", "python pretrain.py", 50 * time.Hour, 22 * time.Hour}},
+}
+
+// addHost publishes a host with eight GPUs, its jobs and their load.
+func (l lab) addHost(n int) {
+	l.t.Helper()
+	name := "gpu-" + strconv.Itoa(n+1)
+	model := [][]string{{"CUSTOM_GPU_MODEL_NVIDIA_H100", "CUSTOM_GPU_MEMORY_80GB"}, {"CUSTOM_GPU_MODEL_NVIDIA_A100", "CUSTOM_GPU_MEMORY_40GB"}}[n/2%2]
+	providers := []object{{"name": name, "traits": []string{"COMPUTE_NODE"}}}
+	for i := range 8 {
+		providers = append(providers, object{
+			"uuid": uuidOf(1, n, i), "name": fmt.Sprintf("%s-gpu-%d", name, i), "parent": name, "traits": model, "inventories": object{"PGPU": object{"total": 1}},
+		})
+	}
+	ops := []object{{"populate": object{"providers": providers}}}
+	var samples []object
+	for _, j := range jobs[n%4] {
+		var allocations []object
+		for i := j.first; i < j.first+j.count; i++ {
+			allocations = append(allocations, object{"provider": uuidOf(1, n, i), "resources": object{"PGPU": 1}})
+			samples = append(samples, object{"provider": uuidOf(1, n, i), "memory_mib": (min(j.count, 4)*15 + 1) << 10 >> (n / 2 % 2), "utilization": min(j.count*45, 99-i%3)})
+		}
+		if n == 0 {
+			allocations = append(allocations, object{"provider": "licences", "resources": object{"CUSTOM_MATLAB": 4}})
+		}
+		details := object{"command": j.command, "started_at": time.Now().Add(-j.age)}
+		ops = append(ops,
+			object{"claim": object{"consumers": []object{{"uuid": uuidOf(2, n, j.first), "project": "lab", "user": j.user, "allocations": allocations, "details": details}}}},
+			object{"hold": object{"consumer": uuidOf(2, n, j.first), "for_seconds": j.left.Seconds()}})
+	}
+	l.send("POST", "txn", object{"ops": ops})
+	if n == 2 {
+		l.send("PUT", "providers/gpu-3-gpu-4/cordon", object{"reason": "treenode agent: in use without a claim by bob (pid 4242, python)"})
+		l.send("PUT", "providers/gpu-3-gpu-7/cordon", object{"reason": "fan broken"})
+		samples = append(samples, object{"provider": uuidOf(1, n, 4), "memory_mib": 12 << 10, "utilization": 0})
+	}
+	l.send("PUT", "providers/"+name+"/heartbeat", object{"every_seconds": 600, "usage": object{"gpus": samples}})
+}
+
+// wait keeps a claim for eight GPUs in the queue until the test ends.
+func (l lab) wait(user, command string) {
+	find := object{
+		"question": object{"groups": []object{{"resources": object{"PGPU": 8}}}}, "project": "lab", "user": user,
+		"for_seconds": 3600, "wait_seconds": 3600, "details": object{"command": command},
+	}
+	go func() {
+		var resp struct{ Waiting struct{ Ticket string } }
+		for l.try("POST", "claims", object{"find": find}, &resp) == nil {
+			find["ticket"] = resp.Waiting.Ticket
+		}
+	}()
+}
+
+func (b tab) screenshot(name string) {
+	b.t.Helper()
+	if *screenshots == "" {
+		return
+	}
+	picture, err := chromedp.Run(b.ctx, chromedp.FullScreenshot(100))
+	if err == nil {
+		err = os.WriteFile(filepath.Join(*screenshots, name+".png"), picture, 0o600)
+	}
+	if err != nil {
+		b.t.Fatal(err)
+	}
+}
+
+// A person with the role user signs in, and sees who has what as the lab grows.
+func TestStatusAsUser(t *testing.T) {
+	l := newLab(t)
+	ops := []object{{"create_resource_class": object{"name": "CUSTOM_MATLAB"}}}
+	for _, trait := range []string{"MODEL_NVIDIA_H100", "MODEL_NVIDIA_A100", "MEMORY_80GB", "MEMORY_40GB"} {
+		ops = append(ops, object{"create_trait": object{"name": "CUSTOM_GPU_" + trait}})
+	}
+	l.send("POST", "txn", object{"ops": append(ops, object{"populate": object{"providers": []object{{"name": "licences", "inventories": object{"CUSTOM_MATLAB": object{"total": 10}}}}}})})
+	l.addHost(0)
+	l.wait("ida", "python pretrain.py")
+
+	b := open(t, "Failed to load resource: the server responded with a status of 40")
+	b.do(chromedp.Navigate(l.url + "/"))
+	b.sees("Sign in", "login line")
+	b.becomes(`String(document.body.innerText.includes('openstack'))`, "false")
+	b.do(chromedp.SendKeys(chromedp.CSS(`#token`), l.user+"\r"))
+	b.sees("4 of 8 GPUs free", "H100 80GB", "python train.py", "61 GiB, 99%", "6 of 10 free", "gpu-1 is reserved for this job")
+	b.screenshot("status-1")
+
+	for n := 1; n < 40; n++ {
+		l.addHost(n)
+		if n == 3 {
+			b.sees("on 4 hosts", "python (pid 4242)", "no claim", "fan broken", "12 GiB, 0%")
+			b.screenshot("status-4")
+		}
+	}
+	b.sees("on 40 hosts")
+	b.becomes(`[...document.querySelectorAll('.host h2')].slice(8, 11).map((e) => e.textContent).join()`, "gpu-9,gpu-10,gpu-11")
+	b.screenshot("status-40")
+
+	const markup = `<img src=x onerror=alert(1)>`
+	l.wait(markup, markup)
+	l.send("POST", "claims", object{"find": object{
+		"question": object{"below": "gpu-4", "groups": []object{{"resources": object{"PGPU": 1}}}}, "project": "lab", "user": "<b>x</b>", "details": object{"command": "<i>y</i>"},
+	}})
+	b.sees(markup, "<b>x</b>", "<i>y</i>")
+	b.becomes(`String(document.querySelectorAll('main img, main i').length)`, "0")
+
+	b.do(chromedp.Click(`//nav/a[text()="Mine"]`))
+	b.sees("60 GPUs on 20 hosts")
+	b.do(chromedp.SendKeys(chromedp.CSS(`#host`), "gpu-?\r"))
+	b.sees("16 GPUs on 5 hosts")
+	b.do(chromedp.Click(`//nav/a[text()="Cluster"]`))
+	b.sees("The rest needs an administrator")
+}
