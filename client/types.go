@@ -741,6 +741,7 @@ type Outage = wire.Outage
 // Heartbeat reports that a host's agent is alive.
 //
 //	EverySeconds int64
+//	Usage        *HostUsage
 type Heartbeat = wire.Heartbeat
 
 // HeartbeatAnswer is the response to a Heartbeat. It reports whether the host is out

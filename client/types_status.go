@@ -3,45 +3,135 @@ package client
 import "github.com/treenode/treenode/transport/wire"
 
 // Status is the result of Client.Status.
+//
+//	State
+//	Now          time.Time
+//	Caller       string
+//	Stale        bool
+//	LeaderError  string
+//	Summary      StatusSummary
+//	Hosts        []HostStatus
+//	OmittedHosts int64
+//	Pools        []PoolStatus
+//	OmittedPools int64
+//	Queue        Queue
 type Status = wire.Status
 
 // StatusSummary counts the GPUs of a Status.
+//
+//	Hosts  int64
+//	Models []ModelCount
+//	Users  []UserCount
 type StatusSummary = wire.StatusSummary
 
 // ModelCount counts the GPUs of one model.
+//
+//	Model        string
+//	Total        int64
+//	Free         int64
+//	Claimed      int64
+//	Unclaimed    int64
+//	OutOfService int64
 type ModelCount = wire.ModelCount
 
 // UserCount is the number of GPUs that a user has.
+//
+//	User string
+//	GPUs int64
 type UserCount = wire.UserCount
 
 // HostStatus lists the GPUs of a machine.
+//
+//	Name    string
+//	UUID    string
+//	GPUs    []GPUStatus
+//	Omitted int64
 type HostStatus = wire.HostStatus
 
 // GPUStatus describes a GPU, or a part of a provider with several.
+//
+//	Provider  string
+//	Name      string
+//	Index     string
+//	Model     string
+//	MemoryMiB int64
+//	Count     int64
+//	State     string
+//	Reason    string
+//	Holder    *StatusHolder
+//	Usage     *GPUUsage
 type GPUStatus = wire.GPUStatus
 
 // StatusHolder is a claim, or a process without one.
+//
+//	Consumer     string
+//	Name         string
+//	Project      string
+//	User         string
+//	Command      string
+//	PID          int64
+//	Since        time.Time
+//	Until        *time.Time
+//	LeaseSeconds int64
 type StatusHolder = wire.StatusHolder
 
 // GPUUsage is the latest measurement of a GPU.
+//
+//	MemoryMiB   int64
+//	Utilization *int64
+//	At          time.Time
+//	Stale       bool
 type GPUUsage = wire.GPUUsage
 
 // PoolStatus describes a shared pool, such as licences.
+//
+//	Provider      string
+//	Name          string
+//	ResourceClass string
+//	Capacity      int64
+//	Used          int64
+//	Reason        string
+//	Shares        []PoolShare
+//	More          bool
 type PoolStatus = wire.PoolStatus
 
 // PoolShare is what one claim has of a pool.
+//
+//	Amount int64
+//	Holder StatusHolder
 type PoolShare = wire.PoolShare
 
 // Queue lists waiting claims.
+//
+//	Claims  []QueuedClaim
+//	Omitted int64
 type Queue = wire.Queue
 
 // QueuedClaim is a claim that waits.
+//
+//	ID        string
+//	Position  int64
+//	Since     time.Time
+//	Name      string
+//	Project   string
+//	User      string
+//	Command   string
+//	Resources map[string]int64
+//	Cause     string
+//	Machine   string
+//	Exceeds   *LimitExceeded
 type QueuedClaim = wire.QueuedClaim
 
 // HostUsage holds the measurements of a host's GPUs.
+//
+//	GPUs []GPUSample
 type HostUsage = wire.HostUsage
 
 // GPUSample is a measurement of one GPU; see HeartbeatWithUsage.
+//
+//	Provider    string
+//	MemoryMiB   int64
+//	Utilization *int64
 type GPUSample = wire.GPUSample
 
 // Values of GPUStatus.State.

@@ -87,7 +87,7 @@ type job struct {
 // jobs has the claims of four hosts. Further hosts repeat them.
 var jobs = [4][]job{
 	{{0, 4, "eva", "python train.py", 130 * time.Minute, 110 * time.Minute}},
-	{{0, 2, "ann", "vllm", 27 * time.Hour, 45 * time.Hour}, {2, 1, "li", "jupyter-lab", 40 * time.Minute, 200 * time.Minute}, {4, 4, "omar", "torchrun finetune.py", 9 * time.Hour, 3 * time.Hour}},
+	{{0, 2, "ann", "vllm", 27 * time.Hour, 45 * time.Hour}, {2, 1, "li", "jupyter-lab", 40 * time.Minute, 200 * time.Minute}, {4, 4, "omar", "torchrun sft.py", 9 * time.Hour, 3 * time.Hour}},
 	{{0, 1, "li", "python eval.py", 6 * time.Minute, 54 * time.Minute}, {1, 2, "eva", "python sweep.py", 3 * time.Hour, 9 * time.Hour}},
 	{{0, 6, "ann", "python pretrain.py", 50 * time.Hour, 22 * time.Hour}},
 }

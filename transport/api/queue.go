@@ -119,7 +119,7 @@ func showQueue(s *tree.State, live cluster.LiveResponse) wire.Queue {
 func showQueued(s *tree.State, item *cluster.QueueItem) wire.QueuedClaim {
 	claim := wire.QueuedClaim{
 		ID: item.ID, Position: int64(item.Position), Since: timeOf(item.Since), Name: item.Name, Project: item.Project,
-		User: cmp.Or(item.User, item.Login), Command: item.Command, Resources: map[string]int64{}, Cause: string(item.Cause),
+		User: (&wire.ConsumerDetails{Login: item.Login}).Person(item.User), Command: item.Command, Resources: map[string]int64{}, Cause: string(item.Cause),
 	}
 	for _, r := range item.Amounts {
 		claim.Resources[r.Class] = r.Amount

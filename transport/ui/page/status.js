@@ -1,11 +1,11 @@
 // Who has which GPU and which share of a pool, and who waits: the content of "treenode status".
 
 import { h, address, amount, link, number, plural, sum, table, update } from './dom.js';
-import { ask, every } from './api.js';
+import { ask, every, tell } from './api.js';
 import { hoursChart } from './hours.js';
 
 const refreshMillis = 3000;
-// With more hosts than this, tiles are compact, and the waiting list comes first.
+// With more hosts than this, tiles are compact, and the other sections come first.
 const maxRoomyHosts = 6;
 // The number of person-N classes in style.css.
 const colours = 8;
@@ -15,7 +15,7 @@ export async function draw(place, parameters, signal) {
   const to = (changed) => address('status', { ...query, ...changed });
   const head = h('div'), filters = h('nav', { class: 'filters', 'aria-label': 'Filters' }), hosts = h('div', { class: 'hosts' });
   const waiting = h('section', { class: 'waiting' }), pools = h('section', { class: 'pools' }), hours = h('section', { class: 'hours' });
-  const models = h('div', { class: 'models' });
+  const models = h('div', { class: 'models' }), panels = h('div', { class: 'panels' }, pools, hours);
   const hostField = h('input', {
     id: 'host', type: 'search', value: query.host, placeholder: 'Host, rack or gpu-*', 'aria-label': 'Show only these hosts',
     onchange: (event) => { location.hash = to({ host: event.target.value.trim() }); },
@@ -26,17 +26,18 @@ export async function draw(place, parameters, signal) {
       if (!query.host || ![400, 404].includes(error.status)) throw error;
       return { hosts: [], pools: [], queue: { claims: [] }, summary: { hosts: 0, models: [] } }; // no such host
     });
+    tell('back');
     // The start page of a cloud without GPUs is the map.
     if (!location.hash && !status.hosts.length) return location.replace(address('capacity'));
     if (!shown) {
       shown = true;
-      place.append(h('div', { class: 'top' }, head, filters, hostField), models, hosts, waiting, h('div', { class: 'panels' }, pools, hours));
+      place.append(h('div', { class: 'top' }, head, filters, hostField), models, hosts, waiting, panels);
       hoursChart(hours, { colourOf, to: (user) => to({ user, mine: '', free: '' }) }, signal);
     }
     const many = status.hosts.length > maxRoomyHosts;
     place.classList.toggle('many', many);
     place.classList.toggle('few', status.hosts.length <= 2);
-    if (many !== (waiting.nextSibling === hosts)) (many ? hosts : waiting).before(many ? waiting : hosts);
+    if (many !== (panels.nextSibling === hosts)) (many ? panels : models).after(hosts);
     update(head, heading(status, query));
     update(filters, filterLinks(status, query, to));
     update(models, status.summary.models.map(modelCard));
@@ -95,7 +96,7 @@ function tile(g, now, to) {
     return h('li', { class: 'gpu ' + g.state }, title, h('b', {}, g.state === 'free' ? 'free' : 'out of service'), g.reason && line('div', 'reason', g.reason));
   }
   const command = holder.consumer ? label(holder) : `${holder.command || 'process'} (pid ${holder.pid})`;
-  return h('li', { class: `gpu ${g.state} ${colourOf(holder.user)}` }, title,
+  return h('li', { class: `gpu ${g.state} ${colourOf(holder.user)}`, title: endOf(holder, now) }, title,
     h('div', { class: 'who' }, holder.user ? h('a', { href: to({ user: holder.user, mine: '', free: '' }), title: holder.user }, holder.user) : h('b', {}, 'unknown'),
       ' ', h('span', { title: `running since ${new Date(holder.since).toLocaleString()}` }, duration(now - new Date(holder.since)))),
     h('div', { class: 'command', title: command }, holder.consumer ? link('projects', { consumer: holder.consumer }, command || 'claim') : h('bdi', {}, command)),
