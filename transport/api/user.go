@@ -5,6 +5,7 @@ import (
 	"net/http"
 	"slices"
 
+	"github.com/treenode/treenode/cluster"
 	"github.com/treenode/treenode/fsm/tree"
 	"github.com/treenode/treenode/internal/usertoken"
 	"github.com/treenode/treenode/transport/policy"
@@ -93,7 +94,28 @@ func (c *call) removeUser() (response, error) {
 	if release && !c.s.policy.Allows(policy.WriteConsumers, c.out.identity, "") {
 		return response{}, forbidden(policy.WriteConsumers)
 	}
-	return c.mutateUser(tree.RemoveUser{Name: c.r.PathValue("user"), Release: release})
+	op := tree.RemoveUser{Name: c.r.PathValue("user"), Release: release}
+	if c.query.Get(wire.ParamDryRun) != "true" {
+		if err := c.cancelWaitingClaims(op); err != nil {
+			return response{}, err
+		}
+	}
+	return c.mutateUser(op)
+}
+
+// cancelWaitingClaims takes a user's claims out of the queue, unless the removal is going to be rejected.
+// It must come first, or they could be given what the removal releases.
+func (c *call) cancelWaitingClaims(op tree.RemoveUser) error {
+	if trial, err := c.dryRun(tree.Txn{Ops: []tree.Op{op}}); err != nil || trial.Refused != nil {
+		return err
+	}
+	waiting, err := c.live(c.r.Context(), cluster.LiveRequest{Owner: cluster.Owner{User: op.Name, Login: op.Name}, QueueLimit: wire.MaxQueueLimit})
+	for i := 0; err == nil && i < len(waiting.Queue); i++ {
+		if item := &waiting.Queue[i]; item.User == op.Name {
+			_, err = c.live(c.r.Context(), cluster.LiveRequest{Cancel: &cluster.Cancellation{ID: item.ID, By: c.out.identity.User}})
+		}
+	}
+	return err
 }
 
 func (c *call) putUserToken() (response, error) {

@@ -55,7 +55,7 @@ type stateCollector struct {
 	answers, maxAnswers, answerBytes, maxAnswerBytes                                  scrapeGauge
 	capacity, used, reserved, capacityAge                                             scrapeGauge
 	expiry                                                                            scrapeGauge
-	limits, userLimits, samples, waiting                                              scrapeGauge
+	limits, userLimits, users, samples, waiting                                       scrapeGauge
 }
 
 func newStateCollector(f *families, m *Metrics) *stateCollector {
@@ -122,6 +122,7 @@ func newStateCollector(f *families, m *Metrics) *stateCollector {
 
 		limits:     f.scrapeGauge("treenode_limits", "Limits of what projects may hold in the node's state."),
 		userLimits: f.scrapeGauge("treenode_user_limits", "Limits of users, including defaults, in the node's state."),
+		users:      f.scrapeGauge("treenode_users", "Stored users, including the agents of hosts, in the node's state."),
 		samples:    f.scrapeGauge("treenode_gpus_measured", "GPUs whose memory and utilization an agent has reported; on the leader."),
 		waiting:    f.scrapeGauge("treenode_claims_waiting", "Claims that wait for room; on the leader."),
 	}
@@ -221,6 +222,7 @@ func (c *stateCollector) collectView(out chan<- prometheus.Metric, view *fsm.Vie
 	c.holds.send(out, float64(view.Tree.NumHolds()))
 	c.limits.send(out, float64(view.Tree.NumLimits()))
 	c.userLimits.send(out, float64(view.Tree.NumUserLimits()))
+	c.users.send(out, float64(view.Tree.NumUsers()))
 	c.allocations.send(out, float64(view.Tree.NumClaims()))
 	c.revision.send(out, float64(view.Tree.Revision()))
 	c.index.send(out, float64(view.Index))

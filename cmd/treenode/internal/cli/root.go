@@ -28,6 +28,7 @@ import (
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/servecmd"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/setupcmd"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/statuscmd"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/usercmd"
 )
 
 // Main runs the command line and returns the exit code.
@@ -137,6 +138,6 @@ func clientCommands() []*cobra.Command {
 		statuscmd.NewStatus(), providercmd.NewTree(), providercmd.NewProvider(), providercmd.NewInventory(), providercmd.NewTrait(), providercmd.NewClass(), providercmd.NewAggregate(), providercmd.NewDevice(),
 		claimcmd.NewClaim(), runcmd.NewRun(), providercmd.NewCordon(), providercmd.NewUncordon(), providercmd.NewDrain(), providercmd.NewTxn(), providercmd.NewReshape(), clustercmd.NewCluster(), clustercmd.NewHealth(), agentcmd.NewAgent(), datacmd.NewBackup(),
 		applycmd.NewApply(), applycmd.NewDiff(), applycmd.NewFarm(), clustercmd.NewDoctor(), clustercmd.NewTop(), auditcmd.NewWatch(), auditcmd.NewHistory(), findcmd.NewFind(), findcmd.NewWhy(), findcmd.NewFit(), claimcmd.NewUsage(), claimcmd.NewLimit(),
-		migratecmd.NewImport(), migratecmd.NewExport(),
+		migratecmd.NewImport(), migratecmd.NewExport(), usercmd.NewUser(),
 	}
 }

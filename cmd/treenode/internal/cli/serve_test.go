@@ -24,7 +24,7 @@ func TestServeRefuses(t *testing.T) {
 	data := filepath.Join(dir, "data")
 	for _, c := range []struct{ args, want string }{
 		{"--auth kerberos", `auth: "kerberos"`},
-		{"--auth tokens", "auth-tokens-file: "},
+		{"--auth-founding-file " + policy, "auth-founding-file: "},
 		{"--auth tokens --auth-tokens-file " + policy, policy + ":1: a list is needed"},
 		{"--auth certificates", "auth-client-certs: "},
 		{"--auth-client-certs " + policy, "auth-client-certs: "},

@@ -47,6 +47,7 @@ func limits() [][2]string {
 		{"providers or consumers on a list's page", formatCount(max(wire.PageProvidersMax, wire.PageConsumersMax))},
 		{"name of a provider; of a class or trait", formatCount(state.ProviderName) + " bytes; " + formatCount(state.VocabularyName) + " bytes"},
 		{"reason of a cordon", "255 characters"},
+		{"stored users and agents; tokens of each", formatCount(tree.MaxUsers) + "; " + formatCount(tree.MaxUserTokens)},
 		{"an amount", formatCount(state.Amount)},
 		{"a repeated request gets its first answer", formatCount(int(fsm.RequestWindow/3600e6)) + " hour"},
 		{"a request's time", formatSeconds(cluster.DefaultTiming().Request)},

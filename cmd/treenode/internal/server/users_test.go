@@ -11,6 +11,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -105,6 +106,16 @@ func TestStoredUsers(t *testing.T) {
 	}()
 	<-watching
 
+	queued, waitEnded := make(chan struct{}), make(chan error, 1)
+	go func() {
+		everything := wire.FindClaim{Question: wire.Question{Groups: []wire.Group{{Resources: map[string]int64{"VCPU": 8}}}}, ForSeconds: 600}
+		signal := sync.OnceFunc(func() { close(queued) })
+		_, err := ann.ClaimInTurn(ctx, everything, time.Hour, func(wire.Waiting) { signal() })
+		signal()
+		waitEnded <- err
+	}()
+	<-queued
+
 	// A replaced token can only renew the claims that it leaves behind, and learns of their release.
 	newToken, err := root.IssueToken(ctx, "ann", "")
 	ok(nil, err)
@@ -129,6 +140,13 @@ func TestStoredUsers(t *testing.T) {
 		}
 	}
 	expectCode(t, wire.CodeUnauthenticated)(nil, <-watchEnded)
+
+	if err := <-waitEnded; !client.IsRejected(err) {
+		t.Errorf("the waiting claim ended with %v", err)
+	}
+	if page, err := root.ConsumersPage(ctx, 0, ""); err != nil || len(page.Consumers) > 0 {
+		t.Errorf("claims are left: %+v, %v", page.Consumers, err)
+	}
 
 	history, err := root.HistoryPage(ctx, "user:ann", time.Time{}, 10, "")
 	if err != nil || len(history.Records) != 3 || history.Records[0].User != "root" || history.Records[0].Ops[0] != "remove_user" {

@@ -109,8 +109,9 @@ func newRemove() *cobra.Command {
 	cmd := remote.AddMutationFlags(&cobra.Command{
 		Use:   "remove NAME",
 		Short: "Remove a user, or one of their tokens",
-		Long: "Remove a user. Their tokens stop working on every node, and their open watches end within seconds.\n\n" +
-			"Their claims stay, and their running jobs can finish. With --release the claims end, and the jobs stop with\n" +
+		Long: "Remove a user. Their tokens stop working on every node, their open watches end within seconds, and their\n" +
+			"waiting claims are canceled.\n\n" +
+			"Their other claims stay, and their running jobs can finish. With --release the claims end, and the jobs stop with\n" +
 			"exit code 123. The last administrator cannot be removed.",
 		Example: "  treenode user remove ann\n  treenode user remove ann --release\n  treenode user remove ann --token-name ci",
 		Args:    cobra.ExactArgs(1),
