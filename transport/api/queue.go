@@ -81,6 +81,9 @@ func (c *call) listQueue() (response, error) {
 }
 
 func (c *call) cancelWaiting() (response, error) {
+	if !c.s.policy.Allows(policy.ReadConsumers, c.out.identity, "") { // the response, and an error, name the claim's user
+		return response{}, forbidden(policy.ReadConsumers)
+	}
 	view, err := c.s.node.Read(c.r.Context(), cluster.Linearizable, 0)
 	if err != nil {
 		return response{}, err
