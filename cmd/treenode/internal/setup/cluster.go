@@ -24,6 +24,7 @@ const (
 	clusterFile = "cluster.json"
 	peerCAName  = "peer-ca"
 	apiCAName   = "api-ca"
+	peerCRLFile = peerCAName + ".crl"
 	// APICAFile holds the certificate that clients trust.
 	APICAFile = apiCAName + ".crt"
 	// AdminLoginFile holds the first administrator's login line.
@@ -51,6 +52,7 @@ type Cluster struct {
 
 	dir           string
 	peerCA, apiCA certs.Pair
+	peerCRL       []byte // nil until a certificate is revoked
 	adminToken    string // known only after NewCluster
 	lock          *os.File
 }
@@ -64,6 +66,9 @@ type Machine struct {
 	Invited time.Time `json:"invited,omitzero"`
 	// Replaces is the lost node whose place this one takes.
 	Replaces string `json:"replaces,omitempty"`
+	// PeerCerts are the unexpired peer certificates of the node, in PEM. They are revoked
+	// when it is replaced.
+	PeerCerts []string `json:"peer_certs,omitempty"`
 }
 
 // DefaultDir returns the cluster's directory in the user's configuration directory.
@@ -179,6 +184,9 @@ func OpenCluster(dir string) (_ *Cluster, err error) {
 	if c.apiCA, err = readPair(filepath.Join(dir, apiCAName)); err != nil {
 		return nil, err
 	}
+	if c.peerCRL, err = os.ReadFile(filepath.Join(dir, peerCRLFile)); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return nil, err
+	}
 	return c, nil
 }
 
@@ -186,7 +194,14 @@ func OpenCluster(dir string) (_ *Cluster, err error) {
 func (c *Cluster) Close() { _ = c.lock.Close() }
 
 // Save stores the changes that Invite made.
-func (c *Cluster) Save() error { return wholefile.Write(filepath.Join(c.dir, clusterFile), c.record()) }
+func (c *Cluster) Save() error {
+	if c.peerCRL != nil {
+		if err := wholefile.Write(filepath.Join(c.dir, peerCRLFile), c.peerCRL); err != nil {
+			return err
+		}
+	}
+	return wholefile.Write(filepath.Join(c.dir, clusterFile), c.record())
+}
 
 func (c *Cluster) record() []byte {
 	text, _ := json.MarshalIndent(c, "", "  ") // has no value that can fail

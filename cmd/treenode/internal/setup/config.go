@@ -84,6 +84,9 @@ func (l Layout) nodeConfig(inv *Invitation) ([]file, []setting) {
 		{"auth", "tokens"},
 		{"auth_founding_file", put("founding.json", credentials)},
 	}
+	if secrets.PeerCRL != "" {
+		settings = append(settings, setting{"peer_crl", put(peerCRLFile, secrets.PeerCRL)})
+	}
 	return files, settings
 }
 
@@ -95,6 +98,8 @@ func (l Layout) agentConfig(inv *Invitation) ([]file, []setting) {
 		{"TREENODE_CACERT", ca},
 		{"TREENODE_TOKEN_FILE", token},
 		{"TREENODE_HOST_NAME", inv.Name},
+		// Unlike the machine-id, this survives a reinstallation and differs between clones.
+		{"TREENODE_IDENTITY", inv.Name + "-" + checksum([]byte(inv.CA))[:12]},
 	}
 }
 

@@ -45,6 +45,8 @@ type NodeSecrets struct {
 	PeerKey  string `json:"peer_key"`
 	APICert  string `json:"api_cert"`
 	APIKey   string `json:"api_key"`
+	// PeerCRL lists the revoked peer certificates, if there are any.
+	PeerCRL string `json:"peer_crl,omitempty"`
 	// Founding is set if all of Invitation.Nodes found the cluster together.
 	Founding  []founding.Credential `json:"founding,omitempty"`
 	JoinToken string                `json:"join_token,omitempty"`

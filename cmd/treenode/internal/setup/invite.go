@@ -6,9 +6,11 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/treenode/treenode/client"
+	"github.com/treenode/treenode/cluster/input"
 	"github.com/treenode/treenode/transport/certs"
 	"github.com/treenode/treenode/transport/wire"
 )
@@ -73,12 +75,49 @@ func (c *Cluster) Invite(ctx context.Context, r InviteRequest) (*Invitation, err
 			r.Warn(fmt.Sprintf("the cluster could not be asked (%s), so the agent's token is reused unchecked", cmp.Or(string(client.CodeOf(err)), err.Error())))
 		}
 	}
+	if added && r.Replace != "" {
+		if err := c.revoke(r.Replace); err != nil {
+			return nil, err
+		}
+	}
 	if added {
 		c.Founding = nil
+	}
+	if isNode {
+		inv.Node.PeerCRL = string(c.peerCRL)
+		m.PeerCerts = append(slices.DeleteFunc(m.PeerCerts, isExpired), inv.Node.PeerCert)
 	}
 	m.AgentToken, m.Invited = inv.AgentToken, inv.Issued
 	c.Nodes, c.Machines[r.Name] = nodes, m
 	return inv, nil
+}
+
+// revoke adds a node's peer certificates to the revocation list.
+func (c *Cluster) revoke(name string) error {
+	m := c.Machines[name]
+	if len(m.PeerCerts) == 0 {
+		return nil
+	}
+	revoked, err := input.Certificates(clusterFile, []byte(strings.Join(m.PeerCerts, "")))
+	if err != nil {
+		return err
+	}
+	ca, err := certs.LoadAuthority(c.peerCA)
+	if err != nil {
+		return err
+	}
+	list, err := ca.Revoke(c.peerCRL, revoked, ca.Ends())
+	if err != nil {
+		return err
+	}
+	m.PeerCerts, m.Replaces = nil, ""
+	c.peerCRL, c.Machines[name] = list, m
+	return nil
+}
+
+func isExpired(certPEM string) bool {
+	all, err := input.Certificates(clusterFile, []byte(certPEM))
+	return err == nil && time.Now().After(all[0].NotAfter)
 }
 
 // nodesAfter returns the nodes with the request's changes.

@@ -102,7 +102,7 @@ func (o *inviteOptions) run(cmd *cobra.Command, name string) (err error) {
 		render.Linef(errs, "Invited %s as a node at %s. Its certificates expire on %s.", name, inv.Self().API(), inv.Expires().Format(time.DateOnly))
 	}
 	if o.replace != "" {
-		render.Linef(errs, "Revoke the lost machine's token: treenode user remove %s", usertoken.AgentName(o.replace))
+		render.Linef(errs, "New invitations revoke the peer certificates of %s. To revoke its agent's token too:\n  treenode user remove %s", o.replace, usertoken.AgentName(o.replace))
 	}
 	if slices.Equal(before, c.Nodes) {
 		return nil
