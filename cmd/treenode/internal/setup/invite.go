@@ -195,7 +195,7 @@ func checkAgentToken(ctx context.Context, inv *Invitation, endpoints []string) e
 	}
 	defer c.Close()
 	_, err = c.WhoAmI(ctx)
-	return err
+	return Brief(err)
 }
 
 // nodeSecrets issues a node's certificates.

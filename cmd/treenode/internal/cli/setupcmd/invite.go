@@ -132,6 +132,7 @@ func (o *inviteOptions) connect(cmd *cobra.Command, nodes []setup.Node) (*client
 // explain adds advice to an error of Invite.
 func (o *inviteOptions) explain(err error, name string, nodes []setup.Node) error {
 	var failed *client.Error
+	err = setup.Brief(err)
 	switch {
 	case !errors.As(err, &failed):
 		return cmdutil.Usagef("%w", err)
@@ -145,7 +146,7 @@ func (o *inviteOptions) explain(err error, name string, nodes []setup.Node) erro
 	for _, n := range nodes {
 		names = append(names, n.Name)
 	}
-	return fmt.Errorf("%s can be invited only while the cluster runs: let %s join first.\n%w", name, strings.Join(names, ", "), err)
+	return fmt.Errorf("%s can be invited only while the cluster runs: %w\nIn a new cluster, let %s join first", name, err, strings.Join(names, ", "))
 }
 
 // updateEndpoints puts changed nodes into the user's own login, and says how others get them.

@@ -16,6 +16,7 @@ import (
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/remote"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/render"
+	"github.com/treenode/treenode/cmd/treenode/internal/setup"
 	"github.com/treenode/treenode/cmd/treenode/internal/treeview"
 	"github.com/treenode/treenode/transport/wire"
 )
@@ -119,7 +120,7 @@ func (o *loginOptions) verify(cmd *cobra.Command, l login.Login) (client.Identit
 	case client.CodeOf(err) == wire.CodeUnauthenticated:
 		err = &cmdutil.CodeError{Code: cmdutil.ExitRejected, Err: errors.New("the cluster rejects the token: it was replaced, or its user was removed. Ask an administrator for a new line")}
 	case err != nil:
-		err = fmt.Errorf("the cluster at %s can't be used from this machine: %w", strings.Join(l.Endpoints, ","), err)
+		err = fmt.Errorf("the cluster can't be used from this machine: %w", setup.Brief(err))
 	}
 	return who, err
 }
