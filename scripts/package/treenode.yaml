@@ -10,7 +10,7 @@
 # name of this node (default: the host's name at the first start)
 #node_id: ""
 
-# directory for this node's data; made if missing
+# directory for this node's data; created if missing
 #data_dir: ""
 
 # host:port of the HTTP API
@@ -25,29 +25,28 @@
 # number of new nodes that form a cluster together
 bootstrap_expect: 3
 
-# host:port of other nodes' peer ports, comma-separated; this node's own may be
-# among them
+# host:port of other nodes' peer ports, comma-separated; may include this node
 #join: []
 
 # keep a copy and serve reads, but never vote
 #nonvoter: false
 
-# node id of a member that is lost: this node takes its place when it joins
+# ID of a lost member that this node replaces when it joins
 #replace: ""
 
-# format of the log on disk: wal or bolt (default: the one that the data
-# directory has; wal in a new one)
+# on-disk log format: wal or bolt (default: that of the data directory; wal for
+# a new one)
 #raft_log: ""
 
-# MiB of disk to keep free: with less, the node stops leading (default: a
-# twentieth of the file system, 256 at most)
+# MiB of disk to keep free; with less, the node gives up leadership (default: 5%
+# of the file system, at most 256)
 #disk_reserve: 0
 
-# PEM file with the API's certificate and its intermediate CAs; read again when
-# it changes, as all of these files are
+# PEM file with the API's certificate and intermediate CAs; all TLS files are
+# reloaded when they change
 #tls_cert: ""
 
-# PEM file with that certificate's key
+# PEM file with the key for --tls-cert
 #tls_key: ""
 
 # PEM file with the CAs of clients' certificates; clients may still connect
@@ -62,160 +61,162 @@ bootstrap_expect: 3
 # cert node")
 #peer_cert: ""
 
-# PEM file with that certificate's key
+# PEM file with the key for --peer-cert
 #peer_key: ""
 
 # file with the token that lets this new node join a cluster (see "treenode
 # cluster token new")
 #join_token_file: ""
 
-# with --peer-cert: new nodes need such a token to join; set it alike on all
-# nodes
+# with --peer-cert: require a join token from new nodes; use the same value on
+# all nodes
 #join_token_required: true
 
 # file with revocation lists of the nodes' CAs, PEM or DER
 #peer_crl: ""
 
-# listen on other addresses than loopback where TLS or authentication is missing
+# allow listening on non-loopback addresses without TLS or authentication
 #insecure_listen: false
 
 # how long a request may take
 #request_timeout: 10s
 
-# connections to the API from one address at a time; loopback and
-# --trusted-proxies have no limit; 0 for no limit
+# maximum concurrent API connections per client address, except loopback and
+# --trusted-proxies; 0 for no limit
 #connections_per_address: 4096
 
-# addresses and prefixes (10.0.0.0/24) of load balancers in front of the API:
-# their headers Forwarded and X-Forwarded-* are believed
+# addresses and prefixes (10.0.0.0/24) of load balancers whose Forwarded and
+# X-Forwarded-* headers are trusted
 #trusted_proxies: []
 
-# most KiB that the URL and headers of a request may have
+# maximum size of a request's URL and headers, in KiB
 #request_head_kib: 64
 
-# how often the nodes' states are compared while they change; 0 for never
+# how often to compare the nodes' states while they change; 0 for never
 #checkpoint_interval: 1m0s
 
-# newest level of log entries to use: a lower one than treenode version says
-# keeps the way back to an older version open (default: all)
+# highest log entry level to write; one below that of "treenode version" keeps a
+# downgrade possible (default: the highest)
 #entry_level: 0
 
-# pause between two searches for damage in the files on disk
+# interval between checks of the files on disk for corruption
 #scrub_interval: 1h0m0s
 
-# entries of the log after which a snapshot is written; 32 MiB of log are enough
-# too (default: 16384)
+# write a snapshot after this many log entries, or after 32 MiB of log (default:
+# 16384)
 #snapshot_threshold: 0
 
 # how users prove who they are: noauth2 believes the token (user:project),
-# keystone asks Keystone, tokens and certificates have files
+# keystone asks Keystone, tokens accepts stored users and a token file,
+# certificates has a file
 #auth: noauth2
 
 # YAML file with the keys of a section keystone_authtoken: auth_url, username,
 # password, …
 #auth_keystone_file: ""
 
-# YAML file with the tokens of --auth tokens; see "treenode token"
+# YAML file with tokens for --auth tokens, beside the stored users; see
+# "treenode token"
 #auth_tokens_file: ""
 
-# YAML file that maps client certificates to users, beside --auth keystone,
-# tokens or certificates
+# file with the first users of a new cluster, which stores them once; "treenode
+# join" writes it
+#auth_founding_file: ""
+
+# YAML file that maps client certificates to users; for --auth keystone, tokens
+# or certificates
 #auth_client_certs: ""
 
-# requests a second that each user of a project may send; 0 for no limit
+# requests per second for each user of a project; 0 for no limit
 #rate_limit: 0
 
-# requests that may come at once within --rate-limit (default: those of two
-# seconds)
+# burst size for --rate-limit (default: two seconds of requests)
 #rate_limit_burst: 0
 
-# file of mode 0600 with the keys that the data directory is encrypted with, a
-# line name:base64 for each, the active one first; TREENODE_ENCRYPTION_KEYS may
-# hold the same instead (default: nothing is encrypted)
+# file (mode 0600) with the keys that encrypt the data directory: one
+# name:base64 per line, the active key first; TREENODE_ENCRYPTION_KEYS can hold
+# the keys instead (default: no encryption)
 #encryption_key_file: ""
 
-# who may do what in both APIs: secure, legacy or open
+# authorization policy for both APIs: secure, legacy or open
 #policy_mode: secure
 
 # serve /metrics to everyone, without authentication
 #metrics_for_all: false
 
-# YAML file with rules in oslo.policy's language that override single rules of
-# the mode; it is read again when it changes
+# YAML file with oslo.policy rules that override those of the mode; reloaded
+# when it changes
 #policy_file: ""
 
-# directories with more policy files, comma-separated; the last file that has a
-# rule counts (default: policy.d beside --policy-file, if it is there)
+# directories with more policy files, comma-separated; later files override
+# earlier ones (default: policy.d next to --policy-file, if it exists)
 #policy_dir: []
 
-# origins whose scripts browsers let read answers, comma-separated
+# origins allowed to make cross-origin requests, comma-separated
 #cors_origin: []
 
-# project of what Placement microversions below 1.8 claim (default: the zero
-# UUID)
+# project for claims made with Placement microversions below 1.8 (default: the
+# zero UUID)
 #incomplete_project: ""
 
-# user of what Placement microversions below 1.8 claim (default: the zero UUID)
+# user for claims made with Placement microversions below 1.8 (default: the zero
+# UUID)
 #incomplete_user: ""
 
-# choose allocation candidates at random before a request's limit cuts them
+# shuffle allocation candidates before applying a request's limit
 #candidates_random: false
 
-# most allocation candidates to generate for a request; 0 for no limit
+# maximum allocation candidates to generate per request; 0 for no limit
 #candidates_max: 0
 
-# most searches at a time, of the Placement API and of /v1 each; one more waits
-# 2 s, then gets 503 (default: twice the processors)
+# maximum concurrent searches, each for the Placement API and /v1; further ones
+# wait 2 s, then get 503 (default: twice the number of CPUs)
 #searches_max: 0
 
 # depth-first: all candidates of a tree, then the next tree's; breadth-first:
 # trees take turns
 #candidates_order: depth-first
 
-# best allocation candidates first, one of each tree: pack (fullest afterwards)
-# or spread (emptiest); --candidates-order and --candidates-random are ignored
-# then
+# return the best allocation candidates first, one per tree: pack (fullest
+# afterwards) or spread (emptiest); overrides --candidates-order and
+# --candidates-random
 #candidates_prefer: ""
 
-# size in bytes from which Placement answers are compressed for clients that
-# accept gzip; 0 for never
+# gzip Placement responses of at least this many bytes; 0 for never
 #compress_from: 0
 
-# directory for the audit: every change and who asked for it; made if missing
-# (default: no audit is kept)
+# directory for the audit log of every change and who made it; created if
+# missing (default: no audit log)
 #audit_dir: ""
 
-# directory for the audit if nothing sets --audit-dir; a node that can't write
-# it goes on, and the audit has a gap; not used beside an encrypted data
-# directory
+# audit directory to use if --audit-dir is not set; write errors leave a gap
+# instead of stopping the node; ignored if the data directory is encrypted
 #default_audit_dir: ""
 
-# MiB after which the audit goes on in a new file
+# size in MiB at which a new audit file is started
 #audit_file_mib: 64
 
-# how many files of the audit are kept
+# number of audit files to keep
 #audit_files: 16
 
-# URL of an OpenTelemetry collector for traces by OTLP over HTTP, such as
-# http://127.0.0.1:4318 (default: what $OTEL_EXPORTER_OTLP_ENDPOINT says, or
-# none are sent)
+# URL of an OpenTelemetry collector for traces (OTLP over HTTP), such as
+# http://127.0.0.1:4318 (default: $OTEL_EXPORTER_OTLP_ENDPOINT, or no tracing)
 #otlp_endpoint: ""
 
-# share of the requests that are traced, from 0 to 1; a request with a
-# traceparent follows that (also $OTEL_TRACES_SAMPLER)
+# fraction of requests to trace, from 0 to 1; a traceparent header overrides it
+# (also $OTEL_TRACES_SAMPLER)
 #trace_sample: 0.01
 
-# file of flavors as for "treenode fit": the metric treenode_flavor_fits and the
-# page tell how many more of each fit
+# flavors file, as for "treenode fit"; the metric treenode_flavor_fits and the
+# web page show how many more of each fit
 #flavors_file: ""
 
-# exit with code 70 once the cluster has removed this node, or its state
-# differs; if false, stay down and say so, for supervisors that start everything
-# again
+# exit with code 70 if the node is removed from the cluster or its state
+# diverges; if false, log it and stay idle, for supervisors that always restart
 #exit_when_removed: true
 
-# serve a page for people at /ui: capacity, claims, changes and the cluster; it
-# only reads
+# serve a read-only web page at /ui with capacity, claims, changes and cluster
+# status
 #ui: true
 
 # host:port on loopback for Go's profiles (default: off)

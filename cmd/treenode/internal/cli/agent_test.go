@@ -104,7 +104,7 @@ func TestAgentOnItsMachine(t *testing.T) {
 	if _, err := devicelock.Dir(dir).Locks(nil); !errors.Is(err, devicelock.ErrNoLocks) {
 		t.Errorf("%v", err)
 	}
-	if errs := publish("/dev/null/x"); !strings.Contains(errs, "does not learn") {
+	if errs := publish("/dev/null/x"); !strings.Contains(errs, "will not know") {
 		t.Errorf("%q", errs)
 	}
 }

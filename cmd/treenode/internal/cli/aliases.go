@@ -119,7 +119,7 @@ func verbFirst() []*cobra.Command {
 func nounFirst(root *cobra.Command, verb string, args []string) ([]string, error) {
 	what, rest := args[0], args[1:]
 	if strings.HasPrefix(what, "-") {
-		return nil, cmdutil.Usagef("say what first, and flags after it: treenode %s providers %s", verb, what)
+		return nil, cmdutil.Usagef("put the kind of object before the flags: treenode %s providers %s", verb, what)
 	}
 	if noun, name, ok := strings.Cut(what, "/"); ok { // provider/host-17
 		what, rest = noun, append([]string{name}, rest...)
@@ -139,9 +139,9 @@ func nounFirst(root *cobra.Command, verb string, args []string) ([]string, error
 	if err != nil || len(left) > 0 || !noun.HasSubCommands() || noun == root {
 		switch verb {
 		case "delete":
-			return nil, cmdutil.Usagef("say what %q is: treenode provider remove %s, or treenode claim release %[2]s", what, render.ShellQuote(what))
+			return nil, cmdutil.Usagef("specify what %q is: treenode provider remove %s, or treenode claim release %[2]s", what, render.ShellQuote(what))
 		case "create":
-			return nil, cmdutil.Usagef("say what %q is, such as: treenode provider create %s", what, render.ShellQuote(what))
+			return nil, cmdutil.Usagef("specify what %q is, such as: treenode provider create %s", what, render.ShellQuote(what))
 		}
 		return append([]string{"provider", "show", what}, rest...), nil
 	}

@@ -35,7 +35,7 @@ func TestApply(t *testing.T) {
 	n := furnished(t)
 	file := applied(t, farmFile)
 	shown := succeed(t, n, "diff", "-f", file)
-	for _, line := range []string{"Nothing was changed", "+ rack-1", "+ host-1 MEMORY_MB 524288", "+ host-1 DISK_GB 1862", "+ gpu-2 PGPU 1"} {
+	for _, line := range []string{"Dry run", "+ rack-1", "+ host-1 MEMORY_MB 524288", "+ host-1 DISK_GB 1862", "+ gpu-2 PGPU 1"} {
 		if !strings.Contains(shown, line) {
 			t.Errorf("%q is not in:\n%s", line, shown)
 		}

@@ -30,7 +30,7 @@ func TestReadAsMeant(t *testing.T) {
 		{"grouped in a list of classes", "diff -f", "providers:\n- {name: big, inventories: {VCPU: 2,500, PGPU: 9}}\n", "!2,500"},
 		{"misspelt, without a value", "diff -f", farm + "VCPU: {total: 8, resreved: }\n", `!unknown key "resreved"`},
 		{"no amount", "diff -f", farm + "PGPU:\n", "!farm.yaml:4: providers[0].inventories.PGPU: "},
-		{"no total", "diff -f", "providers:\n- name: new\n  inventories:\n    PGPU: {reserved: 1}\n", "!PGPU: its total is needed"},
+		{"no total", "diff -f", "providers:\n- name: new\n  inventories:\n    PGPU: {reserved: 1}\n", "!PGPU: total is required"},
 		{"yes is true", "diff -f", farm + "VCPU: {total: 1000, no_ratio: Yes}\n", "allocation_ratio"},
 		{"a decimal comma", "diff -f", farm + "VCPU: {total: 1000, allocation_ratio: \"1,5\"}\n", "!write 1.5"},
 		{"no number", "diff -f", farm + "VCPU: {total: 1000, allocation_ratio: .nan}\n", "!a number is needed"},

@@ -41,7 +41,7 @@ func TestBackup(t *testing.T) {
 		t.Fatal(err)
 	}
 	digest := cluster.Digest(v.Digest()).String()
-	for _, want := range []string{path, digest, "sums fit", "linearizable", "index "} {
+	for _, want := range []string{path, digest, "checksums match", "linearizable", "index "} {
 		if !strings.Contains(out, want) {
 			t.Errorf("%q is missing in\n%s", want, out)
 		}
@@ -167,7 +167,7 @@ func TestInspectArchive(t *testing.T) {
 		{[]byte("treenode snapshot\n"), nil, cmdutil.ExitCorrupt, "not an archive"},
 		{newer, nil, cmdutil.ExitUsage, "version 2"},
 		{b, []string{"--entries", "1:2"}, cmdutil.ExitUsage, "archive"},
-		{b, []string{"other"}, cmdutil.ExitUsage, "alone"},
+		{b, []string{"other"}, cmdutil.ExitUsage, "cannot be compared"},
 	} {
 		out, errs, code := run(t, "", append([]string{"inspect", write(c.content)}, c.args...)...)
 		if code != c.code || !strings.Contains(errs, c.want) || out != "" {

@@ -37,7 +37,7 @@ func TestBenchUsage(t *testing.T) {
 
 func TestBenchList(t *testing.T) {
 	out, _, code := run(t, "", "bench", "--list", "--clients", "7")
-	if code != cmdutil.ExitOK || !strings.Contains(out, "claims@7") || strings.Contains(out, "claims@16") || !strings.Contains(out, "(when asked)") {
+	if code != cmdutil.ExitOK || !strings.Contains(out, "claims@7") || strings.Contains(out, "claims@16") || !strings.Contains(out, "(optional)") {
 		t.Errorf("exit code %d:\n%s", code, out)
 	}
 	out, _, code = run(t, "", "bench", "--list", "-o", "json")

@@ -38,7 +38,7 @@ func TestClaimFound(t *testing.T) {
 		t.Errorf("exit code %d\n%s%s", code, out, errs)
 	}
 	out = succeed(t, n, strings.Fields("claim new --group a:VCPU=1 --prefer pack --dry-run")...)
-	if !strings.Contains(out, "Nothing was changed") || !regexp.MustCompile(`host-\d VCPU 1 for`).MatchString(out) {
+	if !strings.Contains(out, "Dry run") || !regexp.MustCompile(`host-\d VCPU 1 for`).MatchString(out) {
 		t.Errorf("%s", out)
 	}
 	if list := succeed(t, n, "claim", "list"); strings.Count(list, "VCPU") != 4 {

@@ -122,7 +122,7 @@ func TestNoFallBackToAnotherCluster(t *testing.T) {
 				}
 			}
 			endpoints, errs, err := choose("provider list")
-			if err != nil || len(endpoints) != 1 || endpoints[0] != "other:1" || !strings.HasPrefix(errs, "asking other:1") || !strings.Contains(errs, names) {
+			if err != nil || len(endpoints) != 1 || endpoints[0] != "other:1" || !strings.HasPrefix(errs, "using other:1") || !strings.Contains(errs, names) {
 				t.Errorf("a read goes to %q, %v and says %s", endpoints, err, errs)
 			}
 		})

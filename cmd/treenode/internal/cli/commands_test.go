@@ -199,7 +199,7 @@ func TestClaimNew(t *testing.T) {
 	}
 	request := regexp.MustCompile(`request id (\S+)`).FindStringSubmatch(succeed(t, n, "trait", "add", "node1", "COMPUTE_NODE"))
 	again := succeed(t, n, "trait", "add", "node1", "COMPUTE_NODE", "--request-id", request[1])
-	if !strings.Contains(again, "had been done before") {
+	if !strings.Contains(again, "already applied earlier") {
 		t.Errorf("again:\n%s", again)
 	}
 	if errs := fails(t, n, cmdutil.ExitRejected, "trait", "add", "node1", "HW_CPU_X86_SSE", "--request-id", request[1]); !strings.Contains(errs, "request_id_reused") {
@@ -247,7 +247,7 @@ func TestDigest(t *testing.T) {
 		t.Errorf("%s", errs)
 	}
 	one.Node.Describe[1] = cluster.Member{RaftID: "n2@b", NodeID: "n2", Error: "connection refused"}
-	if errs := fails(t, one, cmdutil.ExitNotApplied, "cluster", "digest"); !strings.Contains(errs, "1 of 2 members did not answer") {
+	if errs := fails(t, one, cmdutil.ExitNotApplied, "cluster", "digest"); !strings.Contains(errs, "1 of 2 members did not respond") {
 		t.Errorf("%s", errs)
 	}
 }

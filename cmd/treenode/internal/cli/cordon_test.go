@@ -22,7 +22,7 @@ func hasInOrder(t *testing.T, text string, parts ...string) {
 
 func TestCordon(t *testing.T) {
 	n := furnished(t)
-	hasInOrder(t, succeed(t, n, "cordon", "node1_NUMA0", "--reason", "fan broken", "--dry-run"), "Nothing was changed", "+ node1_NUMA0 cordoned: fan broken")
+	hasInOrder(t, succeed(t, n, "cordon", "node1_NUMA0", "--reason", "fan broken", "--dry-run"), "Dry run", "+ node1_NUMA0 cordoned: fan broken")
 	hasInOrder(t, succeed(t, n, "cordon", "node1_NUMA0", "--reason", "fan broken"), "+ node1_NUMA0 cordoned: fan broken")
 	hasInOrder(t, succeed(t, n, "cordon", "node1_NUMA0"), "nothing changed")
 	hasInOrder(t, succeed(t, n, "tree", "node1"), "node1", "node1_NUMA0  out of service: fan broken")
@@ -37,7 +37,7 @@ func TestCordon(t *testing.T) {
 	hasInOrder(t, succeed(t, n, "claim", "new", "node1_NUMA0:VCPU=1", "--name", "trial"), "consumer ", "Note: node1_NUMA0 is out of service", "power")
 	hasInOrder(t, succeed(t, n, "claim", "release", "trial"), "done")
 
-	hasInOrder(t, succeed(t, n, "uncordon", "node1_NUMA0"), "- node1_NUMA0 cordoned: power", "Note: node1 is out of service with all below it",
+	hasInOrder(t, succeed(t, n, "uncordon", "node1_NUMA0"), "- node1_NUMA0 cordoned: power", "Note: node1 and its subtree are out of service",
 		"To undo it:\n  treenode cordon node1_NUMA0 --reason power")
 	hasInOrder(t, succeed(t, n, "provider", "show", "node1_NUMA0"), "out of service", "node1 is cordoned")
 	if out := succeed(t, n, "uncordon", "node1", "node1_NUMA0"); strings.Contains(out, "out of service") {
@@ -58,13 +58,13 @@ func TestDrain(t *testing.T) {
 	if out := succeed(t, n, "provider", "show", "node1_NUMA0"); strings.Contains(out, "out of service") {
 		t.Fatalf("a dry run did something:\n%s", out)
 	}
-	hasInOrder(t, fails(t, n, cmdutil.ExitFailure, "drain", "node1_NUMA0", "--wait", "1ms"), "train-7", "still hold", "node1_NUMA0 stays cordoned")
+	hasInOrder(t, fails(t, n, cmdutil.ExitFailure, "drain", "node1_NUMA0", "--wait", "1ms"), "train-7", "still have claims", "node1_NUMA0 stays cordoned")
 	hasInOrder(t, fails(t, n, cmdutil.ExitUsage, "drain", "node1_NUMA0", "--release"), "add --yes")
 	out, errs, code := run(t, "", "drain", "node1_NUMA0", "--release", "--yes", "--wait", "1ms", "--endpoint", n.URL)
 	if code != cmdutil.ExitOK {
 		t.Fatalf("exit code %d\n%s%s", code, out, errs)
 	}
-	hasInOrder(t, out, "node1_NUMA0 is out of service", "train-7", "Nobody holds anything of node1_NUMA0", "treenode uncordon node1_NUMA0")
+	hasInOrder(t, out, "node1_NUMA0 is out of service", "train-7", "node1_NUMA0 has no claims", "treenode uncordon node1_NUMA0")
 	fails(t, n, cmdutil.ExitRejected, "claim", "show", "train-7")
 	hasInOrder(t, succeed(t, n, "drain", "node1_NUMA0", "-o", "json"), `"provider": "node1_NUMA0"`, `"holders": []`, `"released": []`)
 }

@@ -174,7 +174,7 @@ func TestDoctorTellsHiddenFromDead(t *testing.T) {
 	t.Parallel()
 	server := httptest.NewTLSServer(http.NotFoundHandler())
 	defer server.Close()
-	for _, c := range []struct{ endpoint, want string }{{server.URL, "the certificate is not taken: x509"}, {"http://127.0.0.1:1", "no node answers"}} {
+	for _, c := range []struct{ endpoint, want string }{{server.URL, "the certificate is not trusted: x509"}, {"http://127.0.0.1:1", "no node answers"}} {
 		out, _, code := run(t, "", "doctor", "--endpoint", c.endpoint, "--timeout", "2s")
 		if code != cmdutil.ExitFailure || !strings.Contains(out, c.want) {
 			t.Errorf("%s: exit code %d\n%s", c.endpoint, code, out)

@@ -22,7 +22,7 @@ func TestImportAndExport(t *testing.T) {
 		t.Error(out)
 	}
 	out, errs, code := run(t, "", with("--verify", "--endpoint", to.URL)...)
-	if code != cmdutil.ExitFailure || !strings.Contains(errs, "does not hold what the source holds") {
+	if code != cmdutil.ExitFailure || !strings.Contains(errs, "differs from the source") {
 		t.Errorf("exit code %d: %s", code, errs)
 	}
 	golden(t, "import_verify", out)
@@ -92,7 +92,7 @@ func TestExportFails(t *testing.T) {
 func TestImportFails(t *testing.T) {
 	from, to := furnished(t), clienttest.New(t)
 	refuse(to, "/v1/txn")
-	if errs := fails(t, to, cmdutil.ExitRejected, "import", "--from", from.URL, "--from-noauth"); !strings.Contains(errs, "--resume goes on from there") {
+	if errs := fails(t, to, cmdutil.ExitRejected, "import", "--from", from.URL, "--from-noauth"); !strings.Contains(errs, "--resume to continue") {
 		t.Error(errs)
 	}
 }
@@ -104,16 +104,16 @@ func TestImportUsage(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, c := range []struct{ args, part string }{
-		{"", "from: the URL of a Placement service is needed"},
-		{"--from http://x", "how to authenticate?"},
+		{"", "from: the URL of a Placement service is required"},
+		{"--from http://x", "no credentials"},
 		{"--from-noauth", "from: the URL"},
-		{"--from http://x --from-noauth --from-token-file f", "excludes from-token-file"},
-		{"--from http://x --file f", "only one can be read"},
+		{"--from http://x --from-noauth --from-token-file f", "combined with --from-token-file"},
+		{"--from http://x --file f", "file: cannot be combined"},
 		{"--from http://x --from-token-file " + token + ".none", "from-token-file: "},
 		{"--from http://x --from-token-file " + token, "it has several lines"},
 		{"--from http://x --from-noauth --from-cacert " + token, "not a PEM file"},
 		{"--from http://x --from-noauth --from-concurrency 65", "not from 1 to 64"},
-		{"--from http://x --from-noauth --resume --merge", "exclude each other"},
+		{"--from http://x --from-noauth --resume --merge", "mutually exclusive"},
 		{"--from http://x --from-noauth --verify --prune", "verify: "},
 		{"--file " + token, "line 1: "},
 		{"--file " + token + ".none", "file: "},

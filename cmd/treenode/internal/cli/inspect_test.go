@@ -85,7 +85,7 @@ func TestInspect(t *testing.T) {
 	if code != cmdutil.ExitOK || errs != "" {
 		t.Errorf("exit code %d, %s", code, errs)
 	}
-	for _, want := range []string{digest.String(), "1 providers (1 roots)", "sums fit", "the entries lead there", "committed at least", "voter"} {
+	for _, want := range []string{digest.String(), "1 providers (1 roots)", "checksums match", "matches the log", "committed at least", "voter"} {
 		if !strings.Contains(out, want) {
 			t.Errorf("%q is missing in\n%s", want, out)
 		}
@@ -118,7 +118,7 @@ func TestInspect(t *testing.T) {
 	inspected(t, dir, nil, "provider create left")
 	inspected(t, other, nil, "provider create right")
 	out, errs, code = run(t, "", "inspect", dir, other)
-	if code != cmdutil.ExitFailure || !strings.Contains(errs, "differ") || !strings.Contains(out, "they part at index") {
+	if code != cmdutil.ExitFailure || !strings.Contains(errs, "differ") || !strings.Contains(out, "they diverge at index") {
 		t.Errorf("exit code %d\n%s%s", code, out, errs)
 	}
 	var c offline.Comparison
@@ -165,7 +165,7 @@ func TestInspectRefuses(t *testing.T) {
 	}{
 		{nil, "DIR|ARCHIVE is missing"},
 		{[]string{t.TempDir()}, "is not a data directory"},
-		{[]string{"a", "b", "--entries", "1:2"}, "only one directory"},
+		{[]string{"a", "b", "--entries", "1:2"}, "two directories"},
 		{[]string{"a", "-o", "xml"}, "output"},
 	} {
 		if _, errs, code := run(t, "", append([]string{"inspect"}, c.args...)...); code != cmdutil.ExitUsage || !strings.Contains(errs, c.want) {

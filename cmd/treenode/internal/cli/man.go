@@ -18,7 +18,7 @@ func newMan() *cobra.Command {
 	return &cobra.Command{
 		Use:     "man DIR",
 		Short:   "Write the manual pages into a directory",
-		Long:    "Write a manual page for each command into a directory that exists: treenode.1, treenode-serve.1 and so on.",
+		Long:    "Write a manual page for each command into an existing directory: treenode.1, treenode-serve.1 and so on.",
 		Example: "  treenode man /usr/local/share/man/man1",
 		Args:    cobra.ExactArgs(1),
 		Hidden:  true,

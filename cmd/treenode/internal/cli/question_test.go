@@ -80,7 +80,7 @@ func TestQuestions(t *testing.T) {
 	if errs := fails(t, n, cmdutil.ExitRejected, "find", "vcpux=1"); strings.Count(strings.ToLower(errs), "did you mean") != 1 {
 		t.Errorf("it proposes twice, or nothing: %s", errs)
 	}
-	if errs := fails(t, n, cmdutil.ExitUsage, "find", "VCPU=1,MEMORY_MB=0"); !strings.Contains(errs, "MEMORY_MB=0: an amount is at least 1") {
+	if errs := fails(t, n, cmdutil.ExitUsage, "find", "VCPU=1,MEMORY_MB=0"); !strings.Contains(errs, "MEMORY_MB=0: the amount must be at least 1") {
 		t.Error(errs)
 	}
 	if errs := fails(t, n, cmdutil.ExitRejected, "find", "VCPU=1", "--trait", "AVX512F"); !strings.Contains(errs, "did you mean HW_CPU_X86_AVX512F") {
@@ -154,11 +154,11 @@ func TestUnmet(t *testing.T) {
 	if q := told.Questions[0]; q.Request != answer.Header.Get("X-OpenStack-Request-ID") || q.Global != "req-nova" || q.Explanation.Conditions[0].Trees != 0 {
 		t.Errorf("%+v %+v", q, q.Explanation)
 	}
-	if out := succeed(t, n, "why", "--request", "req-nova"); !strings.Contains(out, "MEMORY_MB=65536 in place of 131072: 2 trees") {
+	if out := succeed(t, n, "why", "--request", "req-nova"); !strings.Contains(out, "MEMORY_MB=65536 instead of 131072: 2 trees") {
 		t.Errorf("told %s", out)
 	}
 	out := succeed(t, n, "why", "DEBUG keystoneauth.session GET "+n.URL+query+" -H \"Accept: application/json\"")
-	if !strings.Contains(out, "MEMORY_MB=65536 in place of 131072: 2 trees") {
+	if !strings.Contains(out, "MEMORY_MB=65536 instead of 131072: 2 trees") {
 		t.Errorf("told %s", out)
 	}
 	fails(t, n, cmdutil.ExitFailure, "why", "--request", "req-other")

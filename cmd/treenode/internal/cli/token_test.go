@@ -98,8 +98,8 @@ func TestTokenIntoFiles(t *testing.T) {
 	}
 	// If the entry cannot be appended, or the file is already invalid, nothing changes.
 	for name, c := range map[string]struct{ text, want string }{
-		"a list in brackets": {"[]\n", "does not fit at the end"},
-		"an end":             {plain + "...\n", "does not fit at the end"},
+		"a list in brackets": {"[]\n", "cannot append the entry"},
+		"an end":             {plain + "...\n", "cannot append the entry"},
 		"a date alone":       {plain + "  expires: 2027-06-30 12:00\n", ": entry 1: expires: a date with a time to the second"},
 	} {
 		path := filepath.Join(t.TempDir(), "tokens.yaml")

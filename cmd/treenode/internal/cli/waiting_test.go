@@ -28,12 +28,12 @@ func runUntilTimeout(t *testing.T, args []string) (stderr string, code int) {
 	t.Helper()
 	for timeout := 200 * time.Millisecond; timeout < 10*time.Second; timeout *= 2 {
 		_, stderr, code = run(t, "", append(args, "--timeout", timeout.String())...)
-		if code != cmdutil.ExitUnknown && !strings.Contains(stderr, "no answer in time") {
+		if code != cmdutil.ExitUnknown && !strings.Contains(stderr, "timed out") {
 			break
 		}
 	}
 	// A command that has waited for a while prints this notice before the error.
-	if _, rest, found := strings.Cut(stderr, "refuses connections; trying until --timeout\n"); found {
+	if _, rest, found := strings.Cut(stderr, "refuses connections; retrying until --timeout\n"); found {
 		stderr = rest
 	}
 	return stderr, code
@@ -49,7 +49,7 @@ func TestWhyNobodyAnswers(t *testing.T) {
 		endpoints, says string
 		lines           []string
 	}{
-		{gone, "treenode: the node does not answer\n", []string{"  http://" + gone + ": dial tcp " + gone + ": connect: connection refused\n"}},
+		{gone, "treenode: the node is not responding\n", []string{"  http://" + gone + ": dial tcp " + gone + ": connect: connection refused\n"}},
 		{gone + "," + nobody(t), "treenode: none of 2 nodes answers\n", nil},
 		{leaderless.URL, "treenode: no leader\n", nil},
 		{gone + "," + leaderless.URL + "," + nobody(t), "treenode: no leader: 1 of 3 nodes answers\n", []string{
@@ -61,7 +61,7 @@ func TestWhyNobodyAnswers(t *testing.T) {
 			if code != cmdutil.ExitNotApplied || !strings.HasPrefix(errs, c.says) {
 				t.Errorf("%s at %s: exit code %d, want %q first:\n%s", command, c.endpoints, code, c.says, errs)
 			}
-			for _, line := range append(c.lines, "Nothing happened; it is safe to try again.\n") {
+			for _, line := range append(c.lines, "Nothing was changed; it is safe to try again.\n") {
 				if !strings.Contains(errs, line) {
 					t.Errorf("%q is not in:\n%s", line, errs)
 				}

@@ -48,17 +48,17 @@ func NewAgent() *cobra.Command {
 			"added below the host, classes other than those of hardware, and traits other than HW_ARCH_*, HW_CPU_*,\n" +
 			"HW_NUMA_ROOT, HW_NIC_SRIOV, HW_NIC_OFFLOAD_RDMA, STORAGE_DISK_SSD, STORAGE_DISK_HDD and\n" +
 			"CUSTOM_PCI_<vendor>_<device>. The agent adds the trait COMPUTE_NODE once, which marks a machine; if you\n" +
-			"remove it, it stays away.\n\n" +
+			"remove it, it is not added again.\n\n" +
 			"Each GPU gets its model, memory and links as CUSTOM_GPU_* traits, from /proc, /sys and nvidia-smi. MIG\n" +
 			"instances and AMD partitions replace their card. A GPU that a process uses without a claim is cordoned\n" +
 			"until the process ends. --dry-run shows what the agent has read.\n\n" +
-			"If the cluster misses three calls of the agent, the host is silent: nobody gets anything new there until a\n" +
-			"minute after the next call. A host that was published with --once never counts as silent. If a device is\n" +
+			"If the cluster misses three heartbeats, the host is silent: it gets no new claims until a\n" +
+			"minute after the next heartbeat. A host that was published with --once never counts as silent. If a device is\n" +
 			"gone, the agent removes it. If it is in use, or you gave it anything, the agent cordons it until it is\n" +
 			"back.\n\n" +
 			"The agent knows a host by its machine-id, name and hardware. If these contradict each other (a cloned\n" +
-			"image, a reinstalled or renamed host), it changes nothing, names the provider in the way, and says what to\n" +
-			"do: --adopt takes over that provider with its claims; --identity and --host-name tell two hosts apart.",
+			"image, a reinstalled or renamed host), it changes nothing, names the conflicting provider, and suggests a\n" +
+			"fix: --adopt takes over that provider with its claims; --identity and --host-name tell two hosts apart.",
 		Example: "  treenode agent --endpoint 10.0.0.1:8778,10.0.0.2:8778\n  treenode agent --once --parent rack1\n" +
 			"  treenode agent --once --adopt                # this host was reinstalled or renamed\n" +
 			"  treenode agent --identity rack3-slot7        # its machine-id is that of another host\n" +
@@ -177,7 +177,7 @@ func heartbeat(ctx context.Context, s *remote.Session, host string, o agentOptio
 	}
 	_, err := s.HeartbeatWithUsage(ctx, host, every, samples)
 	if err != nil && ctx.Err() == nil && client.CodeOf(err) != wire.CodeNotFound { // an older node has no such route
-		fmt.Fprintln(s.Cmd.ErrOrStderr(), "treenode: the cluster was not told that this agent is there:", err)
+		fmt.Fprintln(s.Cmd.ErrOrStderr(), "treenode: heartbeat failed:", err)
 	}
 }
 

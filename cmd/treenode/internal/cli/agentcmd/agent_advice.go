@@ -29,10 +29,10 @@ func explainHostConflict(s *remote.Session, err error) error {
 	b.WriteString(treeview.Printable(e.Error()))
 	b.WriteString("\nNothing was changed.")
 	if !e.Taken {
-		fmt.Fprintf(&b, " If they are one host, go on with that provider and all that is claimed of it:\n  %s", s.CommandLine("--once", "true", "--adopt", "true"))
+		fmt.Fprintf(&b, " If they are the same host, take over that provider and its claims:\n  %s", s.CommandLine("--once", "true", "--adopt", "true"))
 	}
 	if len(distinguishingFlags) > 0 {
-		fmt.Fprintf(&b, "\nIf they are two, let this one differ, now and at every later start:\n  %s", s.CommandLine(distinguishingFlags...))
+		fmt.Fprintf(&b, "\nIf they are different hosts, distinguish this one, now and at every later start:\n  %s", s.CommandLine(distinguishingFlags...))
 	}
 	if e.SameIdentity {
 		b.WriteString("\nor give it a machine-id of its own (man machine-id), which other programs need too.")

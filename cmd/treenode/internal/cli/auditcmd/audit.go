@@ -25,9 +25,8 @@ var (
 func NewAudit() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "audit",
-		Short: "Show who changed what, and check that the audit is unchanged",
-		Long: "Read the audits that nodes keep with \"serve --audit-dir\": every change, who asked for it, and its\n" +
-			"outcome.",
+		Short: "Show who changed what, and verify the audit log",
+		Long:  "Read the audit logs that nodes keep with \"serve --audit-dir\": every change, who made it, and its outcome.",
 		Example: "  treenode audit show --target host-17 --since 24h\n" +
 			"  treenode audit verify /var/lib/treenode/audit",
 	}
@@ -44,13 +43,15 @@ func addOutputFlag(cmd *cobra.Command) *cobra.Command {
 func newAuditVerify() *cobra.Command {
 	return addOutputFlag(&cobra.Command{
 		Use:   "verify DIR [DIR2]",
-		Short: "Check that an audit is unchanged, or compare those of two nodes",
-		Long: "Check that nobody has changed an audit: each line has a checksum of the line before. The first line\n" +
-			"that is wrong is named.\n\n" +
-			"With two directories, check both, and find the first change in which they differ. All nodes of a\n" +
-			"cluster record the same changes. Somebody who can write the files can rewrite a whole chain: only\n" +
-			"this comparison, or a copy of its last line, shows that.\n\n" +
-			"Exit codes: 0 unchanged, and both the same; 1 they differ; 2 wrong usage; 3 changed or damaged.",
+		Short: "Verify an audit log, or compare those of two nodes",
+		Long: "Check that an audit log has not been modified: each line has a checksum of the\n" +
+			"previous one. The first bad line is reported.\n\n" +
+			"With two directories, verify both and find the first change in which they\n" +
+			"differ. All nodes of a cluster record the same changes. Anyone who can write\n" +
+			"the files can rewrite the whole chain; only this comparison, or a copy of the\n" +
+			"last line, detects that.\n\n" +
+			"Exit codes: 0 intact, and both the same; 1 they differ; 2 wrong usage; 3\n" +
+			"modified or corrupt.",
 		Example: "  treenode audit verify /var/lib/treenode/audit\n" +
 			"  treenode audit verify n1/audit n2/audit -o json",
 		Args: cobra.RangeArgs(1, 2),
@@ -92,7 +93,7 @@ func verifyAudits(s *remote.Session, dirs []string) error {
 			return err
 		}
 		if r.Lines == 0 && r.Broken == nil {
-			return cmdutil.Usagef("%s: there is no audit", dir)
+			return cmdutil.Usagef("%s: no audit log found", dir)
 		}
 		broken = broken || r.Broken != nil
 		v.Audits = append(v.Audits, r)
@@ -129,30 +130,30 @@ func printVerdict(out io.Writer, v VerifyResult) error {
 }
 
 func auditPairs(r *audit.Report) [][]string {
-	begins := "from its first line on"
+	begins := "at the first line"
 	if r.After != "" {
-		begins = fmt.Sprintf("with %s, which continues %s", r.Begins, r.After)
+		begins = fmt.Sprintf("at %s, which continues %s", r.Begins, r.After)
 	}
 	pairs := [][]string{
 		{"audit", r.Dir}, {"node", render.OrDash(r.Node)}, {"cluster", render.OrDash(r.Cluster)},
-		{"lines", fmt.Sprintf("%d in %d files, %d of changes; the chain is there %s", r.Lines, r.Files, r.Changes, begins)},
+		{"lines", fmt.Sprintf("%d in %d files, %d of changes; the chain starts %s", r.Lines, r.Files, r.Changes, begins)},
 	}
 	if r.First > 0 {
 		pairs = append(pairs, []string{"entries", fmt.Sprintf("%d to %d, %s to %s", r.First, r.Last, render.Timestamp(r.From), render.Timestamp(r.To))})
 	}
 	for i, g := range r.Gaps {
-		pairs = append(pairs, []string{render.FirstLabel(i, "not applied", "one by one"), fmt.Sprintf("%d to %d, which came as a snapshot", g[0], g[1])})
+		pairs = append(pairs, []string{render.FirstLabel(i, "not applied", "one by one"), fmt.Sprintf("%d to %d, received as a snapshot", g[0], g[1])})
 	}
 	if r.Torn > 0 {
 		pairs = append(pairs, []string{"torn", fmt.Sprintf("%d lines, by a crash, and written again", r.Torn)})
 	}
 	if r.Rewound > 0 {
-		pairs = append(pairs, []string{"rewound", fmt.Sprintf("%d times: the log went on in another way", r.Rewound)})
+		pairs = append(pairs, []string{"rewound", fmt.Sprintf("%d times: later entries replaced earlier ones", r.Rewound)})
 	}
 	if r.Unfinished {
 		pairs = append(pairs, []string{"unfinished", "the last line is being written, or torn"})
 	}
-	verdict := "every line is what was written after the one before"
+	verdict := "intact: every line follows from the previous one"
 	if b := r.Broken; b != nil {
 		verdict = fmt.Sprintf("BROKEN at %s, line %d: %s", b.File, b.Line, b.Reason)
 	}
@@ -175,7 +176,7 @@ func comparisonPairs(c *audit.Comparison) [][]string {
 // recordSummary formats a record as one line.
 func recordSummary(r *audit.Record) string {
 	if r == nil {
-		return "has nothing there"
+		return "has no record there"
 	}
 	resp := api.ShowAudit(r)
 	return strings.Join(append(auditRow(&resp), changeLines(&resp, nil)...), "  ")

@@ -27,7 +27,7 @@ const (
 	maxChangesShown = 12
 )
 
-var errNoAudit = errors.New("no node that was asked keeps an audit: see \"treenode serve --audit-dir\"")
+var errNoAudit = errors.New("none of the nodes keeps an audit log: see \"treenode serve --audit-dir\"")
 
 func newAuditShow() *cobra.Command {
 	var f client.AuditFilter
@@ -35,11 +35,11 @@ func newAuditShow() *cobra.Command {
 	var last int
 	cmd := remote.AddFlags(&cobra.Command{
 		Use:   "show [DIR]",
-		Short: "List who changed what, when, from what to what, and what came of it",
-		Long: "List the changes in an audit, the newest last: from a node of the cluster, or from the files in a\n" +
-			"directory. You need to be an administrator to read a node's.\n\n" +
-			"A \"gap\" marks changes that this node missed; ask another node with --endpoint.\n\n" +
-			"Exit codes: those of all commands; 3 also if the chain in a directory is broken.",
+		Short: "List changes with their author, old and new values, and outcome",
+		Long: "List the changes in an audit log, newest last: from a node of the cluster, or\n" +
+			"from the files in a directory. Reading a node's log requires an administrator.\n\n" +
+			"A \"gap\" marks changes that this node missed; try another node with --endpoint.\n\n" +
+			"Exit codes: as for all commands; also 3 if the chain in a directory is broken.",
 		Example: "  treenode audit show --target host-17 --since 24h      # who deleted it?\n" +
 			"  treenode audit show --user 5f0c2a --last 0 -o json\n" +
 			"  treenode audit show /var/lib/treenode/audit --target provider:compute1",
@@ -62,10 +62,10 @@ func newAuditShow() *cobra.Command {
 		},
 	})
 	flags := cmd.Flags()
-	flags.StringVar(&since, "since", "", "only changes since then: "+cmdutil.SinceHelp)
+	flags.StringVar(&since, "since", "", "only changes since: "+cmdutil.SinceHelp)
 	flags.StringVar(&f.User, "user", "", "only changes by the user with this id")
-	flags.StringVar(&f.Target, "target", "", "only changes of this name or UUID, also as kind:name (provider:compute1)")
-	flags.IntVar(&last, "last", defaultLast, "how many lines to show, the newest; 0 for all")
+	flags.StringVar(&f.Target, "target", "", "only changes to this name or UUID, optionally as kind:name (provider:compute1)")
+	flags.IntVar(&last, "last", defaultLast, "number of most recent records to show; 0 for all")
 	return cmd
 }
 
@@ -193,7 +193,7 @@ func changeLines(r *wire.AuditRecord, names map[string]string) []string {
 		lines = append(lines, fmt.Sprintf("… %d more (-o json)", more))
 	}
 	if r.MoreChanges > 0 {
-		lines = append(lines, fmt.Sprintf("… %d that the audit had no room for", r.MoreChanges))
+		lines = append(lines, fmt.Sprintf("… %d more that the audit log omitted", r.MoreChanges))
 	}
 	return lines
 }

@@ -24,11 +24,12 @@ func NewWatch() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "watch",
 		Short: "Show changes as they happen",
-		Long: "Show changes as they happen, each once and in order, until Ctrl-C. If no node answers, it waits and\n" +
-			"says so. With -o json there is one event a line; to resume after an event, pass its cursor as\n" +
-			"--after.\n\n" +
-			"Kinds of values: provider (names and parents), inventory, trait, aggregate, device, device_metadata,\n" +
-			"consumer, allocation, cordon, class_name, trait_name, aggregate_name.",
+		Long: "Show changes as they happen, each once and in order, until Ctrl-C. If no node\n" +
+			"responds, the command reports it and keeps trying. With -o json there is one\n" +
+			"event per line; to resume after an event, pass its cursor to --after.\n\n" +
+			"Kinds of values: provider (names and parents), inventory, trait, aggregate,\n" +
+			"device, device_metadata, consumer, allocation, cordon, class_name, trait_name,\n" +
+			"aggregate_name.",
 		Example: "  treenode watch\n  treenode watch --below rack-3 --kinds inventory,trait\n  treenode watch --project web -o json",
 		Args:    cobra.NoArgs,
 		RunE: remote.Run(func(ctx context.Context, s *remote.Session, _ []string) error {
@@ -58,12 +59,12 @@ func NewWatch() *cobra.Command {
 		}),
 	}
 	f := cmd.Flags()
-	f.StringVar(&o.After, "after", "", "the cursor of an event, or the index of an answer: begin behind it (default: now)")
-	f.StringVar(&o.Below, "below", "", "only this provider and what hangs below it")
+	f.StringVar(&o.After, "after", "", "start after this event cursor or response index (default: now)")
+	f.StringVar(&o.Below, "below", "", "only this provider's subtree")
 	f.StringVar(&o.Project, "project", "", "only consumers of this project")
 	f.StringVar(&o.Consumer, "consumer", "", "only this consumer, by UUID or name")
 	f.StringSliceVar(&o.Kinds, "kinds", nil, "only values of these kinds, such as inventory,allocation")
-	f.BoolVar(&o.Objects, "objects", false, "with -o json: whole providers and consumers, too")
+	f.BoolVar(&o.Objects, "objects", false, "with -o json: include whole providers and consumers")
 	return remote.AddFlags(cmd)
 }
 
@@ -117,7 +118,7 @@ func printEvent(s *remote.Session, e *wire.Event) error {
 		fmt.Fprintf(&b, "  … %d more (-o wide)\n", more)
 	}
 	if e.Change.MoreChanges > 0 {
-		fmt.Fprintf(&b, "  … %d that were too many to tell\n", e.Change.MoreChanges)
+		fmt.Fprintf(&b, "  … %d more that the server omitted\n", e.Change.MoreChanges)
 	}
 	_, err := io.WriteString(out, b.String())
 	return err

@@ -55,12 +55,12 @@ func (w *stallReporter) check() {
 		w.timer.Reset(stallTimeout)
 		return
 	}
-	details := "; does a proxy hold answers back?"
+	details := "; is a proxy buffering responses?"
 	if cause != "" {
 		details = nodes.Details()
 	}
 	w.reported = true
-	fmt.Fprintf(w.s.Cmd.ErrOrStderr(), "treenode: waiting: %s%s\n", cmp.Or(cause, "nothing is heard of changes, though nodes are ready"), details)
+	fmt.Fprintf(w.s.Cmd.ErrOrStderr(), "treenode: waiting: %s%s\n", cmp.Or(cause, "no events arrive, although nodes are ready"), details)
 }
 
 // gotEvent records an event and restarts the timer.
@@ -70,7 +70,7 @@ func (w *stallReporter) gotEvent() {
 	w.events++
 	w.ready = false
 	if w.reported {
-		fmt.Fprintln(w.s.Cmd.ErrOrStderr(), "treenode: going on; nothing was missed")
+		fmt.Fprintln(w.s.Cmd.ErrOrStderr(), "treenode: resumed; nothing was missed")
 		w.reported = false
 	}
 	w.timer.Reset(stallTimeout)

@@ -43,13 +43,15 @@ func NewBench() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "bench",
 		Short: "Measure the speed of a cluster, or of any Placement service",
-		Long: "Run workloads against services that speak the Placement API, check every answer, and report rates and\n" +
-			"latencies: medians over several runs, after a warm-up. Without --target, the command starts a cluster of\n" +
-			"its own on this machine, and stops it afterwards. --compare measures a second service, and prints how many\n" +
-			"times better the first is.\n\n" +
-			"Everything that it creates has \"bench\" in its name, and is removed at the end. Wrong answers count as\n" +
-			"errors, not as work. If there are any, the exit code is 1.",
-		Example: "  treenode bench                                  # three nodes of its own, all workloads\n" +
+		Long: "Run workloads against services that implement the Placement API, check every\n" +
+			"response, and report rates and latencies as medians over several runs, after a\n" +
+			"warm-up. Without --target, the command starts a temporary cluster on this\n" +
+			"machine. --compare measures a second service, and prints how many times better\n" +
+			"the first is.\n\n" +
+			"Everything that it creates has \"bench\" in its name, and is removed at the end.\n" +
+			"Wrong responses count as errors, not as work. If there are any, the exit code\n" +
+			"is 1.",
+		Example: "  treenode bench                                  # a temporary cluster, all workloads\n" +
 			"  treenode bench --list\n" +
 			"  treenode bench --workload claims --clients 1,64 --duration 10s\n" +
 			"  treenode bench --target http://10.0.0.1:8778,http://10.0.0.2:8778 -o json\n" +
@@ -75,33 +77,37 @@ func NewBench() *cobra.Command {
 		},
 	}
 	f := cmd.Flags()
-	f.StringSliceVar(&o.Workloads, "workload", nil, "workloads to run, comma-separated (default: all but those that --list says are run when asked)")
+	f.StringSliceVar(&o.Workloads, "workload", nil, "workloads to run, comma-separated (default: all except those that --list "+
+		"marks as optional)")
 	f.StringSliceVar(&o.Only, "row", nil, "only rows of these names or patterns, such as claims@64 or claims@*")
 	f.BoolVar(&o.list, "list", false, "list the workloads and their rows")
-	f.StringSliceVar(&o.targets, "target", nil, "URLs of the service to measure; clients take them in turn (default: a cluster of its own)")
+	f.StringSliceVar(&o.targets, "target", nil, "URLs of the service to measure, assigned to clients round-robin (default: a "+
+		"temporary cluster)")
 	remote.AddTLSFlags(cmd)
 	f.StringSliceVar(&o.skip, "skip", nil, "rows to leave out, by name or pattern")
 	f.StringSliceVar(&o.compare, "compare", nil, "URLs of a second service, measured after the first")
 	f.StringSliceVar(&o.skipOnCompare, "skip-on-compare", nil, "rows to leave out for the second service, by name or pattern")
-	f.StringVar(&o.token, "token", "admin", "what to send as X-Auth-Token")
-	f.IntVar(&o.nodes, "nodes", 3, "nodes of its own cluster")
-	f.StringVar(&o.dir, "dir", "", "directory below which its own cluster's data is, for the time of the run (default: the temporary one)")
-	f.StringArrayVar(&o.nodeArgs, "node-arg", nil, "a further argument of every node of its own cluster's \"serve\"; may be repeated")
-	f.BoolVar(&o.leaderOnly, "leader-only", false, "all clients talk to the leader of its own cluster, none to the others")
-	f.StringVar(&o.profile, "cpu-profile", "", "file for a CPU profile of its own cluster's leader during the first run; with several rows, one file each")
-	f.IntSliceVar(&o.Clients, "clients", []int{1, 10, 16, 64, 256, 1000}, "numbers of clients of claims")
-	f.IntVar(&o.Hosts, "hosts", 1000, "flat hosts")
-	f.IntVar(&o.Trees, "trees", 1000, "trees of candidates-tree")
-	f.IntSliceVar(&o.Sizes, "sizes", []int{1000, 10_000, 100_000}, "numbers of providers of scale, and of consumers of few")
-	f.IntVar(&o.Runs, "runs", 3, "runs of each row")
-	f.DurationVar(&o.WarmUp, "warm-up", 500*time.Millisecond, "time before the first run of each row")
-	f.DurationVar(&o.Duration, "duration", 2*time.Second, "time of each run")
-	f.DurationVar(&o.RequestTimeout, "request-timeout", 30*time.Second, "longest wait for an answer")
-	f.DurationVar(&o.RowBudget, "row-budget", 90*time.Second, "longest time for a row; runs that no longer fit are left out")
-	f.BoolVar(&o.Keep, "keep", false, "leave behind what was made")
+	f.StringVar(&o.token, "token", "admin", "value of the X-Auth-Token header")
+	f.IntVar(&o.nodes, "nodes", 3, "number of nodes in the temporary cluster")
+	f.StringVar(&o.dir, "dir", "", "parent directory for the temporary cluster's data (default: $TMPDIR)")
+	f.StringArrayVar(&o.nodeArgs, "node-arg", nil, "extra \"serve\" argument for the temporary cluster's nodes; can be repeated")
+	f.BoolVar(&o.leaderOnly, "leader-only", false, "send all requests to the temporary cluster's leader")
+	f.StringVar(&o.profile, "cpu-profile", "", "write a CPU profile of the temporary cluster's leader during the first run; one "+
+		"file per row")
+	f.IntSliceVar(&o.Clients, "clients", []int{1, 10, 16, 64, 256, 1000}, "client counts for the claims workload")
+	f.IntVar(&o.Hosts, "hosts", 1000, "number of hosts without children")
+	f.IntVar(&o.Trees, "trees", 1000, "number of trees for the candidates-tree workload")
+	f.IntSliceVar(&o.Sizes, "sizes", []int{1000, 10_000, 100_000}, "provider counts for the scale workload, and consumer counts "+
+		"for the few workload")
+	f.IntVar(&o.Runs, "runs", 3, "number of runs per row")
+	f.DurationVar(&o.WarmUp, "warm-up", 500*time.Millisecond, "warm-up time before each row")
+	f.DurationVar(&o.Duration, "duration", 2*time.Second, "duration of each run")
+	f.DurationVar(&o.RequestTimeout, "request-timeout", 30*time.Second, "time limit for a request")
+	f.DurationVar(&o.RowBudget, "row-budget", 90*time.Second, "time limit for a row; runs that do not fit are skipped")
+	f.BoolVar(&o.Keep, "keep", false, "do not delete the objects that the benchmark creates")
 	f.Uint64Var(&o.Seed, "seed", 1, "seed of the random choice of hosts")
 	f.StringVarP(&o.output, "output", "o", benchFormats[0], strings.Join(benchFormats, ", "))
-	f.StringVar(&o.save, "save", "", "file for the report as JSON, besides what is printed")
+	f.StringVar(&o.save, "save", "", "also write the report to this file as JSON")
 	cmdutil.CompleteFlag(cmd, "output", benchFormats...)
 	return cmd
 }
@@ -121,10 +127,10 @@ func (o *benchFlags) check() error {
 		}
 	}
 	if o.nodes < 1 || o.nodes > maxNodes {
-		return cmdutil.Usagef("nodes: %d; it must be from 1 to %d", o.nodes, maxNodes)
+		return cmdutil.Usagef("nodes: %d must be from 1 to %d", o.nodes, maxNodes)
 	}
 	if len(o.targets) > 0 && (o.profile != "" || o.dir != "" || o.leaderOnly || len(o.nodeArgs) > 0) {
-		return cmdutil.Usagef("cpu-profile, dir, node-arg and leader-only are for a cluster of its own, not for a --target")
+		return cmdutil.Usagef("cpu-profile, dir, node-arg and leader-only cannot be combined with --target")
 	}
 	for flag, urls := range map[string][]string{"target": o.targets, "compare": o.compare} {
 		if len(urls) > 0 {

@@ -136,7 +136,7 @@ func listWorkloads(out io.Writer, o benchFlags) error {
 	for _, w := range all {
 		about := w.About
 		if w.Asked {
-			about += " (when asked)"
+			about += " (optional)"
 		}
 		rows = append(rows, []string{w.Name, about}, []string{"", "rows: " + strings.Join(w.Rows, " ")})
 	}

@@ -39,10 +39,10 @@ const (
 func NewCert() *cobra.Command {
 	return cmdutil.Group(&cobra.Command{
 		Use:   "cert",
-		Short: "Make and show certificates",
-		Long: "Make the certificates of a first cluster: a CA for the peer ports and one for the API, what each node needs,\n" +
-			"and certificates of clients. Keys are ECDSA P-256, in files that only their owner reads; no file is ever\n" +
-			"overwritten. The keys of the CAs stay in the directory: keep it off the nodes.",
+		Short: "Create and inspect certificates",
+		Long: "Create the certificates for a new cluster: a CA for the peer ports and one for the API, node certificates, and " +
+			"client certificates. Keys are ECDSA P-256, in files readable only by their owner. No file is ever overwritten. " +
+			"The CA keys stay in the directory, so do not copy it to the nodes.",
 		Example: "  treenode cert ca --dir certs\n" +
 			"  treenode cert node n1 --dir certs --host 10.0.0.1\n" +
 			"  treenode cert client ops --dir certs\n" +
@@ -52,13 +52,13 @@ func NewCert() *cobra.Command {
 
 // addCertFlags adds --dir and --days to cmd.
 func addCertFlags(cmd *cobra.Command, dir *string, days *int, defaultDays int) {
-	cmd.Flags().StringVar(dir, "dir", "certs", "directory of the CAs, below which the others go")
-	cmd.Flags().IntVar(days, "days", defaultDays, "how many days it is valid; never longer than its CA")
+	cmd.Flags().StringVar(dir, "dir", "certs", "directory of the CAs; other certificates go in subdirectories")
+	cmd.Flags().IntVar(days, "days", defaultDays, "validity in days, capped at that of the CA")
 }
 
 func expiryAfterDays(days int) (time.Time, error) {
 	if days < 1 || days > maxDays {
-		return time.Time{}, cmdutil.Usagef("days: %d; it must be from 1 to %d", days, maxDays)
+		return time.Time{}, cmdutil.Usagef("days: %d must be from 1 to %d", days, maxDays)
 	}
 	return time.Now().Add(time.Duration(days) * 24 * time.Hour), nil
 }
@@ -68,9 +68,9 @@ func newCertCA() *cobra.Command {
 	var days int
 	cmd := &cobra.Command{
 		Use:   "ca",
-		Short: "Make a CA for the peer ports and one for the API",
-		Long: "Make peer-ca.crt and api-ca.crt with their keys. There are two CAs, so that nobody can use a certificate\n" +
-			"of the API between nodes.",
+		Short: "Create a CA for the peer ports and one for the API",
+		Long: "Create peer-ca.crt and api-ca.crt with their keys. The CAs are separate so that an API certificate cannot be used " +
+			"to impersonate a node.",
 		Example: "  treenode cert ca --dir certs",
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -101,9 +101,9 @@ func newCertNode() *cobra.Command {
 	var days int
 	cmd := &cobra.Command{
 		Use:   "node ID",
-		Short: "Make a node's certificates, of its peer port and of its API",
-		Long: "Make a directory with all that the node needs: peer.crt, which names the node id, api.crt, which is good for the\n" +
-			"hosts and for this machine's own names (localhost, 127.0.0.1, ::1), their keys, and the certificates of both CAs.",
+		Short: "Create a node's peer and API certificates",
+		Long: "Create a directory with everything the node needs: peer.crt, which names the node ID; api.crt, which is valid for " +
+			"--host and for localhost, 127.0.0.1 and ::1; their keys; and both CA certificates.",
 		Example: "  treenode cert node n1 --dir certs --host 10.0.0.1,n1.example.org",
 		Args:    cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -112,7 +112,7 @@ func newCertNode() *cobra.Command {
 				return err
 			}
 			if len(hosts) == 0 {
-				return cmdutil.Usagef("host: at least one is needed, by which clients reach the node")
+				return cmdutil.Usagef("host: at least one name or address of the node is required")
 			}
 			peers, peersPEM, err := loadAuthority(dir, peerCAFile)
 			if err != nil {
@@ -156,8 +156,8 @@ func newCertClient() *cobra.Command {
 	var days int
 	cmd := &cobra.Command{
 		Use:     "client NAME",
-		Short:   "Make a certificate of a client of the API",
-		Long:    "Make NAME.crt and NAME.key. NAME is the certificate's common name, and says who the client is.",
+		Short:   "Create a client certificate for the API",
+		Long:    "Create NAME.crt and NAME.key. NAME is the certificate's common name, which identifies the client.",
 		Example: "  treenode cert client ops --dir certs",
 		Args:    cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -166,7 +166,7 @@ func newCertClient() *cobra.Command {
 				return err
 			}
 			if strings.ContainsAny(args[0], `/\`) || strings.HasPrefix(args[0], ".") {
-				return cmdutil.Usagef("name: %q can't be the name of a file", args[0])
+				return cmdutil.Usagef("name: %q is not a valid file name", args[0])
 			}
 			api, apiPEM, err := loadAuthority(dir, apiCAFile)
 			if err != nil {
@@ -194,9 +194,9 @@ func newCertRevoke() *cobra.Command {
 	var days int
 	cmd := &cobra.Command{
 		Use:   "revoke CERTIFICATE...",
-		Short: "Put nodes' certificates on the revocation list",
-		Long: "Add certificates to peer-ca.crl, the list for \"serve --peer-crl\". Nodes that get the new list close the\n" +
-			"connections of the nodes on it. The list still counts after its end.",
+		Short: "Revoke node certificates",
+		Long: "Add certificates to peer-ca.crl, the revocation list for \"serve --peer-crl\". Nodes that get the new list " +
+			"disconnect the revoked nodes. The list is still enforced after it expires.",
 		Example: "  treenode cert revoke certs/n2/peer.crt --dir certs",
 		Args:    cobra.MinimumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -315,7 +315,7 @@ func printCerts(out io.Writer, all []certInfo) error {
 func remaining(end time.Time) string {
 	left := time.Until(end)
 	if left < 0 {
-		return " (has ended)"
+		return " (expired)"
 	}
 	return fmt.Sprintf(" (in %d days)", int(left.Hours()/24))
 }
@@ -335,7 +335,7 @@ func pairFiles(base string, p certs.Pair) []certFile {
 func writeFiles(out io.Writer, files []certFile) error {
 	for _, f := range files {
 		if _, err := os.Lstat(f.path); err == nil {
-			return cmdutil.Usagef("%s is there already; nothing was written", f.path)
+			return cmdutil.Usagef("%s already exists; nothing was written", f.path)
 		}
 	}
 	for _, f := range files {
@@ -357,7 +357,7 @@ func loadAuthority(dir, name string) (*certs.Authority, []byte, error) {
 	base := filepath.Join(dir, name)
 	cert, err := os.ReadFile(base + ".crt")
 	if err != nil {
-		return nil, nil, cmdutil.Usagef("dir: %w; \"treenode cert ca\" makes the CAs", err)
+		return nil, nil, cmdutil.Usagef("dir: %w; create the CAs with \"treenode cert ca\"", err)
 	}
 	key, err := os.ReadFile(base + ".key")
 	if err != nil {

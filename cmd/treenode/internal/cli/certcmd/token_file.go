@@ -40,7 +40,7 @@ func appendEntry(path string, e statictoken.Entry) error {
 		addition = append([]byte("\n"), addition...)
 	}
 	if err := statictoken.Check(path, append(bytes.Clone(before), addition...)); err != nil {
-		return fmt.Errorf("the entry does not fit at the end of the file, which stays as it is: %w", err)
+		return fmt.Errorf("cannot append the entry; the file is unchanged: %w", err)
 	}
 	return appendTo(path, int64(len(before)), addition)
 }

@@ -17,7 +17,7 @@ import (
 
 // addForFlag adds --for to cmd. defaultText describes its default in the help.
 func addForFlag(cmd *cobra.Command, end *time.Duration, defaultText string) {
-	cmd.Flags().DurationVar(end, "for", 0, "when the claim ends by itself, from now on: 4h, 90m, 7d (default: "+defaultText+")")
+	cmd.Flags().DurationVar(end, "for", 0, "expire the claim after this long: 4h, 90m, 7d (default: "+defaultText+")")
 }
 
 // forFlagSeconds returns --for in whole seconds, or 0 if it was not given.
@@ -36,10 +36,10 @@ func claimExtend() *cobra.Command {
 	var end time.Duration
 	cmd := &cobra.Command{
 		Use:   "extend CONSUMER --for 2h",
-		Short: "Change when a claim ends by itself",
-		Long: "Change when a claim ends by itself. The new end counts from now on, and may be earlier than the old one.\n" +
-			"For the claim of a job under \"treenode run\", this sets when the job is stopped.\n" +
-			"A claim without an end gets none: somebody relies on it.",
+		Short: "Change when a claim expires",
+		Long: "Change when a claim expires. The duration counts from now, so it can also shorten the claim. For a job under " +
+			"\"treenode run\", this sets when the job is stopped. A claim made without an expiry cannot be given one, " +
+			"because its holder relies on that.",
 		Example: "  treenode claim extend eva-notebook --for 2h",
 		Args:    cobra.ExactArgs(1),
 		RunE: remote.Run(func(ctx context.Context, s *remote.Session, args []string) error {
@@ -48,7 +48,7 @@ func claimExtend() *cobra.Command {
 				return err
 			}
 			if seconds == 0 {
-				return cmdutil.Usagef("--for is missing: how long the claim lasts from now on, such as 2h")
+				return cmdutil.Usagef("--for is required: how long the claim lasts from now, such as 2h")
 			}
 			consumer, err := consumerUUID(ctx, s, args[0])
 			if err != nil {
@@ -67,7 +67,7 @@ func claimExtend() *cobra.Command {
 			return s.ShowResult(result, err)
 		}),
 	}
-	addForFlag(cmd, &end, "it is needed")
+	addForFlag(cmd, &end, "none; required")
 	return remote.AddMutationFlags(cmd)
 }
 

@@ -23,7 +23,7 @@ func addConsumerFilterFlags(f *pflag.FlagSet, project, user, kind, class, below 
 	f.StringVar(user, "user", "", "only consumers of this user")
 	f.StringVar(kind, "type", "", "only consumers of this type, such as INSTANCE")
 	f.StringVar(class, "class", "", "only consumers that hold some of this class")
-	f.StringVar(below, "below", "", "only what is held of this provider and of those below it")
+	f.StringVar(below, "below", "", "only claims on this provider's subtree")
 }
 
 // NewUsage returns the "usage" command.
@@ -35,8 +35,8 @@ func NewUsage() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "usage",
 		Short: "Show who holds how much: by project, user, type and class",
-		Long: "Show how much is claimed of each class, or with --by who has claimed it, the largest first.\n" +
-			"\"treenode claim list\" with the same flags lists the consumers.\n\n" +
+		Long: "Show how much of each class is claimed, or with --by who has claimed it, largest first. \"treenode claim list\" " +
+			"with the same flags lists the consumers.\n\n" +
 			search.AfterHelp,
 		Example: "  treenode usage\n  treenode usage --by project --below rack-3\n  treenode usage --by project,user --class PGPU\n" +
 			"  treenode usage --by type --project web -o json",
@@ -47,7 +47,7 @@ func NewUsage() *cobra.Command {
 					return cmdutil.Usagef("by: %q is not one of %s", by, strings.Join(parts, ", "))
 				}
 				if slices.Contains(q.By[:i], by) {
-					return cmdutil.Usagef("by: %s is there twice", by)
+					return cmdutil.Usagef("by: %s is given twice", by)
 				}
 			}
 			if limit < 1 || limit > wire.UsagesMax {
@@ -71,9 +71,9 @@ func NewUsage() *cobra.Command {
 		}),
 	}
 	f := cmd.Flags()
-	f.StringSliceVar(&q.By, "by", nil, "what to tell apart, with commas: "+strings.Join(parts, ", ")+" (default: "+wire.ByClass+")")
+	f.StringSliceVar(&q.By, "by", nil, "fields to group by, comma-separated: "+strings.Join(parts, ", ")+" (default: "+wire.ByClass+")")
 	addConsumerFilterFlags(f, &q.Project, &q.User, &q.Type, &q.ResourceClass, &q.Below)
-	f.IntVar(&limit, "limit", 1000, "most lines to show")
+	f.IntVar(&limit, "limit", 1000, "maximum number of rows")
 	search.AddAfterFlag(cmd, &after)
 	cmdutil.CompleteFlag(cmd, "by", parts...)
 	return remote.AddFlags(cmd)

@@ -21,7 +21,7 @@ const maxNormalLag = 1000
 func NewCluster() *cobra.Command {
 	return remote.AddFlags(cmdutil.Group(&cobra.Command{
 		Use:     "cluster",
-		Short:   "Look at the cluster and change its members",
+		Short:   "Inspect the cluster and manage its members",
 		Example: "  treenode cluster status\n  treenode cluster remove n3",
 	}, clusterStatus(), clusterMembers(), clusterAdd(), clusterRemove(), clusterTransfer(), clusterToken(), clusterDigest(), clusterLogLevel()))
 }
@@ -29,9 +29,9 @@ func NewCluster() *cobra.Command {
 func clusterStatus() *cobra.Command {
 	return &cobra.Command{
 		Use:   "status",
-		Short: "Show who leads, and every member: who is down, behind or in trouble, and why",
-		Long: "Show the leader, and for each member whether it is down, behind or in trouble, and why. One node is\n" +
-			"asked, and asks the others.",
+		Short: "Show the leader and the health of every member",
+		Long: "Show the leader, and for each member whether it is down, lagging or failing, and why. The command queries one " +
+			"node, which queries the others.",
 		Example: "  treenode cluster status\n  treenode cluster status --endpoint 10.0.0.2:8778 -o json",
 		Args:    cobra.NoArgs,
 		RunE: remote.Run(func(ctx context.Context, s *remote.Session, _ []string) error {
@@ -53,16 +53,17 @@ func clusterStatus() *cobra.Command {
 					pairs = append(pairs, []string{"trouble", c.Trouble}, []string{"failures in a row", render.Number(uint64(max(0, c.Failures)))})
 				}
 				for _, o := range c.OtherClusters {
-					pairs = append(pairs, []string{"other cluster", o.ClusterID + " at " + o.Peer + ", where --join leads; this one goes on by itself"})
+					pairs = append(pairs, []string{"other cluster", o.ClusterID + " at " + o.Peer + ", reached by --join; this cluster runs " +
+						"independently"})
 				}
 				if e := c.Encryption; e != nil {
 					pairs = append(pairs, []string{"encrypts with", render.OrDash(e.Active)}, []string{"keys in use", render.OrDash(strings.Join(e.InUse, ", "))})
 					if e.Plain {
-						pairs = append(pairs, []string{"", "some of what it has is not encrypted yet"})
+						pairs = append(pairs, []string{"", "some data is not encrypted yet"})
 					}
 				}
 				if membersErr != nil {
-					pairs = append(pairs, []string{"members", "not known: " + membersErr.Error()})
+					pairs = append(pairs, []string{"members", "unknown: " + membersErr.Error()})
 				}
 				if err := render.Pairs(out, pairs); err != nil || membersErr != nil {
 					return err
@@ -94,7 +95,7 @@ func printFailureCount(out io.Writer, all []wire.Finding) error {
 	if failed == 0 {
 		return nil
 	}
-	_, err := fmt.Fprintf(out, "\n%d of %d checks failed. What to do: treenode doctor\n", failed, len(all))
+	_, err := fmt.Fprintf(out, "\n%d of %d checks failed. For details, run: treenode doctor\n", failed, len(all))
 	return err
 }
 
@@ -132,7 +133,7 @@ func conditionOf(m wire.Member, commit uint64, findings ...wire.Finding) string 
 func clusterMembers() *cobra.Command {
 	return &cobra.Command{
 		Use:     "members",
-		Short:   "List the members, and whether they are healthy",
+		Short:   "List the members and their health",
 		Example: "  treenode cluster members",
 		Args:    cobra.NoArgs,
 		RunE: remote.Run(func(ctx context.Context, s *remote.Session, _ []string) error {
@@ -165,10 +166,10 @@ func clusterAdd() *cobra.Command {
 	var m wire.AddMember
 	cmd := &cobra.Command{
 		Use:   "add RAFT-ID PEER",
-		Short: "Take a node into the cluster",
-		Long: "Take a node into the cluster, first without a vote, and with one once it has caught up. RAFT-ID is\n" +
-			"node@instance, as \"treenode inspect\" shows it for its data directory; PEER is host:port of its peer port.\n" +
-			"Nodes started with --join do this by themselves.",
+		Short: "Add a node to the cluster",
+		Long: "Add a node to the cluster. It starts as a non-voter, and becomes a voter once it has caught up. RAFT-ID is " +
+			"node@instance, as \"treenode inspect\" shows it; PEER is the host:port of its peer port. Nodes started with " +
+			"--join add themselves.",
 		Example: "  treenode cluster add n4@0190d5b0 10.0.0.4:8779\n  treenode cluster add n4@0190d5b0 10.0.0.4:8779 --nonvoter",
 		Args:    cobra.ExactArgs(2),
 		RunE: remote.Run(func(ctx context.Context, s *remote.Session, args []string) error {
@@ -176,7 +177,7 @@ func clusterAdd() *cobra.Command {
 			return showDone(s, s.AddMember(ctx, m), "added %s", args[0])
 		}),
 	}
-	cmd.Flags().BoolVar(&m.NonVoter, "nonvoter", false, "never give it a vote")
+	cmd.Flags().BoolVar(&m.NonVoter, "nonvoter", false, "keep it a non-voter")
 	return cmd
 }
 
@@ -195,7 +196,7 @@ func clusterRemove() *cobra.Command {
 func clusterTransfer() *cobra.Command {
 	return &cobra.Command{
 		Use:     "transfer [ID]",
-		Short:   "Hand leadership to another member",
+		Short:   "Transfer leadership to another member",
 		Example: "  treenode cluster transfer\n  treenode cluster transfer n2",
 		Args:    cobra.MaximumNArgs(1),
 		RunE: remote.Run(func(ctx context.Context, s *remote.Session, args []string) error {
@@ -203,7 +204,7 @@ func clusterTransfer() *cobra.Command {
 			if len(args) == 1 {
 				to = args[0]
 			}
-			return showDone(s, s.TransferLeadership(ctx, to), "handed leadership over")
+			return showDone(s, s.TransferLeadership(ctx, to), "transferred leadership")
 		}),
 	}
 }

@@ -31,15 +31,15 @@ func clusterLogLevel() *cobra.Command {
 	var subsystem string
 	cmd := &cobra.Command{
 		Use:   "log-level [LEVEL]",
-		Short: "Show or change how much the nodes log, while they run",
-		Long: "Show or change how much each node of --endpoint logs, without a restart. Levels are trace, debug,\n" +
-			"info, warn and error. A change lasts until the node restarts.",
+		Short: "Show or change the log level of running nodes",
+		Long: "Show or change the log level of each node in --endpoint, without a restart. Levels are trace, debug, info, warn " +
+			"and error. A change lasts until the node restarts.",
 		Example: "  treenode cluster log-level\n  treenode cluster log-level debug --subsystem raft --endpoint 10.0.0.2:8778\n" +
 			"  treenode cluster log-level info",
 		Args:              cobra.MaximumNArgs(1),
 		ValidArgsFunction: cobra.FixedCompletions(loglevel.Names, cobra.ShellCompDirectiveNoFileComp),
 	}
-	cmd.Flags().StringVar(&subsystem, "subsystem", "", "only this part: "+strings.Join(subsystems, ", ")+" (default: everything)")
+	cmd.Flags().StringVar(&subsystem, "subsystem", "", "only this subsystem: "+strings.Join(subsystems, ", ")+" (default: everything)")
 	cmdutil.CompleteFlag(cmd, "subsystem", subsystems...)
 	cmd.RunE = remote.Run(func(ctx context.Context, s *remote.Session, args []string) error {
 		if len(args) == 1 {

@@ -16,7 +16,7 @@ import (
 func clusterToken() *cobra.Command {
 	return cmdutil.Group(&cobra.Command{
 		Use:     "token",
-		Short:   "Make, list and revoke the tokens with which new nodes join",
+		Short:   "Create, list and revoke join tokens for new nodes",
 		Example: "  treenode cluster token new --node n4\n  treenode cluster token list",
 	}, clusterTokenNew(), clusterTokenList(), clusterTokenRevoke())
 }
@@ -26,8 +26,8 @@ func clusterTokenNew() *cobra.Command {
 	var lifetime time.Duration
 	cmd := &cobra.Command{
 		Use:   "new",
-		Short: "Make a token that lets one new node join",
-		Long: "Make a token that admits one new node, and print it; it can't be shown again. Start the new node\n" +
+		Short: "Create a token that lets one new node join",
+		Long: "Create a token that admits one new node, and print it; it can't be shown again. Start the new node\n" +
 			"with --join and --join-token-file.",
 		Example: "  treenode cluster token new --node n4 | install -m 0600 /dev/stdin n4.token\n" +
 			"  treenode cluster token new --expires 10m -o json",
@@ -38,7 +38,7 @@ func clusterTokenNew() *cobra.Command {
 				return err
 			}
 			return s.Show(made, func(out io.Writer) error {
-				fmt.Fprintf(s.Cmd.ErrOrStderr(), "join token %s, until %s\n", made.ID, made.Expires.Format(time.RFC3339))
+				fmt.Fprintf(s.Cmd.ErrOrStderr(), "join token %s, valid until %s\n", made.ID, made.Expires.Format(time.RFC3339))
 				_, err := fmt.Fprintln(out, made.Token)
 				return err
 			})
@@ -52,7 +52,7 @@ func clusterTokenNew() *cobra.Command {
 func clusterTokenList() *cobra.Command {
 	return &cobra.Command{
 		Use:     "list",
-		Short:   "List the tokens, used and expired ones for a week",
+		Short:   "List join tokens; used and expired ones are kept for a week",
 		Example: "  treenode cluster token list",
 		Args:    cobra.NoArgs,
 		RunE: remote.Run(func(ctx context.Context, s *remote.Session, _ []string) error {

@@ -38,8 +38,8 @@ func clusterDigest() *cobra.Command {
 	return &cobra.Command{
 		Use:   "digest",
 		Short: "Compare the members' states at one index",
-		Long: "Ask every member for the SHA-256 of its state at the same index, at least the newest one when asked, and\n" +
-			"compare. The exit code is 1 when they differ, and 4 when not all could be compared.",
+		Long: "Fetch the SHA-256 of every member's state at the same recent index, and compare them. The exit code is 1 if they " +
+			"differ, and 4 if not all could be compared.",
 		Example: "  treenode cluster digest",
 		Args:    cobra.NoArgs,
 		RunE: remote.Run(func(ctx context.Context, s *remote.Session, _ []string) error {
@@ -55,7 +55,7 @@ func clusterDigest() *cobra.Command {
 			for i, m := range cluster.Members {
 				members[i] = memberDigest{ID: m.ID, API: m.API}
 				if m.API == "" {
-					members[i].Error = "it can't be asked"
+					members[i].Error = "it has no API address"
 					if m.Error != "" {
 						members[i].Error = m.Error
 					}
@@ -107,13 +107,15 @@ func compareDigests(ctx context.Context, s *remote.Session, index uint64, member
 			index = max(index, m.Index)
 		}
 		if same && unreachable > 0 {
-			return &cmdutil.CodeError{cmdutil.ExitNotApplied, fmt.Errorf("%d of %d members did not answer; the others have the same state", unreachable, len(members))}
+			return &cmdutil.CodeError{cmdutil.ExitNotApplied, fmt.Errorf("%d of %d members did not respond; the others have the "+
+				"same state", unreachable, len(members))}
 		}
 		if same {
 			return nil
 		}
 	}
-	return &cmdutil.CodeError{cmdutil.ExitNotApplied, errors.New("the members never answered at one index, since others write all the time; try again")}
+	return &cmdutil.CodeError{cmdutil.ExitNotApplied, errors.New("the members were never at the same index, because of constant " +
+		"writes; try again")}
 }
 
 func fetchDigest(ctx context.Context, s *remote.Session, index uint64, m *memberDigest) {

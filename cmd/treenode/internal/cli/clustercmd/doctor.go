@@ -29,13 +29,15 @@ func NewDoctor() *cobra.Command {
 	var dataDir string
 	cmd := &cobra.Command{
 		Use:   "doctor",
-		Short: "Find what is wrong, and say what to do about it",
-		Long: "Ask the cluster, and each of its nodes, for common problems: nodes that can't be reached, lag or differ, a\n" +
-			"majority that one more failure would end, wrong clocks, mixed versions, certificates that end soon, names\n" +
-			"that differ only in case or blanks, and each node's trouble of the last day. With --data-dir, also check a\n" +
-			"node's directory on this machine: the disk's latency and free space, file modes, and notes that the node\n" +
-			"left there. The command changes nothing, but writes and removes a file of 4 KiB.\n\n" +
-			"Exit codes: 0 nothing fails (there may be warnings), 1 something does.",
+		Short: "Diagnose problems and suggest fixes",
+		Long: "Check the cluster and each node for common problems: nodes that are\n" +
+			"unreachable, lag or have diverged, a majority that one more failure would end,\n" +
+			"wrong clocks, mixed versions, certificates that expire soon, names that differ\n" +
+			"only in case or spaces, and each node's failures in the last day. With\n" +
+			"--data-dir, also check a node's directory on this machine: disk latency, free\n" +
+			"space, file modes, and failures that the node recorded there. The command\n" +
+			"changes nothing, except that it writes and removes a temporary file.\n\n" +
+			"Exit codes: 0 no check failed (there may be warnings), 1 a check failed.",
 		Example: "  treenode doctor --endpoint 10.0.0.1:8778,10.0.0.2:8778,10.0.0.3:8778\n" +
 			"  treenode doctor --data-dir /var/lib/treenode\n" +
 			"  treenode doctor -o json",

@@ -32,11 +32,12 @@ func checkCluster(ctx context.Context, s *remote.Session, f *findings) {
 		for _, e := range all {
 			if e.err == nil && e.status.State == "down" {
 				reportDown(e.status, f)
-				found, fix = "no node that answers is ready", "see what is said of each"
+				found, fix = "no responding node is ready", "see the findings for each node"
 			}
 		}
 		f.Bad(verdictFail, "cluster", "", cmp.Or(found, "no node answers: "+err.Error()),
-			cmp.Or(fix, "look at the nodes themselves: is the process up (systemctl status treenode), is --endpoint right, does a firewall stand between"))
+			cmp.Or(fix, "check the nodes: is the process running (systemctl status treenode), is --endpoint right, is a firewall "+
+				"in the way"))
 		return
 	}
 	f.OK("cluster", c.ClusterID, "%s answers, term %d, committed to %d", c.NodeID, c.Term, c.Commit)
@@ -74,8 +75,8 @@ func checkNode(ctx context.Context, s *remote.Session, m wire.Member, f *finding
 	case found != "":
 		f.Bad(verdictFail, "api", m.ID, "the other nodes reach it, but from here "+found, fix)
 	case err != nil:
-		f.Bad(verdictFail, "api", m.ID, m.API+" does not answer here: "+err.Error(),
-			"clients that find this node there fail too: check --listen, --advertise and what stands between")
+		f.Bad(verdictFail, "api", m.ID, m.API+" is unreachable from here: "+err.Error(),
+			"clients that use this address fail too: check --listen, --advertise and the network in between")
 	case status.Trouble != "":
 		diagnosis.Trouble(m.ID, status.Trouble, f)
 	default:
@@ -141,8 +142,8 @@ func checkDigests(ctx context.Context, s *remote.Session, members []memberDigest
 		f.OK("digest", "", "%s with the same state", render.Count(int64(len(members)), "member"))
 	case cmdutil.ExitFailure:
 		f.Bad(verdictFail, "digest", "", err.Error(),
-			"stop the nodes that differ from most (treenode cluster digest) and compare directories with \"treenode inspect\"")
+			"stop the nodes that differ from the majority (treenode cluster digest) and compare directories with \"treenode inspect\"")
 	default:
-		f.Bad(verdictWarn, "digest", "", err.Error(), "try again when less is written, or look at the nodes that did not answer")
+		f.Bad(verdictWarn, "digest", "", err.Error(), "try again when there are fewer writes, or check the nodes that did not respond")
 	}
 }

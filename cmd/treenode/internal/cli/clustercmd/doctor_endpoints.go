@@ -93,7 +93,7 @@ func checkEndpoints(all []endpointStatus, c wire.Cluster, f *findings) {
 		case found != "":
 			f.Bad(verdictFail, "endpoint", e.url, found, fix)
 		case e.err != nil:
-			f.Bad(verdictWarn, "endpoint", e.url, "no answer: "+e.err.Error(), "look at that node, or take it out of --endpoint")
+			f.Bad(verdictWarn, "endpoint", e.url, "no answer: "+e.err.Error(), "check that node, or remove it from --endpoint")
 		case e.status.State == "down": // only the node itself knows why
 			reportDown(e.status, f)
 		case !e.isMember() && (e.status.Trouble != "" || !slices.ContainsFunc(c.Members, func(m wire.Member) bool { return m.ID == e.status.NodeID })):
@@ -101,7 +101,7 @@ func checkEndpoints(all []endpointStatus, c wire.Cluster, f *findings) {
 		case e.status.ClusterID != c.ClusterID && diagnosis.HasNothing(e.status.Trouble):
 			diagnosis.Trouble(e.status.NodeID, e.status.Trouble, f)
 		case e.status.ClusterID != c.ClusterID:
-			f.Bad(verdictFail, "endpoint", e.url, "it belongs to another cluster, "+e.status.ClusterID+": what is claimed there is not claimed here",
+			f.Bad(verdictFail, "endpoint", e.url, "it belongs to another cluster, "+e.status.ClusterID+": the two do not share claims",
 				"find out which of the two your services use, and stop the nodes of the other (see docs/trouble.md, \"Two clusters\")")
 		default:
 			matching++
@@ -128,9 +128,10 @@ func diagnoseAuth(err error) (found, fix string) {
 	}
 	switch failed.Code {
 	case wire.CodeUnauthenticated:
-		return "it runs, and wants to know who asks: " + failed.Message, "give --token-file with a token of the role admin or reader (see docs/access.md)"
+		return "it is running, but requires authentication: " + failed.Message, "pass --token-file with a token that has the role admin " +
+			"or reader (see docs/access.md)"
 	case wire.CodeForbidden:
-		return "it runs, and does not tell you: " + failed.Message, "ask with a token of the role admin or reader (see docs/access.md)"
+		return "it is running, but denies access: " + failed.Message, "use a token that has the role admin or reader (see docs/access.md)"
 	default:
 		return "", ""
 	}

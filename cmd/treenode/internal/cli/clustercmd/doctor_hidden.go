@@ -30,15 +30,16 @@ func diagnoseConnection(err error, endpoints ...string) (found, fix string) {
 		certificate, _, _ = strings.Cut(certificate, " from http")
 		certificate, _, _ = strings.Cut(certificate, "; then ")
 		if strings.Contains(certificate, "has expired") {
-			return "the certificate is not taken: " + certificate,
-				"a node, or what stands before it, runs there; renew its certificate (see docs/certificates.md, \"Renew a certificate\"), or set this machine's clock"
+			return "the certificate is not trusted: " + certificate,
+				"a node or proxy is running there; renew its certificate (see docs/certificates.md, \"Renew a certificate\"), or set this machine's clock"
 		}
-		return "the certificate is not taken: " + certificate,
-			"a node, or what stands before it, runs there; give --cacert with the CA of its certificate, or make one that names the address (treenode cert)"
+		return "the certificate is not trusted: " + certificate,
+			"a node or proxy is running there; pass --cacert with the CA of its certificate, or create one that names the " +
+				"address (treenode cert)"
 	case strings.Contains(err.Error(), "This port speaks HTTPS"):
-		return "what answers speaks TLS", "a node runs there; give --cacert with the CA of its certificate, or ask it at https://"
+		return "the server uses TLS", "a node is running there; pass --cacert with the CA of its certificate, or use https://"
 	case strings.Contains(err.Error(), notTLS):
-		return "what answers does not speak TLS", "a node, or what stands before it, runs there; ask it at http://, or give it a certificate"
+		return "the server does not use TLS", "a node or proxy is running there; use http://, or give it a certificate"
 	}
 	for _, e := range endpoints {
 		u, parseErr := url.Parse(e)
@@ -46,8 +47,8 @@ func diagnoseConnection(err error, endpoints ...string) (found, fix string) {
 			continue
 		}
 		if proxy, parseErr := http.ProxyFromEnvironment(&http.Request{URL: u}); parseErr == nil && proxy != nil {
-			return "the proxy " + proxy.Redacted() + " stands before " + u.Host + ": " + err.Error(),
-				"the node may run: set NO_PROXY=" + u.Hostname() + ", and ask again"
+			return "the proxy " + proxy.Redacted() + " is used for " + u.Host + ": " + err.Error(),
+				"the node may be running: set NO_PROXY=" + u.Hostname() + ", and try again"
 		}
 	}
 	return "", ""

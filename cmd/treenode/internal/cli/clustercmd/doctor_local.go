@@ -28,11 +28,11 @@ const (
 func checkDirectory(dir string, f *findings) {
 	info, err := os.Stat(dir)
 	if err != nil || !info.IsDir() {
-		f.Bad(verdictFail, "directory", dir, fmt.Sprintf("no directory: %v", err), "give the --data-dir of the node's configuration")
+		f.Bad(verdictFail, "directory", dir, fmt.Sprintf("no directory: %v", err), "use the --data-dir from the node's configuration")
 		return
 	}
 	if mode := info.Mode().Perm(); mode&0o077 != 0 {
-		f.Bad(verdictWarn, "directory", dir, fmt.Sprintf("mode %04o: others can read what the cluster holds", mode), "chmod 0700 "+dir)
+		f.Bad(verdictWarn, "directory", dir, fmt.Sprintf("mode %04o: other users can read the cluster's data", mode), "chmod 0700 "+dir)
 	} else {
 		f.OK("directory", dir, "mode %04o", mode)
 	}
@@ -82,12 +82,12 @@ func recentCorruptionCauses(dir string) (causes []string) {
 func checkFreeSpace(dir string, f *findings) {
 	s, err := cluster.SpaceOf(dir)
 	if err != nil || s.Total == 0 {
-		f.Bad(verdictWarn, "room", dir, fmt.Sprintf("the file system does not tell: %v", err), "look with df")
+		f.Bad(verdictWarn, "room", dir, fmt.Sprintf("cannot get the free space: %v", err), "check with df")
 		return
 	}
 	free := float64(s.Free) / float64(s.Total)
 	found := fmt.Sprintf("%d MiB free, %.0f %%", s.Free>>20, 100*free)
-	fix := "make room, or give the node a larger disk: with too little it hands leadership over and takes no writes"
+	fix := "free some space, or give the node a larger disk: with too little it gives up leadership and accepts no writes"
 	switch {
 	case free < freeSpaceFail:
 		f.Bad(verdictFail, "room", dir, found, fix)
@@ -102,7 +102,8 @@ func checkFreeSpace(dir string, f *findings) {
 func checkSyncLatency(dir string, f *findings) {
 	took, err := measureSyncs(dir)
 	if err != nil {
-		f.Bad(verdictFail, "disk", dir, "nothing can be written: "+err.Error(), "is it read-only, full, or another user's? run the doctor as the node's user")
+		f.Bad(verdictFail, "disk", dir, "cannot write: "+err.Error(), "is it read-only, full, or owned by another "+
+			"user? run the doctor as the node's user")
 		return
 	}
 	slices.Sort(took)

@@ -22,18 +22,18 @@ func checkNames(ctx context.Context, s *remote.Session, f *findings) {
 	var names []string
 	for p, err := range s.Roots(reqCtx) {
 		if err != nil {
-			f.Bad(verdictWarn, "names", "", "not all names were read: "+err.Error(), "try again when less is asked of the cluster")
+			f.Bad(verdictWarn, "names", "", "could not read all names: "+err.Error(), "try again when the cluster is less busy")
 			return
 		}
 		names = append(names, p.Name)
 	}
 	similar := migrate.Alike(names)
 	for _, group := range similar {
-		f.Bad(verdictWarn, "names", group[0], "differ in letters' case or blanks only: "+render.QuotedList(group),
-			"see which of them is the host's (treenode provider show), and remove or rename the other")
+		f.Bad(verdictWarn, "names", group[0], "differ only in case or spaces: "+render.QuotedList(group),
+			"find out which one is the real host (treenode provider show), and remove or rename the other")
 	}
 	if len(similar) == 0 {
-		f.OK("names", "", "no two names are alike, of %s", render.Count(int64(len(names)), "tree"))
+		f.OK("names", "", "no similar names among %s", render.Count(int64(len(names)), "tree"))
 	}
 }
 

@@ -17,13 +17,13 @@ func checkRoles(ctx context.Context, s *remote.Session, f *findings) {
 	defer cancel()
 	lacking, err := s.Cloud.Login.Unserving(reqCtx, s.Cloud.Keystone)
 	if err != nil {
-		f.OK("roles", "", "not looked at, it takes an administrator of Keystone: %v", err)
+		f.OK("roles", "", "not checked, because it requires a Keystone administrator: %v", err)
 		return
 	}
 	for _, l := range lacking {
 		f.Bad(verdictWarn, "roles", l.User, l.Found(), l.Command())
 	}
 	if len(lacking) == 0 {
-		f.OK("roles", "", "no user of Nova's lacks the role service")
+		f.OK("roles", "", "Nova's users have the role service")
 	}
 }

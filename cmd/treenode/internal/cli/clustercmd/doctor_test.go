@@ -51,9 +51,9 @@ func TestCheckDirectory(t *testing.T) {
 func TestDiagnoseConnection(t *testing.T) {
 	for problems, want := range map[string]string{
 		notVerified + "x509: certificate has expired or is not yet valid: it is later; then the context ended": "renew its certificate",
-		notVerified + "x509: certificate signed by unknown authority":                                          "give --cacert",
-		`status 400 without an error of treenode's: "This port speaks HTTPS.\n"`:                               "give --cacert",
-		notTLS: "ask it at http://",
+		notVerified + "x509: certificate signed by unknown authority":                                          "pass --cacert",
+		`status 400 without an error of treenode's: "This port speaks HTTPS.\n"`:                               "pass --cacert",
+		notTLS: "use http://",
 	} {
 		if found, fix := diagnoseConnection(errors.New(problems)); found == "" || strings.Contains(found, "context") || !strings.Contains(fix, want) {
 			t.Errorf("%s: %q, %q, want %q", problems, found, fix, want)

@@ -24,9 +24,9 @@ func NewHealth() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "health",
 		Short: "Check that one node is ready",
-		Long: "Ask one node, the first endpoint, whether it is ready: it knows a leader and has caught up. Exit\n" +
-			"code 0 means yes; 4 means no, with the reason. Use it for health checks of containers: with 127.0.0.1:PORT,\n" +
-			"it finds out by itself whether the node wants TLS.",
+		Long: "Check whether the first endpoint is ready: it knows a leader and has caught up. Exit code 0 means yes; 4 means " +
+			"no, with the reason. Use it for container health checks: with 127.0.0.1:PORT, it detects whether the node uses " +
+			"TLS.",
 		Example: "  treenode health\n  treenode health --endpoint http://10.0.0.1:8778\n" +
 			"  treenode health --endpoint https://10.0.0.1:8778 --cacert /etc/treenode/api-ca.crt",
 		Args: cobra.NoArgs,
@@ -36,7 +36,7 @@ func NewHealth() *cobra.Command {
 				return err
 			}
 			if timeout <= 0 {
-				return cmdutil.Usagef("timeout: %v is not above 0", timeout)
+				return cmdutil.Usagef("timeout: %v must be greater than 0", timeout)
 			}
 			target, tlsConfig := found.Endpoints[0], found.TLS
 			plain := !strings.Contains(target, "://") && tlsConfig == nil // the user chose no scheme
@@ -45,7 +45,7 @@ func NewHealth() *cobra.Command {
 			}
 			u, err := url.Parse(target)
 			if err != nil || u.Host == "" || u.Scheme != "http" && u.Scheme != "https" {
-				return cmdutil.Usagef("endpoint: it is neither host:port nor a URL with http:// or https://")
+				return cmdutil.Usagef("endpoint: must be host:port or an http:// or https:// URL")
 			}
 			ctx, cancel := context.WithTimeout(cmd.Context(), timeout)
 			defer cancel()
@@ -63,7 +63,7 @@ func NewHealth() *cobra.Command {
 	}
 	cmd.Flags().StringSlice("endpoint", []string{remote.DefaultEndpoint}, "host:port or URL of the node (also $"+cmdutil.EndpointsVariable+")")
 	remote.AddTLSFlags(cmd)
-	cmd.Flags().DurationVar(&timeout, "timeout", healthTimeout, "how long to wait for the answer")
+	cmd.Flags().DurationVar(&timeout, "timeout", healthTimeout, "how long to wait for the response")
 	return cmd
 }
 

@@ -21,10 +21,11 @@ func NewTop() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "top",
 		Short: "Watch the cluster live: leader, lag, latency, fullest providers",
-		Long: "Show the leader, each node's lag, requests and latency, and the fullest providers, until you type q or\n" +
-			"Ctrl-C.\n\n" +
-			"Rates count from the last refresh, and include this command's own requests. Without a terminal, or with\n" +
-			"--once, the command prints one refresh and ends. It reads the first 5,000 providers every ten seconds.",
+		Long: "Show the leader, each node's lag, requests and latency, and the fullest\n" +
+			"providers, until you press q or Ctrl-C.\n\n" +
+			"Rates are measured since the last refresh, and include this command's own\n" +
+			"requests. Without a terminal, or with --once, the command prints once and\n" +
+			"exits. It reads the first 5,000 providers every ten seconds.",
 		Example: "  treenode top\n  treenode top --every 5s\n  treenode top --once -o json",
 		Args:    cobra.NoArgs,
 		RunE: remote.Run(func(ctx context.Context, s *remote.Session, _ []string) error {
@@ -48,7 +49,7 @@ func NewTop() *cobra.Command {
 			return render.Watch(ctx, s.Cmd.InOrStdin(), s.Cmd.OutOrStdout(), every, w.sample, func(out io.Writer) error { return w.latest.print(out) })
 		}),
 	}
-	cmd.Flags().DurationVar(&every, "every", 2*time.Second, "time between two looks")
-	cmd.Flags().BoolVar(&once, "once", false, "print one look and end")
+	cmd.Flags().DurationVar(&every, "every", 2*time.Second, "refresh interval")
+	cmd.Flags().BoolVar(&once, "once", false, "print once and exit")
 	return remote.AddFlags(cmd)
 }

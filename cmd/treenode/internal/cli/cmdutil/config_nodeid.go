@@ -24,7 +24,7 @@ func NodeID(dir, id string, log hclog.Logger) string {
 	if err != nil || meta.NodeID != fmt.Sprint(number) {
 		return id
 	}
-	log.Warn("the node keeps the name that its data directory has: put it into the configuration, in quotes", "name", meta.NodeID, "configuration", id)
+	log.Warn("keeping the node ID stored in the data directory; put it in the configuration, in quotes", "name", meta.NodeID, "configuration", id)
 	return meta.NodeID
 }
 
@@ -38,11 +38,11 @@ func DefaultNodeID(dir string) (string, error) {
 	}
 	host, err := os.Hostname()
 	if err != nil {
-		return "", fmt.Errorf("node-id: the host has no name: %w", err)
+		return "", fmt.Errorf("node-id: cannot get the host name: %w", err)
 	}
 	id := strings.Trim(invalidNodeIDChars.ReplaceAllString(host, "-"), "-._")
 	if id == "" {
-		return "", Usagef("node-id: the host's name %q can't serve as one", host)
+		return "", Usagef("node-id: cannot derive one from the host name %q", host)
 	}
 	return id[:min(len(id), 64)], nil
 }

@@ -36,7 +36,7 @@ func WarnUnknownVariables(cmd *cobra.Command, log hclog.Logger) {
 	}
 	slices.Sort(unknown)
 	for _, name := range unknown {
-		log.Warn("this environment variable is not known and does nothing", "name", name, "similar", similarVariables(name, known))
+		log.Warn("ignoring unknown environment variable", "name", name, "similar", similarVariables(name, known))
 	}
 }
 

@@ -22,7 +22,7 @@ func AddFileFlag(cmd *cobra.Command, path *string) {
 
 // AddFilesFlag is like AddFileFlag, but the flag can be repeated.
 func AddFilesFlag(cmd *cobra.Command, paths *[]string) {
-	cmd.Flags().StringArrayVarP(paths, "file", "f", nil, "YAML or JSON file; - for standard input; may be given several times")
+	cmd.Flags().StringArrayVarP(paths, "file", "f", nil, "YAML or JSON file; - for standard input; can be repeated")
 }
 
 // ReadFile decodes one YAML or JSON document into a wire type. Missing and unknown keys are errors
@@ -44,7 +44,7 @@ func ReadDocument(cmd *cobra.Command, path string, maxBytes int) (document.Value
 	name := path
 	switch path {
 	case "":
-		return document.Value{}, Usagef("file: -f FILE is needed")
+		return document.Value{}, Usagef("file: -f FILE is required")
 	case "-":
 		in, name = cmd.InOrStdin(), "standard input"
 	default:
@@ -73,7 +73,7 @@ func ParseDocument(name string, in io.Reader, maxBytes int) (document.Value, err
 		return document.Value{}, Usagef("%w", err)
 	}
 	if v.Empty() {
-		return document.Value{}, Usagef("%s: it is empty", name)
+		return document.Value{}, Usagef("%s: the file is empty", name)
 	}
 	return v, nil
 }
@@ -99,7 +99,7 @@ func ReadSmallFile(path string, maxBytes int64) ([]byte, error) {
 	defer func() { _ = f.Close() }() // opened read-only
 	text, err := io.ReadAll(io.LimitReader(f, maxBytes+1))
 	if err == nil && int64(len(text)) > maxBytes {
-		err = errors.New("it is larger than what it should hold")
+		err = errors.New("file is too large")
 	}
 	return text, err
 }

@@ -18,7 +18,7 @@ var ClassAliases = map[string]string{
 // reports that instead.
 func AmountError(class string, err error) error {
 	if other := suggestClass(class); other != "" {
-		return Usagef("there is no resource class %s%s", class, other)
+		return Usagef("unknown resource class %s%s", class, other)
 	}
 	return Usagef("%w", err)
 }
@@ -39,7 +39,7 @@ func suggestClass(class string) string {
 func ParseInventory(class string, value document.Value, base wire.Inventory, replace bool) (wire.Inventory, error) {
 	i := base
 	if other := ClassAliases[strings.ToUpper(class)]; other != "" {
-		return i, value.Refuse("there is no resource class %s%s", class, suggestClass(class))
+		return i, value.Refuse("unknown resource class %s%s", class, suggestClass(class))
 	}
 	if replace {
 		i = wire.Inventory{}
@@ -75,11 +75,11 @@ func ParseInventory(class string, value document.Value, base wire.Inventory, rep
 			}
 			i.NoRatio = i.AllocationRatio == 0
 		default:
-			return i, v.Refuse("unknown key %q; known are total, reserved, min_unit, max_unit, step_size, allocation_ratio", key)
+			return i, v.Refuse("unknown key %q; valid keys are total, reserved, min_unit, max_unit, step_size, allocation_ratio", key)
 		}
 	}
 	if i.Total == 0 {
-		return i, value.Refuse("%s: its total is needed, from 1", class)
+		return i, value.Refuse("%s: total is required and must be at least 1", class)
 	}
 	return i, nil
 }
@@ -89,9 +89,9 @@ func parseAmount(class string, v document.Value, round quantity.Rounding) (int64
 	text, ok := v.Text()
 	switch {
 	case v.Empty():
-		return 0, v.Refuse("%s has no value; an amount is needed", class)
+		return 0, v.Refuse("%s has no value; expected an amount", class)
 	case !ok:
-		return 0, v.Refuse("an amount is needed")
+		return 0, v.Refuse("expected an amount")
 	}
 	n, err := quantity.Parse(strings.ToUpper(class), text, round)
 	if err != nil {

@@ -13,9 +13,9 @@ import (
 // AddOwnerFlags adds --project, --user and --type to cmd.
 func AddOwnerFlags(cmd *cobra.Command, claim *wire.ConsumerClaim) {
 	f := cmd.Flags()
-	f.StringVar(&claim.Project, "project", "", "project of the consumer (default: as it is; unknown for a new one)")
-	f.StringVar(&claim.User, "user", "", "user of the consumer (default: as it is; unknown for a new one)")
-	f.StringVar(&claim.Type, "type", "", "type of the consumer (default: as it is; INSTANCE for a new one)")
+	f.StringVar(&claim.Project, "project", "", "project of the consumer (default: unchanged; unknown for a new one)")
+	f.StringVar(&claim.User, "user", "", "user of the consumer (default: unchanged; unknown for a new one)")
+	f.StringVar(&claim.Type, "type", "", "type of the consumer (default: unchanged; INSTANCE for a new one)")
 }
 
 // Group makes cmd a parent command that only prints its help.

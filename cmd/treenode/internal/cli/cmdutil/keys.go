@@ -17,8 +17,8 @@ const keyFileFlag = "encryption-key-file"
 
 // AddKeyFileFlag adds the flag that names the file of encryption keys.
 func AddKeyFileFlag(f *pflag.FlagSet, path *string) {
-	f.StringVar(path, keyFileFlag, "", "file of mode 0600 with the keys that the data directory is encrypted with, a line name:base64 for each, "+
-		"the active one first; "+KeysVariable+" may hold the same instead (default: nothing is encrypted)")
+	f.StringVar(path, keyFileFlag, "", "file (mode 0600) with the keys that encrypt the data directory: one name:base64 per "+
+		"line, the active key first; "+KeysVariable+" can hold the keys instead (default: no encryption)")
 }
 
 // KeysFromEnvironment returns the keys in KeysVariable, or nil. It unsets the variable so that
@@ -29,7 +29,7 @@ func KeysFromEnvironment(path string) (*atrest.Keys, error) {
 		return nil, nil //nolint:nilnil // no keys
 	}
 	if path != "" {
-		return nil, Usagef("%s: the keys are either in a file or in %s", keyFileFlag, KeysVariable)
+		return nil, Usagef("%s: cannot be combined with %s", keyFileFlag, KeysVariable)
 	}
 	if err := os.Unsetenv(KeysVariable); err != nil {
 		return nil, err

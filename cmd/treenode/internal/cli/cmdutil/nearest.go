@@ -127,7 +127,8 @@ func ArgsError(cmd *cobra.Command, args []string, err error) error {
 		return err
 	}
 	if !cmd.HasParent() && len(args) > 0 && slices.Contains([]string{"undo", "revert", "rollback"}, args[0]) {
-		return Usagef("nothing is undone by itself: a change prints the command that undoes it, and \"treenode history NAME\" what was there before")
+		return Usagef("there is no undo command: each change prints the command that reverts it, and \"treenode history NAME\" " +
+			"shows earlier values")
 	}
 	if cmd.HasSubCommands() && len(args) > 0 {
 		suggestions := suggestCommands(cmd, args[0])
@@ -145,11 +146,11 @@ func ArgsError(cmd *cobra.Command, args []string, err error) error {
 	case len(args) < len(required):
 		return Usagef("%s is missing: %s %s", required[len(args)], cmd.CommandPath(), form)
 	case maxArgs >= 0 && len(args) > maxArgs && cmd.Flags().Lookup("file") != nil && !cmd.Flags().Changed("file") && !strings.Contains(args[maxArgs], "="):
-		return Usagef("there is no place for the argument %q; did you mean -f %s?", args[maxArgs], render.ShellQuote(args[maxArgs]))
+		return Usagef("unexpected argument %q; did you mean -f %s?", args[maxArgs], render.ShellQuote(args[maxArgs]))
 	case maxArgs >= 0 && len(args) > maxArgs && cmd.Flags().Lookup("below") != nil && !cmd.Flags().Changed("below"):
-		return Usagef("there is no place for the argument %q; did you mean --below %s?", args[maxArgs], render.ShellQuote(args[maxArgs]))
+		return Usagef("unexpected argument %q; did you mean --below %s?", args[maxArgs], render.ShellQuote(args[maxArgs]))
 	case maxArgs >= 0 && len(args) > maxArgs:
-		return Usagef("there is no place for the argument %q; see \"%s --help\"", args[maxArgs], cmd.CommandPath())
+		return Usagef("unexpected argument %q; see \"%s --help\"", args[maxArgs], cmd.CommandPath())
 	default:
 		return Usagef("%w; see \"%s --help\"", err, cmd.CommandPath())
 	}

@@ -52,7 +52,7 @@ func (o *Owner) Restore(dir string) (advice string, err error) {
 		return root.Lchown(path, o.User, o.Group)
 	}), root.Close())
 	if err != nil {
-		err = fmt.Errorf("some files of the node are root's: run chown -R %d:%d %s: %w", o.User, o.Group, dir, err)
+		err = fmt.Errorf("some of the node's files belong to root: run chown -R %d:%d %s: %w", o.User, o.Group, dir, err)
 	}
 	return "", err
 }
@@ -74,6 +74,6 @@ func WithOwnerHint(err error, dataDir string) error {
 	if owner == nil || owner.User == uid {
 		return err
 	}
-	return fmt.Errorf("%w\nThe file belongs to user %d, and this program runs as user %d. If the directory is this node's, run: sudo chown -R %d:%d %s",
+	return fmt.Errorf("%w\nThe file belongs to user %d, but treenode runs as user %d. If the directory is this node's, run: sudo chown -R %d:%d %s",
 		err, owner.User, uid, uid, os.Getegid(), render.ShellQuote(dir))
 }

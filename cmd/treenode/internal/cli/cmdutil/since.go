@@ -9,7 +9,7 @@ import (
 )
 
 // SinceHelp is the help text of --since.
-const SinceHelp = "how long ago (90m, 24h, 7d), or a time (2026-01-31, \"2026-01-31 12:00\", 12:00), local unless it has a zone"
+const SinceHelp = "a duration (90m, 24h, 7d) or a time (2026-01-31, \"2026-01-31 12:00\", 12:00), local unless it has a zone"
 
 // maxClockSkew is how far in the future --since may be. Users copy times from nodes whose clocks
 // may be ahead.
@@ -22,7 +22,7 @@ func ParseRecent(since string, last int) (from time.Time, err error) {
 		err = rejectFuture(from, now)
 	}
 	if err == nil && last < 0 {
-		err = Usagef("last: %d; it must not be negative", last)
+		err = Usagef("last: %d must not be negative", last)
 	}
 	return from, err
 }
@@ -34,7 +34,7 @@ func parseSince(text string, now time.Time) (time.Time, error) {
 	}
 	t, ok := parseTime(text, now)
 	if !ok {
-		return t, Usagef("since: %q is neither how long ago, such as 24h or 7d, nor a time, such as 2026-01-31, \"2026-01-31 12:00\" or 2026-01-31T12:00:00Z", text)
+		return t, Usagef("since: %q is not a duration (24h, 7d) or a time (2026-01-31, \"2026-01-31 12:00\", 2026-01-31T12:00:00Z)", text)
 	}
 	return t, nil
 }
@@ -42,7 +42,7 @@ func parseSince(text string, now time.Time) (time.Time, error) {
 // rejectFuture returns a usage error if since is in the future.
 func rejectFuture(since, now time.Time) error {
 	if since.After(now.Add(maxClockSkew)) {
-		return Usagef("since: %s is still to come; now it is %s", render.Timestamp(since), render.Timestamp(now))
+		return Usagef("since: %s is in the future; the current time is %s", render.Timestamp(since), render.Timestamp(now))
 	}
 	return nil
 }

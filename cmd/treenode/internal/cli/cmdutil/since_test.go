@@ -23,8 +23,8 @@ func TestSince(t *testing.T) {
 		}
 	}
 	for text, want := range map[string]string{
-		"-24h": "how long ago", "10": "how long ago", "2026-13-01": "how long ago", "last week": "how long ago",
-		"2026-02-01": "still to come", "15:30": "still to come", "2026-01-31T14:30:00Z": "still to come",
+		"-24h": "not a duration", "10": "not a duration", "2026-13-01": "not a duration", "last week": "not a duration",
+		"2026-02-01": "in the future", "15:30": "in the future", "2026-01-31T14:30:00Z": "in the future",
 	} {
 		have, err := parseSince(text, now)
 		if err == nil {

@@ -34,14 +34,15 @@ func NewBackup() *cobra.Command {
 	cmd := remote.AddFlags(&cobra.Command{
 		Use:   "backup FILE",
 		Short: "Write an archive of the whole state",
-		Long: "Write the whole state to a file, from any node, while clients write. The archive has every change\n" +
-			"that was acknowledged before the command began. If the cluster has no leader, --consistency stale\n" +
-			"takes what a node has.\n\n" +
-			"The file appears only when it is complete, checked and on disk, with mode 0600. An existing file\n" +
-			"stays, unless you say --force. With - the archive goes to standard output; don't use it if the\n" +
-			"command fails.\n\n" +
-			"An archive is not encrypted: pipe it through age or gpg before it leaves the machine. \"treenode\n" +
-			"inspect\" checks an archive, \"treenode restore\" makes a new cluster of it.",
+		Long: "Write the whole state to a file, from any node, while clients keep writing. The\n" +
+			"archive has every change that was acknowledged before the command started. If\n" +
+			"the cluster has no leader, --consistency stale takes what one node has.\n\n" +
+			"The file appears only when it is complete, verified and on disk, with mode\n" +
+			"0600. An existing file is replaced only with --force. With - the archive goes\n" +
+			"to standard output; discard it if the command fails.\n\n" +
+			"An archive is not encrypted: pipe it through age or gpg before it leaves the\n" +
+			"machine. \"treenode inspect\" verifies an archive, and \"treenode restore\" creates\n" +
+			"a new cluster from it.",
 		Example: "  treenode backup /var/backups/monday.archive\n" +
 			"  treenode backup monday.archive --force -o json\n" +
 			"  treenode backup - | age -r age1... > monday.archive.age\n" +
@@ -59,14 +60,14 @@ func NewBackup() *cobra.Command {
 			return backupToFile(cmd.Context(), s, args[0], force)
 		},
 	})
-	cmd.Flags().BoolVar(&force, "force", false, "replace a file that exists")
+	cmd.Flags().BoolVar(&force, "force", false, "replace an existing file")
 	return cmd
 }
 
 func backupToStream(ctx context.Context, s *remote.Session) error {
 	out := s.Cmd.OutOrStdout()
 	if render.IsTerminal(out) {
-		return cmdutil.Usagef("an archive is not for a terminal: name a file, or pipe it on")
+		return cmdutil.Usagef("refusing to write an archive to a terminal: name a file, or use a pipe")
 	}
 	c, err := download(ctx, s, out)
 	if err != nil {
@@ -113,7 +114,7 @@ func checkOverwrite(path string, force bool) error {
 	case info.Mode().IsRegular() && force:
 		return nil
 	case info.Mode().IsRegular():
-		return cmdutil.Usagef("%s exists: choose another name, or say --force to replace it", path)
+		return cmdutil.Usagef("%s exists: choose another name, or use --force to replace it", path)
 	}
 	return cmdutil.Usagef("%s is not a regular file", path)
 }
@@ -134,7 +135,7 @@ func download(ctx context.Context, s *remote.Session, to io.Writer) (archive.Con
 	}()
 	counter := &countingWriter{to: to, bytes: &bytes}
 	c, err := archive.Verify(io.TeeReader(from, counter))
-	_ = from.CloseWithError(errors.New("no more is wanted")) // never fails
+	_ = from.CloseWithError(errors.New("the reader has stopped")) // never fails
 	downloadErr := <-received
 	var clientErr *client.Error
 	switch {
@@ -143,7 +144,7 @@ func download(ctx context.Context, s *remote.Session, to io.Writer) (archive.Con
 	case errors.As(downloadErr, &clientErr) && errors.Is(err, downloadErr):
 		return c, s.ExplainError(downloadErr)
 	case errors.Is(err, archive.ErrDamaged), errors.Is(err, archive.ErrVersion):
-		return c, fmt.Errorf("what the node sent: %w", err)
+		return c, fmt.Errorf("archive from the node: %w", err)
 	}
 	return c, err
 }
@@ -172,7 +173,7 @@ func showArchive(s *remote.Session, a BackupResult) error {
 func (a BackupResult) pairs() [][]string {
 	return [][]string{
 		{"archive", a.File},
-		{"size", fmt.Sprintf("%s (%d bytes), sums fit", sizeText(a.Bytes), a.Bytes)},
+		{"size", fmt.Sprintf("%s (%d bytes), checksums match", sizeText(a.Bytes), a.Bytes)},
 		{"cluster", render.OrDash(a.ClusterID)},
 		{"taken", fmt.Sprintf("%s by node %s, %s", a.Time.Format("2006-01-02T15:04:05Z07:00"), render.OrDash(a.NodeID), render.OrDash(a.Consistency))},
 		{"state", fmt.Sprintf("index %d, term %d, revision %d", a.Index, a.Term, a.Revision)},

@@ -31,22 +31,24 @@ func NewInspect() *cobra.Command {
 	var entries, keyFile string
 	cmd := &cobra.Command{
 		Use:   "inspect DIR|ARCHIVE [DIR2]",
-		Short: "Look into a stopped node's data directory, or into an archive",
-		Long: "Look into the data directory of a stopped node, compare two, or check an archive (- is standard\n" +
-			"input). Nothing is changed. The log is read from a copy, which needs its size in $TMPDIR.\n\n" +
-			"Raft does not record how far the log is committed: entries after \"committed at least\" may not be. A\n" +
-			"\"contradiction\" is a snapshot or checkpoint that the log does not lead to: the state was changed\n" +
-			"outside of the log, or by another program.\n\n" +
-			"With two directories, the first difference is shown. Entries that differ after \"committed at least\"\n" +
-			"are normal: a leader that loses its majority leaves such. If nothing differs although a node halted,\n" +
-			"suspect its memory.\n\n" +
+		Short: "Inspect a stopped node's data directory, or an archive",
+		Long: "Inspect the data directory of a stopped node, compare two, or verify an archive\n" +
+			"(- is standard input). Nothing is changed. The log is read from a copy, which\n" +
+			"needs its size in $TMPDIR.\n\n" +
+			"Raft does not record how far the log is committed, so entries after \"committed\n" +
+			"at least\" may be uncommitted. A \"contradiction\" is a snapshot or checkpoint\n" +
+			"that replaying the log does not produce: the state was changed outside the log,\n" +
+			"or by a different version.\n\n" +
+			"With two directories, the first difference is shown. Differences after\n" +
+			"\"committed at least\" are normal: a leader that loses its majority leaves such\n" +
+			"entries. If nothing differs although a node halted, suspect its memory.\n\n" +
 			"For encrypted directories, put the keys of both nodes into one file.\n\n" +
-			"Exit codes: 0 intact, or both the same; 1 they differ, or a directory contradicts itself; 2 wrong\n" +
-			"usage, or a directory in use; 3 damaged.",
+			"Exit codes: 0 intact, or both the same; 1 they differ, or a directory\n" +
+			"contradicts itself; 2 wrong usage, or a directory in use; 3 corrupt.",
 		Example: "  treenode inspect /var/lib/treenode\n" +
 			"  treenode inspect /var/lib/treenode -o json\n" +
 			"  treenode inspect /var/lib/treenode --entries 100:120\n" +
-			"  treenode inspect n1/data n2/data      # where do they part?\n" +
+			"  treenode inspect n1/data n2/data      # find the first difference\n" +
 			"  treenode inspect monday.archive",
 		Args: cobra.RangeArgs(1, 2),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -57,7 +59,7 @@ func NewInspect() *cobra.Command {
 			s := &remote.Session{Cmd: cmd, Format: format, StopProgress: func() {}}
 			if args[0] == standardStream || isFile(args[0]) {
 				if entries != "" || len(args) == 2 {
-					return cmdutil.Usagef("%s is not a directory: an archive is inspected alone, and has no entries", args[0])
+					return cmdutil.Usagef("%s is not a directory: an archive cannot be compared, and has no entries", args[0])
 				}
 				return inspectArchive(s, args[0])
 			}
@@ -67,7 +69,7 @@ func NewInspect() *cobra.Command {
 			}
 			switch {
 			case entries != "" && len(args) == 2:
-				return cmdutil.Usagef("entries: only one directory can be given with it")
+				return cmdutil.Usagef("entries: cannot be used with two directories")
 			case entries != "":
 				return withDirectory(args[0], keys, func(d *offline.Directory) error { return listEntries(s, d, entries) })
 			case len(args) == 2:
@@ -80,7 +82,7 @@ func NewInspect() *cobra.Command {
 	}
 	f := cmd.Flags()
 	cmdutil.AddKeyFileFlag(f, &keyFile)
-	f.StringVar(&entries, "entries", "", "list the log's entries FROM:TO, both included; either may be left out")
+	f.StringVar(&entries, "entries", "", "list log entries FROM:TO, inclusive; either end may be omitted")
 	f.StringP("output", "o", remote.Formats[0], strings.Join(remote.Formats, ", "))
 	cmdutil.CompleteFlag(cmd, "output", remote.Formats...)
 	return cmd
@@ -140,9 +142,9 @@ func printDirectory(out io.Writer, r offline.DirectoryReport) error {
 		pairs = append(pairs, []string{render.FirstLabel(i, "members", "(index %d)", r.MembersIndex), fmt.Sprintf("%s at %s, %s", m.RaftID, m.Peer, role)})
 	}
 	for i, p := range r.Snapshots {
-		what := fmt.Sprintf("%s: index %d, term %d, %d bytes, sums fit, digest %v", p.ID, p.Index, p.Term, p.Bytes, p.Digest)
+		what := fmt.Sprintf("%s: index %d, term %d, %d bytes, checksums match, digest %v", p.ID, p.Index, p.Term, p.Bytes, p.Digest)
 		if p.Error != "" {
-			what = fmt.Sprintf("%s: index %d: NOT WHOLE: %s", p.ID, p.Index, p.Error)
+			what = fmt.Sprintf("%s: index %d: CORRUPT: %s", p.ID, p.Index, p.Error)
 		}
 		pairs = append(pairs, []string{render.FirstLabel(i, "snapshots", ""), what})
 	}
@@ -150,9 +152,9 @@ func printDirectory(out io.Writer, r offline.DirectoryReport) error {
 		c := r.Checkpoints[n-1]
 		fits := "not compared"
 		if c.Own != (cluster.Digest{}) {
-			fits = "the entries lead to " + c.Own.String()
+			fits = "replaying the log gives " + c.Own.String()
 			if c.Own == c.Digest {
-				fits = "the entries lead there"
+				fits = "matches the log"
 			}
 		}
 		pairs = append(pairs, []string{"checkpoints", fmt.Sprintf("%d, the newest at %d: index %d has digest %v; %s", n, c.Index, c.Marked, c.Digest, fits)})
@@ -190,7 +192,7 @@ func keyNames(r offline.DirectoryReport) string {
 		names = append(names, fmt.Sprintf("%s (%s)", k.Name, k.Fingerprint))
 	}
 	if r.Plain {
-		names = append(names, "in part not encrypted")
+		names = append(names, "partly unencrypted")
 	}
 	return strings.Join(names, ", ")
 }
@@ -233,9 +235,9 @@ func printComparison(out io.Writer, c offline.Comparison) error {
 	case offline.PartCluster:
 		b.WriteString("they belong to different clusters\n")
 	case offline.PartEntry:
-		fmt.Fprintf(&b, "they part at index %d: the entries differ\n", c.Index)
+		fmt.Fprintf(&b, "they diverge at index %d: the entries differ\n", c.Index)
 	case offline.PartState:
-		fmt.Fprintf(&b, "they part at index %d: the states after it differ\n", c.Index)
+		fmt.Fprintf(&b, "they diverge at index %d: the states after it differ\n", c.Index)
 	}
 	if c.Index > 0 {
 		for _, side := range c.Sides {
@@ -271,7 +273,7 @@ func parseRange(s string) (from, to uint64, err error) {
 		to, err = strconv.ParseUint(last, 10, 63)
 	}
 	if err != nil || from > to {
-		return 0, 0, cmdutil.Usagef("entries: %q is not FROM:TO, two indexes of which the first is not the greater", s)
+		return 0, 0, cmdutil.Usagef("entries: %q is not FROM:TO, two indexes in ascending order", s)
 	}
 	return from, to, nil
 }

@@ -43,7 +43,7 @@ func listEntries(s *remote.Session, d *offline.Directory, wanted string) error {
 		return err
 	})
 	if err == nil && seen == 0 {
-		err = cmdutil.Usagef("entries: the log has none from %s", wanted)
+		err = cmdutil.Usagef("entries: the log has none in %s", wanted)
 	}
 	if flushed := out.Flush(); err == nil {
 		err = flushed

@@ -42,18 +42,20 @@ func NewRecover() *cobra.Command {
 	var accept bool
 	cmd := &cobra.Command{
 		Use:   "recover",
-		Short: "Make a new cluster from a survivor, when the majority is lost",
-		Long: "Make a new cluster of a surviving node's data directory, when most nodes are lost for good. Stop the\n" +
-			"node first. Without --accept-data-loss, only show what the directory has.\n\n" +
-			"Changes that only the lost nodes had are gone. If several nodes survive, take the one with the\n" +
-			"highest last term; among equals, the one with the highest last entry.\n\n" +
-			"Then start this node with its usual options, and the others with empty directories and --join.\n" +
-			"Delete the lost nodes' directories: a majority of them, started together, would be the old cluster\n" +
-			"again.\n\n" +
-			"Generations, revisions and log indexes are raised as by \"treenode restore\". The former data stays in\n" +
-			"the directory, below replaced-by-INSTANCE.\n\n" +
-			"Exit codes: 0 done, 1 failed, 2 wrong usage, also without --accept-data-loss, 3 the directory is\n" +
-			"damaged.",
+		Short: "Create a new cluster from a survivor after losing the majority",
+		Long: "Create a new cluster from a surviving node's data directory, when most nodes\n" +
+			"are permanently lost. Stop the node first. Without --accept-data-loss, only\n" +
+			"show what the directory contains.\n\n" +
+			"Changes that only the lost nodes had are gone. If several nodes survive, use\n" +
+			"the one with the highest last term; among equals, the one with the highest last\n" +
+			"entry.\n\n" +
+			"Then start this node with its usual options, and the others with empty\n" +
+			"directories and --join. Delete the lost nodes' directories: a majority of them,\n" +
+			"started together, would revive the old cluster.\n\n" +
+			"Generations, revisions and log indexes are raised as by \"treenode restore\". The\n" +
+			"old data stays in the directory, under replaced-by-INSTANCE.\n\n" +
+			"Exit codes: 0 done, 1 failed, 2 wrong usage or no --accept-data-loss, 3 the\n" +
+			"directory is corrupt.",
 		Example: "  treenode recover --data-dir /var/lib/treenode                      # what this member has\n" +
 			"  treenode recover --data-dir /var/lib/treenode --accept-data-loss   # a new cluster of it",
 		Args: cobra.NoArgs,
@@ -63,7 +65,7 @@ func NewRecover() *cobra.Command {
 				return err
 			}
 			if n.dataDir == "" {
-				return cmdutil.Usagef("data-dir: a data directory is needed")
+				return cmdutil.Usagef("data-dir: a data directory is required")
 			}
 			keys, err := cmdutil.LoadKeys(n.keyFile)
 			if err != nil {
@@ -72,8 +74,8 @@ func NewRecover() *cobra.Command {
 			return withDirectory(n.dataDir, keys, func(d *offline.Directory) error { return recoverDirectory(s, d, n, accept) })
 		},
 	}
-	cmd.Flags().BoolVar(&accept, "accept-data-loss", false, "accept that writes are lost which only the lost members had")
-	n.add(cmd, "data directory of the member that is left, which is stopped")
+	cmd.Flags().BoolVar(&accept, "accept-data-loss", false, "accept losing the writes that only the lost members had")
+	n.add(cmd, "data directory of the stopped surviving member")
 	return cmd
 }
 
@@ -112,7 +114,8 @@ func recoverDirectory(s *remote.Session, d *offline.Directory, n newClusterFlags
 		return err
 	}
 	if !accept {
-		return cmdutil.Usagef("nothing was changed: say --accept-data-loss to make a new cluster of this, without what only the lost members have")
+		return cmdutil.Usagef("nothing was changed: pass --accept-data-loss to create a new cluster from this directory, losing " +
+			"what only the other members have")
 	}
 	return nil
 }
@@ -132,7 +135,7 @@ func printRecovery(out io.Writer, r RecoverResult, advice string) error {
 		if one.RaftID == m.RaftID {
 			role += ", this one"
 		} else {
-			role += ", to be given up"
+			role += ", to be dropped"
 		}
 		pairs = append(pairs, []string{render.FirstLabel(i, "members", ""), fmt.Sprintf("%s at %s, %s", one.RaftID, one.Peer, role)})
 	}
@@ -142,7 +145,7 @@ func printRecovery(out io.Writer, r RecoverResult, advice string) error {
 		[]string{"committed at least", render.Number(m.Committed)},
 		[]string{"after that", uncertain},
 		[]string{"state", fmt.Sprintf("%d providers, %d consumers, digest %v", m.State.Providers, m.State.Consumers, m.State.Digest)},
-		[]string{"lost", "what others acknowledged and this one has not"},
+		[]string{"lost", "writes that others acknowledged and this node lacks"},
 	)
 	if r.Recovered != nil {
 		pairs = append(pairs, newClusterPairs(*r.Recovered)...)

@@ -29,8 +29,9 @@ type newClusterFlags struct {
 func (n *newClusterFlags) add(cmd *cobra.Command, dir string) {
 	f := cmd.Flags()
 	f.StringVar(&n.dataDir, "data-dir", "", dir)
-	f.StringVar(&n.advertise, "advertise", "", "host:port at which other nodes reach this one; its first start corrects it (default: "+defaultAdvertise(cmd)+")")
-	f.Uint64Var(&n.generationStep, "generation-step", 0, fmt.Sprintf("how much to raise generations; indexes and revisions go %d times as far (default: %d, and %d for each second since)",
+	f.StringVar(&n.advertise, "advertise", "", "host:port at which other nodes reach this one; updated at its first start (default: "+defaultAdvertise(cmd)+")")
+	f.Uint64Var(&n.generationStep, "generation-step", 0, fmt.Sprintf("how much to raise generations; indexes and revisions are "+
+		"raised %d times as much (default: %d, plus %d per second since the data was written)",
 		offline.RaiseIndexFactor, offline.RaiseLeast, offline.RaisePerSecond))
 	cmdutil.AddKeyFileFlag(f, &n.keyFile)
 	f.StringP("output", "o", remote.Formats[0], strings.Join(remote.Formats, ", "))
@@ -39,7 +40,7 @@ func (n *newClusterFlags) add(cmd *cobra.Command, dir string) {
 
 func defaultAdvertise(cmd *cobra.Command) string {
 	if cmd.Name() == "recover" {
-		return "where it was"
+		return "its previous address"
 	}
 	return "127.0.0.1:8779"
 }
@@ -50,9 +51,9 @@ func (n *newClusterFlags) raise(f *pflag.FlagSet, taken time.Time) (fsm.Raise, e
 	case !f.Changed("generation-step"):
 		return offline.RaiseSince(taken, time.Now()), nil
 	case n.generationStep == 0:
-		return fsm.Raise{}, cmdutil.Usagef("generation-step: 0 would let clients overwrite by what they knew of the old cluster")
+		return fsm.Raise{}, cmdutil.Usagef("generation-step: 0 would let clients write with generations from the old cluster")
 	case n.generationStep > 1<<53/offline.RaiseIndexFactor:
-		return fsm.Raise{}, cmdutil.Usagef("generation-step: %d is too much for numbers in JSON", n.generationStep)
+		return fsm.Raise{}, cmdutil.Usagef("generation-step: %d is too large for JSON numbers", n.generationStep)
 	}
 	return offline.RaiseBy(n.generationStep), nil
 }
@@ -69,16 +70,19 @@ func NewRestore() *cobra.Command {
 	var nodeID, raftLog string
 	cmd := &cobra.Command{
 		Use:   "restore ARCHIVE",
-		Short: "Make a new cluster from an archive",
-		Long: "Make a data directory for a new cluster from an archive (- is standard input). First stop all nodes\n" +
-			"of the old cluster for good: clients must not find both.\n\n" +
-			"Then start \"treenode serve\" on the directory with the same --node-id, and the other nodes with empty\n" +
-			"directories and --join. If root runs this command, the files get the directory's owner.\n\n" +
-			"Clients that remember old generations get conflicts, and read again: generations, revisions and log\n" +
-			"indexes are raised, so the digest differs from the archive's. A repeated request gets its first\n" +
-			"answer if the archive has it; if not, it runs once.\n\n" +
-			"Exit codes: 0 done, 1 failed, 2 wrong usage, also for a directory that is not empty, 3 the archive\n" +
-			"is damaged; nothing was written.",
+		Short: "Create a new cluster from an archive",
+		Long: "Create a data directory for a new cluster from an archive (- is standard\n" +
+			"input). First stop all nodes of the old cluster permanently: clients must not\n" +
+			"find both.\n\n" +
+			"Then start \"treenode serve\" on the directory with the same --node-id, and the\n" +
+			"other nodes with empty directories and --join. If root runs this command, the\n" +
+			"files get the directory's owner.\n\n" +
+			"Generations, revisions and log indexes are raised, so clients with old\n" +
+			"generations get a conflict and read again, and the digest differs from the\n" +
+			"archive's. A repeated request gets its original response if the archive has it;\n" +
+			"otherwise it runs once.\n\n" +
+			"Exit codes: 0 done, 1 failed, 2 wrong usage or a non-empty directory, 3 the\n" +
+			"archive is corrupt and nothing was written.",
 		Example: "  treenode restore monday.archive --node-id n1 --data-dir /var/lib/treenode\n" +
 			"  age -d monday.archive.age | treenode restore - --node-id n1 --data-dir /var/lib/treenode",
 		Args: cobra.ExactArgs(1),
@@ -88,7 +92,7 @@ func NewRestore() *cobra.Command {
 				return err
 			}
 			if n.dataDir == "" {
-				return cmdutil.Usagef("data-dir: a data directory is needed")
+				return cmdutil.Usagef("data-dir: a data directory is required")
 			}
 			if nodeID == "" {
 				if nodeID, err = cmdutil.DefaultNodeID(n.dataDir); err != nil {
@@ -128,9 +132,9 @@ func NewRestore() *cobra.Command {
 		},
 	}
 	cmd.Flags().StringVar(&nodeID, "node-id", "", "name of the node (default: the host's name)")
-	cmd.Flags().StringVar(&raftLog, "raft-log", string(logstore.EngineWAL), "format of the log on disk: wal or bolt")
+	cmd.Flags().StringVar(&raftLog, "raft-log", string(logstore.EngineWAL), "on-disk log format: wal or bolt")
 	cmdutil.CompleteFlag(cmd, "raft-log", string(logstore.EngineWAL), string(logstore.EngineBolt))
-	n.add(cmd, "directory to make: missing or empty")
+	n.add(cmd, "directory to create; must be missing or empty")
 	return cmd
 }
 

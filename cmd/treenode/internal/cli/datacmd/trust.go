@@ -19,12 +19,15 @@ func NewTrust() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "trust",
 		Short: "Let a node vote again after its directory was copied or restored",
-		Long: "Let a node vote with the data that it has, after its directory was copied or restored. Use this only\n" +
-			"if the node asks for it in \"treenode cluster status\", and stop it first.\n\n" +
-			"Such a node may have an old copy, so it waits until the others fill it again. They can't if a\n" +
-			"majority was copied or is gone. Then do this on every node that waits: one alone is no majority, and\n" +
-			"the one with the newest data leads. Changes that no remaining directory has are lost. Never use a\n" +
-			"directory from a backup while a newer one is there (see \"treenode inspect\").",
+		Long: "Let a node vote with its current data after its directory was copied or\n" +
+			"restored. Use this only if the node asks for it in \"treenode cluster status\",\n" +
+			"and stop it first.\n\n" +
+			"Such a node may have an old copy, so it waits until the others have\n" +
+			"resynchronized it. They can't if a majority was copied or is gone. In that\n" +
+			"case, run this on every waiting node: a majority is needed, and the one with\n" +
+			"the newest data becomes leader. Changes that no remaining directory has are\n" +
+			"lost. Never use a directory from a backup while a newer one exists (see\n" +
+			"\"treenode inspect\").",
 		Example: "  treenode trust --data-dir /var/lib/treenode --accept-data-loss",
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -34,9 +37,9 @@ func NewTrust() *cobra.Command {
 			}
 			switch {
 			case dir == "":
-				return cmdutil.Usagef("data-dir: a data directory is needed")
+				return cmdutil.Usagef("data-dir: a data directory is required")
 			case !accept:
-				return cmdutil.Usagef("nothing was changed: say --accept-data-loss if no newer copy of this directory is left")
+				return cmdutil.Usagef("nothing was changed: pass --accept-data-loss if no newer copy of this directory exists")
 			}
 			result, err := offline.TrustDirectory(dir)
 			if err != nil {
@@ -45,14 +48,14 @@ func NewTrust() *cobra.Command {
 			return s.Show(result, func(out io.Writer) error {
 				pairs := [][]string{{"directory", result.DataDir}, {"node", result.RaftID}, {"it did not vote because", result.Reason}, {"now", "it votes after its next start"}}
 				if result.Reason == "" {
-					pairs[2][1] = "nothing is written down; see the node's log"
+					pairs[2][1] = "no reason was recorded; see the node's log"
 				}
 				return render.Pairs(out, pairs)
 			})
 		},
 	}
 	cmd.Flags().StringVar(&dir, "data-dir", "", "data directory of the stopped node")
-	cmd.Flags().BoolVar(&accept, "accept-data-loss", false, "accept that writes are lost which no remaining directory has")
+	cmd.Flags().BoolVar(&accept, "accept-data-loss", false, "accept losing the writes that no remaining directory has")
 	cmd.Flags().StringP("output", "o", remote.Formats[0], strings.Join(remote.Formats, ", "))
 	cmdutil.CompleteFlag(cmd, "output", remote.Formats...)
 	return cmd

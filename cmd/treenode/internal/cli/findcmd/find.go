@@ -29,8 +29,8 @@ func NewFind() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "find [CLASS=AMOUNT[,CLASS=AMOUNT]...]",
 		Short: "Find where resources are free, and how to claim them",
-		Long: "Find where resources are free, and how to claim them. Nothing is claimed.\n" +
-			"The exit code is 1 where nothing fits; \"treenode why\" with the same arguments says why.\n\n" + search.Syntax + "\n\n" + search.AfterHelp,
+		Long: "Find where resources are free, and how to claim them. Nothing is claimed. The exit code is 1 if nothing fits; run " +
+			"\"treenode why\" with the same arguments to see why.\n\n" + search.Syntax + "\n\n" + search.AfterHelp,
 		Example: "  treenode find VCPU=2,MEMORY_MB=4GiB\n" +
 			"  treenode find --gpus 4 --model h100\n" +
 			"  treenode find VCPU=8 --gpus 2 --gpu-memory 40GiB\n" +
@@ -70,9 +70,9 @@ func NewFind() *cobra.Command {
 		}),
 	}
 	q.Add(cmd.Flags())
-	cmd.Flags().StringVar(&prefer, "prefer", "", "pack: machines that are fullest afterwards first; spread: the emptiest")
+	cmd.Flags().StringVar(&prefer, "prefer", "", "pack: list the fullest machines first; spread: the emptiest")
 	cmdutil.CompleteFlag(cmd, "prefer", "pack", "spread")
-	cmd.Flags().IntVar(&limit, "limit", 10, "most answers to show")
+	cmd.Flags().IntVar(&limit, "limit", 10, "maximum number of results")
 	search.AddProjectFlag(cmd, &project)
 	search.AddAfterFlag(cmd, &after)
 	return remote.AddFlags(cmd)
@@ -142,8 +142,9 @@ func groupHint(found wire.Candidates) string {
 				continue
 			}
 			if slices.ContainsFunc(found.Candidates, func(other wire.Candidate) bool { return splitsClasses(other, alloc.Resources) }) {
-				return "\nSome answers take from several providers what others have in one. What has to come from one\n" +
-					"belongs in a group: --group NAME:" + render.Amounts(alloc.Resources) + "\n"
+				return "\n" +
+					"Some results split these resources over several providers. To get them from one,\n" +
+					"use a group: --group NAME:" + render.Amounts(alloc.Resources) + "\n"
 			}
 		}
 	}

@@ -30,8 +30,8 @@ func NewFit() *cobra.Command {
 		Use:   "fit [CLASS=AMOUNT[,CLASS=AMOUNT]...]...",
 		Short: "Count how many of each flavor still fit, and what runs out first",
 		Long: "Show how many more requests of this size fit, and what runs out first. With -f, count each flavor on its own.\n" +
-			"\"At least\": more may fit, depending on placement. What is out of service does not count.\n\n" +
-			"The file is the output of \"openstack flavor list --all --long -f json\", or a list in the words of\n" +
+			"\"At least\": more may fit, depending on placement. Out-of-service providers do not count.\n\n" +
+			"The file is the output of \"openstack flavor list --all --long -f json\", or a list in the syntax of\n" +
 			"\"treenode find\":\n\n" +
 			"  flavors:\n  - name: small\n    resources: VCPU=2,MEMORY_MB=4GiB\n" +
 			"  - name: gpus\n    resources: VCPU=8,MEMORY_MB=64GiB\n    gpus: 2\n    model: h100\n    gpu_memory: 80GiB\n\n" +
@@ -41,7 +41,7 @@ func NewFit() *cobra.Command {
 		Args: cobra.ArbitraryArgs,
 		RunE: remote.Run(func(ctx context.Context, s *remote.Session, args []string) error {
 			if path == "-" && after == "-" {
-				return cmdutil.Usagef("after: -f reads standard input already")
+				return cmdutil.Usagef("after: -f already reads standard input")
 			}
 			names, questions, err := flavorsToFit(s.Cmd, &q, path, args)
 			if err != nil {
@@ -123,12 +123,12 @@ func flavorsToFit(cmd *cobra.Command, q *search.Flags, path string, args []strin
 	hasQuery := len(args) > 0 || q.Groups != nil || q.AsksForGPUs()
 	switch {
 	case path == "" && !hasQuery:
-		return nil, nil, cmdutil.Usagef("say what is asked for, such as VCPU=2,MEMORY_MB=4GiB, or give a file of flavors with -f")
+		return nil, nil, cmdutil.Usagef("give amounts, such as VCPU=2,MEMORY_MB=4GiB, or a flavors file with -f")
 	case path == "":
 		one, err := q.Question(args)
 		return []string{strings.Join(slices.Concat(args, q.Groups, q.Words()), " ")}, []wire.Question{one}, err
 	case hasQuery || q.Traits != nil || q.Members != nil || q.Roots != nil || q.Subtrees != nil || q.InTree != "" || q.Isolate:
-		return nil, nil, cmdutil.Usagef("file: it says all that a flavor needs; only --below and --in-one can stand beside it")
+		return nil, nil, cmdutil.Usagef("file: a flavors file can only be combined with --below and --in-one")
 	}
 	return flavorfile.Read(cmd, path)
 }

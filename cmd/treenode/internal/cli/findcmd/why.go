@@ -23,9 +23,9 @@ func NewWhy() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "why [CLASS=AMOUNT[,CLASS=AMOUNT]...]",
 		Short: "Explain why nothing fits, and what would help",
-		Long: "Explain why nothing fits: who has the machines, which are out of service, and which single change would\n" +
-			"help. With --request, explain why a request to the Placement API found nothing: pass its id, or the one\n" +
-			"that Nova's logs have for the server. Each node keeps its last 300 such requests until it restarts.\n\n" +
+		Long: "Explain why nothing fits: who holds the machines, which are out of service, and which single change would help. " +
+			"With --request, explain why a Placement API request found no candidates: pass its id, or the id in Nova's logs " +
+			"for the server. Each node keeps its last 300 such requests until it restarts.\n\n" +
 			search.Syntax + "\n\n" +
 			search.AfterHelp,
 		Example: "  treenode why VCPU=2,MEMORY_MB=512GiB\n" +
@@ -35,7 +35,7 @@ func NewWhy() *cobra.Command {
 		RunE: remote.Run(func(ctx context.Context, s *remote.Session, args []string) error {
 			if s.Cmd.Flags().Changed("request") {
 				if len(args) > 0 || q.AsksForGPUs() || s.Cmd.Flags().Changed("after") {
-					return cmdutil.Usagef("a question and --request were given: one of them is needed")
+					return cmdutil.Usagef("--request cannot be combined with a query")
 				}
 				return explainUnmet(ctx, s, request)
 			}
@@ -65,7 +65,7 @@ func NewWhy() *cobra.Command {
 		}),
 	}
 	q.Add(cmd.Flags())
-	cmd.Flags().StringVar(&request, "request", "", "id of a request that had no answer; empty for all that are kept")
+	cmd.Flags().StringVar(&request, "request", "", "id of a request that found no candidates; empty for all that are kept")
 	search.AddProjectFlag(cmd, &project)
 	search.AddAfterFlag(cmd, &after)
 	return remote.AddFlags(cmd)
@@ -79,7 +79,7 @@ func explainUnmet(ctx context.Context, s *remote.Session, request string) error 
 	}
 	if err != nil {
 		s.StopProgress()
-		fmt.Fprintln(s.Cmd.ErrOrStderr(), "treenode: not all nodes could be asked:", treeview.Printable(err.Error()))
+		fmt.Fprintln(s.Cmd.ErrOrStderr(), "treenode: some nodes did not respond:", treeview.Printable(err.Error()))
 	}
 	err = s.Show(wire.Unmet{Questions: found}, func(out io.Writer) error {
 		for i, q := range found {
@@ -91,7 +91,7 @@ func explainUnmet(ctx context.Context, s *remote.Session, request string) error 
 				return err
 			}
 			if q.Explanation == nil {
-				fmt.Fprintln(out, "What was in the way is not known: too much was asked at that time, or just now.")
+				fmt.Fprintln(out, "No explanation is available: too many requests arrived at that time, or it is not ready yet.")
 				continue
 			}
 			fmt.Fprintln(out)
@@ -102,7 +102,7 @@ func explainUnmet(ctx context.Context, s *remote.Session, request string) error 
 		return nil
 	})
 	if err == nil && len(found) == 0 {
-		return fmt.Errorf("no node remembers an unanswered question of request %s", render.OrDash(request))
+		return fmt.Errorf("no node has a record of request %s finding no candidates", render.OrDash(request))
 	}
 	return err
 }

@@ -27,10 +27,11 @@ func NewExport() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "export [FILE]",
 		Short: "Write everything in the cluster to a file of JSON lines",
-		Long: "Write everything in the cluster to FILE or standard output, as JSON lines with a checksum at the\n" +
-			"end. \"treenode import --file\" reads them. An existing FILE is replaced once the new one is complete.\n\n" +
-			"If somebody writes meanwhile, the export begins again, and finally gives up with exit code 4.\n" +
-			"Standard output needs room for a temporary file in $TMPDIR, or memory.",
+		Long: "Write everything in the cluster to FILE or standard output, as JSON lines with\n" +
+			"a checksum at the end. \"treenode import --file\" reads them. An existing FILE is\n" +
+			"replaced once the new one is complete.\n\n" +
+			"If the cluster changes meanwhile, the export restarts, and eventually gives up\n" +
+			"with exit code 4. Writing to standard output needs space in $TMPDIR, or memory.",
 		Example: "  treenode export cluster.jsonl\n  treenode export - | zstd > cluster.jsonl.zst",
 		Args:    cobra.MaximumNArgs(1),
 		RunE:    exportTo,

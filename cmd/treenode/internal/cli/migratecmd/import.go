@@ -35,16 +35,20 @@ func NewImport() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "import",
 		Short: "Copy a Placement service, or an export, into the cluster",
-		Long: "Copy everything from a Placement service, or from a file of \"treenode export\", into an empty\n" +
-			"cluster, and compare both.\n\n" +
-			"Stop the source's clients first. To copy most of it before that, use --live, and --prune for the\n" +
-			"rest once they have stopped. If an import is interrupted, run it again with --resume.\n\n" +
-			"For Keystone, name a cloud with --os-cloud or OS_CLOUD, or set OS_AUTH_URL, OS_USERNAME and so on,\n" +
-			"as for the openstack command. The source is then found in the catalogue.\n\n" +
-			"Clients can keep running: a generation that they cached is still valid, or causes a conflict that\n" +
-			"makes them read again. This needs the role admin, and the current version on all nodes. With\n" +
-			"--ignore-generations, restart the clients.\n\n" +
-			"--verify changes nothing, and lists all differences; the exit code is 1 if there are any.",
+		Long: "Copy everything from a Placement service, or from a file written by \"treenode\n" +
+			"export\", into an empty cluster, and compare both.\n\n" +
+			"Stop the source's clients first. To copy most of the data before that, use\n" +
+			"--live, and --prune for the rest once they have stopped. If an import is\n" +
+			"interrupted, run it again with --resume.\n\n" +
+			"For Keystone, name a cloud with --os-cloud or OS_CLOUD, or set OS_AUTH_URL,\n" +
+			"OS_USERNAME and so on, as for the openstack command. The source is then found\n" +
+			"in the catalog.\n\n" +
+			"Clients need no restart: a generation that they cached is still valid, or\n" +
+			"causes a conflict that makes them read again. This needs the role admin, and\n" +
+			"the current version on all nodes. With --ignore-generations, restart the\n" +
+			"clients.\n\n" +
+			"--verify changes nothing, and lists all differences; the exit code is 1 if\n" +
+			"there are any.",
 		Example: "  treenode import --from http://10.0.0.9:8778 --from-token-file token\n" +
 			"  treenode import --verify -o json       # the source is in Keystone's catalogue: OS_AUTH_URL etc. are set\n" +
 			"  treenode import --from http://10.0.0.9:8778 --from-noauth --resume\n" +
@@ -54,13 +58,14 @@ func NewImport() *cobra.Command {
 	}
 	o.addFlags(cmd)
 	f := cmd.Flags()
-	f.BoolVar(&o.Resume, "resume", false, "continue an interrupted import; refused if the cluster has anything that the source lacks")
+	f.BoolVar(&o.Resume, "resume", false, "continue an interrupted import; fails if the cluster has anything that the source lacks")
 	f.BoolVar(&o.Merge, "merge", false, "add to a cluster that is not empty; nothing is removed from it")
 	f.BoolVar(&o.Prune, "prune", false, "make the cluster equal to the source: remove what the source lacks")
 	f.BoolVar(&o.live, "live", false, "accept a source that changes while it is read")
 	f.BoolVar(&o.verify, "verify", false, "only compare, and list the differences")
-	f.BoolVar(&o.NoGenerations, "ignore-generations", false, "neither carry over nor compare generations, for a source that is written to meanwhile; restart the clients then")
-	f.BoolVar(&o.dryRun, "dry-run", false, "only say what would be done")
+	f.BoolVar(&o.NoGenerations, "ignore-generations", false, "do not copy or compare generations, for a source that is still "+
+		"being written; restart the clients afterwards")
+	f.BoolVar(&o.dryRun, "dry-run", false, "print what would be done without writing")
 	return remote.AddFlags(cmd)
 }
 
@@ -80,9 +85,9 @@ func (o *importer) run(cmd *cobra.Command) error {
 	}
 	switch {
 	case modes > 1:
-		return cmdutil.Usagef("resume, merge and prune exclude each other")
+		return cmdutil.Usagef("resume, merge and prune are mutually exclusive")
 	case o.verify && (o.Resume || o.Prune || o.dryRun):
-		return cmdutil.Usagef("verify: it only compares, and can be combined with --merge only (then the cluster may have more than the source)")
+		return cmdutil.Usagef("verify: can only be combined with --merge, which allows the cluster to have more than the source")
 	case o.concurrency < 1 || o.concurrency > 64:
 		return cmdutil.Usagef("from-concurrency: %d is not from 1 to 64", o.concurrency)
 	}
@@ -109,7 +114,7 @@ func (o *importer) run(cmd *cobra.Command) error {
 		return err
 	}
 	if read.Unsettled != "" && !o.live {
-		return fmt.Errorf("somebody still writes to the source: pass %d found new or changed: %s; stop its clients, or take it as it is with --live",
+		return fmt.Errorf("the source is still changing: pass %d found new or changed: %s; stop its clients, or accept it with --live",
 			read.Passes, read.Unsettled)
 	}
 	if o.verify {
@@ -142,7 +147,7 @@ func (o *importer) write(ctx context.Context, read migrate.Read, plan *migrate.P
 	if !o.dryRun {
 		if err := plan.Apply(ctx, o.s.Client, o.setStatus); err != nil {
 			o.s.StopProgress()
-			return &remote.MessageError{err.Error() + "\nWhat was written stays. The same command with --resume goes on from there.", err}
+			return &remote.MessageError{err.Error() + "\nWhat was written stays. Run the same command with --resume to continue.", err}
 		}
 		written, _, at, err := migrate.ReadCluster(ctx, o.s.Client, o.setStatus)
 		if err != nil {
@@ -152,7 +157,7 @@ func (o *importer) write(ctx context.Context, read migrate.Read, plan *migrate.P
 			if err := o.printDifferences(found, read, written); err != nil {
 				return err
 			}
-			return fmt.Errorf("all was written, but %d things differ: somebody else may have written too", len(found))
+			return fmt.Errorf("everything was written, but there are %d differences: another client may have written too", len(found))
 		}
 		result.Index, result.Alike = at.Index, written.Alike()
 	}
@@ -179,13 +184,13 @@ func printImported(out io.Writer, r importResult) error {
 		text += "standard names of a newer release that the cluster did not know: " + strings.Join(r.StandardNames, ", ") + "\n"
 	}
 	if len(r.WithoutEnd) > 0 {
-		text += "these claims ended with their holders, who can't follow. They stay until you release them: " + strings.Join(r.WithoutEnd, " ") + "\n"
+		text += "these leased claims were imported without their leases, and stay until you release them: " + strings.Join(r.WithoutEnd, " ") + "\n"
 	}
 	if r.Unsettled != "" {
-		text += "somebody still wrote to the source (" + r.Unsettled + "): import again with --prune once its clients have stopped\n"
+		text += "the source was still changing (" + r.Unsettled + "): import again with --prune once its clients have stopped\n"
 	}
 	for _, names := range r.Alike {
-		text += "these names differ in letters' case or blanks only, and are providers of their own here: " + render.QuotedList(names) + "\n"
+		text += "these names differ only in case or spaces, and are separate providers here: " + render.QuotedList(names) + "\n"
 	}
 	for _, advice := range r.Advice {
 		text += advice + "\n"
@@ -211,7 +216,7 @@ func (o *importer) compare(read migrate.Read, target *migrate.Contents) error {
 		return err
 	}
 	if len(found) > 0 {
-		return errors.New("the cluster does not hold what the source holds")
+		return errors.New("the cluster differs from the source")
 	}
 	return nil
 }

@@ -37,8 +37,8 @@ func (o *importSource) addFlags(cmd *cobra.Command) {
 	f.StringVar(&o.tokenFile, "from-token-file", "", "file that holds a token for the source")
 	f.BoolVar(&o.noauth, "from-noauth", false, "the source has no Keystone (noauth2): act as admin")
 	f.StringVar(&o.ca, "from-cacert", "", "PEM file with the CAs of the source and of Keystone (default: $OS_CACERT, or the system's)")
-	f.IntVar(&o.concurrency, "from-concurrency", 8, "how many requests to send to the source at a time, 64 at most")
-	f.StringVar(&o.file, "file", "", "read what \"treenode export\" wrote instead of a service; - for standard input")
+	f.IntVar(&o.concurrency, "from-concurrency", 8, "number of concurrent requests to the source, at most 64")
+	f.StringVar(&o.file, "file", "", "read a file written by \"treenode export\" instead of a service; - for standard input")
 }
 
 // check rejects conflicting flags and picks the authentication: the flags if given, otherwise the
@@ -52,15 +52,17 @@ func (o *importSource) check(cloud string) error {
 	}
 	switch {
 	case o.file != "" && (o.url != "" || o.tokenFile != "" || o.noauth):
-		return cmdutil.Usagef("file: a file and a service are given: only one can be read")
+		return cmdutil.Usagef("file: cannot be combined with the flags for a service")
 	case o.file != "":
 		return nil
 	case o.noauth && o.tokenFile != "":
-		return cmdutil.Usagef("from-noauth: it excludes from-token-file")
+		return cmdutil.Usagef("from-noauth: cannot be combined with --from-token-file")
 	case o.url == "" && o.login == nil:
-		return cmdutil.Usagef("from: the URL of a Placement service is needed (or OS_CLOUD, or OS_AUTH_URL and its like, or --file)")
+		return cmdutil.Usagef("from: the URL of a Placement service is required (or set OS_CLOUD or the OS_AUTH_URL variables, " +
+			"or use --file)")
 	case !o.noauth && o.tokenFile == "" && o.login == nil:
-		return cmdutil.Usagef("from: how to authenticate? Set OS_CLOUD, or OS_AUTH_URL and its like, or give --from-token-file or --from-noauth")
+		return cmdutil.Usagef("from: no credentials: set OS_CLOUD or the OS_AUTH_URL variables, or use --from-token-file or " +
+			"--from-noauth")
 	}
 	return nil
 }
@@ -152,7 +154,7 @@ func (o *importSource) roleAdvice(ctx context.Context) []string {
 	}
 	var all []string
 	for _, l := range lacking {
-		all = append(all, l.Found()+". To mend it: "+l.Command())
+		all = append(all, l.Found()+". To fix it: "+l.Command())
 	}
 	return all
 }

@@ -27,9 +27,9 @@ func NewAggregate() *cobra.Command {
 			"An aggregate has a UUID, and may have a name. Use either.",
 		Example: "  treenode aggregate create farm\n  treenode aggregate add node1 farm\n  treenode aggregate list",
 	}, aggregateList(), aggregateCreate(), aggregateRename(),
-		membershipCommand("aggregate", "replace", "Replace all aggregates of a provider; give none to take it out of all", (*client.Client).SetAggregates),
-		membershipCommand("aggregate", "add", "Put a provider into aggregates", (*client.Client).AddAggregates),
-		membershipCommand("aggregate", "remove", "Take a provider out of aggregates", (*client.Client).RemoveAggregates)))
+		membershipCommand("aggregate", "replace", "Replace all aggregates of a provider; give none to remove them all", (*client.Client).SetAggregates),
+		membershipCommand("aggregate", "add", "Add a provider to aggregates", (*client.Client).AddAggregates),
+		membershipCommand("aggregate", "remove", "Remove a provider from aggregates", (*client.Client).RemoveAggregates)))
 }
 
 func aggregateList() *cobra.Command {
@@ -76,7 +76,7 @@ func aggregateList() *cobra.Command {
 func aggregateCreate() *cobra.Command {
 	return remote.AddMutationFlags(&cobra.Command{
 		Use:     "create NAME",
-		Short:   "Make an aggregate with a name",
+		Short:   "Create a named aggregate",
 		Example: "  treenode aggregate create farm",
 		Args:    cobra.ExactArgs(1),
 		RunE: remote.Run(func(ctx context.Context, s *remote.Session, args []string) error {
@@ -103,7 +103,7 @@ func aggregateCreate() *cobra.Command {
 func aggregateRename() *cobra.Command {
 	return remote.AddMutationFlags(&cobra.Command{
 		Use:     "rename AGGREGATE NAME",
-		Short:   "Give an aggregate a name, or another one",
+		Short:   "Name or rename an aggregate",
 		Example: "  treenode aggregate rename 6f9619ff-8b86-4011-b42d-00c04fc964ff farm",
 		Args:    cobra.ExactArgs(2),
 		RunE: remote.Run(func(ctx context.Context, s *remote.Session, args []string) error {
@@ -150,7 +150,7 @@ func unknownAggregateError(ctx context.Context, c *client.Client, ref string) er
 	}
 	advice := cmdutil.DidYouMean(cmdutil.Nearest(ref, names))
 	if advice == "" {
-		advice = "to make one: " + render.ShellCommand("treenode aggregate create", []string{ref})
+		advice = "to create it: " + render.ShellCommand("treenode aggregate create", []string{ref})
 	}
-	return &cmdutil.CodeError{cmdutil.ExitRejected, fmt.Errorf("no aggregate is called %q; %s", ref, advice)}
+	return &cmdutil.CodeError{cmdutil.ExitRejected, fmt.Errorf("no aggregate named %q; %s", ref, advice)}
 }

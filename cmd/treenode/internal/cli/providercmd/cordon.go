@@ -16,9 +16,10 @@ func NewCordon() *cobra.Command {
 	cmd := remote.AddFlags(&cobra.Command{
 		Use:   "cordon PROVIDER...",
 		Short: "Take hosts, racks or single devices out of service",
-		Long: "Take providers out of service, each with everything below it. Nobody gets anything new there, and existing\n" +
-			"claims stay; \"treenode drain\" waits until there are none. To test a repaired machine before \"treenode\n" +
-			"uncordon\", claim it by name: that still succeeds.\n\n" +
+		Long: "Take providers and their subtrees out of service. Searches skip them, and\n" +
+			"existing claims stay; \"treenode drain\" waits until there are none. Claims by\n" +
+			"provider name still succeed, so you can test a repaired machine before\n" +
+			"\"treenode uncordon\".\n\n" +
 			"You can't cordon hosts that Nova manages: disable their service in Nova.",
 		Example: "  treenode cordon gpu-0 --reason \"fan broken\"\n  treenode cordon host-1 host-2 --reason \"new kernel\"\n" +
 			"  treenode cordon rack-1 --dry-run",
@@ -28,16 +29,17 @@ func NewCordon() *cobra.Command {
 			return s.ShowResult(setCordon(ctx, s, args, reason))
 		}),
 	})
-	cmd.Flags().StringVar(&reason, "reason", "", "why, for others to read; without it, a cordon that is there stays as it is")
+	cmd.Flags().StringVar(&reason, "reason", "", "reason shown to other users; if omitted, an existing cordon keeps its reason")
 	return remote.AddMutationFlags(cmd)
 }
 
 // NewUncordon returns the "uncordon" command.
 func NewUncordon() *cobra.Command {
 	return remote.AddMutationFlags(remote.AddFlags(&cobra.Command{
-		Use:               "uncordon PROVIDER...",
-		Short:             "Put hosts, racks or single devices back into service",
-		Long:              "Put providers back into service. Those below another cordon stay out of service, and the command says so.",
+		Use:   "uncordon PROVIDER...",
+		Short: "Put hosts, racks or single devices back into service",
+		Long: "Put providers back into service. The command warns if one stays out of service because an ancestor " +
+			"is cordoned.",
 		Example:           "  treenode uncordon gpu-0\n  treenode uncordon host-1 host-2",
 		Args:              cobra.MinimumNArgs(1),
 		ValidArgsFunction: completion.Providers(0, 0, ""),

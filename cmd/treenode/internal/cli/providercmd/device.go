@@ -29,7 +29,7 @@ func NewDevice() *cobra.Command {
 	}, deviceList(),
 		deviceChange("replace", "Replace all named devices of a provider; give none to remove them all", (*client.Client).SetResources),
 		deviceChange("add", "Add named devices to a provider, or replace their metadata", (*client.Client).AddResources),
-		deviceChange("remove", "Remove named devices from a provider, whatever their metadata", (*client.Client).RemoveResources)))
+		deviceChange("remove", "Remove named devices from a provider, regardless of metadata", (*client.Client).RemoveResources)))
 }
 
 func deviceList() *cobra.Command {

@@ -58,13 +58,14 @@ func NewDrain() *cobra.Command {
 	d := drain{}
 	cmd := remote.AddFlags(&cobra.Command{
 		Use:   "drain PROVIDER",
-		Short: "Take something out of service, and wait until it is free",
-		Long: "Cordon a provider, show who has claims on it or below it, and wait until nobody has. treenode can't stop\n" +
-			"their programs: stop them, or wait until they end. Ctrl-C ends the waiting, and the provider stays\n" +
-			"cordoned.\n\n" +
-			"If programs ended without releasing their claims, add --release: the command asks you, waits for --wait,\n" +
-			"and releases what is left. Claims made after the question stay. That stops jobs under \"treenode run\":\n" +
-			"the command then waits until they have stopped or their leases have run out.",
+		Short: "Cordon a provider and wait until it has no claims",
+		Long: "Cordon a provider, list the claims on its subtree, and wait until there are\n" +
+			"none. treenode can't stop the programs that use them: stop them, or wait until\n" +
+			"they exit. Ctrl-C stops waiting and leaves the provider cordoned.\n\n" +
+			"If programs exited without releasing their claims, add --release. The command\n" +
+			"asks for confirmation, waits for --wait, and releases what is left, except\n" +
+			"claims made after the confirmation. This stops jobs under \"treenode run\"; the\n" +
+			"command then waits until they have stopped or their leases have expired.",
 		Example: "  treenode drain host-1 --reason upgrade\n  treenode drain rack-1 --wait 1h\n" +
 			"  treenode drain gpu-0 --release --wait 10m",
 		Args:              cobra.ExactArgs(1),
@@ -81,11 +82,11 @@ func NewDrain() *cobra.Command {
 		}),
 	})
 	f := cmd.Flags()
-	f.StringVar(&d.reason, "reason", "", "why, for others to read")
-	f.DurationVar(&d.wait, "wait", 0, "how long to wait (default: as long as it takes; with --release "+drainGrace.String()+")")
+	f.StringVar(&d.reason, "reason", "", "reason shown to other users")
+	f.DurationVar(&d.wait, "wait", 0, "how long to wait (default: no limit; with --release "+drainGrace.String()+")")
 	f.BoolVar(&d.release, "release", false, "after --wait, release what is still claimed there")
-	f.BoolVar(&d.yes, "yes", false, "with --release: don't ask")
-	f.Bool("dry-run", false, "change nothing, and tell who holds something")
+	f.BoolVar(&d.yes, "yes", false, "with --release: skip the confirmation")
+	f.Bool("dry-run", false, "list current holders without making changes")
 	return cmd
 }
 
@@ -124,7 +125,7 @@ func (d *drain) run(ctx context.Context) error {
 		if done.DryRun {
 			return nil
 		}
-		_, err := fmt.Fprintf(out, "Nobody holds anything of %s. To put it back into service: %s\n", treeview.Printable(d.name), render.ShellCommand("treenode uncordon", []string{d.name}))
+		_, err := fmt.Fprintf(out, "%s has no claims. To put it back into service: %s\n", treeview.Printable(d.name), render.ShellCommand("treenode uncordon", []string{d.name}))
 		return err
 	})
 }
@@ -157,9 +158,9 @@ func (d *drain) printHolders(holders []wire.Consumer, names remote.NameIndex, dr
 func (d *drain) waitAndRelease(ctx context.Context, first []wire.Consumer, done *drainResult) error {
 	if d.release && !d.yes {
 		if !render.IsTerminal(d.s.Cmd.OutOrStdout()) {
-			return cmdutil.Usagef("release: nobody can be asked here: add --yes. %s is cordoned", d.name)
+			return cmdutil.Usagef("release: no terminal to ask for confirmation: add --yes. %s is cordoned", d.name)
 		}
-		if !d.s.Confirm(fmt.Sprintf("Release what they have not released in %v?", d.wait)) {
+		if !d.s.Confirm(fmt.Sprintf("Release the claims that remain after %v?", d.wait)) {
 			return &cmdutil.CodeError{cmdutil.ExitFailure, fmt.Errorf("nothing was released; %s is cordoned", d.name)}
 		}
 	}
@@ -246,9 +247,9 @@ func describeHolders(left []wire.Consumer) string {
 		text += fmt.Sprintf(" and %d more", more)
 	}
 	if len(left) == 1 {
-		return text + " still holds something"
+		return text + " still has a claim"
 	}
-	return text + " still hold something"
+	return text + " still have claims"
 }
 
 // releaseSubtree releases a consumer's allocations in the provider's subtree and keeps the others.

@@ -19,15 +19,15 @@ import (
 	"github.com/treenode/treenode/transport/wire"
 )
 
-const inventorySyntax = "Each inventory is CLASS=TOTAL, followed by any of reserved=N, min=N, max=N, step=N and ratio=N after\n" +
-	"commas; what is left out has its default: reserved 0, min 1, max 2147483647, step 1, ratio 1.\n" +
-	"Amounts may have a unit, and are rounded down: MEMORY_MB=64GiB, DISK_GB=2TB."
+const inventorySyntax = "Each inventory is CLASS=TOTAL, optionally followed by reserved=N, min=N, max=N, step=N and ratio=N, " +
+	"separated by commas. The defaults are reserved 0, min 1, max 2147483647, step 1, ratio 1. Amounts may have a " +
+	"unit, and are rounded down: MEMORY_MB=64GiB, DISK_GB=2TB."
 
 // NewInventory returns the "inventory" command.
 func NewInventory() *cobra.Command {
 	return remote.AddFlags(cmdutil.Group(&cobra.Command{
 		Use:     "inventory",
-		Short:   "List and change what providers have",
+		Short:   "List and change the inventories of providers",
 		Long:    "List and change the inventories of providers.\n\n" + inventorySyntax,
 		Example: "  treenode inventory list node1\n  treenode inventory put node1 VCPU=8,reserved=1,ratio=16 MEMORY_MB=16384",
 	}, inventoryList(), inventoryChange(true), inventoryChange(false), inventoryRemove()))
@@ -69,14 +69,15 @@ func printInventories(out io.Writer, inventories map[string]wire.InventoryUsage)
 func inventoryChange(all bool) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:     "put PROVIDER CLASS=TOTAL[,KEY=VALUE]...",
-		Short:   "Add or update inventories, and leave the others",
-		Long:    "Add or update inventories of a provider, and leave the others.\n\n" + inventorySyntax,
+		Short:   "Add or update inventories, keeping the others",
+		Long:    "Add or update inventories of a provider, keeping the others.\n\n" + inventorySyntax,
 		Example: "  treenode inventory put node1 VCPU=8,reserved=1,ratio=16 MEMORY_MB=16384",
 	}
 	if all {
 		cmd.Use = "replace PROVIDER CLASS=TOTAL[,KEY=VALUE]..."
-		cmd.Short = "Remove all inventories of a provider, and give it these"
-		cmd.Long = "Replace all inventories of a provider: those that are not named are removed. One that is in use can't go.\n\n" + inventorySyntax
+		cmd.Short = "Replace all inventories of a provider"
+		cmd.Long = "Replace all inventories of a provider. Inventories that are not listed are removed, which fails if they are " +
+			"in use.\n\n" + inventorySyntax
 		cmd.Example = "  treenode inventory replace node1 VCPU=8,reserved=1,ratio=16 MEMORY_MB=16384"
 	}
 	var generation uint64
@@ -112,7 +113,7 @@ func inventoryRemove() *cobra.Command {
 	}
 	cmd.RunE = remote.Run(func(ctx context.Context, s *remote.Session, args []string) error {
 		if all == (len(args) > 1) {
-			return cmdutil.Usagef("either classes or --all are needed")
+			return cmdutil.Usagef("specify either classes or --all")
 		}
 		if all {
 			return s.ShowResult(s.RemoveAllInventories(ctx, args[0], ifGeneration(cmd, generation)...))
@@ -125,7 +126,7 @@ func inventoryRemove() *cobra.Command {
 }
 
 func addGenerationFlag(cmd *cobra.Command, generation *uint64) {
-	cmd.Flags().Uint64Var(generation, "if-generation", 0, "only if the provider has this generation")
+	cmd.Flags().Uint64Var(generation, "if-generation", 0, "fail unless the provider has this generation")
 }
 
 func ifGeneration(cmd *cobra.Command, generation uint64) []client.WriteOption {
@@ -140,7 +141,7 @@ func parseInventories(args []string) (map[string]wire.Inventory, error) {
 	inventories := make(map[string]wire.Inventory, len(args))
 	for pos, arg := range args {
 		if key, _, _ := strings.Cut(arg, "="); pos > 0 && slices.Contains([]string{"reserved", "min", "max", "step", "ratio"}, key) {
-			return nil, cmdutil.Usagef("%s: it belongs to the class before, behind a comma: %s,%s", key, args[pos-1], arg)
+			return nil, cmdutil.Usagef("%s: join it to the preceding class with a comma: %s,%s", key, args[pos-1], arg)
 		}
 		class, i, err := parseInventory(arg)
 		if err != nil {

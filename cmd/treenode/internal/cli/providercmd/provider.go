@@ -24,7 +24,7 @@ func NewProvider() *cobra.Command {
 	return remote.AddFlags(cmdutil.Group(&cobra.Command{
 		Use:   "provider",
 		Short: "List, show and change resource providers",
-		Long:  "List, show and change resource providers. Wherever a PROVIDER is asked for, its UUID or its name serves.",
+		Long:  "List, show and change resource providers. PROVIDER is a name or a UUID.",
 		Example: "  treenode provider list --class PGPU\n  treenode provider create rack1\n" +
 			"  treenode provider move node1 --parent rack1",
 	}, providerListCommand(), providerShow(), providerCreate(), providerRename(), providerMove(), providerRemove(), providerPopulate()))
@@ -35,7 +35,7 @@ func providerListCommand() *cobra.Command {
 	var uuids bool
 	cmd := &cobra.Command{
 		Use:     "list",
-		Short:   "List providers, all or some",
+		Short:   "List providers",
 		Example: "  treenode provider list\n  treenode provider list --roots\n  treenode provider list --class VCPU --trait HW_CPU_X86_AVX512F",
 		Args:    cobra.NoArgs,
 		RunE: remote.Run(func(ctx context.Context, s *remote.Session, _ []string) error {
@@ -82,13 +82,13 @@ func providerListCommand() *cobra.Command {
 		}),
 	}
 	f := cmd.Flags()
-	f.StringVar(&filter.Name, "name", "", "the one with that name")
-	f.BoolVar(&filter.Root, "roots", false, "roots only")
-	f.StringVar(&filter.InTree, "in-tree", "", "those of the tree that this provider is in")
-	f.StringSliceVar(&filter.Traits, "trait", nil, "those with all of these traits")
-	f.StringVar(&filter.ResourceClass, "class", "", "those that have this resource class")
-	f.StringVar(&filter.Device, "device", "", "those with a named device of this identifier, such as a serial number (see \"treenode device list\")")
-	f.StringVar(&filter.MemberOf, "member-of", "", "those in the aggregate")
+	f.StringVar(&filter.Name, "name", "", "only the provider with this name")
+	f.BoolVar(&filter.Root, "roots", false, "only root providers")
+	f.StringVar(&filter.InTree, "in-tree", "", "only providers in the same tree as this one")
+	f.StringSliceVar(&filter.Traits, "trait", nil, "only providers with all of these traits")
+	f.StringVar(&filter.ResourceClass, "class", "", "only providers with this resource class")
+	f.StringVar(&filter.Device, "device", "", "only providers with this device identifier, such as a serial number (see \"treenode device list\")")
+	f.StringVar(&filter.MemberOf, "member-of", "", "only providers in this aggregate")
 	remote.AddUUIDsFlag(cmd, &uuids)
 	return cmd
 }
@@ -150,7 +150,7 @@ func providerCreate() *cobra.Command {
 	var p wire.CreateProvider
 	cmd := &cobra.Command{
 		Use:   "create NAME",
-		Short: "Create a provider, a root or below a parent",
+		Short: "Create a root or child provider",
 		Example: "  treenode provider create rack1\n  treenode provider create node1 --parent rack1\n" +
 			"  treenode provider create node2 --uuid 6f9619ff-8b86-4011-b42d-00c04fc964ff",
 		Args: cobra.ExactArgs(1),
@@ -168,7 +168,7 @@ func providerRename() *cobra.Command {
 	var children bool
 	cmd := &cobra.Command{
 		Use:               "rename PROVIDER NAME",
-		Short:             "Give a provider another name",
+		Short:             "Rename a provider",
 		Example:           "  treenode provider rename node1 node1-old\n  treenode provider rename node1 node7 --children   # and node1_NUMA0 becomes node7_NUMA0",
 		Args:              cobra.ExactArgs(2),
 		ValidArgsFunction: completion.OneProvider,
@@ -186,7 +186,7 @@ func providerRename() *cobra.Command {
 			return s.ShowResult(s.Txn(ctx, t.Diff()))
 		}),
 	}
-	cmd.Flags().BoolVar(&children, "children", false, "also those below it whose names begin with its name")
+	cmd.Flags().BoolVar(&children, "children", false, "also rename descendants whose names start with the old name")
 	return remote.AddMutationFlags(cmd)
 }
 
@@ -223,7 +223,7 @@ func providerMove() *cobra.Command {
 	var cmd *cobra.Command
 	cmd = &cobra.Command{
 		Use:               "move PROVIDER",
-		Short:             "Hang a provider and all below it under another parent",
+		Short:             "Move a provider and its subtree to another parent",
 		Example:           "  treenode provider move node1 --parent rack2\n  treenode provider move node1 --to-root",
 		Args:              cobra.RangeArgs(1, 2),
 		ValidArgsFunction: completion.Providers(0, 2, ""),
@@ -235,10 +235,10 @@ func providerMove() *cobra.Command {
 				return cmdutil.Usagef("the parent is given twice: %s and %s", args[1], parent)
 			}
 			if root == hasParent {
-				return cmdutil.Usagef("either --parent PARENT or --to-root is needed")
+				return cmdutil.Usagef("either --parent PARENT or --to-root is required")
 			}
 			if hasParent && parent == "" {
-				return cmdutil.Usagef("parent: it is empty; say --to-root to make a root")
+				return cmdutil.Usagef("parent: must not be empty; use --to-root to make a root")
 			}
 			return s.ShowResult(s.MoveProvider(ctx, args[0], parent))
 		}),
@@ -252,7 +252,7 @@ func providerRemove() *cobra.Command {
 	var subtree bool
 	cmd := &cobra.Command{
 		Use:               "remove PROVIDER",
-		Short:             "Remove a provider that nobody has claims on",
+		Short:             "Remove a provider that has no claims",
 		Example:           "  treenode provider remove node1_disk_sda\n  treenode provider remove node1 --subtree",
 		Args:              cobra.ExactArgs(1),
 		ValidArgsFunction: completion.OneProvider,
@@ -263,7 +263,7 @@ func providerRemove() *cobra.Command {
 			return s.ShowResult(s.RemoveProvider(ctx, args[0]))
 		}),
 	}
-	cmd.Flags().BoolVar(&subtree, "subtree", false, "and all that hangs below it")
+	cmd.Flags().BoolVar(&subtree, "subtree", false, "also remove its descendants")
 	return remote.AddMutationFlags(cmd)
 }
 
@@ -271,12 +271,18 @@ func providerPopulate() *cobra.Command {
 	var path string
 	cmd := &cobra.Command{
 		Use:   "populate -f FILE",
-		Short: "Add or replace the providers of a file, in one step",
-		Long: "Add or replace the providers of a YAML or JSON file, all or none. Parts (inventories, traits, aggregates,\n" +
-			"resources) that the file does not have stay as they are. Providers below one of the file that are not in\n" +
-			"the file themselves are removed.\n\n" +
-			"  providers:\n  - name: node1\n    traits: [HW_CPU_X86_AVX2]\n  - name: node1_NUMA0\n    parent: node1\n" +
-			"    inventories:\n      VCPU: {total: 8, allocation_ratio: 4}",
+		Short: "Add or replace providers from a file, atomically",
+		Long: "Add or replace the providers in a YAML or JSON file, atomically. Sections\n" +
+			"(inventories, traits, aggregates, resources) that the file omits stay\n" +
+			"unchanged. Descendants of a listed provider that are not listed themselves are\n" +
+			"removed.\n\n" +
+			"  providers:\n" +
+			"  - name: node1\n" +
+			"    traits: [HW_CPU_X86_AVX2]\n" +
+			"  - name: node1_NUMA0\n" +
+			"    parent: node1\n" +
+			"    inventories:\n" +
+			"      VCPU: {total: 8, allocation_ratio: 4}",
 		Example: "  treenode provider populate -f node1.yaml\n  cat node1.json | treenode provider populate -f -",
 		Args:    cobra.NoArgs,
 		RunE: remote.Run(func(ctx context.Context, s *remote.Session, _ []string) error {
@@ -285,7 +291,7 @@ func providerPopulate() *cobra.Command {
 				return err
 			}
 			if len(body.Providers) == 0 {
-				return cmdutil.Usagef("%s: providers: at least one is needed", path)
+				return cmdutil.Usagef("%s: providers: at least one is required", path)
 			}
 			return s.ShowResult(s.Populate(ctx, body.Providers...))
 		}),

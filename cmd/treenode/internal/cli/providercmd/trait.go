@@ -27,15 +27,15 @@ type nameList struct {
 func NewTrait() *cobra.Command {
 	return remote.AddFlags(cmdutil.Group(&cobra.Command{
 		Use:     "trait",
-		Short:   "List and change traits, and those of providers",
+		Short:   "Manage traits and assign them to providers",
 		Example: "  treenode trait list node1\n  treenode trait create CUSTOM_GOLD\n  treenode trait add node1 CUSTOM_GOLD",
 	}, traitList(),
 		membershipCommand("trait", "replace", "Replace all traits of a provider; give none to remove them all", (*client.Client).SetTraits),
 		traitAdd(),
-		membershipCommand("trait", "remove", "Take traits from a provider; the traits themselves stay", (*client.Client).RemoveTraits),
+		membershipCommand("trait", "remove", "Remove traits from a provider, without deleting the traits", (*client.Client).RemoveTraits),
 		createNameCommand("trait", "CUSTOM_GOLD", "HW_CPU_X86_NEWER", (*client.Client).CreateTrait,
 			func(name string) wire.StandardNames { return wire.StandardNames{Traits: []string{name}} }),
-		nameCommand("delete NAME", "Delete a custom trait itself; no provider may have it", "treenode trait delete CUSTOM_GOLD", (*client.Client).RemoveTrait)))
+		nameCommand("delete NAME", "Delete a custom trait that no provider has", "treenode trait delete CUSTOM_GOLD", (*client.Client).RemoveTrait)))
 }
 
 // traitAdd returns the "trait add" command, which updates one or more providers atomically. Leading
@@ -88,7 +88,7 @@ func traitList() *cobra.Command {
 }
 
 func addCustomFlag(cmd *cobra.Command, custom *bool) {
-	cmd.Flags().BoolVar(custom, "custom", false, "custom names only")
+	cmd.Flags().BoolVar(custom, "custom", false, "only custom names")
 }
 
 func showNames(s *remote.Session, names []string, custom bool, err error) error {
@@ -141,10 +141,10 @@ func membershipCommand(kind, verb, short string, change func(*client.Client, con
 
 // createNameCommand returns the command that creates a trait or class.
 func createNameCommand(kind, custom, standard string, create func(*client.Client, context.Context, string) (wire.Result, error), names func(string) wire.StandardNames) *cobra.Command {
-	cmd := nameCommand("create NAME", "Create a custom "+kind+" (CUSTOM_...); one that exists stays as it is",
+	cmd := nameCommand("create NAME", "Create a custom "+kind+" (CUSTOM_...), unless it exists",
 		fmt.Sprintf("treenode %s create %s\n  treenode %[1]s create --standard %[3]s", kind, custom, standard), nil)
-	isStandard := cmd.Flags().Bool("standard", false, "NAME is a standard one of a newer release of OpenStack that the cluster does not know yet; "+
-		"for administrators, and for good: standard names can't be deleted")
+	isStandard := cmd.Flags().Bool("standard", false, "add NAME as a standard name from a newer OpenStack release; "+
+		"administrators only, and permanent: standard names can't be deleted")
 	cmd.RunE = remote.Run(func(ctx context.Context, s *remote.Session, args []string) error {
 		if !*isStandard {
 			return s.ShowResult(create(s.Client, ctx, args[0]))

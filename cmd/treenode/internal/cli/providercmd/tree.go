@@ -27,10 +27,11 @@ func NewTree() *cobra.Command {
 	var depth int
 	cmd := &cobra.Command{
 		Use:   "tree [PROVIDER]",
-		Short: "Draw the trees, and how much of them is in use",
-		Long: "Draw all trees, or a provider and what hangs below it. For each inventory there is a bar, and the amount\n" +
-			"claimed of the capacity: (total - reserved) * allocation ratio.\n\n" +
-			"With --depth, fewer levels are drawn, and each provider shows the sum of itself and all below it.",
+		Short: "Show provider trees and their usage",
+		Long: "Show all trees, or the subtree of a provider. Each inventory has a bar and the\n" +
+			"amount claimed of its capacity, which is (total - reserved) * allocation ratio.\n\n" +
+			"With --depth, fewer levels are shown, and each provider shows the totals of its\n" +
+			"subtree.",
 		Example: "  treenode tree\n  treenode tree rack1 --depth 1    # how full is each host, and the rack as a whole\n  treenode tree node1 --traits\n  treenode tree node1_NUMA0 --whole    # the tree that it is in\n" +
 			"  treenode tree -o json",
 		Args:              cobra.MaximumNArgs(1),
@@ -53,20 +54,20 @@ func NewTree() *cobra.Command {
 		}),
 	}
 	f := cmd.Flags()
-	f.BoolVar(&whole, "whole", false, "draw the whole tree that PROVIDER is in")
-	f.IntVar(&depth, "depth", -1, "draw that many levels below the top, with sums; -1 draws all levels, without sums")
+	f.BoolVar(&whole, "whole", false, "show the whole tree that contains PROVIDER")
+	f.IntVar(&depth, "depth", -1, "show this many levels below the top, with totals; -1 shows all levels, without totals")
 	f.BoolVar(&o.Traits, "traits", false, "list the traits")
 	f.BoolVar(&o.Aggregates, "aggregates", false, "list the aggregates")
 	f.BoolVar(&o.UUIDs, "uuids", false, "show the UUIDs")
 	f.BoolVar(&o.Generations, "generations", false, "show the generations")
-	f.BoolVar(&o.ASCII, "ascii", false, "draw with ASCII only")
+	f.BoolVar(&o.ASCII, "ascii", false, "use only ASCII characters")
 	return remote.AddFlags(cmd)
 }
 
 func fetchTree(ctx context.Context, s *remote.Session, args []string, whole bool) ([]wire.Provider, error) {
 	if len(args) == 0 {
 		if whole {
-			return nil, cmdutil.Usagef("whole: a PROVIDER is needed")
+			return nil, cmdutil.Usagef("whole: PROVIDER is required")
 		}
 		return listProviders(ctx, s, client.ProviderFilter{})
 	}

@@ -15,7 +15,7 @@ func NewTxn() *cobra.Command {
 	var path string
 	cmd := &cobra.Command{
 		Use:     "txn -f FILE",
-		Short:   "Do all operations of a file, or none",
+		Short:   "Apply the operations in a file atomically",
 		Long:    txnHelp(),
 		Example: "  treenode txn -f change.yaml\n  generate | treenode txn -f - -o json",
 		Args:    cobra.NoArgs,
@@ -25,7 +25,7 @@ func NewTxn() *cobra.Command {
 				return err
 			}
 			if len(txn.Ops) == 0 {
-				return cmdutil.Usagef("%s: ops: at least one operation is needed", path)
+				return cmdutil.Usagef("%s: ops: at least one operation is required", path)
 			}
 			return s.ShowResult(s.Txn(ctx, txn))
 		}),
@@ -53,7 +53,7 @@ func NewReshape() *cobra.Command {
 				return err
 			}
 			if len(body.Inventories) == 0 {
-				return cmdutil.Usagef("%s: inventories: at least one provider is needed", path)
+				return cmdutil.Usagef("%s: inventories: at least one provider is required", path)
 			}
 			return s.ShowResult(s.Reshape(ctx, body))
 		}),

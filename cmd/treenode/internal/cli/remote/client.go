@@ -34,8 +34,8 @@ var (
 func AddFlags(cmd *cobra.Command) *cobra.Command {
 	f := cmd.PersistentFlags()
 	f.StringSlice("endpoint", []string{DefaultEndpoint}, "host:port or URL of one or more nodes, comma-separated (also $"+cmdutil.EndpointsVariable+")")
-	f.Duration("timeout", defaultTimeout, "how long to try, all attempts together")
-	f.String("consistency", consistencies[0], "what reads show: "+strings.Join(consistencies, ", "))
+	f.Duration("timeout", defaultTimeout, "total time limit for a request, including retries")
+	f.String("consistency", consistencies[0], "read consistency: "+strings.Join(consistencies, ", "))
 	f.StringP("output", "o", Formats[0], strings.Join(Formats, ", "))
 	AddTLSFlags(cmd)
 	addTokenFlags(cmd)
@@ -47,8 +47,9 @@ func AddFlags(cmd *cobra.Command) *cobra.Command {
 
 // AddMutationFlags adds --dry-run and --request-id to cmd.
 func AddMutationFlags(cmd *cobra.Command) *cobra.Command {
-	cmd.Flags().Bool("dry-run", false, "change nothing, and print what would change")
-	cmd.Flags().String("request-id", "", "UUID of version 7 or 8; a change that is repeated with the same one happens only once (default: a new one)")
+	cmd.Flags().Bool("dry-run", false, "print what would change without changing anything")
+	cmd.Flags().String("request-id", "", "version 7 or 8 UUID; a change repeated with the same ID is applied only once (default: "+
+		"a new ID)")
 	return cmd
 }
 
@@ -126,7 +127,7 @@ func connect(cmd *cobra.Command, newHTTPClient func(*tls.Config, []string) *http
 		return nil, err
 	}
 	if timeout <= 0 {
-		return nil, cmdutil.Usagef("timeout: %v is not above 0", timeout)
+		return nil, cmdutil.Usagef("timeout: %v must be greater than 0", timeout)
 	}
 	level, err := cmdutil.OneOf(cmd, "consistency", consistencies)
 	if err != nil {
@@ -210,7 +211,7 @@ func Endpoints(cmd *cobra.Command) ([]string, error) {
 	}
 	endpoints = input.List(endpoints...)
 	if len(endpoints) == 0 {
-		return nil, cmdutil.Usagef("endpoint: at least one is needed")
+		return nil, cmdutil.Usagef("endpoint: at least one is required")
 	}
 	return endpoints, nil
 }
@@ -222,7 +223,7 @@ func withRequestID(cmd *cobra.Command) (context.Context, error) {
 	}
 	id, err := uuid.Parse(f.Value.String())
 	if err != nil || id.Version() != 7 && id.Version() != 8 {
-		return nil, cmdutil.Usagef("request-id: %q is not a UUID of version 7 or 8", f.Value)
+		return nil, cmdutil.Usagef("request-id: %q is not a version 7 or 8 UUID", f.Value)
 	}
 	return client.WithRequestID(ctx, id.String()), nil
 }

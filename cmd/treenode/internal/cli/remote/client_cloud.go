@@ -37,7 +37,8 @@ type Cloud struct {
 }
 
 func addCloudFlag(cmd *cobra.Command) {
-	cmd.PersistentFlags().String("os-cloud", "", "cloud of clouds.yaml whose Keystone gives a token, and whose catalogue has the endpoint, where neither is given (also $OS_CLOUD, or $OS_AUTH_URL, $OS_USERNAME and so on)")
+	cmd.PersistentFlags().String("os-cloud", "", "cloud in clouds.yaml whose Keystone provides the token and endpoint if they "+
+		"are not given (also $OS_CLOUD, or $OS_AUTH_URL, $OS_USERNAME and so on)")
 }
 
 // CloudFromFlags returns the cloud that the flags and environment configure, or nil. Incomplete
@@ -58,7 +59,7 @@ func CloudFromFlags(cmd *cobra.Command) (*Cloud, error) {
 	if login != nil {
 		c.Keystone, c.err = login.HTTP()
 		if ignored := login.Unsupported(); ignored != "" {
-			fmt.Fprintf(cmd.ErrOrStderr(), "clouds.yaml: %s is not supported, and is passed over\n", ignored)
+			fmt.Fprintf(cmd.ErrOrStderr(), "clouds.yaml: ignoring %s, which is not supported\n", ignored)
 		}
 	}
 	if c.err != nil && c.fromFlag {
@@ -83,11 +84,12 @@ func (c *Cloud) Find(cmd *cobra.Command, timeout time.Duration, fallback []strin
 	}
 	switch {
 	case c.fromFlag:
-		return nil, fmt.Errorf("no --endpoint is given, and none is found: %w", err)
+		return nil, fmt.Errorf("no --endpoint given, and the catalog lookup failed: %w", err)
 	case isMutatingCommand(cmd):
-		return nil, cmdutil.Usagef("the settings of OpenStack name a cluster, and it is not found: %w\nNothing was changed. Say with --endpoint which cluster is meant, or mend or unset the variables OS_…", err)
+		return nil, cmdutil.Usagef("cannot find the cluster that the OpenStack settings name: %w\n"+
+			"Nothing was changed. Select a cluster with --endpoint, or fix or unset the OS_* variables", err)
 	}
-	_, err = fmt.Fprintf(cmd.ErrOrStderr(), "asking %s: no --endpoint is given, and none is found: %v\n", strings.Join(fallback, ","), err)
+	_, err = fmt.Fprintf(cmd.ErrOrStderr(), "using %s: no --endpoint given, and the catalog lookup failed: %v\n", strings.Join(fallback, ","), err)
 	return fallback, err
 }
 
@@ -157,7 +159,7 @@ func (c *Cloud) authenticate(r *http.Request, rejected string) (string, error) {
 		return "", c.err
 	}
 	if !c.maySendToken(r.URL) {
-		c.err = fmt.Errorf("it would go to %s unencrypted: use https, or --token-over-http", r.URL.Host)
+		c.err = fmt.Errorf("refusing to send it to %s unencrypted: use https or --token-over-http", r.URL.Host)
 		return "", c.err
 	}
 	if rejected != "" && c.token == rejected {
@@ -181,13 +183,14 @@ func (s *Session) tokenHint() string {
 		s.Cloud.mu.Lock()
 		defer s.Cloud.mu.Unlock()
 		if s.Cloud.err != nil {
-			return "A token of Keystone's was wanted, and there is none: " + s.Cloud.err.Error()
+			return "Could not get a Keystone token: " + s.Cloud.err.Error()
 		}
 	}
 	if s.UsesLogin() {
 		return "The cluster rejects the token of your login. Ask an administrator for a new line, and run \"treenode login\"."
 	}
-	return "A token comes from \"treenode login\", --token-file or $" + cmdutil.TokenVariable + ", or from Keystone: name a cloud of clouds.yaml by --os-cloud\n" +
+	return "A token comes from \"treenode login\", --token-file or $" + cmdutil.TokenVariable + ". For Keystone, name a cloud in " +
+		"clouds.yaml with --os-cloud\n" +
 		"or $OS_CLOUD, or set $OS_AUTH_URL, $OS_USERNAME and so on, as for the openstack command."
 }
 

@@ -15,7 +15,7 @@ func AddTLSFlags(cmd *cobra.Command) {
 	f := cmd.PersistentFlags()
 	f.String("cacert", "", "PEM file with the CAs that signed the nodes' certificates (default: the system's); host:port then means https")
 	f.String("cert", "", "PEM file with this client's certificate")
-	f.String("key", "", "PEM file with that certificate's key")
+	f.String("key", "", "PEM file with the client certificate's key")
 }
 
 // TLSConfig builds a TLS configuration from the flags. It returns nil if none is set.

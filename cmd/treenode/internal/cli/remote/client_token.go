@@ -19,8 +19,8 @@ const MaxTokenFileBytes = 64 << 10
 // visible in the process list.
 func addTokenFlags(cmd *cobra.Command) {
 	f := cmd.PersistentFlags()
-	f.String("token-file", "", "file with your token; only you may have access to it (also the token itself in $"+cmdutil.TokenVariable+")")
-	f.Bool("token-over-http", false, "send the token to other machines even without TLS")
+	f.String("token-file", "", "file with your token, readable only by you (or put the token in $"+cmdutil.TokenVariable+")")
+	f.Bool("token-over-http", false, "allow sending the token to other machines without TLS")
 }
 
 // tokenOptions returns the client options for the token flags.
@@ -68,7 +68,7 @@ func readToken(path string) (string, error) {
 		from = "token-file: " + path
 	}
 	if token != "" && !auth.Plausible(token) {
-		return "", cmdutil.Usagef("%s: it is not a token: a token has printable ASCII characters, and no blanks", from)
+		return "", cmdutil.Usagef("%s: invalid token: only printable ASCII characters without spaces are allowed", from)
 	}
 	return token, nil
 }

@@ -25,7 +25,7 @@ func (e *MessageError) Error() string { return e.Text }
 
 func (e *MessageError) Unwrap() error { return e.Err }
 
-const safeToRetry = "Nothing happened; it is safe to try again."
+const safeToRetry = "Nothing was changed; it is safe to try again."
 
 // ExplainError expands a client error with details and a hint on what to do. It returns other
 // errors unchanged.
@@ -48,7 +48,7 @@ func (s *Session) ExplainError(err error) error {
 		message = strings.ReplaceAll(message, e.Provider, provider)
 	}
 	if name, ok := s.unknownConsumer(e); ok {
-		message = fmt.Sprintf("no consumer is called %q", name)
+		message = fmt.Sprintf("no consumer named %q", name)
 	}
 	fmt.Fprintf(&b, "%s: %s", e.Code, treeview.Printable(message))
 	var conflict *client.ConflictError
@@ -101,12 +101,12 @@ func (s *Session) ExplainError(err error) error {
 	case e.Kind == wire.NotApplied:
 		b.WriteString("\n" + safeToRetry)
 	case e.Kind == wire.Unknown && e.RequestID != "" && s.Cmd.Flags().Lookup("request-id") == nil: // such commands check the current state first
-		fmt.Fprintf(&b, "\nIt may have happened or not. To make sure that it happens, run it again; what is done already is left alone:\n  %s", s.CommandLine())
+		fmt.Fprintf(&b, "\nThe change may or may not have been applied. Run the command again; it skips what is already done:\n  %s", s.CommandLine())
 	case e.Kind == wire.Unknown && e.RequestID != "":
-		fmt.Fprintf(&b, "\nIt may have happened or not. To make sure that it happens, and only once, repeat it with its request id:\n  %s",
+		fmt.Fprintf(&b, "\nThe change may or may not have been applied. To apply it exactly once, repeat it with its request id:\n  %s",
 			s.retryCommandLine(e.RequestID))
 	case e.Kind == wire.Unknown:
-		b.WriteString("\nIt may have happened or not. To find out, ask:\n  treenode cluster members")
+		b.WriteString("\nThe change may or may not have been applied. To check, run:\n  treenode cluster members")
 	}
 	return &MessageError{b.String(), err}
 }

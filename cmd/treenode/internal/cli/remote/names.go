@@ -35,7 +35,7 @@ func (b NameIndex) Label(id string, uuids bool) string {
 
 // AddUUIDsFlag adds --uuids to cmd.
 func AddUUIDsFlag(cmd *cobra.Command, uuids *bool) {
-	cmd.Flags().BoolVar(uuids, "uuids", false, "show the UUIDs, too")
+	cmd.Flags().BoolVar(uuids, "uuids", false, "also show UUIDs")
 }
 
 // LookupNames returns the names of the known providers and fetches those of uuids. It omits

@@ -76,14 +76,14 @@ func (s *Session) ShowResult(result wire.Result, err error) error {
 			return err
 		}
 		if result.Changes != nil && len(result.Changes) == 0 && !result.Replayed { // nil means that the changes are unknown
-			b.WriteString("nothing changed: it was so already\n")
+			b.WriteString("nothing changed: already up to date\n")
 		}
 		for _, created := range result.Created {
 			b.WriteString("provider " + created + "\n")
 		}
 		replayNote := ""
 		if result.Replayed {
-			replayNote = ", had been done before"
+			replayNote = ", already applied earlier"
 		}
 		fmt.Fprintf(&b, "done at index %d, revision %d, request id %s%s\n", result.Index, result.Revision, result.RequestID, replayNote)
 		_, err := io.WriteString(out, b.String())

@@ -64,7 +64,7 @@ func (l ProbeResult) allRefused() bool {
 }
 
 // nodeUnresponsive is the Cause if the only endpoint does not respond.
-const nodeUnresponsive = "the node does not answer"
+const nodeUnresponsive = "the node is not responding"
 
 // Cause summarizes why the cluster is unavailable. It returns "" if any node is ready.
 func (l ProbeResult) Cause() string {
@@ -109,7 +109,7 @@ func (l ProbeResult) Details() string {
 		if errors.As(n.err, &urlErr) {
 			why = urlErr.Err.Error() // the rest repeats the endpoint
 			if urlErr.Timeout() {
-				why = "no answer in time"
+				why = "timed out"
 			}
 		}
 		fmt.Fprintf(&b, "\n  %s: %s", n.endpoint, treeview.Printable(why))
@@ -142,7 +142,7 @@ func (s *Session) startProgress() (stop func()) {
 			}
 			if !isTerminal {
 				if l := s.Probe(ctx); l.allRefused() && ctx.Err() == nil {
-					fmt.Fprintf(s.Cmd.ErrOrStderr(), "%s refuses connections; trying until --timeout\n", strings.Join(s.Addresses, ", "))
+					fmt.Fprintf(s.Cmd.ErrOrStderr(), "%s refuses connections; retrying until --timeout\n", strings.Join(s.Addresses, ", "))
 				}
 				return
 			}
@@ -188,5 +188,5 @@ func (s *Session) endpointHint(why string) string {
 	if endpointGiven(s.Cmd) || !strings.HasPrefix(why, nodeUnresponsive) {
 		return ""
 	}
-	return "\nNeither --endpoint nor " + cmdutil.EndpointsVariable + " says where the nodes are. To start some on this machine: treenode dev"
+	return "\nNeither --endpoint nor " + cmdutil.EndpointsVariable + " is set. To start a local cluster: treenode dev"
 }

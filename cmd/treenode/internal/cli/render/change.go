@@ -83,5 +83,5 @@ func DryRunHeader(r wire.Result) string {
 	if len(r.Changes) == 0 {
 		return "Nothing would change."
 	}
-	return "Nothing was changed. This would be:"
+	return "Dry run. This would change:"
 }

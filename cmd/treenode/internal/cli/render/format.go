@@ -47,7 +47,7 @@ func OutOfService(result *wire.Result) string {
 	var b strings.Builder
 	for i := range result.OutOfService {
 		o := &result.OutOfService[i]
-		fmt.Fprintf(&b, "Note: %s is out of service with all below it: %s.\n", treeview.Printable(o.Name), treeview.Printable(OutageCause(o)))
+		fmt.Fprintf(&b, "Note: %s and its subtree are out of service: %s.\n", treeview.Printable(o.Name), treeview.Printable(OutageCause(o)))
 	}
 	return b.String()
 }

@@ -20,7 +20,7 @@ func YAML(out io.Writer, value any) error {
 	}
 	doc := document.FromJSON(b.Bytes())
 	if doc == nil {
-		return errors.New("the result can't be written as YAML")
+		return errors.New("cannot encode the result as YAML")
 	}
 	BlockStyle(doc)
 	return WriteYAML(out, doc)

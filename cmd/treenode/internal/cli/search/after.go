@@ -12,12 +12,12 @@ import (
 )
 
 // AfterHelp describes --after in a command's help.
-const AfterHelp = "With --after FILE, the answer is as if the operations of that file had been done (see \"treenode txn\").\n" +
-	"Nothing is changed."
+const AfterHelp = "With --after FILE, the result is computed as if the operations in that file had been applied (see \"treenode " +
+	"txn\"). Nothing is changed."
 
 // AddAfterFlag adds --after, which names a change to assume during the search.
 func AddAfterFlag(cmd *cobra.Command, path *string) {
-	cmd.Flags().StringVar(path, "after", "", "file of a change as \"treenode txn\" takes it: answer as if it were made")
+	cmd.Flags().StringVar(path, "after", "", "compute the result as if this \"treenode txn\" file had been applied")
 	files := cobra.FixedCompletions(nil, cobra.ShellCompDirectiveDefault) // "treenode watch" has another --after
 	if err := cmd.RegisterFlagCompletionFunc("after", files); err != nil {
 		panic(err) // programming error
@@ -30,14 +30,14 @@ func ReadChange(cmd *cobra.Command, path string) (*wire.Txn, error) {
 		return nil, nil
 	}
 	if path == "" {
-		return nil, cmdutil.Usagef("after: a file is needed")
+		return nil, cmdutil.Usagef("after: a file is required")
 	}
 	var txn wire.Txn
 	if err := cmdutil.ReadFile(cmd, path, &txn); err != nil {
 		return nil, err
 	}
 	if len(txn.Ops) == 0 {
-		return nil, cmdutil.Usagef("%s: ops: at least one operation is needed", path)
+		return nil, cmdutil.Usagef("%s: ops: at least one operation is required", path)
 	}
 	return &txn, nil
 }
@@ -50,6 +50,6 @@ func PrintWhatIfNote(out io.Writer, change *wire.Txn, path string) error {
 	if path == "-" {
 		path = "the change"
 	}
-	_, err := fmt.Fprintf(out, "\nSo it would be after %s. Nothing was changed.\n", treeview.Printable(path))
+	_, err := fmt.Fprintf(out, "\nThis is the result after %s. Nothing was changed.\n", treeview.Printable(path))
 	return err
 }

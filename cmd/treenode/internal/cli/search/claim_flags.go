@@ -12,11 +12,11 @@ import (
 // Add adds the flags to a command.
 func (q *ClaimFlags) Add(cmd *cobra.Command) {
 	f := cmd.Flags()
-	f.StringVar(&q.Find, "find", "", "claim CLASS=AMOUNT[,CLASS=AMOUNT]... wherever there is room, in place of PROVIDER:…")
-	f.IntVar(&q.Count, "count", 1, "with --find: for so many new consumers, each for itself; for all or for none")
-	f.StringVar(&q.Spread, "spread", "", "with --find: evenly among the providers with this trait, such as rack for CUSTOM_RACK")
+	f.StringVar(&q.Find, "find", "", "claim CLASS=AMOUNT[,CLASS=AMOUNT]... wherever it is free, instead of PROVIDER:…")
+	f.IntVar(&q.Count, "count", 1, "with --find: number of new consumers, each with its own claim; all or none")
+	f.StringVar(&q.Spread, "spread", "", "with --find: spread evenly over providers with this trait, such as rack for CUSTOM_RACK")
 	f.StringVar(&q.Together, "together", "", "with --find: all below one provider with this trait")
-	f.StringVar(&q.Prefer, "prefer", "", "with --find: pack for the fullest first that still fits, spread for the emptiest")
+	f.StringVar(&q.Prefer, "prefer", "", "with --find: pack prefers the fullest machine that fits, spread the emptiest")
 	cmdutil.CompleteFlag(cmd, "prefer", "pack", "spread")
 	searchFlags := pflag.NewFlagSet("", pflag.ContinueOnError)
 	q.Flags.Add(searchFlags)
@@ -34,7 +34,7 @@ func (q *ClaimFlags) Given(cmd *cobra.Command, args []string) (bool, error) {
 	f := cmd.Flags()
 	if f.Changed("find") || f.Changed("group") || q.AsksForGPUs() {
 		if len(args) > 0 {
-			return true, cmdutil.Usagef("%q and --find or --gpus: either says where, or has the place chosen", args[0])
+			return true, cmdutil.Usagef("%q names a provider, and cannot be combined with --find or --gpus", args[0])
 		}
 		return true, nil
 	}
@@ -43,11 +43,11 @@ func (q *ClaimFlags) Given(cmd *cobra.Command, args []string) (bool, error) {
 	var usageErr error
 	all.Flags().VisitAll(func(flag *pflag.Flag) {
 		if usageErr == nil && f.Changed(flag.Name) {
-			usageErr = cmdutil.Usagef("%s: it goes with --find only", flag.Name)
+			usageErr = cmdutil.Usagef("%s: requires --find", flag.Name)
 		}
 	})
 	if usageErr == nil && len(args) == 0 {
-		usageErr = cmdutil.Usagef("what to claim is missing: PROVIDER:CLASS=AMOUNT, or --find CLASS=AMOUNT for wherever there is room")
+		usageErr = cmdutil.Usagef("nothing to claim: give PROVIDER:CLASS=AMOUNT, or --find CLASS=AMOUNT to search")
 	}
 	return false, usageErr
 }

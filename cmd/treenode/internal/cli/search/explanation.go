@@ -19,14 +19,14 @@ func PrintExplanation(out io.Writer, e wire.Explanation, unit string) error {
 	case e.Found > 0:
 		fmt.Fprintf(&b, "It fits: %s of %d.\n\n", render.Count(e.Found, unit), e.Trees)
 	case e.Trees == 0:
-		b.WriteString("Nothing fits: there are no providers to look at.\n")
+		b.WriteString("Nothing fits: there are no providers to search.\n")
 	case e.Taken+e.OutOfService+e.Never > 0:
 		return printVerdicts(out, e, unit)
 	default:
 		fmt.Fprintf(&b, "Nothing fits in any of %s.\n\n", render.Count(e.Trees, unit))
 	}
 	if e.Cut {
-		b.WriteString("There was too much to look at: the numbers are too low.\n\n")
+		b.WriteString("The search hit its limit: the counts are too low.\n\n")
 	}
 	if _, err := io.WriteString(out, b.String()); err != nil || e.Trees == 0 {
 		return err
@@ -37,7 +37,7 @@ func PrintExplanation(out io.Writer, e wire.Explanation, unit string) error {
 	b.Reset()
 	for _, c := range e.Conditions {
 		if c.LowerTrees > 0 {
-			fmt.Fprintf(&b, "  %s=%d in place of %d%s: %s\n", treeview.Printable(c.Detail), c.Lower, c.Amount, treeview.Printable(groupSuffix(c)), render.Count(c.LowerTrees, unit))
+			fmt.Fprintf(&b, "  %s=%d instead of %d%s: %s\n", treeview.Printable(c.Detail), c.Lower, c.Amount, treeview.Printable(groupSuffix(c)), render.Count(c.LowerTrees, unit))
 		}
 		if c.Without > 0 {
 			fmt.Fprintf(&b, "  without %s: %s\n", treeview.Printable(conditionText(c)), render.Count(c.Without, unit))
@@ -133,7 +133,7 @@ func shortfallText(m wire.Miss, l wire.Lack, c wire.Condition) string {
 		}
 		return text
 	case c.Amount > 0:
-		return fmt.Sprintf("%s%s is free, but not claimed in such amounts", conditionText(c), on)
+		return fmt.Sprintf("%s%s is free, but cannot be claimed in this amount", conditionText(c), on)
 	}
 	return "not: " + conditionText(c) + on
 }

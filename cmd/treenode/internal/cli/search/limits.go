@@ -14,7 +14,7 @@ import (
 
 // AddProjectFlag adds --project, which makes a search respect that project's limits.
 func AddProjectFlag(cmd *cobra.Command, project *string) {
-	cmd.Flags().StringVar(project, "project", "", "whose claim it would be: the project's limits count")
+	cmd.Flags().StringVar(project, "project", "", "apply this project's limits")
 }
 
 // ExceedsText describes an exceeded limit and the project's current holders.
@@ -45,7 +45,7 @@ func WaitingText(w wire.Waiting) string {
 			text += fmt.Sprintf("; %d before you", w.Ahead)
 		}
 	case w.Machine != "":
-		text += "; " + w.Machine + " is set aside for you until enough is free there"
+		text += "; " + w.Machine + " is reserved for you until enough is free there"
 	}
 	return text
 }

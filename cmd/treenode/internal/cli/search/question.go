@@ -15,14 +15,17 @@ import (
 )
 
 // Syntax describes the arguments of a search in a command's help.
-const Syntax = "All CLASS=AMOUNT must be free on one machine, or on what serves it, such as a rack's power. Several\n" +
-	"providers of a machine can supply a class together: PGPU=2 finds two GPUs, close to each other. A machine\n" +
-	"is a provider with the trait COMPUTE_NODE, with everything below it; a tree without this trait counts as\n" +
-	"one machine. --in-one rack and --in-one tree allow several machines.\n\n" +
-	"--gpus asks for usable GPUs of one model, in place of PGPU. --model and --gpu-memory alone mean one GPU.\n\n" +
-	"Each --group is one provider that has all of it: NAME:CLASS=AMOUNT, with more amounts, TRAIT and !TRAIT\n" +
-	"after commas. Amounts of memory and disk take a unit, such as 4GiB.\n\n" +
-	"You can also pass a request for allocation_candidates from a log, as one argument."
+const Syntax = "All CLASS=AMOUNT must be free on one machine, or on providers that it shares,\n" +
+	"such as a rack's power. Several providers of a machine can supply a class\n" +
+	"together: PGPU=2 finds two GPUs, close to each other. A machine is a provider\n" +
+	"with the trait COMPUTE_NODE and its subtree; a tree without this trait counts\n" +
+	"as one machine. --in-one rack and --in-one tree allow several machines.\n\n" +
+	"--gpus asks for usable GPUs of one model, instead of PGPU. --model and\n" +
+	"--gpu-memory alone mean one GPU.\n\n" +
+	"Each --group must be satisfied by a single provider: NAME:CLASS=AMOUNT,\n" +
+	"followed by more amounts, TRAIT and !TRAIT, separated by commas. Amounts of\n" +
+	"memory and disk take a unit, such as 4GiB.\n\n" +
+	"You can also paste an allocation_candidates request from a log as one argument."
 
 // defaultScope is the default of --in-one.
 const defaultScope = "machine"
@@ -38,15 +41,17 @@ type Flags struct {
 // Add adds the flags to a command.
 func (q *Flags) Add(f *pflag.FlagSet) {
 	q.GPUFlags.add(f)
-	f.StringSliceVar(&q.Traits, "trait", nil, "a trait that is needed; !TRAIT must not be there, A|B is one of the two")
-	f.StringSliceVar(&q.Members, "member-of", nil, "an aggregate to be in, with ! and | as for traits")
-	f.StringVar(&q.InTree, "in-tree", "", "only the tree that this provider is in")
-	f.StringVar(&q.Below, "below", "", "only this provider and those below it, with what serves them")
-	f.StringVar(&q.InOne, "in-one", defaultScope, "where all of it has to be: in one machine, tree, or provider with a trait, such as rack for CUSTOM_RACK")
-	f.StringArrayVar(&q.Groups, "group", nil, "what one provider has to have: NAME:CLASS=AMOUNT,…,TRAIT,!TRAIT")
-	f.BoolVar(&q.Isolate, "isolate", false, "each --group on a provider of its own")
-	f.StringArrayVar(&q.Subtrees, "same-subtree", nil, "names of groups, with commas, of which one's provider is above the others' or the same")
-	f.StringSliceVar(&q.Roots, "root-trait", nil, "a trait of the tree's root, with ! as for traits")
+	f.StringSliceVar(&q.Traits, "trait", nil, "required trait; !TRAIT forbids it, A|B requires either")
+	f.StringSliceVar(&q.Members, "member-of", nil, "required aggregate, with ! and | as for --trait")
+	f.StringVar(&q.InTree, "in-tree", "", "search only the tree that contains this provider")
+	f.StringVar(&q.Below, "below", "", "search only this provider's subtree and the providers it shares")
+	f.StringVar(&q.InOne, "in-one", defaultScope, "scope that must contain everything: machine, tree, or a provider with a "+
+		"trait, such as rack for CUSTOM_RACK")
+	f.StringArrayVar(&q.Groups, "group", nil, "requirements for a single provider: NAME:CLASS=AMOUNT,…,TRAIT,!TRAIT")
+	f.BoolVar(&q.Isolate, "isolate", false, "put each --group on a different provider")
+	f.StringArrayVar(&q.Subtrees, "same-subtree", nil, "comma-separated groups whose providers must all be in the subtree of one "+
+		"of them")
+	f.StringSliceVar(&q.Roots, "root-trait", nil, "required trait of the tree's root, with ! as for --trait")
 }
 
 // Question builds the query from the arguments and flags.
@@ -54,7 +59,7 @@ func (q *Flags) Question(args []string) (wire.Question, error) {
 	query := wire.Question{Below: q.Below, InOne: cmp.Or(q.InOne, defaultScope), Isolate: q.Isolate}
 	if len(args) == 1 && strings.Contains(args[0], "allocation_candidates?") {
 		if q.Groups != nil || q.Traits != nil || q.Members != nil || q.Roots != nil || q.Subtrees != nil || q.InTree != "" || q.Isolate || q.AsksForGPUs() {
-			return query, cmdutil.Usagef("the line of a log says all: of the flags for what is looked for, only --below and --in-one can stand beside it")
+			return query, cmdutil.Usagef("a pasted query can only be combined with --below and --in-one")
 		}
 		if query.Query = args[0]; query.InOne == defaultScope {
 			query.InOne = "" // the Placement API has no notion of machines
@@ -62,7 +67,7 @@ func (q *Flags) Question(args []string) (wire.Question, error) {
 		return query, nil
 	}
 	if len(args) == 0 && len(q.Groups) == 0 && !q.AsksForGPUs() {
-		return query, cmdutil.Usagef("an amount to look for is needed, such as VCPU=2 or --gpus 1")
+		return query, cmdutil.Usagef("an amount is required, such as VCPU=2 or --gpus 1")
 	}
 	if len(args) > 0 {
 		g := wire.Group{InTree: q.InTree}
@@ -125,7 +130,7 @@ func addItems(g *wire.Group, text string, traits bool) error {
 			return cmdutil.AmountError(class, err)
 		}
 		if n < 1 {
-			return cmdutil.Usagef("%s: an amount is at least 1", item)
+			return cmdutil.Usagef("%s: the amount must be at least 1", item)
 		}
 		g.Resources[class] = n
 	}

@@ -29,10 +29,10 @@ func printVerdicts(out io.Writer, e wire.Explanation, unit string) error {
 	}
 	add(e.Taken, "is taken", "are taken")
 	add(e.OutOfService, "is out of service", "are out of service")
-	add(e.Never, "could never do it", "could never do it")
+	add(e.Never, "can never fit it", "can never fit it")
 	header := fmt.Sprintf("Nothing is free on %s: %s.\n", render.Count(e.Trees, unit), strings.Join(parts, ", "))
 	if e.Never == e.Trees {
-		header = fmt.Sprintf("None of %s could ever do it.\n", render.Count(e.Trees, unit))
+		header = fmt.Sprintf("None of %s can ever fit it.\n", render.Count(e.Trees, unit))
 	}
 	if _, err := io.WriteString(out, header); err != nil {
 		return err
@@ -60,7 +60,7 @@ func printVerdicts(out io.Writer, e wire.Explanation, unit string) error {
 		}
 	}
 	if e.Cut {
-		if _, err := io.WriteString(out, "There was too much to look at: the numbers are too low.\n"); err != nil {
+		if _, err := io.WriteString(out, "The search hit its limit: the counts are too low.\n"); err != nil {
 			return err
 		}
 	}
@@ -80,7 +80,7 @@ func printSuggestions(out io.Writer, e wire.Explanation, unit string) error {
 	slices.SortStableFunc(conditions, func(a, b wire.Condition) int { return cmp.Compare(min(b.Amount, 1), min(a.Amount, 1)) })
 	for _, c := range conditions {
 		if c.LowerTrees > 0 {
-			lines = append(lines, fmt.Sprintf("%s=%d in place of %d%s: %s", c.Detail, c.Lower, c.Amount, groupSuffix(c), render.Count(c.LowerTrees, unit)))
+			lines = append(lines, fmt.Sprintf("%s=%d instead of %d%s: %s", c.Detail, c.Lower, c.Amount, groupSuffix(c), render.Count(c.LowerTrees, unit)))
 		}
 		if c.Without > 0 && c.Amount > 0 {
 			lines = append(lines, fmt.Sprintf("without %s: %s", conditionText(c), render.Count(c.Without, unit)))
@@ -125,7 +125,7 @@ func verdictLines(m wire.Miss, conditions []wire.Condition) []string {
 		case c.Amount > 0:
 			all = append(all, holderLines(l, c)...)
 		default:
-			all = append(all, "all of it together is not free")
+			all = append(all, "the requested resources are not free together")
 		}
 	}
 	return all
@@ -175,7 +175,7 @@ func permanentShortfallText(l wire.Lack, c wire.Condition) string {
 	switch c.Kind {
 	case "capacity", "class":
 		if text = "no " + c.Detail; l.Most > 0 {
-			where := "in all"
+			where := "in total"
 			if c.Group != "" {
 				where = "on one provider"
 			}

@@ -46,15 +46,17 @@ func NewDev() *cobra.Command {
 	var o devOptions
 	cmd := &cobra.Command{
 		Use:   "dev",
-		Short: "Try it: run three nodes on this machine, with something in them",
-		Long: "Run a whole cluster on loopback, one process for each node, and draw what is in it: this host's hardware,\n" +
-			"or an example. A node that ends, say by kill -9, is started again after a few seconds. Ctrl-C stops everything.\n\n" +
-			"Without --dir the data is in a temporary directory and goes with the cluster.",
-		Example: "  treenode dev\n  treenode dev --example gpu-farm   # racks, hosts, GPUs, licences and claims\n  treenode dev --once                # draw the tree and exit\n  treenode dev --dir ./data --nodes 5",
+		Short: "Try it: run a three-node cluster with data on this machine",
+		Long: "Run a cluster on loopback, one process per node, and print its contents: this\n" +
+			"host's hardware or an example. A node that exits, for example after kill -9, is\n" +
+			"restarted after a few seconds. Ctrl-C stops everything.\n\n" +
+			"Without --dir, the data is stored in a temporary directory that is removed on\n" +
+			"exit.",
+		Example: "  treenode dev\n  treenode dev --example gpu-farm   # racks, hosts, GPUs, licences and claims\n  treenode dev --once                # print the tree and exit\n  treenode dev --dir ./data --nodes 5",
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if o.nodes < 1 || o.nodes > 9 {
-				return cmdutil.Usagef("nodes: %d; it must be from 1 to 9", o.nodes)
+				return cmdutil.Usagef("nodes: %d must be from 1 to 9", o.nodes)
 			}
 			if o.example != "" && Examples[o.example] == nil {
 				return cmdutil.Usagef("example: %q is not one of %s", o.example, strings.Join(exampleNames(), ", "))
@@ -64,11 +66,11 @@ func NewDev() *cobra.Command {
 	}
 	f := cmd.Flags()
 	f.IntVar(&o.nodes, "nodes", 3, "number of nodes")
-	f.StringVar(&o.dir, "dir", "", "directory for the data (default: a temporary one, removed at the end)")
-	f.IntVar(&o.basePort, "base-port", devBasePort, "first port; each node takes two; 0 takes free ones")
-	f.BoolVar(&o.once, "once", false, "exit after drawing the tree")
+	f.StringVar(&o.dir, "dir", "", "data directory (default: a temporary one, removed on exit)")
+	f.IntVar(&o.basePort, "base-port", devBasePort, "first port; each node uses two; 0 picks free ports")
+	f.BoolVar(&o.once, "once", false, "print the tree and exit")
 	f.BoolVar(&o.verbose, "verbose", false, "show the nodes' logs")
-	f.StringVar(&o.example, "example", "", "load an example in place of this host's hardware: "+strings.Join(exampleNames(), ", "))
+	f.StringVar(&o.example, "example", "", "load an example instead of this host's hardware: "+strings.Join(exampleNames(), ", "))
 	cmdutil.CompleteFlag(cmd, "example", exampleNames()...)
 	return cmd
 }
@@ -90,7 +92,7 @@ func runDev(cmd *cobra.Command, o devOptions) (err error) {
 		defer cancel()
 		err = errors.Join(err, cluster.Stop(stop))
 	}()
-	render.Linef(stderr, "starting %d nodes below %s", o.nodes, o.dir)
+	render.Linef(stderr, "starting %d nodes in %s", o.nodes, o.dir)
 	if err := cluster.Start(); err != nil {
 		return err
 	}
@@ -143,7 +145,7 @@ func devCluster(o devOptions, portsExplicit bool, stderr io.Writer) (*local.Clus
 	}
 	cluster, err := local.New(options)
 	if err != nil && o.basePort != 0 && !portsExplicit {
-		render.Linef(stderr, "%v; taking free ports", err)
+		render.Linef(stderr, "%v; using free ports", err)
 		options.BasePort = 0
 		cluster, err = local.New(options)
 	}
@@ -178,7 +180,7 @@ func devGuide(ctx context.Context, c *client.Client, cluster *local.Cluster, exa
 	}
 	var b strings.Builder
 	leader := cluster.Nodes[0]
-	fmt.Fprintf(&b, "\nTo look at it:  http://%s%s\n", leader.API, ui.Path)
+	fmt.Fprintf(&b, "\nWeb page:  http://%s%s\n", leader.API, ui.Path)
 	fmt.Fprintf(&b, "\n%-4s %-24s %-8s %s\n", "node", "api", "pid", "role")
 	for _, n := range cluster.Nodes {
 		role := "follower"
@@ -263,7 +265,7 @@ func superviseNodes(ctx context.Context, cluster *local.Cluster, stderr io.Write
 		case <-ctx.Done():
 			return
 		case n := <-ended:
-			render.Linef(stderr, "%s has ended (%s); the others go on. Starting it again in %v", n.ID, n.Exit(), devRestartDelay)
+			render.Linef(stderr, "%s exited (%s); the others keep running. Restarting it in %v", n.ID, n.Exit(), devRestartDelay)
 			go func() {
 				select {
 				case <-time.After(devRestartDelay):

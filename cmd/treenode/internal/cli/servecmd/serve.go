@@ -45,13 +45,17 @@ func NewServe() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "serve",
 		Short: "Run one node",
-		Long: "Run one node of a cluster. Use the same options for the first start and for every later one.\n\n" +
-			"With --data-dir alone, the node is a whole cluster. With --bootstrap-expect 3 and --join, three new nodes form\n" +
-			"a cluster. With --join alone, the node joins an existing one.\n\n" +
-			"If the node fails, it starts again within the process; \"treenode cluster status\" names the cause.\n\n" +
-			"SIGTERM and SIGINT hand over leadership, finish open requests, and exit with 0. SIGHUP reads encryption keys and\n" +
-			"policies again. GOGC and GOMEMLIMIT change how much memory garbage may take: by default half as much as live\n" +
-			"data, and at least 160 MiB.",
+		Long: "Run one node of a cluster. Use the same options for the first start and for\n" +
+			"every later one.\n\n" +
+			"With only --data-dir, the node is a single-node cluster. With\n" +
+			"--bootstrap-expect 3 and --join, three new nodes form a cluster. With only\n" +
+			"--join, the node joins an existing cluster.\n\n" +
+			"If the node fails, it restarts within the process; \"treenode cluster status\"\n" +
+			"shows the cause.\n\n" +
+			"SIGTERM and SIGINT transfer leadership, finish open requests, and exit with 0.\n" +
+			"SIGHUP reloads encryption keys and policies. GOGC and GOMEMLIMIT override the\n" +
+			"garbage collector's headroom, which by default is about half the live data, and\n" +
+			"at least 160 MiB.",
 		Example: "  treenode serve --data-dir /var/lib/treenode\n\n" +
 			"  # on each of three machines, with its own node id and address:\n" +
 			"  treenode serve --node-id n1 --data-dir /var/lib/treenode --insecure-listen \\\n" +
@@ -69,13 +73,13 @@ func NewServe() *cobra.Command {
 			}
 			cmdutil.WarnUnknownVariables(cmd, logger)
 			if c.DataDir == "" {
-				return cmdutil.Usagef("data-dir: a data directory is needed")
+				return cmdutil.Usagef("data-dir: a data directory is required")
 			}
 			if !nodeIDGiven && c.NodeID != "" {
 				c.NodeID = cmdutil.NodeID(c.DataDir, c.NodeID, logger)
 			}
 			if reserveMiB > maxReserveMiB {
-				return cmdutil.Usagef("disk-reserve: %d MiB is over %d", reserveMiB, uint64(maxReserveMiB))
+				return cmdutil.Usagef("disk-reserve: %d MiB exceeds the maximum of %d", reserveMiB, uint64(maxReserveMiB))
 			}
 			c.DiskReserve = reserveMiB << 20
 			if c.NodeID == "" {
@@ -84,13 +88,13 @@ func NewServe() *cobra.Command {
 				}
 			}
 			if c.ScrubInterval <= 0 {
-				return cmdutil.Usagef("scrub-interval: %v is not above 0", c.ScrubInterval)
+				return cmdutil.Usagef("scrub-interval: %v must be greater than 0", c.ScrubInterval)
 			}
 			if c.ConnectionsPerAddress < 0 {
-				return cmdutil.Usagef("connections-per-address: %d; it must not be negative", c.ConnectionsPerAddress)
+				return cmdutil.Usagef("connections-per-address: %d must not be negative", c.ConnectionsPerAddress)
 			}
 			if headerKiB < minHeaderKiB || headerKiB > maxHeaderKiB {
-				return cmdutil.Usagef("request-head-kib: %d; it must be from %d to %d", headerKiB, minHeaderKiB, maxHeaderKiB)
+				return cmdutil.Usagef("request-head-kib: %d must be from %d to %d", headerKiB, minHeaderKiB, maxHeaderKiB)
 			}
 			c.HeadBytes = int(headerKiB) << 10
 			if c.TrustedProxies, err = forwarded.Trust(proxies...); err != nil {
@@ -130,34 +134,42 @@ func NewServe() *cobra.Command {
 	f := cmd.Flags()
 	f.SortFlags = false // keep related flags together
 	f.StringVar(&c.NodeID, "node-id", "", "name of this node (default: the host's name at the first start)")
-	f.StringVar(&c.DataDir, "data-dir", "", "directory for this node's data; made if missing")
+	f.StringVar(&c.DataDir, "data-dir", "", "directory for this node's data; created if missing")
 	f.StringVar(&c.Listen, "listen", "127.0.0.1:8778", "host:port of the HTTP API")
 	f.StringVar(&c.PeerListen, "peer-listen", "127.0.0.1:8779", "host:port for the other nodes")
 	f.StringVar(&c.Advertise, "advertise", "", "host:port at which the other nodes reach this one (default: where it listens)")
 	f.IntVar(&c.BootstrapExpect, "bootstrap-expect", 0, "number of new nodes that form a cluster together")
-	f.StringSliceVar(&c.Join, "join", nil, "host:port of other nodes' peer ports, comma-separated; this node's own may be among them")
+	f.StringSliceVar(&c.Join, "join", nil, "host:port of other nodes' peer ports, comma-separated; may include this node")
 	f.BoolVar(&c.NonVoter, "nonvoter", false, "keep a copy and serve reads, but never vote")
-	f.StringVar(&c.Replaces, "replace", "", "node id of a member that is lost: this node takes its place when it joins")
-	f.StringVar(&c.RaftLog, "raft-log", "", "format of the log on disk: wal or bolt (default: the one that the data directory has; wal in a new one)")
-	f.Uint64Var(&reserveMiB, "disk-reserve", 0, "MiB of disk to keep free: with less, the node stops leading (default: a twentieth of the file system, 256 at most)")
+	f.StringVar(&c.Replaces, "replace", "", "ID of a lost member that this node replaces when it joins")
+	f.StringVar(&c.RaftLog, "raft-log", "", "on-disk log format: wal or bolt (default: that of the data directory; wal for a new one)")
+	f.Uint64Var(&reserveMiB, "disk-reserve", 0, "MiB of disk to keep free; with less, the node gives up leadership (default: 5% "+
+		"of the file system, at most 256)")
 	addTLSFlags(f, &c)
-	f.BoolVar(&c.Insecure, "insecure-listen", false, "listen on other addresses than loopback where TLS or authentication is missing")
+	f.BoolVar(&c.Insecure, "insecure-listen", false, "allow listening on non-loopback addresses without TLS or authentication")
 	f.DurationVar(&c.RequestTimeout, "request-timeout", cluster.DefaultTiming().Request, "how long a request may take")
-	f.IntVar(&c.ConnectionsPerAddress, "connections-per-address", server.ConnectionsPerAddress, "connections to the API from one address at a time; loopback and --trusted-proxies have no limit; 0 for no limit")
-	f.StringSliceVar(&proxies, "trusted-proxies", nil, "addresses and prefixes (10.0.0.0/24) of load balancers in front of the API: their headers Forwarded and X-Forwarded-* are believed")
-	f.Uint64Var(&headerKiB, "request-head-kib", server.HeadBytes>>10, "most KiB that the URL and headers of a request may have")
-	f.DurationVar(&c.CheckpointInterval, "checkpoint-interval", time.Minute, "how often the nodes' states are compared while they change; 0 for never")
-	f.IntVar(&c.EntryLevel, "entry-level", 0, "newest level of log entries to use: a lower one than treenode version says keeps the way back to an older version open (default: all)")
-	f.DurationVar(&c.ScrubInterval, "scrub-interval", time.Hour, "pause between two searches for damage in the files on disk")
-	f.Uint64Var(&c.SnapshotThreshold, "snapshot-threshold", 0, "entries of the log after which a snapshot is written; 32 MiB of log are enough too (default: 16384)")
+	f.IntVar(&c.ConnectionsPerAddress, "connections-per-address", server.ConnectionsPerAddress, "maximum concurrent API connections per "+
+		"client address, except loopback and --trusted-proxies; 0 for no limit")
+	f.StringSliceVar(&proxies, "trusted-proxies", nil, "addresses and prefixes (10.0.0.0/24) of load balancers whose Forwarded "+
+		"and X-Forwarded-* headers are trusted")
+	f.Uint64Var(&headerKiB, "request-head-kib", server.HeadBytes>>10, "maximum size of a request's URL and headers, in KiB")
+	f.DurationVar(&c.CheckpointInterval, "checkpoint-interval", time.Minute, "how often to compare the nodes' states while they "+
+		"change; 0 for never")
+	f.IntVar(&c.EntryLevel, "entry-level", 0, "highest log entry level to write; one below that of \"treenode version\" keeps a "+
+		"downgrade possible (default: the highest)")
+	f.DurationVar(&c.ScrubInterval, "scrub-interval", time.Hour, "interval between checks of the files on disk for corruption")
+	f.Uint64Var(&c.SnapshotThreshold, "snapshot-threshold", 0, "write a snapshot after this many log entries, or after 32 MiB of "+
+		"log (default: 16384)")
 	a.add(cmd)
 	cmdutil.AddKeyFileFlag(f, &c.EncryptionKeyFile)
 	p.add(f)
 	auditOpts.add(f)
 	t.add(f)
-	f.StringVar(&flavorsFile, "flavors-file", "", "file of flavors as for \"treenode fit\": the metric treenode_flavor_fits and the page tell how many more of each fit")
-	f.BoolVar(&exitWhenRemoved, "exit-when-removed", true, "exit with code 70 once the cluster has removed this node, or its state differs; if false, stay down and say so, for supervisors that start everything again")
-	f.BoolVar(&c.Page, "ui", true, "serve a page for people at /ui: capacity, claims, changes and the cluster; it only reads")
+	f.StringVar(&flavorsFile, "flavors-file", "", "flavors file, as for \"treenode fit\"; the metric treenode_flavor_fits and "+
+		"the web page show how many more of each fit")
+	f.BoolVar(&exitWhenRemoved, "exit-when-removed", true, "exit with code 70 if the node is removed from the cluster or its "+
+		"state diverges; if false, log it and stay idle, for supervisors that always restart")
+	f.BoolVar(&c.Page, "ui", true, "serve a read-only web page at /ui with capacity, claims, changes and cluster status")
 	f.StringVar(&c.Pprof, "pprof", "", "host:port on loopback for Go's profiles (default: off)")
 	f.StringVar(&configFile, "config", "", "YAML file with any of these flags as keys (node_id: n1)")
 	f.StringVar(&logLevel, "log-level", "info", "trace, debug, info, warn or error")
@@ -204,7 +216,7 @@ func runServer(ctx context.Context, c server.Config, exitWhenRemoved bool) error
 	switch {
 	case errors.As(err, &clusterErr) && clusterErr.Code == cluster.CodeHalted:
 		if !exitWhenRemoved {
-			c.Logger.Error("this node does not start; waiting to be stopped", "cause", err)
+			c.Logger.Error("this node cannot start; waiting to be stopped", "cause", err)
 			<-ctx.Done()
 		}
 		return &cmdutil.CodeError{cmdutil.ExitInternal, err}
@@ -218,7 +230,7 @@ func runServer(ctx context.Context, c server.Config, exitWhenRemoved bool) error
 		select {
 		case <-failed:
 			if code := exitCodeFor(s.Err()); exitWhenRemoved || code != cmdutil.ExitInternal {
-				c.Logger.Error("stopping for a failure", "cause", s.Err())
+				c.Logger.Error("stopping because of a failure", "cause", s.Err())
 				return &cmdutil.CodeError{code, s.Err()}
 			}
 			c.Logger.Error("this node stays down; waiting to be stopped", "cause", s.Err())
@@ -229,12 +241,12 @@ func runServer(ctx context.Context, c server.Config, exitWhenRemoved bool) error
 			running = false
 		}
 	}
-	c.Logger.Info("stopping: handing over and finishing requests")
+	c.Logger.Info("stopping: transferring leadership and finishing requests")
 	notifySystemd(c.Logger, daemon.SdNotifyStopping)
 	shutdown, cancel := context.WithTimeout(context.Background(), cmdutil.ShutdownTimeout)
 	defer cancel()
 	if err := s.Shutdown(shutdown); err != nil {
-		c.Logger.Warn("the stop was not clean", "error", err)
+		c.Logger.Warn("shutdown was not clean", "error", err)
 	}
 	c.Logger.Info("stopped")
 	return nil
@@ -245,7 +257,7 @@ func runServer(ctx context.Context, c server.Config, exitWhenRemoved bool) error
 // machines does not wait for the others.
 func notifySystemd(log hclog.Logger, state string) {
 	if _, err := daemon.SdNotify(false, state); err != nil {
-		log.Warn("the service manager was not told", "state", state, "error", err)
+		log.Warn("cannot notify the service manager", "state", state, "error", err)
 	}
 }
 

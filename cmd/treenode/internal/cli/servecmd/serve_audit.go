@@ -22,10 +22,12 @@ type auditFlags struct {
 }
 
 func (a *auditFlags) add(f *pflag.FlagSet) {
-	f.StringVar(&a.dir, "audit-dir", "", "directory for the audit: every change and who asked for it; made if missing (default: no audit is kept)")
-	f.StringVar(&a.defaultDir, "default-audit-dir", "", "directory for the audit if nothing sets --audit-dir; a node that can't write it goes on, and the audit has a gap; not used beside an encrypted data directory")
-	f.Int64Var(&a.fileMiB, "audit-file-mib", 64, "MiB after which the audit goes on in a new file")
-	f.IntVar(&a.files, "audit-files", 16, "how many files of the audit are kept")
+	f.StringVar(&a.dir, "audit-dir", "", "directory for the audit log of every change and who made it; created if missing "+
+		"(default: no audit log)")
+	f.StringVar(&a.defaultDir, "default-audit-dir", "", "audit directory to use if --audit-dir is not set; write errors leave a "+
+		"gap instead of stopping the node; ignored if the data directory is encrypted")
+	f.Int64Var(&a.fileMiB, "audit-file-mib", 64, "size in MiB at which a new audit file is started")
+	f.IntVar(&a.files, "audit-files", 16, "number of audit files to keep")
 }
 
 // apply validates the flags and stores them in c. --default-audit-dir is set by packages and

@@ -43,9 +43,10 @@ func (a *authFlags) add(cmd *cobra.Command) {
 	f.StringVar(&a.keystoneFile, "auth-keystone-file", "", "YAML file with the keys of a section keystone_authtoken: auth_url, username, password, …")
 	f.StringVar(&a.tokensFile, "auth-tokens-file", "", "YAML file with tokens for --auth tokens, beside the stored users; see \"treenode token\"")
 	f.StringVar(&a.foundingFile, "auth-founding-file", "", "file with the first users of a new cluster, which stores them once; \"treenode join\" writes it")
-	f.StringVar(&a.certsFile, "auth-client-certs", "", "YAML file that maps client certificates to users, beside --auth keystone, tokens or certificates")
-	f.Float64Var(&a.rate, "rate-limit", 0, "requests a second that each user of a project may send; 0 for no limit")
-	f.IntVar(&a.burst, "rate-limit-burst", 0, "requests that may come at once within --rate-limit (default: those of two seconds)")
+	f.StringVar(&a.certsFile, "auth-client-certs", "", "YAML file that maps client certificates to users; for --auth keystone, "+
+		"tokens or certificates")
+	f.Float64Var(&a.rate, "rate-limit", 0, "requests per second for each user of a project; 0 for no limit")
+	f.IntVar(&a.burst, "rate-limit-burst", 0, "burst size for --rate-limit (default: two seconds of requests)")
 	cmdutil.CompleteFlag(cmd, "auth", authModes...)
 }
 
@@ -58,18 +59,18 @@ func (a *authFlags) apply(c *server.Config, log hclog.Logger) error {
 		{authKeystone, "auth-keystone-file", a.keystoneFile}, {authTokens, "auth-tokens-file", a.tokensFile}, {authTokens, "auth-founding-file", a.foundingFile},
 	} {
 		if a.mode != one.mode && one.value != "" {
-			return cmdutil.Usagef("%s: it is for --auth %s only", one.flag, one.mode)
+			return cmdutil.Usagef("%s: must be used together with --auth %s", one.flag, one.mode)
 		}
 	}
 	switch {
 	case a.mode == authKeystone && a.keystoneFile == "":
 		return cmdutil.Usagef("auth-keystone-file: --auth keystone needs it")
 	case a.certsFile == "" && a.mode == authCertificates, a.certsFile != "" && a.mode == authNone:
-		return cmdutil.Usagef("auth-client-certs: it is for --auth certificates, tokens or keystone only")
+		return cmdutil.Usagef("auth-client-certs: required by --auth certificates, and not allowed with --auth noauth2")
 	case a.certsFile != "" && c.TLS.ClientCA == "":
-		return cmdutil.Usagef("auth-client-certs: it needs --tls-client-ca")
+		return cmdutil.Usagef("auth-client-certs: requires --tls-client-ca")
 	case !(a.rate >= 0 && a.rate <= 1e6) || a.burst < 0:
-		return cmdutil.Usagef("rate-limit: it must be from 0 to a million, and --rate-limit-burst not negative")
+		return cmdutil.Usagef("rate-limit: must be from 0 to 1000000, and --rate-limit-burst must not be negative")
 	}
 	if err := a.setAuthenticator(c, log); err != nil {
 		return err
@@ -92,7 +93,7 @@ func (a *authFlags) setAuthenticator(c *server.Config, log hclog.Logger) error {
 			return cmdutil.Usagef("auth-keystone-file: %w", err)
 		}
 		if config.Plain() {
-			log.Warn("this node's password and everybody's tokens go to Keystone unencrypted: auth_url is http", "auth_url", config.AuthURL)
+			log.Warn("auth_url is http: this node's password and all tokens go to Keystone unencrypted", "auth_url", config.AuthURL)
 		}
 		if c.Auth, err = keystone.New(config, attempts, log.Named("keystone")); err != nil {
 			return cmdutil.Usagef("auth-keystone-file: %w", err)

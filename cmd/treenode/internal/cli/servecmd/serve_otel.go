@@ -55,7 +55,7 @@ func otelEndpoint() (string, error) {
 	}
 	u, err := url.Parse(text)
 	if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Host == "" {
-		return "", cmdutil.Usagef("%s: it is no URL with http:// or https://", variable)
+		return "", cmdutil.Usagef("%s: not an http:// or https:// URL", variable)
 	}
 	u.RawQuery, u.Fragment = "", ""
 	if variable == otlpPrefix+"ENDPOINT" { // the base URL for all signals
@@ -69,10 +69,12 @@ func otelEndpoint() (string, error) {
 // otelExporter applies the remaining exporter variables to c. As the specification requires,
 // invalid values are ignored with a warning. An unreadable file is an error.
 func otelExporter(c *tracing.Config, log hclog.Logger) error {
-	ignored := func(variable, why string) { log.Warn("a variable is ignored", "variable", variable, "cause", why) }
+	ignored := func(variable, why string) {
+		log.Warn("ignoring environment variable", "variable", variable, "cause", why)
+	}
 	if text, variable := otlpVariable("TIMEOUT"); text != "" {
 		if ms, err := strconv.ParseUint(text, 10, 31); err != nil {
-			ignored(variable, "it is no number of milliseconds")
+			ignored(variable, "not a number of milliseconds")
 		} else if c.Timeout = time.Duration(ms) * time.Millisecond; ms == 0 {
 			c.Timeout = -1
 		}
@@ -88,10 +90,10 @@ func otelExporter(c *tracing.Config, log hclog.Logger) error {
 	case "gzip":
 		c.Gzip = true
 	default:
-		ignored(variable, "it is neither gzip nor none")
+		ignored(variable, "must be gzip or none")
 	}
 	if text, variable := otlpVariable("PROTOCOL"); text != "" && text != "http/protobuf" {
-		ignored(variable, "traces are sent by http/protobuf alone")
+		ignored(variable, "only http/protobuf is supported")
 	}
 	var err error
 	c.TLS, err = otlpTLS()

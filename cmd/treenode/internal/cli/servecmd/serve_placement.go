@@ -24,19 +24,24 @@ type placementFlags struct {
 }
 
 func (p *placementFlags) add(f *pflag.FlagSet) {
-	f.StringVar(&p.policyMode, "policy-mode", "secure", "who may do what in both APIs: secure, legacy or open")
+	f.StringVar(&p.policyMode, "policy-mode", "secure", "authorization policy for both APIs: secure, legacy or open")
 	f.BoolVar(&p.metricsForAll, "metrics-for-all", false, "serve /metrics to everyone, without authentication")
-	f.StringVar(&p.policyFile, "policy-file", "", "YAML file with rules in oslo.policy's language that override single rules of the mode; it is read again when it changes")
-	f.StringSliceVar(&p.policyDirs, "policy-dir", nil, "directories with more policy files, comma-separated; the last file that has a rule counts (default: policy.d beside --policy-file, if it is there)")
-	f.StringSliceVar(&p.origins, "cors-origin", nil, "origins whose scripts browsers let read answers, comma-separated")
-	f.StringVar(&p.project, "incomplete-project", "", "project of what Placement microversions below 1.8 claim (default: the zero UUID)")
-	f.StringVar(&p.user, "incomplete-user", "", "user of what Placement microversions below 1.8 claim (default: the zero UUID)")
-	f.BoolVar(&p.random, "candidates-random", false, "choose allocation candidates at random before a request's limit cuts them")
-	f.IntVar(&p.maxGenerated, "candidates-max", 0, "most allocation candidates to generate for a request; 0 for no limit")
-	f.IntVar(&p.maxSearches, "searches-max", 0, "most searches at a time, of the Placement API and of /v1 each; one more waits 2 s, then gets 503 (default: twice the processors)")
+	f.StringVar(&p.policyFile, "policy-file", "", "YAML file with oslo.policy rules that override those of the mode; reloaded "+
+		"when it changes")
+	f.StringSliceVar(&p.policyDirs, "policy-dir", nil, "directories with more policy files, comma-separated; later files "+
+		"override earlier ones (default: policy.d next to --policy-file, if it exists)")
+	f.StringSliceVar(&p.origins, "cors-origin", nil, "origins allowed to make cross-origin requests, comma-separated")
+	f.StringVar(&p.project, "incomplete-project", "", "project for claims made with Placement microversions below 1.8 (default: "+
+		"the zero UUID)")
+	f.StringVar(&p.user, "incomplete-user", "", "user for claims made with Placement microversions below 1.8 (default: the zero UUID)")
+	f.BoolVar(&p.random, "candidates-random", false, "shuffle allocation candidates before applying a request's limit")
+	f.IntVar(&p.maxGenerated, "candidates-max", 0, "maximum allocation candidates to generate per request; 0 for no limit")
+	f.IntVar(&p.maxSearches, "searches-max", 0, "maximum concurrent searches, each for the Placement API and /v1; further ones "+
+		"wait 2 s, then get 503 (default: twice the number of CPUs)")
 	f.StringVar(&p.order, "candidates-order", "depth-first", "depth-first: all candidates of a tree, then the next tree's; breadth-first: trees take turns")
-	f.StringVar(&p.prefer, "candidates-prefer", "", "best allocation candidates first, one of each tree: pack (fullest afterwards) or spread (emptiest); --candidates-order and --candidates-random are ignored then")
-	f.IntVar(&p.compressFrom, "compress-from", 0, "size in bytes from which Placement answers are compressed for clients that accept gzip; 0 for never")
+	f.StringVar(&p.prefer, "candidates-prefer", "", "return the best allocation candidates first, one per tree: pack (fullest "+
+		"afterwards) or spread (emptiest); overrides --candidates-order and --candidates-random")
+	f.IntVar(&p.compressFrom, "compress-from", 0, "gzip Placement responses of at least this many bytes; 0 for never")
 }
 
 // apply validates the flags and stores them in c. The default policy depends on authMode.
@@ -55,14 +60,14 @@ func (p *placementFlags) apply(c *server.Config, authMode string) error {
 		}
 	}
 	if p.maxSearches < 0 {
-		return cmdutil.Usagef("searches-max: %d; it must not be negative", p.maxSearches)
+		return cmdutil.Usagef("searches-max: %d must not be negative", p.maxSearches)
 	}
 	c.SearchesMax = p.maxSearches
 	if p.maxGenerated < 0 {
-		return cmdutil.Usagef("candidates-max: %d; it must not be negative", p.maxGenerated)
+		return cmdutil.Usagef("candidates-max: %d must not be negative", p.maxGenerated)
 	}
 	if p.compressFrom < 0 {
-		return cmdutil.Usagef("compress-from: %d; it must not be negative", p.compressFrom)
+		return cmdutil.Usagef("compress-from: %d must not be negative", p.compressFrom)
 	}
 	c.CompressFrom = p.compressFrom
 	c.Candidates = candidates.Options{MaxGenerated: p.maxGenerated, Random: p.random}

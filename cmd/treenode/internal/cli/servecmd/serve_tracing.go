@@ -19,8 +19,10 @@ type tracingFlags struct {
 
 func (t *tracingFlags) add(f *pflag.FlagSet) {
 	t.flags = f
-	f.StringVar(&t.endpoint, "otlp-endpoint", "", "URL of an OpenTelemetry collector for traces by OTLP over HTTP, such as http://127.0.0.1:4318 (default: what $OTEL_EXPORTER_OTLP_ENDPOINT says, or none are sent)")
-	f.Float64Var(&t.sample, "trace-sample", 0.01, "share of the requests that are traced, from 0 to 1; a request with a traceparent follows that (also $OTEL_TRACES_SAMPLER)")
+	f.StringVar(&t.endpoint, "otlp-endpoint", "", "URL of an OpenTelemetry collector for traces (OTLP over HTTP), such as "+
+		"http://127.0.0.1:4318 (default: $OTEL_EXPORTER_OTLP_ENDPOINT, or no tracing)")
+	f.Float64Var(&t.sample, "trace-sample", 0.01, "fraction of requests to trace, from 0 to 1; a traceparent header overrides it "+
+		"(also $OTEL_TRACES_SAMPLER)")
 }
 
 // apply validates the flags and starts the trace exporter. c.Logger must be set. OpenTelemetry's
