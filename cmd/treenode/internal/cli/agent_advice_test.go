@@ -13,7 +13,7 @@ import (
 )
 
 // suggestedCommands returns the commands that an error message suggests.
-func advised(t *testing.T, errs string, count int) [][]string {
+func suggestedCommands(t *testing.T, errs string, count int) [][]string {
 	t.Helper()
 	var commands [][]string
 	for _, hint := range regexp.MustCompile(`(?m)^  treenode (.*)$`).FindAllStringSubmatch(errs, -1) {
@@ -25,7 +25,7 @@ func advised(t *testing.T, errs string, count int) [][]string {
 	return commands
 }
 
-func follow(t *testing.T, command []string, want string) {
+func runSuggested(t *testing.T, command []string, want string) {
 	t.Helper()
 	if out, errs, code := run(t, "", command...); code != cmdutil.ExitOK || !strings.Contains(out, want) {
 		t.Errorf("%q: exit code %d, want %q\n%s%s", command, code, want, out, errs)
@@ -42,23 +42,23 @@ func TestAgentAdvice(t *testing.T) {
 	if !strings.Contains(errs, "web-1") || !strings.Contains(errs, "web-2") {
 		t.Errorf("not both hosts are named:\n%s", errs)
 	}
-	advice := advised(t, errs, 2)
-	follow(t, advice[1], "web-2: 1 created")
+	advice := suggestedCommands(t, errs, 2)
+	runSuggested(t, advice[1], "web-2: 1 created")
 	errs = fails(t, n, cmdutil.ExitRejected, agent("--host-name", "web-3")...)
-	follow(t, advised(t, errs, 2)[0], "web-3: 0 created, 1 changed")
+	runSuggested(t, suggestedCommands(t, errs, 2)[0], "web-3: 0 created, 1 changed")
 
 	// Reinstalled: another machine-id, the same name.
 	errs = fails(t, n, cmdutil.ExitRejected, agent("--host-name", "web-3", "--identity", "new")...)
-	adopt := advised(t, errs, 2)[0]
-	follow(t, adopt, "web-3: 0 created, 1 changed")
-	follow(t, adopt, "nothing changed")
+	adopt := suggestedCommands(t, errs, 2)[0]
+	runSuggested(t, adopt, "web-3: 0 created, 1 changed")
+	runSuggested(t, adopt, "nothing changed")
 	errs = fails(t, n, cmdutil.ExitRejected, agent("--host-name", "web-3", "--identity", "newer")...)
-	follow(t, advised(t, errs, 2)[1], "1 created")
+	runSuggested(t, suggestedCommands(t, errs, 2)[1], "1 created")
 }
 
 // A host with a new name and machine-id is recognized by its hardware. So is a second agent on the
 // same machine, as in a container.
-func TestAgentKnowsHardware(t *testing.T) {
+func TestAgentIdentifiesHostByHardware(t *testing.T) {
 	n, root := clienttest.New(t), smallHost(t)
 	put := func(path, text string) {
 		t.Helper()
@@ -86,7 +86,7 @@ func TestAgentKnowsHardware(t *testing.T) {
 			t.Errorf("%s", errs)
 		}
 	}
-	follow(t, advised(t, fails(t, n, cmdutil.ExitRejected, "agent", "--once", "--root", root), 2)[0], "renamed: 0 created, 1 changed")
+	runSuggested(t, suggestedCommands(t, fails(t, n, cmdutil.ExitRejected, "agent", "--once", "--root", root), 2)[0], "renamed: 0 created, 1 changed")
 
 	// Another board from a vendor that gives all boards the same UUID.
 	put("sys/class/net/eth0/address", "02:00:00:00:00:02\n")
@@ -110,5 +110,5 @@ func TestAgentUnknownOutcome(t *testing.T) {
 	})
 	errs := fails(t, n, cmdutil.ExitUnknown, "agent", "--once", "--root", smallHost(t), "--timeout", "2s")
 	n.Always(nil)
-	follow(t, advised(t, errs, 1)[0], "1 created")
+	runSuggested(t, suggestedCommands(t, errs, 1)[0], "1 created")
 }

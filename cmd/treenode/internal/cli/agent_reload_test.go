@@ -18,7 +18,7 @@ import (
 )
 
 // The agent keeps working when the CA and its token are rotated.
-func TestAgentReadsFilesAgain(t *testing.T) {
+func TestAgentReloadsCredentials(t *testing.T) {
 	t.Parallel()
 	n, root, dir := clienttest.New(t), smallHost(t), t.TempDir()
 	ca, tokenFile := filepath.Join(dir, "ca.crt"), filepath.Join(dir, "token")
@@ -53,7 +53,7 @@ func TestAgentReadsFilesAgain(t *testing.T) {
 	server.StartTLS()
 	t.Cleanup(server.Close)
 
-	created, changed := &said{want: "1 created", seen: make(chan struct{})}, make(chan struct{})
+	created, changed := &outputWaiter{want: "1 created", seen: make(chan struct{})}, make(chan struct{})
 	ctx, stop := context.WithCancel(t.Context())
 	defer stop()
 	cmd := newRoot()

@@ -80,7 +80,7 @@ func TestAgent(t *testing.T) {
 
 // The agent records the host's provider and creates a lock per device. If that fails, it still
 // publishes the hardware.
-func TestAgentOnItsMachine(t *testing.T) {
+func TestAgentWritesRunDir(t *testing.T) {
 	n, root, dir := clienttest.New(t), smallHost(t), t.TempDir()
 	publish := func(args ...string) string {
 		t.Helper()
@@ -110,13 +110,13 @@ func TestAgentOnItsMachine(t *testing.T) {
 }
 
 // outputWaiter collects output and signals when it contains a given text.
-type said struct {
+type outputWaiter struct {
 	want string
 	all  strings.Builder
 	seen chan struct{}
 }
 
-func (s *said) Write(b []byte) (int, error) {
+func (s *outputWaiter) Write(b []byte) (int, error) {
 	before := strings.Contains(s.all.String(), s.want)
 	s.all.Write(b)
 	if !before && strings.Contains(s.all.String(), s.want) {
@@ -126,14 +126,14 @@ func (s *said) Write(b []byte) (int, error) {
 }
 
 // The agent retries after a failure, and exits cleanly when stopped.
-func TestAgentGoesOn(t *testing.T) {
+func TestAgentRetriesAfterFailure(t *testing.T) {
 	n, root := clienttest.New(t), smallHost(t)
 	hidden := filepath.Join(root, "proc", "meminfo.hidden")
 	shown := filepath.Join(root, "proc", "meminfo")
 	if err := os.Rename(shown, hidden); err != nil {
 		t.Fatal(err)
 	}
-	out, errs := &said{want: "1 created", seen: make(chan struct{})}, &said{want: "/proc/meminfo", seen: make(chan struct{})}
+	out, errs := &outputWaiter{want: "1 created", seen: make(chan struct{})}, &outputWaiter{want: "/proc/meminfo", seen: make(chan struct{})}
 	ctx, stop := context.WithCancel(t.Context())
 	defer stop()
 	cmd := newRoot()

@@ -55,14 +55,14 @@ var aliases = map[string][]string{
 }
 
 // addAliases registers the aliases, except those that a sibling command already uses.
-func alias(root *cobra.Command) {
+func addAliases(root *cobra.Command) {
 	for path, words := range aliases {
 		cmd, rest, err := root.Find(strings.Fields(path))
 		if err != nil || len(rest) > 0 {
 			continue // TestAliases catches this
 		}
 		for _, word := range words {
-			taken := func(beside *cobra.Command) bool { return beside.Name() == word || beside.HasAlias(word) }
+			taken := func(sibling *cobra.Command) bool { return sibling.Name() == word || sibling.HasAlias(word) }
 			if !slices.ContainsFunc(cmd.Parent().Commands(), taken) {
 				cmd.Aliases = append(cmd.Aliases, word)
 			}
@@ -72,7 +72,7 @@ func alias(root *cobra.Command) {
 
 // verbFirstCommands returns hidden commands for the kubectl word order, as in "treenode get
 // providers". Each runs the matching noun-first command.
-func verbFirst() []*cobra.Command {
+func verbFirstCommands() []*cobra.Command {
 	var all []*cobra.Command
 	for _, v := range []struct {
 		words   []string // the verb and its synonyms
@@ -98,16 +98,16 @@ func verbFirst() []*cobra.Command {
 				if slices.Contains(args, "--help") || slices.Contains(args, "-h") || len(args) == 0 {
 					return cmd.Help()
 				}
-				line, err := nounFirst(cmd.Root(), v.words[0], args)
+				line, err := reorderVerbFirst(cmd.Root(), v.words[0], args)
 				if err != nil {
 					return err
 				}
-				meant := newRoot()
-				meant.SetArgs(line)
-				meant.SetIn(cmd.InOrStdin())
-				meant.SetOut(cmd.OutOrStdout())
-				meant.SetErr(cmd.ErrOrStderr())
-				return meant.ExecuteContext(cmd.Context())
+				target := newRoot()
+				target.SetArgs(line)
+				target.SetIn(cmd.InOrStdin())
+				target.SetOut(cmd.OutOrStdout())
+				target.SetErr(cmd.ErrOrStderr())
+				return target.ExecuteContext(cmd.Context())
 			},
 		})
 	}
@@ -116,16 +116,16 @@ func verbFirst() []*cobra.Command {
 
 // reorderVerbFirst converts a verb and its arguments to a noun-first command line. It never guesses
 // the kind of object to remove.
-func nounFirst(root *cobra.Command, verb string, args []string) ([]string, error) {
-	what, rest := args[0], args[1:]
-	if strings.HasPrefix(what, "-") {
-		return nil, cmdutil.Usagef("put the kind of object before the flags: treenode %s providers %s", verb, what)
+func reorderVerbFirst(root *cobra.Command, verb string, args []string) ([]string, error) {
+	object, rest := args[0], args[1:]
+	if strings.HasPrefix(object, "-") {
+		return nil, cmdutil.Usagef("put the kind of object before the flags: treenode %s providers %s", verb, object)
 	}
-	if noun, name, ok := strings.Cut(what, "/"); ok { // provider/host-17
-		what, rest = noun, append([]string{name}, rest...)
+	if noun, name, ok := strings.Cut(object, "/"); ok { // provider/host-17
+		object, rest = noun, append([]string{name}, rest...)
 	}
 	named := len(rest) > 0 && !strings.HasPrefix(rest[0], "-")
-	switch what {
+	switch object {
 	case "members", "member", "nodes", "node":
 		if verb == "get" && !named {
 			return append([]string{"cluster", "members"}, rest...), nil
@@ -135,15 +135,15 @@ func nounFirst(root *cobra.Command, verb string, args []string) ([]string, error
 			return append([]string{"tree"}, rest...), nil
 		}
 	}
-	noun, left, err := root.Find([]string{what})
+	noun, left, err := root.Find([]string{object})
 	if err != nil || len(left) > 0 || !noun.HasSubCommands() || noun == root {
 		switch verb {
 		case "delete":
-			return nil, cmdutil.Usagef("specify what %q is: treenode provider remove %s, or treenode claim release %[2]s", what, render.ShellQuote(what))
+			return nil, cmdutil.Usagef("specify what %q is: treenode provider remove %s, or treenode claim release %[2]s", object, render.ShellQuote(object))
 		case "create":
-			return nil, cmdutil.Usagef("specify what %q is, such as: treenode provider create %s", what, render.ShellQuote(what))
+			return nil, cmdutil.Usagef("specify what %q is, such as: treenode provider create %s", object, render.ShellQuote(object))
 		}
-		return append([]string{"provider", "show", what}, rest...), nil
+		return append([]string{"provider", "show", object}, rest...), nil
 	}
 	words := []string{verb}
 	switch {

@@ -58,9 +58,9 @@ func TestVerbFirst(t *testing.T) {
 func TestDidYouMean(t *testing.T) {
 	n := furnished(t)
 	for _, c := range []struct {
-		line string
-		code int
-		says string
+		line     string
+		code     int
+		wantText string
 	}{
 		{"status", cmdutil.ExitUsage, `did you mean "treenode cluster status"?`},
 		{"provider node1", cmdutil.ExitUsage, `did you mean "treenode provider show node1"?`},
@@ -98,8 +98,8 @@ func TestDidYouMean(t *testing.T) {
 		{"cluster token new --lifetime 1h", cmdutil.ExitUsage, "did you mean --expires?"},
 	} {
 		errs := fails(t, n, c.code, strings.Fields(c.line)...)
-		if !strings.Contains(errs, c.says) {
-			t.Errorf("treenode %s: %q is not in:\n%s", c.line, c.says, errs)
+		if !strings.Contains(errs, c.wantText) {
+			t.Errorf("treenode %s: %q is not in:\n%s", c.line, c.wantText, errs)
 		}
 		if strings.Count(errs, "--help") > 1 {
 			t.Errorf("treenode %s says it twice:\n%s", c.line, errs)
@@ -108,12 +108,12 @@ func TestDidYouMean(t *testing.T) {
 }
 
 // With -o json, an error is JSON too, and the exit code is the same.
-func TestErrorsForPrograms(t *testing.T) {
+func TestErrorsAsJSON(t *testing.T) {
 	n := clienttest.New(t)
 	for _, c := range []struct {
-		line       string
-		code       int
-		kind, says string
+		line           string
+		code           int
+		kind, wantText string
 	}{
 		{"provider show nowhere -o json", cmdutil.ExitRejected, "rejected", `"code": "provider_not_found"`},
 		{"get provider nowhere --output=json", cmdutil.ExitRejected, "rejected", `"provider": "nowhere"`},
@@ -121,8 +121,8 @@ func TestErrorsForPrograms(t *testing.T) {
 		{"-o json nothing", cmdutil.ExitUsage, "usage", "unknown"},
 	} {
 		errs := fails(t, n, c.code, strings.Fields(c.line)...)
-		var f failure
-		if err := json.Unmarshal([]byte(errs), &f); err != nil || f.Error.Kind != c.kind || f.Error.ExitCode != c.code || !strings.Contains(errs, c.says) {
+		var f errorOutput
+		if err := json.Unmarshal([]byte(errs), &f); err != nil || f.Error.Kind != c.kind || f.Error.ExitCode != c.code || !strings.Contains(errs, c.wantText) {
 			t.Errorf("treenode %s: %v\n%s", c.line, err, errs)
 		}
 	}

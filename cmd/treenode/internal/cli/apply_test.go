@@ -71,9 +71,9 @@ func TestApply(t *testing.T) {
 	succeed(t, n, "provider", "show", "node1_NUMA0") // another tree
 }
 
-func TestApplyRefuses(t *testing.T) {
+func TestApplyInvalidFiles(t *testing.T) {
 	n := furnished(t)
-	for _, c := range []struct{ text, says string }{
+	for _, c := range []struct{ text, wantText string }{
 		{"providers:\n- name: a\n  inventories:\n    VCPU: 0.5\n", "farm.yaml:4: "},
 		{"providers:\n- name: a\n  inventories: {MEMORY_MB: 64G}\n", "64GiB (of 1024)"},
 		{"providers:\n- name: a\n- name: b\n  parent: nowhere\n", "farm.yaml:3: "},
@@ -86,15 +86,15 @@ func TestApplyRefuses(t *testing.T) {
 		{"providers:\n- name: “a”\n", "word processor"},
 		{"providers:\n- name: a\n\tparent: node1\n", "farm.yaml:3: a tab"},
 	} {
-		if errs := fails(t, n, cmdutil.ExitUsage, "apply", "-f", applied(t, c.text)); !strings.Contains(errs, c.says) {
-			t.Errorf("%q is not in:\n%s", c.says, errs)
+		if errs := fails(t, n, cmdutil.ExitUsage, "apply", "-f", applied(t, c.text)); !strings.Contains(errs, c.wantText) {
+			t.Errorf("%q is not in:\n%s", c.wantText, errs)
 		}
 	}
 	fails(t, n, cmdutil.ExitRejected, "provider", "show", "a")
 }
 
 // A file may have a byte-order mark, foreign line endings, and quoted amounts.
-func TestApplyAsSaved(t *testing.T) {
+func TestApplyFileEncodings(t *testing.T) {
 	n := furnished(t)
 	text := "\ufeff" + strings.ReplaceAll("providers:\n- name: \"rack 9\"\n  inventories: {VCPU: \"1,024\", MEMORY_MB: \"64 GiB\"}\n", "\n", "\r\n")
 	out := succeed(t, n, "apply", "-f", applied(t, text))
@@ -106,11 +106,11 @@ func TestApplyAsSaved(t *testing.T) {
 }
 
 // The output of a change uses the names that were typed, and warns about likely mistakes.
-func TestChangesTell(t *testing.T) {
+func TestChangeOutput(t *testing.T) {
 	n := furnished(t)
 	succeed(t, n, "claim", "new", "node1_NUMA0:VCPU=4", "--name", "train")
 	succeed(t, n, "aggregate", "create", "farm")
-	for _, c := range []struct{ line, says string }{
+	for _, c := range []struct{ line, wantText string }{
 		{"claim replace train node1_NUMA0:VCPU=5", "~ node1_NUMA0 VCPU 4 → 5 for train\n"},
 		{"aggregate add node1 farm", "+ node1 aggregate farm\n"},
 		{"provider move node1_NUMA0 --parent node1", "nothing changed"},
@@ -125,8 +125,8 @@ func TestChangesTell(t *testing.T) {
 		{"inventory put spare VCPU=80", "To undo it:\n  treenode inventory put spare VCPU=8,reserved=1,max=4,ratio=2\n"},
 		{"inventory set spare VCPU=8", "To undo it:\n  treenode inventory put spare PGPU=4 VCPU=80\n"},
 	} {
-		if out := succeed(t, n, strings.Fields(c.line)...); !strings.Contains(out, c.says) {
-			t.Errorf("treenode %s: %q is not in:\n%s", c.line, c.says, out)
+		if out := succeed(t, n, strings.Fields(c.line)...); !strings.Contains(out, c.wantText) {
+			t.Errorf("treenode %s: %q is not in:\n%s", c.line, c.wantText, out)
 		}
 	}
 	errs := fails(t, n, cmdutil.ExitRejected, "apply", "--prune", "--yes", "-f", applied(t, "providers: [{name: node1}]\n"))

@@ -27,7 +27,7 @@ import (
 )
 
 // auditedNode runs a node that audits two users' changes, calls inspect, and stops the node.
-func auditedNode(t *testing.T, dir string, look func(auditDir string)) {
+func auditedNode(t *testing.T, dir string, inspect func(auditDir string)) {
 	t.Helper()
 	auditDir := filepath.Join(dir, "audit")
 	s, err := server.Start(server.Config{
@@ -52,7 +52,7 @@ func auditedNode(t *testing.T, dir string, look func(auditDir string)) {
 			t.Fatal(err)
 		}
 	}
-	look(auditDir)
+	inspect(auditDir)
 	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
 	defer cancel()
 	if err := s.Shutdown(ctx); err != nil {
@@ -148,7 +148,7 @@ func TestAudit(t *testing.T) {
 }
 
 // Any node that keeps an audit log can report who deleted a host, without shell access to it.
-func TestAuditOfNodes(t *testing.T) {
+func TestRemoteAudit(t *testing.T) {
 	start := func(audited bool) string {
 		t.Helper()
 		dir := t.TempDir()
@@ -198,7 +198,7 @@ func TestAuditOfNodes(t *testing.T) {
 	if strings.Contains(shown, "host-18") {
 		t.Errorf("another host is in\n%s", shown)
 	}
-	historyOfNodes(t, must, with)
+	checkHistory(t, must, with)
 	var records []audit.Record
 	if err := json.Unmarshal([]byte(must("audit", "show", "--last", "2", "-o", "json", "--endpoint", with)), &records); err != nil {
 		t.Fatal(err)
@@ -212,7 +212,7 @@ func TestAuditOfNodes(t *testing.T) {
 }
 
 // checkHistory checks the history of the objects that TestRemoteAudit created.
-func historyOfNodes(t *testing.T, must func(...string) string, endpoint string) {
+func checkHistory(t *testing.T, must func(...string) string, endpoint string) {
 	t.Helper()
 	shown := must("history", "host-17", "--since", "1h", "--endpoint", endpoint)
 	for _, want := range []string{" created ", " resized ", " removed ", "    ~ host-17 VCPU 8 → 16\n", "    - host-17\n", "Node n1 knows of changes since "} {

@@ -14,7 +14,7 @@ import (
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/datacmd"
 )
 
-func leftOver(t *testing.T, dir string) []string {
+func dirEntries(t *testing.T, dir string) []string {
 	t.Helper()
 	entries, err := os.ReadDir(dir)
 	if err != nil {
@@ -64,7 +64,7 @@ func TestBackup(t *testing.T) {
 	if a.File != path || a.Digest != digest || a.Index == 0 || a.Term != 3 || a.Bytes != info.Size() || a.Providers == 0 {
 		t.Errorf("%+v", a)
 	}
-	if names := leftOver(t, dir); len(names) != 1 {
+	if names := dirEntries(t, dir); len(names) != 1 {
 		t.Errorf("left over: %q", names)
 	}
 
@@ -108,7 +108,7 @@ func TestBackupFails(t *testing.T) {
 		if errs := fails(t, n, c.code, "backup", path); !strings.Contains(errs, c.want) {
 			t.Errorf("%s: %s", name, errs)
 		}
-		if names := leftOver(t, dir); len(names) != 0 {
+		if names := dirEntries(t, dir); len(names) != 0 {
 			t.Errorf("%s: left over: %q", name, names)
 		}
 	}

@@ -13,7 +13,7 @@ import (
 )
 
 // "claim new --find" prints the chosen providers, and claims for all consumers or none.
-func TestClaimFound(t *testing.T) {
+func TestClaimNewFind(t *testing.T) {
 	n := clienttest.New(t)
 	for _, line := range []string{
 		"trait create CUSTOM_RACK",
@@ -64,7 +64,7 @@ func TestClaimFound(t *testing.T) {
 }
 
 // An older node rejects the request, and nothing changes.
-func TestOlderNodeCantChoose(t *testing.T) {
+func TestClaimFindOnOlderNode(t *testing.T) {
 	older := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		w.Header().Set("Content-Type", "application/json")
 		w.WriteHeader(http.StatusBadRequest)

@@ -58,7 +58,7 @@ func withKeystone(t *testing.T) (n *clienttest.Store, logins *atomic.Int64) {
 }
 
 // The OS_* variables provide both token and endpoint, and a request body is resent with the token.
-func TestVariablesOfOpenStack(t *testing.T) {
+func TestOpenStackVariables(t *testing.T) {
 	n, logins := withKeystone(t)
 	for _, args := range [][]string{
 		{"provider", "create", "host", "--endpoint", n.URL}, {"provider", "create", "guest", "--parent", "host"}, {"provider", "list", "-o", "json"},
@@ -111,7 +111,7 @@ func TestNoFallBackToAnotherCluster(t *testing.T) {
 	}
 	for wrong, names := range map[string]string{
 		"OS_CACERT=/none/ca.pem": "OS_CACERT", "OS_PASSWORD=": "OS_PASSWORD", "OS_PASSWORD=wr0ng": "401", "OS_REGION_NAME=nowhere": "region nowhere",
-		"OS_AUTH_URL=http://" + nobody(t): "refused", "OS_CLOUD=none": `cloud "none"`,
+		"OS_AUTH_URL=http://" + closedEndpoint(t): "refused", "OS_CLOUD=none": `cloud "none"`,
 	} {
 		t.Run(wrong, func(t *testing.T) {
 			name, value, _ := strings.Cut(wrong, "=")
@@ -130,7 +130,7 @@ func TestNoFallBackToAnotherCluster(t *testing.T) {
 }
 
 // import finds its source through the same variables, and warns that Nova's user may not reshape.
-func TestImportTellsWhatNovasUserLacks(t *testing.T) {
+func TestImportWarnsOfMissingNovaRole(t *testing.T) {
 	from, _ := withKeystone(t)
 	succeed(t, from, "provider", "create", "host")
 	to := clienttest.New(t)
@@ -143,7 +143,7 @@ func TestImportTellsWhatNovasUserLacks(t *testing.T) {
 }
 
 // An authentication error explains how to provide a token, and why there is none.
-func TestUnauthenticatedSaysWhereTokensComeFrom(t *testing.T) {
+func TestUnauthenticatedHint(t *testing.T) {
 	n, _ := withKeystone(t)
 	t.Setenv("OS_PASSWORD", "wr0ng")
 	if errs := fails(t, n, cmdutil.ExitRejected, "provider", "list"); !strings.Contains(errs, "401 Unauthorized: The request you have made") || strings.Contains(errs, "wr0ng") {
@@ -163,7 +163,7 @@ func TestUnauthenticatedSaysWhereTokensComeFrom(t *testing.T) {
 }
 
 // Keystone is not contacted if the cluster requires no token.
-func TestNobodyAsksKeystoneInVain(t *testing.T) {
+func TestKeystoneUnusedWithoutAuth(t *testing.T) {
 	n, logins := withKeystone(t)
 	n.Always(func(store http.Handler, w http.ResponseWriter, r *http.Request) {
 		if r.Header.Get("X-Auth-Token") != "" {

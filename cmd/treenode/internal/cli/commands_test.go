@@ -253,7 +253,7 @@ func TestDigest(t *testing.T) {
 }
 
 // Only the token goes to standard output, so that it can be redirected to a file.
-func TestClusterTokenMake(t *testing.T) {
+func TestClusterTokenNew(t *testing.T) {
 	n := clienttest.New(t)
 	out, errs, code := run(t, "", "cluster", "token", "make", "--node", "n4", "--expires", "10m", "--endpoint", n.URL)
 	if code != cmdutil.ExitOK || out != "tnj-0123-secret\n" || !strings.Contains(errs, "0123") || strings.Contains(errs, "secret") {

@@ -17,7 +17,7 @@ import (
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/servecmd"
 )
 
-func saved(name string) string { return filepath.Join("testdata", "files", name) }
+func savedFile(name string) string { return filepath.Join("testdata", "files", name) }
 
 // flagOf returns the string value of a flag of serve.
 func flagOf(t *testing.T, cmd *cobra.Command, name string) string {
@@ -46,7 +46,7 @@ func TestConfigurationFiles(t *testing.T) {
 		}},
 	} {
 		cmd := servecmd.NewServe()
-		err := cmdutil.ApplyConfigFile(cmd, saved(c.file))
+		err := cmdutil.ApplyConfigFile(cmd, savedFile(c.file))
 		if c.refused != "" {
 			if err == nil || !strings.Contains(err.Error(), c.refused) || cmdutil.ExitCode(err) != cmdutil.ExitUsage {
 				t.Errorf("%s: %v, want %q", c.file, err, c.refused)
@@ -66,7 +66,7 @@ func TestConfigurationFiles(t *testing.T) {
 
 // Flags override the environment, which overrides the file. Empty values override nothing. All
 // three split lists the same way.
-func TestWhereOptionsComeFrom(t *testing.T) {
+func TestOptionPrecedence(t *testing.T) {
 	t.Setenv("TREENODE_JOIN", "")
 	t.Setenv("TREENODE_NODE_ID", " n8\r")
 	t.Setenv("TREENODE_TRUSTED_PROXIES", "10.0.0.8, 10.0.0.9")
@@ -77,7 +77,7 @@ func TestWhereOptionsComeFrom(t *testing.T) {
 	if err := cmdutil.ApplyEnvironment(cmd); err != nil {
 		t.Fatal(err)
 	}
-	if err := cmdutil.ApplyConfigFile(cmd, saved("blanks-in-lists.yaml")); err != nil {
+	if err := cmdutil.ApplyConfigFile(cmd, savedFile("blanks-in-lists.yaml")); err != nil {
 		t.Fatal(err)
 	}
 	for name, want := range map[string]string{
@@ -116,7 +116,7 @@ func TestUnknownVariables(t *testing.T) {
 }
 
 // Version badf218 read the node ID 1.10 as 1.1. Its directories must still open.
-func TestNodeNamedByANumber(t *testing.T) {
+func TestNumericNodeID(t *testing.T) {
 	dir := t.TempDir()
 	if _, err := datadir.Open(dir, "1.1"); err != nil {
 		t.Fatal(err)
@@ -136,7 +136,7 @@ func TestNodeNamedByANumber(t *testing.T) {
 }
 
 // The stored node ID wins, because the host name may have changed.
-func TestNameOfADirectoryCounts(t *testing.T) {
+func TestStoredNodeIDWins(t *testing.T) {
 	dir := t.TempDir()
 	if _, err := datadir.Open(dir, "as-it-was-called"); err != nil {
 		t.Fatal(err)

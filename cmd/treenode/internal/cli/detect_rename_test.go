@@ -25,12 +25,12 @@ func farmWith(hosts ...string) string {
 }
 
 // A renamed host is never duplicated, and the suggested command works.
-func TestRenamedHostIsTheSame(t *testing.T) {
+func TestApplyDetectsRenamedHost(t *testing.T) {
 	for _, c := range []struct {
-		name, rename string // on the cluster
-		before       []string
-		after        []string // in the file
-		says, advice string
+		name, rename     string // on the cluster
+		before           []string
+		after            []string // in the file
+		wantText, advice string
 	}{
 		{"with its devices, file after", "host-1 web-1 --children", []string{"host-1", "host-2"}, []string{"web-1", "host-2"}, "", ""},
 		{"alone, file after", "host-1 web-1", []string{"host-1", "host-2"}, []string{"web-1", "host-2"}, "host-1-gpu-0", "provider rename host-1 web-1 --children"},
@@ -46,10 +46,10 @@ func TestRenamedHostIsTheSame(t *testing.T) {
 				succeed(t, n, append([]string{"provider", "rename"}, strings.Fields(c.rename)...)...)
 			}
 			file := applied(t, farmWith(c.after...))
-			if c.says != "" {
+			if c.wantText != "" {
 				errs := fails(t, n, cmdutil.ExitUsage, "apply", "-f", file)
-				if !strings.Contains(errs, c.says) || !strings.Contains(errs, c.advice) || !strings.Contains(errs, "farm.yaml:") {
-					t.Fatalf("no %q, or no %q, in\n%s", c.says, c.advice, errs)
+				if !strings.Contains(errs, c.wantText) || !strings.Contains(errs, c.advice) || !strings.Contains(errs, "farm.yaml:") {
+					t.Fatalf("no %q, or no %q, in\n%s", c.wantText, c.advice, errs)
 				}
 				for line := range strings.Lines(errs) {
 					if command, is := strings.CutPrefix(line, "  treenode "); is {
@@ -65,7 +65,7 @@ func TestRenamedHostIsTheSame(t *testing.T) {
 }
 
 // The same holds for hosts without a rack, and for one that the file names by its UUID.
-func TestRenamedRootIsTheSame(t *testing.T) {
+func TestApplyDetectsRenamedRoot(t *testing.T) {
 	n := furnished(t)
 	const id = "6f9619ff-8b86-4011-b42d-00c04fc964ff"
 	host := func(name, uuid string) string {
@@ -87,7 +87,7 @@ func TestRenamedRootIsTheSame(t *testing.T) {
 }
 
 // If several hosts are candidates, the audit log identifies the one that had the name.
-func TestAuditKnowsFormerNames(t *testing.T) {
+func TestApplyFindsFormerNameInAudit(t *testing.T) {
 	n := furnished(t)
 	succeed(t, n, "apply", "-f", applied(t, farmWith("host-1", "host-2", "host-3")))
 	succeed(t, n, "provider", "rename", "host-2", "web-1", "--children")
@@ -121,7 +121,7 @@ func TestNewHostIsAdded(t *testing.T) {
 }
 
 // A serial number may appear only once in the cluster.
-func TestHardwareIsThereOnce(t *testing.T) {
+func TestApplyRejectsDuplicateSerial(t *testing.T) {
 	n := furnished(t)
 	gpu := func(name, id string) string {
 		return "providers:\n- name: " + name + "\n  inventories: {PGPU: 1}\n  resources: {PGPU: [{identifier: '" + id + "'}]}\n"

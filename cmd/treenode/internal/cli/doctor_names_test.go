@@ -66,24 +66,24 @@ func TestDoctorByServiceName(t *testing.T) {
 	n := furnished(t)
 	port, ca := behindTLS(t, n)
 	n.Node.API = "https://127.0.0.1:" + port
-	worst := examined(t, cmdutil.ExitOK, "--endpoint", "localhost:"+port, "--cacert", ca, "--timeout", "5s")
+	worst := runDoctor(t, cmdutil.ExitOK, "--endpoint", "localhost:"+port, "--cacert", ca, "--timeout", "5s")
 	if worst["api"] != wire.FindingOK || worst["digest"] != wire.FindingOK || worst["certificate"] != wire.FindingOK {
 		t.Errorf("%v", worst)
 	}
-	if worst := examined(t, cmdutil.ExitFailure, "--endpoint", "https://127.0.0.1:"+port, "--cacert", ca, "--timeout", "1s"); worst["cluster"] != wire.FindingFail {
+	if worst := runDoctor(t, cmdutil.ExitFailure, "--endpoint", "https://127.0.0.1:"+port, "--cacert", ca, "--timeout", "1s"); worst["cluster"] != wire.FindingFail {
 		t.Errorf("by a name that the certificate does not have: %v", worst)
 	}
 }
 
 // doctor and import both warn about names that differ only in case or spaces.
-func TestNamesAlike(t *testing.T) {
+func TestSimilarNames(t *testing.T) {
 	n, to := furnished(t), clienttest.New(t)
-	if worst := examined(t, cmdutil.ExitOK, "--endpoint", n.URL); worst["names"] != wire.FindingOK {
+	if worst := runDoctor(t, cmdutil.ExitOK, "--endpoint", n.URL); worst["names"] != wire.FindingOK {
 		t.Errorf("%v", worst)
 	}
 	succeed(t, n, "provider", "create", "Node1")
 	succeed(t, n, "provider", "create", "NODE 1")
-	if worst := examined(t, cmdutil.ExitOK, "--endpoint", n.URL); worst["names"] != wire.FindingWarn {
+	if worst := runDoctor(t, cmdutil.ExitOK, "--endpoint", n.URL); worst["names"] != wire.FindingWarn {
 		t.Errorf("%v", worst)
 	}
 	if out := succeed(t, to, "import", "--from", n.URL, "--from-noauth"); !strings.Contains(out, `"NODE 1", "Node1", "node1"`) {
@@ -92,7 +92,7 @@ func TestNamesAlike(t *testing.T) {
 }
 
 // A ratio of 0 survives export and import.
-func TestRatioOfZero(t *testing.T) {
+func TestZeroRatioRoundTrip(t *testing.T) {
 	n, to := clienttest.New(t), clienttest.New(t)
 	succeed(t, n, "provider", "create", "a")
 	succeed(t, n, "inventory", "set", "a", "VCPU=4,ratio=0")

@@ -15,7 +15,7 @@ import (
 )
 
 // runDoctor runs doctor and returns the worst verdict of each check.
-func examined(t *testing.T, code int, args ...string) map[string]string {
+func runDoctor(t *testing.T, code int, args ...string) map[string]string {
 	t.Helper()
 	out, errs, got := run(t, "", append([]string{"doctor", "-o", "json"}, args...)...)
 	if got != code {
@@ -38,7 +38,7 @@ func examined(t *testing.T, code int, args ...string) map[string]string {
 	return worst
 }
 
-func TestDoctorOfACluster(t *testing.T) {
+func TestDoctorCluster(t *testing.T) {
 	t.Parallel()
 	n := furnished(t)
 	minute := 2 * time.Minute
@@ -74,7 +74,7 @@ func TestDoctorOfACluster(t *testing.T) {
 		}()}, cmdutil.ExitFailure, map[string]string{"api": wire.FindingFail}},
 	} {
 		n.Node.Describe = c.members
-		worst := examined(t, c.code, "--endpoint", n.URL, "--timeout", "5s")
+		worst := runDoctor(t, c.code, "--endpoint", n.URL, "--timeout", "5s")
 		for check, want := range c.want {
 			if worst[check] != want {
 				t.Errorf("%s: check %s is %q, want %q", c.name, check, worst[check], want)
@@ -88,20 +88,20 @@ func TestDoctorOfACluster(t *testing.T) {
 }
 
 // Endpoints of two clusters are an error, because they do not share claims.
-func TestDoctorOfTwoClusters(t *testing.T) {
+func TestDoctorTwoClusters(t *testing.T) {
 	one, other := furnished(t), furnished(t)
 	given := one.URL + "," + other.URL
-	if worst := examined(t, cmdutil.ExitOK, "--endpoint", given); worst["endpoints"] != wire.FindingOK {
+	if worst := runDoctor(t, cmdutil.ExitOK, "--endpoint", given); worst["endpoints"] != wire.FindingOK {
 		t.Errorf("two nodes of a cluster: %v", worst)
 	}
 	other.Node.Cluster = "c2"
-	if worst := examined(t, cmdutil.ExitFailure, "--endpoint", given); worst["endpoint"] != wire.FindingFail {
+	if worst := runDoctor(t, cmdutil.ExitFailure, "--endpoint", given); worst["endpoint"] != wire.FindingFail {
 		t.Errorf("nodes of two clusters: %v", worst)
 	}
 }
 
 // doctor reports the reason that only the down node itself knows.
-func TestDoctorOfANodeThatIsDown(t *testing.T) {
+func TestDoctorNodeDown(t *testing.T) {
 	t.Parallel()
 	n := furnished(t)
 	down := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -120,7 +120,7 @@ func TestDoctorOfANodeThatIsDown(t *testing.T) {
 		endpoints string
 		code      int
 	}{{n.URL + "," + down.URL, cmdutil.ExitOK}, {down.URL, cmdutil.ExitFailure}} {
-		if worst := examined(t, c.code, "--endpoint", c.endpoints, "--timeout", "2s"); worst["trouble"] != wire.FindingWarn {
+		if worst := runDoctor(t, c.code, "--endpoint", c.endpoints, "--timeout", "2s"); worst["trouble"] != wire.FindingWarn {
 			t.Errorf("%s: %v", c.endpoints, worst)
 		}
 	}
@@ -154,7 +154,7 @@ func TestDoctorFromEveryEndpoint(t *testing.T) {
 		{"nobody is there", "http://127.0.0.1:1", cmdutil.ExitOK, "endpoint", wire.FindingWarn},
 	} {
 		for _, given := range [][]string{{c.odd, n.URL, second.URL}, {n.URL, c.odd, second.URL}, {n.URL, second.URL, c.odd}} {
-			worst := examined(t, c.code, "--endpoint", strings.Join(given, ","), "--timeout", "5s")
+			worst := runDoctor(t, c.code, "--endpoint", strings.Join(given, ","), "--timeout", "5s")
 			if worst["cluster"] != wire.FindingOK || worst["leader"] != wire.FindingOK || worst["digest"] != wire.FindingOK || worst[c.check] != c.want {
 				t.Errorf("%s, %q: %v", c.name, given, worst)
 			}
@@ -164,13 +164,13 @@ func TestDoctorFromEveryEndpoint(t *testing.T) {
 
 func TestDoctorWithoutACluster(t *testing.T) {
 	t.Parallel()
-	if worst := examined(t, cmdutil.ExitFailure, "--endpoint", "127.0.0.1:1", "--timeout", "1s"); worst["cluster"] != wire.FindingFail {
+	if worst := runDoctor(t, cmdutil.ExitFailure, "--endpoint", "127.0.0.1:1", "--timeout", "1s"); worst["cluster"] != wire.FindingFail {
 		t.Errorf("%v", worst)
 	}
 }
 
 // doctor distinguishes a node with an untrusted certificate from a dead one.
-func TestDoctorTellsHiddenFromDead(t *testing.T) {
+func TestDoctorUntrustedCertificate(t *testing.T) {
 	t.Parallel()
 	server := httptest.NewTLSServer(http.NotFoundHandler())
 	defer server.Close()

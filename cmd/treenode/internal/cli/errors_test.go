@@ -19,9 +19,9 @@ import (
 func TestExitCodes(t *testing.T) {
 	n := furnished(t)
 	for _, c := range []struct {
-		line string
-		want int
-		says string
+		line     string
+		want     int
+		wantText string
 	}{
 		{"provider show nowhere", cmdutil.ExitRejected, "provider_not_found"},
 		{"claim new node1_NUMA0:VCPU=999", cmdutil.ExitRejected, "capacity_exceeded"},
@@ -57,8 +57,8 @@ func TestExitCodes(t *testing.T) {
 		{"agent --interval 1ms", cmdutil.ExitUsage, "interval"},
 		{"health --timeout 0s", cmdutil.ExitUsage, "timeout"},
 	} {
-		if errs := fails(t, n, c.want, strings.Fields(c.line)...); !strings.Contains(errs, c.says) {
-			t.Errorf("treenode %s: %q is not in:\n%s", c.line, c.says, errs)
+		if errs := fails(t, n, c.want, strings.Fields(c.line)...); !strings.Contains(errs, c.wantText) {
+			t.Errorf("treenode %s: %q is not in:\n%s", c.line, c.wantText, errs)
 		}
 	}
 	for _, endpoint := range []string{"nonsense", "ftp://a:1", ""} {
@@ -69,7 +69,7 @@ func TestExitCodes(t *testing.T) {
 }
 
 // Each of the four error kinds maps to its exit code.
-func TestKinds(t *testing.T) {
+func TestErrorKinds(t *testing.T) {
 	n := furnished(t)
 	n.Node.Fail(cluster.CodeNoLeader, "nobody leads")
 	if errs := fails(t, n, cmdutil.ExitNotApplied, "trait", "create", "CUSTOM_A", "--timeout", "300ms"); !strings.Contains(errs, "safe to try again") {
@@ -97,7 +97,7 @@ func TestKinds(t *testing.T) {
 
 // The command suggested after an unknown outcome applies the change exactly once, even for a
 // generated consumer UUID.
-func TestRepeat(t *testing.T) {
+func TestRetryAfterUnknownOutcome(t *testing.T) {
 	n := furnished(t)
 	failing := true
 	n.Always(func(store http.Handler, w http.ResponseWriter, r *http.Request) {
@@ -125,7 +125,7 @@ func TestRepeat(t *testing.T) {
 	}
 }
 
-func TestErrorTells(t *testing.T) {
+func TestErrorDetails(t *testing.T) {
 	n := furnished(t)
 	errs := fails(t, n, cmdutil.ExitRejected, "claim", "set", consumer, "node1_NUMA0:VCPU=999")
 	for _, part := range []string{"capacity_exceeded: ", "provider node1_NUMA0 has 109 of VCPU left"} {

@@ -23,7 +23,7 @@ const (
 )
 
 // errorOutput is the JSON or YAML form of an error.
-type failure struct {
+type errorOutput struct {
 	Error struct {
 		Kind string `json:"kind"`
 		*client.WireError
@@ -38,7 +38,7 @@ func printError(out io.Writer, format string, err error) {
 		fmt.Fprintln(out, "treenode:", err)
 		return
 	}
-	var f failure
+	var f errorOutput
 	f.Error.Kind, f.Error.Message, f.Error.ExitCode = kindFailed, err.Error(), cmdutil.ExitCode(err)
 	if f.Error.ExitCode == cmdutil.ExitUsage {
 		f.Error.Kind = kindUsage

@@ -9,7 +9,7 @@ import (
 )
 
 // Applying the output of "treenode farm" changes nothing, even with unusual names.
-func TestFarmIsItsOwnFile(t *testing.T) {
+func TestFarmRoundTrip(t *testing.T) {
 	n := furnished(t)
 	succeed(t, n, "apply", "-f", applied(t, farmFile))
 	for _, name := range []string{"0012", "off", "12:30", "a: b", "bell\a", "6f9619ff-8b86-4011-b42d-00c04fc964aa", "- list", "# hash", "Größe 1", " blank", "~"} {

@@ -43,16 +43,16 @@ type (
 )
 
 // docWriter writes a document as YAML or JSON, in a random style.
-type hand struct {
+type docWriter struct {
 	*rand.Rand
 	json bool
 }
 
-func (h hand) one(of ...string) string { return of[h.IntN(len(of))] }
+func (h docWriter) one(of ...string) string { return of[h.IntN(len(of))] }
 
 var bareForm = regexp.MustCompile(`^[\pL\pN][\pL\pN._-]*([ :][\pL\pN]+)*$`)
 
-func (h hand) text(s string) string {
+func (h docWriter) text(s string) string {
 	quoted, _ := json.Marshal(s) //nolint:errcheck // a string always encodes
 	escaped := string(quoted)
 	if h.IntN(3) == 0 { // as Python's json writes it
@@ -83,7 +83,7 @@ func (h hand) text(s string) string {
 	return escaped
 }
 
-func (h hand) number(class string, n int64, flow bool) string {
+func (h docWriter) number(class string, n int64, flow bool) string {
 	plain := fmt.Sprint(n)
 	if h.json && h.IntN(2) == 0 {
 		return plain
@@ -103,7 +103,7 @@ func (h hand) number(class string, n int64, flow bool) string {
 	return s
 }
 
-func (h hand) scalar(v any, flow bool) string {
+func (h docWriter) scalar(v any, flow bool) string {
 	switch v := v.(type) {
 	case string:
 		return h.text(v)
@@ -123,14 +123,14 @@ func (h hand) scalar(v any, flow bool) string {
 	panic(fmt.Sprintf("%T", v))
 }
 
-func shuffled(h hand, o object) object {
+func shuffled(h docWriter, o object) object {
 	o = slices.Clone(o)
 	h.Shuffle(len(o), func(i, j int) { o[i], o[j] = o[j], o[i] })
 	return o
 }
 
 // flow writes a value in flow style.
-func (h hand) flow(v any) string {
+func (h docWriter) flow(v any) string {
 	var parts []string
 	switch v := v.(type) {
 	case object:
@@ -147,12 +147,12 @@ func (h hand) flow(v any) string {
 	return h.scalar(v, true)
 }
 
-func (h hand) end() string {
+func (h docWriter) end() string {
 	return h.one("", "", "", " ", "\t", " # a note: {", "\n", "\n# 'another") + "\n"
 }
 
 // block writes a value in block style, with the given indentation.
-func (h hand) block(v any, indent string) string {
+func (h docWriter) block(v any, indent string) string {
 	var b strings.Builder
 	below := func(v any) {
 		o, isObject := v.(object)
@@ -186,7 +186,7 @@ func (h hand) block(v any, indent string) string {
 }
 
 // saved encodes a document with a random style and character encoding.
-func (h hand) saved(v any) []byte {
+func (h docWriter) saved(v any) []byte {
 	text := ""
 	if h.json {
 		text = strings.ReplaceAll(h.flow(v), ",\n\t", h.one(",\n\t", ",", ",\r\n"))
@@ -232,9 +232,9 @@ var typedTexts = []string{
 	"host-1", "0012", "no", "1.10", "1e3", "0x1F", "12:30", "2027-06-30", "1,234", "Größe 1", "rack 7 🚀", "a: b", "# x", "- y", "O'Neil", `C:\new`, "null", "~", "Yes", "007", "{x}", "*a", "&b", "!c", "a/b", "=1",
 }
 
-func (h hand) name() string { return h.one(typedTexts...) }
+func (h docWriter) name() string { return h.one(typedTexts...) }
 
-func (h hand) names() list {
+func (h docWriter) names() list {
 	all := list{}
 	for range h.IntN(3) {
 		all = append(all, h.name())
@@ -242,11 +242,11 @@ func (h hand) names() list {
 	return all
 }
 
-func (h hand) total(class string) amount {
+func (h docWriter) total(class string) amount {
 	return amount{class, 1 + h.Int64N([]int64{8, 1000, 100_000}[h.IntN(3)])*[]int64{1, 1024}[h.IntN(2)]}
 }
 
-func (h hand) inventories() object {
+func (h docWriter) inventories() object {
 	var all object
 	for _, class := range []string{"VCPU", "MEMORY_MB", "DISK_GB", "CUSTOM_LICENCE"}[h.IntN(4):] {
 		if h.IntN(2) == 0 {
@@ -258,7 +258,7 @@ func (h hand) inventories() object {
 	return all
 }
 
-func (h hand) consumers() list {
+func (h docWriter) consumers() list {
 	return list{object{
 		{"uuid", "6f9619ff-8b86-4011-b42d-00c04fc964ff"}, {"project", h.name()}, {"user", h.name()},
 		{"allocations", list{object{{"provider", h.name()}, {"resources", object{{"VCPU", h.total("VCPU")}, {"MEMORY_MB", h.total("MEMORY_MB")}}}}}},
@@ -267,11 +267,11 @@ func (h hand) consumers() list {
 
 // savedFiles has, for each kind of input file, a generator and a parser.
 var savedFiles = map[string]struct {
-	make func(h hand) any
+	make func(h docWriter) any
 	read func(path string) (any, error)
 }{
 	"apply": {
-		func(h hand) any {
+		func(h docWriter) any {
 			return object{{"providers", list{
 				object{{"name", h.name()}, {"inventories", h.inventories()}, {"children", list{object{{"name", h.name()}, {"traits", h.names()}}, object{{"name", h.name()}}}}},
 				object{{"name", h.name()}, {"aggregates", h.names()}, {"resources", object{{"PGPU", list{object{{"identifier", h.name()}, {"metadata", h.name()}}}}}}},
@@ -298,7 +298,7 @@ var savedFiles = map[string]struct {
 		},
 	},
 	"txn": {
-		func(h hand) any {
+		func(h docWriter) any {
 			return object{{"preconditions", list{object{{"state_revision", count(h.IntN(100_000))}}}}, {"ops", list{
 				object{{"create_provider", object{{"name", h.name()}, {"parent", h.name()}}}},
 				object{{"put_inventories", object{{"provider", h.name()}, {"inventories", h.inventories()}}}},
@@ -313,7 +313,7 @@ var savedFiles = map[string]struct {
 		},
 	},
 	"reshape": {
-		func(h hand) any {
+		func(h docWriter) any {
 			return object{{"inventories", object{{h.name(), h.inventories()}}}, {"consumers", h.consumers()}}
 		},
 		func(path string) (any, error) {
@@ -322,7 +322,7 @@ var savedFiles = map[string]struct {
 		},
 	},
 	"fit": {
-		func(h hand) any {
+		func(h docWriter) any {
 			own := object{{"name", h.name()}, {"resources", "VCPU=2,MEMORY_MB=4GiB"}, {"traits", h.names()}, {"isolate", yes(h.IntN(2) == 0)}}
 			novas := object{{"Name", h.name()}, {"RAM", count(1 + h.IntN(100_000))}, {"VCPUs", count(h.IntN(64))}, {"Properties", object{{"hw:tpm_version", "2.0"}, {"resources:PGPU", "4"}}}}
 			if h.IntN(2) == 0 {
@@ -336,7 +336,7 @@ var savedFiles = map[string]struct {
 		},
 	},
 	"configuration": {
-		func(h hand) any {
+		func(h docWriter) any {
 			return object{{"node_id", h.name()}, {"data_dir", h.name()}, {"audit_files", count(1 + h.IntN(100_000))}, {"join", list{"127.0.0.1:1", "host-1:2"}}, {"nonvoter", yes(h.IntN(2) == 0)}}
 		},
 		func(path string) (any, error) {
@@ -348,13 +348,13 @@ var savedFiles = map[string]struct {
 	},
 }
 
-var saysWhere = regexp.MustCompile(`f\.yaml:[0-9]+: `)
+var positionPattern = regexp.MustCompile(`f\.yaml:[0-9]+: `)
 
 // In any style and encoding, a file is either read correctly or rejected with a position.
-func TestSavedFilesMeanTheSame(t *testing.T) {
+func TestFileStylesParseEqually(t *testing.T) {
 	seed := uint64(time.Now().UnixNano())
 	t.Logf("seed %d", seed)
-	h := hand{Rand: rand.New(rand.NewPCG(seed, 0))}
+	h := docWriter{Rand: rand.New(rand.NewPCG(seed, 0))}
 	path := filepath.Join(t.TempDir(), "f.yaml")
 	for _, name := range slices.Sorted(maps.Keys(savedFiles)) {
 		read := func(content []byte) (string, error) {
@@ -379,7 +379,7 @@ func TestSavedFilesMeanTheSame(t *testing.T) {
 			switch {
 			case err == nil && got != want:
 				t.Fatalf("seed %d: %s reads\n%q\nas %s\nnot %s", seed, name, content, got, want)
-			case err != nil && !saysWhere.MatchString(err.Error()):
+			case err != nil && !positionPattern.MatchString(err.Error()):
 				t.Errorf("seed %d: %s refuses\n%q\nand does not say where: %v", seed, name, content, err)
 			case err == nil:
 				same++

@@ -136,14 +136,14 @@ func TestTxnFiles(t *testing.T) {
 		"claim-commented-out.yaml":      "claim-commented-out.yaml:4: ops[0].claim.consumers[0].allocations: it is missing; a list is needed",
 		"generation-of-a-template.yaml": "generation-of-a-template.yaml:3: preconditions[0].provider_generation.generation: it has no value; a whole number",
 	} {
-		if errs := fails(t, n, cmdutil.ExitUsage, "txn", "-f", saved(file)); !strings.Contains(errs, want) {
+		if errs := fails(t, n, cmdutil.ExitUsage, "txn", "-f", savedFile(file)); !strings.Contains(errs, want) {
 			t.Errorf("%s: %s, want %q", file, errs, want)
 		}
 	}
 	if after := succeed(t, n, "tree", "--traits", "-o", "json") + succeed(t, n, "claim", "show", consumer, "-o", "json"); after != before {
 		t.Errorf("the state was\n%s\nand is\n%s", before, after)
 	}
-	succeed(t, n, "txn", "-f", saved("escapes.json"))
+	succeed(t, n, "txn", "-f", savedFile("escapes.json"))
 	if out := succeed(t, n, "provider", "show", "shelf 📦 ä//"); !strings.Contains(out, "shelf 📦 ä//") {
 		t.Error(out)
 	}

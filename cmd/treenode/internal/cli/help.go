@@ -30,7 +30,7 @@ var sections = []section{
 }
 
 // rareCommands are the subcommands that --help only names.
-var rare = map[string][]string{
+var rareCommands = map[string][]string{
 	"treenode provider": {"populate"},
 	"treenode cluster":  {"digest", "members"},
 	"treenode token":    {"hash"},
@@ -79,23 +79,23 @@ func newHelp() *cobra.Command {
 		ValidArgsFunction: completeCommands,
 		PersistentPreRunE: func(*cobra.Command, []string) error { return nil }, // ignore the environment
 		RunE: func(cmd *cobra.Command, args []string) error {
-			about, rest, err := cmd.Root().Find(args)
+			target, rest, err := cmd.Root().Find(args)
 			if err != nil || len(rest) > 0 {
-				return cmdutil.ArgsError(about, rest, err)
+				return cmdutil.ArgsError(target, rest, err)
 			}
-			about.InitDefaultHelpFlag()
-			about.InitDefaultVersionFlag()
-			help(about, cmd.OutOrStdout(), true)
+			target.InitDefaultHelpFlag()
+			target.InitDefaultVersionFlag()
+			help(target, cmd.OutOrStdout(), true)
 			return nil
 		},
 	}
 }
 
 func completeCommands(cmd *cobra.Command, args []string, _ string) (names []cobra.Completion, _ cobra.ShellCompDirective) {
-	if about, rest, err := cmd.Root().Find(args); err == nil && len(rest) == 0 {
-		for _, below := range about.Commands() {
-			if below.IsAvailableCommand() || below.IsAdditionalHelpTopicCommand() {
-				names = append(names, cobra.CompletionWithDesc(below.Name(), below.Short))
+	if target, rest, err := cmd.Root().Find(args); err == nil && len(rest) == 0 {
+		for _, sub := range target.Commands() {
+			if sub.IsAvailableCommand() || sub.IsAdditionalHelpTopicCommand() {
+				names = append(names, cobra.CompletionWithDesc(sub.Name(), sub.Short))
 			}
 		}
 	}
@@ -106,17 +106,17 @@ func completeCommands(cmd *cobra.Command, args []string, _ string) (names []cobr
 func printHelp(cmd *cobra.Command, _ []string) { help(cmd, cmd.OutOrStdout(), false) }
 
 func help(cmd *cobra.Command, out io.Writer, all bool) {
-	about := cmd.Long
-	if about == "" {
-		about = cmd.Short
+	description := cmd.Long
+	if description == "" {
+		description = cmd.Short
 	}
-	fmt.Fprintf(out, "%s\n\n%s", refill(about, min(render.Width(out), render.MaxWidth)), usageText(cmd, min(render.Width(out), render.MaxWidth), all))
+	fmt.Fprintf(out, "%s\n\n%s", rewrap(description, min(render.Width(out), render.MaxWidth)), usageText(cmd, min(render.Width(out), render.MaxWidth), all))
 }
 
 // rewrap wraps paragraphs to width. Paragraphs with indented lines are unchanged.
-func refill(about string, width int) string {
+func rewrap(description string, width int) string {
 	var paragraphs []string
-	for paragraph := range strings.SplitSeq(strings.TrimSpace(about), "\n\n") {
+	for paragraph := range strings.SplitSeq(strings.TrimSpace(description), "\n\n") {
 		if !strings.HasPrefix(paragraph, " ") && !strings.Contains(paragraph, "\n ") {
 			paragraph = text.WrapSoft(strings.ReplaceAll(paragraph, "\n", " "), width)
 			lines := strings.Split(paragraph, "\n")
@@ -188,20 +188,20 @@ func commandsText(cmd *cobra.Command, width int, everything bool) string {
 			print("More", left)
 			return b.String()
 		}
-		return b.String() + byName(left, "treenode help", width)
+		return b.String() + moreCommandsText(left, "treenode help", width)
 	}
 	if everything {
 		print("Commands", left)
 		return b.String()
 	}
-	isRare := func(c *cobra.Command) bool { return slices.Contains(rare[cmd.CommandPath()], c.Name()) }
+	isRare := func(c *cobra.Command) bool { return slices.Contains(rareCommands[cmd.CommandPath()], c.Name()) }
 	print("Commands", slices.DeleteFunc(slices.Clone(left), isRare))
 	left = slices.DeleteFunc(left, func(c *cobra.Command) bool { return !isRare(c) })
-	return b.String() + byName(left, strings.Replace(cmd.CommandPath(), "treenode", "treenode help", 1), width)
+	return b.String() + moreCommandsText(left, strings.Replace(cmd.CommandPath(), "treenode", "treenode help", 1), width)
 }
 
 // moreCommandsText lists commands by name, and refers to helpCommand for details.
-func byName(all []*cobra.Command, explained string, width int) string {
+func moreCommandsText(all []*cobra.Command, helpCommand string, width int) string {
 	if len(all) == 0 {
 		return ""
 	}
@@ -209,19 +209,19 @@ func byName(all []*cobra.Command, explained string, width int) string {
 	for _, c := range all {
 		names = append(names, c.Name())
 	}
-	return "\nMore (\"" + explained + "\" explains them):\n" + indented(names, width)
+	return "\nMore (\"" + helpCommand + "\" explains them):\n" + wrapWords(names, width)
 }
 
 // flagsText describes a command's own flags, and names the connection flags.
 func flagsText(cmd *cobra.Command, width int, all bool) string {
 	common := connectionFlags()
-	talks := cmd.Flags().Lookup("consistency") != nil || cmd.InheritedFlags().Lookup("consistency") != nil
+	connects := cmd.Flags().Lookup("consistency") != nil || cmd.InheritedFlags().Lookup("consistency") != nil
 	own := pflag.NewFlagSet(cmd.Name(), pflag.ContinueOnError)
 	var others []string
 	sort := func(f *pflag.Flag) {
 		switch {
 		case f.Hidden:
-		case talks && cmd.Name() != "connection" && f.Name != "output" && (common.Lookup(f.Name) != nil || f.Name == "request-id"):
+		case connects && cmd.Name() != "connection" && f.Name != "output" && (common.Lookup(f.Name) != nil || f.Name == "request-id"):
 			others = append(others, "--"+f.Name)
 		default:
 			own.AddFlag(f)
@@ -231,36 +231,36 @@ func flagsText(cmd *cobra.Command, width int, all bool) string {
 	cmd.InheritedFlags().VisitAll(sort)
 	text := ""
 	if parts := flagSections[cmd.CommandPath()]; parts != nil {
-		text, own = inSections(parts, own, width, all)
+		text, own = sectionedFlagsText(parts, own, width, all)
 	}
 	if own.HasFlags() {
 		text += "\nFlags:\n" + own.FlagUsagesWrapped(width)
 	}
 	if len(others) > 0 {
 		slices.Sort(others)
-		text += "\nConnection (see \"treenode help connection\"):\n" + indented(others, width)
+		text += "\nConnection (see \"treenode help connection\"):\n" + wrapWords(others, width)
 	}
 	return text
 }
 
 // sectionedFlagsText describes the flags in parts. It only names the remaining flags or, if all is
 // true, returns them in left.
-func inSections(parts []section, own *pflag.FlagSet, width int, all bool) (text string, left *pflag.FlagSet) {
+func sectionedFlagsText(parts []section, own *pflag.FlagSet, width int, all bool) (text string, left *pflag.FlagSet) {
 	left = pflag.NewFlagSet("", pflag.ContinueOnError)
-	told := map[string]bool{}
+	shown := map[string]bool{}
 	for _, part := range parts {
 		flags := pflag.NewFlagSet("", pflag.ContinueOnError)
 		flags.SortFlags = false
 		for _, name := range part.names {
 			flags.AddFlag(own.Lookup(name))
-			told[name] = true
+			shown[name] = true
 		}
 		text += "\n" + part.title + ":\n" + flags.FlagUsagesWrapped(width)
 	}
 	var names []string
 	own.VisitAll(func(f *pflag.Flag) {
 		switch {
-		case told[f.Name]:
+		case shown[f.Name]:
 		case all:
 			left.AddFlag(f)
 		default:
@@ -268,13 +268,13 @@ func inSections(parts []section, own *pflag.FlagSet, width int, all bool) (text 
 		}
 	})
 	if len(names) > 0 {
-		text += "\nMore (\"treenode help " + own.Name() + "\" explains them):\n" + indented(names, width)
+		text += "\nMore (\"treenode help " + own.Name() + "\" explains them):\n" + wrapWords(names, width)
 	}
 	return text, left
 }
 
 // wrapWords joins words into indented lines of at most width.
-func indented(words []string, width int) string {
+func wrapWords(words []string, width int) string {
 	var b strings.Builder
 	line := " "
 	for _, word := range words {

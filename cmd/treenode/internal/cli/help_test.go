@@ -80,7 +80,7 @@ func TestExamplesParse(t *testing.T) {
 }
 
 // --help describes the common commands and names the rest. "treenode help" describes all.
-func TestHelpBegins(t *testing.T) {
+func TestShortHelp(t *testing.T) {
 	short, _, _ := run(t, "", "--help")
 	if lines := strings.Count(short, "\n"); lines > 50 {
 		t.Errorf("the first help has %d lines", lines)

@@ -8,7 +8,7 @@ import (
 )
 
 // An invalid value is reported with its flag and the expected form, not with parser internals.
-func TestFlagForms(t *testing.T) {
+func TestInvalidFlagValues(t *testing.T) {
 	for _, c := range []struct{ args, want string }{
 		{"history host --last all", `--last: a whole number is needed, not "all"`}, {"top --every 1", `--every: a duration such as 30s, 5m or 7d is needed, not "1": write 1s`},
 		{"watch --objects=none", `--objects: true or false is needed, not "none"`},

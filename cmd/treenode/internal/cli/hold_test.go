@@ -12,7 +12,7 @@ import (
 
 // Expiring claims can be made with or without --find, extended, listed, and restored by the undo
 // hint of a release.
-func TestClaimsEnd(t *testing.T) {
+func TestClaimExpiry(t *testing.T) {
 	n := furnished(t)
 	ok := func(line string) string { t.Helper(); return succeed(t, n, strings.Fields(line)...) }
 	if out := ok("claim new node1_NUMA0:VCPU=1 --name stays"); strings.Contains(ok("claim list"), "ENDS") {

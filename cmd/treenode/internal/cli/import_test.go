@@ -53,7 +53,7 @@ func TestImportAndExport(t *testing.T) {
 }
 
 // rejectPath makes a store reject all requests to path.
-func refuse(n *clienttest.Store, path string) {
+func rejectPath(n *clienttest.Store, path string) {
 	n.Always(func(store http.Handler, w http.ResponseWriter, r *http.Request) {
 		if r.URL.Path != path {
 			store.ServeHTTP(w, r)
@@ -74,7 +74,7 @@ func TestExportFails(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	refuse(n, "/v1/consumers")
+	rejectPath(n, "/v1/consumers")
 	fails(t, n, cmdutil.ExitRejected, "export", file)
 	if out, _, code := run(t, "", "export", "--endpoint", n.URL); out != "" || code != cmdutil.ExitRejected {
 		t.Errorf("exit code %d, and %d bytes of what is not whole", code, len(out))
@@ -91,7 +91,7 @@ func TestExportFails(t *testing.T) {
 // A failed import explains how to resume, and keeps what it wrote.
 func TestImportFails(t *testing.T) {
 	from, to := furnished(t), clienttest.New(t)
-	refuse(to, "/v1/txn")
+	rejectPath(to, "/v1/txn")
 	if errs := fails(t, to, cmdutil.ExitRejected, "import", "--from", from.URL, "--from-noauth"); !strings.Contains(errs, "--resume to continue") {
 		t.Error(errs)
 	}

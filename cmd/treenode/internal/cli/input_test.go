@@ -18,12 +18,12 @@ import (
 
 // Loosely formatted files and arguments are either read as intended or rejected with a specific
 // error.
-func TestReadAsMeant(t *testing.T) {
+func TestLenientInput(t *testing.T) {
 	n := furnished(t)
 	succeed(t, n, "apply", "-f", applied(t, "providers: [{name: big, inventories: {VCPU: 1000, MEMORY_MB: 1TiB, DISK_GB: 5000, PGPU: 8}}]"))
 	succeed(t, n, "provider", "create", "Kühlraum 3")
 	const farm = "providers:\n- name: big\n  inventories:\n    "
-	for _, c := range []struct{ name, args, text, says string }{ // a leading ! means that an error is expected
+	for _, c := range []struct{ name, args, text, wantText string }{ // a leading ! means that an error is expected
 		{"grouped within braces", "diff -f", farm + "VCPU: {total: 2,500}\n", "!farm.yaml:4: "},
 		{"grouped twice", "diff -f", farm + "VCPU: {total: 2,000,000}\n", "!within { }"},
 		{"grouped in a line", "diff -f", farm + "VCPU: 2,500\n", "VCPU 1000 → 2500"},
@@ -60,17 +60,17 @@ func TestReadAsMeant(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			args := append(strings.Fields(c.args), applied(t, c.text))
-			want, refused := strings.CutPrefix(c.says, "!")
+			want, refused := strings.CutPrefix(c.wantText, "!")
 			out, errs, code := run(t, "", append(args, "--endpoint", n.URL)...)
 			if refused != (code != cmdutil.ExitOK) || !strings.Contains(out+errs, want) {
-				t.Errorf("exit code %d, want %q:\n%s%s", code, c.says, out, errs)
+				t.Errorf("exit code %d, want %q:\n%s%s", code, c.wantText, out, errs)
 			}
 		})
 	}
 }
 
 // Every parser reads a number in any notation as the same value, or rejects it.
-func TestNumbersMeanTheSame(t *testing.T) {
+func TestNumberFormats(t *testing.T) {
 	dir := t.TempDir()
 	readers := map[string]func(number string) (int64, error){
 		"apply": func(number string) (int64, error) {
@@ -148,7 +148,7 @@ func TestNumbersMeanTheSame(t *testing.T) {
 }
 
 // A document with a typo is rejected, or read like the correct one.
-func TestSlipsAreNeverReadOtherwise(t *testing.T) {
+func TestTyposAreNotMisread(t *testing.T) {
 	const plain = "ops:\n- put_inventories:\n    provider: host\n    inventories:\n      VCPU: {total: 1234, reserved: 5678, allocation_ratio: 4}\n- add_traits: {provider: host, traits: [CUSTOM_A, CUSTOM_B]}\n"
 	var want wire.Txn
 	if err := cmdutil.DecodeStrict("f", strings.NewReader(plain), &want); err != nil {

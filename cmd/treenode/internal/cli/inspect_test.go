@@ -19,7 +19,7 @@ import (
 
 // populateDataDir runs a node on dir, executes the command lines, calls inspect, and stops the
 // node.
-func inspected(t *testing.T, dir string, look func(*cluster.Node), lines ...string) {
+func populateDataDir(t *testing.T, dir string, inspect func(*cluster.Node), lines ...string) {
 	t.Helper()
 	s, err := server.Start(server.Config{
 		NodeID: "n1", DataDir: dir, Listen: "127.0.0.1:0", PeerListen: "127.0.0.1:0", RequestTimeout: 20 * time.Second,
@@ -34,8 +34,8 @@ func inspected(t *testing.T, dir string, look func(*cluster.Node), lines ...stri
 			t.Fatalf("treenode %s: exit code %d\n%s%s", line, code, out, errs)
 		}
 	}
-	if look != nil {
-		look(s.Node())
+	if inspect != nil {
+		inspect(s.Node())
 	}
 	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
 	defer cancel()
@@ -59,7 +59,7 @@ func TestInspect(t *testing.T) {
 	t.Parallel()
 	dir := filepath.Join(t.TempDir(), "one")
 	var digest cluster.Digest
-	inspected(t, dir, func(n *cluster.Node) {
+	populateDataDir(t, dir, func(n *cluster.Node) {
 		if _, errs, code := run(t, "", "inspect", dir); code != cmdutil.ExitUsage || !strings.Contains(errs, "in use") {
 			t.Errorf("a directory in use: exit code %d, %s", code, errs)
 		}
@@ -115,8 +115,8 @@ func TestInspect(t *testing.T) {
 	if out, errs, code := run(t, "", "inspect", dir, other); code != cmdutil.ExitOK || errs != "" || !strings.Contains(out, "they do not differ") || !strings.Contains(out, digest.String()) {
 		t.Errorf("the same: exit code %d\n%s%s", code, out, errs)
 	}
-	inspected(t, dir, nil, "provider create left")
-	inspected(t, other, nil, "provider create right")
+	populateDataDir(t, dir, nil, "provider create left")
+	populateDataDir(t, other, nil, "provider create right")
 	out, errs, code = run(t, "", "inspect", dir, other)
 	if code != cmdutil.ExitFailure || !strings.Contains(errs, "differ") || !strings.Contains(out, "they diverge at index") {
 		t.Errorf("exit code %d\n%s%s", code, out, errs)
@@ -158,7 +158,7 @@ func TestInspect(t *testing.T) {
 	}
 }
 
-func TestInspectRefuses(t *testing.T) {
+func TestInspectUsageErrors(t *testing.T) {
 	for _, c := range []struct {
 		args []string
 		want string

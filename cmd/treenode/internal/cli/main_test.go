@@ -70,7 +70,7 @@ func fails(t *testing.T, n *clienttest.Store, want int, args ...string) string {
 }
 
 // volatilePatterns match the parts of the output that differ between runs.
-var changing = []struct {
+var volatilePatterns = []struct {
 	re   *regexp.Regexp
 	with string
 }{
@@ -82,7 +82,7 @@ var changing = []struct {
 // golden compares text with a file below testdata.
 func golden(t *testing.T, name, got string) {
 	t.Helper()
-	for _, c := range changing {
+	for _, c := range volatilePatterns {
 		got = c.re.ReplaceAllString(got, c.with)
 	}
 	path := filepath.Join("testdata", name+".golden")

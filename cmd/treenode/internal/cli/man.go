@@ -27,7 +27,7 @@ func newMan() *cobra.Command {
 				return cmdutil.Usagef("%s is not a directory", args[0])
 			}
 			root := cmd.Root()
-			asManual(root)
+			indentForMarkdown(root)
 			root.DisableAutoGenTag = true
 			header := &doc.GenManHeader{Title: "TREENODE", Section: "1", Source: "treenode " + cmdutil.Version, Manual: "treenode manual"}
 			if os.Getenv("SOURCE_DATE_EPOCH") == "" {
@@ -47,9 +47,9 @@ var indentedLine = lazyregexp.New(`(?m)^  `)
 
 // indentForMarkdown turns preformatted help lines into Markdown code blocks, from which the pages
 // are generated.
-func asManual(cmd *cobra.Command) {
+func indentForMarkdown(cmd *cobra.Command) {
 	cmd.Long = indentedLine.ReplaceAllString(cmd.Long, "      ")
-	for _, below := range cmd.Commands() {
-		asManual(below)
+	for _, sub := range cmd.Commands() {
+		indentForMarkdown(sub)
 	}
 }

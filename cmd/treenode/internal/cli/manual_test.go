@@ -17,7 +17,7 @@ var (
 )
 
 // commandLinesIn returns the command lines in a page's text and code blocks.
-func mentioned(page string) []string {
+func commandLinesIn(page string) []string {
 	var all []string
 	for _, block := range shell.FindAllStringSubmatch(page, -1) {
 		for line := range strings.Lines(strings.ReplaceAll(block[2], "\\\n", "")) {
@@ -36,7 +36,7 @@ func mentioned(page string) []string {
 
 // unknownWords returns the commands and flags in line that do not exist. It ignores placeholders in
 // capitals and "…".
-func wrongWords(line string) []string {
+func unknownWords(line string) []string {
 	cmd, rest, err := newRoot().Find(strings.Fields(line))
 	first, _, _ := strings.Cut(line, " ")
 	if err != nil || cmd.Parent() == nil && first != strings.ToUpper(first) && !strings.HasPrefix(first, "-") {
@@ -80,9 +80,9 @@ func TestManualNamesWhatThereIs(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		for _, line := range mentioned(string(text)) {
+		for _, line := range commandLinesIn(string(text)) {
 			lines++
-			if wrong := wrongWords(line); len(wrong) > 0 {
+			if wrong := unknownWords(line); len(wrong) > 0 {
 				t.Errorf("%s: %q: there is no %s", filepath.Base(path), "treenode "+line, strings.Join(wrong, ", "))
 			}
 		}
@@ -98,7 +98,7 @@ func TestManualNamesWhatThereIs(t *testing.T) {
 	for line, want := range map[string]string{
 		"cluster drain n1": "drain", "reserve host-1": "reserve", "serve --nonsense 1": "--nonsense", "claim list": "", "run --nonsense -- cat --number": "--nonsense", "COMMAND --help": "", "serve … --pprof X": "",
 	} {
-		if got := strings.Join(wrongWords(line), " "); got != want {
+		if got := strings.Join(unknownWords(line), " "); got != want {
 			t.Errorf("%q: wrong are %q, want %q", line, got, want)
 		}
 	}

@@ -89,7 +89,7 @@ func TestQuestions(t *testing.T) {
 }
 
 // The output of usage and claim list for three projects matches the golden files.
-func TestWho(t *testing.T) {
+func TestUsageAndClaimList(t *testing.T) {
 	n := racked(t)
 	for _, line := range []string{
 		"claim replace 00000000-0000-4000-8000-0000000000c2 host-1:VCPU=4,MEMORY_MB=8GiB host-1-gpu:PGPU=1 --project ml --user eva --type VM",

@@ -96,7 +96,7 @@ func TestRestore(t *testing.T) {
 	if report.State.Digest != r.Cluster.Digest {
 		t.Errorf("%+v", report)
 	}
-	inspected(t, at, func(node *cluster.Node) {
+	populateDataDir(t, at, func(node *cluster.Node) {
 		v, err := node.Read(t.Context(), cluster.Linearizable, 0)
 		if err != nil || cluster.Digest(v.Digest()) != r.Cluster.Digest {
 			t.Error("another state", err)
@@ -119,7 +119,7 @@ func TestRestore(t *testing.T) {
 func TestRecover(t *testing.T) {
 	t.Parallel()
 	dir := filepath.Join(t.TempDir(), "one")
-	inspected(t, dir, nil, "provider create host-1", "inventory set host-1 VCPU=8")
+	populateDataDir(t, dir, nil, "provider create host-1", "inventory set host-1 VCPU=8")
 	out, errs, code := run(t, "", "recover", "--data-dir", dir, "-o", "json")
 	var r datacmd.RecoverResult
 	if err := json.Unmarshal([]byte(out), &r); code != cmdutil.ExitUsage || err != nil || !strings.Contains(errs, "--accept-data-loss") {
@@ -142,7 +142,7 @@ func TestRecover(t *testing.T) {
 	if after.ClusterID == before.ClusterID || after.RaftID == before.RaftID || after.State.Providers != 1 {
 		t.Errorf("%+v", after)
 	}
-	inspected(t, dir, nil, "provider create host-2")
+	populateDataDir(t, dir, nil, "provider create host-2")
 
 	for _, c := range []struct {
 		args []string

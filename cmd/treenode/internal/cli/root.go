@@ -32,7 +32,7 @@ import (
 )
 
 // Main runs the command line and returns the exit code.
-func Main(args []string, in io.Reader, out, errs io.Writer) int {
+func Main(args []string, in io.Reader, out, stderr io.Writer) int {
 	ctx, root := context.Background(), lightRoot(args)
 	if root == nil {
 		var stop context.CancelFunc
@@ -43,15 +43,15 @@ func Main(args []string, in io.Reader, out, errs io.Writer) int {
 	root.SetArgs(args)
 	root.SetIn(in)
 	root.SetOut(out)
-	root.SetErr(errs)
+	root.SetErr(stderr)
 	cmd, err := root.ExecuteContextC(ctx)
-	var ended *runcmd.ExitError
-	if errors.As(err, &ended) {
-		return ended.Code
+	var exit *runcmd.ExitError
+	if errors.As(err, &exit) {
+		return exit.Code
 	}
 	err = runcmd.MapError(cmd, err)
 	if err != nil {
-		printError(errs, errorFormat(cmd, args), err)
+		printError(stderr, errorFormat(cmd, args), err)
 	}
 	return cmdutil.ExitCode(err)
 }
@@ -59,13 +59,13 @@ func Main(args []string, in io.Reader, out, errs io.Writer) int {
 // lightRoot returns a root with only the command that args name, or nil. It is for commands that
 // need neither the other commands nor Main's signal handler, which make up a third of start-up.
 func lightRoot(args []string) *cobra.Command {
-	alone := map[string]func() *cobra.Command{"run": runcmd.NewRun, "version": newVersion}
-	if len(args) == 0 || alone[args[0]] == nil {
+	standalone := map[string]func() *cobra.Command{"run": runcmd.NewRun, "version": newVersion}
+	if len(args) == 0 || standalone[args[0]] == nil {
 		return nil
 	}
 	root := newEmptyRoot()
-	root.AddCommand(alone[args[0]]())
-	refuseAsUsage(root)
+	root.AddCommand(standalone[args[0]]())
+	wrapArgErrors(root)
 	cmdutil.AcceptTypedValues(root)
 	return root
 }
@@ -108,17 +108,17 @@ func newRoot() *cobra.Command {
 	root.AddCommand(auditcmd.NewAudit(), certcmd.NewToken(), newConnection())
 	root.AddCommand(setupcmd.NewInit(), setupcmd.NewInvite(), setupcmd.NewJoin(), setupcmd.NewLogin())
 	root.AddCommand(clientCommands()...)
-	alias(root)
-	root.AddCommand(verbFirst()...)
+	addAliases(root)
+	root.AddCommand(verbFirstCommands()...)
 	completion.Register(root)
-	refuseAsUsage(root)
+	wrapArgErrors(root)
 	cmdutil.AcceptTypedValues(root)
 	root.SetHelpCommand(newHelp())
 	return root
 }
 
 // wrapArgErrors turns the argument errors of cmd and its subcommands into descriptive usage errors.
-func refuseAsUsage(cmd *cobra.Command) {
+func wrapArgErrors(cmd *cobra.Command) {
 	if check := cmd.Args; check != nil {
 		cmd.Args = func(cmd *cobra.Command, args []string) error {
 			if err := check(cmd, args); err != nil {
@@ -128,7 +128,7 @@ func refuseAsUsage(cmd *cobra.Command) {
 		}
 	}
 	for _, sub := range cmd.Commands() {
-		refuseAsUsage(sub)
+		wrapArgErrors(sub)
 	}
 }
 

@@ -75,7 +75,7 @@ func TestRun(t *testing.T) {
 }
 
 // Releasing the claim stops the command.
-func TestRunIsReleased(t *testing.T) {
+func TestRunStopsWhenReleased(t *testing.T) {
 	n, dir := withGPUs(t)
 	started, stopped := filepath.Join(t.TempDir(), "started"), filepath.Join(t.TempDir(), "stopped")
 	over, end := context.WithCancel(t.Context())
@@ -105,7 +105,7 @@ func TestRunIsReleased(t *testing.T) {
 }
 
 // The variables that "treenode run" sets do not act as flags for a nested treenode.
-func TestVariablesOfRun(t *testing.T) {
+func TestJobVariablesAreNotFlags(t *testing.T) {
 	t.Setenv(cmdutil.ConsumerVariable, consumer)
 	if cmdutil.IsJobVariable(cmdutil.ConsumerVariable) {
 		t.Error("a setting by hand counts")

@@ -22,7 +22,7 @@ const samplePath = "../../../../scripts/package/treenode.yaml"
 
 // packageDefaults are the settings that the sample enables, so that an unconfigured node waits for
 // its peers instead of founding its own cluster.
-var packaged = map[string]string{"bootstrap-expect": "3"}
+var packageDefaults = map[string]string{"bootstrap-expect": "3"}
 
 // sample returns a configuration file with every option of serve. All but packageDefaults are
 // commented out, with their defaults.
@@ -42,10 +42,10 @@ func sample() string {
 			return
 		}
 		b.WriteString("\n")
-		for _, line := range folded(f.Usage, 78) {
+		for _, line := range wrapLines(f.Usage, 78) {
 			fmt.Fprintf(&b, "# %s\n", line)
 		}
-		if value, here := packaged[f.Name]; here {
+		if value, here := packageDefaults[f.Name]; here {
 			fmt.Fprintf(&b, "%s: %s\n", cmdutil.ConfigKey(f.Name), value)
 			return
 		}
@@ -59,7 +59,7 @@ func sample() string {
 }
 
 // wrapLines wraps text at spaces.
-func folded(text string, width int) []string {
+func wrapLines(text string, width int) []string {
 	var lines []string
 	line := ""
 	for word := range strings.FieldsSeq(text) {
@@ -95,7 +95,7 @@ func TestSampleConfiguration(t *testing.T) {
 var commentedOut = regexp.MustCompile(`(?m)^#([a-z][a-z0-9_]*: )`)
 
 // With every option uncommented, the sample loads and changes only packageDefaults.
-func TestSampleIsRead(t *testing.T) {
+func TestSampleLoads(t *testing.T) {
 	text, err := os.ReadFile(samplePath)
 	if err != nil {
 		t.Fatal(err)
@@ -112,7 +112,7 @@ func TestSampleIsRead(t *testing.T) {
 		if f.Changed {
 			options++
 		}
-		if want := cmp.Or(packaged[f.Name], f.DefValue); f.Value.String() != want {
+		if want := cmp.Or(packageDefaults[f.Name], f.DefValue); f.Value.String() != want {
 			t.Errorf("--%s is %s, want %s", f.Name, f.Value, want)
 		}
 	})

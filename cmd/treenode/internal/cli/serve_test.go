@@ -11,7 +11,7 @@ import (
 )
 
 // serve rejects invalid settings before it creates a data directory, naming the flag or file.
-func TestServeRefuses(t *testing.T) {
+func TestServeRejectsInvalidFlags(t *testing.T) {
 	dir := t.TempDir()
 	policy := filepath.Join(dir, "policy.yaml")
 	if err := os.WriteFile(policy, []byte("ours: 'role:a and'\n"), 0o600); err != nil {

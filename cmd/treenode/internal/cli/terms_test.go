@@ -9,7 +9,7 @@ import (
 )
 
 // Case and the CUSTOM_ prefix are optional if only one name matches.
-func TestTermsMeant(t *testing.T) {
+func TestTermResolution(t *testing.T) {
 	n := furnished(t)
 	succeed(t, n, "trait", "create", "CUSTOM_FAST_DISK")
 	succeed(t, n, "class", "create", "CUSTOM_FAST")
@@ -30,7 +30,7 @@ func TestTermsMeant(t *testing.T) {
 }
 
 // Consumer types, and the classes and traits in files, are resolved regardless of case.
-func TestTermsOfFiles(t *testing.T) {
+func TestTermResolutionInFiles(t *testing.T) {
 	n := furnished(t)
 	succeed(t, n, "apply", "-f", applied(t, "providers: [{name: h, traits: [compute_node], inventories: {vcpu: 8, memory_mb: 64GiB}}]"))
 	succeed(t, n, "claim", "new", "h:VCPU=1", "--type", "batch")
@@ -54,7 +54,7 @@ func TestTermsOfFiles(t *testing.T) {
 }
 
 // Trailing spaces and Unicode composition do not create a second project or limit.
-func TestProjectsAreOne(t *testing.T) {
+func TestProjectNameNormalization(t *testing.T) {
 	n := furnished(t)
 	succeed(t, n, "apply", "-f", applied(t, "providers: [{name: h, inventories: {VCPU: 8}}]"))
 	succeed(t, n, "limit", "set", "Größe", "VCPU=2")

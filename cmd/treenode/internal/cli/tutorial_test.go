@@ -14,32 +14,31 @@ import (
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/servecmd"
 )
 
-// played are the documents whose commands are for the example farm, and how many each has
-// at least.
-var played = map[string]int{
+// tutorialDocs maps the documents that use the example farm to their minimum number of commands.
+var tutorialDocs = map[string]int{
 	"../../../../docs/tutorial.md": 15, "../../../../docs/questions.md": 5,
 	"../../../../docs/claims.md": 6, "../../../../README.md": 2,
 }
 
-// typed is one command of a document, with what it prints there.
-type typed struct {
+// docCommand is one command in a document, with the output shown there.
+type docCommand struct {
 	line    string
-	in      string // of <<'END'
+	in      string // the here-document, if any
 	said    string
-	from    int // lines of the document that said takes
+	from    int // the lines of the document that hold the output
 	through int
 }
 
-// typedIn finds the commands in the console blocks of a document.
-func typedIn(lines []string) []typed {
-	var all []typed
+// docCommands returns the commands in a document's console blocks.
+func docCommands(lines []string) []docCommand {
+	var all []docCommand
 	inside := false
 	for i := 0; i < len(lines); i++ {
 		switch line := lines[i]; {
 		case strings.HasPrefix(line, "```"):
 			inside = line == "```console"
 		case inside && strings.HasPrefix(line, "$ "):
-			c := typed{line: strings.TrimPrefix(line, "$ ")}
+			c := docCommand{line: strings.TrimPrefix(line, "$ ")}
 			if before, ok := strings.CutSuffix(c.line, " <<'END'"); ok {
 				c.line = before
 				for i++; lines[i] != "END"; i++ {
@@ -57,14 +56,14 @@ func typedIn(lines []string) []typed {
 	return all
 }
 
-// varies is what differs between two people who follow a document.
-var varies = regexp.MustCompile(`[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}|20\d\d-\d\d-\d\dT[0-9:.]+Z|127\.0\.0\.1:\d+|index \d+, revision \d+|since \d\d:\d\d|  \d+[sm]  +`)
+// volatileOutput matches the output that differs between runs.
+var volatileOutput = regexp.MustCompile(`[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}|20\d\d-\d\d-\d\dT[0-9:.]+Z|127\.0\.0\.1:\d+|index \d+, revision \d+|since \d\d:\d\d|  \d+[sm]  +`)
 
 func same(a, b string) bool {
-	return varies.ReplaceAllString(a, "…") == varies.ReplaceAllString(b, "…")
+	return volatileOutput.ReplaceAllString(a, "…") == volatileOutput.ReplaceAllString(b, "…")
 }
 
-// gpuFarm is a node with what "treenode dev --example gpu-farm" loads.
+// gpuFarm returns a store with the gpu-farm example.
 func gpuFarm(t *testing.T) *clienttest.Store {
 	t.Helper()
 	n := clienttest.New(t)
@@ -79,23 +78,23 @@ func gpuFarm(t *testing.T) *clienttest.Store {
 	return n
 }
 
-// Whoever types what the tutorial and the README say sees what they show. With -update,
-// they show what is seen.
+// The commands in the tutorial and the README print what the documents show. -update rewrites the
+// documents.
 func TestTutorial(t *testing.T) {
-	for path, least := range played {
-		t.Run(filepath.Base(path), func(t *testing.T) { play(t, path, least) })
+	for path, least := range tutorialDocs {
+		t.Run(filepath.Base(path), func(t *testing.T) { runDocument(t, path, least) })
 	}
 }
 
-func play(t *testing.T, path string, least int) {
-	text, err := os.ReadFile(path) //nolint:gosec // a document
+func runDocument(t *testing.T, path string, least int) {
+	text, err := os.ReadFile(path) //nolint:gosec // a file in this repository
 	if err != nil {
 		t.Fatal(err)
 	}
 	n := gpuFarm(t)
 	t.Setenv("TREENODE_ENDPOINTS", n.URL)
 	lines := strings.Split(string(text), "\n")
-	commands := typedIn(lines)
+	commands := docCommands(lines)
 	if len(commands) < least {
 		t.Fatalf("%d commands found", len(commands))
 	}
@@ -123,14 +122,14 @@ func play(t *testing.T, path string, least int) {
 	}
 	if *update && at > 0 {
 		text := strings.Join(append(shown, lines[at:]...), "\n")
-		if err := os.WriteFile(path, []byte(text), 0o644); err != nil { //nolint:gosec // a document, for everybody to read
+		if err := os.WriteFile(path, []byte(text), 0o644); err != nil { //nolint:gosec // documents are public
 			t.Fatal(err)
 		}
 	}
 }
 
-// The example can be loaded twice, as when its directory was kept.
-func TestExampleAgain(t *testing.T) {
+// The example can be loaded twice, as happens when --dir is reused.
+func TestLoadExampleTwice(t *testing.T) {
 	n := clienttest.New(t)
 	c, err := client.New([]string{n.URL})
 	if err != nil {

@@ -8,7 +8,7 @@ import (
 )
 
 // Every flag of a given type accepts the same notations, in every command.
-func TestFlagsAsTyped(t *testing.T) {
+func TestFlagValueFormats(t *testing.T) {
 	samples := map[string]map[string]string{ // type, input, expected value; "" means rejected
 		"int":      {"010": "10", "1,024": "1024", "+7": "7", "0x10": "16", "1e2": "100", "1.000": "", "1,5": "", "0,500": "", "many": ""},
 		"uint64":   {"0017": "17", "2_000": "2000", "-1": ""},

@@ -11,7 +11,7 @@ import (
 )
 
 // closedEndpoint returns an address on which nothing listens.
-func nobody(t *testing.T) string {
+func closedEndpoint(t *testing.T) string {
 	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -44,22 +44,22 @@ func TestWhyNobodyAnswers(t *testing.T) {
 	t.Parallel()
 	leaderless := clienttest.New(t)
 	leaderless.LoseLeader()
-	gone := nobody(t)
+	gone := closedEndpoint(t)
 	for _, c := range []struct {
-		endpoints, says string
-		lines           []string
+		endpoints, wantText string
+		lines               []string
 	}{
 		{gone, "treenode: the node is not responding\n", []string{"  http://" + gone + ": dial tcp " + gone + ": connect: connection refused\n"}},
-		{gone + "," + nobody(t), "treenode: none of 2 nodes answers\n", nil},
+		{gone + "," + closedEndpoint(t), "treenode: none of 2 nodes answers\n", nil},
 		{leaderless.URL, "treenode: no leader\n", nil},
-		{gone + "," + leaderless.URL + "," + nobody(t), "treenode: no leader: 1 of 3 nodes answers\n", []string{
+		{gone + "," + leaderless.URL + "," + closedEndpoint(t), "treenode: no leader: 1 of 3 nodes answers\n", []string{
 			"  " + leaderless.URL + ": no_leader: ", "  http://" + gone + ": ",
 		}},
 	} {
 		for _, command := range []string{"tree", "provider create a"} {
 			errs, code := runUntilTimeout(t, append(strings.Fields(command), "--endpoint", c.endpoints))
-			if code != cmdutil.ExitNotApplied || !strings.HasPrefix(errs, c.says) {
-				t.Errorf("%s at %s: exit code %d, want %q first:\n%s", command, c.endpoints, code, c.says, errs)
+			if code != cmdutil.ExitNotApplied || !strings.HasPrefix(errs, c.wantText) {
+				t.Errorf("%s at %s: exit code %d, want %q first:\n%s", command, c.endpoints, code, c.wantText, errs)
 			}
 			for _, line := range append(c.lines, "Nothing was changed; it is safe to try again.\n") {
 				if !strings.Contains(errs, line) {

@@ -19,18 +19,18 @@ import (
 )
 
 // syncBuffer is a buffer that is safe for concurrent use.
-type heard struct {
+type syncBuffer struct {
 	mu   sync.Mutex
 	text bytes.Buffer
 }
 
-func (h *heard) Write(b []byte) (int, error) {
+func (h *syncBuffer) Write(b []byte) (int, error) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	return h.text.Write(b)
 }
 
-func (h *heard) String() string {
+func (h *syncBuffer) String() string {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	return h.text.String()
@@ -59,11 +59,11 @@ func TestWatchWaitsAndEnds(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer out.Close()
-	errs, ended := &heard{}, make(chan int, 1)
+	errs, ended := &syncBuffer{}, make(chan int, 1)
 	go func() {
 		ended <- Main([]string{"watch", "--after", "0", "--endpoint", node.URL}, strings.NewReader(""), out, errs)
 	}()
-	says := func(want string) {
+	wantText := func(want string) {
 		t.Helper()
 		for deadline := time.Now().Add(30 * time.Second); !strings.Contains(errs.String(), want); time.Sleep(10 * time.Millisecond) {
 			if time.Now().After(deadline) {
@@ -71,7 +71,7 @@ func TestWatchWaitsAndEnds(t *testing.T) {
 			}
 		}
 	}
-	says("treenode: waiting: the node is not responding\n  http://127.0.0.1")
+	wantText("treenode: waiting: the node is not responding\n  http://127.0.0.1")
 	there.Store(true)
 	lines := bufio.NewReader(read)
 	for _, want := range []string{"index 1", "  + host"} {
@@ -79,7 +79,7 @@ func TestWatchWaitsAndEnds(t *testing.T) {
 			t.Errorf("%q, %v; want %q", line, err, want)
 		}
 	}
-	says("resumed")
+	wantText("resumed")
 	read.Close()
 	select {
 	case code := <-ended:
