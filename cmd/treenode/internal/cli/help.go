@@ -51,14 +51,14 @@ var flagSections = map[string][]section{
 func newConnection() *cobra.Command {
 	return remote.AddFlags(&cobra.Command{
 		Use:   "connection",
-		Short: "How commands find the cluster, and what proves who you are",
+		Short: "How commands find the cluster and authenticate",
 		Long: "Commands that talk to a cluster use what \"treenode login\" has stored. These flags and their variables take\n" +
 			"precedence. To set them for a whole shell:\n\n" +
 			"  export TREENODE_ENDPOINTS=10.0.0.1:8778,10.0.0.2:8778,10.0.0.3:8778\n" +
 			"  export TREENODE_CACERT=/etc/treenode/api-ca.crt TREENODE_TOKEN_FILE=~/.treenode-token\n\n" +
-			"Name several nodes: when one doesn't answer, the next is asked.\n\n" +
-			"Commands that change something also take --request-id, a UUID of version 7 or 8. A change that is repeated\n" +
-			"with the same one happens only once. By default each change gets a new one.",
+			"Name several nodes: if one doesn't respond, the next is tried.\n\n" +
+			"Commands that change something also take --request-id, a version 7 or 8 UUID. A change repeated\n" +
+			"with the same ID is applied only once. By default each change gets a new one.",
 		Example: "  treenode tree --endpoint 10.0.0.1:8778,10.0.0.2:8778",
 	})
 }
@@ -143,19 +143,19 @@ func usageText(cmd *cobra.Command, width int, all bool) string {
 		fmt.Fprintf(&b, "  %s COMMAND\n", cmd.CommandPath())
 	}
 	if all && len(cmd.Aliases) > 0 {
-		fmt.Fprintf(&b, "\nAlso called: %s\n", strings.Join(cmd.Aliases, ", "))
+		fmt.Fprintf(&b, "\nAliases: %s\n", strings.Join(cmd.Aliases, ", "))
 	}
 	if cmd.HasExample() {
 		fmt.Fprintf(&b, "\nExamples:\n%s\n", cmd.Example)
 	}
 	if !cmd.HasParent() {
-		b.WriteString("\nExit codes: 0 done, 1 failed, 2 wrong usage, 3 refused by the cluster,\n" +
+		b.WriteString("\nExit codes: 0 done, 1 failed, 2 wrong usage, 3 rejected by the cluster,\n" +
 			"4 not applied (try again), 5 outcome unknown (try again with the same\n--request-id), 70 internal failure.\n")
 	}
 	b.WriteString(commandsText(cmd, width, all))
 	b.WriteString(flagsText(cmd, width, all))
 	if cmd.HasAvailableSubCommands() {
-		fmt.Fprintf(&b, "\n\"%s COMMAND --help\" tells more about one.\n", cmd.CommandPath())
+		fmt.Fprintf(&b, "\nRun \"%s COMMAND --help\" for details.\n", cmd.CommandPath())
 	}
 	return b.String()
 }

@@ -79,7 +79,7 @@ func TestKeysFromTheEnvironment(t *testing.T) {
 		t.Error("the keys are still in the environment")
 	}
 	t.Setenv(cmdutil.KeysVariable, "k1:Secret!Secret")
-	if _, errs, code := run(t, "", "inspect", t.TempDir(), "--encryption-key-file", "x"); code != cmdutil.ExitUsage || !strings.Contains(errs, "either in a file or in") {
+	if _, errs, code := run(t, "", "inspect", t.TempDir(), "--encryption-key-file", "x"); code != cmdutil.ExitUsage || !strings.Contains(errs, "cannot be combined with") {
 		t.Errorf("exit code %d: %s", code, errs)
 	}
 }

@@ -63,7 +63,7 @@ func TestWatchWaitsAndEnds(t *testing.T) {
 	go func() {
 		ended <- Main([]string{"watch", "--after", "0", "--endpoint", node.URL}, strings.NewReader(""), out, errs)
 	}()
-	wantText := func(want string) {
+	awaitOutput := func(want string) {
 		t.Helper()
 		for deadline := time.Now().Add(30 * time.Second); !strings.Contains(errs.String(), want); time.Sleep(10 * time.Millisecond) {
 			if time.Now().After(deadline) {
@@ -71,7 +71,7 @@ func TestWatchWaitsAndEnds(t *testing.T) {
 			}
 		}
 	}
-	wantText("treenode: waiting: the node is not responding\n  http://127.0.0.1")
+	awaitOutput("treenode: waiting: the node is not responding\n  http://127.0.0.1")
 	there.Store(true)
 	lines := bufio.NewReader(read)
 	for _, want := range []string{"index 1", "  + host"} {
@@ -79,7 +79,7 @@ func TestWatchWaitsAndEnds(t *testing.T) {
 			t.Errorf("%q, %v; want %q", line, err, want)
 		}
 	}
-	wantText("resumed")
+	awaitOutput("resumed")
 	read.Close()
 	select {
 	case code := <-ended:

@@ -21,16 +21,15 @@ import (
 	"github.com/treenode/treenode/transport/wire"
 )
 
-const claimSyntax = "Each claim is PROVIDER:CLASS=AMOUNT, with more CLASS=AMOUNT after commas. Amounts may have a unit,\n" +
-	"and are rounded down, to 1 at least: MEMORY_MB=4GiB."
+const claimSyntax = "Each claim is PROVIDER:CLASS=AMOUNT, with more CLASS=AMOUNT after commas. Amounts may have a unit, such as " +
+	"MEMORY_MB=4GiB, and are rounded down, but not below 1."
 
 // NewClaim returns the "claim" command.
 func NewClaim() *cobra.Command {
 	return remote.AddFlags(cmdutil.Group(&cobra.Command{
 		Use:   "claim",
 		Short: "Claim resources for consumers, show and release them",
-		Long: "Claim resources for consumers, show and release them. A CONSUMER is a UUID or, once it has one,\n" +
-			"its name.\n\n" + claimSyntax,
+		Long:  "Claim resources for consumers, show and release them. CONSUMER is a UUID or a name.\n\n" + claimSyntax,
 		Example: "  treenode claim new node1_NUMA0:VCPU=2,MEMORY_MB=4096 node1_disk_sda:DISK_GB=20\n" +
 			"  treenode claim list node1_NUMA0\n  treenode claim release 6f9619ff-8b86-4011-b42d-00c04fc964ff\n" +
 			"  treenode claim release hp2k8w0c4f    # a waiting claim, by its ID in \"treenode status\"",
@@ -45,14 +44,14 @@ func claimNew() *cobra.Command {
 	var wait time.Duration
 	cmd := &cobra.Command{
 		Use:   "new [PROVIDER:CLASS=AMOUNT[,CLASS=AMOUNT]...]",
-		Short: "Claim resources for a new consumer, or for many wherever there is room",
-		Long: "Claim resources for a new consumer, and print its new UUID. With --name, you can also use that name while\n" +
-			"the consumer holds something. With --for, the claim ends by itself; \"treenode claim extend\" changes when.\n" +
-			"To run a command on the claim's GPUs, use \"treenode run --claim\" on their machine.\n\n" +
+		Short: "Claim resources for one or more new consumers",
+		Long: "Claim resources for a new consumer, and print its UUID. With --name, you can also refer to it by name while it " +
+			"has a claim. With --for, the claim expires; \"treenode claim extend\" changes when. To run a command on the " +
+			"claim's GPUs, use \"treenode run --claim\" on their machine.\n\n" +
 			claimSyntax + "\n\n" +
-			"With --find or --gpus, treenode chooses the places, for all --count consumers or none. The flags are those of\n" +
-			"\"treenode find\". If there is no room, the command explains why, as \"treenode why\" does. With --wait, it\n" +
-			"waits for room, in order of arrival.",
+			"With --find or --gpus, treenode chooses the providers, for all --count consumers or none. The flags are those " +
+			"of \"treenode find\". If nothing fits, the command explains why, as \"treenode why\" does. With --wait, it " +
+			"queues for resources, in order of arrival.",
 		Example: "  treenode claim new node1_NUMA0:VCPU=2,MEMORY_MB=4GiB --name train-7 --project web\n" +
 			"  treenode claim new --find VCPU=2,MEMORY_MB=4GiB --count 20 --spread rack\n" +
 			"  treenode claim new --gpus 2 --model h100 --count 2 --name train-8 --wait 10m\n" +
@@ -70,7 +69,7 @@ func claimNew() *cobra.Command {
 				return findAndClaim(ctx, s, &searchFlags, claim, name, forSeconds, wait)
 			}
 			if wait != 0 {
-				return cmdutil.Usagef("wait: it goes with --find only")
+				return cmdutil.Usagef("wait: requires --find")
 			}
 			id, err := uuid.NewRandom()
 			if err != nil {
@@ -84,9 +83,9 @@ func claimNew() *cobra.Command {
 	}
 	cmdutil.AddOwnerFlags(cmd, &claim)
 	searchFlags.Add(cmd)
-	cmd.Flags().DurationVar(&wait, "wait", 0, "with --find: how long to wait for room, such as 10m (default: not at all)")
-	addForFlag(cmd, &end, "when it is released")
-	cmd.Flags().StringVar(&name, "name", "", "a name for the consumer that no other has; several get NAME-1, NAME-2 and so on")
+	cmd.Flags().DurationVar(&wait, "wait", 0, "with --find: how long to wait for free resources, such as 10m (default: do not wait)")
+	addForFlag(cmd, &end, "never")
+	cmd.Flags().StringVar(&name, "name", "", "unique name for the consumer; with --count, NAME-1, NAME-2 and so on")
 	return remote.AddMutationFlags(cmd)
 }
 
@@ -96,8 +95,8 @@ func claimReplace() *cobra.Command {
 	var end time.Duration
 	cmd := &cobra.Command{
 		Use:   "replace CONSUMER PROVIDER:CLASS=AMOUNT[,CLASS=AMOUNT]...",
-		Short: "Replace all that a consumer claims",
-		Long:  "Replace all that a consumer claims, in one step. The consumer need not exist before.\n\n" + claimSyntax,
+		Short: "Replace a consumer's claim",
+		Long:  "Replace a consumer's whole claim atomically. The consumer is created if it does not exist.\n\n" + claimSyntax,
 		Example: "  treenode claim replace 6f9619ff-8b86-4011-b42d-00c04fc964ff node1_NUMA0:VCPU=4,MEMORY_MB=8192 \\\n" +
 			"    node1_disk_sda:DISK_GB=20",
 		Args:              cobra.MinimumNArgs(2),
@@ -115,8 +114,8 @@ func claimReplace() *cobra.Command {
 		}),
 	}
 	cmdutil.AddOwnerFlags(cmd, &claim)
-	addForFlag(cmd, &end, "as it is; for a new claim when it is released")
-	cmd.Flags().StringVar(&name, "name", "", "a name for the consumer that no other has (default: as it is)")
+	addForFlag(cmd, &end, "unchanged; never for a new claim")
+	cmd.Flags().StringVar(&name, "name", "", "unique name for the consumer (default: unchanged)")
 	return remote.AddMutationFlags(cmd)
 }
 
