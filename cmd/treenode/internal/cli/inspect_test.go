@@ -153,7 +153,7 @@ func TestInspect(t *testing.T) {
 	if err := os.WriteFile(state[0], b, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if out, errs, code := run(t, "", "inspect", other); code != cmdutil.ExitCorrupt || !strings.Contains(out, "NOT WHOLE") || !strings.Contains(errs, "damaged") {
+	if out, errs, code := run(t, "", "inspect", other); code != cmdutil.ExitCorrupt || !strings.Contains(out, "CORRUPT") || !strings.Contains(errs, "damaged") {
 		t.Errorf("exit code %d\n%s%s", code, out, errs)
 	}
 }
