@@ -136,6 +136,14 @@ func (n *Node) NoteRequest(o Origin, request, outcome string) {
 	n.replica.NoteRequest(o.Logged(), request, outcome)
 }
 
+// FlushAudit blocks until the entries up to index can be read from this node's audit log, if it has one.
+func (n *Node) FlushAudit(ctx context.Context, index uint64) error {
+	if _, err := n.Read(ctx, Session, index); err != nil {
+		return err
+	}
+	return n.replica.FlushAudit()
+}
+
 // TransferLeadership transfers leadership to a server, given by server ID or node ID, or to the most
 // up-to-date voter if id is empty. It returns once another node is the leader.
 func (n *Node) TransferLeadership(ctx context.Context, id string) error {

@@ -8,7 +8,7 @@ import (
 
 // Spare is a best-effort audit log: the node continues if it cannot be written. It
 // then retries, and records the missing entries as a gap. It has the methods of a
-// Writer, but they never return an error.
+// Writer, but only Flush returns errors.
 type Spare struct {
 	dir string
 	o   Options
@@ -119,6 +119,14 @@ func (s *Spare) Sync(index uint64) error {
 		_ = w.Sync(index) // reopenLoop handles the error
 	}
 	return nil
+}
+
+// Flush is like Writer.Flush. It fails if entries are missing that no gap line records yet.
+func (s *Spare) Flush() error {
+	if w := s.writer.Load(); w != nil && !s.needsGap.Load() {
+		return w.Flush()
+	}
+	return errBehind
 }
 
 // Close writes the queued entries, waiting at most Options.Stall.

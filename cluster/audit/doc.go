@@ -47,6 +47,9 @@
 // missing, corrupt or stale, a search takes longer but misses nothing. Lines that
 // are not indexed yet are scanned.
 //
+// Hours sums amount × time of claims, by undoing the recorded changes from the
+// current state.
+//
 // # Known limits
 //
 // A line holds at most 16 targets and 32 KiB of values. For a command that changed

@@ -78,6 +78,9 @@ type filter struct {
 	// terms are strings of which every matching line contains one as a value; nil
 	// if any line may match.
 	terms []string
+	// visit, if set, gets every line unparsed, until it reports that it is done. The other fields
+	// and the limits of a page then do not apply.
+	visit func(line []byte) (done bool, err error)
 }
 
 // With more than maxHints terms, lines are parsed without a substring check first.
@@ -272,6 +275,13 @@ func (s *search) scanLines(b []byte) error {
 		begin := bytes.LastIndexByte(b[:len(b)-1], '\n') + 1
 		line := b[begin : len(b)-1]
 		b = b[:begin]
+		if s.visit != nil {
+			var err error
+			if s.done, err = s.visit(line); err != nil || s.done {
+				return s.wrapBroken(err)
+			}
+			continue
+		}
 		oldest := len(b) == 0 // always parse this one, to learn how far the search has got
 		if !oldest && !s.mayMatch(line) {
 			continue

@@ -151,6 +151,9 @@ func (w *Writer) Sync(index uint64) error {
 	}
 }
 
+// Flush blocks until everything added so far can be read from the files.
+func (w *Writer) Flush() error { return w.Sync(0) }
+
 func (w *Writer) send(i item) error {
 	select {
 	case <-w.failed:

@@ -15,6 +15,7 @@ type auditLog interface {
 	Add(e audit.Entry) error
 	Restored(index uint64) error
 	Sync(index uint64) error
+	Flush() error
 	Close() error
 	Note(r audit.Record)
 }
@@ -104,6 +105,17 @@ func (r *Replica) auditRestored(index uint64) {
 	if r.audit != nil {
 		_ = r.audit.Restored(index)
 	}
+}
+
+// FlushAudit blocks until the applied entries can be read from the audit log.
+func (r *Replica) FlushAudit() error {
+	if r.audit == nil {
+		return nil
+	}
+	if err := r.audit.Flush(); err != nil {
+		return errs.New(errs.NotReady, err, "this node's audit log is not up to date")
+	}
+	return nil
 }
 
 // syncAudit blocks until the audit log is durable up to index.

@@ -102,6 +102,8 @@ type server struct {
 	// auditDir holds the audit log. auditSlot allows one search of it at a time.
 	auditDir  string
 	auditSlot chan struct{}
+	// hoursSlot allows one sum of hours at a time.
+	hoursSlot chan struct{}
 	levels    LogLevels
 	memory    *underway.Memory
 	unmet     *unmet.Log
@@ -120,7 +122,8 @@ func newServer(node Node, c Config) *server {
 		maxTreeSize: maxTreeProviders, maxNames: maxNames,
 		watchSlots: make(chan struct{}, maxWatches), hub: newWatchHub(node), shutdown: c.Ending,
 		searchSlots: newSearchSlots(c.SearchesMax), dryRunSlots: make(chan struct{}, maxDryRuns), backupSlots: make(chan struct{}, maxBackups), version: c.Version, levels: c.LogLevels, memory: c.Memory,
-		auditDir: c.AuditDir, auditSlot: make(chan struct{}, 1), workers: newWorkerPool(), batchActions: []string{policy.WriteHolds, policy.WriteOwnClaims, policy.OwnHost},
+		auditDir: c.AuditDir, auditSlot: make(chan struct{}, 1), hoursSlot: make(chan struct{}, 1),
+		workers: newWorkerPool(), batchActions: []string{policy.WriteHolds, policy.WriteOwnClaims, policy.OwnHost},
 		otherUsers: c.OtherUsers, unmet: c.Unmet, flavors: flavorCounts{read: c.Flavors, latest: wire.FlavorFittings{Flavors: []wire.FlavorFitting{}}},
 	}
 	if s.unmet == nil {

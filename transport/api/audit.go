@@ -16,7 +16,7 @@ func auditRoutes() []route {
 	}, {
 		method: "GET", path: "/v1/history", query: []string{"of", "since", "limit", "after"},
 		action: policy.ReadAudit, ownAction: policy.ReadOwnHistory, response: wire.History{}, serve: (*call).history,
-	}}
+	}, usageHoursRoute()}
 }
 
 // audit searches this node's own audit log. It works without a leader.
@@ -41,12 +41,8 @@ func (c *call) auditParams() (limit int, since time.Time, err error) {
 	if limit, err = c.limitParam(wire.PageAuditMax); err != nil {
 		return 0, since, err
 	}
-	if text := c.query.Get("since"); text != "" {
-		if since, err = time.Parse(time.RFC3339, text); err != nil {
-			return 0, since, reject(wire.CodeInvalid, "since", "%q is not a time such as 2026-01-31T12:00:00Z", excerpt(text))
-		}
-	}
-	return limit, since, nil
+	since, err = c.timeParam("since")
+	return limit, since, err
 }
 
 // searchAudit runs a search of the audit log. It fails if another search is running.
@@ -58,15 +54,20 @@ func (c *call) searchAudit(search func() (audit.Page, error)) (audit.Page, error
 		return audit.Page{}, reject(wire.CodeBusy, "", "another audit log search is running")
 	}
 	page, err := search()
+	return page, auditError(err)
+}
+
+// auditError converts an error from reading the audit log.
+func auditError(err error) error {
 	var cursor *audit.CursorError
 	var broken *audit.BrokenError
 	switch {
 	case errors.As(err, &cursor):
-		return page, reject(wire.CodeInvalid, "after", "%v", err)
+		return reject(wire.CodeInvalid, "after", "%v", err)
 	case errors.As(err, &broken):
-		return page, reject(wire.CodeInternal, "", "the audit is broken: %v; see treenode audit verify", err)
+		return reject(wire.CodeInternal, "", "the audit is broken: %v; see treenode audit verify", err)
 	}
-	return page, err
+	return err
 }
 
 func showAuditPage(page audit.Page) []wire.AuditRecord {

@@ -81,7 +81,7 @@ func TestDefaultPolicyByRole(t *testing.T) {
 		may := map[string]bool{
 			"admin": true,
 			"service": !slices.Contains([]string{
-				policy.WriteCluster, policy.WriteLimits, policy.Backup, policy.ReadAudit, policy.ReadUsers, policy.WriteUsers,
+				policy.WriteCluster, policy.WriteLimits, policy.Backup, policy.ReadAudit, policy.ReadHours, policy.ReadUsers, policy.WriteUsers,
 			}, r.action),
 			"watcher": slices.Contains([]string{
 				policy.ReadProviders, policy.ReadConsumers, policy.ReadVocabulary, policy.ReadCluster, policy.ReadMetrics, policy.ReadDescription,

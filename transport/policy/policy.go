@@ -75,7 +75,7 @@ func (d defaults) rules() (map[string]string, error) {
 		for name := range texts {
 			switch name {
 			case WriteCluster, WriteGenerations, WriteStandardNames, ReadUsers, WriteUsers, OwnHost:
-			case WriteOwnClaims, ReadOwnHistory: // they follow wider rules, which a file may restrict
+			case WriteOwnClaims, ReadOwnHistory, ReadHours: // they follow wider rules, which a file may restrict
 			default:
 				texts[name] = "@"
 			}

@@ -40,6 +40,8 @@ const (
 	ReadAudit = "treenode:audit:read"
 	// ReadOwnHistory reads the history of the caller's own claims.
 	ReadOwnHistory = "treenode:history:own"
+	// ReadHours reads the sums of amount × time that are derived from the audit log.
+	ReadHours = "treenode:hours:read"
 	// Backup downloads the entire state.
 	Backup      = "treenode:backup"
 	ReadMetrics = "treenode:metrics"
@@ -70,6 +72,7 @@ var nativeActions = map[string]string{
 	OwnHost:            "role:" + RoleAgent,
 	ReadAudit:          "rule:admin_api",
 	ReadOwnHistory:     "rule:" + ReadAudit,
+	ReadHours:          "rule:" + ReadAudit,
 	Backup:             "rule:admin_api",
 	ReadMetrics:        readers,
 	ReadDescription:    "rule:admin_or_service_api or role:reader",

@@ -16,6 +16,7 @@ var userActions = []string{
 	ReadDescription,
 	WriteOwnClaims,
 	ReadOwnHistory,
+	ReadHours,
 }
 
 // grantToUsers adds RoleUser to the expressions of userActions.

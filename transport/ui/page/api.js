@@ -43,7 +43,7 @@ async function send(path, { query, body, signal }) {
   const shows = reads.test(path) || (path === 'fit' && body);
   for (;;) {
     const headers = {};
-    if (!body && path !== 'watch') headers['Treenode-Timeout'] = String(patience); // searches may take their time
+    if (!body && path !== 'watch' && path !== 'usage/hours') headers['Treenode-Timeout'] = String(patience); // searches may take their time
     const token = sessionStorage.getItem(kept);
     if (token) headers['X-Auth-Token'] = token;
     if (body) headers['Content-Type'] = 'application/json';
@@ -76,7 +76,7 @@ async function send(path, { query, body, signal }) {
 }
 
 // reads are the paths that show the store, which a node can do from what it has itself.
-const reads = /^(overview|providers|consumers|limits|usage|candidates|explain|traits|resource-classes|aggregates)/;
+const reads = /^(overview|providers|consumers|limits|usage$|candidates|explain|traits|resource-classes|aggregates)/;
 
 function address(path, query) {
   const url = new URL(path, root);

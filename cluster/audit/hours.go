@@ -1,0 +1,200 @@
+package audit
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/treenode/treenode/fsm/tree"
+)
+
+// Limits of one call of Hours.
+const (
+	// maxHoursEntries limits the consumers, allocations and providers that are tracked at a time.
+	maxHoursEntries = 1 << 19
+	// maxHoursGroups limits the sums.
+	maxHoursGroups = 100_000
+	// maxHoursGaps limits the gaps. The covered period starts after any further one.
+	maxHoursGaps = 1000
+)
+
+// ErrTooManyGroups reports that a result of Hours would have too many sums.
+var ErrTooManyGroups = errors.New("there are more than 100,000 sums")
+
+// HoursQuery selects what Hours sums.
+type HoursQuery struct {
+	// State is the state after the log entry Index. The audit log must be written up to Index.
+	State *tree.State
+	Index uint64
+	// Now is the cluster's time, up to which the claims in State count.
+	Now time.Time
+	// Since and Until delimit the period. A zero Until means Now.
+	Since, Until time.Time
+	// Class is the resource class to sum.
+	Class string
+	// Group returns the sum that hours belong to, or false to leave them out.
+	Group func(HoursKey) (HoursKey, bool)
+	// Deadline, if set, is when to stop reading. The result then covers a shorter period.
+	Deadline time.Time
+}
+
+// HoursKey identifies a sum. Unknown values are empty.
+type HoursKey struct {
+	// User is the consumer's user or, if it has none, its login name.
+	User    string
+	Project string
+	// Model is the GPU's short name; see package gpu.
+	Model string
+}
+
+// HoursResult is the result of Hours.
+type HoursResult struct {
+	// Since and Until delimit the period that the sums cover.
+	Since, Until time.Time
+	// Stopped is set if a limit, rather than the start of the audit log, shortened the period.
+	Stopped bool
+	// Hours is amount × time, in hours.
+	Hours map[HoursKey]float64
+	// Gaps are the gaps that touch the period, oldest first.
+	Gaps []HoursGap
+}
+
+// HoursGap is a period for which the audit log lacks changes. Claims that began or ended in it count
+// only for the time that they are known to have run.
+type HoursGap struct {
+	From, To time.Time
+	// Truncated means that one command changed more than its line lists.
+	Truncated bool
+}
+
+// Hours sums amount × time of the allocations of one class.
+//
+// It starts from the state and undoes the recorded changes, newest first. So it needs no record of a
+// claim's start, reads only the period, and its memory depends on the claims that existed at one time.
+// After a gap it reads on beyond the period, to find the claims that ended in the gap.
+//
+// The error is ErrTooManyGroups, or as for Search.
+func Hours(ctx context.Context, dir string, q HoursQuery) (HoursResult, error) {
+	if q.Until.IsZero() || q.Until.After(q.Now) {
+		q.Until = q.Now
+	}
+	s := hoursScan{ledger: newLedger(q), oldest: q.Now, hints: [][]byte{
+		[]byte(`"` + q.Class + `"`), []byte(`"field":"user"`), []byte(`"field":"project"`), []byte(`"field":"login"`), []byte(moreChanges),
+	}}
+	if err := s.addState(ctx); err != nil {
+		return HoursResult{}, err
+	}
+	if _, err := runSearch(ctx, dir, filter{visit: s.visit}); err != nil {
+		return HoursResult{}, err
+	}
+	return s.result()
+}
+
+// hoursScan passes the lines of an audit log to a ledger, newest first.
+type hoursScan struct {
+	*ledger
+	// hints are strings of which a line with values contains one if it matters to the ledger.
+	hints [][]byte
+	// started is set once the lines are no longer ahead of the state.
+	started bool
+	// oldest is the time of the last change visited.
+	oldest time.Time
+	// inGap is set if a gap precedes oldest, and its start is not known yet.
+	inGap   bool
+	stopped bool
+}
+
+// visit processes one line, and reports whether the scan is done.
+func (s *hoursScan) visit(line []byte) (done bool, err error) {
+	at, isChange := changeTime(line)
+	var r Record
+	if !isChange || !s.started || s.matters(line) {
+		if r, _, _, err = parseLine(line); err != nil {
+			return false, err
+		}
+	}
+	if r.Kind == Rewound || r.Kind == Gap && r.Gap != nil && (s.started || r.Gap[0] <= s.q.Index) {
+		s.started, s.inGap = true, true
+	}
+	if !isChange || !s.started && r.Index > s.q.Index {
+		return false, nil
+	}
+	if s.stopped = len(s.gaps) >= maxHoursGaps || s.entries > maxHoursEntries || len(s.sums) > maxHoursGroups ||
+		!s.q.Deadline.IsZero() && time.Now().After(s.q.Deadline); s.stopped {
+		return true, nil
+	}
+	at = earlier(at, s.oldest) // a restore can set the log's time back
+	if s.inGap {
+		s.gaps = append(s.gaps, HoursGap{From: at, To: s.oldest})
+	}
+	s.started, s.inGap, s.oldest = true, false, at
+	if at.Before(s.q.Since) && len(s.gaps) == 0 {
+		return true, nil
+	}
+	if r.Outcome == Applied && !r.Replayed {
+		if r.lacksAllocations() {
+			s.gaps = append(s.gaps, HoursGap{From: at, To: at, Truncated: true})
+		}
+		s.undo(r.Changes, at)
+	}
+	return false, nil
+}
+
+// matters reports whether the line of a change must be parsed.
+func (s *hoursScan) matters(line []byte) bool {
+	return !bytes.Contains(line, []byte(`"changes":`)) || bytes.Contains(line, []byte(modelHint)) ||
+		slices.ContainsFunc(s.hints, func(hint []byte) bool { return bytes.Contains(line, hint) })
+}
+
+// changeTime returns the time of a line of kind Change, without parsing the rest of the line.
+func changeTime(line []byte) (at time.Time, ok bool) {
+	if len(line) < linePrefixLen || !bytes.HasPrefix(line[linePrefixLen:], []byte(`"kind":"`+Change+`"`)) {
+		return at, false
+	}
+	_, rest, _ := bytes.Cut(line, []byte(`"time":"`))
+	text, _, _ := bytes.Cut(rest, []byte(`"`))
+	return at, at.UnmarshalText(text) == nil
+}
+
+// lacksAllocations reports whether the command may have changed allocations that the line does not list.
+func (r *Record) lacksAllocations() bool {
+	has := func(op tree.Op) bool { return slices.Contains(r.Ops, op.Kind()) }
+	if r.MoreChanges > 0 {
+		return has(tree.Claim{}) || has(tree.Release{}) || has(tree.EndHolds{}) || has(tree.Reshape{})
+	}
+	return len(r.Changes) == 0 && has(tree.Claim{}) // written before lines had values
+}
+
+func (s *hoursScan) result() (HoursResult, error) {
+	since := earlier(later(s.q.Since, s.oldest), s.q.Until)
+	s.closeAll(since)
+	if len(s.sums) > maxHoursGroups {
+		return HoursResult{}, ErrTooManyGroups
+	}
+	result := HoursResult{Since: since, Until: s.q.Until, Stopped: s.stopped && since.After(s.q.Since), Hours: s.sums}
+	for key, micros := range s.sums {
+		s.sums[key] = micros / float64(time.Hour/time.Microsecond)
+	}
+	for _, g := range slices.Backward(s.gaps) {
+		if !g.To.Before(since) && !g.From.After(s.q.Until) {
+			result.Gaps = append(result.Gaps, g)
+		}
+	}
+	return result, nil
+}
+
+func earlier(a, b time.Time) time.Time {
+	if b.Before(a) {
+		return b
+	}
+	return a
+}
+
+func later(a, b time.Time) time.Time {
+	if b.After(a) {
+		return b
+	}
+	return a
+}

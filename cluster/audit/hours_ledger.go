@@ -1,0 +1,272 @@
+package audit
+
+import (
+	"cmp"
+	"context"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/treenode/treenode/fsm/tree"
+	"github.com/treenode/treenode/internal/gpu"
+)
+
+// modelHint is in every line that changes a GPU's model.
+const modelHint = gpu.TraitPrefix
+
+// A ledger holds the claims that existed at one time. It moves back in time as changes are undone, and
+// sums the periods that it has passed.
+type ledger struct {
+	q      HoursQuery
+	claims map[string]*ledgerClaim // by consumer UUID
+	models map[string]*ledgerModel // by provider UUID
+	// entries counts the claims, their holdings and the models.
+	entries int
+	// gaps are those passed so far, newest first.
+	gaps []HoursGap
+	// sums are amount × microseconds. They are exact up to 2^53, which is 285 years of one GPU.
+	sums map[HoursKey]float64
+}
+
+type ledgerClaim struct {
+	user, login, project string
+	holdings             map[string]holding // by provider UUID
+	// unassigned is amount × microseconds by model, counted since the owner last changed. The owner of a
+	// claim that ended in a gap is known only from an earlier line.
+	unassigned map[string]float64
+}
+
+// A holding is an amount that is known to have been held just before end.
+type holding struct {
+	amount int64
+	end    time.Time
+	// gaps is the number of gaps after end. The holding may have begun in any further one.
+	gaps int
+	// created and updated are the consumer's times, if the holding is in the state.
+	created, updated time.Time
+}
+
+// ledgerModel is what determines a GPU's name.
+type ledgerModel struct {
+	modelTrait, memoryTrait, identifier string
+}
+
+func newLedger(q HoursQuery) *ledger {
+	return &ledger{q: q, claims: map[string]*ledgerClaim{}, models: map[string]*ledgerModel{}, sums: map[HoursKey]float64{}}
+}
+
+// addState adds the claims that still run.
+func (l *ledger) addState(ctx context.Context) error {
+	for consumer := range l.q.State.ConsumersAmong(&tree.Choice{Class: l.q.Class}, tree.UUID{}) {
+		if err := ctx.Err(); err != nil {
+			return err
+		}
+		c := l.claim(consumer.UUID().String())
+		for _, a := range consumer.Allocations() {
+			if a.Class == l.q.Class {
+				l.setHolding(c, a.Provider.UUID().String(), holding{
+					amount: a.Amount, end: l.q.Now,
+					created: time.UnixMicro(int64(consumer.CreatedAt())), updated: time.UnixMicro(int64(consumer.UpdatedAt())),
+				})
+			}
+		}
+	}
+	return nil
+}
+
+// claim returns the entry of a consumer. A new one has the owner that the state has.
+func (l *ledger) claim(uuid string) *ledgerClaim {
+	c := l.claims[uuid]
+	if c == nil {
+		c = &ledgerClaim{}
+		if consumer, ok := l.findConsumer(uuid); ok {
+			details, _ := consumer.Details()
+			c.user, c.login, c.project = consumer.User(), details.Login, consumer.Project()
+		}
+		l.claims[uuid] = c
+		l.entries++
+	}
+	return c
+}
+
+func (l *ledger) findConsumer(uuid string) (tree.Consumer, bool) {
+	id, _ := tree.ParseUUID(uuid)
+	return l.q.State.FindConsumer(id)
+}
+
+// setHolding replaces a holding, or removes it if the amount is 0.
+func (l *ledger) setHolding(c *ledgerClaim, provider string, h holding) {
+	l.entries -= len(c.holdings)
+	switch {
+	case h.amount == 0:
+		delete(c.holdings, provider)
+	case c.holdings == nil:
+		c.holdings = map[string]holding{provider: h}
+	default:
+		c.holdings[provider] = h
+	}
+	l.entries += len(c.holdings)
+}
+
+// ownerField returns the field that v changes, or nil if v is not about a consumer's owner.
+func (l *ledger) ownerField(v *Value) *string {
+	if v.Kind == string(tree.ChangedConsumer) {
+		switch v.Field {
+		case "user":
+			return &l.claim(v.Consumer).user
+		case "login":
+			return &l.claim(v.Consumer).login
+		case "project":
+			return &l.claim(v.Consumer).project
+		}
+	}
+	return nil
+}
+
+// undo moves the ledger to just before a command, which changed the values at the given time. It first
+// counts everything after the command, with the owners and models of that time.
+func (l *ledger) undo(values []Value, at time.Time) {
+	for i := range values {
+		if v := &values[i]; v.Kind == string(tree.ChangedAllocation) && v.Class == l.q.Class {
+			l.undoAllocation(v, at)
+		} else if field := l.ownerField(v); field != nil {
+			*field = v.After
+		}
+	}
+	for i := range values {
+		if v := &values[i]; l.ownerField(v) != nil {
+			l.splitClaim(l.claims[v.Consumer], at)
+		}
+	}
+	for i := range values {
+		if v := &values[i]; v.Consumer == "" {
+			l.undoModel(v)
+		} else if field := l.ownerField(v); field != nil {
+			*field = v.Before
+		}
+	}
+	for i := range values {
+		l.dropIfEmpty(values[i].Consumer)
+	}
+}
+
+func (l *ledger) undoAllocation(v *Value, at time.Time) {
+	before, _ := strconv.ParseInt(v.Before, 10, 64) // 0 if empty
+	after, _ := strconv.ParseInt(v.After, 10, 64)
+	c := l.claim(v.Consumer)
+	if h := c.holdings[v.Provider]; h.amount == after {
+		l.count(c, v.Provider, after, at, h.end)
+	} else { // it changed again in a gap
+		l.count(c, v.Provider, h.amount, later(at, l.knownSince(h)), h.end)
+		if len(l.gaps) > 0 {
+			l.count(c, v.Provider, after, at, l.gaps[len(l.gaps)-1].From)
+		}
+	}
+	l.setHolding(c, v.Provider, holding{amount: before, end: at, gaps: len(l.gaps)})
+}
+
+// knownSince returns the time before which a holding cannot be assumed without a line that confirms it.
+func (l *ledger) knownSince(h holding) time.Time {
+	switch {
+	case h.gaps == len(l.gaps):
+		return h.created
+	case h.updated.IsZero():
+		return l.gaps[h.gaps].To
+	}
+	return earlier(h.updated, l.gaps[h.gaps].To)
+}
+
+// splitClaim counts a claim from the given time on, for its present owner.
+func (l *ledger) splitClaim(c *ledgerClaim, at time.Time) {
+	for provider, h := range c.holdings {
+		l.count(c, provider, h.amount, later(at, l.knownSince(h)), h.end)
+		h.end = earlier(h.end, at)
+		c.holdings[provider] = h
+	}
+	l.assign(c)
+}
+
+// assign adds what was counted for a claim to the sums of its owner.
+func (l *ledger) assign(c *ledgerClaim) {
+	for model, micros := range c.unassigned {
+		if key, ok := l.q.Group(HoursKey{User: cmp.Or(c.user, c.login), Project: c.project, Model: model}); ok && len(l.sums) <= maxHoursGroups {
+			l.sums[key] += micros
+		}
+	}
+	c.unassigned = nil
+}
+
+// dropIfEmpty forgets a consumer that did not exist yet. It keeps one that the state has, or claim would
+// give an earlier consumer with the same UUID that owner.
+func (l *ledger) dropIfEmpty(uuid string) {
+	c := l.claims[uuid]
+	if c == nil || len(c.holdings) > 0 || c.user != "" || c.login != "" || c.project != "" {
+		return
+	}
+	l.assign(c)
+	if _, exists := l.findConsumer(uuid); !exists {
+		delete(l.claims, uuid)
+		l.entries--
+	}
+}
+
+// count adds the part of from..to that is in the period.
+func (l *ledger) count(c *ledgerClaim, provider string, amount int64, from, to time.Time) {
+	micros := earlier(to, l.q.Until).Sub(later(from, l.q.Since)).Microseconds()
+	if amount == 0 || micros <= 0 {
+		return
+	}
+	if c.unassigned == nil {
+		c.unassigned = map[string]float64{}
+	}
+	m := l.model(provider)
+	c.unassigned[gpu.Read([]string{m.modelTrait, m.memoryTrait}, m.identifier, "").ShortName()] += float64(amount) * float64(micros)
+}
+
+// closeAll counts the remaining claims from the start of the covered period.
+func (l *ledger) closeAll(since time.Time) {
+	for _, c := range l.claims {
+		l.splitClaim(c, since)
+	}
+}
+
+// model returns the entry of a provider. A new one has the model that the state has.
+func (l *ledger) model(uuid string) *ledgerModel {
+	m := l.models[uuid]
+	if m != nil {
+		return m
+	}
+	m = &ledgerModel{}
+	id, _ := tree.ParseUUID(uuid)
+	if p, ok := l.q.State.Find(tree.ByUUID(id)); ok {
+		p.EachTrait(m.setTrait)
+		for _, d := range p.Devices() {
+			if d.Class == gpu.RecordClass {
+				m.identifier = d.Identifier
+			}
+		}
+	}
+	l.models[uuid] = m
+	l.entries++
+	return m
+}
+
+// undoModel restores the model of a GPU that was replaced or removed. A model that was added is kept,
+// because it also describes the GPU's earlier hours.
+func (l *ledger) undoModel(v *Value) {
+	switch {
+	case v.Kind == string(tree.ChangedTrait) && gpu.IsTrait(v.Before):
+		l.model(v.Provider).setTrait(v.Before)
+	case v.Kind == string(tree.ChangedDevice) && v.Class == gpu.RecordClass && v.Before != "":
+		l.model(v.Provider).identifier = v.Before
+	}
+}
+
+func (m *ledgerModel) setTrait(trait string) {
+	switch {
+	case strings.HasPrefix(trait, gpu.ModelPrefix):
+		m.modelTrait = trait
+	case strings.HasPrefix(trait, gpu.MemoryPrefix):
+		m.memoryTrait = trait
+	}
+}
