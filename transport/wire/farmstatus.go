@@ -3,7 +3,7 @@ package wire
 import "time"
 
 // Status is the response to GET /v1/status: who has which GPU and which share of a pool, and who
-// waits. Everything in it is restricted by the request's filters.
+// waits. The request's filters restrict every part, but only those by person restrict the queue.
 type Status struct {
 	State
 	// Now is the cluster's time. Compute durations from it, not from the local clock.

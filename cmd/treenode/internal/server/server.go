@@ -229,7 +229,7 @@ func Start(c Config) (*Server, error) {
 		ReadTimeout: c.timeouts.request, WriteTimeout: writeTimeout, IdleTimeout: idleTimeout,
 		ErrorLog: c.Logger.Named("http").StandardLogger(&hclog.StandardLoggerOptions{InferLevels: true}),
 	}
-	s.http.RegisterOnShutdown(func() { close(c.stopping) })
+	s.http.RegisterOnShutdown(sync.OnceFunc(func() { close(c.stopping) }))
 	s.plain = plain.Listen(s.http, listener, c.RequestTimeout, apis.allowsFastPath)
 	go s.serve(bareanswer.Install(s.http, s.plain, apis.badLengthHandler))
 	s.node, err = cluster.Supervise(cluster.Config{

@@ -241,7 +241,7 @@ func claimRelease() *cobra.Command {
 			refs := slices.Clone(args)
 			for i, ref := range args {
 				uuid, err := consumerUUID(ctx, s, ref)
-				if client.CodeOf(err) == wire.CodeConsumerNotFound {
+				if code := client.CodeOf(err); code == wire.CodeConsumerNotFound || code == wire.CodeInvalid { // no consumer has that name
 					return cancelWaiting(ctx, s, refs, err)
 				}
 				if err != nil {

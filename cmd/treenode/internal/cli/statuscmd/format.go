@@ -63,7 +63,7 @@ func (s screen) gpus() string {
 	}
 	for _, h := range s.Hosts {
 		for _, g := range group(h.GPUs) {
-			rows = append(rows, append([]string{h.Name, indices(g), render.OrDash(g[0].Model)}, s.stateCells(g)...))
+			rows = append(rows, append([]string{h.Name, s.gpuCell(g), render.OrDash(g[0].Model)}, s.stateCells(g)...))
 		}
 		if h.Omitted > 0 {
 			rows = append(rows, []string{h.Name, fmt.Sprintf("and %d more", h.Omitted)})
@@ -94,21 +94,38 @@ func group(gpus []wire.GPUStatus) [][]wire.GPUStatus {
 	return groups
 }
 
-// indices names GPUs as in "0-3,6". An amount of a provider with several GPUs is "2x".
+// maxIndicesWidth limits the column GPU, except with -o wide.
+const maxIndicesWidth = 24
+
+// gpuCell names the GPUs of a row, or counts them if their names are too long.
+func (s screen) gpuCell(gpus []wire.GPUStatus) string {
+	if text := indices(gpus); s.wide || len(gpus) == 1 || len(text) <= maxIndicesWidth {
+		return text
+	}
+	var count int64
+	for _, g := range gpus {
+		count += g.Count
+	}
+	return render.Number(count) + "x"
+}
+
+// indices names GPUs as in "0-3,6", and parts of GPU 4 as in "4:0-2". An amount of a provider with
+// several GPUs is "2x".
 func indices(gpus []wire.GPUStatus) string {
 	var parts []string
-	first, last := 0, -2 // of the range in the last part
+	card, first, last := "", 0, -2 // of the range in the last part
 	for _, g := range gpus {
-		n, err := strconv.Atoi(g.Index)
+		prefix := g.Index[:strings.IndexByte(g.Index, ':')+1]
+		n, err := strconv.Atoi(g.Index[len(prefix):])
 		switch {
 		case g.Index == "" || g.Count != 1:
 			parts, last = append(parts, strings.TrimSpace(fmt.Sprintf("%dx %s", g.Count, g.Index))), -2
 		case err != nil || n < 0:
 			parts, last = append(parts, g.Index), -2
-		case n == last+1:
-			parts[len(parts)-1], last = fmt.Sprintf("%d-%d", first, n), n
+		case prefix == card && n == last+1:
+			parts[len(parts)-1], last = fmt.Sprintf("%s%d-%d", card, first, n), n
 		default:
-			parts, first, last = append(parts, g.Index), n, n
+			parts, card, first, last = append(parts, g.Index), prefix, n, n
 		}
 	}
 	return strings.Join(parts, ",")

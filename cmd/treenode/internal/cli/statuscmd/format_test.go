@@ -99,7 +99,7 @@ func TestIndices(t *testing.T) {
 	for index := range strings.FieldsSeq("0 1 3 4:0 4:1 5 6 7") {
 		gpus = append(gpus, wire.GPUStatus{Index: index, Count: 1})
 	}
-	if got := indices(append(gpus, wire.GPUStatus{Count: 2})); got != "0-1,3,4:0,4:1,5-7,2x" {
+	if got := indices(append(gpus, wire.GPUStatus{Count: 2})); got != "0-1,3,4:0-1,5-7,2x" {
 		t.Error(got)
 	}
 }
