@@ -242,7 +242,7 @@ func (s screen) summary() string {
 	}
 	text := table(rows)
 	if len(s.Summary.Users) > 0 {
-		rows = [][]string{{"USER", "GPUS"}}
+		rows = [][]string{{"TOP USERS", "GPUS"}}
 		for _, u := range s.Summary.Users {
 			rows = append(rows, []string{cmp.Or(u.User, "unknown"), render.Number(u.GPUs)})
 		}
