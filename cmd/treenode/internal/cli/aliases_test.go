@@ -62,7 +62,7 @@ func TestDidYouMean(t *testing.T) {
 		code     int
 		wantText string
 	}{
-		{"status", cmdutil.ExitUsage, `did you mean "treenode cluster status"?`},
+		{"nodes", cmdutil.ExitUsage, `did you mean "treenode cluster status"?`},
 		{"provider node1", cmdutil.ExitUsage, `did you mean "treenode provider show node1"?`},
 		{"claim node1:VCPU=1", cmdutil.ExitUsage, `did you mean "treenode claim new node1:VCPU=1"?`},
 		{"provder list", cmdutil.ExitUsage, `unknown command "provder"; did you mean "treenode provider"?`},

@@ -34,7 +34,7 @@ func TestCordon(t *testing.T) {
 	succeed(t, n, "cordon", "node1", "--reason", "power")
 	hasInOrder(t, succeed(t, n, "tree", "node1_NUMA0"), "node1_NUMA0  out of service: power")
 	// A claim by name still succeeds, for testing the machine.
-	hasInOrder(t, succeed(t, n, "claim", "new", "node1_NUMA0:VCPU=1", "--name", "trial"), "consumer ", "Note: node1_NUMA0 is out of service", "power")
+	hasInOrder(t, succeed(t, n, "claim", "new", "node1_NUMA0:VCPU=1", "--name", "trial"), "consumer ", "Note: node1_NUMA0 and its subtree are out of service", "power")
 	hasInOrder(t, succeed(t, n, "claim", "release", "trial"), "done")
 
 	hasInOrder(t, succeed(t, n, "uncordon", "node1_NUMA0"), "- node1_NUMA0 cordoned: power", "Note: node1 and its subtree are out of service",

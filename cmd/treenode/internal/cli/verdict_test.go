@@ -50,9 +50,9 @@ func TestWhyByMachine(t *testing.T) {
 		t.Errorf("got\n%swant\n%s", got, want)
 	}
 	if got := why("PGPU=3"); got != `None of 2 machines can ever fit it.
-  host-1  never: only PGPU=2 in all
-  host-2  never: only PGPU=2 in all
-` && !strings.Contains(got, "host-2  never: only PGPU=2 in all\n  host-1") {
+  host-1  never: only PGPU=2 in total
+  host-2  never: only PGPU=2 in total
+` && !strings.Contains(got, "host-2  never: only PGPU=2 in total\n  host-1") {
 		t.Error(got)
 	}
 }

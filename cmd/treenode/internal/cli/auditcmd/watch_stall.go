@@ -11,7 +11,7 @@ import (
 )
 
 const (
-	// firstStallTimeout is how long a watch may take to start before the user is told why.
+	// firstStallTimeout is how long a watch may take to start before the cause is printed.
 	// stallTimeout is how long it may then receive nothing; a healthy node sends a progress event
 	// every three seconds.
 	firstStallTimeout = 2 * time.Second

@@ -78,7 +78,7 @@ var flagSynonyms = map[string][]string{
 // commandSynonyms maps commonly guessed commands to the real ones.
 var commandSynonyms = map[string]string{
 	"treenode reserve": "treenode claim new", "treenode allocate": "treenode claim new", "treenode free": "treenode find", "treenode search": "treenode find",
-	"treenode capacity": "treenode tree", "treenode node": "treenode cluster", "treenode nodes": "treenode cluster status", "treenode status": "treenode cluster status",
+	"treenode capacity": "treenode tree", "treenode node": "treenode cluster", "treenode nodes": "treenode cluster status",
 	"treenode cluster drain": "treenode cluster transfer", "treenode cluster leave": "treenode cluster remove",
 }
 

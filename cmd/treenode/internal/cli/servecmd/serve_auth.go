@@ -39,7 +39,7 @@ type authFlags struct {
 
 func (a *authFlags) add(cmd *cobra.Command) {
 	f := cmd.Flags()
-	f.StringVar(&a.mode, "auth", authNone, "how users prove who they are: noauth2 believes the token (user:project), keystone asks Keystone, tokens accepts stored users and a token file, certificates has a file")
+	f.StringVar(&a.mode, "auth", authNone, "authentication: noauth2 trusts the token (user:project), keystone asks Keystone, tokens accepts stored users and a token file, certificates uses a file")
 	f.StringVar(&a.keystoneFile, "auth-keystone-file", "", "YAML file with the keys of a section keystone_authtoken: auth_url, username, password, …")
 	f.StringVar(&a.tokensFile, "auth-tokens-file", "", "YAML file with tokens for --auth tokens, beside the stored users; see \"treenode token\"")
 	f.StringVar(&a.foundingFile, "auth-founding-file", "", "file with the first users of a new cluster, which stores them once; \"treenode join\" writes it")
