@@ -93,6 +93,7 @@ func runDocument(t *testing.T, path string, least int) {
 	}
 	n := gpuFarm(t)
 	t.Setenv("TREENODE_ENDPOINTS", n.URL)
+	t.Setenv("TREENODE_RUN_DIR", t.TempDir()) // without the host file of the agent tests
 	lines := strings.Split(string(text), "\n")
 	commands := docCommands(lines)
 	if len(commands) < least {
