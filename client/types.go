@@ -114,6 +114,7 @@ type ChangedQuery = wire.ChangedQuery
 //	Digest    string
 //	Providers int
 //	Consumers int
+//	Details   int
 type Digest = wire.Digest
 
 // Result is the response to a mutation.

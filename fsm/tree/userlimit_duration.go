@@ -54,7 +54,7 @@ func (d *draft) limitDuration(uuid UUID) error {
 		latest = max(latest, granted.Until)
 	}
 	if hold.Until > latest {
-		e := durationExceeded(c.owner.user, seconds, int64(d.at-c.created)/second, int64(hold.Until-d.at)/second)
+		e := durationExceeded(c.owner.user, seconds, (int64(d.at-c.created)+second-1)/second, int64(hold.Until-d.at)/second)
 		e.Consumer = uuid.String()
 		return e
 	}

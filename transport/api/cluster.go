@@ -21,7 +21,7 @@ func (c *call) digest() (response, error) {
 	}
 	return response{body: wire.Digest{
 		State: stateOf(view), Digest: hex.EncodeToString(sum[:]),
-		Providers: view.Tree.NumProviders(), Consumers: view.Tree.NumConsumers(),
+		Providers: view.Tree.NumProviders(), Consumers: view.Tree.NumConsumers(), Details: view.Tree.NumDetails(),
 	}}, nil
 }
 

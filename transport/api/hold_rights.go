@@ -202,8 +202,12 @@ func (c *call) holdsOnlyError(action string, txn *tree.Txn, op int) *wire.Error 
 func (c *call) notOwnHoldError(txn *tree.Txn, r *fsm.Result) *wire.Error {
 	for _, conflict := range r.Refused.Conflicts {
 		if p := &txn.Preconditions[conflict.Precondition]; p.Kind == tree.ConsumerHeld {
-			if e := c.notOwnClaimError(p.Consumer, r.Index); e != nil {
+			op := slices.IndexFunc(txn.Ops, func(op tree.Op) bool { return allocates(op, p.Consumer) })
+			if e := c.notOwnClaimError(p.Consumer, r.Index); e != nil && (op < 0 || e.Code != wire.CodeConsumerNotFound) {
 				return e
+			}
+			if op >= 0 { // probably a new claim without an end
+				return c.holdsOnlyError(policy.WriteConsumers, txn, op)
 			}
 			return reject(wire.CodeForbidden, "", "the policy does not allow %s to you, and your project has no claim here that ends by itself", policy.WriteConsumers)
 		}

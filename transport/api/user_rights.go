@@ -117,3 +117,9 @@ func (c *call) notOwnClaimError(consumer tree.UUID, index uint64) *wire.Error {
 	e.Consumer = consumer.String()
 	return e
 }
+
+// allocates reports whether op gives a consumer allocations.
+func allocates(op tree.Op, consumer tree.UUID) bool {
+	claim, _ := op.(tree.Claim)
+	return slices.ContainsFunc(claim.Consumers, func(c tree.ConsumerClaim) bool { return c.Consumer == consumer && len(c.Allocations) > 0 })
+}

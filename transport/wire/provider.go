@@ -168,6 +168,8 @@ type Digest struct {
 	Digest    string `json:"digest"`
 	Providers int    `json:"providers"`
 	Consumers int    `json:"consumers"`
+	// Details is the number of consumers with details.
+	Details int `json:"details,omitempty"`
 }
 
 // Result is the response to a successful mutation.

@@ -280,6 +280,26 @@ func TestOrderWithinLimit(t *testing.T) {
 	f.want("after b has ended", f.serve(), "large")
 }
 
+// A user at their limit waits in their own order, and delays nobody else in the project.
+func TestUserLimits(t *testing.T) {
+	user := func(name string) option { return func(c *testClaim) { c.choice.Consumers[0].User = name } }
+	f := newFarm(t, 1, 8)
+	f.apply(tree.SetLimit{Project: "p", Class: gpu, Amount: 4}, tree.SetUserLimit{User: tree.EveryUser, Class: gpu, Amount: 2})
+	f.apply(tree.SetUserLimit{User: "bob", Class: tree.DurationClass, Amount: 60})
+	f.join("a", 1, user("ann"))
+	large := f.join("large", 2, user("ann"))
+	f.join("late", 1, user("ann"))
+	f.join("too large", 3, user("ann"))
+	f.join("too long", 2, user("bob"), func(c *testClaim) { c.choice.Lease, c.choice.For = 0, 61_000_000 })
+	f.join("b", 2, user("bob"))
+	f.want("at first", f.serve(), "a -too large -too long b")
+	if w := f.scheduler.Status(large); w.Cause != ForLimit || w.Limit.User != "ann" {
+		t.Errorf("the large claim waits for %+v", w)
+	}
+	f.release("a")
+	f.want("after a has ended", f.serve(), "large")
+}
+
 // Later claims of a project do not use up the limit while an earlier one waits for room.
 func TestLimitIsKeptWhileWaitingForRoom(t *testing.T) {
 	f := newFarm(t, 2, 2)

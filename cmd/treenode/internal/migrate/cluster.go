@@ -38,6 +38,8 @@ type Known struct {
 	Third bool
 	// Limits are the project limits.
 	Limits []Limit
+	// UserLimits are the limits of users.
+	UserLimits []UserLimit
 }
 
 // MovedError means that the cluster changed during every attempt to read it.
@@ -66,7 +68,7 @@ type collector struct {
 }
 
 func (k *collector) begin(digest wire.Digest, known Known) error {
-	k.contents = &Contents{ResourceClasses: customOnly(known.ResourceClasses), Traits: customOnly(known.Traits), Limits: known.Limits}
+	k.contents = &Contents{ResourceClasses: customOnly(known.ResourceClasses), Traits: customOnly(known.Traits), Limits: known.Limits, UserLimits: known.UserLimits}
 	k.known, k.at = known, atOf(digest)
 	return nil
 }
@@ -152,6 +154,10 @@ func (r *clusterReader) read(ctx context.Context) error {
 		return err
 	}
 	known.Second = known.Second || len(known.Limits) > 0
+	if known.UserLimits, err = r.userLimits(ctx); err != nil {
+		return err
+	}
+	known.Third = known.Third || len(known.UserLimits)+before.Details > 0
 	if err := r.dst.begin(before, known); err != nil {
 		return err
 	}
@@ -299,7 +305,7 @@ func providerOf(p wire.Provider) Provider {
 func consumerOf(c wire.Consumer) Consumer {
 	out := Consumer{
 		UUID: c.UUID, Project: c.Project, User: c.User, Type: c.Type, Generation: c.Generation, Allocations: c.Allocations,
-		Until: c.Until, LeaseSeconds: c.LeaseSeconds,
+		Until: c.Until, LeaseSeconds: c.LeaseSeconds, Details: c.Details,
 	}
 	for _, part := range []struct {
 		name  string

@@ -66,6 +66,7 @@ func Compare(source, target *Contents, o CompareOptions) []Difference {
 	compareAll(c, kindConsumer, source.Consumers, target.Consumers,
 		func(p Consumer) (string, string) { return p.UUID, "" }, c.compareConsumer)
 	compareLimits(c, source.Limits, target.Limits)
+	compareUserLimits(c, source.UserLimits, target.UserLimits)
 	return c.diffs
 }
 

@@ -29,6 +29,8 @@ type Contents struct {
 	Consumers []Consumer
 	// Limits is sorted by project and class.
 	Limits []Limit
+	// UserLimits is sorted by user and class.
+	UserLimits []UserLimit
 	// Faults describes data in the service that is inconsistent or cannot be
 	// copied.
 	Faults []string
@@ -81,6 +83,9 @@ type Consumer struct {
 	// Until or LeaseSeconds is set if the claim expires.
 	Until        *time.Time `json:"until,omitempty"`
 	LeaseSeconds int64      `json:"lease_seconds,omitempty"`
+	// Details are copied with a new consumer. They are not compared, because a difference in them is no
+	// reason to release a claim.
+	Details *wire.ConsumerDetails `json:"details,omitempty"`
 }
 
 // expires reports whether the claim has an end time or a lease.

@@ -98,12 +98,14 @@ func NewPlan(source, target *Contents, known Known, o PlanOptions) (*Plan, error
 	}
 	p.planNames()
 	p.liftLimits()
+	p.liftUserLimits()
 	p.planReleases()
 	p.planRemovals("what goes", false)
 	p.planProviders()
 	p.planConsumers()
 	p.planCordons()
 	p.setLimits()
+	p.setUserLimits()
 	p.planInventoryRemovals()
 	p.planRemovals("the rest of what goes", true)
 	p.planGenerations()
@@ -121,6 +123,8 @@ type planner struct {
 
 	limits map[limitKey]int64 // the target's limits, except lifted ones
 	lifted []Limit
+
+	liftedUserLimits []UserLimit
 
 	sourceProviders map[string]Provider // by UUID
 	targetProviders map[string]Provider // by UUID
@@ -378,7 +382,7 @@ func (p *planner) claimOps(c Consumer) []wire.Op {
 		after = append(after, wire.Op{PutInventories: &wire.ChangeInventories{Provider: a.Provider, Inventories: exact}})
 	}
 	claim := wire.Op{Claim: &wire.Claim{Consumers: []wire.ConsumerClaim{{
-		UUID: c.UUID, Project: c.Project, User: c.User, Type: c.Type, Allocations: c.Allocations,
+		UUID: c.UUID, Project: c.Project, User: c.User, Type: c.Type, Allocations: c.Allocations, Details: c.Details,
 	}}}}
 	before = append(append(before, claim), p.expiryOps(&c)...)
 	return append(before, after...)

@@ -11,7 +11,7 @@ const (
 	// formatVersion2 is for streams with cordons, limits or expiring claims.
 	formatVersion2 = 2
 	// formatVersion3 is for streams with a claim that has both a lease and an end
-	// time.
+	// time, with details of a claim, or with limits of users.
 	formatVersion3 = 3
 
 	// maxLineBytes limits a line. It allows for a provider with very many named
@@ -35,19 +35,21 @@ type Footer struct {
 	Providers       int `json:"providers"`
 	Consumers       int `json:"consumers"`
 	Limits          int `json:"limits,omitempty"`
+	UserLimits      int `json:"user_limits,omitempty"`
 	// SHA256 is the hexadecimal hash of all bytes before the footer's line.
 	SHA256 string `json:"sha256"`
 }
 
 // line is one line of the stream. Exactly one field is set.
 type line struct {
-	Header        *Header   `json:"header,omitempty"`
-	ResourceClass *string   `json:"resource_class,omitempty"`
-	Trait         *string   `json:"trait,omitempty"`
-	Provider      *Provider `json:"provider,omitempty"`
-	Consumer      *Consumer `json:"consumer,omitempty"`
-	Limit         *Limit    `json:"limit,omitempty"`
-	Footer        *Footer   `json:"footer,omitempty"`
+	Header        *Header    `json:"header,omitempty"`
+	ResourceClass *string    `json:"resource_class,omitempty"`
+	Trait         *string    `json:"trait,omitempty"`
+	Provider      *Provider  `json:"provider,omitempty"`
+	Consumer      *Consumer  `json:"consumer,omitempty"`
+	Limit         *Limit     `json:"limit,omitempty"`
+	UserLimit     *UserLimit `json:"user_limit,omitempty"`
+	Footer        *Footer    `json:"footer,omitempty"`
 }
 
 // section is a part of the stream. Sections appear in this order.
@@ -60,6 +62,7 @@ const (
 	sectionProvider
 	sectionConsumer
 	sectionLimit
+	sectionUserLimit
 	sectionFooter
 )
 
@@ -68,7 +71,7 @@ const (
 func (l *line) section() section {
 	found := section(0)
 	for i, set := range []bool{
-		l.Header != nil, l.ResourceClass != nil, l.Trait != nil, l.Provider != nil, l.Consumer != nil, l.Limit != nil, l.Footer != nil,
+		l.Header != nil, l.ResourceClass != nil, l.Trait != nil, l.Provider != nil, l.Consumer != nil, l.Limit != nil, l.UserLimit != nil, l.Footer != nil,
 	} {
 		if set && found != 0 {
 			return 0

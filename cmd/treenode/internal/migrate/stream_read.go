@@ -123,11 +123,11 @@ func (r *streamReader) parseLine(text []byte, sum string) error {
 	p := l.section()
 	switch {
 	case p == 0:
-		return errors.New("it should be exactly one of header, resource_class, trait, provider, consumer, limit, footer")
+		return errors.New("it should be exactly one of header, resource_class, trait, provider, consumer, limit, user_limit, footer")
 	case r.section == 0 && p != sectionHeader:
 		return errors.New("the first line should be a header")
 	case p < r.section || p == r.section && p == sectionHeader:
-		return errors.New("it is out of order: header, resource classes, traits, providers, consumers, limits, footer")
+		return errors.New("it is out of order: header, resource classes, traits, providers, consumers, limits, user limits, footer")
 	}
 	r.section = p
 	return r.addLine(l, sum)
@@ -183,8 +183,10 @@ func (r *streamReader) addLine(l line, sum string) error {
 		return r.consumer(*l.Consumer)
 	case l.Limit != nil:
 		return r.limit(*l.Limit)
+	case l.UserLimit != nil:
+		return r.userLimit(*l.UserLimit)
 	}
-	want := Footer{len(c.ResourceClasses), len(c.Traits), len(c.Providers), len(c.Consumers), len(c.Limits), sum}
+	want := Footer{len(c.ResourceClasses), len(c.Traits), len(c.Providers), len(c.Consumers), len(c.Limits), len(c.UserLimits), sum}
 	if have := *l.Footer; have != want {
 		if have.SHA256 = want.SHA256; have != want {
 			return fmt.Errorf("the footer counts other lines than there are: %s", c.Counts())
@@ -254,6 +256,9 @@ func (r *streamReader) consumer(c Consumer) error {
 	}
 	if c.Until != nil && c.LeaseSeconds != 0 && r.version < formatVersion3 || c.LeaseSeconds < 0 || c.LeaseSeconds > wire.LeaseSecondsMax {
 		return fmt.Errorf("consumer %s has an end that can't be", c.UUID)
+	}
+	if c.Details != nil && r.version < formatVersion3 {
+		return fmt.Errorf("consumer %s has details, which version %d of the format does not have", c.UUID, r.version)
 	}
 	seenProviders := map[string]bool{}
 	for _, a := range c.Allocations {

@@ -41,7 +41,8 @@ type exporter struct {
 	lines    []span // positions in deferred, by topoSorter index
 	buf      []byte // reused to read a deferred line
 
-	limits []Limit
+	limits     []Limit
+	userLimits []UserLimit
 }
 
 // span is the position of a line in a spool.
@@ -58,7 +59,7 @@ func (e *exporter) begin(digest wire.Digest, known Known) error {
 	e.streamWriter = newStreamWriter(to)
 	e.order, e.lines = newTopoSorter(digest.Providers), nil
 	e.deferred.Empty()
-	e.limits = known.Limits
+	e.limits, e.userLimits = known.Limits, known.UserLimits
 	version := formatVersion
 	if known.Second {
 		version = formatVersion2
@@ -116,6 +117,12 @@ func (e *exporter) finish() error {
 	for _, l := range e.limits {
 		e.count.Limits++
 		if err := e.writeLine(line{Limit: &l}); err != nil {
+			return err
+		}
+	}
+	for _, l := range e.userLimits {
+		e.count.UserLimits++
+		if err := e.writeLine(line{UserLimit: &l}); err != nil {
 			return err
 		}
 	}

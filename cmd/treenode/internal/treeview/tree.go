@@ -28,6 +28,25 @@ type Options struct {
 	// Below is the descendant count from Sum. If it is set, Tree also shows free
 	// capacity and the number of descendants.
 	Below map[string]int
+	// Holders are the labels of the claims to name after each inventory.
+	Holders map[Inventory][]string
+}
+
+// Inventory identifies an inventory by its provider's UUID and its class.
+type Inventory struct{ Provider, Class string }
+
+// maxHolders is how many holders of one inventory are named.
+const maxHolders = 3
+
+func formatHolders(labels []string) string {
+	if len(labels) == 0 {
+		return ""
+	}
+	named := "  " + Printable(strings.Join(labels[:min(len(labels), maxHolders)], ", "))
+	if more := len(labels) - maxHolders; more > 0 {
+		named += " and " + strconv.Itoa(more) + " more"
+	}
+	return named
 }
 
 // glyphs are the characters used for branches and bars.
@@ -182,7 +201,7 @@ func (d *renderer) formatProvider(p *wire.Provider, hasChildren bool) string {
 	}
 	lines := []string{header}
 	for _, class := range slices.Sorted(maps.Keys(p.Inventories)) {
-		lines = append(lines, indent+d.formatInventory(class, p.Inventories[class]))
+		lines = append(lines, indent+d.formatInventory(class, p.Inventories[class])+formatHolders(d.Holders[Inventory{p.UUID, class}]))
 	}
 	if d.Traits {
 		for _, trait := range p.Traits {

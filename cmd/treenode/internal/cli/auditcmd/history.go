@@ -27,8 +27,8 @@ func NewHistory() *cobra.Command {
 		Long: "Show who did what to a provider, a consumer or a project's consumers, with the values before and\n" +
 			"after, the newest last. Objects that are gone are found by their former name or their UUID. If names\n" +
 			"collide, say provider:web, consumer:web or project:web.\n\n" +
-			"You need to be an administrator. The answer comes from one node's audit, and says since when that\n" +
-			"node knows; ask another node with --endpoint.",
+			"Administrators see everything, and users their own claims. The answer comes from one node's audit, and\n" +
+			"says since when that node knows; ask another node with --endpoint.",
 		Example: "  treenode history host-17 --since 24h\n" +
 			"  treenode history web --since yesterday\n" +
 			"  treenode history 5f0c2a9e-1c7d-4d1e-9a51-0e6f3c8b2d10 -o json\n" +

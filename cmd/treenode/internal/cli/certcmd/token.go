@@ -35,7 +35,7 @@ func (b *identityFlags) add(cmd *cobra.Command) {
 	f := cmd.Flags()
 	f.StringVar(&b.user, "user", "", "id of the token's user")
 	f.StringVar(&b.project, "project", "", "id of the project that the roles are in")
-	f.StringSliceVar(&b.roles, "roles", nil, "roles of the user, comma-separated: admin, service, reader or those of a policy file")
+	f.StringSliceVar(&b.roles, "roles", nil, "roles, comma-separated: user, member, reader, service, admin, or those of a policy file")
 	f.BoolVar(&b.system, "system", false, "the roles hold for the whole deployment, not for one project")
 	f.DurationVar(&b.lifetime, "lifetime", 0, "how long the token is valid; 0 for ever")
 }
@@ -63,8 +63,9 @@ func newTokenNew() *cobra.Command {
 		Short: "Make a token, and its entry for the file",
 		Long: "Make a token, and its entry for the file of serve --auth-tokens-file. The token is shown once: the\n" +
 			"entry holds only its hash. With --file the entry is put at the end of that file, which is made if it is not\n" +
-			"there; a running node takes it in within a second.",
-		Example: "  treenode token new --user nova --project service --roles service --file tokens.yaml\n" +
+			"there; a running node takes it in within a second.\n\n" + rolesHelp,
+		Example: "  treenode token new --user ann --project vision --roles user --file tokens.yaml\n" +
+			"  treenode token new --user nova --project service --roles service --file tokens.yaml\n" +
 			"  treenode token new --user watch --system --roles reader --lifetime 8760h",
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -73,6 +74,7 @@ func newTokenNew() *cobra.Command {
 			if err != nil {
 				return err
 			}
+			b.warnOfRoles(cmd.ErrOrStderr())
 			if file != "" {
 				if err := appendEntry(file, e); err != nil {
 					return cmdutil.Usagef("file: %w", err)
@@ -112,6 +114,7 @@ func newTokenHash() *cobra.Command {
 			if e, err = b.fillEntry(e); err != nil {
 				return err
 			}
+			b.warnOfRoles(cmd.ErrOrStderr())
 			return WriteTokenEntry(cmd.OutOrStdout(), e)
 		},
 	}

@@ -120,6 +120,7 @@ func claimReplace() *cobra.Command {
 }
 
 func sendClaim(ctx context.Context, s *remote.Session, claim wire.ConsumerClaim, name string, forSeconds int64, args []string) error {
+	claim.Details = cmdutil.LoginDetails()
 	for _, arg := range args {
 		a, err := parseAllocation(arg)
 		if err != nil {
@@ -207,7 +208,7 @@ func claimShow() *cobra.Command {
 			}
 			return s.Show(names.WithNames(c), func(out io.Writer) error {
 				rows := [][]string{
-					{"consumer", c.UUID}, {"project", c.Project}, {"user", c.User}, {"type", remote.ConsumerType(c)}, {"generation", render.Number(c.Generation)},
+					{"consumer", c.UUID}, {"project", c.Project}, {"user", c.Person()}, {"type", remote.ConsumerType(c)}, {"generation", render.Number(c.Generation)},
 					{"created", c.CreatedAt.Format(time.RFC3339)}, {"updated", c.UpdatedAt.Format(time.RFC3339)},
 				}
 				if c.CreatedAt.IsZero() { // project members see only the first fields
@@ -218,6 +219,9 @@ func claimShow() *cobra.Command {
 				}
 				if ends := remote.EndText(&c, time.Now()); ends != "" {
 					rows = append(rows, []string{"ends", ends})
+				}
+				if d := c.Details; d != nil && d.Command != "" {
+					rows = append(rows, []string{"command", d.Command}, []string{"process", render.Number(d.PID) + " on " + d.Host})
 				}
 				for _, a := range c.Allocations {
 					rows = append(rows, []string{"claim", names.Label(a.Provider, uuids) + ":" + remote.AllocationText(a)})

@@ -38,7 +38,7 @@ func findAndClaim(ctx context.Context, s *remote.Session, q *search.ClaimFlags, 
 	lastStatus := ""
 	claim := wire.FindClaim{
 		Question: query, Count: int64(q.Count), Name: name, Project: owner.Project, User: owner.User, Type: owner.Type, Spread: q.Spread, Together: q.Together,
-		ForSeconds: forSeconds,
+		ForSeconds: forSeconds, Details: cmdutil.LoginDetails(),
 	}
 	if err := s.ResolveTermsIn(ctx, &claim); err != nil {
 		return err

@@ -3,6 +3,7 @@ package claimcmd
 import (
 	"context"
 	"io"
+	"slices"
 
 	"github.com/spf13/cobra"
 
@@ -10,6 +11,8 @@ import (
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/completion"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/remote"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/render"
+	"github.com/treenode/treenode/transport/wire"
 )
 
 // consumerList is the JSON output for a list of consumers.
@@ -76,6 +79,12 @@ func claimList() *cobra.Command {
 			return s.Show(shown, func(out io.Writer) error {
 				if err := remote.PrintClaims(out, list, names, filter, uuids); err != nil {
 					return err
+				}
+				if !uuids && slices.ContainsFunc(list, func(c wire.Consumer) bool { return c.Name == "" && remote.HasCommand(&c) }) {
+					render.Linef(out, "\nTo extend or release a job that has no name, get its UUID with --uuids.")
+				}
+				if ok {
+					render.Linef(out, "\nThis list has only your project's claims that end. The role user sees all claims.")
 				}
 				if !more {
 					return nil

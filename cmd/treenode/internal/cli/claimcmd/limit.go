@@ -2,14 +2,17 @@ package claimcmd
 
 import (
 	"context"
-	"io"
+	"errors"
+	"fmt"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 
+	"github.com/treenode/treenode/client"
+	"github.com/treenode/treenode/cluster/input"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/remote"
-	"github.com/treenode/treenode/cmd/treenode/internal/cli/render"
 	"github.com/treenode/treenode/cmd/treenode/internal/quantity"
 	"github.com/treenode/treenode/transport/wire"
 )
@@ -18,91 +21,185 @@ import (
 func NewLimit() *cobra.Command {
 	return remote.AddFlags(cmdutil.Group(&cobra.Command{
 		Use:   "limit",
-		Short: "Limit how much a project may hold",
-		Long: "Limit how much of a class the consumers of a project may hold together. Claims beyond it are refused, but for\n" +
-			"those of the Placement API, which count all the same.",
-		Example: "  treenode limit set ml PGPU=10\n  treenode limit list",
+		Short: "Limit how much a project or a user may hold",
+		Long: "Limit how much of a class a project or a user may hold, and how long a user's claims may last. Claims beyond\n" +
+			"a limit are refused. Those of the Placement API count, but are never refused.",
+		Example: "  treenode limit set ml PGPU=10\n  treenode limit set --user ann PGPU=4\n  treenode limit list",
 	}, limitSet(), limitList(), limitRemove()))
 }
 
+// limitOwner is the project or the user whose limits a command changes.
+type limitOwner struct {
+	project, user string
+	everyUser     bool
+}
+
+func (o *limitOwner) addFlags(cmd *cobra.Command) {
+	cmd.Flags().StringVar(&o.user, "user", "", "in place of PROJECT: the limits of this user, across all projects")
+	cmd.Flags().BoolVar(&o.everyUser, "every-user", false, "in place of PROJECT: the default for each user without a limit of their own")
+	cmdutil.IgnoreEnvironment(cmd, "user", "every-user")
+}
+
+// parse takes the project from args unless a flag names a user, and returns the other arguments.
+func (o *limitOwner) parse(ctx context.Context, s *remote.Session, args []string) ([]string, error) {
+	switch forUser := s.Cmd.Flags().Changed("user"); {
+	case forUser && o.everyUser:
+		return nil, cmdutil.Usagef("--user and --every-user: give one of them")
+	case forUser && o.user == "":
+		return nil, cmdutil.Usagef("user: the name is empty")
+	case forUser:
+		o.user = s.ResolveTerms(ctx, "user", []string{o.user})[0]
+	case o.everyUser:
+		o.user = wire.EveryUser
+	case len(args) < 2:
+		return nil, cmdutil.Usagef("a PROJECT, --user NAME or --every-user is needed before the classes")
+	default:
+		o.project, args = s.ResolveTerms(ctx, "project", args[:1])[0], args[1:]
+	}
+	return args, nil
+}
+
+// class returns the resource class that a word means, or wire.DurationClass.
+func (o *limitOwner) class(ctx context.Context, s *remote.Session, word string) (string, error) {
+	switch {
+	case !strings.EqualFold(word, wire.DurationClass):
+		return s.ResolveTerms(ctx, "class", []string{strings.ToUpper(word)})[0], nil
+	case o.user != "":
+		return wire.DurationClass, nil
+	}
+	if class := s.ResolveTerms(ctx, "class", []string{word})[0]; class != word {
+		return class, nil // CUSTOM_DURATION exists
+	}
+	return "", cmdutil.Usagef("a duration is a limit of users: use --user NAME or --every-user in place of the project")
+}
+
+// op returns the operation that sets a limit, or removes it if limit is nil.
+func (o *limitOwner) op(class string, limit *int64) wire.Op {
+	if o.user != "" {
+		return wire.Op{SetUserLimit: &wire.SetUserLimit{User: o.user, ResourceClass: class, Limit: limit}}
+	}
+	return wire.Op{SetLimit: &wire.SetLimit{Project: o.project, ResourceClass: class, Limit: limit}}
+}
+
 func limitSet() *cobra.Command {
-	return remote.AddMutationFlags(&cobra.Command{
-		Use:   "set PROJECT CLASS=AMOUNT[,CLASS=AMOUNT]...",
-		Short: "Set how much a project may hold, and leave its other limits",
-		Long: "Set how much of these classes a project may hold. It takes nothing away: a project that holds more can\n" +
-			"claim again once it holds less. Amounts may have a unit: MEMORY_MB=2TiB.",
-		Example: "  treenode limit set ml PGPU=10\n  treenode limit set ml PGPU=10,MEMORY_MB=2TiB",
-		Args:    cobra.MinimumNArgs(2),
+	var owner limitOwner
+	cmd := &cobra.Command{
+		Use:   "set [PROJECT] CLASS=AMOUNT[,CLASS=AMOUNT]...",
+		Short: "Set how much a project or a user may hold, and leave other limits",
+		Long: "Set how much of these classes a project or a user may hold. It takes nothing away: whoever holds more can\n" +
+			"claim again once they hold less. Amounts may have a unit: MEMORY_MB=2TiB.\n\n" +
+			"For users, duration=48h limits how long each claim that ends may last, counted from its start. It also\n" +
+			"limits \"claim extend\", and stops jobs of \"treenode run\".",
+		Example: "  treenode limit set ml PGPU=10,MEMORY_MB=2TiB\n  treenode limit set --every-user PGPU=2,duration=48h\n  treenode limit set --user ann PGPU=4",
+		Args:    cobra.MinimumNArgs(1),
 		RunE: remote.Run(func(ctx context.Context, s *remote.Session, args []string) error {
+			args, err := owner.parse(ctx, s, args)
+			if err != nil {
+				return err
+			}
 			var ops []wire.Op
-			for _, item := range quantity.Split(strings.Join(args[1:], ",")) {
-				class, text, ok := strings.Cut(item, "=")
-				if !ok || class == "" {
+			for _, item := range quantity.Split(strings.Join(args, ",")) {
+				word, text, ok := strings.Cut(item, "=")
+				if !ok || word == "" {
 					return cmdutil.Usagef("%q is not of the form CLASS=AMOUNT, such as PGPU=10", item)
 				}
-				class = strings.ToUpper(class)
-				amount, err := quantity.Parse(class, text, quantity.Down)
-				if err != nil {
-					return cmdutil.AmountError(class, err)
-				}
-				ops = append(ops, wire.Op{SetLimit: &wire.SetLimit{Project: args[0], ResourceClass: class, Limit: &amount}})
-			}
-			return changeLimits(ctx, s, ops)
-		}),
-	})
-}
-
-func limitRemove() *cobra.Command {
-	return remote.AddMutationFlags(&cobra.Command{
-		Use:     "remove PROJECT CLASS...",
-		Short:   "Let a project hold as much as it wants of a class",
-		Example: "  treenode limit remove ml PGPU",
-		Args:    cobra.MinimumNArgs(2),
-		RunE: remote.Run(func(ctx context.Context, s *remote.Session, args []string) error {
-			var ops []wire.Op
-			for _, class := range args[1:] {
-				ops = append(ops, wire.Op{SetLimit: &wire.SetLimit{Project: args[0], ResourceClass: class}})
-			}
-			return changeLimits(ctx, s, ops)
-		}),
-	})
-}
-
-// changeLimits applies ops atomically.
-func changeLimits(ctx context.Context, s *remote.Session, ops []wire.Op) error {
-	if err := s.ResolveTermsIn(ctx, &ops); err != nil {
-		return err
-	}
-	if only := ops[0].SetLimit; len(ops) == 1 && only.Limit == nil {
-		return s.ShowResult(s.RemoveLimit(ctx, only.Project, only.ResourceClass))
-	} else if len(ops) == 1 { // needs no permission for transactions
-		return s.ShowResult(s.SetLimit(ctx, only.Project, only.ResourceClass, *only.Limit))
-	}
-	s.GeneratedOps = true
-	return s.ShowResult(s.Txn(ctx, wire.Txn{Ops: ops}))
-}
-
-func limitList() *cobra.Command {
-	return &cobra.Command{
-		Use:     "list [PROJECT]",
-		Short:   "List what projects may hold, and what they do",
-		Example: "  treenode limit list\n  treenode limit list ml",
-		Args:    cobra.MaximumNArgs(1),
-		RunE: remote.Run(func(ctx context.Context, s *remote.Session, args []string) error {
-			all := []wire.Limit{}
-			for l, err := range s.Limits(ctx, strings.Join(s.ResolveTerms(ctx, "project", args), "")) {
+				class, err := owner.class(ctx, s, word)
 				if err != nil {
 					return err
 				}
-				all = append(all, l)
-			}
-			return s.Show(all, func(out io.Writer) error {
-				rows := make([][]string, len(all))
-				for i, l := range all {
-					rows[i] = []string{l.Project, l.ResourceClass, render.Number(l.Used), render.Number(l.Limit)}
+				amount, err := parseLimit(class, text)
+				if err != nil {
+					return err
 				}
-				return render.Table(out, []string{"project", "class", "holds", "may hold"}, rows)
-			})
+				ops = append(ops, owner.op(class, &amount))
+			}
+			warning := owner.warning(ctx, s)
+			if err := changeLimits(ctx, s, ops); err != nil || warning == "" {
+				return err
+			}
+			fmt.Fprintln(s.Cmd.ErrOrStderr(), warning)
+			return nil
 		}),
 	}
+	owner.addFlags(cmd)
+	return remote.AddMutationFlags(cmd)
+}
+
+// parseLimit parses an amount of a class, or a duration in seconds.
+func parseLimit(class, text string) (int64, error) {
+	if class != wire.DurationClass {
+		amount, err := quantity.Parse(class, text, quantity.Down)
+		if err != nil {
+			return 0, cmdutil.AmountError(class, err)
+		}
+		return amount, nil
+	}
+	d, err := input.Duration(text)
+	if err != nil {
+		return 0, cmdutil.Usagef("duration: %w", err)
+	}
+	if d < time.Second || d > wire.ForSecondsMax*time.Second {
+		return 0, cmdutil.Usagef("duration: %s is not from 1 second to 10 years", text)
+	}
+	return int64(d / time.Second), nil
+}
+
+func limitRemove() *cobra.Command {
+	var owner limitOwner
+	cmd := &cobra.Command{
+		Use:     "remove [PROJECT] CLASS...",
+		Short:   "Remove limits of a project or a user",
+		Long:    "Remove limits of a project or a user. The default for every user then applies to that user.",
+		Example: "  treenode limit remove ml PGPU\n  treenode limit remove --user ann PGPU duration",
+		Args:    cobra.MinimumNArgs(1),
+		RunE: remote.Run(func(ctx context.Context, s *remote.Session, args []string) error {
+			args, err := owner.parse(ctx, s, args)
+			if err != nil {
+				return err
+			}
+			var ops []wire.Op
+			for _, word := range args {
+				class, err := owner.class(ctx, s, word)
+				if err != nil {
+					return err
+				}
+				ops = append(ops, owner.op(class, nil))
+			}
+			return changeLimits(ctx, s, ops)
+		}),
+	}
+	owner.addFlags(cmd)
+	return remote.AddMutationFlags(cmd)
+}
+
+// changeLimits applies the operations atomically. A single one uses its own route, which does not need
+// the right to make transactions.
+func changeLimits(ctx context.Context, s *remote.Session, ops []wire.Op) error {
+	var result wire.Result
+	var err error
+	switch project, user := ops[0].SetLimit, ops[0].SetUserLimit; {
+	case len(ops) > 1:
+		s.GeneratedOps = true
+		result, err = s.Client.Txn(ctx, wire.Txn{Ops: ops})
+	case user != nil && user.Limit == nil:
+		result, err = s.RemoveUserLimit(ctx, user.User, user.ResourceClass)
+	case user != nil:
+		result, err = s.SetUserLimit(ctx, user.User, user.ResourceClass, *user.Limit)
+	case project.Limit == nil:
+		result, err = s.RemoveLimit(ctx, project.Project, project.ResourceClass)
+	default:
+		result, err = s.SetLimit(ctx, project.Project, project.ResourceClass, *project.Limit)
+	}
+	if ops[0].SetUserLimit != nil {
+		err = explainOldNode(err)
+	}
+	return s.ShowResult(result, err)
+}
+
+// explainOldNode rewords the error of a node that has no routes for user limits.
+func explainOldNode(err error) error {
+	if e, ok := errors.AsType[*client.Error](err); ok && e.Code == wire.CodeNotFound {
+		e.Message = "this node runs a version without limits for users; upgrade all members of the cluster first"
+	}
+	return err
 }

@@ -26,7 +26,7 @@ func ApplyEnvironment(cmd *cobra.Command) error {
 	cmd.Flags().VisitAll(func(f *pflag.Flag) {
 		variable := variableOf(f.Name)
 		value := input.Variable(os.Getenv(variable))
-		if value == "" || f.Changed || f.Name == "help" || firstErr != nil || IsJobVariable(variable) {
+		if value == "" || f.Changed || f.Name == "help" || firstErr != nil || IsJobVariable(variable) || f.Annotations[ignoreEnvironment] != nil {
 			return
 		}
 		if err := parseAndSet(cmd, f, value); err != nil {
@@ -37,6 +37,17 @@ func ApplyEnvironment(cmd *cobra.Command) error {
 		return firstErr
 	}
 	return trimLists(cmd)
+}
+
+// ignoreEnvironment is the annotation that IgnoreEnvironment sets.
+const ignoreEnvironment = "ignore-environment"
+
+// IgnoreEnvironment keeps variables from setting flags that change what a command's arguments mean.
+// TREENODE_USER, for example, is often set for all commands.
+func IgnoreEnvironment(cmd *cobra.Command, flags ...string) {
+	for _, name := range flags {
+		cmd.Flags().Lookup(name).Annotations = map[string][]string{ignoreEnvironment: {}}
+	}
 }
 
 func variableOf(flag string) string {

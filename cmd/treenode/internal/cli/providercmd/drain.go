@@ -1,7 +1,6 @@
 package providercmd
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -240,7 +239,7 @@ func (d *drain) awaitEmpty(ctx context.Context, left []wire.Consumer) ([]wire.Co
 func describeHolders(left []wire.Consumer) string {
 	var names []string
 	for _, c := range left[:min(len(left), maxHoldersNamed)] {
-		names = append(names, treeview.Printable(cmp.Or(c.Name, c.UUID)))
+		names = append(names, treeview.Printable(c.Label()))
 	}
 	text := strings.Join(names, ", ")
 	if more := len(left) - len(names); more > 0 {

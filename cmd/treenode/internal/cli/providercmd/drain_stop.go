@@ -1,7 +1,6 @@
 package providercmd
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -37,7 +36,7 @@ type stoppingHolder struct {
 // newStoppingHolder returns how long to wait for the holder of a claim that was just reduced. It
 // reports false if "treenode run" can't be using the claim's devices.
 func newStoppingHolder(before wire.Consumer, hasRest bool) (stoppingHolder, bool) {
-	h := stoppingHolder{uuid: before.UUID, name: cmp.Or(before.Name, before.UUID), lease: time.Duration(before.LeaseSeconds) * time.Second}
+	h := stoppingHolder{uuid: before.UUID, name: before.Label(), lease: time.Duration(before.LeaseSeconds) * time.Second}
 	switch {
 	case h.lease != 0 && hasRest:
 		h.hasRest, h.deadline = true, time.Now().Add(h.lease+leaseEndDelay)

@@ -43,6 +43,12 @@ func NewTree() *cobra.Command {
 			}
 			if depth >= 0 {
 				list, o.Below = treeview.Sum(list, depth)
+			} else if s.Format == "table" && len(list) > 0 {
+				below := ""
+				if len(args) > 0 {
+					below = list[0].UUID
+				}
+				o.Holders = treeHolders(ctx, s, list, below)
 			}
 			return s.Show(providerList{list}, func(out io.Writer) error {
 				if len(list) == 0 && render.IsTerminal(out) {

@@ -77,7 +77,19 @@ func (s *Session) advice(e *client.WireError) string {
 			return "What is left: " + forProvider("treenode inventory list")
 		}
 	case wire.CodeLimitExceeded:
-		if l := e.Limit; l != nil && len(l.Holders) > 0 {
+		switch l := e.Limit; {
+		case l == nil:
+		case l.ResourceClass == wire.DurationClass && l.Used >= l.Limit.Limit:
+			return "Its time is used up: make a new claim."
+		case l.ResourceClass == wire.DurationClass:
+			left := time.Duration(l.Limit.Limit-l.Used) * time.Second
+			if l.Used > 0 && left > 2*time.Minute { // time passes until the next try
+				left = (left - time.Minute).Truncate(time.Minute)
+			}
+			return "Use --for " + exactDuration(left) + " or less."
+		case len(l.Holders) > 0 && l.User != "":
+			return "Who holds it: treenode claim list --user " + render.ShellQuote(l.User) + " --class " + l.ResourceClass
+		case len(l.Holders) > 0:
 			return "Who holds it: treenode claim list --project " + render.ShellQuote(l.Project) + " --class " + l.ResourceClass
 		}
 	case wire.CodeDuplicateName:

@@ -51,12 +51,16 @@ func PrintClaims(out io.Writer, list []wire.Consumer, names NameIndex, filter cl
 	for _, c := range list {
 		ends := EndText(&c, now)
 		anyExpires = anyExpires || ends != ""
+		label := cmp.Or(c.Name, c.UUID) // which other commands take; the user has a column
+		if HasCommand(&c) {
+			label = c.Label()
+		}
 		for _, a := range c.Allocations {
 			claimed := AllocationText(a)
 			if filter.Provider == "" {
 				claimed = names.Name(a.Provider) + ":" + claimed
 			}
-			rows = append(rows, []string{cmp.Or(c.Name, c.UUID), c.UUID, c.Project, c.User, ConsumerType(c), ends, claimed})
+			rows = append(rows, []string{label, c.UUID, c.Project, c.Person(), ConsumerType(c), ends, claimed})
 		}
 	}
 	var wide []string
@@ -73,6 +77,9 @@ func PrintClaims(out io.Writer, list []wire.Consumer, names NameIndex, filter cl
 	}
 	return err
 }
+
+// HasCommand reports whether a command is recorded for the claim.
+func HasCommand(c *wire.Consumer) bool { return c.Details != nil && c.Details.Command != "" }
 
 // ConsumerType returns the consumer's type, or "unknown" if it has none, as the Placement API does.
 func ConsumerType(c client.Consumer) string {
@@ -105,7 +112,7 @@ func (s *Session) LookupConsumer(ctx context.Context, ref string) (wire.Consumer
 func ConsumerWithHold(h wire.Hold) wire.Consumer {
 	c := wire.Consumer{
 		UUID: h.Consumer, Name: h.Name, Project: h.Project, User: h.User, Allocations: []wire.Allocation{},
-		Until: h.Until, GraceUntil: h.GraceUntil, LeaseSeconds: h.LeaseSeconds, Fence: h.Fence,
+		Until: h.Until, GraceUntil: h.GraceUntil, LeaseSeconds: h.LeaseSeconds, Fence: h.Fence, Details: h.Details,
 	}
 	for _, a := range h.Allocations {
 		c.Allocations = append(c.Allocations, wire.Allocation{Provider: a.Provider, Resources: a.Resources})

@@ -63,7 +63,10 @@ func (s *Session) ShowResult(result wire.Result, err error) error {
 		}
 		names := s.ChangeNames(result.Changes)
 		for i := range result.Changes {
-			b.WriteString(render.ChangeLine(&result.Changes[i], names) + "\n")
+			// The details of a claim would only lengthen the list. The history has them.
+			if c := &result.Changes[i]; c.Kind != "consumer" || !slices.Contains([]string{"login", "host", "pid", "command"}, c.Field) {
+				b.WriteString(render.ChangeLine(c, names) + "\n")
+			}
 		}
 		if result.MoreChanges > 0 {
 			fmt.Fprintf(&b, "and %d more\n", result.MoreChanges)

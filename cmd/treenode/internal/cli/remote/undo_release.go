@@ -40,6 +40,8 @@ func undoReleases(changes []wire.Change, now time.Time) string {
 			claim.User = c.Before
 		case c.Field == "type":
 			claim.Type = c.Before
+		case c.Field == "login": // the job, if there was one, has stopped
+			claim.Details = &wire.ConsumerDetails{Login: c.Before}
 		case c.Field == "name":
 			names[c.Consumer] = c.Before
 		}

@@ -3,7 +3,9 @@ package render
 import (
 	"cmp"
 	"maps"
+	"strconv"
 	"strings"
+	"time"
 
 	"github.com/treenode/treenode/cmd/treenode/internal/treeview"
 	"github.com/treenode/treenode/transport/wire"
@@ -41,6 +43,8 @@ func ChangeLine(c *wire.Change, names map[string]string) string {
 		words = append(words, value)
 	case "cordon":
 		words = append(words, c.Name, "cordoned:", value)
+	case "user_limit":
+		words = append(words, userLimitWords(c, value)...)
 	case "limit":
 		words = append(words, "limit of project", c.Field+":", c.Class, value)
 	case "user":
@@ -84,4 +88,19 @@ func DryRunHeader(r wire.Result) string {
 		return "Nothing would change."
 	}
 	return "Dry run. This would change:"
+}
+
+// userLimitWords describes a change to a user's limit, given its formatted values.
+func userLimitWords(c *wire.Change, value string) []string {
+	owner := "user " + c.Field
+	if c.Field == wire.EveryUser {
+		owner = "every user"
+	}
+	words := strings.Fields(value)
+	for i, word := range words {
+		if seconds, err := strconv.ParseInt(word, 10, 64); err == nil && c.Class == wire.DurationClass {
+			words[i] = Duration(time.Duration(seconds) * time.Second)
+		}
+	}
+	return append([]string{"limit of", owner + ":", c.Class}, words...)
 }

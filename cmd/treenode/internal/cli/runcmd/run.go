@@ -94,6 +94,7 @@ func supervise(cmd *cobra.Command, flags claimFlags, command job.Command) error 
 		return startFailure(waitCtx, err)
 	}
 	defer s.Close()
+	flags.details = cmdutil.JobDetails(os.Getppid(), command.Args) // the front, which the user started
 	claim, err := acquire(waitCtx, s, flags)
 	if err != nil {
 		return startFailure(waitCtx, err)

@@ -68,6 +68,10 @@ func acquire(ctx context.Context, s *remote.Session, o claimFlags) (*jobClaim, e
 	default:
 	}
 	c.warnAtStart()
+	c.warnOfLongestDuration()
+	if o.existing != "" {
+		c.showOnClaim(c.location.details.Hold)
+	}
 	c.warnIfSimulated()
 	warn(s, "got %s", strings.Join(allocationNames(c.held.Chosen().Allocations), " "))
 	return c, nil
@@ -86,6 +90,9 @@ func (c *jobClaim) claimNew(ctx context.Context) error {
 		return err
 	}
 	if err := c.session.ResolveTermsIn(ctx, &request); err != nil {
+		return err
+	}
+	if err := c.checkDuration(ctx, request); err != nil {
 		return err
 	}
 	w := &capacityWait{job: c, request: request}

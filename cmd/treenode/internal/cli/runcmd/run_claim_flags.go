@@ -52,6 +52,9 @@ type claimFlags struct {
 	// Set by resolve.
 	host     string    // this machine's provider; empty if unknown
 	deadline time.Time // end of the wait, unless wait is negative
+
+	// details describe the job. supervise sets them.
+	details *wire.ConsumerDetails
 }
 
 func (o *claimFlags) add(cmd *cobra.Command) {
@@ -140,7 +143,7 @@ func (o *claimFlags) request() (wire.FindClaim, error) {
 	if q.GPUs == nil && search.HasPGPU(q) {
 		q.GPUs = &wire.GPUs{} // only usable ones
 	}
-	return wire.FindClaim{Question: q, Name: o.name, Project: o.owner.Project, User: o.owner.User, Type: o.owner.Type}, err
+	return wire.FindClaim{Question: q, Name: o.name, Project: o.owner.Project, User: o.owner.User, Type: o.owner.Type, Details: o.details}, err
 }
 
 // rejectsUsableOnly reports whether a cluster may have rejected q only because it is too old to

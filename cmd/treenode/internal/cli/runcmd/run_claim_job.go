@@ -39,6 +39,8 @@ type jobClaim struct {
 	rejected []gpuenv.GPU
 	// expired replaces held.Expired if --for limits a job on an existing claim.
 	expired chan struct{}
+	// idleDetails are those to give back to the claim that --claim names; see showOnClaim.
+	idleDetails *wire.ConsumerDetails
 }
 
 // Env returns the command's whole environment.
@@ -98,6 +100,7 @@ func (c *jobClaim) Release() {
 	if c.held == nil {
 		return
 	}
+	c.hideFromClaim()
 	ctx, cancel := context.WithTimeout(context.Background(), min(c.flags.lease, releaseTimeout))
 	defer cancel()
 	switch err := c.held.Release(ctx); {

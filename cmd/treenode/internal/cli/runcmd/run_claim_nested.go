@@ -103,7 +103,7 @@ func (c *jobClaim) checkNestedWait(ctx context.Context, request wire.FindClaim, 
 	case rejection.Limit != nil:
 		limit := rejection.Limit
 		if maxAmount := limit.Limit.Limit; limit.More <= maxAmount && limit.More+totals[limit.ResourceClass] > maxAmount {
-			return errNestedWait(fmt.Sprintf("%s=%d of the project's limit of %d", limit.ResourceClass, totals[limit.ResourceClass], maxAmount))
+			return errNestedWait(fmt.Sprintf("%s=%d of a limit of %d", limit.ResourceClass, totals[limit.ResourceClass], maxAmount))
 		}
 		return nil
 	case !fitsLater(rejection):
@@ -133,6 +133,9 @@ func (w *capacityWait) bypassQueue(ctx context.Context, request wire.FindClaim, 
 	request.Ticket, o.Wait, o.BypassQueue = "", 0, true
 	held, err := w.job.session.Hold(ctx, request, o)
 	if e, ok := errors.AsType[*client.Error](err); ok && !e.IsUnknown() {
+		if e.Code == wire.CodeNothingFits && strings.Contains(e.Message, "reserved") { // the role user cannot bypass the queue
+			return nil, errNestedWait("a claim that waits for it has reserved the rest")
+		}
 		return nil, nil //nolint:nilnil // the waiting request reports any lasting problem
 	}
 	return held, err

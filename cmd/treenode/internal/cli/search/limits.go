@@ -1,7 +1,6 @@
 package search
 
 import (
-	"cmp"
 	"fmt"
 	"strings"
 
@@ -17,12 +16,16 @@ func AddProjectFlag(cmd *cobra.Command, project *string) {
 	cmd.Flags().StringVar(project, "project", "", "apply this project's limits")
 }
 
-// ExceedsText describes an exceeded limit and the project's current holders.
+// ExceedsText describes an exceeded limit and its current holders.
 func ExceedsText(l *wire.LimitExceeded) string {
-	text := fmt.Sprintf("project %s may hold %d of %s and holds %d", l.Project, l.Limit.Limit, l.ResourceClass, l.Used)
+	owner := "project " + l.Project
+	if l.User != "" {
+		owner = "user " + l.User
+	}
+	text := fmt.Sprintf("%s may hold %d of %s and holds %d", owner, l.Limit.Limit, l.ResourceClass, l.Used)
 	var held []string
 	for _, h := range l.Holders[:min(len(l.Holders), maxHoldersShown)] {
-		held = append(held, fmt.Sprintf("%d by %s", h.Amount, cmp.Or(h.Name, h.Consumer)))
+		held = append(held, fmt.Sprintf("%d by %s", h.Amount, h.Label()))
 	}
 	if held != nil {
 		text += ": " + strings.Join(held, ", ")

@@ -152,7 +152,7 @@ func holderLines(l wire.Lack, c wire.Condition) []string {
 		if more := len(h.On) - len(on); more > 0 {
 			where += fmt.Sprintf(" and %d more", more)
 		}
-		all = append(all, fmt.Sprintf("%s=%d on %s by %s since %s", c.Detail, h.Amount, where, cmp.Or(h.Name, h.Consumer), render.Clock(h.Since, time.Now())))
+		all = append(all, fmt.Sprintf("%s=%d on %s by %s since %s", c.Detail, h.Amount, where, h.Label(), render.Clock(h.Since, time.Now())))
 	}
 	rest := l.MoreHolders + int64(max(0, len(l.Holders)-maxHoldersShown))
 	switch {

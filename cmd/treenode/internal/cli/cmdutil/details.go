@@ -1,0 +1,46 @@
+package cmdutil
+
+import (
+	"os"
+	"os/user"
+	"path/filepath"
+	"strings"
+
+	"github.com/treenode/treenode/transport/wire"
+)
+
+// LoginDetails returns the details of a claim that this user makes, or nil if the login name is unknown.
+func LoginDetails() *wire.ConsumerDetails {
+	name := os.Getenv("USER") // without cgo, users from LDAP are not found
+	if u, err := user.Current(); err == nil {
+		name = u.Username
+	}
+	if name == "" {
+		return nil
+	}
+	return &wire.ConsumerDetails{Login: detail(name)}
+}
+
+// JobDetails returns the details of a claim that process pid holds for a command. Everybody may see
+// them and arguments can hold secrets, so they have only the program's base name, and its first
+// argument if that is an existing file.
+func JobDetails(pid int, args []string) *wire.ConsumerDetails {
+	command := filepath.Base(args[0])
+	if len(args) > 1 {
+		if info, err := os.Stat(args[1]); err == nil && info.Mode().IsRegular() {
+			command += " " + args[1]
+		}
+	}
+	host, _ := os.Hostname() // it is optional
+	d := &wire.ConsumerDetails{Host: detail(host), PID: int64(pid), Command: detail(command)}
+	if login := LoginDetails(); login != nil {
+		d.Login = login.Login
+	}
+	return d
+}
+
+// detail makes s valid UTF-8 within the server's limit, so that details never fail a claim.
+func detail(s string) string {
+	s = strings.ToValidUTF8(s, "?")
+	return strings.ToValidUTF8(s[:min(len(s), wire.MaxDetailBytes)], "")
+}
