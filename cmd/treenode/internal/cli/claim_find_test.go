@@ -72,7 +72,7 @@ func TestClaimFindOnOlderNode(t *testing.T) {
 	}))
 	defer older.Close()
 	_, errs, code := run(t, "", "claim", "new", "--find", "VCPU=1", "--endpoint", older.URL)
-	if code != cmdutil.ExitRejected || !strings.Contains(errs, "older program") {
+	if code != cmdutil.ExitRejected || !strings.Contains(errs, "older version") {
 		t.Errorf("exit code %d: %s", code, errs)
 	}
 }

@@ -94,7 +94,7 @@ func TestWatchWaitsAndEnds(t *testing.T) {
 func TestWatchForms(t *testing.T) {
 	store := clienttest.New(t)
 	for _, c := range []struct{ args, want string }{
-		{"--after x", "neither a cursor nor"}, {"--after other:7", "Without --after"}, {"--after 99", "Without --after"},
+		{"--after x", "neither a cursor nor"}, {"--after other:7", "Omit --after"}, {"--after 99", "Omit --after"},
 		{"--kinds claims", "allocation"}, {"--consumer web", `no consumer is called "web"`}, {"--below rack", "no provider rack"},
 	} {
 		if errs := fails(t, store, cmdutil.ExitRejected, append([]string{"watch"}, strings.Fields(c.args)...)...); !strings.Contains(errs, c.want) {

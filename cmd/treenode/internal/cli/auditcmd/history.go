@@ -36,7 +36,7 @@ func NewHistory() *cobra.Command {
 		Args: cobra.ExactArgs(1),
 		RunE: remote.Run(func(ctx context.Context, s *remote.Session, args []string) error {
 			if args[0] == "" {
-				return cmdutil.Usagef("whose history? The name is empty")
+				return cmdutil.Usagef("the name must not be empty")
 			}
 			from, err := cmdutil.ParseRecent(since, last)
 			if err != nil {
@@ -45,8 +45,8 @@ func NewHistory() *cobra.Command {
 			return showHistory(ctx, s, args[0], from, last)
 		}),
 	})
-	cmd.Flags().StringVar(&since, "since", "", "only what happened since then: "+cmdutil.SinceHelp)
-	cmd.Flags().IntVar(&last, "last", defaultLast, "how many changes to show, the newest; 0 for all")
+	cmd.Flags().StringVar(&since, "since", "", "only changes since: "+cmdutil.SinceHelp)
+	cmd.Flags().IntVar(&last, "last", defaultLast, "number of most recent changes to show; 0 for all")
 	return cmd
 }
 
@@ -89,14 +89,15 @@ func isDefiniteChange(r wire.AuditRecord) bool {
 
 // printUnknownSubject reports that no object has, or is known to have had, the requested name.
 func printUnknownSubject(s *remote.Session, out io.Writer, subject string, h *wire.History, since time.Time) error {
-	text := fmt.Sprintf("There is no provider, consumer or project %s, and was none since %s", subject, render.Timestamp(since))
+	text := fmt.Sprintf("No provider, consumer or project named %s has existed since %s", subject, render.Timestamp(since))
 	if !since.After(h.KnownSince) {
-		text = fmt.Sprintf("There is no provider, consumer or project %s, and was none since %s (index %d), where the audit of node %s begins",
+		text = fmt.Sprintf("No provider, consumer or project named %s has existed since %s (index %d), where the audit of node "+
+			"%s begins",
 			subject, render.Timestamp(h.KnownSince), h.KnownIndex, h.Node)
 	}
 	text += ".\n"
 	if unsure := len(h.Records); unsure > 0 {
-		text += fmt.Sprintf("Of %d changes and gaps since then the audit does not have everything: -o json lists them.\n", unsure)
+		text += fmt.Sprintf("The audit log is incomplete for %d changes and gaps since then: -o json lists them.\n", unsure)
 	}
 	if near := s.Suggest(subject, remote.ProviderNames); near != "" {
 		text += near + "\n"
@@ -137,7 +138,7 @@ func coverageNote(subject string, h *wire.History, since time.Time) string {
 	case h.KnownSince.IsZero():
 		return "Node " + h.Node + " knows of no change yet."
 	case h.Next != "":
-		return "There is more before that: --last 0 shows all."
+		return "There are earlier changes: --last 0 shows all."
 	case since.After(h.KnownSince) && len(h.Records) == 0:
 		return fmt.Sprintf("Nothing happened to %s since %s.", subject, render.Timestamp(since))
 	case since.After(h.KnownSince):

@@ -18,7 +18,7 @@ import (
 func NewToken() *cobra.Command {
 	return cmdutil.Group(&cobra.Command{
 		Use:     "token",
-		Short:   "Make tokens for users (serve --auth tokens)",
+		Short:   "Create tokens for users (serve --auth tokens)",
 		Example: "  treenode token new --user watch --system --roles reader",
 	}, newTokenNew(), newTokenHash())
 }
@@ -34,10 +34,10 @@ type identityFlags struct {
 func (b *identityFlags) add(cmd *cobra.Command) {
 	f := cmd.Flags()
 	f.StringVar(&b.user, "user", "", "id of the token's user")
-	f.StringVar(&b.project, "project", "", "id of the project that the roles are in")
+	f.StringVar(&b.project, "project", "", "id of the project in which the roles apply")
 	f.StringSliceVar(&b.roles, "roles", nil, "roles, comma-separated: user, member, reader, service, admin, or those of a policy file")
-	f.BoolVar(&b.system, "system", false, "the roles hold for the whole deployment, not for one project")
-	f.DurationVar(&b.lifetime, "lifetime", 0, "how long the token is valid; 0 for ever")
+	f.BoolVar(&b.system, "system", false, "apply the roles to the whole deployment instead of one project")
+	f.DurationVar(&b.lifetime, "lifetime", 0, "how long the token is valid; 0 for no expiry")
 }
 
 func (b *identityFlags) fillEntry(e statictoken.Entry) (statictoken.Entry, error) {
@@ -60,7 +60,7 @@ func newTokenNew() *cobra.Command {
 	var file string
 	cmd := &cobra.Command{
 		Use:   "new",
-		Short: "Make a token, and its entry for the file",
+		Short: "Create a token and its entry for the tokens file",
 		Long: "Make a token, and its entry for the file of serve --auth-tokens-file. The token is shown once: the\n" +
 			"entry holds only its hash. With --file the entry is put at the end of that file, which is made if it is not\n" +
 			"there; a running node takes it in within a second.\n\n" + rolesHelp,
@@ -82,12 +82,12 @@ func newTokenNew() *cobra.Command {
 				fmt.Fprintln(cmd.OutOrStdout(), token)
 				return nil
 			}
-			fmt.Fprintf(cmd.ErrOrStderr(), "The token, which is shown only now: %s\nThe entry for the file:\n", token)
+			fmt.Fprintf(cmd.ErrOrStderr(), "Token (shown only once): %s\nEntry for the tokens file:\n", token)
 			return WriteTokenEntry(cmd.OutOrStdout(), e)
 		},
 	}
 	b.add(cmd)
-	cmd.Flags().StringVar(&file, "file", "", "file to put the entry into; the output is then the token alone")
+	cmd.Flags().StringVar(&file, "file", "", "append the entry to this file and print only the token")
 	return cmd
 }
 
@@ -95,7 +95,7 @@ func newTokenHash() *cobra.Command {
 	var b identityFlags
 	cmd := &cobra.Command{
 		Use:     "hash",
-		Short:   "Make the entry for a token read from standard input",
+		Short:   "Create the entry for a token read from standard input",
 		Example: "  treenode token hash --user nova --project service --roles service # the token on standard input",
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {

@@ -33,7 +33,7 @@ func findAndClaim(ctx context.Context, s *remote.Session, q *search.ClaimFlags, 
 	}
 	query.Prefer = q.Prefer
 	if wait < 0 {
-		return cmdutil.Usagef("wait: %v is below 0", wait)
+		return cmdutil.Usagef("wait: %v must not be negative", wait)
 	}
 	lastStatus := ""
 	claim := wire.FindClaim{

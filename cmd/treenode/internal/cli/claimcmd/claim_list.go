@@ -26,9 +26,9 @@ func claimList() *cobra.Command {
 	var limit int
 	cmd := &cobra.Command{
 		Use:   "list [PROVIDER]",
-		Short: "List who has claimed what, from all providers or from some",
-		Long: "List who has claimed what: from all providers, from one, or with --below from one and all below it.\n" +
-			"\"treenode usage\" with the same flags sums it.",
+		Short: "List claims",
+		Long: "List the claims on all providers, on one provider, or with --below on a subtree. \"treenode usage\" with the same " +
+			"flags shows the totals.",
 		Example:           "  treenode claim list\n  treenode claim list node1_NUMA0\n  treenode claim list --below rack-3 --class PGPU\n  treenode claim list --project web",
 		Args:              cobra.MaximumNArgs(1),
 		ValidArgsFunction: completion.OneProvider,
@@ -37,7 +37,7 @@ func claimList() *cobra.Command {
 				filter.Provider = args[0]
 			}
 			if filter.Provider != "" && filter.Below != "" {
-				return cmdutil.Usagef("%s and --below were given: one of them is needed", filter.Provider)
+				return cmdutil.Usagef("%s and --below cannot be combined", filter.Provider)
 			}
 			if limit < 0 {
 				return cmdutil.Usagef("limit: %d is negative", limit)
@@ -96,7 +96,7 @@ func claimList() *cobra.Command {
 	}
 	f := cmd.Flags()
 	addConsumerFilterFlags(f, &filter.Project, &filter.User, &filter.Type, &filter.ResourceClass, &filter.Below)
-	f.IntVar(&limit, "limit", 0, "most consumers to show (default: all)")
+	f.IntVar(&limit, "limit", 0, "maximum number of consumers to show (default: all)")
 	remote.AddUUIDsFlag(cmd, &uuids)
 	return cmd
 }

@@ -91,7 +91,7 @@ func ApplyConfigFile(cmd *cobra.Command, path string) error {
 		if f == nil || strings.Contains(key, "-") {
 			var names []string
 			cmd.Flags().VisitAll(func(f *pflag.Flag) { names = append(names, ConfigKey(f.Name)) })
-			text := "there is no such option"
+			text := "unknown option"
 			if near := DidYouMean(Nearest(strings.ToLower(ConfigKey(key)), names)); near != "" {
 				text += "; " + near
 			}

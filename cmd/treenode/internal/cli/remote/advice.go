@@ -47,15 +47,15 @@ func (s *Session) advice(e *client.WireError) string {
 			return "Did you mean " + customName(name) + "?"
 		}
 		if name, ok := s.unknownConsumer(e); ok {
-			return cmp.Or(s.Suggest(name, ConsumerNames), "To see them all: treenode claim list")
+			return cmp.Or(s.Suggest(name, ConsumerNames), "To list them: treenode claim list")
 		}
 		if strings.HasPrefix(e.Message, "there is no field") && s.Cmd.Flags().Lookup("file") == nil { // the field came from this command, not from the user
-			return "The node that answered has an older program than this one, which can't do that yet."
+			return "The node runs an older version of treenode that does not support this."
 		}
 	case wire.CodeChangesGone:
-		return "Without --after it begins with now. What was: treenode history NAME"
+		return "Omit --after to start from now. For past changes: treenode history NAME"
 	case wire.CodeManagedByNova:
-		return "Tell Nova, whose schedulers then pass over it:\n  " + forProvider("openstack compute service set --disable --disable-reason REASON") + " nova-compute"
+		return "Disable it in Nova, so that Nova's schedulers skip it:\n  " + forProvider("openstack compute service set --disable --disable-reason REASON") + " nova-compute"
 	case wire.CodeProviderHasChild:
 		if s.Cmd.Flags().Lookup("subtree") != nil {
 			return "To remove them too, add --subtree."
@@ -63,18 +63,18 @@ func (s *Session) advice(e *client.WireError) string {
 	case wire.CodeProviderInUse, wire.CodeInventoryInUse:
 		if e.Provider != "" && s.Cmd.CommandPath() == "treenode provider remove" {
 			name := render.ShellQuote(s.Cmd.Flags().Arg(0))
-			return "To retire it, have it emptied first, and then remove it:\n  treenode drain " + name + "\n  treenode provider remove " + name + " --subtree"
+			return "Drain it first, then remove it:\n  treenode drain " + name + "\n  treenode provider remove " + name + " --subtree"
 		}
 		if e.Provider != "" {
-			return "Who uses it: " + forProvider("treenode claim list")
+			return "To see what uses it: " + forProvider("treenode claim list")
 		}
 	case wire.CodeClassInUse, wire.CodeTraitInUse:
 		if args := s.Cmd.Flags().Args(); s.Cmd.Name() == "delete" && len(args) == 1 {
-			return "Who has it: treenode provider list --" + s.Cmd.Parent().Name() + " " + render.ShellQuote(args[0])
+			return "To see which providers have it: treenode provider list --" + s.Cmd.Parent().Name() + " " + render.ShellQuote(args[0])
 		}
 	case wire.CodeCapacityExceeded:
 		if e.Provider != "" {
-			return "What is left: " + forProvider("treenode inventory list")
+			return "To see what is free: " + forProvider("treenode inventory list")
 		}
 	case wire.CodeLimitExceeded:
 		switch l := e.Limit; {
@@ -90,11 +90,11 @@ func (s *Session) advice(e *client.WireError) string {
 		case len(l.Holders) > 0 && l.User != "":
 			return "Who holds it: treenode claim list --user " + render.ShellQuote(l.User) + " --class " + l.ResourceClass
 		case len(l.Holders) > 0:
-			return "Who holds it: treenode claim list --project " + render.ShellQuote(l.Project) + " --class " + l.ResourceClass
+			return "To see the holders: treenode claim list --project " + render.ShellQuote(l.Project) + " --class " + l.ResourceClass
 		}
 	case wire.CodeDuplicateName:
 		if e.Consumer != "" {
-			return "What it holds: " + render.ShellCommand("treenode claim show", []string{name})
+			return "To see what it holds: " + render.ShellCommand("treenode claim show", []string{name})
 		}
 	default: // the message needs no hint
 	}
@@ -139,7 +139,7 @@ func (s *Session) suggestOrCreate(word string, list NameLister, kind string, isM
 	if near := s.Suggest(word, list); near != "" || word == "" || !isMutation || s.Cmd.Name() == "delete" {
 		return near
 	}
-	return "If it is a new one, create it first: treenode " + kind + " create " + customName(word)
+	return "If it is new, create it first: treenode " + kind + " create " + customName(word)
 }
 
 var invalidNameChars = lazyregexp.New(`[^A-Z0-9_]+`)

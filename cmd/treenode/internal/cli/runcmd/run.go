@@ -31,7 +31,7 @@ const defaultGrace = 10 * time.Second
 // ExitError carries the command's exit code. It is not printed.
 type ExitError struct{ Code int }
 
-func (e *ExitError) Error() string { return fmt.Sprintf("the command ended with %d", e.Code) }
+func (e *ExitError) Error() string { return fmt.Sprintf("the command exited with %d", e.Code) }
 
 // NewRun returns the "run" command.
 func NewRun() *cobra.Command {
@@ -41,12 +41,14 @@ func NewRun() *cobra.Command {
 		Use:   "run [flags] -- COMMAND [ARGUMENT]...",
 		Short: "Wait for GPUs, run a command with them, and release them",
 		Long: claimHelp + "\n\n" +
-			"Signals, the terminal and job control work as without \"treenode run\". The job is the command and all its\n" +
-			"descendants: when the command ends or is stopped, the rest get SIGTERM, and SIGKILL after --grace. The claim\n" +
-			"lasts until the last one has exited.\n\n" +
-			"Exit codes: that of the command, or 128 and the number of the signal that ended it; 122 no room in time,\n" +
-			"123 the claim was lost, 124 --for was over, 125 anything else, 126 the command can't be run, 127 there is\n" +
-			"no such command.",
+			"Signals, the terminal and job control work as without \"treenode run\". The job\n" +
+			"is the command and all its descendants: when the command exits or is stopped,\n" +
+			"the rest get SIGTERM, and SIGKILL after --grace. The claim lasts until the last\n" +
+			"one has exited.\n\n" +
+			"Exit codes: that of the command, or 128 plus the number of the signal that\n" +
+			"killed it; 122 nothing was free in time, 123 the claim was lost, 124 --for\n" +
+			"expired, 125 any other error, 126 the command can't be run, 127 command not\n" +
+			"found.",
 		Example: runExamples,
 		Args:    cobra.MinimumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -83,7 +85,7 @@ func warn(s *remote.Session, format string, args ...any) {
 // supervise claims, runs the job, and releases. It runs in the supervisor process.
 func supervise(cmd *cobra.Command, flags claimFlags, command job.Command) error {
 	if command.Grace < 0 {
-		return cmdutil.Usagef("--grace: %v is below 0", command.Grace)
+		return cmdutil.Usagef("--grace: %v must not be negative", command.Grace)
 	}
 	supervisor, waitCtx := job.Supervise(cmd.Context())
 	defer supervisor.Close()
@@ -109,7 +111,7 @@ func supervise(cmd *cobra.Command, flags claimFlags, command job.Command) error 
 	case result.Cause == job.Lost:
 		return &cmdutil.CodeError{result.Code, errors.New("the claim was lost, and the command was stopped")}
 	case result.Cause == job.Expired:
-		return &cmdutil.CodeError{result.Code, errors.New("the command was stopped when its time was over")}
+		return &cmdutil.CodeError{result.Code, errors.New("the command was stopped at its time limit")}
 	}
 	return &ExitError{result.Code}
 }

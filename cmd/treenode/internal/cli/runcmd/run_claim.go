@@ -30,7 +30,7 @@ const (
 )
 
 var (
-	errLost       = errors.New("the claim was lost before the command began")
+	errLost       = errors.New("the claim was lost before the command started")
 	errDeviceFree = errors.New("an excluded device has become free")
 )
 

@@ -33,7 +33,7 @@ const runExamples = "  treenode run --gpus 2 -- python train.py\n" +
 	"  treenode run --claim eva-notebook -- python evaluate.py\n" +
 	"  treenode run --anywhere --find CUSTOM_LICENCE=1 -- make synthesis"
 
-var errNoHost = errors.New("nothing says which provider this machine is")
+var errNoHost = errors.New("cannot tell which provider this machine is")
 
 const defaultLease = 30 * time.Second
 
@@ -65,15 +65,15 @@ func (o *claimFlags) add(cmd *cobra.Command) {
 		f.Lookup(name).Hidden = true // they apply only to multiple consumers
 	}
 	f.Lookup("find").Usage = "what the command needs: CLASS=AMOUNT[,CLASS=AMOUNT]..."
-	f.StringVar(&o.existing, "claim", "", "in place of --find: use this claim of yours on this machine, and do not release it")
-	f.StringVar(&o.name, "name", "", "a name for the claim that no other has")
-	f.DurationVar(&o.lease, "lease", defaultLease, "how long the store may hear nothing of this machine before others get what was claimed")
-	f.DurationVar(&o.maxDuration, "for", 0, "stop the command after that time (default: never)")
-	f.DurationVar(&o.wait, "wait", 0, "how long to wait for room and for locks; 0 not at all (default: as long as it takes)")
-	f.BoolVar(&o.anywhere, "anywhere", false, "claim wherever there is room, without locks: for licences and the like, not for GPUs")
+	f.StringVar(&o.existing, "claim", "", "instead of --find: use your existing claim on this machine, and do not release it")
+	f.StringVar(&o.name, "name", "", "unique name for the claim")
+	f.DurationVar(&o.lease, "lease", defaultLease, "how long this machine may be unreachable before the claim is released")
+	f.DurationVar(&o.maxDuration, "for", 0, "stop the command after this long (default: never)")
+	f.DurationVar(&o.wait, "wait", 0, "how long to wait for resources and locks; 0 to fail at once (default: no limit)")
+	f.BoolVar(&o.anywhere, "anywhere", false, "claim on any machine, without locks; for licences and similar, not for GPUs")
 	f.StringVar(&o.gpuIDs, "gpu-ids", "", "name GPUs in the command's variables by index or uuid (default: index with --gpus, if that is unambiguous)")
 	cmdutil.CompleteFlag(cmd, "gpu-ids", gpuIDsIndex, gpuIDsUUID)
-	f.StringVar(&o.dir, "run-dir", devicelock.Default, "directory where the agent tells which provider this machine is")
+	f.StringVar(&o.dir, "run-dir", devicelock.Default, "directory in which the agent records this machine's provider")
 	for _, name := range []string{"for", "wait"} {
 		f.Lookup(name).DefValue = "" // the usage text states the default
 	}
@@ -91,11 +91,11 @@ func (o *claimFlags) resolve(cmd *cobra.Command) error {
 		// The claim has no lease, so drain can't know of a longer time to stop.
 		o.lease = defaultLease
 	case o.query.Find == "" && len(o.query.Groups) == 0 && !o.query.AsksForGPUs():
-		return cmdutil.Usagef("what the command needs is missing: --gpus N, --find CLASS=AMOUNT, or --claim NAME")
+		return cmdutil.Usagef("nothing to claim: give --gpus N, --find CLASS=AMOUNT, or --claim NAME")
 	case o.query.Count != 1 || o.query.Spread != "" || o.query.Together != "":
 		return cmdutil.Usagef("a command has one claim. For several machines, use \"treenode claim new --count\", and \"treenode run --claim\" on each")
 	case o.anywhere && o.query.Below != "":
-		return cmdutil.Usagef("--anywhere and --below: give one of them")
+		return cmdutil.Usagef("--anywhere and --below cannot be combined")
 	}
 	own, err := devicelock.Dir(o.dir).Host()
 	if o.query.Below == "" && !o.anywhere {

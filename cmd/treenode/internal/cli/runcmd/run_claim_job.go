@@ -90,7 +90,7 @@ func (c *jobClaim) Expired() <-chan struct{} {
 }
 
 // ExpiredReason describes why Expired was closed.
-func (c *jobClaim) ExpiredReason() string { return "its time is over" }
+func (c *jobClaim) ExpiredReason() string { return "time limit reached" }
 
 // Release unlocks the devices and releases the claim, unless --claim named it. Call it only after
 // the job's last process has exited. If the store does not respond, the lease ends the claim.
@@ -108,7 +108,7 @@ func (c *jobClaim) Release() {
 	case client.IsRejected(err):
 		warn(c.session, "the claim was not released: %s", errorText(err))
 	default:
-		warn(c.session, "the store does not answer: it releases the claim in %v", c.flags.lease)
+		warn(c.session, "the cluster is not responding: it releases the claim in %v", c.flags.lease)
 	}
 }
 
@@ -158,8 +158,8 @@ func (c *jobClaim) reportUnconfirmed(err error) {
 	case code == wire.CodeClusterMismatch:
 		warn(s, "warning: the cluster was restored or replaced; trying to get the claim back")
 	case code == wire.CodeDeadline:
-		warn(s, "warning: the cluster has not confirmed the claim for %v; the command goes on, and treenode keeps trying", c.flags.lease)
+		warn(s, "warning: the cluster has not confirmed the claim for %v; the command keeps running, and treenode keeps trying", c.flags.lease)
 	default:
-		warn(s, "warning: %s; the command goes on, and treenode keeps trying", errorText(err))
+		warn(s, "warning: %s; the command keeps running, and treenode keeps trying", errorText(err))
 	}
 }
