@@ -26,34 +26,61 @@ func addConsumerFilterFlags(f *pflag.FlagSet, project, user, kind, class, below 
 	f.StringVar(below, "below", "", "only claims on this provider's subtree")
 }
 
+// usageParts are the values of --by without --since.
+var usageParts = []string{wire.ByProject, wire.ByUser, wire.ByType, wire.ByClass}
+
+// checkGrouping validates --by.
+func checkGrouping(by []string, hours bool) error {
+	parts := usageParts
+	if hours {
+		parts = hoursParts
+	}
+	for i, part := range by {
+		switch {
+		case part == wire.ByModel && !hours:
+			return cmdutil.Usagef("by: model is for GPU-hours; add --since 30d")
+		case !slices.Contains(parts, part):
+			return cmdutil.Usagef("by: %q is not one of %s", part, strings.Join(parts, ", "))
+		case slices.Contains(by[:i], part):
+			return cmdutil.Usagef("by: %s is given twice", part)
+		}
+	}
+	return nil
+}
+
 // NewUsage returns the "usage" command.
 func NewUsage() *cobra.Command {
 	var q wire.UsageQuery
 	var limit int
-	var after string
-	parts := []string{wire.ByProject, wire.ByUser, wire.ByType, wire.ByClass}
+	var after, since, until string
 	cmd := &cobra.Command{
 		Use:   "usage",
-		Short: "Show who holds how much: by project, user, type and class",
+		Short: "Show who holds how much, or the GPU-hours of a period",
 		Long: "Show how much of each class is claimed, or with --by who has claimed it, largest first. \"treenode claim list\" " +
 			"with the same flags lists the consumers.\n\n" +
+			"With --since, show GPU-hours by user, project or model, including claims that still run. They are " +
+			"summed from a node's audit. --class sums another class.\n\n" +
 			search.AfterHelp,
 		Example: "  treenode usage\n  treenode usage --by project --below rack-3\n  treenode usage --by project,user --class PGPU\n" +
-			"  treenode usage --by type --project web -o json",
-		Args: cobra.NoArgs,
+			"  treenode usage --by type --project web -o json\n  treenode usage --since 30d --by user\n" +
+			"  treenode usage --since 2026-01-01 --until 2026-02-01 --by project,model -o csv",
+		Args:        cobra.NoArgs,
+		Annotations: map[string]string{remote.FormatCSV: ""},
 		RunE: remote.Run(func(ctx context.Context, s *remote.Session, _ []string) error {
-			for i, by := range q.By {
-				if !slices.Contains(parts, by) {
-					return cmdutil.Usagef("by: %q is not one of %s", by, strings.Join(parts, ", "))
-				}
-				if slices.Contains(q.By[:i], by) {
-					return cmdutil.Usagef("by: %s is given twice", by)
-				}
+			hours := s.Cmd.Flags().Changed("since")
+			if !hours && s.Cmd.Flags().Changed("until") {
+				return cmdutil.Usagef("until: --since is required with it")
+			}
+			if err := checkGrouping(q.By, hours); err != nil {
+				return err
 			}
 			if limit < 1 || limit > wire.UsagesMax {
 				return cmdutil.Usagef("limit: %d is not from 1 to %d", limit, wire.UsagesMax)
 			}
 			q.Limit = int64(limit)
+			if hours {
+				return showHours(ctx, s, q, since, until)
+			}
 			var err error
 			if q.After, err = search.ReadChange(s.Cmd, after); err != nil {
 				return err
@@ -63,23 +90,38 @@ func NewUsage() *cobra.Command {
 				return err
 			}
 			return s.Show(resp, func(out io.Writer) error {
-				if err := printUsages(out, q, resp); err != nil {
+				table, notes := plainTable, out
+				if s.Format == remote.FormatCSV {
+					table, notes = render.CSV, s.Cmd.ErrOrStderr()
+				}
+				header, rows := usageTable(q, resp)
+				if err := table(out, header, rows); err != nil {
 					return err
 				}
-				return search.PrintWhatIfNote(out, q.After, after)
+				if !resp.Complete {
+					render.Linef(notes, "\nThere are more; --limit shows them.")
+				}
+				return search.PrintWhatIfNote(notes, q.After, after)
 			})
 		}),
 	}
 	f := cmd.Flags()
-	f.StringSliceVar(&q.By, "by", nil, "fields to group by, comma-separated: "+strings.Join(parts, ", ")+" (default: "+wire.ByClass+")")
+	f.StringSliceVar(&q.By, "by", nil, "fields to group by, comma-separated: "+strings.Join(usageParts, ", ")+" (default: "+wire.ByClass+
+		"); with --since "+strings.Join(hoursParts, ", ")+" (default: "+wire.ByUser+")")
+	f.StringVar(&since, "since", "", "sum GPU-hours from then on: "+cmdutil.SinceHelp)
+	f.StringVar(&until, "until", "", "end of the period, in the same forms (default: now)")
 	addConsumerFilterFlags(f, &q.Project, &q.User, &q.Type, &q.ResourceClass, &q.Below)
 	f.IntVar(&limit, "limit", 1000, "maximum number of rows")
 	search.AddAfterFlag(cmd, &after)
-	cmdutil.CompleteFlag(cmd, "by", parts...)
+	cmdutil.CompleteFlag(cmd, "by", append(slices.Clone(usageParts), wire.ByModel)...)
 	return remote.AddFlags(cmd)
 }
 
-func printUsages(out io.Writer, q wire.UsageQuery, resp wire.Usages) error {
+func plainTable(out io.Writer, header []string, rows [][]string) error {
+	return render.Table(out, header, rows)
+}
+
+func usageTable(q wire.UsageQuery, resp wire.Usages) (header []string, rows [][]string) {
 	by, what := q.By, "held"
 	if q.ResourceClass != "" && len(by) > 0 && !slices.Contains(by, wire.ByClass) {
 		what = q.ResourceClass
@@ -88,11 +130,11 @@ func printUsages(out io.Writer, q wire.UsageQuery, resp wire.Usages) error {
 		by = []string{wire.ByClass}
 	}
 	capacity := slices.ContainsFunc(resp.Usages, func(u wire.Usage) bool { return u.Capacity > 0 })
-	header := append(slices.Clone(by), "consumers", what)
+	header = append(slices.Clone(by), "consumers", what)
 	if capacity {
 		header = append(header, "of", "%")
 	}
-	rows := make([][]string, len(resp.Usages))
+	rows = make([][]string, len(resp.Usages))
 	for i, u := range resp.Usages {
 		for _, part := range by {
 			rows[i] = append(rows[i], map[string]string{
@@ -112,9 +154,5 @@ func printUsages(out io.Writer, q wire.UsageQuery, resp wire.Usages) error {
 			rows[i] = append(rows[i], render.Number(u.Capacity), share)
 		}
 	}
-	if err := render.Table(out, header, rows); err != nil || resp.Complete {
-		return err
-	}
-	_, err := fmt.Fprintln(out, "\nThere are more; --limit shows them.")
-	return err
+	return header, rows
 }

@@ -27,6 +27,24 @@ func ParseRecent(since string, last int) (from time.Time, err error) {
 	return from, err
 }
 
+// ParsePeriod parses --since, which must not be empty, and --until. An empty until gives the zero time.
+func ParsePeriod(since, until string) (from, to time.Time, err error) {
+	if since == "" {
+		return from, to, Usagef("since: it is empty; give how long ago, such as 30d, or a date")
+	}
+	if from, err = ParseRecent(since, 0); err != nil || until == "" {
+		return from, to, err
+	}
+	to, ok := parseTime(until, time.Now())
+	switch {
+	case !ok:
+		err = Usagef("until: %q is not a duration (7d) or a time (2026-01-31)", until)
+	case !to.After(from):
+		err = Usagef("until: %s is not after --since, which is %s", render.Timestamp(to), render.Timestamp(from))
+	}
+	return from, to, err
+}
+
 // parseSince parses a time, or a duration before now.
 func parseSince(text string, now time.Time) (time.Time, error) {
 	if text == "" {

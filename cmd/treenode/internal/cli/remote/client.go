@@ -5,6 +5,7 @@ import (
 	"crypto/tls"
 	"net/http"
 	"os"
+	"slices"
 	"strings"
 	"time"
 
@@ -30,18 +31,29 @@ var (
 	consistencies = []string{string(wire.Linearizable), string(wire.Session), string(wire.Stale)}
 )
 
+// FormatCSV is a further value of --output, for commands that have an annotation of that name. They
+// print it from the function that they pass to Session.Show.
+const FormatCSV = "csv"
+
+func formatsOf(cmd *cobra.Command) []string {
+	if _, ok := cmd.Annotations[FormatCSV]; ok {
+		return append(slices.Clip(Formats), FormatCSV)
+	}
+	return Formats
+}
+
 // AddFlags adds the connection and output flags to cmd and its subcommands.
 func AddFlags(cmd *cobra.Command) *cobra.Command {
 	f := cmd.PersistentFlags()
 	f.StringSlice("endpoint", []string{DefaultEndpoint}, "host:port or URL of one or more nodes, comma-separated (also $"+cmdutil.EndpointsVariable+")")
 	f.Duration("timeout", defaultTimeout, "total time limit for a request, including retries")
 	f.String("consistency", consistencies[0], "read consistency: "+strings.Join(consistencies, ", "))
-	f.StringP("output", "o", Formats[0], strings.Join(Formats, ", "))
+	f.StringP("output", "o", Formats[0], strings.Join(formatsOf(cmd), ", "))
 	AddTLSFlags(cmd)
 	addTokenFlags(cmd)
 	addCloudFlag(cmd)
 	cmdutil.CompleteFlag(cmd, "consistency", consistencies...)
-	cmdutil.CompleteFlag(cmd, "output", Formats...)
+	cmdutil.CompleteFlag(cmd, "output", formatsOf(cmd)...)
 	return cmd
 }
 
@@ -133,7 +145,7 @@ func connect(cmd *cobra.Command, newHTTPClient func(*tls.Config, []string) *http
 	if err != nil {
 		return nil, err
 	}
-	format, err := cmdutil.OneOf(cmd, "output", Formats)
+	format, err := cmdutil.OneOf(cmd, "output", formatsOf(cmd))
 	if err != nil {
 		return nil, err
 	}
