@@ -24,11 +24,12 @@ func NewHistory() *cobra.Command {
 	cmd := remote.AddFlags(&cobra.Command{
 		Use:   "history PROVIDER|CONSUMER|PROJECT",
 		Short: "Show who claimed, resized, moved or removed something",
-		Long: "Show who did what to a provider, a consumer or a project's consumers, with the values before and\n" +
-			"after, the newest last. Objects that are gone are found by their former name or their UUID. If names\n" +
-			"collide, say provider:web, consumer:web or project:web.\n\n" +
-			"Administrators see everything, and users their own claims. The answer comes from one node's audit, and\n" +
-			"says since when that node knows; ask another node with --endpoint.",
+		Long: "Show who changed a provider, a consumer or a project's consumers, with old and\n" +
+			"new values, newest last. Deleted objects are found by their former name or\n" +
+			"UUID. If names collide, use provider:web, consumer:web or project:web.\n\n" +
+			"Administrators see everything, and users their own claims. The result comes\n" +
+			"from one node's audit log, and states how far back that goes; try another node\n" +
+			"with --endpoint.",
 		Example: "  treenode history host-17 --since 24h\n" +
 			"  treenode history web --since yesterday\n" +
 			"  treenode history 5f0c2a9e-1c7d-4d1e-9a51-0e6f3c8b2d10 -o json\n" +

@@ -61,9 +61,9 @@ func newTokenNew() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "new",
 		Short: "Create a token and its entry for the tokens file",
-		Long: "Make a token, and its entry for the file of serve --auth-tokens-file. The token is shown once: the\n" +
-			"entry holds only its hash. With --file the entry is put at the end of that file, which is made if it is not\n" +
-			"there; a running node takes it in within a second.\n\n" + rolesHelp,
+		Long: "Create a token and its entry for serve --auth-tokens-file. The token is shown only once; the entry holds its " +
+			"hash. With --file, the entry is appended to that file, which is created if missing. A running node picks it up " +
+			"within a second.\n\n" + rolesHelp,
 		Example: "  treenode token new --user ann --project vision --roles user --file tokens.yaml\n" +
 			"  treenode token new --user nova --project service --roles service --file tokens.yaml\n" +
 			"  treenode token new --user watch --system --roles reader --lifetime 8760h",

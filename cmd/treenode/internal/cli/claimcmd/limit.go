@@ -23,7 +23,7 @@ func NewLimit() *cobra.Command {
 		Use:   "limit",
 		Short: "Limit how much a project or a user may hold",
 		Long: "Limit how much of a class a project or a user may hold, and how long a user's claims may last. Claims beyond\n" +
-			"a limit are refused. Those of the Placement API count, but are never refused.",
+			"a limit are rejected. Claims through the Placement API count, but are never rejected.",
 		Example: "  treenode limit set ml PGPU=10\n  treenode limit set --user ann PGPU=4\n  treenode limit list",
 	}, limitSet(), limitList(), limitRemove()))
 }
@@ -85,10 +85,10 @@ func limitSet() *cobra.Command {
 	var owner limitOwner
 	cmd := &cobra.Command{
 		Use:   "set [PROJECT] CLASS=AMOUNT[,CLASS=AMOUNT]...",
-		Short: "Set how much a project or a user may hold, and leave other limits",
-		Long: "Set how much of these classes a project or a user may hold. It takes nothing away: whoever holds more can\n" +
-			"claim again once they hold less. Amounts may have a unit: MEMORY_MB=2TiB.\n\n" +
-			"For users, duration=48h limits how long each claim that ends may last, counted from its start. It also\n" +
+		Short: "Set limits of a project or a user, keeping the others",
+		Long: "Set how much of these classes a project or a user may hold. Existing claims stay: a holder over the limit can\n" +
+			"claim again once below it. Amounts may have a unit: MEMORY_MB=2TiB.\n\n" +
+			"For users, duration=48h limits how long each expiring claim may last, counted from its start. It also\n" +
 			"limits \"claim extend\", and stops jobs of \"treenode run\".",
 		Example: "  treenode limit set ml PGPU=10,MEMORY_MB=2TiB\n  treenode limit set --every-user PGPU=2,duration=48h\n  treenode limit set --user ann PGPU=4",
 		Args:    cobra.MinimumNArgs(1),

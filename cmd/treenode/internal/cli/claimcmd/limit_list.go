@@ -21,8 +21,8 @@ func limitList() *cobra.Command {
 	var users bool
 	cmd := &cobra.Command{
 		Use:   "list [PROJECT]",
-		Short: "List what projects and users may hold, and what they hold",
-		Long: "List what projects and users may hold, and what they hold. JSON and YAML have the limits of projects,\n" +
+		Short: "List the limits of projects and users, and their usage",
+		Long: "List the limits of projects and users, and their usage. JSON and YAML have the limits of projects,\n" +
 			"or with --users or --user those of users.",
 		Example: "  treenode limit list\n  treenode limit list ml\n  treenode limit list --user ann",
 		Args:    cobra.MaximumNArgs(1),

@@ -17,15 +17,19 @@ import (
 )
 
 // claimHelp is the part of the help of "treenode run" that describes the claim.
-const claimHelp = "Wait for room on this machine, claim it, run the command, and release everything when the command ends,\n" +
-	"however it ends. If this machine dies, the store releases it after --lease. With --claim, use a claim\n" +
-	"that you made with \"treenode claim new\", and keep it afterwards.\n\n" +
-	"If a process uses a claimed GPU without a claim, run gives that GPU back and takes another.\n\n" +
-	"The command finds its GPUs, and no others, by CUDA_VISIBLE_DEVICES or ROCR_VISIBLE_DEVICES. It also gets\n" +
-	"TREENODE_PROVIDERS (names, with commas), TREENODE_CONSUMER and TREENODE_FENCE. If somebody takes any part of\n" +
-	"the claim away, the command gets SIGTERM and soon after SIGKILL. \"treenode claim extend\" moves its end.\n\n" +
-	"\"treenode agent\" has to run on this machine: it tells which provider the machine is. Without it, name\n" +
-	"this machine's provider with --below."
+const claimHelp = "Wait until the resources are free on this machine, claim them, run the command,\n" +
+	"and release them when it exits for any reason. If this machine dies, the claim\n" +
+	"is released after --lease. With --claim, use a claim that you made with\n" +
+	"\"treenode claim new\", and keep it afterwards.\n\n" +
+	"If a process uses a claimed GPU without a claim, run releases that GPU and\n" +
+	"takes another.\n\n" +
+	"The command sees only its own GPUs, through CUDA_VISIBLE_DEVICES or\n" +
+	"ROCR_VISIBLE_DEVICES. It also gets TREENODE_PROVIDERS (comma-separated names),\n" +
+	"TREENODE_CONSUMER and TREENODE_FENCE. If any part of the claim is released, the\n" +
+	"command gets SIGTERM and soon after SIGKILL. \"treenode claim extend\" changes\n" +
+	"its time limit.\n\n" +
+	"\"treenode agent\" must run on this machine to identify its provider. Without the\n" +
+	"agent, name the provider with --below."
 
 const runExamples = "  treenode run --gpus 2 -- python train.py\n" +
 	"  treenode run --gpus 1 --model a100 --gpu-memory 40GiB -- jupyter lab\n" +
