@@ -37,3 +37,10 @@ func OwnsTrait(trait string) bool {
 func MayChangeTrait(trait string) bool {
 	return OwnsTrait(trait) || gpu.IsTrait(trait) || trait == "COMPUTE_NODE"
 }
+
+// IdentifiesMachine reports whether a device of IDClass identifies a machine, unlike the agent's notes,
+// which many hosts have in common.
+func IdentifiesMachine(identifier string) bool {
+	kind, _, _ := strings.Cut(identifier, ":")
+	return slices.Contains([]string{"host", "board", "net", "serial", "disk"}, kind)
+}

@@ -29,6 +29,6 @@ func Agent(host, token string) Credential {
 
 // Marshal returns the content of a founding file.
 func Marshal(all []Credential) []byte {
-	text, _ := json.MarshalIndent(all, "", "  ") //nolint:errchkjson // strings always encode
+	text, _ := json.MarshalIndent(all, "", "  ") // strings always encode
 	return append(text, '\n')
 }

@@ -42,6 +42,12 @@ func (c *call) covers(p tree.Provider) bool {
 	return c.action != policy.OwnHost || p.OnHost(c.out.identity.Host())
 }
 
+// mayList is covers for a provider that matches f. An agent also finds other hosts by its own hardware's
+// identifiers, or it would publish a machine twice that is known under another name.
+func (c *call) mayList(f *providerFilter, p tree.Provider) bool {
+	return c.covers(p) || agentscope.IdentifiesMachine(f.device)
+}
+
 // isAboveOwnHost reports whether p is an ancestor of the calling agent's host. The agent reads it to
 // compare it with its --parent.
 func (c *call) isAboveOwnHost(s *tree.State, p tree.Provider) bool {

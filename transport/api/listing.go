@@ -99,7 +99,7 @@ func (c *call) listProviders() (response, error) {
 	if err != nil {
 		return response{}, err
 	}
-	return c.providerPage(view, candidates, func(p tree.Provider) bool { return f.matches(p) && c.covers(p) })
+	return c.providerPage(view, candidates, func(p tree.Provider) bool { return f.matches(p) && c.mayList(f, p) })
 }
 
 // providerFilter selects providers. All conditions must hold.

@@ -1,6 +1,7 @@
 package agent
 
 import (
+	"errors"
 	"net/http"
 	"net/http/httptest"
 	"os"
@@ -29,6 +30,17 @@ func connectAsAgent(t *testing.T, n *clienttest.Store, host string) *client.Clie
 	c := must(client.New([]string{server.URL}))(t)
 	t.Cleanup(c.Close)
 	return c
+}
+
+// A machine with a new name and machine-id must not be published a second time.
+func TestHostCredentialFindsItsHardwareElsewhere(t *testing.T) {
+	n, m := clienttest.New(t), machine()
+	must(Publish(t.Context(), connect(t, n), m, hardware.Options{Identity: "before"}))(t)
+	must(Publish(t.Context(), connect(t, n), m, hardware.Options{Identity: "after", Adopt: true}))(t)
+	_, err := Publish(t.Context(), connectAsAgent(t, n, "renamed"), m, hardware.Options{Identity: "after", HostName: "renamed"})
+	if client.CodeOf(err) != wire.CodeForbidden || !errors.Is(err, ErrNotCovered) {
+		t.Errorf("got %v", err)
+	}
 }
 
 func TestHostCredentialAllowsPublishing(t *testing.T) {

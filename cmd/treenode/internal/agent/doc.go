@@ -93,7 +93,7 @@
 //   - A device without a serial number that replaces one of the same model in the
 //     same slot is treated as the same device.
 //   - If an operator cordons a provider just as the agent lifts its own cordon, the
-//     operator's is lifted.
+//     operator's is lifted, unless the agent's credential covers only its host.
 //   - A provider that was moved out of the host's tree is not found. The conflict
 //     error names it.
 //   - The first publication of a host must fit into one request

@@ -2,6 +2,7 @@ package agent
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"strings"
 
@@ -11,6 +12,9 @@ import (
 	"github.com/treenode/treenode/cmd/treenode/internal/hardware"
 	"github.com/treenode/treenode/transport/wire"
 )
+
+// ErrNotCovered means that the agent may not read the provider that stands for this machine.
+var ErrNotCovered = errors.New("the token does not cover the host that has this machine's name, machine-id or hardware")
 
 // HostError means that the cluster has a host that may or may not be this machine.
 // Nothing was changed. Set hardware.Options.Adopt to declare that it is this machine.
@@ -133,6 +137,9 @@ func loadHost(ctx context.Context, c *client.Client, wanted []wire.PopulateProvi
 			return t, "", err
 		}
 		err = t.LoadSubtree(ctx, root)
+	}
+	if client.CodeOf(err) == wire.CodeForbidden {
+		return nil, "", fmt.Errorf("%w: provider %s: %w", ErrNotCovered, root, err)
 	}
 	if err != nil {
 		return nil, "", err

@@ -13,6 +13,9 @@ import (
 
 // explainHostConflict adds ready-to-run commands to an error about a host identity conflict.
 func explainHostConflict(s *remote.Session, err error) error {
+	if errors.Is(err, agent.ErrNotCovered) {
+		return fmt.Errorf("%w\nA cloned machine needs a machine-id of its own. If this one was renamed, run the agent once with --adopt and an administrator's token", err)
+	}
 	var e *agent.HostError
 	if !errors.As(err, &e) {
 		return s.ExplainError(err)
