@@ -106,9 +106,9 @@ bootstrap_expect: 3
 # 16384)
 #snapshot_threshold: 0
 
-# how users prove who they are: noauth2 believes the token (user:project),
-# keystone asks Keystone, tokens accepts stored users and a token file,
-# certificates has a file
+# authentication: noauth2 trusts the token (user:project), keystone asks
+# Keystone, tokens accepts stored users and a token file, certificates uses a
+# file
 #auth: noauth2
 
 # YAML file with the keys of a section keystone_authtoken: auth_url, username,
