@@ -36,7 +36,7 @@ func newLab(t *testing.T) lab {
 		user:  sh.run(t, "token", "new", "--user", "eva", "--project", "lab", "--roles", "user", "--file", tokens),
 	}
 	start(t, sh.binary, "serve", "--data-dir", t.TempDir(), "--listen", address, "--peer-listen", freeAddress(t),
-		"--auth", "tokens", "--auth-tokens-file", tokens, "--log-level", "error")
+		"--audit-dir", t.TempDir(), "--auth", "tokens", "--auth-tokens-file", tokens, "--log-level", "error")
 	waitFor(t, l.url+"/readyz")
 	return l
 }
@@ -156,6 +156,14 @@ func (b tab) screenshot(name string) {
 	}
 }
 
+// chartShows chooses a period for the chart of GPU-hours, and waits for the bars of the given users.
+func (b tab) chartShows(days, users string) {
+	b.t.Helper()
+	b.sees("GPU-hours by user", "when the audit begins")
+	b.becomes(`String(Object.assign(document.querySelector('.hours select'), {value: '`+days+`'}).dispatchEvent(new Event('change')))`, "true")
+	b.becomes(`[...document.querySelectorAll('.hours li a')].map((e) => e.textContent).sort().join()`, users)
+}
+
 // A person with the role user signs in, and sees who has what as the lab grows.
 func TestStatusAsUser(t *testing.T) {
 	l := newLab(t)
@@ -179,6 +187,7 @@ func TestStatusAsUser(t *testing.T) {
 		l.addHost(n)
 		if n == 3 {
 			b.sees("on 4 hosts", "python (pid 4242)", "no claim", "fan broken", "12 GiB, 0%")
+			b.chartShows("7", "ann,eva,li,omar")
 			b.screenshot("status-4")
 		}
 	}
@@ -192,6 +201,7 @@ func TestStatusAsUser(t *testing.T) {
 		"question": object{"below": "gpu-4", "groups": []object{{"resources": object{"PGPU": 1}}}}, "project": "lab", "user": "<b>x</b>", "details": object{"command": "<i>y</i>"},
 	}})
 	b.sees(markup, "<b>x</b>", "<i>y</i>")
+	b.chartShows("90", "<b>x</b>,ann,eva,li,omar")
 	b.becomes(`String(document.querySelectorAll('main img, main i').length)`, "0")
 
 	b.do(chromedp.Click(`//nav/a[text()="Mine"]`))

@@ -6,12 +6,13 @@ import { ask } from './api.js';
 const periods = [[1, '24 hours'], [7, '7 days'], [30, '30 days'], [90, '90 days']];
 const maxBars = 12;
 const dayMillis = 86_400_000;
+const refreshMillis = 300_000; // rarely, because the node reads its audit log each time
 let days = 30;
 
 const hoursText = (hours) => (hours < 0.05 ? '<0.1' : hours < 100 ? hours.toFixed(1) : number(Math.round(hours)));
 const when = (time) => new Date(time).toLocaleString([], { dateStyle: 'medium', timeStyle: 'short' });
 
-// hoursChart draws the chart into place. It loads once for each period chosen, because the node reads its audit log for it.
+// hoursChart draws the chart into place.
 export function hoursChart(place, { colourOf, to }, signal) {
   const body = h('div');
   const select = h('select', { 'aria-label': 'Period', onchange: () => { days = Number(select.value); load(); } },
@@ -32,6 +33,8 @@ export function hoursChart(place, { colourOf, to }, signal) {
     }
   }
   load();
+  const timer = setInterval(() => document.hidden || load(), refreshMillis);
+  signal.addEventListener('abort', () => clearInterval(timer));
 }
 
 function bars({ sums }, colourOf, to) {
