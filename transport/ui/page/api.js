@@ -190,14 +190,14 @@ export async function keep(look, signal) {
 
 // every looks again and again, for what no change tells.
 export async function every(milliseconds, look, signal) {
-  let took = 0;
+  let took = [0, 0]; // the last two looks; a single slow one may have waited for a sign-in
   for (;;) {
     const began = performance.now();
-    await look().then(() => { took = performance.now() - began; }, (error) => {
+    await look().then(() => { took = [took[1], performance.now() - began]; }, (error) => {
       if (signal.aborted || !(error.status >= 500)) throw error;
       failed(error);
     });
-    await pause(Math.min(unwatched, Math.max(milliseconds, share * took)), signal);
+    await pause(Math.min(unwatched, Math.max(milliseconds, share * Math.min(...took))), signal);
     await seen(signal);
     signal.throwIfAborted();
   }
