@@ -13,6 +13,9 @@ func TestNominalMemoryAndShortName(t *testing.T) {
 		short    string
 	}{
 		{"Tesla T4", 15360, 16, "T4 16GB"},
+		{"Tesla T4", 15079, 16, "T4 16GB"}, // drivers before 510 leave out their own memory too
+		{"NVIDIA A10", 22731, 24, "A10 24GB"},
+		{"Quadro RTX 6000", 22698, 24, "Quadro RTX 6000 24GB"},
 		{"Tesla K80", 11441, 12, "K80 12GB"},
 		{"NVIDIA A10G", 23028, 24, "A10G 24GB"},
 		{"NVIDIA L40S", 46068, 48, "L40S 48GB"},
@@ -50,6 +53,10 @@ func TestMatchesWholeWords(t *testing.T) {
 	}
 	if instance := (Facts{Model: f.Model + " MIG 1g.20gb", MemoryMiB: 19968}); instance.Matches("a100 80gb") {
 		t.Error("an instance matches the memory of its card")
+	}
+	// The size in this name is the CPU's memory.
+	if f := (Facts{Model: "NVIDIA GH200 480GB", MemoryMiB: 97871}); !f.Matches(f.Model) || !f.Matches("gh200 96gb") {
+		t.Errorf("%s does not match its name or its memory", f.Model)
 	}
 }
 

@@ -23,16 +23,16 @@ func splitWords(name string) []string {
 
 // Matches reports whether every word of text is a whole word of the model's name,
 // in any case: "a100" matches "NVIDIA A100-SXM4-80GB", and "a10" does not. A size
-// such as "80GB" is compared with the nominal memory, if that is known, so a GPU
-// matches its own ShortName.
+// such as "80GB" also matches the nominal memory, so a GPU matches its own ShortName.
+// A MIG instance does not match the size of its card.
 func (f Facts) Matches(text string) bool {
 	have, gib := Words(f.Model), f.NominalGiB()
 	for _, word := range Words(text) {
-		if size := parseSize(word); size > 0 && gib > 0 {
-			if size != gib {
-				return false
-			}
-		} else if !slices.Contains(have, word) {
+		size := parseSize(word)
+		if size > 0 && size == gib {
+			continue
+		}
+		if !slices.Contains(have, word) || size > 0 && gib > 0 && slices.Contains(have, "MIG") {
 			return false
 		}
 	}
@@ -62,7 +62,7 @@ func nominalGiB(model string, mib int64) int64 {
 		}
 	}
 	for _, gib := range eccSizesGiB {
-		if size := gib * 1024; mib*1000 >= size*925 && mib*1000 <= size*940 {
+		if size := gib * 1024; mib*12 > size*11 && mib*1000 <= size*940 { // 11 of 12 GiB is a size of its own
 			return gib
 		}
 	}
