@@ -65,6 +65,10 @@ func (p *plan) completeGPUs() {
 		if facts.Unusable == hardware.NoUUID && valueOf(idsOf(w.stored.Resources), hardware.KindGPU) != "" {
 			facts.Unusable = ""
 		}
+		// Only nvidia-smi can tell that a fault which it reported is over.
+		if w.gpu.Incomplete && facts.Unusable == "" && (old.Index != "" || old.Unusable == hardware.LostGPU) {
+			facts.Unusable = old.Unusable
+		}
 		if w.gpu.LinkUnknown {
 			facts.Link = old.Link
 		}

@@ -90,6 +90,27 @@ func TestFactsAreAddedToExistingProvider(t *testing.T) {
 	}
 }
 
+// nvidia-smi often hangs after a card has failed.
+func TestBrokenCardStaysUnusableWithoutSMI(t *testing.T) {
+	c, o := connect(t, clienttest.New(t)), hardware.Options{}
+	for _, tt := range []struct {
+		facts gpu.Facts
+		stays bool
+	}{
+		{gpu.Facts{Model: "NVIDIA A100", Unusable: hardware.LostGPU}, true},
+		{gpu.Facts{Model: "NVIDIA A100", Index: "0", Unusable: "it requires a reset"}, true},
+		{gpu.Facts{Unusable: "it is bound to vfio-pci"}, false},
+	} {
+		m := gpuMachine()
+		m.PCI[0].GPU.Facts = tt.facts
+		must(Publish(t.Context(), c, m, o))(t)
+		must(Publish(t.Context(), c, withoutSMI(), o))(t)
+		if traits := must(c.Provider(t.Context(), cardName))(t).Traits; slices.Contains(traits, gpu.TraitUnusable) != tt.stays {
+			t.Errorf("%s: the traits are now %v", tt.facts.Unusable, traits)
+		}
+	}
+}
+
 func TestRepartitionWhileClaimed(t *testing.T) {
 	c, o := connect(t, clienttest.New(t)), hardware.Options{}
 	release := func() { must(c.Release(t.Context(), firstConsumer))(t) }

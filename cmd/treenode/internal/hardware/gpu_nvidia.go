@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 
 	"github.com/treenode/treenode/cmd/treenode/internal/nvsmi"
 	"github.com/treenode/treenode/internal/gpu"
@@ -65,6 +66,7 @@ func (r *scanner) queryNVIDIA() {
 	} else {
 		r.NVIDIADriver = report.DriverVersion
 		r.addReport(cards, report)
+		r.dropExitedProcesses(cards)
 	}
 	for _, address := range report.Lost {
 		if d := cards[address]; d != nil {
@@ -84,8 +86,8 @@ func (r *scanner) addReport(cards map[string]*PCIDevice, report nvsmi.Report) {
 	for _, d := range cards {
 		d.GPU.Unusable, d.GPU.Incomplete, d.GPU.LinkUnknown = "nvidia-smi does not list it", false, err != nil
 	}
-	for index, card := range report.Cards {
-		d := cards[card.Address]
+	for _, card := range report.Cards {
+		d, index := cards[card.Address], card.Index
 		if d == nil {
 			continue
 		}
@@ -107,6 +109,24 @@ func (r *scanner) addReport(cards map[string]*PCIDevice, report nvsmi.Report) {
 				Location: fmt.Sprintf("%s/mig%d", d.Address, in.Index), ID: KindGPU + ":" + in.UUID,
 				UsedMiB: in.UsedMiB, Utilization: -1, Processes: r.root.ComputeProcesses(in.Processes),
 			})
+		}
+	}
+}
+
+// dropExitedProcesses removes the processes that have exited since nvidia-smi listed them, which
+// can be seconds ago. Like hidden ones, they have no user, so only a second query tells them apart.
+func (r *scanner) dropExitedProcesses(cards map[string]*PCIDevice) {
+	query := sync.OnceValues(func() (nvsmi.Report, error) { return r.smi.Query(r.ctx) })
+	exited := func(p gpu.Process) bool {
+		if p.User != "" {
+			return false
+		}
+		report, err := query()
+		return err == nil && !report.HasProcess(p.PID)
+	}
+	for _, d := range cards {
+		for _, g := range append([]*GPUDevice{d.GPU}, d.Parts...) {
+			g.Processes = slices.DeleteFunc(g.Processes, exited)
 		}
 	}
 }

@@ -119,6 +119,24 @@ func TestNVIDIA(t *testing.T) {
 		"25:00.0|NVIDIA A100|0||0|"+LostGPU)...)
 }
 
+// A job that ends while nvidia-smi runs must not be taken for a hidden process.
+func TestProcessExitsDuringQuery(t *testing.T) {
+	const exited, hidden = 1<<22 + 1, 1<<22 + 2 // above the largest PID
+	card := nvsmitest.Card{Address: "0000:21:00.0", UUID: "GPU-21", Processes: nvsmitest.Process(hidden, "C", "hidden", -1)}
+	later := nvsmitest.New(t, card)
+	card.Processes += nvsmitest.Process(exited, "C", "exited", -1)
+	first := nvsmitest.New(t, card)
+	script := fmt.Sprintf("#!/bin/sh\ncat \"$0.-q\" && cp '%s.-q' \"$0.-q\"\n", later.Program)
+	if err := os.WriteFile(first.Program, []byte(script), 0o700); err != nil {
+		t.Fatal(err)
+	}
+	m, err := Sample(t.Context(), withoutPCI(t).withCard("21", "10de:20b5", "nvidia").write(t), &nvsmi.Runner{Program: first.Program})
+	if err != nil {
+		t.Fatal(err)
+	}
+	checkGPUs(t, m, "21:00.0|NVIDIA A100|0|0|0||hidden")
+}
+
 func TestAMD(t *testing.T) {
 	f := withoutPCI(t).withCard("03", "1002:740f", "amdgpu").withCard("04", "1002:740f", "amdgpu").
 		withCard("05", "1002:74a1", "amdgpu").withCard("06", "1002:73df", "amdgpu").withCard("07", "1002:164e", "amdgpu").

@@ -48,7 +48,7 @@ func TestParseReportToleratesOddOutput(t *testing.T) {
 		{Address: "0000:3b:00.0", UUID: "GPU-aa", Model: "Tesla T4", Utilization: 42, Usage: Usage{
 			MemoryMiB: 15360, UsedMiB: 7, Processes: []Process{{PID: 12, Type: "C", Name: "a&b </gpu> \uFFFD\uFFFD"}},
 		}},
-		{Address: "000f:01:00.0", UUID: "GPU-bb", Model: "NVIDIA GB10", Utilization: -1, Unusable: "its compute mode is Prohibited"},
+		{Index: 2, Address: "000f:01:00.0", UUID: "GPU-bb", Model: "NVIDIA GB10", Utilization: -1, Unusable: "its compute mode is Prohibited"},
 	}}
 	if got, err := ParseReport(oddReport); err != nil || !reflect.DeepEqual(got, want) || got.IndicesAreCUDAs() {
 		t.Errorf("got %+v, %v\nwant %+v", got, err, want)
@@ -61,6 +61,32 @@ func TestParseReportToleratesOddOutput(t *testing.T) {
 		if got, err := ParseReport(out); err == nil || !strings.Contains(err.Error(), want) || len(got.Cards) > 0 {
 			t.Errorf("%.30q: %+v, %v; want an error with %q", out, got, err, want)
 		}
+	}
+}
+
+func TestCardThatRequiresReset(t *testing.T) {
+	for _, element := range []string{
+		"<performance_state>GPU requires reset</performance_state>",
+		"<mig_mode><current_mig>[GPU requires reset]</current_mig></mig_mode>",
+		"<gpu_recovery_action>Drain and Reset</gpu_recovery_action>",
+	} {
+		report, err := ParseReport(`<nvidia_smi_log><gpu id="0000:01:00.0"><uuid>GPU-a</uuid>` + element + "</gpu></nvidia_smi_log>")
+		if err != nil || report.Cards[0].Unusable == "" {
+			t.Errorf("%s: %+v, %v", element, report, err)
+		}
+	}
+}
+
+// The XML has neither the lost card nor the instances, but "-L" counts both.
+func TestInstancesAfterLostCard(t *testing.T) {
+	report, err := ParseReport(`Unable to determine the device handle for GPU0: 0000:01:00.0: Unknown Error
+<nvidia_smi_log><gpu id="0000:02:00.0"><uuid>GPU-b</uuid></gpu><gpu id="0000:03:00.0"><uuid>GPU-c</uuid></gpu></nvidia_smi_log>`)
+	if err == nil {
+		err = report.AddInstances("GPU 1: A100 (UUID: GPU-b)\n  MIG 1g.10gb+me Device 0: (UUID: MIG-x)\nGPU 2: A100 (UUID: GPU-c)\n")
+	}
+	want := []Instance{{UUID: "MIG-x", Profile: "1g.10gb+me", Usage: Usage{MemoryMiB: 10240}}}
+	if err != nil || !reflect.DeepEqual(report.Cards[0].Instances, want) || len(report.Cards[1].Instances) > 0 {
+		t.Errorf("%+v, %v", report, err)
 	}
 }
 

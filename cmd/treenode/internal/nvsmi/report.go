@@ -21,6 +21,7 @@ type Report struct {
 
 // Card is a physical GPU. Unknown values are zero, unless stated otherwise.
 type Card struct {
+	Index   int    // as nvidia-smi shows it, which counts lost cards too
 	Address string // as in sysfs: "0000:3b:00.0"
 	UUID    string
 	Model   string
@@ -75,9 +76,19 @@ func (p Process) Computes() bool {
 func (r Report) IndicesAreCUDAs() bool {
 	return len(r.Cards) > 0 && len(r.Lost) == 0 &&
 		!slices.ContainsFunc(r.Cards, func(c Card) bool { return c.MIG || c.Unusable != "" }) &&
-		slices.IsSortedFunc(r.Cards, func(a, b Card) int {
-			return cmp.Or(cmp.Compare(len(a.Address), len(b.Address)), cmp.Compare(a.Address, b.Address))
-		})
+		slices.IsSortedFunc(r.Cards, func(a, b Card) int { return compareAddresses(a.Address, b.Address) })
+}
+
+func compareAddresses(a, b string) int { return cmp.Or(cmp.Compare(len(a), len(b)), cmp.Compare(a, b)) }
+
+// HasProcess reports whether any card or instance lists a process.
+func (r Report) HasProcess(pid int) bool {
+	in := func(u Usage) bool {
+		return slices.ContainsFunc(u.Processes, func(p Process) bool { return p.PID == pid })
+	}
+	return slices.ContainsFunc(r.Cards, func(c Card) bool {
+		return in(c.Usage) || slices.ContainsFunc(c.Instances, func(instance Instance) bool { return in(instance.Usage) })
+	})
 }
 
 // The elements of "nvidia-smi -q -x" that are read. All are text, because any value
@@ -95,6 +106,7 @@ type (
 		Virtualization string        `xml:"gpu_virtualization_mode>virtualization_mode"`
 		ComputeMode    string        `xml:"compute_mode"`
 		Recovery       string        `xml:"gpu_recovery_action"`
+		State          string        `xml:"performance_state"`
 		Utilization    string        `xml:"utilization>gpu_util"`
 		Memory         xmlMemory     `xml:"fb_memory_usage"`
 		Instances      []xmlInstance `xml:"mig_devices>mig_device"`
@@ -152,8 +164,17 @@ func ParseReport(out string) (Report, error) {
 		return report, fmt.Errorf("nvidia-smi -q -x: %w", err)
 	}
 	report.DriverVersion = strings.TrimSpace(log.DriverVersion)
-	for _, c := range log.Cards {
-		report.Cards = append(report.Cards, c.convert())
+	omitted := slices.Compact(slices.Sorted(slices.Values(report.Lost)))
+	for i, c := range log.Cards {
+		card := c.convert()
+		card.Index = i
+		omitted = slices.DeleteFunc(omitted, func(address string) bool { return address == card.Address })
+		for _, address := range omitted {
+			if address != "" && compareAddresses(address, card.Address) < 0 {
+				card.Index++
+			}
+		}
+		report.Cards = append(report.Cards, card)
 	}
 	return report, nil
 }
@@ -190,6 +211,8 @@ func (c xmlCard) convert() Card {
 		card.Unusable = "the driver keeps it for vGPUs"
 	case strings.TrimSpace(c.ComputeMode) == "Prohibited":
 		card.Unusable = "its compute mode is Prohibited"
+	case strings.Contains(c.State+c.MIG, "requires reset"): // any value that cannot be read says so
+		card.Unusable = "it requires a reset"
 	case strings.HasSuffix(recovery, "Reset") || strings.HasSuffix(recovery, "Reboot"):
 		card.Unusable = "the driver asks for a recovery action: " + recovery
 	}
@@ -236,6 +259,7 @@ func parseAddress(text string) string {
 var (
 	listedCard     = lazyregexp.New(`^\s*GPU\s+(\d+):`)
 	listedInstance = lazyregexp.New(`^\s*MIG\s+(\S+)\s+Device\s+(\d+):\s*\(UUID:\s*(MIG-[^\s)]+)\)`)
+	profileMemory  = lazyregexp.New(`\.(\d+)gb`)
 )
 
 // AddInstances adds the UUIDs and profiles of MIG instances from the output of
@@ -253,14 +277,19 @@ func (r *Report) AddInstances(out string) error {
 	if card < 0 {
 		return outputError(out)
 	}
-	for i := range r.Cards {
-		known := r.Cards[i].Instances
-		for j, instance := range listed[i] {
-			if k := slices.IndexFunc(known, func(in Instance) bool { return in.Index == instance.Index }); k >= 0 {
-				listed[i][j].Usage = known[k].Usage
+	for i, c := range r.Cards {
+		instances := listed[c.Index]
+		for j := range instances {
+			instance := &instances[j]
+			if k := slices.IndexFunc(c.Instances, func(in Instance) bool { return in.Index == instance.Index }); k >= 0 {
+				instance.Usage = c.Instances[k].Usage
+			}
+			// An unprivileged user may not see the memory.
+			if match := profileMemory.FindStringSubmatch(instance.Profile); match != nil && instance.MemoryMiB == 0 {
+				instance.MemoryMiB = parseNumber(match[1], 0) * 1024
 			}
 		}
-		r.Cards[i].Instances = listed[i]
+		r.Cards[i].Instances = instances
 	}
 	return nil
 }
