@@ -62,9 +62,9 @@ func (d *Driver) checkNVIDIA(g *GPU, report nvsmi.Report) {
 		g.Unusable = hardware.LostGPU
 		return
 	}
-	for index, card := range report.Cards {
+	for _, card := range report.Cards {
 		if card.UUID == g.uuid {
-			g.index, g.indexCertain = strconv.Itoa(index), report.IndicesAreCUDAs()
+			g.index, g.indexCertain = strconv.Itoa(card.Index), report.IndicesAreCUDAs()
 			g.Unusable, g.Processes = card.Unusable, d.Root.ComputeProcesses(card.Processes)
 			if card.MIG {
 				g.Unusable = "it is in MIG mode"
@@ -89,11 +89,25 @@ func checkAMD(g *GPU, kfd map[string][]*hardware.GPUDevice) {
 	address, _, _ := strings.Cut(g.location, "/")
 	for _, device := range kfd[address] {
 		if device.Location == g.location {
-			g.index, g.Processes = device.Index, device.Processes
+			g.index, g.Processes, g.uuid = device.Index, device.Processes, rocrUUID(device, kfd)
 			return
 		}
 	}
 	if len(kfd) > 0 && g.facts.Index != "" {
 		g.Unusable = notListed
 	}
+}
+
+// rocrUUID returns the UUID by which ROCr selects a device, or "" if there is none. ROCr reads KFD's
+// ID, which some kernels lack although they have the one in sysfs that the agent publishes.
+func rocrUUID(device *hardware.GPUDevice, kfd map[string][]*hardware.GPUDevice) string {
+	if device.ID == "" {
+		return ""
+	}
+	for _, devices := range kfd {
+		if slices.ContainsFunc(devices, func(other *hardware.GPUDevice) bool { return other != device && other.ID == device.ID }) {
+			return ""
+		}
+	}
+	return "GPU-" + device.ID
 }

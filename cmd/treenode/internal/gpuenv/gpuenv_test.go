@@ -80,6 +80,19 @@ func TestEnvironWithoutDriver(t *testing.T) {
 	}
 }
 
+func TestRejectCombinedMIG(t *testing.T) {
+	gpus, err := FromClaim([]devicelock.Claimed{claimed("gpu:MIG-a", "0:0", gpu.TraitMIG), claimed("gpu:GPU-b", "1")})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if RejectCombinedMIG(gpus[:1]); gpus[0].Problem() != "" {
+		t.Errorf("alone: %s", gpus[0].Problem())
+	}
+	if RejectCombinedMIG(gpus); gpus[0].Problem() == "" || gpus[1].Problem() != "" {
+		t.Errorf("together: %+v", gpus)
+	}
+}
+
 func TestCheckNVIDIA(t *testing.T) {
 	fake := nvsmitest.New(t)
 	d := &Driver{Root: "/", SMI: nvsmi.Runner{Program: fake.Program}}
@@ -120,6 +133,8 @@ func TestCheckAMD(t *testing.T) {
 	for _, step := range []struct{ path, content, want string }{
 		{"topology/nodes/1/properties", "simd_count 8\nlocation_id 256\n", "does not list it"},
 		{"topology/nodes/2/properties", "simd_count 8\nlocation_id 512\n", "ROCR=1 HIP=0"},
+		{"topology/nodes/2/properties", "simd_count 8\nlocation_id 512\nunique_id 171\n", "ROCR=GPU-00000000000000ab HIP=0"},
+		{"topology/nodes/1/properties", "simd_count 8\nlocation_id 256\nunique_id 171\n", "ROCR=1 HIP=0"},
 		{"topology/nodes/2/gpu_id", "42", "ROCR=1 HIP=0"},
 		{"proc/1/queues/0/gpuid", "42", "in use without a claim"},
 		{"topology/nodes/3/properties", "simd_count 8\nlocation_id 513\n", "repartitioned"},
@@ -131,7 +146,7 @@ func TestCheckAMD(t *testing.T) {
 		if err := os.WriteFile(path, []byte(step.content), 0o600); err != nil {
 			t.Fatal(err)
 		}
-		if got := prepare(t, d, Auto, claimed("", "5", traitAMD)); !strings.Contains(got, step.want) {
+		if got := prepare(t, d, Auto, claimed("gpu:1f", "5", traitAMD)); !strings.Contains(got, step.want) {
 			t.Errorf("with %s: got %q, want %q", step.path, got, step.want)
 		}
 	}

@@ -241,6 +241,7 @@ func (w *capacityWait) holdAvoiding(ctx context.Context) (_ *client.Held, retry 
 	for _, g := range w.rejected {
 		request.Question.Avoid = append(request.Question.Avoid, g.Provider)
 	}
+	unusable := slices.ContainsFunc(w.rejected, func(g gpuenv.GPU) bool { return g.Unusable != "" })
 	defer w.watchRejected(ctx, func() { cancel(errDeviceFree) })()
 	if len(w.locked) > 0 {
 		go cancelWhenUnlocked(ctx, cancel, devicelock.Dir(o.dir), w.locked)
@@ -267,6 +268,9 @@ func (w *capacityWait) holdAvoiding(ctx context.Context) (_ *client.Held, retry 
 	}
 	if len(request.Question.Avoid) > len(w.request.Question.Avoid) && client.CodeOf(err) == wire.CodeInvalid {
 		// A member of the cluster is too old to avoid providers, so wait for the locks here.
+		if unusable { // waiting would not help
+			return nil, false, &cmdutil.CodeError{Code: ExitNoRoom, Err: fmt.Errorf("%s. The cluster can choose another GPU once all its members are upgraded", w.excludedText)}
+		}
 		wait, stop := o.waitContext(ctx)
 		defer stop()
 		<-wait.Done()

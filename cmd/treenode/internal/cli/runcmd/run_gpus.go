@@ -57,6 +57,7 @@ func (c *jobClaim) prepareGPUs(ctx context.Context, claimed []devicelock.Claimed
 	}
 	// The processes on an existing claim's GPUs are its owner's.
 	if c.flags.existing == "" {
+		gpuenv.RejectCombinedMIG(gpus)
 		if c.rejected = withProblems(gpus); len(c.rejected) > 0 {
 			return nil
 		}
