@@ -51,7 +51,8 @@ type HoursKey struct {
 
 // HoursResult is the result of Hours.
 type HoursResult struct {
-	// Since and Until delimit the period that the sums cover.
+	// Since and Until delimit the period that the sums cover. If the requested period ends before the
+	// oldest change that was read, both are the time of that change.
 	Since, Until time.Time
 	// Stopped is set if a limit, rather than the start of the audit log, shortened the period.
 	Stopped bool
@@ -168,12 +169,12 @@ func (r *Record) lacksAllocations() bool {
 }
 
 func (s *hoursScan) result() (HoursResult, error) {
-	since := earlier(later(s.q.Since, s.oldest), s.q.Until)
+	since := later(s.q.Since, s.oldest)
 	s.closeAll(since)
 	if len(s.sums) > maxHoursGroups {
 		return HoursResult{}, ErrTooManyGroups
 	}
-	result := HoursResult{Since: since, Until: s.q.Until, Stopped: s.stopped && since.After(s.q.Since), Hours: s.sums}
+	result := HoursResult{Since: since, Until: later(since, s.q.Until), Stopped: s.stopped && since.After(s.q.Since), Hours: s.sums}
 	for key, micros := range s.sums {
 		s.sums[key] = micros / float64(time.Hour/time.Microsecond)
 	}

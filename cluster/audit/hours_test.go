@@ -182,6 +182,9 @@ func TestHoursOfClaimsOlderThanTheAudit(t *testing.T) {
 	l.at(10, tree.CreateTrait{Trait: "CUSTOM_X"})
 	l.at(20, releaseClaim(2))
 	l.check(l.query(0, 30), "10-30: bob H100=20, eva H100=20")
+	q := l.query(0, 30)
+	q.Until = hour(5)
+	l.check(q, "10-10: ")
 }
 
 // A cluster that is restored from a backup starts a new audit log.

@@ -41,7 +41,9 @@ func showHours(ctx context.Context, s *remote.Session, filter wire.UsageQuery, s
 		if client.CodeOf(err) != wire.CodeNotFound {
 			break
 		}
-		resp, err = s.UsageHours(client.WithEndpoint(ctx, endpoint), q)
+		if other, otherErr := s.UsageHours(client.WithEndpoint(ctx, endpoint), q); otherErr == nil {
+			resp, err = other, nil
+		}
 	}
 	if err != nil {
 		return err
