@@ -27,7 +27,7 @@ const (
 	// more often as it nears the front of the queue.
 	pollDelayPerClaim = 50 * time.Millisecond
 	// firstPollTimeout limits the first request of a wait, so that the client soon learns its place.
-	firstPollTimeout = 250 * time.Millisecond
+	firstPollTimeout = 50 * time.Millisecond
 )
 
 // Turn specifies how a claim waits in the queue.

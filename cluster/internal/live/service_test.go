@@ -9,6 +9,7 @@ import (
 	"github.com/treenode/treenode/cluster/peer"
 	"github.com/treenode/treenode/fsm"
 	"github.com/treenode/treenode/fsm/tree"
+	"github.com/treenode/treenode/internal/jsontest"
 )
 
 func TestFollowerErrors(t *testing.T) {
@@ -53,4 +54,11 @@ func TestSamplesAreLimitedToExistingProviders(t *testing.T) {
 	if s.len() != 0 {
 		t.Errorf("%d samples of removed providers", s.len())
 	}
+}
+
+func TestPeerJSON(t *testing.T) {
+	jsontest.Golden(t, "testdata/json.golden", map[string]any{
+		"Request": Request{}, "Response": Response{}, "Sample": Sample{},
+		"Owner": waitqueue.Owner{}, "Cancellation": waitqueue.Cancellation{}, "Item": waitqueue.Item{},
+	})
 }
