@@ -1,6 +1,7 @@
 package api
 
 import (
+	"errors"
 	"fmt"
 	"math"
 	"slices"
@@ -88,6 +89,18 @@ func (c *call) upgraded() (bool, error) {
 		}
 	}
 	return false, nil
+}
+
+// explainOldLeader replaces the error of a leader that is too old to decode cmd by the one that a newer
+// leader gives while old members are present.
+func (c *call) explainOldLeader(cmd fsm.Command, err error) error {
+	if e, ok := errors.AsType[*cluster.Error](err); !ok || e.Code != cluster.CodeInvalid || cmd.Level() < fsm.LevelOwnHolds {
+		return err
+	}
+	if upgraded, readErr := c.upgraded(); readErr != nil || upgraded {
+		return err
+	}
+	return reject(wire.CodeNotReady, "", "the leader does not support entries of level %d: upgrade all members first", fsm.LevelOwnHolds)
 }
 
 // proposeWithDetails proposes txn followed by details, or without them while old members are present.

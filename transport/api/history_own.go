@@ -34,6 +34,9 @@ func (c *call) ownHistory(s *tree.State, q audit.HistoryQuery) (audit.Page, erro
 			break
 		}
 	}
+	if q.Gone && q.Since.IsZero() && !slices.ContainsFunc(own, func(r audit.Record) bool { return r.Kind == audit.Change }) {
+		return audit.Page{}, reject(wire.CodeForbidden, "of", "this node knows no such claim of yours, and you may read only the history of your own claims")
+	}
 	cursor := func(r *audit.Record) string { return fmt.Sprintf("%s-%d-%d", r.Kind, r.Index, r.Command) }
 	if after != "" {
 		i := slices.IndexFunc(own, func(r audit.Record) bool { return cursor(&r) == after })

@@ -119,7 +119,12 @@ func (c *call) markRequestIDError(rejected *wire.Error) bool {
 }
 
 func (c *call) propose(txn tree.Txn) (fsm.Result, error) {
-	return c.s.node.Propose(c.originContext(), fsm.Command{RequestID: c.requestID, Txn: txn})
+	cmd := fsm.Command{RequestID: c.requestID, Txn: txn}
+	result, err := c.s.node.Propose(c.originContext(), cmd)
+	if err != nil {
+		err = c.explainOldLeader(cmd, err)
+	}
+	return result, err
 }
 
 // mutateOps calls mutate for a route that performs one operation, or a few on one object. If generation

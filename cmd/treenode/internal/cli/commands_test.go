@@ -89,6 +89,7 @@ func TestOutput(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			out := succeed(t, n, strings.Fields(c.line)...)
+			out = regexp.MustCompile(`"login": "[^"]*"`).ReplaceAllString(out, `"login": "LOGIN"`)
 			golden(t, c.name, regexp.MustCompile(`[0-9a-f]{64}`).ReplaceAllString(out, "DIGEST"))
 			switch {
 			case strings.HasSuffix(c.line, "json") && !json.Valid([]byte(out)):

@@ -29,7 +29,7 @@ func NewTree() *cobra.Command {
 		Use:   "tree [PROVIDER]",
 		Short: "Show provider trees and their usage",
 		Long: "Show all trees, or the subtree of a provider. Each inventory has a bar and the\n" +
-			"amount claimed of its capacity, which is (total - reserved) * allocation ratio.\n\n" +
+			"amount claimed of its capacity, which is (total - reserved) * allocation ratio. Jobs and timed claims are named after it.\n\n" +
 			"With --depth, fewer levels are shown, and each provider shows the totals of its\n" +
 			"subtree.",
 		Example: "  treenode tree\n  treenode tree rack1 --depth 1    # how full is each host, and the rack as a whole\n  treenode tree node1 --traits\n  treenode tree node1_NUMA0 --whole    # the tree that it is in\n" +

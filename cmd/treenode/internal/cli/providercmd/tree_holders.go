@@ -13,7 +13,7 @@ import (
 // maxTreeClaims is the number of claims above which a tree does not name holders.
 const maxTreeClaims = 5000
 
-// treeHolders returns the labels of the claims that people hold in the subtree of below, or anywhere if
+// treeHolders returns the labels of jobs and timed claims in the subtree of below, or anywhere if
 // below is empty. It returns nil if the caller may not read claims, or there are too many.
 func treeHolders(ctx context.Context, s *remote.Session, providers []wire.Provider, below string) map[treeview.Inventory][]string {
 	inUse := func(p wire.Provider) bool {
@@ -33,8 +33,8 @@ func treeHolders(ctx context.Context, s *remote.Session, providers []wire.Provid
 	}
 	holders := map[treeview.Inventory][]string{}
 	for _, c := range claims {
-		if c.Details == nil {
-			continue // such as a server of Nova, which only has a UUID
+		if !remote.HasCommand(&c) && (c.Details == nil || c.Until == nil) {
+			continue // lasting claims, such as servers, would crowd the tree
 		}
 		for _, a := range c.Allocations {
 			for class := range a.Resources {
