@@ -17,3 +17,12 @@ func CompressedBy(text []byte) string {
 	}
 	return ""
 }
+
+// isWorkbook reports whether content is an Excel or OpenDocument spreadsheet, or another file in
+// the container format of older Office versions.
+func isWorkbook(content []byte) bool {
+	if bytes.HasPrefix(content, []byte("PK\x03\x04")) {
+		return bytes.Contains(content, []byte("xl/workbook.")) || bytes.Contains(content, []byte("opendocument.spreadsheet"))
+	}
+	return bytes.HasPrefix(content, []byte("\xd0\xcf\x11\xe0"))
+}

@@ -13,9 +13,15 @@ import (
 // Concatenated files may also have it in the middle.
 const bom = "\ufeff"
 
+// ErrWorkbook is the cause of Text's error for a spreadsheet in a binary format.
+var ErrWorkbook = errors.New("it is a spreadsheet workbook; a text file is needed")
+
 // Text returns content as UTF-8, with "\n" line endings and no byte-order mark at
 // the start of any line. The file name is used in errors.
 func Text(name string, content []byte) ([]byte, error) {
+	if isWorkbook(content) {
+		return nil, errorAt(name, 0, "%w", ErrWorkbook)
+	}
 	if tool := CompressedBy(content); tool != "" {
 		return nil, errorAt(name, 0, "it is compressed: unpack it first, with %s", tool)
 	}

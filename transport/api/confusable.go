@@ -3,53 +3,14 @@ package api
 import (
 	"fmt"
 	"strings"
-	"unicode"
-	"unicode/utf8"
 
 	"golang.org/x/text/unicode/norm"
 
 	"github.com/treenode/treenode/cluster"
+	"github.com/treenode/treenode/cluster/input"
 	"github.com/treenode/treenode/fsm/tree"
 	"github.com/treenode/treenode/transport/wire"
 )
-
-// normalizeName maps names that look the same to one string. It ignores Unicode composition,
-// surrounding white space, and the style of quotes and dashes. It may be used before a command is
-// proposed but never while one is applied, because Unicode tables change between versions.
-func normalizeName(name string) string {
-	if isNormalASCII(name) {
-		return name
-	}
-	name = strings.TrimSpace(strings.Map(func(r rune) rune {
-		switch {
-		case unicode.IsSpace(r):
-			return ' '
-		case unicode.Is(unicode.Cf, r): // zero-width
-			return -1
-		case strings.ContainsRune("“”„‟«»", r):
-			return '"'
-		case strings.ContainsRune("‘’‚‛", r):
-			return '\''
-		case r >= '\u2010' && r <= '\u2014', r == '\u2212':
-			return '-'
-		}
-		return r
-	}, norm.NFC.String(name)))
-	if inner := strings.Trim(name, `"`); len(inner) == len(name)-2 {
-		return inner
-	}
-	return name
-}
-
-// isNormalASCII reports whether name is ASCII that normalizeName would leave unchanged.
-func isNormalASCII(name string) bool {
-	for i := range len(name) {
-		if name[i] >= utf8.RuneSelf || name[i] < ' ' || name[i] == '"' {
-			return false
-		}
-	}
-	return name == "" || name[0] != ' ' && name[len(name)-1] != ' '
-}
 
 // assignedName is a name that a transaction assigns, with the path of its field.
 type assignedName struct {
@@ -103,7 +64,7 @@ func (c *call) checkConfusableNames(t wire.Txn) error {
 		if strings.HasPrefix(g.name, "“") && strings.HasSuffix(g.name, "”") {
 			return reject(wire.CodeInvalid, g.field, "the quotes around %s are typographic quotes, and would be part of the name", excerpt(g.name))
 		}
-		key := [2]string{g.kind, normalizeName(g.name)}
+		key := [2]string{g.kind, input.NormalizeName(g.name)}
 		if other, duplicate := named[key]; duplicate && other.name != g.name {
 			return reject(wire.CodeDuplicateName, g.field, "the %s names %q and %q look the same: make them identical or clearly different", g.kind, excerpt(other.name), excerpt(g.name))
 		}
@@ -111,7 +72,7 @@ func (c *call) checkConfusableNames(t wire.Txn) error {
 	}
 	var rejected error
 	check := func(kind, name string, uuid tree.UUID) bool {
-		g, known := named[[2]string{kind, normalizeName(name)}]
+		g, known := named[[2]string{kind, input.NormalizeName(name)}]
 		if known && name != g.name && g.target != name && g.target != uuid.String() && !removesOrRenames(t, name, uuid) {
 			rejected = reject(wire.CodeDuplicateName, g.field, "%q looks the same as the name of the %s %q (%s), but differs in spelling: %s",
 				excerpt(g.name), kind, excerpt(name), uuid, describeDifference(g.name, name))

@@ -27,14 +27,24 @@ func (v Value) Into(dst any) error {
 	return v.decode(reflect.ValueOf(dst).Elem())
 }
 
+// IntoIgnoring is like Into for a pointer to a struct, but skips the unknown keys of v
+// for which ignore returns true. Use it for the output of other tools.
+func (v Value) IntoIgnoring(dst any, ignore func(key string) bool) error {
+	if v.Empty() {
+		return nil
+	}
+	return v.decodeStruct(reflect.ValueOf(dst).Elem(), ignore)
+}
+
 var (
 	valueType = reflect.TypeFor[Value]()
 	timeType  = reflect.TypeFor[time.Time]()
 )
 
 func (v Value) decode(dst reflect.Value) error {
-	if v.doc.numValues++; v.doc.numValues > maxValues {
-		return v.Refuse("the file has more than %d values", maxValues)
+	v.doc.numValues++
+	if limit := max(maxValues, v.doc.numBytes); v.doc.numValues > limit {
+		return v.Refuse("the file has more than %d values", limit)
 	}
 	if dst.Type() == valueType {
 		dst.Set(reflect.ValueOf(v))
@@ -54,7 +64,7 @@ func (v Value) decode(dst reflect.Value) error {
 		dst.Set(reflect.New(dst.Type().Elem()))
 		return v.decode(dst.Elem())
 	case reflect.Struct:
-		return v.decodeStruct(dst)
+		return v.decodeStruct(dst, nil)
 	case reflect.Map:
 		return v.decodeMap(dst)
 	case reflect.Slice:
@@ -90,7 +100,7 @@ func (v Value) decodeMap(dst reflect.Value) error {
 	return nil
 }
 
-func (v Value) decodeStruct(dst reflect.Value) error {
+func (v Value) decodeStruct(dst reflect.Value, ignore func(key string) bool) error {
 	fields := fieldsOf(dst.Type())
 	if _, isList := v.List(); isList {
 		return v.Refuse("keys with values are needed, not a list; known are %s", namesOf(fields))
@@ -103,6 +113,9 @@ func (v Value) decodeStruct(dst reflect.Value) error {
 	seen := make([]bool, len(fields))
 	for key, value := range keys {
 		i := slices.IndexFunc(fields, func(f field) bool { return f.name == key })
+		if i < 0 && ignore != nil && ignore(key) {
+			continue
+		}
 		if i < 0 {
 			return Value{doc: v.doc, node: value.node, entry: v.entry, line: value.line}.unknownKeyError(key, fields)
 		}

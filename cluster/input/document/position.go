@@ -42,3 +42,10 @@ func (v Value) step(path string) (next Value, rest string, ok bool) {
 	}
 	return next, rest, longest > 0
 }
+
+// Position returns an empty Value with v's file, line and path. Unlike v, it does not keep the
+// parsed content in memory.
+func (v Value) Position() Value {
+	v.node = nil
+	return v
+}

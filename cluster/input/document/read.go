@@ -14,7 +14,8 @@ import (
 	"github.com/treenode/treenode/internal/lazyregexp"
 )
 
-// maxValues limits the number of values after alias expansion.
+// maxValues limits the number of values after alias expansion. A larger file may have one value
+// per byte.
 const maxValues = 1 << 20
 
 // document is the state shared by all values of a file.
@@ -24,6 +25,7 @@ type document struct {
 	oneOfNames map[reflect.Type]string
 	readers    map[reflect.Type]func(Value, reflect.Value) error
 	numValues  int
+	numBytes   int
 }
 
 // Option configures Read.
@@ -45,13 +47,18 @@ func By[T any](read func(Value, *T) error) Option {
 	}
 }
 
-// Read parses the content of a file. The name is used in errors, which are of type
-// *input.Error. A file without a value yields an empty Value and no error.
-func Read(name string, content []byte, options ...Option) (Value, error) {
-	d := &document{name: name, oneOfNames: map[reflect.Type]string{}, readers: map[reflect.Type]func(Value, reflect.Value) error{}}
+func newDocument(name string, numBytes int, options []Option) *document {
+	d := &document{name: name, numBytes: numBytes, oneOfNames: map[reflect.Type]string{}, readers: map[reflect.Type]func(Value, reflect.Value) error{}}
 	for _, o := range options {
 		o(d)
 	}
+	return d
+}
+
+// Read parses the content of a file. The name is used in errors, which are of type
+// *input.Error. A file without a value yields an empty Value and no error.
+func Read(name string, content []byte, options ...Option) (Value, error) {
+	d := newDocument(name, len(content), options)
 	text, err := input.Text(name, content)
 	if err != nil {
 		return Value{}, err
@@ -124,6 +131,23 @@ const tabularMessage = "these are columns, as spreadsheets and tables have them:
 
 const iniMessage = "this is the form of an INI file: write \"key: value\" in place of \"key = value\", and no [section]"
 
+const commentMessage = "a comment begins with #, and in JSON there are none"
+
+// slashCommentPattern matches a // or /* comment on its own line, or after JSON punctuation.
+var slashCommentPattern = lazyregexp.New(`(?m)(^|[,{}\[\]"][ \t])[ \t]*(//|/\*)`)
+
+// maxCommentDistance is how many lines before a syntax error a comment is taken to be its cause.
+const maxCommentDistance = 20
+
+// slashCommentLine returns the line of the first such comment, or 0.
+func slashCommentLine(text []byte) int {
+	at := slashCommentPattern.FindIndex(text)
+	if at == nil {
+		return 0
+	}
+	return 1 + bytes.Count(text[:at[0]], []byte("\n"))
+}
+
 // commonMistakes lists invalid lines for which the YAML library has no specific
 // message.
 var commonMistakes = []struct {
@@ -133,7 +157,7 @@ var commonMistakes = []struct {
 	{lazyregexp.New(`^ *\t`), tabMessage},
 	{lazyregexp.New("^ *(```|~~~)"), "the fence around the text was copied with it: leave it out"},
 	{lazyregexp.New(`^"[^"]*"[,;\t]"`), tabularMessage},
-	{lazyregexp.New(`^\s*(//|/\*)`), "a comment begins with #, and in JSON there are none"},
+	{lazyregexp.New(`^\s*(//|/\*)`), commentMessage},
 	{lazyregexp.New(`^ *(- *)?([\w-]+:)?[\x{a0}\x{2000}-\x{200b}\x{202f}\x{3000}]`), "a space in it is a word processor's (U+00A0 or the like), and has to be an ordinary one"},
 }
 
@@ -163,6 +187,10 @@ func (d *document) syntaxError(text []byte, err error) error {
 		msg, line = mistake, line-1
 	} else if cause := clearerMessages[msg]; cause != "" {
 		msg = cause
+	}
+	// YAML reads such a comment as the start of a value, and fails some lines later.
+	if comment := slashCommentLine(text); comment > 0 && comment <= line && line-comment <= maxCommentDistance {
+		msg, line = commentMessage, comment
 	}
 	if at := iniPattern.FindIndex(text); at != nil {
 		msg, line = iniMessage, 1+bytes.Count(text[:at[0]], []byte("\n"))

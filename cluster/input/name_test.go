@@ -1,4 +1,4 @@
-package api
+package input
 
 import "testing"
 
@@ -9,16 +9,16 @@ func TestNormalizeName(t *testing.T) {
 		{"jane's", "jane’s"},
 	} {
 		for _, name := range same {
-			if normalizeName(name) != normalizeName(same[0]) {
+			if NormalizeName(name) != NormalizeName(same[0]) {
 				t.Errorf("%q does not look like %q", name, same[0])
 			}
 		}
 	}
 	seen := map[string]string{}
 	for _, name := range []string{"host-1", "Host-1", "host 1", "host_1", "host1", "Größe", "Grosse", "größe", `rack "7"`, "", `"`} {
-		if other, duplicate := seen[normalizeName(name)]; duplicate {
+		if other, duplicate := seen[NormalizeName(name)]; duplicate {
 			t.Errorf("%q looks like %q", name, other)
 		}
-		seen[normalizeName(name)] = name
+		seen[NormalizeName(name)] = name
 	}
 }
