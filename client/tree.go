@@ -32,6 +32,8 @@ type Tree struct {
 	// version counts local changes.
 	version uint64
 	pending *pending
+	// recentInventories has the last few distinct inventories, for share.
+	recentInventories []map[string]wire.Inventory
 }
 
 // NewTree returns a Tree without providers.
@@ -85,6 +87,33 @@ func (t *Tree) LoadSubtree(ctx context.Context, provider string) error {
 	return t.addLoaded(resp)
 }
 
+// LoadPaged is like Load, for a tree that is too large for one response. Its pages
+// may come from different states, so it fails if the tree is rearranged meanwhile.
+// As always, Commit detects providers that have changed since they were read.
+func (t *Tree) LoadPaged(ctx context.Context, provider string) error {
+	if err := t.checkNoPendingCommit(); err != nil {
+		return err
+	}
+	var all []wire.Provider
+	children := map[string][]int{}
+	for p, err := range t.client.Providers(ctx, ProviderFilter{InTree: provider}) {
+		if err != nil {
+			return err
+		}
+		children[p.Parent] = append(children[p.Parent], len(all))
+		all = append(all, p)
+	}
+	sorted := make([]wire.Provider, 0, len(all)) // parents before children
+	for queue := children[""]; len(queue) > 0 && len(sorted) < len(all); queue = queue[1:] {
+		sorted = append(sorted, all[queue[0]])
+		queue = append(queue, children[all[queue[0]].UUID]...)
+	}
+	if len(sorted) != len(all) {
+		return errorf(wire.CodeConflict, "provider", "the tree of %s was rearranged while it was read; load it again", provider)
+	}
+	return t.addLoaded(wire.Providers{Providers: sorted})
+}
+
 func (t *Tree) checkNoPendingCommit() error {
 	if t.pending != nil {
 		return errorf(wire.CodeInvalid, "provider", "the outcome of a commit is not known: commit again before loading more")
@@ -101,6 +130,7 @@ func (t *Tree) addLoaded(resp wire.Providers) error {
 	seen, named := map[string]bool{}, map[string]bool{}
 	for i, p := range resp.Providers {
 		r := recordOf(p)
+		r.inventories = t.share(r.inventories)
 		_, known := t.now.outside[r.uuid]
 		if known || seen[r.uuid] || t.now.records[r.uuid] != nil || t.loaded.records[r.uuid] != nil {
 			return errorf(wire.CodeProviderExists, "provider", "provider %s is in this tree already", r.name).about(r.uuid)
@@ -125,6 +155,23 @@ func (t *Tree) addLoaded(resp wire.Providers) error {
 		t.generations[r.uuid] = resp.Providers[i].Generation
 	}
 	return nil
+}
+
+// share returns a recently used map that equals inventories, or else inventories itself. Most
+// providers of a large tree are alike, and the map is most of a record's memory. Sharing is safe
+// because records are immutable.
+func (t *Tree) share(inventories map[string]wire.Inventory) map[string]wire.Inventory {
+	const maxRecent = 16
+	for _, recent := range t.recentInventories {
+		if maps.Equal(recent, inventories) {
+			return recent
+		}
+	}
+	if len(t.recentInventories) == maxRecent {
+		t.recentInventories = t.recentInventories[1:]
+	}
+	t.recentInventories = append(t.recentInventories, inventories)
+	return inventories
 }
 
 // recordOf converts a provider from the server without validating it.

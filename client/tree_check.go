@@ -16,7 +16,7 @@ import (
 // The server's limits. A Tree checks them locally, so that the faulty operation
 // reports the error.
 const (
-	maxProviderNameBytes     = 200
+	maxProviderNameLen       = 200
 	maxTermBytes             = 255
 	maxAmount                = math.MaxInt32
 	maxDeviceIdentifierBytes = 255
@@ -51,8 +51,8 @@ func checkName(field, name string) *Error {
 	switch {
 	case name == "":
 		return errorf(wire.CodeInvalid, field, "a name is needed")
-	case len(name) > maxProviderNameBytes:
-		return errorf(wire.CodeInvalid, field, "name is longer than %d bytes", maxProviderNameBytes)
+	case utf8.RuneCountInString(name) > maxProviderNameLen:
+		return errorf(wire.CodeInvalid, field, "name is longer than %d characters", maxProviderNameLen)
 	case !utf8.ValidString(name) || strings.ContainsRune(name, 0):
 		return errorf(wire.CodeInvalid, field, "name is not valid UTF-8 without NUL")
 	}

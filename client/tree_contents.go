@@ -60,7 +60,7 @@ func (t *Tree) changeInventory(provider string, inventories map[string]wire.Inve
 		return err
 	}
 	next := *r
-	next.inventories = combine(r.inventories, given)
+	next.inventories = t.share(combine(r.inventories, given))
 	t.replace(&next)
 	return nil
 }

@@ -23,7 +23,7 @@ func CreateMissing() CommitOption {
 // state into the current one, in a valid order. Its preconditions check that the
 // affected providers are still as they were loaded. If nothing has changed, there are
 // no operations.
-func (t *Tree) Diff(opts ...CommitOption) wire.Txn { return t.diff(opts).txn }
+func (t *Tree) Diff(opts ...CommitOption) wire.Txn { return t.buildPlan(opts).txn }
 
 // plan is a transaction and the data needed to interpret its result.
 type plan struct {
@@ -53,13 +53,19 @@ type differ struct {
 	changed map[string]bool // providers whose generation is guarded
 }
 
+// diff returns the plan for a commit.
 func (t *Tree) diff(opts []CommitOption) *plan {
+	p := t.buildPlan(opts)
+	p.after = t.now.clone()
+	return p
+}
+
+// buildPlan returns a plan without the resulting state.
+func (t *Tree) buildPlan(opts []CommitOption) *plan {
 	d := &differ{old: t.loaded, now: t.now, generations: t.generations, wanted: map[string]bool{}, changed: map[string]bool{}}
 	for _, o := range opts {
 		o(&d.options)
 	}
-	d.plan.txn.Ops = []wire.Op{}
-	d.plan.after = t.now.clone()
 
 	var renamed, moved, created []*record
 	for _, r := range d.now.all() {
@@ -81,6 +87,9 @@ func (t *Tree) diff(opts []CommitOption) *plan {
 		}
 	}
 	entire, partial := d.removed()
+	// An Op is large, so growing the list would dominate the memory of a large change. A new
+	// provider typically needs three: itself, its inventories and its traits.
+	d.plan.txn.Ops = make([]wire.Op, 0, 3*len(created)+len(entire))
 
 	// Remove entire subtrees first, which frees their names and depends on nothing. A
 	// provider with surviving descendants can be removed only after they have moved.
