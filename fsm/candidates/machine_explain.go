@@ -132,6 +132,9 @@ func (e *machineExplainer) fits(with Suppose) bool {
 func (e *machineExplainer) examineMachine(top tree.Provider) {
 	v := e.view
 	v.loadNodes(top)
+	if e.isUnrelatedPool(top) {
+		return
+	}
 	e.sawSubtree = e.sawSubtree || !top.IsRoot()
 	e.out.Trees++
 	e.out.Providers += int(v.to - v.from)
@@ -155,6 +158,25 @@ func (e *machineExplainer) examineMachine(top tree.Provider) {
 	first := min(bits.TrailingZeros64(failsNow), len(e.criteria))
 	e.byFirstFailure[first]++
 	e.countProviders(first)
+}
+
+// isUnrelatedPool reports whether the loaded machine is really a shared pool, such as
+// one of licences, that lacks a requested class altogether. It serves machines, and
+// users do not count it as one.
+func (e *machineExplainer) isUnrelatedPool(top tree.Provider) bool {
+	v := e.view
+	if !top.HasTrait(sharingTrait) || top.HasTrait("COMPUTE_NODE") || top.HasTrait("CUSTOM_HOST") || v.to-v.from > 1 {
+		return false
+	}
+	for _, class := range v.classes {
+		if !v.anyNode(func(nodeIdx int32) bool {
+			_, has := v.nodes[nodeIdx].provider.RoomOf(class.number)
+			return has
+		}) {
+			return true
+		}
+	}
+	return false
 }
 
 // saveCurrent saves the machine's actual state, before assumptions change the view.
