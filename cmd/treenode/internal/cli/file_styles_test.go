@@ -285,7 +285,8 @@ var savedFiles = map[string]struct {
 			var all []any
 			for _, p := range f.Providers {
 				inventories := map[string]wire.Inventory{}
-				for class, v := range p.Inventories {
+				for _, given := range p.Inventories {
+					class, v := given.Class, given.Value
 					i, err := cmdutil.ParseInventory(class, v, wire.Inventory{}, true)
 					if err != nil {
 						return nil, err

@@ -21,7 +21,7 @@ func TestClaimExpiry(t *testing.T) {
 	ok("claim new node1_NUMA0:VCPU=1 --name placed --for 7d")
 	ok("claim new --find VCPU=1 --for 4h --name eva-notebook --project ml")
 	list := ok("claim list")
-	for name, want := range map[string]string{"stays": ` unknown +node1`, "placed": ` in 7d +node1`, "eva-notebook": ` in 4h +node1`} {
+	for name, want := range map[string]string{"stays": ` INSTANCE +node1`, "placed": ` in 7d +node1`, "eva-notebook": ` in 4h +node1`} {
 		if !regexp.MustCompile(name + `.*` + want).MatchString(list) {
 			t.Errorf("%s lacks %q:\n%s", name, want, list)
 		}

@@ -48,7 +48,7 @@ func TestLenientInput(t *testing.T) {
 		{"words of an API", "fit -f", `[{"name":"s","vcpus":1}]`, `!unknown key "vcpus"`},
 		{"an INI file", "txn -f", "[DEFAULT]\nops = 1\n", "!INI file"},
 		{"a compressed file", "diff -f", "\x1f\x8b\x08\x00\x00", "!unpack it first, with gunzip"},
-		{"a spreadsheet", "diff -f", "name,VCPU\nhost-1,8\n", "!farm.yaml:1: keys with values are needed: these are columns"},
+		{"a spreadsheet", "diff -f", "name,VCPU\nhost-1,8\n", "!farm.yaml: this looks like a spreadsheet"},
 		{"a spreadsheet with quotes", "fit -f", "\"ID\",\"Name\",\"RAM\"\n\"1\",\"m1\",512\n", "!farm.yaml:1: these are columns"},
 		{"a drawn table", "fit -f", "+----+------+\n| ID | Name |\n+----+------+\n", "!these are columns"},
 		{"a listing", "diff -f", "providers:\n- {name: a, generation: 7}\n", "!treenode farm"},

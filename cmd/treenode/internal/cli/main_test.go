@@ -56,7 +56,12 @@ func succeed(t *testing.T, n *clienttest.Store, args ...string) string {
 	if code != cmdutil.ExitOK || errs != "" {
 		t.Fatalf("treenode %s: exit code %d\n%s%s", strings.Join(args, " "), code, out, errs)
 	}
-	return out
+	return withoutEndpoint(out, n)
+}
+
+// withoutEndpoint removes the flag that succeed adds, and that printed commands repeat.
+func withoutEndpoint(text string, n *clienttest.Store) string {
+	return strings.ReplaceAll(text, " --endpoint "+n.URL, "")
 }
 
 // fails runs a command line that must exit with want, and returns its standard error.

@@ -3,6 +3,7 @@ package loglevel
 import (
 	"fmt"
 	"maps"
+	"strings"
 	"sync"
 	"sync/atomic"
 
@@ -12,11 +13,11 @@ import (
 // Names lists the levels, most verbose first.
 var Names = []string{"trace", "debug", "info", "warn", "error"}
 
-// Parse returns the level with the given name.
+// Parse returns the level with the given name, in any case.
 func Parse(name string) (hclog.Level, error) {
 	for _, n := range Names {
-		if n == name {
-			return hclog.LevelFromString(name), nil
+		if strings.EqualFold(n, name) {
+			return hclog.LevelFromString(n), nil
 		}
 	}
 	return hclog.NoLevel, fmt.Errorf("%q is not one of trace, debug, info, warn, error", name)

@@ -45,7 +45,7 @@ func limits() [][2]string {
 		{"operations in one change", formatCount(wire.OpsPerTxnMax)},
 		{"one change, packed", formatSize(c.PackedBytes)},
 		{"providers or consumers on a list's page", formatCount(max(wire.PageProvidersMax, wire.PageConsumersMax))},
-		{"name of a provider; of a class or trait", formatCount(state.ProviderName) + " bytes; " + formatCount(state.VocabularyName) + " bytes"},
+		{"name of a provider; of a class or trait", formatCount(state.ProviderName) + " characters; " + formatCount(state.VocabularyName) + " bytes"},
 		{"reason of a cordon", "255 characters"},
 		{"stored users and agents; tokens of each", formatCount(tree.MaxUsers) + "; " + formatCount(tree.MaxUserTokens)},
 		{"an amount", formatCount(state.Amount)},

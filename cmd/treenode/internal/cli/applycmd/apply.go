@@ -13,6 +13,7 @@ import (
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/remote"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/render"
+	"github.com/treenode/treenode/cmd/treenode/internal/treeview"
 	"github.com/treenode/treenode/transport/wire"
 )
 
@@ -20,9 +21,9 @@ const farmSyntax = "  providers:\n  - name: rack-1\n    children:\n    - name: h
 	"      inventories: {VCPU: 64, MEMORY_MB: 512GiB}\n      aggregates: [licences]\n      children:\n" +
 	"      - {name: host-1-gpu-0, inventories: {PGPU: 1}}\n      - {name: host-1-gpu-1, inventories: {PGPU: 1}}"
 
-const farmFileHelp = "A provider is known by its name, or by its uuid, and stands below the one that has it among its children, or\n" +
-	"below its parent. An inventory is an amount, or {total: 64, reserved: 2, allocation_ratio: 4}. What \"provider populate\"\n" +
-	"reads is read here too.\n\n" + farmSyntax
+const farmFileHelp = "A provider is identified by its name, or by its uuid if it has one. To place it, list it under its parent's\n" +
+	"children, or give its parent. An inventory is an amount, or {total: 64, reserved: 2, allocation_ratio: 4}. Files for\n" +
+	"\"provider populate\" work too.\n\n" + farmSyntax
 
 // applyFlags holds the flags of apply and diff.
 type applyFlags struct {
@@ -38,16 +39,19 @@ func NewApply() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "apply -f FILE",
 		Short: "Make the trees as a file has them, and leave the rest alone",
-		Long: "Make providers as a YAML or JSON file has them, in one step: what is missing is added, what differs is changed.\n" +
-			"What the file does not name stays as it is, and is listed; --prune removes it, after it has shown what goes.\n" +
-			"\"treenode diff\" only shows.\n\n" + farmFileHelp,
+		Long: "Add and change providers to match a YAML or JSON file.\n" +
+			"Anything that the file omits is kept and listed; --prune removes it after confirmation.\n" +
+			"\"treenode diff\" previews the change.\n\n" +
+			"The whole file is checked before anything changes. The change is atomic up to 10,000 operations or 2 MiB: about\n" +
+			"400 new hosts with eight GPUs. A larger one is made in steps that are cut only between machines, so after an\n" +
+			"interruption every host is complete or untouched, and the same command does the rest.\n\n" + farmFileHelp,
 		Example: "  treenode apply -f farm.yaml\n  treenode apply -f farm.yaml --prune\n  generate | treenode apply -f - --dry-run",
 		Args:    cobra.NoArgs,
 		RunE:    remote.Run(func(ctx context.Context, s *remote.Session, _ []string) error { return apply(ctx, s, a) }),
 	}
 	cmdutil.AddFilesFlag(cmd, &a.paths)
-	cmd.Flags().BoolVar(&a.prune, "prune", false, "also remove what the file leaves out, of its providers and below them")
-	cmd.Flags().BoolVar(&a.yes, "yes", false, "don't ask before something is removed")
+	cmd.Flags().BoolVar(&a.prune, "prune", false, "also remove what the file omits from its providers and their subtrees")
+	cmd.Flags().BoolVar(&a.yes, "yes", false, "do not ask before removing anything")
 	return remote.AddFlags(remote.AddMutationFlags(cmd))
 }
 
@@ -57,55 +61,57 @@ func NewDiff() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "diff -f FILE",
 		Short: "Show what \"treenode apply\" would change",
-		Long:  "Show what \"treenode apply\" would change, and change nothing.\n\n" + farmFileHelp,
+		Long:  "Show what \"treenode apply\" would change, and change nothing. The whole file is checked.\n\n" + farmFileHelp,
 		Example: "  treenode diff -f farm.yaml\n  treenode diff -f farm.yaml --prune      # and what it would remove\n" +
 			"  treenode diff -f farm.yaml --exit-code  # 1 if there is a difference",
 		Args: cobra.NoArgs,
 		RunE: remote.Run(func(ctx context.Context, s *remote.Session, _ []string) error { return diff(ctx, s, a) }),
 	}
 	cmdutil.AddFilesFlag(cmd, &a.paths)
-	cmd.Flags().BoolVar(&a.prune, "prune", false, "show also what the file leaves out, and --prune would remove")
-	cmd.Flags().BoolVar(&a.exitCode, "exit-code", false, "end with exit code 1 if there is a difference")
+	cmd.Flags().BoolVar(&a.prune, "prune", false, "also show what --prune would remove")
+	cmd.Flags().BoolVar(&a.exitCode, "exit-code", false, "exit with code 1 if there is a difference")
 	return remote.AddFlags(cmd)
 }
 
 // apply changes the cluster to match the files.
 func apply(ctx context.Context, s *remote.Session, a applyFlags) error {
-	f, txn, err := loadFarm(ctx, s, a)
+	f, p, err := loadFarm(ctx, s, a)
 	if err != nil {
 		return err
 	}
-	if len(txn.Ops) == 0 {
+	if len(p.all.Ops) == 0 {
 		return printUnchanged(s, f)
 	}
 	dry := s.Cmd.Flags().Lookup("dry-run").Value.String() == "true"
 	if a.prune && !dry && !a.yes {
-		if err := confirmRemoval(ctx, s, txn); err != nil {
+		if err := confirmRemoval(ctx, s, p); err != nil {
 			return err
 		}
 	}
-	result, err := sendInSteps(ctx, s, txn)
+	send := p.commit
+	if dry {
+		send = p.check
+	}
+	result, err := send(ctx, s)
 	if s.Format == "table" {
 		result.Created = nil // the changes already list them by name
 	}
 	if err := s.ShowResult(result, err); err != nil {
 		return err
 	}
-	if err := printUnmarked(s, f); err != nil {
-		return err
-	}
+	f.notes = append(f.unmarked, f.notes...)
 	return printKept(s, f)
 }
 
 func diff(ctx context.Context, s *remote.Session, a applyFlags) error {
-	f, txn, err := loadFarm(ctx, s, a)
+	f, p, err := loadFarm(ctx, s, a)
 	if err != nil {
 		return err
 	}
-	if len(txn.Ops) == 0 {
+	if len(p.all.Ops) == 0 {
 		return printUnchanged(s, f)
 	}
-	result, err := sendInSteps(client.WithDistinctNames(client.WithDryRun(ctx)), s, txn)
+	result, err := p.check(client.WithDistinctNames(ctx), s)
 	if err := s.ShowResult(result, err); err != nil {
 		return err
 	}
@@ -113,40 +119,47 @@ func diff(ctx context.Context, s *remote.Session, a applyFlags) error {
 		return err
 	}
 	if a.exitCode && len(result.Changes) > 0 {
-		return &cmdutil.CodeError{cmdutil.ExitFailure, fmt.Errorf("%s differs from what is there", fileName(s, strings.Join(a.paths, ", ")))}
+		return &cmdutil.CodeError{cmdutil.ExitFailure, fmt.Errorf("%s differs from the cluster", fileName(strings.Join(a.paths, ", ")))}
 	}
 	return nil
 }
 
-// loadFarm reads the files and returns the transaction that makes the cluster match them.
-func loadFarm(ctx context.Context, s *remote.Session, a applyFlags) (*Farm, wire.Txn, error) {
+// loadFarm reads the files and returns the plan that makes the cluster match them.
+func loadFarm(ctx context.Context, s *remote.Session, a applyFlags) (*Farm, *plan, error) {
 	f := &Farm{Session: s, tree: client.NewTree(s.Client), prune: a.prune, inFile: map[string]bool{}, aggregates: map[string]string{},
-		oldNames: map[string]string{}, missing: map[string]bool{}, removed: map[string]bool{}}
+		oldNames: map[string]string{}, missing: map[string]bool{}, removed: map[string]removedProvider{}}
 	if len(a.paths) == 0 {
-		a.paths = []string{""} // ReadFile reports the missing flag
+		a.paths = []string{""} // Read reports the missing flag
 	}
 	for _, path := range a.paths {
 		if err := f.Read(path); err != nil {
-			return nil, wire.Txn{}, err
+			return nil, nil, err
 		}
 	}
 	if err := f.reconcile(ctx); err != nil {
-		return nil, wire.Txn{}, err
+		return nil, nil, err
 	}
 	s.GeneratedOps, s.Locate = true, f.locate
 	for name, id := range f.aggregates {
 		s.Names[id] = name
 	}
+	f.existing, f.inFile = nil, nil // free their memory for the operations
 	txn := f.tree.Diff(client.CreateMissing())
-	var named []wire.Op // first, so that a rerun after an interruption finds them
-	for _, name := range f.newAggregates {
-		named = append(named, wire.Op{NameAggregate: &wire.NameAggregate{Aggregate: f.aggregates[name], Name: name}})
+	shareInventories(txn.Ops)
+	if len(txn.Ops) > 0 {
+		f.unmarked = f.unmarkedNotes()
 	}
-	txn.Ops = append(named, txn.Ops...)
-	return f, txn, nil
+	named := make([]wire.Op, len(f.newAggregates))
+	for i, name := range f.newAggregates {
+		named[i].NameAggregate = &wire.NameAggregate{Aggregate: f.aggregates[name], Name: name}
+	}
+	txn.Ops = slices.Insert(txn.Ops, 0, named...)
+	p, err := f.newPlan(txn, stepLimit)
+	f.tree = nil
+	return f, p, err
 }
 
-func fileName(s *remote.Session, path string) string {
+func fileName(path string) string {
 	if path == "-" {
 		return "standard input"
 	}
@@ -194,24 +207,31 @@ func printKept(s *remote.Session, f *Farm) error {
 				fmt.Fprintf(&b, "  and %d more\n", len(part.all)-i)
 				break
 			}
-			b.WriteString("  " + what + "\n")
+			b.WriteString("  " + treeview.Printable(what) + "\n")
 		}
 	}
 	if _, err := io.WriteString(s.Cmd.OutOrStdout(), b.String()); err != nil {
 		return err
 	}
-	return render.Notes(s.Cmd.OutOrStdout(), f.notes)
+	notes := make([]string, min(len(f.notes), maxKeptListed))
+	for i := range notes {
+		notes[i] = treeview.Printable(f.notes[i])
+	}
+	if more := len(f.notes) - len(notes); more > 0 {
+		notes = append(notes, fmt.Sprintf("and %d more", more))
+	}
+	return render.Notes(s.Cmd.OutOrStdout(), notes)
 }
 
-// confirmRemoval shows a dry run and asks for confirmation, if txn removes anything.
-func confirmRemoval(ctx context.Context, s *remote.Session, txn wire.Txn) error {
-	if !slices.ContainsFunc(txn.Ops, isRemoval) {
+// confirmRemoval shows a dry run and asks for confirmation, if p removes anything.
+func confirmRemoval(ctx context.Context, s *remote.Session, p *plan) error {
+	if !slices.ContainsFunc(p.all.Ops, isRemoval) {
 		return nil
 	}
 	if !render.IsTerminal(s.Cmd.OutOrStdout()) {
-		return cmdutil.Usagef("prune: it would remove something (treenode diff --prune shows it), and nobody can be asked here: add --yes")
+		return cmdutil.Usagef("prune: there is no terminal to confirm the removals: review them with \"treenode diff --prune\", then add --yes")
 	}
-	if err := s.ShowResult(sendInSteps(client.WithDryRun(ctx), s, txn)); err != nil {
+	if err := s.ShowResult(p.check(ctx, s)); err != nil {
 		return err
 	}
 	if s.Confirm("Do it?") {

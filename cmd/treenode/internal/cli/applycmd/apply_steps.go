@@ -4,44 +4,126 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/treenode/treenode/client"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/remote"
 	"github.com/treenode/treenode/transport/wire"
 )
 
-// sendInSteps sends a transaction, split into steps if it has too many operations. Each step is
-// atomic, and an interrupted command can be rerun. A dry run covers only the first step.
-func sendInSteps(ctx context.Context, s *remote.Session, all wire.Txn) (wire.Result, error) {
-	steps := splitTxn(all, wire.OpsPerTxnMax)
-	if len(steps) == 1 {
-		return sendTxn(ctx, s, all)
+// commit makes the change. If it has several steps, the cluster checks all of them before the first
+// is made. Each step is atomic, and an interrupted command can be rerun.
+func (p *plan) commit(ctx context.Context, s *remote.Session) (wire.Result, error) {
+	if p.steps == nil {
+		return sendTxn(ctx, s, p.all)
+	}
+	if _, err := p.check(ctx, s); err != nil {
+		return wire.Result{}, err
 	}
 	var total wire.Result
-	done := 0
-	for i, step := range steps {
-		result, err := sendTxn(ctx, s, step)
+	for i := range p.steps {
+		result, err := sendTxn(ctx, s, p.txn(&p.steps[i]))
 		if err != nil {
+			next := "the same command does the rest."
+			if client.IsRejected(err) {
+				next = "the cluster has changed since the check. Resolve that, and the same command does the rest."
+			}
 			if i > 0 {
-				s.PartialResult = fmt.Sprintf("%d of %d operations are done; the same command does the rest.", done, len(all.Ops))
+				s.PartialResult = fmt.Sprintf("%d of %d steps are done, and no machine is half changed; %s", i, len(p.steps), next)
 			}
 			return result, err
 		}
-		done += len(step.Ops)
-		result.Changes, result.MoreChanges = append(total.Changes, result.Changes...), total.MoreChanges+result.MoreChanges
-		result.Created = append(total.Created, result.Created...)
-		total = result
+		total = addResults(total, result)
 		s.StopProgress()
-		if total.DryRun {
-			fmt.Fprintf(s.Cmd.ErrOrStderr(), "These are the first %d of %d operations.\n", done, len(all.Ops))
-			return total, nil
-		}
-		fmt.Fprintf(s.Cmd.ErrOrStderr(), "%d of %d operations are done.\n", done, len(all.Ops))
+		fmt.Fprintf(s.Cmd.ErrOrStderr(), "Step %d of %d is done.\n", i+1, len(p.steps))
 		if ctx, err = withNewRequestID(ctx); err != nil { // each step is a separate request
 			return total, err
 		}
 	}
 	return total, nil
+}
+
+// check has the cluster try the whole change without making it, and returns what would change.
+func (p *plan) check(ctx context.Context, s *remote.Session) (wire.Result, error) {
+	ctx = client.WithDryRun(ctx)
+	if p.steps == nil {
+		return sendTxn(ctx, s, p.all)
+	}
+	var total wire.Result
+	defined := map[int]bool{}
+	for i := range p.steps {
+		result, err := p.checkStep(ctx, s, i, defined)
+		if err != nil {
+			s.PartialResult = "Nothing was changed."
+			return result, err
+		}
+		total = addResults(total, result)
+		s.StopProgress()
+		fmt.Fprintf(s.Cmd.ErrOrStderr(), "Step %d of %d is checked.\n", i+1, len(p.steps))
+	}
+	return total, nil
+}
+
+// checkStep tries step i after what it needs from earlier steps, and returns only its own changes.
+// defined has the definitions that earlier steps make, and is updated.
+func (p *plan) checkStep(ctx context.Context, s *remote.Session, i int, defined map[int]bool) (wire.Result, error) {
+	ctx, err := withNewRequestID(ctx)
+	if err != nil {
+		return wire.Result{}, err
+	}
+	own, earlier := p.steps[i], step{}
+	if i > 0 {
+		earlier = step{ops: p.trunk.ops, definitions: slices.Clone(p.trunk.definitions)}
+	}
+	own.definitions = nil
+	for _, d := range p.steps[i].definitions {
+		if !defined[d] {
+			own.definitions, defined[d] = append(own.definitions, d), true
+		} else if !slices.Contains(p.trunk.definitions, d) {
+			earlier.definitions = append(earlier.definitions, d)
+		}
+	}
+	base, txn := p.txn(&earlier), p.txn(&own)
+	for j := range txn.Ops {
+		// The children of such a provider are gone only after the earlier steps. What remains to be
+		// checked is that nothing is claimed on it.
+		if r := txn.Ops[j].RemoveProvider; r != nil && p.removedLast[r.Provider] {
+			txn.Ops[j] = wire.Op{SetInventories: &wire.ChangeInventories{Provider: r.Provider, Inventories: map[string]wire.Inventory{}}}
+		}
+	}
+	txn.Ops = append(slices.Clip(base.Ops), txn.Ops...)
+	result, err := sendTxn(ctx, s, txn)
+	if err != nil {
+		return result, err
+	}
+	if len(base.Ops) > 0 {
+		if ctx, err = withNewRequestID(ctx); err != nil {
+			return result, err
+		}
+		repeated, err := sendTxn(ctx, s, base)
+		if err != nil {
+			return result, err
+		}
+		count := len(result.Changes) + result.MoreChanges - len(repeated.Changes) - repeated.MoreChanges
+		result.Changes = slices.DeleteFunc(result.Changes, func(c wire.Change) bool { return slices.Contains(repeated.Changes, c) })
+		result.MoreChanges = max(0, count-len(result.Changes))
+		result.Created = slices.DeleteFunc(result.Created, func(id string) bool { return slices.Contains(repeated.Created, id) })
+	}
+	result.Changes = slices.DeleteFunc(result.Changes, func(c wire.Change) bool { return p.removedLast[c.Provider] && c.Kind != "inventory" })
+	for _, op := range own.ops {
+		if r := p.all.Ops[op].RemoveProvider; r != nil && p.removedLast[r.Provider] {
+			name := p.farm.removed[r.Provider].name
+			result.Changes = append(result.Changes, wire.Change{Kind: "provider", Provider: r.Provider, Name: name, Field: "name", Before: name})
+		}
+	}
+	return result, nil
+}
+
+// addResults returns next with the changes of total before its own.
+func addResults(total, next wire.Result) wire.Result {
+	next.Changes, next.MoreChanges = append(total.Changes, next.Changes...), total.MoreChanges+next.MoreChanges
+	next.Created = append(total.Created, next.Created...)
+	return next
 }
 
 // sendTxn sends txn and, if it is rejected, records the file position of the failing operation.
@@ -50,7 +132,7 @@ func sendTxn(ctx context.Context, s *remote.Session, txn wire.Txn) (wire.Result,
 	if e, ok := errors.AsType[*client.Error](err); ok && s.Locate != nil {
 		var i int
 		if _, err := fmt.Sscanf(e.Field, "ops[%d]", &i); err == nil && i >= 0 && i < len(txn.Ops) {
-			s.Location = s.Locate(providersOfOp(txn.Ops[i])[0])
+			s.Location = s.Locate(providerOf(&txn.Ops[i]))
 		}
 	}
 	return result, err
@@ -64,51 +146,11 @@ func withNewRequestID(ctx context.Context) (context.Context, error) {
 	return client.WithRequestID(ctx, id), nil
 }
 
-// splitTxn splits a transaction into steps of at most maxOps. A provider's preconditions go with
-// the first step that touches it, since that step changes its generation.
-func splitTxn(all wire.Txn, maxOps int) []wire.Txn {
-	if len(all.Ops) <= maxOps {
-		return []wire.Txn{all}
-	}
-	first := map[string]int{} // the first step that touches each provider
-	var steps []wire.Txn
-	for i := 0; i < len(all.Ops); i += maxOps {
-		step := wire.Txn{Ops: all.Ops[i:min(i+maxOps, len(all.Ops))]}
-		for _, o := range step.Ops {
-			for _, p := range providersOfOp(o) {
-				if _, known := first[p]; !known {
-					first[p] = len(steps)
-				}
-			}
-		}
-		steps = append(steps, step)
-	}
-	for _, p := range all.Preconditions {
-		at := 0
-		switch {
-		case p.ProviderGeneration != nil:
-			at = first[p.ProviderGeneration.Provider]
-		case p.ProviderParent != nil:
-			at = first[p.ProviderParent.Provider]
-		case p.ProviderAbsent != nil:
-			at = first[*p.ProviderAbsent]
-		}
-		steps[at].Preconditions = append(steps[at].Preconditions, p)
-	}
-	return steps
-}
-
-// providersOfOp returns the references by which preconditions may name the provider that o creates
-// or changes.
-func providersOfOp(o wire.Op) []string {
-	if c := o.CreateProvider; c != nil {
-		return []string{c.UUID, c.Name}
-	}
-	return []string{providerOf(o)}
-}
-
-func providerOf(o wire.Op) string {
+// providerOf returns the UUID of the provider that o creates or changes, or "" if there is none.
+func providerOf(o *wire.Op) string {
 	switch {
+	case o.CreateProvider != nil:
+		return o.CreateProvider.UUID
 	case o.RemoveProvider != nil:
 		return o.RemoveProvider.Provider
 	case o.RenameProvider != nil:

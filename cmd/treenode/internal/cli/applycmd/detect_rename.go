@@ -14,6 +14,7 @@ import (
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/remote"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/render"
 	"github.com/treenode/treenode/cmd/treenode/internal/hardware"
+	"github.com/treenode/treenode/cmd/treenode/internal/treeview"
 	"github.com/treenode/treenode/transport/wire"
 )
 
@@ -145,9 +146,9 @@ func (f *Farm) checkRenamedDevice(p *providerSpec, d client.ProviderData, others
 		if !is || old == "" || old == parentRef.Name || !sameAmounts(o.Inventories, d.Inventories) {
 			continue
 		}
-		advice := render.ShellCommand("treenode provider rename", []string{old, parentRef.Name}) + " --children"
+		advice := f.renameCommand(old, parentRef.Name, "--children")
 		if now := cmp.Or(f.oldNames[parentRef.UUID], parentRef.Name); now != old {
-			advice = render.ShellCommand("treenode provider rename", []string{now, old}) + "\n  " + advice
+			advice = f.renameCommand(now, old) + "\n  " + advice
 		}
 		return f.duplicateError(p, fmt.Sprintf("%s has it under the host's old name, %s", parentRef.Name, o.Name), o.Name,
 			"Give what is below the host its new name first:\n  "+advice)
@@ -179,14 +180,14 @@ func (f *Farm) checkRenamedHost(ctx context.Context, p *providerSpec, d client.P
 	for _, o := range similar {
 		if f.adoptsChildrenOf(p, o) || f.hadName(ctx, o.UUID, d.Name) {
 			return f.duplicateError(p, "the cluster has it as "+o.Name+", its name by now", o.Name,
-				"Write "+o.Name+" in the file, or give it its old name back:\n  "+render.ShellCommand("treenode provider rename", []string{o.Name, d.Name})+" --children")
+				"Write "+treeview.Printable(o.Name)+" in the file, or give it its old name back:\n  "+f.renameCommand(o.Name, d.Name, "--children"))
 		}
 	}
 	if len(similar) > 1 {
 		return nil
 	}
 	o := similar[0]
-	rename := render.ShellCommand("treenode provider rename", []string{o.Name, d.Name}) + " --children"
+	rename := f.renameCommand(o.Name, d.Name, "--children")
 	if f.inFile[d.Parent] || f.listsSiblings(d) { // the file covers this part of the tree
 		return f.duplicateError(p, "it is new, and "+o.Name+", which has the same, is not in the file", o.Name, "If that is its old name:\n  "+rename)
 	}
@@ -197,9 +198,13 @@ func (f *Farm) checkRenamedHost(ctx context.Context, p *providerSpec, d client.P
 	return nil
 }
 
+func (f *Farm) renameCommand(from, to string, flags ...string) string {
+	return f.Session.WithConnection(render.ShellCommand("treenode provider rename", []string{from, to}, flags...))
+}
+
 func (f *Farm) duplicateError(p *providerSpec, why, other, advice string) error {
 	return cmdutil.Usagef("%w", p.source.Refuse("%s: %s. Nothing was changed: one piece of hardware would be there twice.\n%s\nIf both are there, name %s in the file, too.",
-		p.Name, why, advice, other))
+		treeview.Printable(p.Name), treeview.Printable(why), advice, treeview.Printable(other)))
 }
 
 // hardwareSignature returns the inventory totals in a provider's subtree, keyed by name without the
@@ -295,7 +300,7 @@ func (f *Farm) checkSerialNumbers(ctx context.Context) error {
 				for _, d := range devices {
 					if p := serials[d.Identifier]; p != nil && f.keepsDevice(o.UUID, d.Identifier) {
 						return f.duplicateError(p, "the cluster has it as "+o.Name+", with "+d.Identifier, o.Name,
-							"If that is its old name:\n  "+render.ShellCommand("treenode provider rename", []string{o.Name, p.Name}))
+							"If that is its old name:\n  "+f.renameCommand(o.Name, p.Name))
 					}
 				}
 			}
@@ -328,7 +333,8 @@ func (f *Farm) checkSerialNumbers(ctx context.Context) error {
 func (f *Farm) keepsDevice(id, identifier string) bool {
 	d, err := f.tree.Data(id)
 	if err != nil {
-		return !f.removed[id] // in a tree that is not loaded
+		_, removed := f.removed[id]
+		return !removed // in a tree that is not loaded
 	}
 	for _, devices := range d.Resources {
 		if slices.ContainsFunc(devices, func(d wire.Device) bool { return d.Identifier == identifier }) {

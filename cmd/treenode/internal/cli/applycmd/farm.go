@@ -9,7 +9,6 @@ import (
 	"github.com/google/uuid"
 
 	"github.com/treenode/treenode/client"
-	"github.com/treenode/treenode/cluster/input/document"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/remote"
 	"github.com/treenode/treenode/transport/wire"
@@ -34,76 +33,13 @@ type Farm struct {
 	// oldNames has the cluster's current names of the file's providers, and removed the providers
 	// that --prune deletes, both by UUID.
 	oldNames map[string]string
-	removed  map[string]bool
+	removed  map[string]removedProvider
 	// Lines for the report: kept is what only --prune would remove, unspecified is what the file
 	// has no section for, and notes are likely mistakes.
 	kept, unspecified, notes []string
+	unmarked                 []string // notes that only apply prints
 	// aggregateNames maps the cluster's aggregate UUIDs to names. It is loaded on first use.
 	aggregateNames map[string]string
-}
-
-// providerSpec is one provider of the file.
-type providerSpec struct {
-	UUID        string                    `yaml:"uuid"`
-	Name        string                    `yaml:"name"`
-	Parent      string                    `yaml:"parent"`
-	Inventories map[string]document.Value `yaml:"inventories"`
-	Traits      []string                  `yaml:"traits"`
-	Aggregates  []string                  `yaml:"aggregates"`
-	Resources   map[string][]wire.Device  `yaml:"resources"`
-	Children    []document.Value          `yaml:"children"`
-
-	source document.Value
-	id     string // its UUID in the tree
-	// isNew is true if the cluster does not have the provider. Otherwise oldParent is its current
-	// parent.
-	isNew     bool
-	oldParent string
-}
-
-// Read adds the providers of the file at path.
-func (f *Farm) Read(path string) error {
-	var file struct {
-		Providers []document.Value `yaml:"providers"`
-	}
-	if err := cmdutil.ReadFile(f.Session.Cmd, path, &file); err != nil {
-		return err
-	}
-	if len(file.Providers) == 0 {
-		return cmdutil.Usagef("%s: providers: at least one is needed", fileName(f.Session, path))
-	}
-	return f.add(file.Providers, nil)
-}
-
-// add appends providers and their children, parents first.
-func (f *Farm) add(list []document.Value, parent *providerSpec) error {
-	for _, at := range list {
-		p := &providerSpec{source: at}
-		if err := at.Into(p); err != nil {
-			if keys, keysErr := at.Keys(); keysErr == nil {
-				for key := range keys {
-					if key == "generation" {
-						return cmdutil.Usagef("%w\nThat is a list of what there is. \"treenode farm\" writes it as a file for \"treenode apply\".", err)
-					}
-				}
-			}
-			return cmdutil.Usagef("%w", err)
-		}
-		if p.Name == "" {
-			return cmdutil.Usagef("%w", at.Refuse("a provider needs a name"))
-		}
-		if parent != nil {
-			if p.Parent != "" && p.Parent != parent.Name && p.Parent != parent.UUID {
-				return cmdutil.Usagef("%w", at.Refuse("%s is among the children of %s, and says that its parent is %s", p.Name, parent.Name, p.Parent))
-			}
-			p.Parent = parent.Name
-		}
-		f.Providers = append(f.Providers, p)
-		if err := f.add(p.Children, p); err != nil {
-			return err
-		}
-	}
-	return nil
 }
 
 // reconcile changes the local trees to match the file.
@@ -142,6 +78,7 @@ func (f *Farm) reconcile(ctx context.Context) error {
 		if err := f.applyAttributes(ctx, p); err != nil {
 			return err
 		}
+		p.Inventories, p.Traits = nil, nil // the tree has them now
 	}
 	if err := f.pruneUnlisted(); err != nil {
 		return err
@@ -161,17 +98,15 @@ func (f *Farm) resolveTerms(ctx context.Context, p *providerSpec) error {
 	if p.Traits != nil {
 		p.Traits = f.Session.ResolveTerms(ctx, "trait", p.Traits)
 	}
-	for _, class := range slices.Collect(maps.Keys(p.Inventories)) {
-		resolved := f.Session.ResolveTerms(ctx, "class", []string{class})[0]
-		if resolved == class {
+	for i, given := range p.Inventories {
+		resolved := f.Session.ResolveTerms(ctx, "class", []string{given.Class})[0]
+		if resolved == given.Class {
 			continue
 		}
-		value := p.Inventories[class]
-		if _, duplicate := p.Inventories[resolved]; duplicate {
-			return cmdutil.Usagef("%w", value.Refuse("%s is there twice, also as %s", resolved, class))
+		if slices.ContainsFunc(p.Inventories, func(other inventorySpec) bool { return other.Class == resolved }) {
+			return cmdutil.Usagef("%w", given.Value.Refuse("%s is there twice, also as %s", resolved, given.Class))
 		}
-		delete(p.Inventories, class)
-		p.Inventories[resolved] = value
+		p.Inventories[i].Class = resolved
 	}
 	if err := f.Session.ResolveTermsIn(ctx, &p.Resources); err != nil {
 		return cmdutil.Usagef("%w", p.source.Refuse("%w", err))
@@ -188,6 +123,9 @@ func (f *Farm) load(ctx context.Context, ref string) error {
 		return nil
 	}
 	err := f.tree.Load(ctx, ref)
+	if client.CodeOf(err) == wire.CodeTooLarge {
+		err = f.tree.LoadPaged(ctx, ref)
+	}
 	if e, ok := errors.AsType[*client.Error](err); !ok || e.Code != wire.CodeProviderNotFound {
 		return err
 	}
@@ -208,7 +146,7 @@ func (f *Farm) load(ctx context.Context, ref string) error {
 func (f *Farm) createOrMove(p *providerSpec) error {
 	fail := func(err error) error { return f.providerError(p, err) }
 	if !f.tree.Exists(p.ref()) {
-		if err := f.checkCurlyQuotes(p, p.Name); err != nil {
+		if err := f.checkNewName(p); err != nil {
 			return err
 		}
 		id, err := f.tree.Create(wire.CreateProvider{UUID: p.UUID, Name: p.Name, Parent: p.Parent})
@@ -222,6 +160,11 @@ func (f *Farm) createOrMove(p *providerSpec) error {
 			return fail(err)
 		}
 		p.id, p.oldParent, f.oldNames[data.UUID] = data.UUID, data.Parent, data.Name
+		if data.Name != p.Name {
+			if err := f.checkNewName(p); err != nil {
+				return err
+			}
+		}
 		if err := f.tree.Rename(p.id, p.Name); err != nil {
 			return fail(err)
 		}
@@ -251,7 +194,8 @@ func (f *Farm) applyAttributes(ctx context.Context, p *providerSpec) error {
 		f.unspecified = append(f.unspecified, p.Name+" stands below "+f.nameOf(current.Parent))
 	}
 	inventories := map[string]wire.Inventory{}
-	for class, value := range p.Inventories {
+	for _, given := range p.Inventories {
+		class, value := given.Class, given.Value
 		if inventories[class], err = cmdutil.ParseInventory(class, value, current.Inventories[class], f.prune); err != nil {
 			return cmdutil.Usagef("%w", err)
 		}
@@ -355,17 +299,32 @@ func (f *Farm) pruneUnlisted() error {
 			}
 			inside, err := f.tree.UUIDs(u)
 			if err != nil || slices.ContainsFunc(inside, func(u string) bool { return f.inFile[u] }) {
-				return cmdutil.Usagef("%w", p.source.Refuse("%s is not in the file, and can't be removed: a provider of the file stands below it", data.Name))
+				return cmdutil.Usagef("%w", p.source.Refuse("%s is not in the file, and cannot be removed: a provider in the file is below it", data.Name))
 			}
-			if err := f.tree.Remove(u); err != nil {
+			if err := f.remove(inside); err != nil {
 				return err
-			}
-			for _, gone := range inside {
-				f.removed[gone] = true
 			}
 		}
 	}
 	return nil
+}
+
+// removedProvider is what is remembered of a provider that --prune deletes.
+type removedProvider struct {
+	name, parent string
+	isMachine    bool
+}
+
+// remove removes a subtree, which is given with its top first.
+func (f *Farm) remove(subtree []string) error {
+	for _, id := range subtree {
+		d, err := f.tree.Data(id)
+		if err != nil {
+			return err
+		}
+		f.removed[id] = removedProvider{d.Name, d.Parent, isMachine(d.Traits)}
+	}
+	return f.tree.Remove(subtree[0])
 }
 
 // aggregate resolves an aggregate name or UUID to a UUID. An unknown name gets a new aggregate.

@@ -1,7 +1,11 @@
 package applycmd
 
 import (
+	"bufio"
 	"context"
+	"encoding/json"
+	"fmt"
+	"io"
 	"maps"
 	"math"
 	"slices"
@@ -23,73 +27,120 @@ func NewFarm() *cobra.Command {
 	return remote.AddFlags(&cobra.Command{
 		Use:   "farm [PROVIDER]",
 		Short: "Write what there is as a file for \"treenode apply\"",
-		Long: "Write all providers, or one with those below it, as a file for \"treenode apply\". Applying that file\n" +
-			"changes nothing. Claims are not in it, nor what is out of service.\n\n  treenode farm > farm.yaml",
+		Long: "Write all providers, or one subtree, as a file for \"treenode apply\". Applying that file\n" +
+			"changes nothing. It does not include claims or cordons.\n\n  treenode farm > farm.yaml",
 		Example:           "  treenode farm\n  treenode farm rack-1 | treenode diff -f -",
 		Args:              cobra.MaximumNArgs(1),
 		ValidArgsFunction: completion.OneProvider,
 		RunE: remote.Run(func(ctx context.Context, s *remote.Session, args []string) error {
-			all, err := fetchProviders(ctx, s, args)
+			favorMemory()
+			roots, err := fetchEntries(ctx, s, args)
 			if err != nil {
 				return err
 			}
-			file := mappingNode("providers", forestNode(all))
 			if s.Format == "json" {
-				var doc any
-				if err := file.Decode(&doc); err != nil {
-					return err
-				}
-				return s.Show(doc, nil)
+				return s.Show(struct {
+					Providers []*entry `json:"providers"`
+				}{roots}, nil)
 			}
 			s.StopProgress()
-			return render.WriteYAML(s.Cmd.OutOrStdout(), file)
+			return writeYAML(s.Cmd.OutOrStdout(), roots)
 		}),
 	})
 }
 
-// fetchProviders returns all providers, or the subtree that args names.
-func fetchProviders(ctx context.Context, s *remote.Session, args []string) ([]wire.Provider, error) {
+// entry is a provider, already encoded in the output format. That takes a small fraction of the
+// memory of a wire.Provider or a yaml.Node.
+type entry struct {
+	Aggregates  json.RawMessage `json:"aggregates,omitempty"`
+	Children    []*entry        `json:"children,omitempty"`
+	Inventories json.RawMessage `json:"inventories,omitempty"`
+	Name        string          `json:"name"`
+	Resources   json.RawMessage `json:"resources,omitempty"`
+	Traits      json.RawMessage `json:"traits,omitempty"`
+	UUID        string          `json:"uuid,omitempty"`
+
+	yaml   string // without the children
+	parent string
+}
+
+func newEntry(p wire.Provider, format string) (*entry, error) {
+	e, node := &entry{Name: p.Name, parent: p.Parent}, providerNode(p)
+	if format != "json" {
+		var text strings.Builder
+		err := render.WriteYAML(&text, node)
+		e.yaml = strings.Clone(text.String())
+		return e, err
+	}
+	var fields map[string]any
+	if err := node.Decode(&fields); err != nil {
+		return nil, err
+	}
+	text, err := json.Marshal(fields)
+	if err != nil {
+		return nil, err
+	}
+	return e, json.Unmarshal(text, e)
+}
+
+// fetchEntries returns all trees, or the subtree that args names. Siblings are sorted by name.
+func fetchEntries(ctx context.Context, s *remote.Session, args []string) ([]*entry, error) {
+	providers := s.Providers(ctx, client.ProviderFilter{})
 	if len(args) == 1 {
 		resp, err := s.Subtree(ctx, args[0])
-		return resp.Providers, err
-	}
-	var all []wire.Provider
-	for p, err := range s.Providers(ctx, client.ProviderFilter{}) {
 		if err != nil {
 			return nil, err
 		}
-		all = append(all, p)
+		providers = func(yield func(wire.Provider, error) bool) {
+			for _, p := range resp.Providers {
+				if !yield(p, nil) {
+					return
+				}
+			}
+		}
 	}
-	return all, nil
+	byUUID := map[string]*entry{}
+	for p, err := range providers {
+		if err != nil {
+			return nil, err
+		}
+		if byUUID[p.UUID], err = newEntry(p, s.Format); err != nil {
+			return nil, err
+		}
+	}
+	roots := []*entry{}
+	for _, e := range slices.SortedFunc(maps.Values(byUUID), func(a, b *entry) int { return strings.Compare(a.Name, b.Name) }) {
+		if parent := byUUID[e.parent]; parent != nil {
+			parent.Children = append(parent.Children, e)
+		} else {
+			roots = append(roots, e) // a parent outside the subtree is omitted, which leaves it unchanged
+		}
+	}
+	return roots, nil
 }
 
-// forestNode returns the providers as nested YAML lists, sorted by name.
-func forestNode(all []wire.Provider) *yaml.Node {
-	slices.SortFunc(all, func(a, b wire.Provider) int { return strings.Compare(a.Name, b.Name) })
-	exists, children := map[string]bool{}, map[string][]wire.Provider{}
-	for _, p := range all {
-		exists[p.UUID] = true
+func writeYAML(out io.Writer, roots []*entry) error {
+	if len(roots) == 0 {
+		_, err := io.WriteString(out, "providers: []\n")
+		return err
 	}
-	for _, p := range all {
-		parentRef := p.Parent
-		if !exists[parentRef] {
-			parentRef = "" // the parent is outside the subtree; omitting it leaves it unchanged
-		}
-		children[parentRef] = append(children[parentRef], p)
-	}
-	var below func(parent string) *yaml.Node
-	below = func(parent string) *yaml.Node {
-		list := &yaml.Node{Kind: yaml.SequenceNode}
-		for _, p := range children[parent] {
-			n := providerNode(p)
-			if len(children[p.UUID]) > 0 {
-				n.Content = append(n.Content, textNode("children"), below(p.UUID))
+	w := bufio.NewWriter(out) // Flush returns the first error
+	var writeList func(key string, list []*entry, indent string)
+	writeList = func(key string, list []*entry, indent string) {
+		fmt.Fprintf(w, "%s%s:\n", indent, key)
+		for _, e := range list {
+			marker := "  - "
+			for line := range strings.Lines(e.yaml) {
+				fmt.Fprint(w, indent, marker, line)
+				marker = "    "
 			}
-			list.Content = append(list.Content, n)
+			if len(e.Children) > 0 {
+				writeList("children", e.Children, indent+"    ")
+			}
 		}
-		return list
 	}
-	return below("")
+	writeList("providers", roots, "")
+	return w.Flush()
 }
 
 // providerNode returns the YAML for one provider, without its children.
@@ -181,5 +232,8 @@ func stringsNode(all []string) *yaml.Node {
 func textNode(text string) *yaml.Node {
 	n := &yaml.Node{Kind: yaml.ScalarNode, Tag: "!!str", Value: text}
 	render.BlockStyle(n)
+	if strings.ContainsAny(text, "\n\r\u0085\u2028\u2029") {
+		n.Style = yaml.DoubleQuotedStyle // stay on one line, so that writeYAML can indent it
+	}
 	return n
 }

@@ -4,18 +4,13 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/treenode/treenode/cmd/treenode/internal/cli/remote"
-	"github.com/treenode/treenode/cmd/treenode/internal/cli/render"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/search"
 	"github.com/treenode/treenode/transport/wire"
 )
 
-// printUnmarked warns if a claim could span several of the file's hosts because none is marked as a
-// machine.
-func printUnmarked(s *remote.Session, f *Farm) error {
-	if s.Format != "table" {
-		return nil
-	}
+// unmarkedNotes returns warnings if a claim could span several of the file's hosts because none is
+// marked as a machine.
+func (f *Farm) unmarkedNotes() []string {
 	var lines []string
 	below := map[string][]string{} // hosts by the UUID of their parent
 	var parents []string
@@ -38,10 +33,10 @@ func printUnmarked(s *remote.Session, f *Farm) error {
 		}
 		parent, err := f.tree.Data(id)
 		if err == nil && !isHost(parent.Inventories) {
-			lines = append(lines, fmt.Sprintf("no machine is marked in %s, so one answer may take from several: %s", parent.Name, search.MarkCommand(below[id])))
+			lines = append(lines, fmt.Sprintf("no machine is marked in %s, so one answer may take from several: %s", parent.Name, f.Session.WithConnection(search.MarkCommand(below[id]))))
 		}
 	}
-	return render.Notes(s.Cmd.OutOrStdout(), lines)
+	return lines
 }
 
 // isHost reports whether the inventories include CPU or memory.
@@ -59,6 +54,11 @@ func (f *Farm) isMarked(id string) bool {
 	all, err := f.tree.UUIDsInTree(id)
 	return err != nil || slices.ContainsFunc(all, func(id string) bool {
 		d, err := f.tree.Data(id)
-		return err == nil && (slices.Contains(d.Traits, "COMPUTE_NODE") || slices.Contains(d.Traits, "CUSTOM_HOST"))
+		return err == nil && isMachine(d.Traits)
 	})
+}
+
+// isMachine reports whether traits mark a provider as one machine.
+func isMachine(traits []string) bool {
+	return slices.Contains(traits, "COMPUTE_NODE") || slices.Contains(traits, "CUSTOM_HOST")
 }

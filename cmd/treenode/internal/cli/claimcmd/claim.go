@@ -208,7 +208,7 @@ func claimShow() *cobra.Command {
 			}
 			return s.Show(names.WithNames(c), func(out io.Writer) error {
 				rows := [][]string{
-					{"consumer", c.UUID}, {"project", c.Project}, {"user", c.Person()}, {"type", remote.ConsumerType(c)}, {"generation", render.Number(c.Generation)},
+					{"consumer", c.UUID}, {"project", c.Project}, {"user", c.Person()}, {"type", c.Type}, {"generation", render.Number(c.Generation)},
 					{"created", c.CreatedAt.Format(time.RFC3339)}, {"updated", c.UpdatedAt.Format(time.RFC3339)},
 				}
 				if c.CreatedAt.IsZero() { // project members see only the first fields

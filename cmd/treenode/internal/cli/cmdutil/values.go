@@ -2,7 +2,9 @@ package cmdutil
 
 import (
 	"fmt"
+	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -21,6 +23,9 @@ var flagParsers = map[string]func(string) (string, error){
 	"duration": canonicalize(input.Duration),
 	"bool":     canonicalize(input.Bool),
 }
+
+// keywordFlags take one of a few lower-case words, which may be written in any case.
+var keywordFlags = []string{"log-level", "log-format", "auth", "policy-mode", "candidates-order", "candidates-prefer"}
 
 // canonicalize wraps a parser so that it returns the value in the form that pflag accepts.
 func canonicalize[T int64 | uint64 | float64 | time.Duration | bool](read func(string) (T, error)) func(string) (string, error) {
@@ -57,6 +62,8 @@ func AcceptTypedValues(cmd *cobra.Command) {
 		}
 		if read := flagParsers[f.Value.Type()]; read != nil {
 			f.Value = typedValue{f.Value, read}
+		} else if slices.Contains(keywordFlags, f.Name) {
+			f.Value = typedValue{f.Value, func(text string) (string, error) { return strings.ToLower(input.Trim(text)), nil }}
 		}
 	}
 	cmd.Flags().VisitAll(wrap)

@@ -129,7 +129,7 @@ func printCandidates(out io.Writer, found wire.Candidates, claimable bool) error
 	for _, a := range found.Candidates[0].Allocations {
 		what = append(what, a.Name+":"+render.Amounts(a.Resources))
 	}
-	_, err := fmt.Fprintf(out, "%s\nTo claim the first:\n  %s\n%s", more, render.ShellCommand("treenode claim new", what), groupHint(found))
+	_, err := fmt.Fprintf(out, "%s\nTo claim the first:\n  %s\n%s", more, render.Hint(out, render.ShellCommand("treenode claim new", what)), groupHint(found))
 	return err
 }
 

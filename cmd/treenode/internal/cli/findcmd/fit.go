@@ -69,7 +69,7 @@ func NewFit() *cobra.Command {
 				wire.State
 				Flavors []namedFitting `json:"flavors"`
 			}{resp.State, list}, func(out io.Writer) error {
-				if err := printFittings(out, list); err != nil {
+				if err := printFittings(out, list, placesOf(questions)); err != nil {
 					return err
 				}
 				return search.PrintWhatIfNote(out, change, after)
@@ -100,7 +100,20 @@ func fitInBatches(ctx context.Context, s *remote.Session, change *wire.Txn, ques
 	return all, nil
 }
 
-func printFittings(out io.Writer, list []namedFitting) error {
+// placesOf names what the counts of questions refer to, such as machines or racks.
+func placesOf(questions []wire.Question) string {
+	for _, q := range questions {
+		if search.PlaceNoun(q) != search.PlaceNoun(questions[0]) {
+			return "places"
+		}
+	}
+	if len(questions) == 0 {
+		return "machines"
+	}
+	return search.PlaceNoun(questions[0]) + "s"
+}
+
+func printFittings(out io.Writer, list []namedFitting, places string) error {
 	rows := make([][]string, len(list))
 	for i, f := range list {
 		times := render.Number(f.Times)
@@ -115,7 +128,7 @@ func printFittings(out io.Writer, list []namedFitting) error {
 		}
 		rows[i] = []string{f.Flavor, times, render.Number(f.Trees), render.OrDash(f.Ends)}
 	}
-	return render.Table(out, []string{"flavor", "fit", "in trees", "ends first"}, rows)
+	return render.Table(out, []string{"flavor", "fit", "in " + places, "ends first"}, rows)
 }
 
 // flavorsToFit returns the flavors in the file, or the single one on the command line.

@@ -1,11 +1,14 @@
 package flavorfile
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/spf13/cobra"
 
+	"github.com/treenode/treenode/cluster/input"
 	"github.com/treenode/treenode/cluster/input/document"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/search"
@@ -60,7 +63,7 @@ func Read(cmd *cobra.Command, path string) (names []string, questions []wire.Que
 		list = named.Flavors
 	}
 	if len(list) > wire.FitQuestionsMax {
-		return nil, nil, cmdutil.Usagef("%w", file.Refuse("there are %d flavors; the most is %d", len(list), wire.FitQuestionsMax))
+		return nil, nil, cmdutil.Usagef("%w", file.Refuse("there are %d flavors; the maximum is %d", len(list), wire.FitQuestionsMax))
 	}
 	for _, one := range list {
 		name, question, err := readFlavor(one)
@@ -86,10 +89,21 @@ func readFlavor(v document.Value) (name string, q wire.Question, err error) {
 	if err := v.Into(&f); err != nil {
 		return "", q, err
 	}
+	if input.Trim(f.Name) == "" {
+		return "", q, v.Refuse("a flavor needs a name")
+	}
 	if q, err = f.question(); err != nil {
 		return "", q, v.Refuse("flavor %q: %w", f.Name, err)
 	}
 	return f.Name, q, nil
+}
+
+// resemblesNovaColumn reports whether key is, or may be meant as, a column that says what a flavor
+// needs.
+func resemblesNovaColumn(key string) bool {
+	key = strings.ToLower(input.Trim(key))
+	columns := []string{"name", "ram", "disk", "ephemeral", "vcpus", "swap", "properties", "extra_specs", "memory", "gpus", "resources", "traits"}
+	return slices.Contains(columns, key) || len(cmdutil.Nearest(key, columns)) > 0
 }
 
 // readNovaFlavor reads a flavor printed by the openstack command. It rejects output made without
@@ -108,19 +122,24 @@ func readNovaFlavor(v document.Value) (name string, q wire.Question, err error) 
 		Factor      document.Value `yaml:"RXTX Factor"`
 		Description string         `yaml:"Description"`
 	}
-	if err := v.Into(&f); err != nil {
-		return "", q, err
-	}
 	keys, err := v.Keys()
 	if err != nil {
 		return "", q, err
+	}
+	// Other tools add columns. A key that resembles one that matters is a typo, and is rejected.
+	isExtra := func(key string) bool { return !resemblesNovaColumn(key) }
+	if err := v.IntoIgnoring(&f, isExtra); err != nil {
+		return "", q, err
+	}
+	if f.Name = cmp.Or(input.Trim(f.Name), input.Trim(f.ID)); f.Name == "" {
+		return "", q, v.Refuse("a flavor needs a Name or an ID")
 	}
 	long := f.ID == "" && f.Public.Empty() // written by hand
 	for key := range keys {
 		long = long || key == "Properties"
 	}
 	if !long {
-		return "", q, v.Refuse("flavor %q has no Properties, which say what it needs: list the flavors with --long", f.Name)
+		return "", q, v.Refuse("flavor %q has no Properties: list the flavors with --long", f.Name)
 	}
 	nova := novaFlavor{VCPUs: f.VCPUs, RAM: f.RAM, Disk: f.Disk, Ephemeral: f.Ephemeral}
 	if text, _ := f.Swap.Text(); text != "" {

@@ -124,7 +124,7 @@ func (d *drain) run(ctx context.Context) error {
 		if done.DryRun {
 			return nil
 		}
-		_, err := fmt.Fprintf(out, "%s has no claims. To put it back into service: %s\n", treeview.Printable(d.name), render.ShellCommand("treenode uncordon", []string{d.name}))
+		_, err := fmt.Fprintf(out, "%s has no claims. To put it back into service: %s\n", treeview.Printable(d.name), render.Hint(out, render.ShellCommand("treenode uncordon", []string{d.name})))
 		return err
 	})
 }

@@ -60,7 +60,7 @@ func PrintClaims(out io.Writer, list []wire.Consumer, names NameIndex, filter cl
 			if filter.Provider == "" {
 				claimed = names.Name(a.Provider) + ":" + claimed
 			}
-			rows = append(rows, []string{label, c.UUID, c.Project, c.Person(), ConsumerType(c), ends, claimed})
+			rows = append(rows, []string{label, c.UUID, c.Project, c.Person(), c.Type, ends, claimed})
 		}
 	}
 	var wide []string
@@ -80,14 +80,6 @@ func PrintClaims(out io.Writer, list []wire.Consumer, names NameIndex, filter cl
 
 // HasCommand reports whether a command is recorded for the claim.
 func HasCommand(c *wire.Consumer) bool { return c.Details != nil && c.Details.Command != "" }
-
-// ConsumerType returns the consumer's type, or "unknown" if it has none, as the Placement API does.
-func ConsumerType(c client.Consumer) string {
-	if slices.Contains(c.Unset, wire.UnsetType) {
-		return "unknown"
-	}
-	return c.Type
-}
 
 // LookupConsumer reads a consumer. Project members may read only their project's holds, so if the
 // read is forbidden it falls back to the hold. It then also returns the provider names, which

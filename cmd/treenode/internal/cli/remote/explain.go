@@ -93,7 +93,7 @@ func (s *Session) ExplainError(err error) error {
 		b.WriteString("\n" + s.tokenHint())
 	}
 	if advice := s.advice(e); advice != "" {
-		b.WriteString("\n" + advice)
+		b.WriteString("\n" + s.withConnectionInHints(advice))
 	}
 	switch {
 	case s.PartialResult != "":
@@ -106,7 +106,7 @@ func (s *Session) ExplainError(err error) error {
 		fmt.Fprintf(&b, "\nThe change may or may not have been applied. To apply it exactly once, repeat it with its request id:\n  %s",
 			s.retryCommandLine(e.RequestID))
 	case e.Kind == wire.Unknown:
-		b.WriteString("\nThe change may or may not have been applied. To check, run:\n  treenode cluster members")
+		b.WriteString("\nThe change may or may not have been applied. To check, run:\n  " + s.WithConnection("treenode cluster members"))
 	}
 	return &MessageError{b.String(), err}
 }

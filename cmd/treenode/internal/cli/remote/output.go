@@ -47,7 +47,7 @@ func (s *Session) Show(value any, printText func(out io.Writer) error) error {
 	case "yaml":
 		return render.YAML(out, value)
 	default:
-		return printText(&render.Page{Writer: out, Wide: s.Wide || s.Format == "wide"})
+		return printText(&render.Page{Writer: out, Wide: s.Wide || s.Format == "wide", Hints: s.withConnectionInHints})
 	}
 }
 

@@ -23,10 +23,10 @@ func (s *Session) undoHint(result *wire.Result) string {
 	}
 	first, lost := &result.Changes[0], false
 	if first.Kind == "cordon" {
-		return undoCordons(result.Changes)
+		return s.undoCordons(result.Changes)
 	}
 	if line := undoReleases(result.Changes, time.Now()); line != "" {
-		return "To undo it:\n  " + line + "\n"
+		return "To undo it:\n  " + s.WithConnection(line) + "\n"
 	}
 	for i := range result.Changes {
 		switch c := &result.Changes[i]; {
@@ -50,12 +50,12 @@ func (s *Session) undoHint(result *wire.Result) string {
 	if line == "" {
 		return ""
 	}
-	return "To undo it:\n  " + line + "\n"
+	return "To undo it:\n  " + s.WithConnection(line) + "\n"
 }
 
 // undoCordons returns a hint that restores removed or replaced cordons, if they all had the same
 // reason.
-func undoCordons(changes []wire.Change) string {
+func (s *Session) undoCordons(changes []wire.Change) string {
 	var names, flags []string
 	reason := changes[0].Before
 	for i := range changes {
@@ -68,7 +68,7 @@ func undoCordons(changes []wire.Change) string {
 	if reason != tree.NoReason {
 		flags = []string{"--reason", reason}
 	}
-	return "To undo it:\n  " + render.ShellCommand("treenode cordon", names, flags...) + "\n"
+	return "To undo it:\n  " + s.WithConnection(render.ShellCommand("treenode cordon", names, flags...)) + "\n"
 }
 
 // undoClaim returns the command that restores a consumer's previous allocations.

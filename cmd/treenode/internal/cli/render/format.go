@@ -137,6 +137,7 @@ func OrDash(s string) string {
 // Notes prints a blank line and then each line as a note. It prints nothing without lines.
 func Notes(out io.Writer, lines []string) error {
 	for i, line := range lines {
+		line = Hint(out, line)
 		if i == 0 {
 			line = "\nNote: " + line
 		} else {

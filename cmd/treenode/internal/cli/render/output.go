@@ -20,12 +20,22 @@ type Page struct {
 	io.Writer
 	Wide   bool // show all columns and never wrap
 	noWrap bool // keep each table row on one line
+	// Hints, if not nil, adds the user's connection flags to the commands in a text.
+	Hints func(text string) string
+}
+
+// Hint returns text, which suggests commands, as it should be written to out.
+func Hint(out io.Writer, text string) string {
+	if page, ok := out.(*Page); ok && page.Hints != nil {
+		return page.Hints(text)
+	}
+	return text
 }
 
 // NoWrap returns a Page that writes to to and never wraps table rows. It inherits Wide from out.
 func NoWrap(out, to io.Writer) *Page {
 	p, ok := out.(*Page)
-	return &Page{to, ok && p.Wide, true}
+	return &Page{Writer: to, Wide: ok && p.Wide, noWrap: true}
 }
 
 // unwrapPage returns the writer underlying w if w is a Page, and otherwise w.

@@ -86,7 +86,7 @@ func (o *options) run(ctx context.Context, s *remote.Session) error {
 		return err
 	}
 	draw := func(out io.Writer) error {
-		_, err := io.WriteString(out, format(&status, o.filter, s.Wide || s.Format == "wide"))
+		_, err := io.WriteString(out, render.Hint(out, format(&status, o.filter, s.Wide || s.Format == "wide")))
 		return err
 	}
 	if err := refresh(ctx); err != nil {

@@ -1,0 +1,184 @@
+package applycmd
+
+import (
+	"bytes"
+	"io"
+	"os"
+	"runtime/debug"
+
+	"github.com/treenode/treenode/cluster/input/document"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
+	"github.com/treenode/treenode/transport/wire"
+)
+
+// MaxFileBytes limits a file for apply and diff. For 100,000 hosts with eight GPUs each, "farm"
+// writes about 100 MB of YAML or 300 MB of JSON.
+const MaxFileBytes = 512 << 20
+
+// providerSpec is one provider of the file. It keeps as little of the parsed file as possible.
+type providerSpec struct {
+	UUID, Name, Parent string
+	// These are nil if the file has no such key.
+	Inventories []inventorySpec
+	Traits      []string
+	Aggregates  []string
+	Resources   map[string][]wire.Device
+
+	source document.Value // only its position
+	id     string         // its UUID in the tree
+	// isNew is true if the cluster does not have the provider. Otherwise oldParent is its current
+	// parent.
+	isNew     bool
+	oldParent string
+}
+
+// inventorySpec is an unparsed inventory. Its meaning depends on the provider's current one.
+type inventorySpec struct {
+	Class string
+	Value document.Value
+}
+
+// Read adds the providers of the file at path.
+func (f *Farm) Read(path string) error {
+	name := fileName(path)
+	content, err := f.readContent(path)
+	if err != nil {
+		return err
+	}
+	if len(content) > 1<<20 {
+		favorMemory()
+	}
+	before := len(f.Providers)
+	streamed, err := document.StreamList(name, content, "providers", func(v document.Value) error { return f.add(v, nil) })
+	if !streamed {
+		f.Providers = f.Providers[:before]
+		if err = f.readWhole(name, content); err != nil {
+			if hint := describeForeignFile(name, content); hint != "" {
+				return cmdutil.Usagef("%s: %s", name, hint)
+			}
+		}
+	}
+	if err == nil && len(f.Providers) == before {
+		return cmdutil.Usagef("%s: providers: at least one is required", name)
+	}
+	return err
+}
+
+// favorMemory makes the garbage collector run more often, unless the user has configured it. By
+// default the heap grows to twice the live data.
+func favorMemory() {
+	if os.Getenv("GOGC") == "" {
+		debug.SetGCPercent(30)
+	}
+}
+
+func (f *Farm) readContent(path string) ([]byte, error) {
+	in := f.Session.Cmd.InOrStdin()
+	var content bytes.Buffer
+	switch path {
+	case "":
+		return nil, cmdutil.Usagef("file: -f FILE is required")
+	case "-":
+	default:
+		file, err := os.Open(path) //nolint:gosec // the user chooses the path
+		if err != nil {
+			return nil, cmdutil.Usagef("file: %w", err)
+		}
+		defer file.Close() //nolint:errcheck // opened read-only
+		if info, err := file.Stat(); err == nil {
+			if info.Size() > MaxFileBytes {
+				return nil, tooLargeError(path)
+			}
+			content.Grow(int(info.Size()) + bytes.MinRead)
+		}
+		in = file
+	}
+	if _, err := content.ReadFrom(io.LimitReader(in, MaxFileBytes+1)); err != nil {
+		return nil, cmdutil.Usagef("%s: %w", fileName(path), err)
+	}
+	if content.Len() > MaxFileBytes {
+		return nil, tooLargeError(path)
+	}
+	return content.Bytes(), nil
+}
+
+func tooLargeError(path string) error {
+	return cmdutil.Usagef("%s: larger than %d MiB: split it, and give each part with its own -f", fileName(path), MaxFileBytes>>20)
+}
+
+// readWhole adds the providers of a file that cannot be streamed.
+func (f *Farm) readWhole(name string, content []byte) error {
+	v, err := document.Read(name, content)
+	if err != nil {
+		return cmdutil.Usagef("%w", err)
+	}
+	if v.Empty() {
+		return cmdutil.Usagef("%s: the file is empty", name)
+	}
+	var file struct {
+		Providers []document.Value `yaml:"providers"`
+	}
+	if err := v.Into(&file); err != nil {
+		return cmdutil.Usagef("%w", err)
+	}
+	for _, at := range file.Providers {
+		if err := f.add(at, nil); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// add appends a provider and then its descendants.
+func (f *Farm) add(at document.Value, parent *providerSpec) error {
+	var entry struct {
+		UUID        string                   `yaml:"uuid"`
+		Name        string                   `yaml:"name"`
+		Parent      string                   `yaml:"parent"`
+		Inventories document.Value           `yaml:"inventories"`
+		Traits      []string                 `yaml:"traits"`
+		Aggregates  []string                 `yaml:"aggregates"`
+		Resources   map[string][]wire.Device `yaml:"resources"`
+		Children    []document.Value         `yaml:"children"`
+	}
+	if err := at.Into(&entry); err != nil {
+		if keys, keysErr := at.Keys(); keysErr == nil {
+			for key := range keys {
+				if key == "generation" {
+					return cmdutil.Usagef("%w\nThis is the output of a list command. \"treenode farm\" writes a file for \"treenode apply\".", err)
+				}
+			}
+		}
+		return cmdutil.Usagef("%w", err)
+	}
+	p := &providerSpec{
+		UUID: entry.UUID, Name: entry.Name, Parent: entry.Parent,
+		Traits: entry.Traits, Aggregates: entry.Aggregates, Resources: entry.Resources, source: at.Position(),
+	}
+	if !entry.Inventories.Empty() {
+		classes, err := entry.Inventories.Keys()
+		if err != nil {
+			return cmdutil.Usagef("%w", err)
+		}
+		p.Inventories = []inventorySpec{}
+		for class, value := range classes {
+			p.Inventories = append(p.Inventories, inventorySpec{class, value})
+		}
+	}
+	if p.Name == "" {
+		return cmdutil.Usagef("%w", at.Refuse("a provider needs a name"))
+	}
+	if parent != nil {
+		if p.Parent != "" && p.Parent != parent.Name && p.Parent != parent.UUID {
+			return cmdutil.Usagef("%w", at.Refuse("%s is among the children of %s, and says that its parent is %s", p.Name, parent.Name, p.Parent))
+		}
+		p.Parent = parent.Name
+	}
+	f.Providers = append(f.Providers, p)
+	for _, child := range entry.Children {
+		if err := f.add(child, p); err != nil {
+			return err
+		}
+	}
+	return nil
+}

@@ -1,0 +1,116 @@
+package cli
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/treenode/treenode/client/clienttest"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
+)
+
+// Files that operators bring get a message that names what they are, or are read as meant.
+func TestFilesThatOperatorsBring(t *testing.T) {
+	const (
+		agent  = "treenode agent"
+		flavor = `"RAM": 512, "VCPUs": 1, "Properties": {}`
+	)
+	n := clienttest.New(t)
+	succeed(t, n, "provider", "create", "old[1-2]")
+	succeed(t, n, "cordon", "old[1-2]", "--reason", "\x1b[2Jfan")
+	long := strings.Repeat("ü", 200)
+	for _, c := range []struct {
+		name, command, file string
+		code                int
+		want                []string
+	}{
+		{"CSV", "diff", "node,gpus\nn1,2\n", cmdutil.ExitUsage, []string{"spreadsheet", agent, "providers:"}},
+		{"CSV with a title and semicolons", "diff", "Our machines\n\nNode;GPUs\r\nn1;2\r\n", cmdutil.ExitUsage, []string{"spreadsheet", agent}},
+		{"TSV in a legacy code page", "diff", "Ger\xe4t\tGPUs\nn1\t2\n", cmdutil.ExitUsage, []string{"spreadsheet", agent}},
+		{"workbook", "diff", "PK\x03\x04\x14\x00xl/workbook.xml", cmdutil.ExitUsage, []string{"workbook", agent}},
+		{"workbook of flavors", "fit", "PK\x03\x04\x14\x00xl/workbook.xml", cmdutil.ExitUsage, []string{"workbook"}},
+		{"gres.conf", "diff", "Name=gpu File=/dev/nvidia0\n", cmdutil.ExitUsage, []string{"gres.conf", agent}},
+		{"slurm.conf", "diff", "# lab\nNodeName=n[1-3] CPUs=8 Gres=gpu:2\n", cmdutil.ExitUsage, []string{"slurm.conf", agent}},
+		{"Ansible, INI", "diff", "[workers]\nn1\nn2\n", cmdutil.ExitUsage, []string{"Ansible", agent}},
+		{"Ansible, YAML", "diff", "workers:\n  hosts:\n    n1:\n", cmdutil.ExitUsage, []string{"Ansible", agent}},
+		{"nvidia-smi -L", "diff", "GPU 0: NVIDIA L4 (UUID: GPU-1)\n", cmdutil.ExitUsage, []string{"nvidia-smi -L", agent + " --once"}},
+		{"kubectl", "diff", `{"apiVersion": "v1", "kind": "List", "items": []}`, cmdutil.ExitUsage, []string{"Kubernetes", agent}},
+		{"operations", "diff", "ops:\n- create_trait: {name: CUSTOM_A}\n", cmdutil.ExitUsage, []string{"treenode txn"}},
+		{"Slurm range", "apply", "providers:\n- name: n[1-3,7]\n", cmdutil.ExitUsage, []string{":2: ", "range"}},
+		{"Ansible range", "apply", "providers:\n- name: n[01:03].lab\n", cmdutil.ExitUsage, []string{"range"}},
+		{"shell range", "apply", "providers:\n- name: n{1..3}\n", cmdutil.ExitUsage, []string{"range"}},
+		{"brackets that are no range", "diff", "providers:\n- name: n[1]\n", cmdutil.ExitOK, []string{"+ n[1]"}},
+		{"existing range, and its cordon", "diff", "providers:\n- name: old[1-2]\n", cmdutil.ExitOK, []string{`cordoned: \x1b[2Jfan`}},
+		{"blanks around a name", "diff", `{"providers": [{"name": "n1 "}]}`, cmdutil.ExitOK, []string{`did you mean "n1"?`}},
+		{"name of 200 characters", "diff", "providers:\n- name: " + long, cmdutil.ExitOK, []string{"+ " + long}},
+		{"comment before JSON", "diff", "// lab\n{\n  \"providers\": [\n{\"name\": \"a\"}]}", cmdutil.ExitUsage, []string{":1: a comment"}},
+		{"extra column", "fit", `[{"Name": "tiny", "Owner": "me", ` + flavor + `}]`, cmdutil.ExitOK, []string{"tiny"}},
+		{"misspelled column", "fit", `[{"Name": "tiny", "disk": 9, ` + flavor + `}]`, cmdutil.ExitUsage, []string{`unknown key "disk"`}},
+		{"flavor with only an ID", "fit", `[{"ID": "f-17", ` + flavor + `}]`, cmdutil.ExitOK, []string{"f-17"}},
+		{"flavor without a name", "fit", `[{` + flavor + `}]`, cmdutil.ExitUsage, []string{"needs a Name"}},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			out, errs, code := run(t, c.file, c.command, "-f", "-", "--endpoint", n.URL)
+			for _, want := range c.want {
+				if code != c.code || !strings.Contains(out+errs, want) {
+					t.Errorf("exit code %d, want %d and %q in:\n%s%s", code, c.code, want, out, errs)
+				}
+			}
+		})
+	}
+}
+
+// The rows run in order against one store.
+func TestWhatOperatorsRead(t *testing.T) {
+	n := clienttest.New(t)
+	farm := `providers:
+- {name: n1, traits: [COMPUTE_NODE], aggregates: [lab], inventories: {PGPU: 2}}
+- {name: -n2, traits: [COMPUTE_NODE], aggregates: [lab], inventories: {PGPU: 1}}
+- {name: seats, traits: [MISC_SHARES_VIA_AGGREGATE], aggregates: [lab], inventories: {CUSTOM_SEAT: 5}}`
+	if _, errs, code := run(t, farm, "apply", "-f", "-", "--endpoint", n.URL); code != cmdutil.ExitOK {
+		t.Fatal(errs)
+	}
+	endpoint := " --endpoint " + n.URL
+	for _, c := range []struct{ command, want string }{
+		{"find PGPU=2", "treenode claim new n1:PGPU=2" + endpoint + "\n"},
+		{"why PGPU=9", " 2 machines"},
+		{"fit PGPU=1", "IN MACHINES"},
+		{"claim new n1:PGPU=1 --name job", "done"},
+		{"claim show job", "INSTANCE"},
+		{"claim new n1:PGPU=2", "treenode inventory list n1" + endpoint + "\n"},
+		{"claim release job", "--name job"},
+		{"inventory put n1 PGPU=4", "treenode inventory put n1 PGPU=2" + endpoint + "\n"},
+		{"cordon -- -n2", "done"},
+		{"uncordon -- -n2", "treenode cordon" + endpoint + " -- -n2\n"},
+	} {
+		command, names, _ := strings.Cut(c.command, " -- ")
+		args := strings.Fields(command + endpoint)
+		if names != "" {
+			args = append(args, "--", names)
+		}
+		out, errs, _ := run(t, "", args...)
+		if text := out + errs; !strings.Contains(text, c.want) || strings.Contains(text, "To undo") && !strings.Contains(text, endpoint) {
+			t.Errorf("%s: want %q in:\n%s", c.command, c.want, text)
+		}
+	}
+}
+
+func TestKeywordsInAnyCase(t *testing.T) {
+	serve, _, err := newRoot().Find([]string{"serve"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	path := filepath.Join(t.TempDir(), "serve.yaml")
+	if err := os.WriteFile(path, []byte("log_level: WARN\nlog_format: Json\n"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	if err := cmdutil.ApplyConfigFile(serve, path); err != nil {
+		t.Fatal(err)
+	}
+	for flag, want := range map[string]string{"log-level": "warn", "log-format": "json"} {
+		if got, err := serve.Flags().GetString(flag); got != want {
+			t.Errorf("%s is %q, want %q: %v", flag, got, want, err)
+		}
+	}
+}
