@@ -148,7 +148,7 @@ func sendClaim(ctx context.Context, s *remote.Session, claim wire.ConsumerClaim,
 	shown := struct {
 		Consumer string `json:"consumer"`
 		wire.Result
-	}{claim.UUID, result}
+	}{claim.UUID, remote.WithoutDetails(result)}
 	if s.Format != "table" {
 		return s.Show(shown, nil)
 	}

@@ -56,17 +56,15 @@ func (s *Session) ShowResult(result wire.Result, err error) error {
 	if err != nil {
 		return err
 	}
-	return s.Show(result, func(out io.Writer) error {
+	shown := WithoutDetails(result)
+	return s.Show(shown, func(out io.Writer) error {
 		var b strings.Builder
 		if result.DryRun {
 			b.WriteString(render.DryRunHeader(result) + "\n")
 		}
 		names := s.ChangeNames(result.Changes)
-		for i := range result.Changes {
-			// The details of a claim would only lengthen the list. The history has them.
-			if c := &result.Changes[i]; c.Kind != "consumer" || !slices.Contains([]string{"login", "host", "pid", "command"}, c.Field) {
-				b.WriteString(render.ChangeLine(c, names) + "\n")
-			}
+		for i := range shown.Changes {
+			b.WriteString(render.ChangeLine(&shown.Changes[i], names) + "\n")
 		}
 		if result.MoreChanges > 0 {
 			fmt.Fprintf(&b, "and %d more\n", result.MoreChanges)
@@ -92,4 +90,16 @@ func (s *Session) ShowResult(result wire.Result, err error) error {
 		_, err := io.WriteString(out, b.String())
 		return err
 	})
+}
+
+// WithoutDetails returns a result without the changes to claims' details, unless it has no others. They
+// would only lengthen the list, and move the elements that scripts read. The history has them.
+func WithoutDetails(result wire.Result) wire.Result {
+	others := slices.DeleteFunc(slices.Clone(result.Changes), func(c wire.Change) bool {
+		return c.Kind == "consumer" && slices.Contains([]string{"login", "host", "pid", "command"}, c.Field)
+	})
+	if len(others) > 0 {
+		result.Changes = others
+	}
+	return result
 }
