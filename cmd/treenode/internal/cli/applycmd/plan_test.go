@@ -170,6 +170,10 @@ func TestInterruptedApplyLeavesWholeHosts(t *testing.T) {
 			}
 			var commits atomic.Int32
 			forward := httputil.NewSingleHostReverseProxy(target)
+			forward.ModifyResponse = func(resp *http.Response) error {
+				resp.Header.Del(wire.HeaderLeader) // or the client would bypass the proxy
+				return nil
+			}
 			proxy := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 				if r.Method == http.MethodPost && !r.URL.Query().Has("dry_run") && commits.Add(1) > 1 {
 					w.Header().Set("Content-Type", "application/json")
