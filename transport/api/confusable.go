@@ -7,8 +7,8 @@ import (
 	"golang.org/x/text/unicode/norm"
 
 	"github.com/treenode/treenode/cluster"
-	"github.com/treenode/treenode/cluster/input"
 	"github.com/treenode/treenode/fsm/tree"
+	"github.com/treenode/treenode/internal/confusable"
 	"github.com/treenode/treenode/transport/wire"
 )
 
@@ -64,7 +64,7 @@ func (c *call) checkConfusableNames(t wire.Txn) error {
 		if strings.HasPrefix(g.name, "“") && strings.HasSuffix(g.name, "”") {
 			return reject(wire.CodeInvalid, g.field, "the quotes around %s are typographic quotes, and would be part of the name", excerpt(g.name))
 		}
-		key := [2]string{g.kind, input.NormalizeName(g.name)}
+		key := [2]string{g.kind, confusable.NormalizeName(g.name)}
 		if other, duplicate := named[key]; duplicate && other.name != g.name {
 			return reject(wire.CodeDuplicateName, g.field, "the %s names %q and %q look the same: make them identical or clearly different", g.kind, excerpt(other.name), excerpt(g.name))
 		}
@@ -72,7 +72,7 @@ func (c *call) checkConfusableNames(t wire.Txn) error {
 	}
 	var rejected error
 	check := func(kind, name string, uuid tree.UUID) bool {
-		g, known := named[[2]string{kind, input.NormalizeName(name)}]
+		g, known := named[[2]string{kind, confusable.NormalizeName(name)}]
 		if known && name != g.name && g.target != name && g.target != uuid.String() && !removesOrRenames(t, name, uuid) {
 			rejected = reject(wire.CodeDuplicateName, g.field, "%q looks the same as the name of the %s %q (%s), but differs in spelling: %s",
 				excerpt(g.name), kind, excerpt(name), uuid, describeDifference(g.name, name))

@@ -4,8 +4,8 @@ import (
 	"cmp"
 	"slices"
 
-	"github.com/treenode/treenode/cluster/input"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
+	"github.com/treenode/treenode/internal/confusable"
 	"github.com/treenode/treenode/transport/wire"
 )
 
@@ -190,12 +190,12 @@ func (p *planner) groupDependencies() {
 	for i := range p.all.Ops {
 		if o := &p.all.Ops[i]; o.RemoveProvider != nil || o.RenameProvider != nil {
 			id := providerOf(o)
-			holders[input.NormalizeName(cmp.Or(p.farm.oldNames[id], p.farm.removed[id].name))] = p.nodes[id]
+			holders[confusable.NormalizeName(cmp.Or(p.farm.oldNames[id], p.farm.removed[id].name))] = p.nodes[id]
 		}
 	}
 	for i := range p.all.Ops {
 		if name := newNameIn(&p.all.Ops[i]); name != "" {
-			if holder := holders[input.NormalizeName(name)]; holder != nil {
+			if holder := holders[confusable.NormalizeName(name)]; holder != nil {
 				join(holder, p.nodes[providerOf(&p.all.Ops[i])])
 			}
 		}

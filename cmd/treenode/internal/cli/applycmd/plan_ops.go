@@ -4,8 +4,8 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/treenode/treenode/cluster/input"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
+	"github.com/treenode/treenode/internal/confusable"
 	"github.com/treenode/treenode/transport/wire"
 )
 
@@ -99,7 +99,7 @@ func (f *Farm) checkLookalikes(ops []wire.Op) error {
 		if a := ops[i].NameAggregate; a != nil {
 			name, seen = a.Name, aggregates
 		}
-		key := input.NormalizeName(name)
+		key := confusable.NormalizeName(name)
 		if other := seen[key]; other != "" && name != "" && other != name {
 			where := f.locate(providerOf(&ops[i]))
 			if where == "" {

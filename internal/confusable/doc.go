@@ -1,0 +1,2 @@
+// Package confusable finds names that look the same but are spelled differently.
+package confusable
