@@ -30,5 +30,19 @@
 // initializes a package as soon as its imports are ready, so this one imports only packages that
 // are ready early: not fmt, strings, os/exec or golang.org/x/sys/unix. A test checks the order.
 //
+// # Differences from a plain shell line
+//
+//   - $! is the PID of the front. SIGSTOP and real-time signals to it do not reach the command;
+//     signal the process group.
+//   - A signal to both the front and the sentinel, as from "killall /usr/bin/treenode", counts as one
+//     to the group, and is not forwarded.
+//   - For signals other than SIGINT, the front exits with 128 plus the signal, so the shell prints no
+//     "Killed" or "Segmentation fault".
+//   - Only SIGHUP, SIGINT and the stop signals stay ignored, and SIGQUIT if SIGINT is. An ignored
+//     SIGPIPE is reset.
+//   - A closed standard input becomes /dev/null. Standard error stays open until the front exits.
+//   - A command that makes its own process group, as timeout does without --foreground, cannot read
+//     from the terminal.
+//
 // Only Linux has what the package needs. docs/run.md lists what a job can escape.
 package job
