@@ -297,7 +297,13 @@ func TestReadFile(t *testing.T) {
 	if k, err := ReadFile(path); err != nil || k.ActiveRef().Name != "k1" {
 		t.Fatal(k, err)
 	}
-	for _, mode := range []os.FileMode{0o640, 0o604, 0o620, 0o601} {
+	if err := os.Chmod(path, 0o440); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := ReadFile(path); (err == nil) != (os.Getuid() == 0) {
+		t.Errorf("mode 0440, owner %d: %v", os.Getuid(), err)
+	}
+	for _, mode := range []os.FileMode{0o640, 0o604, 0o620, 0o601, 0o444} {
 		if err := os.Chmod(path, mode); err != nil {
 			t.Fatal(err)
 		}

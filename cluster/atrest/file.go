@@ -8,8 +8,8 @@ import (
 )
 
 // ReadFile reads a set of keys from a file; see Parse. It must be a regular file
-// that only its owner can access. An error names the path but reveals no key
-// material.
+// that only its owner can access, or belong to root and have mode 0440, as a
+// Kubernetes Secret does. An error names the path but reveals no key material.
 func ReadFile(path string) (_ *Keys, err error) {
 	f, err := os.Open(path)
 	if err != nil {
@@ -22,7 +22,7 @@ func ReadFile(path string) (_ *Keys, err error) {
 		return nil, err
 	case !info.Mode().IsRegular():
 		return nil, fmt.Errorf("%s is not a regular file", path)
-	case info.Mode().Perm()&0o077 != 0:
+	case info.Mode().Perm()&0o077 != 0 && !(info.Mode().Perm() == 0o440 && isOwnedByRoot(info)):
 		return nil, fmt.Errorf("%s has mode %04o, others can get at the keys: run chmod 0600 %s", path, info.Mode().Perm(), path)
 	}
 	text, err := io.ReadAll(io.LimitReader(f, TextLenMax+1))

@@ -4,7 +4,9 @@
 # (docs/install.md, "Kubernetes"):
 #   treenode-peers   ca.crt, and treenode-0.crt, treenode-0.key and so on: one
 #                    certificate a pod, whose name is the pod's
-#   treenode-api     tls.crt, tls.key for treenode.<namespace>.svc, and tokens.yaml
+#   treenode-api     tokens.yaml, and tls.crt, tls.key for treenode.<namespace>.svc
+#                    and *.treenode-peers.<namespace>.svc: nodes send clients to
+#                    the leader by its pod's name
 apiVersion: v1
 kind: Service
 metadata:
@@ -84,6 +86,8 @@ spec:
         runAsUser: 65532
         runAsGroup: 65532
         fsGroup: 65532
+        # Otherwise every start makes the node's private files accessible to the group.
+        fsGroupChangePolicy: OnRootMismatch
         seccompProfile: { type: RuntimeDefault }
       affinity:
         podAntiAffinity:

@@ -2,9 +2,13 @@ package cli
 
 import (
 	"bytes"
+	"crypto/x509"
 	"errors"
+	"fmt"
 	"io"
+	"net"
 	"os"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -37,7 +41,10 @@ type manifest struct {
 					Ports        []containerPort
 					VolumeMounts []struct{ Name string } `yaml:"volumeMounts"`
 				}
-				Volumes []struct{ Name string }
+				Volumes  []struct{ Name string }
+				Security struct {
+					ChangePolicy string `yaml:"fsGroupChangePolicy"`
+				} `yaml:"securityContext"`
 			}
 		}
 	}
@@ -82,6 +89,9 @@ func TestKubernetes(t *testing.T) {
 	pod, container := set.Spec.Template, set.Spec.Template.Spec.Containers[0]
 	if container.Startup.PeriodSeconds*container.Startup.FailureThreshold < 30*60 {
 		t.Error("a pod that reads a large snapshot is killed")
+	}
+	if pod.Spec.Security.ChangePolicy != "OnRootMismatch" {
+		t.Error("every start changes the modes of the node's files")
 	}
 	if set.Spec.ServiceName != peers.Metadata.Name || peers.Spec.ClusterIP != "None" || !peers.Spec.NotReady {
 		t.Error("the pods have no names that others find before they are ready")
@@ -135,5 +145,37 @@ func TestKubernetes(t *testing.T) {
 	}
 	if options < 12 {
 		t.Errorf("%d options are set", options)
+	}
+}
+
+// The API certificate that the manual makes covers the service and the name that each pod advertises.
+func TestKubernetesCertificateNames(t *testing.T) {
+	manual, err := os.ReadFile("../../../../docs/install.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	hosts := regexp.MustCompile(`cert node treenode-\$i .*--host '?([^'\s]+)`).FindSubmatch(manual)
+	if hosts == nil {
+		t.Fatal("the manual makes no certificates for the pods")
+	}
+	set, names := manifests(t)["StatefulSet/treenode"], []string{"treenode.openstack.svc"}
+	for _, e := range set.Spec.Template.Spec.Containers[0].Env {
+		for i := 0; e.Name == "TREENODE_ADVERTISE" && i < set.Spec.Replicas; i++ {
+			expand := strings.NewReplacer("$(TREENODE_NODE_ID)", fmt.Sprint("treenode-", i), "$(NAMESPACE)", "openstack")
+			host, _, err := net.SplitHostPort(expand.Replace(e.Value))
+			if err != nil {
+				t.Fatal(err)
+			}
+			names = append(names, host)
+		}
+	}
+	if len(names) == 1 {
+		t.Fatal("the pods advertise no names")
+	}
+	cert := x509.Certificate{DNSNames: strings.Split(string(hosts[1]), ",")}
+	for _, name := range names {
+		if err := cert.VerifyHostname(name); err != nil {
+			t.Error(err)
+		}
 	}
 }
