@@ -109,7 +109,9 @@ func (m *Membership) JoinTokens(ctx context.Context) ([]JoinToken, error) {
 	}
 	list := []JoinToken{}
 	for _, t := range v.JoinTokens() {
-		list = append(list, publicJoinToken(t))
+		if !strings.HasPrefix(t.ID, demotionPrefix) {
+			list = append(list, publicJoinToken(t))
+		}
 	}
 	return list, nil
 }

@@ -15,14 +15,6 @@ import (
 	"github.com/treenode/treenode/fsm"
 )
 
-const (
-	// promoteInterval is how often the leader checks for members to promote.
-	promoteInterval = 200 * time.Millisecond
-	// maxPromotionLag is how many entries a member may be behind and still be
-	// promoted. Catching up on that many costs less than an election.
-	maxPromotionLag = 256
-)
-
 // AddMember adds the server at addr to the cluster as a non-voter, to be promoted
 // once it has caught up. Adding an existing member has no effect. If a member has
 // the same node ID and address but has lost its directory, the new server replaces
@@ -153,16 +145,6 @@ func (m *Membership) logRejectedJoin(raftID, addr string, reason error) {
 	m.Log.Warn("a node may not join", "server", raftID, "peer", addr, "reason", reason)
 }
 
-// TendMembers promotes non-voters that have caught up. It runs while this node is
-// the leader.
-func (m *Membership) TendMembers(ctx context.Context) {
-	m.pollMembers(ctx, promoteInterval, func(s raft.Server, _ []raft.Server) {
-		if s.Suffrage == raft.Nonvoter {
-			m.promote(ctx, s)
-		}
-	})
-}
-
 // pollMembers periodically calls visit for each member until ctx is canceled, which
 // happens when leadership ends.
 func (m *Membership) pollMembers(ctx context.Context, interval time.Duration, visit func(s raft.Server, all []raft.Server)) {
@@ -182,19 +164,4 @@ func (m *Membership) pollMembers(ctx context.Context, interval time.Duration, vi
 			visit(s, servers)
 		}
 	}
-}
-
-func (m *Membership) promote(ctx context.Context, s raft.Server) {
-	h, err := m.Roster.Greet(ctx, string(s.Address))
-	if err != nil || h.RaftID != string(s.ID) || h.NonVoter || h.Applied == 0 ||
-		h.Applied+maxPromotionLag < m.Replica.CommitIndex() {
-		return
-	}
-	m.Gate.Lock()
-	defer m.Gate.Unlock()
-	if err := m.Replica.AddVoter(s); err != nil {
-		m.Log.Warn("a member could not be promoted yet", "server", s.ID, "error", err)
-		return
-	}
-	m.Log.Info("promoted a member to voter", "server", s.ID)
 }

@@ -91,6 +91,9 @@ type Config struct {
 	// HasRoom returns nil if this node's disk has free space and, if swift is set,
 	// is not slow. A leader uses it to choose a successor.
 	HasRoom func(raftID string, swift bool) error
+	// LastContact returns when a server last responded to Raft during this node's
+	// term as leader, if it has. If it is nil, unreachable voters are never demoted.
+	LastContact func(id raft.ServerID) (at time.Time, heard bool)
 }
 
 // Membership performs this node's part in membership changes.

@@ -78,6 +78,11 @@ func (r *run) changeMember(ctx context.Context) (what string, err error) {
 	if err := r.fleet.WaitHealthy(ctx, stage.WaitTimeout); err != nil {
 		return what, &unhealthyError{fmt.Errorf("%s: %w", what, err)}
 	}
+	for _, node := range down { // it may have lost its vote to the new node
+		if err := r.awaitVoter(ctx, node, ""); err != nil {
+			return what, err
+		}
+	}
 	return what, nil
 }
 

@@ -24,6 +24,8 @@ func memberFaults() []fault {
 		{name: "grow-shrink", summary: "two nodes join, then any two are removed", spare: 2, inject: growShrink},
 		{name: "change-members", summary: "members removed and replaced at random while others are down", spare: 1, flag: "exit-when-removed",
 			bounds: rebuildBounds, inject: changeMembers},
+		{name: "replace-machines", summary: "two machines are lost in turn, and new ones with other names join; nobody removes the old ones", spare: 2,
+			bounds: rebuildBounds, inject: replaceMachines},
 		{name: "snapshot-install", summary: "a node that was down for 4 to 8 s gets a snapshot, as the log is short", flag: "snapshot-threshold",
 			args: []string{"--snapshot-threshold", "200"}, inject: installSnapshot},
 	}
@@ -177,15 +179,24 @@ func removeLeader(ctx context.Context, r *run, record recordFunc) error {
 	return r.rejoin(ctx, leader, "")
 }
 
-func growShrink(ctx context.Context, r *run, record recordFunc) error {
-	var fresh []int
+// twoSpares returns two nodes that are not members.
+func (r *run) twoSpares() ([]int, error) {
+	var spares []int
 	for i, member := range r.fleet.Member {
-		if !member && len(fresh) < 2 {
-			fresh = append(fresh, i)
+		if !member {
+			spares = append(spares, i)
 		}
 	}
-	if len(fresh) < 2 {
-		return errors.New("there are no spare nodes")
+	if len(spares) < 2 {
+		return nil, errors.New("there are no spare nodes")
+	}
+	return spares[:2], nil
+}
+
+func growShrink(ctx context.Context, r *run, record recordFunc) error {
+	fresh, err := r.twoSpares()
+	if err != nil {
+		return err
 	}
 	record(false, "%v join", r.names(fresh))
 	for _, n := range fresh {
@@ -200,6 +211,49 @@ func growShrink(ctx context.Context, r *run, record recordFunc) error {
 	r.injections[len(r.injections)-1].What += fmt.Sprintf(", then %v are removed", r.names(gone))
 	for _, n := range gone {
 		if err := r.remove(ctx, n); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// replaceMachines replaces members as an auto-scaling group does. Of three nodes, the second loss leaves
+// a majority only if the first one has lost its vote.
+func replaceMachines(ctx context.Context, r *run, record recordFunc) error {
+	fresh, err := r.twoSpares()
+	if err != nil {
+		return err
+	}
+	var lost []int
+	for _, next := range fresh {
+		old := r.pickNodes(r.fleet.Members(), 1)[0]
+		b := record(false, "%s is lost, and %s joins", r.fleet.Name(old), r.fleet.Name(next))
+		if err := r.fleet.Kill(old); err != nil {
+			return err
+		}
+		r.fleet.Member[old], lost = false, append(lost, old)
+		r.markInjected()
+		if err := r.sleepBetween(ctx, 200*time.Millisecond, 2*time.Second); err != nil {
+			return err
+		}
+		r.markHealed()
+		if err := r.rejoin(ctx, next, ""); err != nil {
+			return err
+		}
+		m, err := r.memberOf(ctx, old, "")
+		if err == nil && m.Role == "voter" {
+			err = fmt.Errorf("%s still votes after %s has taken its place", r.fleet.Name(old), r.fleet.Name(next))
+		}
+		if err != nil {
+			return &unhealthyError{err}
+		}
+		if err := r.recover(ctx, []*injection{b}); err != nil {
+			return err
+		}
+	}
+	// The cluster would remove them after a day. Later faults need them as spare nodes now.
+	for _, old := range lost {
+		if err := r.removeMember(ctx, r.fleet.Name(old)); err != nil {
 			return err
 		}
 	}
