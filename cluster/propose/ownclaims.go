@@ -3,6 +3,7 @@ package propose
 import (
 	"context"
 	"crypto/sha256"
+	"math"
 	"slices"
 	"sync"
 	"time"
@@ -47,7 +48,7 @@ func (pr *Proposer) checkReservations(ctx context.Context, cmd fsm.Command, enco
 	if _, retry := pr.admitted.get(hash); retry || len(claims) == 0 || pr.View().Executed(cmd.RequestID, encoded) {
 		return nil
 	}
-	if len(claims) > 1 || !pr.isReclaim(&claims[0]) {
+	if len(claims) > 1 || !pr.isReclaim(cmd.Txn, &claims[0]) {
 		queue := pr.queue.Load()
 		if queue == nil {
 			return errs.New(errs.NoLeader, nil, "this node is not the confirmed leader")
@@ -92,7 +93,7 @@ func (pr *Proposer) checkQueued(q *Question, from *source) error {
 
 // expiredLease is a leased claim that this node ended because its holder was silent.
 type expiredLease struct {
-	at          tree.Time
+	start, end  tree.Time
 	user        string
 	allocations []tree.AllocationOf
 }
@@ -107,7 +108,7 @@ func (pr *Proposer) NoteExpiring(op tree.EndHolds) {
 		if !ok || hold.Lease == 0 || hold.Until != 0 && hold.Until <= now {
 			continue
 		}
-		lease := expiredLease{at: now, user: claim.User()}
+		lease := expiredLease{start: claim.CreatedAt(), end: now, user: claim.User()}
 		for _, a := range claim.Allocations() {
 			lease.allocations = append(lease.allocations, tree.AllocationOf{Provider: tree.ByUUID(a.Provider.UUID()), Class: a.Class, Amount: a.Amount})
 		}
@@ -115,16 +116,31 @@ func (pr *Proposer) NoteExpiring(op tree.EndHolds) {
 	}
 }
 
-// isReclaim reports whether a claim takes only what its consumer had when its lease expired.
-func (pr *Proposer) isReclaim(claim *tree.ConsumerClaim) bool {
+// isReclaim reports whether the only claim of a transaction continues one whose lease expired.
+func (pr *Proposer) isReclaim(txn tree.Txn, claim *tree.ConsumerClaim) bool {
 	lease, ok := pr.expiredLeases.get(claim.Consumer)
-	if !ok || lease.user != claim.User || pr.Now()-lease.at > tree.Time(reclaimWindow.Microseconds()) {
+	return ok && lease.continuedBy(pr.View().Tree, pr.Now(), txn, claim)
+}
+
+// continuedBy reports whether a claim takes only what the lease had, and for no longer than an
+// extension could have.
+func (l *expiredLease) continuedBy(s *tree.State, now tree.Time, txn tree.Txn, claim *tree.ConsumerClaim) bool {
+	takesMore := slices.ContainsFunc(claim.Allocations, func(a tree.AllocationOf) bool {
+		a.Provider.Name = ""
+		return !slices.Contains(l.allocations, a)
+	})
+	if takesMore || l.user != claim.User || now-l.end > tree.Time(reclaimWindow.Microseconds()) {
 		return false
 	}
-	return !slices.ContainsFunc(claim.Allocations, func(a tree.AllocationOf) bool {
-		a.Provider.Name = ""
-		return !slices.Contains(lease.allocations, a)
+	if s.BeyondDuration(l.user, math.MaxInt64) == nil { // the user has no longest duration
+		return true
+	}
+	// With a new start, the user could keep reserved resources forever by letting each lease expire.
+	keepsStart := slices.ContainsFunc(txn.Ops, func(op tree.Op) bool {
+		d, _ := op.(tree.SetDetails)
+		return d.Consumer == claim.Consumer && d.Started != 0 && d.Started <= l.start
 	})
+	return keepsStart && s.BeyondDuration(l.user, int64(now-l.start)) == nil
 }
 
 // recent is a map that forgets its oldest entries. The zero value is ready for concurrent use.
