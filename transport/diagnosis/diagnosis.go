@@ -68,8 +68,8 @@ func Cluster(c wire.Cluster, f *Findings) {
 // checkLeader checks that there is a leader.
 func checkLeader(c wire.Cluster, f *Findings) {
 	if c.LeaderID == "" {
-		f.Bad(wire.FindingFail, "leader", "", "no leader is known: nothing is written, and reads that must be new wait",
-			"more than half of the voters have to run and reach each other's peer ports: see what is said of each")
+		f.Bad(wire.FindingFail, "leader", "", "no leader is known: writes and linearizable reads are blocked",
+			"more than half of the voters must be running and reach each other's peer ports: see the findings for each node")
 		return
 	}
 	f.OK("leader", c.LeaderID, "leads in term %d", c.Term)
@@ -98,14 +98,14 @@ func checkQuorum(members []wire.Member, f *Findings) {
 		f.Bad(wire.FindingFail, "quorum", "", found, "renew the certificates, as is said of each node: nothing is lost")
 	case healthy < majority:
 		f.Bad(wire.FindingFail, "quorum", "", found,
-			"bring back "+strings.Join(unreachable, ", ")+", as is said of each: nothing is lost. Only if their disks are lost for good, see docs/backup.md, \"Most nodes are lost for good\"")
+			"bring back "+strings.Join(unreachable, ", ")+"; see the findings for each: nothing is lost. Only if their disks are lost for good, see docs/backup.md, \"Most nodes are lost for good\"")
 	case voters == 1:
 		f.Bad(wire.FindingWarn, "quorum", "", "one voter: the cluster is as safe as its disk", "start two more nodes with --join")
 	case voters%2 == 0 && healthy == voters:
 		f.Bad(wire.FindingWarn, "quorum", "", fmt.Sprintf("%d voters survive as many failures as %d", voters, voters-1), "add a voter or remove one")
 	case healthy == majority:
 		f.Bad(wire.FindingWarn, "quorum", "", found+": none more may fail",
-			"bring back "+strings.Join(unreachable, ", ")+", as is said of it. If its machine is lost, see docs/operations.md, \"Replace a node\"")
+			"bring back "+strings.Join(unreachable, ", ")+"; see its findings. If its machine is lost, see docs/operations.md, \"Replace a node\"")
 	default:
 		f.OK("quorum", "", "%s: %d may fail", found, healthy-majority)
 	}
@@ -123,7 +123,7 @@ func checkVersions(members []wire.Member, f *Findings) {
 	switch versions = slices.Compact(versions); {
 	case len(versions) > 1:
 		f.Bad(wire.FindingWarn, "versions", "", "mixed: "+strings.Join(versions, ", "),
-			"finish the upgrade: until then nothing of the newer version is used that the older one can't read")
+			"finish the upgrade: until then, features that the older version can't read stay off")
 	case len(versions) == 1:
 		f.OK("versions", "", "%s everywhere", versions[0])
 	}
@@ -146,7 +146,7 @@ func Member(m wire.Member, commit uint64, f *Findings) {
 	}
 	if m.Applied+maxLag < commit {
 		f.Bad(wire.FindingWarn, "lag", m.ID, fmt.Sprintf("%d entries behind", commit-m.Applied),
-			"if it does not shrink, its disk, its processor or its network is slower than the others': run `treenode doctor --data-dir /var/lib/treenode` there")
+			"if it does not shrink, its disk, CPU or network is slower than the others': run `treenode doctor --data-dir /var/lib/treenode` there")
 	} else {
 		f.OK("lag", m.ID, "applied to %d", m.Applied)
 	}
@@ -179,7 +179,7 @@ func Lately(node string, c wire.Cluster, f *Findings) {
 		}
 		switch h.Kind {
 		case "failure":
-			f.Bad(wire.FindingWarn, "lately", node, h.What+" ("+when+")", "it was opened again by itself. So that this does not come back: "+RemedyFor(h.What))
+			f.Bad(wire.FindingWarn, "lately", node, h.What+" ("+when+")", "it recovered automatically. To prevent a recurrence: "+RemedyFor(h.What))
 		case "damage":
 			f.Bad(wire.FindingWarn, "lately", node, h.What+" ("+when+")", RemedyFor(h.What))
 		case "silence": // a job that died is not a fault of the cluster
@@ -191,7 +191,7 @@ func Lately(node string, c wire.Cluster, f *Findings) {
 		}
 	}
 	if elections := counts["election"]; elections > maxElectionsPerDay {
-		f.Bad(wire.FindingWarn, "lately", node, pluralize(elections, "election")+" within a day", "look for a disk or a link that is slow now and then: treenode top, treenode doctor --data-dir")
+		f.Bad(wire.FindingWarn, "lately", node, pluralize(elections, "election")+" within a day", "look for an intermittently slow disk or network link: treenode top, treenode doctor --data-dir")
 	} else if c.Lately != nil {
 		f.OK("lately", node, "%s, %s within a day", pluralize(counts["start"], "start"), pluralize(elections, "election"))
 	}
@@ -208,11 +208,11 @@ func Aside(directories, causes []string) (found, fix string) {
 	switch {
 	case corrupt:
 		return "damaged data lies in its data directory: " + names,
-			"the others have filled the node again; look at its disk (SMART, the kernel's log), then " + remove
+			"the node was rebuilt from the others; look at its disk (SMART, the kernel's log), then " + remove
 	case rolledBack:
 		return "an old copy of its data was put back, and lies in its data directory: " + names,
-			"the others have filled the node again, and its disk is fine; " + remove
+			"the node was rebuilt from the others, and its disk is fine; " + remove
 	}
 	return "data that was damaged or out of date lies in its data directory: " + names,
-		"the others have filled the node again; if its log names damage, look at its disk (SMART, the kernel's log). Then " + remove
+		"the node was rebuilt from the others; if its log reports corruption, look at its disk (SMART, the kernel's log). Then " + remove
 }

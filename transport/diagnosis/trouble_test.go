@@ -28,10 +28,10 @@ func TestTroubleRemedies(t *testing.T) {
 		cause error
 		want  string // a substring of the advice
 	}{
-		{&cluster.DiskError{Path: "/data", Reason: "20 MiB are free, 256 MiB must stay free"}, "make room"},
+		{&cluster.DiskError{Path: "/data", Reason: "20 MiB are free, 256 MiB must stay free"}, "free some space"},
 		{&cluster.DiskError{Path: "/data", Reason: "the file system is read-only"}, "fsck"},
-		{failed(syscall.ENOSPC), "make room"},
-		{failed(syscall.EDQUOT), "make room"},
+		{failed(syscall.ENOSPC), "free some space"},
+		{failed(syscall.EDQUOT), "free some space"},
 		{failed(syscall.EROFS), "fsck"},
 		{failed(syscall.EIO), "replace the disk"},
 		{&logstore.StallError{Path: "/data/wal", Op: logstore.OpStoreLogs, After: 5 * time.Second}, "a restart does not help"},
@@ -41,7 +41,7 @@ func TestTroubleRemedies(t *testing.T) {
 		{&logstore.CorruptError{Path: "/data/wal", Index: 7, Reason: "checksum"}, "leave its data directory alone"},
 		{&datadir.DamageError{Path: "/data", Reason: "an older copy", Forgotten: true}, "nothing is wrong with its disk"},
 		{&datadir.LostError{Path: "/data"}, "systemctl restart treenode"},
-		{&fsm.Halt{Index: 7, Cause: "unknown level 7"}, "a newer program"},
+		{&fsm.Halt{Index: 7, Cause: "unknown level 7"}, "a newer version"},
 		{&cluster.GivenUp{ClusterID: "c1"}, "--join"},
 		{&fsm.Halt{Index: 7, Cause: "an invariant is broken"}, "A node that halted"},
 		{&datadir.Divergence{Index: 7}, "leave all data directories as they are"},

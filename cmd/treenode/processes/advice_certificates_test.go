@@ -116,7 +116,7 @@ func TestAdviceOnCertificates(t *testing.T) {
 	for _, n := range three {
 		w.start(n)
 	}
-	w.wantAdvice(three[2], "its peer certificate has ended", "make a new one before anything is restarted")
+	w.wantAdvice(three[2], "its peer certificate has ended", "issue a new one before restarting anything")
 	w.followAdvice(three[0], "it has ended, and the node can't connect")
 	w.wantAdvice(three[0], "(a certificate is not taken)", "nothing is lost")
 	if err := os.RemoveAll(filepath.Join(w.certs, "new")); err != nil {

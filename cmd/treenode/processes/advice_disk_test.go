@@ -83,11 +83,11 @@ func TestAdviceOnDisks(t *testing.T) {
 	audited := w.cluster.Nodes[2]
 	w.restart(audited, "--audit-dir", audit)
 	for _, c := range []struct{ fault, inject, path, found, advice string }{
-		{"an audit can't be written", "write:error=ENOSPC", filepath.Join(audit, "audit-000001.jsonl"), "audit: ", "mend what it names, or make room there"},
-		{"a disk is full", "fsync,fdatasync:error=ENOSPC", "", "no space left on device", "make room there"},
+		{"an audit can't be written", "write:error=ENOSPC", filepath.Join(audit, "audit-000001.jsonl"), "audit: ", "fix the reported problem, or free some space"},
+		{"a disk is full", "fsync,fdatasync:error=ENOSPC", "", "no space left on device", "free some space"},
 		{"a disk is read-only", "fsync,fdatasync:error=EROFS", "", "read-only file system", "fsck"},
-		{"a disk fails", "fsync,fdatasync:error=EIO", "", "no more writes", "it opens again once the disk takes writes"},
-		{"a disk hangs", "fsync,fdatasync:delay_enter=8000000", "", "has been in flight for", "It opens again once the call has come back"},
+		{"a disk fails", "fsync,fdatasync:error=EIO", "", "no more writes", "the node resumes once the disk accepts writes"},
+		{"a disk hangs", "fsync,fdatasync:delay_enter=8000000", "", "has been in flight for", "The node resumes once the disk responds"},
 		{"a disk is slow", "fsync,fdatasync:delay_enter=1500000", "", "is slow: a flush takes", "another node leads meanwhile"},
 	} {
 		faulty := audited

@@ -103,6 +103,6 @@ func TestAdviceOnHandOver(t *testing.T) {
 		w.signal(frozen, syscall.SIGCONT)
 		<-done
 	}
-	w.wantAdvice(frozen, "a hand-over of leadership hangs", "look for a disk or a link that is slow")
+	w.wantAdvice(frozen, "a hand-over of leadership hangs", "look for an intermittently slow disk")
 	w.waitHealthy("after a hand-over hung")
 }

@@ -52,7 +52,7 @@ func TestAdviceOnStarts(t *testing.T) {
 	w.restart(n3, "--policy-file", policy)
 	ready(t, w.cluster)
 	rule(`treenode:metrics: "role:admin or`)
-	w.wantAdvice(n3, "the policy's files are not taken", "mend that file")
+	w.wantAdvice(n3, "the policy's files are not taken", "fix that file")
 	rule(`treenode:metrics: "role:admin"`)
 	w.waitHealthy("after a policy was wrong")
 
@@ -79,7 +79,7 @@ func TestAdviceOnStarts(t *testing.T) {
 		w.start(n3)
 		ready(t, w.cluster)
 	}
-	w.wantAdvice(n3, "the process ended without saying why", "find out who killed it")
+	w.wantAdvice(n3, "the process ended without saying why", "find out what killed it")
 	w.waitHealthy("after a process was killed again and again")
 
 	w.stop(n3)

@@ -250,7 +250,7 @@ func TestAdvice(t *testing.T) {
 		{"a data directory was deleted", "was deleted or unmounted while the node ran", []*local.Node{n2}, func() error { return os.RemoveAll(n2.Dir) }},
 		{"a member was removed by mistake", "removed from the cluster", []*local.Node{n3}, func() error { return w.client.RemoveMember(t.Context(), n3.ID) }},
 		{"a file was damaged", " is damaged", []*local.Node{n3}, func() error { return w.damage(n3) }},
-		{"an old copy was put back", "may not be used", []*local.Node{n2}, func() error { return w.restoreOldCopy(n2) }},
+		{"an old copy was restored", "may not be used", []*local.Node{n2}, func() error { return w.restoreOldCopy(n2) }},
 	} {
 		if err := c.cause(); err != nil {
 			t.Fatalf("%s: %v", c.fault, err)
