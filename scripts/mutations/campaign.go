@@ -51,14 +51,14 @@ func (c *campaign) build(ctx context.Context) error {
 	if c.harness != "" {
 		return nil
 	}
-	harness, plain := filepath.Join(c.dir, "faults"), filepath.Join(c.dir, "plain")
+	harness, unmutated := filepath.Join(c.dir, "faults"), filepath.Join(c.dir, "plain")
 	if _, err := goCommand(ctx, filepath.Join(c.root, "scripts", "faults"), "build", "-o", harness, "."); err != nil {
 		return err
 	}
-	if _, err := goCommand(ctx, c.root, "build", "-tags", failpoints, "-o", plain, "./cmd/treenode"); err != nil {
+	if _, err := goCommand(ctx, c.root, "build", "-tags", failpoints, "-o", unmutated, "./cmd/treenode"); err != nil {
 		return err
 	}
-	c.harness, c.unmutated = harness, plain
+	c.harness, c.unmutated = harness, unmutated
 	return nil
 }
 

@@ -181,7 +181,7 @@ func check(ctx context.Context, o options, errs io.Writer) ([]result, error) {
 
 // try runs each enabled detector until one catches the mutation.
 func (c *campaign) try(ctx context.Context, m mutation, overlay string) (result, error) {
-	r := result{Mutation: m.name, CaughtBy: byNothing, Known: m.miss}
+	r := result{Mutation: m.name, CaughtBy: byNothing, Known: m.whyMissed}
 	for _, by := range c.by {
 		var how string
 		switch {
@@ -193,7 +193,7 @@ func (c *campaign) try(ctx context.Context, m mutation, overlay string) (result,
 			r.Tried = append(r.Tried, tried...)
 			how, r.Seed = found, seed
 		case by == byCampaign:
-			r.Tried = append(r.Tried, "campaign: can't see it: "+m.blind)
+			r.Tried = append(r.Tried, "campaign: can't see it: "+m.whyNoFaults)
 		case m.test.name == "":
 			r.Tried = append(r.Tried, "test: none looks for it")
 		default:

@@ -55,11 +55,11 @@ func TestEveryMutationHasACatcher(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, m := range mutations() {
-		if len(m.faults) == 0 && m.blind == "" {
+		if len(m.faults) == 0 && m.whyNoFaults == "" {
 			t.Errorf("%s: it does not say why the campaign can't see it", m.name)
 		}
 		if m.test.name == "" {
-			if len(m.faults) == 0 && m.miss == "" {
+			if len(m.faults) == 0 && m.whyMissed == "" {
 				t.Errorf("%s: nothing is to notice it, and it does not say why", m.name)
 			}
 			continue
@@ -88,7 +88,7 @@ func TestEditRequiresUniqueMatch(t *testing.T) {
 		t.Errorf("applied: %q, %v", got, err)
 	}
 	for content, found := range map[string]int{"ad": 0, "abdb": 2} {
-		var unfit *fitError
+		var unfit *staleEditError
 		if _, err := e.apply("m", content); !errors.As(err, &unfit) || unfit.found != found || unfit.mutation != "m" {
 			t.Errorf("%q: %v", content, err)
 		}

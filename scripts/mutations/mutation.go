@@ -11,13 +11,13 @@ type mutation struct {
 	// bug describes what the mutation breaks.
 	bug   string
 	edits []edit
-	// faults are the campaign faults that should reveal it, most promising first. If there are none,
-	// blind explains why.
-	faults []string
-	blind  string
-	test   target
-	// miss is why nothing is expected to notice it.
-	miss string
+	// faults are the campaign faults that should reveal the bug, most promising first. If there are
+	// none, whyNoFaults gives the reason.
+	faults      []string
+	whyNoFaults string
+	test        target
+	// whyMissed, if set, is why no check is expected to catch the mutation.
+	whyMissed string
 }
 
 // edit replaces text that occurs exactly once in a file of this repository. The go command does not
@@ -32,20 +32,20 @@ type target struct{ dir, name string }
 
 func (t target) String() string { return t.dir + " " + t.name }
 
-// fitError reports an edit that no longer applies.
-type fitError struct {
+// staleEditError reports an edit that no longer applies.
+type staleEditError struct {
 	mutation, file string
 	found          int
 }
 
-func (e *fitError) Error() string {
+func (e *staleEditError) Error() string {
 	return fmt.Sprintf("the mutation %s no longer fits: its text occurs %d times in %s, it has to once", e.mutation, e.found, e.file)
 }
 
 // apply makes the edit in a file's content. The error is a *fitError.
 func (e edit) apply(mutation, content string) (string, error) {
 	if n := strings.Count(content, e.old); n != 1 {
-		return "", &fitError{mutation, e.file, n}
+		return "", &staleEditError{mutation, e.file, n}
 	}
 	return strings.Replace(content, e.old, e.new, 1), nil
 }

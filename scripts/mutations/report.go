@@ -9,7 +9,7 @@ import (
 	"text/tabwriter"
 )
 
-// What notices a mutation.
+// The kinds of check that can catch a mutation.
 const (
 	byCampaign = "campaign"
 	byTest     = "test"
@@ -22,12 +22,12 @@ type result struct {
 	CaughtBy string `json:"caught_by"`
 	// How names the fault or the test, and what it noticed.
 	How string `json:"how,omitempty"`
-	// Seed is the campaign's.
+	// Seed is the seed of the campaign run that caught the mutation.
 	Seed    uint64  `json:"seed,omitempty"`
 	Seconds float64 `json:"seconds"`
 	// Tried lists the checks that did not catch it.
 	Tried []string `json:"tried,omitempty"`
-	// Known is why nothing was expected to notice it.
+	// Known, if set, is why no check was expected to catch the mutation.
 	Known string `json:"known_miss,omitempty"`
 }
 
@@ -90,13 +90,13 @@ func writeList(out io.Writer, chosen []mutation) {
 		if len(m.faults) > 0 {
 			fmt.Fprintf(out, "  campaign: %s\n", strings.Join(m.faults, ", "))
 		} else {
-			fmt.Fprintf(out, "  campaign: can't see it: %s\n", m.blind)
+			fmt.Fprintf(out, "  campaign: can't see it: %s\n", m.whyNoFaults)
 		}
 		if m.test.name != "" {
 			fmt.Fprintf(out, "  test:     %s\n", m.test)
 		}
-		if m.miss != "" {
-			fmt.Fprintf(out, "  known miss: %s\n", m.miss)
+		if m.whyMissed != "" {
+			fmt.Fprintf(out, "  known miss: %s\n", m.whyMissed)
 		}
 		var files []string
 		for _, e := range m.edits {

@@ -52,8 +52,8 @@ func mutations() []mutation {
 				old:  "if own := n.server.Load(); rejected == nil &&",
 				new:  "if own := n.server.Load(); false && rejected == nil &&",
 			}},
-			blind: "a server in no configuration casts no vote, and a late snapshot leaves its entries: two more bars, and both hold",
-			test:  target{"./transport/raftnet", "TestStreamRejectedForOtherServer"},
+			whyNoFaults: "a server in no configuration casts no vote, and a late snapshot leaves its entries: two more bars, and both hold",
+			test:        target{"./transport/raftnet", "TestStreamRejectedForOtherServer"},
 		},
 		{
 			name: "snapshot-cuts-log",
@@ -63,8 +63,8 @@ func mutations() []mutation {
 				old:  "if hi < base.index {",
 				new:  "if hi < base.index || hi > 0 {",
 			}},
-			blind: "the snapshot has to fall between what a follower has and what its leader knows of it, two requests at most",
-			test:  target{"./cluster/raftfix", "TestSnapshotKeepsLaterEntries"},
+			whyNoFaults: "the snapshot has to fall between what a follower has and what its leader knows of it, two requests at most",
+			test:        target{"./cluster/raftfix", "TestSnapshotKeepsLaterEntries"},
 		},
 		{
 			name: "no-fsync",
@@ -191,8 +191,8 @@ func mutations() []mutation {
 				old:  "\tw.records(v.Tree)\n\tw.tombstones(v.Tree)\n\tw.names(v.Tree)\n\tw.cordons(v.Tree)\n\tw.holds(v.Tree)\n\tw.limits(v.Tree)\n\tw.pulses(v.Tree)\n\tw.people(v.Tree)\n\tw.flush()\n\treturn ",
 				new:  "\tw.flush()\n\treturn ",
 			}},
-			blind: "the digests of equal states stay equal, and no fault makes states differ",
-			test:  target{"./fsm", "TestDigestSeesEverything"},
+			whyNoFaults: "the digests of equal states stay equal, and no fault makes states differ",
+			test:        target{"./fsm", "TestDigestSeesEverything"},
 		},
 		{
 			name: "map-ordered-apply",

@@ -2,7 +2,7 @@ package main
 
 // queueMutations are known bugs of the wait queue and of holds.
 func queueMutations() []mutation {
-	const blindToQueue = "its waiters are few and honest, and its network neither repeats requests nor loses single responses"
+	const queueNotCovered = "its waiters are few and honest, and its network neither repeats requests nor loses single responses"
 	simulation := target{"./cluster/simulation", "TestWaitingClients"}
 	return []mutation{
 		{
@@ -13,8 +13,8 @@ func queueMutations() []mutation {
 				old:  "w, q.rounds, append(w.calls, c)",
 				new:  "w, q.rounds, []*call{c}",
 			}},
-			blind: blindToQueue,
-			test:  simulation,
+			whyNoFaults: queueNotCovered,
+			test:        simulation,
 		},
 		{
 			name: "request-id-dropped",
@@ -24,8 +24,8 @@ func queueMutations() []mutation {
 				old:  "\t\tretryID = cmp.Or(retryID, e.RequestID)\n",
 				new:  "\t\tif retryID = cmp.Or(retryID, e.RequestID); e.IsNotApplied() {\n\t\t\tretryID = \"\"\n\t\t}\n",
 			}},
-			blind: blindToQueue,
-			test:  simulation,
+			whyNoFaults: queueNotCovered,
+			test:        simulation,
 		},
 		{
 			name: "late-duplicate-served",
@@ -35,8 +35,8 @@ func queueMutations() []mutation {
 				old:  "\tcase !q.executable(c, w):",
 				new:  "\tcase false:",
 			}},
-			blind: blindToQueue,
-			test:  simulation,
+			whyNoFaults: queueNotCovered,
+			test:        simulation,
 		},
 		{
 			name: "lease-from-retry",
@@ -46,8 +46,8 @@ func queueMutations() []mutation {
 				old:  "\t\t\t\treturn result, sent, nil\n",
 				new:  "\t\t\t\treturn result, c.renewer.now(), nil\n",
 			}},
-			blind: blindToQueue,
-			test:  simulation,
+			whyNoFaults: queueNotCovered,
+			test:        simulation,
 		},
 		{
 			name: "places-never-expire",
@@ -57,8 +57,8 @@ func queueMutations() []mutation {
 				old:  "\t\tif now.After(w.expires) {",
 				new:  "\t\tif false {",
 			}},
-			blind: blindToQueue,
-			test:  simulation,
+			whyNoFaults: queueNotCovered,
+			test:        simulation,
 		},
 		{
 			name: "one-machine-reserved",
@@ -68,19 +68,19 @@ func queueMutations() []mutation {
 				old:  "\tfor _, consumer := range placed.Consumers {",
 				new:  "\tfor _, consumer := range placed.Consumers[:1] {",
 			}},
-			blind: blindToQueue,
-			test:  target{"./cluster/internal/waitqueue", "TestReservationCoversAllMachines"},
+			whyNoFaults: queueNotCovered,
+			test:        target{"./cluster/internal/waitqueue", "TestReservationCoversAllMachines"},
 		},
 		{
 			name: "limit-ignores-order",
 			bug:  "later claims of a project use the limit that an earlier one waits for",
 			edits: []edit{{
 				file: "cluster/internal/waitqueue/round.go",
-				old:  "\t\tr.needed[projectClass{c.project, res.Class}] += res.Amount",
-				new:  "\t\tr.needed[projectClass{c.project, res.Class}] += 0",
+				old:  "\t\t\tr.needed[limitKey{project: c.project, class: res.Class}] += res.Amount",
+				new:  "\t\t\tr.needed[limitKey{project: c.project, class: res.Class}] += 0",
 			}},
-			blind: blindToQueue,
-			test:  target{"./cluster/internal/waitqueue", "TestOrderWithinLimit"},
+			whyNoFaults: queueNotCovered,
+			test:        target{"./cluster/internal/waitqueue", "TestOrderWithinLimit"},
 		},
 		{
 			name: "any-ticket-trusted",
@@ -90,8 +90,8 @@ func queueMutations() []mutation {
 				old:  "\tif q.trustsTickets() && c.Ticket.Since < q.startedAt && !q.spent.has(c.Ticket.ID) {",
 				new:  "\tif c.Ticket.Since < ticket.Since {",
 			}},
-			blind: blindToQueue,
-			test:  simulation,
+			whyNoFaults: queueNotCovered,
+			test:        simulation,
 		},
 	}
 }
