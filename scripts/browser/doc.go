@@ -1,3 +1,3 @@
-// Package browser tests the page at /ui in a real browser against real nodes. It is a module
-// of its own: what drives the browser is nothing that the product needs.
+// Package browser tests the page at /ui in a real browser against real nodes. It is a separate module,
+// so that the product does not depend on the browser driver.
 package browser

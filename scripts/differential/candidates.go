@@ -26,11 +26,11 @@ func (g generator) populate() []step {
 		body := object{"name": fmt.Sprintf("n-{ns}-%d", i), "uuid": p}
 		shares := i < roots && i > 0 && g.oneIn(2)
 		if i >= roots {
-			above := g.IntN(i)
+			parentIndex := g.IntN(i)
 			if g.oneIn(2) {
-				above = g.IntN(roots)
+				parentIndex = g.IntN(roots)
 			}
-			body["parent_provider_uuid"] = provider(above)
+			body["parent_provider_uuid"] = provider(parentIndex)
 			shares = g.oneIn(12)
 		}
 		steps = append(steps, step{method: "POST", path: "/resource_providers", version: "1.39"}.with(body))
@@ -120,11 +120,11 @@ func (g generator) candidateQuery(version int) string {
 	var all []string
 	add := func(name, value string) { all = append(all, name+"="+g.escape(value)) }
 	for i, suffix := range suffixes {
-		bare := version >= 36 && i > 0 && g.oneIn(6)
-		if !bare {
+		noResources := version >= 36 && i > 0 && g.oneIn(6)
+		if !noResources {
 			add("resources"+suffix, g.resourcesParam(i == 0))
 		}
-		if version >= 17 && (g.oneIn(4) || bare && g.often()) {
+		if version >= 17 && (g.oneIn(4) || noResources && g.often()) {
 			for range 1 + g.IntN(2) {
 				add("required"+suffix, g.requiredParam(version))
 				if version < 39 {
@@ -151,7 +151,7 @@ func (g generator) candidateQuery(version int) string {
 		add("limit", fmt.Sprint(pick(g, 1, 1, 2, 3, 5, 1000)))
 	}
 	if version >= 35 && g.oneIn(7) {
-		add("root_required", pick(g, ownTrait, ownTrait2, "!"+ownTrait, "!"+ownTrait2, ownTrait+",!"+ownTrait2, g.traits()))
+		add("root_required", pick(g, ownTrait, ownTrait2, "!"+ownTrait, "!"+ownTrait2, ownTrait+",!"+ownTrait2, g.requiredValue()))
 	}
 	if version >= 36 && g.oneIn(4) {
 		for range 1 + g.IntN(2) {
@@ -187,12 +187,12 @@ func (g generator) suffixes(version int) []string {
 	return all
 }
 
-func (g generator) resourcesParam(own bool) string {
+func (g generator) resourcesParam(ownClassOnly bool) string {
 	if g.rarely() {
-		return g.amounts()
+		return g.resourcesValue()
 	}
 	classes := []string{ownClass, ownClass, ownClass2, "VCPU", "DISK_GB"}
-	if own {
+	if ownClassOnly {
 		classes = classes[:3]
 	}
 	all := []string{fmt.Sprintf("%s:%d", pick(g, classes...), pick(g, 1, 1, 1, 2, 3))}
@@ -204,7 +204,7 @@ func (g generator) resourcesParam(own bool) string {
 
 func (g generator) requiredParam(version int) string {
 	if g.rarely() {
-		return g.traits()
+		return g.requiredValue()
 	}
 	forms := []string{ownTrait, ownTrait2, ownTrait, "HW_CPU_X86_VMX", ownTrait + "," + ownTrait2}
 	if version >= 22 {
@@ -218,7 +218,7 @@ func (g generator) requiredParam(version int) string {
 
 func (g generator) memberOfParam(version int) string {
 	if g.rarely() {
-		return g.members()
+		return g.memberOfValue()
 	}
 	forms := []string{g.aggregate(), "in:" + g.aggregate() + "," + g.aggregate()}
 	if version >= 32 {

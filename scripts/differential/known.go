@@ -274,10 +274,10 @@ func notANumber(s step, ours placementtest.Answer) bool {
 
 const reasonUUIDForms = "The reference takes UUIDs of consumers and aggregates in any form, and takes forms of one for different ones; here a UUID is the same in every form."
 
-// oddUUID matches UUIDs of a kind that are not in canonical form.
-func oddUUID(kind string) *regexp.Regexp { return oddUUIDs[kind] }
+// nonCanonicalUUIDs match, for each kind of object, the UUIDs that are not in canonical form.
+func oddUUID(kind string) *regexp.Regexp { return nonCanonicalUUIDs[kind] }
 
-var oddUUIDs = map[string]*regexp.Regexp{"c": oddForm("c"), "e": oddForm("e")}
+var nonCanonicalUUIDs = map[string]*regexp.Regexp{"c": oddForm("c"), "e": oddForm("e")}
 
 func oddForm(kind string) *regexp.Regexp {
 	const usual = `\{ns\}-0000-4000-8000-000000000`

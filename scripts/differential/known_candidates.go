@@ -58,7 +58,7 @@ func (p *pair) judgeCandidates(namespace string, s step, reference, ours *placem
 	if limit > 0 {
 		var err error
 		limitedReference, limited := *reference, *ours
-		if *reference, err = p.send(p.real, namespace, all); err != nil {
+		if *reference, err = p.send(p.referenceURL, namespace, all); err != nil {
 			return "", differs, err
 		}
 		if *ours, err = p.send(p.ours[p.turn%len(p.ours)], namespace, all); err != nil {
@@ -131,10 +131,10 @@ type candidateDifference struct {
 	onlyOurs      []string // candidates that only this service returned
 	onlyReference []string // candidates that only the reference returned
 	summaries     bool     // the summaries of common providers are equal
-	moreThan      bool     // each of onlyReference allocates other amounts than requested
-	shared        bool     // each of onlyOurs satisfies the unsuffixed group from one sharing provider
+	wrongAmounts  bool     // each candidate in onlyReference differs from the requested amounts
+	shared        bool     // each candidate in onlyOurs serves the unsuffixed group from a sharing provider
 	headersOK     bool
-	plausible     bool // each of onlyOurs allocates the requested amounts and fits
+	plausible     bool // each candidate in onlyOurs has the requested amounts, and fits
 }
 
 func newCandidateDifference(s step, reference, ours placementtest.Answer) candidateDifference {
@@ -149,18 +149,18 @@ func newCandidateDifference(s step, reference, ours placementtest.Answer) candid
 	}
 	d.headersOK = sameHeaders(reference, ours)
 	inReference, inOurs := r.texts(), o.texts()
-	d.moreThan, d.shared, d.plausible = true, true, true
+	d.wrongAmounts, d.shared, d.plausible = true, true, true
 	for text := range inReference {
 		if !inOurs[text] {
 			d.onlyReference = append(d.onlyReference, text)
-			d.moreThan = d.moreThan && sums(text) != requestedAmounts(d.query)
+			d.wrongAmounts = d.wrongAmounts && sums(text) != requestedAmounts(d.query)
 		}
 	}
 	for text := range inOurs {
 		if !inReference[text] {
 			d.onlyOurs = append(d.onlyOurs, text)
 			d.plausible = d.plausible && sums(text) == requestedAmounts(d.query) && fits(text, o.Summaries)
-			d.shared = d.shared && oneShares(text, o.Summaries)
+			d.shared = d.shared && usesSharingProvider(text, o.Summaries)
 		}
 	}
 	d.summaries = true
@@ -208,9 +208,9 @@ func sums(request string) string {
 	return fmt.Sprint(total)
 }
 
-// oneShares reports whether a candidate satisfies the unsuffixed group from one sharing provider or,
+// usesSharingProvider reports whether a candidate satisfies the unsuffixed group from one sharing provider or,
 // without mappings, uses any sharing provider.
-func oneShares(request string, summaries map[string]json.RawMessage) bool {
+func usesSharingProvider(request string, summaries map[string]json.RawMessage) bool {
 	var body struct{ Mappings map[string][]string }
 	if json.Unmarshal([]byte(request), &body) != nil {
 		return false
@@ -265,8 +265,8 @@ func requestedAmounts(query url.Values) string {
 	return fmt.Sprint(total)
 }
 
-// positive reports whether a group asks for a trait or an aggregate.
-func (d candidateDifference) positive(suffix string) bool {
+// requiresAny reports whether a group requires a trait or an aggregate.
+func (d candidateDifference) requiresAny(suffix string) bool {
 	for _, value := range append(slices.Clone(d.query["required"+suffix]), d.query["member_of"+suffix]...) {
 		for _, name := range strings.Split(value, ",") {
 			if strings.HasPrefix(value, "!in:") {
@@ -332,7 +332,7 @@ var knownCandidateDifferences = []struct {
 				if d.query.Has("resources" + suffix) {
 					continue
 				}
-				if !d.positive(suffix) && d.referenceHasFewer() || d.query.Has("in_tree"+suffix) && d.referenceHasMore() {
+				if !d.requiresAny(suffix) && d.referenceHasFewer() || d.query.Has("in_tree"+suffix) && d.referenceHasMore() {
 					return true
 				}
 			}
@@ -357,7 +357,7 @@ var knownCandidateDifferences = []struct {
 		reason:   "The reference answers with amounts that sum up to more than was asked for, where a group without suffix and one with a suffix meet on shared classes.",
 		evidence: "GET /allocation_candidates?resources=B:1,D:1&resources1=A:1,B:1: candidates that take 4 of B; where so many do not fit, there is none, though what was asked for fits.",
 		matches: func(d candidateDifference) bool {
-			return d.bothOK && d.headersOK && d.summaries && d.moreThan && d.plausible && d.sharesClass()
+			return d.bothOK && d.headersOK && d.summaries && d.wrongAmounts && d.plausible && d.sharesClass()
 		},
 	},
 }

@@ -30,8 +30,8 @@ func generationPlaceholder(provider string) *regexp.Regexp {
 	return regexp.MustCompile(`"{gen:` + regexp.QuoteMeta(provider) + `}"`)
 }
 
-// onlyHigher reports whether the responses differ only in generations, and each differing one is higher
-// here and non-zero in the reference.
+// onlyHigher reports whether the responses differ only in generations, where ours is always the higher
+// one and the reference's is not zero.
 func onlyHigher(_ step, reference, ours placementtest.Answer) bool {
 	if generations.ReplaceAllString(reference.String(), "$1") != generations.ReplaceAllString(ours.String(), "$1") {
 		return false
@@ -83,7 +83,7 @@ func (p *pair) judgeClaim(namespace string, s step, reference, ours *placementte
 		}
 	}
 	var used [2]int64
-	for i, base := range []string{p.real, p.ours[p.turn%len(p.ours)]} {
+	for i, base := range []string{p.referenceURL, p.ours[p.turn%len(p.ours)]} {
 		a, err := p.send(base, namespace, step{method: http.MethodGet, path: "/resource_providers/" + of + "/usages", version: "1.39"})
 		if err != nil {
 			return "", differs, err

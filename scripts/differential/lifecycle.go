@@ -15,18 +15,18 @@ func (g generator) lifecycleHistory(length int) []step {
 	}
 	for len(steps) < length {
 		n, of := g.IntN(g.size.providers), identifier("c", g.IntN(g.size.consumers))
-		one := "/resource_providers/" + provider(n)
-		look := step{method: "GET", path: one, version: "1.39"}
+		providerPath := "/resource_providers/" + provider(n)
+		readStep := step{method: "GET", path: providerPath, version: "1.39"}
 		switch g.IntN(10) {
 		case 0: // delete and recreate
 			for c := range g.size.consumers {
 				steps = append(steps, step{method: "DELETE", path: "/allocations/" + identifier("c", c), version: "1.39"})
 			}
-			steps = append(steps, step{method: "DELETE", path: one, version: "1.39"})
+			steps = append(steps, step{method: "DELETE", path: providerPath, version: "1.39"})
 			if g.rarely() {
 				continue
 			}
-			steps = append(steps, g.createStep(n), look)
+			steps = append(steps, g.createStep(n), readStep)
 			if g.often() {
 				// A client that believes the provider is new expects generation 0.
 				first := g.inventoriesStep(n)
@@ -36,7 +36,7 @@ func (g generator) lifecycleHistory(length int) []step {
 		case 1, 2:
 			steps = append(steps, g.inventoriesStep(n))
 		case 3:
-			steps = append(steps, step{method: "PUT", path: one + "/traits", version: "1.39"}.with(object{
+			steps = append(steps, step{method: "PUT", path: providerPath + "/traits", version: "1.39"}.with(object{
 				"resource_provider_generation": "{gen:" + provider(n) + "}", "traits": sample(g, g.IntN(3), "HW_CPU_X86_VMX", "HW_CPU_X86_SGX"),
 			}))
 		case 4, 5:
@@ -51,7 +51,7 @@ func (g generator) lifecycleHistory(length int) []step {
 			steps = append(steps, g.rootStep())
 			continue
 		}
-		steps = append(steps, look, step{method: "GET", path: one + "/usages", version: "1.39"}, step{method: "GET", path: "/allocations/" + of, version: "1.39"})
+		steps = append(steps, readStep, step{method: "GET", path: providerPath + "/usages", version: "1.39"}, step{method: "GET", path: "/allocations/" + of, version: "1.39"})
 	}
 	return steps
 }

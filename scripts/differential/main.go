@@ -101,10 +101,10 @@ func compare(ctx context.Context, o options) (failed error) {
 			if err := p.oracle.start(ctx); err != nil {
 				return err
 			}
-			defer func() { p.oracle.Stop() }() // the oracle may have been restarted by then
-			p.real = p.oracle.URL
+			defer func() { p.oracle.Stop() }() // a closure, because a restart replaces p.oracle
+			p.referenceURL = p.oracle.URL
 		} else {
-			p.real = o.references[i]
+			p.referenceURL = o.references[i]
 		}
 		pairs = append(pairs, p)
 	}

@@ -21,10 +21,10 @@ func newPair(t *testing.T, o options, reference func(http.Handler) http.Handler)
 		return server.URL
 	}
 	return &pair{
-		comparison: &comparison{options: o, known: map[string]int{}, kinds: map[string]int{}},
-		real:       start(reference),
-		ours:       []string{start(func(h http.Handler) http.Handler { return h })},
-		client:     newClient(),
+		comparison:   &comparison{options: o, known: map[string]int{}, kinds: map[string]int{}},
+		referenceURL: start(reference),
+		ours:         []string{start(func(h http.Handler) http.Handler { return h })},
+		client:       newClient(),
 	}
 }
 
@@ -74,7 +74,7 @@ func TestADifferenceIsFoundAndShrunk(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if len(short) != 1 || found.at != 0 || found.real.Status != http.StatusTeapot {
+	if len(short) != 1 || found.at != 0 || found.reference.Status != http.StatusTeapot {
 		t.Errorf("%d steps are left, the difference at %d: %s", len(short), found.at, found)
 	}
 }

@@ -21,13 +21,13 @@ const zeroUUID = "00000000-0000-0000-0000-000000000000"
 // normalise makes a response comparable: the namespace becomes {ns}, server-generated UUIDs become
 // {made}, and other histories' objects are removed from lists.
 func normalise(a placementtest.Answer, namespace string, r placementtest.Request) placementtest.Answer {
-	made := false
+	hasGenerated := false
 	rename := func(text string) string {
 		return anyUUID.ReplaceAllStringFunc(text, func(u string) string {
 			if strings.HasPrefix(u, namespace) || u == zeroUUID || strings.Contains(r.Path, u) || strings.Contains(r.Body, u) {
 				return u
 			}
-			made = true
+			hasGenerated = true
 			return "{made}"
 		})
 	}
@@ -51,7 +51,7 @@ func normalise(a placementtest.Answer, namespace string, r placementtest.Request
 	for name, value := range a.Headers {
 		a.Headers[name] = strings.ReplaceAll(rename(value), namespace, "{ns}")
 	}
-	if made {
+	if hasGenerated {
 		a.Body = placementtest.Normal(a.Body, a.Headers["content-type"]) // the replacements changed the sort order
 	}
 	return a

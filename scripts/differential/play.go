@@ -36,27 +36,27 @@ type comparison struct {
 // pair is a reference service and this one, for one worker.
 type pair struct {
 	*comparison
-	real   string
-	ours   []string
-	turn   int
-	oracle *oracle // nil unless this command started the reference
-	client *http.Client
+	referenceURL string
+	ours         []string
+	turn         int
+	oracle       *oracle // nil unless this command started the reference
+	client       *http.Client
 }
 
 // difference is a step whose responses differ.
 type difference struct {
-	at         int
-	step       step
-	real, ours placementtest.Answer
+	at              int
+	step            step
+	reference, ours placementtest.Answer
 }
 
 func (d *difference) String() string {
-	return fmt.Sprintf("%s\nreference: %sours:      %s", strings.Join(d.step.fields(), " "), d.real, d.ours)
+	return fmt.Sprintf("%s\nreference: %sours:      %s", strings.Join(d.step.fields(), " "), d.reference, d.ours)
 }
 
 var (
-	named = regexp.MustCompile(`[0-9a-f]{8}-[0-9a-f-]{27}|\{ns\}[^/?]*|[A-Z_]+\{ns\}\w*`)
-	shape = regexp.MustCompile(`[0-9]+|'[^']*'|"[^"]*"`)
+	namePattern = regexp.MustCompile(`[0-9a-f]{8}-[0-9a-f-]{27}|\{ns\}[^/?]*|[A-Z_]+\{ns\}\w*`)
+	shape       = regexp.MustCompile(`[0-9]+|'[^']*'|"[^"]*"`)
 )
 
 // kind returns a key that groups similar differences.
@@ -69,7 +69,7 @@ func (d *difference) kind() string {
 		}
 		return fmt.Sprint(a.Status, " ", shape.ReplaceAllString(detail[:min(len(detail), 150)], "X"))
 	}
-	return d.step.method + " " + named.ReplaceAllString(path, "X") + "\n" + text(d.real) + "\n" + text(d.ours)
+	return d.step.method + " " + namePattern.ReplaceAllString(path, "X") + "\n" + text(d.reference) + "\n" + text(d.ours)
 }
 
 // generatorOf returns the deterministic generator for a seed and history number.
@@ -79,8 +79,8 @@ func generatorOf(seed, number uint64) generator {
 
 var errDifference = errors.New("a difference was found")
 
-// run plays histories, a worker for each pair, until there were enough steps
-// or a difference.
+// run plays histories, with one worker per pair of servers, until it has played enough steps or found
+// a difference.
 func (c *comparison) run(ctx context.Context, pairs []*pair) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
@@ -112,7 +112,7 @@ func (p *pair) playNext(ctx context.Context) error {
 		if err := p.oracle.start(ctx); err != nil {
 			return err
 		}
-		p.real = p.oracle.URL
+		p.referenceURL = p.oracle.URL
 	}
 	if p.oracle != nil {
 		p.oracle.histories++
@@ -171,7 +171,7 @@ func (c *comparison) report() {
 		c.played.Load(), c.next.Load()-c.options.first, c.found.Load(), total, time.Since(c.start).Round(time.Second), c.options.seed)
 }
 
-// play plays a history to both and stops at the first difference.
+// play sends a history to both servers and stops at the first difference.
 func (p *pair) play(ctx context.Context, history []step) (*difference, error) {
 	namespace := fmt.Sprintf("%08d", p.namespace.Add(1)%1e8)
 	for i, s := range history {
@@ -179,7 +179,7 @@ func (p *pair) play(ctx context.Context, history []step) (*difference, error) {
 			return nil, err
 		}
 		p.played.Add(1)
-		r, err := p.send(p.real, namespace, s)
+		r, err := p.send(p.referenceURL, namespace, s)
 		if err != nil {
 			return nil, err
 		}
@@ -246,8 +246,8 @@ var anyPlaceholder = regexp.MustCompile(`"{(gen|cgen):({ns}-[0-9a-f-]{27})}"`)
 
 func (p *pair) generations(base, namespace, body string) (string, error) {
 	var failed error
-	filled := anyPlaceholder.ReplaceAllStringFunc(body, func(place string) string {
-		m := anyPlaceholder.FindStringSubmatch(place)
+	filled := anyPlaceholder.ReplaceAllStringFunc(body, func(placeholder string) string {
+		m := anyPlaceholder.FindStringSubmatch(placeholder)
 		path, member := "/resource_providers/"+m[2], "generation"
 		if m[1] == "cgen" {
 			path, member = "/allocations/"+m[2], "consumer_generation"
@@ -257,7 +257,7 @@ func (p *pair) generations(base, namespace, body string) (string, error) {
 		})
 		if err != nil {
 			failed = err
-			return place
+			return placeholder
 		}
 		var shown map[string]any
 		if json.Unmarshal([]byte(a.Body), &shown) != nil {
@@ -274,13 +274,13 @@ func (p *pair) generations(base, namespace, body string) (string, error) {
 	return filled, failed
 }
 
-// shrink removes steps as long as some difference remains at the last one.
+// shrink shortens a history by removing steps, as long as its last step still shows a difference.
 func (p *pair) shrink(ctx context.Context, history []step, d *difference) ([]step, *difference, error) {
 	for size := len(history) / 2; size > 0; {
 		removed := false
 		for from := 0; from+size < len(history); {
-			less := append(append([]step(nil), history[:from]...), history[from+size:]...)
-			again, err := p.play(ctx, less)
+			shorter := append(append([]step(nil), history[:from]...), history[from+size:]...)
+			again, err := p.play(ctx, shorter)
 			if err != nil {
 				return nil, nil, err
 			}
@@ -288,7 +288,7 @@ func (p *pair) shrink(ctx context.Context, history []step, d *difference) ([]ste
 				from += size
 				continue
 			}
-			history, d, removed = less[:again.at+1], again, true
+			history, d, removed = shorter[:again.at+1], again, true
 		}
 		if !removed || size > 1 {
 			size /= 2

@@ -5,8 +5,8 @@ import (
 	"strings"
 )
 
-// members returns a value for member_of.
-func (g generator) members() string {
+// memberOfValue returns a random value for the query parameter member_of.
+func (g generator) memberOfValue() string {
 	one := func() string { return g.uuidVariant(g.aggregate()) }
 	several := func() string {
 		all := []string{one()}
@@ -21,8 +21,8 @@ func (g generator) members() string {
 	return pick(g, one(), one(), "in:"+several(), "!"+one(), "!in:"+several())
 }
 
-// traits returns a value for required.
-func (g generator) traits() string {
+// requiredValue returns a random value for the query parameter required.
+func (g generator) requiredValue() string {
 	var all []string
 	for range 1 + g.IntN(2) {
 		all = append(all, pick(g, "", "", "!")+g.trait())
@@ -39,8 +39,8 @@ func (g generator) traits() string {
 	return list
 }
 
-// amounts returns a value for resources.
-func (g generator) amounts() string {
+// resourcesValue returns a random value for the query parameter resources.
+func (g generator) resourcesValue() string {
 	var all []string
 	for range 1 + g.IntN(2) {
 		all = append(all, fmt.Sprintf("%s:%d", g.class(), 1+g.IntN(4)))
@@ -67,11 +67,11 @@ func (g generator) providerQuery() string {
 		case 2:
 			add("in_tree", g.uuidVariant(g.provider()))
 		case 3, 4:
-			add("member_of", g.members())
+			add("member_of", g.memberOfValue())
 		case 5, 6:
-			add("required", g.traits())
+			add("required", g.requiredValue())
 		case 7:
-			add("resources", g.amounts())
+			add("resources", g.resourcesValue())
 		}
 	}
 	return "?" + g.joinQuery(all)

@@ -20,7 +20,7 @@ const (
 	valueBytes = 256
 	// keyCount is the size of the key space for writes.
 	keyCount = 100_000
-	// readKey is the one that is read.
+	// readKey is the key that the read rows get.
 	readKey = "read"
 	// clientsPerConnection is roughly how many clients share one gRPC connection.
 	clientsPerConnection = 100
@@ -63,7 +63,7 @@ func measureEtcd(ctx context.Context, o options) (rows []row, version string, er
 	return rows, l.version, nil
 }
 
-// load is what all rows of one etcd share.
+// load holds the state that all rows against one etcd cluster share.
 type load struct {
 	options
 	value     string

@@ -30,8 +30,8 @@ var errMissing = errors.New("it is missing")
 // errUsage is wrapped by errors about flags.
 var errUsage = errors.New("see --help")
 
-// errRows reports that some requests failed.
-var errRows = errors.New("some requests failed, see the report")
+// errRequestsFailed reports that some requests failed.
+var errRequestsFailed = errors.New("some requests failed, see the report")
 
 // options are the flags.
 type options struct {
@@ -94,10 +94,10 @@ func parse(args []string, out io.Writer) (options, error) {
 		return o, err
 	}
 	var err error
-	if o.Writers, err = numbers(writers); err != nil {
+	if o.Writers, err = parseCounts(writers); err != nil {
 		return o, fmt.Errorf("writers: %w", err)
 	}
-	if o.Readers, err = numbers(readers); err != nil {
+	if o.Readers, err = parseCounts(readers); err != nil {
 		return o, fmt.Errorf("readers: %w", err)
 	}
 	for _, n := range o.Readers {
@@ -122,8 +122,8 @@ func parse(args []string, out io.Writer) (options, error) {
 	return o, nil
 }
 
-// numbers parses a list of client counts.
-func numbers(text string) ([]int, error) {
+// parseCounts parses a list of client counts.
+func parseCounts(text string) ([]int, error) {
 	if text == "none" {
 		return nil, nil
 	}
@@ -184,16 +184,16 @@ func run(ctx context.Context, args []string, out, log io.Writer) (err error) {
 	}
 	var rounds []round
 	for n := range o.Rounds {
-		var one round
+		var result round
 		fmt.Fprintf(log, "round %d of %d: etcd\n", n+1, o.Rounds)
-		if one.etcd, one.version, err = measureEtcd(ctx, o); err != nil {
+		if result.etcd, result.version, err = measureEtcd(ctx, o); err != nil {
 			return fmt.Errorf("etcd: %w", err)
 		}
 		fmt.Fprintf(log, "round %d of %d: treenode\n", n+1, o.Rounds)
-		if one.treenode, err = measureTreenode(ctx, o); err != nil {
+		if result.treenode, err = measureTreenode(ctx, o); err != nil {
 			return fmt.Errorf("treenode: %w", err)
 		}
-		rounds = append(rounds, one)
+		rounds = append(rounds, result)
 	}
 	return printReport(newReport(o, rounds), o, out)
 }
@@ -216,7 +216,7 @@ func printReport(r report, o options, out io.Writer) error {
 		err = r.table(out)
 	}
 	if err == nil && r.failed() {
-		err = errRows
+		err = errRequestsFailed
 	}
 	return err
 }

@@ -114,7 +114,7 @@ func TestReport(t *testing.T) {
 	}
 	save := t.TempDir() + "/report.json"
 	bad := newReport(options{Rounds: 1}, []round{turn(100, 300, 0.1, 1)})
-	if err := printReport(bad, options{output: "json", save: save}, &out); !errors.Is(err, errRows) {
+	if err := printReport(bad, options{output: "json", save: save}, &out); !errors.Is(err, errRequestsFailed) {
 		t.Errorf("a report with an error: %v", err)
 	}
 	if b, err := os.ReadFile(save); err != nil || !bytes.Contains(b, []byte(`"per_second_ratio": 3`)) {

@@ -115,7 +115,7 @@ func (m *members) wait(ctx context.Context, ready func(context.Context) error) e
 		}
 		select {
 		case name := <-m.ended:
-			m.ended <- name // stop counts it
+			m.ended <- name // put it back, because stop waits for every member
 			return fmt.Errorf("member %s has ended: %s", name, m.logTail(name))
 		case <-ctx.Done():
 			return fmt.Errorf("not ready in %v: %w", startTimeout, err)
@@ -144,19 +144,19 @@ func (m *members) stop() error {
 	for _, cmd := range m.commands {
 		_ = cmd.Process.Signal(syscall.SIGTERM) // it may have exited already
 	}
-	late := time.After(stopTimeout)
+	timeout := time.After(stopTimeout)
 	for left := len(m.commands); left > 0; {
 		select {
 		case <-m.ended:
 			left--
-		case <-late:
+		case <-timeout:
 			for _, cmd := range m.commands {
 				_ = cmd.Process.Kill()
 			}
-			late = nil
+			timeout = nil
 		}
 	}
-	if late == nil {
+	if timeout == nil {
 		return fmt.Errorf("etcd had to be killed: it did not end in %v", stopTimeout)
 	}
 	return nil

@@ -32,8 +32,8 @@ type round struct {
 	treenode benchReport
 }
 
-// side is one side of a line: medians over the rounds.
-type side struct {
+// systemResult holds one system's figures for a line: medians over the rounds.
+type systemResult struct {
 	PerSecond       float64   `json:"per_second"`
 	PerSecondRounds []float64 `json:"per_second_rounds"`
 	P50Millis       float64   `json:"p50_millis"`
@@ -45,15 +45,15 @@ type side struct {
 // line compares the two sides. A ratio above 1 means that treenode is better; it is 0 if one side has
 // no result.
 type line struct {
-	Row            string  `json:"row"`
-	Clients        int     `json:"clients"`
-	Treenode       side    `json:"treenode"`
-	Etcd           side    `json:"etcd"`
-	PerSecondRatio float64 `json:"per_second_ratio"`
-	P50Ratio       float64 `json:"p50_ratio"`
+	Row            string       `json:"row"`
+	Clients        int          `json:"clients"`
+	Treenode       systemResult `json:"treenode"`
+	Etcd           systemResult `json:"etcd"`
+	PerSecondRatio float64      `json:"per_second_ratio"`
+	P50Ratio       float64      `json:"p50_ratio"`
 }
 
-// report is all that was measured.
+// report holds all results.
 type report struct {
 	Machine         json.RawMessage `json:"machine"`
 	FdatasyncMillis float64         `json:"fdatasync_millis"` // median over the rounds
@@ -75,7 +75,7 @@ func newReport(o options, rounds []round) report {
 			etcd = append(etcd, rowsNamed(one.etcd, first.Row)...)
 			treenode = append(treenode, rowsNamed(one.treenode.Results[0].Rows, first.Row)...)
 		}
-		l := line{Row: first.Row, Clients: first.Clients, Treenode: newSide(treenode), Etcd: newSide(etcd)}
+		l := line{Row: first.Row, Clients: first.Clients, Treenode: newSystemResult(treenode), Etcd: newSystemResult(etcd)}
 		l.PerSecondRatio = ratio(l.Treenode.PerSecond, l.Etcd.PerSecond)
 		l.P50Ratio = ratio(l.Etcd.P50Millis, l.Treenode.P50Millis)
 		r.Lines = append(r.Lines, l)
@@ -87,7 +87,7 @@ func rowsNamed(rows []row, name string) []row {
 	return slices.DeleteFunc(slices.Clone(rows), func(r row) bool { return r.Row != name })
 }
 
-func newSide(rows []row) (s side) {
+func newSystemResult(rows []row) (s systemResult) {
 	var p50, p99 []float64
 	for _, r := range rows {
 		s.PerSecondRounds = append(s.PerSecondRounds, r.PerSecond)
@@ -136,10 +136,10 @@ func (r report) failed() bool {
 func (r report) table(out io.Writer) error {
 	var b strings.Builder
 	fmt.Fprintln(&b, "| row | treenode/s | p50 ms | p99 ms | etcd/s | p50 ms | p99 ms | ratio |\n|---|---:|---:|---:|---:|---:|---:|---:|")
-	in := message.NewPrinter(language.English) // adds thousands separators
+	printer := message.NewPrinter(language.English) // adds thousands separators
 	errors := 0
 	for _, l := range r.Lines {
-		b.WriteString(in.Sprintf("| %s | %.0f | %.2f | %.2f | %.0f | %.2f | %.2f | %.2fx |\n", l.Row, l.Treenode.PerSecond, l.Treenode.P50Millis,
+		b.WriteString(printer.Sprintf("| %s | %.0f | %.2f | %.2f | %.0f | %.2f | %.2f | %.2fx |\n", l.Row, l.Treenode.PerSecond, l.Treenode.P50Millis,
 			l.Treenode.P99Millis, l.Etcd.PerSecond, l.Etcd.P50Millis, l.Etcd.P99Millis, l.PerSecondRatio))
 		errors += l.Treenode.Errors + l.Etcd.Errors
 	}

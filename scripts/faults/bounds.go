@@ -21,8 +21,8 @@ var defaultBounds = bounds{writeGap: 3 * time.Second, catchUp: 5 * time.Second}
 
 // Bounds shared by several faults.
 var (
-	// restartBounds apply if nodes needed for a quorum all restart: they wait for each other before one
-	// can campaign.
+	// restartBounds apply if all nodes of a quorum restart: they must wait for each other before an
+	// election.
 	restartBounds = bounds{writeGap: 5 * time.Second}
 	// reopenBounds apply to a node whose disk failed. It probes the disk every second, rereads its log
 	// and catches up, which takes 100 MB if a client is filling the disk.
@@ -46,12 +46,12 @@ func (b bounds) withDefaults() bounds {
 // the cap is a sixth of the bound. A longer delay means that the cluster was starved of CPU too.
 const maxDriverLag = 500 * time.Millisecond
 
-// maxExcusedFactor is the largest multiple of a bound that a busy machine can excuse. A brief driver
-// delay cannot explain more.
+// maxExcusedFactor limits the allowance for a busy machine: a time above this multiple of its bound is
+// always a failure, because a brief scheduling delay cannot explain it.
 const maxExcusedFactor = 2
 
 // allowedLag returns the driver delay up to which a bound can be judged.
-func allowedLag(most time.Duration) time.Duration { return min(maxDriverLag, most/6) }
+func allowedLag(limits time.Duration) time.Duration { return min(maxDriverLag, limits/6) }
 
 // boundsOf returns a fault's bounds. An unknown fault, as from an older campaign, gets the defaults.
 func boundsOf(name string) bounds {
@@ -65,13 +65,13 @@ func boundsOf(name string) bounds {
 
 // checkBound compares a measured time with its bound. A violation is a finding, or makes the run
 // invalid if the machine was too busy.
-func (p *report) checkBound(b *injection, what string, took, most time.Duration, never bool) {
-	if took <= most && !never {
+func (p *report) checkBound(b *injection, what string, took, limits time.Duration, never bool) {
+	if took <= limits && !never {
 		return
 	}
-	text := fmt.Sprintf("%s (%s): %s %v, %v is promised", b.Fault, b.What, what, seconds(took), most)
+	text := fmt.Sprintf("%s (%s): %s %v, %v is promised", b.Fault, b.What, what, seconds(took), limits)
 	late := b.Late
-	if !never && late > allowedLag(most) && took <= maxExcusedFactor*most {
+	if !never && late > allowedLag(limits) && took <= maxExcusedFactor*limits {
 		p.Reasons = append(p.Reasons, fmt.Sprintf("%s; but the driver itself was late by %v", text, late.Round(time.Millisecond)))
 		return
 	}
@@ -79,20 +79,20 @@ func (p *report) checkBound(b *injection, what string, took, most time.Duration,
 }
 
 // checkBounds checks the recovery times of all injections.
-func (p *report) checkBounds(of func(fault string) bounds) {
+func (p *report) checkBounds(boundsFor func(fault string) bounds) {
 	for _, b := range p.Bands {
-		if b.Well == 0 {
+		if b.Recovered == 0 {
 			continue // already reported: the cluster did not recover
 		}
-		most := of(b.Fault)
+		limits := boundsFor(b.Fault)
 		if b.Refused {
-			most.writeGap = 0
+			limits.writeGap = 0
 		}
-		most = most.withDefaults()
-		p.checkBound(b, "no write for", b.Gap, most.writeGap, b.Wrote == 0)
-		p.checkBound(b, "after the healing, all was well in", b.catchUpTime(), most.catchUp, false)
+		limits = limits.withDefaults()
+		p.checkBound(b, "no write for", b.Gap, limits.writeGap, b.Wrote == 0)
+		p.checkBound(b, "after the healing, all was well in", b.catchUpTime(), limits.catchUp, false)
 	}
 }
 
 // end returns the time of the injection's last event.
-func (b *injection) end() int64 { return max(b.Well, b.Healed, b.Wrote) }
+func (b *injection) end() int64 { return max(b.Recovered, b.Healed, b.Wrote) }

@@ -6,16 +6,16 @@ import (
 )
 
 // reportWithRecovery returns the report of one fault with the given write gap and catch-up time.
-func reportWithRecovery(wrote, well time.Duration, ticks ...late) *report {
-	b := &injection{Fault: "any", What: "n1", Begin: 10e9, Struck: 10e9, Healed: 12e9, Wrote: 10e9 + wrote.Nanoseconds(), Gap: wrote}
-	b.Well = b.Healed + well.Nanoseconds()
-	b.Late = (&lateness{ticks: ticks}).within(b.Begin, b.end())
+func reportWithRecovery(wrote, well time.Duration, ticks ...delayedTick) *report {
+	b := &injection{Fault: "any", What: "n1", Begin: 10e9, Injected: 10e9, Healed: 12e9, Wrote: 10e9 + wrote.Nanoseconds(), Gap: wrote}
+	b.Recovered = b.Healed + well.Nanoseconds()
+	b.Late = (&lagProbe{ticks: ticks}).within(b.Begin, b.end())
 	return &report{RateBefore: 300, RateDuring: 300, RateAfter: 300, Bands: []*injection{b}}
 }
 
 func TestBounds(t *testing.T) {
 	const ms = time.Millisecond
-	during := late{At: 11e9, By: 600 * ms}
+	during := delayedTick{At: 11e9, By: 600 * ms}
 	for _, c := range []struct {
 		name string
 		p    *report
@@ -29,10 +29,10 @@ func TestBounds(t *testing.T) {
 		{"own bound, narrower", reportWithRecovery(301*ms, 100*ms), bounds{writeGap: 300 * ms}, failed},
 		{"the machine was busy", reportWithRecovery(3500*ms, 100*ms, during), bounds{}, invalid},
 		{"busy, but well in time", reportWithRecovery(3000*ms, 5000*ms, during), bounds{}, passed},
-		{"busy at another time", reportWithRecovery(3500*ms, 100*ms, late{At: 9e9, By: 600 * ms}), bounds{}, failed},
-		{"busy, as machines are", reportWithRecovery(3500*ms, 100*ms, late{At: 11e9, By: 500 * ms}), bounds{}, failed},
+		{"busy at another time", reportWithRecovery(3500*ms, 100*ms, delayedTick{At: 9e9, By: 600 * ms}), bounds{}, failed},
+		{"busy, as machines are", reportWithRecovery(3500*ms, 100*ms, delayedTick{At: 11e9, By: 500 * ms}), bounds{}, failed},
 		{"that busy explains no such recovery", reportWithRecovery(6001*ms, 100*ms, during), bounds{}, failed},
-		{"a short bound is disturbed by less", reportWithRecovery(350*ms, 100*ms, late{At: 11e9, By: 60 * ms}), bounds{writeGap: 300 * ms}, invalid},
+		{"a short bound is disturbed by less", reportWithRecovery(350*ms, 100*ms, delayedTick{At: 11e9, By: 60 * ms}), bounds{writeGap: 300 * ms}, invalid},
 	} {
 		c.p.checkBounds(func(string) bounds { return c.of })
 		if c.p.decide(); c.p.Outcome != c.want {
@@ -55,7 +55,7 @@ func TestBounds(t *testing.T) {
 
 // A late tick counts if its delay overlaps the fault.
 func TestLatenessWithin(t *testing.T) {
-	l := &lateness{ticks: []late{{At: 10e9, By: 2 * time.Second}, {At: 20e9, By: time.Second}}}
+	l := &lagProbe{ticks: []delayedTick{{At: 10e9, By: 2 * time.Second}, {At: 20e9, By: time.Second}}}
 	for _, c := range []struct {
 		begin, end int64
 		want       time.Duration

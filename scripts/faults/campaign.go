@@ -35,13 +35,13 @@ const maxPendingPerJob = 4
 // fault is unsupported.
 func selectFaults(o options, a abilities, errs io.Writer) (chosen []string, code int) {
 	for _, f := range faults() {
-		asked := slices.Contains(o.faults, f.name)
-		if !asked && len(o.faults) > 0 {
+		requested := slices.Contains(o.faults, f.name)
+		if !requested && len(o.faults) > 0 {
 			continue
 		}
 		if why := a.unsupportedReason(f); why != "" {
 			fmt.Fprintf(errs, "faults: %s is refused: %s\n", f.name, why)
-			if asked {
+			if requested {
 				code = exitUnable
 			}
 			continue
@@ -57,19 +57,19 @@ func selectFaults(o options, a abilities, errs io.Writer) (chosen []string, code
 // run executes the runs concurrently, prints their results in seed order, and returns the exit code.
 func (c *campaign) run(ctx context.Context) int {
 	fmt.Fprintf(c.errs, "faults: seeds from %d on\n", c.seed)
-	watching, stop := context.WithCancel(ctx)
+	watchCtx, stop := context.WithCancel(ctx)
 	defer stop()
-	c.progress.show(watching)
+	c.progress.show(watchCtx)
 	var runs []*report
 	code := 0
 	for waiting := range c.begin(ctx) {
-		rng := <-waiting
-		if ctx.Err() != nil && rng.report == nil {
+		res := <-waiting
+		if ctx.Err() != nil && res.report == nil {
 			continue
 		}
-		c.progress.suspend(func() { code = max(code, c.printResult(rng)) })
-		if rng.report != nil {
-			runs = append(runs, rng.report)
+		c.progress.suspend(func() { code = max(code, c.printResult(res)) })
+		if res.report != nil {
+			runs = append(runs, res.report)
 		}
 	}
 	c.progress.end()
@@ -87,7 +87,7 @@ func (c *campaign) run(ctx context.Context) int {
 
 // begin starts the runs and sends one result channel per run, in order.
 func (c *campaign) begin(ctx context.Context) <-chan chan result {
-	over := time.Now().Add(c.timeLimit)
+	deadline := time.Now().Add(c.timeLimit)
 	free := make(chan struct{}, c.jobs)
 	ordered := make(chan chan result, maxPendingPerJob*c.jobs)
 	go func() {
@@ -98,7 +98,7 @@ func (c *campaign) begin(ctx context.Context) <-chan chan result {
 			case <-ctx.Done():
 				return
 			}
-			if i > 0 && c.timeLimit > 0 && time.Now().After(over) {
+			if i > 0 && c.timeLimit > 0 && time.Now().After(deadline) {
 				return
 			}
 			p := c.plan(i)

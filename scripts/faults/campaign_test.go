@@ -109,7 +109,7 @@ func TestUnsupportedFault(t *testing.T) {
 func sampleReport() *report {
 	p := &report{
 		Plan: plan{Seed: 1, Nodes: 3, Faults: []string{"kill-all"}}, Warm: 5e9, Healed: 15e9, Done: 20e9,
-		Bands:   []*injection{{Fault: "kill-all", What: "<all>", QuorumLost: true, Begin: 6e9, Struck: 6e9, Healed: 8e9, Wrote: 9e9, Well: 10e9}},
+		Bands:   []*injection{{Fault: "kill-all", What: "<all>", QuorumLost: true, Begin: 6e9, Injected: 6e9, Healed: 8e9, Wrote: 9e9, Recovered: 10e9}},
 		samples: []statusSample{{At: 1e9, Node: 0, State: "leader"}, {At: 1e9, Node: 2, State: "candidate"}, {At: 2e9, Node: 1}},
 	}
 	for i := range 6000 {

@@ -50,11 +50,11 @@ func (o *options) buildMissing(ctx context.Context, dir string) error {
 			return err
 		}
 	}
-	inside := len(o.faults) == 0
+	needsFailpoints := len(o.faults) == 0
 	for _, name := range o.faults {
-		inside = inside || faultNamed(name).usesFailpoints
+		needsFailpoints = needsFailpoints || faultNamed(name).usesFailpoints
 	}
-	if o.failpoints != "" || !inside || o.list {
+	if o.failpoints != "" || !needsFailpoints || o.list {
 		return nil
 	}
 	o.failpoints = filepath.Join(dir, "treenode-failpoints")

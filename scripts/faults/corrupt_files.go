@@ -17,7 +17,7 @@ type corruption struct {
 	file string // relative to the data directory; empty if there was no suitable file
 	// index is the index of the corrupted entry or snapshot, if known.
 	index uint64
-	// used is set if the node needs the corrupted data, or at least will read it.
+	// used is set if the node is certain to read the corrupted data.
 	used bool
 	// up is set if the node was running.
 	up bool
@@ -158,16 +158,16 @@ func flipIn(r *run, path string, b []byte, from, to int) (corruption, error) {
 	if err != nil {
 		return corruption{}, err
 	}
-	did := "flipped"
+	action := "flipped"
 	for _, at := range r.rng.Perm(to - from)[:min(1+r.rng.IntN(3), to-from)] {
 		at, bit := from+at, r.rng.IntN(8)
 		b[at] ^= 1 << bit
 		if _, err := f.WriteAt(b[at:at+1], int64(at)); err != nil {
 			return corruption{}, errors.Join(err, f.Close())
 		}
-		did += fmt.Sprintf(" bit %d of byte %d,", bit, at)
+		action += fmt.Sprintf(" bit %d of byte %d,", bit, at)
 	}
-	return corruption{what: fmt.Sprintf("%s of %d used, in", did, len(trimPadding(b)))}, f.Close()
+	return corruption{what: fmt.Sprintf("%s of %d used, in", action, len(trimPadding(b)))}, f.Close()
 }
 
 // trimPadding strips a log segment's preallocated space.

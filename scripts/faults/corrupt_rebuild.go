@@ -75,12 +75,12 @@ func (r *run) awaitRebuild(ctx context.Context, b *injection, v victim, w corrup
 	if w.file == "" {
 		return nil
 	}
-	aside, ended := "", false
+	quarantineDir, ended := "", false
 	watch := unusedWait
 	if w.up {
 		watch = r.scrubWait(ctx, v.node)
 	}
-	watched := time.Now().Add(watch)
+	deadline := time.Now().Add(watch)
 	err := stage.Until(ctx, rebuildBounds.catchUp, func() error {
 		if ended = !r.fleet.Running(v.node); ended {
 			return nil
@@ -93,11 +93,11 @@ func (r *run) awaitRebuild(ctx context.Context, b *injection, v victim, w corrup
 		all = slices.DeleteFunc(all, func(dir string) bool { return slices.Contains(v.quarantined, dir) })
 		switch {
 		case len(all) > 0:
-			aside = all[0]
+			quarantineDir = all[0]
 			return r.checkReplaced(ctx, v)
 		case w.up && gone:
 			return nil
-		case w.used || time.Now().Before(watched):
+		case w.used || time.Now().Before(deadline):
 			return errNotFound
 		}
 		return r.fleet.WaitHealthy(ctx, time.Millisecond)
@@ -110,9 +110,9 @@ func (r *run) awaitRebuild(ctx context.Context, b *injection, v victim, w corrup
 		return &unhealthyError{fmt.Errorf("%s ended for damage (%s): %s", name, w.what, lastLine(r.fleet.LogTail(v.node)))}
 	case err != nil:
 		return &unhealthyError{fmt.Errorf("%s does not rebuild itself (%s): %w", name, w.what, err)}
-	case aside != "":
+	case quarantineDir != "":
 		b.What += ", it rebuilt itself"
-		return r.checkCorruptionReport(v, w, aside)
+		return r.checkCorruptionReport(v, w, quarantineDir)
 	case r.snapshotDeleted(v.node, w):
 		b.What += ", which went before it was read"
 		return nil
@@ -154,8 +154,8 @@ func (r *run) checkReplaced(ctx context.Context, v victim) error {
 }
 
 // checkCorruptionReport checks that the node reported the right file and index.
-func (r *run) checkCorruptionReport(v victim, w corruption, aside string) error {
-	text, err := os.ReadFile(filepath.Join(aside, markFile))
+func (r *run) checkCorruptionReport(v victim, w corruption, quarantineDir string) error {
+	text, err := os.ReadFile(filepath.Join(quarantineDir, markFile))
 	var mark struct {
 		Path  string `json:"path"`
 		Index uint64 `json:"index"`
@@ -173,17 +173,17 @@ func (r *run) checkCorruptionReport(v victim, w corruption, aside string) error 
 		file = filepath.Join(filepath.Dir(file), sealedFile)
 	}
 	if file != mark.Path && !strings.HasPrefix(file, mark.Path+string(filepath.Separator)) {
-		r.addFinding("damage told wrongly", "%s: %s is damaged (%s), and %s was set aside for %s", r.fleet.Name(v.node), file, w.what, aside, mark.Path)
+		r.addFinding("damage told wrongly", "%s: %s is damaged (%s), and %s was set aside for %s", r.fleet.Name(v.node), file, w.what, quarantineDir, mark.Path)
 	}
 	// A corrupt entry found while opening the log invalidates its whole batch.
 	if w.index != 0 && mark.Index != w.index && (w.up || mark.Index > w.index) {
-		r.addFinding("damage told wrongly", "%s: index %d is damaged (%s), and %s was set aside for index %d", r.fleet.Name(v.node), w.index, w.what, aside, mark.Index)
+		r.addFinding("damage told wrongly", "%s: index %d is damaged (%s), and %s was set aside for index %d", r.fleet.Name(v.node), w.index, w.what, quarantineDir, mark.Index)
 	}
 	return nil
 }
 
 // checkUndetected runs "treenode inspect" to see whether the running node missed real corruption.
-func (r *run) checkUndetected(ctx context.Context, b *injection, v victim, w corruption, watched time.Duration) error {
+func (r *run) checkUndetected(ctx context.Context, b *injection, v victim, w corruption, deadline time.Duration) error {
 	if err := r.fleet.Kill(v.node); err != nil {
 		return err
 	}
@@ -198,7 +198,7 @@ func (r *run) checkUndetected(ctx context.Context, b *injection, v victim, w cor
 		b.What += ", in what is in no use: it went on"
 		return nil
 	}
-	r.addFinding("damage not found", "%s (%s) ran on for %v; treenode inspect finds it", r.fleet.Name(v.node), w.what, watched)
+	r.addFinding("damage not found", "%s (%s) ran on for %v; treenode inspect finds it", r.fleet.Name(v.node), w.what, deadline)
 	w.up, w.used = false, true
 	return r.awaitRebuild(ctx, b, v, w)
 }

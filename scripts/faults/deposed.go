@@ -11,8 +11,8 @@ var deposers = []string{"pause-leader", "partition-leader"}
 
 func (b *injection) deposes() bool { return slices.Contains(deposers, b.Fault) }
 
-// countDeposed counts the linearizable reads that a node other than the newest leader served between
-// injection and recovery. The newest leader is the one with the highest term sampled until then.
+// countDeposed counts the linearizable reads between injection and recovery that were not served by
+// the newest leader, which is the one with the highest term sampled so far.
 func countDeposed(injections []*injection, samples []statusSample, ops []*check.Op, endpoints []string) {
 	samples = slices.Clone(samples)
 	slices.SortStableFunc(samples, func(a, b statusSample) int { return int(min(1, max(-1, a.At-b.At))) })
@@ -35,7 +35,7 @@ func countDeposed(injections []*injection, samples []statusSample, ops []*check.
 		}
 		former := newest(b.Begin)
 		for _, o := range ops {
-			if o.Level != check.Linearizable || o.Outcome != check.OK || o.Node == "" || o.Return < b.Struck || o.Return > b.end() {
+			if o.Level != check.Linearizable || o.Outcome != check.OK || o.Node == "" || o.Return < b.Injected || o.Return > b.end() {
 				continue
 			}
 			node := slices.Index(endpoints, o.Node)

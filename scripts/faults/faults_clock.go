@@ -38,12 +38,12 @@ func (r *run) resetClocks() error {
 	return nil
 }
 
-// upTo returns a random duration between -most and most.
-func (r *run) upTo(most time.Duration) time.Duration {
-	return time.Duration(r.rng.Int64N(2*int64(most)+1)) - most
+// randomOffset returns a random duration between -limit and limit.
+func (r *run) randomOffset(limit time.Duration) time.Duration {
+	return time.Duration(r.rng.Int64N(2*int64(limit)+1)) - limit
 }
 
-// stepClock keeps the wrong clocks in the minority, because the log's time follows the majority.
+// stepClock sets a minority of the clocks wrong. The log's time follows the majority.
 func stepClock(ctx context.Context, r *run, record recordFunc) error {
 	var wrong []int
 	for range 4 {
@@ -55,7 +55,7 @@ func stepClock(ctx context.Context, r *run, record recordFunc) error {
 		if r.rng.IntN(3) == 0 {
 			node, who = r.pickNodes(r.followers(leader), 1)[0], "follower"
 		}
-		ahead := r.upTo(2 * time.Hour).Round(time.Second)
+		ahead := r.randomOffset(2 * time.Hour).Round(time.Second)
 		b := record(false, "clock of %s %s is %v ahead", who, r.fleet.Name(node), ahead)
 		wrong = append(slices.DeleteFunc(wrong, func(n int) bool { return n == node }), node)
 		if len(wrong) > (len(r.fleet.Members())-1)/2 {
@@ -89,7 +89,7 @@ func stepClock(ctx context.Context, r *run, record recordFunc) error {
 
 // jump gives all clocks the same random offset.
 func (r *run) jump() (time.Duration, error) {
-	ahead := r.upTo(12 * time.Hour).Round(time.Second)
+	ahead := r.randomOffset(12 * time.Hour).Round(time.Second)
 	for _, n := range r.fleet.Members() {
 		if err := r.setClock(n, ahead, 1); err != nil {
 			return ahead, err
@@ -155,7 +155,7 @@ func restartInWrongTime(ctx context.Context, r *run, record recordFunc) error {
 func skewClocks(ctx context.Context, r *run, record recordFunc) error {
 	what := ""
 	for _, n := range r.fleet.Members() {
-		ahead, rate := r.upTo(10*time.Minute).Round(time.Second), 0.5+1.5*r.rng.Float64()
+		ahead, rate := r.randomOffset(10*time.Minute).Round(time.Second), 0.5+1.5*r.rng.Float64()
 		if err := r.setClock(n, ahead, rate); err != nil {
 			return err
 		}

@@ -118,8 +118,8 @@ func diskReadOnly(ctx context.Context, r *run, record recordFunc) error {
 		return err
 	}
 	if r.fleet.Running(node) {
-		stopping, cancel := context.WithTimeout(ctx, stopTimeout)
-		err := r.fleet.Stop(stopping, node)
+		stopCtx, cancel := context.WithTimeout(ctx, stopTimeout)
+		err := r.fleet.Stop(stopCtx, node)
 		cancel()
 		if bad := new(stage.ExitError); err != nil && !errors.As(err, &bad) { // a non-zero exit is expected, since it cannot write
 			return &unhealthyError{err}

@@ -29,7 +29,7 @@ const (
 
 func holderFaults() []fault {
 	return []fault{{
-		name: "holders", once: true, inject: holders,
+		name: "holders", once: true, inject: runHolders,
 		summary: fmt.Sprintf("%d commands of \"treenode run\" share %d devices of a second cluster; they and its leaders are killed and paused", holderCount, holderDevices),
 	}}
 }
@@ -53,8 +53,9 @@ type holderTest struct {
 	begun   int
 }
 
-// holders uses a second cluster, because the run's history cannot account for these claims.
-func holders(ctx context.Context, r *run, record recordFunc) (err error) {
+// runHolders runs competing "treenode run" commands while it injects faults. It uses a second cluster,
+// because the history check cannot account for their claims.
+func runHolders(ctx context.Context, r *run, record recordFunc) (err error) {
 	record(false, "commands hold devices of another cluster")
 	h := &holderTest{r: r, dir: filepath.Join(r.dir, "holders"), random: r.rng}
 	if err := os.MkdirAll(h.dir, 0o700); err != nil {
@@ -68,10 +69,10 @@ func holders(ctx context.Context, r *run, record recordFunc) (err error) {
 	if h.fleet, err = stage.NewCluster(opened, 3); err != nil {
 		return err
 	}
-	if err := h.form(ctx); err != nil {
+	if err := h.startCluster(ctx); err != nil {
 		return err
 	}
-	defer h.end()
+	defer h.cleanup()
 	next := time.Now().Add(time.Second)
 	for until := time.Now().Add(holderDuration); time.Now().Before(until) || len(h.running) > 0; {
 		for time.Now().Before(until) && len(h.running) < holderCount {
@@ -93,7 +94,7 @@ func holders(ctx context.Context, r *run, record recordFunc) (err error) {
 	return h.allFree(ctx)
 }
 
-func (h *holderTest) form(ctx context.Context) error {
+func (h *holderTest) startCluster(ctx context.Context) error {
 	for n := range 3 {
 		if err := h.fleet.Start(n); err != nil {
 			return err
@@ -117,26 +118,26 @@ func (h *holderTest) form(ctx context.Context) error {
 // begin starts a short-lived command.
 func (h *holderTest) begin() error {
 	h.begun++
-	one := &holder{ended: make(chan struct{})}
-	one.cmd = exec.Command(h.r.program, "run", "--anywhere", "--find", "PGPU=1", "--lease", holdersLease.String(), //nolint:gosec // the program under test
+	process := &holder{ended: make(chan struct{})}
+	process.cmd = exec.Command(h.r.program, "run", "--anywhere", "--find", "PGPU=1", "--lease", holdersLease.String(), //nolint:gosec // the program under test
 		"--endpoint", strings.Join(h.fleet.Endpoints(), ","), "--name", "job-"+strconv.Itoa(h.begun), "--",
 		"sh", "-c", `exec flock --nonblock --no-fork --conflict-exit-code `+strconv.Itoa(exitDeviceInUse)+` "$0/$TREENODE_PROVIDERS" sleep "$1"`,
 		h.dir, fmt.Sprintf("%.1f", 0.2+2*h.random.Float64()))
-	one.cmd.Stderr = &one.stderr
-	if err := one.cmd.Start(); err != nil {
+	process.cmd.Stderr = &process.stderr
+	if err := process.cmd.Start(); err != nil {
 		return err
 	}
 	go func() {
-		_ = one.cmd.Wait() // reap checks the exit code
-		close(one.ended)
+		_ = process.cmd.Wait() // reap checks the exit code
+		close(process.ended)
 	}()
-	h.running = append(h.running, one)
+	h.running = append(h.running, process)
 	return nil
 }
 
 // injectFault kills a holder, or kills or pauses the leader.
 func (h *holderTest) injectFault(ctx context.Context) error {
-	one := h.running[h.random.IntN(len(h.running))]
+	process := h.running[h.random.IntN(len(h.running))]
 	switch h.random.IntN(4) {
 	case 0:
 		leader, err := h.fleet.Leader(ctx)
@@ -154,8 +155,8 @@ func (h *holderTest) injectFault(ctx context.Context) error {
 		}
 		return errors.Join(h.fleet.Pause(leader), h.r.sleepBetween(ctx, time.Second, 4*time.Second), h.fleet.Resume(leader), h.fleet.WaitHealthy(ctx, stage.WaitTimeout))
 	default:
-		one.killed = true
-		_ = one.cmd.Process.Kill() // it may just have ended
+		process.killed = true
+		_ = process.cmd.Process.Kill() // it may just have ended
 		return nil
 	}
 }
@@ -163,17 +164,17 @@ func (h *holderTest) injectFault(ctx context.Context) error {
 // reap checks the exit codes of finished commands and forgets them.
 func (h *holderTest) reap() {
 	var left []*holder
-	for _, one := range h.running {
+	for _, process := range h.running {
 		select {
-		case <-one.ended:
-			switch code := one.cmd.ProcessState.ExitCode(); {
+		case <-process.ended:
+			switch code := process.cmd.ProcessState.ExitCode(); {
 			case code == exitDeviceInUse:
-				h.r.addFinding("device has two holders", "%s", one.stderr.String())
-			case code != 0 && !one.killed:
-				h.r.addFinding("holder is stopped without a cause", "exit code %d: %s", code, one.stderr.String())
+				h.r.addFinding("device has two holders", "%s", process.stderr.String())
+			case code != 0 && !process.killed:
+				h.r.addFinding("holder is stopped without a cause", "exit code %d: %s", code, process.stderr.String())
 			}
 		default:
-			left = append(left, one)
+			left = append(left, process)
 		}
 	}
 	h.running = left
@@ -195,10 +196,10 @@ func (h *holderTest) allFree(ctx context.Context) error {
 	return err
 }
 
-// end kills the commands that remain after an error.
-func (h *holderTest) end() {
-	for _, one := range h.running {
-		_ = one.cmd.Process.Kill() // the kernel ends its command
-		<-one.ended
+// cleanup kills the commands that are still running after an error.
+func (h *holderTest) cleanup() {
+	for _, process := range h.running {
+		_ = process.cmd.Process.Kill() // the kernel ends its command
+		<-process.ended
 	}
 }

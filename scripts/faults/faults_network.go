@@ -52,11 +52,11 @@ func (r *run) holdPartition(ctx context.Context, lo, most time.Duration) error {
 func others(all, except []int) []int {
 	var rest []int
 	for _, n := range all {
-		in := false
+		isMember := false
 		for _, m := range except {
-			in = in || n == m
+			isMember = isMember || n == m
 		}
-		if !in {
+		if !isMember {
 			rest = append(rest, n)
 		}
 	}
@@ -64,9 +64,9 @@ func others(all, except []int) []int {
 }
 
 func partitionMinority(ctx context.Context, r *run, record recordFunc) error {
-	few := r.pickNodes(r.fleet.Members(), 1+r.rng.IntN((len(r.fleet.Members())-1)/2))
-	record(false, "%v apart from the rest", r.names(few))
-	return r.partitionFor(ctx, few, others(r.fleet.Members(), few))
+	minority := r.pickNodes(r.fleet.Members(), 1+r.rng.IntN((len(r.fleet.Members())-1)/2))
+	record(false, "%v apart from the rest", r.names(minority))
+	return r.partitionFor(ctx, minority, others(r.fleet.Members(), minority))
 }
 
 func partitionLeader(ctx context.Context, r *run, record recordFunc) error {
@@ -83,15 +83,15 @@ func partitionOneWay(ctx context.Context, r *run, record recordFunc) error {
 	if err != nil {
 		return err
 	}
-	deaf := r.rng.IntN(2) == 0
-	if deaf {
+	dropInbound := r.rng.IntN(2) == 0
+	if dropInbound {
 		record(false, "leader %s hears nobody", r.fleet.Name(leader))
 	} else {
 		record(false, "nobody hears leader %s", r.fleet.Name(leader))
 	}
 	for _, n := range r.followers(leader) {
 		from, to := leader, n
-		if deaf {
+		if dropInbound {
 			from, to = to, from
 		}
 		if err := r.fleet.Cut(from, to); err != nil {

@@ -134,8 +134,8 @@ func rollingRestart(ctx context.Context, r *run, record recordFunc) error {
 
 // restart stops a node gracefully, starts it and waits until the cluster is healthy.
 func (r *run) restart(ctx context.Context, node int) error {
-	stopping, cancel := context.WithTimeout(ctx, stopTimeout)
-	err := r.fleet.Stop(stopping, node)
+	stopCtx, cancel := context.WithTimeout(ctx, stopTimeout)
+	err := r.fleet.Stop(stopCtx, node)
 	cancel()
 	if bad := new(stage.ExitError); errors.As(err, &bad) {
 		r.addFinding("node does not stop in good order", "%v", bad)

@@ -124,9 +124,9 @@ func (r *run) endOfLog(node int) (path string, written int, err error) {
 	return path, len(trimPadding(b)), err
 }
 
-// hungThenSwap hangs the leader's disk while the leader is needed for the majority, then kills that
-// majority and restarts only the leader, with the lagging nodes. Any write acknowledged during the hang
-// would be lost.
+// hungThenSwap tests that no write is acknowledged before it is on the leader's disk. It hangs that
+// disk while the leader is needed for the majority, kills that majority, and restarts only the leader
+// and the lagging nodes. A write acknowledged during the hang would be lost.
 func hungThenSwap(ctx context.Context, r *run, record recordFunc) error {
 	leader, err := r.fleet.Leader(ctx)
 	if err != nil {
@@ -216,7 +216,7 @@ func (r *run) transferUnderLoad(ctx context.Context, leader, next int) (handedOv
 	ctx, cancel := context.WithTimeout(ctx, lateRoundTimeout)
 	defer cancel()
 	var wait sync.WaitGroup
-	ask := func(number, node int, o check.Op) {
+	send := func(number, node int, o check.Op) {
 		wait.Go(func() {
 			for i := int32(1); ctx.Err() == nil; i++ {
 				asked := o
@@ -232,9 +232,9 @@ func (r *run) transferUnderLoad(ctx context.Context, leader, next int) (handedOv
 		})
 	}
 	for i := range lateReaders {
-		ask(i, leader, check.Op{Kind: check.ReadProviders, Level: check.Linearizable})
+		send(i, leader, check.Op{Kind: check.ReadProviders, Level: check.Linearizable})
 	}
-	ask(lateReaders, next, check.Op{Kind: check.WritePair})
+	send(lateReaders, next, check.Op{Kind: check.WritePair})
 	handedOver = r.fleet.Client.TransferLeadership(client.WithEndpoint(ctx, r.fleet.Endpoint(leader)), r.fleet.Name(next))
 	wait.Wait()
 	return handedOver

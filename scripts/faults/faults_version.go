@@ -202,14 +202,14 @@ func mixedVersions(ctx context.Context, r *run, record recordFunc) error {
 	return nil
 }
 
-// clashes reports whether the faults would need both the failpoint build and the previous version.
-func clashes(chosen []string) bool {
-	inside, older := false, false
+// needsBothBuilds reports whether the faults would need both the failpoint build and the previous version.
+func needsBothBuilds(chosen []string) bool {
+	needsFailpoints, older := false, false
 	for _, name := range chosen {
 		f := faultNamed(name)
-		inside, older = inside || f.usesFailpoints, older || f.older != nil
+		needsFailpoints, older = needsFailpoints || f.usesFailpoints, older || f.older != nil
 	}
-	return inside && older
+	return needsFailpoints && older
 }
 
 // previousUnsupportedReason returns why the previous version cannot be used, or "" if it can.

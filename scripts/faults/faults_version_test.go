@@ -34,7 +34,7 @@ func TestClashes(t *testing.T) {
 		{[]string{"kill-leader", inside}, false},
 		{[]string{inside, "mixed-versions"}, true},
 	} {
-		if got := clashes(c.chosen); got != c.want {
+		if got := needsBothBuilds(c.chosen); got != c.want {
 			t.Errorf("%v: %v", c.chosen, got)
 		}
 	}

@@ -14,8 +14,8 @@ import (
 
 const (
 	slowThreshold = 200
-	// slowBehind is how many entries the slow receiver lags by. The log retains two thresholds before
-	// the last snapshot, which may be a few seconds old.
+	// slowBehind is how many entries the slow receiver lags by. It must exceed what the log retains:
+	// twice the snapshot threshold before the last snapshot, which may be a few seconds old.
 	slowBehind = 5 * slowThreshold
 	slowWait   = 20 * time.Second
 	// slowTry is long enough for the leader to retry replication to a node that was down.
@@ -54,8 +54,8 @@ func delayPackets(ctx context.Context, r *run, record recordFunc) error {
 	w := stage.Wire{Delay: r.randomDuration(10*time.Millisecond, 200*time.Millisecond)}
 	w.Jitter = r.randomDuration(0, w.Delay/2)
 	// A leader steps down if no majority responds within its lease.
-	unled := 2*(w.Delay+w.Jitter) >= cluster.DefaultTiming().Lease
-	b := record(unled, "packets delayed by %v, more or less by %v", w.Delay.Round(time.Millisecond), w.Jitter.Round(time.Millisecond))
+	losesLeader := 2*(w.Delay+w.Jitter) >= cluster.DefaultTiming().Lease
+	b := record(losesLeader, "packets delayed by %v, more or less by %v", w.Delay.Round(time.Millisecond), w.Jitter.Round(time.Millisecond))
 	return r.shapeFor(ctx, b, w, 3*time.Second, 6*time.Second)
 }
 
@@ -118,11 +118,11 @@ func slowReceiver(ctx context.Context, r *run, record recordFunc) error {
 		return err
 	}
 	r.markInjected()
-	comes, err := r.awaitSnapshot(ctx, one, before)
+	started, err := r.awaitSnapshot(ctx, one, before)
 	if err != nil {
 		return err
 	}
-	if !comes {
+	if !started {
 		b.What += ", no snapshot began"
 	}
 	return errors.Join(r.sleepBetween(ctx, 4*time.Second, 8*time.Second), r.stopShaping(b))
@@ -132,11 +132,11 @@ func slowReceiver(ctx context.Context, r *run, record recordFunc) error {
 // send one immediately.
 func (r *run) awaitSnapshot(ctx context.Context, node int, before []string) (bool, error) {
 	err := stage.Until(ctx, slowTry, func() error {
-		now, err := r.snapshots(node)
+		current, err := r.snapshots(node)
 		if err != nil {
 			return err
 		}
-		if !slices.ContainsFunc(now, func(name string) bool { return !slices.Contains(before, name) }) {
+		if !slices.ContainsFunc(current, func(name string) bool { return !slices.Contains(before, name) }) {
 			return errors.New("no snapshot began")
 		}
 		return nil

@@ -62,8 +62,8 @@ func (r *run) judge(ctx context.Context) (*report, error) {
 		p.addFinding("cluster does not recover", r.unhealthy.Error())
 	} else {
 		for _, c := range []struct {
-			rule string
-			look func(context.Context) error
+			rule   string
+			verify func(context.Context) error
 		}{
 			{"cluster does not settle", func(ctx context.Context) error { return r.fleet.WaitHealthy(ctx, stage.WaitTimeout) }},
 			{"waiter starves", r.serveWaiters},
@@ -72,7 +72,7 @@ func (r *run) judge(ctx context.Context) (*report, error) {
 			{"watcher falls behind", r.awaitWatchers},
 			{"directory can't be read", func(ctx context.Context) error { return r.directories(ctx, p) }},
 		} {
-			if err := c.look(ctx); err != nil {
+			if err := c.verify(ctx); err != nil {
 				p.addFinding(c.rule, err.Error())
 			}
 		}
@@ -91,12 +91,12 @@ func (r *run) judge(ctx context.Context) (*report, error) {
 		}
 	}
 	spans := r.watchers.spans()
-	p.Findings = append(p.Findings, check.Watched(h.Ops, spans)...)
+	p.Findings = append(p.Findings, check.CheckWatchers(h.Ops, spans)...)
 	for _, s := range spans {
-		p.Told += len(s.Changes)
+		p.Reported += len(s.Changes)
 	}
 	p.ListedAgain = len(spans) - watchersPerRun
-	for _, s := range r.rec.Strange() {
+	for _, s := range r.rec.Unexpected() {
 		p.addFinding("strange answer", s)
 	}
 	p.Internal = r.rec.Internal()

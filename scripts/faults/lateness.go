@@ -12,22 +12,22 @@ const (
 	minRecordedLag = 20 * time.Millisecond // shorter delays are ignored
 )
 
-// late is one delayed tick of the driver.
-type late struct {
+// delayedTick is one delayed tick of the driver.
+type delayedTick struct {
 	At int64         `json:"at"` // when it fired
 	By time.Duration `json:"by_nanos"`
 }
 
-// lateness measures how busy the machine was: if the driver waited for a CPU, the nodes did too.
-type lateness struct {
+// lagProbe measures how busy the machine was: if the driver waited for a CPU, the nodes did too.
+type lagProbe struct {
 	now func() int64
 
 	mu    sync.Mutex
-	ticks []late
+	ticks []delayedTick
 }
 
 // run measures until the context ends.
-func (l *lateness) run(ctx context.Context) {
+func (l *lagProbe) run(ctx context.Context) {
 	t := time.NewTimer(probeInterval)
 	defer t.Stop()
 	for {
@@ -40,14 +40,14 @@ func (l *lateness) run(ctx context.Context) {
 		}
 		if by := time.Since(due); by >= minRecordedLag {
 			l.mu.Lock()
-			l.ticks = append(l.ticks, late{l.now(), by})
+			l.ticks = append(l.ticks, delayedTick{l.now(), by})
 			l.mu.Unlock()
 		}
 	}
 }
 
 // within returns the largest delay of any tick that was due or fired between begin and end.
-func (l *lateness) within(begin, end int64) (worst time.Duration) {
+func (l *lagProbe) within(begin, end int64) (worst time.Duration) {
 	if l == nil {
 		return 0
 	}

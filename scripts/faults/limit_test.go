@@ -49,7 +49,7 @@ func TestLimitWhileLeaderDies(t *testing.T) {
 	if r.fleet, err = stage.NewCluster(nodes, 3); err != nil {
 		t.Fatal(err)
 	}
-	if err := r.form(ctx); err != nil {
+	if err := r.startCluster(ctx); err != nil {
 		t.Fatal(err)
 	}
 	c := r.fleet.Client

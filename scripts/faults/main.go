@@ -234,7 +234,7 @@ func runMain(args []string, out, errs io.Writer) int {
 	if len(chosen) == 0 {
 		return code
 	}
-	if o.mix && clashes(chosen) {
+	if o.mix && needsBothBuilds(chosen) {
 		fmt.Fprintln(errs, "faults: -mix takes faults inside of the program or faults of versions, not both: name those you want")
 		return exitUsage
 	}

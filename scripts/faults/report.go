@@ -30,8 +30,8 @@ type report struct {
 	RateAfter  float64 `json:"rate_after"`
 	// NotApplied counts calls that certainly did not happen.
 	NotApplied int `json:"not_applied"`
-	// Told counts the changes that watchers received; ListedAgain counts how often one had to relist.
-	Told        int `json:"told"`
+	// Reported counts the changes that watchers received; ListedAgain counts how often one had to relist.
+	Reported    int `json:"told"`
 	ListedAgain int `json:"listed_again"`
 	// Served counts the claims that went through the queue, Limited those that named their
 	// provider and were rejected for their project's limit.
@@ -46,7 +46,7 @@ type report struct {
 
 	samples []statusSample
 	ops     []*check.Op
-	late    *lateness
+	late    *lagProbe
 }
 
 func (p *report) addFinding(rule, text string) {
@@ -107,7 +107,7 @@ func (b *injection) from() int64 {
 	if b.QuorumLost {
 		return b.Healed
 	}
-	return b.Struck
+	return b.Injected
 }
 
 // gapIn returns the longest time without an acknowledged write, given sorted acknowledgement times. It
@@ -124,7 +124,7 @@ func (b *injection) gapIn(writes []int64) time.Duration {
 }
 
 // catchUpTime returns the time from the healing until all nodes had caught up.
-func (b *injection) catchUpTime() time.Duration { return time.Duration(max(0, b.Well-b.Healed)) }
+func (b *injection) catchUpTime() time.Duration { return time.Duration(max(0, b.Recovered-b.Healed)) }
 
 func seconds(d time.Duration) time.Duration { return d.Round(10 * time.Millisecond) }
 
@@ -170,7 +170,7 @@ func (p *report) text(to io.Writer) error {
 	fmt.Fprintf(out, "%s  seed %d, %d nodes, %s\n", p.Outcome, p.Plan.Seed, p.Plan.Nodes, strings.Join(p.Plan.Faults, ","))
 	fmt.Fprintf(out, "  %d operations checked in %v, %d open for ever, %d not applied; a second: %.0f before, %.0f during, %.0f after\n",
 		p.History.Operations, seconds(p.History.Took), p.History.Unknown, p.NotApplied, p.RateBefore, p.RateDuring, p.RateAfter)
-	fmt.Fprintf(out, "  %d watchers were told of %d changes, and %d times to list again\n", watchersPerRun, p.Told, p.ListedAgain)
+	fmt.Fprintf(out, "  %d watchers were told of %d changes, and %d times to list again\n", watchersPerRun, p.Reported, p.ListedAgain)
 	if p.Served+p.Limited > 0 {
 		fmt.Fprintf(out, "  the queue served %d claims, and a project's limit rejected %d\n", p.Served, p.Limited)
 	}

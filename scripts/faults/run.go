@@ -61,7 +61,7 @@ type run struct {
 	initial check.State
 	since   uint64 // index of the initial state
 	sampler *sampler
-	late    *lateness
+	late    *lagProbe
 	// watchers follow all changes until the run is judged.
 	watchers watchers
 	// older records which nodes were last started with the previous version.
@@ -95,20 +95,20 @@ type injection struct {
 	// Refused is set if the cluster rejected the requested operation. The default write gap bound then
 	// applies.
 	Refused bool `json:"refused,omitempty"`
-	// Times are in nanoseconds since the history began; 0 means never. Struck is when the fault was
+	// Times are in nanoseconds since the history began; 0 means never. Injected is when the fault was
 	// fully injected. Wrote is when the first write sent after that (after Healed, if the quorum was
-	// lost) was acknowledged. Well is when all nodes had caught up.
-	Begin  int64 `json:"begin"`
-	Struck int64 `json:"struck"`
-	Healed int64 `json:"healed"`
-	Wrote  int64 `json:"wrote"`
-	Well   int64 `json:"well"`
-	// Gap is the longest time without an acknowledged write from Struck (from
-	// Healed, where the quorum was lost) to Well.
+	// lost) was acknowledged. Recovered is when all nodes had caught up.
+	Begin     int64 `json:"begin"`
+	Injected  int64 `json:"struck"`
+	Healed    int64 `json:"healed"`
+	Wrote     int64 `json:"wrote"`
+	Recovered int64 `json:"well"`
+	// Gap is the longest time without an acknowledged write from Injected (from
+	// Healed, where the quorum was lost) to Recovered.
 	Gap time.Duration `json:"gap_nanos"`
 	// Late is the driver's largest scheduling delay during the injection.
 	Late time.Duration `json:"driver_late_nanos,omitempty"`
-	// OtherReads and FormerReads are what countDeposed counts.
+	// OtherReads and FormerReads are the results of countDeposed.
 	OtherReads  int `json:"other_reads,omitempty"`
 	FormerReads int `json:"former_reads,omitempty"`
 }
@@ -122,7 +122,7 @@ func (r *run) begin(fault string, quorumLost bool, format string, args ...any) *
 
 // markInjected records that the current fault is fully in effect.
 func (r *run) markInjected() {
-	r.injections[len(r.injections)-1].Struck = r.rec.Now()
+	r.injections[len(r.injections)-1].Injected = r.rec.Now()
 }
 
 // markHealed records that the current fault is being removed, for faults that heal before inject
@@ -165,7 +165,7 @@ func execute(ctx context.Context, p plan) (_ *report, err error) {
 			}
 		}
 	}
-	if err := r.form(ctx); err != nil {
+	if err := r.startCluster(ctx); err != nil {
 		return nil, err
 	}
 	watching, stopWatching := context.WithCancel(ctx)
@@ -176,8 +176,8 @@ func execute(ctx context.Context, p plan) (_ *report, err error) {
 	return r.judge(ctx)
 }
 
-// form starts the nodes and creates the initial state.
-func (r *run) form(ctx context.Context) error {
+// startCluster starts the nodes and creates the initial state.
+func (r *run) startCluster(ctx context.Context) error {
 	r.beginOlder()
 	for i := range r.Nodes {
 		if err := r.start(i); err != nil {
@@ -191,7 +191,7 @@ func (r *run) form(ctx context.Context) error {
 	var err error
 	r.waiters = !slices.Contains(slices.Collect(maps.Values(r.older)), true)
 	r.initial, r.since, err = load.Prepare(ctx, r.fleet.Endpoints(), r.waiters)
-	r.initial.GoesOn = r.waiters
+	r.initial.RemembersDeletions = r.waiters
 	return err
 }
 
@@ -201,20 +201,20 @@ func (r *run) work(ctx context.Context) error {
 	r.sampler = newSampler(r.fleet, r.rec)
 	watching, stopWatch := context.WithCancel(ctx)
 	defer stopWatch()
-	loading, stopLoad := context.WithCancel(ctx)
+	loadCtx, stopLoad := context.WithCancel(ctx)
 	defer stopLoad()
 	var wait sync.WaitGroup
 	var loadErr error
 	if err := r.beginWatching(ctx); err != nil {
 		return err
 	}
-	r.late = &lateness{now: r.rec.Now}
+	r.late = &lagProbe{now: r.rec.Now}
 	wait.Go(func() { r.sampler.run(watching) })
 	wait.Go(func() { r.late.run(watching) })
 	loaded := make(chan struct{})
 	go func() {
 		defer close(loaded)
-		loadErr = load.Run(loading, r.loadConfig())
+		loadErr = load.Run(loadCtx, r.loadConfig())
 	}()
 	err := r.schedule(ctx)
 	var unhealthy *unhealthyError
@@ -233,8 +233,8 @@ func (r *run) work(ctx context.Context) error {
 func (r *run) loadConfig() load.Config {
 	return load.Config{
 		Endpoints: r.fleet.Endpoints(), Clients: r.clients(), Rate: r.Rate, Seed: r.Seed, Since: r.since,
-		Stuff:   slices.ContainsFunc(r.Faults, func(name string) bool { return faultNamed(name).fillsLog }),
-		Waiters: r.waiters, Recorder: r.rec, Running: r.fleet.Running, Still: &r.pauseLoad,
+		Bulk:    slices.ContainsFunc(r.Faults, func(name string) bool { return faultNamed(name).fillsLog }),
+		Waiters: r.waiters, Recorder: r.rec, Running: r.fleet.Running, Pause: &r.pauseLoad,
 	}
 }
 

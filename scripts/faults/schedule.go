@@ -88,7 +88,7 @@ func (r *run) schedule(ctx context.Context) error {
 // recover waits for the cluster to recover from a fault and records the times. A failure to recover
 // becomes a finding in the report.
 func (r *run) recover(ctx context.Context, injections []*injection) error {
-	injections = slices.DeleteFunc(slices.Clone(injections), func(b *injection) bool { return b.Well != 0 }) // skip those that the fault already waited for
+	injections = slices.DeleteFunc(slices.Clone(injections), func(b *injection) bool { return b.Recovered != 0 }) // skip those that the fault already waited for
 	for _, b := range injections {
 		if b.Healed == 0 {
 			b.Healed = r.rec.Now()
@@ -99,10 +99,10 @@ func (r *run) recover(ctx context.Context, injections []*injection) error {
 	timeout := stage.WaitTimeout
 	for _, b := range injections {
 		if err == nil {
-			b.Well = now
+			b.Recovered = now
 		}
-		if b.Struck == 0 {
-			b.Struck = b.Begin
+		if b.Injected == 0 {
+			b.Injected = b.Begin
 		}
 		waited := stage.Until(ctx, timeout, func() error {
 			at, ok := r.rec.WrittenAfter(b.from())
@@ -114,7 +114,7 @@ func (r *run) recover(ctx context.Context, injections []*injection) error {
 		})
 		switch {
 		case errors.Is(waited, errNoWrite):
-			timeout = 0 // this wait also covered the later injections
+			timeout = 0 // do not wait again for the later injections
 		case waited != nil:
 			return waited
 		}
@@ -156,11 +156,11 @@ func pause(ctx context.Context, d time.Duration) error {
 
 // pickNodes returns n random nodes, sorted.
 func (r *run) pickNodes(nodes []int, n int) []int {
-	drawn := slices.Clone(nodes)
-	r.rng.Shuffle(len(drawn), func(i, j int) { drawn[i], drawn[j] = drawn[j], drawn[i] })
-	drawn = drawn[:n]
-	slices.Sort(drawn)
-	return drawn
+	shuffled := slices.Clone(nodes)
+	r.rng.Shuffle(len(shuffled), func(i, j int) { shuffled[i], shuffled[j] = shuffled[j], shuffled[i] })
+	shuffled = shuffled[:n]
+	slices.Sort(shuffled)
+	return shuffled
 }
 
 // followers returns all members except leader.

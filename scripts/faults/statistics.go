@@ -39,10 +39,10 @@ type faultStatistics struct {
 	// those that did not finish.
 	Disturbed int `json:"disturbed,omitempty"`
 	Never     int `json:"never,omitempty"`
-	// NoWrite is the longest time without an acknowledged write. Well is the time from the healing
+	// WriteGap is the longest time without an acknowledged write. Recovered is the time from the healing
 	// until all nodes had caught up.
-	NoWrite distribution `json:"no_write"`
-	Well    distribution `json:"well"`
+	WriteGap  distribution `json:"no_write"`
+	Recovered distribution `json:"well"`
 }
 
 // distribution summarizes a set of durations.
@@ -77,7 +77,7 @@ type deposedReads struct {
 	// served by the deposed leader.
 	Others int `json:"by_others"`
 	Former int `json:"by_the_former_leader"`
-	Stale  int `json:"stale"` // findings
+	Stale  int `json:"stale"` // number of stale reads found
 }
 
 // manyRecoveries is the number of samples needed to check a percentile bound.
@@ -90,7 +90,7 @@ func statisticsOf(runs []*report, of func(fault string) bounds) *statistics {
 		s.add(p, of)
 	}
 	for _, f := range s.Faults {
-		f.NoWrite, f.Well = distributionOf(s.writeGaps[f.Fault]), distributionOf(s.catchUps[f.Fault])
+		f.WriteGap, f.Recovered = distributionOf(s.writeGaps[f.Fault]), distributionOf(s.catchUps[f.Fault])
 		s.judge(f, of(f.Fault))
 	}
 	slices.SortFunc(s.Faults, func(a, b *faultStatistics) int { return cmp.Compare(a.Fault, b.Fault) })
@@ -135,7 +135,7 @@ func (s *statistics) add(p *report, of func(fault string) bounds) {
 			s.Deposed.Former += b.FormerReads
 		}
 		switch {
-		case b.Well == 0 || b.Wrote == 0:
+		case b.Recovered == 0 || b.Wrote == 0:
 			f.Never++
 		case b.Refused:
 			f.Refused++
@@ -181,17 +181,17 @@ func distributionOf(all []recovery) distribution {
 }
 
 // judge checks the percentile bounds if there are enough samples.
-func (s *statistics) judge(f *faultStatistics, most bounds) {
-	if f.NoWrite.Count < manyRecoveries {
+func (s *statistics) judge(f *faultStatistics, limit bounds) {
+	if f.WriteGap.Count < manyRecoveries {
 		return
 	}
 	for _, c := range []struct {
-		name     string
-		is, most time.Duration
-	}{{"p50", f.NoWrite.P50, most.p50}, {"p99", f.NoWrite.P99, most.p99}} {
-		if c.most > 0 && c.is > c.most {
+		name          string
+		actual, limit time.Duration
+	}{{"p50", f.WriteGap.P50, limit.p50}, {"p99", f.WriteGap.P99, limit.p99}} {
+		if c.limit > 0 && c.actual > c.limit {
 			s.Broken = append(s.Broken, fmt.Sprintf("%s: %s of %d times without a write is %v, %v is promised",
-				f.Fault, c.name, f.NoWrite.Count, seconds(c.is), c.most))
+				f.Fault, c.name, f.WriteGap.Count, seconds(c.actual), c.limit))
 		}
 	}
 }

@@ -14,7 +14,7 @@ import (
 func recovered(seed uint64, fault, outcome string, gaps ...int64) *report {
 	p := &report{Plan: plan{Seed: seed, Nodes: 3, Faults: []string{fault}}, Outcome: outcome, Done: int64(seed), History: check.Verdict{Operations: 10}}
 	for _, gap := range gaps {
-		p.Bands = append(p.Bands, &injection{Fault: fault, Begin: 1e9, Struck: 1e9, Healed: 2e9, Wrote: 1e9 + gap*1e6, Well: 2e9 + 2*gap*1e6, Gap: time.Duration(gap) * time.Millisecond})
+		p.Bands = append(p.Bands, &injection{Fault: fault, Begin: 1e9, Injected: 1e9, Healed: 2e9, Wrote: 1e9 + gap*1e6, Recovered: 2e9 + 2*gap*1e6, Gap: time.Duration(gap) * time.Millisecond})
 	}
 	return p
 }
@@ -39,7 +39,7 @@ func TestStatistics(t *testing.T) {
 	busy := recovered(5, "kill-all", invalid, 4000)
 	busy.Bands[0].Late, busy.Reasons = time.Second, []string{"the driver was late"}
 	never := recovered(6, "kill-all", failed, 10)
-	never.Bands[0].Well = 0
+	never.Bands[0].Recovered = 0
 	never.addFinding("cluster does not recover", "n1")
 	refused := recovered(7, "transfer-leader", passed, 20, 2000)
 	refused.Bands[1].Refused = true
@@ -188,8 +188,8 @@ func TestCountDeposed(t *testing.T) {
 		read(3.5e9, "http://n3", func(o *check.Op) { o.Outcome = check.Rejected }),
 		read(9.9e9, "http://n3", nil), // long after
 	}
-	b := &injection{Fault: "pause-leader", Begin: 2e9, Struck: 2e9, Healed: 4e9, Wrote: 3e9, Well: 5e9}
-	other := &injection{Fault: "kill-leader", Begin: 2e9, Struck: 2e9, Healed: 4e9, Wrote: 3e9, Well: 5e9}
+	b := &injection{Fault: "pause-leader", Begin: 2e9, Injected: 2e9, Healed: 4e9, Wrote: 3e9, Recovered: 5e9}
+	other := &injection{Fault: "kill-leader", Begin: 2e9, Injected: 2e9, Healed: 4e9, Wrote: 3e9, Recovered: 5e9}
 	countDeposed([]*injection{b, other}, samples, ops, nodes)
 	if b.OtherReads != 3 || b.FormerReads != 1 || other.OtherReads != 0 {
 		t.Errorf("%d by others, %d of them by the former leader, %d of a fault that leaves no leader alive", b.OtherReads, b.FormerReads, other.OtherReads)

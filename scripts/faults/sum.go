@@ -14,7 +14,7 @@ type printed struct {
 	Statistics *statistics `json:"statistics"`
 }
 
-// runKey identifies a run; no two take the same number of nanoseconds.
+// runKey identifies a run. It includes the duration in nanoseconds, which no two runs share.
 type runKey struct {
 	seed uint64
 	done int64

@@ -19,12 +19,12 @@ func (f *faultStatistics) cells() []string {
 	for _, n := range []int{f.Runs, f.Passed, f.Failed, f.Undecided, f.Invalid, f.Injected, f.Operations} {
 		cells = append(cells, strconv.Itoa(n))
 	}
-	if f.NoWrite.Count == 0 {
+	if f.WriteGap.Count == 0 {
 		return append(cells, "", "", "", "", "", "")
 	}
 	in := func(d time.Duration) string { return fmt.Sprintf("%.2f s", d.Seconds()) }
-	return append(cells, in(f.NoWrite.P50), in(f.NoWrite.P99), in(f.NoWrite.Max), strconv.FormatUint(f.NoWrite.Seed, 10),
-		in(f.Well.P50), in(f.Well.Max))
+	return append(cells, in(f.WriteGap.P50), in(f.WriteGap.P99), in(f.WriteGap.Max), strconv.FormatUint(f.WriteGap.Seed, 10),
+		in(f.Recovered.P50), in(f.Recovered.Max))
 }
 
 func (s *statistics) rows() [][]string {
@@ -100,9 +100,9 @@ func (s *statistics) markdown(out io.Writer) error {
 	var b strings.Builder
 	b.WriteString("| fault | injected | no write, p50 | max | all well, p50 | max |\n|---|---:|---:|---:|---:|---:|\n")
 	for _, f := range s.Faults {
-		if f.NoWrite.Count > 0 {
+		if f.WriteGap.Count > 0 {
 			fmt.Fprintf(&b, "| %s | %d | %.2f | %.2f | %.2f | %.2f |\n", f.Fault, f.Injected,
-				f.NoWrite.P50.Seconds(), f.NoWrite.Max.Seconds(), f.Well.P50.Seconds(), f.Well.Max.Seconds())
+				f.WriteGap.P50.Seconds(), f.WriteGap.Max.Seconds(), f.Recovered.P50.Seconds(), f.Recovered.Max.Seconds())
 		}
 	}
 	t := s.total()

@@ -56,24 +56,24 @@ func (p *report) timeline() string {
 	for i, b := range p.Bands {
 		fmt.Fprintf(&s, `<rect x="%.1f" y="%d" width="%.1f" height="%d" fill="#f4c7c3" fill-opacity="0.6"><title>%s: %s</title></rect>`+"\n",
 			x(b.Begin), topEdge, max(1, x(b.Healed)-x(b.Begin)), height-topEdge-30, b.Fault, html.EscapeString(b.What))
-		if b.Well > b.Healed {
+		if b.Recovered > b.Healed {
 			fmt.Fprintf(&s, `<rect x="%.1f" y="%d" width="%.1f" height="%d" fill="#fde9c9" fill-opacity="0.7"/>`+"\n",
-				x(b.Healed), topEdge, x(b.Well)-x(b.Healed), height-topEdge-30)
+				x(b.Healed), topEdge, x(b.Recovered)-x(b.Healed), height-topEdge-30)
 		}
 		fmt.Fprintf(&s, `<text x="%.1f" y="%d" font-size="9" fill="#a03020">%s</text>`+"\n", x(b.Begin), 34+i%3*9, html.EscapeString(b.Fault))
 	}
 	// Operations.
-	most := max(1, slices.Max(good))
+	peak := max(1, slices.Max(good))
 	for i := range good {
-		h := float64(good[i]) / float64(most) * panelHeight
+		h := float64(good[i]) / float64(peak) * panelHeight
 		fmt.Fprintf(&s, `<rect x="%.1f" y="%.1f" width="%.2f" height="%.1f" fill="#5b8db8"/>`, x(int64(i)*slot), topEdge+panelHeight-h, x(slot)-leftEdge, h)
 		if unknown[i] > 0 {
-			h := float64(unknown[i]) / float64(most) * panelHeight
+			h := float64(unknown[i]) / float64(peak) * panelHeight
 			fmt.Fprintf(&s, `<rect x="%.1f" y="%d" width="%.2f" height="%.1f" fill="#d62728"/>`, x(int64(i)*slot), topEdge, x(slot)-leftEdge, h)
 		}
 	}
 	fmt.Fprintf(&s, "\n"+`<text x="4" y="%d">per 100 ms</text><text x="4" y="%d">%d</text><text x="4" y="%d" fill="#d62728">unknown</text>`+"\n",
-		topEdge+panelHeight, topEdge+10, most, topEdge+24)
+		topEdge+panelHeight, topEdge+10, peak, topEdge+24)
 	// Leadership.
 	for _, l := range p.samples {
 		y, fill := lanes+l.Node*laneHeight, "#e8e8e8"

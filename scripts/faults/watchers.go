@@ -37,11 +37,11 @@ func (r *run) beginWatching(ctx context.Context) error {
 
 // awaitWatchers waits until the watchers have seen the last write, unless no node supports watching.
 func (r *run) awaitWatchers(ctx context.Context) error {
-	able := false
+	supported := false
 	for _, n := range r.fleet.Members() {
-		able = able || !r.older[n]
+		supported = supported || !r.older[n]
 	}
-	if !able {
+	if !supported {
 		return nil
 	}
 	last := uint64(0)
@@ -53,7 +53,7 @@ func (r *run) awaitWatchers(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, stage.WaitTimeout)
 	defer cancel()
 	for _, w := range r.watchers.all {
-		if err := w.Reaches(ctx, last); err != nil {
+		if err := w.WaitFor(ctx, last); err != nil {
 			return err
 		}
 	}

@@ -90,8 +90,8 @@ func run(ctx context.Context, page string, names []string, log io.Writer) error 
 			failed = errors.Join(failed, fmt.Errorf("%s: %w", s.name, err))
 			continue
 		}
-		now := fmt.Sprintf("\n%s, %d cores, %s:\n\n%s", time.Now().Format("2 January 2006"), runtime.NumCPU(), cpuModel(), found)
-		text = bytes.Replace(text, []byte("\n"+s.command+"\n```\n"+s.results), []byte("\n"+s.command+"\n```\n"+now), 1)
+		newResults := fmt.Sprintf("\n%s, %d cores, %s:\n\n%s", time.Now().Format("2 January 2006"), runtime.NumCPU(), cpuModel(), found)
+		text = bytes.Replace(text, []byte("\n"+s.command+"\n```\n"+s.results), []byte("\n"+s.command+"\n```\n"+newResults), 1)
 		if err := os.WriteFile(page, text, 0o644); err != nil { //nolint:gosec // for everybody to read
 			return err
 		}

@@ -47,9 +47,9 @@ func withHeadlines(readme, page string) string {
 			if heading == "Failover" && len(cells) == 4 && strings.HasSuffix(cells[1], " s") {
 				rows[failover] = cells[1] + " |"
 			}
-			for name, of := range headlines {
-				if heading == of.section && cells[0] == "| "+of.row && len(cells) > 4 && rows[name] == "" {
-					rows[name] = cells[1] + "/s | " + of.other + ": " + cells[4] + "/s"
+			for name, source := range headlines {
+				if heading == source.section && cells[0] == "| "+source.row && len(cells) > 4 && rows[name] == "" {
+					rows[name] = cells[1] + "/s | " + source.other + ": " + cells[4] + "/s"
 				}
 			}
 		}

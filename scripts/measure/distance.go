@@ -19,8 +19,8 @@ var distances = []time.Duration{0, 2 * time.Millisecond, 10 * time.Millisecond, 
 // distanceClients is enough clients to keep the cluster busy during a round trip.
 const distanceClients = 64
 
-// distance measures latencies with nodes in different sites, each client being next to its node.
-func distance(ctx context.Context, w workload) (failed error) {
+// measureDistance measures latencies with nodes in different sites, each client being next to its node.
+func measureDistance(ctx context.Context, w workload) (failed error) {
 	dir, err := os.MkdirTemp(w.dir, "")
 	if err != nil {
 		return err
@@ -38,22 +38,22 @@ func distance(ctx context.Context, w workload) (failed error) {
 		return err
 	}
 	printHeader("round trip", "claim, at the leader", "claim, at another node", "up-to-date read, at another", "stale read", fmt.Sprintf("claims/s, %d clients", distanceClients))
-	for _, trip := range distances {
-		if err := cluster.Shape(stage.Wire{Delay: trip / 2}); err != nil {
+	for _, roundTrip := range distances {
+		if err := cluster.Shape(stage.Wire{Delay: roundTrip / 2}); err != nil {
 			return err
 		}
 		leader, err := cluster.Leader(ctx)
 		if err != nil {
 			return err
 		}
-		here := client.WithEndpoint(ctx, cluster.Endpoint(leader))
-		there := client.WithEndpoint(ctx, cluster.Endpoint((leader+1)%w.nodes))
-		cells := []any{trip}
+		leaderCtx := client.WithEndpoint(ctx, cluster.Endpoint(leader))
+		followerCtx := client.WithEndpoint(ctx, cluster.Endpoint((leader+1)%w.nodes))
+		cells := []any{roundTrip}
 		for _, call := range []func(int64) error{
-			func(i int64) error { return f.claim(here, i) },
-			func(i int64) error { return f.claim(there, i) },
-			func(i int64) error { return f.read(there, i) },
-			func(i int64) error { return f.read(client.WithConsistency(there, client.Stale), i) },
+			func(i int64) error { return f.claim(leaderCtx, i) },
+			func(i int64) error { return f.claim(followerCtx, i) },
+			func(i int64) error { return f.read(followerCtx, i) },
+			func(i int64) error { return f.read(client.WithConsistency(followerCtx, client.Stale), i) },
 		} {
 			latencies, _, err := runLoad(ctx, 1, w.duration, call)
 			if err != nil {
@@ -61,7 +61,7 @@ func distance(ctx context.Context, w workload) (failed error) {
 			}
 			cells = append(cells, percentile(latencies, 0.5))
 		}
-		latencies, elapsed, err := runLoad(ctx, distanceClients, w.duration, func(i int64) error { return f.claim(here, i) })
+		latencies, elapsed, err := runLoad(ctx, distanceClients, w.duration, func(i int64) error { return f.claim(leaderCtx, i) })
 		if err != nil {
 			return err
 		}

@@ -14,8 +14,8 @@ import (
 // failoverProviders is how many providers the claims are spread over.
 const failoverProviders = 1000
 
-// failover measures the time from SIGKILL of the leader to the next acknowledged write.
-func failover(ctx context.Context, w workload) (failed error) {
+// measureFailover measures the time from SIGKILL of the leader to the next acknowledged write.
+func measureFailover(ctx context.Context, w workload) (failed error) {
 	cluster, err := w.start(ctx)
 	if err != nil {
 		return err

@@ -24,15 +24,15 @@ const (
 	// each tool runs them. The tools take turns, so that a busy moment affects all of them.
 	handoverJobs   = 30
 	handoverRounds = 3
-	// queueUp is the time that waiters get to reach the queue.
-	queueUp = 3 * time.Second
+	// queueJoinDelay is the time that waiters get to reach the queue.
+	queueJoinDelay = 3 * time.Second
 	// jobScript appends the times of its start and its end, in microseconds, to the file $0.
 	jobScript = `echo ${EPOCHREALTIME/[.,]/} >>"$0"; sleep 0.05; echo ${EPOCHREALTIME/[.,]/} >>"$0"`
 )
 
-// handover measures how long a GPU is idle between two users: for jobs, compared with "etcdctl lock"
-// and flock, and for the Go client, by queue length.
-func handover(ctx context.Context, w workload) (failed error) {
+// measureHandover measures how long a GPU is idle between two holders. It compares "treenode run" with
+// "etcdctl lock" and flock, and measures the Go client at several queue lengths.
+func measureHandover(ctx context.Context, w workload) (failed error) {
 	cluster, err := w.start(ctx)
 	if err != nil {
 		return err
@@ -134,7 +134,7 @@ func jobGaps(ctx context.Context, env, prefix []string, times string) ([]time.Du
 		return nil, err
 	}
 	// The first job blocks the others until all of them wait.
-	first := command(ctx, env, slices.Concat(prefix, []string{"bash", "-c", fmt.Sprint("echo; sleep ", queueUp.Seconds())})...)
+	first := command(ctx, env, slices.Concat(prefix, []string{"bash", "-c", fmt.Sprint("echo; sleep ", queueJoinDelay.Seconds())})...)
 	started, err := first.StdoutPipe()
 	if err == nil {
 		err = first.Start()
@@ -187,11 +187,11 @@ func claimGaps(ctx context.Context, c *client.Client, waiters int) ([]time.Durat
 	}
 	for i := range waiters {
 		callers.Go(func() {
-			time.Sleep(queueUp * time.Duration(i) / time.Duration(waiters))
+			time.Sleep(queueJoinDelay * time.Duration(i) / time.Duration(waiters))
 			wait()
 		})
 	}
-	time.Sleep(queueUp + time.Second)
+	time.Sleep(queueJoinDelay + time.Second)
 	var gaps []time.Duration
 	for end := time.Now().Add(measureFor); time.Now().Before(end); time.Sleep(useFor) {
 		start := time.Now()
@@ -208,7 +208,7 @@ func claimGaps(ctx context.Context, c *client.Client, waiters int) ([]time.Durat
 	}
 	cancel(nil)
 	callers.Wait()
-	time.Sleep(queueUp) // until the leader has noticed that they are gone
+	time.Sleep(queueJoinDelay) // let the leader notice that the callers are gone
 	_, err = c.Release(ctx, held.Chosen[0].Consumer)
 	return gaps, err
 }

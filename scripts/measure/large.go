@@ -100,8 +100,8 @@ func (f *forest) claim(ctx context.Context, i int64) error {
 	return err
 }
 
-// large measures the figures for one million providers in docs/figures.md.
-func large(ctx context.Context, w workload) (failed error) {
+// measureLarge measures the figures for one million providers in docs/figures.md.
+func measureLarge(ctx context.Context, w workload) (failed error) {
 	cluster, err := w.start(ctx)
 	if err != nil {
 		return err
@@ -189,7 +189,7 @@ func get(ctx context.Context, url string) (body string, err error) {
 // claimDuringSnapshots claims until it has seen snapshots start and finish, and compares latencies with
 // and without a snapshot in progress.
 func (f *forest) claimDuringSnapshots(ctx context.Context, cluster *stage.Cluster) error {
-	var began [2]time.Time // indexed by writing: 1 during a snapshot, otherwise 0
+	var began [2]time.Time // index 1 is for the time during a snapshot, 0 for the rest
 	var spent [2]time.Duration
 	var requests [2][]request
 	var mu sync.Mutex
@@ -199,22 +199,22 @@ func (f *forest) claimDuringSnapshots(ctx context.Context, cluster *stage.Cluste
 		fmt.Printf("whether the machine itself stands still can't be told: %v\n", err)
 	}
 	began[0] = time.Now()
-	work, cancel := context.WithCancel(ctx)
+	loadCtx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	var wg sync.WaitGroup
 	var failure error
 	for client := range largeClients {
 		wg.Go(func() {
-			for i := client; work.Err() == nil; i += largeClients {
+			for i := client; loadCtx.Err() == nil; i += largeClients {
 				mu.Lock()
 				before := writing
 				mu.Unlock()
 				start := time.Now()
-				err := f.claim(work, int64(i))
+				err := f.claim(loadCtx, int64(i))
 				elapsed := time.Since(start)
 				mu.Lock()
 				switch {
-				case work.Err() != nil:
+				case loadCtx.Err() != nil:
 				case err != nil:
 					failure = err
 					cancel()
@@ -225,21 +225,21 @@ func (f *forest) claimDuringSnapshots(ctx context.Context, cluster *stage.Cluste
 			}
 		})
 	}
-	for changes, end := 0, time.Now().Add(5*time.Minute); changes < 4 && time.Now().Before(end) && work.Err() == nil; {
+	for changes, end := 0, time.Now().Add(5*time.Minute); changes < 4 && time.Now().Before(end) && loadCtx.Err() == nil; {
 		time.Sleep(20 * time.Millisecond)
 		var found []string
 		for _, n := range cluster.Members() {
-			being, err := filepath.Glob(filepath.Join(cluster.DataDir(n), "snapshots", "*.tmp"))
+			tempDirs, err := filepath.Glob(filepath.Join(cluster.DataDir(n), "snapshots", "*.tmp"))
 			if err != nil {
 				return err
 			}
-			found = append(found, being...)
+			found = append(found, tempDirs...)
 		}
 		mu.Lock()
-		if now := min(len(found), 1); now != writing {
+		if current := min(len(found), 1); current != writing {
 			spent[writing] += time.Since(began[writing])
-			writing, changes = now, changes+1
-			began[now] = time.Now()
+			writing, changes = current, changes+1
+			began[current] = time.Now()
 		}
 		mu.Unlock()
 	}
@@ -251,12 +251,12 @@ func (f *forest) claimDuringSnapshots(ctx context.Context, cluster *stage.Cluste
 		return failure
 	}
 	for i, what := range []string{"no node writes a snapshot", "some node writes a snapshot"} {
-		latencies, own := withoutStalls(requests[i], nil), withoutStalls(requests[i], stalls)
+		latencies, withoutCPUStalls := withoutStalls(requests[i], nil), withoutStalls(requests[i], stalls)
 		undisturbed := withoutStalls(requests[i], slices.Concat(stalls, slow))
 		printRow(fmt.Sprintf("claims, %d clients, while %s, for %v", largeClients, what, spent[i].Round(time.Second)),
 			fmt.Sprintf("%.0f/s, p50 %v, p99 %v", float64(len(latencies))/spent[i].Seconds(), percentile(latencies, 0.5), percentile(latencies, 0.99)))
 		printRow("the longest of them; while all processors ran; and the disk flushed other files quickly",
-			fmt.Sprintf("%v; %v; %v", percentile(latencies, 1), percentile(own, 1), percentile(undisturbed, 1)))
+			fmt.Sprintf("%v; %v; %v", percentile(latencies, 1), percentile(withoutCPUStalls, 1), percentile(undisturbed, 1)))
 	}
 	fmt.Printf("a processor of this machine stood still %d times; its disk took over %v to flush a few bytes of another file %d times\n",
 		len(stalls), minDiskStall, len(slow))
@@ -266,7 +266,7 @@ func (f *forest) claimDuringSnapshots(ctx context.Context, cluster *stage.Cluste
 // join starts the spare node under load, waits until it is ready, and removes it.
 func (f *forest) join(ctx context.Context, cluster *stage.Cluster) error {
 	spare := cluster.Len() - 1
-	work, cancel := context.WithCancel(ctx)
+	loadCtx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	began := time.Now()
 	if err := cluster.Start(spare); err != nil {
@@ -276,10 +276,10 @@ func (f *forest) join(ctx context.Context, cluster *stage.Cluster) error {
 	var wg sync.WaitGroup
 	for client := range largeClients {
 		wg.Go(func() {
-			for i := client; work.Err() == nil; i += largeClients {
-				if err := f.claim(work, int64(i)); err == nil {
+			for i := client; loadCtx.Err() == nil; i += largeClients {
+				if err := f.claim(loadCtx, int64(i)); err == nil {
 					claims.Add(1)
-				} else if work.Err() == nil {
+				} else if loadCtx.Err() == nil {
 					failed.Add(1)
 				}
 			}

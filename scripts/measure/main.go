@@ -47,7 +47,7 @@ func run() error {
 	flag.StringVar(&w.binary, "program", "", "a treenode to measure (default: that of this tree)")
 	flag.StringVar(&w.target, "target", "", "endpoints of a cluster that runs, for wide; it is written to")
 	flag.Parse()
-	steps := map[string]func(context.Context, workload) error{"failover": failover, "large": large, "wide": wide, "watchers": watchers, "distance": distance, "handover": handover}
+	steps := map[string]func(context.Context, workload) error{"failover": measureFailover, "large": measureLarge, "wide": measureWide, "watchers": measureWatchers, "distance": measureDistance, "handover": measureHandover}
 	names := flag.Args()
 	if len(names) == 0 {
 		names = []string{"failover"}

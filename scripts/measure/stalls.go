@@ -28,7 +28,8 @@ type stallMonitor struct {
 
 const (
 	cpuProbeInterval = time.Millisecond
-	// minCPUStall is longer than this process's threads wait for each other.
+	// minCPUStall is the shortest delay that counts as a stall. It is above the time that this
+	// process's own threads wait for each other.
 	minCPUStall = 50 * time.Millisecond
 	// diskProbeInterval and minDiskStall are the equivalents for the disk.
 	diskProbeInterval = 5 * time.Millisecond
@@ -85,10 +86,10 @@ func (h *stallMonitor) watchDisk(started chan<- error) {
 }
 
 func (h *stallMonitor) watch(cpu int, started chan<- error) {
-	runtime.LockOSThread() // and never unlocked: the thread ends with the goroutine
-	var only unix.CPUSet
-	only.Set(cpu)
-	err := unix.SchedSetaffinity(0, &only)
+	runtime.LockOSThread() // never unlocked, so the thread ends with the goroutine
+	var cpuSet unix.CPUSet
+	cpuSet.Set(cpu)
+	err := unix.SchedSetaffinity(0, &cpuSet)
 	if err == nil {
 		err = unix.SchedSetAttr(0, &unix.SchedAttr{Policy: unix.SCHED_FIFO, Priority: 1}, 0)
 	}

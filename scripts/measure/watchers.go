@@ -20,17 +20,17 @@ import (
 
 const (
 	watchersChanges = 100
-	watchersPause   = 50 * time.Millisecond // between two changes
+	watchersPause   = 50 * time.Millisecond // pause between two changes
 	watchersClients = 16                    // clients that claim
-	// watchersProviders has a host, and a project, for each of 1,000 watchers.
+	// watchersProviders is enough to give each of 1,000 watchers its own host and project.
 	watchersProviders = 1000 * largeTree
 )
 
 // watchScenario describes what each watcher watches, and how many of them see a given change.
 type watchScenario struct {
-	what  string
-	watch func(f *forest, i int) client.WatchOptions
-	sees  func(n int) int
+	what       string
+	watch      func(f *forest, i int) client.WatchOptions
+	recipients func(n int) int
 }
 
 func one(int) int { return 1 }
@@ -46,9 +46,9 @@ var watchScenarios = []watchScenario{
 	{"everything", func(*forest, int) client.WatchOptions { return client.WatchOptions{} }, func(n int) int { return n }},
 }
 
-// watchers measures how long a change takes to reach all its watchers, and how much they slow down
+// measureWatchers measures how long a change takes to reach all its watchers, and how much they slow down
 // writers.
-func watchers(ctx context.Context, w workload) (failed error) {
+func measureWatchers(ctx context.Context, w workload) (failed error) {
 	cluster, err := w.start(ctx)
 	if err != nil {
 		return err
@@ -74,7 +74,7 @@ func watchers(ctx context.Context, w workload) (failed error) {
 		}
 		cells, err := f.measureClaims(ctx, cluster, w, a.what)
 		p50, p99 := any(""), any("")
-		if err == nil && a.sees != nil {
+		if err == nil && a.recipients != nil {
 			p50, p99, err = c.measureLatency(ctx, f)
 		}
 		printRow(append(cells, p50, p99)...)
@@ -118,9 +118,9 @@ func cpuTime(cluster *stage.Cluster) (all time.Duration) {
 
 // watcherGroup is a set of running watchers.
 type watcherGroup struct {
-	sees int
-	stop func() error
-	// counting is off under heavy load, when it would cost more than what it measures.
+	recipients int
+	stop       func() error
+	// counting is turned off under heavy load, where counting would distort the measurement.
 	counting atomic.Bool
 
 	mu     sync.Mutex
@@ -134,8 +134,8 @@ func (a *watchScenario) startWatchers(ctx context.Context, f *forest, cluster *s
 	ctx, cancel := context.WithCancel(ctx)
 	var wait sync.WaitGroup
 	c := &watcherGroup{seen: map[uint64]int{}, all: map[uint64]time.Time{}, notify: make(chan struct{}, 1)}
-	if a.sees != nil {
-		c.sees = a.sees(n)
+	if a.recipients != nil {
+		c.recipients = a.recipients(n)
 	}
 	failures := make(chan error, n)
 	c.stop = func() error {
@@ -152,8 +152,8 @@ func (a *watchScenario) startWatchers(ctx context.Context, f *forest, cluster *s
 	for i := range n {
 		wait.Go(func() {
 			there := false
-			at := client.WithEndpoint(ctx, cluster.Endpoint(members[i%len(members)]))
-			for e, err := range f.c.Watch(at, a.watch(f, i)) {
+			nodeCtx := client.WithEndpoint(ctx, cluster.Endpoint(members[i%len(members)]))
+			for e, err := range f.c.Watch(nodeCtx, a.watch(f, i)) {
 				if err != nil {
 					if ctx.Err() == nil {
 						failures <- err
@@ -166,28 +166,28 @@ func (a *watchScenario) startWatchers(ctx context.Context, f *forest, cluster *s
 					began <- struct{}{}
 				}
 				if e.Change != nil && c.counting.Load() {
-					c.saw(e.Change.Index)
+					c.recordSeen(e.Change.Index)
 				}
 			}
 		})
 	}
-	late := time.After(stage.WaitTimeout)
+	timeout := time.After(stage.WaitTimeout)
 	for i := range n {
 		select {
 		case <-began:
 		case <-ctx.Done():
 			return nil, errors.Join(ctx.Err(), c.stop())
-		case <-late:
+		case <-timeout:
 			return nil, errors.Join(fmt.Errorf("only %d of %d watch after %v", i, n, stage.WaitTimeout), c.stop())
 		}
 	}
 	return c, nil
 }
 
-func (c *watcherGroup) saw(index uint64) {
+func (c *watcherGroup) recordSeen(index uint64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.seen[index]++; c.seen[index] == c.sees {
+	if c.seen[index]++; c.seen[index] == c.recipients {
 		c.all[index] = time.Now()
 		select {
 		case c.notify <- struct{}{}:
@@ -196,9 +196,9 @@ func (c *watcherGroup) saw(index uint64) {
 	}
 }
 
-// until waits until all expected watchers have seen the change.
-func (c *watcherGroup) until(ctx context.Context, index uint64) (time.Time, error) {
-	late := time.After(stage.WaitTimeout)
+// waitForAll waits until all expected watchers have seen the change.
+func (c *watcherGroup) waitForAll(ctx context.Context, index uint64) (time.Time, error) {
+	timeout := time.After(stage.WaitTimeout)
 	for {
 		c.mu.Lock()
 		when, all := c.all[index]
@@ -208,7 +208,7 @@ func (c *watcherGroup) until(ctx context.Context, index uint64) (time.Time, erro
 		}
 		select {
 		case <-c.notify:
-		case <-late:
+		case <-timeout:
 			return when, fmt.Errorf("not all have seen the change at %d after %v", index, stage.WaitTimeout)
 		case <-ctx.Done():
 			return when, ctx.Err()
@@ -226,7 +226,7 @@ func (c *watcherGroup) measureLatency(ctx context.Context, f *forest) (p50, p99 
 		if err != nil {
 			return "", "", err
 		}
-		when, err := c.until(ctx, result.Index)
+		when, err := c.waitForAll(ctx, result.Index)
 		if err != nil {
 			return "", "", err
 		}

@@ -16,12 +16,12 @@ import (
 
 const (
 	wideProviders = 100
-	wideWrites    = 5 // of each size
+	wideWrites    = 5 // writes of each size
 )
 
-// wide measures the latency of one change to very many consumers, and its effect on a concurrent
+// measureWide measures the latency of one change to very many consumers, and its effect on a concurrent
 // writer.
-func wide(ctx context.Context, w workload) (failed error) {
+func measureWide(ctx context.Context, w workload) (failed error) {
 	c, err := w.client(ctx, &failed)
 	if err != nil {
 		return err

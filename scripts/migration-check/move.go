@@ -23,8 +23,8 @@ import (
 	"github.com/treenode/treenode/transport/wire"
 )
 
-// kills lists after how many transactions each import is killed: first after names and providers, then
-// after some consumers.
+// kills lists, for each interrupted import, the number of transactions after which it is killed. The
+// first has imported names and providers, the second some consumers.
 var kills = []int64{2, 1}
 
 const exitRefused = 3

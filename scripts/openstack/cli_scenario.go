@@ -75,11 +75,11 @@ func (s *cliScenario) runAll() error {
 	if err := s.nodes.WaitHealthy(s.ctx, stage.WaitTimeout); err != nil {
 		return err
 	}
-	now, err := s.nodes.Leader(s.ctx)
+	newLeader, err := s.nodes.Leader(s.ctx)
 	if err != nil {
 		return err
 	}
-	s.endpoint = s.nodes.Endpoint(now)
+	s.endpoint = s.nodes.Endpoint(newLeader)
 	s.deletions()
 	return s.err
 }

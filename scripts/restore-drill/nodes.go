@@ -37,21 +37,21 @@ func (d *drill) begin(ctx context.Context) error {
 		return errors.Join(err, fleet.Close())
 	}
 	certs := filepath.Join(d.dir, "certs")
-	made := d.mustRun(ctx, "cert", "ca", "--dir", certs)
-	for i := 0; i < clusterSize && made == nil; i++ {
+	output := d.mustRun(ctx, "cert", "ca", "--dir", certs)
+	for i := 0; i < clusterSize && output == nil; i++ {
 		name := d.nodes.Name(i)
 		own := filepath.Join(certs, name)
-		if made = d.mustRun(ctx, "cert", "node", name, "--dir", certs, "--host", "127.0.0.1"); made == nil {
-			made = d.nodes.StartWith(i, "", "TREENODE_PEER_CA="+filepath.Join(own, "peer-ca.crt"),
+		if output = d.mustRun(ctx, "cert", "node", name, "--dir", certs, "--host", "127.0.0.1"); output == nil {
+			output = d.nodes.StartWith(i, "", "TREENODE_PEER_CA="+filepath.Join(own, "peer-ca.crt"),
 				"TREENODE_PEER_CERT="+filepath.Join(own, "peer.crt"), "TREENODE_PEER_KEY="+filepath.Join(own, "peer.key"))
 		}
 	}
-	if made == nil {
-		made = d.nodes.WaitHealthy(ctx, stage.WaitTimeout)
+	if output == nil {
+		output = d.nodes.WaitHealthy(ctx, stage.WaitTimeout)
 	}
-	if made != nil {
+	if output != nil {
 		d.showLogs()
-		return errors.Join(made, d.nodes.Close())
+		return errors.Join(output, d.nodes.Close())
 	}
 	return nil
 }

@@ -19,7 +19,7 @@ import (
 )
 
 const (
-	writesBefore = 200 // acknowledged when the archive is taken
+	writesBefore = 200 // writes acknowledged before the archive is taken
 	writesAfter  = 100 // and more, which are lost
 
 	exitUsage, exitCorrupt = 2, 3

@@ -233,7 +233,7 @@ func (c *Cluster) Leader(ctx context.Context) (leader int, err error) {
 // Digest waits until all members are at the same index and returns their digest. It fails if the
 // digests differ.
 func (c *Cluster) Digest(ctx context.Context) (all wire.Digest, err error) {
-	var differ error
+	var mismatch error
 	err = Until(ctx, WaitTimeout, func() error {
 		for i, n := range c.Members() {
 			reqCtx, cancel := context.WithTimeout(ctx, RequestTimeout)
@@ -247,11 +247,11 @@ func (c *Cluster) Digest(ctx context.Context) (all wire.Digest, err error) {
 			case d.Index != all.Index:
 				return fmt.Errorf("%s is at index %d, another node at %d", c.Name(n), d.Index, all.Index)
 			case d.Digest != all.Digest:
-				differ = fmt.Errorf("at index %d %s has the digest %s, another node %s", d.Index, c.Name(n), d.Digest, all.Digest)
+				mismatch = fmt.Errorf("at index %d %s has the digest %s, another node %s", d.Index, c.Name(n), d.Digest, all.Digest)
 				return nil // retrying cannot fix this
 			}
 		}
 		return nil
 	})
-	return all, errors.Join(err, differ)
+	return all, errors.Join(err, mismatch)
 }

@@ -46,9 +46,9 @@ func DisksUnsupported() string {
 	if os.Geteuid() != 0 {
 		return "loop-mounted file systems need root"
 	}
-	for _, need := range []struct{ program, of string }{{"mkfs.ext4", "e2fsprogs"}, {"fsck.ext4", "e2fsprogs"}, {"fsfreeze", "util-linux"}} {
+	for _, need := range []struct{ program, debianPackage string }{{"mkfs.ext4", "e2fsprogs"}, {"fsck.ext4", "e2fsprogs"}, {"fsfreeze", "util-linux"}} {
 		if _, err := exec.LookPath(need.program); err != nil {
-			return fmt.Sprintf("loop-mounted file systems need the program %s (Debian's package %s)", need.program, need.of)
+			return fmt.Sprintf("loop-mounted file systems need the program %s (Debian's package %s)", need.program, need.debianPackage)
 		}
 	}
 	return ""

@@ -10,13 +10,13 @@ type Ability string
 
 // The abilities.
 const (
-	// Network covers Cut, Lose and Join.
+	// Network is needed for the Fleet methods Cut, Lose and Join.
 	Network Ability = "network"
-	// Wires covers Shape.
+	// Wires is needed for Fleet.Shape.
 	Wires Ability = "wires"
-	// Disk covers PowerCut, Fill, Free, Hang, Unhang, ReadOnly and Repair.
+	// Disk is needed for the Fleet methods PowerCut, Fill, Free, Hang, Unhang, ReadOnly and Repair.
 	Disk Ability = "disk"
-	// Trace covers FailSyncs and Sync.
+	// Trace is needed for the Fleet methods FailSyncs and Sync.
 	Trace Ability = "trace"
 )
 

@@ -46,9 +46,9 @@ func namespacesUnsupported() string {
 	if os.Geteuid() != 0 {
 		return "network namespaces need root"
 	}
-	for _, tool := range []struct{ program, pack string }{{"ip", "iproute2"}, {"nft", "nftables"}, {"nsenter", "util-linux"}} {
+	for _, tool := range []struct{ program, debianPackage string }{{"ip", "iproute2"}, {"nft", "nftables"}, {"nsenter", "util-linux"}} {
 		if _, err := exec.LookPath(tool.program); err != nil {
-			return fmt.Sprintf("network namespaces need the program %s (Debian's package %s)", tool.program, tool.pack)
+			return fmt.Sprintf("network namespaces need the program %s (Debian's package %s)", tool.program, tool.debianPackage)
 		}
 	}
 	return ""
@@ -106,7 +106,7 @@ func lockNets() (unlock func(), err error) {
 	if err := syscall.Flock(int(f.Fd()), syscall.LOCK_EX); err != nil {
 		return nil, errors.Join(fmt.Errorf("lock %s: %w", netsLock, err), f.Close())
 	}
-	return func() { _ = f.Close() }, nil // which unlocks it
+	return func() { _ = f.Close() }, nil // closing the file releases the lock
 }
 
 // freeNet chooses a /24 that no interface of the machine has.
@@ -189,7 +189,7 @@ func dropTable(net string, nodes, to int, drops map[[2]int]bool, loss map[int]in
 func (n *namespaces) close() error {
 	var failed error
 	if n.wires != nil {
-		failed = n.wires.close() // an open device keeps its namespace
+		failed = n.wires.close() // an open device would keep its namespace alive
 	}
 	return errors.Join(failed, sweepNamespaces(func(name string) bool {
 		return strings.HasPrefix(name, n.tag+"h") || strings.HasPrefix(name, n.tag+"n")

@@ -27,8 +27,8 @@ func (n *namespaces) shape(w Wire) error {
 			return err
 		}
 	}
-	// Set the schedule before adding routes and clear it after removing them, so that during the switch
-	// packets take the bridge rather than a wrong schedule.
+	// Set the schedule before adding routes, and clear it after removing them. During the switch,
+	// packets then go over the bridge and never meet the wrong schedule.
 	if !w.isZero() {
 		if err := n.wires.set(w); err != nil {
 			return err
@@ -57,18 +57,18 @@ func (n *namespaces) openWires() error {
 		return err
 	}
 	var names []string
-	at := map[[4]byte]int{}
+	nodeByAddress := map[[4]byte]int{}
 	for node := range n.nodes {
 		names = append(names, n.netns(node))
 		ip, err := netip.ParseAddr(n.host(node))
 		if err != nil {
 			return err
 		}
-		at[ip.As4()] = node
+		nodeByAddress[ip.As4()] = node
 	}
 	var err error
 	n.wires, err = openWires(names, func(ip [4]byte) (int, bool) {
-		node, ok := at[ip]
+		node, ok := nodeByAddress[ip]
 		return node, ok
 	})
 	return err

@@ -82,10 +82,10 @@ type Processes struct {
 	disks  disks
 	nodes  []*local.Node
 
-	drops   map[[2]int]bool
-	loss    map[int]int
-	cut     map[int]bool // by PowerCut, and not started since
-	tracers map[int]*exec.Cmd
+	drops      map[[2]int]bool
+	loss       map[int]int
+	poweredOff map[int]bool // nodes that PowerCut killed and that have not been started since
+	tracers    map[int]*exec.Cmd
 }
 
 // Open creates a fleet without starting any node.
@@ -96,7 +96,7 @@ func Open(c Config) (Fleet, error) {
 func openProcesses(c Config) (*Processes, error) {
 	p := &Processes{
 		config: c, nodes: make([]*local.Node, c.Nodes+c.Spare),
-		drops: map[[2]int]bool{}, loss: map[int]int{}, cut: map[int]bool{}, tracers: map[int]*exec.Cmd{},
+		drops: map[[2]int]bool{}, loss: map[int]int{}, poweredOff: map[int]bool{}, tracers: map[int]*exec.Cmd{},
 	}
 	var err error
 	if reason := namespacesUnsupported(); c.Loopback || reason != "" {
@@ -198,8 +198,8 @@ func (p *Processes) Start(node int) error {
 	if p.Running(node) {
 		return fmt.Errorf("%s is already running", p.Name(node))
 	}
-	if p.cut[node] {
-		delete(p.cut, node)
+	if p.poweredOff[node] {
+		delete(p.poweredOff, node)
 		if err := p.disks.remount(node); err != nil {
 			return err
 		}
@@ -323,7 +323,7 @@ func (p *Processes) PowerCut(nodes ...int) error {
 		if err := p.disks.powerCut(node); err != nil {
 			return err
 		}
-		p.cut[node] = true
+		p.poweredOff[node] = true
 	}
 	// A node that noticed the failure may have exited already.
 	return p.Kill(slices.DeleteFunc(slices.Clone(nodes), func(n int) bool { return !p.Running(n) })...)

@@ -89,8 +89,8 @@ func openTUN(netns string) (f *os.File, err error) {
 		// asymmetric while they change.
 		for _, device := range []string{"all", tunName} {
 			path := "/proc/sys/net/ipv4/conf/" + device + "/rp_filter"
-			now, err := os.ReadFile(path)
-			if err == nil && strings.TrimSpace(string(now)) != "0" {
+			current, err := os.ReadFile(path)
+			if err == nil && strings.TrimSpace(string(current)) != "0" {
 				err = os.WriteFile(path, []byte("0"), 0)
 			}
 			if err != nil {
@@ -119,22 +119,22 @@ func runOnThreadIn(netns string, do func() error) (err error) {
 	}
 	defer target.Close() //nolint:errcheck // it was only read
 	runtime.LockOSThread()
-	home, err := os.Open("/proc/thread-self/ns/net")
+	originalNS, err := os.Open("/proc/thread-self/ns/net")
 	if err != nil {
 		runtime.UnlockOSThread()
 		return err
 	}
-	defer home.Close() //nolint:errcheck // it was only read
+	defer originalNS.Close() //nolint:errcheck // it was only read
 	if err := unix.Setns(int(target.Fd()), unix.CLONE_NEWNET); err != nil {
 		runtime.UnlockOSThread()
 		return err
 	}
 	defer func() {
-		back := unix.Setns(int(home.Fd()), unix.CLONE_NEWNET)
-		if back == nil {
+		restoreErr := unix.Setns(int(originalNS.Fd()), unix.CLONE_NEWNET)
+		if restoreErr == nil {
 			runtime.UnlockOSThread()
 		} // otherwise the thread exits with the goroutine
-		err = errors.Join(err, back)
+		err = errors.Join(err, restoreErr)
 	}()
 	return do()
 }
@@ -144,7 +144,7 @@ func (w *wires) read(from int) {
 	for {
 		packet := make([]byte, packetBytes)
 		n, err := w.devices[from].Read(packet)
-		now := time.Now()
+		current := time.Now()
 		w.mu.Lock()
 		if err != nil {
 			w.fail(err)
@@ -152,7 +152,7 @@ func (w *wires) read(from int) {
 			return
 		}
 		if to, ok := w.destination(packet[:n]); ok {
-			w.sched.send(now, from, to, packet[:n])
+			w.sched.send(current, from, to, packet[:n])
 		}
 		w.mu.Unlock()
 		select {
@@ -165,11 +165,11 @@ func (w *wires) read(from int) {
 // destination returns the node that a packet is addressed to. The only other packets are those that the
 // kernel sends on a new device.
 func (w *wires) destination(packet []byte) (int, bool) {
-	const addressAt, headerBytes = 16, 20
+	const destinationOffset, headerBytes = 16, 20
 	if len(packet) < headerBytes || packet[0]>>4 != 4 {
 		return 0, false
 	}
-	return w.nodeAt([4]byte(packet[addressAt:headerBytes]))
+	return w.nodeAt([4]byte(packet[destinationOffset:headerBytes]))
 }
 
 // write delivers due packets until the wires are closed.
@@ -196,8 +196,8 @@ func (w *wires) write() {
 }
 
 // deliver writes all due packets. The caller holds w.mu, which preserves their order.
-func (w *wires) deliver(now time.Time) {
-	for p, ok := w.sched.arrived(now); ok; p, ok = w.sched.arrived(now) {
+func (w *wires) deliver(current time.Time) {
+	for p, ok := w.sched.arrived(current); ok; p, ok = w.sched.arrived(current) {
 		if _, err := w.devices[p.to].Write(p.packet); err != nil {
 			w.fail(err)
 		}
@@ -210,8 +210,8 @@ func (w *wires) fail(err error) {
 	}
 }
 
-// set delivers all queued packets and applies wire to later ones. A zero wire keeps the traffic
-// counters.
+// set delivers all queued packets, and shapes later ones as wire describes. If wire is the zero value,
+// the traffic counters are not reset.
 func (w *wires) set(wire Wire) error {
 	w.mu.Lock()
 	defer w.mu.Unlock()

@@ -41,8 +41,8 @@ type schedule struct {
 
 // pair is the state of a one-way link between two nodes.
 type pair struct {
-	// delay applies to packets sent before redraw. With a new random delay per packet, most packets
-	// would wait for the slowest recent one.
+	// delay is the current random delay, which is kept until the time redraw. Packets stay in order,
+	// so with a new delay per packet most would wait for the slowest recent one.
 	delay   time.Duration
 	redraw  time.Time
 	last    time.Time // due time of the last packet that was not reordered
@@ -70,7 +70,7 @@ func (s *schedule) send(now time.Time, from, to int, packet []byte) {
 		s.traffic.Lost++
 		return
 	}
-	leaves, ok := s.rateLimit(now, from, to, len(packet))
+	departure, ok := s.rateLimit(now, from, to, len(packet))
 	if !ok || s.bytes+len(packet) > maxQueuedBytes {
 		s.traffic.Dropped++
 		return
@@ -84,7 +84,7 @@ func (s *schedule) send(now time.Time, from, to int, packet []byte) {
 		at.delay = s.wire.Delay - s.wire.Jitter + s.upTo(2*s.wire.Jitter)
 		at.redraw = now.Add(2 * s.wire.Jitter)
 	}
-	due := leaves.Add(at.delay)
+	due := departure.Add(at.delay)
 	if due.Before(at.last) {
 		due = at.last
 	}

@@ -67,7 +67,7 @@ func run(version string, packages []string) error {
 	if err != nil {
 		return err
 	}
-	defer func() { _ = os.RemoveAll(dir) }() // below the system's temporary directory
+	defer func() { _ = os.RemoveAll(dir) }() // best effort; it is a temporary directory
 	count, err := writeDatabase(entries, dir)
 	if err != nil {
 		return err
@@ -98,10 +98,10 @@ func moduleToolchain() (string, error) {
 }
 
 // download fetches the database module and returns its directory of reports and its version.
-func download(version string) (dir, found string, err error) {
+func download(version string) (dir, resolvedVersion string, err error) {
 	var errs bytes.Buffer
 	get := exec.Command("go", "mod", "download", "-json", vulndb+"@"+version) //nolint:gosec // a version that the caller gives
-	get.Dir = os.TempDir()                                                    // outside of this module, which does not need it
+	get.Dir = os.TempDir()                                                    // run outside this module, which does not depend on the database
 	get.Env = append(os.Environ(), "GOFLAGS=")
 	get.Stderr = &errs
 	out, err := get.Output()
@@ -139,7 +139,7 @@ type module struct {
 }
 
 // writeDatabase writes the reports as a version 1 database (go.dev/security/vuln/database) and returns
-// their number. It omits the fixed versions from the index, which only save network requests.
+// their number. The index omits the fixed versions, whose only purpose is to save network requests.
 func writeDatabase(from, to string) (int, error) {
 	paths, err := filepath.Glob(filepath.Join(from, "*.json"))
 	if err != nil {
@@ -166,9 +166,9 @@ func writeDatabase(from, to string) (int, error) {
 		}
 		all = append(all, indexEntry{r.ID, r.Modified, r.Aliases})
 		for _, a := range r.Affected {
-			of := modules[a.Package.Name]
-			if len(of) == 0 || of[len(of)-1].ID != r.ID {
-				modules[a.Package.Name] = append(of, indexEntry{ID: r.ID, Modified: r.Modified})
+			vulns := modules[a.Package.Name]
+			if len(vulns) == 0 || vulns[len(vulns)-1].ID != r.ID {
+				modules[a.Package.Name] = append(vulns, indexEntry{ID: r.ID, Modified: r.Modified})
 			}
 		}
 	}

@@ -295,9 +295,9 @@ func TestUnexpectedRejectionCode(t *testing.T) {
 func TestWrongGenerationInResponse(t *testing.T) {
 	s := newScript(t)
 	o := s.write(Claim, claimOf(19, FixedHost, 1))
-	o.Told = []Told{{Consumer: true, Number: 19, Generation: 1}, {Number: FixedHost, Generation: 2}}
+	o.Reported = []Reported{{Consumer: true, Number: 19, Generation: 1}, {Number: FixedHost, Generation: 2}}
 	wantRules(t, s.h)
-	o.Told[0].Generation = 2
+	o.Reported[0].Generation = 2
 	wantRules(t, s.h, RuleLinearizable)
 }
 

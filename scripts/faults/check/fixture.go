@@ -23,13 +23,14 @@ const (
 	PairRoot
 	PairLeft
 	PairRight
-	// Stuff is the root that large writes go to. They leave no data behind.
-	Stuff
+	// Bulk is the root that large writes go to. They leave no data behind.
+	Bulk
 	// Pool is a root with a constant inventory of PoolTotal, on which the waiters take turns.
 	Pool
 
 	Providers = Pool + 1
-	// SharedConsumers are those that all clients write. After them, each waiter has one.
+	// SharedConsumers is the number of consumers that all clients write. The waiters' own consumers
+	// are numbered after them.
 	SharedConsumers = 20
 	Waiters         = 6
 	Consumers       = SharedConsumers + Waiters

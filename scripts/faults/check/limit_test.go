@@ -37,7 +37,7 @@ func TestWaitersAndLimits(t *testing.T) {
 			{kind: Wait, consumer: other, amount: 1, unreported: true}, {kind: Release, consumer: other},
 		}, false},
 	} {
-		h := &History{Initial: State{Revision: 1, GoesOn: true}}
+		h := &History{Initial: State{Revision: 1, RemembersDeletions: true}}
 		h.Initial.Providers[Pool] = ProviderState{Exists: true, Parent: NoParent, Total: PoolTotal}
 		revision := h.Initial.Revision
 		for i, s := range c.steps {

@@ -15,7 +15,7 @@ type owners struct {
 	first uint64 // the first revision after the initial state
 	last  uint64 // the highest revision in any response
 	// of[i] is the write that created revision first+i, or nil if unknown.
-	of []*Op
+	writes []*Op
 	// duplicates are pairs of writes that report the same revision.
 	duplicates [][2]*Op
 }
@@ -25,28 +25,28 @@ func ownersOf(h *History) *owners {
 	for _, o := range h.Ops {
 		w.last = max(w.last, o.Revision)
 	}
-	w.of = make([]*Op, w.last+1-w.first)
+	w.writes = make([]*Op, w.last+1-w.first)
 	for _, o := range h.Ops {
 		if o.Kind.Reads() || o.Outcome != OK || o.Revision < w.first {
 			continue
 		}
-		if have := w.of[o.Revision-w.first]; have != nil {
-			w.duplicates = append(w.duplicates, [2]*Op{have, o})
+		if existing := w.writes[o.Revision-w.first]; existing != nil {
+			w.duplicates = append(w.duplicates, [2]*Op{existing, o})
 			continue
 		}
-		w.of[o.Revision-w.first] = o
+		w.writes[o.Revision-w.first] = o
 	}
 	return w
 }
 
 // unowned reports whether no acknowledged write created the revision.
 func (w *owners) unowned(revision uint64) bool {
-	return revision >= w.first && revision <= w.last && w.of[revision-w.first] == nil
+	return revision >= w.first && revision <= w.last && w.writes[revision-w.first] == nil
 }
 
 // gaps counts the unowned revisions.
 func (w *owners) gaps() (n int) {
-	for _, o := range w.of {
+	for _, o := range w.writes {
 		if o == nil {
 			n++
 		}
@@ -57,8 +57,8 @@ func (w *owners) gaps() (n int) {
 // earliest returns the earliest time at which each revision can have existed: the latest call among the
 // writes up to it.
 func (w *owners) earliest() []int64 {
-	at, all := int64(0), make([]int64, len(w.of)+1)
-	for i, o := range w.of {
+	at, all := int64(0), make([]int64, len(w.writes)+1)
+	for i, o := range w.writes {
 		if o != nil {
 			at = max(at, o.Call)
 		}
@@ -110,12 +110,12 @@ func operationsOf(h *History, w *owners) []porcupine.Operation {
 	return operations
 }
 
-// modelState is a state and the number of operations bound to its revision that have been placed so
-// far. The revision may advance only after all of them. Otherwise porcupine would notice an early
-// advance only at a read's return, and backtrack a long way.
+// modelState is a state, plus how many of the operations that must happen at its revision have been
+// ordered so far. The revision may advance only after all of them. Otherwise porcupine would notice a
+// premature advance only at a read's return, and backtrack a long way.
 type modelState struct {
-	state *State
-	shown int
+	state   *State
+	ordered int
 }
 
 // modelOf returns the porcupine model of the store. With a witness, each operation fits exactly one
@@ -133,48 +133,48 @@ func modelOf(h *History, w *owners, found *witness) porcupine.Model {
 		}
 		return o.Revision, o.Kind.Reads()
 	}
-	shows := map[uint64]int{}
+	opsAtRevision := map[uint64]int{}
 	for _, o := range h.Ops {
 		if r, ok := bound(o); ok {
-			shows[r]++
+			opsAtRevision[r]++
 		}
 	}
 	return porcupine.Model{
 		Init: func() any { return modelState{state: &h.Initial} },
-		Step: func(was, input, _ any) (bool, any) {
-			m, o := was.(modelState), input.(*Op) //nolint:errcheck // this model makes no others
+		Step: func(previous, input, _ any) (bool, any) {
+			m, o := previous.(modelState), input.(*Op) //nolint:errcheck // this model makes no others
 			if !mayStep(m.state, o, w, found) {
 				return false, m
 			}
 			next := *m.state
 			switch ok := step(&next, o, w); {
-			case !ok, next.Revision != m.state.Revision && m.shown != shows[m.state.Revision]:
+			case !ok, next.Revision != m.state.Revision && m.ordered != opsAtRevision[m.state.Revision]:
 				return false, m
 			case next.Revision != m.state.Revision:
 				return true, modelState{state: &next}
 			}
 			if _, ok := bound(o); ok {
-				m.shown++
+				m.ordered++
 			}
 			return true, m
 		},
 		Equal: func(a, b any) bool {
 			x, y := a.(modelState), b.(modelState) //nolint:errcheck // this model makes no others
-			return x.shown == y.shown && *x.state == *y.state
+			return x.ordered == y.ordered && *x.state == *y.state
 		},
 		Hash: func(s any) uint64 { return s.(modelState).state.Revision }, //nolint:errcheck // this model makes no others
 	}
 }
 
-// mayStep cheaply rules out operations whose revision does not fit the state, which is true of most
-// attempts.
+// mayStep is a cheap pre-check for step: it returns false if o's revision does not fit the state. That
+// rules out most attempts.
 func mayStep(s *State, o *Op, w *owners, found *witness) bool {
 	switch {
 	case found != nil && floating(o):
 		return s.Revision == found.at[o]
 	case found != nil && o.Outcome == Unknown:
-		if made, ok := found.made[o]; ok {
-			return s.Revision+1 == made
+		if revision, ok := found.created[o]; ok {
+			return s.Revision+1 == revision
 		}
 		return s.Revision >= w.last
 	case floating(o):
@@ -198,7 +198,7 @@ func step(s *State, o *Op, w *owners) bool {
 		probe := *s
 		return probe.Apply(o.Kind, &o.Args) == o.Code
 	case o.Outcome == OK:
-		return o.Revision == s.Revision+1 && s.Leads(o.Kind, &o.Args, func(s *State) bool { return s.hasGenerations(o.Told) })
+		return o.Revision == s.Revision+1 && s.ApplyIf(o.Kind, &o.Args, func(s *State) bool { return s.hasGenerations(o.Reported) })
 	case s.Revision >= w.last:
 		// No later state was observed, so the operation can be treated as if it never happened. So can
 		// one that was rejected.

@@ -12,20 +12,20 @@ type Kind string
 // The kinds of operation. Each is one request to the store, whatever number of
 // providers it spans.
 const (
-	Create        Kind = "create"         // a host with its inventory, as one transaction
-	Remove        Kind = "remove"         // a host
-	Move          Kind = "move"           // a host to another parent
-	SetInventory  Kind = "set-inventory"  // of a host
+	Create        Kind = "create"         // creates a host with its inventory, in one transaction
+	Remove        Kind = "remove"         // removes a host
+	Move          Kind = "move"           // moves a host to another parent
+	SetInventory  Kind = "set-inventory"  // sets a host's inventory
 	Claim         Kind = "claim"          // replaces what consumers hold
-	Wait          Kind = "wait"           // a claim of the pool for a new consumer, which waits in the queue; may be several requests
-	Release       Kind = "release"        // of consumers
-	Reshape       Kind = "reshape"        // inventories and claims together
-	WritePair     Kind = "write-pair"     // both halves of the pair, perhaps with a precondition
-	WriteStuff    Kind = "write-stuff"    // adds and removes 400 kB of devices in one transaction
-	ReadProviders Kind = "read-providers" // all of them
-	ReadTree      Kind = "read-tree"      // the tree of one root
-	ReadConsumers Kind = "read-consumers" // all of them
-	ReadConsumer  Kind = "read-consumer"  // one
+	Wait          Kind = "wait"           // claims from the pool through the queue; may take several requests
+	Release       Kind = "release"        // releases consumers
+	Reshape       Kind = "reshape"        // changes inventories and claims together
+	WritePair     Kind = "write-pair"     // writes both halves of the pair, optionally with a precondition
+	WriteBulk     Kind = "write-stuff"    // adds and removes 400 kB of devices in one transaction
+	ReadProviders Kind = "read-providers" // reads all providers
+	ReadTree      Kind = "read-tree"      // reads the tree of one root
+	ReadConsumers Kind = "read-consumers" // reads all consumers
+	ReadConsumer  Kind = "read-consumer"  // reads one consumer
 )
 
 // Reads reports whether operations of the kind change nothing.
@@ -98,8 +98,8 @@ type ConsumerState struct {
 // Exists reports whether the consumer holds something.
 func (c ConsumerState) Exists() bool { return c.Held[0].Amount != 0 }
 
-// Told is a generation reported in a write's response.
-type Told struct {
+// Reported is a generation reported in a write's response.
+type Reported struct {
 	Consumer   bool  `json:"consumer,omitempty"`
 	Number     int8  `json:"number"`
 	Generation int32 `json:"gen"`
@@ -130,7 +130,7 @@ type Op struct {
 
 	Providers *[Providers]ProviderState `json:"providers,omitempty"`
 	Consumers *[Consumers]ConsumerState `json:"consumers,omitempty"`
-	Told      []Told                    `json:"told,omitempty"`
+	Reported  []Reported                `json:"told,omitempty"`
 }
 
 // Written reports whether the operation is a write that was committed. That includes rejections, which

@@ -10,10 +10,10 @@ type State struct {
 	Revision  uint64                   `json:"revision"`
 	Providers [Providers]ProviderState `json:"providers"`
 	Consumers [Consumers]ConsumerState `json:"consumers"`
-	// GoesOn is set if the store remembers all deletions, so that a recreated object continues from its
+	// RemembersDeletions is set if the store remembers all deletions, so that a recreated object continues from its
 	// old generation. Clusters with older versions start remembering at a point that clients cannot
 	// observe.
-	GoesOn bool `json:"goes_on,omitempty"`
+	RemembersDeletions bool `json:"goes_on,omitempty"`
 	// Gone holds the last generation of each deleted object: negative if the store may have forgotten
 	// it, and 0 if it never existed.
 	Gone struct {
@@ -67,8 +67,8 @@ func (s *State) Apply(kind Kind, a *Args) (rejection string) {
 		rejection = next.reshape(a.Inventories, a.Claims)
 	case WritePair:
 		rejection = next.writePair(a.Total, a.Generation)
-	case WriteStuff: // each of its two operations increments the generation
-		next.Providers[Stuff].Generation += 2
+	case WriteBulk: // each of its two operations increments the generation
+		next.Providers[Bulk].Generation += 2
 	default:
 		panic("not a write: " + kind)
 	}
@@ -80,10 +80,10 @@ func (s *State) Apply(kind Kind, a *Args) (rejection string) {
 	return ""
 }
 
-// Leads applies an accepted write and reports whether accept approves the resulting state; if not, s is
+// ApplyIf applies an accepted write and reports whether accept approves the resulting state; if not, s is
 // unchanged. If the store may have forgotten a deletion of something the write recreates, both cases
 // are tried.
-func (s *State) Leads(kind Kind, a *Args, accept func(*State) bool) bool {
+func (s *State) ApplyIf(kind Kind, a *Args, accept func(*State) bool) bool {
 	var open []*int32
 	next := *s
 	if kind == Create && next.Gone.Providers[a.Provider] < 0 {
@@ -106,7 +106,7 @@ func (s *State) Leads(kind Kind, a *Args, accept func(*State) bool) bool {
 			continue
 		}
 		good := accept(&next)
-		if !good && recreated && !s.GoesOn { // the cluster may have switched to the newer rules; see create
+		if !good && recreated && !s.RemembersDeletions { // the cluster may have switched to the newer rules; see create
 			next.Providers[a.Provider].Generation--
 			good = accept(&next)
 		}
@@ -139,7 +139,7 @@ func (s *State) create(p, parent int8, total int32) string {
 	}
 	// Setting the inventory in the same transaction increments the generation.
 	generation := firstGeneration(s.Gone.Providers[p]) + 1
-	if s.GoesOn && s.Gone.Providers[p] > 0 {
+	if s.RemembersDeletions && s.Gone.Providers[p] > 0 {
 		generation-- // it starts at 0 and resumes the old generation only with its first change
 	}
 	s.Providers[p] = ProviderState{Exists: true, Parent: parent, Total: total, Generation: generation}
@@ -157,7 +157,7 @@ func firstGeneration(gone int32) int32 {
 
 // deleted returns the value to store in Gone for a deleted object's generation.
 func (s *State) deleted(generation int32) int32 {
-	if s.GoesOn {
+	if s.RemembersDeletions {
 		return generation
 	}
 	return -generation
@@ -188,8 +188,8 @@ func (s *State) move(p, parent int8) string {
 	if !s.exists(p) || parent != NoParent && !s.exists(parent) {
 		return codeProviderNotFound
 	}
-	for up := parent; up != NoParent; up = s.Providers[up].Parent {
-		if up == p {
+	for ancestor := parent; ancestor != NoParent; ancestor = s.Providers[ancestor].Parent {
+		if ancestor == p {
 			return codeLoop
 		}
 	}
@@ -251,13 +251,13 @@ func (s *State) claim(claims []ConsumerClaim, checkCapacity bool) string {
 		*old = next
 	}
 	for p := range delta {
-		here := &s.Providers[p]
-		if checkCapacity && delta[p] > 0 && here.Used+delta[p] > here.Total {
+		provider := &s.Providers[p]
+		if checkCapacity && delta[p] > 0 && provider.Used+delta[p] > provider.Total {
 			return codeCapacityExceeded
 		}
-		here.Used += delta[p]
+		provider.Used += delta[p]
 		if bump[p] {
-			here.Generation++
+			provider.Generation++
 		}
 	}
 	return ""
@@ -362,8 +362,8 @@ func (s *State) Explains(o *Op) bool {
 }
 
 // hasGenerations reports whether the generations in a write's response match the state.
-func (s *State) hasGenerations(told []Told) bool {
-	for _, t := range told {
+func (s *State) hasGenerations(reported []Reported) bool {
+	for _, t := range reported {
 		have := int32(0)
 		if t.Consumer {
 			have = s.Consumers[t.Number].Generation

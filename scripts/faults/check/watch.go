@@ -8,28 +8,28 @@ import (
 // RuleWatch requires that watchers receive each change once and in order.
 const RuleWatch Rule = "a watcher was told something else"
 
-// Place is a change's position in the log.
-type Place struct {
+// Position is a change's position in the log.
+type Position struct {
 	Index   uint64 `json:"index"`
 	Command int    `json:"command"`
 }
 
-func (p Place) compare(o Place) int {
+func (p Position) compare(o Position) int {
 	return cmp.Or(cmp.Compare(p.Index, o.Index), cmp.Compare(p.Command, o.Command))
 }
 
 // Span is what a watcher received between two relists: all changes after From, up to To.
 type Span struct {
-	Watcher int     `json:"watcher"`
-	From    uint64  `json:"from"`
-	To      uint64  `json:"to"`
-	Changes []Place `json:"changes"`
+	Watcher int        `json:"watcher"`
+	From    uint64     `json:"from"`
+	To      uint64     `json:"to"`
+	Changes []Position `json:"changes"`
 }
 
-// Watched compares each watcher's changes with the other watchers' and with the acknowledged writes.
-func Watched(ops []*Op, spans []Span) []Finding {
+// CheckWatchers compares each watcher's changes with the other watchers' and with the acknowledged writes.
+func CheckWatchers(ops []*Op, spans []Span) []Finding {
 	c := &checker{found: map[Rule]int{}}
-	var all []Place
+	var all []Position
 	for _, s := range spans {
 		for i, p := range s.Changes {
 			if p.Index <= s.From || p.Index > s.To || i > 0 && s.Changes[i-1].compare(p) >= 0 {
@@ -38,7 +38,7 @@ func Watched(ops []*Op, spans []Span) []Finding {
 		}
 		all = append(all, s.Changes...)
 	}
-	slices.SortFunc(all, Place.compare)
+	slices.SortFunc(all, Position.compare)
 	all = slices.Compact(all)
 	received := map[uint64]int{}
 	for _, p := range all {
@@ -55,7 +55,7 @@ func Watched(ops []*Op, spans []Span) []Finding {
 			if p.Index <= s.From || p.Index > s.To {
 				continue
 			}
-			if _, found := slices.BinarySearchFunc(s.Changes, p, Place.compare); !found {
+			if _, found := slices.BinarySearchFunc(s.Changes, p, Position.compare); !found {
 				c.addFinding(RuleWatch, "watcher %d, from index %d to %d: was not told of %v, others were", s.Watcher, s.From, s.To, p)
 			}
 		}

@@ -12,10 +12,10 @@ import (
 // witness fixes the positions that the revisions in the responses leave open. With it, porcupine has no
 // choices to make, so its running time does not grow with the number of unknown outcomes.
 type witness struct {
-	// made maps an operation of unknown outcome to the revision it created. The others had no observed
-	// effect.
-	made map[*Op]uint64
-	// at maps each floating operation to the revision at which it took place.
+	// created maps an operation of unknown outcome to the revision it created. The others had no
+	// observed effect.
+	created map[*Op]uint64
+	// at maps each operation whose response has no revision to the revision at which it took place.
 	at map[*Op]uint64
 }
 
@@ -27,11 +27,11 @@ type witnessSearch struct {
 	deadline time.Time
 	timedOut bool
 
-	unknown  []*Op
-	floats   []*Op // sorted by call time
-	reads    map[uint64][]*Op
-	known    timeline
-	earliest []int64 // see owners.earliest
+	unknown     []*Op
+	floatingOps []*Op // sorted by call time
+	reads       map[uint64][]*Op
+	known       timeline
+	earliest    []int64 // see owners.earliest
 
 	states []State // by revision, from the initial one
 	found  witness
@@ -50,19 +50,19 @@ func floating(o *Op) bool {
 func findWitness(h *History, w *owners, deadline time.Time) (*witness, string) {
 	f := &witnessSearch{
 		h: h, w: w, deadline: deadline, reads: map[uint64][]*Op{}, known: timelineOf(h.Ops), earliest: w.earliest(),
-		states: make([]State, len(w.of)+1), found: witness{made: map[*Op]uint64{}, at: map[*Op]uint64{}},
+		states: make([]State, len(w.writes)+1), found: witness{created: map[*Op]uint64{}, at: map[*Op]uint64{}},
 	}
 	for _, o := range h.Ops {
 		switch {
 		case o.Outcome == Unknown:
 			f.unknown = append(f.unknown, o)
 		case floating(o):
-			f.floats = append(f.floats, o)
+			f.floatingOps = append(f.floatingOps, o)
 		case o.Kind.Reads():
 			f.reads[o.Revision] = append(f.reads[o.Revision], o)
 		}
 	}
-	slices.SortFunc(f.floats, func(a, b *Op) int { return cmp.Compare(a.Call, b.Call) })
+	slices.SortFunc(f.floatingOps, func(a, b *Op) int { return cmp.Compare(a.Call, b.Call) })
 	f.states[0] = h.Initial
 	switch {
 	case !f.matches(&f.states[0]):
@@ -78,7 +78,7 @@ func findWitness(h *History, w *owners, deadline time.Time) (*witness, string) {
 // explainFrom explains the revisions from r on, given the earlier states.
 func (f *witnessSearch) explainFrom(r uint64) bool {
 	for ; r <= f.w.last; r++ {
-		owner := f.w.of[r-f.w.first]
+		owner := f.w.writes[r-f.w.first]
 		if owner == nil {
 			return f.guess(r)
 		}
@@ -87,8 +87,8 @@ func (f *witnessSearch) explainFrom(r uint64) bool {
 			f.fail(r, "it should have been refused as %s:\n  %s", s.Apply(owner.Kind, &owner.Args), owner)
 			return false
 		}
-		if !s.Leads(owner.Kind, &owner.Args, func(s *State) bool { return s.hasGenerations(owner.Told) }) {
-			f.fail(r, "other generations were expected than %+v in the answer of\n  %s\nwhich leads to %s", owner.Told, owner, s.String())
+		if !s.ApplyIf(owner.Kind, &owner.Args, func(s *State) bool { return s.hasGenerations(owner.Reported) }) {
+			f.fail(r, "other generations were expected than %+v in the answer of\n  %s\nwhich leads to %s", owner.Reported, owner, s.String())
 			return false
 		}
 		if !f.matches(&s) {
@@ -106,7 +106,7 @@ func (f *witnessSearch) guess(r uint64) bool {
 		return false
 	}
 	candidates := slices.DeleteFunc(slices.Clone(f.unknown), func(o *Op) bool {
-		_, used := f.found.made[o]
+		_, used := f.found.created[o]
 		return used || f.known.before(o.Call) >= r
 	})
 	// Try first those whose client was still waiting.
@@ -116,15 +116,15 @@ func (f *witnessSearch) guess(r uint64) bool {
 	})
 	for _, o := range candidates {
 		s := f.states[r-f.w.first]
-		if !s.Leads(o.Kind, &o.Args, f.matches) {
+		if !s.ApplyIf(o.Kind, &o.Args, f.matches) {
 			continue
 		}
 		f.states[r+1-f.w.first] = s
-		f.found.made[o] = r
+		f.found.created[o] = r
 		if f.explainFrom(r + 1) {
 			return true
 		}
-		delete(f.found.made, o)
+		delete(f.found.created, o)
 		if f.timedOut {
 			return false
 		}
@@ -159,7 +159,7 @@ func (f *witnessSearch) placeFloating() bool {
 	for _, o := range f.h.Ops {
 		switch {
 		case o.Outcome == Unknown:
-			if made, ok := f.found.made[o]; ok {
+			if made, ok := f.found.created[o]; ok {
 				limits.addLimit(o.Call, made-1)
 			}
 		case o.Outcome == OK && o.Revision != 0 && !o.Kind.Reads():
@@ -170,7 +170,7 @@ func (f *witnessSearch) placeFloating() bool {
 	}
 	limits.sortLimits()
 	placed := timelineOf(nil)
-	for _, o := range f.floats {
+	for _, o := range f.floatingOps {
 		lo := max(f.w.first-1, f.known.before(o.Call), placed.before(o.Call))
 		hi := min(f.w.last, limits.after(o.Return))
 		ok := false
@@ -227,8 +227,8 @@ func difference(s *State, o *Op) string {
 
 // timeline maps times to revisions.
 type timeline struct {
-	points []point // for before: by time, revisions rising
-	limits []point // for after: by time, revisions rising
+	points []point // searched by before; sorted by time, with rising revisions
+	limits []point // searched by after; sorted by time, with rising revisions
 }
 
 type point struct {

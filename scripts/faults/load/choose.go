@@ -10,10 +10,11 @@ import (
 // preconditions succeed.
 type chooser struct {
 	r *rand.Rand
-	// pair is the next value for the pair: no two clients write the same.
-	pair, pairStep int32
-	// left is the last generation of PairLeft seen.
-	left int32
+	// nextPairTotal is the next total to write to the pair of providers. It advances by pairStep, so that no
+	// two clients write the same value.
+	nextPairTotal, pairStep int32
+	// leftGeneration is the last generation of PairLeft seen.
+	leftGeneration int32
 }
 
 func (c *chooser) host() int8 {
@@ -130,10 +131,10 @@ func (c *chooser) write() *check.Op {
 			o.Args.Claims[i].Amounts = c.amounts()
 		}
 	default:
-		o.Kind, o.Args.Total = check.WritePair, c.pair
-		c.pair += c.pairStep
+		o.Kind, o.Args.Total = check.WritePair, c.nextPairTotal
+		c.nextPairTotal += c.pairStep
 		if c.r.IntN(2) == 0 {
-			left := c.left
+			left := c.leftGeneration
 			o.Args.Generation = &left
 		}
 	}
@@ -143,11 +144,11 @@ func (c *chooser) write() *check.Op {
 // observe updates the known generation from a response.
 func (c *chooser) observe(o *check.Op) {
 	if o.Providers != nil && o.Providers[check.PairLeft].Exists {
-		c.left = o.Providers[check.PairLeft].Generation
+		c.leftGeneration = o.Providers[check.PairLeft].Generation
 	}
-	for _, t := range o.Told {
+	for _, t := range o.Reported {
 		if !t.Consumer && t.Number == check.PairLeft {
-			c.left = t.Generation
+			c.leftGeneration = t.Generation
 		}
 	}
 }

@@ -33,8 +33,8 @@ type Config struct {
 	// Rate is the combined operations per second of all clients.
 	Rate int
 	Seed uint64
-	// Stuff adds a client that writes several megabytes a second.
-	Stuff bool
+	// Bulk adds a client that writes several megabytes a second.
+	Bulk bool
 	// Waiters adds the clients that wait in the queue. Prepare must have set their limit.
 	Waiters bool
 	// Since is the index at which the history begins, and the minimum index of all session reads.
@@ -43,8 +43,8 @@ type Config struct {
 	// Running reports whether the driver believes that the node at an endpoint is running. Clients
 	// rarely call one that is not.
 	Running func(endpoint int) bool
-	// Still is locked to pause all calls.
-	Still *sync.RWMutex
+	// Pause pauses all calls while it is locked for writing.
+	Pause *sync.RWMutex
 }
 
 // Prepare creates the initial data and returns its state and index. withLimit sets the waiters' project
@@ -106,7 +106,7 @@ func Run(ctx context.Context, c Config) error {
 	for _, w := range clients {
 		wait.Go(func() { w.work(ctx, w.callOnce) })
 	}
-	if c.Stuff {
+	if c.Bulk {
 		w, err := newWorker(c.Clients, c)
 		if err != nil {
 			return err
@@ -145,7 +145,7 @@ func newWorker(i int, c Config) (*worker, error) {
 		patient:  i%patientEvery == patientEvery-1,
 		interval: time.Duration(c.Clients) * time.Second / time.Duration(c.Rate),
 	}
-	w.choose = chooser{r: w.r, pair: int32(1000 + i), pairStep: int32(c.Clients)} //nolint:gosec // small
+	w.choose = chooser{r: w.r, nextPairTotal: int32(1000 + i), pairStep: int32(c.Clients)} //nolint:gosec // small
 	// Each client starts with a different node.
 	endpoints := append(append([]string{}, c.Endpoints[i%len(c.Endpoints):]...), c.Endpoints[:i%len(c.Endpoints)]...)
 	attempt := attemptTimeout
@@ -171,9 +171,9 @@ func (w *worker) work(ctx context.Context, once func()) {
 		}
 		// A delayed client does not speed up to catch up.
 		next = time.Now().Add(w.interval/2 + time.Duration(w.r.Int64N(int64(w.interval))))
-		w.config.Still.RLock()
+		w.config.Pause.RLock()
 		once()
-		w.config.Still.RUnlock()
+		w.config.Pause.RUnlock()
 	}
 }
 
@@ -181,7 +181,7 @@ func (w *worker) work(ctx context.Context, once func()) {
 func (w *worker) writeLarge() {
 	ctx, cancel := context.WithTimeout(context.Background(), callTimeout)
 	defer cancel()
-	Record(ctx, w.client, w.config.Recorder, &check.Op{Client: w.number, Kind: check.WriteStuff})
+	Record(ctx, w.client, w.config.Recorder, &check.Op{Client: w.number, Kind: check.WriteBulk})
 }
 
 // callOnce makes one call. It uses its own timeout instead of the run's context, because a canceled
@@ -227,9 +227,9 @@ func (w *worker) callOnce() {
 // pin decides whether to send o to one specific node, and returns it. Most stale reads and calls of
 // patient clients are pinned, and some of the others.
 func (w *worker) pin(o *check.Op) (string, bool) {
-	at := w.r.IntN(len(w.config.Endpoints))
-	node := w.config.Endpoints[at]
-	if w.r.IntN(10) > 0 && !w.config.Running(at) {
+	index := w.r.IntN(len(w.config.Endpoints))
+	node := w.config.Endpoints[index]
+	if w.r.IntN(10) > 0 && !w.config.Running(index) {
 		return "", false
 	}
 	chance := 25
@@ -245,7 +245,7 @@ func Record(ctx context.Context, c *client.Client, r *Recorder, o *check.Op) {
 	o.Call = r.Now()
 	err := send(ctx, c, o)
 	o.Return = r.Now()
-	var strange *Strange
+	var unexpected *Unexpected
 	switch {
 	case err == nil:
 		o.Outcome = check.OK
@@ -255,7 +255,7 @@ func Record(ctx context.Context, c *client.Client, r *Recorder, o *check.Op) {
 		return
 	case notServed(o, err):
 		return
-	case errors.As(err, &strange), o.Kind.Reads() && o.Kind != check.ReadConsumer && client.IsRejected(err):
+	case errors.As(err, &unexpected), o.Kind.Reads() && o.Kind != check.ReadConsumer && client.IsRejected(err):
 		r.keep(&r.strange, fmt.Sprintf("%s: %v", o, err))
 		return
 	case client.IsRejected(err):

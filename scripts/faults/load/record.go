@@ -68,8 +68,8 @@ func (r *Recorder) Internal() []string {
 	return append([]string(nil), r.internal...)
 }
 
-// Strange returns the responses that contain something no client created, or that no client should get.
-func (r *Recorder) Strange() []string {
+// Unexpected returns the responses that contain something no client created, or that no client should get.
+func (r *Recorder) Unexpected() []string {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return append([]string(nil), r.strange...)

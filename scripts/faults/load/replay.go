@@ -48,18 +48,18 @@ func (w *worker) replay() bool {
 	if old == 0 {
 		return false
 	}
-	was := w.completed[w.r.IntN(old)]
+	original := w.completed[w.r.IntN(old)]
 	ctx, cancel := context.WithTimeout(context.Background(), callTimeout)
 	defer cancel()
 	if at := w.r.IntN(len(w.config.Endpoints)); w.config.Running(at) {
 		ctx, cancel = context.WithTimeout(client.WithEndpoint(ctx, w.config.Endpoints[at]), pinnedTimeout)
 		defer cancel()
 	}
-	o := &check.Op{Client: w.number, Kind: was.op.Kind, Args: was.op.Args, Call: now}
-	err := send(client.WithRequestID(ctx, was.id), w.client, o)
+	o := &check.Op{Client: w.number, Kind: original.op.Kind, Args: original.op.Args, Call: now}
+	err := send(client.WithRequestID(ctx, original.id), w.client, o)
 	o.Return = w.config.Recorder.Now()
-	if differs := replayMismatch(was.op, o, err); differs != "" {
-		w.config.Recorder.keep(&w.config.Recorder.strange, fmt.Sprintf("request %s, sent again, %s:\n  first %s\n  again %s", was.id, differs, was.op, o))
+	if differs := replayMismatch(original.op, o, err); differs != "" {
+		w.config.Recorder.keep(&w.config.Recorder.strange, fmt.Sprintf("request %s, sent again, %s:\n  first %s\n  again %s", original.id, differs, original.op, o))
 	}
 	return true
 }
@@ -78,7 +78,7 @@ func replayMismatch(first, replayed *check.Op, err error) string {
 	switch {
 	case replayed.Outcome != first.Outcome || replayed.Code != first.Code:
 		return "is answered otherwise"
-	case replayed.Index != first.Index || replayed.Revision != first.Revision || !slices.Equal(replayed.Told, first.Told):
+	case replayed.Index != first.Index || replayed.Revision != first.Revision || !slices.Equal(replayed.Reported, first.Reported):
 		return "shows another change"
 	case err == nil && !replayed.Replayed:
 		return "is told as done just now"

@@ -13,12 +13,12 @@ func TestReplayMismatch(t *testing.T) {
 	answer := func(code wire.Code, kind wire.Kind) error {
 		return &client.Error{WireError: &wire.Error{Kind: kind, Code: code}}
 	}
-	done := check.Op{Outcome: check.OK, Index: 7, Revision: 5, Told: []check.Told{{Number: 1, Generation: 2}}}
+	done := check.Op{Outcome: check.OK, Index: 7, Revision: 5, Reported: []check.Reported{{Number: 1, Generation: 2}}}
 	refused := check.Op{Outcome: check.Rejected, Code: "conflict"}
 	replayed, fresh, later, changes := done, done, done, done
 	replayed.Replayed, later.Replayed, changes.Replayed = true, true, true
 	later.Index, later.Revision = 9, 6
-	changes.Told = []check.Told{{Number: 1, Generation: 3}}
+	changes.Reported = []check.Reported{{Number: 1, Generation: 3}}
 	for _, c := range []struct {
 		name  string
 		first check.Op

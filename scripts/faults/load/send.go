@@ -22,12 +22,12 @@ func send(ctx context.Context, c *client.Client, o *check.Op) error {
 	o.Index, o.Revision, o.Replayed = result.Index, result.Revision, result.Replayed
 	for _, g := range result.Providers {
 		if p, ok := check.ProviderOf(g.UUID); ok {
-			o.Told = append(o.Told, check.Told{Number: int8(p), Generation: int32(g.Generation)}) //nolint:gosec // small
+			o.Reported = append(o.Reported, check.Reported{Number: int8(p), Generation: int32(g.Generation)}) //nolint:gosec // small
 		}
 	}
 	for _, g := range result.Consumers {
 		if n, ok := check.ConsumerOf(g.UUID); ok {
-			o.Told = append(o.Told, check.Told{Consumer: true, Number: int8(n), Generation: int32(g.Generation)}) //nolint:gosec // small
+			o.Reported = append(o.Reported, check.Reported{Consumer: true, Number: int8(n), Generation: int32(g.Generation)}) //nolint:gosec // small
 		}
 	}
 	return nil
@@ -65,7 +65,7 @@ func write(ctx context.Context, c *client.Client, o *check.Op) (wire.Result, err
 			r.Inventories[check.ProviderUUID(int(i.Provider))] = inventory(i.Total)
 		}
 		return c.Reshape(ctx, r)
-	case check.WriteStuff:
+	case check.WriteBulk:
 		return c.Txn(ctx, largeTxn())
 	case check.WritePair:
 		var t wire.Txn
@@ -95,7 +95,7 @@ func largeTxn() wire.Txn {
 	for i := range largeTxnDevices {
 		devices = append(devices, wire.Device{Identifier: fmt.Sprintf("device-%d", i), Metadata: strings.Repeat("x", largeTxnMetadataBytes)})
 	}
-	provider := check.ProviderUUID(check.Stuff)
+	provider := check.ProviderUUID(check.Bulk)
 	return wire.Txn{Ops: []wire.Op{
 		{SetResources: &wire.ChangeResources{Provider: provider, Resources: map[string][]wire.Device{check.Class: devices}}},
 		{SetResources: &wire.ChangeResources{Provider: provider, Resources: map[string][]wire.Device{}}},
@@ -127,10 +127,10 @@ func claims(given []check.ConsumerClaim) []wire.ConsumerClaim {
 	return all
 }
 
-// Strange is the error for a response that contains something no client created.
-type Strange struct{ What string }
+// Unexpected is the error for a response that contains something no client created.
+type Unexpected struct{ What string }
 
-func (e *Strange) Error() string { return "the answer shows " + e.What }
+func (e *Unexpected) Error() string { return "the answer shows " + e.What }
 
 func read(ctx context.Context, c *client.Client, o *check.Op) error {
 	switch o.Kind { //nolint:exhaustive // the writes are above
@@ -168,24 +168,24 @@ func recordProviders(o *check.Op, page wire.Providers) error {
 	for _, shown := range page.Providers {
 		p, ok := check.ProviderOf(shown.UUID)
 		if !ok {
-			return &Strange{"an unknown provider " + shown.UUID}
+			return &Unexpected{"an unknown provider " + shown.UUID}
 		}
 		at := check.ProviderState{Exists: true, Parent: check.NoParent, Generation: int32(shown.Generation)} //nolint:gosec // small
 		if shown.Parent != "" {
 			parent, ok := check.ProviderOf(shown.Parent)
 			if !ok {
-				return &Strange{"an unknown parent " + shown.Parent}
+				return &Unexpected{"an unknown parent " + shown.Parent}
 			}
 			at.Parent = int8(parent) //nolint:gosec // small
 		}
 		for class, i := range shown.Inventories {
 			if class != check.Class {
-				return &Strange{"an inventory of " + class}
+				return &Unexpected{"an inventory of " + class}
 			}
 			at.Total, at.Used = int32(i.Total), int32(i.Used) //nolint:gosec // small
 		}
 		if o.Providers[p].Exists {
-			return &Strange{"twice the provider " + shown.UUID}
+			return &Unexpected{"twice the provider " + shown.UUID}
 		}
 		o.Providers[p] = at
 	}
@@ -197,16 +197,16 @@ func recordConsumers(o *check.Op, consumers ...wire.Consumer) error {
 	for _, shown := range consumers {
 		n, ok := check.ConsumerOf(shown.UUID)
 		if !ok {
-			return &Strange{"an unknown consumer " + shown.UUID}
+			return &Unexpected{"an unknown consumer " + shown.UUID}
 		}
 		at := check.ConsumerState{Generation: int32(shown.Generation)} //nolint:gosec // small
 		if len(shown.Allocations) > len(at.Held) {
-			return &Strange{fmt.Sprintf("%d allocations of %s", len(shown.Allocations), shown.UUID)}
+			return &Unexpected{fmt.Sprintf("%d allocations of %s", len(shown.Allocations), shown.UUID)}
 		}
 		for i, a := range shown.Allocations {
 			p, ok := check.ProviderOf(a.Provider)
 			if !ok || len(a.Resources) != 1 {
-				return &Strange{fmt.Sprintf("an allocation of %s: %+v", shown.UUID, a)}
+				return &Unexpected{fmt.Sprintf("an allocation of %s: %+v", shown.UUID, a)}
 			}
 			at.Held[i] = check.Amount{Provider: int8(p), Amount: int8(a.Resources[check.Class])} //nolint:gosec // small
 		}

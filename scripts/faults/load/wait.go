@@ -18,15 +18,15 @@ const (
 	// waitFor is how long one call waits in the queue, and waitTimeout limits the whole call.
 	waitFor     = 2 * time.Second
 	waitTimeout = waitFor + callTimeout
-	// maxHold is the longest time between a claim and its release, and pauseMax between a
-	// release and the next claim. The pool is in demand most of the time.
+	// maxHold is the longest time between a claim and its release, and maxPause the longest between a
+	// release and the next claim. This keeps the pool contended.
 	maxHold  = 200 * time.Millisecond
 	maxPause = 200 * time.Millisecond
 	// claimSeconds gives a waiter's claim an expiry, so that the queue can reserve its capacity. No run
 	// reaches it, even under clock faults: an expiry would be a change that no client made.
 	claimSeconds = 5 * 365 * 24 * 60 * 60
-	// directPercent is how many of a waiter's claims name the pool instead of waiting. Their
-	// rejections are exact, so the model verifies that the limit refuses no more than it must.
+	// directPercent is the percentage of a waiter's claims that name the pool instead of waiting. The
+	// model can predict their rejections, so it verifies that the limit rejects no more than it must.
 	directPercent = 20
 )
 
@@ -100,7 +100,7 @@ func (w *waiter) claimAndRelease(ctx context.Context, kind check.Kind) bool {
 	if o.Outcome == check.OK {
 		w.sleep(ctx, maxHold)
 	}
-	w.release(ctx) // whatever the outcome: an earlier unknown one may have left a claim
+	w.release(ctx) // always release: an earlier call with an unknown outcome may have left a claim
 	return o.Outcome == check.OK
 }
 
@@ -113,8 +113,8 @@ func (w *waiter) release(ctx context.Context) {
 
 // call makes and records one call. It uses its own timeout, because a canceled call proves nothing.
 func (w *waiter) call(kind check.Kind, amounts ...check.Amount) *check.Op {
-	w.config.Still.RLock()
-	defer w.config.Still.RUnlock()
+	w.config.Pause.RLock()
+	defer w.config.Pause.RUnlock()
 	ctx, cancel := context.WithTimeout(context.Background(), waitTimeout)
 	defer cancel()
 	o := &check.Op{Client: w.number, Kind: kind, Args: check.Args{Claims: []check.ConsumerClaim{{Consumer: w.consumer, Amounts: amounts}}}}
@@ -143,8 +143,9 @@ func waitInQueue(ctx context.Context, c *client.Client, claim check.ConsumerClai
 	}, waitFor, nil)
 }
 
-// notServed reports whether a wait ended without a claim. The queue decides that, not the log, so no
-// state has to explain it. A claim made despite this shows up as an unexplained change.
+// notServed reports whether a wait ended without a claim. That outcome comes from the queue and not
+// from the log, so the model need not explain it. If a claim was made anyway, it shows up as an
+// unexplained change.
 func notServed(o *check.Op, err error) bool {
 	code := client.CodeOf(err)
 	return o.Kind == check.Wait && client.IsRejected(err) &&

@@ -56,7 +56,7 @@ func (w *Watcher) watchOneNode(ctx context.Context) {
 	node := w.endpoints[w.r.IntN(len(w.endpoints))]
 	watchCtx, cancel := context.WithTimeout(client.WithEndpoint(ctx, node), time.Duration(w.r.Int64N(int64(maxWatchTime))))
 	defer cancel()
-	var changes []check.Place // changes after the last cursor; a resumed watch repeats them
+	var changes []check.Position // changes after the last cursor; a resumed watch repeats them
 	for e, err := range w.client.Watch(watchCtx, client.WatchOptions{After: strconv.FormatUint(w.Reached(), 10), Objects: w.objects}) {
 		if client.CodeOf(err) == wire.CodeChangesGone {
 			w.relist(ctx)
@@ -65,7 +65,7 @@ func (w *Watcher) watchOneNode(ctx context.Context) {
 			return // the node is down or too old; continue on the next one
 		}
 		if e.Change != nil {
-			changes = append(changes, check.Place{Index: e.Change.Index, Command: e.Change.Command})
+			changes = append(changes, check.Position{Index: e.Change.Index, Command: e.Change.Command})
 		}
 		if _, number, found := strings.Cut(e.Cursor, ":"); found {
 			if to, err := strconv.ParseUint(number, 10, 64); err == nil {
@@ -76,7 +76,7 @@ func (w *Watcher) watchOneNode(ctx context.Context) {
 	}
 }
 
-func (w *Watcher) advance(to uint64, changes []check.Place) {
+func (w *Watcher) advance(to uint64, changes []check.Position) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	s := &w.spans[len(w.spans)-1]
@@ -108,8 +108,8 @@ func (w *Watcher) Spans() []check.Span {
 	return slices.Clone(w.spans)
 }
 
-// Reaches waits until the watcher has received everything up to index.
-func (w *Watcher) Reaches(ctx context.Context, index uint64) error {
+// WaitFor waits until the watcher has received everything up to index.
+func (w *Watcher) WaitFor(ctx context.Context, index uint64) error {
 	tick := time.NewTicker(10 * time.Millisecond)
 	defer tick.Stop()
 	for w.Reached() < index {

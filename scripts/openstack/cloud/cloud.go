@@ -53,7 +53,7 @@ func Play(ctx context.Context, treenode, python, dir string) (_ string, err erro
 		do   func(context.Context) error
 	}{
 		{"database, message queue, Keystone", s.begin},
-		{"three nodes behind haproxy, Glance, Nova", s.serve},
+		{"three nodes behind haproxy, Glance, Nova", s.startServices},
 		{fmt.Sprintf("%d servers at once through haproxy", bootCount), s.bootServers},
 		{"resized, moved back, moved live", s.moveServers},
 		{fmt.Sprintf("%d servers while the leader is killed", bootCount), s.bootWhileLeaderDies},
@@ -82,7 +82,7 @@ func (s *cloud) begin(ctx context.Context) error {
 	})
 }
 
-func (s *cloud) serve(ctx context.Context) error {
+func (s *cloud) startServices(ctx context.Context) error {
 	provider, err := s.logIn(ctx)
 	if err != nil {
 		return err
@@ -220,9 +220,9 @@ func (s *cloud) moveServers(ctx context.Context) error {
 // awaitStatus waits until a server has the status on an acceptable host.
 func (s *cloud) awaitStatus(ctx context.Context, id, status string, right func(host string) bool) error {
 	return s.until(ctx, func() error {
-		now, err := servers.Get(ctx, s.nova, id).Extract()
-		if err == nil && (now.Status != status || !right(now.Host)) {
-			err = fmt.Errorf("%s is %s on %s (%s)", now.Name, now.Status, now.Host, now.Fault.Message)
+		server, err := servers.Get(ctx, s.nova, id).Extract()
+		if err == nil && (server.Status != status || !right(server.Host)) {
+			err = fmt.Errorf("%s is %s on %s (%s)", server.Name, server.Status, server.Host, server.Fault.Message)
 		}
 		return err
 	})
