@@ -30,8 +30,8 @@ const (
 // is over, the error is that of ClaimFound. One call makes at most one claim. If a response is
 // lost and the cluster stays unreachable, the error is of kind unknown and has the request id to
 // retry with.
-func (c *Client) ClaimInTurn(ctx context.Context, f wire.FindClaim, wait time.Duration, told func(wire.Waiting)) (wire.Result, error) {
-	result, _, err := c.claimInTurn(ctx, f, wait, told)
+func (c *Client) ClaimInTurn(ctx context.Context, f wire.FindClaim, wait time.Duration, onWaiting func(wire.Waiting)) (wire.Result, error) {
+	result, _, err := c.claimInTurn(ctx, f, wait, onWaiting)
 	return result, err
 }
 

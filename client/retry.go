@@ -287,7 +287,7 @@ func (k *call) recordFailure(ctx context.Context, f *failure) error {
 	}
 	if k.rejection != nil && !f.authoritative {
 		if len(k.running) > 0 {
-			return nil // these attempts may still be executed
+			return nil // the running attempts may still succeed
 		}
 		f, k.last = k.rejection, k.rejection
 	}

@@ -304,7 +304,7 @@ type connTracker struct {
 	mu     sync.Mutex
 	traced bool     // the transport is known to call httptrace hooks
 	conns  int      // more than one if the request was replayed
-	conn   net.Conn // the latest
+	conn   net.Conn // the connection of the latest attempt
 }
 
 func (t *connTracker) attach(ctx context.Context) context.Context {

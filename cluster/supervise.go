@@ -341,7 +341,8 @@ func (s *Supervised) repair(cause error) error {
 		return err
 	}
 	if disk.IsCause(cause) {
-		// Only a new process recreates a deleted directory, because the deletion may be intentional.
+		// A deleted directory may have been deleted on purpose, so the node stays down until its
+		// process is restarted.
 		if err := datadir.Lost(s.config.DataDir); err != nil {
 			return errors.New("it does not serve until its process is restarted")
 		}

@@ -66,12 +66,12 @@ func listen(n *storetest.Node) *Store {
 }
 
 func serve(n *storetest.Node) *Store {
-	questions := &unmet.Log{}
-	p, err := placement.New(n, placement.Config{Prefix: "/placement", Unmet: questions})
+	unmetLog := &unmet.Log{}
+	p, err := placement.New(n, placement.Config{Prefix: "/placement", Unmet: unmetLog})
 	if err != nil {
 		panic(err) // only an invalid configuration fails
 	}
-	return &Store{Node: n, native: api.New(n, api.Config{Unmet: questions}), placement: p}
+	return &Store{Node: n, native: api.New(n, api.Config{Unmet: unmetLog}), placement: p}
 }
 
 func (s *Store) setURL(url string) { s.URL, s.Node.API = url, url }

@@ -95,7 +95,8 @@ func (k *Keys) add(item string) error {
 	secret, err := base64.StdEncoding.Strict().DecodeString(strings.TrimSpace(encoded))
 	displayName := strconv.Quote(name)
 	if len(name) >= minSecretLen {
-		displayName = "with a long name" // name and secret may have been swapped
+		// Do not print a long name: it may be the secret, if the two were swapped.
+		displayName = "with a long name"
 	}
 	if err != nil {
 		return fmt.Errorf("key %s is not base64", displayName) // the decoder's error could reveal part of the secret

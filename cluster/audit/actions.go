@@ -25,7 +25,7 @@ const Unknown = "unknown"
 // display.
 func summarize(values []Value) []string {
 	actions := map[string]bool{}
-	createdOrRemoved := map[string]bool{} // the other values of these providers need no mention
+	createdOrRemoved := map[string]bool{} // providers whose other changes are implied
 	gained, lost := map[string]map[string]bool{}, map[string]map[string]bool{}
 	for _, v := range values {
 		switch tree.ChangeKind(v.Kind) {

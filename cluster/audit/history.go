@@ -18,9 +18,8 @@ import (
 type HistoryQuery struct {
 	// Names identify the object. Each is a name or UUID, optionally as kind:name.
 	Names []string
-	// Called, if set, is the object's name as kind:name. It matches lines from
-	// older versions, which have no values and identify objects only as the command
-	// did.
+	// Called, if set, is the object's name as kind:name. It is for lines from older versions, which
+	// list no changed values and name objects only as the command did.
 	Called string
 	// Gone means that no object has any of the Names now. History then first looks
 	// up the UUIDs that had them, because not every line about an object contains
@@ -153,7 +152,7 @@ func (r *Record) expiryReasons(values []Value) []string {
 	if !slices.Contains(r.Ops, tree.EndHolds{}.Kind()) {
 		return nil
 	}
-	leased := map[string]bool{} // only its lease ends a claim that also has a time
+	leased := map[string]bool{} // a claim with both a lease and an end time is ended only by its lease
 	for _, v := range values {
 		if v.Field == "lease_seconds" {
 			leased[v.Consumer] = true

@@ -16,7 +16,7 @@ const (
 	maxHoursEntries = 1 << 19
 	// maxHoursGroups limits the sums.
 	maxHoursGroups = 100_000
-	// maxHoursGaps limits the gaps. The covered period starts after any further one.
+	// maxHoursGaps limits the gaps in a result. If there are more, the covered period is shortened.
 	maxHoursGaps = 1000
 )
 
@@ -34,13 +34,14 @@ type HoursQuery struct {
 	Since, Until time.Time
 	// Class is the resource class to sum.
 	Class string
-	// Group returns the sum that hours belong to, or false to leave them out.
+	// Group maps a full key to the key of the sum that it is added to. It returns false to leave those
+	// hours out.
 	Group func(HoursKey) (HoursKey, bool)
 	// Deadline, if set, is when to stop reading. The result then covers a shorter period.
 	Deadline time.Time
 }
 
-// HoursKey identifies a sum. Unknown values are empty.
+// HoursKey holds the fields by which hours are grouped. Unknown values are empty.
 type HoursKey struct {
 	// User is the consumer's user or, if it has none, its login name.
 	User    string
@@ -96,13 +97,14 @@ func Hours(ctx context.Context, dir string, q HoursQuery) (HoursResult, error) {
 // hoursScan passes the lines of an audit log to a ledger, newest first.
 type hoursScan struct {
 	*ledger
-	// hints are strings of which a line with values contains one if it matters to the ledger.
+	// hints are substrings for skipping lines cheaply: a line that lists changed values concerns the
+	// ledger only if it contains one of them.
 	hints [][]byte
-	// started is set once the lines are no longer ahead of the state.
+	// started is set once the scan has skipped the lines that are newer than the query's state.
 	started bool
 	// oldest is the time of the last change visited.
 	oldest time.Time
-	// inGap is set if a gap precedes oldest, and its start is not known yet.
+	// inGap is set if the scan has passed a gap, but not yet the change before it.
 	inGap   bool
 	stopped bool
 }
@@ -111,7 +113,7 @@ type hoursScan struct {
 func (s *hoursScan) visit(line []byte) (done bool, err error) {
 	at, isChange := changeTime(line)
 	var r Record
-	if !isChange || !s.started || s.matters(line) {
+	if !isChange || !s.started || s.mustParse(line) {
 		if r, _, _, err = parseLine(line); err != nil {
 			return false, err
 		}
@@ -143,8 +145,8 @@ func (s *hoursScan) visit(line []byte) (done bool, err error) {
 	return false, nil
 }
 
-// matters reports whether the line of a change must be parsed.
-func (s *hoursScan) matters(line []byte) bool {
+// mustParse reports whether the line of a change must be parsed.
+func (s *hoursScan) mustParse(line []byte) bool {
 	return !bytes.Contains(line, []byte(`"changes":`)) || bytes.Contains(line, []byte(modelHint)) ||
 		slices.ContainsFunc(s.hints, func(hint []byte) bool { return bytes.Contains(line, hint) })
 }

@@ -11,7 +11,7 @@ import (
 	"github.com/treenode/treenode/internal/gpu"
 )
 
-// modelHint is in every line that changes a GPU's model.
+// modelHint is a substring of every line that changes a GPU's model.
 const modelHint = gpu.TraitPrefix
 
 // A ledger holds the claims that existed at one time. It moves back in time as changes are undone, and
@@ -31,8 +31,8 @@ type ledger struct {
 type ledgerClaim struct {
 	user, login, project string
 	holdings             map[string]holding // by provider UUID
-	// unassigned is amount × microseconds by model, counted since the owner last changed. The owner of a
-	// claim that ended in a gap is known only from an earlier line.
+	// unassigned is the usage (amount × microseconds, by model) that is not yet added to an owner's
+	// sums. If a claim ended in a gap, its owner is known only from an earlier line.
 	unassigned map[string]float64
 }
 
@@ -40,13 +40,15 @@ type ledgerClaim struct {
 type holding struct {
 	amount int64
 	end    time.Time
-	// gaps is the number of gaps after end. The holding may have begun in any further one.
+	// gaps is len(ledger.gaps) when the holding was recorded. If the scan passes another gap, the
+	// holding may have begun in that gap.
 	gaps int
-	// created and updated are the consumer's times, if the holding is in the state.
+	// created and updated are the consumer's timestamps. They are set only for holdings that come from
+	// the query's state.
 	created, updated time.Time
 }
 
-// ledgerModel is what determines a GPU's name.
+// ledgerModel holds the values from which a GPU's short name is derived.
 type ledgerModel struct {
 	modelTrait, memoryTrait, identifier string
 }
@@ -74,7 +76,7 @@ func (l *ledger) addState(ctx context.Context) error {
 	return nil
 }
 
-// claim returns the entry of a consumer. A new one has the owner that the state has.
+// claim returns the entry of a consumer. A new entry takes its owner from the query's state.
 func (l *ledger) claim(uuid string) *ledgerClaim {
 	c := l.claims[uuid]
 	if c == nil {
@@ -165,7 +167,8 @@ func (l *ledger) undoAllocation(v *Value, at time.Time) {
 	l.setHolding(c, v.Provider, holding{amount: before, end: at, gaps: len(l.gaps)})
 }
 
-// knownSince returns the time before which a holding cannot be assumed without a line that confirms it.
+// knownSince returns the earliest time from which h is known to have been held. Anything earlier needs
+// a line that confirms it.
 func (l *ledger) knownSince(h holding) time.Time {
 	switch {
 	case h.gaps == len(l.gaps):
@@ -176,7 +179,7 @@ func (l *ledger) knownSince(h holding) time.Time {
 	return earlier(h.updated, l.gaps[h.gaps].To)
 }
 
-// splitClaim counts a claim from the given time on, for its present owner.
+// splitClaim adds a claim's usage after the given time to its present owner's sums.
 func (l *ledger) splitClaim(c *ledgerClaim, at time.Time) {
 	for provider, h := range c.holdings {
 		l.count(c, provider, h.amount, later(at, l.knownSince(h)), h.end)
@@ -196,8 +199,9 @@ func (l *ledger) assign(c *ledgerClaim) {
 	c.unassigned = nil
 }
 
-// dropIfEmpty forgets a consumer that did not exist yet. It keeps one that the state has, or claim would
-// give an earlier consumer with the same UUID that owner.
+// dropIfEmpty forgets a consumer once the scan has passed its creation. It keeps the entry if the
+// query's state has the UUID: claim would otherwise attribute an earlier consumer with the same UUID
+// to the current owner.
 func (l *ledger) dropIfEmpty(uuid string) {
 	c := l.claims[uuid]
 	if c == nil || len(c.holdings) > 0 || c.user != "" || c.login != "" || c.project != "" {
@@ -230,7 +234,7 @@ func (l *ledger) closeAll(since time.Time) {
 	}
 }
 
-// model returns the entry of a provider. A new one has the model that the state has.
+// model returns the entry of a provider. A new entry takes its model from the query's state.
 func (l *ledger) model(uuid string) *ledgerModel {
 	m := l.models[uuid]
 	if m != nil {

@@ -41,8 +41,8 @@ const (
 	// maxSectionBytes is the most that a section can cover, since the last line of
 	// a block may overrun it. Each key takes at least one of these bytes.
 	maxSectionBytes = maxBlocks * (blockBytes + maxLine + 1)
-	// maxHashedBytes is how much of a string is hashed. It is less than a line
-	// keeps of a truncated string.
+	// maxHashedBytes is how much of a string is hashed. It is below the length to which lines truncate
+	// strings, so truncation does not change a hash.
 	maxHashedBytes = 64
 )
 
@@ -225,7 +225,7 @@ func appendLineKeys(keys []uint32, line []byte) []uint32 {
 			case moreTargets:
 				incomplete = true
 			case "changes":
-				incomplete = false // the changes cover all targets
+				incomplete = false // the list of changes includes the omitted targets
 			case moreChanges:
 				keys = append(keys, hashKey(text))
 			}

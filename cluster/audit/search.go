@@ -133,7 +133,7 @@ type search struct {
 	hints     [][]byte // a matching line contains one of these; if empty, any line may match
 	keys      []uint32 // the index keys of the terms
 	from      cursor   // only lines before this are returned
-	bytesLeft int      // with deadline, the remaining budget of this page
+	bytesLeft int      // bytes that this page may still read
 	deadline  time.Time
 	size      int // total bytes of the lines found
 
@@ -212,7 +212,7 @@ func lineAt(f io.ReaderAt, offset, size int64) (r Record, next int64, err error)
 // offsetOfCursor finds the offset of the first line that is not before from, by
 // binary search.
 func offsetOfCursor(f io.ReaderAt, size int64, from cursor) (int64, error) {
-	low, high := int64(0), size // lines that start below low are before from
+	low, high := int64(0), size // lines before offset low precede the cursor
 	for low < high {
 		middle := low + (high-low)/2
 		r, next, err := lineAt(f, middle, size)

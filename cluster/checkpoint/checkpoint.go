@@ -162,13 +162,13 @@ func (k *Checker) checkpoint(ctx context.Context) (Checkpoint, int, error) {
 		if err := k.Usable(); err != nil {
 			return Checkpoint{}, 0, err
 		}
-		marked, err := k.Write(ctx, fsm.LevelMarks, fsm.EncodeMark)
+		markIndex, err := k.Write(ctx, fsm.LevelMarks, fsm.EncodeMark)
 		if err != nil {
 			return Checkpoint{}, 0, err
 		}
-		c.Marked = marked
+		c.Marked = markIndex
 		var missing int
-		c.Digest, votes, missing, err = k.collect(ctx, marked)
+		c.Digest, votes, missing, err = k.collect(ctx, markIndex)
 		switch {
 		case err == nil:
 			c.Index, err = k.Write(ctx, fsm.LevelMarks, func(at tree.Time) []byte {
@@ -178,7 +178,7 @@ func (k *Checker) checkpoint(ctx context.Context) (Checkpoint, int, error) {
 		case ctx.Err() != nil:
 			return Checkpoint{}, 0, errs.New(errs.Deadline, ctx.Err(), "the digests did not come in time")
 		case !differ(votes):
-			return Checkpoint{}, 0, errs.New(errs.NotReady, err, "no checkpoint at index %d", marked)
+			return Checkpoint{}, 0, errs.New(errs.NotReady, err, "no checkpoint at index %d", markIndex)
 		case missing == 0:
 			return Checkpoint{}, len(votes), k.haltAll(c.Marked, votes)
 		}
@@ -210,7 +210,7 @@ type digestResult struct {
 //
 // Non-voters are not queried, just as they do not count for commits. They compare
 // the resulting checkpoint like every other node.
-func (k *Checker) collect(ctx context.Context, marked uint64) (Digest, map[string]Digest, int, error) {
+func (k *Checker) collect(ctx context.Context, markIndex uint64) (Digest, map[string]Digest, int, error) {
 	servers, err := k.Servers()
 	if err != nil {
 		return Digest{}, nil, 0, err
@@ -218,7 +218,7 @@ func (k *Checker) collect(ctx context.Context, marked uint64) (Digest, map[strin
 	// The leader is affected by the outcome, so it waits for its own digest. The
 	// time that takes also indicates how long the others may need.
 	start := time.Now()
-	if _, err := k.ownDigest(ctx, marked); err != nil {
+	if _, err := k.ownDigest(ctx, markIndex); err != nil {
 		return Digest{}, nil, len(servers), err
 	}
 	ctx, cancel := context.WithTimeout(ctx, collectTimeout+time.Since(start))
@@ -229,22 +229,22 @@ func (k *Checker) collect(ctx context.Context, marked uint64) (Digest, map[strin
 		if s.Suffrage == raft.Voter {
 			voters++
 			go func() {
-				digest, err := k.fetchDigest(ctx, s, marked)
+				digest, err := k.fetchDigest(ctx, s, markIndex)
 				results <- digestResult{string(s.ID), digest, err}
 			}()
 		}
 	}
 	votes := map[string]Digest{}
-	var tie <-chan time.Time
+	var tieTimeout <-chan time.Time
 	for pending := voters; pending > 0; pending-- {
 		select {
 		case b := <-results:
 			if b.err != nil {
-				k.Log.Debug("a voter has no digest", "server", b.server, "index", marked, "reason", b.err)
+				k.Log.Debug("a voter has no digest", "server", b.server, "index", markIndex, "reason", b.err)
 				continue
 			}
 			votes[b.server] = b.digest
-		case <-tie:
+		case <-tieTimeout:
 			return Digest{}, votes, voters - len(votes), errNoMajority
 		case <-ctx.Done():
 			return Digest{}, votes, voters - len(votes), errNoMajority
@@ -252,8 +252,8 @@ func (k *Checker) collect(ctx context.Context, marked uint64) (Digest, map[strin
 		if agreed, ok := majority(votes, voters); ok {
 			return agreed, votes, voters - len(votes), nil
 		}
-		if tie == nil && differ(votes) {
-			tie = time.After(k.Tie)
+		if tieTimeout == nil && differ(votes) {
+			tieTimeout = time.After(k.Tie)
 		}
 	}
 	return Digest{}, votes, voters - len(votes), errNoMajority
@@ -280,11 +280,11 @@ func differ(votes map[string]Digest) bool {
 
 // fetchDigest waits for one voter's digest of a mark. It retries an unreachable
 // voter until ctx ends.
-func (k *Checker) fetchDigest(ctx context.Context, s raft.Server, marked uint64) (Digest, error) {
-	req := digestRequest{Server: string(s.ID), Marked: marked}
+func (k *Checker) fetchDigest(ctx context.Context, s raft.Server, markIndex uint64) (Digest, error) {
+	req := digestRequest{Server: string(s.ID), Marked: markIndex}
 	for {
 		if string(s.ID) == k.Self {
-			return k.ownDigest(ctx, marked)
+			return k.ownDigest(ctx, markIndex)
 		}
 		a, err := k.callDigest(ctx, string(s.Address), req)
 		var rejected *peer.Error
@@ -306,14 +306,14 @@ func (k *Checker) fetchDigest(ctx context.Context, s raft.Server, marked uint64)
 
 // haltAll stops every member that has a digest of the mark, and this node last. No
 // state has a majority, so any response to a client could be wrong.
-func (k *Checker) haltAll(marked uint64, votes map[string]Digest) error {
-	d := &Divergence{Index: marked, Own: votes[k.Self], Voters: votes}
+func (k *Checker) haltAll(markIndex uint64, votes map[string]Digest) error {
+	d := &Divergence{Index: markIndex, Own: votes[k.Self], Voters: votes}
 	stop := k.Diverge(d) // from here on, this node serves nothing
 	if servers, err := k.Servers(); err == nil {
 		var wg sync.WaitGroup
 		for _, s := range servers {
 			if string(s.ID) != k.Self {
-				wg.Go(func() { k.sendHalt(s, marked, votes) })
+				wg.Go(func() { k.sendHalt(s, markIndex, votes) })
 			}
 		}
 		wg.Wait()
@@ -324,11 +324,11 @@ func (k *Checker) haltAll(marked uint64, votes map[string]Digest) error {
 
 // sendHalt asks a member to halt. It does not use the leadership's context, which
 // may be canceled as soon as the first member halts.
-func (k *Checker) sendHalt(s raft.Server, marked uint64, votes map[string]Digest) {
+func (k *Checker) sendHalt(s raft.Server, markIndex uint64, votes map[string]Digest) {
 	var err error
 	for range haltAttempts {
 		ctx, cancel := context.WithTimeout(context.Background(), peer.HelloTimeout)
-		_, err = k.callDigest(ctx, string(s.Address), digestRequest{Server: string(s.ID), Marked: marked, Halt: votes})
+		_, err = k.callDigest(ctx, string(s.Address), digestRequest{Server: string(s.ID), Marked: markIndex, Halt: votes})
 		cancel()
 		if err == nil {
 			return

@@ -101,11 +101,11 @@ func (c *marks) setDigest(m *mark, digest Digest) (agreed *Digest) {
 
 // setAgreed records the checkpoint at index. It reports whether this node's digest
 // is known and differs.
-func (c *marks) setAgreed(index, marked uint64, agreed Digest) (own Digest, differs bool) {
+func (c *marks) setAgreed(index, markIndex uint64, agreed Digest) (own Digest, differs bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.newest = index
-	m := c.find(marked)
+	m := c.find(markIndex)
 	switch {
 	case m == nil || m.skipped:
 	case m.view != nil:

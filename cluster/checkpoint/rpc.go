@@ -82,11 +82,11 @@ func (k *Checker) handleHalt(req digestRequest) ([]byte, error) {
 }
 
 // ownDigest waits until the mark is applied locally and its digest is computed.
-func (k *Checker) ownDigest(ctx context.Context, marked uint64) (Digest, error) {
-	if err := k.Wait(ctx, marked); err != nil {
+func (k *Checker) ownDigest(ctx context.Context, markIndex uint64) (Digest, error) {
+	if err := k.Wait(ctx, markIndex); err != nil {
 		return Digest{}, err
 	}
-	m := k.marks.at(marked)
+	m := k.marks.at(markIndex)
 	if m == nil {
 		return Digest{}, errNoMark
 	}

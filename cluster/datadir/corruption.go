@@ -81,7 +81,7 @@ type Mark struct {
 	Sum       string `json:"sum"`
 }
 
-func (m *Mark) meta() (*int, int, *string) { return &m.Format, 1, &m.Sum }
+func (m *Mark) envelopeFields() (*int, int, *string) { return &m.Format, 1, &m.Sum }
 
 // Damage returns the recorded corruption as an error.
 func (m Mark) Damage() *DamageError {

@@ -57,7 +57,7 @@ type Identity struct {
 	Sum string `json:"sum,omitempty"`
 }
 
-func (id *Identity) meta() (*int, int, *string) { return &id.Format, id.Format, &id.Sum }
+func (id *Identity) envelopeFields() (*int, int, *string) { return &id.Format, id.Format, &id.Sum }
 
 // RaftID returns the server's ID in the Raft configuration. It includes the
 // instance, because a server's votes and log live in one particular directory.

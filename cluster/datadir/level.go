@@ -15,7 +15,7 @@ type Level struct {
 	Sum       string `json:"sum"`
 }
 
-func (l *Level) meta() (*int, int, *string) { return &l.Format, 1, &l.Sum }
+func (l *Level) envelopeFields() (*int, int, *string) { return &l.Format, 1, &l.Sum }
 
 // Save replaces the file.
 func (l Level) Save(dir string) error { return save(filepath.Join(dir, LevelFile), &l) }

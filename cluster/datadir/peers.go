@@ -24,7 +24,7 @@ type Peer struct {
 	Peer   string `json:"peer"` // host:port
 }
 
-func (p *Peers) meta() (*int, int, *string) { return &p.Format, 1, &p.Sum }
+func (p *Peers) envelopeFields() (*int, int, *string) { return &p.Format, 1, &p.Sum }
 
 // ReadPeers reads peers.json. It returns the zero value if the file is missing, and
 // an error if it is corrupt.

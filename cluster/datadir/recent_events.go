@@ -27,7 +27,7 @@ type Happening struct {
 	Count int       `json:"count"`
 }
 
-func (l *Lately) meta() (*int, int, *string) { return &l.Format, 1, &l.Sum }
+func (l *Lately) envelopeFields() (*int, int, *string) { return &l.Format, 1, &l.Sum }
 
 // ReadLately reads lately.json. It returns the zero value if the file is missing,
 // and an error if it is corrupt.

@@ -11,16 +11,16 @@ import (
 
 // record is the content of a JSON file with a format number and a checksum.
 type record interface {
-	// meta returns pointers to the format and checksum fields, and the format
+	// envelopeFields returns pointers to the format and checksum fields, and the format
 	// number that this version reads and writes.
-	meta() (format *int, want int, sum *string)
+	envelopeFields() (format *int, want int, sum *string)
 }
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
 // checksum returns the checksum of r, computed with its checksum field empty.
 func checksum(r record) string {
-	_, _, sum := r.meta()
+	_, _, sum := r.envelopeFields()
 	saved := *sum
 	*sum = ""
 	b, err := json.Marshal(r)
@@ -33,7 +33,7 @@ func checksum(r record) string {
 
 // save writes r to path atomically and durably.
 func save(path string, r record) error {
-	format, want, sum := r.meta()
+	format, want, sum := r.envelopeFields()
 	*format = want
 	*sum = checksum(r)
 	b, err := json.MarshalIndent(r, "", "  ")
@@ -53,7 +53,7 @@ func load(path string, r record) error {
 	if err := json.Unmarshal(b, r); err != nil {
 		return &DamageError{Path: path, Reason: "it is not JSON", Err: err}
 	}
-	if format, want, sum := r.meta(); *format != want || *sum != checksum(r) {
+	if format, want, sum := r.envelopeFields(); *format != want || *sum != checksum(r) {
 		return &DamageError{Path: path, Reason: "it does not have its checksum"}
 	}
 	return nil

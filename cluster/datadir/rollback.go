@@ -24,7 +24,7 @@ type Seat struct {
 	Sum     string `json:"sum"`
 }
 
-func (s *Seat) meta() (*int, int, *string) { return &s.Format, 1, &s.Sum }
+func (s *Seat) envelopeFields() (*int, int, *string) { return &s.Format, 1, &s.Sum }
 
 // ReadSeat reads seat.json. It returns the zero value if the file is missing, and
 // an error if it is corrupt.
@@ -53,7 +53,7 @@ type Heard struct {
 	Sum     string          `json:"sum"`
 }
 
-func (h *Heard) meta() (*int, int, *string) { return &h.Format, 1, &h.Sum }
+func (h *Heard) envelopeFields() (*int, int, *string) { return &h.Format, 1, &h.Sum }
 
 // ReadHeard reads heard.json. It returns the zero value if the file is missing, and
 // an error if it is corrupt.

@@ -35,7 +35,7 @@ type Starts struct {
 	Sum     string `json:"sum"`
 }
 
-func (s *Starts) meta() (*int, int, *string) { return &s.Format, 1, &s.Sum }
+func (s *Starts) envelopeFields() (*int, int, *string) { return &s.Format, 1, &s.Sum }
 
 // ReadStarts reads starts.json. It returns the zero value if the file is missing,
 // and an error if it is corrupt.

@@ -57,9 +57,9 @@ func IsFull(err error) bool {
 func IsCause(err error) bool {
 	var failed *logstore.WriteError
 	var stalled *logstore.StallError
-	var audited *audit.WriteError
+	var auditErr *audit.WriteError
 	var lost *datadir.LostError
-	return IsFull(err) || errors.As(err, &lost) || errors.As(err, &audited) || errors.As(err, &failed) || errors.As(err, &stalled)
+	return IsFull(err) || errors.As(err, &lost) || errors.As(err, &auditErr) || errors.As(err, &failed) || errors.As(err, &stalled)
 }
 
 // Disk is a directory on a file system that must keep some space free.

@@ -53,8 +53,8 @@ type Config struct {
 type Room struct {
 	Config
 	spaceErr atomic.Pointer[Error] // nil while there is enough space
-	// spaceElsewhere means that another voter has free space, so commands may wait
-	// for the leadership transfer.
+	// spaceElsewhere is set if another voter has free space. Commands can then wait for leadership to
+	// move there, instead of failing.
 	spaceElsewhere atomic.Bool
 	// space is the result of the last poll, or nil if that failed.
 	space atomic.Pointer[Space]
@@ -77,7 +77,7 @@ func NewRoom(c Config) *Room { return &Room{Config: c} }
 
 // Lack returns the reason why this node may not propose commands, or nil if it may.
 // elsewhere reports whether another voter has free space.
-func (r *Room) Lack() (elsewhere bool, spaceErr error) {
+func (r *Room) Lack() (otherHasSpace bool, spaceErr error) {
 	if spaceErr := r.spaceErr.Load(); spaceErr != nil {
 		return r.spaceElsewhere.Load(), spaceErr
 	}

@@ -122,7 +122,7 @@ func (f *Feed) After(index uint64) (Page, error) {
 		}
 		return 1
 	})
-	// Leave entries that are beyond reached, or do not fit, for a later page.
+	// The page ends at reached, or after maxPageEntries entries.
 	end := first
 	for end < len(f.entries) && end < first+maxPageEntries && f.entries[end].Index <= f.reached {
 		end++
@@ -154,11 +154,11 @@ func (f *Feed) Changed(index uint64, requestID tree.UUID) *tree.Touched {
 		e = f.entries[i]
 	}
 	f.mu.RUnlock()
-	newEntry, err := fsm.DecodeEntry(e.Data)
+	decoded, err := fsm.DecodeEntry(e.Data)
 	if !found || err != nil {
 		return nil
 	}
-	for i, command := range newEntry.Commands {
+	for i, command := range decoded.Commands {
 		cmd, err := fsm.DecodeCommand(command)
 		if err == nil && cmd.RequestID == requestID && i < len(e.Results) {
 			return e.Results[i].Touched

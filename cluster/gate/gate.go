@@ -101,8 +101,8 @@ func (g *Gate) Reach(level int) {
 		return
 	}
 	g.reached.Store(int64(level))
-	// Persist the level, because log compaction may remove the entry. The write is asynchronous: if it
-	// is lost, the node just queries the members again.
+	// Save the level, because log compaction may remove the entry that raised it. The write is
+	// asynchronous: if it is lost, the node just queries the members again.
 	record := datadir.Level{ClusterID: g.Owner.ClusterID(), Level: level}
 	g.saving.Go(func() {
 		g.saveMu.Lock()
@@ -169,9 +169,9 @@ func (g *Gate) raise(level int, entry func(tree.Time) []byte, done chan<- struct
 	}
 }
 
-// targetLevels lists the levels that a leader raises the log to on its own, highest first. The second
-// enables version 3 of the state machine's rules, so that a cluster uses those even while some member
-// supports nothing newer.
+// targetLevels lists the levels that a leader tries to raise the log to, highest first. The second is
+// a fallback: it enables version 3 of the state machine's rules even if some member does not support
+// the newest level.
 var targetLevels = [...]int{fsm.Level, fsm.LevelCordons}
 
 // KeepNewest raises the log to this version's level as soon as every member supports it, so that the

@@ -12,8 +12,8 @@ type leaseClock struct {
 	lastTick time.Time // with a monotonic reading
 }
 
-// now returns the clock's time between ticks. It may be later than what the next tick returns, which
-// only makes a renewal last longer.
+// now returns the current time on this clock without advancing it. It may exceed the result of the
+// next tick, which is harmless: a renewal then lasts slightly longer.
 func (c *leaseClock) now() time.Duration {
 	return c.elapsed + min(time.Since(c.lastTick), maxClockStep)
 }

@@ -114,7 +114,7 @@ func (k *Keeper) Keep(ctx context.Context) {
 		return
 	}
 	k.term = t
-	k.scan(ctx, t) // starts all leases
+	k.scan(ctx, t) // the first scan starts the timers of all leases
 	k.unlock()
 	tick := time.NewTicker(scanInterval)
 	defer tick.Stop()

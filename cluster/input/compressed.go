@@ -12,7 +12,7 @@ func CompressedBy(text []byte) string {
 			return tool
 		}
 	}
-	if len(text) > 10 && string(text[:3]) == "BZh" && string(text[4:10]) == "1AY&SY" { // "BZh" alone could start a password
+	if len(text) > 10 && string(text[:3]) == "BZh" && string(text[4:10]) == "1AY&SY" { // check more than "BZh", with which a password could start
 		return "bunzip2"
 	}
 	return ""

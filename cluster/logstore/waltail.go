@@ -108,7 +108,7 @@ func laterEntry(b []byte, last uint64) uint64 {
 // is corrupt, known is false and end is where the readable frames stop.
 func endOfLog(b []byte, base, last uint64) (end int, known bool) {
 	at := min(segmentHeaderLen, len(b))
-	known = base > last // the segment has no entries of the log yet
+	known = base > last // true if the segment starts after the log's last entry
 	for at+frameHeaderLen <= len(b) {
 		e, ok := entryAt(b[at:])
 		switch {

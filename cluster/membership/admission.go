@@ -33,9 +33,8 @@ func (m *Membership) authorizeJoin(ctx context.Context, j joinRequest) *peer.Err
 	return &peer.Error{Code: peer.CodeRefused, Message: "node " + caller + " may not ask for node " + peer.NodeOf(j.RaftID) + " to join"}
 }
 
-// authorizePledge rejects a pledge request that names a node other than the caller,
-// or whose caller does not have a lower ID than this node and so cannot be the one
-// to bootstrap.
+// authorizePledge rejects a pledge request that names a node other than the caller. It also rejects a
+// caller whose ID is not lower than this node's, because the lowest ID bootstraps.
 func (m *Membership) authorizePledge(ctx context.Context, p pledgeRequest) *peer.Error {
 	caller, ok := peer.Name(ctx)
 	if !ok {

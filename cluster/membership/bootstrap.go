@@ -256,7 +256,8 @@ func (m *Membership) bootstrap(ctx context.Context, group []peer.Hello) error {
 // in the configuration, because the node was restarted with a new address.
 func (m *Membership) Announce() {
 	select {
-	case <-m.Roster.Seated(): // a copy of this node's directory must not redirect the address to itself
+	// Wait for clearance, so that a node on a copied directory cannot take over the member's address.
+	case <-m.Roster.Seated():
 	case <-m.Replica.Stopped():
 		return
 	}

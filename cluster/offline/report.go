@@ -261,9 +261,9 @@ func (d *Directory) validSnapshotAt(index uint64) *directorySnapshot {
 	return nil
 }
 
-// compareCheckpoints reports the first checkpoint that does not match the replayed
-// state, provided that the last one does not. It uses a binary search, because each
-// digest walks the whole state.
+// compareCheckpoints checks the last checkpoint against the replayed state and, if they differ,
+// reports the first checkpoint that does. It uses a binary search, because each digest walks the whole
+// state.
 func (d *Directory) compareCheckpoints(r *DirectoryReport, marked map[uint64]*fsm.View) {
 	var known []*DirectoryCheckpoint
 	for i := range r.Checkpoints {

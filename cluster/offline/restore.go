@@ -35,7 +35,7 @@ func RaiseSince(taken, now time.Time) fsm.Raise {
 	return RaiseBy(RaiseLeast + RaisePerSecond*uint64(seconds))
 }
 
-// RaiseBy returns the raise that increases generations by the given amount.
+// RaiseBy returns the fsm.Raise that increases generations by the given amount.
 func RaiseBy(generations uint64) fsm.Raise {
 	return fsm.Raise{Generations: generations, Index: RaiseIndexFactor * generations}
 }

@@ -27,17 +27,17 @@ type Answerer struct {
 	Name string
 }
 
-type answererKey struct{}
+type responderKey struct{}
 
 // WithAnswerer returns a context that carries a, for one Network.Call or several
 // sequential ones.
 func WithAnswerer(ctx context.Context, a *Answerer) context.Context {
-	return context.WithValue(ctx, answererKey{}, a)
+	return context.WithValue(ctx, responderKey{}, a)
 }
 
 // AnswererOf returns the Answerer stored by WithAnswerer, or nil.
 func AnswererOf(ctx context.Context) *Answerer {
-	a, _ := ctx.Value(answererKey{}).(*Answerer)
+	a, _ := ctx.Value(responderKey{}).(*Answerer)
 	return a
 }
 

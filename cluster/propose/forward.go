@@ -46,7 +46,7 @@ func (pr *Proposer) forward(batch []*proposal, release func()) {
 		start := time.Now()
 		resp, err := pr.Call(ctx, leader, format.verb(), encodeForward(batch, format))
 		end := time.Now()
-		release() // before delivering results, which triggers the clients' next commands
+		release() // do this first: delivering the results triggers the clients' next commands
 		pr.Observe(event.Event{Kind: event.Forward, Took: end.Sub(start), Count: len(batch), Err: err})
 		if err != nil {
 			pr.leaderLevel.Store(nil) // the leader may restart with another version

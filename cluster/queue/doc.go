@@ -1,4 +1,6 @@
-// Package queue decides whose turn it is among claims that wait for room.
+// Package queue schedules claims that wait for free resources. It exposes the scheduler of a node's
+// wait queue to callers that drive one themselves; a node uses only its types. A Queue has no
+// goroutine, no clock and no lock.
 //
 // It exposes the scheduler of a node's wait queue to callers that drive one themselves; a node
 // uses only its types. A Queue has no goroutine, no clock and no lock.

@@ -14,9 +14,9 @@ const (
 	Max = waitqueue.MaxPerProject
 	// AskAgain is the longest time for which one request of a waiting client stays open.
 	AskAgain = waitqueue.PollTimeout
-	// ForgetAfter is how long the place of a client is kept after its last request.
+	// ForgetAfter is how long a client keeps its position after its last request.
 	ForgetAfter = waitqueue.ExpireAfter
-	// GatherFor is how long a new queue serves nobody, so that clients can return to their places.
+	// GatherFor is how long a new queue waits for clients to reconnect before it serves any claim.
 	GatherFor = waitqueue.RebuildFor
 )
 
@@ -27,13 +27,13 @@ var ErrFull = errors.New("as many claims are waiting as may")
 type Claim interface {
 	// Choice returns what the claim requests.
 	Choice() *candidates.Choice
-	// On places the claim on a state, and returns the state with it. The rejection has
-	// CodeCapacityExceeded if there is no room, and CodeLimitExceeded if the project holds too
+	// On applies the claim to a state, and returns the new state. The rejection has
+	// CodeCapacityExceeded if the claim does not fit, and CodeLimitExceeded if the project holds too
 	// much. Any other rejection is final, as is an error.
 	On(s *tree.State) (next *tree.State, refused *tree.Error, err error)
 }
 
-// Place is one client's place in a Queue.
+// Place is one client's entry in a Queue.
 type Place struct {
 	Ticket
 	entry    *waitqueue.Entry
@@ -42,7 +42,7 @@ type Place struct {
 	lastSeen time.Time
 }
 
-// Busy reports whether the place's choice is proposed and has no result yet.
+// Busy reports whether Serve has returned the entry's claim, and Landed has not been called yet.
 func (p *Place) Busy() bool { return p.entry != nil && p.entry.Skip }
 
 // Queue is the queue of one leader.
@@ -53,19 +53,19 @@ type Queue struct {
 	byEntry    map[*waitqueue.Entry]*Place
 }
 
-// New returns the queue of a leader whose term starts now. The function ends reports whether a
+// New returns the queue of a leader whose term starts now. The function expires reports whether a
 // consumer's claim ends by itself.
-func New(now time.Time, ends func(s *tree.State, consumer tree.UUID) bool) *Queue {
+func New(now time.Time, expires func(s *tree.State, consumer tree.UUID) bool) *Queue {
 	q := &Queue{start: now, now: now, byTicket: map[Ticket]*Place{}, byEntry: map[*waitqueue.Entry]*Place{}}
-	q.scheduler = waitqueue.NewScheduler(func() time.Time { return q.now }, ends)
+	q.scheduler = waitqueue.NewScheduler(func() time.Time { return q.now }, expires)
 	return q
 }
 
 // Len returns the number of waiting claims.
 func (q *Queue) Len() int { return len(q.byTicket) }
 
-// Join gives a client the place of its ticket, which it may have had before. The client is
-// present until Leave.
+// Join adds a client at its ticket's position, or returns its existing entry. The client counts as
+// connected until Leave.
 func (q *Queue) Join(t Ticket, c Claim, now time.Time) (*Place, error) {
 	q.now = now
 	p, claim := q.byTicket[t], waitqueue.NewClaim(c.Choice())
@@ -89,7 +89,7 @@ func (q *Queue) Join(t Ticket, c Claim, now time.Time) (*Place, error) {
 // Leave records that a client's request has ended. The place is kept for ForgetAfter.
 func (q *Queue) Leave(p *Place, now time.Time) { p.present, p.lastSeen = false, now }
 
-// Remove gives up a place.
+// Remove takes an entry out of the queue.
 func (q *Queue) Remove(p *Place) {
 	if q.byTicket[p.Ticket] == p {
 		q.scheduler.Remove(p.entry)
@@ -106,17 +106,18 @@ func (q *Queue) expire() {
 	}
 }
 
-// Landed records that a choice which Serve returned has its result. The claim keeps its place
-// until Remove.
+// Landed records that a claim returned by Serve is no longer in flight. It stays in the queue until
+// Remove.
 func (q *Queue) Landed(p *Place) { p.entry.Skip = false }
 
-// Waiting returns what a place waits for.
+// Waiting returns why an entry's claim is still waiting.
 func (q *Queue) Waiting(p *Place) Waiting {
 	w := q.scheduler.Status(p.entry)
 	return Waiting{Ticket: w.Ticket, Ahead: w.Ahead, Cause: Cause(w.Cause), Machine: w.Machine, Limit: w.Limit}
 }
 
-// Turn is a claim to propose, with the choice of its last On, or to reject.
+// Turn is a decision of Serve: either to propose a claim, with the providers that its last call of On
+// chose, or to reject it.
 type Turn struct {
 	*Place
 	Refused *tree.Error
@@ -136,7 +137,7 @@ func (q *Queue) Serve(s *tree.State, at tree.Time, now time.Time) []Turn {
 	return h.turns
 }
 
-// handler collects the turns of one round.
+// handler implements waitqueue.Handler by collecting a round's decisions as Turns.
 type handler struct {
 	places map[*waitqueue.Entry]*Place
 	turns  []Turn

@@ -7,11 +7,11 @@ import (
 
 // These types are not aliases of the scheduler's, because released types must stay in their package.
 
-// Ticket is a place in the queue. The earlier ticket is served first.
+// Ticket is a position in the queue. The earlier ticket is served first.
 type Ticket struct {
 	// Since is the cluster's time when the client arrived.
 	Since tree.Time
-	// ID distinguishes the tickets of one moment.
+	// ID distinguishes tickets with the same Since.
 	ID tree.UUID
 }
 

@@ -34,13 +34,13 @@ type peerMux struct {
 
 // peerLayer is the stream layer of one peer's inbound transport.
 type peerLayer struct {
-	mux         *peerMux
-	name        string
-	fakeNetwork int // open streams; guarded by mux.mu
-	incoming    chan net.Conn
-	done        chan struct{}
-	closeOnce   sync.Once
-	inner       *raft.NetworkTransport
+	mux       *peerMux
+	name      string
+	streams   int // open streams; guarded by mux.mu
+	incoming  chan net.Conn
+	done      chan struct{}
+	closeOnce sync.Once
+	inner     *raft.NetworkTransport
 }
 
 func newPeerMux(layer raft.StreamLayer, timeout time.Duration, log hclog.Logger) *peerMux {
@@ -82,7 +82,7 @@ func (a *peerMux) acquire(name string) *peerLayer {
 		a.peers[name] = p
 		go p.forward()
 	}
-	p.fakeNetwork++
+	p.streams++
 	return p
 }
 
@@ -90,8 +90,8 @@ func (a *peerMux) acquire(name string) *peerLayer {
 // one.
 func (p *peerLayer) release() {
 	p.mux.mu.Lock()
-	p.fakeNetwork--
-	last := p.fakeNetwork == 0
+	p.streams--
+	last := p.streams == 0
 	if last {
 		delete(p.mux.peers, p.name)
 	}

@@ -22,11 +22,11 @@ func EndWith[F raft.Future](future F, end chan struct{}) F {
 	return future
 }
 
-// setShutdownCh sets the future's shutdown channel. It returns false if the future
-// has no such field, unless it was created already completed.
+// setShutdownCh sets the future's shutdown channel. It returns false if a future that may still be
+// pending has no such field.
 func setShutdownCh(future raft.Future, end chan struct{}) bool {
 	v := reflect.ValueOf(future)
-	if v.Kind() != reflect.Pointer { // errorFuture
+	if v.Kind() != reflect.Pointer { // raft's errorFuture, which is already complete
 		return true
 	}
 	field := v.Elem().FieldByName("ShutdownCh")

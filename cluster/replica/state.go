@@ -151,7 +151,8 @@ func (r *Replica) Remembers(c *witness.Claim) (err error) {
 	if r.snapshots.Newest().Index <= c.LastIndex {
 		return nil
 	}
-	snapshots, err := r.snapshots.List() // reads the disk, so only if a snapshot is ahead of the log
+	// This reads the disk, so it is reached only if a snapshot is ahead of the log.
+	snapshots, err := r.snapshots.List()
 	if err == nil && len(snapshots) > 0 && snapshots[0].Index > c.LastIndex {
 		c.LastIndex, c.LastTerm = snapshots[0].Index, snapshots[0].Term
 	}

@@ -222,7 +222,7 @@ func (r *Roster) requestClearance() (state string, err error) {
 	why := "its directory was copied or put back since it ran last (" + strings.Join(r.clearance.copiedFiles, ", ") + ")"
 	// This server counts as a suspect too.
 	if t.voters-t.suspects-1 > t.voters/2 {
-		if err := r.checkDispensable(servers); err != nil {
+		if err := r.checkClusterSurvivesWithoutSelf(servers); err != nil {
 			return why + "; it waits for a majority of the others to have a leader, to be filled by that: " + err.Error(), nil
 		}
 		return "", &datadir.DamageError{Path: r.DataDir, Reason: why + ", and may lack what it confirmed", Forgotten: true}
@@ -234,9 +234,9 @@ func (r *Roster) requestClearance() (state string, err error) {
 	return "", nil
 }
 
-// checkDispensable returns nil if the leader, queried through any other member,
+// checkClusterSurvivesWithoutSelf returns nil if the leader, queried through any other member,
 // confirms that the cluster can continue without this server.
-func (r *Roster) checkDispensable(servers []raft.Server) error {
+func (r *Roster) checkClusterSurvivesWithoutSelf(servers []raft.Server) error {
 	err := error(errs.New(errs.NoLeader, nil, "no other member answers"))
 	for _, s := range servers {
 		if r.IsSelf(s) {

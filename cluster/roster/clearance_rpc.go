@@ -78,7 +78,7 @@ func (r *Roster) reportToVoters(ctx context.Context, servers []raft.Server, c wi
 		case s.Suffrage != raft.Voter || r.IsSelf(s):
 		case a == nil:
 			name := peer.NodeOf(string(s.ID))
-			if strings.Contains(failures[i].Error(), "certificate") { // it may be running with its data intact
+			if strings.Contains(failures[i].Error(), "certificate") { // name the cause: the node may be up, with intact data
 				name += " (a certificate is not taken)"
 			}
 			t.unreachable = append(t.unreachable, name)

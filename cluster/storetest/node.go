@@ -228,7 +228,7 @@ const (
 	queuePollInterval = 5 * time.Millisecond
 )
 
-// apply executes c, and its note in the same entry. The caller must hold n.mu.
+// apply executes c. If note returns a command, it goes into the same entry. The caller must hold n.mu.
 func (n *Node) apply(c fsm.Command, origin *fsm.Origin, note func([]byte) []byte) (fsm.Result, error) {
 	command, err := c.Encode()
 	if err != nil {

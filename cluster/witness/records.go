@@ -59,7 +59,7 @@ func (r *Records) Tell(c Claim) (*Forgotten, error) {
 		return nil, nil
 	}
 	err := r.save()
-	if err != nil { // undo, so that a retry saves the start
+	if err != nil { // restore the old record, so that a retry saves again
 		delete(r.known, c.Server)
 		if ok {
 			r.known[c.Server] = known

@@ -1,12 +1,12 @@
-// Command treenode is the store's one binary: the server, the agent that
-// publishes a host, and the tools that look at and change the tree.
+// Command treenode is the project's only binary. It contains the server, the agent that publishes a
+// host's hardware, and the command-line client.
 package main
 
 import (
 	"os"
 
 	"github.com/treenode/treenode/cmd/treenode/internal/cli"
-	_ "github.com/treenode/treenode/cmd/treenode/internal/timerslack" // nodes sleep longer
+	_ "github.com/treenode/treenode/cmd/treenode/internal/timerslack" // raises a node's timer slack
 )
 
 func main() { os.Exit(cli.Main(os.Args[1:], os.Stdin, os.Stdout, os.Stderr)) }

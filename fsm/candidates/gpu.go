@@ -92,7 +92,7 @@ type gpuPlan struct {
 	GPUs
 	state   *tree.State
 	class   int32  // index in plan.classes
-	number  uint32 // of the class
+	number  uint32 // the resource class's number
 	wanted  int64  // by all groups
 	traits  []gpuTrait
 	filters []*gpuFilter

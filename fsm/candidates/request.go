@@ -82,7 +82,7 @@ type Order uint8
 // The orders.
 const (
 	DepthFirst   Order = iota // all of one tree, then those of the next
-	BreadthFirst              // one of each tree, then the second of each
+	BreadthFirst              // every tree's first candidate, then every tree's second
 )
 
 // Group is a set of resources that one provider must supply, or several providers

@@ -11,7 +11,7 @@ import (
 // The resource classes.
 const (
 	Class       = "PGPU"            // a card, a MIG instance or a partition
-	RecordClass = "CUSTOM_GPU_INFO" // of the named device that Facts.Record returns
+	RecordClass = "CUSTOM_GPU_INFO" // the class of the device that Facts.Record returns
 )
 
 // The traits, and the prefixes of those that carry a value.
@@ -60,7 +60,7 @@ type Facts struct {
 	// Unusable is why programs on the host cannot use the GPU; empty if they can.
 	Unusable string
 
-	// statedGiB is the nominal memory of a provider that has the trait but no record.
+	// statedGiB is the nominal memory from the trait. It is used if the provider has no record.
 	statedGiB int64
 }
 

@@ -47,22 +47,22 @@ func (f Facts) NominalGiB() int64 {
 	return nominalGiB(f.Model, f.MemoryMiB)
 }
 
-// eccSizesGiB are the sizes of cards that may set a sixteenth aside for ECC.
+// eccSizesGiB are the nominal sizes of cards on which ECC may take up 1/16 of the memory.
 var eccSizesGiB = []int64{4, 6, 8, 12, 16, 20, 24, 32, 48}
 
-// nominalGiB undoes what drivers subtract. No single percentage can: a T4 reports
-// 94% of its 16 GiB, but an H100 that reports 98% of 81 GiB has only 80.
+// nominalGiB derives the advertised size from the smaller size that the driver reports. A fixed
+// tolerance would not work: a T4 reports 94% of its 16 GiB, but an 80 GiB H100 reports 98% of 81 GiB.
 func nominalGiB(model string, mib int64) int64 {
 	if mib <= 0 {
 		return 0
 	}
-	for _, word := range slices.Backward(Words(model)) { // a MIG profile comes last
+	for _, word := range slices.Backward(Words(model)) { // last word first, so that a MIG profile's size wins
 		if size := parseSize(word) * 1024; mib*100 >= size*85 && mib*100 <= size*101 {
 			return size / 1024
 		}
 	}
 	for _, gib := range eccSizesGiB {
-		if size := gib * 1024; mib*12 > size*11 && mib*1000 <= size*940 { // 11 of 12 GiB is a size of its own
+		if size := gib * 1024; mib*12 > size*11 && mib*1000 <= size*940 { // exactly 11 GiB is a real size, not 12 with ECC
 			return gib
 		}
 	}

@@ -78,7 +78,7 @@ func (c *call) nothingFitsError(view *fsm.View, choice *candidates.Choice, noRoo
 	}
 	apiErr.Explanation.State = stateOf(view)
 	if noRoom.Request.Below != choice.Request.Below {
-		apiErr.Explanation.Elsewhere = 0 // the caller did not ask for that subtree
+		apiErr.Explanation.Elsewhere = 0 // the server added that restriction, not the caller
 	}
 	return apiErr
 }

@@ -56,7 +56,8 @@ func (c *call) mutate(t wire.Txn, rewriteField func(*wire.Error) *wire.Error) (r
 		if err := c.requireOwnClaimsSupport(); err != nil {
 			return response{}, err
 		}
-		if c.action == policy.WriteOwnClaims { // all members support it, so do not rely on the leader alone
+		if c.action == policy.WriteOwnClaims {
+			// Every member supports the restriction, so add it here and not only on the leader.
 			txn = c.restricted(txn)
 		}
 		if err := c.checkConfusableNames(t); err != nil {

@@ -153,8 +153,8 @@ func (s *peerState) verify(chain []*x509.Certificate, now time.Time) (string, er
 	return "", fmt.Errorf("certificate %s of node %q is revoked", leaf.SerialNumber, id)
 }
 
-// chainExpiry returns when the longest-lived path from the leaf to a CA expires,
-// counting the CA itself.
+// chainExpiry returns the latest expiry among the valid paths from the leaf to a CA. A path expires
+// with its first certificate to expire, including the CA.
 func (s *peerState) chainExpiry(chain []*x509.Certificate) (end time.Time) {
 	intermediates := x509.NewCertPool()
 	for _, c := range chain[1:] {

@@ -1,12 +1,13 @@
-// Package openapi holds the description of the native API in OpenAPI 3.1,
-// written by hand in openapi.json.
+// Package openapi holds the OpenAPI 3.1 description of the native API, which is maintained by hand in
+// openapi.json.
 //
-// Tests of package transport/api keep it true: every route, query parameter,
-// schema property and error code is compared with the code, both ways, and
-// every example is read by the code that reads requests.
+// Tests in package transport/api compare every route, query parameter, schema
+// property and error code with the code, in both directions, and pass every
+// example through the request decoder.
 //
 // # Known limits
 //
-// What a schema cannot say stays in the descriptions: which texts are UUIDs or
-// names, and that a created provider's UUID follows from the request id.
+// Some rules appear only in the descriptions, because a schema cannot express
+// them: which strings are UUIDs or names, and that a new provider's UUID is
+// derived from the request ID.
 package openapi

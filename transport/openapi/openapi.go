@@ -15,7 +15,7 @@ func Document() []byte { return document }
 func Handler() http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		w.Header().Set("Content-Type", "application/json")
-		// An error here means that the caller has gone.
+		// An error here means that the client has disconnected.
 		_, _ = w.Write(document)
 	})
 }

@@ -24,8 +24,8 @@ type stream struct {
 	err           *apiError // the error to send instead of the response
 }
 
-// newStream starts a response. holds is the number of bytes that the caller retains
-// in addition to a chunk.
+// newStream starts a response. reservedBytes is the memory that the caller retains in addition to a
+// chunk.
 func (c *call) newStream(reservedBytes int) *stream {
 	if c.config.CompressFrom > 0 {
 		reservedBytes += gzipWriterBytes

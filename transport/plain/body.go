@@ -61,12 +61,12 @@ func (b *body) discard() bool {
 // disconnectWatch detects a client that disconnects during a slow request. Fast
 // requests need no extra goroutine.
 type disconnectWatch struct {
-	mu     sync.Mutex
-	cancel context.CancelFunc // cancels the current request once it has fully arrived; otherwise nil
-	serial int                // number of that request
-	seen   int                // serial at the previous poll
-	done   chan struct{}      // closed when the reading goroutine exits; nil if there is none
-	next   []byte             // the start of the next request, if the goroutine read that instead of EOF
+	mu           sync.Mutex
+	cancel       context.CancelFunc // cancels the current request once it has fully arrived; otherwise nil
+	serial       int                // number of that request
+	polledSerial int                // serial at the previous poll
+	done         chan struct{}      // closed when the reading goroutine exits; nil if there is none
+	next         []byte             // the start of the next request, if the goroutine read that instead of EOF
 }
 
 // arm is called once a request has fully arrived.
@@ -84,8 +84,8 @@ func (w *disconnectWatch) poll(c *conn) {
 	defer w.mu.Unlock()
 	switch {
 	case w.cancel == nil || w.done != nil:
-	case w.seen != w.serial:
-		w.seen = w.serial
+	case w.polledSerial != w.serial:
+		w.polledSerial = w.serial
 	default:
 		w.done = make(chan struct{})
 		go w.read(c, w.cancel, w.done)

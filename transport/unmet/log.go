@@ -35,13 +35,13 @@ type pendingQuery struct {
 	query   *wire.UnmetQuestion
 	state   *tree.State
 	request *candidates.Request
-	done    func(emptied string)
+	done    func(blockingKind string)
 }
 
 // Add records a query that had no candidates, and explains it in the background. It
 // calls done with the kind of the condition that eliminated the last tree, or with
 // "unexplained" if too many queries are pending or the explanation fails.
-func (l *Log) Add(q wire.UnmetQuestion, s *tree.State, r *candidates.Request, done func(emptied string)) {
+func (l *Log) Add(q wire.UnmetQuestion, s *tree.State, r *candidates.Request, done func(blockingKind string)) {
 	q.Query = q.Query[:min(len(q.Query), maxQueryBytes)]
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -44,7 +44,7 @@ type HoursSum struct {
 type HoursGap struct {
 	From time.Time `json:"from"`
 	To   time.Time `json:"to"`
-	// Truncated means that one change was too large to be recorded in full, on every node. Otherwise
-	// another node may have the missing changes.
+	// Truncated means that the gap is one change that was too large to record, so every node has the
+	// same gap. Otherwise another node may have the missing changes.
 	Truncated bool `json:"truncated,omitempty"`
 }

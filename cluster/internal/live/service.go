@@ -82,7 +82,7 @@ func (s *Service) Do(ctx context.Context, req Request) (Response, error) {
 	}
 	if err != nil {
 		e := retry.CallError(err)
-		if e.Code == errs.OutcomeUnknown && req.Cancel == nil { // all else is safe to repeat
+		if e.Code == errs.OutcomeUnknown && req.Cancel == nil { // only a cancellation is unsafe to retry
 			e.Code = errs.NoLeader
 		}
 		return Response{}, e
@@ -137,6 +137,6 @@ func (s *Service) HandlePeer(ctx context.Context, body []byte) ([]byte, error) {
 		if err != nil || len(body) <= peer.CallBytesMax || len(resp.Queue) == 0 {
 			return body, err
 		}
-		resp.Queue = resp.Queue[:len(resp.Queue)/2] // Waiting still counts the rest
+		resp.Queue = resp.Queue[:len(resp.Queue)/2] // resp.Waiting still includes the dropped items
 	}
 }

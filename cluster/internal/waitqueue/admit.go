@@ -41,8 +41,8 @@ func (q *Queue) Admit(ctx context.Context, txn tree.Txn) (*tree.Error, error) {
 	}
 }
 
-// Rebuilt returns errs.Busy while the reservations are unknown, because the clients of an earlier
-// leader may still be on their way back.
+// Rebuilt returns errs.Busy while the reservations are unknown, because the clients of the previous
+// leader may not have reconnected yet.
 func (q *Queue) Rebuilt() error {
 	if q.rebuilding() {
 		return errs.New(errs.Busy, nil, "the new leader does not know yet what is reserved for waiting claims")
@@ -63,7 +63,8 @@ func admit(base, reserved *tree.State, at tree.Time, txn tree.Txn) *tree.Error {
 	if rejected := rejectionOf(base, at, txn); rejected != nil {
 		return rejected
 	}
-	// The preconditions hold, and those about generations would fail on a hypothetical state.
+	// Omit the preconditions. They hold on base, and those about generations would fail on a
+	// hypothetical state.
 	rejected := rejectionOf(reserved, at, tree.Txn{Ops: txn.Ops})
 	if rejected == nil || rejected.Code != tree.CodeCapacityExceeded {
 		return rejected

@@ -16,9 +16,9 @@ const consumerBytes = 256
 type Claim struct {
 	choice        *candidates.Choice
 	project, user string
-	// shape is equal for claims that fit, or do not fit, on the same states.
+	// shape is a hash of what the claim requests. Claims with the same shape fit on the same states.
 	shape   [sha256.Size]byte
-	amounts []candidates.Resource // of all consumers together, each class once
+	amounts []candidates.Resource // totals over all consumers, one per class
 	size    int                   // approximate memory in bytes
 }
 
@@ -62,7 +62,7 @@ func (c *Claim) competes(o *Claim) bool {
 	})
 }
 
-// search returns the claim's choice with at most planSteps of work.
+// search returns a copy of the claim's choice whose search is limited to planSteps.
 func (c *Claim) search() *candidates.Choice {
 	choice := *c.choice
 	choice.Request.MaxSteps = planSteps

@@ -25,7 +25,8 @@ func (r *round) neverFits(e *Entry) (never bool) {
 	return never
 }
 
-// feasible tries the cheap tests first. In doubt it returns true.
+// feasible reports whether c could fit on idle machines. It tries the cheap tests first, and returns
+// true if in doubt.
 func feasible(s *tree.State, at tree.Time, c *Claim) bool {
 	for _, res := range c.amounts {
 		if !hasCapacity(s, res) {
@@ -33,7 +34,7 @@ func feasible(s *tree.State, at tree.Time, c *Claim) bool {
 		}
 	}
 	choice := c.search()
-	choice.Request.Avoid = nil // such providers come back into service
+	choice.Request.Avoid = nil // avoided providers become usable again
 	if choice.Request.Rules != candidates.PerClass {
 		e, err := candidates.Explain(s, &choice.Request)
 		if err != nil || e.GaveUp {

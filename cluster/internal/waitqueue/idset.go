@@ -3,7 +3,7 @@ package waitqueue
 import "github.com/treenode/treenode/fsm/tree"
 
 const (
-	// idSetPeriod, in microseconds, and maxIDsPerPeriod end a generation of an idSet.
+	// An idSet starts a new generation after idSetPeriod microseconds or maxIDsPerPeriod ids.
 	idSetPeriod     tree.Time = 60e6
 	maxIDsPerPeriod           = 1 << 18
 )
@@ -11,8 +11,8 @@ const (
 // An idSet remembers recently added ids, in two generations.
 type idSet struct {
 	current, previous map[tree.UUID]struct{}
-	started           tree.Time // of current
-	// horizon is the time since which no id has been forgotten.
+	started           tree.Time // when the current generation began
+	// horizon is the time from which the set is complete: older ids may have been forgotten.
 	horizon tree.Time
 }
 

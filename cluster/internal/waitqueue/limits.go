@@ -17,15 +17,14 @@ const (
 	PollTimeout = 5 * time.Second
 	// ExpireAfter is how long a place is kept after the client's last request has ended.
 	ExpireAfter = 10 * time.Second
-	// reconnectGrace is how long room is kept for a client whose request was cut off. The client
-	// was probably interrupted, so the next one should not have to wait for ExpireAfter.
+	// reconnectGrace is how long free resources are held back for a client whose connection broke. The
+	// client was probably interrupted, so the next in line should not wait for ExpireAfter.
 	reconnectGrace = 2 * time.Second
-	// RebuildFor is how long a new leader lets clients return to their places before it serves
-	// the queue.
+	// RebuildFor is how long a new leader waits for clients to reconnect before it serves the queue.
 	RebuildFor = 6 * time.Second
-	// trustFor is how long a new leader accepts the arrival times of tickets that it did not
+	// ticketTrustPeriod is how long a new leader accepts the arrival times in tickets that it did not
 	// issue. It covers the time that the Go client takes to give up on a frozen leader.
-	trustFor = 12 * time.Second
+	ticketTrustPeriod = 12 * time.Second
 
 	// quickSteps limits a search that may run in every round, to about 10 ms.
 	quickSteps = 200_000

@@ -13,8 +13,8 @@ import (
 )
 
 const (
-	// cancellationTTL is how long the queue rejects the tickets of a canceled claim. It is far
-	// longer than a client stays away between two requests.
+	// cancellationTTL is how long the queue rejects the tickets of a canceled claim. It is far longer
+	// than the pause between two requests of a client.
 	cancellationTTL = 2 * time.Minute
 	// maxCancellations limits the tickets that the queue remembers for that time.
 	maxCancellations = 4 * MaxTotal
@@ -101,7 +101,7 @@ func (q *Queue) List(ctx context.Context, owner Owner, limit int) (items []Item,
 type Cancellation struct {
 	// ID is the claim's Item.ID.
 	ID string `json:"ID"`
-	// By is the caller, whom the waiting client is told of.
+	// By is the user who cancels. It is reported to the waiting client.
 	By string `json:"By"`
 	// OwnOnly forbids canceling a claim whose user is not By.
 	OwnOnly bool `json:"OwnOnly"`

@@ -39,29 +39,30 @@ type Queue struct {
 	// The remaining fields belong to the goroutine of Run.
 	scheduler  *Scheduler
 	waiters    map[*Entry]*waiter
-	byTicket   map[tree.UUID]*waiter // by the id of the issued ticket, and by waiter.origin
+	byTicket   map[tree.UUID]*waiter // keyed by both the issued ticket's id and waiter.origin
 	byRequest  map[tree.UUID]*waiter // by the id of the open request
 	proposed   []*waiter             // in the order of their proposals
 	due        []*call               // timed out, and waiting for their first round
 	admissions []admission           // waiting for the next round
-	// spent holds the request ids that got a Waiting response, and served tickets.
+	// spent holds the ids that must not lead to another claim: those of requests that got a Waiting
+	// response, and those of tickets that were served.
 	spent idSet
 	// canceled holds the tickets of recently canceled claims, by their id.
 	canceled map[tree.UUID]canceledTicket
 
 	start       time.Time
 	startedAt   tree.Time
-	firstTerm   bool // no earlier leader can have had a queue
+	firstTerm   bool // this is the cluster's first term, so there is no queue to rebuild
 	lastArrival tree.Time
 
-	dirty    bool // a round may decide something
+	dirty    bool // something has changed since the last round
 	rounds   uint64
 	throttle throttle
 	watching bool   // a goroutine waits for a change of the state
 	watched  uint64 // the index that it waits for
 }
 
-// New returns the queue of a term that starts now. The caller must call Run.
+// New returns an empty queue for a new leader term. The caller must call Run.
 func New(c Config) *Queue {
 	now := c.Now()
 	q := &Queue{
@@ -172,5 +173,6 @@ func (q *Queue) stop() {
 	close(q.stopped)
 }
 
-// rebuilding reports whether clients of an earlier leader may still be on their way.
+// rebuilding reports whether the queue is still waiting for the previous leader's clients to
+// reconnect.
 func (q *Queue) rebuilding() bool { return !q.firstTerm && time.Since(q.start) < RebuildFor }

@@ -12,7 +12,7 @@ import (
 
 // Request is one poll of a waiting client.
 type Request struct {
-	// ID and Fingerprint identify the request. A duplicate has the same of both.
+	// ID and Fingerprint identify the request. A duplicate matches in both.
 	ID          tree.UUID
 	Fingerprint fsm.Question
 	Claim       *Claim
@@ -24,22 +24,22 @@ type Request struct {
 	Last bool
 	// NoWait means that the client does not poll again, whatever the response. It implies Last.
 	NoWait bool
-	// Choose places the claim. It is called on the queue's goroutine.
+	// Choose selects providers for the claim. It is called on the queue's goroutine.
 	Choose func(Input) (Decision, error)
 }
 
-// Input is what a choice is made on.
+// Input is the argument of Request.Choose.
 type Input struct {
-	// View is the leader's applied state, which knows the executed requests.
+	// View is the leader's applied state, including the results of executed requests.
 	View *fsm.View
-	// State is the view's tree with earlier choices and reservations.
+	// State is the view's tree, plus the choices and reservations of earlier entries.
 	State    *tree.State
 	At       tree.Time
 	MaxSteps int // 0 leaves the request's own limit
 	Chooser  *candidates.Chooser
 }
 
-// Decision is the outcome of a choice.
+// Decision is the result of Request.Choose.
 type Decision struct {
 	// Result is set if there is nothing to propose: the request is rejected, or was executed.
 	Result *fsm.Result

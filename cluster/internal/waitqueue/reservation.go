@@ -11,8 +11,9 @@ import (
 	"github.com/treenode/treenode/fsm/tree"
 )
 
-// A reservation is where a claim will fit once the claims in its way have ended. It exists only
-// in the state of a round, where it hides free resources from later entries.
+// A reservation is a set of resources on which a claim will fit once their current claims have ended.
+// It is applied only to a round's hypothetical state, where it hides those resources from later
+// entries.
 type reservation struct {
 	serial  uint64    // higher for each new reservation
 	machine tree.UUID // the first machine that lacked room
@@ -34,8 +35,9 @@ type part struct {
 func (r *round) reserve(e *Entry) {
 	sh := e.group.shape
 	isNew, below := sh.owner != e, e.claim.choice.Request.Below
-	// When an earlier reservation ends, e must get its own before later entries see the room.
-	earlier, wait := r.reserved.near(below), max(replanAfter, 100*sh.planTook)
+	// Replan sooner if the earlier reservations have changed: e must reserve what they freed before
+	// later entries can take it.
+	earlier, wait := r.reserved.competing(below), max(replanAfter, 100*sh.planTook)
 	if earlier != sh.plannedAfter {
 		wait = 10 * sh.planTook
 	}
@@ -66,7 +68,7 @@ func (r *round) reserve(e *Entry) {
 // checksums sums the serial numbers of a round's reservations, to notice when they change.
 type checksums struct {
 	all     uint64
-	byBelow map[tree.UUID]uint64 // by the Below of their claims
+	byBelow map[tree.UUID]uint64 // keyed by the claim's Request.Below
 }
 
 func (c *checksums) add(below tree.UUID, res *reservation) {
@@ -77,19 +79,20 @@ func (c *checksums) add(below tree.UUID, res *reservation) {
 	c.byBelow[below] += res.serial
 }
 
-// near returns the sum of the reservations that may compete with a claim below a provider.
-func (c *checksums) near(below tree.UUID) uint64 {
+// competing returns the checksum of the reservations that may compete with a claim in the subtree of
+// below.
+func (c *checksums) competing(below tree.UUID) uint64 {
 	if below.IsZero() {
 		return c.all
 	}
 	return c.byBelow[below] + c.byBelow[tree.UUID{}]
 }
 
-// plan returns a reservation for a claim that has no room, or nil if the claim would not fit
-// even after all claims that end by themselves have ended. It prefers the machines that lack least.
+// plan returns a reservation for a claim that does not fit now, or nil if it would not fit even after
+// all timed and leased claims have ended. It prefers the machines with the smallest shortfall.
 func (r *round) plan(c *Claim) *reservation {
 	choice := c.search()
-	choice.Request.Prefer = 0 // any place will do, and ranking them is slow
+	choice.Request.Prefer = 0 // any candidate will do, and ranking them is slow
 	_, _, err := candidates.Choose(r.state, r.at, choice)
 	noRoom, ok := errors.AsType[*candidates.NoRoom](err)
 	if !ok {
@@ -143,7 +146,7 @@ func consumersOf(providers []tree.Provider) iter.Seq[tree.UUID] {
 	return maps.Keys(set)
 }
 
-// release returns s without those of the consumers whose claims end by themselves.
+// release returns s with the given consumers released, if their claims are timed or leased.
 func (r *round) release(s *tree.State, consumers iter.Seq[tree.UUID]) *tree.State {
 	const perRelease = 1000 // below the limit of one operation
 	var ending []tree.UUID
@@ -255,7 +258,7 @@ func (r *round) valid(res *reservation) bool {
 	return waits
 }
 
-// willFree reports whether claims that end by themselves hold at least an amount of a provider.
+// willFree reports whether timed and leased claims hold at least the given amount of a provider.
 func (r *round) willFree(p tree.Provider, class string, amount int64) bool {
 	for c := range p.Claims(tree.UUID{}) {
 		if !r.ends(r.state, c.UUID()) {

@@ -9,7 +9,7 @@ import (
 	"github.com/treenode/treenode/fsm/tree"
 )
 
-// Handler makes the choices of one round, and learns its decisions.
+// Handler chooses providers for the entries of one round, and is notified of the round's decisions.
 type Handler interface {
 	// Choose places an entry's claim on a state, and returns the state with that claim. The
 	// rejection has CodeCapacityExceeded if there is no room. If maxSteps is not 0 and the search
@@ -31,7 +31,8 @@ type round struct {
 	state   *tree.State // with the earlier entries' choices and reservations
 	// reserved identifies the reservations in state.
 	reserved checksums
-	// needed is what earlier entries that still wait need of their projects' and users' limits.
+	// needed is how much of each project and user limit is set aside for earlier entries that still
+	// wait.
 	needed map[limitKey]int64
 }
 
@@ -66,8 +67,8 @@ func (s *Scheduler) Round(state *tree.State, at tree.Time, h Handler) *tree.Stat
 	return r.state
 }
 
-// evaluate decides on entries[0], which the remaining entries of its group follow. It reports
-// whether the round should go on to those.
+// evaluate accepts, rejects or blocks entries[0]. The other entries are the rest of its group. It
+// reports whether the round should evaluate them too.
 func (r *round) evaluate(entries []*Entry) bool {
 	e := entries[0]
 	g, sh := e.group, e.group.shape
@@ -134,7 +135,8 @@ func (r *round) try(e *Entry) bool {
 	case r.state == r.base:
 		r.handler.Reject(e, rejected, nil)
 	default:
-		// The conflict, such as a name that is taken, may be with a choice that is never made.
+		// The conflict, such as a duplicate name, may be with a hypothetical choice. Reject the entry
+		// only if it also occurs on the real state.
 		if _, again, _ := r.handler.Choose(e, r.base, quickSteps); again != nil && again.Code == rejected.Code {
 			r.handler.Reject(e, again, nil)
 		}
@@ -178,8 +180,8 @@ func (r *round) blockedByLimit(c *Claim) *tree.BeyondLimit {
 	return nil
 }
 
-// chargeLimits keeps what a waiting claim needs of its user's limits, and optionally of its
-// project's, from later claims.
+// chargeLimits sets aside the part of its user's limits, and optionally of its project's, that a
+// waiting claim needs, so that later claims cannot use it.
 func (r *round) chargeLimits(c *Claim, project bool) {
 	if r.state.NumLimits()+r.state.NumUserLimits() == 0 {
 		return

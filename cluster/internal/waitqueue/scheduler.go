@@ -30,7 +30,7 @@ type group struct {
 	shape   *shape
 	entries []*Entry // in ticket order; never empty
 
-	// cause and limit are from the last round that stopped at this group.
+	// cause and limit are why the group was blocked in the latest round that evaluated it.
 	cause Cause
 	limit *tree.BeyondLimit
 }
@@ -40,8 +40,8 @@ type shape struct {
 	groups int
 
 	blockedIn  uint64    // the last round in which the shape found no room
-	undecided  bool      // that round's search was incomplete
-	nextSearch time.Time // of a search longer than quickSteps
+	undecided  bool      // the search in that round gave up, so the shape might fit
+	nextSearch time.Time // earliest time for a search longer than quickSteps
 
 	feasible bool      // a claim of this shape is known to fit on idle machines
 	checked  time.Time // when that was found
@@ -74,9 +74,9 @@ type Scheduler struct {
 	total    usage
 	projects map[string]usage
 
-	rounds, reservations uint64 // so far
+	rounds, reservations uint64 // running counts
 
-	// Expensive work is throttled by purpose, so that repeated plans cannot delay first ones.
+	// Each kind of expensive work has its own throttle, so that replanning cannot delay first plans.
 	searches, firstPlans, replans throttle
 }
 

@@ -11,7 +11,7 @@ import (
 	"github.com/treenode/treenode/fsm/tree"
 )
 
-// maxConflicts is how often other changes may overtake the choices of one request.
+// maxConflicts limits how often a request's choice may be rejected because of a concurrent write.
 const maxConflicts = 16
 
 // errExecuted stops the evaluation of a request that already has its claim.
@@ -32,8 +32,8 @@ func (q *Queue) serve(ctx context.Context) {
 	q.watch(ctx, view)
 }
 
-// withProposals returns s with the choices that have no result yet. Those that s already has
-// are rejected, because their consumers exist, and so are those that were overtaken.
+// withProposals applies the in-flight choices to s. It skips those that s rejects: they are already
+// applied, or conflict with a concurrent write.
 func (q *Queue) withProposals(s *tree.State, at tree.Time) *tree.State {
 	if len(q.proposed) == 0 {
 		return s
@@ -73,8 +73,8 @@ func (h *roundHandler) Choose(e *Entry, s *tree.State, maxSteps int) (next *tree
 // Accept implements Handler.
 func (h *roundHandler) Accept(e *Entry) {
 	w := h.waiters[e]
-	lastChance := slices.ContainsFunc(w.calls, func(c *call) bool { return c.NoWait || c.Last && c.due })
-	if len(w.calls) == 0 || h.rebuilding() && !lastChance {
+	hasLastCall := slices.ContainsFunc(w.calls, func(c *call) bool { return c.NoWait || c.Last && c.due })
+	if len(w.calls) == 0 || h.rebuilding() && !hasLastCall {
 		return
 	}
 	wait, err := w.decision.Propose()
@@ -98,7 +98,7 @@ func (h *roundHandler) Reject(e *Entry, rejected *tree.Error, err error) {
 	case errors.Is(err, errExecuted):
 		r.result = *w.decision.Result
 	case len(w.calls) == 0:
-		return // the client's next request is evaluated on its own merits
+		return // no request is open; the next one is evaluated afresh
 	case errors.Is(err, candidates.ErrTooHard):
 		r.err = errs.New(errs.Deadline, err, "the search for a place exceeded its limit")
 	case err != nil:

@@ -24,14 +24,14 @@ type waiter struct {
 	origin  tree.UUID // the id of the ticket that the client arrived with
 	firstID tree.UUID // the request id that the client arrived with
 
-	// request is the latest executable request. While the client is between two requests, its
-	// choice keeps room for the client.
+	// request is the latest executable request. Between two polls, rounds still evaluate it, so that
+	// the resources it would get are held back for the client.
 	request Request
 	calls   []*call // the open copies of request
 
 	decision  Decision // of the latest choice
 	inFlight  bool     // decision is proposed and has no result yet
-	conflicts int      // how often other changes have overtaken a choice of request
+	conflicts int      // number of choices rejected because of concurrent writes
 
 	// These apply while there are no calls.
 	keepRoomUntil, expires time.Time
@@ -102,10 +102,10 @@ func (q *Queue) admit(c *call) (*waiter, *response) {
 	return w, nil
 }
 
-// executable reports whether a call may lead to a claim. It may not if it could be a duplicate of
-// a request that got a Waiting response: the client has gone on under another id, and would get
-// two claims. Such a call gets that response again. A client that is still there follows up at
-// once, so doubt costs one round trip.
+// executable reports whether a call may lead to a claim. It returns false if the call could be a late
+// duplicate of a request that got a Waiting response: the client has continued under a new id, and
+// would get two claims. Such a call gets a Waiting response again. A live client polls again at once,
+// so a false alarm costs one round trip.
 func (q *Queue) executable(c *call, w *waiter) bool {
 	issuedHere := c.Ticket.ID == w.entry.ticket.ID
 	switch {
@@ -119,14 +119,14 @@ func (q *Queue) executable(c *call, w *waiter) bool {
 	if q.rebuilding() || !q.firstTerm && c.Ticket.ID != c.ID {
 		return false // an earlier leader may have seen it
 	}
-	// A first request is not delayed if its id is too new for an earlier leader, or a forgotten
-	// generation of spent, to have seen it.
-	made := timeOf(c.ID)
-	return made >= q.spent.horizon && made <= q.config.Now()+maxClockSkew
+	// Execute a first request at once if its id is so new that neither an earlier leader nor an
+	// expired generation of q.spent can have seen it.
+	createdAt := timeOf(c.ID)
+	return createdAt >= q.spent.horizon && createdAt <= q.config.Now()+maxClockSkew
 }
 
-// add creates the waiter of a call whose ticket has no place. Only a new leader takes the
-// client's word for when it arrived.
+// add creates a waiter for a call whose ticket is not in the queue. Only a new leader trusts the
+// arrival time in the ticket.
 func (q *Queue) add(c *call) (*waiter, error) {
 	id, err := uuid.NewRandom()
 	if err != nil {
@@ -150,11 +150,11 @@ func (q *Queue) add(c *call) (*waiter, error) {
 	return w, nil
 }
 
-func (q *Queue) trustsTickets() bool { return !q.firstTerm && time.Since(q.start) < trustFor }
+func (q *Queue) trustsTickets() bool { return !q.firstTerm && time.Since(q.start) < ticketTrustPeriod }
 
 // remove gives up the place of a waiter that has no calls and no proposal.
 func (q *Queue) remove(w *waiter) {
-	q.dirty = q.dirty || !w.entry.Skip // what it kept is free for others
+	q.dirty = q.dirty || !w.entry.Skip // the resources held back for it are free again
 	q.scheduler.Remove(w.entry)
 	delete(q.waiters, w.entry)
 	delete(q.byTicket, w.entry.ticket.ID)
@@ -169,7 +169,7 @@ func (q *Queue) finish(w *waiter, r response) {
 	q.remove(w)
 	if q.trustsTickets() {
 		q.spent.add(w.entry.ticket.ID)
-		if w.origin != w.firstID { // a request id may be retried
+		if w.origin != w.firstID { // do not spend the first request's id, which the client may retry
 			q.spent.add(w.origin)
 		}
 	}
@@ -255,6 +255,6 @@ func (q *Queue) cancel(c *call, cause error) {
 		q.finish(w, response{})
 		return
 	}
-	q.respond(w, response{}) // there are no calls left; this closes the request
+	q.respond(w, response{}) // no calls are left, so this only marks the request as ended
 	q.await(w, reconnectGrace)
 }

@@ -107,7 +107,7 @@ func (l *Ledger[K, V]) splitPage(e *Edit, entry Item[K, *page[K, V]], it Item[K,
 	n := entry.Value.maxLen()
 	left, right := &page[K, V]{edit: e}, &page[K, V]{edit: e}
 	half := n / 2
-	if i, _ := l.search(entry.Value.items, it.Key); i == len(entry.Value.items) { // sequential keys fill every page
+	if i, _ := l.search(entry.Value.items, it.Key); i == len(entry.Value.items) { // an append: keep the left page full
 		half = maxPageItems - 1
 	}
 	left.items, right.items = make([]Item[K, V], 0, half+1), make([]Item[K, V], 0, n-half+1)

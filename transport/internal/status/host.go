@@ -10,7 +10,7 @@ import (
 type hostFinder struct {
 	// machineTraits mark a machine, and numaTraits a NUMA node.
 	machineTraits, numaTraits []uint32
-	// unmarked caches looksLikeHost by provider number.
+	// unmarked caches the results of looksLikeHost by provider number.
 	unmarked map[uint32]bool
 }
 
@@ -30,9 +30,9 @@ func (f hostFinder) isMarked(p tree.Provider) bool {
 	return slices.ContainsFunc(f.machineTraits, p.HasTraitNumber)
 }
 
-// hostOf returns the nearest provider that is marked as a machine, starting at p. In a tree without
-// marks, it returns the highest ancestor that has an inventory or NUMA nodes. Failing that, a provider of
-// nothing but one GPU belongs to its parent, and any other is a host itself.
+// hostOf returns the machine that p belongs to. That is the nearest provider with a machine trait,
+// starting at p, or else the highest ancestor that has an inventory or NUMA nodes. If there is
+// neither, it is p's parent if p offers only one GPU, and otherwise p itself.
 func (f hostFinder) hostOf(p tree.Provider) tree.Provider {
 	for a, ok := p, true; ok; a, ok = a.Parent() {
 		if f.isMarked(a) {
@@ -52,16 +52,16 @@ func (f hostFinder) hostOf(p tree.Provider) tree.Provider {
 }
 
 func (f hostFinder) looksLikeHost(p tree.Provider) bool {
-	is, ok := f.unmarked[p.Number()]
+	result, ok := f.unmarked[p.Number()]
 	if ok {
-		return is
+		return result
 	}
-	is = countClasses(p) > 0
+	result = countClasses(p) > 0
 	for child := range p.Children() {
-		if is = is || slices.ContainsFunc(f.numaTraits, child.HasTraitNumber); is {
+		if result = result || slices.ContainsFunc(f.numaTraits, child.HasTraitNumber); result {
 			break
 		}
 	}
-	f.unmarked[p.Number()] = is
-	return is
+	f.unmarked[p.Number()] = result
+	return result
 }

@@ -16,7 +16,7 @@ const (
 	sharingTrait  = "MISC_SHARES_VIA_AGGREGATE"
 )
 
-// pools returns the first selected pools in order of their names, and the number of the others.
+// pools returns the selected pools, sorted by name and limited to maxPools, and how many it omitted.
 func (b *builder) pools() (pools []wire.PoolStatus, omitted int64) {
 	providers := slices.Collect(b.state.ProvidersWithTrait(sharingTrait, 0))
 	for p := range b.state.Roots(0) {
@@ -52,8 +52,8 @@ func (b *builder) pools() (pools []wire.PoolStatus, omitted int64) {
 	return pools, omitted
 }
 
-// isStandalonePool reports whether a root is a pool although it lacks the sharing trait: it is no
-// machine, has no children, and has only custom classes.
+// isStandalonePool reports whether a root without the sharing trait still counts as a pool: it is not
+// a machine, has no children, and has only custom classes.
 func (b *builder) isStandalonePool(p tree.Provider) bool {
 	custom := !b.hosts.isMarked(p)
 	p.EachInventory(func(class uint32, _, _ int64) {

@@ -70,9 +70,9 @@ func Build(s *tree.State, f Filter) *wire.Status {
 	hosts, summary := b.countGPUs()
 	slices.SortFunc(hosts, func(a, b *host) int { return compareNames(a.Name(), b.Name()) })
 	status := &wire.Status{Summary: summary, Hosts: []wire.HostStatus{}}
-	for room := maxEntries; len(status.Hosts) < min(len(hosts), f.MaxHosts) && room > 0; {
-		h := b.describeHost(hosts[len(status.Hosts)], room)
-		status.Hosts, room = append(status.Hosts, h), room-len(h.GPUs)
+	for entriesLeft := maxEntries; len(status.Hosts) < min(len(hosts), f.MaxHosts) && entriesLeft > 0; {
+		h := b.describeHost(hosts[len(status.Hosts)], entriesLeft)
+		status.Hosts, entriesLeft = append(status.Hosts, h), entriesLeft-len(h.GPUs)
 	}
 	status.OmittedHosts = int64(len(hosts) - len(status.Hosts))
 	status.Pools, status.OmittedPools = b.pools()
@@ -122,7 +122,7 @@ func (b *builder) countGPUs() ([]*host, wire.StatusSummary) {
 	return hosts, summary
 }
 
-// describeHost lists at most limit entries.
+// describeHost returns the status of a host, with at most limit GPU entries.
 func (b *builder) describeHost(h *host, limit int) wire.HostStatus {
 	status := wire.HostStatus{Name: h.Name(), UUID: h.UUID().String()}
 	for _, p := range h.gpus {
@@ -185,7 +185,7 @@ func shortName(name, host string) string {
 	return name
 }
 
-// compareNames orders names as text, but numbers in them by value.
+// compareNames compares names in natural order: runs of digits compare as numbers.
 func compareNames(a, b string) int {
 	for x, y := a, b; x != "" && y != ""; {
 		m, n := leadingDigits(x), leadingDigits(y)

@@ -45,7 +45,7 @@ func AddUsage(status *wire.Status, s *tree.State, samples []cluster.Sample) {
 			g := &h.GPUs[i]
 			sample, ok := byProvider[g.Provider]
 			at := timeOf(sample.At)
-			if !ok || g.State == wire.GPUClaimed && at.Before(g.Holder.Since) { // it measured the previous job
+			if !ok || g.State == wire.GPUClaimed && at.Before(g.Holder.Since) { // the sample predates the current claim
 				continue
 			}
 			g.Usage = &wire.GPUUsage{MemoryMiB: sample.MemoryMiB, At: at, Stale: status.Now.Sub(at) > maxAge}

@@ -23,7 +23,7 @@ func define(doc func() shape, unexpectedFirst bool) *Schema {
 	return &Schema{root: sync.OnceValue(func() *node { return mustCompile(doc(), nil) }), unexpectedFirst: unexpectedFirst}
 }
 
-// onlyWithin restricts unexpectedFirst to a part of the schema.
+// onlyWithin limits the effect of unexpectedFirst to the subschema at a JSON pointer, and returns s.
 func (s *Schema) onlyWithin(pointer string) *Schema { s.within = pointer; return s }
 
 // Check validates a value, as decoded by encoding/json with UseNumber. It returns

@@ -15,7 +15,7 @@ type problem struct {
 	keyword  string
 	schema   *node
 	value    any
-	location []string // of the value
+	location []string // path of the invalid value
 	// members are the missing or unexpected members.
 	members []string
 	// alternatives are the problems that the schemas of anyOf found.

@@ -107,11 +107,11 @@ func (o cordonChanges) applyCordons(ctx context.Context, c *client.Client, r *Re
 func (o cordonChanges) applyUncordons(ctx context.Context, c *client.Client, r *Report) error {
 	var txn wire.Txn
 	for _, id := range o.remove {
-		now, err := c.Provider(ctx, id)
+		current, err := c.Provider(ctx, id)
 		if err != nil {
 			return err
 		}
-		if byAgent(now.Cordon) {
+		if byAgent(current.Cordon) {
 			txn.Ops = append(txn.Ops, wire.Op{Uncordon: &wire.UncordonProvider{Provider: id}})
 		}
 	}

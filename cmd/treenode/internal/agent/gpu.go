@@ -27,7 +27,7 @@ func gpuTraitsOf(current client.ProviderData) []string {
 	if text, ok := noteOf(current, gpuTraitsNote); ok || len(current.Resources[gpu.RecordClass]) == 0 {
 		return strings.Fields(text)
 	}
-	// An older agent has removed the note.
+	// The note is missing, because an older agent removed it. Assume that the agent wrote them all.
 	return slices.DeleteFunc(slices.Clone(current.Traits), func(t string) bool { return !gpu.IsTrait(t) })
 }
 
@@ -44,10 +44,10 @@ func storedFacts(current client.ProviderData) gpu.Facts {
 	return gpu.Facts{}
 }
 
-// completeGPUs keeps what was published earlier and cannot be read now, so that a
+// completeGPUs fills in GPU facts that cannot be read now from those published earlier, so that a
 // failure of nvidia-smi changes nothing.
 func (p *plan) completeGPUs() {
-	for _, w := range p.components { // does not visit those that keepInstances adds
+	for _, w := range p.components { // keepInstances appends components, which this loop skips
 		if w.gpu == nil || w.stored == nil || len(w.Resources[gpu.RecordClass]) == 0 {
 			continue
 		}
@@ -105,7 +105,7 @@ func (p *plan) keepInstances(card *component) bool {
 	if found {
 		hardware.SetFacts(&card.PopulateProvider, nil)
 		card.Inventories = map[string]wire.Inventory{}
-		delete(card.Resources, gpu.Class) // SetFacts made a copy
+		delete(card.Resources, gpu.Class) // safe to modify, because SetFacts copied the map
 	}
 	return found
 }
@@ -122,9 +122,9 @@ func (p *plan) partsOf(card *component) []*storedProvider {
 	return parts
 }
 
-// withholdRepartitioned keeps a card from being given out twice. While a claim on
-// its previous layout lasts, the new parts are not published, and a card that is
-// whole again is taken out of service.
+// withholdRepartitioned keeps a repartitioned card from being allocated twice. While a claim on its
+// previous layout lasts, the new parts are not published, and a card that is whole again is taken out
+// of service.
 func (p *plan) withholdRepartitioned() error {
 	withheld := map[string]bool{} // by the card's UUID
 	for _, card := range p.components {
@@ -185,13 +185,13 @@ func (p *plan) withholdUnclaimed() error {
 				continue // after an outage, a job has its lock before it has its claim again
 			}
 		}
-		// A job may have ended and released its claim since the machine was read. A
-		// process without a user is hidden from the agent, so it cannot be checked.
+		// Drop processes that have exited since the machine was read: their job may have released its
+		// claim. Keep those with an unknown user, which the agent cannot see and so cannot check.
 		processes = slices.DeleteFunc(processes, func(q gpu.Process) bool { return q.User != "" && !p.machine.Running(q.PID) })
 		if len(processes) == 0 {
 			continue
 		}
-		// The reason stays while the process that it names runs, whatever others do.
+		// Keep the cordon's reason unchanged as long as the process that it names is running.
 		if !wasCordoned || !slices.ContainsFunc(processes, func(q gpu.Process) bool { return q.PID == named.PID }) {
 			named = processes[0]
 		}

@@ -21,8 +21,8 @@ var ErrNotCovered = errors.New("the token does not cover the host that has this 
 type HostError struct {
 	// Host is this machine's name. Name and UUID identify the conflicting provider.
 	Host, Name, UUID string
-	// These report what the machine and the provider have in common. If they are
-	// different hosts, this machine needs its own name or identity.
+	// These fields report which identifiers the machine and the provider share. If they are different
+	// hosts, this machine needs its own name or identity.
 	SameIdentity, SameName, SameHardware bool
 	// Machine is a short fingerprint that distinguishes this machine from others.
 	Machine string

@@ -49,7 +49,7 @@ type component struct {
 	stored      *storedProvider     // nil if it is new
 	matchedByID bool                // matched by a hardware identifier, not only by location
 	gpu         *hardware.GPUDevice // nil unless it is a GPU or a part of one
-	// outOfService is the reason for the cordon that the component needs, if any.
+	// outOfService is why the component must be cordoned, or empty.
 	outOfService string
 	// withheld means that the component must be fully reserved, because it needs a
 	// cordon and cannot get one.

@@ -23,7 +23,7 @@ type plan struct {
 	root       string // the host's UUID in the cluster; empty for a new host
 	parent     string // the UUID of the host's parent; empty for a root
 	wanted     []wire.PopulateProvider
-	components []*component // wanted, without the host
+	components []*component // the entries of wanted, except the host
 	stored     []*storedProvider
 	notes      []string
 	// used caches the claimed amounts by provider and class. It is loaded on first

@@ -77,7 +77,7 @@ func Publish(ctx context.Context, c *client.Client, m *hardware.Machine, o hardw
 			if report.Providers, err = t.UUIDs(report.UUID); err != nil {
 				return report, err
 			}
-			// If these are rejected, the next call reserves the devices.
+			// If these cordons are rejected, the next Publish reserves the devices instead.
 			if _, err := (cordonChanges{add: cordons.addNew}).applyCordons(ctx, c, &report); err != nil {
 				return report, err
 			}

@@ -94,34 +94,34 @@ func (w *fixture) checkCandidates(body []byte, q query) error {
 		}
 	}
 	seen := map[string]bool{}
-	for _, one := range a.Candidates {
+	for _, candidate := range a.Candidates {
 		got := map[string]int{}
-		for uuid, of := range one.Allocations {
+		for uuid, allocation := range candidate.Allocations {
 			if _, ours := parents[uuid]; !ours {
 				return fmt.Errorf("provider %s does not belong to this workload", uuid)
 			}
 			if a.Summaries[uuid] == nil {
 				return fmt.Errorf("provider %s has no summary", uuid)
 			}
-			for class, amount := range of.Resources {
+			for class, amount := range allocation.Resources {
 				got[class] += amount
 			}
 		}
 		if fmt.Sprint(got) != fmt.Sprint(want) { // maps are printed in order
 			return fmt.Errorf("a candidate has %v, want %v", got, want)
 		}
-		if len(one.Allocations) != q.providers {
-			return fmt.Errorf("a candidate has %d providers, want %d", len(one.Allocations), q.providers)
+		if len(candidate.Allocations) != q.providers {
+			return fmt.Errorf("a candidate has %d providers, want %d", len(candidate.Allocations), q.providers)
 		}
-		if len(one.Mappings) != len(q.resources) {
-			return fmt.Errorf("a candidate maps %d groups, want %d", len(one.Mappings), len(q.resources))
+		if len(candidate.Mappings) != len(q.resources) {
+			return fmt.Errorf("a candidate maps %d groups, want %d", len(candidate.Mappings), len(q.resources))
 		}
-		key := fmt.Sprint(one.Mappings, one.Allocations)
+		key := fmt.Sprint(candidate.Mappings, candidate.Allocations)
 		if seen[key] {
 			return fmt.Errorf("a candidate appears twice: %s", key)
 		}
 		seen[key] = true
-		if err := checkSameSubtree(one, q.sameSubtree, parents); err != nil {
+		if err := checkSameSubtree(candidate, q.sameSubtree, parents); err != nil {
 			return err
 		}
 	}
@@ -129,14 +129,14 @@ func (w *fixture) checkCandidates(body []byte, q query) error {
 }
 
 // checkSameSubtree checks that each group's provider is the first group's provider or a child of it.
-func checkSameSubtree(one candidate, groups []string, parents map[string]string) error {
+func checkSameSubtree(c candidate, groups []string, parents map[string]string) error {
 	if len(groups) == 0 {
 		return nil
 	}
-	top := one.Mappings[groups[0]]
+	top := c.Mappings[groups[0]]
 	for _, g := range groups[1:] {
-		if of := one.Mappings[g]; len(top) != 1 || len(of) != 1 || of[0] != top[0] && parents[of[0]] != top[0] {
-			return fmt.Errorf("groups %v are not in one subtree: %v", groups, one.Mappings)
+		if providers := c.Mappings[g]; len(top) != 1 || len(providers) != 1 || providers[0] != top[0] && parents[providers[0]] != top[0] {
+			return fmt.Errorf("groups %v are not in one subtree: %v", groups, c.Mappings)
 		}
 	}
 	return nil
@@ -185,14 +185,14 @@ var candidatesTree = workload{
 	},
 }
 
-// bootLimit is how many candidates a boot asks for.
-const bootLimit = 10
+// serverBootLimit is the limit parameter of the candidates query with which Nova boots a server.
+const serverBootLimit = 10
 
 var boot = workload{
-	name: "boot", description: fmt.Sprintf("GET /allocation_candidates with limit %d, then PUT /allocations of one of them", bootLimit), setup: addFlatHosts, sharedFixture: true,
+	name: "boot", description: fmt.Sprintf("GET /allocation_candidates with limit %d, then PUT /allocations of one of them", serverBootLimit), setup: addFlatHosts, sharedFixture: true,
 	rows: func(w *fixture, o Options) []row {
 		q := flatQuery(o)
-		q.candidates, q.extraParams = min(bootLimit, o.Hosts), fmt.Sprintf("&limit=%d", bootLimit)
+		q.candidates, q.extraParams = min(serverBootLimit, o.Hosts), fmt.Sprintf("&limit=%d", serverBootLimit)
 		return []row{{name: "boot@10", clients: 10, unit: "boots", do: func(c *caller) (int, error) {
 			a, err := c.expect(http.StatusOK, request{http.MethodGet, w.path(q), nil})
 			if err != nil {

@@ -74,12 +74,12 @@ func (r *renewers) start(ctx context.Context, processes int) error {
 		}
 		bodies = append(bodies, body)
 	}
-	each := holdLease / 3 * time.Duration(workers) / time.Duration(processes)
+	interval := holdLease / 3 * time.Duration(workers) / time.Duration(processes)
 	for worker := range workers {
 		r.running.Go(func() {
 			c := r.w.target.connect(ctx, worker, builderTimeout)
 			defer c.close()
-			next := time.NewTicker(each)
+			next := time.NewTicker(interval)
 			defer next.Stop()
 			for i := worker; ; i = (i + workers) % len(bodies) {
 				if err := renew(c, bodies[i]); err != nil && ctx.Err() == nil {

@@ -36,7 +36,7 @@ var few = workload{
 					if claimed == size {
 						return nil
 					}
-					return grow(ctx) // the previous row was not selected
+					return grow(ctx) // the previous row, which grows the data, was not run
 				}, do: w.fewProviders})
 		}
 		return all
@@ -46,8 +46,8 @@ var few = workload{
 // smallProject returns the name of the project that has fewCount consumers.
 func (w *fixture) smallProject() string { return w.name("few") }
 
-// addConsumers grows the number of background consumers from from to to, adding hosts as needed. The
-// first call also creates the small project's consumers.
+// addConsumers adds the background consumers numbered [from, to), and hosts as needed. The first call
+// also creates the small project's consumers.
 func (w *fixture) addConsumers(ctx context.Context, from, to int) error {
 	first := len(w.providers)
 	for i := first; i < max(fewCount, to/consumersPerHost); i++ {

@@ -188,21 +188,21 @@ func (w *fixture) createProvider(c *connection, p *provider) error {
 	if err := c.send2xx(http.MethodPost, "/resource_providers", body); err != nil {
 		return err
 	}
-	of, generation := "/resource_providers/"+p.uuid, 0
+	providerPath, generation := "/resource_providers/"+p.uuid, 0
 	if len(p.totals) > 0 {
-		if err := c.send2xx(http.MethodPut, of+"/inventories", jsonObject{"resource_provider_generation": generation, "inventories": w.inventories(p)}); err != nil {
+		if err := c.send2xx(http.MethodPut, providerPath+"/inventories", jsonObject{"resource_provider_generation": generation, "inventories": w.inventories(p)}); err != nil {
 			return err
 		}
 		generation++
 	}
 	if len(p.traits) > 0 {
-		if err := c.send2xx(http.MethodPut, of+"/traits", jsonObject{"resource_provider_generation": generation, "traits": p.traits}); err != nil {
+		if err := c.send2xx(http.MethodPut, providerPath+"/traits", jsonObject{"resource_provider_generation": generation, "traits": p.traits}); err != nil {
 			return err
 		}
 		generation++
 	}
 	if len(p.aggregates) > 0 {
-		return c.send2xx(http.MethodPut, of+"/aggregates", jsonObject{"resource_provider_generation": generation, "aggregates": p.aggregates})
+		return c.send2xx(http.MethodPut, providerPath+"/aggregates", jsonObject{"resource_provider_generation": generation, "aggregates": p.aggregates})
 	}
 	return nil
 }

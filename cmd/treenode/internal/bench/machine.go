@@ -76,8 +76,8 @@ func fdatasync(dir string) (median time.Duration, err error) {
 	}
 	defer func() {
 		_ = f.Close()
-		if removed := os.Remove(f.Name()); err == nil {
-			err = removed
+		if removeErr := os.Remove(f.Name()); err == nil {
+			err = removeErr
 		}
 	}()
 	var elapsed []time.Duration

@@ -12,11 +12,11 @@ import (
 
 // receive reads a complete response and reports whether the server will close the connection.
 func (c *connection) receive(method string) (a response, closes bool, err error) {
-	if status, head, length, ok := peekSimpleHeader(c.reader); ok && method != http.MethodHead {
+	if status, headerLen, length, ok := peekSimpleHeader(c.reader); ok && method != http.MethodHead {
 		if length > maxResponseBytes {
 			return response{}, false, errTooLong
 		}
-		if _, err := c.reader.Discard(head); err != nil {
+		if _, err := c.reader.Discard(headerLen); err != nil {
 			return response{}, false, err
 		}
 		c.body = slices.Grow(c.body[:0], length)[:length]
@@ -32,8 +32,8 @@ func (c *connection) receive(method string) (a response, closes bool, err error)
 	}
 	body := bytes.NewBuffer(c.body[:0])
 	n, err := io.Copy(body, io.LimitReader(resp.Body, maxResponseBytes+1))
-	if closed := resp.Body.Close(); err == nil {
-		err = closed
+	if closeErr := resp.Body.Close(); err == nil {
+		err = closeErr
 	}
 	if err == nil && n > maxResponseBytes {
 		err = errTooLong
@@ -48,7 +48,7 @@ var errTooLong = fmt.Errorf("response exceeds %d bytes", maxResponseBytes)
 // and the lengths of header and body. It handles the common case: HTTP/1.1, a known body length and no
 // Connection header. Otherwise ok is false and the caller must use net/http, which is several times
 // slower.
-func peekSimpleHeader(r *bufio.Reader) (status, head, length int, ok bool) {
+func peekSimpleHeader(r *bufio.Reader) (status, headerLen, length int, ok bool) {
 	text, err := r.Peek(r.Buffered())
 	if err != nil {
 		return 0, 0, 0, false
@@ -58,7 +58,7 @@ func peekSimpleHeader(r *bufio.Reader) (status, head, length int, ok bool) {
 	if end < 0 || !bytes.HasPrefix(text, []byte(version)) {
 		return 0, 0, 0, false
 	}
-	head, text = end+4, text[:end+2]
+	headerLen, text = end+4, text[:end+2]
 	line, rest, _ := bytes.Cut(text[len(version):], []byte("\r\n"))
 	if len(line) < 3 || len(line) > 3 && line[3] != ' ' {
 		return 0, 0, 0, false
@@ -97,7 +97,7 @@ func peekSimpleHeader(r *bufio.Reader) (status, head, length int, ok bool) {
 	if status == http.StatusNoContent && length < 0 {
 		length = 0
 	}
-	return status, head, length, length == 0 || length > 0 && status != http.StatusNoContent
+	return status, headerLen, length, length == 0 || length > 0 && status != http.StatusNoContent
 }
 
 // parseDigits parses an unsigned decimal number of limited length.

@@ -243,8 +243,8 @@ func flagsText(cmd *cobra.Command, width int, all bool) string {
 	return text
 }
 
-// sectionedFlagsText describes the flags in parts. It only names the remaining flags or, if all is
-// true, returns them in left.
+// sectionedFlagsText describes the flags that parts lists, by section. If all is true, it returns the
+// remaining flags in left; otherwise it appends their names to the text.
 func sectionedFlagsText(parts []section, own *pflag.FlagSet, width int, all bool) (text string, left *pflag.FlagSet) {
 	left = pflag.NewFlagSet("", pflag.ContinueOnError)
 	shown := map[string]bool{}

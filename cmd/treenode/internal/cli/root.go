@@ -56,8 +56,9 @@ func Main(args []string, in io.Reader, out, stderr io.Writer) int {
 	return cmdutil.ExitCode(err)
 }
 
-// lightRoot returns a root with only the command that args name, or nil. It is for commands that
-// need neither the other commands nor Main's signal handler, which make up a third of start-up.
+// lightRoot returns a root command with only the subcommand that args name, or nil. Some subcommands
+// need neither the others nor Main's signal handler, and skipping those saves a third of the start-up
+// time.
 func lightRoot(args []string) *cobra.Command {
 	standalone := map[string]func() *cobra.Command{"run": runcmd.NewRun, "version": newVersion}
 	if len(args) == 0 || standalone[args[0]] == nil {

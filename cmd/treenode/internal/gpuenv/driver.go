@@ -51,7 +51,7 @@ func (d *Driver) Check(ctx context.Context, gpus []GPU) (_ []GPU, err error) {
 			checkAMD(g, kfd)
 		}
 		if g.shared {
-			g.Processes = nil // they may be those of other claims
+			g.Processes = nil // on a shared GPU, they may belong to other claims
 		}
 	}
 	return gpus, err
@@ -98,8 +98,9 @@ func checkAMD(g *GPU, kfd map[string][]*hardware.GPUDevice) {
 	}
 }
 
-// rocrUUID returns the UUID by which ROCr selects a device, or "" if there is none. ROCr reads KFD's
-// ID, which some kernels lack although they have the one in sysfs that the agent publishes.
+// rocrUUID returns the UUID by which ROCr (AMD's runtime) selects a device, or "" if there is none.
+// ROCr uses the ID from the kernel's KFD interface. Some kernels lack that one, although they have the
+// sysfs ID that the agent publishes.
 func rocrUUID(device *hardware.GPUDevice, kfd map[string][]*hardware.GPUDevice) string {
 	if device.ID == "" {
 		return ""

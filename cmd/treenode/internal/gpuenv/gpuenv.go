@@ -26,13 +26,14 @@ type GPU struct {
 	Name     string
 	// Unusable is why a job cannot run on it; empty if it can.
 	Unusable string
-	// Processes compute on it now. Driver.Check sets them, unless jobs share the GPU.
+	// Processes are the compute processes on the GPU. Driver.Check fills them in, unless jobs share
+	// the GPU.
 	Processes []gpu.Process
 
 	vendor    vendor
 	facts     gpu.Facts
 	shared    bool
-	simulated bool   // no driver knows it
+	simulated bool   // an example GPU that does not physically exist
 	location  string // as in hardware.GPUDevice
 	uuid      string // as the vendor's libraries write it; empty if it has none
 	// index is the best known index, and indexCertain is set if the vendor's libraries
@@ -131,12 +132,12 @@ func newGPU(c devicelock.Claimed) (GPU, error) {
 	return g, nil
 }
 
-// Naming says how the variables name GPUs.
+// Naming selects whether the environment variables identify GPUs by index or by UUID.
 type Naming uint8
 
 // The namings.
 const (
-	// UUIDs uses an index only for an AMD GPU that has no UUID of its own.
+	// UUIDs uses UUIDs, except for an AMD GPU that has no UUID of its own.
 	UUIDs Naming = iota
 	// Auto uses indices for NVIDIA's GPUs if they are certain, and otherwise UUIDs.
 	// AMD's get UUIDs, because programs read HIP's variable, which always has indices.
@@ -149,9 +150,9 @@ const (
 const (
 	cudaVisible   = "CUDA_VISIBLE_DEVICES"
 	cudaOrder     = "CUDA_DEVICE_ORDER"
-	nvidiaVisible = "NVIDIA_VISIBLE_DEVICES" // of the container toolkit
+	nvidiaVisible = "NVIDIA_VISIBLE_DEVICES" // read by NVIDIA's container toolkit
 	rocrVisible   = "ROCR_VISIBLE_DEVICES"
-	hipVisible    = "HIP_VISIBLE_DEVICES" // counts within what ROCr has left
+	hipVisible    = "HIP_VISIBLE_DEVICES" // indices into the GPUs that rocrVisible selects
 	openCLVisible = "GPU_DEVICE_ORDINAL"
 	gaudiVisible  = "HABANA_VISIBLE_MODULES"
 )

@@ -15,7 +15,8 @@ import (
 const (
 	// kfdDir belongs to KFD, the compute interface of the driver amdgpu.
 	kfdDir = "/sys/class/kfd/kfd"
-	// minKFDProcessBytes is more than a process allocates on a GPU that it only opens.
+	// minKFDProcessBytes is the GPU memory from which a process counts as using the GPU. Merely
+	// opening it allocates less.
 	minKFDProcessBytes = 16 << 20
 )
 

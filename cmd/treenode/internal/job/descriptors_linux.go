@@ -24,12 +24,13 @@ func closeInherited() {
 	}
 }
 
-// isInheritedStream relies on Go opening every descriptor with close-on-exec.
+// isInheritedStream reports whether fd was inherited and is not a regular file. It relies on Go
+// opening its own descriptors with close-on-exec.
 func isInheritedStream(fd int) bool {
 	flags, _, errno := syscall.RawSyscall(syscall.SYS_FCNTL, uintptr(fd), syscall.F_GETFD, 0)
 	var stat syscall.Stat_t
 	return errno == 0 && flags&syscall.FD_CLOEXEC == 0 && syscall.Fstat(fd, &stat) == nil && stat.Mode&syscall.S_IFMT != syscall.S_IFREG
 }
 
-// closeDescriptor closes a descriptor through which this process has nothing left to write.
+// closeDescriptor closes fd and ignores the error, because no writes are pending.
 func closeDescriptor(fd int) { _ = syscall.Close(fd) }

@@ -18,7 +18,8 @@ type front struct {
 	sentinel   *sentinel
 	signals    chan os.Signal
 	children   chan os.Signal
-	// spared are children from before the program was executed, such as "> >(tee log)".
+	// spared are child processes that existed before this program was executed, such as the tee in ">
+	// >(tee log)". They are not part of the job, and are never signaled.
 	spared []process
 
 	command     int  // the command's PID, while the job runs
@@ -27,8 +28,8 @@ type front struct {
 	interrupted bool
 }
 
-// Front has a supervisor run the command line args, and stands in for the command meanwhile. It
-// takes over the signals, descriptors and children of the process, which must exit with the
+// Front starts a supervisor for the command line args, and acts as the command's proxy until the job
+// ends. It takes over the signals, descriptors and children of the process, which must exit with the
 // returned code. If SIGINT ended the job, the process dies of SIGINT instead.
 func Front(args []string) int {
 	runtime.LockOSThread() // the sentinel dies with the thread that forked it
@@ -93,7 +94,8 @@ func (f *front) run() int {
 		case <-f.children:
 			reap(f.reaped)
 		case <-continued:
-			// They may have been stopped with the group, and not continued with it.
+			// The helpers may have been stopped with the process group, while only the front was
+			// continued.
 			signalChild(f.supervisor, syscall.SIGCONT)
 			f.sentinel.signal(syscall.SIGCONT)
 		}
@@ -120,7 +122,7 @@ func (f *front) handle(m message, open bool) {
 		// The message is stale if the whole group was stopped and has been continued.
 		if p, ok := readProcess(f.command); !ok || p.state == stateStopped {
 			if os.Getpid() == 1 {
-				return // PID 1 cannot stop, and a response would continue the command
+				return // PID 1 cannot stop itself, and msgResumed would continue the command
 			}
 			began := time.Now()
 			raise(m.signal())
@@ -131,7 +133,7 @@ func (f *front) handle(m message, open bool) {
 		f.interrupted = true
 	case msgOver:
 		f.active, f.command = false, 0
-		f.sentinel.signal(syscall.SIGKILL) // it exits while the supervisor releases the claim
+		f.sentinel.signal(syscall.SIGKILL) // no longer needed; let it exit during the release
 	default:
 	}
 }
@@ -172,22 +174,22 @@ func (f *front) exitCode() int {
 	case f.active:
 	case f.status.Exited():
 		return f.status.ExitStatus()
-	case slices.Contains(endSignals, f.status.Signal()): // before it could catch the signal
+	case slices.Contains(endSignals, f.status.Signal()): // killed before it had installed its handlers
 		f.interrupted = f.status.Signal() == syscall.SIGINT
 		return CodeSignal + int(f.status.Signal())
 	}
 	out := &messageWriter{out: os.Stderr}
 	out.unblock()
 	defer out.flush()
-	out.say("the job's supervisor has died; the claim ends with its lease")
+	out.print("the job's supervisor has died; the claim ends with its lease")
 	f.sentinel.signal(syscall.SIGKILL)
 	awaitChild(f.sentinel.pid)
 	f.sentinel.pid = 0
 
 	t := terminator{out: out, spared: f.spared}
 	t.terminate(f.lostGrace)
-	// ECHILD may never come, because of the spared children. Every process of the job has an
-	// ancestor among the other children, and only this loop reaps them.
+	// Do not wait for ECHILD, which the spared children may prevent. Watch the other children instead:
+	// every process of the job descends from one, and only this loop reaps them.
 	for reap(nil) && slices.ContainsFunc(descendants(f.spared), process.isChild) {
 		select {
 		case <-f.children:

@@ -6,8 +6,8 @@ import (
 	"syscall"
 )
 
-// Names of the helper processes, as ps shows them. They do not contain "treenode", so that
-// "pkill treenode" reaches only the front: the sentinel would take its signal for one to the
+// Names of the helper processes, as ps shows them. They do not contain "treenode", so that "pkill
+// treenode" reaches only the front. The sentinel would mistake that signal for one sent to the process
 // group, and the supervisor must survive to end the job.
 const (
 	supervisorName = "tn-supervisor"
@@ -45,8 +45,8 @@ func startSupervisor() (int, *link, error) {
 	if err != nil {
 		return 0, nil, err
 	}
-	// The socket keeps its number: a fixed one could be a descriptor that the caller passes to
-	// the command, as make does for its jobserver.
+	// Pass the socket under its current descriptor number. A fixed number could collide with a
+	// descriptor that the caller passes to the command, as make does for its jobserver.
 	defer closeDescriptor(pair[1])
 	if _, _, errno := syscall.RawSyscall(syscall.SYS_FCNTL, uintptr(pair[1]), syscall.F_SETFD, 0); errno != 0 {
 		closeDescriptor(pair[0])

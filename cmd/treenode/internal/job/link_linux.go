@@ -13,14 +13,14 @@ import (
 type kind byte
 
 const (
-	// From the front to the supervisor.
+	// Messages that the front sends to the supervisor.
 	msgArgs        kind = iota + 1 // the value is the length of the arguments, which follow
 	msgProceed                     // the response to msgStarting
 	msgSignal                      // a signal that the command has not received
 	msgGroupSignal                 // a signal that the front's process group has received
 	msgResumed                     // the response to msgStopped: the front is running
 
-	// From the supervisor to the front.
+	// Messages that the supervisor sends to the front.
 	msgLocks       // carries lock descriptors
 	msgStarting    // the value is the grace period if the supervisor dies, in nanoseconds
 	msgStarted     // the value is the command's PID
@@ -29,7 +29,7 @@ const (
 	msgOver        // the job's last process has exited
 	msgDetach      // the job cannot be killed; the value is the code to exit with now
 
-	// From the sentinel to the front.
+	// The message that the sentinel sends to the front.
 	msgReceived // the value is a signal
 )
 
@@ -49,8 +49,8 @@ func (m message) signal() syscall.Signal { return syscall.Signal(m.value) }
 
 // link is one end of a socket pair. One goroutine may send while another receives.
 type link struct {
-	fd     int
-	rights []byte // receives descriptors
+	fd         int
+	controlBuf []byte // receives descriptors
 }
 
 func socketPair() ([2]int, error) {
@@ -150,11 +150,11 @@ func (l *link) write(b, rights []byte) {
 
 // read fills b. Descriptors that arrive with it stay open.
 func (l *link) read(b []byte) error {
-	if l.rights == nil {
-		l.rights = make([]byte, syscall.CmsgSpace(4*maxMessageDescriptors))
+	if l.controlBuf == nil {
+		l.controlBuf = make([]byte, syscall.CmsgSpace(4*maxMessageDescriptors))
 	}
 	for len(b) > 0 {
-		n, _, _, _, err := syscall.Recvmsg(l.fd, b, l.rights, syscall.MSG_CMSG_CLOEXEC)
+		n, _, _, _, err := syscall.Recvmsg(l.fd, b, l.controlBuf, syscall.MSG_CMSG_CLOEXEC)
 		switch {
 		case errors.Is(err, syscall.EINTR):
 		case err != nil:

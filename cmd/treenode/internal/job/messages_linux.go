@@ -37,7 +37,7 @@ func (w *messageWriter) Write(b []byte) (int, error) {
 	return len(b), nil
 }
 
-func (w *messageWriter) say(text string) {
+func (w *messageWriter) print(text string) {
 	_, _ = w.Write([]byte(messagePrefix + text + "\n")) // there is nowhere else to report to
 }
 
@@ -46,7 +46,7 @@ func (w *messageWriter) unblock() {
 	go func() {
 		defer close(drained)
 		for b := range queue {
-			_, _ = w.out.Write(b) // as in say
+			_, _ = w.out.Write(b) // there is nowhere else to report to
 		}
 	}()
 	w.mu.Lock()

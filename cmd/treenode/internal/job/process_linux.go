@@ -72,7 +72,7 @@ func parseStat(pid int, stat []byte) (process, bool) {
 
 func (p process) handles(sig syscall.Signal) bool { return p.handled&(1<<(sig-1)) != 0 }
 
-func (p process) is(other process) bool { return p.pid == other.pid && p.started == other.started }
+func (p process) sameAs(other process) bool { return p.pid == other.pid && p.started == other.started }
 
 func (p process) isChild() bool { return p.parent == os.Getpid() }
 
@@ -85,7 +85,7 @@ func (p process) signal(sig syscall.Signal) error {
 	if openErr == 0 {
 		defer closeDescriptor(int(fd))
 	}
-	if now, ok := readProcess(p.pid); !ok || !now.is(p) {
+	if current, ok := readProcess(p.pid); !ok || !current.sameAs(p) {
 		return syscall.ESRCH
 	}
 	if openErr != 0 {
@@ -103,11 +103,12 @@ func descendants(spared []process) []process {
 	self := os.Getpid()
 	byParent := map[int][]process{}
 	for _, pid := range numberedEntries("/proc") {
-		if p, ok := readProcess(pid); ok && !slices.ContainsFunc(spared, p.is) {
+		if p, ok := readProcess(pid); ok && !slices.ContainsFunc(spared, p.sameAs) {
 			byParent[p.parent] = append(byParent[p.parent], p)
 		}
 	}
-	// The scan misses children that were adopted during it, and those that hidepid hides.
+	// Add direct children that the scan of /proc missed: those reparented while it ran, and those
+	// hidden by the hidepid mount option.
 	for _, pid := range childPIDs() {
 		if slices.ContainsFunc(byParent[self], func(p process) bool { return p.pid == pid }) {
 			continue
@@ -116,7 +117,7 @@ func descendants(spared []process) []process {
 		if !ok {
 			p = process{pid: pid, parent: self, name: "of another user"}
 		}
-		if !slices.ContainsFunc(spared, p.is) {
+		if !slices.ContainsFunc(spared, p.sameAs) {
 			byParent[self] = append(byParent[self], p)
 		}
 	}
@@ -166,7 +167,7 @@ func numberedEntries(path string) []int {
 // signalChild signals a child that has not been reaped. It does nothing for PID 0.
 func signalChild(pid int, sig syscall.Signal) {
 	if pid > 0 {
-		_ = syscall.Kill(pid, sig) // the caller could not have signaled a setuid command either
+		_ = syscall.Kill(pid, sig) // fails for a setuid command, as it would for the user
 	}
 }
 

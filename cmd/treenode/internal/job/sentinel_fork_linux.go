@@ -89,7 +89,7 @@ func runSentinel(setup *sentinelSetup) {
 		return
 	}
 	setProcessName(&setup.name[0])
-	for i := range setup.commandLine { // for "pkill -f"
+	for i := range setup.commandLine { // overwrite the arguments, so that "pkill -f" does not match
 		var b byte
 		if i < len(setup.name) && i < len(setup.commandLine)-1 {
 			b = setup.name[i]

@@ -11,11 +11,12 @@ const (
 	markerSignal = syscall.Signal(40)
 	// markerTimeout limits the wait for a sentinel that does not run.
 	markerTimeout = 2 * time.Second
-	// overtakeWindow is how much longer to wait for a signal to the group. The kernel signals its
-	// members one by one, and timeout(1) signals its child just before the whole group.
-	overtakeWindow = 50 * time.Millisecond
-	// mergeWindow is how long one report also explains further signals of its kind: pending signals
-	// merge, so the sentinel may count fewer than the front.
+	// groupSignalDelay is how long the front waits for the sentinel to get the same signal. The kernel
+	// signals a group's members one by one, and timeout(1) signals its child just before the whole
+	// group.
+	groupSignalDelay = 50 * time.Millisecond
+	// mergeWindow is how long one report also matches further signals with the same number. The kernel
+	// merges pending signals, so the sentinel may see fewer than the front.
 	mergeWindow = 100 * time.Millisecond
 	// reportLifetime is how long a report waits for the front to see the same signal.
 	reportLifetime = time.Second
@@ -74,7 +75,7 @@ func (s *sentinel) classify(signals []syscall.Signal, forward func(sig syscall.S
 	for _, sig := range signals {
 		reported := func(message) bool { return began.Sub(s.unmatched[sig]) < reportLifetime }
 		if !reported(message{}) && !waited {
-			s.readUntil(overtakeWindow, reported)
+			s.readUntil(groupSignalDelay, reported)
 			waited = !reported(message{})
 		}
 		if reported(message{}) {
@@ -85,7 +86,7 @@ func (s *sentinel) classify(signals []syscall.Signal, forward func(sig syscall.S
 	}
 }
 
-// discount leaves the time for which the front was suspended out of the age of reports.
+// discount shifts the times of the reports, so that they do not age while the front is suspended.
 func (s *sentinel) discount(suspended time.Duration) {
 	for sig, at := range s.unmatched {
 		s.unmatched[sig] = at.Add(suspended)

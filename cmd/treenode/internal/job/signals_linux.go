@@ -46,15 +46,16 @@ func swapAction(sig syscall.Signal, action *sigaction) (previous sigaction) {
 	return previous
 }
 
-// recordIgnoredSignals must run before anything calls signal.Notify. For all signals but these,
-// the Go runtime has already replaced the inherited action.
+// recordIgnoredSignals records which signals were ignored when the process started. It must run before
+// any call of signal.Notify. It checks only the signals whose inherited action the Go runtime leaves
+// in place.
 func recordIgnoredSignals() {
 	for _, sig := range append([]syscall.Signal{syscall.SIGHUP, syscall.SIGINT}, stopSignals...) {
 		if swapAction(sig, nil).handler == sigIgnore {
 			ignoredSignals = append(ignoredSignals, sig)
 		}
 	}
-	// A script ignores both in the commands that it starts in the background.
+	// Assume that SIGQUIT was ignored too: a shell script ignores both for background commands.
 	if slices.Contains(ignoredSignals, syscall.SIGINT) {
 		ignoredSignals = append(ignoredSignals, syscall.SIGQUIT)
 	}

@@ -30,8 +30,8 @@ type Supervisor struct {
 	front    int
 	messages <-chan message // nil once the front has died
 	signals  chan os.Signal
-	// waiting is canceled if the job must not start. The goroutine that cancels it reads messages
-	// until the front lets the command start, and then closes watched.
+	// waiting is canceled if the job must not start. A goroutine watches the front's messages for that
+	// until the command may start, and then closes watched.
 	waiting context.Context
 	watched chan struct{}
 
@@ -43,11 +43,12 @@ type Supervisor struct {
 	delay  <-chan time.Time // fires when leftoverDelay is over
 
 	stoppedBy syscall.Signal // 0 while the command runs
-	// replacedStop is the signal in place of which the command was sent SIGSTOP, until it has stopped.
+	// replacedStop is the stop signal for which SIGSTOP was substituted; see replaceStop. It is
+	// cleared when the command has stopped.
 	replacedStop syscall.Signal
-	// following is set from msgStopped until msgResumed, and stale if the command's state has
-	// changed meanwhile.
-	following, stale bool
+	// awaitingResume is set between sending msgStopped and receiving msgResumed. stale is set if the
+	// command's state has changed in that time.
+	awaitingResume, stale bool
 }
 
 // Supervise takes over the signals of this process, which must be a supervisor. The returned
@@ -154,8 +155,8 @@ func (s *Supervisor) start(c Command) (err error) {
 	if s.command, err = startCommand(c.Args, c.Env); err != nil {
 		return err
 	}
-	// Only now, because the command had to inherit the session. It cannot fail: this process
-	// leads no group.
+	// Start the new session only now, because the command had to inherit the old one. This cannot
+	// fail: the process is not a group leader.
 	_, _ = syscall.Setsid()
 	frontLink.send(msgStarted, int64(s.command))
 	s.out.unblock()
@@ -193,8 +194,8 @@ func (s *Supervisor) reaped(pid int, status syscall.WaitStatus) {
 func (s *Supervisor) handle(m message, open bool) {
 	switch {
 	case !open:
-		// A kill of the front was meant for the command.
-		s.messages, s.following = nil, false
+		// The front has died. Whoever killed it meant to kill the command.
+		s.messages, s.awaitingResume = nil, false
 		if s.command != 0 {
 			signalChild(s.command, syscall.SIGKILL)
 			s.delay = time.After(leftoverDelay) // the command may hang, or be another user's
@@ -205,7 +206,7 @@ func (s *Supervisor) handle(m message, open bool) {
 		s.signalOwnGroup(s.replaceStop(m.signal()))
 	case m.kind == msgResumed:
 		reap(s.reaped) // the command may have been continued too, and even have stopped again
-		s.following = false
+		s.awaitingResume = false
 		if s.stoppedBy != 0 && s.stale {
 			s.suspendFront()
 		} else if s.stoppedBy != 0 && !s.signalOwnGroup(syscall.SIGCONT) {
@@ -214,9 +215,9 @@ func (s *Supervisor) handle(m message, open bool) {
 	}
 }
 
-// signalOwnGroup signals the process group that the command has made, as timeout(1) does, and
-// reports whether it did. In place of the front, the command would have led the caller's group
-// already, and would not have left it.
+// signalOwnGroup signals the command's process group if the command has created one, as timeout(1)
+// does, and reports whether it did. Without "treenode run", the command would already lead the
+// caller's group, so the signal would have reached those processes.
 func (s *Supervisor) signalOwnGroup(sig syscall.Signal) bool {
 	return s.leader != 0 && s.commandLeadsGroup() && syscall.Kill(-s.command, sig) == nil
 }
@@ -226,9 +227,9 @@ func (s *Supervisor) commandLeadsGroup() bool {
 	return s.command != 0 && err == nil && group == s.command
 }
 
-// replaceStop returns SIGSTOP for a signal that should stop the command but would not, and any other
-// signal unchanged. A group that the command has made is orphaned, because this process is in another
-// session, and in such a group the kernel discards the terminal's stop signals.
+// replaceStop substitutes SIGSTOP for a terminal stop signal that the kernel would discard, and
+// returns any other signal unchanged. The kernel discards them in an orphaned process group. A group
+// that the command created is orphaned, because this process is in another session.
 func (s *Supervisor) replaceStop(sig syscall.Signal) syscall.Signal {
 	if !slices.Contains(stopSignals, sig) || !s.commandLeadsGroup() {
 		return sig
@@ -248,7 +249,7 @@ func (s *Supervisor) stop(result Result, reason string, grace time.Duration) {
 	if s.result.Cause == 0 {
 		s.result = result
 	}
-	s.out.say("stopping the command: " + reason)
+	s.out.print("stopping the command: " + reason)
 	s.term.terminate(grace)
 }
 
@@ -262,14 +263,14 @@ func (s *Supervisor) detach() {
 
 // suspendFront has the front stop like the command, so that the shell sees it.
 func (s *Supervisor) suspendFront() {
-	if !s.following && s.messages != nil {
-		s.following, s.stale = true, false
+	if !s.awaitingResume && s.messages != nil {
+		s.awaitingResume, s.stale = true, false
 		frontLink.send(msgStopped, int64(s.stoppedBy))
 	}
 }
 
 // frontSuspended reports whether the front may be stopped. PID 1 never is.
-func (s *Supervisor) frontSuspended() bool { return s.following && s.front != 1 }
+func (s *Supervisor) frontSuspended() bool { return s.awaitingResume && s.front != 1 }
 
 // wakeDue returns a channel that fires if the front may be stopped although the command is not.
 func (s *Supervisor) wakeDue() <-chan time.Time {
@@ -288,8 +289,8 @@ func (s *Supervisor) wakeFront() {
 // Close prepares for the exit of this process: it makes sure that the front runs, and writes the
 // remaining messages. It can block on the reader of those, so release the claim first.
 func (s *Supervisor) Close() {
-	var by *SignalError
-	if errors.As(context.Cause(s.waiting), &by) && by.Signal == syscall.SIGINT {
+	var signalErr *SignalError
+	if errors.As(context.Cause(s.waiting), &signalErr) && signalErr.Signal == syscall.SIGINT {
 		frontLink.send(msgInterrupted, 0)
 	}
 	for s.frontSuspended() {

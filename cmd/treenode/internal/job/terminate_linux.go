@@ -46,7 +46,7 @@ func (t *terminator) terminate(grace time.Duration) {
 		_ = p.signal(syscall.SIGCONT) // a stopped process would not handle SIGTERM
 	}
 	if names := describe(all); names != "" {
-		t.out.say("sent SIGTERM to what is left of the job: " + names)
+		t.out.print("sent SIGTERM to what is left of the job: " + names)
 	}
 }
 
@@ -62,7 +62,8 @@ func (t *terminator) due() <-chan time.Time {
 // signal are left.
 func (t *terminator) kill() (onlyRefused bool) {
 	all := descendants(t.spared)
-	// A process that keeps forking and exiting is gone before a scan of /proc has finished.
+	// Also kill the direct children by PID. A scan of /proc is too slow to catch a process that keeps
+	// forking and exiting.
 	if len(t.spared) == 0 {
 		for _, pid := range childPIDs() {
 			signalChild(pid, syscall.SIGKILL)
@@ -80,7 +81,7 @@ func (t *terminator) kill() (onlyRefused bool) {
 		}
 	}
 	if t.interval == 0 && len(killed) > 0 {
-		t.out.say("sent SIGKILL after the grace period: " + describe(killed))
+		t.out.print("sent SIGKILL after the grace period: " + describe(killed))
 	}
 	t.interval = min(max(2*t.interval, minKillInterval), maxKillInterval)
 	t.timer.Reset(t.interval)
@@ -90,10 +91,10 @@ func (t *terminator) kill() (onlyRefused bool) {
 	case t.reported:
 	case onlyRefused:
 		t.reported = true
-		t.out.say("no permission to kill " + describe(refused) + ": the job keeps its devices as long as any of it runs")
+		t.out.print("no permission to kill " + describe(refused) + ": the job keeps its devices as long as any of it runs")
 	case t.interval == maxKillInterval && len(killed) > 0:
 		t.reported = true
-		t.out.say("still waiting for " + describe(append(killed, refused...)) + " to exit; the job keeps its devices until then")
+		t.out.print("still waiting for " + describe(append(killed, refused...)) + " to exit; the job keeps its devices until then")
 	}
 	return onlyRefused
 }

@@ -411,12 +411,12 @@ func (p *planner) planRemovals(stageName string, last bool) {
 		return
 	}
 	add := p.newStage(stageName, false)
-	keep := map[string]bool{}                                  // providers left for the last run
+	deferred := map[string]bool{}                              // providers left for the last run
 	for _, have := range slices.Backward(p.target.Providers) { // children before parents
 		_, wanted := p.sourceProviders[have.UUID]
 		switch {
-		case wanted || keep[have.UUID]:
-			keep[have.Parent] = true
+		case wanted || deferred[have.UUID]:
+			deferred[have.Parent] = true
 			if wanted || !last {
 				continue
 			}

@@ -24,7 +24,7 @@ func ParseLinks(out string) ([][]int, error) {
 	if len(rows) == 0 {
 		return nil, outputError(out)
 	}
-	var groups [][]int // of row numbers
+	var groups [][]int // each group lists row numbers
 	for i, row := range rows {
 		unlinked := func(j int) bool { return j >= len(row) || !strings.HasPrefix(row[j], "NV") }
 		if g := slices.IndexFunc(groups, func(group []int) bool { return !slices.ContainsFunc(group, unlinked) }); g >= 0 {

@@ -57,8 +57,8 @@ type Process struct {
 	MemoryMiB int64
 }
 
-// minMixedMiB separates simulators and renderers from browsers and desktops, which
-// have a compute context too.
+// minMixedMiB is the memory from which a process with both graphics and compute contexts counts as
+// computing. Simulators and renderers use more; browsers and desktops use less.
 const minMixedMiB = 1000
 
 // Computes reports whether the process occupies its GPU. Display servers, desktop
@@ -83,11 +83,11 @@ func compareAddresses(a, b string) int { return cmp.Or(cmp.Compare(len(a), len(b
 
 // HasProcess reports whether any card or instance lists a process.
 func (r Report) HasProcess(pid int) bool {
-	in := func(u Usage) bool {
+	listsProcess := func(u Usage) bool {
 		return slices.ContainsFunc(u.Processes, func(p Process) bool { return p.PID == pid })
 	}
 	return slices.ContainsFunc(r.Cards, func(c Card) bool {
-		return in(c.Usage) || slices.ContainsFunc(c.Instances, func(instance Instance) bool { return in(instance.Usage) })
+		return listsProcess(c.Usage) || slices.ContainsFunc(c.Instances, func(instance Instance) bool { return listsProcess(instance.Usage) })
 	})
 }
 

@@ -197,7 +197,7 @@ func Start(c Config) (*Server, error) {
 		return nil, fmt.Errorf("auth-founding-file: %w", err)
 	}
 	if u := c.StoredUsers; u != nil {
-		c.storedTokens = &storedTokens{next: c.Auth, attempts: u.Attempts, founds: len(foundingUsers) > 0, log: c.Logger.Named("users")}
+		c.storedTokens = &storedTokens{next: c.Auth, attempts: u.Attempts, hasFoundingUsers: len(foundingUsers) > 0, log: c.Logger.Named("users")}
 		c.Auth = c.storedTokens
 	}
 	metrics, err := newMetrics(c.Version, keys, c.Policy)

@@ -103,12 +103,12 @@ var storedUserAttributes = []string{storedUserAttribute + "=True"}
 // token costs one hash and one lookup in the node's current state, so a removal takes effect as soon as
 // the node has applied it.
 type storedTokens struct {
-	node     atomic.Pointer[cluster.Supervised] // nil until the node is open
-	lastSeen atomic.Pointer[tree.State]         // the state of the latest request
-	next     auth.Authenticator                 // may be nil
-	attempts *auth.Attempts
-	founds   bool // this node has founding users
-	log      hclog.Logger
+	node             atomic.Pointer[cluster.Supervised] // nil until the node is open
+	lastSeen         atomic.Pointer[tree.State]         // the state of the latest request
+	next             auth.Authenticator                 // may be nil
+	attempts         *auth.Attempts
+	hasFoundingUsers bool // this node has founding users
+	log              hclog.Logger
 }
 
 // Authenticate implements auth.Authenticator.
@@ -133,7 +133,7 @@ func (a *storedTokens) Authenticate(r *http.Request) (auth.Identity, error) {
 	ctx, cancel := context.WithTimeout(r.Context(), confirmTimeout)
 	defer cancel()
 	state, err := a.read(ctx, cluster.Linearizable)
-	if err != nil || a.founds && !state.HasAdministrator() {
+	if err != nil || a.hasFoundingUsers && !state.HasAdministrator() {
 		return auth.Identity{}, &auth.Error{
 			Status: http.StatusServiceUnavailable, Message: "the token cannot be verified until the cluster has a leader and this node has caught up",
 			RetryAfter: time.Second, Err: err,

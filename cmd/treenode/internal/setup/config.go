@@ -37,8 +37,8 @@ func (l Layout) agentFile(name string) string {
 	return filepath.Join(l.AgentConfig, name)
 }
 
-// invitation is a copy of the installed invitation. It tells a later join whose machine
-// this is.
+// invitation returns the path of the saved invitation, from which a later join learns which cluster
+// and host this machine belongs to.
 func (l Layout) invitation() string { return l.agentFile("invitation") }
 
 // setting is a key and its encoded value. With an empty value, it only reserves the key.

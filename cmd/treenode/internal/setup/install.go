@@ -24,7 +24,7 @@ type Installation struct {
 
 	dir      string      // empty for the system's directories and systemd
 	previous *Invitation // installed before; nil if none
-	// The files to write. Each list ends with the file of options.
+	// The files to write. The last one in each list is the service's configuration file.
 	nodeFiles, agentFiles []file
 }
 

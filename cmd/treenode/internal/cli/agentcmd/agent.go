@@ -135,7 +135,7 @@ func publish(ctx context.Context, s *remote.Session, o agentOptions) error {
 			printed = text
 		}
 		if err == nil {
-			o.Adopt = false // a later conflict needs a new --adopt
+			o.Adopt = false // --adopt applies only until the first success
 		}
 		if o.once {
 			return nil

@@ -166,7 +166,7 @@ func printRecords(s *remote.Session, out io.Writer, header []string, row func(*w
 	for i := range records {
 		changes = append(changes, records[i].Changes...)
 	}
-	names := s.ChangeNames(changes) // a name appears in one record but applies to all
+	names := s.ChangeNames(changes) // a name found in any record is used for all of them
 	var b strings.Builder
 	i := -1 // the header line
 	for line := range strings.Lines(table.String()) {

@@ -97,8 +97,8 @@ func printUnknownSubject(s *remote.Session, out io.Writer, subject string, h *wi
 			subject, render.Timestamp(h.KnownSince), h.KnownIndex, h.Node)
 	}
 	text += ".\n"
-	if unsure := len(h.Records); unsure > 0 {
-		text += fmt.Sprintf("The audit log is incomplete for %d changes and gaps since then: -o json lists them.\n", unsure)
+	if uncertain := len(h.Records); uncertain > 0 {
+		text += fmt.Sprintf("The audit log is incomplete for %d changes and gaps since then: -o json lists them.\n", uncertain)
 	}
 	if near := s.Suggest(subject, remote.ProviderNames); near != "" {
 		text += near + "\n"

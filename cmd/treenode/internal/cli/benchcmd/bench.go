@@ -213,8 +213,8 @@ func saveBench(path string, r Report) error {
 // startProgress shows the current activity and each finished row on a terminal.
 func (o *benchFlags) startProgress(stderr io.Writer) (stopProgress func()) {
 	var now atomic.Pointer[string]
-	started := "starting"
-	now.Store(&started)
+	initialStatus := "starting"
+	now.Store(&initialStatus)
 	o.Progress = func(text string) { now.Store(&text) }
 	if !render.IsTerminal(stderr) {
 		return func() {}

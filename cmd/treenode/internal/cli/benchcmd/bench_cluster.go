@@ -31,7 +31,7 @@ func (o *benchFlags) measureLocalCluster(ctx context.Context) (result bench.Resu
 	}
 	started := false
 	defer func() {
-		if started { // otherwise keep the logs, which show why
+		if started { // if the start failed, keep the logs
 			err = errors.Join(err, os.RemoveAll(dir))
 		}
 	}()

@@ -13,8 +13,8 @@ import (
 	"github.com/treenode/treenode/transport/wire"
 )
 
-// cancelWaiting handles "claim release" after a reference turned out to name no consumer, which
-// notFound reports. If all references are IDs or names of waiting claims, it cancels those.
+// cancelWaiting is the fallback of "claim release" if a reference names no consumer; notFound is that
+// error. If all references are IDs or names of waiting claims, it cancels those claims.
 func cancelWaiting(ctx context.Context, s *remote.Session, refs []string, notFound error) error {
 	queue, err := s.Queue(ctx, client.OwnerFilter{})
 	if err != nil { // the node is too old, or the caller may not see the queue

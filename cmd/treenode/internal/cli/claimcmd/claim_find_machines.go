@@ -31,7 +31,8 @@ func printRunHints(ctx context.Context, s *remote.Session, out io.Writer, consum
 			continue
 		}
 		machines := search.MachineNames(details, gpus)
-		if machines != search.MachineNames(details, gpus[:1]) { // a job runs on one machine
+		if machines != search.MachineNames(details, gpus[:1]) {
+			// The claim spans several machines, so no single job can use it.
 			fmt.Fprintf(&b, "The GPUs are on %s.\n", treeview.Printable(machines))
 			previous = ""
 			continue

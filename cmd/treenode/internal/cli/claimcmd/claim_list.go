@@ -59,7 +59,8 @@ func claimList() *cobra.Command {
 			for _, c := range list {
 				providers = append(providers, remote.ProvidersOf(c)...)
 			}
-			if len(list) == 0 && filter.Provider != "" && s.Format == "table" { // for a rack, the user means its hosts
+			if len(list) == 0 && filter.Provider != "" && s.Format == "table" {
+				// The provider may be a rack, so try its subtree.
 				filter.Provider, filter.Below = "", filter.Provider
 				if list, more, err = s.ListConsumers(ctx, filter, limit); err != nil {
 					return err

@@ -68,7 +68,7 @@ func (o *limitOwner) class(ctx context.Context, s *remote.Session, word string) 
 		return wire.DurationClass, nil
 	}
 	if class := s.ResolveTerms(ctx, "class", []string{word})[0]; class != word {
-		return class, nil // CUSTOM_DURATION exists
+		return class, nil // a class CUSTOM_DURATION exists, and takes precedence
 	}
 	return "", cmdutil.Usagef("a duration is a limit of users: use --user NAME or --every-user in place of the project")
 }

@@ -14,8 +14,8 @@ import (
 // auditSample is how many audit records a warning is based on.
 const auditSample = 100
 
-// warning returns a warning if the cluster has never seen the owner: in a claim, or in the audit of the
-// node that responds. Limits do not count, or a misspelt name would be known the second time.
+// warning returns a warning if the owner appears in no claim and not in the responding node's audit
+// log. Existing limits are ignored, or a misspelt name would cause a warning only once.
 func (o *limitOwner) warning(ctx context.Context, s *remote.Session) string {
 	if o.user == wire.EveryUser {
 		return ""

@@ -56,7 +56,7 @@ func showHours(ctx context.Context, s *remote.Session, filter wire.UsageQuery, s
 	})
 }
 
-// hoursGroup returns the cells that identify a sum.
+// hoursGroup returns the table cells for the --by columns of a sum.
 func hoursGroup(by []string, sum wire.HoursSum) []string {
 	cells := make([]string, len(by))
 	for i, part := range by {

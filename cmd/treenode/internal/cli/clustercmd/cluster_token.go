@@ -33,13 +33,13 @@ func clusterTokenNew() *cobra.Command {
 			"  treenode cluster token new --expires 10m -o json",
 		Args: cobra.NoArgs,
 		RunE: remote.Run(func(ctx context.Context, s *remote.Session, _ []string) error {
-			made, err := s.MakeJoinToken(ctx, node, lifetime)
+			token, err := s.MakeJoinToken(ctx, node, lifetime)
 			if err != nil {
 				return err
 			}
-			return s.Show(made, func(out io.Writer) error {
-				fmt.Fprintf(s.Cmd.ErrOrStderr(), "join token %s, valid until %s\n", made.ID, made.Expires.Format(time.RFC3339))
-				_, err := fmt.Fprintln(out, made.Token)
+			return s.Show(token, func(out io.Writer) error {
+				fmt.Fprintf(s.Cmd.ErrOrStderr(), "join token %s, valid until %s\n", token.ID, token.Expires.Format(time.RFC3339))
+				_, err := fmt.Fprintln(out, token.Token)
 				return err
 			})
 		}),

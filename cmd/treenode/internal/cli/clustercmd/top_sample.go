@@ -23,8 +23,8 @@ import (
 )
 
 const (
-	// top lists the fullestShown fullest of the first maxProvidersScanned providers, refreshed
-	// every scanInterval.
+	// Every scanInterval, top scans up to maxProvidersScanned providers and lists the fullestShown
+	// with the highest usage.
 	fullestShown        = 10
 	maxProvidersScanned = 5000
 	scanPageSize        = 1000

@@ -210,7 +210,8 @@ func customOnly(all remote.NameLister) remote.NameLister {
 	}
 }
 
-// ofProvider returns a NameLister for a part of the provider that the first argument names.
+// ofProvider returns a NameLister that reads the provider named by the first argument, and lists the
+// names that part extracts from it.
 func ofProvider(part func(wire.Provider) []string) remote.NameLister {
 	return func(ctx context.Context, s *remote.Session, args []string) []string {
 		p, err := s.Provider(ctx, args[0])

@@ -197,8 +197,8 @@ func maskSize(mask string, cpus int64) (int64, error) {
 		}
 	}
 	var size int64
-	for _, is := range selected {
-		if is {
+	for _, isSelected := range selected {
+		if isSelected {
 			size++
 		}
 	}

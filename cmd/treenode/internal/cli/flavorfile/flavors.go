@@ -134,7 +134,7 @@ func readNovaFlavor(v document.Value) (name string, q wire.Question, err error) 
 	if f.Name = cmp.Or(input.Trim(f.Name), input.Trim(f.ID)); f.Name == "" {
 		return "", q, v.Refuse("a flavor needs a Name or an ID")
 	}
-	long := f.ID == "" && f.Public.Empty() // written by hand
+	long := f.ID == "" && f.Public.Empty() // a hand-written flavor needs no --long
 	for key := range keys {
 		long = long || key == "Properties"
 	}

@@ -24,7 +24,7 @@ const customPrefix = "CUSTOM_"
 // missing CUSTOM_ prefix and surrounding spaces, as long as exactly one name matches.
 type terms struct {
 	isCanonical func(word string) bool // such words need no lookup
-	standard    []string               // nor do these names
+	standard    []string               // standard names, which need no lookup either
 	list        NameLister
 	// normalize maps all spellings of a name to the same string.
 	normalize func(word string) string

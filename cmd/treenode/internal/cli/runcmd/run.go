@@ -53,7 +53,8 @@ func NewRun() *cobra.Command {
 		Args:    cobra.MinimumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if !job.IsSupervisor() {
-				// Package job does this at start-up, unless flags come before "run".
+				// Normally package job's init function becomes the front. It does not if flags precede
+				// "run".
 				return &ExitError{job.Front(os.Args[1:])}
 			}
 			return supervise(cmd, o, job.Command{Args: args, Grace: grace})
@@ -96,7 +97,7 @@ func supervise(cmd *cobra.Command, flags claimFlags, command job.Command) error 
 		return startFailure(waitCtx, err)
 	}
 	defer s.Close()
-	flags.details = cmdutil.JobDetails(os.Getppid(), command.Args) // the front, which the user started
+	flags.details = cmdutil.JobDetails(os.Getppid(), command.Args) // the parent is the front process, which the user started
 	claim, err := acquire(waitCtx, s, flags)
 	if err != nil {
 		return startFailure(waitCtx, err)

@@ -22,8 +22,8 @@ import (
 // This file acquires a job's claim and device locks.
 
 const (
-	// lockTimeout is how long a job keeps a new claim while a lock is busy. It only has to
-	// outlast another job's probe of the lock.
+	// lockTimeout is how long a job keeps a new claim while one of its locks is busy. It is short,
+	// because it only has to cover another job's brief check of the lock.
 	lockTimeout = 200 * time.Millisecond
 	// lockProbeInterval is how often a waiting job checks the locks that it found busy.
 	lockProbeInterval = 100 * time.Millisecond
@@ -57,7 +57,7 @@ func acquire(ctx context.Context, s *remote.Session, o claimFlags) (*jobClaim, e
 	}
 	c.held.SetFenced(c.location.fenced())
 	if o.existing == "" && o.maxDuration > 0 {
-		// The end applies even if this fails, and the client retries the write.
+		// On failure, the time limit still applies locally, and the client retries the write.
 		_ = c.held.SetEnd(ctx, o.maxDuration)
 	}
 	select {
@@ -79,7 +79,7 @@ func acquire(ctx context.Context, s *remote.Session, o claimFlags) (*jobClaim, e
 
 // claimNew makes a leased claim and takes its locks.
 //
-// A busy lock means that a process uses a device that the store takes for free: usually a job
+// A busy lock means that a process uses a device that the store sees as free: usually a job
 // whose lease ran out during an outage. That job must be able to claim the device again, so
 // claimNew never keeps a claim while it waits for a lock. It releases the claim and asks again,
 // for other devices, until the lock is free. It does the same for a GPU that is broken, or that a
@@ -130,7 +130,7 @@ func (c *jobClaim) useExisting(ctx context.Context) error {
 	}
 	details := c.location.details
 	switch {
-	case len(details.Machines) == 0: // such a node would not report the loss of the claim either
+	case len(details.Machines) == 0: // an old node, which could not report a lost claim either
 		return errors.New("the cluster runs a version without \"run --claim\": upgrade it first")
 	case details.OtherUser:
 		return fmt.Errorf("the claim %s belongs to user %s, not to you", name, details.Hold.User)
@@ -177,8 +177,8 @@ type capacityWait struct {
 	request wire.FindClaim
 	// nested is set if an enclosing job holds a device.
 	nested bool
-	// locked are the devices that the store handed out although their locks are busy, and
-	// rejected the GPUs that failed the driver's check. excludedText describes the latest.
+	// locked and rejected are the devices to avoid: those that were allocated although their locks are
+	// busy, and the GPUs that failed the driver's check. excludedText describes the latest addition.
 	locked       []devicelock.Device
 	rejected     []gpuenv.GPU
 	excludedText string
@@ -188,13 +188,16 @@ type capacityWait struct {
 
 // exclude leaves devices out of the next requests, until they are free.
 func (w *capacityWait) exclude(busy []devicelock.Device) {
-	if len(busy) > 0 { // the process on such a GPU usually belongs to the lock's holder
+	// Prefer busy locks as the cause: a process on a rejected GPU usually belongs to the lock's
+	// holder.
+	if len(busy) > 0 {
 		w.locked, w.excludedText = append(w.locked, busy...), w.job.location.describeBusy(busy)
 	} else {
 		w.rejected, w.excludedText = append(w.rejected, w.job.rejected...), describeProblems(w.job.rejected)
 	}
 	warn(w.job.session, "%s; looking for another device", w.excludedText)
-	// From now on a request may be cancelled. A fixed consumer reveals whether it made a claim.
+	// Later requests may be cancelled midway. With a fixed consumer UUID, a conflict shows that a
+	// cancelled request did make a claim.
 	w.request.Consumers = []string{uuid.NewString()}
 	w.request.Ticket = "" // the ticket is used up
 }
@@ -219,7 +222,7 @@ func (w *capacityWait) hold(ctx context.Context) (*client.Held, error) {
 		case rejectsUsableOnly(w.request.Question, rejection):
 			w.request.Question.GPUs = nil
 		case client.CodeOf(err) == wire.CodeConflict && len(w.request.Consumers) > 0:
-			// A cancelled request did make the claim.
+			// An earlier, cancelled request made the claim after all. Release it.
 			if _, err := s.Release(ctx, w.request.Consumers...); err != nil {
 				return nil, s.ExplainError(err)
 			}

@@ -92,7 +92,8 @@ func (o *claimFlags) resolve(cmd *cobra.Command) error {
 		if err := rejectNewClaimFlags(cmd); err != nil {
 			return err
 		}
-		// The claim has no lease, so drain can't know of a longer time to stop.
+		// drain derives a job's time to stop from its lease. An existing claim has none, so use the
+		// default that drain assumes.
 		o.lease = defaultLease
 	case o.query.Find == "" && len(o.query.Groups) == 0 && !o.query.AsksForGPUs():
 		return cmdutil.Usagef("nothing to claim: give --gpus N, --find CLASS=AMOUNT, or --claim NAME")
@@ -121,9 +122,9 @@ func (o *claimFlags) resolve(cmd *cobra.Command) error {
 
 // rejectNewClaimFlags returns an error if a flag that describes a new claim is given with --claim.
 func rejectNewClaimFlags(cmd *cobra.Command) (err error) {
-	all := new(cobra.Command)
-	new(claimFlags).add(all)
-	all.Flags().VisitAll(func(flag *pflag.Flag) {
+	scratchCmd := new(cobra.Command)
+	new(claimFlags).add(scratchCmd)
+	scratchCmd.Flags().VisitAll(func(flag *pflag.Flag) {
 		switch flag.Name {
 		case "claim", "below", "for", "wait", "run-dir", "gpu-ids":
 		case "project", "user", "type", "lease": // often set for all commands by a variable
@@ -145,13 +146,13 @@ func (o *claimFlags) request() (wire.FindClaim, error) {
 	q, err := o.query.Question(amounts)
 	q.Prefer = o.query.Prefer
 	if q.GPUs == nil && search.HasPGPU(q) {
-		q.GPUs = &wire.GPUs{} // only usable ones
+		q.GPUs = &wire.GPUs{} // an empty GPUs filter excludes unusable GPUs
 	}
 	return wire.FindClaim{Question: q, Name: o.name, Project: o.owner.Project, User: o.owner.User, Type: o.owner.Type, Details: o.details}, err
 }
 
-// rejectsUsableOnly reports whether a cluster may have rejected q only because it is too old to
-// leave out unusable GPUs. The user asked for nothing more, so q can be sent again without GPUs.
+// rejectsUsableOnly reports whether q may have been rejected only because the cluster is too old to
+// exclude unusable GPUs. If so, the user set no GPU filter, and q can be sent again without one.
 func rejectsUsableOnly(q wire.Question, rejection *client.Error) bool {
 	return rejection != nil && rejection.Code == wire.CodeInvalid && q.GPUs != nil && *q.GPUs == wire.GPUs{}
 }

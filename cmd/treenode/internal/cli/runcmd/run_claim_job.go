@@ -16,8 +16,8 @@ import (
 )
 
 const (
-	// lostGraceDivisor gives the fraction of a lease that a job has to exit after losing its claim.
-	// That is half of the time that remains then.
+	// A job that has lost its claim gets lease/lostGraceDivisor to exit. That is half of the time for
+	// which the lease is still valid.
 	lostGraceDivisor = 12
 	// releaseTimeout limits the attempt to release the claim. After that, the lease ends it.
 	releaseTimeout = 10 * time.Second
@@ -39,7 +39,7 @@ type jobClaim struct {
 	rejected []gpuenv.GPU
 	// expired replaces held.Expired if --for limits a job on an existing claim.
 	expired chan struct{}
-	// idleDetails are those to give back to the claim that --claim names; see showOnClaim.
+	// idleDetails are the details to restore on an existing claim when the job ends; see showOnClaim.
 	idleDetails *wire.ConsumerDetails
 }
 

@@ -72,7 +72,8 @@ func (c *jobClaim) locate(ctx context.Context, consumer string) error {
 	s, o := c.session, &c.flags
 	details, err := s.DescribeClaim(ctx, consumer, o.host)
 	if client.CodeOf(err) == wire.CodeProviderNotFound && (o.anywhere || o.query.Below != o.host) {
-		o.host = o.query.Below // the agent's file is from another cluster, and the flags do not need it
+		// The agent's host file is from another cluster, but with these flags it is not needed.
+		o.host = o.query.Below
 		details, err = s.DescribeClaim(ctx, consumer, o.host)
 	}
 	if o.existing != "" && client.CodeOf(err) == wire.CodeForbidden {

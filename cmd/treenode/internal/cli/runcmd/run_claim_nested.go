@@ -124,7 +124,8 @@ func isDevice(c devicelock.Claimed) bool {
 	return ok
 }
 
-// bypassQueue claims free resources even if they are reserved. It returns nil if nothing fits.
+// bypassQueue claims free resources for a nested job, even if the queue has reserved them. It returns
+// nil if nothing fits.
 //
 // A claim ahead in the queue may wait for an enclosing job's devices, and reserve the rest of the
 // machine meanwhile. If the nested job waited for that claim, all three would deadlock. The job
@@ -146,8 +147,8 @@ func fitsLater(rejection *client.Error) bool {
 	return rejection.Explanation != nil && rejection.Explanation.Taken > 0
 }
 
-// queryWithClaims returns a query that an empty machine satisfies only if it can hold q and claims
-// at the same time. If avoid is set, the query avoids the providers that claims use up. Other
+// queryWithClaims returns a query that an empty machine satisfies only if it can hold q and claims at
+// the same time. If avoid is set, the query excludes the providers that claims fill completely. Other
 // claimed amounts are added to those of q, unless q may be met on another machine.
 func queryWithClaims(q wire.Question, claims []devicelock.Claimed, avoid bool) wire.Question {
 	q.Groups = slices.Clone(q.Groups)
@@ -159,7 +160,7 @@ func queryWithClaims(q wire.Question, claims []devicelock.Claimed, avoid bool) w
 	for _, claimed := range claims {
 		usedUp := true
 		for class, inventory := range claimed.Inventories {
-			// A device's hardware ID is never claimed.
+			// Ignore classes of named devices of which nothing is claimed, such as hardware IDs.
 			usedUp = usedUp && (claimed.Amounts[class] >= inventory.Capacity || len(claimed.Resources[class]) > 0 && claimed.Amounts[class] == 0)
 		}
 		if device, ok := claimed.Device(); avoid && (ok && device.Amount >= device.Capacity || usedUp && amounts == nil) {
@@ -167,11 +168,12 @@ func queryWithClaims(q wire.Question, claims []devicelock.Claimed, avoid bool) w
 			continue
 		}
 		for class, amount := range claimed.Amounts {
-			// A sum above max_unit would be rejected although the two claims fit.
+			// Add the amounts only if max_unit cannot reject their sum. Otherwise the query could fail
+			// although both claims fit separately.
 			if inventory := claimed.Inventories[class]; amounts[class] > 0 && (inventory.MaxUnit >= inventory.Capacity || amount >= inventory.Capacity) {
 				amounts[class] += amount
 				if class == gpu.Class && q.GPUs != nil {
-					q.GPUs = &wire.GPUs{} // the sum may be of several models
+					q.GPUs = &wire.GPUs{} // drop the model filter: the total may span several models
 				}
 			}
 		}

@@ -10,9 +10,9 @@ import (
 	"github.com/treenode/treenode/internal/gpu"
 )
 
-// simulatedHost returns the host of "treenode dev --example" that a machine without an agent
-// stands in for: the one where the job fits best or, failing that, comes closest. It returns "" if
-// the cluster has no simulated GPUs, or can't be asked.
+// simulatedHost picks a host of "treenode dev --example" to use as this machine if it has no agent:
+// the one where the job fits best or, failing that, comes closest. It returns "" if the cluster has no
+// simulated GPUs, or the request fails.
 func simulatedHost(ctx context.Context, s *remote.Session, o *claimFlags) string {
 	ctx, cancel := context.WithTimeout(ctx, suggestTimeout)
 	defer cancel()

@@ -33,8 +33,8 @@ func (c *jobClaim) hideFromClaim() {
 	}
 }
 
-// setDetails reports success. Details are only for display, and a member may not change a claim
-// without an end, so a failure is not worth a message.
+// setDetails stores details on the claim, and reports whether it succeeded. It prints no error:
+// details are only for display, and a project member may not change a claim that has no end.
 func (c *jobClaim) setDetails(consumer string, details wire.ConsumerDetails) bool {
 	ctx, cancel := context.WithTimeout(context.Background(), detailsTimeout)
 	defer cancel()

@@ -55,7 +55,7 @@ func (c *jobClaim) prepareGPUs(ctx context.Context, claimed []devicelock.Claimed
 			warn(c.session, "warning: %v; other processes may be using the GPUs", err)
 		}
 	}
-	// The processes on an existing claim's GPUs are its owner's.
+	// Check only a new claim. Processes on an existing claim's GPUs belong to its owner.
 	if c.flags.existing == "" {
 		gpuenv.RejectCombinedMIG(gpus)
 		if c.rejected = withProblems(gpus); len(c.rejected) > 0 {
@@ -85,7 +85,7 @@ func (w *capacityWait) watchRejected(ctx context.Context, onChange func()) (stop
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
-		driver := newDriver() // canceling a call must not affect the check before the start
+		driver := newDriver() // separate from the job's driver, which cancellation must not affect
 		for len(w.rejected) > 0 {
 			select {
 			case <-time.After(gpuProbeInterval):

@@ -11,8 +11,8 @@ import (
 	"github.com/treenode/treenode/transport/wire"
 )
 
-// checkDuration rejects a --for beyond the user's longest duration before the job waits for room. A dry
-// run of a timed claim tells, and everybody who may claim can make one.
+// checkDuration rejects a --for above the user's duration limit, before the job starts to wait. It
+// uses a dry run of a timed claim, which needs no more permission than claiming.
 func (c *jobClaim) checkDuration(ctx context.Context, request wire.FindClaim) error {
 	if c.flags.maxDuration <= 0 {
 		return nil
@@ -28,7 +28,7 @@ func (c *jobClaim) checkDuration(ctx context.Context, request wire.FindClaim) er
 	return nil // the real request reports any other problem
 }
 
-// warnOfLongestDuration says when the user's longest duration will stop the job.
+// warnOfLongestDuration warns if the user's duration limit will stop the job.
 func (c *jobClaim) warnOfLongestDuration() {
 	longest := time.Duration(c.held.Chosen().ForSeconds) * time.Second
 	if longest > 0 && (c.flags.maxDuration <= 0 || c.flags.maxDuration > longest+time.Minute) {

@@ -44,8 +44,8 @@ func (g *GPUFlags) Words() []string {
 	return words
 }
 
-// addTo adds the flags to a question. If it has no PGPU, its first group must be the unnamed one.
-// --model and --gpu-memory then imply --gpus 1.
+// addTo adds the GPU flags to q. If q requests no PGPU, its first group must be the unnamed one, and
+// --model or --gpu-memory implies --gpus 1.
 func (g *GPUFlags) addTo(q *wire.Question) (err error) {
 	if !g.AsksForGPUs() {
 		return nil

@@ -125,8 +125,8 @@ func (a *authFlags) setAuthenticator(c *server.Config, log hclog.Logger) error {
 	return nil
 }
 
-// limit sets up the rate limit per principal. It is a wrapper because, under noauth2, each API
-// supplies its own authenticator: they treat requests without a token differently.
+// limit sets up the rate limit per principal, as a wrapper for authenticators. There can be several:
+// under noauth2 each API has its own, since they treat requests without a token differently.
 func (a *authFlags) limit(c *server.Config) error {
 	if a.rate == 0 {
 		return nil

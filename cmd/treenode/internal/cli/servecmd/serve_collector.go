@@ -30,7 +30,7 @@ const (
 // hour it starts too late. tuneGC therefore starts the cycle earlier. If the heap grows past both
 // thresholds between two samples, the runtime has seen the growth in time.
 const (
-	earlyGCPercent   = 58 // of the headroom
+	earlyGCPercent   = 58 // percent of the headroom
 	runtimeGCPercent = 70
 )
 

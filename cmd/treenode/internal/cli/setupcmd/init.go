@@ -179,8 +179,8 @@ func (o *initOptions) initSingle(cmd *cobra.Command, invoker setup.Invoker, admi
 	return o.machine.finish(cmd, in)
 }
 
-// describeExisting prints the cluster of the CA directory, if there is one. Otherwise it
-// makes sure that a new login would not replace another, which may be a token's only copy.
+// describeExisting prints the cluster that the CA directory belongs to, if any. Otherwise it returns
+// an error if a login is stored, because replacing it could lose the only copy of a token.
 func (o *initOptions) describeExisting(out io.Writer, wanted []setup.Node) (exists bool, err error) {
 	stored, loginErr := login.Load()
 	c, err := setup.OpenCluster(o.caDir)

@@ -48,7 +48,7 @@ func NewInvite() *cobra.Command {
 }
 
 func (o *inviteOptions) run(cmd *cobra.Command, name string) (err error) {
-	out, errs := cmd.OutOrStdout(), cmd.ErrOrStderr()
+	out, stderr := cmd.OutOrStdout(), cmd.ErrOrStderr()
 	if err := setup.CheckName(name); err != nil {
 		return cmdutil.Usagef("%w", err)
 	}
@@ -56,7 +56,7 @@ func (o *inviteOptions) run(cmd *cobra.Command, name string) (err error) {
 		return cmdutil.Usagef("an invitation holds secrets, and is not written to a terminal. Use one of:\n"+
 			"  treenode invite %[1]s | ssh %[1]s sudo treenode join\n  treenode invite %[1]s > %[1]s.invitation", name)
 	}
-	req := setup.InviteRequest{Name: name, Replace: o.replace, Warn: func(message string) { render.Linef(errs, "warning: %s", message) }}
+	req := setup.InviteRequest{Name: name, Replace: o.replace, Warn: func(message string) { render.Linef(stderr, "warning: %s", message) }}
 	if o.node != "" {
 		n, err := setup.ParseNode(name, strings.TrimPrefix(o.node, name+"="))
 		if err != nil {
@@ -79,7 +79,7 @@ func (o *inviteOptions) run(cmd *cobra.Command, name string) (err error) {
 	defer c.Close()
 	before := c.Nodes
 	req.Connect = func() (*client.Client, error) { return o.connect(cmd, before) }
-	stop := render.Progress(errs, "asking the cluster")
+	stop := render.Progress(stderr, "asking the cluster")
 	inv, err := c.Invite(cmd.Context(), req)
 	stop()
 	if err != nil {
@@ -97,12 +97,12 @@ func (o *inviteOptions) run(cmd *cobra.Command, name string) (err error) {
 		return err
 	}
 	if inv.Node == nil {
-		render.Linef(errs, "Invited %s to run an agent.", name)
+		render.Linef(stderr, "Invited %s to run an agent.", name)
 	} else {
-		render.Linef(errs, "Invited %s as a node at %s. Its certificates expire on %s.", name, inv.Self().API(), inv.Expires().Format(time.DateOnly))
+		render.Linef(stderr, "Invited %s as a node at %s. Its certificates expire on %s.", name, inv.Self().API(), inv.Expires().Format(time.DateOnly))
 	}
 	if o.replace != "" {
-		render.Linef(errs, "New invitations revoke the peer certificates of %s. To revoke its agent's token too:\n  treenode user remove %s", o.replace, usertoken.AgentName(o.replace))
+		render.Linef(stderr, "New invitations revoke the peer certificates of %s. To revoke its agent's token too:\n  treenode user remove %s", o.replace, usertoken.AgentName(o.replace))
 	}
 	if slices.Equal(before, c.Nodes) {
 		return nil
@@ -149,7 +149,8 @@ func (o *inviteOptions) explain(err error, name string, nodes []setup.Node) erro
 	return fmt.Errorf("%s can be invited only while the cluster runs: %w\nIn a new cluster, let %s join first", name, err, strings.Join(names, ", "))
 }
 
-// updateEndpoints puts changed nodes into the user's own login, and says how others get them.
+// updateEndpoints stores the new node list in the user's own login, and prints how other users can
+// update theirs.
 func updateEndpoints(cmd *cobra.Command, c *setup.Cluster) error {
 	endpoints := setup.Endpoints(c.Nodes)
 	render.Linef(cmd.ErrOrStderr(), "The list of nodes has changed. Once they have joined, invite the other machines again, and tell users to run:\n"+

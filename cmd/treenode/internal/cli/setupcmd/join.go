@@ -26,7 +26,7 @@ import (
 // checkTimeout limits the checks that use the network before anything is installed.
 const checkTimeout = 15 * time.Second
 
-// machineOptions say how this machine is installed.
+// machineOptions are the flags that control the installation on this machine.
 type machineOptions struct {
 	dir, root  string
 	foreground bool
@@ -135,7 +135,8 @@ func install(ctx context.Context, in *setup.Installation) error {
 	return nil
 }
 
-// finish reports on an installed machine, and runs it if that is not systemd's job.
+// finish prints the result of an installation. If systemd does not run the processes, it runs them in
+// the foreground.
 func (o *machineOptions) finish(cmd *cobra.Command, in *setup.Installation) error {
 	switch {
 	case o.dir == "":
@@ -155,7 +156,7 @@ func (o *machineOptions) finish(cmd *cobra.Command, in *setup.Installation) erro
 func (o *machineOptions) waitAndReport(ctx context.Context, in *setup.Installation) error {
 	inv := in.Invitation
 	in.Report("%s", describeGPUs(ctx, o.root))
-	// Plain lines, because the output usually goes through ssh and is no terminal.
+	// Print plain lines, because the output usually goes through ssh and not to a terminal.
 	in.Report("Waiting until %s works, for up to %s.", inv.Name, render.Duration(o.timeout))
 	ctx, cancel := context.WithTimeout(ctx, o.timeout)
 	defer cancel()

@@ -21,7 +21,7 @@ const (
 
 // readLogin reads a login line from standard input.
 func readLogin(cmd *cobra.Command) (login.Login, error) {
-	in, errs := cmd.InOrStdin(), cmd.ErrOrStderr()
+	in, stderr := cmd.InOrStdin(), cmd.ErrOrStderr()
 	read := func() (login.Login, error) {
 		text, err := io.ReadAll(io.LimitReader(in, login.MaxBytes+1))
 		if err != nil {
@@ -35,10 +35,10 @@ func readLogin(cmd *cobra.Command) (login.Login, error) {
 		if err != nil {
 			return login.Login{}, err
 		}
-		fmt.Fprint(errs, "Paste your login line (it is not shown), and press Enter: ")
-		defer fmt.Fprintln(errs)
+		fmt.Fprint(stderr, "Paste your login line (it is not shown), and press Enter: ")
+		defer fmt.Fprintln(stderr)
 		defer term.Restore(fd, state) //nolint:errcheck // fails only if the terminal is gone
-		read = func() (login.Login, error) { return readPasted(in, errs) }
+		read = func() (login.Login, error) { return readPasted(in, stderr) }
 	}
 	l, err := readUntilDone(cmd.Context(), read)
 	if err != nil {
@@ -47,8 +47,8 @@ func readLogin(cmd *cobra.Command) (login.Login, error) {
 	return l, nil
 }
 
-// readPasted reads from a terminal in raw mode until it has a whole login line, which may
-// span several lines. An Enter on an empty line gives up.
+// readPasted reads from a terminal in raw mode until it has a complete login line, which may have been
+// wrapped. An empty line ends the input.
 func readPasted(in io.Reader, prompt io.Writer) (login.Login, error) {
 	var text []byte
 	buffer, prompted := make([]byte, 4096), false

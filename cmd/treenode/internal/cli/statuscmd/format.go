@@ -28,12 +28,12 @@ func format(status *wire.Status, filter client.StatusFilter, wide bool) string {
 	s := screen{status, filter, wide}
 	sections := []string{s.gpus(), s.summary(), s.pools(), s.waiting(), s.notes()}
 	if len(s.Hosts) == 0 && (len(s.Pools) == 0 || s.filter.Free) {
-		sections[0] = s.nothing() + "\n"
+		sections[0] = s.emptyMessage() + "\n"
 	}
 	return strings.Join(slices.DeleteFunc(sections, func(text string) bool { return text == "" }), "\n")
 }
 
-func (s screen) nothing() string {
+func (s screen) emptyMessage() string {
 	switch f := s.filter; {
 	case f.Free:
 		return "No GPU is free."
@@ -109,11 +109,11 @@ func (s screen) gpuCell(gpus []wire.GPUStatus) string {
 	return render.Number(count) + "x"
 }
 
-// indices names GPUs as in "0-3,6", and parts of GPU 4 as in "4:0-2". An amount of a provider with
-// several GPUs is "2x".
+// indices formats GPU indices as ranges: "0-3,6" for whole GPUs, and "4:0-2" for parts of GPU 4. Two
+// units of a provider with several GPUs are "2x".
 func indices(gpus []wire.GPUStatus) string {
 	var parts []string
-	card, first, last := "", 0, -2 // of the range in the last part
+	card, first, last := "", 0, -2 // the card and index range of the most recent element of parts
 	for _, g := range gpus {
 		prefix := g.Index[:strings.IndexByte(g.Index, ':')+1]
 		n, err := strconv.Atoi(g.Index[len(prefix):])
@@ -131,7 +131,7 @@ func indices(gpus []wire.GPUStatus) string {
 	return strings.Join(parts, ",")
 }
 
-// stateCells returns the cells of a row from USER on.
+// stateCells returns a row's cells from the USER column to the end.
 func (s screen) stateCells(gpus []wire.GPUStatus) []string {
 	g := gpus[0]
 	switch {
@@ -221,7 +221,7 @@ func (s screen) usage(gpus []wire.GPUStatus) string {
 	return text
 }
 
-// duration omits the seconds from a minute on.
+// duration formats d, omitting the seconds if it is a minute or more.
 func duration(d time.Duration) string {
 	if d >= time.Minute {
 		d = d.Round(time.Minute)

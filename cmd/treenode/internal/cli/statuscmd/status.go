@@ -70,7 +70,7 @@ func (o *options) run(ctx context.Context, s *remote.Session) error {
 		return err
 	}
 	if o.filter.Mine {
-		if u, err := user.Current(); err == nil { // otherwise the token alone says who is meant
+		if u, err := user.Current(); err == nil { // on error, --mine matches only the token's user
 			o.filter.Login = u.Username
 		}
 	}

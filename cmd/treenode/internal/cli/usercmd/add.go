@@ -25,8 +25,8 @@ type addOptions struct {
 	newToken, ci bool
 }
 
-// issued is the output of "user add".
-type issued struct {
+// issuedToken is the output of "user add".
+type issuedToken struct {
 	User      string `json:"user"`
 	TokenName string `json:"token_name"`
 	Token     string `json:"token"`
@@ -66,7 +66,8 @@ func newAdd() *cobra.Command {
 func add(ctx context.Context, s *remote.Session, o addOptions) error {
 	if o.ci {
 		o.TokenName = cmp.Or(o.TokenName, "ci")
-	} else if _, err := s.LoginLine(o.Name, usertoken.New()); err != nil { // before a token exists that would be lost
+	} else if _, err := s.LoginLine(o.Name, usertoken.New()); err != nil {
+		// Fail before creating a token that could not be printed.
 		return err
 	}
 	o.TokenName = cmp.Or(o.TokenName, wire.DefaultTokenName)
@@ -75,7 +76,7 @@ func add(ctx context.Context, s *remote.Session, o addOptions) error {
 	if err != nil {
 		return err
 	}
-	result := issued{User: o.Name, TokenName: o.TokenName, Token: token}
+	result := issuedToken{User: o.Name, TokenName: o.TokenName, Token: token}
 	if !o.ci {
 		if result.LoginLine, err = s.LoginLine(o.Name, token); err != nil {
 			return err

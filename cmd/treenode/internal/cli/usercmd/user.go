@@ -88,7 +88,8 @@ func newSet() *cobra.Command {
 	return cmd
 }
 
-// warnAboutRoles points out likely typos. A policy file may define further roles, so they are no error.
+// warnAboutRoles warns about unknown roles, which are probably typos. They are not errors, because a
+// policy file may define more roles.
 func warnAboutRoles(s *remote.Session, roles []string) {
 	for _, role := range roles {
 		if role != policy.RoleAgent && !slices.Contains(policy.Roles(), strings.ToLower(role)) {
@@ -97,7 +98,7 @@ func warnAboutRoles(s *remote.Session, roles []string) {
 	}
 }
 
-// note writes a line for people to standard error, which keeps it apart from a token.
+// note prints a message to standard error, so that it does not mix with a token on standard output.
 func note(s *remote.Session, format string, args ...any) {
 	s.StopProgress()
 	fmt.Fprintf(s.Cmd.ErrOrStderr(), format+"\n", args...)
@@ -135,7 +136,8 @@ func newRemove() *cobra.Command {
 	return cmd
 }
 
-// noteRemainingClaims is best effort: the user has been removed, and may have been the caller.
+// noteRemainingClaims tells the caller if a removed user still has claims. It ignores errors: the
+// removal has succeeded, and the caller may have removed themselves.
 func noteRemainingClaims(ctx context.Context, s *remote.Session, user string) {
 	for _, err := range s.ConsumersOf(ctx, client.ConsumerFilter{User: user}) {
 		if err == nil {
