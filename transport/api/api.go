@@ -93,6 +93,7 @@ type server struct {
 	watchSlots chan struct{}
 	hub        *watchHub
 	eventCache eventCache
+	pacer      *watchPacer
 	shutdown   <-chan struct{}
 	// dryRunSlots is a semaphore for dry runs.
 	dryRunSlots chan struct{}
@@ -120,7 +121,7 @@ func newServer(node Node, c Config) *server {
 		node: node, timeout: c.RequestTimeout, log: c.Logger, metrics: c.Metrics, auth: c.Auth, policy: c.Policy,
 		mux: http.NewServeMux(), now: time.Now, newRequestID: node.RequestID,
 		maxTreeSize: maxTreeProviders, maxNames: maxNames,
-		watchSlots: make(chan struct{}, maxWatches), hub: newWatchHub(node), shutdown: c.Ending,
+		watchSlots: make(chan struct{}, maxWatches), hub: newWatchHub(node), pacer: newWatchPacer(), shutdown: c.Ending,
 		searchSlots: newSearchSlots(c.SearchesMax), dryRunSlots: make(chan struct{}, maxDryRuns), backupSlots: make(chan struct{}, maxBackups), version: c.Version, levels: c.LogLevels, memory: c.Memory,
 		auditDir: c.AuditDir, auditSlot: make(chan struct{}, 1), hoursSlot: make(chan struct{}, 1),
 		workers: newWorkerPool(), batchActions: []string{policy.WriteHolds, policy.WriteOwnClaims, policy.OwnHost},

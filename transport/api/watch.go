@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"strconv"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/treenode/treenode/cluster"
@@ -23,8 +24,11 @@ const (
 	// watchChunkTimeout limits the time to write one chunk. A slower client is disconnected and can
 	// resume from its last cursor.
 	watchChunkTimeout = 10 * time.Second
-	// watchChunkBytes is the approximate size of one write to a watch that is catching up.
-	watchChunkBytes = 64 << 10
+	// watchChunkBytes is the size of one write to a watch that is catching up.
+	watchChunkBytes = 128 << 10
+	// maxCatchUpTime is how long a watch that is behind sends before it checks for changed rights and
+	// for shutdown.
+	maxCatchUpTime = time.Second
 
 	mediaTypeJSONLines = "application/jsonl"
 	mediaTypeSSE       = "text/event-stream"
@@ -125,7 +129,7 @@ func feedError(err error) error {
 }
 
 func (w *watcher) run() error {
-	ticker := time.NewTicker(progressInterval)
+	start, ticker := time.Now(), time.NewTicker(progressInterval)
 	defer ticker.Stop()
 	defer w.unsubscribe()
 	if err := w.write(wire.Event{Cursor: w.format.cursor(w.sentIndex)}); err != nil { // confirms that the watch has started
@@ -146,7 +150,15 @@ func (w *watcher) run() error {
 			if err := w.catchUp(page); err != nil {
 				return err
 			}
-			if ready = page.More; ready == nil {
+			if ready = page.More; ready == nil || w.sentIndex < page.Reached {
+				// Under load a watch may never catch up.
+				if time.Since(start) > maxCatchUpTime {
+					select {
+					case <-w.c.s.shutdown:
+						return nil
+					default:
+					}
+				}
 				continue
 			}
 			w.sub = w.c.s.hub.subscribe(w.format, w.sentIndex, page.Applied)
@@ -174,28 +186,42 @@ func (w *watcher) run() error {
 	}
 }
 
-// catchUp sends a page of changes to a watch that is not subscribed yet.
+// catchUp sends a page of changes to a watch that is not subscribed yet. It stops early after
+// maxCatchUpTime.
 func (w *watcher) catchUp(page feed.Page) error {
-	var chunk bytes.Buffer
+	chunk := catchUpBuffers.Get().(*[watchChunkBytes]byte) //nolint:errcheck // the pool holds nothing else
+	defer catchUpBuffers.Put(chunk)
+	filled, reached, start, matched := 0, page.Reached, time.Now(), false
 	for i := range page.Entries {
+		if i > 0 && time.Since(start) > maxCatchUpTime {
+			reached = page.Entries[i-1].Index
+			break
+		}
 		encoded, err := w.c.s.eventCache.encode(w.format, &page.Entries[i])
 		if err != nil {
 			return err
 		}
-		if chunk.Write(encoded); chunk.Len() < watchChunkBytes {
-			continue
+		matched = matched || len(encoded) > 0
+		for len(encoded) > 0 {
+			n := copy(chunk[filled:], encoded)
+			if encoded, filled = encoded[n:], filled+n; filled < len(chunk) {
+				break
+			}
+			if err := w.writeChunks(chunk[:]); err != nil {
+				return err
+			}
+			filled = 0
 		}
-		if err := w.send(chunk.Bytes()); err != nil {
-			return err
-		}
-		chunk.Reset()
 	}
-	w.sentIndex = page.Reached
-	if chunk.Len() == 0 {
+	w.sentIndex = reached
+	if !matched {
 		return nil
 	}
-	return w.send(chunk.Bytes())
+	return w.send(chunk[:filled])
 }
+
+// catchUpBuffers holds the buffers of catchUp, which under load runs thousands of times a second.
+var catchUpBuffers = sync.Pool{New: func() any { return new([watchChunkBytes]byte) }}
 
 // sendPending sends the subscription's queued chunks, and drops the subscription if it is closed.
 func (w *watcher) sendPending() error {
@@ -248,15 +274,34 @@ func (w *watcher) write(e wire.Event) error {
 	return w.send(b.Bytes())
 }
 
-// send writes the chunks and flushes. Each write has at least watchChunkTimeout.
+// send writes the chunks and flushes.
 func (w *watcher) send(chunks ...[]byte) error {
 	if len(chunks) == 0 {
 		return nil
+	}
+	if err := w.writeChunks(chunks...); err != nil {
+		return err
+	}
+	if err := w.conn.Flush(); err != nil && !errors.Is(err, http.ErrNotSupported) {
+		return err
+	}
+	return nil
+}
+
+// writeChunks writes the chunks. Unless they are small, each write waits for its turn. It then has at
+// least watchChunkTimeout.
+func (w *watcher) writeChunks(chunks ...[]byte) error {
+	size := 0
+	for _, chunk := range chunks {
+		size += len(chunk)
 	}
 	for _, rest := range chunks {
 		for len(rest) > 0 {
 			chunk := rest[:min(len(rest), watchChunkBytes)]
 			rest = rest[len(chunk):]
+			if size > maxUnpacedBytes {
+				w.c.s.pacer.wait(len(chunk), w.c.out.clientGone)
+			}
 			if now := time.Now(); now.Sub(w.deadlineSetAt) > watchChunkTimeout/10 {
 				// The error is ignored: a writer that is not a connection needs no deadline.
 				_ = w.conn.SetWriteDeadline(now.Add(watchChunkTimeout + watchChunkTimeout/10))
@@ -266,9 +311,6 @@ func (w *watcher) send(chunks ...[]byte) error {
 				return err
 			}
 		}
-	}
-	if err := w.conn.Flush(); err != nil && !errors.Is(err, http.ErrNotSupported) {
-		return err
 	}
 	return nil
 }

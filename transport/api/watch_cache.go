@@ -13,7 +13,7 @@ const (
 	// cached.
 	maxCacheEntries    = 1 << 13
 	maxCacheBytes      = 16 << 20
-	maxCacheEntryBytes = 64 << 10
+	maxCacheEntryBytes = 1 << 20
 )
 
 type cacheKey struct {

@@ -28,8 +28,8 @@ func TestEventCache(t *testing.T) {
 		}
 	}
 	for _, size := range []int{maxCacheEntryBytes, maxCacheEntryBytes + 1, 1} {
-		for i := range uint64(2 * maxCacheEntries) {
-			get(1<<32+i, size)
+		for i := range uint64(2 * min(maxCacheEntries, maxCacheBytes/size)) { //nolint:gosec // positive
+			get(uint64(size)<<32+i, size) //nolint:gosec // positive
 		}
 		kept := 0
 		for _, item := range resp.entries {

@@ -12,9 +12,13 @@ import (
 
 const (
 	// pausePerWatch is how long the hub pauses after a round, per watch that it woke. Changes during
-	// the pause are sent together. Sending a chunk costs about a tenth of this, so watches leave most
-	// of the CPU to writers, however many there are.
+	// the pause are sent together. A write to a watch costs about a fifth of this.
 	pausePerWatch = 100 * time.Microsecond
+	// maxPauseFactor and maxBusyPause limit how far the pause grows under load; see hubPause.
+	maxPauseFactor = 8
+	maxBusyPause   = 250 * time.Millisecond
+	// maxRoundEntries is roughly the most log entries that a round reads from the feed.
+	maxRoundEntries = 2048
 	// minHubPause is the shortest pause that is worth a timer.
 	minHubPause = time.Millisecond
 	// maxRoundBytes ends a round of encoding. maxQueuedBytes limits the queue of a slow reader; a
@@ -144,9 +148,9 @@ func (h *watchHub) run(stop <-chan struct{}) {
 	defer pause.Stop()
 	for {
 		start := time.Now()
-		page, err := h.node.Changes(h.delivered.Load())
+		page, err := h.readRound()
 		woken, caughtUp := h.deliver(stop, page, err)
-		if remaining := time.Duration(woken)*pausePerWatch - time.Since(start); remaining > minHubPause {
+		if remaining := hubPause(woken, page, caughtUp) - time.Since(start); remaining > minHubPause {
 			pause.Reset(remaining)
 			select {
 			case <-pause.C:
@@ -164,6 +168,32 @@ func (h *watchHub) run(stop <-chan struct{}) {
 			return
 		}
 	}
+}
+
+// readRound returns the changes that have not been delivered, joining several pages of the feed.
+func (h *watchHub) readRound() (feed.Page, error) {
+	page, err := h.node.Changes(h.delivered.Load())
+	for err == nil && page.More == nil && len(page.Entries) < maxRoundEntries {
+		earlier := page.Entries
+		page, err = h.node.Changes(page.Reached)
+		page.Entries = append(earlier, page.Entries...)
+	}
+	return page, err
+}
+
+// hubPause returns the pause after a round. Many changes in a round mean that writers are busy. The pause
+// then grows, so that each write to a watch carries more events. It depends on this round alone, so the
+// first lone change after the load restores the short pause.
+func hubPause(woken int, page feed.Page, caughtUp bool) time.Duration {
+	pause := time.Duration(woken) * pausePerWatch
+	if !caughtUp {
+		return pause
+	}
+	changes := 0
+	for i := range page.Entries {
+		changes += len(page.Entries[i].Results)
+	}
+	return max(pause, min(pause*time.Duration(min(changes/2, maxPauseFactor)), maxBusyPause))
 }
 
 // deliver queues the events of a page. It returns the number of watches woken, and whether the hub has

@@ -197,6 +197,7 @@ func TestHubDropsSlowReader(t *testing.T) {
 			t.Errorf("who reads was told %d changes", len(resp))
 		}
 		slow.resume()
+		time.Sleep(time.Second) // virtual time, for the pacer
 		synctest.Wait()
 		if _, resp := slow.read(t); len(resp) != changes {
 			t.Errorf("who reads slowly was told %d changes", len(resp))
