@@ -15,8 +15,6 @@ import (
 	"time"
 
 	"github.com/treenode/treenode/client"
-	"github.com/treenode/treenode/cmd/treenode/local"
-	"github.com/treenode/treenode/scripts/stage"
 )
 
 const (
@@ -38,13 +36,13 @@ func measureHandover(ctx context.Context, w workload) (failed error) {
 		return err
 	}
 	defer func() { failed = errors.Join(failed, cluster.End(ctx)) }()
-	etcdEndpoints, stopEtcd, err := startEtcd(ctx, w)
+	etcd, err := startEtcd(ctx, w, "etcd")
 	if err != nil {
 		return err
 	}
-	defer stopEtcd()
+	defer etcd.stop()
 	machine := filepath.Join(w.dir, "machine")
-	env := append(os.Environ(), "PATH="+filepath.Dir(w.binary)+":"+os.Getenv("PATH"), "ETCDCTL_ENDPOINTS="+etcdEndpoints,
+	env := append(os.Environ(), "PATH="+filepath.Dir(w.binary)+":"+os.Getenv("PATH"), "ETCDCTL_ENDPOINTS="+strings.Join(etcd.endpoints, ","),
 		"TREENODE_ENDPOINTS="+strings.Join(cluster.Endpoints()[:w.nodes], ","), "TREENODE_RUN_DIR="+machine+"/run")
 	if out, err := command(ctx, env, "scripts/fake-machine", machine, "gpu-a", "1").CombinedOutput(); err != nil {
 		return fmt.Errorf("publishing a machine: %w: %s", err, out)
@@ -87,43 +85,6 @@ func command(ctx context.Context, env []string, args ...string) *exec.Cmd {
 	cmd := exec.CommandContext(ctx, args[0], args[1:]...) //nolint:gosec // fixed commands
 	cmd.Env = env
 	return cmd
-}
-
-// startEtcd starts a cluster of the etcd in PATH, and returns its client URLs.
-func startEtcd(ctx context.Context, w workload) (endpoints string, stop func(), err error) {
-	ports, err := local.FreePorts(2 * w.nodes)
-	if err != nil {
-		return "", nil, err
-	}
-	url := func(i int) string { return "http://" + local.Loopback(ports[i]) }
-	var clients, peers []string
-	for i := range w.nodes {
-		clients, peers = append(clients, url(2*i)), append(peers, fmt.Sprintf("e%d=%s", i, url(2*i+1)))
-	}
-	ctx, cancel := context.WithCancel(ctx)
-	var members sync.WaitGroup
-	stop = func() { cancel(); members.Wait() }
-	for i := range w.nodes {
-		cmd := command(ctx, nil, "etcd", "--name", fmt.Sprint("e", i), "--data-dir", filepath.Join(w.dir, fmt.Sprint("etcd", i)),
-			"--listen-client-urls", clients[i], "--advertise-client-urls", clients[i], "--listen-peer-urls", url(2*i+1),
-			"--initial-advertise-peer-urls", url(2*i+1), "--initial-cluster", strings.Join(peers, ","))
-		if err := cmd.Start(); err != nil {
-			stop()
-			return "", nil, fmt.Errorf("%w; Debian has it in etcd-server and etcd-client", err)
-		}
-		members.Go(func() { _ = cmd.Wait() })
-	}
-	endpoints = strings.Join(clients, ",")
-	for deadline := time.Now().Add(stage.WaitTimeout); ; time.Sleep(200 * time.Millisecond) {
-		out, err := command(ctx, nil, "etcdctl", "--endpoints", endpoints, "endpoint", "health").CombinedOutput()
-		if err == nil {
-			return endpoints, stop, nil
-		}
-		if time.Now().After(deadline) {
-			stop()
-			return "", nil, fmt.Errorf("etcd is not healthy: %w: %s", err, out)
-		}
-	}
 }
 
 // jobGaps runs jobs under a locking command prefix, and returns the gaps between them.

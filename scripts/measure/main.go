@@ -25,6 +25,7 @@ type workload struct {
 	consumers int
 	watchers  int
 	watch     string
+	etcd      string
 	target    string
 }
 
@@ -36,6 +37,9 @@ func main() {
 }
 
 func run() error {
+	if len(os.Args) > 1 && os.Args[1] == watcherProcessArg {
+		return runWatchers(os.Args[2:])
+	}
 	var w workload
 	flag.IntVar(&w.nodes, "nodes", 3, "number of nodes")
 	flag.DurationVar(&w.duration, "duration", 5*time.Second, "how long large claims at a time")
@@ -45,6 +49,7 @@ func run() error {
 	flag.IntVar(&w.watchers, "watchers", 1000, "how many watch at once, over all nodes")
 	flag.StringVar(&w.watch, "watch", "", "what they watch, as the table has it (default: one after the other)")
 	flag.StringVar(&w.binary, "program", "", "a treenode to measure (default: that of this tree)")
+	flag.StringVar(&w.etcd, "etcd", "", "an etcd for watchers, or none (default: build that of scripts/etcd-load)")
 	flag.StringVar(&w.target, "target", "", "endpoints of a cluster that runs, for wide; it is written to")
 	flag.Parse()
 	steps := map[string]func(context.Context, workload) error{"failover": measureFailover, "large": measureLarge, "wide": measureWide, "watchers": measureWatchers, "distance": measureDistance, "handover": measureHandover}

@@ -19,36 +19,39 @@ import (
 )
 
 const (
-	watchersChanges = 100
-	watchersPause   = 50 * time.Millisecond // pause between two changes
-	watchersClients = 16                    // clients that claim
-	// watchersProviders is enough to give each of 1,000 watchers its own host and project.
+	watchersChanges = 30
+	watchersPause   = 100 * time.Millisecond // between two changes
+	watchersClients = 16                     // clients that claim
+	// watchersProviders has a host, and a project, for each of 1,000 watchers.
 	watchersProviders = 1000 * largeTree
 )
 
-// watchScenario describes what each watcher watches, and how many of them see a given change.
+// watchScenario describes watchers that each watch a part, so that one of them sees a given change.
 type watchScenario struct {
-	what       string
-	watch      func(f *forest, i int) client.WatchOptions
-	recipients func(n int) int
+	what  string
+	watch func(f *forest, i int) client.WatchOptions
 }
 
-func one(int) int { return 1 }
-
 var watchScenarios = []watchScenario{
-	{"another project", func(*forest, int) client.WatchOptions { return client.WatchOptions{Project: "nobody"} }, nil},
 	{"a project each", func(_ *forest, i int) client.WatchOptions {
 		return client.WatchOptions{Project: fmt.Sprintf("%032x", i)}
-	}, one},
+	}},
 	{"a host each", func(f *forest, i int) client.WatchOptions {
 		return client.WatchOptions{Below: f.providers[i*largeTree%len(f.providers)]}
-	}, one},
-	{"everything", func(*forest, int) client.WatchOptions { return client.WatchOptions{} }, func(n int) int { return n }},
+	}},
 }
 
 // measureWatchers measures how long a change takes to reach all its watchers, and how much they slow down
 // writers.
-func measureWatchers(ctx context.Context, w workload) (failed error) {
+func measureWatchers(ctx context.Context, w workload) error {
+	printHeader("store", "watchers of", "writes/s", "rate kept", "CPU time of all nodes per write", "lone change reaches all, p50", "all caught up after the load")
+	if err := treenodeWatchers(ctx, w); err != nil || w.etcd == "none" {
+		return err
+	}
+	return etcdWatchers(ctx, w)
+}
+
+func treenodeWatchers(ctx context.Context, w workload) (failed error) {
 	cluster, err := w.start(ctx)
 	if err != nil {
 		return err
@@ -58,12 +61,28 @@ func measureWatchers(ctx context.Context, w workload) (failed error) {
 	if err := f.grow(ctx, watchersProviders); err != nil {
 		return err
 	}
-	printHeader("they watch", "claims/s", "processor time of all nodes for a claim", "until all have seen a lone claim, p50", "p99")
-	cells, err := f.measureClaims(ctx, cluster, w, "nothing")
+	s := &watchedStore{name: "treenode", write: func(ctx context.Context, i int64) (uint64, error) {
+		result, err := f.c.Claim(ctx, f.newClaim(int(i)*7919))
+		if err != nil {
+			return 0, err
+		}
+		return result.Index, nil
+	}}
+	for _, n := range cluster.Members() {
+		s.endpoints, s.pids = append(s.endpoints, cluster.Endpoint(n)), append(s.pids, cluster.PID(n))
+	}
+	unwatched, err := s.measureUnwatched(ctx, w)
 	if err != nil {
 		return err
 	}
-	printRow(append(cells, "", "")...)
+	for _, a := range []struct{ reader, what string }{{"stream", "everything"}, {"client", "everything, decoded"}} {
+		if w.watch != "" && w.watch != a.what {
+			continue
+		}
+		if err := s.measureWatched(ctx, w, a.reader, a.what, unwatched); err != nil {
+			return err
+		}
+	}
 	for _, a := range watchScenarios {
 		if w.watch != "" && w.watch != a.what {
 			continue
@@ -72,12 +91,12 @@ func measureWatchers(ctx context.Context, w workload) (failed error) {
 		if err != nil {
 			return err
 		}
-		cells, err := f.measureClaims(ctx, cluster, w, a.what)
-		p50, p99 := any(""), any("")
-		if err == nil && a.recipients != nil {
-			p50, p99, err = c.measureLatency(ctx, f)
+		rate, cpu, _, err := s.measureWrites(ctx, w)
+		var p50 time.Duration
+		if err == nil {
+			p50, err = c.measureLatency(ctx, f)
 		}
-		printRow(append(cells, p50, p99)...)
+		printRow(s.name, a.what, rate, share(rate, unwatched), cpu, p50, "")
 		if err := errors.Join(err, c.stop()); err != nil {
 			return err
 		}
@@ -85,23 +104,11 @@ func measureWatchers(ctx context.Context, w workload) (failed error) {
 	return nil
 }
 
-// measureClaims claims for a while and returns table cells with the rate and the CPU time per claim.
-func (f *forest) measureClaims(ctx context.Context, cluster *stage.Cluster, w workload, who string) ([]any, error) {
-	var claims atomic.Int64
-	before := cpuTime(cluster)
-	latencies, elapsed, err := runLoad(ctx, watchersClients, w.duration, func(i int64) error {
-		claims.Add(1)
-		return f.claim(ctx, i)
-	})
-	spent := cpuTime(cluster) - before
-	return []any{who, int(float64(len(latencies)) / elapsed.Seconds()), (spent / time.Duration(max(claims.Load(), 1))).Round(time.Microsecond)}, err
-}
-
-// cpuTime returns the user and system CPU time of all members.
-func cpuTime(cluster *stage.Cluster) (all time.Duration) {
+// cpuTime returns the user and system CPU time of the processes.
+func cpuTime(pids []int) (all time.Duration) {
 	const tick = time.Second / 100 // USER_HZ, the same on every architecture
-	for _, n := range cluster.Members() {
-		b, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", cluster.PID(n)))
+	for _, pid := range pids {
+		b, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
 		if err != nil {
 			continue
 		}
@@ -118,14 +125,12 @@ func cpuTime(cluster *stage.Cluster) (all time.Duration) {
 
 // watcherGroup is a set of running watchers.
 type watcherGroup struct {
-	recipients int
-	stop       func() error
-	// counting is turned off under heavy load, where counting would distort the measurement.
+	stop func() error
+	// counting is off under heavy load, when it would cost more than what it measures.
 	counting atomic.Bool
 
 	mu     sync.Mutex
-	seen   map[uint64]int       // number of watchers, by index
-	all    map[uint64]time.Time // when the last watcher saw the index
+	all    map[uint64]time.Time // when its watcher saw the index
 	notify chan struct{}
 }
 
@@ -133,10 +138,7 @@ type watcherGroup struct {
 func (a *watchScenario) startWatchers(ctx context.Context, f *forest, cluster *stage.Cluster, n int) (*watcherGroup, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	var wait sync.WaitGroup
-	c := &watcherGroup{seen: map[uint64]int{}, all: map[uint64]time.Time{}, notify: make(chan struct{}, 1)}
-	if a.recipients != nil {
-		c.recipients = a.recipients(n)
-	}
+	c := &watcherGroup{all: map[uint64]time.Time{}, notify: make(chan struct{}, 1)}
 	failures := make(chan error, n)
 	c.stop = func() error {
 		cancel()
@@ -187,17 +189,15 @@ func (a *watchScenario) startWatchers(ctx context.Context, f *forest, cluster *s
 func (c *watcherGroup) recordSeen(index uint64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.seen[index]++; c.seen[index] == c.recipients {
-		c.all[index] = time.Now()
-		select {
-		case c.notify <- struct{}{}:
-		default:
-		}
+	c.all[index] = time.Now()
+	select {
+	case c.notify <- struct{}{}:
+	default:
 	}
 }
 
-// waitForAll waits until all expected watchers have seen the change.
-func (c *watcherGroup) waitForAll(ctx context.Context, index uint64) (time.Time, error) {
+// waitSeen waits until a watcher has seen the change.
+func (c *watcherGroup) waitSeen(ctx context.Context, index uint64) (time.Time, error) {
 	timeout := time.After(stage.WaitTimeout)
 	for {
 		c.mu.Lock()
@@ -209,26 +209,26 @@ func (c *watcherGroup) waitForAll(ctx context.Context, index uint64) (time.Time,
 		select {
 		case <-c.notify:
 		case <-timeout:
-			return when, fmt.Errorf("not all have seen the change at %d after %v", index, stage.WaitTimeout)
+			return when, fmt.Errorf("no watcher has seen the change at %d after %v", index, stage.WaitTimeout)
 		case <-ctx.Done():
 			return when, ctx.Err()
 		}
 	}
 }
 
-// measureLatency makes changes one at a time and returns how long they take to reach all watchers.
-func (c *watcherGroup) measureLatency(ctx context.Context, f *forest) (p50, p99 any, err error) {
+// measureLatency makes changes one at a time and returns how long they take to reach their watcher.
+func (c *watcherGroup) measureLatency(ctx context.Context, f *forest) (p50 time.Duration, err error) {
 	c.counting.Store(true)
 	var seen []time.Duration
 	for i := range watchersChanges + 1 {
 		began := time.Now()
 		result, err := f.c.Claim(ctx, f.newClaim(i*7919))
 		if err != nil {
-			return "", "", err
+			return 0, err
 		}
-		when, err := c.waitForAll(ctx, result.Index)
+		when, err := c.waitSeen(ctx, result.Index)
 		if err != nil {
-			return "", "", err
+			return 0, err
 		}
 		if i > 0 { // the first change includes catching up
 			seen = append(seen, when.Sub(began))
@@ -236,5 +236,5 @@ func (c *watcherGroup) measureLatency(ctx context.Context, f *forest) (p50, p99 
 		time.Sleep(watchersPause)
 	}
 	slices.Sort(seen)
-	return percentile(seen, 0.5), percentile(seen, 0.99), nil
+	return percentile(seen, 0.5), nil
 }
