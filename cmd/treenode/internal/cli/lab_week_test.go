@@ -30,6 +30,7 @@ func TestWeekInALab(t *testing.T) {
 	l.addUser("eva", "vision")
 	l.addUser("bob", formula)
 	l.addUser("ida", "vision")
+	l.expect("root", "limit set --user ida VCPU=64", "+ limit of user ida: VCPU 64", "done at *") // no warning for a stored user
 	l.addHost("gpu-1", 8, "NVIDIA H100 80GB HBM3", 81559)
 	l.addHost("gpu-2", 4, "NVIDIA A100-SXM4-40GB", 40960)
 	l.addHost("gpu-3", 2, "NVIDIA GeForce RTX 4090", 24564)

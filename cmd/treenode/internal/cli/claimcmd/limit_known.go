@@ -14,8 +14,8 @@ import (
 // auditSample is how many audit records a warning is based on.
 const auditSample = 100
 
-// warning returns a warning if the owner appears in no claim and not in the responding node's audit
-// log. Existing limits are ignored, or a misspelt name would cause a warning only once.
+// warning returns a warning if the cluster has never seen the owner: as a stored user, in a claim, or in
+// the audit of the responding node. Limits do not count, or a misspelled name would be known the second time.
 func (o *limitOwner) warning(ctx context.Context, s *remote.Session) string {
 	if o.user == wire.EveryUser {
 		return ""
@@ -28,6 +28,10 @@ func (o *limitOwner) warning(ctx context.Context, s *remote.Session) string {
 	}
 	var records []wire.AuditRecord
 	if o.user != "" {
+		users, _ := s.Users(ctx) // if they cannot be read, the audit decides
+		if slices.ContainsFunc(users, func(u client.User) bool { return u.Name == o.user }) {
+			return ""
+		}
 		var page wire.Audit
 		page, err = s.AuditPage(ctx, client.AuditFilter{User: o.user}, auditSample, "")
 		records = page.Records
