@@ -8,8 +8,9 @@
 // round starts both sides afresh, one after the other, so that neither competes with the other's idle
 // nodes. Results are medians over the rounds.
 //
-// In claims@N, etcd puts 256 bytes under a random key and treenode claims three classes on a random
-// host. In reads@N, etcd does a linearizable range of one key and treenode reads the inventories of a
+// In client-claims@N, etcd puts 256 bytes under a random key and treenode claims three classes on a
+// random host. In client-reads@N, etcd does a linearizable range of one key and treenode reads the
+// inventories of a
 // random host.
 //
 // Known limits: the load generator shares the machine's CPUs with the nodes. etcd's client uses one

@@ -49,13 +49,13 @@ func measureEtcd(ctx context.Context, o options) (rows []row, version string, er
 		return nil, "", err
 	}
 	for _, n := range o.Writers {
-		rows, err = l.row(ctx, rows, "claims", n, l.put)
+		rows, err = l.row(ctx, rows, "client-claims", n, l.put)
 		if err != nil {
 			return nil, "", err
 		}
 	}
 	for _, n := range o.Readers {
-		rows, err = l.row(ctx, rows, "reads", n, l.read)
+		rows, err = l.row(ctx, rows, "client-reads", n, l.read)
 		if err != nil {
 			return nil, "", err
 		}

@@ -90,12 +90,12 @@ func TestFillCountsErrorsOfTheWarmUp(t *testing.T) {
 
 func TestReport(t *testing.T) {
 	turn := func(etcd, treenode, flush float64, errors int) round {
-		r := round{version: "3.4.23", etcd: []row{{Row: "claims@1", Clients: 1, PerSecond: etcd, P50Millis: 2, P99Millis: 4}}}
+		r := round{version: "3.4.23", etcd: []row{{Row: "client-claims@1", Clients: 1, PerSecond: etcd, P50Millis: 2, P99Millis: 4}}}
 		r.treenode.Machine = []byte(`{"cores":2}`)
 		r.treenode.fdatasyncMillis = flush
 		r.treenode.Results = append(r.treenode.Results, struct {
 			Rows []row `json:"rows"`
-		}{[]row{{Row: "claims@1", Clients: 1, PerSecond: treenode, P50Millis: 1, Errors: errors}}})
+		}{[]row{{Row: "client-claims@1", Clients: 1, PerSecond: treenode, P50Millis: 1, Errors: errors}}})
 		return r
 	}
 	r := newReport(options{Rounds: 3}, []round{turn(100, 300, 0.1, 0), turn(200, 100, 0.5, 0), turn(150, 400, 0.2, 0)})

@@ -146,7 +146,7 @@ func (r report) table(out io.Writer) error {
 	fmt.Fprintf(&b, "\n- etcd %s; medians of %d rounds of %v; fdatasync %.2f ms; errors: %d\n",
 		r.EtcdVersion, r.Options.Rounds, r.Options.Duration, r.FdatasyncMillis, errors)
 	for _, l := range r.Lines {
-		if l.Row == "claims@1" && r.FdatasyncMillis > 0 {
+		if l.Row == "client-claims@1" && r.FdatasyncMillis > 0 {
 			fmt.Fprintf(&b, "- p50 of one write, one client: treenode %.1f fdatasync, etcd %.1f\n",
 				l.Treenode.P50Millis/r.FdatasyncMillis, l.Etcd.P50Millis/r.FdatasyncMillis)
 		}

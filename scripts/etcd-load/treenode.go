@@ -8,7 +8,6 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"strings"
 	"syscall"
 	"time"
 )
@@ -61,10 +60,6 @@ func measureTreenode(ctx context.Context, o options) (r benchReport, err error) 
 	r.fdatasyncMillis = machine.FdatasyncMillis
 	if len(r.Results) != 1 || len(r.Results[0].Rows) != len(o.Writers)+len(o.Readers) {
 		return r, fmt.Errorf("bench: rows are missing in its report: %w", errors.Join(runErr, errRequestsFailed))
-	}
-	for i := range r.Results[0].Rows {
-		benchRow := &r.Results[0].Rows[i]
-		benchRow.Row = strings.TrimPrefix(benchRow.Row, "client-")
 	}
 	return r, nil
 }

@@ -13,8 +13,8 @@ type headline struct{ section, row, other string }
 
 // headlines are the README rows that compare treenode with another system.
 var headlines = map[string]headline{
-	"claims of a Go program, 256 goroutines": {"Beside etcd", "claims@256", "etcd"},
-	"reads of a Go program, 256 goroutines":  {"Beside etcd", "reads@256", "etcd"},
+	"claims of a Go program, 256 goroutines": {"Beside etcd", "client-claims@256", "etcd"},
+	"reads of a Go program, 256 goroutines":  {"Beside etcd", "client-reads@256", "etcd"},
 	"searches over 1,000 hosts, 10 clients":  {"Beside Placement", "candidates-flat@10", "Placement"},
 }
 

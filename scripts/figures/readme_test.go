@@ -27,6 +27,11 @@ func TestREADME(t *testing.T) {
 			t.Errorf("README.md has no row %q", row)
 		}
 	}
+	for _, h := range headlines {
+		if !strings.Contains(string(figures), "\n| "+h.row+" | ") {
+			t.Errorf("%s has no row %q", figuresPage, h.row)
+		}
+	}
 	changed := strings.Replace(string(figures), "\n| candidates-flat@10 | ", "\n| candidates-flat@10 | 1", 1)
 	if withHeadlines(string(text), changed) == string(text) {
 		t.Error("a figure changed, and the README did not")
