@@ -10,8 +10,7 @@
 //
 // In client-claims@N, etcd puts 256 bytes under a random key and treenode claims three classes on a
 // random host. In client-reads@N, etcd does a linearizable range of one key and treenode reads the
-// inventories of a
-// random host.
+// inventories of a random host.
 //
 // Known limits: the load generator shares the machine's CPUs with the nodes. etcd's client uses one
 // connection per hundred or so goroutines, as etcd's own benchmark does.

@@ -14,6 +14,8 @@ import (
 	"time"
 
 	"github.com/google/uuid"
+	"golang.org/x/text/language"
+	"golang.org/x/text/message"
 
 	"github.com/treenode/treenode/client"
 	"github.com/treenode/treenode/scripts/stage"
@@ -108,29 +110,36 @@ func measureLarge(ctx context.Context, w workload) (failed error) {
 	}
 	defer func() { failed = errors.Join(failed, cluster.End(ctx)) }()
 	f := &forest{c: cluster.Client, aggregate: uuid.NewString()}
-	printHeader("", "")
+	printHeader("measurement", "result")
 	for _, n := range []int{1000, w.providers} {
 		began := time.Now()
 		if err := errors.Join(f.grow(ctx, n), f.addConsumers(ctx, 2*n)); err != nil {
 			return err
 		}
-		printRow(fmt.Sprintf("%d providers with %d consumers, made in", n, 2*n), time.Since(began).Round(time.Second))
-		printMemory(cluster, "with these")
+		size := message.NewPrinter(language.English).Sprintf("%d providers", n)
+		if n == w.providers {
+			printRow(size+": time to create", time.Since(began).Round(time.Second))
+		}
+		printMemory(cluster, size)
 		for _, clients := range []int{1, largeClients} {
 			latencies, elapsed, err := runLoad(ctx, clients, w.duration, func(i int64) error { return f.claim(ctx, i) })
 			if err != nil {
 				return err
 			}
-			printRow(fmt.Sprintf("claims, %d clients", clients), fmt.Sprintf("%.0f/s, p50 %v, p99 %v", float64(len(latencies))/elapsed.Seconds(), percentile(latencies, 0.5), percentile(latencies, 0.99)))
+			what := fmt.Sprintf("%s: claims, %d client", size, clients)
+			if clients > 1 {
+				what += "s"
+			}
+			printRow(what, fmt.Sprintf("%.0f/s, p50 %v, p99 %v", float64(len(latencies))/elapsed.Seconds(), percentile(latencies, 0.5), percentile(latencies, 0.99)))
 		}
-		if err := f.search(ctx, cluster, min(n/largeTree/largeMarked, 100)); err != nil {
+		if err := f.search(ctx, cluster, size, min(n/largeTree/largeMarked, 100)); err != nil {
 			return err
 		}
 	}
 	if err := f.claimDuringSnapshots(ctx, cluster); err != nil {
 		return err
 	}
-	printMemory(cluster, "after claims beside snapshots")
+	printMemory(cluster, "after snapshots")
 	if err := f.join(ctx, cluster); err != nil {
 		return fmt.Errorf("a node that joins: %w", err)
 	}
@@ -143,11 +152,11 @@ func printMemory(cluster *stage.Cluster, when string) {
 	for _, n := range cluster.Members() {
 		maxMiB = max(maxMiB, residentKB(cluster.PID(n))>>10)
 	}
-	printRow("memory of a node, "+when, fmt.Sprintf("%d MiB", maxMiB))
+	printRow(when+": memory", fmt.Sprintf("%d MiB", maxMiB))
 }
 
 // search measures a query that matches few trees.
-func (f *forest) search(ctx context.Context, cluster *stage.Cluster, want int) error {
+func (f *forest) search(ctx context.Context, cluster *stage.Cluster, size string, want int) error {
 	url := fmt.Sprintf("%s/allocation_candidates?resources1=VCPU:1&required1=%s&member_of1=%s&limit=100",
 		cluster.Endpoint(0), markTrait, f.aggregate)
 	var times []time.Duration
@@ -163,7 +172,7 @@ func (f *forest) search(ctx context.Context, cluster *stage.Cluster, want int) e
 		}
 	}
 	slices.Sort(times)
-	printRow(fmt.Sprintf("search for a trait and an aggregate that one in a thousand has, %d found", want), fmt.Sprintf("p50 %v, p99 %v", percentile(times, 0.5), percentile(times, 0.99)))
+	printRow(fmt.Sprintf("%s: search, %d found", size, want), fmt.Sprintf("p50 %v, p99 %v", percentile(times, 0.5), percentile(times, 0.99)))
 	return nil
 }
 
@@ -250,13 +259,17 @@ func (f *forest) claimDuringSnapshots(ctx context.Context, cluster *stage.Cluste
 	if failure != nil {
 		return failure
 	}
-	for i, what := range []string{"no node writes a snapshot", "some node writes a snapshot"} {
+	for i, what := range []string{"between snapshots", "during snapshots"} {
+		if spent[i] < time.Second {
+			continue // too short to measure
+		}
 		latencies, withoutCPUStalls := withoutStalls(requests[i], nil), withoutStalls(requests[i], stalls)
 		undisturbed := withoutStalls(requests[i], slices.Concat(stalls, slow))
-		printRow(fmt.Sprintf("claims, %d clients, while %s, for %v", largeClients, what, spent[i].Round(time.Second)),
+		printRow(fmt.Sprintf("%s: claims, %d clients", what, largeClients),
 			fmt.Sprintf("%.0f/s, p50 %v, p99 %v", float64(len(latencies))/spent[i].Seconds(), percentile(latencies, 0.5), percentile(latencies, 0.99)))
-		printRow("the longest of them; while all processors ran; and the disk flushed other files quickly",
-			fmt.Sprintf("%v; %v; %v", percentile(latencies, 1), percentile(withoutCPUStalls, 1), percentile(undisturbed, 1)))
+		printRow(what+": slowest claim", percentile(latencies, 1))
+		fmt.Printf("%s, for %v: slowest claim without CPU stalls %v, without CPU or disk stalls %v\n",
+			what, spent[i].Round(time.Second), percentile(withoutCPUStalls, 1), percentile(undisturbed, 1))
 	}
 	fmt.Printf("a processor of this machine stood still %d times; its disk took over %v to flush a few bytes of another file %d times\n",
 		len(stalls), minDiskStall, len(slow))
@@ -292,7 +305,7 @@ func (f *forest) join(ctx context.Context, cluster *stage.Cluster) error {
 	if err != nil {
 		return err
 	}
-	printRow(fmt.Sprintf("one more node beside %d claims, %d of them failed, until ready", claims.Load()+failed.Load(), failed.Load()), elapsed.Round(10*time.Millisecond))
+	printRow(fmt.Sprintf("a new node is ready, under load (%d claims, %d failed)", claims.Load()+failed.Load(), failed.Load()), elapsed.Round(10*time.Millisecond))
 	// Stop it first, because a removed node exits with an error.
 	return errors.Join(cluster.Stop(ctx, spare), f.c.RemoveMember(ctx, cluster.Name(spare)))
 }
