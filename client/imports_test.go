@@ -5,11 +5,14 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/treenode/treenode/internal/slowtest"
 )
 
 // "go mod tidy" downloads the modules that the packages a program imports need,
 // and those that their tests need. This test keeps that set small.
 func TestImportIsLight(t *testing.T) {
+	slowtest.Skip(t)
 	t.Parallel()
 	list := func(args ...string) []string {
 		out, err := exec.CommandContext(t.Context(), "go", append([]string{"list"}, args...)...).Output() //nolint:gosec // fixed arguments

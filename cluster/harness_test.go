@@ -20,6 +20,7 @@ import (
 	"github.com/treenode/treenode/cluster/peer"
 	"github.com/treenode/treenode/fsm"
 	"github.com/treenode/treenode/fsm/tree"
+	"github.com/treenode/treenode/internal/slowtest"
 	"github.com/treenode/treenode/transport/raftnet"
 )
 
@@ -86,6 +87,7 @@ func testLogger(t testing.TB) hclog.Logger {
 // newNodes configures n nodes to form a cluster, without starting them.
 func newNodes(t testing.TB, n int, configure func(*cluster.Config)) []*testNode {
 	t.Helper()
+	slowtest.Skip(t) // an election takes a second
 	dir := t.TempDir()
 	var addrs []string
 	for range n {

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/treenode/treenode/fsm/tree"
+	"github.com/treenode/treenode/internal/slowtest"
 )
 
 // oracle predicts the outcome of each command from the full history. It favors simplicity over speed.
@@ -211,6 +212,7 @@ func TestExactlyOnce(t *testing.T) {
 // TestExactlyOnceWithFullRequestTable repeats the test with a full table, so every execution evicts an
 // ID.
 func TestExactlyOnceWithFullRequestTable(t *testing.T) {
+	slowtest.Skip(t)
 	r := random(t)
 	o := newOracle()
 	o.logTime = start

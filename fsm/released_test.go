@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/treenode/treenode/fsm/tree"
+	"github.com/treenode/treenode/internal/slowtest"
 )
 
 // released reads a file written by a released binary. These files are never edited.
@@ -55,6 +56,7 @@ func (r *logReader) take(n int) []byte {
 // A released log must always produce the same results, digests and snapshot, because an upgraded node
 // replays entries that other nodes applied with the older binary.
 func TestReleasedLog(t *testing.T) {
+	slowtest.Skip(t)
 	t.Run("badf218", func(t *testing.T) {
 		refused := testReleasedLog(t, "badf218", tree.RulesFirst)
 		for _, c := range tree.Codes() {

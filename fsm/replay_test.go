@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/treenode/treenode/fsm/tree"
+	"github.com/treenode/treenode/internal/slowtest"
 )
 
 // run applies a history to a new machine. If joined(i), command i shares the previous command's entry,
@@ -60,6 +61,7 @@ func withoutIndex(results []Result) []string {
 // TestReplay applies one random history directly, with random snapshot restores, and with different
 // batching. Digests and results must match.
 func TestReplay(t *testing.T) {
+	slowtest.Skip(t)
 	for name, level := range map[string]int{"first rules": LevelGenerations, "second rules": LevelRules, "third rules": LevelCordons, "fourth rules": LevelOwnHolds} {
 		t.Run(name, func(t *testing.T) { testReplay(t, level) })
 	}

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/treenode/treenode/fsm/tree"
+	"github.com/treenode/treenode/internal/slowtest"
 )
 
 const hour = 60 * minute
@@ -29,6 +30,7 @@ func (j *testLog) trait(id tree.UUID, n int) []byte {
 // Callers keep exactly-once semantics however far log time is from their clocks, and one wrong clock
 // does not block other callers.
 func TestSkewedCallerClocks(t *testing.T) {
+	slowtest.Skip(t)
 	for name, off := range map[string]tree.Time{
 		"log time is right": 0, "log time is 8 hours ahead": -8 * hour, "log time is 2 days behind": 48 * hour,
 	} {

@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/treenode/treenode/fsm/tree"
+	"github.com/treenode/treenode/internal/slowtest"
 )
 
 // wantCorrupt checks that restoring the bytes fails with ErrSnapshot and a message containing want, and
@@ -29,6 +30,7 @@ func wantCorrupt(t *testing.T, m *Machine, b []byte, want string) {
 // TestSnapshotBitFlips flips each bit of a snapshot, each byte as a whole, and
 // cuts it at every length.
 func TestSnapshotBitFlips(t *testing.T) {
+	slowtest.Skip(t)
 	m := New(nil)
 	digest := m.View().Digest()
 	good := snapshot(t, smallView(t))
@@ -250,6 +252,7 @@ func TestSnapshotInvalidRecords(t *testing.T) {
 // TestCorruptionWithValidChecksum flips each byte and fixes the checksum, so that the decoder sees the
 // corruption. It must not panic, and accepted input must re-encode to the same bytes.
 func TestCorruptionWithValidChecksum(t *testing.T) {
+	slowtest.Skip(t)
 	good := snapshot(t, smallView(t))
 	records := good[:len(good)-sha256.Size]
 	accepted := 0

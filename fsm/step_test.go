@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/treenode/treenode/fsm/tree"
+	"github.com/treenode/treenode/internal/slowtest"
 )
 
 // faultInjector is a step hook that fails one step after it is armed.
@@ -61,6 +62,7 @@ func eachStep(t *testing.T, f func(t *testing.T, j *testLog, b *faultInjector, o
 }
 
 func TestPanicAtEveryStepHalts(t *testing.T) {
+	slowtest.Skip(t)
 	count := &faultInjector{armed: true, at: -1}
 	newTestLog(t, count.step).mustApply(tree.CreateProvider{UUID: uuid(80), Name: "first"})
 	stepsOfFirst := count.steps
@@ -87,6 +89,7 @@ func TestPanicAtEveryStepHalts(t *testing.T) {
 }
 
 func TestErrorAtEveryStepRejects(t *testing.T) {
+	slowtest.Skip(t)
 	eachStep(t, func(t *testing.T, j *testLog, b *faultInjector, op tree.Op) {
 		before := j.m.View()
 		digest := before.Digest()

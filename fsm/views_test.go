@@ -5,11 +5,13 @@ import (
 	"testing"
 
 	"github.com/treenode/treenode/fsm/tree"
+	"github.com/treenode/treenode/internal/slowtest"
 )
 
 // TestViewsAreImmutable keeps views while the machine continues, dry runs use them, and a second
 // machine starts from one. Each view must stay byte-identical.
 func TestViewsAreImmutable(t *testing.T) {
+	slowtest.Skip(t)
 	r := random(t)
 	j := newTestLog(t, nil)
 	j.level(LevelRules)

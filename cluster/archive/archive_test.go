@@ -14,6 +14,7 @@ import (
 
 	"github.com/treenode/treenode/fsm"
 	"github.com/treenode/treenode/fsm/tree"
+	"github.com/treenode/treenode/internal/slowtest"
 )
 
 // testView returns a state with the given number of providers, and remembered
@@ -77,6 +78,7 @@ func TestRoundTrip(t *testing.T) {
 
 // Truncation at any length, and a change to any byte, are detected.
 func TestCorruptionDetected(t *testing.T) {
+	slowtest.Skip(t)
 	b, _ := archiveOf(t, testView(t, 3))
 	tried := 0
 	expectRejected := func(what string, b []byte) {
@@ -167,6 +169,7 @@ func (d *fullDisk) Write(b []byte) (int, error) {
 }
 
 func TestIOErrorsAreNotCorruption(t *testing.T) {
+	slowtest.Skip(t)
 	v := testView(t, 3)
 	b, h := archiveOf(t, v)
 	for n := 0; n < len(b); n += 29 {

@@ -5,11 +5,14 @@ import (
 	"path/filepath"
 	"testing"
 	"time"
+
+	"github.com/treenode/treenode/internal/slowtest"
 )
 
 // A best-effort audit log resumes once it can be written again, and records the
 // missing entries as a gap.
 func TestSpare(t *testing.T) {
+	slowtest.Skip(t)
 	t.Parallel()
 	dir := filepath.Join(t.TempDir(), "audit")
 	if err := os.WriteFile(dir, nil, 0o600); err != nil { // blocks the directory

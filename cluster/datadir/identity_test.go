@@ -5,12 +5,15 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/treenode/treenode/internal/slowtest"
 )
 
 // No flipped bit in node.json changes the identity undetected, even in the
 // checksum's key. A file from the first version, which has no checksum, is
 // accepted.
 func TestIdentityDetectsBitFlips(t *testing.T) {
+	slowtest.Skip(t)
 	dir := t.TempDir()
 	id := Identity{Format: FormatPlain, NodeID: "n1", Instance: "113bb8ca", ClusterID: "9f984de7", PledgedTo: "10.1.2.3:8779", Logged: true}
 	if err := id.Save(dir); err != nil {

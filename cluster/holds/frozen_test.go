@@ -10,11 +10,13 @@ import (
 	"time"
 
 	"github.com/treenode/treenode/fsm/tree"
+	"github.com/treenode/treenode/internal/slowtest"
 )
 
 // TestFrozenLeaders freezes nodes at random, for up to two minutes, with and without new elections. No
 // live holder may lose its claim, and every dead holder must lose it eventually.
 func TestFrozenLeaders(t *testing.T) {
+	slowtest.Skip(t)
 	seed := uint64(time.Now().UnixNano()) //nolint:gosec // any seed will do
 	t.Logf("seeds from %d", seed)
 	for i := range uint64(40) {

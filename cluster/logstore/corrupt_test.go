@@ -16,6 +16,8 @@ import (
 	"github.com/hashicorp/raft"
 	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
 	"go.etcd.io/bbolt"
+
+	"github.com/treenode/treenode/internal/slowtest"
 )
 
 // editBolt modifies the file of a closed store directly.
@@ -37,6 +39,7 @@ func indexKey(index uint64) []byte { return binary.BigEndian.AppendUint64(nil, i
 
 // Flipping any single bit of a stored entry, or all bits of any byte, is detected.
 func TestEntryBitFlipsDetected(t *testing.T) {
+	slowtest.Skip(t)
 	samples := map[string]raft.Log{
 		"full":  {Term: 4, Type: raft.LogConfiguration, Data: []byte("some data"), Extensions: []byte("ext"), AppendedAt: time.Unix(1e9, 5)},
 		"plain": {Term: 1, Type: raft.LogCommand, Data: []byte("x")},
@@ -247,6 +250,7 @@ func TestHoleWhileOpen(t *testing.T) {
 // free pages. The store must either report corruption or return all its data, and
 // must not crash.
 func TestRandomFileCorruption(t *testing.T) {
+	slowtest.Skip(t)
 	seed := uint64(time.Now().UnixNano())
 	t.Logf("seed %d", seed)
 	rnd := rand.New(rand.NewPCG(seed, 1))

@@ -17,6 +17,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/treenode/treenode/cluster/atrest"
+	"github.com/treenode/treenode/internal/slowtest"
 )
 
 // testKeys returns keys with the given names, the first of them active. A name's
@@ -106,6 +107,7 @@ func wantKeys(t *testing.T, s *Store, want ...string) {
 // A log goes from unencrypted to one key, to another and back. At each step, a
 // missing key is reported by name, and never as corruption.
 func TestKeyRotation(t *testing.T) {
+	slowtest.Skip(t)
 	eachEngine(t, func(t *testing.T, engine Engine) {
 		path := dbPath(t)
 		var all []*raft.Log

@@ -8,6 +8,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/treenode/treenode/internal/slowtest"
 )
 
 func TestMode(t *testing.T) {
@@ -32,6 +34,7 @@ func TestMode(t *testing.T) {
 // The lock belongs to the open file, so a second Store in this process is blocked
 // just like another process.
 func TestLocked(t *testing.T) {
+	slowtest.Skip(t)
 	path := dbPath(t)
 	s := mustOpen(t, path, Options{})
 	mustStore(t, s, makeLogs(1, 1)...)

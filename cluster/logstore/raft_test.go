@@ -11,6 +11,8 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
+
+	"github.com/treenode/treenode/internal/slowtest"
 )
 
 // counter is a state machine that counts its commands.
@@ -52,7 +54,10 @@ func (c counterSnapshot) Persist(sink raft.SnapshotSink) error {
 func (counterSnapshot) Release() {}
 
 // TestRaft runs a Raft node on the store: start, apply, compact, restart.
-func TestRaft(t *testing.T) { eachEngine(t, testRaft) }
+func TestRaft(t *testing.T) {
+	slowtest.Skip(t)
+	eachEngine(t, testRaft)
+}
 
 func testRaft(t *testing.T, engine Engine) {
 	dir := t.TempDir()

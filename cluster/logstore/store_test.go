@@ -13,6 +13,8 @@ import (
 
 	"github.com/hashicorp/raft"
 	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
+
+	"github.com/treenode/treenode/internal/slowtest"
 )
 
 // failures collects the errors passed to OnFailure.
@@ -224,7 +226,10 @@ func testOrder(t *testing.T, engine Engine) {
 	mustStore(t, s, makeLogs(15, 1)...)
 }
 
-func TestDeleteRange(t *testing.T) { eachEngine(t, testDeleteRange) }
+func TestDeleteRange(t *testing.T) {
+	slowtest.Skip(t)
+	eachEngine(t, testDeleteRange)
+}
 
 func testDeleteRange(t *testing.T, engine Engine) {
 	// Use enough entries for many pages, because a cursor that deletes across pages
@@ -258,7 +263,10 @@ func testDeleteRange(t *testing.T, engine Engine) {
 	}
 }
 
-func TestStableKeys(t *testing.T) { eachEngine(t, testStableKeys) }
+func TestStableKeys(t *testing.T) {
+	slowtest.Skip(t)
+	eachEngine(t, testStableKeys)
+}
 
 func testStableKeys(t *testing.T, engine Engine) {
 	s := mustOpen(t, dbPath(t), Options{Engine: engine, OnFailure: func(err error) { t.Error(err) }})
@@ -308,7 +316,10 @@ func testClosed(t *testing.T, engine Engine) {
 
 // Readers run while the log is compacted, truncated and appended to. None may
 // mistake a concurrent change for a missing entry.
-func TestConcurrentReadersSeeNoHoles(t *testing.T) { eachEngine(t, testConcurrentReadersSeeNoHoles) }
+func TestConcurrentReadersSeeNoHoles(t *testing.T) {
+	slowtest.Skip(t)
+	eachEngine(t, testConcurrentReadersSeeNoHoles)
+}
 
 func testConcurrentReadersSeeNoHoles(t *testing.T, engine Engine) {
 	s := mustOpen(t, dbPath(t), Options{Engine: engine, OnFailure: func(err error) { t.Error(err) }})

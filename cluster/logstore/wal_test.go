@@ -14,6 +14,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/treenode/treenode/internal/slowtest"
 )
 
 const testSegmentBytes = 64 << 10
@@ -99,6 +101,7 @@ func verifyAndReadAll(path string) (uint64, error) {
 // failure, which may lose the end mark, the last batch may be lost, because it
 // looks like one that was never acknowledged.
 func TestWALDetectsCorruption(t *testing.T) {
+	slowtest.Skip(t)
 	seed := rand.Uint64()
 	t.Logf("seed %d", seed)
 	rnd := rand.New(rand.NewPCG(seed, 1))
@@ -258,6 +261,7 @@ func segmentsOf(t *testing.T, path string) []string {
 // A missing file is detected, both after a clean shutdown and after a crash. Only
 // the end mark may be missing.
 func TestWALMissingFiles(t *testing.T) {
+	slowtest.Skip(t)
 	seed := rand.Uint64()
 	t.Logf("seed %d", seed)
 	crashed, closed, _, last := sampleWAL(t, rand.New(rand.NewPCG(seed, 1)), t.TempDir(), 1500) // several segments
@@ -340,6 +344,7 @@ func TestWALEmptied(t *testing.T) {
 
 // TestWALRotates fills several segments and deletes whole ones.
 func TestWALRotates(t *testing.T) {
+	slowtest.Skip(t)
 	path := filepath.Join(t.TempDir(), "log")
 	s, err := openSmallWAL(path, Options{OnFailure: func(err error) { t.Error(err) }})
 	if err != nil {
@@ -371,6 +376,7 @@ func TestWALRotates(t *testing.T) {
 
 // The scrub may read stable values while its node is closing.
 func TestWALCloseDuringRead(t *testing.T) {
+	slowtest.Skip(t)
 	for range 50 {
 		s, err := openSmallWAL(filepath.Join(t.TempDir(), "log"), Options{OnFailure: func(err error) { t.Error(err) }})
 		if err != nil {

@@ -11,6 +11,7 @@ import (
 
 	"github.com/treenode/treenode/cluster/peer"
 	"github.com/treenode/treenode/cluster/replica"
+	"github.com/treenode/treenode/internal/slowtest"
 )
 
 // fakeCluster lists the term that each server reports; 0 means no response. The
@@ -49,6 +50,7 @@ func (fakeCluster) UntilReplaced(ctx context.Context, _ string) (context.Context
 
 // A leader returns its commit index only while a majority follows it.
 func TestIndexNeedsAMajority(t *testing.T) {
+	slowtest.Skip(t)
 	for _, c := range []struct {
 		terms                      fakeCluster
 		majority, majorityWithout1 bool // whether there is a majority, and one without server 1

@@ -4,9 +4,12 @@ import (
 	"testing"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/treenode/treenode/internal/slowtest"
 )
 
 func TestLimitMessageSize(t *testing.T) {
+	slowtest.Skip(t)
 	for _, c := range []struct{ sizes, want int }{{0, 0}, {10, 64}, {maxMessageBytes / 4, 4}, {maxMessageBytes/4 + 1, 3}, {maxMessageBytes, 1}, {2 * maxMessageBytes, 1}} {
 		args := raft.AppendEntriesRequest{PrevLogEntry: 7, LeaderCommitIndex: 100}
 		for i := range 64 {

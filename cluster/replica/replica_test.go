@@ -10,6 +10,7 @@ import (
 	"github.com/treenode/treenode/cluster/clustertest"
 	"github.com/treenode/treenode/cluster/datadir"
 	"github.com/treenode/treenode/fsm"
+	"github.com/treenode/treenode/internal/slowtest"
 	"github.com/treenode/treenode/transport/raftnet"
 )
 
@@ -61,6 +62,7 @@ func startSingleNode(t *testing.T) (*Replica, context.Context) {
 // An entry's position in the log is fixed when Append returns, regardless of the
 // order of waiting.
 func TestAppendPreservesOrder(t *testing.T) {
+	slowtest.Skip(t)
 	r, _ := startSingleNode(t)
 	var waits []func() (Applied, error)
 	for range 20 {
@@ -78,6 +80,7 @@ func TestAppendPreservesOrder(t *testing.T) {
 
 // A term that ended while its first entry was being committed is not confirmed.
 func TestConfirmRejectsEndedTerm(t *testing.T) {
+	slowtest.Skip(t)
 	r, ctx := startSingleNode(t)
 	term := r.CurrentTerm()
 	ended, end := context.WithCancel(ctx)

@@ -14,6 +14,7 @@ import (
 	"github.com/treenode/treenode/cluster"
 	"github.com/treenode/treenode/fsm"
 	"github.com/treenode/treenode/fsm/tree"
+	"github.com/treenode/treenode/internal/slowtest"
 )
 
 // holder is a client with a leased claim.
@@ -36,6 +37,7 @@ const holders = 9
 // quorum, a restart of all nodes and clock jumps. A live holder never loses its claim, and a dead one
 // never keeps it.
 func TestHolders(t *testing.T) {
+	slowtest.Skip(t)
 	first := *seed
 	if first == 0 {
 		first = uint64(time.Now().UnixNano()) //nolint:gosec // any seed will do

@@ -15,6 +15,7 @@ import (
 	"github.com/treenode/treenode/cluster/peer"
 	"github.com/treenode/treenode/fsm"
 	"github.com/treenode/treenode/fsm/tree"
+	"github.com/treenode/treenode/internal/slowtest"
 )
 
 // soloNode is a supervised node that can be started alone and given join addresses later.
@@ -58,6 +59,7 @@ func (l *soloNode) createProvider(random *rand.Rand, name string) bool {
 // TestLoneClusters gives single-node clusters each other's addresses in several topologies, while they
 // restart and messages are delayed. No acknowledged change is lost, and empty clusters merge.
 func TestLoneClusters(t *testing.T) {
+	slowtest.Skip(t)
 	first := *seed
 	if first == 0 {
 		first = uint64(time.Now().UnixNano()) //nolint:gosec // any seed will do

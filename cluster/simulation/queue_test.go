@@ -17,6 +17,7 @@ import (
 	"github.com/treenode/treenode/client"
 	"github.com/treenode/treenode/cluster"
 	"github.com/treenode/treenode/cluster/queue"
+	"github.com/treenode/treenode/internal/slowtest"
 	"github.com/treenode/treenode/transport/wire"
 )
 
@@ -154,6 +155,7 @@ func TestDuplicateWaitingRequestsShareOneClaim(t *testing.T) {
 // A request that got a Waiting response is never executed, because its client has moved on to another
 // request ID.
 func TestLateDuplicateMakesNoClaim(t *testing.T) {
+	slowtest.Skip(t)
 	for _, when := range []string{"between requests", "after the claim", "after minutes", "at a new leader"} {
 		t.Run(when, func(t *testing.T) {
 			withMachine(t, 4, func(s *scenario) {
@@ -305,6 +307,7 @@ func TestReleaseWakesQueue(t *testing.T) {
 // One project fills its share of the queue and leaves. Meanwhile other projects can still wait, and a
 // follower still serves writes and waiting claims.
 func TestFullProjectDoesNotBlockOthers(t *testing.T) {
+	slowtest.Skip(t)
 	withMachine(t, 3, func(s *scenario) {
 		if _, err := s.SetLimit(s.t.Context(), "array", "PGPU", 1); err != nil {
 			s.t.Fatal(err)
@@ -341,6 +344,7 @@ func TestFullProjectDoesNotBlockOthers(t *testing.T) {
 
 // More clients wait at a follower than it keeps requests open at the leader.
 func TestManyWaitersAtFollower(t *testing.T) {
+	slowtest.Skip(t)
 	withMachine(t, 1, func(s *scenario) {
 		const waiters = 160
 		release := s.claimGPUs(1)

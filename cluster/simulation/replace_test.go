@@ -15,6 +15,7 @@ import (
 	"github.com/treenode/treenode/cluster/logstore"
 	"github.com/treenode/treenode/fsm"
 	"github.com/treenode/treenode/fsm/tree"
+	"github.com/treenode/treenode/internal/slowtest"
 )
 
 // scalingGroup is a cluster whose machines come and go. Every new one has a new name.
@@ -30,9 +31,7 @@ type scalingGroup struct {
 
 // runScalingGroup starts a cluster of the given size and log level, and calls f in virtual time.
 func runScalingGroup(t *testing.T, seed uint64, size, level int, f func(g *scalingGroup)) {
-	if testing.Short() {
-		t.Skip("simulates a cluster")
-	}
+	slowtest.Skip(t)
 	t.Parallel()
 	dir := dataDir(t)
 	synctest.Test(t, func(t *testing.T) {

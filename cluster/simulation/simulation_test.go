@@ -9,6 +9,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/treenode/treenode/internal/slowtest"
 )
 
 var (
@@ -52,6 +54,7 @@ func (s *simStats) add(o simStats) {
 
 // TestHistories runs -simulation.histories simulations and prints their statistics.
 func TestHistories(t *testing.T) {
+	slowtest.Skip(t)
 	first, began := *seed, time.Now()
 	if first == 0 {
 		first = uint64(began.UnixNano()) //nolint:gosec // any seed will do

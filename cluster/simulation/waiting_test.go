@@ -20,6 +20,7 @@ import (
 	"github.com/treenode/treenode/cluster"
 	"github.com/treenode/treenode/cluster/clustertest"
 	"github.com/treenode/treenode/fsm/tree"
+	"github.com/treenode/treenode/internal/slowtest"
 	"github.com/treenode/treenode/transport/wire"
 )
 
@@ -76,6 +77,7 @@ type waitingHistory struct {
 // cluster that suffers all faults, while requests are duplicated, responses are lost, clients
 // leave and tickets are replayed. The package's documentation lists what it checks.
 func TestWaitingClients(t *testing.T) {
+	slowtest.Skip(t)
 	first := cmp.Or(*seed, uint64(time.Now().UnixNano())) //nolint:gosec // any seed will do
 	t.Logf("seeds from %d", first)
 	n := (*histories + 2) / 3 // these histories are longer

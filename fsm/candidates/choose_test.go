@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/treenode/treenode/fsm/tree"
+	"github.com/treenode/treenode/internal/slowtest"
 )
 
 // clone returns a copy whose usages can be changed.
@@ -88,6 +89,7 @@ func chosenIn(s *tree.State, c *Choice) (claims [][]tree.AllocationOf) {
 // earlier ones left free, spread evenly or together as requested, and a consumer is
 // rejected only if nothing fits.
 func TestChoose(t *testing.T) {
+	slowtest.Skip(t)
 	rounds := min(*roundFlag, 3000)
 	t.Logf("seed %d, %d rounds", *seedFlag, rounds)
 	made, rejected := map[int]int{}, map[int]int{}

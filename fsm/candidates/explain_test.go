@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/treenode/treenode/fsm/tree"
+	"github.com/treenode/treenode/internal/slowtest"
 )
 
 // matchingTops returns the tops of the areas in which brute force finds a
@@ -34,6 +35,7 @@ func countExtra(a, b map[string]bool) int {
 // TestExplain checks each number in an Explanation by running brute force on the
 // corresponding request.
 func TestExplain(t *testing.T) {
+	slowtest.Skip(t)
 	rounds := min(*roundFlag, 3000)
 	t.Logf("seed %d, %d rounds", *seedFlag, rounds)
 	without, lower := 0, 0

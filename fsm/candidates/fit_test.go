@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/treenode/treenode/fsm/tree"
+	"github.com/treenode/treenode/internal/slowtest"
 )
 
 // claimUntilFull claims the first candidate until nothing fits, and returns the
@@ -40,6 +41,7 @@ func claimUntilFull(t *testing.T, s *tree.State, r *Request) int64 {
 // still be plausible: it uses no more of a class than is free, and is positive if
 // one claim fits.
 func TestFit(t *testing.T) {
+	slowtest.Skip(t)
 	rounds := min(*roundFlag, 1500)
 	t.Logf("seed %d, %d rounds", *seedFlag, rounds)
 	exact := 0

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/treenode/treenode/fsm/tree"
+	"github.com/treenode/treenode/internal/slowtest"
 )
 
 var farms = flag.Int("farms", 400, "how many random farms TestMachines asks")
@@ -307,6 +308,7 @@ func BenchmarkMachines(b *testing.B) {
 // TestLargeMachines searches an unmarked rack, which counts as one machine, and a
 // very deep chain of providers.
 func TestLargeMachines(t *testing.T) {
+	slowtest.Skip(t)
 	rack := world{{name: "rack"}}
 	for _, p := range agents(1000) {
 		p.traits = nil

@@ -7,6 +7,8 @@ import (
 	"math/rand/v2"
 	"slices"
 	"testing"
+
+	"github.com/treenode/treenode/internal/slowtest"
 )
 
 // score computes a candidate's score independently, from the world's description.
@@ -29,6 +31,7 @@ func (w world) score(c *Candidate) (share *big.Rat, uuid string) {
 // TestPreferOrder compares the preferred order with an independent sort of all
 // candidates.
 func TestPreferOrder(t *testing.T) {
+	slowtest.Skip(t)
 	rounds := min(*roundFlag, 3000)
 	t.Logf("seed %d, %d rounds", *seedFlag, rounds)
 	type ranked struct {

@@ -8,6 +8,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/treenode/treenode/internal/slowtest"
 )
 
 func (c Change) text() string {
@@ -255,6 +257,7 @@ func nameReused(before, after *State) bool {
 // TestChangesReplayToNextState checks that the changes of each random transaction turn the old facts
 // into the new ones. The changes are formatted concurrently, long after the transactions.
 func TestChangesReplayToNextState(t *testing.T) {
+	slowtest.Skip(t)
 	type step struct {
 		txn           Txn
 		before, after *State

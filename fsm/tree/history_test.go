@@ -9,6 +9,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/treenode/treenode/internal/slowtest"
 )
 
 var seedFlag = flag.Uint64("seed", 0, "run the random histories with this seed only")
@@ -46,6 +48,7 @@ const historyLength = 500
 // TestHistories applies random transactions and compares State with the model: rejections, content and
 // effects. It then checks that no earlier state was modified.
 func TestHistories(t *testing.T) {
+	slowtest.Skip(t)
 	for _, seed := range seeds() {
 		rules := Rules(seed % (uint64(RulesNewest) + 1)) //nolint:gosec // a small number
 		t.Run(fmt.Sprintf("seed=%d", seed), func(t *testing.T) {

@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/treenode/treenode/internal/slowtest"
 )
 
 // These tests measure cost in steps (writes), not in time.
@@ -52,6 +54,7 @@ func steps(t testing.TB, s *State, ops ...Op) int {
 const many = 100_000
 
 func TestStepsWithManyChildren(t *testing.T) {
+	slowtest.Skip(t)
 	small, large := star(t, 10), star(t, many)
 	for _, op := range []Op{
 		create(many+9, "x", "top"), RenameProvider{ByName("top"), "x"}, RenameProvider{ByName("child7"), "x"},
@@ -68,6 +71,7 @@ func TestStepsWithManyChildren(t *testing.T) {
 // An operation on a whole tree takes a constant number of steps per provider, regardless of size and
 // depth.
 func TestStepsOfWholeTrees(t *testing.T) {
+	slowtest.Skip(t)
 	for name, grown := range map[string]func(testing.TB, int) *State{"star": star, "chain": chain} {
 		const n = 100
 		small, double, large := grown(t, n), grown(t, 2*n), grown(t, many)
@@ -88,6 +92,7 @@ func TestStepsOfWholeTrees(t *testing.T) {
 // TestStepsOfPopulate makes, repeats and rearranges chains and stars, given in
 // any order.
 func TestStepsOfPopulate(t *testing.T) {
+	slowtest.Skip(t)
 	const seed = 11
 	t.Logf("seed %d", seed)
 	orders := map[string]func([]PopulateProvider){
@@ -150,6 +155,7 @@ func TestStepsOfPopulate(t *testing.T) {
 
 // TestLargeLists uses one provider and one consumer with very long lists.
 func TestLargeLists(t *testing.T) {
+	slowtest.Skip(t)
 	const n = 20_000
 	aggregates := make([]UUID, n)
 	list := make([]Device, n)

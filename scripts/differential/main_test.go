@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/treenode/treenode/internal/slowtest"
 	"github.com/treenode/treenode/transport/placement/placementtest"
 )
 
@@ -29,6 +30,7 @@ func newPair(t *testing.T, o options, reference func(http.Handler) http.Handler)
 }
 
 func TestServerAgreesWithItself(t *testing.T) {
+	slowtest.Skip(t)
 	p := newPair(t, options{seed: 7, steps: 2000, length: 40, all: true}, func(h http.Handler) http.Handler { return h })
 	if err := p.run(t.Context(), []*pair{p}); err != nil {
 		t.Errorf("seed 7: %v", err)

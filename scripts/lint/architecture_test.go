@@ -5,6 +5,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/treenode/treenode/internal/slowtest"
 )
 
 // architectureFindings compares the table of packages in docs/architecture.md with the packages
@@ -42,6 +44,7 @@ func architectureFindings(page string, relPaths []string) []string {
 }
 
 func TestArchitecturePage(t *testing.T) {
+	slowtest.Skip(t)
 	page, err := os.ReadFile(filepath.Join(root(t), "docs", "architecture.md"))
 	if err != nil {
 		t.Fatal(err)

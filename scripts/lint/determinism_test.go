@@ -14,6 +14,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/treenode/treenode/internal/slowtest"
 )
 
 // floatFiles may compute with floats, for the reason given. Keys are slash
@@ -252,6 +254,7 @@ func exported(fset *token.FileSet, listed []goPackage) types.Importer {
 }
 
 func TestDeterminism(t *testing.T) {
+	slowtest.Skip(t)
 	packages(t) // for the test cache: looks at every file
 	dir := root(t)
 	listed, err := goList(dir, "-deps", "-export", "./fsm/...")

@@ -8,6 +8,8 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+
+	"github.com/treenode/treenode/internal/slowtest"
 )
 
 // words have no place in the repository. They are written in pieces here, so
@@ -37,6 +39,7 @@ func wordFindings(path string, content []byte) []string {
 }
 
 func TestWords(t *testing.T) {
+	slowtest.Skip(t)
 	dir := root(t)
 	for _, path := range files(t) {
 		content, err := os.ReadFile(filepath.Join(dir, filepath.FromSlash(path)))

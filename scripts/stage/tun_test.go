@@ -10,6 +10,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/treenode/treenode/internal/slowtest"
 )
 
 // echo accepts one connection and echoes its input.
@@ -25,6 +27,7 @@ func echo(l net.Listener) {
 // A connection survives switching to the TUN devices, delay and duplication there, and switching back.
 // Drop rules also apply to shaped traffic, and closing leaves nothing behind.
 func TestShapedConnection(t *testing.T) {
+	slowtest.Skip(t)
 	if why := WiresUnsupported(); why != "" {
 		t.Skip(why)
 	}

@@ -18,6 +18,7 @@ import (
 	"github.com/treenode/treenode/cluster/storetest"
 	"github.com/treenode/treenode/fsm"
 	"github.com/treenode/treenode/fsm/tree"
+	"github.com/treenode/treenode/internal/slowtest"
 	"github.com/treenode/treenode/transport/wire"
 )
 
@@ -144,6 +145,7 @@ func TestBackupConcurrencyLimit(t *testing.T) {
 
 // A backup may take longer than the server's timeouts.
 func TestBackupOutlastsServerTimeouts(t *testing.T) {
+	slowtest.Skip(t)
 	node := newNode()
 	for n := range uint32(300) {
 		create := tree.CreateProvider{UUID: requestID(2*n + 1000), Name: "host-" + strconv.Itoa(int(n))}

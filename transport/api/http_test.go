@@ -24,6 +24,7 @@ import (
 	"github.com/treenode/treenode/cluster/storetest"
 	"github.com/treenode/treenode/fsm"
 	"github.com/treenode/treenode/fsm/tree"
+	"github.com/treenode/treenode/internal/slowtest"
 	"github.com/treenode/treenode/transport/wire"
 )
 
@@ -68,6 +69,7 @@ func decodeError(t *testing.T, resp *http.Response, body []byte) *wire.Error {
 }
 
 func TestBodyLimit(t *testing.T) {
+	slowtest.Skip(t)
 	node := newNode()
 	served := httptest.NewServer(newTestServer(t, node, Config{}))
 	defer served.Close()
@@ -109,6 +111,7 @@ func TestBodyLimit(t *testing.T) {
 
 // A huge body is rejected by its Content-Length alone.
 func TestHugeBody(t *testing.T) {
+	slowtest.Skip(t)
 	served := httptest.NewServer(newTestServer(t, newNode(), Config{}))
 	defer served.Close()
 	for _, c := range []struct {

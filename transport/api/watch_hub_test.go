@@ -20,6 +20,7 @@ import (
 	"github.com/treenode/treenode/cluster"
 	"github.com/treenode/treenode/cluster/feed"
 	"github.com/treenode/treenode/cluster/storetest"
+	"github.com/treenode/treenode/internal/slowtest"
 	"github.com/treenode/treenode/transport/auth"
 	"github.com/treenode/treenode/transport/policy"
 	"github.com/treenode/treenode/transport/wire"
@@ -89,6 +90,7 @@ func (r *watchClient) read(t *testing.T) (first string, changes []string) {
 // A subscriber receives the same bytes as a watch that catches up later, for any filter and reading
 // speed.
 func TestHubMatchesCatchUp(t *testing.T) {
+	slowtest.Skip(t)
 	seed := rand.Uint64()
 	random := rand.New(rand.NewPCG(seed, 0)) //nolint:gosec // a test's
 	t.Logf("seed %d", seed)

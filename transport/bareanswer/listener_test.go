@@ -12,6 +12,8 @@ import (
 	"sync/atomic"
 	"testing"
 	"time"
+
+	"github.com/treenode/treenode/internal/slowtest"
 )
 
 // startServer starts a server that responds with "served METHOD PATH BODY" to valid
@@ -132,6 +134,7 @@ func TestResponses(t *testing.T) {
 // A client that sends its whole header before reading receives the response, even
 // if the header is far above the limit.
 func TestHeaderTooLarge(t *testing.T) {
+	slowtest.Skip(t)
 	addr := startServer(t)
 	for _, size := range []int{http.DefaultMaxHeaderBytes + 8<<10, 8 << 20} {
 		r, body := roundTrip(t, addr, "GET / HTTP/1.1\r\nHost: h\r\nX: "+strings.Repeat("x", size)+"\r\n\r\n")

@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/treenode/treenode/cluster/storetest"
+	"github.com/treenode/treenode/internal/slowtest"
 	"github.com/treenode/treenode/transport/placement/placementtest"
 	"github.com/treenode/treenode/transport/policy"
 )
@@ -89,6 +90,7 @@ func replay(t *testing.T, path string, url func(i, n int) string) {
 
 // TestCases replays every case file against a store without Raft.
 func TestCases(t *testing.T) {
+	slowtest.Skip(t)
 	eachCaseFile(t, func(t *testing.T, path string) {
 		if *record == "" {
 			url := serve(t, storetest.New(), Config{Policy: legacyPolicy(t)})
@@ -108,6 +110,7 @@ func TestCases(t *testing.T) {
 // TestCasesOnLaggingNode replays every case file against a node that is several
 // commands behind the cluster. No response may come from its stale state.
 func TestCasesOnLaggingNode(t *testing.T) {
+	slowtest.Skip(t)
 	for _, behind := range []int{1, 3, 1000} {
 		t.Run(strconv.Itoa(behind), func(t *testing.T) {
 			eachCaseFile(t, func(t *testing.T, path string) {

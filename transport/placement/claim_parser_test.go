@@ -9,6 +9,7 @@ import (
 
 	"github.com/treenode/treenode/cluster/storetest"
 	"github.com/treenode/treenode/fsm/tree"
+	"github.com/treenode/treenode/internal/slowtest"
 )
 
 // typicalClaims are bodies that the fast path accepts in the given range of
@@ -77,6 +78,7 @@ func normalizeEmpty(all []consumerRequest) []consumerRequest {
 // Any body that the fast path accepts is valid, and has the same meaning on the
 // slow path.
 func TestClaimParserMatchesSlowPath(t *testing.T) {
+	slowtest.Skip(t)
 	seed := uint64(time.Now().UnixNano()) //nolint:gosec // any will do
 	t.Logf("seed %d", seed)
 	random := rand.New(rand.NewPCG(seed, 1)) //nolint:gosec // a test

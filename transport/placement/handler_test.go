@@ -15,6 +15,7 @@ import (
 	"github.com/treenode/treenode/cluster/storetest"
 	"github.com/treenode/treenode/fsm"
 	"github.com/treenode/treenode/fsm/tree"
+	"github.com/treenode/treenode/internal/slowtest"
 	"github.com/treenode/treenode/transport/forwarded"
 )
 
@@ -247,6 +248,7 @@ func TestClusterFailures(t *testing.T) {
 // An error from reading the body is reported even on routes that are attempted
 // twice.
 func TestBodyTooLarge(t *testing.T) {
+	slowtest.Skip(t)
 	url := serve(t, storetest.New(), Config{})
 	for _, c := range []struct{ method, path string }{
 		{"POST", "/resource_providers"}, {"PUT", "/allocations/" + uuid1}, {"POST", "/allocations"},

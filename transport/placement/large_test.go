@@ -5,10 +5,13 @@ import (
 	"net/http"
 	"strings"
 	"testing"
+
+	"github.com/treenode/treenode/internal/slowtest"
 )
 
 // A request that changes ten thousand consumers works through any node.
 func TestTenThousandConsumers(t *testing.T) {
+	slowtest.Skip(t)
 	members := startMembers(t, 3)
 	url := members[1].url
 	const root, child = "aaaaaaaa-0000-4000-8000-000000000001", "aaaaaaaa-0000-4000-8000-000000000002"

@@ -15,6 +15,8 @@ import (
 	"sync/atomic"
 	"testing"
 	"time"
+
+	"github.com/treenode/treenode/internal/slowtest"
 )
 
 // testServer is an http.Server that runs with or without this package.
@@ -287,6 +289,7 @@ func awaitClosed(t *testing.T, c net.Conn) int64 {
 
 // A disconnect cancels the request's context; a pipelined next request does not.
 func TestClientDisconnect(t *testing.T) {
+	slowtest.Skip(t)
 	contexts := make(chan context.Context, 1)
 	proceed := make(chan struct{})
 	s := startServer(t, true, &http.Server{Handler: http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {

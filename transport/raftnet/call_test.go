@@ -13,9 +13,11 @@ import (
 	"time"
 
 	"github.com/treenode/treenode/cluster/peer"
+	"github.com/treenode/treenode/internal/slowtest"
 )
 
 func TestCallsBothWays(t *testing.T) {
+	slowtest.Skip(t)
 	eachTransport(t, func(t *testing.T, secure func(*Config)) {
 		noLeaks(t)
 		nets := []*Net{listen(t, "c", secure), listen(t, "c", secure), listen(t, "c", secure)}
@@ -184,6 +186,7 @@ func TestDeadlinePropagates(t *testing.T) {
 }
 
 func TestCallCancellation(t *testing.T) {
+	slowtest.Skip(t)
 	eachTransport(t, func(t *testing.T, secure func(*Config)) {
 		noLeaks(t)
 		a, b := listen(t, "c", secure), listen(t, "c", secure)
@@ -285,6 +288,7 @@ func TestUnreachable(t *testing.T) {
 }
 
 func TestManyCalls(t *testing.T) {
+	slowtest.Skip(t)
 	eachTransport(t, func(t *testing.T, secure func(*Config)) {
 		noLeaks(t)
 		const calls = 200

@@ -8,6 +8,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/treenode/treenode/internal/slowtest"
 )
 
 // A deadline expires after one to two timeouts without an acknowledged byte.
@@ -99,6 +101,7 @@ func TestDeadlineReset(t *testing.T) {
 // A write to a slow reader succeeds although it takes longer than the deadline. A
 // write to a peer that has stopped reading times out.
 func TestSlowStream(t *testing.T) {
+	slowtest.Skip(t)
 	if _, _, known := loopbackBytesAcked(t); !known {
 		t.Skip("this system does not tell what a peer has confirmed")
 	}

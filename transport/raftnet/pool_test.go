@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/treenode/treenode/cluster/peer"
+	"github.com/treenode/treenode/internal/slowtest"
 )
 
 func TestCallsPerPeerLimit(t *testing.T) {
@@ -84,6 +85,7 @@ func TestIdleConnections(t *testing.T) {
 
 // The acceptor closes idle connections that the dialer would keep for longer.
 func TestAcceptorClosesIdle(t *testing.T) {
+	slowtest.Skip(t)
 	noLeaks(t)
 	a := listen(t, "c")
 	b := listen(t, "c", func(c *Config) { c.Limits.CallIdleTimeout = 200 * time.Millisecond })

@@ -12,6 +12,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/treenode/treenode/cluster/peer"
+	"github.com/treenode/treenode/internal/slowtest"
 )
 
 // raftDial is Dial with a plain address.
@@ -136,6 +137,7 @@ func wantEnded(t *testing.T, conns ...net.Conn) {
 }
 
 func TestStream(t *testing.T) {
+	slowtest.Skip(t)
 	eachTransport(t, func(t *testing.T, secure func(*Config)) {
 		noLeaks(t)
 		const handshake = 500 * time.Millisecond

@@ -13,6 +13,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/treenode/treenode/cluster/peer"
+	"github.com/treenode/treenode/internal/slowtest"
 )
 
 func echoAnd(then func()) handlerFunc {
@@ -128,6 +129,7 @@ func TestGarbage(t *testing.T) {
 }
 
 func TestSlowHandshakes(t *testing.T) {
+	slowtest.Skip(t)
 	noLeaks(t)
 	n := listen(t, "c", func(c *Config) { c.Limits.HandshakeTimeout = 500 * time.Millisecond })
 	n.Serve(handlerFunc(echo))

@@ -19,6 +19,7 @@ import (
 
 	"github.com/treenode/treenode/cluster"
 	"github.com/treenode/treenode/cluster/clustertest"
+	"github.com/treenode/treenode/internal/slowtest"
 	"github.com/treenode/treenode/transport/api"
 	"github.com/treenode/treenode/transport/raftnet"
 	"github.com/treenode/treenode/transport/tracing"
@@ -127,6 +128,7 @@ func formatSpanTree(spans tracetest.SpanStubs) string {
 
 // A write to a follower produces one tree of spans, which includes the leader's.
 func TestForwardedWriteSpans(t *testing.T) {
+	slowtest.Skip(t)
 	spans := tracetest.NewInMemoryExporter()
 	members := startCluster(t, 3, spans)
 	var leader, follower *member

@@ -9,6 +9,7 @@ import (
 
 	"github.com/treenode/treenode/client"
 	"github.com/treenode/treenode/cluster/archive"
+	"github.com/treenode/treenode/internal/slowtest"
 	"github.com/treenode/treenode/transport/wire"
 )
 
@@ -31,6 +32,7 @@ func TestBackup(t *testing.T) {
 // A node that cannot start a backup is skipped. An interrupted backup is not retried,
 // because the writer already has part of it.
 func TestBackupInterrupted(t *testing.T) {
+	slowtest.Skip(t)
 	t.Parallel()
 	cluster, c := start(t, 2, client.WithAttemptTimeout(time.Second), client.WithTimeout(20*time.Second))
 	must(c.CreateProvider(t.Context(), root("host")))(t)

@@ -12,6 +12,7 @@ import (
 
 	"github.com/treenode/treenode/client"
 	"github.com/treenode/treenode/cluster/storetest"
+	"github.com/treenode/treenode/internal/slowtest"
 	"github.com/treenode/treenode/transport/api"
 	"github.com/treenode/treenode/transport/auth"
 	"github.com/treenode/treenode/transport/wire"
@@ -79,6 +80,7 @@ func createAndRead(t *testing.T, c *client.Client, prefix string, callers int) {
 }
 
 func TestBatchedCallsHaveOwnResults(t *testing.T) {
+	slowtest.Skip(t)
 	createAndRead(t, newBatchNode(t, api.Config{}, nil).client, "p", 600)
 }
 

@@ -6,12 +6,14 @@ import (
 
 	"github.com/treenode/treenode/client"
 	"github.com/treenode/treenode/client/clienttest"
+	"github.com/treenode/treenode/internal/slowtest"
 	"github.com/treenode/treenode/transport/wire"
 )
 
 // The endpoints belong to two clusters, as after a restore while the old nodes still
 // run. The client uses only the cluster that responded first.
 func TestClientIsPinnedToOneCluster(t *testing.T) {
+	slowtest.Skip(t)
 	t.Parallel()
 	first, other := clienttest.New(t), clienttest.New(t)
 	first.Node.Cluster, other.Node.Cluster = "first", "other"

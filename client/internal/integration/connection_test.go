@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/treenode/treenode/client"
+	"github.com/treenode/treenode/internal/slowtest"
 )
 
 func tlsOf(testing.TB) *tls.Config { return &tls.Config{MinVersion: tls.VersionTLS12} }
@@ -32,6 +33,7 @@ func TestTLS(t *testing.T) {
 
 // Concurrent callers reuse their connections.
 func TestConnectionsAreReused(t *testing.T) {
+	slowtest.Skip(t)
 	const callers, rounds = 256, 5
 	cluster, _ := start(t, 1)
 	cluster.nodes[0].LoseLeader() // else the leader's own URL is preferred

@@ -15,6 +15,7 @@ import (
 
 	"github.com/treenode/treenode/client"
 	"github.com/treenode/treenode/client/clienttest"
+	"github.com/treenode/treenode/internal/slowtest"
 	"github.com/treenode/treenode/transport/wire"
 )
 
@@ -92,6 +93,7 @@ func TestFollowConsumers(t *testing.T) {
 // The program in the documentation has at most 50 lines, and survives the loss of its
 // node.
 func TestDocumentedBillingProgram(t *testing.T) {
+	slowtest.Skip(t)
 	t.Parallel()
 	page, err := os.ReadFile("../../../docs/changes.md")
 	if err != nil {

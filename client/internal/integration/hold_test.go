@@ -16,6 +16,7 @@ import (
 	"github.com/treenode/treenode/client/clienttest"
 	"github.com/treenode/treenode/client/internal/testhook"
 	"github.com/treenode/treenode/fsm/tree"
+	"github.com/treenode/treenode/internal/slowtest"
 	"github.com/treenode/treenode/transport/wire"
 )
 
@@ -205,6 +206,7 @@ func TestHoldIsReleasedByAnother(t *testing.T) {
 // With locks, no silence stops the holder. What the store released meanwhile is claimed again,
 // unless another one has it.
 func TestFencedHold(t *testing.T) {
+	slowtest.Skip(t)
 	holding(t, func(t *testing.T, r *renewing, c *client.Client) {
 		f := gpus(1)
 		f.Name = "job"
@@ -237,6 +239,7 @@ func TestFencedHold(t *testing.T) {
 }
 
 func TestHoldWaits(t *testing.T) {
+	slowtest.Skip(t)
 	holding(t, func(t *testing.T, _ *renewing, c *client.Client) {
 		all := must(c.Hold(t.Context(), gpus(3), client.HoldOptions{}))(t)
 		began := time.Now()
@@ -290,6 +293,7 @@ func TestHoldAfterSlowResponse(t *testing.T) {
 // The first response is lost, and the retry gets it again much later. The lease still counts from
 // the first request.
 func TestHoldLeaseCountsFromFirstRequest(t *testing.T) {
+	slowtest.Skip(t)
 	for name, ended := range map[string]bool{"claim exists": false, "claim has ended": true} {
 		t.Run(name, func(t *testing.T) {
 			holding(t, func(t *testing.T, r *renewing, c *client.Client) {

@@ -18,6 +18,7 @@ import (
 	"github.com/google/uuid"
 
 	"github.com/treenode/treenode/client"
+	"github.com/treenode/treenode/internal/slowtest"
 	"github.com/treenode/treenode/transport/wire"
 )
 
@@ -400,6 +401,7 @@ func (s slowReader) Read(b []byte) (int, error) {
 }
 
 func TestResponseTooLarge(t *testing.T) {
+	slowtest.Skip(t)
 	t.Parallel()
 	huge := func(_ http.Handler, w http.ResponseWriter, _ *http.Request) {
 		piece := []byte(strings.Repeat(" ", 1<<20))

@@ -14,6 +14,7 @@ import (
 
 	"github.com/treenode/treenode/client"
 	"github.com/treenode/treenode/cluster/storetest"
+	"github.com/treenode/treenode/internal/slowtest"
 	"github.com/treenode/treenode/transport/api"
 	"github.com/treenode/treenode/transport/wire"
 )
@@ -21,6 +22,7 @@ import (
 // A node becomes slow. Its calls keep waiting, are not sent again, and end with their
 // context.
 func TestNodeBecomesSlow(t *testing.T) {
+	slowtest.Skip(t)
 	for name, callers := range map[string]int{"one": 1, "one, by TLS": 1, "many": 48} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/treenode/treenode/client"
+	"github.com/treenode/treenode/internal/slowtest"
 	"github.com/treenode/treenode/transport/wire"
 )
 
@@ -140,6 +141,7 @@ func TestAuthErrorMapping(t *testing.T) {
 
 // A rate-limited call waits for Retry-After.
 func TestRateLimited(t *testing.T) {
+	slowtest.Skip(t)
 	t.Parallel()
 	url, tokens := tokenServer(t, refusing(wire.CodeRateLimited, "Retry-After", "1"))
 	c, err := client.New([]string{url}, client.WithBackoff(time.Millisecond, 2*time.Millisecond))

@@ -15,6 +15,7 @@ import (
 
 	"github.com/treenode/treenode/client"
 	"github.com/treenode/treenode/client/internal/testhook"
+	"github.com/treenode/treenode/internal/slowtest"
 	"github.com/treenode/treenode/transport/wire"
 )
 
@@ -268,6 +269,7 @@ func vocabulary(t testing.TB, c *client.Client) {
 // changes nothing. Diff yields a minimal transaction that makes the cluster equal to
 // the Tree.
 func TestTreeMatchesServer(t *testing.T) {
+	slowtest.Skip(t)
 	t.Parallel()
 	w := &world{r: random(t)}
 	committed, a := start(t, 1)
@@ -366,6 +368,7 @@ func describeAll(txn wire.Txn) string {
 // A Tree can be committed while others write. A rejected commit changes nothing, a
 // reloaded Tree then succeeds, and no change is lost.
 func TestTreeWithConcurrentWriters(t *testing.T) {
+	slowtest.Skip(t)
 	t.Parallel()
 	w := &world{r: random(t)}
 	cluster, c := start(t, 1)

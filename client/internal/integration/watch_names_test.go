@@ -13,6 +13,7 @@ import (
 
 	"github.com/treenode/treenode/client"
 	"github.com/treenode/treenode/client/clienttest"
+	"github.com/treenode/treenode/internal/slowtest"
 	"github.com/treenode/treenode/transport/wire"
 )
 
@@ -65,6 +66,7 @@ func (l *line) lose(gone bool, do func()) {
 // A mirror follows its provider, and a watch its consumer, even if these were renamed
 // or removed while the connection was down.
 func TestWatchOutlivesNames(t *testing.T) {
+	slowtest.Skip(t)
 	for _, gone := range []bool{false, true} {
 		l := &line{}
 		c := checked[*client.Client](t)(client.New([]string{clienttest.New(t).URL}, client.WithHTTPClient(&http.Client{Transport: l})))

@@ -8,6 +8,7 @@ import (
 
 	"github.com/treenode/treenode/fsm/candidates"
 	"github.com/treenode/treenode/fsm/tree"
+	"github.com/treenode/treenode/internal/slowtest"
 )
 
 const licence = "CUSTOM_LICENCE"
@@ -68,6 +69,7 @@ func randomClaim(r *rand.Rand) []option {
 // A claim is rejected at once if it does not fit on the idle farm. Otherwise it is served by the
 // time that all earlier claims have ended, although later ones want everything and keep it.
 func TestRandomClaimWaitsOnlyForEarlierOnes(t *testing.T) {
+	slowtest.Skip(t)
 	first := rand.Uint64N(1 << 32)
 	for seed := first; seed < first+40; seed++ {
 		r := rand.New(rand.NewPCG(seed, 0)) //nolint:gosec // a test's

@@ -11,6 +11,7 @@ import (
 
 	"github.com/treenode/treenode/cluster/clustertest"
 	"github.com/treenode/treenode/cmd/treenode/local"
+	"github.com/treenode/treenode/internal/slowtest"
 	"github.com/treenode/treenode/transport/certs"
 	"github.com/treenode/treenode/transport/wire"
 )
@@ -71,6 +72,7 @@ func (w *adviceCluster) renew(nodes []*local.Node) {
 // All certificates expire together and are renewed by following the doctor's advice. Then a node
 // without a token joins.
 func TestAdviceOnCertificates(t *testing.T) {
+	slowtest.Skip(t)
 	t.Parallel()
 	if clustertest.Race {
 		t.Skip("with the race detector, the tests of each package look at the same code")

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/treenode/treenode/cmd/treenode/local"
+	"github.com/treenode/treenode/internal/slowtest"
 	"github.com/treenode/treenode/transport/wire"
 )
 
@@ -74,6 +75,7 @@ func (w *adviceCluster) busy() (rest func()) {
 // For full, read-only, broken, slow and hung disks, and an unwritable audit log, the doctor names the
 // fault and reports that the node recovers by itself once it is fixed.
 func TestAdviceOnDisks(t *testing.T) {
+	slowtest.Skip(t)
 	t.Parallel()
 	if _, err := exec.LookPath("strace"); err != nil || os.Geteuid() != 0 {
 		t.Skip("disks are made to fail by root with strace")

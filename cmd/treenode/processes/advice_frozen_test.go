@@ -14,6 +14,7 @@ import (
 
 	"github.com/treenode/treenode/client"
 	"github.com/treenode/treenode/cmd/treenode/local"
+	"github.com/treenode/treenode/internal/slowtest"
 	"github.com/treenode/treenode/transport/wire"
 )
 
@@ -27,6 +28,7 @@ func (w *adviceCluster) signal(n *local.Node, s os.Signal) {
 
 // A member that was paused and has a slow disk lags until the disk is fast again.
 func TestAdviceOnLag(t *testing.T) {
+	slowtest.Skip(t)
 	t.Parallel()
 	if _, err := exec.LookPath("strace"); err != nil || os.Geteuid() != 0 {
 		t.Skip("a disk is made slow by root with strace")
@@ -71,6 +73,7 @@ func TestAdviceOnLag(t *testing.T) {
 // If the leader is paused during a leadership transfer, Raft may reject all requests forever, so the
 // node reopens itself.
 func TestAdviceOnHandOver(t *testing.T) {
+	slowtest.Skip(t)
 	t.Parallel()
 	w := startAdviceCluster(t, 3)
 	var frozen *local.Node

@@ -6,12 +6,14 @@ import (
 	"testing"
 	"time"
 
+	"github.com/treenode/treenode/internal/slowtest"
 	"github.com/treenode/treenode/transport/wire"
 )
 
 // When all agents stop sending heartbeats, the doctor reports it once and notes that nothing is
 // released. The finding clears when they resume.
 func TestAdviceOnSilentHosts(t *testing.T) {
+	slowtest.Skip(t)
 	t.Parallel()
 	const hosts = 12
 	w := startAdviceCluster(t, 3)

@@ -10,10 +10,13 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+
+	"github.com/treenode/treenode/internal/slowtest"
 )
 
 // If another user owns the data directory, the node logs that with advice that works.
 func TestAdviceOnOwners(t *testing.T) {
+	slowtest.Skip(t)
 	t.Parallel()
 	if _, err := exec.LookPath("setpriv"); err != nil || os.Geteuid() != 0 {
 		t.Skip("it takes root and setpriv to run a node as somebody else")
@@ -49,6 +52,7 @@ func TestAdviceOnOwners(t *testing.T) {
 // A service's node is started as root. After it exits, the service's user can read the whole directory
 // again.
 func TestRootGivesTheDirectoryBack(t *testing.T) {
+	slowtest.Skip(t)
 	t.Parallel()
 	if os.Geteuid() != 0 {
 		t.Skip("it takes root to write into a directory of somebody else")

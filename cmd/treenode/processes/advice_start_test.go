@@ -8,11 +8,13 @@ import (
 	"testing"
 
 	"github.com/treenode/treenode/cluster/datadir"
+	"github.com/treenode/treenode/internal/slowtest"
 )
 
 // All directories were restored from copies and one node is lost. The others are marked as trusted and
 // rebuild an empty node.
 func TestAdviceOnCopies(t *testing.T) {
+	slowtest.Skip(t)
 	t.Parallel()
 	w := startAdviceCluster(t, 3)
 	for _, n := range w.cluster.Nodes {
@@ -37,6 +39,7 @@ func TestAdviceOnCopies(t *testing.T) {
 // The doctor identifies bad options and files, ports in use and killed processes, and its advice fixes
 // each.
 func TestAdviceOnStarts(t *testing.T) {
+	slowtest.Skip(t)
 	t.Parallel()
 	w := startAdviceCluster(t, 3)
 	n2, n3 := w.cluster.Nodes[1], w.cluster.Nodes[2]
@@ -118,6 +121,7 @@ func TestAdviceOnStarts(t *testing.T) {
 
 // If the only copy is corrupt, it is kept and an archive is restored in its place.
 func TestAdviceOnTheOnlyCopy(t *testing.T) {
+	slowtest.Skip(t)
 	t.Parallel()
 	w := startAdviceCluster(t, 1)
 	only, archive := w.cluster.Nodes[0], filepath.Join(t.TempDir(), "archive")
@@ -142,6 +146,7 @@ func TestAdviceOnTheOnlyCopy(t *testing.T) {
 // A node first started without --join has its own cluster and data. Restarted with --join, it reports
 // two clusters.
 func TestAdviceOnTwoClusters(t *testing.T) {
+	slowtest.Skip(t)
 	t.Parallel()
 	w := startAdviceCluster(t, 4)
 	n4 := w.cluster.Nodes[3]

@@ -15,6 +15,7 @@ import (
 	"github.com/treenode/treenode/client"
 	"github.com/treenode/treenode/cluster/clustertest"
 	"github.com/treenode/treenode/cmd/treenode/local"
+	"github.com/treenode/treenode/internal/slowtest"
 	"github.com/treenode/treenode/transport/wire"
 )
 
@@ -236,6 +237,7 @@ func startAdviceCluster(t *testing.T, nodes int, args ...string) *adviceCluster 
 
 // After each fault, running the doctor's advice verbatim must make the cluster healthy.
 func TestAdvice(t *testing.T) {
+	slowtest.Skip(t)
 	t.Parallel()
 	w := startAdviceCluster(t, 3, "--exit-when-removed=false")
 	n2, n3 := w.cluster.Nodes[1], w.cluster.Nodes[2]

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/treenode/treenode/cmd/treenode/local"
+	"github.com/treenode/treenode/internal/slowtest"
 )
 
 // copyDirectory puts a copy of a node's directory in its place, as a restore does.
@@ -19,6 +20,7 @@ func (w *adviceCluster) copyDirectory(n *local.Node) {
 
 // Nodes that must hear from others before voting report which nodes they wait for, and why.
 func TestAdviceOnWaiting(t *testing.T) {
+	slowtest.Skip(t)
 	t.Parallel()
 	w := startAdviceCluster(t, 3)
 	n1, n2, n3 := w.cluster.Nodes[0], w.cluster.Nodes[1], w.cluster.Nodes[2]
@@ -62,6 +64,7 @@ func TestAdviceOnWaiting(t *testing.T) {
 
 // A node that should join a cluster cannot find it, or is restarted without --join.
 func TestAdviceOnJoining(t *testing.T) {
+	slowtest.Skip(t)
 	t.Parallel()
 	w := startAdviceCluster(t, 4)
 	n1, n4 := w.cluster.Nodes[0], w.cluster.Nodes[3]

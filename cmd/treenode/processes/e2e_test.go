@@ -22,6 +22,7 @@ import (
 	"github.com/treenode/treenode/cluster/clustertest"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli"
 	"github.com/treenode/treenode/cmd/treenode/local"
+	"github.com/treenode/treenode/internal/slowtest"
 	"github.com/treenode/treenode/transport/wire"
 )
 
@@ -188,6 +189,7 @@ func digestsAgree(t *testing.T, cluster *local.Cluster, c *client.Client) string
 // The leader is repeatedly killed with -9 during claims, and every acknowledged claim must be complete
 // on every node.
 func TestLeaderKilledUnderLoad(t *testing.T) {
+	slowtest.Skip(t)
 	t.Parallel()
 	const hosts, workers, kills = 8, 8, 3
 	cluster, c := startCluster(t, 3)
@@ -288,6 +290,7 @@ func verifyClaims(t *testing.T, ctx context.Context, c *client.Client, hosts int
 }
 
 func TestSigtermHandsOverAndExitsClean(t *testing.T) {
+	slowtest.Skip(t)
 	t.Parallel()
 	cluster, c := startCluster(t, 3)
 	if _, err := c.CreateProvider(t.Context(), wire.CreateProvider{Name: "host"}); err != nil {
@@ -314,6 +317,7 @@ func TestSigtermHandsOverAndExitsClean(t *testing.T) {
 }
 
 func TestServeRefuses(t *testing.T) {
+	slowtest.Skip(t)
 	t.Parallel()
 	dir := t.TempDir()
 	taken := filepath.Join(dir, "n1")
@@ -364,6 +368,7 @@ func TestServeRefuses(t *testing.T) {
 
 // A full or read-only disk is reported with its directory, and no existing data is lost.
 func TestServeOnBadDisks(t *testing.T) {
+	slowtest.Skip(t)
 	t.Parallel()
 	mount := func(t *testing.T, flags uintptr, data string) string {
 		t.Helper()
@@ -399,6 +404,7 @@ func TestServeOnBadDisks(t *testing.T) {
 }
 
 func TestDevOnce(t *testing.T) {
+	slowtest.Skip(t)
 	t.Parallel()
 	out, errs, code := run(t, "dev", "--once", "--base-port", "0")
 	if code != 0 || !strings.Contains(out, "VCPU") || !strings.Contains(out, "MEMORY_MB") {

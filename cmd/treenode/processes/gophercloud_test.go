@@ -16,11 +16,13 @@ import (
 	"github.com/gophercloud/gophercloud/v2/pagination"
 
 	"github.com/treenode/treenode/cmd/treenode/local"
+	"github.com/treenode/treenode/internal/slowtest"
 )
 
 // Calls every function of gophercloud's Placement packages on a follower of three nodes, at both mount
 // points. The leader is killed with -9 before the second pass and restarted at the end.
 func TestGophercloud(t *testing.T) {
+	slowtest.Skip(t)
 	t.Parallel()
 	cluster, c := startCluster(t, 3)
 	leads := leader(t, cluster, c)

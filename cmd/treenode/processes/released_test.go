@@ -12,6 +12,8 @@ import (
 	"reflect"
 	"strings"
 	"testing"
+
+	"github.com/treenode/treenode/internal/slowtest"
 )
 
 // releasedData was written by the first release, commit badf218, and must never be edited. It has three
@@ -121,6 +123,7 @@ func wantReleased(t *testing.T, endpoint string, generations bool) {
 // This version serves data stored by the first release, with either log engine or encrypted, and
 // continues its audit log.
 func TestReleasedDirectories(t *testing.T) {
+	slowtest.Skip(t)
 	t.Parallel()
 	for _, kind := range []string{"wal", "bolt", "encrypted"} {
 		t.Run(kind, func(t *testing.T) {
@@ -170,6 +173,7 @@ func TestReleasedDirectories(t *testing.T) {
 
 // The first release's archive can be restored and its export imported.
 func TestReleasedArchiveAndExport(t *testing.T) {
+	slowtest.Skip(t)
 	t.Parallel()
 	dir := t.TempDir()
 	archive := filepath.Join(dir, "archive")

@@ -9,6 +9,8 @@ import (
 	"sort"
 	"testing"
 	"time"
+
+	"github.com/treenode/treenode/internal/slowtest"
 )
 
 var seedFlag = flag.Uint64("seed", 0, "seed of the randomised tests; 0 takes the clock")
@@ -82,6 +84,7 @@ func checkShape(t *testing.T, n *node[int, int], level int) int {
 
 // Every version in a long history stays unchanged.
 func TestMapVersions(t *testing.T) {
+	slowtest.Skip(t)
 	r := newRand(t)
 	for _, keys := range []int{5, 200, 3000, 100_000} {
 		t.Run(fmt.Sprint(keys), func(t *testing.T) {
@@ -210,6 +213,7 @@ func TestEditCopiesOnce(t *testing.T) {
 
 // A bulk-loaded Map behaves like one built with Set, including for later writes.
 func TestLoader(t *testing.T) {
+	slowtest.Skip(t)
 	r := newRand(t)
 	for _, n := range []int{0, 1, 2, loadedNodeSize, loadedNodeSize + 1, loadedNodeSize * loadedNodeSize, loadedNodeSize*loadedNodeSize + 1, 100_000} {
 		e, want := &Edit{}, map[int]int{}

@@ -16,6 +16,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 	"go.yaml.in/yaml/v3"
 
+	"github.com/treenode/treenode/internal/slowtest"
 	"github.com/treenode/treenode/transport/auth"
 )
 
@@ -254,6 +255,7 @@ func FuzzParseHash(f *testing.F) {
 // A client that guesses IDs is rate-limited without locking out valid tokens. Retrying a removed or
 // expired token does not count as guessing.
 func TestGuessingDoesNotLockOutValidTokens(t *testing.T) {
+	slowtest.Skip(t)
 	kept, a := New()
 	removed, b := New()
 	expired, c := New()

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/treenode/treenode/internal/slowtest"
 	"github.com/treenode/treenode/transport/placement/jsontext"
 )
 
@@ -93,6 +94,7 @@ func FuzzAccepts(f *testing.F) {
 
 // TestAcceptsImpliesValid compares Accepts with Check on random bodies.
 func TestAcceptsImpliesValid(t *testing.T) {
+	slowtest.Skip(t)
 	seed := rand.Uint64()
 	t.Logf("seed %d", seed)
 	rnd := rand.New(rand.NewPCG(seed, 1))

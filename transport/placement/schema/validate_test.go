@@ -13,6 +13,8 @@ import (
 
 	"github.com/santhosh-tekuri/jsonschema/v6"
 	"github.com/santhosh-tekuri/jsonschema/v6/kind"
+
+	"github.com/treenode/treenode/internal/slowtest"
 )
 
 func allSchemas() []*Schema {
@@ -115,6 +117,7 @@ func randomValue(rnd *rand.Rand, n *node) any {
 }
 
 func TestValidateAgreesWithLibrary(t *testing.T) {
+	slowtest.Skip(t)
 	seed := rand.Uint64()
 	t.Logf("seed %d", seed)
 	rnd := rand.New(rand.NewPCG(seed, 1))

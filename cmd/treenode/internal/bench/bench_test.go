@@ -13,6 +13,7 @@ import (
 
 	"github.com/treenode/treenode/client"
 	"github.com/treenode/treenode/cmd/treenode/internal/server"
+	"github.com/treenode/treenode/internal/slowtest"
 )
 
 // smallOptions returns the smallest useful fixture and duration.
@@ -65,6 +66,7 @@ func get(t *testing.T, target *Target, path string) string {
 
 // Every workload runs without an error, and leaves nothing behind.
 func TestEveryWorkload(t *testing.T) {
+	slowtest.Skip(t)
 	target := startNode(t)
 	o := smallOptions()
 	want := 0
@@ -95,6 +97,7 @@ func TestEveryWorkload(t *testing.T) {
 
 // Only selected rows run, skipped rows are reported, and --keep skips the cleanup.
 func TestRowSelection(t *testing.T) {
+	slowtest.Skip(t)
 	target := startNode(t)
 	target.Skip = []string{"claims@3"}
 	o := smallOptions()
@@ -113,6 +116,7 @@ func TestRowSelection(t *testing.T) {
 
 // An interrupted run still removes its fixture.
 func TestInterrupted(t *testing.T) {
+	slowtest.Skip(t)
 	target := startNode(t)
 	ctx, cancel := context.WithCancel(t.Context())
 	o := smallOptions()
@@ -152,6 +156,7 @@ func TestCleanUpFails(t *testing.T) {
 
 // Every traits write changes the set, even if inventories were written in between.
 func TestAlternatingWrites(t *testing.T) {
+	slowtest.Skip(t)
 	target := startNode(t)
 	o := smallOptions()
 	o.Workloads = []string{"writes"}

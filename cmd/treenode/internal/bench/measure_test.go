@@ -12,6 +12,8 @@ import (
 	"sync/atomic"
 	"testing"
 	"time"
+
+	"github.com/treenode/treenode/internal/slowtest"
 )
 
 // serve returns a target that is served by handler.
@@ -113,6 +115,7 @@ func TestTargetTimesOut(t *testing.T) {
 
 // A row stops when its budget is spent and reports what it measured until then.
 func TestRowBudget(t *testing.T) {
+	slowtest.Skip(t)
 	o := smallOptions()
 	o.Runs, o.Duration, o.RowBudget = 100, 100*time.Millisecond, time.Second
 	target := serve(t, func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusNoContent) })

@@ -10,6 +10,7 @@ import (
 
 	"github.com/treenode/treenode/client/clienttest"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
+	"github.com/treenode/treenode/internal/slowtest"
 )
 
 // suggestedCommands returns the commands that an error message suggests.
@@ -99,6 +100,7 @@ func TestAgentIdentifiesHostByHardware(t *testing.T) {
 
 // After an unknown outcome, the suggested retry uses only flags that the agent has.
 func TestAgentUnknownOutcome(t *testing.T) {
+	slowtest.Skip(t)
 	t.Parallel()
 	n := clienttest.New(t)
 	n.Always(func(store http.Handler, w http.ResponseWriter, r *http.Request) {

@@ -15,10 +15,12 @@ import (
 	"time"
 
 	"github.com/treenode/treenode/client/clienttest"
+	"github.com/treenode/treenode/internal/slowtest"
 )
 
 // The agent keeps working when the CA and its token are rotated.
 func TestAgentReloadsCredentials(t *testing.T) {
+	slowtest.Skip(t)
 	t.Parallel()
 	n, root, dir := clienttest.New(t), smallHost(t), t.TempDir()
 	ca, tokenFile := filepath.Join(dir, "ca.crt"), filepath.Join(dir, "token")

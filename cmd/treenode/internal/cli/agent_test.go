@@ -12,6 +12,7 @@ import (
 	"github.com/treenode/treenode/client/clienttest"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
 	"github.com/treenode/treenode/cmd/treenode/internal/devicelock"
+	"github.com/treenode/treenode/internal/slowtest"
 )
 
 // smallHost creates the /proc and /sys files of a machine with two CPUs.
@@ -127,6 +128,7 @@ func (s *outputWaiter) Write(b []byte) (int, error) {
 
 // The agent retries after a failure, and exits cleanly when stopped.
 func TestAgentRetriesAfterFailure(t *testing.T) {
+	slowtest.Skip(t)
 	n, root := clienttest.New(t), smallHost(t)
 	hidden := filepath.Join(root, "proc", "meminfo.hidden")
 	shown := filepath.Join(root, "proc", "meminfo")

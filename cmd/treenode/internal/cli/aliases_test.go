@@ -7,6 +7,7 @@ import (
 
 	"github.com/treenode/treenode/client/clienttest"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
+	"github.com/treenode/treenode/internal/slowtest"
 )
 
 // Each alias resolves to its command.
@@ -26,6 +27,7 @@ func TestAliases(t *testing.T) {
 
 // The verb may come first, but a removal must name the kind of object.
 func TestVerbFirst(t *testing.T) {
+	slowtest.Skip(t)
 	n := furnished(t)
 	for line, same := range map[string]string{
 		"get providers":                  "provider list",

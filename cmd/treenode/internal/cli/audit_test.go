@@ -23,6 +23,7 @@ import (
 	"github.com/treenode/treenode/cmd/treenode/internal/server"
 	"github.com/treenode/treenode/fsm"
 	"github.com/treenode/treenode/fsm/tree"
+	"github.com/treenode/treenode/internal/slowtest"
 	"github.com/treenode/treenode/transport/wire"
 )
 
@@ -61,6 +62,7 @@ func auditedNode(t *testing.T, dir string, inspect func(auditDir string)) {
 }
 
 func TestAudit(t *testing.T) {
+	slowtest.Skip(t)
 	t.Parallel()
 	dir := t.TempDir()
 	auditDir := filepath.Join(dir, "audit")
@@ -149,6 +151,7 @@ func TestAudit(t *testing.T) {
 
 // Any node that keeps an audit log can report who deleted a host, without shell access to it.
 func TestRemoteAudit(t *testing.T) {
+	slowtest.Skip(t)
 	start := func(audited bool) string {
 		t.Helper()
 		dir := t.TempDir()

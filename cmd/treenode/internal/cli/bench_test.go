@@ -11,6 +11,7 @@ import (
 	"github.com/treenode/treenode/cmd/treenode/internal/bench"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/benchcmd"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
+	"github.com/treenode/treenode/internal/slowtest"
 )
 
 func TestBenchUsage(t *testing.T) {
@@ -67,6 +68,7 @@ func placementStub(t *testing.T, claim int) string {
 }
 
 func TestBenchCompare(t *testing.T) {
+	slowtest.Skip(t)
 	fine, broken := placementStub(t, http.StatusNoContent), placementStub(t, http.StatusConflict)
 	short := []string{"bench", "--row", "claims@*", "--clients", "1,2", "--hosts", "10", "--duration", "20ms", "--warm-up", "1ms", "--runs", "2"}
 	out, errs, code := run(t, "", append(short, "--target", fine, "--compare", fine, "--skip-on-compare", "claims@2", "-o", "json")...)

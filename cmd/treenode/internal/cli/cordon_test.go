@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
+	"github.com/treenode/treenode/internal/slowtest"
 )
 
 // hasInOrder fails the test unless text contains all parts in order.
@@ -52,6 +53,7 @@ func TestCordon(t *testing.T) {
 }
 
 func TestDrain(t *testing.T) {
+	slowtest.Skip(t)
 	n := furnished(t)
 	succeed(t, n, "claim", "new", "node1_NUMA0:VCPU=1", "--name", "train-7")
 	hasInOrder(t, succeed(t, n, "drain", "node1_NUMA0", "--dry-run"), "would be out of service; nothing was changed", "train-7")

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
+	"github.com/treenode/treenode/internal/slowtest"
 	"github.com/treenode/treenode/transport/wire"
 )
 
@@ -26,6 +27,7 @@ func farmWith(hosts ...string) string {
 
 // A renamed host is never duplicated, and the suggested command works.
 func TestApplyDetectsRenamedHost(t *testing.T) {
+	slowtest.Skip(t)
 	for _, c := range []struct {
 		name, rename     string // on the cluster
 		before           []string

@@ -19,6 +19,7 @@ import (
 
 	"github.com/treenode/treenode/client/clienttest"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
+	"github.com/treenode/treenode/internal/slowtest"
 	"github.com/treenode/treenode/transport/wire"
 )
 
@@ -62,6 +63,7 @@ func localhostCertificate(t *testing.T) (tls.Certificate, []byte) {
 
 // doctor accepts a node certificate that is valid only for the service name that clients use.
 func TestDoctorByServiceName(t *testing.T) {
+	slowtest.Skip(t)
 	t.Parallel()
 	n := furnished(t)
 	port, ca := behindTLS(t, n)

@@ -10,6 +10,7 @@ import (
 
 	"github.com/treenode/treenode/cluster"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
+	"github.com/treenode/treenode/internal/slowtest"
 	"github.com/treenode/treenode/transport/diagnosis"
 	"github.com/treenode/treenode/transport/wire"
 )
@@ -39,6 +40,7 @@ func runDoctor(t *testing.T, code int, args ...string) map[string]string {
 }
 
 func TestDoctorCluster(t *testing.T) {
+	slowtest.Skip(t)
 	t.Parallel()
 	n := furnished(t)
 	minute := 2 * time.Minute
@@ -102,6 +104,7 @@ func TestDoctorTwoClusters(t *testing.T) {
 
 // doctor reports the reason that only the down node itself knows.
 func TestDoctorNodeDown(t *testing.T) {
+	slowtest.Skip(t)
 	t.Parallel()
 	n := furnished(t)
 	down := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -128,6 +131,7 @@ func TestDoctorNodeDown(t *testing.T) {
 
 // In any endpoint order, doctor checks the majority's cluster and names the outliers.
 func TestDoctorFromEveryEndpoint(t *testing.T) {
+	slowtest.Skip(t)
 	t.Parallel()
 	n, second := furnished(t), furnished(t)
 	answers := func(status int, answer any) string {
@@ -163,6 +167,7 @@ func TestDoctorFromEveryEndpoint(t *testing.T) {
 }
 
 func TestDoctorWithoutACluster(t *testing.T) {
+	slowtest.Skip(t)
 	t.Parallel()
 	if worst := runDoctor(t, cmdutil.ExitFailure, "--endpoint", "127.0.0.1:1", "--timeout", "1s"); worst["cluster"] != wire.FindingFail {
 		t.Errorf("%v", worst)
@@ -171,6 +176,7 @@ func TestDoctorWithoutACluster(t *testing.T) {
 
 // doctor distinguishes a node with an untrusted certificate from a dead one.
 func TestDoctorUntrustedCertificate(t *testing.T) {
+	slowtest.Skip(t)
 	t.Parallel()
 	server := httptest.NewTLSServer(http.NotFoundHandler())
 	defer server.Close()

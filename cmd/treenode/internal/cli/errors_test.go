@@ -13,6 +13,7 @@ import (
 	"github.com/treenode/treenode/client/clienttest"
 	"github.com/treenode/treenode/cluster"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
+	"github.com/treenode/treenode/internal/slowtest"
 	"github.com/treenode/treenode/transport/wire"
 )
 
@@ -70,6 +71,7 @@ func TestExitCodes(t *testing.T) {
 
 // Each of the four error kinds maps to its exit code.
 func TestErrorKinds(t *testing.T) {
+	slowtest.Skip(t)
 	n := furnished(t)
 	n.Node.Fail(cluster.CodeNoLeader, "nobody leads")
 	if errs := fails(t, n, cmdutil.ExitNotApplied, "trait", "create", "CUSTOM_A", "--timeout", "300ms"); !strings.Contains(errs, "safe to try again") {

@@ -6,10 +6,12 @@ import (
 
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/render"
+	"github.com/treenode/treenode/internal/slowtest"
 )
 
 // Applying the output of "treenode farm" changes nothing, even with unusual names.
 func TestFarmRoundTrip(t *testing.T) {
+	slowtest.Skip(t)
 	n := furnished(t)
 	succeed(t, n, "apply", "-f", applied(t, farmFile))
 	for _, name := range []string{"0012", "off", "12:30", "a: b", "bell\a", "6f9619ff-8b86-4011-b42d-00c04fc964aa", "- list", "# hash", "Größe 1", " blank", "~"} {
@@ -44,6 +46,7 @@ func quotedYAML(t *testing.T, text string) string {
 
 // diff lists manual changes, and whether they are kept.
 func TestDiffShowsManualChanges(t *testing.T) {
+	slowtest.Skip(t)
 	n := furnished(t)
 	file := applied(t, `providers:
 - name: h
@@ -92,6 +95,7 @@ func TestSeveralFiles(t *testing.T) {
 }
 
 func TestRenameChildren(t *testing.T) {
+	slowtest.Skip(t)
 	n := furnished(t)
 	succeed(t, n, "apply", "-f", applied(t, "providers: [{name: h-1, children: [{name: h-1-gpu-0}, {name: h-10}, {name: disk, children: [{name: h-1_numa}]}]}]"))
 	succeed(t, n, "provider", "rename", "h-1", "w-7", "--children")

@@ -23,6 +23,7 @@ import (
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/providercmd"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/remote"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/servecmd"
+	"github.com/treenode/treenode/internal/slowtest"
 	"github.com/treenode/treenode/transport/wire"
 )
 
@@ -353,6 +354,7 @@ var positionPattern = regexp.MustCompile(`f\.yaml:[0-9]+: `)
 
 // In any style and encoding, a file is either read correctly or rejected with a position.
 func TestFileStylesParseEqually(t *testing.T) {
+	slowtest.Skip(t)
 	seed := uint64(time.Now().UnixNano())
 	t.Logf("seed %d", seed)
 	h := docWriter{Rand: rand.New(rand.NewPCG(seed, 0))}

@@ -5,10 +5,12 @@ import (
 	"testing"
 
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
+	"github.com/treenode/treenode/internal/slowtest"
 	"github.com/treenode/treenode/transport/wire"
 )
 
 func TestStrictTxn(t *testing.T) {
+	slowtest.Skip(t)
 	for _, c := range []struct{ name, text, want string }{
 		{"unknown key", "ops:\n- create_provider:\n    name: a\n    colour: red\n", `f.yaml:4: ops[0].create_provider: unknown key "colour"; known are name, parent, uuid`},
 		{"unknown operation", "ops:\n- paint: {}\n", `f.yaml:2: ops[0]: unknown key "paint"`},
@@ -129,6 +131,7 @@ func FuzzStrict(f *testing.F) {
 // A list whose items are commented out and a precondition without its number are both rejected, and
 // the state is unchanged.
 func TestTxnFiles(t *testing.T) {
+	slowtest.Skip(t)
 	n := furnished(t)
 	before := succeed(t, n, "tree", "--traits", "-o", "json") + succeed(t, n, "claim", "show", consumer, "-o", "json")
 	for file, want := range map[string]string{

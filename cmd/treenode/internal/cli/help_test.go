@@ -10,6 +10,7 @@ import (
 
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/servecmd"
+	"github.com/treenode/treenode/internal/slowtest"
 )
 
 func walk(cmd *cobra.Command, visit func(*cobra.Command)) {
@@ -57,6 +58,7 @@ func TestHelp(t *testing.T) {
 
 // Examples without a pipe parse: their flags exist and the argument count is valid.
 func TestExamplesParse(t *testing.T) {
+	slowtest.Skip(t)
 	word := regexp.MustCompile(`([^\s"]|"[^"]*")+`)
 	walk(newRoot(), func(cmd *cobra.Command) {
 		for line := range strings.Lines(strings.ReplaceAll(cmd.Example, "\\\n", "")) {
@@ -111,6 +113,7 @@ func TestShortHelp(t *testing.T) {
 
 // The shell completes flag values and names from the cluster.
 func TestCompletion(t *testing.T) {
+	slowtest.Skip(t)
 	n := furnished(t)
 	t.Setenv("TREENODE_ENDPOINT", n.URL)
 	for _, c := range []struct {
@@ -162,6 +165,7 @@ func TestCompletion(t *testing.T) {
 }
 
 func TestEnvironment(t *testing.T) {
+	slowtest.Skip(t)
 	n := furnished(t)
 	works := func(want bool, args ...string) {
 		t.Helper()

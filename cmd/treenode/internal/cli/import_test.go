@@ -11,9 +11,11 @@ import (
 	"github.com/treenode/treenode/client/clienttest"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/migratecmd"
+	"github.com/treenode/treenode/internal/slowtest"
 )
 
 func TestImportAndExport(t *testing.T) {
+	slowtest.Skip(t)
 	from, to, third := furnished(t), clienttest.New(t), clienttest.New(t)
 	source := []string{"import", "--from", from.URL, "--from-noauth"}
 	with := func(more ...string) []string { return append(append([]string(nil), source...), more...) }
@@ -98,6 +100,7 @@ func TestImportFails(t *testing.T) {
 }
 
 func TestImportUsage(t *testing.T) {
+	slowtest.Skip(t)
 	n := clienttest.New(t)
 	token := filepath.Join(t.TempDir(), "token")
 	if err := os.WriteFile(token, []byte("two\nlines\n"), 0o600); err != nil {

@@ -13,12 +13,14 @@ import (
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/findcmd"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/flavorfile"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/servecmd"
+	"github.com/treenode/treenode/internal/slowtest"
 	"github.com/treenode/treenode/transport/wire"
 )
 
 // Loosely formatted files and arguments are either read as intended or rejected with a specific
 // error.
 func TestLenientInput(t *testing.T) {
+	slowtest.Skip(t)
 	n := furnished(t)
 	succeed(t, n, "apply", "-f", applied(t, "providers: [{name: big, inventories: {VCPU: 1000, MEMORY_MB: 1TiB, DISK_GB: 5000, PGPU: 8}}]"))
 	succeed(t, n, "provider", "create", "Kühlraum 3")
@@ -71,6 +73,7 @@ func TestLenientInput(t *testing.T) {
 
 // Every parser reads a number in any notation as the same value, or rejects it.
 func TestNumberFormats(t *testing.T) {
+	slowtest.Skip(t)
 	dir := t.TempDir()
 	readers := map[string]func(number string) (int64, error){
 		"apply": func(number string) (int64, error) {

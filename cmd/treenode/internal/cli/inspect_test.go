@@ -15,6 +15,7 @@ import (
 	"github.com/treenode/treenode/cluster/offline"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
 	"github.com/treenode/treenode/cmd/treenode/internal/server"
+	"github.com/treenode/treenode/internal/slowtest"
 )
 
 // populateDataDir runs a node on dir, executes the command lines, calls inspect, and stops the
@@ -56,6 +57,7 @@ func inspectJSON(t *testing.T, want int, into any, args ...string) {
 }
 
 func TestInspect(t *testing.T) {
+	slowtest.Skip(t)
 	t.Parallel()
 	dir := filepath.Join(t.TempDir(), "one")
 	var digest cluster.Digest

@@ -11,15 +11,14 @@ import (
 	"github.com/treenode/treenode/client"
 	"github.com/treenode/treenode/cmd/treenode/internal/nvsmi/nvsmitest"
 	"github.com/treenode/treenode/cmd/treenode/internal/server"
+	"github.com/treenode/treenode/internal/slowtest"
 	"github.com/treenode/treenode/transport/wire"
 )
 
 // TestWeekInALab plays the events of a week in a few seconds. Package audit tests the sums of claims
 // that last for days.
 func TestWeekInALab(t *testing.T) {
-	if testing.Short() {
-		t.Skip("starts three nodes")
-	}
+	slowtest.Skip(t)
 	const (
 		header  = "HOST GPU MODEL USER RUNNING ENDS IN USE COMMAND"
 		formula = "=1+1" // a project that a spreadsheet would compute

@@ -5,13 +5,13 @@ import (
 	"os/exec"
 	"strings"
 	"testing"
+
+	"github.com/treenode/treenode/internal/slowtest"
 )
 
 // The Python program in docs/api.md claims two GPUs of the example farm.
 func TestManualPythonClaim(t *testing.T) {
-	if testing.Short() {
-		t.Skip("starts Python")
-	}
+	slowtest.Skip(t)
 	python, err := exec.LookPath("python3")
 	if err != nil {
 		t.Skip(err)

@@ -8,6 +8,8 @@ import (
 	"testing"
 
 	"github.com/spf13/cobra"
+
+	"github.com/treenode/treenode/internal/slowtest"
 )
 
 var (
@@ -64,6 +66,7 @@ func hasFlag(cmd *cobra.Command, name string) bool {
 
 // Every command and flag in the manual exists.
 func TestManualNamesWhatThereIs(t *testing.T) {
+	slowtest.Skip(t)
 	pages, err := filepath.Glob("../../../../docs/*.md")
 	if err != nil {
 		t.Fatal(err)

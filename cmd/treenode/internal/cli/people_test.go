@@ -10,6 +10,7 @@ import (
 	"github.com/treenode/treenode/client"
 	"github.com/treenode/treenode/client/clienttest"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
+	"github.com/treenode/treenode/internal/slowtest"
 )
 
 // lab runs commands as people with the role user, or as the administrator for the name "".
@@ -51,6 +52,7 @@ func (l *lab) expect(name, line string, code int, want ...string) string {
 }
 
 func TestUsersChangeOnlyTheirOwnClaims(t *testing.T) {
+	slowtest.Skip(t)
 	l := newLab(t)
 	l.expect("ida", "claim new node1_NUMA0:VCPU=1", cmdutil.ExitRejected, "add --for")
 	l.expect("ida", "claim new node1_NUMA0:VCPU=1 --for 1h --user bob", cmdutil.ExitRejected, "leave out --user")
@@ -65,6 +67,7 @@ func TestUsersChangeOnlyTheirOwnClaims(t *testing.T) {
 }
 
 func TestUserLimitCommands(t *testing.T) {
+	slowtest.Skip(t)
 	l := newLab(t)
 	t.Setenv("TREENODE_USER", "ida") // must not turn a project's limit into a user's
 	l.expect("", "limit set vision VCPU=9", 0, "limit of project vision", "check the spelling")
@@ -117,6 +120,7 @@ func TestClaimsShowPersonAndCommand(t *testing.T) {
 }
 
 func TestTokenNewWarnsOfUnknownRoles(t *testing.T) {
+	slowtest.Skip(t)
 	for roles, warns := range map[string]bool{"user": false, "Admin,reader": false, "usr": true} {
 		_, stderr, code := run(t, "", "token", "new", "--user", "ida", "--project", "vision", "--roles", roles)
 		if code != 0 || strings.Contains(stderr, "warning") != warns {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/treenode/treenode/client/clienttest"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
+	"github.com/treenode/treenode/internal/slowtest"
 	"github.com/treenode/treenode/transport/wire"
 )
 
@@ -39,6 +40,7 @@ func racked(t *testing.T) *clienttest.Store {
 
 // The output of find, why and fit matches the golden files.
 func TestQuestions(t *testing.T) {
+	slowtest.Skip(t)
 	n := racked(t)
 	for _, c := range []struct{ name, line string }{
 		{"find", "find VCPU=2,MEMORY_MB=4GiB"},
@@ -90,6 +92,7 @@ func TestQuestions(t *testing.T) {
 
 // The output of usage and claim list for three projects matches the golden files.
 func TestUsageAndClaimList(t *testing.T) {
+	slowtest.Skip(t)
 	n := racked(t)
 	for _, line := range []string{
 		"claim replace 00000000-0000-4000-8000-0000000000c2 host-1:VCPU=4,MEMORY_MB=8GiB host-1-gpu:PGPU=1 --project ml --user eva --type VM",
@@ -125,6 +128,7 @@ func TestUsageAndClaimList(t *testing.T) {
 // A Placement request without candidates can be explained by its ID in Nova's logs, and its log
 // line can be pasted as a query.
 func TestUnmet(t *testing.T) {
+	slowtest.Skip(t)
 	n := racked(t)
 	const query = "/placement/allocation_candidates?limit=1000&resources=MEMORY_MB%3A131072%2CVCPU%3A2"
 	r, err := http.NewRequestWithContext(t.Context(), http.MethodGet, n.URL+query, nil)

@@ -12,10 +12,12 @@ import (
 	"github.com/treenode/treenode/cluster/offline"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/datacmd"
+	"github.com/treenode/treenode/internal/slowtest"
 )
 
 // If root restores into the node user's directory, that user can read the files.
 func TestRestoreByRoot(t *testing.T) {
+	slowtest.Skip(t)
 	t.Parallel()
 	if os.Geteuid() != 0 {
 		t.Skip("it takes root to give files away")
@@ -50,6 +52,7 @@ func TestRestoreByRoot(t *testing.T) {
 }
 
 func TestRestore(t *testing.T) {
+	slowtest.Skip(t)
 	n := furnished(t)
 	dir := t.TempDir()
 	path := filepath.Join(dir, "state.archive")
@@ -117,6 +120,7 @@ func TestRestore(t *testing.T) {
 }
 
 func TestRecover(t *testing.T) {
+	slowtest.Skip(t)
 	t.Parallel()
 	dir := filepath.Join(t.TempDir(), "one")
 	populateDataDir(t, dir, nil, "provider create host-1", "inventory set host-1 VCPU=8")

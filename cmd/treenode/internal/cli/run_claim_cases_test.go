@@ -20,6 +20,7 @@ import (
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/runcmd"
 	"github.com/treenode/treenode/cmd/treenode/internal/devicelock"
+	"github.com/treenode/treenode/internal/slowtest"
 	"github.com/treenode/treenode/transport/wire"
 )
 
@@ -201,6 +202,7 @@ func (b *gpuBox) failRenewals(consumer string, code wire.Code) (heal func()) {
 }
 
 func TestRunAvoidsBusyLocks(t *testing.T) {
+	slowtest.Skip(t)
 	t.Parallel()
 	b := newGPUBox(t)
 	unlock := b.lock(uuidB)
@@ -218,6 +220,7 @@ func TestRunAvoidsBusyLocks(t *testing.T) {
 
 // The store ends a job's claim during an outage, and gives its GPUs to a waiting job.
 func TestRunKeepsGPUsThroughOutage(t *testing.T) {
+	slowtest.Skip(t)
 	t.Parallel()
 	b := newGPUBox(t)
 	first := b.start("--find PGPU=2 --lease 5s --for 4h --name first").awaitStart()
@@ -236,6 +239,7 @@ func TestRunKeepsGPUsThroughOutage(t *testing.T) {
 }
 
 func TestRunReportsRejectedToken(t *testing.T) {
+	slowtest.Skip(t)
 	t.Parallel()
 	b := newGPUBox(t)
 	j := b.start("--find PGPU=1 --lease 5s --name job").awaitStart()
@@ -253,6 +257,7 @@ func TestRunReportsRejectedToken(t *testing.T) {
 }
 
 func TestRunWarnsOfTokenExpiry(t *testing.T) {
+	slowtest.Skip(t)
 	t.Parallel()
 	b := newGPUBox(t)
 	b.store.Always(func(store http.Handler, w http.ResponseWriter, r *http.Request) {
@@ -277,6 +282,7 @@ func TestRunWarnsOfTokenExpiry(t *testing.T) {
 }
 
 func TestExtendMovesEndOfJob(t *testing.T) {
+	slowtest.Skip(t)
 	t.Parallel()
 	b := newGPUBox(t)
 	j := b.start("--find PGPU=1 --lease 5s --for 4h --name job").awaitStart()
@@ -298,6 +304,7 @@ func TestExtendMovesEndOfJob(t *testing.T) {
 }
 
 func TestDrainWaitsForJob(t *testing.T) {
+	slowtest.Skip(t)
 	t.Parallel()
 	for name, c := range map[string]struct{ setup, flags, reason string }{
 		"one GPU of two": {"", "--find PGPU=2 --lease 5s", " took gpu-0 from the claim"},
@@ -326,6 +333,7 @@ func TestDrainWaitsForJob(t *testing.T) {
 }
 
 func TestRunSharesGPUByRatio(t *testing.T) {
+	slowtest.Skip(t)
 	t.Parallel()
 	b := newGPUBox(t, "inventory set gpu-0 PGPU=1,ratio=2", "cordon gpu-1")
 	b.start("--find PGPU=1").awaitStart()
@@ -347,6 +355,7 @@ func TestRunSharesGPUByRatio(t *testing.T) {
 }
 
 func TestRunInsideJob(t *testing.T) {
+	slowtest.Skip(t)
 	b := newGPUBox(t)
 	inside := func(flags string) *backgroundJob {
 		t.Setenv(cmdutil.FenceVariable, "")
@@ -374,6 +383,7 @@ func TestRunInsideJob(t *testing.T) {
 
 // The free GPU is reserved for a claim that waits for the enclosing job.
 func TestRunInsideJobBypassesReservation(t *testing.T) {
+	slowtest.Skip(t)
 	b := newGPUBox(t, "claim new gpu-0:PGPU=1 --for 1h --name outer")
 	b.store.Always(func(store http.Handler, w http.ResponseWriter, r *http.Request) {
 		body, err := io.ReadAll(r.Body)
@@ -398,6 +408,7 @@ func TestRunInsideJobBypassesReservation(t *testing.T) {
 
 // A device that the agent has not seen has no lock. The job still needs those of its GPUs.
 func TestRunWithDeviceWithoutLock(t *testing.T) {
+	slowtest.Skip(t)
 	t.Parallel()
 	const dongle = "d0000000-0000-4000-8000-00000000000d"
 	b := newGPUBox(t, "class create CUSTOM_LICENCE", "provider create dongle --parent box --uuid "+dongle, "inventory set dongle CUSTOM_LICENCE=1")
@@ -411,6 +422,7 @@ func TestRunWithDeviceWithoutLock(t *testing.T) {
 }
 
 func TestRunOnExistingClaim(t *testing.T) {
+	slowtest.Skip(t)
 	t.Parallel()
 	b := newGPUBox(t, secondBox...)
 	out := b.do("claim new --find PGPU=1 --count 3 --for 4h --name set")
@@ -439,6 +451,7 @@ func TestRunOnExistingClaim(t *testing.T) {
 }
 
 func TestRunOnWrongMachine(t *testing.T) {
+	slowtest.Skip(t)
 	t.Parallel()
 	b := newGPUBox(t, append(slices.Clone(secondBox), "claim new gpu-0:PGPU=1 gpu-1:PGPU=1")...)
 	b.expect("--find PGPU=1 --wait 0", runcmd.ExitNoRoom, "other machines have room now: far\n")
@@ -447,6 +460,7 @@ func TestRunOnWrongMachine(t *testing.T) {
 }
 
 func TestRunWarnsOfUnprotectedResource(t *testing.T) {
+	slowtest.Skip(t)
 	t.Parallel()
 	b := newGPUBox(t, "class create CUSTOM_LICENCE", "provider create site", "inventory set site CUSTOM_LICENCE=5", "provider move box --parent site", "trait add box COMPUTE_NODE")
 	b.expect("--find PGPU=1,CUSTOM_LICENCE=1", cmdutil.ExitOK, "no lock protects site, so an outage of the cluster will stop the command after 25s")

@@ -12,6 +12,7 @@ import (
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/runcmd"
 	"github.com/treenode/treenode/cmd/treenode/internal/devicelock"
+	"github.com/treenode/treenode/internal/slowtest"
 )
 
 const card = "00000000-0000-4000-8000-0000000000aa"
@@ -42,6 +43,7 @@ func claims(t *testing.T, n *clienttest.Store) int {
 }
 
 func TestRun(t *testing.T) {
+	slowtest.Skip(t)
 	n, dir := withGPUs(t)
 	t.Setenv("CUDA_VISIBLE_DEVICES", "7")
 	t.Setenv("TREENODE_ENDPOINTS", n.URL)
@@ -76,6 +78,7 @@ func TestRun(t *testing.T) {
 
 // Releasing the claim stops the command.
 func TestRunStopsWhenReleased(t *testing.T) {
+	slowtest.Skip(t)
 	n, dir := withGPUs(t)
 	started, stopped := filepath.Join(t.TempDir(), "started"), filepath.Join(t.TempDir(), "stopped")
 	over, end := context.WithCancel(t.Context())

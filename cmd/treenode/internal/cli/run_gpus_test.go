@@ -7,6 +7,7 @@ import (
 
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/runcmd"
 	"github.com/treenode/treenode/cmd/treenode/internal/nvsmi/nvsmitest"
+	"github.com/treenode/treenode/internal/slowtest"
 )
 
 // fakeGPUs puts an nvidia-smi into PATH that lists the GPUs of withGPUs. Calling the result puts
@@ -24,6 +25,7 @@ func fakeGPUs(t *testing.T) (setBusy func(count int)) {
 }
 
 func TestRunChecksAndNamesGPUs(t *testing.T) {
+	slowtest.Skip(t)
 	n, dir := withGPUs(t)
 	setBusy := fakeGPUs(t)
 	for _, c := range []struct {
@@ -50,9 +52,7 @@ func TestRunChecksAndNamesGPUs(t *testing.T) {
 
 // A job that has given a busy GPU back gets it once the process has ended.
 func TestRunWaitsForProcessWithoutClaim(t *testing.T) {
-	if testing.Short() {
-		t.Skip("waits for the next check of the GPU")
-	}
+	slowtest.Skip(t)
 	b, setBusy := newGPUBox(t), fakeGPUs(t)
 	setBusy(1)
 	job := b.start("--gpus 2").awaitOutput("without a claim")

@@ -8,10 +8,12 @@ import (
 	"testing"
 
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
+	"github.com/treenode/treenode/internal/slowtest"
 )
 
 // serve rejects invalid settings before it creates a data directory, naming the flag or file.
 func TestServeRejectsInvalidFlags(t *testing.T) {
+	slowtest.Skip(t)
 	dir := t.TempDir()
 	policy := filepath.Join(dir, "policy.yaml")
 	if err := os.WriteFile(policy, []byte("ours: 'role:a and'\n"), 0o600); err != nil {

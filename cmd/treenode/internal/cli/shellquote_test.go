@@ -8,10 +8,12 @@ import (
 	"unicode"
 
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/render"
+	"github.com/treenode/treenode/internal/slowtest"
 )
 
 // A suggested command has no hidden characters, and a shell parses it back to the original names.
 func TestCommandsForPasting(t *testing.T) {
+	slowtest.Skip(t)
 	t.Parallel()
 	bash, err := exec.LookPath("bash")
 	if err != nil {

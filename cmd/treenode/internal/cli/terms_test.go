@@ -6,10 +6,12 @@ import (
 	"testing"
 
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
+	"github.com/treenode/treenode/internal/slowtest"
 )
 
 // Case and the CUSTOM_ prefix are optional if only one name matches.
 func TestTermResolution(t *testing.T) {
+	slowtest.Skip(t)
 	n := furnished(t)
 	succeed(t, n, "trait", "create", "CUSTOM_FAST_DISK")
 	succeed(t, n, "class", "create", "CUSTOM_FAST")
@@ -31,6 +33,7 @@ func TestTermResolution(t *testing.T) {
 
 // Consumer types, and the classes and traits in files, are resolved regardless of case.
 func TestTermResolutionInFiles(t *testing.T) {
+	slowtest.Skip(t)
 	n := furnished(t)
 	succeed(t, n, "apply", "-f", applied(t, "providers: [{name: h, traits: [compute_node], inventories: {vcpu: 8, memory_mb: 64GiB}}]"))
 	succeed(t, n, "claim", "new", "h:VCPU=1", "--type", "batch")

@@ -7,9 +7,11 @@ import (
 
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/clustercmd"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
+	"github.com/treenode/treenode/internal/slowtest"
 )
 
 func TestTopOnce(t *testing.T) {
+	slowtest.Skip(t)
 	n := furnished(t)
 	succeed(t, n, "claim", "new", "node1_NUMA0:VCPU=2")
 	var l clustercmd.TopSample

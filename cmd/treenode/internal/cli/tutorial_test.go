@@ -12,6 +12,7 @@ import (
 	"github.com/treenode/treenode/client/clienttest"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/servecmd"
+	"github.com/treenode/treenode/internal/slowtest"
 )
 
 // tutorialDocs maps the documents that use the example farm to their minimum number of commands.
@@ -81,6 +82,7 @@ func gpuFarm(t *testing.T) *clienttest.Store {
 // The commands in the tutorial and the README print what the documents show. -update rewrites the
 // documents.
 func TestTutorial(t *testing.T) {
+	slowtest.Skip(t)
 	for path, least := range tutorialDocs {
 		t.Run(filepath.Base(path), func(t *testing.T) { runDocument(t, path, least) })
 	}

@@ -7,10 +7,12 @@ import (
 	"github.com/treenode/treenode/client/clienttest"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/providercmd"
+	"github.com/treenode/treenode/internal/slowtest"
 )
 
 // Each example in the help works as written.
 func TestTxnHelpWorks(t *testing.T) {
+	slowtest.Skip(t)
 	const before = `ops:
 - create_trait: {name: CUSTOM_GOLD}
 - create_resource_class: {name: CUSTOM_OLD}

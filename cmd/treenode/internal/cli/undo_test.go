@@ -8,10 +8,12 @@ import (
 	"time"
 
 	"github.com/treenode/treenode/fsm/tree"
+	"github.com/treenode/treenode/internal/slowtest"
 )
 
 // The printed undo gives each claim the time that it had left, and no end to one that had none.
 func TestUndoRestoresEnds(t *testing.T) {
+	slowtest.Skip(t)
 	for _, released := range [][]string{{"short", "long", "endless"}, {"long"}} {
 		n := furnished(t)
 		succeed(t, n, "claim", "new", "node1_NUMA0:VCPU=1", "--name", "short", "--for", "10m")

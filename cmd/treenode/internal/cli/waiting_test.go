@@ -8,6 +8,7 @@ import (
 
 	"github.com/treenode/treenode/client/clienttest"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
+	"github.com/treenode/treenode/internal/slowtest"
 )
 
 // closedEndpoint returns an address on which nothing listens.
@@ -41,6 +42,7 @@ func runUntilTimeout(t *testing.T, args []string) (stderr string, code int) {
 
 // A command that got no response prints the cause, and then each node's status.
 func TestWhyNobodyAnswers(t *testing.T) {
+	slowtest.Skip(t)
 	t.Parallel()
 	leaderless := clienttest.New(t)
 	leaderless.LoseLeader()

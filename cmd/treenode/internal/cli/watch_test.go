@@ -16,6 +16,7 @@ import (
 
 	"github.com/treenode/treenode/client/clienttest"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
+	"github.com/treenode/treenode/internal/slowtest"
 )
 
 // syncBuffer is a buffer that is safe for concurrent use.
@@ -39,6 +40,7 @@ func (h *syncBuffer) String() string {
 // watch reports a missing node, resumes when one appears, and exits when its output is closed, even
 // without further events.
 func TestWatchWaitsAndEnds(t *testing.T) {
+	slowtest.Skip(t)
 	store := clienttest.New(t)
 	succeed(t, store, "provider", "create", "host")
 	to, err := url.Parse(store.URL)

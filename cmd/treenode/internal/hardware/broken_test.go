@@ -8,6 +8,8 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+
+	"github.com/treenode/treenode/internal/slowtest"
 )
 
 // deleted, as a file's content, removes the file from a fixture.
@@ -25,6 +27,7 @@ func (f fixture) with(path, content string) fixture {
 }
 
 func TestEssentialFiles(t *testing.T) {
+	slowtest.Skip(t)
 	numa := loadFixture(t, "numa")
 	const node1 = "/sys/devices/system/node/node1/"
 	for _, c := range []struct{ path, content, want string }{
@@ -73,6 +76,7 @@ func TestEssentialFiles(t *testing.T) {
 
 // A bad optional file adds a note, and the affected resource is omitted or reduced.
 func TestOptionalFiles(t *testing.T) {
+	slowtest.Skip(t)
 	numa := loadFixture(t, "numa")
 	const (
 		nic  = "/sys/devices/pci0000:3a/0000:3a:00.0/0000:3b:00.0/"

@@ -7,6 +7,8 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+
+	"github.com/treenode/treenode/internal/slowtest"
 )
 
 // launcher returns a job whose worker has left the command's session, and reacts to SIGTERM as told.
@@ -20,6 +22,7 @@ exec $RUN sh -c 'echo $PPID >supervisor.pid; echo $$ >command.pid; setsid sh wor
 }
 
 func TestWorkersEndBeforeRelease(t *testing.T) {
+	slowtest.Skip(t)
 	t.Parallel()
 	const saves, ignores = "sleep 0.2; echo yes >saved; exit", ""
 	kill := func(pid func(s *shell) int) func(s *shell) {
@@ -71,6 +74,7 @@ func TestWorkersEndBeforeRelease(t *testing.T) {
 }
 
 func TestFrontEndsJobOfDeadSupervisor(t *testing.T) {
+	slowtest.Skip(t)
 	t.Parallel()
 	s := script(t, true, "sleep 600 &>/dev/null & echo $! >earlier.pid\n"+launcher(""))
 	worker := s.pid("worker")
@@ -85,6 +89,7 @@ func TestFrontEndsJobOfDeadSupervisor(t *testing.T) {
 }
 
 func TestProcessWithoutMainThreadIsNamed(t *testing.T) {
+	slowtest.Skip(t)
 	t.Parallel()
 	s := script(t, true, `GRACE=100ms exec $RUN sh -c '$SELF headless & echo $! >worker.pid; exec sleep 600'`)
 	worker := s.pid("worker")
@@ -96,6 +101,7 @@ func TestProcessWithoutMainThreadIsNamed(t *testing.T) {
 
 // Root without CAP_KILL stands in for a user whose command is sudo.
 func TestCommandOfAnotherUser(t *testing.T) {
+	slowtest.Skip(t)
 	t.Parallel()
 	const withoutKill, asNobody = "setpriv --bounding-set=-kill --inh-caps=-kill ", "setpriv --reuid=65534 "
 	if out, err := exec.CommandContext(t.Context(), "sh", "-c", withoutKill+asNobody+"true").CombinedOutput(); err != nil {

@@ -6,6 +6,8 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+
+	"github.com/treenode/treenode/internal/slowtest"
 )
 
 // sameAsPlainShell plays a scenario without and with the prefix, and compares what it observes.
@@ -22,6 +24,7 @@ func sameAsPlainShell(t *testing.T, name string, scenario func(t *testing.T, pre
 }
 
 func TestScriptsBehaveAsWithoutRun(t *testing.T) {
+	slowtest.Skip(t)
 	t.Parallel()
 	for name, text := range map[string]string{
 		"exit codes":       `for c in 'exit 0' 'exit 9' 'kill $$' 'kill -9 $$'; do { $RUN sh -c "$c"; } 2>/dev/null; echo $?; done`,
@@ -43,6 +46,7 @@ func TestScriptsBehaveAsWithoutRun(t *testing.T) {
 var probeReport = regexp.MustCompile(`<[a-z 12]+>`)
 
 func TestSignalsArriveOnce(t *testing.T) {
+	slowtest.Skip(t)
 	t.Parallel()
 	for name, sign := range map[string]int{"to the process": 1, "to the group": -1} {
 		sameAsPlainShell(t, name, func(t *testing.T, prefixed bool) string {
@@ -92,6 +96,7 @@ func (s *shell) typeCommand(line string) int {
 }
 
 func TestTerminalBehavesAsWithoutRun(t *testing.T) {
+	slowtest.Skip(t)
 	t.Parallel()
 	for name, scenario := range map[string]func(s *shell) string{
 		"Ctrl-C ends a loop": func(s *shell) string {

@@ -16,6 +16,7 @@ import (
 
 	"github.com/treenode/treenode/client/clienttest"
 	"github.com/treenode/treenode/cmd/treenode/internal/migrate"
+	"github.com/treenode/treenode/internal/slowtest"
 	"github.com/treenode/treenode/transport/wire"
 )
 
@@ -89,6 +90,7 @@ func (c *failingProxy) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 
 // A run interrupted after any number of transactions is completed by the next run.
 func TestImportIsResumed(t *testing.T) {
+	slowtest.Skip(t)
 	from := clienttest.New(t)
 	populate(t, from.URL, 900) // more than one transaction of consumers
 	source := readSource(t, from.URL)
@@ -239,6 +241,7 @@ func TestImportAddsUnknownStandardNames(t *testing.T) {
 
 // Reads of a changing cluster are never combined into one state.
 func TestClusterChangesDuringRead(t *testing.T) {
+	slowtest.Skip(t)
 	n := clienttest.New(t)
 	populate(t, n.URL, 3)
 	c := connect(t, n.URL)

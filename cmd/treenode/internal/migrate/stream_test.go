@@ -14,6 +14,7 @@ import (
 	"github.com/treenode/treenode/client"
 	"github.com/treenode/treenode/client/clienttest"
 	"github.com/treenode/treenode/cmd/treenode/internal/migrate"
+	"github.com/treenode/treenode/internal/slowtest"
 	"github.com/treenode/treenode/transport/wire"
 )
 
@@ -57,6 +58,7 @@ func export(t testing.TB, c *client.Client) string {
 // Export produces the same bytes as WriteStream, even if parents were created after
 // their children and earlier attempts were discarded.
 func TestStreamingExportMatchesInMemory(t *testing.T) {
+	slowtest.Skip(t)
 	n := clienttest.New(t)
 	populate(t, n.URL, 5)
 	c := connect(t, n.URL)

@@ -17,6 +17,7 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
+	"github.com/treenode/treenode/internal/slowtest"
 	"github.com/treenode/treenode/transport/auth"
 	"github.com/treenode/treenode/transport/auth/authtest"
 	"github.com/treenode/treenode/transport/auth/keystone"
@@ -164,6 +165,7 @@ func clientTLSWith(t *testing.T, p certs.Pair) *tls.Config {
 // through every node. Each attack must be rejected, must leave no secret in the
 // log, and must not block the writers.
 func TestAttacks(t *testing.T) {
+	slowtest.Skip(t)
 	b := newAttackEnv(t)
 	clients := startLoad(t, b.secureCluster, b.service)
 	clients.since(t, time.Now())

@@ -9,6 +9,7 @@ import (
 	"github.com/treenode/treenode/cluster"
 	"github.com/treenode/treenode/fsm"
 	"github.com/treenode/treenode/fsm/tree"
+	"github.com/treenode/treenode/internal/slowtest"
 	"github.com/treenode/treenode/transport/auth"
 	"github.com/treenode/treenode/transport/policy"
 )
@@ -33,6 +34,7 @@ func TestLeaderAuthorizesRaisingGenerations(t *testing.T) {
 // forwarding node's policy is laxer. Through the Placement API, only the route's
 // rule applies.
 func TestLeaderAuthorizesEachOperation(t *testing.T) {
+	slowtest.Skip(t)
 	const host, guest = "11111111-1111-4111-8111-111111111111", "22222222-2222-4222-8222-222222222222"
 	c := startSecure(t, 3, func(c *Config) {
 		rules := "placement:traits:update: 'service_roles:planner and user_domain_id:d1 and is_admin_project:False'\n"

@@ -16,6 +16,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/treenode/treenode/cluster/atrest"
+	"github.com/treenode/treenode/internal/slowtest"
 )
 
 func writeKeys(t *testing.T, path string, names ...string) {
@@ -37,6 +38,7 @@ func writeKeys(t *testing.T, path string, names ...string) {
 // The key file is reloaded at run time. A file that lacks a key in use is rejected
 // and logged. The metrics show which keys are needed.
 func TestKeyFileReload(t *testing.T) {
+	slowtest.Skip(t)
 	dir := t.TempDir()
 	file := filepath.Join(dir, "keys")
 	writeKeys(t, file, "k1")

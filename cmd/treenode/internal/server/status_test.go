@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/treenode/treenode/client"
+	"github.com/treenode/treenode/internal/slowtest"
 	"github.com/treenode/treenode/transport/auth"
 	"github.com/treenode/treenode/transport/wire"
 )
@@ -34,9 +35,7 @@ func (w withoutLeaderHint) RoundTrip(r *http.Request) (*http.Response, error) {
 // Samples and the queue reach every node. Users cancel only their own waiting claims. Without a
 // leader, a node still shows the claims.
 func TestStatusOnThreeNodes(t *testing.T) {
-	if testing.Short() {
-		t.Skip("starts three nodes")
-	}
+	slowtest.Skip(t)
 	t.Parallel()
 	lab := startSecure(t, 3, func(c *Config) { c.Auth, c.Authenticated = nameAndRole{}, true })
 	lab.awaitReady(t)

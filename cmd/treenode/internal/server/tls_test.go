@@ -20,6 +20,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/treenode/treenode/cluster/clustertest"
+	"github.com/treenode/treenode/internal/slowtest"
 	"github.com/treenode/treenode/transport/bareanswer"
 	"github.com/treenode/treenode/transport/certs"
 )
@@ -288,6 +289,7 @@ func TestHandlersSeeTLS(t *testing.T) {
 
 // A request that net/http itself rejects gets the API's response over TLS too.
 func TestBareAnswerOverTLS(t *testing.T) {
+	slowtest.Skip(t)
 	c := startSecure(t, 1)
 	addr := strings.TrimPrefix(c.servers[0].URL(), "https://")
 	got := roundTrip(t, addr, &tls.Config{InsecureSkipVerify: true},
@@ -300,6 +302,7 @@ func TestBareAnswerOverTLS(t *testing.T) {
 // Running listeners reload their certificate files, and a revoked peer loses its
 // connections.
 func TestReload(t *testing.T) {
+	slowtest.Skip(t)
 	c := startSecure(t, 3)
 	c.awaitReady(t)
 	until := time.Now().Add(time.Hour)
@@ -358,6 +361,7 @@ func TestReload(t *testing.T) {
 // cluster whose peer certificates expire together keeps working until the next
 // restart.
 func TestMembersReportCertificates(t *testing.T) {
+	slowtest.Skip(t)
 	c := startSecure(t, 3)
 	c.awaitReady(t)
 	for _, s := range c.servers {

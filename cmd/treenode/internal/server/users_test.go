@@ -20,6 +20,7 @@ import (
 	"github.com/treenode/treenode/client"
 	"github.com/treenode/treenode/fsm"
 	"github.com/treenode/treenode/internal/founding"
+	"github.com/treenode/treenode/internal/slowtest"
 	"github.com/treenode/treenode/internal/usertoken"
 	"github.com/treenode/treenode/transport/auth"
 	"github.com/treenode/treenode/transport/policy"
@@ -61,9 +62,7 @@ func startWithUsers(t *testing.T, nodes int, adminToken string, changed ...func(
 }
 
 func TestStoredUsers(t *testing.T) {
-	if testing.Short() {
-		t.Skip("starts three nodes")
-	}
+	slowtest.Skip(t)
 	rootToken := usertoken.New()
 	c, ctx, ok := startWithUsers(t, 3, rootToken), t.Context(), expectCode(t, "")
 	root := c.login(t, 0, rootToken)
@@ -170,6 +169,7 @@ func TestStoredUsers(t *testing.T) {
 
 // The open mode widens neither who manages users nor what an agent may do.
 func TestUsersAndAgentsInOpenMode(t *testing.T) {
+	slowtest.Skip(t)
 	open, err := policy.New(policy.Open, nil)
 	if err != nil {
 		t.Fatal(err)
@@ -223,6 +223,7 @@ func TestUsersAndAgentsInOpenMode(t *testing.T) {
 }
 
 func TestUsersNeedTokenModeAndNewMembers(t *testing.T) {
+	slowtest.Skip(t)
 	for want, change := range map[wire.Code]func(*Config){
 		wire.CodeInvalid:  func(*Config) {},
 		wire.CodeNotReady: func(c *Config) { c.Auth, c.StoredUsers, c.EntryLevel = auth.NoAuth{}, &StoredUsers{}, fsm.LevelCordons },

@@ -17,6 +17,7 @@ import (
 
 	"github.com/treenode/treenode/client"
 	"github.com/treenode/treenode/client/clienttest"
+	"github.com/treenode/treenode/internal/slowtest"
 	"github.com/treenode/treenode/transport/wire"
 )
 
@@ -81,9 +82,7 @@ const (
 
 // A change in steps has the same result, and the same diff, as in one transaction.
 func TestStepsMatchOneTransaction(t *testing.T) {
-	if testing.Short() {
-		t.Skip("takes over a second")
-	}
+	slowtest.Skip(t)
 	full := oneRack + hosts("rack", 0, 30)
 	var small strings.Builder
 	for i := range 10 {
@@ -123,6 +122,7 @@ func TestStepsMatchOneTransaction(t *testing.T) {
 }
 
 func TestMistakeInLastStepChangesNothing(t *testing.T) {
+	slowtest.Skip(t)
 	limitSteps(t, size{manyOps, anyBytes})
 	for name, c := range map[string]struct{ last, want string }{
 		"looks like an existing name": {`- {name: "spare "}`, "looks the same"},
@@ -160,6 +160,7 @@ func TestMistakeInLastStepChangesNothing(t *testing.T) {
 
 // Each run is interrupted after one step. No host is ever incomplete, and the runs add up.
 func TestInterruptedApplyLeavesWholeHosts(t *testing.T) {
+	slowtest.Skip(t)
 	for name, limit := range map[string]size{"operations": {manyOps, anyBytes}, "bytes": {wire.OpsPerTxnMax, 10_000}} {
 		t.Run(name, func(t *testing.T) {
 			limitSteps(t, limit)

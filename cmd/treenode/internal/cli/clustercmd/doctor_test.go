@@ -7,11 +7,13 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/treenode/treenode/internal/slowtest"
 	"github.com/treenode/treenode/transport/diagnosis"
 	"github.com/treenode/treenode/transport/wire"
 )
 
 func TestCheckDirectory(t *testing.T) {
+	slowtest.Skip(t)
 	dir := filepath.Join(t.TempDir(), "data")
 	sample := func() map[string]string {
 		var f diagnosis.Findings
