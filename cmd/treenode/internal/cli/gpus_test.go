@@ -12,6 +12,7 @@ import (
 
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/runcmd"
+	"github.com/treenode/treenode/cmd/treenode/internal/devicelock"
 )
 
 func TestGPUFlags(t *testing.T) {
@@ -67,6 +68,14 @@ func TestRunOnSimulatedGPUs(t *testing.T) {
 		if out, errs, code := job(flags); code != 0 || out != want || !strings.Contains(errs, "GPUs are simulated") {
 			t.Errorf("%s: exit code %d\n%s%s", flags, code, out, errs)
 		}
+	}
+	// The machine's agent belongs to another cluster.
+	dir := t.TempDir()
+	if err := devicelock.Dir(dir).Publish("00000000-0000-4000-8000-000000000001", nil, true); err != nil {
+		t.Fatal(err)
+	}
+	if out, errs, code := job("--model h100 --run-dir " + dir); code != 0 || out != "host-2-gpu-0\n" {
+		t.Errorf("with another cluster's host file: exit code %d\n%s%s", code, out, errs)
 	}
 	if _, errs, code := job("--model b200"); code != runcmd.ExitNoRoom || !strings.Contains(errs, "No GPU matches") {
 		t.Errorf("an unknown model: exit code %d\n%s", code, errs)

@@ -37,6 +37,7 @@ var (
 // acquire waits for free resources, claims them and takes the locks. It holds nothing if it fails.
 // The context limits only the wait: the claim lasts until Release.
 func acquire(ctx context.Context, s *remote.Session, o claimFlags) (*jobClaim, error) {
+	fromHostFile := o.query.Below == "" && !o.anywhere
 	err := o.resolve(s.Cmd)
 	if errors.Is(err, errNoHost) {
 		if o.query.Below = simulatedHost(ctx, s, &o); o.query.Below != "" {
@@ -53,6 +54,13 @@ func acquire(ctx context.Context, s *remote.Session, o claimFlags) (*jobClaim, e
 	}
 	if err := claim(ctx); err != nil {
 		c.Release()
+		// This machine's agent belongs to another cluster, and this one may be an example.
+		if fromHostFile && client.CodeOf(err) == wire.CodeProviderNotFound {
+			o.query.Below = ""
+			if o.query.Below = simulatedHost(ctx, s, &o); o.query.Below != "" {
+				return acquire(ctx, s, o)
+			}
+		}
 		return nil, err
 	}
 	c.held.SetFenced(c.location.fenced())
