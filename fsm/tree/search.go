@@ -2,6 +2,7 @@ package tree
 
 import (
 	"slices"
+	"strings"
 )
 
 // This file has accessors for searches over many providers. They take class and trait numbers instead
@@ -234,4 +235,24 @@ func (x Index) Len() int {
 		return t.len() - t.m.Rank(pairOf(x.key, 0))
 	}
 	return t.m.Rank(pairOf(x.key+1, 0)) - t.m.Rank(pairOf(x.key, 0))
+}
+
+// EachTraitWithPrefix calls f, in order of name, for each trait whose name starts
+// with prefix.
+func (s *State) EachTraitWithPrefix(prefix string, f func(name string, number uint32)) {
+	s.traits.byName.ascend(prefix, func(name string, number uint32) bool {
+		if !strings.HasPrefix(name, prefix) {
+			return false
+		}
+		f(name, number)
+		return true
+	})
+}
+
+// EachTraitNumber calls f with the number of each of the provider's traits, in
+// ascending order.
+func (p Provider) EachTraitNumber(f func(number uint32)) {
+	for _, number := range p.r.traits {
+		f(number)
+	}
 }

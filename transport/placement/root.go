@@ -2,7 +2,9 @@ package placement
 
 import (
 	"net/http"
+	"net/url"
 
+	"github.com/treenode/treenode/transport/forwarded"
 	"github.com/treenode/treenode/transport/placement/jsontext"
 )
 
@@ -18,4 +20,14 @@ func versions(c *call) *apiError {
 			Set("min_version", microversion(0).String()).Set("status", "CURRENT").
 			Set("links", []any{jsontext.NewObject().Set("rel", "self").Set("href", "")}),
 	}))
+}
+
+func (c *call) link(rel, path string) *jsontext.Object {
+	return jsontext.NewObject().Set("rel", rel).Set("href", c.prefix+path)
+}
+
+// setLocation sets the Location header to an absolute URL, based on the URL that
+// the client used.
+func (c *call) setLocation(path string) {
+	c.w.Header().Set("Location", forwarded.Scheme(c.r)+"://"+c.r.Host+c.prefix+(&url.URL{Path: path}).EscapedPath())
 }

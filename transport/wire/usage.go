@@ -1,5 +1,7 @@
 package wire
 
+import "time"
+
 // UsageQuery requests resource usage, grouped and filtered. Empty filters match everything.
 type UsageQuery struct {
 	// By lists the fields to group by: any of project, user, type and class. The default is class.
@@ -50,4 +52,51 @@ type Usage struct {
 	Resources map[string]int64 `json:"resources"`
 	// Capacity is the total capacity of the class. It is set only when grouping by class alone.
 	Capacity int64 `json:"capacity,omitempty"`
+}
+
+// ByModel groups UsageHours by the model of the GPU. ByUser and ByProject also apply.
+const ByModel = "model"
+
+// UsageHours is the response of GET /v1/usage/hours: amount × time of one resource class, from the
+// audit log of one node. It includes claims that still run.
+type UsageHours struct {
+	Node          string   `json:"node"`
+	ResourceClass string   `json:"resource_class"`
+	By            []string `json:"by"`
+	// Since and Until delimit the period that the sums cover.
+	Since time.Time `json:"since"`
+	Until time.Time `json:"until"`
+	// Shortened is why Since is later than requested: HoursAuditStart or HoursReadLimit.
+	Shortened string `json:"shortened,omitempty"`
+	// Gaps are the parts of the period for which the audit log lacks changes, oldest first. If there
+	// are any, the sums may be too low.
+	Gaps []HoursGap `json:"gaps"`
+	// Sums has the largest first. Omitted counts those beyond the limit, which Total includes.
+	Sums    []HoursSum `json:"sums"`
+	Omitted int64      `json:"omitted,omitempty"`
+	Total   float64    `json:"total"`
+}
+
+// The values of UsageHours.Shortened.
+const (
+	HoursAuditStart = "audit_start" // the node's audit log goes back no further
+	HoursReadLimit  = "read_limit"  // the node could not read more within one request
+)
+
+// HoursSum is one sum of UsageHours. Fields that are not grouped by are empty.
+type HoursSum struct {
+	// User is the consumer's user or, if it has none, its login name.
+	User    string  `json:"user,omitempty"`
+	Project string  `json:"project,omitempty"`
+	Model   string  `json:"model,omitempty"`
+	Hours   float64 `json:"hours"`
+}
+
+// HoursGap is a period for which an audit log lacks changes.
+type HoursGap struct {
+	From time.Time `json:"from"`
+	To   time.Time `json:"to"`
+	// Truncated means that the gap is one change that was too large to record, so every node has the
+	// same gap. Otherwise another node may have the missing changes.
+	Truncated bool `json:"truncated,omitempty"`
 }

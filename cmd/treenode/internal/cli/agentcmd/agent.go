@@ -8,12 +8,14 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
 	"github.com/treenode/treenode/client"
 	"github.com/treenode/treenode/cmd/treenode/internal/agent"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/remote"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/render"
+	"github.com/treenode/treenode/cmd/treenode/internal/devicelock"
 	"github.com/treenode/treenode/cmd/treenode/internal/hardware"
 	"github.com/treenode/treenode/cmd/treenode/internal/nvsmi"
 	"github.com/treenode/treenode/cmd/treenode/internal/treeview"
@@ -246,4 +248,20 @@ func printDryRun(s *remote.Session, o agentOptions) error {
 		return err
 	}
 	return printGPUs(out, m)
+}
+
+// addRunDirFlags adds the flags for the run directory.
+func addRunDirFlags(f *pflag.FlagSet, o *agentOptions) {
+	f.StringVar(&o.RunDir, "run-dir", devicelock.Default, "directory that tells \"treenode run\" which provider this host is")
+	f.BoolVar(&o.noLocks, "no-locks", false, "create no device locks for \"treenode run\", because other software such as Nova "+
+		"also uses the devices")
+}
+
+// writeRunDir writes the run directory. A failure is only a note, because the hardware has been
+// published.
+func (o *agentOptions) writeRunDir(r agent.Report) []string {
+	if err := devicelock.Dir(o.RunDir).Publish(r.UUID, r.Providers, !o.noLocks); err != nil {
+		return []string{fmt.Sprintf("\"treenode run\" will not know which provider this host is: %v", err)}
+	}
+	return nil
 }
