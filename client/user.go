@@ -111,8 +111,8 @@ func (c *Client) RevokeToken(ctx context.Context, user, name string) (wire.Resul
 }
 
 // RemoveUser removes a user and their tokens. With release, the same transaction ends all their claims.
-// Without it, their running jobs can still renew those claims. The last administrator cannot
-// be removed (CodeLastAdministrator).
+// Without it, their running jobs can renew those claims until a later call with release ends them. The
+// last administrator cannot be removed (CodeLastAdministrator).
 func (c *Client) RemoveUser(ctx context.Context, user string, release bool) (wire.Result, error) {
 	if err := need("user", user); err != nil {
 		return wire.Result{}, err

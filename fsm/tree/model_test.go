@@ -31,6 +31,8 @@ type model struct {
 	userLimits map[modelUserLimit]int64
 	pulses     map[UUID]Pulse
 	beyond     bool
+	// revoked holds the users who lost a token while they had claims.
+	revoked map[string]bool
 	// roles and tokens are those of the stored users.
 	roles  map[string]string
 	tokens map[modelToken]TokenHash
@@ -74,7 +76,7 @@ func newModel() *model {
 		next: 1, classes: map[string]bool{}, traits: map[string]bool{},
 		providers: map[UUID]*modelProvider{}, consumers: map[UUID]*modelConsumer{}, tombstones: map[UUID]uint64{}, ends: map[UUID]Hold{},
 		names: map[NameOf]map[UUID]string{OfAggregate: {}, OfConsumer: {}}, limits: map[modelLimit]int64{}, pulses: map[UUID]Pulse{},
-		userLimits: map[modelUserLimit]int64{}, roles: map[string]string{}, tokens: map[modelToken]TokenHash{},
+		userLimits: map[modelUserLimit]int64{}, roles: map[string]string{}, tokens: map[modelToken]TokenHash{}, revoked: map[string]bool{},
 	}
 	for _, name := range StandardResourceClasses() {
 		m.classes[name] = true
@@ -92,7 +94,7 @@ func (m *model) clone() *model {
 	c.names = map[NameOf]map[UUID]string{OfAggregate: maps.Clone(m.names[OfAggregate]), OfConsumer: maps.Clone(m.names[OfConsumer])}
 	c.limits, c.pulses = maps.Clone(m.limits), maps.Clone(m.pulses)
 	c.userLimits = maps.Clone(m.userLimits)
-	c.roles, c.tokens = maps.Clone(m.roles), maps.Clone(m.tokens)
+	c.roles, c.tokens, c.revoked = maps.Clone(m.roles), maps.Clone(m.tokens), maps.Clone(m.revoked)
 	c.providers, c.consumers = map[UUID]*modelProvider{}, map[UUID]*modelConsumer{}
 	for uuid, p := range m.providers {
 		q := *p

@@ -30,8 +30,16 @@ func (m *model) hasAdministrator() bool {
 }
 
 func (m *model) changeUser(op Op) Code {
-	had := m.hasAdministrator()
+	had, tokens, owners := m.hasAdministrator(), maps.Clone(m.tokens), map[string]bool{}
+	for _, c := range m.consumers {
+		owners[c.user] = true
+	}
 	code := m.writeUser(op)
+	for t, hash := range tokens {
+		if owners[t.user] && m.tokens[t] != hash {
+			m.revoked[t.user] = true
+		}
+	}
 	if code == 0 && had && !m.hasAdministrator() {
 		return CodeLastAdministrator
 	}
@@ -71,12 +79,12 @@ func (m *model) writeUser(op Op) Code {
 			m.tokens[key] = o.Hash
 		}
 	case RemoveUser:
-		if m.roles[o.Name] == "" {
+		owned := slices.DeleteFunc(slices.SortedFunc(maps.Keys(m.consumers), compareUUID), func(u UUID) bool { return m.consumers[u].user != o.Name })
+		if m.roles[o.Name] == "" && (!o.Release || len(owned) == 0 || !m.revoked[o.Name]) {
 			return CodeUserNotFound
 		}
 		delete(m.roles, o.Name)
 		maps.DeleteFunc(m.tokens, func(t modelToken, _ TokenHash) bool { return t.user == o.Name })
-		owned := slices.DeleteFunc(slices.SortedFunc(maps.Keys(m.consumers), compareUUID), func(u UUID) bool { return m.consumers[u].user != o.Name })
 		if o.Release && len(owned) > 0 {
 			return m.execute(Release{owned})
 		}

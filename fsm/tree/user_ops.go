@@ -139,7 +139,7 @@ func (o SetUserToken) apply(d *draft) error {
 }
 
 // RemoveUser removes a user and their tokens. With Release it also releases every consumer of that
-// user, in all projects.
+// user, in all projects, even if the user was removed earlier and left them behind.
 type RemoveUser struct {
 	Name    string
 	Release bool
@@ -160,16 +160,19 @@ func (o RemoveUser) summary() string {
 }
 
 func (o RemoveUser) apply(d *draft) error {
+	var claims []ConsumerClaim
+	if o.Release {
+		claims = d.consumersOf(o.Name, d.consumers.Len())
+	}
 	old, err := d.requireUser(o.Name)
-	if err != nil {
-		return err
+	switch {
+	case err == nil:
+		err = d.putUser(old, nil)
+	case len(claims) > 0 && d.hasRevokedToken(o.Name): // not for users of token files or Keystone
+		err = nil
 	}
-	if err := d.putUser(old, nil); err != nil || !o.Release {
+	if err != nil || len(claims) == 0 {
 		return err
-	}
-	claims := d.consumersOf(o.Name, d.consumers.Len())
-	if len(claims) == 0 {
-		return nil
 	}
 	return d.release(claims)
 }

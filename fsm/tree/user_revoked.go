@@ -42,6 +42,15 @@ func (d *draft) rememberRevoked(old *User) {
 	}
 }
 
+// hasRevokedToken reports whether a revoked token of the user is remembered.
+func (d *draft) hasRevokedToken(user string) (found bool) {
+	d.revokedTokens.ascend("", func(_ string, r *RevokedToken) bool {
+		found = r.User == user
+		return !found
+	})
+	return found
+}
+
 // consumersOf returns up to limit consumers of a user, without their allocations.
 func (d *draft) consumersOf(user string, limit int) []ConsumerClaim {
 	current, owned := &State{tables: *d.tables}, &Choice{Owned: Owned{Users: []string{user}}}

@@ -106,6 +106,16 @@ func TestRemoveUserAndClaims(t *testing.T) {
 			t.Errorf("release %v: valid %v, remembered %v of %d, %d consumers", release, valid, remembered, next.NumRevokedTokens(), next.NumConsumers())
 		}
 	}
+
+	s = mustApply(t, mustApply(t, s, RemoveUser{Name: "ann"}), RemoveUser{"ann", true})
+	if s.NumConsumers() != 1 {
+		t.Errorf("a release after the removal leaves %d consumers", s.NumConsumers())
+	}
+	for _, name := range []string{"ann", "bob"} { // ann has nothing left, and bob was never stored
+		if _, got := applyChecked(t, s, Txn{Ops: []Op{RemoveUser{name, true}}}); got != CodeUserNotFound {
+			t.Errorf("releasing the claims of %s: got %v", name, got)
+		}
+	}
 }
 
 func TestUserChangesOmitHashes(t *testing.T) {

@@ -113,7 +113,7 @@ func newRemove() *cobra.Command {
 		Long: "Remove a user. Their tokens stop working on every node, their open watches end within seconds, and their\n" +
 			"waiting claims are canceled.\n\n" +
 			"Their other claims stay, and their running jobs can finish. With --release the claims end, and the jobs stop with\n" +
-			"exit code 123. The last administrator cannot be removed.",
+			"exit code 123. That also works after the user was removed. The last administrator cannot be removed.",
 		Example: "  treenode user remove ann\n  treenode user remove ann --release\n  treenode user remove ann --token-name ci",
 		Args:    cobra.ExactArgs(1),
 		RunE: remote.Run(func(ctx context.Context, s *remote.Session, args []string) error {
@@ -141,7 +141,8 @@ func newRemove() *cobra.Command {
 func noteRemainingClaims(ctx context.Context, s *remote.Session, user string) {
 	for _, err := range s.ConsumersOf(ctx, client.ConsumerFilter{User: user}) {
 		if err == nil {
-			note(s, "%s still has claims. To see them: treenode claim list --user %s", user, render.ShellQuote(user))
+			note(s, "%s still has claims, and running jobs keep theirs until they end.\n"+
+				"To see them: treenode claim list --user %s\nTo end them: treenode user remove %[2]s --release", user, render.ShellQuote(user))
 		}
 		return
 	}
