@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"runtime"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -67,6 +68,9 @@ func NewAgent() *cobra.Command {
 			"  treenode agent --dry-run",
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
+			if runtime.GOOS != "linux" && o.root == "/" {
+				return cmdutil.Usagef("the agent needs Linux: it reads the hardware from /proc and /sys")
+			}
 			if o.interval < minInterval {
 				return cmdutil.Usagef("interval: %v is less than %v", o.interval, minInterval)
 			}

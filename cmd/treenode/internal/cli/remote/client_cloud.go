@@ -87,9 +87,9 @@ func (c *Cloud) Find(cmd *cobra.Command, timeout time.Duration, fallback []strin
 		return nil, fmt.Errorf("no --endpoint given, and the catalog lookup failed: %w", err)
 	case isMutatingCommand(cmd):
 		return nil, cmdutil.Usagef("cannot find the cluster that the OpenStack settings name: %w\n"+
-			"Nothing was changed. Select a cluster with --endpoint, or fix or unset the OS_* variables", err)
+			"Nothing was changed. Select a cluster with --endpoint, or fix or unset the OS_* variables%s", err, OverriddenLoginHint())
 	}
-	_, err = fmt.Fprintf(cmd.ErrOrStderr(), "using %s: no --endpoint given, and the catalog lookup failed: %v\n", strings.Join(fallback, ","), err)
+	_, err = fmt.Fprintf(cmd.ErrOrStderr(), "using %s: no --endpoint given, and the catalog lookup failed: %v%s\n", strings.Join(fallback, ","), err, OverriddenLoginHint())
 	return fallback, err
 }
 
@@ -101,6 +101,7 @@ func isMutatingCommand(cmd *cobra.Command) bool {
 // otherMutatingCommands change the cluster but have no --request-id flag.
 var otherMutatingCommands = []string{
 	"agent", "import", "run", "cluster add", "cluster remove", "cluster transfer", "cluster log-level", "cluster token new", "cluster token revoke",
+	"user add",
 }
 
 // client returns a copy of base that authenticates when a node requires it.
@@ -183,7 +184,7 @@ func (s *Session) tokenHint() string {
 		s.Cloud.mu.Lock()
 		defer s.Cloud.mu.Unlock()
 		if s.Cloud.err != nil {
-			return "Could not get a Keystone token: " + s.Cloud.err.Error()
+			return "Could not get a Keystone token: " + s.Cloud.err.Error() + OverriddenLoginHint()
 		}
 	}
 	if s.UsesLogin() {

@@ -74,8 +74,9 @@ func (t *Target) applyLogin(stored login.Login) error {
 }
 
 // tlsSource returns the target's TLS configuration, with CA files read again as they change.
+// With the stored token they are not, because it must never go to a server of another CA.
 func (t Target) tlsSource(cmd *cobra.Command) func() (*tls.Config, error) {
-	if path, _ := cmd.Flags().GetString("cacert"); path == "" {
+	if path, _ := cmd.Flags().GetString("cacert"); path == "" || t.storedToken != "" {
 		return func() (*tls.Config, error) { return t.TLS, nil }
 	}
 	return reloading(t.TLS, func() (*tls.Config, error) { return TLSConfig(cmd) })
@@ -102,6 +103,16 @@ func (s *Session) LoginLine(user, token string) (string, error) {
 
 // UsesLogin reports whether the session sends the stored login's token.
 func (s *Session) UsesLogin() bool { return s.target.storedToken != "" }
+
+// OverriddenLoginHint returns a newline and a sentence if a login is stored and variables take
+// precedence over it, and otherwise "".
+func OverriddenLoginHint() string {
+	overrides := LoginOverrides()
+	if _, err := login.Load(); err != nil || len(overrides) == 0 {
+		return ""
+	}
+	return "\nTo use your stored login: unset " + strings.Join(overrides, " ")
+}
 
 // LoginOverrides returns the set variables that take precedence over the stored login.
 func LoginOverrides() []string {

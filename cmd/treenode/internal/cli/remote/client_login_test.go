@@ -76,6 +76,19 @@ func TestStoredLoginPrecedence(t *testing.T) {
 		})
 	}
 
+	t.Run("user add with broken OS variables", func(t *testing.T) {
+		t.Setenv("OS_CLOUD", "missing")
+		root, user, add := &cobra.Command{Use: "treenode"}, &cobra.Command{Use: "user"}, AddFlags(&cobra.Command{Use: "add"})
+		root.AddCommand(user)
+		user.AddCommand(add)
+		if err := add.ParseFlags(nil); err != nil {
+			t.Fatal(err)
+		}
+		if _, err := Connect(add); err == nil || !strings.Contains(err.Error(), "unset OS_CLOUD") {
+			t.Errorf("got %v, want no fallback to the default endpoint", err)
+		}
+	})
+
 	os.WriteFile(filepath.Join(dir, "treenode", "login.json"), []byte("{"), 0o600)
 	if _, err := connect(t, ""); err == nil || !strings.Contains(err.Error(), "login.json") {
 		t.Errorf("corrupt login: %v", err)

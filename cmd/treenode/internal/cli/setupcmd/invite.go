@@ -137,8 +137,8 @@ func (o *inviteOptions) explain(err error, name string, nodes []setup.Node) erro
 	case !errors.As(err, &failed):
 		return cmdutil.Usagef("%w", err)
 	case failed.Code == wire.CodeUnauthenticated, failed.Code == wire.CodeForbidden:
-		return fmt.Errorf("inviting %s needs an administrator's login: %w\nTo log in as the first administrator: treenode login < %s",
-			name, err, render.ShellQuote(filepath.Join(o.caDir, setup.AdminLoginFile)))
+		return fmt.Errorf("inviting %s needs an administrator's login: %w\nTo log in as the first administrator: treenode login < %s%s",
+			name, err, render.ShellQuote(filepath.Join(o.caDir, setup.AdminLoginFile)), remote.OverriddenLoginHint())
 	case failed.IsRejected():
 		return err
 	}

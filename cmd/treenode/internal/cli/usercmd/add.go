@@ -76,6 +76,9 @@ func add(ctx context.Context, s *remote.Session, o addOptions) error {
 	if err != nil {
 		return err
 	}
+	if o.newToken {
+		updateOwnLogin(ctx, s, o.Name, token)
+	}
 	result := issuedToken{User: o.Name, TokenName: o.TokenName, Token: token}
 	if !o.ci {
 		if result.LoginLine, err = s.LoginLine(o.Name, token); err != nil {
