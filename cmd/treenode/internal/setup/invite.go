@@ -43,6 +43,12 @@ func (c *Cluster) Invite(ctx context.Context, r InviteRequest) (*Invitation, err
 	if err := CheckName(r.Name); err != nil {
 		return nil, err
 	}
+	// The first invitation of a founding node comes before there is a cluster to ask.
+	m := c.Machines[r.Name]
+	founding := m.AgentToken != "" && m.Invited.IsZero() && c.Founding != nil
+	if !founding {
+		c.dropRemovedNodes(ctx, r)
+	}
 	nodes, err := c.nodesAfter(r)
 	if err != nil {
 		return nil, err
@@ -50,7 +56,6 @@ func (c *Cluster) Invite(ctx context.Context, r InviteRequest) (*Invitation, err
 	_, wasNode := findNode(c.Nodes, r.Name)
 	node, isNode := findNode(nodes, r.Name)
 	added := isNode && !wasNode
-	m := c.Machines[r.Name]
 	if added {
 		m.Replaces = r.Replace
 	}
@@ -68,7 +73,7 @@ func (c *Cluster) Invite(ctx context.Context, r InviteRequest) (*Invitation, err
 		if err := c.issueTokens(ctx, r, inv, m.Replaces); err != nil {
 			return nil, err
 		}
-	case !m.Invited.IsZero() || c.Founding == nil:
+	case !founding:
 		ctx, cancel := context.WithTimeout(ctx, optionalCallTimeout)
 		defer cancel()
 		if err := c.issueTokens(ctx, r, inv, m.Replaces); err != nil {
@@ -82,6 +87,12 @@ func (c *Cluster) Invite(ctx context.Context, r InviteRequest) (*Invitation, err
 	}
 	if added {
 		c.Founding = nil
+		for name, other := range c.Machines {
+			if other.Replaces == r.Name { // that was an earlier node of this name
+				other.Replaces = ""
+				c.Machines[name] = other
+			}
+		}
 	}
 	if isNode {
 		inv.Node.PeerCRL = string(c.peerCRL)
@@ -165,7 +176,11 @@ func (c *Cluster) issueTokens(ctx context.Context, r InviteRequest, inv *Invitat
 		if err != nil {
 			return err
 		}
-		if !slices.ContainsFunc(status.Members, func(m wire.Member) bool { return m.ID == inv.Name }) {
+		if _, isMember := findMember(status.Members, inv.Name); !isMember {
+			// The cluster would refuse the new node, and later invitations would revoke a working one.
+			if old, _ := findMember(status.Members, replaces); old.Healthy {
+				return fmt.Errorf("replace: %s is still running. Stop it first, or leave out --replace and run \"treenode cluster remove %[1]s\" later", replaces)
+			}
 			made, err := admin.MakeJoinToken(ctx, inv.Name, JoinTokenLifetime)
 			if err != nil {
 				return err

@@ -14,7 +14,9 @@ import (
 	"time"
 
 	"github.com/treenode/treenode/client"
+	"github.com/treenode/treenode/client/clienttest"
 	"github.com/treenode/treenode/cluster/datadir"
+	"github.com/treenode/treenode/cmd/treenode/internal/devicelock"
 )
 
 // freeNode returns a loopback node whose two ports are free.
@@ -257,5 +259,29 @@ func TestFailedJoinChangesNothing(t *testing.T) {
 				t.Error("files changed")
 			}
 		})
+	}
+}
+
+func TestHostFileOfEarlierSetupIsNotSuccess(t *testing.T) {
+	agent, err := client.New([]string{clienttest.New(t).URL})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer agent.Close()
+	const own, stale = "00000000-0000-4000-8000-000000000001", "00000000-0000-4000-8000-000000000002"
+	in := &Installation{Layout: Layout{Run: t.TempDir()}, Invitation: &Invitation{Name: "a"}}
+	check := func(host string) error {
+		if err := devicelock.Dir(in.Run).Publish(host, nil, false); err != nil {
+			t.Fatal(err)
+		}
+		return in.checkPublished(t.Context(), agent)
+	}
+	wantError(t, check(stale), "not published")
+	if _, err := agent.CreateProvider(t.Context(), client.CreateProvider{Name: "a", UUID: own}); err != nil {
+		t.Fatal(err)
+	}
+	wantError(t, check(stale), "not published")
+	if err := check(own); err != nil {
+		t.Error(err)
 	}
 }

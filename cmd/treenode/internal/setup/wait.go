@@ -11,6 +11,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/treenode/treenode/client"
 	"github.com/treenode/treenode/cluster/datadir"
 	"github.com/treenode/treenode/cmd/treenode/internal/devicelock"
 	"github.com/treenode/treenode/transport/wire"
@@ -52,20 +53,30 @@ func (in *Installation) Wait(ctx context.Context) (missing []Node, err error) {
 			return missing, nil
 		}
 	}
-	err = poll(ctx, func() error {
-		if err := checkAgentToken(ctx, in.Invitation, Endpoints(in.Invitation.Nodes)); err != nil {
-			return err
-		}
-		host, err := devicelock.Dir(in.Run).Host()
-		if err == nil && host == "" {
-			return errors.New("it has not published this machine")
-		}
-		return err
-	})
+	agent, err := in.Invitation.agentLogin().NewClient()
+	if err != nil {
+		return nil, err
+	}
+	defer agent.Close()
+	err = poll(ctx, func() error { return in.checkPublished(ctx, agent) })
 	if err != nil {
 		return nil, fmt.Errorf("the agent is installed and keeps trying, but: %w%s", err, in.journal(ctx, agentService))
 	}
 	return nil, nil
+}
+
+// checkPublished returns nil once the run directory names this machine's provider. It asks the
+// cluster, because an agent of an earlier setup may have left the file.
+func (in *Installation) checkPublished(ctx context.Context, agent *client.Client) error {
+	host, err := devicelock.Dir(in.Run).Host()
+	if err != nil {
+		return err
+	}
+	p, err := agent.Provider(ctx, in.Invitation.Name)
+	if client.CodeOf(err) == wire.CodeProviderNotFound || err == nil && p.UUID != host {
+		return errors.New("it has not published this machine")
+	}
+	return Brief(err)
 }
 
 func (in *Installation) journal(ctx context.Context, s service) string {
