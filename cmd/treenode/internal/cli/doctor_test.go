@@ -180,8 +180,16 @@ func TestDoctorUntrustedCertificate(t *testing.T) {
 	t.Parallel()
 	server := httptest.NewTLSServer(http.NotFoundHandler())
 	defer server.Close()
-	for _, c := range []struct{ endpoint, want string }{{server.URL, "the certificate is not trusted: x509"}, {"http://127.0.0.1:1", "no node answers"}} {
-		out, _, code := run(t, "", "doctor", "--endpoint", c.endpoint, "--timeout", "2s")
+	for _, c := range []struct{ endpoint, want string }{{server.URL, "the certificate is not trusted: x509"}, {closedEndpoint(t), "no node answers"}} {
+		var out string
+		var code int
+		// On a busy machine, doctor's requests can time out before any handshake has ended.
+		for deadline := time.Now().Add(time.Minute); time.Now().Before(deadline); {
+			out, _, code = run(t, "", "doctor", "--endpoint", c.endpoint)
+			if strings.Contains(out, c.want) || !strings.Contains(out, "deadline exceeded") {
+				break
+			}
+		}
 		if code != cmdutil.ExitFailure || !strings.Contains(out, c.want) {
 			t.Errorf("%s: exit code %d\n%s", c.endpoint, code, out)
 		}

@@ -30,6 +30,9 @@ func checkCluster(ctx context.Context, s *remote.Session, f *findings) {
 	if err != nil {
 		found, fix := diagnoseConnection(err, s.Addresses...)
 		for _, e := range all {
+			if found == "" { // the last request may have timed out before it met the cause
+				found, fix = diagnoseConnection(e.err)
+			}
 			if e.err == nil && e.status.State == "down" {
 				reportDown(e.status, f)
 				found, fix = "no responding node is ready", "see the findings for each node"
