@@ -384,7 +384,14 @@ func TestInterruptedClientFreesItsReservation(t *testing.T) {
 		leader, _ := s.leaderAndFollower()
 		ctx, interrupt := context.WithCancel(s.t.Context())
 		time.AfterFunc(time.Second, interrupt)
-		s.send(ctx, leader, newID(), waitingFor(gpus(2), ""))
+		// The first request returns at once with a ticket. The second is open at the interrupt.
+		first, code := s.send(ctx, leader, newID(), waitingFor(gpus(2), ""))
+		if first.Waiting == nil {
+			s.t.Fatalf("the claim does not wait: %+v, %s", first, code)
+		}
+		if _, code := s.send(ctx, leader, newID(), waitingFor(gpus(2), first.Waiting.Ticket)); ctx.Err() == nil {
+			s.t.Fatalf("the request ended before the interrupt: %s", code)
+		}
 		if _, err := s.ClaimInTurn(s.t.Context(), gpus(1), 3*time.Second, nil); err != nil {
 			s.t.Error(err)
 		}
