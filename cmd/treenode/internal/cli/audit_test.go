@@ -234,7 +234,7 @@ func checkHistory(t *testing.T, must func(...string) string, endpoint string) {
 	if again := must("history", uuid, "--since", "1h", "--endpoint", endpoint); again != shown && !strings.Contains(again, " created ") {
 		t.Errorf("by its UUID:\n%s", again)
 	}
-	for name, want := range map[string]string{"host-18": "Nothing happened to host-18 since ", "host-99": "There is no provider, consumer or project host-99"} {
+	for name, want := range map[string]string{"host-18": "Nothing happened to host-18 since ", "host-99": "No provider, consumer or project named host-99 has existed"} {
 		if shown := must("history", name, "--since", "now", "--endpoint", endpoint); !strings.Contains(shown, want) {
 			t.Errorf("no %q in\n%s", want, shown)
 		}

@@ -78,7 +78,7 @@ func TestApplyDetectsRenamedRoot(t *testing.T) {
 		host("web-1", id):                      "treenode provider rename host-1 web-1 --children\n",
 		host("web-1", "") + host("host-2", ""): "treenode provider rename host-1 web-1 --children\n",
 	} {
-		if errs := fails(t, n, cmdutil.ExitUsage, "diff", "-f", applied(t, "providers:\n"+file)); !strings.Contains(errs, "\n  "+advice) || strings.Count(errs, "treenode provider rename") != 1 {
+		if errs := fails(t, n, cmdutil.ExitUsage, "diff", "-f", applied(t, "providers:\n"+file)); !strings.Contains(withoutEndpoint(errs, n), "\n  "+advice) || strings.Count(errs, "treenode provider rename") != 1 {
 			t.Error(errs)
 		}
 	}

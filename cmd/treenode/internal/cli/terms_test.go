@@ -60,8 +60,8 @@ func TestTermResolutionInFiles(t *testing.T) {
 func TestProjectNameNormalization(t *testing.T) {
 	n := furnished(t)
 	succeed(t, n, "apply", "-f", applied(t, "providers: [{name: h, inventories: {VCPU: 8}}]"))
-	succeed(t, n, "limit", "set", "Größe", "VCPU=2")
 	succeed(t, n, "claim", "new", "h:VCPU=2", "--project", "Gro\u0308ße ")
+	succeed(t, n, "limit", "set", "Größe", "VCPU=2") // warns unless the project has a claim
 	fails(t, n, cmdutil.ExitRejected, "claim", "new", "h:VCPU=1", "--project", "Größe\u00a0")
 	if out := succeed(t, n, "usage", "--by", "project", "--below", "h"); strings.Count(out, "Gr") != 1 {
 		t.Error(out)
