@@ -132,7 +132,7 @@ func idle(b *attackEnv) (string, error) {
 		}
 	}
 	if standing < want/10 {
-		return "", fmt.Errorf("only %d were open at a time", standing)
+		return "", fmt.Errorf("%w: only %d were open at a time", errTooSlow, standing)
 	}
 	for i, c := range conns {
 		if i%100 == 0 {

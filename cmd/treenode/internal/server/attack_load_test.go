@@ -115,6 +115,15 @@ func (l *load) since(t *testing.T, start time.Time) (longest time.Duration, fail
 	return longest, failed
 }
 
+// idleGap returns the longest gap between acknowledgements in a period without an attack.
+func (l *load) idleGap(t *testing.T) time.Duration {
+	t.Helper()
+	start := time.Now()
+	time.Sleep(maxGap) // the period that is measured
+	gap, _ := l.since(t, start)
+	return gap
+}
+
 // check compares the nodes' state with the acknowledged writes.
 func (l *load) check(t *testing.T) {
 	t.Helper()

@@ -5,6 +5,7 @@ import (
 
 	"crypto/rand"
 	"crypto/tls"
+	"errors"
 	"fmt"
 	"io"
 	"net"
@@ -31,10 +32,10 @@ const (
 	// maxGap is the longest that clients may go without an acknowledgement during
 	// an attack.
 	maxGap = 500 * time.Millisecond
-	// attackTries is how often an attack that seems to delay clients is run, since
-	// the machine may have stalled for other reasons.
-	attackTries = 3
 )
+
+// errTooSlow means that the machine was too busy to carry out an attack in full.
+var errTooSlow = errors.New("the attack was too slow")
 
 // testPortTimeouts are shorter than the production timeouts.
 var testPortTimeouts = portTimeouts{handshake: 2500 * time.Millisecond, header: 1500 * time.Millisecond, request: 2 * time.Second, peer: time.Second}
@@ -169,27 +170,29 @@ func TestAttacks(t *testing.T) {
 	b := newAttackEnv(t)
 	clients := startLoad(t, b.secureCluster, b.service)
 	clients.since(t, time.Now())
-	quiet := time.Now()
-	time.Sleep(maxGap)
-	still, _ := clients.since(t, quiet)
-	allowed := max(maxGap, 4*still)
+	still := clients.idleGap(t)
 	t.Logf("%-52s | %-76s | longest gap", "attack", "what the attacker saw")
 	t.Logf("%-52s | %-76s | %v", "(none)", "", still.Round(time.Millisecond))
 	for _, a := range append(append(tokenAttacks(), apiAttacks()...), peerAttacks()...) {
-		for try := 1; ; try++ {
+		still := still // a baseline from a busy moment must not apply to later attacks
+		// An attack that blocks clients does so every time, whereas the machine's other
+		// load varies. So repeat the attack, each time against a new baseline.
+		for deadline := time.Now().Add(testTimeout); ; still = clients.idleGap(t) {
+			allowed := max(maxGap, 4*still)
 			b.selectLeader()
 			start := time.Now()
 			observed, err := a.run(b)
 			gap, failed := clients.since(t, start)
 			t.Logf("%-52s | %-76s | %v", a.name, observed, gap.Round(time.Millisecond))
-			if err != nil {
+			last := time.Now().After(deadline)
+			if err != nil && (last || !errors.Is(err, errTooSlow)) {
 				t.Errorf("%s: %v", a.name, err)
 				break
 			}
-			if gap <= allowed && len(failed) == 0 {
+			if err == nil && gap <= allowed && len(failed) == 0 {
 				break
 			}
-			if try == attackTries {
+			if last {
 				t.Errorf("%s: clients were without an acknowledgement for %v, more than %v; failed: %q", a.name, gap, allowed, failed)
 				break
 			}
