@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -67,19 +68,21 @@ func TestIndexNeedsAMajority(t *testing.T) {
 		{fakeCluster{2, 0, 2, 2, 0}, true, true},
 	} {
 		t.Run(fmt.Sprint([]uint64(c.terms)), func(t *testing.T) {
-			t.Parallel()
-			q := New(c.terms, c.terms)
-			ctx, cancel := context.WithTimeout(t.Context(), 100*time.Millisecond)
-			defer cancel()
-			if index, err := q.Index(ctx); (err == nil) != c.majority || err == nil && index != 7 {
-				t.Errorf("index %d, %v", index, err)
-			}
-			ctx, cancel = context.WithTimeout(t.Context(), 100*time.Millisecond)
-			defer cancel()
-			servers, _ := c.terms.Servers()
-			if err := q.Without(ctx, leaderTerm, servers, "1"); (err == nil) != c.majorityWithout1 {
-				t.Errorf("without server 1: %v", err)
-			}
+			synctest.Test(t, func(t *testing.T) {
+				q := New(c.terms, c.terms)
+				ctx, cancel := context.WithTimeout(t.Context(), 100*time.Millisecond)
+				defer cancel()
+				if index, err := q.Index(ctx); (err == nil) != c.majority || err == nil && index != 7 {
+					t.Errorf("index %d, %v", index, err)
+				}
+				ctx, cancel = context.WithTimeout(t.Context(), 100*time.Millisecond)
+				defer cancel()
+				servers, _ := c.terms.Servers()
+				if err := q.Without(ctx, leaderTerm, servers, "1"); (err == nil) != c.majorityWithout1 {
+					t.Errorf("without server 1: %v", err)
+				}
+				time.Sleep(time.Hour) // virtual; shared rounds outlive their callers until they time out
+			})
 		})
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
@@ -58,8 +59,9 @@ func newTestRoster(hello ...*peer.Hello) *Roster {
 
 // Entries of a level may be written only if every member currently reports that it
 // supports the level.
-func TestAllRead(t *testing.T) {
-	t.Parallel()
+func TestAllRead(t *testing.T) { synctest.Test(t, testAllRead) }
+
+func testAllRead(t *testing.T) {
 	for _, c := range []struct {
 		name string
 		r    *Roster

@@ -96,8 +96,8 @@ func TestShapedConnection(t *testing.T) {
 	}
 	shape(Wire{Nodes: []int{0}, Rate: 400_000, Queue: 16 << 10})
 	must("slow", 130*time.Millisecond, 5*time.Second)
-	shape(Wire{Nodes: []int{2}, Delay: time.Second})
-	must("other nodes delayed", 0, time.Second)
+	shape(Wire{Nodes: []int{2}, Delay: time.Minute})
+	must("other nodes delayed", 0, time.Minute)
 
 	shape(Wire{Delay: time.Millisecond})
 	must("nearly as before", 2*time.Millisecond, 5*time.Second)

@@ -160,6 +160,7 @@ func TestBackupOutlastsServerTimeouts(t *testing.T) {
 	const timeout = 100 * time.Millisecond
 	served := httptest.NewUnstartedServer(newTestServer(t, node, Config{}))
 	served.Config.ReadTimeout, served.Config.WriteTimeout = timeout, timeout
+	served.Config.ReadHeaderTimeout = time.Minute // only the transfer is under test
 	// Small socket buffers make the server wait for the reader.
 	served.Config.ConnContext = func(ctx context.Context, c net.Conn) context.Context {
 		if err := c.(*net.TCPConn).SetWriteBuffer(16 << 10); err != nil {

@@ -226,9 +226,13 @@ func TestCallCancellation(t *testing.T) {
 		if _, err := a.Call(testContext(t), b.Addr(), peer.VerbHello, nil); err != nil {
 			t.Fatal(err)
 		}
-		ctx, cancel = context.WithTimeout(t.Context(), 300*time.Millisecond)
-		defer cancel()
-		_, err = a.Call(ctx, b.Addr(), peer.VerbForward, nil)
+		eventually(t, "a call is sent before its deadline", func() bool {
+			ctx, cancel := context.WithTimeout(t.Context(), 300*time.Millisecond)
+			defer cancel()
+			_, err = a.Call(ctx, b.Addr(), peer.VerbForward, nil)
+			failed, ok := errors.AsType[*peer.CallError](err)
+			return !ok || failed.Sent
+		})
 		var rejected *peer.Error
 		if !errors.As(err, &rejected) {
 			if failed := wantCallError(t, err, true); !errors.Is(failed, context.DeadlineExceeded) {

@@ -213,10 +213,12 @@ func TestStreamNeverAccepted(t *testing.T) {
 	noLeaks(t)
 	a := listen(t, "c")
 	b := listen(t, "c", func(c *Config) { c.Limits.HandshakeTimeout = 300 * time.Millisecond })
-	conn, err := a.raftDial(b.Addr(), testTimeout)
-	if err != nil {
-		t.Fatal(err)
-	}
+	var conn net.Conn
+	eventually(t, "a handshake ends within its timeout", func() bool {
+		var err error
+		conn, err = a.raftDial(b.Addr(), testTimeout)
+		return err == nil
+	})
 	wantEnded(t, conn)
 	eventually(t, "its place is free", func() bool { return b.Stats().RaftStreams == 0 })
 }

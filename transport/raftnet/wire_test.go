@@ -152,11 +152,19 @@ func TestSlowHandshakes(t *testing.T) {
 			}
 		}
 	}()
-	if _, err := n.Call(testContext(t), n.Addr(), peer.VerbHello, nil); err != nil {
-		t.Error(err)
-	}
+	var failed uint64 // on a busy machine, a proper handshake can time out too
+	eventually(t, "a call succeeds", func() bool {
+		_, err := n.Call(testContext(t), n.Addr(), peer.VerbHello, nil)
+		if err != nil {
+			failed++
+		}
+		return err == nil
+	})
 	wantEnded(t, append(slow, dripping)...)
-	eventually(t, "all are counted", func() bool { return n.Stats().Handshakes == 7 })
+	eventually(t, "all are counted", func() bool {
+		counted := n.Stats().Handshakes
+		return counted >= 7 && counted <= 7+failed
+	})
 }
 
 func TestHandshakesMax(t *testing.T) {

@@ -110,7 +110,7 @@ func TestAgentUnknownOutcome(t *testing.T) {
 		}
 		clienttest.LostRequest(store, w, r)
 	})
-	errs := fails(t, n, cmdutil.ExitUnknown, "agent", "--once", "--root", smallHost(t), "--timeout", "2s")
+	errs := failsAtTimeout(t, n, cmdutil.ExitUnknown, "agent", "--once", "--root", smallHost(t))
 	n.Always(nil)
-	runSuggested(t, suggestedCommands(t, errs, 1)[0], "1 created")
+	runSuggested(t, append(suggestedCommands(t, errs, 1)[0], "--timeout", "1m"), "1 created")
 }

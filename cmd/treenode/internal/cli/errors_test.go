@@ -74,24 +74,24 @@ func TestErrorKinds(t *testing.T) {
 	slowtest.Skip(t)
 	n := furnished(t)
 	n.Node.Fail(cluster.CodeNoLeader, "nobody leads")
-	if errs := fails(t, n, cmdutil.ExitNotApplied, "trait", "create", "CUSTOM_A", "--timeout", "300ms"); !strings.Contains(errs, "safe to try again") {
+	if errs := failsAtTimeout(t, n, cmdutil.ExitNotApplied, "trait", "create", "CUSTOM_A"); !strings.Contains(errs, "safe to try again") {
 		t.Errorf("%s", errs)
 	}
-	fails(t, n, cmdutil.ExitNotApplied, "tree", "--timeout", "300ms")
+	failsAtTimeout(t, n, cmdutil.ExitNotApplied, "tree")
 	if errs := fails(t, n, cmdutil.ExitNotApplied, "health"); !strings.Contains(errs, "not ready") {
 		t.Errorf("%s", errs)
 	}
 	n.Node.Fail(cluster.CodeHalted, "an invariant broke")
-	fails(t, n, cmdutil.ExitInternal, "tree", "--timeout", "300ms")
+	failsAtTimeout(t, n, cmdutil.ExitInternal, "tree")
 	n.Node.Fail(cluster.CodeOutcomeUnknown, "the leader is gone")
-	fails(t, n, cmdutil.ExitUnknown, "cluster", "remove", "n2", "--timeout", "300ms")
-	errs := fails(t, n, cmdutil.ExitUnknown, "provider", "create", "it's new", "--timeout", "300ms", "--parent", "node1")
+	failsAtTimeout(t, n, cmdutil.ExitUnknown, "cluster", "remove", "n2")
+	errs := failsAtTimeout(t, n, cmdutil.ExitUnknown, "provider", "create", "it's new", "--parent", "node1")
 	hint := regexp.MustCompile(`(?m)^  (treenode .*)$`).FindStringSubmatch(errs)
 	if hint == nil {
 		t.Fatalf("no hint in:\n%s", errs)
 	}
 	want := regexp.MustCompile(`^treenode provider create --endpoint ` + regexp.QuoteMeta(n.URL) +
-		` --parent node1 --timeout 300ms --request-id [0-9a-f-]{36} 'it'\\''s new'$`)
+		` --parent node1 --timeout [0-9.]+m?s --request-id [0-9a-f-]{36} 'it'\\''s new'$`)
 	if !want.MatchString(hint[1]) {
 		t.Errorf("hint %q", hint[1])
 	}
@@ -110,13 +110,14 @@ func TestRetryAfterUnknownOutcome(t *testing.T) {
 		w.WriteHeader(http.StatusGatewayTimeout)
 		fmt.Fprintf(w, `{"error": {"kind": "unknown", "code": "outcome_unknown", "message": "who knows", "request_id": %q}}`, r.Header.Get(wire.HeaderRequestID))
 	})
-	errs := fails(t, n, cmdutil.ExitUnknown, "claim", "new", "node1_NUMA0:VCPU=1", "--project", "a b", "--timeout", "200ms")
+	errs := failsAtTimeout(t, n, cmdutil.ExitUnknown, "claim", "new", "node1_NUMA0:VCPU=1", "--project", "a b")
 	failing = false
 	hint := regexp.MustCompile(`(?m)^  treenode (.*)$`).FindStringSubmatch(errs)
 	if hint == nil {
 		t.Fatalf("no hint in:\n%s", errs)
 	}
 	words := strings.Fields(strings.ReplaceAll(hint[1], "'a b'", "a+b"))
+	words = append(words, "--timeout", "1m") // overrides the short one that the hint repeats
 	for range 2 {
 		if out, errs, code := run(t, "", words...); code != cmdutil.ExitOK {
 			t.Fatalf("%q: exit code %d\n%s%s", words, code, out, errs)

@@ -22,17 +22,37 @@ func closedEndpoint(t *testing.T) string {
 	return l.Addr().String()
 }
 
-// runUntilTimeout runs a command that no node can serve, and returns its final error
-// message. On a busy machine the timeout can expire while a request is in flight, which
-// correctly yields a different message; the command is then run again with more time.
+// withGrowingTimeout calls try with a value for --timeout, which doubles until try returns true.
+// It is for commands that retry until their timeout, which must therefore be short. On a busy
+// machine it can expire before the response under test arrives. The caller checks the last result.
+func withGrowingTimeout(try func(timeout string) bool) {
+	for timeout := 200 * time.Millisecond; timeout < 30*time.Second && !try(timeout.String()); {
+		timeout *= 2
+	}
+}
+
+// failsAtTimeout is like fails, for a command that retries until its timeout.
+func failsAtTimeout(t *testing.T, n *clienttest.Store, want int, args ...string) (stderr string) {
+	t.Helper()
+	var code int
+	withGrowingTimeout(func(timeout string) bool {
+		_, stderr, code = run(t, "", append(args, "--timeout", timeout, "--endpoint", n.URL)...)
+		// A timeout that expires before or during a request yields one of these codes.
+		return code == want || code != cmdutil.ExitNotApplied && code != cmdutil.ExitUnknown
+	})
+	if code != want || stderr == "" {
+		t.Errorf("treenode %s: exit code %d, want %d\n%s", strings.Join(args, " "), code, want, stderr)
+	}
+	return stderr
+}
+
+// runUntilTimeout runs a command that no node can serve, and returns its final error message.
 func runUntilTimeout(t *testing.T, args []string) (stderr string, code int) {
 	t.Helper()
-	for timeout := 200 * time.Millisecond; timeout < 10*time.Second; timeout *= 2 {
-		_, stderr, code = run(t, "", append(args, "--timeout", timeout.String())...)
-		if code != cmdutil.ExitUnknown && !strings.Contains(stderr, "timed out") {
-			break
-		}
-	}
+	withGrowingTimeout(func(timeout string) bool {
+		_, stderr, code = run(t, "", append(args, "--timeout", timeout)...)
+		return code != cmdutil.ExitUnknown && !strings.Contains(stderr, "timed out")
+	})
 	// A command that has waited for a while prints this notice before the error.
 	if _, rest, found := strings.Cut(stderr, "refuses connections; retrying until --timeout\n"); found {
 		stderr = rest
