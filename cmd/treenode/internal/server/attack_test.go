@@ -32,6 +32,9 @@ const (
 	// maxGap is the longest that clients may go without an acknowledgement during
 	// an attack.
 	maxGap = 500 * time.Millisecond
+	// attackTries is how often an attack that seems to delay clients is run in full, since
+	// the machine may have stalled for other reasons.
+	attackTries = 3
 )
 
 // errTooSlow means that the machine was too busy to carry out an attack in full.
@@ -177,6 +180,7 @@ func TestAttacks(t *testing.T) {
 		still := still // a baseline from a busy moment must not apply to later attacks
 		// An attack that blocks clients does so every time, whereas the machine's other
 		// load varies. So repeat the attack, each time against a new baseline.
+		tries := 0
 		for deadline := time.Now().Add(testTimeout); ; still = clients.idleGap(t) {
 			allowed := max(maxGap, 4*still)
 			b.selectLeader()
@@ -192,7 +196,10 @@ func TestAttacks(t *testing.T) {
 			if err == nil && gap <= allowed && len(failed) == 0 {
 				break
 			}
-			if last {
+			if err == nil {
+				tries++
+			}
+			if tries == attackTries {
 				t.Errorf("%s: clients were without an acknowledgement for %v, more than %v; failed: %q", a.name, gap, allowed, failed)
 				break
 			}
