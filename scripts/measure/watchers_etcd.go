@@ -99,12 +99,12 @@ func newGRPCClient() *http.Client {
 }
 
 func callGRPC(ctx context.Context, c *http.Client, url string, frames io.Reader) (io.ReadCloser, error) {
-	req, err := http.NewRequestWithContext(ctx, http.MethodPost, url, frames)
+	req, err := http.NewRequestWithContext(ctx, http.MethodPost, url, frames) //nolint:gosec // the etcd that this program started
 	if err != nil {
 		return nil, err
 	}
 	req.Header = http.Header{"Content-Type": {"application/grpc"}, "Te": {"trailers"}}
-	resp, err := c.Do(req)
+	resp, err := c.Do(req) //nolint:gosec // the etcd that this program started
 	if err != nil {
 		return nil, err
 	}

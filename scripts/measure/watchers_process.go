@@ -105,7 +105,7 @@ func summarize(all []watcherProgress, position uint64) (lastNanos int64, behind,
 
 // readStream receives all events, but parses only their cursors.
 func readStream(endpoint string, reached func(uint64)) error {
-	resp, err := http.Get(endpoint + "/v1/watch")
+	resp, err := http.Get(endpoint + "/v1/watch") //nolint:gosec // a node that this program started
 	if err != nil {
 		return err
 	}

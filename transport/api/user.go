@@ -17,7 +17,7 @@ const defaultProject = "default"
 
 // userRoutes manage stored users. They are the only way to do so: wire.Op has no operation on users.
 func userRoutes() []route {
-	const userPath, tokenPath = "/v1/users/{user}", "/v1/users/{user}/tokens/{token}"
+	const userPath, tokenPath = "/v1/users/{user}", "/v1/users/{user}/tokens/{token}" //nolint:gosec // routes, not credentials
 	return append(withActions(policy.ReadUsers, policy.WriteUsers, []route{
 		readRoute("/v1/users", wire.Users{}, (*call).listUsers),
 		writeRoute(http.MethodPost, "/v1/users", wire.AddUser{}, (*call).addUser),

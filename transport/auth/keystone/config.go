@@ -90,7 +90,7 @@ const (
 )
 
 // unsupportedKeys maps the keystone_authtoken keys that are not supported to the reason.
-var unsupportedKeys = map[string]string{ //nolint:gosec // names of keys
+var unsupportedKeys = map[string]string{
 	"memcached_servers":           "the cache is in this process; memcached is not supported",
 	"memcache_security_strategy":  "the cache is in this process; memcached is not supported",
 	"memcache_secret_key":         "the cache is in this process; memcached is not supported",

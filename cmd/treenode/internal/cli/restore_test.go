@@ -35,7 +35,7 @@ func TestRestoreByRoot(t *testing.T) {
 		}
 		files := 0
 		err := filepath.WalkDir(at, func(path string, _ fs.DirEntry, err error) error {
-			if of := cmdutil.OwnerOf(path); err != nil || of == nil || *of != (cmdutil.Owner{4711, 4712}) {
+			if of := cmdutil.OwnerOf(path); err != nil || of == nil || *of != (cmdutil.Owner{User: 4711, Group: 4712}) {
 				t.Errorf("%s: %+v, %v", path, of, err)
 			}
 			files++

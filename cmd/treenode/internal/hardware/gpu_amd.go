@@ -84,7 +84,7 @@ func (r Root) readKFDNode(dir string) (kfdNode, bool) {
 	for _, number := range r.numberedEntries(dir + "/mem_banks") {
 		const publicVRAM, privateVRAM = 1, 2
 		if bank := r.kfdProperties(fmt.Sprintf("%s/mem_banks/%d", dir, number)); bank["heap_type"] == publicVRAM || bank["heap_type"] == privateVRAM {
-			node.MemoryMiB += int64(bank["size_in_bytes"] >> 20) //nolint:gosec // at most 44 bits
+			node.MemoryMiB += int64(bank["size_in_bytes"] >> 20)
 		}
 	}
 	return node, true

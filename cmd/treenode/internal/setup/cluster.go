@@ -164,7 +164,7 @@ func OpenCluster(dir string) (_ *Cluster, err error) {
 		}
 	}()
 	// Some network file systems can't lock a directory. Only concurrent invitations need it.
-	_ = syscall.Flock(int(c.lock.Fd()), syscall.LOCK_EX) //nolint:gosec // a descriptor fits an int
+	_ = syscall.Flock(int(c.lock.Fd()), syscall.LOCK_EX)
 	text, err := os.ReadFile(path)
 	if err != nil {
 		return nil, err

@@ -67,7 +67,7 @@ func (inv *Invitation) agentLogin() login.Login {
 
 // Encode returns the invitation as text.
 func (inv *Invitation) Encode() []byte {
-	payload, _ := json.Marshal(inv) //nolint:gosec // an invitation exists to carry secrets; no value can fail
+	payload, _ := json.Marshal(inv) // no value can fail
 	headers := map[string]string{"Machine": inv.Name, "Version": invitationVersion, "SHA-256": checksum(payload)}
 	return pem.EncodeToMemory(&pem.Block{Type: invitationType, Headers: headers, Bytes: payload})
 }

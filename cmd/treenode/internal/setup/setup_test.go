@@ -71,7 +71,7 @@ func snapshot(t *testing.T, dir string) map[string]string {
 	all := map[string]string{}
 	err := filepath.Walk(dir, func(path string, info fs.FileInfo, err error) error {
 		if err == nil {
-			content, _ := os.ReadFile(path)
+			content, _ := os.ReadFile(path) //nolint:gosec // the test's own directory
 			all[path] = info.Mode().String() + " " + string(content)
 		}
 		return err

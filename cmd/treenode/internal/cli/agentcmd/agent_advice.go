@@ -40,5 +40,5 @@ func explainHostConflict(s *remote.Session, err error) error {
 	if e.SameIdentity {
 		b.WriteString("\nor give it a machine-id of its own (man machine-id), which other programs need too.")
 	}
-	return &cmdutil.CodeError{cmdutil.ExitRejected, &remote.MessageError{b.String(), err}}
+	return &cmdutil.CodeError{Code: cmdutil.ExitRejected, Err: &remote.MessageError{Text: b.String(), Err: err}}
 }

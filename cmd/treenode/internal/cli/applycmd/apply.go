@@ -119,7 +119,7 @@ func diff(ctx context.Context, s *remote.Session, a applyFlags) error {
 		return err
 	}
 	if a.exitCode && len(result.Changes) > 0 {
-		return &cmdutil.CodeError{cmdutil.ExitFailure, fmt.Errorf("%s differs from the cluster", fileName(strings.Join(a.paths, ", ")))}
+		return &cmdutil.CodeError{Code: cmdutil.ExitFailure, Err: fmt.Errorf("%s differs from the cluster", fileName(strings.Join(a.paths, ", ")))}
 	}
 	return nil
 }
@@ -237,7 +237,7 @@ func confirmRemoval(ctx context.Context, s *remote.Session, p *plan) error {
 	if s.Confirm("Do it?") {
 		return nil
 	}
-	return &cmdutil.CodeError{cmdutil.ExitFailure, fmt.Errorf("nothing was changed")}
+	return &cmdutil.CodeError{Code: cmdutil.ExitFailure, Err: fmt.Errorf("nothing was changed")}
 }
 
 // isRemoval reports whether o removes something.

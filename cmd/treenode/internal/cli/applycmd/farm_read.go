@@ -80,7 +80,7 @@ func (f *Farm) readContent(path string) ([]byte, error) {
 		return nil, cmdutil.Usagef("file: -f FILE is required")
 	case "-":
 	default:
-		file, err := os.Open(path) //nolint:gosec // the user chooses the path
+		file, err := os.Open(path)
 		if err != nil {
 			return nil, cmdutil.Usagef("file: %w", err)
 		}

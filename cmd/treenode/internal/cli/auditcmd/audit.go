@@ -110,7 +110,7 @@ func verifyAudits(s *remote.Session, dirs []string) error {
 	}
 	switch {
 	case broken:
-		return &cmdutil.CodeError{cmdutil.ExitCorrupt, errBrokenAudit}
+		return &cmdutil.CodeError{Code: cmdutil.ExitCorrupt, Err: errBrokenAudit}
 	case v.Comparison != nil && v.Comparison.Difference != nil:
 		return errAuditsDiffer
 	}

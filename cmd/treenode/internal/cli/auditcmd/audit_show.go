@@ -142,7 +142,7 @@ func showLocalAudit(s *remote.Session, dir string, f client.AuditFilter, last in
 	err := showRecords(s, records)
 	var broken *audit.BrokenError
 	if errors.As(failed, &broken) {
-		failed = &cmdutil.CodeError{cmdutil.ExitCorrupt, fmt.Errorf("%w: %w", errBrokenAudit, failed)}
+		failed = &cmdutil.CodeError{Code: cmdutil.ExitCorrupt, Err: fmt.Errorf("%w: %w", errBrokenAudit, failed)}
 	}
 	return errors.Join(err, failed)
 }

@@ -97,7 +97,7 @@ func compareDigests(ctx context.Context, s *remote.Session, index uint64, member
 				continue
 			}
 			if other, known := seen[m.Index]; known && other != m.Digest {
-				return &cmdutil.CodeError{cmdutil.ExitFailure, fmt.Errorf("the members' states differ at index %d", m.Index)}
+				return &cmdutil.CodeError{Code: cmdutil.ExitFailure, Err: fmt.Errorf("the members' states differ at index %d", m.Index)}
 			}
 			seen[m.Index] = m.Digest
 			if first == 0 {
@@ -107,14 +107,14 @@ func compareDigests(ctx context.Context, s *remote.Session, index uint64, member
 			index = max(index, m.Index)
 		}
 		if same && unreachable > 0 {
-			return &cmdutil.CodeError{cmdutil.ExitNotApplied, fmt.Errorf("%d of %d members did not respond; the others have the "+
+			return &cmdutil.CodeError{Code: cmdutil.ExitNotApplied, Err: fmt.Errorf("%d of %d members did not respond; the others have the "+
 				"same state", unreachable, len(members))}
 		}
 		if same {
 			return nil
 		}
 	}
-	return &cmdutil.CodeError{cmdutil.ExitNotApplied, errors.New("the members were never at the same index, because of constant " +
+	return &cmdutil.CodeError{Code: cmdutil.ExitNotApplied, Err: errors.New("the members were never at the same index, because of constant " +
 		"writes; try again")}
 }
 

@@ -59,7 +59,7 @@ func NewDoctor() *cobra.Command {
 				}
 			}
 			if failures > 0 {
-				err = errors.Join(err, &cmdutil.CodeError{cmdutil.ExitFailure, fmt.Errorf("%d of %d checks failed", failures, len(f))})
+				err = errors.Join(err, &cmdutil.CodeError{Code: cmdutil.ExitFailure, Err: fmt.Errorf("%d of %d checks failed", failures, len(f))})
 			}
 			return err
 		}),

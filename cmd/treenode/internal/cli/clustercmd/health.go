@@ -55,7 +55,7 @@ func NewHealth() *cobra.Command {
 				err = readyWithTLS(ctx, *u, err)
 			}
 			if err != nil {
-				return &cmdutil.CodeError{cmdutil.ExitNotApplied, err}
+				return &cmdutil.CodeError{Code: cmdutil.ExitNotApplied, Err: err}
 			}
 			_, err = fmt.Fprintln(cmd.OutOrStdout(), "ready")
 			return err

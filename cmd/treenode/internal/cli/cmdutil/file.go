@@ -92,7 +92,7 @@ func DecodeStrict(name string, in io.Reader, into any) error {
 
 // ReadSmallFile reads a file, and fails if it is larger than maxBytes.
 func ReadSmallFile(path string, maxBytes int64) ([]byte, error) {
-	f, err := os.Open(path) //nolint:gosec // the operator chooses the path
+	f, err := os.Open(path)
 	if err != nil {
 		return nil, err
 	}

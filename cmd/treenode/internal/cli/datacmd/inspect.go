@@ -113,11 +113,11 @@ func inspectDirectory(s *remote.Session, d *offline.Directory) error {
 func reportError(r offline.DirectoryReport) error {
 	switch {
 	case len(r.Damage) > 0:
-		return &cmdutil.CodeError{cmdutil.ExitCorrupt, errCorrupt}
+		return &cmdutil.CodeError{Code: cmdutil.ExitCorrupt, Err: errCorrupt}
 	case len(r.Contradictions) > 0:
-		return &cmdutil.CodeError{cmdutil.ExitFailure, errInconsistent}
+		return &cmdutil.CodeError{Code: cmdutil.ExitFailure, Err: errInconsistent}
 	case r.State != nil && r.State.Violation != "":
-		return &cmdutil.CodeError{cmdutil.ExitFailure, errInvariant}
+		return &cmdutil.CodeError{Code: cmdutil.ExitFailure, Err: errInvariant}
 	}
 	return nil
 }
@@ -213,7 +213,7 @@ func compareDirectories(s *remote.Session, a, b *offline.Directory) error {
 		return err
 	}
 	if !c.Same {
-		return &cmdutil.CodeError{cmdutil.ExitFailure, errDirectoriesDiffer}
+		return &cmdutil.CodeError{Code: cmdutil.ExitFailure, Err: errDirectoriesDiffer}
 	}
 	return nil
 }

@@ -63,7 +63,7 @@ func readArchive(s *remote.Session, path string) (archive.Content, *fsm.View, er
 	c, v, err := archive.Read(io.TeeReader(from, &countingWriter{to: io.Discard, bytes: &bytes}))
 	switch {
 	case errors.Is(err, archive.ErrDamaged):
-		err = &cmdutil.CodeError{cmdutil.ExitCorrupt, fmt.Errorf("%s: %w", path, err)}
+		err = &cmdutil.CodeError{Code: cmdutil.ExitCorrupt, Err: fmt.Errorf("%s: %w", path, err)}
 	case errors.Is(err, archive.ErrVersion):
 		err = cmdutil.Usagef("%s: %w", path, err)
 	case err != nil:

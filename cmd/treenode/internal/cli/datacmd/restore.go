@@ -163,9 +163,9 @@ func offlineError(err error) error {
 	switch {
 	case errors.As(err, &coded):
 	case errors.As(err, &e) && e.Code == cluster.CodeInternal:
-		return &cmdutil.CodeError{cmdutil.ExitCorrupt, err}
+		return &cmdutil.CodeError{Code: cmdutil.ExitCorrupt, Err: err}
 	case errors.As(err, &e):
-		return &cmdutil.CodeError{cmdutil.ExitUsage, err}
+		return &cmdutil.CodeError{Code: cmdutil.ExitUsage, Err: err}
 	}
 	return err
 }

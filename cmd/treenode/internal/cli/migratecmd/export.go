@@ -100,7 +100,7 @@ func export(cmd *cobra.Command, begin func() (io.Writer, error)) error {
 	err = migrate.Export(client.WithConsistency(cmd.Context(), wire.Linearizable), s.Client, setStatus, begin)
 	var moved *migrate.MovedError
 	if errors.As(err, &moved) {
-		return &cmdutil.CodeError{cmdutil.ExitNotApplied, err}
+		return &cmdutil.CodeError{Code: cmdutil.ExitNotApplied, Err: err}
 	}
 	return s.ExplainError(err)
 }

@@ -107,7 +107,7 @@ func (o *importer) run(cmd *cobra.Command) error {
 		return s.ExplainError(err)
 	}
 	if err := o.PlanOptions.Refuse(target); err != nil && !o.verify { // fail early: reading the source is slow
-		return &cmdutil.CodeError{cmdutil.ExitRejected, err}
+		return &cmdutil.CodeError{Code: cmdutil.ExitRejected, Err: err}
 	}
 	read, err := o.read(ctx, cmd.InOrStdin(), o.setStatus)
 	if err != nil {
@@ -122,7 +122,7 @@ func (o *importer) run(cmd *cobra.Command) error {
 	}
 	plan, err := migrate.NewPlan(read.Contents, target, known, o.PlanOptions)
 	if err != nil {
-		return &cmdutil.CodeError{cmdutil.ExitRejected, err}
+		return &cmdutil.CodeError{Code: cmdutil.ExitRejected, Err: err}
 	}
 	return o.write(ctx, read, plan, start)
 }
@@ -147,7 +147,7 @@ func (o *importer) write(ctx context.Context, read migrate.Read, plan *migrate.P
 	if !o.dryRun {
 		if err := plan.Apply(ctx, o.s.Client, o.setStatus); err != nil {
 			o.s.StopProgress()
-			return &remote.MessageError{err.Error() + "\nWhat was written stays. Run the same command with --resume to continue.", err}
+			return &remote.MessageError{Text: err.Error() + "\nWhat was written stays. Run the same command with --resume to continue.", Err: err}
 		}
 		written, _, at, err := migrate.ReadCluster(ctx, o.s.Client, o.setStatus)
 		if err != nil {

@@ -152,5 +152,5 @@ func unknownAggregateError(ctx context.Context, c *client.Client, ref string) er
 	if advice == "" {
 		advice = "to create it: " + render.ShellCommand("treenode aggregate create", []string{ref})
 	}
-	return &cmdutil.CodeError{cmdutil.ExitRejected, fmt.Errorf("no aggregate named %q; %s", ref, advice)}
+	return &cmdutil.CodeError{Code: cmdutil.ExitRejected, Err: fmt.Errorf("no aggregate named %q; %s", ref, advice)}
 }

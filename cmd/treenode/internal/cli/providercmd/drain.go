@@ -160,7 +160,7 @@ func (d *drain) waitAndRelease(ctx context.Context, first []wire.Consumer, done 
 			return cmdutil.Usagef("release: no terminal to ask for confirmation: add --yes. %s is cordoned", d.name)
 		}
 		if !d.s.Confirm(fmt.Sprintf("Release the claims that remain after %v?", d.wait)) {
-			return &cmdutil.CodeError{cmdutil.ExitFailure, fmt.Errorf("nothing was released; %s is cordoned", d.name)}
+			return &cmdutil.CodeError{Code: cmdutil.ExitFailure, Err: fmt.Errorf("nothing was released; %s is cordoned", d.name)}
 		}
 	}
 	left, err := d.awaitEmpty(ctx, first)
@@ -189,7 +189,7 @@ func (d *drain) waitAndRelease(ctx context.Context, first []wire.Consumer, done 
 			return err
 		}
 	}
-	return &cmdutil.CodeError{cmdutil.ExitFailure, fmt.Errorf("%s; %s stays cordoned", describeHolders(left), d.name)}
+	return &cmdutil.CodeError{Code: cmdutil.ExitFailure, Err: fmt.Errorf("%s; %s stays cordoned", describeHolders(left), d.name)}
 }
 
 // awaitEmpty polls until there are no holders or --wait expires, and returns the remaining holders.
@@ -215,7 +215,7 @@ func (d *drain) awaitEmpty(ctx context.Context, left []wire.Consumer) ([]wire.Co
 		now, err := d.holders(ctx)
 		switch {
 		case ctx.Err() != nil:
-			err = &cmdutil.CodeError{cmdutil.ExitFailure, fmt.Errorf("%s; %s stays cordoned", text, d.name)}
+			err = &cmdutil.CodeError{Code: cmdutil.ExitFailure, Err: fmt.Errorf("%s; %s stays cordoned", text, d.name)}
 		case err == nil:
 			left = now
 		}

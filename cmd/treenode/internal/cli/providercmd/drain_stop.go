@@ -57,7 +57,7 @@ func (d *drain) awaitStopped(ctx context.Context, holders []stoppingHolder) erro
 			render.Linef(d.s.Cmd.ErrOrStderr(), "waiting up to %s for the programs of %s to stop", render.Duration(left), treeview.Printable(h.name))
 		}
 		if err := d.awaitHolder(ctx, h); ctx.Err() != nil {
-			return &cmdutil.CodeError{cmdutil.ExitFailure, fmt.Errorf("the programs of %s may still run; %s stays cordoned", treeview.Printable(h.name), d.name)}
+			return &cmdutil.CodeError{Code: cmdutil.ExitFailure, Err: fmt.Errorf("the programs of %s may still run; %s stays cordoned", treeview.Printable(h.name), d.name)}
 		} else if err != nil {
 			return err
 		}

@@ -59,7 +59,7 @@ func providerListCommand() *cobra.Command {
 				Providers []remote.NamedProvider `json:"providers"`
 			}{make([]remote.NamedProvider, len(list))}
 			for i, p := range list {
-				shown.Providers[i] = remote.NamedProvider{p, names[p.Parent]}
+				shown.Providers[i] = remote.NamedProvider{Provider: p, ParentName: names[p.Parent]}
 			}
 			return s.Show(shown, func(out io.Writer) error {
 				rows := make([][]string, len(list))
@@ -107,7 +107,7 @@ func providerShow() *cobra.Command {
 				return err
 			}
 			names := s.LookupNames(ctx, []wire.Provider{p}, p.Parent, p.Root)
-			return s.Show(remote.NamedProvider{p, names[p.Parent]}, func(out io.Writer) error { return printProvider(out, p, names, uuids) })
+			return s.Show(remote.NamedProvider{Provider: p, ParentName: names[p.Parent]}, func(out io.Writer) error { return printProvider(out, p, names, uuids) })
 		}),
 	}
 	remote.AddUUIDsFlag(cmd, &uuids)

@@ -75,7 +75,7 @@ func MapError(cmd *cobra.Command, err error) error {
 	if errors.As(err, &coded) && coded.Code >= ExitNoRoom {
 		return err
 	}
-	return &cmdutil.CodeError{ExitFailed, err}
+	return &cmdutil.CodeError{Code: ExitFailed, Err: err}
 }
 
 // warn prints a message to standard error. Standard output belongs to the command.
@@ -110,9 +110,9 @@ func supervise(cmd *cobra.Command, flags claimFlags, command job.Command) error 
 	case err != nil:
 		return startFailure(waitCtx, err)
 	case result.Cause == job.Lost:
-		return &cmdutil.CodeError{result.Code, errors.New("the claim was lost, and the command was stopped")}
+		return &cmdutil.CodeError{Code: result.Code, Err: errors.New("the claim was lost, and the command was stopped")}
 	case result.Cause == job.Expired:
-		return &cmdutil.CodeError{result.Code, errors.New("the command was stopped at its time limit")}
+		return &cmdutil.CodeError{Code: result.Code, Err: errors.New("the command was stopped at its time limit")}
 	}
 	return &ExitError{result.Code}
 }
@@ -123,11 +123,11 @@ func startFailure(waitCtx context.Context, err error) error {
 	var notStarted *job.StartError
 	switch cause := context.Cause(waitCtx); {
 	case errors.As(cause, &signaled):
-		return &cmdutil.CodeError{job.CodeSignal + int(signaled.Signal), signaled}
+		return &cmdutil.CodeError{Code: job.CodeSignal + int(signaled.Signal), Err: signaled}
 	case cause != nil:
 		return cause
 	case errors.As(err, &notStarted):
-		return &cmdutil.CodeError{notStarted.Code, err}
+		return &cmdutil.CodeError{Code: notStarted.Code, Err: err}
 	}
 	return err
 }

@@ -70,7 +70,7 @@ func acquire(ctx context.Context, s *remote.Session, o claimFlags) (*jobClaim, e
 	}
 	select {
 	case <-c.held.Lost():
-		err := &cmdutil.CodeError{ExitLost, fmt.Errorf("%w: %s", errLost, c.LostReason())}
+		err := &cmdutil.CodeError{Code: ExitLost, Err: fmt.Errorf("%w: %s", errLost, c.LostReason())}
 		c.Release()
 		return nil, err
 	default:
@@ -173,9 +173,9 @@ func (c *jobClaim) useExisting(ctx context.Context) error {
 	case ctx.Err() != nil:
 		return context.Cause(ctx)
 	case c.flags.remainingWait() == 0:
-		return &cmdutil.CodeError{ExitNoRoom, errors.New(c.location.describeBusy(busy))}
+		return &cmdutil.CodeError{Code: ExitNoRoom, Err: errors.New(c.location.describeBusy(busy))}
 	}
-	return &cmdutil.CodeError{ExitLost, errLost}
+	return &cmdutil.CodeError{Code: ExitLost, Err: errLost}
 }
 
 // capacityWait is the state of a job's wait for resources. It outlives the claims that the job
@@ -285,7 +285,7 @@ func (w *capacityWait) holdAvoiding(ctx context.Context) (_ *client.Held, retry 
 		wait, stop := o.waitContext(ctx)
 		defer stop()
 		<-wait.Done()
-		err = &cmdutil.CodeError{ExitNoRoom, errors.New(w.excludedText)}
+		err = &cmdutil.CodeError{Code: ExitNoRoom, Err: errors.New(w.excludedText)}
 	}
 	return held, errors.Is(context.Cause(ctx), errDeviceFree), err
 }
@@ -343,7 +343,7 @@ func (w *capacityWait) explain(ctx context.Context, err error) error {
 	if rejection.Code == wire.CodeNothingFits {
 		w.suggestMachines(ctx)
 	}
-	return &cmdutil.CodeError{ExitNoRoom, err}
+	return &cmdutil.CodeError{Code: ExitNoRoom, Err: err}
 }
 
 // suggestMachines prints, once, other machines that have enough free.

@@ -220,9 +220,9 @@ func runServer(ctx context.Context, c server.Config, exitWhenRemoved bool) error
 			c.Logger.Error("this node cannot start; waiting to be stopped", "cause", err)
 			<-ctx.Done()
 		}
-		return &cmdutil.CodeError{cmdutil.ExitInternal, err}
+		return &cmdutil.CodeError{Code: cmdutil.ExitInternal, Err: err}
 	case err != nil:
-		return &cmdutil.CodeError{cmdutil.ExitUsage, cmdutil.WithOwnerHint(err, c.DataDir)}
+		return &cmdutil.CodeError{Code: cmdutil.ExitUsage, Err: cmdutil.WithOwnerHint(err, c.DataDir)}
 	}
 	c.Logger.Info("serving", "node", c.NodeID, "api", s.URL(), "data", c.DataDir)
 	notifySystemd(c.Logger, daemon.SdNotifyReady)
@@ -232,7 +232,7 @@ func runServer(ctx context.Context, c server.Config, exitWhenRemoved bool) error
 		case <-failed:
 			if code := exitCodeFor(s.Err()); exitWhenRemoved || code != cmdutil.ExitInternal {
 				c.Logger.Error("stopping because of a failure", "cause", s.Err())
-				return &cmdutil.CodeError{code, s.Err()}
+				return &cmdutil.CodeError{Code: code, Err: s.Err()}
 			}
 			c.Logger.Error("this node stays down; waiting to be stopped", "cause", s.Err())
 			failed = nil
