@@ -90,7 +90,7 @@ func (c *call) mutate(t wire.Txn, rewriteField func(*wire.Error) *wire.Error) (r
 			if resp.DryRun = dryRun; withChanges || dryRun {
 				c.addChanges(&resp, result)
 			}
-			return response{body: resp, encoded: encodeResult(&resp)}, nil
+			return response{body: resp}, nil
 		}
 		if rejected = c.notOwnHoldError(&txn, &result); rejected != nil {
 			return response{}, rejected

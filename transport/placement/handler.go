@@ -386,10 +386,8 @@ func (c *call) parseBody(s *schema.Schema) (*jsontext.Object, *apiError) {
 	if err != nil {
 		return nil, badRequest("Malformed JSON: %v", err)
 	}
-	if !s.Accepts(value) {
-		if problem := s.Check(jsontext.Plain(value)); problem != "" {
-			return nil, badRequest("JSON does not validate: %s", problem)
-		}
+	if problem := s.Check(jsontext.Plain(value)); problem != "" {
+		return nil, badRequest("JSON does not validate: %s", problem)
 	}
 	object, ok := value.(*jsontext.Object)
 	if !ok { // aggregates below 1.19

@@ -2,14 +2,11 @@ package schema
 
 import (
 	"encoding/json"
-	"fmt"
 	"maps"
-	"math/rand/v2"
 	"reflect"
 	"slices"
 	"testing"
 
-	"github.com/treenode/treenode/internal/slowtest"
 	"github.com/treenode/treenode/transport/placement/jsontext"
 )
 
@@ -44,8 +41,8 @@ const (
 	oneClaim = `{"allocations":{"` + bodyUUID + `":{"resources":{"VCPU":1}}},"project_id":"p","user_id":"u","consumer_generation":null,"consumer_type":"INSTANCE"}`
 )
 
-// The fast path accepts typical bodies.
-func TestAcceptsTypicalBodies(t *testing.T) {
+// The schemas accept typical bodies.
+func TestTypicalBodies(t *testing.T) {
 	for _, c := range []struct {
 		s    *Schema
 		body string
@@ -62,70 +59,8 @@ func TestAcceptsTypicalBodies(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if !c.s.Accepts(v) {
-			t.Errorf("%s is not accepted", c.body)
-		}
-	}
-}
-
-// checkAcceptsAgrees fails if Accepts accepts a value that Check rejects.
-func checkAcceptsAgrees(t *testing.T, text []byte) {
-	t.Helper()
-	v, err := jsontext.Parse(text)
-	if err != nil {
-		return
-	}
-	plain := jsontext.Plain(v)
-	for name, s := range bodies {
-		if s.Accepts(v) {
-			if problem := s.Check(plain); problem != "" {
-				t.Errorf("%s is accepted by %s: %s", text, name, problem)
-			}
-		}
-	}
-}
-
-func FuzzAccepts(f *testing.F) {
-	f.Add([]byte(oneClaim))
-	f.Add([]byte(`{"resource_provider_generation":1.0,"inventories":{"VCPU":{"total":1e3,"allocation_ratio":1e39}}}`))
-	f.Add([]byte(`["` + bodyUUID + `","` + bodyUUID + `"]`))
-	f.Fuzz(func(t *testing.T, text []byte) { checkAcceptsAgrees(t, text) })
-}
-
-// TestAcceptsImpliesValid compares Accepts with Check on random bodies.
-func TestAcceptsImpliesValid(t *testing.T) {
-	slowtest.Skip(t)
-	seed := rand.Uint64()
-	t.Logf("seed %d", seed)
-	rnd := rand.New(rand.NewPCG(seed, 1))
-	pieces := []string{
-		`null`, `true`, `0`, `1`, `-1`, `1.0`, `1.5`, `1e3`, `2147483647`, `2147483648`, `3.5e38`, `""`, `"x"`, `"VCPU"`, `"vcpu"`, `"CUSTOM_A"`,
-		`"` + bodyUUID + `"`, `{}`, `[]`, `{"VCPU":1}`, `{"resources":{"VCPU":1}}`, oneClaim,
-		`["` + bodyUUID + `","` + bodyUUID + `"]`, `["HW_CPU_X86_VMX",""]`, `{"` + bodyUUID + `":{}}`,
-	}
-	names := []string{
-		"allocations", "project_id", "user_id", "consumer_generation", "consumer_type", "mappings", "resources", "generation", "inventories",
-		"resource_provider_generation", "total", "reserved", "min_unit", "max_unit", "step_size", "allocation_ratio", "traits", "aggregates",
-		"name", "uuid", "parent_provider_uuid", "resource_class", "resource_provider", "VCPU", bodyUUID, "foo",
-	}
-	var grow func(depth int) string
-	grow = func(depth int) string {
-		if depth == 0 || rnd.IntN(3) == 0 {
-			return pieces[rnd.IntN(len(pieces))]
-		}
-		text := "{"
-		for i := range rnd.IntN(6) {
-			if i > 0 {
-				text += ","
-			}
-			text += fmt.Sprintf("%q:%s", names[rnd.IntN(len(names))], grow(depth-1))
-		}
-		return text + "}"
-	}
-	for range 20_000 {
-		checkAcceptsAgrees(t, []byte(grow(4)))
-		if t.Failed() {
-			t.Fatalf("seed %d", seed)
+		if problem := c.s.Check(jsontext.Plain(v)); problem != "" {
+			t.Errorf("%s is not accepted: %s", c.body, problem)
 		}
 	}
 }
