@@ -1,6 +1,9 @@
 package cli
 
 import (
+	"io"
+	"net/http"
+	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"strings"
@@ -81,6 +84,7 @@ func TestWhatOperatorsRead(t *testing.T) {
 		{"claim new n1:PGPU=2", "treenode inventory list n1" + endpoint + "\n"},
 		{"claim release job", "--name job"},
 		{"inventory put n1 PGPU=4", "treenode inventory put n1 PGPU=2" + endpoint + "\n"},
+		{"aggregate add n1 elsewhere", "treenode aggregate create elsewhere" + endpoint + "\n"},
 		{"cordon -- -n2", "done"},
 		{"uncordon -- -n2", "treenode cordon" + endpoint + " -- -n2\n"},
 	} {
@@ -111,6 +115,34 @@ func TestKeywordsInAnyCase(t *testing.T) {
 	for flag, want := range map[string]string{"log-level": "warn", "log-format": "json"} {
 		if got, err := serve.Flags().GetString(flag); got != want {
 			t.Errorf("%s is %q, want %q: %v", flag, got, want, err)
+		}
+	}
+}
+
+func TestInvalidOptionNamesFileAndLine(t *testing.T) {
+	dir := t.TempDir()
+	path := filepath.Join(dir, "serve.yaml")
+	for _, option := range []string{"log_level: loud", "log_format: xml", "scrub_interval: 0s"} {
+		if err := os.WriteFile(path, []byte("node_id: n1\n"+option), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		_, errs, code := run(t, "", "serve", "--config", path, "--data-dir", dir, "--listen", "127.0.0.1:0", "--peer-listen", "127.0.0.1:0")
+		if code != cmdutil.ExitUsage || !strings.Contains(errs, path+":2") {
+			t.Errorf("%s: exit code %d: %s", option, code, errs)
+		}
+	}
+}
+
+func TestMissingRouteAsksForUpgrade(t *testing.T) {
+	old := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		w.Header().Set("Content-Type", "application/json")
+		w.WriteHeader(http.StatusNotFound)
+		_, _ = io.WriteString(w, `{"error": {"kind": "rejected", "code": "not_found", "message": "there is no route /v1/new"}}`)
+	}))
+	defer old.Close()
+	for _, command := range []string{"usage --since 1d", "status", "user list"} {
+		if _, errs, code := run(t, "", strings.Fields(command+" --endpoint "+old.URL)...); code == cmdutil.ExitOK || !strings.Contains(errs, "upgrade") {
+			t.Errorf("%s: exit code %d: %s", command, code, errs)
 		}
 	}
 }

@@ -95,7 +95,7 @@ func printFailureCount(out io.Writer, all []wire.Finding) error {
 	if failed == 0 {
 		return nil
 	}
-	_, err := fmt.Fprintf(out, "\n%d of %d checks failed. For details, run: treenode doctor\n", failed, len(all))
+	_, err := fmt.Fprintf(out, "\n%d of %d checks failed. For details, run: %s\n", failed, len(all), render.Hint(out, "treenode doctor"))
 	return err
 }
 

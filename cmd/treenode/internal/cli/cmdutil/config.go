@@ -1,6 +1,7 @@
 package cmdutil
 
 import (
+	"fmt"
 	"os"
 	"strings"
 
@@ -103,8 +104,27 @@ func ApplyConfigFile(cmd *cobra.Command, path string) error {
 		if err := setFlag(cmd, f, value); err != nil {
 			return Usagef("config: %w", err)
 		}
+		if err := cmd.Flags().SetAnnotation(f.Name, configPosition, []string{value.Place("")}); err != nil {
+			return err
+		}
 	}
 	return trimLists(cmd)
+}
+
+// configPosition is the annotation that holds the file and line of a flag's value.
+const configPosition = "config-position"
+
+// LocateInConfig adds the file and line to an error that starts with the name of a flag, if
+// ApplyConfigFile has set that flag. It returns other errors unchanged.
+func LocateInConfig(cmd *cobra.Command, err error) error {
+	if ExitCode(err) != ExitUsage {
+		return err
+	}
+	name, _, _ := strings.Cut(err.Error(), ": ")
+	if f := cmd.Flags().Lookup(name); f != nil && f.Annotations[configPosition] != nil {
+		return fmt.Errorf("%w\n  in: %s", err, f.Annotations[configPosition][0])
+	}
+	return err
 }
 
 // setFlag sets a flag to a value from a configuration file.

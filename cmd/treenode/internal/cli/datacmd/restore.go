@@ -195,7 +195,7 @@ func nextStepPairs(f offline.Founded, advice string) [][]string {
 	var steps [][]string
 	for _, step := range []string{
 		advice,
-		fmt.Sprintf("treenode serve --node-id %s --data-dir %s, with its other flags", f.NodeID, f.DataDir),
+		fmt.Sprintf("treenode serve --node-id %s --data-dir %s, with its other flags", f.NodeID, render.ShellQuote(f.DataDir)),
 		"then the other nodes, each with an empty data directory, and --join",
 	} {
 		if step != "" {

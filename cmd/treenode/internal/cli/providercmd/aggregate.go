@@ -131,16 +131,16 @@ func resolveAggregates(ctx context.Context, s *remote.Session, refs []string) ([
 			uuids[i], s.Names[a.UUID] = a.UUID, ref
 		}
 		if uuids[i] == "" {
-			return nil, unknownAggregateError(ctx, s.Client, ref)
+			return nil, unknownAggregateError(ctx, s, ref)
 		}
 	}
 	return uuids, nil
 }
 
 // unknownAggregateError returns the error for an unknown aggregate name, with a suggestion.
-func unknownAggregateError(ctx context.Context, c *client.Client, ref string) error {
+func unknownAggregateError(ctx context.Context, s *remote.Session, ref string) error {
 	var names []string
-	for a, err := range c.Aggregates(ctx, "") {
+	for a, err := range s.Aggregates(ctx, "") {
 		if err != nil {
 			break // suggest from the names seen so far
 		}
@@ -150,7 +150,7 @@ func unknownAggregateError(ctx context.Context, c *client.Client, ref string) er
 	}
 	advice := cmdutil.DidYouMean(cmdutil.Nearest(ref, names))
 	if advice == "" {
-		advice = "to create it: " + render.ShellCommand("treenode aggregate create", []string{ref})
+		advice = "to create it: " + s.WithConnection(render.ShellCommand("treenode aggregate create", []string{ref}))
 	}
 	return &cmdutil.CodeError{Code: cmdutil.ExitRejected, Err: fmt.Errorf("no aggregate named %q; %s", ref, advice)}
 }

@@ -52,6 +52,10 @@ func (s *Session) advice(e *client.WireError) string {
 		if strings.HasPrefix(e.Message, "there is no field") && s.Cmd.Flags().Lookup("file") == nil { // the field came from this command, not from the user
 			return "The node runs an older version of treenode that does not support this."
 		}
+	case wire.CodeNotFound:
+		if strings.HasPrefix(e.Message, "there is no route /v1/") {
+			return "The node runs an older version of treenode: upgrade the nodes to use this command."
+		}
 	case wire.CodeChangesGone:
 		return "Omit --after to start from now. For past changes: treenode history NAME"
 	case wire.CodeManagedByNova:

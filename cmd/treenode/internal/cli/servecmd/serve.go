@@ -63,7 +63,8 @@ func NewServe() *cobra.Command {
 			"    --listen 10.0.0.1:8778 --peer-listen 10.0.0.1:8779 \\\n" +
 			"    --bootstrap-expect 3 --join 10.0.0.1:8779,10.0.0.2:8779,10.0.0.3:8779",
 		Args: cobra.NoArgs,
-		RunE: func(cmd *cobra.Command, _ []string) error {
+		RunE: func(cmd *cobra.Command, _ []string) (err error) {
+			defer func() { err = cmdutil.LocateInConfig(cmd, err) }()
 			nodeIDGiven := cmd.Flags().Changed("node-id")
 			if err := cmdutil.ApplyConfigFile(cmd, configFile); err != nil {
 				return err

@@ -142,7 +142,8 @@ func noteRemainingClaims(ctx context.Context, s *remote.Session, user string) {
 	for _, err := range s.ConsumersOf(ctx, client.ConsumerFilter{User: user}) {
 		if err == nil {
 			note(s, "%s still has claims, and running jobs keep theirs until they end.\n"+
-				"To see them: treenode claim list --user %s\nTo end them: treenode user remove %[2]s --release", user, render.ShellQuote(user))
+				"To see them: %s\nTo end them: %s", user, s.WithConnection("treenode claim list --user "+render.ShellQuote(user)),
+				s.WithConnection("treenode user remove "+render.ShellQuote(user)+" --release"))
 		}
 		return
 	}
