@@ -86,18 +86,27 @@ func (p promoter) silence(s raft.Server) time.Duration {
 	return time.Since(p.termStart)
 }
 
-func (p promoter) promote(ctx context.Context, s raft.Server) {
+// mayVote asks s whether it has caught up and is configured to vote.
+func (p promoter) mayVote(ctx context.Context, s raft.Server) bool {
 	h, err := p.Roster.Greet(ctx, string(s.Address))
 	switch {
 	case err != nil || h.RaftID != string(s.ID):
-		return
+		return false
 	case h.NonVoter:
 		p.dropRecord(ctx, demotionPrefix+string(s.ID)) // from now on it may be away for any time
-		return
-	case h.Unseated || h.Applied == 0 || h.Applied+maxPromotionLag < p.Replica.CommitIndex():
+		return false
+	}
+	return !h.Unseated && h.Applied > 0 && h.Applied+maxPromotionLag >= p.Replica.CommitIndex()
+}
+
+func (p promoter) promote(ctx context.Context, s raft.Server) {
+	if !p.mayVote(ctx, s) {
 		return
 	}
 	lost, found := p.findLostVoter(ctx)
+	if found && !p.mayVote(ctx, s) { // during the wait, s may have stopped or restarted as a non-voter
+		return
+	}
 	p.Gate.Lock()
 	defer p.Gate.Unlock()
 	// Meanwhile s may have failed, moved or been removed. AddVoter would add it again.

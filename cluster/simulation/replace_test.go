@@ -216,6 +216,27 @@ func TestDemotedMemberReturns(t *testing.T) {
 	})
 }
 
+// A newcomer that restarts as a non-voter while the leader waits for a silent voter takes no vote.
+func TestNewcomerRestartsAsNonVoter(t *testing.T) {
+	runScalingGroup(t, 1, 3, 0, func(g *scalingGroup) {
+		n1, n4 := g.nodes[0], g.add()
+		n4.config.NonVoter = true
+		n4.open()
+		g.awaitRoles("n1 n2 n3 (n4)")
+		eventually(g.t, "n1 leads", func(ctx context.Context) error { return n1.node.TransferLeadership(ctx, "n1") })
+		n4.close()
+		g.nodes[2].close()
+		n4.config.NonVoter = false
+		n4.open()
+		time.Sleep(600 * time.Millisecond) // virtual time; less than a voter may be silent
+		n4.close()
+		n4.config.NonVoter = true
+		n4.open()
+		time.Sleep(10 * time.Second)
+		g.awaitRoles("n1 n2 n3 (n4)")
+	})
+}
+
 // The day after which a demoted member is removed counts across restarts and leaders.
 func TestDemotedMemberIsRemoved(t *testing.T) {
 	runScalingGroup(t, 1, 3, 0, func(g *scalingGroup) {
