@@ -131,7 +131,9 @@ func (r *Roster) OpenSeat(hasLog bool) error {
 	if err := r.Remembers(&s.claim); err != nil {
 		return err
 	}
-	if !hasLog {
+	// A server that stopped between its first heartbeat and its first entry has only a
+	// term. It knows no voters to ask, and would wait for clearance forever.
+	if !hasLog || s.claim.LastIndex == 0 && len(s.copiedFiles) == 0 {
 		r.grantClearance() // without a log there is nothing to roll back
 	}
 	return nil
