@@ -137,7 +137,7 @@ func mutations() []mutation {
 			bug:  "a server votes at once on a directory that was put back from a copy",
 			edits: []edit{{
 				file: "cluster/roster/clearance.go",
-				old:  "\tif !hasLog {\n",
+				old:  "\tif !hasLog || s.claim.LastIndex == 0 && len(s.copiedFiles) == 0 {\n",
 				new:  "\tif hasLog || !hasLog {\n",
 			}},
 			faults: []string{"old-directory"},
