@@ -59,8 +59,8 @@ func TestTypicalBodies(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if problem := c.s.Check(jsontext.Plain(v)); problem != "" {
-			t.Errorf("%s is not accepted: %s", c.body, problem)
+		if !c.s.Accepts(v) {
+			t.Errorf("%s is not accepted: %s", c.body, c.s.Check(jsontext.Plain(v)))
 		}
 	}
 }
