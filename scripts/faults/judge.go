@@ -91,7 +91,7 @@ func (r *run) judge(ctx context.Context) (*report, error) {
 		}
 	}
 	spans := r.watchers.spans()
-	p.Findings = append(p.Findings, check.CheckWatchers(h.Ops, spans)...)
+	p.Findings = append(p.Findings, check.WatchFindings(h.Ops, spans)...)
 	for _, s := range spans {
 		p.Reported += len(s.Changes)
 	}

@@ -26,8 +26,8 @@ type Span struct {
 	Changes []Position `json:"changes"`
 }
 
-// CheckWatchers compares each watcher's changes with the other watchers' and with the acknowledged writes.
-func CheckWatchers(ops []*Op, spans []Span) []Finding {
+// WatchFindings compares each watcher's changes with the other watchers' and with the acknowledged writes.
+func WatchFindings(ops []*Op, spans []Span) []Finding {
 	c := &checker{found: map[Rule]int{}}
 	var all []Position
 	for _, s := range spans {

@@ -23,7 +23,7 @@ func TestWatched(t *testing.T) {
 		{"out of order", []Span{{From: 4, To: 9, Changes: []Position{{5, 2}, {5, 0}, {6, 0}, {7, 0}}}}, false},
 		{"one from before", []Span{{From: 5, To: 9, Changes: whole}}, false},
 	} {
-		if found := CheckWatchers(ops, c.spans); (len(found) == 0) != c.good {
+		if found := WatchFindings(ops, c.spans); (len(found) == 0) != c.good {
 			t.Errorf("%s: %+v", c.what, found)
 		}
 	}
