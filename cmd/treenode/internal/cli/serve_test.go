@@ -26,6 +26,7 @@ func TestServeRejectsInvalidFlags(t *testing.T) {
 	data := filepath.Join(dir, "data")
 	for _, c := range []struct{ args, want string }{
 		{"--auth kerberos", `auth: "kerberos"`},
+		{"--auth tokens", "auth-tokens-file: "},
 		{"--auth-founding-file " + policy, "auth-founding-file: "},
 		{"--auth tokens --auth-tokens-file " + policy, policy + ":1: a list is needed"},
 		{"--auth certificates", "auth-client-certs: "},

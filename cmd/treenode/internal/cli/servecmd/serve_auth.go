@@ -1,6 +1,9 @@
 package servecmd
 
 import (
+	"errors"
+	"io/fs"
+	"os"
 	"slices"
 	"strings"
 
@@ -65,6 +68,8 @@ func (a *authFlags) apply(c *server.Config, log hclog.Logger) error {
 	switch {
 	case a.mode == authKeystone && a.keystoneFile == "":
 		return cmdutil.Usagef("auth-keystone-file: --auth keystone needs it")
+	case a.mode == authTokens && a.tokensFile+a.foundingFile+a.certsFile == "" && startsEmptyCluster(c):
+		return cmdutil.Usagef("auth-tokens-file: required by --auth tokens on a new cluster, which has no stored users yet")
 	case a.certsFile == "" && a.mode == authCertificates, a.certsFile != "" && a.mode == authNone:
 		return cmdutil.Usagef("auth-client-certs: required by --auth certificates, and not allowed with --auth noauth2")
 	case a.certsFile != "" && c.TLS.ClientCA == "":
@@ -77,6 +82,12 @@ func (a *authFlags) apply(c *server.Config, log hclog.Logger) error {
 	}
 	c.Authenticated = a.mode != authNone
 	return a.limit(c)
+}
+
+// startsEmptyCluster reports whether the node has neither data nor other nodes to get data from.
+func startsEmptyCluster(c *server.Config) bool {
+	entries, err := os.ReadDir(c.DataDir)
+	return len(c.Join) == 0 && len(entries) == 0 && (err == nil || errors.Is(err, fs.ErrNotExist))
 }
 
 // setAuthenticator sets c.Auth and c.StoredUsers as the mode requires. Both stay nil for noauth2.
