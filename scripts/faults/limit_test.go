@@ -27,13 +27,13 @@ func TestLimitWhileLeaderDies(t *testing.T) {
 		t.Skip("it builds the program and starts three nodes")
 	}
 	const callers, most, commands, hosts = 1000, 10, 20, 20
-	ctx, cancel := context.WithTimeout(t.Context(), time.Duration(*limitRounds+2)*time.Minute)
-	defer cancel()
 	dir := t.TempDir()
 	program := filepath.Join(dir, "treenode")
-	if err := stage.Build(ctx, filepath.Join("..", ".."), program); err != nil {
+	if err := stage.Build(t.Context(), filepath.Join("..", ".."), program); err != nil {
 		t.Fatal(err)
 	}
+	ctx, cancel := context.WithTimeout(t.Context(), time.Duration(*limitRounds+2)*time.Minute)
+	defer cancel()
 	seed := rand.Uint64()
 	t.Log("seed", seed)
 	r := &run{plan: plan{Nodes: 3, program: program, dir: dir}, rng: rand.New(rand.NewPCG(seed, 0))}
