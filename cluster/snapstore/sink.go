@@ -59,7 +59,7 @@ func (k *sink) Close() error {
 	}
 	failpoint.Reach(failpoint.SnapshotPlaced)
 	k.store.newest.Store(&Stats{Index: k.index, Bytes: k.bytes, At: time.Now()})
-	return nil
+	return k.store.removeOutdated()
 }
 
 // Cancel implements raft.SnapshotSink.

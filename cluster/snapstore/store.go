@@ -129,6 +129,18 @@ func (s *Store) outdated(id string) bool {
 	return newer >= retainCount
 }
 
+// removeOutdated deletes the outdated snapshots that Raft has left. Raft finds
+// snapshots by their metadata, so it never deletes one whose metadata is corrupt.
+func (s *Store) removeOutdated() error {
+	list, err := s.listIDs(false)
+	for _, id := range list {
+		if s.outdated(id) {
+			err = errors.Join(err, os.RemoveAll(filepath.Join(s.dir, id)))
+		}
+	}
+	return err
+}
+
 // Outdated reports whether a snapshot in the data directory of a stopped node has
 // been superseded, and so may be partly deleted.
 func Outdated(dataDir, id string) bool {

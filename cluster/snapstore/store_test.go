@@ -11,6 +11,7 @@ import (
 
 	"github.com/treenode/treenode/cluster/atrest"
 	"github.com/treenode/treenode/cluster/datadir"
+	"github.com/treenode/treenode/fsm"
 )
 
 // Raft deletes a snapshot file by file once two newer ones exist, possibly during a
@@ -77,5 +78,37 @@ func TestRemovedSnapshotIsNotCorruption(t *testing.T) {
 	}
 	if _, err := open(); !errors.As(err, &corruption) || corruption.Index != 11 {
 		t.Errorf("the next start: %v", err)
+	}
+}
+
+// Raft skips a snapshot whose metadata it cannot parse, also when it deletes old ones.
+// If newer snapshots supersede it before Scrub runs, it must not stay on disk.
+func TestOutdatedCorruptSnapshotIsRemoved(t *testing.T) {
+	s, err := Open(t.TempDir(), hclog.NewNullLogger(), atrest.NewRing(nil), func(err error) { t.Errorf("reported: %v", err) })
+	if err != nil {
+		t.Fatal(err)
+	}
+	add := func(index uint64) string {
+		t.Helper()
+		sink, err := s.Create(raft.SnapshotVersionMax, index, 1, raft.Configuration{}, 1, nil)
+		if err == nil {
+			err = errors.Join(fsm.New(nil).View().WriteSnapshot(sink), sink.Close())
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+		return sink.ID()
+	}
+	corrupt := add(10)
+	if err := os.WriteFile(s.path(corrupt, metaFile), []byte("{"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	second := add(11)
+	if list, err := s.listIDs(false); err != nil || !slices.Equal(list, []string{corrupt, second}) {
+		t.Fatalf("before it is outdated: snapshots %v, %v", list, err)
+	}
+	third := add(12)
+	if list, err := s.listIDs(false); err != nil || !slices.Equal(list, []string{second, third}) {
+		t.Errorf("after it is outdated: snapshots %v, %v", list, err)
 	}
 }
