@@ -126,7 +126,7 @@ func open(config Config) (_ *Node, err error) {
 		NonVoter: config.NonVoter, Replaces: config.Replaces, RequireJoinToken: config.RequireJoinToken, JoinToken: config.JoinToken, Level: config.Level, Timeout: config.Timing.Request,
 		Hello: n.hello,
 		Read:  func(ctx context.Context) (*View, error) { return n.Read(ctx, Linearizable, 0) },
-		Asker: userFromContext, HasRoom: n.disk.Answer, LastContact: n.replica.LastContact,
+		Asker: userFromContext, HasRoom: n.disk.Answer, LastContact: n.replica.LastContact, OnDemoted: n.roster.NoteDemoted,
 	})
 	n.checkpoints = checkpoint.New(checkpoint.Config{
 		Replica: n.replica, Self: n.raftID, Log: n.log, Call: n.roster.Call, Write: n.gate.Write, Observe: config.observe,

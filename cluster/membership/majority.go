@@ -11,6 +11,7 @@ import (
 
 	"github.com/treenode/treenode/cluster/errs"
 	"github.com/treenode/treenode/cluster/peer"
+	"github.com/treenode/treenode/cluster/roster"
 )
 
 // A membership change that leaves no reachable majority of voters cannot be undone:
@@ -56,12 +57,16 @@ func (m *Membership) checkMajorityWithout(ctx context.Context, voter raft.Server
 		node, remaining-len(absent), remaining, strings.Join(why, "; "), strings.Join(down, " and "), down[0], node)
 }
 
-// TakeVotes demotes voters that have been restarted as non-voters. It runs while
-// this node is the leader.
+// TakeVotes demotes voters that have been restarted as non-voters, and notifies
+// members that were demoted while they were down. It runs while this node is the
+// leader.
 func (m *Membership) TakeVotes(ctx context.Context) {
 	lastLogged := ""
 	m.pollMembers(ctx, demoteInterval, func(s raft.Server, all []raft.Server) {
 		if s.Suffrage != raft.Voter {
+			if err := m.notifyDemoted(ctx, s); err != nil {
+				m.Log.Debug("a member could not be told of its demotion yet", "server", s.ID, "error", err)
+			}
 			return
 		}
 		if err := m.demote(ctx, s, all); err != nil && err.Error() != lastLogged {
@@ -92,6 +97,31 @@ func (m *Membership) demote(ctx context.Context, s raft.Server, servers []raft.S
 	}
 	m.Log.Info("took the vote of a member that is started with --nonvoter", "server", s.ID)
 	return nil
+}
+
+// notifyDemoted tells a non-voter that waits for clearance that it needs none. Its
+// own configuration still makes it a voter, and it accepts no entries that would
+// correct that until its former peers respond. They may all have been replaced.
+func (m *Membership) notifyDemoted(ctx context.Context, s raft.Server) error {
+	h, err := m.Roster.Greet(ctx, string(s.Address))
+	if err != nil || h.RaftID != string(s.ID) || !h.Unseated {
+		return nil //nolint:nilerr // it is down, and is asked again later
+	}
+	// Under the lock, the configuration of an established leader is committed.
+	m.Gate.Lock()
+	servers, err := m.Replica.Servers()
+	term := m.Replica.Leads()
+	m.Gate.Unlock()
+	if err != nil || term == nil || !slices.Contains(servers, s) {
+		return err
+	}
+	// A deposed leader would not know of a later promotion.
+	if err := m.Quorum.Without(ctx, term, servers, string(s.ID)); err != nil {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(ctx, peer.HelloTimeout)
+	defer cancel()
+	return m.Roster.Ask(ctx, string(s.Address), peer.VerbAdmin, roster.Admin{Op: "demoted", ID: string(s.ID)})
 }
 
 // StillVotes reports whether this server is a voter although it is configured as a

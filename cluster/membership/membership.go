@@ -94,6 +94,9 @@ type Config struct {
 	// LastContact returns when a server last responded to Raft during this node's
 	// term as leader, if it has. If it is nil, unreachable voters are never demoted.
 	LastContact func(id raft.ServerID) (at time.Time, heard bool)
+	// OnDemoted is called when the leader reports that this server is a non-voter.
+	// Optional.
+	OnDemoted func()
 }
 
 // Membership performs this node's part in membership changes.

@@ -82,6 +82,14 @@ func (m *Membership) handleAdmin(ctx context.Context, a adminRequest) error {
 		}
 		go m.Replica.Stop(replica.ErrRemoved)
 		return nil
+	case "demoted":
+		if a.ID != m.Self {
+			return errs.New(errs.Invalid, nil, "this is server %s", m.Self)
+		}
+		if m.OnDemoted != nil {
+			m.OnDemoted()
+		}
+		return nil
 	}
 	return errs.New(errs.Invalid, nil, "unknown operation %q", a.Op)
 }

@@ -33,6 +33,9 @@ import (
 //     still counts what the old ID acknowledged. If too many directories were
 //     copied for such a majority to exist, all voters must respond instead, so a
 //     site that was moved as a whole continues with its data.
+//   - A non-voter needs no clearance, because no majority depends on its data. If it
+//     was demoted while it was down and too few of its former peers are left, it
+//     relies on the leader's word for that.
 //
 // A rollback that another member reports is treated as corruption (see
 // cluster.Supervise).
@@ -64,6 +67,7 @@ type clearance struct {
 	once       sync.Once
 	waitReason atomic.Pointer[string] // why clearance is not granted yet
 	allCleared atomic.Bool            // all voters have been cleared since this start
+	demoted    atomic.Bool            // the leader has reported that this server is a non-voter
 }
 
 // isRemoved reports whether, according to the leader, this server was removed from
@@ -138,6 +142,11 @@ func (r *Roster) OpenSeat(hasLog bool) error {
 	}
 	return nil
 }
+
+// NoteDemoted records that, according to the leader, this server is a non-voter in
+// a committed configuration. That stays true while it waits for clearance, because
+// only cleared servers are promoted.
+func (r *Roster) NoteDemoted() { r.clearance.demoted.Store(true) }
 
 // grantClearance lets this server vote and accept entries.
 func (r *Roster) grantClearance() {
@@ -214,6 +223,9 @@ func (r *Roster) requestClearance() (state string, err error) {
 		return "server " + r.Self + " runs at " + t.duplicateAddr + ", and this is a copy of its directory; give this node an empty directory and a node id of its own", nil
 	case t.rollback != "":
 		return "", &datadir.DamageError{Path: r.DataDir, Reason: "it is an older copy of itself: " + t.rollback, Forgotten: true}
+	case t.responded < t.voters/2 && r.clearance.demoted.Load():
+		r.grantClearance()
+		return "", nil
 	case t.responded < t.voters/2:
 		return fmt.Sprintf("it has to hear from %d of the other voters whether its directory is up to date; silent: %s",
 			t.voters/2, strings.Join(t.unreachable, ", ")), nil

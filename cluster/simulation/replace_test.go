@@ -216,6 +216,21 @@ func TestDemotedMemberReturns(t *testing.T) {
 	})
 }
 
+// A demoted member votes again although it knows none of the current members.
+func TestDemotedMemberOutlivesItsPeers(t *testing.T) {
+	runScalingGroup(t, 1, 3, 0, func(g *scalingGroup) {
+		for i, want := range []string{"(n1) n2 n3 n4", "(n1) (n2) n3 n4 n5", "(n1) (n2) (n3) n4 n5 n6"} {
+			g.nodes[i].close()
+			g.add().open()
+			g.awaitRoles(want)
+			g.write()
+		}
+		g.nodes[0].open()
+		g.awaitRoles("n1 (n2) (n3) n4 n5 n6")
+		g.write()
+	})
+}
+
 // A newcomer that restarts as a non-voter while the leader waits for a silent voter takes no vote.
 func TestNewcomerRestartsAsNonVoter(t *testing.T) {
 	runScalingGroup(t, 1, 3, 0, func(g *scalingGroup) {
