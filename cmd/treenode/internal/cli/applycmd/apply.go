@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"runtime/debug"
 	"slices"
 	"strings"
 
@@ -79,7 +80,7 @@ func apply(ctx context.Context, s *remote.Session, a applyFlags) error {
 	if err != nil {
 		return err
 	}
-	if len(p.all.Ops) == 0 {
+	if p.isEmpty() {
 		return printUnchanged(s, f)
 	}
 	dry := s.Cmd.Flags().Lookup("dry-run").Value.String() == "true"
@@ -93,6 +94,7 @@ func apply(ctx context.Context, s *remote.Session, a applyFlags) error {
 		send = p.check
 	}
 	result, err := send(ctx, s)
+	f.freeProviders()
 	if s.Format == "table" {
 		result.Created = nil // the changes already list them by name
 	}
@@ -108,10 +110,11 @@ func diff(ctx context.Context, s *remote.Session, a applyFlags) error {
 	if err != nil {
 		return err
 	}
-	if len(p.all.Ops) == 0 {
+	if p.isEmpty() {
 		return printUnchanged(s, f)
 	}
 	result, err := p.check(client.WithDistinctNames(ctx), s)
+	f.freeProviders()
 	if err := s.ShowResult(result, err); err != nil {
 		return err
 	}
@@ -144,19 +147,32 @@ func loadFarm(ctx context.Context, s *remote.Session, a applyFlags) (*Farm, *pla
 		s.Names[id] = name
 	}
 	f.existing, f.inFile = nil, nil // free their memory for the operations
+	f.unmarked = f.unmarkedNotes()
+	additions, err := f.takeAdditions(stepLimit)
+	if err != nil {
+		return nil, nil, err
+	}
 	txn := f.tree.Diff(client.CreateMissing())
 	shareInventories(txn.Ops)
-	if len(txn.Ops) > 0 {
-		f.unmarked = f.unmarkedNotes()
-	}
 	named := make([]wire.Op, len(f.newAggregates))
 	for i, name := range f.newAggregates {
 		named[i].NameAggregate = &wire.NameAggregate{Aggregate: f.aggregates[name], Name: name}
 	}
 	txn.Ops = slices.Insert(txn.Ops, 0, named...)
-	p, err := f.newPlan(txn, stepLimit)
+	p, err := f.newPlan(txn, additions, stepLimit)
 	f.tree = nil
 	return f, p, err
+}
+
+// freeProviders makes room for printing a large result. That needs a few large blocks of memory,
+// which cannot reuse the scattered space that the providers leave.
+func (f *Farm) freeProviders() {
+	const many = 10_000
+	isLarge := len(f.Providers) > many
+	f.Providers = nil
+	if isLarge {
+		debug.FreeOSMemory()
+	}
 }
 
 func fileName(path string) string {

@@ -33,7 +33,7 @@ func (p *plan) commit(ctx context.Context, s *remote.Session) (wire.Result, erro
 			}
 			return result, err
 		}
-		total = addResults(total, result)
+		total = p.addResults(total, result)
 		s.StopProgress()
 		fmt.Fprintf(s.Cmd.ErrOrStderr(), "Step %d of %d is done.\n", i+1, len(p.steps))
 		if ctx, err = withNewRequestID(ctx); err != nil { // each step is a separate request
@@ -57,7 +57,7 @@ func (p *plan) check(ctx context.Context, s *remote.Session) (wire.Result, error
 			s.PartialResult = "Nothing was changed."
 			return result, err
 		}
-		total = addResults(total, result)
+		total = p.addResults(total, result)
 		s.StopProgress()
 		fmt.Fprintf(s.Cmd.ErrOrStderr(), "Step %d of %d is checked.\n", i+1, len(p.steps))
 	}
@@ -73,7 +73,7 @@ func (p *plan) checkStep(ctx context.Context, s *remote.Session, i int, defined 
 	}
 	own, earlier := p.steps[i], step{}
 	if i > 0 {
-		earlier = step{ops: p.trunk.ops, definitions: slices.Clone(p.trunk.definitions)}
+		earlier = step{ops: p.trunk.ops, additions: p.trunk.additions, definitions: slices.Clone(p.trunk.definitions)}
 	}
 	own.definitions = nil
 	for _, d := range p.steps[i].definitions {
@@ -119,8 +119,30 @@ func (p *plan) checkStep(ctx context.Context, s *remote.Session, i int, defined 
 	return result, nil
 }
 
+// shareStrings makes equal strings in changes use the same memory. The changes of all steps
+// are kept until the end, and repeat each provider's UUID and name several times.
+func shareStrings(changes []wire.Change) {
+	seen := map[string]string{}
+	for i := range changes {
+		c := &changes[i]
+		for _, s := range []*string{&c.Kind, &c.Provider, &c.Name, &c.Class, &c.Field, &c.Before, &c.After} {
+			if shared, ok := seen[*s]; ok {
+				*s = shared
+			} else {
+				seen[*s] = *s
+			}
+		}
+	}
+}
+
 // addResults returns next with the changes of total before its own.
-func addResults(total, next wire.Result) wire.Result {
+func (p *plan) addResults(total, next wire.Result) wire.Result {
+	if total.Changes == nil && len(next.Changes) > 0 {
+		// Make room for all steps. Growing the list would briefly need more than twice its memory.
+		const maxChangesPerResult = 10_000 // the cluster counts the rest in MoreChanges
+		total.Changes = make([]wire.Change, 0, len(p.steps)*maxChangesPerResult)
+	}
+	shareStrings(next.Changes)
 	next.Changes, next.MoreChanges = append(total.Changes, next.Changes...), total.MoreChanges+next.MoreChanges
 	next.Created = append(total.Created, next.Created...)
 	return next

@@ -16,10 +16,11 @@ import (
 // subtrees that it depends on. A machine is never part of the trunk, so it is never cut. Thus a step
 // needs nothing from earlier steps but the trunk, and the cluster can check it beforehand.
 type plan struct {
-	farm  *Farm
-	all   wire.Txn
-	steps []step // nil if all fits in one transaction
-	trunk step
+	farm      *Farm
+	all       wire.Txn // without the additions
+	additions []*addition
+	steps     []step // nil if all fits in one transaction
+	trunk     step
 	// removedLast has the providers that can be removed only after other steps have emptied them.
 	removedLast map[string]bool
 }
@@ -30,6 +31,7 @@ type step struct {
 	// They are idempotent, and repeated in every step that needs them.
 	definitions        []int
 	ops, preconditions []int
+	additions          []*addition // they follow ops
 	size               size
 }
 
@@ -45,8 +47,12 @@ func (a size) exceeds(limit size) bool { return a.ops > limit.ops || a.bytes > l
 func (s *step) add(other *step) {
 	s.definitions = append(s.definitions, other.definitions...)
 	s.ops, s.preconditions = append(s.ops, other.ops...), append(s.preconditions, other.preconditions...)
+	s.additions = append(s.additions, other.additions...)
 	s.size = s.size.plus(other.size)
 }
+
+// isEmpty reports whether p changes nothing.
+func (p *plan) isEmpty() bool { return len(p.all.Ops) == 0 && len(p.additions) == 0 }
 
 // txn returns the transaction for s.
 func (p *plan) txn(s *step) wire.Txn {
@@ -56,6 +62,10 @@ func (p *plan) txn(s *step) wire.Txn {
 	}
 	for _, i := range s.preconditions {
 		txn.Preconditions = append(txn.Preconditions, p.all.Preconditions[i])
+	}
+	for _, a := range s.additions {
+		txn.Ops = append(txn.Ops, a.ops()...)
+		txn.Preconditions = append(txn.Preconditions, wire.Precondition{ProviderAbsent: &a.id}, wire.Precondition{ProviderAbsent: &a.name})
 	}
 	return txn
 }
@@ -96,9 +106,9 @@ type planner struct {
 	definitions map[string]int // the operation that defines each class, trait and aggregate
 }
 
-// newPlan divides all into steps of at most limit, if necessary.
-func (f *Farm) newPlan(all wire.Txn, limit size) (*plan, error) {
-	p := &planner{plan: &plan{farm: f, all: all, removedLast: map[string]bool{}}, limit: limit, nodes: map[string]*planNode{}, definitions: map[string]int{}}
+// newPlan divides all and additions into steps of at most limit, if necessary.
+func (f *Farm) newPlan(all wire.Txn, additions []*addition, limit size) (*plan, error) {
+	p := &planner{plan: &plan{farm: f, all: all, additions: additions, removedLast: map[string]bool{}}, limit: limit, nodes: map[string]*planNode{}, definitions: map[string]int{}}
 	var total size
 	for i := range all.Ops {
 		total = total.plus(sizeOf(&all.Ops[i]))
@@ -106,11 +116,14 @@ func (f *Farm) newPlan(all wire.Txn, limit size) (*plan, error) {
 			p.definitions[key] = i
 		}
 	}
-	if !total.exceeds(limit) {
+	if len(additions) == 0 && !total.exceeds(limit) {
 		return p.plan, nil
 	}
-	if err := f.checkLookalikes(all.Ops); err != nil {
+	if err := p.checkLookalikes(); err != nil {
 		return nil, err
+	}
+	for _, a := range additions {
+		p.addNode(a.id, a.parent, isMachine(a.traits))
 	}
 	p.groupSubtrees()
 	p.groupDependencies()
@@ -126,6 +139,10 @@ func (p *planner) node(id string) *planNode {
 	if d, err := p.farm.tree.Data(id); err == nil {
 		parent, machine = d.Parent, isMachine(d.Traits)
 	}
+	return p.addNode(id, parent, machine)
+}
+
+func (p *planner) addNode(id, parent string, machine bool) *planNode {
 	n := &planNode{id: id, parent: p.node(parent)}
 	n.inMachine = machine || n.parent != nil && n.parent.inMachine
 	p.nodes[id] = n
@@ -134,22 +151,42 @@ func (p *planner) node(id string) *planNode {
 
 // stepOf returns a step with only operation i and the definitions that it needs.
 func (p *planner) stepOf(i int) step {
-	s := step{ops: []int{i}, size: sizeOf(&p.all.Ops[i])}
-	for _, key := range usedBy(&p.all.Ops[i]) {
-		if d, isNew := p.definitions[key]; isNew {
-			s.definitions, s.size = append(s.definitions, d), s.size.plus(sizeOf(&p.all.Ops[d]))
-		}
+	s := step{ops: []int{i}}
+	p.account(&s, &p.all.Ops[i])
+	return s
+}
+
+// stepOfAddition is like stepOf for all operations of a.
+func (p *planner) stepOfAddition(a *addition) step {
+	s, ops := step{additions: []*addition{a}}, a.ops()
+	for i := range ops {
+		p.account(&s, &ops[i])
 	}
 	return s
 }
 
+// account adds to s the size of o, and the definitions that o needs.
+func (p *planner) account(s *step, o *wire.Op) {
+	s.size = s.size.plus(sizeOf(o))
+	for _, key := range usedBy(o) {
+		if d, isNew := p.definitions[key]; isNew {
+			s.definitions, s.size = append(s.definitions, d), s.size.plus(sizeOf(&p.all.Ops[d]))
+		}
+	}
+}
+
 // groupSubtrees finds the trunk, and makes a group of each subtree below it.
 func (p *planner) groupSubtrees() {
-	for i := range p.all.Ops {
-		own := p.stepOf(i).size
-		for n := p.node(providerOf(&p.all.Ops[i])); n != nil; n = n.parent {
+	grow := func(id string, own size) {
+		for n := p.node(id); n != nil; n = n.parent {
 			n.subtree = n.subtree.plus(own)
 		}
+	}
+	for i := range p.all.Ops {
+		grow(providerOf(&p.all.Ops[i]), p.stepOf(i).size)
+	}
+	for _, a := range p.additions {
+		grow(a.id, p.stepOfAddition(a).size)
 	}
 	maxSubtree := size{p.limit.ops / 2, p.limit.bytes / 2} // leave room for the trunk and for dependencies
 	for _, n := range p.nodes {
@@ -193,11 +230,9 @@ func (p *planner) groupDependencies() {
 			holders[confusable.NormalizeName(cmp.Or(p.farm.oldNames[id], p.farm.removed[id].name))] = p.nodes[id]
 		}
 	}
-	for i := range p.all.Ops {
-		if name := newNameIn(&p.all.Ops[i]); name != "" {
-			if holder := holders[confusable.NormalizeName(name)]; holder != nil {
-				join(holder, p.nodes[providerOf(&p.all.Ops[i])])
-			}
+	for id, name := range p.newNames {
+		if holder := holders[confusable.NormalizeName(name)]; holder != nil {
+			join(holder, p.nodes[id])
 		}
 	}
 }
@@ -207,6 +242,14 @@ func (p *planner) groupDependencies() {
 func (p *planner) collectGroups() []*step {
 	var groups, last []*step
 	p.trunkNode.representative().step = &p.trunk
+	groupOf := func(id string) *step {
+		group := p.nodes[id].representative()
+		if group.step == nil {
+			group.step = &step{}
+			groups = append(groups, group.step)
+		}
+		return group.step
+	}
 	// A provider's preconditions go with its first operation, which changes its generation. They
 	// name it by UUID, by its old name or, if it must be absent, by its new name.
 	byRef, byNewName := map[string]*step{}, map[string]*step{}
@@ -216,12 +259,7 @@ func (p *planner) collectGroups() []*step {
 		if id == "" {
 			continue
 		}
-		own, group := p.stepOf(i), p.nodes[id].representative()
-		if group.step == nil {
-			group.step = &step{}
-			groups = append(groups, group.step)
-		}
-		target := group.step
+		own, target := p.stepOf(i), groupOf(id)
 		if o.RemoveProvider != nil && p.removedLast[id] {
 			target = &step{}
 			last = append(last, target)
@@ -235,6 +273,10 @@ func (p *planner) collectGroups() []*step {
 		} else if o.RenameProvider != nil {
 			byRef[p.farm.oldNames[id]] = target
 		}
+	}
+	for _, a := range p.additions {
+		own := p.stepOfAddition(a)
+		groupOf(a.id).add(&own)
 	}
 	for i, c := range p.all.Preconditions {
 		var target *step
@@ -277,7 +319,13 @@ func (p *planner) fillSteps() error {
 }
 
 func (p *planner) tooLargeError(group *step) error {
-	id := providerOf(&p.all.Ops[group.ops[0]])
+	var name string
+	if len(group.ops) > 0 {
+		id := providerOf(&p.all.Ops[group.ops[0]])
+		name = cmp.Or(p.farm.removed[id].name, p.farm.nameOf(id))
+	} else {
+		name = group.additions[0].name
+	}
 	return cmdutil.Usagef("the changes to %q and the providers connected with it must be made together, but exceed one transaction (%d operations or 2 MiB): "+
-		"apply a part of them first. Nothing was changed", cmp.Or(p.farm.removed[id].name, p.farm.nameOf(id)), p.limit.ops)
+		"apply a part of them first. Nothing was changed", name, p.limit.ops)
 }

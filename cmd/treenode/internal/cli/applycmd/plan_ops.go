@@ -1,6 +1,7 @@
 package applycmd
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 
@@ -90,37 +91,52 @@ func newNameIn(o *wire.Op) string {
 	return ""
 }
 
+// newNames yields the UUID and the new name of each provider that p creates or renames.
+func (p *plan) newNames(yield func(id, name string) bool) {
+	for i := range p.all.Ops {
+		if name := newNameIn(&p.all.Ops[i]); name != "" && !yield(providerOf(&p.all.Ops[i]), name) {
+			return
+		}
+	}
+	for _, a := range p.additions {
+		if !yield(a.id, a.name) {
+			return
+		}
+	}
+}
+
 // checkLookalikes rejects two new names that look the same. The cluster does so too, but in a dry
 // run it sees only the names of one step.
-func (f *Farm) checkLookalikes(ops []wire.Op) error {
-	providers, aggregates := map[string]string{}, map[string]string{}
-	for i := range ops {
-		name, seen := newNameIn(&ops[i]), providers
-		if a := ops[i].NameAggregate; a != nil {
-			name, seen = a.Name, aggregates
-		}
+func (p *plan) checkLookalikes() error {
+	check := func(seen map[string]string, id, name string) error {
 		key := confusable.NormalizeName(name)
-		if other := seen[key]; other != "" && name != "" && other != name {
-			where := f.locate(providerOf(&ops[i]))
-			if where == "" {
-				where = "aggregates"
-			}
-			return cmdutil.Usagef("%s: the names %q and %q look the same: make them identical or clearly different. Nothing was changed", where, other, name)
+		if other := seen[key]; other != "" && other != name {
+			return cmdutil.Usagef("%s: the names %q and %q look the same: make them identical or clearly different. Nothing was changed",
+				cmp.Or(p.farm.locate(id), "aggregates"), other, name)
 		}
 		seen[key] = name
+		return nil
+	}
+	providers, aggregates := map[string]string{}, map[string]string{}
+	for _, name := range p.farm.newAggregates {
+		if err := check(aggregates, "", name); err != nil {
+			return err
+		}
+	}
+	for id, name := range p.newNames {
+		if err := check(providers, id, name); err != nil {
+			return err
+		}
 	}
 	return nil
 }
 
-// shareInventories makes consecutive operations with equal inventories use one map, to save memory.
+// shareInventories makes operations with equal inventories use one map, to save memory.
 func shareInventories(ops []wire.Op) {
-	var previous map[string]wire.Inventory
+	var shared inventoryCache
 	for i := range ops {
 		if put := ops[i].PutInventories; put != nil {
-			if maps.Equal(put.Inventories, previous) {
-				put.Inventories = previous
-			}
-			previous = put.Inventories
+			put.Inventories = shared.get(put.Inventories)
 		}
 	}
 }

@@ -96,6 +96,9 @@ func TestStepsMatchOneTransaction(t *testing.T) {
 		"empty the racks":  {site + small.String(), more.Replace(site + hosts("site", 0, 30))},
 		"swap GPUs":        {full, more.Replace(strings.NewReplacer("h00-a", "h29-a", "h29-a", "h00-a").Replace(full))},
 		"fill small racks": {site, site + small.String()},
+		"replace a rack":   {site + "- {name: r0, parent: site}\n" + hosts("r0", 0, 3), full},
+		"new roots and devices": {site, site + "- {name: rack}\n" + hosts("rack", 0, 30) +
+			"- {name: a, resources: {CUSTOM_KEY: [{identifier: k1, metadata: m}]}}\n- {name: b, resources: {CUSTOM_KEY: [{identifier: k2}]}}"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			var farms, diffs [2]string
@@ -125,12 +128,13 @@ func TestMistakeInLastStepChangesNothing(t *testing.T) {
 	slowtest.Skip(t)
 	limitSteps(t, size{manyOps, anyBytes})
 	for name, c := range map[string]struct{ last, want string }{
-		"looks like an existing name": {`- {name: "spare "}`, "looks the same"},
-		"looks like an earlier name":  {`- {name: "h00 "}`, "look the same"},
-		"unknown trait":               {`- {name: x, traits: [HW_NO_SUCH]}`, "HW_NO_SUCH"},
-		"unknown class":               {`- {name: x, inventories: {NO_SUCH: 1}}`, "NO_SUCH"},
-		"claimed inventory removed":   {`- {name: spare, inventories: {}}`, "in_use"},
-		"machine larger than a step":  {"- {name: big, traits: [COMPUTE_NODE]}\n" + hosts("big", 50, 60), "must be made together"},
+		"looks like an existing name":    {`- {name: "spare "}`, "looks the same"},
+		"looks like an earlier name":     {`- {name: "h00 "}`, "look the same"},
+		"unknown trait":                  {`- {name: x, traits: [HW_NO_SUCH]}`, "HW_NO_SUCH"},
+		"unknown class":                  {`- {name: x, inventories: {NO_SUCH: 1}}`, "NO_SUCH"},
+		"claimed inventory removed":      {`- {name: spare, inventories: {}}`, "in_use"},
+		"new machine larger than a step": {"- {name: big, traits: [COMPUTE_NODE]}\n" + hosts("big", 50, 60) + "- {name: x, parent: site, traits: [COMPUTE_NODE, CUSTOM_FAST], inventories: {VCPU: 1, PGPU: 1}}", `"big" and the providers`},
+		"machine larger than a step":     {"- {name: big, traits: [COMPUTE_NODE]}\n" + hosts("big", 50, 60), "must be made together"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			store := clienttest.New(t)
