@@ -6,6 +6,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/treenode/treenode/client/clienttest"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/findcmd"
 )
 
@@ -45,5 +46,19 @@ func TestQuestionExamples(t *testing.T) {
 	}
 	if out := succeed(t, n, "why", "VCPU=60,PGPU=4", "--in-one", "host", "--below", "rack-1"); !strings.Contains(out, "on 2 hosts") {
 		t.Errorf("%s", out)
+	}
+}
+
+// The example's files give the same providers and claims with apply and txn as with "treenode dev".
+func TestExampleFiles(t *testing.T) {
+	const farm, claims = "servecmd/examples/gpu-farm.yaml", "servecmd/examples/gpu-farm-claims.yaml"
+	loaded, applied := gpuFarm(t), clienttest.New(t)
+	if out := succeed(t, loaded, "diff", "-f", farm, "--prune"); !strings.HasPrefix(out, "Nothing to change") {
+		t.Errorf("the file differs from the loaded example:\n%s", out)
+	}
+	succeed(t, applied, "apply", "-f", farm)
+	succeed(t, applied, "txn", "-f", claims)
+	if got, want := succeed(t, applied, "usage"), succeed(t, loaded, "usage"); got != want {
+		t.Errorf("usage prints\n%s\nwant\n%s", got, want)
 	}
 }

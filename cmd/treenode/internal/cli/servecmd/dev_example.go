@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"embed"
+	"errors"
 	"io"
 	"maps"
 	"slices"
@@ -16,7 +17,7 @@ import (
 	"github.com/treenode/treenode/transport/wire"
 )
 
-// Each example is a file that "treenode txn" takes, too.
+// Each example is NAME.yaml for "treenode apply" and NAME-claims.yaml for "treenode txn".
 //
 //go:embed examples/*.yaml
 var exampleFiles embed.FS
@@ -36,13 +37,11 @@ func exampleNames() []string { return slices.Sorted(maps.Keys(Examples)) }
 
 // LoadExample loads an example into a cluster, unless it is already loaded.
 func LoadExample(ctx context.Context, c *client.Client, name string) error {
-	path := "examples/" + name + ".yaml"
-	text, err := exampleFiles.ReadFile(path)
-	if err != nil {
+	if Examples[name] == nil {
 		return cmdutil.Usagef("example: %q is not one of %s", name, strings.Join(exampleNames(), ", "))
 	}
-	var txn wire.Txn
-	if err := cmdutil.DecodeStrict(path, bytes.NewReader(text), &txn); err != nil {
+	txn, err := exampleTxn(name)
+	if err != nil {
 		return err
 	}
 	_, err = c.Txn(ctx, txn)
@@ -50,6 +49,51 @@ func LoadExample(ctx context.Context, c *client.Client, name string) error {
 		return nil // loaded by an earlier run with the same --dir
 	}
 	return err
+}
+
+// exampleAggregates has the UUIDs of the aggregates that the examples name.
+var exampleAggregates = map[string]string{"farm": "0a9d2d9c-5b0e-4f6e-9d5e-7f1b3c2a4e10"}
+
+// exampleTxn returns one transaction that creates an example's providers and claims, so that an
+// example is never partly loaded.
+func exampleTxn(name string) (wire.Txn, error) {
+	var farm wire.Populate
+	var claims wire.Txn
+	if err := errors.Join(readExample(name+".yaml", &farm), readExample(name+"-claims.yaml", &claims)); err != nil {
+		return wire.Txn{}, err
+	}
+	var ops []wire.Op
+	seen := map[string]bool{}
+	define := func(name string, op wire.Op) {
+		if !seen[name] {
+			ops, seen[name] = append(ops, op), true
+		}
+	}
+	for _, p := range farm.Providers {
+		for _, trait := range p.Traits {
+			if strings.HasPrefix(trait, "CUSTOM_") {
+				define(trait, wire.Op{CreateTrait: &wire.TraitName{Name: trait}})
+			}
+		}
+		for _, class := range slices.Concat(slices.Sorted(maps.Keys(p.Inventories)), slices.Sorted(maps.Keys(p.Resources))) {
+			if strings.HasPrefix(class, "CUSTOM_") {
+				define(class, wire.Op{CreateResourceClass: &wire.ResourceClassName{Name: class}})
+			}
+		}
+		for i, aggregate := range p.Aggregates {
+			p.Aggregates[i] = exampleAggregates[aggregate]
+			define(aggregate, wire.Op{NameAggregate: &wire.NameAggregate{Aggregate: p.Aggregates[i], Name: aggregate}})
+		}
+	}
+	return wire.Txn{Ops: slices.Concat(ops, []wire.Op{{Populate: &farm}}, claims.Ops)}, nil
+}
+
+func readExample[T wire.Populate | wire.Txn](file string, into *T) error {
+	text, err := exampleFiles.ReadFile("examples/" + file)
+	if err != nil {
+		return err
+	}
+	return cmdutil.DecodeStrict(file, bytes.NewReader(text), into)
 }
 
 // devExample loads an example and prints its trees.
