@@ -5,13 +5,15 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
+	"net"
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/treenode/treenode/cluster/peer"
-	"github.com/treenode/treenode/internal/slowtest"
 )
 
 func TestCallsPerPeerLimit(t *testing.T) {
@@ -83,12 +85,41 @@ func TestIdleConnections(t *testing.T) {
 	})
 }
 
-// The acceptor closes idle connections that the dialer would keep for longer.
+// The acceptor closes a connection that has been idle for twice as long as the dialer
+// would keep it.
 func TestAcceptorClosesIdle(t *testing.T) {
-	slowtest.Skip(t)
+	synctest.Test(t, func(t *testing.T) {
+		n := listen(t, "c")
+		// The bubble's clock would stand still while a goroutine waits on a socket.
+		n.listener.Close()
+		n.Serve(handlerFunc(echo))
+		client, server := net.Pipe()
+		defer client.Close()
+		n.handshakes <- struct{}{}
+		n.running.Add(1)
+		go n.handleConn(n.track(server))
+		fmt.Fprint(client, "TNRN\x02\x02\x01c\x00")
+		wantBytes(t, client, "TNRN\x02\x00\x00\x00")
+
+		time.Sleep(n.limits.CallIdleTimeout) // virtual; the call must restart the timeout
+		fmt.Fprint(client, "\x03\x00\x00\x00\x01\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00")
+		wantBytes(t, client, "\x00\x00\x00\x00\x01\x00\x00\x00\x01\x03")
+		start := time.Now()
+		_, err := client.Read(make([]byte, 1))
+		if idle, want := time.Since(start), 2*n.limits.CallIdleTimeout; !errors.Is(err, io.EOF) || idle != want {
+			t.Errorf("got %v after %v, want EOF after %v", err, idle, want)
+		}
+		synctest.Wait()
+		if got := n.Stats().CallConns; got != 0 {
+			t.Errorf("%d connections are still counted", got)
+		}
+	})
+}
+
+// The dialer replaces a pooled connection that the acceptor has closed.
+func TestRedialAfterAcceptorCloses(t *testing.T) {
 	noLeaks(t)
-	a := listen(t, "c")
-	b := listen(t, "c", func(c *Config) { c.Limits.CallIdleTimeout = 200 * time.Millisecond })
+	a, b := listen(t, "c"), listen(t, "c")
 	b.Serve(handlerFunc(echo))
 	for round := range uint64(3) {
 		if _, err := a.Call(testContext(t), b.Addr(), peer.VerbHello, nil); err != nil {
@@ -97,7 +128,8 @@ func TestAcceptorClosesIdle(t *testing.T) {
 		if got := a.Stats().Dialed; got != round+1 {
 			t.Errorf("round %d: %d connections were dialed", round, got)
 		}
-		eventually(t, "the idle connection is closed", func() bool { return b.Stats().CallConns == 0 })
+		b.closeConns(func(*trackedConn) bool { return true })
+		eventually(t, "the connection is closed", func() bool { return b.Stats().CallConns == 0 })
 	}
 }
 
