@@ -59,8 +59,22 @@ func (c *fakeCluster) add(s *clienttest.Store) {
 	c.nodes = append(c.nodes, n)
 }
 
+// joinInMemory adds a node that is reached only through RoundTrip.
+func (c *fakeCluster) joinInMemory() {
+	s := c.nodes[0].Join()
+	s.Close() // an open listener would stop the bubble's clock
+	s.URL = "http://n" + strconv.Itoa(len(c.nodes)+1) + ".test:80"
+	s.Node.API = s.URL
+	c.add(s)
+}
+
 // RoundTrip implements http.RoundTripper.
 func (c *fakeCluster) RoundTrip(r *http.Request) (*http.Response, error) {
+	for _, n := range c.nodes[1:] {
+		if n.URL == "http://"+r.URL.Host {
+			return n.RoundTrip(r)
+		}
+	}
 	return c.nodes[0].RoundTrip(r)
 }
 

@@ -7,7 +7,6 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
-	"time"
 
 	"github.com/treenode/treenode/client"
 	"github.com/treenode/treenode/cluster/storetest"
@@ -33,7 +32,7 @@ func TestProxyRemovesRequestHeaders(t *testing.T) {
 	t.Cleanup(proxy.Close)
 	c := connect(t, []string{proxy.URL})
 	for i := range 3 {
-		_, err := c.CreateProvider(within(t, 3*time.Second), root(strconv.Itoa(i)))
+		_, err := c.CreateProvider(t.Context(), root(strconv.Itoa(i)))
 		if n := requests.Swap(0); err != nil || n != 1 {
 			t.Fatalf("a write was sent %d times and returned %v", n, err)
 		}

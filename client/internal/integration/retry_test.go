@@ -211,32 +211,46 @@ type roundTripper func(*http.Request) (*http.Response, error)
 func (f roundTripper) RoundTrip(r *http.Request) (*http.Response, error) { return f(r) }
 
 func TestFailover(t *testing.T) {
-	for name, down := range map[string]func(*fakeNode){
-		"gone":        func(n *fakeNode) { n.Close() },
-		"broken":      func(n *fakeNode) { n.failAlways(broken) },
-		"no leader":   func(n *fakeNode) { n.failAlways(says(wire.CodeNoLeader)) },
-		"halted":      func(n *fakeNode) { n.failAlways(says(wire.CodeHalted)) },
-		"hangs":       func(n *fakeNode) { n.failAlways(hangs) },
-		"no treenode": func(n *fakeNode) { n.failAlways(foreignResponse(404, "")) },
+	t.Run("gone", func(t *testing.T) {
+		cluster, c := start(t, 3)
+		testFailover(t, cluster, c, cluster.nodes[0].Close)
+	})
+	// In real time, a slow read would be hedged and could reach the failed node.
+	for name, f := range map[string]fault{
+		"broken":      broken,
+		"no leader":   says(wire.CodeNoLeader),
+		"halted":      says(wire.CodeHalted),
+		"hangs":       hangs,
+		"no treenode": foreignResponse(404, ""),
 	} {
 		t.Run(name, func(t *testing.T) {
-			cluster, c := start(t, 3, client.WithAttemptTimeout(500*time.Millisecond))
-			must(c.CreateProvider(t.Context(), root("a")))(t)
-			down(cluster.nodes[0])
-			cluster.nodes[1].Lead()
-			must(c.Provider(t.Context(), "a"))(t)
-			must(c.CreateProvider(t.Context(), root("b")))(t)
-			if got := c.Endpoints()[0]; got != cluster.nodes[1].URL {
-				t.Errorf("%s is preferred, want the leader %s", got, cluster.nodes[1].URL)
-			}
-			cluster.nodes[0].requests()
-			for range 5 {
-				must(c.Provider(t.Context(), "b"))(t)
-			}
-			if n := len(cluster.nodes[0].requests()); n != 0 {
-				t.Errorf("the node that is down was asked %d times more", n)
-			}
+			synctest.Test(t, func(t *testing.T) {
+				cluster := newMemoryCluster()
+				cluster.joinInMemory()
+				cluster.joinInMemory()
+				c := connect(t, cluster.endpoints(), client.WithHTTPClient(&http.Client{Transport: cluster}), client.WithAttemptTimeout(500*time.Millisecond))
+				testFailover(t, cluster, c, func() { cluster.nodes[0].failAlways(f) })
+			})
 		})
+	}
+}
+
+// testFailover checks that c moves to the second node after failFirst, and stays there.
+func testFailover(t *testing.T, cluster *fakeCluster, c *client.Client, failFirst func()) {
+	must(c.CreateProvider(t.Context(), root("a")))(t)
+	failFirst()
+	cluster.nodes[1].Lead()
+	must(c.Provider(t.Context(), "a"))(t)
+	must(c.CreateProvider(t.Context(), root("b")))(t)
+	if got := c.Endpoints()[0]; got != cluster.nodes[1].URL {
+		t.Errorf("%s is preferred, want the leader %s", got, cluster.nodes[1].URL)
+	}
+	cluster.nodes[0].requests()
+	for range 5 {
+		must(c.Provider(t.Context(), "b"))(t)
+	}
+	if n := len(cluster.nodes[0].requests()); n != 0 {
+		t.Errorf("the failed node got %d more requests", n)
 	}
 }
 

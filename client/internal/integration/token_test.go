@@ -8,6 +8,7 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/treenode/treenode/client"
@@ -129,14 +130,13 @@ func TestAuthErrorMapping(t *testing.T) {
 			t.Errorf("%s: %v", code, err)
 		}
 	}
-	c, err := client.New([]string{"http://127.0.0.1:1"}, client.WithTimeout(time.Millisecond),
-		client.WithTokenSource(func(context.Context) (string, error) { return "", errors.New("no luck") }))
-	if err != nil {
-		t.Fatal(err)
-	}
-	if _, err := c.Traits(t.Context()); client.CodeOf(err) != wire.CodeAuthUnavailable || !client.IsNotApplied(err) {
-		t.Errorf("no token: %v", err)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		c := connect(t, []string{"https://a:1"}, client.WithHTTPClient(&http.Client{Transport: newMemoryCluster()}), client.WithTimeout(time.Second),
+			client.WithTokenSource(func(context.Context) (string, error) { return "", errors.New("no luck") }))
+		if _, err := c.Traits(t.Context()); client.CodeOf(err) != wire.CodeAuthUnavailable || !client.IsNotApplied(err) {
+			t.Errorf("no token: %v", err)
+		}
+	})
 }
 
 // A rate-limited call waits for Retry-After.
