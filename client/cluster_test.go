@@ -2,15 +2,20 @@ package client_test
 
 import (
 	"bufio"
+	"fmt"
+	"io"
 	"log"
 	"os"
 	"os/exec"
 	"strings"
+	"sync"
 )
 
-// startCluster starts an empty three-node cluster for an example. The cluster
-// runs in a child process so that these tests do not import the server.
-func startCluster() (endpoints []string, stop func()) {
+// exampleServer returns the input and output of ./internal/exampleserver, which runs in
+// a child process so that these tests do not import the server. All examples share it,
+// because "go run" takes far longer than an example. It exits with this process, which
+// closes its input.
+var exampleServer = sync.OnceValues(func() (io.Writer, *bufio.Reader) {
 	cmd := exec.Command("go", "run", "./internal/exampleserver")
 	cmd.Stderr = os.Stderr
 	stdin, err := cmd.StdinPipe()
@@ -24,14 +29,21 @@ func startCluster() (endpoints []string, stop func()) {
 	if err := cmd.Start(); err != nil {
 		log.Fatal(err)
 	}
-	line, err := bufio.NewReader(stdout).ReadString('\n')
-	if err != nil {
-		log.Fatalf("the example server did not start: %v", err)
-	}
-	return strings.Fields(line), func() {
-		_ = stdin.Close() // Wait reports whether the server exited
-		if err := cmd.Wait(); err != nil {
-			log.Fatal(err)
+	return stdin, bufio.NewReader(stdout)
+})
+
+// startCluster starts an empty three-node cluster for an example.
+func startCluster() (endpoints []string, stop func()) {
+	commands, output := exampleServer()
+	send := func(command string) {
+		if _, err := fmt.Fprintln(commands, command); err != nil {
+			log.Fatalf("%s the example cluster: %v", command, err)
 		}
 	}
+	send("start")
+	line, err := output.ReadString('\n')
+	if err != nil {
+		log.Fatalf("the example cluster did not start: %v", err)
+	}
+	return strings.Fields(line), func() { send("stop") }
 }

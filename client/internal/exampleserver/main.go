@@ -1,11 +1,12 @@
-// Command exampleserver runs an in-memory cluster for the examples of package
-// client, which must not import the server. It prints the endpoints on one line
-// and exits when its standard input is closed.
+// Command exampleserver runs in-memory clusters for the examples of package client,
+// which must not import the server. A line on its standard input starts an empty cluster,
+// whose endpoints it prints on one line. The next line stops that cluster. It exits when
+// its input is closed.
 package main
 
 import (
+	"bufio"
 	"fmt"
-	"io"
 	"log"
 	"os"
 
@@ -13,9 +14,17 @@ import (
 )
 
 func main() {
-	first := clienttest.Start()
-	fmt.Println(first.URL, first.Join().URL, first.Join().URL)
-	if _, err := io.Copy(io.Discard, os.Stdin); err != nil {
+	input := bufio.NewScanner(os.Stdin)
+	for input.Scan() {
+		first := clienttest.Start()
+		second, third := first.Join(), first.Join()
+		fmt.Println(first.URL, second.URL, third.URL)
+		input.Scan()
+		first.Close()
+		second.Close()
+		third.Close()
+	}
+	if err := input.Err(); err != nil {
 		log.Fatal(err)
 	}
 }
