@@ -37,7 +37,7 @@ func (w *adviceCluster) doctor(first int) (all []wire.Finding, code int) {
 	w.t.Helper()
 	e := w.cluster.Endpoints()
 	e = append(e[first%len(e):len(e):len(e)], e[:first%len(e)]...)
-	out, errs, code := run(w.t, "doctor", "-o", "json", "--timeout", "5s", "--endpoint", strings.Join(e, ","))
+	out, errs, code := run(w.t, "doctor", "-o", "json", "--endpoint", strings.Join(e, ","))
 	var told struct{ Findings []wire.Finding }
 	if err := json.Unmarshal([]byte(out), &told); err != nil {
 		w.t.Fatalf("%v: %s%s", err, out, errs)

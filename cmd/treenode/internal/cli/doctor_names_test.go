@@ -68,26 +68,18 @@ func TestDoctorByServiceName(t *testing.T) {
 	n := furnished(t)
 	port, ca := behindTLS(t, n)
 	n.Node.API = "https://127.0.0.1:" + port
-	worst := runDoctor(t, cmdutil.ExitOK, "--endpoint", "localhost:"+port, "--cacert", ca, "--timeout", "5s")
-	if worst["api"] != wire.FindingOK || worst["digest"] != wire.FindingOK || worst["certificate"] != wire.FindingOK {
-		t.Errorf("%v", worst)
-	}
-	if worst := runDoctor(t, cmdutil.ExitFailure, "--endpoint", "https://127.0.0.1:"+port, "--cacert", ca, "--timeout", "1s"); worst["cluster"] != wire.FindingFail {
-		t.Errorf("by a name that the certificate does not have: %v", worst)
-	}
+	wantDoctor(t, cmdutil.ExitOK, verdicts{"api": wire.FindingOK, "digest": wire.FindingOK, "certificate": wire.FindingOK}, "--endpoint", "localhost:"+port, "--cacert", ca)
+	// The certificate does not have this name.
+	wantDoctor(t, cmdutil.ExitFailure, verdicts{"cluster": wire.FindingFail}, "--endpoint", "https://127.0.0.1:"+port, "--cacert", ca)
 }
 
 // doctor and import both warn about names that differ only in case or spaces.
 func TestSimilarNames(t *testing.T) {
 	n, to := furnished(t), clienttest.New(t)
-	if worst := runDoctor(t, cmdutil.ExitOK, "--endpoint", n.URL); worst["names"] != wire.FindingOK {
-		t.Errorf("%v", worst)
-	}
+	wantDoctor(t, cmdutil.ExitOK, verdicts{"names": wire.FindingOK}, "--endpoint", n.URL)
 	succeed(t, n, "provider", "create", "Node1")
 	succeed(t, n, "provider", "create", "NODE 1")
-	if worst := runDoctor(t, cmdutil.ExitOK, "--endpoint", n.URL); worst["names"] != wire.FindingWarn {
-		t.Errorf("%v", worst)
-	}
+	wantDoctor(t, cmdutil.ExitOK, verdicts{"names": wire.FindingWarn}, "--endpoint", n.URL)
 	if out := succeed(t, to, "import", "--from", n.URL, "--from-noauth"); !strings.Contains(out, `"NODE 1", "Node1", "node1"`) {
 		t.Errorf("%s", out)
 	}

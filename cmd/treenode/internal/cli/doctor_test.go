@@ -2,6 +2,7 @@ package cli
 
 import (
 	"encoding/json"
+	"maps"
 	"net/http"
 	"net/http/httptest"
 	"strings"
@@ -15,20 +16,37 @@ import (
 	"github.com/treenode/treenode/transport/wire"
 )
 
-// runDoctor runs doctor and returns the worst verdict of each check.
-func runDoctor(t *testing.T, code int, args ...string) map[string]string {
+// verdicts maps the name of a check to its worst verdict.
+type verdicts map[string]string
+
+// wantDoctor checks doctor's exit code and the verdicts of the checks in want.
+func wantDoctor(t *testing.T, wantCode int, want verdicts, args ...string) {
 	t.Helper()
-	out, errs, got := run(t, "", append([]string{"doctor", "-o", "json"}, args...)...)
-	if got != code {
-		t.Fatalf("exit code %d, want %d\n%s%s", got, code, out, errs)
+	var out, errs string
+	var code int
+	matches := false
+	withGrowingTimeout(func(timeout string) bool {
+		out, errs, code = run(t, "", append([]string{"doctor", "-o", "json", "--timeout", timeout}, args...)...)
+		got := worstVerdicts(t, out)
+		maps.DeleteFunc(got, func(check, _ string) bool { return want[check] == "" })
+		matches = code == wantCode && maps.Equal(got, want)
+		return matches
+	})
+	if !matches {
+		t.Errorf("doctor %q: exit code %d, want %d and %v\n%s%s", args, code, wantCode, want, out, errs)
 	}
-	var told struct{ Findings diagnosis.Findings }
-	if err := json.Unmarshal([]byte(out), &told); err != nil {
+}
+
+// worstVerdicts parses doctor's JSON output.
+func worstVerdicts(t *testing.T, out string) verdicts {
+	t.Helper()
+	var report struct{ Findings diagnosis.Findings }
+	if err := json.Unmarshal([]byte(out), &report); err != nil {
 		t.Fatal(err)
 	}
 	rank := map[string]int{wire.FindingOK: 0, wire.FindingWarn: 1, wire.FindingFail: 2}
-	worst := map[string]string{}
-	for _, f := range told.Findings {
+	worst := verdicts{}
+	for _, f := range report.Findings {
 		if f.Verdict != wire.FindingOK && f.Fix == "" {
 			t.Errorf("nothing to do about %+v", f)
 		}
@@ -57,34 +75,29 @@ func TestDoctorCluster(t *testing.T) {
 		name    string
 		members []cluster.Member
 		code    int
-		want    map[string]string
+		want    verdicts
 	}{
-		{"one node", []cluster.Member{one}, cmdutil.ExitOK, map[string]string{
+		{"one node", []cluster.Member{one}, cmdutil.ExitOK, verdicts{
 			"cluster": wire.FindingOK, "leader": wire.FindingOK, "quorum": wire.FindingWarn, "versions": wire.FindingOK, "lag": wire.FindingOK, "api": wire.FindingOK, "digest": wire.FindingOK,
 		}},
 		{"one of two is away", []cluster.Member{one, {NodeID: "n2", RaftID: "n2@b", Voter: true, Error: "refused"}}, cmdutil.ExitFailure,
-			map[string]string{"quorum": wire.FindingFail, "member": wire.FindingFail}},
+			verdicts{"quorum": wire.FindingFail, "member": wire.FindingFail}},
 		{"another version, another clock", []cluster.Member{one, func() cluster.Member {
 			m := second(one)
 			m.Version, m.ClockOffset = "9.9.9", &minute
 			return m
-		}()}, cmdutil.ExitFailure, map[string]string{"versions": wire.FindingWarn, "clock": wire.FindingFail, "quorum": wire.FindingWarn}},
+		}()}, cmdutil.ExitFailure, verdicts{"versions": wire.FindingWarn, "clock": wire.FindingFail, "quorum": wire.FindingWarn}},
 		{"its API is elsewhere", []cluster.Member{func() cluster.Member {
 			m := one
-			m.API = "http://127.0.0.1:1"
+			m.API = "http://" + closedEndpoint(t)
 			return m
-		}()}, cmdutil.ExitFailure, map[string]string{"api": wire.FindingFail}},
+		}()}, cmdutil.ExitFailure, verdicts{"api": wire.FindingFail}},
 	} {
 		n.Node.Describe = c.members
-		worst := runDoctor(t, c.code, "--endpoint", n.URL, "--timeout", "5s")
-		for check, want := range c.want {
-			if worst[check] != want {
-				t.Errorf("%s: check %s is %q, want %q", c.name, check, worst[check], want)
-			}
-		}
+		t.Run(c.name, func(t *testing.T) { wantDoctor(t, c.code, c.want, "--endpoint", n.URL) })
 	}
 	n.Node.Describe = []cluster.Member{one}
-	if table := succeed(t, n, "doctor"); !strings.Contains(table, "→ start two more nodes") {
+	if table := succeed(t, n, "doctor", "--timeout", "1m"); !strings.Contains(table, "→ start two more nodes") {
 		t.Errorf("no advice in\n%s", table)
 	}
 }
@@ -93,13 +106,9 @@ func TestDoctorCluster(t *testing.T) {
 func TestDoctorTwoClusters(t *testing.T) {
 	one, other := furnished(t), furnished(t)
 	given := one.URL + "," + other.URL
-	if worst := runDoctor(t, cmdutil.ExitOK, "--endpoint", given); worst["endpoints"] != wire.FindingOK {
-		t.Errorf("two nodes of a cluster: %v", worst)
-	}
+	wantDoctor(t, cmdutil.ExitOK, verdicts{"endpoints": wire.FindingOK}, "--endpoint", given)
 	other.Node.Cluster = "c2"
-	if worst := runDoctor(t, cmdutil.ExitFailure, "--endpoint", given); worst["endpoint"] != wire.FindingFail {
-		t.Errorf("nodes of two clusters: %v", worst)
-	}
+	wantDoctor(t, cmdutil.ExitFailure, verdicts{"endpoint": wire.FindingFail}, "--endpoint", given)
 }
 
 // doctor reports the reason that only the down node itself knows.
@@ -123,9 +132,7 @@ func TestDoctorNodeDown(t *testing.T) {
 		endpoints string
 		code      int
 	}{{n.URL + "," + down.URL, cmdutil.ExitOK}, {down.URL, cmdutil.ExitFailure}} {
-		if worst := runDoctor(t, c.code, "--endpoint", c.endpoints, "--timeout", "2s"); worst["trouble"] != wire.FindingWarn {
-			t.Errorf("%s: %v", c.endpoints, worst)
-		}
+		wantDoctor(t, c.code, verdicts{"trouble": wire.FindingWarn}, "--endpoint", c.endpoints)
 	}
 }
 
@@ -155,13 +162,11 @@ func TestDoctorFromEveryEndpoint(t *testing.T) {
 		{"an older one has not", answers(http.StatusOK, wire.Cluster{NodeID: "n4", State: "follower"}), cmdutil.ExitOK, "trouble", wire.FindingWarn},
 		{"it is another cluster's", answers(http.StatusOK, wire.Cluster{ClusterID: "other", NodeID: "m1", State: "leader", LeaderID: "m1", Commit: 9}), cmdutil.ExitFailure, "endpoint", wire.FindingFail},
 		{"it wants a token", answers(http.StatusUnauthorized, json.RawMessage(`{"error": {"kind": "rejected", "code": "unauthenticated", "message": "no token"}}`)), cmdutil.ExitFailure, "endpoint", wire.FindingFail},
-		{"nobody is there", "http://127.0.0.1:1", cmdutil.ExitOK, "endpoint", wire.FindingWarn},
+		{"nobody is there", "http://" + closedEndpoint(t), cmdutil.ExitOK, "endpoint", wire.FindingWarn},
 	} {
 		for _, given := range [][]string{{c.odd, n.URL, second.URL}, {n.URL, c.odd, second.URL}, {n.URL, second.URL, c.odd}} {
-			worst := runDoctor(t, c.code, "--endpoint", strings.Join(given, ","), "--timeout", "5s")
-			if worst["cluster"] != wire.FindingOK || worst["leader"] != wire.FindingOK || worst["digest"] != wire.FindingOK || worst[c.check] != c.want {
-				t.Errorf("%s, %q: %v", c.name, given, worst)
-			}
+			want := verdicts{"cluster": wire.FindingOK, "leader": wire.FindingOK, "digest": wire.FindingOK, c.check: c.want}
+			t.Run(c.name, func(t *testing.T) { wantDoctor(t, c.code, want, "--endpoint", strings.Join(given, ",")) })
 		}
 	}
 }
@@ -169,9 +174,7 @@ func TestDoctorFromEveryEndpoint(t *testing.T) {
 func TestDoctorWithoutACluster(t *testing.T) {
 	slowtest.Skip(t)
 	t.Parallel()
-	if worst := runDoctor(t, cmdutil.ExitFailure, "--endpoint", "127.0.0.1:1", "--timeout", "1s"); worst["cluster"] != wire.FindingFail {
-		t.Errorf("%v", worst)
-	}
+	wantDoctor(t, cmdutil.ExitFailure, verdicts{"cluster": wire.FindingFail}, "--endpoint", closedEndpoint(t))
 }
 
 // doctor distinguishes a node with an untrusted certificate from a dead one.
@@ -183,13 +186,10 @@ func TestDoctorUntrustedCertificate(t *testing.T) {
 	for _, c := range []struct{ endpoint, want string }{{server.URL, "the certificate is not trusted: x509"}, {closedEndpoint(t), "no node answers"}} {
 		var out string
 		var code int
-		// On a busy machine, doctor's requests can time out before any handshake has ended.
-		for deadline := time.Now().Add(time.Minute); time.Now().Before(deadline); {
-			out, _, code = run(t, "", "doctor", "--endpoint", c.endpoint)
-			if strings.Contains(out, c.want) || !strings.Contains(out, "deadline exceeded") {
-				break
-			}
-		}
+		withGrowingTimeout(func(timeout string) bool {
+			out, _, code = run(t, "", "doctor", "--endpoint", c.endpoint, "--timeout", timeout)
+			return strings.Contains(out, c.want)
+		})
 		if code != cmdutil.ExitFailure || !strings.Contains(out, c.want) {
 			t.Errorf("%s: exit code %d\n%s", c.endpoint, code, out)
 		}

@@ -37,6 +37,7 @@ func NewDoctor() *cobra.Command {
 			"--data-dir, also check a node's directory on this machine: disk latency, free\n" +
 			"space, file modes, and failures that the node recorded there. The command\n" +
 			"changes nothing, except that it writes and removes a temporary file.\n\n" +
+			"Unless --timeout is set, a node has 3 seconds to report its status.\n\n" +
 			"Exit codes: 0 no check failed (there may be warnings), 1 a check failed.",
 		Example: "  treenode doctor --endpoint 10.0.0.1:8778,10.0.0.2:8778,10.0.0.3:8778\n" +
 			"  treenode doctor --data-dir /var/lib/treenode\n" +

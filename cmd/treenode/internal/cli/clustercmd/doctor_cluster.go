@@ -19,8 +19,18 @@ import (
 	"github.com/treenode/treenode/transport/wire"
 )
 
-// doctorTimeout limits each request to a node.
+// doctorTimeout is the default limit for a request to a node. It is shorter than the default of
+// --timeout, because doctor often waits for nodes that are down.
 const doctorTimeout = 3 * time.Second
+
+// withCheckTimeout limits ctx to --timeout if the user has set it, and to fallback otherwise.
+func withCheckTimeout(ctx context.Context, s *remote.Session, fallback time.Duration) (context.Context, context.CancelFunc) {
+	flags := s.Cmd.Flags()
+	if timeout, err := flags.GetDuration("timeout"); err == nil && flags.Changed("timeout") {
+		return context.WithTimeout(ctx, timeout)
+	}
+	return context.WithTimeout(ctx, fallback)
+}
 
 // checkCluster queries every endpoint, gets the members of the cluster that most of them belong to,
 // and checks each member.
@@ -64,7 +74,7 @@ func checkCluster(ctx context.Context, s *remote.Session, f *findings) {
 // checkNode queries a member directly and reports whether it responds. A member that its peers
 // cannot reach may still be able to report why.
 func checkNode(ctx context.Context, s *remote.Session, m wire.Member, f *findings) bool {
-	reqCtx, cancel := context.WithTimeout(client.WithEndpoint(ctx, m.API), doctorTimeout)
+	reqCtx, cancel := withCheckTimeout(client.WithEndpoint(ctx, m.API), s, doctorTimeout)
 	defer cancel()
 	status, err := s.Cluster(reqCtx)
 	if !m.Healthy {
@@ -133,7 +143,7 @@ func checkDigests(ctx context.Context, s *remote.Session, members []memberDigest
 	if len(members) == 0 {
 		return // already reported
 	}
-	reqCtx, cancel := context.WithTimeout(ctx, 2*doctorTimeout)
+	reqCtx, cancel := withCheckTimeout(ctx, s, 2*doctorTimeout)
 	defer cancel()
 	newest, err := s.Digest(client.WithConsistency(reqCtx, wire.Linearizable))
 	if err != nil {
@@ -157,7 +167,7 @@ func checkRoles(ctx context.Context, s *remote.Session, f *findings) {
 	if !s.Cloud.Authenticated() {
 		return
 	}
-	reqCtx, cancel := context.WithTimeout(ctx, cmdutil.RolesTimeout)
+	reqCtx, cancel := withCheckTimeout(ctx, s, cmdutil.RolesTimeout)
 	defer cancel()
 	lacking, err := s.Cloud.Login.Unserving(reqCtx, s.Cloud.Keystone)
 	if err != nil {

@@ -32,7 +32,7 @@ func queryEndpoints(ctx context.Context, s *remote.Session) []endpointStatus {
 	var wg sync.WaitGroup
 	for i, url := range s.Addresses {
 		wg.Go(func() {
-			reqCtx, cancel := context.WithTimeout(client.WithEndpoint(ctx, url), doctorTimeout)
+			reqCtx, cancel := withCheckTimeout(client.WithEndpoint(ctx, url), s, doctorTimeout)
 			defer cancel()
 			status, err := s.Cluster(reqCtx)
 			all[i] = endpointStatus{url, status, err}
@@ -78,7 +78,7 @@ func fetchMembers(ctx context.Context, s *remote.Session, all []endpointStatus) 
 	if best := majorityEndpoint(all); best != nil {
 		ctx = client.WithEndpoint(ctx, best.url)
 	}
-	reqCtx, cancel := context.WithTimeout(ctx, doctorTimeout)
+	reqCtx, cancel := withCheckTimeout(ctx, s, doctorTimeout)
 	defer cancel()
 	c, err := s.Members(reqCtx)
 	return ctx, c, err

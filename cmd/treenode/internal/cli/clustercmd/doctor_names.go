@@ -17,7 +17,7 @@ import (
 // checkNames warns about root names that differ only in case or spaces, which people and
 // case-insensitive databases confuse.
 func checkNames(ctx context.Context, s *remote.Session, f *findings) {
-	reqCtx, cancel := context.WithTimeout(ctx, 3*doctorTimeout)
+	reqCtx, cancel := withCheckTimeout(ctx, s, 3*doctorTimeout)
 	defer cancel()
 	var names []string
 	for p, err := range s.Roots(reqCtx) {
