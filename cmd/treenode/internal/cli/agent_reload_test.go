@@ -60,7 +60,7 @@ func TestAgentReloadsCredentials(t *testing.T) {
 	defer stop()
 	cmd := newRoot()
 	cmd.SetArgs([]string{
-		"agent", "--root", root, "--run-dir", dir, "--interval", "1s", "--timeout", "2s", "--cacert", ca, "--token-file", tokenFile,
+		"agent", "--root", root, "--run-dir", dir, "--interval", "1s", "--cacert", ca, "--token-file", tokenFile,
 		"--endpoint", "localhost" + server.URL[strings.LastIndex(server.URL, ":"):],
 	})
 	cmd.SetOut(created)

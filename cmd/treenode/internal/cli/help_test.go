@@ -173,11 +173,13 @@ func TestEnvironment(t *testing.T) {
 			t.Errorf("exit code %d: %s", code, errs)
 		}
 	}
-	t.Setenv("TREENODE_TIMEOUT", "300ms")
-	t.Setenv("TREENODE_ENDPOINTS", "127.0.0.1:1, "+n.URL)
+	closed := closedEndpoint(t)
+	t.Setenv("TREENODE_ENDPOINTS", closed+", "+n.URL)
 	works(true)
-	t.Setenv("TREENODE_ENDPOINT", "127.0.0.1:1") // wins over ENDPOINTS
+	t.Setenv("TREENODE_ENDPOINT", closed) // wins over ENDPOINTS
+	t.Setenv("TREENODE_TIMEOUT", "300ms")
 	works(false)
+	t.Setenv("TREENODE_TIMEOUT", "")
 	if out, errs, code := run(t, "", "tree", "--endpoint", n.URL); code != cmdutil.ExitOK { // wins over both
 		t.Errorf("exit code %d: %s%s", code, out, errs)
 	}
