@@ -10,6 +10,8 @@ import (
 	"path/filepath"
 	"runtime"
 	"syscall"
+
+	"github.com/treenode/treenode/internal/atomicfile"
 )
 
 // ErrNotLoggedIn means that no login is stored.
@@ -76,18 +78,14 @@ func (l Login) Save() error {
 	if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
 		return err
 	}
-	f, err := os.CreateTemp(filepath.Dir(path), ".login-*")
+	f, err := atomicfile.Create(path)
 	if err != nil {
 		return err
 	}
-	_, err = f.Write(append(text, '\n'))
-	if err = errors.Join(err, f.Sync(), f.Close()); err == nil {
-		err = os.Rename(f.Name(), path)
+	if _, err = f.Write(append(text, '\n')); err == nil {
+		err = f.Commit()
 	}
-	if err != nil {
-		return errors.Join(err, os.Remove(f.Name()))
-	}
-	return nil
+	return errors.Join(err, f.Abort())
 }
 
 // Forget removes the stored login, or returns [ErrNotLoggedIn]. The token stays valid.

@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+
+	"github.com/treenode/treenode/internal/atomicfile"
 )
 
 const fileMode = 0o600
@@ -12,40 +14,29 @@ const fileMode = 0o600
 // File is a temporary file that replaces its target once it is complete.
 type File struct {
 	*os.File
-	path string // the target
-	done bool
+	temp *atomicfile.File
 }
 
 // Begin creates a temporary file with a unique name in the directory of path.
 func Begin(path string) (*File, error) {
-	f, err := os.CreateTemp(filepath.Dir(path), "."+filepath.Base(path)+".unfinished-*") // with mode 0600
+	temp, err := atomicfile.Create(path)
 	if err != nil {
 		return nil, err
 	}
-	return &File{File: f, path: path}, nil
+	return &File{File: temp.File, temp: temp}, nil
 }
 
 // Place syncs the file and renames it to its target. If that fails, the target is
 // unchanged and the caller must still call Drop.
 func (f *File) Place() error {
-	if err := f.Sync(); err != nil {
+	if err := f.temp.Commit(); err != nil {
 		return err
 	}
-	if err := os.Rename(f.Name(), f.path); err != nil {
-		return err
-	}
-	f.done = true
-	return errors.Join(f.Close(), SyncDir(filepath.Dir(f.path)))
+	return SyncDir(filepath.Dir(f.Name()))
 }
 
 // Drop removes the temporary file. It does nothing after a successful Place.
-func (f *File) Drop() error {
-	if f.done {
-		return nil
-	}
-	f.done = true
-	return errors.Join(f.Close(), os.Remove(f.Name()))
-}
+func (f *File) Drop() error { return f.temp.Abort() }
 
 // Write atomically creates or replaces a file. It uses path.new as its temporary
 // file, so that name must not be used for anything else. The next Write overwrites
@@ -55,7 +46,7 @@ func Write(path string, content []byte) (err error) {
 	if err != nil {
 		return err
 	}
-	f := &File{File: inner, path: path}
+	f := &File{File: inner, temp: atomicfile.New(inner, path)}
 	if _, err = f.Write(content); err == nil {
 		err = f.Place()
 	}

@@ -172,8 +172,13 @@ var rules = []rule{
 	},
 	{
 		relPath:    "cluster/wholefile",
-		only:       []string{},
+		only:       []string{module + "/internal/atomicfile"},
 		onlyReason: "whoever writes a file can use it",
+	},
+	{
+		relPath:    "internal/atomicfile",
+		only:       []string{},
+		onlyReason: "both the client and the cluster import it",
 	},
 	{
 		relPath: "transport",
@@ -249,7 +254,7 @@ var rules = []rule{
 		relPath: "client",
 		except:  []string{"client/clienttest", "client/internal/exampleserver"},
 		only: []string{
-			module + "/client", module + "/transport/wire", module + "/internal/usertoken",
+			module + "/client", module + "/transport/wire", module + "/internal/usertoken", module + "/internal/atomicfile",
 			"github.com/google/uuid", "github.com/segmentio/encoding/json", "golang.org/x/sys/unix",
 		},
 		onlyReason: serverDep,
