@@ -96,7 +96,8 @@ func revoked(b *attackEnv) (string, error) {
 // the same address must still succeed, and new guesses must be throttled.
 func guesses(b *attackEnv) (string, error) {
 	statuses := map[int]int{}
-	for start := time.Now(); time.Since(start) < 1500*time.Millisecond; {
+	const maxUnthrottled = 40
+	for start, sent := time.Now(), 0; sent <= maxUnthrottled || time.Since(start) < 1500*time.Millisecond; sent++ {
 		r, err := http.NewRequest(http.MethodGet, b.target.URL()+"/v1/cluster", nil)
 		if err != nil {
 			return "", err
@@ -109,7 +110,7 @@ func guesses(b *attackEnv) (string, error) {
 		resp.Body.Close()
 		statuses[resp.StatusCode]++
 	}
-	if statuses[401] == 0 || statuses[429] == 0 || len(statuses) > 2 || statuses[401] > 40 {
+	if statuses[401] == 0 || statuses[429] == 0 || len(statuses) > 2 || statuses[401] > maxUnthrottled {
 		return "", fmt.Errorf("statuses %v", statuses)
 	}
 	return fmt.Sprintf("401 for %d, then 429 for %d", statuses[401], statuses[429]), nil
@@ -175,6 +176,9 @@ func greedy(b *attackEnv) (string, error) {
 			}
 		}
 	}
+	if len(statuses) == 1 && statuses[200] > 0 {
+		return "", fmt.Errorf("%w: no request was throttled", errTooSlow)
+	}
 	if statuses[200] == 0 || statuses[429] == 0 || len(statuses) > 2 {
 		return "", fmt.Errorf("statuses %v", statuses)
 	}
@@ -207,7 +211,6 @@ func apiAttacks() []attack {
 			}
 			return "400, This port speaks HTTPS", nil
 		}},
-		{"API: slow headers and bodies", slowRequests},
 		{"API: 1 MiB of headers", func(b *attackEnv) (string, error) {
 			return b.expectRawStatus(b.postPrefix(providersPath, strings.Repeat("X-Bomb: "+strings.Repeat("x", 1000)+"\r\n", 1<<10)+"\r\n"), 431)
 		}},
@@ -216,7 +219,6 @@ func apiAttacks() []attack {
 		{"API: a chunked body without end, native", func(b *attackEnv) (string, error) { return b.bomb(providersPath, 1<<40) }},
 		{"API: a chunked body without end, Placement", func(b *attackEnv) (string, error) { return b.bomb("/resource_providers", 1<<40) }},
 		{"API: 4 MiB in a gzip of 4 KiB", gzipBomb},
-		{"API: idle connections", idle},
 		{"API: a burst of garbage", func(b *attackEnv) (string, error) { return b.garbage(b.apiAddr()) }},
 	}
 }

@@ -21,9 +21,9 @@ func slowRequests(b *attackEnv) (string, error) {
 		name, first, then string
 		after             time.Duration
 	}{
-		{"headers", "GET / HTTP/1.1\r\nHost: x\r\n", "X: y\r\n", testPortTimeouts.header},
-		{"native", b.postPrefix(providersPath, "Content-Length: 1000\r\n\r\n"), " ", requestTimeout},
-		{"Placement", b.postPrefix("/resource_providers", "Content-Length: 1000\r\n\r\n"), " ", testPortTimeouts.request},
+		{"headers", "GET / HTTP/1.1\r\nHost: x\r\n", "X: y\r\n", shortTimeouts.header},
+		{"native", b.postPrefix(providersPath, "Content-Length: 1000\r\n\r\n"), " ", shortRequestTimeout},
+		{"Placement", b.postPrefix("/resource_providers", "Content-Length: 1000\r\n\r\n"), " ", shortTimeouts.request},
 	}
 	observed, errs := make([]string, len(kinds)), make([]error, len(kinds))
 	var slow sync.WaitGroup
@@ -51,7 +51,7 @@ func (b *attackEnv) sendSlowly(first, then string, after time.Duration) (string,
 	conn = tls.Client(conn, clientTLSWith(b.t, certs.Pair{}))
 	start := time.Now()
 	if _, err := io.WriteString(conn, first); err != nil {
-		return "", err
+		return "", retryable(err)
 	}
 	ended := make(chan string, 1)
 	go func() {
@@ -70,8 +70,11 @@ func (b *attackEnv) sendSlowly(first, then string, after time.Duration) (string,
 		select {
 		case how := <-ended:
 			took := time.Since(start)
-			if how == "" || took < after/2 || took > 10*after {
+			if how == "" || took < after/2 {
 				return "", fmt.Errorf("after %v: %q", took, how)
+			}
+			if took > 10*after {
+				return "", fmt.Errorf("%w: %s after %v", errTooSlow, how, took)
 			}
 			return fmt.Sprintf("%s after %v", how, took.Round(100*time.Millisecond)), nil
 		case <-time.After(50 * time.Millisecond):
@@ -110,10 +113,10 @@ func idle(b *attackEnv) (string, error) {
 		}
 		tlsClient := tls.Client(conn, clientTLSWith(b.t, certs.Pair{}))
 		if _, err := io.WriteString(tlsClient, "GET /healthz HTTP/1.1\r\nHost: x\r\n\r\n"); err != nil {
-			return "", err
+			return "", retryable(err)
 		}
 		if n, err := tlsClient.Read(make([]byte, 1024)); n == 0 {
-			return "", err
+			return "", retryable(err)
 		}
 	}
 	// Both ends are in this process, so the node's limit of half the files covers
@@ -123,11 +126,11 @@ func idle(b *attackEnv) (string, error) {
 	}
 	// Another client can still connect.
 	if _, err := b.expectStatus(200, http.MethodGet, "/healthz", ""); err != nil {
-		return "", err
+		return "", retryable(err)
 	}
 	standing := 0
 	for i, at := range opened {
-		if i%100 == 0 || time.Since(at) < testPortTimeouts.handshake {
+		if i%100 == 0 || time.Since(at) < shortTimeouts.handshake {
 			standing++
 		}
 	}

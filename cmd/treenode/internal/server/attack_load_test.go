@@ -124,6 +124,30 @@ func (l *load) idleGap(t *testing.T) time.Duration {
 	return gap
 }
 
+// watchStalls returns a function that stops watching, and returns the longest time for
+// which the whole process did not run. An idle period is too short to reveal such stalls.
+// Delays below maxGap do not count, because the load of an attack could cause them.
+func watchStalls(t *testing.T) func() time.Duration {
+	ctx, stop := context.WithCancel(t.Context())
+	result := make(chan time.Duration, 1)
+	go func() {
+		var longest time.Duration
+		for last := time.Now(); ctx.Err() == nil; {
+			time.Sleep(writePause) // the period that is measured
+			now := time.Now()
+			if delay := now.Sub(last); delay >= maxGap {
+				longest = max(longest, delay)
+			}
+			last = now
+		}
+		result <- longest
+	}()
+	return func() time.Duration {
+		stop()
+		return <-result
+	}
+}
+
 // check compares the nodes' state with the acknowledged writes.
 func (l *load) check(t *testing.T) {
 	t.Helper()
@@ -136,6 +160,13 @@ func (l *load) check(t *testing.T) {
 		}
 		r.Header.Set("X-Auth-Token", l.token)
 		resp, err := client.Do(r)
+		// The nodes' timeouts may be short enough to expire while the machine stalls.
+		for deadline := time.Now().Add(testTimeout); (err != nil || resp.StatusCode >= 500) && time.Now().Before(deadline); time.Sleep(writePause) {
+			if err == nil {
+				resp.Body.Close()
+			}
+			resp, err = client.Do(r)
+		}
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -2,7 +2,6 @@ package server
 
 import (
 	"context"
-
 	"crypto/rand"
 	"crypto/tls"
 	"errors"
@@ -12,6 +11,7 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -28,7 +28,8 @@ import (
 const (
 	// principalRate and principalBurst are the rate limit per principal and node.
 	principalRate, principalBurst = 60, 60
-	requestTimeout                = 2 * time.Second
+	// shortRequestTimeout is the request timeout in TestAttacksOnTimeouts.
+	shortRequestTimeout = 2 * time.Second
 	// maxGap is the longest that clients may go without an acknowledgement during
 	// an attack.
 	maxGap = 500 * time.Millisecond
@@ -40,8 +41,12 @@ const (
 // errTooSlow means that the machine was too busy to carry out an attack in full.
 var errTooSlow = errors.New("the attack was too slow")
 
-// testPortTimeouts are shorter than the production timeouts.
-var testPortTimeouts = portTimeouts{handshake: 2500 * time.Millisecond, header: 1500 * time.Millisecond, request: 2 * time.Second, peer: time.Second}
+// shortTimeouts are the port timeouts in TestAttacksOnTimeouts, which waits for them to expire.
+var shortTimeouts = portTimeouts{handshake: 2500 * time.Millisecond, header: 1500 * time.Millisecond, request: 2 * time.Second, peer: time.Second}
+
+// retryable marks the failure of a step that must succeed within shortTimeouts, which a
+// stall of the machine can prevent. The attack is then repeated until testTimeout.
+func retryable(err error) error { return fmt.Errorf("%w: %w", errTooSlow, err) }
 
 // attackEnv is a cluster with all security features on, and the attackers' state.
 type attackEnv struct {
@@ -76,7 +81,7 @@ func (b *attackEnv) issue(k *authtest.Keystone, g authtest.Grant) string {
 	return b.addSecret(k.Issue(g))
 }
 
-func newAttackEnv(t *testing.T) *attackEnv {
+func newAttackEnv(t *testing.T, requestTimeout time.Duration, timeouts portTimeouts) *attackEnv {
 	t.Helper()
 	password := "pa55-" + rand.Text()
 	b := &attackEnv{
@@ -94,7 +99,7 @@ func newAttackEnv(t *testing.T) *attackEnv {
 	b.secureCluster = startSecure(t, 3, func(c *Config) {
 		c.Logger.SetLevel(hclog.Trace)
 		c.RequestTimeout, c.Authenticated = requestTimeout, true
-		c.timeouts, c.RequireJoinToken = testPortTimeouts, true
+		c.timeouts, c.RequireJoinToken = timeouts, true
 		authn, err := keystone.New(keystoneConfig, auth.NewAttempts(1, 20), c.Logger.Named("keystone"))
 		if err != nil {
 			t.Fatal(err)
@@ -165,28 +170,53 @@ func clientTLSWith(t *testing.T, p certs.Pair) *tls.Config {
 	return config
 }
 
-// TestAttacks runs every attack in the threat model in turn, while clients write
-// through every node. Each attack must be rejected, must leave no secret in the
-// log, and must not block the writers.
+// TestAttacks runs the attacks in the threat model that a node rejects without waiting
+// for a timeout.
 func TestAttacks(t *testing.T) {
 	slowtest.Skip(t)
-	b := newAttackEnv(t)
+	// These outlast the attackers' deadlines, so a timeout cannot pass for a rejection.
+	const never = 2 * testTimeout
+	b := newAttackEnv(t, never, portTimeouts{handshake: never, header: never, request: never, peer: never})
+	b.runAttacks(slices.Concat(tokenAttacks(), apiAttacks(), peerAttacks()))
+	log := b.log.String()
+	for _, want := range []string{"peer connection refused", "TLS connection refused"} {
+		if !strings.Contains(log, want) {
+			t.Errorf("the log does not say %q", want)
+		}
+	}
+	b.checkMetrics()
+}
+
+// TestAttacksOnTimeouts runs the attacks that hold connections until a timeout expires.
+func TestAttacksOnTimeouts(t *testing.T) {
+	slowtest.Skip(t)
+	newAttackEnv(t, shortRequestTimeout, shortTimeouts).runAttacks([]attack{
+		{"API: slow headers and bodies", slowRequests},
+		{"API: idle connections", idle},
+		{"peer port: handshakes that stand still", halfOpen},
+	})
+}
+
+// runAttacks runs the attacks in turn, while clients write through every node. Each
+// attack must be rejected, must leave no secret in the log, and must not block the writers.
+func (b *attackEnv) runAttacks(attacks []attack) {
+	t := b.t
 	clients := startLoad(t, b.secureCluster, b.service)
 	clients.since(t, time.Now())
 	still := clients.idleGap(t)
 	t.Logf("%-52s | %-76s | longest gap", "attack", "what the attacker saw")
 	t.Logf("%-52s | %-76s | %v", "(none)", "", still.Round(time.Millisecond))
-	for _, a := range append(append(tokenAttacks(), apiAttacks()...), peerAttacks()...) {
+	for _, a := range attacks {
 		still := still // a baseline from a busy moment must not apply to later attacks
 		// An attack that blocks clients does so every time, whereas the machine's other
 		// load varies. So repeat the attack, each time against a new baseline.
 		tries := 0
 		for deadline := time.Now().Add(testTimeout); ; still = clients.idleGap(t) {
-			allowed := max(maxGap, 4*still)
 			b.selectLeader()
-			start := time.Now()
+			start, longestStall := time.Now(), watchStalls(t)
 			observed, err := a.run(b)
 			gap, failed := clients.since(t, start)
+			allowed := max(maxGap, 4*still, 4*longestStall())
 			t.Logf("%-52s | %-76s | %v", a.name, observed, gap.Round(time.Millisecond))
 			last := time.Now().After(deadline)
 			if err != nil && (last || !errors.Is(err, errTooSlow)) {
@@ -208,17 +238,11 @@ func TestAttacks(t *testing.T) {
 	clients.stop()
 	clients.check(t)
 	log := b.log.String()
-	for _, want := range []string{"peer connection refused", "TLS connection refused"} {
-		if !strings.Contains(log, want) {
-			t.Errorf("the log does not say %q", want)
-		}
-	}
 	for _, secret := range append(b.secrets, "gAAAA", "PRIVATE KEY", "panic") {
 		if i := strings.Index(log, secret); i >= 0 {
 			t.Errorf("the log has %q: …%s…", secret, log[max(0, i-200):min(len(log), i+200)])
 		}
 	}
-	b.checkMetrics()
 }
 
 // checkMetrics checks that the nodes' metrics count the rejections.
