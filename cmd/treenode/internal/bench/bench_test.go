@@ -147,7 +147,7 @@ func TestCleanUpFails(t *testing.T) {
 	})
 	o := smallOptions()
 	for _, workload := range []string{"groups", "claims"} { // its own fixture, and a shared one
-		o.Workloads, o.RequestTimeout = []string{workload}, time.Second
+		o.Workloads = []string{workload}
 		if _, err := Run(t.Context(), target, o); err == nil || !strings.Contains(err.Error(), "cleaning up") {
 			t.Errorf("%s: %v", workload, err)
 		}
