@@ -19,7 +19,7 @@ type abilities struct {
 func detectAbilities(o options) abilities {
 	a := abilities{network: stage.NetworkUnsupported(), wires: stage.WiresUnsupported(), disk: stage.DisksUnsupported(), trace: stage.TraceUnsupported()}
 	if o.loopback {
-		a.network = "plain processes were asked for"
+		a.network = "plain processes were requested"
 		a.wires = a.network
 	}
 	help, err := exec.Command(o.treenode, "serve", "--help").Output() //nolint:gosec // the program that was asked for
@@ -57,13 +57,13 @@ func (a abilities) list(out io.Writer) {
 	for _, f := range faults() {
 		fmt.Fprintf(out, "%-18s %s\n", f.name, f.summary)
 		if most := f.bounds.withDefaults(); most.writeGap != defaultBounds.writeGap || most.catchUp != defaultBounds.catchUp {
-			fmt.Fprintf(out, "%-18s   a write within %v, all well within %v\n", "", most.writeGap, most.catchUp)
+			fmt.Fprintf(out, "%-18s   a write within %v, recovered within %v\n", "", most.writeGap, most.catchUp)
 		}
 		if f.bounds.p99 > 0 {
-			fmt.Fprintf(out, "%-18s   a write within %v for half, %v for 99%% of %d and more\n", "", f.bounds.p50, f.bounds.p99, manyRecoveries)
+			fmt.Fprintf(out, "%-18s   a write within %v at p50, %v at p99 (from %d samples)\n", "", f.bounds.p50, f.bounds.p99, manyRecoveries)
 		}
 		if why := a.unsupportedReason(f); why != "" {
-			fmt.Fprintf(out, "%-18s   not here: %s\n", "", why)
+			fmt.Fprintf(out, "%-18s   unavailable: %s\n", "", why)
 		}
 	}
 }

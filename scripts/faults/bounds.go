@@ -69,10 +69,10 @@ func (p *report) checkBound(b *injection, what string, took, limits time.Duratio
 	if took <= limits && !never {
 		return
 	}
-	text := fmt.Sprintf("%s (%s): %s %v, %v is promised", b.Fault, b.What, what, seconds(took), limits)
+	text := fmt.Sprintf("%s (%s): %s %v, the bound is %v", b.Fault, b.What, what, seconds(took), limits)
 	late := b.Late
 	if !never && late > allowedLag(limits) && took <= maxExcusedFactor*limits {
-		p.Reasons = append(p.Reasons, fmt.Sprintf("%s; but the driver itself was late by %v", text, late.Round(time.Millisecond)))
+		p.Reasons = append(p.Reasons, fmt.Sprintf("%s; but the driver itself was delayed by %v", text, late.Round(time.Millisecond)))
 		return
 	}
 	p.addFinding("recovery takes too long", text)
@@ -90,7 +90,7 @@ func (p *report) checkBounds(boundsFor func(fault string) bounds) {
 		}
 		limits = limits.withDefaults()
 		p.checkBound(b, "no write for", b.Gap, limits.writeGap, b.Wrote == 0)
-		p.checkBound(b, "after the healing, all was well in", b.catchUpTime(), limits.catchUp, false)
+		p.checkBound(b, "after the fault ended, recovery took", b.catchUpTime(), limits.catchUp, false)
 	}
 }
 

@@ -40,7 +40,7 @@ func selectFaults(o options, a abilities, errs io.Writer) (chosen []string, code
 			continue
 		}
 		if why := a.unsupportedReason(f); why != "" {
-			fmt.Fprintf(errs, "faults: %s is refused: %s\n", f.name, why)
+			fmt.Fprintf(errs, "faults: %s cannot run: %s\n", f.name, why)
 			if requested {
 				code = exitUnable
 			}
@@ -56,7 +56,7 @@ func selectFaults(o options, a abilities, errs io.Writer) (chosen []string, code
 
 // run executes the runs concurrently, prints their results in seed order, and returns the exit code.
 func (c *campaign) run(ctx context.Context) int {
-	fmt.Fprintf(c.errs, "faults: seeds from %d on\n", c.seed)
+	fmt.Fprintf(c.errs, "faults: seeds start at %d\n", c.seed)
 	watchCtx, stop := context.WithCancel(ctx)
 	defer stop()
 	c.progress.show(watchCtx)
@@ -159,7 +159,7 @@ func (c *campaign) runOne(ctx context.Context, p plan) result {
 // printResult prints a run's result. code is non-zero if the run or the printing failed.
 func (c *campaign) printResult(r result) (code int) {
 	if r.err != nil {
-		fmt.Fprintf(c.errs, "faults: seed %d, %s: %v\n  again: %s\n  kept: %s\n", r.plan.Seed, r.plan.label(), r.err, r.plan.reproCommand(), r.plan.dir)
+		fmt.Fprintf(c.errs, "faults: seed %d, %s: %v\n  reproduce: %s\n  artifacts: %s\n", r.plan.Seed, r.plan.label(), r.err, r.plan.reproCommand(), r.plan.dir)
 		code = exitUnable
 	}
 	if r.report == nil {

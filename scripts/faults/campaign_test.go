@@ -100,7 +100,7 @@ func TestUnsupportedFault(t *testing.T) {
 	var errs strings.Builder
 	o := options{faults: []string{"partition-leader"}, runs: 1}
 	if chosen, code := selectFaults(o, abilities{network: "no network"}, &errs); code != exitUnable || len(chosen) > 0 ||
-		!strings.Contains(errs.String(), "partition-leader is refused: no network") {
+		!strings.Contains(errs.String(), "partition-leader cannot run: no network") {
 		t.Errorf("code %d: %s", code, errs.String())
 	}
 }
@@ -180,7 +180,7 @@ func TestReportFiles(t *testing.T) {
 		t.Fatal(err)
 	}
 	for name, want := range map[string]string{
-		"report.txt": "again: go run . -runs 1 -seed 1", "report.json": `"nodes differ"`, "timeline.svg": "kill-all",
+		"report.txt": "reproduce: go run . -runs 1 -seed 1", "report.json": `"nodes differ"`, "timeline.svg": "kill-all",
 	} {
 		b, err := os.ReadFile(filepath.Join(p.Plan.dir, name))
 		if err != nil || !strings.Contains(string(b), want) {

@@ -66,7 +66,7 @@ func (r *run) isCorrupt(ctx context.Context, node int) (bool, error) {
 	return len(i.Damage) > 0, err
 }
 
-var errNotFound = errors.New("it has not found the damage")
+var errNotFound = errors.New("the node has not detected the corruption")
 
 // awaitRebuild waits until a corrupted node has quarantined its directory unaided and votes as a new
 // server, and records the outcome in b. Corruption of unused data may go unnoticed, which is recorded
@@ -107,19 +107,19 @@ func (r *run) awaitRebuild(ctx context.Context, b *injection, v victim, w corrup
 	case ctx.Err() != nil:
 		return ctx.Err()
 	case ended:
-		return &unhealthyError{fmt.Errorf("%s ended for damage (%s): %s", name, w.what, lastLine(r.fleet.LogTail(v.node)))}
+		return &unhealthyError{fmt.Errorf("%s exited because of corruption (%s): %s", name, w.what, lastLine(r.fleet.LogTail(v.node)))}
 	case err != nil:
 		return &unhealthyError{fmt.Errorf("%s does not rebuild itself (%s): %w", name, w.what, err)}
 	case quarantineDir != "":
 		b.What += ", it rebuilt itself"
 		return r.checkCorruptionReport(v, w, quarantineDir)
 	case r.snapshotDeleted(v.node, w):
-		b.What += ", which went before it was read"
+		b.What += ", which was deleted before it was read"
 		return nil
 	case w.up:
 		return r.checkUndetected(ctx, b, v, w, watch)
 	}
-	b.What += ", in what is in no use: it went on"
+	b.What += ", in unused data: the node kept running"
 	return nil
 }
 
@@ -164,7 +164,7 @@ func (r *run) checkCorruptionReport(v victim, w corruption, quarantineDir string
 		err = json.Unmarshal(text, &mark)
 	}
 	if err != nil {
-		r.addFinding("damage not told", "%s (%s): %v", r.fleet.Name(v.node), w.what, err)
+		r.addFinding("corruption not reported", "%s (%s): %v", r.fleet.Name(v.node), w.what, err)
 		return nil
 	}
 	file := filepath.Join(r.fleet.DataDir(v.node), w.file)
@@ -173,11 +173,11 @@ func (r *run) checkCorruptionReport(v victim, w corruption, quarantineDir string
 		file = filepath.Join(filepath.Dir(file), sealedFile)
 	}
 	if file != mark.Path && !strings.HasPrefix(file, mark.Path+string(filepath.Separator)) {
-		r.addFinding("damage told wrongly", "%s: %s is damaged (%s), and %s was set aside for %s", r.fleet.Name(v.node), file, w.what, quarantineDir, mark.Path)
+		r.addFinding("corruption misreported", "%s: %s is corrupt (%s), but %s was quarantined for %s", r.fleet.Name(v.node), file, w.what, quarantineDir, mark.Path)
 	}
 	// A corrupt entry found while opening the log invalidates its whole batch.
 	if w.index != 0 && mark.Index != w.index && (w.up || mark.Index > w.index) {
-		r.addFinding("damage told wrongly", "%s: index %d is damaged (%s), and %s was set aside for index %d", r.fleet.Name(v.node), w.index, w.what, quarantineDir, mark.Index)
+		r.addFinding("corruption misreported", "%s: index %d is corrupt (%s), but %s was quarantined for index %d", r.fleet.Name(v.node), w.index, w.what, quarantineDir, mark.Index)
 	}
 	return nil
 }
@@ -195,10 +195,10 @@ func (r *run) checkUndetected(ctx context.Context, b *injection, v victim, w cor
 		return err
 	}
 	if !found {
-		b.What += ", in what is in no use: it went on"
+		b.What += ", in unused data: the node kept running"
 		return nil
 	}
-	r.addFinding("damage not found", "%s (%s) ran on for %v; treenode inspect finds it", r.fleet.Name(v.node), w.what, deadline)
+	r.addFinding("corruption not detected", "%s (%s) kept running for %v; treenode inspect detects the corruption", r.fleet.Name(v.node), w.what, deadline)
 	w.up, w.used = false, true
 	return r.awaitRebuild(ctx, b, v, w)
 }

@@ -48,27 +48,27 @@ func (r *run) directories(ctx context.Context, p *report) error {
 // is not a finding.
 func (p *report) directory(name string, i inspection, shown wire.Digest, damaged bool) {
 	for _, text := range i.Contradictions {
-		p.addFinding("directory contradicts itself", name+": "+text)
+		p.addFinding("directory is inconsistent", name+": "+text)
 	}
 	for _, text := range i.Damage {
 		if damaged {
 			p.Unread = append(p.Unread, name+": "+text)
 		} else {
-			p.addFinding("directory is damaged", name+": "+text)
+			p.addFinding("directory is corrupt", name+": "+text)
 		}
 	}
 	switch s := i.State; {
 	case s == nil && damaged && len(i.Damage) > 0:
 	case s == nil:
-		p.addFinding("directory leads to no state", name)
+		p.addFinding("directory cannot be replayed", name)
 	case s.Violation != "":
 		p.addFinding("state breaks an invariant", name+": "+s.Violation)
 	case damaged && len(i.Damage) > 0 && s.Index < shown.Index: // replay stops at the corruption
 	case s.Index < shown.Index:
-		p.addFinding("acknowledged change not on disk", fmt.Sprintf("%s: the directory leads to index %d, the node was at %d", name, s.Index, shown.Index))
+		p.addFinding("acknowledged change not on disk", fmt.Sprintf("%s: the directory replays to index %d, the node was at %d", name, s.Index, shown.Index))
 	case s.Digest != shown.Digest:
 		// The clients have stopped, so any later entries are internal.
-		p.addFinding("directory differs", fmt.Sprintf("%s: the directory leads to the digest %s at index %d, the nodes showed %s at %d",
+		p.addFinding("directory differs", fmt.Sprintf("%s: the directory replays to digest %s at index %d, the nodes showed %s at %d",
 			name, s.Digest, s.Index, shown.Digest, shown.Index))
 	}
 }

@@ -58,9 +58,9 @@ func (r *run) changeMember(ctx context.Context) (what string, err error) {
 	})
 	switch {
 	case refused && reachable > left/2:
-		return what, &unhealthyError{fmt.Errorf("%s: refused, though %d of the %d others answer", what, reachable, left)}
+		return what, &unhealthyError{fmt.Errorf("%s: rejected, although %d of the %d other nodes respond", what, reachable, left)}
 	case err == nil && !refused && reachable <= left/2:
-		return what, &unhealthyError{fmt.Errorf("%s: done, though only %d of the %d others answer", what, reachable, left)}
+		return what, &unhealthyError{fmt.Errorf("%s: accepted, although only %d of the %d other nodes respond", what, reachable, left)}
 	case refused:
 		what += ", refused"
 	case err != nil:

@@ -15,9 +15,9 @@ const filePollInterval = 100 * time.Millisecond
 
 func clockFaults() []fault {
 	return []fault{
-		{name: "clock-step", summary: "clocks of a minority, often the leader's, jump by up to 2 h four times, leadership changing in between", usesFailpoints: true, inject: stepClock},
-		{name: "clock-skew", summary: "clocks up to 10 minutes apart that run at different rates, leadership changing, for 4 to 8 s", usesFailpoints: true, inject: skewClocks},
-		{name: "clock-all", summary: "the clocks of all nodes jump by up to 12 h together, leadership changing, and come back", usesFailpoints: true, inject: stepAll},
+		{name: "clock-step", summary: "clocks of a minority, often the leader's, jump by up to 2 h four times, with leadership changes in between", usesFailpoints: true, inject: stepClock},
+		{name: "clock-skew", summary: "clocks up to 10 minutes apart that run at different rates, while leadership changes, for 4 to 8 s", usesFailpoints: true, inject: skewClocks},
+		{name: "clock-all", summary: "the clocks of all nodes jump by up to 12 h together and back, while leadership changes", usesFailpoints: true, inject: stepAll},
 		{name: "clock-all-restart", summary: "the same, and all nodes are killed and started while the clocks are wrong", usesFailpoints: true,
 			bounds: restartBounds, inject: restartInWrongTime},
 	}
@@ -62,7 +62,7 @@ func stepClock(ctx context.Context, r *run, record recordFunc) error {
 			if err := r.writeControlFile(wrong[0], clockFile, ""); err != nil {
 				return err
 			}
-			b.What += ", that of " + r.fleet.Name(wrong[0]) + " is right again"
+			b.What += ", that of " + r.fleet.Name(wrong[0]) + " is correct again"
 			wrong = wrong[1:]
 			// Let the node see the reset before another clock goes wrong.
 			if err := pause(ctx, filePollInterval); err != nil {
@@ -116,7 +116,7 @@ func stepAll(ctx context.Context, r *run, record recordFunc) error {
 		}
 		to := r.pickNodes(r.followers(leader), 1)[0]
 		if err := r.fleet.Client.TransferLeadership(ctx, r.fleet.Name(to)); err != nil {
-			return fmt.Errorf("hand leadership to %s: %w", r.fleet.Name(to), err)
+			return fmt.Errorf("transfer leadership to %s: %w", r.fleet.Name(to), err)
 		}
 		if err := r.resetClocks(); err != nil {
 			return err
@@ -134,7 +134,7 @@ func restartInWrongTime(ctx context.Context, r *run, record recordFunc) error {
 	if err != nil {
 		return err
 	}
-	record(true, "all clocks are %v ahead, and all nodes start anew", ahead)
+	record(true, "all clocks are %v ahead, and all nodes restart", ahead)
 	if err := pause(ctx, filePollInterval); err != nil {
 		return err
 	}
@@ -173,7 +173,7 @@ func skewClocks(ctx context.Context, r *run, record recordFunc) error {
 		}
 		to := r.pickNodes(r.followers(leader), 1)[0]
 		if err := r.fleet.Client.TransferLeadership(ctx, r.fleet.Name(to)); err != nil {
-			return fmt.Errorf("hand leadership to %s: %w", r.fleet.Name(to), err)
+			return fmt.Errorf("transfer leadership to %s: %w", r.fleet.Name(to), err)
 		}
 	}
 	return r.resetClocks()

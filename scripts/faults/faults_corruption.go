@@ -23,29 +23,29 @@ func corruptionFaults() []fault {
 		}}
 	}
 	up := func(name, what string, choose func(path string) bool, corrupt corruptFunc) fault {
-		return fault{name: name, summary: what + " of one node while it runs and reads all it has again and again", bounds: rebuildBounds, corrupts: true,
+		return fault{name: name, summary: what + " of one node while it runs and scrubs its files continuously", bounds: rebuildBounds, corrupts: true,
 			flag: "scrub-interval", args: []string{"--scrub-interval", "1s"}, inject: func(ctx context.Context, r *run, record recordFunc) error {
 				return r.corruptRunning(ctx, record, choose, corrupt)
 			}}
 	}
 	all := []fault{
 		down("flip-log", "bits flipped in the log", isLog, flipEntry),
-		down("truncate-log", "the end of a file of the log cut off", isLog, truncate),
-		down("delete-log", "a file of the log deleted", isLog, remove),
+		down("truncate-log", "a truncated log file", isLog, truncate),
+		down("delete-log", "a deleted log file", isLog, remove),
 		down("flip-metadata", "bits flipped in a file that is neither log nor snapshot", isMetadata, flip),
-		down("delete-metadata", "a file that is neither log nor snapshot deleted", isMetadata, remove),
+		down("delete-metadata", "a deleted file (neither log nor snapshot)", isMetadata, remove),
 		down("flip-snapshot", "bits flipped in a snapshot", isSnapshot, flip),
-		down("truncate-snapshot", "the end of a snapshot cut off", isSnapshot, truncate),
+		down("truncate-snapshot", "a truncated snapshot", isSnapshot, truncate),
 		up("flip-log-up", "bits flipped in the log", isLog, flipEntry),
 		up("flip-snapshot-up", "bits flipped in a snapshot", isSnapshot, flip),
-		up("flip-metadata-up", "bits flipped in the stable values or the identity", isIrreplaceable, flip),
-		{name: "lose-directory", summary: "all that one node keeps deleted while it is down", bounds: rebuildBounds, inject: replaceNode},
-		{name: "forget-vote", summary: "a node loses all and is back at once; the leader is down, the rest has been behind", needs: stage.Network,
+		up("flip-metadata-up", "bits flipped in the stable store or the identity", isIrreplaceable, flip),
+		{name: "lose-directory", summary: "one node's data deleted while it is down", bounds: rebuildBounds, inject: replaceNode},
+		{name: "forget-vote", summary: "a node loses its data and restarts at once, while the leader is down and the other nodes lag", needs: stage.Network,
 			bounds: bounds{writeGap: restartBounds.writeGap, catchUp: rebuildBounds.catchUp},
 			inject: func(ctx context.Context, r *run, record recordFunc) error {
 				return r.loseAcknowledgedState(ctx, record, "all", r.fleet.Wipe)
 			}},
-		{name: "forget-log", summary: "the same, where a node loses its log only", needs: stage.Network,
+		{name: "forget-log", summary: "the same, but the node loses only its log", needs: stage.Network,
 			bounds: bounds{writeGap: restartBounds.writeGap, catchUp: rebuildBounds.catchUp},
 			inject: func(ctx context.Context, r *run, record recordFunc) error {
 				return r.loseAcknowledgedState(ctx, record, "its log", r.loseLog)
@@ -130,7 +130,7 @@ func (r *run) awaitFile(ctx context.Context, node int, choose func(string) bool)
 			return err
 		}
 		if !slices.ContainsFunc(files, choose) {
-			return fmt.Errorf("%s has no file to damage", r.fleet.Name(node))
+			return fmt.Errorf("%s has no file to corrupt", r.fleet.Name(node))
 		}
 		return nil
 	})
@@ -226,7 +226,7 @@ func (r *run) loseAcknowledgedState(ctx context.Context, record recordFunc, what
 		r.injections[len(r.injections)-1].What += ", it stopped: " + lastLine(r.fleet.LogTail(node))
 		return r.rejoin(ctx, node, m.RaftID)
 	case strings.Contains(string(kept), strings.TrimPrefix(m.RaftID, r.fleet.Name(node)+"@")):
-		r.injections[len(r.injections)-1].What += ", it went on"
+		r.injections[len(r.injections)-1].What += ", it kept running"
 		return nil // it kept its old identity
 	}
 	return r.awaitVoter(ctx, node, m.RaftID)

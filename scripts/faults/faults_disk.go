@@ -13,16 +13,16 @@ import (
 
 func diskFaults() []fault {
 	all := []fault{
-		{name: "power-cut-one", summary: "one node ends and loses what it has not synced", inject: powerCutOne},
+		{name: "power-cut-one", summary: "one node loses power and its unsynced writes", inject: powerCutOne},
 		{name: "power-cut-majority", summary: "the same for a majority at once", bounds: restartBounds, inject: powerCutMajority},
 		{name: "power-cut-all", summary: "the same for all nodes at once", bounds: restartBounds, inject: powerCutAll},
-		{name: "disk-full", summary: "no space on one node's disk, the leader's as likely as not, for 4 to 9 s", fillsLog: true,
+		{name: "disk-full", summary: "no space on one node's disk (the leader's half of the time) for 4 to 9 s", fillsLog: true,
 			bounds: reopenBounds, inject: diskFull},
-		{name: "disk-hung", summary: "one node's disk, the leader's as likely as not, hangs for 4 to 12 s",
+		{name: "disk-hung", summary: "one node's disk (the leader's half of the time) hangs for 4 to 12 s",
 			bounds: bounds{writeGap: 10 * time.Second, catchUp: reopenBounds.catchUp}, inject: diskHung},
 		{name: "disk-readonly", summary: "the same disk is read-only for 2 to 6 s, then checked while the node is down",
 			bounds: reopenBounds, inject: diskReadOnly},
-		{name: "fsync-error", summary: "one node's flushes, the leader's as likely as not, fail with EIO for 2 to 5 s", needs: stage.Trace,
+		{name: "fsync-error", summary: "one node's flushes (the leader's half of the time) fail with EIO for 2 to 5 s", needs: stage.Trace,
 			bounds: reopenBounds, inject: syncFails},
 	}
 	for i := range all {
@@ -154,7 +154,7 @@ func (r *run) holdDiskFault(ctx context.Context, node int, lo, most time.Duratio
 		return err
 	}
 	if !r.fleet.Running(node) {
-		return &unhealthyError{fmt.Errorf("%s ended for its disk: %s", r.fleet.Name(node), lastLine(r.fleet.LogTail(node)))}
+		return &unhealthyError{fmt.Errorf("%s exited because of its disk: %s", r.fleet.Name(node), lastLine(r.fleet.LogTail(node)))}
 	}
 	err := stage.Until(ctx, readsBound, func() error {
 		reqCtx, cancel := context.WithTimeout(client.WithEndpoint(ctx, r.fleet.Endpoint(node)), stage.RequestTimeout)
@@ -163,7 +163,7 @@ func (r *run) holdDiskFault(ctx context.Context, node int, lo, most time.Duratio
 		return err
 	})
 	if err != nil && ctx.Err() == nil {
-		r.addFinding("stale reads stop", "%s, while its disk takes no writes: %v", r.fleet.Name(node), err)
+		r.addFinding("stale reads stop", "%s, while its disk rejects writes: %v", r.fleet.Name(node), err)
 	}
 	return ctx.Err()
 }

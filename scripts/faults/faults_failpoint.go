@@ -26,7 +26,7 @@ type crashSpec struct {
 
 func failpointFaults() []fault {
 	of := func(name, what string, b bounds, all ...crashSpec) fault {
-		return fault{name: name, summary: "a node ends itself " + what, usesFailpoints: true, bounds: b,
+		return fault{name: name, summary: "a node crashes " + what, usesFailpoints: true, bounds: b,
 			inject: func(ctx context.Context, r *run, record recordFunc) error {
 				return r.crashAt(ctx, record, all[r.rng.IntN(len(all))])
 			}}
@@ -38,24 +38,24 @@ func failpointFaults() []fault {
 		{failpoint.TrimAfter, 1, someFollower, fallBehind},
 	}
 	all := []fault{
-		of("failpoint-append", "where entries are written to its log", bounds{},
+		of("failpoint-append", "while it writes entries to its log", bounds{},
 			crashSpec{failpoint.AppendBefore, 200, anyNode, noTrigger}, crashSpec{failpoint.AppendUnmarked, 200, anyNode, noTrigger},
 			crashSpec{failpoint.AppendAfter, 200, anyNode, noTrigger}, crashSpec{failpoint.AppendUnmarked, 20, anyNode, startAgain}),
-		of("failpoint-commit", "where it has an answer to give", bounds{},
+		of("failpoint-commit", "before it sends a response", bounds{},
 			crashSpec{failpoint.CommitAnswer, 100, theLeader, noTrigger}, crashSpec{failpoint.CommitForwarded, 100, theLeader, noTrigger},
 			crashSpec{failpoint.CommitRelayed, 50, someFollower, noTrigger}),
-		of("failpoint-apply", "where entries are applied, also while it starts", bounds{},
+		of("failpoint-apply", "while it applies entries, including during startup", bounds{},
 			crashSpec{failpoint.ApplyBefore, 200, anyNode, noTrigger}, crashSpec{failpoint.ApplyAfter, 200, anyNode, noTrigger},
 			crashSpec{failpoint.ApplyBefore, 100, anyNode, startAgain}, crashSpec{failpoint.ApplyAfter, 100, anyNode, startAgain}),
-		of("failpoint-snapshot", "where its snapshot takes its place and the log is trimmed", bounds{},
+		of("failpoint-snapshot", "while it saves a snapshot and trims the log", bounds{},
 			crashSpec{failpoint.SnapshotWritten, 2, anyNode, noTrigger}, crashSpec{failpoint.SnapshotUnsealed, 2, anyNode, noTrigger},
 			crashSpec{failpoint.SnapshotPlaced, 2, anyNode, noTrigger}, crashSpec{failpoint.TrimBefore, 2, anyNode, noTrigger},
 			crashSpec{failpoint.TrimAfter, 2, anyNode, noTrigger}),
-		of("failpoint-install", "where a leader's snapshot takes the place of its state", bounds{}, again...),
-		of("failpoint-vote", "where its term and vote are saved", rebuildBounds,
+		of("failpoint-install", "while it installs a leader's snapshot", bounds{}, again...),
+		of("failpoint-vote", "while it saves its term and vote", rebuildBounds,
 			crashSpec{failpoint.VoteBefore, 4, anyNode, elect}, crashSpec{failpoint.VoteAfter, 4, anyNode, elect},
 			crashSpec{failpoint.VoteUnlisted, 1, anyNode, loseAll}),
-		of("failpoint-aside", "between the steps of setting its damaged directory aside", rebuildBounds,
+		of("failpoint-aside", "while it quarantines its corrupt directory", rebuildBounds,
 			crashSpec{failpoint.AsideStep, 10, anyNode, loseSegment}),
 	}
 	for i := range all {
@@ -145,7 +145,7 @@ func (r *run) crashAt(ctx context.Context, record recordFunc, d crashSpec) error
 		return &unhealthyError{err}
 	}
 	count := 1 + r.rng.IntN(d.maxCount)
-	b := record(false, "%s at %s, time %d", r.fleet.Name(node), d.point, count)
+	b := record(false, "%s at %s, hit %d", r.fleet.Name(node), d.point, count)
 	if err := r.writeControlFile(node, failpointFile, fmt.Sprintf("%s@%d", d.point, count)); err != nil {
 		return err
 	}
@@ -166,7 +166,7 @@ func (r *run) crashAt(ctx context.Context, record recordFunc, d crashSpec) error
 	case r.fleet.Running(node):
 		b.What += ": not reached"
 	case !strings.Contains(output, fmt.Sprintf("failpoint: %s\n", d.point)):
-		return &unhealthyError{fmt.Errorf("%s ended, but not at %s: %s", r.fleet.Name(node), d.point, lastLine(output))}
+		return &unhealthyError{fmt.Errorf("%s exited, but not at %s: %s", r.fleet.Name(node), d.point, lastLine(output))}
 	default:
 		if err := r.sleepBetween(ctx, 300*time.Millisecond, 2*time.Second); err != nil {
 			return err

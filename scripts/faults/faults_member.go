@@ -18,13 +18,13 @@ const leaveTimeout = 20 * time.Second
 
 func memberFaults() []fault {
 	return []fault{
-		{name: "transfer-leader", summary: "leadership handed to another node, three times", bounds: bounds{writeGap: 300 * time.Millisecond}, inject: transferLeader},
-		{name: "replace-node", summary: "a node killed and its data removed; it joins anew", bounds: rebuildBounds, inject: replaceNode},
-		{name: "remove-leader", summary: "the leader removed from the cluster; it joins anew", bounds: rebuildBounds, inject: removeLeader},
+		{name: "transfer-leader", summary: "leadership transferred to another node, three times", bounds: bounds{writeGap: 300 * time.Millisecond}, inject: transferLeader},
+		{name: "replace-node", summary: "a node killed and its data removed; it rejoins", bounds: rebuildBounds, inject: replaceNode},
+		{name: "remove-leader", summary: "the leader removed from the cluster; it rejoins", bounds: rebuildBounds, inject: removeLeader},
 		{name: "grow-shrink", summary: "two nodes join, then any two are removed", spare: 2, inject: growShrink},
 		{name: "change-members", summary: "members removed and replaced at random while others are down", spare: 1, flag: "exit-when-removed",
 			bounds: rebuildBounds, inject: changeMembers},
-		{name: "replace-machines", summary: "two machines are lost in turn, and new ones with other names join; nobody removes the old ones", spare: 2,
+		{name: "replace-machines", summary: "two machines are lost in turn, and new ones with other names join; the old ones are not removed", spare: 2,
 			bounds: rebuildBounds, inject: replaceMachines},
 		{name: "snapshot-install", summary: "a node that was down for 4 to 8 s gets a snapshot, as the log is short", flag: "snapshot-threshold",
 			args: []string{"--snapshot-threshold", "200"}, inject: installSnapshot},
@@ -47,7 +47,7 @@ func (r *run) memberIn(members []wire.Member, node int, except string) (wire.Mem
 			return m, nil
 		}
 	}
-	return wire.Member{}, fmt.Errorf("%s is no member", r.fleet.Name(node))
+	return wire.Member{}, fmt.Errorf("%s is not a member", r.fleet.Name(node))
 }
 
 // rejoin wipes a stopped node, starts it, waits until it is a voter and removes its old entry.
@@ -66,7 +66,7 @@ func (r *run) rejoin(ctx context.Context, node int, old string) error {
 func (r *run) awaitVoter(ctx context.Context, node int, old string) error {
 	err := stage.Until(ctx, stage.WaitTimeout, func() error {
 		if !r.fleet.Running(node) {
-			return fmt.Errorf("%s does not run: %s", r.fleet.Name(node), r.fleet.LogTail(node))
+			return fmt.Errorf("%s is not running: %s", r.fleet.Name(node), r.fleet.LogTail(node))
 		}
 		m, err := r.memberOf(ctx, node, old)
 		switch {
@@ -108,7 +108,7 @@ func transferLeader(ctx context.Context, r *run, record recordFunc) error {
 			return err
 		}
 		to := r.pickNodes(r.followers(leader), 1)[0]
-		b := record(false, "%s hands over to %s", r.fleet.Name(leader), r.fleet.Name(to))
+		b := record(false, "%s transfers leadership to %s", r.fleet.Name(leader), r.fleet.Name(to))
 		if err := r.fleet.Client.TransferLeadership(ctx, r.fleet.Name(to)); err != nil {
 			b.What += ": " + err.Error()
 			b.Refused = true
@@ -130,7 +130,7 @@ func replaceNode(ctx context.Context, r *run, record recordFunc) error {
 	if err != nil {
 		return &unhealthyError{err}
 	}
-	record(false, "%s loses all and joins anew", m.RaftID)
+	record(false, "%s loses its data and rejoins", m.RaftID)
 	if err := r.fleet.Kill(node); err != nil {
 		return err
 	}
@@ -167,7 +167,7 @@ func removeLeader(ctx context.Context, r *run, record recordFunc) error {
 	if err != nil {
 		return err
 	}
-	record(false, "leader %s is removed and joins anew", r.fleet.Name(leader))
+	record(false, "leader %s is removed and rejoins", r.fleet.Name(leader))
 	if err := r.remove(ctx, leader); err != nil {
 		return err
 	}
@@ -242,7 +242,7 @@ func replaceMachines(ctx context.Context, r *run, record recordFunc) error {
 		}
 		m, err := r.memberOf(ctx, old, "")
 		if err == nil && m.Role == "voter" {
-			err = fmt.Errorf("%s still votes after %s has taken its place", r.fleet.Name(old), r.fleet.Name(next))
+			err = fmt.Errorf("%s still votes after %s has replaced it", r.fleet.Name(old), r.fleet.Name(next))
 		}
 		if err != nil {
 			return &unhealthyError{err}
@@ -278,7 +278,7 @@ func installSnapshot(ctx context.Context, r *run, record recordFunc) error {
 	}
 	words := r.fleet.LogTail(one[0])
 	if !strings.Contains(words[max(0, strings.LastIndex(words, stage.Started)):], snapshotCopied) {
-		b.What += ", but the log reached"
+		b.What += ", but the log was sufficient"
 	}
 	return nil
 }

@@ -11,10 +11,10 @@ import (
 func networkFaults() []fault {
 	all := []fault{
 		{name: "partition-minority", summary: "a minority cut off from the rest, both ways, for 2 to 6 s", inject: partitionMinority},
-		{name: "partition-leader", summary: "the leader alone, both ways, for 2 to 6 s", inject: partitionLeader},
-		{name: "partition-one-way", summary: "what the leader sends, or what it is sent, is dropped for 2 to 6 s", inject: partitionOneWay},
-		{name: "partition-bridge", summary: "two halves that only one node sees both of, for 2 to 6 s", inject: partitionBridge},
-		{name: "partition-flap", summary: "pairs of nodes cut and joined every 0.1 to 0.8 s", inject: partitionFlap},
+		{name: "partition-leader", summary: "the leader cut off from the rest, both ways, for 2 to 6 s", inject: partitionLeader},
+		{name: "partition-one-way", summary: "the leader's outgoing or incoming packets are dropped for 2 to 6 s", inject: partitionOneWay},
+		{name: "partition-bridge", summary: "two partitions with one node that reaches both, for 2 to 6 s", inject: partitionBridge},
+		{name: "partition-flap", summary: "pairs of nodes disconnected and reconnected every 0.1 to 0.8 s", inject: partitionFlap},
 		{name: "loss", summary: "2 to 8 percent of all packets between nodes lost for 3 to 6 s", inject: packetLoss},
 	}
 	for i := range all {
@@ -65,7 +65,7 @@ func others(all, except []int) []int {
 
 func partitionMinority(ctx context.Context, r *run, record recordFunc) error {
 	minority := r.pickNodes(r.fleet.Members(), 1+r.rng.IntN((len(r.fleet.Members())-1)/2))
-	record(false, "%v apart from the rest", r.names(minority))
+	record(false, "%v partitioned from the rest", r.names(minority))
 	return r.partitionFor(ctx, minority, others(r.fleet.Members(), minority))
 }
 
@@ -74,7 +74,7 @@ func partitionLeader(ctx context.Context, r *run, record recordFunc) error {
 	if err != nil {
 		return err
 	}
-	record(false, "leader %s apart from the rest", r.fleet.Name(leader))
+	record(false, "leader %s partitioned from the rest", r.fleet.Name(leader))
 	return r.partitionFor(ctx, []int{leader}, r.followers(leader))
 }
 
@@ -85,9 +85,9 @@ func partitionOneWay(ctx context.Context, r *run, record recordFunc) error {
 	}
 	dropInbound := r.rng.IntN(2) == 0
 	if dropInbound {
-		record(false, "leader %s hears nobody", r.fleet.Name(leader))
+		record(false, "leader %s receives no packets", r.fleet.Name(leader))
 	} else {
-		record(false, "nobody hears leader %s", r.fleet.Name(leader))
+		record(false, "packets from leader %s are dropped", r.fleet.Name(leader))
 	}
 	for _, n := range r.followers(leader) {
 		from, to := leader, n
@@ -111,7 +111,7 @@ func partitionBridge(ctx context.Context, r *run, record recordFunc) error {
 }
 
 func partitionFlap(ctx context.Context, r *run, record recordFunc) error {
-	record(false, "pairs cut and joined")
+	record(false, "pairs disconnected and reconnected")
 	for range 6 + r.rng.IntN(7) {
 		pair := r.pickNodes(r.fleet.Members(), 2)
 		cut := r.fleet.Cut(pair[0], pair[1])

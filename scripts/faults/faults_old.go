@@ -12,7 +12,7 @@ import (
 func oldFaults() []fault {
 	return []fault{{
 		name:    "old-directory",
-		summary: "the directories of as many nodes as the leader needs are put back from copies; the leader is down, the rest has been behind",
+		summary: "the directories of as many nodes as the leader needs are restored from old copies, while the leader is down and the other nodes lag",
 		needs:   stage.Network, bounds: bounds{writeGap: restartBounds.writeGap, catchUp: rebuildBounds.catchUp}, inject: restoreOldCopies,
 	}}
 }
@@ -47,7 +47,7 @@ func restoreOldCopies(ctx context.Context, r *run, record recordFunc) error {
 	if behind = others(r.followers(leader), old); len(behind) != (len(r.fleet.Members())-1)/2 {
 		return nil // a copied node now leads, so the scenario does not apply
 	}
-	record(true, "%v behind, leader %s down, %v are put back", r.names(behind), r.fleet.Name(leader), servers)
+	record(true, "%v behind, leader %s down, %v restored from old copies", r.names(behind), r.fleet.Name(leader), servers)
 	if err := r.partition(behind, others(r.fleet.Members(), behind)); err != nil {
 		return err
 	}

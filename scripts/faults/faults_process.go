@@ -138,7 +138,7 @@ func (r *run) restart(ctx context.Context, node int) error {
 	err := r.fleet.Stop(stopCtx, node)
 	cancel()
 	if bad := new(stage.ExitError); errors.As(err, &bad) {
-		r.addFinding("node does not stop in good order", "%v", bad)
+		r.addFinding("node does not shut down cleanly", "%v", bad)
 	} else if err != nil {
 		return err
 	}

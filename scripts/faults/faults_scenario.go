@@ -27,13 +27,13 @@ func scenarioFaults() []fault {
 			inject: func(ctx context.Context, r *run, record recordFunc) error {
 				return r.corruptStopped(ctx, record, isLog, flipCommands)
 			}},
-		{name: "forget-tail", summary: "as forget-log, where a node loses the last entries only", needs: stage.Network,
+		{name: "forget-tail", summary: "like forget-log, but the node loses only its last entries", needs: stage.Network,
 			bounds: bounds{writeGap: restartBounds.writeGap, catchUp: rebuildBounds.catchUp}, corrupts: true, inject: forgetTail},
-		{name: "restart-snapshot", summary: "kill-all, where all start from snapshots, as the log is short", bounds: restartBounds,
+		{name: "restart-snapshot", summary: "like kill-all, but the log is short, so all nodes start from snapshots", bounds: restartBounds,
 			flag: "snapshot-threshold", args: []string{"--snapshot-threshold", "50"}, inject: killAll},
-		{name: "hung-then-swap", summary: "the leader's disk hangs, it is killed, and goes on with a follower that was away", needs: stage.Disk,
+		{name: "hung-then-swap", summary: "the leader's disk hangs, it is killed, and it continues with a follower that was partitioned", needs: stage.Disk,
 			partitions: true, bounds: restartBounds, inject: hungThenSwap},
-		{name: "late-answers", summary: "followers' answers reach a leader 250 ms late while another one is elected; it is asked for reads", needs: stage.Wires, clientFactor: 12, inject: lateResponses},
+		{name: "late-answers", summary: "followers' responses reach a leader 250 ms late while another is elected; the old leader receives reads", needs: stage.Wires, clientFactor: 12, inject: lateResponses},
 	}
 }
 
@@ -73,7 +73,7 @@ func flipCommands(r *run, path string) (corruption, error) {
 			return corruption{}, errors.Join(err, f.Close())
 		}
 	}
-	return corruption{what: fmt.Sprintf("%d of %d consumers exchanged in", len(flipped), len(at))}, f.Close()
+	return corruption{what: fmt.Sprintf("%d of %d consumers changed in", len(flipped), len(at))}, f.Close()
 }
 
 // forgetTail is loseAcknowledgedState for only the entries written while another node was partitioned.
@@ -133,7 +133,7 @@ func hungThenSwap(ctx context.Context, r *run, record recordFunc) error {
 		return err
 	}
 	behind := r.pickNodes(r.followers(leader), (len(r.fleet.Members())-1)/2)
-	record(true, "disk of leader %s hangs, %v behind; both go on without the rest", r.fleet.Name(leader), r.names(behind))
+	record(true, "disk of leader %s hangs, %v behind; both continue without the rest", r.fleet.Name(leader), r.names(behind))
 	if err := r.partition(behind, others(r.fleet.Members(), behind)); err != nil {
 		return err
 	}
@@ -180,7 +180,7 @@ const (
 // receives acknowledgements sent before the new one was elected. A read that accepted those as
 // confirmation would miss writes that the new leader has acknowledged.
 func lateResponses(ctx context.Context, r *run, record recordFunc) error {
-	b := record(false, "answers reach leaders that hand over %v late", responseDelay)
+	b := record(false, "responses delayed by %v during leadership transfers", responseDelay)
 	for range lateRounds {
 		leader, err := r.fleet.Leader(ctx)
 		if err != nil {

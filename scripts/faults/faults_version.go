@@ -13,9 +13,9 @@ import (
 
 func versionFaults() []fault {
 	return []fault{
-		{name: "mixed-versions", summary: "leaders killed or replaced, while a part of the nodes stays at the previous program",
+		{name: "mixed-versions", summary: "leaders killed or replaced, while some nodes run the previous program",
 			args: checkpointArgs, older: someOlder, inject: mixedVersions},
-		{name: rollingUpgradeName, summary: "every node in turn from the previous program to this one, back, and to this one for good; each leads for a while",
+		{name: rollingUpgradeName, summary: "every node in turn from the previous program to this one, back, and finally to this one; each leads for a while",
 			args: checkpointArgs, older: func(r *run) []int { return r.fleet.Members() }, once: true, inject: rollingUpgrade},
 	}
 }
@@ -85,7 +85,7 @@ func rollingUpgrade(ctx context.Context, r *run, record recordFunc) error {
 	}{
 		{to: "this program"},
 		{to: "the previous one", older: true},
-		{to: "this one for good", finalUpgrade: true},
+		{to: "this one, finally", finalUpgrade: true},
 	} {
 		b := record(false, "%v to %s", r.names(order), round.to)
 		r.finalUpgrade = round.finalUpgrade
@@ -158,7 +158,7 @@ func (r *run) leadWriting(ctx context.Context, node int) error {
 		})
 		after, err := r.fleet.Status(ctx, node)
 		if err == nil && (after.State != "leader" || after.Term != before.Term) {
-			err = fmt.Errorf("%s does not lead any more", r.fleet.Name(node))
+			err = fmt.Errorf("%s is no longer the leader", r.fleet.Name(node))
 		}
 		return errors.Join(written, err)
 	})
@@ -194,7 +194,7 @@ func mixedVersions(ctx context.Context, r *run, record recordFunc) error {
 		followers = others
 	}
 	to := r.pickNodes(followers, 1)[0]
-	b := record(false, "%s (%s program) hands over to %s (%s)", r.fleet.Name(leader), r.version(leader), r.fleet.Name(to), r.version(to))
+	b := record(false, "%s (%s program) transfers leadership to %s (%s)", r.fleet.Name(leader), r.version(leader), r.fleet.Name(to), r.version(to))
 	if err := r.fleet.Client.TransferLeadership(ctx, r.fleet.Name(to)); err != nil {
 		b.What += ": " + err.Error()
 		b.Refused = true

@@ -24,8 +24,8 @@ const (
 
 func wireFaults() []fault {
 	all := []fault{
-		{name: "delay", summary: "every packet between nodes delayed by 10 to 200 ms, up to half of it more or less, for 3 to 6 s", clientFactor: 4, inject: delayPackets},
-		{name: "reorder", summary: "5 to 30 percent of packets held back, 1 to 5 percent doubled, for 3 to 6 s", inject: reorderPackets},
+		{name: "delay", summary: "every packet between nodes delayed by 10 to 200 ms with up to 50% jitter, for 3 to 6 s", clientFactor: 4, inject: delayPackets},
+		{name: "reorder", summary: "5 to 30 percent of packets held back, 1 to 5 percent duplicated, for 3 to 6 s", inject: reorderPackets},
 		{name: "slow-receiver", summary: "a follower behind a link of 256 kbit/s to 2 Mbit/s gets a snapshot", flag: "snapshot-threshold",
 			args: []string{"--snapshot-threshold", fmt.Sprint(slowThreshold)}, inject: slowReceiver},
 	}
@@ -55,7 +55,7 @@ func delayPackets(ctx context.Context, r *run, record recordFunc) error {
 	w.Jitter = r.randomDuration(0, w.Delay/2)
 	// A leader steps down if no majority responds within its lease.
 	losesLeader := 2*(w.Delay+w.Jitter) >= cluster.DefaultTiming().Lease
-	b := record(losesLeader, "packets delayed by %v, more or less by %v", w.Delay.Round(time.Millisecond), w.Jitter.Round(time.Millisecond))
+	b := record(losesLeader, "packets delayed by %v with %v of jitter", w.Delay.Round(time.Millisecond), w.Jitter.Round(time.Millisecond))
 	return r.shapeFor(ctx, b, w, 3*time.Second, 6*time.Second)
 }
 
@@ -64,7 +64,7 @@ func reorderPackets(ctx context.Context, r *run, record recordFunc) error {
 		Delay: r.randomDuration(0, 3*time.Millisecond), HoldBack: r.randomDuration(5*time.Millisecond, 30*time.Millisecond),
 		Reorder: 5 + r.rng.IntN(26), Duplicate: 1 + r.rng.IntN(5),
 	}
-	b := record(false, "%d%% of packets held back by up to %v, %d%% doubled", w.Reorder, w.HoldBack.Round(time.Millisecond), w.Duplicate)
+	b := record(false, "%d%% of packets held back by up to %v, %d%% duplicated", w.Reorder, w.HoldBack.Round(time.Millisecond), w.Duplicate)
 	return r.shapeFor(ctx, b, w, 3*time.Second, 6*time.Second)
 }
 
@@ -98,7 +98,7 @@ func slowReceiver(ctx context.Context, r *run, record recordFunc) error {
 	}
 	one := r.pickNodes(r.followers(leader), 1)[0]
 	w := stage.Wire{Nodes: []int{one}, Rate: 256_000 + r.rng.IntN(1_744_001), Queue: 16_000 + r.rng.IntN(48_001), Seed: r.rng.Uint64()}
-	b := record(false, "%s behind %d kbit/s, %d kB may wait", r.fleet.Name(one), w.Rate/1000, w.Queue/1000)
+	b := record(false, "%s behind %d kbit/s, with a buffer of %d kB", r.fleet.Name(one), w.Rate/1000, w.Queue/1000)
 	if err := r.fleet.Kill(one); err != nil {
 		return err
 	}
@@ -123,7 +123,7 @@ func slowReceiver(ctx context.Context, r *run, record recordFunc) error {
 		return err
 	}
 	if !started {
-		b.What += ", no snapshot began"
+		b.What += ", no snapshot transfer started"
 	}
 	return errors.Join(r.sleepBetween(ctx, 4*time.Second, 8*time.Second), r.stopShaping(b))
 }
@@ -137,7 +137,7 @@ func (r *run) awaitSnapshot(ctx context.Context, node int, before []string) (boo
 			return err
 		}
 		if !slices.ContainsFunc(current, func(name string) bool { return !slices.Contains(before, name) }) {
-			return errors.New("no snapshot began")
+			return errors.New("no snapshot transfer started")
 		}
 		return nil
 	})

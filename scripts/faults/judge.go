@@ -32,7 +32,7 @@ func (r *run) finalReads(ctx context.Context) error {
 			load.Record(reqCtx, r.fleet.Client, r.rec, o)
 			cancel()
 			if o.Outcome != check.OK {
-				return fmt.Errorf("%s does not answer a last read", r.fleet.Name(n))
+				return fmt.Errorf("%s does not respond to the final read", r.fleet.Name(n))
 			}
 		}
 	}
@@ -67,7 +67,7 @@ func (r *run) judge(ctx context.Context) (*report, error) {
 		}{
 			{"cluster does not settle", func(ctx context.Context) error { return r.fleet.WaitHealthy(ctx, stage.WaitTimeout) }},
 			{"waiter starves", r.serveWaiters},
-			{"node does not answer", r.finalReads},
+			{"node does not respond", r.finalReads},
 			{"nodes differ", r.digests},
 			{"watcher falls behind", r.awaitWatchers},
 			{"directory can't be read", func(ctx context.Context) error { return r.directories(ctx, p) }},
@@ -97,7 +97,7 @@ func (r *run) judge(ctx context.Context) (*report, error) {
 	}
 	p.ListedAgain = len(spans) - watchersPerRun
 	for _, s := range r.rec.Unexpected() {
-		p.addFinding("strange answer", s)
+		p.addFinding("unexpected response", s)
 	}
 	p.Internal = r.rec.Internal()
 	p.NotApplied = r.rec.NotApplied()

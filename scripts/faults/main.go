@@ -101,38 +101,38 @@ func parse(args []string, out io.Writer) (options, error) {
 		fmt.Fprint(out, usage)
 		flags.PrintDefaults()
 	}
-	flags.IntVar(&o.runs, "runs", 10, "`how many` runs")
-	flags.IntVar(&o.jobs, "jobs", 1, "`how many` runs at a time; each takes about half a CPU")
-	flags.DurationVar(&o.timeLimit, "for", 0, "begin no run after this `time`; -runs then has no default")
-	flags.Func("seed", "`seed` of the first run; later runs count up from it (default fresh: a random one)", func(s string) (err error) {
+	flags.IntVar(&o.runs, "runs", 10, "`number` of runs")
+	flags.IntVar(&o.jobs, "jobs", 1, "`number` of concurrent runs; each takes about half a CPU")
+	flags.DurationVar(&o.timeLimit, "for", 0, "start no run after this `time`; -runs then has no default")
+	flags.Func("seed", "`seed` of the first run; later runs count up from it (default fresh: random)", func(s string) (err error) {
 		if o.seed = 0; s != "fresh" {
 			o.seed, err = strconv.ParseUint(s, 10, 63)
 		}
 		return err
 	})
-	summing := flags.Bool("sum", false, "make no runs: print the statistics of those in the files that follow, which -o json has printed")
+	summing := flags.Bool("sum", false, "run nothing; print the statistics of the given files, which hold the output of -o json")
 	flags.StringVar(&nodes, "nodes", "3", "`number` of nodes: 3, 5, or 3,5 in turn")
 	flags.StringVar(&chosen, "faults", "all", "`names` of faults, comma-separated, or all that can be injected here; a run takes one, in turn")
 	flags.BoolVar(&o.mix, "mix", false, "each run injects all of the faults, in an order drawn from its seed")
 	flags.DurationVar(&o.duration, "duration", 30*time.Second, "`time` that the clients work in each run")
 	flags.IntVar(&o.clients, "clients", 14, "`number` of clients")
 	flags.IntVar(&o.rate, "rate", 400, "`operations` a second, of all clients together")
-	flags.DurationVar(&o.checkTimeout, "check-timeout", time.Minute, "`time` for the check of one history; over it the run is undecided")
-	flags.StringVar(&o.treenode, "treenode", "", "the `program` (default: it is built)")
-	flags.StringVar(&o.failpoints, "treenode-failpoints", "", "the same `program`, built with -tags failpoints (default: it is built where a fault needs it)")
-	flags.StringVar(&o.out, "out", "../../dist/faults", "`directory` for what is kept")
-	flags.BoolVar(&o.keep, "keep", false, "keep everything of runs that passed, too")
-	flags.BoolVar(&o.loopback, "loopback", false, "plain processes on loopback, even where network namespaces would be possible")
-	flags.StringVar(&o.previous, "previous", "", "an earlier `version`, for faults that mix both: a program or a git ref; the newest tag where none is named")
+	flags.DurationVar(&o.checkTimeout, "check-timeout", time.Minute, "`time` limit for checking one history; a run that exceeds it is undecided")
+	flags.StringVar(&o.treenode, "treenode", "", "the `program` (default: built from source)")
+	flags.StringVar(&o.failpoints, "treenode-failpoints", "", "the same `program`, built with -tags failpoints (default: built if a fault needs it)")
+	flags.StringVar(&o.out, "out", "../../dist/faults", "`directory` for logs and reports")
+	flags.BoolVar(&o.keep, "keep", false, "also keep the files of runs that passed")
+	flags.BoolVar(&o.loopback, "loopback", false, "use plain processes on loopback, even if network namespaces are available")
+	flags.StringVar(&o.previous, "previous", "", "an earlier `version`, for faults that mix both: a program or a git ref; the newest tag if none is given")
 	flags.IntVar(&o.entryLevel, "entry-level", 2, "newest `level` of log entries that the earlier version reads (its treenode version)")
 	flags.StringVar(&o.repository, "repository", "../..", "the project's `directory`, to build the program")
 	flags.BoolVar(&o.list, "list", false, "list the faults, and whether they can be injected here")
-	flags.StringVar(&o.output, "o", "text", "`form` of what is printed: text, json (one object per run, then the statistics) or markdown (the table)")
+	flags.StringVar(&o.output, "o", "text", "output `format`: text, json (one object per run, then the statistics) or markdown (the table)")
 	if err := flags.Parse(withTag(args)); err != nil {
 		return o, err
 	}
 	if o.sum = flags.Args(); *summing && len(o.sum) == 0 {
-		return o, fmt.Errorf("sum: no file is named: %w", errUsage)
+		return o, fmt.Errorf("sum: no file is given: %w", errUsage)
 	} else if !*summing && len(o.sum) > 0 {
 		return o, fmt.Errorf("unexpected argument %q: %w", flags.Arg(0), errUsage)
 	}
@@ -235,7 +235,7 @@ func runMain(args []string, out, errs io.Writer) int {
 		return code
 	}
 	if o.mix && needsBothBuilds(chosen) {
-		fmt.Fprintln(errs, "faults: -mix takes faults inside of the program or faults of versions, not both: name those you want")
+		fmt.Fprintln(errs, "faults: -mix cannot combine failpoint faults and version faults: list the faults to use")
 		return exitUsage
 	}
 	c := &campaign{options: o, chosen: chosen, out: out, errs: errs, execute: execute}

@@ -168,21 +168,21 @@ func (p plan) reproCommand() string {
 func (p *report) text(to io.Writer) error {
 	out := &strings.Builder{}
 	fmt.Fprintf(out, "%s  seed %d, %d nodes, %s\n", p.Outcome, p.Plan.Seed, p.Plan.Nodes, strings.Join(p.Plan.Faults, ","))
-	fmt.Fprintf(out, "  %d operations checked in %v, %d open for ever, %d not applied; a second: %.0f before, %.0f during, %.0f after\n",
+	fmt.Fprintf(out, "  %d operations checked in %v, %d with unknown outcome, %d not applied; per second: %.0f before, %.0f during, %.0f after\n",
 		p.History.Operations, seconds(p.History.Took), p.History.Unknown, p.NotApplied, p.RateBefore, p.RateDuring, p.RateAfter)
-	fmt.Fprintf(out, "  %d watchers were told of %d changes, and %d times to list again\n", watchersPerRun, p.Reported, p.ListedAgain)
+	fmt.Fprintf(out, "  %d watchers received %d changes, and had to list again %d times\n", watchersPerRun, p.Reported, p.ListedAgain)
 	if p.Served+p.Limited > 0 {
 		fmt.Fprintf(out, "  the queue served %d claims, and a project's limit rejected %d\n", p.Served, p.Limited)
 	}
 	for _, b := range p.Bands {
-		fmt.Fprintf(out, "  %6.2fs %-18s %-40s %5.2fs long, no write for %5.2fs, well %5.2fs after\n", float64(b.Begin)/1e9, b.Fault, b.What,
+		fmt.Fprintf(out, "  %6.2fs %-18s %-40s %5.2fs long, no write for %5.2fs, recovered %5.2fs after\n", float64(b.Begin)/1e9, b.Fault, b.What,
 			float64(b.Healed-b.Begin)/1e9, b.Gap.Seconds(), b.catchUpTime().Seconds())
 	}
 	for _, s := range p.Internal {
 		fmt.Fprintf(out, "  internal: %s\n", s)
 	}
 	for _, s := range p.Unread {
-		fmt.Fprintf(out, "  not read again: %s\n", s)
+		fmt.Fprintf(out, "  corruption never read: %s\n", s)
 	}
 	for _, s := range p.Reasons {
 		fmt.Fprintf(out, "  invalid: %s\n", s)
@@ -191,7 +191,7 @@ func (p *report) text(to io.Writer) error {
 		fmt.Fprintf(out, "  BROKEN: %s: %s\n", f.Rule, strings.ReplaceAll(f.Text, "\n", "\n    "))
 	}
 	if p.Outcome != passed {
-		fmt.Fprintf(out, "  again: %s\n  kept: %s\n", p.Plan.reproCommand(), p.Plan.dir)
+		fmt.Fprintf(out, "  reproduce: %s\n  artifacts: %s\n", p.Plan.reproCommand(), p.Plan.dir)
 	}
 	_, err := io.WriteString(to, out.String())
 	return err

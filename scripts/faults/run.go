@@ -161,7 +161,7 @@ func execute(ctx context.Context, p plan) (_ *report, err error) {
 	for _, name := range p.Faults {
 		if f := faultNamed(name); f.needs != "" {
 			if err := opened.Can(f.needs); err != nil {
-				return nil, fmt.Errorf("%s is refused: %w", name, err)
+				return nil, fmt.Errorf("%s cannot run: %w", name, err)
 			}
 		}
 	}

@@ -130,7 +130,9 @@ var errNoWrite = errors.New("no write was acknowledged")
 // unhealthyError reports that the cluster did not recover from a healed fault.
 type unhealthyError struct{ err error }
 
-func (e *unhealthyError) Error() string { return "the cluster does not become well: " + e.err.Error() }
+func (e *unhealthyError) Error() string {
+	return "the cluster does not become healthy: " + e.err.Error()
+}
 func (e *unhealthyError) Unwrap() error { return e.err }
 
 // sleepBetween sleeps for a random time drawn from the seed.

@@ -190,7 +190,7 @@ func (s *statistics) judge(f *faultStatistics, limit bounds) {
 		actual, limit time.Duration
 	}{{"p50", f.WriteGap.P50, limit.p50}, {"p99", f.WriteGap.P99, limit.p99}} {
 		if c.limit > 0 && c.actual > c.limit {
-			s.Broken = append(s.Broken, fmt.Sprintf("%s: %s of %d times without a write is %v, %v is promised",
+			s.Broken = append(s.Broken, fmt.Sprintf("%s: %s of %d write gaps is %v, the bound is %v",
 				f.Fault, c.name, f.WriteGap.Count, seconds(c.actual), c.limit))
 		}
 	}

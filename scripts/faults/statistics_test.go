@@ -51,11 +51,11 @@ func TestStatistics(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, want := range []string{
-		"kill-all            3       1       1          0        1         5          30        0.70 s  0.90 s  0.90 s     3    1.40 s  1.80 s",
+		"kill-all            3       1       1          0        1         5          30        0.70 s  0.90 s  0.90 s     3       1.40 s  1.80 s",
 		"mix                 1",
 		"transfer-leader     1       1       0          0        0         2          10        0.02 s",
 		"all                 5       3       1          0        1         7          50",
-		"kill-all: 1 of 5 not measured", "kill-all: 1 of 5 did not recover", "transfer-leader: 1 of 2 refused",
+		"kill-all: 1 of 5 not measured", "kill-all: 1 of 5 did not recover", "transfer-leader: 1 of 2 rejected",
 		"invalid: seed 5, 3 nodes, kill-all: the driver was late", "FAILED: seed 6, 3 nodes, kill-all: cluster does not recover",
 	} {
 		if !strings.Contains(table.String(), want) {

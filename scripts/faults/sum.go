@@ -36,7 +36,7 @@ func readRuns(files []string) ([]*report, error) {
 		for _, p := range of {
 			key := runKey{p.Plan.Seed, p.Done}
 			if seen[key] {
-				return nil, fmt.Errorf("%s: the run of seed %d is there twice", name, p.Plan.Seed)
+				return nil, fmt.Errorf("%s: the run with seed %d appears twice", name, p.Plan.Seed)
 			}
 			seen[key] = true
 			runs = append(runs, p)
@@ -45,7 +45,7 @@ func readRuns(files []string) ([]*report, error) {
 	return runs, nil
 }
 
-var errNoRuns = errors.New("there are no runs in it: it is to be what -o json prints")
+var errNoRuns = errors.New("the file has no runs: it must hold the output of -o json")
 
 func readRunsFrom(in io.Reader) ([]*report, error) {
 	var runs []*report

@@ -11,7 +11,7 @@ import (
 // header names the columns of the table.
 var header = []string{
 	"fault", "runs", passed, failed, undecided, invalid, "injected", "operations",
-	"no write p50", "p99", "max", "seed", "well p50", "max",
+	"no write p50", "p99", "max", "seed", "healthy p50", "max",
 }
 
 func (f *faultStatistics) cells() []string {
@@ -44,7 +44,7 @@ func (s *statistics) notes() []string {
 			n    int
 			text string
 		}{
-			{f.Refused, "refused by the cluster, not measured"},
+			{f.Refused, "rejected by the cluster, not measured"},
 			{f.Disturbed, "not measured, the machine was too busy"},
 			{f.Never, "did not recover"},
 		} {

@@ -13,13 +13,13 @@ type Rule string
 // The rules that a history can violate.
 const (
 	RuleLost           Rule = "acknowledged change lost"
-	RuleTwice          Rule = "change done twice or by nobody"
-	RuleStale          Rule = "stale linearizable answer"
-	RuleSession        Rule = "session read older than asked for"
+	RuleTwice          Rule = "change applied twice or never requested"
+	RuleStale          Rule = "stale linearizable read"
+	RuleSession        Rule = "session read older than requested"
 	RuleIndex          Rule = "index and revision contradict each other"
 	RuleCapacity       Rule = "over capacity"
-	RuleHalf           Rule = "half a transaction"
-	RuleRefusal        Rule = "unforeseen refusal"
+	RuleHalf           Rule = "partial transaction"
+	RuleRefusal        Rule = "unexpected rejection"
 	RuleLinearizable   Rule = "not linearizable"
 	maxFindingsPerRule      = 3
 )
@@ -88,7 +88,7 @@ func (c *checker) dropEarlierReads(h *History) *History {
 				c.addFinding(RuleStale, "a linearizable read shows revision %d, and the history began at %d:\n  %s", o.Revision, h.Initial.Revision, o)
 			}
 			if o.Level == Session && o.Index < o.MinIndex {
-				c.addFinding(RuleSession, "index %d was asked for:\n  %s", o.MinIndex, o)
+				c.addFinding(RuleSession, "index %d was requested:\n  %s", o.MinIndex, o)
 			}
 			continue
 		}

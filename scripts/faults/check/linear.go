@@ -74,7 +74,7 @@ func linearizable(h *History, w *owners, timeout time.Duration) (porcupine.Check
 	case found != nil:
 		result := porcupine.CheckOperationsTimeout(modelOf(h, w, found), operationsOf(h, w), timeout)
 		if result == porcupine.Illegal {
-			return result, "porcupine refuses the order that was found"
+			return result, "porcupine rejects the order that was found"
 		}
 		return result, ""
 	case why == "":
@@ -83,9 +83,9 @@ func linearizable(h *History, w *owners, timeout time.Duration) (porcupine.Check
 	// The absence of a witness is already proof. Run porcupine briefly as a cross-check: if it finds an
 	// order, the search has a bug.
 	if porcupine.CheckOperationsTimeout(modelOf(h, w, nil), operationsOf(h, w), min(timeout, secondOpinionTimeout)) == porcupine.Ok {
-		return porcupine.Illegal, "porcupine finds an order, but the search for one came to this: " + why
+		return porcupine.Illegal, "porcupine finds an order, but the search reported: " + why
 	}
-	return porcupine.Illegal, "no order explains the history. The best gets as far as " + why
+	return porcupine.Illegal, "no order explains the history. The longest one reaches " + why
 }
 
 // operationsOf converts the history for porcupine.

@@ -9,7 +9,7 @@ import (
 // can be attributed to an operation.
 func (c *checker) checkRevisions() {
 	for _, pair := range c.owners.duplicates {
-		c.addFinding(RuleLost, "two acknowledged changes have one revision:\n  %s\n  %s", pair[0], pair[1])
+		c.addFinding(RuleLost, "two acknowledged changes have the same revision:\n  %s\n  %s", pair[0], pair[1])
 	}
 	unknown := 0
 	for _, o := range c.h.Ops {
@@ -62,7 +62,7 @@ func (c *checker) checkRealTime() {
 func (c *checker) checkSessions() {
 	for _, o := range c.h.Ops {
 		if o.Level == Session && o.Outcome == OK && o.Index < o.MinIndex {
-			c.addFinding(RuleSession, "index %d was asked for:\n  %s", o.MinIndex, o)
+			c.addFinding(RuleSession, "index %d was requested:\n  %s", o.MinIndex, o)
 		}
 	}
 }

@@ -6,7 +6,7 @@ import (
 )
 
 // RuleWatch requires that watchers receive each change once and in order.
-const RuleWatch Rule = "a watcher was told something else"
+const RuleWatch Rule = "watch events differ"
 
 // Position is a change's position in the log.
 type Position struct {
@@ -33,7 +33,7 @@ func WatchFindings(ops []*Op, spans []Span) []Finding {
 	for _, s := range spans {
 		for i, p := range s.Changes {
 			if p.Index <= s.From || p.Index > s.To || i > 0 && s.Changes[i-1].compare(p) >= 0 {
-				c.addFinding(RuleWatch, "watcher %d, from index %d to %d: change %v came again or out of order", s.Watcher, s.From, s.To, p)
+				c.addFinding(RuleWatch, "watcher %d, from index %d to %d: change %v was duplicated or out of order", s.Watcher, s.From, s.To, p)
 			}
 		}
 		all = append(all, s.Changes...)
@@ -56,12 +56,12 @@ func WatchFindings(ops []*Op, spans []Span) []Finding {
 				continue
 			}
 			if _, found := slices.BinarySearchFunc(s.Changes, p, Position.compare); !found {
-				c.addFinding(RuleWatch, "watcher %d, from index %d to %d: was not told of %v, others were", s.Watcher, s.From, s.To, p)
+				c.addFinding(RuleWatch, "watcher %d, from index %d to %d: did not receive %v, but other watchers did", s.Watcher, s.From, s.To, p)
 			}
 		}
 		for index, n := range written {
 			if s.From < index && index <= s.To && received[index] < n {
-				c.addFinding(RuleWatch, "watcher %d, from index %d to %d: was told of %d changes at index %d, %d were acknowledged", s.Watcher, s.From, s.To, received[index], index, n)
+				c.addFinding(RuleWatch, "watcher %d, from index %d to %d: received %d changes at index %d, %d were acknowledged", s.Watcher, s.From, s.To, received[index], index, n)
 			}
 		}
 	}

@@ -84,11 +84,11 @@ func (f *witnessSearch) explainFrom(r uint64) bool {
 		}
 		s := f.states[r-f.w.first]
 		if before := s; before.Apply(owner.Kind, &owner.Args) != "" {
-			f.fail(r, "it should have been refused as %s:\n  %s", s.Apply(owner.Kind, &owner.Args), owner)
+			f.fail(r, "it should have been rejected as %s:\n  %s", s.Apply(owner.Kind, &owner.Args), owner)
 			return false
 		}
 		if !s.ApplyIf(owner.Kind, &owner.Args, func(s *State) bool { return s.hasGenerations(owner.Reported) }) {
-			f.fail(r, "other generations were expected than %+v in the answer of\n  %s\nwhich leads to %s", owner.Reported, owner, s.String())
+			f.fail(r, "unexpected generations %+v in the response to\n  %s\nwhich leads to %s", owner.Reported, owner, s.String())
 			return false
 		}
 		if !f.matches(&s) {
@@ -144,7 +144,7 @@ func likelihood(o *Op, at int64) int {
 func (f *witnessSearch) matches(s *State) bool {
 	for _, o := range f.reads[s.Revision] {
 		if !s.Explains(o) {
-			f.fail(s.Revision, "a read shows something else:\n  %s%s", o, difference(s, o))
+			f.fail(s.Revision, "a read differs from the expected state:\n  %s%s", o, difference(s, o))
 			return false
 		}
 	}

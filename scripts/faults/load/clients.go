@@ -76,7 +76,7 @@ func Prepare(ctx context.Context, endpoints []string, withLimit bool) (s check.S
 		}
 	}
 	if _, err := c.Txn(ctx, t); err != nil {
-		return s, 0, fmt.Errorf("make the world: %w", err)
+		return s, 0, fmt.Errorf("create the fixture: %w", err)
 	}
 	if withLimit {
 		if _, err := c.SetLimit(ctx, check.LimitedProject, check.Class, check.ProjectLimit); err != nil {
@@ -85,7 +85,7 @@ func Prepare(ctx context.Context, endpoints []string, withLimit bool) (s check.S
 	}
 	o := &check.Op{Kind: check.ReadProviders, Level: check.Linearizable}
 	if err := send(ctx, c, o); err != nil {
-		return s, 0, fmt.Errorf("read the world: %w", err)
+		return s, 0, fmt.Errorf("read the fixture: %w", err)
 	}
 	s.Revision, s.Providers = o.Revision, *o.Providers
 	return s, o.Index, nil

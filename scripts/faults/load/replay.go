@@ -77,11 +77,11 @@ func replayMismatch(first, replayed *check.Op, err error) string {
 	}
 	switch {
 	case replayed.Outcome != first.Outcome || replayed.Code != first.Code:
-		return "is answered otherwise"
+		return "gets a different response"
 	case replayed.Index != first.Index || replayed.Revision != first.Revision || !slices.Equal(replayed.Reported, first.Reported):
 		return "shows another change"
 	case err == nil && !replayed.Replayed:
-		return "is told as done just now"
+		return "is not marked as replayed"
 	}
 	return ""
 }

@@ -27,13 +27,13 @@ func TestReplayMismatch(t *testing.T) {
 		want  string
 	}{
 		{"the same answer", done, replayed, nil, ""},
-		{"done now", done, fresh, nil, "is told as done just now"},
+		{"done now", done, fresh, nil, "is not marked as replayed"},
 		{"done twice", done, later, nil, "shows another change"},
 		{"another generation", done, changes, nil, "shows another change"},
-		{"refused now", done, check.Op{}, answer("conflict", wire.Rejected), "is answered otherwise"},
-		{"done now, refused first", refused, replayed, nil, "is answered otherwise"},
+		{"refused now", done, check.Op{}, answer("conflict", wire.Rejected), "gets a different response"},
+		{"done now, refused first", refused, replayed, nil, "gets a different response"},
 		{"refused as before", refused, check.Op{}, answer("conflict", wire.Rejected), ""},
-		{"refused for something else", refused, check.Op{}, answer("capacity_exceeded", wire.Rejected), "is answered otherwise"},
+		{"refused for something else", refused, check.Op{}, answer("capacity_exceeded", wire.Rejected), "gets a different response"},
 		{"not known", done, check.Op{}, answer("no_leader", wire.NotApplied), ""},
 		{"no answer", done, check.Op{}, context.DeadlineExceeded, ""},
 	} {

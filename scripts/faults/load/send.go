@@ -130,7 +130,7 @@ func claims(given []check.ConsumerClaim) []wire.ConsumerClaim {
 // Unexpected is the error for a response that contains something no client created.
 type Unexpected struct{ What string }
 
-func (e *Unexpected) Error() string { return "the answer shows " + e.What }
+func (e *Unexpected) Error() string { return "the response shows " + e.What }
 
 func read(ctx context.Context, c *client.Client, o *check.Op) error {
 	switch o.Kind { //nolint:exhaustive // the writes are above
@@ -185,7 +185,7 @@ func recordProviders(o *check.Op, page wire.Providers) error {
 			at.Total, at.Used = int32(i.Total), int32(i.Used) //nolint:gosec // small
 		}
 		if o.Providers[p].Exists {
-			return &Unexpected{"twice the provider " + shown.UUID}
+			return &Unexpected{"a duplicate of provider " + shown.UUID}
 		}
 		o.Providers[p] = at
 	}
