@@ -82,10 +82,10 @@ func (c *campaign) catch(ctx context.Context, m mutation, overlay string) (how s
 			what := fmt.Sprintf("campaign, %s, seed %d: ", fault, seed)
 			switch {
 			case with.passed:
-				tried = append(tried, what+"noticed nothing")
+				tried = append(tried, what+"found nothing")
 				continue
 			case !with.failed:
-				tried = append(tried, what+"says nothing: "+with.text)
+				tried = append(tried, what+"inconclusive: "+with.text)
 				continue
 			}
 			without, err := c.run(ctx, c.unmutated, fault, seed)
@@ -95,7 +95,7 @@ func (c *campaign) catch(ctx context.Context, m mutation, overlay string) (how s
 			if without.passed {
 				return fault + ": " + with.text, seed, tried, nil
 			}
-			tried = append(tried, fmt.Sprintf("%sdoes not count (%s), for without the mutation it did not pass: %s", what, with.text, without.text))
+			tried = append(tried, fmt.Sprintf("%sdoes not count (%s), because it fails without the mutation too: %s", what, with.text, without.text))
 		}
 	}
 	return "", 0, tried, nil

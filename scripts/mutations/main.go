@@ -64,14 +64,14 @@ func parse(args []string, errs io.Writer) (options, error) {
 		fmt.Fprint(errs, usage)
 		flags.PrintDefaults()
 	}
-	flags.BoolVar(&o.list, "list", false, "list the mutations and what should notice them")
+	flags.BoolVar(&o.list, "list", false, "list the mutations and the checks that should catch them")
 	flags.StringVar(&only, "only", "", "`names` of mutations, comma-separated (default: all)")
-	flags.StringVar(&by, "by", "campaign,test", "`what` may notice them, in this order: campaign, test")
-	flags.Uint64Var(&o.seed, "seed", 0, "`seed` of each fault's first campaign run; later runs count up from it (default: a fresh one)")
-	flags.IntVar(&o.runs, "runs", 1, "`how many` campaign runs for each fault of a mutation")
+	flags.StringVar(&by, "by", "campaign,test", "`checks` to try, in this order: campaign, test")
+	flags.Uint64Var(&o.seed, "seed", 0, "`seed` of each fault's first campaign run; later runs count up from it (default: random)")
+	flags.IntVar(&o.runs, "runs", 1, "`number` of campaign runs for each fault of a mutation")
 	flags.IntVar(&o.nodes, "nodes", 3, "`number` of nodes in the campaign: 3 or 5")
 	flags.DurationVar(&o.duration, "duration", 20*time.Second, "`time` that the clients work in each campaign run")
-	flags.StringVar(&o.output, "o", "text", "`form` of the report: text or json")
+	flags.StringVar(&o.output, "o", "text", "`format` of the report: text or json")
 	if err := flags.Parse(args); err != nil {
 		return o, err
 	}
@@ -193,9 +193,9 @@ func (c *campaign) try(ctx context.Context, m mutation, overlay string) (result,
 			r.Tried = append(r.Tried, tried...)
 			how, r.Seed = found, seed
 		case by == byCampaign:
-			r.Tried = append(r.Tried, "campaign: can't see it: "+m.whyNoFaults)
+			r.Tried = append(r.Tried, "campaign: cannot detect it: "+m.whyNoFaults)
 		case m.test.name == "":
-			r.Tried = append(r.Tried, "test: none looks for it")
+			r.Tried = append(r.Tried, "test: none covers it")
 		default:
 			found, err := m.test.catch(ctx, c.root, overlay, c.dir)
 			if err != nil {

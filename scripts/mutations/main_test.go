@@ -123,7 +123,7 @@ func TestReport(t *testing.T) {
 		}
 	}
 	if all[0].unexpectedMiss() || !all[1].unexpectedMiss() || all[2].unexpectedMiss() {
-		t.Error("only b should have been noticed and was not")
+		t.Error("only b is an unexpected miss")
 	}
 }
 

@@ -39,7 +39,7 @@ type staleEditError struct {
 }
 
 func (e *staleEditError) Error() string {
-	return fmt.Sprintf("the mutation %s no longer fits: its text occurs %d times in %s, it has to once", e.mutation, e.found, e.file)
+	return fmt.Sprintf("the mutation %s no longer applies: its text occurs %d times in %s, want once", e.mutation, e.found, e.file)
 }
 
 // apply makes the edit in a file's content. The error is a *fitError.

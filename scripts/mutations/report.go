@@ -90,7 +90,7 @@ func writeList(out io.Writer, chosen []mutation) {
 		if len(m.faults) > 0 {
 			fmt.Fprintf(out, "  campaign: %s\n", strings.Join(m.faults, ", "))
 		} else {
-			fmt.Fprintf(out, "  campaign: can't see it: %s\n", m.whyNoFaults)
+			fmt.Fprintf(out, "  campaign: cannot detect it: %s\n", m.whyNoFaults)
 		}
 		if m.test.name != "" {
 			fmt.Fprintf(out, "  test:     %s\n", m.test)

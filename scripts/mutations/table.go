@@ -5,7 +5,7 @@ func mutations() []mutation {
 	return append([]mutation{
 		{
 			name: "heartbeat-fast-path",
-			bug:  "a heartbeat raises the term beside Raft's loop, where a deposed leader still appends",
+			bug:  "a heartbeat raises the term outside Raft's main loop, while a deposed leader still appends",
 			edits: []edit{{
 				file: "cluster/raftfix/transport.go",
 				old:  "func (Transport) SetHeartbeatHandler(func(raft.RPC)) {}",
@@ -16,7 +16,7 @@ func mutations() []mutation {
 		},
 		{
 			name: "verify-leader",
-			bug:  "a linearizable read asks Raft's VerifyLeader alone, which counts answers from before the read",
+			bug:  "a linearizable read relies only on Raft's VerifyLeader, which counts responses from before the read",
 			edits: []edit{
 				{
 					file: "cluster/quorum/quorum.go",
@@ -35,7 +35,7 @@ func mutations() []mutation {
 		},
 		{
 			name: "leader-not-on-disk",
-			bug:  "a follower's answer counts before the leader's own disk has the entry",
+			bug:  "a follower's response counts before the leader's own disk has the entry",
 			edits: []edit{{
 				file: "cluster/raftfix/transport.go",
 				old:  "if n := len(args.Entries); n > 0 && resp.Success {",
@@ -46,29 +46,29 @@ func mutations() []mutation {
 		},
 		{
 			name: "stream-not-bound",
-			bug:  "a Raft stream is taken by whichever server has the address now",
+			bug:  "a Raft stream is accepted by any server that now has the address",
 			edits: []edit{{
 				file: "transport/raftnet/accept.go",
 				old:  "if own := n.server.Load(); rejected == nil &&",
 				new:  "if own := n.server.Load(); false && rejected == nil &&",
 			}},
-			whyNoFaults: "a server in no configuration casts no vote, and a late snapshot leaves its entries: two more bars, and both hold",
+			whyNoFaults: "two other safeguards hide it: a server outside the configuration does not vote, and a late snapshot keeps later entries",
 			test:        target{"./transport/raftnet", "TestStreamRejectedForOtherServer"},
 		},
 		{
 			name: "snapshot-cuts-log",
-			bug:  "a snapshot from the leader removes the acknowledged entries behind it",
+			bug:  "a snapshot from the leader removes the acknowledged entries after it",
 			edits: []edit{{
 				file: "cluster/raftfix/install.go",
 				old:  "if hi < base.index {",
 				new:  "if hi < base.index || hi > 0 {",
 			}},
-			whyNoFaults: "the snapshot has to fall between what a follower has and what its leader knows of it, two requests at most",
+			whyNoFaults: "the snapshot's index must lie between a follower's last index and its leader's match index, a window of at most two requests",
 			test:        target{"./cluster/raftfix", "TestSnapshotKeepsLaterEntries"},
 		},
 		{
 			name: "no-fsync",
-			bug:  "entries of the log are acknowledged without being flushed",
+			bug:  "log entries are acknowledged without being flushed",
 			edits: []edit{
 				{
 					file: "cluster/logstore/wal.go",
@@ -89,7 +89,7 @@ func mutations() []mutation {
 		},
 		{
 			name: "checksum-not-verified",
-			bug:  "a log entry whose checksum does not match is taken as it is",
+			bug:  "a log entry whose checksum does not match is accepted",
 			edits: []edit{{
 				file: "cluster/logstore/seal.go",
 				old:  "entryChecksum(index, b[sealFlags:]); want != got {",
@@ -100,7 +100,7 @@ func mutations() []mutation {
 		},
 		{
 			name: "no-end-mark",
-			bug:  "the index of the last flushed entry is not written, so that a log cut off looks whole",
+			bug:  "the index of the last flushed entry is not written, so a truncated log looks complete",
 			edits: []edit{{
 				file: "cluster/logstore/walend.go",
 				old:  "if _, err := m.f.WriteAt(b, 0); err != nil {",
@@ -111,7 +111,7 @@ func mutations() []mutation {
 		},
 		{
 			name: "lost-answer-is-success",
-			bug:  "a forwarded command whose answer was lost is told to be done",
+			bug:  "a forwarded command whose response was lost is reported as applied",
 			edits: []edit{{
 				file: "cluster/propose/forward.go",
 				old:  "\t\tif err != nil {\n\t\t\tpr.leaderLevel.Store(nil) // the leader may restart with another version\n\t\t\tfailAll(batch, retry.CallError(err))\n",
@@ -134,7 +134,7 @@ func mutations() []mutation {
 		},
 		{
 			name: "old-copy-votes",
-			bug:  "a server votes at once on a directory that was put back from a copy",
+			bug:  "a server votes immediately after its directory was restored from an old copy",
 			edits: []edit{{
 				file: "cluster/roster/clearance.go",
 				old:  "\tif !hasLog || s.claim.LastIndex == 0 && len(s.copiedFiles) == 0 {\n",
@@ -145,7 +145,7 @@ func mutations() []mutation {
 		},
 		{
 			name: "session-does-not-wait",
-			bug:  "a session read answers with what the node has, whatever index was asked for",
+			bug:  "a session read returns the node's current state without waiting for the requested index",
 			edits: []edit{{
 				file: "cluster/read.go",
 				old:  "if level == Stale {",
@@ -167,7 +167,7 @@ func mutations() []mutation {
 		},
 		{
 			name: "snapshot-drops-answers",
-			bug:  "a snapshot leaves the remembered answers out",
+			bug:  "a snapshot omits the results stored for deduplication",
 			edits: []edit{
 				{
 					file: "fsm/snapshot.go",
@@ -196,7 +196,7 @@ func mutations() []mutation {
 		},
 		{
 			name: "map-ordered-apply",
-			bug:  "the commands of a log entry are executed in the order of a map",
+			bug:  "the commands of a log entry are executed in map iteration order",
 			edits: []edit{{
 				file: "fsm/machine.go",
 				old:  "\tfor i, command := range e.Commands {\n",
@@ -207,7 +207,7 @@ func mutations() []mutation {
 		},
 		{
 			name: "capacity-before-apply",
-			bug:  "capacity is checked where a claim is proposed, and not where it is applied",
+			bug:  "capacity is checked when a claim is proposed, but not when it is applied",
 			edits: []edit{
 				{
 					file: "fsm/tree/consumer.go",
@@ -252,7 +252,7 @@ func mutations() []mutation {
 		},
 		{
 			name: "generation-not-bumped",
-			bug:  "a claim leaves the generation of its providers as it was",
+			bug:  "a claim does not increment the generation of its providers",
 			edits: []edit{{
 				file: "fsm/tree/consumer.go",
 				old:  "\t\tif bump {\n\t\t\tnext.generation++\n\t\t}\n",

@@ -2,12 +2,12 @@ package main
 
 // queueMutations are known bugs of the wait queue and of holds.
 func queueMutations() []mutation {
-	const queueNotCovered = "its waiters are few and honest, and its network neither repeats requests nor loses single responses"
+	const queueNotCovered = "it has few waiters, all well-behaved, and its network neither duplicates requests nor loses single responses"
 	simulation := target{"./cluster/simulation", "TestWaitingClients"}
 	return []mutation{
 		{
 			name: "duplicate-replaces-waiter",
-			bug:  "a repeated waiting request takes the place of the original, which gets no response",
+			bug:  "a repeated waiting request replaces the original, which gets no response",
 			edits: []edit{{
 				file: "cluster/internal/waitqueue/waiter.go",
 				old:  "w, q.rounds, append(w.calls, c)",
@@ -29,7 +29,7 @@ func queueMutations() []mutation {
 		},
 		{
 			name: "late-duplicate-served",
-			bug:  "a request that was told to wait is served when a duplicate of it arrives",
+			bug:  "a request that got a waiting response is served when a duplicate of it arrives",
 			edits: []edit{{
 				file: "cluster/internal/waitqueue/waiter.go",
 				old:  "\tcase !q.executable(c, w):",
@@ -51,7 +51,7 @@ func queueMutations() []mutation {
 		},
 		{
 			name: "places-never-expire",
-			bug:  "abandoned places stay in the queue",
+			bug:  "abandoned entries stay in the queue",
 			edits: []edit{{
 				file: "cluster/internal/waitqueue/queue.go",
 				old:  "\t\tif now.After(w.expires) {",
