@@ -31,16 +31,16 @@ type options struct {
 func parse() options {
 	var o options
 	var references, ours string
-	flag.StringVar(&references, "real", "", "the `URLs` of reference services, comma-separated; histories are played to them side by side")
-	flag.IntVar(&o.oracles, "oracles", 0, "start `so many` reference services instead")
+	flag.StringVar(&references, "real", "", "the `URLs` of reference services, comma-separated; histories run against them in parallel")
+	flag.IntVar(&o.oracles, "oracles", 0, "start this `number` of reference services instead")
 	flag.StringVar(&o.script, "script", "scripts/placement-oracle", "the `program` that starts a reference service")
-	flag.StringVar(&ours, "ours", "", "the `URLs` of this service, comma-separated, which get the requests in turn; one in this process where none is given")
-	flag.IntVar(&o.cluster, "cluster", 0, "build the program and start a cluster of `so many` nodes, which get the requests in turn")
-	flag.Uint64Var(&o.seed, "seed", 0, "the `seed`; from the clock where it is 0")
-	flag.IntVar(&o.steps, "steps", 2000, "how many `requests` to play to each at least")
+	flag.StringVar(&ours, "ours", "", "the `URLs` of this service, comma-separated, which get the requests in turn; by default, one runs in this process")
+	flag.IntVar(&o.cluster, "cluster", 0, "build the program and start a cluster with this `number` of nodes, which get the requests in turn")
+	flag.Uint64Var(&o.seed, "seed", 0, "the `seed`; 0 takes one from the clock")
+	flag.IntVar(&o.steps, "steps", 2000, "minimum number of `requests` to send to each")
 	flag.IntVar(&o.length, "length", 40, "how many `requests` a history has")
 	flag.Uint64Var(&o.first, "first", 0, "the `number` of the first history of the seed")
-	flag.BoolVar(&o.all, "all", false, "go on after a difference, and shrink none; of those that look alike one is shown")
+	flag.BoolVar(&o.all, "all", false, "continue after a difference, without shrinking; similar differences are shown once")
 	flag.Parse()
 	o.references, o.ours = list(references), list(ours)
 	if (len(o.references) > 0) == (o.oracles > 0) || len(o.ours) > 0 && o.cluster > 0 || flag.NArg() > 0 || o.steps < 1 || o.length < 8 {

@@ -15,7 +15,7 @@ import (
 
 func main() {
 	script := flag.String("script", "scripts/placement-oracle", "the `program` that starts the reference")
-	binary := flag.String("treenode", "", "the treenode `program`; built where it is not given")
+	binary := flag.String("treenode", "", "the treenode `program` (default: built from source)")
 	flag.Parse()
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	err := run(ctx, *script, *binary)

@@ -63,12 +63,12 @@ func (m *migration) run() (failed error) {
 		args := from
 		if i > 0 {
 			if _, err := m.treenode(exitRefused, from...); err != nil {
-				return fmt.Errorf("an import onto a part of one: %w", err)
+				return fmt.Errorf("importing over a partial import: %w", err)
 			}
 			args = append(slices.Clone(from), "--resume")
 		}
 		if err := m.killImport(n, args...); err != nil {
-			return fmt.Errorf("import to be killed for the %d. time: %w", i+1, err)
+			return fmt.Errorf("import %d, which is to be killed: %w", i+1, err)
 		}
 	}
 	steps := []struct {
@@ -76,8 +76,8 @@ func (m *migration) run() (failed error) {
 		want int
 		args []string
 	}{
-		{"import goes on", 0, append(slices.Clone(from), "--resume")},
-		{"all is there", 0, append(slices.Clone(from), "--verify")},
+		{"the import resumes", 0, append(slices.Clone(from), "--resume")},
+		{"everything was imported", 0, append(slices.Clone(from), "--verify")},
 		{"and shown by the node's own Placement API", 0, []string{"import", "--verify", "--from", m.node + "/placement", "--from-noauth"}},
 	}
 	for _, s := range steps {
@@ -146,9 +146,9 @@ func (m *migration) killImport(n int64, args ...string) error {
 	case m.ctx.Err() != nil:
 		return m.ctx.Err()
 	case committed.Load() < n:
-		return fmt.Errorf("it ended by itself: %s\n%s", cmd.ProcessState, out)
+		return fmt.Errorf("the import exited before it was killed: %s\n%s", cmd.ProcessState, out)
 	case err == nil:
-		return errors.New("it ended well although an answer was missing")
+		return errors.New("the import succeeded although a response was missing")
 	}
 	return nil
 }

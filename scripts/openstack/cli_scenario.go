@@ -43,7 +43,7 @@ func runCLI(ctx context.Context, c commands, nodes *stage.Cluster) (string, erro
 		return "", err
 	}
 	if missing := cli.uncovered(plugin); len(missing) > 0 {
-		return "", fmt.Errorf("commands of the plugin that were not played: %s", strings.Join(missing, ", "))
+		return "", fmt.Errorf("commands of the plugin that were not run: %s", strings.Join(missing, ", "))
 	}
 	return fmt.Sprintf("%d commands, all %d of the plugin among them", cli.count, len(plugin)), nil
 }
@@ -149,7 +149,7 @@ func (s *cliScenario) traitsAndAggregates() {
 func (s *cliScenario) searches() {
 	s.expectRows("providers with traits", s.list("resource provider list", "--in-tree", host, "--required", "CUSTOM_FAST,HW_CPU_X86_SSE",
 		"--forbidden", "HW_CPU_X86_SSE"), []string{"uuid"}, []any{numa})
-	s.expectRows("providers with room", s.list("resource provider list", "--member-of", aggregate, "--resource", "VCPU=16"), []string{"uuid"}, []any{host})
+	s.expectRows("providers with free capacity", s.list("resource provider list", "--member-of", aggregate, "--resource", "VCPU=16"), []string{"uuid"}, []any{host})
 	columns := []string{"#", "allocation", "resource provider", "traits"}
 	s.expectRows("candidates", s.list("allocation candidate list", "--resource", "VCPU=2", "--resource", "CUSTOM_FPGA=1", "--required", "CUSTOM_FAST", "--limit", "5"),
 		columns, []any{1, "VCPU=2", host, ""}, []any{1, "CUSTOM_FPGA=1", numa, "HW_CPU_X86_AVX,CUSTOM_FAST"})
@@ -168,7 +168,7 @@ func (s *cliScenario) allocations() {
 		"--allocation", "rp="+host+",VCPU=2,MEMORY_MB=256", "--allocation", "rp="+numa+",CUSTOM_FPGA=1")...), columns, onHost, onNUMA)
 	s.expectError([]string{"Unable to allocate inventory", "409"}, "resource provider allocation set", append(claim, volume,
 		"--allocation", "rp="+host+",VCPU=27")...)
-	s.expectRows("what a refusal left", s.list("resource provider allocation show", volume), columns)
+	s.expectRows("allocations after a rejection", s.list("resource provider allocation show", volume), columns)
 	s.list("resource provider allocation set", append(claim, volume, "--allocation", "rp="+host+",VCPU=1")...)
 	s.expectRows("shown", s.list("resource provider allocation show", server), columns, onHost, onNUMA)
 	s.expectRows("of the provider", []row{s.show("resource provider show", numa, "--allocations")}, []string{"allocations"},

@@ -27,7 +27,7 @@ type commands struct{ treenode, openstack, python string }
 
 func main() {
 	var c commands
-	flag.StringVar(&c.treenode, "treenode", "", "the treenode `program`; built where it is not given")
+	flag.StringVar(&c.treenode, "treenode", "", "the treenode `program` (default: built from source)")
 	flag.StringVar(&c.openstack, "openstack", "openstack", "the openstack `command`")
 	flag.StringVar(&c.python, "python", "/usr/bin/python3", "the `interpreter` that has Nova")
 	flag.Parse()

@@ -54,7 +54,7 @@ func runNova(ctx context.Context, c commands, nodes *stage.Cluster) (string, err
 	case err != nil:
 		return "", fmt.Errorf("%w\n%s", err, errs.String())
 	case readErr != nil || line != "half way\n":
-		return "", fmt.Errorf("it said %q and no more: %w", line, readErr)
+		return "", fmt.Errorf("its output ended after %q: %w", line, readErr)
 	}
 	if err := <-killed; err != nil {
 		return "", err

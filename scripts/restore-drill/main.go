@@ -14,9 +14,9 @@ import (
 )
 
 func main() {
-	binary := flag.String("binary", "", "the `program` to drill; built from the source where none is given")
-	keep := flag.Bool("keep", false, "leave the directory for a look")
-	timeout := flag.Duration("timeout", 2*time.Minute, "how long it may take, once the program is built")
+	binary := flag.String("binary", "", "the `program` to drill (default: built from source)")
+	keep := flag.Bool("keep", false, "keep the working directory")
+	timeout := flag.Duration("timeout", 2*time.Minute, "time limit, not counting the build")
 	flag.Parse()
 	if flag.NArg() > 0 {
 		flag.Usage()

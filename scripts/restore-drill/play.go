@@ -86,9 +86,9 @@ func (d *drill) runAndLoseCluster(ctx context.Context, c *client.Client) (p lost
 		return p, err
 	}
 	if p.archive.Index < newest {
-		return p, fmt.Errorf("the archive is of index %d, but index %d was acknowledged before it was asked for", p.archive.Index, newest)
+		return p, fmt.Errorf("the archive is of index %d, but index %d was acknowledged before the backup started", p.archive.Index, newest)
 	}
-	d.logf("an archive of index %d, %d providers, %d consumers, %d bytes, taken while writes go on",
+	d.logf("an archive of index %d, %d providers, %d consumers, %d bytes, taken during writes",
 		p.archive.Index, p.archive.Providers, p.archive.Consumers, p.archive.Bytes)
 	if newest, err = l.awaitWrites(ctx, l.writes.Load()+writesAfter); err != nil {
 		return p, err
@@ -142,12 +142,12 @@ func (d *drill) checkRejections(ctx context.Context, p lostCluster) error {
 		return fmt.Errorf("inspect of an archive with one bit changed: exit code %d", code)
 	}
 	if _, err := os.Stat(to); !errors.Is(err, os.ErrNotExist) {
-		return fmt.Errorf("what was refused left %s", to)
+		return fmt.Errorf("a rejected restore left %s", to)
 	}
 	if _, errs, code := d.command(ctx, "restore", p.path, "--node-id", d.nodes.Name(0), "--data-dir", d.lostDir(0)); code != exitUsage || !strings.Contains(errs, "not empty") {
 		return fmt.Errorf("a directory that is not empty: exit code %d, %s", code, errs)
 	}
-	d.logf("an archive with one bit changed and a directory that is not empty are refused")
+	d.logf("an archive with one bit changed and a directory that is not empty are rejected")
 	return nil
 }
 
@@ -167,7 +167,7 @@ func (d *drill) restore(ctx context.Context, p lostCluster) (offline.Founded, er
 	if err := d.nodes.Voters(ctx, clusterSize); err != nil {
 		return made.Cluster, err
 	}
-	d.logf("a new cluster of three has begun with it, generations raised by %d", made.Cluster.RaisedBy.Generations)
+	d.logf("a new three-node cluster has started from it, generations raised by %d", made.Cluster.RaisedBy.Generations)
 	return made.Cluster, nil
 }
 
@@ -204,9 +204,9 @@ func (d *drill) check(ctx context.Context, c *client.Client, p lostCluster, foun
 	case now.Providers != p.archive.Providers || now.Consumers != p.archive.Consumers:
 		return fmt.Errorf("%d providers and %d consumers were restored of %d and %d", now.Providers, now.Consumers, p.archive.Providers, p.archive.Consumers)
 	case digest.String() != p.archive.Digest:
-		return fmt.Errorf("with the numbers lowered again the digest is %v, the archive's is %s", digest, p.archive.Digest)
+		return fmt.Errorf("with the generation bump undone the digest is %v, the archive's is %s", digest, p.archive.Digest)
 	}
-	d.logf("all three have the archive's state, but for the numbers raised")
+	d.logf("all three have the archive's state, except for the generation bump")
 	if err := d.checkWrites(view, p); err != nil {
 		return err
 	}
@@ -237,9 +237,9 @@ func (d *drill) checkWrites(view *fsm.View, p lostCluster) error {
 func (d *drill) checkClients(ctx context.Context, c *client.Client, p lostCluster) error {
 	switch _, err := c.SetTraits(ctx, trackedProvider, []string{"HW_CPU_X86_AVX2"}, client.IfGeneration(p.generation)); {
 	case err == nil:
-		return fmt.Errorf("a write by generation %d, from before, was done", p.generation)
+		return fmt.Errorf("a write with the old generation %d was applied", p.generation)
 	case !isConflict(err):
-		return fmt.Errorf("a write by generation %d, from before, is no conflict: %w", p.generation, err)
+		return fmt.Errorf("a write with the old generation %d did not conflict: %w", p.generation, err)
 	}
 	known, err := c.Provider(ctx, trackedProvider)
 	if err != nil {
@@ -251,11 +251,11 @@ func (d *drill) checkClients(ctx context.Context, c *client.Client, p lostCluste
 	again, err := c.CreateProvider(client.WithRequestID(ctx, p.requestID), wire.CreateProvider{Name: trackedProvider})
 	switch {
 	case err != nil:
-		return fmt.Errorf("a request that the archive knows: %w", err)
+		return fmt.Errorf("a request recorded in the archive: %w", err)
 	case !again.Replayed:
-		return fmt.Errorf("a request that the archive knows was executed again: %+v", again)
+		return fmt.Errorf("a request recorded in the archive was executed again: %+v", again)
 	}
-	d.logf("generation %d from before gives a conflict, a request from before its first answer", p.generation)
+	d.logf("the old generation %d conflicts, and a repeated request gets its original response", p.generation)
 	return nil
 }
 

@@ -159,7 +159,7 @@ func (c *Cluster) WaitHealthy(ctx context.Context, timeout time.Duration) error 
 			case err != nil:
 				return fmt.Errorf("%s: %w", c.Name(i), err)
 			case s.LeaderID == "":
-				return fmt.Errorf("%s knows no leader", c.Name(i))
+				return fmt.Errorf("%s has no leader", c.Name(i))
 			case leader != "" && leader != s.LeaderID:
 				return fmt.Errorf("%s follows %s, another node %s", c.Name(i), s.LeaderID, leader)
 			case s.Applied < target:
@@ -223,7 +223,7 @@ func (c *Cluster) Leader(ctx context.Context) (leader int, err error) {
 			}
 		}
 		if !found {
-			return errors.New("no node leads")
+			return errors.New("there is no leader")
 		}
 		return nil
 	})

@@ -101,7 +101,7 @@ func openProcesses(c Config) (*Processes, error) {
 	var err error
 	if reason := namespacesUnsupported(); c.Loopback || reason != "" {
 		if c.Loopback {
-			reason = "plain processes were asked for"
+			reason = "plain processes were requested"
 		}
 		p.net, err = openLoopback(len(p.nodes), reason)
 	} else {

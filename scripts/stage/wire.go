@@ -62,7 +62,7 @@ func (w *Wire) check(nodes int) error {
 	case w.HoldBack < 0 || w.Reorder > 0 && w.HoldBack == 0:
 		return fmt.Errorf("wire: held back for %v", w.HoldBack)
 	case w.Rate < 0 || w.Rate > 0 && w.Queue < packetBytes:
-		return fmt.Errorf("wire: %d bits a second, and %d bytes may wait", w.Rate, w.Queue)
+		return fmt.Errorf("wire: %d bits a second, with a buffer of %d bytes", w.Rate, w.Queue)
 	}
 	return nil
 }

@@ -30,7 +30,7 @@ func main() {
 	database := flag.String("database", "v0.0.0-20261105234957-e22db6528018", "version of the module "+vulndb+"; latest for the newest")
 	flag.Usage = func() {
 		fmt.Fprintf(flag.CommandLine.Output(), "Usage: go run ./scripts/vulnerabilities [-database VERSION] [PACKAGES]\n\n"+
-			"Exit codes: 0 none known, 1 some, or it can't be told.\n\n")
+			"Exit codes: 0 no known vulnerabilities, 1 some were found or the check failed.\n\n")
 		flag.PrintDefaults()
 	}
 	flag.Parse()
@@ -78,7 +78,7 @@ func run(version string, packages []string) error {
 	if err := scan.Run(); err != nil {
 		return fmt.Errorf("govulncheck: %w", err)
 	}
-	fmt.Printf("nothing known of what %s calls, with %s: %d reports of %s looked through\n", strings.Join(packages, " "), toolchain, count, version)
+	fmt.Printf("no known vulnerabilities in what %s calls, with %s: checked %d reports of %s\n", strings.Join(packages, " "), toolchain, count, version)
 	return nil
 }
 
@@ -107,10 +107,10 @@ func download(version string) (dir, resolvedVersion string, err error) {
 	out, err := get.Output()
 	var m struct{ Dir, Version, Error string }
 	if err := json.Unmarshal(out, &m); err != nil || m.Dir == "" {
-		return "", "", fmt.Errorf("the database can't be had: %s%s", m.Error, errs.String())
+		return "", "", fmt.Errorf("cannot download the database: %s%s", m.Error, errs.String())
 	}
 	if err != nil {
-		return "", "", fmt.Errorf("the database can't be had: %w", err)
+		return "", "", fmt.Errorf("cannot download the database: %w", err)
 	}
 	return filepath.Join(m.Dir, "data", "osv"), m.Version, nil
 }

@@ -46,7 +46,7 @@ func (a *apis) checkAllocations(ctx context.Context, migrations int) error {
 		delete(claimed, s.ID)
 	}
 	if len(claimed) != migrations {
-		errs = errors.Join(errs, fmt.Errorf("%d allocations are no server's, not %d: %v", len(claimed), migrations, claimed))
+		errs = errors.Join(errs, fmt.Errorf("%d allocations belong to no server, want %d: %v", len(claimed), migrations, claimed))
 	}
 	return errs
 }

@@ -50,7 +50,7 @@ func (p *controlPlane) populateKeystone(ctx context.Context) error {
 	}
 	result, ok := provider.GetAuthResult().(tokens.CreateResult)
 	if !ok {
-		return errors.New("the token is none of Keystone's")
+		return errors.New("the token is not from Keystone")
 	}
 	me, errUser := result.ExtractUser()
 	project, errProject := result.ExtractProject()
@@ -100,7 +100,7 @@ func (p *controlPlane) connect(ctx context.Context) (*apis, error) {
 	}
 	trusted := x509.NewCertPool()
 	if !trusted.AppendCertsFromPEM(ca) {
-		return nil, errors.New("the proxy's CA is no certificate")
+		return nil, errors.New("the proxy's CA is not a certificate")
 	}
 	provider.HTTPClient = http.Client{Transport: &http.Transport{TLSClientConfig: &tls.Config{RootCAs: trusted, MinVersion: tls.VersionTLS12}}}
 	where := gophercloud.EndpointOpts{Region: region}

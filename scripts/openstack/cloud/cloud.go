@@ -57,7 +57,7 @@ func Play(ctx context.Context, treenode, python, dir string) (_ string, err erro
 		{fmt.Sprintf("%d servers at once through haproxy", bootCount), s.bootServers},
 		{"resized, moved back, moved live", s.moveServers},
 		{fmt.Sprintf("%d servers while the leader is killed", bootCount), s.bootWhileLeaderDies},
-		{fmt.Sprintf("a new scheduler that asks a node itself, %d servers at once", bootCount), s.restartScheduler},
+		{fmt.Sprintf("a new scheduler that calls a node directly, %d servers at once", bootCount), s.restartScheduler},
 		{"all servers deleted", s.deleteServers},
 	} {
 		start := time.Now()
@@ -246,7 +246,7 @@ func (s *cloud) bootWhileLeaderDies(ctx context.Context) error {
 		return err
 	}
 	if before == bootCount {
-		return errors.New("all servers were there before the leader was killed")
+		return errors.New("all servers were created before the leader was killed")
 	}
 	if _, err := s.awaitActive(ctx, made, bootCount); err != nil {
 		return err

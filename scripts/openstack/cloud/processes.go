@@ -60,7 +60,7 @@ func (p *processes) stop(name string) error {
 	<-s.exited
 	return stage.Until(context.Background(), stage.WaitTimeout, func() error {
 		if err := syscall.Kill(group, 0); !errors.Is(err, syscall.ESRCH) {
-			return fmt.Errorf("a process of %s is still there: %w", name, err)
+			return fmt.Errorf("a process of %s is still running: %w", name, err)
 		}
 		return nil
 	})
@@ -79,7 +79,7 @@ func (p *processes) checkRunning() error {
 	for name, s := range p.running {
 		select {
 		case <-s.exited:
-			return fmt.Errorf("%s has ended: %s", name, s.cmd.ProcessState)
+			return fmt.Errorf("%s has exited: %s", name, s.cmd.ProcessState)
 		default:
 		}
 	}
