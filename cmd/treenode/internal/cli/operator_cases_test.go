@@ -51,6 +51,9 @@ func TestFilesThatOperatorsBring(t *testing.T) {
 		{"extra column", "fit", `[{"Name": "tiny", "Owner": "me", ` + flavor + `}]`, cmdutil.ExitOK, []string{"tiny"}},
 		{"misspelled column", "fit", `[{"Name": "tiny", "disk": 9, ` + flavor + `}]`, cmdutil.ExitUsage, []string{`unknown key "disk"`}},
 		{"flavor with only an ID", "fit", `[{"ID": "f-17", ` + flavor + `}]`, cmdutil.ExitOK, []string{"f-17"}},
+		{"flavor with an empty amount", "fit", `[{"Name": "tiny", "RAM": null, "VCPUs": 1}]`, cmdutil.ExitUsage, []string{"RAM: a whole number"}},
+		{"openstack flavor show", "fit", `{"name": "tiny", "ram": 512, "vcpus": 1}`, cmdutil.ExitUsage, []string{"flavor list --all --long"}},
+		{"flavors from Nova's API", "fit", `{"flavors": [{"name": "tiny", "vcpus": 1}]}`, cmdutil.ExitUsage, []string{"flavor list --all --long"}},
 		{"flavor without a name", "fit", `[{` + flavor + `}]`, cmdutil.ExitUsage, []string{"needs a Name"}},
 	} {
 		t.Run(c.name, func(t *testing.T) {
@@ -96,6 +99,43 @@ func TestWhatOperatorsRead(t *testing.T) {
 		out, errs, _ := run(t, "", args...)
 		if text := out + errs; !strings.Contains(text, c.want) || strings.Contains(text, "To undo") && !strings.Contains(text, endpoint) {
 			t.Errorf("%s: want %q in:\n%s", c.command, c.want, text)
+		}
+	}
+}
+
+// The example has four machines in two racks. The header of fit names what the column counts.
+func TestFitNamesWhatItCounts(t *testing.T) {
+	const own, nova = `[{"name": "a", "resources": "VCPU=1"}]`, `[{"Name": "a", "VCPUs": 1}]`
+	n := gpuFarm(t)
+	for _, c := range []struct{ file, flags, want string }{
+		{own, "", "IN MACHINES ENDS FIRST a 216 4 "},
+		{own, "--in-one rack", "IN RACKS ENDS FIRST a 216 2 "},
+		{nova, "", "IN TREES ENDS FIRST a 216 2 "},
+		{nova, "--in-one machine", "IN TREES ENDS FIRST a 216 2 "},
+		{nova, "--in-one COMPUTE_NODE", "IN MACHINES ENDS FIRST a 216 4 "},
+	} {
+		out, errs, _ := run(t, c.file, strings.Fields("fit -f - --endpoint "+n.URL+" "+c.flags)...)
+		if !strings.Contains(strings.Join(strings.Fields(out), " "), c.want) {
+			t.Errorf("%s %s: want %q in:\n%s%s", c.file, c.flags, c.want, out, errs)
+		}
+	}
+}
+
+// The rows run in order. Only --prune undoes the addition of a provider, and it keeps other roots.
+func TestUndoWithFormerFile(t *testing.T) {
+	const former = "providers:\n- {name: rack}\n"
+	n := clienttest.New(t)
+	for _, c := range []struct{ file, flags, want string }{
+		{former + "- {name: host, parent: rack}\n- {name: pool}", "", "pool rack host"},
+		{former, "", "pool rack host"},
+		{former, "--prune --yes", "pool rack"},
+	} {
+		if _, errs, code := run(t, c.file, strings.Fields("apply -f - --endpoint "+n.URL+" "+c.flags)...); code != cmdutil.ExitOK {
+			t.Fatal(errs)
+		}
+		names := strings.NewReplacer("providers:", "", "children:", "", "- name:", "").Replace(succeed(t, n, "farm"))
+		if got := strings.Join(strings.Fields(names), " "); got != c.want {
+			t.Errorf("%q %s leaves %s, want %s", c.file, c.flags, got, c.want)
 		}
 	}
 }

@@ -50,8 +50,9 @@ func (f novaFlavor) question() (wire.Question, error) {
 		case parts == nil:
 		case parts[1] == "trait" && specs[key] == "forbidden":
 			group(parts[2]).Forbidden = append(group(parts[2]).Forbidden, parts[3])
-		case parts[1] == "trait":
+		case parts[1] == "trait" && specs[key] == "required":
 			group(parts[2]).Traits = append(group(parts[2]).Traits, parts[3])
+		case parts[1] == "trait": // Nova ignores any other value
 		default:
 			amount, err := input.Whole(specs[key])
 			if err != nil || amount < 0 {

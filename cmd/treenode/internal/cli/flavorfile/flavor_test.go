@@ -17,6 +17,7 @@ func TestNovaFlavors(t *testing.T) {
 		want   string
 	}{
 		{novaFlavor{VCPUs: 2, RAM: 512, Disk: 10, Ephemeral: 5, Swap: 1025}, `{"groups":[{"resources":{"DISK_GB":17,"MEMORY_MB":512,"VCPU":2}}]}`},
+		{novaFlavor{VCPUs: 2, Specs: map[string]string{"trait:CUSTOM_A": "Forbidden", "trait:CUSTOM_B": "preferred"}}, `{"groups":[{"resources":{"VCPU":2}}]}`},
 		{novaFlavor{VCPUs: 2, RAM: 512, Specs: nil}, `{"groups":[{"resources":{"MEMORY_MB":512,"VCPU":2}}]}`},
 		{
 			novaFlavor{VCPUs: 4, RAM: 512, Specs: map[string]string{"hw:cpu_policy": "dedicated", "hw:emulator_threads_policy": "isolate", "hw:cpu_thread_policy": "require"}},

@@ -58,7 +58,7 @@ func Read(cmd *cobra.Command, path string) (names []string, questions []wire.Que
 			Flavors []document.Value `yaml:"flavors"`
 		}
 		if err := file.Into(&named); err != nil {
-			return nil, nil, cmdutil.Usagef("%w", err)
+			return nil, nil, cmdutil.Usagef("%w", withFormatHint(file, err))
 		}
 		list = named.Flavors
 	}
@@ -87,7 +87,7 @@ func readFlavor(v document.Value) (name string, q wire.Question, err error) {
 	}
 	var f flavor
 	if err := v.Into(&f); err != nil {
-		return "", q, err
+		return "", q, withFormatHint(v, err)
 	}
 	if input.Trim(f.Name) == "" {
 		return "", q, v.Refuse("a flavor needs a name")
@@ -96,6 +96,20 @@ func readFlavor(v document.Value) (name string, q wire.Question, err error) {
 		return "", q, v.Refuse("flavor %q: %w", f.Name, err)
 	}
 	return f.Name, q, nil
+}
+
+// withFormatHint adds advice to err if v is a flavor as "openstack flavor show" or Nova's API has it.
+func withFormatHint(v document.Value, err error) error {
+	keys, keysErr := v.Keys()
+	if keysErr != nil {
+		return err
+	}
+	for key := range keys {
+		if key == "vcpus" {
+			return fmt.Errorf("%w\nFor Nova's flavors, use the output of \"openstack flavor list --all --long -f json\"", err)
+		}
+	}
+	return err
 }
 
 // resemblesNovaColumn reports whether key is, or may be meant as, a column that says what a flavor
@@ -135,8 +149,11 @@ func readNovaFlavor(v document.Value) (name string, q wire.Question, err error) 
 		return "", q, v.Refuse("a flavor needs a Name or an ID")
 	}
 	long := f.ID == "" && f.Public.Empty() // a hand-written flavor needs no --long
-	for key := range keys {
+	for key, value := range keys {
 		long = long || key == "Properties"
+		if (key == "RAM" || key == "VCPUs") && value.Empty() { // as 0, too much would seem to fit
+			return "", q, value.Refuse("a whole number is needed")
+		}
 	}
 	if !long {
 		return "", q, v.Refuse("flavor %q has no Properties: list the flavors with --long", f.Name)
