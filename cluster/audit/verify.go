@@ -2,6 +2,7 @@ package audit
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"iter"
 	"time"
@@ -20,7 +21,7 @@ type Report struct {
 	Begins string `json:"begins,omitempty"`
 	After  string `json:"after,omitempty"`
 	// First and Last are the indexes of the first and last entries. From and To are
-	// their times.
+	// the times of the first and last entries that have one.
 	First uint64    `json:"first_index,omitempty"`
 	Last  uint64    `json:"last_index,omitempty"`
 	From  time.Time `json:"from,omitzero"`
@@ -97,9 +98,12 @@ func (r *Report) add(l *Line) {
 			r.Changes++
 		}
 		if r.First == 0 {
-			r.First, r.From = rec.Index, rec.Time
+			r.First = rec.Index
 		}
-		r.Last, r.To = rec.Index, rec.Time
+		r.Last = rec.Index
+		if !rec.Time.IsZero() { // changes of the members have no time
+			r.From, r.To = cmp.Or(r.From, rec.Time), rec.Time
+		}
 	case Through, Request:
 	}
 	r.to = rec.Index

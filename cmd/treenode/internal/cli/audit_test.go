@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -122,6 +123,10 @@ func TestAudit(t *testing.T) {
 	}
 	if out, errs, code := run(t, "", "audit", "verify", auditDir, auditDir); code != cmdutil.ExitOK || !strings.Contains(out, "lines the same") {
 		t.Errorf("exit code %d\n%s%s", code, out, errs)
+	}
+	// The first entry lists the members, and has no time.
+	if out, _, _ := run(t, "", "audit", "verify", auditDir); !regexp.MustCompile(`in 1 file, .*\nentries +1 to \d+, \d{4}-\S+ to \d{4}-`).MatchString(out) {
+		t.Errorf("want one file and both times in:\n%s", out)
 	}
 	other := t.TempDir()
 	auditedNode(t, other, func(string) {})

@@ -136,10 +136,14 @@ func auditPairs(r *audit.Report) [][]string {
 	}
 	pairs := [][]string{
 		{"audit", r.Dir}, {"node", render.OrDash(r.Node)}, {"cluster", render.OrDash(r.Cluster)},
-		{"lines", fmt.Sprintf("%d in %d files, %d of changes; the chain starts %s", r.Lines, r.Files, r.Changes, begins)},
+		{"lines", fmt.Sprintf("%d in %s, %d of changes; the chain starts %s", r.Lines, render.Count(int64(r.Files), "file"), r.Changes, begins)},
 	}
 	if r.First > 0 {
-		pairs = append(pairs, []string{"entries", fmt.Sprintf("%d to %d, %s to %s", r.First, r.Last, render.Timestamp(r.From), render.Timestamp(r.To))})
+		entries := fmt.Sprintf("%d to %d", r.First, r.Last)
+		if !r.From.IsZero() {
+			entries += fmt.Sprintf(", %s to %s", render.Timestamp(r.From), render.Timestamp(r.To))
+		}
+		pairs = append(pairs, []string{"entries", entries})
 	}
 	for i, g := range r.Gaps {
 		pairs = append(pairs, []string{render.FirstLabel(i, "not applied", "one by one"), fmt.Sprintf("%d to %d, received as a snapshot", g[0], g[1])})
