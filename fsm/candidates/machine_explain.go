@@ -162,9 +162,12 @@ func (e *machineExplainer) examineMachine(top tree.Provider) {
 
 // isUnrelatedPool reports whether the loaded machine is really a shared pool, such as
 // one of licences, that lacks a requested class altogether. It serves machines, and
-// users do not count it as one.
+// users do not count it as one, unless the request is limited to it.
 func (e *machineExplainer) isUnrelatedPool(top tree.Provider) bool {
 	v := e.view
+	if top.UUID() == e.request.Below {
+		return false
+	}
 	if !top.HasTrait(sharingTrait) || top.HasTrait("COMPUTE_NODE") || top.HasTrait("CUSTOM_HOST") || v.to-v.from > 1 {
 		return false
 	}

@@ -47,6 +47,13 @@ func TestQuestionExamples(t *testing.T) {
 	if out := succeed(t, n, "why", "VCPU=60,PGPU=4", "--in-one", "host", "--below", "rack-1"); !strings.Contains(out, "on 2 hosts") {
 		t.Errorf("%s", out)
 	}
+	// The licence pool is no machine, but is explained if it is all that was searched.
+	if out := succeed(t, n, "why", "PGPU=9"); !strings.Contains(out, "None of 4 machines") {
+		t.Errorf("%s", out)
+	}
+	if out := succeed(t, n, "why", "VCPU=1", "--below", "licences"); !strings.Contains(out, "never: no VCPU") {
+		t.Errorf("%s", out)
+	}
 }
 
 // The example's files give the same providers and claims with apply and txn as with "treenode dev".
