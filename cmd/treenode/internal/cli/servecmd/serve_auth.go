@@ -87,7 +87,8 @@ func (a *authFlags) apply(c *server.Config, log hclog.Logger) error {
 // startsEmptyCluster reports whether the node has neither data nor other nodes to get data from.
 func startsEmptyCluster(c *server.Config) bool {
 	entries, err := os.ReadDir(c.DataDir)
-	return len(c.Join) == 0 && len(entries) == 0 && (err == nil || errors.Is(err, fs.ErrNotExist))
+	hasData := slices.ContainsFunc(entries, func(e fs.DirEntry) bool { return e.Name() != "lost+found" }) // a new volume has that
+	return len(c.Join) == 0 && !hasData && (err == nil || errors.Is(err, fs.ErrNotExist))
 }
 
 // setAuthenticator sets c.Auth and c.StoredUsers as the mode requires. Both stay nil for noauth2.
