@@ -122,7 +122,7 @@ func (c *campaign) plan(i int) plan {
 	n := len(c.chosen)
 	turn := (int(c.seed%uint64(n)) + i) % n //nolint:gosec // below the number of faults
 	p := plan{
-		Seed: c.seed + uint64(i), Nodes: c.nodes[(i+i/n)%len(c.nodes)], Faults: []string{c.chosen[turn]}, //nolint:gosec // i counts up from 0
+		Seed: c.seed + uint64(i), Nodes: c.nodes[(i%n+i/n)%len(c.nodes)], Faults: []string{c.chosen[turn]}, //nolint:gosec // i counts up from 0
 		Duration: c.duration, Clients: c.clients, Rate: c.rate,
 		program: c.treenode, previous: c.previous, entryLevel: c.entryLevel, loopback: c.loopback, checkTimeout: c.checkTimeout,
 	}

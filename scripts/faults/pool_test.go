@@ -118,18 +118,22 @@ func TestCampaignCode(t *testing.T) {
 
 // Every fault is paired with every cluster size, whichever fault comes first.
 func TestPlanRotation(t *testing.T) {
-	met := map[string][]int{}
 	c := fakeCampaign(options{seed: 41}, io.Discard, nil)
-	for i := range 4 {
-		p := c.plan(i)
-		met[p.label()] = append(met[p.label()], p.Nodes)
-		if p.Seed != 41+uint64(i) {
-			t.Errorf("run %d has seed %d", i, p.Seed)
+	faults := []string{"kill-leader", "kill-all", "loss"}
+	for n := 1; n <= len(faults); n++ {
+		c.chosen = faults[:n]
+		met := map[string][]int{}
+		for i := range 2 * n {
+			p := c.plan(i)
+			met[p.label()] = append(met[p.label()], p.Nodes)
+			if p.Seed != 41+uint64(i) {
+				t.Errorf("run %d has seed %d", i, p.Seed)
+			}
 		}
-	}
-	for _, name := range c.chosen {
-		if slices.Sort(met[name]); !slices.Equal(met[name], []int{3, 5}) {
-			t.Errorf("%s meets %v nodes", name, met[name])
+		for _, name := range c.chosen {
+			if slices.Sort(met[name]); !slices.Equal(met[name], []int{3, 5}) {
+				t.Errorf("of %d faults, %s meets %v nodes", n, name, met[name])
+			}
 		}
 	}
 	first := c.plan(0).label()
