@@ -46,7 +46,7 @@ func (t target) catch(ctx context.Context, root, overlay, dir string) (string, e
 func (t target) pattern() string { return "^" + t.name + "$" }
 
 // seedOnlyLine matches a line that ends with a seed.
-var seedOnlyLine = regexp.MustCompile(`seed[ =]\d+$`)
+var seedOnlyLine = regexp.MustCompile(`seed(s from |[ =])\d+$`)
 
 // failure returns the first line of a failed test's output that describes the failure, skipping lines
 // that only print the seed.
