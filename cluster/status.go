@@ -99,11 +99,11 @@ func (n *Node) trouble() string {
 			return "its peer certificate has ended, at " + c.Ends.UTC().Format(time.RFC3339) + ": it can't connect to the others again"
 		}
 	}
-	if state := n.membership.Forming(); state != "" {
-		return "it belongs to no cluster yet: " + state
-	}
 	if reason := n.roster.Waiting(); reason != "" {
 		return "it does not vote yet: " + reason
+	}
+	if state := n.membership.Forming(); state != "" {
+		return "it belongs to no cluster yet: " + state
 	}
 	if n.membership.StillVotes() {
 		return "it is started with --nonvoter, and still votes: the leader takes its vote once a majority of the others answers"
@@ -133,11 +133,11 @@ func (n *Node) Ready(ctx context.Context) error {
 	if err := n.replica.Usable(); err != nil {
 		return err
 	}
-	if state := n.membership.Forming(); state != "" {
-		return errs.New(errs.NotReady, nil, "%s", state)
-	}
 	if reason := n.roster.Waiting(); reason != "" {
 		return errs.New(errs.NotReady, nil, "this server does not vote yet: %s", reason)
+	}
+	if state := n.membership.Forming(); state != "" {
+		return errs.New(errs.NotReady, nil, "%s", state)
 	}
 	if n.closing.Load() {
 		return errs.New(errs.Stopping, nil, "the node is stopping")

@@ -135,8 +135,8 @@ func (r *Roster) OpenSeat(hasLog bool) error {
 	if err := r.Remembers(&s.claim); err != nil {
 		return err
 	}
-	// A server that stopped between its first heartbeat and its first entry has only a
-	// term. It knows no voters to ask, and would wait for clearance forever.
+	// A server that stopped between its first vote and its first entry knows no voters
+	// to ask, and would wait for clearance forever.
 	if !hasLog || s.claim.LastIndex == 0 && len(s.copiedFiles) == 0 {
 		r.grantClearance() // without a log there is nothing to roll back
 	}
@@ -209,6 +209,9 @@ func (r *Roster) KeepSeat() {
 // be used, or replica.ErrRemoved.
 func (r *Roster) requestClearance() (state string, err error) {
 	servers, err := r.Servers()
+	if err == nil && len(servers) == 0 && len(r.clearance.copiedFiles) > 0 {
+		return "its directory is a copy from before its first log entry, and holds no data; start it with an empty directory", nil
+	}
 	if err != nil || !slices.ContainsFunc(servers, func(s raft.Server) bool { return r.IsSelf(s) && s.Suffrage == raft.Voter }) {
 		if err == nil && len(servers) > 0 { // a non-voter's acknowledgements are not counted
 			r.grantClearance()
