@@ -98,7 +98,7 @@ func (s *statistics) text(out io.Writer) error {
 // markdown prints the table for docs/figures.md: recovery times per fault, in seconds.
 func (s *statistics) markdown(out io.Writer) error {
 	var b strings.Builder
-	b.WriteString("| fault | injected | no write, p50 | max | all well, p50 | max |\n|---|---:|---:|---:|---:|---:|\n")
+	b.WriteString("| fault | injected | no write, p50 | max | all healthy, p50 | max |\n|---|---:|---:|---:|---:|---:|\n")
 	for _, f := range s.Faults {
 		if f.WriteGap.Count > 0 {
 			fmt.Fprintf(&b, "| %s | %d | %.2f | %.2f | %.2f | %.2f |\n", f.Fault, f.Injected,
