@@ -52,7 +52,7 @@ func TestApply(t *testing.T) {
 	// What the file omits is kept and listed.
 	less := applied(t, "providers:\n- name: rack-1\n  traits: [CUSTOM_BLUE]\n- name: host-1\n  inventories: {VCPU: 128}\n")
 	out := succeed(t, n, "apply", "-f", less)
-	for _, line := range []string{"~ host-1 VCPU 64 → 128", "+ rack-1 trait CUSTOM_BLUE", "Left as it is", "rack-1 trait CUSTOM_RACK", "host-1 MEMORY_MB", "provider gpu-1", "provider gpu-2"} {
+	for _, line := range []string{"~ host-1 VCPU 64 → 128", "+ rack-1 trait CUSTOM_BLUE", "Not in the file, and kept", "rack-1 trait CUSTOM_RACK", "host-1 MEMORY_MB", "provider gpu-1", "provider gpu-2"} {
 		if !strings.Contains(out, line) {
 			t.Errorf("%q is not in:\n%s", line, out)
 		}
@@ -83,7 +83,7 @@ func TestApplyInvalidFiles(t *testing.T) {
 		{"providers: []\n", "at least one"},
 		{"providers:\n- {name: a, traits: [silver]}\n", "did you mean CUSTOM_SILVER?"},
 		{"providers:\n- name: a\n  inventories: {VCPU: 64cores}\n", "VCPU=64cores: this class has no unit; write 64"},
-		{"providers:\n- name: “a”\n", "word processor"},
+		{"providers:\n- name: “a”\n", "typographic quotes"},
 		{"providers:\n- name: a\n\tparent: node1\n", "farm.yaml:3: a tab"},
 	} {
 		if errs := fails(t, n, cmdutil.ExitUsage, "apply", "-f", applied(t, c.text)); !strings.Contains(errs, c.wantText) {

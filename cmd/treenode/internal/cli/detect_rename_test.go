@@ -36,7 +36,7 @@ func TestApplyDetectsRenamedHost(t *testing.T) {
 	}{
 		{"with its devices, file after", "host-1 web-1 --children", []string{"host-1", "host-2"}, []string{"web-1", "host-2"}, "", ""},
 		{"alone, file after", "host-1 web-1", []string{"host-1", "host-2"}, []string{"web-1", "host-2"}, "host-1-gpu-0", "provider rename host-1 web-1 --children"},
-		{"alone, file not", "host-1 web-1", []string{"host-1", "host-2"}, []string{"host-1", "host-2"}, "the cluster has it as web-1", "provider rename web-1 host-1 --children"},
+		{"alone, file not", "host-1 web-1", []string{"host-1", "host-2"}, []string{"host-1", "host-2"}, "was renamed to web-1", "provider rename web-1 host-1 --children"},
 		{"with its devices, file not", "host-1 web-1 --children", []string{"host-1", "host-2"}, []string{"host-1", "host-2"}, "web-1, which has the same", "provider rename web-1 host-1 --children"},
 		{"in the file only", "", []string{"host-1", "host-2"}, []string{"web-1", "host-2"}, "host-1, which has the same", "provider rename host-1 web-1 --children"},
 		{"in the file only, alone there", "", []string{"host-1"}, []string{"web-1"}, "host-1, which has the same", "provider rename host-1 web-1 --children"},
@@ -83,7 +83,7 @@ func TestApplyDetectsRenamedRoot(t *testing.T) {
 		}
 	}
 	succeed(t, n, "provider", "remove", "host-2", "--subtree")
-	if out := succeed(t, n, "diff", "-f", applied(t, "providers:\n"+host("web-1", ""))); !strings.Contains(out, "Note: web-1 is new, and has the same as host-1") {
+	if out := succeed(t, n, "diff", "-f", applied(t, "providers:\n"+host("web-1", ""))); !strings.Contains(out, "Note: web-1 is new, and has the same hardware as host-1") {
 		t.Error(out)
 	}
 }
@@ -103,7 +103,7 @@ func TestApplyFindsFormerNameInAudit(t *testing.T) {
 		changes := []wire.Change{{Kind: "provider", Provider: id, Field: "name", Before: "host-2", After: "web-1"}}
 		_ = json.NewEncoder(w).Encode(wire.History{Records: []wire.AuditRecord{{Changes: changes}}})
 	})
-	if errs := fails(t, n, cmdutil.ExitUsage, "diff", "-f", applied(t, farmWith("host-2"))); !strings.Contains(errs, "the cluster has it as web-1") {
+	if errs := fails(t, n, cmdutil.ExitUsage, "diff", "-f", applied(t, farmWith("host-2"))); !strings.Contains(errs, "was renamed to web-1") {
 		t.Error(errs)
 	}
 	succeed(t, n, "diff", "-f", applied(t, farmWith("host-4")))
@@ -131,7 +131,7 @@ func TestApplyRejectsDuplicateSerial(t *testing.T) {
 	const unique = "GPU-5ca1ab1e-0000-4000-8000-000000000001"
 	succeed(t, n, "apply", "-f", applied(t, gpu("a-gpu-0", unique)))
 	errs := fails(t, n, cmdutil.ExitUsage, "apply", "-f", applied(t, gpu("b-gpu-0", unique)))
-	if !strings.Contains(errs, "a-gpu-0, with "+unique) || !strings.Contains(errs, "treenode provider rename a-gpu-0 b-gpu-0") {
+	if !strings.Contains(errs, "a-gpu-0 already has the device "+unique) || !strings.Contains(errs, "treenode provider rename a-gpu-0 b-gpu-0") {
 		t.Error(errs)
 	}
 	// All hosts have the same slots.

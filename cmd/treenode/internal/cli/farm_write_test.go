@@ -74,7 +74,7 @@ func TestDiffShowsManualChanges(t *testing.T) {
 		{"inventory put h VCPU=8,max=2", "  h VCPU max_unit 2\n"},
 		{"inventory put h MEMORY_MB=1024,reserved=11", "~ h MEMORY_MB reserved 11 → 10\n"},
 		{"cordon h --reason fan", "  h cordoned: fan\n"},
-		{"provider move h room", "  h stands below room\n"},
+		{"provider move h room", "  h has the parent room\n"},
 		{"trait remove h CUSTOM_A", "+ h trait CUSTOM_A\n"},
 		{"inventory put h VCPU=16", "~ h VCPU 16 → 8\n"},
 	} {

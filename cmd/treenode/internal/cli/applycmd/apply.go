@@ -39,13 +39,13 @@ func NewApply() *cobra.Command {
 	var a applyFlags
 	cmd := &cobra.Command{
 		Use:   "apply -f FILE",
-		Short: "Make the trees as a file has them, and leave the rest alone",
+		Short: "Create and update providers from a file",
 		Long: "Add and change providers to match a YAML or JSON file.\n" +
 			"Anything that the file omits is kept and listed; --prune removes it after confirmation.\n" +
 			"\"treenode diff\" previews the change.\n\n" +
 			"The whole file is checked before anything changes. The change is atomic up to 10,000 operations or 2 MiB: about\n" +
 			"400 new hosts with eight GPUs. A larger one is made in steps that are cut only between machines, so after an\n" +
-			"interruption every host is complete or untouched, and the same command does the rest.\n\n" + farmFileHelp,
+			"interruption every host is complete or untouched, and running the command again applies the rest.\n\n" + farmFileHelp,
 		Example: "  treenode apply -f farm.yaml\n  treenode apply -f farm.yaml --prune\n  generate | treenode apply -f - --dry-run",
 		Args:    cobra.NoArgs,
 		RunE:    remote.Run(func(ctx context.Context, s *remote.Session, _ []string) error { return apply(ctx, s, a) }),
@@ -185,9 +185,9 @@ func fileName(path string) string {
 // printUnchanged reports that the file changes nothing.
 func printUnchanged(s *remote.Session, f *Farm) error {
 	err := s.Show(wire.Result{}, func(out io.Writer) error {
-		text := "Nothing to change: all is as the file has it.\n"
+		text := "Nothing to change: the cluster matches the file.\n"
 		if len(f.kept)+len(f.unspecified) > 0 {
-			text = "The file changes nothing. There is more than it has:\n"
+			text = "The file changes nothing, but omits some of what the cluster has:\n"
 		}
 		_, err := io.WriteString(out, text)
 		return err
@@ -211,8 +211,8 @@ func printKept(s *remote.Session, f *Farm) error {
 		header string
 		all    []string
 	}{
-		{"Left as it is, since the file does not name it (--prune removes it):", f.kept},
-		{"Kept in any case, since the file says nothing of the kind:", f.unspecified},
+		{"Not in the file, and kept (--prune removes these):", f.kept},
+		{"Not managed by the file, and kept even with --prune:", f.unspecified},
 	} {
 		if len(part.all) == 0 {
 			continue
@@ -250,7 +250,7 @@ func confirmRemoval(ctx context.Context, s *remote.Session, p *plan) error {
 	if err := s.ShowResult(p.check(ctx, s)); err != nil {
 		return err
 	}
-	if s.Confirm("Do it?") {
+	if s.Confirm("Apply these changes?") {
 		return nil
 	}
 	return &cmdutil.CodeError{Code: cmdutil.ExitFailure, Err: fmt.Errorf("nothing was changed")}

@@ -24,12 +24,12 @@ func (p *plan) commit(ctx context.Context, s *remote.Session) (wire.Result, erro
 	for i := range p.steps {
 		result, err := sendTxn(ctx, s, p.txn(&p.steps[i]))
 		if err != nil {
-			next := "the same command does the rest."
+			next := "run the command again to apply the rest."
 			if client.IsRejected(err) {
-				next = "the cluster has changed since the check. Resolve that, and the same command does the rest."
+				next = "the cluster has changed since the check. Resolve the conflict, then run the command again to apply the rest."
 			}
 			if i > 0 {
-				s.PartialResult = fmt.Sprintf("%d of %d steps are done, and no machine is half changed; %s", i, len(p.steps), next)
+				s.PartialResult = fmt.Sprintf("%d of %d steps are done, and no machine is partly changed; %s", i, len(p.steps), next)
 			}
 			return result, err
 		}
@@ -43,7 +43,7 @@ func (p *plan) commit(ctx context.Context, s *remote.Session) (wire.Result, erro
 	return total, nil
 }
 
-// check has the cluster try the whole change without making it, and returns what would change.
+// check sends the whole change as a dry run, and returns what would change.
 func (p *plan) check(ctx context.Context, s *remote.Session) (wire.Result, error) {
 	ctx = client.WithDryRun(ctx)
 	if p.steps == nil {
@@ -64,8 +64,9 @@ func (p *plan) check(ctx context.Context, s *remote.Session) (wire.Result, error
 	return total, nil
 }
 
-// checkStep tries step i after what it needs from earlier steps, and returns only its own changes.
-// defined has the definitions that earlier steps make, and is updated.
+// checkStep sends step i as a dry run, after the earlier operations that it depends on, and returns
+// only the step's own changes. It adds the step's definitions to defined, which holds those of the
+// earlier steps.
 func (p *plan) checkStep(ctx context.Context, s *remote.Session, i int, defined map[int]bool) (wire.Result, error) {
 	ctx, err := withNewRequestID(ctx)
 	if err != nil {

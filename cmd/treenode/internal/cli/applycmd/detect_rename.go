@@ -150,15 +150,15 @@ func (f *Farm) checkRenamedDevice(p *providerSpec, d client.ProviderData, others
 		if now := cmp.Or(f.oldNames[parentRef.UUID], parentRef.Name); now != old {
 			advice = f.renameCommand(now, old) + "\n  " + advice
 		}
-		return f.duplicateError(p, fmt.Sprintf("%s has it under the host's old name, %s", parentRef.Name, o.Name), o.Name,
-			"Give what is below the host its new name first:\n  "+advice)
+		return f.duplicateError(p, fmt.Sprintf("%s already has this device under the host's old name, as %s", parentRef.Name, o.Name), o.Name,
+			"Rename the host's descendants first:\n  "+advice)
 	}
 	return nil
 }
 
-// checkRenamedHost rejects a new host that the cluster has, or seems to have, under another name.
-// It seems to if exactly one identical host is missing from a file that lists its parent or
-// siblings. If the file lists neither, the host may really be new, so it only gets a note.
+// checkRenamedHost rejects a new host that the cluster has, or probably has, under another name. A
+// rename is probable if exactly one identical host is missing from a file that lists its parent or
+// siblings. If the file lists neither, the host may really be new, so only a note is added.
 func (f *Farm) checkRenamedHost(ctx context.Context, p *providerSpec, d client.ProviderData, others []client.ProviderData) error {
 	own, err := f.hardwareSignature(d)
 	if err != nil || len(own) == 0 {
@@ -179,8 +179,8 @@ func (f *Farm) checkRenamedHost(ctx context.Context, p *providerSpec, d client.P
 	}
 	for _, o := range similar {
 		if f.adoptsChildrenOf(p, o) || f.hadName(ctx, o.UUID, d.Name) {
-			return f.duplicateError(p, "the cluster has it as "+o.Name+", its name by now", o.Name,
-				"Write "+treeview.Printable(o.Name)+" in the file, or give it its old name back:\n  "+f.renameCommand(o.Name, d.Name, "--children"))
+			return f.duplicateError(p, "this provider was renamed to "+o.Name, o.Name,
+				"Write "+treeview.Printable(o.Name)+" in the file, or restore the old name:\n  "+f.renameCommand(o.Name, d.Name, "--children"))
 		}
 	}
 	if len(similar) > 1 {
@@ -189,12 +189,12 @@ func (f *Farm) checkRenamedHost(ctx context.Context, p *providerSpec, d client.P
 	o := similar[0]
 	rename := f.renameCommand(o.Name, d.Name, "--children")
 	if f.inFile[d.Parent] || f.listsSiblings(d) { // the file covers this part of the tree
-		return f.duplicateError(p, "it is new, and "+o.Name+", which has the same, is not in the file", o.Name, "If that is its old name:\n  "+rename)
+		return f.duplicateError(p, "this provider is new, and "+o.Name+", which has the same hardware, is not in the file", o.Name, "If they are the same provider, rename it:\n  "+rename)
 	}
 	if len(own) == 1 { // single providers often look identical
 		return nil
 	}
-	f.notes = append(f.notes, fmt.Sprintf("%s is new, and has the same as %s, which is not in the file. If that is its old name, rename it instead: %s", d.Name, o.Name, rename))
+	f.notes = append(f.notes, fmt.Sprintf("%s is new, and has the same hardware as %s, which is not in the file. If they are the same provider, rename it instead: %s", d.Name, o.Name, rename))
 	return nil
 }
 
@@ -203,7 +203,7 @@ func (f *Farm) renameCommand(from, to string, flags ...string) string {
 }
 
 func (f *Farm) duplicateError(p *providerSpec, why, other, advice string) error {
-	return cmdutil.Usagef("%w", p.source.Refuse("%s: %s. Nothing was changed: one piece of hardware would be there twice.\n%s\nIf both are there, name %s in the file, too.",
+	return cmdutil.Usagef("%w", p.source.Refuse("%s: %s. Nothing was changed: the same hardware would be registered twice.\n%s\nIf both exist, add %s to the file.",
 		treeview.Printable(p.Name), treeview.Printable(why), advice, treeview.Printable(other)))
 }
 
@@ -299,8 +299,8 @@ func (f *Farm) checkSerialNumbers(ctx context.Context) error {
 			for _, devices := range o.Resources {
 				for _, d := range devices {
 					if p := serials[d.Identifier]; p != nil && f.keepsDevice(o.UUID, d.Identifier) {
-						return f.duplicateError(p, "the cluster has it as "+o.Name+", with "+d.Identifier, o.Name,
-							"If that is its old name:\n  "+f.renameCommand(o.Name, p.Name))
+						return f.duplicateError(p, o.Name+" already has the device "+d.Identifier, o.Name,
+							"If they are the same provider, rename it:\n  "+f.renameCommand(o.Name, p.Name))
 					}
 				}
 			}

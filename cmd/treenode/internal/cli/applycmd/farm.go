@@ -104,7 +104,7 @@ func (f *Farm) resolveTerms(ctx context.Context, p *providerSpec) error {
 			continue
 		}
 		if slices.ContainsFunc(p.Inventories, func(other inventorySpec) bool { return other.Class == resolved }) {
-			return cmdutil.Usagef("%w", given.Value.Refuse("%s is there twice, also as %s", resolved, given.Class))
+			return cmdutil.Usagef("%w", given.Value.Refuse("%s is listed twice, also as %s", resolved, given.Class))
 		}
 		p.Inventories[i].Class = resolved
 	}
@@ -175,7 +175,7 @@ func (f *Farm) createOrMove(p *providerSpec) error {
 		}
 	}
 	if f.inFile[p.id] {
-		return fail(errors.New("it is in the file twice"))
+		return fail(errors.New("the file lists this provider twice"))
 	}
 	f.inFile[p.id] = true
 	return nil
@@ -191,7 +191,7 @@ func (f *Farm) applyAttributes(ctx context.Context, p *providerSpec) error {
 		f.unspecified = append(f.unspecified, p.Name+" cordoned: "+current.Cordon.Reason)
 	}
 	if p.Parent == "" && current.Parent != "" {
-		f.unspecified = append(f.unspecified, p.Name+" stands below "+f.nameOf(current.Parent))
+		f.unspecified = append(f.unspecified, p.Name+" has the parent "+f.nameOf(current.Parent))
 	}
 	inventories := map[string]wire.Inventory{}
 	for _, given := range p.Inventories {
@@ -309,13 +309,13 @@ func (f *Farm) pruneUnlisted() error {
 	return nil
 }
 
-// removedProvider is what is remembered of a provider that --prune deletes.
+// removedProvider describes a provider that --prune deletes.
 type removedProvider struct {
 	name, parent string
 	isMachine    bool
 }
 
-// remove removes a subtree, which is given with its top first.
+// remove removes a subtree, whose root must be listed first.
 func (f *Farm) remove(subtree []string) error {
 	for _, id := range subtree {
 		d, err := f.tree.Data(id)

@@ -170,7 +170,7 @@ func (f *Farm) add(at document.Value, parent *providerSpec) error {
 	}
 	if parent != nil {
 		if p.Parent != "" && p.Parent != parent.Name && p.Parent != parent.UUID {
-			return cmdutil.Usagef("%w", at.Refuse("%s is among the children of %s, and says that its parent is %s", p.Name, parent.Name, p.Parent))
+			return cmdutil.Usagef("%w", at.Refuse("%s is listed as a child of %s, but its parent key is %s", p.Name, parent.Name, p.Parent))
 		}
 		p.Parent = parent.Name
 	}

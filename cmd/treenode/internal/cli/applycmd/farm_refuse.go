@@ -57,7 +57,7 @@ func (f *Farm) checkCurlyQuotes(p *providerSpec, name string) error {
 	if !strings.HasPrefix(name, "“") || !strings.HasSuffix(name, "”") {
 		return nil
 	}
-	return cmdutil.Usagef("%w", p.source.Refuse("the quotes around %s are a word processor's, and would be part of the name: write %q", name, strings.Trim(name, "“”")))
+	return cmdutil.Usagef("%w", p.source.Refuse("the quotes around %s are typographic quotes, and would be part of the name: write %q", name, strings.Trim(name, "“”")))
 }
 
 // hostRange matches the host ranges of Slurm (gpu[01-04], gpu[1,3]), Ansible (gpu[01:04], gpu[a:d])
@@ -65,14 +65,14 @@ func (f *Farm) checkCurlyQuotes(p *providerSpec, name string) error {
 var hostRange = lazyregexp.New(`\[\s*(\d+(\s*[-–:,]\s*\d+)+|[a-zA-Z][-:][a-zA-Z])\s*\]|\{(\w+\.\.\w+(\.\.\d+)?|\d+(,\d+)+)\}`)
 
 // checkNewName checks the name of a provider that is being created or renamed. Existing names are
-// never questioned.
+// not checked.
 func (f *Farm) checkNewName(p *providerSpec) error {
 	if strings.ContainsAny(p.Name, "[{") && hostRange.MatchString(p.Name) {
 		return cmdutil.Usagef("%w", p.source.Refuse("%q is a range of hosts, but would become the name of one provider: "+
 			"write one entry for each host, or run \"treenode agent\" on each", p.Name))
 	}
 	if trimmed := input.Trim(p.Name); trimmed != p.Name {
-		f.notes = append(f.notes, fmt.Sprintf("the name %q begins or ends with a blank, which is part of it: did you mean %q?", p.Name, trimmed))
+		f.notes = append(f.notes, fmt.Sprintf("the name %q has leading or trailing white space: did you mean %q?", p.Name, trimmed))
 	}
 	return f.checkCurlyQuotes(p, p.Name)
 }

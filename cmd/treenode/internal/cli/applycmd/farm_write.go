@@ -26,7 +26,7 @@ import (
 func NewFarm() *cobra.Command {
 	return remote.AddFlags(&cobra.Command{
 		Use:   "farm [PROVIDER]",
-		Short: "Write what there is as a file for \"treenode apply\"",
+		Short: "Print the current providers as a file for \"treenode apply\"",
 		Long: "Write all providers, or one subtree, as a file for \"treenode apply\". Applying that file\n" +
 			"changes nothing. It does not include claims or cordons.\n\n  treenode farm > farm.yaml",
 		Example:           "  treenode farm\n  treenode farm rack-1 | treenode diff -f -",

@@ -102,7 +102,7 @@ type planner struct {
 	*plan
 	limit       size
 	nodes       map[string]*planNode
-	trunkNode   planNode       // stands for the trunk's group
+	trunkNode   planNode       // represents the trunk's group
 	definitions map[string]int // the operation that defines each class, trait and aggregate
 }
 
@@ -223,7 +223,7 @@ func (p *planner) groupDependencies() {
 			p.removedLast[from.id] = true
 		}
 	}
-	holders := map[string]*planNode{} // by the name that they give up
+	holders := map[string]*planNode{} // renamed and removed providers, by their old name
 	for i := range p.all.Ops {
 		if o := &p.all.Ops[i]; o.RemoveProvider != nil || o.RenameProvider != nil {
 			id := providerOf(o)

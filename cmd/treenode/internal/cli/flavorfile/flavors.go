@@ -98,7 +98,7 @@ func readFlavor(v document.Value) (name string, q wire.Question, err error) {
 	return f.Name, q, nil
 }
 
-// withFormatHint adds advice to err if v is a flavor as "openstack flavor show" or Nova's API has it.
+// withFormatHint adds advice to err if v is a flavor from "openstack flavor show" or Nova's API.
 func withFormatHint(v document.Value, err error) error {
 	keys, keysErr := v.Keys()
 	if keysErr != nil {
@@ -112,8 +112,8 @@ func withFormatHint(v document.Value, err error) error {
 	return err
 }
 
-// resemblesNovaColumn reports whether key is, or may be meant as, a column that says what a flavor
-// needs.
+// resemblesNovaColumn reports whether key is, or may be a misspelling of, a column that affects the
+// query.
 func resemblesNovaColumn(key string) bool {
 	key = strings.ToLower(input.Trim(key))
 	columns := []string{"name", "ram", "disk", "ephemeral", "vcpus", "swap", "properties", "extra_specs", "memory", "gpus", "resources", "traits"}
@@ -121,7 +121,7 @@ func resemblesNovaColumn(key string) bool {
 }
 
 // readNovaFlavor reads a flavor printed by the openstack command. It rejects output made without
-// --long, which lacks the extra specs, so that too much would seem to fit.
+// --long: that lacks the extra specs, so the counts would be too high.
 func readNovaFlavor(v document.Value) (name string, q wire.Question, err error) {
 	var f struct {
 		Name        string         `yaml:"Name"`
@@ -151,7 +151,7 @@ func readNovaFlavor(v document.Value) (name string, q wire.Question, err error) 
 	long := f.ID == "" && f.Public.Empty() // a hand-written flavor needs no --long
 	for key, value := range keys {
 		long = long || key == "Properties"
-		if (key == "RAM" || key == "VCPUs") && value.Empty() { // as 0, too much would seem to fit
+		if (key == "RAM" || key == "VCPUs") && value.Empty() { // reading it as 0 would overstate the count
 			return "", q, value.Refuse("a whole number is needed")
 		}
 	}
@@ -171,7 +171,7 @@ func readNovaFlavor(v document.Value) (name string, q wire.Question, err error) 
 		return "", q, v.Refuse("flavor %q: %w", f.Name, err)
 	}
 	if len(q.Groups) == 0 {
-		return "", q, v.Refuse("flavor %q needs nothing: VCPUs, RAM or Properties are missing", f.Name)
+		return "", q, v.Refuse("flavor %q requests no resources: VCPUs, RAM or Properties are missing", f.Name)
 	}
 	return f.Name, wire.Question{Query: placementQuery(q)}, nil
 }
@@ -201,7 +201,7 @@ func readServerFlavors(cmd *cobra.Command, path string) ([]api.Flavor, error) {
 	all := make([]api.Flavor, len(names))
 	for i, name := range names {
 		if slices.Contains(names[:i], name) {
-			return nil, cmdutil.Usagef("flavors-file: %s has two flavors called %q", path, name)
+			return nil, cmdutil.Usagef("flavors-file: %s has two flavors named %q", path, name)
 		}
 		all[i] = api.Flavor{Name: name, Question: questions[i]}
 	}
