@@ -5,12 +5,15 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"os"
+	"os/user"
 	"path/filepath"
 	"strings"
+	"syscall"
 	"testing"
 
 	"github.com/treenode/treenode/client/clienttest"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
+	"github.com/treenode/treenode/internal/slowtest"
 )
 
 // Files that operators bring get a message that names what they are, or are read as meant.
@@ -137,6 +140,39 @@ func TestUndoWithFormerFile(t *testing.T) {
 		if got := strings.Join(strings.Fields(names), " "); got != c.want {
 			t.Errorf("%q %s leaves %s, want %s", c.file, c.flags, got, c.want)
 		}
+	}
+}
+
+// Without authentication, a claim still shows who made it.
+func TestRunRecordsLoginName(t *testing.T) {
+	slowtest.Skip(t)
+	me, err := user.Current()
+	if err != nil {
+		t.Skip(err)
+	}
+	n := gpuFarm(t)
+	fifo := filepath.Join(t.TempDir(), "fifo")
+	if err := syscall.Mkfifo(fifo, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	shown := make(chan string, 1)
+	go func() {
+		// Opening waits for the job to start, and closing ends the job.
+		w, err := os.OpenFile(fifo, os.O_WRONLY, 0) //nolint:gosec // the test's own file
+		if err != nil {
+			shown <- err.Error()
+			return
+		}
+		out, errs, _ := run(t, "", "claim", "show", "job", "--endpoint", n.URL)
+		shown <- out + errs
+		_ = w.Close()
+	}()
+	_, errs, code := run(t, "", "run", "--anywhere", "--find", "VCPU=1", "--name", "job", "--run-dir", t.TempDir(), "--endpoint", n.URL, "--", "cat", fifo)
+	if code != cmdutil.ExitOK {
+		t.Fatal(errs)
+	}
+	if out := <-shown; !strings.Contains(strings.Join(strings.Fields(out), " "), "user "+me.Username+" ") {
+		t.Errorf("want the user %s in:\n%s", me.Username, out)
 	}
 }
 
