@@ -40,8 +40,8 @@ func (a *addition) ops() []wire.Op {
 // returns none unless they need several steps.
 //
 // Additions are created after all other operations. Providers that need more care stay in the
-// trees, with their ancestors, for Tree.Diff to handle: the first user of each class and trait, which may
-// have to be created, and any provider whose name is a UUID or belonged to another provider.
+// trees, with their ancestors, for Tree.Diff to handle: the first user of each term, which may have
+// to be created, and any provider whose name is a UUID or belonged to another provider.
 func (f *Farm) takeAdditions(limit size) ([]*addition, error) {
 	if len(f.Providers)-len(f.oldNames) <= limit.ops {
 		return nil, nil
@@ -88,17 +88,13 @@ func (f *Farm) takeAdditions(limit size) ([]*addition, error) {
 	return slices.DeleteFunc(additions, func(a *addition) bool { return stays[a.id] }), nil
 }
 
-// recordTerms adds the provider's classes and traits to used, and reports whether any was missing.
+// recordTerms adds the provider's classes, traits and aggregates to used, and reports whether any was new.
 func (a *addition) recordTerms(used map[string]bool) bool {
 	before := len(used)
-	for class := range a.inventories {
-		used[class] = true
-	}
-	for class := range a.resources {
-		used[class] = true
-	}
-	for _, trait := range a.traits {
-		used[traitKey(trait)] = true
+	for _, o := range a.ops() {
+		for _, key := range usedBy(&o) {
+			used[key] = true
+		}
 	}
 	return len(used) > before
 }
